@@ -23,7 +23,7 @@ const voterSize = 24
 
 // encodeHard renders h as the payload of its slot. save orders the slots.
 func encodeHard(h *Hard, save uint64) []byte {
-	p := put64(nil, int64(save))
+	p := put64(make([]byte, 0, 512), int64(save))
 	p = append(p, h.Directory[:]...)
 	p = append(p, h.Cluster[:]...)
 	p = put32(p, uint32(h.Node))

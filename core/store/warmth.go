@@ -1,6 +1,8 @@
 package store
 
 import (
+	"cmp"
+	"slices"
 	"sort"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -13,10 +15,15 @@ import (
 //	ages       [ 7: p1 p4 ][ 8: p1 p2 p4 ][ 9: p2 ][ 10: ]
 //	             ^ first: goes next                  ^ what is appended now
 type warmth struct {
-	ages     [][]warm // batches that may be given up, by age: index 0 is that of first
-	first    int32
-	bytes    int64 // of them
-	appended int64 // bytes of batches that this store ever took
+	ages     []cohort // batches that may be given up, the oldest first
+	bytes    int64    // of them
+	appended int64    // bytes of batches that this store ever took
+}
+
+// cohort is all that is warm of one age. Ages of which nothing is have none: a batch that is larger than the warm memory lets many pass.
+type cohort struct {
+	age     int32
+	batches []warm
 }
 
 // warm is batches of one age in the memory of a partition, the last of them up to offset next.
@@ -34,29 +41,29 @@ func (s *Store) age() int32 { return int32(s.warmth.appended / max(s.cfg.TailByt
 
 // add notes batches of an age. What is older than the first counts as that.
 func (w *warmth) add(age int32, x warm) {
-	if len(w.ages) == 0 {
-		w.first = age
+	if len(w.ages) > 0 {
+		age = max(age, w.ages[0].age)
 	}
-	at := int(max(age-w.first, 0))
-	for len(w.ages) <= at {
-		w.ages = append(w.ages, nil)
+	at, found := slices.BinarySearchFunc(w.ages, age, func(c cohort, age int32) int { return cmp.Compare(c.age, age) })
+	if !found {
+		w.ages = slices.Insert(w.ages, at, cohort{age: age})
 	}
-	w.ages[at] = append(w.ages[at], x)
+	w.ages[at].batches = append(w.ages[at].batches, x)
 	w.bytes += x.size
 }
 
 // oldest takes batches of the lowest age.
 func (w *warmth) oldest() (x warm, ok bool) {
 	for len(w.ages) > 0 {
-		if n := len(w.ages[0]); n > 0 {
-			x, w.ages[0][n-1] = w.ages[0][n-1], warm{}
-			w.ages[0] = w.ages[0][:n-1]
+		c := &w.ages[0]
+		if n := len(c.batches); n > 0 {
+			x, c.batches[n-1] = c.batches[n-1], warm{}
+			c.batches = c.batches[:n-1]
 			w.bytes -= x.size
 			return x, true
 		}
-		w.ages[0] = nil
+		*c = cohort{}
 		w.ages = w.ages[1:]
-		w.first++
 	}
 	return x, false
 }
