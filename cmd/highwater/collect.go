@@ -2,20 +2,35 @@ package main
 
 import (
 	"os"
+	"runtime"
 	"runtime/debug"
+	"sync"
+
+	"golang.org/x/sys/unix"
 )
 
-// How much the heap grows, in percent of what lives, before it is collected. What lives is small where payloads lie outside of it
-// (server/memory), and where one world follows the other: collecting as often as usual would cost a small request more than its
-// decoding, and a world a third of its time.
-const (
-	collectServer = 400
-	collectWorlds = 800
-)
-
-// collectAt sets that percentage, unless the environment says otherwise.
-func collectAt(percent int) {
+// collectForServer lets the heap grow to five times what lives before it is collected, unless the environment says otherwise. Payloads lie outside of it
+// (server/memory), so little lives, and collecting as often as usual would cost a small request more than its decoding.
+func collectForServer() {
 	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(percent)
+		debug.SetGCPercent(400)
 	}
 }
+
+// worldRoom is how many bytes of garbage each thread may leave between two collections: that of a few worlds.
+const worldRoom = 192 << 20
+
+// ballast is never touched, and so takes no memory. The collector counts it as alive, and lets the heap grow by as much.
+var ballast []byte
+
+// collectForWorlds gives simulated worlds one stretch of memory to use again and again, unless the environment says otherwise. Nothing lives between
+// two worlds: left alone, the runtime returns their pages to the kernel, and the next world has to get them back, one fault for each.
+var collectForWorlds = sync.OnceFunc(func() {
+	if os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != "" {
+		return
+	}
+	room := min(runtime.GOMAXPROCS(0), 8) * worldRoom
+	ballast = make([]byte, room)
+	_ = unix.Madvise(make([]byte, 2*room), unix.MADV_HUGEPAGE) // the advice outlives the slice; where it is not taken, worlds are slower
+	runtime.GC()
+})

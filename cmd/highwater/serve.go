@@ -84,7 +84,22 @@ func (s *serving) run(cmd *cobra.Command) error {
 	if err != nil {
 		return usage("%w", err)
 	}
-	collectAt(collectServer)
+	err = serve(cmd, c)
+	if h, ok := errors.AsType[*shard.Halted](err); ok && len(c.Quorum) > 1 && (h.Code == event.HaltLost || h.Code == event.HaltRefused) {
+		return fmt.Errorf("%w\n%s", err, oneOfSeveral)
+	}
+	return err
+}
+
+// oneOfSeveral overrules the advice of a store, which does not know that there are other brokers. An older copy has the directory's id, and with it its vote
+// and its places among those in sync.
+const oneOfSeveral = "This broker is one of several: do not restore it from an older copy, which has forgotten what it promised the others since. If its data " +
+	"cannot be put right, and `highwater cluster status` finds a leader for every partition, set the directory aside and start the broker with the same " +
+	"node id and an empty one: it copies everything from the others"
+
+// serve runs a broker until it ends.
+func serve(cmd *cobra.Command, c config.Config) error {
+	collectForServer()
 	log := newLog(cmd.ErrOrStderr(), &c)
 	slog.SetDefault(log) // for the few who have no log of their own
 	o, err := operate(&c, log)

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -116,6 +117,27 @@ func TestCluster_AnyOneMayDie(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	agree(t, brokers, names)
+}
+
+// TestCluster_WhoLostItsJournalIsToldHowToGoOn does what the refusal says.
+func TestCluster_WhoLostItsJournalIsToldHowToGoOn(t *testing.T) {
+	t.Parallel()
+	brokers := start(t)
+	victim, names := brokers[0], []string{"before"}
+	create(t, victim, names[0])
+	victim.Kill(t)
+	if err := os.RemoveAll(victim.Data + "/home/journal"); err != nil {
+		t.Fatal(err)
+	}
+	victim.Launch(t)
+	if up, _ := victim.Settle(patience); up || !strings.Contains(victim.Told(), "do not restore it from an older copy") {
+		t.Fatalf("serves: %v; %s", up, victim.Told())
+	}
+	if err := os.RemoveAll(victim.Data); err != nil {
+		t.Fatal(err)
+	}
+	victim.Start(t)
 	agree(t, brokers, names)
 }
 

@@ -5,6 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/workload"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -38,4 +41,45 @@ func cpu() time.Duration {
 		return 0
 	}
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+}
+
+// BenchmarkCluster is what a seed of each profile with several brokers costs in a sweep.
+func BenchmarkCluster(b *testing.B) {
+	for _, profile := range []string{"quorum", "quorum-all", "replicas", "replicas-all"} {
+		b.Run(profile, func(b *testing.B) {
+			b.ReportAllocs()
+			began, events := cpu(), uint64(0)
+			for i := range b.N {
+				events += Sampled(plan(b, uint64(i), profile)).Events
+			}
+			b.ReportMetric(float64(cpu()-began)/float64(b.N)/1e6, "cpu-ms/seed")
+			b.ReportMetric(float64(events)/float64(b.N), "events/seed")
+		})
+	}
+}
+
+// BenchmarkThreeBrokers has one shape in all seeds: three brokers, six clients, and about 20 acknowledgements in a simulated second, under the faults of the
+// profile replicas.
+func BenchmarkThreeBrokers(b *testing.B) {
+	profile, _ := fault.ProfileOf(0, "replicas")
+	began, acked, simulated := cpu(), 0, event.Time(0)
+	for seed := range uint64(b.N) {
+		p := fault.Cluster(3)
+		h := &p.Header
+		h.Seed, h.Clients = seed, append(h.Clients, h.Clients[0], h.Clients[0], h.Clients[1])
+		for i := range h.Clients {
+			h.Clients[i].Backoff = 100 * event.Millisecond
+		}
+		p.Ops = workload.Generate(h, workload.Size{Produce: 300, Fetch: 180})
+		p.Faults = fault.Faults(h, profile, fault.Expected{Events: 8000, Writes: 60, Replies: 100, Hands: 300})
+		r := Sampled(p)
+		if r.Verdict != world.VerdictOK {
+			b.Fatal(r.Line(), r.Text)
+		}
+		acked, simulated = acked+r.Acked, simulated+r.Simulated
+	}
+	took := (cpu() - began).Seconds()
+	b.ReportMetric(1e3*took/float64(b.N), "cpu-ms/seed")
+	b.ReportMetric(float64(acked)/took, "acked/cpu-s")
+	b.ReportMetric(float64(acked)/time.Duration(simulated).Seconds(), "acked/simulated-s")
 }

@@ -123,7 +123,7 @@ func (s *shape) heard(by request, body event.Body) {
 		s.arrived(event.Ticket{}, body)
 	case *event.AlterConfigs:
 		s.moments++
-		s.open(0, &by, req)
+		s.open(0, new(by), req)
 	case *event.Produce:
 		s.elsewhere(req)
 	}

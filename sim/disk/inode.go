@@ -129,14 +129,15 @@ func (ino *inode) read(into []byte, off, n int64) []byte {
 			return p[:n:n]
 		}
 	}
-	if into == nil {
+	zeroed := into == nil
+	if zeroed {
 		into = make([]byte, n)
 	}
 	out := into[:min(n, int64(len(into)))]
 	for i := 0; i < len(out); i += event.BlockSize {
 		if p := ino.at(off + int64(i)); p != nil {
 			copy(out[i:], p[:])
-		} else {
+		} else if !zeroed {
 			clear(out[i:min(i+event.BlockSize, len(out))])
 		}
 	}

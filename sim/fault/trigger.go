@@ -1,6 +1,10 @@
 package fault
 
-import "github.com/highwater-log/highwater/core/event"
+import (
+	"math"
+
+	"github.com/highwater-log/highwater/core/event"
+)
 
 // Point is a place in the life of an event or an effect where a fault may strike.
 type Point string
@@ -62,6 +66,15 @@ type Watch struct {
 
 	faults []watched
 	fired  map[int]bool // by id; only looked up
+	armed  []armed      // of the points that were passed since it was last emptied
+	late   uint64       // the next event at which a fault stops waiting for its own moment
+}
+
+// armed are the faults that may count a passing of one point, in the order of the plan. A run passes points some hundred thousand times, and at
+// most of them nothing waits.
+type armed struct {
+	point  Point
+	faults []*watched
 }
 
 type watched struct {
@@ -84,12 +97,8 @@ func NewWatch(faults []Fault) *Watch {
 // others fire at the next passings of their points.
 func (w *Watch) Pass(p Passing) *Fault {
 	var due *watched
-	for i := range w.faults {
-		f := &w.faults[i]
-		if f.done || f.On.After != 0 && !w.fired[f.On.After] {
-			continue
-		}
-		late := f.On.Event != 0 && p.Event >= f.On.Event && fits(f.Do, p.Point)
+	for _, f := range w.armedAt(&p) {
+		late := f.late(&p)
 		if !f.On.matches(&p) && !late || !w.at(&f.On, &p) {
 			continue
 		}
@@ -102,8 +111,40 @@ func (w *Watch) Pass(p Passing) *Fault {
 		return nil
 	}
 	due.done = true
-	w.fired[due.ID] = true
+	w.fired[due.ID], w.armed = true, nil
 	return due.Fault
+}
+
+// armedAt is what may count p. That changes when a fault fires or is late.
+func (w *Watch) armedAt(p *Passing) []*watched {
+	if p.Event >= w.late {
+		w.armed, w.late = nil, math.MaxUint64
+	}
+	for i := range w.armed {
+		if a := &w.armed[i]; a.point == p.Point {
+			return a.faults
+		}
+	}
+	var faults []*watched
+	for i := range w.faults {
+		f := &w.faults[i]
+		if f.done || f.On.After != 0 && !w.fired[f.On.After] {
+			continue
+		}
+		if f.On.Point == p.Point || f.late(p) {
+			faults = append(faults, f)
+		}
+		if f.On.Event > p.Event {
+			w.late = min(w.late, f.On.Event)
+		}
+	}
+	w.armed = append(w.armed, armed{p.Point, faults})
+	return faults
+}
+
+// late reports whether f strikes at p because its own moment did not come.
+func (f *watched) late(p *Passing) bool {
+	return f.On.Event != 0 && p.Event >= f.On.Event && fits(f.Do, p.Point)
 }
 
 // fits reports whether a fault whose own moment did not come can strike at p.
@@ -166,6 +207,7 @@ func (w *Watch) Stop() {
 	for i := range w.faults {
 		w.faults[i].done = true
 	}
+	w.armed = nil
 }
 
 // Fired counts the faults that have struck.

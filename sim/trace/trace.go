@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"math/bits"
 	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -40,7 +41,10 @@ func (t *Trace) Digest() uint64 { return t.digest }
 // Checkpoints are digests along the way.
 func (t *Trace) Checkpoints() []Checkpoint { return t.points }
 
-func (t *Trace) mix(v uint64) { t.digest = rand.Mix2(t.digest, v) }
+// mix takes in one of the million words of a run. It is a bijection of either argument, so that runs which differ in one word differ in their digests.
+func (t *Trace) mix(v uint64) { t.digest = bits.RotateLeft64((t.digest^v)*odd, 29) + 1 }
+
+const odd = 0x9e3779b97f4a7c15
 
 func (t *Trace) begin(id uint64, now event.Time, kind uint64, who uint64) {
 	t.flush()

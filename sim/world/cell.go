@@ -1,6 +1,8 @@
 package world
 
 import (
+	"slices"
+
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/rand"
@@ -150,8 +152,7 @@ func (c *cell) hand(e *event.Effect) bool {
 func (n *node) handed(from, to uint64) {
 	p := &n.cells[from].pipes[to]
 	ev := p.under[0]
-	p.under[0] = event.Event{}
-	p.under = p.under[1:]
+	p.under = slices.Delete(p.under, 0, 1)
 	if n.pass(fault.Passing{Point: fault.AtHand, Op: event.OpSendMachine}) {
 		return
 	}

@@ -64,11 +64,7 @@ type used struct{}
 
 func (used) Take(size int) []byte { return make([]byte, size) }
 
-func (used) Give(b []byte) {
-	for i := range b {
-		b[i] = 0xdb
-	}
-}
+func (used) Give(b []byte) { fill(b) }
 
 // look does what the line wants, tells the broker what has ended, and sees to it that the line learns of the time.
 func (w *way) look() {
