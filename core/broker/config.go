@@ -55,6 +55,8 @@ type Config struct {
 	MaxPartitions, MaxTopics int
 	// MaxSessions bounds the fetch sessions over all fronts, MaxSessionPartitions their partitions for each of them.
 	MaxSessions, MaxSessionPartitions int
+	// SessionIdle is how long a session must have been idle to make room for a new one (KIP-227).
+	SessionIdle event.Time
 }
 
 // productionSegment is the size of a segment in bytes: Kafka's default for log.segment.bytes.
@@ -71,7 +73,7 @@ func Production(dice controller.Dice) Config {
 	c := Config{
 		Dice: dice, Home: home, Shards: []store.Config{shard},
 		Lag: 2 * event.Second, StartWait: 10 * event.Second, CreateWait: event.Second, IDWait: 5 * event.Second,
-		MaxParked: 4096, MaxPartitions: 10_000, MaxTopics: 1000, MaxSessions: 1000, MaxSessionPartitions: 100_000,
+		MaxParked: 4096, MaxPartitions: 10_000, MaxTopics: 1000, MaxSessions: 1000, MaxSessionPartitions: 100_000, SessionIdle: 120 * event.Second,
 		Lent: 512 << 20, SnapshotBytes: 8 << 20, Bulk: 1 << 20,
 	}
 	c.draw(dice)
@@ -127,6 +129,7 @@ func Tiny(source *rand.Source) Config {
 		Dice: source.Split("dice"), Home: one(source.Split("home")), Shards: []store.Config{shard},
 		Lag: 2 * event.Second, StartWait: 10 * event.Second, CreateWait: event.Second, IDWait: 5 * event.Second,
 		MaxParked: 1 + source.Split("parked").IntN(64), MaxPartitions: 100, MaxTopics: 20, MaxSessions: 1 + source.Split("sessions").IntN(8),
+		SessionIdle:          120 * event.Second,
 		MaxSessionPartitions: 50, SnapshotBytes: 1 << 10 << source.Split("snapshot").IntN(8),
 	}
 	if s := source.Split("lent"); s.IntN(8) == 0 {
@@ -307,7 +310,7 @@ func (c *Config) front(i int, s *metadata.Settings) front.Config {
 	return front.Config{
 		Machine: event.Machine{Role: event.RoleFront, Index: uint8(i)}, Node: c.Node, Shards: len(c.Shards), Settings: s,
 		StartWait: c.StartWait, MaxParked: c.MaxParked, CreateWait: c.CreateWait, IDWait: c.IDWait,
-		MaxSessions: max(1, c.MaxSessions/len(c.Shards)), MaxSessionPartitions: c.MaxSessionPartitions,
+		MaxSessions: max(1, c.MaxSessions/len(c.Shards)), MaxSessionPartitions: c.MaxSessionPartitions, SessionIdle: c.SessionIdle,
 		Dice: rand.New(rand.Mix3(binary.LittleEndian.Uint64(c.Incarnation[:8]), binary.LittleEndian.Uint64(c.Incarnation[8:]), uint64(i))),
 	}
 }

@@ -199,7 +199,7 @@ func (h *home) follow(out *event.Buf) {
 			return
 		}
 		if code, why := h.log.Partition().Offline(); code != event.CodeNone && h.phase < ending && !h.heals() {
-			h.freeze(damagedLog(why), "the metadata log is damaged; the log of the broker says what to do", out)
+			h.giveUpLog(damagedLog(why), out)
 			return
 		}
 	}

@@ -90,3 +90,14 @@ func undo(body event.Body, code event.Code, why string) {
 		*r = event.AlterPartitionReply{Code: code}
 	}
 }
+
+// giveUpLog is home with rot that no snapshot heals. A broker that is alone serves on, as nobody else has its records. One of several ends: it would
+// never hear of another leader again, and go on sending its clients to those that it knew last.
+func (h *home) giveUpLog(refusal store.Refusal, out *event.Buf) {
+	if len(h.quorum) > 1 {
+		out.Hit("broker/metadata-given-up")
+		h.halt(refusal.Code, refusal.Text, out)
+		return
+	}
+	h.freeze(refusal, "the metadata log is damaged; the log of the broker says what to do", out)
+}

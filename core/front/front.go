@@ -25,6 +25,8 @@ type Config struct {
 	// MaxSessions and MaxSessionPartitions bound the fetch sessions; Dice draw their numbers.
 	MaxSessions, MaxSessionPartitions int
 	Dice                              Dice
+	// SessionIdle is how long a session must have been idle to make room for a new one.
+	SessionIdle event.Time
 }
 
 // Front is one front machine.

@@ -9,9 +9,6 @@ import (
 // Dice draw the numbers of fetch sessions: a client of an earlier life must not meet a session under its number.
 type Dice interface{ Uint64() uint64 }
 
-// sessionIdle is how long a session must have been idle to make room for a new one, as Kafka has it.
-const sessionIdle = 120 * event.Second
-
 // session is a fetch session (KIP-227): what one client wants, and what it was told last, so that it names only changes and is
 // answered only news. It belongs to a connection and ends with it: clients begin anew on a new one.
 type session struct {
@@ -105,7 +102,7 @@ func (f *Front) openFetch(now event.Time, t event.Ticket, req *event.Fetch, out 
 func (f *Front) newSession(now event.Time, c event.ConnID, req *event.Fetch, out *event.Buf) *session {
 	ss := &f.sessions
 	for len(ss.byID) > 0 && (len(ss.byID) >= f.cfg.MaxSessions || ss.parts+len(req.Partitions) > f.cfg.MaxSessionPartitions) {
-		if now < ss.oldest.used+sessionIdle {
+		if now < ss.oldest.used+f.cfg.SessionIdle {
 			out.Hit("front/session-cache-full")
 			return nil
 		}

@@ -22,6 +22,7 @@ type sessionStage struct {
 func newSessionStage(t *testing.T, most, parts int) *sessionStage {
 	s := &sessionStage{stage: newStageOf(t, 1), logs: map[int32]*struct{ hw, bytes int64 }{}}
 	s.front.cfg.MaxSessions, s.front.cfg.MaxSessionPartitions, s.front.cfg.Dice = most, parts, new(counter)
+	s.front.cfg.SessionIdle = 120 * event.Second
 	s.from(event.Home, event.Ticket{}, &event.ImageUpdate{Image: s.im})
 	for p := range int32(8) {
 		s.logs[p] = &struct{ hw, bytes int64 }{}

@@ -27,12 +27,14 @@ type Config struct {
 	TailBytes     int64      // memory for batches that are already in their segment, kept for readers
 	SegmentBytes  int64      // size at which a segment is rolled, unless Partition.SetSegments says otherwise
 	IndexInterval int64
-	MaxReadBytes  int64                        // bytes of one segment read
-	ImageStep     int                          // partitions of which a checkpoint takes its image in one step; 0 for all
-	ScrubPeriod   event.Time                   // everything is read once in it, to find rot; 0 for never
-	ScrubRate     int64                        // bytes of that per second, at most
-	Alloc         func(size int) *event.Buffer // aligned memory of at least size bytes, whatever is in it
-	NewDerived    func(event.TP) Derived       // state kept along with a partition's log; nil for none
+	MaxReadBytes  int64      // bytes of one segment read
+	ImageStep     int        // partitions of which a checkpoint takes its image in one step; 0 for all
+	ScrubPeriod   event.Time // everything is read once in it, to find rot; 0 for never
+	ScrubRate     int64      // bytes of that per second, at most
+	// ScrubSparesHeads leaves out the last block of each active segment (scrub_head.go). Kept plans of the simulator were recorded so.
+	ScrubSparesHeads bool
+	Alloc            func(size int) *event.Buffer // aligned memory of at least size bytes, whatever is in it
+	NewDerived       func(event.TP) Derived       // state kept along with a partition's log; nil for none
 }
 
 // Derived is state that is a pure function of a partition's log, such as the producer table. The store tells it of every

@@ -75,7 +75,7 @@
 //	S-18  An index file speaks of durable bytes only.
 //	S-19  Nothing is staged for a partition, and no image is taken of it, while batches of it gather that are in no frame.
 //	S-20  An image has each partition as it was when the image was begun (expensive).
-//	S-21  The search for rot changes nothing but what is known of damage.
+//	S-21  The search for rot changes nothing but what is known of damage, and a last block that is not what memory has of it.
 //	S-22  The file of the newest checkpoint that was told of has the image twice, whatever a crash leaves.
 //	S-23  What is lost lies below the log's end: nobody is told that a log ends before something that was acknowledged (expensive).
 //

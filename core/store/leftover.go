@@ -20,10 +20,8 @@ func (s *Store) tidy(p *Partition, f *segfile, out *event.Buf) {
 	size, from := f.size, floorBlock(f.size)
 	if int64(len(f.head)) == size-from {
 		out.Hit("store/leftover-journalled")
-		s.closeRun(p, out)
-		seq, _, _ := s.stage(p, journal.Entry{Kind: journal.EntryPrefix, Base: f.base, Pos: from}, f.head)
-		f.prefixSeq, f.cutSeq, f.leftover = seq, seq, false
-		s.cuts = append(s.cuts, cutting{seq: seq, p: p})
+		s.journalHead(p, f, out)
+		f.leftover = false
 		return
 	}
 	lap, end := f.laps, s.begin(p, f)
@@ -37,6 +35,14 @@ func (s *Store) tidy(p *Partition, f *segfile, out *event.Buf) {
 		}
 		end(out)
 	}, out)
+}
+
+// journalHead puts the last block of f into the journal, and has f looked at again when that is known to be durable.
+func (s *Store) journalHead(p *Partition, f *segfile, out *event.Buf) {
+	s.closeRun(p, out)
+	seq, _, _ := s.stage(p, journal.Entry{Kind: journal.EntryPrefix, Base: f.base, Pos: floorBlock(f.size)}, f.head)
+	f.prefixSeq, f.cutSeq = seq, seq
+	s.cuts = append(s.cuts, cutting{seq: seq, p: p})
 }
 
 // untidy reports whether f should be cut in the middle of a block that has something else behind it, as soon as it is written to its end.

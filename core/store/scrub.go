@@ -192,6 +192,7 @@ func (s *Store) scrubSegment(p *Partition, f *segfile, judges bool) {
 			if len(x.sound) < scrubTold {
 				x.sound = append(x.sound, Scrubbed{p.tp, f.base, to})
 			}
+			s.scrubHead(p, f, out)
 		case !judges:
 			out.Hit("store/scrub-doubted")
 			s.scrubSegment(p, f, true)

@@ -262,3 +262,28 @@ func TestScrub_ReadsWhatMemoryKeeps(t *testing.T) {
 		t.Errorf("%+v, batch %d is rotten", d, rotten.BaseOffset())
 	}
 }
+
+// The newest records of a quiet log lie in a block that readers get from memory. Its rot is mended before a start has to believe the file.
+func TestScrub_MendsTheLastBlockFromMemory(t *testing.T) {
+	for steps := range 30 { // between the find and a power cut, once the journal has the block
+		w := filled(t, 3, 3000)
+		w.checkpoint()
+		w.checkpoint()
+		f := w.store.Get(testTP(0)).active()
+		w.touch(segmentOf(f.base), func(p []byte) []byte { p[f.size-1] ^= 1; return p })
+		w.store.cfg.ScrubPeriod, w.store.cfg.ScrubRate = event.Second, 1<<30
+		w.round()
+		if n := w.store.Stats().Scrub; n.Found != 1 {
+			t.Fatalf("%+v", n)
+		}
+		for !w.store.proven(f.cutSeq) {
+			w.step()
+		}
+		for range steps {
+			w.step()
+		}
+		w.crash(true)
+		w.revive()
+		w.verify()
+	}
+}

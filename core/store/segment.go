@@ -25,13 +25,13 @@ type segfile struct {
 	// headCRC is what the checkpoint says of head, while vouched; used in recovery only.
 	headCRC uint32
 	vouched bool
-	// suspect: a crash may have torn the block of head in the file, so it is written again from memory.
+	// suspect: a crash may have torn the block of head in the file, or it has rotted, so it is written again from memory.
 	suspect bool
 	// prefixSeq is the frame that holds the bytes of the last block up to where an append went on (J4).
 	prefixSeq uint64
 	// leftover: behind size, the last block of the file may have other bytes than zeros (leftover.go).
 	leftover bool
-	// cutSeq is the frame that must be durable before the file is cut or removed: the truncation, or 0.
+	// cutSeq is the frame that must be durable before the file is cut, removed or mended from head: the truncation, the prefix, or 0.
 	cutSeq uint64
 	// direct are the ranges behind written that do not take the way of write-behind, in order.
 	direct []*extent

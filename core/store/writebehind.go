@@ -77,6 +77,7 @@ func (s *Store) driveFile(p *Partition, f *segfile, out *event.Buf) {
 	from, to, ok := f.nextWrite(int64(s.cfg.WriteBehind))
 	switch {
 	case f.laps > 0 && !cut: // what was in the file may still be needed, or is being written
+	case f.suspect && !cut: // the journal does not have its last block yet
 	case f.staleIndex:
 		if cut {
 			s.dropIndex(p, f, out)

@@ -27,7 +27,7 @@
 //	O11        a repeated batch is acknowledged at its first offset; one of the last five is not called forgotten
 //	O17        replicas that were in sync have the same logs, byte by byte, when everything has stopped
 //	O18        when nothing is wrong and nobody writes, every partition has a leader within 20 seconds, all that it has is committed, and every
-//	           replica whose disk was not taken away is in sync and has it too, or has copied more meanwhile (sim/world)
+//	           replica is in sync and has it too, or has copied more meanwhile (sim/world)
 //	O22        a recovery that is repeated, killed midway, or followed by a kill or a power cut shows the same logs
 //	           (J9, J10); one that a power cut ends midway leaves at least what was durable before it;
 //	           what a recovery found, the next one finds, or names as damaged for good; a log may begin later, never

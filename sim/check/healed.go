@@ -34,11 +34,21 @@ func (h *healed) found(w *world.World) {
 			tp := event.TP{Topic: t.ID, Partition: p.Number}
 			if len(p.Replicas) > 1 && p.Leader != metadata.NoLeader && !w.Harm().LacksLog(tp) {
 				held, _ := w.Replica(p.Leader, tp)
-				h.logs = append(h.logs, healedLog{tp, t.Name, p.ISR, held.Log.Start(), held.Replica.HighWatermark()})
+				h.logs = append(h.logs, healedLog{tp, t.Name, p.ISR, latestStart(w, tp, p.ISR), held.Replica.HighWatermark()})
 				h.steady[place{t.Name, p.Number}] = p.LeaderEpoch == 0
 			}
 		}
 	}
+}
+
+// latestStart is from where on all of some replicas have a log. A follower may begin behind its leader: who led before began to delete records, and only the
+// follower heard of it.
+func latestStart(w *world.World, tp event.TP, nodes []event.NodeID) (start int64) {
+	for _, n := range nodes {
+		held, _ := w.Replica(n, tp)
+		start = max(start, held.Log.Start())
+	}
+	return start
 }
 
 // moved are the partitions of the run's topics that others may have led too. What is not known to be steady may have moved: it was deleted, and what has

@@ -3,8 +3,11 @@ package fault
 import "github.com/highwater-log/highwater/core/event"
 
 // assemble makes it a run of several brokers, that differ in their clocks.
-func assemble(h *Header, s *Seq) {
+func assemble(h *Header, p *Profile, s *Seq) {
 	h.Nodes = Pick(s, 1, 2, 3, 3, 3, 4, 5, 5, 7)
+	if p.BadDisk {
+		h.Nodes = max(3, h.Nodes)
+	}
 	if h.Nodes == 1 {
 		h.Nodes = 0
 		return

@@ -31,6 +31,7 @@ const (
 	Replica    Family = "replica"   // leaders and followers of a partition, and the last one in sync
 	Blackout   Family = "blackout"  // all nodes at one instant
 	Decay      Family = "decay"     // rot in several replicas of a partition, but for one
+	Creep      Family = "creep"     // damage of segments under a broker that runs on
 	Boundary   Family = "boundary"  // sizes at their bounds: no line of its own, but other headers and operations
 )
 
@@ -71,6 +72,7 @@ var families = []kin{
 	{Replica, StreamReplica, 2500, (*generator).replicas},
 	{Blackout, StreamBlackout, 2600, (*generator).blackouts},
 	{Decay, StreamDecay, 2700, (*generator).decays},
+	{Creep, StreamCreep, 2800, (*generator).creeps},
 }
 
 // kinOf finds a family.

@@ -13,7 +13,7 @@ func generate(seed uint64, name string) *Plan { // the plan of a seed, without o
 	profile, _ := ProfileOf(seed, name)
 	p := &Plan{Header: NewHeader(seed, profile)}
 	p.Faults = Faults(&p.Header, profile, Expected{Events: 4000, Writes: 200, Replies: 400})
-	p.Header.Label = Label(p.Faults)
+	p.Header.Label = Label(&p.Header, p.Faults)
 	return p
 }
 
@@ -107,10 +107,15 @@ func TestProfiles(t *testing.T) {
 	}
 	seen := map[string]int{}
 	for seed := range uint64(1000) {
-		p, _ := ProfileOf(seed, Drawn)
-		seen[p.Name]++
+		one, _ := ProfileOf(seed, Drawn)
+		several, _ := ProfileOf(seed, Clusters)
+		if one.Cluster || !several.Cluster {
+			t.Fatalf("seed %d draws %s for one broker, and %s for several", seed, one.Name, several.Name)
+		}
+		seen[one.Name]++
+		seen[several.Name]++
 	}
-	for _, name := range Profiles()[1:] {
+	for _, name := range Profiles()[2:] {
 		if p, _ := ProfileOf(1, name); p.Weight > 0 && seen[name] < 10 {
 			t.Errorf("profile %s is drawn %d times in 1000", name, seen[name])
 		}

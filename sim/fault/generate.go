@@ -27,6 +27,9 @@ func Faults(h *Header, p Profile, want Expected) []Fault {
 		k.draw(g)
 	}
 	g.scatter(h.Seed)
+	if h.BadDisk != nil {
+		g.gather(*h.BadDisk)
+	}
 	return g.faults
 }
 

@@ -1,11 +1,11 @@
 package fault
 
 // Label is what the oracles may demand of a run with these faults.
-func Label(faults []Fault) string {
+func Label(h *Header, faults []Fault) string {
 	label := LabelSurvive
 	for i := range faults {
 		switch f := &faults[i]; {
-		case f.Harms():
+		case f.Harms() && !h.HasBadDisk(f.On.Node):
 			return LabelDetect
 		case f.withholds():
 			label = LabelUnavailable

@@ -41,6 +41,8 @@ func row(p *Profile) string {
 		weight = fmt.Sprintf("%d ", p.Weight)
 	}
 	switch {
+	case p.BadDisk:
+		kind = "several brokers, replicas, all damage on one disk: "
 	case p.Replicated:
 		kind = "several brokers, replicas: "
 	case p.Cluster:

@@ -44,6 +44,10 @@ type Header struct {
 	WallMs  int64    `json:"wall_ms"`            // of the nodes' wall clocks at the start
 	Skews   []int64  `json:"skews_ms,omitempty"` // by node: how far its wall clock is off; none for not at all
 	Revotes bool     `json:"revotes,omitempty"`  // admins take brokers the vote and give it back; then no disk is wiped
+	// SessionIdle is how long a fetch session has to be idle to make room for another; 0 for as long as real brokers have it.
+	SessionIdle event.Time `json:"session_idle_ns,omitempty"`
+	// BadDisk is the node on whose disk anything may be damaged without anything being lost; nil for none.
+	BadDisk *int `json:"bad_disk,omitempty"`
 	// RetentionCheckMs is how often brokers look for what may go; 0 for never.
 	RetentionCheckMs int64 `json:"retention_check_ms,omitempty"`
 
@@ -149,6 +153,7 @@ type Store struct {
 	IndexInterval int64      `json:"index_interval"`
 	MaxReadBytes  int64      `json:"max_read"`
 	ScrubPeriod   event.Time `json:"scrub_ns,omitempty"`
+	ScrubHeads    bool       `json:"scrub_heads,omitempty"`
 }
 
 // Op is one operation of a client: it is begun when the client has time for it, after Pause.

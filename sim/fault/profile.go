@@ -1,12 +1,15 @@
 package fault
 
+import "slices"
+
 // Profile says which families a run draws from: each is on in Num of Den seeds.
 type Profile struct {
 	Name       string
-	Weight     int // how many seeds it gets where no profile is asked for, beside the others; 0 for none
+	Weight     int // how many seeds it gets where profiles are drawn, beside the others of one broker or of clusters; 0 for none
 	Families   []Chance
 	Cluster    bool // several brokers in most runs
 	Replicated bool // and then topics with several replicas
+	BadDisk    bool // and then all damage on one disk, where it excuses nothing
 }
 
 // Chance is how often a family is on.
@@ -15,8 +18,11 @@ type Chance struct {
 	Num, Den uint64
 }
 
-// Drawn is the name of the profile that is another one for each seed.
-const Drawn = "drawn"
+// Names that stand for another profile with each seed. The run is the one that the seed has under the name that was drawn.
+const (
+	Drawn    = "drawn"    // among those of one broker
+	Clusters = "clusters" // among those of several
+)
 
 // profiles are the known ones. Crashes are on in most runs of each: what else breaks matters most where something is lost with it.
 var profiles = []Profile{
@@ -39,32 +45,38 @@ var profiles = []Profile{
 		{Boundary, 1, 8}, {Rot, 1, 16}, {SyncError, 1, 8}, {BootCrash, 1, 4}, {Stop, 1, 4}, {Slot, 1, 4}, {NoSpace, 1, 8}, {PutBack, 1, 8},
 		{Spoil, 1, 16}, {Shorten, 1, 16}, {Left, 1, 16},
 	}},
-	{Name: "quorum-calm", Cluster: true},
-	{Name: "quorum", Cluster: true, Families: []Chance{
+	{Name: "quorum-calm", Weight: 1, Cluster: true},
+	{Name: "quorum", Weight: 6, Cluster: true, Families: []Chance{
 		{Crash, 7, 8}, {Partition, 3, 4}, {PeerNet, 1, 2}, {Net, 1, 8}, {Clock, 1, 4}, {Pause, 1, 4}, {SlowDisk, 1, 4}, {Stop, 1, 4},
 		{Wipe, 1, 4}, {Swap, 1, 8},
 		{Leader, 1, 2}, {Promise, 1, 3},
 	}},
-	{Name: "quorum-all", Cluster: true, Families: []Chance{
+	{Name: "quorum-all", Weight: 8, Cluster: true, Families: []Chance{
 		{Crash, 7, 8}, {Partition, 1, 2}, {PeerNet, 1, 2}, {Net, 1, 4}, {Clock, 1, 4}, {Pause, 1, 4}, {SlowDisk, 1, 4}, {Stop, 1, 4},
 		{Wipe, 1, 4}, {Swap, 1, 8}, {Leader, 1, 4}, {Promise, 1, 4}, {BootCrash, 1, 4}, {ReadError, 1, 4}, {WriteError, 1, 4}, {SyncError, 1, 4},
 		{Slot, 1, 4}, {NoSpace, 1, 6}, {Boundary, 1, 8},
 	}},
-	{Name: "replicas-calm", Cluster: true, Replicated: true},
-	{Name: "replicas", Cluster: true, Replicated: true, Families: []Chance{
+	{Name: "replicas-calm", Weight: 1, Cluster: true, Replicated: true},
+	{Name: "replicas", Weight: 10, Cluster: true, Replicated: true, Families: []Chance{
 		{Crash, 3, 4}, {Replica, 3, 4}, {Partition, 1, 2}, {Blackout, 1, 2}, {Wipe, 1, 3}, {PeerNet, 1, 3}, {Pause, 1, 4}, {SlowDisk, 1, 4},
 		{Stop, 1, 4}, {Leader, 1, 4}, {Net, 1, 8}, {Clock, 1, 8}, {Swap, 1, 8},
 	}},
-	{Name: "replicas-all", Cluster: true, Replicated: true, Families: []Chance{
+	{Name: "replicas-all", Weight: 10, Cluster: true, Replicated: true, Families: []Chance{
 		{Crash, 3, 4}, {Replica, 1, 2}, {Partition, 1, 2}, {Blackout, 1, 3}, {Wipe, 1, 3}, {PeerNet, 1, 2}, {Pause, 1, 4}, {SlowDisk, 1, 4},
 		{Stop, 1, 4}, {Leader, 1, 4}, {Net, 1, 4}, {Clock, 1, 4}, {Swap, 1, 8}, {Promise, 1, 4}, {BootCrash, 1, 4}, {ReadError, 1, 4},
 		{WriteError, 1, 4}, {SyncError, 1, 4}, {Slot, 1, 4}, {NoSpace, 1, 6}, {Boundary, 1, 8}, {Decay, 1, 4},
 	}},
+	{Name: "replicas-rot", Weight: 1, Cluster: true, Replicated: true, Families: []Chance{
+		{Crash, 3, 4}, {Replica, 1, 4}, {Partition, 1, 4}, {SlowDisk, 1, 4}, {Decay, 1, 4}, {Rot, 1, 3}, {Spoil, 1, 3}, {Shorten, 1, 3}, {Left, 1, 4}, {PutBack, 1, 4},
+	}},
+	{Name: "replicas-bad-disk", Weight: 3, Cluster: true, Replicated: true, BadDisk: true, Families: []Chance{
+		{Crash, 1, 2}, {Replica, 1, 2}, {Partition, 1, 4}, {Blackout, 1, 4}, {SlowDisk, 1, 4}, {Creep, 1, 2}, {Rot, 1, 2}, {Spoil, 1, 2}, {Shorten, 1, 2}, {Left, 1, 4},
+	}},
 }
 
-// Profiles are the names of the profiles, the default first: it draws one of the others for each seed.
+// Profiles are the names of the profiles, the default first.
 func Profiles() []string {
-	names := []string{Drawn}
+	names := []string{Drawn, Clusters}
 	for i := range profiles {
 		names = append(names, profiles[i].Name)
 	}
@@ -73,8 +85,8 @@ func Profiles() []string {
 
 // ProfileOf finds a profile for a seed; the empty name is the default.
 func ProfileOf(seed uint64, name string) (Profile, bool) {
-	if name == "" || name == Drawn {
-		return drawn(seed), true
+	if name == "" || name == Drawn || name == Clusters {
+		return drawn(seed, name == Clusters), true
 	}
 	for i := range profiles {
 		if profiles[i].Name == name {
@@ -84,15 +96,16 @@ func ProfileOf(seed uint64, name string) (Profile, bool) {
 	return Profile{}, false
 }
 
-func drawn(seed uint64) Profile {
+func drawn(seed uint64, cluster bool) Profile {
+	among := slices.DeleteFunc(slices.Clone(profiles), func(p Profile) bool { return p.Cluster != cluster })
 	total := 0
-	for i := range profiles {
-		total += profiles[i].Weight
+	for _, p := range among {
+		total += p.Weight
 	}
 	at := NewRand(seed, StreamProfile, 0).Below(0, total)
-	for i := range profiles {
-		if at -= profiles[i].Weight; at < 0 {
-			return profiles[i]
+	for _, p := range among {
+		if at -= p.Weight; at < 0 {
+			return p
 		}
 	}
 	panic("fault: no profile has a weight")

@@ -55,6 +55,9 @@ const (
 	StreamMoves // of partitions
 	StreamRacks // of brokers and consumers
 	StreamDecay
+	StreamCreep
+	StreamBadDisk
+	StreamImplied // topics that are made on the way
 )
 
 // Rand is counter-based randomness: the n-th number of (seed, stream, entity) is a hash of all four. It has no state, so

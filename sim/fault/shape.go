@@ -51,12 +51,16 @@ func NewHeader(seed uint64, p Profile) Header {
 	if scrub := NewRand(seed, StreamScrub, 0).Seq(); scrub.OneIn(3) {
 		h.Store.ScrubPeriod = event.Time(scrub.LogBetween(5, 1000)) * event.Millisecond
 	}
+	h.Store.ScrubHeads, h.SessionIdle = true, 500*event.Millisecond
 	if p.Cluster {
-		assemble(&h, NewRand(seed, StreamQuorum, 0).Seq())
+		assemble(&h, &p, NewRand(seed, StreamQuorum, 0).Seq())
 	}
 	if p.Replicated {
 		replicate(&h, NewRand(seed, StreamCopies, 0).Seq())
 		spread(&h, NewRand(seed, StreamRacks, 0).Seq())
+	}
+	if p.BadDisk {
+		condemn(&h, NewRand(seed, StreamBadDisk, 0).Seq())
 	}
 	if p.On(seed, Decay) && p.Replicated {
 		h.Store.ScrubPeriod = event.Second // or nobody would know of what is not read

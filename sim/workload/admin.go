@@ -74,6 +74,9 @@ func (a *admin) pump(c *Client, m Moment) {
 	case DoReassign:
 		c.advance(m)
 		a.move(c, m, op)
+	case DoImplyTopic:
+		c.advance(m)
+		a.imply(c, m, op.Key)
 	case DoChangeVoters:
 		c.advance(m)
 		a.revote(c, m, op.Partition)

@@ -61,6 +61,9 @@ func Generate(h *fault.Header, size Size) []fault.Op {
 		replicate(h, ops)
 		ops = moves(h, ops)
 	}
+	if h.NodeCount() > 1 {
+		ops = implies(h, ops)
+	}
 	return ops
 }
 
@@ -213,6 +216,9 @@ var alterable = []struct {
 func (g *generator) alter() fault.Op {
 	c := &alterable[g.Below(len(alterable))]
 	op := g.later(fault.Op{Do: DoAlterConfig, Topic: -1, Key: c.broker, Value: fault.Pick(g.Seq, c.values...)})
+	if g.h.BadDisk != nil && c.key == "min.insync.replicas" {
+		op.Value = max(op.Value, "2") // one disk is never enough
+	}
 	if t := g.Below(len(g.h.Topics)); !g.h.Topics[t].Doomed && !g.OneIn(3) {
 		op.Topic, op.Key = t, c.key
 	}

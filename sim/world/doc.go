@@ -42,5 +42,5 @@
 // Everything random is a hash of the plan's seed and of what it is drawn for. A run reads no clock, no environment and
 // iterates over no map: the same plan gives the same digest, always.
 //
-// Start reading at world.go, then phase.go, node.go, cell.go and step.go; quorum.go, replicas.go, way.go and cut.go are what clusters have besides.
+// Start reading at world.go, then phase.go, node.go, cell.go and step.go; quorum.go, replicas.go, baddisk.go, way.go and cut.go are what clusters have besides.
 package world

@@ -30,7 +30,7 @@ func Generate(seed uint64, profile string) (*fault.Plan, error) {
 		workload.Bound(&plan.Header, plan.Ops)
 	}
 	plan.Faults = fault.Faults(&plan.Header, p, want)
-	plan.Header.Label = fault.Label(plan.Faults)
+	plan.Header.Label = fault.Label(&plan.Header, plan.Faults)
 	return plan, nil
 }
 

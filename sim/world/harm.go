@@ -46,7 +46,7 @@ func (h *Harm) LacksLog(tp event.TP) bool {
 
 // HarmedAt reports whether the log of a partition may be called damaged, and some harm was done at the node.
 func (w *World) HarmedAt(node int, tp event.TP) bool {
-	return w.nodes[node].lacks && w.Harm().LacksLog(tp)
+	return w.nodes[node].lacks && w.harm.LacksLog(tp)
 }
 
 // MayEnd reports whether a broker may end itself over the damage.

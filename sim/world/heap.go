@@ -8,13 +8,11 @@ import (
 // heap is the memory of one process: what was released is handed out again, and is noise in between. Whoever looks at
 // memory that is not his shows noise to a client, whoever counts on zeros writes noise to the disk.
 type heap struct {
-	free map[int][][]byte // by size; only looked up
+	free map[int][][]byte // by size, shared by all processes of a world; only looked up
 	live int              // buffers that are handed out
 }
 
 const noise = 0xdb
-
-func newHeap() *heap { return &heap{free: map[int][][]byte{}} }
 
 func (h *heap) alloc(size int) *event.Buffer {
 	h.live++

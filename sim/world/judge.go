@@ -33,7 +33,7 @@ func (w *World) judgeReply(n *node, t event.Ticket, request, reply event.Body) {
 			continue
 		}
 		bytes := p.Batch[stamped:]
-		if !w.held(n.disk, bytes) {
+		if !n.ruined() && !w.held(n.disk, bytes) {
 			w.Fail("O9", fmt.Sprintf("%s acknowledges %s/%d at offset %d, and a power cut may lose it",
 				t, p.Name, p.Partition, a.BaseOffset))
 		}
@@ -73,7 +73,7 @@ func (w *World) copies(n *node, p *metadata.Partition, bytes []byte, enough int)
 		if copies >= enough {
 			break
 		}
-		if other := w.nodes[id]; other != n && !slices.Contains(replicas[:i], id) && (other.wiped || w.held(other.own(), bytes)) {
+		if other := w.nodes[id]; other != n && !slices.Contains(replicas[:i], id) && (other.wiped || other.ruined() || w.held(other.own(), bytes)) {
 			copies++
 		}
 	}

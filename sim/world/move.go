@@ -22,8 +22,9 @@ func (n *node) shards() int { return n.w.plan.Header.CellsOf(n.life) }
 // Shards is how many shards, and so cells, the process of a node has.
 func (w *World) Shards(node int) int { return w.nodes[node].shards() }
 
-// begin makes what the process runs next: a change of the number of shards as long as one is due, then the broker.
-func (n *node) begin() error {
+// begin makes what the process runs next: a change of the number of shards as long as one is due, then the broker. It reports whether the
+// plan's configuration was taken.
+func (n *node) begin(home store.Hard) bool {
 	life := rand.Mix2(uint64(n.id), uint64(n.life))
 	draw := n.begun
 	if draw > 0 {
@@ -32,35 +33,36 @@ func (n *node) begin() error {
 	seed := fault.NewRand(n.w.plan.Header.Seed, fault.StreamIdentity, life).At(draw)
 	n.begun++
 	n.move, n.cells = nil, nil
-	if hard := HomeSays(n.disk); broker.MoveDue(hard, n.shards()) {
-		m, err := broker.NewMove(n.config(seed, false), hard)
+	if broker.MoveDue(home, n.shards()) {
+		m, err := broker.NewMove(n.config(seed, false), home)
 		if err != nil {
-			return err
+			n.w.Fail("configuration", err.Error())
+			return false
 		}
 		n.move, n.cells = m, []*cell{newCell(n, 0, 1, m, life)}
-		return nil
+		return true
 	}
-	n.checkLives()
+	n.checkLives(&home)
 	b, err := broker.New(n.config(seed, true))
 	if err != nil {
-		return err
+		n.w.Fail("configuration", err.Error())
+		return false
 	}
 	n.broker = b
 	for i, c := range b.Cells() {
 		n.cells = append(n.cells, newCell(n, i, len(b.Cells()), c, life))
 	}
-	return nil
+	return true
 }
 
 // checkLives holds the directory to what a shell refuses before it starts a broker: no crash makes a shard look like an older copy.
-func (n *node) checkLives() {
-	if n.displaced != nil || n.w.plan.Header.Label == fault.LabelDetect {
+func (n *node) checkLives(home *store.Hard) {
+	if n.displaced != nil || n.ruined() || n.w.plan.Header.Label == fault.LabelDetect {
 		return // a hard state is an older copy, or may be gone
 	}
-	home := HomeSays(n.disk)
 	for i := range n.shards() {
 		shard := store.Examine(smallFiles(n.disk, event.Machine{Role: event.RoleShard, Index: uint8(i)}))
-		if why := broker.OlderShard(&home, &shard.Hard, i); why != "" && shard.Refusal == nil {
+		if why := broker.OlderShard(home, &shard.Hard, i); why != "" && shard.Refusal == nil {
 			n.w.Fail("O33", why)
 		}
 	}
@@ -78,9 +80,7 @@ func (n *node) moved() {
 		w.Fail("O21", fmt.Sprintf("%d operations are under way behind a change of the number of shards", left))
 		return
 	}
-	if err := n.begin(); err != nil {
-		w.Fail("configuration", err.Error())
-		return
+	if n.begin(HomeSays(n.disk)) {
+		n.start()
 	}
-	n.start()
 }

@@ -88,27 +88,26 @@ func (n *node) boot() {
 	n.failing = map[event.IOID]failure{}
 	n.stopping, n.noSpace, n.frozen, n.unflushed, n.flushes = false, false, false, false, nil
 	n.asleep = 0
-	n.heap = newHeap()
+	n.heap = &heap{free: w.free}
 	n.api = api.New(api.Config{})
 	if len(w.nodes) > 1 {
 		n.peers = api.NewForBrokers(api.Config{})
 	}
 	n.move, n.begun = nil, 0
-	if err := n.begin(); err != nil {
-		w.Fail("configuration", err.Error())
+	said := HomeSays(n.disk)
+	if !n.begin(said) {
 		return
 	}
 	w.trace.Note(w.event, w.now, n.id, n.life, "boot", uint64(n.life), 0, nil)
 	if w.hooks.OnBoot != nil {
 		w.hooks.OnBoot(w, n.id)
 	}
-	said := HomeSays(n.disk)
+	fired := w.watch.Fired()
 	if n.pass(fault.Passing{Point: fault.AtBoot}) {
 		return
 	}
-	if now := HomeSays(n.disk); now.Shards != said.Shards || now.Moving != said.Moving { // what strikes at a boot was there before the shell looked
-		if err := n.begin(); err != nil {
-			w.Fail("configuration", err.Error())
+	if w.watch.Fired() > fired { // what strikes at a boot was there before the shell looked
+		if now := HomeSays(n.disk); (now.Shards != said.Shards || now.Moving != said.Moving) && !n.begin(now) {
 			return
 		}
 	}
@@ -137,6 +136,7 @@ func (n *node) config(seed uint64, looks bool) broker.Config {
 	} else {
 		c.Configs = append(c.Configs, event.ConfigEntry{Key: retentionCheck, Value: strconv.Itoa(math.MaxInt64)}) // never
 	}
+	c.SessionIdle = cmp.Or(n.w.plan.Header.SessionIdle, c.SessionIdle)
 	c.SetShards(n.shards(), rand.New(rand.Mix2(seed, rand.Label("shards"))))
 	k := n.w.plan.Header.Store
 	for _, s := range append(slicesOf(c.Shards), &c.Home) {
@@ -145,6 +145,7 @@ func (n *node) config(seed uint64, looks bool) broker.Config {
 		s.DirectBytes, s.DirectWrites = k.DirectBytes, k.DirectWrites
 		s.Writing = min(cmp.Or(k.Writing, k.InFlight), k.InFlight)
 		s.TailBytes, s.SegmentBytes, s.IndexInterval, s.MaxReadBytes = k.TailBytes, k.SegmentBytes, k.IndexInterval, k.MaxReadBytes
+		s.ScrubSparesHeads = !k.ScrubHeads
 		s.Alloc = n.heap.alloc
 		s.DiskReserve = n.w.reserve
 	}
@@ -201,25 +202,25 @@ func (n *node) ioDone(life uint64, io event.IOID) {
 	if !n.up || uint64(n.life) != life {
 		return
 	}
-	var ev event.Event
+	ev := &n.w.done
 	if x, ok := n.failing[io]; ok {
-		n.fail(io, x, &ev)
+		n.fail(io, x, ev)
 	} else {
-		n.disk.Complete(io, &ev)
+		n.disk.Complete(io, ev)
 	}
 	n.noSpace = n.noSpace || ev.Status == event.StatusNoSpace
 	op, durable := n.disk.Last()
 	if n.w.hooks.OnComplete != nil {
-		n.w.hooks.OnComplete(n.w, n.id, &ev)
+		n.w.hooks.OnComplete(n.w, n.id, ev)
 	}
 	if n.pass(fault.Passing{Point: fault.AtCompleted, Op: op, Durable: durable}) {
 		return
 	}
 	if n.move != nil {
-		n.cells[0].push(ev)
+		n.cells[0].push(*ev)
 		return
 	}
-	n.cells[broker.CellOf(io.Machine())].push(ev)
+	n.cells[broker.CellOf(io.Machine())].push(*ev)
 }
 
 // end stops the process: by a crash, or because it halted. The network is told in the way of such an end.

@@ -45,7 +45,7 @@ func (w *World) copied() (records int64) {
 }
 
 // behind names a replicated partition that is not as it will be when nothing is wrong: led, and all that its leader has is committed, and on the disk
-// of each replica whose node has not lost one. "" if there is none.
+// of each replica, also of one that began with an empty disk. "" if there is none.
 func (w *World) behind() string {
 	if !w.plan.Header.Replicated() {
 		return ""
@@ -55,6 +55,9 @@ func (w *World) behind() string {
 		return "node 0 has no metadata"
 	}
 	for _, n := range w.nodes {
+		if n.unsearched() {
+			return fmt.Sprintf("node %d has not read all of its bad disk", n.id)
+		}
 		if file := n.rotten(); file != "" {
 			return fmt.Sprintf("%s is rotten at node %d", file, n.id)
 		}
@@ -93,9 +96,7 @@ func (w *World) lags(t *metadata.Topic, p *metadata.Partition) string {
 	}
 	for _, n := range p.Replicas {
 		follower, ok := w.Replica(n, tp)
-		switch {
-		case ok && slices.Contains(p.ISR, n) && follower.Log.Flushed() >= leader.Log.End():
-		case !w.Wiped(int(n)):
+		if !ok || !slices.Contains(p.ISR, n) || follower.Log.Flushed() < leader.Log.End() {
 			return fmt.Sprintf("is not in sync at node %d", n)
 		}
 	}

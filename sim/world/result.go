@@ -53,6 +53,7 @@ const (
 	ExcuseNamed     = "named"      // a partition is called damaged, and what it lacks is not asked for
 	ExcuseAll       = "all-named"  // every partition is: such a run shows little
 	ExcuseWiped     = "wiped"      // a partition went with the disk of its only replica
+	ExcuseReplaced  = "replaced"   // a broker ended itself over its bad disk, and got an empty one; nothing may be missing for that
 	ExcuseAnew      = "made-anew"  // a deleted topic may exist again, and what its clients saw may be of either
 )
 

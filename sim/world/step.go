@@ -185,6 +185,10 @@ func (n *node) halt(e *event.Effect) {
 			return
 		}
 	}
+	if n.ruined() && w.harm.MayEnd() {
+		n.replaceDisk()
+		return
+	}
 	if w.Harm().MayEnd() {
 		w.result.excuse(ExcuseEnded)
 		w.result.Ended = e.Halt.String() + ": " + e.Text

@@ -64,7 +64,9 @@ type World struct {
 	gaveUp  map[event.TP]bool // of which an operator gave up records; nil as long as nobody looked for them
 
 	buf    event.Buf
-	bytes  []byte // scratch of receipts
+	bytes  []byte           // scratch of receipts
+	done   event.Event      // scratch of completions
+	free   map[int][][]byte // of heaps
 	result Result
 	failed bool
 	seen   map[string]bool // probes; only looked up
@@ -81,7 +83,7 @@ func Run(plan *fault.Plan, opt Options) *Result {
 func newWorld(plan *fault.Plan, opt Options) *World {
 	h := &plan.Header
 	w := &World{
-		plan: plan, hooks: opt.Hooks, watch: fault.NewWatch(plan.Faults), seen: map[string]bool{},
+		plan: plan, hooks: opt.Hooks, watch: fault.NewWatch(plan.Faults), seen: map[string]bool{}, free: map[int][][]byte{},
 		net:  netsim.Config{Seed: h.Seed, Delay: netsim.Delay{Min: h.Net.Min, Tail: h.Net.Tail}, Room: h.Net.Room, Split: h.Net.Split},
 		ties: fault.NewRand(h.Seed, fault.StreamTieBreak, 0),
 	}
