@@ -28,17 +28,15 @@ race: ## run tests under the race detector; what runs in one thread by its laws 
 	$(GO) test -race -short ./sim/sweep $$($(GO) list ./... | grep -Ev '/(core|sim|linearizability)(/|$$)|/server/(badinput|clustertest|crashtest|damage|diskfull|powercut|torture)$$')
 	$(GO) test -tags invariants -short ./core/... ./sim/...
 
-lint: ## vet, formatting and golangci-lint
+lint: ## formatting and golangci-lint, which has vet
 	@test -z "$$(gofmt -l .)" || { echo "gofmt would change:"; gofmt -l .; exit 1; }
-	$(GO) vet ./...
-	$(GO) vet -tags canary ./...
 	golangci-lint run
-	golangci-lint run --build-tags canary
+	golangci-lint run --build-tags canary $$(grep -rl --include='*.go' '^//go:build canary' . | xargs -n 1 dirname | sort -u)
 
 fmt: ## format all Go files
 	gofmt -w .
 
-sim: build ## sweep simulated worlds: SEEDS=1-1000, PROFILE=quorum for clusters
+sim: build ## sweep simulated worlds: SEEDS=1-1000, PROFILE=clusters for several brokers
 	$(BIN) sim sweep --seeds $(SEEDS) $(if $(PROFILE),--profile $(PROFILE))
 
 canary: ## plant known bugs, one at a time: tests and simulator must find each, and nothing in VARIANTS=500 seeds of each way that is right
