@@ -24,6 +24,12 @@ func (s *Store) recovered(rec *journal.Recovery, out *event.Buf) {
 			s.hard.durable.Generation, m.seq, m.generation), out)
 		return
 	}
+	// A checkpoint that a power cut took leaves its number to the one that ends the recovery: only the frames tell a copy of the first from the second.
+	if m, first := o.verdict.image, o.verdict.hard.Super.First; m != nil && m.seq < first {
+		s.refuse(event.HaltRefused, fmt.Sprintf("its checkpoint ends before frame %d, and its journal begins with frame %d: the checkpoint is an older copy. "+
+			"Put back the one that belongs to this journal", m.seq, first), out)
+		return
+	}
 	if o.verdict.older {
 		out.Hit("store/older-checkpoint")
 	}
