@@ -77,8 +77,11 @@ func (w *World) lags(t *metadata.Topic, p *metadata.Partition) string {
 	if p.Leader == metadata.NoLeader && w.gaveUp[tp] {
 		return "is led by nobody, though an operator gave up what is lost"
 	}
-	if len(p.Replicas) == 1 || w.Harm().LacksLog(tp) { // what is damaged at one node is not repaired by the others
+	if len(p.Replicas) == 1 {
 		return ""
+	}
+	if w.Harm().LacksLog(tp) { // it may be beyond repair
+		return w.unsure(tp, p)
 	}
 	if p.Leader == metadata.NoLeader {
 		if w.MayLose(t, p) {
@@ -99,6 +102,22 @@ func (w *World) lags(t *metadata.Topic, p *metadata.Partition) string {
 		if !ok || !slices.Contains(p.ISR, n) || follower.Log.Flushed() < leader.Log.End() {
 			return fmt.Sprintf("is not in sync at node %d", n)
 		}
+	}
+	return ""
+}
+
+// unsure is lags for a partition that was harmed. Where no replica knows of that, its leader comes to know what was committed before it led.
+func (w *World) unsure(tp event.TP, p *metadata.Partition) string {
+	knows := func(n event.NodeID) bool {
+		held, ok := w.Replica(n, tp)
+		return !ok || len(held.Damage) > 0
+	}
+	if w.phase != phaseMeet || p.Leader == metadata.NoLeader || slices.ContainsFunc(p.Replicas, knows) {
+		return ""
+	}
+	leader, _ := w.Replica(p.Leader, tp)
+	if _, code := leader.Replica.Latest(); code != event.CodeNone {
+		return fmt.Sprintf("is led by node %d, who does not know what is committed", p.Leader)
 	}
 	return ""
 }
