@@ -348,8 +348,36 @@ func TestJournal_ControlEntriesSpendTheReserveOnDemand(t *testing.T) {
 	b.j.OnTick(b.j.NextDeadline(), &b.out)
 	b.endTurn()
 	b.finishAll()
-	if b.j.Durable() != held+2 || b.j.staged() {
+	if b.j.Durable() != held+2 || len(b.j.open.entries) > 0 {
 		t.Fatalf("durable below %d: the held frame did not serve as a seal", b.j.Durable())
+	}
+}
+
+// However long a checkpoint takes, and control entries trickle in between seals, the frame that the next one waits for has a place.
+func TestJournal_SealsDoNotSpendTheReserve(t *testing.T) {
+	cfg := small()
+	cfg.Reserve = 4 * event.BlockSize
+	b := begin(t, cfg)
+	b.finishAll()
+	for b.j.Room() > 0 {
+		b.j.Stage(Entry{Kind: EntryAppend}, make([]byte, b.j.Room()))
+		b.endTurn()
+		b.finishAll()
+	}
+	var last uint64
+	for range 10 {
+		last, _, _ = b.j.Stage(Entry{Kind: EntryHighWater})
+		b.j.OnTick(b.j.sealAt, &b.out)
+		b.endTurn()
+		b.finishAll()
+	}
+	if b.j.content > b.j.claimed {
+		t.Errorf("frames below %d count, and those below %d are sealed", b.j.content, b.j.claimed)
+	}
+	b.j.Demand(last, 0, &b.out)
+	b.endTurn()
+	if b.finishAll(); b.j.Durable() <= last {
+		t.Errorf("frame %d was demanded, and those below %d are durable", last, b.j.Durable())
 	}
 }
 

@@ -175,9 +175,21 @@ func (j *Journal) OnTick(now event.Time, out *event.Buf) {
 		}
 		j.demanded = max(j.demanded, j.submitted+1)
 		j.EndTurn(now, out)
+		j.spareReserve(out)
 		return
 	}
 	j.work(now, out)
+}
+
+// spareReserve ends a chain of frames that seal each other. One that was held back needs a seal in its turn, and takes along what has come by then: a trickle
+// of control entries would spend, frame by frame, the place of the one that the next checkpoint waits for (J6). So once half of the reserve is gone, the next
+// frame is a seal and nothing else.
+func (j *Journal) spareReserve(out *event.Buf) {
+	if j.content == j.submitted && !j.staged() && j.ring.space() <= j.cfg.Reserve/2 {
+		out.Hit("journal/reserve-spared")
+		j.Stage(Entry{Kind: EntrySeal})
+		j.close()
+	}
 }
 
 // NextDeadline is when the next tick is due.

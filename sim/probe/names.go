@@ -47,6 +47,7 @@ var Names = []string{
 	"journal/prepare-failed",
 	"journal/read-again",
 	"journal/read-halved",
+	"journal/reserve-spared",
 	"journal/reserve-spent",
 	"journal/sealed",
 	"journal/torn-tail",
