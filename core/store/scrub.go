@@ -111,7 +111,7 @@ func (s *Store) scrubOn(out *event.Buf) {
 	}
 	if x.walk == nil {
 		if p, f := s.scrubNext(out); f != nil && f.inFile() && p.segment(f).End <= p.intact() {
-			s.scrubSegment(p, f, false)
+			s.scrubSegment(p, f, 0, false)
 		}
 		return
 	}
@@ -160,12 +160,12 @@ func (s *Store) scrubAhead() (*Partition, *segfile) {
 	return s.parts[i], s.parts[i].files[0]
 }
 
-// scrubSegment begins a walk over the segment of f, as it is now. judges: from mark to mark, because something was wrong, or because
+// scrubSegment begins a walk over the segment of f, as it is now, from byte pos on. judges: from mark to mark, because something was wrong, or because
 // nobody knows the sum.
-func (s *Store) scrubSegment(p *Partition, f *segfile, judges bool) {
+func (s *Store) scrubSegment(p *Partition, f *segfile, pos int64, judges bool) {
 	x := &s.scrub
-	w := s.newWalk(p, f.base, 0)
-	end, sum, pos, sound := f.size, p.segment(f).SumAt(f.size), int64(0), true
+	w := s.newWalk(p, f.base, pos)
+	end, sum, sound := f.size, p.segment(f).SumAt(f.size), true
 	to := p.segment(f).End
 	judges = judges || sum == 0
 	w.only, w.disk, w.scans, w.skims = true, end, !judges, !judges
@@ -195,7 +195,7 @@ func (s *Store) scrubSegment(p *Partition, f *segfile, judges bool) {
 			s.scrubHead(p, f, out)
 		case !judges:
 			out.Hit("store/scrub-doubted")
-			s.scrubSegment(p, f, true)
+			s.scrubAgain(p, f, out)
 		default:
 			out.Hit("store/scrub-found")
 			x.walk = nil
@@ -203,6 +203,25 @@ func (s *Store) scrubSegment(p *Partition, f *segfile, judges bool) {
 		}
 	}
 	x.walk = w
+}
+
+// scrubAgain has a segment judged that was doubted, from where a reader would begin: what has become of deleted records before that is nobody's damage.
+func (s *Store) scrubAgain(p *Partition, f *segfile, out *event.Buf) {
+	x, start := &s.scrub, p.log.Start()
+	if start <= f.base {
+		s.scrubSegment(p, f, 0, true)
+		return
+	}
+	if x.walk = nil; start >= p.log.End() {
+		return
+	}
+	out.Hit("store/scrub-skipped-deleted")
+	x.flying = true
+	s.locate(p, start, func(base, pos int64, why string, _ *event.Buf) {
+		if x.flying = false; why == walkEnded && p.file(base) == f && f.inFile() {
+			s.scrubSegment(p, f, pos, true)
+		}
+	}, out)
 }
 
 // Scrubbed is what a segment began with when all of that was found to be on the disk as it was written.

@@ -287,3 +287,21 @@ func TestScrub_MendsTheLastBlockFromMemory(t *testing.T) {
 		w.verify()
 	}
 }
+
+// Zeros among deleted records hide where the next batch begins. No reader comes that way: the log is whole, and rot in what it has is still found.
+func TestScrub_BeginsWhereReadersDo(t *testing.T) {
+	w := scrubbed(t, harms()["zeros"])
+	w.store.cfg.ScrubPeriod = 0
+	p := w.store.Get(testTP(0))
+	batches := w.model()[p.tp].batches
+	w.trimTo(batches[200].BaseOffset())
+	w.store.cfg.ScrubPeriod = event.Second
+	w.round()
+	if w.round(); len(p.Damaged()) > 0 {
+		t.Fatalf("%+v", p.Damaged())
+	}
+	w.touch(segmentOf(0), rot(250*512+200, 250*512+201))
+	if w.round(); len(p.Damaged()) != 1 || p.Damaged()[0].From != batches[250].BaseOffset() {
+		t.Errorf("%+v, batch %d is rotten", p.Damaged(), batches[250].BaseOffset())
+	}
+}

@@ -167,6 +167,7 @@ var Names = []string{
 	"store/scrub-doubted",
 	"store/scrub-ended-a-round",
 	"store/scrub-found",
+	"store/scrub-skipped-deleted",
 	"store/segment-missing",
 	"store/segment-reserved",
 	"store/shed",
