@@ -83,11 +83,19 @@ func directoryOf(payload []byte) event.UUID {
 	return f.uuid()
 }
 
-// generationOf is the generation of the image in a payload.
-func generationOf(payload []byte) uint64 {
+// edition tells the images of a directory apart. Two may have one generation: one that a power cut took before anybody was told of it, and the one that ended
+// the recovery, which covers more frames.
+type edition struct{ generation, seq uint64 }
+
+// editionOf is that of the image in a payload.
+func editionOf(payload []byte) edition {
 	f := fields{p: payload}
 	f.uuid()
-	return f.uint64()
+	return edition{f.uint64(), f.uint64()}
+}
+
+func (e edition) newer(than edition) bool {
+	return e.generation > than.generation || e.generation == than.generation && e.seq > than.seq
 }
 
 // decodeImage reads an image in its envelope.

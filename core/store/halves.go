@@ -82,11 +82,12 @@ func imageOf(settings log.Settings, halves [2]half) (c copyOf) {
 		if err == nil && errSecond == nil {
 			return copyOf{image: first, other: second, lacks: [2]error{nil, strange(second)}}
 		}
-	case a == nil, b != nil && generationOf(b) > generationOf(a):
+	case a == nil, b != nil && editionOf(b).newer(editionOf(a)):
 		newest = 1
 	}
 	if other := 1 - newest; a != nil && b != nil && !bytes.Equal(a, b) {
-		c.lacks[other] = fmt.Errorf("it has generation %d, and the other half %d", generationOf(payloads[other]), generationOf(payloads[newest]))
+		old, now := editionOf(payloads[other]), editionOf(payloads[newest])
+		c.lacks[other] = fmt.Errorf("it has generation %d at frame %d, and the other half %d at %d", old.generation, old.seq, now.generation, now.seq)
 	} else if len(halves[1].data) == 0 && halves[1].err == nil && formatOf(halves[0].data) < twiceSince {
 		c.lacks[1] = nil // in one block
 	}
