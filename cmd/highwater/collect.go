@@ -21,7 +21,7 @@ func collectForServer() {
 const worldRoom = 192 << 20
 
 // ballast is never touched, and so takes no memory. The collector counts it as alive, and lets the heap grow by as much.
-var ballast []byte
+var ballast []byte //nolint:unused // only the collector looks at it
 
 // collectForWorlds gives simulated worlds one stretch of memory to use again and again, unless the environment says otherwise. Nothing lives between
 // two worlds: left alone, the runtime returns their pages to the kernel, and the next world has to get them back, one fault for each.
