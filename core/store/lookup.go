@@ -76,7 +76,7 @@ func (l *lookup) next(out *event.Buf) {
 	g := l.p.segment(f)
 	want := l.ts
 	if l.max {
-		if want = g.MaxTimestamp; want < l.best || want == l.best && l.found.BaseOffset() < base {
+		if want = g.MaxTimestamp; !l.beatsBest(want, base) {
 			l.next(out)
 			return
 		}
@@ -93,6 +93,12 @@ func (l *lookup) next(out *event.Buf) {
 		}
 		l.walk(f, want, out)
 	}, out)
+}
+
+// beatsBest reports whether timestamp ts at offset is a better maximum than the best so far. Ties go to the lower
+// offset. A batch without a timestamp (-1) never wins.
+func (l *lookup) beatsBest(ts, offset int64) bool {
+	return ts > l.best || ts == l.best && l.found != nil && offset <= l.found.BaseOffset()
 }
 
 // walk looks for want in the segment of f, from the floor that its time index gives.
@@ -118,7 +124,7 @@ func (l *lookup) from(base, pos, want int64, out *event.Buf) {
 			}
 			return true
 		}
-		if ts := b.MaxTimestamp(); l.max && (ts > l.best || ts == l.best && b.BaseOffset() < l.found.BaseOffset()) || !l.max && ts >= want {
+		if ts := b.MaxTimestamp(); l.max && l.beatsBest(ts, b.BaseOffset()) || !l.max && ts >= want {
 			l.best, l.found = ts, slices.Clone(b) // the original may go before the answer is read
 			hit = ts >= want
 		}
