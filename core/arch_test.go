@@ -27,9 +27,9 @@ type row struct {
 // policy is the architecture. A change here is a decision, not a repair: it belongs into an ADR.
 var policy = []row{
 	{"core", "", "", "the map of the core holds no code"},
-	{"core/event core/invariant core/rand core/wire", "", "", "words, laws, dice and primitives stand on nothing"},
-	{"core/fuzz core/golden", "", "", "a law for all decoders, and a way to compare with files, stand on nothing"},
-	{"core/memdisk", "core/event", "", "a disk for tests knows effects"},
+	{"core/event core/invariant core/mutant core/rand core/wire", "", "", "words, laws, dice and primitives stand on nothing"},
+	{"core/coretest/fuzz core/coretest/golden", "", "", "a law for all decoders, and a way to compare with files, stand on nothing"},
+	{"core/coretest/memdisk", "core/event", "", "a disk for tests knows effects"},
 	{"core/record", "core/event core/invariant", "github.com/klauspost/crc32", "a batch knows nothing of logs"},
 	{"core/quorum core/timer", "core/event core/invariant", "", "pure arithmetic over the words of the core"},
 	{"core/log core/journal core/producer core/wait", "core/event core/invariant core/record core/timer", "",
@@ -50,7 +50,7 @@ var policy = []row{
 	{"core/controller core/lifecycle core/group core/txn",
 		"core/event core/invariant core/record core/timer core/log core/producer core/quorum core/wait core/rand " +
 			"core/wire core/metadata", "", "they decide on the image; group and txn meet in broker"},
-	{"core/front", "core/event core/invariant core/timer core/wait core/metadata", "",
+	{"core/router", "core/event core/invariant core/timer core/wait core/metadata", "",
 		"a front owns requests, not partitions: it talks to shards by messages only"},
 	{"core/shard",
 		"core/event core/invariant core/record core/timer core/log core/store core/replica core/producer core/quorum " +
@@ -68,11 +68,11 @@ var policy = []row{
 		"github.com/twmb/franz-go/pkg/kmsg github.com/klauspost/compress github.com/pierrec/lz4/v4",
 		"wire to event and back: pure, also run by the simulator"},
 	{"io_uring/*", "core/event core/invariant io_uring/*", "golang.org/x/sys", "a disk loop knows effects, not decisions"},
-	{"server/device", "server/files", "golang.org/x/sys github.com/hanwen/go-fuse",
+	{"server/systest/harness/device", "server/files", "golang.org/x/sys github.com/hanwen/go-fuse",
 		"a block device for tests: it knows files, and nobody who is shipped knows it"},
-	{"server/ledger", "", "github.com/twmb/franz-go",
+	{"server/systest/harness/ledger", "", "github.com/twmb/franz-go",
 		"clients that count, for tests: they know the protocol, and nothing of the broker"},
-	{"server/torture", "core/record linearizability/* server/damage server/device server/ledger server/process", "github.com/twmb/franz-go",
+	{"server/systest/torture", "core/record linearizability/* server/systest/damage server/systest/harness/device server/systest/harness/ledger server/systest/harness/process", "github.com/twmb/franz-go",
 		"clients that write down what they see, and brokers that are hurt, for tests: they know how a record is written, and no broker from inside"},
 	{"server/health", "", "", "a probe's answer knows nothing of what is probed"},
 	{"server/http", "server/health", "", "a listener knows pages, not who fills them"},
@@ -84,7 +84,7 @@ var policy = []row{
 	{"linearizability/*", "core/event linearizability/*", "github.com/anishathalye/porcupine",
 		"a judge shares no code with what it judges"},
 	{"sim/conform",
-		"core/* net/* server/api server/config server/device server/files server/posix server/diskloop io_uring/* linearizability/* sim/*",
+		"core/* net/* server/api server/config server/systest/harness/device server/files server/posix server/diskloop io_uring/* linearizability/* sim/*",
 		"golang.org/x/sys",
 		"one suite, three disks: the one place where real loops and the simulated disk meet"},
 	{"sim/*", "core/* net/* server/api linearizability/* sim/*", "github.com/twmb/franz-go/pkg/kmsg pgregory.net/rapid",
@@ -101,8 +101,8 @@ type ban struct{ from, to, why string }
 var never = []ban{
 	{"core/*", "net/* server/* sim/* io_uring/* cmd/* linearizability/*", "the core knows nothing of what runs it"},
 	{"server/*", "sim/*", "what is shipped holds no simulator"},
-	{"core/* net/* cmd/* linearizability/* server/api server/config server/files server/posix server/shard",
-		"server/device server/ledger server/process", "what is shipped holds no rig of a test"},
+	{"core/* net/* cmd/* linearizability/* server/api server/config server/files server/posix server/node",
+		"server/systest/harness/device server/systest/harness/ledger server/systest/harness/process", "what is shipped holds no rig of a test"},
 	{"net/* io_uring/*", "sim/* server/*", "the edge is below server and simulator"},
 	{"core/replica", "core/raft", "they meet in broker"},
 	{"core/raft", "core/replica", "they meet in broker"},
@@ -112,17 +112,17 @@ var never = []ban{
 }
 
 // testsOnly are packages that every test may import, and nothing else.
-const testsOnly = "core/fuzz core/golden core/memdisk"
+const testsOnly = "core/coretest/fuzz core/coretest/golden core/coretest/memdisk"
 
 // pureStd is the part of the standard library that computes and nothing else: all that the core may import from it.
 const pureStd = "bytes cmp encoding/binary encoding/hex errors fmt iter maps math math/bits slices sort strconv strings"
 
 // moreStd is what single packages may import besides, and why.
 var moreStd = map[string]struct{ packages, why string }{
-	"core/fuzz":     {"runtime runtime/metrics", "it measures memory, in tests alone"},
-	"core/golden":   {"flag os path/filepath testing", "it reads testdata, in tests alone"},
-	"core/record":   {"unsafe", "views of batches"},
-	"core/metadata": {"encoding/base64", "topic ids are shown to people as Kafka shows them"},
+	"core/coretest/fuzz":   {"runtime runtime/metrics", "it measures memory, in tests alone"},
+	"core/coretest/golden": {"flag os path/filepath testing", "it reads testdata, in tests alone"},
+	"core/record":          {"unsafe", "views of batches"},
+	"core/metadata":        {"encoding/base64", "topic ids are shown to people as Kafka shows them"},
 }
 
 // testModules may be imported by every test.
@@ -176,7 +176,7 @@ func offence(pkg, target string, test bool) string {
 	first, _, _ := strings.Cut(target, "/")
 	switch inCore := matches("core core/*", pkg); {
 	case ours:
-		if to == pkg || matches(r.project, to) || test && inCore {
+		if to == pkg || matches(r.project, to) || inCore && (test || to == "core/mutant") {
 			return ""
 		}
 	case strings.Contains(first, "."):
@@ -240,16 +240,16 @@ func TestArchitecture_FindsPlantedOffences(t *testing.T) {
 	}{
 		{"core/log", module + "core/store", false, "not in its row"},
 		{"core/store", module + "core/replica", false, "not in its row"},
-		{"core/front", module + "core/shard", false, "not in its row"},
+		{"core/router", module + "core/shard", false, "not in its row"},
 		{"core/event", module + "core/invariant", false, "not in its row"},
 		{"core/shard", module + "net/conn", false, "never"},
 		{"core/store", module + "sim/disk", true, "never"},
 		{"core/raft", module + "core/replica", true, "never"},
-		{"server/shard", module + "sim/world", true, "never"},
+		{"server/node", module + "sim/world", true, "never"},
 		{"net/conn", module + "server/api", false, "never"},
-		{"sim/world", module + "server/shard", false, "not in its row"},
+		{"sim/world", module + "server/node", false, "not in its row"},
 		{"linearizability/check", module + "core/store", false, "not in its row"},
-		{"sim/check", module + "server/shard", false, "not in its row"},
+		{"sim/check", module + "server/node", false, "not in its row"},
 		{"docs", module + "core/event", true, "not in its row"},
 		{"docs", "github.com/spf13/cobra", true, "not in its row"},
 		{"core/log", "time", false, "only what computes"},
@@ -259,7 +259,7 @@ func TestArchitecture_FindsPlantedOffences(t *testing.T) {
 		{"core/log", "pgregory.net/rapid", false, "not in its row"},
 		{"net/conn", "github.com/spf13/cobra", true, "not in its row"},
 		{"tools/x", "fmt", false, "no row"},
-		{"core/broker", module + "core/fuzz", false, "only tests"},
+		{"core/broker", module + "core/coretest/fuzz", false, "only tests"},
 
 		{"core/record", "github.com/klauspost/crc32", false, ""},
 		{"core/broker", module + "core/shard", false, ""},
@@ -267,11 +267,11 @@ func TestArchitecture_FindsPlantedOffences(t *testing.T) {
 		{"core/log", "time", true, ""},
 		{"core/producer", module + "core/store", true, ""},
 		{"server/api", module + "net/kafka", false, ""},
-		{"server/shard", "net", false, ""},
+		{"server/node", "net", false, ""},
 		{"sim/conform", module + "server/posix", false, ""},
 		{"sim/check", module + "linearizability/model", false, ""},
 		{"docs", "os", true, ""},
-		{"linearizability/history", module + "core/fuzz", true, ""},
+		{"linearizability/history", module + "core/coretest/fuzz", true, ""},
 	} {
 		got := offence(c.pkg, c.target, c.test)
 		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {

@@ -16,7 +16,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/highwater-log/highwater/core/golden"
+	"github.com/highwater-log/highwater/core/coretest/golden"
 )
 
 // escape is the comment that lets one line of the core be impure, with its reason.

@@ -35,7 +35,7 @@ func TestGuarantees_NameWhatExists(t *testing.T) {
 			t.Errorf("there is no oracle %s", name)
 		}
 	}
-	canaries, probes := read(t, "../core/invariant/canary.go"), read(t, "../sim/probe/names.go")
+	canaries, probes := read(t, "../core/mutant/mutant.go"), read(t, "../sim/probe/names.go")
 	for _, m := range kebab.FindAllStringSubmatch(page, -1) {
 		where := canaries
 		if strings.Contains(m[1], "/") {

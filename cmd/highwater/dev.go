@@ -80,10 +80,10 @@ func (d *developing) run(cmd *cobra.Command) error {
 		return fmt.Errorf("the binary of the brokers: %w", err)
 	}
 	out := &shared{w: cmd.ErrOrStderr()}
-	nodes := make([]*node, d.nodes)
+	nodes := make([]*devNode, d.nodes)
 	var running sync.WaitGroup
 	for i := range nodes {
-		nodes[i] = &node{id: i + 1, binary: binary, args: d.flags(i + 1), http: d.at(devHTTP, i+1), out: out, ended: make(chan struct{})}
+		nodes[i] = &devNode{id: i + 1, binary: binary, args: d.flags(i + 1), http: d.at(devHTTP, i+1), out: out, ended: make(chan struct{})}
 		running.Go(func() { nodes[i].run(cmd.Context(), d.restart) })
 	}
 	if ready := awaitReady(cmd.Context(), nodes); ready > 0 {
@@ -144,7 +144,7 @@ func (d *developing) greet(w io.Writer, ready int) {
 }
 
 // awaitReady waits until every broker serves requests or has ended, and returns how many serve.
-func awaitReady(ctx context.Context, nodes []*node) (ready int) {
+func awaitReady(ctx context.Context, nodes []*devNode) (ready int) {
 	for _, n := range nodes {
 		if n.awaitReady(ctx) {
 			ready++

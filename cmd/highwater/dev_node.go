@@ -17,7 +17,7 @@ import (
 const restartPause = time.Second
 
 // node is one broker of a local cluster.
-type node struct {
+type devNode struct {
 	id     int
 	binary string
 	args   []string
@@ -28,7 +28,7 @@ type node struct {
 }
 
 // run runs the broker until ctx ends, and until it dies.
-func (n *node) run(ctx context.Context, restart bool) {
+func (n *devNode) run(ctx context.Context, restart bool) {
 	defer close(n.ended)
 	for {
 		err := n.live(ctx)
@@ -57,7 +57,7 @@ func (n *node) run(ctx context.Context, restart bool) {
 
 // live is one life of the process. It has a process group of its own, so that a Ctrl-C reaches it once, through ctx; if we die, it is told to
 // stop by the kernel. That goes by the thread which started it: so that one waits.
-func (n *node) live(ctx context.Context) error {
+func (n *devNode) live(ctx context.Context) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	log := &prefixed{to: n.out, prefix: fmt.Appendf(nil, "%d | ", n.id)}
@@ -74,7 +74,7 @@ func (n *node) live(ctx context.Context) error {
 }
 
 // awaitReady waits until the broker serves requests. It reports false if it has ended, or ctx has.
-func (n *node) awaitReady(ctx context.Context) bool {
+func (n *devNode) awaitReady(ctx context.Context) bool {
 	client := http.Client{Timeout: 5 * time.Second}
 	look := time.NewTicker(50 * time.Millisecond)
 	defer look.Stop()

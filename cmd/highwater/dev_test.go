@@ -97,7 +97,7 @@ func TestDev_TellsOfTheDead(t *testing.T) {
 	for _, restart := range []bool{false, true} {
 		ctx, stop := context.WithCancel(t.Context())
 		log := &heard{want: "started again: exit status 3\n7 | one\n7 | two\n7 | last\nbroker 7", said: make(chan struct{})}
-		n := &node{
+		n := &devNode{
 			id: 7, binary: "/bin/sh", args: []string{"-c", "printf 'one\\ntw' >&2; printf 'o\\nlast' >&2; exit 3"}, out: &shared{w: log}, ended: make(chan struct{}),
 		}
 		if restart {

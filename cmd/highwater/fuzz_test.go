@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/highwater-log/highwater/core/fuzz"
+	"github.com/highwater-log/highwater/core/coretest/fuzz"
 )
 
 // FuzzSeeds feeds ranges of seeds.

@@ -10,7 +10,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/server/files"
-	"github.com/highwater-log/highwater/server/shard"
+	"github.com/highwater-log/highwater/server/node"
 )
 
 // offline is what was found at a path: the segments to read, and the stores they belong to if the path is a whole data
@@ -105,6 +105,6 @@ func readDataDir(root string, entries []os.DirEntry) (*offline, error) {
 			}
 		}
 	}
-	found.apart, err = shard.Apart(root)
+	found.apart, err = node.Apart(root)
 	return found, errors.Join(err, free())
 }

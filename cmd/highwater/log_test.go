@@ -15,7 +15,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/server/config"
-	"github.com/highwater-log/highwater/server/shard"
+	"github.com/highwater-log/highwater/server/node"
 )
 
 // batchAt is a batch of n small records from offset base on.
@@ -84,7 +84,7 @@ func runBroker(t *testing.T, data string, n int, commands ...[]string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := shard.Start(c, shard.Options{Log: slog.New(slog.DiscardHandler), Fatal: func(p any, _ func(io.Writer)) { panic(p) }})
+	s, err := node.Start(c, node.Options{Log: slog.New(slog.DiscardHandler), Fatal: func(p any, _ func(io.Writer)) { panic(p) }})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/server/config"
-	"github.com/highwater-log/highwater/server/shard"
+	"github.com/highwater-log/highwater/server/node"
 	"github.com/spf13/cobra"
 )
 
@@ -85,7 +85,7 @@ func (s *serving) run(cmd *cobra.Command) error {
 		return usage("%w", err)
 	}
 	err = serve(cmd, c)
-	if h, ok := errors.AsType[*shard.Halted](err); ok && len(c.Quorum) > 1 && (h.Code == event.HaltLost || h.Code == event.HaltRefused) {
+	if h, ok := errors.AsType[*node.Halted](err); ok && len(c.Quorum) > 1 && (h.Code == event.HaltLost || h.Code == event.HaltRefused) {
 		return fmt.Errorf("%w\n%s", err, oneOfSeveral)
 	}
 	return err
@@ -108,8 +108,8 @@ func serve(cmd *cobra.Command, c config.Config) error {
 	}
 	defer o.close()
 	tellStart(log, &c, o.address())
-	server, err := shard.Start(c, shard.Options{Log: log, Fatal: fatal, Stop: cmd.Context().Done()})
-	if halted := (*shard.Halted)(nil); errors.As(err, &halted) && halted.Code == event.HaltClean {
+	server, err := node.Start(c, node.Options{Log: log, Fatal: fatal, Stop: cmd.Context().Done()})
+	if halted := (*node.Halted)(nil); errors.As(err, &halted) && halted.Code == event.HaltClean {
 		log.Info("stopped", "why", halted.Text)
 		return nil
 	}
@@ -140,7 +140,7 @@ func serve(cmd *cobra.Command, c config.Config) error {
 }
 
 // dumpOnSignal writes the last events and effects of the broker whenever SIGUSR1 comes.
-func dumpOnSignal(w io.Writer, s *shard.Server) {
+func dumpOnSignal(w io.Writer, s *node.Server) {
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGUSR1)
 	go func() {
@@ -176,7 +176,7 @@ func (s *serving) settings(cmd *cobra.Command) []config.Setting {
 }
 
 // greet prints one line of facts and three to try.
-func greet(w io.Writer, s *shard.Server) {
+func greet(w io.Writer, s *node.Server) {
 	at := s.Addresses()
 	say(w, "highwater %s: listening on %s, data in %s, %s, durable by %s",
 		readBuild().Version, strings.Join(at, ","), s.DataDir(), shards(s.Shards()), s.DiskLoop())

@@ -8,7 +8,7 @@ import (
 	"github.com/highwater-log/highwater/server/health"
 	"github.com/highwater-log/highwater/server/http"
 	"github.com/highwater-log/highwater/server/metrics"
-	"github.com/highwater-log/highwater/server/shard"
+	"github.com/highwater-log/highwater/server/node"
 	"github.com/prometheus/client_golang/prometheus"
 )
 
@@ -16,7 +16,7 @@ import (
 type operations struct {
 	listener *http.Server // nil for none
 	registry *prometheus.Registry
-	broker   atomic.Pointer[shard.Server] // nil while it is being opened
+	broker   atomic.Pointer[node.Server] // nil while it is being opened
 }
 
 // operate begins to answer metrics and probes, where the configuration wants that. A port that was asked for must be had; for the
@@ -49,7 +49,7 @@ func (o *operations) address() string {
 }
 
 // show lets operators see s.
-func (o *operations) show(s *shard.Server) error {
+func (o *operations) show(s *node.Server) error {
 	o.broker.Store(s)
 	return o.registry.Register(metrics.NewCollector(s))
 }

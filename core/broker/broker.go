@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/front"
+	"github.com/highwater-log/highwater/core/router"
 	"github.com/highwater-log/highwater/core/shard"
 )
 
@@ -26,7 +26,7 @@ func New(cfg Config) (*Broker, error) {
 	b := &Broker{home: newHome(&cfg, settings)}
 	for i, s := range cfg.Shards {
 		s.Machine = event.Machine{Role: event.RoleShard, Index: uint8(i)}
-		b.cells = append(b.cells, newCell(i, front.New(cfg.front(i, settings)), shard.New(shard.Config{
+		b.cells = append(b.cells, newCell(i, router.New(cfg.front(i, settings)), shard.New(shard.Config{
 			Node: cfg.Node, Lag: cfg.Lag, Shards: len(cfg.Shards), Store: s, RetentionCheck: retentionCheck(settings),
 			Lent: cfg.Lent / int64(len(cfg.Shards)), Bulk: cfg.Bulk, BulkRate: cfg.BulkRate / int64(len(cfg.Shards)),
 		})))

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/highwater-log/highwater/core/memdisk"
+	"github.com/highwater-log/highwater/core/coretest/memdisk"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/rand"
@@ -325,7 +325,7 @@ func TestBroker_CreateProduceFetchRestartFetch(t *testing.T) {
 	}
 }
 
-// R16: nothing is ever appended under a leader epoch that an earlier incarnation held.
+// REPL16: nothing is ever appended under a leader epoch that an earlier incarnation held.
 func TestBroker_ARestartRaisesEveryLeaderEpoch(t *testing.T) {
 	w := newWorld(t)
 	w.start()
@@ -528,7 +528,7 @@ func TestBroker_RefusesAnotherNumberOfShards(t *testing.T) {
 	}
 }
 
-// K-6, J8: a store that is missing comes back empty under another id; that is a lost disk, not an empty partition.
+// K-6, WAL8: a store that is missing comes back empty under another id; that is a lost disk, not an empty partition.
 func TestBroker_RefusesAMissingStore(t *testing.T) {
 	for _, missing := range []struct {
 		store event.Machine

@@ -2,8 +2,8 @@ package broker
 
 import (
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/front"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/router"
 	"github.com/highwater-log/highwater/core/shard"
 )
 
@@ -12,7 +12,7 @@ import (
 type Cell struct {
 	index   int
 	home    *home // of cell 0
-	front   *front.Front
+	front   *router.Front
 	shard   *shard.Shard
 	local   func(event.Machine) bool
 	queue   []event.Message // that are not delivered yet
@@ -29,7 +29,7 @@ func CellOf(m event.Machine) int {
 	return int(m.Index)
 }
 
-func newCell(i int, f *front.Front, s *shard.Shard) *Cell {
+func newCell(i int, f *router.Front, s *shard.Shard) *Cell {
 	c := &Cell{index: i, front: f, shard: s}
 	c.local = func(m event.Machine) bool { return CellOf(m) == i }
 	return c

@@ -8,10 +8,10 @@ import (
 
 	"github.com/highwater-log/highwater/core/controller"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/front"
 	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/rand"
+	"github.com/highwater-log/highwater/core/router"
 	"github.com/highwater-log/highwater/core/store"
 )
 
@@ -44,7 +44,7 @@ type Config struct {
 	// Bulk is how much an answer brings of a replica that has much to copy, in bytes, and BulkRate how much such replicas copy in a second at most, over
 	// all shards; 0 for no bound (shard.Config).
 	Bulk, BulkRate int64
-	// StartWait, MaxParked, CreateWait and IDWait are the fronts' (front.Config).
+	// StartWait, MaxParked, CreateWait and IDWait are the fronts' (router.Config).
 	StartWait, CreateWait, IDWait event.Time
 	MaxParked                     int
 	// SnapshotBytes is how long the metadata log grows, at least, before a snapshot takes the place of its beginning.
@@ -306,8 +306,8 @@ func retentionCheck(s *metadata.Settings) event.Time {
 	return event.Time(ms) * event.Millisecond
 }
 
-func (c *Config) front(i int, s *metadata.Settings) front.Config {
-	return front.Config{
+func (c *Config) front(i int, s *metadata.Settings) router.Config {
+	return router.Config{
 		Machine: event.Machine{Role: event.RoleFront, Index: uint8(i)}, Node: c.Node, Shards: len(c.Shards), Settings: s,
 		StartWait: c.StartWait, MaxParked: c.MaxParked, CreateWait: c.CreateWait, IDWait: c.IDWait,
 		MaxSessions: max(1, c.MaxSessions/len(c.Shards)), MaxSessionPartitions: c.MaxSessionPartitions, SessionIdle: c.SessionIdle,

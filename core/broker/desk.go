@@ -7,6 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
 )
 
@@ -71,10 +72,10 @@ func (h *home) decide(out *event.Buf) bool {
 	if !leads {
 		epoch = -1
 	}
-	if leads && invariant.Planted(invariant.CanaryStaleController) {
+	if leads && mutant.Enabled(mutant.StaleController) {
 		d.epoch = epoch
 	}
-	if epoch != d.epoch && !invariant.Planted(invariant.CanaryStaleController) {
+	if epoch != d.epoch && !mutant.Enabled(mutant.StaleController) {
 		h.handOver(epoch, event.CodeRequestTimedOut, "the active controller changed before this was committed: it may have been done, or not", out)
 	}
 	if !leads {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/store"
 )
 
@@ -207,7 +208,7 @@ func (h *home) onAnswer(ev *event.Event, out *event.Buf) {
 	h.errands = slices.Delete(h.errands, i, i+1)
 	f, ok := ev.Body.(*event.Forwarded)
 	switch {
-	case !ok && (ev.Status == event.StatusNotFound || invariant.Planted(invariant.CanaryForwardTwice)) || ok && f.Code == event.CodeNotController:
+	case !ok && (ev.Status == event.StatusNotFound || mutant.Enabled(mutant.ForwardTwice)) || ok && f.Code == event.CodeNotController:
 		e.next = h.now + h.times.retry/4
 		h.jobs = append(h.jobs, e.job)
 	case !ok:

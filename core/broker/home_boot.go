@@ -5,14 +5,14 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/lifecycle"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/metalog"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/store"
 )
 
-// claim checks whose directory this is (D12). A new one has to find its cluster first, where there may be one.
+// claim checks whose directory this is (DISK12). A new one has to find its cluster first, where there may be one.
 func (h *home) claim(out *event.Buf) bool {
 	hard := h.store.Hard()
 	if hard.Cluster.IsZero() {
@@ -107,7 +107,7 @@ func damagedLog(why string) store.Refusal {
 // caughtUp reports whether the image has everything that an earlier life of this broker can have known, and every shard has recovered: a
 // registration says that nothing was lost.
 func (h *home) caughtUp() bool {
-	return (h.log.Current(h.image.Offset()+1, h.image.Epoch()) || invariant.Planted(invariant.CanaryServeBehind)) && !slices.Contains(h.ready, nil)
+	return (h.log.Current(h.image.Offset()+1, h.image.Epoch()) || mutant.Enabled(mutant.ServeBehind)) && !slices.Contains(h.ready, nil)
 }
 
 // remember makes durable which lives the shards are in, unless the directory is not whole. They are already, in the shards: so a crash

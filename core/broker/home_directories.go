@@ -20,7 +20,7 @@ func (h *home) directories() []event.UUID {
 	return ids
 }
 
-// stranger says why the stores that were found do not belong together (J8), "" if they do. A store that was lost comes
+// stranger says why the stores that were found do not belong together (WAL8), "" if they do. A store that was lost comes
 // back as an empty one with another id: registering it would turn a lost disk into partitions without records, and home
 // without a past would take every partition of the shards for a stray.
 func (h *home) stranger() string {

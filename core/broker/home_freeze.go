@@ -7,7 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/store"
 )
 
-// freeze is home with a log that takes no append any more, because its disk failed (D6) or rot was found in it (D8): what is committed is
+// freeze is home with a log that takes no append any more, because its disk failed (DISK6) or rot was found in it (DISK8): what is committed is
 // published, and nothing else is decided here. The shards go on with what they have, each as its own disk lets it. Before the broker serves,
 // it cannot go on; and when it is asked to stop behind a failure, the directory is not called clean. why is for those who ask.
 func (h *home) freeze(refusal store.Refusal, why string, out *event.Buf) {

@@ -2,7 +2,7 @@ package broker
 
 import "github.com/highwater-log/highwater/core/event"
 
-// noRoomFor refuses a request that would make something on a full file system, with a code that clients ask again after (D7); nil for one
+// noRoomFor refuses a request that would make something on a full file system, with a code that clients ask again after (DISK7); nil for one
 // that may make room, or needs none.
 func noRoomFor(body event.Body) event.Body {
 	const code, why = event.CodeKafkaStorageError, "the file system of the data directory is full; nothing was created"

@@ -7,6 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/lifecycle"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // publishing is a new image on its way to the machines. They are in several cells, and messages to different cells have no
@@ -64,7 +65,7 @@ func (h *home) publish(out *event.Buf) bool {
 		h.publishAll(out)
 	case p.stage == published:
 		h.assign(false, distinct(p.touched), distinct(p.removed), out)
-	case len(p.waiting) > 0 && !invariant.Planted(invariant.CanaryImageBeforeShards):
+	case len(p.waiting) > 0 && !mutant.Enabled(mutant.ImageBeforeShards):
 		return false
 	case p.stage == toShards:
 		p.stage = toFronts

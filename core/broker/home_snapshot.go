@@ -2,8 +2,8 @@ package broker
 
 import (
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
 )
 
@@ -26,7 +26,7 @@ func (h *home) restore(out *event.Buf) bool {
 	switch {
 	case ended:
 		last := r.of.End - 1
-		if invariant.Planted(invariant.CanarySnapshotSkips) {
+		if mutant.Enabled(mutant.SnapshotSkips) {
 			last++
 		}
 		r.edit.Advance(last, r.of.Epoch)

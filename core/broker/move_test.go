@@ -170,7 +170,7 @@ func TestMove_AnotherNumberWhileOneIsUnderWay(t *testing.T) {
 	}
 }
 
-// TestMove_RefusesALostShard: the old set starts as ever, so a store that was lost is no empty one (J8).
+// TestMove_RefusesALostShard: the old set starts as ever, so a store that was lost is no empty one (WAL8).
 func TestMove_RefusesALostShard(t *testing.T) {
 	for _, before := range []int{2, 3} { // the directories of the first set, and of one that a change has made
 		w := newWorld(t)

@@ -195,7 +195,7 @@ func TestCluster_PreferredLeadersReturn(t *testing.T) {
 	}
 }
 
-// Where only a replica that lacks records is left, an operator can have it lead (R8). Who comes back with more drops that, and the three are one log again.
+// Where only a replica that lacks records is left, an operator can have it lead (REPL8). Who comes back with more drops that, and the three are one log again.
 func TestCluster_AnOperatorGivesRecordsUp(t *testing.T) {
 	c := newCluster(t, 5)
 	c.start()

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // AlterConfigs decides a request of a client (KIP-133, KIP-226, KIP-339): the records that change configurations, and
@@ -27,7 +27,7 @@ func (c *Controller) AlterConfigs(im *metadata.Image, req *event.AlterConfigs) (
 			continue
 		}
 		changes, no := c.alter(draft, r, req.Replace)
-		if len(changes) > 0 && !invariant.Planted(invariant.CanaryStandingKeptByConfig) {
+		if len(changes) > 0 && !mutant.Enabled(mutant.StandingKeptByConfig) {
 			changes = append(changes, suffice(Draft(draft, changes), r)...)
 		}
 		switch {
@@ -94,7 +94,7 @@ func (c *Controller) alter(im *metadata.Image, r *event.ConfigAlteration, replac
 	a := &alteration{
 		settings: c.cfg.Settings.At(im, c.cfg.Node), kind: r.Type, name: r.Name, set: im.Configs(r.Type, r.Name),
 	}
-	if replace || invariant.Planted(invariant.CanaryConfigReset) {
+	if replace || mutant.Enabled(mutant.ConfigReset) {
 		for _, entry := range a.set {
 			if !slices.ContainsFunc(r.Ops, func(op event.ConfigOp) bool { return op.Key == entry.Key }) {
 				a.record(entry.Key, "", true)

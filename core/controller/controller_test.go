@@ -266,7 +266,7 @@ func TestDeleteTopics(t *testing.T) {
 	}
 }
 
-// C-3, R16.
+// C-3, REPL16.
 func TestRegister_BumpsWhatTheBrokerLeads(t *testing.T) {
 	im := cluster(3)
 	c := controller()
@@ -349,7 +349,7 @@ func TestRegister_ALateRequestDisplacesNobody(t *testing.T) {
 	}
 }
 
-// J8: what was on a directory that is lost is not led from an empty one, however far its registration came before a crash.
+// WAL8: what was on a directory that is lost is not led from an empty one, however far its registration came before a crash.
 func TestRegister_ALostDirectoryLeadsNothing(t *testing.T) {
 	c, im := controller(), cluster(3)
 	records, _ := c.CreateTopics(im, &event.CreateTopics{Topics: []event.CreateTopic{

@@ -15,7 +15,7 @@
 //	C-1  Records that a decision yields fit the image that it was decided on (M-3 accepts them).
 //	C-2  A topic id is never zero, never reserved, and never given twice.
 //	C-3  A registration bumps the leader epoch of every partition that the broker leads, before anybody is told of it
-//	     (R16); registering the same incarnation again changes nothing.
+//	     (REPL16); registering the same incarnation again changes nothing.
 //	C-4  Blocks of producer ids never overlap.
 //	C-5  No record takes a partition of a topic away. (by construction)
 //	C-6  The configurations of one resource change by one request wholly or not at all, and only to values that a topic

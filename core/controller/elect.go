@@ -8,7 +8,7 @@ import (
 )
 
 // ElectLeaders decides a request of an operator (KIP-183, KIP-460): partitions are led by the first of their replicas again, where that is up and in
-// sync. Nobody is elected who may lack what is committed, but for one whom the operator names, where nobody leads (R8). Where all are asked for, nothing
+// sync. Nobody is elected who may lack what is committed, but for one whom the operator names, where nobody leads (REPL8). Where all are asked for, nothing
 // is said of those that are led as they should be.
 func (c *Controller) ElectLeaders(im *metadata.Image, req *event.ElectLeaders) ([]metadata.Record, *event.ElectLeadersReply) {
 	names := req.Partitions

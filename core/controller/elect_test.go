@@ -60,7 +60,7 @@ func TestElectLeaders_Answers(t *testing.T) {
 	}
 }
 
-// Whoever an operator names leads alone, and is recovering until all others have followed (R8).
+// Whoever an operator names leads alone, and is recovering until all others have followed (REPL8).
 func TestElectLeaders_GivesRecordsUp(t *testing.T) {
 	im := happen(t, quorate(t, "2"), "-1 -2 -3 +1")
 	order := func(all bool) *metadata.Image {

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // Fence takes a broker that is silent out of every in-sync set and every leadership, or gives it back what nobody else leads when it is there again.
@@ -44,7 +44,7 @@ func dismiss(im *metadata.Image, n event.NodeID, change metadata.Record) []metad
 			}
 			s := stand(least, t, p)
 			s.leave(n)
-			if p.Leader == n && !invariant.Planted(invariant.CanaryStandingFencedLeads) {
+			if p.Leader == n && !mutant.Enabled(mutant.StandingFencedLeads) {
 				s.elect(im, p.Replicas)
 			}
 			if s.leader == metadata.NoLeader { // until a broker is unfenced, and this one has to be fenced for that

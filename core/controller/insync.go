@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // standing is who of a partition's replicas has everything of it that is committed, and who leads, while that is decided anew.
@@ -45,7 +45,7 @@ func begin(im *metadata.Image, least metadata.MinISR, t *metadata.Topic, replica
 func (s *standing) become(isr []event.NodeID) {
 	elr := []event.NodeID{}
 	for _, n := range s.place.replicas {
-		if (len(isr) < s.m || invariant.Planted(invariant.CanaryStandingKept)) && !slices.Contains(isr, n) && s.has(n) {
+		if (len(isr) < s.m || mutant.Enabled(mutant.StandingKept)) && !slices.Contains(isr, n) && s.has(n) {
 			elr = append(elr, n)
 		}
 	}
@@ -66,7 +66,7 @@ func (s *standing) leave(n event.NodeID) {
 
 // lose says that a replica has nothing any more. If others have the partition, one of them is in sync.
 func (s *standing) lose(n event.NodeID) {
-	if s.isr = without(s.isr, n); !invariant.Planted(invariant.CanaryStandingWiped) {
+	if s.isr = without(s.isr, n); !mutant.Enabled(mutant.StandingWiped) {
 		s.elr = without(s.elr, n)
 	}
 	if len(s.isr) == 0 && len(s.elr) > 0 {
@@ -74,7 +74,7 @@ func (s *standing) lose(n event.NodeID) {
 	}
 }
 
-// surrender has n lead, and nobody else count, whatever n lacks (R8).
+// surrender has n lead, and nobody else count, whatever n lacks (REPL8).
 func (s *standing) surrender(n event.NodeID) {
 	s.leader, s.isr, s.elr, s.lossy = n, []event.NodeID{n}, []event.NodeID{}, true
 }
@@ -89,10 +89,10 @@ func (s *standing) elect(im *metadata.Image, candidates []event.NodeID) {
 	s.leader = metadata.NoLeader
 	for _, set := range [2][]event.NodeID{s.isr, s.elr} {
 		for i, n := range candidates {
-			if invariant.Planted(invariant.VariantLastLeads) {
+			if mutant.Enabled(mutant.VariantLastLeads) {
 				n = candidates[len(candidates)-1-i]
 			}
-			if (slices.Contains(set, n) || invariant.Planted(invariant.CanaryStandingOutsider)) && up(im.Broker(n)) {
+			if (slices.Contains(set, n) || mutant.Enabled(mutant.StandingOutsider)) && up(im.Broker(n)) {
 				if s.leader = n; !slices.Contains(s.isr, n) {
 					s.become([]event.NodeID{n})
 				}

@@ -78,7 +78,7 @@ func TestFence_WhoLeadsAndWhoMay(t *testing.T) {
 		{"2", "-1 -2 -3 !2", "-1 [3] []"},      // unless his directory is lost
 		{"2", "-1 -2 -3 !3", "-1 [2] []"},      // who is left has it, and is in sync, whoever comes back first
 		{"2", "-1 -2 -3 !3 +2", "2 [2] []"},    //
-		{"2", "-1 -2 -3 !3 !2 +1", "-1 [] []"}, // J8
+		{"2", "-1 -2 -3 !3 !2 +1", "-1 [] []"}, // WAL8
 		{"2", "-1 -2 +2 -3", "2 [2] [3]"},      // 2 is back and not in sync yet when the last one goes
 		{"3", "-1", "2 [2 3] [1]"},
 		{"3", "-1 -2 -3 +1", "1 [1] [2 3]"},

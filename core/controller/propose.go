@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // AlterPartition decides which of the in-sync sets that a leader proposes are committed (KIP-497, KIP-841, KIP-903). Codes are those of Kafka's
@@ -27,7 +27,7 @@ func (c *Controller) AlterPartition(im *metadata.Image, req *event.AlterPartitio
 		case event.CodeNone:
 			made = accept(im, least, req.Broker, q)
 		case event.CodeIneligibleReplica:
-			if invariant.Planted(invariant.CanaryReplicaRefusalSettles) {
+			if mutant.Enabled(mutant.ReplicaRefusalSettles) {
 				continue
 			}
 			made = settle(im, q)
@@ -65,7 +65,7 @@ func judge(im *metadata.Image, req *event.AlterPartition, q *event.ISRProposal) 
 		return event.CodeNotController
 	case q.LeaderEpoch < p.LeaderEpoch || !resigns(p, req.Broker, q) && (p.Leader != req.Broker || p.LeaderBrokerEpoch != req.Epoch):
 		return event.CodeFencedLeaderEpoch
-	case q.PartitionEpoch < p.PartitionEpoch && !invariant.Planted(invariant.CanaryStandingStaleProposal):
+	case q.PartitionEpoch < p.PartitionEpoch && !mutant.Enabled(mutant.StandingStaleProposal):
 		return event.CodeInvalidUpdateVersion
 	}
 	return judgeMembers(im, p, q.ISR)
@@ -97,7 +97,7 @@ func judgeMembers(im *metadata.Image, p *metadata.Partition, isr []event.ISRMemb
 	}
 	for _, m := range isr {
 		b := im.Broker(m.Node)
-		seen := up(b) && (b.Epoch == m.BrokerEpoch || invariant.Planted(invariant.CanaryStandingOldMember))
+		seen := up(b) && (b.Epoch == m.BrokerEpoch || mutant.Enabled(mutant.StandingOldMember))
 		stays := up(b) && m.BrokerEpoch == -1 && slices.Contains(p.ISR, m.Node)
 		if !seen && !stays {
 			return event.CodeIneligibleReplica

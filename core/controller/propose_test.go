@@ -146,7 +146,7 @@ func TestAlterPartition_TheLastOneYields(t *testing.T) {
 	}
 }
 
-// R16: a broker that is registered anew does not lead yet what it led before, although the rest of its registration is still to come.
+// REPL16: a broker that is registered anew does not lead yet what it led before, although the rest of its registration is still to come.
 func TestAlterPartition_NotUnderAnEarlierRegistration(t *testing.T) {
 	c, im := controller(), quorate(t, "2")
 	records, reply := c.Register(im, &event.RegisterBroker{Broker: 1, Incarnation: event.UUID{0xff}, Directories: im.Broker(1).Directories, Previous: heard(im, 1)})

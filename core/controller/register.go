@@ -6,8 +6,8 @@ import (
 	"strconv"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // bootstrap is what a fresh metadata log begins with. That it says how many replicas must be in sync has everybody count the same.
@@ -37,7 +37,7 @@ func (c *Controller) Register(im *metadata.Image, r *event.RegisterBroker) ([]me
 		records = c.bootstrap()
 	}
 	fresh := old == nil || old.Incarnation != r.Incarnation
-	if fresh && old != nil && !sameHome(old, r) && !invariant.Planted(invariant.CanaryWipedLeads) {
+	if fresh && old != nil && !sameHome(old, r) && !mutant.Enabled(mutant.WipedLeads) {
 		records = append(records, expel(im, r.Broker)...) // before the registration, which forgets whose directory that was
 	}
 	epoch := im.Offset() + 1 + int64(len(records))
@@ -62,7 +62,7 @@ func welcome(im *metadata.Image, n event.NodeID) (records []metadata.Record) {
 				s := stand(least, t, p)
 				s.elect(im, candidates)
 				records = s.settle(records)
-			case p.Leader == n && p.LeaderBrokerEpoch != b.Epoch && !invariant.Planted(invariant.CanaryStandingEpochKept):
+			case p.Leader == n && p.LeaderBrokerEpoch != b.Epoch && !mutant.Enabled(mutant.StandingEpochKept):
 				s := stand(least, t, p)
 				s.renewed = true
 				records = s.settle(records)
@@ -73,7 +73,7 @@ func welcome(im *metadata.Image, n event.NodeID) (records []metadata.Record) {
 }
 
 // expel takes a broker off wherever it counts for one who has a partition: its records are lost with its directory. Where it was the last one, nobody
-// leads from now on: what was acknowledged is gone, and that is not passed over (J8).
+// leads from now on: what was acknowledged is gone, and that is not passed over (WAL8).
 func expel(im *metadata.Image, n event.NodeID) (records []metadata.Record) {
 	least := im.MinISR()
 	for t := range im.Topics() {

@@ -60,7 +60,7 @@ type HaltCode uint8
 const (
 	HaltClean   HaltCode = iota + 1 // asked to stop, everything durable and checkpointed
 	HaltRefused                     // the data directory must not be used as it is: Text says what to do; nothing was changed
-	HaltDisk                        // a write or flush failed: nothing after it was acknowledged (D6)
+	HaltDisk                        // a write or flush failed: nothing after it was acknowledged (DISK6)
 	HaltLost                        // acknowledged data is missing or rotten beyond what can be named per partition
 )
 

@@ -36,7 +36,7 @@ type Event struct {
 	To   Machine
 	From Machine
 	// Now is the monotonic clock of the node, read once per turn. Wall is milliseconds since 1970 on its wall clock:
-	// data for record timestamps and retention, never for safety (R12).
+	// data for record timestamps and retention, never for safety (REPL12).
 	Now    Time
 	Wall   int64
 	Ticket Ticket
@@ -58,8 +58,8 @@ type Body interface{ body() }
 // Status is how a disk operation ended.
 type Status uint8
 
-// Outcomes of disk operations. Anything but StatusOK leaves the state of the touched range unknown (D6), except StatusNotFound, and
-// StatusNoSpace of anything but a sync: the same order may be given again, and counts when it succeeds (D7).
+// Outcomes of disk operations. Anything but StatusOK leaves the state of the touched range unknown (DISK6), except StatusNotFound, and
+// StatusNoSpace of anything but a sync: the same order may be given again, and counts when it succeeds (DISK7).
 const (
 	StatusOK Status = iota
 	// StatusNotFound: no such file or directory.

@@ -18,15 +18,15 @@ type FileKind uint8
 // The kinds of files and directories below a data directory. Path gives each its place.
 const (
 	FileNone       FileKind = iota
-	FileHardState           // two slots of one block: superblock, term and vote (J7)
+	FileHardState           // two slots of one block: superblock, term and vote (WAL7)
 	FileChunk               // one chunk of a journal ring (Base = chunk number)
 	FileCheckpoint          // one of two alternating checkpoint copies (Base = 0 or 1)
-	FileSidecar             // identity and generation beside the segments (J8), two slots
+	FileSidecar             // identity and generation beside the segments (WAL8), two slots
 	FileSegment             // record batches from offset Base on, nothing else
 	FileIndex               // sparse offset and time index of the segment Base
-	FileReserve             // room on the file system, and nothing else (D7)
+	FileReserve             // room on the file system, and nothing else (DISK7)
 	DirPartition            // the folder of a partition's segments
-	DirTombstone            // a partition's folder after its deletion was made durable (D10)
+	DirTombstone            // a partition's folder after its deletion was made durable (DISK10)
 	DirStore                // the folder of a store: hard state and checkpoints
 	DirJournal              // the folder of a store's chunks
 	DirTopics               // the folder that holds every partition folder

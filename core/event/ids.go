@@ -39,7 +39,7 @@ func (u UUID) Compare(v UUID) int {
 	return 0
 }
 
-// TP is one partition of a topic, by the topic's id: names are labels (R14).
+// TP is one partition of a topic, by the topic's id: names are labels (REPL14).
 type TP struct {
 	Topic     UUID
 	Partition int32

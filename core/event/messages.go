@@ -198,11 +198,11 @@ type Assignment struct {
 	Replicas       []NodeID
 	ISR            []NodeID
 	ELR            []NodeID // not in sync, and may lead all the same (KIP-966)
-	// Recovering: an operator had a replica lead that may lack what was committed, and not all others have followed it since (R8, KIP-704).
+	// Recovering: an operator had a replica lead that may lack what was committed, and not all others have followed it since (REPL8, KIP-704).
 	Recovering bool
 	Limits     TopicLimits
 	// LeaderBrokerEpoch is the registration of the leader to which LeaderEpoch was granted. A later incarnation of
-	// the same broker does not lead under it (R16).
+	// the same broker does not lead under it (REPL16).
 	LeaderBrokerEpoch int64
 	// LeaderAddress is the leader's listener for brokers, "" where there is nobody to follow; LeaderShard is the shard there that has the partition.
 	LeaderAddress string

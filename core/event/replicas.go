@@ -52,7 +52,7 @@ type ReplicaState struct {
 // ReplicaFetched answers ReplicaFetch: of the partitions of the session, those that there is news of.
 type ReplicaFetched struct {
 	Code        Code  // CodeFetchSessionIDNotFound: who answers does not know the session, or has missed a question of it. Nothing was counted
-	BrokerEpoch int64 // of the registration of who answers (R16)
+	BrokerEpoch int64 // of the registration of who answers (REPL16)
 	Partitions  []ReplicaAnswer
 	Held        []*Buffer // that Records lie in: see FetchReply
 }

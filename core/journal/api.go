@@ -8,15 +8,15 @@ type Config struct {
 	ChunkSize int64                        // bytes of one chunk file, a multiple of BlockSize
 	MaxChunks int                          // the ring never has more
 	MaxFrame  int                          // bytes of one frame at most, header and directory included; at most ChunkSize
-	InFlight  int                          // frames submitted and not yet complete at most (W of J1)
+	InFlight  int                          // frames submitted and not yet complete at most (W of WAL1)
 	Writing   int                          // of these, how many are being written at a time at most; the rest waits for its riders
-	Reserve   int64                        // bytes of the ring that only control entries may use (J6)
-	SealAfter event.Time                   // how long an idle journal waits before it seals its last acked frames (J2)
+	Reserve   int64                        // bytes of the ring that only control entries may use (WAL6)
+	SealAfter event.Time                   // how long an idle journal waits before it seals its last acked frames (WAL2)
 	Alloc     func(size int) *event.Buffer // aligned memory of at least size bytes, whatever is in it
 	NextIO    func() event.IOID            // a fresh operation id of the store's machine
 }
 
-// Superblock is the journal's part of the hard state (J1, J7): the store keeps it in two slots and writes it durably.
+// Superblock is the journal's part of the hard state (WAL1, WAL7): the store keeps it in two slots and writes it durably.
 type Superblock struct {
 	Secret      [16]byte // keys every frame checksum of this directory, drawn once
 	Incarnation uint64   // frames of other incarnations are dead
@@ -32,15 +32,15 @@ type EntryKind uint8
 // Kinds of directory entries. Append, Prefix, Direct and Known have a payload in the frame's body; the others are control entries.
 const (
 	EntryAppend     EntryKind = iota + 1 // batches [Base, End) of Epoch: payload
-	EntryPrefix                          // bytes of the segment Base from its byte Pos on, that are about to be rewritten (J4): payload
+	EntryPrefix                          // bytes of the segment Base from its byte Pos on, that are about to be rewritten (WAL4): payload
 	EntryCreate                          // the partition exists; Base is its first offset
-	EntryEpochStart                      // Epoch begins at Base (R3)
-	EntryTruncate                        // the log was cut to Base; Epoch is the cutter's, Pos the new log generation (J5)
+	EntryEpochStart                      // Epoch begins at Base (REPL3)
+	EntryTruncate                        // the log was cut to Base; Epoch is the cutter's, Pos the new log generation (WAL5)
 	EntryLogStart                        // the log begins at Base
-	EntryHighWater                       // the high watermark Base was known (R7)
+	EntryHighWater                       // the high watermark Base was known (REPL7)
 	EntryRoll                            // a segment begins at Base
-	EntryDelete                          // the partition is deleted (J8, D10)
-	EntrySeal                            // nothing; carries D forward (J2)
+	EntryDelete                          // the partition is deleted (WAL8, DISK10)
+	EntrySeal                            // nothing; carries D forward (WAL2)
 	EntryDirect                          // batches [Base, End) of Epoch, at byte Pos of a segment, most of them there: payload
 	EntryKnown                           // what records below Base have said, that this log never had: payload
 )
@@ -71,10 +71,10 @@ type Damage struct {
 	Why   string
 }
 
-// Recovery is the verdict over a ring (J1). It is a pure function of the superblock and the chunks' bytes.
+// Recovery is the verdict over a ring (WAL1). It is a pure function of the superblock and the chunks' bytes.
 type Recovery struct {
 	Frames  []Frame  // the incarnation's valid frames from the sequence number asked for, in order, without gaps at or above D
-	Damage  []Damage // corruption below D, by range (J3); a damaged entry is also absent from Frames
+	Damage  []Damage // corruption below D, by range (WAL3); a damaged entry is also absent from Frames
 	Next    uint64   // sequence number for the next incarnation's first frame: above every frame ever seen
 	Durable uint64   // D
 	Torn    bool     // a tail at or above D was cut

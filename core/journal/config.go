@@ -4,14 +4,14 @@ import (
 	"fmt"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // Bounds of a configuration.
 const (
 	maxChunkSize = 1 << 30 // bytes of a chunk file: what recovery may have to hold in memory for one file
 	maxFrameSize = 1 << 26 // bytes of a frame
-	maxInFlight  = 4       // the largest W of J1
+	maxInFlight  = 4       // the largest W of WAL1
 )
 
 // Check reports why c cannot work, or nil. Whoever reads a configuration calls it before New.
@@ -45,7 +45,7 @@ func (c *Config) headerLimit() int { return c.MaxFrame / 4 &^ (event.BlockSize -
 // maxEntries is how many directory entries one frame has at most: so many that its own and its copy of the previous
 // frame's fit into headerLimit. That is why a copy is never left out or cut.
 func (c *Config) maxEntries() int {
-	if invariant.Planted(invariant.VariantSmallGroups) {
+	if mutant.Enabled(mutant.VariantSmallGroups) {
 		return 4
 	}
 	return (c.headerLimit() - fixedSize) / (2 * entrySize)

@@ -22,7 +22,7 @@ import (
 //	   |   kind(1) 0(3) partition(4) topic(16) epoch(4) len(4) base(8) end(8) pos(8)      |
 //	   |   crc(4) 0(4)                                                                   |
 //	   +---------------------------------------------------------------------------------+
-//	   | copy of the previous frame's directory (J3), same entries                       |
+//	   | copy of the previous frame's directory (WAL3), same entries                       |
 //	   +---------------------------------------------------------------------------------+
 //	   | zeros up to the next block                                                      |
 //	   +=================================================================================+

@@ -6,8 +6,8 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/fuzz"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/fuzz"
 )
 
 // rekey puts the keyed CRC of the frame at the front of p right: what a disk made up by accident would never pass it.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // Journal is the ring of one store. It is a part of the store's machine: the store calls it within its own Step, and
@@ -76,7 +77,7 @@ func (j *Journal) Begin(now event.Time, super Superblock, out *event.Buf) {
 	}
 	if r := j.reading; r != nil {
 		fresh := r.verdict != nil && super.Incarnation > r.super.Incarnation && super.First >= r.verdict.Next
-		if !fresh && !invariant.Planted(invariant.CanaryTornFrameReturns) {
+		if !fresh && !mutant.Enabled(mutant.TornFrameReturns) {
 			invariant.Violated("J-8: incarnation %d begins at frame %d, not above what recovery saw",
 				super.Incarnation, super.First)
 		}
@@ -107,7 +108,7 @@ func (j *Journal) Count(chunks int64) {
 }
 
 // Failed reports whether a disk operation failed, and which. Nothing becomes durable and nothing is ordered after that,
-// until a restart has read the disk anew (D6).
+// until a restart has read the disk anew (DISK6).
 func (j *Journal) Failed() (failed bool, why string) { return j.why != "", j.why }
 
 // Fail latches a failure of its store: no frame that is under way counts any more.
@@ -130,9 +131,9 @@ func (j *Journal) Open() uint64 { return j.open.seq }
 func (j *Journal) Submitted() uint64 { return j.submitted }
 
 // Durable bounds the frames that are durable together with all before them: all below it. Frames complete in any
-// order, but count only by contiguous prefix (J1).
+// order, but count only by contiguous prefix (WAL1).
 func (j *Journal) Durable() uint64 {
-	if invariant.Planted(invariant.CanaryAckBeforeFlush) {
+	if mutant.Enabled(mutant.AckBeforeFlush) {
 		return j.submitted
 	}
 	return j.durable

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
 )
 
@@ -33,7 +33,7 @@ type judging struct {
 	out    Recovery
 }
 
-// Judge says what the chunks hold under super, from the sequence number from on (J1). It is a pure function of the
+// Judge says what the chunks hold under super, from the sequence number from on (WAL1). It is a pure function of the
 // arguments' bytes, whatever the order of chunks. Nothing in a chunk can make it fail: what is not a frame is noise.
 func Judge(super Superblock, from uint64, chunks []ChunkImage) *Recovery {
 	g := judging{super: super, seq: max(super.First, from)}
@@ -86,7 +86,7 @@ func (g *judging) sift(all []Found) {
 
 // older looks for the newest frames that the superblock knows of: the last one below its bound, and the one behind it that
 // made the bound. Nothing older has overwritten them, so a ring without them is an older copy of this one, or wiped, and what was
-// acknowledged later is gone with it, whether or not the checkpoint needs its frames (J8). One of the two may rot, and is judged
+// acknowledged later is gone with it, whether or not the checkpoint needs its frames (WAL8). One of the two may rot, and is judged
 // by whether it is needed.
 func (g *judging) older() {
 	if g.super.Durable > g.super.First && g.newest+1 < g.super.Durable {
@@ -121,16 +121,16 @@ func (g *judging) step() bool {
 
 // follows reports whether f was written behind the frame that was found before it.
 func (g *judging) follows(f *Found) bool {
-	if g.before == nil || invariant.Planted(invariant.CanaryTornFrameReturns) {
+	if g.before == nil || mutant.Enabled(mutant.TornFrameReturns) {
 		return true
 	}
 	return f.Previous == g.before.CRC
 }
 
-// torn reports whether the bad frame seq is a torn tail rather than corruption (J1). A block that cannot be read is
+// torn reports whether the bad frame seq is a torn tail rather than corruption (WAL1). A block that cannot be read is
 // never a torn write.
 func (g *judging) torn(unread bool) bool {
-	if invariant.Planted(invariant.CanaryCutBelowDurable) {
+	if mutant.Enabled(mutant.CutBelowDurable) {
 		return true
 	}
 	return g.seq >= g.out.Durable && !unread
@@ -146,7 +146,7 @@ func (g *judging) open(f *Found) (frame Frame, damage []Damage) {
 	frame = Frame{Seq: f.Seq, Entries: make([]Entry, 0, len(f.Entries)), Payload: make([][]byte, 0, len(f.Entries))}
 	body := f.body()
 	at := f.Offset + int64(f.HeaderLen)
-	unchecked := invariant.Planted(invariant.CanaryTornTailAccepted) && f.Seq >= g.out.Durable
+	unchecked := mutant.Enabled(mutant.TornTailAccepted) && f.Seq >= g.out.Durable
 	for _, e := range f.Entries {
 		var payload []byte
 		if e.Kind.HasPayload() {
@@ -173,7 +173,7 @@ func (g *judging) open(f *Found) (frame Frame, damage []Damage) {
 func unreadable(d Damage) bool { return d.Why == WhyUnreadable }
 
 // missing judges that no frame seq was found. It is the end of the log, unless seq lies below D or where the disk
-// cannot be read; then the frame behind the gap names what the last missing one held (J3).
+// cannot be read; then the frame behind the gap names what the last missing one held (WAL3).
 func (g *judging) missing() bool {
 	unread := g.mayBeUnread()
 	if g.torn(unread) {
@@ -202,7 +202,7 @@ func (g *judging) missing() bool {
 func (g *judging) fromCopy(f *Found) {
 	frame := Frame{Seq: f.Seq - 1}
 	for _, e := range f.Copy {
-		if invariant.Planted(invariant.CanaryCopyIgnored) {
+		if mutant.Enabled(mutant.CopyIgnored) {
 			break
 		}
 		if e.Kind.HasPayload() {

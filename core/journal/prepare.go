@@ -6,7 +6,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// growRetry is how long the journal waits before it asks a full file system for a chunk again (D7: no restart needed).
+// growRetry is how long the journal waits before it asks a full file system for a chunk again (DISK7: no restart needed).
 const growRetry = event.Second
 
 // step is where the preparation of a chunk stands: the disk operation that is under way.
@@ -30,7 +30,7 @@ type job struct {
 
 // preparer makes chunk files ready ahead of need, one operation at a time, and never in the way of a flush: a frame is
 // only ever written to a chunk whose existence, size and entry are durable. Files that recovery found are treated like
-// new ones from their first missing step on, because what was read may still be volatile (J10).
+// new ones from their first missing step on, because what was read may still be volatile (WAL10).
 type preparer struct {
 	jobs    []job
 	numbers []int64 // of every chunk that is prepared or on its way, ascending

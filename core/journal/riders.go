@@ -3,6 +3,7 @@ package journal
 import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // A frame with direct entries refers to bytes that go to their segments at the same time. It counts when its own write and
@@ -12,7 +13,7 @@ import (
 //	      |---- direct write ------------------------------------->|                   |
 //	                        |---- frame's write --->|              |------------------->
 //
-// Until then it is in flight, and takes one of the InFlight places: so no more than W frames are ever above D (J1).
+// Until then it is in flight, and takes one of the InFlight places: so no more than W frames are ever above D (WAL1).
 
 // Hold has the frame seq wait for one more rider. Its entry was just staged.
 func (j *Journal) Hold(seq uint64) {
@@ -27,7 +28,7 @@ func (j *Journal) Hold(seq uint64) {
 func (j *Journal) Unhold(seq uint64, now event.Time, out *event.Buf) {
 	riders := j.ridersOf(seq)
 	if riders == nil || *riders == 0 {
-		if invariant.Planted(invariant.CanaryAckBeforeDirect) {
+		if mutant.Enabled(mutant.AckBeforeDirect) {
 			return
 		}
 		invariant.Violated("J-9: a direct write of frame %d is complete, and the frame waits for none", seq)
@@ -57,13 +58,13 @@ func (j *Journal) ridersOf(seq uint64) *int {
 
 // whole reports whether a frame may count, once those before it do.
 func (f *flying) whole() bool {
-	return f.done && (f.riders == 0 || invariant.Planted(invariant.CanaryAckBeforeDirect))
+	return f.done && (f.riders == 0 || mutant.Enabled(mutant.AckBeforeDirect))
 }
 
 // Proven bounds the frames that a recovery is sure to know as durable: some durable frame behind them says so. What lies
 // between Proven and Durable may look like a torn tail if any of it is destroyed, and take acknowledged frames with it.
 func (j *Journal) Proven() uint64 {
-	if invariant.Planted(invariant.CanaryCutBeforeProven) {
+	if mutant.Enabled(mutant.CutBeforeProven) {
 		return j.Durable()
 	}
 	return j.proven

@@ -3,6 +3,7 @@ package journal
 import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // EntryOverhead is the bytes that an entry takes beside its payload: its line in the directory, and the copy in the
@@ -10,7 +11,7 @@ import (
 const EntryOverhead = 2 * entrySize
 
 // Room is the size in bytes of the largest payload that may be staged as one more entry without touching the reserve
-// (J6) and without queueing a second frame behind the open one (R15). 0 or less: hold appends back until a completion,
+// (WAL6) and without queueing a second frame behind the open one (REPL15). 0 or less: hold appends back until a completion,
 // a checkpoint or a prepared chunk makes room. It answers for one entry at a time; who stages several on one answer
 // counts EntryOverhead with each.
 func (j *Journal) Room() int64 { return j.RoomBehind(0) }
@@ -28,7 +29,7 @@ func (j *Journal) RoomBehind(entries int) int64 {
 
 // holding reports whether the next frame waits in memory because it has control entries only and would take its place
 // from the reserve: what comes meanwhile joins it. So the reserve is spent on frames that somebody cannot do without, by
-// Demand, and not turn by turn on what can wait until the ring is freed (J6).
+// Demand, and not turn by turn on what can wait until the ring is freed (WAL6).
 func (j *Journal) holding() bool {
 	g := &j.open
 	if len(j.closed) > 0 {
@@ -67,7 +68,7 @@ func (j *Journal) Occupied() int64 { return j.ring.occupied() }
 func (j *Journal) Oldest() uint64 { return j.reuse }
 
 // Reuse allows frames below the bound to be overwritten. The store says so only when a durable checkpoint covers them
-// (J6). A lower bound than the last one changes nothing.
+// (WAL6). A lower bound than the last one changes nothing.
 func (j *Journal) Reuse(below uint64) {
 	if below > j.Durable() {
 		invariant.Violated("J-4: frames below %d are given up, durable are those below %d", below, j.Durable())
@@ -120,7 +121,7 @@ func (j *Journal) onPrepared(ev *event.Event, out *event.Buf) {
 	if ready {
 		j.uncounted = append(j.uncounted, vacant{number: number})
 		j.ready = true
-		if invariant.Planted(invariant.CanaryChunkUncounted) {
+		if mutant.Enabled(mutant.ChunkUncounted) {
 			j.Count(number + 1)
 		}
 	}

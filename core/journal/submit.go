@@ -6,6 +6,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // Accepts reports whether a frame may go to the disk now: fewer than InFlight do not count yet, and fewer than Writing of them are
@@ -117,7 +118,7 @@ func (j *Journal) OnIO(ev *event.Event, out *event.Buf) bool {
 // before them.
 func (j *Journal) onWritten(i int, ev *event.Event, out *event.Buf) {
 	f := &j.flight[i]
-	if (ev.Status != event.StatusOK || ev.N != f.size) && !invariant.Planted(invariant.CanaryFrameErrorIgnored) {
+	if (ev.Status != event.StatusOK || ev.N != f.size) && !mutant.Enabled(mutant.FrameErrorIgnored) {
 		j.fail(fmt.Sprintf("write of frame %d to journal chunk %d at %d: %v, %d of %d bytes",
 			f.seq, f.chunk, f.offset, ev.Status, ev.N, f.size))
 		out.Hit("journal/write-failed")
@@ -127,14 +128,14 @@ func (j *Journal) onWritten(i int, ev *event.Event, out *event.Buf) {
 	}
 	out.Drop(f.memory)
 	f.memory = nil
-	if invariant.Planted(invariant.CanaryCompletionByOrder) {
+	if mutant.Enabled(mutant.CompletionByOrder) {
 		f = &j.flight[slices.IndexFunc(j.flight, func(f flying) bool { return !f.done })]
 	}
 	f.done = true
 	if i > 0 {
 		out.Hit("journal/out-of-order-completion")
 	}
-	if invariant.Planted(invariant.CanaryAckOutOfOrder) {
+	if mutant.Enabled(mutant.AckOutOfOrder) {
 		j.durable = max(j.durable, f.seq+1)
 	}
 	j.count(ev.Now, out)
@@ -153,16 +154,16 @@ func (j *Journal) count(now event.Time, out *event.Buf) {
 		invariant.Violated("J-1: frames below %d count as durable, submitted were those below %d", j.durable, j.submitted)
 	}
 	j.sealAt = now + j.cfg.SealAfter
-	if invariant.Planted(invariant.VariantSealAtOnce) {
+	if mutant.Enabled(mutant.VariantSealAtOnce) {
 		j.sealAt = now
 	}
 	j.work(now, out)
 }
 
 // unsealed reports that acknowledged frames may lie above every D that the disk knows, and nothing is under way that
-// would carry it forward (J2).
+// would carry it forward (WAL2).
 func (j *Journal) unsealed() bool {
-	return !invariant.Planted(invariant.CanaryNoSeal) && j.began && j.why == "" && j.content > j.claimed && j.durable >= j.content && (!j.staged() || j.holding())
+	return !mutant.Enabled(mutant.NoSeal) && j.began && j.why == "" && j.content > j.claimed && j.durable >= j.content && (!j.staged() || j.holding())
 }
 
 // OnTick seals an idle journal: one small frame says that all before it are durable. It needs no seal itself. A frame
@@ -182,7 +183,7 @@ func (j *Journal) OnTick(now event.Time, out *event.Buf) {
 }
 
 // spareReserve ends a chain of frames that seal each other. One that was held back needs a seal in its turn, and takes along what has come by then: a trickle
-// of control entries would spend, frame by frame, the place of the one that the next checkpoint waits for (J6). So once half of the reserve is gone, the next
+// of control entries would spend, frame by frame, the place of the one that the next checkpoint waits for (WAL6). So once half of the reserve is gone, the next
 // frame is a seal and nothing else.
 func (j *Journal) spareReserve(out *event.Buf) {
 	if j.content == j.submitted && !j.staged() && j.ring.space() <= j.cfg.Reserve/2 {

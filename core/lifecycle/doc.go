@@ -9,7 +9,7 @@
 // served. Stopping: everything is being written behind. Stopped: nothing will happen any more.
 //
 // An incarnation registers anew each time, under an id of its own, so that nothing it does can be mistaken for what an
-// earlier one did (R16).
+// earlier one did (REPL16).
 //
 // Laws:
 //

@@ -3,7 +3,7 @@ package log
 import (
 	"testing"
 
-	"github.com/highwater-log/highwater/core/fuzz"
+	"github.com/highwater-log/highwater/core/coretest/fuzz"
 )
 
 // FuzzDecode feeds the books of a log, epochs and segments, as checkpoints hold them.

@@ -5,6 +5,7 @@ import (
 	"sort"
 
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
 )
 
@@ -179,7 +180,7 @@ func (l *Log) Truncate(to, size int64, sum uint64) (gone []int64) {
 		invariant.Violated("L-5: truncation to %d below log start %d", to, l.start)
 	}
 	l.generation++
-	if !invariant.Planted(invariant.CanaryEpochsOutliveCut) {
+	if !mutant.Enabled(mutant.EpochsOutliveCut) {
 		l.trimEpochs(to)
 	}
 	if to >= l.end {

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/fuzz"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/fuzz"
 )
 
 // someRecords is one record of each schema, in an order in which they fit.

@@ -58,7 +58,7 @@ type Partition struct {
 	Number      int32
 	Leader      event.NodeID // NoLeader for none
 	LeaderEpoch int32
-	// LeaderBrokerEpoch is the registration of the leader when LeaderEpoch was granted (R16); -1 without a leader.
+	// LeaderBrokerEpoch is the registration of the leader when LeaderEpoch was granted (REPL16); -1 without a leader.
 	LeaderBrokerEpoch int64
 	PartitionEpoch    int32
 	Replicas          []event.NodeID // in order of preference

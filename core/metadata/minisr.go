@@ -9,7 +9,7 @@ import (
 
 const minISR = "min.insync.replicas"
 
-// MinISR tells m of every partition: while fewer replicas than that are in sync, nothing is committed, whoever leads (R17).
+// MinISR tells m of every partition: while fewer replicas than that are in sync, nothing is committed, whoever leads (REPL17).
 //
 // It counts what the metadata log sets, and the least of it where brokers differ. What a broker was only started with counts as 1: another one may
 // have been started with less, and would commit as a leader what is believed to be held back.

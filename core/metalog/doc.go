@@ -14,7 +14,7 @@
 // there: their fetches were held back, and are answered as soon as the log grows. They append, flush, and ask again, which says that they have
 // it. When the machine has moved the high watermark over it, Read gives it, here as at the leader.
 //
-// Epoch and vote are in the hard state of the store (J7), the log is a partition like any other.
+// Epoch and vote are in the hard state of the store (WAL7), the log is a partition like any other.
 //
 // Laws:
 //

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/fuzz"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/fuzz"
 	"github.com/highwater-log/highwater/core/record"
 )
 

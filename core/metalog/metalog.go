@@ -66,7 +66,7 @@ type save struct {
 	generation uint64 // by the machine's
 }
 
-// New begins to take part. s is ready and Settled, and holds what was durable when it was opened (J10). An error says that a part of the log
+// New begins to take part. s is ready and Settled, and holds what was durable when it was opened (WAL10). An error says that a part of the log
 // is missing.
 func New(now event.Time, wall int64, cfg Config, s *store.Store, out *event.Buf) (*Log, error) {
 	l := &Log{cfg: cfg, store: s, now: now, wall: wall, told: -1}

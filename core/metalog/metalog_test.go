@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/memdisk"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/memdisk"
 	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store"

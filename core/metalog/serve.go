@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/store"
 )
 
@@ -115,7 +115,7 @@ func (l *Log) onRead(done store.ReadDone, out *event.Buf) {
 // read; ask again after the next event. The caller drops what it got.
 func (l *Log) Read(from, bytes int64, out *event.Buf) (done store.ReadDone, now bool) {
 	to := l.HighWatermark()
-	if invariant.Planted(invariant.CanaryMetadataEarly) {
+	if mutant.Enabled(mutant.MetadataEarly) {
 		to = l.End()
 	}
 	return l.readOn(store.Read{TP: l.cfg.TP, From: from, To: to, Bytes: bytes, Whole: true}, out)

@@ -2,7 +2,7 @@ package producer
 
 import (
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
 )
 
@@ -69,7 +69,7 @@ func (e *entry) apply(b record.Batch) {
 	}
 	e.epoch = b.ProducerEpoch()
 	size := Window
-	if invariant.Planted(invariant.CanaryDedupWindow) {
+	if mutant.Enabled(mutant.DedupWindow) {
 		size--
 	}
 	if int(e.n) >= size {

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/highwater-log/highwater/core/fuzz"
+	"github.com/highwater-log/highwater/core/coretest/fuzz"
 )
 
 // FuzzLoad feeds the table of idempotent producers, as checkpoints hold it.

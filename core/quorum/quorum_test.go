@@ -7,8 +7,8 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/highwater-log/highwater/core/coretest/golden"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/golden"
 )
 
 func members() *rapid.Generator[[]Member] {

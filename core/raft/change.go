@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/quorum"
 )
 
@@ -28,7 +28,7 @@ func (r *Raft) VotersMoved(now event.Time, offset int64, voters []event.VoterID)
 		r.before = nil // one was cut off. The one before it is committed, or there had been no next one
 	}
 	r.changed, r.newest = offset, slices.Clone(voters)
-	if !invariant.Planted(invariant.CanaryRaftVotersOnCommit) || offset < r.hw {
+	if !mutant.Enabled(mutant.RaftVotersOnCommit) || offset < r.hw {
 		r.regroup()
 	}
 	return r.finish()
@@ -108,9 +108,9 @@ func (r *Raft) change(voters []event.VoterID) (orders []Output, code event.Code,
 		code, why = event.CodeNotLeaderOrFollower, "this node does not lead the metadata quorum: ask the one that does"
 	case r.leaving:
 		code, why = event.CodeNotLeaderOrFollower, "this node is about to give up its leadership: ask the next leader"
-	case r.hw <= r.start && !invariant.Planted(invariant.CanaryRaftVotersBeforeEpoch):
+	case r.hw <= r.start && !mutant.Enabled(mutant.RaftVotersBeforeEpoch):
 		code, why = event.CodeNotLeaderOrFollower, "this leader has not committed anything yet: try again"
-	case r.changed >= r.hw && !invariant.Planted(invariant.CanaryRaftTwoChanges):
+	case r.changed >= r.hw && !mutant.Enabled(mutant.RaftTwoChanges):
 		code, why = event.CodeRequestTimedOut, "the last change of the voters is not committed yet: try again when it is"
 	case heard < quorum.Majority(len(voters)):
 		code, why = event.CodeRequestTimedOut, fmt.Sprintf("only %d of the %d voters that would be left are heard of, too few to commit the change: "+

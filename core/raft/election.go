@@ -3,6 +3,7 @@ package raft
 import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/quorum"
 )
 
@@ -52,7 +53,7 @@ func (r *Raft) weigh(p *event.Packet) {
 		r.refuse(p, event.CodeNone, "its log ends before this one")
 		return
 	}
-	if invariant.Planted(invariant.CanaryRaftPreVoteWaits) {
+	if mutant.Enabled(mutant.RaftPreVoteWaits) {
 		r.timers.Set(election, r.now+r.jitter())
 	}
 	r.reply(p, event.VoteReply{ReplicaEpoch: v.ReplicaEpoch, PreVote: true, VoteGranted: true, Leader: r.knows()})
@@ -61,7 +62,7 @@ func (r *Raft) weigh(p *event.Packet) {
 // reaches reports whether the asker's log reaches as far as this one: by the epoch of the last record first, by length only within
 // one epoch (Raft 5.4.1). Records that are not flushed yet count here: it is the careful side.
 func (r *Raft) reaches(v event.Vote) bool {
-	if last := r.lastEpoch(); v.LastOffsetEpoch != last && !invariant.Planted(invariant.CanaryRaftLongerLogWins) {
+	if last := r.lastEpoch(); v.LastOffsetEpoch != last && !mutant.Enabled(mutant.RaftLongerLogWins) {
 		return v.LastOffsetEpoch > last
 	}
 	return v.LastOffset >= r.log.End()

@@ -3,6 +3,7 @@ package raft
 import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // save changes what this machine has promised, and has it made durable.
@@ -17,7 +18,7 @@ func (r *Raft) save(h HardState) {
 	}
 	r.over = r.over && h.Epoch == old.Epoch
 	r.hard = h
-	if invariant.Planted(invariant.CanaryRaftEpochInMemory) && h.Vote == r.cfg.Self {
+	if mutant.Enabled(mutant.RaftEpochInMemory) && h.Vote == r.cfg.Self {
 		return
 	}
 	r.persist(h)

@@ -5,18 +5,18 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/timer"
 )
 
 // ask fetches what follows this log. That acknowledges all of it: so it waits until the log is flushed, and LogMoved comes back
 // here.
 func (r *Raft) ask() {
-	if r.halted || r.log.Flushed() < r.log.End() && !invariant.Planted(invariant.CanaryRaftFetchUnflushed) {
+	if r.halted || r.log.Flushed() < r.log.End() && !mutant.Enabled(mutant.RaftFetchUnflushed) {
 		return
 	}
 	self, to := r.cfg.Self, r.leader
-	if r.hard.Amnesiac && !invariant.Planted(invariant.CanaryRaftAmnesiacCounts) {
+	if r.hard.Amnesiac && !mutant.Enabled(mutant.RaftAmnesiacCounts) {
 		self.Directory = event.UUID{} // a voter without memory must not count (E-6)
 	}
 	if to == event.NoNode {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/quorum"
 )
 
@@ -104,17 +105,17 @@ func (r *Raft) advance() {
 		end := r.voters[i].end
 		if r.voters[i].id == r.cfg.Self {
 			end = r.log.Flushed()
-			if invariant.Planted(invariant.CanaryRaftUnflushed) {
+			if mutant.Enabled(mutant.RaftUnflushed) {
 				end = r.log.End()
 			}
 		}
 		r.ends = append(r.ends, end)
 	}
-	if invariant.Planted(invariant.CanaryRaftRemovedCounts) && r.member(r.cfg.Self) == nil {
+	if mutant.Enabled(mutant.RaftRemovedCounts) && r.member(r.cfg.Self) == nil {
 		slices.Sort(r.ends)
 		r.ends[0] = r.log.Flushed()
 	}
-	if hw := quorum.Committed(r.ends); hw > r.hw && (hw > r.start || invariant.Planted(invariant.CanaryRaftOlderEpoch)) {
+	if hw := quorum.Committed(r.ends); hw > r.hw && (hw > r.start || mutant.Enabled(mutant.RaftOlderEpoch)) {
 		r.setHW(hw)
 	}
 }
@@ -126,7 +127,7 @@ func (r *Raft) setHW(hw int64) {
 	}
 	r.hw = hw
 	r.put(Output{Kind: HighWatermark, Offset: hw})
-	if invariant.Planted(invariant.CanaryRaftVotersOnCommit) && r.changed < hw {
+	if mutant.Enabled(mutant.RaftVotersOnCommit) && r.changed < hw {
 		r.regroup()
 	}
 }

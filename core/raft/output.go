@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // OutputKind says what is ordered. The comment of each kind names the fields that are set.
@@ -90,7 +90,7 @@ func (b *outbox) put(o Output) {
 	case (o.Kind == Send || o.Kind == Refused) && len(b.held) >= mostHeld:
 		return
 	}
-	if !invariant.Planted(invariant.CanaryRaftVoteEarly) {
+	if !mutant.Enabled(mutant.RaftVoteEarly) {
 		o.after = b.generation
 	}
 	b.held = append(b.held, o)

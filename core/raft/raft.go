@@ -5,6 +5,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/core/timer"
 )
@@ -77,10 +78,10 @@ type Raft struct {
 	load     download
 }
 
-// New makes a machine that knows no leader. What log and hard state hold must be durable (J10). hw is the high watermark that
+// New makes a machine that knows no leader. What log and hard state hold must be durable (WAL10). hw is the high watermark that
 // was known when the log was written last. Its first orders come with the first input: call Tick at once.
 func New(now event.Time, cfg Config, hard HardState, l Log, hw int64) *Raft {
-	if hard.Amnesiac && invariant.Planted(invariant.CanaryRaftAmnesiaAsZero) {
+	if hard.Amnesiac && mutant.Enabled(mutant.RaftAmnesiaAsZero) {
 		hard = HardState{Epoch: max(0, l.LastEpoch())}
 	}
 	r := &Raft{cfg: cfg, log: l, now: now, hard: hard, hw: max(min(hw, l.End()), l.Snapshot().End), told: roles, newest: cfg.Voters, changed: -1}

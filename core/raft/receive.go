@@ -2,7 +2,7 @@ package raft
 
 import (
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // Receive takes a message. First come its sender and its epoch; what is left for the table is of somebody who may say it, in the machine's
@@ -21,7 +21,7 @@ func (r *Raft) Receive(now event.Time, p event.Packet) []Output {
 		r.heed(p.From.Node, a.Hint())
 	}
 	switch {
-	case in == OnVoteAnswer && invariant.Planted(invariant.CanaryRaftStaleVote):
+	case in == OnVoteAnswer && mutant.Enabled(mutant.RaftStaleVote):
 	case epoch < r.hard.Epoch:
 		r.refuse(&p, event.CodeFencedLeaderEpoch, "of an older epoch")
 		return r.finish()

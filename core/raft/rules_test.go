@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/golden"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/golden"
-	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/core/timer"
 )
@@ -165,7 +165,7 @@ func TestPage_NamesWhatIsThere(t *testing.T) {
 		}
 		sources.Write(source)
 	}
-	for c := invariant.CanaryRaftVoteEarly; c.String() != "none"; c++ {
+	for c := mutant.RaftVoteEarly; c.String() != "none"; c++ {
 		fmt.Fprintf(&sources, "%v\n", c)
 	}
 	_, mistakes, _ := strings.Cut(string(text), "## Mistakes that others made")

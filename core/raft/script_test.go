@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/golden"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/golden"
 )
 
 // TestRaft_Scripts walks a few machines by hand. What they say is messages as they arrive, and what machines

@@ -5,6 +5,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // download is a snapshot on its way from the leader: its bytes come in pieces, and the next one is asked for when the last one is stored.
@@ -25,7 +26,7 @@ func (r *Raft) lacks(f event.QuorumFetch) bool {
 	if s := r.log.Snapshot(); s.End < b.End || s.End > r.hw {
 		invariant.Violated("E-12: the log begins at %d, its snapshot ends at %d, the high watermark is %d", b.End, s.End, r.hw)
 	}
-	if invariant.Planted(invariant.CanaryRaftSnapshotOffByOne) && f.FetchOffset == b.End-1 {
+	if mutant.Enabled(mutant.RaftSnapshotOffByOne) && f.FetchOffset == b.End-1 {
 		return false
 	}
 	return f.FetchOffset < b.End || f.LastFetchedEpoch < b.Epoch || f.FetchOffset == b.End && f.LastFetchedEpoch != b.Epoch

@@ -395,7 +395,7 @@ func TestFetch_FromBeforeTheLog(t *testing.T) {
 	}
 }
 
-// J7: a hard state that cannot be read, or is older than the log, promises nothing: no vote, no candidacy, and no acknowledgement,
+// WAL7: a hard state that cannot be read, or is older than the log, promises nothing: no vote, no candidacy, and no acknowledgement,
 // for an epoch that was forgotten may have forbidden it (E-6).
 func TestAmnesia_HasNoSay(t *testing.T) {
 	for name, hard := range map[string]HardState{"unreadable": {Amnesiac: true}, "older than the log": {Epoch: 3}} {

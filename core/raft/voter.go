@@ -4,11 +4,11 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/quorum"
 )
 
-// HardState is what a voter must know before it believes or says anything else. It is saved as one record (J7): an epoch
+// HardState is what a voter must know before it believes or says anything else. It is saved as one record (WAL7): an epoch
 // without its vote would be free to vote again.
 type HardState struct {
 	Epoch int32         // the largest epoch that it took part in; 0 in a new directory
@@ -69,7 +69,7 @@ func find(peers []peer, id event.VoterID) *peer {
 
 // same reports whether two names are of one voter: of a node with one directory.
 func same(a, b event.VoterID) bool {
-	return a == b || a.Node == b.Node && invariant.Planted(invariant.CanaryRaftWipedVotes)
+	return a == b || a.Node == b.Node && mutant.Enabled(mutant.RaftWipedVotes)
 }
 
 // mostObservers is of how many observers a leader keeps account: anybody may fetch. The one that was silent for longest makes room.

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/fuzz"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/fuzz"
 )
 
 // FuzzParse feeds a stream of batches, as a disk has them.

@@ -24,7 +24,7 @@
 // the disk of every replica that can be elected.
 //
 // Laws (each is an if that stays on in production, or a refusal where peers could cause it). They are this package's;
-// R1 to R17, without a dash, are the rules of the replication protocol:
+// REPL1 to REPL17, without a dash, are the rules of the replication protocol:
 //
 //	R-1  The high watermark never falls within a process, and log start <= high watermark <= log end.
 //	R-2  The high watermark moves only at a leader, to at most its own flushed end, and only while |ISR| >= m

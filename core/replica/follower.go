@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
 )
 
@@ -57,19 +57,19 @@ func (r *Replica) lastFetched() int32 {
 // when it was asked for: one to another log, be it as long as this one, is late. It could cut off what was flushed since.
 func (r *Replica) OnFetchAnswer(now event.Time, ans FetchAnswer, batches []record.Batch) Order {
 	if r.role != Follower || r.distrusted || ans.LeaderEpoch != r.a.LeaderEpoch ||
-		(ans.Offset != r.log.End() || ans.LastEpoch != r.lastFetched() && !invariant.Planted(invariant.CanaryReplicaLateAnswer)) &&
-			!invariant.Planted(invariant.CanaryReplicaAppendsGap) {
+		(ans.Offset != r.log.End() || ans.LastEpoch != r.lastFetched() && !mutant.Enabled(mutant.ReplicaLateAnswer)) &&
+			!mutant.Enabled(mutant.ReplicaAppendsGap) {
 		return Order{Why: "late"}
 	}
 	switch {
 	case r.leaderBroker < 0:
 		r.leaderBroker = ans.LeaderBrokerEpoch
-	case r.leaderBroker != ans.LeaderBrokerEpoch && !invariant.Planted(invariant.VariantRestartUnseen):
+	case r.leaderBroker != ans.LeaderBrokerEpoch && !mutant.Enabled(mutant.VariantRestartUnseen):
 		r.distrusted = true
 		return Order{Why: fmt.Sprintf("leader of epoch %d restarted inside it: broker epoch %d, now %d",
 			r.a.LeaderEpoch, r.leaderBroker, ans.LeaderBrokerEpoch)}
 	}
-	if invariant.Planted(invariant.CanaryReplicaDivergingTells) {
+	if mutant.Enabled(mutant.ReplicaDivergingTells) {
 		r.Learn(ans.HighWatermark)
 	}
 	switch {
@@ -83,7 +83,7 @@ func (r *Replica) OnFetchAnswer(now event.Time, ans FetchAnswer, batches []recor
 	next := r.log.End()
 	epoch := r.log.LastEpoch()
 	for _, b := range batches {
-		gap := b.BaseOffset() != next && !invariant.Planted(invariant.CanaryReplicaAppendsGap)
+		gap := b.BaseOffset() != next && !mutant.Enabled(mutant.ReplicaAppendsGap)
 		if gap || b.LeaderEpoch() < epoch || b.LeaderEpoch() > r.a.LeaderEpoch {
 			return Order{Why: fmt.Sprintf("batch at %d of epoch %d does not follow the log end %d of epoch %d",
 				b.BaseOffset(), b.LeaderEpoch(), next, epoch)}
@@ -100,9 +100,9 @@ func (r *Replica) OnFetchAnswer(now event.Time, ans FetchAnswer, batches []recor
 func (r *Replica) diverge(now event.Time, ans FetchAnswer) Order {
 	epoch, to := r.log.EndOffsetFor(ans.DivergingEpoch)
 	switch {
-	case invariant.Planted(invariant.CanaryReplicaCutToWatermark):
+	case mutant.Enabled(mutant.ReplicaCutToWatermark):
 		to = r.hw
-	case invariant.Planted(invariant.CanaryReplicaCutByOffset):
+	case mutant.Enabled(mutant.ReplicaCutByOffset):
 		to = min(r.log.End(), ans.DivergingEnd)
 	case (epoch < 0 || ans.DivergingEpoch < 0) && r.forsaken():
 		to = r.log.Start() // they share nothing, whatever is known to be committed here
@@ -111,7 +111,7 @@ func (r *Replica) diverge(now event.Time, ans FetchAnswer) Order {
 	case epoch == ans.DivergingEpoch:
 		to = min(to, ans.DivergingEnd)
 	}
-	if invariant.Planted(invariant.CanaryReplicaCutTooFar) {
+	if mutant.Enabled(mutant.ReplicaCutTooFar) {
 		to = max(r.hw, to-1)
 	}
 	if to >= r.hw {
@@ -127,7 +127,7 @@ func (r *Replica) diverge(now event.Time, ans FetchAnswer) Order {
 	return Order{Action: Stop, Why: r.why}
 }
 
-// forsaken reports whether an operator has given up records that may be here, known to be committed (R8). Then the leader's log counts, whatever it
+// forsaken reports whether an operator has given up records that may be here, known to be committed (REPL8). Then the leader's log counts, whatever it
 // lacks, and nobody counts on this one.
 func (r *Replica) forsaken() bool { return r.a.Recovering && !r.counts() }
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // ProposalAnswer is the controller's verdict over the proposal that was based on LeaderEpoch and PartitionEpoch.
@@ -30,7 +30,7 @@ func (c *change) has(n event.NodeID) bool {
 
 // Propose tells the ISR change that is due, if any, and takes it for sent. Members that are behind for longer than the
 // window go; replicas that are in sync with half the window to spare, and hold everything from before this epoch, come
-// (R4). This leader is a member like the others: while its disk hangs, nothing is committed until another one leads. The
+// (REPL4). This leader is a member like the others: while its disk hangs, nothing is committed until another one leads. The
 // committed set changes only when the controller says so.
 func (r *Replica) Propose(now event.Time) (event.ISRProposal, bool) {
 	if r.role != Leader || r.change.inFlight {
@@ -116,7 +116,7 @@ func (r *Replica) Proposal() (event.ISRProposal, bool) {
 // proposal that is accepted later. A member that was refused is not proposed again for a while. A leader that has yielded its place leads no more: the
 // disk that it yielded for may keep it from the metadata that says so.
 func (r *Replica) OnProposalAnswer(now event.Time, ans ProposalAnswer) {
-	if invariant.Planted(invariant.CanaryReplicaAnswerSettles) && r.change.inFlight && ans.Code == event.CodeNone &&
+	if mutant.Enabled(mutant.ReplicaAnswerSettles) && r.change.inFlight && ans.Code == event.CodeNone &&
 		ans.LeaderEpoch == r.a.LeaderEpoch && ans.PartitionEpoch == r.a.PartitionEpoch {
 		a := r.a
 		a.ISR = slices.DeleteFunc(r.ordered(), func(n event.NodeID) bool { return !r.change.has(n) })
@@ -139,7 +139,7 @@ func (r *Replica) OnProposalAnswer(now event.Time, ans ProposalAnswer) {
 			p.refused, p.refusedAt = true, now
 		}
 	}
-	if invariant.Planted(invariant.CanaryReplicaRefusalSettles) {
+	if mutant.Enabled(mutant.ReplicaRefusalSettles) {
 		r.change.reset()
 		r.advance()
 	}
@@ -194,7 +194,7 @@ func (r *Replica) lateAt(flushed int64) event.Time {
 // on its disk, and is well within the window. A follower that the controller refused waits a window.
 func (r *Replica) mayJoin(now event.Time, p *peer) bool {
 	least := max(r.hw, r.epochStart)
-	if invariant.Planted(invariant.CanaryReplicaJoinsEarly) {
+	if mutant.Enabled(mutant.ReplicaJoinsEarly) {
 		least = r.hw
 	}
 	if !p.matched || p.flushed < least || p.start < r.log.Start() {
@@ -204,7 +204,7 @@ func (r *Replica) mayJoin(now event.Time, p *peer) bool {
 		return false
 	}
 	behind := r.trail.behindSince(p.flushed)
-	return behind == event.Never || now-behind < r.cfg.Lag/2 && !invariant.Planted(invariant.VariantJoinsLate)
+	return behind == event.Never || now-behind < r.cfg.Lag/2 && !mutant.Enabled(mutant.VariantJoinsLate)
 }
 
 // ordered is every replica in node order.

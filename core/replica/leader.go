@@ -5,6 +5,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // FetchState is what a follower says about itself with each fetch: the request is also the acknowledgement.
@@ -67,7 +68,7 @@ func (r *Replica) OnFollowerFetch(f FetchState) FetchAnswer {
 		}
 		if epoch < f.LastEpoch || end < f.Offset {
 			ans.Diverging, ans.DivergingEpoch, ans.DivergingEnd = true, epoch, end
-			if invariant.Planted(invariant.CanaryReplicaDivergingCounts) {
+			if mutant.Enabled(mutant.ReplicaDivergingCounts) {
 				r.progress(p, f)
 			}
 			return ans
@@ -86,12 +87,12 @@ func (r *Replica) OnFollowerFetch(f FetchState) FetchAnswer {
 func (r *Replica) progress(p *peer, f FetchState) {
 	switch {
 	case f.BrokerEpoch <= p.brokerEpoch:
-	case invariant.Planted(invariant.CanaryReplicaOldLife):
+	case mutant.Enabled(mutant.ReplicaOldLife):
 		p.brokerEpoch = f.BrokerEpoch
 	default:
 		*p = peer{node: p.node, brokerEpoch: f.BrokerEpoch}
 	}
-	if invariant.Planted(invariant.CanaryReplicaUnflushed) {
+	if mutant.Enabled(mutant.ReplicaUnflushed) {
 		f.Flushed = f.Offset
 	}
 	p.matched = true

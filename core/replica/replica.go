@@ -3,6 +3,7 @@ package replica
 import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/quorum"
 )
 
@@ -66,7 +67,7 @@ type Replica struct {
 	hw        int64
 
 	// As a leader.
-	epochStart int64 // log end at becoming leader: the start of LeaderEpoch (R3)
+	epochStart int64 // log end at becoming leader: the start of LeaderEpoch (REPL3)
 	peers      []peer
 	members    []quorum.Member // scratch of advance
 	trail      trail
@@ -74,7 +75,7 @@ type Replica struct {
 
 	// As a follower.
 	leaderBroker int64 // broker epoch of the leader as its first answer of this epoch told it; -1 before
-	distrusted   bool  // the leader restarted inside its epoch (R16): wait for the next epoch
+	distrusted   bool  // the leader restarted inside its epoch (REPL16): wait for the next epoch
 }
 
 // New makes a replica that is offline until it is assigned. hw is the high watermark that was known when the log was
@@ -111,7 +112,7 @@ func (r *Replica) LeaderHint() event.Leader {
 func (r *Replica) HighWatermark() int64 { return r.hw }
 
 // EpochStart tells the line (epoch, start) of the leader's epoch, and whether the log still lacks it: then it must be
-// journaled in the same flush group as the first append of the epoch, before it (R3).
+// journaled in the same flush group as the first append of the epoch, before it (REPL3).
 func (r *Replica) EpochStart() (epoch int32, start int64, due bool) {
 	return r.a.LeaderEpoch, r.epochStart, r.role == Leader && r.log.LastEpoch() < r.a.LeaderEpoch
 }
@@ -134,7 +135,7 @@ func (r *Replica) CheckEpoch(current int32) event.Code {
 // Latest is the offset that readers may go to next. Until everything from before the leader's epoch is known to be
 // committed the answer could lie below one that an earlier leader gave: CodeOffsetNotAvailable (KIP-207).
 func (r *Replica) Latest() (int64, event.Code) {
-	if r.role == Leader && r.hw < r.epochStart && !invariant.Planted(invariant.CanaryReplicaLatestEarly) {
+	if r.role == Leader && r.hw < r.epochStart && !mutant.Enabled(mutant.ReplicaLatestEarly) {
 		return -1, event.CodeOffsetNotAvailable
 	}
 	return r.hw, event.CodeNone

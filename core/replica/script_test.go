@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/golden"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/golden"
 )
 
 // TestReplica_Scripts walks a few replicas by hand. A script is a text in testdata: each line is a command, and what it

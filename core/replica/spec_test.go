@@ -178,7 +178,7 @@ func TestReplica_DropsLateAnswers(t *testing.T) {
 	}
 }
 
-// R7: nobody cuts below the high watermark that it knows. It stops, for good, and names both logs.
+// REPL7: nobody cuts below the high watermark that it knows. It stops, for good, and names both logs.
 func TestReplica_RefusesToCutCommitted(t *testing.T) {
 	f, _ := lone(0, 0, 0)
 	f.Assign(0, under(2, 1, 1), 7)
@@ -197,7 +197,7 @@ func TestReplica_RefusesToCutCommitted(t *testing.T) {
 	}
 }
 
-// R16: an incarnation leads only under epochs granted after its registration.
+// REPL16: an incarnation leads only under epochs granted after its registration.
 func TestReplica_DoesNotLeadUnderAnEpochFromBefore(t *testing.T) {
 	r, _ := lone(0, 5)
 	if r.Assign(0, under(1, 5, 1), 7); r.Role() != Offline {
@@ -215,7 +215,7 @@ func TestReplica_DoesNotLeadUnderAnEpochFromBefore(t *testing.T) {
 	}
 }
 
-// R16, the follower's half: a leader that restarted inside its epoch is dropped until the next epoch.
+// REPL16, the follower's half: a leader that restarted inside its epoch is dropped until the next epoch.
 func TestReplica_DropsALeaderThatRestartedInsideItsEpoch(t *testing.T) {
 	f, _ := lone()
 	f.Assign(0, under(2, 1, 1), 7)

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // Assign tells the replica what the committed metadata says now, and under which broker epoch this incarnation is
@@ -17,7 +17,7 @@ func (r *Replica) Assign(now event.Time, a event.Assignment, brokerEpoch int64) 
 	}
 	again := a.LeaderEpoch == r.a.LeaderEpoch
 	if again && a.PartitionEpoch == r.a.PartitionEpoch && r.role != Offline {
-		if invariant.Planted(invariant.CanaryStaleLimits) {
+		if mutant.Enabled(mutant.StaleLimits) {
 			return false
 		}
 		r.a.Limits = a.Limits // configurations change without an epoch of their own
@@ -58,7 +58,7 @@ func (r *Replica) roleIn(a event.Assignment) Role {
 func (r *Replica) become(now event.Time, role Role, why string) {
 	r.role, r.since, r.why = role, now, why
 	r.epochStart = 0
-	if !invariant.Planted(invariant.CanaryReplicaOldReports) {
+	if !mutant.Enabled(mutant.ReplicaOldReports) {
 		r.peers = r.peers[:0]
 	}
 	r.trail.reset()
@@ -73,7 +73,7 @@ func (r *Replica) becomeLeader(now event.Time) {
 		r.become(now, Offline, fmt.Sprintf("leader epoch %d is not newer than epoch %d of the log", r.a.LeaderEpoch, old))
 		return
 	}
-	if r.a.LeaderBrokerEpoch != r.brokerEpoch && !invariant.Planted(invariant.CanaryReplicaOldGrant) {
+	if r.a.LeaderBrokerEpoch != r.brokerEpoch && !mutant.Enabled(mutant.ReplicaOldGrant) {
 		r.become(now, Offline, fmt.Sprintf("leader epoch %d was granted to broker epoch %d, this is %d",
 			r.a.LeaderEpoch, r.a.LeaderBrokerEpoch, r.brokerEpoch))
 		return

@@ -5,12 +5,13 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/quorum"
 )
 
-// MinISR is m: how many members the committed ISR needs so that anything may be committed (R17).
+// MinISR is m: how many members the committed ISR needs so that anything may be committed (REPL17).
 func (r *Replica) MinISR() int {
-	if invariant.Planted(invariant.CanaryReplicaNoMinimum) {
+	if mutant.Enabled(mutant.ReplicaNoMinimum) {
 		return 1
 	}
 	return quorum.MinISR(int(r.a.Limits.MinInsyncReplicas), len(r.a.Replicas))
@@ -28,7 +29,7 @@ func (r *Replica) advance() {
 		return
 	}
 	r.members = append(r.members[:0], quorum.Member{Node: r.cfg.Self, Committed: true, Flushed: r.log.Flushed()})
-	if invariant.Planted(invariant.CanaryReplicaLeaderUnflushed) {
+	if mutant.Enabled(mutant.ReplicaLeaderUnflushed) {
 		r.members[0].Flushed = r.log.End()
 	}
 	for i := range r.peers {
@@ -39,7 +40,7 @@ func (r *Replica) advance() {
 		if p.matched {
 			m.Flushed = p.flushed
 		}
-		if invariant.Planted(invariant.CanaryReplicaLeavingUncounted) && r.change.inFlight && !m.Proposed {
+		if mutant.Enabled(mutant.ReplicaLeavingUncounted) && r.change.inFlight && !m.Proposed {
 			continue
 		}
 		r.members = append(r.members, m)
@@ -62,7 +63,7 @@ func (r *Replica) Begun() int64 {
 	}
 	start := r.log.Start()
 	for i := range r.peers {
-		if invariant.Planted(invariant.CanaryTrimUnfollowed) {
+		if mutant.Enabled(mutant.TrimUnfollowed) {
 			break
 		}
 		if p := &r.peers[i]; slices.Contains(r.a.ISR, p.node) || r.proposed(p.node) {
@@ -77,5 +78,5 @@ func (r *Replica) Begun() int64 {
 
 // proposed reports whether n is in the ISR that is proposed and not answered.
 func (r *Replica) proposed(n event.NodeID) bool {
-	return r.change.inFlight && r.change.has(n) && !invariant.Planted(invariant.CanaryReplicaJoiningUncounted)
+	return r.change.inFlight && r.change.has(n) && !mutant.Enabled(mutant.ReplicaJoiningUncounted)
 }

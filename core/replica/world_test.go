@@ -127,7 +127,7 @@ func newWorld(nodes, minISR int) *world {
 
 func (w *world) node(id event.NodeID) *node { return w.nodes[id-1] }
 
-// start brings a node up under a new registration, which bumps the epoch of the partition if the node led it (R16).
+// start brings a node up under a new registration, which bumps the epoch of the partition if the node led it (REPL16).
 func (w *world) start(id event.NodeID) {
 	n := w.node(id)
 	w.registry++

@@ -3,6 +3,7 @@ package shard
 import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/replica"
 )
 
@@ -113,7 +114,7 @@ func (s *Shard) acknowledge(p *partition, x ack, out *event.Buf) {
 func (s *Shard) abandon(p *partition, r event.ProducePartitionReply, out *event.Buf) {
 	for _, a := range []*acks{&p.flushed, &p.commit} {
 		for _, x := range a.list[a.head:] {
-			if invariant.Planted(invariant.CanaryAckAtHandover) && r.Code == event.CodeNotLeaderOrFollower {
+			if mutant.Enabled(mutant.AckAtHandover) && r.Code == event.CodeNotLeaderOrFollower {
 				s.settle(x.w, x.i, x.r, out)
 			}
 			s.settle(x.w, x.i, r, out)

@@ -38,7 +38,7 @@
 //	H-3  Batches of one connection are appended in the order in which they came, also where they had to wait for room.
 //	     (judged in simulation)
 //	H-4  A read shows nothing at or above the high watermark, and only what the replica that began it may still show
-//	     when it ends (R13). (judged in simulation)
+//	     when it ends (REPL13). (judged in simulation)
 //	H-5  Nothing is done for anybody after the store refused or failed. (by construction)
 //	H-6  The start of a leader epoch is journalled before the first batch of the epoch.
 //	H-7  Only what is committed is let go, by whomever, and a log start is told when it is durable.

@@ -2,7 +2,7 @@ package shard
 
 import (
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/store"
 )
@@ -87,7 +87,7 @@ func (s *Shard) serveOne(x *serving, f *session, p *partition, left int64, out *
 	if lacks(st) {
 		left = min(left, patchBytes)
 	}
-	if invariant.Planted(invariant.VariantSmallAnswers) {
+	if mutant.Enabled(mutant.VariantSmallAnswers) {
 		left = min(left, 1)
 	}
 	took := min(left, log.BytesBetween(st.Offset, log.End()))
@@ -111,7 +111,7 @@ func (x *serving) take(s *Shard, i int, done *store.ReadDone, out *event.Buf) {
 	x.finish(s, out)
 }
 
-// finish counts a read, and sends the answer with the last one: of each partition only what this replica may still say then (R13).
+// finish counts a read, and sends the answer with the last one: of each partition only what this replica may still say then (REPL13).
 func (x *serving) finish(s *Shard, out *event.Buf) {
 	if x.open--; x.open > 0 {
 		return

@@ -2,7 +2,7 @@ package shard
 
 import "github.com/highwater-log/highwater/core/event"
 
-// A shard whose disk failed a write or a flush serves what it has, and takes nothing more until a restart has read the disk anew (D6):
+// A shard whose disk failed a write or a flush serves what it has, and takes nothing more until a restart has read the disk anew (DISK6):
 //
 //	write fails --> store read-only --> in the same step: whoever waits for an acknowledgement hears that nobody knows
 //	                                --> from then on: reads and watches are served; produce and DeleteRecords are refused

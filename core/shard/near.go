@@ -2,7 +2,7 @@ package shard
 
 import (
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/replica"
 )
 
@@ -38,7 +38,7 @@ func (s *Shard) nearer(p *partition, item *event.ShardFetchItem) (event.NodeID, 
 func (s *Shard) followed(p *partition, item *event.ShardFetchItem, st *event.ShardFetchState) {
 	log := p.log.Log()
 	st.HighWatermark = min(p.replica.HighWatermark(), log.Flushed())
-	if invariant.Planted(invariant.CanaryFollowerUncommitted) {
+	if mutant.Enabled(mutant.FollowerUncommitted) {
 		st.HighWatermark = log.End()
 	}
 	here := log.Start() <= item.Offset && item.Offset <= log.End() && !damagedAt(p, item.Offset)

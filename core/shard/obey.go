@@ -2,7 +2,7 @@ package shard
 
 import (
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
 )
@@ -85,7 +85,7 @@ func (s *Shard) copy(p *partition, batches []record.Batch, out *event.Buf) {
 		}
 		s.store.Append(p.log, b, out)
 		s.count.copied += uint64(len(b))
-		if invariant.Planted(invariant.CanaryProducersUncopied) {
+		if mutant.Enabled(mutant.ProducersUncopied) {
 			p.producers().Reset()
 		}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/producer"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
@@ -130,7 +131,7 @@ func (s *Shard) append(w *produceWait, i int, out *event.Buf) bool {
 	v := p.producers().Check(batch)
 	if v.Kind == producer.Duplicate {
 		out.Hit("shard/duplicate")
-		if invariant.Planted(invariant.CanaryDuplicateEarly) {
+		if mutant.Enabled(mutant.DuplicateEarly) {
 			s.settle(w, i, repeat(p, v), out)
 			return true
 		}
@@ -151,7 +152,7 @@ func (s *Shard) append(w *produceWait, i int, out *event.Buf) bool {
 		return true
 	}
 	if s.store.Room() < int64(len(batch)) {
-		if invariant.Planted(invariant.CanaryStateBeforeAppend) {
+		if mutant.Enabled(mutant.StateBeforeAppend) {
 			p.producers().Apply(batch)
 		}
 		return false

@@ -119,7 +119,7 @@ func (w *readWait) take(s *Shard, i int, done *store.ReadDone, out *event.Buf) {
 	w.finish(s, out)
 }
 
-// still checks again, after an asynchronous step, that what was begun may be answered (R13). What was answered without
+// still checks again, after an asynchronous step, that what was begun may be answered (REPL13). What was answered without
 // one has begun nothing.
 func (s *Shard) still(began readBegan, tp event.TP, current int32, near bool) (event.Code, event.Leader) {
 	p := s.partitions[tp]

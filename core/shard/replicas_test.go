@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/golden"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/golden"
 	"github.com/highwater-log/highwater/core/store"
 )
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/golden"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/golden"
 )
 
 // TestShard_Scripts walks a shard with the real store by hand. Completions of the disk wait until "disk". Verbs:

@@ -9,7 +9,7 @@ import (
 type Stats struct {
 	Survey   Survey
 	Stopped  []Parted   // since the start, oldest first: they follow nobody any more
-	GivenUp  []Parted   // likewise: an operator gave up what they had, and it was dropped for the leader's (R8)
+	GivenUp  []Parted   // likewise: an operator gave up what they had, and it was dropped for the leader's (REPL8)
 	Repaired []Repaired // likewise
 	Unlike   []Unlike   // likewise
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/store"
 )
@@ -221,7 +221,7 @@ func (s *Shard) confess(st *stream, out *event.Buf) []event.ReplicaState {
 		switch {
 		case !ok:
 			p.changed = false // and it is not followed until its assignment changes
-		case wait || s.now < p.again || !s.store.Made(p.log) && !invariant.Planted(invariant.CanaryCopyUnmade):
+		case wait || s.now < p.again || !s.store.Made(p.log) && !mutant.Enabled(mutant.CopyUnmade):
 			waiting = append(waiting, p)
 			st.hasty = min(st.hasty, max(p.again, s.now+event.Millisecond))
 		case p.asked && p.said == f.ReplicaState:

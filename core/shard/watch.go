@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/replica"
 )
 
@@ -63,7 +63,7 @@ func (s *Shard) state(p *partition, item *event.ShardFetchItem) event.ShardFetch
 	}
 	log := p.log.Log()
 	st.HighWatermark, st.LogStart = p.replica.HighWatermark(), log.Start()
-	if invariant.Planted(invariant.CanaryReadUncommitted) {
+	if mutant.Enabled(mutant.ReadUncommitted) {
 		st.HighWatermark = log.End()
 	}
 	switch st.Code = answers(p, item.CurrentEpoch, item.Near); {

@@ -57,7 +57,7 @@ type Derived interface {
 // records that a log never had; older ones are read.
 const FormatVersion = 6
 
-// Hard is the state that must be known before anything else is believed (J7): two slots, each in a block of its own. A
+// Hard is the state that must be known before anything else is believed (WAL7): two slots, each in a block of its own. A
 // save writes one durably, then the other, never both at once: a torn write leaves the other, a rotten one has a twin.
 type Hard struct {
 	Directory  event.UUID
@@ -66,7 +66,7 @@ type Hard struct {
 	Term       int32 // of the metadata quorum; home only
 	Vote       event.NodeID
 	Super      journal.Superblock
-	Generation uint64     // of the last checkpoint that was durable when this was written (J8)
+	Generation uint64     // of the last checkpoint that was durable when this was written (WAL8)
 	Ring       bool       // the journal's first chunk is durable: from now on, a store without chunks has lost them
 	Clean      bool       // the last incarnation stopped cleanly
 	Shards     int32      // of the broker, so that a start knows before it opens anything; home only, 0 where it was never said

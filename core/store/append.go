@@ -6,6 +6,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/journal"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
 )
 
@@ -111,7 +112,7 @@ func (s *Store) applyRoll(p *Partition, seq uint64, out *event.Buf) {
 	s.shed(p, p.log.Shed(), seq, out)
 }
 
-// stagePrefix journals the bytes of the partial block that an append at byte at goes on in (J4): the block will be rewritten,
+// stagePrefix journals the bytes of the partial block that an append at byte at goes on in (WAL4): the block will be rewritten,
 // a torn rewrite takes all of it, and the checkpoint may have let the journal forget what is in it.
 func (s *Store) stagePrefix(p *Partition, at int64, out *event.Buf) {
 	p.needPrefix = false
@@ -120,7 +121,7 @@ func (s *Store) stagePrefix(p *Partition, at int64, out *event.Buf) {
 	if from == at {
 		return
 	}
-	if invariant.Planted(invariant.CanaryRewriteUnjournaled) {
+	if mutant.Enabled(mutant.RewriteUnjournaled) {
 		f.prefixSeq = ^uint64(0)
 		return
 	}
@@ -149,7 +150,7 @@ func (f *segfile) gather(dst []byte, t *tail, from int64) {
 	}
 }
 
-// EpochStart records that epoch begins at start (R3). No append of the epoch is before it in the journal.
+// EpochStart records that epoch begins at start (REPL3). No append of the epoch is before it in the journal.
 func (s *Store) EpochStart(p *Partition, epoch int32, start int64, out *event.Buf) {
 	s.closeRun(p, out)
 	s.stage(p, journal.Entry{Kind: journal.EntryEpochStart, Epoch: epoch, Base: start})

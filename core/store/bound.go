@@ -5,7 +5,7 @@ import (
 	"github.com/highwater-log/highwater/core/journal"
 )
 
-// What the hard state knows of the journal (J7, J8). A ring that is wiped, or put back from an older copy, shows no frame too
+// What the hard state knows of the journal (WAL7, WAL8). A ring that is wiped, or put back from an older copy, shows no frame too
 // many and none out of order: it looks like a torn tail that was never acknowledged. Only a bound kept apart from it tells
 // the two from each other:
 //

@@ -5,6 +5,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // checkpointPhase is how far the checkpoint under way has come. Each step waits for the one before it:
@@ -52,7 +53,7 @@ func (s *Store) maybeCheckpoint(out *event.Buf) {
 	if !full && s.state == Stopping {
 		return // the last one covers it all
 	}
-	old := s.ckpt.again || s.now >= s.dirtySince+s.cfg.CheckpointAge || invariant.Planted(invariant.VariantCheckpointOften)
+	old := s.ckpt.again || s.now >= s.dirtySince+s.cfg.CheckpointAge || mutant.Enabled(mutant.VariantCheckpointOften)
 	if !full && !old || s.unsettled() {
 		return
 	}
@@ -176,8 +177,8 @@ func (s *Store) advanceCheckpoint(out *event.Buf) {
 		return
 	}
 	c.phase, c.counted = checkpointSyncing, nil
-	if s.state == Opening && invariant.Planted(invariant.CanaryCountVolatile) ||
-		s.state != Opening && invariant.Planted(invariant.CanaryCheckpointUnsynced) {
+	if s.state == Opening && mutant.Enabled(mutant.CountVolatile) ||
+		s.state != Opening && mutant.Enabled(mutant.CheckpointUnsynced) {
 		s.saveImage(out)
 		return
 	}
@@ -188,7 +189,7 @@ func (s *Store) advanceCheckpoint(out *event.Buf) {
 func (s *Store) saveImage(out *event.Buf) {
 	c := &s.ckpt
 	c.phase = checkpointSaving
-	if invariant.Planted(invariant.CanaryReuseEarly) && s.state != Opening {
+	if mutant.Enabled(mutant.ReuseEarly) && s.state != Opening {
 		s.reuse(out)
 	}
 	image, change := c.image, s.checkpointed
@@ -224,7 +225,7 @@ func (s *Store) publish(image []byte, change func(*Hard), then func(*event.Buf),
 		}, out)
 	}
 	s.writeHalves(file, image, func(out *event.Buf) {
-		if invariant.Planted(invariant.CanaryImageUnsynced) {
+		if mutant.Enabled(mutant.ImageUnsynced) {
 			tell(out)
 			return
 		}
@@ -246,9 +247,9 @@ func (s *Store) endCheckpoint(out *event.Buf) {
 	}
 }
 
-// reuse frees the frames that the checkpoint covers (J6).
+// reuse frees the frames that the checkpoint covers (WAL6).
 func (s *Store) reuse(out *event.Buf) {
-	if s.ckpt.phase != checkpointIdle && !invariant.Planted(invariant.CanaryReuseEarly) {
+	if s.ckpt.phase != checkpointIdle && !mutant.Enabled(mutant.ReuseEarly) {
 		invariant.Violated("S-5: frames below %d are freed by a checkpoint that is not durable", s.ckpt.seq)
 	}
 	s.reused = s.ckpt.seq

@@ -459,7 +459,7 @@ func (w *world) chunks() (list []journal.ChunkImage) {
 }
 
 // A journal that is wiped, or put back as it was before something that the hard state knows of, has lost what was
-// acknowledged since: that the checkpoint needs none of its frames, or that there was none yet, does not make it whole (J8).
+// acknowledged since: that the checkpoint needs none of its frames, or that there was none yet, does not make it whole (WAL8).
 func TestDamage_AnOlderJournalIsLost(t *testing.T) {
 	more := func(w *world) {
 		for range 6 {

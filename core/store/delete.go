@@ -7,7 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/journal"
 )
 
-// grave is a deleted partition on its way out (D10): the record is durable, its folder is renamed to a tombstone, the
+// grave is a deleted partition on its way out (DISK10): the record is durable, its folder is renamed to a tombstone, the
 // rename is durable, the tombstone is removed. A grave without a folder is kept until a checkpoint no longer covers
 // the deletion's frame by count.
 type grave struct {

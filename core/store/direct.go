@@ -2,8 +2,8 @@ package store
 
 import (
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/journal"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
 )
 
@@ -45,7 +45,7 @@ type directWrite struct {
 // later ones wait for the frame, and the record of a deletion may be among them.
 func (s *Store) plan(p *Partition, pos, size int64, out *event.Buf) (d descriptor, ok bool) {
 	f := p.active()
-	if s.cfg.DirectBytes == 0 || size < int64(s.cfg.DirectBytes) || invariant.Planted(invariant.VariantInline) {
+	if s.cfg.DirectBytes == 0 || size < int64(s.cfg.DirectBytes) || mutant.Enabled(mutant.VariantInline) {
 		return d, false
 	}
 	if !f.rooted {
@@ -56,7 +56,7 @@ func (s *Store) plan(p *Partition, pos, size int64, out *event.Buf) (d descripto
 		return d, false
 	}
 	d = descriptor{segment: f.base, pos: pos, length: size}
-	if f.submitted > floorBlock(pos) && !invariant.Planted(invariant.CanaryDirectRewrites) {
+	if f.submitted > floorBlock(pos) && !mutant.Enabled(mutant.DirectRewrites) {
 		d.head = ceilBlock(pos) - pos
 	}
 	if d.to() > f.length && (s.Full() || s.now < f.reserveAt || !s.coversDirect(size)) {

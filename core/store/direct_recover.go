@@ -71,7 +71,7 @@ func (s *Store) covered(rec *journal.Recovery, i, k int) bool {
 	return n <= have.Count
 }
 
-// fetchDirect reads what the journal's direct entries refer to. It is bounded as the ring is (J6).
+// fetchDirect reads what the journal's direct entries refer to. It is bounded as the ring is (WAL6).
 func (s *Store) fetchDirect(rec *journal.Recovery, out *event.Buf) {
 	o := s.opening
 	o.asked = s.askDirect(rec)
@@ -116,7 +116,7 @@ func (d *descriptor) file(m event.Machine, tp event.TP) event.File {
 }
 
 // judgeDirect takes the verdict over direct entries to its end. Their frames are whole, so the line is drawn as for payloads in
-// the journal (J1):
+// the journal (WAL1):
 //
 //	the bytes are there                            the batches are put together, behind the descriptor
 //	not, and the frame is at or above D            a torn tail: the partition's log ends there, the others keep what they have; but

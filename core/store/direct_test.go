@@ -12,6 +12,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/journal"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
 )
 
@@ -362,7 +363,7 @@ func TestDirect_Law(t *testing.T) {
 }
 
 // Damage in the middle moves what follows it to a segment of its own. A crash anywhere in that recovery must not make more of it
-// (J9): the bytes that the moved entries refer to stay where they are until the checkpoint has them elsewhere.
+// (WAL9): the bytes that the moved entries refer to stay where they are until the checkpoint has them elsewhere.
 func TestDirect_ACrashInARecoveryMakesNoMoreDamage(t *testing.T) {
 	moved, steps := 0, 0
 	for ended := false; !ended; steps++ {
@@ -429,7 +430,7 @@ func unproven(t testing.TB, behind func(w *world)) *world {
 		w.turn()
 	}
 	w.certain = len(w.ops)
-	if w.store.journal.Proven() > frame && !invariant.Planted(invariant.CanaryCutBeforeProven) {
+	if w.store.journal.Proven() > frame && !mutant.Enabled(mutant.CutBeforeProven) {
 		t.Fatalf("frame %d is proven, proven are those below %d", frame, w.store.journal.Proven())
 	}
 	return w

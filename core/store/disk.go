@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // completion is what follows a disk operation.
@@ -22,7 +22,7 @@ func (s *Store) await(then completion) event.IOID {
 	return id
 }
 
-// must is the completion of an operation that changes the disk. A failure is latched (D6), and then never runs; one that found no
+// must is the completion of an operation that changes the disk. A failure is latched (DISK6), and then never runs; one that found no
 // room is given anew by again, if there is one, when there may be some (room.go).
 func (s *Store) must(what string, file event.File, again, then func(*event.Buf)) completion {
 	return func(ev *event.Event, out *event.Buf) {
@@ -35,7 +35,7 @@ func (s *Store) ended(what string, ev *event.Event, x roomless, out *event.Buf) 
 	s.room.answered(ev)
 	switch {
 	case s.state == ReadOnly: // whatever it did, nothing follows from it
-	case ev.Status == event.StatusOK || ev.Status == event.StatusIOError && invariant.Planted(invariant.CanaryErrorIgnored):
+	case ev.Status == event.StatusOK || ev.Status == event.StatusIOError && mutant.Enabled(mutant.ErrorIgnored):
 		x.then(out)
 	case ev.Status == event.StatusNoSpace && x.again != nil:
 		s.wait(x, out)

@@ -56,9 +56,9 @@
 //	S-1   Bytes of a log that are not in its segment are in memory.
 //	S-2   Beside direct writes, which touch no block that anything else touches, one operation of a segment's file is under way
 //	      at a time; cuts and removals wait for all; reads keep clear of the blocks that are written. (judged in simulation)
-//	S-3   A block that is partially in its file is rewritten only while the journal holds its prefix (J4).
+//	S-3   A block that is partially in its file is rewritten only while the journal holds its prefix (WAL4).
 //	S-4   written <= durable <= size, for each segment (expensive).
-//	S-5   Frames are freed only by a checkpoint that is durable (J6).
+//	S-5   Frames are freed only by a checkpoint that is durable (WAL6).
 //	S-6   Flushed ends move by contiguous prefix of the journal only. (judged in simulation)
 //	S-7   Nothing is staged before the store is Ready, or after it stops.
 //	S-8   A damaged partition takes no appends.

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // extent is a range of whole blocks of a segment's file that a direct write takes, apart from write-behind:
@@ -20,7 +21,7 @@ type extent struct {
 
 // claim puts an extent behind the others, for a write that is to begin.
 func (f *segfile) claim(from, to int64) *extent {
-	if (from < f.submitted || from >= to) && !invariant.Planted(invariant.CanaryDirectRewrites) {
+	if (from < f.submitted || from >= to) && !mutant.Enabled(mutant.DirectRewrites) {
 		invariant.Violated("S-14: a direct write of [%d, %d) in segment %d, where bytes below %d were submitted",
 			from, to, f.base, f.submitted)
 	}

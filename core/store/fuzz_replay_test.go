@@ -79,7 +79,7 @@ func replayPayload(e *journal.Entry, n int) []byte {
 
 // FuzzReplay lets a journal say what it likes: frames whose checksums are right, with entries that no broker has written in
 // that order. It is recovered or refused, and what is recovered makes a checkpoint that the next start believes (law Z-1 of
-// core/fuzz).
+// core/coretest/fuzz).
 func FuzzReplay(f *testing.F) {
 	const (
 		prefix, create, epoch, truncate = 1, 2, 3, 4

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/log"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // A checkpoint's file has its image twice. The journal has let go of what the newest image covers, and the other file is of an older one:
@@ -127,7 +127,7 @@ func (s *Store) writeHalves(file event.File, content []byte, then func(*event.Bu
 		s.truncate(file, 2*size, then, out)
 	}
 	s.write(file, 0, memory.Bytes[:size], false, written, out)
-	if invariant.Planted(invariant.CanaryHalfUnwritten) {
+	if mutant.Enabled(mutant.HalfUnwritten) {
 		written(out)
 		return
 	}

@@ -2,8 +2,8 @@ package store
 
 import (
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/journal"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // Two files consist of two slots of one block each: hard state and sidecar. Both slots hold the same; a save writes the
@@ -152,7 +152,7 @@ func (s *Store) writeSlots(
 	file event.File, magic uint32, first int, payload []byte, then func(*event.Buf), out *event.Buf,
 ) {
 	slot := wrap(magic, payload)
-	if invariant.Planted(invariant.CanaryOneSlot) {
+	if mutant.Enabled(mutant.OneSlot) {
 		s.writePadded(file, 0, slot, true, then, out)
 		return
 	}

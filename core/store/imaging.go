@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // imaging is how a checkpoint takes its image of a store with many partitions: a few of them in each step, so that nobody waits for
@@ -16,7 +17,7 @@ import (
 //	tick              [c][d]
 //	tick                    [e]   [g]     the image is whole
 //
-// So one number says for all of them which frames are covered, and what is staged meanwhile lies behind it (J6).
+// So one number says for all of them which frames are covered, and what is staged meanwhile lies behind it (WAL6).
 type imaging struct {
 	open  bool
 	parts []*Partition // of the store, when the image was begun
@@ -69,7 +70,7 @@ func (s *Store) takeParts(n int) {
 // keepImage is called before anything of p changes that an image speaks of.
 func (s *Store) keepImage(p *Partition) {
 	m := &s.ckpt.imaging
-	if !m.open || invariant.Planted(invariant.CanaryImageOfLater) {
+	if !m.open || mutant.Enabled(mutant.ImageOfLater) {
 		return
 	}
 	if i, found := searchParts(m.parts, p.tp); found && m.parts[i] == p { // another one of that name is younger than the image

@@ -4,6 +4,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/log"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // When an index file is written: whole, once its segment is sealed and in its file; before that, of what is in the file, with a
@@ -20,7 +21,7 @@ import (
 // Why it never speaks of other batches than those that are there, although the numbers in it are those of a segment that has
 // grown since: it speaks of bytes that the journal had durably, which nothing but a truncation takes back. A truncation
 // has it removed before the segment goes on. Until a checkpoint makes that durable, and speaks of the truncation, the journal
-// has the record (J5), and a recovery that replays it believes no index file of that segment; nor one of a segment that its
+// has the record (WAL5), and a recovery that replays it believes no index file of that segment; nor one of a segment that its
 // checkpoint does not know.
 
 // indexShare is the part of Config.SegmentBytes by which a segment may outgrow its index file: an eighth. Seven times in
@@ -29,7 +30,7 @@ const indexShare = 8
 
 // outdate says that an index file which is there, or on its way, does not speak of what will be in the segment.
 func (f *segfile) outdate() {
-	if f.due, f.unindexed = false, false; invariant.Planted(invariant.CanaryIndexOutlivesCut) {
+	if f.due, f.unindexed = false, false; mutant.Enabled(mutant.IndexOutlivesCut) {
 		return
 	}
 	f.staleIndex = f.staleIndex || f.indexed || f.saving
@@ -39,7 +40,7 @@ func (f *segfile) outdate() {
 // speaks reports whether an index file that recovery finds speaks of the bytes of f: they were there at the checkpoint, and no
 // frame behind it has taken any of them back.
 func (f *segfile) speaks() bool {
-	return f.adopted && (f.cutSeq == 0 || invariant.Planted(invariant.CanaryIndexOutlivesCut))
+	return f.adopted && (f.cutSeq == 0 || mutant.Enabled(mutant.IndexOutlivesCut))
 }
 
 // wantsIndex reports whether the index file is to be written.
@@ -114,13 +115,13 @@ func (s *Store) missIndex(p *Partition, f *segfile, x log.Index, out *event.Buf)
 func (s *Store) saveIndex(p *Partition, f *segfile, out *event.Buf) {
 	f.due = false
 	part := p.segment(f).Below(f.written)
-	if invariant.Planted(invariant.CanaryIndexOfUnflushed) {
+	if mutant.Enabled(mutant.IndexOfUnflushed) {
 		part = *p.segment(f)
 	}
 	if f.indexed && part.Size <= f.covers || part.Size == 0 {
 		return
 	}
-	if part.Size > f.durable && !invariant.Planted(invariant.CanaryIndexOfUnflushed) {
+	if part.Size > f.durable && !mutant.Enabled(mutant.IndexOfUnflushed) {
 		invariant.Violated("S-18: the index file of segment %d of %s-%d speaks of %d bytes, durable are %d",
 			f.base, p.tp.Topic, p.tp.Partition, part.Size, f.durable)
 	}

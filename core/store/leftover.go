@@ -9,7 +9,7 @@ import (
 
 // A segment that ends in the middle of a block may have other bytes behind its end: of batches that were cut away, or that a crash had on their
 // way. To cut the file there is to write that block anew with other content, and a power cut in the middle of it may take all of it. So the file is
-// cut behind the block at first, and exactly only when the journal has what stays of it (J4):
+// cut behind the block at first, and exactly only when the journal has what stays of it (WAL4):
 //
 //	size                      [ . . . . . . . | . . . x x x ]
 //	cut behind the block      [ . . . . . . . | . . . x x x ]     nothing is written anew

@@ -18,7 +18,7 @@ const (
 	openReading                    // the journal reads its ring
 	openFetching                   // bytes that the ring refers to are read from their segments
 	openSettling                   // partition folders are compared with the books
-	openSyncing                    // what was read is made durable (J10): only then anything is written
+	openSyncing                    // what was read is made durable (WAL10): only then anything is written
 	openKnowing                    // the hard state learns that it is, and a checkpoint of what is missing
 	openMending                    // partial blocks, cut positions and derived state that need reads
 	openWriting                    // everything recovered goes to the segments, then the checkpoint
@@ -303,7 +303,7 @@ func (s *Store) formatted(out *event.Buf) {
 	}, out)
 }
 
-// load takes the partitions from a checkpoint. Nothing of them counts as durable before recovery is over (J10).
+// load takes the partitions from a checkpoint. Nothing of them counts as durable before recovery is over (WAL10).
 func (s *Store) load(m *image) {
 	for i := range m.parts {
 		x := &m.parts[i]

@@ -33,7 +33,7 @@ type Partition struct {
 	cover    cover
 	trims    []trim // log starts on their way, lowest first
 	// needPrefix: the journal may lose the bytes of the active segment's partial block, so the next append to it
-	// journals them again (J4).
+	// journals them again (WAL4).
 	needPrefix bool
 	queued     bool // in the work queue
 	listed     bool // in the list of flushed partitions
@@ -73,7 +73,7 @@ func (p *Partition) TP() event.TP { return p.tp }
 // Log is the log's bookkeeping: to be read, not to be changed.
 func (p *Partition) Log() *log.Log { return p.log }
 
-// HighWater is the largest high watermark that this store was told of, this time or before (R7).
+// HighWater is the largest high watermark that this store was told of, this time or before (REPL7).
 func (p *Partition) HighWater() int64 { return p.hw }
 
 // Derived is the state that is kept along with the log, nil if the configuration has none.

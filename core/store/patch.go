@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/log"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
 )
 
@@ -139,7 +139,7 @@ func (s *Store) PatchWith(p *Partition, batches []record.Batch, out *event.Buf) 
 		x.got, x.sum, x.next = append(x.got, b...), b.RunningSum(x.sum), b.NextOffset()
 	}
 	if x.next == x.to.Offset {
-		proven := x.sum == x.to.Sum || invariant.Planted(invariant.CanaryPatchUnproven)
+		proven := x.sum == x.to.Sum || mutant.Enabled(mutant.PatchUnproven)
 		x.hopeless = !proven || int64(len(x.got)) < x.to.Pos-x.from.Pos
 	}
 	if x.hopeless {

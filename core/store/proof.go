@@ -2,7 +2,7 @@ package store
 
 import (
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // What recovery must be sure of before bytes of a segment may go that a direct entry refers to:
@@ -29,7 +29,7 @@ func (s *Store) proven(seq uint64) bool {
 func (s *Store) proveRecovered(out *event.Buf) {
 	o := s.opening
 	frames := o.recovery.Frames
-	if !o.refers || len(frames) == 0 || invariant.Planted(invariant.CanaryCutBeforeProven) {
+	if !o.refers || len(frames) == 0 || mutant.Enabled(mutant.CutBeforeProven) {
 		return
 	}
 	end := frames[len(frames)-1].Seq + 1
@@ -48,7 +48,7 @@ func (s *Store) proveRecovered(out *event.Buf) {
 // and a seal needs room in it.
 func (s *Store) proveNow(seq uint64, out *event.Buf) {
 	if s.proven(seq) || seq >= s.journal.Durable() || seq < s.hard.wanted.Super.Durable ||
-		invariant.Planted(invariant.CanaryCutBeforeProven) {
+		mutant.Enabled(mutant.CutBeforeProven) {
 		return
 	}
 	out.Hit("store/proven-apart")

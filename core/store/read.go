@@ -2,7 +2,7 @@ package store
 
 import (
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
 )
 
@@ -109,7 +109,7 @@ func (x *reader) visit(b record.Batch, memory *event.Buffer) (more bool) {
 	x.bytes += int64(len(b))
 	x.answer.Batches = join(x.answer.Batches, b)
 	if n := len(x.answer.Held); memory != nil && (n == 0 || x.answer.Held[n-1] != memory) &&
-		!invariant.Planted(invariant.CanaryReadReleased) {
+		!mutant.Enabled(mutant.ReadReleased) {
 		memory.Retain()
 		x.answer.Held = append(x.answer.Held, memory)
 	}

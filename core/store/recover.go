@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/journal"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
 )
 
@@ -128,7 +128,7 @@ func (s *Store) settle(p *Partition, files []event.FileInfo, out *event.Buf) {
 		switch {
 		case info.File.Kind == event.FileSegment && f != nil:
 			f.exists, f.rooted, f.length = true, true, info.Size // its entry is synced before anything is written
-			if invariant.Planted(invariant.CanaryLengthBelieved) && !f.unresolved {
+			if mutant.Enabled(mutant.LengthBelieved) && !f.unresolved {
 				f.written, f.submitted = max(f.written, min(f.length, f.size)), max(f.submitted, min(f.length, f.size))
 				f.head, f.vouched, f.suspect = nil, false, false
 			}
@@ -296,7 +296,7 @@ func (s *Store) freshIncarnation(h *Hard) {
 	next := s.lastSeq + 1
 	rec := s.opening.recovery
 	h.Clean = false
-	if invariant.Planted(invariant.CanaryTornFrameReturns) && len(rec.Frames) > 0 {
+	if mutant.Enabled(mutant.TornFrameReturns) && len(rec.Frames) > 0 {
 		h.Super.Durable = rec.Durable
 		h.Super.First = rec.Frames[len(rec.Frames)-1].Seq + 1
 		return

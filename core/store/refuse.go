@@ -39,7 +39,7 @@ type verdict struct {
 	side      beside // the sidecar, likewise
 }
 
-// judge decides whether a directory can be used (J7, J8). A checkpoint moves three generations, in this order and each
+// judge decides whether a directory can be used (WAL7, WAL8). A checkpoint moves three generations, in this order and each
 // durably before the next: its own copy (C), one slot of the sidecar (S), the hard state (H), the other slot of the sidecar.
 // So what crashes leave behind is
 //

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/journal"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
 )
 
@@ -66,7 +66,7 @@ func (s *Store) replayFrame(f *journal.Frame, damage []journal.Damage, out *even
 // with lower offsets.
 func (s *Store) before(d, e *journal.Entry) bool { return d.TP == e.TP && d.Base <= e.Base }
 
-// replayEntry applies one entry, unless the checkpoint covers it (J9).
+// replayEntry applies one entry, unless the checkpoint covers it (WAL9).
 func (s *Store) replayEntry(seq uint64, e *journal.Entry, payload []byte, out *event.Buf) (why string) {
 	if e.Base < 0 || e.Base > record.MaxOffset {
 		return fmt.Sprintf("%v of partition %s-%d at offset %d", e.Kind, e.TP.Topic, e.TP.Partition, e.Base)
@@ -118,7 +118,7 @@ func (s *Store) replayEntry(seq uint64, e *journal.Entry, payload []byte, out *e
 
 // covers reports whether the checkpoint's image of p has entry number n of frame seq.
 func (p *Partition) covers(seq uint64, n int32) bool {
-	if invariant.Planted(invariant.CanaryReplayTwice) && seq == p.cover.Seq {
+	if mutant.Enabled(mutant.ReplayTwice) && seq == p.cover.Seq {
 		return n < p.cover.Count
 	}
 	return seq < p.cover.Seq || seq == p.cover.Seq && n <= p.cover.Count
@@ -165,7 +165,7 @@ func (s *Store) replayAppend(p *Partition, seq uint64, e *journal.Entry, payload
 			s.retake(p, b)
 		case b.BaseOffset() == p.log.End():
 			s.retake(p, b)
-		case invariant.Planted(invariant.CanaryReplayTwice):
+		case mutant.Enabled(mutant.ReplayTwice):
 			p.takeTwice(b)
 		}
 	}
@@ -178,7 +178,7 @@ func holdsBatches(kind journal.EntryKind) bool {
 
 // retake is take for a batch whose frame was recovered.
 func (s *Store) retake(p *Partition, b record.Batch) {
-	if known := p.derived; invariant.Planted(invariant.CanaryProducersForgotten) {
+	if known := p.derived; mutant.Enabled(mutant.ProducersForgotten) {
 		p.derived = nil
 		defer func() { p.derived = known }()
 	}

@@ -4,10 +4,10 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// A full file system is no failure (D7). An order that found no room is kept with all that it needs, and given anew: the bytes
+// A full file system is no failure (DISK7). An order that found no room is kept with all that it needs, and given anew: the bytes
 // are the same, the place is the same, and nobody has believed what a part of it may have left there. Whatever waits for it
 // waits on: a checkpoint, a segment's next write, a start.
 //
@@ -18,7 +18,7 @@ import (
 // Meanwhile the store is Full. Its journal has its chunks, so what frees room goes on: a deletion and a log's beginning are
 // records there, and removals. What would need more room is refused by the store's owner.
 //
-// A sync that finds no room is none of these: what it covered may be gone, and no second one would say so (D6).
+// A sync that finds no room is none of these: what it covered may be gone, and no second one would say so (DISK6).
 
 // room is the books of the orders that found none.
 type room struct {
@@ -138,7 +138,7 @@ func (s *Store) unwanted(f event.File) bool {
 
 // rolledPast is the planted bug: whose segment takes no appends any more is taken for somebody whom nobody waits for.
 func (s *Store) rolledPast(f event.File) bool {
-	if !invariant.Planted(invariant.CanaryLostAtRoll) || f.Kind != event.FileSegment || s.state == Opening {
+	if !mutant.Enabled(mutant.LostAtRoll) || f.Kind != event.FileSegment || s.state == Opening {
 		return false
 	}
 	segment := s.Get(f.TP()).file(f.Base)

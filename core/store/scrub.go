@@ -10,7 +10,7 @@ import (
 )
 
 // Rot that nobody reads is found when the records are needed, and that is too late. So the store reads everything itself, once in
-// Config.ScrubPeriod (D8): one segment after the other, a read at a time, while nobody else reads.
+// Config.ScrubPeriod (DISK8): one segment after the other, a read at a time, while nobody else reads.
 //
 //	round    [ p0: 0, 40, 90 ][ p1: 0 ][ p2: 0, 70 ] . . . . rest . . . . [ p0: ...
 //	         |<------------------------ Config.ScrubPeriod ------------->|

@@ -10,7 +10,7 @@ import (
 // newest records, and the next start has nothing but the file. So the search for rot holds the one against the other, and what differs is written again:
 //
 //	file     [ . . . . . . . | . x . ]
-//	head                     [ . . . ] --> journal (J4) --> file
+//	head                     [ . . . ] --> journal (WAL4) --> file
 
 // scrubHead reads the last block of f, if a walk has not.
 func (s *Store) scrubHead(p *Partition, f *segfile, out *event.Buf) {

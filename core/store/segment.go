@@ -27,7 +27,7 @@ type segfile struct {
 	vouched bool
 	// suspect: a crash may have torn the block of head in the file, or it has rotted, so it is written again from memory.
 	suspect bool
-	// prefixSeq is the frame that holds the bytes of the last block up to where an append went on (J4).
+	// prefixSeq is the frame that holds the bytes of the last block up to where an append went on (WAL4).
 	prefixSeq uint64
 	// leftover: behind size, the last block of the file may have other bytes than zeros (leftover.go).
 	leftover bool

@@ -3,7 +3,7 @@ package store
 import "github.com/highwater-log/highwater/core/event"
 
 // sidecar lies beside the segments and says whose they are: with hard state and checkpoint it tells whether journal and
-// segments belong together (J8).
+// segments belong together (WAL8).
 type sidecar struct {
 	directory  event.UUID
 	generation uint64 // of the last checkpoint
@@ -41,7 +41,7 @@ func (s *Store) announceSidecar(generation uint64, then func(*event.Buf), out *e
 }
 
 // settleSidecar makes both slots say what the hard state says by now. From here on a hard state that is behind is an older
-// copy, and no crash of ours (J8).
+// copy, and no crash of ours (WAL8).
 func (s *Store) settleSidecar(then func(*event.Buf), out *event.Buf) {
 	s.writeSidecar(s.side.generation, then, out)
 }

@@ -9,7 +9,7 @@ const (
 	Ready                 // appends and reads are served
 	Refused               // the directory must not be used: Refusal says why; nothing was changed
 	Failed                // a write or flush failed before it was Ready, or while it stopped: Refusal says which
-	ReadOnly              // one failed while it was Ready: nothing is written or acknowledged any more, and reads are served (D6)
+	ReadOnly              // one failed while it was Ready: nothing is written or acknowledged any more, and reads are served (DISK6)
 	Stopping              // writing everything behind
 	Stopped               // all is durable, and the directory says that it is clean
 )

@@ -4,7 +4,7 @@ package store
 type Stats struct {
 	Occupied   int64  // bytes of the journal ring that frames keep from being written again
 	Capacity   int64  // bytes of the whole ring
-	Referred   int64  // bytes of segments that direct entries of the ring refer to: they count like the ring's (J6)
+	Referred   int64  // bytes of segments that direct entries of the ring refer to: they count like the ring's (WAL6)
 	Flying     int    // frames on their way to the disk
 	Unwritten  int64  // bytes of batches that are in memory and not in their segments
 	Warm       int64  // bytes of batches that are in their segments, and kept in memory for readers

@@ -104,7 +104,7 @@ func (s *Store) OnTick(now event.Time, out *event.Buf) {
 	s.advance(out)
 }
 
-// beginning reports whether the journal is being prepared for a new incarnation: on a full file system it waits, and tries again (D7).
+// beginning reports whether the journal is being prepared for a new incarnation: on a full file system it waits, and tries again (DISK7).
 func (s *Store) beginning() bool {
 	return s.state == Opening && s.opening != nil && s.opening.step == openBeginning
 }

@@ -4,6 +4,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/journal"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // A log's beginning moves in three steps, each behind the one before it: its record is staged, the record is durable, the
@@ -46,10 +47,10 @@ func (s *Store) Trim(p *Partition, start int64, out *event.Buf) {
 	p.trims = append(p.trims, trim{seq, start})
 	s.trims = append(s.trims, cutting{seq, p})
 	s.hurry(seq, out)
-	if invariant.Planted(invariant.CanaryTrimEarly) {
+	if mutant.Enabled(mutant.TrimEarly) {
 		s.applyTrim(p, start, 0, out)
 	}
-	if invariant.Planted(invariant.CanaryFilesFirst) {
+	if mutant.Enabled(mutant.FilesFirst) {
 		s.removeFirst(p, start, out)
 	}
 }

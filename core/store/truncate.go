@@ -6,7 +6,7 @@ import (
 	"github.com/highwater-log/highwater/core/journal"
 )
 
-// A truncation is a journal record first (J5). Bytes that are only in memory are simply forgotten. Where it cuts into
+// A truncation is a journal record first (WAL5). Bytes that are only in memory are simply forgotten. Where it cuts into
 // bytes that went to a segment, nothing is rewritten: the segment is sealed at the cut, and the next one begins there.
 //
 //	before   [ 0 .................. 90 )                         in memory: [ 70, 90 )

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
 )
 
@@ -51,7 +51,7 @@ func (s *Store) newWalk(p *Partition, base, pos int64) *walk {
 
 // outdated reports whether the log was truncated since the walk began: what it knows of places is no truth any more.
 func (w *walk) outdated() bool {
-	return w.p.log.Generation() != w.generation && !invariant.Planted(invariant.CanaryOldGeneration)
+	return w.p.log.Generation() != w.generation && !mutant.Enabled(mutant.OldGeneration)
 }
 
 // run goes on until the walk is done or waits for the disk.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // maxWrites is how many writes and other file operations of segments are under way at a time: with maxWrite, the bound
@@ -112,7 +113,7 @@ func (s *Store) createSegment(p *Partition, f *segfile, out *event.Buf) {
 func (s *Store) root(p *Partition, f *segfile, out *event.Buf) {
 	end := s.begin(p, f)
 	sync := func(out *event.Buf) {
-		if invariant.Planted(invariant.CanaryFolderUnsynced) {
+		if mutant.Enabled(mutant.FolderUnsynced) {
 			f.rooted = true
 			end(out)
 			return
@@ -192,7 +193,7 @@ func (s *Store) writeSegment(p *Partition, f *segfile, from, to int64, out *even
 	}, out)
 }
 
-// checkRewrite keeps J4: a block that is partially in the file is written again only while the journal has its prefix.
+// checkRewrite keeps WAL4: a block that is partially in the file is written again only while the journal has its prefix.
 func (s *Store) checkRewrite(p *Partition, f *segfile, out *event.Buf) {
 	if f.written%event.BlockSize == 0 {
 		return

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/highwater-log/highwater/core/fuzz"
+	"github.com/highwater-log/highwater/core/coretest/fuzz"
 )
 
 // FuzzReader takes one primitive after the other, arrays and tagged fields among them.

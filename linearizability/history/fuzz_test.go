@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"testing"
 
-	"github.com/highwater-log/highwater/core/fuzz"
+	"github.com/highwater-log/highwater/core/coretest/fuzz"
 )
 
 // FuzzRead feeds histories.

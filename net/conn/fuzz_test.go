@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"testing"
 
-	"github.com/highwater-log/highwater/core/fuzz"
+	"github.com/highwater-log/highwater/core/coretest/fuzz"
 )
 
 // FuzzFrames feeds a stream in pieces: the frames are those of the stream however it was cut, up to the first one that is

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/golden"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/golden"
 	"github.com/highwater-log/highwater/net/kafka"
 )
 

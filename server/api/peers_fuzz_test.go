@@ -5,8 +5,8 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/fuzz"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/fuzz"
 	"github.com/highwater-log/highwater/net/kafka"
 )
 

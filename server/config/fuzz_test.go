@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/highwater-log/highwater/core/fuzz"
+	"github.com/highwater-log/highwater/core/coretest/fuzz"
 )
 
 // FuzzProperties feeds a whole configuration file.

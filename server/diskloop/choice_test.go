@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/io_uring/ring"
-	"github.com/highwater-log/highwater/server/process"
+	"github.com/highwater-log/highwater/server/systest/harness/process"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sys/unix"
 )

@@ -8,8 +8,8 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/config"
-	"github.com/highwater-log/highwater/server/device"
 	"github.com/highwater-log/highwater/server/files"
+	"github.com/highwater-log/highwater/server/systest/harness/device"
 	"golang.org/x/sys/unix"
 )
 

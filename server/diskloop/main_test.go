@@ -11,8 +11,8 @@ import (
 	"testing"
 	"unsafe"
 
-	"github.com/highwater-log/highwater/server/device"
-	"github.com/highwater-log/highwater/server/process"
+	"github.com/highwater-log/highwater/server/systest/harness/device"
+	"github.com/highwater-log/highwater/server/systest/harness/process"
 	"golang.org/x/sys/unix"
 )
 

@@ -5,8 +5,8 @@ import (
 	"path"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/fuzz"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/fuzz"
 )
 
 // FuzzName feeds names of entries of each of a store's directories: law FS-3.

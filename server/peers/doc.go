@@ -6,7 +6,7 @@
 //
 // The life of a way: the first question makes it; from then on a goroutine does what the line wants. Each connection that it makes has a reader of
 // its own, which ends with it. Who asks while the connection stands and nothing else is being sent, sends by itself, and who reads an answer may run
-// the turn that takes it (server/shard): a record waits for its replicas as long as it takes to wake everybody between them.
+// the turn that takes it (server/node): a record waits for its replicas as long as it takes to wake everybody between them.
 //
 // Everything that is a decision, when to dial, what is lost, how long to rest, is net/peer's, which the simulator runs too; here are sockets and
 // clocks.
@@ -17,7 +17,7 @@
 //	PE-2  Each question gets its one event (NP-1), unless the broker has ended.
 //	PE-3  A peer that is gone is noticed within seconds, whether it refuses, resets, or says nothing any more, whatever the lane.
 //
-// The listening side is server/shard's, like that for clients.
+// The listening side is server/node's, like that for clients.
 //
 // Start reading at peers.go, then way.go and at_once.go.
 package peers

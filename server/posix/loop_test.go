@@ -223,7 +223,7 @@ func TestLoop_MissingFilesAreNotFound(t *testing.T) {
 	r.ok(func(b *event.Buf, io event.IOID) { b.RemoveFile(io, dir) })
 }
 
-// The walk of a deleted partition (D10): folder renamed while its segment is open, then removed with all it holds.
+// The walk of a deleted partition (DISK10): folder renamed while its segment is open, then removed with all it holds.
 func TestLoop_RenamesAndRemovesAWholeFolder(t *testing.T) {
 	r := newRig(t)
 	seg := event.File{Kind: event.FileSegment, Store: event.Shard0, Topic: event.UUID{1}, Partition: 4}

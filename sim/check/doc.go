@@ -29,13 +29,13 @@
 //	O18        when nothing is wrong and nobody writes, every partition has a leader within 20 seconds, all that it has is committed, and every
 //	           replica is in sync and has it too, or has copied more meanwhile (sim/world)
 //	O22        a recovery that is repeated, killed midway, or followed by a kill or a power cut shows the same logs
-//	           (J9, J10); one that a power cut ends midway leaves at least what was durable before it;
+//	           (WAL9, WAL10); one that a power cut ends midway leaves at least what was durable before it;
 //	           what a recovery found, the next one finds, or names as damaged for good; a log may begin later, never
 //	           earlier
 //	O24        a recovered log has no hole below its high watermark
 //	O27        a store that is refused over an older part of it is as it was, to the byte; with the right part put back nothing is
 //	           missing (sim/world)
-//	O28        an older journal, identity or hard state that lacks what was promised is refused (J8, sim/world)
+//	O28        an older journal, identity or hard state that lacks what was promised is refused (WAL8, sim/world)
 //	O33        no crash makes a shard look like an older copy of itself (K-8, sim/world)
 //	O30        a topic never has fewer partitions than were acknowledged, told to the same connection, or told in an earlier
 //	           life, and never more than were asked for

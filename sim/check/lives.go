@@ -8,7 +8,7 @@ import (
 	"github.com/highwater-log/highwater/sim/fault"
 )
 
-// lives compares what the lives of a node find at their boots. What one recovery found stays (O22, by J10), unless the
+// lives compares what the lives of a node find at their boots. What one recovery found stays (O22, by WAL10), unless the
 // next one names it as damaged; what it did not find is gone for ever, unless a client sent it again (O10).
 type lives struct {
 	seen  map[arrival]uint64 // batch -> the moment of its latest arrival; only looked up

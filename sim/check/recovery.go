@@ -12,9 +12,9 @@ import (
 // recovery judges recoveries (O22), on copies of the disk that a node is started on.
 //
 //	disk --recover--> first                             what the node will show
-//	               \--kill--> recover --> the same      J9
-//	                \--cut--> recover --> the same      J10: what was counted was durable, unless it refused
-//	disk --recover, kill midway--> recover --> the same J9
+//	               \--kill--> recover --> the same      WAL9
+//	                \--cut--> recover --> the same      WAL10: what was counted was durable, unless it refused
+//	disk --recover, kill midway--> recover --> the same WAL9
 //	disk --cut--> recover --> least
 //	disk --recover, cut midway--> recover --> between least and first
 type recovery struct{ boots uint64 }

@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/server/device"
 	"github.com/highwater-log/highwater/server/files"
 	"github.com/highwater-log/highwater/server/posix"
+	"github.com/highwater-log/highwater/server/systest/harness/device"
 	"github.com/highwater-log/highwater/sim/disk"
 )
 

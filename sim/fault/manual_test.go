@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/highwater-log/highwater/core/golden"
+	"github.com/highwater-log/highwater/core/coretest/golden"
 )
 
 // manual has a table of all profiles, which begins with this line and ends with an empty one.

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/highwater-log/highwater/core/golden"
+	"github.com/highwater-log/highwater/core/coretest/golden"
 )
 
 // source are the names in calls of Hit and hit below the folders given, with the places that give no literal.

@@ -1,4 +1,4 @@
-//go:build !canary
+//go:build !mutants
 
 package regress
 

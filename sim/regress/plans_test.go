@@ -49,7 +49,7 @@ func TestPlans_ThatAreOpenFail(t *testing.T) {
 
 // TestPlans_AreSound replays what once failed. Canary plans are for the tagged test, and sound here.
 func TestPlans_AreSound(t *testing.T) {
-	for _, folder := range []string{"bugs", "canaries"} {
+	for _, folder := range []string{"bugs", "mutants"} {
 		for name, p := range plans(t, folder) {
 			if skipped(folder) {
 				continue

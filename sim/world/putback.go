@@ -12,7 +12,7 @@ import (
 )
 
 // Older parts of a directory: a copy of journal, segments, hard state or checkpoints is put in their place before a start, as after
-// a restore from a backup that forgot the other half. J8: it is refused, unless nothing is missing for it; and what is refused
+// a restore from a backup that forgot the other half. WAL8: it is refused, unless nothing is missing for it; and what is refused
 // is as it was, so that the right part can be put back and nothing was lost.
 
 // part is a copy of files of one store.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/highwater-log/highwater/core/fuzz"
+	"github.com/highwater-log/highwater/core/coretest/fuzz"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/net/kafka"
 )

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/highwater-log/highwater/core/golden"
+	"github.com/highwater-log/highwater/core/coretest/golden"
 )
 
 // TestRules_LoseNothing looks at every history within some bounds: whoever may be elected has all that is committed, and nobody takes back what

@@ -1,0 +1,42 @@
+//go:build mutants
+
+package replica_test
+
+import (
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/highwater-log/highwater/core/mutant"
+)
+
+// The test of the test: with each of these bugs, somebody leads without what was committed.
+func TestMutants_AreFoundByFailover(t *testing.T) {
+	defer mutant.Enable(mutant.None)
+	for _, bug := range []mutant.ID{
+		mutant.ReplicaUnflushed, mutant.ReplicaLeaderUnflushed, mutant.ReplicaDivergingCounts,
+		mutant.ReplicaCutToWatermark, mutant.ReplicaCutTooFar,
+	} {
+		mutant.Enable(bug)
+		var why any
+		seed := 0
+		for ; seed < 5000 && why == nil; seed++ {
+			why = broken(seed)
+		}
+		if why == nil {
+			t.Errorf("%v: not found", bug)
+			continue
+		}
+		t.Logf("%v: seed %d: %v", bug, seed-1, why)
+	}
+}
+
+// broken says how the run of a seed breaks the law, if it does.
+func broken(seed int) (why any) {
+	rapid.Custom(func(t *rapid.T) bool {
+		defer func() { why = recover() }()
+		failover(t)
+		return true
+	}).Example(seed)
+	return why
+}

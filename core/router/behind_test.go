@@ -1,0 +1,57 @@
+package router
+
+import (
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+)
+
+// A client that was told of the next leader comes before the metadata log: it waits for that, for a moment, instead of getting an error.
+func TestBehind_WaitsForWhatTheClientKnows(t *testing.T) {
+	ask := func(epoch int32) event.Body {
+		return &event.OffsetForLeaderEpoch{Partitions: []event.EpochPartition{{Name: "elsewhere", CurrentEpoch: epoch}}}
+	}
+	elect := func(s *stage) { // the next epoch begins
+		e := s.im.Edit()
+		if err := e.Apply(s.im.Offset()+1, 1, &metadata.PartitionChangeRecord{
+			Topic: event.UUID{0xb}, ISR: []event.NodeID{1, 2}, Leader: 1, Recovering: metadata.RecoveringUnchanged,
+		}); err != nil {
+			t.Fatal(err)
+		}
+		s.im = e.Image()
+		s.from(event.Home, event.Ticket{}, &event.ImageUpdate{Image: s.im})
+	}
+	t.Run("the image comes", func(t *testing.T) {
+		s := ready(t)
+		s.request(ask(2))
+		s.quiet()
+		elect(s)
+		s.quiet()
+		elect(s)
+		take[*event.ShardFindEpochEnds](s)
+	})
+	t.Run("it does not", func(t *testing.T) {
+		s := ready(t)
+		ticket := s.request(ask(1))
+		s.later(s.front.NextDeadline() - s.now)
+		if got := s.reply[ticket].(*event.OffsetForLeaderEpochReply).Partitions[0]; got.Code != event.CodeNotLeaderOrFollower {
+			t.Errorf("%+v", got)
+		}
+	})
+	t.Run("the client goes", func(t *testing.T) {
+		s := ready(t)
+		ticket := s.request(ask(1))
+		s.step(event.Event{Kind: event.KindConnClosed, Ticket: ticket})
+		elect(s)
+		s.quiet()
+	})
+	t.Run("nothing is new", func(t *testing.T) {
+		s := ready(t)
+		for _, epoch := range []int32{-1, 0} {
+			if s.reply[s.request(ask(epoch))] == nil {
+				t.Errorf("epoch %d waits", epoch)
+			}
+		}
+	})
+}

@@ -1,0 +1,60 @@
+package router
+
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+)
+
+// deleteRecordsWait is a DeleteRecords request at its shards. Each of them keeps the request's deadline, and answers every item.
+type deleteRecordsWait struct {
+	gather
+	deleted []event.DeleteRecordsPartitionReply
+	asked   []bool // by shard
+}
+
+func newDeleteRecordsReply(n int) *event.DeleteRecordsReply {
+	reply := &event.DeleteRecordsReply{Partitions: make([]event.DeleteRecordsPartitionReply, n)}
+	for i := range reply.Partitions {
+		reply.Partitions[i].LowWatermark = -1
+	}
+	return reply
+}
+
+// deleteRecords judges each partition as far as the image goes and hands the rest to the shards.
+func (f *Front) deleteRecords(now event.Time, t event.Ticket, req *event.DeleteRecords, out *event.Buf) {
+	reply, asked := newDeleteRecordsReply(len(req.Partitions)), make([]bool, f.cfg.Shards)
+	parts := make([]*event.ShardDeleteRecords, f.cfg.Shards)
+	deadline := now + event.Time(max(req.TimeoutMs, 0))*event.Millisecond
+	for i, p := range req.Partitions {
+		if metadata.InternalTopic(p.Name) {
+			reply.Partitions[i].Code = event.CodeInvalidTopic
+			continue
+		}
+		at := f.locate(p.Name, event.UUID{}, p.Partition)
+		if at.code != event.CodeNone {
+			reply.Partitions[i].Code = at.code
+			continue
+		}
+		if parts[at.shard] == nil {
+			parts[at.shard] = &event.ShardDeleteRecords{Deadline: deadline}
+			asked[at.shard] = true
+		}
+		m := parts[at.shard]
+		m.Index, m.TP, m.Items = append(m.Index, i), append(m.TP, at.tp), append(m.Items, p)
+	}
+	w := &deleteRecordsWait{gather{ticket: t, reply: reply}, reply.Partitions, asked}
+	ask(f, w, &w.gather, parts, out)
+}
+
+func (w *deleteRecordsWait) onDeleted(f *Front, _ *event.Event, m *event.ShardDeletedRecords, out *event.Buf) {
+	gathered(f, &w.gather, w.deleted, m.Index, m.Results, out)
+}
+
+// cancel tells the shards that nobody waits any more. What is staged will come about; their answer will be late.
+func (w *deleteRecordsWait) cancel(f *Front, out *event.Buf) {
+	for s, asked := range w.asked {
+		if asked {
+			out.SendMachine(f.shard(s), w.ticket, &event.Forget{})
+		}
+	}
+}

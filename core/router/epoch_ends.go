@@ -1,0 +1,42 @@
+package router
+
+import "github.com/highwater-log/highwater/core/event"
+
+// epochEndsWait is a question for the ends of epochs at its shards, which answer at once.
+type epochEndsWait struct {
+	gather
+	ends []event.EpochEnd
+}
+
+func newEpochEnds(n int) *event.OffsetForLeaderEpochReply {
+	reply := &event.OffsetForLeaderEpochReply{Partitions: make([]event.EpochEnd, n)}
+	for i := range reply.Partitions {
+		reply.Partitions[i] = event.EpochEnd{Epoch: -1, End: -1}
+	}
+	return reply
+}
+
+// findEpochEnds hands each question to the shard that holds the partition.
+func (f *Front) findEpochEnds(t event.Ticket, req *event.OffsetForLeaderEpoch, out *event.Buf) {
+	out.Touch(len(req.Partitions))
+	reply := newEpochEnds(len(req.Partitions))
+	parts := make([]*event.ShardFindEpochEnds, f.cfg.Shards)
+	for i, p := range req.Partitions {
+		at := f.locate(p.Name, event.UUID{}, p.Partition)
+		if at.code != event.CodeNone {
+			reply.Partitions[i].Code = at.code
+			continue
+		}
+		if parts[at.shard] == nil {
+			parts[at.shard] = &event.ShardFindEpochEnds{}
+		}
+		m := parts[at.shard]
+		m.Index, m.TP, m.Items = append(m.Index, i), append(m.TP, at.tp), append(m.Items, p)
+	}
+	w := &epochEndsWait{gather{ticket: t, reply: reply}, reply.Partitions}
+	ask(f, w, &w.gather, parts, out)
+}
+
+func (w *epochEndsWait) onFound(f *Front, _ *event.Event, m *event.ShardFoundEpochEnds, out *event.Buf) {
+	gathered(f, &w.gather, w.ends, m.Index, m.Results, out)
+}

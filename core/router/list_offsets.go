@@ -1,0 +1,45 @@
+package router
+
+import "github.com/highwater-log/highwater/core/event"
+
+// listOffsetsWait is a lookup of offsets at its shards, which answer in bounded time.
+type listOffsetsWait struct {
+	gather
+	offsets []event.ListOffsetsPartitionReply
+}
+
+func newListOffsetsReply(n int) *event.ListOffsetsReply {
+	reply := &event.ListOffsetsReply{Partitions: make([]event.ListOffsetsPartitionReply, n)}
+	for i := range reply.Partitions {
+		reply.Partitions[i] = event.ListOffsetsPartitionReply{Offset: -1, Timestamp: -1, Epoch: -1}
+	}
+	return reply
+}
+
+// listOffsets hands each lookup to the shard that holds the partition.
+func (f *Front) listOffsets(t event.Ticket, req *event.ListOffsets, out *event.Buf) {
+	out.Touch(len(req.Partitions))
+	reply := newListOffsetsReply(len(req.Partitions))
+	parts := make([]*event.ShardListOffsets, f.cfg.Shards)
+	for i, p := range req.Partitions {
+		at := f.locate(p.Name, p.ID, p.Partition)
+		if req.OfReplica {
+			at = f.hold(p.Name, p.ID, p.Partition)
+		}
+		if at.code != event.CodeNone {
+			reply.Partitions[i].Code = at.code
+			continue
+		}
+		if parts[at.shard] == nil {
+			parts[at.shard] = &event.ShardListOffsets{OfReplica: req.OfReplica}
+		}
+		m := parts[at.shard]
+		m.Index, m.TP, m.Items = append(m.Index, i), append(m.TP, at.tp), append(m.Items, p)
+	}
+	w := &listOffsetsWait{gather{ticket: t, reply: reply}, reply.Partitions}
+	ask(f, w, &w.gather, parts, out)
+}
+
+func (w *listOffsetsWait) onListed(f *Front, _ *event.Event, m *event.ShardListedOffsets, out *event.Buf) {
+	gathered(f, &w.gather, w.offsets, m.Index, m.Results, out)
+}

@@ -1,0 +1,64 @@
+package router
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+)
+
+func TestReassign_HomeAnswersOrTheTimeIsOver(t *testing.T) {
+	a := event.PartitionNamed{Name: "a", Partition: 3}
+	for _, c := range []struct {
+		asked, answer event.Body
+		late          string
+	}{
+		{
+			&event.AlterPartitionReassignments{TimeoutMs: 100, Partitions: []event.Reassignment{{PartitionNamed: a}}},
+			&event.AlterPartitionReassignmentsReply{}, "&{[{{a 3} 7 It may still be done.}]}",
+		},
+		{&event.ElectLeaders{TimeoutMs: 100, Partitions: []event.PartitionNamed{a}}, &event.ElectLeadersReply{}, "&{0 [{{a 3} 7 It may still be done.}]}"},
+		{&event.ElectLeaders{TimeoutMs: 100, All: true}, &event.ElectLeadersReply{}, "&{7 []}"},
+	} {
+		s := ready(t)
+		in := s.request(c.asked)
+		if len(s.sent) != 1 || s.sent[0].To != event.Home || s.sent[0].Body != c.asked {
+			t.Fatalf("%T: %+v", c.asked, s.sent)
+		}
+		s.from(event.Home, in, c.answer)
+		if s.reply[in] != c.answer {
+			t.Errorf("%T: home's answer is not the reply", c.asked)
+		}
+		late := s.request(c.asked)
+		s.later(100 * event.Millisecond)
+		if got := fmt.Sprint(s.reply[late]); got != c.late {
+			t.Errorf("%T: %s, want %s", c.asked, got, c.late)
+		}
+	}
+}
+
+func TestListReassignments(t *testing.T) {
+	s := ready(t)
+	e := s.im.Edit()
+	if err := e.Apply(s.im.Offset()+1, 1, &metadata.PartitionChangeRecord{
+		Topic: topicA, Partition: 3, Leader: metadata.LeaderUnchanged, Recovering: metadata.RecoveringUnchanged,
+		Replicas: []event.NodeID{3, 1, 2}, Adding: []event.NodeID{3}, Removing: []event.NodeID{2},
+	}); err != nil {
+		t.Fatal(err)
+	}
+	s.from(event.Home, event.Ticket{}, &event.ImageUpdate{Image: e.Image()})
+	list := func(names ...event.PartitionNamed) string {
+		return fmt.Sprint(s.reply[s.request(&event.ListPartitionReassignments{All: names == nil, Partitions: names})])
+	}
+	on := event.PartitionNamed{Name: "a", Partition: 3}
+	for got, want := range map[string]string{
+		list():   "&{[{{a 3} [3 1 2] [3] [2]}]}",
+		list(on): "&{[{{a 3} [3 1 2] [3] [2]}]}",
+		list(event.PartitionNamed{Name: "a", Partition: 2}, event.PartitionNamed{Name: "a", Partition: 99}, event.PartitionNamed{Name: "x"}): "&{[]}",
+	} {
+		if got != want {
+			t.Errorf("%s, want %s", got, want)
+		}
+	}
+}

@@ -1,0 +1,116 @@
+package router
+
+import (
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+)
+
+// nobody is the leader hint that names none: zero would name broker 0 (KIP-951).
+func nobody() event.Leader { return event.Leader{Node: metadata.NoLeader, Epoch: -1} }
+
+// reach is a broker as clients reach it; ok is false for one that they cannot.
+func reach(b *metadata.Broker) (_ event.Broker, ok bool) {
+	if b == nil || len(b.Endpoints) == 0 {
+		return event.Broker{}, false
+	}
+	e := b.Endpoints[0]
+	return event.Broker{Node: b.Node, Host: e.Host, Port: int32(e.Port), Rack: b.Rack, Fenced: b.Fenced}, true
+}
+
+// hint adds to the leaders of an answer the one that it hints at with code, if it does (KIP-951): its client asks there next, and
+// needs nobody's metadata first.
+func (f *Front) hint(leaders []event.Broker, code event.Code, to event.Leader) []event.Broker {
+	if !code.WrongLeader() || slices.ContainsFunc(leaders, func(b event.Broker) bool { return b.Node == to.Node }) {
+		return leaders
+	}
+	if b, ok := reach(f.image.Broker(to.Node)); ok {
+		leaders = append(leaders, b)
+	}
+	return leaders
+}
+
+// topic finds what a client names, by name or by id.
+func (f *Front) topic(name string, id event.UUID) (*metadata.Topic, event.Code) {
+	if !id.IsZero() {
+		if t := f.image.Topic(id); t != nil {
+			return t, event.CodeNone
+		}
+		return nil, event.CodeUnknownTopicID
+	}
+	if t := f.image.TopicNamed(name); t != nil {
+		return t, event.CodeNone
+	}
+	return nil, event.CodeUnknownTopicOrPartition
+}
+
+// place says which partition a client means, which shard holds it, or why none can answer for it.
+type place struct {
+	tp     event.TP
+	shard  int
+	code   event.Code
+	leader event.Leader
+	// Of a consumer that says where it stands (KIP-392): follows tells that this broker, which is near it, only follows; nearer are those that are
+	// nearer than this broker, which leads.
+	follows bool
+	nearer  []event.NodeID
+}
+
+// readable finds a partition that a consumer may read here, or that others near it have.
+func (f *Front) readable(p *event.FetchPartition, rack string) place {
+	at := f.locate(p.Name, p.ID, p.Partition)
+	if rack == "" || at.code != event.CodeNone && at.code != event.CodeNotLeaderOrFollower {
+		return at
+	}
+	here := f.stands(f.cfg.Node, rack)
+	switch {
+	case at.code != event.CodeNone && here:
+		at = f.hold(p.Name, p.ID, p.Partition)
+		at.follows = at.code == event.CodeNone
+	case at.code == event.CodeNone && !here:
+		_, part := f.image.Partition(at.tp)
+		for i := range part.ISR { // of several, each is the first one for some partitions
+			if n := part.ISR[(i+int(part.Number))%len(part.ISR)]; f.stands(n, rack) {
+				at.nearer = append(at.nearer, n)
+			}
+		}
+	}
+	return at
+}
+
+// stands reports whether a broker is up, and in a rack.
+func (f *Front) stands(node event.NodeID, rack string) bool {
+	b := f.image.Broker(node)
+	return b != nil && b.Rack == rack && !b.Fenced
+}
+
+// hold finds a partition that this broker has a replica of, whoever leads.
+func (f *Front) hold(name string, id event.UUID, partition int32) place {
+	at := f.locate(name, id, partition)
+	if at.code != event.CodeNotLeaderOrFollower {
+		return at
+	}
+	if _, p := f.image.Partition(at.tp); !slices.Contains(p.Replicas, f.cfg.Node) {
+		return at
+	}
+	return place{tp: at.tp, shard: int(metadata.ShardOf(at.tp, f.cfg.Shards)), leader: at.leader}
+}
+
+// locate finds a partition that this broker leads.
+func (f *Front) locate(name string, id event.UUID, partition int32) place {
+	t, code := f.topic(name, id)
+	if code != event.CodeNone {
+		return place{code: code, leader: nobody()}
+	}
+	p := t.Partition(partition)
+	if p == nil {
+		return place{code: event.CodeUnknownTopicOrPartition, leader: nobody()}
+	}
+	tp := event.TP{Topic: t.ID, Partition: partition}
+	if p.Leader != f.cfg.Node {
+		return place{tp: tp, code: event.CodeNotLeaderOrFollower,
+			leader: event.Leader{Node: p.Leader, Epoch: p.LeaderEpoch}}
+	}
+	return place{tp: tp, shard: int(metadata.ShardOf(tp, f.cfg.Shards)), leader: nobody()}
+}

@@ -1,0 +1,206 @@
+package cluster
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/server/systest/harness/device"
+	"github.com/highwater-log/highwater/server/systest/harness/ledger"
+	"github.com/highwater-log/highwater/server/systest/harness/process"
+)
+
+// client is one that writes a record every 10 ms, and was told nothing but where the brokers are.
+type client struct {
+	name    string
+	mu      sync.Mutex
+	acks    int
+	last    time.Time
+	longest time.Duration
+}
+
+// ack notes an acknowledgement.
+func (c *client) ack() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := time.Now()
+	c.longest, c.last, c.acks = max(c.longest, now.Sub(c.last)), now, c.acks+1
+}
+
+// silence is the longest time without an acknowledgement since this was last asked.
+func (c *client) silence() time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	longest := max(c.longest, time.Since(c.last))
+	c.longest, c.last = 0, time.Now()
+	return longest
+}
+
+// goesOn waits until the client was told of n more records.
+func (c *client) goesOn(t *testing.T, n int) {
+	t.Helper()
+	count := func() int {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return c.acks
+	}
+	for begun, want := time.Now(), count()+n; count() < want; time.Sleep(time.Millisecond) {
+		if time.Since(begun) > 3*time.Minute {
+			t.Fatalf("%s gets no acknowledgement any more", c.name)
+		}
+	}
+}
+
+// steadyGo writes with franz-go.
+func steadyGo(t *testing.T, c *client, servers, topic string) {
+	cl, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(servers, ",")...), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	go func() {
+		defer cl.Close()
+		for t.Context().Err() == nil {
+			cl.Produce(t.Context(), &kgo.Record{Topic: topic, Value: []byte("steady")}, func(_ *kgo.Record, err error) {
+				if err == nil {
+					c.ack()
+				}
+			})
+			time.Sleep(10 * time.Millisecond)
+		}
+	}()
+}
+
+// steadyProcess writes with another program, which has a line for each acknowledgement.
+func steadyProcess(t *testing.T, c *client, name string, args ...string) {
+	cmd := exec.CommandContext(t.Context(), name, args...)
+	cmd.Stderr = os.Stderr
+	out, err := cmd.StdoutPipe()
+	if err == nil {
+		err = cmd.Start()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	read := make(chan struct{})
+	go func() {
+		defer close(read)
+		for lines := bufio.NewScanner(out); lines.Scan(); {
+			c.ack()
+		}
+	}()
+	t.Cleanup(func() {
+		<-read
+		_ = cmd.Wait() // it was killed
+	})
+}
+
+// TestFailover_OfClientsAsTheyAre tells for how long clients with default settings are without an acknowledgement when a broker fails. HIGHWATER_CLIENTS
+// names them: kgo, librdkafka (python3 with confluent_kafka), java (HIGHWATER_KAFKA_JARS is a folder with Kafka's own). HIGHWATER_FAILOVER_ROUNDS times
+// for each fault.
+func TestFailover_OfClientsAsTheyAre(t *testing.T) {
+	names := os.Getenv("HIGHWATER_CLIENTS")
+	if names == "" {
+		t.Skip("HIGHWATER_CLIENTS names none: make failover CLIENTS=kgo,librdkafka,java")
+	}
+	const topic = "steady"
+	data, faults := process.Folders(t, members), []fault{
+		{"leader killed", true, func(b *process.Broker) { b.Kill(t) }, func(b *process.Broker) { b.Start(t) }},
+		{"leader stopped", true, func(b *process.Broker) { b.Freeze(t) }, func(b *process.Broker) { b.Thaw(t) }},
+		{"follower killed", false, func(b *process.Broker) { b.Kill(t) }, func(b *process.Broker) { b.Start(t) }},
+	}
+	if device.Missing("ext4") == "" {
+		disks, hang, goOn := disksThatHang(t)
+		data, faults = disks, append(faults, fault{"leader's disk hangs", true, hang, goOn})
+	}
+	brokers := process.Cluster(t, highwater, data, process.Straight)
+	var addresses []string
+	for _, b := range brokers {
+		addresses = append(addresses, b.Address)
+	}
+	servers := strings.Join(addresses, ",")
+	must := func(do func(context.Context) error) {
+		t.Helper()
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		defer cancel()
+		if err := do(ctx); err != nil {
+			t.Fatal(err)
+		}
+	}
+	books, err := ledger.New(ledger.Config{Address: servers, Topic: topic, Partitions: 1, Clients: 1, Window: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer books.Close()
+	must(books.CreateTopic)
+	settle := func() {
+		t.Helper()
+		must(func(ctx context.Context) error { return ledger.AwaitReplicas(ctx, topic, addresses...) })
+	}
+	settle()
+	var clients []*client
+	for name := range strings.SplitSeq(names, ",") {
+		c := &client{name: name, last: time.Now()}
+		clients = append(clients, c)
+		switch name {
+		case "kgo":
+			steadyGo(t, c, servers, topic)
+		case "librdkafka":
+			steadyProcess(t, c, "/usr/bin/python3", "testdata/steady.py", servers, topic)
+		case "java":
+			steadyProcess(t, c, "java", "-cp", filepath.Join(os.Getenv("HIGHWATER_KAFKA_JARS"), "*"), "testdata/Steady.java", servers, topic)
+		default:
+			t.Fatalf("no client %q", name)
+		}
+	}
+	leads := func(of *process.Broker) int {
+		t.Helper()
+		at := -1
+		must(func(ctx context.Context) error {
+			partitions, err := ledger.Replicas(ctx, topic, of.Address)
+			if err == nil {
+				at = int(partitions[0].Leader) - 1
+			}
+			return err
+		})
+		return at
+	}
+	took := map[string][]time.Duration{}
+	for range times(t, "HIGHWATER_FAILOVER_ROUNDS", 1) {
+		for _, fault := range faults {
+			leader := leads(brokers[0])
+			victim := brokers[leader]
+			if !fault.leads {
+				victim = brokers[(leader+1)%members]
+			}
+			for _, c := range clients {
+				c.goesOn(t, 50)
+				c.silence()
+			}
+			fault.begin(victim)
+			for _, c := range clients {
+				c.goesOn(t, 50)
+			}
+			for _, c := range clients {
+				took[fault.name+", "+c.name] = append(took[fault.name+", "+c.name], c.silence())
+			}
+			fault.back(victim)
+			settle()
+		}
+	}
+	for _, fault := range faults {
+		for _, c := range clients {
+			list := took[fault.name+", "+c.name]
+			fmt.Printf("failover: %s, %s as it comes: times=%d, without an acknowledgement for %s\n", fault.name, c.name, len(list), spread(slices.Clone(list)))
+		}
+	}
+}

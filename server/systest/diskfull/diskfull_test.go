@@ -1,0 +1,57 @@
+package diskfull
+
+import (
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/highwater-log/highwater/server/systest/harness/device"
+	"github.com/highwater-log/highwater/server/systest/harness/process"
+)
+
+// roundsOnDisk is how many rounds one disk takes: what the clients append stays on it.
+const roundsOnDisk = 20
+
+func TestMain(m *testing.M) { os.Exit(device.Main(m)) }
+
+func TestDiskFull(t *testing.T) {
+	rounds, kinds := 2, []string{"ext4"}
+	if text := os.Getenv("HIGHWATER_DISKFULL_ROUNDS"); text != "" {
+		var err error
+		if rounds, err = strconv.Atoi(text); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if text := strings.Fields(os.Getenv("HIGHWATER_DISKFULL_FS")); len(text) > 0 {
+		kinds = text
+	}
+	for _, kind := range kinds {
+		t.Run(kind, func(t *testing.T) {
+			if why := device.Missing(kind); why != "" {
+				fmt.Printf("diskfull: fs=%s skipped: %s\n", kind, why)
+				t.Skipf("no file system can be made here: %s", why)
+			}
+			binary, err := process.Build(t.TempDir())
+			if err != nil {
+				t.Fatal(err)
+			}
+			begun := time.Now()
+			acked, lost, doubled := 0, 0, 0
+			for from := 0; from < rounds; from += roundsOnDisk {
+				t.Run(fmt.Sprint("from ", from), func(t *testing.T) {
+					r := newRig(t, kind, binary)
+					for n := from; n < min(rounds, from+roundsOnDisk); n++ {
+						r.round(t, n)
+					}
+					v := r.finish(t)
+					acked, lost, doubled = acked+r.books.Acked(), lost+v.Lost, doubled+v.Doubled
+				})
+			}
+			t.Logf("%s a round", (time.Since(begun) / time.Duration(rounds)).Round(time.Millisecond))
+			fmt.Printf("diskfull: fs=%s rounds=%d acked=%d lost=%d doubled=%d\n", kind, rounds, acked, lost, doubled)
+		})
+	}
+}
