@@ -21,7 +21,7 @@ type row struct {
 	packages string
 	project  string
 	modules  string
-	why      string
+	reason   string
 }
 
 // policy is the architecture. A change here is a decision, not a repair: it belongs into an ADR.
@@ -96,7 +96,7 @@ var policy = []row{
 }
 
 // ban is an edge that no row may allow, tests included.
-type ban struct{ from, to, why string }
+type ban struct{ from, to, reason string }
 
 var never = []ban{
 	{"core/*", "net/* server/* sim/* io_uring/* cmd/* linearizability/*", "the core knows nothing of what runs it"},
@@ -118,7 +118,7 @@ const testsOnly = "core/coretest/fuzz core/coretest/golden core/coretest/memdisk
 const pureStd = "bytes cmp encoding/binary encoding/hex errors fmt iter maps math math/bits slices sort strconv strings"
 
 // moreStd is what single packages may import besides, and why.
-var moreStd = map[string]struct{ packages, why string }{
+var moreStd = map[string]struct{ packages, reason string }{
 	"core/coretest/fuzz":   {"runtime runtime/metrics", "it measures memory, in tests alone"},
 	"core/coretest/golden": {"flag os path/filepath testing", "it reads testdata, in tests alone"},
 	"core/record":          {"unsafe", "views of batches"},
@@ -144,8 +144,8 @@ func TestArchitecture(t *testing.T) {
 				continue
 			}
 			count++
-			if why := offence(path.Dir(file), target, strings.HasSuffix(file, "_test.go")); why != "" {
-				t.Errorf("%s -> %s: %s", file, strings.TrimPrefix(target, module), why)
+			if reason := offence(path.Dir(file), target, strings.HasSuffix(file, "_test.go")); reason != "" {
+				t.Errorf("%s -> %s: %s", file, strings.TrimPrefix(target, module), reason)
 			}
 		}
 	}
@@ -159,7 +159,7 @@ func offence(pkg, target string, test bool) string {
 	to, ours := strings.CutPrefix(target, module)
 	for _, b := range never {
 		if ours && matches(b.from, pkg) && matches(b.to, to) {
-			return "never: " + b.why
+			return "never: " + b.reason
 		}
 	}
 	if ours && matches(testsOnly, to) {
@@ -191,7 +191,7 @@ func offence(pkg, target string, test bool) string {
 		}
 		return "the core imports only what computes: " + pureStd
 	}
-	return "not in its row: " + r.why
+	return "not in its row: " + r.reason
 }
 
 // matches reports whether name is one of the patterns: itself, or below "x/*".
@@ -290,13 +290,13 @@ func TestArchitecture_PolicyIsWellFormed(t *testing.T) {
 			}
 			seen[p] = true
 		}
-		if r.why == "" {
+		if r.reason == "" {
 			t.Errorf("%s: no reason", r.packages)
 		}
 		for _, p := range strings.Fields(r.project) {
 			for _, b := range never {
 				if from := strings.Fields(r.packages)[0]; matches(b.from, from) && matches(b.to, p) {
-					t.Errorf("%s may import %s by its row, and never: %s", from, p, b.why)
+					t.Errorf("%s may import %s by its row, and never: %s", from, p, b.reason)
 				}
 			}
 		}

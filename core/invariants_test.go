@@ -304,17 +304,17 @@ func (b *lawbook) page() string {
 			pkg = l.pkg
 			fmt.Fprintf(&w, "\n### %s\n\n| law | what always holds | tier | checked in | tests that name it |\n|---|---|---|---|---|\n", pkg)
 		}
-		fmt.Fprintf(&w, "| %s | %s | %s | %s | %s |\n", l.number, cell(l.text), l.tier(), places(l.pkg, l.checks), places(l.pkg, l.tests))
+		fmt.Fprintf(&w, "| %s | %s | %s | %s | %s |\n", l.number, worker(l.text), l.tier(), places(l.pkg, l.checks), places(l.pkg, l.tests))
 	}
 	w.WriteString(oracleHead)
 	for _, l := range b.oracles {
-		fmt.Fprintf(&w, "| %s | %s | `%s` |\n", l.number, cell(l.text), l.pkg)
+		fmt.Fprintf(&w, "| %s | %s | `%s` |\n", l.number, worker(l.text), l.pkg)
 	}
 	return w.String()
 }
 
 // cell is text that stays in its cell.
-func cell(text string) string {
+func worker(text string) string {
 	for _, mark := range []string{byConstruction, inSimulation} {
 		text = strings.ReplaceAll(text, " "+mark, "")
 	}

@@ -17,8 +17,8 @@ func TestFuzzing_ListsEveryTarget(t *testing.T) {
 	}
 	listed := func(pkg, target string) bool {
 		for row := range strings.Lines(string(page)) {
-			cells := strings.Split(row, "|")
-			if len(cells) == 5 && strings.Contains(cells[1], "`"+pkg+"`") && regexp.MustCompile(`\b`+target+`\b`).MatchString(cells[2]) {
+			workers := strings.Split(row, "|")
+			if len(workers) == 5 && strings.Contains(workers[1], "`"+pkg+"`") && regexp.MustCompile(`\b`+target+`\b`).MatchString(workers[2]) {
 				return true
 			}
 		}

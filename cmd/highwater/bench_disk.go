@@ -233,7 +233,7 @@ func micros(d time.Duration) float64 { return float64(d.Nanoseconds()) / 1000 }
 func perSecond(rate float64) string { return humanize.Bytes(uint64(rate)) + "/s" }
 
 func printLimits(w io.Writer, l limits) {
-	table(w, func(row func(cells ...any)) {
+	table(w, func(row func(workers ...any)) {
 		row("mode", l.Mode)
 		for _, d := range l.DurableWriteAt {
 			row(fmt.Sprintf("durable 1 MiB writes, %d in flight", d.Depth), perSecond(d.Rate))

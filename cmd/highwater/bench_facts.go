@@ -71,7 +71,7 @@ func factsOfChains(f *load.Facts, v *load.Verifier) {
 
 // printFacts prints the facts for people.
 func printFacts(w io.Writer, f *load.Facts) {
-	table(w, func(row func(cells ...any)) {
+	table(w, func(row func(workers ...any)) {
 		row(f.Command, fmt.Sprintf("%s client, %d partition(s), %d connection(s), batches of %d x %d bytes, acks=%s, compression %s",
 			f.Client, f.Partitions, max(f.Producers, f.Consumers), f.PerBatch, f.RecordSize, f.Acks, f.Codec))
 		rate := fmt.Sprintf("%s, %s records/s", perSecond(f.BytesPerS), humanize.Comma(int64(f.RecordsPerS)))
@@ -107,7 +107,7 @@ func printFacts(w io.Writer, f *load.Facts) {
 	})
 }
 
-func latencyRow(row func(cells ...any), name string, l *load.Quantiles) {
+func latencyRow(row func(workers ...any), name string, l *load.Quantiles) {
 	if l != nil {
 		row(name, fmt.Sprintf("p50 %.0f us, p90 %.0f, p99 %.0f, p99.9 %.0f, max %.0f", l.P50, l.P90, l.P99, l.P999, l.Max))
 	}

@@ -129,7 +129,7 @@ func (l *loading) check(flags *pflag.FlagSet) error {
 	}
 	l.plan = load.Plan{
 		Seeds: l.bootstrap, Topic: l.topic, Partitions: l.partitions, Replicas: l.replicas, Acks: acks, Idempotent: l.idempotent,
-		Patience: l.patience, Producers: l.connections,
+		Timeout: l.patience, Producers: l.connections,
 	}
 	return l.checkSizes()
 }

@@ -106,7 +106,7 @@ func readFacts(name string) (all []load.Facts, err error) {
 // factsTable is a table in Markdown.
 func factsTable(all []load.Facts) string {
 	var b strings.Builder
-	row := func(cells ...string) { fmt.Fprintf(&b, "| %s |\n", strings.Join(cells, " | ")) }
+	row := func(workers ...string) { fmt.Fprintf(&b, "| %s |\n", strings.Join(workers, " | ")) }
 	row("what", "client", "load", "MB/s", "limit", "ratio", "of new blocks", "records/s", "p50 us", "p99 us", "p99.9 us",
 		"CPU s/GB client", "server", "disk bytes/byte", "RSS", "verified")
 	row("---", "---", "---", "--:", "--:", "--:", "--:", "--:", "--:", "--:", "--:", "--:", "--:", "--:", "--:", "---")

@@ -217,11 +217,11 @@ func describeQuorum(ctx context.Context, cl *kgo.Client) (quorumFacts, error) {
 }
 
 // refusal is the error that a broker answers with, in its own words where it has some.
-func refusal(code int16, why *string) error {
+func refusal(code int16, reason *string) error {
 	err := kerr.ErrorForCode(code)
 	var known *kerr.Error
-	if err == nil || why == nil || *why == "" || !errors.As(err, &known) {
+	if err == nil || reason == nil || *reason == "" || !errors.As(err, &known) {
 		return err
 	}
-	return fmt.Errorf("%s (%s)", *why, known.Message)
+	return fmt.Errorf("%s (%s)", *reason, known.Message)
 }

@@ -68,7 +68,7 @@ func printMoves(w io.Writer, node int32, all, moves []spot) {
 		say(w, "broker %d has no partition", node)
 		return
 	}
-	table(w, func(row func(cells ...any)) {
+	table(w, func(row func(workers ...any)) {
 		row("PARTITION", "REPLICAS", "WOULD BE")
 		for i := range moves {
 			at := slices.IndexFunc(all, func(s spot) bool { return s.String() == moves[i].String() })

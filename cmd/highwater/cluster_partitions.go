@@ -129,8 +129,8 @@ type verdict struct {
 	Error     string `json:"error,omitempty"`
 }
 
-func (v *verdict) take(code int16, why *string) {
-	if err := refusal(code, why); err != nil {
+func (v *verdict) take(code int16, reason *string) {
+	if err := refusal(code, reason); err != nil {
 		v.Error = err.Error()
 	}
 }

@@ -45,7 +45,7 @@ func printQuorum(w io.Writer, q *quorumFacts) {
 	if q.Leader >= 0 {
 		say(w, "broker %d leads epoch %d, committed up to offset %d", q.Leader, q.Epoch, q.HighWatermark)
 	}
-	table(w, func(row func(cells ...any)) {
+	table(w, func(row func(workers ...any)) {
 		row("NODE", "ROLE", "ADDRESS", "DIRECTORY", "END", "LAG", "FETCHED", "HAD ALL")
 		for _, m := range q.Members {
 			role := "observer"

@@ -290,7 +290,7 @@ func printMoving(w io.Writer, list []movingFacts) {
 		say(w, "no partition is on its way")
 		return
 	}
-	table(w, func(row func(cells ...any)) {
+	table(w, func(row func(workers ...any)) {
 		row("PARTITION", "REPLICAS", "ADDING", "REMOVING")
 		for i := range list {
 			row(list[i].String(), list[i].Replicas, list[i].Adding, list[i].Removing)

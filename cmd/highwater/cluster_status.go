@@ -13,9 +13,9 @@ import (
 
 // trouble is something that is wrong with a cluster, and with how many things of a kind. Its id is a contract: scripts rely on it.
 type trouble struct {
-	ID    string `json:"id"`
-	Count int    `json:"count"`
-	Why   string `json:"why"`
+	ID     string `json:"id"`
+	Count  int    `json:"count"`
+	Reason string `json:"why"`
 }
 
 const (
@@ -147,10 +147,10 @@ func printStatus(w io.Writer, f *clusterFacts) {
 		say(w, "well: broker %d leads the metadata", f.Quorum.Leader)
 		return
 	}
-	table(w, func(row func(cells ...any)) {
+	table(w, func(row func(workers ...any)) {
 		row("FINDING", "COUNT", "WHAT")
 		for _, one := range f.Findings {
-			row(one.ID, one.Count, one.Why)
+			row(one.ID, one.Count, one.Reason)
 		}
 	})
 }
@@ -179,7 +179,7 @@ func newClusterDescribe() *cobra.Command {
 
 func printCluster(w io.Writer, f *clusterFacts) {
 	say(w, "cluster %s, %d topic(s) with %d partition(s), of which %d are offline", f.ID, f.Topics, f.Partitions, len(f.Offline))
-	table(w, func(row func(cells ...any)) {
+	table(w, func(row func(workers ...any)) {
 		row("BROKER", "ADDRESS", "RACK", "STATE", "METADATA", "LEADS", "REPLICAS")
 		for _, b := range f.Brokers {
 			state, role := "up", "observer"

@@ -37,7 +37,7 @@ func TestClusterStatus_FindsWhatIsWrong(t *testing.T) {
 		c.change(f)
 		f.judge()
 		for _, one := range f.Findings {
-			if got = append(got, one.ID); one.Why == "" || one.Count < 1 {
+			if got = append(got, one.ID); one.Reason == "" || one.Count < 1 {
 				t.Errorf("%s: %s without a reason", what, one.ID)
 			}
 		}

@@ -20,12 +20,12 @@ func (o *offline) olderHome() string {
 	}
 	for _, s := range o.stores {
 		for _, p := range s.Partitions {
-			if s.machine == event.Home || len(p.Epochs) == 0 {
+			if s.machine == event.MetadataManager || len(p.Epochs) == 0 {
 				continue
 			}
 			found := event.FoundLog{TP: p.TP, Epoch: p.Epochs[len(p.Epochs)-1].Epoch}
-			if why := broker.OlderHome(im, int(s.machine.Index), found); why != "" {
-				return why
+			if reason := broker.OlderHome(im, int(s.machine.Index), found); reason != "" {
+				return reason
 			}
 		}
 	}
@@ -35,12 +35,12 @@ func (o *offline) olderHome() string {
 // metadata is what the metadata log says: its segments, and behind them its journal. nil if a part cannot be read or applied.
 func (o *offline) metadata() *metadata.Image {
 	for _, s := range o.stores {
-		if s.machine != event.Home {
+		if s.machine != event.MetadataManager {
 			continue
 		}
 		x := replay{edit: metadata.New(s.Hard.Cluster).Edit()}
 		for _, g := range o.segments {
-			if g.store != nil && g.store.File.Store == event.Home && x.segment(g) != nil {
+			if g.store != nil && g.store.File.Store == event.MetadataManager && x.segment(g) != nil {
 				return nil
 			}
 		}

@@ -89,7 +89,7 @@ func readDataDir(root string, entries []os.DirEntry) (*offline, error) {
 			return nil, errors.Join(fmt.Errorf("%s is being changed from %d to %d shards: its files say nothing before that is done. "+
 				"Start a broker on it, which finishes it", root, s.Hard.Shards, moving), free())
 		}
-		if m == event.Home {
+		if m == event.MetadataManager {
 			shards = max(1, int(s.Hard.Shards))
 		} else if s.Hard.Directory.IsZero() && int(m.Index) >= shards && shards > 0 && image.Hard == nil {
 			continue // no store: what a change to more shards had begun to prepare, and was given up

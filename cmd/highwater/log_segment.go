@@ -18,12 +18,12 @@ const batchAtMost = 128 << 20
 // damage is bytes of a segment that are no sound batch.
 type damage struct {
 	position int64
-	why      error
+	reason   error
 }
 
 // Error says what is damaged, and where.
-func (d *damage) Error() string { return fmt.Sprintf("at byte %d: %v", d.position, d.why) }
-func (d *damage) Unwrap() error { return d.why }
+func (d *damage) Error() string { return fmt.Sprintf("at byte %d: %v", d.position, d.reason) }
+func (d *damage) Unwrap() error { return d.reason }
 
 // errUnfinished says that a file ends inside a batch, or with padding. The last segment of a broker that did not stop
 // cleanly may: its journal holds the rest.

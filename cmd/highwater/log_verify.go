@@ -34,8 +34,8 @@ type finding struct {
 }
 
 // at is a finding at one place of a file.
-func at(file string, position int64, why error) finding {
-	d := damage{position, why}
+func at(file string, position int64, reason error) finding {
+	d := damage{position, reason}
 	return finding{File: file, Position: &position, What: d.Error()}
 }
 
@@ -57,8 +57,8 @@ segment may end unfinished: that is noted, not found fault with.`,
 				return err
 			}
 			v := verifier{codec: kafka.NewCodec(kafka.Limits{}), facts: verifyFacts{Notes: []finding{}, Findings: []finding{}}}
-			if why := cmp.Or(found.apart, found.olderHome()); why != "" {
-				v.facts.Findings = append(v.facts.Findings, finding{File: found.root, What: why})
+			if reason := cmp.Or(found.apart, found.olderHome()); reason != "" {
+				v.facts.Findings = append(v.facts.Findings, finding{File: found.root, What: reason})
 			}
 			for _, s := range found.stores {
 				v.store(s)
@@ -104,7 +104,7 @@ func (v *verifier) store(s offlineStore) {
 	}
 	for _, p := range s.Partitions {
 		for _, d := range p.Damage {
-			v.facts.Findings = append(v.facts.Findings, finding{File: p.TP.String(), What: fmt.Sprintf("offsets %d..%d: %s", d.From, d.To-1, d.Why)})
+			v.facts.Findings = append(v.facts.Findings, finding{File: p.TP.String(), What: fmt.Sprintf("offsets %d..%d: %s", d.From, d.To-1, d.Reason)})
 		}
 		for _, b := range p.Journal {
 			v.facts.Journal++
@@ -145,7 +145,7 @@ func (v *verifier) segment(s segment) error {
 			v.facts.Notes = append(v.facts.Notes, finding{File: s.path, What: err.Error()})
 			return r.close()
 		case errors.As(err, &bad):
-			v.found(s, position, bad.why)
+			v.found(s, position, bad.reason)
 			v.next = -1 // what lies behind the damage cannot be found
 			return r.close()
 		case err != nil:
@@ -191,8 +191,8 @@ func (v *verifier) index(s segment) (*store.IndexInspection, error) {
 	return x, nil
 }
 
-func (v *verifier) found(s segment, position int64, why error) {
-	v.facts.Findings = append(v.facts.Findings, at(s.path, position, why))
+func (v *verifier) found(s segment, position int64, reason error) {
+	v.facts.Findings = append(v.facts.Findings, at(s.path, position, reason))
 }
 
 // batch judges a batch whose checksum holds.

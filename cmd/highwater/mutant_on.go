@@ -125,7 +125,7 @@ func (h *canaryHunt) one(cmd *cobra.Command, bug mutant.ID) error {
 	}
 	for _, p := range out.Unsound {
 		h.unsound++
-		say(cmd.OutOrStdout(), "  seed=%d fails with no bug planted: %s: %s", p.Header.Seed, p.Verdict.Oracle, p.Verdict.Text)
+		say(cmd.OutOrStdout(), "  seed=%d fails with no bug planted: %s: %s", p.Header.Seed, p.Verdict.Checker, p.Verdict.Text)
 	}
 	switch found := out.Killer != nil; {
 	case bug.Right() && found:
@@ -158,15 +158,15 @@ func firstSeed(text string) (uint64, error) {
 func keepCanary(cmd *cobra.Command, folder string, out *mutation.Outcome, small bool) error {
 	p := out.Killer
 	if small {
-		mutant.Enable(out.Canary)
+		mutant.Enable(out.Mutant)
 		defer mutant.Enable(mutant.None)
 		q, stats, err := shrinkPlan(cmd, p, 2*time.Minute)
 		if err != nil {
-			return fmt.Errorf("shrink the plan of %s: %w", out.Canary, err)
+			return fmt.Errorf("shrink the plan of %s: %w", out.Mutant, err)
 		}
 		say(cmd.OutOrStdout(), "  shrunk: operations %d -> %d, faults %d -> %d in %d runs", stats.OpsBefore, stats.OpsAfter,
 			stats.FaultsBefore, stats.FaultsAfter, stats.Runs)
 		p = q
 	}
-	return writePlan(fmt.Sprintf("%s/%s.plan", folder, out.Canary), p)
+	return writePlan(fmt.Sprintf("%s/%s.plan", folder, out.Mutant), p)
 }

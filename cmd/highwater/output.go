@@ -46,14 +46,14 @@ func (o *output) print(w io.Writer, facts any, text func(w io.Writer)) error {
 }
 
 // table writes aligned columns: the function rows gives its rows one after the other.
-func table(w io.Writer, rows func(row func(cells ...any))) {
+func table(w io.Writer, rows func(row func(workers ...any))) {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	rows(func(cells ...any) {
-		for i, cell := range cells {
+	rows(func(workers ...any) {
+		for i, worker := range workers {
 			if i > 0 {
 				_, _ = t.Write([]byte{'\t'}) // as say: print tells whether the whole text arrived
 			}
-			_, _ = fmt.Fprint(t, cell)
+			_, _ = fmt.Fprint(t, worker)
 		}
 		_, _ = t.Write([]byte{'\n'})
 	})

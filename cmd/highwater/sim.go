@@ -163,7 +163,7 @@ type runReport struct {
 	Label     string   `json:"label"`
 	Ended     string   `json:"ended,omitempty"`
 	Verdict   string   `json:"verdict"`
-	Oracle    string   `json:"oracle,omitempty"`
+	Checker   string   `json:"oracle,omitempty"`
 	Text      string   `json:"text,omitempty"`
 	Event     uint64   `json:"event,omitempty"`
 	Probes    []string `json:"probes"`
@@ -181,7 +181,7 @@ func printRun(cmd *cobra.Command, out *output, r *world.Result, wall time.Durati
 		report := runReport{
 			Seed: r.Seed, Digest: digest(r), Events: r.Events, Simulated: simulated(r), Wall: wall.Seconds(), Acked: r.Acked,
 			Crashes: r.Crashes, Faults: r.Faults, Stale: r.Stale, Label: r.Label, Ended: r.Ended, Verdict: r.Verdict,
-			Oracle: r.Oracle, Text: r.Text, Event: r.Event, Probes: r.Probes, Costs: costReport(r.Costs),
+			Checker: r.Checker, Text: r.Text, Event: r.Event, Probes: r.Probes, Costs: costReport(r.Costs),
 			Struck: r.Struck, Excused: r.Excused,
 		}
 		if err := out.print(w, report, nil); err != nil {
@@ -192,7 +192,7 @@ func printRun(cmd *cobra.Command, out *output, r *world.Result, wall time.Durati
 			say(w, "ended: %s", r.Ended)
 		}
 		if r.Text != "" {
-			say(w, "%s: %s", r.Oracle, r.Text)
+			say(w, "%s: %s", r.Checker, r.Text)
 		}
 		say(w, "label=%s acked=%d crashes=%d faults=%d stale=%d probes=%d", r.Label, r.Acked, r.Crashes, r.Faults, len(r.Stale),
 			len(r.Probes))
@@ -200,8 +200,8 @@ func printRun(cmd *cobra.Command, out *output, r *world.Result, wall time.Durati
 		say(w, "costliest steps: %s", world.CostText(r.Costs))
 		line := fmt.Sprintf("seed=%d digest=%016x events=%d simulated=%.3f wall=%.3f verdict=%s", r.Seed, r.Digest, r.Events,
 			simulated(r), wall.Seconds(), r.Verdict)
-		if r.Oracle != "" {
-			line += " oracle=" + r.Oracle
+		if r.Checker != "" {
+			line += " oracle=" + r.Checker
 		}
 		say(w, "%s", line)
 	}
@@ -213,10 +213,10 @@ func failure(r *world.Result) error {
 	switch {
 	case r.Verdict == world.VerdictOK:
 		return nil
-	case r.Oracle == "liveness":
+	case r.Checker == "liveness":
 		return withCode(exitStuck, "seed %d does not come to an end", r.Seed)
 	}
-	return withCode(exitIncorrect, "seed %d breaks %s", r.Seed, r.Oracle)
+	return withCode(exitIncorrect, "seed %d breaks %s", r.Seed, r.Checker)
 }
 
 func simulated(r *world.Result) float64 { return float64(r.Simulated) / 1e9 }

@@ -47,7 +47,7 @@ message. It refuses a plan of which two runs differ (exit code 13).`,
 				return err
 			}
 			say(cmd.OutOrStdout(), "%s: operations %d -> %d, faults %d -> %d in %d runs: %s: %s", to, stats.OpsBefore, stats.OpsAfter,
-				stats.FaultsBefore, stats.FaultsAfter, stats.Runs, small.Verdict.Oracle, small.Verdict.Text)
+				stats.FaultsBefore, stats.FaultsAfter, stats.Runs, small.Verdict.Checker, small.Verdict.Text)
 			return nil
 		},
 	}
@@ -108,7 +108,7 @@ leave nothing, some or all of what was not flushed. Nothing is sampled; the coun
 			}
 			if first != nil {
 				return withCode(exitIncorrect, "crash at %s number %d by %s: %s: %s", first.Point, first.Nth, first.Plan.Faults[0].Do,
-					first.Result.Oracle, first.Result.Text)
+					first.Result.Checker, first.Result.Text)
 			}
 			return nil
 		},

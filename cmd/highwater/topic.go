@@ -105,7 +105,7 @@ func printTopics(w io.Writer, topics []topicFacts) {
 		say(w, "no topics")
 		return
 	}
-	table(w, func(row func(cells ...any)) {
+	table(w, func(row func(workers ...any)) {
 		row("TOPIC", "PARTITIONS", "REPLICAS")
 		for _, t := range topics {
 			row(t.Name, len(t.Partitions), t.ReplicationFactor)

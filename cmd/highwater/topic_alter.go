@@ -136,14 +136,14 @@ func (a *alteration) ask(ctx context.Context, c *client, topic string, changes [
 }
 
 // explained is an error about a topic with the broker's own sentence.
-func explained(c *client, topic string, err error, why string) error {
+func explained(c *client, topic string, err error, reason string) error {
 	if err == nil {
 		return nil
 	}
 	told := c.explainTopic(err, topic)
 	var code *kerr.Error
-	if !errors.Is(told, err) || why == "" || !errors.As(err, &code) {
+	if !errors.Is(told, err) || reason == "" || !errors.As(err, &code) {
 		return told
 	}
-	return fmt.Errorf("%s: %s", code.Message, why) // the code's general sentence would only mislead
+	return fmt.Errorf("%s: %s", code.Message, reason) // the code's general sentence would only mislead
 }

@@ -113,7 +113,7 @@ func deleteRecords(ctx context.Context, admin *kadm.Client, topic string, offset
 }
 
 func printTrims(w io.Writer, facts []trimFacts) {
-	table(w, func(row func(cells ...any)) {
+	table(w, func(row func(workers ...any)) {
 		row("PARTITION", "START", "ERROR")
 		for _, f := range facts {
 			row(f.Partition, f.Start, f.Error)

@@ -246,7 +246,7 @@ func printTopic(w io.Writer, t topicFacts) {
 	for _, key := range sortedKeys(t.Configs) {
 		say(w, "  %s=%s", key, t.Configs[key])
 	}
-	table(w, func(row func(cells ...any)) {
+	table(w, func(row func(workers ...any)) {
 		row("PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR", "ELR", "START", "HW", "END", "LAG", "ERROR")
 		for i := range t.Partitions {
 			p := &t.Partitions[i]

@@ -23,7 +23,7 @@ type world struct {
 	now     event.Time
 	out     event.Buf
 	todo    []event.Event // completions that the disk owes
-	replies map[event.Ticket]event.Body
+	replies map[event.RequestID]event.Body
 	seq     uint64
 	halted  *event.Effect
 	conn    event.ConnID  // of the requests to come
@@ -63,7 +63,7 @@ func (w *world) boot() {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	w.broker, w.todo, w.under, w.replies, w.halted = b, nil, nil, map[event.Ticket]event.Body{}, nil
+	w.broker, w.todo, w.under, w.replies, w.halted = b, nil, nil, map[event.RequestID]event.Body{}, nil
 	w.down, w.asked = false, map[uint64]letter{}
 	w.step(event.Event{Kind: event.KindStart})
 }
@@ -71,18 +71,18 @@ func (w *world) boot() {
 // step gives an event to the cell that it is for, or to all.
 func (w *world) step(ev event.Event) {
 	w.t.Helper()
-	n := len(w.broker.Cells())
+	n := len(w.broker.Workers())
 	switch ev.Kind {
 	case event.KindStart, event.KindStop, event.KindTick:
 		for i := range n {
 			w.stepCell(i, ev)
 		}
 	case event.KindIODone:
-		w.stepCell(CellOf(ev.IO.Machine()), ev)
+		w.stepCell(WorkerOf(ev.IO.Machine()), ev)
 	case event.KindMessage:
-		w.stepCell(CellOf(ev.To), ev)
+		w.stepCell(WorkerOf(ev.To), ev)
 	default:
-		w.stepCell(int(ev.Ticket.Conn)%n, ev)
+		w.stepCell(int(ev.RequestID.Conn)%n, ev)
 	}
 	for !w.slow && len(w.under) > 0 {
 		w.deliver()
@@ -94,45 +94,45 @@ func (w *world) deliver() {
 	w.t.Helper()
 	at := w.order.IntN(len(w.under))
 	for i := range w.under[:at] {
-		if CellOf(w.under[i].From) == CellOf(w.under[at].From) && CellOf(w.under[i].To) == CellOf(w.under[at].To) {
+		if WorkerOf(w.under[i].From) == WorkerOf(w.under[at].From) && WorkerOf(w.under[i].To) == WorkerOf(w.under[at].To) {
 			at = i
 			break
 		}
 	}
 	ev := w.under[at]
 	w.under = slices.Delete(w.under, at, at+1)
-	w.stepCell(CellOf(ev.To), ev)
+	w.stepCell(WorkerOf(ev.To), ev)
 }
 
-func (w *world) stepCell(cell int, ev event.Event) {
+func (w *world) stepCell(worker int, ev event.Event) {
 	w.t.Helper()
 	if w.halted != nil {
 		return // a halt of any cell ends the process
 	}
 	ev.Now, ev.Wall = w.now, int64(w.now/event.Millisecond)
 	w.out.Reset()
-	w.broker.Cells()[cell].Step(&ev, &w.out)
+	w.broker.Workers()[worker].Step(&ev, &w.out)
 	for i, e := range w.out.Effects() {
 		switch e.Op {
 		case event.OpSendMachine:
-			if CellOf(e.From) != cell || CellOf(e.Machine) == cell {
-				w.t.Fatalf("cell %d lets the shell carry a message from %s to %s", cell, e.From, e.Machine)
+			if WorkerOf(e.From) != worker || WorkerOf(e.Machine) == worker {
+				w.t.Fatalf("cell %d lets the shell carry a message from %s to %s", worker, e.From, e.Machine)
 			}
 			w.under = append(w.under, event.Event{
-				Kind: event.KindMessage, From: e.From, To: e.Machine, Ticket: e.Ticket, Body: e.Body,
+				Kind: event.KindMessage, From: e.From, To: e.Machine, RequestID: e.RequestID, Body: e.Body,
 			})
-		case event.OpAsk:
-			w.peers.mail = append(w.peers.mail, letter{from: w.broker.home.node, to: e.Peer, question: true, ticket: e.Ticket, body: e.Body})
+		case event.OpSendRequest:
+			w.peers.mail = append(w.peers.mail, letter{from: w.broker.home.node, to: e.Peer, question: true, requestID: e.RequestID, body: e.Body})
 		case event.OpReply:
-			if l, ok := w.asked[e.Ticket.Seq]; ok {
-				delete(w.asked, e.Ticket.Seq)
-				w.peers.mail = append(w.peers.mail, letter{from: l.to, to: l.from, ticket: l.ticket, body: e.Body})
+			if l, ok := w.asked[e.RequestID.Seq]; ok {
+				delete(w.asked, e.RequestID.Seq)
+				w.peers.mail = append(w.peers.mail, letter{from: l.to, to: l.from, requestID: l.requestID, body: e.Body})
 				break
 			}
-			if w.replies[e.Ticket] != nil {
-				w.t.Fatalf("ticket %v was answered twice", e.Ticket)
+			if w.replies[e.RequestID] != nil {
+				w.t.Fatalf("ticket %v was answered twice", e.RequestID)
 			}
-			w.replies[e.Ticket] = e.Body
+			w.replies[e.RequestID] = e.Body
 		case event.OpHalt:
 			if w.halted != nil {
 				w.t.Fatal("halted twice")
@@ -140,9 +140,9 @@ func (w *world) stepCell(cell int, ev event.Event) {
 			w.halted = &event.Effect{Halt: e.Halt, Text: e.Text}
 		case event.OpCloseConn:
 			for seq, l := range w.asked {
-				if peerConn(l.from) == e.Ticket.Conn {
+				if peerConn(l.from) == e.RequestID.Conn {
 					delete(w.asked, seq)
-					w.peers.mail = append(w.peers.mail, letter{from: l.to, to: l.from, ticket: l.ticket})
+					w.peers.mail = append(w.peers.mail, letter{from: l.to, to: l.from, requestID: l.requestID})
 				}
 			}
 		case event.OpRelease:
@@ -158,7 +158,7 @@ func (w *world) stepCell(cell int, ev event.Event) {
 // nextDeadline is the earliest one of all cells.
 func (w *world) nextDeadline() event.Time {
 	next := event.Never
-	for _, c := range w.broker.Cells() {
+	for _, c := range w.broker.Workers() {
 		next = min(next, c.NextDeadline())
 	}
 	return next
@@ -200,11 +200,11 @@ func ask[R event.Body](w *world, body event.Body) R {
 	return r
 }
 
-func (w *world) send(body event.Body) event.Ticket {
+func (w *world) send(body event.Body) event.RequestID {
 	w.t.Helper()
-	t := event.Ticket{Conn: w.conn, Seq: w.seq}
+	t := event.RequestID{Conn: w.conn, Seq: w.seq}
 	w.seq++
-	w.step(event.Event{Kind: event.KindRequest, Ticket: t, Body: body})
+	w.step(event.Event{Kind: event.KindRequest, RequestID: t, Body: body})
 	return t
 }
 
@@ -354,7 +354,7 @@ func TestBroker_ACreatedTopicCanBeUsedAtOnce(t *testing.T) {
 			t.Fatalf("create: %+v", r.Topics[0])
 		}
 		if r := w.produce(name, 0, "x"); r.Code != event.CodeNone {
-			t.Fatalf("the first produce to %s: code %d %s", name, r.Code, r.Why)
+			t.Fatalf("the first produce to %s: code %d %s", name, r.Code, r.Reason)
 		}
 	}
 }
@@ -481,7 +481,7 @@ func TestBroker_AProduceThatWaitedForTheStartSucceeds(t *testing.T) {
 	})
 	w.run(func() bool { return w.replies[early] != nil })
 	if p := w.replies[early].(*event.ProduceReply).Partitions[0]; p.Code != event.CodeNone {
-		t.Fatalf("code %d %s", p.Code, p.Why)
+		t.Fatalf("code %d %s", p.Code, p.Reason)
 	}
 }
 
@@ -533,7 +533,7 @@ func TestBroker_RefusesAMissingStore(t *testing.T) {
 	for _, missing := range []struct {
 		store event.Machine
 		want  string
-	}{{event.Shard0, "shard-0 is missing"}, {event.Home, "home is missing"}} {
+	}{{event.Shard0, "shard-0 is missing"}, {event.MetadataManager, "home is missing"}} {
 		w := newWorld(t)
 		w.start()
 		w.create("a", 1)
@@ -577,7 +577,7 @@ func TestBroker_RefusesAnOlderHome(t *testing.T) {
 	w.produce("a", 1, "x")
 	w.produce("b", 0, "y")
 	right := w.disk.Clone()
-	w.disk.Swap(event.Home, older)
+	w.disk.Swap(event.MetadataManager, older)
 	for i := range 4 {
 		w.boot()
 		w.run(func() bool { return w.halted != nil || w.broker.Ready() })
@@ -585,7 +585,7 @@ func TestBroker_RefusesAnOlderHome(t *testing.T) {
 			t.Fatalf("start %d on an older home: %+v", i, w.halted)
 		}
 	}
-	w.disk.Swap(event.Home, right)
+	w.disk.Swap(event.MetadataManager, right)
 	w.start()
 	if a, b := w.fetch("a", 1, 0), w.fetch("b", 0, 0); !slices.Equal(a, []string{"x"}) || !slices.Equal(b, []string{"y"}) {
 		t.Fatalf("with the right home: %v, %v", a, b)
@@ -601,19 +601,19 @@ func TestBroker_KnowsAnOlderShard(t *testing.T) {
 	w.create("a", 2)
 	older := w.disk.Clone()
 	second := event.Machine{Role: event.RoleShard, Index: 1}
-	why := func() string {
+	reason := func() string {
 		home, its := w.hard(), w.hardOf(second)
 		return OlderShard(&home, &its, 1)
 	}
 	w.boot()
 	w.run(func() bool {
-		if got := why(); got != "" {
+		if got := reason(); got != "" {
 			t.Fatalf("a crash in a start would look like a copy: %s", got)
 		}
 		return w.broker.Ready()
 	})
 	w.disk.Swap(second, older)
-	if got := why(); !strings.Contains(got, "shard-1 is an older copy") {
+	if got := reason(); !strings.Contains(got, "shard-1 is an older copy") {
 		t.Fatalf("of an older shard it says %q", got)
 	}
 }
@@ -648,7 +648,7 @@ func TestBroker_StopsTheShardsFirst(t *testing.T) {
 	w.produce("a", 0, "x")
 	w.run(func() bool { return len(w.todo) == 0 })
 	w.step(event.Event{Kind: event.KindStop})
-	isHome := func(ev event.Event) bool { return ev.IO.Machine() == event.Home }
+	isHome := func(ev event.Event) bool { return ev.IO.Machine() == event.MetadataManager }
 	for i := slices.IndexFunc(w.todo, isHome); i >= 0; i = slices.IndexFunc(w.todo, isHome) {
 		ev := w.todo[i]
 		w.todo = slices.Delete(w.todo, i, i+1)
@@ -673,7 +673,7 @@ func TestBroker_OneTurnIsOneFlush(t *testing.T) {
 	for i := range 8 {
 		body := &event.Produce{Acks: 1, TimeoutMs: 1000, Partitions: []event.ProducePartition{{Name: "a",
 			Partition: int32(i % 4), Batch: batch("x")}}}
-		w.step(event.Event{Kind: event.KindRequest, More: i < 7, Ticket: event.Ticket{Conn: 9, Seq: uint64(i)},
+		w.step(event.Event{Kind: event.KindRequest, More: i < 7, RequestID: event.RequestID{Conn: 9, Seq: uint64(i)},
 			Body: body})
 		for _, e := range w.out.Effects() {
 			if e.Op == event.OpWriteFile && e.File.Kind == event.FileChunk {
@@ -744,7 +744,7 @@ func TestBroker_KilledAtAnyMoment(t *testing.T) {
 // killedAfter lets n events happen, while a topic is created and then produced to, and tells what was acknowledged.
 func (w *world) killedAfter(n int) (created, produced bool) {
 	w.t.Helper()
-	var made, sent event.Ticket
+	var made, sent event.RequestID
 	for range n {
 		switch {
 		case w.broker.Ready() && made.Conn == 0:
@@ -794,7 +794,7 @@ func TestNew_RefusesWhatCannotWork(t *testing.T) {
 		"no listener":     func(c *Config) { c.Endpoints = nil },
 		"no shard":        func(c *Config) { c.Shards = nil },
 		"one chunk":       func(c *Config) { c.Shards[0].MaxChunks = 1 },
-		"frame too large": func(c *Config) { c.Home.MaxFrame = int(c.Home.ChunkSize) * 2 },
+		"frame too large": func(c *Config) { c.Metadata.MaxFrame = int(c.Metadata.ChunkSize) * 2 },
 		"unknown config":  func(c *Config) { c.Configs = []event.ConfigEntry{{Key: "x", Value: "y"}} },
 	} {
 		for label, cfg := range map[string]Config{"tiny": Tiny(rand.New(5)), "production": Production(rand.New(5))} {

@@ -9,10 +9,10 @@ import (
 
 // Cell is what one thread runs: a front, a shard and, in cell 0, home. It delivers the messages among its own machines
 // within the step; those to other cells are its effects.
-type Cell struct {
+type Worker struct {
 	index   int
 	home    *home // of cell 0
-	front   *router.Front
+	front   *router.Router
 	shard   *shard.Shard
 	local   func(event.Machine) bool
 	queue   []event.Message // that are not delivered yet
@@ -22,29 +22,29 @@ type Cell struct {
 }
 
 // CellOf is the number of the cell that a machine is in.
-func CellOf(m event.Machine) int {
-	if m.Role == event.RoleHome {
+func WorkerOf(m event.Machine) int {
+	if m.Role == event.RoleMetadata {
 		return 0
 	}
 	return int(m.Index)
 }
 
-func newCell(i int, f *router.Front, s *shard.Shard) *Cell {
-	c := &Cell{index: i, front: f, shard: s}
-	c.local = func(m event.Machine) bool { return CellOf(m) == i }
+func newCell(i int, f *router.Router, s *shard.Shard) *Worker {
+	c := &Worker{index: i, front: f, shard: s}
+	c.local = func(m event.Machine) bool { return WorkerOf(m) == i }
 	return c
 }
 
-func (c *Cell) frontAt() event.Machine {
-	return event.Machine{Role: event.RoleFront, Index: uint8(c.index)}
+func (c *Worker) frontAt() event.Machine {
+	return event.Machine{Role: event.RoleRouter, Index: uint8(c.index)}
 }
 
-func (c *Cell) shardAt() event.Machine {
+func (c *Worker) shardAt() event.Machine {
 	return event.Machine{Role: event.RoleShard, Index: uint8(c.index)}
 }
 
 // Step applies one event, and everything that the machines of the cell have to say to each other because of it.
-func (c *Cell) Step(ev *event.Event, out *event.Buf) {
+func (c *Worker) Step(ev *event.Event, out *event.Buf) {
 	if c.halting {
 		return
 	}
@@ -54,23 +54,23 @@ func (c *Cell) Step(ev *event.Event, out *event.Buf) {
 		c.toAll(ev, out)
 	case event.KindStop: // home tells the shards when
 		if c.home != nil {
-			c.to(event.Home, ev, out)
+			c.to(event.MetadataManager, ev, out)
 		}
 	case event.KindIODone:
 		c.to(ev.IO.Machine(), ev, out)
 	case event.KindRequest:
 		if ofBrokers(ev.Body) {
-			c.to(event.Home, ev, out)
+			c.to(event.MetadataManager, ev, out)
 		} else {
 			c.to(c.frontAt(), ev, out)
 		}
 	case event.KindConnClosed:
 		c.to(c.frontAt(), ev, out)
 		if c.home != nil {
-			c.to(event.Home, ev, out)
+			c.to(event.MetadataManager, ev, out)
 		}
-	case event.KindAnswered:
-		c.to(ev.Ticket.Asker(), ev, out)
+	case event.KindResponse:
+		c.to(ev.RequestID.Asker(), ev, out)
 	case event.KindMessage:
 		c.to(ev.To, ev, out)
 	default:
@@ -92,29 +92,29 @@ func ofBrokers(b event.Body) bool {
 }
 
 // toAll gives an event to every machine of the cell.
-func (c *Cell) toAll(ev *event.Event, out *event.Buf) {
+func (c *Worker) toAll(ev *event.Event, out *event.Buf) {
 	c.to(c.frontAt(), ev, out)
 	c.to(c.shardAt(), ev, out)
 	if c.home != nil {
-		c.to(event.Home, ev, out)
+		c.to(event.MetadataManager, ev, out)
 	}
 }
 
 // to steps one machine within a turn that goes on, and queues what it says to others.
-func (c *Cell) to(m event.Machine, ev *event.Event, out *event.Buf) {
+func (c *Worker) to(m event.Machine, ev *event.Event, out *event.Buf) {
 	c.event = *ev
 	c.event.To, c.event.More = m, true
 	c.step(m, out)
 }
 
 // step steps one machine with c.event.
-func (c *Cell) step(m event.Machine, out *event.Buf) {
+func (c *Worker) step(m event.Machine, out *event.Buf) {
 	if c.halting {
 		return
 	}
 	ev, from := &c.event, out.Len()
 	switch {
-	case m == event.Home && c.home != nil:
+	case m == event.MetadataManager && c.home != nil:
 		c.open[1] = ev.More
 		c.home.Step(ev, out)
 	case m == c.shardAt():
@@ -139,11 +139,11 @@ func (c *Cell) step(m event.Machine, out *event.Buf) {
 }
 
 // deliver carries messages until none is left.
-func (c *Cell) deliver(now event.Time, wall int64, out *event.Buf) {
+func (c *Worker) deliver(now event.Time, wall int64, out *event.Buf) {
 	for at := 0; at < len(c.queue); at++ {
 		m := &c.queue[at]
 		c.event = event.Event{
-			Kind: event.KindMessage, To: m.To, From: m.From, Now: now, Wall: wall, More: true, Ticket: m.Ticket, Body: m.Body,
+			Kind: event.KindMessage, To: m.To, From: m.From, Now: now, Wall: wall, More: true, RequestID: m.RequestID, Body: m.Body,
 		}
 		c.step(m.To, out)
 	}
@@ -153,9 +153,9 @@ func (c *Cell) deliver(now event.Time, wall int64, out *event.Buf) {
 
 // endTurn tells the machines with stores that were stepped that the turn is over (K-5), and reports whether there were
 // any.
-func (c *Cell) endTurn(now event.Time, wall int64, out *event.Buf) bool {
+func (c *Worker) endTurn(now event.Time, wall int64, out *event.Buf) bool {
 	any := false
-	for i, m := range [...]event.Machine{c.shardAt(), event.Home} {
+	for i, m := range [...]event.Machine{c.shardAt(), event.MetadataManager} {
 		if c.open[i] {
 			any = true
 			c.event = event.Event{Kind: event.KindTick, To: m, Now: now, Wall: wall}
@@ -166,7 +166,7 @@ func (c *Cell) endTurn(now event.Time, wall int64, out *event.Buf) bool {
 }
 
 // NextDeadline tells when the next Tick is due.
-func (c *Cell) NextDeadline() event.Time {
+func (c *Worker) NextDeadline() event.Time {
 	if c.halting {
 		return event.Never
 	}
@@ -178,4 +178,4 @@ func (c *Cell) NextDeadline() event.Time {
 }
 
 // Ready reports whether requests of the cell's connections are served. The broker is ready when every cell is.
-func (c *Cell) Ready() bool { return !c.halting && c.front.Ready() }
+func (c *Worker) Ready() bool { return !c.halting && c.front.Ready() }

@@ -90,7 +90,7 @@ func TestCells_NothingIsAnsweredBeforeEveryMachineHasHeard(t *testing.T) {
 					kept = &ev
 					continue
 				}
-				w.stepCell(CellOf(ev.To), ev)
+				w.stepCell(WorkerOf(ev.To), ev)
 			}
 		}
 		if kept == nil {
@@ -107,16 +107,16 @@ func TestCells_NothingIsAnsweredBeforeEveryMachineHasHeard(t *testing.T) {
 
 // isWord picks the n-th kind of message of a publication, of cells 1 and 2.
 func isWord(ev *event.Event, n int) bool {
-	cell := uint8(1 + n/4)
+	worker := uint8(1 + n/4)
 	switch ev.Body.(type) {
 	case *event.ShardAssign:
-		return n%4 == 0 && ev.To.Index == cell
+		return n%4 == 0 && ev.To.Index == worker
 	case *event.ShardAssigned:
-		return n%4 == 1 && ev.From.Index == cell
+		return n%4 == 1 && ev.From.Index == worker
 	case *event.ImageUpdate:
-		return n%4 == 2 && ev.To.Index == cell
+		return n%4 == 2 && ev.To.Index == worker
 	case *event.ImageAdopted:
-		return n%4 == 3 && ev.From.Index == cell
+		return n%4 == 3 && ev.From.Index == worker
 	}
 	return false
 }
@@ -149,7 +149,7 @@ func TestCells_AClosedConnectionIsForgottenEverywhere(t *testing.T) {
 		parts[p] = event.FetchPartition{Name: "a", Partition: int32(p), CurrentEpoch: -1, LastFetchedEpoch: -1, MaxBytes: 1000}
 	}
 	fetch := w.send(&event.Fetch{ReplicaID: -1, MaxWaitMs: 60_000, MinBytes: 1, MaxBytes: 1000, Partitions: parts})
-	w.step(event.Event{Kind: event.KindConnClosed, Ticket: event.Ticket{Conn: 2}})
+	w.step(event.Event{Kind: event.KindConnClosed, RequestID: event.RequestID{Conn: 2}})
 	w.conn = 3
 	for p := range int32(16) {
 		w.produce("a", p, "x")
@@ -171,17 +171,17 @@ func TestCells_AHaltedCellDoesNothingMore(t *testing.T) {
 	}
 	one := event.Machine{Role: event.RoleShard, Index: 1}
 	for i := range w.todo {
-		if ev := w.todo[i]; ev.IO.Machine() == one && !w.broker.Cells()[1].Stats().Shard.Store.ReadOnly {
+		if ev := w.todo[i]; ev.IO.Machine() == one && !w.broker.Workers()[1].Stats().Shard.Store.ReadOnly {
 			ev.Status = event.StatusIOError
 			w.step(ev)
 		}
 	}
 	var out event.Buf
-	c := w.broker.Cells()[1]
+	c := w.broker.Workers()[1]
 	if w.halted != nil || !c.Stats().Shard.Store.ReadOnly || !w.broker.Ready() {
 		t.Fatalf("a failed write of shard 1 leads to %+v", w.halted)
 	}
-	c.Step(&event.Event{Kind: event.KindMessage, From: event.Home, To: one, Now: w.now, Body: &event.ShardStop{}}, &out)
+	c.Step(&event.Event{Kind: event.KindMessage, From: event.MetadataManager, To: one, Now: w.now, Body: &event.ShardStop{}}, &out)
 	if n := out.Len(); n == 0 || out.Effects()[n-1].Halt != event.HaltDisk {
 		t.Fatalf("a stop behind it leads to %d effects", n)
 	}

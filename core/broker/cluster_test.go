@@ -25,11 +25,11 @@ type cluster struct {
 
 // letter is a question or an answer on its way.
 type letter struct {
-	from, to event.NodeID
-	question bool
-	ticket   event.Ticket // of who asks
-	body     event.Body   // nil: it was lost,
-	status   event.Status // and how
+	from, to  event.NodeID
+	question  bool
+	requestID event.RequestID // of who asks
+	body      event.Body      // nil: it was lost,
+	status    event.Status    // and how
 }
 
 func newCluster(t *testing.T, n int) *cluster {
@@ -161,22 +161,22 @@ func (c *cluster) deliver(l letter) {
 				status = event.StatusIOError
 			}
 			delete(c.stale, l.to)
-			c.mail = append(c.mail, letter{from: l.to, to: l.from, ticket: l.ticket, status: status})
+			c.mail = append(c.mail, letter{from: l.to, to: l.from, requestID: l.requestID, status: status})
 		} else if !w.down {
 			if l.status == event.StatusOK {
 				l.status = event.StatusIOError
 			}
-			w.step(event.Event{Kind: event.KindAnswered, Peer: l.from, Ticket: l.ticket, Status: l.status})
+			w.step(event.Event{Kind: event.KindResponse, Peer: l.from, RequestID: l.requestID, Status: l.status})
 		}
 		return
 	}
 	if l.question {
 		w.asked[w.seq] = l
 		w.seq++
-		w.step(event.Event{Kind: event.KindRequest, Ticket: event.Ticket{Conn: peerConn(l.from), Seq: w.seq - 1}, Body: l.body})
+		w.step(event.Event{Kind: event.KindRequest, RequestID: event.RequestID{Conn: peerConn(l.from), Seq: w.seq - 1}, Body: l.body})
 		return
 	}
-	w.step(event.Event{Kind: event.KindAnswered, Peer: l.from, Ticket: l.ticket, Body: l.body, Status: l.status})
+	w.step(event.Event{Kind: event.KindResponse, Peer: l.from, RequestID: l.requestID, Body: l.body, Status: l.status})
 }
 
 // create makes a topic through a broker, whoever the active controller is by then.

@@ -35,10 +35,10 @@ type Config struct {
 	// most of them.
 	Replicas int
 	// Dice draw topic ids and placements.
-	Dice controller.Dice
+	Rand controller.Rand
 	// Home and Shards are the stores; their Machine is set by New. The number of shards is theirs.
-	Home   store.Config
-	Shards []store.Config
+	Metadata store.Config
+	Shards   []store.Config
 	// Lag is how far a follower may be behind and still be in sync (replica.Config).
 	Lag event.Time
 	// Bulk is how much an answer brings of a replica that has much to copy, in bytes, and BulkRate how much such replicas copy in a second at most, over
@@ -64,14 +64,14 @@ const productionSegment = 1 << 30
 
 // Production is a broker of one shard with good numbers for real disks: a journal ring of 256 MiB and a metadata
 // journal of 32 MiB. Identities and secrets are drawn from dice; a directory that is not empty keeps its own.
-func Production(dice controller.Dice) Config {
+func Production(dice controller.Rand) Config {
 	shard := productionShard()
 	home := shard
 	home.ChunkSize, home.MaxChunks, home.Reserve, home.TailBytes = 4<<20, 8, 2<<20, 4<<20
 	home.SegmentBytes = 64 << 20
 	home.DirectBytes, home.DiskReserve = 0, homeReserve(DiskReserve)
 	c := Config{
-		Dice: dice, Home: home, Shards: []store.Config{shard},
+		Rand: dice, Metadata: home, Shards: []store.Config{shard},
 		Lag: 2 * event.Second, StartWait: 10 * event.Second, CreateWait: event.Second, IDWait: 5 * event.Second,
 		MaxParked: 4096, MaxPartitions: 10_000, MaxTopics: 1000, MaxSessions: 1000, MaxSessionPartitions: 100_000, SessionIdle: 120 * event.Second,
 		Lent: 512 << 20, SnapshotBytes: 8 << 20, Bulk: 1 << 20,
@@ -126,7 +126,7 @@ func Tiny(source *rand.Source) Config {
 	}
 	shard := one(source.Split("shard"))
 	c := Config{
-		Dice: source.Split("dice"), Home: one(source.Split("home")), Shards: []store.Config{shard},
+		Rand: source.Split("dice"), Metadata: one(source.Split("home")), Shards: []store.Config{shard},
 		Lag: 2 * event.Second, StartWait: 10 * event.Second, CreateWait: event.Second, IDWait: 5 * event.Second,
 		MaxParked: 1 + source.Split("parked").IntN(64), MaxPartitions: 100, MaxTopics: 20, MaxSessions: 1 + source.Split("sessions").IntN(8),
 		SessionIdle:          120 * event.Second,
@@ -147,16 +147,16 @@ func Tiny(source *rand.Source) Config {
 func alloc(size int) *event.Buffer { return event.NewBuffer(make([]byte, size), event.Machine{}) }
 
 // draw gives the broker its identities and the stores their secrets.
-func (c *Config) draw(dice controller.Dice) {
+func (c *Config) draw(dice controller.Rand) {
 	c.Cluster, c.Incarnation = uuid(dice), uuid(dice)
-	c.Home.Directory, c.Home.Secret = uuid(dice), uuid(dice)
+	c.Metadata.Directory, c.Metadata.Secret = uuid(dice), uuid(dice)
 	for i := range c.Shards {
 		c.Shards[i].Directory, c.Shards[i].Secret = uuid(dice), uuid(dice)
 	}
 }
 
 // uuid draws 122 random bits in the form of RFC 9562, version 4.
-func uuid(dice controller.Dice) (id event.UUID) {
+func uuid(dice controller.Rand) (id event.UUID) {
 	for half := range 2 {
 		bits := dice.Uint64()
 		for i := range 8 {
@@ -194,14 +194,14 @@ func (c *Config) SetDiskReserve(n int64) {
 	for i := range c.Shards {
 		c.Shards[i].DiskReserve = n
 	}
-	c.Home.DiskReserve = homeReserve(n)
+	c.Metadata.DiskReserve = homeReserve(n)
 }
 
 // SetScrub has all stores read their segments once in a period, to find rot, at most n bytes a second together; 0 for never. A 32nd of
 // that is the metadata store's, which is small. To be called behind SetShards.
 func (c *Config) SetScrub(period event.Time, n int64) {
 	home := n / 32
-	c.Home.ScrubPeriod, c.Home.ScrubRate = period, max(home, 1)
+	c.Metadata.ScrubPeriod, c.Metadata.ScrubRate = period, max(home, 1)
 	for i := range c.Shards {
 		c.Shards[i].ScrubPeriod, c.Shards[i].ScrubRate = period, max((n-home)/int64(len(c.Shards)), 1)
 	}
@@ -227,7 +227,7 @@ const MaxShards = 255
 
 // SetShards makes it a broker of n shards, and so of n cells, all like the first one. The others draw their identities and
 // secrets from dice.
-func (c *Config) SetShards(n int, dice controller.Dice) {
+func (c *Config) SetShards(n int, dice controller.Rand) {
 	for len(c.Shards) < n {
 		s := c.Shards[0]
 		s.Directory, s.Secret = uuid(dice), uuid(dice)
@@ -247,7 +247,7 @@ func (c *Config) check() error {
 	if len(c.Endpoints) == 0 {
 		return fmt.Errorf("no listener that clients could reach")
 	}
-	if err := checkStore(&c.Home); err != nil {
+	if err := checkStore(&c.Metadata); err != nil {
 		return fmt.Errorf("metadata store: %w", err)
 	}
 	for i := range c.Shards {
@@ -308,9 +308,9 @@ func retentionCheck(s *metadata.Settings) event.Time {
 
 func (c *Config) front(i int, s *metadata.Settings) router.Config {
 	return router.Config{
-		Machine: event.Machine{Role: event.RoleFront, Index: uint8(i)}, Node: c.Node, Shards: len(c.Shards), Settings: s,
+		Machine: event.Machine{Role: event.RoleRouter, Index: uint8(i)}, Node: c.Node, Shards: len(c.Shards), Settings: s,
 		StartWait: c.StartWait, MaxParked: c.MaxParked, CreateWait: c.CreateWait, IDWait: c.IDWait,
 		MaxSessions: max(1, c.MaxSessions/len(c.Shards)), MaxSessionPartitions: c.MaxSessionPartitions, SessionIdle: c.SessionIdle,
-		Dice: rand.New(rand.Mix3(binary.LittleEndian.Uint64(c.Incarnation[:8]), binary.LittleEndian.Uint64(c.Incarnation[8:]), uint64(i))),
+		Rand: rand.New(rand.Mix3(binary.LittleEndian.Uint64(c.Incarnation[:8]), binary.LittleEndian.Uint64(c.Incarnation[8:]), uint64(i))),
 	}
 }

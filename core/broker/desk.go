@@ -40,10 +40,10 @@ func (d *desk) due() event.Time {
 
 // request is one that the active controller decides.
 type request struct {
-	from   event.NodeID // the broker that asks
-	ticket event.Ticket // of its question; of a front's request, where it is this broker
-	front  event.Machine
-	body   event.Body
+	from      event.NodeID    // the broker that asks
+	requestID event.RequestID // of its question; of a front's request, where it is this broker
+	front     event.Machine
+	body      event.Body
 }
 
 // round is what is being committed: decisions that were made together, on the image that was committed before them. At
@@ -128,7 +128,7 @@ func (h *home) decide(out *event.Buf) bool {
 
 // handOver ends what was decided in an epoch that is over. Whether its last round will be committed, nobody knows yet; unless it is already: a
 // leader that is no voter any more ends its epoch with that.
-func (h *home) handOver(epoch int32, code event.Code, why string, out *event.Buf) {
+func (h *home) handOver(epoch int32, code event.Code, reason string, out *event.Buf) {
 	d := &h.desk
 	done := d.round.open && len(d.round.waiting) == 0 && h.log.Committed(d.epoch, d.round.end)
 	for _, a := range d.round.answers {
@@ -136,7 +136,7 @@ func (h *home) handOver(epoch int32, code event.Code, why string, out *event.Buf
 			h.tell(&a, d.round.end-1, out)
 			continue
 		}
-		undo(a.says, code, why)
+		undo(a.says, code, reason)
 		h.tell(&a, -1, out)
 	}
 	for _, q := range d.queue {
@@ -225,16 +225,16 @@ func (h *home) commit(out *event.Buf) bool {
 // -1: nobody knows.
 func (h *home) tell(a *answer, offset int64, out *event.Buf) {
 	switch {
-	case a.from == h.node && a.front == event.Home: // its own registration
+	case a.from == h.node && a.front == event.MetadataManager: // its own registration
 		h.onRegistered(registeredUpTo(a.says, offset), out)
 	case a.from == h.node:
-		h.owed = append(h.owed, owed{job: job{from: a.front, ticket: a.ticket}, says: a.says, offset: offset})
+		h.owed = append(h.owed, owed{job: job{from: a.front, requestID: a.requestID}, says: a.says, offset: offset})
 	default:
 		if r := registeredUpTo(a.says, offset); r != nil {
-			out.Reply(a.ticket, r)
+			out.Reply(a.requestID, r)
 			return
 		}
-		out.Reply(a.ticket, &event.Forwarded{Offset: offset, Reply: a.says})
+		out.Reply(a.requestID, &event.Forwarded{Offset: offset, Reply: a.says})
 	}
 }
 
@@ -250,16 +250,16 @@ func registeredUpTo(says event.Body, offset int64) *event.RegisterBrokerReply {
 // decline says that this broker is not the active controller: nothing was decided.
 func (h *home) decline(q *request, out *event.Buf) {
 	if q.from == h.node {
-		if q.front != event.Home { // its registration is asked for again
-			h.jobs = append(h.jobs, job{from: q.front, ticket: q.ticket, body: q.body, until: h.now + patience(q.body)})
+		if q.front != event.MetadataManager { // its registration is asked for again
+			h.jobs = append(h.jobs, job{from: q.front, requestID: q.requestID, body: q.body, until: h.now + patience(q.body)})
 		}
 		return
 	}
 	if _, ok := q.body.(*event.RegisterBroker); ok {
-		out.Reply(q.ticket, &event.RegisterBrokerReply{Code: event.CodeNotController, Epoch: -1})
+		out.Reply(q.requestID, &event.RegisterBrokerReply{Code: event.CodeNotController, Epoch: -1})
 		return
 	}
-	out.Reply(q.ticket, &event.Forwarded{Code: event.CodeNotController, Offset: -1})
+	out.Reply(q.requestID, &event.Forwarded{Code: event.CodeNotController, Offset: -1})
 }
 
 // batches packs records into as few batches as hold them. Records that were decided for one request always fit into

@@ -10,7 +10,7 @@ import (
 func (c *cluster) hangUp(w *world) {
 	for _, other := range c.all {
 		if other != w && !other.down {
-			other.step(event.Event{Kind: event.KindConnClosed, Ticket: event.Ticket{Conn: peerConn(w.broker.home.node)}})
+			other.step(event.Event{Kind: event.KindConnClosed, RequestID: event.RequestID{Conn: peerConn(w.broker.home.node)}})
 		}
 	}
 }

@@ -73,19 +73,19 @@ type home struct {
 }
 
 func newHome(cfg *Config, settings *metadata.Settings) *home {
-	s := cfg.Home
-	s.Machine, s.NewDerived = event.Home, metalog.NewMarks
+	s := cfg.Metadata
+	s.Machine, s.NewDerived = event.MetadataManager, metalog.NewMarks
 	limit := int(maxBatch(&s))
 	return &home{
 		node: cfg.Node, incarnation: cfg.Incarnation, cluster: cfg.Cluster, quorum: cfg.Quorum, times: cfg.quorumTimes(),
-		dice: rand.New(cfg.Dice.Uint64()), settings: settings, maxBatch: limit, shards: len(cfg.Shards),
+		dice: rand.New(cfg.Rand.Uint64()), settings: settings, maxBatch: limit, shards: len(cfg.Shards),
 		snapshotBytes: cfg.SnapshotBytes,
 		life: lifecycle.New(lifecycle.Identity{
 			Node: cfg.Node, Incarnation: cfg.Incarnation, Endpoints: cfg.Endpoints, Rack: cfg.Rack,
 			Shards: len(cfg.Shards),
 		}),
 		desk: desk{before: event.NoNode, controller: controller.New(controller.Config{
-			Node: cfg.Node, Settings: settings, Dice: cfg.Dice, MaxBytes: limit - record.HeaderSize, MaxPartitions: cfg.MaxPartitions,
+			Node: cfg.Node, Settings: settings, Rand: cfg.Rand, MaxBytes: limit - record.HeaderSize, MaxPartitions: cfg.MaxPartitions,
 			MaxTopics: cfg.MaxTopics, MinISR: cfg.minISR(),
 		})},
 		registrar: registrar{next: event.Never}, pulse: pulse{next: event.Never},
@@ -111,10 +111,10 @@ func (h *home) Step(ev *event.Event, out *event.Buf) {
 		h.onMessage(ev, out)
 	case event.KindRequest:
 		h.onQuestion(ev, out)
-	case event.KindAnswered:
+	case event.KindResponse:
 		h.onAnswer(ev, out)
 	case event.KindConnClosed:
-		h.onClosed(ev.Ticket.Conn)
+		h.onClosed(ev.RequestID.Conn)
 	default:
 		invariant.Violated("K-4: home got an event of kind %d", ev.Kind)
 	}
@@ -137,16 +137,16 @@ func (h *home) onMessage(ev *event.Event, out *event.Buf) {
 	case *event.CreateTopics, *event.DeleteTopics, *event.CreatePartitions, *event.AlterConfigs, *event.AutoCreate, *event.PIDRequest,
 		*event.DescribeQuorum, *event.AddVoter, *event.RemoveVoter, *event.UpdateFeatures, *event.UnregisterBroker,
 		*event.AlterPartitionReassignments, *event.ElectLeaders:
-		h.jobs = append(h.jobs, job{from: ev.From, ticket: ev.Ticket, body: m, until: h.now + patience(m)})
+		h.jobs = append(h.jobs, job{from: ev.From, requestID: ev.RequestID, body: m, until: h.now + patience(m)})
 	case *event.AlterPartition:
 		if me := h.image.Broker(h.node); me != nil {
 			m.Broker, m.Epoch = h.node, me.Epoch
 		}
-		h.jobs = append(h.jobs, job{from: ev.From, ticket: ev.Ticket, body: m, until: h.now + patience(m)})
+		h.jobs = append(h.jobs, job{from: ev.From, requestID: ev.RequestID, body: m, until: h.now + patience(m)})
 	case *event.Forget:
-		h.forget(ev.From, ev.Ticket, out)
+		h.forget(ev.From, ev.RequestID, out)
 	case *event.ReplicaFetched: // a follower's connection is this cell's
-		out.Reply(ev.Ticket, m)
+		out.Reply(ev.RequestID, m)
 	default:
 		invariant.Violated("K-4: home got a message of type %T", ev.Body)
 	}
@@ -194,12 +194,12 @@ func (h *home) follow(out *event.Buf) {
 	}
 	if h.log != nil {
 		h.log.Follow(h.now, h.wall, out)
-		if why := h.log.Halted(); why != "" {
-			h.halt(event.HaltLost, "the metadata log of this broker and that of its quorum contradict each other: "+why, out)
+		if reason := h.log.Halted(); reason != "" {
+			h.halt(event.HaltLost, "the metadata log of this broker and that of its quorum contradict each other: "+reason, out)
 			return
 		}
-		if code, why := h.log.Partition().Offline(); code != event.CodeNone && h.phase < ending && !h.heals() {
-			h.giveUpLog(damagedLog(why), out)
+		if code, reason := h.log.Partition().Offline(); code != event.CodeNone && h.phase < ending && !h.heals() {
+			h.giveUpLog(damagedLog(reason), out)
 			return
 		}
 	}

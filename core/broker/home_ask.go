@@ -11,11 +11,11 @@ import (
 
 // job is a request of a front that home has to see to.
 type job struct {
-	from   event.Machine
-	ticket event.Ticket
-	body   event.Body
-	next   event.Time // when it may be handed on: the active controller that is known may be none any more
-	until  event.Time // when it is answered that nobody decides
+	from      event.Machine
+	requestID event.RequestID
+	body      event.Body
+	next      event.Time // when it may be handed on: the active controller that is known may be none any more
+	until     event.Time // when it is answered that nobody decides
 }
 
 // errand is a job that the active controller was asked to decide.
@@ -81,7 +81,7 @@ func (h *home) forward(out *event.Buf) bool {
 		case h.now < j.next || !leads && leader == event.NoNode:
 			return false
 		case leads:
-			h.onRequest(request{from: h.node, front: j.from, ticket: j.ticket, body: j.body}, out)
+			h.onRequest(request{from: h.node, front: j.from, requestID: j.requestID, body: j.body}, out)
 		default:
 			out.Hit("broker/forwarded")
 			h.errands = append(h.errands, errand{job: j, seq: h.log.Ask(leader, &event.Forward{Broker: h.node, Request: j.body}, out)})
@@ -105,12 +105,12 @@ func (h *home) recall(out *event.Buf) {
 }
 
 // forget drops a front's request, and asks no controller for it again: the client has gone, and may have had others decide something newer.
-func (h *home) forget(front event.Machine, t event.Ticket, out *event.Buf) {
-	left := func(j *job) bool { return j.from == front && j.ticket == t }
+func (h *home) forget(front event.Machine, t event.RequestID, out *event.Buf) {
+	left := func(j *job) bool { return j.from == front && j.requestID == t }
 	n := len(h.jobs) + len(h.errands) + len(h.desk.queue)
 	h.jobs = slices.DeleteFunc(h.jobs, func(j job) bool { return left(&j) })
 	h.errands = slices.DeleteFunc(h.errands, func(e errand) bool { return left(&e.job) })
-	h.desk.queue = slices.DeleteFunc(h.desk.queue, func(q request) bool { return q.from == h.node && q.front == front && q.ticket == t })
+	h.desk.queue = slices.DeleteFunc(h.desk.queue, func(q request) bool { return q.from == h.node && q.front == front && q.requestID == t })
 	if len(h.jobs)+len(h.errands)+len(h.desk.queue) < n {
 		out.Hit("broker/errand-forgotten")
 	}
@@ -120,39 +120,39 @@ func (h *home) forget(front event.Machine, t event.Ticket, out *event.Buf) {
 const unanswered = "the active controller did not answer: it may have been done, or not"
 
 // giveUp answers a job that nobody has decided, or may have.
-func (h *home) giveUp(j job, code event.Code, why string, out *event.Buf) {
+func (h *home) giveUp(j job, code event.Code, reason string, out *event.Buf) {
 	out.Hit("broker/decision-refused")
 	_, says := h.decideOne(h.image, &request{from: h.node, body: j.body}, out)
-	undo(says, code, why)
-	out.SendMachine(j.from, j.ticket, says)
+	undo(says, code, reason)
+	out.SendMachine(j.from, j.requestID, says)
 }
 
 // onQuestion takes what another broker asks.
 func (h *home) onQuestion(ev *event.Event, out *event.Buf) {
 	// One that is asked to stop while its store opens does not know yet whose directory it has: founded with that, a cluster would have no majority.
 	if _, ok := ev.Body.(*event.Introduce); ok && h.phase > opening && !h.store.Hard().Directory.IsZero() {
-		out.Reply(ev.Ticket, h.introduce())
+		out.Reply(ev.RequestID, h.introduce())
 		return
 	}
 	if f, ok := ev.Body.(*event.ReplicaFetch); ok && int(f.To) < h.shards {
-		out.SendMachine(event.Machine{Role: event.RoleShard, Index: f.To}, ev.Ticket, f)
+		out.SendMachine(event.Machine{Role: event.RoleShard, Index: f.To}, ev.RequestID, f)
 		return
 	}
 	if h.log == nil || h.frozen || h.store.State() != store.Ready {
-		out.CloseConn(ev.Ticket.Conn, "this broker is starting, stopping or has a failed disk")
+		out.CloseConn(ev.RequestID.Conn, "this broker is starting, stopping or has a failed disk")
 		return
 	}
 	switch q := ev.Body.(type) {
 	case *event.Packet:
 		p := *q
-		p.Ticket = ev.Ticket
+		p.RequestID = ev.RequestID
 		h.log.Question(h.now, p, out)
 	case *event.RegisterBroker:
-		h.onRequest(request{from: q.Broker, ticket: ev.Ticket, body: q}, out)
+		h.onRequest(request{from: q.Broker, requestID: ev.RequestID, body: q}, out)
 	case *event.Forward:
-		h.onRequest(request{from: q.Broker, ticket: ev.Ticket, body: q.Request}, out)
+		h.onRequest(request{from: q.Broker, requestID: ev.RequestID, body: q.Request}, out)
 	case *event.BrokerHeartbeat:
-		out.Reply(ev.Ticket, h.hear(ev.Ticket.Conn, q))
+		out.Reply(ev.RequestID, h.hear(ev.RequestID.Conn, q))
 	default:
 		invariant.Violated("K-4: another broker asks home with a %T", ev.Body)
 	}
@@ -180,15 +180,15 @@ func (h *home) onAnswer(ev *event.Event, out *event.Buf) {
 		return
 	}
 	if ev.Body == nil {
-		h.onIntroduced(ev.Ticket.Seq, nil, out)
+		h.onIntroduced(ev.RequestID.Seq, nil, out)
 	}
 	switch a := ev.Body.(type) {
 	case *event.Introduced:
-		h.onIntroduced(ev.Ticket.Seq, a, out)
+		h.onIntroduced(ev.RequestID.Seq, a, out)
 		return
 	case *event.Packet:
 		if h.log != nil && !h.frozen && h.store.State() == store.Ready {
-			h.log.Answer(h.now, ev.Ticket.Seq, *a, out)
+			h.log.Response(h.now, ev.RequestID.Seq, *a, out)
 		}
 		return
 	case *event.RegisterBrokerReply:
@@ -197,10 +197,10 @@ func (h *home) onAnswer(ev *event.Event, out *event.Buf) {
 	case *event.BrokerHeartbeatReply:
 		return // the image says whether it is fenced
 	}
-	i := slices.IndexFunc(h.errands, func(e errand) bool { return e.seq == ev.Ticket.Seq })
+	i := slices.IndexFunc(h.errands, func(e errand) bool { return e.seq == ev.RequestID.Seq })
 	if i < 0 {
 		if ev.Body == nil && h.log != nil && !h.frozen && h.store.State() == store.Ready {
-			h.log.Lost(h.now, ev.Ticket.Seq, ev.Status == event.StatusNotFound, out)
+			h.log.Lost(h.now, ev.RequestID.Seq, ev.Status == event.StatusNotFound, out)
 		}
 		return
 	}

@@ -20,8 +20,8 @@ func (h *home) claim(out *event.Buf) bool {
 		h.join = join{next: h.now}
 		return true
 	}
-	if why := h.foreign(&hard); why != "" {
-		h.halt(event.HaltRefused, why, out)
+	if reason := h.foreign(&hard); reason != "" {
+		h.halt(event.HaltRefused, reason, out)
 		return false
 	}
 	h.phase, h.saves = claiming, 0
@@ -79,7 +79,7 @@ func (h *home) begin(out *event.Buf) bool {
 	h.image = metadata.New(h.cluster)
 	var err error
 	h.log, err = metalog.New(h.now, h.wall, metalog.Config{
-		TP: metadata.LogTP(), Cluster: h.cluster, Self: self, First: first, Dice: h.dice.Split("raft"), Asked: &h.asked,
+		TP: metadata.LogTP(), Cluster: h.cluster, Self: self, First: first, Rand: h.dice.Split("raft"), Asked: &h.asked,
 		ElectionTimeout: h.times.election, FetchTimeout: h.times.fetch, Retry: h.times.retry, SnapshotPiece: snapshotPiece,
 	}, h.store, out)
 	if err != nil {
@@ -87,8 +87,8 @@ func (h *home) begin(out *event.Buf) bool {
 		h.halt(r.Code, r.Text, out)
 		return false
 	}
-	if code, why := h.log.Partition().Offline(); code != event.CodeNone {
-		r := damagedLog(why)
+	if code, reason := h.log.Partition().Offline(); code != event.CodeNone {
+		r := damagedLog(reason)
 		h.halt(r.Code, r.Text, out)
 		return false
 	}
@@ -100,8 +100,8 @@ func (h *home) begin(out *event.Buf) bool {
 const snapshotPiece = 1 << 20
 
 // damagedLog is why no broker can start on a metadata log of which a part is lost or rotten.
-func damagedLog(why string) store.Refusal {
-	return store.Refusal{Code: event.HaltLost, Text: fmt.Sprintf("the metadata log is damaged: %s. Restore the data directory from a copy", why)}
+func damagedLog(reason string) store.Refusal {
+	return store.Refusal{Code: event.HaltLost, Text: fmt.Sprintf("the metadata log is damaged: %s. Restore the data directory from a copy", reason)}
 }
 
 // caughtUp reports whether the image has everything that an earlier life of this broker can have known, and every shard has recovered: a
@@ -113,13 +113,13 @@ func (h *home) caughtUp() bool {
 // remember makes durable which lives the shards are in, unless the directory is not whole. They are already, in the shards: so a crash
 // leaves home with what they had said before, and never with more (K-8).
 func (h *home) remember(out *event.Buf) bool {
-	if why := h.stranger(); why != "" {
-		h.halt(event.HaltRefused, why, out)
+	if reason := h.stranger(); reason != "" {
+		h.halt(event.HaltRefused, reason, out)
 		return false
 	}
 	lives := make([]uint64, len(h.ready))
 	for i, ready := range h.ready {
-		lives[i] = ready.Life
+		lives[i] = ready.Incarnation
 	}
 	h.saves = h.store.SaveHard(func(hard *store.Hard) { hard.Lives = lives }, out)
 	h.phase = remembering

@@ -85,8 +85,8 @@ func OlderShard(home, its *store.Hard, i int) string {
 func (h *home) outdated() string {
 	for i, ready := range h.ready {
 		for _, found := range ready.Found {
-			if why := OlderHome(h.image, i, found); why != "" {
-				return why
+			if reason := OlderHome(h.image, i, found); reason != "" {
+				return reason
 			}
 		}
 	}

@@ -105,7 +105,7 @@ func (h *home) askWho(s *sighted, out *event.Buf) {
 // onWho takes what became of that, and reports whether this was such a question. One that is lost may have gone into a connection that had ended as
 // well: only an attempt to make a new one tells whether anybody listens there.
 func (h *home) onWho(ev *event.Event, out *event.Buf) bool {
-	seq := ev.Ticket.Seq
+	seq := ev.RequestID.Seq
 	i := slices.IndexFunc(h.desk.seen, func(s sighted) bool { return s.asks == seq })
 	if i < 0 || seq == 0 {
 		return false

@@ -10,7 +10,7 @@ import (
 // freeze is home with a log that takes no append any more, because its disk failed (DISK6) or rot was found in it (DISK8): what is committed is
 // published, and nothing else is decided here. The shards go on with what they have, each as its own disk lets it. Before the broker serves,
 // it cannot go on; and when it is asked to stop behind a failure, the directory is not called clean. why is for those who ask.
-func (h *home) freeze(refusal store.Refusal, why string, out *event.Buf) {
+func (h *home) freeze(refusal store.Refusal, reason string, out *event.Buf) {
 	if h.phase < serving || h.phase == ending && !slices.Contains(h.stopped, false) {
 		h.halt(refusal.Code, refusal.Text, out)
 		return
@@ -31,51 +31,51 @@ func (h *home) freeze(refusal store.Refusal, why string, out *event.Buf) {
 	if h.publishing.stage != published {
 		return
 	}
-	h.handOver(h.desk.epoch, event.CodeKafkaStorageError, why, out)
+	h.handOver(h.desk.epoch, event.CodeKafkaStorageError, reason, out)
 	for _, e := range h.errands {
 		h.jobs = append(h.jobs, e.job)
 	}
 	for _, j := range h.jobs {
-		h.giveUp(j, event.CodeKafkaStorageError, why, out)
+		h.giveUp(j, event.CodeKafkaStorageError, reason, out)
 	}
 	h.jobs, h.errands = nil, nil
 	for _, o := range h.owed {
-		undo(o.says, event.CodeKafkaStorageError, why)
-		out.SendMachine(o.from, o.ticket, o.says)
+		undo(o.says, event.CodeKafkaStorageError, reason)
+		out.SendMachine(o.from, o.requestID, o.says)
 	}
 	h.owed = nil
 }
 
 // undo makes an answer say that nobody knows, and why: what it speaks of may come about, or not.
-func undo(body event.Body, code event.Code, why string) {
+func undo(body event.Body, code event.Code, reason string) {
 	switch r := body.(type) {
 	case *event.CreateTopicsReply:
 		for i := range r.Topics {
-			r.Topics[i] = event.CreateTopicReply{Code: code, Why: why, Name: r.Topics[i].Name, Partitions: -1, Replicas: -1}
+			r.Topics[i] = event.CreateTopicReply{Code: code, Reason: reason, Name: r.Topics[i].Name, Partitions: -1, Replicas: -1}
 		}
 	case *event.DeleteTopicsReply:
 		for i := range r.Topics {
-			r.Topics[i].Code, r.Topics[i].Why = code, why
+			r.Topics[i].Code, r.Topics[i].Reason = code, reason
 		}
 	case *event.CreatePartitionsReply:
 		for i := range r.Topics {
-			r.Topics[i].Code, r.Topics[i].Why = code, why
+			r.Topics[i].Code, r.Topics[i].Reason = code, reason
 		}
 	case *event.AlterConfigsReply:
 		for i := range r.Resources {
-			r.Resources[i].Code, r.Resources[i].Why = code, why
+			r.Resources[i].Code, r.Resources[i].Reason = code, reason
 		}
 	case *event.AlterPartitionReassignmentsReply:
 		for i := range r.Partitions {
-			r.Partitions[i].Code, r.Partitions[i].Why = code, why
+			r.Partitions[i].Code, r.Partitions[i].Reason = code, reason
 		}
 	case *event.ElectLeadersReply:
 		for i := range r.Partitions {
-			r.Partitions[i].Code, r.Partitions[i].Why = code, why
+			r.Partitions[i].Code, r.Partitions[i].Reason = code, reason
 		}
 		r.Code = code
 	case *event.RegisterBrokerReply:
-		*r = event.RegisterBrokerReply{Code: event.CodeNotController, Why: why, Epoch: -1} // it is asked for again, whatever became of it
+		*r = event.RegisterBrokerReply{Code: event.CodeNotController, Reason: reason, Epoch: -1} // it is asked for again, whatever became of it
 	case *event.AutoCreated:
 		for i := range r.Codes {
 			r.Codes[i] = event.CodeLeaderNotAvailable
@@ -83,9 +83,9 @@ func undo(body event.Body, code event.Code, why string) {
 	case *event.PIDBlock:
 		*r = event.PIDBlock{}
 	case *event.Decided:
-		*r = event.Decided{Code: code, Why: why}
+		*r = event.Decided{Code: code, Reason: reason}
 	case *event.DescribeQuorumReply:
-		r.Code, r.Why = code, why
+		r.Code, r.Reason = code, reason
 	case *event.AlterPartitionReply:
 		*r = event.AlterPartitionReply{Code: code}
 	}

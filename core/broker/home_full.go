@@ -5,7 +5,7 @@ import "github.com/highwater-log/highwater/core/event"
 // noRoomFor refuses a request that would make something on a full file system, with a code that clients ask again after (DISK7); nil for one
 // that may make room, or needs none.
 func noRoomFor(body event.Body) event.Body {
-	const code, why = event.CodeKafkaStorageError, "the file system of the data directory is full; nothing was created"
+	const code, reason = event.CodeKafkaStorageError, "the file system of the data directory is full; nothing was created"
 	switch req := body.(type) {
 	case *event.CreateTopics:
 		if req.ValidateOnly {
@@ -13,7 +13,7 @@ func noRoomFor(body event.Body) event.Body {
 		}
 		reply := &event.CreateTopicsReply{}
 		for _, t := range req.Topics {
-			reply.Topics = append(reply.Topics, event.CreateTopicReply{Code: code, Why: why, Name: t.Name, Partitions: -1, Replicas: -1})
+			reply.Topics = append(reply.Topics, event.CreateTopicReply{Code: code, Reason: reason, Name: t.Name, Partitions: -1, Replicas: -1})
 		}
 		return reply
 	case *event.CreatePartitions:
@@ -22,7 +22,7 @@ func noRoomFor(body event.Body) event.Body {
 		}
 		reply := &event.CreatePartitionsReply{}
 		for _, t := range req.Topics {
-			reply.Topics = append(reply.Topics, event.GrowTopicReply{Code: code, Why: why, Name: t.Name})
+			reply.Topics = append(reply.Topics, event.GrowTopicReply{Code: code, Reason: reason, Name: t.Name})
 		}
 		return reply
 	case *event.AutoCreate:

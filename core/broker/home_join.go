@@ -73,7 +73,7 @@ func (h *home) seek(out *event.Buf) bool {
 		if m := &h.join.met[i]; m.asks == 0 {
 			h.asked++
 			m.asks = h.asked
-			out.Ask(m.Node, m.Address, m.asks, &event.Introduce{Self: self})
+			out.SendRequest(m.Node, m.Address, m.asks, &event.Introduce{Self: self})
 		}
 	}
 	return false

@@ -43,7 +43,7 @@ func (p *publishing) note(edit *metadata.Edit) {
 // tellTo sends one machine what it must hear of.
 func (p *publishing) tellTo(m event.Machine, body event.Body, out *event.Buf) {
 	p.waiting = append(p.waiting, m)
-	out.SendMachine(m, event.Ticket{}, body)
+	out.SendMachine(m, event.RequestID{}, body)
 }
 
 // heard takes the word of one machine.
@@ -70,7 +70,7 @@ func (h *home) publish(out *event.Buf) bool {
 	case p.stage == toShards:
 		p.stage = toFronts
 		for i := range h.shards {
-			p.tellTo(event.Machine{Role: event.RoleFront, Index: uint8(i)}, &event.ImageUpdate{Image: p.image}, out)
+			p.tellTo(event.Machine{Role: event.RoleRouter, Index: uint8(i)}, &event.ImageUpdate{Image: p.image}, out)
 		}
 	default:
 		p.stage = published
@@ -104,7 +104,7 @@ func (h *home) settle(out *event.Buf) bool {
 		if o.offset > h.publishing.image.Offset() && o.from.Role != event.RoleShard {
 			return false
 		}
-		out.SendMachine(o.from, o.ticket, o.says)
+		out.SendMachine(o.from, o.requestID, o.says)
 		return true
 	})
 	return len(h.owed) < n

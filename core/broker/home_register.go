@@ -48,7 +48,7 @@ func (h *home) registered(out *event.Buf) bool {
 	switch {
 	case leads:
 		h.asked++
-		h.desk.queue = append(h.desk.queue, request{from: h.node, front: event.Home, ticket: event.Ticket{Seq: h.asked}, body: q})
+		h.desk.queue = append(h.desk.queue, request{from: h.node, front: event.MetadataManager, requestID: event.RequestID{Seq: h.asked}, body: q})
 		r.next = event.Never // a desk forgets nothing but with its epoch
 	case leader != event.NoNode:
 		h.log.Ask(leader, q, out)
@@ -68,7 +68,7 @@ func (h *home) onRegistered(a *event.RegisterBrokerReply, out *event.Buf) {
 	case a.Code == event.CodeStaleBrokerEpoch: // an earlier life was registered meanwhile: this one will have heard of it
 		r.next = h.now + askAgain
 	case a.Code != event.CodeNone:
-		h.halt(event.HaltRefused, fmt.Sprintf("the active controller does not register this broker (error %d): %s", a.Code, a.Why), out)
+		h.halt(event.HaltRefused, fmt.Sprintf("the active controller does not register this broker (error %d): %s", a.Code, a.Reason), out)
 	default:
 		r.told, r.upTo = true, a.Offset
 	}

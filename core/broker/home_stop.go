@@ -26,7 +26,7 @@ func (h *home) quit(out *event.Buf) {
 	h.jobs, h.errands, h.owed = nil, nil, nil
 	h.life.Become(h.now, lifecycle.Stopping)
 	for i := range h.shards {
-		out.SendMachine(event.Machine{Role: event.RoleShard, Index: uint8(i)}, event.Ticket{}, &event.ShardStop{})
+		out.SendMachine(event.Machine{Role: event.RoleShard, Index: uint8(i)}, event.RequestID{}, &event.ShardStop{})
 	}
 }
 

@@ -36,7 +36,7 @@ func (h *home) ask(q request, out *event.Buf) {
 	busy := d.round.revotes || slices.ContainsFunc(d.queue, func(q request) bool { return changesVoters(q.body) })
 	if changesVoters(q.body) && busy {
 		h.tell(&answer{q, &event.Decided{
-			Code: event.CodeRequestTimedOut, Why: "another change of the voters is under way: try again when it is committed",
+			Code: event.CodeRequestTimedOut, Reason: "another change of the voters is under way: try again when it is committed",
 		}}, -1, out)
 		return
 	}
@@ -88,18 +88,18 @@ func (h *home) changeVoters(body event.Body, out *event.Buf) *event.Decided {
 		}
 		switch {
 		case req.Cluster != "" && req.Cluster != cluster:
-			says.Code, says.Why = otherCluster(cluster, req.Cluster)
+			says.Code, says.Reason = otherCluster(cluster, req.Cluster)
 		case v.Address == "":
-			says.Code, says.Why = event.CodeInvalidRequest, fmt.Sprintf("it is not known where node %d listens for other brokers: name the address too", v.Node)
+			says.Code, says.Reason = event.CodeInvalidRequest, fmt.Sprintf("it is not known where node %d listens for other brokers: name the address too", v.Node)
 		default:
-			says.Code, says.Why = h.log.AddVoter(v, out)
+			says.Code, says.Reason = h.log.AddVoter(v, out)
 		}
 	case *event.RemoveVoter:
 		if req.Cluster != "" && req.Cluster != cluster {
-			says.Code, says.Why = otherCluster(cluster, req.Cluster)
+			says.Code, says.Reason = otherCluster(cluster, req.Cluster)
 			break
 		}
-		says.Code, says.Why = h.log.RemoveVoter(req.Voter, false, out)
+		says.Code, says.Reason = h.log.RemoveVoter(req.Voter, false, out)
 	}
 	return says
 }

@@ -21,7 +21,7 @@ func TestCluster_ALateAnswerMakesNoMoreQuestions(t *testing.T) {
 				return false
 			}
 			if _, fetches := p.Message.(event.QuorumFetch); fetches && l.question && took > 2*event.Second {
-				asked[[2]uint64{uint64(l.from), l.ticket.Seq}] = true
+				asked[[2]uint64{uint64(l.from), l.requestID.Seq}] = true
 			}
 			_, answers := p.Message.(event.QuorumFetchReply)
 			holds := answers && took < 700*event.Millisecond

@@ -56,13 +56,13 @@ func answers(t *testing.T, n int, order *rand.Source, rounds [][]event.Body) (sa
 	w.create("a", parts)
 	w.slow = true
 	for _, round := range rounds {
-		var tickets []event.Ticket
+		var tickets []event.RequestID
 		for conn, req := range round {
 			w.conn = event.ConnID(conn)
 			tickets = append(tickets, w.send(again(req)))
 		}
 		waits := func() bool {
-			return slices.ContainsFunc(tickets, func(t event.Ticket) bool { return w.replies[t] == nil })
+			return slices.ContainsFunc(tickets, func(t event.RequestID) bool { return w.replies[t] == nil })
 		}
 		for n := 0; waits(); n++ {
 			switch under, todo := len(w.under), len(w.todo); {
@@ -80,11 +80,11 @@ func answers(t *testing.T, n int, order *rand.Source, rounds [][]event.Body) (sa
 				w.step(event.Event{Kind: event.KindTick})
 			}
 		}
-		for _, ticket := range tickets {
-			if r, ok := w.replies[ticket].(*event.FetchReply); ok {
+		for _, requestID := range tickets {
+			if r, ok := w.replies[requestID].(*event.FetchReply); ok {
 				r.Held = nil // where the bytes lie is nobody's business
 			}
-			said = append(said, fmt.Sprintf("%+v", w.replies[ticket]))
+			said = append(said, fmt.Sprintf("%+v", w.replies[requestID]))
 		}
 	}
 	return said
@@ -111,10 +111,10 @@ func TestCells_AnswerLikeOne(t *testing.T) {
 		}
 		seed := rapid.Uint64().Draw(rt, "order")
 		one := answers(t, 1, rand.New(seed), rounds)
-		cells := rapid.IntRange(2, 5).Draw(rt, "cells")
-		for i, got := range answers(t, cells, rand.New(seed), rounds) {
+		workers := rapid.IntRange(2, 5).Draw(rt, "cells")
+		for i, got := range answers(t, workers, rand.New(seed), rounds) {
 			if got != one[i] {
-				rt.Fatalf("answer %d of %d cells:\n%s\nof one:\n%s", i, cells, got, one[i])
+				rt.Fatalf("answer %d of %d cells:\n%s\nof one:\n%s", i, workers, got, one[i])
 			}
 		}
 	})

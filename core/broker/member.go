@@ -24,7 +24,7 @@ func (b *Broker) Leads() (epoch int32, yes bool) {
 // thread.
 func (b *Broker) Replicas() iter.Seq[shard.Held] {
 	return func(yield func(shard.Held) bool) {
-		for _, c := range b.cells {
+		for _, c := range b.workers {
 			for held := range c.shard.Replicas() {
 				if !yield(held) {
 					return
@@ -36,7 +36,7 @@ func (b *Broker) Replicas() iter.Seq[shard.Held] {
 
 // Unlike lists where followers have other records than this broker, which leads them. It is for the same shells.
 func (b *Broker) Unlike() (list []shard.Unlike) {
-	for _, c := range b.cells {
+	for _, c := range b.workers {
 		list = append(list, c.shard.Unlike()...)
 	}
 	return list
@@ -44,7 +44,7 @@ func (b *Broker) Unlike() (list []shard.Unlike) {
 
 // Replica is what the broker holds of one partition. It is for the same shells.
 func (b *Broker) Replica(tp event.TP) (held shard.Held, ok bool) {
-	for _, c := range b.cells {
+	for _, c := range b.workers {
 		if held, ok = c.shard.Replica(tp); ok {
 			break
 		}

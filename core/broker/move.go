@@ -21,7 +21,7 @@ type Move struct {
 	from, to int
 	old      *Broker // until it has stopped
 	moving   *store.Move
-	cells    event.Buf // scratch: what a cell or moving has just ordered
+	workers  event.Buf // scratch: what a cell or moving has just ordered
 	said     []event.Effect
 	told     bool // the old set was told to stop
 	halt     event.Effect
@@ -45,14 +45,14 @@ func NewMove(cfg Config, hard store.Hard) (*Move, error) {
 	if hard.Moving != 0 {
 		m.to = int(hard.Moving)
 	}
-	cfg.Home.Machine = event.Home
+	cfg.Metadata.Machine = event.MetadataManager
 	all := cfg
-	all.SetShards(max(m.from, m.to), cfg.Dice)
+	all.SetShards(max(m.from, m.to), cfg.Rand)
 	if err := all.check(); err != nil {
 		return nil, fmt.Errorf("broker configuration: %w", err)
 	}
 	m.moving = store.NewMove(store.MoveConfig{
-		Home: cfg.Home, Shards: all.Shards, To: m.to, Set: uuid(cfg.Dice),
+		Home: cfg.Metadata, Shards: all.Shards, To: m.to, Set: uuid(cfg.Rand),
 		Place: func(tp event.TP, shards int) int { return int(metadata.ShardOf(tp, shards)) },
 	})
 	if hard.Moving != 0 || mutant.Enabled(mutant.ShardsUndrained) {
@@ -76,16 +76,16 @@ func (m *Move) Step(ev *event.Event, out *event.Buf) {
 	if m.halting {
 		return
 	}
-	m.cells.Probing = out.Probing
+	m.workers.Probing = out.Probing
 	switch {
 	case ev.Kind == event.KindStop && (m.old == nil || m.told):
 		m.end(event.HaltClean, "", out) // what is under way is done again by the next start
 	case m.old == nil:
 		m.stepMove(ev, out)
 	case ev.Kind == event.KindIODone:
-		m.stepCell(CellOf(ev.IO.Machine()), ev, out)
+		m.stepCell(WorkerOf(ev.IO.Machine()), ev, out)
 	case ev.Kind == event.KindMessage:
-		m.stepCell(CellOf(ev.To), ev, out)
+		m.stepCell(WorkerOf(ev.To), ev, out)
 	default:
 		m.stepAll(ev, out)
 	}
@@ -139,7 +139,7 @@ func (m *Move) stepMove(ev *event.Event, out *event.Buf) {
 
 // stepAll gives an event to every cell of the old set.
 func (m *Move) stepAll(ev *event.Event, out *event.Buf) {
-	for i := range m.old.Cells() {
+	for i := range m.old.Workers() {
 		m.stepCell(i, ev, out)
 	}
 }
@@ -150,8 +150,8 @@ func (m *Move) stepCell(i int, ev *event.Event, out *event.Buf) {
 	for len(m.said) > 0 {
 		e := m.said[0]
 		m.said = append(m.said[:0], m.said[1:]...)
-		m.stepOne(CellOf(e.Machine), &event.Event{
-			Kind: event.KindMessage, To: e.Machine, From: e.From, Now: ev.Now, Wall: ev.Wall, Ticket: e.Ticket, Body: e.Body,
+		m.stepOne(WorkerOf(e.Machine), &event.Event{
+			Kind: event.KindMessage, To: e.Machine, From: e.From, Now: ev.Now, Wall: ev.Wall, RequestID: e.RequestID, Body: e.Body,
 		}, out)
 	}
 }
@@ -159,13 +159,13 @@ func (m *Move) stepCell(i int, ev *event.Event, out *event.Buf) {
 func (m *Move) stepOne(i int, ev *event.Event, out *event.Buf) {
 	step := *ev
 	step.More = false
-	m.cells.Reset()
-	m.old.Cells()[i].Step(&step, &m.cells)
-	for _, probe := range m.cells.Probes() {
+	m.workers.Reset()
+	m.old.Workers()[i].Step(&step, &m.workers)
+	for _, probe := range m.workers.Probes() {
 		out.Hit(probe)
 	}
-	out.Touch(m.cells.Cost() - m.cells.Len())
-	for _, e := range m.cells.Effects() {
+	out.Touch(m.workers.Cost() - m.workers.Len())
+	for _, e := range m.workers.Effects() {
 		switch {
 		case e.Op == event.OpSendMachine:
 			m.said = append(m.said, e)
@@ -185,7 +185,7 @@ func (m *Move) NextDeadline() event.Time {
 	case m.old == nil:
 		next = m.moving.NextDeadline()
 	default:
-		for _, c := range m.old.Cells() {
+		for _, c := range m.old.Workers() {
 			next = min(next, c.NextDeadline())
 		}
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // hard is what home says on the disk.
-func (w *world) hard() store.Hard { return w.hardOf(event.Home) }
+func (w *world) hard() store.Hard { return w.hardOf(event.MetadataManager) }
 
 func (w *world) hardOf(m event.Machine) store.Hard {
 	w.t.Helper()
@@ -42,7 +42,7 @@ func (w *world) config(shards int) Config {
 	cfg := Tiny(rand.New(w.seed))
 	w.seed++
 	cfg.Node, cfg.Endpoints = 1, []event.Endpoint{{Name: "PLAINTEXT", Host: "localhost", Port: 9092}}
-	cfg.SetShards(shards, cfg.Dice)
+	cfg.SetShards(shards, cfg.Rand)
 	return cfg
 }
 
@@ -102,7 +102,7 @@ func (w *world) moveWhole(shards int) {
 func TestMove_EveryPartitionIsThereUnderEveryNumber(t *testing.T) {
 	const partitions = 8
 	w := newWorld(t)
-	w.change = func(c *Config) { c.SetShards(1, c.Dice) }
+	w.change = func(c *Config) { c.SetShards(1, c.Rand) }
 	w.start()
 	w.create("a", partitions)
 	var want [partitions][]string
@@ -122,7 +122,7 @@ func TestMove_EveryPartitionIsThereUnderEveryNumber(t *testing.T) {
 				t.Fatalf("a change to %d shards is still due: %+v", shards, w.hard())
 			}
 		}
-		w.change = func(c *Config) { c.SetShards(shards, c.Dice) }
+		w.change = func(c *Config) { c.SetShards(shards, c.Rand) }
 		w.start()
 		for p := range int32(partitions) {
 			if got := w.fetch("a", p, 0); !slices.Equal(got, want[p]) {
@@ -156,14 +156,14 @@ func TestMove_AnotherNumberWhileOneIsUnderWay(t *testing.T) {
 	if b, err := New(w.config(4)); err != nil || b == nil {
 		t.Fatal(err)
 	}
-	w.change = func(c *Config) { c.SetShards(4, c.Dice) }
+	w.change = func(c *Config) { c.SetShards(4, c.Rand) }
 	w.boot()
 	w.run(func() bool { return w.halted != nil })
 	if w.halted.Halt != event.HaltRefused || !strings.Contains(w.halted.Text, "is being changed from 1 to 4 shards") {
 		t.Fatalf("a broker on a directory between two numbers: %+v", w.halted)
 	}
 	w.moveWhole(2)
-	w.change = func(c *Config) { c.SetShards(2, c.Dice) }
+	w.change = func(c *Config) { c.SetShards(2, c.Rand) }
 	w.start()
 	if got := w.fetch("a", 3, 0); !slices.Equal(got, []string{"x"}) {
 		t.Fatalf("got %v", got)
@@ -174,7 +174,7 @@ func TestMove_AnotherNumberWhileOneIsUnderWay(t *testing.T) {
 func TestMove_RefusesALostShard(t *testing.T) {
 	for _, before := range []int{2, 3} { // the directories of the first set, and of one that a change has made
 		w := newWorld(t)
-		w.change = func(c *Config) { c.SetShards(2, c.Dice) }
+		w.change = func(c *Config) { c.SetShards(2, c.Rand) }
 		w.start()
 		w.create("a", 4)
 		w.produce("a", 0, "x")

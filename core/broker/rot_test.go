@@ -16,12 +16,12 @@ func TestBroker_HealsTheMetadataLogWhileItServes(t *testing.T) {
 	for i := range 20 {
 		w.create(fmt.Sprint("t", i), 10)
 	}
-	home, first := w.broker.Cells()[0], event.File{}
+	home, first := w.broker.Workers()[0], event.File{}
 	w.run(func() bool {
 		for f, content := range w.disk.Files {
-			if f.Kind == event.FileSegment && f.Store == event.Home && f.Base == 0 && len(content) > 2*event.BlockSize {
+			if f.Kind == event.FileSegment && f.Store == event.MetadataManager && f.Base == 0 && len(content) > 2*event.BlockSize {
 				first = f
-				return home.Stats().Home.Scrub.Segments > 0
+				return home.Stats().Metadata.Scrub.Segments > 0
 			}
 		}
 		return false

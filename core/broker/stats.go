@@ -9,8 +9,8 @@ import (
 
 // Stats are the numbers of a cell at one moment.
 type Stats struct {
-	Shard shard.Stats
-	Home  store.Stats // of the metadata store: zero but in cell 0
+	Shard    shard.Stats
+	Metadata store.Stats // of the metadata store: zero but in cell 0
 	// Healed is how often rot in the metadata log was found, and what the broker knows took its place. Frozen: the log takes no change any more.
 	Healed uint64
 	Frozen bool
@@ -21,10 +21,10 @@ type Stats struct {
 }
 
 // Stats are the cell's numbers now. It belongs to the cell's thread, like every method; it walks over nothing and changes nothing.
-func (c *Cell) Stats() Stats {
+func (c *Worker) Stats() Stats {
 	s := Stats{Shard: c.shard.Stats()}
 	if c.home != nil {
-		s.Home, s.Healed, s.Frozen, s.Image = c.home.store.Stats(), c.home.healed, c.home.frozen, c.home.image
+		s.Metadata, s.Healed, s.Frozen, s.Image = c.home.store.Stats(), c.home.healed, c.home.frozen, c.home.image
 		if l := c.home.log; l != nil {
 			_, s.Leads = l.Leads()
 			s.Led = l.Leader().Node != event.NoNode
@@ -34,10 +34,10 @@ func (c *Cell) Stats() Stats {
 }
 
 // Wounds grows whenever Wounded changes.
-func (s *Stats) Wounds() uint64 { return s.Shard.Store.Wounds + s.Home.Wounds }
+func (s *Stats) Wounds() uint64 { return s.Shard.Store.Wounds + s.Metadata.Wounds }
 
 // Wounded lists what is damaged in the cell's shard, and in the metadata log: see shard.Wounded.
-func (c *Cell) Wounded() []shard.Wounded {
+func (c *Worker) Wounded() []shard.Wounded {
 	list := c.shard.Wounded()
 	if c.home != nil && c.home.log != nil {
 		for _, d := range c.home.log.Partition().Damaged() {

@@ -105,9 +105,9 @@ func (c *cluster) member(w *world, n event.NodeID) event.VoterID {
 func TestCluster_OperatorsChangeTheVoters(t *testing.T) {
 	c := newCluster(t, 3)
 	c.start()
-	must := func(what string, got event.Decided, code event.Code, why string) {
+	must := func(what string, got event.Decided, code event.Code, reason string) {
 		t.Helper()
-		if got.Code != code || !strings.Contains(got.Why, why) {
+		if got.Code != code || !strings.Contains(got.Reason, reason) {
 			t.Errorf("%s: %+v", what, got)
 		}
 	}
@@ -177,7 +177,7 @@ func TestCluster_AQuorumWithoutALeaderIsDescribed(t *testing.T) {
 	})
 	begun := c.at(1).now
 	r := ask[*event.DescribeQuorumReply](c.at(1), &event.DescribeQuorum{})
-	if r.Code == event.CodeNone || r.Why == "" || r.Leader.Node != event.NoNode || len(r.Voters) != 3 || c.at(1).now-begun > 5*event.Second {
+	if r.Code == event.CodeNone || r.Reason == "" || r.Leader.Node != event.NoNode || len(r.Voters) != 3 || c.at(1).now-begun > 5*event.Second {
 		t.Errorf("after %v: %+v", c.at(1).now-begun, r)
 	}
 }
@@ -189,7 +189,7 @@ func TestCluster_AForgottenBrokerEndsAndMayComeBack(t *testing.T) {
 	lead := c.controller()
 	lost := c.at(1 + lead.broker.home.node%3)
 	id := lost.broker.home.node
-	if r := c.decided(lead, &event.UnregisterBroker{Broker: id}); r.Code != event.CodeInvalidRequest || !strings.Contains(r.Why, "is up") {
+	if r := c.decided(lead, &event.UnregisterBroker{Broker: id}); r.Code != event.CodeInvalidRequest || !strings.Contains(r.Reason, "is up") {
 		t.Errorf("a broker that is up: %+v", r)
 	}
 	c.cut[id] = true

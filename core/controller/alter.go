@@ -22,7 +22,7 @@ func (c *Controller) AlterConfigs(im *metadata.Image, req *event.AlterConfigs) (
 		r, out := &req.Resources[i], &reply.Resources[i]
 		out.Type, out.Name = r.Type, r.Name
 		if len(req.Resources) > c.cfg.MaxTopics {
-			out.Code, out.Why = event.CodePolicyViolation,
+			out.Code, out.Reason = event.CodePolicyViolation,
 				fmt.Sprintf("One request may change the configurations of %d resources at most.", c.cfg.MaxTopics)
 			continue
 		}
@@ -37,7 +37,7 @@ func (c *Controller) AlterConfigs(im *metadata.Image, req *event.AlterConfigs) (
 			no = refuse(event.CodePolicyViolation, "The changes of this request are too many for one: ask for fewer at a time.")
 		}
 		if no != nil {
-			out.Code, out.Why = no.code, no.why
+			out.Code, out.Reason = no.code, no.reason
 			continue
 		}
 		bytes -= size(changes)
@@ -119,8 +119,8 @@ func checkResource(im *metadata.Image, r *event.ConfigAlteration) *refusal {
 		if r.Name == "" {
 			return refuse(event.CodeInvalidRequest, "Default topic resources are not allowed: defaults belong to brokers.")
 		}
-		if why := metadata.BadTopicName(r.Name); why != "" {
-			return refuse(event.CodeInvalidTopic, "Topic %q is illegal: %s.", r.Name, why)
+		if reason := metadata.BadTopicName(r.Name); reason != "" {
+			return refuse(event.CodeInvalidTopic, "Topic %q is illegal: %s.", r.Name, reason)
 		}
 		if im.TopicNamed(r.Name) == nil {
 			return refuse(event.CodeUnknownTopicOrPartition, "Topic %q does not exist.", r.Name)
@@ -172,8 +172,8 @@ func (a *alteration) apply(op event.ConfigOp) *refusal {
 	if a.kind == event.ResourceBroker {
 		check = metadata.CheckBrokerConfig
 	}
-	if code, why := check(event.ConfigEntry{Key: op.Key, Value: value}, a.settings); code != event.CodeNone {
-		return &refusal{code, why}
+	if code, reason := check(event.ConfigEntry{Key: op.Key, Value: value}, a.settings); code != event.CodeNone {
+		return &refusal{code, reason}
 	}
 	if is, found := a.find(op.Key); !found || is != value {
 		a.record(op.Key, value, false)
@@ -187,11 +187,11 @@ func (a *alteration) known(key string) *refusal {
 	if a.kind == event.ResourceBroker {
 		judge = a.settings.Dynamic
 	}
-	code, why := judge(key)
+	code, reason := judge(key)
 	if code == event.CodeNone {
 		return nil
 	}
-	return &refusal{code, why}
+	return &refusal{code, reason}
 }
 
 // remove takes a key back. What is set can always be taken back, also where this version does not know it any more.

@@ -43,10 +43,10 @@ func configured(t interface{ Fatalf(string, ...any) }) *metadata.Image {
 
 func TestAlterConfigs_Answers(t *testing.T) {
 	for name, c := range map[string]struct {
-		r    event.ConfigAlteration
-		code event.Code
-		why  string
-		want string // what is set for the resource afterwards
+		r      event.ConfigAlteration
+		code   event.Code
+		reason string
+		want   string // what is set for the resource afterwards
 	}{
 		"set":                    {topic(set("max.message.bytes", "777")), 0, "", "max.message.bytes=777 retention.ms=5 segment.bytes=8192"},
 		"set anew":               {topic(set("retention.ms", "6")), 0, "", "retention.ms=6 segment.bytes=8192"},
@@ -97,7 +97,7 @@ func TestAlterConfigs_Answers(t *testing.T) {
 				Resources: []event.ConfigAlteration{c.r}, ValidateOnly: validateOnly,
 			})
 			r := reply.Resources[0]
-			if r.Code != c.code || !strings.Contains(r.Why, c.why) || (r.Why == "") != (c.code == event.CodeNone) ||
+			if r.Code != c.code || !strings.Contains(r.Reason, c.reason) || (r.Reason == "") != (c.code == event.CodeNone) ||
 				r.Name != c.r.Name || r.Type != c.r.Type {
 				t.Errorf("%s: %+v", name, r)
 			}
@@ -213,8 +213,8 @@ func TestAlterConfigs_WhollyOrNotAtAll(t *testing.T) {
 			return
 		}
 		for _, entry := range after {
-			if code, why := metadata.CheckTopicConfig(entry, settings()); code != event.CodeNone {
-				t.Fatalf("%v is set: %s", entry, why)
+			if code, reason := metadata.CheckTopicConfig(entry, settings()); code != event.CodeNone {
+				t.Fatalf("%v is set: %s", entry, reason)
 			}
 		}
 		for _, op := range ops {

@@ -15,7 +15,7 @@ func large(b *testing.B) *metadata.Image { return filled(b, 30, 2000, 1) }
 
 // filled is an image of brokers and topics, each of 50 partitions.
 func filled(b *testing.B, brokers event.NodeID, topics int, replicas int16) *metadata.Image {
-	c := New(Config{Settings: settings(), Dice: rand.New(1), MaxBytes: 1 << 20, MaxPartitions: 100, MaxTopics: 1})
+	c := New(Config{Settings: settings(), Rand: rand.New(1), MaxBytes: 1 << 20, MaxPartitions: 100, MaxTopics: 1})
 	im := metadata.New(event.UUID{1})
 	for id := event.NodeID(1); id <= brokers; id++ {
 		records, _ := c.Register(im, &event.RegisterBroker{

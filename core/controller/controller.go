@@ -7,13 +7,13 @@ import (
 
 // Dice are where topic ids and placements are drawn from: seeded from the kernel by a server, from the seed in a
 // simulation.
-type Dice interface{ Uint64() uint64 }
+type Rand interface{ Uint64() uint64 }
 
 // Config is what a controller is told about its world.
 type Config struct {
 	Node     event.NodeID       // this broker
 	Settings *metadata.Settings // as it was started
-	Dice     Dice
+	Rand     Rand
 	// MaxBytes is the most bytes that the records of one request may take: they are committed as one batch.
 	MaxBytes int
 	// MaxPartitions is the most partitions that one request may make.
@@ -58,7 +58,7 @@ func (c *Controller) topicID(im *metadata.Image) event.UUID {
 	for {
 		var id event.UUID
 		for half := range 2 {
-			bits := c.cfg.Dice.Uint64()
+			bits := c.cfg.Rand.Uint64()
 			for i := range 8 {
 				id[half*8+i] = byte(bits >> (8 * i))
 			}

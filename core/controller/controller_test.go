@@ -21,7 +21,7 @@ func settings(set ...event.ConfigEntry) *metadata.Settings {
 }
 
 func controller() *Controller {
-	return New(Config{Settings: settings(), Dice: rand.New(1), MaxBytes: 64 << 10, MaxPartitions: 100, MaxTopics: 10})
+	return New(Config{Settings: settings(), Rand: rand.New(1), MaxBytes: 64 << 10, MaxPartitions: 100, MaxTopics: 10})
 }
 
 // heard is what a broker says of its registrations that has heard of all.
@@ -61,11 +61,11 @@ func TestCreateTopics_Answers(t *testing.T) {
 	config := func(key, value string) []event.ConfigEntry { return []event.ConfigEntry{{Key: key, Value: value}} }
 	node := func(ids ...event.NodeID) []event.NodeID { return ids }
 	for name, c := range map[string]struct {
-		topic event.CreateTopic
-		code  event.Code
-		why   string
-		parts int32
-		rf    int16
+		topic  event.CreateTopic
+		code   event.Code
+		reason string
+		parts  int32
+		rf     int16
 	}{
 		"plain":    {event.CreateTopic{Name: "a", Partitions: 3, Replicas: 2}, event.CodeNone, "", 3, 2},
 		"defaults": {event.CreateTopic{Name: "a", Partitions: -1, Replicas: -1}, event.CodeNone, "", 1, 1},
@@ -137,7 +137,7 @@ func TestCreateTopics_Answers(t *testing.T) {
 			records, reply := controller().CreateTopics(im, &event.CreateTopics{Topics: []event.CreateTopic{c.topic},
 				ValidateOnly: validateOnly})
 			r := reply.Topics[0]
-			if r.Code != c.code || !strings.Contains(r.Why, c.why) || r.Partitions != c.parts || r.Replicas != c.rf ||
+			if r.Code != c.code || !strings.Contains(r.Reason, c.reason) || r.Partitions != c.parts || r.Replicas != c.rf ||
 				r.Name != c.topic.Name {
 				t.Errorf("%s: %+v", name, r)
 			}
@@ -169,7 +169,7 @@ func TestCreateTopics_ManyInOneRequest(t *testing.T) {
 	}
 	for i, r := range reply.Topics {
 		if r.Code != want[i] {
-			t.Errorf("topic %d: code %d (%s), want %d", i, r.Code, r.Why, want[i])
+			t.Errorf("topic %d: code %d (%s), want %d", i, r.Code, r.Reason, want[i])
 		}
 	}
 	if len(records) != 2*41 {
@@ -189,7 +189,7 @@ func TestCreateTopics_ManyInOneRequest(t *testing.T) {
 func TestCreateTopics_RecordsFit(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := New(Config{
-			Settings: settings(), Dice: rand.New(rapid.Uint64().Draw(t, "seed")),
+			Settings: settings(), Rand: rand.New(rapid.Uint64().Draw(t, "seed")),
 			MaxBytes: rapid.IntRange(500, 5000).Draw(t, "bytes"), MaxPartitions: 100, MaxTopics: 10,
 		})
 		im := cluster(3)
@@ -254,7 +254,7 @@ func TestDeleteTopics(t *testing.T) {
 		event.CodeNone, event.CodeInvalidRequest,
 	}
 	for i, r := range reply.Topics {
-		if r.Code != want[i] || (r.Code != event.CodeNone && r.Why == "") {
+		if r.Code != want[i] || (r.Code != event.CodeNone && r.Reason == "") {
 			t.Errorf("topic %d: %+v, want code %d", i, r, want[i])
 		}
 	}
@@ -285,7 +285,7 @@ func TestRegister_BumpsWhatTheBrokerLeads(t *testing.T) {
 			Recovering: metadata.RecoveringUnchanged},
 	})
 	next := &event.RegisterBroker{Broker: 1, Incarnation: event.UUID{0xff}, Previous: heard(im, 1)}
-	if r, reply := c.Register(im, next); len(r) != 0 || reply.Code != event.CodeDuplicateBrokerRegistration || reply.Why == "" {
+	if r, reply := c.Register(im, next); len(r) != 0 || reply.Code != event.CodeDuplicateBrokerRegistration || reply.Reason == "" {
 		t.Errorf("a second process with the id of one that is up: %d records, %+v", len(r), reply)
 	}
 	next.Directories = im.Broker(1).Directories
@@ -433,7 +433,7 @@ func TestTopicID_IsDrawnAgainUntilItIsFree(t *testing.T) {
 	taken := event.UUID{6: 0x40, 8: 0x80, 15: 1}
 	im = Draft(im, []metadata.Record{&metadata.TopicRecord{Name: "x", ID: taken}})
 	dice := loaded{0, 1 << 56, 0xf8, 0, 0, 2 << 56} // taken; a flag in Kafka's form; free
-	c := New(Config{Settings: settings(), Dice: &dice})
+	c := New(Config{Settings: settings(), Rand: &dice})
 	if got, want := c.topicID(im), (event.UUID{6: 0x40, 8: 0x80, 15: 2}); got != want || len(dice) != 0 {
 		t.Errorf("got %s, want %s; %d draws left", got, want, len(dice))
 	}

@@ -11,8 +11,8 @@ import (
 
 // refusal is why a topic cannot be made.
 type refusal struct {
-	code event.Code
-	why  string
+	code   event.Code
+	reason string
 }
 
 func refuse(code event.Code, format string, args ...any) *refusal {
@@ -30,7 +30,7 @@ func (c *Controller) CreateTopics(im *metadata.Image, req *event.CreateTopics) (
 		t, out := &req.Topics[i], &reply.Topics[i]
 		*out = event.CreateTopicReply{Name: t.Name, Partitions: -1, Replicas: -1}
 		if len(req.Topics) > c.cfg.MaxTopics {
-			out.Code, out.Why = event.CodePolicyViolation, fmt.Sprintf("One request may create %d topics at most.",
+			out.Code, out.Reason = event.CodePolicyViolation, fmt.Sprintf("One request may create %d topics at most.",
 				c.cfg.MaxTopics)
 			continue
 		}
@@ -47,7 +47,7 @@ func (c *Controller) CreateTopics(im *metadata.Image, req *event.CreateTopics) (
 			}
 		}
 		if no != nil {
-			out.Code, out.Why = no.code, no.why
+			out.Code, out.Reason = no.code, no.reason
 			continue
 		}
 		room, bytes = room-len(plan), bytes-size(made)
@@ -92,8 +92,8 @@ func named(topics []event.CreateTopic, name string) int {
 
 // plan judges one topic and places its partitions: replicas by partition, at least one of each.
 func (c *Controller) plan(im *metadata.Image, t *event.CreateTopic, room int) ([][]event.NodeID, *refusal) {
-	if why := metadata.BadTopicName(t.Name); why != "" {
-		return nil, refuse(event.CodeInvalidTopic, "Topic %q is illegal: %s.", t.Name, why)
+	if reason := metadata.BadTopicName(t.Name); reason != "" {
+		return nil, refuse(event.CodeInvalidTopic, "Topic %q is illegal: %s.", t.Name, reason)
 	}
 	if t.Name == metadata.LogName {
 		return nil, refuse(event.CodeInvalidTopic, "Topic %q is the cluster's own.", t.Name)
@@ -113,8 +113,8 @@ func (c *Controller) plan(im *metadata.Image, t *event.CreateTopic, room int) ([
 
 func (c *Controller) checkConfigs(configs []event.ConfigEntry) *refusal {
 	for i, entry := range configs {
-		if code, why := metadata.CheckTopicConfig(entry, c.cfg.Settings); code != event.CodeNone {
-			return &refusal{code, why}
+		if code, reason := metadata.CheckTopicConfig(entry, c.cfg.Settings); code != event.CodeNone {
+			return &refusal{code, reason}
 		}
 		for _, before := range configs[:i] {
 			if before.Key == entry.Key {

@@ -22,7 +22,7 @@ func (c *Controller) DeleteTopics(im *metadata.Image, req *event.DeleteTopics) (
 			no = refuse(event.CodePolicyViolation, "One request may delete %d topics at most.", limit)
 		}
 		if no != nil {
-			out.Code, out.Why = no.code, no.why
+			out.Code, out.Reason = no.code, no.reason
 			continue
 		}
 		out.Name, out.ID = topic.Name, topic.ID

@@ -14,7 +14,7 @@ func TestElectLeaders_Answers(t *testing.T) {
 		im      *metadata.Image
 		unclean event.NodeID // who shall lead whatever it lacks, NoNode for somebody; 0 for no such election
 		code    event.Code
-		why     string
+		reason  string
 		want    string
 	}{
 		"it is back":            {back, 0, event.CodeNone, "", "1 [1 2 3] []"},
@@ -44,7 +44,7 @@ func TestElectLeaders_Answers(t *testing.T) {
 				continue
 			}
 			d := reply.Partitions[0]
-			if len(reply.Partitions) != 1 || d.PartitionNamed != tZero || d.Code != c.code || !strings.Contains(d.Why, c.why) {
+			if len(reply.Partitions) != 1 || d.PartitionNamed != tZero || d.Code != c.code || !strings.Contains(d.Reason, c.reason) {
 				t.Errorf("%s: %+v", name, reply)
 			}
 			if got := told(Draft(c.im, records)); c.code == event.CodeNone && got != c.want || c.code != event.CodeNone && len(records) > 0 {

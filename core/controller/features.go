@@ -17,14 +17,14 @@ func (c *Controller) UpdateFeatures(im *metadata.Image, req *event.UpdateFeature
 			}
 		}
 		if no != nil {
-			return nil, &event.Decided{Code: no.code, Why: no.why}
+			return nil, &event.Decided{Code: no.code, Reason: no.reason}
 		}
 		if im.FeatureLevel(u.Name) != u.Level {
 			records = append(records, &metadata.FeatureLevelRecord{Name: u.Name, Level: u.Level})
 		}
 	}
 	if len(req.Updates) == 0 {
-		return nil, &event.Decided{Code: event.CodeInvalidRequest, Why: "No feature is named."}
+		return nil, &event.Decided{Code: event.CodeInvalidRequest, Reason: "No feature is named."}
 	}
 	if req.ValidateOnly {
 		records = nil

@@ -21,7 +21,7 @@ func TestUpdateFeatures(t *testing.T) {
 		on      *metadata.Image
 		updates []event.FeatureUpdate
 		code    event.Code
-		why     string
+		reason  string
 		level   int16 // afterwards
 	}{
 		"up":                      {older, one(name, newest, event.FeatureUpgrade), event.CodeNone, "", newest},
@@ -43,7 +43,7 @@ func TestUpdateFeatures(t *testing.T) {
 	} {
 		for _, only := range []bool{false, true} {
 			records, says := controller().UpdateFeatures(c.on, &event.UpdateFeatures{Updates: c.updates, ValidateOnly: only})
-			if says.Code != c.code || !strings.Contains(says.Why, c.why) || only && len(records) > 0 {
+			if says.Code != c.code || !strings.Contains(says.Reason, c.reason) || only && len(records) > 0 {
 				t.Errorf("%s, trial %v: %+v", what, only, says)
 			}
 			if level := Draft(c.on, records).FeatureLevel(name); !only && level != c.level {
@@ -71,7 +71,7 @@ func TestUnregisterBroker(t *testing.T) {
 		on     *metadata.Image
 		broker event.NodeID
 		code   event.Code
-		why    string
+		reason string
 	}{
 		"away and empty":           {with(1, 2), 3, event.CodeNone, ""},
 		"others have everything":   {with(3, 1), 3, event.CodeNone, ""},
@@ -80,7 +80,7 @@ func TestUnregisterBroker(t *testing.T) {
 		"never heard of":           {with(1), 9, event.CodeBrokerIDNotRegistered, "No broker 9"},
 	} {
 		records, says := controller().UnregisterBroker(c.on, &event.UnregisterBroker{Broker: c.broker})
-		if says.Code != c.code || !strings.Contains(says.Why, c.why) {
+		if says.Code != c.code || !strings.Contains(says.Reason, c.reason) {
 			t.Errorf("%s: %+v", what, says)
 		}
 		im := Draft(c.on, records)

@@ -19,7 +19,7 @@ func (c *Controller) CreatePartitions(im *metadata.Image, req *event.CreateParti
 		t, out := &req.Topics[i], &reply.Topics[i]
 		out.Name = t.Name
 		if len(req.Topics) > c.cfg.MaxTopics {
-			out.Code, out.Why = event.CodePolicyViolation, fmt.Sprintf("One request may grow %d topics at most.",
+			out.Code, out.Reason = event.CodePolicyViolation, fmt.Sprintf("One request may grow %d topics at most.",
 				c.cfg.MaxTopics)
 			continue
 		}
@@ -32,7 +32,7 @@ func (c *Controller) CreatePartitions(im *metadata.Image, req *event.CreateParti
 				"The partitions of this request are too many for one: ask for fewer at a time.")
 		}
 		if no != nil {
-			out.Code, out.Why = no.code, no.why
+			out.Code, out.Reason = no.code, no.reason
 			continue
 		}
 		room, bytes = room-len(made), bytes-size(made)

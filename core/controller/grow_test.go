@@ -17,10 +17,10 @@ func TestCreatePartitions_Answers(t *testing.T) {
 	}
 	node := func(ids ...event.NodeID) []event.NodeID { return ids }
 	for name, c := range map[string]struct {
-		topic event.GrowTopic
-		code  event.Code
-		why   string
-		parts int32 // afterwards
+		topic  event.GrowTopic
+		code   event.Code
+		reason string
+		parts  int32 // afterwards
 	}{
 		"plain":                   {to(5), event.CodeNone, "", 5},
 		"assigned":                {to(4, node(2), node(1)), event.CodeNone, "", 4},
@@ -46,7 +46,7 @@ func TestCreatePartitions_Answers(t *testing.T) {
 				Topics: []event.GrowTopic{c.topic}, ValidateOnly: validateOnly,
 			})
 			r := reply.Topics[0]
-			if r.Code != c.code || !strings.Contains(r.Why, c.why) || (r.Why == "") != (c.code == event.CodeNone) ||
+			if r.Code != c.code || !strings.Contains(r.Reason, c.reason) || (r.Reason == "") != (c.code == event.CodeNone) ||
 				r.Name != c.topic.Name {
 				t.Errorf("%s: %+v", name, r)
 			}
@@ -106,7 +106,7 @@ func TestCreatePartitions_WhileABrokerIsAway(t *testing.T) {
 func TestCreatePartitions_RecordsFitAndNothingShrinks(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := New(Config{
-			Settings: settings(), Dice: rand.New(rapid.Uint64().Draw(t, "seed")),
+			Settings: settings(), Rand: rand.New(rapid.Uint64().Draw(t, "seed")),
 			MaxBytes: rapid.IntRange(100, 5000).Draw(t, "bytes"), MaxPartitions: 100, MaxTopics: 10,
 		})
 		im := cluster(3)

@@ -52,7 +52,7 @@ func happen(t testing.TB, im *metadata.Image, line string) *metadata.Image {
 		case '~':
 			var says *event.Decided
 			if records, says = c.UnregisterBroker(im, &event.UnregisterBroker{Broker: n}); says.Code != event.CodeNone {
-				t.Logf("%s: %s", word, says.Why)
+				t.Logf("%s: %s", word, says.Reason)
 			}
 		}
 		im = Draft(im, records)

@@ -57,7 +57,7 @@ func compareNames(a, b event.PartitionNamed) int {
 func decided(q event.PartitionNamed, no *refusal) event.PartitionDecided {
 	d := event.PartitionDecided{PartitionNamed: q}
 	if no != nil {
-		d.Code, d.Why = no.code, no.why
+		d.Code, d.Reason = no.code, no.reason
 	}
 	return d
 }

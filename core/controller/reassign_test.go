@@ -102,11 +102,11 @@ func TestReassign_Refuses(t *testing.T) {
 	}
 	none := event.Reassignment{PartitionNamed: tZero}
 	for name, c := range map[string]struct {
-		im   *metadata.Image
-		ask  []event.Reassignment
-		keep bool
-		code event.Code
-		why  string
+		im     *metadata.Image
+		ask    []event.Reassignment
+		keep   bool
+		code   event.Code
+		reason string
 	}{
 		"no such topic":     {im, []event.Reassignment{other("u", 0)}, false, event.CodeUnknownTopicOrPartition, `"u" does not exist`},
 		"no such partition": {im, []event.Reassignment{other("t", 7)}, false, event.CodeUnknownTopicOrPartition, "no partition 7"},
@@ -122,7 +122,7 @@ func TestReassign_Refuses(t *testing.T) {
 	} {
 		records, reply := controller().AlterPartitionReassignments(c.im, &event.AlterPartitionReassignments{Partitions: c.ask, KeepFactor: c.keep})
 		for i, d := range reply.Partitions {
-			if len(records) > 0 || d.Code != c.code || !strings.Contains(d.Why, c.why) || d.PartitionNamed != c.ask[i].PartitionNamed {
+			if len(records) > 0 || d.Code != c.code || !strings.Contains(d.Reason, c.reason) || d.PartitionNamed != c.ask[i].PartitionNamed {
 				t.Errorf("%s: %d records, %+v", name, len(records), d)
 			}
 		}

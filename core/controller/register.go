@@ -25,11 +25,11 @@ func (c *Controller) bootstrap() []metadata.Record {
 func (c *Controller) Register(im *metadata.Image, r *event.RegisterBroker) ([]metadata.Record, *event.RegisterBrokerReply) {
 	old := im.Broker(r.Broker)
 	if old != nil && old.Incarnation != r.Incarnation && !old.Fenced && !sameHome(old, r) {
-		return nil, &event.RegisterBrokerReply{Code: event.CodeDuplicateBrokerRegistration, Epoch: -1, Why: fmt.Sprintf(
+		return nil, &event.RegisterBrokerReply{Code: event.CodeDuplicateBrokerRegistration, Epoch: -1, Reason: fmt.Sprintf(
 			"a broker %d with another data directory is up. Give this one a node.id of its own, or stop the other", r.Broker)}
 	}
 	if old != nil && old.Incarnation != r.Incarnation && r.Previous < old.Epoch {
-		return nil, &event.RegisterBrokerReply{Code: event.CodeStaleBrokerEpoch, Epoch: -1, Why: fmt.Sprintf(
+		return nil, &event.RegisterBrokerReply{Code: event.CodeStaleBrokerEpoch, Epoch: -1, Reason: fmt.Sprintf(
 			"broker %d was registered in epoch %d since", r.Broker, old.Epoch)} // the request was long on its way: who sent it may be dead, and another one live
 	}
 	var records []metadata.Record

@@ -9,7 +9,7 @@ import (
 
 // spread places partitions over the brokers that are up, beginning anywhere. There are at least as many brokers as replicas.
 func (c *Controller) spread(up []*metadata.Broker, partitions, replicas int) [][]event.NodeID {
-	first := int(c.cfg.Dice.Uint64() % uint64(len(up)))
+	first := int(c.cfg.Rand.Uint64() % uint64(len(up)))
 	racks := racksOf(up)
 	plan := make([][]event.NodeID, partitions)
 	if len(racks) > 1 {

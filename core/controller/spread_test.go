@@ -20,7 +20,7 @@ func TestSpread_OverRacks(t *testing.T) {
 			racks[rack]++
 		}
 		replicas := rapid.IntRange(1, min(5, len(names))).Draw(t, "replicas")
-		c := New(Config{Dice: rand.New(rapid.Uint64().Draw(t, "seed"))})
+		c := New(Config{Rand: rand.New(rapid.Uint64().Draw(t, "seed"))})
 		plan := c.spread(brokers, rapid.IntRange(1, 50).Draw(t, "partitions"), replicas)
 		leads, holds := make([]int, len(names)), make([]int, len(names))
 		for _, nodes := range plan {
@@ -64,7 +64,7 @@ func TestSpread_OverEqualRacks(t *testing.T) {
 			brokers = append(brokers, &metadata.Broker{Node: event.NodeID(i), Rack: string(rune('a' + i%racks))})
 		}
 		holds := make([]int, len(brokers))
-		c := New(Config{Dice: rand.New(rapid.Uint64().Draw(t, "seed"))})
+		c := New(Config{Rand: rand.New(rapid.Uint64().Draw(t, "seed"))})
 		for _, nodes := range c.spread(brokers, rapid.IntRange(1, 50).Draw(t, "partitions"), rapid.IntRange(1, min(5, len(brokers))).Draw(t, "replicas")) {
 			for _, n := range nodes {
 				holds[n]++

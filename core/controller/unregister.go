@@ -21,11 +21,11 @@ func (c *Controller) UnregisterBroker(im *metadata.Image, req *event.UnregisterB
 		no = onlyHolder(im, req.Broker)
 	}
 	if no != nil {
-		return nil, &event.Decided{Code: no.code, Why: no.why}
+		return nil, &event.Decided{Code: no.code, Reason: no.reason}
 	}
 	records := expel(im, req.Broker) // others have all of it
 	if records = append(records, &metadata.UnregisterBrokerRecord{Broker: req.Broker, Epoch: b.Epoch}); size(records) > c.cfg.MaxBytes {
-		return nil, &event.Decided{Code: event.CodePolicyViolation, Why: "The broker has too many partitions for one change: reassign or delete some first."}
+		return nil, &event.Decided{Code: event.CodePolicyViolation, Reason: "The broker has too many partitions for one change: reassign or delete some first."}
 	}
 	return records, &event.Decided{}
 }

@@ -186,7 +186,7 @@ func (w *walk) move() {
 	p := w.im.TopicNamed(r.Name).Partition(r.Partition)
 	switch decided := reply.Partitions[0]; {
 	case decided.Code != event.CodeNone:
-		if len(records) > 0 || decided.Why == "" {
+		if len(records) > 0 || decided.Reason == "" {
 			w.Fatalf("%+v is refused with %+v and %d records", r, decided, len(records))
 		}
 	case !slices.Equal(except(p.Replicas, p.Removing), r.Replicas):
@@ -291,9 +291,9 @@ func (w *walk) check(old *metadata.Image) {
 			tp := event.TP{Topic: topic.ID, Partition: p.Number}
 			_, was := old.Partition(tp)
 			d, holders := w.data[tp], slices.Concat(p.ISR, p.ELR)
-			fail := func(why string) {
+			fail := func(reason string) {
 				w.Helper()
-				w.Fatalf("%s-%d %s:\n%+v\nwas %+v\n%+v", topic.Name, p.Number, why, *p, *was, *d)
+				w.Fatalf("%s-%d %s:\n%+v\nwas %+v\n%+v", topic.Name, p.Number, reason, *p, *was, *d)
 			}
 			for _, n := range except(was.Replicas, p.Replicas) {
 				d.has[n] = -1 // it has deleted what it had

@@ -73,7 +73,7 @@ func Return(held []*Buffer, push func(Event)) {
 		for n < len(held) && held[n].Owner == held[0].Owner {
 			n++
 		}
-		push(Event{Kind: KindMessage, To: held[0].Owner, From: Front0, Body: &GiveBack{Held: held[:n:n]}})
+		push(Event{Kind: KindMessage, To: held[0].Owner, From: Router0, Body: &ReturnBuffers{Held: held[:n:n]}})
 		held = held[n:]
 	}
 }

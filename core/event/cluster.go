@@ -10,7 +10,7 @@ type DescribeQuorum struct{}
 // more of them.
 type DescribeQuorumReply struct {
 	Code          Code
-	Why           string
+	Reason        string
 	Leader        Leader // of the epoch
 	HighWatermark int64
 	Voters        []QuorumMember
@@ -64,8 +64,8 @@ type UnregisterBroker struct{ Broker NodeID }
 
 // Decided answers AddVoter, RemoveVoter, UpdateFeatures and UnregisterBroker.
 type Decided struct {
-	Code Code
-	Why  string
+	Code   Code
+	Reason string
 }
 
 func (*DescribeQuorum) body()      {}

@@ -44,7 +44,7 @@ const (
 	OpReply
 	// Ask sends Body, a question, to the broker Peer, whose listener for brokers is at Text, "host:port". It completes by one KindAnswered with
 	// the same Ticket, whose Conn is 0 and whose Seq is the asker's own.
-	OpAsk
+	OpSendRequest
 	// CloseConn closes Ticket.Conn without an answer, because Text.
 	OpCloseConn
 	// Halt ends the broker: Halt says in which way, Text why and what to do.
@@ -66,22 +66,22 @@ const (
 
 // Effect is one order. Which fields are set is said at its Op.
 type Effect struct {
-	Op       Op
-	Durable  bool
-	Halt     HaltCode
-	IO       IOID
-	File     File
-	Offset   int64
-	Length   int64
-	Data     []byte
-	Memory   *Buffer
-	RenameTo *File
-	Machine  Machine
-	From     Machine // OpSendMachine between cells: who says it; filled in by composition
-	Ticket   Ticket
-	Peer     NodeID
-	Body     Body
-	Text     string
+	Op        Op
+	Durable   bool
+	Halt      HaltCode
+	IO        IOID
+	File      File
+	Offset    int64
+	Length    int64
+	Data      []byte
+	Memory    *Buffer
+	RenameTo  *File
+	Machine   Machine
+	From      Machine // OpSendMachine between cells: who says it; filled in by composition
+	RequestID RequestID
+	Peer      NodeID
+	Body      Body
+	Text      string
 }
 
 // Buf collects effects in the order in which they were decided. It is reused: Reset keeps the memory. Beside effects it
@@ -203,23 +203,23 @@ func (b *Buf) SyncFs(io IOID) {
 }
 
 // SendMachine hands body to machine to, on behalf of the request t (zero for none).
-func (b *Buf) SendMachine(to Machine, t Ticket, body Body) {
-	b.effects = append(b.effects, Effect{Op: OpSendMachine, Machine: to, Ticket: t, Body: body})
+func (b *Buf) SendMachine(to Machine, t RequestID, body Body) {
+	b.effects = append(b.effects, Effect{Op: OpSendMachine, Machine: to, RequestID: t, Body: body})
 }
 
 // Reply answers the request t.
-func (b *Buf) Reply(t Ticket, body Body) {
-	b.effects = append(b.effects, Effect{Op: OpReply, Ticket: t, Body: body})
+func (b *Buf) Reply(t RequestID, body Body) {
+	b.effects = append(b.effects, Effect{Op: OpReply, RequestID: t, Body: body})
 }
 
 // Ask sends the question seq to another broker.
-func (b *Buf) Ask(peer NodeID, address string, seq uint64, body Body) {
-	b.effects = append(b.effects, Effect{Op: OpAsk, Peer: peer, Text: address, Ticket: Ticket{Seq: seq}, Body: body})
+func (b *Buf) SendRequest(peer NodeID, address string, seq uint64, body Body) {
+	b.effects = append(b.effects, Effect{Op: OpSendRequest, Peer: peer, Text: address, RequestID: RequestID{Seq: seq}, Body: body})
 }
 
 // CloseConn closes a connection without an answer.
-func (b *Buf) CloseConn(c ConnID, why string) {
-	b.effects = append(b.effects, Effect{Op: OpCloseConn, Ticket: Ticket{Conn: c}, Text: why})
+func (b *Buf) CloseConn(c ConnID, reason string) {
+	b.effects = append(b.effects, Effect{Op: OpCloseConn, RequestID: RequestID{Conn: c}, Text: reason})
 }
 
 // Halt ends the broker.
@@ -229,9 +229,9 @@ func (b *Buf) Halt(code HaltCode, text string) {
 
 // Message is what an OpSendMachine says, and who says it: an order names only its receiver.
 type Message struct {
-	From, To Machine
-	Ticket   Ticket
-	Body     Body
+	From, To  Machine
+	RequestID RequestID
+	Body      Body
 }
 
 // TakeMessages moves the SendMachine orders from place from on whose receiver is local to dst, in their order, and closes
@@ -243,7 +243,7 @@ func (b *Buf) TakeMessages(from int, sender Machine, local func(Machine) bool, d
 		e := &b.effects[i]
 		if e.Op == OpSendMachine {
 			if local(e.Machine) {
-				dst = append(dst, Message{From: sender, To: e.Machine, Ticket: e.Ticket, Body: e.Body})
+				dst = append(dst, Message{From: sender, To: e.Machine, RequestID: e.RequestID, Body: e.Body})
 				continue
 			}
 			e.From = sender

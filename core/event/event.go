@@ -24,7 +24,7 @@ const (
 	// Answered completes an Ask: Peer, Ticket as asked, Body (peers.go). Without one the question has no answer: Status is StatusNotFound if it never
 	// left, because nobody listens there, and StatusIOError if it may have arrived. Data is the memory of a ReplicaFetched, if the shell uses it again
 	// when the step is over: what its records show is to be copied.
-	KindAnswered
+	KindResponse
 )
 
 // Event is one fact. The zero value of a field that a kind does not name means nothing.
@@ -37,9 +37,9 @@ type Event struct {
 	From Machine
 	// Now is the monotonic clock of the node, read once per turn. Wall is milliseconds since 1970 on its wall clock:
 	// data for record timestamps and retention, never for safety (REPL12).
-	Now    Time
-	Wall   int64
-	Ticket Ticket
+	Now       Time
+	Wall      int64
+	RequestID RequestID
 
 	IO     IOID
 	Status Status

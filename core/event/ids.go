@@ -58,8 +58,8 @@ type Role uint8
 
 // The machines of a broker. Home is one machine: metadata log, controller and lifecycle.
 const (
-	RoleHome Role = iota
-	RoleFront
+	RoleMetadata Role = iota
+	RoleRouter
 	RoleShard
 )
 
@@ -71,9 +71,9 @@ type Machine struct {
 
 // The machines that a broker always has.
 var (
-	Home   = Machine{Role: RoleHome}  //pure:ok constant address; Go has no constant structs
-	Front0 = Machine{Role: RoleFront} //pure:ok constant address; Go has no constant structs
-	Shard0 = Machine{Role: RoleShard} //pure:ok constant address; Go has no constant structs
+	MetadataManager = Machine{Role: RoleMetadata} //pure:ok constant address; Go has no constant structs
+	Router0         = Machine{Role: RoleRouter}   //pure:ok constant address; Go has no constant structs
+	Shard0          = Machine{Role: RoleShard}    //pure:ok constant address; Go has no constant structs
 )
 
 // IOID names one disk operation of one incarnation of a broker: the machine in the upper 16 bits, its counter below.
@@ -92,10 +92,10 @@ func (id IOID) Ordinal() uint64 { return uint64(id) & (1<<48 - 1) }
 
 // Ticket names one client request: the connection it came on and its ordinal there, from 0. Replies leave a connection
 // in ordinal order. Seq of a ticket that no client holds (work of the broker itself) has its top bit set.
-type Ticket struct {
+type RequestID struct {
 	Conn ConnID
 	Seq  uint64
 }
 
 // Asker is the machine that asked another broker under the ticket t: it numbers its questions like its disk operations.
-func (t Ticket) Asker() Machine { return IOID(t.Seq).Machine() }
+func (t RequestID) Asker() Machine { return IOID(t.Seq).Machine() }

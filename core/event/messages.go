@@ -124,7 +124,7 @@ type ShardData struct {
 
 // GiveBack returns buffers to the shard that owns them: a reply that showed their bytes was sent, or never will be. It comes
 // from a front, or from the shell.
-type GiveBack struct{ Held []*Buffer }
+type ReturnBuffers struct{ Held []*Buffer }
 
 // ShardUnwatch ends a watch without a read.
 type ShardUnwatch struct{}
@@ -228,9 +228,9 @@ type TopicLimits struct {
 
 // ShardReady says that a shard's recovery is done, in which directory, and which logs it found.
 type ShardReady struct {
-	Directory UUID
-	Life      uint64 // the incarnation of its store that has begun
-	Found     []FoundLog
+	Directory   UUID
+	Incarnation uint64 // the incarnation of its store that has begun
+	Found       []FoundLog
 }
 
 // FoundLog is what home has to know of a log before it registers this broker.
@@ -276,7 +276,7 @@ func (*ShardWatch) body()          {}
 func (*ShardState) body()          {}
 func (*ShardRead) body()           {}
 func (*ShardData) body()           {}
-func (*GiveBack) body()            {}
+func (*ReturnBuffers) body()       {}
 func (*ShardUnwatch) body()        {}
 func (*ShardListOffsets) body()    {}
 func (*ShardListedOffsets) body()  {}

@@ -65,7 +65,7 @@ type RegisterBroker struct {
 // RegisterBrokerReply answers RegisterBroker when the registration is committed.
 type RegisterBrokerReply struct {
 	Code   Code
-	Why    string
+	Reason string
 	Epoch  int64 // of the registration, -1 for none
 	Offset int64 // of the last metadata record that belongs to it: who has applied it, may serve
 }

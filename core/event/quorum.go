@@ -18,11 +18,11 @@ func (v VoterID) Nobody() bool { return v.Directory.IsZero() }
 
 // Packet is one message and its two ends.
 type Packet struct {
-	Cluster UUID    // ClusterId
-	From    VoterID // without a directory in a fetch of one who has no say
-	To      VoterID // without a directory where the sender does not know it
-	Ticket  Ticket  // of the question, as the shell gave it; an answer has that of its question
-	Message QuorumMessage
+	Cluster   UUID      // ClusterId
+	From      VoterID   // without a directory in a fetch of one who has no say
+	To        VoterID   // without a directory where the sender does not know it
+	RequestID RequestID // of the question, as the shell gave it; an answer has that of its question
+	Message   QuorumMessage
 }
 
 // QuorumMessage is one of the structs below, by value. An answer has the epoch of its question: Kafka tells by a connection's

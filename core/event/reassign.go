@@ -30,8 +30,8 @@ type AlterPartitionReassignmentsReply struct{ Partitions []PartitionDecided }
 // PartitionDecided is what was decided about one partition.
 type PartitionDecided struct {
 	PartitionNamed
-	Code Code
-	Why  string
+	Code   Code
+	Reason string
 }
 
 // ElectLeaders gives partitions back to their preferred leaders (KIP-183), or has one lead that may lack records (KIP-460).

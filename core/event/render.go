@@ -12,9 +12,9 @@ import (
 // String names a role in traces and messages.
 func (r Role) String() string {
 	switch r {
-	case RoleHome:
+	case RoleMetadata:
 		return "home"
-	case RoleFront:
+	case RoleRouter:
 		return "front"
 	case RoleShard:
 		return "shard"
@@ -24,7 +24,7 @@ func (r Role) String() string {
 
 // String renders m as home, front-0, shard-3.
 func (m Machine) String() string {
-	if m.Role == RoleHome {
+	if m.Role == RoleMetadata {
 		return m.Role.String()
 	}
 	return m.Role.String() + "-" + strconv.Itoa(int(m.Index))
@@ -36,7 +36,7 @@ func (id IOID) String() string {
 }
 
 // String renders t as connection and ordinal: c7/3.
-func (t Ticket) String() string {
+func (t RequestID) String() string {
 	return "conn" + strconv.FormatUint(uint64(t.Conn), 10) + "/" + strconv.FormatUint(t.Seq, 10)
 }
 
@@ -68,7 +68,7 @@ func (k Kind) String() string {
 		return "request"
 	case KindMessage:
 		return "message"
-	case KindAnswered:
+	case KindResponse:
 		return "answered"
 	}
 	return "kind" + strconv.Itoa(int(k))
@@ -105,7 +105,7 @@ func (o Op) String() string {
 		return "send"
 	case OpReply:
 		return "reply"
-	case OpAsk:
+	case OpSendRequest:
 		return "ask"
 	case OpCloseConn:
 		return "close-conn"
@@ -158,13 +158,13 @@ func (e *Event) String() string {
 			fmt.Fprintf(&b, " files=%d", len(e.Files))
 		}
 	case KindConnClosed:
-		fmt.Fprintf(&b, " conn%d", e.Ticket.Conn)
+		fmt.Fprintf(&b, " conn%d", e.RequestID.Conn)
 	case KindRequest:
-		fmt.Fprintf(&b, " %s%s", e.Ticket, bodyName(e.Body))
+		fmt.Fprintf(&b, " %s%s", e.RequestID, bodyName(e.Body))
 	case KindMessage:
-		fmt.Fprintf(&b, " from=%s %s%s", e.From, e.Ticket, bodyName(e.Body))
-	case KindAnswered:
-		fmt.Fprintf(&b, " peer=%d %s%s", e.Peer, e.Ticket, bodyName(e.Body))
+		fmt.Fprintf(&b, " from=%s %s%s", e.From, e.RequestID, bodyName(e.Body))
+	case KindResponse:
+		fmt.Fprintf(&b, " peer=%d %s%s", e.Peer, e.RequestID, bodyName(e.Body))
 	}
 	if e.More {
 		b.WriteString(" more")
@@ -176,13 +176,13 @@ func (e *Event) String() string {
 func (e *Effect) String() string {
 	switch e.Op {
 	case OpSendMachine:
-		return fmt.Sprintf("send to=%s %s%s", e.Machine, e.Ticket, bodyName(e.Body))
+		return fmt.Sprintf("send to=%s %s%s", e.Machine, e.RequestID, bodyName(e.Body))
 	case OpReply:
-		return fmt.Sprintf("reply %s%s", e.Ticket, bodyName(e.Body))
-	case OpAsk:
-		return fmt.Sprintf("ask peer=%d %s%s", e.Peer, e.Ticket, bodyName(e.Body))
+		return fmt.Sprintf("reply %s%s", e.RequestID, bodyName(e.Body))
+	case OpSendRequest:
+		return fmt.Sprintf("ask peer=%d %s%s", e.Peer, e.RequestID, bodyName(e.Body))
 	case OpCloseConn:
-		return fmt.Sprintf("close-conn conn%d %q", e.Ticket.Conn, e.Text)
+		return fmt.Sprintf("close-conn conn%d %q", e.RequestID.Conn, e.Text)
 	case OpHalt:
 		return fmt.Sprintf("halt %s %q", e.Halt, e.Text)
 	case OpRelease:

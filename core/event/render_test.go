@@ -9,14 +9,14 @@ func TestEvent_RendersOnOneLine(t *testing.T) {
 		want  string
 	}{
 		{Event{Kind: KindStart, More: true}, "0.000000s broker start more"},
-		{Event{Kind: KindTick, Now: 12*Second + 345678*Microsecond, To: Front0}, "12.345678s broker tick"},
+		{Event{Kind: KindTick, Now: 12*Second + 345678*Microsecond, To: Router0}, "12.345678s broker tick"},
 		{Event{Kind: KindIODone, IO: io, Status: StatusShort, N: 512, To: io.Machine(), Data: []byte("secret")},
 			"0.000000s shard-2 io-done shard-2#41 short n=512"},
 		{Event{Kind: KindIODone, IO: io, To: io.Machine(), Files: make([]FileInfo, 3)},
 			"0.000000s shard-2 io-done shard-2#41 ok n=0 files=3"},
-		{Event{Kind: KindConnClosed, To: Front0, Ticket: Ticket{Conn: 7}}, "0.000000s broker conn-closed conn7"},
-		{Event{Kind: KindRequest, To: Front0, Ticket: Ticket{7, 3}, Body: &Produce{}}, "0.000000s broker request conn7/3 Produce"},
-		{Event{Kind: KindMessage, To: Home, From: Shard0, Body: &ShardReady{}}, "0.000000s home message from=shard-0 conn0/0 ShardReady"},
+		{Event{Kind: KindConnClosed, To: Router0, RequestID: RequestID{Conn: 7}}, "0.000000s broker conn-closed conn7"},
+		{Event{Kind: KindRequest, To: Router0, RequestID: RequestID{7, 3}, Body: &Produce{}}, "0.000000s broker request conn7/3 Produce"},
+		{Event{Kind: KindMessage, To: MetadataManager, From: Shard0, Body: &ShardReady{}}, "0.000000s home message from=shard-0 conn0/0 ShardReady"},
 	} {
 		if got := c.event.String(); got != c.want {
 			t.Errorf("got  %s\nwant %s", got, c.want)
@@ -25,7 +25,7 @@ func TestEvent_RendersOnOneLine(t *testing.T) {
 }
 
 func TestEffect_RendersOnOneLine(t *testing.T) {
-	io := NewIOID(Home, 5)
+	io := NewIOID(MetadataManager, 5)
 	chunk := File{Kind: FileChunk, Store: Shard0, Base: 3}
 	folder := File{Kind: DirPartition, Store: Shard0, Topic: UUID{1}, Partition: 9}
 	grave := folder
@@ -38,8 +38,8 @@ func TestEffect_RendersOnOneLine(t *testing.T) {
 	b.RenameFile(io, folder, grave)
 	b.SyncDir(io, File{})
 	b.SyncFs(io)
-	b.SendMachine(Front0, Ticket{1, 2}, &ShardUnwatch{})
-	b.Reply(Ticket{1, 2}, &FetchReply{})
+	b.SendMachine(Router0, RequestID{1, 2}, &ShardUnwatch{})
+	b.Reply(RequestID{1, 2}, &FetchReply{})
 	b.CloseConn(4, "rude")
 	b.Halt(HaltRefused, "foreign directory")
 	const id = "01000000000000000000000000000000-9"

@@ -53,13 +53,13 @@ type ReplicaState struct {
 type ReplicaFetched struct {
 	Code        Code  // CodeFetchSessionIDNotFound: who answers does not know the session, or has missed a question of it. Nothing was counted
 	BrokerEpoch int64 // of the registration of who answers (REPL16)
-	Partitions  []ReplicaAnswer
+	Partitions  []ReplicaResponse
 	Held        []*Buffer // that Records lie in: see FetchReply
 }
 
 // ReplicaAnswer is the leader's answer to one ReplicaState. A diverging one says where to cut and nothing else: its other fields are not to be
 // believed yet, its high watermark least of all.
-type ReplicaAnswer struct {
+type ReplicaResponse struct {
 	TP             TP
 	Code           Code
 	LeaderEpoch    int32 // that who answers is in

@@ -27,7 +27,7 @@ type ProducePartition struct {
 	// Refused is set by the edge when the batch is unfit under every configuration: the core answers it and appends
 	// nothing.
 	Refused Code
-	Why     string
+	Reason  string
 }
 
 // ProduceReply answers Produce.
@@ -42,7 +42,7 @@ type ProducePartitionReply struct {
 	BaseOffset    int64 // -1 unless Code is CodeNone
 	LogAppendTime int64 // milliseconds; -1 unless the topic stamps it
 	LogStart      int64 // -1 if unknown
-	Why           string
+	Reason        string
 	Leader        Leader // hint where Code.WrongLeader
 }
 
@@ -314,7 +314,7 @@ type CreateTopicsReply struct{ Topics []CreateTopicReply }
 // CreateTopicReply is the outcome for one topic.
 type CreateTopicReply struct {
 	Code       Code
-	Why        string
+	Reason     string
 	Name       string
 	ID         UUID
 	Partitions int32
@@ -333,10 +333,10 @@ type DeleteTopicsReply struct{ Topics []DeleteTopicReply }
 
 // DeleteTopicReply is the outcome for one topic.
 type DeleteTopicReply struct {
-	Code Code
-	Why  string
-	Name string
-	ID   UUID
+	Code   Code
+	Reason string
+	Name   string
+	ID     UUID
 }
 
 // CreatePartitions gives topics more partitions.
@@ -359,9 +359,9 @@ type CreatePartitionsReply struct{ Topics []GrowTopicReply }
 
 // GrowTopicReply is the outcome for one topic.
 type GrowTopicReply struct {
-	Code Code
-	Why  string
-	Name string
+	Code   Code
+	Reason string
+	Name   string
 }
 
 // HighWatermark is the offset of DeleteRecords that means the end of everything committed.
@@ -432,10 +432,10 @@ type AlterConfigsReply struct{ Resources []ConfigAlterationReply }
 
 // ConfigAlterationReply is the outcome for one resource.
 type ConfigAlterationReply struct {
-	Code Code
-	Why  string
-	Type int8
-	Name string
+	Code   Code
+	Reason string
+	Type   int8
+	Name   string
 }
 
 // Sources of a configuration value (Kafka's DescribeConfigsResponse.ConfigSource).
@@ -490,7 +490,7 @@ type DescribeConfigsReply struct{ Resources []ConfigResourceReply }
 // ConfigResourceReply is one resource's values, in key order.
 type ConfigResourceReply struct {
 	Code    Code
-	Why     string
+	Reason  string
 	Type    int8
 	Name    string
 	Configs []Config
@@ -517,12 +517,12 @@ type FindCoordinatorReply struct{ Coordinators []CoordinatorReply }
 
 // CoordinatorReply is one coordinator; Node is -1 where there is none.
 type CoordinatorReply struct {
-	Code Code
-	Why  string
-	Key  string
-	Node NodeID
-	Host string
-	Port int32
+	Code   Code
+	Reason string
+	Key    string
+	Node   NodeID
+	Host   string
+	Port   int32
 }
 
 // InitProducerID asks for a producer id.

@@ -66,9 +66,9 @@ type Frame struct {
 
 // Damage is one directory entry below D whose payload is gone or rotten: acknowledged data that this disk lost.
 type Damage struct {
-	Seq   uint64
-	Entry Entry
-	Why   string
+	Seq    uint64
+	Entry  Entry
+	Reason string
 }
 
 // Recovery is the verdict over a ring (WAL1). It is a pure function of the superblock and the chunks' bytes.

@@ -16,7 +16,7 @@ type Journal struct {
 	began   bool
 	ready   bool   // a chunk was prepared
 	ended   bool   // no chunk is prepared any more
-	why     string // why the journal failed: latched
+	reason  string // why the journal failed: latched
 	reading *reading
 	ring    ring
 	prepare preparer
@@ -109,15 +109,15 @@ func (j *Journal) Count(chunks int64) {
 
 // Failed reports whether a disk operation failed, and which. Nothing becomes durable and nothing is ordered after that,
 // until a restart has read the disk anew (DISK6).
-func (j *Journal) Failed() (failed bool, why string) { return j.why != "", j.why }
+func (j *Journal) Failed() (failed bool, reason string) { return j.reason != "", j.reason }
 
 // Fail latches a failure of its store: no frame that is under way counts any more.
-func (j *Journal) Fail(why string) { j.fail(why) }
+func (j *Journal) Fail(reason string) { j.fail(reason) }
 
 // fail latches the first failure.
-func (j *Journal) fail(why string) {
-	if j.why == "" {
-		j.why = why
+func (j *Journal) fail(reason string) {
+	if j.reason == "" {
+		j.reason = reason
 	}
 }
 
@@ -141,7 +141,7 @@ func (j *Journal) Durable() uint64 {
 
 // Idle reports that nothing is staged, nothing is in flight, and every frame that counts is sealed.
 func (j *Journal) Idle() bool {
-	return j.why == "" && !j.staged() && len(j.flight) == 0 && j.content <= j.claimed
+	return j.reason == "" && !j.staged() && len(j.flight) == 0 && j.content <= j.claimed
 }
 
 // Flying is how many frames are on their way to the disk.

@@ -13,10 +13,10 @@ import (
 func small() Config {
 	ios := uint64(0)
 	return Config{
-		Store: event.Home, ChunkSize: 8 * event.BlockSize, MaxChunks: 3, MaxFrame: 4 * event.BlockSize, InFlight: 2, Writing: 2,
+		Store: event.MetadataManager, ChunkSize: 8 * event.BlockSize, MaxChunks: 3, MaxFrame: 4 * event.BlockSize, InFlight: 2, Writing: 2,
 		Reserve: 2 * event.BlockSize, SealAfter: event.Millisecond,
 		Alloc:  func(n int) *event.Buffer { return event.NewBuffer(make([]byte, n), event.Machine{}) },
-		NextIO: func() event.IOID { ios++; return event.NewIOID(event.Home, ios) },
+		NextIO: func() event.IOID { ios++; return event.NewIOID(event.MetadataManager, ios) },
 	}
 }
 
@@ -131,8 +131,8 @@ func TestPrepare_FullFileSystemIsTriedAgain(t *testing.T) {
 	if probes := b.finish(0, event.StatusNoSpace); !slices.Contains(probes, "journal/no-space") {
 		t.Fatalf("probes %v", probes)
 	}
-	if failed, why := b.j.Failed(); failed || b.ops() != "" || b.j.NextDeadline() != growRetry {
-		t.Fatalf("failed %q, ordered %q, next tick %d", why, b.ops(), b.j.NextDeadline())
+	if failed, reason := b.j.Failed(); failed || b.ops() != "" || b.j.NextDeadline() != growRetry {
+		t.Fatalf("failed %q, ordered %q, next tick %d", reason, b.ops(), b.j.NextDeadline())
 	}
 	b.j.OnTick(growRetry-1, &b.out)
 	b.j.OnTick(growRetry, &b.out)
@@ -248,9 +248,9 @@ func TestJournal_FailureIsLatched(t *testing.T) {
 		b.finish(0, event.StatusOK)
 		b.j.Stage(Entry{Kind: EntryRoll})
 		b.endTurn()
-		failed, why := b.j.Failed()
-		if !failed || !strings.Contains(why, "frame 2") || b.j.Durable() != 1 || b.ops() != "" || b.j.Idle() || b.j.Room() > 0 {
-			t.Fatalf("failed %t %q, durable below %d, %q ordered, room %d", failed, why, b.j.Durable(), b.ops(), b.j.Room())
+		failed, reason := b.j.Failed()
+		if !failed || !strings.Contains(reason, "frame 2") || b.j.Durable() != 1 || b.ops() != "" || b.j.Idle() || b.j.Room() > 0 {
+			t.Fatalf("failed %t %q, durable below %d, %q ordered, room %d", failed, reason, b.j.Durable(), b.ops(), b.j.Room())
 		}
 	}
 }

@@ -12,9 +12,9 @@ import (
 
 // Reasons of a Damage.
 const (
-	WhyPayload    = "payload does not match its checksum"
-	WhyUnreadable = "payload cannot be read"
-	WhyHeader     = "frame header is gone, the next frame names what it held"
+	ReasonPayload    = "payload does not match its checksum"
+	ReasonUnreadable = "payload cannot be read"
+	ReasonHeader     = "frame header is gone, the next frame names what it held"
 )
 
 // judging is one verdict in the making. seq walks from the first frame that is required towards the end:
@@ -152,15 +152,15 @@ func (g *judging) open(f *Found) (frame Frame, damage []Damage) {
 		if e.Kind.HasPayload() {
 			n := int64(e.Len)
 			payload, body = body[:n:n], body[n:]
-			why := ""
+			reason := ""
 			if f.image.unread(at, at+n) {
-				why = WhyUnreadable
+				reason = ReasonUnreadable
 			} else if record.Checksum(payload) != e.CRC && !unchecked {
-				why = WhyPayload
+				reason = ReasonPayload
 			}
 			at += n
-			if why != "" {
-				damage = append(damage, Damage{Seq: f.Seq, Entry: e, Why: why})
+			if reason != "" {
+				damage = append(damage, Damage{Seq: f.Seq, Entry: e, Reason: reason})
 				continue
 			}
 		}
@@ -170,7 +170,7 @@ func (g *judging) open(f *Found) (frame Frame, damage []Damage) {
 	return frame, damage
 }
 
-func unreadable(d Damage) bool { return d.Why == WhyUnreadable }
+func unreadable(d Damage) bool { return d.Reason == ReasonUnreadable }
 
 // missing judges that no frame seq was found. It is the end of the log, unless seq lies below D or where the disk
 // cannot be read; then the frame behind the gap names what the last missing one held (WAL3).
@@ -206,7 +206,7 @@ func (g *judging) fromCopy(f *Found) {
 			break
 		}
 		if e.Kind.HasPayload() {
-			g.out.Damage = append(g.out.Damage, Damage{Seq: frame.Seq, Entry: e, Why: WhyHeader})
+			g.out.Damage = append(g.out.Damage, Damage{Seq: frame.Seq, Entry: e, Reason: ReasonHeader})
 			continue
 		}
 		frame.Entries = append(frame.Entries, e)
@@ -313,9 +313,9 @@ func (e *Entry) passes(torn *Entry) bool {
 }
 
 // Lose judges that entry k of frame number i is damage, after all.
-func (r *Recovery) Lose(i, k int, why string) {
+func (r *Recovery) Lose(i, k int, reason string) {
 	f := &r.Frames[i]
-	d := Damage{Seq: f.Seq, Entry: f.Entries[k], Why: why}
+	d := Damage{Seq: f.Seq, Entry: f.Entries[k], Reason: reason}
 	at := slices.IndexFunc(r.Damage, func(o Damage) bool {
 		return o.Seq > d.Seq || o.Seq == d.Seq && o.Entry.TP == d.Entry.TP && o.Entry.Base > d.Entry.Base
 	})
@@ -335,12 +335,12 @@ func (r *Recovery) probe(out *event.Buf) {
 		out.Hit("journal/lost")
 	}
 	for i := range r.Damage {
-		switch r.Damage[i].Why {
-		case WhyPayload:
+		switch r.Damage[i].Reason {
+		case ReasonPayload:
 			out.Hit("journal/corrupt-payload")
-		case WhyHeader:
+		case ReasonHeader:
 			out.Hit("journal/corrupt-header")
-		case WhyUnreadable:
+		case ReasonUnreadable:
 			out.Hit("journal/corrupt-unreadable")
 		}
 	}

@@ -100,7 +100,7 @@ func (p *preparer) order(cfg *Config, now event.Time, out *event.Buf) {
 
 // onIO takes the completion of the operation under way. ready: the chunk number is prepared. why is not empty where
 // the disk failed; a full file system is no failure, the same step is tried again later.
-func (p *preparer) onIO(ev *event.Event, out *event.Buf) (number int64, ready bool, why string) {
+func (p *preparer) onIO(ev *event.Event, out *event.Buf) (number int64, ready bool, reason string) {
 	p.busy = false
 	j := &p.jobs[0]
 	if ev.Status == event.StatusNoSpace && j.step != stepSync && j.step != stepSyncDir && j.step != stepRemoved {

@@ -34,7 +34,7 @@ func (j *Journal) Unhold(seq uint64, now event.Time, out *event.Buf) {
 		invariant.Violated("J-9: a direct write of frame %d is complete, and the frame waits for none", seq)
 	}
 	*riders--
-	if j.why == "" {
+	if j.reason == "" {
 		j.count(now, out)
 	}
 }

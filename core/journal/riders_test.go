@@ -138,7 +138,7 @@ func TestRecovery_Lose(t *testing.T) {
 	}
 	r := recovery()
 	r.Lose(0, 1, "why")
-	if d := r.Damage[2]; len(r.Damage) != 4 || d.Seq != 5 || d.Entry.Base != 9 || d.Why != "why" {
+	if d := r.Damage[2]; len(r.Damage) != 4 || d.Seq != 5 || d.Entry.Base != 9 || d.Reason != "why" {
 		t.Errorf("damage %+v", r.Damage)
 	}
 	if f := r.Frames[0]; len(f.Entries) != 1 || f.Entries[0].Base != 1 || len(f.Payload) != 1 {

@@ -40,7 +40,7 @@ func history(t *rapid.T) *world {
 }
 
 // want is what the verdict before must become when the payload k of frame seq is gone; k < 0 is all of them.
-func want(before *Recovery, seq uint64, k int, why string) (frames []Frame, damage []Damage) {
+func want(before *Recovery, seq uint64, k int, reason string) (frames []Frame, damage []Damage) {
 	for _, f := range before.Frames {
 		if f.Seq != seq {
 			frames = append(frames, f)
@@ -49,7 +49,7 @@ func want(before *Recovery, seq uint64, k int, why string) (frames []Frame, dama
 		kept := Frame{Seq: seq}
 		for i, e := range f.Entries {
 			if (k < 0 && e.Kind.HasPayload()) || k == i {
-				damage = append(damage, Damage{Seq: seq, Entry: e, Why: why})
+				damage = append(damage, Damage{Seq: seq, Entry: e, Reason: reason})
 				continue
 			}
 			kept.Entries = append(kept.Entries, e)
@@ -91,17 +91,17 @@ func TestJudge_OneFlippedBitBelowDurable(t *testing.T) {
 		}
 		f := rapid.SampledFrom(frames).Draw(t, "frame")
 		at := rapid.IntRange(0, f.HeaderLen-1).Draw(t, "byte")
-		k, why := -1, WhyHeader
+		k, reason := -1, ReasonHeader
 		if f.BodyLen > 0 && rapid.Bool().Draw(t, "payload") {
 			in := rapid.IntRange(0, f.BodyLen-1).Draw(t, "body byte")
-			at, k, why = f.HeaderLen+in, entryAt(&f, in), WhyPayload
+			at, k, reason = f.HeaderLen+in, entryAt(&f, in), ReasonPayload
 		}
 		w.disk.files[f.Chunk].data[int(f.Offset)+at] ^= 1 << rapid.IntRange(0, 7).Draw(t, "bit")
 		after := w.recover()
 
-		frame, damage := want(before, f.Seq, k, why)
+		frame, damage := want(before, f.Seq, k, reason)
 		next := slices.ContainsFunc(all, func(g Found) bool { return g.Seq == f.Seq+1 })
-		if why == WhyHeader && !next { // torn while it was in flight: no copy
+		if reason == ReasonHeader && !next { // torn while it was in flight: no copy
 			if after.Lost == "" {
 				t.Fatalf("frame %d is gone without a copy, and nobody says so", f.Seq)
 			}

@@ -17,7 +17,7 @@ import (
 // What any other one lacks is taken for bytes that the disk refuses to give.
 
 // lengthened gives the chunks that were cut their length back, and says what the first one lacks; "" where none was cut.
-func lengthened(super *Superblock, chunks []ChunkImage) (whole []ChunkImage, why string) {
+func lengthened(super *Superblock, chunks []ChunkImage) (whole []ChunkImage, reason string) {
 	size := min(super.ChunkSize, maxChunkSize)
 	short := func(c ChunkImage) bool { return int64(len(c.Data)) < size }
 	if !slices.ContainsFunc(chunks, short) {
@@ -42,10 +42,10 @@ func lengthened(super *Superblock, chunks []ChunkImage) (whole []ChunkImage, why
 		case c.Number >= prepared:
 			whole[i] = c
 		case c.Number < first:
-			first, why = c.Number, fmt.Sprintf("journal chunk %d has %d of %d bytes", c.Number, len(c.Data), size)
+			first, reason = c.Number, fmt.Sprintf("journal chunk %d has %d of %d bytes", c.Number, len(c.Data), size)
 		}
 	}
-	return whole, why
+	return whole, reason
 }
 
 // lengthen makes c size bytes long. What is new, and a partial block before it, could not be read.

@@ -19,7 +19,7 @@ func (j *Journal) Room() int64 { return j.RoomBehind(0) }
 // RoomBehind is Room when so many entries without payload are staged before.
 func (j *Journal) RoomBehind(entries int) int64 {
 	entries += len(j.open.entries)
-	if !j.ready || j.why != "" || len(j.closed) > 0 || entries >= j.cfg.maxEntries() {
+	if !j.ready || j.reason != "" || len(j.closed) > 0 || entries >= j.cfg.maxEntries() {
 		return 0
 	}
 	frame := min(j.ring.largest(j.cfg.Reserve), int64(j.cfg.MaxFrame)) &^ (event.BlockSize - 1)
@@ -82,7 +82,7 @@ func (j *Journal) Reuse(below uint64) {
 // work keeps a prepared chunk ahead of need: whenever less than one chunk, one frame and the reserve are free, and the
 // ring may still grow, another one is begun.
 func (j *Journal) work(now event.Time, out *event.Buf) {
-	if !j.began || j.ended || j.why != "" {
+	if !j.began || j.ended || j.reason != "" {
 		return
 	}
 	there := j.ring.space() + int64(len(j.uncounted))*j.cfg.ChunkSize
@@ -105,16 +105,16 @@ func (j *Journal) WantsCount() bool { return len(j.uncounted) > 0 && j.ring.spac
 func (j *Journal) preparing() bool { return len(j.prepare.jobs)+len(j.uncounted) > 0 }
 
 // Starved reports whether a chunk waits for room on the file system.
-func (j *Journal) Starved() bool { return j.why == "" && j.prepare.retryAt != 0 }
+func (j *Journal) Starved() bool { return j.reason == "" && j.prepare.retryAt != 0 }
 
 // Leave has the ring grow no further while others need what room there is on the file system: what ends the shortage is under way.
 func (j *Journal) Leave(room bool) { j.prepare.still = room }
 
 // onPrepared takes one step of a chunk's preparation.
 func (j *Journal) onPrepared(ev *event.Event, out *event.Buf) {
-	number, ready, why := j.prepare.onIO(ev, out)
-	if why != "" {
-		j.fail(why)
+	number, ready, reason := j.prepare.onIO(ev, out)
+	if reason != "" {
+		j.fail(reason)
 		out.Hit("journal/prepare-failed")
 		return
 	}

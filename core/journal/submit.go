@@ -12,7 +12,7 @@ import (
 // Accepts reports whether a frame may go to the disk now: fewer than InFlight do not count yet, and fewer than Writing of them are
 // being written. The others only wait for their riders.
 func (j *Journal) Accepts() bool {
-	if j.why != "" || len(j.flight) >= j.cfg.InFlight {
+	if j.reason != "" || len(j.flight) >= j.cfg.InFlight {
 		return false
 	}
 	writing := 0
@@ -123,7 +123,7 @@ func (j *Journal) onWritten(i int, ev *event.Event, out *event.Buf) {
 			f.seq, f.chunk, f.offset, ev.Status, ev.N, f.size))
 		out.Hit("journal/write-failed")
 	}
-	if j.why != "" {
+	if j.reason != "" {
 		return
 	}
 	out.Drop(f.memory)
@@ -163,7 +163,7 @@ func (j *Journal) count(now event.Time, out *event.Buf) {
 // unsealed reports that acknowledged frames may lie above every D that the disk knows, and nothing is under way that
 // would carry it forward (WAL2).
 func (j *Journal) unsealed() bool {
-	return !mutant.Enabled(mutant.NoSeal) && j.began && j.why == "" && j.content > j.claimed && j.durable >= j.content && (!j.staged() || j.holding())
+	return !mutant.Enabled(mutant.NoSeal) && j.began && j.reason == "" && j.content > j.claimed && j.durable >= j.content && (!j.staged() || j.holding())
 }
 
 // OnTick seals an idle journal: one small frame says that all before it are durable. It needs no seal itself. A frame
@@ -199,7 +199,7 @@ func (j *Journal) NextDeadline() event.Time {
 	if j.unsealed() {
 		due = j.sealAt
 	}
-	if j.began && j.why == "" && !j.prepare.busy && len(j.prepare.jobs) > 0 && !j.prepare.waits() {
+	if j.began && j.reason == "" && !j.prepare.busy && len(j.prepare.jobs) > 0 && !j.prepare.waits() {
 		due = min(due, j.prepare.retryAt)
 	}
 	return due

@@ -64,10 +64,10 @@ type Identity struct {
 
 // Lifecycle is the state of this incarnation.
 type Lifecycle struct {
-	id    Identity
-	state State
-	since event.Time
-	why   string
+	id     Identity
+	state  State
+	since  event.Time
+	reason string
 }
 
 // New is an incarnation that has just begun.
@@ -80,7 +80,7 @@ func (l *Lifecycle) State() State { return l.state }
 func (l *Lifecycle) Since() event.Time { return l.since }
 
 // Why is the reason of a stop; "" for a run that nothing ended.
-func (l *Lifecycle) Why() string { return l.why }
+func (l *Lifecycle) Reason() string { return l.reason }
 
 // Ready reports whether requests are served.
 func (l *Lifecycle) Ready() bool { return l.state == Running }
@@ -94,11 +94,11 @@ func (l *Lifecycle) Become(now event.Time, s State) {
 }
 
 // Stop enters Stopped, from any state, and says why. Stopping twice keeps the first reason.
-func (l *Lifecycle) Stop(now event.Time, why string) {
+func (l *Lifecycle) Stop(now event.Time, reason string) {
 	if l.state == Stopped {
 		return
 	}
-	l.state, l.since, l.why = Stopped, now, why
+	l.state, l.since, l.reason = Stopped, now, reason
 }
 
 // shardsFeature is the feature under which a registration carries the number of shards: Kafka's schema has no field for

@@ -17,7 +17,7 @@ func TestLifecycle_StatesFollowEachOther(t *testing.T) {
 	}
 	l.Stop(9, "asked")
 	l.Stop(10, "again")
-	if l.State() != Stopped || l.Since() != 9 || l.Why() != "asked" || l.Ready() {
+	if l.State() != Stopped || l.Since() != 9 || l.Reason() != "asked" || l.Ready() {
 		t.Errorf("%+v", l)
 	}
 }

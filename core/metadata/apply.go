@@ -116,8 +116,8 @@ func (e *Edit) setConfig(r *ConfigRecord) error {
 		return fmt.Errorf("configuration %q of resource type %d", r.Key, r.Type)
 	}
 	if d := find(table, r.Key); d != nil && !r.Null {
-		if why := d.Check(r.Value); why != "" {
-			return errors.New(why) // a guess could be a retention that nobody asked for
+		if reason := d.Check(r.Value); reason != "" {
+			return errors.New(reason) // a guess could be a retention that nobody asked for
 		}
 	}
 	key := resource{r.Type, r.Name}

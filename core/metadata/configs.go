@@ -22,8 +22,8 @@ type ConfigDef struct {
 	// Rule is what a value must satisfy. It may become wider, never narrower: metadata logs hold what passed it (M-3).
 	Rule Rule
 	// Only, if not nil, are the values that this version honours, of those that Rule allows; Why says what is missing.
-	Only []string
-	Why  string
+	Only   []string
+	Reason string
 	// Static: set at start only (a broker's).
 	Static bool
 }
@@ -63,8 +63,8 @@ func (d *ConfigDef) Check(value string) string {
 	if len(value) > MaxValue {
 		return fmt.Sprintf("Invalid value for configuration %s: it is longer than %d bytes.", d.Name, MaxValue)
 	}
-	if why := d.checkType(value); why != "" {
-		return fmt.Sprintf("Invalid value %q for configuration %s: %s.", value, d.Name, why)
+	if reason := d.checkType(value); reason != "" {
+		return fmt.Sprintf("Invalid value %q for configuration %s: %s.", value, d.Name, reason)
 	}
 	if d.Only == nil {
 		return ""
@@ -74,7 +74,7 @@ func (d *ConfigDef) Check(value string) string {
 			return ""
 		}
 	}
-	return fmt.Sprintf("%s=%s is not supported yet: %s.", d.Name, value, d.Why)
+	return fmt.Sprintf("%s=%s is not supported yet: %s.", d.Name, value, d.Reason)
 }
 
 func (d *ConfigDef) checkType(value string) string {
@@ -96,8 +96,8 @@ func (d *ConfigDef) checkType(value string) string {
 			return ""
 		}
 		for part := range strings.SplitSeq(value, ",") {
-			if why := d.Rule.checkChoice(strings.TrimSpace(part)); why != "" {
-				return why
+			if reason := d.Rule.checkChoice(strings.TrimSpace(part)); reason != "" {
+				return reason
 			}
 		}
 	default:

@@ -28,7 +28,7 @@ var brokerConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant 
 	},
 	{
 		Name: "delete.topic.enable", Type: event.ConfigTypeBoolean, Default: "true",
-		Only: []string{"true"}, Why: "deletion of topics is always allowed",
+		Only: []string{"true"}, Reason: "deletion of topics is always allowed",
 		Doc: "Whether topics may be deleted.",
 	},
 	{
@@ -58,7 +58,7 @@ var brokerConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant 
 	{
 		Name: "process.roles", Type: event.ConfigTypeList, Default: "broker,controller", Rule: oneOf("broker",
 			"controller"),
-		Only: []string{"broker,controller"}, Why: "every node is broker and controller",
+		Only: []string{"broker,controller"}, Reason: "every node is broker and controller",
 		Doc: "The roles of this node.",
 	},
 	{

@@ -15,11 +15,11 @@ func CheckTopicConfig(c event.ConfigEntry, s *Settings) (event.Code, string) {
 	if c.Null {
 		return event.CodeInvalidConfig, fmt.Sprintf("Null value not supported for topic configs: %s", c.Key)
 	}
-	if why := d.Check(c.Value); why != "" {
-		return event.CodeInvalidConfig, why
+	if reason := d.Check(c.Value); reason != "" {
+		return event.CodeInvalidConfig, reason
 	}
-	if why := s.tooLarge(c); c.Key == "max.message.bytes" && why != "" {
-		return event.CodeInvalidConfig, why
+	if reason := s.tooLarge(c); c.Key == "max.message.bytes" && reason != "" {
+		return event.CodeInvalidConfig, reason
 	}
 	return event.CodeNone, ""
 }
@@ -27,14 +27,14 @@ func CheckTopicConfig(c event.ConfigEntry, s *Settings) (event.Code, string) {
 // CheckBrokerConfig judges one configuration that shall be set while brokers run. Whatever is wrong with a broker's
 // configuration Kafka calls an invalid request (KAFKA-13609).
 func CheckBrokerConfig(c event.ConfigEntry, s *Settings) (event.Code, string) {
-	if code, why := s.Dynamic(c.Key); code != event.CodeNone {
-		return code, why
+	if code, reason := s.Dynamic(c.Key); code != event.CodeNone {
+		return code, reason
 	}
-	if why := find(s.table, c.Key).Check(c.Value); why != "" {
-		return event.CodeInvalidRequest, why
+	if reason := find(s.table, c.Key).Check(c.Value); reason != "" {
+		return event.CodeInvalidRequest, reason
 	}
-	if why := s.tooLarge(c); c.Key == "message.max.bytes" && why != "" {
-		return event.CodeInvalidRequest, why
+	if reason := s.tooLarge(c); c.Key == "message.max.bytes" && reason != "" {
+		return event.CodeInvalidRequest, reason
 	}
 	return event.CodeNone, ""
 }

@@ -28,14 +28,14 @@ func TestConfigTables_AreSortedAndTheirDefaultsPass(t *testing.T) {
 			if d.Doc == "" {
 				t.Errorf("%s: %s says nothing of itself", name, d.Name)
 			}
-			if (d.Only == nil) != (d.Why == "") {
+			if (d.Only == nil) != (d.Reason == "") {
 				t.Errorf("%s: %s restricts without a reason, or the other way round", name, d.Name)
 			}
 			if d.Default == "" && d.Type == event.ConfigTypeString {
 				continue
 			}
-			if why := d.Check(d.Default); why != "" {
-				t.Errorf("%s: default of %s: %s", name, d.Name, why)
+			if reason := d.Check(d.Default); reason != "" {
+				t.Errorf("%s: default of %s: %s", name, d.Name, reason)
 			}
 		}
 	}
@@ -76,12 +76,12 @@ func TestCheckTopicConfig(t *testing.T) {
 		{"max.mesage.bytes", "1", "did you mean max.message.bytes?"},
 		{"prefix", "x", "Unknown topic config name: prefix"},
 	} {
-		code, why := CheckTopicConfig(event.ConfigEntry{Key: c.key, Value: c.value}, s)
+		code, reason := CheckTopicConfig(event.ConfigEntry{Key: c.key, Value: c.value}, s)
 		if c.want == "" && code != event.CodeNone {
-			t.Errorf("%s=%s is refused: %s", c.key, c.value, why)
+			t.Errorf("%s=%s is refused: %s", c.key, c.value, reason)
 		}
-		if c.want != "" && (code != event.CodeInvalidConfig || !strings.Contains(why, c.want)) {
-			t.Errorf("%s=%s: code %d %q, want %q", c.key, c.value, code, why, c.want)
+		if c.want != "" && (code != event.CodeInvalidConfig || !strings.Contains(reason, c.want)) {
+			t.Errorf("%s=%s: code %d %q, want %q", c.key, c.value, code, reason, c.want)
 		}
 	}
 	if code, _ := CheckTopicConfig(event.ConfigEntry{Key: "retention.ms", Null: true},

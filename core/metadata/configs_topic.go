@@ -14,7 +14,7 @@ const (
 var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant structs
 	{
 		Name: "cleanup.policy", Type: event.ConfigTypeList, Default: "delete", Broker: "log.cleanup.policy",
-		Rule: oneOf("compact", "delete"), Only: []string{"delete"}, Why: "logs are not compacted yet",
+		Rule: oneOf("compact", "delete"), Only: []string{"delete"}, Reason: "logs are not compacted yet",
 		Doc: "What is done with old segments: deleted when retention says so, or compacted by key.",
 	},
 	{
@@ -28,7 +28,7 @@ var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant s
 	{
 		Name: "compression.type", Type: event.ConfigTypeString, Default: "producer", Broker: "compression.type",
 		Rule: oneOf("uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"),
-		Only: []string{"producer"}, Why: "batches are kept as their producer compressed them",
+		Only: []string{"producer"}, Reason: "batches are kept as their producer compressed them",
 		Doc: "Codec of the topic's batches; producer keeps each batch as it came.",
 	},
 	{
@@ -57,7 +57,7 @@ var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant s
 	},
 	{
 		Name: "follower.replication.throttled.replicas", Type: event.ConfigTypeList,
-		Only: []string{""}, Why: "all that have much to copy are: see follower.replication.throttled.rate of the brokers",
+		Only: []string{""}, Reason: "all that have much to copy are: see follower.replication.throttled.rate of the brokers",
 		Doc: "Replicas whose catching up is throttled on the follower's side.",
 	},
 	{
@@ -66,7 +66,7 @@ var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant s
 	},
 	{
 		Name: "leader.replication.throttled.replicas", Type: event.ConfigTypeList,
-		Only: []string{""}, Why: "replicas are throttled on the follower's side: see follower.replication.throttled.rate of the brokers",
+		Only: []string{""}, Reason: "replicas are throttled on the follower's side: see follower.replication.throttled.rate of the brokers",
 		Doc: "Replicas whose catching up is throttled on the leader's side.",
 	},
 	{
@@ -123,17 +123,17 @@ var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant s
 	},
 	{
 		Name: "remote.log.copy.disable", Type: event.ConfigTypeBoolean, Default: "false",
-		Only: []string{"false"}, Why: "there is no tiered storage yet",
+		Only: []string{"false"}, Reason: "there is no tiered storage yet",
 		Doc: "Whether a tiered topic stops copying segments to remote storage.",
 	},
 	{
 		Name: "remote.log.delete.on.disable", Type: event.ConfigTypeBoolean, Default: "false",
-		Only: []string{"false"}, Why: "there is no tiered storage yet",
+		Only: []string{"false"}, Reason: "there is no tiered storage yet",
 		Doc: "Whether a topic's remote data goes when tiering is turned off.",
 	},
 	{
 		Name: "remote.storage.enable", Type: event.ConfigTypeBoolean, Default: "false",
-		Only: []string{"false"}, Why: "there is no tiered storage yet",
+		Only: []string{"false"}, Reason: "there is no tiered storage yet",
 		Doc: "Whether sealed segments are copied to remote storage.",
 	},
 	{
@@ -166,7 +166,7 @@ var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant s
 	{
 		Name: "unclean.leader.election.enable", Type: event.ConfigTypeBoolean, Default: "false",
 		Broker: "unclean.leader.election.enable", Only: []string{"false"},
-		Why: "a replica that may lack committed records is never elected on its own",
-		Doc: "Whether a replica outside the in-sync set may lead as a last resort.",
+		Reason: "a replica that may lack committed records is never elected on its own",
+		Doc:    "Whether a replica outside the in-sync set may lead as a last resort.",
 	},
 }

@@ -10,8 +10,8 @@ import (
 
 func TestBadTopicName(t *testing.T) {
 	for _, good := range []string{"a", "A-b_c.9", "...", strings.Repeat("x", 249), "__consumer_offsets"} {
-		if why := BadTopicName(good); why != "" {
-			t.Errorf("%q: %s", good, why)
+		if reason := BadTopicName(good); reason != "" {
+			t.Errorf("%q: %s", good, reason)
 		}
 	}
 	for _, bad := range []string{"", ".", "..", "a b", "a/b", "ä", "a\x00", strings.Repeat("x", 250)} {

@@ -47,11 +47,11 @@ func NewSettings(set []event.ConfigEntry, maxBatch int64) (*Settings, error) {
 		if i > 0 && s.set[i-1].Key == c.Key {
 			return nil, fmt.Errorf("configuration %s is given twice", c.Key)
 		}
-		if why := d.Check(c.Value); why != "" {
-			return nil, fmt.Errorf("%s", why)
+		if reason := d.Check(c.Value); reason != "" {
+			return nil, fmt.Errorf("%s", reason)
 		}
-		if why := s.tooLarge(c); c.Key == "message.max.bytes" && why != "" {
-			return nil, fmt.Errorf("%s", why)
+		if reason := s.tooLarge(c); c.Key == "message.max.bytes" && reason != "" {
+			return nil, fmt.Errorf("%s", reason)
 		}
 	}
 	return s, nil

@@ -84,10 +84,10 @@ func TestSettingsAt_LayersCountInOrder(t *testing.T) {
 func TestCheckBrokerConfig_FollowsTheTables(t *testing.T) {
 	s := settings(t)
 	for _, d := range brokerTable() {
-		code, why := CheckBrokerConfig(event.ConfigEntry{Key: d.Name, Value: d.Default}, s)
+		code, reason := CheckBrokerConfig(event.ConfigEntry{Key: d.Name, Value: d.Default}, s)
 		own := slices.ContainsFunc(brokerConfigs, func(b ConfigDef) bool { return b.Name == d.Name })
-		if own != (code == event.CodeInvalidRequest) || own != strings.Contains(why, "read at start") {
-			t.Errorf("%s: code %d %q", d.Name, code, why)
+		if own != (code == event.CodeInvalidRequest) || own != strings.Contains(reason, "read at start") {
+			t.Errorf("%s: code %d %q", d.Name, code, reason)
 		}
 	}
 }

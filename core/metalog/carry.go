@@ -58,7 +58,7 @@ func (l *Log) carry(o *raft.Output, out *event.Buf) {
 	case raft.HighWatermark:
 		l.store.HighWater(l.part, o.Offset, out)
 	case raft.Halt:
-		l.halted = o.Why
+		l.halted = o.Reason
 	case raft.RoleChanged, raft.Refused: // for people
 	}
 }
@@ -120,23 +120,23 @@ func (l *Log) elect(ids []event.VoterID) electorate {
 
 // AddVoter has the machine make a voter of an observer, RemoveVoter an observer of a voter: one at a time. Where why is empty, the change is
 // committed when everything is that the log has by now.
-func (l *Log) AddVoter(v event.Voter, out *event.Buf) (code event.Code, why string) {
+func (l *Log) AddVoter(v event.Voter, out *event.Buf) (code event.Code, reason string) {
 	l.joining = []event.Voter{v}
-	orders, code, why := l.raft.AddVoter(l.now, v.VoterID)
+	orders, code, reason := l.raft.AddVoter(l.now, v.VoterID)
 	l.do(orders, out)
 	l.joining = nil
-	return code, why
+	return code, reason
 }
 
 // RemoveVoter is AddVoter's counterpart. With awaited, the log says that the node shall vote again, with another directory.
-func (l *Log) RemoveVoter(id event.VoterID, awaited bool, out *event.Buf) (code event.Code, why string) {
+func (l *Log) RemoveVoter(id event.VoterID, awaited bool, out *event.Buf) (code event.Code, reason string) {
 	if awaited {
 		l.replacing = []event.NodeID{id.Node}
 	}
-	orders, code, why := l.raft.RemoveVoter(l.now, id)
+	orders, code, reason := l.raft.RemoveVoter(l.now, id)
 	l.do(orders, out)
 	l.replacing = nil
-	return code, why
+	return code, reason
 }
 
 // Append appends a batch that was decided under the epoch of this leader, and reports whether there was room for it.
@@ -186,6 +186,6 @@ func (l *Log) send(p event.Packet, out *event.Buf) {
 	case event.FetchSnapshotReply:
 		l.sendPiece(p, out)
 	default:
-		out.Reply(p.Ticket, &p)
+		out.Reply(p.RequestID, &p)
 	}
 }

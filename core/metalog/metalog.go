@@ -18,7 +18,7 @@ type Config struct {
 	// ElectionTimeout, FetchTimeout and Retry are the machine's (raft.Config).
 	ElectionTimeout, FetchTimeout, Retry event.Time
 	SnapshotPiece                        int32
-	Dice                                 *rand.Source
+	Rand                                 *rand.Source
 	// Asked counts the questions of this broker, over all who ask: each has a number of its own.
 	Asked *uint64
 }
@@ -80,7 +80,7 @@ func New(now event.Time, wall int64, cfg Config, s *store.Store, out *event.Buf)
 	h := s.Hard()
 	l.raft = raft.New(now, raft.Config{
 		Cluster: cfg.Cluster, Self: cfg.Self, Voters: ids, ElectionTimeout: cfg.ElectionTimeout, FetchTimeout: cfg.FetchTimeout,
-		Retry: cfg.Retry, SnapshotPiece: cfg.SnapshotPiece, Dice: cfg.Dice,
+		Retry: cfg.Retry, SnapshotPiece: cfg.SnapshotPiece, Rand: cfg.Rand,
 		Founds: !slices.ContainsFunc(ids, func(v event.VoterID) bool { return v.Node < cfg.Self.Node }),
 	}, raft.HardState{
 		Epoch: h.Term, Vote: event.VoterID{Node: h.Vote, Directory: h.VoteDirectory}, Amnesiac: h.Amnesiac,
@@ -127,7 +127,7 @@ func (l *Log) Question(now event.Time, p event.Packet, out *event.Buf) {
 }
 
 // Answer takes the answer to the question of this member that has the number.
-func (l *Log) Answer(now event.Time, number uint64, p event.Packet, out *event.Buf) {
+func (l *Log) Response(now event.Time, number uint64, p event.Packet, out *event.Buf) {
 	l.now, l.late = now, number != l.fetching
 	if m, ok := p.Message.(event.QuorumFetchReply); ok {
 		l.came = m.Records
@@ -157,7 +157,7 @@ func (l *Log) Lost(now event.Time, number uint64, gone bool, out *event.Buf) {
 
 // Forget drops the questions of a connection that has ended.
 func (l *Log) Forget(c event.ConnID) {
-	l.fetches = slices.DeleteFunc(l.fetches, func(f fetch) bool { return f.question.Ticket.Conn == c })
+	l.fetches = slices.DeleteFunc(l.fetches, func(f fetch) bool { return f.question.RequestID.Conn == c })
 }
 
 // Resign gives a leadership up: before a clean stop, or because the disk failed.
@@ -243,6 +243,6 @@ func (l *Log) Address(n event.NodeID) string {
 // Ask sends a question of any kind to a voter, and returns its number.
 func (l *Log) Ask(to event.NodeID, body event.Body, out *event.Buf) uint64 {
 	*l.cfg.Asked++
-	out.Ask(to, l.Address(to), *l.cfg.Asked, body)
+	out.SendRequest(to, l.Address(to), *l.cfg.Asked, body)
 	return *l.cfg.Asked
 }

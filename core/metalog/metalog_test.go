@@ -29,14 +29,14 @@ func voter(n event.NodeID) event.Voter {
 
 func packet(from event.NodeID, seq uint64, m event.QuorumMessage) event.Packet {
 	return event.Packet{
-		Cluster: event.UUID{9}, From: voter(from).VoterID, To: voter(1).VoterID, Ticket: event.Ticket{Conn: event.ConnID(from), Seq: seq}, Message: m,
+		Cluster: event.UUID{9}, From: voter(from).VoterID, To: voter(1).VoterID, RequestID: event.RequestID{Conn: event.ConnID(from), Seq: seq}, Message: m,
 	}
 }
 
 func newMember(t *testing.T) *member {
 	m := &member{t: t, disk: memdisk.New(), now: event.Second}
 	m.store = store.New(store.Config{
-		Machine: event.Home, Directory: voter(1).Directory, ChunkSize: 64 << 10, MaxChunks: 4, MaxFrame: 32 << 10, InFlight: 1, Writing: 1,
+		Machine: event.MetadataManager, Directory: voter(1).Directory, ChunkSize: 64 << 10, MaxChunks: 4, MaxFrame: 32 << 10, InFlight: 1, Writing: 1,
 		Reserve: 16 << 10, SealAfter: event.Millisecond, WriteBehind: 4 << 10, CheckpointAge: event.Second, CheckpointAt: 50, TailBytes: 64 << 10,
 		NewDerived: NewMarks, SegmentBytes: 1 << 20, IndexInterval: 1024, MaxReadBytes: 64 << 10,
 		Alloc: func(n int) *event.Buffer { return event.NewBuffer(make([]byte, n), event.Machine{}) },
@@ -53,7 +53,7 @@ func (m *member) begin() {
 		var err error
 		m.log, err = New(m.now, 0, Config{
 			TP: event.TP{Topic: event.UUID{1}}, Cluster: event.UUID{9}, Self: voter(1).VoterID, First: []event.Voter{voter(1), voter(2), voter(3)},
-			ElectionTimeout: event.Second, FetchTimeout: event.Second, Retry: 200 * event.Millisecond, Dice: rand.New(1), Asked: &m.asked, SnapshotPiece: 1000,
+			ElectionTimeout: event.Second, FetchTimeout: event.Second, Retry: 200 * event.Millisecond, Rand: rand.New(1), Asked: &m.asked, SnapshotPiece: 1000,
 		}, m.store, out)
 		if err != nil {
 			m.t.Fatal(err)
@@ -75,7 +75,7 @@ func (m *member) do(what func(out *event.Buf)) {
 		m.store.EndTurn(m.now, &out)
 		for _, e := range out.Effects() {
 			switch e.Op {
-			case event.OpAsk:
+			case event.OpSendRequest:
 				m.asks = append(m.asks, *e.Body.(*event.Packet))
 			case event.OpReply:
 				m.answers = append(m.answers, *e.Body.(*event.Packet))
@@ -94,7 +94,7 @@ func (m *member) question(p event.Packet) {
 }
 
 func (m *member) answer(p event.Packet) {
-	m.do(func(out *event.Buf) { m.log.Answer(m.now, m.log.fetching, p, out) })
+	m.do(func(out *event.Buf) { m.log.Response(m.now, m.log.fetching, p, out) })
 }
 
 func (m *member) wait(d event.Time) {
@@ -185,7 +185,7 @@ func TestLog_AFetchIsHeldUntilThereIsNews(t *testing.T) {
 		t.Fatal("a fetch is answered without news")
 	}
 	m.do(func(out *event.Buf) { m.log.Append(batch(0, 0, "x"), out) })
-	if len(m.answers) != 3 || len(last().Records) == 0 || m.answers[2].Ticket.Seq != 2 {
+	if len(m.answers) != 3 || len(last().Records) == 0 || m.answers[2].RequestID.Seq != 2 {
 		t.Fatalf("an append: %v", m.answers)
 	}
 	fetch(3, 2, 1)

@@ -32,7 +32,7 @@ func (l *Log) hold() event.Time { return l.cfg.Retry / 2 }
 
 // serve answers a fetch as the machine has decided: with records, if there are any, or not before there is any news.
 func (l *Log) serve(p event.Packet, m event.QuorumFetchReply, out *event.Buf) {
-	i := slices.IndexFunc(l.fetches, func(f fetch) bool { return f.question.Ticket == p.Ticket })
+	i := slices.IndexFunc(l.fetches, func(f fetch) bool { return f.question.RequestID == p.RequestID })
 	if i < 0 {
 		return // the connection has ended
 	}
@@ -44,7 +44,7 @@ func (l *Log) serve(p event.Packet, m event.QuorumFetchReply, out *event.Buf) {
 	}
 	l.fetches = slices.Delete(l.fetches, i, i+1)
 	if !sound || l.End() <= m.FetchOffset {
-		out.Reply(p.Ticket, &p)
+		out.Reply(p.RequestID, &p)
 		return
 	}
 	l.cookies++
@@ -68,7 +68,7 @@ func (r *reader) reply(done store.ReadDone, out *event.Buf) {
 	}
 	done.Drop(out)
 	p.Message = m
-	out.Reply(p.Ticket, &p)
+	out.Reply(p.RequestID, &p)
 }
 
 // wake gives the machine every fetch again that waits for news, if there is any.

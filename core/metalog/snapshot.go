@@ -338,12 +338,12 @@ func (l *Log) sendPiece(p event.Packet, out *event.Buf) {
 	m := p.Message.(event.FetchSnapshotReply)
 	switch {
 	case m.ErrorCode != event.CodeNone:
-		out.Reply(p.Ticket, &p)
+		out.Reply(p.RequestID, &p)
 		return
 	case m.Snapshot != l.kept.id || l.kept.part == nil:
 		m.ErrorCode = event.CodeSnapshotNotFound
 		p.Message = m
-		out.Reply(p.Ticket, &p)
+		out.Reply(p.RequestID, &p)
 		return
 	case l.ship == nil:
 		l.ship = &shipment{of: l.kept, next: l.kept.id.End}
@@ -376,7 +376,7 @@ func (l *Log) load(out *event.Buf) {
 		from := min(max(m.Position, 0), int64(len(s.bytes)))
 		m.Size, m.Bytes = int64(len(s.bytes)), s.bytes[from:min(from+l.pieceBytes(), int64(len(s.bytes)))]
 		p.Message = m
-		out.Reply(p.Ticket, &p)
+		out.Reply(p.RequestID, &p)
 	}
 	s.waiting = nil
 }
@@ -390,7 +390,7 @@ func (l *Log) dropShipment(out *event.Buf) {
 		m := p.Message.(event.FetchSnapshotReply)
 		m.ErrorCode = event.CodeSnapshotNotFound
 		p.Message = m
-		out.Reply(p.Ticket, &p)
+		out.Reply(p.RequestID, &p)
 	}
 	l.ship.waiting, l.ship = nil, nil
 }

@@ -35,7 +35,7 @@ const (
 	OneSlot               // the hard state is saved to one slot, always the same (WAL7)
 	CheckpointUnsynced    // a checkpoint is made before what it speaks of is synced (WAL6)
 	ImageUnsynced         // a checkpoint's own file is written and not synced
-	FolderUnsynced        // a segment's file is synced, and its entry in the folder is not
+	DirUnsynced           // a segment's file is synced, and its entry in the folder is not
 	ErrorIgnored          // an operation of the store that the disk failed counts as done
 	FrameErrorIgnored     // a frame counts as durable although the disk failed its write
 	CompletionByOrder     // a completion counts for the oldest frame in flight, not for its own
@@ -110,19 +110,19 @@ const (
 	ReplicaLeavingUncounted // who is proposed to leave it does not count any more
 	ReplicaNoMinimum        // records are committed although fewer than min.insync.replicas are in sync
 	ReplicaOldReports       // what followers reported in one leader epoch counts in the next one
-	ReplicaOldLife          // what a follower reported before it restarted counts for who it is now
+	ReplicaOldIncarnation   // what a follower reported before it restarted counts for who it is now
 	ReplicaDivergingCounts  // a report counts although the follower's log is another one
 	ReplicaDivergingTells   // a follower believes the high watermark that comes with the order to cut its log
 	ReplicaCutToWatermark   // a follower cuts its log at the high watermark that it knows (KIP-101)
 	ReplicaCutTooFar        // a follower cuts off one record more than it has to
 	ReplicaCutByOffset      // a follower cuts where the leader's epoch ends, also if it does not have that epoch (KIP-279)
-	ReplicaLateAnswer       // an answer to another log counts, if that was as long as this one
+	ReplicaLateResponse     // an answer to another log counts, if that was as long as this one
 	ReplicaAppendsGap       // a follower appends what does not follow the end of its log
 	ReplicaJoinsEarly       // who joins the in-sync set need not have everything from before the epoch
 	ReplicaOldGrant         // a broker that restarted leads on in an epoch of before
 	ReplicaLatestEarly      // a new leader tells the latest offset before it knows what is committed (KIP-207)
 	ReplicaRefusalSettles   // a refused in-sync set is not committed as a refusal, and its leader gives it up at once
-	ReplicaAnswerSettles    // a leader goes by the in-sync set that it proposed when it is answered, not when it hears of the commit
+	ReplicaResponseSettles  // a leader goes by the in-sync set that it proposed when it is answered, not when it hears of the commit
 
 	// Bugs of core/controller that the same walks find.
 	StandingKept          // the eligible leaders stay so when enough replicas are in sync again
@@ -142,7 +142,7 @@ const (
 	VariantCheckpointOften                 // a checkpoint begins whenever there is something for it
 	VariantSealAtOnce                      // a frame is sealed without a wait for others
 	VariantLastLeads                       // of those who may lead a partition, the last one is elected
-	VariantSmallAnswers                    // a leader answers a follower with one batch of each partition
+	VariantSmallResponses                  // a leader answers a follower with one batch of each partition
 	VariantJoinsLate                       // a follower is proposed to join the in-sync set when it has everything, not when it nearly has
 	VariantRestartUnseen                   // followers do not look whether their leader has restarted in its epoch: it does not lead on in it
 	VariantEnd
@@ -182,7 +182,7 @@ func (c ID) String() string {
 		OneSlot:            "one-slot",
 		CheckpointUnsynced: "checkpoint-unsynced",
 		ImageUnsynced:      "image-unsynced",
-		FolderUnsynced:     "folder-unsynced",
+		DirUnsynced:        "folder-unsynced",
 		ErrorIgnored:       "disk-error-ignored",
 		FrameErrorIgnored:  "frame-error-ignored",
 		CompletionByOrder:  "completion-by-order",
@@ -226,13 +226,13 @@ func (c ID) String() string {
 
 		ReplicaUnflushed: "replica-unflushed", ReplicaLeaderUnflushed: "replica-leader-unflushed",
 		ReplicaJoiningUncounted: "replica-joining-uncounted", ReplicaLeavingUncounted: "replica-leaving-uncounted",
-		ReplicaNoMinimum: "replica-no-minimum", ReplicaOldReports: "replica-old-reports", ReplicaOldLife: "replica-old-life",
+		ReplicaNoMinimum: "replica-no-minimum", ReplicaOldReports: "replica-old-reports", ReplicaOldIncarnation: "replica-old-life",
 		ReplicaDivergingCounts: "replica-diverging-counts", ReplicaDivergingTells: "replica-diverging-tells",
 		ReplicaCutToWatermark: "replica-cut-to-watermark", ReplicaCutTooFar: "replica-cut-too-far",
-		ReplicaCutByOffset: "replica-cut-by-offset", ReplicaLateAnswer: "replica-late-answer",
+		ReplicaCutByOffset: "replica-cut-by-offset", ReplicaLateResponse: "replica-late-answer",
 		ReplicaAppendsGap: "replica-appends-gap", ReplicaJoinsEarly: "replica-joins-early",
 		ReplicaOldGrant: "replica-old-grant", ReplicaLatestEarly: "replica-latest-early",
-		ReplicaRefusalSettles: "replica-refusal-settles", ReplicaAnswerSettles: "replica-answer-settles",
+		ReplicaRefusalSettles: "replica-refusal-settles", ReplicaResponseSettles: "replica-answer-settles",
 
 		StandingKept: "standing-kept", StandingKeptByConfig: "standing-kept-by-config", StandingWiped: "standing-wiped",
 		StandingOutsider: "standing-outsider", StandingFencedLeads: "standing-fenced-leads",
@@ -243,7 +243,7 @@ func (c ID) String() string {
 		VariantSmallGroups:     "small-groups",
 		VariantCheckpointOften: "checkpoint-often",
 		VariantSealAtOnce:      "seal-at-once",
-		VariantLastLeads:       "last-leads", VariantSmallAnswers: "small-answers", VariantJoinsLate: "joins-late",
+		VariantLastLeads:       "last-leads", VariantSmallResponses: "small-answers", VariantJoinsLate: "joins-late",
 		VariantRestartUnseen: "restart-unseen",
 	}
 	if int(c) < len(names) && names[c] != "" {

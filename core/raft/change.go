@@ -62,7 +62,7 @@ func (r *Raft) regroup() {
 
 // AddVoter has the leader make a voter of an observer. Where why is empty, the change is ordered, and done when the high watermark passes
 // its record. Otherwise nothing happened: code and why say what is to be done first.
-func (r *Raft) AddVoter(now event.Time, id event.VoterID) (orders []Output, code event.Code, why string) {
+func (r *Raft) AddVoter(now event.Time, id event.VoterID) (orders []Output, code event.Code, reason string) {
 	r.now = now
 	other, o := r.voter(id.Node), find(r.observers, id)
 	switch {
@@ -81,7 +81,7 @@ func (r *Raft) AddVoter(now event.Time, id event.VoterID) (orders []Output, code
 }
 
 // RemoveVoter has the leader make an observer of a voter: of itself too, and then it resigns when that is committed. It answers like AddVoter.
-func (r *Raft) RemoveVoter(now event.Time, id event.VoterID) (orders []Output, code event.Code, why string) {
+func (r *Raft) RemoveVoter(now event.Time, id event.VoterID) (orders []Output, code event.Code, reason string) {
 	r.now = now
 	switch {
 	case r.role != Leader:
@@ -96,7 +96,7 @@ func (r *Raft) RemoveVoter(now event.Time, id event.VoterID) (orders []Output, c
 // change orders a record with new voters, which differ from those in effect by one (E-11). Two majorities of such sets have a member in
 // common, but only if both sets are the last two of one history: so this leader must have committed a record of its own epoch, and the
 // change before this one. Otherwise a leader of older days, with a change that it alone knows, may win with a majority of its own.
-func (r *Raft) change(voters []event.VoterID) (orders []Output, code event.Code, why string) {
+func (r *Raft) change(voters []event.VoterID) (orders []Output, code event.Code, reason string) {
 	heard := 0
 	for _, id := range voters {
 		if p := find(r.voters, id); id == r.cfg.Self || p != nil && r.recent(p.seen) || p == nil {
@@ -105,18 +105,18 @@ func (r *Raft) change(voters []event.VoterID) (orders []Output, code event.Code,
 	}
 	switch {
 	case r.role != Leader:
-		code, why = event.CodeNotLeaderOrFollower, "this node does not lead the metadata quorum: ask the one that does"
+		code, reason = event.CodeNotLeaderOrFollower, "this node does not lead the metadata quorum: ask the one that does"
 	case r.leaving:
-		code, why = event.CodeNotLeaderOrFollower, "this node is about to give up its leadership: ask the next leader"
+		code, reason = event.CodeNotLeaderOrFollower, "this node is about to give up its leadership: ask the next leader"
 	case r.hw <= r.start && !mutant.Enabled(mutant.RaftVotersBeforeEpoch):
-		code, why = event.CodeNotLeaderOrFollower, "this leader has not committed anything yet: try again"
+		code, reason = event.CodeNotLeaderOrFollower, "this leader has not committed anything yet: try again"
 	case r.changed >= r.hw && !mutant.Enabled(mutant.RaftTwoChanges):
-		code, why = event.CodeRequestTimedOut, "the last change of the voters is not committed yet: try again when it is"
+		code, reason = event.CodeRequestTimedOut, "the last change of the voters is not committed yet: try again when it is"
 	case heard < quorum.Majority(len(voters)):
-		code, why = event.CodeRequestTimedOut, fmt.Sprintf("only %d of the %d voters that would be left are heard of, too few to commit the change: "+
+		code, reason = event.CodeRequestTimedOut, fmt.Sprintf("only %d of the %d voters that would be left are heard of, too few to commit the change: "+
 			"start the others first", heard, len(voters))
 	default:
 		r.put(Output{Kind: AppendVoters, Epoch: r.hard.Epoch, Offset: r.log.End(), Voters: voters})
 	}
-	return r.finish(), code, why
+	return r.finish(), code, reason
 }

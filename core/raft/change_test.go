@@ -48,9 +48,9 @@ func established(t *testing.T, n int) (*Raft, *book) {
 func TestThesis4_1_VotersAreInEffectAtOnce(t *testing.T) {
 	r, b := established(t, 3)
 	fetched(r, 4, 4, 1)
-	orders, code, why := r.AddVoter(r.now, id(4))
-	if why != "" {
-		t.Fatalf("refused with %d: %s", code, why)
+	orders, code, reason := r.AddVoter(r.now, id(4))
+	if reason != "" {
+		t.Fatalf("refused with %d: %s", code, reason)
 	}
 	obeyed(t, r, b, orders)
 	fetched(r, 2, 4, 2)
@@ -80,9 +80,9 @@ func TestThesis4_1_FewerVotersCommitAtOnce(t *testing.T) {
 	if r.LogMoved(r.now); r.hw != 1 {
 		t.Fatalf("committed below %d without 2", r.hw)
 	}
-	orders, _, why := r.RemoveVoter(r.now, id(2))
-	if why != "" {
-		t.Fatal(why)
+	orders, _, reason := r.RemoveVoter(r.now, id(2))
+	if reason != "" {
+		t.Fatal(reason)
 	}
 	if obeyed(t, r, b, orders); r.hw != 3 || r.NextDeadline() != event.Never {
 		t.Errorf("1 is alone: high watermark %d, and it waits until %v", r.hw, r.NextDeadline())
@@ -97,22 +97,22 @@ func TestThesis4_1_OneChangeAtATime(t *testing.T) {
 	b.disk = b.recs
 	r.LogMoved(0)
 	fetched(r, 2, -1, 0)
-	if _, _, why := r.RemoveVoter(0, id(4)); why == "" {
+	if _, _, reason := r.RemoveVoter(0, id(4)); reason == "" {
 		t.Error("voters change before the leader has committed anything")
 	}
 	fetched(r, 2, 4, 1)
 	fetched(r, 3, 4, 1)
-	orders, _, why := r.RemoveVoter(0, id(4))
-	if why != "" {
-		t.Fatal(why)
+	orders, _, reason := r.RemoveVoter(0, id(4))
+	if reason != "" {
+		t.Fatal(reason)
 	}
 	obeyed(t, r, b, orders)
-	if _, _, why := r.RemoveVoter(0, id(3)); why == "" {
+	if _, _, reason := r.RemoveVoter(0, id(3)); reason == "" {
 		t.Error("a second change while the first is not committed")
 	}
 	fetched(r, 2, 4, 2)
-	if _, _, why := r.RemoveVoter(0, id(3)); why != "" {
-		t.Errorf("the first change is committed, and a second refused: %s", why)
+	if _, _, reason := r.RemoveVoter(0, id(3)); reason != "" {
+		t.Errorf("the first change is committed, and a second refused: %s", reason)
 	}
 }
 
@@ -138,24 +138,24 @@ func TestKIP853_ChangesThatAreRefused(t *testing.T) {
 	} {
 		r, _ := established(t, c.voters)
 		fetched(r, 4, -1, 0)
-		orders, code, why := c.change(r, r.now, c.id)
-		if code != c.code || why == "" || len(orders) > 0 {
-			t.Errorf("%s: code %d, %q, %v", c.name, code, why, orders)
+		orders, code, reason := c.change(r, r.now, c.id)
+		if code != c.code || reason == "" || len(orders) > 0 {
+			t.Errorf("%s: code %d, %q, %v", c.name, code, reason, orders)
 		}
 	}
 
 	r, _ := established(t, 3)
 	r.now = 2 * r.cfg.FetchTimeout
 	fetched(r, 3, 4, 1)
-	if _, code, why := r.RemoveVoter(r.now, id(3)); code != event.CodeRequestTimedOut || why == "" {
-		t.Errorf("1 is left with 2, which is silent: code %d, %q", code, why)
+	if _, code, reason := r.RemoveVoter(r.now, id(3)); code != event.CodeRequestTimedOut || reason == "" {
+		t.Errorf("1 is left with 2, which is silent: code %d, %q", code, reason)
 	}
-	if _, _, why := r.RemoveVoter(r.now, id(2)); why != "" {
-		t.Errorf("2 is silent, and cannot be removed: %s", why)
+	if _, _, reason := r.RemoveVoter(r.now, id(2)); reason != "" {
+		t.Errorf("2 is silent, and cannot be removed: %s", reason)
 	}
 	f, _ := lone(3, HardState{Epoch: 4})
-	if _, code, why := f.AddVoter(0, id(4)); code != event.CodeNotLeaderOrFollower || why == "" {
-		t.Errorf("a follower answers %d, %q", code, why)
+	if _, code, reason := f.AddVoter(0, id(4)); code != event.CodeNotLeaderOrFollower || reason == "" {
+		t.Errorf("a follower answers %d, %q", code, reason)
 	}
 }
 
@@ -163,9 +163,9 @@ func TestKIP853_ChangesThatAreRefused(t *testing.T) {
 // entries but does not count itself in majorities".
 func TestThesis4_2_2_ARemovedLeaderGoesWhenItIsCommitted(t *testing.T) {
 	r, b := established(t, 3)
-	orders, _, why := r.RemoveVoter(r.now, id(1))
-	if why != "" {
-		t.Fatal(why)
+	orders, _, reason := r.RemoveVoter(r.now, id(1))
+	if reason != "" {
+		t.Fatal(reason)
 	}
 	obeyed(t, r, b, orders)
 	if fetched(r, 2, 4, 2); r.hw != 1 || r.role != Leader {

@@ -79,7 +79,7 @@ func (r *Raft) stand() {
 // asked at once, all would be candidates at once, each with its own vote.
 func (r *Raft) miss() {
 	r.enter(Prospective, event.NoNode)
-	r.timers.Set(retry, r.now+event.Time(r.cfg.Dice.Uint64N(uint64(r.cfg.ElectionTimeout/2))))
+	r.timers.Set(retry, r.now+event.Time(r.cfg.Rand.Uint64N(uint64(r.cfg.ElectionTimeout/2))))
 }
 
 // canvass asks everybody who has not answered.

@@ -62,7 +62,7 @@ func (r *Raft) enter(role Role, leader event.NodeID) {
 // jitter is how long to wait for a leader before standing.
 func (r *Raft) jitter() event.Time {
 	t := r.cfg.ElectionTimeout
-	return t + event.Time(r.cfg.Dice.Uint64N(uint64(t)))
+	return t + event.Time(r.cfg.Rand.Uint64N(uint64(t)))
 }
 
 // convert makes an observer of who may not be elected any more, or the other way round. Its leader stays.

@@ -275,9 +275,9 @@ func (w *world) toggle(n *node, id event.VoterID) bool {
 	if len(voters) == 0 {
 		return false
 	}
-	orders, _, why := r.change(voters)
+	orders, _, reason := r.change(voters)
 	w.obey(n, orders, nil)
-	return why == ""
+	return reason == ""
 }
 
 // choose has n stand for an epoch, as if a majority had said in pre-votes that it would elect it, and some vote.

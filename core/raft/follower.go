@@ -64,7 +64,7 @@ func (r *Raft) anybody() event.NodeID {
 			all = append(all, n)
 		}
 	}
-	i := r.cfg.Dice.IntN(len(all))
+	i := r.cfg.Rand.IntN(len(all))
 	if all[i] == r.cfg.Self.Node {
 		i = (i + 1) % len(all)
 	}
@@ -173,9 +173,9 @@ func (r *Raft) diverge(a event.QuorumFetchReply) {
 }
 
 // halt ends the machine: one of two logs that both count as committed is wrong, and nobody here can tell which.
-func (r *Raft) halt(why string) {
+func (r *Raft) halt(reason string) {
 	r.enter(Observer, event.NoNode)
 	r.timers = timer.Table{}
 	r.halted = true
-	r.put(Output{Kind: Halt, Why: why})
+	r.put(Output{Kind: Halt, Reason: reason})
 }

@@ -16,23 +16,23 @@ func kindOf(m event.QuorumMessage) (in Input, epoch int32) {
 		return OnVote, m.ReplicaEpoch
 	case event.VoteReply:
 		if m.PreVote {
-			return OnPreVoteAnswer, m.ReplicaEpoch
+			return OnPreVoteResponse, m.ReplicaEpoch
 		}
-		return OnVoteAnswer, m.ReplicaEpoch
+		return OnVoteResponse, m.ReplicaEpoch
 	case event.BeginQuorumEpoch:
 		return OnBeginQuorumEpoch, m.LeaderEpoch
 	case event.EndQuorumEpoch:
 		return OnEndQuorumEpoch, m.LeaderEpoch
 	case event.QuorumEpochReply:
-		return OnQuorumEpochAnswer, m.AskedEpoch
+		return OnQuorumEpochResponse, m.AskedEpoch
 	case event.QuorumFetch:
 		return OnFetch, m.CurrentLeaderEpoch
 	case event.QuorumFetchReply:
-		return OnFetchAnswer, m.AskedEpoch
+		return OnFetchResponse, m.AskedEpoch
 	case event.FetchSnapshot:
 		return OnFetchSnapshot, m.CurrentLeaderEpoch
 	case event.FetchSnapshotReply:
-		return OnSnapshotAnswer, m.AskedEpoch
+		return OnSnapshotResponse, m.AskedEpoch
 	}
 	invariant.Violated("E-10: nothing is decided about a %T", m)
 	return 0, 0

@@ -13,10 +13,10 @@ import (
 )
 
 // broken says how a run failed: by a law of the tests, or of the machine.
-func broken(run func() error) (why string) {
+func broken(run func() error) (reason string) {
 	defer func() {
 		if v, ok := recover().(invariant.Violation); ok {
-			why = v.Text
+			reason = v.Text
 		}
 	}()
 	if err := run(); err != nil {
@@ -40,15 +40,15 @@ func TestMutants_AreFoundByWalks(t *testing.T) {
 			continue
 		}
 		mutant.Enable(c)
-		why, seed := "", uint64(0)
-		for ; seed < 20_000 && why == ""; seed++ {
-			why = try(seed)
+		reason, seed := "", uint64(0)
+		for ; seed < 20_000 && reason == ""; seed++ {
+			reason = try(seed)
 		}
-		if why == "" {
+		if reason == "" {
 			t.Errorf("%v: not found in %d walks", c, seed)
 			continue
 		}
-		t.Logf("%v: seed %d: %.200s", c, seed-1, why)
+		t.Logf("%v: seed %d: %.200s", c, seed-1, reason)
 	}
 }
 
@@ -68,14 +68,14 @@ func TestMutants_AreFoundInHistories(t *testing.T) {
 			b = bounds{epoch: 2, snapshots: 1, changes: 1}
 		}
 		mutant.Enable(c)
-		why := broken(func() error {
+		reason := broken(func() error {
 			_, err := explore(b)
 			return err
 		})
-		if why == "" {
+		if reason == "" {
 			t.Errorf("%v: not found", c)
 		}
-		t.Logf("%v: %s", c, why)
+		t.Logf("%v: %s", c, reason)
 	}
 }
 

@@ -64,7 +64,7 @@ type Output struct {
 	Granting   []event.NodeID
 	Voters     []event.VoterID
 	Snapshot   event.SnapshotID
-	Why        string
+	Reason     string
 
 	after uint64 // generation of the hard state under which it was decided
 }

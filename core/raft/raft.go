@@ -30,7 +30,7 @@ type Config struct {
 	Founds bool
 	// SnapshotPiece is how many bytes of a snapshot are asked for at once, at most.
 	SnapshotPiece int32
-	Dice          *rand.Source
+	Rand          *rand.Source
 }
 
 // The timers. Which role has which is in the table; OnElectionTimeout + id is the row.

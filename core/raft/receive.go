@@ -13,15 +13,15 @@ func (r *Raft) Receive(now event.Time, p event.Packet) []Output {
 		return r.finish()
 	}
 	in, epoch := kindOf(p.Message)
-	if code, why := r.misplaced(&p, in); why != "" {
-		r.refuse(&p, code, why)
+	if code, reason := r.misplaced(&p, in); reason != "" {
+		r.refuse(&p, code, reason)
 		return r.finish()
 	}
 	if a, ok := p.Message.(interface{ Hint() event.Leader }); ok {
 		r.heed(p.From.Node, a.Hint())
 	}
 	switch {
-	case in == OnVoteAnswer && mutant.Enabled(mutant.RaftStaleVote):
+	case in == OnVoteResponse && mutant.Enabled(mutant.RaftStaleVote):
 	case epoch < r.hard.Epoch:
 		r.refuse(&p, event.CodeFencedLeaderEpoch, "of an older epoch")
 		return r.finish()
@@ -38,7 +38,7 @@ func (r *Raft) Receive(now event.Time, p event.Packet) []Output {
 }
 
 // misplaced says why a message is not for this machine, or its sender has no say here.
-func (r *Raft) misplaced(p *event.Packet, in Input) (code event.Code, why string) {
+func (r *Raft) misplaced(p *event.Packet, in Input) (code event.Code, reason string) {
 	switch {
 	case p.Cluster != r.cfg.Cluster:
 		return event.CodeInconsistentClusterID, "of another cluster"
@@ -55,9 +55,9 @@ func (r *Raft) misplaced(p *event.Packet, in Input) (code event.Code, why string
 // their epoch by asking for votes in a larger one. Anybody may fetch, and is answered by whoever it asked.
 func (r *Raft) admits(in Input, from event.VoterID) bool {
 	switch in {
-	case OnFetch, OnFetchSnapshot, OnFetchAnswer, OnSnapshotAnswer:
+	case OnFetch, OnFetchSnapshot, OnFetchResponse, OnSnapshotResponse:
 		return true
-	case OnVoteAnswer, OnPreVoteAnswer, OnQuorumEpochAnswer:
+	case OnVoteResponse, OnPreVoteResponse, OnQuorumEpochResponse:
 		return false // it was a voter when it was asked
 	case OnVote:
 		return !from.Nobody() && r.role != Leader && !r.heard

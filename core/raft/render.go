@@ -30,9 +30,9 @@ func (o Output) String() string {
 	case RoleChanged:
 		return fmt.Sprintf("%s%s", o.Role, event.Leader{Node: o.Leader, Epoch: o.Epoch})
 	case Refused:
-		return fmt.Sprintf("refused %s: %s", o.Packet, o.Why)
+		return fmt.Sprintf("refused %s: %s", o.Packet, o.Reason)
 	}
-	return "halt: " + o.Why
+	return "halt: " + o.Reason
 }
 
 // nodes names voters by their nodes.

@@ -11,11 +11,11 @@ const (
 	OnEndQuorumEpoch
 	OnFetch
 	OnFetchSnapshot
-	OnVoteAnswer
-	OnPreVoteAnswer
-	OnQuorumEpochAnswer
-	OnFetchAnswer
-	OnSnapshotAnswer
+	OnVoteResponse
+	OnPreVoteResponse
+	OnQuorumEpochResponse
+	OnFetchResponse
+	OnSnapshotResponse
 	OnElectionTimeout // no leader came forth
 	OnFetchTimeout    // the leader did not answer; at a leader: no majority answered
 	OnRetry           // it is time to ask again
@@ -104,19 +104,19 @@ func (a action) words() (word, sentence string) {
 func rules() [inputs][roles]action {
 	return [...][roles]action{
 		// Unattached, Voted, Prospective, Candidate, Leader, Follower, Resigned, Observer
-		OnVote:              {vote, vote, vote, refuseVoted, refuseVoted, refuseLed, refuseVoted, lend},
-		OnPreVote:           {weigh, weigh, weigh, weigh, refuseLeads, trust, weigh, lend},
-		OnBeginQuorumEpoch:  {follow, follow, follow, follow, refuseRival, renew, refuseRival, follow},
-		OnEndQuorumEpoch:    {succeed, succeed, late, late, refuseRival, succeed, refuseRival, succeed},
-		OnFetch:             {refuseFetch, refuseFetch, refuseFetch, refuseFetch, serve, refuseFetch, refuseFetch, refuseFetch},
-		OnFetchSnapshot:     {refuseFetch, refuseFetch, refuseFetch, refuseFetch, ship, refuseFetch, refuseFetch, refuseFetch},
-		OnVoteAnswer:        {late, late, late, count, late, late, late, late},
-		OnPreVoteAnswer:     {late, late, count, late, late, late, late, late},
-		OnQuorumEpochAnswer: {done, done, done, done, hear, done, done, done},
-		OnFetchAnswer:       {late, late, late, late, late, take, late, take},
-		OnSnapshotAnswer:    {late, late, late, late, late, store, late, store},
-		OnElectionTimeout:   {stand, stand, stand, stand, unarmed, unarmed, stand, unarmed},
-		OnFetchTimeout:      {unarmed, unarmed, unarmed, unarmed, resign, miss, unarmed, forget},
-		OnRetry:             {unarmed, unarmed, canvass, canvass, announce, fetch, unarmed, fetch},
+		OnVote:                {vote, vote, vote, refuseVoted, refuseVoted, refuseLed, refuseVoted, lend},
+		OnPreVote:             {weigh, weigh, weigh, weigh, refuseLeads, trust, weigh, lend},
+		OnBeginQuorumEpoch:    {follow, follow, follow, follow, refuseRival, renew, refuseRival, follow},
+		OnEndQuorumEpoch:      {succeed, succeed, late, late, refuseRival, succeed, refuseRival, succeed},
+		OnFetch:               {refuseFetch, refuseFetch, refuseFetch, refuseFetch, serve, refuseFetch, refuseFetch, refuseFetch},
+		OnFetchSnapshot:       {refuseFetch, refuseFetch, refuseFetch, refuseFetch, ship, refuseFetch, refuseFetch, refuseFetch},
+		OnVoteResponse:        {late, late, late, count, late, late, late, late},
+		OnPreVoteResponse:     {late, late, count, late, late, late, late, late},
+		OnQuorumEpochResponse: {done, done, done, done, hear, done, done, done},
+		OnFetchResponse:       {late, late, late, late, late, take, late, take},
+		OnSnapshotResponse:    {late, late, late, late, late, store, late, store},
+		OnElectionTimeout:     {stand, stand, stand, stand, unarmed, unarmed, stand, unarmed},
+		OnFetchTimeout:        {unarmed, unarmed, unarmed, unarmed, resign, miss, unarmed, forget},
+		OnRetry:               {unarmed, unarmed, canvass, canvass, announce, fetch, unarmed, fetch},
 	}
 }

@@ -22,7 +22,7 @@ func inRole(role Role) *Raft {
 	b.disk = b.recs
 	cfg := Config{
 		Cluster: event.UUID{0xc}, Self: id(1), Voters: []event.VoterID{id(1), id(2), id(3)},
-		ElectionTimeout: electionTimeout, FetchTimeout: fetchTimeout, Retry: retryTimeout, Dice: rand.New(1),
+		ElectionTimeout: electionTimeout, FetchTimeout: fetchTimeout, Retry: retryTimeout, Rand: rand.New(1),
 	}
 	hard, leader := HardState{Epoch: 5}, event.NoNode
 	switch role {
@@ -58,17 +58,17 @@ func inRole(role Role) *Raft {
 func sample(r *Raft, in Input) event.QuorumMessage {
 	last, end, piece := r.log.LastEpoch(), r.log.End(), event.SnapshotID{End: 9, Epoch: 4}
 	return [...]event.QuorumMessage{
-		OnVote:              event.Vote{ReplicaEpoch: 5, LastOffsetEpoch: last, LastOffset: end},
-		OnPreVote:           event.Vote{ReplicaEpoch: 5, LastOffsetEpoch: last, LastOffset: end, PreVote: true},
-		OnBeginQuorumEpoch:  event.BeginQuorumEpoch{LeaderEpoch: 5},
-		OnEndQuorumEpoch:    event.EndQuorumEpoch{LeaderEpoch: 5},
-		OnFetch:             event.QuorumFetch{CurrentLeaderEpoch: 5, FetchOffset: end, LastFetchedEpoch: last},
-		OnFetchSnapshot:     event.FetchSnapshot{CurrentLeaderEpoch: 5, Snapshot: piece},
-		OnVoteAnswer:        event.VoteReply{ReplicaEpoch: 5, VoteGranted: true, Leader: event.Leader{Node: event.NoNode, Epoch: 5}},
-		OnPreVoteAnswer:     event.VoteReply{ReplicaEpoch: 5, PreVote: true, VoteGranted: true, Leader: event.Leader{Node: event.NoNode, Epoch: 5}},
-		OnQuorumEpochAnswer: event.QuorumEpochReply{AskedEpoch: 5, Leader: event.Leader{Node: event.NoNode, Epoch: 5}},
-		OnFetchAnswer:       event.QuorumFetchReply{AskedEpoch: 5, FetchOffset: end, LastFetchedEpoch: last, Leader: event.Leader{Node: event.NoNode, Epoch: 5}},
-		OnSnapshotAnswer:    event.FetchSnapshotReply{AskedEpoch: 5, Snapshot: piece, Size: 2, Bytes: []byte{1}, Leader: event.Leader{Node: event.NoNode, Epoch: 5}},
+		OnVote:                event.Vote{ReplicaEpoch: 5, LastOffsetEpoch: last, LastOffset: end},
+		OnPreVote:             event.Vote{ReplicaEpoch: 5, LastOffsetEpoch: last, LastOffset: end, PreVote: true},
+		OnBeginQuorumEpoch:    event.BeginQuorumEpoch{LeaderEpoch: 5},
+		OnEndQuorumEpoch:      event.EndQuorumEpoch{LeaderEpoch: 5},
+		OnFetch:               event.QuorumFetch{CurrentLeaderEpoch: 5, FetchOffset: end, LastFetchedEpoch: last},
+		OnFetchSnapshot:       event.FetchSnapshot{CurrentLeaderEpoch: 5, Snapshot: piece},
+		OnVoteResponse:        event.VoteReply{ReplicaEpoch: 5, VoteGranted: true, Leader: event.Leader{Node: event.NoNode, Epoch: 5}},
+		OnPreVoteResponse:     event.VoteReply{ReplicaEpoch: 5, PreVote: true, VoteGranted: true, Leader: event.Leader{Node: event.NoNode, Epoch: 5}},
+		OnQuorumEpochResponse: event.QuorumEpochReply{AskedEpoch: 5, Leader: event.Leader{Node: event.NoNode, Epoch: 5}},
+		OnFetchResponse:       event.QuorumFetchReply{AskedEpoch: 5, FetchOffset: end, LastFetchedEpoch: last, Leader: event.Leader{Node: event.NoNode, Epoch: 5}},
+		OnSnapshotResponse:    event.FetchSnapshotReply{AskedEpoch: 5, Snapshot: piece, Size: 2, Bytes: []byte{1}, Leader: event.Leader{Node: event.NoNode, Epoch: 5}},
 	}[in]
 }
 

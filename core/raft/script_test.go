@@ -98,9 +98,9 @@ func (w *world) command(t *testing.T, verb string, words []string) {
 		if verb == "remove" {
 			change, id = nodes[0].raft.RemoveVoter, nodes[0].raft.voter(id.Node).id
 		}
-		orders, code, why := change(w.now, id)
-		if why != "" {
-			w.log("%s answers %d: %s", words[0], code, why)
+		orders, code, reason := change(w.now, id)
+		if reason != "" {
+			w.log("%s answers %d: %s", words[0], code, reason)
 		}
 		w.obey(nodes[0], orders, nil)
 	case "compact":

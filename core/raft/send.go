@@ -10,18 +10,18 @@ func (r *Raft) send(to event.VoterID, m event.QuorumMessage) {
 // reply orders the answer to a question.
 func (r *Raft) reply(p *event.Packet, m event.QuorumMessage) {
 	r.put(Output{Kind: Send, Packet: event.Packet{
-		Cluster: r.cfg.Cluster, From: r.cfg.Self, To: p.From, Ticket: p.Ticket, Message: m,
+		Cluster: r.cfg.Cluster, From: r.cfg.Self, To: p.From, RequestID: p.RequestID, Message: m,
 	}})
 }
 
 // note tells people why a message came to nothing.
-func (r *Raft) note(p *event.Packet, why string) {
-	r.put(Output{Kind: Refused, Packet: *p, Why: why})
+func (r *Raft) note(p *event.Packet, reason string) {
+	r.put(Output{Kind: Refused, Packet: *p, Reason: reason})
 }
 
 // refuse answers a question with no, the epoch that this machine is in, and its leader. An answer is dropped.
-func (r *Raft) refuse(p *event.Packet, code event.Code, why string) {
-	r.note(p, why)
+func (r *Raft) refuse(p *event.Packet, code event.Code, reason string) {
+	r.note(p, reason)
 	switch m := p.Message.(type) {
 	case event.Vote:
 		r.reply(p, event.VoteReply{ErrorCode: code, ReplicaEpoch: m.ReplicaEpoch, PreVote: m.PreVote, Leader: r.knows()})

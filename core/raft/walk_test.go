@@ -133,9 +133,9 @@ func (w *world) change(n, whom *node) {
 	if !w.elects(voters^setOf([]event.VoterID{id}), nil) {
 		return
 	}
-	orders, code, why := change(w.now, id)
-	if why != "" {
-		w.log("%d answers %d: %s", n.id.Node, code, why)
+	orders, code, reason := change(w.now, id)
+	if reason != "" {
+		w.log("%d answers %d: %s", n.id.Node, code, reason)
 	}
 	w.obey(n, orders, nil)
 }

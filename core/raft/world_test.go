@@ -217,7 +217,7 @@ func (w *world) config(n *node) Config {
 	return Config{
 		Cluster: event.UUID{0xc}, Self: n.id, Voters: w.founders.voters(), Others: others,
 		ElectionTimeout: electionTimeout, FetchTimeout: fetchTimeout, Retry: retryTimeout, SnapshotPiece: 2,
-		Dice: rand.New(uint64(n.id.Node)<<32 | uint64(n.lives)),
+		Rand: rand.New(uint64(n.id.Node)<<32 | uint64(n.lives)),
 	}
 }
 
@@ -377,7 +377,7 @@ func (w *world) obey(n *node, orders []Output, recs []rec) {
 		case HighWatermark:
 			w.commit(n, o.Offset)
 		case Halt:
-			w.breaks("node %d halted: %s", n.id.Node, o.Why)
+			w.breaks("node %d halted: %s", n.id.Node, o.Reason)
 		}
 	}
 	if moved {

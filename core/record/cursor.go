@@ -4,13 +4,13 @@ import "encoding/binary"
 
 // cursor takes fields off the front of one record. The first complaint stays; after it every field is zero.
 type cursor struct {
-	p   []byte
-	why string
+	p      []byte
+	reason string
 }
 
 func (c *cursor) fail(field, what string) {
-	if c.why == "" {
-		c.why = field + " " + what
+	if c.reason == "" {
+		c.reason = field + " " + what
 	}
 	c.p = nil
 }
@@ -49,7 +49,7 @@ func (c *cursor) varlong(field string) int64 {
 func (c *cursor) varint(field string) int {
 	before := len(c.p)
 	v := c.varlong(field)
-	if c.why == "" && (before-len(c.p) > binary.MaxVarintLen32 || v != int64(int32(v))) {
+	if c.reason == "" && (before-len(c.p) > binary.MaxVarintLen32 || v != int64(int32(v))) {
 		c.fail(field, "is longer than a varint can be")
 		return 0
 	}
@@ -59,10 +59,10 @@ func (c *cursor) varint(field string) int {
 // bytes takes a length and so many bytes, as a view.
 func (c *cursor) bytes(field string) []byte {
 	n := c.varint(field)
-	if c.why == "" && (n < 0 || n > len(c.p)) {
+	if c.reason == "" && (n < 0 || n > len(c.p)) {
 		c.fail(field, "runs past the record")
 	}
-	if c.why != "" {
+	if c.reason != "" {
 		return nil
 	}
 	p := c.p[:n:n]
@@ -82,10 +82,10 @@ func (c *cursor) nullable(field string) []byte {
 // count takes how many headers follow: each has at least two bytes.
 func (c *cursor) count(field string) int {
 	n := c.varint(field)
-	if c.why == "" && (n < 0 || n > len(c.p)/2) {
+	if c.reason == "" && (n < 0 || n > len(c.p)/2) {
 		c.fail(field, "runs past the record")
 	}
-	if c.why != "" {
+	if c.reason != "" {
 		return 0
 	}
 	return n

@@ -183,9 +183,9 @@ func TestValidate(t *testing.T) {
 		{"no producer epoch", idempotent(func(w *Builder) { w.ProducerEpoch = -1 }), event.CodeInvalidRecord},
 		{"no sequence", idempotent(func(w *Builder) { w.BaseSequence = -1 }), event.CodeInvalidRecord},
 	} {
-		code, why := Validate(c.in)
-		if code != c.want || (why == "") != (code == event.CodeNone) {
-			t.Errorf("%s: %d %q, want %d", c.name, code, why, c.want)
+		code, reason := Validate(c.in)
+		if code != c.want || (reason == "") != (code == event.CodeNone) {
+			t.Errorf("%s: %d %q, want %d", c.name, code, reason, c.want)
 		}
 	}
 }
@@ -233,8 +233,8 @@ func TestBatches_RapidStream(t *testing.T) {
 			if err != nil || len(b) != size || Verify(b) != nil {
 				t.Fatalf("batch %d: %d bytes, want %d: %v", i, len(b), size, err)
 			}
-			if code, why := Validate(b); code != event.CodeNone {
-				t.Fatalf("batch %d: %d %s", i, code, why)
+			if code, reason := Validate(b); code != event.CodeNone {
+				t.Fatalf("batch %d: %d %s", i, code, reason)
 			}
 			stream = rest
 		}

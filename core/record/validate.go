@@ -25,11 +25,11 @@ func Validate(b Batch) (event.Code, string) {
 	case b.CRC() != b.ComputeCRC():
 		return event.CodeCorruptMessage, "the checksum does not match"
 	}
-	if code, why := b.validateAttributes(); code != event.CodeNone {
-		return code, why
+	if code, reason := b.validateAttributes(); code != event.CodeNone {
+		return code, reason
 	}
-	if code, why := b.validateCount(); code != event.CodeNone {
-		return code, why
+	if code, reason := b.validateCount(); code != event.CodeNone {
+		return code, reason
 	}
 	return b.validateProducer()
 }

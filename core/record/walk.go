@@ -39,12 +39,12 @@ func (r *Record) Headers() iter.Seq2[[]byte, []byte] {
 
 // MalformedError says which record of a batch is malformed, and how.
 type MalformedError struct {
-	Index int32
-	Why   string
+	Index  int32
+	Reason string
 }
 
 // Error implements error.
-func (e *MalformedError) Error() string { return fmt.Sprintf("record %d: %s", e.Index, e.Why) }
+func (e *MalformedError) Error() string { return fmt.Sprintf("record %d: %s", e.Index, e.Reason) }
 
 // Walk yields the count records that lie in records, which must not be compressed and must hold nothing else: every
 // length exact, offset deltas 0, 1, 2 and so on. A malformed record ends it with a *MalformedError, an error of f with
@@ -54,10 +54,10 @@ func Walk(records []byte, count int32, f func(*Record) error) error {
 	var rec Record
 	rest := records
 	for i := range count {
-		var why string
-		rest, why = rec.take(rest, i)
-		if why != "" {
-			return &MalformedError{Index: i, Why: why}
+		var reason string
+		rest, reason = rec.take(rest, i)
+		if reason != "" {
+			return &MalformedError{Index: i, Reason: reason}
 		}
 		if f == nil {
 			continue
@@ -67,38 +67,38 @@ func Walk(records []byte, count int32, f func(*Record) error) error {
 		}
 	}
 	if len(rest) > 0 {
-		return &MalformedError{Index: count, Why: "bytes follow the last record"}
+		return &MalformedError{Index: count, Reason: "bytes follow the last record"}
 	}
 	return nil
 }
 
 // take reads the record that must have index from the front of p, and returns the rest or what is wrong.
-func (r *Record) take(p []byte, index int32) (rest []byte, why string) {
+func (r *Record) take(p []byte, index int32) (rest []byte, reason string) {
 	c := cursor{p: p}
 	length := c.varint("length")
-	if c.why == "" && (length < 0 || length > len(c.p)) {
+	if c.reason == "" && (length < 0 || length > len(c.p)) {
 		c.fail("length", "runs past the batch")
 	}
-	if c.why != "" {
-		return nil, c.why
+	if c.reason != "" {
+		return nil, c.reason
 	}
 	rest = c.p[length:]
 	c.p = c.p[:length:length]
 
 	*r = Record{Index: index, Attributes: c.int8("attributes"), TimestampDelta: c.varlong("timestamp delta")}
-	if delta := c.varint("offset delta"); c.why == "" && delta != int(index) {
+	if delta := c.varint("offset delta"); c.reason == "" && delta != int(index) {
 		c.fail("offset delta", "out of order")
 	}
 	r.Key = c.nullable("key")
 	r.Value = c.nullable("value")
 	r.HeaderCount = c.count("header count")
 	r.headers = c.p
-	for i := 0; i < r.HeaderCount && c.why == ""; i++ {
+	for i := 0; i < r.HeaderCount && c.reason == ""; i++ {
 		c.bytes("header key")
 		c.nullable("header value")
 	}
-	if c.why == "" && len(c.p) > 0 {
+	if c.reason == "" && len(c.p) > 0 {
 		c.fail("record", "longer than its fields")
 	}
-	return rest, c.why
+	return rest, c.reason
 }

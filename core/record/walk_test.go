@@ -95,11 +95,11 @@ func TestWalk_Refuses(t *testing.T) {
 		t.Fatalf("the smallest record, %d bytes: %v", len(good), err)
 	}
 	for _, c := range []struct {
-		name  string
-		in    []byte
-		count int32
-		index int32
-		why   string
+		name   string
+		in     []byte
+		count  int32
+		index  int32
+		reason string
 	}{
 		{"no record", nil, 1, 0, "length is cut off"},
 		{"length cut off", []byte{0x80}, 1, 0, "length is cut off"},
@@ -129,11 +129,11 @@ func TestWalk_Refuses(t *testing.T) {
 	} {
 		err := Walk(c.in, c.count, nil)
 		var bad *MalformedError
-		if !errors.As(err, &bad) || bad.Index != c.index || bad.Why != c.why {
-			t.Errorf("%s: %v, want record %d: %s", c.name, err, c.index, c.why)
+		if !errors.As(err, &bad) || bad.Index != c.index || bad.Reason != c.reason {
+			t.Errorf("%s: %v, want record %d: %s", c.name, err, c.index, c.reason)
 			continue
 		}
-		if !strings.Contains(err.Error(), c.why) {
+		if !strings.Contains(err.Error(), c.reason) {
 			t.Errorf("%s: %v", c.name, err)
 		}
 	}

@@ -38,7 +38,7 @@ func newCluster(minISR int) *cluster {
 	c := &cluster{
 		world: &world{now: event.Second, floors: map[event.NodeID]int64{}},
 		set:   settings,
-		con:   controller.New(controller.Config{Settings: settings, Dice: rand.New(1), MaxBytes: 64 << 10, MaxPartitions: 1, MaxTopics: 1}),
+		con:   controller.New(controller.Config{Settings: settings, Rand: rand.New(1), MaxBytes: 64 << 10, MaxPartitions: 1, MaxTopics: 1}),
 		im:    metadata.New(event.UUID{1}), heard: make([]int, 4), homes: make([]event.UUID, 4),
 	}
 	c.decide = c.onProposal
@@ -87,7 +87,7 @@ func (c *cluster) start(id event.NodeID) {
 	}
 	records, reply := c.con.Register(c.im, r)
 	if reply.Code != event.CodeNone {
-		panic(reply.Why)
+		panic(reply.Reason)
 	}
 	for _, r := range records {
 		if c.commit(r); len(c.told) > 0 && c.im.Broker(id).Epoch == reply.Epoch && c.im.Offset() == reply.Epoch {
@@ -164,7 +164,7 @@ func (c *cluster) onProposal(p packet) string {
 		return fmt.Sprintf("code %d", reply.Code)
 	}
 	c.oneByOne(records)
-	c.packets = append(c.packets, packet{to: p.from, verdict: &ProposalAnswer{
+	c.packets = append(c.packets, packet{to: p.from, verdict: &ProposalResponse{
 		LeaderEpoch: p.proposal.LeaderEpoch, PartitionEpoch: p.proposal.PartitionEpoch, Code: reply.Codes[0],
 	}})
 	return fmt.Sprintf("%v code %d", p.proposal.ISR, reply.Codes[0])

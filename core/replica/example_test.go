@@ -91,7 +91,7 @@ func (p *partition) write(leader *broker, value string) {
 }
 
 // fetch has a follower ask the leader for what it lacks. What it has flushed goes with the question. It returns why the follower gave up, if it did.
-func (p *partition) fetch(b *broker) (why string) {
+func (p *partition) fetch(b *broker) (reason string) {
 	question, follows := b.NextFetch()
 	if !follows {
 		return ""
@@ -109,7 +109,7 @@ func (p *partition) fetch(b *broker) (why string) {
 		batch.Add(0, nil, []byte(e.value))
 		batches = append(batches, batch.Build())
 	}
-	switch order := b.OnFetchAnswer(0, answer, batches); order.Action {
+	switch order := b.OnFetchResponse(0, answer, batches); order.Action {
 	case replica.Append:
 		b.log = append(b.log, news...)
 		b.Learn(order.HighWatermark)
@@ -117,7 +117,7 @@ func (p *partition) fetch(b *broker) (why string) {
 		b.log = b.log[:order.To]
 		b.flushed = min(b.flushed, order.To)
 	case replica.Stop:
-		return order.Why
+		return order.Reason
 	}
 	return ""
 }

@@ -18,25 +18,25 @@ func TestMutants_AreFoundByFailover(t *testing.T) {
 		mutant.ReplicaCutToWatermark, mutant.ReplicaCutTooFar,
 	} {
 		mutant.Enable(bug)
-		var why any
+		var reason any
 		seed := 0
-		for ; seed < 5000 && why == nil; seed++ {
-			why = broken(seed)
+		for ; seed < 5000 && reason == nil; seed++ {
+			reason = broken(seed)
 		}
-		if why == nil {
+		if reason == nil {
 			t.Errorf("%v: not found", bug)
 			continue
 		}
-		t.Logf("%v: seed %d: %v", bug, seed-1, why)
+		t.Logf("%v: seed %d: %v", bug, seed-1, reason)
 	}
 }
 
 // broken says how the run of a seed breaks the law, if it does.
-func broken(seed int) (why any) {
+func broken(seed int) (reason any) {
 	rapid.Custom(func(t *rapid.T) bool {
-		defer func() { why = recover() }()
+		defer func() { reason = recover() }()
 		failover(t)
 		return true
 	}).Example(seed)
-	return why
+	return reason
 }

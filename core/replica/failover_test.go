@@ -22,8 +22,8 @@ func failover(t *rapid.T) {
 		},
 		"flush": func(t *rapid.T) { anyone(t).flush() },
 		"fetch": func(t *rapid.T) {
-			if why := p.fetch(anyone(t)); why != "" {
-				t.Fatal(why)
+			if reason := p.fetch(anyone(t)); reason != "" {
+				t.Fatal(reason)
 			}
 		},
 		"elect": func(t *rapid.T) { p.elect(anyone(t)) },

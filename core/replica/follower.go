@@ -31,7 +31,7 @@ type Order struct {
 	To            int64 // Truncate, Reset
 	HighWatermark int64 // Append: the leader's, for Learn
 	// Why is for people. With Reset it says that records are dropped which were known to be committed; "" where that is not so.
-	Why string
+	Reason string
 }
 
 // NextFetch is what this follower tells its leader with the next fetch. ok is false while there is nobody to ask.
@@ -55,18 +55,18 @@ func (r *Replica) lastFetched() int32 {
 
 // OnFetchAnswer decides what an answer means. batches are whole, their checksums verified. An answer is about the log as it was
 // when it was asked for: one to another log, be it as long as this one, is late. It could cut off what was flushed since.
-func (r *Replica) OnFetchAnswer(now event.Time, ans FetchAnswer, batches []record.Batch) Order {
+func (r *Replica) OnFetchResponse(now event.Time, ans FetchResponse, batches []record.Batch) Order {
 	if r.role != Follower || r.distrusted || ans.LeaderEpoch != r.a.LeaderEpoch ||
-		(ans.Offset != r.log.End() || ans.LastEpoch != r.lastFetched() && !mutant.Enabled(mutant.ReplicaLateAnswer)) &&
+		(ans.Offset != r.log.End() || ans.LastEpoch != r.lastFetched() && !mutant.Enabled(mutant.ReplicaLateResponse)) &&
 			!mutant.Enabled(mutant.ReplicaAppendsGap) {
-		return Order{Why: "late"}
+		return Order{Reason: "late"}
 	}
 	switch {
 	case r.leaderBroker < 0:
 		r.leaderBroker = ans.LeaderBrokerEpoch
 	case r.leaderBroker != ans.LeaderBrokerEpoch && !mutant.Enabled(mutant.VariantRestartUnseen):
 		r.distrusted = true
-		return Order{Why: fmt.Sprintf("leader of epoch %d restarted inside it: broker epoch %d, now %d",
+		return Order{Reason: fmt.Sprintf("leader of epoch %d restarted inside it: broker epoch %d, now %d",
 			r.a.LeaderEpoch, r.leaderBroker, ans.LeaderBrokerEpoch)}
 	}
 	if mutant.Enabled(mutant.ReplicaDivergingTells) {
@@ -76,7 +76,7 @@ func (r *Replica) OnFetchAnswer(now event.Time, ans FetchAnswer, batches []recor
 	case ans.Code == event.CodeOffsetOutOfRange && (ans.LogStart >= r.log.End() || r.forsaken()):
 		return Order{Action: Reset, To: ans.LogStart}
 	case ans.Code != event.CodeNone:
-		return Order{Why: "refused"}
+		return Order{Reason: "refused"}
 	case ans.Diverging:
 		return r.diverge(now, ans)
 	}
@@ -85,7 +85,7 @@ func (r *Replica) OnFetchAnswer(now event.Time, ans FetchAnswer, batches []recor
 	for _, b := range batches {
 		gap := b.BaseOffset() != next && !mutant.Enabled(mutant.ReplicaAppendsGap)
 		if gap || b.LeaderEpoch() < epoch || b.LeaderEpoch() > r.a.LeaderEpoch {
-			return Order{Why: fmt.Sprintf("batch at %d of epoch %d does not follow the log end %d of epoch %d",
+			return Order{Reason: fmt.Sprintf("batch at %d of epoch %d does not follow the log end %d of epoch %d",
 				b.BaseOffset(), b.LeaderEpoch(), next, epoch)}
 		}
 		next, epoch = b.NextOffset(), b.LeaderEpoch()
@@ -97,7 +97,7 @@ func (r *Replica) OnFetchAnswer(now event.Time, ans FetchAnswer, batches []recor
 // this log knows the leader's epoch, the shorter of the two ends; where it does not, its own end of the next lower one,
 // and the next fetch compares again. Where they share no epoch at all, only what is known to be committed can stay.
 // Each cut keeps everything that the logs share.
-func (r *Replica) diverge(now event.Time, ans FetchAnswer) Order {
+func (r *Replica) diverge(now event.Time, ans FetchResponse) Order {
 	epoch, to := r.log.EndOffsetFor(ans.DivergingEpoch)
 	switch {
 	case mutant.Enabled(mutant.ReplicaCutToWatermark):
@@ -120,11 +120,11 @@ func (r *Replica) diverge(now event.Time, ans FetchAnswer) Order {
 	logs := fmt.Sprintf("high watermark %d: this log is [%d, %d) with last epoch %d, the leader %d of epoch %d has epoch %d end at %d",
 		r.hw, r.log.Start(), r.log.End(), r.log.LastEpoch(), r.a.Leader, r.a.LeaderEpoch, ans.DivergingEpoch, ans.DivergingEnd)
 	if r.forsaken() {
-		return Order{Action: Reset, To: ans.LogStart, Why: logs}
+		return Order{Action: Reset, To: ans.LogStart, Reason: logs}
 	}
 	r.fatal = true
 	r.become(now, Offline, "refusing to cut the log below its "+logs)
-	return Order{Action: Stop, Why: r.why}
+	return Order{Action: Stop, Reason: r.reason}
 }
 
 // forsaken reports whether an operator has given up records that may be here, known to be committed (REPL8). Then the leader's log counts, whatever it

@@ -8,7 +8,7 @@ import (
 )
 
 // ProposalAnswer is the controller's verdict over the proposal that was based on LeaderEpoch and PartitionEpoch.
-type ProposalAnswer struct {
+type ProposalResponse struct {
 	LeaderEpoch    int32
 	PartitionEpoch int32
 	Code           event.Code
@@ -115,8 +115,8 @@ func (r *Replica) Proposal() (event.ISRProposal, bool) {
 // partition epoch, and the maximal set holds until that arrives. A refusal that the leader acted upon could be overtaken by a copy of the
 // proposal that is accepted later. A member that was refused is not proposed again for a while. A leader that has yielded its place leads no more: the
 // disk that it yielded for may keep it from the metadata that says so.
-func (r *Replica) OnProposalAnswer(now event.Time, ans ProposalAnswer) {
-	if mutant.Enabled(mutant.ReplicaAnswerSettles) && r.change.inFlight && ans.Code == event.CodeNone &&
+func (r *Replica) OnProposalResponse(now event.Time, ans ProposalResponse) {
+	if mutant.Enabled(mutant.ReplicaResponseSettles) && r.change.inFlight && ans.Code == event.CodeNone &&
 		ans.LeaderEpoch == r.a.LeaderEpoch && ans.PartitionEpoch == r.a.PartitionEpoch {
 		a := r.a
 		a.ISR = slices.DeleteFunc(r.ordered(), func(n event.NodeID) bool { return !r.change.has(n) })

@@ -16,9 +16,9 @@ type FetchState struct {
 }
 
 // FetchAnswer is the leader's answer to one FetchState, and who gives it.
-type FetchAnswer struct {
+type FetchResponse struct {
 	LeaderBrokerEpoch int64
-	event.ReplicaAnswer
+	event.ReplicaResponse
 }
 
 // peer is what a leader knows of another replica in its epoch.
@@ -34,8 +34,8 @@ type peer struct {
 
 // OnFollowerFetch applies the progress that a follower reports and answers it. The caller adds the batches from Offset
 // on where Code is CodeNone and Diverging is false; they may go out before this leader has flushed them.
-func (r *Replica) OnFollowerFetch(f FetchState) FetchAnswer {
-	ans := FetchAnswer{LeaderBrokerEpoch: r.brokerEpoch, ReplicaAnswer: event.ReplicaAnswer{
+func (r *Replica) OnFollowerFetch(f FetchState) FetchResponse {
+	ans := FetchResponse{LeaderBrokerEpoch: r.brokerEpoch, ReplicaResponse: event.ReplicaResponse{
 		TP: f.TP, LeaderEpoch: r.a.LeaderEpoch, Offset: f.Offset, LastEpoch: f.LastEpoch, LogStart: r.log.Start(), HighWatermark: r.hw,
 	}}
 	p := r.peer(f.Node)
@@ -87,7 +87,7 @@ func (r *Replica) OnFollowerFetch(f FetchState) FetchAnswer {
 func (r *Replica) progress(p *peer, f FetchState) {
 	switch {
 	case f.BrokerEpoch <= p.brokerEpoch:
-	case mutant.Enabled(mutant.ReplicaOldLife):
+	case mutant.Enabled(mutant.ReplicaOldIncarnation):
 		p.brokerEpoch = f.BrokerEpoch
 	default:
 		*p = peer{node: p.node, brokerEpoch: f.BrokerEpoch}

@@ -13,10 +13,10 @@ import (
 )
 
 // try runs the walk of a seed and reports how it failed: by a law of the tests, or of the code.
-func try(seed uint64) (why string) {
+func try(seed uint64) (reason string) {
 	defer func() {
 		if v, ok := recover().(invariant.Violation); ok {
-			why = v.Text
+			reason = v.Text
 		}
 	}()
 	dice := rand.New(seed)
@@ -29,7 +29,7 @@ func try(seed uint64) (why string) {
 // needOrder are bugs that only show when messages come in an order that chance seldom takes: for each there is a script.
 var needOrder = map[mutant.ID]string{
 	mutant.ReplicaOldReports:     "leader_comes_back",
-	mutant.ReplicaLateAnswer:     "answer_to_another_log",
+	mutant.ReplicaLateResponse:   "answer_to_another_log",
 	mutant.ReplicaRefusalSettles: "refused_and_up_again",
 }
 
@@ -40,15 +40,15 @@ func TestMutants_AreFoundByWalks(t *testing.T) {
 			continue
 		}
 		mutant.Enable(c)
-		why, seed := "", uint64(0)
-		for ; seed < 40_000 && why == ""; seed++ {
-			why = try(seed)
+		reason, seed := "", uint64(0)
+		for ; seed < 40_000 && reason == ""; seed++ {
+			reason = try(seed)
 		}
-		if why == "" {
+		if reason == "" {
 			t.Errorf("%v: not found in %d walks", c, seed)
 			continue
 		}
-		t.Logf("%v: seed %d: %.150s", c, seed-1, why)
+		t.Logf("%v: seed %d: %.150s", c, seed-1, reason)
 	}
 }
 
@@ -74,8 +74,8 @@ func TestMutants_VariantsBreakNothing(t *testing.T) {
 	for _, v := range []mutant.ID{mutant.VariantLastLeads, mutant.VariantJoinsLate, mutant.VariantRestartUnseen} {
 		mutant.Enable(v)
 		for seed := range uint64(2_000) {
-			if why := try(seed); why != "" {
-				t.Fatalf("%v: seed %d: %s", v, seed, why)
+			if reason := try(seed); reason != "" {
+				t.Fatalf("%v: seed %d: %s", v, seed, reason)
 			}
 		}
 	}

@@ -56,11 +56,11 @@ type Replica struct {
 	log         Log
 	brokerEpoch int64 // of this incarnation's registration
 
-	role  Role
-	since event.Time // of the last transition
-	why   string     // its reason, for people
-	fatal bool       // stopped by R-7: offline for the rest of this incarnation
-	unfit bool       // it should not lead
+	role   Role
+	since  event.Time // of the last transition
+	reason string     // its reason, for people
+	fatal  bool       // stopped by R-7: offline for the rest of this incarnation
+	unfit  bool       // it should not lead
 	// offeredAt is when this replica, the last one in sync and unfit, has offered the partition to who is eligible.
 	offeredAt event.Time
 	a         event.Assignment
@@ -85,7 +85,7 @@ func New(cfg Config, l Log, hw int64) *Replica {
 		cfg:          cfg,
 		log:          l,
 		a:            event.Assignment{Leader: -1, LeaderEpoch: -1, PartitionEpoch: -1},
-		why:          "not assigned",
+		reason:       "not assigned",
 		hw:           min(max(hw, l.Start()), l.End()),
 		leaderBroker: -1,
 	}
@@ -95,7 +95,7 @@ func New(cfg Config, l Log, hw int64) *Replica {
 func (r *Replica) Role() Role { return r.role }
 
 // Why is the reason of the last transition.
-func (r *Replica) Why() string { return r.why }
+func (r *Replica) Reason() string { return r.reason }
 
 // Assignment is the committed assignment that the replica acts on. Not to be changed.
 func (r *Replica) Assignment() *event.Assignment { return &r.a }

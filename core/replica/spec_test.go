@@ -49,8 +49,8 @@ func reported(n event.NodeID, s event.ReplicaState) FetchState {
 }
 
 // answered is an answer of a leader with that registration.
-func answered(by int64, a event.ReplicaAnswer) FetchAnswer {
-	return FetchAnswer{LeaderBrokerEpoch: by, ReplicaAnswer: a}
+func answered(by int64, a event.ReplicaResponse) FetchResponse {
+	return FetchResponse{LeaderBrokerEpoch: by, ReplicaResponse: a}
 }
 
 // grow appends n records as the leader and flushes them.
@@ -144,7 +144,7 @@ func TestReplica_DivergingFetchIsNoProgress(t *testing.T) {
 	}
 	f, _ := lone(0, 0, 1, 1)
 	f.Assign(0, under(2, 2, 1), 7)
-	o := f.OnFetchAnswer(0, answered(9, event.ReplicaAnswer{
+	o := f.OnFetchResponse(0, answered(9, event.ReplicaResponse{
 		LeaderEpoch: 2, Offset: 4, LastEpoch: 1, Diverging: true, DivergingEnd: 2, HighWatermark: 4,
 	}), nil)
 	if o.Action != Truncate || o.To != 2 || f.HighWatermark() != 0 {
@@ -156,24 +156,24 @@ func TestReplica_DivergingFetchIsNoProgress(t *testing.T) {
 func TestReplica_DropsLateAnswers(t *testing.T) {
 	f, b := lone(0, 0, 1, 1)
 	f.Assign(0, under(2, 2, 1), 7)
-	cut := answered(9, event.ReplicaAnswer{LeaderEpoch: 2, Offset: 4, LastEpoch: 1, Diverging: true, DivergingEnd: 2})
+	cut := answered(9, event.ReplicaResponse{LeaderEpoch: 2, Offset: 4, LastEpoch: 1, Diverging: true, DivergingEnd: 2})
 	b.recs = append(b.recs, rec{2, 9})
-	if o := f.OnFetchAnswer(0, cut, nil); o.Action != Drop {
+	if o := f.OnFetchResponse(0, cut, nil); o.Action != Drop {
 		t.Errorf("log end moved: %v", o.Action)
 	}
 	b.cut(3)
 	b.recs = append(b.recs, rec{2, 9})
-	if o := f.OnFetchAnswer(0, cut, nil); o.Action != Drop {
+	if o := f.OnFetchResponse(0, cut, nil); o.Action != Drop {
 		t.Errorf("log as long, and another: %v", o.Action)
 	}
 	b.cut(3)
 	b.recs = append(b.recs, rec{1, 9})
 	f.Assign(0, under(3, 3, 2), 7)
-	if o := f.OnFetchAnswer(0, cut, nil); o.Action != Drop {
+	if o := f.OnFetchResponse(0, cut, nil); o.Action != Drop {
 		t.Errorf("epoch moved: %v", o.Action)
 	}
 	f.Assign(0, under(1, 4, 3), 7)
-	if o := f.OnFetchAnswer(0, cut, nil); o.Action != Drop {
+	if o := f.OnFetchResponse(0, cut, nil); o.Action != Drop {
 		t.Errorf("leads now: %v", o.Action)
 	}
 }
@@ -183,13 +183,13 @@ func TestReplica_RefusesToCutCommitted(t *testing.T) {
 	f, _ := lone(0, 0, 0)
 	f.Assign(0, under(2, 1, 1), 7)
 	f.Learn(3)
-	o := f.OnFetchAnswer(0, answered(9, event.ReplicaAnswer{LeaderEpoch: 1, Offset: 3, Diverging: true, DivergingEnd: 2}), nil)
+	o := f.OnFetchResponse(0, answered(9, event.ReplicaResponse{LeaderEpoch: 1, Offset: 3, Diverging: true, DivergingEnd: 2}), nil)
 	if o.Action != Stop || f.Role() != Offline {
 		t.Fatalf("order %+v as %s", o, f.Role())
 	}
 	for _, what := range []string{"high watermark 3", "[0, 3)", "leader 2", "epoch 0 end at 2"} {
-		if !strings.Contains(o.Why, what) {
-			t.Errorf("%q does not name %q", o.Why, what)
+		if !strings.Contains(o.Reason, what) {
+			t.Errorf("%q does not name %q", o.Reason, what)
 		}
 	}
 	if f.Assign(0, under(1, 2, 2), 7) {
@@ -211,7 +211,7 @@ func TestReplica_DoesNotLeadUnderAnEpochFromBefore(t *testing.T) {
 		Leader: 1, LeaderEpoch: 6, PartitionEpoch: 2, LeaderBrokerEpoch: 8,
 		Replicas: []event.NodeID{1}, ISR: []event.NodeID{1},
 	}, 8); r.Role() != Leader {
-		t.Errorf("does not lead the epoch that was granted to it: %s", r.Why())
+		t.Errorf("does not lead the epoch that was granted to it: %s", r.Reason())
 	}
 }
 
@@ -219,12 +219,12 @@ func TestReplica_DoesNotLeadUnderAnEpochFromBefore(t *testing.T) {
 func TestReplica_DropsALeaderThatRestartedInsideItsEpoch(t *testing.T) {
 	f, _ := lone()
 	f.Assign(0, under(2, 1, 1), 7)
-	ans := answered(20, event.ReplicaAnswer{LeaderEpoch: 1, LastEpoch: -1})
-	if o := f.OnFetchAnswer(0, ans, nil); o.Action != Append {
+	ans := answered(20, event.ReplicaResponse{LeaderEpoch: 1, LastEpoch: -1})
+	if o := f.OnFetchResponse(0, ans, nil); o.Action != Append {
 		t.Fatalf("first answer: %v", o)
 	}
 	ans.LeaderBrokerEpoch = 21
-	if o := f.OnFetchAnswer(0, ans, nil); o.Action != Drop {
+	if o := f.OnFetchResponse(0, ans, nil); o.Action != Drop {
 		t.Fatalf("restarted leader: %v", o)
 	}
 	if _, ok := f.NextFetch(); ok {
@@ -293,18 +293,18 @@ func TestReplica_HoldsTheMaximalSetUntilTheAnswer(t *testing.T) {
 	}
 	grow(r, b, 1, 2)
 	r.OnFollowerFetch(report(2, 1, 1, 2))
-	for _, ans := range []ProposalAnswer{
+	for _, ans := range []ProposalResponse{
 		{LeaderEpoch: 1, PartitionEpoch: 0, Code: event.CodeIneligibleReplica},
 		{LeaderEpoch: 0, PartitionEpoch: 1, Code: event.CodeIneligibleReplica},
 		{LeaderEpoch: 1, PartitionEpoch: 1, Code: event.CodeInvalidUpdateVersion},
 		{LeaderEpoch: 1, PartitionEpoch: 1, Code: event.CodeRequestTimedOut},
 	} {
-		r.OnProposalAnswer(2, ans)
+		r.OnProposalResponse(2, ans)
 		if again, ok := r.Proposal(); r.HighWatermark() != 0 || !ok || !slices.Equal(again.ISR, p.ISR) {
 			t.Fatalf("after %+v: high watermark %d, proposal %v", ans, r.HighWatermark(), ok)
 		}
 	}
-	r.OnProposalAnswer(3, ProposalAnswer{LeaderEpoch: 1, PartitionEpoch: 1, Code: event.CodeIneligibleReplica})
+	r.OnProposalResponse(3, ProposalResponse{LeaderEpoch: 1, PartitionEpoch: 1, Code: event.CodeIneligibleReplica})
 	if r.HighWatermark() != 0 {
 		t.Fatalf("a refusal that is not committed is acted upon: high watermark %d", r.HighWatermark())
 	}
@@ -334,11 +334,11 @@ func TestReplica_YieldsWithTheAnswer(t *testing.T) {
 	if p, ok := r.Propose(1); !ok || slices.ContainsFunc(p.ISR, func(m event.ISRMember) bool { return m.Node == 1 }) {
 		t.Fatalf("proposes %+v, %v", p, ok)
 	}
-	r.OnProposalAnswer(2, ProposalAnswer{LeaderEpoch: 1, PartitionEpoch: 1, Code: event.CodeRequestTimedOut})
+	r.OnProposalResponse(2, ProposalResponse{LeaderEpoch: 1, PartitionEpoch: 1, Code: event.CodeRequestTimedOut})
 	if r.Role() != Leader {
 		t.Fatal("a leader gives up its place for nobody")
 	}
-	r.OnProposalAnswer(3, ProposalAnswer{LeaderEpoch: 1, PartitionEpoch: 1})
+	r.OnProposalResponse(3, ProposalResponse{LeaderEpoch: 1, PartitionEpoch: 1})
 	if r.Role() != Offline || r.LeaderHint().Node != event.NoNode {
 		t.Errorf("it is a %s, and names %+v", r.Role(), r.LeaderHint())
 	}
@@ -363,7 +363,7 @@ func TestReplica_BeginsAnewBehindTheLeadersStart(t *testing.T) {
 		}
 		state, _ := f.NextFetch()
 		ans := l.OnFollowerFetch(state)
-		if o := f.OnFetchAnswer(0, ans, nil); o.Action != Reset || o.To != 10 {
+		if o := f.OnFetchResponse(0, ans, nil); o.Action != Reset || o.To != 10 {
 			t.Fatalf("log end %d: answer %+v, order %+v", length, ans, o)
 		}
 	}
@@ -389,8 +389,8 @@ func TestReplica_DropsBatchesThatDoNotFollow(t *testing.T) {
 		"epoch falls": {oneRecord(2, 3), oneRecord(3, 2)},
 		"epoch ahead": {oneRecord(2, 4)},
 	} {
-		ans := answered(9, event.ReplicaAnswer{LeaderEpoch: 3, Offset: 2, LastEpoch: 2})
-		if o := f.OnFetchAnswer(0, ans, batches); o.Action != Drop {
+		ans := answered(9, event.ReplicaResponse{LeaderEpoch: 3, Offset: 2, LastEpoch: 2})
+		if o := f.OnFetchResponse(0, ans, batches); o.Action != Drop {
 			t.Errorf("%s: %v", name, o.Action)
 		}
 	}

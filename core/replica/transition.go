@@ -55,8 +55,8 @@ func (r *Replica) roleIn(a event.Assignment) Role {
 
 // become is the one place that changes the role. It forgets everything that belongs to the role that ends; a leader
 // epoch that was missed is thereby handled like one that was seen, even where the leader's id stays the same.
-func (r *Replica) become(now event.Time, role Role, why string) {
-	r.role, r.since, r.why = role, now, why
+func (r *Replica) become(now event.Time, role Role, reason string) {
+	r.role, r.since, r.reason = role, now, reason
 	r.epochStart = 0
 	if !mutant.Enabled(mutant.ReplicaOldReports) {
 		r.peers = r.peers[:0]
@@ -89,7 +89,7 @@ func (r *Replica) becomeLeader(now event.Time) {
 func (r *Replica) becomeFollower(now event.Time) {
 	r.become(now, Follower, "follows")
 	if r.a.Leader < 0 {
-		r.why = "no leader"
+		r.reason = "no leader"
 	}
 }
 

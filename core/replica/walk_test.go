@@ -213,7 +213,7 @@ func (c *cluster) converged() error {
 	}
 	leader := c.node(c.a.Leader)
 	if leader.r.Role() != Leader {
-		return errors.New("healed, and its leader does not lead: " + leader.r.Why())
+		return errors.New("healed, and its leader does not lead: " + leader.r.Reason())
 	}
 	for _, n := range c.nodes {
 		if !slices.Equal(n.book.recs, leader.book.recs) || n.r.HighWatermark() != leader.book.End() {

@@ -87,13 +87,13 @@ type node struct {
 type packet struct {
 	from, to    event.NodeID // 0 is the controller
 	fetch       *FetchState
-	answer      *FetchAnswer
+	answer      *FetchResponse
 	batches     []record.Batch
 	values      []int
 	assign      *event.Assignment
 	brokerEpoch int64 // of who proposes
 	proposal    *event.ISRProposal
-	verdict     *ProposalAnswer
+	verdict     *ProposalResponse
 }
 
 // world is a few replicas of one partition, a toy controller that commits in one step, and the packets under way.
@@ -279,14 +279,14 @@ func (w *world) deliver(p packet) string {
 	case p.answer != nil:
 		return w.onAnswer(n, p)
 	case p.verdict != nil:
-		n.r.OnProposalAnswer(w.now, *p.verdict)
+		n.r.OnProposalResponse(w.now, *p.verdict)
 		return fmt.Sprintf("isr %v", n.r.Assignment().ISR)
 	}
 	return ""
 }
 
 func (w *world) onAnswer(n *node, p packet) string {
-	o := n.r.OnFetchAnswer(w.now, *p.answer, p.batches)
+	o := n.r.OnFetchResponse(w.now, *p.answer, p.batches)
 	switch o.Action {
 	case Append:
 		for i, b := range p.batches {
@@ -309,14 +309,14 @@ func (w *world) onAnswer(n *node, p packet) string {
 		return fmt.Sprintf("reset to %d", o.To)
 	case Stop:
 		n.stopped = true
-		return "stop: " + o.Why
+		return "stop: " + o.Reason
 	}
-	return "drop: " + o.Why
+	return "drop: " + o.Reason
 }
 
 // onProposal is the controller: it accepts what is based on the current epochs and names only live registrations.
 func (w *world) onProposal(p packet) string {
-	v := ProposalAnswer{LeaderEpoch: p.proposal.LeaderEpoch, PartitionEpoch: p.proposal.PartitionEpoch}
+	v := ProposalResponse{LeaderEpoch: p.proposal.LeaderEpoch, PartitionEpoch: p.proposal.PartitionEpoch}
 	var isr []event.NodeID
 	for _, m := range p.proposal.ISR {
 		isr = append(isr, m.Node)
@@ -348,7 +348,7 @@ func oneRecord(offset int64, epoch int32) record.Batch {
 	return b.Build()
 }
 
-func answerText(a FetchAnswer, n int) string {
+func answerText(a FetchResponse, n int) string {
 	switch {
 	case a.Code != event.CodeNone:
 		return fmt.Sprintf("error %d", a.Code)
@@ -372,7 +372,7 @@ func (w *world) laws() error {
 	w.note()
 	for _, n := range w.nodes {
 		if n.stopped {
-			return fmt.Errorf("node %d stopped itself: %s", n.id, n.r.Why())
+			return fmt.Errorf("node %d stopped itself: %s", n.id, n.r.Reason())
 		}
 		if hw := n.r.HighWatermark(); n.up {
 			if hw < w.floors[n.id] {

@@ -10,17 +10,17 @@ import (
 func TestAlter_HomeAnswersOrTheOutcomeIsOpen(t *testing.T) {
 	s := ready(t)
 	grow := s.request(&event.CreatePartitions{TimeoutMs: 100, Topics: []event.GrowTopic{{Name: "a", Count: 9}}})
-	if m, e := take[*event.CreatePartitions](s); m.Topics[0].Count != 9 || e.To != event.Home || e.Ticket != grow {
+	if m, e := take[*event.CreatePartitions](s); m.Topics[0].Count != 9 || e.To != event.MetadataManager || e.RequestID != grow {
 		t.Errorf("%+v to %v", m, e.To)
 	}
 	grown := &event.CreatePartitionsReply{Topics: make([]event.GrowTopicReply, 1)}
-	s.from(event.Home, grow, grown)
+	s.from(event.MetadataManager, grow, grown)
 	alter := s.request(&event.AlterConfigs{Resources: []event.ConfigAlteration{{Type: event.ResourceTopic, Name: "a"}}})
-	if _, e := take[*event.AlterConfigs](s); e.To != event.Home || e.Ticket != alter {
+	if _, e := take[*event.AlterConfigs](s); e.To != event.MetadataManager || e.RequestID != alter {
 		t.Errorf("to %v", e.To)
 	}
 	altered := &event.AlterConfigsReply{Resources: make([]event.ConfigAlterationReply, 1)}
-	s.from(event.Home, alter, altered)
+	s.from(event.MetadataManager, alter, altered)
 	if s.reply[grow] != grown || s.reply[alter] != altered {
 		t.Errorf("answers %+v, %+v", s.reply[grow], s.reply[alter])
 	}
@@ -40,6 +40,6 @@ func TestAlter_HomeAnswersOrTheOutcomeIsOpen(t *testing.T) {
 		r[0].Code != event.CodeRequestTimedOut {
 		t.Errorf("%+v", r)
 	}
-	s.from(event.Home, grow, grown)
-	s.from(event.Home, alter, altered)
+	s.from(event.MetadataManager, grow, grown)
+	s.from(event.MetadataManager, alter, altered)
 }

@@ -11,7 +11,7 @@ const catchUp = 200 * event.Millisecond
 
 // behind reports whether a client knows of a later leadership than the image: whoever led before has told it whom to ask (KIP-951), and it was
 // faster than the metadata log. An error would have it wait for longer than that takes.
-func (f *Front) behind(body event.Body) bool {
+func (f *Router) behind(body event.Body) bool {
 	later := func(name string, id event.UUID, partition, epoch int32) bool {
 		if epoch < 0 {
 			return false
@@ -37,14 +37,14 @@ func (f *Front) behind(body event.Body) bool {
 }
 
 // serveCaughtUp serves what the image has caught up with, and what has waited for long enough.
-func (f *Front) serveCaughtUp(now event.Time, out *event.Buf) {
+func (f *Router) serveCaughtUp(now event.Time, out *event.Buf) {
 	parked := f.ahead.parked
 	f.ahead.parked = nil
 	for _, r := range parked {
 		if r.deadline > now && f.behind(r.body) {
 			f.ahead.parked = append(f.ahead.parked, r)
 		} else {
-			f.serve(now, r.ticket, r.body, out)
+			f.serve(now, r.requestID, r.body, out)
 		}
 	}
 }

@@ -20,7 +20,7 @@ func TestBehind_WaitsForWhatTheClientKnows(t *testing.T) {
 			t.Fatal(err)
 		}
 		s.im = e.Image()
-		s.from(event.Home, event.Ticket{}, &event.ImageUpdate{Image: s.im})
+		s.from(event.MetadataManager, event.RequestID{}, &event.ImageUpdate{Image: s.im})
 	}
 	t.Run("the image comes", func(t *testing.T) {
 		s := ready(t)
@@ -33,16 +33,16 @@ func TestBehind_WaitsForWhatTheClientKnows(t *testing.T) {
 	})
 	t.Run("it does not", func(t *testing.T) {
 		s := ready(t)
-		ticket := s.request(ask(1))
+		requestID := s.request(ask(1))
 		s.later(s.front.NextDeadline() - s.now)
-		if got := s.reply[ticket].(*event.OffsetForLeaderEpochReply).Partitions[0]; got.Code != event.CodeNotLeaderOrFollower {
+		if got := s.reply[requestID].(*event.OffsetForLeaderEpochReply).Partitions[0]; got.Code != event.CodeNotLeaderOrFollower {
 			t.Errorf("%+v", got)
 		}
 	})
 	t.Run("the client goes", func(t *testing.T) {
 		s := ready(t)
-		ticket := s.request(ask(1))
-		s.step(event.Event{Kind: event.KindConnClosed, Ticket: ticket})
+		requestID := s.request(ask(1))
+		s.step(event.Event{Kind: event.KindConnClosed, RequestID: requestID})
 		elect(s)
 		s.quiet()
 	})

@@ -10,7 +10,7 @@ type clusterWait struct {
 
 // askCluster hands the request to home, which has the active controller answer it. Some of these requests say how long they may take; the others
 // have as long as Kafka's clients wait by default.
-func (f *Front) askCluster(now event.Time, t event.Ticket, body event.Body, out *event.Buf) {
+func (f *Router) askCluster(now event.Time, t event.RequestID, body event.Body, out *event.Buf) {
 	w, wait := &clusterWait{atHome: atHome{t}}, alterTime
 	switch req := body.(type) {
 	case *event.DescribeQuorum:
@@ -21,24 +21,24 @@ func (f *Front) askCluster(now event.Time, t event.Ticket, body event.Body, out 
 		wait = event.Time(max(req.TimeoutMs, 0)) * event.Millisecond
 	}
 	f.room.Park(t, now+wait, w)
-	out.SendMachine(event.Home, t, body)
+	out.SendMachine(event.MetadataManager, t, body)
 }
 
-func (w *clusterWait) onDecided(f *Front, _ *event.Event, m *event.Decided, out *event.Buf) {
-	f.finish(w.ticket, m, out)
+func (w *clusterWait) onDecided(f *Router, _ *event.Event, m *event.Decided, out *event.Buf) {
+	f.finish(w.requestID, m, out)
 }
 
-func (w *clusterWait) onQuorum(f *Front, _ *event.Event, m *event.DescribeQuorumReply, out *event.Buf) {
-	f.finish(w.ticket, m, out)
+func (w *clusterWait) onQuorum(f *Router, _ *event.Event, m *event.DescribeQuorumReply, out *event.Buf) {
+	f.finish(w.requestID, m, out)
 }
 
 // expire says that the outcome is not known: it may still come about.
-func (w *clusterWait) expire(_ *Front, out *event.Buf) {
+func (w *clusterWait) expire(_ *Router, out *event.Buf) {
 	if w.quorum {
-		out.Reply(w.ticket, &event.DescribeQuorumReply{
-			Code: event.CodeRequestTimedOut, Why: "The active controller did not answer.", Leader: event.Leader{Node: event.NoNode, Epoch: -1}, HighWatermark: -1,
+		out.Reply(w.requestID, &event.DescribeQuorumReply{
+			Code: event.CodeRequestTimedOut, Reason: "The active controller did not answer.", Leader: event.Leader{Node: event.NoNode, Epoch: -1}, HighWatermark: -1,
 		})
 		return
 	}
-	out.Reply(w.ticket, &event.Decided{Code: event.CodeRequestTimedOut, Why: "It may still be done."})
+	out.Reply(w.requestID, &event.Decided{Code: event.CodeRequestTimedOut, Reason: "It may still be done."})
 }

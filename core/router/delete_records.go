@@ -21,7 +21,7 @@ func newDeleteRecordsReply(n int) *event.DeleteRecordsReply {
 }
 
 // deleteRecords judges each partition as far as the image goes and hands the rest to the shards.
-func (f *Front) deleteRecords(now event.Time, t event.Ticket, req *event.DeleteRecords, out *event.Buf) {
+func (f *Router) deleteRecords(now event.Time, t event.RequestID, req *event.DeleteRecords, out *event.Buf) {
 	reply, asked := newDeleteRecordsReply(len(req.Partitions)), make([]bool, f.cfg.Shards)
 	parts := make([]*event.ShardDeleteRecords, f.cfg.Shards)
 	deadline := now + event.Time(max(req.TimeoutMs, 0))*event.Millisecond
@@ -42,19 +42,19 @@ func (f *Front) deleteRecords(now event.Time, t event.Ticket, req *event.DeleteR
 		m := parts[at.shard]
 		m.Index, m.TP, m.Items = append(m.Index, i), append(m.TP, at.tp), append(m.Items, p)
 	}
-	w := &deleteRecordsWait{gather{ticket: t, reply: reply}, reply.Partitions, asked}
+	w := &deleteRecordsWait{gather{requestID: t, reply: reply}, reply.Partitions, asked}
 	ask(f, w, &w.gather, parts, out)
 }
 
-func (w *deleteRecordsWait) onDeleted(f *Front, _ *event.Event, m *event.ShardDeletedRecords, out *event.Buf) {
+func (w *deleteRecordsWait) onDeleted(f *Router, _ *event.Event, m *event.ShardDeletedRecords, out *event.Buf) {
 	gathered(f, &w.gather, w.deleted, m.Index, m.Results, out)
 }
 
 // cancel tells the shards that nobody waits any more. What is staged will come about; their answer will be late.
-func (w *deleteRecordsWait) cancel(f *Front, out *event.Buf) {
+func (w *deleteRecordsWait) cancel(f *Router, out *event.Buf) {
 	for s, asked := range w.asked {
 		if asked {
-			out.SendMachine(f.shard(s), w.ticket, &event.Forget{})
+			out.SendMachine(f.shard(s), w.requestID, &event.Forget{})
 		}
 	}
 }

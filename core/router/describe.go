@@ -9,7 +9,7 @@ import (
 )
 
 // describeCluster lists the brokers.
-func (f *Front) describeCluster(req *event.DescribeCluster) *event.DescribeClusterReply {
+func (f *Router) describeCluster(req *event.DescribeCluster) *event.DescribeClusterReply {
 	return &event.DescribeClusterReply{
 		ClusterID:  f.image.ClusterID(),
 		Controller: f.cfg.Node,
@@ -18,7 +18,7 @@ func (f *Front) describeCluster(req *event.DescribeCluster) *event.DescribeClust
 }
 
 // describeConfigs lists the configurations of topics and of this broker.
-func (f *Front) describeConfigs(req *event.DescribeConfigs) *event.DescribeConfigsReply {
+func (f *Router) describeConfigs(req *event.DescribeConfigs) *event.DescribeConfigsReply {
 	reply := &event.DescribeConfigsReply{Resources: make([]event.ConfigResourceReply, 0, len(req.Resources))}
 	for _, r := range req.Resources {
 		reply.Resources = append(reply.Resources, f.describeResource(r))
@@ -26,17 +26,17 @@ func (f *Front) describeConfigs(req *event.DescribeConfigs) *event.DescribeConfi
 	return reply
 }
 
-func (f *Front) describeResource(r event.ConfigResource) event.ConfigResourceReply {
+func (f *Router) describeResource(r event.ConfigResource) event.ConfigResourceReply {
 	out := event.ConfigResourceReply{Type: r.Type, Name: r.Name}
 	all, settings := r.All || r.Keys == nil, f.cfg.Settings.At(f.image, f.cfg.Node)
 	switch r.Type {
 	case event.ResourceTopic:
-		if why := metadata.BadTopicName(r.Name); why != "" {
-			out.Code, out.Why = event.CodeInvalidTopic, why
+		if reason := metadata.BadTopicName(r.Name); reason != "" {
+			out.Code, out.Reason = event.CodeInvalidTopic, reason
 			return out
 		}
 		if f.image.TopicNamed(r.Name) == nil {
-			out.Code, out.Why = event.CodeUnknownTopicOrPartition, fmt.Sprintf("Topic %q does not exist.", r.Name)
+			out.Code, out.Reason = event.CodeUnknownTopicOrPartition, fmt.Sprintf("Topic %q does not exist.", r.Name)
 			return out
 		}
 		out.Configs = settings.DescribeTopic(f.image.Configs(event.ResourceTopic, r.Name), r.Keys, all)
@@ -48,10 +48,10 @@ func (f *Front) describeResource(r event.ConfigResource) event.ConfigResourceRep
 			out.Configs = settings.DescribeBroker(r.Keys, all)
 		default:
 			out.Code = event.CodeInvalidRequest
-			out.Why = fmt.Sprintf("This is broker %d: ask broker %q for its own configuration.", f.cfg.Node, r.Name)
+			out.Reason = fmt.Sprintf("This is broker %d: ask broker %q for its own configuration.", f.cfg.Node, r.Name)
 		}
 	default:
-		out.Code, out.Why = event.CodeInvalidRequest, fmt.Sprintf("Resources of type %d have no configurations here.",
+		out.Code, out.Reason = event.CodeInvalidRequest, fmt.Sprintf("Resources of type %d have no configurations here.",
 			r.Type)
 	}
 	return out
@@ -63,7 +63,7 @@ func findCoordinator(req *event.FindCoordinator) *event.FindCoordinatorReply {
 	reply := &event.FindCoordinatorReply{Coordinators: make([]event.CoordinatorReply, len(req.Keys))}
 	for i, key := range req.Keys {
 		reply.Coordinators[i] = event.CoordinatorReply{
-			Code: event.CodeCoordinatorNotAvailable, Why: "This broker coordinates no groups and no transactions yet.",
+			Code: event.CodeCoordinatorNotAvailable, Reason: "This broker coordinates no groups and no transactions yet.",
 			Key: key, Node: metadata.NoLeader, Port: -1,
 		}
 	}

@@ -6,9 +6,9 @@ import "github.com/highwater-log/highwater/core/event"
 type earlyQueue struct{ parked []earlyRequest }
 
 type earlyRequest struct {
-	ticket   event.Ticket
-	body     event.Body
-	deadline event.Time
+	requestID event.RequestID
+	body      event.Body
+	deadline  event.Time
 }
 
 // next is when the longest parked request has waited enough.
@@ -20,7 +20,7 @@ func (q *earlyQueue) next() event.Time {
 }
 
 // park keeps a request until the broker is ready, or turns it away if there are too many.
-func (q *earlyQueue) park(f *Front, now event.Time, t event.Ticket, body event.Body, out *event.Buf) {
+func (q *earlyQueue) park(f *Router, now event.Time, t event.RequestID, body event.Body, out *event.Buf) {
 	if len(q.parked) >= f.cfg.MaxParked {
 		out.Hit("front/too-early-full")
 		turnAway(t, body, out)
@@ -31,11 +31,11 @@ func (q *earlyQueue) park(f *Front, now event.Time, t event.Ticket, body event.B
 }
 
 // serve serves everything that was parked.
-func (q *earlyQueue) serve(f *Front, now event.Time, out *event.Buf) {
+func (q *earlyQueue) serve(f *Router, now event.Time, out *event.Buf) {
 	parked := q.parked
 	q.parked = nil
 	for _, r := range parked {
-		f.serve(now, r.ticket, r.body, out)
+		f.serve(now, r.requestID, r.body, out)
 	}
 }
 
@@ -45,7 +45,7 @@ func (q *earlyQueue) expire(now event.Time, out *event.Buf) {
 		r := q.parked[0]
 		q.parked = q.parked[1:]
 		out.Hit("front/start-too-long")
-		turnAway(r.ticket, r.body, out)
+		turnAway(r.requestID, r.body, out)
 	}
 }
 
@@ -53,7 +53,7 @@ func (q *earlyQueue) expire(now event.Time, out *event.Buf) {
 func (q *earlyQueue) drop(c event.ConnID) {
 	kept := q.parked[:0]
 	for _, r := range q.parked {
-		if r.ticket.Conn != c {
+		if r.requestID.Conn != c {
 			kept = append(kept, r)
 		}
 	}
@@ -63,7 +63,7 @@ func (q *earlyQueue) drop(c event.ConnID) {
 
 // turnAway answers a request that cannot be served yet with an error that its client retries. Where a reply has no
 // place for one, the connection is closed: clients connect again, after a pause.
-func turnAway(t event.Ticket, body event.Body, out *event.Buf) {
+func turnAway(t event.RequestID, body event.Body, out *event.Buf) {
 	switch req := body.(type) {
 	case *event.Produce:
 		reply := newProduceReply(len(req.Partitions))
@@ -104,7 +104,7 @@ func turnAway(t event.Ticket, body event.Body, out *event.Buf) {
 	case *event.InitProducerID:
 		out.Reply(t, noProducerID(event.CodeCoordinatorLoadInProgress))
 	case *event.AddVoter, *event.RemoveVoter, *event.UpdateFeatures, *event.UnregisterBroker:
-		out.Reply(t, &event.Decided{Code: event.CodeNotController, Why: "This broker is still starting."})
+		out.Reply(t, &event.Decided{Code: event.CodeNotController, Reason: "This broker is still starting."})
 	default:
 		out.CloseConn(t.Conn, "the broker is still starting")
 	}

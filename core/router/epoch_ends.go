@@ -17,7 +17,7 @@ func newEpochEnds(n int) *event.OffsetForLeaderEpochReply {
 }
 
 // findEpochEnds hands each question to the shard that holds the partition.
-func (f *Front) findEpochEnds(t event.Ticket, req *event.OffsetForLeaderEpoch, out *event.Buf) {
+func (f *Router) findEpochEnds(t event.RequestID, req *event.OffsetForLeaderEpoch, out *event.Buf) {
 	out.Touch(len(req.Partitions))
 	reply := newEpochEnds(len(req.Partitions))
 	parts := make([]*event.ShardFindEpochEnds, f.cfg.Shards)
@@ -33,10 +33,10 @@ func (f *Front) findEpochEnds(t event.Ticket, req *event.OffsetForLeaderEpoch, o
 		m := parts[at.shard]
 		m.Index, m.TP, m.Items = append(m.Index, i), append(m.TP, at.tp), append(m.Items, p)
 	}
-	w := &epochEndsWait{gather{ticket: t, reply: reply}, reply.Partitions}
+	w := &epochEndsWait{gather{requestID: t, reply: reply}, reply.Partitions}
 	ask(f, w, &w.gather, parts, out)
 }
 
-func (w *epochEndsWait) onFound(f *Front, _ *event.Event, m *event.ShardFoundEpochEnds, out *event.Buf) {
+func (w *epochEndsWait) onFound(f *Router, _ *event.Event, m *event.ShardFoundEpochEnds, out *event.Buf) {
 	gathered(f, &w.gather, w.ends, m.Index, m.Results, out)
 }

@@ -10,7 +10,7 @@ import (
 func TestEpochEnds_FanOut(t *testing.T) {
 	s := ready(t)
 	zero, one := apart(t)
-	ticket := s.request(&event.OffsetForLeaderEpoch{Partitions: []event.EpochPartition{
+	requestID := s.request(&event.OffsetForLeaderEpoch{Partitions: []event.EpochPartition{
 		{Name: "a", Partition: one, Epoch: 4}, {Name: "absent"}, {Name: "a", Partition: zero, Epoch: 2}, {Name: "elsewhere"},
 	}})
 	for range 2 {
@@ -18,13 +18,13 @@ func TestEpochEnds_FanOut(t *testing.T) {
 		if len(m.Index) != 1 || len(m.Items) != 1 || e.To != shardOf(m.TP[0].Partition) {
 			t.Fatalf("%+v", m)
 		}
-		s.from(e.To, ticket, &event.ShardFoundEpochEnds{Index: m.Index, Results: []event.EpochEnd{{Epoch: m.Items[0].Epoch, End: 7}}})
+		s.from(e.To, requestID, &event.ShardFoundEpochEnds{Index: m.Index, Results: []event.EpochEnd{{Epoch: m.Items[0].Epoch, End: 7}}})
 	}
 	want := []event.EpochEnd{
 		{Epoch: 4, End: 7}, {Code: event.CodeUnknownTopicOrPartition, Epoch: -1, End: -1}, {Epoch: 2, End: 7},
 		{Code: event.CodeNotLeaderOrFollower, Epoch: -1, End: -1},
 	}
-	if got := s.reply[ticket].(*event.OffsetForLeaderEpochReply).Partitions; !slices.Equal(got, want) {
+	if got := s.reply[requestID].(*event.OffsetForLeaderEpochReply).Partitions; !slices.Equal(got, want) {
 		t.Errorf("%+v", got)
 	}
 }
@@ -32,20 +32,20 @@ func TestEpochEnds_FanOut(t *testing.T) {
 // A broker tells of each log that it has, if it is asked as a replica; of others it names the leader.
 func TestListOffsets_OfReplicas(t *testing.T) {
 	s := ready(t)
-	ask := func(ofReplica bool, partition int32) event.Ticket {
+	ask := func(ofReplica bool, partition int32) event.RequestID {
 		return s.request(&event.ListOffsets{OfReplica: ofReplica, Partitions: []event.ListOffsetsPartition{{Name: "elsewhere", Partition: partition}}})
 	}
 	if got := s.reply[ask(false, 0)].(*event.ListOffsetsReply).Partitions[0]; got.Code != event.CodeNotLeaderOrFollower {
 		t.Errorf("%+v", got)
 	}
 	for partition := range int32(2) { // the second one has no leader
-		ticket := ask(true, partition)
+		requestID := ask(true, partition)
 		m, e := take[*event.ShardListOffsets](s)
 		if !m.OfReplica {
 			t.Fatalf("%+v", m)
 		}
-		s.from(e.To, ticket, &event.ShardListedOffsets{Index: m.Index, Results: []event.ListOffsetsPartitionReply{{Offset: 9}}})
-		if got := s.reply[ticket].(*event.ListOffsetsReply).Partitions[0]; got.Offset != 9 {
+		s.from(e.To, requestID, &event.ShardListedOffsets{Index: m.Index, Results: []event.ListOffsetsPartitionReply{{Offset: 9}}})
+		if got := s.reply[requestID].(*event.ListOffsetsReply).Partitions[0]; got.Offset != 9 {
 			t.Errorf("%+v", got)
 		}
 	}
@@ -55,20 +55,20 @@ func TestListOffsets_OfReplicas(t *testing.T) {
 func TestFetch_PartedLogsEndTheWait(t *testing.T) {
 	s := ready(t)
 	ask := func(session event.FetchSession) *event.FetchReply {
-		ticket := s.request(&event.Fetch{MaxWaitMs: 500, MinBytes: 1, MaxBytes: 100, Session: session, Partitions: []event.FetchPartition{
+		requestID := s.request(&event.Fetch{MaxWaitMs: 500, MinBytes: 1, MaxBytes: 100, Session: session, Partitions: []event.FetchPartition{
 			{Name: "a", Offset: 10, CurrentEpoch: -1, LastFetchedEpoch: 3, MaxBytes: 100},
 		}})
 		m, e := take[*event.ShardWatch](s)
 		if m.Items[0].LastFetchedEpoch != 3 {
 			t.Fatalf("%+v", m)
 		}
-		s.from(e.To, ticket, &event.ShardState{Items: []event.ShardFetchState{
+		s.from(e.To, requestID, &event.ShardState{Items: []event.ShardFetchState{
 			{HighWatermark: 77, LogStart: 7, Leader: nobody(), Diverging: true, DivergingEpoch: 2, DivergingEnd: 8},
 		}})
 		take[*event.ShardUnwatch](s)
-		return s.reply[ticket].(*event.FetchReply)
+		return s.reply[requestID].(*event.FetchReply)
 	}
-	s.front.cfg.MaxSessions, s.front.cfg.MaxSessionPartitions, s.front.cfg.Dice = 1, 10, new(counter)
+	s.front.cfg.MaxSessions, s.front.cfg.MaxSessionPartitions, s.front.cfg.Rand = 1, 10, new(counter)
 	first := ask(event.FetchSession{Step: event.SessionNew})
 	again := ask(event.FetchSession{Step: event.SessionNext, ID: first.Session, Epoch: 1})
 	for _, r := range []*event.FetchReply{first, again} {

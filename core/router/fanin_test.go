@@ -29,7 +29,7 @@ const four = 4 // shards
 // wide is a stage over four shards, on which request names the eight partitions of "a" in an order of its own.
 func wide(t *testing.T) (s *stage, request []int32) {
 	s = newStageOf(t, four)
-	s.from(event.Home, event.Ticket{}, &event.ImageUpdate{Image: s.im})
+	s.from(event.MetadataManager, event.RequestID{}, &event.ImageUpdate{Image: s.im})
 	return s, []int32{5, 0, 3, 6, 1, 7, 2, 4}
 }
 
@@ -64,10 +64,10 @@ func TestFanIn_ProduceInEveryOrderOfAnswers(t *testing.T) {
 		for _, p := range partitions {
 			req.Partitions = append(req.Partitions, event.ProducePartition{Name: "a", Partition: p})
 		}
-		ticket := s.request(req)
+		requestID := s.request(req)
 		messages, from := askedOf[*event.ShardProduce](s, order)
 		for i, m := range messages {
-			if s.reply[ticket] != nil {
+			if s.reply[requestID] != nil {
 				t.Fatalf("order %v: answered after %d of four shards", order, i)
 			}
 			answer := &event.ShardProduced{Items: m.Items}
@@ -77,9 +77,9 @@ func TestFanIn_ProduceInEveryOrderOfAnswers(t *testing.T) {
 				}
 				answer.Results = append(answer.Results, event.ProducePartitionReply{BaseOffset: 100 + int64(item.TP.Partition)})
 			}
-			s.from(from[i], ticket, answer)
+			s.from(from[i], requestID, answer)
 		}
-		for i, p := range s.reply[ticket].(*event.ProduceReply).Partitions {
+		for i, p := range s.reply[requestID].(*event.ProduceReply).Partitions {
 			if p.BaseOffset != 100+int64(partitions[i]) {
 				t.Errorf("order %v: answer %d is that of partition %d", order, i, p.BaseOffset-100)
 			}
@@ -97,7 +97,7 @@ func TestFanIn_FetchInEveryOrderOfAnswers(t *testing.T) {
 		for _, p := range partitions {
 			req.Partitions = append(req.Partitions, event.FetchPartition{Name: "a", Partition: p, CurrentEpoch: -1, MaxBytes: 1000})
 		}
-		ticket := s.request(req)
+		requestID := s.request(req)
 		watches, from := askedOf[*event.ShardWatch](s, order)
 		for i, m := range watches {
 			said := &event.ShardState{}
@@ -106,7 +106,7 @@ func TestFanIn_FetchInEveryOrderOfAnswers(t *testing.T) {
 					Index: item.Index, Bytes: 300, HighWatermark: int64(item.TP.Partition), Leader: nobody(),
 				})
 			}
-			s.from(from[i], ticket, said)
+			s.from(from[i], requestID, said)
 			if i < four-1 {
 				s.quiet()
 			}
@@ -147,9 +147,9 @@ func TestFanIn_FetchInEveryOrderOfAnswers(t *testing.T) {
 					HighWatermark: int64(g.Item.TP.Partition), Records: [][]byte{make([]byte, n)},
 				})
 			}
-			s.from(event.Machine{Role: event.RoleShard, Index: uint8(shard)}, ticket, answer)
+			s.from(event.Machine{Role: event.RoleShard, Index: uint8(shard)}, requestID, answer)
 		}
-		reply := s.reply[ticket].(*event.FetchReply)
+		reply := s.reply[requestID].(*event.FetchReply)
 		total := 0
 		for i := range reply.Partitions {
 			p := &reply.Partitions[i]

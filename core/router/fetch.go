@@ -6,20 +6,20 @@ import (
 
 // fetchWait is a fetch: first watched at its shards, then read.
 type fetchWait struct {
-	ticket  event.Ticket
-	session *session // nil for none
-	full    bool     // the request names everything that is fetched
-	parts   []event.FetchPartition
-	items   []fetchItem // aligned with parts
-	reply   *event.FetchReply
-	min     int64   // bytes that end the wait
-	max     int64   // bytes that the reply may have
-	shards  []watch // by shard
-	unheard int     // shards that have not said yet what is there
-	reading int     // shards that have not sent their bytes yet; 0 while watching
-	over    bool    // the wait ends as soon as every shard was heard
-	waited  bool    // for as long as the client wants to
-	order   []int   // items that were granted bytes: kept for a canary only
+	requestID event.RequestID
+	session   *session // nil for none
+	full      bool     // the request names everything that is fetched
+	parts     []event.FetchPartition
+	items     []fetchItem // aligned with parts
+	reply     *event.FetchReply
+	min       int64   // bytes that end the wait
+	max       int64   // bytes that the reply may have
+	shards    []watch // by shard
+	unheard   int     // shards that have not said yet what is there
+	reading   int     // shards that have not sent their bytes yet; 0 while watching
+	over      bool    // the wait ends as soon as every shard was heard
+	waited    bool    // for as long as the client wants to
+	order     []int   // items that were granted bytes: kept for a canary only
 }
 
 // watch is how far the fetch has come with one shard.
@@ -50,14 +50,14 @@ func newFetchReply(n int) *event.FetchReply {
 
 // fetch asks the shards what is there. A partition that cannot be read ends the wait at once, but not the fetch: the
 // others still answer with what they have.
-func (f *Front) fetch(now event.Time, t event.Ticket, req *event.Fetch, out *event.Buf) {
+func (f *Router) fetch(now event.Time, t event.RequestID, req *event.Fetch, out *event.Buf) {
 	s, asks, ok := f.openFetch(now, t, req, out)
 	if !ok {
 		return
 	}
 	out.Touch(len(asks))
 	w := &fetchWait{
-		ticket: t, session: s, full: req.Session.Step != event.SessionNext, parts: asks,
+		requestID: t, session: s, full: req.Session.Step != event.SessionNext, parts: asks,
 		items:  make([]fetchItem, len(asks)),
 		reply:  newFetchReply(len(asks)),
 		max:    min(int64(max(req.MaxBytes, 0)), f.cfg.Settings.Int64("fetch.max.bytes")),
@@ -100,7 +100,7 @@ func (f *Front) fetch(now event.Time, t event.Ticket, req *event.Fetch, out *eve
 }
 
 // answer is the reply, as its session wants it, with the leaders that it hints at.
-func (w *fetchWait) answer(f *Front) *event.FetchReply {
+func (w *fetchWait) answer(f *Router) *event.FetchReply {
 	if w.session != nil {
 		w.session.news(w.parts, w.full, w.reply)
 	}
@@ -112,7 +112,7 @@ func (w *fetchWait) answer(f *Front) *event.FetchReply {
 }
 
 // onState hears what a shard has, for the first time or again.
-func (w *fetchWait) onState(f *Front, ev *event.Event, m *event.ShardState, out *event.Buf) {
+func (w *fetchWait) onState(f *Router, ev *event.Event, m *event.ShardState, out *event.Buf) {
 	s := ev.From.Index
 	if w.reading > 0 || w.shards[s] == unwatched {
 		out.Hit("front/late-state")
@@ -129,7 +129,7 @@ func (w *fetchWait) onState(f *Front, ev *event.Event, m *event.ShardState, out 
 }
 
 // consider ends the wait if there is enough, if something is wrong with a partition, or if it is over anyway.
-func (w *fetchWait) consider(f *Front, out *event.Buf) {
+func (w *fetchWait) consider(f *Router, out *event.Buf) {
 	if w.unheard > 0 {
 		return
 	}
@@ -146,19 +146,19 @@ func (w *fetchWait) consider(f *Front, out *event.Buf) {
 }
 
 // expire answers with what is there: the fetch goes back into the room until that is read.
-func (w *fetchWait) expire(f *Front, out *event.Buf) {
-	f.room.Park(w.ticket, event.Never, w)
+func (w *fetchWait) expire(f *Router, out *event.Buf) {
+	f.room.Park(w.requestID, event.Never, w)
 	w.over, w.waited = true, true
 	w.consider(f, out)
 }
 
 // cancel tells the shards that nobody waits any more, and gives back what has come already. Bytes that are on their way will
 // come late.
-func (w *fetchWait) cancel(f *Front, out *event.Buf) {
+func (w *fetchWait) cancel(f *Router, out *event.Buf) {
 	for s, at := range w.shards {
 		if at == asked || at == heard {
-			out.SendMachine(f.shard(s), w.ticket, &event.ShardUnwatch{})
+			out.SendMachine(f.shard(s), w.requestID, &event.ShardUnwatch{})
 		}
 	}
-	event.Return(w.reply.Held, func(back event.Event) { out.SendMachine(back.To, w.ticket, back.Body) })
+	event.Return(w.reply.Held, func(back event.Event) { out.SendMachine(back.To, w.requestID, back.Body) })
 }

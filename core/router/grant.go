@@ -8,7 +8,7 @@ import (
 
 // grant ends the wait: the bytes that the fetch may have are given out in the order of the request, and the shards that
 // got some are read. The first partition that has data gives its first batch whole, however large (KIP-74).
-func (w *fetchWait) grant(f *Front, out *event.Buf) {
+func (w *fetchWait) grant(f *Router, out *event.Buf) {
 	grants := make([][]event.ShardGrant, f.cfg.Shards)
 	left, first := w.max, true
 	for i := range w.items {
@@ -48,21 +48,21 @@ func (w *fetchWait) grant(f *Front, out *event.Buf) {
 		case len(items) > 0:
 			w.shards[s] = granted
 			w.reading++
-			out.SendMachine(f.shard(s), w.ticket, &event.ShardRead{Items: items})
+			out.SendMachine(f.shard(s), w.requestID, &event.ShardRead{Items: items})
 		case w.shards[s] == heard:
-			out.SendMachine(f.shard(s), w.ticket, &event.ShardUnwatch{})
+			out.SendMachine(f.shard(s), w.requestID, &event.ShardUnwatch{})
 		}
 	}
 	if w.reading == 0 {
-		f.finish(w.ticket, w.answer(f), out)
+		f.finish(w.requestID, w.answer(f), out)
 		return
 	}
-	f.room.Take(w.ticket) // there is no deadline for the reading
-	f.room.Park(w.ticket, event.Never, w)
+	f.room.Take(w.requestID) // there is no deadline for the reading
+	f.room.Park(w.requestID, event.Never, w)
 }
 
 // onData takes what a shard read, and answers when it was the last one.
-func (w *fetchWait) onData(f *Front, ev *event.Event, m *event.ShardData, out *event.Buf) {
+func (w *fetchWait) onData(f *Router, ev *event.Event, m *event.ShardData, out *event.Buf) {
 	if len(m.Index) != len(m.Results) {
 		invariant.Violated("F-3: a shard answers %d grants with %d results", len(m.Index), len(m.Results))
 	}
@@ -82,7 +82,7 @@ func (w *fetchWait) onData(f *Front, ev *event.Event, m *event.ShardData, out *e
 		return
 	}
 	w.cut(out)
-	f.finish(w.ticket, w.answer(f), out)
+	f.finish(w.requestID, w.answer(f), out)
 }
 
 // cut keeps the reply within its budget, in the order of the request: shards read in parallel, each within its grants,

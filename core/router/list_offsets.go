@@ -17,7 +17,7 @@ func newListOffsetsReply(n int) *event.ListOffsetsReply {
 }
 
 // listOffsets hands each lookup to the shard that holds the partition.
-func (f *Front) listOffsets(t event.Ticket, req *event.ListOffsets, out *event.Buf) {
+func (f *Router) listOffsets(t event.RequestID, req *event.ListOffsets, out *event.Buf) {
 	out.Touch(len(req.Partitions))
 	reply := newListOffsetsReply(len(req.Partitions))
 	parts := make([]*event.ShardListOffsets, f.cfg.Shards)
@@ -36,10 +36,10 @@ func (f *Front) listOffsets(t event.Ticket, req *event.ListOffsets, out *event.B
 		m := parts[at.shard]
 		m.Index, m.TP, m.Items = append(m.Index, i), append(m.TP, at.tp), append(m.Items, p)
 	}
-	w := &listOffsetsWait{gather{ticket: t, reply: reply}, reply.Partitions}
+	w := &listOffsetsWait{gather{requestID: t, reply: reply}, reply.Partitions}
 	ask(f, w, &w.gather, parts, out)
 }
 
-func (w *listOffsetsWait) onListed(f *Front, _ *event.Event, m *event.ShardListedOffsets, out *event.Buf) {
+func (w *listOffsetsWait) onListed(f *Router, _ *event.Event, m *event.ShardListedOffsets, out *event.Buf) {
 	gathered(f, &w.gather, w.offsets, m.Index, m.Results, out)
 }

@@ -8,25 +8,25 @@ import (
 
 // metadataWait is a Metadata request whose unknown topics are being made.
 type metadataWait struct {
-	ticket event.Ticket
-	req    *event.Metadata
-	making []string
+	requestID event.RequestID
+	req       *event.Metadata
+	making    []string
 }
 
 // metadata answers from the image, unless topics are to be made first.
-func (f *Front) metadata(now event.Time, t event.Ticket, req *event.Metadata, out *event.Buf) {
+func (f *Router) metadata(now event.Time, t event.RequestID, req *event.Metadata, out *event.Buf) {
 	making := f.toMake(req)
 	if len(making) == 0 {
 		out.Reply(t, f.metadataReply(req, nil, nil))
 		return
 	}
-	w := &metadataWait{ticket: t, req: req, making: making}
+	w := &metadataWait{requestID: t, req: req, making: making}
 	f.room.Park(t, now+f.cfg.CreateWait, w)
-	out.SendMachine(event.Home, t, &event.AutoCreate{Names: making})
+	out.SendMachine(event.MetadataManager, t, &event.AutoCreate{Names: making})
 }
 
 // toMake lists the names that no topic has and that may be made on the way, once each.
-func (f *Front) toMake(req *event.Metadata) []string {
+func (f *Router) toMake(req *event.Metadata) []string {
 	if req.All || !req.AllowAutoCreate || !f.cfg.Settings.Bool("auto.create.topics.enable") {
 		return nil
 	}
@@ -45,29 +45,29 @@ func (f *Front) toMake(req *event.Metadata) []string {
 }
 
 // onCreated answers with the new topics: the image that holds them came before.
-func (w *metadataWait) onCreated(f *Front, _ *event.Event, m *event.AutoCreated, out *event.Buf) {
+func (w *metadataWait) onCreated(f *Router, _ *event.Event, m *event.AutoCreated, out *event.Buf) {
 	if len(m.Codes) != len(w.making) {
 		invariant.Violated("F-3: %d topics were to be made, %d codes came back", len(w.making), len(m.Codes))
 	}
-	f.finish(w.ticket, f.metadataReply(w.req, w.making, m.Codes), out)
+	f.finish(w.requestID, f.metadataReply(w.req, w.making, m.Codes), out)
 }
 
 // expire answers that the topics have no leader yet: the client asks again.
-func (w *metadataWait) expire(f *Front, out *event.Buf) {
+func (w *metadataWait) expire(f *Router, out *event.Buf) {
 	out.Hit("front/auto-create-slow")
 	codes := make([]event.Code, len(w.making))
 	for i := range codes {
 		codes[i] = event.CodeLeaderNotAvailable
 	}
-	out.Reply(w.ticket, f.metadataReply(w.req, w.making, codes))
+	out.Reply(w.requestID, f.metadataReply(w.req, w.making, codes))
 }
 
 // cancel leaves home alone: a topic that was asked for is made.
-func (w *metadataWait) cancel(*Front, *event.Buf) {}
+func (w *metadataWait) cancel(*Router, *event.Buf) {}
 
 // metadataReply describes the cluster and the topics asked for. tried are the names that were to be made, and codes how
 // that went, for those that the image does not hold.
-func (f *Front) metadataReply(req *event.Metadata, tried []string, codes []event.Code) *event.MetadataReply {
+func (f *Router) metadataReply(req *event.Metadata, tried []string, codes []event.Code) *event.MetadataReply {
 	reply := &event.MetadataReply{
 		ClusterID:  f.image.ClusterID(),
 		Controller: f.cfg.Node,
@@ -92,13 +92,13 @@ func (f *Front) metadataReply(req *event.Metadata, tried []string, codes []event
 }
 
 // metadataTopic describes one topic. tried says how it went with those that were to be made.
-func (f *Front) metadataTopic(want event.MetadataTopic, tried map[string]event.Code) event.MetadataTopicReply {
+func (f *Router) metadataTopic(want event.MetadataTopic, tried map[string]event.Code) event.MetadataTopicReply {
 	t, code := f.topic(want.Name, want.ID)
 	if code == event.CodeNone {
 		return describeTopic(f.image, t)
 	}
-	if why := tried[want.Name]; want.ID.IsZero() && why != event.CodeNone {
-		code = why
+	if reason := tried[want.Name]; want.ID.IsZero() && reason != event.CodeNone {
+		code = reason
 	}
 	if want.ID.IsZero() && metadata.BadTopicName(want.Name) != "" {
 		code = event.CodeInvalidTopic
@@ -136,7 +136,7 @@ func describePartition(im *metadata.Image, p *metadata.Partition) event.Metadata
 }
 
 // brokers lists the brokers as clients reach them, by id.
-func (f *Front) brokers(fenced bool) []event.Broker {
+func (f *Router) brokers(fenced bool) []event.Broker {
 	out := make([]event.Broker, 0, f.image.BrokerCount())
 	for b := range f.image.Brokers() {
 		if one, ok := reach(b); ok && (!b.Fenced || fenced) {

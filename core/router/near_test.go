@@ -29,7 +29,7 @@ func near(t *testing.T, leads ...event.NodeID) *stage {
 		apply(&metadata.PartitionRecord{Partition: int32(p), Topic: id, Replicas: []event.NodeID{1, 3, 4, 5}, ISR: []event.NodeID{1, 3, 4}, Leader: leader})
 	}
 	s.im = e.Image()
-	s.from(event.Home, event.Ticket{}, &event.ImageUpdate{Image: s.im})
+	s.from(event.MetadataManager, event.RequestID{}, &event.ImageUpdate{Image: s.im})
 	return s
 }
 
@@ -52,11 +52,11 @@ func TestFetch_FindsReplicasNearTheConsumer(t *testing.T) {
 		{"a follower, and no rack", "", 3, false, nil, event.CodeNotLeaderOrFollower},
 	} {
 		s := near(t, c.leader)
-		ticket := s.request(&event.Fetch{MaxWaitMs: 500, MinBytes: 1, MaxBytes: 100, Rack: c.rack, Partitions: []event.FetchPartition{
+		requestID := s.request(&event.Fetch{MaxWaitMs: 500, MinBytes: 1, MaxBytes: 100, Rack: c.rack, Partitions: []event.FetchPartition{
 			{Name: "near", Offset: 10, CurrentEpoch: -1, LastFetchedEpoch: -1, MaxBytes: 100},
 		}})
 		if c.code != event.CodeNone {
-			if got := s.reply[ticket].(*event.FetchReply).Partitions[0]; got.Code != c.code || got.Leader.Node != c.leader {
+			if got := s.reply[requestID].(*event.FetchReply).Partitions[0]; got.Code != c.code || got.Leader.Node != c.leader {
 				t.Errorf("%s: %+v", c.name, got)
 			}
 			continue
@@ -84,16 +84,16 @@ func TestFetch_IsSentElsewhere(t *testing.T) {
 	} {
 		s := near(t, c.leader)
 		rack := map[event.NodeID]string{1: "b", 3: "r"}[c.leader]
-		ticket := s.request(&event.Fetch{MaxWaitMs: 500, MinBytes: 1, MaxBytes: 100, Rack: rack, Partitions: []event.FetchPartition{
+		requestID := s.request(&event.Fetch{MaxWaitMs: 500, MinBytes: 1, MaxBytes: 100, Rack: rack, Partitions: []event.FetchPartition{
 			{Name: "near", Offset: 10, CurrentEpoch: -1, LastFetchedEpoch: -1, MaxBytes: 100},
 		}})
 		_, e := take[*event.ShardWatch](s)
-		s.from(e.To, ticket, &event.ShardState{Items: []event.ShardFetchState{c.state}})
-		if waits := s.reply[ticket] == nil; waits != c.waits {
+		s.from(e.To, requestID, &event.ShardState{Items: []event.ShardFetchState{c.state}})
+		if waits := s.reply[requestID] == nil; waits != c.waits {
 			t.Errorf("%s: waits: %v", c.name, waits)
 		}
 		s.later(event.Second)
-		got := s.reply[ticket].(*event.FetchReply).Partitions[0]
+		got := s.reply[requestID].(*event.FetchReply).Partitions[0]
 		if got.Code != c.code || got.Elsewhere != c.state.Elsewhere || got.Preferred != c.state.Preferred {
 			t.Errorf("%s: %+v", c.name, got)
 		}

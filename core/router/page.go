@@ -13,7 +13,7 @@ type page struct {
 }
 
 // describeTopicPartitions describes topics from a cursor on, as many partitions as there is room for.
-func (f *Front) describeTopicPartitions(req *event.DescribeTopicPartitions, out *event.Buf) *event.DescribeTopicPartitionsReply {
+func (f *Router) describeTopicPartitions(req *event.DescribeTopicPartitions, out *event.Buf) *event.DescribeTopicPartitionsReply {
 	p := &page{reply: &event.DescribeTopicPartitionsReply{}, from: req.From, room: max(req.Limit, 1)}
 	if req.All {
 		for t := range f.image.Topics() {

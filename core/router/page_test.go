@@ -68,7 +68,7 @@ func TestDescribeTopicPartitions_SaysWhoMayLead(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	s.from(event.Home, event.Ticket{}, &event.ImageUpdate{Image: e.Image()})
+	s.from(event.MetadataManager, event.RequestID{}, &event.ImageUpdate{Image: e.Image()})
 	r := s.reply[s.request(&event.DescribeTopicPartitions{Names: []string{"elsewhere"}, Limit: 9})].(*event.DescribeTopicPartitionsReply)
 	led, orphan := r.Topics[0].Partitions[0], r.Topics[0].Partitions[1]
 	if led.Leader.Node != 2 || fmt.Sprint(led.Replicas, led.ISR, led.ELR, led.Offline) != "[1 2] [1] [2] [2]" || led.Code != event.CodeNone {

@@ -8,9 +8,9 @@ import (
 // produceWait is a produce request at its shards. It has no deadline of its own: each shard keeps the request's, and
 // answers every item.
 type produceWait struct {
-	ticket event.Ticket
-	reply  *event.ProduceReply
-	at     shardSet // that have not answered yet
+	requestID event.RequestID
+	reply     *event.ProduceReply
+	at        shardSet // that have not answered yet
 }
 
 // loneProduce is everything that a request for one partition needs: small batches come by the hundred thousand a second,
@@ -31,7 +31,7 @@ const (
 )
 
 // newLone is a request with a batch of so many bytes.
-func (f *Front) newLone(batch int) *loneProduce {
+func (f *Router) newLone(batch int) *loneProduce {
 	if batch > smallBatch {
 		return new(loneProduce)
 	}
@@ -56,7 +56,7 @@ func unanswered(list []event.ProducePartitionReply) {
 }
 
 // produce judges each batch as far as the image goes and hands the rest to the shards.
-func (f *Front) produce(now event.Time, t event.Ticket, req *event.Produce, out *event.Buf) {
+func (f *Router) produce(now event.Time, t event.RequestID, req *event.Produce, out *event.Buf) {
 	out.Touch(len(req.Partitions))
 	wait := event.Time(max(req.TimeoutMs, 0)) * event.Millisecond
 	order := event.ShardProduce{Acks: req.Acks, Deadline: now + wait, Wait: wait}
@@ -71,7 +71,7 @@ func (f *Front) produce(now event.Time, t event.Ticket, req *event.Produce, out 
 			parts[shard] = append(parts[shard], item)
 		}
 	}
-	w := &produceWait{ticket: t, reply: reply}
+	w := &produceWait{requestID: t, reply: reply}
 	for s, items := range parts {
 		if len(items) > 0 {
 			part := order
@@ -88,7 +88,7 @@ func (f *Front) produce(now event.Time, t event.Ticket, req *event.Produce, out 
 }
 
 // produceOne is produce for one partition.
-func (f *Front) produceOne(t event.Ticket, req *event.Produce, order event.ShardProduce, out *event.Buf) {
+func (f *Router) produceOne(t event.RequestID, req *event.Produce, order event.ShardProduce, out *event.Buf) {
 	l := f.newLone(len(req.Partitions[0].Batch))
 	unanswered(l.result[:])
 	l.reply.Partitions = l.result[:]
@@ -100,21 +100,21 @@ func (f *Front) produceOne(t event.Ticket, req *event.Produce, order event.Shard
 	l.item[0] = item
 	l.order = order
 	l.order.Items = l.item[:]
-	l.wait = produceWait{ticket: t, reply: &l.reply}
+	l.wait = produceWait{requestID: t, reply: &l.reply}
 	l.wait.at.add(shard)
 	out.SendMachine(f.shard(shard), t, &l.order)
 	f.room.Park(t, event.Never, &l.wait)
 }
 
 // judge says which shard batch i of a request goes to; ok is false where the image, or the edge, has answered it.
-func (f *Front) judge(req *event.Produce, i int, r *event.ProducePartitionReply) (item event.ShardProduceItem, shard int, ok bool) {
+func (f *Router) judge(req *event.Produce, i int, r *event.ProducePartitionReply) (item event.ShardProduceItem, shard int, ok bool) {
 	p := &req.Partitions[i]
 	if req.Acks < -1 || req.Acks > 1 {
 		r.Code = event.CodeInvalidRequiredAcks
 		return item, 0, false
 	}
 	if p.Refused != event.CodeNone {
-		r.Code, r.Why = p.Refused, p.Why
+		r.Code, r.Reason = p.Refused, p.Reason
 		return item, 0, false
 	}
 	at := f.locate(p.Name, p.ID, p.Partition)
@@ -125,7 +125,7 @@ func (f *Front) judge(req *event.Produce, i int, r *event.ProducePartitionReply)
 	return event.ShardProduceItem{Index: i, TP: at.tp, Batch: p.Batch, Earliest: p.Earliest}, at.shard, true
 }
 
-func (w *produceWait) onProduced(f *Front, ev *event.Event, m *event.ShardProduced, out *event.Buf) {
+func (w *produceWait) onProduced(f *Router, ev *event.Event, m *event.ShardProduced, out *event.Buf) {
 	if len(m.Items) != len(m.Results) {
 		invariant.Violated("F-3: a shard answers %d items with %d results", len(m.Items), len(m.Results))
 	}
@@ -134,12 +134,12 @@ func (w *produceWait) onProduced(f *Front, ev *event.Event, m *event.ShardProduc
 	}
 	w.at.remove(int(ev.From.Index))
 	if w.at.empty() {
-		f.finish(w.ticket, f.hinted(w.reply), out)
+		f.finish(w.requestID, f.hinted(w.reply), out)
 	}
 }
 
 // hinted is the reply with the leaders that it hints at.
-func (f *Front) hinted(reply *event.ProduceReply) *event.ProduceReply {
+func (f *Router) hinted(reply *event.ProduceReply) *event.ProduceReply {
 	for i := range reply.Partitions {
 		r := &reply.Partitions[i]
 		reply.Leaders = f.hint(reply.Leaders, r.Code, r.Leader)
@@ -147,15 +147,15 @@ func (f *Front) hinted(reply *event.ProduceReply) *event.ProduceReply {
 	return reply
 }
 
-func (w *produceWait) expire(*Front, *event.Buf) {
+func (w *produceWait) expire(*Router, *event.Buf) {
 	invariant.Violated("F-1: a produce request has no deadline at its front")
 }
 
 // cancel tells the shards that nobody waits any more. What was appended is appended: their answers will be late.
-func (w *produceWait) cancel(f *Front, out *event.Buf) {
+func (w *produceWait) cancel(f *Router, out *event.Buf) {
 	for s := range f.cfg.Shards {
 		if w.at.has(s) {
-			out.SendMachine(f.shard(s), w.ticket, &event.Forget{})
+			out.SendMachine(f.shard(s), w.requestID, &event.Forget{})
 		}
 	}
 }

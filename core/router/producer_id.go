@@ -12,12 +12,12 @@ type producerIDs struct {
 	next    int64
 	left    int32
 	asked   bool // home was asked for a block and has not answered
-	waiting []event.Ticket
+	waiting []event.RequestID
 }
 
 // idWait is a producer that waits for its id.
 type idWait struct {
-	ticket event.Ticket
+	requestID event.RequestID
 }
 
 func noProducerID(code event.Code) *event.InitProducerIDReply {
@@ -26,7 +26,7 @@ func noProducerID(code event.Code) *event.InitProducerIDReply {
 
 // initProducerID gives an idempotent producer an id of its own. A transactional one is refused with an error that no
 // client retries: transactions are not served, and waiting would not change that.
-func (f *Front) initProducerID(now event.Time, t event.Ticket, req *event.InitProducerID, out *event.Buf) {
+func (f *Router) initProducerID(now event.Time, t event.RequestID, req *event.InitProducerID, out *event.Buf) {
 	if req.Transactional {
 		out.Reply(t, noProducerID(event.CodeUnsupportedVersion))
 		return
@@ -35,7 +35,7 @@ func (f *Front) initProducerID(now event.Time, t event.Ticket, req *event.InitPr
 		out.Reply(t, f.ids.take())
 		return
 	}
-	f.room.Park(t, now+f.cfg.IDWait, &idWait{ticket: t})
+	f.room.Park(t, now+f.cfg.IDWait, &idWait{requestID: t})
 	f.ids.waiting = append(f.ids.waiting, t)
 	f.askForIDs(out)
 }
@@ -48,15 +48,15 @@ func (ids *producerIDs) take() *event.InitProducerIDReply {
 }
 
 // askForIDs asks home for a block, unless that is under way.
-func (f *Front) askForIDs(out *event.Buf) {
+func (f *Router) askForIDs(out *event.Buf) {
 	if f.ids.asked {
 		return
 	}
 	f.ids.asked = true
-	out.SendMachine(event.Home, event.Ticket{Seq: 1 << 63}, &event.PIDRequest{})
+	out.SendMachine(event.MetadataManager, event.RequestID{Seq: 1 << 63}, &event.PIDRequest{})
 }
 
-func (f *Front) onPIDBlock(m *event.PIDBlock, out *event.Buf) {
+func (f *Router) onPIDBlock(m *event.PIDBlock, out *event.Buf) {
 	f.ids.asked = false
 	if m.Count > 0 {
 		f.ids.next, f.ids.left = m.First, m.Count
@@ -78,13 +78,13 @@ func (f *Front) onPIDBlock(m *event.PIDBlock, out *event.Buf) {
 	f.ids.waiting = f.ids.waiting[:0]
 }
 
-func (w *idWait) expire(f *Front, out *event.Buf) {
+func (w *idWait) expire(f *Router, out *event.Buf) {
 	w.cancel(f, out)
-	out.Reply(w.ticket, noProducerID(event.CodeCoordinatorLoadInProgress))
+	out.Reply(w.requestID, noProducerID(event.CodeCoordinatorLoadInProgress))
 }
 
-func (w *idWait) cancel(f *Front, _ *event.Buf) {
-	if i := slices.Index(f.ids.waiting, w.ticket); i >= 0 {
+func (w *idWait) cancel(f *Router, _ *event.Buf) {
+	if i := slices.Index(f.ids.waiting, w.requestID); i >= 0 {
 		f.ids.waiting = slices.Delete(f.ids.waiting, i, i+1)
 	}
 }

@@ -12,27 +12,27 @@ type reassignWait struct {
 }
 
 // reassign hands the request to home, which answers when the moves have begun and every machine knows of them.
-func (f *Front) reassign(now event.Time, t event.Ticket, req *event.AlterPartitionReassignments, out *event.Buf) {
+func (f *Router) reassign(now event.Time, t event.RequestID, req *event.AlterPartitionReassignments, out *event.Buf) {
 	f.room.Park(t, now+event.Time(max(req.TimeoutMs, 0))*event.Millisecond, &reassignWait{atHome: atHome{t}, req: req})
-	out.SendMachine(event.Home, t, req)
+	out.SendMachine(event.MetadataManager, t, req)
 }
 
-func (w *reassignWait) onReply(f *Front, _ *event.Event, m *event.AlterPartitionReassignmentsReply, out *event.Buf) {
-	f.finish(w.ticket, m, out)
+func (w *reassignWait) onReply(f *Router, _ *event.Event, m *event.AlterPartitionReassignmentsReply, out *event.Buf) {
+	f.finish(w.requestID, m, out)
 }
 
 // expire says that the outcome is not known: the partitions may still be moved.
-func (w *reassignWait) expire(_ *Front, out *event.Buf) {
+func (w *reassignWait) expire(_ *Router, out *event.Buf) {
 	reply := &event.AlterPartitionReassignmentsReply{}
 	for i := range w.req.Partitions {
 		reply.Partitions = append(reply.Partitions, late(w.req.Partitions[i].PartitionNamed))
 	}
-	out.Reply(w.ticket, reply)
+	out.Reply(w.requestID, reply)
 }
 
 // late is the answer about a partition of which nobody knows what was decided.
 func late(q event.PartitionNamed) event.PartitionDecided {
-	return event.PartitionDecided{PartitionNamed: q, Code: event.CodeRequestTimedOut, Why: "It may still be done."}
+	return event.PartitionDecided{PartitionNamed: q, Code: event.CodeRequestTimedOut, Reason: "It may still be done."}
 }
 
 // electWait is an ElectLeaders request at home.
@@ -42,17 +42,17 @@ type electWait struct {
 }
 
 // electLeaders hands the request to home, which answers when the elections are committed and every machine knows of them.
-func (f *Front) electLeaders(now event.Time, t event.Ticket, req *event.ElectLeaders, out *event.Buf) {
+func (f *Router) electLeaders(now event.Time, t event.RequestID, req *event.ElectLeaders, out *event.Buf) {
 	f.room.Park(t, now+event.Time(max(req.TimeoutMs, 0))*event.Millisecond, &electWait{atHome: atHome{t}, req: req})
-	out.SendMachine(event.Home, t, req)
+	out.SendMachine(event.MetadataManager, t, req)
 }
 
-func (w *electWait) onReply(f *Front, _ *event.Event, m *event.ElectLeadersReply, out *event.Buf) {
-	f.finish(w.ticket, m, out)
+func (w *electWait) onReply(f *Router, _ *event.Event, m *event.ElectLeadersReply, out *event.Buf) {
+	f.finish(w.requestID, m, out)
 }
 
 // expire says that the outcome is not known: others may still lead.
-func (w *electWait) expire(_ *Front, out *event.Buf) {
+func (w *electWait) expire(_ *Router, out *event.Buf) {
 	reply := &event.ElectLeadersReply{}
 	if w.req.All {
 		reply.Code = event.CodeRequestTimedOut
@@ -60,11 +60,11 @@ func (w *electWait) expire(_ *Front, out *event.Buf) {
 	for _, q := range w.req.Partitions {
 		reply.Partitions = append(reply.Partitions, late(q))
 	}
-	out.Reply(w.ticket, reply)
+	out.Reply(w.requestID, reply)
 }
 
 // listReassignments lists the partitions that are on their way to other replicas. One that nobody knows is on no way.
-func (f *Front) listReassignments(req *event.ListPartitionReassignments) *event.ListPartitionReassignmentsReply {
+func (f *Router) listReassignments(req *event.ListPartitionReassignments) *event.ListPartitionReassignmentsReply {
 	reply := &event.ListPartitionReassignmentsReply{}
 	add := func(topic string, p *metadata.Partition) {
 		if p != nil && p.Reassigned() {

@@ -23,10 +23,10 @@ func TestReassign_HomeAnswersOrTheTimeIsOver(t *testing.T) {
 	} {
 		s := ready(t)
 		in := s.request(c.asked)
-		if len(s.sent) != 1 || s.sent[0].To != event.Home || s.sent[0].Body != c.asked {
+		if len(s.sent) != 1 || s.sent[0].To != event.MetadataManager || s.sent[0].Body != c.asked {
 			t.Fatalf("%T: %+v", c.asked, s.sent)
 		}
-		s.from(event.Home, in, c.answer)
+		s.from(event.MetadataManager, in, c.answer)
 		if s.reply[in] != c.answer {
 			t.Errorf("%T: home's answer is not the reply", c.asked)
 		}
@@ -47,7 +47,7 @@ func TestListReassignments(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	s.from(event.Home, event.Ticket{}, &event.ImageUpdate{Image: e.Image()})
+	s.from(event.MetadataManager, event.RequestID{}, &event.ImageUpdate{Image: e.Image()})
 	list := func(names ...event.PartitionNamed) string {
 		return fmt.Sprint(s.reply[s.request(&event.ListPartitionReassignments{All: names == nil, Partitions: names})])
 	}

@@ -21,7 +21,7 @@ func reach(b *metadata.Broker) (_ event.Broker, ok bool) {
 
 // hint adds to the leaders of an answer the one that it hints at with code, if it does (KIP-951): its client asks there next, and
 // needs nobody's metadata first.
-func (f *Front) hint(leaders []event.Broker, code event.Code, to event.Leader) []event.Broker {
+func (f *Router) hint(leaders []event.Broker, code event.Code, to event.Leader) []event.Broker {
 	if !code.WrongLeader() || slices.ContainsFunc(leaders, func(b event.Broker) bool { return b.Node == to.Node }) {
 		return leaders
 	}
@@ -32,7 +32,7 @@ func (f *Front) hint(leaders []event.Broker, code event.Code, to event.Leader) [
 }
 
 // topic finds what a client names, by name or by id.
-func (f *Front) topic(name string, id event.UUID) (*metadata.Topic, event.Code) {
+func (f *Router) topic(name string, id event.UUID) (*metadata.Topic, event.Code) {
 	if !id.IsZero() {
 		if t := f.image.Topic(id); t != nil {
 			return t, event.CodeNone
@@ -58,7 +58,7 @@ type place struct {
 }
 
 // readable finds a partition that a consumer may read here, or that others near it have.
-func (f *Front) readable(p *event.FetchPartition, rack string) place {
+func (f *Router) readable(p *event.FetchPartition, rack string) place {
 	at := f.locate(p.Name, p.ID, p.Partition)
 	if rack == "" || at.code != event.CodeNone && at.code != event.CodeNotLeaderOrFollower {
 		return at
@@ -80,13 +80,13 @@ func (f *Front) readable(p *event.FetchPartition, rack string) place {
 }
 
 // stands reports whether a broker is up, and in a rack.
-func (f *Front) stands(node event.NodeID, rack string) bool {
+func (f *Router) stands(node event.NodeID, rack string) bool {
 	b := f.image.Broker(node)
 	return b != nil && b.Rack == rack && !b.Fenced
 }
 
 // hold finds a partition that this broker has a replica of, whoever leads.
-func (f *Front) hold(name string, id event.UUID, partition int32) place {
+func (f *Router) hold(name string, id event.UUID, partition int32) place {
 	at := f.locate(name, id, partition)
 	if at.code != event.CodeNotLeaderOrFollower {
 		return at
@@ -98,7 +98,7 @@ func (f *Front) hold(name string, id event.UUID, partition int32) place {
 }
 
 // locate finds a partition that this broker leads.
-func (f *Front) locate(name string, id event.UUID, partition int32) place {
+func (f *Router) locate(name string, id event.UUID, partition int32) place {
 	t, code := f.topic(name, id)
 	if code != event.CodeNone {
 		return place{code: code, leader: nobody()}

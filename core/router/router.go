@@ -24,13 +24,13 @@ type Config struct {
 	IDWait event.Time
 	// MaxSessions and MaxSessionPartitions bound the fetch sessions; Dice draw their numbers.
 	MaxSessions, MaxSessionPartitions int
-	Dice                              Dice
+	Rand                              Rand
 	// SessionIdle is how long a session must have been idle to make room for a new one.
 	SessionIdle event.Time
 }
 
 // Front is one front machine.
-type Front struct {
+type Router struct {
 	cfg   Config
 	image *metadata.Image // nil until the broker is ready (F-4)
 	early earlyQueue
@@ -46,28 +46,28 @@ type Front struct {
 // waiter is a parked request of one kind.
 type waiter interface {
 	// expire ends the wait: the deadline has passed, and the request has left the room.
-	expire(f *Front, out *event.Buf)
+	expire(f *Router, out *event.Buf)
 	// cancel drops the request: its connection has gone, and the request has left the room.
-	cancel(f *Front, out *event.Buf)
+	cancel(f *Router, out *event.Buf)
 }
 
 // New makes a front. It serves nothing before its first ImageUpdate.
-func New(cfg Config) *Front {
-	return &Front{cfg: cfg}
+func New(cfg Config) *Router {
+	return &Router{cfg: cfg}
 }
 
 // Ready reports whether requests are served.
-func (f *Front) Ready() bool { return f.image != nil }
+func (f *Router) Ready() bool { return f.image != nil }
 
 // Step applies one event.
-func (f *Front) Step(ev *event.Event, out *event.Buf) {
+func (f *Router) Step(ev *event.Event, out *event.Buf) {
 	switch ev.Kind {
 	case event.KindRequest:
 		f.onRequest(ev, out)
 	case event.KindMessage:
 		f.onMessage(ev, out)
 	case event.KindConnClosed:
-		f.onConnClosed(ev.Ticket.Conn, out)
+		f.onConnClosed(ev.RequestID.Conn, out)
 	case event.KindStart, event.KindTick:
 	default:
 		invariant.Violated("F-0: a front was sent an event of kind %d", ev.Kind)
@@ -76,12 +76,12 @@ func (f *Front) Step(ev *event.Event, out *event.Buf) {
 }
 
 // NextDeadline tells when the next Tick is due.
-func (f *Front) NextDeadline() event.Time {
+func (f *Router) NextDeadline() event.Time {
 	return min(f.room.NextDeadline(), f.early.next(), f.ahead.next())
 }
 
 // expire ends every wait whose deadline has passed.
-func (f *Front) expire(now event.Time, out *event.Buf) {
+func (f *Router) expire(now event.Time, out *event.Buf) {
 	f.early.expire(now, out)
 	if f.ahead.next() <= now {
 		f.serveCaughtUp(now, out)
@@ -95,19 +95,19 @@ func (f *Front) expire(now event.Time, out *event.Buf) {
 }
 
 // onRequest dispatches a client's request, or parks it until the broker is ready.
-func (f *Front) onRequest(ev *event.Event, out *event.Buf) {
+func (f *Router) onRequest(ev *event.Event, out *event.Buf) {
 	if f.image == nil {
-		f.early.park(f, ev.Now, ev.Ticket, ev.Body, out)
+		f.early.park(f, ev.Now, ev.RequestID, ev.Body, out)
 		return
 	}
 	if len(f.ahead.parked) < f.cfg.MaxParked && f.behind(ev.Body) {
-		f.ahead.parked = append(f.ahead.parked, earlyRequest{ev.Ticket, ev.Body, ev.Now + catchUp})
+		f.ahead.parked = append(f.ahead.parked, earlyRequest{ev.RequestID, ev.Body, ev.Now + catchUp})
 		return
 	}
-	f.serve(ev.Now, ev.Ticket, ev.Body, out)
+	f.serve(ev.Now, ev.RequestID, ev.Body, out)
 }
 
-func (f *Front) serve(now event.Time, t event.Ticket, body event.Body, out *event.Buf) {
+func (f *Router) serve(now event.Time, t event.RequestID, body event.Body, out *event.Buf) {
 	switch req := body.(type) {
 	case *event.Produce:
 		f.produce(now, t, req, out)
@@ -153,11 +153,11 @@ func (f *Front) serve(now event.Time, t event.Ticket, body event.Body, out *even
 }
 
 // onMessage takes a message of another machine.
-func (f *Front) onMessage(ev *event.Event, out *event.Buf) {
+func (f *Router) onMessage(ev *event.Event, out *event.Buf) {
 	switch m := ev.Body.(type) {
 	case *event.ImageUpdate:
 		f.onImage(ev.Now, m.Image.(*metadata.Image), out)
-		out.SendMachine(ev.From, event.Ticket{}, &event.ImageAdopted{})
+		out.SendMachine(ev.From, event.RequestID{}, &event.ImageAdopted{})
 	case *event.PIDBlock:
 		f.onPIDBlock(m, out)
 	case *event.ShardProduced:
@@ -196,14 +196,14 @@ func (f *Front) onMessage(ev *event.Event, out *event.Buf) {
 }
 
 // answer hands a message to the waiter of its ticket, if that still waits for such a message.
-func answer[W waiter, M event.Body](f *Front, ev *event.Event, out *event.Buf,
-	on func(W, *Front, *event.Event, M, *event.Buf), m M) {
-	parked, _ := f.room.Payload(ev.Ticket)
+func answer[W waiter, M event.Body](f *Router, ev *event.Event, out *event.Buf,
+	on func(W, *Router, *event.Event, M, *event.Buf), m M) {
+	parked, _ := f.room.Payload(ev.RequestID)
 	w, ok := parked.(W)
 	if !ok {
 		out.Hit("front/late-message")
 		if late, isData := ev.Body.(*event.ShardData); isData && len(late.Held) > 0 {
-			out.SendMachine(ev.From, ev.Ticket, &event.GiveBack{Held: late.Held})
+			out.SendMachine(ev.From, ev.RequestID, &event.ReturnBuffers{Held: late.Held})
 		}
 		return
 	}
@@ -211,7 +211,7 @@ func answer[W waiter, M event.Body](f *Front, ev *event.Event, out *event.Buf,
 }
 
 // onImage adopts a newer image; the first one makes the broker ready.
-func (f *Front) onImage(now event.Time, im *metadata.Image, out *event.Buf) {
+func (f *Router) onImage(now event.Time, im *metadata.Image, out *event.Buf) {
 	if f.image != nil && im.Offset() < f.image.Offset() {
 		invariant.Violated("F-4: image goes back from offset %d to %d", f.image.Offset(), im.Offset())
 	}
@@ -221,7 +221,7 @@ func (f *Front) onImage(now event.Time, im *metadata.Image, out *event.Buf) {
 }
 
 // onConnClosed drops everything that the connection waits for.
-func (f *Front) onConnClosed(c event.ConnID, out *event.Buf) {
+func (f *Router) onConnClosed(c event.ConnID, out *event.Buf) {
 	f.early.drop(c)
 	f.ahead.drop(c)
 	f.sessions.drop(c)
@@ -232,7 +232,7 @@ func (f *Front) onConnClosed(c event.ConnID, out *event.Buf) {
 }
 
 // finish answers a parked request.
-func (f *Front) finish(t event.Ticket, body event.Body, out *event.Buf) {
+func (f *Router) finish(t event.RequestID, body event.Body, out *event.Buf) {
 	if _, parked := f.room.Take(t); !parked {
 		invariant.Violated("F-1: request %d of connection %d is answered twice", t.Seq, t.Conn)
 	}
@@ -240,6 +240,6 @@ func (f *Front) finish(t event.Ticket, body event.Body, out *event.Buf) {
 }
 
 // shard is the machine that holds a partition.
-func (f *Front) shard(i int) event.Machine {
+func (f *Router) shard(i int) event.Machine {
 	return event.Machine{Role: event.RoleShard, Index: uint8(i)}
 }

@@ -14,12 +14,12 @@ import (
 // stage is a front between scripted shards and a scripted home. Its topic "a" has 8 partitions, spread over two shards.
 type stage struct {
 	t     *testing.T
-	front *Front
+	front *Router
 	im    *metadata.Image
 	now   event.Time
 	out   event.Buf
 	sent  []event.Message // to other machines, not yet looked at
-	reply map[event.Ticket]event.Body
+	reply map[event.RequestID]event.Body
 	seq   uint64
 }
 
@@ -70,9 +70,9 @@ func newStageOf(t *testing.T, shards int) *stage {
 		t.Fatal(err)
 	}
 	return &stage{
-		t: t, now: event.Second, reply: map[event.Ticket]event.Body{}, im: image(t),
+		t: t, now: event.Second, reply: map[event.RequestID]event.Body{}, im: image(t),
 		front: New(Config{
-			Machine: event.Front0, Node: 1, Shards: shards, Settings: s, StartWait: 10 * event.Second, MaxParked: 3,
+			Machine: event.Router0, Node: 1, Shards: shards, Settings: s, StartWait: 10 * event.Second, MaxParked: 3,
 			CreateWait: event.Second, IDWait: 5 * event.Second,
 		}),
 	}
@@ -82,7 +82,7 @@ func newStageOf(t *testing.T, shards int) *stage {
 func ready(t *testing.T) *stage {
 	t.Helper()
 	s := newStage(t)
-	s.from(event.Home, event.Ticket{}, &event.ImageUpdate{Image: s.im})
+	s.from(event.MetadataManager, event.RequestID{}, &event.ImageUpdate{Image: s.im})
 	return s
 }
 
@@ -91,22 +91,22 @@ func (s *stage) step(ev event.Event) {
 	ev.Now = s.now
 	s.out.Reset()
 	s.front.Step(&ev, &s.out)
-	s.sent = s.out.TakeMessages(0, event.Front0, func(event.Machine) bool { return true }, s.sent)
+	s.sent = s.out.TakeMessages(0, event.Router0, func(event.Machine) bool { return true }, s.sent)
 	for _, e := range s.out.Effects() {
 		switch {
-		case e.Op == event.OpReply && s.reply[e.Ticket] != nil:
-			s.t.Fatalf("F-1: ticket %v is answered twice", e.Ticket)
+		case e.Op == event.OpReply && s.reply[e.RequestID] != nil:
+			s.t.Fatalf("F-1: ticket %v is answered twice", e.RequestID)
 		case e.Op == event.OpReply:
-			s.reply[e.Ticket] = e.Body
+			s.reply[e.RequestID] = e.Body
 		case e.Op == event.OpCloseConn:
-			s.reply[e.Ticket] = nil
+			s.reply[e.RequestID] = nil
 		}
 	}
 }
 
-func (s *stage) from(m event.Machine, t event.Ticket, body event.Body) {
+func (s *stage) from(m event.Machine, t event.RequestID, body event.Body) {
 	s.t.Helper()
-	s.step(event.Event{Kind: event.KindMessage, From: m, Ticket: t, Body: body})
+	s.step(event.Event{Kind: event.KindMessage, From: m, RequestID: t, Body: body})
 	if _, update := body.(*event.ImageUpdate); !update {
 		return
 	}
@@ -122,11 +122,11 @@ func (s *stage) from(m event.Machine, t event.Ticket, body event.Body) {
 	s.sent = slices.Delete(s.sent, said, said+1)
 }
 
-func (s *stage) request(body event.Body) event.Ticket {
+func (s *stage) request(body event.Body) event.RequestID {
 	s.t.Helper()
-	t := event.Ticket{Conn: 3, Seq: s.seq}
+	t := event.RequestID{Conn: 3, Seq: s.seq}
 	s.seq++
-	s.step(event.Event{Kind: event.KindRequest, Ticket: t, Body: body})
+	s.step(event.Event{Kind: event.KindRequest, RequestID: t, Body: body})
 	return t
 }
 
@@ -188,10 +188,10 @@ func TestProduce_AnswersAreAlignedWhateverTheOrderOfTheShards(t *testing.T) {
 		{ID: topicA, Partition: zero, Batch: []byte("0")},
 		{ID: event.UUID{0xff}, Batch: []byte("x")},
 		{Name: "a", Partition: 8, Batch: []byte("x")},
-		{Name: "a", Partition: zero, Refused: event.CodeCorruptMessage, Why: "rotten"},
+		{Name: "a", Partition: zero, Refused: event.CodeCorruptMessage, Reason: "rotten"},
 		{Name: "elsewhere", Batch: []byte("x")},
 	}
-	ticket := s.request(&event.Produce{Acks: -1, TimeoutMs: 30, Partitions: parts})
+	requestID := s.request(&event.Produce{Acks: -1, TimeoutMs: 30, Partitions: parts})
 	for range 2 {
 		m, e := take[*event.ShardProduce](s)
 		if m.Acks != -1 || m.Deadline != s.now+30*event.Millisecond || len(m.Items) != 1 {
@@ -204,17 +204,17 @@ func TestProduce_AnswersAreAlignedWhateverTheOrderOfTheShards(t *testing.T) {
 	}
 	s.quiet()
 	answer := func(m event.Machine, index int, base int64) {
-		s.from(m, ticket, &event.ShardProduced{
+		s.from(m, requestID, &event.ShardProduced{
 			Items: []event.ShardProduceItem{{Index: index}}, Results: []event.ProducePartitionReply{{BaseOffset: base,
 				LogStart: 5}},
 		})
 	}
 	answer(shardOf(one), 0, 100)
-	if s.reply[ticket] != nil {
+	if s.reply[requestID] != nil {
 		t.Fatal("answered before the second shard")
 	}
 	answer(shardOf(zero), 2, 200)
-	reply := s.reply[ticket].(*event.ProduceReply)
+	reply := s.reply[requestID].(*event.ProduceReply)
 	got := reply.Partitions
 	want := []event.Code{
 		event.CodeNone, event.CodeUnknownTopicOrPartition, event.CodeNone, event.CodeUnknownTopicID,
@@ -229,7 +229,7 @@ func TestProduce_AnswersAreAlignedWhateverTheOrderOfTheShards(t *testing.T) {
 			t.Errorf("partition %d has an offset beside its error: %+v", i, p)
 		}
 	}
-	if got[0].BaseOffset != 100 || got[2].BaseOffset != 200 || got[5].Why != "rotten" {
+	if got[0].BaseOffset != 100 || got[2].BaseOffset != 200 || got[5].Reason != "rotten" {
 		t.Errorf("%+v", got)
 	}
 	if got[6].Leader != (event.Leader{Node: 2}) || got[1].Leader != nobody() {
@@ -244,9 +244,9 @@ func TestProduce_AnswersAreAlignedWhateverTheOrderOfTheShards(t *testing.T) {
 func TestProduce_InvalidAcksReachNoShard(t *testing.T) {
 	s := ready(t)
 	for _, acks := range []int16{2, -2, 7} {
-		ticket := s.request(&event.Produce{Acks: acks, Partitions: []event.ProducePartition{{Name: "a"},
+		requestID := s.request(&event.Produce{Acks: acks, Partitions: []event.ProducePartition{{Name: "a"},
 			{Name: "a", Partition: 1}}})
-		for _, p := range s.reply[ticket].(*event.ProduceReply).Partitions {
+		for _, p := range s.reply[requestID].(*event.ProduceReply).Partitions {
 			if p.Code != event.CodeInvalidRequiredAcks {
 				t.Errorf("acks %d: code %d", acks, p.Code)
 			}
@@ -256,15 +256,15 @@ func TestProduce_InvalidAcksReachNoShard(t *testing.T) {
 }
 
 // fetching is a fetch of partitions zero and one, which lie on different shards.
-func (s *stage) fetching(maxWait, minBytes, maxBytes, partitionMax int32) (event.Ticket, []event.Machine) {
+func (s *stage) fetching(maxWait, minBytes, maxBytes, partitionMax int32) (event.RequestID, []event.Machine) {
 	s.t.Helper()
 	zero, one := apart(s.t)
-	ticket := s.request(&event.Fetch{ReplicaID: -1, MaxWaitMs: maxWait, MinBytes: minBytes, MaxBytes: maxBytes,
+	requestID := s.request(&event.Fetch{ReplicaID: -1, MaxWaitMs: maxWait, MinBytes: minBytes, MaxBytes: maxBytes,
 		Partitions: []event.FetchPartition{
 			{Name: "a", Partition: one, Offset: 10, CurrentEpoch: -1, MaxBytes: partitionMax},
 			{Name: "a", Partition: zero, Offset: 20, CurrentEpoch: -1, MaxBytes: partitionMax},
 		}})
-	return ticket, []event.Machine{shardOf(one), shardOf(zero)}
+	return requestID, []event.Machine{shardOf(one), shardOf(zero)}
 }
 
 func (s *stage) watched(n int) {
@@ -275,14 +275,14 @@ func (s *stage) watched(n int) {
 	s.quiet()
 }
 
-func (s *stage) state(m event.Machine, t event.Ticket, index int, code event.Code, bytes int64) {
+func (s *stage) state(m event.Machine, t event.RequestID, index int, code event.Code, bytes int64) {
 	s.t.Helper()
 	s.from(m, t, &event.ShardState{Items: []event.ShardFetchState{
 		{Index: index, Code: code, Bytes: bytes, HighWatermark: 77, LogStart: 7, Leader: nobody()},
 	}})
 }
 
-func (s *stage) data(m event.Machine, t event.Ticket, index int, pieces ...int) {
+func (s *stage) data(m event.Machine, t event.RequestID, index int, pieces ...int) {
 	s.t.Helper()
 	r := event.FetchPartitionReply{HighWatermark: 88, LastStable: 88, LogStart: 8}
 	for _, n := range pieces {
@@ -293,13 +293,13 @@ func (s *stage) data(m event.Machine, t event.Ticket, index int, pieces ...int) 
 
 func TestFetch_WaitsForMinBytesOverAllShardsThenReads(t *testing.T) {
 	s := ready(t)
-	ticket, m := s.fetching(500, 100, 1000, 600)
+	requestID, m := s.fetching(500, 100, 1000, 600)
 	s.watched(2)
-	s.state(m[0], ticket, 0, 0, 40)
-	s.state(m[1], ticket, 1, 0, 0)
-	s.state(m[0], ticket, 0, 0, 99)
+	s.state(m[0], requestID, 0, 0, 40)
+	s.state(m[1], requestID, 1, 0, 0)
+	s.state(m[0], requestID, 0, 0, 99)
 	s.quiet()
-	s.state(m[1], ticket, 1, 0, 1)
+	s.state(m[1], requestID, 1, 0, 1)
 	for range 2 {
 		r, e := take[*event.ShardRead](s)
 		g := r.Items[0]
@@ -315,14 +315,14 @@ func TestFetch_WaitsForMinBytesOverAllShardsThenReads(t *testing.T) {
 		}
 	}
 	s.quiet()
-	s.state(m[1], ticket, 1, 0, 50) // late: the reading has begun
-	s.data(m[1], ticket, 1, 100)
+	s.state(m[1], requestID, 1, 0, 50) // late: the reading has begun
+	s.data(m[1], requestID, 1, 100)
 	s.later(event.Second) // the wait's end is none of the reading's business
-	if s.reply[ticket] != nil {
+	if s.reply[requestID] != nil {
 		t.Fatal("answered before the second shard")
 	}
-	s.data(m[0], ticket, 0, 500)
-	got := s.reply[ticket].(*event.FetchReply).Partitions
+	s.data(m[0], requestID, 0, 500)
+	got := s.reply[requestID].(*event.FetchReply).Partitions
 	if got[0].Bytes() != 500 || got[1].Bytes() != 100 || got[0].HighWatermark != 88 {
 		t.Errorf("%+v", got)
 	}
@@ -333,22 +333,22 @@ func TestFetch_WaitsForMinBytesOverAllShardsThenReads(t *testing.T) {
 
 func TestFetch_AnswersEmptyWhenTheWaitIsOver(t *testing.T) {
 	s := ready(t)
-	ticket, m := s.fetching(500, 1, 1000, 600)
+	requestID, m := s.fetching(500, 1, 1000, 600)
 	s.watched(2)
-	s.state(m[0], ticket, 0, 0, 0)
-	s.state(m[1], ticket, 1, 0, 0)
+	s.state(m[0], requestID, 0, 0, 0)
+	s.state(m[1], requestID, 1, 0, 0)
 	if s.front.NextDeadline() != s.now+500*event.Millisecond {
 		t.Fatalf("next deadline %d", s.front.NextDeadline())
 	}
 	s.later(499 * event.Millisecond)
-	if s.reply[ticket] != nil {
+	if s.reply[requestID] != nil {
 		t.Fatal("answered too early")
 	}
 	s.later(event.Millisecond)
 	for range 2 {
 		take[*event.ShardUnwatch](s)
 	}
-	for _, p := range s.reply[ticket].(*event.FetchReply).Partitions {
+	for _, p := range s.reply[requestID].(*event.FetchReply).Partitions {
 		if p.Code != 0 || p.HighWatermark != 77 || p.LastStable != 77 || p.LogStart != 7 || len(p.Records) != 0 {
 			t.Errorf("%+v", p)
 		}
@@ -357,10 +357,10 @@ func TestFetch_AnswersEmptyWhenTheWaitIsOver(t *testing.T) {
 
 func TestFetch_AnErrorEndsTheWaitAtOnceAndTheOthersStillAnswer(t *testing.T) {
 	s := ready(t)
-	ticket, m := s.fetching(500, 1000, 1000, 600)
+	requestID, m := s.fetching(500, 1000, 1000, 600)
 	s.watched(2)
-	s.state(m[0], ticket, 0, 0, 40)
-	s.state(m[1], ticket, 1, event.CodeOffsetOutOfRange, 0)
+	s.state(m[0], requestID, 0, 0, 40)
+	s.state(m[1], requestID, 1, event.CodeOffsetOutOfRange, 0)
 	for _, e := range s.sent {
 		switch body := e.Body.(type) {
 		case *event.ShardRead:
@@ -376,8 +376,8 @@ func TestFetch_AnErrorEndsTheWaitAtOnceAndTheOthersStillAnswer(t *testing.T) {
 	if len(s.sent) != 2 {
 		t.Fatalf("%d messages", len(s.sent))
 	}
-	s.data(m[0], ticket, 0, 40)
-	got := s.reply[ticket].(*event.FetchReply).Partitions
+	s.data(m[0], requestID, 0, 40)
+	got := s.reply[requestID].(*event.FetchReply).Partitions
 	if got[0].Code != 0 || got[0].Bytes() != 40 || got[1].Code != event.CodeOffsetOutOfRange ||
 		got[1].HighWatermark != 77 {
 		t.Errorf("%+v", got)
@@ -386,12 +386,12 @@ func TestFetch_AnErrorEndsTheWaitAtOnceAndTheOthersStillAnswer(t *testing.T) {
 
 func TestFetch_AnErrorThatComesWhileItWaitsEndsTheWait(t *testing.T) {
 	s := ready(t)
-	ticket, m := s.fetching(500, 1, 1000, 600)
+	requestID, m := s.fetching(500, 1, 1000, 600)
 	s.watched(2)
-	s.state(m[0], ticket, 0, 0, 0)
-	s.state(m[1], ticket, 1, 0, 0)
-	s.state(m[0], ticket, 0, event.CodeNotLeaderOrFollower, 0)
-	if got := s.reply[ticket].(*event.FetchReply).Partitions; got[0].Code != event.CodeNotLeaderOrFollower ||
+	s.state(m[0], requestID, 0, 0, 0)
+	s.state(m[1], requestID, 1, 0, 0)
+	s.state(m[0], requestID, 0, event.CodeNotLeaderOrFollower, 0)
+	if got := s.reply[requestID].(*event.FetchReply).Partitions; got[0].Code != event.CodeNotLeaderOrFollower ||
 		got[1].Code != 0 {
 		t.Errorf("%+v", got)
 	}
@@ -400,13 +400,13 @@ func TestFetch_AnErrorThatComesWhileItWaitsEndsTheWait(t *testing.T) {
 func TestFetch_UnknownPartitionsDoNotDelayTheOthers(t *testing.T) {
 	s := ready(t)
 	zero, _ := apart(t)
-	ticket := s.request(&event.Fetch{MaxWaitMs: 500, MinBytes: 1, MaxBytes: 1000, Partitions: []event.FetchPartition{
+	requestID := s.request(&event.Fetch{MaxWaitMs: 500, MinBytes: 1, MaxBytes: 1000, Partitions: []event.FetchPartition{
 		{Name: "absent", MaxBytes: 10}, {ID: event.UUID{0xff}, MaxBytes: 10}, {Name: "a", Partition: zero,
 			MaxBytes: 10}, {Name: "elsewhere", MaxBytes: 10},
 	}})
 	s.watched(1)
-	s.state(shardOf(zero), ticket, 2, 0, 0)
-	got := s.reply[ticket].(*event.FetchReply).Partitions
+	s.state(shardOf(zero), requestID, 2, 0, 0)
+	got := s.reply[requestID].(*event.FetchReply).Partitions
 	want := []event.Code{event.CodeUnknownTopicOrPartition, event.CodeUnknownTopicID, event.CodeNone,
 		event.CodeNotLeaderOrFollower}
 	for i, p := range got {
@@ -449,10 +449,10 @@ func TestFetch_Budgets(t *testing.T) {
 			[2]int{300, 0}},
 	} {
 		s := ready(t)
-		ticket, m := s.fetching(0, 1, c.max, c.partitionMax)
+		requestID, m := s.fetching(0, 1, c.max, c.partitionMax)
 		s.watched(2)
-		s.state(m[0], ticket, 0, 0, c.there[0])
-		s.state(m[1], ticket, 1, 0, c.there[1])
+		s.state(m[0], requestID, 0, 0, c.there[0])
+		s.state(m[1], requestID, 1, 0, c.there[1])
 		grants := [2]int64{-1, -1}
 		for _, e := range s.sent {
 			if r, ok := e.Body.(*event.ShardRead); ok {
@@ -466,10 +466,10 @@ func TestFetch_Budgets(t *testing.T) {
 		}
 		for i := range grants {
 			if grants[i] >= 0 {
-				s.data(m[i], ticket, i, c.found[i]...)
+				s.data(m[i], requestID, i, c.found[i]...)
 			}
 		}
-		reply := s.reply[ticket].(*event.FetchReply).Partitions
+		reply := s.reply[requestID].(*event.FetchReply).Partitions
 		if got := [2]int{reply[0].Bytes(), reply[1].Bytes()}; got != c.got {
 			t.Errorf("%s: answered %v bytes, want %v", name, got, c.got)
 		}
@@ -488,28 +488,28 @@ func TestConnClosed_DropsWhatItWaitedFor(t *testing.T) {
 	take[*event.CreateTopics](s)
 	id := s.request(&event.InitProducerID{})
 	take[*event.PIDRequest](s)
-	s.step(event.Event{Kind: event.KindConnClosed, Ticket: event.Ticket{Conn: 3}})
+	s.step(event.Event{Kind: event.KindConnClosed, RequestID: event.RequestID{Conn: 3}})
 	for range 2 {
 		take[*event.ShardUnwatch](s)
 	}
-	told := map[event.Ticket]event.Machine{}
+	told := map[event.RequestID]event.Machine{}
 	for range 2 {
 		_, e := take[*event.Forget](s)
-		told[e.Ticket] = e.To
+		told[e.RequestID] = e.To
 	}
-	if told[produce] != shardOf(zero) || told[create] != event.Home || len(told) != 2 {
+	if told[produce] != shardOf(zero) || told[create] != event.MetadataManager || len(told) != 2 {
 		t.Errorf("told to forget: %v", told)
 	}
 	s.quiet()
 	s.state(m[1], fetch, 1, 0, 900)
 	s.from(shardOf(zero), produce, &event.ShardProduced{Items: make([]event.ShardProduceItem, 1),
 		Results: make([]event.ProducePartitionReply, 1)})
-	s.from(event.Home, create, &event.CreateTopicsReply{})
-	s.from(event.Home, event.Ticket{Seq: 1 << 63}, &event.PIDBlock{First: 0, Count: 10})
+	s.from(event.MetadataManager, create, &event.CreateTopicsReply{})
+	s.from(event.MetadataManager, event.RequestID{Seq: 1 << 63}, &event.PIDBlock{First: 0, Count: 10})
 	s.later(event.Second)
-	for _, ticket := range []event.Ticket{fetch, produce, create, id} {
-		if s.reply[ticket] != nil {
-			t.Errorf("%v of a closed connection is answered", ticket)
+	for _, requestID := range []event.RequestID{fetch, produce, create, id} {
+		if s.reply[requestID] != nil {
+			t.Errorf("%v of a closed connection is answered", requestID)
 		}
 	}
 	if s.front.room.Len() != 0 || s.front.NextDeadline() != event.Never {
@@ -520,7 +520,7 @@ func TestConnClosed_DropsWhatItWaitedFor(t *testing.T) {
 func TestListOffsets_FansOut(t *testing.T) {
 	s := ready(t)
 	zero, one := apart(t)
-	ticket := s.request(&event.ListOffsets{Partitions: []event.ListOffsetsPartition{
+	requestID := s.request(&event.ListOffsets{Partitions: []event.ListOffsetsPartition{
 		{Name: "a", Partition: one, Timestamp: -1}, {Name: "absent"}, {Name: "a", Partition: zero, Timestamp: -2},
 	}})
 	for range 2 {
@@ -528,10 +528,10 @@ func TestListOffsets_FansOut(t *testing.T) {
 		if len(m.Index) != 1 || len(m.TP) != 1 || len(m.Items) != 1 {
 			t.Fatalf("%+v", m)
 		}
-		s.from(e.To, ticket, &event.ShardListedOffsets{Index: m.Index,
+		s.from(e.To, requestID, &event.ShardListedOffsets{Index: m.Index,
 			Results: []event.ListOffsetsPartitionReply{{Offset: m.Items[0].Timestamp * -100}}})
 	}
-	got := s.reply[ticket].(*event.ListOffsetsReply).Partitions
+	got := s.reply[requestID].(*event.ListOffsetsReply).Partitions
 	if got[0].Offset != 100 || got[1].Code != event.CodeUnknownTopicOrPartition || got[1].Offset != -1 ||
 		got[1].Timestamp != -1 || got[2].Offset != 200 {
 		t.Errorf("%+v", got)
@@ -541,7 +541,7 @@ func TestListOffsets_FansOut(t *testing.T) {
 func TestDeleteRecords_FansOut(t *testing.T) {
 	s := ready(t)
 	zero, one := apart(t)
-	ticket := s.request(&event.DeleteRecords{TimeoutMs: 30, Partitions: []event.DeleteRecordsPartition{
+	requestID := s.request(&event.DeleteRecords{TimeoutMs: 30, Partitions: []event.DeleteRecordsPartition{
 		{Name: "a", Partition: one, Offset: 4}, {Name: "absent"}, {Name: "a", Partition: zero, Offset: event.HighWatermark},
 		{Name: "elsewhere"}, {Name: "__consumer_offsets"}, {Name: "a", Partition: 99},
 	}})
@@ -550,7 +550,7 @@ func TestDeleteRecords_FansOut(t *testing.T) {
 		if len(m.Index) != 1 || len(m.TP) != 1 || len(m.Items) != 1 || m.Deadline != s.now+30*event.Millisecond {
 			t.Fatalf("%+v", m)
 		}
-		s.from(e.To, ticket, &event.ShardDeletedRecords{Index: m.Index,
+		s.from(e.To, requestID, &event.ShardDeletedRecords{Index: m.Index,
 			Results: []event.DeleteRecordsPartitionReply{{LowWatermark: m.Items[0].Offset + 7}}})
 	}
 	want := []event.DeleteRecordsPartitionReply{
@@ -558,7 +558,7 @@ func TestDeleteRecords_FansOut(t *testing.T) {
 		{Code: event.CodeNotLeaderOrFollower, LowWatermark: -1}, {Code: event.CodeInvalidTopic, LowWatermark: -1},
 		{Code: event.CodeUnknownTopicOrPartition, LowWatermark: -1},
 	}
-	if got := s.reply[ticket].(*event.DeleteRecordsReply).Partitions; !slices.Equal(got, want) {
+	if got := s.reply[requestID].(*event.DeleteRecordsReply).Partitions; !slices.Equal(got, want) {
 		t.Errorf("%+v", got)
 	}
 	none := s.request(&event.DeleteRecords{Partitions: []event.DeleteRecordsPartition{{Name: "absent"}}})
@@ -605,19 +605,19 @@ func TestMetadata_AutoCreateParksUntilHomeAnswersOrTheTimeIsOver(t *testing.T) {
 	s := ready(t)
 	req := &event.Metadata{AllowAutoCreate: true, Topics: []event.MetadataTopic{{Name: "n1"}, {Name: "a"},
 		{Name: "b d"}, {Name: "n2"}, {Name: "n1"}, {ID: event.UUID{0xff}}}}
-	ticket := s.request(req)
+	requestID := s.request(req)
 	m, e := take[*event.AutoCreate](s)
-	if !slices.Equal(m.Names, []string{"n1", "n2"}) || e.To != event.Home {
+	if !slices.Equal(m.Names, []string{"n1", "n2"}) || e.To != event.MetadataManager {
 		t.Fatalf("%+v", m)
 	}
 	s.im = image(t, "n1")
-	s.from(event.Home, event.Ticket{}, &event.ImageUpdate{Image: s.im})
-	if s.reply[ticket] != nil {
+	s.from(event.MetadataManager, event.RequestID{}, &event.ImageUpdate{Image: s.im})
+	if s.reply[requestID] != nil {
 		t.Fatal("answered before home")
 	}
-	s.from(event.Home, ticket, &event.AutoCreated{Codes: []event.Code{0, event.CodePolicyViolation}})
+	s.from(event.MetadataManager, requestID, &event.AutoCreated{Codes: []event.Code{0, event.CodePolicyViolation}})
 	var codes []event.Code
-	for _, x := range s.reply[ticket].(*event.MetadataReply).Topics {
+	for _, x := range s.reply[requestID].(*event.MetadataReply).Topics {
 		codes = append(codes, x.Code)
 	}
 	want := []event.Code{0, 0, event.CodeInvalidTopic, event.CodePolicyViolation, 0, event.CodeUnknownTopicID}
@@ -629,7 +629,7 @@ func TestMetadata_AutoCreateParksUntilHomeAnswersOrTheTimeIsOver(t *testing.T) {
 	if r := s.reply[slow].(*event.MetadataReply); r.Topics[0].Code != event.CodeLeaderNotAvailable {
 		t.Errorf("%+v", r.Topics)
 	}
-	s.from(event.Home, slow, &event.AutoCreated{Codes: []event.Code{0}}) // late: dropped
+	s.from(event.MetadataManager, slow, &event.AutoCreated{Codes: []event.Code{0}}) // late: dropped
 }
 
 func TestInitProducerID_GivesEachIDOnce(t *testing.T) {
@@ -638,19 +638,19 @@ func TestInitProducerID_GivesEachIDOnce(t *testing.T) {
 	third := s.request(&event.InitProducerID{})
 	_, e := take[*event.PIDRequest](s)
 	s.quiet() // one block at a time
-	s.from(event.Home, e.Ticket, &event.PIDBlock{First: 1000, Count: 2})
-	id := func(t event.Ticket) int64 { return s.reply[t].(*event.InitProducerIDReply).ProducerID }
+	s.from(event.MetadataManager, e.RequestID, &event.PIDBlock{First: 1000, Count: 2})
+	id := func(t event.RequestID) int64 { return s.reply[t].(*event.InitProducerIDReply).ProducerID }
 	if id(first) != 1000 || id(second) != 1001 || s.reply[third] != nil {
 		t.Fatalf("%d %d %v", id(first), id(second), s.reply[third])
 	}
 	take[*event.PIDRequest](s)
-	s.from(event.Home, e.Ticket, &event.PIDBlock{First: 2000, Count: 2})
+	s.from(event.MetadataManager, e.RequestID, &event.PIDBlock{First: 2000, Count: 2})
 	if last := s.request(&event.InitProducerID{}); id(third) != 2000 || id(last) != 2001 {
 		t.Errorf("%d %d", id(third), id(last))
 	}
 	none := s.request(&event.InitProducerID{})
 	take[*event.PIDRequest](s)
-	s.from(event.Home, e.Ticket, &event.PIDBlock{})
+	s.from(event.MetadataManager, e.RequestID, &event.PIDBlock{})
 	if r := s.reply[none].(*event.InitProducerIDReply); r.Code != event.CodeCoordinatorLoadInProgress ||
 		r.ProducerID != -1 || r.ProducerEpoch != -1 {
 		t.Errorf("%+v", r)
@@ -672,7 +672,7 @@ func TestAdmin_HomeAnswersOrTheTimeIsOver(t *testing.T) {
 	create := s.request(&event.CreateTopics{TimeoutMs: 100, Topics: []event.CreateTopic{{Name: "x"}}})
 	take[*event.CreateTopics](s)
 	want := &event.CreateTopicsReply{}
-	s.from(event.Home, create, want)
+	s.from(event.MetadataManager, create, want)
 	if s.reply[create] != want {
 		t.Error("home's answer is not the reply")
 	}
@@ -691,7 +691,7 @@ func TestAdmin_HomeAnswersOrTheTimeIsOver(t *testing.T) {
 
 func TestDescribeConfigs(t *testing.T) {
 	s := ready(t)
-	ticket := s.request(&event.DescribeConfigs{Resources: []event.ConfigResource{
+	requestID := s.request(&event.DescribeConfigs{Resources: []event.ConfigResource{
 		{Type: event.ResourceTopic, Name: "a", All: true}, {Type: event.ResourceTopic, Name: "a",
 			Keys: []string{"retention.ms"}},
 		{Type: event.ResourceTopic, Name: "absent", All: true}, {Type: event.ResourceTopic, Name: "b d", All: true},
@@ -700,11 +700,11 @@ func TestDescribeConfigs(t *testing.T) {
 		{Type: event.ResourceBroker, Name: "", All: true}, {Type: 9, Name: "x", All: true},
 		{Type: event.ResourceBroker, Name: "01", All: true}, // a broker has one name
 	}})
-	r := s.reply[ticket].(*event.DescribeConfigsReply).Resources
+	r := s.reply[requestID].(*event.DescribeConfigsReply).Resources
 	codes := []event.Code{0, 0, event.CodeUnknownTopicOrPartition, event.CodeInvalidTopic, 0, event.CodeInvalidRequest,
 		0, event.CodeInvalidRequest, event.CodeInvalidRequest}
 	for i := range r {
-		if r[i].Code != codes[i] || r[i].Code != 0 && r[i].Why == "" {
+		if r[i].Code != codes[i] || r[i].Code != 0 && r[i].Reason == "" {
 			t.Errorf("resource %d: %+v, want code %d", i, r[i], codes[i])
 		}
 	}
@@ -729,7 +729,7 @@ func TestDescribeClusterAndFindCoordinator(t *testing.T) {
 	}
 	for i, c := range found.Coordinators {
 		if c.Code != event.CodeCoordinatorNotAvailable || c.Node != -1 || c.Port != -1 || c.Key != []string{"g",
-			"h"}[i] || c.Why == "" {
+			"h"}[i] || c.Reason == "" {
 			t.Errorf("%+v", c)
 		}
 	}
@@ -739,22 +739,22 @@ func TestDescribeClusterAndFindCoordinator(t *testing.T) {
 func TestEarly_RequestsWaitAreServedInOrderOrTurnedAway(t *testing.T) {
 	s := newStage(t)
 	a, b := s.request(&event.Metadata{All: true}), s.request(&event.DescribeCluster{})
-	s.step(event.Event{Kind: event.KindRequest, Ticket: event.Ticket{Conn: 4}, Body: &event.Metadata{}})
+	s.step(event.Event{Kind: event.KindRequest, RequestID: event.RequestID{Conn: 4}, Body: &event.Metadata{}})
 	full := s.request(&event.Produce{Partitions: make([]event.ProducePartition, 2)})
 	if r := s.reply[full].(*event.ProduceReply); len(r.Partitions) != 2 ||
 		r.Partitions[1].Code != event.CodeNotLeaderOrFollower || r.Partitions[1].BaseOffset != -1 {
 		t.Errorf("turned away with %+v", r)
 	}
-	s.step(event.Event{Kind: event.KindConnClosed, Ticket: event.Ticket{Conn: 4}})
+	s.step(event.Event{Kind: event.KindConnClosed, RequestID: event.RequestID{Conn: 4}})
 	s.later(event.Second)
 	if s.reply[a] != nil || s.reply[b] != nil || s.front.Ready() {
 		t.Fatal("answered before the broker is ready")
 	}
-	s.from(event.Home, event.Ticket{}, &event.ImageUpdate{Image: s.im})
+	s.from(event.MetadataManager, event.RequestID{}, &event.ImageUpdate{Image: s.im})
 	if s.reply[a] == nil || s.reply[b] == nil || !s.front.Ready() || s.front.NextDeadline() != event.Never {
 		t.Fatal("not answered when the broker was ready")
 	}
-	if _, answered := s.reply[event.Ticket{Conn: 4}]; answered {
+	if _, answered := s.reply[event.RequestID{Conn: 4}]; answered {
 		t.Error("a request of a closed connection is answered")
 	}
 }
@@ -785,13 +785,13 @@ func TestEarly_EveryKindIsTurnedAwayInTime(t *testing.T) {
 func TestFront_BrokenLawsAreNamed(t *testing.T) {
 	for law, do := range map[string]func(*stage){
 		"F-4": func(s *stage) {
-			s.from(event.Home, event.Ticket{}, &event.ImageUpdate{Image: metadata.New(event.UUID{})})
+			s.from(event.MetadataManager, event.RequestID{}, &event.ImageUpdate{Image: metadata.New(event.UUID{})})
 		},
 		"F-0": func(s *stage) { s.request(&event.ShardState{}) },
 		"F-3": func(s *stage) {
 			_, m := s.fetching(500, 1, 10, 10)
-			s.state(m[0], event.Ticket{Conn: 3}, 0, 0, 0)
-			s.data(m[0], event.Ticket{Conn: 3}, 0)
+			s.state(m[0], event.RequestID{Conn: 3}, 0, 0, 0)
+			s.data(m[0], event.RequestID{Conn: 3}, 0)
 		},
 	} {
 		func() {

@@ -7,7 +7,7 @@ import (
 )
 
 // Dice draw the numbers of fetch sessions: a client of an earlier life must not meet a session under its number.
-type Dice interface{ Uint64() uint64 }
+type Rand interface{ Uint64() uint64 }
 
 // session is a fetch session (KIP-227): what one client wants, and what it was told last, so that it names only changes and is
 // answered only news. It belongs to a connection and ends with it: clients begin anew on a new one.
@@ -52,7 +52,7 @@ type sessions struct {
 
 // openFetch settles what a request of a session, or of none, is about: the partitions to fetch, and the session that they
 // belong to. ok is false where the request has been answered with an error.
-func (f *Front) openFetch(now event.Time, t event.Ticket, req *event.Fetch, out *event.Buf) (
+func (f *Router) openFetch(now event.Time, t event.RequestID, req *event.Fetch, out *event.Buf) (
 	s *session, parts []event.FetchPartition, ok bool,
 ) {
 	s = f.sessions.byID[req.Session.ID]
@@ -99,7 +99,7 @@ func (f *Front) openFetch(now event.Time, t event.Ticket, req *event.Fetch, out 
 }
 
 // newSession makes a session of everything that the request names, if there is room: nil if not.
-func (f *Front) newSession(now event.Time, c event.ConnID, req *event.Fetch, out *event.Buf) *session {
+func (f *Router) newSession(now event.Time, c event.ConnID, req *event.Fetch, out *event.Buf) *session {
 	ss := &f.sessions
 	for len(ss.byID) > 0 && (len(ss.byID) >= f.cfg.MaxSessions || ss.parts+len(req.Partitions) > f.cfg.MaxSessionPartitions) {
 		if now < ss.oldest.used+f.cfg.SessionIdle {
@@ -117,7 +117,7 @@ func (f *Front) newSession(now event.Time, c event.ConnID, req *event.Fetch, out
 	}
 	s := &session{conn: c, byID: req.ByID, epoch: 1, used: now, byKey: map[partKey]*sessionPart{}}
 	for s.id == 0 || ss.byID[s.id] != nil {
-		s.id = int32(f.cfg.Dice.Uint64() & (1<<31 - 1))
+		s.id = int32(f.cfg.Rand.Uint64() & (1<<31 - 1))
 	}
 	ss.byID[s.id] = s
 	ss.link(s)

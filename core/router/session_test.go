@@ -21,9 +21,9 @@ type sessionStage struct {
 
 func newSessionStage(t *testing.T, most, parts int) *sessionStage {
 	s := &sessionStage{stage: newStageOf(t, 1), logs: map[int32]*struct{ hw, bytes int64 }{}}
-	s.front.cfg.MaxSessions, s.front.cfg.MaxSessionPartitions, s.front.cfg.Dice = most, parts, new(counter)
+	s.front.cfg.MaxSessions, s.front.cfg.MaxSessionPartitions, s.front.cfg.Rand = most, parts, new(counter)
 	s.front.cfg.SessionIdle = 120 * event.Second
-	s.from(event.Home, event.Ticket{}, &event.ImageUpdate{Image: s.im})
+	s.from(event.MetadataManager, event.RequestID{}, &event.ImageUpdate{Image: s.im})
 	for p := range int32(8) {
 		s.logs[p] = &struct{ hw, bytes int64 }{}
 	}
@@ -46,14 +46,14 @@ func (s *sessionStage) fetch(conn event.ConnID, step event.FetchSession, parts [
 		req.Forgotten = []event.FetchForgotten{{Name: "a", Partitions: forget}}
 	}
 	s.seq++
-	ticket := event.Ticket{Conn: conn, Seq: s.seq}
-	s.step(event.Event{Kind: event.KindRequest, Ticket: ticket, Body: req})
+	requestID := event.RequestID{Conn: conn, Seq: s.seq}
+	s.step(event.Event{Kind: event.KindRequest, RequestID: requestID, Body: req})
 	for len(s.sent) > 0 {
 		e := s.sent[0]
 		s.sent = s.sent[1:]
 		s.serve(e)
 	}
-	r, ok := s.reply[ticket].(*event.FetchReply)
+	r, ok := s.reply[requestID].(*event.FetchReply)
 	if !ok {
 		s.t.Fatalf("no answer to %+v", req)
 	}
@@ -87,7 +87,7 @@ func (s *sessionStage) serve(e event.Message) {
 			log := s.logs[item.TP.Partition]
 			said.Items = append(said.Items, event.ShardFetchState{Index: item.Index, Bytes: log.bytes, HighWatermark: log.hw, Leader: nobody()})
 		}
-		s.from(e.To, e.Ticket, said)
+		s.from(e.To, e.RequestID, said)
 	case *event.ShardRead:
 		data := &event.ShardData{}
 		for _, g := range m.Items {
@@ -97,7 +97,7 @@ func (s *sessionStage) serve(e event.Message) {
 				HighWatermark: log.hw, Records: [][]byte{make([]byte, min(log.bytes, g.Bytes))},
 			})
 		}
-		s.from(e.To, e.Ticket, data)
+		s.from(e.To, e.RequestID, data)
 	}
 }
 
@@ -158,7 +158,7 @@ func TestSession_RefusesWhatItDoesNotKnow(t *testing.T) {
 	expect(t, s.fetch(3, fresh, want(0)), "2 0:0/0")
 	expect(t, s.fetch(3, event.FetchSession{Step: event.SessionNew, ID: 2}, want(1)), "3 1:0/0")
 	expect(t, s.fetch(3, next(2, 1), nil), "0 code 70")
-	s.step(event.Event{Kind: event.KindConnClosed, Ticket: event.Ticket{Conn: 3}})
+	s.step(event.Event{Kind: event.KindConnClosed, RequestID: event.RequestID{Conn: 3}})
 	expect(t, s.fetch(3, next(3, 1), nil), "0 code 70")
 	expect(t, s.fetch(3, fresh, want(0)), "4 0:0/0")
 	expect(t, s.fetch(3, next(4, 1), nil, 0), "0") // nothing is left: it ends
@@ -192,9 +192,9 @@ func TestSession_NamesOrIDs(t *testing.T) {
 	s := newSessionStage(t, 2, 6)
 	expect(t, s.fetch(1, fresh, want(0)), "1 0:0/0")
 	s.seq++
-	ticket := event.Ticket{Conn: 1, Seq: s.seq}
-	s.step(event.Event{Kind: event.KindRequest, Ticket: ticket, Body: &event.Fetch{Session: next(1, 1), ByID: true}})
-	if r := s.reply[ticket].(*event.FetchReply); r.Code != event.CodeFetchSessionTopicID {
+	requestID := event.RequestID{Conn: 1, Seq: s.seq}
+	s.step(event.Event{Kind: event.KindRequest, RequestID: requestID, Body: &event.Fetch{Session: next(1, 1), ByID: true}})
+	if r := s.reply[requestID].(*event.FetchReply); r.Code != event.CodeFetchSessionTopicID {
 		t.Errorf("%+v", r)
 	}
 }

@@ -14,14 +14,14 @@ func beginAnew(t *testing.T) error {
 	r.boot()
 	a := r.assignment(1)
 	a.Leader, a.LeaderAddress, a.LeaderBrokerEpoch, a.Replicas, a.ISR = 2, "two:1", 7, []event.NodeID{1, 2}, []event.NodeID{1, 2}
-	r.step(event.Event{Kind: event.KindMessage, From: event.Home, Body: &event.ShardAssign{Full: true, BrokerEpoch: r.broker, Assign: []event.Assignment{a}}})
+	r.step(event.Event{Kind: event.KindMessage, From: event.MetadataManager, Body: &event.ShardAssign{Full: true, BrokerEpoch: r.broker, Assign: []event.Assignment{a}}})
 	r.settle()
 	r.wait(20 * event.Millisecond)
 	seq, states := r.asked()
 	if len(states) != 1 || states[0].Offset != 0 {
 		return fmt.Errorf("a new follower says %+v", states)
 	}
-	r.step(event.Event{Kind: event.KindAnswered, Ticket: event.Ticket{Seq: seq}, Body: &event.ReplicaFetched{BrokerEpoch: 7, Partitions: []event.ReplicaAnswer{
+	r.step(event.Event{Kind: event.KindResponse, RequestID: event.RequestID{Seq: seq}, Body: &event.ReplicaFetched{BrokerEpoch: 7, Partitions: []event.ReplicaResponse{
 		{TP: a.TP, Code: event.CodeOffsetOutOfRange, LeaderEpoch: a.LeaderEpoch, LastEpoch: -1, LogStart: 50, HighWatermark: 60},
 	}}})
 	r.wait(20 * event.Millisecond)
@@ -39,8 +39,8 @@ func beginAnew(t *testing.T) error {
 // asked is the last question to another broker since the last call.
 func (r *rig) asked() (seq uint64, states []event.ReplicaState) {
 	for _, e := range r.take() {
-		if m, ok := e.Body.(*event.ReplicaFetch); ok && e.Op == event.OpAsk {
-			seq, states = e.Ticket.Seq, m.Partitions
+		if m, ok := e.Body.(*event.ReplicaFetch); ok && e.Op == event.OpSendRequest {
+			seq, states = e.RequestID.Seq, m.Partitions
 		}
 	}
 	return seq, states

@@ -27,7 +27,7 @@ func (s *Shard) onAssign(from event.Machine, m *event.ShardAssign, out *event.Bu
 // assign takes on, changes and gives up partitions. A complete list also names what must not be here: partitions whose
 // deletion this broker slept through. When it is done, its sender hears so.
 func (s *Shard) assign(from event.Machine, m *event.ShardAssign, out *event.Buf) {
-	defer out.SendMachine(from, event.Ticket{}, &event.ShardAssigned{})
+	defer out.SendMachine(from, event.RequestID{}, &event.ShardAssigned{})
 	out.Touch(len(m.Assign) + len(m.Removed))
 	s.broker = m.BrokerEpoch
 	for i := range m.Assign {

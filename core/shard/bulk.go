@@ -33,7 +33,7 @@ func (s *Shard) sortOut(p *partition, batches []record.Batch, out *event.Buf) {
 }
 
 // rest has all streams in bulk wait as long as what one of them brought takes at the rate that they are bound to together.
-func (s *Shard) rest(st *stream, partitions []event.ReplicaAnswer) {
+func (s *Shard) rest(st *stream, partitions []event.ReplicaResponse) {
 	if !st.bulk || s.cfg.BulkRate == 0 {
 		return
 	}

@@ -78,7 +78,7 @@ func (c *cluster) boot(r *rig) {
 	for _, x := range c.topics {
 		m.Assign = append(m.Assign, c.assignment(x))
 	}
-	r.step(event.Event{Kind: event.KindMessage, From: event.Home, Body: m})
+	r.step(event.Event{Kind: event.KindMessage, From: event.MetadataManager, Body: m})
 	r.settle()
 	c.collect(r)
 }
@@ -112,7 +112,7 @@ func (c *cluster) tell(topics ...int) {
 				m.Assign = append(m.Assign, c.assignment(x))
 			}
 		}
-		c.step(r, event.Event{Kind: event.KindMessage, From: event.Home, Body: m})
+		c.step(r, event.Event{Kind: event.KindMessage, From: event.MetadataManager, Body: m})
 	}
 }
 
@@ -140,15 +140,15 @@ func (c *cluster) collect(r *rig) {
 		switch m := e.Body.(type) {
 		case *event.ReplicaFetch:
 			c.say(r, "asks %d%s", e.Peer, renderFetch(m))
-			l := letter{r.node, e.Peer, c.now + c.late, e.Ticket.Seq, m}
+			l := letter{r.node, e.Peer, c.now + c.late, e.RequestID.Seq, m}
 			c.letters, c.open = append(c.letters, l), append(c.open, l)
 		case *event.ReplicaFetched:
-			if to := c.connected(e.Ticket.Conn); to != nil {
+			if to := c.connected(e.RequestID.Conn); to != nil {
 				c.say(r, "answers %d%s", to.node, renderFetched(m))
-				c.letters = append(c.letters, letter{r.node, to.node, c.now + c.late, e.Ticket.Seq, received(m)})
+				c.letters = append(c.letters, letter{r.node, to.node, c.now + c.late, e.RequestID.Seq, received(m)})
 			}
 			if len(m.Held) > 0 {
-				c.step(r, event.Event{Kind: event.KindMessage, From: event.Home, Body: &event.GiveBack{Held: m.Held}})
+				c.step(r, event.Event{Kind: event.KindMessage, From: event.MetadataManager, Body: &event.ReturnBuffers{Held: m.Held}})
 			}
 		case *event.AlterPartition:
 			c.alter(r, m)
@@ -219,7 +219,7 @@ func (c *cluster) alter(r *rig, m *event.AlterPartition) {
 			}
 		}
 	}
-	c.step(r, event.Event{Kind: event.KindMessage, From: event.Home, Body: &event.AlterPartitionReply{Codes: make([]event.Code, len(m.Partitions))}})
+	c.step(r, event.Event{Kind: event.KindMessage, From: event.MetadataManager, Body: &event.AlterPartitionReply{Codes: make([]event.Code, len(m.Partitions))}})
 }
 
 func (c *cluster) say(r *rig, format string, args ...any) {
@@ -260,12 +260,12 @@ func (c *cluster) deliver() bool {
 	l := c.letters[i]
 	c.letters = slices.Delete(c.letters, i, i+1)
 	if m, ok := l.body.(*event.ReplicaFetch); ok {
-		ticket := event.Ticket{Conn: c.node(l.from).connection(), Seq: l.seq}
-		c.step(c.node(l.to), event.Event{Kind: event.KindMessage, From: event.Home, Ticket: ticket, Body: m})
+		requestID := event.RequestID{Conn: c.node(l.from).connection(), Seq: l.seq}
+		c.step(c.node(l.to), event.Event{Kind: event.KindMessage, From: event.MetadataManager, RequestID: requestID, Body: m})
 		return true
 	}
 	c.open = slices.DeleteFunc(c.open, func(q letter) bool { return q.from == l.to && q.seq == l.seq })
-	ev := event.Event{Kind: event.KindAnswered, Peer: l.from, Ticket: event.Ticket{Seq: l.seq}, Body: l.body}
+	ev := event.Event{Kind: event.KindResponse, Peer: l.from, RequestID: event.RequestID{Seq: l.seq}, Body: l.body}
 	if l.body == nil {
 		ev.Status = event.StatusIOError
 	}

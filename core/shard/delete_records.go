@@ -9,14 +9,14 @@ import (
 
 // trimWait is one ShardDeleteRecords on its way to its outcomes.
 type trimWait struct {
-	from   event.Machine
-	ticket event.Ticket
-	key    uint64 // of its deadline
-	tps    []event.TP
-	items  []event.DeleteRecordsPartition
-	next   int // the first item that was not tried yet
-	open   int // items without an outcome
-	answer event.ShardDeletedRecords
+	from      event.Machine
+	requestID event.RequestID
+	key       uint64 // of its deadline
+	tps       []event.TP
+	items     []event.DeleteRecordsPartition
+	next      int // the first item that was not tried yet
+	open      int // items without an outcome
+	answer    event.ShardDeletedRecords
 }
 
 // trimAck is one outcome: item i of w succeeds once the log durably begins at start or above.
@@ -30,7 +30,7 @@ type trimAck struct {
 func (s *Shard) onDeleteRecords(ev *event.Event, m *event.ShardDeleteRecords, out *event.Buf) {
 	s.nextKey++
 	w := &trimWait{
-		from: ev.From, ticket: ev.Ticket, key: s.nextKey, tps: m.TP, items: m.Items, open: len(m.Items),
+		from: ev.From, requestID: ev.RequestID, key: s.nextKey, tps: m.TP, items: m.Items, open: len(m.Items),
 		answer: event.ShardDeletedRecords{
 			Index: m.Index, Results: make([]event.DeleteRecordsPartitionReply, len(m.Items)),
 		},
@@ -155,7 +155,7 @@ func (s *Shard) settleTrim(w *trimWait, i int, code event.Code, low int64, out *
 	}
 	s.deadlines.Cancel(w.key)
 	delete(s.trims, w.key)
-	out.SendMachine(w.from, w.ticket, &w.answer)
+	out.SendMachine(w.from, w.requestID, &w.answer)
 }
 
 // refuseTrim gives every item of w without an outcome the code: what was staged may still come about.

@@ -9,7 +9,7 @@ func (s *Shard) onFindEpochEnds(ev *event.Event, m *event.ShardFindEpochEnds, ou
 	for i := range m.Items {
 		found.Results[i] = s.findEpochEnd(m.TP[i], &m.Items[i])
 	}
-	out.SendMachine(ev.From, ev.Ticket, found)
+	out.SendMachine(ev.From, ev.RequestID, found)
 }
 
 func (s *Shard) findEpochEnd(tp event.TP, item *event.EpochPartition) event.EpochEnd {

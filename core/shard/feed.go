@@ -35,17 +35,17 @@ func (s *Shard) feedDue() event.Time {
 
 // serving is an answer to a follower on its way to its records.
 type serving struct {
-	from   event.Machine // who carries it
-	ticket event.Ticket
-	reply  event.ReplicaFetched
-	began  []readBegan // for each partition of reply
-	open   int         // reads that are under way, and one more while others are begun
+	from      event.Machine // who carries it
+	requestID event.RequestID
+	reply     event.ReplicaFetched
+	began     []readBegan // for each partition of reply
+	open      int         // reads that are under way, and one more while others are begun
 }
 
 // serve answers the question of f with the news there is, as far as there is room for records. Records go out before they are durable here: the
 // follower's disk need not wait for this one. What has waited longest comes first, so that no partition takes all the room for long.
 func (s *Shard) serve(f *session, out *event.Buf) {
-	x := &serving{from: f.from, ticket: f.ticket, began: make([]readBegan, len(f.ready)), open: 1}
+	x := &serving{from: f.from, requestID: f.requestID, began: make([]readBegan, len(f.ready)), open: 1}
 	x.reply.BrokerEpoch, x.reply.Partitions = s.broker, f.ready
 	left := int64(f.asks.MaxBytes)
 	n := 0
@@ -69,7 +69,7 @@ func (s *Shard) serveOne(x *serving, f *session, p *partition, left int64, out *
 		return 0 // it was answered before, or is led by somebody else
 	}
 	st, log := &h.state, p.log.Log()
-	a := event.ReplicaAnswer{
+	a := event.ReplicaResponse{
 		TP: p.tp, LeaderEpoch: st.LeaderEpoch, Offset: st.Offset, LastEpoch: st.LastEpoch, LogStart: log.Start(),
 		HighWatermark: p.replica.HighWatermark(),
 	}
@@ -87,7 +87,7 @@ func (s *Shard) serveOne(x *serving, f *session, p *partition, left int64, out *
 	if lacks(st) {
 		left = min(left, patchBytes)
 	}
-	if mutant.Enabled(mutant.VariantSmallAnswers) {
+	if mutant.Enabled(mutant.VariantSmallResponses) {
 		left = min(left, 1)
 	}
 	took := min(left, log.BytesBetween(st.Offset, log.End()))
@@ -123,5 +123,5 @@ func (x *serving) finish(s *Shard, out *event.Buf) {
 		}
 	}
 	s.lending.lend(x.reply.Held)
-	out.SendMachine(x.from, x.ticket, &x.reply)
+	out.SendMachine(x.from, x.requestID, &x.reply)
 }

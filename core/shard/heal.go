@@ -83,7 +83,7 @@ func nothing(st *event.ReplicaState) event.ReplicaState {
 }
 
 // mend takes the answer to what p has asked for.
-func (s *Shard) mend(p *partition, a *event.ReplicaAnswer, out *event.Buf) {
+func (s *Shard) mend(p *partition, a *event.ReplicaResponse, out *event.Buf) {
 	switch {
 	case lacks(&p.said) && a.Code == event.CodeNone && len(a.Records) > 0:
 		s.store.PatchWith(p.log, s.parse(a.Records), out)

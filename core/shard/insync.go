@@ -60,7 +60,7 @@ func (s *Shard) propose(out *event.Buf) {
 	if len(asks) > 0 {
 		out.Hit("shard/isr-proposed")
 		s.insync.asked = asks
-		out.SendMachine(event.Home, event.Ticket{}, &event.AlterPartition{Partitions: slices.Clone(asks)})
+		out.SendMachine(event.MetadataManager, event.RequestID{}, &event.AlterPartition{Partitions: slices.Clone(asks)})
 	}
 }
 
@@ -76,7 +76,7 @@ func (s *Shard) onAltered(m *event.AlterPartitionReply, out *event.Buf) {
 			continue
 		}
 		led := p.replica.Role() == replica.Leader
-		p.replica.OnProposalAnswer(s.now, replica.ProposalAnswer{LeaderEpoch: x.LeaderEpoch, PartitionEpoch: x.PartitionEpoch, Code: code})
+		p.replica.OnProposalResponse(s.now, replica.ProposalResponse{LeaderEpoch: x.LeaderEpoch, PartitionEpoch: x.PartitionEpoch, Code: code})
 		if led && p.replica.Role() != replica.Leader {
 			out.Hit("shard/leader-yielded")
 			s.abandon(p, notLeader(p.replica.LeaderHint()), out)

@@ -53,11 +53,11 @@ func (b *belief) hear() error {
 	for _, e := range b.r.take() {
 		switch m := e.Body.(type) {
 		case *event.ShardProduced:
-			req, known := b.open[e.Ticket.Seq]
+			req, known := b.open[e.RequestID.Seq]
 			if !known {
-				return fmt.Errorf("request %d is answered twice", e.Ticket.Seq)
+				return fmt.Errorf("request %d is answered twice", e.RequestID.Seq)
 			}
-			delete(b.open, e.Ticket.Seq)
+			delete(b.open, e.RequestID.Seq)
 			for i, r := range m.Results {
 				if r.Code != event.CodeNone || req.acks == 0 {
 					continue
@@ -69,11 +69,11 @@ func (b *belief) hear() error {
 				}
 			}
 		case *event.ShardDeletedRecords:
-			req, known := b.trims[e.Ticket.Seq]
+			req, known := b.trims[e.RequestID.Seq]
 			if !known {
-				return fmt.Errorf("request %d is answered twice", e.Ticket.Seq)
+				return fmt.Errorf("request %d is answered twice", e.RequestID.Seq)
 			}
-			delete(b.trims, e.Ticket.Seq)
+			delete(b.trims, e.RequestID.Seq)
 			switch r := m.Results[0]; {
 			case r.Code != event.CodeNone:
 			case r.LowWatermark < max(req.offset, b.low[req.topic]) || r.LowWatermark > b.most[req.topic]:

@@ -38,9 +38,9 @@ func TestUnfit_Timestamps(t *testing.T) {
 			MaxMessageBytes: 1 << 20, SegmentBytes: 1 << 20, TimestampBefore: c.before, TimestampAfter: c.after,
 			LogAppendTime: c.appendTime,
 		}
-		code, why := r.s.unfit(limits, &event.ShardProduceItem{Batch: b, Earliest: c.earliest})
-		if code != c.want || (why == "") != (code == event.CodeNone) {
-			t.Errorf("%s: code %d %q, want %d", name, code, why, c.want)
+		code, reason := r.s.unfit(limits, &event.ShardProduceItem{Batch: b, Earliest: c.earliest})
+		if code != c.want || (reason == "") != (code == event.CodeNone) {
+			t.Errorf("%s: code %d %q, want %d", name, code, reason, c.want)
 		}
 	}
 }

@@ -8,7 +8,7 @@ import (
 // lookupWait is one ShardListOffsets on its way to its answers.
 type lookupWait struct {
 	from      event.Machine
-	ticket    event.Ticket
+	requestID event.RequestID
 	tps       []event.TP
 	items     []event.ListOffsetsPartition
 	began     []readBegan
@@ -21,7 +21,7 @@ type lookupWait struct {
 func (s *Shard) onListOffsets(ev *event.Event, m *event.ShardListOffsets, out *event.Buf) {
 	n := len(m.Items)
 	w := &lookupWait{
-		from: ev.From, ticket: ev.Ticket, tps: m.TP, items: m.Items, ofReplica: m.OfReplica, began: make([]readBegan, n), open: n + 1,
+		from: ev.From, requestID: ev.RequestID, tps: m.TP, items: m.Items, ofReplica: m.OfReplica, began: make([]readBegan, n), open: n + 1,
 		listed: event.ShardListedOffsets{Index: m.Index, Results: make([]event.ListOffsetsPartitionReply, n)},
 	}
 	for i := range m.Items {
@@ -126,5 +126,5 @@ func (w *lookupWait) finish(s *Shard, out *event.Buf) {
 			w.listed.Results[i] = event.ListOffsetsPartitionReply{Code: code, Offset: -1, Timestamp: -1, Epoch: -1}
 		}
 	}
-	out.SendMachine(w.from, w.ticket, &w.listed)
+	out.SendMachine(w.from, w.requestID, &w.listed)
 }

@@ -8,9 +8,9 @@ import (
 )
 
 // obey does what the answer of a leader asks of the log of p.
-func (s *Shard) obey(p *partition, leader int64, a *event.ReplicaAnswer, out *event.Buf) {
+func (s *Shard) obey(p *partition, leader int64, a *event.ReplicaResponse, out *event.Buf) {
 	batches := s.parse(a.Records)
-	o := p.replica.OnFetchAnswer(s.now, replica.FetchAnswer{LeaderBrokerEpoch: leader, ReplicaAnswer: *a}, batches)
+	o := p.replica.OnFetchResponse(s.now, replica.FetchResponse{LeaderBrokerEpoch: leader, ReplicaResponse: *a}, batches)
 	switch o.Action {
 	case replica.Append:
 		s.copy(p, batches, out)
@@ -29,13 +29,13 @@ func (s *Shard) obey(p *partition, leader int64, a *event.ReplicaAnswer, out *ev
 		s.store.Truncate(p.log, o.To, p.replica.Epoch(), out)
 		s.pace(p)
 	case replica.Reset:
-		if s.anew(p, o.To, a.Producers, out) && o.Why != "" {
+		if s.anew(p, o.To, a.Producers, out) && o.Reason != "" {
 			out.Hit("shard/records-given-up")
-			s.givenUp = append(s.givenUp, Parted{Name: p.name, TP: p.tp, Why: o.Why})
+			s.givenUp = append(s.givenUp, Parted{Name: p.name, TP: p.tp, Reason: o.Reason})
 		}
 	case replica.Stop:
 		out.Hit("shard/replica-stopped")
-		s.stopped, s.insync.led = append(s.stopped, Parted{Name: p.name, TP: p.tp, Why: o.Why}), nil
+		s.stopped, s.insync.led = append(s.stopped, Parted{Name: p.name, TP: p.tp, Reason: o.Reason}), nil
 		s.desert(p)
 	case replica.Drop:
 		if log := p.log.Log(); log.Start() == log.End() && len(batches) > 0 && batches[0].BaseOffset() < log.End() && log.End() < batches[0].NextOffset() &&

@@ -14,13 +14,13 @@ import (
 
 // produceWait is one ShardProduce on its way to its outcomes.
 type produceWait struct {
-	from   event.Machine
-	ticket event.Ticket
-	key    uint64 // of its deadline, for Lanes
-	acks   int16
-	next   int  // the first item that was not tried yet
-	open   int  // items without an outcome
-	gone   bool // it was answered, or its client has gone
+	from      event.Machine
+	requestID event.RequestID
+	key       uint64 // of its deadline, for Lanes
+	acks      int16
+	next      int  // the first item that was not tried yet
+	open      int  // items without an outcome
+	gone      bool // it was answered, or its client has gone
 	// answer becomes the message: Code of a result is undecided where the outcome is open.
 	answer event.ShardProduced
 }
@@ -61,7 +61,7 @@ func (s *Shard) newProduce(ev *event.Event, m *event.ShardProduce) *produceWait 
 	} else {
 		w = &produceWait{answer: event.ShardProduced{Results: make([]event.ProducePartitionReply, n)}}
 	}
-	w.from, w.ticket, w.acks, w.open, w.answer.Items = ev.From, ev.Ticket, m.Acks, len(m.Items), m.Items
+	w.from, w.requestID, w.acks, w.open, w.answer.Items = ev.From, ev.RequestID, m.Acks, len(m.Items), m.Items
 	for i := range w.answer.Results {
 		w.answer.Results[i].Code = undecided
 	}
@@ -138,8 +138,8 @@ func (s *Shard) append(w *produceWait, i int, out *event.Buf) bool {
 		s.park(p, w, i, repeat(p, v), v.End, out)
 		return true
 	}
-	if code, why := s.unfit(&p.replica.Assignment().Limits, item); code != event.CodeNone {
-		s.settle(w, i, failure(code, why), out)
+	if code, reason := s.unfit(&p.replica.Assignment().Limits, item); code != event.CodeNone {
+		s.settle(w, i, failure(code, reason), out)
 		return true
 	}
 	if v.Kind == producer.Refuse {
@@ -187,17 +187,17 @@ func (s *Shard) refuse(p *partition, acks int16) (r event.ProducePartitionReply,
 	if p == nil {
 		return failure(elsewhere, ""), true
 	}
-	switch code, why := p.log.Offline(); {
+	switch code, reason := p.log.Offline(); {
 	case s.frozen:
 		return s.lame(), true
 	case s.store.State() != store.Ready:
 		return notLeader(p.replica.LeaderHint()), true
 	case p.replica.Role() != replica.Leader:
 		r := notLeader(p.replica.LeaderHint())
-		r.Why = p.replica.Why()
+		r.Reason = p.replica.Reason()
 		return r, true
 	case code != event.CodeNone:
-		return failure(code, why), true
+		return failure(code, reason), true
 	case acks == -1 && !p.replica.EnoughReplicas():
 		return failure(event.CodeNotEnoughReplicas, fmt.Sprintf("%d in sync, min.insync.replicas asks for %d",
 			len(p.replica.Assignment().ISR), p.replica.MinISR())), true
@@ -220,7 +220,7 @@ func (s *Shard) settle(w *produceWait, i int, r event.ProducePartitionReply, out
 		return
 	}
 	s.drop(w)
-	out.SendMachine(w.from, w.ticket, &w.answer)
+	out.SendMachine(w.from, w.requestID, &w.answer)
 }
 
 // drop forgets w.
@@ -251,7 +251,7 @@ func (s *Shard) expire(out *event.Buf) {
 			}
 			r := failure(event.CodeRequestTimedOut, "not flushed in time")
 			if p := s.partitions[w.answer.Items[i].TP]; i >= tried {
-				r.Why = "no room in the journal; nothing was appended"
+				r.Reason = "no room in the journal; nothing was appended"
 			} else if p != nil && w.acks == -1 && !p.replica.EnoughReplicas() {
 				r = failure(event.CodeNotEnoughReplicasAfter, "too few replicas in sync since the append")
 			}
@@ -278,9 +278,9 @@ func success(p *partition, base int64) event.ProducePartitionReply {
 }
 
 // failure is the outcome of a batch that was not appended, or of which nobody knows.
-func failure(code event.Code, why string) event.ProducePartitionReply {
+func failure(code event.Code, reason string) event.ProducePartitionReply {
 	return event.ProducePartitionReply{
-		Code: code, Why: why, BaseOffset: -1, LogAppendTime: -1, LogStart: -1, Leader: nobody(),
+		Code: code, Reason: reason, BaseOffset: -1, LogAppendTime: -1, LogStart: -1, Leader: nobody(),
 	}
 }
 

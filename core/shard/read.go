@@ -38,12 +38,12 @@ func (s *Shard) onReadDone(done store.ReadDone, out *event.Buf) {
 
 // readWait is one ShardRead on its way to its bytes.
 type readWait struct {
-	from   event.Machine
-	ticket event.Ticket
-	grants []event.ShardGrant
-	began  []readBegan
-	open   int
-	data   event.ShardData
+	from      event.Machine
+	requestID event.RequestID
+	grants    []event.ShardGrant
+	began     []readBegan
+	open      int
+	data      event.ShardData
 }
 
 // readBegan is what the read of one item was begun under.
@@ -56,10 +56,10 @@ type readBegan struct {
 
 // onRead ends the watch of the ticket and reads what was granted. How far a read may go is decided here, once per item.
 func (s *Shard) onRead(ev *event.Event, m *event.ShardRead, out *event.Buf) {
-	s.unwatch(ev.Ticket)
+	s.unwatch(ev.RequestID)
 	n := len(m.Items)
 	w := &readWait{
-		from: ev.From, ticket: ev.Ticket, grants: m.Items, began: make([]readBegan, n), open: n + 1,
+		from: ev.From, requestID: ev.RequestID, grants: m.Items, began: make([]readBegan, n), open: n + 1,
 		data: event.ShardData{Index: make([]int, n), Results: make([]event.FetchPartitionReply, n)},
 	}
 	for i := range m.Items {
@@ -152,7 +152,7 @@ func (w *readWait) finish(s *Shard, out *event.Buf) {
 		}
 	}
 	s.lending.lend(w.data.Held)
-	out.SendMachine(w.from, w.ticket, &w.data)
+	out.SendMachine(w.from, w.requestID, &w.data)
 }
 
 // batchAt is the first batch of the pieces that a lookup found.

@@ -38,7 +38,7 @@ type rig struct {
 	after   int32          // leader epoch of the last record that clients have; -1 where they do not say
 	stuck   bool           // in a cluster: its disk completes nothing
 	probes  map[string]bool
-	tickets []event.Ticket               // of every request so far
+	tickets []event.RequestID            // of every request so far
 	limits  event.TopicLimits            // of every topic
 	longest map[event.Kind]time.Duration // step of the shard for an event of that kind; not measured while nil
 	dearest map[event.Kind]int           // the same by event.Buf.Cost
@@ -135,11 +135,11 @@ func (r *rig) wait(d event.Time) {
 
 // message hands the shard a message of its front about request seq of connection conn.
 func (r *rig) message(conn event.ConnID, seq uint64, body event.Body) {
-	t := event.Ticket{Conn: conn, Seq: seq}
+	t := event.RequestID{Conn: conn, Seq: seq}
 	if !slices.Contains(r.tickets, t) {
 		r.tickets = append(r.tickets, t)
 	}
-	r.step(event.Event{Kind: event.KindMessage, From: event.Front0, Ticket: t, Body: body})
+	r.step(event.Event{Kind: event.KindMessage, From: event.Router0, RequestID: t, Body: body})
 }
 
 // close tells the shard what a front tells it when a connection ends: that nobody waits for its requests any more.
@@ -169,7 +169,7 @@ func (r *rig) assign(full bool, topics ...int) {
 	for _, n := range topics {
 		m.Assign = append(m.Assign, r.assignment(n))
 	}
-	r.step(event.Event{Kind: event.KindMessage, From: event.Home, Body: m})
+	r.step(event.Event{Kind: event.KindMessage, From: event.MetadataManager, Body: m})
 }
 
 // configure changes a limit of every topic, which the topics given are told: no epoch changes with it.
@@ -194,7 +194,7 @@ func (r *rig) configure(key string, value int64, topics ...int) {
 	for _, n := range topics {
 		m.Assign = append(m.Assign, r.assignment(n))
 	}
-	r.step(event.Event{Kind: event.KindMessage, From: event.Home, Body: m})
+	r.step(event.Event{Kind: event.KindMessage, From: event.MetadataManager, Body: m})
 }
 
 func (r *rig) assignment(n int) event.Assignment {
@@ -234,7 +234,7 @@ func render(e *event.Effect) string {
 		return fmt.Sprintf("halt %d: %s", e.Halt, e.Text)
 	}
 	var s strings.Builder
-	fmt.Fprintf(&s, "c%d/%d ", e.Ticket.Conn, e.Ticket.Seq)
+	fmt.Fprintf(&s, "c%d/%d ", e.RequestID.Conn, e.RequestID.Seq)
 	switch m := e.Body.(type) {
 	case *event.ShardProduced:
 		s.WriteString("produced")

@@ -84,18 +84,18 @@ func (r *rig) command(verb string, words []string) {
 		r.epoch, r.part = r.epoch+1, r.part+1
 		a := r.assignment(integer(words[0]))
 		a.Leader, a.LeaderBrokerEpoch = 2, 99
-		r.step(event.Event{Kind: event.KindMessage, From: event.Home, Body: &event.ShardAssign{
+		r.step(event.Event{Kind: event.KindMessage, From: event.MetadataManager, Body: &event.ShardAssign{
 			Assign: []event.Assignment{a}, BrokerEpoch: r.broker,
 		}})
 	case "move":
 		r.epoch, r.part = r.epoch+1, r.part+1
 		a := r.assignment(integer(words[0]))
 		a.Leader, a.LeaderBrokerEpoch, a.Replicas, a.ISR = 2, 99, []event.NodeID{2}, []event.NodeID{2}
-		r.step(event.Event{Kind: event.KindMessage, From: event.Home, Body: &event.ShardAssign{
+		r.step(event.Event{Kind: event.KindMessage, From: event.MetadataManager, Body: &event.ShardAssign{
 			Assign: []event.Assignment{a}, BrokerEpoch: r.broker,
 		}})
 	case "delete":
-		r.step(event.Event{Kind: event.KindMessage, From: event.Home, Body: &event.ShardAssign{
+		r.step(event.Event{Kind: event.KindMessage, From: event.MetadataManager, Body: &event.ShardAssign{
 			Removed: []event.TP{partitionOf(integer(words[0]))}, BrokerEpoch: r.broker,
 		}})
 	case "configure":
@@ -122,7 +122,7 @@ func (r *rig) command(verb string, words []string) {
 	case "wait":
 		r.wait(event.Time(integer(words[0])) * event.Millisecond)
 	case "stop":
-		r.step(event.Event{Kind: event.KindMessage, From: event.Home, Body: &event.ShardStop{}})
+		r.step(event.Event{Kind: event.KindMessage, From: event.MetadataManager, Body: &event.ShardStop{}})
 	case "more", "turn":
 		if r.more = verb == "more"; !r.more {
 			r.step(event.Event{Kind: event.KindTick})

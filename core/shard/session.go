@@ -24,14 +24,14 @@ type session struct {
 	number int32
 	epoch  int32 // of the next question
 
-	asks   *event.ReplicaFetch // the question that waits; nil for none
-	from   event.Machine       // who carries the answer to it
-	ticket event.Ticket
-	until  event.Time
+	asks      *event.ReplicaFetch // the question that waits; nil for none
+	from      event.Machine       // who carries the answer to it
+	requestID event.RequestID
+	until     event.Time
 
-	ready  []event.ReplicaAnswer // that go out with the next answer
-	news   []*partition          // that there is something to say of, in the order in which it happened
-	urgent bool                  // some of it does not wait
+	ready  []event.ReplicaResponse // that go out with the next answer
+	news   []*partition            // that there is something to say of, in the order in which it happened
+	urgent bool                    // some of it does not wait
 }
 
 // heard is what a follower said of a partition, until it is answered.
@@ -52,11 +52,11 @@ func (s *Shard) onReplicaFetch(ev *event.Event, m *event.ReplicaFetch, out *even
 	f := s.sessionOf(m, out)
 	if f == nil {
 		out.Hit("shard/session-unknown")
-		out.SendMachine(ev.From, ev.Ticket, &event.ReplicaFetched{Code: event.CodeFetchSessionIDNotFound, BrokerEpoch: s.broker})
+		out.SendMachine(ev.From, ev.RequestID, &event.ReplicaFetched{Code: event.CodeFetchSessionIDNotFound, BrokerEpoch: s.broker})
 		return
 	}
 	f.epoch++
-	f.asks, f.from, f.ticket, f.until = m, ev.From, ev.Ticket, s.now+max(m.MaxWait, 0)
+	f.asks, f.from, f.requestID, f.until = m, ev.From, ev.RequestID, s.now+max(m.MaxWait, 0)
 	if len(f.news) > 0 {
 		f.until = min(f.until, s.now+tellWatermark)
 	}
@@ -95,13 +95,13 @@ func (s *Shard) sessionOf(m *event.ReplicaFetch, out *event.Buf) (f *session) {
 func (s *Shard) hear(f *session, st *event.ReplicaState, out *event.Buf) {
 	p := s.partitions[st.TP]
 	if p == nil {
-		f.answer(event.ReplicaAnswer{
+		f.answer(event.ReplicaResponse{
 			TP: st.TP, Code: elsewhere, LeaderEpoch: st.LeaderEpoch, Offset: st.Offset, LastEpoch: st.LastEpoch, HighWatermark: -1,
 		})
 		return
 	}
 	if code := refusesPatch(p, st); code != event.CodeNone {
-		f.answer(event.ReplicaAnswer{
+		f.answer(event.ReplicaResponse{
 			TP: st.TP, Code: code, LeaderEpoch: st.LeaderEpoch, Offset: st.Offset, LastEpoch: st.LastEpoch, HighWatermark: -1,
 		})
 		return
@@ -120,7 +120,7 @@ func (s *Shard) hear(f *session, st *event.ReplicaState, out *event.Buf) {
 		if a.Code == event.CodeOffsetOutOfRange || a.Diverging && p.replica.Assignment().Recovering {
 			a.Producers = p.known(a.LogStart, knownBytes)
 		}
-		f.answer(a.ReplicaAnswer)
+		f.answer(a.ReplicaResponse)
 		return
 	}
 	s.remember(f, p, st)
@@ -158,7 +158,7 @@ func refusesPatch(p *partition, st *event.ReplicaState) event.Code {
 }
 
 // answer has the next answer say a.
-func (f *session) answer(a event.ReplicaAnswer) { f.ready, f.urgent = append(f.ready, a), true }
+func (f *session) answer(a event.ReplicaResponse) { f.ready, f.urgent = append(f.ready, a), true }
 
 // forget takes out what was said of p last in f. ok is false if that is answered, or if the node has said something in another session since.
 func (p *partition) forget(f *session) (x heard, ok bool) {

@@ -48,8 +48,8 @@ type Shard struct {
 	trims     map[uint64]*trimWait // open ones, likewise
 	heldTrims []*trimWait
 	retention retention
-	watches   map[event.Ticket]*watch // looked up, never iterated
-	changed   []*watch                // have something to tell, in the order in which it happened
+	watches   map[event.RequestID]*watch // looked up, never iterated
+	changed   []*watch                   // have something to tell, in the order in which it happened
 	reads     map[uint64]pending
 	cookie    uint64
 	lones     []loneProduce // room for those that come
@@ -99,14 +99,14 @@ func New(cfg Config) *Shard {
 		trims:      map[uint64]*trimWait{},
 		retention:  retention{period: cfg.RetentionCheck},
 		lending:    lending{most: cfg.Lent},
-		watches:    map[event.Ticket]*watch{},
+		watches:    map[event.RequestID]*watch{},
 		reads:      map[uint64]pending{},
 	}
 }
 
 // Step applies one event and appends what follows from it to out.
 func (s *Shard) Step(ev *event.Event, out *event.Buf) {
-	if back, ok := ev.Body.(*event.GiveBack); ok {
+	if back, ok := ev.Body.(*event.ReturnBuffers); ok {
 		s.lending.back(back.Held)
 		for _, memory := range back.Held {
 			out.Drop(memory)
@@ -127,7 +127,7 @@ func (s *Shard) Step(ev *event.Event, out *event.Buf) {
 		s.expire(out)
 		s.retain(out)
 		s.propose(out)
-	case event.KindAnswered:
+	case event.KindResponse:
 		s.onAnswered(ev, out)
 	case event.KindMessage:
 		s.onMessage(ev, out)
@@ -154,9 +154,9 @@ func (s *Shard) onMessage(ev *event.Event, out *event.Buf) {
 	case *event.ShardWatch:
 		s.onWatch(ev, m, out)
 	case *event.ShardUnwatch:
-		s.unwatch(ev.Ticket)
+		s.unwatch(ev.RequestID)
 	case *event.Forget:
-		s.forgetHeld(ev.Ticket, out)
+		s.forgetHeld(ev.RequestID, out)
 	case *event.CheckpointBegun:
 		s.store.Join(ev.Now, out)
 	case *event.ShardRead:
@@ -239,7 +239,7 @@ func (s *Shard) watchStore(out *event.Buf) {
 		out.Halt(event.HaltDisk, s.store.Refusal().Text)
 	case store.Stopped:
 		s.over = true
-		out.SendMachine(event.Home, event.Ticket{}, &event.ShardStopped{})
+		out.SendMachine(event.MetadataManager, event.RequestID{}, &event.ShardStopped{})
 	}
 }
 
@@ -250,7 +250,7 @@ func (s *Shard) begin(out *event.Buf) {
 		found = append(found, event.FoundLog{TP: sp.TP(), Epoch: sp.Log().LastEpoch()})
 	}
 	hard := s.store.Hard()
-	out.SendMachine(event.Home, event.Ticket{}, &event.ShardReady{Directory: hard.Directory, Life: hard.Super.Incarnation, Found: found})
+	out.SendMachine(event.MetadataManager, event.RequestID{}, &event.ShardReady{Directory: hard.Directory, Incarnation: hard.Super.Incarnation, Found: found})
 	s.retention.at = s.now + s.retention.period
 	for _, m := range s.early {
 		s.assign(m.from, m.message, out)
@@ -280,15 +280,15 @@ func (s *Shard) stop(out *event.Buf) {
 
 // forgetHeld gives up what is held back of a request whose client has gone: nobody waits for it, and it would keep the
 // request's memory. What was appended stays appended.
-func (s *Shard) forgetHeld(t event.Ticket, out *event.Buf) {
+func (s *Shard) forgetHeld(t event.RequestID, out *event.Buf) {
 	for _, w := range slices.Clone(s.heldTrims) {
-		if w.ticket == t {
+		if w.requestID == t {
 			s.unholdTrim(w)
 			s.deadlines.Cancel(w.key)
 			delete(s.trims, w.key)
 		}
 	}
-	i := slices.IndexFunc(s.held, func(w *produceWait) bool { return w.ticket == t })
+	i := slices.IndexFunc(s.held, func(w *produceWait) bool { return w.requestID == t })
 	if i < 0 {
 		return
 	}
@@ -301,7 +301,7 @@ func (s *Shard) forgetHeld(t event.Ticket, out *event.Buf) {
 func (s *Shard) invite(out *event.Buf) {
 	for i := range s.cfg.Shards {
 		if m := (event.Machine{Role: event.RoleShard, Index: uint8(i)}); m != s.cfg.Store.Machine {
-			out.SendMachine(m, event.Ticket{}, &event.CheckpointBegun{})
+			out.SendMachine(m, event.RequestID{}, &event.CheckpointBegun{})
 		}
 	}
 }

@@ -194,7 +194,7 @@ func (s *Shard) ask(st *stream, out *event.Buf) {
 	}
 	s.asked++
 	seq := uint64(event.NewIOID(s.cfg.Store.Machine, s.asked))
-	out.Ask(st.leader, st.address, seq, &event.ReplicaFetch{
+	out.SendRequest(st.leader, st.address, seq, &event.ReplicaFetch{
 		Node: s.cfg.Node, BrokerEpoch: s.broker, From: s.cfg.Store.Machine.Index, To: st.shard, Bulk: st.bulk, Session: st.session,
 		Epoch: st.epoch, MaxWait: holdAnswer, MaxBytes: int32(size), Partitions: named, Ranges: s.ranges(st),
 	})
@@ -238,12 +238,12 @@ func (s *Shard) confess(st *stream, out *event.Buf) []event.ReplicaState {
 
 // onAnswered takes the answer to a question of a stream, or the news that there is none.
 func (s *Shard) onAnswered(ev *event.Event, out *event.Buf) {
-	i := slices.IndexFunc(s.streams, func(st *stream) bool { return slices.Contains(st.asks, ev.Ticket.Seq) })
+	i := slices.IndexFunc(s.streams, func(st *stream) bool { return slices.Contains(st.asks, ev.RequestID.Seq) })
 	if i < 0 {
 		return // its partitions have other leaders by now, or its session is over
 	}
 	st := s.streams[i]
-	st.asks = slices.DeleteFunc(st.asks, func(seq uint64) bool { return seq == ev.Ticket.Seq })
+	st.asks = slices.DeleteFunc(st.asks, func(seq uint64) bool { return seq == ev.RequestID.Seq })
 	m, ok := ev.Body.(*event.ReplicaFetched)
 	switch {
 	case !ok:

@@ -19,9 +19,9 @@ type Survey struct {
 
 // Parted is a replica whose log and its leader's differ where it knows that records are committed.
 type Parted struct {
-	Name string // of the topic
-	TP   event.TP
-	Why  string
+	Name   string // of the topic
+	TP     event.TP
+	Reason string
 }
 
 // countRoles counts what is led and followed here. That changes with assignments only.

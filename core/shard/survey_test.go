@@ -11,7 +11,7 @@ func (r *rig) place(leader event.NodeID, isr ...event.NodeID) {
 	r.part++
 	a := r.assignment(1)
 	a.Leader, a.Replicas, a.ISR, a.Limits.MinInsyncReplicas = leader, []event.NodeID{1, 2, 3}, isr, 2
-	r.step(event.Event{Kind: event.KindMessage, From: event.Home, Body: &event.ShardAssign{Assign: []event.Assignment{a}, BrokerEpoch: r.broker}})
+	r.step(event.Event{Kind: event.KindMessage, From: event.MetadataManager, Body: &event.ShardAssign{Assign: []event.Assignment{a}, BrokerEpoch: r.broker}})
 }
 
 // What operators watch of replicas follows assignments and followers, without a question to anybody.
@@ -27,7 +27,7 @@ func TestSurvey_SaysHowReplicasStand(t *testing.T) {
 		if offset == 0 {
 			st.LastEpoch = -1
 		}
-		r.step(event.Event{Kind: event.KindMessage, From: event.Home, Body: &event.ReplicaFetch{Node: node, MaxWait: event.Second, Partitions: []event.ReplicaState{st}}})
+		r.step(event.Event{Kind: event.KindMessage, From: event.MetadataManager, Body: &event.ReplicaFetch{Node: node, MaxWait: event.Second, Partitions: []event.ReplicaState{st}}})
 		r.settle()
 	}
 	expect := func(when string, want Survey) {

@@ -10,14 +10,14 @@ import (
 
 // watch is a fetch that waits for enough bytes.
 type watch struct {
-	from   event.Machine
-	ticket event.Ticket
-	min    int64
-	items  []watched
-	bytes  int64 // over all items
-	told   int64 // the same, when it was last told
-	failed bool  // an item has a code, or parts from what the client has, and that was not told yet
-	listed bool  // in the shard's list of those that have something to tell
+	from      event.Machine
+	requestID event.RequestID
+	min       int64
+	items     []watched
+	bytes     int64 // over all items
+	told      int64 // the same, when it was last told
+	failed    bool  // an item has a code, or parts from what the client has, and that was not told yet
+	listed    bool  // in the shard's list of those that have something to tell
 }
 
 // watched is one item: as it is, and whether it is so since the last ShardState.
@@ -36,9 +36,9 @@ type watcher struct {
 
 // onWatch tells what is there, and remembers who wants to know more.
 func (s *Shard) onWatch(ev *event.Event, m *event.ShardWatch, out *event.Buf) {
-	s.unwatch(ev.Ticket)
+	s.unwatch(ev.RequestID)
 	out.Touch(len(m.Items))
-	w := &watch{from: ev.From, ticket: ev.Ticket, min: m.MinBytes, items: make([]watched, len(m.Items))}
+	w := &watch{from: ev.From, requestID: ev.RequestID, min: m.MinBytes, items: make([]watched, len(m.Items))}
 	for i := range m.Items {
 		x := &w.items[i]
 		x.item, x.part, x.news = m.Items[i], s.partitions[m.Items[i].TP], true
@@ -48,7 +48,7 @@ func (s *Shard) onWatch(ev *event.Event, m *event.ShardWatch, out *event.Buf) {
 			x.part.watchers = append(x.part.watchers, watcher{w, i})
 		}
 	}
-	s.watches[ev.Ticket] = w
+	s.watches[ev.RequestID] = w
 	s.report(w, out)
 }
 
@@ -161,11 +161,11 @@ func (s *Shard) report(w *watch, out *event.Buf) {
 		}
 	}
 	w.told, w.failed = w.bytes, false
-	out.SendMachine(w.from, w.ticket, m)
+	out.SendMachine(w.from, w.requestID, m)
 }
 
 // unwatch ends the watch of a ticket, if there is one.
-func (s *Shard) unwatch(t event.Ticket) {
+func (s *Shard) unwatch(t event.RequestID) {
 	if w := s.watches[t]; w != nil {
 		delete(s.watches, t)
 		s.forget(w)

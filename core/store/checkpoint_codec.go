@@ -72,7 +72,7 @@ func (m *imagePartition) appendTo(p []byte) []byte {
 	p = put32(p, uint32(len(m.damage)))
 	for _, d := range m.damage {
 		p = put64(p, d.From, d.To)
-		p = putBytes(p, []byte(d.Why))
+		p = putBytes(p, []byte(d.Reason))
 	}
 	return p
 }
@@ -131,7 +131,7 @@ func (f *fields) imagePartition(settings log.Settings) (m imagePartition, err er
 	encoded := f.bytes()
 	m.derived, m.headCRC = f.bytes(), f.uint32()
 	for n := f.count(damageSize); n > 0; n-- {
-		m.damage = append(m.damage, Damage{From: f.int64(), To: f.int64(), Why: string(f.bytes()), Kept: true})
+		m.damage = append(m.damage, Damage{From: f.int64(), To: f.int64(), Reason: string(f.bytes()), Kept: true})
 	}
 	if f.err != nil {
 		return m, f.err

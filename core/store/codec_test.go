@@ -88,7 +88,7 @@ func someImage() *image {
 	return &image{directory: event.UUID{1}, generation: 4, seq: 99,
 		parts: []imagePartition{
 			{tp: testTP(1), count: 2, hw: 7, log: l, derived: []byte("state"), headCRC: 5,
-				damage: []Damage{{From: 8, To: 9, Why: "rot", Kept: true}}},
+				damage: []Damage{{From: 8, To: 9, Reason: "rot", Kept: true}}},
 			{tp: testTP(2), hw: -1, log: log.New(log.Settings{}, 0)},
 		},
 		gone: []imageGrave{{tp: testTP(3), count: 1, empty: true}}}

@@ -79,9 +79,9 @@ func TestDamage_RottenJournalBatchIsNamedAndKept(t *testing.T) {
 			t.Fatalf("round %d: %v: %s", round, state, w.store.Refusal().Text)
 		}
 		p := w.store.Get(tp)
-		code, why := p.Offline()
+		code, reason := p.Offline()
 		if code != event.CodeKafkaStorageError || p.Damaged()[0].From != rotten.BaseOffset() || p.Damaged()[0].To != rotten.NextOffset() {
-			t.Fatalf("round %d: offline %d: %s, %+v", round, code, why, p.Damaged())
+			t.Fatalf("round %d: offline %d: %s, %+v", round, code, reason, p.Damaged())
 		}
 		if w.store.Stats().Wounds == 0 {
 			t.Errorf("round %d: damage that was recovered counts as no change", round)
@@ -166,9 +166,9 @@ func TestDamage_MissingSegmentIsNamed(t *testing.T) {
 			if state := w.reopen(); state != Ready {
 				t.Fatalf("%v: %s", state, w.store.Refusal().Text)
 			}
-			_, why := w.store.Get(testTP(0)).Offline()
-			if from := w.store.Get(testTP(0)).Damaged()[0].From; from != f.Base || !strings.Contains(why, "not in their segment") {
-				t.Errorf("damage from %d, lost segment %d: %s", from, f.Base, why)
+			_, reason := w.store.Get(testTP(0)).Offline()
+			if from := w.store.Get(testTP(0)).Damaged()[0].From; from != f.Base || !strings.Contains(reason, "not in their segment") {
+				t.Errorf("damage from %d, lost segment %d: %s", from, f.Base, reason)
 			}
 			return
 		}
@@ -196,8 +196,8 @@ func TestRead_RottenSegmentTakesThePartitionOffline(t *testing.T) {
 	if d := w.readNow(Read{TP: tp, From: 0, To: batches[59].NextOffset(), Bytes: 1 << 20, Whole: true}); d.Code != event.CodeNone {
 		t.Errorf("below the damage: code %d", d.Code)
 	}
-	if code, why := w.store.Get(tp).Offline(); code == 0 || !strings.Contains(why, "checksum") {
-		t.Errorf("offline %d: %s", code, why)
+	if code, reason := w.store.Get(tp).Offline(); code == 0 || !strings.Contains(reason, "checksum") {
+		t.Errorf("offline %d: %s", code, reason)
 	}
 	if s := w.store.Stats(); s.BadReads < readTries || s.Wounds != 1 {
 		t.Errorf("%d bad reads, %d changes of what is damaged", s.BadReads, s.Wounds)
@@ -583,8 +583,8 @@ func TestDamage_AnUnreadableEndOfTheJournalIsPutRightAsTheRefusalSays(t *testing
 		if state := w.reopen(); state != Ready {
 			t.Fatalf("block %d: %v: %s", off/event.BlockSize, state, w.store.Refusal().Text)
 		}
-		if code, why := w.store.Get(testTP(0)).Offline(); code != event.CodeNone || w.store.Get(testTP(0)).Log().End() != want {
-			t.Errorf("block %d: the log ends at %d, not at %d. %s", off/event.BlockSize, w.store.Get(testTP(0)).Log().End(), want, why)
+		if code, reason := w.store.Get(testTP(0)).Offline(); code != event.CodeNone || w.store.Get(testTP(0)).Log().End() != want {
+			t.Errorf("block %d: the log ends at %d, not at %d. %s", off/event.BlockSize, w.store.Get(testTP(0)).Log().End(), want, reason)
 		}
 		followed++
 	}
@@ -605,8 +605,8 @@ func TestDamage_RottenPartialBlockIsNotContinued(t *testing.T) {
 	if state := w.reopen(); state != Ready {
 		t.Fatalf("the store is %v: %s", state, w.store.Refusal().Text)
 	}
-	if code, why := w.store.Get(testTP(0)).Offline(); code != event.CodeKafkaStorageError {
-		t.Errorf("the partition is online: %s", why)
+	if code, reason := w.store.Get(testTP(0)).Offline(); code != event.CodeKafkaStorageError {
+		t.Errorf("the partition is online: %s", reason)
 	}
 }
 
@@ -767,8 +767,8 @@ func TestDamage_ThatWasCutIsNone(t *testing.T) {
 	if state := w.reopen(); state != Ready {
 		t.Fatal(w.store.Refusal().Text)
 	}
-	if code, why := w.store.Get(tp).Offline(); code != event.CodeNone {
-		t.Errorf("offline: %s", why)
+	if code, reason := w.store.Get(tp).Offline(); code != event.CodeNone {
+		t.Errorf("offline: %s", reason)
 	}
 	w.verify()
 }

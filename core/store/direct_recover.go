@@ -16,7 +16,7 @@ type asked struct {
 	d            descriptor
 	head, tail   []byte
 	middle       []byte
-	why          string // why there is no middle, or the entry makes no sense
+	reason       string // why there is no middle, or the entry makes no sense
 	unread       bool   // the disk refused to give it
 	missing      bool   // there is no such file: it was durable before the write began, so no torn write leaves that
 	torn         bool
@@ -31,7 +31,7 @@ func (s *Store) askDirect(rec *journal.Recovery) (list []asked) {
 				a := asked{frame: i, entry: k}
 				var err error
 				if a.d, a.head, a.tail, err = readDescriptor(e.Pos, f.Payload[k]); err != nil {
-					a.why = err.Error()
+					a.reason = err.Error()
 				}
 				list = append(list, a)
 			}
@@ -77,7 +77,7 @@ func (s *Store) fetchDirect(rec *journal.Recovery, out *event.Buf) {
 	o.asked = s.askDirect(rec)
 	o.refers = len(o.asked) > 0
 	for i := range o.asked {
-		if a := &o.asked[i]; a.why == "" {
+		if a := &o.asked[i]; a.reason == "" {
 			out.Hit("store/direct-fetched")
 			o.waiting++
 			s.fetchMiddle(a, rec.Frames[a.frame].Entries[a.entry].TP, 1, out)
@@ -97,13 +97,13 @@ func (s *Store) fetchMiddle(a *asked, tp event.TP, try int, out *event.Buf) {
 				return
 			}
 		case ev.Status == event.StatusNotFound:
-			a.why, a.missing = "its segment is missing", true
+			a.reason, a.missing = "its segment is missing", true
 		case try < readTries:
 			out.Hit("store/read-retry")
 			s.fetchMiddle(a, tp, try+1, out)
 			return
 		default:
-			a.why, a.unread = fmt.Sprintf("read %s at %d: %s", file.Path(), a.d.from(), ev.Status), true
+			a.reason, a.unread = fmt.Sprintf("read %s at %d: %s", file.Path(), a.d.from(), ev.Status), true
 		}
 		s.opening.waiting--
 	})
@@ -131,12 +131,12 @@ func (s *Store) judgeDirect(rec *journal.Recovery, list []asked, out *event.Buf)
 		a := &list[i]
 		f := &rec.Frames[a.frame]
 		var batches []byte
-		if ok := false; a.why == "" {
+		if ok := false; a.reason == "" {
 			if batches, ok = a.d.assemble(a.head, a.middle, a.tail); !ok {
-				a.why = "its bytes in the segment do not match their checksum"
+				a.reason = "its bytes in the segment do not match their checksum"
 			}
 		}
-		if a.why != "" {
+		if a.reason != "" {
 			a.torn = f.Seq >= rec.Durable && !a.unread && !a.missing
 			bad = append(bad, *a)
 			continue
@@ -157,7 +157,7 @@ func (s *Store) judgeDirect(rec *journal.Recovery, list []asked, out *event.Buf)
 			continue
 		}
 		out.Hit("store/direct-damaged")
-		rec.Lose(a.frame, a.entry, a.why)
+		rec.Lose(a.frame, a.entry, a.reason)
 	}
 }
 

@@ -241,7 +241,7 @@ func TestDirect_WhatTheSegmentLacks(t *testing.T) {
 			if len(p.Damaged()) != c.damage || p.intact() != batches[c.whole-1].NextOffset() || p.Log().End() != batches[c.end-1].NextOffset() && c.damage == 0 {
 				t.Fatalf("damage %+v, intact to %d, end %d", p.Damaged(), p.intact(), p.Log().End())
 			}
-			if c.damage > 0 && !strings.Contains(p.Damaged()[0].Why, "do not match their checksum") {
+			if c.damage > 0 && !strings.Contains(p.Damaged()[0].Reason, "do not match their checksum") {
 				t.Errorf("damage %+v", p.Damaged())
 			}
 			if got := in.Partitions[0]; len(got.Damage) != c.damage || got.End != p.Log().End() || (len(in.Findings) > 0) != (c.damage > 0) {

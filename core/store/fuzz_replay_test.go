@@ -49,7 +49,7 @@ func replayFrames(p []byte) *journal.Recovery {
 			rec.Frames = append(rec.Frames, journal.Frame{Seq: uint64(len(rec.Frames) + 1)})
 		}
 		if p[6]&2 != 0 {
-			rec.Damage = append(rec.Damage, journal.Damage{Seq: uint64(len(rec.Frames)), Entry: e, Why: journal.WhyPayload})
+			rec.Damage = append(rec.Damage, journal.Damage{Seq: uint64(len(rec.Frames)), Entry: e, Reason: journal.ReasonPayload})
 			continue
 		}
 		var payload []byte

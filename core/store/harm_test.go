@@ -64,9 +64,9 @@ func (w *world) judgeHarm(h harm, told, all model, late bool) (wrong string) {
 			return fmt.Sprintf("partition %d begins at %d again, and not at %d", tp.Partition, p.Log().Start(), l.start)
 		}
 		own := h.file.Kind == event.FileChunk || h.file.Kind == event.FileSegment && h.file.TP() == tp
-		code, why := p.Offline()
+		code, reason := p.Offline()
 		if !own && code != event.CodeNone {
-			return "a neighbour is offline: " + why
+			return "a neighbour is offline: " + reason
 		}
 		torn := late && own && (h.file.Kind == event.FileSegment || h.how == "rot" || h.how == "zero")
 		if code == event.CodeNone && p.Log().End() < l.end() && !torn {
@@ -75,8 +75,8 @@ func (w *world) judgeHarm(h harm, told, all model, late bool) (wrong string) {
 		if wrong := w.served(p, all[tp]); wrong != "" {
 			return wrong
 		}
-		if code, why := p.Offline(); !own && code != event.CodeNone {
-			return "a neighbour is offline once it is read: " + why
+		if code, reason := p.Offline(); !own && code != event.CodeNone {
+			return "a neighbour is offline once it is read: " + reason
 		}
 	}
 	return ""
@@ -216,8 +216,8 @@ func TestHarm_OneReadThatLiesCostsNothing(t *testing.T) {
 					t.Errorf("seed %d, %s: partition %d is [%d, %d), want [%d, %d): %s",
 						seed, f.Path(), tp.Partition, p.Log().Start(), p.Log().End(), l.start, l.end(), wrong)
 				}
-				if code, why := p.Offline(); code != event.CodeNone {
-					t.Errorf("seed %d, %s: offline: %s", seed, f.Path(), why)
+				if code, reason := p.Offline(); code != event.CodeNone {
+					t.Errorf("seed %d, %s: offline: %s", seed, f.Path(), reason)
 				}
 			}
 		}
@@ -278,8 +278,8 @@ func TestHarm_OfALargeBatchLeavesItsNeighbour(t *testing.T) {
 			t.Fatal(w.store.Refusal().Text)
 		}
 		p := w.store.Get(small)
-		if code, why := p.Offline(); code != event.CodeNone || p.Log().End() != w.model()[small].end() {
-			t.Errorf("%s: the neighbour ends at %d of %d: %s", how, p.Log().End(), w.model()[small].end(), why)
+		if code, reason := p.Offline(); code != event.CodeNone || p.Log().End() != w.model()[small].end() {
+			t.Errorf("%s: the neighbour ends at %d of %d: %s", how, p.Log().End(), w.model()[small].end(), reason)
 		}
 		code, _ := w.store.Get(large).Offline()
 		if torn := w.disk.probes["store/direct-torn"] > 0; torn != (how == "rot") || torn == (code != event.CodeNone) {

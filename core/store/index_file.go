@@ -59,7 +59,7 @@ func decodeIndex(file []byte, tp event.TP, g *log.Segment) (x log.Index, size in
 }
 
 // locate finds where a walk to offset begins, once the index of its segment is known.
-func (s *Store) locate(p *Partition, offset int64, then func(base, pos int64, why string, out *event.Buf), out *event.Buf) {
+func (s *Store) locate(p *Partition, offset int64, then func(base, pos int64, reason string, out *event.Buf), out *event.Buf) {
 	if b := p.tail.holding(offset); b != nil {
 		then(b.file.base, b.pos, walkEnded, out)
 		return
@@ -72,13 +72,13 @@ func (s *Store) locate(p *Partition, offset int64, then func(base, pos int64, wh
 		return
 	}
 	generation := p.log.Generation()
-	s.needIndex(p, f, func(why string, out *event.Buf) {
+	s.needIndex(p, f, func(reason string, out *event.Buf) {
 		if p.dead || p.log.Generation() != generation {
 			then(0, 0, walkMoved, out)
 			return
 		}
-		if why != walkEnded && p.intact() <= offset {
-			then(0, 0, why, out)
+		if reason != walkEnded && p.intact() <= offset {
+			then(0, 0, reason, out)
 			return
 		}
 		segment, pos := p.log.Locate(offset)
@@ -87,7 +87,7 @@ func (s *Store) locate(p *Partition, offset int64, then func(base, pos int64, wh
 }
 
 // needIndex makes the part of f's index known that is not. One job serves all who wait.
-func (s *Store) needIndex(p *Partition, f *segfile, then func(why string, out *event.Buf), out *event.Buf) {
+func (s *Store) needIndex(p *Partition, f *segfile, then func(reason string, out *event.Buf), out *event.Buf) {
 	f.waiting = append(f.waiting, then)
 	if !f.indexing {
 		s.learnIndex(p, f, out)
@@ -105,7 +105,7 @@ func (s *Store) learnIndex(p *Partition, f *segfile, out *event.Buf) {
 	bound := int64(envelopeSize+indexHead) + (g.Size/s.cfg.IndexInterval+1)*indexEntrySize
 	generation := p.log.Generation()
 	s.hold(f)
-	s.fetch(s.path(p, event.FileIndex, f.base), 0, bound, func(data []byte, why string, out *event.Buf) {
+	s.fetch(s.path(p, event.FileIndex, f.base), 0, bound, func(data []byte, reason string, out *event.Buf) {
 		s.letGo(p, f)
 		if p.dead || p.log.Generation() != generation || p.file(f.base) != f {
 			s.indexKnown(p, f, walkMoved, out)
@@ -113,7 +113,7 @@ func (s *Store) learnIndex(p *Partition, f *segfile, out *event.Buf) {
 		}
 		g := p.segment(f)
 		x, covers, err := decodeIndex(data, p.tp, g)
-		if why != "" || err != nil {
+		if reason != "" || err != nil {
 			out.Hit("store/index-bad")
 			f.indexed = false
 			s.missIndex(p, f, log.Index{}, out)
@@ -161,20 +161,20 @@ func (s *Store) scan(p *Partition, f *segfile, x log.Index, try int, out *event.
 		scan.Batch(b, at)
 		return true
 	}
-	w.done = func(_ *walk, why string, out *event.Buf) {
+	w.done = func(_ *walk, reason string, out *event.Buf) {
 		if misled {
 			out.Hit("store/index-misled")
 			s.scan(p, f, log.Index{}, 1, out)
 			return
 		}
-		if why == walkEnded && w.skims && scan.Index.Sum != want {
-			why = misplaced(from)
+		if reason == walkEnded && w.skims && scan.Index.Sum != want {
+			reason = misplaced(from)
 		}
 		switch {
-		case why == walkEnded:
+		case reason == walkEnded:
 			p.log.KnowIndex(f.base, scan.Index)
 			f.unindexed = false
-		case why == walkMoved:
+		case reason == walkMoved:
 			f.due, f.unindexed = false, false
 		case w.skims && try < readTries:
 			s.badReads++
@@ -183,30 +183,30 @@ func (s *Store) scan(p *Partition, f *segfile, x log.Index, try int, out *event.
 		default:
 			f.due, f.unindexed = false, true
 			if w.skims {
-				s.loseMarks(p, f, x, offset, pos, why, out)
+				s.loseMarks(p, f, x, offset, pos, reason, out)
 			}
 		}
-		s.indexKnown(p, f, why, out)
+		s.indexKnown(p, f, reason, out)
 	}
 	w.run(out)
 }
 
 // loseMarks gives up the batches of f from pos on, up to where marks are known again: nobody can say whose they are.
-func (s *Store) loseMarks(p *Partition, f *segfile, x log.Index, offset, pos int64, why string, out *event.Buf) {
+func (s *Store) loseMarks(p *Partition, f *segfile, x log.Index, offset, pos int64, reason string, out *event.Buf) {
 	out.Hit("store/misplaced")
 	s.badReads++
 	p.log.KnowPart(f.base, x)
-	p.hurt(Damage{From: offset, To: p.segment(f).End, Why: fmt.Sprintf("cannot be read: %s from byte %d on: %s",
-		s.path(p, event.FileSegment, f.base).Path(), pos, why)})
+	p.hurt(Damage{From: offset, To: p.segment(f).End, Reason: fmt.Sprintf("cannot be read: %s from byte %d on: %s",
+		s.path(p, event.FileSegment, f.base).Path(), pos, reason)})
 }
 
 // indexKnown tells those who wait, and has the file written if it is to be.
-func (s *Store) indexKnown(p *Partition, f *segfile, why string, out *event.Buf) {
+func (s *Store) indexKnown(p *Partition, f *segfile, reason string, out *event.Buf) {
 	f.indexing = false
 	waiting := f.waiting
 	f.waiting = nil
 	for _, then := range waiting {
-		then(why, out)
+		then(reason, out)
 	}
 	if !p.dead && p.file(f.base) == f {
 		p.keepBusy(f)

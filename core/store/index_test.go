@@ -339,8 +339,8 @@ func TestIndex_MarksWithoutSumsMayMislead(t *testing.T) {
 		if misled := w.disk.probes["store/index-misled"] > 0; misled != (shift > 0) {
 			t.Errorf("marks %d bytes off: misled %t", shift, misled)
 		}
-		if code, why := p.Offline(); code != event.CodeNone {
-			t.Errorf("marks %d bytes off: %s", shift, why)
+		if code, reason := p.Offline(); code != event.CodeNone {
+			t.Errorf("marks %d bytes off: %s", shift, reason)
 		}
 	}
 }

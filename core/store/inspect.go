@@ -112,10 +112,10 @@ func Inspect(f *Files) *Inspection {
 	for _, d := range rec.Damage {
 		file, pos := f.place(v.hard.Super, &d)
 		in.find(file, pos, fmt.Sprintf("frame %d: %v of %s-%d [%d, %d): %s",
-			d.Seq, d.Entry.Kind, d.Entry.TP.Topic, d.Entry.TP.Partition, d.Entry.Base, d.Entry.End, d.Why))
+			d.Seq, d.Entry.Kind, d.Entry.TP.Topic, d.Entry.TP.Partition, d.Entry.Base, d.Entry.End, d.Reason))
 	}
-	if why := s.replay(rec, &event.Buf{}); why != "" {
-		in.find(s.dir(event.DirJournal), 0, why)
+	if reason := s.replay(rec, &event.Buf{}); reason != "" {
+		in.find(s.dir(event.DirJournal), 0, reason)
 	}
 	frames := places(rec)
 	for _, p := range s.parts {
@@ -148,13 +148,13 @@ func (f *Files) direct(s *Store, rec *journal.Recovery) {
 	list := s.askDirect(rec)
 	for i := range list {
 		a := &list[i]
-		if a.why != "" {
+		if a.reason != "" {
 			continue
 		}
 		file := a.d.file(f.Machine, rec.Frames[a.frame].Entries[a.entry].TP)
 		data, err := f.Segment(file, a.d.from(), a.d.to()-a.d.from())
 		if a.middle = data; err != nil {
-			a.why, a.unread = fmt.Sprintf("read %s at %d: %v", file.Path(), a.d.from(), err), true
+			a.reason, a.unread = fmt.Sprintf("read %s at %d: %v", file.Path(), a.d.from(), err), true
 		}
 	}
 	s.judgeDirect(rec, list, &event.Buf{})

@@ -86,7 +86,7 @@ func (l *lookup) next(out *event.Buf) {
 		return
 	}
 	generation := l.p.log.Generation()
-	l.s.needIndex(l.p, f, func(why string, out *event.Buf) {
+	l.s.needIndex(l.p, f, func(reason string, out *event.Buf) {
 		if l.p.dead || l.p.log.Generation() != generation {
 			l.finish(event.CodeNotLeaderOrFollower)
 			return
@@ -130,11 +130,11 @@ func (l *lookup) from(base, pos, want int64, out *event.Buf) {
 		}
 		return !hit
 	}
-	w.done = func(w *walk, why string, out *event.Buf) {
+	w.done = func(w *walk, reason string, out *event.Buf) {
 		switch {
-		case why == walkMoved:
+		case reason == walkMoved:
 			l.finish(event.CodeNotLeaderOrFollower)
-		case why != walkEnded:
+		case reason != walkEnded:
 			l.finish(event.CodeKafkaStorageError)
 		case hit && !l.max:
 			l.finish(event.CodeNone)

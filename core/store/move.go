@@ -123,7 +123,7 @@ func (m *Move) Progress() (moved, total int) { return m.total - len(m.carry) + m
 // OnIO takes the completion of an operation.
 func (m *Move) OnIO(ev *event.Event, out *event.Buf) {
 	at := ev.IO.Machine()
-	if at.Role == event.RoleHome {
+	if at.Role == event.RoleMetadata {
 		m.home.OnIO(ev, out)
 	} else if s := m.shards[at.Index]; m.step != moveRefused {
 		then := s.pending[ev.IO]

@@ -25,11 +25,11 @@ func (m *Move) read(out *event.Buf) {
 func (m *Move) readCopy(i int, f event.FileInfo, out *event.Buf) {
 	s := m.shards[i]
 	m.waiting++
-	s.fetchSound(f.File, 0, f.Size, enveloped(magicCheckpoint), func(data []byte, why string, out *event.Buf) {
+	s.fetchSound(f.File, 0, f.Size, enveloped(magicCheckpoint), func(data []byte, reason string, out *event.Buf) {
 		m.waiting--
 		img, err := decodeImage(s.settings(), data)
 		switch {
-		case why != "" || err != nil:
+		case reason != "" || err != nil:
 			out.Hit("store/staged-copy-rotten")
 		case img.directory == SetDirectory(m.set, i):
 			m.images[i] = img

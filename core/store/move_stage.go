@@ -30,9 +30,9 @@ func (m *Move) deal(out *event.Buf) {
 		m.images[i] = &image{directory: SetDirectory(m.set, i), generation: 1, seq: 1}
 	}
 	for i, s := range m.shards[:m.from] {
-		if why := m.dealOut(i, s); why != "" {
+		if reason := m.dealOut(i, s); reason != "" {
 			m.refuse(event.HaltRefused, "the number of shards cannot be changed from %d to %d: %s. Nothing was changed; start with "+
-				"%d shards, or put this right first", m.from, m.cfg.To, why, m.from)
+				"%d shards, or put this right first", m.from, m.cfg.To, reason, m.from)
 			return
 		}
 		s.opening = nil

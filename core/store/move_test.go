@@ -35,7 +35,7 @@ func newFleet(t testing.TB, seed int64, shards int) *fleet {
 	for i := range f.models {
 		f.models[i] = model{}
 	}
-	home := f.world(event.Home)
+	home := f.world(event.MetadataManager)
 	home.start()
 	home.until(Ready)
 	home.store.SaveHard(func(h *Hard) { h.Cluster, h.Node, h.Shards = event.UUID{3}, 1, int32(shards) }, &home.out)
@@ -128,7 +128,7 @@ func (f *fleet) act(w *world, i int) {
 
 // begin is a Move to so many shards.
 func (f *fleet) begin(to int) (*Move, *event.Buf) {
-	cfg := MoveConfig{Home: f.config(event.Home), To: to, Place: place}
+	cfg := MoveConfig{Home: f.config(event.MetadataManager), To: to, Place: place}
 	f.drawn++
 	cfg.Set = event.UUID{0xe7, f.drawn}
 	for i := range max(f.shards, to, 4) {

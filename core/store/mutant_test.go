@@ -26,16 +26,16 @@ func killed(t *testing.T, seed int64) string {
 }
 
 // failure runs a test and reports how it failed.
-func failure(test func()) (why string) {
+func failure(test func()) (reason string) {
 	defer func() {
 		switch r := recover().(type) {
 		case nil:
 		case quit:
-			why = string(r)
+			reason = string(r)
 		case invariant.Violation:
-			why = r.Text
+			reason = r.Text
 		case runtime.Error: // the bug has led it where nobody else comes to
-			why = r.Error()
+			reason = r.Error()
 		default:
 			panic(r)
 		}
@@ -54,15 +54,15 @@ func TestMutants_AreFoundByCrashes(t *testing.T) {
 		mutant.OldGeneration, mutant.ImageOfLater,
 	} {
 		mutant.Enable(c)
-		seed, why := int64(0), ""
-		for ; seed < 400 && why == ""; seed++ {
-			why = killed(t, seed)
+		seed, reason := int64(0), ""
+		for ; seed < 400 && reason == ""; seed++ {
+			reason = killed(t, seed)
 		}
-		if why == "" {
+		if reason == "" {
 			t.Errorf("%v: not found in %d seeds", c, seed)
 			continue
 		}
-		t.Logf("%v: seed %d: %.200s", c, seed-1, why)
+		t.Logf("%v: seed %d: %.200s", c, seed-1, reason)
 	}
 }
 
@@ -71,16 +71,16 @@ func TestMutant_CutBeforeProvenIsFoundByWalks(t *testing.T) {
 	defer mutant.Enable(mutant.None)
 	mutant.Enable(mutant.CutBeforeProven)
 	for _, recovering := range []bool{false, true} {
-		why := ""
+		reason := ""
 		for _, behind := range taken() {
-			for steps := 0; steps < 60 && why == ""; steps++ {
-				why = failure(func() { crashWhileTaken(quitter{t}, behind, steps, recovering) })
+			for steps := 0; steps < 60 && reason == ""; steps++ {
+				reason = failure(func() { crashWhileTaken(quitter{t}, behind, steps, recovering) })
 			}
 		}
-		if why == "" {
+		if reason == "" {
 			t.Errorf("recovering %t: not found", recovering)
 		}
-		t.Logf("recovering %t: %.200s", recovering, why)
+		t.Logf("recovering %t: %.200s", recovering, reason)
 	}
 }
 
@@ -89,25 +89,25 @@ func TestMutant_IndexOutlivesCutIsFoundByWalks(t *testing.T) {
 	defer mutant.Enable(mutant.None)
 	mutant.Enable(mutant.IndexOutlivesCut)
 	for _, power := range []bool{false, true} {
-		why, steps := "", 0
-		for ; steps < 200 && why == ""; steps++ {
-			why = failure(func() { crashWhileReplaced(quitter{t}, steps, power) })
+		reason, steps := "", 0
+		for ; steps < 200 && reason == ""; steps++ {
+			reason = failure(func() { crashWhileReplaced(quitter{t}, steps, power) })
 		}
-		if why == "" {
+		if reason == "" {
 			t.Errorf("power cut %t: not found", power)
 		}
-		t.Logf("power cut %t, %d steps: %.200s", power, steps-1, why)
+		t.Logf("power cut %t, %d steps: %.200s", power, steps-1, reason)
 	}
 }
 
 func TestMutant_PatchUnprovenIsFoundByAnotherLog(t *testing.T) {
 	defer mutant.Enable(mutant.None)
 	mutant.Enable(mutant.PatchUnproven)
-	if why := failure(func() {
+	if reason := failure(func() {
 		if err := patchOfAnother(scrubbed(quitter{t}, harms()["zeros"])); err != nil {
 			panic(quit(err.Error()))
 		}
-	}); why == "" {
+	}); reason == "" {
 		t.Error("not found")
 	}
 }

@@ -140,9 +140,9 @@ func (s *Store) lookAtHalves(f event.FileInfo, size int64, magic uint32, use fun
 			return
 		}
 		s.opening.waiting++
-		s.fetchSound(f.File, from, min(from+size, f.Size), enveloped(magic), func(data []byte, why string, out *event.Buf) {
+		s.fetchSound(f.File, from, min(from+size, f.Size), enveloped(magic), func(data []byte, reason string, out *event.Buf) {
 			s.opening.waiting--
-			use(i, data, asError(why))
+			use(i, data, asError(reason))
 		}, out)
 	}
 }
@@ -158,11 +158,11 @@ type readError string
 
 func (e readError) Error() string { return string(e) }
 
-func asError(why string) error {
-	if why == "" {
+func asError(reason string) error {
+	if reason == "" {
 		return nil
 	}
-	return readError(why)
+	return readError(reason)
 }
 
 func firstOf(a, b error) error {

@@ -62,7 +62,7 @@ func (c *cover) take(seq uint64) {
 // Damage is a range of offsets whose bytes are lost or rotten. What lies below From is served.
 type Damage struct {
 	From, To int64
-	Why      string
+	Reason   string
 	// Kept damage is part of every checkpoint. The other kind was met by a reader and is found again by the next.
 	Kept bool
 }
@@ -92,7 +92,7 @@ func (p *Partition) Offline() (event.Code, string) {
 	}
 	d := p.damage[0]
 	return event.CodeKafkaStorageError, fmt.Sprintf("partition %s-%d: offsets [%d, %d) %s",
-		p.tp.Topic, p.tp.Partition, d.From, d.To, d.Why)
+		p.tp.Topic, p.tp.Partition, d.From, d.To, d.Reason)
 }
 
 // Damaged lists the damaged ranges, lowest first.

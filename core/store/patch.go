@@ -104,9 +104,9 @@ func (s *Store) aimAt(p *Partition, x *patching, out *event.Buf) {
 		return
 	}
 	x.busy = true
-	s.locate(p, x.damage.From, func(_, _ int64, why string, out *event.Buf) {
-		if why != walkEnded {
-			x.busy, x.hopeless = false, why != walkMoved
+	s.locate(p, x.damage.From, func(_, _ int64, reason string, out *event.Buf) {
+		if reason != walkEnded {
+			x.busy, x.hopeless = false, reason != walkMoved
 			return
 		}
 		id := s.await(func(ev *event.Event, out *event.Buf) {
@@ -183,17 +183,17 @@ func (s *Store) lookOver(p *Partition, x *patching, out *event.Buf) {
 		w.disk = x.file.size
 	}
 	w.visit = func(record.Batch, int64, int64) bool { return true }
-	w.done = func(w *walk, why string, out *event.Buf) {
+	w.done = func(w *walk, reason string, out *event.Buf) {
 		x.busy = false
 		switch {
 		case p.dead || p.patching != x:
 			return
-		case why == walkMoved:
+		case reason == walkMoved:
 			p.patching = nil
 			return
 		}
 		to := p.segment(x.file).End
-		if why != walkEnded {
+		if reason != walkEnded {
 			to = w.offset
 		}
 		if to <= x.damage.From {
@@ -216,7 +216,7 @@ func (s *Store) unhurt(p *Partition, x *patching, to int64, out *event.Buf) {
 	p.heal(p.log.Start())
 	p.changed()
 	x.over, x.file.unindexed = true, false
-	s.patched = append(s.patched, Patched{TP: p.tp, Damage: Damage{From: x.damage.From, To: min(to, x.to.Offset), Why: x.damage.Why}})
+	s.patched = append(s.patched, Patched{TP: p.tp, Damage: Damage{From: x.damage.From, To: min(to, x.to.Offset), Reason: x.damage.Reason}})
 	s.enqueue(p)
 	s.rebuildDerived(p, out)
 }

@@ -59,9 +59,9 @@ func (w *walk) learns(f *segfile, out *event.Buf) bool {
 	if g := w.p.segment(f); w.scans || g.Index.Sum == 0 || !g.Unmarked(w.pos, near) {
 		return false
 	}
-	w.s.needIndex(w.p, f, func(why string, out *event.Buf) {
-		if why != walkEnded && why != walkMoved && w.p.segment(f).Unmarked(w.pos, near) {
-			w.done(w, why, out)
+	w.s.needIndex(w.p, f, func(reason string, out *event.Buf) {
+		if reason != walkEnded && reason != walkMoved && w.p.segment(f).Unmarked(w.pos, near) {
+			w.done(w, reason, out)
 			return
 		}
 		w.run(out)
@@ -99,7 +99,7 @@ func (w *walk) stretch() int64 {
 }
 
 // place holds the headers in data, from pos on up to the next mark, to what was written there. It says what is wrong.
-func (w *walk) place(data []byte, f *segfile) (why string) {
+func (w *walk) place(data []byte, f *segfile) (reason string) {
 	g := w.p.segment(f)
 	at, want := g.NextMark(w.pos)
 	if w.stop > w.pos && w.stop <= at {

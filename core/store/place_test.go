@@ -135,15 +135,15 @@ func TestPlace_ABlockOfAnotherLogIsNamed(t *testing.T) {
 						}
 					}
 					bad := at / int64(size)
-					code, why := p.Offline()
-					if code == event.CodeNone || !strings.Contains(why, "not those that were written there") {
-						t.Fatalf("it went unnoticed: %s", why)
+					code, reason := p.Offline()
+					if code == event.CodeNone || !strings.Contains(reason, "not those that were written there") {
+						t.Fatalf("it went unnoticed: %s", reason)
 					}
 					if from := p.Damaged()[0].From; from > bad || index && from < bad-1-w.cfg.IndexInterval/int64(size) {
 						t.Errorf("named from offset %d on, %d is the first one", from, bad)
 					}
-					if code, why := w.store.Get(testTP(1)).Offline(); code != event.CodeNone {
-						t.Errorf("the other one: %s", why)
+					if code, reason := w.store.Get(testTP(1)).Offline(); code != event.CodeNone {
+						t.Errorf("the other one: %s", reason)
 					}
 				})
 			}
@@ -164,8 +164,8 @@ func TestPlace_RotBelowTheStartCostsNothing(t *testing.T) {
 		w.reopen()
 		p := w.store.Get(testTP(0))
 		d := w.readNow(Read{TP: p.tp, From: start, To: p.Log().End(), Bytes: 9000, Whole: true})
-		if code, why := p.Offline(); code != event.CodeNone || d.Code != event.CodeNone || parsed(t, d.Batches)[0].BaseOffset() != start {
-			t.Errorf("start %d: code %d, offline: %s", start, d.Code, why)
+		if code, reason := p.Offline(); code != event.CodeNone || d.Code != event.CodeNone || parsed(t, d.Batches)[0].BaseOffset() != start {
+			t.Errorf("start %d: code %d, offline: %s", start, d.Code, reason)
 		}
 	}
 }

@@ -18,8 +18,8 @@ func (s *Store) Read(r Read, out *event.Buf) (done ReadDone, now bool) {
 		return ReadDone{Read: r}, true
 	}
 	x := &reader{read: r}
-	s.locate(p, r.From, func(base, pos int64, why string, out *event.Buf) {
-		x.begin(s, p, base, pos, why, out)
+	s.locate(p, r.From, func(base, pos int64, reason string, out *event.Buf) {
+		x.begin(s, p, base, pos, reason, out)
 	}, out)
 	x.later = true
 	return x.answer, x.finished
@@ -70,12 +70,12 @@ type reader struct {
 	later    bool // the caller has gone: the answer goes to TakeReads
 }
 
-func (x *reader) begin(s *Store, p *Partition, base, pos int64, why string, out *event.Buf) {
+func (x *reader) begin(s *Store, p *Partition, base, pos int64, reason string, out *event.Buf) {
 	if x.read.From < p.lowest(&x.read) {
-		why = walkMoved
+		reason = walkMoved
 	}
-	if why != walkEnded {
-		x.finish(s, p, why, out)
+	if reason != walkEnded {
+		x.finish(s, p, reason, out)
 		return
 	}
 	w := s.newWalk(p, base, pos)
@@ -93,7 +93,7 @@ func (x *reader) begin(s *Store, p *Partition, base, pos int64, why string, out 
 		}
 		return 0 // what lies before the next mark is read whole or not at all
 	}
-	w.done = func(_ *walk, why string, out *event.Buf) { x.finish(s, p, why, out) }
+	w.done = func(_ *walk, reason string, out *event.Buf) { x.finish(s, p, reason, out) }
 	w.run(out)
 }
 
@@ -145,19 +145,19 @@ func join(pieces [][]byte, b record.Batch) [][]byte {
 	return append(pieces, b)
 }
 
-func (x *reader) finish(s *Store, p *Partition, why string, out *event.Buf) {
+func (x *reader) finish(s *Store, p *Partition, reason string, out *event.Buf) {
 	x.finished = true
 	x.answer.Read = x.read
 	switch {
-	case why == walkEnded || len(x.answer.Batches) > 0 && why != walkMoved:
-	case why == walkMoved && p.dead:
+	case reason == walkEnded || len(x.answer.Batches) > 0 && reason != walkMoved:
+	case reason == walkMoved && p.dead:
 		x.answer.Code = event.CodeUnknownTopicOrPartition
 		x.answer.Drop(out)
 	case x.read.From < p.log.Start():
 		out.Hit("store/read-trimmed")
 		x.answer.Code = event.CodeOffsetOutOfRange
 		x.answer.Drop(out)
-	case why == walkMoved:
+	case reason == walkMoved:
 		x.answer.Code = event.CodeNotLeaderOrFollower
 		x.answer.Drop(out)
 	default:

@@ -26,16 +26,16 @@ func (s *Store) rebuildDerived(p *Partition, out *event.Buf) {
 		}
 		return true
 	}
-	w.done = func(w *walk, why string, out *event.Buf) {
+	w.done = func(w *walk, reason string, out *event.Buf) {
 		if p.rebuild != w {
 			return // a later truncation has begun another
 		}
 		p.rebuild = nil
-		if why == walkMoved && !p.dead {
+		if reason == walkMoved && !p.dead {
 			s.rebuildDerived(p, out)
 			return
 		}
-		p.stale, p.short = false, why != walkEnded // where it met damage, the partition is offline and asks nobody
+		p.stale, p.short = false, reason != walkEnded // where it met damage, the partition is offline and asks nobody
 	}
 	w.run(out)
 }
@@ -79,13 +79,13 @@ func (r *resolver) fetch(want int64, out *event.Buf) {
 		return
 	}
 	r.s.hold(r.f)
-	r.s.fetch(r.s.path(r.p, event.FileSegment, r.f.base), r.pos, end, func(data []byte, why string, out *event.Buf) {
+	r.s.fetch(r.s.path(r.p, event.FileSegment, r.f.base), r.pos, end, func(data []byte, reason string, out *event.Buf) {
 		r.s.letGo(r.p, r.f)
 		if r.overtaken() {
 			r.f.indexing = false
 			return
 		}
-		r.take(append(data[:len(data):len(data)], head...), why, out)
+		r.take(append(data[:len(data):len(data)], head...), reason, out)
 	}, out)
 }
 
@@ -94,9 +94,9 @@ func (r *resolver) overtaken() bool {
 	return r.p.dead || r.p.log.Generation() != r.generation || r.p.file(r.f.base) != r.f
 }
 
-func (r *resolver) take(data []byte, why string, out *event.Buf) {
+func (r *resolver) take(data []byte, reason string, out *event.Buf) {
 	progress := false
-	for why == "" {
+	for reason == "" {
 		b, rest, err := record.Parse(data)
 		if errors.Is(err, record.ErrShort) &&
 			(progress || len(data) >= record.HeaderSize && r.pos+int64(record.Batch(data).Size()) <= r.f.written) {
@@ -111,7 +111,7 @@ func (r *resolver) take(data []byte, why string, out *event.Buf) {
 			err = record.Verify(b)
 		}
 		if err != nil {
-			why = err.Error()
+			reason = err.Error()
 			break
 		}
 		if b.NextOffset() > r.to {
@@ -132,7 +132,7 @@ func (r *resolver) take(data []byte, why string, out *event.Buf) {
 		return
 	}
 	out.Hit("store/read-damaged")
-	r.p.hurt(Damage{From: r.p.segment(r.f).Base, To: r.to, Kept: true, Why: "cannot be cut: " + why})
+	r.p.hurt(Damage{From: r.p.segment(r.f).Base, To: r.to, Kept: true, Reason: "cannot be cut: " + reason})
 	r.found(out)
 }
 
@@ -148,7 +148,7 @@ func (r *resolver) found(out *event.Buf) {
 		return
 	}
 	r.s.hold(r.f)
-	r.s.fetch(r.s.path(r.p, event.FileSegment, r.f.base), from, r.pos, func(data []byte, why string, out *event.Buf) {
+	r.s.fetch(r.s.path(r.p, event.FileSegment, r.f.base), from, r.pos, func(data []byte, reason string, out *event.Buf) {
 		r.s.letGo(r.p, r.f)
 		if r.overtaken() {
 			r.f.indexing = false
@@ -156,7 +156,7 @@ func (r *resolver) found(out *event.Buf) {
 		}
 		head := make([]byte, r.pos-from)
 		if copy(head, data) < len(head) {
-			r.p.hurt(Damage{From: r.p.segment(r.f).Base, To: r.to, Kept: true, Why: "cannot be cut: " + why})
+			r.p.hurt(Damage{From: r.p.segment(r.f).Base, To: r.to, Kept: true, Reason: "cannot be cut: " + reason})
 		}
 		r.book(head, out)
 	}, out)

@@ -46,7 +46,7 @@ func lapped(rec *journal.Recovery, seq uint64) bool {
 	case len(rec.Frames) == 0 || rec.Frames[0].Seq > seq:
 		return true
 	}
-	return len(rec.Damage) > 0 && rec.Damage[0].Seq == seq && rec.Damage[0].Why == journal.WhyHeader
+	return len(rec.Damage) > 0 && rec.Damage[0].Seq == seq && rec.Damage[0].Reason == journal.ReasonHeader
 }
 
 // lost says what the journal has lost, and what to do. A frame behind the last one, in a block that cannot be read, could have been
@@ -73,12 +73,12 @@ func (s *Store) fetched(out *event.Buf) {
 	if rec.Torn {
 		out.Hit("store/torn-recovered")
 	}
-	if why := s.replay(rec, out); why != "" {
-		s.refuse(event.HaltLost, "its journal contradicts its checkpoint: "+why, out)
+	if reason := s.replay(rec, out); reason != "" {
+		s.refuse(event.HaltLost, "its journal contradicts its checkpoint: "+reason, out)
 		return
 	}
-	if why := s.putBack(); why != "" {
-		s.refuse(event.HaltLost, why, out)
+	if reason := s.putBack(); reason != "" {
+		s.refuse(event.HaltLost, reason, out)
 		return
 	}
 	o.step = openSettling
@@ -88,7 +88,7 @@ func (s *Store) fetched(out *event.Buf) {
 // putBack says why the hard state is older than the logs: a term is durable before anything of it is led. It is asked before anything
 // is written, so that the right hard state can still be put back.
 func (s *Store) putBack() string {
-	if s.cfg.Machine != event.Home {
+	if s.cfg.Machine != event.MetadataManager {
 		return ""
 	}
 	for _, p := range s.parts {
@@ -148,7 +148,7 @@ func (s *Store) settle(p *Partition, files []event.FileInfo, out *event.Buf) {
 		}
 		if f.written > 0 && (!f.exists || f.length < f.written) {
 			out.Hit("store/segment-missing")
-			lacks := Damage{From: g.Base, To: max(g.End, g.Base+1), Kept: true, Why: fmt.Sprintf(
+			lacks := Damage{From: g.Base, To: max(g.End, g.Base+1), Kept: true, Reason: fmt.Sprintf(
 				"are not in their segment: %s has %d of %d bytes", s.path(p, event.FileSegment, f.base).Path(), f.length, f.written)}
 			p.hurt(lacks)
 			s.opening.holes = append(s.opening.holes, hole{tp: p.tp, damage: lacks})
@@ -233,25 +233,25 @@ func (s *Store) mendHead(p *Partition, f *segfile, out *event.Buf) {
 		return int64(len(block)) >= n && (!f.vouched || f.headCRC == record.Checksum(ours(block)))
 	}
 	s.fetchSound(s.path(p, event.FileSegment, f.base), floorBlock(f.written), ceilBlock(f.written), sound,
-		func(block []byte, why string, out *event.Buf) {
+		func(block []byte, reason string, out *event.Buf) {
 			o.waiting--
 			data := ours(block)
 			f.leftover = !blank(block[len(data):])
-			if why == "" && int64(len(data)) != n {
-				why = "the file is too short"
+			if reason == "" && int64(len(data)) != n {
+				reason = "the file is too short"
 			}
-			if why == "" && !sound(data) {
-				why = "the last block is not what was written"
+			if reason == "" && !sound(data) {
+				reason = "the last block is not what was written"
 			}
 			f.head = slices.Clone(data)
-			if why == "" {
+			if reason == "" {
 				return
 			}
 			out.Hit("store/head-lost")
 			f.head = make([]byte, n)
 			// What the block had is found by who reads it, and what lies before it is whole.
 			end := p.segment(f).End
-			p.hurt(Damage{From: end - 1, To: end, Kept: true, Why: "cannot be continued: " + why})
+			p.hurt(Damage{From: end - 1, To: end, Kept: true, Reason: "cannot be continued: " + reason})
 		}, out)
 }
 

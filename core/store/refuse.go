@@ -196,14 +196,14 @@ func lost(e *evidence, format string, args ...any) verdict {
 	return verdict{refusal: refusal(event.HaltLost, e.dir, fmt.Sprintf(format, args...))}
 }
 
-func refusal(code event.HaltCode, dir, why string) *Refusal {
-	return &Refusal{Code: code, Text: fmt.Sprintf("the data in %s cannot be used: %s. Nothing in it was changed", dir, why)}
+func refusal(code event.HaltCode, dir, reason string) *Refusal {
+	return &Refusal{Code: code, Text: fmt.Sprintf("the data in %s cannot be used: %s. Nothing in it was changed", dir, reason)}
 }
 
 // refuse ends the store before it has changed anything.
-func (s *Store) refuse(code event.HaltCode, why string, out *event.Buf) {
+func (s *Store) refuse(code event.HaltCode, reason string, out *event.Buf) {
 	dir := event.File{Kind: event.DirStore, Store: s.cfg.Machine}.Path()
-	s.refuseWith(*refusal(code, dir, why), out)
+	s.refuseWith(*refusal(code, dir, reason), out)
 }
 
 func (s *Store) refuseWith(r Refusal, out *event.Buf) {

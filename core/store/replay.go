@@ -12,7 +12,7 @@ import (
 
 // replay applies the journal's frames to the checkpoint's state: a pure function of both, whatever the segments hold.
 // It returns why the journal cannot be believed, or "".
-func (s *Store) replay(rec *journal.Recovery, out *event.Buf) (why string) {
+func (s *Store) replay(rec *journal.Recovery, out *event.Buf) (reason string) {
 	damage := rec.Damage
 	for i := range rec.Frames {
 		f := &rec.Frames[i]
@@ -20,8 +20,8 @@ func (s *Store) replay(rec *journal.Recovery, out *event.Buf) (why string) {
 		for n < len(damage) && damage[n].Seq <= f.Seq {
 			n++
 		}
-		if why := s.replayFrame(f, damage[:n], out); why != "" {
-			return fmt.Sprintf("frame %d: %s", f.Seq, why)
+		if reason := s.replayFrame(f, damage[:n], out); reason != "" {
+			return fmt.Sprintf("frame %d: %s", f.Seq, reason)
 		}
 		damage = damage[n:]
 	}
@@ -32,7 +32,7 @@ func (s *Store) replay(rec *journal.Recovery, out *event.Buf) (why string) {
 }
 
 // replayFrame applies one frame. damage are its entries that are gone, and those of frames missing before it.
-func (s *Store) replayFrame(f *journal.Frame, damage []journal.Damage, out *event.Buf) (why string) {
+func (s *Store) replayFrame(f *journal.Frame, damage []journal.Damage, out *event.Buf) (reason string) {
 	for _, d := range damage {
 		if d.Seq < f.Seq {
 			s.replayDamage(d, out)
@@ -50,8 +50,8 @@ func (s *Store) replayFrame(f *journal.Frame, damage []journal.Damage, out *even
 		if e.Kind == journal.EntrySeal {
 			continue
 		}
-		if why := s.replayEntry(f.Seq, e, f.Payload[i], out); why != "" {
-			return why
+		if reason := s.replayEntry(f.Seq, e, f.Payload[i], out); reason != "" {
+			return reason
 		}
 	}
 	for _, d := range damage {
@@ -67,7 +67,7 @@ func (s *Store) replayFrame(f *journal.Frame, damage []journal.Damage, out *even
 func (s *Store) before(d, e *journal.Entry) bool { return d.TP == e.TP && d.Base <= e.Base }
 
 // replayEntry applies one entry, unless the checkpoint covers it (WAL9).
-func (s *Store) replayEntry(seq uint64, e *journal.Entry, payload []byte, out *event.Buf) (why string) {
+func (s *Store) replayEntry(seq uint64, e *journal.Entry, payload []byte, out *event.Buf) (reason string) {
 	if e.Base < 0 || e.Base > record.MaxOffset {
 		return fmt.Sprintf("%v of partition %s-%d at offset %d", e.Kind, e.TP.Topic, e.TP.Partition, e.Base)
 	}
@@ -125,7 +125,7 @@ func (p *Partition) covers(seq uint64, n int32) bool {
 }
 
 // replayUnknown applies an entry of a partition that is not there: its creation, or what came before its deletion.
-func (s *Store) replayUnknown(seq uint64, e *journal.Entry) (why string) {
+func (s *Store) replayUnknown(seq uint64, e *journal.Entry) (reason string) {
 	for _, g := range s.gone {
 		if g.p.tp != e.TP {
 			continue
@@ -199,7 +199,7 @@ func (p *Partition) takeTwice(b record.Batch) {
 
 // replayTruncate cuts the log as the record says. How many bytes stay of a segment memory knows better, where it has them: behind
 // lost batches the segments are not those of which the record speaks.
-func (s *Store) replayTruncate(p *Partition, seq uint64, e *journal.Entry, out *event.Buf) (why string) {
+func (s *Store) replayTruncate(p *Partition, seq uint64, e *journal.Entry, out *event.Buf) (reason string) {
 	if e.Base < p.log.Start() {
 		return fmt.Sprintf("partition %s-%d is cut to %d, below its start", e.TP.Topic, e.TP.Partition, e.Base)
 	}
@@ -221,9 +221,9 @@ func (s *Store) replayMissing(p *Partition, base int64, seq uint64, out *event.B
 
 // replayGap begins a segment at base behind lost offsets. What follows them is kept, and the log ends where it did: what its end says of other
 // replicas' logs stays true.
-func (s *Store) replayGap(p *Partition, base int64, seq uint64, why string, out *event.Buf) {
+func (s *Store) replayGap(p *Partition, base int64, seq uint64, reason string, out *event.Buf) {
 	out.Hit("store/gap")
-	p.hurt(Damage{From: p.log.End(), To: base, Kept: true, Why: why})
+	p.hurt(Damage{From: p.log.End(), To: base, Kept: true, Reason: reason})
 	s.gap(p, base, seq)
 	s.shed(p, p.log.Shed(), seq, out)
 }
@@ -243,7 +243,7 @@ func (s *Store) replayDamage(d journal.Damage, out *event.Buf) {
 	if d.Entry.Epoch > p.log.LastEpoch() {
 		p.log.Assign(d.Entry.Epoch, max(d.Entry.Base, p.log.End()))
 	}
-	s.replayGap(p, d.Entry.End, d.Seq, fmt.Sprintf("were acknowledged and are gone: journal frame %d: %s", d.Seq, d.Why), out)
+	s.replayGap(p, d.Entry.End, d.Seq, fmt.Sprintf("were acknowledged and are gone: journal frame %d: %s", d.Seq, d.Reason), out)
 }
 
 // replayPrefix keeps the bytes of a partial block, in case the block in the segment was torn while it was rewritten.

@@ -177,16 +177,16 @@ func (s *Store) scrubSegment(p *Partition, f *segfile, pos int64, judges bool) {
 		w.want = max(w.want, next)
 		return 0 // the next read is another step
 	}
-	w.done = func(_ *walk, why string, out *event.Buf) {
+	w.done = func(_ *walk, reason string, out *event.Buf) {
 		x.flying = false
 		x.at += event.Time(max(w.pos-pos, scrubLeast)) * event.Second / event.Time(max(s.cfg.ScrubRate, 1))
 		x.count.Bytes += uint64(w.pos - pos)
 		pos = w.pos
 		switch {
-		case why == walkMoved:
+		case reason == walkMoved:
 			x.walk = nil
-		case why == walkEnded && sound && pos < end:
-		case why == walkEnded && sound && (judges || w.sum == sum):
+		case reason == walkEnded && sound && pos < end:
+		case reason == walkEnded && sound && (judges || w.sum == sum):
 			x.walk = nil
 			x.count.Segments++
 			if len(x.sound) < scrubTold {
@@ -217,8 +217,8 @@ func (s *Store) scrubAgain(p *Partition, f *segfile, out *event.Buf) {
 	}
 	out.Hit("store/scrub-skipped-deleted")
 	x.flying = true
-	s.locate(p, start, func(base, pos int64, why string, _ *event.Buf) {
-		if x.flying = false; why == walkEnded && p.file(base) == f && f.inFile() {
+	s.locate(p, start, func(base, pos int64, reason string, _ *event.Buf) {
+		if x.flying = false; reason == walkEnded && p.file(base) == f && f.inFile() {
 			s.scrubSegment(p, f, pos, true)
 		}
 	}, out)

@@ -73,8 +73,8 @@ func TestScrub_NamesWhatAReaderWouldMeet(t *testing.T) {
 		if met := other.store.Get(p.tp).Damaged(); !reflect.DeepEqual(met, found) {
 			t.Errorf("%s: a reader meets %+v, the scrubber %+v", name, met, found)
 		}
-		if code, why := w.store.Get(testTP(1)).Offline(); code != event.CodeNone {
-			t.Errorf("%s: the neighbour: %s", name, why)
+		if code, reason := w.store.Get(testTP(1)).Offline(); code != event.CodeNone {
+			t.Errorf("%s: the neighbour: %s", name, reason)
 		}
 	}
 }
@@ -118,8 +118,8 @@ func TestScrub_ReadsAgainBeforeItJudges(t *testing.T) {
 		w := scrubbed(t, nil)
 		w.disk.lies, w.disk.failReads = map[event.File]int{segmentOf(0): lies}, map[event.File]int{segmentOf(0): lies}
 		w.round()
-		if code, why := w.store.Get(testTP(0)).Offline(); code != event.CodeNone || w.store.Stats().Scrub.Segments != 2 {
-			t.Errorf("after %d reads that lie: %s, %+v", lies, why, w.store.Stats().Scrub)
+		if code, reason := w.store.Get(testTP(0)).Offline(); code != event.CodeNone || w.store.Stats().Scrub.Segments != 2 {
+			t.Errorf("after %d reads that lie: %s, %+v", lies, reason, w.store.Stats().Scrub)
 		}
 	}
 }

@@ -59,7 +59,7 @@ type segfile struct {
 	counted    bool   // the checkpoint under way waits for it
 	indexing   bool   // its index is being looked up
 	readers    int    // reads under way
-	waiting    []func(why string, out *event.Buf)
+	waiting    []func(reason string, out *event.Buf)
 	parked     []*walk // wait for the end of the operation under way
 }
 

@@ -199,8 +199,8 @@ func (s *Store) advance(out *event.Buf) {
 	if s.state == Refused || s.state == Failed || s.state == ReadOnly || s.state == Stopped {
 		return
 	}
-	if failed, why := s.journal.Failed(); failed {
-		s.fail("journal: "+why, out)
+	if failed, reason := s.journal.Failed(); failed {
+		s.fail("journal: "+reason, out)
 		return
 	}
 	if s.stopAsked && s.beginning() && s.journal.Starved() {

@@ -138,16 +138,16 @@ func TestTrim_BehindTheDamageHealsThePartition(t *testing.T) {
 		t.Fatalf("damage after a start inside it: %+v", d)
 	}
 	w.trimTo(lost.End)
-	if code, why := p.Offline(); code != event.CodeNone {
-		t.Fatalf("still offline: %s", why)
+	if code, reason := p.Offline(); code != event.CodeNone {
+		t.Fatalf("still offline: %s", reason)
 	}
 	b := w.appendOne()
 	w.crash(true)
 	if state := w.reopen(); state != Ready {
 		t.Fatal(w.store.Refusal().Text)
 	}
-	if code, why := w.store.Get(testTP(0)).Offline(); code != event.CodeNone {
-		t.Fatalf("offline again after a crash: %s", why)
+	if code, reason := w.store.Get(testTP(0)).Offline(); code != event.CodeNone {
+		t.Fatalf("offline again after a crash: %s", reason)
 	}
 	d := w.readNow(Read{TP: testTP(0), From: b.BaseOffset(), To: b.NextOffset(), Bytes: 1 << 20, Whole: true})
 	if !bytes.Equal(bytes.Join(d.Batches, nil), b) {
@@ -177,8 +177,8 @@ func TestTrim_GivesUpALostEnd(t *testing.T) {
 			t.Fatalf("the log ends at %d, code %d", p.Log().End(), code)
 		}
 		w.trimTo(last.NextOffset())
-		if code, why := p.Offline(); code != event.CodeNone || p.Log().End() != last.NextOffset() {
-			t.Fatalf("the log ends at %d: %s", p.Log().End(), why)
+		if code, reason := p.Offline(); code != event.CodeNone || p.Log().End() != last.NextOffset() {
+			t.Fatalf("the log ends at %d: %s", p.Log().End(), reason)
 		}
 		end := last.NextOffset()
 		if crash == "after an append" {
@@ -190,8 +190,8 @@ func TestTrim_GivesUpALostEnd(t *testing.T) {
 				t.Fatal(w.store.Refusal().Text)
 			}
 			p = w.store.Get(testTP(0))
-			if code, why := p.Offline(); code != event.CodeNone || p.Log().Start() != last.NextOffset() || p.Log().End() != end {
-				t.Fatalf("%s, round %d: the log is [%d, %d): %s", crash, round, p.Log().Start(), p.Log().End(), why)
+			if code, reason := p.Offline(); code != event.CodeNone || p.Log().Start() != last.NextOffset() || p.Log().End() != end {
+				t.Fatalf("%s, round %d: the log is [%d, %d): %s", crash, round, p.Log().Start(), p.Log().End(), reason)
 			}
 		}
 		w.appendOne()

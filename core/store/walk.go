@@ -33,7 +33,7 @@ type walk struct {
 	visit      func(b record.Batch, base, pos int64) (more bool)
 	known                             // of where the batches belong
 	room       func(next int64) int64 // bytes to read where a batch of at least next bytes comes, 0 to end; nil for all there is
-	done       func(w *walk, why string, out *event.Buf)
+	done       func(w *walk, reason string, out *event.Buf)
 }
 
 // Reasons for which a walk ends early, beside damage.
@@ -138,24 +138,24 @@ func (w *walk) read(f *segfile, out *event.Buf) {
 	s.hold(f)
 	low := floorBlock(w.pos)
 	memory := s.cfg.Alloc(int(max(ceilBlock(disk), disk+int64(len(head))) - low))
-	s.fetchInto(memory.Bytes, s.path(w.p, event.FileSegment, f.base), w.pos, disk, func(data []byte, why string, out *event.Buf) {
+	s.fetchInto(memory.Bytes, s.path(w.p, event.FileSegment, f.base), w.pos, disk, func(data []byte, reason string, out *event.Buf) {
 		defer out.Drop(memory)
 		s.letGo(w.p, f)
 		if w.p.dead || w.outdated() || w.p.file(f.base) != f {
 			w.done(w, walkMoved, out)
 			return
 		}
-		if why == "" && int64(len(data)) < disk-w.pos {
-			why = fmt.Sprintf("%d of %d bytes", len(data), disk-w.pos)
+		if reason == "" && int64(len(data)) < disk-w.pos {
+			reason = fmt.Sprintf("%d of %d bytes", len(data), disk-w.pos)
 		}
-		if why != "" && !w.narrow && !w.skims { // a block that the disk does not give must not hide the batches before it
+		if reason != "" && !w.narrow && !w.skims { // a block that the disk does not give must not hide the batches before it
 			out.Hit("store/read-narrowed")
 			w.narrow, w.want = true, record.HeaderSize
 			w.run(out)
 			return
 		}
-		if why != "" {
-			w.bad(why, out)
+		if reason != "" {
+			w.bad(reason, out)
 			return
 		}
 		w.memory = memory
@@ -169,9 +169,9 @@ func (w *walk) take(data []byte, f *segfile, out *event.Buf) {
 	progress := false
 	for len(data) > 0 {
 		if w.pos >= w.until {
-			if why := w.place(data, f); why != "" {
+			if reason := w.place(data, f); reason != "" {
 				out.Hit("store/misplaced")
-				w.bad(why, out)
+				w.bad(reason, out)
 				return
 			}
 		}
@@ -230,7 +230,7 @@ func (w *walk) goOn(next int64, out *event.Buf) {
 }
 
 // bad tries the read again, and marks the offsets from here on as damaged when that did not help.
-func (w *walk) bad(why string, out *event.Buf) {
+func (w *walk) bad(reason string, out *event.Buf) {
 	w.tries++
 	w.s.badReads++
 	if w.tries < readTries {
@@ -239,7 +239,7 @@ func (w *walk) bad(why string, out *event.Buf) {
 		return
 	}
 	if w.skims || max(w.offset, w.deleted) < w.p.log.Start() { // the log has lost nothing with what was deleted
-		w.done(w, why, out)
+		w.done(w, reason, out)
 		return
 	}
 	if w.hinted {
@@ -254,7 +254,7 @@ func (w *walk) bad(why string, out *event.Buf) {
 	if n := w.p.file(w.base); n != nil {
 		to = max(w.p.segment(n).End, to)
 	}
-	w.p.hurt(Damage{From: at, To: to, Why: fmt.Sprintf("cannot be read: %s at byte %d: %s",
-		w.s.path(w.p, event.FileSegment, w.base).Path(), w.pos, why)})
-	w.done(w, why, out)
+	w.p.hurt(Damage{From: at, To: to, Reason: fmt.Sprintf("cannot be read: %s at byte %d: %s",
+		w.s.path(w.p, event.FileSegment, w.base).Path(), w.pos, reason)})
+	w.done(w, reason, out)
 }

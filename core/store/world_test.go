@@ -323,8 +323,8 @@ func (w *world) checkRead(r Read, d ReadDone) {
 		return
 	}
 	if d.Code != event.CodeNone {
-		_, why := w.store.Get(r.TP).Offline()
-		w.fatal("read of %v from %d to %d: code %d: %s", r.TP.Partition, r.From, r.To, d.Code, why)
+		_, reason := w.store.Get(r.TP).Offline()
+		w.fatal("read of %v from %d to %d: code %d: %s", r.TP.Partition, r.From, r.To, d.Code, reason)
 	}
 	if r.From < 0 {
 		w.checkFound(r, d, l)
@@ -401,8 +401,8 @@ func (w *world) content(tp event.TP) []byte {
 			}
 		}
 		if d.Code != event.CodeNone || len(d.Batches) == 0 {
-			_, why := p.Offline()
-			w.fatal("content of %d at %d of %d: code %d, %d pieces: %s", tp.Partition, at, p.Log().End(), d.Code, len(d.Batches), why)
+			_, reason := p.Offline()
+			w.fatal("content of %d at %d of %d: code %d, %d pieces: %s", tp.Partition, at, p.Log().End(), d.Code, len(d.Batches), reason)
 		}
 		for _, b := range parsed(w.t, d.Batches) {
 			all, at = append(all, b...), b.NextOffset()
@@ -431,15 +431,15 @@ func (w *world) verify() {
 	w.t.Helper()
 	got := map[event.TP][]byte{}
 	for _, p := range w.store.Partitions() {
-		if code, why := p.Offline(); code != 0 {
-			w.fatal("partition %d is offline: %s", p.TP().Partition, why)
+		if code, reason := p.Offline(); code != 0 {
+			w.fatal("partition %d is offline: %s", p.TP().Partition, reason)
 		}
 		got[p.TP()] = w.content(p.TP())
 	}
-	var why string
+	var reason string
 	for n := len(w.ops); n >= w.certain; n-- {
 		m := w.base.after(w.ops[:n])
-		if why = w.differs(m, got); why == "" {
+		if reason = w.differs(m, got); reason == "" {
 			w.base, w.ops, w.certain, w.reads = m, nil, 0, map[uint64]Read{}
 			return
 		}
@@ -454,7 +454,7 @@ func (w *world) verify() {
 			w.t.Logf("partition %d: model [%d, %d), store [%d, %d)", tp.Partition, l.start, l.end(), p.Log().Start(), p.Log().End())
 		}
 	}
-	w.fatal("what was recovered is no prefix of the %d operations that has the %d certain ones: %s", len(w.ops), w.certain, why)
+	w.fatal("what was recovered is no prefix of the %d operations that has the %d certain ones: %s", len(w.ops), w.certain, reason)
 }
 
 // verifyApart is verify where a direct write was torn: that ends the log of its partition alone, so each has a prefix of its own. What was

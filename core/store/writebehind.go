@@ -113,7 +113,7 @@ func (s *Store) createSegment(p *Partition, f *segfile, out *event.Buf) {
 func (s *Store) root(p *Partition, f *segfile, out *event.Buf) {
 	end := s.begin(p, f)
 	sync := func(out *event.Buf) {
-		if mutant.Enabled(mutant.FolderUnsynced) {
+		if mutant.Enabled(mutant.DirUnsynced) {
 			f.rooted = true
 			end(out)
 			return

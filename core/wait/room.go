@@ -20,17 +20,17 @@ type Need struct {
 // Met is one need that was met, or that failed. Need is its index among those the request was parked with. Last says
 // that no other is open: the request has left the room.
 type Met[T any] struct {
-	Ticket  event.Ticket
-	Payload T
-	Need    int
-	Last    bool
+	RequestID event.RequestID
+	Payload   T
+	Need      int
+	Last      bool
 }
 
 // Left is a request that left the room before all of its needs were settled. Unmet are the indexes of those, ascending.
 type Left[T any] struct {
-	Ticket  event.Ticket
-	Payload T
-	Unmet   []int
+	RequestID event.RequestID
+	Payload   T
+	Unmet     []int
 }
 
 // Room holds the parked requests of one machine. T is what the owner needs in order to answer one. The zero value is an
@@ -57,12 +57,12 @@ type bench[T any] struct{ guests []*guest[T] }
 
 // guest is one parked request.
 type guest[T any] struct {
-	seq     uint64
-	ticket  event.Ticket
-	payload T
-	needs   []Need
-	settled []bool // aligned with needs
-	open    int    // needs that are not settled
+	seq       uint64
+	requestID event.RequestID
+	payload   T
+	needs     []Need
+	settled   []bool // aligned with needs
+	open      int    // needs that are not settled
 }
 
 // Len counts the parked requests.
@@ -74,7 +74,7 @@ func (r *Room[T]) NextDeadline() event.Time { return r.deadlines.Next() }
 // Park takes a request in until its needs are settled, or Take, Drop or its deadline (Never for none) ends the wait.
 // Needs that hold already are the caller's to find: only what happens from now on counts. The ticket must not be
 // parked.
-func (r *Room[T]) Park(t event.Ticket, deadline event.Time, payload T, needs ...Need) {
+func (r *Room[T]) Park(t event.RequestID, deadline event.Time, payload T, needs ...Need) {
 	if r.conns == nil {
 		r.conns = make(map[event.ConnID]*bench[T])
 		r.bySeq = make(map[uint64]*guest[T])
@@ -90,7 +90,7 @@ func (r *Room[T]) Park(t event.Ticket, deadline event.Time, payload T, needs ...
 		invariant.Violated("W-1: ticket %v is parked twice", t)
 	}
 	g := r.seat()
-	g.seq, g.ticket, g.payload = r.seq, t, payload
+	g.seq, g.requestID, g.payload = r.seq, t, payload
 	g.needs, g.settled, g.open = slices.Clone(needs), make([]bool, len(needs)), len(needs)
 	r.seq++
 	r.guests++
@@ -122,12 +122,12 @@ func (r *Room[T]) seat() *guest[T] {
 }
 
 // Parked reports whether the ticket is in the room.
-func (r *Room[T]) Parked(t event.Ticket) bool {
+func (r *Room[T]) Parked(t event.RequestID) bool {
 	return r.find(t) != nil
 }
 
 // Payload is what the ticket was parked with.
-func (r *Room[T]) Payload(t event.Ticket) (payload T, ok bool) {
+func (r *Room[T]) Payload(t event.RequestID) (payload T, ok bool) {
 	if g := r.find(t); g != nil {
 		return g.payload, true
 	}
@@ -154,7 +154,7 @@ func (r *Room[T]) Reach(tp event.TP, offset int64) []Met[T] {
 		g := r.bySeq[p.seq]
 		g.settled[p.need] = true
 		g.open--
-		r.met = append(r.met, Met[T]{Ticket: g.ticket, Payload: g.payload, Need: p.need, Last: g.open == 0})
+		r.met = append(r.met, Met[T]{RequestID: g.requestID, Payload: g.payload, Need: p.need, Last: g.open == 0})
 		if g.open == 0 {
 			r.remove(g)
 		}
@@ -166,7 +166,7 @@ func (r *Room[T]) Reach(tp event.TP, offset int64) []Met[T] {
 func (r *Room[T]) Fail(tp event.TP) []Met[T] { return r.Reach(tp, math.MaxInt64) }
 
 // Take ends the wait of one request.
-func (r *Room[T]) Take(t event.Ticket) (Left[T], bool) {
+func (r *Room[T]) Take(t event.RequestID) (Left[T], bool) {
 	g := r.find(t)
 	if g == nil {
 		return Left[T]{}, false
@@ -206,7 +206,7 @@ func (r *Room[T]) Drop(conn event.ConnID) []Left[T] {
 }
 
 // find is the guest with a ticket, nil if it is not parked.
-func (r *Room[T]) find(t event.Ticket) *guest[T] {
+func (r *Room[T]) find(t event.RequestID) *guest[T] {
 	b := r.conns[t.Conn]
 	if b == nil {
 		return nil
@@ -218,27 +218,27 @@ func (r *Room[T]) find(t event.Ticket) *guest[T] {
 }
 
 // find is the place of a ticket on the bench.
-func (b *bench[T]) find(t event.Ticket) (int, bool) {
-	if n := len(b.guests); n == 0 || b.guests[n-1].ticket.Seq < t.Seq {
+func (b *bench[T]) find(t event.RequestID) (int, bool) {
+	if n := len(b.guests); n == 0 || b.guests[n-1].requestID.Seq < t.Seq {
 		return n, false
 	}
-	if b.guests[0].ticket.Seq == t.Seq {
+	if b.guests[0].requestID.Seq == t.Seq {
 		return 0, true
 	}
-	return slices.BinarySearchFunc(b.guests, t, func(g *guest[T], t event.Ticket) int {
-		return cmp.Compare(g.ticket.Seq, t.Seq)
+	return slices.BinarySearchFunc(b.guests, t, func(g *guest[T], t event.RequestID) int {
+		return cmp.Compare(g.requestID.Seq, t.Seq)
 	})
 }
 
 // remove takes a guest out of every index.
 func (r *Room[T]) remove(g *guest[T]) {
-	b := r.conns[g.ticket.Conn]
+	b := r.conns[g.requestID.Conn]
 	at, found := 0, false
 	if b != nil {
-		at, found = b.find(g.ticket)
+		at, found = b.find(g.requestID)
 	}
 	if !found || b.guests[at] != g {
-		invariant.Violated("W-1: ticket %v leaves but is not parked", g.ticket)
+		invariant.Violated("W-1: ticket %v leaves but is not parked", g.requestID)
 	}
 	b.guests = slices.Delete(b.guests, at, at+1)
 	r.guests--
@@ -273,7 +273,7 @@ func (r *Room[T]) leaving() {
 
 // left is what the owner is told about a guest that leaves early.
 func (g *guest[T]) left() Left[T] {
-	l := Left[T]{Ticket: g.ticket, Payload: g.payload}
+	l := Left[T]{RequestID: g.requestID, Payload: g.payload}
 	for i, settled := range g.settled {
 		if !settled {
 			l.Unmet = append(l.Unmet, i)

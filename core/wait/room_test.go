@@ -13,29 +13,31 @@ import (
 	"github.com/highwater-log/highwater/core/invariant"
 )
 
-func ticket(conn event.ConnID, seq uint64) event.Ticket { return event.Ticket{Conn: conn, Seq: seq} }
+func requestID(conn event.ConnID, seq uint64) event.RequestID {
+	return event.RequestID{Conn: conn, Seq: seq}
+}
 
 func tp(partition int32) event.TP { return event.TP{Partition: partition} }
 
 func TestRoom_ProduceWaitsForEveryPartition(t *testing.T) {
 	var room Room[string]
-	room.Park(ticket(1, 0), 100, "first", Need{tp(0), 10}, Need{tp(1), 5})
-	room.Park(ticket(2, 0), 90, "second", Need{tp(0), 12})
+	room.Park(requestID(1, 0), 100, "first", Need{tp(0), 10}, Need{tp(1), 5})
+	room.Park(requestID(2, 0), 90, "second", Need{tp(0), 12})
 
 	if met := room.Reach(tp(0), 9); len(met) != 0 {
 		t.Errorf("at 9: %v", met)
 	}
-	if met := room.Reach(tp(0), 11); len(met) != 1 || met[0] != (Met[string]{ticket(1, 0), "first", 0, false}) {
+	if met := room.Reach(tp(0), 11); len(met) != 1 || met[0] != (Met[string]{requestID(1, 0), "first", 0, false}) {
 		t.Errorf("at 11: %v", met)
 	}
-	if met := room.Reach(tp(0), 12); len(met) != 1 || met[0] != (Met[string]{ticket(2, 0), "second", 0, true}) {
+	if met := room.Reach(tp(0), 12); len(met) != 1 || met[0] != (Met[string]{requestID(2, 0), "second", 0, true}) {
 		t.Errorf("at 12: %v", met)
 	}
 	if room.Waiting(tp(0)) || !room.Waiting(tp(1)) || room.Len() != 1 || room.NextDeadline() != 100 {
 		t.Errorf("%d parked, next deadline %d", room.Len(), room.NextDeadline())
 	}
 	left := room.Expire(100)
-	if len(left) != 1 || left[0].Ticket != ticket(1, 0) || !slices.Equal(left[0].Unmet, []int{1}) {
+	if len(left) != 1 || left[0].RequestID != requestID(1, 0) || !slices.Equal(left[0].Unmet, []int{1}) {
 		t.Errorf("at the deadline: %v", left)
 	}
 	if room.Len() != 0 || room.Waiting(tp(1)) || room.NextDeadline() != event.Never || len(room.Reach(tp(1), 99)) != 0 {
@@ -45,10 +47,10 @@ func TestRoom_ProduceWaitsForEveryPartition(t *testing.T) {
 
 func TestRoom_FailEndsEveryWaitForThePartition(t *testing.T) {
 	var room Room[int]
-	room.Park(ticket(1, 0), event.Never, 1, Need{tp(0), math.MaxInt64}, Need{tp(1), 1})
-	room.Park(ticket(1, 1), event.Never, 2, Need{tp(0), 3}, Need{tp(0), 2})
+	room.Park(requestID(1, 0), event.Never, 1, Need{tp(0), math.MaxInt64}, Need{tp(1), 1})
+	room.Park(requestID(1, 1), event.Never, 2, Need{tp(0), 3}, Need{tp(0), 2})
 	met := room.Fail(tp(0))
-	want := []Met[int]{{ticket(1, 0), 1, 0, false}, {ticket(1, 1), 2, 0, false}, {ticket(1, 1), 2, 1, true}}
+	want := []Met[int]{{requestID(1, 0), 1, 0, false}, {requestID(1, 1), 2, 0, false}, {requestID(1, 1), 2, 1, true}}
 	if !slices.Equal(met, want) {
 		t.Errorf("%v, want %v", met, want)
 	}
@@ -56,28 +58,28 @@ func TestRoom_FailEndsEveryWaitForThePartition(t *testing.T) {
 
 func TestRoom_LongPollWaitsToBeTold(t *testing.T) {
 	var room Room[string]
-	room.Park(ticket(1, 4), 50, "poll")
-	if got, ok := room.Payload(ticket(1, 4)); !ok || got != "poll" || !room.Parked(ticket(1, 4)) {
+	room.Park(requestID(1, 4), 50, "poll")
+	if got, ok := room.Payload(requestID(1, 4)); !ok || got != "poll" || !room.Parked(requestID(1, 4)) {
 		t.Error("it is not parked")
 	}
-	if left, ok := room.Take(ticket(1, 4)); !ok || left.Payload != "poll" || left.Unmet != nil {
+	if left, ok := room.Take(requestID(1, 4)); !ok || left.Payload != "poll" || left.Unmet != nil {
 		t.Errorf("%v", left)
 	}
-	if _, ok := room.Take(ticket(1, 4)); ok || room.Parked(ticket(1, 4)) || len(room.Expire(50)) != 0 {
+	if _, ok := room.Take(requestID(1, 4)); ok || room.Parked(requestID(1, 4)) || len(room.Expire(50)) != 0 {
 		t.Error("it left twice")
 	}
-	if _, ok := room.Payload(ticket(1, 4)); ok {
+	if _, ok := room.Payload(requestID(1, 4)); ok {
 		t.Error("its payload is still there")
 	}
 }
 
 func TestRoom_DropTakesOneConnectionInOrderOfParking(t *testing.T) {
 	var room Room[string]
-	room.Park(ticket(7, 2), 1, "late ticket, parked first", Need{tp(0), 1})
-	room.Park(ticket(8, 0), 1, "other")
-	room.Park(ticket(7, 1), 1, "early ticket, parked last")
+	room.Park(requestID(7, 2), 1, "late ticket, parked first", Need{tp(0), 1})
+	room.Park(requestID(8, 0), 1, "other")
+	room.Park(requestID(7, 1), 1, "early ticket, parked last")
 	left := room.Drop(7)
-	if len(left) != 2 || left[0].Ticket != ticket(7, 2) || left[1].Ticket != ticket(7, 1) {
+	if len(left) != 2 || left[0].RequestID != requestID(7, 2) || left[1].RequestID != requestID(7, 1) {
 		t.Errorf("%v", left)
 	}
 	if len(room.Drop(7)) != 0 || len(room.Drop(9)) != 0 || room.Len() != 1 || room.Waiting(tp(0)) {
@@ -92,19 +94,19 @@ func TestRoom_ParkingATicketTwiceBreaksALaw(t *testing.T) {
 		}
 	}()
 	var room Room[int]
-	room.Park(ticket(1, 0), 1, 1)
-	room.Park(ticket(1, 0), 2, 2)
+	room.Park(requestID(1, 0), 1, 1)
+	room.Park(requestID(1, 0), 2, 2)
 }
 
 // naive is the room as the package doc defines it: one list in the order of parking.
 type naive struct{ guests []*naiveGuest }
 
 type naiveGuest struct {
-	ticket   event.Ticket
-	deadline event.Time
-	payload  int
-	needs    []Need
-	open     []int
+	requestID event.RequestID
+	deadline  event.Time
+	payload   int
+	needs     []Need
+	open      []int
 }
 
 func (n *naive) reach(tp event.TP, offset int64) (met []Met[int]) {
@@ -114,7 +116,7 @@ func (n *naive) reach(tp event.TP, offset int64) (met []Met[int]) {
 				continue
 			}
 			g.open = slices.DeleteFunc(g.open, func(j int) bool { return j == i })
-			met = append(met, Met[int]{g.ticket, g.payload, i, len(g.open) == 0})
+			met = append(met, Met[int]{g.requestID, g.payload, i, len(g.open) == 0})
 		}
 		if len(g.needs) > 0 && len(g.open) == 0 {
 			n.remove(g)
@@ -158,21 +160,21 @@ func TestRoom_EqualsAList(t *testing.T) {
 			}
 			for i, g := range got {
 				w := want[i]
-				if g.Ticket != w.ticket || g.Payload != w.payload || !slices.Equal(g.Unmet, w.open) {
-					t.Fatalf("left %d: %v, want %v unmet of %v", i, g, w.open, w.ticket)
+				if g.RequestID != w.requestID || g.Payload != w.payload || !slices.Equal(g.Unmet, w.open) {
+					t.Fatalf("left %d: %v, want %v unmet of %v", i, g, w.open, w.requestID)
 				}
 			}
 		}
 		for step := range rapid.IntRange(0, 40).Draw(t, "steps") {
 			conn := event.ConnID(rapid.IntRange(0, 3).Draw(t, "conn"))
-			tick := ticket(conn, rapid.Uint64Range(0, 3).Draw(t, "seq"))
+			tick := requestID(conn, rapid.Uint64Range(0, 3).Draw(t, "seq"))
 			now := event.Time(rapid.IntRange(0, 9).Draw(t, "now"))
 			switch rapid.SampledFrom([]string{"park", "park", "park", "reach", "fail", "expire", "drop", "take"}).Draw(t, "op") {
 			case "park":
 				if room.Parked(tick) {
 					continue
 				}
-				g := &naiveGuest{ticket: tick, deadline: now, payload: step}
+				g := &naiveGuest{requestID: tick, deadline: now, payload: step}
 				if rapid.Bool().Draw(t, "for ever") {
 					g.deadline = event.Never
 				}
@@ -197,13 +199,13 @@ func TestRoom_EqualsAList(t *testing.T) {
 				slices.SortStableFunc(want, func(a, b *naiveGuest) int { return cmp.Compare(a.deadline, b.deadline) })
 				compare(room.Expire(now), want)
 			case "drop":
-				compare(room.Drop(conn), model.leave(func(g *naiveGuest) bool { return g.ticket.Conn == conn }))
+				compare(room.Drop(conn), model.leave(func(g *naiveGuest) bool { return g.requestID.Conn == conn }))
 			case "take":
 				var got []Left[int]
 				if l, ok := room.Take(tick); ok {
 					got = append(got, l)
 				}
-				compare(got, model.leave(func(g *naiveGuest) bool { return g.ticket == tick }))
+				compare(got, model.leave(func(g *naiveGuest) bool { return g.requestID == tick }))
 			}
 			if room.Len() != len(model.guests) || room.NextDeadline() != model.next() {
 				t.Fatalf("%d parked until %d, want %d until %d",
@@ -229,7 +231,7 @@ func BenchmarkRoom(b *testing.B) {
 			at := int64(0)
 			park := func() {
 				at++
-				room.Park(ticket(event.ConnID(at%100), uint64(at)), event.Time(at), int(at), Need{tp(int32(at % 8)), at})
+				room.Park(requestID(event.ConnID(at%100), uint64(at)), event.Time(at), int(at), Need{tp(int32(at % 8)), at})
 			}
 			for range parked {
 				park()

@@ -151,7 +151,7 @@ func (c *Conn) Next() (seq uint64, frame []byte, ok bool) {
 	n := int(binary.BigEndian.Uint32(k.pending()))
 	frame = k.buf[k.read+prefix : k.read+prefix+n : k.read+prefix+n]
 	weight := c.limits.Weigh(frame)
-	if weight > 0 && c.next != c.base && c.awaited+c.heldOut >= c.limits.Answers {
+	if weight > 0 && c.next != c.base && c.awaited+c.heldOut >= c.limits.Responses {
 		return 0, nil, false
 	}
 	k.read += prefix + n
@@ -189,7 +189,7 @@ func (c *Conn) mistrusted() bool {
 
 // Answer gives the reply of request seq: its pieces in order, none for a request that gets no reply (acks=0). The pieces must
 // not change until they are sent; held is the memory that some of them lie in. The frame's bytes are given up.
-func (c *Conn) Answer(seq uint64, bufs [][]byte, held []*event.Buffer) {
+func (c *Conn) Response(seq uint64, bufs [][]byte, held []*event.Buffer) {
 	i := c.head + int(seq-c.base)
 	if seq < c.base || seq >= c.next || c.window[i].done {
 		invariant.Violated("N-2: connection %d: request %d is not open (base %d, next %d)", c.id, seq, c.base, c.next)

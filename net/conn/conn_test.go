@@ -33,11 +33,11 @@ func TestFramesDoNotDependOnReads(t *testing.T) {
 			rapid.IntRange(minFrame, 300_000),
 		), 1, 20).Draw(t, "sizes")
 		limits := Limits{
-			InFlight: rapid.IntRange(1, 8).Draw(t, "in flight"),
-			Held:     rapid.SampledFrom([]int{1, 20_000, 400_000, 1 << 30}).Draw(t, "held"),
-			Spare:    rapid.SampledFrom([]int{1, 1 << 16, 1 << 20}).Draw(t, "spare"),
-			Answers:  rapid.SampledFrom([]int{1, 10, 1 << 20}).Draw(t, "answers"),
-			Weigh:    func(frame []byte) int { return int(frame[3]) % 3 * 5 },
+			InFlight:  rapid.IntRange(1, 8).Draw(t, "in flight"),
+			Held:      rapid.SampledFrom([]int{1, 20_000, 400_000, 1 << 30}).Draw(t, "held"),
+			Spare:     rapid.SampledFrom([]int{1, 1 << 16, 1 << 20}).Draw(t, "spare"),
+			Responses: rapid.SampledFrom([]int{1, 10, 1 << 20}).Draw(t, "answers"),
+			Weigh:     func(frame []byte) int { return int(frame[3]) % 3 * 5 },
 		}
 		var stream []byte
 		for i, n := range sizes {
@@ -145,7 +145,7 @@ func (w *walk) answer() {
 		w.t.Fatalf("frame %d changed before its answer", r.seq)
 	}
 	w.open = append(w.open[:i:i], w.open[i+1:]...)
-	w.c.Answer(r.seq, replyTo(r.seq), nil)
+	w.c.Response(r.seq, replyTo(r.seq), nil)
 }
 
 // replyTo is the reply to request seq: every third gets none.
@@ -226,7 +226,7 @@ func TestLargeFrameWaitsForFirstAnswer(t *testing.T) {
 	if c.WantRead() {
 		t.Fatal("reads on although nothing was answered yet")
 	}
-	c.Answer(seq, nil, nil)
+	c.Response(seq, nil, nil)
 	if !c.WantRead() {
 		t.Fatal("does not read on after the first answer")
 	}
@@ -240,7 +240,7 @@ func TestLargeFrameWaitsForFirstAnswer(t *testing.T) {
 
 // A request with a large answer waits until those before it are given away; others do not.
 func TestLargeAnswersAreTakenOneAtATime(t *testing.T) {
-	c := New(1, Limits{Answers: 100, Weigh: func(frame []byte) int { return int(frame[3]) * 100 }})
+	c := New(1, Limits{Responses: 100, Weigh: func(frame []byte) int { return int(frame[3]) * 100 }})
 	for _, large := range []int{0, 1, 0, 1, 0} {
 		if err := c.Feed(frame(body(large, 20))); err != nil {
 			t.Fatal(err)
@@ -258,9 +258,9 @@ func TestLargeAnswersAreTakenOneAtATime(t *testing.T) {
 		}
 	}
 	take(3)
-	c.Answer(1, [][]byte{make([]byte, 100)}, nil)
+	c.Response(1, [][]byte{make([]byte, 100)}, nil)
 	take(0) // its answer has not left
-	c.Answer(0, nil, nil)
+	c.Response(0, nil, nil)
 	c.Output()
 	if _, _, ok := c.Next(); !ok {
 		t.Fatal("the second large answer is not to be had")
@@ -302,7 +302,7 @@ func TestChunksWaitForTheirFrames(t *testing.T) {
 		if !bytes.Equal(f, body(i, size)) {
 			t.Fatalf("frame %d was overwritten", i)
 		}
-		c.Answer(uint64(i), nil, nil)
+		c.Response(uint64(i), nil, nil)
 	}
 }
 
@@ -316,7 +316,7 @@ func TestPingPongDoesNotAllocate(t *testing.T) {
 		if !ok {
 			t.Fatal("no frame")
 		}
-		c.Answer(seq, reply, nil)
+		c.Response(seq, reply, nil)
 		c.Output()
 	}
 	turn()
@@ -329,13 +329,13 @@ func TestAnswerTwiceBreaksTheLaw(t *testing.T) {
 	c := New(1, Limits{})
 	_ = c.Feed(frame(body(0, 20)))
 	seq, _, _ := c.Next()
-	c.Answer(seq, nil, nil)
+	c.Response(seq, nil, nil)
 	defer func() {
 		if _, ok := recover().(invariant.Violation); !ok {
 			t.Fatal("answered twice without a violation")
 		}
 	}()
-	c.Answer(seq, nil, nil)
+	c.Response(seq, nil, nil)
 }
 
 func BenchmarkFeed(b *testing.B) {
@@ -353,7 +353,7 @@ func BenchmarkFeed(b *testing.B) {
 					p = p[n:]
 				}
 				seq, _, _ := c.Next()
-				c.Answer(seq, reply, nil)
+				c.Response(seq, reply, nil)
 				c.Output()
 			}
 		})

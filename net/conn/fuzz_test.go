@@ -33,11 +33,11 @@ func FuzzFrames(f *testing.F) {
 					t.Fatalf("frame %d is %x, sent was %x", seq, got, sent)
 				}
 				sent = sent[prefix+n:]
-				c.Answer(seq, nil, nil)
+				c.Response(seq, nil, nil)
 				c.Output()
 			}
 			for seq, _, ok := c.Next(); ok; seq, _, ok = c.Next() {
-				c.Answer(seq, nil, nil)
+				c.Response(seq, nil, nil)
 			}
 		})
 	})

@@ -14,7 +14,7 @@ type Limits struct {
 	Held int
 	// Answers is how many bytes the answers of requests that Weigh knows may take, before another one of them is taken. One is
 	// always allowed. Default 8 MiB.
-	Answers int
+	Responses int
 	// Weigh tells about how many bytes the answer to a request may take, 0 for few. Default: always few.
 	Weigh func(frame []byte) int
 	// Spare is the largest chunk that the connection keeps for reuse when all its frames are answered. Default 64 KiB.
@@ -46,7 +46,7 @@ func (l Limits) withDefaults() Limits {
 	or(&l.Frame, 100<<20)
 	or(&l.InFlight, 64)
 	or(&l.Held, 32<<20)
-	or(&l.Answers, 8<<20)
+	or(&l.Responses, 8<<20)
 	or(&l.Spare, usualChunk)
 	if l.Weigh == nil {
 		l.Weigh = func([]byte) int { return 0 }

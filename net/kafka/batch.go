@@ -14,7 +14,7 @@ type Verdict struct {
 	Code event.Code
 	// Record is the number of the record that is wrong, from 0; -1 if it is the batch as a whole.
 	Record int32
-	Why    string
+	Reason string
 	// Earliest is the smallest timestamp of a record in milliseconds, of a sound batch; -1 if none has one. It is a
 	// fact: if it is too early is not judged here.
 	Earliest int64
@@ -29,7 +29,9 @@ func (v Verdict) OK() bool { return v.Code == event.CodeNone }
 const zstdVersion = 7
 
 // refuse is a verdict on the batch as a whole.
-func refuse(code event.Code, why string) Verdict { return Verdict{Code: code, Record: -1, Why: why} }
+func refuse(code event.Code, reason string) Verdict {
+	return Verdict{Code: code, Record: -1, Reason: reason}
+}
 
 // Validate judges the record data of one partition in a Produce request of the version given, down to the last record.
 // The codes are Kafka's: those of record.Validate for the header, UNSUPPORTED_COMPRESSION_TYPE for zstd in old
@@ -43,8 +45,8 @@ func (c *Codec) Validate(data []byte, version int16) Verdict {
 	if len(b) == 0 {
 		return refuse(event.CodeInvalidRecord, "no record batch: exactly one is expected for each partition")
 	}
-	if code, why := record.Validate(b); code != event.CodeNone {
-		return refuse(code, why)
+	if code, reason := record.Validate(b); code != event.CodeNone {
+		return refuse(code, reason)
 	}
 	if b.Codec() == record.CodecZstd && version < zstdVersion {
 		return refuse(event.CodeUnsupportedCompression, "zstd needs Produce version 7 or later")
@@ -64,8 +66,8 @@ func (c *Codec) judgeRecords(b record.Batch) Verdict {
 			break
 		}
 		if rec.OffsetDelta != want {
-			why := fmt.Sprintf("record %d has the offset delta %d", want, rec.OffsetDelta)
-			return Verdict{Code: event.CodeInvalidRecord, Record: want, Why: why}
+			reason := fmt.Sprintf("record %d has the offset delta %d", want, rec.OffsetDelta)
+			return Verdict{Code: event.CodeInvalidRecord, Record: want, Reason: reason}
 		}
 		at := timestampOf(b, rec)
 		latest = max(latest, at)
@@ -95,12 +97,12 @@ func unreadable(r *Records, err error) Verdict {
 	switch {
 	case errors.Is(err, errInflated):
 		v.Code = event.CodeMessageTooLarge
-		v.Why = "the batch " + err.Error()
+		v.Reason = "the batch " + err.Error()
 	case errors.As(err, &bad):
 		v.Record = r.Index()
-		v.Why = fmt.Sprintf("record %d %s", v.Record, bad.why)
+		v.Reason = fmt.Sprintf("record %d %s", v.Record, bad.reason)
 	default:
-		v.Why = "decompressing the batch: " + err.Error()
+		v.Reason = "decompressing the batch: " + err.Error()
 	}
 	return v
 }

@@ -90,54 +90,54 @@ func TestValidateRefuses(t *testing.T) {
 		version int16
 		code    event.Code
 		record  int32
-		why     string
+		reason  string
 	}{
 		// The header is judged by record.Validate, and tested there: a sample.
 		{name: "last byte missing", raw: func(b []byte) []byte { return b[:len(b)-1] },
-			code: corrupt, record: -1, why: "length field"},
+			code: corrupt, record: -1, reason: "length field"},
 		{name: "two batches", raw: func(b []byte) []byte { return append(b, b...) },
-			code: invalid, record: -1, why: "exactly one batch"},
+			code: invalid, record: -1, reason: "exactly one batch"},
 		{name: "flipped bit", raw: func(b []byte) []byte { b[70] ^= 1; return b },
-			code: corrupt, record: -1, why: "checksum"},
+			code: corrupt, record: -1, reason: "checksum"},
 		{name: "control", builder: header(func(b *kmsg.RecordBatch) { b.Attributes |= 0x20 }),
-			code: invalid, record: -1, why: "control"},
+			code: invalid, record: -1, reason: "control"},
 		{name: "log append time", builder: header(func(b *kmsg.RecordBatch) { b.Attributes |= 8 }),
-			code: event.CodeInvalidTimestamp, record: -1, why: "LogAppendTime"},
+			code: event.CodeInvalidTimestamp, record: -1, reason: "LogAppendTime"},
 
-		{name: "nothing", raw: func([]byte) []byte { return nil }, code: invalid, record: -1, why: "exactly one"},
+		{name: "nothing", raw: func([]byte) []byte { return nil }, code: invalid, record: -1, reason: "exactly one"},
 		{name: "old zstd", builder: builder{timestamps: []int64{1}, codec: record.CodecZstd}, version: 6,
-			code: event.CodeUnsupportedCompression, record: -1, why: "zstd"},
+			code: event.CodeUnsupportedCompression, record: -1, reason: "zstd"},
 
-		{name: "one record too many", builder: count(2), code: invalid, record: 1, why: "bytes follow"},
-		{name: "one record too few", builder: count(4), code: invalid, record: 3, why: "cut off"},
+		{name: "one record too many", builder: count(2), code: invalid, record: 1, reason: "bytes follow"},
+		{name: "one record too few", builder: count(4), code: invalid, record: 3, reason: "cut off"},
 		{name: "offset twice", builder: one(func(r *kmsg.Record) { r.OffsetDelta = 0 }),
-			code: invalid, record: 1, why: "delta 0"},
+			code: invalid, record: 1, reason: "delta 0"},
 		{name: "offset gap", builder: one(func(r *kmsg.Record) { r.OffsetDelta = 2 }),
-			code: invalid, record: 1, why: "delta 2"},
+			code: invalid, record: 1, reason: "delta 2"},
 		{name: "trailing byte", builder: records(func(r *[]byte) { *r = append(*r, 0) }),
-			code: invalid, record: 2, why: "bytes follow"},
-		{name: "length too long", builder: records(func(r *[]byte) { (*r)[0] += 2 }), code: invalid, why: "length"},
-		{name: "length too short", builder: records(func(r *[]byte) { (*r)[0] -= 2 }), code: invalid, why: "length"},
-		{name: "length negative", builder: records(func(r *[]byte) { (*r)[0] = 1 }), code: invalid, why: "length"},
-		{name: "varint without end", builder: fill(bytes.Repeat([]byte{0xff}, 40)), code: invalid, why: "integer"},
+			code: invalid, record: 2, reason: "bytes follow"},
+		{name: "length too long", builder: records(func(r *[]byte) { (*r)[0] += 2 }), code: invalid, reason: "length"},
+		{name: "length too short", builder: records(func(r *[]byte) { (*r)[0] -= 2 }), code: invalid, reason: "length"},
+		{name: "length negative", builder: records(func(r *[]byte) { (*r)[0] = 1 }), code: invalid, reason: "length"},
+		{name: "varint without end", builder: fill(bytes.Repeat([]byte{0xff}, 40)), code: invalid, reason: "integer"},
 		{name: "offset of six bytes", builder: fill([]byte{24, 0, 0, 0x80, 0x80, 0x80, 0x80, 0x80, 0, 1, 1, 0}),
-			code: invalid, why: "integer"},
-		{name: "key of -2", builder: fill([]byte{12, 0, 0, 0, 3, 1, 0}), code: invalid, why: "length"},
-		{name: "header count", builder: fill([]byte{12, 0, 0, 0, 1, 1, 100}), code: invalid, why: "headers"},
-		{name: "null header key", builder: fill([]byte{16, 0, 0, 0, 1, 1, 2, 1, 1}), code: invalid, why: "headers"},
+			code: invalid, reason: "integer"},
+		{name: "key of -2", builder: fill([]byte{12, 0, 0, 0, 3, 1, 0}), code: invalid, reason: "length"},
+		{name: "header count", builder: fill([]byte{12, 0, 0, 0, 1, 1, 100}), code: invalid, reason: "headers"},
+		{name: "null header key", builder: fill([]byte{16, 0, 0, 0, 1, 1, 2, 1, 1}), code: invalid, reason: "headers"},
 
-		{name: "not gzip", builder: claims(record.CodecGzip), code: invalid, record: -1, why: "gzip"},
-		{name: "not snappy", builder: claims(record.CodecSnappy), code: invalid, record: -1, why: "snappy"},
-		{name: "not lz4", builder: claims(record.CodecLZ4), code: invalid, record: -1, why: "LZ4"},
-		{name: "not zstd", builder: claims(record.CodecZstd), code: invalid, record: -1, why: "magic"},
+		{name: "not gzip", builder: claims(record.CodecGzip), code: invalid, record: -1, reason: "gzip"},
+		{name: "not snappy", builder: claims(record.CodecSnappy), code: invalid, record: -1, reason: "snappy"},
+		{name: "not lz4", builder: claims(record.CodecLZ4), code: invalid, record: -1, reason: "LZ4"},
+		{name: "not zstd", builder: claims(record.CodecZstd), code: invalid, record: -1, reason: "magic"},
 		{name: "gzip cut", builder: squeezed(record.CodecGzip, func(p []byte) []byte { return p[:len(p)-4] }),
-			code: invalid, record: -1, why: "EOF"},
+			code: invalid, record: -1, reason: "EOF"},
 		{name: "gzip checksum", builder: squeezed(record.CodecGzip, func(p []byte) []byte { p[len(p)-6] ^= 1; return p }),
-			code: invalid, record: -1, why: "checksum"},
+			code: invalid, record: -1, reason: "checksum"},
 		{name: "legacy lz4", builder: squeezed(record.CodecLZ4, func(p []byte) []byte {
 			binary.LittleEndian.PutUint32(p, 0x184c2102)
 			return p
-		}), code: invalid, record: -1, why: "LZ4"},
+		}), code: invalid, record: -1, reason: "LZ4"},
 		{name: "snappy that only S2 reads", builder: builder{
 			timestamps: make([]int64, 20), codec: record.CodecSnappy,
 			seal: func(b *kmsg.RecordBatch) {
@@ -147,7 +147,7 @@ func TestValidateRefuses(t *testing.T) {
 					t.Fatal(err, s2err)
 				}
 			},
-		}, code: invalid, record: -1, why: "snappy"},
+		}, code: invalid, record: -1, reason: "snappy"},
 		{name: "a block behind the last record", builder: builder{
 			timestamps: []int64{5}, codec: record.CodecSnappy, xerial: true,
 			change: func(_ *kmsg.RecordBatch, records *[]byte) {
@@ -156,13 +156,13 @@ func TestValidateRefuses(t *testing.T) {
 				*records = encodeRecord(r)
 			},
 			seal: func(b *kmsg.RecordBatch) { b.Records = append(b.Records, 0, 0, 0, 3, 1, 0, 'x') },
-		}, code: invalid, record: 0, why: "bytes follow"},
+		}, code: invalid, record: 0, reason: "bytes follow"},
 		{name: "xerial block longer than the batch", builder: squeezed(record.CodecSnappy, func([]byte) []byte {
 			return []byte(xerialMagic + "\x00\x00\x00\x01\x00\x00\x00\x01\xff\xff\xff\xff")
-		}), code: invalid, record: -1, why: "snappy"},
+		}), code: invalid, record: -1, reason: "snappy"},
 		{name: "snappy that declares 4 GiB", builder: squeezed(record.CodecSnappy, func([]byte) []byte {
 			return []byte{0xff, 0xff, 0xff, 0xff, 0x0f, 0}
-		}), code: invalid, record: -1, why: "snappy"},
+		}), code: invalid, record: -1, reason: "snappy"},
 	}
 	c := NewCodec(Limits{})
 	for _, test := range tests {
@@ -179,7 +179,7 @@ func TestValidateRefuses(t *testing.T) {
 				test.version = newestProduce
 			}
 			v := c.Validate(raw, test.version)
-			if v.Code != test.code || v.Record != test.record || !strings.Contains(v.Why, test.why) {
+			if v.Code != test.code || v.Record != test.record || !strings.Contains(v.Reason, test.reason) {
 				t.Errorf("%+v", v)
 			}
 		})
@@ -313,7 +313,7 @@ func TestZstdWindowIsBounded(t *testing.T) {
 		seal: func(b *kmsg.RecordBatch) { b.Records = out.Bytes() },
 	}.build(t)
 	v := NewCodec(Limits{}).Validate(b, newestProduce)
-	if v.Code != event.CodeInvalidRecord || !strings.Contains(v.Why, "window") {
+	if v.Code != event.CodeInvalidRecord || !strings.Contains(v.Reason, "window") {
 		t.Errorf("%+v", v)
 	}
 }

@@ -45,7 +45,7 @@ func Check(h Header, body []byte) error {
 }
 
 // CheckAnswer is Check for the body of an answer to the request h, one that brokers ask each other.
-func CheckAnswer(h Header, body []byte) error {
+func CheckResponse(h Header, body []byte) error {
 	if err := check(layout(answers[:], h.Key), h, body); err != nil {
 		return fmt.Errorf("body of an answer: %w", err)
 	}

@@ -122,17 +122,17 @@ func TestAnswersAgreeWithKmsg(t *testing.T) {
 			resp := fresh()
 			fill(t, reflect.ValueOf(resp).Elem())
 			body := resp.AppendTo(nil)
-			if err := CheckAnswer(h, body); err != nil {
+			if err := CheckResponse(h, body); err != nil {
 				t.Fatalf("%s: %v", api.Name, err)
 			}
 			cut := rapid.IntRange(0, len(body)-1).Draw(t, "cut")
-			if err := CheckAnswer(h, body[:cut]); err == nil {
+			if err := CheckResponse(h, body[:cut]); err == nil {
 				t.Fatalf("%s: %d of %d bytes pass", api.Name, cut, len(body))
 			}
 			for range rapid.IntRange(0, 3).Draw(t, "flips") {
 				body[rapid.IntRange(0, len(body)-1).Draw(t, "at")] = rapid.Byte().Draw(t, "byte")
 			}
-			if CheckAnswer(h, body) != nil {
+			if CheckResponse(h, body) != nil {
 				return
 			}
 			if err := fresh().ReadFrom(body); err != nil {

@@ -244,8 +244,8 @@ func FirstFetched(body []byte) (topic event.UUID) {
 	return topic
 }
 
-func topicOfState(s *event.ReplicaState) *event.UUID   { return &s.TP.Topic }
-func topicOfAnswer(a *event.ReplicaAnswer) *event.UUID { return &a.TP.Topic }
+func topicOfState(s *event.ReplicaState) *event.UUID     { return &s.TP.Topic }
+func topicOfAnswer(a *event.ReplicaResponse) *event.UUID { return &a.TP.Topic }
 
 // ofOneTopic is how many of list, which is not empty, are of the topic of the first one: up to the first of another.
 func ofOneTopic[T any](list []T, topic func(*T) *event.UUID) int {

@@ -64,7 +64,7 @@ func EncodeReplicaFetched(h Header, r *event.ReplicaFetched) [][]byte {
 	return e.finish()
 }
 
-func (e *fetchEncoder) replicaAnswer(a *event.ReplicaAnswer) {
+func (e *fetchEncoder) replicaAnswer(a *event.ReplicaResponse) {
 	e.int32(a.TP.Partition)
 	e.int16(int16(a.Code))
 	e.int64(a.HighWatermark)
@@ -102,7 +102,7 @@ func DecodeReplicaFetched(h Header, body []byte) (*event.ReplicaFetched, error) 
 	r.Code = event.Code(w.int16())
 	w.int32() // session
 	topics := w.elems(leastAnswerTopic, replicaAnswerCost, false)
-	r.Partitions = make([]event.ReplicaAnswer, 0, topics)
+	r.Partitions = make([]event.ReplicaResponse, 0, topics)
 	for i := 0; i < topics && w.err == nil; i++ {
 		r.Partitions = w.replicaAnswers(r.Partitions)
 	}
@@ -123,7 +123,7 @@ func DecodeReplicaFetched(h Header, body []byte) (*event.ReplicaFetched, error) 
 }
 
 // replicaAnswers takes the partitions of one topic.
-func (w *walk) replicaAnswers(list []event.ReplicaAnswer) []event.ReplicaAnswer {
+func (w *walk) replicaAnswers(list []event.ReplicaResponse) []event.ReplicaResponse {
 	var topic event.UUID
 	copy(topic[:], w.span(len(topic)))
 	n := w.elems(leastAnswer, replicaAnswerCost, false)
@@ -135,8 +135,8 @@ func (w *walk) replicaAnswers(list []event.ReplicaAnswer) []event.ReplicaAnswer 
 	return list
 }
 
-func (w *walk) replicaAnswer(topic event.UUID) event.ReplicaAnswer {
-	a := event.ReplicaAnswer{
+func (w *walk) replicaAnswer(topic event.UUID) event.ReplicaResponse {
+	a := event.ReplicaResponse{
 		TP: event.TP{Topic: topic, Partition: w.int32()}, Code: event.Code(w.int16()), HighWatermark: w.int64(), LeaderEpoch: -1,
 	}
 	w.int64() // last stable offset

@@ -201,7 +201,7 @@ func drawReplicaFetched(t *rapid.T) *event.ReplicaFetched {
 	r := &event.ReplicaFetched{BrokerEpoch: rapid.Int64().Draw(t, "broker epoch")}
 	r.Code = rapid.SampledFrom([]event.Code{event.CodeNone, event.CodeFetchSessionIDNotFound}).Draw(t, "code for all")
 	for range rapid.IntRange(0, 12).Draw(t, "partitions") {
-		a := event.ReplicaAnswer{
+		a := event.ReplicaResponse{
 			TP: drawTP(t), Code: event.Code(rapid.Int16().Draw(t, "code")), LeaderEpoch: rapid.Int32Range(-1, 3).Draw(t, "epoch"),
 			Offset: rapid.Int64().Draw(t, "offset"), LastEpoch: rapid.Int32().Draw(t, "last epoch"),
 			LogStart: rapid.Int64().Draw(t, "start"), HighWatermark: rapid.Int64().Draw(t, "high watermark"),
@@ -281,9 +281,9 @@ func TestReplicaFetched(t *testing.T) {
 				}
 			}
 		}
-		body, err := ReadAnswer(replicaHeader, frame[4:])
-		if err != nil || CheckAnswer(replicaHeader, body) != nil {
-			t.Fatalf("%x: %v, %v", frame, err, CheckAnswer(replicaHeader, body))
+		body, err := ReadResponse(replicaHeader, frame[4:])
+		if err != nil || CheckResponse(replicaHeader, body) != nil {
+			t.Fatalf("%x: %v, %v", frame, err, CheckResponse(replicaHeader, body))
 		}
 		got, err := DecodeReplicaFetched(replicaHeader, body)
 		if err != nil {
@@ -321,7 +321,7 @@ func TestReplicaFetched_AsKmsgReadsIt(t *testing.T) {
 		got, err := DecodeReplicaFetched(replicaHeader, body)
 		resp := kmsg.NewPtrFetchResponse()
 		resp.Version = replicaHeader.Version
-		if err != nil || CheckAnswer(replicaHeader, body) != nil || resp.ReadFrom(body) != nil {
+		if err != nil || CheckResponse(replicaHeader, body) != nil || resp.ReadFrom(body) != nil {
 			return
 		}
 		if a, b := answersOfKmsg(resp), answersOfKmsg(fetchedOfKmsg(got)); !reflect.DeepEqual(a, b) {
@@ -348,7 +348,7 @@ func answersOfKmsg(resp *kmsg.FetchResponse) (list []kmsg.FetchResponseTopicPart
 
 // TestReplicaFetched_Refused is what no leader answers.
 func TestReplicaFetched_Refused(t *testing.T) {
-	base := &event.ReplicaFetched{Partitions: []event.ReplicaAnswer{{TP: event.TP{Topic: event.UUID{1}}}, {TP: event.TP{Topic: event.UUID{2}}}}}
+	base := &event.ReplicaFetched{Partitions: []event.ReplicaResponse{{TP: event.TP{Topic: event.UUID{1}}}, {TP: event.TP{Topic: event.UUID{2}}}}}
 	for name, test := range map[string]struct {
 		change func(*kmsg.FetchResponse)
 		want   error

@@ -115,7 +115,7 @@ func feedCodec(f *testing.F, codec int8, memory fuzz.Memory) {
 		sealed(b)
 		var v Verdict
 		memory.Judge(t, len(b), func() { v = reused.Validate(b, newestProduce) })
-		if v.OK() == (v.Why != "") {
+		if v.OK() == (v.Reason != "") {
 			t.Fatalf("verdict %+v", v)
 		}
 		again := NewCodec(fuzzLimits).Validate(b, newestProduce)

@@ -106,7 +106,7 @@ func EncodeRequest(h Header, req kmsg.Request) []byte {
 }
 
 // ReadAnswer takes the header off the frame of an answer to the request h, and returns the body. The correlation id is its caller's to judge.
-func ReadAnswer(h Header, frame []byte) (body []byte, err error) {
+func ReadResponse(h Header, frame []byte) (body []byte, err error) {
 	r := reader{rest: frame}
 	r.int32()
 	if h.Flexible && h.Key != KeyAPIVersions {

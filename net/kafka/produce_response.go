@@ -36,10 +36,10 @@ func ProducedSize(req *ProduceRequest, reply *event.ProduceReply, faults []Recor
 		size += len(req.Topics[i].Name)
 	}
 	for i := range answers {
-		size += len(answers[i].Why)
+		size += len(answers[i].Reason)
 	}
 	for i := range faults {
-		size += len(answers[faults[i].Item].Why)
+		size += len(answers[faults[i].Item].Reason)
 	}
 	return size
 }
@@ -114,14 +114,14 @@ func (e *producedEncoder) topic(t *ProduceTopic) {
 func (e *producedEncoder) partition(number int32, r *event.ProducePartitionReply, fault []RecordFault) {
 	e.int32(number)
 	e.int16(int16(r.Code))
-	why := ""
+	reason := ""
 	if r.Code == event.CodeNone {
 		e.int64(r.BaseOffset)
 		e.int64(r.LogAppendTime)
 	} else {
 		e.int64(-1)
 		e.int64(-1)
-		why = r.Why
+		reason = r.Reason
 	}
 	if e.version >= logStartVersion {
 		e.int64(r.LogStart)
@@ -130,10 +130,10 @@ func (e *producedEncoder) partition(number int32, r *event.ProducePartitionReply
 		e.length(len(fault))
 		for _, f := range fault {
 			e.int32(f.Record)
-			e.sentence(r.Why)
+			e.sentence(r.Reason)
 			e.tagsEnd()
 		}
-		e.sentence(why)
+		e.sentence(reason)
 	}
 	e.leader(r)
 }

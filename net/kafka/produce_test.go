@@ -210,7 +210,7 @@ func producedByKmsg(h Header, req *ProduceRequest, reply *event.ProduceReply, fa
 			p.Partition, p.ErrorCode, p.LogStartOffset = req.Partitions[item].Partition, int16(r.Code), r.LogStart
 			p.BaseOffset, p.LogAppendTime = r.BaseOffset, r.LogAppendTime
 			if r.Code != event.CodeNone {
-				p.BaseOffset, p.LogAppendTime, p.ErrorMessage = -1, -1, text(r.Why)
+				p.BaseOffset, p.LogAppendTime, p.ErrorMessage = -1, -1, text(r.Reason)
 				if h.Version >= 10 && r.Code.WrongLeader() && r.Leader.Node >= 0 {
 					p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = int32(r.Leader.Node), r.Leader.Epoch
 				}
@@ -218,7 +218,7 @@ func producedByKmsg(h Header, req *ProduceRequest, reply *event.ProduceReply, fa
 			for _, f := range faults {
 				if f.Item == item {
 					e := kmsg.NewProduceResponseTopicPartitionErrorRecord()
-					e.RelativeOffset, e.ErrorMessage = f.Record, text(r.Why)
+					e.RelativeOffset, e.ErrorMessage = f.Record, text(r.Reason)
 					p.ErrorRecords = append(p.ErrorRecords, e)
 				}
 			}
@@ -267,7 +267,7 @@ func drawProduced(t *rapid.T) (req *ProduceRequest, reply *event.ProduceReply, f
 					event.CodeFencedLeaderEpoch, event.CodeUnknownServer,
 				}).Draw(t, "code"),
 				BaseOffset: rapid.Int64().Draw(t, "base"), LogAppendTime: rapid.Int64().Draw(t, "time"),
-				LogStart: rapid.Int64().Draw(t, "start"), Why: rapid.StringN(0, 9, 300).Draw(t, "why"),
+				LogStart: rapid.Int64().Draw(t, "start"), Reason: rapid.StringN(0, 9, 300).Draw(t, "why"),
 				Leader: event.Leader{
 					Node: event.NodeID(rapid.Int32Range(-1, 3).Draw(t, "leader")), Epoch: rapid.Int32().Draw(t, "epoch"),
 				},

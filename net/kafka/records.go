@@ -35,10 +35,10 @@ type Records struct {
 }
 
 // recordError is what is wrong with the bytes of one record. Other errors of a walk come from the decompressor.
-type recordError struct{ why string }
+type recordError struct{ reason string }
 
 // Error implements error.
-func (e *recordError) Error() string { return "a record " + e.why }
+func (e *recordError) Error() string { return "a record " + e.reason }
 
 // Errors of the walk.
 var (

@@ -12,14 +12,14 @@ type anything struct{}
 
 func (anything) Frame(correlation int32) []byte { return echo(0).Frame(correlation) }
 
-func (anything) Answer([]byte) (event.Body, error) { return &event.PIDBlock{}, nil }
+func (anything) Response([]byte) (event.Body, error) { return &event.PIDBlock{}, nil }
 
 // BenchmarkLine_LargeAnswers receives answers of 4 MiB from a socket that has 256 KiB at a time.
 func BenchmarkLine_LargeAnswers(b *testing.B) {
 	const size, piece = 4 << 20, 256 << 10
 	l, answer := New(3, Limits{}), make([]byte, 4+size)
 	binary.BigEndian.PutUint32(answer, size)
-	l.Ask(0, event.Ticket{}, anything{})
+	l.Ask(0, event.RequestID{}, anything{})
 	l.Wants()
 	l.Connected()
 	b.SetBytes(size)
@@ -32,9 +32,9 @@ func BenchmarkLine_LargeAnswers(b *testing.B) {
 			rest = rest[n:]
 		}
 		if len(l.Answered()) != 1 {
-			b.Fatal(l.Why())
+			b.Fatal(l.Reason())
 		}
-		l.Ask(0, event.Ticket{}, anything{})
+		l.Ask(0, event.RequestID{}, anything{})
 		l.Wants()
 	}
 }

@@ -15,7 +15,7 @@ type keeps struct{ answer *[]byte }
 
 func (keeps) Frame(correlation int32) []byte { return echo(0).Frame(correlation) }
 
-func (k keeps) Answer(frame []byte) (event.Body, error) {
+func (k keeps) Response(frame []byte) (event.Body, error) {
 	*k.answer = frame
 	return &event.PIDBlock{}, nil
 }
@@ -67,7 +67,7 @@ func TestLine_AnswersOfAnySize(t *testing.T) {
 			want, got = append(want, answer), append(got, nil)
 		}
 		for i := range got {
-			l.Ask(0, event.Ticket{}, keeps{&got[i]})
+			l.Ask(0, event.RequestID{}, keeps{&got[i]})
 		}
 		l.Wants()
 		l.Connected()
@@ -80,7 +80,7 @@ func TestLine_AnswersOfAnySize(t *testing.T) {
 		}
 		done := l.Answered()
 		if len(done) != len(want) {
-			t.Fatalf("%d answers of %d: %s", len(done), len(want), l.Why())
+			t.Fatalf("%d answers of %d: %s", len(done), len(want), l.Reason())
 		}
 		for i := range want {
 			if !bytes.Equal(got[i], want[i]) {
@@ -110,8 +110,8 @@ func TestLane(t *testing.T) {
 		}
 		seen[lane] = body
 		_, stream := body.(*event.ReplicaFetch)
-		if stream && (!lane.Prompt() || lane.Patience() != 2*event.Second) {
-			t.Errorf("%s: prompt %v, patient for %s", lane, lane.Prompt(), lane.Patience())
+		if stream && (!lane.Prompt() || lane.Timeout() != 2*event.Second) {
+			t.Errorf("%s: prompt %v, patient for %s", lane, lane.Prompt(), lane.Timeout())
 		}
 	}
 	if got := Replicas(3, 7).String(); got != "replicas of shard 3 from shard 7" {

@@ -57,7 +57,7 @@ func (l Lane) Prompt() bool { return l != Work }
 func (l Lane) Passing() bool { return l&ofReplicas != 0 }
 
 // Patience is how long an answer on the lane may take.
-func (l Lane) Patience() event.Time {
+func (l Lane) Timeout() event.Time {
 	if l == Work {
 		return 30 * event.Second
 	}

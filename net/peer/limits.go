@@ -7,11 +7,11 @@ type Limits struct {
 	// Asked is how many questions may be without an answer. A further one is lost at once. Default 64.
 	Asked int
 	// Answer is the largest answer, in bytes. Default 128 MiB.
-	Answer int
+	Response int
 	// Dial is how long a connection may take to be made. Default one second.
 	Dial event.Time
 	// Patience is how long nothing may come of an answer, from the question on. Default two seconds.
-	Patience event.Time
+	Timeout event.Time
 	// Pause is how long the line rests after a first attempt that came to nothing, LongPause the most that this grows to. Defaults 4 and
 	// 128 milliseconds.
 	Pause, LongPause event.Time
@@ -38,9 +38,9 @@ func (l Limits) withDefaults() Limits {
 		}
 	}
 	number(&l.Asked, 64)
-	number(&l.Answer, 128<<20)
+	number(&l.Response, 128<<20)
 	span(&l.Dial, event.Second)
-	span(&l.Patience, 2*event.Second)
+	span(&l.Timeout, 2*event.Second)
 	span(&l.Pause, 4*event.Millisecond)
 	span(&l.LongPause, 128*event.Millisecond)
 	return l

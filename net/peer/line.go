@@ -12,7 +12,7 @@ type Question interface {
 	// Frame is the request on the wire, length prefix included. The bytes are the caller's.
 	Frame(correlation int32) []byte
 	// Answer reads the frame of the answer, length prefix excluded. After an error nothing else on the connection is believed.
-	Answer(frame []byte) (event.Body, error)
+	Response(frame []byte) (event.Body, error)
 }
 
 // state is how far the connection of a line is.
@@ -35,11 +35,11 @@ type Line struct {
 	due    event.Time // dialing: when the attempt has taken too long
 	served bool       // up: an answer has come
 
-	asked []question // without an answer, in their order
-	next  int32      // correlation id
-	wants Wants
-	done  []event.Event
-	why   string
+	asked  []question // without an answer, in their order
+	next   int32      // correlation id
+	wants  Wants
+	done   []event.Event
+	reason string
 
 	inbox inbox
 	heard event.Time // when a part came last of an answer that came in parts
@@ -49,7 +49,7 @@ type Line struct {
 // question is one that has no answer yet.
 type question struct {
 	Question
-	ticket      event.Ticket
+	requestID   event.RequestID
 	correlation int32
 	until       event.Time
 	sent        bool // it may have arrived
@@ -85,16 +85,16 @@ func (l *Line) Answered() []event.Event {
 func (l *Line) Holds() bool { return l.state != down }
 
 // Why says why the last connection ended or could not be made, for people.
-func (l *Line) Why() string { return l.why }
+func (l *Line) Reason() string { return l.reason }
 
 // Ask asks a question under the ticket t.
-func (l *Line) Ask(now event.Time, t event.Ticket, q Question) {
+func (l *Line) Ask(now event.Time, t event.RequestID, q Question) {
 	if len(l.asked) >= l.limits.Asked {
 		l.end(t, event.StatusNotFound, nil)
 		return
 	}
 	l.next++
-	l.asked = append(l.asked, question{Question: q, ticket: t, correlation: l.next, until: now + l.limits.Patience})
+	l.asked = append(l.asked, question{Question: q, requestID: t, correlation: l.next, until: now + l.limits.Timeout})
 	if l.state == up {
 		l.send(&l.asked[len(l.asked)-1])
 	}
@@ -129,14 +129,14 @@ func (l *Line) Connected() {
 }
 
 // Ended tells that the connection has ended, or could not be made, because of why.
-func (l *Line) Ended(now event.Time, why string) {
+func (l *Line) Ended(now event.Time, reason string) {
 	if l.state != down {
-		l.lose(now, why)
+		l.lose(now, reason)
 	}
 }
 
 // lose gives up the connection, and everything that was asked.
-func (l *Line) lose(now event.Time, why string) {
+func (l *Line) lose(now event.Time, reason string) {
 	if l.state != down {
 		l.pause = min(max(2*l.pause, l.limits.Pause), l.limits.LongPause)
 		if l.served {
@@ -144,7 +144,7 @@ func (l *Line) lose(now event.Time, why string) {
 		}
 		l.rested = now + l.pause
 	}
-	l.state, l.served, l.why = down, false, why
+	l.state, l.served, l.reason = down, false, reason
 	l.wants = Wants{HangUp: l.wants.HangUp}
 	l.heard, l.parts, l.inbox = 0, false, inbox{memory: l.limits.Memory} // a read may still be under way into what the old one has
 	lost := l.asked
@@ -154,19 +154,19 @@ func (l *Line) lose(now event.Time, why string) {
 		if lost[i].sent {
 			status = event.StatusIOError
 		}
-		l.end(lost[i].ticket, status, nil)
+		l.end(lost[i].requestID, status, nil)
 	}
 }
 
 // hangUp ends the connection by itself.
-func (l *Line) hangUp(now event.Time, why string) {
+func (l *Line) hangUp(now event.Time, reason string) {
 	l.wants.HangUp = l.wants.HangUp || l.state != down
-	l.lose(now, why)
+	l.lose(now, reason)
 }
 
 // end is the one event of a question (NP-1).
-func (l *Line) end(t event.Ticket, status event.Status, answer event.Body) {
-	l.done = append(l.done, event.Event{Kind: event.KindAnswered, Peer: l.peer, Ticket: t, Status: status, Body: answer})
+func (l *Line) end(t event.RequestID, status event.Status, answer event.Body) {
+	l.done = append(l.done, event.Event{Kind: event.KindResponse, Peer: l.peer, RequestID: t, Status: status, Body: answer})
 }
 
 // Space is memory for received bytes to be put into, never empty; Filled says how many were. It spares large answers the copy that Received
@@ -187,7 +187,7 @@ func (l *Line) Filled(now event.Time, n int) {
 // Received takes bytes of the connection; p is copied.
 func (l *Line) Received(now event.Time, p []byte) {
 	for len(p) > 0 && l.state == up {
-		rest, ok := l.inbox.take(p, l.limits.Answer)
+		rest, ok := l.inbox.take(p, l.limits.Response)
 		if !ok {
 			l.hangUp(now, "an answer declares a length that none has")
 			return
@@ -210,7 +210,7 @@ func (l *Line) late() event.Time {
 	if l.heard == 0 {
 		return l.asked[0].until
 	}
-	return max(l.asked[0].until, l.heard+l.limits.Patience)
+	return max(l.asked[0].until, l.heard+l.limits.Timeout)
 }
 
 // complete takes the answer that is being received, if all of it is there.
@@ -227,7 +227,7 @@ func (l *Line) answered(now event.Time, frame, lent []byte) {
 		return
 	}
 	q := l.asked[0]
-	answer, err := q.Answer(frame)
+	answer, err := q.Response(frame)
 	if err != nil {
 		l.hangUp(now, err.Error())
 		return
@@ -237,7 +237,7 @@ func (l *Line) answered(now event.Time, frame, lent []byte) {
 	if l.served = true; l.parts {
 		l.heard, l.parts = now, false // who is next has waited for this one
 	}
-	l.end(q.ticket, event.StatusOK, answer)
+	l.end(q.requestID, event.StatusOK, answer)
 	l.done[len(l.done)-1].Data = lent
 }
 

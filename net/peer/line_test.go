@@ -22,7 +22,7 @@ func (e echo) Frame(correlation int32) []byte {
 	return binary.BigEndian.AppendUint64(p, uint64(e))
 }
 
-func (e echo) Answer(frame []byte) (event.Body, error) {
+func (e echo) Response(frame []byte) (event.Body, error) {
 	if len(frame) != 12 || binary.BigEndian.Uint64(frame[4:]) != uint64(e) {
 		return nil, errOther
 	}
@@ -56,7 +56,7 @@ func (f *far) receive(t failer, p []byte) {
 func (f *far) answer(i int) []byte {
 	seq := f.open[i]
 	f.open = slices.Delete(f.open, i, i+1)
-	f.Answer(seq, [][]byte{f.asks[seq]}, nil)
+	f.Response(seq, [][]byte{f.asks[seq]}, nil)
 	return slices.Concat(f.Output()...)
 }
 
@@ -93,15 +93,15 @@ func TestLine_EndsEveryQuestionOnce(t *testing.T) {
 				}
 			}
 			for _, ev := range l.Answered() {
-				if ev.Kind != event.KindAnswered || ev.Peer != 3 || ev.To != event.Home {
+				if ev.Kind != event.KindResponse || ev.Peer != 3 || ev.To != event.MetadataManager {
 					t.Fatalf("event %v", &ev)
 				}
-				ends[ev.Ticket.Seq]++
-				if heard := heard[ev.Ticket.Seq] > 0; ev.Status == event.StatusNotFound && heard || ev.Status == event.StatusIOError && !heard {
-					t.Fatalf("question %d ends with status %s; heard: %v", ev.Ticket.Seq, ev.Status, heard)
+				ends[ev.RequestID.Seq]++
+				if heard := heard[ev.RequestID.Seq] > 0; ev.Status == event.StatusNotFound && heard || ev.Status == event.StatusIOError && !heard {
+					t.Fatalf("question %d ends with status %s; heard: %v", ev.RequestID.Seq, ev.Status, heard)
 				}
-				if b, ok := ev.Body.(*event.PIDBlock); ok == (ev.Status != event.StatusOK) || ok && b.First != int64(ev.Ticket.Seq) {
-					t.Fatalf("question %d got the answer to %d", ev.Ticket.Seq, b.First)
+				if b, ok := ev.Body.(*event.PIDBlock); ok == (ev.Status != event.StatusOK) || ok && b.First != int64(ev.RequestID.Seq) {
+					t.Fatalf("question %d got the answer to %d", ev.RequestID.Seq, b.First)
 				}
 			}
 		}
@@ -110,7 +110,7 @@ func TestLine_EndsEveryQuestionOnce(t *testing.T) {
 			switch rapid.IntRange(0, 6).Draw(t, "what") {
 			case 0, 1:
 				asked++
-				l.Ask(now, event.Ticket{Seq: asked}, echo(asked))
+				l.Ask(now, event.RequestID{Seq: asked}, echo(asked))
 			case 2:
 				if attempt {
 					attempt, server = false, newFar()
@@ -165,7 +165,7 @@ func TestLine_TellsARefusalAtOnce(t *testing.T) {
 	l, now := New(3, Limits{}), event.Time(0)
 	pause := event.Time(0)
 	for i := range 8 {
-		l.Ask(now, event.Ticket{Seq: uint64(i)}, echo(i))
+		l.Ask(now, event.RequestID{Seq: uint64(i)}, echo(i))
 		if waits := l.NextDeadline() - now; pause > 0 && (l.Wants().Dial || waits != pause) {
 			t.Fatalf("attempt %d begins after %s, want %s", i, waits, pause)
 		}
@@ -175,8 +175,8 @@ func TestLine_TellsARefusalAtOnce(t *testing.T) {
 			t.Fatalf("attempt %d does not begin", i)
 		}
 		l.Ended(now, "refused")
-		if ev := outcome(t, l); ev.Status != event.StatusNotFound || l.Why() != "refused" {
-			t.Fatalf("%v because %q", &ev, l.Why())
+		if ev := outcome(t, l); ev.Status != event.StatusNotFound || l.Reason() != "refused" {
+			t.Fatalf("%v because %q", &ev, l.Reason())
 		}
 		pause = min(max(2*pause, 4*event.Millisecond), 128*event.Millisecond)
 	}
@@ -185,7 +185,7 @@ func TestLine_TellsARefusalAtOnce(t *testing.T) {
 // TestLine_AfterServing: a connection that has served is made anew at once.
 func TestLine_AfterServing(t *testing.T) {
 	l, now, server := New(3, Limits{}), event.Time(0), newFar()
-	l.Ask(now, event.Ticket{Seq: 1}, echo(1))
+	l.Ask(now, event.RequestID{Seq: 1}, echo(1))
 	l.Wants()
 	l.Connected()
 	server.receive(t, l.Wants().Send)
@@ -194,7 +194,7 @@ func TestLine_AfterServing(t *testing.T) {
 		t.Fatal("no answer")
 	}
 	l.Ended(now, "restarted")
-	l.Ask(now, event.Ticket{Seq: 2}, echo(2))
+	l.Ask(now, event.RequestID{Seq: 2}, echo(2))
 	if !l.Wants().Dial {
 		t.Fatal("it rests")
 	}
@@ -205,8 +205,8 @@ func TestLine_AfterServing(t *testing.T) {
 func TestLine_SlowAnswerArrives(t *testing.T) {
 	for _, filled := range []bool{false, true} {
 		l, f := New(1, Limits{}), newFar()
-		l.Ask(0, event.Ticket{Seq: 1}, echo(7))
-		l.Ask(0, event.Ticket{Seq: 2}, echo(8))
+		l.Ask(0, event.RequestID{Seq: 1}, echo(7))
+		l.Ask(0, event.RequestID{Seq: 2}, echo(8))
 		l.Wants()
 		l.Connected()
 		f.receive(t, l.Wants().Send)
@@ -226,7 +226,7 @@ func TestLine_SlowAnswerArrives(t *testing.T) {
 		if done := l.Answered(); len(done) != 2 || done[1].Status != event.StatusOK {
 			t.Errorf("%+v", done)
 		}
-		l.Ask(now, event.Ticket{Seq: 3}, echo(9))
+		l.Ask(now, event.RequestID{Seq: 3}, echo(9))
 		f.receive(t, l.Wants().Send)
 		l.Received(now, f.answer(0)[:5])
 		if now += 2 * event.Second; l.NextDeadline() != now || !l.Tick(now) {
@@ -237,8 +237,8 @@ func TestLine_SlowAnswerArrives(t *testing.T) {
 
 func TestLine_Patience(t *testing.T) {
 	for _, reached := range []bool{false, true} {
-		l := New(3, Limits{Patience: 2 * event.Second, Dial: event.Second})
-		l.Ask(0, event.Ticket{Seq: 1}, echo(1))
+		l := New(3, Limits{Timeout: 2 * event.Second, Dial: event.Second})
+		l.Ask(0, event.RequestID{Seq: 1}, echo(1))
 		l.Wants()
 		want := event.Second
 		if reached {
@@ -267,7 +267,7 @@ func FuzzLine(f *testing.F) {
 	f.Fuzz(func(t *testing.T, p []byte, piece uint8) {
 		l := New(3, Limits{})
 		for i := range uint64(3) {
-			l.Ask(0, event.Ticket{Seq: i + 1}, echo(i+1))
+			l.Ask(0, event.RequestID{Seq: i + 1}, echo(i+1))
 		}
 		l.Wants()
 		l.Connected()

@@ -60,18 +60,18 @@ func (a *API) newCall(frame int) *produceCall {
 	return c
 }
 
-func decodeProduce(a *API, t event.Ticket, h kafka.Header, body []byte) Outcome {
+func decodeProduce(a *API, t event.RequestID, h kafka.Header, body []byte) Outcome {
 	c := a.newCall(len(body))
 	if err := c.request.Decode(h, body, &a.names); err != nil {
 		return refused(h, err)
 	}
-	c.Ticket, c.header, c.produce = t, h, c
+	c.RequestID, c.header, c.produce = t, h, c
 	if len(c.request.Partitions) == 0 {
 		if c.request.Acks == 0 {
-			return Outcome{Answer: [][]byte{}}
+			return Outcome{Response: [][]byte{}}
 		}
 		c.request.Topics = nil
-		return Outcome{Answer: a.produced(c, &event.ProduceReply{})}
+		return Outcome{Response: a.produced(c, &event.ProduceReply{})}
 	}
 	a.judge(c, a.limits.Together(len(body)))
 	return Outcome{Body: &c.request.Produce, Pending: &c.Pending}
@@ -88,11 +88,11 @@ func (a *API) judge(c *produceCall, inflated int) {
 	for i := range list {
 		item := &list[i]
 		if marked(again, i) {
-			item.Refused, item.Why = event.CodeInvalidRequest, "the partition is in the request twice"
+			item.Refused, item.Reason = event.CodeInvalidRequest, "the partition is in the request twice"
 			continue
 		}
 		if inflated < 0 {
-			item.Refused, item.Why = event.CodeRequestTimedOut, "the batches before it decompress to as much as one request may: send it again"
+			item.Refused, item.Reason = event.CodeRequestTimedOut, "the batches before it decompress to as much as one request may: send it again"
 			continue
 		}
 		v := a.judgeBatch(c.request.Acks, c.header.Version, item.Batch)
@@ -101,7 +101,7 @@ func (a *API) judge(c *produceCall, inflated int) {
 			item.Earliest = v.Earliest
 			continue
 		}
-		item.Refused, item.Why = v.Code, v.Why
+		item.Refused, item.Reason = v.Code, v.Reason
 		if v.Record >= 0 {
 			c.faults = append(c.faults, kafka.RecordFault{Item: i, Record: v.Record})
 		}
@@ -116,12 +116,12 @@ func comparePartitions(a, b *event.ProducePartition) int {
 func (a *API) judgeBatch(acks, version int16, batch []byte) kafka.Verdict {
 	if acks < -1 || acks > 1 {
 		return kafka.Verdict{
-			Code: event.CodeInvalidRequiredAcks, Record: -1, Why: "acks must be -1 (all), 1 (leader) or 0 (none)",
+			Code: event.CodeInvalidRequiredAcks, Record: -1, Reason: "acks must be -1 (all), 1 (leader) or 0 (none)",
 		}
 	}
 	v := a.codec.Validate(batch, version)
 	if v.OK() && record.Batch(batch).Transactional() {
-		v.Code, v.Why = event.CodeInvalidTxnState, "transactions are not served by this broker"
+		v.Code, v.Reason = event.CodeInvalidTxnState, "transactions are not served by this broker"
 	}
 	return v
 }

@@ -55,7 +55,7 @@ func decodeQuorumFetch(_ *API, p *Pending) (event.Body, kmsg.Response) {
 		return nil, nil
 	}
 	return &event.Packet{
-		Cluster: cluster, Ticket: p.Ticket, To: receiver,
+		Cluster: cluster, RequestID: p.RequestID, To: receiver,
 		From: event.VoterID{Node: event.NodeID(req.ReplicaState.ID), Directory: part.ReplicaDirectoryID},
 		Message: event.QuorumFetch{
 			CurrentLeaderEpoch: part.CurrentLeaderEpoch, FetchOffset: part.FetchOffset, LastFetchedEpoch: part.LastFetchedEpoch,

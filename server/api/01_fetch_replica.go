@@ -24,7 +24,7 @@ func askReplicaFetch() asking {
 	return asking{key: kafka.KeyFetch, encode: replicaFetchRequest, decode: replicaFetchAnswer}
 }
 
-func decodeBrokerFetch(a *API, t event.Ticket, h kafka.Header, body []byte) Outcome {
+func decodeBrokerFetch(a *API, t event.RequestID, h kafka.Header, body []byte) Outcome {
 	if kafka.FirstFetched(body) == quorumTopicID() {
 		return a.decodeMessage(t, h, body)
 	}
@@ -35,7 +35,7 @@ func decodeBrokerFetch(a *API, t event.Ticket, h kafka.Header, body []byte) Outc
 	if err := kafka.DecodeReplicaFetch(h, body, &call.asked); err != nil {
 		return refused(h, err)
 	}
-	call.Ticket, call.header, call.replica = t, h, true
+	call.RequestID, call.header, call.replica = t, h, true
 	return Outcome{Body: &call.asked, Pending: &call.Pending}
 }
 

@@ -40,7 +40,7 @@ func decodeFindCoordinator(_ *API, p *Pending) (event.Body, kmsg.Response) {
 		answers := make([]event.CoordinatorReply, len(body.Keys))
 		for i, key := range body.Keys {
 			answers[i] = event.CoordinatorReply{
-				Code: event.CodeInvalidRequest, Why: "there is no such type of coordinator", Key: key, Node: -1, Port: -1,
+				Code: event.CodeInvalidRequest, Reason: "there is no such type of coordinator", Key: key, Node: -1, Port: -1,
 			}
 		}
 		return nil, foundCoordinators(p, answers)
@@ -69,14 +69,14 @@ func foundCoordinators(p *Pending, answers []event.CoordinatorReply) kmsg.Respon
 	resp := response(p, kmsg.NewPtrFindCoordinatorResponse)
 	if req.Version < batchedVersion {
 		r := &answers[0]
-		resp.ErrorCode, resp.ErrorMessage = int16(r.Code), text(r.Why)
+		resp.ErrorCode, resp.ErrorMessage = int16(r.Code), text(r.Reason)
 		resp.NodeID, resp.Host, resp.Port = int32(r.Node), r.Host, r.Port
 		return resp
 	}
 	resp.Coordinators = make([]kmsg.FindCoordinatorResponseCoordinator, len(answers))
 	for i := range answers {
 		r, to := &answers[i], kmsg.NewFindCoordinatorResponseCoordinator()
-		to.Key, to.ErrorCode, to.ErrorMessage = r.Key, int16(r.Code), text(r.Why)
+		to.Key, to.ErrorCode, to.ErrorMessage = r.Key, int16(r.Code), text(r.Reason)
 		to.NodeID, to.Host, to.Port = int32(r.Node), r.Host, r.Port
 		resp.Coordinators[i] = to
 	}

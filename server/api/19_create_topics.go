@@ -77,7 +77,7 @@ func createdTopics(p *Pending, answers []event.CreateTopicReply) kmsg.Response {
 	resp := response(p, kmsg.NewPtrCreateTopicsResponse)
 	resp.Topics = make([]kmsg.CreateTopicsResponseTopic, len(req.Topics))
 	for i := range req.Topics {
-		answer := event.CreateTopicReply{Code: event.CodeInvalidRequest, Why: "named more than once"}
+		answer := event.CreateTopicReply{Code: event.CodeInvalidRequest, Reason: "named more than once"}
 		if place := p.place(i); place >= 0 {
 			answer = answers[place]
 		}
@@ -89,7 +89,7 @@ func createdTopics(p *Pending, answers []event.CreateTopicReply) kmsg.Response {
 
 func createdTopic(r *event.CreateTopicReply) kmsg.CreateTopicsResponseTopic {
 	to := kmsg.NewCreateTopicsResponseTopic()
-	to.Topic, to.ErrorCode, to.ErrorMessage = r.Name, int16(r.Code), text(r.Why)
+	to.Topic, to.ErrorCode, to.ErrorMessage = r.Name, int16(r.Code), text(r.Reason)
 	to.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
 	if r.Code != event.CodeNone {
 		return to
@@ -139,7 +139,7 @@ func createTopicsAnswer(asked event.Body, answer kmsg.Response) event.Body {
 	r := &event.CreateTopicsReply{Topics: make([]event.CreateTopicReply, len(resp.Topics))}
 	for i := range resp.Topics {
 		from, to := &resp.Topics[i], &r.Topics[i]
-		to.Code, to.Why, to.Name = event.Code(from.ErrorCode), value(from.ErrorMessage), from.Topic
+		to.Code, to.Reason, to.Name = event.Code(from.ErrorCode), value(from.ErrorMessage), from.Topic
 		if to.Code != event.CodeNone {
 			continue
 		}

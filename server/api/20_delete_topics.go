@@ -84,7 +84,7 @@ func deletedTopics(p *Pending, answers []event.DeleteTopicReply) kmsg.Response {
 			to.ErrorCode, to.ErrorMessage = int16(event.CodeInvalidRequest), refusal
 		} else {
 			r := &answers[place]
-			to.ErrorCode, to.ErrorMessage = int16(r.Code), text(r.Why)
+			to.ErrorCode, to.ErrorMessage = int16(r.Code), text(r.Reason)
 			if r.Name != "" {
 				to.Topic = &r.Name
 			}
@@ -128,7 +128,7 @@ func deleteTopicsAnswer(asked event.Body, answer kmsg.Response) event.Body {
 	for i := range resp.Topics {
 		from := &resp.Topics[i]
 		r.Topics[i] = event.DeleteTopicReply{
-			Code: event.Code(from.ErrorCode), Why: value(from.ErrorMessage), Name: value(from.Topic), ID: from.TopicID,
+			Code: event.Code(from.ErrorCode), Reason: value(from.ErrorMessage), Name: value(from.Topic), ID: from.TopicID,
 		}
 	}
 	return r

@@ -63,7 +63,7 @@ func encodeDescribeConfigs(_ *API, p *Pending, reply event.Body) (bufs [][]byte,
 	items := len(answers)
 	for i := range answers {
 		from, to := &answers[i], kmsg.NewDescribeConfigsResponseResource()
-		to.ErrorCode, to.ErrorMessage = int16(from.Code), text(from.Why)
+		to.ErrorCode, to.ErrorMessage = int16(from.Code), text(from.Reason)
 		to.ResourceType, to.ResourceName = req.Resources[i].ResourceType, req.Resources[i].ResourceName
 		to.Configs = make([]kmsg.DescribeConfigsResponseResourceConfig, len(from.Configs))
 		items += len(from.Configs)

@@ -83,12 +83,12 @@ func (p *Pending) placeResources(n int, resource func(i int) (kmsg.ConfigResourc
 }
 
 // alteration is the outcome for resource i of the request.
-func (p *Pending) alteration(i int, answers []event.ConfigAlterationReply) (code int16, why *string) {
+func (p *Pending) alteration(i int, answers []event.ConfigAlterationReply) (code int16, reason *string) {
 	place := p.place(i)
 	if place < 0 {
 		return int16(event.CodeInvalidRequest), text("each resource must appear at most once")
 	}
-	return int16(answers[place].Code), text(answers[place].Why)
+	return int16(answers[place].Code), text(answers[place].Reason)
 }
 
 // askAlterConfigs hands a client's request on.
@@ -124,7 +124,7 @@ func alterConfigsAnswer(asked event.Body, answer kmsg.Response) event.Body {
 	for i := range resp.Resources {
 		from := &resp.Resources[i]
 		r.Resources[i] = event.ConfigAlterationReply{
-			Code: event.Code(from.ErrorCode), Why: value(from.ErrorMessage), Type: int8(from.ResourceType), Name: from.ResourceName,
+			Code: event.Code(from.ErrorCode), Reason: value(from.ErrorMessage), Type: int8(from.ResourceType), Name: from.ResourceName,
 		}
 	}
 	return r

@@ -72,12 +72,12 @@ func createdPartitions(p *Pending, answers []event.GrowTopicReply) kmsg.Response
 	resp := response(p, kmsg.NewPtrCreatePartitionsResponse)
 	resp.Topics = make([]kmsg.CreatePartitionsResponseTopic, len(req.Topics))
 	for i := range req.Topics {
-		answer := event.GrowTopicReply{Code: event.CodeInvalidRequest, Why: "named more than once"}
+		answer := event.GrowTopicReply{Code: event.CodeInvalidRequest, Reason: "named more than once"}
 		if place := p.place(i); place >= 0 {
 			answer = answers[place]
 		}
 		to := kmsg.NewCreatePartitionsResponseTopic()
-		to.Topic, to.ErrorCode, to.ErrorMessage = req.Topics[i].Topic, int16(answer.Code), text(answer.Why)
+		to.Topic, to.ErrorCode, to.ErrorMessage = req.Topics[i].Topic, int16(answer.Code), text(answer.Reason)
 		resp.Topics[i] = to
 	}
 	return resp
@@ -114,7 +114,7 @@ func createPartitionsAnswer(asked event.Body, answer kmsg.Response) event.Body {
 	r := &event.CreatePartitionsReply{Topics: make([]event.GrowTopicReply, len(resp.Topics))}
 	for i := range resp.Topics {
 		from := &resp.Topics[i]
-		r.Topics[i] = event.GrowTopicReply{Code: event.Code(from.ErrorCode), Why: value(from.ErrorMessage), Name: from.Topic}
+		r.Topics[i] = event.GrowTopicReply{Code: event.Code(from.ErrorCode), Reason: value(from.ErrorMessage), Name: from.Topic}
 	}
 	return r
 }

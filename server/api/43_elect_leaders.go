@@ -84,7 +84,7 @@ func encodeElectLeaders(_ *API, p *Pending, reply event.Body) (bufs [][]byte, cl
 			n++
 		}
 		part := kmsg.NewElectLeadersResponseTopicPartition()
-		part.Partition, part.ErrorCode, part.ErrorMessage = d.Partition, int16(d.Code), text(d.Why)
+		part.Partition, part.ErrorCode, part.ErrorMessage = d.Partition, int16(d.Code), text(d.Reason)
 		resp.Topics[n].Partitions = append(resp.Topics[n].Partitions, part)
 	}
 	return p.reply(resp, len(r.Partitions))
@@ -127,7 +127,7 @@ func electLeadersAnswer(asked event.Body, answer kmsg.Response) event.Body {
 		for _, part := range resp.Topics[i].Partitions {
 			r.Partitions = append(r.Partitions, event.PartitionDecided{
 				PartitionNamed: event.PartitionNamed{Name: resp.Topics[i].Topic, Partition: part.Partition},
-				Code:           event.Code(part.ErrorCode), Why: value(part.ErrorMessage),
+				Code:           event.Code(part.ErrorCode), Reason: value(part.ErrorMessage),
 			})
 		}
 	}

@@ -102,7 +102,7 @@ func incrementalAlterConfigsAnswer(asked event.Body, answer kmsg.Response) event
 	for i := range resp.Resources {
 		from := &resp.Resources[i]
 		r.Resources[i] = event.ConfigAlterationReply{
-			Code: event.Code(from.ErrorCode), Why: value(from.ErrorMessage), Type: int8(from.ResourceType), Name: from.ResourceName,
+			Code: event.Code(from.ErrorCode), Reason: value(from.ErrorMessage), Type: int8(from.ResourceType), Name: from.ResourceName,
 		}
 	}
 	return r

@@ -53,7 +53,7 @@ func encodeReassignments(_ *API, p *Pending, reply event.Body) (bufs [][]byte, c
 		t.Topic = req.Topics[i].Topic
 		for range req.Topics[i].Partitions {
 			part := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
-			part.Partition, part.ErrorCode, part.ErrorMessage = answers[0].Partition, int16(answers[0].Code), text(answers[0].Why)
+			part.Partition, part.ErrorCode, part.ErrorMessage = answers[0].Partition, int16(answers[0].Code), text(answers[0].Reason)
 			t.Partitions, answers = append(t.Partitions, part), answers[1:]
 		}
 		resp.Topics = append(resp.Topics, t)
@@ -91,7 +91,7 @@ func reassignmentsAnswer(asked event.Body, answer kmsg.Response) event.Body {
 	r := &event.AlterPartitionReassignmentsReply{}
 	for i := range resp.Topics {
 		for _, part := range resp.Topics[i].Partitions {
-			d := event.PartitionDecided{Code: event.Code(part.ErrorCode), Why: value(part.ErrorMessage)}
+			d := event.PartitionDecided{Code: event.Code(part.ErrorCode), Reason: value(part.ErrorMessage)}
 			d.Name, d.Partition = resp.Topics[i].Topic, part.Partition
 			if n := len(r.Partitions); n == len(b.Partitions) || b.Partitions[n].PartitionNamed != d.PartitionNamed {
 				return nil

@@ -49,7 +49,7 @@ func decodeVote(_ *API, p *Pending) (event.Body, kmsg.Response) {
 		return nil, nil
 	}
 	return &event.Packet{
-		Cluster: cluster, Ticket: p.Ticket,
+		Cluster: cluster, RequestID: p.RequestID,
 		From: event.VoterID{Node: event.NodeID(part.CandidateID), Directory: part.CandidateDirectoryID},
 		To:   event.VoterID{Node: event.NodeID(req.VoterID), Directory: part.VoterDirectoryID},
 		Message: event.Vote{

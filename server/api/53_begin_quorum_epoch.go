@@ -47,7 +47,7 @@ func decodeBeginQuorumEpoch(_ *API, p *Pending) (event.Body, kmsg.Response) {
 		return nil, nil
 	}
 	return &event.Packet{
-		Cluster: cluster, Ticket: p.Ticket,
+		Cluster: cluster, RequestID: p.RequestID,
 		From:    event.VoterID{Node: event.NodeID(part.LeaderID), Directory: directory},
 		To:      event.VoterID{Node: event.NodeID(req.VoterID), Directory: part.VoterDirectoryID},
 		Message: event.BeginQuorumEpoch{LeaderEpoch: part.LeaderEpoch},

@@ -59,7 +59,7 @@ func decodeEndQuorumEpoch(_ *API, p *Pending) (event.Body, kmsg.Response) {
 		m.PreferredSuccessors = append(m.PreferredSuccessors, event.NodeID(part.PreferredCandidates[i].CandidateID))
 	}
 	return &event.Packet{
-		Cluster: cluster, Ticket: p.Ticket,
+		Cluster: cluster, RequestID: p.RequestID,
 		From: event.VoterID{Node: event.NodeID(part.LeaderID), Directory: directory}, To: receiver, Message: m,
 	}, nil
 }

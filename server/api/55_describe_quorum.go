@@ -39,9 +39,9 @@ func decodeDescribeQuorum(_ *API, p *Pending) (event.Body, kmsg.Response) {
 func encodeDescribeQuorum(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
 	r := as[*event.DescribeQuorumReply](p, reply)
 	resp := response(p, kmsg.NewPtrDescribeQuorumResponse)
-	resp.ErrorCode, resp.ErrorMessage = int16(r.Code), text(r.Why)
+	resp.ErrorCode, resp.ErrorMessage = int16(r.Code), text(r.Reason)
 	part := kmsg.NewDescribeQuorumResponseTopicPartition()
-	part.ErrorCode, part.ErrorMessage = int16(r.Code), text(r.Why)
+	part.ErrorCode, part.ErrorMessage = int16(r.Code), text(r.Reason)
 	part.LeaderID, part.LeaderEpoch, part.HighWatermark = int32(r.Leader.Node), r.Leader.Epoch, r.HighWatermark
 	members := func(from []event.QuorumMember) (to []kmsg.DescribeQuorumResponseTopicPartitionReplicaState) {
 		for i := range from {
@@ -103,7 +103,7 @@ func describeQuorumAnswer(_ event.Body, answer kmsg.Response) event.Body {
 		return to
 	}
 	return &event.DescribeQuorumReply{
-		Code: event.Code(resp.ErrorCode), Why: value(resp.ErrorMessage), Leader: event.Leader{Node: event.NodeID(part.LeaderID), Epoch: part.LeaderEpoch},
+		Code: event.Code(resp.ErrorCode), Reason: value(resp.ErrorMessage), Leader: event.Leader{Node: event.NodeID(part.LeaderID), Epoch: part.LeaderEpoch},
 		HighWatermark: part.HighWatermark, Voters: members(part.CurrentVoters), Observers: members(part.Observers),
 	}
 }

@@ -41,13 +41,13 @@ func decodeUpdateFeatures(_ *API, p *Pending) (event.Body, kmsg.Response) {
 func encodeUpdateFeatures(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
 	req, r := p.request.(*kmsg.UpdateFeaturesRequest), as[*event.Decided](p, reply)
 	resp := response(p, kmsg.NewPtrUpdateFeaturesResponse)
-	resp.ErrorCode, resp.ErrorMessage = int16(r.Code), text(r.Why)
+	resp.ErrorCode, resp.ErrorMessage = int16(r.Code), text(r.Reason)
 	for _, u := range req.FeatureUpdates {
 		if req.Version > 1 {
 			break
 		}
 		one := kmsg.NewUpdateFeaturesResponseResult()
-		one.Feature, one.ErrorCode, one.ErrorMessage = u.Feature, int16(r.Code), text(r.Why)
+		one.Feature, one.ErrorCode, one.ErrorMessage = u.Feature, int16(r.Code), text(r.Reason)
 		resp.Results = append(resp.Results, one)
 	}
 	return p.reply(resp, len(resp.Results))
@@ -57,7 +57,7 @@ func encodeUpdateFeatures(_ *API, p *Pending, reply event.Body) (bufs [][]byte, 
 func askUpdateFeatures() asking {
 	return asking{key: kafka.KeyUpdateFeatures, request: updateFeaturesRequest, answer: func(_ event.Body, answer kmsg.Response) event.Body {
 		resp := answer.(*kmsg.UpdateFeaturesResponse)
-		return &event.Decided{Code: event.Code(resp.ErrorCode), Why: value(resp.ErrorMessage)}
+		return &event.Decided{Code: event.Code(resp.ErrorCode), Reason: value(resp.ErrorMessage)}
 	}}
 }
 

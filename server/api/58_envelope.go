@@ -90,12 +90,12 @@ func decodeEnvelope(a *API, p *Pending) (event.Body, kmsg.Response) {
 	if err != nil || !named || !forwards(header.Key) {
 		return nil, nil
 	}
-	out := a.forwarded.Decode(p.Ticket, req.RequestData)
+	out := a.forwarded.Decode(p.RequestID, req.RequestData)
 	if out.Close {
 		return nil, nil
 	}
 	if out.Body == nil {
-		return nil, enveloped(p, &event.Forwarded{Offset: -1}, out.Answer)
+		return nil, enveloped(p, &event.Forwarded{Offset: -1}, out.Response)
 	}
 	p.inner = out.Pending
 	f := &event.Forward{Broker: event.NodeID(broker), Request: out.Body}

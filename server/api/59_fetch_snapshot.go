@@ -49,7 +49,7 @@ func decodeFetchSnapshot(_ *API, p *Pending) (event.Body, kmsg.Response) {
 		return nil, nil
 	}
 	return &event.Packet{
-		Cluster: cluster, Ticket: p.Ticket, To: receiver,
+		Cluster: cluster, RequestID: p.RequestID, To: receiver,
 		From: event.VoterID{Node: event.NodeID(req.ReplicaID), Directory: part.ReplicaDirectoryID},
 		Message: event.FetchSnapshot{
 			CurrentLeaderEpoch: part.CurrentLeaderEpoch, Position: part.Position, MaxBytes: req.MaxBytes,

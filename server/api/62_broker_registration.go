@@ -73,10 +73,10 @@ func encodeBrokerRegistration(_ *API, p *Pending, reply event.Body) (bufs [][]by
 	r, resp := as[*event.RegisterBrokerReply](p, reply), response(p, kmsg.NewPtrBrokerRegistrationResponse)
 	resp.ErrorCode, resp.BrokerEpoch = int16(r.Code), r.Epoch
 	setInt64(&resp.UnknownTags, tagOffset, r.Offset)
-	if r.Why != "" {
-		resp.UnknownTags.Set(tagWhy, []byte(r.Why))
+	if r.Reason != "" {
+		resp.UnknownTags.Set(tagWhy, []byte(r.Reason))
 	}
-	return p.reply(resp, 1+len(r.Why)/replyItem)
+	return p.reply(resp, 1+len(r.Reason)/replyItem)
 }
 
 func brokerRegistrationAnswer(_ event.Body, answer kmsg.Response) event.Body {
@@ -88,7 +88,7 @@ func brokerRegistrationAnswer(_ event.Body, answer kmsg.Response) event.Body {
 	r := &event.RegisterBrokerReply{Code: event.Code(resp.ErrorCode), Epoch: resp.BrokerEpoch, Offset: offset}
 	resp.UnknownTags.Each(func(key uint32, value []byte) {
 		if key == tagWhy {
-			r.Why = string(value)
+			r.Reason = string(value)
 		}
 	})
 	return r

@@ -17,7 +17,7 @@ func unregisterBroker() handler {
 		},
 		encode: func(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
 			r, resp := as[*event.Decided](p, reply), response(p, kmsg.NewPtrUnregisterBrokerResponse)
-			resp.ErrorCode, resp.ErrorMessage = int16(r.Code), text(r.Why)
+			resp.ErrorCode, resp.ErrorMessage = int16(r.Code), text(r.Reason)
 			return p.reply(resp, 0)
 		},
 	}
@@ -34,7 +34,7 @@ func askUnregisterBroker() asking {
 		},
 		answer: func(_ event.Body, answer kmsg.Response) event.Body {
 			resp := answer.(*kmsg.UnregisterBrokerResponse)
-			return &event.Decided{Code: event.Code(resp.ErrorCode), Why: value(resp.ErrorMessage)}
+			return &event.Decided{Code: event.Code(resp.ErrorCode), Reason: value(resp.ErrorMessage)}
 		},
 	}
 }

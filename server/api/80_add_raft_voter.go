@@ -19,7 +19,7 @@ func addRaftVoter() handler {
 		decode:  decodeAddRaftVoter,
 		encode: func(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
 			r, resp := as[*event.Decided](p, reply), response(p, kmsg.NewPtrAddRaftVoterResponse)
-			resp.ErrorCode, resp.ErrorMessage = int16(r.Code), text(r.Why)
+			resp.ErrorCode, resp.ErrorMessage = int16(r.Code), text(r.Reason)
 			return p.reply(resp, 0)
 		},
 	}
@@ -41,7 +41,7 @@ func decodeAddRaftVoter(_ *API, p *Pending) (event.Body, kmsg.Response) {
 func askAddRaftVoter() asking {
 	return asking{key: kafka.KeyAddRaftVoter, request: addRaftVoterRequest, answer: func(_ event.Body, answer kmsg.Response) event.Body {
 		resp := answer.(*kmsg.AddRaftVoterResponse)
-		return &event.Decided{Code: event.Code(resp.ErrorCode), Why: value(resp.ErrorMessage)}
+		return &event.Decided{Code: event.Code(resp.ErrorCode), Reason: value(resp.ErrorMessage)}
 	}}
 }
 

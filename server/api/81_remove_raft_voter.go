@@ -20,7 +20,7 @@ func removeRaftVoter() handler {
 		},
 		encode: func(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
 			r, resp := as[*event.Decided](p, reply), response(p, kmsg.NewPtrRemoveRaftVoterResponse)
-			resp.ErrorCode, resp.ErrorMessage = int16(r.Code), text(r.Why)
+			resp.ErrorCode, resp.ErrorMessage = int16(r.Code), text(r.Reason)
 			return p.reply(resp, 0)
 		},
 	}
@@ -37,7 +37,7 @@ func askRemoveRaftVoter() asking {
 		},
 		answer: func(_ event.Body, answer kmsg.Response) event.Body {
 			resp := answer.(*kmsg.RemoveRaftVoterResponse)
-			return &event.Decided{Code: event.Code(resp.ErrorCode), Why: value(resp.ErrorMessage)}
+			return &event.Decided{Code: event.Code(resp.ErrorCode), Reason: value(resp.ErrorMessage)}
 		},
 	}
 }

@@ -69,13 +69,13 @@ func TestNothingToAlter(t *testing.T) {
 	a := New(Config{})
 	req := example(kafka.KeyCreatePartitions, 3).(*kmsg.CreatePartitionsRequest)
 	req.Topics[1].Topic = req.Topics[0].Topic
-	if out := a.Decode(ticket, frameOf(req)); out.Answer == nil {
+	if out := a.Decode(requestID, frameOf(req)); out.Response == nil {
 		t.Errorf("%+v", out)
 	}
 	for _, req := range []kmsg.Request{
 		kmsg.NewPtrCreatePartitionsRequest(), kmsg.NewPtrAlterConfigsRequest(), kmsg.NewPtrIncrementalAlterConfigsRequest(),
 	} {
-		if out := a.Decode(ticket, frameOf(req)); len(out.Answer) != 1 {
+		if out := a.Decode(requestID, frameOf(req)); len(out.Response) != 1 {
 			t.Errorf("%T: %+v", req, out)
 		}
 	}

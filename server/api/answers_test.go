@@ -70,10 +70,10 @@ func (d dice) answer(body event.Body) event.Body {
 		for i := range b.Partitions {
 			p := event.ProducePartitionReply{
 				Code: d.code(), BaseOffset: d.Int64N(100), LogAppendTime: d.Int64N(100), LogStart: d.Int64N(100),
-				Why: d.text(), Leader: d.leader(),
+				Reason: d.text(), Leader: d.leader(),
 			}
 			if refused := b.Partitions[i].Refused; refused != event.CodeNone {
-				p.Code, p.Why = refused, b.Partitions[i].Why
+				p.Code, p.Reason = refused, b.Partitions[i].Reason
 			}
 			r.Partitions = append(r.Partitions, p)
 		}
@@ -124,7 +124,7 @@ func (d dice) answer(body event.Body) event.Body {
 		r := &event.FindCoordinatorReply{}
 		for _, key := range b.Keys {
 			r.Coordinators = append(r.Coordinators, event.CoordinatorReply{
-				Code: d.code(), Why: d.text(), Key: key, Node: event.NodeID(d.IntN(9)), Host: d.text(), Port: int32(d.IntN(9)),
+				Code: d.code(), Reason: d.text(), Key: key, Node: event.NodeID(d.IntN(9)), Host: d.text(), Port: int32(d.IntN(9)),
 			})
 		}
 		return r
@@ -132,7 +132,7 @@ func (d dice) answer(body event.Body) event.Body {
 		r := &event.CreateTopicsReply{}
 		for i := range b.Topics {
 			r.Topics = append(r.Topics, event.CreateTopicReply{
-				Code: d.code(), Why: d.text(), Name: b.Topics[i].Name, ID: d.id(), Partitions: int32(d.IntN(9)),
+				Code: d.code(), Reason: d.text(), Name: b.Topics[i].Name, ID: d.id(), Partitions: int32(d.IntN(9)),
 				Replicas: int16(d.IntN(4)), Configs: d.configs(),
 			})
 		}
@@ -141,7 +141,7 @@ func (d dice) answer(body event.Body) event.Body {
 		r := &event.DeleteTopicsReply{}
 		for i := range b.Topics {
 			r.Topics = append(r.Topics, event.DeleteTopicReply{
-				Code: d.code(), Why: d.text(), Name: b.Topics[i].Name, ID: b.Topics[i].ID,
+				Code: d.code(), Reason: d.text(), Name: b.Topics[i].Name, ID: b.Topics[i].ID,
 			})
 		}
 		return r
@@ -157,28 +157,28 @@ func (d dice) answer(body event.Body) event.Body {
 		r := &event.DescribeConfigsReply{}
 		for i := range b.Resources {
 			r.Resources = append(r.Resources, event.ConfigResourceReply{
-				Code: d.code(), Why: d.text(), Type: b.Resources[i].Type, Name: b.Resources[i].Name, Configs: d.configs(),
+				Code: d.code(), Reason: d.text(), Type: b.Resources[i].Type, Name: b.Resources[i].Name, Configs: d.configs(),
 			})
 		}
 		return r
 	case *event.CreatePartitions:
 		r := &event.CreatePartitionsReply{}
 		for i := range b.Topics {
-			r.Topics = append(r.Topics, event.GrowTopicReply{Code: d.code(), Why: d.text(), Name: b.Topics[i].Name})
+			r.Topics = append(r.Topics, event.GrowTopicReply{Code: d.code(), Reason: d.text(), Name: b.Topics[i].Name})
 		}
 		return r
 	case *event.AlterConfigs:
 		r := &event.AlterConfigsReply{}
 		for i := range b.Resources {
 			r.Resources = append(r.Resources, event.ConfigAlterationReply{
-				Code: d.code(), Why: d.text(), Type: b.Resources[i].Type, Name: b.Resources[i].Name,
+				Code: d.code(), Reason: d.text(), Type: b.Resources[i].Type, Name: b.Resources[i].Name,
 			})
 		}
 		return r
 	case *event.DescribeCluster:
 		return &event.DescribeClusterReply{ClusterID: d.text(), Controller: event.NodeID(d.IntN(4)), Brokers: d.brokers()}
 	case *event.DescribeQuorum:
-		r := &event.DescribeQuorumReply{Code: d.code(), Why: d.text(), Leader: d.leader(), HighWatermark: d.Int64N(99) - 1}
+		r := &event.DescribeQuorumReply{Code: d.code(), Reason: d.text(), Leader: d.leader(), HighWatermark: d.Int64N(99) - 1}
 		for node := range event.NodeID(d.IntN(6)) {
 			m := event.QuorumMember{End: d.Int64N(99) - 1, Fetched: d.Int64N(99) - 1, Caught: d.Int64N(99) - 1}
 			if m.Node, m.Directory, m.Address = node, d.id(), d.address(); d.IntN(3) > 0 {
@@ -195,13 +195,13 @@ func (d dice) answer(body event.Body) event.Body {
 			asked = []event.PartitionNamed{{Name: "orders", Partition: 3}, {Name: "orders", Partition: 4}, {Name: "users"}}[:d.IntN(4)]
 		}
 		for _, q := range asked {
-			r.Partitions = append(r.Partitions, event.PartitionDecided{PartitionNamed: q, Code: d.code(), Why: d.text()})
+			r.Partitions = append(r.Partitions, event.PartitionDecided{PartitionNamed: q, Code: d.code(), Reason: d.text()})
 		}
 		return r
 	case *event.AlterPartitionReassignments:
 		r := &event.AlterPartitionReassignmentsReply{}
 		for i := range b.Partitions {
-			r.Partitions = append(r.Partitions, event.PartitionDecided{PartitionNamed: b.Partitions[i].PartitionNamed, Code: d.code(), Why: d.text()})
+			r.Partitions = append(r.Partitions, event.PartitionDecided{PartitionNamed: b.Partitions[i].PartitionNamed, Code: d.code(), Reason: d.text()})
 		}
 		return r
 	case *event.ListPartitionReassignments:
@@ -213,7 +213,7 @@ func (d dice) answer(body event.Body) event.Body {
 		}
 		return r
 	case *event.UpdateFeatures, *event.UnregisterBroker, *event.AddVoter, *event.RemoveVoter:
-		return &event.Decided{Code: d.code(), Why: d.text()}
+		return &event.Decided{Code: d.code(), Reason: d.text()}
 	}
 	return nil
 }

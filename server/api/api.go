@@ -35,7 +35,7 @@ type API struct {
 type handler struct {
 	key kafka.Key
 	// direct decodes the body of a request by itself, bounds included; nil where kmsg does, by way of request and decode.
-	direct func(a *API, t event.Ticket, h kafka.Header, body []byte) Outcome
+	direct func(a *API, t event.RequestID, h kafka.Header, body []byte) Outcome
 	// request makes an empty request.
 	request func() kmsg.Request
 	// decode turns the request in p into the core's words, or answers it at once: one result is not nil. Both are where brokers ask what they
@@ -110,16 +110,16 @@ type Outcome struct {
 	// Pending is what Encode needs beside the reply; set with Body.
 	Pending *Pending
 	// Answer is the whole reply where the core is not needed: not nil, but empty where the request gets no reply.
-	Answer [][]byte
+	Response [][]byte
 	// Close says that the connection must end, because Why.
-	Close bool
-	Why   string
+	Close  bool
+	Reason string
 }
 
 // Pending is a request that waits for its reply.
 type Pending struct {
 	// Ticket is the request's.
-	Ticket event.Ticket
+	RequestID event.RequestID
 
 	header  kafka.Header
 	request kmsg.Request // nil where the API decodes by itself
@@ -138,13 +138,13 @@ func (p *Pending) Key() kafka.Key { return p.header.Key }
 func (p *Pending) Version() int16 { return p.header.Version }
 
 // Decode says what to do about a frame, length prefix excluded. The frame must not change until the reply is encoded.
-func (a *API) Decode(t event.Ticket, frame []byte) Outcome {
+func (a *API) Decode(t event.RequestID, frame []byte) Outcome {
 	header, body, err := a.table.ReadHeader(frame)
 	switch {
 	case errors.Is(err, kafka.ErrUnserved) && header.Key == kafka.KeyAPIVersions:
-		return Outcome{Answer: [][]byte{a.downgrade(header)}}
+		return Outcome{Response: [][]byte{a.downgrade(header)}}
 	case err != nil:
-		return Outcome{Close: true, Why: err.Error()}
+		return Outcome{Close: true, Reason: err.Error()}
 	}
 	header.ClientID = nil
 	if h := a.handler(header.Key); h.direct != nil {
@@ -154,12 +154,12 @@ func (a *API) Decode(t event.Ticket, frame []byte) Outcome {
 }
 
 // decodeMessage decodes the body of a request by way of kmsg.
-func (a *API) decodeMessage(t event.Ticket, header kafka.Header, body []byte) Outcome {
+func (a *API) decodeMessage(t event.RequestID, header kafka.Header, body []byte) Outcome {
 	h := a.handler(header.Key)
 	if err := kafka.Check(header, body); err != nil {
 		return refused(header, err)
 	}
-	p := &Pending{Ticket: t, header: header, request: h.request()}
+	p := &Pending{RequestID: t, header: header, request: h.request()}
 	p.request.SetVersion(header.Version)
 	if err := p.request.ReadFrom(body); err != nil {
 		return refused(header, err)
@@ -169,7 +169,7 @@ func (a *API) decodeMessage(t event.Ticket, header kafka.Header, body []byte) Ou
 		return Outcome{Body: request, Pending: p}
 	case answer != nil:
 		if bufs, closing := p.reply(answer, len(p.places)); !closing {
-			return Outcome{Answer: bufs}
+			return Outcome{Response: bufs}
 		}
 	}
 	return refused(header, errNotAsked)
@@ -180,7 +180,7 @@ var errNotAsked = errors.New("no broker asks that")
 
 // refused ends a connection whose request cannot be read.
 func refused(h kafka.Header, err error) Outcome {
-	return Outcome{Close: true, Why: fmt.Sprintf("key %d version %d: %v", h.Key, h.Version, err)}
+	return Outcome{Close: true, Reason: fmt.Sprintf("key %d version %d: %v", h.Key, h.Version, err)}
 }
 
 // Encode gives the reply to p as buffers to be sent in order: none where the client wants none. closing says that the
@@ -218,7 +218,7 @@ func as[B event.Body](p *Pending, reply event.Body) B {
 }
 
 func wrongKind(p *Pending, reply any) {
-	invariant.Violated("A-2: a %T answers key %d of connection %d", reply, p.header.Key, p.Ticket.Conn)
+	invariant.Violated("A-2: a %T answers key %d of connection %d", reply, p.header.Key, p.RequestID.Conn)
 }
 
 // aligned checks that n answers came for want items (law A-2).

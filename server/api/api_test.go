@@ -16,7 +16,7 @@ import (
 // decoded is the core's request of kind B that req becomes.
 func decoded[B event.Body](t *testing.T, a *API, req kmsg.Request) (B, *Pending) {
 	t.Helper()
-	out := a.Decode(ticket, frameOf(req))
+	out := a.Decode(requestID, frameOf(req))
 	body, ok := out.Body.(B)
 	if !ok {
 		t.Fatalf("outcome %+v", out)
@@ -27,11 +27,11 @@ func decoded[B event.Body](t *testing.T, a *API, req kmsg.Request) (B, *Pending)
 // answered is the response that req gets without the core.
 func answered[R kmsg.Response](t *testing.T, a *API, req kmsg.Request) R {
 	t.Helper()
-	out := a.Decode(ticket, frameOf(req))
-	if out.Answer == nil {
+	out := a.Decode(requestID, frameOf(req))
+	if out.Response == nil {
 		t.Fatalf("outcome %+v", out)
 	}
-	return clientReads(t, req, bytes.Join(out.Answer, nil)).(R)
+	return clientReads(t, req, bytes.Join(out.Response, nil)).(R)
 }
 
 // encoded is the response that the core's reply becomes.
@@ -87,22 +87,22 @@ func TestAPIVersionsSoftware(t *testing.T) {
 func TestUnservedVersions(t *testing.T) {
 	a := New(Config{})
 	for _, v := range []byte{5, 100, 255} {
-		out := a.Decode(ticket, []byte{0, 18, 0, v, 1, 2, 3, 4, 0xff, 0xff, 0xff})
+		out := a.Decode(requestID, []byte{0, 18, 0, v, 1, 2, 3, 4, 0xff, 0xff, 0xff})
 		old := kmsg.NewPtrApiVersionsRequest()
-		r := clientReads(t, old, bytes.Join(out.Answer, nil)).(*kmsg.ApiVersionsResponse)
+		r := clientReads(t, old, bytes.Join(out.Response, nil)).(*kmsg.ApiVersionsResponse)
 		if r.ErrorCode != 35 || len(r.ApiKeys) != 1 || ranges(r)[0] != [3]int16{18, 0, 4} {
 			t.Errorf("v%d: %+v", v, r)
 		}
 	}
 	for _, key := range []byte{0, 1, 2, 3, 4, 10, 19, 20, 21, 22, 32, 60, 61, 255} {
 		for _, v := range []byte{19, 255} {
-			if out := a.Decode(ticket, []byte{0, key, v, v, 1, 2, 3, 4, 0xff, 0xff}); !out.Close || out.Why == "" {
+			if out := a.Decode(requestID, []byte{0, key, v, v, 1, 2, 3, 4, 0xff, 0xff}); !out.Close || out.Reason == "" {
 				t.Errorf("key %d v%d: %+v", key, v, out)
 			}
 		}
 	}
 	for v := byte(0); v < 3; v++ {
-		if out := a.Decode(ticket, []byte{0, 0, 0, v, 1, 2, 3, 4, 0xff, 0xff}); !out.Close {
+		if out := a.Decode(requestID, []byte{0, 0, 0, v, 1, 2, 3, 4, 0xff, 0xff}); !out.Close {
 			t.Errorf("Produce v%d is advertised for its name only: %+v", v, out)
 		}
 	}
@@ -158,7 +158,7 @@ func TestProduceRefusals(t *testing.T) {
 			req.Topics[0].Partitions = append(req.Topics[0].Partitions, extra)
 			body, p := decoded[*event.Produce](t, a, req)
 			got := body.Partitions[2]
-			if got.Refused != test.code || (got.Why != "") != (test.code != event.CodeNone) {
+			if got.Refused != test.code || (got.Reason != "") != (test.code != event.CodeNone) {
 				t.Errorf("%s v%d: %+v", test.name, v, got)
 			}
 			if others := body.Partitions[0].Refused; others != event.CodeNone && test.code != event.CodeInvalidRequiredAcks {
@@ -189,7 +189,7 @@ func TestProduceWithoutReply(t *testing.T) {
 		}
 	}
 	req.Topics = nil
-	if out := a.Decode(ticket, frameOf(req)); out.Answer == nil || len(out.Answer) != 0 {
+	if out := a.Decode(requestID, frameOf(req)); out.Response == nil || len(out.Response) != 0 {
 		t.Errorf("nothing to nobody: %+v", out)
 	}
 	req.Acks = 1
@@ -568,7 +568,7 @@ func TestCoresFaults(t *testing.T) {
 			return
 		}
 		for _, reply := range []event.Body{&event.PIDRequest{}, nil} {
-			out := a.Decode(ticket, frameOf(example(row.Key, v)))
+			out := a.Decode(requestID, frameOf(example(row.Key, v)))
 			if !violates(func() { a.Encode(out.Pending, reply) }) {
 				t.Errorf("%s v%d takes a %T for its answer", row.Name, v, reply)
 			}
@@ -586,7 +586,7 @@ func TestCoresFaults(t *testing.T) {
 		kafka.KeyOffsetForLeaderEpoch: &event.OffsetForLeaderEpochReply{Partitions: make([]event.EpochEnd, 5)},
 	} {
 		row, _ := kafka.Lookup(key)
-		out := a.Decode(ticket, frameOf(example(key, row.Max)))
+		out := a.Decode(requestID, frameOf(example(key, row.Max)))
 		if !violates(func() { a.Encode(out.Pending, short) }) {
 			t.Errorf("%s takes an answer of the wrong length", row.Name)
 		}

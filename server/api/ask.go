@@ -14,8 +14,8 @@ import (
 // Question is what this broker asks another one: the core's words, and what it takes to read the answer to them.
 type Question struct {
 	// Ticket is the core's: its answer carries it.
-	Ticket event.Ticket
-	Body   event.Body
+	RequestID event.RequestID
+	Body      event.Body
 
 	asking asking
 }
@@ -36,8 +36,8 @@ type asking struct {
 var errNoAnswer = errors.New("it does not answer what was asked")
 
 // Ask makes a question of one of the bodies that brokers ask each other (core/event/peers.go and replicas.go).
-func Ask(t event.Ticket, body event.Body) *Question {
-	return &Question{Ticket: t, Body: body, asking: askingOf(body)}
+func Ask(t event.RequestID, body event.Body) *Question {
+	return &Question{RequestID: t, Body: body, asking: askingOf(body)}
 }
 
 func askingOf(body event.Body) asking {
@@ -89,10 +89,10 @@ func (q *Question) Frame(correlation int32) []byte {
 
 // Answer reads the frame of the answer, length prefix excluded. What it returns has views of the frame, which must not change any more. An
 // error says that nothing else on this connection can be believed.
-func (q *Question) Answer(frame []byte) (event.Body, error) {
+func (q *Question) Response(frame []byte) (event.Body, error) {
 	body, err := q.asking.read(kafka.BrokerAPIs(), frame, q.Body)
 	if p, ok := body.(*event.Packet); ok {
-		p.To, p.Ticket = q.Body.(*event.Packet).From, q.Ticket
+		p.To, p.RequestID = q.Body.(*event.Packet).From, q.RequestID
 	}
 	return body, err
 }
@@ -116,7 +116,7 @@ func (a *asking) frame(table kafka.Table, correlation int32, asked event.Body) [
 func (a *asking) read(table kafka.Table, frame []byte, asked event.Body) (event.Body, error) {
 	h := a.header(table, 0)
 	fail := func(err error) (event.Body, error) { return nil, fmt.Errorf("key %d: %w", a.key, err) }
-	body, err := kafka.ReadAnswer(h, frame)
+	body, err := kafka.ReadResponse(h, frame)
 	if err != nil {
 		return fail(err)
 	}
@@ -127,7 +127,7 @@ func (a *asking) read(table kafka.Table, frame []byte, asked event.Body) (event.
 		}
 		return answer, nil
 	}
-	if err := kafka.CheckAnswer(h, body); err != nil {
+	if err := kafka.CheckResponse(h, body); err != nil {
 		return fail(err)
 	}
 	resp := a.request(asked).ResponseKind()

@@ -29,7 +29,7 @@ func BenchmarkProduce(b *testing.B) {
 	b.SetBytes(int64(len(frame)))
 	b.ReportAllocs()
 	for b.Loop() {
-		a.Encode(a.Decode(ticket, frame).Pending, reply)
+		a.Encode(a.Decode(requestID, frame).Pending, reply)
 	}
 }
 
@@ -43,7 +43,7 @@ func BenchmarkReplicaFetch(b *testing.B) {
 				tp := event.TP{Topic: event.UUID{byte(10 * i / partitions)}, Partition: int32(i)}
 				fetch.Partitions = append(fetch.Partitions, event.ReplicaState{TP: tp, Offset: 40, Flushed: 30, HighWatermark: 30})
 				if i%10 == 0 {
-					reply.Partitions = append(reply.Partitions, event.ReplicaAnswer{TP: tp, HighWatermark: 40})
+					reply.Partitions = append(reply.Partitions, event.ReplicaResponse{TP: tp, HighWatermark: 40})
 				}
 			}
 			reply.Partitions[0].Records = [][]byte{batch(1)}
@@ -51,9 +51,9 @@ func BenchmarkReplicaFetch(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				q := Ask(asked, fetch)
-				out := a.Decode(ticket, q.Frame(correlation)[4:])
+				out := a.Decode(requestID, q.Frame(correlation)[4:])
 				bufs, _ := a.Encode(out.Pending, reply)
-				if _, err := q.Answer(bytes.Join(bufs, nil)[4:]); err != nil {
+				if _, err := q.Response(bytes.Join(bufs, nil)[4:]); err != nil {
 					b.Fatal(err)
 				}
 			}

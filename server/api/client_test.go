@@ -69,7 +69,7 @@ func (c *tiny) answer(body event.Body) event.Body {
 		r := &event.ProduceReply{}
 		for _, p := range b.Partitions {
 			if p.Refused != event.CodeNone {
-				r.Partitions = append(r.Partitions, event.ProducePartitionReply{Code: p.Refused, Why: p.Why})
+				r.Partitions = append(r.Partitions, event.ProducePartitionReply{Code: p.Refused, Reason: p.Reason})
 				continue
 			}
 			stamped := record.Batch(bytes.Clone(p.Batch))
@@ -131,12 +131,12 @@ func (c *tiny) serveConn(ctx context.Context, socket net.Conn) {
 			if !ok {
 				break
 			}
-			out := a.Decode(event.Ticket{Conn: edge.ID(), Seq: seq}, frame)
+			out := a.Decode(event.RequestID{Conn: edge.ID(), Seq: seq}, frame)
 			switch {
 			case out.Close:
 				return
-			case out.Answer != nil:
-				edge.Answer(seq, out.Answer, nil)
+			case out.Response != nil:
+				edge.Response(seq, out.Response, nil)
 			default:
 				reply := make(chan event.Body, 1)
 				select {
@@ -148,7 +148,7 @@ func (c *tiny) serveConn(ctx context.Context, socket net.Conn) {
 				if closing {
 					return
 				}
-				edge.Answer(seq, bufs, nil)
+				edge.Response(seq, bufs, nil)
 			}
 			replies := net.Buffers(slices.Clone(edge.Output()))
 			if _, err := replies.WriteTo(socket); err != nil {

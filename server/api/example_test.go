@@ -13,11 +13,11 @@ import (
 func Example_brokers() {
 	// Broker 1 executes an OpAsk.
 	order := event.Effect{
-		Op: event.OpAsk, Peer: 2, Text: "two:9093", Ticket: event.Ticket{Seq: 7}, Body: &event.BrokerHeartbeat{Broker: 1, Epoch: 3},
+		Op: event.OpSendRequest, Peer: 2, Text: "two:9093", RequestID: event.RequestID{Seq: 7}, Body: &event.BrokerHeartbeat{Broker: 1, Epoch: 3},
 	}
 	now := event.Time(0)
-	line := peer.New(order.Peer, peer.Limits{Patience: peer.LaneOf(order.Body).Patience()}) // one for each peer and lane
-	line.Ask(now, order.Ticket, api.Ask(order.Ticket, order.Body))
+	line := peer.New(order.Peer, peer.Limits{Timeout: peer.LaneOf(order.Body).Timeout()}) // one for each peer and lane
+	line.Ask(now, order.RequestID, api.Ask(order.RequestID, order.Body))
 	if line.Wants().Dial {
 		line.Connected()
 	}
@@ -29,10 +29,10 @@ func Example_brokers() {
 		fmt.Println(err)
 	}
 	seq, frame, _ := edge.Next()
-	request := a.Decode(event.Ticket{Conn: edge.ID(), Seq: seq}, frame)
+	request := a.Decode(event.RequestID{Conn: edge.ID(), Seq: seq}, frame)
 	fmt.Printf("cell 0 of broker 2 gets a KindRequest: %+v\n", request.Body)
 	answer, _ := a.Encode(request.Pending, &event.BrokerHeartbeatReply{Fenced: true}) // what its Reply says
-	edge.Answer(seq, answer, nil)
+	edge.Response(seq, answer, nil)
 
 	// Back at broker 1.
 	for _, piece := range edge.Output() {

@@ -58,7 +58,7 @@ func feed(f *testing.F, key kafka.Key) {
 		req.SetVersion(row.Served + int16(version)%(row.Max-row.Served+1))
 		frame := requestOf(req, body)
 		var out Outcome
-		memory.Judge(t, len(frame), func() { out = a.Decode(ticket, frame) })
+		memory.Judge(t, len(frame), func() { out = a.Decode(requestID, frame) })
 		if !one(out) {
 			t.Fatalf("outcome %+v of %x", out, frame)
 		}
@@ -68,10 +68,10 @@ func feed(f *testing.F, key kafka.Key) {
 		if err := req.ReadFrom(body); err != nil {
 			t.Fatalf("v%d: %x is served, and kmsg cannot read it: %v", req.GetVersion(), body, err)
 		}
-		if again := a.Decode(ticket, requestOf(req, req.AppendTo(nil))); !reflect.DeepEqual(out.Body, again.Body) {
+		if again := a.Decode(requestID, requestOf(req, req.AppendTo(nil))); !reflect.DeepEqual(out.Body, again.Body) {
 			t.Fatalf("v%d: %x is %+v, and %+v once it was encoded again", req.GetVersion(), body, out.Body, again.Body)
 		}
-		reply := out.Answer
+		reply := out.Response
 		if out.Body != nil {
 			var closing bool
 			if reply, closing = a.Encode(out.Pending, newDice(uint64(len(frame))).answer(out.Body)); closing {
@@ -107,11 +107,11 @@ func FuzzFrame(f *testing.F) {
 	f.Fuzz(func(t *testing.T, frame []byte) {
 		first := serve(t, a, bytes.Clone(frame))
 		second := serve(t, New(Config{Codec: fuzzCodec}), bytes.Clone(frame))
-		if !reflect.DeepEqual(first.Body, second.Body) || !reflect.DeepEqual(first.Answer, second.Answer) || first.Why != second.Why {
+		if !reflect.DeepEqual(first.Body, second.Body) || !reflect.DeepEqual(first.Response, second.Response) || first.Reason != second.Reason {
 			t.Fatalf("%+v, then %+v", first, second)
 		}
-		if len(first.Answer) == 1 && int(binary.BigEndian.Uint32(first.Answer[0])) != len(first.Answer[0])-4 {
-			t.Fatalf("answer %x", first.Answer)
+		if len(first.Response) == 1 && int(binary.BigEndian.Uint32(first.Response[0])) != len(first.Response[0])-4 {
+			t.Fatalf("answer %x", first.Response)
 		}
 	})
 }

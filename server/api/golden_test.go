@@ -43,7 +43,7 @@ func TestGoldenFrames_BetweenBrokers(t *testing.T) {
 		question := row.draw(d)
 		frame := Ask(asked, question).Frame(correlation)
 		fmt.Fprintf(&out, "=== %s v%d\n--- question %s\n%s", row.Name, row.Max, spelled(question), hex.Dump(frame))
-		o := a.Decode(ticket, frame[4:])
+		o := a.Decode(requestID, frame[4:])
 		answer := d.answerTo(o.Body)
 		bufs, _ := a.Encode(o.Pending, answer)
 		fmt.Fprintf(&out, "--- answer %s\n%s", spelled(answer), hex.Dump(bytes.Join(bufs, nil)))
@@ -55,9 +55,9 @@ func TestGoldenFrames_BetweenBrokers(t *testing.T) {
 func frames(out *strings.Builder, a *API, key kafka.Key, v int16) {
 	frame := frameOf(example(key, v))
 	fmt.Fprintf(out, "--- request\n%s", hex.Dump(frame))
-	o := a.Decode(ticket, frame)
+	o := a.Decode(requestID, frame)
 	if o.Body == nil {
-		fmt.Fprintf(out, "--- answer\n%s", hex.Dump(bytes.Join(o.Answer, nil)))
+		fmt.Fprintf(out, "--- answer\n%s", hex.Dump(bytes.Join(o.Response, nil)))
 		return
 	}
 	fmt.Fprintf(out, "--- body\n%s\n", seen(o.Body))
@@ -90,7 +90,7 @@ func goldenReply(body event.Body) event.Body {
 				Code: event.CodeNotLeaderOrFollower, BaseOffset: -1, LogAppendTime: -1, LogStart: -1,
 				Leader: event.Leader{Node: 2, Epoch: 9},
 			},
-			{Code: event.CodeMessageTooLarge, BaseOffset: -1, LogAppendTime: -1, LogStart: -1, Why: "too large"},
+			{Code: event.CodeMessageTooLarge, BaseOffset: -1, LogAppendTime: -1, LogStart: -1, Reason: "too large"},
 			{BaseOffset: 42, LogAppendTime: 1700000000000, LogStart: 0},
 		}}
 	case *event.Fetch:
@@ -138,7 +138,7 @@ func goldenReply(body event.Body) event.Body {
 	case *event.FindCoordinator:
 		r := &event.FindCoordinatorReply{Coordinators: []event.CoordinatorReply{
 			{Key: b.Keys[0], Node: 1, Host: "localhost", Port: 9092},
-			{Code: event.CodeCoordinatorNotAvailable, Why: "no groups yet", Key: b.Keys[len(b.Keys)-1], Node: -1, Port: -1},
+			{Code: event.CodeCoordinatorNotAvailable, Reason: "no groups yet", Key: b.Keys[len(b.Keys)-1], Node: -1, Port: -1},
 		}}
 		r.Coordinators = r.Coordinators[:len(b.Keys)]
 		return r
@@ -148,11 +148,11 @@ func goldenReply(body event.Body) event.Body {
 				Name: "orders", ID: id, Partitions: 4, Replicas: 1,
 				Configs: []event.Config{{Key: "retention.ms", Value: "1000", Source: event.SourceTopic}},
 			},
-			{Code: event.CodeTopicAlreadyExists, Why: "it is there"},
+			{Code: event.CodeTopicAlreadyExists, Reason: "it is there"},
 		}}
 	case *event.DeleteTopics:
 		return &event.DeleteTopicsReply{Topics: []event.DeleteTopicReply{
-			{Name: "orders", ID: id}, {Code: event.CodeUnknownTopicID, Why: "no such id", ID: b.Topics[1].ID},
+			{Name: "orders", ID: id}, {Code: event.CodeUnknownTopicID, Reason: "no such id", ID: b.Topics[1].ID},
 		}}
 	case *event.DeleteRecords:
 		return &event.DeleteRecordsReply{Partitions: []event.DeleteRecordsPartitionReply{
@@ -167,15 +167,15 @@ func goldenReply(body event.Body) event.Body {
 				Key: "retention.ms", Value: "1000", Source: event.SourceTopic, Type: event.ConfigTypeLong, Doc: "how long",
 				Synonyms: []event.ConfigSynonym{{Key: "log.retention.ms", Value: "604800000", Source: event.SourceDefault}},
 			}}},
-			{Code: event.CodeInvalidRequest, Why: "no such broker", Type: 4, Name: "1"},
+			{Code: event.CodeInvalidRequest, Reason: "no such broker", Type: 4, Name: "1"},
 		}}
 	case *event.CreatePartitions:
 		return &event.CreatePartitionsReply{Topics: []event.GrowTopicReply{
-			{Name: "orders"}, {Code: event.CodeInvalidPartitions, Why: "not an increase", Name: "users"},
+			{Name: "orders"}, {Code: event.CodeInvalidPartitions, Reason: "not an increase", Name: "users"},
 		}}
 	case *event.AlterConfigs:
 		return &event.AlterConfigsReply{Resources: []event.ConfigAlterationReply{
-			{Type: 2, Name: "orders"}, {Code: event.CodeInvalidRequest, Why: "no such broker", Type: 4, Name: "1"},
+			{Type: 2, Name: "orders"}, {Code: event.CodeInvalidRequest, Reason: "no such broker", Type: 4, Name: "1"},
 		}}
 	case *event.DescribeCluster:
 		return &event.DescribeClusterReply{
@@ -204,9 +204,9 @@ func goldenReply(body event.Body) event.Body {
 			PartitionNamed: b.Partitions[1], Replicas: []event.NodeID{4, 1, 2, 3}, Adding: []event.NodeID{4}, Removing: []event.NodeID{3},
 		}}}
 	case *event.UpdateFeatures:
-		return &event.Decided{Code: event.CodeInvalidUpdateVersion, Why: "no such level"}
+		return &event.Decided{Code: event.CodeInvalidUpdateVersion, Reason: "no such level"}
 	case *event.UnregisterBroker, *event.AddVoter, *event.RemoveVoter:
-		return &event.Decided{Code: event.CodeInvalidRequest, Why: "not now"}
+		return &event.Decided{Code: event.CodeInvalidRequest, Reason: "not now"}
 	}
 	return nil
 }
@@ -216,7 +216,7 @@ func settled(names []event.PartitionNamed) (list []event.PartitionDecided) {
 	for i, q := range names {
 		d := event.PartitionDecided{PartitionNamed: q}
 		if i > 0 {
-			d.Code, d.Why = event.CodeNoReassignmentInProgress, "not now"
+			d.Code, d.Reason = event.CodeNoReassignmentInProgress, "not now"
 		}
 		list = append(list, d)
 	}

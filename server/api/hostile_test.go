@@ -39,18 +39,18 @@ func taken(f func()) uint64 {
 // one says whether exactly one of the three outcomes is there (law A-1).
 func one(o Outcome) bool {
 	n := 0
-	for _, is := range []bool{o.Body != nil, o.Answer != nil, o.Close} {
+	for _, is := range []bool{o.Body != nil, o.Response != nil, o.Close} {
 		if is {
 			n++
 		}
 	}
-	return n == 1 && (o.Pending != nil) == (o.Body != nil) && o.Close == (o.Why != "")
+	return n == 1 && (o.Pending != nil) == (o.Body != nil) && o.Close == (o.Reason != "")
 }
 
 // serve decodes a frame and answers it as a core might.
 func serve(t failer, a *API, frame []byte) Outcome {
 	t.Helper()
-	out := a.Decode(ticket, frame)
+	out := a.Decode(requestID, frame)
 	if !one(out) {
 		t.Fatalf("outcome %+v of %x", out, frame)
 	}
@@ -70,7 +70,7 @@ func TestTruncatedRequests(t *testing.T) {
 			}
 		}
 		if out := serve(t, a, append(bytes.Clone(frame), 1, 2, 3)); out.Close {
-			t.Fatalf("%s v%d: bytes behind the request: %s", row.Name, v, out.Why)
+			t.Fatalf("%s v%d: bytes behind the request: %s", row.Name, v, out.Reason)
 		}
 	})
 }
@@ -106,7 +106,7 @@ func TestLyingCounts(t *testing.T) {
 				for _, lie := range lies {
 					frame := bytes.Clone(sound)
 					copy(frame[at:], lie)
-					a.Decode(ticket, frame)
+					a.Decode(requestID, frame)
 				}
 			})
 			if allowed := memoryPerByte*uint64(len(sound)) + memoryFloor; took > uint64(len(lies))*allowed {
@@ -130,9 +130,9 @@ func TestMemoryPerByte(t *testing.T) {
 				continue // the version has no such array
 			}
 			var out Outcome
-			took := taken(func() { out = a.Decode(ticket, frame) })
-			if out.Close && !strings.Contains(out.Why, "too much memory") {
-				t.Fatalf("%s v%d %s: %s", row.Name, v, path, out.Why)
+			took := taken(func() { out = a.Decode(requestID, frame) })
+			if out.Close && !strings.Contains(out.Reason, "too much memory") {
+				t.Fatalf("%s v%d %s: %s", row.Name, v, path, out.Reason)
 			}
 			if per := float64(took) / float64(len(frame)); per > worst {
 				worst, where = per, fmt.Sprintf("%s v%d %s", row.Name, v, path)
@@ -189,8 +189,8 @@ func TestLargeHonestRequests(t *testing.T) {
 			req := example(row.Key, v)
 			crowd(reflect.ValueOf(req).Elem(), path, 3000)
 			christen(reflect.ValueOf(req).Elem(), new(int))
-			if out := a.Decode(ticket, frameOf(req)); out.Close {
-				t.Errorf("%s v%d %s: %s", row.Name, v, path, out.Why)
+			if out := a.Decode(requestID, frameOf(req)); out.Close {
+				t.Errorf("%s v%d %s: %s", row.Name, v, path, out.Reason)
 			}
 		}
 	})
@@ -235,7 +235,7 @@ func TestUnknownTagsAreSkipped(t *testing.T) {
 		req.Topics = append(req.Topics, topic)
 	}
 	frame := frameOf(req)
-	took := taken(func() { a.Decode(ticket, frame) })
+	took := taken(func() { a.Decode(requestID, frame) })
 	if per := took / uint64(len(frame)); per > memoryPerByte {
 		t.Errorf("%d bytes of memory per byte of tags", per)
 	}
@@ -254,14 +254,14 @@ func TestRefusedPartitionsStayCheap(t *testing.T) {
 		req.Topics[0].Partitions[i].Records = bad
 	}
 	frame := frameOf(req)
-	out := a.Decode(ticket, frame)
+	out := a.Decode(requestID, frame)
 	body := out.Body.(*event.Produce)
 	if p := body.Partitions[7]; p.Refused != event.CodeInvalidRecord || len(out.Pending.produce.faults) != 50_000 {
 		t.Fatalf("%+v, %d faults", p, len(out.Pending.produce.faults))
 	}
 	reply := &event.ProduceReply{}
 	for _, p := range body.Partitions {
-		reply.Partitions = append(reply.Partitions, event.ProducePartitionReply{Code: p.Refused, Why: p.Why})
+		reply.Partitions = append(reply.Partitions, event.ProducePartitionReply{Code: p.Refused, Reason: p.Reason})
 	}
 	bufs, _ := a.Encode(out.Pending, reply)
 	for i, p := range clientReads(t, req, bytes.Join(bufs, nil)).(*kmsg.ProduceResponse).Topics[0].Partitions {
@@ -296,7 +296,7 @@ func TestManyBombs(t *testing.T) {
 		req.Topics[0].Partitions[i].Partition, req.Topics[0].Partitions[i].Records = int32(i), bomb
 	}
 	taken, later := 0, 0
-	for _, p := range a.Decode(ticket, frameOf(req)).Body.(*event.Produce).Partitions {
+	for _, p := range a.Decode(requestID, frameOf(req)).Body.(*event.Produce).Partitions {
 		switch p.Refused {
 		case event.CodeNone:
 			taken++
@@ -347,13 +347,13 @@ func TestStrings_AreAsLongAsReadersTake(t *testing.T) {
 	req.Topics = append(req.Topics, topic)
 	longest := frameOf(req)
 	longer := bytes.Replace(longest, []byte("\x80\x80\x02x"), []byte("\x81\x80\x02xx"), 1)
-	if out := a.Decode(ticket, longer); !out.Close || !strings.Contains(out.Why, "string") {
-		t.Fatalf("a name that is too long: %q", out.Why)
+	if out := a.Decode(requestID, longer); !out.Close || !strings.Contains(out.Reason, "string") {
+		t.Fatalf("a name that is too long: %q", out.Reason)
 	}
-	out := a.Decode(ticket, longest)
+	out := a.Decode(requestID, longest)
 	name := out.Body.(*event.CreateTopics).Topics[0].Name
 	bufs, closing := a.Encode(out.Pending, &event.CreateTopicsReply{Topics: []event.CreateTopicReply{
-		{Code: event.CodeInvalidTopic, Name: name, Why: "there is no " + name},
+		{Code: event.CodeInvalidTopic, Name: name, Reason: "there is no " + name},
 	}})
 	if closing || len(bufs) != 1 {
 		t.Fatalf("%d buffers, closing: %v", len(bufs), closing)

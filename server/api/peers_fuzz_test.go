@@ -39,7 +39,7 @@ func feedWord(f *testing.F, key kafka.Key, draw func(d dice) event.Body) {
 	for seed := range uint64(seeds) {
 		d := newDice(seed)
 		frame := Ask(asked, draw(d)).Frame(correlation)[4:]
-		out := a.Decode(ticket, frame)
+		out := a.Decode(requestID, frame)
 		bufs, _ := a.Encode(out.Pending, d.answerTo(out.Body))
 		f.Add(seed, frame, bytes.Join(bufs, nil)[4:])
 	}
@@ -50,12 +50,12 @@ func feedWord(f *testing.F, key kafka.Key, draw func(d dice) event.Body) {
 		}
 		copy(frame, []byte{byte(row.Key >> 8), byte(row.Key), byte(row.Max >> 8), byte(row.Max)})
 		var out Outcome
-		fuzz.Memory{}.Judge(t, len(frame), func() { out = a.Decode(ticket, frame) })
+		fuzz.Memory{}.Judge(t, len(frame), func() { out = a.Decode(requestID, frame) })
 		if !one(out) {
 			t.Fatalf("outcome %+v of %x", out, frame)
 		}
 		if out.Body != nil {
-			again := a.Decode(ticket, Ask(asked, out.Body).Frame(correlation)[4:])
+			again := a.Decode(requestID, Ask(asked, out.Body).Frame(correlation)[4:])
 			if !alike(reflect.ValueOf(again.Body), reflect.ValueOf(out.Body)) {
 				t.Fatalf("%x is %s, and %s once it was asked again", frame, spelled(out.Body), spelled(again.Body))
 			}
@@ -70,15 +70,15 @@ func feedAnswer(t *testing.T, q *Question, frame []byte) {
 	a := NewForBrokers(Config{Codec: fuzzCodec})
 	var body event.Body
 	var err error
-	fuzz.Memory{}.Judge(t, len(frame), func() { body, err = q.Answer(frame) })
+	fuzz.Memory{}.Judge(t, len(frame), func() { body, err = q.Response(frame) })
 	if (body == nil) == (err == nil) {
 		t.Fatalf("%x is %v, and an error: %v", frame, body, err)
 	}
 	if err != nil {
 		return
 	}
-	bufs, _ := a.Encode(a.Decode(ticket, q.Frame(correlation)[4:]).Pending, body)
-	again, err := q.Answer(bytes.Join(bufs, nil)[4:])
+	bufs, _ := a.Encode(a.Decode(requestID, q.Frame(correlation)[4:]).Pending, body)
+	again, err := q.Response(bytes.Join(bufs, nil)[4:])
 	if err != nil || !alike(reflect.ValueOf(again), reflect.ValueOf(body)) {
 		t.Fatalf("%x is %s, and %s once it was encoded again: %v", frame, spelled(body), spelled(again), err)
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // asked is the ticket under which tests ask, ticket the one under which they are asked.
-var asked = event.Ticket{Seq: 77}
+var asked = event.RequestID{Seq: 77}
 
 func (d dice) voter() event.VoterID {
 	return event.VoterID{Node: event.NodeID(d.IntN(9) - 1), Directory: d.id()}
@@ -208,7 +208,7 @@ func (d dice) answerTo(question event.Body) event.Body {
 		}
 		return r
 	case *event.RegisterBroker:
-		return &event.RegisterBrokerReply{Code: d.code(), Why: d.text(), Epoch: d.Int64N(99) - 1, Offset: d.Int64N(99)}
+		return &event.RegisterBrokerReply{Code: d.code(), Reason: d.text(), Epoch: d.Int64N(99) - 1, Offset: d.Int64N(99)}
 	case *event.BrokerHeartbeat:
 		return &event.BrokerHeartbeatReply{Code: d.code(), Fenced: d.IntN(2) == 0, MayStop: d.IntN(2) == 0}
 	case *event.Forward:
@@ -221,7 +221,7 @@ func (d dice) answerTo(question event.Body) event.Body {
 		return d.fetched(b)
 	}
 	p := question.(*event.Packet)
-	r := &event.Packet{Cluster: d.id(), From: d.voter(), To: p.From, Ticket: p.Ticket}
+	r := &event.Packet{Cluster: d.id(), From: d.voter(), To: p.From, RequestID: p.RequestID}
 	switch m := p.Message.(type) {
 	case event.Vote:
 		r.Message = event.VoteReply{ErrorCode: d.code(), ReplicaEpoch: m.ReplicaEpoch, PreVote: m.PreVote, VoteGranted: d.IntN(2) == 0, Leader: d.leader()}
@@ -258,7 +258,7 @@ func (d dice) fetched(b *event.ReplicaFetch) event.Body {
 			continue
 		}
 		s := &b.Partitions[i]
-		a := event.ReplicaAnswer{
+		a := event.ReplicaResponse{
 			TP: s.TP, Code: d.code(), LeaderEpoch: int32(d.IntN(9) - 1), Offset: s.Offset, LastEpoch: s.LastEpoch, LogStart: d.Int64N(99),
 			HighWatermark: d.Int64N(99) - 1,
 		}
@@ -295,7 +295,7 @@ func (d dice) decided(request event.Body) event.Body {
 	case *event.CreateTopics:
 		r := &event.CreateTopicsReply{}
 		for i := range b.Topics {
-			t := event.CreateTopicReply{Code: d.code(), Why: d.text(), Name: b.Topics[i].Name}
+			t := event.CreateTopicReply{Code: d.code(), Reason: d.text(), Name: b.Topics[i].Name}
 			if t.Code == event.CodeNone {
 				t.ID, t.Partitions, t.Replicas = d.id(), int32(d.IntN(9)), int16(d.IntN(4))
 				t.Configs = []event.Config{
@@ -309,7 +309,7 @@ func (d dice) decided(request event.Body) event.Body {
 	case *event.DeleteTopics:
 		r := &event.DeleteTopicsReply{}
 		for i := range b.Topics {
-			t := event.DeleteTopicReply{Code: d.code(), Why: d.text(), Name: b.Topics[i].Name, ID: b.Topics[i].ID}
+			t := event.DeleteTopicReply{Code: d.code(), Reason: d.text(), Name: b.Topics[i].Name, ID: b.Topics[i].ID}
 			if t.Name != "" {
 				t.ID = d.id()
 			}
@@ -319,13 +319,13 @@ func (d dice) decided(request event.Body) event.Body {
 	case *event.CreatePartitions:
 		r := &event.CreatePartitionsReply{}
 		for i := range b.Topics {
-			r.Topics = append(r.Topics, event.GrowTopicReply{Code: d.code(), Why: d.text(), Name: b.Topics[i].Name})
+			r.Topics = append(r.Topics, event.GrowTopicReply{Code: d.code(), Reason: d.text(), Name: b.Topics[i].Name})
 		}
 		return r
 	case *event.AlterConfigs:
 		r := &event.AlterConfigsReply{}
 		for i := range b.Resources {
-			r.Resources = append(r.Resources, event.ConfigAlterationReply{Code: d.code(), Why: d.text(), Type: b.Resources[i].Type, Name: b.Resources[i].Name})
+			r.Resources = append(r.Resources, event.ConfigAlterationReply{Code: d.code(), Reason: d.text(), Type: b.Resources[i].Type, Name: b.Resources[i].Name})
 		}
 		return r
 	}
@@ -365,10 +365,10 @@ func alike(a, b reflect.Value) bool {
 }
 
 // ticketed is body as it is known under t at its other end.
-func ticketed(body event.Body, t event.Ticket) event.Body {
+func ticketed(body event.Body, t event.RequestID) event.Body {
 	if p, ok := body.(*event.Packet); ok {
 		other := *p
-		other.Ticket = t
+		other.RequestID = t
 		return &other
 	}
 	return body
@@ -420,17 +420,17 @@ func TestBrokersUnderstandEachOther(t *testing.T) {
 			body := row.draw(d)
 			q := Ask(asked, body)
 			frame := q.Frame(correlation)
-			out := a.Decode(ticket, frame[4:])
+			out := a.Decode(requestID, frame[4:])
 			if out.Body == nil || out.Pending.Key() != row.Key {
 				t.Fatalf("%s: %s is %+v", row.Name, spelled(body), out)
 			}
-			mustBeAlike(t, row.Name+" asks", out.Body, ticketed(body, ticket))
+			mustBeAlike(t, row.Name+" asks", out.Body, ticketed(body, requestID))
 			answer := d.answerTo(out.Body)
 			bufs, closing := a.Encode(out.Pending, answer)
 			if closing {
 				t.Fatalf("%s: closes", row.Name)
 			}
-			got, err := q.Answer(bytes.Join(bufs, nil)[4:])
+			got, err := q.Response(bytes.Join(bufs, nil)[4:])
 			if err != nil {
 				t.Fatalf("%s: %s cannot be read: %v", row.Name, spelled(answer), err)
 			}
@@ -444,14 +444,14 @@ func TestListenersAreApart(t *testing.T) {
 	clients, brokers := New(Config{}), NewForBrokers(Config{})
 	eachWord(func(row word) {
 		frame := Ask(asked, row.draw(newDice(1))).Frame(correlation)[4:]
-		if out := clients.Decode(ticket, frame); row.Key != kafka.KeyFetch && !out.Close {
+		if out := clients.Decode(requestID, frame); row.Key != kafka.KeyFetch && !out.Close {
 			t.Errorf("%s is served to clients", row.Name)
 		} else if b, consumer := out.Body.(*event.Fetch); row.Key == kafka.KeyFetch && (!consumer || b.ReplicaID != -1) {
 			t.Errorf("a client's %s is more than that of a consumer: %+v", row.Name, out.Body)
 		}
 	})
 	eachVersion(func(row kafka.API, v int16) {
-		if out := brokers.Decode(ticket, frameOf(example(row.Key, v))); row.Key != kafka.KeyAPIVersions && !out.Close {
+		if out := brokers.Decode(requestID, frameOf(example(row.Key, v))); row.Key != kafka.KeyAPIVersions && !out.Close {
 			t.Errorf("%s v%d is served to brokers: %+v", row.Name, v, out)
 		}
 	})
@@ -461,7 +461,7 @@ func TestListenersAreApart(t *testing.T) {
 func TestAnswersOfBrokers_AreNotBelieved(t *testing.T) {
 	a := NewForBrokers(Config{})
 	fetch := Ask(asked, newDice(1).questionOf(kafka.KeyFetch))
-	out := a.Decode(ticket, fetch.Frame(correlation)[4:])
+	out := a.Decode(requestID, fetch.Frame(correlation)[4:])
 	answer := func(records []byte) []byte {
 		m := event.QuorumFetchReply{Records: [][]byte{records}}
 		bufs, _ := a.Encode(out.Pending, &event.Packet{Message: m})
@@ -470,13 +470,13 @@ func TestAnswersOfBrokers_AreNotBelieved(t *testing.T) {
 	sound := batch(2)
 	rotten := bytes.Clone(sound)
 	rotten[len(rotten)-1] ^= 1
-	if _, err := fetch.Answer(answer(sound)); err != nil {
+	if _, err := fetch.Response(answer(sound)); err != nil {
 		t.Fatalf("a sound batch is refused: %v", err)
 	}
 	for name, frame := range map[string][]byte{
 		"half a batch": answer(sound[:len(sound)-1]), "a rotten batch": answer(rotten), "half an answer": answer(sound)[:30], "nothing": nil,
 	} {
-		if body, err := fetch.Answer(frame); err == nil {
+		if body, err := fetch.Response(frame); err == nil {
 			t.Errorf("%s is believed: %+v", name, body)
 		}
 	}
@@ -487,9 +487,9 @@ func TestAnswersOfBrokers_AreNotBelieved(t *testing.T) {
 func TestReplicaFetch_AnswersAreNotBelieved(t *testing.T) {
 	a, tp := NewForBrokers(Config{}), event.TP{Topic: event.UUID{7}, Partition: 3}
 	q := Ask(asked, &event.ReplicaFetch{Session: 1, Partitions: []event.ReplicaState{{TP: tp}, {TP: event.TP{Topic: event.UUID{8}}}}})
-	out := a.Decode(ticket, q.Frame(correlation)[4:])
+	out := a.Decode(requestID, q.Frame(correlation)[4:])
 	answer := func(records []byte) []byte {
-		r := &event.ReplicaFetched{Partitions: []event.ReplicaAnswer{
+		r := &event.ReplicaFetched{Partitions: []event.ReplicaResponse{
 			{TP: tp, Diverging: true, DivergingEpoch: -1}, {TP: event.TP{Topic: event.UUID{8}}, Records: [][]byte{batch(1), records}},
 		}}
 		bufs, _ := a.Encode(out.Pending, r)
@@ -498,7 +498,7 @@ func TestReplicaFetch_AnswersAreNotBelieved(t *testing.T) {
 	sound := batch(2)
 	rotten := bytes.Clone(sound)
 	rotten[len(rotten)-1] ^= 1
-	body, err := q.Answer(answer(sound))
+	body, err := q.Response(answer(sound))
 	if err != nil {
 		t.Fatalf("a sound batch is refused: %v", err)
 	}
@@ -506,7 +506,7 @@ func TestReplicaFetch_AnswersAreNotBelieved(t *testing.T) {
 		t.Errorf("%+v", first)
 	}
 	for name, frame := range map[string][]byte{"half a batch": answer(sound[:len(sound)-1]), "a rotten batch": answer(rotten)} {
-		if body, err := q.Answer(frame); err == nil {
+		if body, err := q.Response(frame); err == nil {
 			t.Errorf("%s is believed: %+v", name, body)
 		}
 	}
@@ -523,16 +523,16 @@ func TestAlterPartition_NamesWhatWasAsked(t *testing.T) {
 		return Ask(asked, &event.Forward{Broker: 2, Request: b})
 	}
 	answer := func(q *Question, codes ...event.Code) []byte {
-		out := a.Decode(ticket, q.Frame(correlation)[4:])
+		out := a.Decode(requestID, q.Frame(correlation)[4:])
 		bufs, _ := a.Encode(out.Pending, &event.Forwarded{Reply: &event.AlterPartitionReply{Codes: codes}})
 		return bytes.Join(bufs, nil)[4:]
 	}
 	frame := answer(ask(1, 2), event.CodeNone, event.CodeIneligibleReplica)
-	if _, err := ask(1, 2).Answer(frame); err != nil {
+	if _, err := ask(1, 2).Response(frame); err != nil {
 		t.Fatal(err)
 	}
 	for name, other := range map[string]*Question{"others": ask(1, 3), "less": ask(1), "more": ask(1, 2, 3), "the same in another order": ask(2, 1)} {
-		if body, err := other.Answer(frame); err == nil {
+		if body, err := other.Response(frame); err == nil {
 			t.Errorf("an answer is believed by who asked for %s: %s", name, spelled(body))
 		}
 	}

@@ -25,11 +25,11 @@ func TestEveryVersionSaysWhatTheCoreSaid(t *testing.T) {
 		}
 		rapid.Check(t, func(rt *rapid.T) {
 			req := example(row.Key, v)
-			out := a.Decode(ticket, frameOf(req))
-			if out.Body == nil || out.Pending == nil || out.Close || out.Answer != nil {
+			out := a.Decode(requestID, frameOf(req))
+			if out.Body == nil || out.Pending == nil || out.Close || out.Response != nil {
 				t.Fatalf("%s v%d: %+v", row.Name, v, out)
 			}
-			if out.Pending.Key() != row.Key || out.Pending.Version() != v || out.Pending.Ticket != ticket {
+			if out.Pending.Key() != row.Key || out.Pending.Version() != v || out.Pending.RequestID != requestID {
 				t.Fatalf("%s v%d: pending %+v", row.Name, v, out.Pending)
 			}
 			reply := newDice(rapid.Uint64().Draw(rt, "seed")).answer(out.Body)
@@ -239,13 +239,13 @@ func expected(v int16, request kmsg.Request, reply event.Body) (lines []line) {
 			for _, p := range t.Partitions {
 				a := r.Partitions[i]
 				i++
-				why, base, at := a.Why, int64(-1), int64(-1)
+				reason, base, at := a.Reason, int64(-1), int64(-1)
 				if a.Code == event.CodeNone {
-					why, base, at = "", a.BaseOffset, a.LogAppendTime
+					reason, base, at = "", a.BaseOffset, a.LogAppendTime
 				}
 				hint := hinted(v, 10, a.Code, a.Leader)
 				add(append(named(13, t.Topic, t.TopicID), p.Partition), int16(a.Code), base, at, since(v, 5, a.LogStart, -1),
-					since(v, 8, why, ""), 0, int32(hint.Node), hint.Epoch)
+					since(v, 8, reason, ""), 0, int32(hint.Node), hint.Epoch)
 			}
 		}
 	case *event.FetchReply:
@@ -323,14 +323,14 @@ func expected(v int16, request kmsg.Request, reply event.Body) (lines []line) {
 	case *event.FindCoordinatorReply:
 		for _, c := range r.Coordinators {
 			at := []any{since(v, 4, c.Key, "single")}
-			add(at, int16(c.Code), since(v, 1, c.Why, ""), int32(c.Node), c.Host, c.Port)
+			add(at, int16(c.Code), since(v, 1, c.Reason, ""), int32(c.Node), c.Host, c.Port)
 		}
 	case *event.CreateTopicsReply:
 		for _, t := range r.Topics {
 			if t.Code != event.CodeNone {
 				t.ID, t.Partitions, t.Replicas, t.Configs = event.UUID{}, -1, -1, nil
 			}
-			add([]any{t.Name, since(v, 7, [16]byte(t.ID), [16]byte{})}, int16(t.Code), t.Why, since(v, 5, t.Partitions, -1),
+			add([]any{t.Name, since(v, 7, [16]byte(t.ID), [16]byte{})}, int16(t.Code), t.Reason, since(v, 5, t.Partitions, -1),
 				since(v, 5, t.Replicas, -1))
 			for _, c := range t.Configs {
 				if secret := c.Type == event.ConfigTypePassword; v >= 5 {
@@ -340,7 +340,7 @@ func expected(v int16, request kmsg.Request, reply event.Body) (lines []line) {
 		}
 	case *event.DeleteTopicsReply:
 		for _, t := range r.Topics {
-			add([]any{t.Name, since(v, 6, [16]byte(t.ID), [16]byte{})}, int16(t.Code), since(v, 5, t.Why, ""))
+			add([]any{t.Name, since(v, 6, [16]byte(t.ID), [16]byte{})}, int16(t.Code), since(v, 5, t.Reason, ""))
 		}
 	case *event.DeleteRecordsReply:
 		i := 0
@@ -362,7 +362,7 @@ func expected(v int16, request kmsg.Request, reply event.Body) (lines []line) {
 		}
 	case *event.DescribeConfigsReply:
 		for _, res := range r.Resources {
-			add([]any{res.Type, res.Name}, int16(res.Code), res.Why)
+			add([]any{res.Type, res.Name}, int16(res.Code), res.Reason)
 			for _, c := range res.Configs {
 				secret := c.Type == event.ConfigTypePassword
 				add([]any{res.Name, c.Key}, hidden(c.Value, secret), c.ReadOnly, c.Source, secret,
@@ -374,11 +374,11 @@ func expected(v int16, request kmsg.Request, reply event.Body) (lines []line) {
 		}
 	case *event.CreatePartitionsReply:
 		for _, t := range r.Topics {
-			add([]any{t.Name}, int16(t.Code), t.Why)
+			add([]any{t.Name}, int16(t.Code), t.Reason)
 		}
 	case *event.AlterConfigsReply:
 		for _, res := range r.Resources {
-			add([]any{res.Type, res.Name}, int16(res.Code), res.Why)
+			add([]any{res.Type, res.Name}, int16(res.Code), res.Reason)
 		}
 	case *event.DescribeClusterReply:
 		add([]any{"cluster"}, r.ClusterID, int32(r.Controller), int8(1), int32(math.MinInt32))
@@ -388,7 +388,7 @@ func expected(v int16, request kmsg.Request, reply event.Body) (lines []line) {
 			}
 		}
 	case *event.DescribeQuorumReply:
-		add([]any{"__cluster_metadata", int32(0)}, int16(r.Code), since(v, 2, r.Why, ""), int16(r.Code), since(v, 2, r.Why, ""), int32(r.Leader.Node),
+		add([]any{"__cluster_metadata", int32(0)}, int16(r.Code), since(v, 2, r.Reason, ""), int16(r.Code), since(v, 2, r.Reason, ""), int32(r.Leader.Node),
 			r.Leader.Epoch, r.HighWatermark)
 		members := slices.Concat(r.Voters, r.Observers)
 		for i, m := range members {
@@ -402,12 +402,12 @@ func expected(v int16, request kmsg.Request, reply event.Body) (lines []line) {
 	case *event.ElectLeadersReply:
 		add(nil, since(v, 1, int16(r.Code), 0))
 		for _, p := range r.Partitions {
-			add([]any{p.Name, p.Partition}, int16(p.Code), p.Why)
+			add([]any{p.Name, p.Partition}, int16(p.Code), p.Reason)
 		}
 	case *event.AlterPartitionReassignmentsReply:
 		add(nil, int16(0), "", true)
 		for _, p := range r.Partitions {
-			add([]any{p.Name, p.Partition}, int16(p.Code), p.Why)
+			add([]any{p.Name, p.Partition}, int16(p.Code), p.Reason)
 		}
 	case *event.ListPartitionReassignmentsReply:
 		add(nil, int16(0), "")
@@ -415,10 +415,10 @@ func expected(v int16, request kmsg.Request, reply event.Body) (lines []line) {
 			add([]any{p.Name, p.Partition}, fmt.Sprint(p.Replicas, p.Adding, p.Removing))
 		}
 	case *event.Decided:
-		add(nil, int16(r.Code), r.Why)
+		add(nil, int16(r.Code), r.Reason)
 		if u, ok := request.(*kmsg.UpdateFeaturesRequest); ok && v < 2 {
 			for _, one := range u.FeatureUpdates {
-				add([]any{one.Feature}, int16(r.Code), r.Why)
+				add([]any{one.Feature}, int16(r.Code), r.Reason)
 			}
 		}
 	}

@@ -288,7 +288,7 @@ func eachVersion(f func(row kafka.API, v int16)) {
 }
 
 // ticket is what tests decode under.
-var ticket = event.Ticket{Conn: 1, Seq: 2}
+var requestID = event.RequestID{Conn: 1, Seq: 2}
 
 // failer is what *testing.T and *rapid.T have in common.
 type failer interface {

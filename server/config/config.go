@@ -46,7 +46,7 @@ type Config struct {
 	MaxConnectionRate   int           // new connections per second from one address; 0 for no limit
 	FirstRequest        time.Duration // a connection whose first request is not there after so long is closed
 	QueuedBytes         int64         // of large requests on their way in
-	AnswerBytes         int64         // of records on their way out
+	ResponseBytes       int64         // of records on their way out
 
 	HTTP          *Address // of metrics and probes; nil for none
 	LoggingLevel  string

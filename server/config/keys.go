@@ -55,7 +55,7 @@ const (
 
 	QueuedBytes = "queued.max.request.bytes"
 	// AnswerBytes is our own key.
-	AnswerBytes = "queued.max.response.bytes"
+	ResponseBytes = "queued.max.response.bytes"
 
 	HTTPListener  = "http.listener"
 	LoggingLevel  = "logging.level"
@@ -214,10 +214,10 @@ func Keys() []Key {
 			Doc: "Bytes of large requests that may be on their way in, over all connections. Beyond that, a connection in the middle of one " +
 				"is not read from, and closed where that does not end within ten seconds. Requests below 64 KiB are not counted.",
 			set: func(c *Config, v string) error { return bytes(&c.QueuedBytes, v, 1<<20, math.MaxInt64) }},
-		{Name: AnswerBytes, Type: "bytes", Default: "536870912",
+		{Name: ResponseBytes, Type: "bytes", Default: "536870912",
 			Doc: "Memory for records on their way to clients, over all connections. Beyond that, a fetch gets one batch at a time; from half of it " +
 				"on, a connection that does not take its answer within ten seconds is closed.",
-			set: func(c *Config, v string) error { return bytes(&c.AnswerBytes, v, 1<<20, math.MaxInt64) }},
+			set: func(c *Config, v string) error { return bytes(&c.ResponseBytes, v, 1<<20, math.MaxInt64) }},
 		{Name: HTTPListener, Type: "HOST:PORT or off", Default: "127.0.0.1:9644",
 			Doc: "Where /metrics, /livez and /readyz are answered, without authentication: leave it to the loopback, or to a network " +
 				"of operators. Where it is not set and somebody else has the port, the broker says so and does without.",

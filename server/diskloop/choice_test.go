@@ -22,7 +22,7 @@ func mustHave(t *testing.T) {
 	t.Helper()
 	r, err := ring.New(4)
 	if err != nil {
-		t.Skip(why(err))
+		t.Skip(reason(err))
 	}
 	if err := r.Close(); err != nil {
 		t.Error(err)

@@ -37,19 +37,19 @@ func Open(choice string, dir *files.Dir, log *slog.Logger, done func(event.Event
 	case choice == config.LoopUring:
 		portable.Close()
 		return nil, fmt.Errorf("%s=%s cannot be had: %s. %s=%s takes plain system calls instead", config.DiskLoop, choice,
-			why(err), config.DiskLoop, config.LoopAuto)
+			reason(err), config.DiskLoop, config.LoopAuto)
 	}
-	return &fallback{portable, why(err)}, nil
+	return &fallback{portable, reason(err)}, nil
 }
 
 // fallback is the portable loop where the other one was wanted.
 type fallback struct {
 	*posix.Loop
-	why string
+	reason string
 }
 
 // Name says what is missing as well.
-func (f *fallback) Name() string { return f.Loop.Name() + " (no io_uring: " + f.why + ")" }
+func (f *fallback) Name() string { return f.Loop.Name() + " (no io_uring: " + f.reason + ")" }
 
 // named is the fast loop with the name of its mode.
 type named struct {

@@ -13,7 +13,7 @@ import (
 const switchPath = "/proc/sys/kernel/io_uring_disabled"
 
 // why says in words why there is no io_uring, and who could change that.
-func why(err error) string {
+func reason(err error) string {
 	switch {
 	case errors.Is(err, unix.ENOSYS):
 		return "this kernel has none, or a sandbox hides it; Linux 5.6 or later is needed"

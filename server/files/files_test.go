@@ -106,7 +106,7 @@ func TestHold_ExcludesBrokersAndChangesNothing(t *testing.T) {
 
 func TestParseStore(t *testing.T) {
 	for name, want := range map[string]event.Machine{
-		"home": event.Home, "shard-0": event.Shard0, "shard-255": {Role: event.RoleShard, Index: 255},
+		"home": event.MetadataManager, "shard-0": event.Shard0, "shard-255": {Role: event.RoleShard, Index: 255},
 	} {
 		if got, ok := ParseStore(name); !ok || got != want {
 			t.Errorf("ParseStore(%q) = %s, %v", name, got, ok)
@@ -121,7 +121,7 @@ func TestParseStore(t *testing.T) {
 
 // anyFile draws a file or directory of any kind.
 func anyFile(t *rapid.T) event.File {
-	store := rapid.SampledFrom([]event.Machine{event.Home, event.Shard0, {Role: event.RoleShard, Index: 7}}).Draw(t, "store")
+	store := rapid.SampledFrom([]event.Machine{event.MetadataManager, event.Shard0, {Role: event.RoleShard, Index: 7}}).Draw(t, "store")
 	kind := event.FileKind(rapid.IntRange(int(event.FileHardState), int(event.DirTopics)).Draw(t, "kind"))
 	f := event.File{Kind: kind, Store: store}
 	switch kind {
@@ -359,7 +359,9 @@ func TestTry_BelievesOnlyWhatComesBack(t *testing.T) {
 func TestCache_ClosesTheColdestBeyondItsBound(t *testing.T) {
 	d := open(t)
 	d.cache.init(3)
-	file := func(base int64) event.File { return event.File{Kind: event.FileChunk, Store: event.Home, Base: base} }
+	file := func(base int64) event.File {
+		return event.File{Kind: event.FileChunk, Store: event.MetadataManager, Base: base}
+	}
 	if err := d.MakeParents(file(0)); err != nil {
 		t.Fatal(err)
 	}

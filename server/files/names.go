@@ -56,7 +56,7 @@ func Parse(dir event.File, name string) (event.File, bool) {
 
 // ParseStore reads the name of a store's folder in the data directory: home, shard-0.
 func ParseStore(name string) (event.Machine, bool) {
-	m := event.Home
+	m := event.MetadataManager
 	if number, ok := strings.CutPrefix(name, "shard-"); ok {
 		n, err := strconv.ParseUint(number, 10, 8)
 		if err != nil {

@@ -33,7 +33,7 @@ func Handler(good string, checks func() []Check) http.Handler {
 		text := status
 		for _, c := range found {
 			if !c.OK {
-				text += "\n" + c.Name + ": " + c.Why
+				text += "\n" + c.Name + ": " + c.Reason
 			}
 		}
 		_, _ = fmt.Fprintln(w, text) // likewise

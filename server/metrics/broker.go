@@ -5,7 +5,7 @@ import "github.com/highwater-log/highwater/core/event"
 // Broker is where one broker counts.
 type Broker struct {
 	Connections Connections
-	Cells       []*Cell // by number
+	Workers     []*Worker // by number
 
 	stripes [stripes]Stripe
 	errors  failures
@@ -13,10 +13,10 @@ type Broker struct {
 }
 
 // New is a broker of so many cells that has done nothing yet.
-func New(cells int) *Broker {
+func New(workers int) *Broker {
 	b := &Broker{}
-	for range cells {
-		b.Cells = append(b.Cells, &Cell{})
+	for range workers {
+		b.Workers = append(b.Workers, &Worker{})
 	}
 	for i := range b.stripes {
 		b.stripes[i].errors = &b.errors

@@ -35,7 +35,7 @@ func TargetOf(kind event.FileKind) Target {
 }
 
 // Cell is what the loop of one cell says of itself. All but Beat and Read belong to the loop.
-type Cell struct {
+type Worker struct {
 	beat    atomic.Int64 // event.Time of the last turn
 	flushes [targets]histogram
 
@@ -53,16 +53,16 @@ type Snapshot struct {
 }
 
 // Turned says that a turn has ended.
-func (c *Cell) Turned(now event.Time) { c.beat.Store(int64(now)) }
+func (c *Worker) Turned(now event.Time) { c.beat.Store(int64(now)) }
 
 // Beat is when the last turn ended.
-func (c *Cell) Beat() event.Time { return event.Time(c.beat.Load()) }
+func (c *Worker) Beat() event.Time { return event.Time(c.beat.Load()) }
 
 // Flushed says that a durable write took so long, from its submission to the turn that learned of its end.
-func (c *Cell) Flushed(t Target, took event.Time) { c.flushes[t].observe(took) }
+func (c *Worker) Flushed(t Target, took event.Time) { c.flushes[t].observe(took) }
 
 // Publish replaces what others read. It reports false where somebody reads just now: try again in a later turn.
-func (c *Cell) Publish(s *Snapshot) bool {
+func (c *Worker) Publish(s *Snapshot) bool {
 	if !c.mu.TryLock() {
 		return false
 	}
@@ -72,7 +72,7 @@ func (c *Cell) Publish(s *Snapshot) bool {
 }
 
 // Read is what was published last.
-func (c *Cell) Read() Snapshot {
+func (c *Worker) Read() Snapshot {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.last

@@ -31,8 +31,8 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	b.Connections.collect(to)
 	b.peers.collect(to)
 	c.source.Facts().collect(to)
-	for i, cell := range b.Cells {
-		cell.collect(to, i)
+	for i, worker := range b.Workers {
+		worker.collect(to, i)
 	}
 	b.collectCells(to)
 }
@@ -119,23 +119,23 @@ func (f Facts) collect(to chan<- prometheus.Metric) {
 }
 
 // collect tells what belongs to one cell.
-func (c *Cell) collect(to chan<- prometheus.Metric, number int) {
-	s, cell := c.Read(), strconv.Itoa(number)
-	counter(to, loopTurns, s.Turns, cell)
-	counter(to, loopEvents, s.Events, cell)
-	gauge(to, partitions, s.Shard.Store.Partitions, cell)
-	gauge(to, produceHeld, s.Shard.Held, cell)
-	counter(to, produceThrottled, s.Shard.EverHeld, cell)
-	counter(to, appendedBatches, s.Shard.Batches, cell)
-	counter(to, appendedRecords, s.Shard.Records, cell)
-	counter(to, appendedBytes, s.Shard.Bytes, cell)
-	collectReplicas(to, &s.Shard, cell)
-	gauge(to, tailBytes, s.Shard.Store.Unwritten, cell, "unwritten")
-	gauge(to, tailBytes, s.Shard.Store.Warm, cell, "kept")
-	c.collectScrub(to, s.Shard.Store.Scrub, s.Home.Scrub, cell)
-	collectStore(to, &s.Shard.Store, "shard-"+cell)
-	if s.Home != (store.Stats{}) {
-		collectStore(to, &s.Home, "home")
+func (c *Worker) collect(to chan<- prometheus.Metric, number int) {
+	s, worker := c.Read(), strconv.Itoa(number)
+	counter(to, loopTurns, s.Turns, worker)
+	counter(to, loopEvents, s.Events, worker)
+	gauge(to, partitions, s.Shard.Store.Partitions, worker)
+	gauge(to, produceHeld, s.Shard.Held, worker)
+	counter(to, produceThrottled, s.Shard.EverHeld, worker)
+	counter(to, appendedBatches, s.Shard.Batches, worker)
+	counter(to, appendedRecords, s.Shard.Records, worker)
+	counter(to, appendedBytes, s.Shard.Bytes, worker)
+	collectReplicas(to, &s.Shard, worker)
+	gauge(to, tailBytes, s.Shard.Store.Unwritten, worker, "unwritten")
+	gauge(to, tailBytes, s.Shard.Store.Warm, worker, "kept")
+	c.collectScrub(to, s.Shard.Store.Scrub, s.Metadata.Scrub, worker)
+	collectStore(to, &s.Shard.Store, "shard-"+worker)
+	if s.Metadata != (store.Stats{}) {
+		collectStore(to, &s.Metadata, "home")
 		collectQuorum(to, &s.Stats)
 	}
 }
@@ -146,27 +146,27 @@ func collectQuorum(to chan<- prometheus.Metric, s *broker.Stats) {
 }
 
 // collectReplicas tells how the replicas of a cell stand, and those of others that follow it.
-func collectReplicas(to chan<- prometheus.Metric, s *shard.Stats, cell string) {
-	gauge(to, partitionsLed, s.Survey.Led, cell)
-	gauge(to, partitionsFollowed, s.Survey.Followed, cell)
-	gauge(to, partitionsThin, s.Survey.Thin, cell)
-	gauge(to, partitionsShort, s.Survey.Short, cell)
-	gauge(to, followerLag, s.Survey.Lag, cell)
-	counter(to, isrChanges, s.Survey.Shrinks, cell, "shrink")
-	counter(to, isrChanges, s.Survey.Expansions, cell, "expand")
-	counter(to, replicasStopped, len(s.Stopped), cell)
-	counter(to, replicasGivenUp, len(s.GivenUp), cell)
-	counter(to, rangesUnlike, len(s.Unlike), cell)
-	counter(to, copiedBytes, s.Copied, cell)
-	counter(to, partitionsRepaired, len(s.Repaired), cell)
+func collectReplicas(to chan<- prometheus.Metric, s *shard.Stats, worker string) {
+	gauge(to, partitionsLed, s.Survey.Led, worker)
+	gauge(to, partitionsFollowed, s.Survey.Followed, worker)
+	gauge(to, partitionsThin, s.Survey.Thin, worker)
+	gauge(to, partitionsShort, s.Survey.Short, worker)
+	gauge(to, followerLag, s.Survey.Lag, worker)
+	counter(to, isrChanges, s.Survey.Shrinks, worker, "shrink")
+	counter(to, isrChanges, s.Survey.Expansions, worker, "expand")
+	counter(to, replicasStopped, len(s.Stopped), worker)
+	counter(to, replicasGivenUp, len(s.GivenUp), worker)
+	counter(to, rangesUnlike, len(s.Unlike), worker)
+	counter(to, copiedBytes, s.Copied, worker)
+	counter(to, partitionsRepaired, len(s.Repaired), worker)
 }
 
 // collectScrub tells how far a cell's search for rot has come, in its shard and in the metadata store if it has that. The age is that of
 // now, however long the cell has had nothing to show.
-func (c *Cell) collectScrub(to chan<- prometheus.Metric, s, home store.ScrubStats, cell string) {
-	counter(to, scrubbedBytes, s.Bytes+home.Bytes, cell)
-	counter(to, scrubbed, s.Segments+home.Segments, cell)
-	counter(to, scrubFound, s.Found+home.Found, cell)
+func (c *Worker) collectScrub(to chan<- prometheus.Metric, s, home store.ScrubStats, worker string) {
+	counter(to, scrubbedBytes, s.Bytes+home.Bytes, worker)
+	counter(to, scrubbed, s.Segments+home.Segments, worker)
+	counter(to, scrubFound, s.Found+home.Found, worker)
 	ended := s.Ended
 	if home.Ended > 0 {
 		ended = min(ended, home.Ended)
@@ -175,7 +175,7 @@ func (c *Cell) collectScrub(to chan<- prometheus.Metric, s, home store.ScrubStat
 	if ended > 0 {
 		age = max(c.Beat()-ended, 0)
 	}
-	gauge(to, scrubAge, int64(age/event.Second), cell)
+	gauge(to, scrubAge, int64(age/event.Second), worker)
 }
 
 // collectStore tells what any store has: that of a shard, or the metadata's.
@@ -192,7 +192,7 @@ func collectStore(to chan<- prometheus.Metric, s *store.Stats, name string) {
 func (b *Broker) collectCells(to chan<- prometheus.Metric) {
 	var flushes [targets]total
 	atStart, byReader := 0, 0
-	for _, c := range b.Cells {
+	for _, c := range b.Workers {
 		for t := range targets {
 			flushes[t].add(&c.flushes[t])
 		}

@@ -52,14 +52,14 @@ func busy() source {
 	b.QuestionEnded(event.StatusNotFound)
 	b.QuestionEnded(event.StatusIOError)
 	b.Stripe(3).AnsweredAtOnce(kafka.KeyAPIVersions)
-	b.Cells[0].Flushed(Journal, 200*event.Microsecond)
+	b.Workers[0].Flushed(Journal, 200*event.Microsecond)
 	tp := event.TP{Partition: 1}
 	n := Snapshot{Turns: 1, Wounded: []shard.Wounded{{TP: tp, Damage: store.Damage{Kept: true}}, {TP: tp}, {}}}
-	n.Home.Capacity, n.Shard.Records = 1, 7
+	n.Metadata.Capacity, n.Shard.Records = 1, 7
 	n.Shard.Survey = shard.Survey{Led: 5, Followed: 4, Thin: 3, Short: 2, Lag: 60, Shrinks: 9, Expansions: 8}
 	n.Shard.Copied, n.Shard.Stopped, n.Shard.Repaired = 80, make([]shard.Parted, 1), make([]shard.Repaired, 2)
 	n.Shard.Unlike, n.Shard.GivenUp = make([]shard.Unlike, 3), make([]shard.Parted, 4)
-	b.Cells[0].Publish(&n)
+	b.Workers[0].Publish(&n)
 	return source{b, Facts{DiskAsked: true, DiskFree: 5, DiskSize: 9, Ready: true, Connections: 1, Orphans: 1}}
 }
 

@@ -30,7 +30,7 @@ const (
 	BadFrame                  // a length that no request may have
 	BadRequest                // bytes that are no request
 	SlowReader                // answers were not taken in time
-	NoAnswer                  // a request that wants no answer failed: that is how its client learns of it
+	NoResponse                // a request that wants no answer failed: that is how its client learns of it
 	Broken                    // the network gave an error
 	ByBroker                  // the core asked for it
 	BrokerEnded               // the broker stopped
@@ -56,7 +56,7 @@ type Connections struct {
 func (c *Connections) Opened() { c.opened.Add(1) }
 
 // Refused counts one that was turned away.
-func (c *Connections) Refused(why Refusal) { c.refused[why].Add(1) }
+func (c *Connections) Refused(reason Refusal) { c.refused[reason].Add(1) }
 
 // Ended counts one that was let in and has ended.
-func (c *Connections) Ended(why Ending) { c.ended[why].Add(1) }
+func (c *Connections) Ended(reason Ending) { c.ended[reason].Add(1) }

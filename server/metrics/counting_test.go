@@ -23,9 +23,9 @@ func TestCounting_AllocatesNothing(t *testing.T) {
 		s.Served(kafka.KeyProduce, event.Millisecond, produced)
 		s.Served(kafka.KeyFetch, event.Millisecond, fetched)
 		s.Served(kafka.KeyCreateTopics, event.Millisecond, created)
-		b.Cells[0].Turned(1)
-		b.Cells[0].Flushed(Journal, event.Millisecond)
-		b.Cells[0].Publish(&snapshot)
+		b.Workers[0].Turned(1)
+		b.Workers[0].Flushed(Journal, event.Millisecond)
+		b.Workers[0].Publish(&snapshot)
 	}); n != 0 {
 		t.Errorf("%.0f allocations", n)
 	}
@@ -33,7 +33,7 @@ func TestCounting_AllocatesNothing(t *testing.T) {
 
 // MT-2: whoever reads a cell does not hold its loop up.
 func TestCell_PublishNeverWaits(t *testing.T) {
-	c := &Cell{}
+	c := &Worker{}
 	c.mu.Lock()
 	if c.Publish(&Snapshot{Turns: 1}) {
 		t.Error("published under a reader")
@@ -112,7 +112,7 @@ func BenchmarkServed(b *testing.B) {
 
 // BenchmarkPublish is what a loop pays ten times a second.
 func BenchmarkPublish(b *testing.B) {
-	c := &Cell{}
+	c := &Worker{}
 	s := Snapshot{}
 	for b.Loop() {
 		c.Publish(&s)

@@ -50,8 +50,8 @@ func (s *Server) brokerConfig(shards int) (broker.Config, error) {
 	c.SetDiskReserve(s.config.ReserveBytes)
 	c.SetScrub(event.Time(s.config.ScrubPeriod), s.config.ScrubRate)
 	c.BulkRate = s.config.CopyRate
-	c.Lent = s.config.AnswerBytes
-	c.Home.Alloc = s.buffers.Alloc
+	c.Lent = s.config.ResponseBytes
+	c.Metadata.Alloc = s.buffers.Alloc
 	for i := range c.Shards {
 		c.Shards[i].Alloc = s.buffers.Alloc
 	}

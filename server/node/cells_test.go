@@ -129,7 +129,7 @@ func TestStart_ANewDirectoryGetsAShardForEachCPU(t *testing.T) {
 func TestCrew_TheFirstHaltEndsAllLoops(t *testing.T) {
 	crew := newCrew(2)
 	seen := make(chan struct{})
-	var cells []*loop
+	var workers []*loop
 	stuck := &script{deadline: event.Never, step: func(ev *event.Event, out *event.Buf) {
 		if ev.Kind == event.KindMessage {
 			close(seen)
@@ -139,26 +139,26 @@ func TestCrew_TheFirstHaltEndsAllLoops(t *testing.T) {
 	failing.step = func(ev *event.Event, out *event.Buf) {
 		switch ev.Kind {
 		case event.KindStart:
-			out.SendMachine(event.Machine{Role: event.RoleShard, Index: 1}, event.Ticket{}, &event.Forget{})
+			out.SendMachine(event.Machine{Role: event.RoleShard, Index: 1}, event.RequestID{}, &event.Forget{})
 		case event.KindStop:
 			out.Halt(event.HaltDisk, "broken")
 		}
 	}
 	for i, m := range []*script{failing, stuck} {
 		l := newLoop(m, &submitted{})
-		l.cell, l.crew = i, crew
-		cells = append(cells, l)
+		l.worker, l.crew = i, crew
+		workers = append(workers, l)
 	}
 	var loops sync.WaitGroup
-	for _, l := range cells {
-		l.peers = cells
+	for _, l := range workers {
+		l.peers = workers
 		loops.Go(l.run)
 	}
 	<-crew.ready
 	<-seen // what one cell says to the other arrives
-	cells[0].queue.push(event.Event{Kind: event.KindStop})
+	workers[0].queue.push(event.Event{Kind: event.KindStop})
 	loops.Wait()
-	if why := crew.why(); why.Code != event.HaltDisk || why.Text != "broken" {
-		t.Errorf("halted by %+v", why)
+	if reason := crew.reason(); reason.Code != event.HaltDisk || reason.Text != "broken" {
+		t.Errorf("halted by %+v", reason)
 	}
 }

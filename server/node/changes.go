@@ -23,7 +23,7 @@ const namedWithin = 5
 // tellChanges writes a line for each change that an operator wants to hear of. It goes by what the loops show: they write no lines,
 // because a line may have to wait for whoever reads it.
 func (s *Server) tellChanges() {
-	w := watcher{server: s, cells: make([]watched, len(s.count.Cells))}
+	w := watcher{server: s, workers: make([]watched, len(s.count.Workers))}
 	look := time.NewTicker(lookEvery)
 	defer look.Stop()
 	began, ready, halted := time.Now(), s.Ready(), s.crew.halt
@@ -35,7 +35,7 @@ func (s *Server) tellChanges() {
 				"took", time.Since(began).Round(time.Millisecond))
 		case <-halted:
 			halted = nil
-			if end := s.crew.why(); end.Code != event.HaltClean {
+			if end := s.crew.reason(); end.Code != event.HaltClean {
 				s.log.Error("halted", "why", end.Error())
 			}
 		case <-s.done:
@@ -49,7 +49,7 @@ func (s *Server) tellChanges() {
 
 // partitions is how many the cells say they hold.
 func (s *Server) partitions() (n int) {
-	for _, c := range s.count.Cells {
+	for _, c := range s.count.Workers {
 		n += c.Read().Shard.Store.Partitions
 	}
 	return n
@@ -57,8 +57,8 @@ func (s *Server) partitions() (n int) {
 
 // watcher is what tellChanges knows of the cells.
 type watcher struct {
-	server *Server
-	cells  []watched
+	server  *Server
+	workers []watched
 }
 
 // watched is one cell as it was.
@@ -86,12 +86,12 @@ type found struct {
 
 // look tells what has changed since the last look.
 func (w *watcher) look(now time.Time) {
-	for i, c := range w.server.count.Cells {
+	for i, c := range w.server.count.Workers {
 		s := c.Read()
-		w.cells[i].damage(w.server, &s)
-		w.cells[i].replicas(w.server, &s)
-		w.cells[i].throttle(w.server, i, &s, now)
-		w.cells[i].room(w.server, i, &s, now)
+		w.workers[i].damage(w.server, &s)
+		w.workers[i].replicas(w.server, &s)
+		w.workers[i].throttle(w.server, i, &s, now)
+		w.workers[i].room(w.server, i, &s, now)
 	}
 }
 
@@ -148,19 +148,19 @@ func (s *Server) tellDamage(level slog.Level, what string, w *shard.Wounded, mor
 		found = "recovery"
 	}
 	s.log.Log(context.Background(), level, what, append([]any{"topic", w.Name, "topic_id", w.TP.Topic.String(),
-		"partition", w.TP.Partition, "from", w.Damage.From, "to", w.Damage.To, "found", found, "why", w.Damage.Why}, more...)...)
+		"partition", w.TP.Partition, "from", w.Damage.From, "to", w.Damage.To, "found", found, "why", w.Damage.Reason}, more...)...)
 }
 
 // replicas tells which of them follow nobody any more, and which have other records than their leader.
 func (c *watched) replicas(server *Server, s *metrics.Snapshot) {
 	for _, r := range s.Shard.Stopped[c.stopped:] {
 		server.log.Error("a replica has stopped: what it knows to be committed is not what its leader has. Keep this data directory: the records may be here alone",
-			"topic", r.Name, "topic_id", r.TP.Topic.String(), "partition", r.TP.Partition, "why", r.Why)
+			"topic", r.Name, "topic_id", r.TP.Topic.String(), "partition", r.TP.Partition, "why", r.Reason)
 	}
 	c.stopped = len(s.Shard.Stopped)
 	for _, r := range s.Shard.GivenUp[c.givenUp:] {
 		server.log.Warn("an operator had a replica lead that lacks records: what this one had was dropped, and the leader's log is copied",
-			"topic", r.Name, "topic_id", r.TP.Topic.String(), "partition", r.TP.Partition, "had", r.Why)
+			"topic", r.Name, "topic_id", r.TP.Topic.String(), "partition", r.TP.Partition, "had", r.Reason)
 	}
 	c.givenUp = len(s.Shard.GivenUp)
 	for _, u := range s.Shard.Unlike[c.unlike:] {
@@ -171,16 +171,16 @@ func (c *watched) replicas(server *Server, s *metrics.Snapshot) {
 }
 
 // throttle tells when the journal begins to hold produce back, and when that is over.
-func (c *watched) throttle(server *Server, cell int, s *metrics.Snapshot, now time.Time) {
+func (c *watched) throttle(server *Server, worker int, s *metrics.Snapshot, now time.Time) {
 	held := s.Shard.Held > 0 || s.Shard.EverHeld > c.held
 	switch {
 	case held && c.throttled.IsZero():
 		c.throttled, c.before = now, c.held
 		j := &s.Shard.Store
-		server.log.Warn("produce is held back: the disk does not keep up", "cell", cell, "waiting", s.Shard.Held,
+		server.log.Warn("produce is held back: the disk does not keep up", "cell", worker, "waiting", s.Shard.Held,
 			"journal_bytes", j.Occupied+j.Referred, "of", j.Capacity, "unwritten_bytes", j.Unwritten)
 	case !held && !c.throttled.IsZero() && now.Sub(c.last) >= freeBefore:
-		server.log.Info("produce is not held back any more", "cell", cell, "took", c.last.Sub(c.throttled).Round(time.Second),
+		server.log.Info("produce is not held back any more", "cell", worker, "took", c.last.Sub(c.throttled).Round(time.Second),
 			"requests", s.Shard.EverHeld-c.before)
 		c.throttled = time.Time{}
 	}
@@ -191,17 +191,17 @@ func (c *watched) throttle(server *Server, cell int, s *metrics.Snapshot, now ti
 }
 
 // room tells when the disk fails, when it is full, and when that is over.
-func (c *watched) room(server *Server, cell int, s *metrics.Snapshot, now time.Time) {
-	if failed := s.Shard.Store.ReadOnly || s.Home.ReadOnly; failed && !c.failed {
+func (c *watched) room(server *Server, worker int, s *metrics.Snapshot, now time.Time) {
+	if failed := s.Shard.Store.ReadOnly || s.Metadata.ReadOnly; failed && !c.failed {
 		c.failed = true
-		server.log.Error("the disk failed: nothing is written any more, reads are served", "cell", cell, "data", server.DataDir())
+		server.log.Error("the disk failed: nothing is written any more, reads are served", "cell", worker, "data", server.DataDir())
 	}
-	switch full := s.Shard.Store.Full || s.Home.Full; {
+	switch full := s.Shard.Store.Full || s.Metadata.Full; {
 	case full && c.full.IsZero():
 		c.full = now
-		server.log.Error("the file system is full: produce is refused until there is room", "cell", cell, "data", server.DataDir())
+		server.log.Error("the file system is full: produce is refused until there is room", "cell", worker, "data", server.DataDir())
 	case !full && !c.full.IsZero():
-		server.log.Info("the file system has room again", "cell", cell, "took", now.Sub(c.full).Round(time.Second))
+		server.log.Info("the file system has room again", "cell", worker, "took", now.Sub(c.full).Round(time.Second))
 		c.full = time.Time{}
 	}
 }

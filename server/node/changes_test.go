@@ -18,12 +18,12 @@ import (
 func TestWatcher_TellsEachChangeOnce(t *testing.T) {
 	var log bytes.Buffer
 	s := &Server{log: slog.New(slog.NewTextHandler(&log, nil)), count: metrics.New(1)}
-	w := watcher{server: s, cells: make([]watched, 1)}
+	w := watcher{server: s, workers: make([]watched, 1)}
 	at := time.Unix(1000, 0)
 	look := func(n metrics.Snapshot) string {
 		t.Helper()
 		log.Reset()
-		if !s.count.Cells[0].Publish(&n) {
+		if !s.count.Workers[0].Publish(&n) {
 			t.Fatal("nobody reads, and nothing is published")
 		}
 		at = at.Add(time.Second)
@@ -55,7 +55,7 @@ func TestWatcher_TellsEachChangeOnce(t *testing.T) {
 		t.Errorf("at the end: %s", said)
 	}
 	hurt := held(0, 13)
-	hurt.Wounded = []shard.Wounded{{Name: "t", TP: event.TP{Partition: 2}, Damage: store.Damage{From: 5, To: 9, Why: "rot", Kept: true}}}
+	hurt.Wounded = []shard.Wounded{{Name: "t", TP: event.TP{Partition: 2}, Damage: store.Damage{From: 5, To: 9, Reason: "rot", Kept: true}}}
 	if said := look(hurt); strings.Count(said, "damage found") != 1 || !strings.Contains(said, "topic=t") ||
 		!strings.Contains(said, "partition=2 from=5 to=9 found=recovery why=rot") {
 		t.Errorf("damage: %s", said)
@@ -80,7 +80,7 @@ func TestWatcher_TellsEachChangeOnce(t *testing.T) {
 	if said := look(early); said != "" {
 		t.Errorf("the same again: %s", said)
 	}
-	hurt.Shard.Stopped = []shard.Parted{{Name: "v", TP: event.TP{Partition: 3}, Why: "parted"}}
+	hurt.Shard.Stopped = []shard.Parted{{Name: "v", TP: event.TP{Partition: 3}, Reason: "parted"}}
 	if said := look(hurt); !strings.Contains(said, "a replica has stopped") || !strings.Contains(said, "topic=v") || !strings.Contains(said, "partition=3 why=parted") {
 		t.Errorf("a replica that stopped: %s", said)
 	}

@@ -36,13 +36,13 @@ type group struct {
 
 // given is one answer of the broker.
 type given struct {
-	ticket event.Ticket
-	body   event.Body
+	requestID event.RequestID
+	body      event.Body
 }
 
-func newClients(most, cells int, giveBack func([]*event.Buffer)) *clients {
+func newClients(most, workers int, giveBack func([]*event.Buffer)) *clients {
 	cs := &clients{most: most}
-	for range cells {
+	for range workers {
 		cs.groups = append(cs.groups, newGroup(giveBack))
 	}
 	return cs
@@ -56,7 +56,7 @@ func newGroup(giveBack func([]*event.Buffer)) *group {
 func (cs *clients) cellOf(id event.ConnID) int { return int(id % event.ConnID(len(cs.groups))) }
 
 // add gives c its number, or says why it is turned away. begin, with the number, makes whole what others may see from then on.
-func (cs *clients) add(c *connection, begin func()) (why metrics.Refusal, ok bool) {
+func (cs *clients) add(c *connection, begin func()) (reason metrics.Refusal, ok bool) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	switch {
@@ -129,7 +129,7 @@ func (g *group) get(id event.ConnID) *connection {
 }
 
 // reply keeps the answer of a request for flush.
-func (g *group) reply(t event.Ticket, body event.Body) {
+func (g *group) reply(t event.RequestID, body event.Body) {
 	g.given = append(g.given, given{t, body})
 }
 
@@ -160,8 +160,8 @@ func (g *group) sort() {
 	var c *connection // of the answer before: neighbours often have the same
 	for i := range g.given {
 		r := &g.given[i]
-		if c == nil || c.id != r.ticket.Conn {
-			c = g.open[r.ticket.Conn]
+		if c == nil || c.id != r.requestID.Conn {
+			c = g.open[r.requestID.Conn]
 		}
 		switch {
 		case c == nil:
@@ -170,15 +170,15 @@ func (g *group) sort() {
 		case len(c.given) == 0:
 			g.answered = append(g.answered, c)
 		}
-		c.given = append(c.given, reply{seq: r.ticket.Seq, body: r.body})
+		c.given = append(c.given, reply{seq: r.requestID.Seq, body: r.body})
 	}
 	clear(g.given)
 	g.given = g.given[:0]
 }
 
-func (g *group) close(id event.ConnID, why string) {
+func (g *group) close(id event.ConnID, reason string) {
 	g.flush(nil) // what was answered before may still leave
 	if c := g.get(id); c != nil {
-		c.end(metrics.ByBroker, why)
+		c.end(metrics.ByBroker, reason)
 	}
 }

@@ -20,7 +20,7 @@ type connection struct {
 	socket net.Conn
 	raw    syscall.RawConn // of socket, or nil
 	server *Server
-	cell   *loop
+	worker *loop
 	source netip.Addr
 	broker bool       // it came by the listener for brokers
 	apis   *sync.Pool // of *api.API: what is answered on its listener
@@ -34,7 +34,7 @@ type connection struct {
 	replies []reply // that the loop gave and the writer has not taken
 	held    int64   // bytes of the server's budget that waiting takes
 	ended   bool
-	why     string
+	reason  string
 
 	sending atomic.Int64 // when the writer began to wait for the socket, by the server's clock; 0 while it does not
 
@@ -94,8 +94,8 @@ func (c *connection) serve() {
 	if !c.broker {
 		c.server.sources.leave(c.source)
 	}
-	c.cell.queue.push(event.Event{Kind: event.KindConnClosed, Ticket: event.Ticket{Conn: c.id}})
-	c.server.log.Debug("connection closed", "connection", c.id, "client", c.socket.RemoteAddr().String(), "why", c.why)
+	c.worker.queue.push(event.Event{Kind: event.KindConnClosed, RequestID: event.RequestID{Conn: c.id}})
+	c.server.log.Debug("connection closed", "connection", c.id, "client", c.socket.RemoteAddr().String(), "why", c.reason)
 }
 
 // end ends the connection, from any goroutine; the first reason counts. What waits will not be answered.
@@ -105,7 +105,7 @@ func (c *connection) end(reason metrics.Ending, why string) {
 		c.mu.Unlock()
 		return
 	}
-	c.ended, c.why = true, why
+	c.ended, c.reason = true, why
 	c.waiting = waiting{}
 	c.server.count.Connections.Ended(reason)
 	held := c.held

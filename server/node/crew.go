@@ -12,8 +12,8 @@ type crew struct {
 	end  *Halted
 }
 
-func newCrew(cells int) *crew {
-	return &crew{ready: make(chan struct{}), halt: make(chan struct{}), wait: cells}
+func newCrew(workers int) *crew {
+	return &crew{ready: make(chan struct{}), halt: make(chan struct{}), wait: workers}
 }
 
 // cellReady tells that one more cell is ready.
@@ -26,11 +26,11 @@ func (c *crew) cellReady() {
 }
 
 // halted ends all loops. The first reason counts.
-func (c *crew) halted(why *Halted) {
+func (c *crew) halted(reason *Halted) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.end == nil {
-		c.end = why
+		c.end = reason
 		close(c.halt)
 	}
 }
@@ -46,7 +46,7 @@ func (c *crew) over() bool {
 }
 
 // why is how the broker halted.
-func (c *crew) why() *Halted {
+func (c *crew) reason() *Halted {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.end

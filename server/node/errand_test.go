@@ -14,27 +14,27 @@ import (
 // relay is a machine that has each request made durable by the other cell, which sends word back. It has no lock: only who has the seat
 // may step it, and the race detector looks.
 type relay struct {
-	cell  int
-	steps int
-	done  []chan uint64 // by connection: requests that were answered
-	under map[event.IOID]event.Ticket
+	worker int
+	steps  int
+	done   []chan uint64 // by connection: requests that were answered
+	under  map[event.IOID]event.RequestID
 }
 
 func (r *relay) NextDeadline() event.Time { return event.Never }
 func (r *relay) Ready() bool              { return true }
 func (r *relay) Step(ev *event.Event, out *event.Buf) {
 	r.steps++
-	other := event.Machine{Role: event.RoleShard, Index: uint8(1 - r.cell)}
+	other := event.Machine{Role: event.RoleShard, Index: uint8(1 - r.worker)}
 	switch ev.Kind {
 	case event.KindRequest:
-		out.SendMachine(other, ev.Ticket, &event.Forget{})
+		out.SendMachine(other, ev.RequestID, &event.Forget{})
 	case event.KindMessage:
 		if _, back := ev.Body.(*event.ShardUnwatch); back {
-			r.done[ev.Ticket.Conn] <- ev.Ticket.Seq
+			r.done[ev.RequestID.Conn] <- ev.RequestID.Seq
 			return
 		}
-		io := event.NewIOID(event.Machine{Role: event.RoleShard, Index: uint8(r.cell)}, uint64(r.steps))
-		r.under[io] = ev.Ticket
+		io := event.NewIOID(event.Machine{Role: event.RoleShard, Index: uint8(r.worker)}, uint64(r.steps))
+		r.under[io] = ev.RequestID
 		out.WriteFile(io, event.File{}, 0, nil, true)
 	case event.KindIODone:
 		out.SendMachine(other, r.under[ev.IO], &event.ShardUnwatch{})
@@ -79,26 +79,26 @@ func TestErrand_ForgetsNothing(t *testing.T) {
 			done[i] = make(chan uint64, 1)
 		}
 		crew := newCrew(2)
-		var cells []*loop
+		var workers []*loop
 		for i := range 2 {
 			d := &hasty{dice: rand.New(rand.NewPCG(uint64(threads), uint64(i)))}
-			d.loop = newLoop(&relay{cell: i, done: done, under: make(map[event.IOID]event.Ticket)}, d)
-			d.loop.cell, d.loop.crew, d.loop.pulse = i, crew, pulse{count: &metrics.Cell{}, alone: true}
-			cells = append(cells, d.loop)
+			d.loop = newLoop(&relay{worker: i, done: done, under: make(map[event.IOID]event.RequestID)}, d)
+			d.loop.worker, d.loop.crew, d.loop.pulse = i, crew, pulse{count: &metrics.Worker{}, alone: true}
+			workers = append(workers, d.loop)
 		}
 		var loops, asking sync.WaitGroup
-		for _, l := range cells {
-			l.peers = cells
+		for _, l := range workers {
+			l.peers = workers
 			loops.Go(l.run)
 		}
 		for c := range clients {
 			asking.Go(func() {
 				for n := range requests >> c { // in the end one is alone
-					ev := event.Event{Kind: event.KindRequest, Ticket: event.Ticket{Conn: event.ConnID(c), Seq: n}}
+					ev := event.Event{Kind: event.KindRequest, RequestID: event.RequestID{Conn: event.ConnID(c), Seq: n}}
 					if c%2 == 0 {
-						cells[c/2].carry(ev)
+						workers[c/2].carry(ev)
 					} else {
-						cells[c/2].queue.push(ev)
+						workers[c/2].queue.push(ev)
 					}
 					select {
 					case got := <-done[c]:
@@ -113,7 +113,7 @@ func TestErrand_ForgetsNothing(t *testing.T) {
 			})
 		}
 		asking.Wait()
-		cells[0].queue.push(event.Event{Kind: event.KindStop})
+		workers[0].queue.push(event.Event{Kind: event.KindStop})
 		loops.Wait()
 		runtime.GOMAXPROCS(before)
 	}

@@ -36,10 +36,10 @@ func examine(root string, node event.NodeID, shards int) error {
 		return refused("it belongs to broker %d, this is broker %d. Start with --node-id %d, or choose another directory with "+
 			"--data", home.Node, node, home.Node)
 	}
-	if why, err := x.apart(); err != nil {
+	if reason, err := x.apart(); err != nil {
 		return err
-	} else if why != "" {
-		return refused("%s", why)
+	} else if reason != "" {
+		return refused("%s", reason)
 	}
 	return nil
 }
@@ -66,7 +66,7 @@ func Apart(root string) (string, error) {
 
 // standings asks home and the shards for theirs.
 func standings(root string, shards int) (*examination, error) {
-	x := &examination{root: root, machines: []event.Machine{event.Home}}
+	x := &examination{root: root, machines: []event.Machine{event.MetadataManager}}
 	for i := range shards {
 		x.machines = append(x.machines, event.Machine{Role: event.RoleShard, Index: uint8(i)})
 	}
@@ -83,8 +83,8 @@ func standings(root string, shards int) (*examination, error) {
 // apart says what is wrong between stores of which none is refused, "" for nothing.
 func (x *examination) apart() (string, error) {
 	for _, look := range []func() (string, error){x.missing, x.misplaced, x.outdated} {
-		if why, err := look(); why != "" || err != nil {
-			return why, err
+		if reason, err := look(); reason != "" || err != nil {
+			return reason, err
 		}
 	}
 	return "", nil
@@ -93,7 +93,7 @@ func (x *examination) apart() (string, error) {
 // homeSays is the hard state of home: zero if the directory was never used, or where it cannot be told. Then the examination says
 // why.
 func homeSays(root string) (store.Hard, error) {
-	small, err := files.ReadSmall(root, event.Home)
+	small, err := files.ReadSmall(root, event.MetadataManager)
 	if err != nil {
 		return store.Hard{}, unreadable(err)
 	}
@@ -159,8 +159,8 @@ func (x *examination) misplaced() (string, error) {
 func (x *examination) outdated() (string, error) {
 	for i := range x.machines[1:] {
 		if shard := &x.standing[1+i]; !shard.Empty {
-			if why := broker.OlderShard(&x.standing[0].Hard, &shard.Hard, i); why != "" {
-				return why, nil
+			if reason := broker.OlderShard(&x.standing[0].Hard, &shard.Hard, i); reason != "" {
+				return reason, nil
 			}
 		}
 	}

@@ -23,7 +23,7 @@ func (s *Server) Facts() metrics.Facts {
 		c.mu.Unlock()
 	}
 	f.DiskFree, f.DiskSize, f.DiskAsked = s.space()
-	if home := s.count.Cells[0].Read(); home.Leads && home.Image != nil {
+	if home := s.count.Workers[0].Read(); home.Leads && home.Image != nil {
 		f.Orphans = orphans(home.Image)
 	}
 	return f

@@ -38,7 +38,7 @@ func (f *flights) begun(c clock) {
 }
 
 // ended counts the time of io, if it was one of them.
-func (f *flights) ended(io event.IOID, now event.Time, count *metrics.Cell) {
+func (f *flights) ended(io event.IOID, now event.Time, count *metrics.Worker) {
 	for i := range f.under {
 		if f.under[i].io != io {
 			continue

@@ -16,7 +16,7 @@ const standsAfter = 10 * event.Second
 func (s *Server) Live() []health.Check {
 	now, _ := s.clock.read()
 	var checks []health.Check
-	for i, c := range s.count.Cells {
+	for i, c := range s.count.Workers {
 		name := fmt.Sprintf("cell-%d", i)
 		stood := now - c.Beat()
 		if c.Read().Ready && !s.crew.over() && stood > standsAfter {
@@ -31,7 +31,7 @@ func (s *Server) Live() []health.Check {
 
 // Serving says whether requests are served, and why not.
 func (s *Server) Serving() []health.Check {
-	switch end := s.crew.why(); {
+	switch end := s.crew.reason(); {
 	case end != nil && end.Code != event.HaltClean:
 		return []health.Check{health.Failed("broker", end.Error())}
 	case end != nil:
@@ -40,7 +40,7 @@ func (s *Server) Serving() []health.Check {
 		return []health.Check{health.Failed("broker", "it is stopping: what was acknowledged is being written behind")}
 	}
 	checks := []health.Check{health.Passed("broker")}
-	for i, c := range s.count.Cells {
+	for i, c := range s.count.Workers {
 		name := fmt.Sprintf("cell-%d", i)
 		if s.isReady() || c.Read().Ready {
 			checks = append(checks, health.Passed(name))
@@ -53,13 +53,13 @@ func (s *Server) Serving() []health.Check {
 
 // writes says whether the disk takes what clients want to write.
 func (s *Server) writes() health.Check {
-	for _, c := range s.count.Cells {
+	for _, c := range s.count.Workers {
 		now := c.Read()
-		if now.Shard.Store.ReadOnly || now.Home.ReadOnly {
+		if now.Shard.Store.ReadOnly || now.Metadata.ReadOnly {
 			return health.Failed("disk", "it failed a write or a flush: nothing is written any more, and what is there is read. Repair or "+
 				"replace it, and start the broker again")
 		}
-		if now.Shard.Store.Full || now.Home.Full {
+		if now.Shard.Store.Full || now.Metadata.Full {
 			return health.Failed("disk", "the file system of the data directory is full: produce is refused until there is room; reads and "+
 				"deletions are served")
 		}

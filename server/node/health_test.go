@@ -14,13 +14,13 @@ import (
 func TestLive_FindsALoopThatStands(t *testing.T) {
 	s := &Server{count: metrics.New(3), crew: newCrew(3), clock: clock{start: time.Now().Add(-time.Minute)}}
 	now, _ := s.clock.read()
-	for i, c := range s.count.Cells {
+	for i, c := range s.count.Workers {
 		c.Publish(&metrics.Snapshot{Ready: i < 2})
 	}
-	s.count.Cells[0].Turned(now)
-	s.count.Cells[1].Turned(now - 40*event.Second)
+	s.count.Workers[0].Turned(now)
+	s.count.Workers[1].Turned(now - 40*event.Second)
 	checks := s.Live()
-	if len(checks) != 3 || !checks[0].OK || checks[1].OK || !checks[2].OK || !strings.Contains(checks[1].Why, "no turn for 40s") {
+	if len(checks) != 3 || !checks[0].OK || checks[1].OK || !checks[2].OK || !strings.Contains(checks[1].Reason, "no turn for 40s") {
 		t.Errorf("checks %+v", checks)
 	}
 	s.crew.halted(&Halted{Code: event.HaltDisk, Text: "a write failed"})
@@ -46,7 +46,7 @@ func TestServing_SaysWhyNot(t *testing.T) {
 		c.then()
 		said := ""
 		for _, check := range s.Serving() {
-			said += check.Why
+			said += check.Reason
 		}
 		if !strings.Contains(said, c.want) || (said == "") != (c.want == "") || s.serves() != (c.want == "") {
 			t.Errorf("it says %q, want %q; serves: %v", said, c.want, s.serves())

@@ -25,29 +25,29 @@ func (s *Server) accept(l net.Listener, brokers bool) {
 			time.Sleep(acceptPause)
 			continue
 		}
-		if c, why, ok := s.admit(socket, brokers); ok {
+		if c, reason, ok := s.admit(socket, brokers); ok {
 			s.count.Connections.Opened()
 			s.served.Go(c.serve)
 		} else {
-			s.refuse(socket, why, brokers)
+			s.refuse(socket, reason, brokers)
 		}
 	}
 }
 
 // admit makes a connection of a socket, unless one of the limits speaks against it. Those are for clients: a broker that the others cannot reach
 // because of its clients would be no member of a cluster.
-func (s *Server) admit(socket net.Conn, broker bool) (c *connection, why metrics.Refusal, ok bool) {
+func (s *Server) admit(socket net.Conn, broker bool) (c *connection, reason metrics.Refusal, ok bool) {
 	c = newConnection(socket, s, broker)
 	if !broker {
 		now, _ := s.clock.read()
 		c.source = sourceOf(socket)
-		if why, ok := s.sources.admit(c.source, now); !ok {
-			return nil, why, false
+		if reason, ok := s.sources.admit(c.source, now); !ok {
+			return nil, reason, false
 		}
 	}
-	why, ok = s.clients.add(c, func() {
+	reason, ok = s.clients.add(c, func() {
 		c.frames = conn.New(c.id, s.limitsOf(c))
-		c.cell = s.loops[s.clients.cellOf(c.id)]
+		c.worker = s.loops[s.clients.cellOf(c.id)]
 		c.count = s.count.Stripe(c.id)
 		if broker {
 			c.count = s.count.Brokers()
@@ -56,7 +56,7 @@ func (s *Server) admit(socket net.Conn, broker bool) (c *connection, why metrics
 	if !ok && !broker {
 		s.sources.leave(c.source)
 	}
-	return c, why, ok
+	return c, reason, ok
 }
 
 // aroundRequest is what an envelope takes beside the client's request in it, at most.
@@ -73,21 +73,21 @@ func (s *Server) limitsOf(c *connection) conn.Limits {
 }
 
 // refuse turns a socket away.
-func (s *Server) refuse(socket net.Conn, why metrics.Refusal, broker bool) {
-	s.count.Connections.Refused(why)
+func (s *Server) refuse(socket net.Conn, reason metrics.Refusal, broker bool) {
+	s.count.Connections.Refused(reason)
 	client := socket.RemoteAddr().String()
 	_ = socket.Close() // it was never ours
 	switch {
-	case broker && why == metrics.TooMany:
+	case broker && reason == metrics.TooMany:
 		s.complain.warn("many brokers", "connection refused on the listener for brokers: there are too many. Who else can reach it?", "client", client,
 			"limit", brokersAtMost)
-	case why == metrics.TooMany:
+	case reason == metrics.TooMany:
 		s.complain.warn("many", "connection refused: there are too many (max.connections)", "client", client,
 			"limit", s.clients.most)
-	case why == metrics.TooManyOfIP:
+	case reason == metrics.TooManyOfIP:
 		s.complain.warn("many of one", "connection refused: its address has too many (max.connections.per.ip)", "client", client,
 			"limit", s.config.MaxConnectionsPerIP)
-	case why == metrics.TooFast:
+	case reason == metrics.TooFast:
 		s.complain.warn("fast", "connection refused: its address opens them too fast (max.connection.rate.per.ip)", "client", client,
 			"per_second", s.config.MaxConnectionRate)
 	}

@@ -43,7 +43,7 @@ type releaser interface {
 // the loop's own goroutine, unless it sleeps and an errand has come.
 type loop struct {
 	seat    sync.Mutex
-	cell    int
+	worker  int
 	machine machine
 	disk    disk
 	buffers releaser
@@ -159,7 +159,7 @@ func (l *loop) turn(events []event.Event) {
 			l.flights.ended(ev.IO, now, l.pulse.count)
 		}
 		l.step(ev)
-		if ev.Kind == event.KindAnswered && ev.Data != nil {
+		if ev.Kind == event.KindResponse && ev.Data != nil {
 			l.answers.Give(ev.Data)
 		}
 	}
@@ -204,20 +204,20 @@ func (l *loop) step(ev *event.Event) {
 func (l *loop) execute(e *event.Effect) {
 	switch e.Op {
 	case event.OpReply:
-		l.clients.reply(e.Ticket, e.Body)
-	case event.OpAsk:
+		l.clients.reply(e.RequestID, e.Body)
+	case event.OpSendRequest:
 		l.brokers.Ask(e)
 	case event.OpCloseConn:
-		l.clients.close(e.Ticket.Conn, e.Text)
+		l.clients.close(e.RequestID.Conn, e.Text)
 	case event.OpHalt:
 		l.crew.halted(&Halted{Code: e.Halt, Text: e.Text})
 	case event.OpSendMachine:
-		to := broker.CellOf(e.Machine)
-		if to == l.cell || to >= len(l.said) {
-			invariant.Violated("SH-1: cell %d lets the shell carry a message to %s", l.cell, e.Machine)
+		to := broker.WorkerOf(e.Machine)
+		if to == l.worker || to >= len(l.said) {
+			invariant.Violated("SH-1: cell %d lets the shell carry a message to %s", l.worker, e.Machine)
 		}
 		l.said[to] = append(l.said[to], event.Event{
-			Kind: event.KindMessage, To: e.Machine, From: e.From, Ticket: e.Ticket, Body: e.Body,
+			Kind: event.KindMessage, To: e.Machine, From: e.From, RequestID: e.RequestID, Body: e.Body,
 		})
 	case event.OpRelease:
 		l.buffers.Release(e.Memory)

@@ -35,7 +35,7 @@ func newLoop(m machine, d disk) *loop {
 	q := newQueue()
 	l := &loop{
 		machine: m, disk: d, clients: newGroup(func([]*event.Buffer) {}), queue: q, trace: &trace{},
-		clock: newClock(), crew: newCrew(1), pulse: pulse{count: &metrics.Cell{}},
+		clock: newClock(), crew: newCrew(1), pulse: pulse{count: &metrics.Worker{}},
 	}
 	l.peers = []*loop{l}
 	return l
@@ -49,7 +49,7 @@ func halting(isLast func(ev *event.Event) bool) *script {
 			out.Halt(event.HaltClean, "enough")
 			return
 		}
-		out.SyncFs(event.NewIOID(event.Home, uint64(len(s.seen))))
+		out.SyncFs(event.NewIOID(event.MetadataManager, uint64(len(s.seen))))
 	}
 	return s
 }
@@ -63,8 +63,8 @@ func TestLoop_TurnsShareTheClockAndTellTheLastEvent(t *testing.T) {
 		l.queue.push(event.Event{Kind: event.KindConnClosed})
 	}
 	l.queue.push(event.Event{Kind: event.KindStop})
-	if l.run(); l.crew.why().Code != event.HaltClean {
-		t.Fatalf("halted %v", l.crew.why())
+	if l.run(); l.crew.reason().Code != event.HaltClean {
+		t.Fatalf("halted %v", l.crew.reason())
 	}
 	turns, now := 0, event.Time(-1)
 	for i, ev := range m.seen {
@@ -121,7 +121,7 @@ func TestLoop_TicksWhenADeadlinePasses(t *testing.T) {
 
 func TestLoop_RefusesEffectsThatAreNotTheShells(t *testing.T) {
 	m := &script{deadline: event.Never, step: func(_ *event.Event, out *event.Buf) {
-		out.SendMachine(event.Shard0, event.Ticket{}, &event.ShardUnwatch{})
+		out.SendMachine(event.Shard0, event.RequestID{}, &event.ShardUnwatch{})
 	}}
 	l := newLoop(m, &submitted{})
 	defer func() {
@@ -144,7 +144,7 @@ func TestTrace_KeepsTheLastLinesAndNoPayload(t *testing.T) {
 	var tr trace
 	payload := bytes.Repeat([]byte("secret"), 10)
 	for i := range 3 * traceLines {
-		tr.addEvent(&event.Event{Kind: event.KindIODone, IO: event.NewIOID(event.Home, uint64(i)), Data: payload})
+		tr.addEvent(&event.Event{Kind: event.KindIODone, IO: event.NewIOID(event.MetadataManager, uint64(i)), Data: payload})
 	}
 	var text bytes.Buffer
 	tr.dump(&text)

@@ -80,7 +80,7 @@ func (s *Server) runMove(m *broker.Move, resumed bool, stop <-chan struct{}) *Ha
 	s.mover.Store(q)
 	l := &loop{
 		machine: t, disk: s.disk, buffers: s.buffers, clients: newGroup(s.giveBack), queue: q, trace: &trace{},
-		clock: newClock(), crew: newCrew(1), pulse: pulse{count: &metrics.Cell{}, alone: true},
+		clock: newClock(), crew: newCrew(1), pulse: pulse{count: &metrics.Worker{}, alone: true},
 	}
 	l.peers = []*loop{l}
 	over := make(chan struct{})
@@ -93,7 +93,7 @@ func (s *Server) runMove(m *broker.Move, resumed bool, stop <-chan struct{}) *Ha
 		}
 	}()
 	l.run()
-	return l.crew.why()
+	return l.crew.reason()
 }
 
 // tellEvery is how often a change of the number of shards tells how far it is.

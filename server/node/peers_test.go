@@ -31,7 +31,7 @@ func (h *home) Step(ev *event.Event, out *event.Buf) {
 	switch ev.Kind {
 	case event.KindStop:
 		out.Halt(event.HaltClean, "enough")
-	case event.KindRequest, event.KindAnswered, event.KindMessage:
+	case event.KindRequest, event.KindResponse, event.KindMessage:
 		if h.step != nil {
 			h.step(ev, out)
 		}
@@ -100,7 +100,7 @@ func startShell(t *testing.T, id int, address string, step func(ev *event.Event,
 
 // ask has the machine order a question.
 func (s *shell) ask(peer event.NodeID, address string, seq uint64, body event.Body) {
-	s.asks <- event.Effect{Op: event.OpAsk, Peer: peer, Text: address, Ticket: event.Ticket{Seq: seq}, Body: body}
+	s.asks <- event.Effect{Op: event.OpSendRequest, Peer: peer, Text: address, RequestID: event.RequestID{Seq: seq}, Body: body}
 	s.loops[0].queue.push(event.Event{Kind: event.KindConnClosed})
 }
 
@@ -127,7 +127,7 @@ func soundBatch() []byte {
 // is sent.
 func TestPeers_AskAndAnswer(t *testing.T) {
 	at := freeAddress(t)
-	held := event.NewBuffer(soundBatch(), event.Home)
+	held := event.NewBuffer(soundBatch(), event.MetadataManager)
 	var fetch event.Packet // held back until there is a vote
 	b := startShell(t, 2, at, func(ev *event.Event, out *event.Buf) {
 		p, asked := ev.Body.(*event.Packet)
@@ -135,7 +135,7 @@ func TestPeers_AskAndAnswer(t *testing.T) {
 			return
 		}
 		answer := func(q *event.Packet, m event.QuorumMessage) {
-			out.Reply(q.Ticket, &event.Packet{Cluster: q.Cluster, From: event.VoterID{Node: 2}, To: q.From, Ticket: q.Ticket, Message: m})
+			out.Reply(q.RequestID, &event.Packet{Cluster: q.Cluster, From: event.VoterID{Node: 2}, To: q.From, RequestID: q.RequestID, Message: m})
 		}
 		switch m := p.Message.(type) {
 		case event.QuorumFetch:
@@ -150,17 +150,17 @@ func TestPeers_AskAndAnswer(t *testing.T) {
 		return &event.Packet{Cluster: event.UUID{1}, From: event.VoterID{Node: 1}, To: event.VoterID{Node: 2}, Message: m}
 	}
 	a.ask(2, at, 10, packet(event.QuorumFetch{FetchOffset: 4}))
-	if ev := b.hears(); ev.Kind != event.KindRequest || ev.Ticket.Conn == 0 {
+	if ev := b.hears(); ev.Kind != event.KindRequest || ev.RequestID.Conn == 0 {
 		t.Fatalf("the fetch arrives as %v", &ev)
 	}
 	a.ask(2, at, 11, packet(event.Vote{ReplicaEpoch: 7}))
 	got := map[uint64]event.QuorumMessage{}
 	for range 2 {
 		ev := a.hears()
-		if ev.Kind != event.KindAnswered || ev.Peer != 2 || ev.Ticket.Conn != 0 || ev.Body == nil {
+		if ev.Kind != event.KindResponse || ev.Peer != 2 || ev.RequestID.Conn != 0 || ev.Body == nil {
 			t.Fatalf("heard %v", &ev)
 		}
-		got[ev.Ticket.Seq] = ev.Body.(*event.Packet).Message
+		got[ev.RequestID.Seq] = ev.Body.(*event.Packet).Message
 	}
 	if m, ok := got[11].(event.VoteReply); !ok || !m.VoteGranted || m.ReplicaEpoch != 7 {
 		t.Errorf("the vote is %v", got[11])
@@ -169,7 +169,7 @@ func TestPeers_AskAndAnswer(t *testing.T) {
 		t.Errorf("fetched %v", got[10])
 	}
 	b.hears() // the vote
-	if ev := b.hears(); ev.Kind != event.KindMessage || ev.Body.(*event.GiveBack).Held[0] != held {
+	if ev := b.hears(); ev.Kind != event.KindMessage || ev.Body.(*event.ReturnBuffers).Held[0] != held {
 		t.Errorf("the memory of the answer does not come back: %v", &ev)
 	}
 }
@@ -180,7 +180,7 @@ func TestPeers_WhoIsGoneIsToldAtOnce(t *testing.T) {
 	a := startShell(t, 1, freeAddress(t), nil)
 	for seq := range uint64(5) {
 		a.ask(2, at, seq, &event.BrokerHeartbeat{Broker: 1})
-		if ev := a.hears(); ev.Status != event.StatusNotFound || ev.Ticket.Seq != seq { // not by a time that is over: then it would have been sent
+		if ev := a.hears(); ev.Status != event.StatusNotFound || ev.RequestID.Seq != seq { // not by a time that is over: then it would have been sent
 			t.Fatalf("heard %v of nobody, status %s", &ev, ev.Status)
 		}
 	}
@@ -189,7 +189,7 @@ func TestPeers_WhoIsGoneIsToldAtOnce(t *testing.T) {
 		a.ask(2, at, 7, &event.BrokerHeartbeat{Broker: 1})
 		b.hears() // and does not answer
 	})
-	if ev := a.hears(); ev.Body != nil || ev.Ticket.Seq != 7 {
+	if ev := a.hears(); ev.Body != nil || ev.RequestID.Seq != 7 {
 		t.Fatalf("heard %v of one who is gone", &ev)
 	}
 }
@@ -215,7 +215,7 @@ func TestPeers_SilenceEnds(t *testing.T) {
 // TestListeners_AreApart: each listener ends the connection of who asks it what the other one serves, and says nothing.
 func TestListeners_AreApart(t *testing.T) {
 	s := startShell(t, 1, freeAddress(t), nil)
-	vote := api.Ask(event.Ticket{}, &event.Packet{Message: event.Vote{}}).Frame(1)
+	vote := api.Ask(event.RequestID{}, &event.Packet{Message: event.Vote{}}).Frame(1)
 	metadata := []byte{0, 0, 0, 14, 0, 3, 0, 1, 0, 0, 0, 1, 0xff, 0xff, 0, 0, 0, 0}
 	for _, c := range []struct {
 		name, address string

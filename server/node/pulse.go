@@ -17,13 +17,13 @@ const (
 
 // pulse is what a loop shows of itself. All of it is the loop's, but for count.
 type pulse struct {
-	cell  *broker.Cell // nil for a loop that has no numbers to show
-	count *metrics.Cell
-	alone bool // nobody watches: it need not beat
-	now   metrics.Snapshot
-	stale bool // what others read is older than the last turn
-	shown event.Time
-	beat  event.Time
+	worker *broker.Worker // nil for a loop that has no numbers to show
+	count  *metrics.Worker
+	alone  bool // nobody watches: it need not beat
+	now    metrics.Snapshot
+	stale  bool // what others read is older than the last turn
+	shown  event.Time
+	beat   event.Time
 }
 
 // turned notes the end of a turn that began at the time at and had so many events.
@@ -39,10 +39,10 @@ func (p *pulse) turned(at event.Time, events int) {
 
 // show publishes the numbers as they are, unless somebody reads the last ones just now.
 func (p *pulse) show(at event.Time) {
-	if p.cell != nil {
+	if p.worker != nil {
 		known := p.now.Wounds()
-		if p.now.Stats = p.cell.Stats(); p.now.Wounds() != known || slices.ContainsFunc(p.now.Wounded, nameless) {
-			p.now.Wounded = p.cell.Wounded()
+		if p.now.Stats = p.worker.Stats(); p.now.Wounds() != known || slices.ContainsFunc(p.now.Wounded, nameless) {
+			p.now.Wounded = p.worker.Wounded()
 		}
 	}
 	if p.count.Publish(&p.now) {

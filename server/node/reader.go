@@ -18,7 +18,7 @@ var (
 	errFirst    = &ending{metrics.NoRequest, "no first request in time"}
 	errRests    = &ending{metrics.SlowSender, "it rests in the middle of a large request"}
 	errNoRoom   = &ending{metrics.NoRoom, "there is no room for the large requests that are on their way in (queued.max.request.bytes)"}
-	errNoAnswer = &ending{metrics.NoAnswer, "a request that wants no answer failed"}
+	errNoAnswer = &ending{metrics.NoResponse, "a request that wants no answer failed"}
 	errClosed   = &ending{metrics.ByClient, "closed by the client"}
 )
 
@@ -151,9 +151,9 @@ func (c *connection) dispatch(taken []request) error {
 	alone := len(c.events) == 1 && c.frames.InFlight() == 1
 	c.mu.Unlock()
 	if alone {
-		c.cell.carry(c.events[0])
+		c.worker.carry(c.events[0])
 	} else {
-		c.cell.queue.push(c.events...)
+		c.worker.queue.push(c.events...)
 	}
 	if len(c.answers) > 0 {
 		c.answerAll(c.answers)
@@ -173,19 +173,19 @@ func (c *connection) decode(taken []request) (expected int, bad error) {
 	c.events, c.answers = c.events[:0], c.answers[:0]
 	now, _ := c.server.clock.read()
 	for _, r := range taken {
-		t := event.Ticket{Conn: c.id, Seq: r.seq}
+		t := event.RequestID{Conn: c.id, Seq: r.seq}
 		out := a.Decode(t, r.frame)
 		switch {
 		case out.Close:
-			return expected, &ending{metrics.BadRequest, "request refused: " + out.Why}
+			return expected, &ending{metrics.BadRequest, "request refused: " + out.Reason}
 		case out.Body == nil:
 			c.count.AnsweredAtOnce(kafka.KeyOf(r.frame))
-			c.answers = append(c.answers, reply{seq: r.seq, frame: len(r.frame), bufs: out.Answer})
+			c.answers = append(c.answers, reply{seq: r.seq, frame: len(r.frame), bufs: out.Response})
 		default:
 			r.pending, r.since = out.Pending, now
 			taken[expected] = r
 			expected++
-			c.events = append(c.events, event.Event{Kind: event.KindRequest, Ticket: t, Body: out.Body})
+			c.events = append(c.events, event.Event{Kind: event.KindRequest, RequestID: t, Body: out.Body})
 		}
 	}
 	return expected, nil

@@ -124,7 +124,7 @@ func newServer(c config.Config, o Options) *Server {
 // answered brings the end of a question to the cell that asked.
 func (s *Server) answered(ev event.Event) {
 	s.count.QuestionEnded(ev.Status)
-	s.loops[broker.CellOf(ev.Ticket.Asker())].carry(ev)
+	s.loops[broker.WorkerOf(ev.RequestID.Asker())].carry(ev)
 }
 
 func (s *Server) acceptAll() {
@@ -197,14 +197,14 @@ func (s *Server) closeListeners() error {
 
 // makeLoops makes a loop for each cell of b.
 func (s *Server) makeLoops(b *broker.Broker) {
-	cells := b.Cells()
-	s.clients, s.crew = newClients(s.connectionsAtMost(), len(cells), s.giveBack), newCrew(len(cells))
+	workers := b.Workers()
+	s.clients, s.crew = newClients(s.connectionsAtMost(), len(workers), s.giveBack), newCrew(len(workers))
 	s.clock = newClock() // one for all: cells tell each other deadlines
-	s.count = metrics.New(len(cells))
-	for i, c := range cells {
+	s.count = metrics.New(len(workers))
+	for i, c := range workers {
 		s.loops = append(s.loops, &loop{
-			cell: i, machine: c, disk: s.disk, buffers: s.buffers, clients: s.clients.groups[i], queue: newQueue(),
-			trace: &trace{}, clock: s.clock, crew: s.crew, pulse: pulse{cell: c, count: s.count.Cells[i]}, brokers: s.peers,
+			worker: i, machine: c, disk: s.disk, buffers: s.buffers, clients: s.clients.groups[i], queue: newQueue(),
+			trace: &trace{}, clock: s.clock, crew: s.crew, pulse: pulse{worker: c, count: s.count.Workers[i]}, brokers: s.peers,
 			answers: s.limits.Memory,
 		})
 	}
@@ -234,7 +234,7 @@ func (s *Server) run() {
 		})
 	}
 	loops.Wait()
-	halted := s.crew.why()
+	halted := s.crew.reason()
 	s.peers.Close()
 	errs := []error{s.closeListeners()}
 	s.accepting.Wait()
@@ -264,7 +264,7 @@ func (s *Server) completed(ev event.Event) {
 		s.tell(ev)
 		return
 	}
-	s.loops[broker.CellOf(ev.To)].carry(ev)
+	s.loops[broker.WorkerOf(ev.To)].carry(ev)
 }
 
 // tell pushes a message to a machine, or a completion, to the cell that it is for.
@@ -273,7 +273,7 @@ func (s *Server) tell(ev event.Event) {
 		q.push(ev)
 		return
 	}
-	s.loops[broker.CellOf(ev.To)].queue.push(ev)
+	s.loops[broker.WorkerOf(ev.To)].queue.push(ev)
 }
 
 // Ready is closed when recovery is done and requests are served.
@@ -318,7 +318,7 @@ func (s *Server) DiskLoop() string { return s.disk.Name() }
 func (s *Server) DumpTrace(w io.Writer) {
 	for _, l := range s.loops {
 		if len(s.loops) > 1 {
-			_, _ = fmt.Fprintf(w, "cell %d: ", l.cell) // that w fails changes nothing
+			_, _ = fmt.Fprintf(w, "cell %d: ", l.worker) // that w fails changes nothing
 		}
 		l.trace.dump(w)
 	}

@@ -233,10 +233,10 @@ func dialRaw(t *testing.T, s *Server) net.Conn {
 }
 
 // closed waits for the server to close c.
-func closed(t *testing.T, c net.Conn, why string) {
+func closed(t *testing.T, c net.Conn, reason string) {
 	t.Helper()
 	if _, err := io.Copy(io.Discard, c); err != nil && !strings.Contains(err.Error(), "reset") {
-		t.Errorf("%s: %v", why, err)
+		t.Errorf("%s: %v", reason, err)
 	}
 }
 

@@ -60,7 +60,7 @@ func sourceOf(socket net.Conn) netip.Addr {
 }
 
 // admit counts one more connection of an address, or says why it is turned away.
-func (s *sources) admit(from netip.Addr, now event.Time) (why metrics.Refusal, ok bool) {
+func (s *sources) admit(from netip.Addr, now event.Time) (reason metrics.Refusal, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	x := s.find(from, now)

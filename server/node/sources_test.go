@@ -23,8 +23,8 @@ func TestSources_BoundTheRateOfOneAddress(t *testing.T) {
 	if let != 50 { // five seconds of ten
 		t.Errorf("%d of a burst were let in", let)
 	}
-	if why, ok := s.admit(one, 0); ok || why != metrics.TooFast {
-		t.Errorf("refused as %s, let in: %v", why, ok)
+	if reason, ok := s.admit(one, 0); ok || reason != metrics.TooFast {
+		t.Errorf("refused as %s, let in: %v", reason, ok)
 	}
 	if _, ok := s.admit(other, 0); !ok {
 		t.Error("another address pays for the first")
@@ -46,8 +46,8 @@ func TestSources_BoundTheOpenOnesOfOneAddress(t *testing.T) {
 	s := newSources(2, 0)
 	one := netip.MustParseAddr("10.0.0.1")
 	for i := range 3 {
-		if why, ok := s.admit(one, 0); ok != (i < 2) || !ok && why != metrics.TooManyOfIP {
-			t.Errorf("connection %d: let in %v, %s", i, ok, why)
+		if reason, ok := s.admit(one, 0); ok != (i < 2) || !ok && reason != metrics.TooManyOfIP {
+			t.Errorf("connection %d: let in %v, %s", i, ok, reason)
 		}
 	}
 	s.leave(one)

@@ -15,10 +15,10 @@ const stalledAfter = 10 * event.Second
 // answers: from there on the core gives everybody less at a time.
 func (s *Server) relieve() {
 	lent := int64(0)
-	for _, c := range s.count.Cells {
+	for _, c := range s.count.Workers {
 		lent += c.Read().Shard.Lent
 	}
-	if lent <= s.config.AnswerBytes/2 {
+	if lent <= s.config.ResponseBytes/2 {
 		return
 	}
 	now, _ := s.clock.read()
@@ -27,8 +27,8 @@ func (s *Server) relieve() {
 		if since == 0 || now-since < stalledAfter {
 			continue
 		}
-		c.end(metrics.SlowReader, "it takes its answers too slowly, and others need the memory ("+config.AnswerBytes+")")
-		s.complain.warn("stalled", "connection closed: it does not take its answers, and others need the memory ("+config.AnswerBytes+")",
+		c.end(metrics.SlowReader, "it takes its answers too slowly, and others need the memory ("+config.ResponseBytes+")")
+		s.complain.warn("stalled", "connection closed: it does not take its answers, and others need the memory ("+config.ResponseBytes+")",
 			"client", c.socket.RemoteAddr().String(), "since", time.Duration(now-since).Round(time.Second), "bytes", lent)
 	}
 }

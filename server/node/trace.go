@@ -47,7 +47,7 @@ func (t *trace) addEffect(e *event.Effect) {
 		l.bytes = len(e.Memory.Bytes)
 	}
 	if e.Op == event.OpReply {
-		l.effect.Op, l.effect.Ticket = e.Op, e.Ticket // all that is shown of it
+		l.effect.Op, l.effect.RequestID = e.Op, e.RequestID // all that is shown of it
 	} else {
 		l.effect = *e
 		l.effect.Data, l.effect.Body, l.effect.Memory = nil, nil, nil

@@ -86,7 +86,7 @@ func (c *connection) settle() ([]reply, []request) {
 	for i := range replies {
 		req, ok := c.waiting.take(replies[i].seq)
 		if !ok {
-			invariant.Violated("V-5: %s does not wait for an answer", event.Ticket{Conn: c.id, Seq: replies[i].seq})
+			invariant.Violated("V-5: %s does not wait for an answer", event.RequestID{Conn: c.id, Seq: replies[i].seq})
 		}
 		waited = append(waited, req)
 	}
@@ -105,7 +105,7 @@ func (c *connection) answerAll(replies []reply) {
 	bytes := int64(0)
 	for i := range replies {
 		r := &replies[i]
-		c.frames.Answer(r.seq, r.bufs, event.HeldBy(r.body))
+		c.frames.Response(r.seq, r.bufs, event.HeldBy(r.body))
 		bytes += int64(r.frame)
 	}
 	released := min(c.held, bytes) // nothing, if the connection's end released it all

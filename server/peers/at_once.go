@@ -19,7 +19,7 @@ func (w *way) askNow(a asked) bool {
 		w.mu.Unlock()
 		return false
 	}
-	w.line.Ask(w.peers.config.Now(), a.question.Ticket, a.question)
+	w.line.Ask(w.peers.config.Now(), a.question.RequestID, a.question)
 	p := w.line.Wants().Send
 	w.tell()
 	if w.rest = p[try(socket, p):]; len(w.rest) > 0 {

@@ -51,7 +51,7 @@ func New(c Config) *Peers {
 // Ask does what the OpAsk e orders.
 func (p *Peers) Ask(e *event.Effect) {
 	if w := p.wayTo(place{e.Peer, peer.LaneOf(e.Body)}); w != nil {
-		w.push(asked{e.Text, api.Ask(e.Ticket, e.Body)})
+		w.push(asked{e.Text, api.Ask(e.RequestID, e.Body)})
 	}
 }
 
@@ -99,7 +99,7 @@ func (p *Peers) Close() {
 }
 
 // reached tells people when a peer comes into reach, or gets out of it.
-func (p *Peers) reached(to event.NodeID, address string, ok bool, why string) {
+func (p *Peers) reached(to event.NodeID, address string, ok bool, reason string) {
 	p.mu.Lock()
 	changed := p.silent[to] == ok && !p.closed
 	p.silent[to] = !ok
@@ -109,6 +109,6 @@ func (p *Peers) reached(to event.NodeID, address string, ok bool, why string) {
 	case ok:
 		p.config.Log.Info("broker reached again", "broker", to, "address", address)
 	default:
-		p.config.Log.Warn("broker out of reach", "broker", to, "address", address, "why", why)
+		p.config.Log.Warn("broker out of reach", "broker", to, "address", address, "why", reason)
 	}
 }

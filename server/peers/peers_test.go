@@ -69,20 +69,20 @@ func answer(socket net.Conn) {
 			return
 		}
 		for seq, frame, ok := edge.Next(); ok; seq, frame, ok = edge.Next() {
-			out := a.Decode(event.Ticket{Conn: 1, Seq: seq}, frame)
+			out := a.Decode(event.RequestID{Conn: 1, Seq: seq}, frame)
 			var reply event.Body
 			switch b := out.Body.(type) {
 			case *event.BrokerHeartbeat:
 				reply = &event.BrokerHeartbeatReply{Fenced: b.Offset == 0}
 			case *event.ReplicaFetch:
 				first := &b.Partitions[0]
-				answer := event.ReplicaAnswer{TP: first.TP, Offset: first.Offset, Records: [][]byte{large(b.MaxBytes)}}
-				reply = &event.ReplicaFetched{Partitions: []event.ReplicaAnswer{answer}}
+				answer := event.ReplicaResponse{TP: first.TP, Offset: first.Offset, Records: [][]byte{large(b.MaxBytes)}}
+				reply = &event.ReplicaFetched{Partitions: []event.ReplicaResponse{answer}}
 			default:
 				continue
 			}
 			bufs, _ := a.Encode(out.Pending, reply)
-			edge.Answer(seq, bufs, nil)
+			edge.Response(seq, bufs, nil)
 		}
 		if _, err := socket.Write(bytes.Join(edge.Output(), nil)); err != nil {
 			return
@@ -98,7 +98,7 @@ func large(size int32) []byte {
 }
 
 func ask(p *Peers, address string, seq uint64, body event.Body) {
-	p.Ask(&event.Effect{Op: event.OpAsk, Peer: 2, Text: address, Ticket: event.Ticket{Seq: seq}, Body: body})
+	p.Ask(&event.Effect{Op: event.OpSendRequest, Peer: 2, Text: address, RequestID: event.RequestID{Seq: seq}, Body: body})
 }
 
 // TestPeers_EachQuestionHasItsEvent is PE-2: with an answer, with a peer that is not there, with one that comes, and with one that moves.
@@ -111,14 +111,14 @@ func TestPeers_EachQuestionHasItsEvent(t *testing.T) {
 	}
 	for seq := range uint64(20) {
 		ev := hear(t, told)
-		if r, ok := ev.Body.(*event.BrokerHeartbeatReply); ev.Ticket.Seq != seq || !ok || r.Fenced != (seq == 0) {
+		if r, ok := ev.Body.(*event.BrokerHeartbeatReply); ev.RequestID.Seq != seq || !ok || r.Fenced != (seq == 0) {
 			t.Fatalf("%v %+v, want the answer to %d", &ev, ev.Body, seq)
 		}
 	}
 	_ = first.Close()
 	moved := answering(t, "127.0.0.1:0").Addr().String()
 	ask(p, moved, 20, &event.BrokerHeartbeat{})
-	if ev := hear(t, told); ev.Body == nil || ev.Ticket.Seq != 20 {
+	if ev := hear(t, told); ev.Body == nil || ev.RequestID.Seq != 20 {
 		t.Fatalf("%v: a peer that has moved is not found", &ev)
 	}
 	ask(p, at, 21, &event.BrokerHeartbeat{})
@@ -142,7 +142,7 @@ func TestPeers_Replicas(t *testing.T) {
 		ask(p, at, uint64(i), &event.ReplicaFetch{Session: 1, To: uint8(i % 2), MaxBytes: size, Partitions: []event.ReplicaState{{Offset: 7}}})
 		ev := hear(t, told)
 		r, ok := ev.Body.(*event.ReplicaFetched)
-		if !ok || ev.Ticket.Seq != uint64(i) || r.Partitions[0].Offset != 7 || len(r.Partitions[0].Records[0]) < int(size) {
+		if !ok || ev.RequestID.Seq != uint64(i) || r.Partitions[0].Offset != 7 || len(r.Partitions[0].Records[0]) < int(size) {
 			t.Fatalf("%v: not the answer to %d", &ev, i)
 		}
 	}
@@ -163,7 +163,7 @@ func TestPeers_LargeQuestions(t *testing.T) {
 		}
 	}
 	for want := range uint64(4) {
-		if ev := hear(t, told); ev.Ticket.Seq != want+1 || ev.Body == nil {
+		if ev := hear(t, told); ev.RequestID.Seq != want+1 || ev.Body == nil {
 			t.Fatalf("%v: not the answer to %d", &ev, want+1)
 		}
 	}
@@ -182,7 +182,7 @@ func TestPeers_SilenceIsNoticed(t *testing.T) {
 			t.Fatalf("%v, status %s", &ev, ev.Status)
 		}
 	}
-	if took := time.Since(begun); took > time.Duration(peer.Work.Patience())/2 {
+	if took := time.Since(begun); took > time.Duration(peer.Work.Timeout())/2 {
 		t.Errorf("given up after %s", took)
 	}
 	ask(p, at, 3, &event.BrokerHeartbeat{})
@@ -194,8 +194,8 @@ func TestPeers_SilenceIsNoticed(t *testing.T) {
 // TestMetadataLogIsTheOneThatBrokersSpeakOf: server/api writes its name and id by itself, since it knows no metadata.
 func TestMetadataLogIsTheOneThatBrokersSpeakOf(t *testing.T) {
 	id := metadata.LogTP().Topic
-	fetch := api.Ask(event.Ticket{}, &event.Packet{Message: event.QuorumFetch{}}).Frame(1)
-	vote := api.Ask(event.Ticket{}, &event.Packet{Message: event.Vote{}}).Frame(1)
+	fetch := api.Ask(event.RequestID{}, &event.Packet{Message: event.QuorumFetch{}}).Frame(1)
+	vote := api.Ask(event.RequestID{}, &event.Packet{Message: event.Vote{}}).Frame(1)
 	if !bytes.Contains(fetch, id[:]) || !bytes.Contains(vote, []byte(metadata.LogName)) {
 		t.Errorf("%x, %x", fetch, vote)
 	}
@@ -205,7 +205,7 @@ func TestMetadataLogIsTheOneThatBrokersSpeakOf(t *testing.T) {
 func TestWay_ForsakenWhileItDials(t *testing.T) {
 	p, told := newPeers(t)
 	w := newWay(p, place{2, peer.Talk})
-	w.push(asked{answering(t, "127.0.0.1:0").Addr().String(), api.Ask(event.Ticket{Seq: 1}, &event.BrokerHeartbeat{})})
+	w.push(asked{answering(t, "127.0.0.1:0").Addr().String(), api.Ask(event.RequestID{Seq: 1}, &event.BrokerHeartbeat{})})
 	if wants, _, _ := w.look(); !wants.Dial {
 		t.Fatal("it does not dial")
 	}

@@ -38,7 +38,7 @@ type way struct {
 }
 
 func newWay(p *Peers, at place) *way {
-	limits := peer.Limits{Patience: at.lane.Patience(), Dial: dialPatience}
+	limits := peer.Limits{Timeout: at.lane.Timeout(), Dial: dialPatience}
 	if at.lane.Passing() {
 		limits.Memory = p.config.Memory
 	}
@@ -131,7 +131,7 @@ func (w *way) look() (wants peer.Wants, due time.Duration, over bool) {
 			w.line.Close(now) // the peer has moved
 			w.address = a.address
 		}
-		w.line.Ask(now, a.question.Ticket, a.question)
+		w.line.Ask(now, a.question.RequestID, a.question)
 		w.queue[i] = asked{}
 	}
 	w.queue = w.queue[:0]
@@ -140,7 +140,7 @@ func (w *way) look() (wants peer.Wants, due time.Duration, over bool) {
 	if wants.HangUp {
 		w.drop()
 	}
-	due = time.Duration(w.place.lane.Patience()) // what is asked at once meanwhile is not late before
+	due = time.Duration(w.place.lane.Timeout()) // what is asked at once meanwhile is not late before
 	if at := w.line.NextDeadline(); at != event.Never {
 		due = time.Duration(max(at-now, 1))
 	}
@@ -204,7 +204,7 @@ func (w *way) send(p []byte, last bool) {
 	if socket == nil {
 		return // it has ended meanwhile
 	}
-	patience := time.Duration(w.place.lane.Patience())
+	patience := time.Duration(w.place.lane.Timeout())
 	if last {
 		patience = lastWords
 	}

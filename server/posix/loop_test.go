@@ -343,7 +343,7 @@ func TestLoop_ErrorsOfTheDiskAreTold(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(r.dir.Root(), "home"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	home := event.File{Kind: event.FileHardState, Store: event.Home}
+	home := event.File{Kind: event.FileHardState, Store: event.MetadataManager}
 	if ev := r.do(func(b *event.Buf, io event.IOID) { b.CreateFile(io, home) }); ev.Status != event.StatusIOError {
 		t.Errorf("create below a file: %s", ev.Status)
 	}

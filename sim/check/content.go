@@ -272,12 +272,12 @@ func (l *logContent) shown() int64 {
 // otherEnd reports whether a broker ended in another way: reasons may tell more the second time. Where the data of several stores cannot
 // be used, the broker ends with whichever says so first, each in its own way.
 func otherEnd(was, is string) bool {
-	way, why, _ := strings.Cut(was, ": ")
+	way, reason, _ := strings.Cut(was, ": ")
 	now, whyNow, _ := strings.Cut(is, ": ")
 	if way == now {
 		return false
 	}
-	data, _, names := strings.Cut(why, " cannot be used")
+	data, _, names := strings.Cut(reason, " cannot be used")
 	dataNow, _, namesNow := strings.Cut(whyNow, " cannot be used")
 	return !names || !namesNow || data == dataNow
 }

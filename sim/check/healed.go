@@ -95,7 +95,7 @@ func batches(w *world.World, node int) map[event.TP][]stored {
 	logs := map[event.TP][]stored{}
 	for _, info := range w.Disk(node).Files() {
 		f := info.File
-		if f.Kind != event.FileSegment || f.Store == event.Home {
+		if f.Kind != event.FileSegment || f.Store == event.MetadataManager {
 			continue
 		}
 		data, _ := w.Disk(node).Image(f)

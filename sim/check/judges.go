@@ -61,9 +61,9 @@ func (j *Judges) onEvent(w *world.World, node int, ev *event.Event) {
 	seat.patience.applied(ev)
 	switch ev.Kind {
 	case event.KindRequest:
-		seat.topics.asked(w.Event(), ev.Ticket)
+		seat.topics.asked(w.Event(), ev.RequestID)
 	case event.KindConnClosed:
-		seat.shape.closed(ev.Ticket.Conn)
+		seat.shape.closed(ev.RequestID.Conn)
 	}
 	if produce, ok := ev.Body.(*event.Produce); ok && ev.Kind == event.KindRequest {
 		j.window.arrived(produce)
@@ -75,15 +75,15 @@ func (j *Judges) onEvent(w *world.World, node int, ev *event.Event) {
 	if ev.Kind == event.KindRequest {
 		for at := range j.seats {
 			if at == node {
-				seat.shape.arrived(ev.Ticket, ev.Body)
+				seat.shape.arrived(ev.RequestID, ev.Body)
 			} else {
-				j.seats[at].shape.heard(request{node, ev.Ticket}, ev.Body)
+				j.seats[at].shape.heard(request{node, ev.RequestID}, ev.Body)
 			}
 		}
 	}
 }
 
-func (j *Judges) onReply(w *world.World, node int, t event.Ticket, asked, reply event.Body) {
+func (j *Judges) onReply(w *world.World, node int, t event.RequestID, asked, reply event.Body) {
 	seat := &j.seats[node]
 	report(w, seat.patience.replied(t, asked, reply))
 	report(w, seat.shape.replied(t, asked, reply))

@@ -10,13 +10,13 @@ import (
 
 // sentBatches is what the judge of limits remembers of produce requests.
 type sentBatches struct {
-	names map[event.UUID]string   // of topics, as metadata told them; looked up only
-	first map[arrival]uint64      // batch -> the moment of its first arrival; looked up only
-	sent  map[event.Ticket]uint64 // request -> the moment of its arrival; looked up only
+	names map[event.UUID]string      // of topics, as metadata told them; looked up only
+	first map[arrival]uint64         // batch -> the moment of its first arrival; looked up only
+	sent  map[event.RequestID]uint64 // request -> the moment of its arrival; looked up only
 }
 
 // produced notes the arrival of batches.
-func (s *shape) produced(t event.Ticket, asked *event.Produce) {
+func (s *shape) produced(t event.RequestID, asked *event.Produce) {
 	s.elsewhere(asked)
 	s.batches.sent[t] = s.moments
 }
@@ -25,7 +25,7 @@ func (s *shape) produced(t event.Ticket, asked *event.Produce) {
 func (s *shape) elsewhere(asked *event.Produce) {
 	s.moments++
 	if s.batches.first == nil {
-		s.batches.first, s.batches.sent = map[arrival]uint64{}, map[event.Ticket]uint64{}
+		s.batches.first, s.batches.sent = map[arrival]uint64{}, map[event.RequestID]uint64{}
 	}
 	for i := range asked.Partitions {
 		b := asked.Partitions[i].Batch
@@ -40,7 +40,7 @@ func (s *shape) elsewhere(asked *event.Produce) {
 
 // judgeLimit holds an answer to the size that its topic allowed (O32), where there is only one that can have: acknowledged
 // before the request arrived, and no change asked for since. Batches that arrived before may have been appended then.
-func (s *shape) judgeLimit(t event.Ticket, asked *event.Produce, r *event.ProduceReply) finding {
+func (s *shape) judgeLimit(t event.RequestID, asked *event.Produce, r *event.ProduceReply) finding {
 	for i := range min(len(asked.Partitions), len(r.Partitions)) {
 		p := &asked.Partitions[i]
 		name := p.Name

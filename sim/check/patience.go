@@ -9,8 +9,8 @@ import (
 // patience judges that requests wait as long as they said (O34): a fetch that gets nothing, and a produce that is said to have timed
 // out, are answered when their time is over, by a clock that does not jump.
 type patience struct {
-	now     event.Time                  // of the event that is being applied, by the broker's monotonic clock
-	arrived map[event.Ticket]event.Time // when each request came; only looked up
+	now     event.Time                     // of the event that is being applied, by the broker's monotonic clock
+	arrived map[event.RequestID]event.Time // when each request came; only looked up
 }
 
 // applied notes the time, and when a request comes.
@@ -20,13 +20,13 @@ func (p *patience) applied(ev *event.Event) {
 		return
 	}
 	if p.arrived == nil {
-		p.arrived = map[event.Ticket]event.Time{}
+		p.arrived = map[event.RequestID]event.Time{}
 	}
-	p.arrived[ev.Ticket] = ev.Now
+	p.arrived[ev.RequestID] = ev.Now
 }
 
 // replied judges an answer that says that the time of its request is over.
-func (p *patience) replied(t event.Ticket, request, reply event.Body) finding {
+func (p *patience) replied(t event.RequestID, request, reply event.Body) finding {
 	came := p.arrived[t]
 	delete(p.arrived, t)
 	wait, over := int32(0), false

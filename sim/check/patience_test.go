@@ -30,10 +30,10 @@ func TestPatience(t *testing.T) {
 		{"timed out", produce, told(event.CodeRequestTimedOut), 51 * event.Millisecond, ""},
 		{"acknowledged", produce, told(event.CodeNone), 1, ""},
 	} {
-		p, ticket := &patience{}, event.Ticket{Conn: 1, Seq: 7}
-		p.applied(&event.Event{Kind: event.KindRequest, Now: event.Second, Ticket: ticket, Body: tt.request})
+		p, requestID := &patience{}, event.RequestID{Conn: 1, Seq: 7}
+		p.applied(&event.Event{Kind: event.KindRequest, Now: event.Second, RequestID: requestID, Body: tt.request})
 		p.applied(&event.Event{Kind: event.KindTick, Now: event.Second + tt.after})
-		if got := p.replied(ticket, tt.request, tt.reply).law; got != tt.want {
+		if got := p.replied(requestID, tt.request, tt.reply).law; got != tt.want {
 			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
 		}
 	}

@@ -99,7 +99,7 @@ func (q *quorum) stopped(w *world.World) finding {
 	log := map[int64]entry{}
 	for node := range q.seen {
 		for _, info := range w.Disk(node).Files() {
-			if f := info.File; f.Kind != event.FileSegment || f.Store != event.Home || f.TP() != metadata.LogTP() {
+			if f := info.File; f.Kind != event.FileSegment || f.Store != event.MetadataManager || f.TP() != metadata.LogTP() {
 				continue
 			}
 			data, _ := w.Disk(node).Image(info.File)

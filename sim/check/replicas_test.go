@@ -41,7 +41,7 @@ func books(holds ...uint32) *log.Log {
 
 func TestReplicas(t *testing.T) {
 	same, other := books(1, 2, 3, 4, 5, 6, 7), books(1, 2, 3, 4, 5, 9, 7)
-	n0, n1, n1again := world.Process{Node: 0, Life: 1}, world.Process{Node: 1, Life: 1}, world.Process{Node: 1, Life: 2}
+	n0, n1, n1again := world.Process{Node: 0, Incarnation: 1}, world.Process{Node: 1, Incarnation: 1}, world.Process{Node: 1, Incarnation: 2}
 	type step struct {
 		view
 		log  *log.Log
@@ -74,7 +74,7 @@ func TestReplicas(t *testing.T) {
 
 // Partitions come and go in any place of the row.
 func TestReplicas_FindsAPartitionWhereverItIs(t *testing.T) {
-	r, by := &replicas{rows: make([][]view, 1)}, world.Process{Life: 1}
+	r, by := &replicas{rows: make([][]view, 1)}, world.Process{Incarnation: 1}
 	look := func(partitions ...int32) {
 		t.Helper()
 		for at, p := range partitions {
@@ -91,7 +91,7 @@ func TestReplicas_FindsAPartitionWhereverItIs(t *testing.T) {
 	if v := r.find(by, 1, event.TP{Partition: 9}); v.hw != 10 {
 		t.Fatalf("forgotten: %+v", *v)
 	}
-	if v := r.find(world.Process{Life: 2}, 0, event.TP{Partition: 5}); v.hw != 0 {
+	if v := r.find(world.Process{Incarnation: 2}, 0, event.TP{Partition: 5}); v.hw != 0 {
 		t.Fatalf("of another life: %+v", *v)
 	}
 }

@@ -34,7 +34,7 @@ func join(judges, other world.Hooks) world.Hooks {
 			other.OnEvent(w, node, ev)
 		}
 	}
-	all.OnReply = func(w *world.World, node int, t event.Ticket, request, reply event.Body) {
+	all.OnReply = func(w *world.World, node int, t event.RequestID, request, reply event.Body) {
 		judges.OnReply(w, node, t, request, reply)
 		if other.OnReply != nil {
 			other.OnReply(w, node, t, request, reply)

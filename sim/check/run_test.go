@@ -11,7 +11,7 @@ func TestRun_IsTheSameRun(t *testing.T) {
 	var events, replies, boots, recovered, ends int
 	opt := world.Options{Hooks: world.Hooks{
 		OnEvent:     func(*world.World, int, *event.Event) { events++ },
-		OnReply:     func(*world.World, int, event.Ticket, event.Body, event.Body) { replies++ },
+		OnReply:     func(*world.World, int, event.RequestID, event.Body, event.Body) { replies++ },
 		OnBoot:      func(*world.World, int) { boots++ },
 		OnRecovered: func(*world.World, int) { recovered++ },
 		OnEnd:       func(*world.World, *world.Result) { ends++ },
@@ -32,15 +32,15 @@ func TestHooks_AFindingEndsTheRun(t *testing.T) {
 	p := plan(t, 3, "calm")
 	j := New(p, Options{})
 	h := j.Hooks()
-	h.OnReply = func(w *world.World, node int, ticket event.Ticket, request, reply event.Body) {
-		j.onReply(w, node, ticket, request, reply)
+	h.OnReply = func(w *world.World, node int, requestID event.RequestID, request, reply event.Body) {
+		j.onReply(w, node, requestID, request, reply)
 		told, ok := reply.(*event.ProduceReply)
 		if !ok || told.Partitions[0].Code != event.CodeNone {
 			return
 		}
-		j.onReply(w, node, ticket, request, answer(event.CodeNone, told.Partitions[0].BaseOffset+1))
+		j.onReply(w, node, requestID, request, answer(event.CodeNone, told.Partitions[0].BaseOffset+1))
 	}
-	if r := world.Run(p, world.Options{Hooks: h}); r.Verdict != world.VerdictFail || r.Oracle != "O11" {
+	if r := world.Run(p, world.Options{Hooks: h}); r.Verdict != world.VerdictFail || r.Checker != "O11" {
 		t.Fatalf("%s: %s", r.Line(), r.Text)
 	}
 }

@@ -21,7 +21,7 @@ type shape struct {
 	moments  uint64
 	topics   map[string]*counted // looked up only
 	settings []*setting
-	asked    map[event.Ticket]uint64 // AlterConfigs: when it arrived; looked up only
+	asked    map[event.RequestID]uint64 // AlterConfigs: when it arrived; looked up only
 	batches  sentBatches
 }
 
@@ -53,12 +53,12 @@ type change struct {
 
 // request is one request of a run.
 type request struct {
-	node   int
-	ticket event.Ticket
+	node      int
+	requestID event.RequestID
 }
 
 // arrived notes what a request may bring about.
-func (s *shape) arrived(t event.Ticket, body event.Body) {
+func (s *shape) arrived(t event.RequestID, body event.Body) {
 	switch req := body.(type) {
 	case *event.Metadata:
 		for i := range req.Topics {
@@ -81,7 +81,7 @@ func (s *shape) arrived(t event.Ticket, body event.Body) {
 	case *event.AlterConfigs:
 		s.moments++
 		if s.asked == nil {
-			s.asked = map[event.Ticket]uint64{}
+			s.asked = map[event.RequestID]uint64{}
 		}
 		s.asked[t] = s.moments
 		s.open(t.Conn, nil, req)
@@ -120,7 +120,7 @@ func (s *shape) open(conn event.ConnID, by *request, req *event.AlterConfigs) {
 func (s *shape) heard(by request, body event.Body) {
 	switch req := body.(type) {
 	case *event.Metadata, *event.CreatePartitions, *event.CreateTopics:
-		s.arrived(event.Ticket{}, body)
+		s.arrived(event.RequestID{}, body)
 	case *event.AlterConfigs:
 		s.moments++
 		s.open(0, new(by), req)
@@ -172,7 +172,7 @@ func (s *shape) setting(kind int8, name, key string) *setting {
 }
 
 // replied judges an answer that is about to leave.
-func (s *shape) replied(t event.Ticket, request, reply event.Body) finding {
+func (s *shape) replied(t event.RequestID, request, reply event.Body) finding {
 	switch r := reply.(type) {
 	case *event.ProduceReply:
 		return s.judgeLimit(t, request.(*event.Produce), r)

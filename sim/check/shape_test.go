@@ -12,9 +12,9 @@ type script struct {
 	seq uint64
 }
 
-func (s *script) alter(value string) event.Ticket {
+func (s *script) alter(value string) event.RequestID {
 	s.seq++
-	t := event.Ticket{Seq: s.seq}
+	t := event.RequestID{Seq: s.seq}
 	s.arrived(t, alteration(value))
 	return t
 }
@@ -27,7 +27,7 @@ func alteration(value string) *event.AlterConfigs {
 	return &event.AlterConfigs{Resources: []event.ConfigAlteration{{Type: event.ResourceTopic, Name: "t", Ops: []event.ConfigOp{op}}}}
 }
 
-func (s *script) altered(t event.Ticket, value string, code event.Code) {
+func (s *script) altered(t event.RequestID, value string, code event.Code) {
 	r := &event.AlterConfigsReply{Resources: []event.ConfigAlterationReply{{Code: code, Type: event.ResourceTopic, Name: "t"}}}
 	s.replied(t, alteration(value), r)
 }
@@ -41,7 +41,7 @@ func (s *script) says(value string) string {
 	}
 	r.Configs = append(r.Configs, c)
 	asked := &event.DescribeConfigs{Resources: []event.ConfigResource{{Type: event.ResourceTopic, Name: "t", All: true}}}
-	return s.replied(event.Ticket{}, asked, &event.DescribeConfigsReply{Resources: []event.ConfigResourceReply{r}}).law
+	return s.replied(event.RequestID{}, asked, &event.DescribeConfigsReply{Resources: []event.ConfigResourceReply{r}}).law
 }
 
 func (s *script) expect(t *testing.T, what string, values map[string]string) {
@@ -86,10 +86,10 @@ func TestShape_PartitionCounts(t *testing.T) {
 	s := &script{}
 	tells := func(n int, code event.Code) string {
 		reply := event.MetadataTopicReply{Name: "t", Code: code, Partitions: make([]event.MetadataPartition, n)}
-		return s.replied(event.Ticket{}, &event.Metadata{}, &event.MetadataReply{Topics: []event.MetadataTopicReply{reply}}).law
+		return s.replied(event.RequestID{}, &event.Metadata{}, &event.MetadataReply{Topics: []event.MetadataTopicReply{reply}}).law
 	}
 	grow := &event.CreatePartitions{Topics: []event.GrowTopic{{Name: "t", Count: 5}}}
-	s.arrived(event.Ticket{}, &event.CreateTopics{Topics: []event.CreateTopic{{Name: "t", Partitions: 2}}})
+	s.arrived(event.RequestID{}, &event.CreateTopics{Topics: []event.CreateTopic{{Name: "t", Partitions: 2}}})
 	for i, step := range []struct {
 		do   func()
 		n    int
@@ -97,16 +97,16 @@ func TestShape_PartitionCounts(t *testing.T) {
 	}{
 		{nil, 2, ""},
 		{nil, 3, "O30"}, // nobody asked for them
-		{func() { s.arrived(event.Ticket{}, grow) }, 2, ""},
+		{func() { s.arrived(event.RequestID{}, grow) }, 2, ""},
 		{nil, 5, ""},
 		{nil, 2, "O30"}, // they were told
 		{func() {
 			grow.Topics[0].Count = 7
-			s.arrived(event.Ticket{}, grow)
-			s.replied(event.Ticket{}, grow, &event.CreatePartitionsReply{Topics: []event.GrowTopicReply{{Code: event.CodeRequestTimedOut}}})
+			s.arrived(event.RequestID{}, grow)
+			s.replied(event.RequestID{}, grow, &event.CreatePartitionsReply{Topics: []event.GrowTopicReply{{Code: event.CodeRequestTimedOut}}})
 		}, 5, ""},
 		{func() {
-			s.replied(event.Ticket{}, grow, &event.CreatePartitionsReply{Topics: make([]event.GrowTopicReply, 1)})
+			s.replied(event.RequestID{}, grow, &event.CreatePartitionsReply{Topics: make([]event.GrowTopicReply, 1)})
 		}, 5, "O30"}, // they were acknowledged
 		{nil, 7, ""},
 	} {
@@ -118,10 +118,10 @@ func TestShape_PartitionCounts(t *testing.T) {
 		}
 	}
 	grow.Topics[0].Count = 9
-	s.arrived(event.Ticket{}, grow)
+	s.arrived(event.RequestID{}, grow)
 	other := func(n int) string {
 		reply := event.MetadataTopicReply{Name: "t", Partitions: make([]event.MetadataPartition, n)}
-		return s.replied(event.Ticket{Conn: 7}, &event.Metadata{}, &event.MetadataReply{Topics: []event.MetadataTopicReply{reply}}).law
+		return s.replied(event.RequestID{Conn: 7}, &event.Metadata{}, &event.MetadataReply{Topics: []event.MetadataTopicReply{reply}}).law
 	}
 	if tells(9, event.CodeNone) != "" || other(7) != "" {
 		t.Error("one front may hear of a change before another does")
@@ -141,56 +141,56 @@ func TestShape_Limits(t *testing.T) {
 		b[60] = byte(n)
 		return &event.Produce{Partitions: []event.ProducePartition{{Name: "t", Batch: b}}}
 	}
-	send := func(p *event.Produce) event.Ticket {
+	send := func(p *event.Produce) event.RequestID {
 		s.seq++
-		ticket := event.Ticket{Seq: s.seq}
-		s.arrived(ticket, p)
-		return ticket
+		requestID := event.RequestID{Seq: s.seq}
+		s.arrived(requestID, p)
+		return requestID
 	}
-	answer := func(ticket event.Ticket, p *event.Produce, code event.Code) string {
-		return s.replied(ticket, p, &event.ProduceReply{Partitions: []event.ProducePartitionReply{{Code: code}}}).law
+	answer := func(requestID event.RequestID, p *event.Produce, code event.Code) string {
+		return s.replied(requestID, p, &event.ProduceReply{Partitions: []event.ProducePartitionReply{{Code: code}}}).law
 	}
-	limit := func(value string) (event.Ticket, *event.AlterConfigs) {
+	limit := func(value string) (event.RequestID, *event.AlterConfigs) {
 		a := alteration(value)
 		a.Resources[0].Ops[0].Key = "max.message.bytes"
 		s.seq++
-		ticket := event.Ticket{Seq: s.seq}
-		s.arrived(ticket, a)
-		return ticket, a
+		requestID := event.RequestID{Seq: s.seq}
+		s.arrived(requestID, a)
+		return requestID, a
 	}
-	done := func(ticket event.Ticket, a *event.AlterConfigs) {
-		s.replied(ticket, a, &event.AlterConfigsReply{Resources: make([]event.ConfigAlterationReply, 1)})
+	done := func(requestID event.RequestID, a *event.AlterConfigs) {
+		s.replied(requestID, a, &event.AlterConfigsReply{Resources: make([]event.ConfigAlterationReply, 1)})
 	}
 	const none, large = event.CodeNone, event.CodeMessageTooLarge
 	before := batch(500, 1)
 	early := send(before)
-	ticket, a := limit("300")
+	requestID, a := limit("300")
 	during := batch(500, 2)
 	meanwhile := send(during)
-	done(ticket, a)
+	done(requestID, a)
 	for i, c := range []struct {
-		ticket event.Ticket
-		batch  *event.Produce
-		code   event.Code
-		want   string
+		requestID event.RequestID
+		batch     *event.Produce
+		code      event.Code
+		want      string
 	}{
-		{early, before, none, ""},               // sent before
-		{meanwhile, during, none, ""},           // sent while it was being changed
-		{send(before), before, none, ""},        // sent again: it may have been appended
-		{event.Ticket{}, nil, none, "O32"},      // sent after
-		{event.Ticket{}, nil, large, ""},        // as it should be
-		{event.Ticket{Conn: 1}, nil, 0, ""},     // small enough
-		{event.Ticket{Conn: 1}, nil, 10, "O32"}, // and refused all the same
+		{early, before, none, ""},                  // sent before
+		{meanwhile, during, none, ""},              // sent while it was being changed
+		{send(before), before, none, ""},           // sent again: it may have been appended
+		{event.RequestID{}, nil, none, "O32"},      // sent after
+		{event.RequestID{}, nil, large, ""},        // as it should be
+		{event.RequestID{Conn: 1}, nil, 0, ""},     // small enough
+		{event.RequestID{Conn: 1}, nil, 10, "O32"}, // and refused all the same
 	} {
 		if c.batch == nil {
 			size := 500
-			if c.ticket.Conn == 1 {
+			if c.requestID.Conn == 1 {
 				size = 300
 			}
 			c.batch = batch(size, 10+i)
-			c.ticket = send(c.batch)
+			c.requestID = send(c.batch)
 		}
-		if got := answer(c.ticket, c.batch, c.code); got != c.want {
+		if got := answer(c.requestID, c.batch, c.code); got != c.want {
 			t.Errorf("%d: judged %q, want %q", i, got, c.want)
 		}
 	}

@@ -80,7 +80,7 @@ func (t *trial) start(operations int) bool {
 	if !t.moves(operations) {
 		return false
 	}
-	for i := 0; t.runs() && i < len(t.broker.Cells()); i++ {
+	for i := 0; t.runs() && i < len(t.broker.Workers()); i++ {
 		t.step(i, &event.Event{Kind: event.KindStart})
 	}
 	for t.runs() && !t.broker.Ready() && t.done != operations {
@@ -95,7 +95,7 @@ func (t *trial) runs() bool { return t.halted == "" && t.law == (finding{}) }
 func (t *trial) ask(body event.Body) event.Body {
 	t.asked++
 	t.answer = nil
-	t.step(1%len(t.broker.Cells()), &event.Event{Kind: event.KindRequest, Ticket: event.Ticket{Conn: 1, Seq: t.asked}, Body: body})
+	t.step(1%len(t.broker.Workers()), &event.Event{Kind: event.KindRequest, RequestID: event.RequestID{Conn: 1, Seq: t.asked}, Body: body})
 	for t.runs() && t.answer == nil {
 		t.advance()
 	}
@@ -117,14 +117,14 @@ func (t *trial) advance() {
 		var ev event.Event
 		t.disk.Complete(io, &ev)
 		t.done++
-		t.step(broker.CellOf(io.Machine()), &ev)
+		t.step(broker.WorkerOf(io.Machine()), &ev)
 		return
 	}
 	next, at := 0, event.Never
 	if t.move != nil {
 		at = t.move.NextDeadline()
 	} else {
-		for i, c := range t.broker.Cells() {
+		for i, c := range t.broker.Workers() {
 			if d := c.NextDeadline(); d < at {
 				next, at = i, d
 			}
@@ -144,7 +144,7 @@ func (t *trial) deliver() {
 	if t.order != 0 {
 		at = int(rand.Mix2(t.order, uint64(t.steps)) % uint64(len(t.under)))
 	}
-	pair := func(ev *event.Event) [2]int { return [2]int{broker.CellOf(ev.From), broker.CellOf(ev.To)} }
+	pair := func(ev *event.Event) [2]int { return [2]int{broker.WorkerOf(ev.From), broker.WorkerOf(ev.To)} }
 	for i := range t.under[:at] {
 		if pair(&t.under[i]) == pair(&t.under[at]) {
 			at = i
@@ -153,11 +153,11 @@ func (t *trial) deliver() {
 	}
 	ev := t.under[at]
 	t.under = slices.Delete(t.under, at, at+1)
-	t.step(broker.CellOf(ev.To), &ev)
+	t.step(broker.WorkerOf(ev.To), &ev)
 }
 
 // step applies one event to a cell. A law that breaks on the way is the trial's end, not the world's.
-func (t *trial) step(cell int, ev *event.Event) {
+func (t *trial) step(worker int, ev *event.Event) {
 	defer func() {
 		if r := recover(); r != nil {
 			t.law = brokenLaw(r)
@@ -173,7 +173,7 @@ func (t *trial) step(cell int, ev *event.Event) {
 	if t.move != nil {
 		t.move.Step(ev, &t.out)
 	} else {
-		t.broker.Cells()[cell].Step(ev, &t.out)
+		t.broker.Workers()[worker].Step(ev, &t.out)
 	}
 	t.torn = t.torn || slices.Contains(t.out.Probes(), "store/direct-torn")
 	effects := t.out.Effects()
@@ -185,7 +185,7 @@ func (t *trial) step(cell int, ev *event.Event) {
 func (t *trial) execute(e *event.Effect) {
 	switch e.Op {
 	case event.OpReply:
-		if e.Ticket.Seq == t.asked {
+		if e.RequestID.Seq == t.asked {
 			t.answer = e.Body
 		}
 	case event.OpRelease: // a trial shows what it was answered later: its memory is the collector's
@@ -197,7 +197,7 @@ func (t *trial) execute(e *event.Effect) {
 		t.halted = e.Halt.String() + ": " + e.Text
 	case event.OpSendMachine:
 		t.under = append(t.under, event.Event{
-			Kind: event.KindMessage, To: e.Machine, From: e.From, Ticket: e.Ticket, Body: e.Body,
+			Kind: event.KindMessage, To: e.Machine, From: e.From, RequestID: e.RequestID, Body: e.Body,
 		})
 	case event.OpCloseConn:
 		t.halted = "it closes the connection: " + e.Text

@@ -15,7 +15,7 @@ const block = event.BlockSize
 var (
 	topic     = event.UUID{0xab}
 	chunk     = event.File{Kind: event.FileChunk, Store: event.Shard0, Base: 7}
-	hard      = event.File{Kind: event.FileHardState, Store: event.Home}
+	hard      = event.File{Kind: event.FileHardState, Store: event.MetadataManager}
 	sidecar   = event.File{Kind: event.FileSidecar, Store: event.Shard0}
 	topics    = event.File{Kind: event.DirTopics, Store: event.Shard0}
 	partition = event.File{Kind: event.DirPartition, Store: event.Shard0, Topic: topic, Partition: 2}

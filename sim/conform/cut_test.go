@@ -27,8 +27,8 @@ func TestThePowerCutOfTheSimulatedDisk(t *testing.T) {
 		s.simulate(t, r, d, o, true)
 		cut := disk.Crash{Seed: r.Uint64(), Flight: disk.Keep(r.IntN(3)), Data: disk.Keep(r.IntN(3)), Meta: disk.Keep(r.IntN(3))}
 		d.PowerCut(cut)
-		if why := o.judge(leftBy(d)); why != "" {
-			t.Fatalf("seed %d, %+v: %s\n%s", seed, cut, why, s)
+		if reason := o.judge(leftBy(d)); reason != "" {
+			t.Fatalf("seed %d, %+v: %s\n%s", seed, cut, reason, s)
 		}
 	}
 }
@@ -130,12 +130,12 @@ func TestThePowerCutOfRealFileSystems(t *testing.T) {
 			seed := seedOf(t)
 			inside, n := 0, stories(t, 15)
 			for i := range n {
-				s, struck, why := playOne(t, d, seed, i, false)
+				s, struck, reason := playOne(t, d, seed, i, false)
 				if struck {
 					inside++
 				}
-				if why != "" {
-					t.Fatalf("story %d: %s\n%s", i, why, s)
+				if reason != "" {
+					t.Fatalf("story %d: %s\n%s", i, reason, s)
 				}
 			}
 			t.Logf("%d stories, %d of them cut inside an order", n, inside)
@@ -148,8 +148,8 @@ func TestThePowerCutOfRealFileSystems_NoticesALyingDevice(t *testing.T) {
 	d := device.New(t, "ext4")
 	seed := seedOf(t)
 	for i := range 40 {
-		if _, _, why := playOne(t, d, seed, i, true); why != "" {
-			t.Logf("noticed at story %d: %s", i, why)
+		if _, _, reason := playOne(t, d, seed, i, true); reason != "" {
+			t.Logf("noticed at story %d: %s", i, reason)
 			return
 		}
 	}
@@ -172,7 +172,7 @@ func seedOf(t *testing.T) uint64 {
 
 // playOne plays story i of a seed, and tells whether the power went inside an order, and what is wrong with what it left.
 // If lies, the device drops flushes once the story has begun.
-func playOne(t *testing.T, d *device.Disk, seed uint64, i int, lies bool) (s *story, struck bool, why string) {
+func playOne(t *testing.T, d *device.Disk, seed uint64, i int, lies bool) (s *story, struck bool, reason string) {
 	t.Helper()
 	r := rand.New(rand.NewPCG(seed, uint64(i)))
 	s = tell(r, 1+r.IntN(25))

@@ -276,11 +276,11 @@ func (n *node) judge(at string, found *left) string {
 	if !n.dir {
 		return n.judgeFile(at, found.bytes)
 	}
-	why, near := "", false
+	reason, near := "", false
 	for _, names := range n.outcomes() {
 		if !slices.Equal(slices.Sorted(maps.Keys(names)), slices.Sorted(maps.Keys(found.names))) {
 			if !near {
-				why = fmt.Sprintf("%s/ holds %v, allowed %s", at, slices.Sorted(maps.Keys(found.names)), n.allowedNames())
+				reason = fmt.Sprintf("%s/ holds %v, allowed %s", at, slices.Sorted(maps.Keys(found.names)), n.allowedNames())
 			}
 			continue
 		}
@@ -293,9 +293,9 @@ func (n *node) judge(at string, found *left) string {
 		if bad == "" {
 			return ""
 		}
-		why, near = bad, true
+		reason, near = bad, true
 	}
-	return why
+	return reason
 }
 
 // outcomes are all directories that a cut may leave: what is durable, some whole turns, and any part of the next one.

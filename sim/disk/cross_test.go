@@ -21,9 +21,9 @@ func TestRename_IntoAnotherStoreIsOneStroke(t *testing.T) {
 			var b event.Buf
 			var ev event.Event
 			io++
-			order(&b, event.NewIOID(event.Home, io))
+			order(&b, event.NewIOID(event.MetadataManager, io))
 			d.Submit(&b.Effects()[0])
-			d.Complete(event.NewIOID(event.Home, io), &ev)
+			d.Complete(event.NewIOID(event.MetadataManager, io), &ev)
 			return ev.Status
 		}
 		for p := range int32(folders) {

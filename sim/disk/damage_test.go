@@ -8,14 +8,14 @@ import (
 )
 
 // oneChunk is a journal's file; lettered makes it of blocks that hold one letter each.
-var oneChunk = event.File{Kind: event.FileChunk, Store: event.Home}
+var oneChunk = event.File{Kind: event.FileChunk, Store: event.MetadataManager}
 
 func lettered(t *testing.T, letters string) *Disk {
 	t.Helper()
 	d := New()
 	do := func(e event.Effect) {
 		var ev event.Event
-		e.IO = event.NewIOID(event.Home, d.seq+1)
+		e.IO = event.NewIOID(event.MetadataManager, d.seq+1)
 		d.Submit(&e)
 		d.Complete(e.IO, &ev)
 		if ev.Status != event.StatusOK {
@@ -43,7 +43,7 @@ func letters(d *Disk) (out string) {
 func put(d *Disk, block int64, letter byte, durable bool) {
 	var ev event.Event
 	e := event.Effect{
-		Op: event.OpWriteFile, IO: event.NewIOID(event.Home, d.seq+1), File: oneChunk, Offset: block * event.BlockSize, Length: event.BlockSize,
+		Op: event.OpWriteFile, IO: event.NewIOID(event.MetadataManager, d.seq+1), File: oneChunk, Offset: block * event.BlockSize, Length: event.BlockSize,
 		Data: bytes.Repeat([]byte{letter}, event.BlockSize), Durable: durable,
 	}
 	d.Submit(&e)
@@ -75,23 +75,23 @@ func TestFailSync_ForgetsWhatItCovered(t *testing.T) {
 		d := lettered(t, "abc")
 		put(d, 1, 'B', false)
 		var ev event.Event
-		d.Submit(&event.Effect{Op: event.OpSyncFs, IO: event.NewIOID(event.Home, 900)})
+		d.Submit(&event.Effect{Op: event.OpSyncFs, IO: event.NewIOID(event.MetadataManager, 900)})
 		put(d, 2, 'C', false) // not covered
-		if !d.FailSync(event.NewIOID(event.Home, 900), 7, keep, &ev) || ev.Status != event.StatusIOError {
+		if !d.FailSync(event.NewIOID(event.MetadataManager, 900), 7, keep, &ev) || ev.Status != event.StatusIOError {
 			t.Fatal(ev)
 		}
 		if letters(d) != want {
 			t.Errorf("keep %s: reads see %q, want %q", keep, letters(d), want)
 		}
 		for i, status := range []event.Status{event.StatusIOError, event.StatusOK} { // who waits for the file alone hears of it, too
-			io := event.NewIOID(event.Home, 910+uint64(i))
+			io := event.NewIOID(event.MetadataManager, 910+uint64(i))
 			d.Submit(&event.Effect{Op: event.OpSyncFile, File: oneChunk, IO: io})
 			if d.Complete(io, &ev); ev.Status != status {
 				t.Errorf("sync %d of the file: %s, want %s", i, ev.Status, status)
 			}
 		}
-		d.Submit(&event.Effect{Op: event.OpSyncFs, IO: event.NewIOID(event.Home, 901)})
-		d.Complete(event.NewIOID(event.Home, 901), &ev)
+		d.Submit(&event.Effect{Op: event.OpSyncFs, IO: event.NewIOID(event.MetadataManager, 901)})
+		d.Complete(event.NewIOID(event.MetadataManager, 901), &ev)
 		if d.PowerCut(Crash{}); ev.Status != event.StatusOK || letters(d) != want {
 			t.Errorf("keep %s: the next sync is %s and leaves %q, want %q", keep, ev.Status, letters(d), want)
 		}

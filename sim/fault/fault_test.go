@@ -21,7 +21,7 @@ func TestPlan_ReadInvertsWrite(t *testing.T) {
 	for seed := range uint64(100) {
 		p := generate(seed, "")
 		p.Ops = []Op{{Client: 1, Do: "produce", Topic: 2, Acks: -1, Records: 3}, {Do: "fetch", Pause: event.Millisecond}}
-		p.Verdict = &Verdict{Verdict: "FAIL", Oracle: "O1", Event: 17, Stale: []int{3}}
+		p.Verdict = &Verdict{Verdict: "FAIL", Checker: "O1", Event: 17, Stale: []int{3}}
 		var b bytes.Buffer
 		if err := Write(&b, p); err != nil {
 			t.Fatal(err)

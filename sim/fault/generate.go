@@ -221,7 +221,7 @@ func (g *generator) pauses() {
 	for range g.rate(8) {
 		f := Fault{Do: DoPause, For: event.Time(g.LogBetween(1, 30_000_000)) * event.Microsecond}
 		if g.OneIn(2) {
-			f.Cell = g.Between(1, 4)
+			f.Worker = g.Between(1, 4)
 		}
 		f.On = Trigger{Point: Pick(g.Seq, AtEvent, AtRequest, AtReplied), Nth: g.within(g.want.Replies, 0, 1)}
 		if f.On.Point == AtEvent {

@@ -72,15 +72,15 @@ func (h *Header) RackOf(node int) string {
 }
 
 // CellsOf is how many shards, and so cells, a broker has in one of its lives, counted from 1.
-func (h *Header) CellsOf(life int) int {
+func (h *Header) WorkersOf(life int) int {
 	if n := len(h.ShardCounts); n > 0 {
 		return max(1, h.ShardCounts[(life-1)%n])
 	}
-	return h.CellCount()
+	return h.WorkerCount()
 }
 
 // CellCount is how many shards, and so cells, each broker has.
-func (h *Header) CellCount() int { return max(1, h.Shards) }
+func (h *Header) WorkerCount() int { return max(1, h.Shards) }
 
 // Topic is one topic that the clients use.
 type Topic struct {
@@ -193,7 +193,7 @@ type Fault struct {
 	Shorn  bool       `json:"shorn,omitempty"`   // cut: see disk.Crash
 	For    event.Time `json:"for_ns,omitempty"`  // kill, cut: until the restart; clog, slow, pause, freeze, drift, dead, full: how long
 	Client int        `json:"client,omitempty"`  // reset, silence, clog: whose connections
-	Cell   int        `json:"cell,omitempty"`    // pause: which cell, counted from 1; 0 for the whole process
+	Worker int        `json:"cell,omitempty"`    // pause: which cell, counted from 1; 0 for the whole process
 	Factor int        `json:"factor,omitempty"`  // slow: how many times slower
 	Where  string     `json:"where,omitempty"`   // damage, shorten, lose, copy, put-back: of what; see the places
 	Home   bool       `json:"home,omitempty"`    // likewise: of the metadata store, not of a drawn shard
@@ -261,7 +261,7 @@ const (
 // Verdict is how a run ended.
 type Verdict struct {
 	Verdict string `json:"verdict"` // ok or FAIL
-	Oracle  string `json:"oracle,omitempty"`
+	Checker string `json:"oracle,omitempty"`
 	Text    string `json:"text,omitempty"`
 	Event   uint64 `json:"event,omitempty"`
 	Digest  string `json:"digest,omitempty"`

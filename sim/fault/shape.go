@@ -13,11 +13,11 @@ func NewHeader(seed uint64, p Profile) Header {
 		Net:    drawNet(s),
 		Store:  drawStore(s),
 	}
-	cells := NewRand(seed, StreamHand, 0).Seq()
-	h.Shards = Pick(cells, 1, 1, 2, 3, 4)
+	workers := NewRand(seed, StreamHand, 0).Seq()
+	h.Shards = Pick(workers, 1, 1, 2, 3, 4)
 	if h.Shards > 1 {
-		h.HandOver = event.Time(cells.LogBetween(1, 2000)) * event.Microsecond
-		h.Store.spread(cells)
+		h.HandOver = event.Time(workers.LogBetween(1, 2000)) * event.Microsecond
+		h.Store.spread(workers)
 	}
 	h.Store.DirectBytes, h.Store.DirectWrites = drawDirect(NewRand(seed, StreamKnobs, 1).Seq())
 	if direct := NewRand(seed, StreamKnobs, 2).Seq(); h.Store.DirectBytes > 0 {
@@ -37,7 +37,7 @@ func NewHeader(seed uint64, p Profile) Header {
 	for range s.Between(1, 3) {
 		h.Clients = append(h.Clients, Client{
 			Role: Consumer, ByID: s.OneIn(2), Timeout: timeout(s), MaxWait: int32(s.LogBetween(1, 100)),
-			Sessions: cells.OneIn(2),
+			Sessions: workers.OneIn(2),
 		})
 	}
 	h.Clients = append(h.Clients, Client{Role: Admin, Timeout: timeout(s)})
@@ -76,7 +76,7 @@ func change(h *Header, s *Seq) {
 	if !s.OneIn(4) {
 		return
 	}
-	h.ShardCounts = []int{h.CellCount()}
+	h.ShardCounts = []int{h.WorkerCount()}
 	for range s.Between(1, 5) {
 		h.ShardCounts = append(h.ShardCounts, s.Between(1, 4))
 	}

@@ -72,7 +72,7 @@ type Config struct {
 
 // Outcome is how one bug fared.
 type Outcome struct {
-	Canary  mutant.ID
+	Mutant  mutant.ID
 	Killer  *fault.Plan   // with its verdict; nil if the bug survived
 	Seeds   int           // that were run with the bug, the killing one included
 	Inside  string        // the first other judge that noticed before: a law of the core, or one that looks into disks
@@ -81,7 +81,7 @@ type Outcome struct {
 
 // For hunts one bug. No bug is planted when it returns. A variant, which is right, has to survive: every judge counts.
 func For(bug mutant.ID, c Config) (Outcome, error) {
-	out := Outcome{Canary: bug}
+	out := Outcome{Mutant: bug}
 	if c.Profile == "" {
 		if c.Profile = profileOf(bug); c.Profile != "" && bug.Right() {
 			c.Seeds /= clusterCosts
@@ -110,7 +110,7 @@ func (o *Outcome) sweep(c *Config, next uint64) (found *fault.Plan, err error) {
 	var done atomic.Bool
 	_, err = sweep.Seeds(sweep.Config{
 		From: next, To: math.MaxUint64, Jobs: c.Jobs, Profile: c.Profile, Run: c.Run,
-		Skip: func(p *fault.Plan) bool { return spares(o.Canary, p) },
+		Skip: func(p *fault.Plan) bool { return spares(o.Mutant, p) },
 		GoOn: func() bool { return !done.Load() && (c.GoOn == nil || c.GoOn()) },
 		OnResult: func(p *fault.Plan, r *world.Result) {
 			if done.Load() {
@@ -121,11 +121,11 @@ func (o *Outcome) sweep(c *Config, next uint64) (found *fault.Plan, err error) {
 			}
 			switch {
 			case r.Verdict == world.VerdictOK:
-			case o.Canary.Right() || slices.Contains(blackBox, r.Oracle):
+			case o.Mutant.Right() || slices.Contains(blackBox, r.Checker):
 				found = r.Judged(p)
 				done.Store(true)
 			case o.Inside == "":
-				o.Inside = r.Oracle
+				o.Inside = r.Checker
 			}
 		},
 	})
@@ -134,14 +134,14 @@ func (o *Outcome) sweep(c *Config, next uint64) (found *fault.Plan, err error) {
 
 // String is the line that a hunt prints.
 func (o *Outcome) String() string {
-	s := fmt.Sprintf("%-26s SURVIVED       seeds=%d", o.Canary, o.Seeds)
+	s := fmt.Sprintf("%-26s SURVIVED       seeds=%d", o.Mutant, o.Seeds)
 	switch {
-	case o.Canary.Right() && o.Killer == nil:
-		return fmt.Sprintf("%-26s is right       seeds=%d", o.Canary, o.Seeds)
-	case o.Canary.Right():
-		return fmt.Sprintf("%-26s FALSE ALARM of %s seed=%d: %s", o.Canary, o.Killer.Verdict.Oracle, o.Killer.Header.Seed, o.Killer.Verdict.Text)
+	case o.Mutant.Right() && o.Killer == nil:
+		return fmt.Sprintf("%-26s is right       seeds=%d", o.Mutant, o.Seeds)
+	case o.Mutant.Right():
+		return fmt.Sprintf("%-26s FALSE ALARM of %s seed=%d: %s", o.Mutant, o.Killer.Verdict.Checker, o.Killer.Header.Seed, o.Killer.Verdict.Text)
 	case o.Killer != nil:
-		s = fmt.Sprintf("%-26s killed by %-4s seeds=%d seed=%d", o.Canary, o.Killer.Verdict.Oracle, o.Seeds, o.Killer.Header.Seed)
+		s = fmt.Sprintf("%-26s killed by %-4s seeds=%d seed=%d", o.Mutant, o.Killer.Verdict.Checker, o.Seeds, o.Killer.Header.Seed)
 	}
 	if o.Inside != "" {
 		s += " noticed inside by " + o.Inside

@@ -24,7 +24,7 @@ func (r *rig) run(p *fault.Plan) *world.Result {
 	if oracle == "" {
 		return &world.Result{Seed: seed, Verdict: world.VerdictOK}
 	}
-	return &world.Result{Seed: seed, Verdict: world.VerdictFail, Oracle: oracle}
+	return &world.Result{Seed: seed, Verdict: world.VerdictFail, Checker: oracle}
 }
 
 func (r *rig) config(seeds int) Config {
@@ -54,7 +54,7 @@ func TestFor_KillsAtTheFirstSeedThatAClientCouldHaveSeen(t *testing.T) {
 // A seed that fails without the bug is a finding, and the hunt goes on behind it.
 func TestFor_TellsWhatNobodyPlanted(t *testing.T) {
 	out := hunted(t, &rig{always: map[uint64]string{4: "O5"}, with: map[uint64]string{4: "O1", 7: "O1"}}, 100)
-	if len(out.Unsound) != 1 || out.Unsound[0].Header.Seed != 4 || out.Unsound[0].Verdict.Oracle != "O5" {
+	if len(out.Unsound) != 1 || out.Unsound[0].Header.Seed != 4 || out.Unsound[0].Verdict.Checker != "O5" {
 		t.Errorf("unsound: %+v", out.Unsound)
 	}
 	if out.Killer == nil || out.Killer.Header.Seed != 7 || out.Seeds != 7 {

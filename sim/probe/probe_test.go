@@ -80,9 +80,9 @@ func TestNames_SayWhere(t *testing.T) {
 			t.Errorf("%q is not package/what-happened", name)
 		}
 	}
-	for name, why := range Explained {
-		if _, ok := slices.BinarySearch(Names, name); !ok || len(why) < 20 {
-			t.Errorf("%q is explained by %q, and has to be a name with a reason", name, why)
+	for name, reason := range Explained {
+		if _, ok := slices.BinarySearch(Names, name); !ok || len(reason) < 20 {
+			t.Errorf("%q is explained by %q, and has to be a name with a reason", name, reason)
 		}
 	}
 }

@@ -21,8 +21,8 @@ func TestMutants_AreKilledByTheirPlans(t *testing.T) {
 			continue
 		}
 		mutant.Enable(c)
-		if r := run(p); r.Verdict == world.VerdictOK || r.Oracle != p.Verdict.Oracle {
-			t.Errorf("%s: %s %s, want a violation of %s", c, r.Line(), r.Text, p.Verdict.Oracle)
+		if r := run(p); r.Verdict == world.VerdictOK || r.Checker != p.Verdict.Checker {
+			t.Errorf("%s: %s %s, want a violation of %s", c, r.Line(), r.Text, p.Verdict.Checker)
 		}
 	}
 }

@@ -41,8 +41,8 @@ func run(p *fault.Plan) *world.Result {
 // TestPlans_ThatAreOpenFail replays findings that are not mended: the next one to look knows where they stand.
 func TestPlans_ThatAreOpenFail(t *testing.T) {
 	for name, p := range plans(t, "open") {
-		if r := run(p); r.Verdict == world.VerdictOK || r.Oracle != p.Verdict.Oracle {
-			t.Errorf("%s: %s %s, and it was kept for %s: mended, it belongs to bugs", name, r.Line(), r.Text, p.Verdict.Oracle)
+		if r := run(p); r.Verdict == world.VerdictOK || r.Checker != p.Verdict.Checker {
+			t.Errorf("%s: %s %s, and it was kept for %s: mended, it belongs to bugs", name, r.Line(), r.Text, p.Verdict.Checker)
 		}
 	}
 }

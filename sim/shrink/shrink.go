@@ -33,7 +33,7 @@ func Shrink(p *fault.Plan, run Run, goOn func() bool) (*fault.Plan, Stats, error
 	s.stats = Stats{OpsBefore: len(p.Ops), FaultsBefore: len(p.Faults)}
 	first, second := s.try(p), s.try(p)
 	switch {
-	case first.Oracle == "":
+	case first.Checker == "":
 		return nil, s.stats, ErrPasses
 	case !equal(first, second):
 		return nil, s.stats, ErrUnstable
@@ -74,7 +74,7 @@ func (s *shrinker) keep(candidate *fault.Plan) bool {
 		return false
 	}
 	v := s.try(candidate)
-	if v.Oracle == "" || signature(v) != s.want {
+	if v.Checker == "" || signature(v) != s.want {
 		return false
 	}
 	s.best, s.verdict = candidate, v
@@ -178,13 +178,13 @@ func clone(p *fault.Plan) *fault.Plan {
 }
 
 func equal(a, b fault.Verdict) bool {
-	return a.Verdict == b.Verdict && a.Oracle == b.Oracle && a.Text == b.Text && a.Event == b.Event && a.Digest == b.Digest
+	return a.Verdict == b.Verdict && a.Checker == b.Checker && a.Text == b.Text && a.Event == b.Event && a.Digest == b.Digest
 }
 
 // signature is a verdict without its numbers.
 func signature(v fault.Verdict) string {
 	var b strings.Builder
-	b.WriteString(v.Oracle)
+	b.WriteString(v.Checker)
 	b.WriteByte(' ')
 	for i := range len(v.Text) {
 		switch c := v.Text[i]; {

@@ -34,9 +34,9 @@ func failsOn(op1, op2, id int) Run {
 		}
 		switch {
 		case have == 2 && crash:
-			return fault.Verdict{Verdict: "FAIL", Oracle: "O1", Text: fmt.Sprintf("value %d is lost", len(p.Ops))}
+			return fault.Verdict{Verdict: "FAIL", Checker: "O1", Text: fmt.Sprintf("value %d is lost", len(p.Ops))}
 		case have == 1 && crash:
-			return fault.Verdict{Verdict: "FAIL", Oracle: "O9", Text: "another bug"}
+			return fault.Verdict{Verdict: "FAIL", Checker: "O9", Text: "another bug"}
 		}
 		return fault.Verdict{Verdict: "ok"}
 	}
@@ -53,7 +53,7 @@ func TestShrink_KeepsWhatIsNeeded(t *testing.T) {
 	if got.Ops[0].Records != 1 || got.Ops[0].Bytes != 1 || got.Ops[0].Pause != 0 || got.Header.Turn != 1 || got.Header.Store.InFlight != 1 {
 		t.Errorf("not plain: %+v %+v", got.Ops[0], got.Header)
 	}
-	if got.Verdict == nil || got.Verdict.Oracle != "O1" {
+	if got.Verdict == nil || got.Verdict.Checker != "O1" {
 		t.Errorf("verdict %+v", got.Verdict)
 	}
 	if stats.Runs > 400 {
@@ -68,7 +68,7 @@ func TestShrink_RefusesWhatPassesOrWavers(t *testing.T) {
 	n := 0
 	wavers := func(*fault.Plan) fault.Verdict {
 		n++
-		return fault.Verdict{Verdict: "FAIL", Oracle: "O1", Digest: fmt.Sprint(n)}
+		return fault.Verdict{Verdict: "FAIL", Checker: "O1", Digest: fmt.Sprint(n)}
 	}
 	if _, _, err := Shrink(plan(3, 1), wavers, nil); !errors.Is(err, ErrUnstable) {
 		t.Errorf("wavering plan: %v", err)

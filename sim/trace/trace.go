@@ -65,19 +65,19 @@ const (
 )
 
 // Place is where a step happens: a cell of an incarnation of a node. Cells is how many there are.
-type Place struct{ Node, Life, Cell, Cells int }
+type Place struct{ Node, Incarnation, Worker, Workers int }
 
 // String renders p as n0.3, or n0.3/1 where there are several cells.
 func (p Place) String() string {
-	if p.Cells <= 1 {
-		return fmt.Sprintf("n%d.%d", p.Node, p.Life)
+	if p.Workers <= 1 {
+		return fmt.Sprintf("n%d.%d", p.Node, p.Incarnation)
 	}
-	return fmt.Sprintf("n%d.%d/%d", p.Node, p.Life, p.Cell)
+	return fmt.Sprintf("n%d.%d/%d", p.Node, p.Incarnation, p.Worker)
 }
 
 // Step records that a cell is about to apply ev.
 func (t *Trace) Step(id uint64, now event.Time, at Place, ev *event.Event) {
-	t.begin(id, now, entryStep, uint64(at.Node)<<32|uint64(at.Cell)<<24|uint64(at.Life))
+	t.begin(id, now, entryStep, uint64(at.Node)<<32|uint64(at.Worker)<<24|uint64(at.Incarnation))
 	more := uint64(0)
 	if ev.More {
 		more = 1
@@ -85,8 +85,8 @@ func (t *Trace) Step(id uint64, now event.Time, at Place, ev *event.Event) {
 	t.mix(uint64(ev.Kind) | uint64(ev.Status)<<8 | more<<16 | machine(ev.To)<<24 | machine(ev.From)<<40)
 	t.mix(uint64(ev.Now))
 	t.mix(uint64(ev.Wall))
-	t.mix(uint64(ev.Ticket.Conn))
-	t.mix(ev.Ticket.Seq)
+	t.mix(uint64(ev.RequestID.Conn))
+	t.mix(ev.RequestID.Seq)
 	t.mix(uint64(ev.IO))
 	t.mix(uint64(ev.N))
 	t.payload(ev.Data)
@@ -122,8 +122,8 @@ func (t *Trace) Effect(e *event.Effect) {
 	if e.Op != event.OpReadFile { // whose Data is yet to be read
 		t.payload(e.Data)
 	}
-	t.mix(uint64(e.Ticket.Conn))
-	t.mix(e.Ticket.Seq)
+	t.mix(uint64(e.RequestID.Conn))
+	t.mix(e.RequestID.Seq)
 	if t.open {
 		if t.effects++; t.effects > 1 {
 			t.line.WriteString(";")

@@ -134,9 +134,9 @@ func (c *Client) Tick(m Moment) {
 }
 
 // fail notes that the broker broke the protocol.
-func (c *Client) fail(why string) {
+func (c *Client) fail(reason string) {
 	if c.err == nil {
-		c.err = fmt.Errorf("%s: %s", c.name, why)
+		c.err = fmt.Errorf("%s: %s", c.name, reason)
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 // to the other cells.
 //
 //	turn ---> Step ---> effects ---> message to another cell --pipe, first in first out--> its inbox, after a drawn time
-type cell struct {
+type worker struct {
 	n         *node
 	index     int
 	machine   machine
@@ -46,11 +46,11 @@ type machine interface {
 	NextDeadline() event.Time
 }
 
-func newCell(n *node, index, cells int, machine machine, life uint64) *cell {
+func newCell(n *node, index, workers int, machine machine, life uint64) *worker {
 	seed := n.w.plan.Header.Seed
-	c := &cell{n: n, index: index, machine: machine, tickDueAt: event.Never, pace: pace}
-	if cells > 1 {
-		c.pipes = make([]pipe, cells)
+	c := &worker{n: n, index: index, machine: machine, tickDueAt: event.Never, pace: pace}
+	if workers > 1 {
+		c.pipes = make([]pipe, workers)
 		c.hands = fault.NewRand(seed, fault.StreamHand, rand.Mix2(life, uint64(index)))
 		if draw := c.hands.At(0); draw%4 == 0 { // a thread that gets little of its core
 			c.pace *= event.Time(1 + draw>>8%50)
@@ -64,7 +64,7 @@ func newCell(n *node, index, cells int, machine machine, life uint64) *cell {
 }
 
 // push puts an event into the inbox; a turn will take it out.
-func (c *cell) push(ev event.Event) {
+func (c *worker) push(ev event.Event) {
 	if !c.n.up {
 		return
 	}
@@ -77,12 +77,12 @@ func (c *cell) push(ev event.Event) {
 	}
 }
 
-func (c *cell) due(k kind, at event.Time, b uint64) {
+func (c *worker) due(k kind, at event.Time, b uint64) {
 	c.n.w.due(item{at: at, kind: k, a: uint64(c.n.life), b: b, node: c.n})
 }
 
 // turn applies what is in the inbox, as many events as a turn may have, under one reading of the clock.
-func (c *cell) turn() {
+func (c *worker) turn() {
 	n := c.n
 	c.turnDue = false
 	count := min(len(c.inbox)-c.head, max(1, n.w.plan.Header.Turn))
@@ -106,7 +106,7 @@ func (c *cell) turn() {
 }
 
 // planTick sees to it that the cell is ticked when it wants to be: timers are never early, and up to a millisecond late.
-func (c *cell) planTick() {
+func (c *worker) planTick() {
 	d := c.machine.NextDeadline()
 	if d == event.Never {
 		return
@@ -121,7 +121,7 @@ func (c *cell) planTick() {
 	}
 }
 
-func (c *cell) tickDue(at event.Time) {
+func (c *worker) tickDue(at event.Time) {
 	if at != c.tickDueAt {
 		return
 	}
@@ -131,9 +131,9 @@ func (c *cell) tickDue(at event.Time) {
 
 // hand sends a message to another cell. It arrives after everything that was sent there before. It reports whether the
 // process still runs.
-func (c *cell) hand(e *event.Effect) bool {
+func (c *worker) hand(e *event.Effect) bool {
 	n := c.n
-	to := broker.CellOf(e.Machine)
+	to := broker.WorkerOf(e.Machine)
 	here := fault.Passing{Point: fault.AtHand, Op: e.Op}
 	if n.pass(here) {
 		return false
@@ -142,7 +142,7 @@ func (c *cell) hand(e *event.Effect) bool {
 	p := &c.pipes[to]
 	p.last = max(p.last+1, n.w.now+event.Time(c.hands.At(c.handed)%uint64(n.w.plan.Header.HandOver+1)))
 	p.under = append(p.under, event.Event{
-		Kind: event.KindMessage, To: e.Machine, From: e.From, Ticket: e.Ticket, Body: e.Body,
+		Kind: event.KindMessage, To: e.Machine, From: e.From, RequestID: e.RequestID, Body: e.Body,
 	})
 	c.due(dueHand, p.last, uint64(c.index)<<8|uint64(to))
 	return true
@@ -150,11 +150,11 @@ func (c *cell) hand(e *event.Effect) bool {
 
 // handed is the arrival of the oldest message from cell from at cell to.
 func (n *node) handed(from, to uint64) {
-	p := &n.cells[from].pipes[to]
+	p := &n.workers[from].pipes[to]
 	ev := p.under[0]
 	p.under = slices.Delete(p.under, 0, 1)
 	if n.pass(fault.Passing{Point: fault.AtHand, Op: event.OpSendMachine}) {
 		return
 	}
-	n.cells[to].push(ev)
+	n.workers[to].push(ev)
 }

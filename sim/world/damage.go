@@ -91,7 +91,7 @@ func (n *node) victim(f *fault.Fault, try uint64) (spot, bool) {
 // machineOf is the store that f is about.
 func (n *node) machineOf(f *fault.Fault) event.Machine {
 	if f.Home {
-		return event.Home
+		return event.MetadataManager
 	}
 	return event.Machine{Role: event.RoleShard, Index: uint8(rand.Mix2(f.Seed, 5) % uint64(n.shards()))}
 }
@@ -100,7 +100,7 @@ func (n *node) machineOf(f *fault.Fault) event.Machine {
 func (n *node) fileVictim(f *fault.Fault, kind event.FileKind, draw uint64) (spot, bool) {
 	var files []event.FileInfo
 	for _, info := range n.disk.Files() {
-		if info.File.Kind == kind && (info.File.Store == event.Home) == f.Home && info.Size > 0 {
+		if info.File.Kind == kind && (info.File.Store == event.MetadataManager) == f.Home && info.Size > 0 {
 			files = append(files, info)
 		}
 	}
@@ -213,11 +213,11 @@ func (n *node) journalVictim(f *fault.Fault, try uint64) (spot, bool) {
 		seed = f.Seed
 	}
 	if f.Home {
-		return n.frameVictim(event.Home, seed)
+		return n.frameVictim(event.MetadataManager, seed)
 	}
-	cells := n.shards()
-	for i := range cells {
-		shard := event.Machine{Role: event.RoleShard, Index: uint8((rand.Mix2(seed, 5) + uint64(i)) % uint64(cells))}
+	workers := n.shards()
+	for i := range workers {
+		shard := event.Machine{Role: event.RoleShard, Index: uint8((rand.Mix2(seed, 5) + uint64(i)) % uint64(workers))}
 		if at, ok := n.frameVictim(shard, seed); ok {
 			return at, true
 		}

@@ -23,7 +23,7 @@ func failover(t *rapid.T) {
 
 	r := world.Run(plan, world.Options{})
 	if r.Verdict != world.VerdictOK {
-		t.Fatalf("%s: %s\n%s", r.Oracle, r.Text, keep(t, plan))
+		t.Fatalf("%s: %s\n%s", r.Checker, r.Text, keep(t, plan))
 	}
 	if err := onceInOrder(r.History); err != nil {
 		t.Fatalf("%v\n%s", err, keep(t, plan))

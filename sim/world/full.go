@@ -75,7 +75,7 @@ func (n *node) flushing(e *event.Effect) {
 
 // freeze notices that a store takes no write any more, and has somebody restart the broker: at once, or after it was read from for a while.
 func (n *node) freeze(s broker.Stats) {
-	if !s.Shard.Store.ReadOnly && !s.Home.ReadOnly {
+	if !s.Shard.Store.ReadOnly && !s.Metadata.ReadOnly {
 		return
 	}
 	n.frozen = true

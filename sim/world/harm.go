@@ -80,7 +80,7 @@ func (h *Harm) add(tp event.TP, from int64) {
 // harms notes what damage at a spot takes. It is called before the damage is done.
 func (n *node) harms(h *Harm, at spot) {
 	switch f := at.file; {
-	case f.Store == event.Home:
+	case f.Store == event.MetadataManager:
 		h.whole = true
 	case f.Kind == event.FileSegment:
 		h.add(f.TP(), f.Base)

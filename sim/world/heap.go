@@ -62,7 +62,7 @@ func (n *node) leaked() int {
 	for _, l := range n.links {
 		count(l.server.Unsent())
 	}
-	for _, c := range n.cells {
+	for _, c := range n.workers {
 		for i := c.head; i < len(c.inbox); i++ {
 			count(carried(&c.inbox[i]))
 		}
@@ -78,7 +78,7 @@ func (n *node) leaked() int {
 // carried is the memory that a message hands over, or shows on its way to a front.
 func carried(ev *event.Event) []*event.Buffer {
 	switch m := ev.Body.(type) {
-	case *event.GiveBack:
+	case *event.ReturnBuffers:
 		return m.Held
 	case *event.ShardData:
 		return m.Held

@@ -14,7 +14,7 @@ type Hooks struct {
 	// OnComplete: the disk of node has carried out the operation that ev completes; node has not been told.
 	OnComplete func(w *World, node int, ev *event.Event)
 	// OnReply: an answer is about to leave. request and reply are the core's words.
-	OnReply func(w *World, node int, t event.Ticket, request, reply event.Body)
+	OnReply func(w *World, node int, t event.RequestID, request, reply event.Body)
 	// OnCrash: node ended by a kill or a power cut; its disk is as that left it.
 	OnCrash func(w *World, node int, powerCut bool)
 	// OnBoot: node is about to be started on its disk.

@@ -15,7 +15,7 @@ import (
 // went straight to its segment, with its ends in the journal, unless the answer says that the log begins behind it: a repeated
 // batch may have been let go, or one that the wait was too long for. An answer that spans partitions waits for the last of them;
 // meanwhile a log that may be trimmed or deleted can let go what the answer says of it, and then it counts that the batch was durable.
-func (w *World) judgeReply(n *node, t event.Ticket, request, reply event.Body) {
+func (w *World) judgeReply(n *node, t event.RequestID, request, reply event.Body) {
 	if w.hooks.OnReply != nil {
 		w.hooks.OnReply(w, n.id, t, request, reply)
 	}
@@ -44,7 +44,7 @@ func (w *World) judgeReply(n *node, t event.Ticket, request, reply event.Body) {
 }
 
 // judgeCopies holds an acknowledgement with acks=all to as many disks as have to be in sync.
-func (w *World) judgeCopies(n *node, t event.Ticket, p *event.ProducePartition, offset int64) {
+func (w *World) judgeCopies(n *node, t event.RequestID, p *event.ProducePartition, offset int64) {
 	im := n.broker.Image()
 	topic := im.TopicNamed(p.Name)
 	if !p.ID.IsZero() {

@@ -37,5 +37,5 @@ func (n *node) well() bool {
 	if !n.up || n.halted != 0 || n.frozen || n.swapped != nil || n.w.now < n.asleep {
 		return false
 	}
-	return len(n.cells) > 0 && n.w.now >= n.cells[0].paused && n.clock.until == 0
+	return len(n.workers) > 0 && n.w.now >= n.workers[0].paused && n.clock.until == 0
 }

@@ -56,7 +56,7 @@ func (n *node) accept(c caller, number uint64) *link {
 
 // acceptBroker is accept on the listener for brokers: all of its connections belong to cell 0, where home is.
 func (n *node) acceptBroker(w *way) *link {
-	for int(n.accepted+1)%len(n.cells) != 0 {
+	for int(n.accepted+1)%len(n.workers) != 0 {
 		n.accepted++
 	}
 	l := n.accept(w, 1<<62|uint64(w.n.id)<<48|uint64(w.index)<<40|uint64(w.n.life)<<24|w.attempt)
@@ -144,21 +144,21 @@ func (n *node) takeRequests(l *link) {
 		if !ok {
 			break
 		}
-		t := event.Ticket{Conn: l.id, Seq: seq}
+		t := event.RequestID{Conn: l.id, Seq: seq}
 		out := l.api.Decode(t, frame)
 		switch {
 		case out.Close:
-			n.w.Fail("protocol", "the node does not take a client's request: "+out.Why)
+			n.w.Fail("protocol", "the node does not take a client's request: "+out.Reason)
 			return
-		case out.Answer != nil:
-			l.server.Answer(seq, out.Answer, nil)
+		case out.Response != nil:
+			l.server.Response(seq, out.Response, nil)
 		default:
 			l.waiting = append(l.waiting, request{seq: seq, pending: out.Pending, body: out.Body})
 			if n.pass(fault.Passing{Point: fault.AtRequest, Client: l.caller.number()}) {
 				return
 			}
 			if l.open {
-				n.pushConn(event.Event{Kind: event.KindRequest, Ticket: t, Body: out.Body})
+				n.pushConn(event.Event{Kind: event.KindRequest, RequestID: t, Body: out.Body})
 			}
 		}
 	}
@@ -168,7 +168,7 @@ func (n *node) takeRequests(l *link) {
 }
 
 // reply sends an answer on its way. It reports whether the node still stands.
-func (n *node) reply(t event.Ticket, body event.Body) bool {
+func (n *node) reply(t event.RequestID, body event.Body) bool {
 	l := n.link(t.Conn)
 	if l == nil {
 		n.giveBack(event.HeldBy(body))
@@ -186,7 +186,7 @@ func (n *node) reply(t event.Ticket, body event.Body) bool {
 		n.w.judgeReply(n, t, r.body, body)
 	}
 	bufs, closing := l.api.Encode(r.pending, body)
-	l.server.Answer(t.Seq, bufs, event.HeldBy(body))
+	l.server.Response(t.Seq, bufs, event.HeldBy(body))
 	n.flush(l)
 	if closing {
 		n.closeLink(l)
@@ -226,7 +226,7 @@ func (n *node) flush(l *link) {
 func (n *node) giveBack(held []*event.Buffer) {
 	event.Return(held, func(ev event.Event) {
 		if n.up {
-			n.cells[broker.CellOf(ev.To)].push(ev)
+			n.workers[broker.WorkerOf(ev.To)].push(ev)
 		}
 	})
 }
@@ -257,5 +257,5 @@ func (n *node) forget(l *link) {
 			break
 		}
 	}
-	n.pushConn(event.Event{Kind: event.KindConnClosed, Ticket: event.Ticket{Conn: l.id}})
+	n.pushConn(event.Event{Kind: event.KindConnClosed, RequestID: event.RequestID{Conn: l.id}})
 }

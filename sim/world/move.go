@@ -13,11 +13,11 @@ import (
 
 // HomeSays is the hard state of home on d, as far as it can be told: what a shell reads before it starts anything.
 func HomeSays(d *disk.Disk) store.Hard {
-	return store.Examine(smallFiles(d, event.Home)).Hard
+	return store.Examine(smallFiles(d, event.MetadataManager)).Hard
 }
 
 // shards is how many the node's process of now has.
-func (n *node) shards() int { return n.w.plan.Header.CellsOf(n.life) }
+func (n *node) shards() int { return n.w.plan.Header.WorkersOf(n.life) }
 
 // Shards is how many shards, and so cells, the process of a node has.
 func (w *World) Shards(node int) int { return w.nodes[node].shards() }
@@ -32,14 +32,14 @@ func (n *node) begin(home store.Hard) bool {
 	}
 	seed := fault.NewRand(n.w.plan.Header.Seed, fault.StreamIdentity, life).At(draw)
 	n.begun++
-	n.move, n.cells = nil, nil
+	n.move, n.workers = nil, nil
 	if broker.MoveDue(home, n.shards()) {
 		m, err := broker.NewMove(n.config(seed, false), home)
 		if err != nil {
 			n.w.Fail("configuration", err.Error())
 			return false
 		}
-		n.move, n.cells = m, []*cell{newCell(n, 0, 1, m, life)}
+		n.move, n.workers = m, []*worker{newCell(n, 0, 1, m, life)}
 		return true
 	}
 	n.checkLives(&home)
@@ -49,8 +49,8 @@ func (n *node) begin(home store.Hard) bool {
 		return false
 	}
 	n.broker = b
-	for i, c := range b.Cells() {
-		n.cells = append(n.cells, newCell(n, i, len(b.Cells()), c, life))
+	for i, c := range b.Workers() {
+		n.workers = append(n.workers, newCell(n, i, len(b.Workers()), c, life))
 	}
 	return true
 }
@@ -62,8 +62,8 @@ func (n *node) checkLives(home *store.Hard) {
 	}
 	for i := range n.shards() {
 		shard := store.Examine(smallFiles(n.disk, event.Machine{Role: event.RoleShard, Index: uint8(i)}))
-		if why := broker.OlderShard(home, &shard.Hard, i); why != "" && shard.Refusal == nil {
-			n.w.Fail("O33", why)
+		if reason := broker.OlderShard(home, &shard.Hard, i); reason != "" && shard.Refusal == nil {
+			n.w.Fail("O33", reason)
 		}
 	}
 }

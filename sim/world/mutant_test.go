@@ -15,8 +15,8 @@ func TestMutants_AreFoundByFailover(t *testing.T) {
 	defer mutant.Enable(mutant.None)
 	mutant.Enable(mutant.ProducersUncopied)
 	for seed := range 300 {
-		if why := broken(seed); why != nil {
-			t.Logf("seed %d: %v", seed, why)
+		if reason := broken(seed); reason != nil {
+			t.Logf("seed %d: %v", seed, reason)
 			return
 		}
 	}
@@ -24,11 +24,11 @@ func TestMutants_AreFoundByFailover(t *testing.T) {
 }
 
 // broken says how the run of a seed breaks the law, if it does.
-func broken(seed int) (why any) {
+func broken(seed int) (reason any) {
 	rapid.Custom(func(t *rapid.T) bool {
-		defer func() { why = recover() }()
+		defer func() { reason = recover() }()
 		failover(t)
 		return true
 	}).Example(seed)
-	return why
+	return reason
 }

@@ -32,7 +32,7 @@ type node struct {
 	begun    uint64       // machines of this life
 	api      *api.API     // for clients
 	peers    *api.API     // for other brokers; nil for one that is alone
-	cells    []*cell
+	workers  []*worker
 	accepted uint64
 	links    []*link
 	ways     []*way       // to other brokers
@@ -83,7 +83,7 @@ func (n *node) boot() {
 	identity := fault.NewRand(seed, fault.StreamIdentity, life)
 	n.up, n.ready, n.halted = true, false, 0
 	n.clock.start(w.now, event.Time(identity.At(1)%uint64(event.Second)))
-	n.links, n.cells, n.ways = nil, nil, nil
+	n.links, n.workers, n.ways = nil, nil, nil
 	n.diskTime = fault.NewRand(seed, fault.StreamDiskTime, life)
 	n.failing = map[event.IOID]failure{}
 	n.stopping, n.noSpace, n.frozen, n.unflushed, n.flushes = false, false, false, false, nil
@@ -139,7 +139,7 @@ func (n *node) config(seed uint64, looks bool) broker.Config {
 	c.SessionIdle = cmp.Or(n.w.plan.Header.SessionIdle, c.SessionIdle)
 	c.SetShards(n.shards(), rand.New(rand.Mix2(seed, rand.Label("shards"))))
 	k := n.w.plan.Header.Store
-	for _, s := range append(slicesOf(c.Shards), &c.Home) {
+	for _, s := range append(slicesOf(c.Shards), &c.Metadata) {
 		s.InFlight, s.ChunkSize, s.MaxChunks, s.MaxFrame, s.Reserve = k.InFlight, k.ChunkSize, k.MaxChunks, k.MaxFrame, k.Reserve
 		s.SealAfter, s.WriteBehind, s.CheckpointAge, s.CheckpointAt = k.SealAfter, k.WriteBehind, k.CheckpointAge, k.CheckpointAt
 		s.DirectBytes, s.DirectWrites = k.DirectBytes, k.DirectWrites
@@ -166,7 +166,7 @@ const retentionCheck = "log.retention.check.interval.ms"
 // its own. It keeps what it finds, so that two brokers on one disk can be compared.
 func (w *World) Config(node int, seed uint64) broker.Config {
 	c := w.nodes[node].config(seed, false)
-	for _, s := range append(slicesOf(c.Shards), &c.Home) {
+	for _, s := range append(slicesOf(c.Shards), &c.Metadata) {
 		s.Alloc = func(size int) *event.Buffer { return event.NewBuffer(make([]byte, size), event.Machine{}) }
 	}
 	return c
@@ -185,7 +185,7 @@ func (n *node) now() event.Time { return n.clock.mono(n.w.now) }
 
 // pushAll tells every cell.
 func (n *node) pushAll(ev event.Event) {
-	for _, c := range n.cells {
+	for _, c := range n.workers {
 		c.push(ev)
 	}
 }
@@ -193,7 +193,7 @@ func (n *node) pushAll(ev event.Event) {
 // pushConn tells the cell that owns a connection, for all its life.
 func (n *node) pushConn(ev event.Event) {
 	if n.up {
-		n.cells[int(ev.Ticket.Conn)%len(n.cells)].push(ev)
+		n.workers[int(ev.RequestID.Conn)%len(n.workers)].push(ev)
 	}
 }
 
@@ -217,10 +217,10 @@ func (n *node) ioDone(life uint64, io event.IOID) {
 		return
 	}
 	if n.move != nil {
-		n.cells[0].push(*ev)
+		n.workers[0].push(*ev)
 		return
 	}
-	n.cells[broker.CellOf(io.Machine())].push(*ev)
+	n.workers[broker.WorkerOf(io.Machine())].push(*ev)
 }
 
 // end stops the process: by a crash, or because it halted. The network is told in the way of such an end.
@@ -249,5 +249,5 @@ func (n *node) end(c disk.Crash, powerCut bool) {
 		w.end(rand.Mix2(c.Seed, uint64(len(n.links)+i)), powerCut)
 	}
 	n.up, n.ready = false, false
-	n.links, n.ways, n.cells, n.broker, n.move = nil, nil, nil, nil, nil
+	n.links, n.ways, n.workers, n.broker, n.move = nil, nil, nil, nil, nil
 }

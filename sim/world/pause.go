@@ -16,11 +16,11 @@ func (n *node) pause(f *fault.Fault) {
 	if !n.ready {
 		n.w.hit("world/pause-in-recovery")
 	}
-	if f.Cell == 0 {
+	if f.Worker == 0 {
 		n.asleep = max(n.asleep, until)
 	}
-	for i, c := range n.cells {
-		if f.Cell == 0 || (f.Cell-1)%len(n.cells) == i {
+	for i, c := range n.workers {
+		if f.Worker == 0 || (f.Worker-1)%len(n.workers) == i {
 			c.paused = max(c.paused, until)
 		}
 	}
@@ -28,7 +28,7 @@ func (n *node) pause(f *fault.Fault) {
 }
 
 // postpone puts off what is due in a cell that is paused.
-func (w *World) postpone(c *cell, x *item) {
+func (w *World) postpone(c *worker, x *item) {
 	y := *x
 	y.at = c.paused
 	if x.kind == dueTick {
@@ -59,8 +59,8 @@ func (n *node) resume() {
 
 // pausedAt is until when the cell does nothing that owns a connection.
 func (n *node) pausedAt(id event.ConnID) event.Time {
-	if len(n.cells) == 0 {
+	if len(n.workers) == 0 {
 		return 0
 	}
-	return n.cells[int(id)%len(n.cells)].paused
+	return n.workers[int(id)%len(n.workers)].paused
 }

@@ -94,7 +94,7 @@ func (w *World) heal() {
 		n.slowUntil, n.deadUntil, n.fullUntil = 0, 0, 0
 		n.empty()
 		w.awake = max(w.awake, n.asleep)
-		for _, c := range n.cells {
+		for _, c := range n.workers {
 			w.awake = max(w.awake, c.paused)
 		}
 		w.queue.hurry(dueIO, w.now+n.longest())

@@ -75,10 +75,10 @@ func (w *World) Unlike(node int) []shard.Unlike {
 }
 
 // Process is one life of a node.
-type Process struct{ Node, Life int }
+type Process struct{ Node, Incarnation int }
 
 // String names it as traces do.
-func (p Process) String() string { return fmt.Sprintf("n%d.%d", p.Node, p.Life) }
+func (p Process) String() string { return fmt.Sprintf("n%d.%d", p.Node, p.Incarnation) }
 
 // Process is the one that runs on a node, or ran last.
 func (w *World) Process(node int) Process { return Process{node, w.nodes[node].life} }

@@ -64,8 +64,8 @@ func (w *World) behind() string {
 	}
 	for t := range im.Topics() {
 		for p := range t.Partitions() {
-			if why := w.lags(t, p); why != "" {
-				return fmt.Sprintf("%s-%d %s", t.Name, p.Number, why)
+			if reason := w.lags(t, p); reason != "" {
+				return fmt.Sprintf("%s-%d %s", t.Name, p.Number, reason)
 			}
 		}
 	}

@@ -20,7 +20,7 @@ func TestCopies(t *testing.T) {
 		w.nodes = append(w.nodes, newNode(w, id))
 	}
 	write := func(d *disk.Disk, durable bool) {
-		f := event.File{Kind: event.FileHardState, Store: event.Home}
+		f := event.File{Kind: event.FileHardState, Store: event.MetadataManager}
 		var ev event.Event
 		for i, e := range []event.Effect{
 			{Op: event.OpCreateFile, File: f}, {Op: event.OpWriteFile, File: f, Data: block, Length: event.BlockSize, Durable: durable}, {Op: event.OpSyncDir, File: f.Dir()},

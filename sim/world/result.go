@@ -26,7 +26,7 @@ type Result struct {
 	Simulated event.Time
 
 	Verdict string
-	Oracle  string // that failed, "" if none: a law's number, or a judge's name
+	Checker string // that failed, "" if none: a law's number, or a judge's name
 	Text    string
 	Event   uint64 // at which it failed
 
@@ -75,8 +75,8 @@ func count(m *map[string]int, name string) {
 func (r *Result) Line() string {
 	s := fmt.Sprintf("seed=%d digest=%016x events=%d simulated=%d.%03d verdict=%s", r.Seed, r.Digest, r.Events,
 		r.Simulated/event.Second, r.Simulated%event.Second/event.Millisecond, r.Verdict)
-	if r.Oracle != "" {
-		s += " oracle=" + r.Oracle
+	if r.Checker != "" {
+		s += " oracle=" + r.Checker
 	}
 	return s
 }
@@ -85,7 +85,7 @@ func (r *Result) Line() string {
 func (r *Result) Judged(p *fault.Plan) *fault.Plan {
 	q := *p
 	q.Verdict = &fault.Verdict{
-		Verdict: r.Verdict, Oracle: r.Oracle, Text: r.Text, Event: r.Event, Digest: fmt.Sprintf("%016x", r.Digest), Stale: r.Stale,
+		Verdict: r.Verdict, Checker: r.Checker, Text: r.Text, Event: r.Event, Digest: fmt.Sprintf("%016x", r.Digest), Stale: r.Stale,
 	}
 	return &q
 }

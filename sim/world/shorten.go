@@ -83,7 +83,7 @@ func chunkFiles(d *disk.Disk, m event.Machine) (files []event.File) {
 // harmsEnd is harms for all of a journal's file from byte size on: the broker may end, for another frame may have lain there, and the
 // logs may lack what the frames held that do.
 func (n *node) harmsEnd(h *Harm, file event.File, size int64) {
-	if file.Store == event.Home {
+	if file.Store == event.MetadataManager {
 		h.whole = true
 		return
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // apply steps the cell with one event and executes what it decides. It reports whether the process still runs.
-func (c *cell) apply(ev *event.Event) bool {
+func (c *worker) apply(ev *event.Event) bool {
 	n := c.n
 	w := n.w
 	ev.Now = n.now()
@@ -18,13 +18,13 @@ func (c *cell) apply(ev *event.Event) bool {
 	if n.pass(fault.Passing{Point: fault.AtEvent}) {
 		return false
 	}
-	w.trace.Step(w.event, w.now, trace.Place{Node: n.id, Life: n.life, Cell: c.index, Cells: len(n.cells)}, ev)
+	w.trace.Step(w.event, w.now, trace.Place{Node: n.id, Incarnation: n.life, Worker: c.index, Workers: len(n.workers)}, ev)
 	if w.hooks.OnEvent != nil {
 		w.hooks.OnEvent(w, n.id, ev)
 	}
 	w.buf.Reset()
 	c.machine.Step(ev, &w.buf)
-	if ev.Kind == event.KindAnswered {
+	if ev.Kind == event.KindResponse {
 		used{}.Give(ev.Data)
 	}
 	effects := w.buf.Effects()
@@ -40,7 +40,7 @@ func (c *cell) apply(ev *event.Event) bool {
 		w.hooks.OnStepped(w, n.id)
 	}
 	if len(n.failing) > 0 && !n.frozen && n.move == nil {
-		n.freeze(n.broker.Cells()[c.index].Stats())
+		n.freeze(n.broker.Workers()[c.index].Stats())
 	}
 	if !n.ready && n.move == nil && n.broker.Ready() {
 		n.ready = true
@@ -64,21 +64,21 @@ func (c *cell) apply(ev *event.Event) bool {
 }
 
 // execute carries out one effect, or sees to it that it will be. It reports whether the process still runs.
-func (c *cell) execute(e *event.Effect) bool {
+func (c *worker) execute(e *event.Effect) bool {
 	n := c.n
 	switch e.Op {
 	case event.OpSendMachine:
 		return c.hand(e)
 	case event.OpReply:
-		return n.reply(e.Ticket, e.Body)
-	case event.OpAsk:
+		return n.reply(e.RequestID, e.Body)
+	case event.OpSendRequest:
 		if n.pass(fault.Passing{Point: fault.AtAsk}) {
 			return false
 		}
 		n.ask(e)
 		return true
 	case event.OpCloseConn:
-		if l := n.link(e.Ticket.Conn); l != nil {
+		if l := n.link(e.RequestID.Conn); l != nil {
 			n.closeLink(l)
 		}
 		return true

@@ -129,7 +129,7 @@ func (n *node) probeCrash(cut bool) {
 		w.hit("world/cut-in-recovery-from-kill")
 	}
 	n.killed = !cut
-	if len(n.cells) > 0 && w.now < n.cells[0].paused {
+	if len(n.workers) > 0 && w.now < n.workers[0].paused {
 		w.hit("world/crash-in-pause")
 	}
 	switch pending := n.disk.Pending(); {

@@ -35,7 +35,7 @@ func (n *node) ask(e *event.Effect) {
 		w.line.Close(n.now()) // the peer has moved
 		w.address = e.Text
 	}
-	w.line.Ask(n.now(), e.Ticket, api.Ask(e.Ticket, e.Body))
+	w.line.Ask(n.now(), e.RequestID, api.Ask(e.RequestID, e.Body))
 	w.look()
 }
 
@@ -46,7 +46,7 @@ func (n *node) wayTo(to event.NodeID, lane peer.Lane) *way {
 			return w
 		}
 	}
-	limits := peer.Limits{Patience: lane.Patience()}
+	limits := peer.Limits{Timeout: lane.Timeout()}
 	if lane.Passing() {
 		limits.Memory = used{}
 	}
@@ -99,7 +99,7 @@ func (w *way) follow() {
 		n.w.watchLink(w.link)
 	}
 	for _, ev := range w.line.Answered() {
-		n.cells[broker.CellOf(ev.Ticket.Asker())].push(ev)
+		n.workers[broker.WorkerOf(ev.RequestID.Asker())].push(ev)
 	}
 	if d := w.line.NextDeadline(); d != event.Never {
 		if at := max(n.w.now+event.Microsecond, n.clock.when(d)); at < w.due {

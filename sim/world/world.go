@@ -140,7 +140,7 @@ func (w *World) Fail(oracle, text string) {
 		return
 	}
 	w.failed = true
-	w.result.Verdict, w.result.Oracle, w.result.Text, w.result.Event = VerdictFail, oracle, text, w.event
+	w.result.Verdict, w.result.Checker, w.result.Text, w.result.Event = VerdictFail, oracle, text, w.event
 }
 
 // run goes through the phases. What panics is a verdict: a broken law of the core or of the disk, or a plain bug.
@@ -227,16 +227,16 @@ func (w *World) dispatch(x *item) {
 
 func (w *World) cellDue(x *item) {
 	if x.kind == dueTick || x.kind == dueTurn {
-		if c := x.node.cells[x.b]; w.now < c.paused {
+		if c := x.node.workers[x.b]; w.now < c.paused {
 			w.postpone(c, x)
 			return
 		}
 	}
 	switch x.kind {
 	case dueTick:
-		x.node.cells[x.b].tickDue(x.at)
+		x.node.workers[x.b].tickDue(x.at)
 	case dueTurn:
-		x.node.cells[x.b].turn()
+		x.node.workers[x.b].turn()
 	case dueHand:
 		x.node.handed(x.b>>8, x.b&0xff)
 	}

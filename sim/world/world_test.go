@@ -123,7 +123,7 @@ func TestHooks_SeeTheRun(t *testing.T) {
 		OnEvent:     func(*World, int, *event.Event) { events++ },
 		OnEffect:    func(*World, int, *event.Effect) { effects++ },
 		OnComplete:  func(*World, int, *event.Event) { completions++ },
-		OnReply:     func(*World, int, event.Ticket, event.Body, event.Body) { replies++ },
+		OnReply:     func(*World, int, event.RequestID, event.Body, event.Body) { replies++ },
 		OnCrash:     func(*World, int, bool) { crashes++ },
 		OnBoot:      func(*World, int) { boots++ },
 		OnRecovered: func(*World, int) { recovered++ },
@@ -135,7 +135,7 @@ func TestHooks_SeeTheRun(t *testing.T) {
 		t.Fatal(events, effects, completions, replies, crashes, boots, recovered, ends)
 	}
 	r = Run(plan(t, 3, "crash"), Options{Hooks: Hooks{OnCrash: func(w *World, _ int, _ bool) { w.Fail("mine", "seen enough") }}})
-	if r.Verdict != VerdictFail || r.Oracle != "mine" {
+	if r.Verdict != VerdictFail || r.Checker != "mine" {
 		t.Fatal(r.Line())
 	}
 }
@@ -146,7 +146,7 @@ func TestRun_APanicIsAVerdict(t *testing.T) {
 	r := Run(plan(t, 1, "calm"), Options{Hooks: Hooks{OnEvent: func(*World, int, *event.Event) {
 		m["x"] = 1
 	}}})
-	if r.Verdict != VerdictFail || r.Oracle != "panic" {
+	if r.Verdict != VerdictFail || r.Checker != "panic" {
 		t.Fatal(r.Line())
 	}
 }

@@ -91,7 +91,7 @@ func newConsumer(ctx context.Context, plan *Plan, reading *Reading, number int) 
 		c.all = append(c.all, one)
 	}
 	c.begin()
-	c.wire, err = dial(ctx, address, plan.Patience)
+	c.wire, err = dial(ctx, address, plan.Timeout)
 	return c, err
 }
 

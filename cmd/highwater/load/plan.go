@@ -22,7 +22,7 @@ type Plan struct {
 	InFlight   int           // requests of a connection that may be unanswered
 	Rate       float64       // bytes of values to send in a second, over all connections; 0: as fast as they are taken
 	Most       int64         // bytes of values after which a load ends, over all connections; 0: it ends with its window
-	Patience   time.Duration // how long nothing may be answered
+	Timeout    time.Duration // how long nothing may be answered
 	Producers  int           // connections of the raw client, or clients of the other
 
 	Leaders map[int32]string // by partition
@@ -30,13 +30,13 @@ type Plan struct {
 
 // Prepare creates the topic unless it is there, and learns who leads its partitions. It is the first thing to do.
 func (p *Plan) Prepare(ctx context.Context, create bool) error {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(p.Seeds...), kgo.ClientID(clientID), kgo.RetryTimeout(p.Patience),
-		kgo.DialTimeout(min(p.Patience, 5*time.Second)), kgo.MetadataMinAge(10*time.Millisecond))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(p.Seeds...), kgo.ClientID(clientID), kgo.RetryTimeout(p.Timeout),
+		kgo.DialTimeout(min(p.Timeout, 5*time.Second)), kgo.MetadataMinAge(10*time.Millisecond))
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
-	ctx, cancel := context.WithTimeout(ctx, p.Patience)
+	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
 	defer cancel()
 	admin := kadm.NewClient(cl)
 	if create {
@@ -106,12 +106,12 @@ func (p *Plan) learn(ctx context.Context, admin *kadm.Client) error {
 
 // Ends are the partitions' ends: the offset behind the last record.
 func (p *Plan) Ends(ctx context.Context) (map[int32]int64, error) {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(p.Seeds...), kgo.ClientID(clientID), kgo.RetryTimeout(p.Patience))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(p.Seeds...), kgo.ClientID(clientID), kgo.RetryTimeout(p.Timeout))
 	if err != nil {
 		return nil, err
 	}
 	defer cl.Close()
-	ctx, cancel := context.WithTimeout(ctx, p.Patience)
+	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
 	defer cancel()
 	listed, err := kadm.NewClient(cl).ListEndOffsets(ctx, p.Topic)
 	if err == nil {
@@ -127,12 +127,12 @@ func (p *Plan) Ends(ctx context.Context) (map[int32]int64, error) {
 
 // Delete removes the topic.
 func (p *Plan) Delete(ctx context.Context) error {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(p.Seeds...), kgo.ClientID(clientID), kgo.RetryTimeout(p.Patience))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(p.Seeds...), kgo.ClientID(clientID), kgo.RetryTimeout(p.Timeout))
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
-	ctx, cancel := context.WithTimeout(ctx, p.Patience)
+	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
 	defer cancel()
 	answer, err := kadm.NewClient(cl).DeleteTopic(ctx, p.Topic)
 	if err == nil {

@@ -62,7 +62,7 @@ func newProducer(ctx context.Context, plan *Plan, number int, window Window) (_ 
 	if err != nil {
 		return nil, err
 	}
-	if p.wire, err = dial(ctx, address, plan.Patience); err != nil {
+	if p.wire, err = dial(ctx, address, plan.Timeout); err != nil {
 		return nil, err
 	}
 	defer func() {
@@ -82,7 +82,7 @@ func newProducer(ctx context.Context, plan *Plan, number int, window Window) (_ 
 		return nil, err
 	}
 	for _, t := range p.templates {
-		f := newProduceFrame(plan.Topic, plan.Acks, int32(plan.Patience.Milliseconds()), t.batch)
+		f := newProduceFrame(plan.Topic, plan.Acks, int32(plan.Timeout.Milliseconds()), t.batch)
 		t.batch = record.Batch(f.bytes[f.atBatch:])
 		p.frames = append(p.frames, f)
 	}
@@ -328,7 +328,7 @@ func (p *producer) end() error {
 	wall := time.Now().UnixMilli()
 	for _, c := range p.chains {
 		req := kmsg.NewPtrProduceRequest()
-		req.Version, req.TimeoutMillis, req.Acks = versionProduce, int32(p.plan.Patience.Milliseconds()), p.plan.Acks
+		req.Version, req.TimeoutMillis, req.Acks = versionProduce, int32(p.plan.Timeout.Milliseconds()), p.plan.Acks
 		if req.Acks == 0 {
 			req.Acks = 1 // somebody must say that all before it has arrived
 		}

@@ -36,7 +36,7 @@ func NewKgoProducers(plan *Plan) (*Run, error) {
 			kgo.SeedBrokers(plan.Seeds...), kgo.ClientID(clientID), kgo.DefaultProduceTopic(plan.Topic),
 			kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(plan.Codec),
 			kgo.ProducerBatchMaxBytes(int32(max(plan.BatchSize, plan.RecordSize+256))),
-			kgo.RecordDeliveryTimeout(plan.Patience), kgo.MaxBufferedBytes(64 << 20), // beside the library's own 10,000 records
+			kgo.RecordDeliveryTimeout(plan.Timeout), kgo.MaxBufferedBytes(64 << 20), // beside the library's own 10,000 records
 			kgo.RequiredAcks(map[int16]kgo.Acks{-1: kgo.AllISRAcks(), 1: kgo.LeaderAck(), 0: kgo.NoAck()}[plan.Acks]),
 		}
 		if !plan.Idempotent {
@@ -171,7 +171,7 @@ func (p *kgoProducer) failure() error {
 
 // end ends every chain.
 func (p *kgoProducer) end(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, p.plan.Patience)
+	ctx, cancel := context.WithTimeout(ctx, p.plan.Timeout)
 	defer cancel()
 	for _, c := range p.chains {
 		p.cl.Produce(ctx, &kgo.Record{Value: endMark(c), Partition: c.Partition, Timestamp: time.Now()}, func(r *kgo.Record, err error) {

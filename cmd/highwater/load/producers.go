@@ -106,7 +106,7 @@ func (r *Run) watch(ctx context.Context, cancel context.CancelCauseFunc) {
 		since time.Time
 	}
 	states := make([]state, len(r.work))
-	tick := time.NewTicker(max(10*time.Millisecond, min(time.Second, r.plan.Patience/4)))
+	tick := time.NewTicker(max(10*time.Millisecond, min(time.Second, r.plan.Timeout/4)))
 	defer tick.Stop()
 	for {
 		select {
@@ -118,8 +118,8 @@ func (r *Run) watch(ctx context.Context, cancel context.CancelCauseFunc) {
 			awaited, done := w.stuck()
 			if s := &states[i]; !awaited || s.since.IsZero() || done != s.done {
 				*s = state{done, time.Now()}
-			} else if time.Since(s.since) > r.plan.Patience {
-				cancel(fmt.Errorf("no answer within %s: %w", r.plan.Patience, os.ErrDeadlineExceeded))
+			} else if time.Since(s.since) > r.plan.Timeout {
+				cancel(fmt.Errorf("no answer within %s: %w", r.plan.Timeout, os.ErrDeadlineExceeded))
 				return
 			}
 		}

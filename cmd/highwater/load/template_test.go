@@ -35,8 +35,8 @@ func TestTemplates_AreSoundBatches(t *testing.T) {
 				sequence := c.sequence
 				b.stamp(c, int64(n)*1e6, 1_700_000_000_000+int64(n))
 				if n%7 == 0 && b.records > 1 { // stamping must not depend on what validation may mend
-					if code, why := record.Validate(b.batch); code != event.CodeNone {
-						t.Fatalf("batch %d: %s", n, why)
+					if code, reason := record.Validate(b.batch); code != event.CodeNone {
+						t.Fatalf("batch %d: %s", n, reason)
 					}
 				}
 				before := b.batch.CRC()

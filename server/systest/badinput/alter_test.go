@@ -9,7 +9,7 @@ import (
 )
 
 // grow asks for partitions of topics and returns what was said of the last one.
-func grow(w *wire, topics ...kmsg.CreatePartitionsRequestTopic) (code int16, why string) {
+func grow(w *wire, topics ...kmsg.CreatePartitionsRequestTopic) (code int16, reason string) {
 	w.t.Helper()
 	req := kmsg.NewPtrCreatePartitionsRequest()
 	req.Version, req.TimeoutMillis, req.Topics = 3, 5000, topics
@@ -21,11 +21,11 @@ func grow(w *wire, topics ...kmsg.CreatePartitionsRequestTopic) (code int16, why
 	return last.ErrorCode, said(last.ErrorMessage)
 }
 
-func said(why *string) string {
-	if why == nil {
+func said(reason *string) string {
+	if reason == nil {
 		return ""
 	}
-	return *why
+	return *reason
 }
 
 func more(name string, count int32, replicas ...[]int32) kmsg.CreatePartitionsRequestTopic {
@@ -62,8 +62,8 @@ func TestPartitionsThatCannotBe(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := dial(t, r.Address)
-			if code, why := grow(w, c.topics...); code != c.code || !strings.Contains(why, c.say) {
-				t.Errorf("error %d (%q), want %d and %q", code, why, c.code, c.say)
+			if code, reason := grow(w, c.topics...); code != c.code || !strings.Contains(reason, c.say) {
+				t.Errorf("error %d (%q), want %d and %q", code, reason, c.code, c.say)
 			}
 			req := metadataRequest(target)
 			if n := len(ask[*kmsg.MetadataResponse](w, req).Topics[0].Partitions); n != 1 {
@@ -88,8 +88,8 @@ func TestFloodsOfAlterations(t *testing.T) {
 		resource.ResourceType, resource.ResourceName = kmsg.ConfigResourceTypeTopic, topics[i].Topic
 		req.Resources = append(req.Resources, resource)
 	}
-	if code, why := grow(w, topics...); code != policyViolation || !strings.Contains(why, "1000 topics at most") {
-		t.Errorf("error %d (%q)", code, why)
+	if code, reason := grow(w, topics...); code != policyViolation || !strings.Contains(reason, "1000 topics at most") {
+		t.Errorf("error %d (%q)", code, reason)
 	}
 	answers := ask[*kmsg.IncrementalAlterConfigsResponse](w, req).Resources
 	if last := answers[len(answers)-1]; last.ErrorCode != policyViolation || !strings.Contains(said(last.ErrorMessage), "1000 resources") {
@@ -149,13 +149,13 @@ func TestAlterationsThatCannotBe(t *testing.T) {
 	} {
 		t.Run(c.what, func(t *testing.T) {
 			w := dial(t, r.Address)
-			code, why := alter(w, c.kind, c.name, c.key, kmsg.IncrementalAlterConfigOp(c.op), c.value)
-			if code != c.code || !strings.Contains(why, c.say) {
-				t.Errorf("error %d (%q), want %d and %q", code, why, c.code, c.say)
+			code, reason := alter(w, c.kind, c.name, c.key, kmsg.IncrementalAlterConfigOp(c.op), c.value)
+			if code != c.code || !strings.Contains(reason, c.say) {
+				t.Errorf("error %d (%q), want %d and %q", code, reason, c.code, c.say)
 			}
 			if c.op == 0 {
-				if code, why := replace(w, c.kind, c.name, c.key, c.value); code != c.code || !strings.Contains(why, c.say) {
-					t.Errorf("AlterConfigs: error %d (%q), want %d and %q", code, why, c.code, c.say)
+				if code, reason := replace(w, c.kind, c.name, c.key, c.value); code != c.code || !strings.Contains(reason, c.say) {
+					t.Errorf("AlterConfigs: error %d (%q), want %d and %q", code, reason, c.code, c.say)
 				}
 			}
 			r.unharmed(t)

@@ -186,14 +186,14 @@ func TestBatchesAreRefused(t *testing.T) {
 			w := dial(t, r.Address)
 			ask[*kmsg.MetadataResponse](w, metadataRequest(target)) // larger frames are taken from now on
 			p := produce(w, target, c.batch)
-			why := ""
+			reason := ""
 			if p.ErrorMessage != nil {
-				why = *p.ErrorMessage
+				reason = *p.ErrorMessage
 			}
-			if p.ErrorCode != c.code || why == "" || p.BaseOffset != -1 {
-				t.Errorf("error %d (%q), offset %d: want error %d", p.ErrorCode, why, p.BaseOffset, c.code)
+			if p.ErrorCode != c.code || reason == "" || p.BaseOffset != -1 {
+				t.Errorf("error %d (%q), offset %d: want error %d", p.ErrorCode, reason, p.BaseOffset, c.code)
 			}
-			t.Logf("error %d: %s", p.ErrorCode, why)
+			t.Logf("error %d: %s", p.ErrorCode, reason)
 			r.unharmed(t)
 		})
 	}

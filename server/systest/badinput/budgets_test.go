@@ -266,8 +266,8 @@ func TestDescriptors_AreLeftForFiles(t *testing.T) {
 	r.witness.t = t
 	for i := range 20 { // each has files of its own
 		name := fmt.Sprintf("more-%d", i)
-		if code, why := create(r.witness, topic(name)); code != 0 {
-			t.Fatalf("create %s: %d %s", name, code, why)
+		if code, reason := create(r.witness, topic(name)); code != 0 {
+			t.Fatalf("create %s: %d %s", name, code, reason)
 		}
 		if p := produce(r.witness, name, goodBatch(1)); p.ErrorCode != 0 {
 			t.Fatalf("produce to %s: %d", name, p.ErrorCode)

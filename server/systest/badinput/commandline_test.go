@@ -70,8 +70,8 @@ func TestTheLargestBatchesCanBeAskedFor(t *testing.T) {
 	b := process.New(t, highwater, filepath.Join(t.TempDir(), "data"), "--config", properties(t, "message.max.bytes=3137536"))
 	b.Start(t)
 	w := dial(t, b.Address)
-	if code, why := create(w, topic(target)); code != 0 {
-		t.Fatalf("create: %d %s", code, why)
+	if code, reason := create(w, topic(target)); code != 0 {
+		t.Fatalf("create: %d %s", code, reason)
 	}
 	const overhead = 61 + 14 // of a batch, and of one record
 	if p := produce(w, target, largeBatch(3137536-overhead)); p.ErrorCode != 0 {

@@ -34,8 +34,8 @@ func newPast(t *testing.T) past {
 	b := process.New(t, highwater, filepath.Join(dir, "data"), "--shards", "1") // so that all of it is in shard-0
 	b.Start(t)
 	w := dial(t, b.Address)
-	if code, why := create(w, topic(target)); code != 0 {
-		t.Fatalf("create: %d %s", code, why)
+	if code, reason := create(w, topic(target)); code != 0 {
+		t.Fatalf("create: %d %s", code, reason)
 	}
 	for _, end := range []func(){
 		func() { b.Kill(t); copyTree(t, b.Data, p.first); b.Start(t) },
@@ -216,8 +216,8 @@ func TestDirectoriesOfSeveralShards(t *testing.T) {
 	b := process.New(t, highwater, data, "--shards", "4")
 	b.Start(t)
 	w := dial(t, b.Address)
-	if code, why := create(w, topic(target)); code != 0 {
-		t.Fatalf("create: %d %s", code, why)
+	if code, reason := create(w, topic(target)); code != 0 {
+		t.Fatalf("create: %d %s", code, reason)
 	}
 	if answer := produce(w, target, goodBatch(targetEnd)); answer.ErrorCode != 0 {
 		t.Fatalf("produce: %d", answer.ErrorCode)

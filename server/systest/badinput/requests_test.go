@@ -29,8 +29,8 @@ func TestIllegalTopicNamesAreNeverMade(t *testing.T) {
 					t.Errorf("Metadata version %d: %+v", version, answers)
 				}
 			}
-			if code, why := create(w, topic(name)); code != invalidTopic || why == "" {
-				t.Errorf("CreateTopics: error %d (%q)", code, why)
+			if code, reason := create(w, topic(name)); code != invalidTopic || reason == "" {
+				t.Errorf("CreateTopics: error %d (%q)", code, reason)
 			}
 			if p := produce(w, name, goodBatch(1)); p.ErrorCode != unknownTopic {
 				t.Errorf("Produce: error %d", p.ErrorCode)
@@ -157,11 +157,11 @@ func TestCreateTopicsRefuses(t *testing.T) {
 		{"a config of 2000 bytes", one("cleanup.policy", strings.Repeat("x", 2000)), invalidConfig, "longer"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			code, why := create(dial(t, r.Address), c.topics...)
-			if code != c.code || why == "" || !strings.Contains(why, c.say) {
-				t.Errorf("error %d (%q), want %d and %q", code, why, c.code, c.say)
+			code, reason := create(dial(t, r.Address), c.topics...)
+			if code != c.code || reason == "" || !strings.Contains(reason, c.say) {
+				t.Errorf("error %d (%q), want %d and %q", code, reason, c.code, c.say)
 			}
-			t.Logf("error %d: %s", code, why)
+			t.Logf("error %d: %s", code, reason)
 			r.unharmed(t)
 		})
 	}

@@ -46,8 +46,8 @@ func newRigOf(t *testing.T, b *process.Broker) *rig {
 	r.Start(t)
 	r.witness = dial(t, r.Address)
 	for _, name := range []string{target, diary} {
-		if code, why := create(r.witness, topic(name)); code != 0 {
-			t.Fatalf("create %s: %d %s", name, code, why)
+		if code, reason := create(r.witness, topic(name)); code != 0 {
+			t.Fatalf("create %s: %d %s", name, code, reason)
 		}
 	}
 	if p := produce(r.witness, target, goodBatch(targetEnd)); p.ErrorCode != 0 {
@@ -183,14 +183,14 @@ func topic(name string, configs ...string) kmsg.CreateTopicsRequestTopic {
 }
 
 // create asks for topics and returns what was said of the last one.
-func create(w *wire, topics ...kmsg.CreateTopicsRequestTopic) (code int16, why string) {
+func create(w *wire, topics ...kmsg.CreateTopicsRequestTopic) (code int16, reason string) {
 	w.t.Helper()
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.Version, req.TimeoutMillis, req.Topics = 5, 5000, topics
 	answers := ask[*kmsg.CreateTopicsResponse](w, req).Topics
 	last := answers[len(answers)-1]
 	if last.ErrorMessage != nil {
-		why = *last.ErrorMessage
+		reason = *last.ErrorMessage
 	}
-	return last.ErrorCode, why
+	return last.ErrorCode, reason
 }

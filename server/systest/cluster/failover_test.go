@@ -82,9 +82,9 @@ func TestFailover_OfRecords(t *testing.T) {
 
 // TestFailover_OfDisks measures disks that hang, while the processes on them go on.
 func TestFailover_OfDisks(t *testing.T) {
-	if why := device.Missing("ext4"); why != "" {
-		fmt.Printf("failover: no disk hangs: %s\n", why)
-		t.Skip(why)
+	if reason := device.Missing("ext4"); reason != "" {
+		fmt.Printf("failover: no disk hangs: %s\n", reason)
+		t.Skip(reason)
 	}
 	data, hang, goOn := disksThatHang(t)
 	replicate(t, data, oneByOne()).measure(t, []fault{{"leader's disk hangs", true, hang, goOn}, {"follower's disk hangs", false, hang, goOn}})

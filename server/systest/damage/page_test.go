@@ -46,10 +46,10 @@ func readPage(t *testing.T) map[string]verdict {
 		if heading, ok := strings.CutPrefix(line, "## "); ok {
 			file = heading
 		}
-		cells := strings.Split(line, " | ")
-		if len(cells) == 6 && file != "" {
-			harm, after := strings.TrimPrefix(cells[0], "| "), cells[1]
-			v, _, _ := strings.Cut(strings.TrimSuffix(cells[5], " |"), ":")
+		workers := strings.Split(line, " | ")
+		if len(workers) == 6 && file != "" {
+			harm, after := strings.TrimPrefix(workers[0], "| "), workers[1]
+			v, _, _ := strings.Cut(strings.TrimSuffix(workers[5], " |"), ":")
 			known[(&row{file: file, harm: harm, after: after}).name()] = verdict(v)
 		}
 	}
@@ -81,8 +81,8 @@ func writePage(t *testing.T, rows []row, results []*result) {
 	fmt.Fprintf(&b, "%d rows: %d harmless, %d named, %d refused, %d beyond one node, %d WRONG.\n",
 		counts[harmless]+counts[named]+counts[refused]+counts[beyond]+counts[wrong],
 		counts[harmless], counts[named], counts[refused], counts[beyond], counts[wrong])
-	if why := device.Missing("ext4"); why != "" {
-		fmt.Fprintf(&b, "\nThe rows \"%s\" are not here, because they could not be made: %s.\n", unreadable, why)
+	if reason := device.Missing("ext4"); reason != "" {
+		fmt.Fprintf(&b, "\nThe rows \"%s\" are not here, because they could not be made: %s.\n", unreadable, reason)
 	}
 	for _, file := range files {
 		fmt.Fprintf(&b, "\n## %s\n\n| harm | after | log verify | the broker says | clients get | verdict |\n|---|---|---|---|---|---|\n%s",

@@ -95,8 +95,8 @@ func (p *past) try(t *testing.T, data string) result {
 }
 
 // fail is the worst that can be said.
-func (x *trial) fail(why string) {
-	x.verdict, x.clients = wrong, why
+func (x *trial) fail(reason string) {
+	x.verdict, x.clients = wrong, reason
 }
 
 // start starts the broker, and reports whether it answers. Where it does not, the verdict and what it said are noted.

@@ -21,8 +21,8 @@ func (p *past) harm(t *testing.T, r *row, data string) error {
 		}
 		return r.do(data)
 	}
-	if why := device.Missing("ext4"); why != "" {
-		t.Skipf("no block can be made unreadable here: %s", why)
+	if reason := device.Missing("ext4"); reason != "" {
+		t.Skipf("no block can be made unreadable here: %s", reason)
 	}
 	bad := p.bad[r.name()]
 	if _, err := bad.Read(from); err != nil {

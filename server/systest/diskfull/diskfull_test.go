@@ -30,9 +30,9 @@ func TestDiskFull(t *testing.T) {
 	}
 	for _, kind := range kinds {
 		t.Run(kind, func(t *testing.T) {
-			if why := device.Missing(kind); why != "" {
-				fmt.Printf("diskfull: fs=%s skipped: %s\n", kind, why)
-				t.Skipf("no file system can be made here: %s", why)
+			if reason := device.Missing(kind); reason != "" {
+				fmt.Printf("diskfull: fs=%s skipped: %s\n", kind, reason)
+				t.Skipf("no file system can be made here: %s", reason)
 			}
 			binary, err := process.Build(t.TempDir())
 			if err != nil {

@@ -72,12 +72,12 @@ func (r *rig) survive(t *testing.T) (string, error) {
 		if strings.Contains(said, "address already in use") {
 			continue // somebody was faster
 		}
-		_, why, found := strings.Cut(said, "\nhighwater: ")
+		_, reason, found := strings.Cut(said, "\nhighwater: ")
 		if !found || strings.Contains(said, "goroutine ") || strings.Contains(said, "broken law") {
 			return "", fmt.Errorf("the broker ends without a reason:\n%s", said)
 		}
 		r.harms.refused++
-		return fmt.Sprintf("refused: %.200s", strings.TrimSpace(why)), nil
+		return fmt.Sprintf("refused: %.200s", strings.TrimSpace(reason)), nil
 	}
 }
 

@@ -48,8 +48,8 @@ func kinds() []string {
 // need skips a test where no power can be cut.
 func need(t *testing.T, kind string) {
 	t.Helper()
-	if why := device.Missing(kind); why != "" {
-		t.Skipf("no power can be cut here: %s", why)
+	if reason := device.Missing(kind); reason != "" {
+		t.Skipf("no power can be cut here: %s", reason)
 	}
 }
 
@@ -79,8 +79,8 @@ func TestPowerCut_OfTheWholeCluster(t *testing.T) {
 // cutPower cuts as often as is asked for, and has the books checked each time.
 func cutPower(t *testing.T, kind string, brokers int) {
 	t.Helper()
-	if why := device.Missing(kind); why != "" {
-		fmt.Printf("powercut: fs=%s skipped: %s\n", kind, why)
+	if reason := device.Missing(kind); reason != "" {
+		fmt.Printf("powercut: fs=%s skipped: %s\n", kind, reason)
 	}
 	need(t, kind)
 	r := newRig(t, kind, build(t), brokers, seedOf(t))

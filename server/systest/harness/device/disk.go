@@ -32,8 +32,8 @@ const size = 1 << 30
 // that is. Nothing of it outlives the test.
 func New(t testing.TB, kind string) *Disk {
 	t.Helper()
-	if why := Missing(kind); why != "" {
-		t.Skipf("no power can be cut here: %s", why)
+	if reason := Missing(kind); reason != "" {
+		t.Skipf("no power can be cut here: %s", reason)
 	}
 	root := t.TempDir()
 	d := &Disk{Dir: filepath.Join(root, "fs"), folder: filepath.Join(root, "device"), kind: kind}
@@ -42,7 +42,7 @@ func New(t testing.TB, kind string) *Disk {
 			t.Fatal(err)
 		}
 	}
-	call("Create", Place{Folder: d.folder, Size: size}, &d.device)
+	call("Create", Place{Dir: d.folder, Size: size}, &d.device)
 	t.Cleanup(func() {
 		if d.on {
 			d.Cut(Loss{})

@@ -27,8 +27,8 @@ type Where struct{ Device int }
 
 // Place says where the file of a new device shall be mounted.
 type Place struct {
-	Folder string
-	Size   int64
+	Dir  string
+	Size int64
 }
 
 // Arming says when to cut the power, and with which loss: inside the N-th request from now on, or at once if N is 0.
@@ -74,7 +74,7 @@ func (s *service) Create(p Place, device *int) error {
 	if err != nil {
 		return err
 	}
-	f, err := serve(m, p.Folder)
+	f, err := serve(m, p.Dir)
 	if err != nil {
 		return errors.Join(err, m.close())
 	}

@@ -55,8 +55,8 @@ func Main(m interface{ Run() int }) int {
 	default:
 		return m.Run()
 	}
-	if why := lacking(); why != "" {
-		return runHere(m, why)
+	if reason := lacking(); reason != "" {
+		return runHere(m, reason)
 	}
 	sweep()
 	folder, err := os.MkdirTemp("", fmt.Sprintf("%s-%d-", Prefix, os.Getpid()))
@@ -176,8 +176,8 @@ func complain(err error) int {
 }
 
 // runHere runs the tests in this process: those that cut the power skip, because of why.
-func runHere(m interface{ Run() int }, why string) int {
-	if err := os.Setenv(role, why); err != nil {
+func runHere(m interface{ Run() int }, reason string) int {
+	if err := os.Setenv(role, reason); err != nil {
 		return complain(err)
 	}
 	return m.Run()
@@ -200,15 +200,15 @@ func lacking() string {
 
 // Missing is what lacks for a disk with a file system of the kind, or nothing.
 func Missing(kind string) string {
-	if why := lacking(); why != "" {
-		return why
+	if reason := lacking(); reason != "" {
+		return reason
 	}
-	switch why := os.Getenv(role); why {
+	switch reason := os.Getenv(role); reason {
 	case roleTests:
 	case "":
 		return "the tests of this package do not run through device.Main"
 	default:
-		return "no mounts and processes of one's own: " + why
+		return "no mounts and processes of one's own: " + reason
 	}
 	maker, ok := makers[kind]
 	if !ok {

@@ -48,8 +48,8 @@ func TestHang(t *testing.T) {
 
 // However tests end, no process, mount or loop device of theirs stays.
 func TestNothingIsLeft(t *testing.T) {
-	if why := Missing("ext4"); why != "" {
-		t.Skipf("no power can be cut here: %s", why)
+	if reason := Missing("ext4"); reason != "" {
+		t.Skipf("no power can be cut here: %s", reason)
 	}
 	for _, how := range []string{"panic", "kill"} {
 		t.Run(how, func(t *testing.T) {

@@ -13,13 +13,13 @@ import (
 // AwaitReplicas waits until every broker says of every partition of the topic that all its replicas are in sync, and all name the same leaders.
 func AwaitReplicas(ctx context.Context, topic string, brokers ...string) error {
 	for {
-		why := compareReplicas(ctx, topic, brokers)
-		if why == nil {
+		reason := compareReplicas(ctx, topic, brokers)
+		if reason == nil {
 			return nil
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("the replicas of %s are not in sync: %w", topic, why)
+			return fmt.Errorf("the replicas of %s are not in sync: %w", topic, reason)
 		case <-time.After(20 * time.Millisecond):
 		}
 	}
