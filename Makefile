@@ -74,9 +74,9 @@ torture: ## hurt three real brokers and the network between them ROUNDS=10 times
 	$(GO) test -count=1 -timeout 4h -v -run '^TestTorture$$' ./server/systest/torture >out/torture/log || { cat out/torture/log; exit 1; }; \
 	grep '^torture:' out/torture/log
 
-damage: ## harm every kind of file of the real broker in every way, and write docs/DAMAGE.md
+damage: ## harm every kind of file of the real broker in every way, and write docs/operating/damage.md
 	@mkdir -p out; $(GO) test -count=1 -timeout 20m -parallel 8 -v -run '^TestTable$$' ./server/systest/damage -update >out/damage || { cat out/damage; exit 1; }; \
-	grep ' rows: ' docs/DAMAGE.md
+	grep ' rows: ' docs/operating/damage.md
 
 bench: build ## measure the machine's limits, a server beside them (short), and the hot paths
 	$(BIN) bench disk

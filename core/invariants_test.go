@@ -28,8 +28,8 @@ const (
 // Where the repository lies, seen from here, and what is written.
 const (
 	repository     = ".."
-	invariantsPage = "../docs/INVARIANTS.md"
-	rulesPage      = "../docs/RULES.md"
+	invariantsPage = "../docs/internals/invariants.md"
+	rulesPage      = "../docs/internals/rules.md"
 )
 
 // restating are packages whose documentation holds somebody else to the somebody's own laws: they list no laws of theirs.
@@ -53,7 +53,7 @@ type lawbook struct {
 }
 
 // TestLaws holds laws and code together: what is checked is documented, what is documented is checked, tested or marked,
-// and docs/INVARIANTS.md lists it all (go test ./core -run TestLaws -update writes it).
+// and docs/internals/invariants.md lists it all (go test ./core -run TestLaws -update writes it).
 func TestLaws(t *testing.T) {
 	b := readLaws(t)
 	for _, l := range b.laws {
@@ -69,7 +69,7 @@ func TestLaws(t *testing.T) {
 	golden.File(t, invariantsPage, page)
 }
 
-// TestRules_AreWrittenDown: a rule that a comment cites is explained in docs/RULES.md.
+// TestRules_AreWrittenDown: a rule that a comment cites is explained in docs/internals/rules.md.
 func TestRules_AreWrittenDown(t *testing.T) {
 	page, err := os.ReadFile(rulesPage)
 	if err != nil {
@@ -87,7 +87,7 @@ func TestRules_AreWrittenDown(t *testing.T) {
 		}
 	})
 	for _, number := range slices.Sorted(maps.Keys(missing)) {
-		t.Errorf("%s cites rule %s, which docs/RULES.md does not have", missing[number], number)
+		t.Errorf("%s cites rule %s, which docs/internals/rules.md does not have", missing[number], number)
 	}
 }
 
@@ -294,7 +294,7 @@ func (l *law) tier() string {
 	return ""
 }
 
-// page is docs/INVARIANTS.md.
+// page is docs/internals/invariants.md.
 func (b *lawbook) page() string {
 	var w strings.Builder
 	w.WriteString(pageHead)
@@ -347,7 +347,7 @@ Bytes from a client or a disk never trip a law: they get an answer, an error or 
 | simulation | an oracle, or the simulated disk: it takes more than one machine, or more than one moment, to see it |
 | tests | tests of the package that name it |
 
-J-4 is a law; WAL4, without a dash, is a rule of the design: see [RULES](RULES.md).
+J-4 is a law; WAL4, without a dash, is a rule of the design: see [RULES](../internals/rules.md).
 The prefix K is used twice: by core/broker and by net/kafka.
 
 ## Laws by package

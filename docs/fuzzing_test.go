@@ -11,7 +11,7 @@ import (
 
 // TestFuzzing_ListsEveryTarget: each fuzz target stands in a row of FUZZING.md that names its package.
 func TestFuzzing_ListsEveryTarget(t *testing.T) {
-	page, err := os.ReadFile("FUZZING.md")
+	page, err := os.ReadFile("testing/fuzzing.md")
 	if err != nil {
 		t.Fatal(err)
 	}

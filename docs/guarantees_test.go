@@ -19,14 +19,14 @@ var (
 
 // TestGuarantees_NameWhatExists: whatever GUARANTEES.md calls as a witness is there.
 func TestGuarantees_NameWhatExists(t *testing.T) {
-	page := read(t, "GUARANTEES.md")
+	page := read(t, "using/guarantees.md")
 	tests := testFunctions(t)
 	for _, m := range testName.FindAllStringSubmatch(page, -1) {
 		if !tests[m[1]] {
 			t.Errorf("there is no test %s", m[1])
 		}
 	}
-	laws, known := read(t, "INVARIANTS.md"), map[string]bool{}
+	laws, known := read(t, "internals/invariants.md"), map[string]bool{}
 	for _, name := range oracleName.FindAllString(laws, -1) {
 		known[name] = true
 	}

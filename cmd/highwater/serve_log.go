@@ -7,7 +7,7 @@ import (
 	"github.com/highwater-log/highwater/server/config"
 )
 
-// newLog writes to w as the configuration says. docs/OPERATIONS.md has the keys.
+// newLog writes to w as the configuration says. docs/operating/operations.md has the keys.
 func newLog(w io.Writer, c *config.Config) *slog.Logger {
 	var level slog.Level
 	switch c.LoggingLevel { // config lets no other in

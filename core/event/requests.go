@@ -22,7 +22,7 @@ type ProducePartition struct {
 	Batch []byte
 	// Earliest is the smallest timestamp of a record, in milliseconds; -1 if none has one. A fact that the edge found
 	// by walking the records, like the batch's largest: whether it may be so is the core's to say, by the configuration
-	// that holds when the batch is appended (docs/adr/0012).
+	// that holds when the batch is appended (docs/internals/adr/0012).
 	Earliest int64
 	// Refused is set by the edge when the batch is unfit under every configuration: the core answers it and appends
 	// nothing.

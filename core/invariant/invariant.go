@@ -6,7 +6,7 @@
 //		invariant.Violated("R-3: high watermark %d above log end %d", r.hw, l.End())
 //	}
 //
-// The message begins with the number under which docs/INVARIANTS.md lists the law. Violated panics with a Violation: the
+// The message begins with the number under which docs/internals/invariants.md lists the law. Violated panics with a Violation: the
 // server dumps the last trace lines and dies, the simulator fails the run and names the oracle. Laws are always on;
 // those that cost more than O(1) hide behind Expensive, a constant of the build.
 package invariant

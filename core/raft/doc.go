@@ -10,7 +10,7 @@
 //	A larger epoch makes anybody Unattached, and a vote that is given Voted. Beside them stands the Observer, who is no voter by its
 //	log, or lost what it promised: it follows, and never stands.
 //
-// What each role does with each input is one literal, rules.go. The machine acts on it, and docs/protocol/metadata.md shows it.
+// What each role does with each input is one literal, rules.go. The machine acts on it, and docs/internals/protocol/metadata.md shows it.
 //
 // It is pure: messages, time and the ends of the log go in, orders come out, in one list. It sees offsets and epochs, never a
 // record. Whoever runs it carries out the orders in their order, before the next input; the disk may take its time with some of

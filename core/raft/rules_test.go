@@ -128,12 +128,12 @@ func answers(orders []Output) (n int) {
 }
 
 const (
-	page      = "../../docs/protocol/metadata.md"
+	page      = "../../docs/internals/protocol/metadata.md"
 	tableHead = "<!-- from core/raft/rules.go: go test ./core/raft -run TestRules -update -->\n"
 	tableEnd  = "<!-- end -->\n"
 )
 
-// docs/protocol/metadata.md shows the table that the machine acts on.
+// docs/internals/protocol/metadata.md shows the table that the machine acts on.
 func TestRules_AreOnThePage(t *testing.T) {
 	text, err := os.ReadFile(page)
 	if err != nil {

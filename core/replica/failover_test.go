@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Whoever leads after whatever happened has all that was ever committed. docs/PROPERTIES.md goes through this file.
+// Whoever leads after whatever happened has all that was ever committed. docs/testing/properties.md goes through this file.
 func TestFailover_KeepsWhatWasCommitted(t *testing.T) { rapid.Check(t, failover) }
 
 func failover(t *rapid.T) {

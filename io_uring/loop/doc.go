@@ -30,5 +30,5 @@
 // What it does not do: it decides nothing, orders nothing, retries nothing but EINTR, EAGAIN and ECANCELED (not begun),
 // and opens, names and removes no file.
 //
-// Start reading at loop.go, then operation.go and reap.go. docs/adr has the measurements behind it.
+// Start reading at loop.go, then operation.go and reap.go. docs/internals/adr has the measurements behind it.
 package loop

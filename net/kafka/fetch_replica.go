@@ -9,7 +9,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// Tagged fields of ours in a Fetch between replicas. Their numbers go on from those of server/api (docs/protocol/brokers.md).
+// Tagged fields of ours in a Fetch between replicas. Their numbers go on from those of server/api (docs/internals/protocol/brokers.md).
 const (
 	tagStream      = 10_008 // shard of who asks, shard of who is asked, and a 1 for partitions in bulk: one byte each
 	tagFlushed     = 10_009 // int64, for each partition: what is durable; left out where that is all of the log

@@ -43,7 +43,7 @@ const (
 	KeyBrokerRegistration  Key = 62
 	KeyBrokerHeartbeat     Key = 63
 	KeyAllocateProducerIDs Key = 67
-	// KeyIntroduce is none of Kafka's, and far from where its keys grow (docs/protocol/brokers.md).
+	// KeyIntroduce is none of Kafka's, and far from where its keys grow (docs/internals/protocol/brokers.md).
 	KeyIntroduce Key = 20_000
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// Introduce (key 20000), version 0, between brokers: it is ours, and Kafka has none (docs/protocol/brokers.md).
+// Introduce (key 20000), version 0, between brokers: it is ours, and Kafka has none (docs/internals/protocol/brokers.md).
 //
 //	request  => node directory address cluster
 //	response => node directory address cluster [first]

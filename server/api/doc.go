@@ -26,7 +26,7 @@
 //	     core/event/peers.go or replicas.go.
 //
 // Brokers ask each other on a listener of their own, whose API NewForBrokers makes; none of the two listeners answers what the other does
-// (docs/protocol/brokers.md). The asking side is here too, and as pure:
+// (docs/internals/protocol/brokers.md). The asking side is here too, and as pure:
 //
 //	event.Body of the question --Ask--> Question --Frame(correlation id)--> bytes ... frame of the answer --Answer--> event.Body
 //

@@ -10,7 +10,7 @@ import (
 )
 
 // Tagged fields of ours, behind those of a whole message: facts that Kafka's schemas have no field for. Their numbers are far from where Kafka's
-// grow, and who does not know them passes over them (docs/protocol/brokers.md).
+// grow, and who does not know them passes over them (docs/internals/protocol/brokers.md).
 const (
 	tagCluster    = 10_000 // uuid: of who answers
 	tagSender     = 10_001 // node and directory: of who answers

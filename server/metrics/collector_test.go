@@ -138,9 +138,9 @@ func TestExposition_SaysWhatHappened(t *testing.T) {
 	}
 }
 
-// MT-3: the table of docs/OPERATIONS.md and the metrics are the same, labels included.
+// MT-3: the table of docs/operating/operations.md and the metrics are the same, labels included.
 func TestNames_AreThoseOfThePage(t *testing.T) {
-	page, err := os.ReadFile("../../docs/OPERATIONS.md")
+	page, err := os.ReadFile("../../docs/operating/operations.md")
 	if err != nil {
 		t.Fatal(err)
 	}

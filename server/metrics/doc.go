@@ -13,7 +13,7 @@
 //
 //	MT-1  Counting a request, a frame of bytes or a flush allocates nothing.
 //	MT-2  A loop never waits for a scrape: while its Cell is being read it keeps its numbers for the next turn.
-//	MT-3  Every metric has a row in docs/OPERATIONS.md, and every row has a metric.
+//	MT-3  Every metric has a row in docs/operating/operations.md, and every row has a metric.
 //
 // What it does not do: no metric has a label that a client chooses, such as a topic or a client id, so that no client decides
 // how many there are.

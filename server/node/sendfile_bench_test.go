@@ -14,7 +14,7 @@ import (
 )
 
 // BenchmarkAnswer is what a mebibyte of an answer costs the thread that sends it to a client on the same machine: from memory, as the
-// writer does; by sendfile from the page cache; and read from there into memory first. docs/adr/0019 has the figures.
+// writer does; by sendfile from the page cache; and read from there into memory first. docs/internals/adr/0019 has the figures.
 func BenchmarkAnswer(b *testing.B) {
 	const chunk, chunks = 1 << 20, 64
 	path := filepath.Join(b.TempDir(), "segment")

@@ -37,6 +37,6 @@ func (f *Fault) Harms() bool {
 	return true
 }
 
-// withholds reports whether f may keep the broker from serving without harming anything: a full disk ends it (docs/DIVERGENCE.md), an
+// withholds reports whether f may keep the broker from serving without harming anything: a full disk ends it (docs/using/kafka-compatibility.md), an
 // older part is refused until the right one is put back.
 func (f *Fault) withholds() bool { return f.Do == DoFull || f.Do == DoPutBack }

@@ -12,7 +12,7 @@ import (
 
 // manual has a table of all profiles, which begins with this line and ends with an empty one.
 const (
-	manual    = "../../docs/TESTING.md"
+	manual    = "../../docs/testing/testing.md"
 	tableHead = "| profile | weight | families, and in how many runs each is on |\n|---|---|---|\n"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/highwater-log/highwater/sim/world"
 )
 
-// Whatever breaks, the law holds. docs/PROPERTIES.md goes through this file.
+// Whatever breaks, the law holds. docs/testing/properties.md goes through this file.
 func TestFailover_KeepsWhatWasAcknowledged(t *testing.T) { rapid.Check(t, failover) }
 
 func failover(t *rapid.T) {

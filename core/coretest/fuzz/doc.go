@@ -17,5 +17,5 @@
 //
 // What it does not judge is time: a test must not depend on how busy its machine is.
 //
-// Start reading at decoder.go. docs/FUZZING.md lists the targets.
+// Start reading at decoder.go. docs/testing/fuzzing.md lists the targets.
 package fuzz

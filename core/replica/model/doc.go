@@ -10,7 +10,7 @@
 //	   ^        | fetch   |
 //	   +--------+---------+
 //
-// It is written naively, to be read beside docs/protocol/replication.md. Every rule can be left out: then the search must find how a record is
+// It is written naively, to be read beside docs/internals/protocol/replication.md. Every rule can be left out: then the search must find how a record is
 // lost, and testdata/without.txt tells each of these stories in words. A rule whose absence harms nobody is said to be one.
 //
 // Start reading at rules_test.go; world_test.go has what there is, and the laws; then leader_test.go, follower_test.go and

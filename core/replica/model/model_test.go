@@ -85,7 +85,7 @@ func (b bounds) String() string {
 
 // The page about replication, and where in it the rules are listed.
 const (
-	page      = "../../../docs/protocol/replication.md"
+	page      = "../../../docs/internals/protocol/replication.md"
 	tableHead = "<!-- from core/replica/model/rules_test.go: go test ./core/replica/model -run TestRules_AreNeeded -update -->\n"
 	tableEnd  = "<!-- end -->"
 )

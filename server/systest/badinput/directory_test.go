@@ -92,7 +92,7 @@ func spoilt(content []byte) {
 	}
 }
 
-// newer raises the version of the envelope at the front of a file, and seals it again (docs/formats/README.md).
+// newer raises the version of the envelope at the front of a file, and seals it again (docs/internals/formats/README.md).
 func newer(content []byte) {
 	le := binary.LittleEndian
 	size := 24 + le.Uint64(content[8:])

@@ -12,7 +12,7 @@
 //	refused    the broker does not start, says what is wrong and what to do, and has changed nothing
 //	WRONG      anything else: a wrong byte, a record that is missing without a word, a crash
 //
-// docs/DAMAGE.md is the table. `make damage` makes all of it and writes the page; the ordinary test makes some rows, and fails where
+// docs/operating/damage.md is the table. `make damage` makes all of it and writes the page; the ordinary test makes some rows, and fails where
 // one is WRONG or worse than the page says.
 //
 // Draw does a drawn harm to what somebody else has left: server/systest/powercut asks for it after its cuts.
@@ -20,7 +20,7 @@
 // A block that cannot be read is no change of a file: such a directory lies on a device that refuses it (server/systest/harness/device).
 //
 // What it does not do: it harms no running broker, and no two places at once. That is the simulator's (sim/disk), which knows no real
-// file. It reads formats by their pages (docs/formats) and shares no code with who wrote them.
+// file. It reads formats by their pages (docs/internals/formats) and shares no code with who wrote them.
 //
 // Start reading at place.go, then table_test.go.
 package damage

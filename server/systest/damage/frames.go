@@ -9,7 +9,7 @@ import (
 	"slices"
 )
 
-// Kinds of entries of a frame's directory (docs/formats/journal_frame.md).
+// Kinds of entries of a frame's directory (docs/internals/formats/journal_frame.md).
 const (
 	EntryAppend = 1
 	EntrySeal   = 10
@@ -102,7 +102,7 @@ func frameAt(file string, content []byte, at int) (incarnation uint64, f Frame, 
 }
 
 // Covered is the frame from which on a store needs its journal: its newest checkpoint speaks of those before
-// (docs/formats/checkpoint.md).
+// (docs/internals/formats/checkpoint.md).
 func Covered(data, store string) (uint64, error) {
 	generation, covered := uint64(0), uint64(0)
 	for i := range 2 {

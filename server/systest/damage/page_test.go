@@ -9,7 +9,7 @@ import (
 	"github.com/highwater-log/highwater/server/systest/harness/device"
 )
 
-const page = "../../../docs/DAMAGE.md"
+const page = "../../../docs/operating/damage.md"
 
 const preface = `# Damage: what becomes of each harm to the files of a broker
 

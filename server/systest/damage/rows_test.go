@@ -153,7 +153,7 @@ func (p *past) store(t *testing.T, topic string, partition int) string {
 	return filepath.Base(filepath.Dir(filepath.Dir(found[0])))
 }
 
-// secondHalf is where a checkpoint copy has its image again (docs/formats/checkpoint.md).
+// secondHalf is where a checkpoint copy has its image again (docs/internals/formats/checkpoint.md).
 func (p *past) secondHalf(t *testing.T, first Place) Place {
 	t.Helper()
 	info, err := os.Stat(filepath.Join(p.killed, first.File))
@@ -164,7 +164,7 @@ func (p *past) secondHalf(t *testing.T, first Place) Place {
 	return first
 }
 
-// generation is that of a checkpoint copy (docs/formats/checkpoint.md).
+// generation is that of a checkpoint copy (docs/internals/formats/checkpoint.md).
 func generation(t *testing.T, data string, p Place) uint64 {
 	t.Helper()
 	b, err := p.Read(data)
@@ -271,7 +271,7 @@ func every(harm func(string, Place) error, places ...Place) func(string) error {
 	}
 }
 
-// newer raises the version of the envelope at the front of a file, and seals it again (docs/formats/README.md).
+// newer raises the version of the envelope at the front of a file, and seals it again (docs/internals/formats/README.md).
 func newer(name string) func(string) error {
 	return func(data string) error {
 		path := filepath.Join(data, name)
