@@ -1,4 +1,4 @@
-"""A round trip with confluent-kafka-python (librdkafka): keys, headers, timestamps, every codec; watermarks and time lookup."""
+"""Tests keys, headers, timestamps, codecs, watermarks and time lookup with confluent-kafka-python (librdkafka)."""
 
 import sys
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// TestFuzzing_ListsEveryTarget: each fuzz target stands in a row of FUZZING.md that names its package.
+// Every fuzz target must be listed with its package in testing/fuzzing.md.
 func TestFuzzing_ListsEveryTarget(t *testing.T) {
 	page, err := os.ReadFile("testing/fuzzing.md")
 	if err != nil {
@@ -17,8 +17,9 @@ func TestFuzzing_ListsEveryTarget(t *testing.T) {
 	}
 	listed := func(pkg, target string) bool {
 		for row := range strings.Lines(string(page)) {
-			workers := strings.Split(row, "|")
-			if len(workers) == 5 && strings.Contains(workers[1], "`"+pkg+"`") && regexp.MustCompile(`\b`+target+`\b`).MatchString(workers[2]) {
+			cells := strings.Split(row, "|")
+			if len(cells) == 5 && strings.Contains(cells[1], "`"+pkg+"`") &&
+				regexp.MustCompile(`\b`+target+`\b`).MatchString(cells[2]) {
 				return true
 			}
 		}
@@ -39,12 +40,12 @@ func TestFuzzing_ListsEveryTarget(t *testing.T) {
 		for _, m := range targets.FindAllStringSubmatch(string(text), -1) {
 			found++
 			if !listed(path.Dir(name), m[1]) {
-				t.Errorf("%s: Fuzz%s is not in the table of FUZZING.md", path.Dir(name), m[1])
+				t.Errorf("%s: Fuzz%s is not listed in testing/fuzzing.md", path.Dir(name), m[1])
 			}
 		}
 		return err
 	})
 	if err != nil || found < 40 {
-		t.Errorf("%d targets were found: %v", found, err)
+		t.Errorf("found %d fuzz targets, want at least 40 (error: %v)", found, err)
 	}
 }

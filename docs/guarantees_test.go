@@ -10,49 +10,49 @@ import (
 )
 
 var (
-	testName   = regexp.MustCompile(`\x60(Test\w+)\x60`)
-	oracleName = regexp.MustCompile(`\bO[0-9]+\b`)
-	// kebab is a canary or, with a slash, a probe.
+	testName    = regexp.MustCompile(`\x60(Test\w+)\x60`)
+	checkerName = regexp.MustCompile(`\bO[0-9]+\b`)
+	// kebab matches a mutant name or, if it has a slash, a probe name.
 	kebab  = regexp.MustCompile(`\x60([a-z]+(?:[-/][a-z0-9]+)+)\x60`)
 	target = regexp.MustCompile(`\x60make ([a-z]+)`)
 )
 
-// TestGuarantees_NameWhatExists: whatever GUARANTEES.md calls as a witness is there.
-func TestGuarantees_NameWhatExists(t *testing.T) {
+// Every test, checker, mutant, probe and make target cited in using/guarantees.md must exist.
+func TestGuarantees_ReferencesExist(t *testing.T) {
 	page := read(t, "using/guarantees.md")
 	tests := testFunctions(t)
 	for _, m := range testName.FindAllStringSubmatch(page, -1) {
 		if !tests[m[1]] {
-			t.Errorf("there is no test %s", m[1])
+			t.Errorf("test %s does not exist", m[1])
 		}
 	}
-	laws, known := read(t, "internals/invariants.md"), map[string]bool{}
-	for _, name := range oracleName.FindAllString(laws, -1) {
+	invariants, known := read(t, "internals/invariants.md"), map[string]bool{}
+	for _, name := range checkerName.FindAllString(invariants, -1) {
 		known[name] = true
 	}
-	for _, name := range oracleName.FindAllString(page, -1) {
+	for _, name := range checkerName.FindAllString(page, -1) {
 		if !known[name] {
-			t.Errorf("there is no oracle %s", name)
+			t.Errorf("checker %s does not exist", name)
 		}
 	}
-	canaries, probes := read(t, "../core/mutant/mutant.go"), read(t, "../sim/probe/names.go")
+	mutants, probes := read(t, "../core/mutant/mutant.go"), read(t, "../sim/probe/names.go")
 	for _, m := range kebab.FindAllStringSubmatch(page, -1) {
-		where := canaries
+		where := mutants
 		if strings.Contains(m[1], "/") {
 			where = probes
 		}
 		if !strings.Contains(where, `"`+m[1]+`"`) {
-			t.Errorf("there is no canary or probe %s", m[1])
+			t.Errorf("mutant or probe %s does not exist", m[1])
 		}
 	}
 	makefile := read(t, "../Makefile")
 	for _, m := range target.FindAllStringSubmatch(page, -1) {
 		if !strings.Contains(makefile, "\n"+m[1]+":") {
-			t.Errorf("there is no `make %s`", m[1])
+			t.Errorf("make target %s does not exist", m[1])
 		}
 	}
 	if n := len(testName.FindAllString(page, -1)); n < 20 {
-		t.Errorf("only %d tests were looked up", n)
+		t.Errorf("the page cites %d tests, want at least 20", n)
 	}
 }
 
@@ -65,7 +65,7 @@ func read(t *testing.T, path string) string {
 	return string(text)
 }
 
-// testFunctions are the names of all tests of the repository.
+// testFunctions returns the names of all tests in the repository.
 func testFunctions(t *testing.T) map[string]bool {
 	t.Helper()
 	declared, names := regexp.MustCompile(`(?m)^func (Test\w+)\(`), map[string]bool{}

@@ -1,4 +1,4 @@
-// Package docs_test holds the documentation to the tree: what a page points at is there.
+// Package docs_test checks that references in the documentation match the source tree.
 package docs_test
 
 import (
@@ -11,15 +11,16 @@ import (
 
 var (
 	link = regexp.MustCompile(`\]\(([^)\s]+)\)`)
-	// fence is a block of code: what is in it is not looked at.
+	// fence matches fenced code blocks, which are not checked.
 	fence = regexp.MustCompile("(?ms)^```.*?^```$")
-	// source is what looks like a path of this repository, in backquotes or not.
-	source = regexp.MustCompile(`(?:^|[\s(\x60])((?:\.ci|cmd|core|docs|io_uring|linearizability|net|server|sim)/[\w./*-]*[\w*])`)
-	// heading is a line that an anchor may name.
+	// source matches repository paths, with or without backquotes.
+	source = regexp.MustCompile(
+		`(?:^|[\s(\x60])((?:\.ci|cmd|core|docs|io_uring|linearizability|net|server|sim)/[\w./*-]*[\w*])`)
+	// heading matches Markdown headings.
 	heading = regexp.MustCompile(`(?m)^#+ (.+)$`)
 )
 
-// TestLinks: every relative link, every anchor of it, and every path of this repository that a page mentions exists.
+// Every relative link, anchor and repository path in a page must exist.
 func TestLinks(t *testing.T) {
 	pages := []string{"../README.md"}
 	for _, pattern := range []string{"*.md", "adr/*.md", "formats/*.md", "protocol/*.md"} {
@@ -30,7 +31,7 @@ func TestLinks(t *testing.T) {
 		pages = append(pages, found...)
 	}
 	if len(pages) < 20 {
-		t.Fatalf("only %d pages were found", len(pages))
+		t.Fatalf("found %d pages, want at least 20", len(pages))
 	}
 	for _, page := range pages {
 		raw, err := os.ReadFile(page)
@@ -47,7 +48,7 @@ func TestLinks(t *testing.T) {
 	}
 }
 
-// checkLink follows a link from the folder of its page.
+// checkLink resolves target relative to the directory of page.
 func checkLink(t *testing.T, page, target string) {
 	t.Helper()
 	if strings.Contains(target, "://") {
@@ -60,15 +61,15 @@ func checkLink(t *testing.T, page, target string) {
 	}
 	text, err := os.ReadFile(path)
 	if info, statErr := os.Stat(path); err != nil && (statErr != nil || !info.IsDir()) {
-		t.Errorf("%s: the link %s leads nowhere", page, target)
+		t.Errorf("%s: broken link %s", page, target)
 		return
 	}
 	if anchor != "" && !hasAnchor(string(text), anchor) {
-		t.Errorf("%s: the link %s: no heading makes that anchor", page, target)
+		t.Errorf("%s: link %s: no heading matches the anchor", page, target)
 	}
 }
 
-// hasAnchor reports whether a heading of text has the anchor, as GitHub makes them.
+// hasAnchor reports whether GitHub would generate anchor for a heading in text.
 func hasAnchor(text, anchor string) bool {
 	for _, m := range heading.FindAllStringSubmatch(text, -1) {
 		slug := strings.Map(func(r rune) rune {
@@ -87,8 +88,8 @@ func hasAnchor(text, anchor string) bool {
 	return false
 }
 
-// checkPath looks for a path from the root of the repository. A page may leave out the ending of a decision's name, or
-// name several files by a star.
+// checkPath checks that path exists relative to the repository root. It may be a glob, or a decision record's number
+// without the title.
 func checkPath(t *testing.T, page, path string) {
 	t.Helper()
 	found, err := filepath.Glob(filepath.Join("..", path))
@@ -96,6 +97,6 @@ func checkPath(t *testing.T, page, path string) {
 		found, err = filepath.Glob(filepath.Join("..", path+"-*"))
 	}
 	if err != nil || len(found) == 0 {
-		t.Errorf("%s: there is no %s", page, path)
+		t.Errorf("%s: path %s does not exist", page, path)
 	}
 }

@@ -3,7 +3,7 @@
 	<groupId>highwater.ci</groupId>
 	<artifactId>kafka-peer</artifactId>
 	<version>1</version>
-	<!-- Apache Kafka itself, as a reader of our segments: its DumpLogSegments is an independent parser. -->
+	<!-- Apache Kafka's DumpLogSegments serves as an independent parser of our segments. -->
 	<dependencies>
 		<dependency>
 			<groupId>org.apache.kafka</groupId>

@@ -9,7 +9,8 @@ import (
 	"github.com/highwater-log/highwater/linearizability/history"
 )
 
-// Violation is one broken law: Law is its id, Op the operation that shows it (nil where none does alone).
+// Violation describes a violated invariant. Invariant is its ID. Op is the operation that exposes it, or nil if no
+// single operation does.
 type Violation struct {
 	Law  string      `json:"law"`
 	Log  string      `json:"log"` // topic, topic id and partition
@@ -20,49 +21,52 @@ type Violation struct {
 // String renders v in one line.
 func (v Violation) String() string { return fmt.Sprintf("%s %s: %s", v.Law, v.Log, v.Text) }
 
-// Options say what the run was allowed to do.
+// Options relaxes the checks for behaviour that is expected in a run.
 type Options struct {
-	// LossNamed tells for a log whether the broker named it as damaged, and from which offset on it was: what was acknowledged and
-	// shown from there on may be missing (O1, O24, and the watermark's part of O2 and O14). Nil: no log was.
-	LossNamed func(topicID string, partition int32) (from int64, named bool)
-	// Forgets tells for a log whether a policy lets it begin later, besides those who ask for that (O15). Nil: every log may.
+	// ReportedLoss returns whether the broker reported a partition as damaged, and from which offset. Records from
+	// there on may be missing, which relaxes O1, O24 and the high watermark parts of O2 and O14. Nil means that no
+	// loss was reported.
+	LossNamed func(topicID string, partition int32) (from int64, lossReported bool)
+	// HasRetention reports whether retention may advance a partition's log start offset without a DeleteRecords
+	// request (O15). Nil means true for all partitions.
 	Forgets func(topicID string, partition int32) bool
-	// Moved tells for a log whether several brokers led it, one after the other. Who leads no more and has not heard of it yet tells readers what it
-	// knows: an older watermark, and an older log start (O2, O14, O15). What was read at the end is held to all the same. Nil: no log has moved.
+	// LeaderChanged reports whether a partition had more than one leader. A deposed leader may return a stale high
+	// watermark or log start offset, so O2, O14 and O15 are relaxed, except for final reads. Nil means false for all
+	// partitions.
 	Moved func(topicID string, partition int32) bool
 }
 
-// Result is the verdict over a history.
+// Result is the outcome of checking a history.
 type Result struct {
 	Violations []Violation
-	Logs       int // partitions that were judged
+	Logs       int // partitions checked
 	Acked      int // acknowledged appends
 	Read       int // records that reads returned
 }
 
-// maxViolations bounds a verdict: one cause breaks many laws.
+// maxViolations limits the size of a Result, because one bug can cause many violations.
 const maxViolations = 50
 
-// Check judges ops, in any order.
+// Check checks a history. ops may be in any order.
 func Check(ops []*history.Op, opt Options) Result {
 	var res Result
 	for _, group := range byLog(ops) {
 		l := newPartition(group)
-		l.moved = opt.Moved != nil && opt.Moved(group[0].TopicID, group[0].Partition)
+		l.leaderChanged = opt.Moved != nil && opt.Moved(group[0].TopicID, group[0].Partition)
 		res.Logs++
-		l.bind()
+		l.checkBindings()
 		l.checkValues()
-		whole, named := int64(math.MaxInt64), false // the log, below an offset
+		intactEnd, lossReported := int64(math.MaxInt64), false // the log must be intact below intactEnd
 		if opt.LossNamed != nil {
 			if from, is := opt.LossNamed(group[0].TopicID, group[0].Partition); is {
-				whole, named = from, true
+				intactEnd, lossReported = from, true
 			}
 		}
-		l.checkOrder(whole)
+		l.checkOrder(intactEnd)
 		l.checkReads()
-		forgets := opt.Forgets == nil || opt.Forgets(group[0].TopicID, group[0].Partition)
-		l.checkStart(named, forgets)
-		l.checkFinal(whole)
+		hasRetention := opt.Forgets == nil || opt.Forgets(group[0].TopicID, group[0].Partition)
+		l.checkStart(lossReported, hasRetention)
+		l.checkFinal(intactEnd)
 		res.Acked += l.acked
 		res.Read += l.read
 		res.Violations = append(res.Violations, l.violations...)
@@ -73,37 +77,37 @@ func Check(ops []*history.Op, opt Options) Result {
 	return res
 }
 
-// partition is one log under judgement.
+// partition is the checker's state for one partition.
 type partition struct {
-	name       string
-	ops        []*history.Op           // by Invoke
-	at         map[int64]history.Value // what acknowledgements and reads said of each offset
-	where      map[history.Value]int64 // and of each value
-	writer     map[history.Value]*history.Op
-	moved      bool // see Options
-	acked      int
-	read       int
-	violations []Violation
+	name          string
+	ops           []*history.Op           // sorted by Invoke
+	valueAt       map[int64]history.Value // from acknowledgements and reads
+	offsetOf      map[history.Value]int64 // inverse of valueAt
+	writer        map[history.Value]*history.Op
+	leaderChanged bool // see Options
+	acked         int
+	read          int
+	violations    []Violation
 }
 
 func newPartition(ops []*history.Op) *partition {
 	slices.SortStableFunc(ops, func(a, b *history.Op) int { return cmp.Compare(a.Invoke, b.Invoke) })
 	return &partition{
-		name:   fmt.Sprintf("%s(%.8s)-%d", ops[0].Topic, ops[0].TopicID, ops[0].Partition),
-		ops:    ops,
-		at:     make(map[int64]history.Value),
-		where:  make(map[history.Value]int64),
-		writer: make(map[history.Value]*history.Op),
+		name:     fmt.Sprintf("%s(%.8s)-%d", ops[0].Topic, ops[0].TopicID, ops[0].Partition),
+		ops:      ops,
+		valueAt:  make(map[int64]history.Value),
+		offsetOf: make(map[history.Value]int64),
+		writer:   make(map[history.Value]*history.Op),
 	}
 }
 
-func (l *partition) violated(law string, op *history.Op, format string, args ...any) {
+func (l *partition) violated(id string, op *history.Op, format string, args ...any) {
 	if len(l.violations) < maxViolations {
-		l.violations = append(l.violations, Violation{Law: law, Log: l.name, Op: op, Text: fmt.Sprintf(format, args...)})
+		l.violations = append(l.violations, Violation{Law: id, Log: l.name, Op: op, Text: fmt.Sprintf(format, args...)})
 	}
 }
 
-// byLog splits operations on partitions by the log they concern, in a stable order.
+// byLog groups operations by partition, in a stable order. It omits topic-level operations.
 func byLog(ops []*history.Op) [][]*history.Op {
 	type key struct {
 		topic, id string

@@ -8,7 +8,7 @@ import (
 	"github.com/highwater-log/highwater/linearizability/history"
 )
 
-// produce is an idempotent acks=all append of n values of client c, from number first on.
+// produce returns an idempotent acks=all append by client c of n values, numbered from first.
 func produce(c int, first uint64, n int, invoke, ret uint64, offset int64) *history.Op {
 	op := &history.Op{
 		Client: c, Kind: history.Produce, Topic: "t", Invoke: invoke, Return: ret, Outcome: history.OK,
@@ -47,26 +47,29 @@ func TestCheck(t *testing.T) {
 	v := history.NewValue
 	tests := []struct {
 		name string
-		want string // law that is broken first; empty for none
+		want string // ID of a violated invariant; empty for none
 		ops  []*history.Op
 	}{
 		{"a clean run", "", []*history.Op{
 			produce(0, 0, 2, 1, 4, 0), produce(1, 0, 1, 2, 6, 2), fetch(7, 8, 0, 3, v(0, 0), v(0, 1), v(1, 0)),
 			final(fetch(20, 21, 0, 3, v(0, 0), v(0, 1), v(1, 0))),
 		}},
-		{"an unknown append may be there", "", []*history.Op{
+		{"an append with unknown outcome may be present", "", []*history.Op{
 			unknown(produce(0, 0, 1, 1, 0, 0)), final(fetch(20, 21, 0, 1, v(0, 0))),
 		}},
-		{"an unknown append may be absent", "", []*history.Op{
+		{"an append with unknown outcome may be absent", "", []*history.Op{
 			unknown(produce(0, 0, 1, 1, 0, 0)), final(fetch(20, 21, 0, 0)),
 		}},
-		{"an acked value is gone", "O1", []*history.Op{produce(0, 0, 1, 1, 2, 0), final(fetch(20, 21, 0, 1, v(1, 0))), produce(1, 0, 1, 3, 4, 1)}},
+		{"an acked value is gone", "O1",
+			[]*history.Op{produce(0, 0, 1, 1, 2, 0), final(fetch(20, 21, 0, 1, v(1, 0))), produce(1, 0, 1, 3, 4, 1)}},
 		{"the log ends too early", "O14", []*history.Op{produce(0, 0, 1, 1, 2, 0), final(fetch(20, 21, 0, 0))}},
-		{"a later call got an earlier offset", "O2", []*history.Op{produce(0, 0, 1, 1, 2, 5), produce(1, 0, 1, 3, 4, 4)}},
+		{"a later call got an earlier offset", "O2",
+			[]*history.Op{produce(0, 0, 1, 1, 2, 5), produce(1, 0, 1, 3, 4, 4)}},
 		{"two concurrent calls may swap", "", []*history.Op{produce(0, 0, 1, 1, 4, 5), produce(1, 0, 1, 2, 3, 4)}},
 		{"one offset, two values", "O5", []*history.Op{produce(0, 0, 1, 1, 2, 0), produce(1, 0, 1, 1, 3, 0)}},
 		{"one value, two offsets", "O11", []*history.Op{produce(0, 0, 1, 1, 2, 0), fetch(3, 4, 1, 2, v(0, 0))}},
-		{"a refused value appears", "O11", []*history.Op{failed(produce(0, 0, 1, 1, 2, 0)), fetch(3, 4, 0, 1, v(0, 0))}},
+		{"a rejected value appears", "O11",
+			[]*history.Op{failed(produce(0, 0, 1, 1, 2, 0)), fetch(3, 4, 0, 1, v(0, 0))}},
 		{"a producer's values are out of order", "O11", []*history.Op{
 			unknown(produce(0, 0, 1, 1, 0, 0)), unknown(produce(0, 1, 1, 2, 0, 0)), fetch(3, 4, 0, 2, v(0, 1), v(0, 0)),
 		}},
@@ -75,13 +78,15 @@ func TestCheck(t *testing.T) {
 			Records: []history.Record{{Offset: 1, Value: v(0, 1)}},
 		}}},
 		{"a read passes the watermark", "O14", []*history.Op{produce(0, 0, 1, 1, 9, 0), fetch(3, 4, 0, 0, v(0, 0))}},
-		{"the watermark goes back", "O14", []*history.Op{produce(0, 0, 1, 1, 9, 0), fetch(3, 4, 0, 1, v(0, 0)), fetch(5, 6, 1, 0)}},
+		{"the watermark goes back", "O14",
+			[]*history.Op{produce(0, 0, 1, 1, 9, 0), fetch(3, 4, 0, 1, v(0, 0)), fetch(5, 6, 1, 0)}},
 		{"foreign bytes", "O14", []*history.Op{fetch(3, 4, 0, 1, history.Foreign)}},
 		{"the latest offset misses an ack", "O2", []*history.Op{produce(0, 0, 1, 1, 2, 0), {
 			Kind: history.ListOffsets, Topic: "t", Invoke: 3, Return: 4, Outcome: history.OK, Timestamp: -1, Offset: 0,
 		}}},
 		{"the final log has a hole", "O24", []*history.Op{
-			unknown(produce(0, 0, 3, 1, 0, 0)), final(fetch(20, 21, 0, 3, v(0, 0))), final(fetch(22, 23, 2, 3, v(0, 2))),
+			unknown(produce(0, 0, 3, 1, 0, 0)), final(fetch(20, 21, 0, 3, v(0, 0))),
+			final(fetch(22, 23, 2, 3, v(0, 2))),
 		}},
 	}
 	for _, tt := range tests {
@@ -103,20 +108,21 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-func TestCheck_NamedLossIsExcused(t *testing.T) {
-	ops := []*history.Op{produce(0, 0, 1, 1, 2, 0), final(fetch(20, 21, 0, 1, history.NewValue(1, 0))), unknown(produce(1, 0, 1, 3, 0, 0))}
-	named := func(string, int32) (int64, bool) { return 1, true }
-	for _, v := range Check(ops, Options{LossNamed: named}).Violations {
+func TestCheck_ReportedLossIsAllowed(t *testing.T) {
+	ops := []*history.Op{produce(0, 0, 1, 1, 2, 0), final(fetch(20, 21, 0, 1, history.NewValue(1, 0))),
+		unknown(produce(1, 0, 1, 3, 0, 0))}
+	lossReported := func(string, int32) (int64, bool) { return 1, true }
+	for _, v := range Check(ops, Options{LossNamed: lossReported}).Violations {
 		if strings.HasPrefix(v.Law, "O1 ") || v.Law == "O24" {
-			t.Errorf("a named loss is held against the log: %v", v)
+			t.Errorf("got a violation for a reported loss: %v", v)
 		}
 	}
 	if len(Check(ops, Options{}).Violations) == 0 {
-		t.Error("an unnamed loss passes")
+		t.Error("got no violation for an unreported loss")
 	}
 }
 
-// A legal history stays legal whatever its size and interleaving; damaging one acknowledged value is always found.
+// Random legal histories pass, and changing any one record is detected.
 func TestCheck_RandomHistories(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for round := range 200 {
@@ -141,7 +147,7 @@ func TestCheck_RandomHistories(t *testing.T) {
 		i := rng.IntN(len(log))
 		read.Records[i].Value = history.NewValue(7, 7)
 		if len(Check(ops, Options{}).Violations) == 0 {
-			t.Fatalf("round %d: a changed record at %d passes", round, i)
+			t.Fatalf("round %d: changed record at %d was not detected", round, i)
 		}
 	}
 }
@@ -161,27 +167,29 @@ func BenchmarkCheck(b *testing.B) {
 	}
 }
 
-// Who was deposed and has not heard of it tells old watermarks and old starts; at the end nobody does.
-func TestCheck_AMovedLogIsToldOldThings(t *testing.T) {
+// A deposed leader may return a stale high watermark and log start offset, except in final reads.
+func TestCheck_StaleReadsAfterLeaderChange(t *testing.T) {
 	v := history.NewValue
-	trim := &history.Op{Kind: history.DeleteRecords, Topic: "t", Invoke: 5, Return: 6, Outcome: history.OK, Offset: 1, LogStart: 1}
+	trim := &history.Op{
+		Kind: history.DeleteRecords, Topic: "t", Invoke: 5, Return: 6, Outcome: history.OK, Offset: 1, LogStart: 1,
+	}
 	late := fetch(7, 8, 0, 1, v(0, 0))
 	moved := Options{Moved: func(string, int32) bool { return true }}
 	ops := []*history.Op{produce(0, 0, 2, 1, 2, 0), fetch(3, 4, 0, 2, v(0, 0), v(0, 1)), trim, late}
 	last := final(fetch(20, 21, 1, 2, v(0, 1)))
 	last.LogStart = 1
 	if got := Check(append(ops, last), moved).Violations; len(got) > 0 {
-		t.Fatalf("a stale read of a log that moved: %v", got)
+		t.Fatalf("stale read after a leader change: got %v, want no violation", got)
 	}
 	if len(Check(append(ops, last), Options{}).Violations) == 0 {
-		t.Fatal("the same of a log that one broker led all the time")
+		t.Fatal("stale read without a leader change was not detected")
 	}
 	late.Final = true
 	if len(Check(append(ops, last), moved).Violations) == 0 {
-		t.Fatal("the same when everything is healed")
+		t.Fatal("stale final read was not detected")
 	}
 	late.Final, late.Records[0].Value = false, v(7, 7)
 	if len(Check(append(ops, last), moved).Violations) == 0 {
-		t.Fatal("a stale read of something else")
+		t.Fatal("stale read of a wrong value was not detected")
 	}
 }

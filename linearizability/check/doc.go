@@ -1,27 +1,28 @@
-// Package check judges a history directly, in O(n log n), because a log tells its own order: the offset.
+// Package check verifies a client history in O(n log n). It needs no search, because offsets give the order of
+// appends.
 //
-//	history.Op ... --by partition--> log: offset -> value --+--> bindings    one value per offset, one offset per value
-//	                                                        +--> order       later calls get later offsets
-//	                                                        +--> reads       contiguous, below the watermark, never back
-//	                                                        +--> start       told ones never go back, nobody goes too far
-//	                                                        +--> final       every acknowledged value is still there
+//	ops --by partition--> offset -> value --+--> bindings   one value per offset, one offset per value
+//	                                        +--> order      later calls get later offsets
+//	                                        +--> reads      contiguous and below the high watermark
+//	                                        +--> start      monotonic, and no higher than requested
+//	                                        +--> final      every acknowledged value is still present
 //
-// Laws, each with the id that a verdict names:
+// Invariants, with the IDs used in violations:
 //
 //	O1   acked-durability   an acknowledged value is in the final log, at its offset
-//	O2   real-time order    if B was called after A had returned, B's offset is above A's; a latest offset told to a
-//	                        client is at least the end of everything acknowledged before it asked
-//	O5   binding            an offset has one value for ever
-//	O11  idempotence        a value of an idempotent producer has one offset, and its values keep their order; a
-//	                        definite failure is never seen
-//	O14  fetch              records start at the offset asked for, have no gap, lie below the watermark told with them;
-//	                        the watermark never goes back in real time; no record that nobody wrote
-//	O15  log start          a start that was told never goes back, and nothing below it is shown again; it goes no further
-//	                        than somebody asked for, unless a policy lets the log forget; never above the watermark
-//	O24  reference          the final log is exactly what acknowledgements and reads said, without a hole
+//	O2   real-time order    if B was invoked after A returned, B's offset is above A's; a latest offset
+//	                        covers everything acknowledged before it was requested
+//	O5   binding            the value at an offset never changes
+//	O11  idempotence        an idempotent producer's values each have one offset and stay in order; a
+//	                        definitively rejected value is never read
+//	O14  fetch              records start at the requested offset, are contiguous, are below the returned high
+//	                        watermark and were written by a client; the high watermark never decreases
+//	O15  log start          the reported log start offset never decreases or exceeds the high watermark, and no
+//	                        record below it is returned again; only DeleteRecords and retention advance it
+//	O24  reference          the final log matches all acknowledgements and reads, and has no gap
 //
-// A partition is (topic id, partition): a re-created topic is another log. What the package does not do: judge
-// consumer groups or transactions, or search; the model package does that on small windows.
+// Partitions are identified by topic ID, so a re-created topic is a different log. Consumer groups and transactions
+// are not checked. Package model cross-checks small windows by search.
 //
-// Start at check.go.
+// Start reading at check.go.
 package check

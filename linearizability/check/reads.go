@@ -6,7 +6,8 @@ import (
 	"github.com/highwater-log/highwater/linearizability/history"
 )
 
-// checkReads holds each fetch to its own request: from the offset asked for, without a gap, below the watermark (O14).
+// checkReads checks that each fetch returned contiguous records from the requested offset, all below the high
+// watermark (O14).
 func (l *partition) checkReads() {
 	for _, op := range l.ops {
 		if op.Kind != history.Fetch || op.Outcome != history.OK {
@@ -15,7 +16,7 @@ func (l *partition) checkReads() {
 		want := op.Offset
 		for _, r := range op.Records {
 			if r.Offset != want {
-				l.violated("O14", op, "read offset %d where %d was due", r.Offset, want)
+				l.violated("O14", op, "read offset %d, want %d", r.Offset, want)
 				break
 			}
 			if r.Offset >= op.HighWatermark {
@@ -27,9 +28,9 @@ func (l *partition) checkReads() {
 	}
 }
 
-// checkFinal holds the log that the final reads found to every acknowledgement (O1) and to itself (O24). A history
-// without final reads, as of a topic that was deleted, is not held to it.
-func (l *partition) checkFinal(whole int64) {
+// checkFinal checks that the final reads contain every acknowledged record (O1) and have no gap (O24). It skips
+// partitions without final reads, such as those of deleted topics.
+func (l *partition) checkFinal(intactEnd int64) {
 	final := make(map[int64]history.Value)
 	var start, end int64
 	seen := false
@@ -46,7 +47,7 @@ func (l *partition) checkFinal(whole int64) {
 	if !seen {
 		return
 	}
-	end = min(end, whole)
+	end = min(end, intactEnd)
 	for offset := start; offset < end; offset++ {
 		if _, ok := final[offset]; !ok {
 			l.violated("O24", nil, "the final log [%d, %d) has no record at %d", start, end, offset)
@@ -59,8 +60,8 @@ func (l *partition) checkFinal(whole int64) {
 		}
 		for i, v := range op.Values {
 			offset := op.Offset + int64(i)
-			if offset < start || offset >= whole {
-				continue // it was let go: checkStart judges whether it could be; or it was named as lost
+			if offset < start || offset >= intactEnd {
+				continue // trimmed (see checkStart) or reported as lost
 			}
 			switch got, ok := final[offset]; {
 			case !ok:

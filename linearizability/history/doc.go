@@ -1,16 +1,16 @@
-// Package history is what clients saw of a run: every operation with the moments at which it was called and returned,
-// what it asked and what it was told. It is recorded by simulated and real clients alike, and judged by packages that
-// know nothing else.
+// Package history records the operations of a run as clients saw them: request, response, and times of invocation and
+// return. Both simulated and real clients record histories, which are the only input of the linearizability checkers.
 //
 //	client  |--produce 3 values--------------|          ok, offset 40
 //	client           |--fetch from 38-------------|     ok, records 38..42
-//	           invoke                    return         moments: numbers that grow, shared by all clients
+//	               invoke                       return
 //
-// Moments are event numbers, not times: ties would be lies about real order. An operation whose outcome its client never
-// learned has Outcome Unknown and no Return: it may take effect at any moment after its Invoke, once or never.
+// Times come from a logical clock shared by all clients, because ties in wall-clock time would hide the real order.
+// If a client never learns the result, the operation has Outcome Unknown and no Return: it may take effect at most
+// once, at any time after Invoke.
 //
-// A Value names one record for ever: its writer and the record's number there. Its bytes are self-describing, so that a
-// record that nobody wrote, or that changed, is seen as Foreign.
+// A Value uniquely identifies a record by its writer and sequence number. Its encoding is self-checking, so that a
+// corrupt or invented record parses as Foreign.
 //
-// The file form is NDJSON: one operation per line, in the order of their calls.
+// The file format is NDJSON, with one operation per line in invocation order.
 package history

@@ -7,7 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/coretest/fuzz"
 )
 
-// FuzzRead feeds histories.
+// FuzzRead fuzzes the history decoder.
 func FuzzRead(f *testing.F) {
 	write := func(ops []*Op) []byte {
 		var b bytes.Buffer
@@ -24,7 +24,7 @@ func FuzzRead(f *testing.F) {
 	histories := fuzz.Decoder[[]*Op]{
 		Decode: func(p []byte) ([]*Op, error) { return Read(bytes.NewReader(p)) },
 		Encode: write,
-		Memory: fuzz.Memory{PerByte: 512}, // an operation of two bytes is a struct of many fields
+		Memory: fuzz.Memory{PerByte: 512}, // the two bytes "{}" decode to a large struct
 	}
 	f.Fuzz(func(t *testing.T, p []byte) { histories.Judge(t, p) })
 }

@@ -8,7 +8,7 @@ import (
 	"io"
 )
 
-// Kind is what an operation asked for.
+// Kind is the type of an operation.
 type Kind string
 
 // Operations.
@@ -18,38 +18,39 @@ const (
 	ListOffsets Kind = "list-offsets" // ask for the offset at Timestamp (-1 latest, -2 earliest)
 	CreateTopic Kind = "create-topic"
 	DeleteTopic Kind = "delete-topic"
-	// CreatePartitions asks for Partition partitions; AlterConfig sets Key to Setting, or takes it back; DescribeConfig asks
-	// what is set. An empty Topic, of the last two, is all brokers.
+	// CreatePartitions raises the partition count to Partition. AlterConfig sets Key to Setting or deletes it, and
+	// DescribeConfig reads it; for these two, an empty Topic means the cluster-wide broker configuration.
 	CreatePartitions Kind = "create-partitions"
 	AlterConfig      Kind = "alter-config"
 	DescribeConfig   Kind = "describe-config"
-	// DeleteRecords lets Topic/Partition begin at Offset, -1 for the high watermark.
+	// DeleteRecords advances the log start offset of Topic/Partition to Offset, or to the high watermark if Offset is
+	// -1.
 	DeleteRecords Kind = "delete-records"
 )
 
-// Outcome is what a client knows about the end of an operation.
+// Outcome is the result of an operation, as far as its client knows.
 type Outcome string
 
 // Outcomes.
 const (
 	OK      Outcome = "ok"      // it took effect, between Invoke and Return
 	Fail    Outcome = "fail"    // it did not and never will take effect
-	Unknown Outcome = "unknown" // it may take effect at any moment after Invoke, once or never
+	Unknown Outcome = "unknown" // it may take effect at most once, at any time after Invoke
 )
 
-// Value names one record: the client that wrote it and the number that it gave it.
+// Value identifies a record by its client and a per-client sequence number.
 type Value uint64
 
 // Foreign is the value of bytes that no client wrote.
 const Foreign Value = 0
 
-// NewValue is the n-th record of a client. Clients count from 0.
+// NewValue returns the value of a client's n-th record. Clients are numbered from 0.
 func NewValue(client int, n uint64) Value { return Value(uint64(client+1)<<40 | n) }
 
-// Client is who wrote v; -1 for Foreign.
+// Client returns the client that wrote v, or -1 for Foreign.
 func (v Value) Client() int { return int(v>>40) - 1 }
 
-// Number is v's number at its client.
+// Number returns v's per-client sequence number.
 func (v Value) Number() uint64 { return uint64(v) & (1<<40 - 1) }
 
 // String renders v as c3-17.
@@ -66,11 +67,11 @@ type Record struct {
 	Value  Value `json:"v"`
 }
 
-// Op is one operation of one client. Invoke and Return are moments; Return is 0 as long as the client waits, and for
-// ever if it never learned the outcome.
+// Op is one client operation. Invoke and Return are logical times. Return is 0 until the client learns the outcome,
+// which may be never.
 type Op struct {
 	Client    int     `json:"client"`
-	N         int     `json:"n"` // number of the operation at its client
+	N         int     `json:"n"` // per-client operation number
 	Kind      Kind    `json:"kind"`
 	Topic     string  `json:"topic"`
 	TopicID   string  `json:"topic_id,omitempty"` // as the client knew it, in hex
@@ -78,30 +79,30 @@ type Op struct {
 	Invoke    uint64  `json:"invoke"`
 	Return    uint64  `json:"return,omitempty"`
 	Outcome   Outcome `json:"outcome"`
-	Code      int16   `json:"code,omitempty"` // Kafka's error code of the last answer
+	Code      int16   `json:"code,omitempty"` // Kafka error code of the last response
 
-	// Produce: what was sent, and where it is. Offset is -1 unless the outcome is OK and Acks is not 0.
-	// Fetch: Offset is the position asked for. ListOffsets: Offset is the answer.
+	// For Produce, Offset is the assigned base offset, or -1 unless the outcome is OK and Acks is not 0. For Fetch it
+	// is the requested offset, and for ListOffsets the returned one.
 	Acks     int16   `json:"acks,omitempty"`
-	Attempts int     `json:"attempts,omitempty"` // requests sent for it
+	Attempts int     `json:"attempts,omitempty"` // requests sent, including retries
 	Values   []Value `json:"values,omitempty"`
 	Offset   int64   `json:"offset"`
 
-	// Idempotent producers: identity and sequence number of the first value. PID is -1 for others.
+	// Producer ID, epoch and base sequence. PID is -1 if the producer is not idempotent.
 	PID      int64 `json:"pid,omitempty"`
 	Epoch    int16 `json:"epoch,omitempty"`
 	Sequence int32 `json:"seq,omitempty"`
 
-	// Fetch: what came, from Offset on, and the watermarks told with it. DeleteRecords: LogStart is the answer.
+	// The response to a Fetch. DeleteRecords also sets LogStart.
 	Records       []Record `json:"records,omitempty"`
 	HighWatermark int64    `json:"hw,omitempty"`
 	LogStart      int64    `json:"log_start,omitempty"`
 	Timestamp     int64    `json:"timestamp,omitempty"`
-	Follower      bool     `json:"follower,omitempty"` // a replica answered that may follow: it may know less than others
-	// AlterConfig: which configuration, and what it becomes; no value takes it back.
+	Follower      bool     `json:"follower,omitempty"` // possibly served by a follower, so possibly stale
+	// The key and new value of an AlterConfig. An empty value deletes the key.
 	Key     string `json:"key,omitempty"`
 	Setting string `json:"value,omitempty"`
-	// Final marks the reads of the end of a run: everything is healed, and they read from the log's start to its end.
+	// Final marks the reads that scan the whole log at the end of a run, after all faults are cleared.
 	Final bool `json:"final,omitempty"`
 }
 
@@ -120,7 +121,7 @@ func Write(w io.Writer, ops []*Op) error {
 	return b.Flush()
 }
 
-// Read reads what Write wrote.
+// Read is the inverse of Write.
 func Read(r io.Reader) ([]*Op, error) {
 	dec := json.NewDecoder(r)
 	dec.DisallowUnknownFields()

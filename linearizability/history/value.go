@@ -6,8 +6,8 @@ import (
 	"strconv"
 )
 
-// Append appends the bytes of the record v, n of them or as many as it takes to name v once: c3-17|c3-17|c3... Far from its beginning
-// every byte is other than what repetition would give, so that no long piece of it looks like another one.
+// Append appends an n-byte payload that repeats v's name (c3-17|c3-17|c3...), or one whole name if n is smaller.
+// Bytes from position 64 on are scrambled, so that no long substring repeats.
 func (v Value) Append(dst []byte, n int) []byte {
 	start := len(dst)
 	dst = append(dst, 'c')
@@ -19,20 +19,20 @@ func (v Value) Append(dst []byte, n int) []byte {
 	dst = slices.Grow(dst, max(n-unit, 0))
 	p := dst[start : start+max(n, unit)]
 	for at := unit; at < n; at++ {
-		p[at] = p[at-unit] ^ twist(at)
+		p[at] = p[at-unit] ^ maskAt(at)
 	}
 	return dst[:start+len(p)]
 }
 
-// twist is what makes byte at of a value differ from the one that it repeats.
-func twist(at int) byte {
+// maskAt returns the XOR mask that scrambles the payload byte at the given position.
+func maskAt(at int) byte {
 	if at < 64 {
 		return 0
 	}
 	return byte(uint32(at) * 2654435761 >> 24)
 }
 
-// ParseValue is the value whose bytes p are; Foreign if they are nobody's.
+// ParseValue decodes a payload written by Append. It returns Foreign if p is invalid.
 func ParseValue(p []byte) Value {
 	name, _, ok := bytes.Cut(p, []byte{'|'})
 	if !ok || len(name) < 4 || name[0] != 'c' {
@@ -46,7 +46,7 @@ func ParseValue(p []byte) Value {
 	}
 	unit := len(name) + 1
 	for i := unit; i < len(p); i++ {
-		if p[i] != p[i-unit]^twist(i) {
+		if p[i] != p[i-unit]^maskAt(i) {
 			return Foreign
 		}
 	}

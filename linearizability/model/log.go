@@ -8,17 +8,17 @@ import (
 	"github.com/highwater-log/highwater/linearizability/history"
 )
 
-// input is an operation on a log: an append of Values, or, without values, a question for the tail.
+// input is an append of values or, if there are none, a read of the tail offset.
 type input struct{ values []history.Value }
 
-// output is its answer: the offset of the first value, or the tail. A read of everything also has the chain.
+// output is the base offset of an append, or the tail offset. A read of the whole log also has the chain.
 type output struct {
 	offset  int64
 	chain   uint64
 	chained bool
 }
 
-// state is a log: its tail and the hash of everything below.
+// state summarizes a log as its end offset and the hash of all its values.
 type state struct {
 	tail  int64
 	chain uint64
@@ -40,7 +40,7 @@ func extend(chain uint64, v history.Value) uint64 {
 	return x ^ x>>31
 }
 
-// logModel is the sequential specification, from the state first on.
+// logModel returns the sequential specification of a log with initial state first.
 func logModel(first state) porcupine.Model {
 	return porcupine.Model{
 		Init: func() any { return first },

@@ -18,10 +18,10 @@ type Verdict string
 const (
 	Legal   Verdict = "legal"
 	Illegal Verdict = "illegal"
-	Unknown Verdict = "unknown" // out of time
+	Unknown Verdict = "unknown" // the search timed out
 )
 
-// Window is one judged window of one log: offsets [From, To).
+// Window is the result of checking offsets [From, To) of one log.
 type Window struct {
 	Topic     string  `json:"topic"`
 	TopicID   string  `json:"topic_id"`
@@ -32,32 +32,33 @@ type Window struct {
 	Verdict   Verdict `json:"verdict"`
 
 	start    state
-	searched []porcupine.Operation // nil where there was nothing to search
+	searched []porcupine.Operation // nil if no search was needed
 }
 
-// Search is what was searched: the specification from the window's first offset on, and the operations. There are none
-// where the verdict needed no search: an append was acknowledged beyond the end of the final log.
+// Search returns the model and a copy of the operations that were searched. There are no operations if the window is
+// illegal because an append was acknowledged beyond the end of the final log.
 func (w *Window) Search() (porcupine.Model, []porcupine.Operation) {
 	return logModel(w.start), slices.Clone(w.searched)
 }
 
 // Options bound a search.
 type Options struct {
-	MaxOps  int           // operations of a window at most; 200 if 0
-	Windows int           // windows of a log at most, spread over it; 1 if 0
-	Timeout time.Duration // of one window; 2 s if 0
-	// Moved says that several brokers led the logs, one after the other: what readers were told before the last reads is left out, since who leads
-	// no more and has not heard of it tells what it knows.
+	MaxOps  int           // maximum operations per window; 200 if 0
+	Windows int           // maximum windows per log, evenly spaced; 1 if 0
+	Timeout time.Duration // per window; 2 s if 0
+	// LeaderChanged omits all reads except the final ones, because a deposed leader may return stale offsets.
 	Moved bool
 }
 
-// Check judges windows of every log of the history that has final reads.
+// Check searches windows of every log that has final reads in ops.
 func Check(ops []*history.Op, opt Options) []Window {
 	opt.MaxOps, opt.Windows = cmp.Or(opt.MaxOps, 200), cmp.Or(opt.Windows, 1)
 	opt.Timeout = cmp.Or(opt.Timeout, 2*time.Second)
 	var out []Window
 	if opt.Moved {
-		ops = slices.DeleteFunc(slices.Clone(ops), func(op *history.Op) bool { return op.Kind != history.Produce && !op.Final })
+		ops = slices.DeleteFunc(slices.Clone(ops), func(op *history.Op) bool {
+			return op.Kind != history.Produce && !op.Final
+		})
 	}
 	for _, l := range resolve(ops) {
 		out = append(out, l.windows(opt)...)
@@ -67,13 +68,13 @@ func Check(ops []*history.Op, opt Options) []Window {
 
 // resolved is a log whose operations all have known effects.
 type resolved struct {
-	topic, id string
-	partition int32
-	start     int64                 // of the final log
-	whole     int64                 // from here on appends are there from their first value: one may lie on both sides of the start
-	values    []history.Value       // from there on
-	ops       []porcupine.Operation // appends by offset, then reads
-	appends   int
+	topic, id     string
+	partition     int32
+	start         int64                 // start offset of the final log
+	firstComplete int64                 // end of the append that straddles start, if any
+	values        []history.Value       // the final log
+	ops           []porcupine.Operation // appends by offset, then reads
+	appends       int
 }
 
 type logKey struct {
@@ -81,8 +82,8 @@ type logKey struct {
 	partition int32
 }
 
-// resolve settles every operation by the final log. Logs without a whole final read are left out, and so is what happened
-// below the start of the others: it may have been let go before it could be read.
+// resolve determines the effect of every operation from the final log. It omits logs without final reads, and
+// operations below the log start offset, whose records may have been trimmed before they were read.
 func resolve(ops []*history.Op) []*resolved {
 	var logs []*resolved
 	index := make(map[logKey]*resolved)
@@ -104,7 +105,7 @@ func resolve(ops []*history.Op) []*resolved {
 		}
 		for _, r := range op.Records {
 			if next := l.start + int64(len(l.values)); len(l.values) == 0 || r.Offset > next {
-				l.start, l.values = r.Offset, nil // the log began later than when it was read before
+				l.start, l.values = r.Offset, nil // the log start advanced since the previous read
 			} else if r.Offset < next {
 				continue
 			}
@@ -126,7 +127,8 @@ func resolve(ops []*history.Op) []*resolved {
 	}
 	for _, l := range logs {
 		slices.SortStableFunc(l.ops, func(a, b porcupine.Operation) int {
-			return cmp.Or(cmp.Compare(kindOf(a), kindOf(b)), cmp.Compare(a.Output.(output).offset, b.Output.(output).offset))
+			return cmp.Or(cmp.Compare(kindOf(a), kindOf(b)),
+				cmp.Compare(a.Output.(output).offset, b.Output.(output).offset))
 		})
 	}
 	return logs
@@ -139,23 +141,23 @@ func kindOf(op porcupine.Operation) int {
 	return 1
 }
 
-// add translates one operation; those without an effect or a promise drop out.
+// add converts op for porcupine, unless it has no effect and imposes no constraint.
 func (l *resolved) add(op *history.Op, where map[history.Value]int64, end int64) {
 	o := porcupine.Operation{ClientId: op.Client, Call: int64(op.Invoke), Return: int64(op.Return)}
 	switch {
 	case op.Kind == history.Produce && len(op.Values) > 0:
-		offset, present := place(op.Values, where)
+		offset, present := findBaseOffset(op.Values, where)
 		if !present && !op.Acked() {
 			return
 		}
 		if op.Acked() {
 			offset = op.Offset
 		}
-		if !op.Acked() || op.Acks == 1 { // that readers see it, only acks=all promises
+		if !op.Acked() || op.Acks == 1 { // only acks=all guarantees visibility on return
 			o.Return = end
 		}
 		if offset < l.start {
-			l.whole = max(l.whole, offset+int64(len(op.Values)))
+			l.firstComplete = max(l.firstComplete, offset+int64(len(op.Values)))
 			return
 		}
 		o.Input, o.Output = input{op.Values}, output{offset: offset}
@@ -170,8 +172,9 @@ func (l *resolved) add(op *history.Op, where map[history.Value]int64, end int64)
 	l.ops = append(l.ops, o)
 }
 
-// place is the offset of an append of which some values are in the log: those before them were let go.
-func place(values []history.Value, where map[history.Value]int64) (offset int64, present bool) {
+// findBaseOffset locates an append from its first value that is still in the log. Earlier values may have been
+// trimmed.
+func findBaseOffset(values []history.Value, where map[history.Value]int64) (offset int64, present bool) {
 	for i, v := range values {
 		if at, ok := where[v]; ok {
 			return at - int64(i), true
@@ -180,7 +183,7 @@ func place(values []history.Value, where map[history.Value]int64) (offset int64,
 	return 0, false
 }
 
-// windows judges opt.Windows stretches of the log, spread evenly.
+// windows checks up to opt.Windows evenly spaced windows.
 func (l *resolved) windows(opt Options) []Window {
 	var out []Window
 	for w := range opt.Windows {
@@ -193,9 +196,12 @@ func (l *resolved) windows(opt Options) []Window {
 	return out
 }
 
-// window judges the log from its append number first on, as far as opt.MaxOps operations reach.
+// window checks up to opt.MaxOps operations, starting at the append with index first.
 func (l *resolved) window(first int, opt Options) Window {
-	w := Window{Topic: l.topic, TopicID: l.id, Partition: l.partition, From: max(l.start, l.whole), To: math.MaxInt64, Verdict: Legal}
+	w := Window{
+		Topic: l.topic, TopicID: l.id, Partition: l.partition, From: max(l.start, l.firstComplete), To: math.MaxInt64,
+		Verdict: Legal,
+	}
 	appends := l.ops[:l.appends]
 	if first < len(appends) {
 		w.From = appends[first].Output.(output).offset
@@ -228,10 +234,10 @@ func (l *resolved) window(first int, opt Options) Window {
 	return w
 }
 
-// end is the end of the final log.
+// end returns the end offset of the final log.
 func (l *resolved) end() int64 { return l.start + int64(len(l.values)) }
 
-// renumber gives each operation a client of its own: pipelined calls of one client overlap.
+// renumber gives each operation its own client ID, because a client's pipelined calls overlap.
 func renumber(ops []porcupine.Operation) {
 	for i := range ops {
 		ops[i].ClientId = i

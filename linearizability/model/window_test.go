@@ -8,16 +8,18 @@ import (
 	"github.com/highwater-log/highwater/linearizability/history"
 )
 
-// run makes a legal history: n concurrent appends with overlapping calls, some of unknown outcome, reads between them.
-func run(rng *rand.Rand, n int) []*history.Op {
+// randomHistory returns a legal history of n overlapping appends, some with unknown outcome, interleaved with reads.
+func randomHistory(rng *rand.Rand, n int) []*history.Op {
 	var ops []*history.Op
 	var log []history.Value
 	now := uint64(10)
 	for i := range n {
 		v := history.NewValue(i%5, uint64(i))
 		op := &history.Op{
-			Client: i % 5, Kind: history.Produce, Topic: "t", Invoke: now - uint64(rng.IntN(8)), Return: now + uint64(rng.IntN(8)) + 1,
-			Outcome: history.OK, Acks: -1, Attempts: 1, Values: []history.Value{v}, Offset: int64(len(log)), PID: int64(i % 5),
+			Client: i % 5, Kind: history.Produce, Topic: "t", Invoke: now - uint64(rng.IntN(8)),
+			Return:  now + uint64(rng.IntN(8)) + 1,
+			Outcome: history.OK, Acks: -1, Attempts: 1, Values: []history.Value{v}, Offset: int64(len(log)),
+			PID: int64(i % 5),
 		}
 		if rng.IntN(6) == 0 {
 			op.Outcome, op.Return, op.Offset = history.Unknown, 0, -1
@@ -36,8 +38,8 @@ func run(rng *rand.Rand, n int) []*history.Op {
 			now += 20
 		}
 	}
-	read := &history.Op{Client: 8, Kind: history.Fetch, Topic: "t", Invoke: now + 50, Return: now + 51, Outcome: history.OK,
-		HighWatermark: int64(len(log)), Final: true}
+	read := &history.Op{Client: 8, Kind: history.Fetch, Topic: "t", Invoke: now + 50, Return: now + 51,
+		Outcome: history.OK, HighWatermark: int64(len(log)), Final: true}
 	for i, v := range log {
 		read.Records = append(read.Records, history.Record{Offset: int64(i), Value: v})
 	}
@@ -47,7 +49,7 @@ func run(rng *rand.Rand, n int) []*history.Op {
 func TestCheck_LegalWindows(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 4))
 	for range 20 {
-		for _, w := range Check(run(rng, 120), Options{MaxOps: 60, Windows: 4}) {
+		for _, w := range Check(randomHistory(rng, 120), Options{MaxOps: 60, Windows: 4}) {
 			if w.Verdict != Legal || w.Ops == 0 {
 				t.Fatalf("window of a legal history: %+v", w)
 			}
@@ -55,12 +57,12 @@ func TestCheck_LegalWindows(t *testing.T) {
 	}
 }
 
-// Swapping two acknowledged offsets that real time orders is found by both judges.
+// Both checkers detect when two non-overlapping appends swap offsets.
 func TestCheck_AgreesWithDirectChecker(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 6))
 	found := 0
 	for range 50 {
-		ops := run(rng, 60)
+		ops := randomHistory(rng, 60)
 		i, j := rng.IntN(20), 30+rng.IntN(20)
 		var acked []*history.Op
 		for _, op := range ops {
@@ -81,24 +83,24 @@ func TestCheck_AgreesWithDirectChecker(t *testing.T) {
 		found++
 	}
 	if found != 50 {
-		t.Fatalf("%d swaps judged", found)
+		t.Fatalf("checked %d swaps, want 50", found)
 	}
 }
 
-// A log may begin in the middle of an append: what is left of that one explains nothing, and contradicts nothing.
+// If the log starts in the middle of an append, the remainder of that append is ignored.
 func TestCheck_ALogMayBeginInsideAnAppend(t *testing.T) {
 	for _, outcome := range []history.Outcome{history.OK, history.Unknown} {
 		values := []history.Value{history.NewValue(0, 0), history.NewValue(0, 1), history.NewValue(0, 2)}
-		first := &history.Op{Client: 0, Kind: history.Produce, Topic: "t", Invoke: 1, Return: 2, Outcome: outcome, Acks: -1,
-			Attempts: 1, Values: values[:2], Offset: 0, PID: -1}
-		second := &history.Op{Client: 0, Kind: history.Produce, Topic: "t", Invoke: 5, Return: 6, Outcome: history.OK, Acks: -1,
-			Attempts: 1, Values: values[2:], Offset: 2, PID: -1}
+		first := &history.Op{Client: 0, Kind: history.Produce, Topic: "t", Invoke: 1, Return: 2, Outcome: outcome,
+			Acks: -1, Attempts: 1, Values: values[:2], Offset: 0, PID: -1}
+		second := &history.Op{Client: 0, Kind: history.Produce, Topic: "t", Invoke: 5, Return: 6, Outcome: history.OK,
+			Acks: -1, Attempts: 1, Values: values[2:], Offset: 2, PID: -1}
 		if outcome == history.Unknown {
 			first.Return, first.Offset = 0, -1
 		}
 		latest := func(at uint64, offset int64) *history.Op {
-			return &history.Op{Client: 1, Kind: history.ListOffsets, Topic: "t", Invoke: at, Return: at + 1, Outcome: history.OK,
-				Timestamp: -1, Offset: offset}
+			return &history.Op{Client: 1, Kind: history.ListOffsets, Topic: "t", Invoke: at, Return: at + 1,
+				Outcome: history.OK, Timestamp: -1, Offset: offset}
 		}
 		read := &history.Op{Client: 2, Kind: history.Fetch, Topic: "t", Invoke: 20, Return: 21, Outcome: history.OK,
 			HighWatermark: 3, LogStart: 1, Final: true,
@@ -110,29 +112,35 @@ func TestCheck_ALogMayBeginInsideAnAppend(t *testing.T) {
 		}
 		for _, w := range Check([]*history.Op{first, second, latest(8, 2), read}, Options{}) {
 			if w.Verdict != Illegal {
-				t.Errorf("%s: an end that goes back: %+v", outcome, w)
+				t.Errorf("%s: decreasing end offset was not detected: %+v", outcome, w)
 			}
 		}
 	}
 }
 
-// Who led once may tell an old end. That is no order of operations, and no fault either, where the logs have moved.
-func TestCheck_AMovedLogIsToldOldEnds(t *testing.T) {
+// A deposed leader may return a stale end offset. That is not linearizable, but LeaderChanged allows it.
+func TestCheck_StaleEndAfterLeaderChange(t *testing.T) {
 	produce := func(at uint64, offset int64) *history.Op {
-		return &history.Op{Kind: history.Produce, Topic: "t", Invoke: at, Return: at + 1, Outcome: history.OK, Acks: -1, Attempts: 1, PID: -1,
+		return &history.Op{Kind: history.Produce, Topic: "t", Invoke: at, Return: at + 1, Outcome: history.OK, Acks: -1,
+			Attempts: 1, PID: -1,
 			Values: []history.Value{history.NewValue(0, uint64(offset))}, Offset: offset}
 	}
-	old := &history.Op{Client: 1, Kind: history.Fetch, Topic: "t", Invoke: 9, Return: 10, Outcome: history.OK, HighWatermark: 1}
-	read := &history.Op{Client: 1, Kind: history.Fetch, Topic: "t", Invoke: 20, Return: 21, Outcome: history.OK, HighWatermark: 2, Final: true,
-		Records: []history.Record{{Offset: 0, Value: history.NewValue(0, 0)}, {Offset: 1, Value: history.NewValue(0, 1)}}}
+	old := &history.Op{
+		Client: 1, Kind: history.Fetch, Topic: "t", Invoke: 9, Return: 10, Outcome: history.OK, HighWatermark: 1,
+	}
+	read := &history.Op{Client: 1, Kind: history.Fetch, Topic: "t", Invoke: 20, Return: 21, Outcome: history.OK,
+		HighWatermark: 2, Final: true,
+		Records: []history.Record{
+			{Offset: 0, Value: history.NewValue(0, 0)}, {Offset: 1, Value: history.NewValue(0, 1)},
+		}}
 	ops := []*history.Op{produce(1, 0), produce(5, 1), old, read}
 	for moved, want := range map[bool]Verdict{false: Illegal, true: Legal} {
 		if w := Check(ops, Options{Moved: moved}); len(w) != 1 || w[0].Verdict != want {
-			t.Errorf("moved=%t: %+v, want %s", moved, w, want)
+			t.Errorf("LeaderChanged=%t: got %+v, want %s", moved, w, want)
 		}
 	}
 	ops[1].Offset = 0
 	if w := Check(ops, Options{Moved: true}); w[0].Verdict != Illegal {
-		t.Errorf("two appends at one offset pass: %+v", w)
+		t.Errorf("two appends at one offset were not detected: %+v", w)
 	}
 }

@@ -1,14 +1,10 @@
-// Package viz draws the windows of a history that were searched, as one HTML file that needs nothing else.
+// Package viz renders the searched windows of a history as a self-contained HTML page.
 //
-//	model.Window --> specification and operations --> porcupine: the order that was found, or how far each try came
-//	                                                     |
-//	one page: a line for each window, the bad ones first | and open <--+
+//	model.Window --> porcupine: full or partial linearizations --> one section per window, illegal ones first
 //
-// Each window keeps a picture of its own, with its own time axis: windows of one run lie far apart. Operations share a
-// line where they do not overlap. In a picture of an illegal window, the operations that no order reaches are marked.
+// Each window has its own diagram and time axis, because the windows of a run are far apart. Operations that do not
+// overlap share a row. In an illegal window, the operations that cannot be linearized are marked.
 //
-// What it does not do: it judges nothing. A verdict is model's; the picture is searched for a second time, and where that
-// runs out of time it shows how far it came.
-//
-// Start at page.go.
+// Verdicts come from package model. The search is repeated only for the diagram, which shows partial results if it
+// times out.
 package viz

@@ -14,7 +14,7 @@ import (
 	"github.com/highwater-log/highwater/linearizability/model"
 )
 
-// head and foot enclose the pictures. The page loads nothing from anywhere.
+// head and foot enclose the diagrams. The page loads no external resources.
 const (
 	head = `<!DOCTYPE html>
 <html lang="en"><head><meta charset="utf-8"><title>%s</title>
@@ -25,15 +25,16 @@ iframe { width: 100%%; height: 36em; border: 1px solid #999; }
 .illegal { color: #b00020; font-weight: bold; } .unknown { color: #8a5a00; }
 </style></head><body>
 <h1>%s</h1>
-<p>%d window(s) searched, %d illegal, %d undecided. Each is a stretch of one log; time runs to the right.</p>
+<p>%d window(s) searched, %d illegal, %d undecided. Each is an offset range of one log; time runs to the right.</p>
 `
 	foot = "</body></html>\n"
 )
 
-// Write draws windows on one page, illegal ones first, then undecided ones. timeout bounds the search behind each picture.
+// Write renders windows as one page: illegal ones first, then undecided ones. timeout limits the search for each
+// diagram.
 func Write(w io.Writer, title string, windows []model.Window, timeout time.Duration) error {
 	ordered := slices.Clone(windows)
-	slices.SortStableFunc(ordered, func(a, b model.Window) int { return cmp.Compare(urgency(&a), urgency(&b)) })
+	slices.SortStableFunc(ordered, func(a, b model.Window) int { return cmp.Compare(displayRank(&a), displayRank(&b)) })
 	illegal, unknown := 0, 0
 	for i := range ordered {
 		switch ordered[i].Verdict {
@@ -56,8 +57,8 @@ func Write(w io.Writer, title string, windows []model.Window, timeout time.Durat
 	return err
 }
 
-// urgency is how soon a window is to be seen: the lower the sooner.
-func urgency(w *model.Window) int {
+// displayRank returns the sort key of a window.
+func displayRank(w *model.Window) int {
 	switch w.Verdict {
 	case model.Illegal:
 		return 0
@@ -67,7 +68,7 @@ func urgency(w *model.Window) int {
 	return 2
 }
 
-// writeWindow writes one window as a line that opens; the first one and the illegal ones are open.
+// writeWindow writes a collapsible section, which is expanded if the window is first or illegal.
 func writeWindow(w io.Writer, win *model.Window, first bool, timeout time.Duration) error {
 	open := ""
 	if first || win.Verdict == model.Illegal {
@@ -80,32 +81,32 @@ func writeWindow(w io.Writer, win *model.Window, first bool, timeout time.Durati
 	}
 	body := "<p>Nothing was searched: an append was acknowledged at an offset beyond the end of the final log.</p>"
 	if spec, ops := win.Search(); len(ops) > 0 {
-		picture, err := draw(spec, ops, timeout)
+		picture, err := renderWindow(spec, ops, timeout)
 		if err != nil {
 			return err
 		}
 		body = `<iframe loading="lazy" srcdoc="` + html.EscapeString(picture) + `"></iframe>`
 	} else if win.Verdict == model.Legal {
-		body = "<p>Nothing happened here.</p>"
+		body = "<p>This window has no operations.</p>"
 	}
 	_, err := io.WriteString(w, body+"\n</details>\n")
 	return err
 }
 
-// draw is porcupine's page of one window.
-func draw(spec porcupine.Model, ops []porcupine.Operation, timeout time.Duration) (string, error) {
-	share(ops)
+// renderWindow returns porcupine's HTML visualization of one window.
+func renderWindow(spec porcupine.Model, ops []porcupine.Operation, timeout time.Duration) (string, error) {
+	assignRows(ops)
 	_, info := porcupine.CheckOperationsVerbose(spec, ops, timeout)
 	var page strings.Builder
 	if err := porcupine.Visualize(spec, info, &page); err != nil {
-		return "", fmt.Errorf("draw a window: %w", err)
+		return "", fmt.Errorf("render window: %w", err)
 	}
 	return page.String(), nil
 }
 
-// share puts operations on as few lines as hold them without overlap. A line is what porcupine calls a client; who called
-// is not told, since calls of one client may overlap.
-func share(ops []porcupine.Operation) {
+// assignRows packs operations into the fewest rows without overlap. Porcupine draws one row per client ID; the real
+// IDs cannot be used, because a client's calls may overlap.
+func assignRows(ops []porcupine.Operation) {
 	slices.SortStableFunc(ops, func(a, b porcupine.Operation) int { return cmp.Compare(a.Call, b.Call) })
 	var ends []int64
 	for i := range ops {

@@ -13,12 +13,15 @@ import (
 	"github.com/highwater-log/highwater/linearizability/model"
 )
 
-// appended is a history of two logs: of "good" nothing is to be said, of "bad" two acknowledged offsets are swapped.
-func appended() []*history.Op {
+// sampleHistory returns a history of two logs: "good" is legal, and "bad" has two acknowledged offsets swapped.
+func sampleHistory() []*history.Op {
 	var ops []*history.Op
 	now := uint64(1)
 	for _, topic := range []string{"good", "bad <&>"} {
-		read := &history.Op{Kind: history.Fetch, Topic: topic, Invoke: 900, Return: 901, Outcome: history.OK, HighWatermark: 4, Final: true}
+		read := &history.Op{
+			Kind: history.Fetch, Topic: topic, Invoke: 900, Return: 901, Outcome: history.OK, HighWatermark: 4,
+			Final: true,
+		}
 		for i := range 4 {
 			v := history.NewValue(0, now)
 			ops = append(ops, &history.Op{
@@ -35,8 +38,8 @@ func appended() []*history.Op {
 	return ops
 }
 
-func TestWrite_IllegalWindowsComeFirstAndArePictures(t *testing.T) {
-	windows := model.Check(appended(), model.Options{})
+func TestWrite_RendersIllegalWindowsFirst(t *testing.T) {
+	windows := model.Check(sampleHistory(), model.Options{})
 	if len(windows) != 2 || windows[0].Verdict != model.Legal || windows[1].Verdict != model.Illegal {
 		t.Fatalf("%+v", windows)
 	}
@@ -50,27 +53,28 @@ func TestWrite_IllegalWindowsComeFirstAndArePictures(t *testing.T) {
 		t.Errorf("the illegal window is at %d, the legal one at %d", bad, good)
 	}
 	if n := strings.Count(page, "<details open>"); n != 1 || strings.Count(page, "<iframe") != 2 {
-		t.Errorf("%d windows are open, %d pictures", n, strings.Count(page, "<iframe"))
+		t.Errorf("got %d open windows and %d diagrams, want 1 and 2", n, strings.Count(page, "<iframe"))
 	}
-	if !strings.Contains(page, "run &lt;1&gt;") || !strings.Contains(page, "2 window(s) searched, 1 illegal, 0 undecided") {
+	if !strings.Contains(page, "run &lt;1&gt;") ||
+		!strings.Contains(page, "2 window(s) searched, 1 illegal, 0 undecided") {
 		t.Errorf("the page begins with %q", page[:600])
 	}
 	picture := html.UnescapeString(page[bad:])
 	for _, want := range []string{"append [c0-26] -", "PartialLinearizations", "<script>"} {
 		if !strings.Contains(picture, want) {
-			t.Errorf("the picture lacks %q", want)
+			t.Errorf("diagram does not contain %q", want)
 		}
 	}
 	for _, from := range []string{"src=", "href=", "@import"} {
 		if strings.Contains(page, " "+from+"\"http") {
-			t.Errorf("the page loads something by %s", from)
+			t.Errorf("page loads an external resource with %s", from)
 		}
 	}
 }
 
-// An acknowledgement beyond the end leaves nothing to search, and nothing to draw.
+// A window with an acknowledgement beyond the end of the log gets an explanation instead of a diagram.
 func TestWrite_WithoutASearch(t *testing.T) {
-	ops := appended()[:5]
+	ops := sampleHistory()[:5]
 	for _, op := range ops[:4] {
 		op.Offset += 100
 	}
@@ -84,18 +88,18 @@ func TestWrite_WithoutASearch(t *testing.T) {
 	}
 }
 
-func TestShare_LinesDoNotOverlap(t *testing.T) {
+func TestAssignRows_NoOverlap(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var ops []porcupine.Operation
 		for range rapid.IntRange(0, 20).Draw(t, "n") {
 			call := rapid.Int64Range(0, 50).Draw(t, "call")
 			ops = append(ops, porcupine.Operation{Call: call, Return: call + rapid.Int64Range(0, 9).Draw(t, "for")})
 		}
-		share(ops)
+		assignRows(ops)
 		for i := range ops {
 			for j := range ops[:i] {
 				if a, b := ops[j], ops[i]; a.ClientId == b.ClientId && a.Return >= b.Call && b.Return >= a.Call {
-					t.Fatalf("%+v and %+v share a line", a, b)
+					t.Fatalf("%+v and %+v overlap in one row", a, b)
 				}
 			}
 		}

@@ -34,12 +34,12 @@ func index(base int64) event.File {
 
 func fill(blocks int, c byte) []byte { return bytes.Repeat([]byte{c}, blocks*block) }
 
-// run executes a script, one order per line, and returns what the loop answered, one answer per line:
+// run executes a script with one operation per line, and returns one result per line:
 //
 //	create F   allocate F SIZE   write F OFFSET BLOCKS CHAR [durable]   read F OFFSET BLOCKS   truncate F SIZE
 //	rename F F   remove F   list F   stat F   sync-file F   sync-dir F   sync-fs
 //
-// Sizes are in bytes, offsets in blocks. A read answers the runs of equal bytes that it got.
+// Sizes are in bytes, offsets in blocks. Data that is read is run-length encoded.
 func (l *loop) run(script string) string {
 	var out []string
 	for line := range strings.Lines(script) {
@@ -52,7 +52,8 @@ func (l *loop) run(script string) string {
 
 var names = map[string]event.File{
 	"chunk": chunk, "hard": hard, "sidecar": sidecar, "topics": topics, "partition": partition, "tombstone": tombstone,
-	"journal": chunk.Dir(), "store": sidecar.Dir().Dir(), "seg0": segment(0), "seg9": segment(9), "seg10": segment(10), "idx9": index(9), "root": {},
+	"journal": chunk.Dir(), "store": sidecar.Dir().Dir(), "seg0": segment(0), "seg9": segment(9), "seg10": segment(10),
+	"idx9": index(9), "root": {},
 }
 
 func (l *loop) line(w []string) string {
@@ -94,18 +95,18 @@ func (l *loop) line(w []string) string {
 			b.SyncFs(io)
 		}
 	})
-	return answer(w[0], &ev)
+	return formatResult(w[0], &ev)
 }
 
-// answer renders what an event says, and nothing that its operation does not promise.
-func answer(op string, ev *event.Event) string {
+// formatResult renders only the fields of ev that the contract defines for op.
+func formatResult(op string, ev *event.Event) string {
 	s := ev.Status.String()
 	if ev.Status != event.StatusOK && ev.Status != event.StatusShort {
 		return s
 	}
 	switch op {
 	case "read":
-		return strings.TrimSpace(fmt.Sprint(s, " ", ev.N, " ", runs(ev.Data)))
+		return strings.TrimSpace(fmt.Sprint(s, " ", ev.N, " ", runLengths(ev.Data)))
 	case "write", "stat":
 		return fmt.Sprint(s, " ", ev.N)
 	case "list":
@@ -120,8 +121,8 @@ func answer(op string, ev *event.Event) string {
 	return s
 }
 
-// runs renders bytes as counts of equal ones: 4096a 10. for 4096 times 'a' and ten zeros.
-func runs(p []byte) string {
+// runLengths run-length encodes p: "4096a 10." means 4096 times 'a', then ten zeros.
+func runLengths(p []byte) string {
 	var out []string
 	for len(p) > 0 {
 		c, n := p[0], 1
@@ -139,7 +140,7 @@ func runs(p []byte) string {
 
 func TestContract(t *testing.T) {
 	for _, tc := range []struct{ name, script, want string }{
-		{"create is idempotent and makes the parents", `
+		{"create is idempotent and creates parents", `
 			create seg9
 			write seg9 0 1 a durable
 			create seg9
@@ -152,7 +153,7 @@ func TestContract(t *testing.T) {
 			ok 4096 4096a
 			DIR
 			ok`},
-		{"a read meets the end of the file", `
+		{"short read at the end of the file", `
 			create chunk
 			write chunk 0 2 a
 			read chunk 0 2
@@ -172,7 +173,7 @@ func TestContract(t *testing.T) {
 			ok
 			ok 4096
 			ok 12288 8192. 4096x`},
-		{"a segment is reserved beside what is in it, and never made shorter", `
+		{"allocation preserves a segment's data and never shrinks it", `
 			create seg9
 			write seg9 0 1 a durable
 			allocate seg9 16384
@@ -189,7 +190,7 @@ func TestContract(t *testing.T) {
 			ok
 			ok
 			short 8192 4096a 4096.`},
-		{"writes replace, in any order", `
+		{"writes overwrite in any order", `
 			create chunk
 			write chunk 0 3 a
 			write chunk 1 1 b durable
@@ -200,7 +201,7 @@ func TestContract(t *testing.T) {
 			ok 4096
 			ok 8192
 			ok 16384 4096a 4096b 8192c`},
-		{"a cut to any length, and growth behind it, reads zeros", `
+		{"truncated bytes read as zeros after an extension", `
 			create seg0
 			write seg0 0 2 a
 			truncate seg0 5000
@@ -219,7 +220,7 @@ func TestContract(t *testing.T) {
 			ok 8192 5000a 3192.
 			ok
 			short 0`},
-		{"a write behind an odd end leaves zeros between", `
+		{"a write past an unaligned end leaves a gap of zeros", `
 			create seg0
 			write seg0 0 1 a
 			truncate seg0 100
@@ -230,7 +231,7 @@ func TestContract(t *testing.T) {
 			ok
 			ok 4096
 			ok 12288 100a 8092. 4096b`},
-		{"allocation writes zeros from the end, and only there", `
+		{"allocation zeroes only the new range", `
 			create chunk
 			write chunk 0 1 a
 			allocate chunk 12288
@@ -247,7 +248,7 @@ func TestContract(t *testing.T) {
 			ok 12288
 			ok 4096
 			ok 8192 4096. 4096b`},
-		{"what is missing is not found, except by removal", `
+		{"a missing file fails every operation except remove", `
 			write chunk 0 1 a
 			read chunk 0 1
 			truncate chunk 0
@@ -270,7 +271,7 @@ func TestContract(t *testing.T) {
 			not-found
 			ok
 			ok`},
-		{"a rename replaces", `
+		{"a rename replaces its target", `
 			create seg0
 			write seg0 0 1 a
 			create seg9
@@ -285,7 +286,7 @@ func TestContract(t *testing.T) {
 			ok
 			not-found
 			short 4096 4096a`},
-		{"a folder is renamed and removed with its files", `
+		{"a directory is renamed and removed with its files", `
 			create seg0
 			create seg9
 			write seg9 0 1 a
@@ -331,13 +332,14 @@ func TestContract(t *testing.T) {
 			ok
 			ok
 			ok 4096
-			ok 00000000000000000000.log:0 00000000000000000009.index:0 00000000000000000009.log:4096 00000000000000000010.log:0
+			ok 00000000000000000000.log:0 00000000000000000009.index:0 ` +
+			`00000000000000000009.log:4096 00000000000000000010.log:0
 			ok
 			ok TOPIC-2:0 identity:0
 			ok
 			ok
 			ok journal:0 topics:0`},
-		{"syncs of what is there", `
+		{"syncs of existing files", `
 			create seg0
 			sync-dir partition
 			write seg0 0 1 a
@@ -359,7 +361,7 @@ func TestContract(t *testing.T) {
 				for i := range script {
 					w := strings.TrimLeft(want[i], "\t")
 					if w == "DIR" && strings.HasPrefix(got[i], "ok") {
-						continue // the size of a folder is not part of the contract
+						continue // the size of a directory is unspecified
 					}
 					if got[i] != w {
 						t.Errorf("%s: got %q, want %q", strings.TrimSpace(script[i]), got[i], w)
@@ -370,14 +372,16 @@ func TestContract(t *testing.T) {
 	}
 }
 
-func TestOrdersOutsideTheContractAreRefused(t *testing.T) {
-	for name, order := range map[string]func(b *event.Buf, io event.IOID){
-		"odd offset":     func(b *event.Buf, io event.IOID) { b.WriteFile(io, chunk, 512, fill(1, 'x'), true) },
-		"odd length":     func(b *event.Buf, io event.IOID) { b.WriteFile(io, chunk, 0, make([]byte, 100), true) },
-		"odd read":       func(b *event.Buf, io event.IOID) { b.ReadFile(io, chunk, 0, 100) },
-		"odd allocation": func(b *event.Buf, io event.IOID) { b.AllocateFile(io, chunk, 100) },
-		"no disk verb":   func(b *event.Buf, io event.IOID) { b.Halt(event.HaltClean, "") },
-		"remove root":    func(b *event.Buf, io event.IOID) { b.RemoveFile(io, event.File{}) },
+func TestInvalidOperationsAreRejected(t *testing.T) {
+	for name, emit := range map[string]func(b *event.Buf, io event.IOID){
+		"unaligned offset": func(b *event.Buf, io event.IOID) { b.WriteFile(io, chunk, 512, fill(1, 'x'), true) },
+		"unaligned length": func(b *event.Buf, io event.IOID) {
+			b.WriteFile(io, chunk, 0, make([]byte, 100), true)
+		},
+		"unaligned read":       func(b *event.Buf, io event.IOID) { b.ReadFile(io, chunk, 0, 100) },
+		"unaligned allocation": func(b *event.Buf, io event.IOID) { b.AllocateFile(io, chunk, 100) },
+		"not a disk operation": func(b *event.Buf, io event.IOID) { b.Halt(event.HaltClean, "") },
+		"remove root":          func(b *event.Buf, io event.IOID) { b.RemoveFile(io, event.File{}) },
 	} {
 		for _, l := range loops {
 			t.Run(name+"/"+l.name, func(t *testing.T) {
@@ -387,7 +391,7 @@ func TestOrdersOutsideTheContractAreRefused(t *testing.T) {
 						t.Error("accepted")
 					}
 				}()
-				loop.do(order)
+				loop.do(emit)
 			})
 		}
 	}

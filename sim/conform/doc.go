@@ -1,16 +1,16 @@
-// Package conform holds no code but tests: one suite that every disk loop passes. What core/event says of the disk verbs
-// is a table here, run against the simulated disk and against the real ones, so that a broker meets the same answers
-// in both worlds. Histories drawn at random are run on two loops side by side as well.
+// Package conform is the conformance test suite for disk loops. It runs the contract of core/event's disk operations
+// against the simulated and the real implementations, so that a broker gets the same results from each. It also
+// compares them on random scripts.
 //
-// What a power cut may leave is the other half:
+// A second group of tests covers power loss:
 //
-//	story --played on--> sim/disk -------------PowerCut--+
-//	  |                                                  +--> what is left --judged by--> oracle
-//	  +--played on--> server/posix, ext4 or XFS, device--+                                  ^
-//	  +-------------------- what was ordered, what completed -------------------------------+
+//	workload --> sim/disk --------------------- power loss --+
+//	  |                                                      +--> surviving state --> checker
+//	  +--------> server/posix on ext4 or XFS -- power loss --+                           ^
+//	  +---------------------- submitted and completed operations ------------------------+
 //
-// The oracle knows no disk and no file system. The simulated disk must leave what it allows and reach all of it; real file
-// systems must leave what it allows.
+// The checker is independent of both. Real file systems must stay within the states that it allows. The simulated
+// disk must too, and must also reach all of them.
 //
-// Start reading at contract_test.go; for power cuts at oracle_test.go, then story_test.go and cut_test.go.
+// Start reading at contract_test.go. For power loss, read checker_test.go, workload_test.go and powerloss_test.go.
 package conform

@@ -20,7 +20,7 @@ type loop struct {
 	ids    uint64
 }
 
-// loops are the makers of every loop, each on an empty data directory.
+// loops lists the implementations. Each constructor uses an empty data directory.
 var loops = []struct {
 	name string
 	make func(t *testing.T) *loop
@@ -42,7 +42,7 @@ func simLoop(t *testing.T) *loop {
 	}}
 }
 
-// realLoop is a loop on a real directory, as a broker puts it together.
+// realLoop opens a disk loop on a real directory, the way a broker does.
 func realLoop(t *testing.T, choice, root string) *loop {
 	dir, err := files.Open(root)
 	if err != nil {
@@ -59,7 +59,7 @@ func realLoop(t *testing.T, choice, root string) *loop {
 		}
 	})
 	if err != nil {
-		t.Skip(err) // the machine forbids it, and the error says why
+		t.Skip(err) // not available on this machine
 	}
 	submit := func(e *event.Effect) {
 		l.Submit(e)
@@ -68,27 +68,27 @@ func realLoop(t *testing.T, choice, root string) *loop {
 	return &loop{submit: submit, wait: func(io event.IOID) event.Event {
 		ev := <-done
 		if ev.IO != io {
-			t.Errorf("completion of %s, wanted %s", ev.IO, io)
+			t.Errorf("got completion of %s, want %s", ev.IO, io)
 		}
 		return ev
 	}}
 }
 
-// memoryDir is a folder of a file system without a disk.
+// memoryDir returns a temporary directory on tmpfs.
 func memoryDir(t *testing.T) string {
-	root, err := os.MkdirTemp("/dev/shm", "highwater-test-") //nolint:usetesting // a file system of its own
+	root, err := os.MkdirTemp("/dev/shm", "highwater-test-") //nolint:usetesting // must be on tmpfs
 	if err != nil {
 		t.Skip(err)
 	}
-	t.Cleanup(func() { _ = os.RemoveAll(root) }) // a leftover in memory harms no later run
+	t.Cleanup(func() { _ = os.RemoveAll(root) }) // best effort
 	return root
 }
 
-// do builds one effect with order, submits it and waits.
-func (l *loop) do(order func(b *event.Buf, io event.IOID)) event.Event {
+// do builds one effect with emit, submits it and waits for its completion.
+func (l *loop) do(emit func(b *event.Buf, io event.IOID)) event.Event {
 	l.ids++
 	l.buf.Reset()
-	order(&l.buf, event.NewIOID(event.Shard0, l.ids))
+	emit(&l.buf, event.NewIOID(event.Shard0, l.ids))
 	e := &l.buf.Effects()[0]
 	l.submit(e)
 	return l.wait(e.IO)

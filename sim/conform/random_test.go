@@ -7,18 +7,19 @@ import (
 	"testing"
 )
 
-// Histories drawn at random get the same answers from every loop.
-func TestRandomHistoriesGetTheSameAnswers(t *testing.T) {
+// Every real disk loop returns the same results as the simulated disk for random scripts.
+func TestRandomScriptsGiveSameResults(t *testing.T) {
 	const histories, length = 25, 60
 	for _, l := range loops[1:] {
 		t.Run(l.name, func(t *testing.T) {
 			for seed := range uint64(histories) {
-				script := draw(rand.New(rand.NewPCG(seed, 1)), length)
+				script := randomScript(rand.New(rand.NewPCG(seed, 1)), length)
 				want := strings.Split(loops[0].make(t).run(script), "\n")
 				got := strings.Split(l.make(t).run(script), "\n")
 				for i, line := range strings.Split(strings.TrimSpace(script), "\n") {
 					if got[i] != want[i] {
-						t.Fatalf("seed %d, line %d, %s: %s answers %q, %s %q", seed, i, line, l.name, got[i], loops[0].name, want[i])
+						t.Fatalf("seed %d, line %d, %s: %s returned %q, %s returned %q",
+							seed, i, line, l.name, got[i], loops[0].name, want[i])
 					}
 				}
 			}
@@ -26,8 +27,9 @@ func TestRandomHistoriesGetTheSameAnswers(t *testing.T) {
 	}
 }
 
-// draw is a script over a few names. Renames never put a folder over another one, which no two file systems agree on.
-func draw(r *rand.Rand, length int) string {
+// randomScript generates a script over a few files. It never renames a directory over another, because file systems
+// differ on that.
+func randomScript(r *rand.Rand, length int) string {
 	var b strings.Builder
 	files := []string{"seg0", "seg9", "seg10", "chunk", "idx9"}
 	pick := func(of []string) string { return of[r.IntN(len(of))] }
@@ -37,7 +39,8 @@ func draw(r *rand.Rand, length int) string {
 		case 0, 1:
 			fmt.Fprintf(&b, "create %s\n", f)
 		case 2, 3, 4:
-			fmt.Fprintf(&b, "write %s %d %d %c %s\n", f, r.IntN(4), 1+r.IntN(3), 'a'+r.IntN(26), pick([]string{"", "", "durable"}))
+			fmt.Fprintf(&b, "write %s %d %d %c %s\n",
+				f, r.IntN(4), 1+r.IntN(3), 'a'+r.IntN(26), pick([]string{"", "", "durable"}))
 		case 5, 6:
 			fmt.Fprintf(&b, "read %s %d %d\n", f, r.IntN(5), 1+r.IntN(3))
 		case 7:

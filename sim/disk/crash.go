@@ -7,90 +7,91 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// Keep says how much of what may go either way stays.
+// Keep selects how much non-durable state survives a crash.
 type Keep uint8
 
-// The choices. Sweeps draw all three: everything lost and everything kept find bugs that mixtures hide.
+// Values of Keep. Sweeps use all three, because the extremes find bugs that a random mix hides.
 const (
 	KeepNone Keep = iota
-	KeepSome      // each piece by a draw of its own
+	KeepSome      // decided independently for each piece
 	KeepAll
 )
 
-// String names a choice in plans.
+// String returns the name used in plans.
 func (k Keep) String() string { return [...]string{"none", "some", "all"}[k%3] }
 
-// Crash says what an abrupt end leaves. Every piece's own fate is a hash of Seed and of where the piece is.
+// Crash describes what survives a kill or a power loss. Each random decision is a hash of Seed and the affected
+// location.
 type Crash struct {
 	Seed   uint64
-	Flight Keep // of the operations in flight
-	Data   Keep // of bytes that were written and not synced; power cuts only
-	Meta   Keep // of entries and sizes that were changed and not synced; power cuts only
-	// Shorn: the power failed in the middle of sectors. One block in four of those that were in flight or not synced
-	// has a sector that holds neither the old bytes nor the new ones, but garbage; power cuts only.
+	Flight Keep // operations in flight
+	Data   Keep // unsynced file contents; power loss only
+	Meta   Keep // unsynced directory entries and file sizes; power loss only
+	// Shorn simulates shorn writes, where power fails in the middle of a sector: one in four in-flight or unsynced
+	// blocks gets a sector of garbage. Power loss only.
 	Shorn bool
 }
 
-// Kill ends the process: operations in flight happen in whole, in part or not at all; what the volatile image holds
-// stays, and stays volatile.
+// Kill simulates a process kill. Each in-flight operation takes effect fully, partly or not at all. The volatile
+// image is kept but does not become durable.
 func (d *Disk) Kill(c Crash) {
 	k := key(c.Seed)
 	for n, o := range d.pending {
 		if o.Op == event.OpWriteFile {
-			d.tear(o, k.with(uint64(n)), c.Flight)
+			d.tearWrite(o, k.with(uint64(n)), c.Flight)
 		} else {
-			d.settle(o, k.with(uint64(n)), c.Flight)
+			d.resolveInFlight(o, k.with(uint64(n)), c.Flight)
 		}
 	}
 	d.dropPending()
 }
 
-// PowerCut ends the machine: of what no sync covered, each sector is lost, kept or at any version in between, each
-// directory keeps a prefix of its changes, and each file one of its sizes. What is left is durable. Writes in flight
-// may have reached any subset of their sectors, whatever became of the writes before them.
+// LosePower simulates a power loss. Each unsynced sector reverts to any version since its last sync, each directory
+// keeps a prefix of its unsynced changes, and each file keeps one of its sizes. In-flight writes may persist any
+// subset of their sectors, even if earlier writes are lost. The resulting state is durable.
 func (d *Disk) PowerCut(c Crash) {
 	k := key(c.Seed)
 	for n, o := range d.pending {
 		if o.Op != event.OpWriteFile {
-			d.settle(o, k.with(uint64(n)), c.Flight)
+			d.resolveInFlight(o, k.with(uint64(n)), c.Flight)
 		}
 	}
-	if d.crossed {
-		d.crossed = false
-		d.cutCrossed(k, c)
+	if d.hasCrossDirRename {
+		d.hasCrossDirRename = false
+		d.crashCrossDirRenames(k, c)
 	}
-	d.cutTree(d.root, k, c)
+	d.crashTree(d.root, k, c)
 	d.reindex()
 	for n, o := range d.pending {
 		if o.Op == event.OpWriteFile {
-			d.tear(o, k.with(uint64(n)), c.Flight)
+			d.tearWrite(o, k.with(uint64(n)), c.Flight)
 			if c.Shorn {
-				d.shearRange(o, k.with(uint64(n)))
+				d.garbleRange(o, k.with(uint64(n)))
 			}
 		}
 	}
-	d.reindex() // a write in flight may have made a file longer that no name is left of
+	d.reindex() // an in-flight write may have extended a file that is now unlinked
 	d.root.syncTree(d.seq)
-	d.root.trimTree()
+	d.root.discardPastEOF()
 	d.dropPending()
 }
 
-// shearRange shears the blocks that the write o was about to change, as far as the file has them.
-func (d *Disk) shearRange(o *op, k key) {
+// garbleRange applies garbleSector to the existing blocks that the write o covers.
+func (d *Disk) garbleRange(o *op, k key) {
 	ino := o.ino
 	if ino == nil || ino.dir {
 		return
 	}
 	for off := o.Offset; off < min(o.Offset+o.Length, ino.size()); off += event.BlockSize {
-		if p := shear(ino.at(off), k.with(uint64(off))); p != nil {
+		if p := garbleSector(ino.at(off), k.with(uint64(off))); p != nil {
 			d.seq++
 			ino.put(int(off/event.BlockSize), p, d.seq, false)
 		}
 	}
 }
 
-// shear is p with one sector of garbage, one time in four; nil otherwise.
-func shear(p *page, k key) *page {
+// garbleSector returns, with probability 1/4, a copy of p with one sector of garbage. Otherwise it returns nil.
+func garbleSector(p *page, k key) *page {
 	if k.draw(11, 0)%4 != 0 {
 		return nil
 	}
@@ -105,24 +106,24 @@ func shear(p *page, k key) *page {
 	return q
 }
 
-// dropPending forgets what the process had asked for, and what it had not been told.
+// dropPending discards in-flight operations and unreported sync errors.
 func (d *Disk) dropPending() {
-	d.untold = nil
+	d.syncErrPending = nil
 	for _, o := range d.pending {
 		d.recycle(o)
 	}
 	d.pending = d.pending[:0]
 }
 
-// settle decides whether, and how far, an operation in flight that is not a write happened. Syncs never did: whatever one did in
-// part is among the fates of the pieces anyway.
-func (d *Disk) settle(o *op, k key, keep Keep) {
+// resolveInFlight decides how much of an in-flight operation other than a write took effect. Syncs are ignored: any
+// result of a partial sync is already a possible crash outcome.
+func (d *Disk) resolveInFlight(o *op, k key, keep Keep) {
 	switch o.Op {
 	case event.OpSyncFile, event.OpSyncDir, event.OpSyncFs:
 		return
 	case event.OpRemoveFile:
 		if ino := d.index[o.File]; ino != nil && ino.dir && keep == KeepSome {
-			d.removePart(ino, k)
+			d.removeSomeChildren(ino, k)
 			return
 		}
 	case event.OpAllocateFile:
@@ -134,12 +135,12 @@ func (d *Disk) settle(o *op, k key, keep Keep) {
 	}
 	if keep == KeepAll || keep == KeepSome && k.draw(1, 0)%2 == 0 {
 		var ev event.Event
-		d.carryOut(o, &ev)
+		d.execute(o, &ev)
 	}
 }
 
-// removePart removes some of what is in a directory.
-func (d *Disk) removePart(dir *inode, k key) {
+// removeSomeChildren simulates an interrupted recursive removal of dir.
+func (d *Disk) removeSomeChildren(dir *inode, k key) {
 	left := k.draw(2, 0) % uint64(len(dir.entries)+1)
 	d.removeChildren(dir, func() bool {
 		if left == 0 {
@@ -151,15 +152,15 @@ func (d *Disk) removePart(dir *inode, k key) {
 	d.reindex()
 }
 
-// tear writes a subset of o's sectors into the volatile image: none, all, or by draws.
-func (d *Disk) tear(o *op, k key, keep Keep) {
+// tearWrite applies none, all or a random subset of o's sectors to the volatile image.
+func (d *Disk) tearWrite(o *op, k key, keep Keep) {
 	ino := o.ino
 	n := int64(len(o.Data))
 	if ino == nil || ino.dir {
 		return
 	}
 	grow := o.Offset + n - ino.size()
-	if grow > 0 && !d.room(grow) {
+	if grow > 0 && !d.hasSpace(grow) {
 		return
 	}
 	if keep == KeepSome {
@@ -192,30 +193,30 @@ func (d *Disk) tear(o *op, k key, keep Keep) {
 	}
 }
 
-// cutCrossed decides of renames into other directories, all at once, because no change of one directory tells: a file system
-// that journals its metadata keeps them in their order, with every change of any directory that came before the last one that
-// it kept, and none without its other half.
-func (d *Disk) cutCrossed(k key, c Crash) {
+// crashCrossDirRenames decides which unsynced cross-directory renames survive. This cannot be decided per directory:
+// a journaling file system persists such renames atomically and in order, together with all earlier changes to any
+// directory.
+func (d *Disk) crashCrossDirRenames(k key, c Crash) {
 	seen := map[uint64]bool{}
 	var crossed []uint64
-	d.everyInode(d.root, func(ino *inode) {
+	d.forEachDir(d.root, func(ino *inode) {
 		for i := range ino.changes {
-			if o := &ino.changes[i]; o.half && !seen[o.at] {
+			if o := &ino.changes[i]; o.crossDir && !seen[o.at] {
 				seen[o.at] = true
 				crossed = append(crossed, o.at)
 			}
 		}
 	})
 	slices.Sort(crossed)
-	n := choose(c.Meta, k, 17, 0, len(crossed))
+	n := countKept(c.Meta, k, 17, 0, len(crossed))
 	kept := uint64(0)
 	if n > 0 {
 		kept = crossed[n-1]
 	}
-	d.everyInode(d.root, func(ino *inode) {
+	d.forEachDir(d.root, func(ino *inode) {
 		ino.syncEntries(kept)
 		for i := range ino.changes {
-			if ino.changes[i].half {
+			if ino.changes[i].crossDir {
 				ino.changes = ino.changes[:i]
 				break
 			}
@@ -223,63 +224,63 @@ func (d *Disk) cutCrossed(k key, c Crash) {
 	})
 }
 
-// everyInode visits all directories that any image has, each at least once.
-func (d *Disk) everyInode(ino *inode, visit func(*inode)) {
+// forEachDir visits every directory of the volatile, durable and intermediate states at least once.
+func (d *Disk) forEachDir(ino *inode, visit func(*inode)) {
 	if !ino.dir {
 		return
 	}
 	visit(ino)
 	for _, e := range ino.durable {
-		d.everyInode(e.ino, visit)
+		d.forEachDir(e.ino, visit)
 	}
 	for _, e := range ino.entries {
-		d.everyInode(e.ino, visit)
+		d.forEachDir(e.ino, visit)
 	}
 	for i := range ino.changes {
-		if m := ino.changes[i].made.ino; m != nil {
-			d.everyInode(m, visit)
+		if m := ino.changes[i].added.ino; m != nil {
+			d.forEachDir(m, visit)
 		}
 	}
 }
 
-// cutTree decides what is left at and below ino.
-func (d *Disk) cutTree(ino *inode, k key, c Crash) {
+// crashTree applies a power loss to ino and its descendants.
+func (d *Disk) crashTree(ino *inode, k key, c Crash) {
 	k = k.with(ino.id)
-	ino.cutContent(k, c)
+	ino.crashContent(k, c)
 	if !ino.dir {
 		return
 	}
-	n := choose(c.Meta, k, 5, 0, len(ino.changes))
+	n := countKept(c.Meta, k, 5, 0, len(ino.changes))
 	for i := range ino.changes[:n] {
 		ino.durable = ino.changes[i].apply(ino.durable)
 	}
 	ino.changes = ino.changes[:0]
 	ino.entries = append(ino.entries[:0], ino.durable...)
 	for _, e := range ino.entries {
-		d.cutTree(e.ino, k, c)
+		d.crashTree(e.ino, k, c)
 	}
 }
 
-// cutContent leaves ino with one page per block and one size, all durable.
-func (ino *inode) cutContent(k key, c Crash) {
+// crashContent picks the surviving page of each block and the surviving size, and makes them durable.
+func (ino *inode) crashContent(k key, c Crash) {
 	for _, i := range ino.dirty {
 		b := &ino.content[i]
-		b.floor = b.fate(k.with(uint64(i)), c.Data)
+		b.durable = b.pageAfterCrash(k.with(uint64(i)), c.Data)
 		if c.Shorn {
-			if p := shear(b.floor, k.with(uint64(i))); p != nil {
-				b.floor = p
+			if p := garbleSector(b.durable, k.with(uint64(i))); p != nil {
+				b.durable = p
 			}
 		}
 		b.versions = b.versions[:0]
 	}
 	ino.dirty = ino.dirty[:0]
-	ino.sizes = append(ino.sizes[:0], sizeVersion{size: ino.cutSize(k, c)})
+	ino.sizes = append(ino.sizes[:0], sizeVersion{size: ino.sizeAfterCrash(k, c)})
 }
 
-// cutSize is a size that the file had since its last sync, or some whole blocks of a growth: what is written or allocated in
-// one order may reach the medium in pieces.
-func (ino *inode) cutSize(k key, c Crash) int64 {
-	n := choose(c.Meta, k, 6, 0, len(ino.sizes)-1)
+// sizeAfterCrash picks a size that the file had since its last sync, or a block boundary within an extension: a
+// single write or allocation may reach the medium in pieces.
+func (ino *inode) sizeAfterCrash(k key, c Crash) int64 {
+	n := countKept(c.Meta, k, 6, 0, len(ino.sizes)-1)
 	size := ino.sizes[n].size
 	if c.Meta != KeepSome || n == 0 || k.draw(15, 0)%2 == 0 {
 		return size
@@ -291,48 +292,49 @@ func (ino *inode) cutSize(k key, c Crash) int64 {
 	return least + int64(k.draw(16, 0)%uint64(blocks(size-least)/event.BlockSize))*event.BlockSize
 }
 
-// trimTree takes the bytes away that lie beyond the end of each file. The end is known when the writes in flight have had
-// their say: one that makes a file longer again uncovers what is durable below it, and not zeros.
-func (ino *inode) trimTree() {
+// discardPastEOF drops the bytes beyond the end of each file. It must run after in-flight writes are applied, because
+// a write that extends the file again exposes the durable data below it rather than zeros.
+func (ino *inode) discardPastEOF() {
 	for _, e := range ino.entries {
-		e.ino.trimTree()
+		e.ino.discardPastEOF()
 	}
 	size := ino.size()
 	ino.content = ino.content[:min(len(ino.content), int(blocks(size)/event.BlockSize))]
 	if tail := int(size % event.BlockSize); tail != 0 {
-		if i := int(size / event.BlockSize); i < len(ino.content) && ino.content[i].floor != nil {
+		if i := int(size / event.BlockSize); i < len(ino.content) && ino.content[i].durable != nil {
 			p := new(page)
-			copy(p[:tail], ino.content[i].floor[:tail])
-			ino.content[i].floor = p
+			copy(p[:tail], ino.content[i].durable[:tail])
+			ino.content[i].durable = p
 		}
 	}
 }
 
-// fate is what a power cut leaves of a block: by halves the whole block shares one version, or each sector has its own.
-func (b *block) fate(k key, keep Keep) *page {
-	whole := choose(keep, k, 7, 0, len(b.versions))
+// pageAfterCrash picks the surviving contents of b. With KeepSome, half of the time all sectors come from one
+// version; otherwise each sector is picked independently.
+func (b *block) pageAfterCrash(k key, keep Keep) *page {
+	whole := countKept(keep, k, 7, 0, len(b.versions))
 	if keep != KeepSome || k.draw(8, 0)%2 == 0 {
 		return b.version(whole)
 	}
 	p := new(page)
 	for s := 0; s < event.BlockSize; s += event.SectorSize {
-		if from := b.version(choose(keep, k, 9, uint64(s), len(b.versions))); from != nil {
+		if from := b.version(countKept(keep, k, 9, uint64(s), len(b.versions))); from != nil {
 			copy(p[s:s+event.SectorSize], from[s:])
 		}
 	}
 	return p
 }
 
-// version is the page after the n-th change since the last sync: n = 0 is the durable one.
+// version returns the page after the n-th unsynced change. Version 0 is the durable page.
 func (b *block) version(n int) *page {
 	if n == 0 {
-		return b.floor
+		return b.durable
 	}
 	return b.versions[n-1].data
 }
 
-// choose picks how many of n changes stay.
-func choose(keep Keep, k key, a, b uint64, n int) int {
+// countKept picks how many of n changes survive.
+func countKept(keep Keep, k key, a, b uint64, n int) int {
 	switch keep {
 	case KeepNone:
 		return 0
@@ -342,10 +344,10 @@ func choose(keep Keep, k key, a, b uint64, n int) int {
 	return int(k.draw(a, b) % uint64(n+1))
 }
 
-// MarshalText renders a choice for a plan.
+// MarshalText encodes k for a plan.
 func (k Keep) MarshalText() ([]byte, error) { return []byte(k.String()), nil }
 
-// UnmarshalText reads what MarshalText wrote.
+// UnmarshalText is the inverse of MarshalText.
 func (k *Keep) UnmarshalText(text []byte) error {
 	for c := KeepNone; c <= KeepAll; c++ {
 		if string(text) == c.String() {

@@ -7,15 +7,16 @@ import (
 	"github.com/highwater-log/highwater/core/rand"
 )
 
-// badBlock is a block that cannot be read: left more times, or until it is overwritten if left is negative.
+// badBlock is an unreadable block. left is the number of reads that will still fail; if it is negative, reads fail
+// until the block is overwritten.
 type badBlock struct {
 	ino   *inode
 	block int64
 	left  int
 }
 
-// FailReads makes reads that touch the block of f at off fail with StatusIOError: times often, or, with times
-// negative, until the block is overwritten. It reports whether f is there.
+// FailReads makes the next times reads of the block of f at off fail with StatusIOError. If times is negative, reads
+// fail until the block is overwritten. It reports whether f exists.
 func (d *Disk) FailReads(f event.File, off int64, times int) bool {
 	ino := d.index[f]
 	if ino == nil || ino.dir {
@@ -28,20 +29,25 @@ func (d *Disk) FailReads(f event.File, off int64, times int) bool {
 // Unreadable reports whether a read of the block of f at off would fail.
 func (d *Disk) Unreadable(f event.File, off int64) bool {
 	ino := d.index[f]
-	return slices.ContainsFunc(d.latent, func(b badBlock) bool { return b.ino == ino && b.block == off/event.BlockSize })
+	return slices.ContainsFunc(d.latent, func(b badBlock) bool {
+		return b.ino == ino && b.block == off/event.BlockSize
+	})
 }
 
-// Dead reports whether the block of f at off cannot be read until it is overwritten.
+// PermanentlyUnreadable reports whether reads of the block of f at off fail until it is overwritten.
 func (d *Disk) Dead(f event.File, off int64) bool {
 	ino := d.index[f]
-	return slices.ContainsFunc(d.latent, func(b badBlock) bool { return b.ino == ino && b.block == off/event.BlockSize && b.left < 0 })
+	return slices.ContainsFunc(d.latent, func(b badBlock) bool {
+		return b.ino == ino && b.block == off/event.BlockSize && b.left < 0
+	})
 }
 
-// HealReads forgets every block that cannot be read.
+// ClearReadErrors makes all blocks readable again.
 func (d *Disk) HealReads() { d.latent = d.latent[:0] }
 
-// unreadable reports whether a read of n bytes at off fails, and uses up one failure of each block that it touches.
-func (d *Disk) unreadable(ino *inode, off, n int64) bool {
+// consumeReadError reports whether a read of n bytes at off fails, and counts one failure against each bad block in
+// the range.
+func (d *Disk) consumeReadError(ino *inode, off, n int64) bool {
 	bad := false
 	kept := d.latent[:0]
 	for _, b := range d.latent {
@@ -57,8 +63,8 @@ func (d *Disk) unreadable(ino *inode, off, n int64) bool {
 	return bad
 }
 
-// heal drops the failures of blocks that are being overwritten.
-func (d *Disk) heal(ino *inode, off, n int64) {
+// clearBadBlocks makes an overwritten range readable again.
+func (d *Disk) clearBadBlocks(ino *inode, off, n int64) {
 	kept := d.latent[:0]
 	for _, b := range d.latent {
 		if b.ino != ino || b.block < off/event.BlockSize || b.block >= (off+n)/event.BlockSize {
@@ -68,10 +74,10 @@ func (d *Disk) heal(ino *inode, off, n int64) {
 	d.latent = kept
 }
 
-// Rot flips one bit of f, at byte off, in every version of the block that any power cut could leave: stable across
-// reads, until overwritten. It reports whether f has a byte there.
+// FlipBit flips one bit of the byte of f at off. The damage survives crashes and lasts until the block is
+// overwritten. It reports whether the byte exists.
 func (d *Disk) Rot(f event.File, off int64, bit uint8) bool {
-	return d.spoil(f, off, func(b *block, p *page) *page {
+	return d.corruptBlock(f, off, func(b *block, p *page) *page {
 		q := new(page)
 		if p != nil {
 			*q = *p
@@ -81,35 +87,36 @@ func (d *Disk) Rot(f event.File, off int64, bit uint8) bool {
 	})
 }
 
-// Zero makes the block of f at off zeros, likewise.
+// Zero zeroes the block of f at off. Persistence and result are as for FlipBit.
 func (d *Disk) Zero(f event.File, off int64) bool {
-	return d.spoil(f, off, func(*block, *page) *page { return nil })
+	return d.corruptBlock(f, off, func(*block, *page) *page { return nil })
 }
 
-// Stale puts into the block of f at off what was durable there before, likewise: the disk lost its last write.
+// RevertBlock simulates a lost write by restoring the previous durable contents of the block of f at off. Persistence
+// and result are as for FlipBit.
 func (d *Disk) Stale(f event.File, off int64) bool {
-	return d.spoil(f, off, func(b *block, _ *page) *page { return b.was })
+	return d.corruptBlock(f, off, func(b *block, _ *page) *page { return b.previous })
 }
 
-// Misdirect has the last write to the block of f at off gone to the block of g at goff: that one holds it, and the first what it
-// held before.
+// Misdirect simulates a misdirected write: the block of g at goff gets the contents of the block of f at off, which
+// reverts to its previous contents.
 func (d *Disk) Misdirect(f event.File, off int64, g event.File, goff int64) bool {
 	ino := d.index[f]
 	if ino == nil || ino.dir {
 		return false
 	}
 	p := ino.at(off)
-	return d.spoil(g, goff, func(*block, *page) *page { return p }) && d.Stale(f, off)
+	return d.corruptBlock(g, goff, func(*block, *page) *page { return p }) && d.Stale(f, off)
 }
 
-// Shorten has f end at size, in every version that any power cut could leave. It reports whether f was longer.
+// Shorten durably truncates f to size bytes. It reports whether f was longer.
 func (d *Disk) Shorten(f event.File, size int64) bool {
 	ino := d.index[f]
 	if ino == nil || ino.dir || size >= ino.size() {
 		return false
 	}
 	for off := size &^ (event.BlockSize - 1); off < ino.size(); off += event.BlockSize {
-		d.spoil(f, off, func(_ *block, p *page) *page {
+		d.corruptBlock(f, off, func(_ *block, p *page) *page {
 			if p == nil || off >= size {
 				return nil
 			}
@@ -125,7 +132,7 @@ func (d *Disk) Shorten(f event.File, size int64) bool {
 	return true
 }
 
-// Lose takes the file f away, whatever a power cut does. It reports whether f was there. Files that are renamed are not meant.
+// LoseFile durably removes f and reports whether it existed. It does not support files that get renamed.
 func (d *Disk) Lose(f event.File) bool {
 	if ino := d.index[f]; ino == nil || ino.dir {
 		return false
@@ -133,12 +140,13 @@ func (d *Disk) Lose(f event.File) bool {
 	dir, name := d.index[f.Dir()], baseName(f)
 	named := func(e entry) bool { return e.name == name }
 	dir.entries, dir.durable = slices.DeleteFunc(dir.entries, named), slices.DeleteFunc(dir.durable, named)
-	dir.changes = slices.DeleteFunc(dir.changes, func(c entryOp) bool { return c.gone == name || named(c.made) })
+	dir.changes = slices.DeleteFunc(dir.changes, func(c entryOp) bool { return c.removed == name || named(c.added) })
 	d.reindex()
 	return true
 }
 
-// BlockDigest is a hash of the block of f at off, as reads see it: to tell whether damage has changed anything.
+// BlockDigest hashes the visible contents of the block of f at off, so that a caller can detect whether injected
+// damage changed anything.
 func (d *Disk) BlockDigest(f event.File, off int64) uint64 {
 	if ino := d.index[f]; ino != nil {
 		if p := ino.at(off); p != nil {
@@ -148,8 +156,8 @@ func (d *Disk) BlockDigest(f event.File, off int64) uint64 {
 	return rand.Label(string(make([]byte, event.BlockSize)))
 }
 
-// spoil changes every version of the block of f at off. It reports whether f has a byte there.
-func (d *Disk) spoil(f event.File, off int64, change func(*block, *page) *page) bool {
+// corruptBlock applies change to every version of the block of f at off. It reports whether off is within f.
+func (d *Disk) corruptBlock(f event.File, off int64, change func(*block, *page) *page) bool {
 	ino := d.index[f]
 	if ino == nil || ino.dir || off < 0 || off >= ino.size() {
 		return false
@@ -159,17 +167,20 @@ func (d *Disk) spoil(f event.File, off int64, change func(*block, *page) *page) 
 		ino.content = append(ino.content, block{})
 	}
 	b := &ino.content[i]
-	floor := change(b, b.floor)
+	floor := change(b, b.durable)
 	for v := range b.versions {
 		b.versions[v].data = change(b, b.versions[v].data)
 	}
-	b.floor = floor
+	b.durable = floor
 	return true
 }
 
-// FailSync completes the sync io with an error after which nothing will try again: of what it covered, keep says what reached
-// the disk; the rest is forgotten, as reads see from now on, and the next sync succeeds without it. But a failed sync of the file system is told once
-// more to whoever syncs one of the files. Entries and sizes wait on for a sync that goes well: a file system that loses those does not go on.
+// FailSync completes the sync io with an I/O error. keep selects how much of the covered data reached the disk. The
+// rest is dropped: reads no longer see it, and later syncs succeed without it. After a failed SyncFs, the next
+// SyncFile of each affected file also fails, once.
+//
+// Directory entries and sizes stay pending until a sync succeeds, because a real file system shuts down when it loses
+// metadata.
 func (d *Disk) FailSync(io event.IOID, seed uint64, keep Keep, ev *event.Event) bool {
 	o := d.take(io)
 	if o == nil {
@@ -180,29 +191,30 @@ func (d *Disk) FailSync(io event.IOID, seed uint64, keep Keep, ev *event.Event) 
 	switch o.Op {
 	case event.OpSyncFile:
 		if ino := d.index[o.File]; ino != nil {
-			ino.forget(o.at, k, keep)
+			ino.dropUnsynced(o.at, k, keep)
 		}
 	case event.OpSyncFs:
-		d.forgetTree(d.root, o.at, k, keep)
+		d.dropUnsyncedTree(d.root, o.at, k, keep)
 	}
 	d.recycle(o)
 	return true
 }
 
-func (d *Disk) forgetTree(ino *inode, at uint64, k key, keep Keep) {
-	if ino.forget(at, k, keep) {
-		if d.untold == nil {
-			d.untold = map[*inode]bool{}
+func (d *Disk) dropUnsyncedTree(ino *inode, at uint64, k key, keep Keep) {
+	if ino.dropUnsynced(at, k, keep) {
+		if d.syncErrPending == nil {
+			d.syncErrPending = map[*inode]bool{}
 		}
-		d.untold[ino] = true
+		d.syncErrPending[ino] = true
 	}
 	for _, e := range ino.entries {
-		d.forgetTree(e.ino, at, k, keep)
+		d.dropUnsyncedTree(e.ino, at, k, keep)
 	}
 }
 
-// forget drops what had happened to the blocks up to the change at, but for what keep says. It reports whether anything had.
-func (ino *inode) forget(at uint64, k key, keep Keep) (any bool) {
+// dropUnsynced discards block versions up to sequence number at, except for what keep preserves. It reports whether
+// there were any.
+func (ino *inode) dropUnsynced(at uint64, k key, keep Keep) (any bool) {
 	k = k.with(ino.id)
 	kept := ino.dirty[:0]
 	for _, i := range ino.dirty {
@@ -212,8 +224,8 @@ func (ino *inode) forget(at uint64, k key, keep Keep) (any bool) {
 			n++
 		}
 		any = any || n > 0
-		old := block{floor: b.floor, versions: b.versions[:n]}
-		b.floor = old.fate(k.with(uint64(i)), keep)
+		old := block{durable: b.durable, versions: b.versions[:n]}
+		b.durable = old.pageAfterCrash(k.with(uint64(i)), keep)
 		b.versions = append(b.versions[:0], b.versions[n:]...)
 		if len(b.versions) > 0 {
 			kept = append(kept, i)

@@ -8,17 +8,17 @@ import (
 	"github.com/highwater-log/highwater/core/invariant"
 )
 
-// entry is one name in a directory. A directory that was renamed keeps its children under the names they have: where such a
-// child is no event.File any more, it is only counted in listings. A partition's folder that went to another store has its
-// segments there: their files are known by where the folder is (in).
+// entry is a directory entry. Children keep their names when their directory is renamed. A child whose new path is
+// not a valid event.File is only counted in listings. Segments follow their partition directory to another store; see
+// fileIn.
 type entry struct {
 	name string
 	file event.File
 	ino  *inode
 }
 
-// in is the file that the entry is in the directory f.
-func (e *entry) in(f event.File) event.File {
+// fileIn returns the identity of the entry when its parent directory is f.
+func (e *entry) fileIn(f event.File) event.File {
 	if f.Kind != event.DirPartition {
 		return e.file
 	}
@@ -27,52 +27,51 @@ func (e *entry) in(f event.File) event.File {
 	return file
 }
 
-// entryOp is one change of a directory: gone is the name that it took away, made the entry that it put there. A rename
-// does both in one stroke.
+// entryOp is an atomic change to a directory. It removes a name, adds an entry or, for a rename, does both.
 type entryOp struct {
-	at   uint64
-	gone string
-	made entry
-	half bool // of a rename into another directory, which has the other half, with the same at
+	at       uint64
+	removed  string
+	added    entry
+	crossDir bool // half of a cross-directory rename; the other half has the same at
 }
 
 func (o *entryOp) apply(list []entry) []entry {
-	if o.gone != "" {
-		if i, ok := find(list, o.gone); ok {
+	if o.removed != "" {
+		if i, ok := find(list, o.removed); ok {
 			list = append(list[:i], list[i+1:]...)
 		}
 	}
-	if o.made.ino == nil {
+	if o.added.ino == nil {
 		return list
 	}
-	i, ok := find(list, o.made.name)
+	i, ok := find(list, o.added.name)
 	if !ok {
 		list = append(list, entry{})
 		copy(list[i+1:], list[i:])
 	}
-	list[i] = o.made
+	list[i] = o.added
 	return list
 }
 
-// find is the place of name in a sorted list, and whether it is there.
+// find returns the position of name in a sorted list, and whether it is present.
 func find(list []entry, name string) (int, bool) {
 	i := sort.Search(len(list), func(i int) bool { return list[i].name >= name })
 	return i, i < len(list) && list[i].name == name
 }
 
-// change applies o to the volatile entries of ino and remembers it until a sync.
+// change applies o to the volatile entries of ino and records it as unsynced.
 func (ino *inode) change(o entryOp) {
 	ino.entries = o.apply(ino.entries)
 	ino.changes = append(ino.changes, o)
 }
 
-// syncEntries makes durable what had happened to the entries up to the change at.
-// It returns the last one of these that is half of a rename into another directory, 0 for none.
+// syncEntries makes entry changes up to sequence number at durable. It returns the sequence number of the last
+// cross-directory rename among them, or 0.
 func (ino *inode) syncEntries(at uint64) (crossed uint64) {
 	n := 0
 	for n < len(ino.changes) && ino.changes[n].at <= at {
 		ino.durable = ino.changes[n].apply(ino.durable)
-		if ino.changes[n].half {
+		if ino.changes[n].crossDir {
 			crossed = ino.changes[n].at
 		}
 		n++
@@ -81,8 +80,8 @@ func (ino *inode) syncEntries(at uint64) (crossed uint64) {
 	return crossed
 }
 
-// syncTree makes everything at and below ino durable up to the change at. What was taken away since then is not forgotten: a
-// power cut may bring it back, and then with what the sync covered.
+// syncTree makes ino and its descendants durable up to sequence number at. This includes files removed since then,
+// because a power loss may undo the removal.
 func (ino *inode) syncTree(at uint64) {
 	ino.sync(at)
 	if !ino.dir {
@@ -93,13 +92,13 @@ func (ino *inode) syncTree(at uint64) {
 		e.ino.syncTree(at)
 	}
 	for _, c := range ino.changes {
-		if c.made.ino != nil {
-			c.made.ino.syncTree(at)
+		if c.added.ino != nil {
+			c.added.ino.syncTree(at)
 		}
 	}
 }
 
-// create makes f and its missing parents, and does nothing to what is there.
+// create creates f and any missing parents. Existing files are left unchanged.
 func (d *Disk) create(f event.File) event.Status {
 	if d.index[f] != nil {
 		return event.StatusOK
@@ -108,7 +107,7 @@ func (d *Disk) create(f event.File) event.Status {
 	if s := d.create(parent); s != event.StatusOK {
 		return s
 	}
-	if !d.room(1) {
+	if !d.hasSpace(1) {
 		return event.StatusNoSpace // for a block of the directory, or an inode
 	}
 	dir := d.index[parent]
@@ -117,7 +116,7 @@ func (d *Disk) create(f event.File) event.Status {
 	}
 	ino := newInode(f.Path(), f.IsDir())
 	d.seq++
-	dir.change(entryOp{at: d.seq, made: entry{name: baseName(f), file: f, ino: ino}})
+	dir.change(entryOp{at: d.seq, added: entry{name: baseName(f), file: f, ino: ino}})
 	d.index[f] = ino
 	return event.StatusOK
 }
@@ -128,30 +127,31 @@ func (d *Disk) rename(from, to event.File) event.Status {
 		return event.StatusNotFound
 	}
 	if from.Dir() != to.Dir() && (from.Kind != event.DirPartition || to.Kind != event.DirPartition) {
-		invariant.Violated("V-2: rename of %s leaves its directory for %s", from.Path(), to.Path())
+		invariant.Violated("V-2: cannot rename %s to %s: only partition directories may change parent",
+			from.Path(), to.Path())
 	}
 	if from == to {
 		return event.StatusOK
 	}
 	dir, other := d.index[from.Dir()], d.index[to.Dir()]
 	d.seq++
-	switch made := (entry{name: baseName(to), file: to, ino: ino}); {
+	switch added := (entry{name: baseName(to), file: to, ino: ino}); {
 	case dir == other:
-		dir.change(entryOp{at: d.seq, gone: baseName(from), made: made})
+		dir.change(entryOp{at: d.seq, removed: baseName(from), added: added})
 	case other == nil:
 		return event.StatusNotFound
 	case d.index[to] != nil:
 		return event.StatusIOError
 	default:
-		d.crossed = true
-		dir.change(entryOp{at: d.seq, gone: baseName(from), half: true})
-		other.change(entryOp{at: d.seq, made: made, half: true})
+		d.hasCrossDirRename = true
+		dir.change(entryOp{at: d.seq, removed: baseName(from), crossDir: true})
+		other.change(entryOp{at: d.seq, added: added, crossDir: true})
 	}
 	d.reindex()
 	return event.StatusOK
 }
 
-// remove takes f away, children first.
+// remove removes f recursively.
 func (d *Disk) remove(f event.File) {
 	ino := d.index[f]
 	if ino == nil || ino == d.root {
@@ -159,12 +159,12 @@ func (d *Disk) remove(f event.File) {
 	}
 	d.removeChildren(ino, func() bool { return true })
 	d.seq++
-	d.index[f.Dir()].change(entryOp{at: d.seq, gone: baseName(f)})
+	d.index[f.Dir()].change(entryOp{at: d.seq, removed: baseName(f)})
 	d.reindex()
 }
 
-// removeChildren empties a directory as long as more says so. A real loop removes in the order in which the file system
-// lists a directory, which is nobody's promise: here it is drawn.
+// removeChildren removes entries of dir while more returns true. The order is random, because a real disk loop uses
+// the file system's unspecified listing order.
 func (d *Disk) removeChildren(dir *inode, more func() bool) {
 	for len(dir.entries) > 0 && more() {
 		e := dir.entries[key(dir.id).draw(14, d.seq)%uint64(len(dir.entries))]
@@ -173,7 +173,7 @@ func (d *Disk) removeChildren(dir *inode, more func() bool) {
 			return
 		}
 		d.seq++
-		dir.change(entryOp{at: d.seq, gone: e.name})
+		dir.change(entryOp{at: d.seq, removed: e.name})
 	}
 }
 
@@ -188,7 +188,7 @@ func (d *Disk) list(f event.File) ([]event.FileInfo, event.Status) {
 	out := make([]event.FileInfo, 0, len(ino.entries))
 	foreign := int64(0)
 	for _, e := range ino.entries {
-		file := e.in(f)
+		file := e.fileIn(f)
 		if file.Dir() != f {
 			foreign++
 			continue
@@ -201,17 +201,17 @@ func (d *Disk) list(f event.File) ([]event.FileInfo, event.Status) {
 	return out, event.StatusOK
 }
 
-// reindex computes anew what can be looked up, and the space that it takes.
+// reindex rebuilds the file index and recomputes the used space.
 func (d *Disk) reindex() {
 	d.index = map[event.File]*inode{{}: d.root}
 	d.used = 0
 	d.walk(event.File{}, d.root, true)
 }
 
-// walk indexes what is below dir; named says that dir itself can be looked up as f.
+// walk indexes the descendants of dir. named is true if dir itself is indexed as f.
 func (d *Disk) walk(f event.File, dir *inode, named bool) {
 	for _, e := range dir.entries {
-		file := e.in(f)
+		file := e.fileIn(f)
 		ok := named && file.Dir() == f
 		if ok {
 			d.index[file] = e.ino
@@ -223,7 +223,7 @@ func (d *Disk) walk(f event.File, dir *inode, named bool) {
 	}
 }
 
-// baseName is the last element of f's path.
+// baseName returns the last element of f's path.
 func baseName(f event.File) string {
 	p := f.Path()
 	return p[strings.LastIndexByte(p, '/')+1:]

@@ -7,61 +7,61 @@ import (
 	"github.com/highwater-log/highwater/core/invariant"
 )
 
-// Disk is one data directory. The zero value is not usable: see New. Not safe for concurrent use.
+// Disk simulates one data directory. Create it with New. It is not safe for concurrent use.
 type Disk struct {
-	root    *inode
-	index   map[event.File]*inode // everything reachable in the volatile image; only looked up
-	pending []*op                 // submitted and not complete, in the order of submission
-	spare   []*op
-	latent  []badBlock
-	untold  map[*inode]bool // files of which a sync of the file system forgot something: the next sync of each fails, once. Only looked up
-	seq     uint64          // stamps every change of the volatile image, in the order in which they happened
-	used    int64           // bytes taken by the files of the volatile image, in whole blocks
-	limit   int64           // capacity in bytes; 0 for no limit
+	root           *inode
+	index          map[event.File]*inode // files of the volatile image; never iterated
+	pending        []*op                 // in flight, in submission order
+	spare          []*op
+	latent         []badBlock
+	syncErrPending map[*inode]bool // files whose next sync fails after a failed SyncFs; never iterated
+	seq            uint64          // sequence number of the last change to the volatile image
+	used           int64           // bytes in the volatile image, rounded up to blocks per file
+	limit          int64           // capacity in bytes; 0 for no limit
 
-	lastOp      event.Op // of the operation completed last
+	lastOp      event.Op // last completed operation
 	lastDurable bool
 
-	recent [64]span // the last durable writes, for HoldsDurably
-	newest int      // of recent
+	recent [64]span // ring of recent durable writes, for HoldsDurably
+	newest int      // index into recent
 
-	crossed   bool // a folder was renamed into another directory since the last power cut
-	remembers bool
-	past      [][]byte // every durable write, and removed segments, for HeldOnce: pages share them
-	scratch   []byte   // of HoldsDurably
+	hasCrossDirRename bool // since the last power loss
+	keepHistory       bool
+	history           [][]byte // all durable writes and removed segments, for EverHeld; aliased by pages
+	scratch           []byte   // buffer for HoldsDurably
 }
 
-// span is a range of a file, and what was written there.
+// span records a write to a file range.
 type span struct {
 	file   event.File
 	off, n int64
-	data   []byte // the file's pages lie in it, as long as nothing else was written
+	data   []byte // aliased by the file's pages until they are overwritten
 }
 
 // op is one operation in flight.
 type op struct {
 	event.Effect
-	at  uint64 // the last change that had happened when it was submitted: what a sync covers
-	ino *inode // of File at submission, nil if there was none: where a write goes, whatever name a cut leaves it
-	was []byte // a copy of Data at submission: what is written, if Data is still the same
+	at       uint64 // Disk.seq at submission; a sync covers changes up to here
+	ino      *inode // inode of File at submission, or nil; a crash may change its name
+	snapshot []byte // copy of Data at submission, to check V-4
 }
 
-// New is an empty disk: a data directory without entries.
+// New returns an empty disk.
 func New() *Disk {
 	d := &Disk{root: newInode("", true)}
 	d.reindex()
 	return d
 }
 
-// SetCapacity limits the disk to limit bytes; 0 takes the limit away. What is there stays.
+// SetCapacity limits the disk to limit bytes, or removes the limit if it is 0. Existing data is kept.
 func (d *Disk) SetCapacity(limit int64) { d.limit = limit }
 
-// Used is the space that the files take, in bytes.
+// Used returns the space used by files, in bytes.
 func (d *Disk) Used() int64 { return d.used }
 
-// Submit accepts a disk effect. Nothing happens before its completion.
+// Submit queues a disk effect. The disk does not change until the operation completes.
 func (d *Disk) Submit(e *event.Effect) {
-	d.checkLaws(e)
+	d.checkInvariants(e)
 	var o *op
 	if n := len(d.spare); n > 0 {
 		o, d.spare = d.spare[n-1], d.spare[:n-1]
@@ -70,15 +70,15 @@ func (d *Disk) Submit(e *event.Effect) {
 	}
 	*o = op{Effect: *e, at: d.seq, ino: d.index[e.File]}
 	if e.Op == event.OpWriteFile {
-		o.was = bytes.Clone(e.Data)
+		o.snapshot = bytes.Clone(e.Data)
 	}
 	d.pending = append(d.pending, o)
 }
 
-// Pending is the number of operations in flight.
+// Pending returns the number of operations in flight.
 func (d *Disk) Pending() int { return len(d.pending) }
 
-// PendingInto is how many reads are in flight that were given memory to read into.
+// PendingReadsWithBuffer returns the number of in-flight reads that have a caller-provided buffer.
 func (d *Disk) PendingInto() (n int) {
 	for _, o := range d.pending {
 		if o.Op == event.OpReadFile && o.Data != nil {
@@ -88,24 +88,24 @@ func (d *Disk) PendingInto() (n int) {
 	return n
 }
 
-// PendingIO is the id and the verb of the i-th operation in flight, in the order of submission.
+// PendingIO returns the ID and type of the i-th in-flight operation, in submission order.
 func (d *Disk) PendingIO(i int) (event.IOID, event.Op) { return d.pending[i].IO, d.pending[i].Op }
 
-// Complete carries out the operation io and sets every field of ev that belongs to its completion; the others become
-// zero. It reports false, and does nothing, if no such operation is in flight.
+// Complete executes the operation io and overwrites ev with its completion event. If io is not in flight, it does
+// nothing and returns false.
 func (d *Disk) Complete(io event.IOID, ev *event.Event) bool {
 	o := d.take(io)
 	if o == nil {
 		return false
 	}
 	*ev = event.Event{Kind: event.KindIODone, To: io.Machine(), IO: io}
-	d.carryOut(o, ev)
+	d.execute(o, ev)
 	d.recycle(o)
 	return true
 }
 
-// Fail completes the operation io with status and an unknown effect: of a write, a subset of sectors drawn from seed is
-// in the volatile image; of anything else, nothing happened. A failed sync makes nothing durable.
+// Fail completes the operation io with status. A failed write leaves a subset of its sectors, chosen by seed, in the
+// volatile image. Other operations, including syncs, have no effect.
 func (d *Disk) Fail(io event.IOID, status event.Status, seed uint64, ev *event.Event) bool {
 	o := d.take(io)
 	if o == nil {
@@ -113,13 +113,13 @@ func (d *Disk) Fail(io event.IOID, status event.Status, seed uint64, ev *event.E
 	}
 	*ev = event.Event{Kind: event.KindIODone, To: io.Machine(), IO: io, Status: status}
 	if o.Op == event.OpWriteFile {
-		d.tear(o, key(seed), KeepSome)
+		d.tearWrite(o, key(seed), KeepSome)
 	}
 	d.recycle(o)
 	return true
 }
 
-// Last is the verb of the operation that was completed last, and whether it was a durable write.
+// Last returns the type of the last completed operation, and whether it was a durable write.
 func (d *Disk) Last() (op event.Op, durable bool) { return d.lastOp, d.lastDurable }
 
 func (d *Disk) take(io event.IOID) *op {
@@ -138,8 +138,8 @@ func (d *Disk) recycle(o *op) {
 	d.spare = append(d.spare, o)
 }
 
-// carryOut applies o to the images and writes its outcome into ev.
-func (d *Disk) carryOut(o *op, ev *event.Event) {
+// execute applies o to the disk and stores the result in ev.
+func (d *Disk) execute(o *op, ev *event.Event) {
 	switch o.Op {
 	case event.OpCreateFile:
 		ev.Status = d.create(o.File)
@@ -154,9 +154,9 @@ func (d *Disk) carryOut(o *op, ev *event.Event) {
 	case event.OpRenameFile:
 		ev.Status = d.rename(o.File, *o.RenameTo)
 	case event.OpRemoveFile:
-		if d.remembers && o.File.Kind == event.FileSegment {
-			last, _ := d.DurableImage(o.File) // what a sync made durable, no durable write may have had
-			d.past = append(d.past, last)
+		if d.keepHistory && o.File.Kind == event.FileSegment {
+			last, _ := d.DurableImage(o.File) // history does not yet have data made durable by a sync
+			d.history = append(d.history, last)
 		}
 		d.remove(o.File)
 	case event.OpListDir:
@@ -175,7 +175,7 @@ func (d *Disk) carryOut(o *op, ev *event.Event) {
 	case event.OpSyncFs:
 		d.root.syncTree(o.at)
 	default:
-		invariant.Violated("IO-5: %s is no disk effect", &o.Effect)
+		invariant.Violated("IO-5: %s is not a disk effect", &o.Effect)
 	}
 }
 
@@ -187,7 +187,7 @@ func (d *Disk) allocate(f event.File, length int64) event.Status {
 	if length <= ino.size() {
 		return event.StatusOK
 	}
-	if !d.room(length - ino.size()) {
+	if !d.hasSpace(length - ino.size()) {
 		return event.StatusNoSpace
 	}
 	d.resize(ino, length)
@@ -199,11 +199,11 @@ func (d *Disk) truncate(f event.File, length int64) event.Status {
 	switch {
 	case ino == nil:
 		return event.StatusNotFound
-	case length > ino.size() && !d.room(length-ino.size()):
+	case length > ino.size() && !d.hasSpace(length-ino.size()):
 		return event.StatusNoSpace
 	}
 	d.seq++
-	ino.cut(length, d.seq)
+	ino.zeroFrom(length, d.seq)
 	d.resize(ino, length)
 	return event.StatusOK
 }
@@ -214,24 +214,24 @@ func (d *Disk) write(o *op) (int64, event.Status) {
 	if ino == nil {
 		return 0, event.StatusNotFound
 	}
-	if grow := o.Offset + n - ino.size(); grow > 0 && !d.room(grow) {
+	if grow := o.Offset + n - ino.size(); grow > 0 && !d.hasSpace(grow) {
 		return 0, event.StatusNoSpace
 	}
-	if !bytes.Equal(o.Data, o.was) {
+	if !bytes.Equal(o.Data, o.snapshot) {
 		invariant.Violated("V-4: the bytes of write %x to %s changed in flight", o.IO, o.File.Path())
 	}
-	d.heal(ino, o.Offset, n)
+	d.clearBadBlocks(ino, o.Offset, n)
 	d.seq++
-	ino.write(o.Offset, o.was, d.seq, o.Durable)
+	ino.write(o.Offset, o.snapshot, d.seq, o.Durable)
 	if o.Offset+n > ino.size() {
 		d.resize(ino, o.Offset+n)
 	}
 	if o.Durable {
-		ino.reach(o.Offset + n)
+		ino.raiseMinSize(o.Offset + n)
 		d.newest = (d.newest + 1) % len(d.recent)
-		d.recent[d.newest] = span{o.File, o.Offset, n, o.was}
-		if d.remembers {
-			d.past = append(d.past, o.was)
+		d.recent[d.newest] = span{o.File, o.Offset, n, o.snapshot}
+		if d.keepHistory {
+			d.history = append(d.history, o.snapshot)
 		}
 	}
 	return n, event.StatusOK
@@ -242,7 +242,7 @@ func (d *Disk) read(o *op, ev *event.Event) {
 	switch {
 	case ino == nil:
 		ev.Status = event.StatusNotFound
-	case d.unreadable(ino, o.Offset, o.Length):
+	case d.consumeReadError(ino, o.Offset, o.Length):
 		ev.Status = event.StatusIOError
 	default:
 		ev.Data = ino.read(o.Data, o.Offset, o.Length)
@@ -258,8 +258,8 @@ func (d *Disk) syncFile(f event.File, at uint64) event.Status {
 	if ino == nil {
 		return event.StatusNotFound
 	}
-	if d.untold[ino] {
-		delete(d.untold, ino)
+	if d.syncErrPending[ino] {
+		delete(d.syncErrPending, ino)
 		return event.StatusIOError
 	}
 	ino.sync(at)
@@ -270,13 +270,13 @@ func (d *Disk) syncDir(f event.File, at uint64) event.Status {
 	if d.index[f] == nil {
 		return event.StatusNotFound
 	}
-	last := uint64(0) // rename into another directory that this makes durable
+	last := uint64(0) // last cross-directory rename that becomes durable
 	for ; f.Kind != event.FileNone; f = f.Dir() {
 		last = max(last, d.index[f].syncEntries(at))
 	}
 	d.root.syncEntries(at)
-	if last > 0 { // with all that came before it: see cutCrossed
-		d.everyInode(d.root, func(ino *inode) { ino.syncEntries(last) })
+	if last > 0 { // all earlier changes become durable too; see crashCrossDirRenames
+		d.forEachDir(d.root, func(ino *inode) { ino.syncEntries(last) })
 	}
 	return event.StatusOK
 }
@@ -288,7 +288,7 @@ func (d *Disk) resize(ino *inode, size int64) {
 	ino.sizes = append(ino.sizes, sizeVersion{at: d.seq, size: size})
 }
 
-func (d *Disk) room(grow int64) bool { return d.limit == 0 || d.used+grow <= d.limit }
+func (d *Disk) hasSpace(grow int64) bool { return d.limit == 0 || d.used+grow <= d.limit }
 
 // blocks rounds size up to whole blocks, in bytes.
 func blocks(size int64) int64 { return (size + event.BlockSize - 1) &^ (event.BlockSize - 1) }

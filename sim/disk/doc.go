@@ -1,51 +1,50 @@
-// Package disk is the disk of one simulated node: what a broker wrote, what would survive a power cut, and every state
-// in between.
+// Package disk simulates the disk of one node. It tracks what the broker wrote, what is guaranteed to survive a power
+// loss, and every state in between.
 //
-//	effect ---Submit---> pending ---Complete---> volatile image  -- what reads see, what a kill leaves
+//	effect ---Submit---> pending ---Complete---> volatile image  -- visible to reads, survives a kill
 //	                        |                        |
 //	                        |                     sync / durable write
 //	                        |                        v
-//	                        +------PowerCut----> durable image   -- what every power cut leaves
-//	                          (torn, in part)    + some of the rest: any sector old, new or between
+//	                        +-----LosePower----> durable image   -- survives any power loss
+//	                          (torn writes)      + any version of each unsynced sector
 //
-// The disk never decides when something happens: the caller submits effects and completes them in any order, at any
-// time. It decides nothing by chance either: a power cut carries a seed, and each sector's fate is a hash of the seed,
-// the file and the place. Removing one fault from a plan leaves the other draws as they were.
+// The caller controls timing: it submits effects and completes them in any order. Crashes are deterministic. The
+// outcome for each sector is a hash of the crash's seed, the file and the offset, so removing one fault from a plan
+// does not affect the others.
 //
-// What is durable, and from when on:
+// Durability of each operation:
 //
-//	write            in the volatile image at completion; each sector is lost, kept, or stuck at a version in between
-//	durable write    exactly its range survives, from completion on, and a size of the file that reaches it; its entry does not
-//	SyncFile         content and size, as they were when the sync was submitted
-//	SyncDir          the entries of the directory and of its parents, likewise
-//	SyncFs           all of this for every file, likewise
-//	create, rename, remove   a power cut keeps any prefix of what was done in a directory since its last sync; the files of a
-//	                         folder are removed in no order that anybody promises
-//	truncate, growth         a power cut leaves any size that the file had since its last sync, or some whole blocks of a
-//	                         growth; bytes follow their own fate
+//	write                    visible on completion; each sector may revert to any version since the last sync
+//	durable write            on completion, its range and a file size that includes it; not the directory entry
+//	SyncFile                 contents and size, as of the sync's submission
+//	SyncDir                  entries of the directory and its parents, as of submission
+//	SyncFs                   all of the above for every file, as of submission
+//	create, rename, remove   any prefix of a directory's unsynced changes may survive; a recursive removal
+//	                         deletes files in unspecified order
+//	truncate, extend         any size since the last sync may survive, or a block boundary within an
+//	                         extension; contents are decided independently
 //
-// A power cut may also shear sectors that were about to change: they hold garbage then. What no write was touching is
-// never harmed.
+// A power loss may also fill in-flight or unsynced sectors with garbage (shorn writes). Other blocks are never
+// affected.
 //
-// A kill ends the process only: what is in the volatile image stays, volatile as it is. Operations in flight may have
-// happened, or not, or (writes, removals of directories) in part.
+// A kill ends only the process: the volatile image is kept and stays volatile. In-flight operations may or may not
+// take effect; writes and directory removals may do so partly.
 //
-// Laws that the disk holds its user to:
+// The disk checks that its caller maintains these invariants:
 //
-//	V-1  every operation has an id of its own
+//	V-1  every operation has a unique ID
 //	V-2  no two operations in flight overlap or depend on each other's order
-//	V-4  the bytes of a write stay as they are until its completion
-//	IO-5 offsets, lengths and allocations are whole blocks
+//	V-4  the buffer of a write is not modified before the write completes
+//	IO-5 offsets, lengths and allocations are block-aligned
 //
-// sim/conform holds all of this to ext4 and XFS on a device whose power is cut.
+// sim/conform validates this model against ext4 and XFS on a device that loses power.
 //
-// A partition's folder that is renamed into another store is there or here after a power cut, and such renames keep their order
-// with everything that happened to any directory before them. No other file leaves its directory.
+// Only partition directories may be renamed to another parent. Such a rename is atomic, and is ordered after all
+// earlier changes to any directory.
 //
-// Damage (damage.go) changes every version of a block at once: it is there whatever crashes, until the block is overwritten. A sync
-// may fail and forget (FailSync). Parts of the directory may be copied and put back (part.go).
-//
-// Not modelled: disks that lie about syncs.
+// Injected damage (damage.go) changes all versions of a block, so it survives crashes until the block is overwritten.
+// A sync may fail and drop dirty data (FailSync). Subtrees can be copied and restored (snapshot.go). Disks that
+// ignore syncs are not modelled.
 //
 // Start reading at disk.go, then crash.go.
 package disk

@@ -5,20 +5,20 @@ import (
 	"github.com/highwater-log/highwater/core/rand"
 )
 
-// page is one block of a file. A page is never changed once it is stored: images and clones share it.
+// page is the contents of one block. Stored pages are immutable, because images and clones share them.
 type page [event.BlockSize]byte
 
-// inode is one file or directory: its durable state, and each change since, in order.
+// inode is a file or directory: its durable state and the ordered unsynced changes.
 type inode struct {
-	id      uint64 // hash of the path under which it was made: keys its draws
+	id      uint64 // hash of the path at creation; keys random decisions
 	dir     bool
 	sizes   []sizeVersion // sizes[0] is durable, the last is the volatile one
 	content []block
-	dirty   []int // numbers of the blocks that have versions, in no order, each once
+	dirty   []int // unordered set of blocks with unsynced versions
 
-	entries []entry   // of a directory, by name: the volatile image
-	durable []entry   // of a directory, by name: what every power cut leaves, less the changes below
-	changes []entryOp // what happened to the entries since, in order
+	entries []entry   // volatile directory entries, sorted by name
+	durable []entry   // durable directory entries, sorted by name
+	changes []entryOp // unsynced entry changes, oldest first
 }
 
 type sizeVersion struct {
@@ -28,8 +28,8 @@ type sizeVersion struct {
 
 // block holds the durable page (nil for zeros) and the later versions, oldest first.
 type block struct {
-	floor    *page
-	was      *page // the durable page before this one; for damage only
+	durable  *page
+	previous *page // previous durable page, to simulate lost writes
 	versions []version
 }
 
@@ -48,10 +48,10 @@ func (b *block) page() *page {
 	if n := len(b.versions); n > 0 {
 		return b.versions[n-1].data
 	}
-	return b.floor
+	return b.durable
 }
 
-// put adds a version to block i, or replaces everything it ever was if durable.
+// put adds a version to block i. A durable version replaces all earlier ones.
 func (ino *inode) put(i int, p *page, at uint64, durable bool) {
 	for len(ino.content) <= i {
 		ino.content = append(ino.content, block{})
@@ -62,7 +62,7 @@ func (ino *inode) put(i int, p *page, at uint64, durable bool) {
 			b.versions = b.versions[:0]
 			ino.clean(i)
 		}
-		b.was, b.floor = b.floor, p
+		b.previous, b.durable = b.durable, p
 		return
 	}
 	if len(b.versions) == 0 {
@@ -82,7 +82,7 @@ func (ino *inode) clean(i int) {
 	}
 }
 
-// write puts data, in whole blocks that nobody changes any more.
+// write stores whole blocks without copying. The caller must not modify data afterwards.
 func (ino *inode) write(off int64, data []byte, at uint64, durable bool) {
 	first := int(off / event.BlockSize)
 	for i := range len(data) / event.BlockSize {
@@ -90,16 +90,16 @@ func (ino *inode) write(off int64, data []byte, at uint64, durable bool) {
 	}
 }
 
-// reach makes every size that a power cut may leave at least n: a durable write takes the size along that its bytes need.
-func (ino *inode) reach(n int64) {
+// raiseMinSize ensures that the file has at least n bytes after any power loss, as a durable write requires.
+func (ino *inode) raiseMinSize(n int64) {
 	for i := range ino.sizes {
 		ino.sizes[i].size = max(ino.sizes[i].size, n)
 	}
 }
 
-// cut makes everything from length on read as zeros, should the file ever reach there again. A block whose bytes do not
-// change is left alone: that a file system may rewrite it all the same is not modelled.
-func (ino *inode) cut(length int64, at uint64) {
+// zeroFrom zeroes the contents from length on, in case the file grows again. Unchanged blocks get no new version,
+// although a real file system might rewrite them.
+func (ino *inode) zeroFrom(length int64, at uint64) {
 	for i := int(length / event.BlockSize); i < len(ino.content); i++ {
 		old := ino.content[i].page()
 		if old == nil {
@@ -117,8 +117,8 @@ func (ino *inode) cut(length int64, at uint64) {
 	}
 }
 
-// read returns up to n bytes at off of the volatile image: fewer at the end of the file. They lie in into, or, if that is nil, in
-// memory that may be shared with the image.
+// read returns up to n bytes of the volatile image at off. It reads into into; if that is nil, the result may alias
+// the image.
 func (ino *inode) read(into []byte, off, n int64) []byte {
 	n = min(n, ino.size()-off)
 	if n <= 0 {
@@ -144,7 +144,7 @@ func (ino *inode) read(into []byte, off, n int64) []byte {
 	return out
 }
 
-// at is the volatile page of the block at off, nil for zeros.
+// at returns the volatile page at off, or nil for zeros.
 func (ino *inode) at(off int64) *page {
 	if i := int(off / event.BlockSize); i < len(ino.content) {
 		return ino.content[i].page()
@@ -152,14 +152,14 @@ func (ino *inode) at(off int64) *page {
 	return nil
 }
 
-// sync makes durable what had happened to content and size up to the change at.
+// sync makes content and size changes up to sequence number at durable.
 func (ino *inode) sync(at uint64) {
 	kept := ino.dirty[:0]
 	for _, i := range ino.dirty {
 		b := &ino.content[i]
 		n := 0
 		for n < len(b.versions) && b.versions[n].at <= at {
-			b.was, b.floor = b.floor, b.versions[n].data
+			b.previous, b.durable = b.durable, b.versions[n].data
 			n++
 		}
 		b.versions = append(b.versions[:0], b.versions[n:]...)

@@ -7,14 +7,14 @@ import (
 	"github.com/highwater-log/highwater/core/rand"
 )
 
-// Files lists every file and directory of the volatile image that has a name of its own, parents before children, in
+// Files lists the files and directories of the volatile image whose paths are valid event.Files, parents first, in
 // name order.
 func (d *Disk) Files() []event.FileInfo {
 	var out []event.FileInfo
 	var visit func(f event.File, dir *inode)
 	visit = func(f event.File, dir *inode) {
 		for _, e := range dir.entries {
-			file := e.in(f)
+			file := e.fileIn(f)
 			if file.Dir() != f {
 				continue
 			}
@@ -26,8 +26,8 @@ func (d *Disk) Files() []event.FileInfo {
 	return out
 }
 
-// Walk calls visit with every file and directory of the volatile image, also those whose names are none of their own, parents
-// before children, in name order. The path is relative to the data directory; a directory has no image.
+// Walk visits all files and directories of the volatile image, including those that Files omits, parents first, in
+// name order. path is relative to the data directory; image is nil for a directory.
 func (d *Disk) Walk(visit func(path string, dir bool, image []byte)) {
 	var walk func(at string, dir *inode)
 	walk = func(at string, dir *inode) {
@@ -43,7 +43,7 @@ func (d *Disk) Walk(visit func(path string, dir bool, image []byte)) {
 	walk("", d.root)
 }
 
-// Size is the volatile size of f in bytes, and whether f is there.
+// Size returns the volatile size of f in bytes, and whether f exists.
 func (d *Disk) Size(f event.File) (int64, bool) {
 	ino := d.index[f]
 	if ino == nil {
@@ -52,8 +52,8 @@ func (d *Disk) Size(f event.File) (int64, bool) {
 	return ino.size(), true
 }
 
-// DurableWrite is the range of a durable write to the given kind of file of a store: rank 0 is the newest. ok is false if
-// the disk does not remember that many.
+// DurableWrite returns the range of a recent durable write to a file of the given kind and store. Rank 0 is the
+// newest. ok is false if too few writes are recorded.
 func (d *Disk) DurableWrite(kind event.FileKind, store event.Machine, rank int) (f event.File, off, n int64, ok bool) {
 	for i := range d.recent {
 		w := &d.recent[(d.newest+len(d.recent)-i)%len(d.recent)]
@@ -68,7 +68,7 @@ func (d *Disk) DurableWrite(kind event.FileKind, store event.Machine, rank int) 
 	return event.File{}, 0, 0, false
 }
 
-// Recent shows the durable writes that the disk remembers, the newest first, until visit says no.
+// Recent visits the recent durable writes, newest first, until visit returns false.
 func (d *Disk) Recent(visit func(f event.File, off, n int64) bool) {
 	for i := range d.recent {
 		w := &d.recent[(d.newest+len(d.recent)-i)%len(d.recent)]
@@ -88,7 +88,7 @@ func (d *Disk) Written(f event.File, off int64) bool {
 	return p != nil && *p != page{}
 }
 
-// Image is what reads of f see now, and whether f is there. The bytes belong to the caller.
+// Image returns a copy of the visible contents of f, and whether f exists.
 func (d *Disk) Image(f event.File) ([]byte, bool) {
 	ino := d.index[f]
 	if ino == nil {
@@ -97,7 +97,7 @@ func (d *Disk) Image(f event.File) ([]byte, bool) {
 	return ino.image(), true
 }
 
-// image is a copy of the volatile bytes.
+// image returns a copy of the volatile contents.
 func (ino *inode) image() []byte {
 	out := make([]byte, ino.size())
 	for i := range ino.content {
@@ -108,7 +108,7 @@ func (ino *inode) image() []byte {
 	return out
 }
 
-// DurableImage is what a power cut that keeps nothing would leave of f, and whether it would leave f at all.
+// DurableImage returns the contents that f would have after a power loss with KeepNone, and whether f would exist.
 func (d *Disk) DurableImage(f event.File) ([]byte, bool) {
 	ino := d.durableInode(f)
 	if ino == nil {
@@ -117,10 +117,10 @@ func (d *Disk) DurableImage(f event.File) ([]byte, bool) {
 	return ino.durableImage(nil), true
 }
 
-// IsDurable reports whether every power cut leaves the n bytes of f at off as reads see them now.
+// IsDurable reports whether the n visible bytes of f at off survive any power loss.
 func (d *Disk) IsDurable(f event.File, off, n int64) bool {
 	ino := d.durableInode(f)
-	if ino == nil || ino != d.index[f] || d.entryInDoubt(f) {
+	if ino == nil || ino != d.index[f] || d.hasUnsyncedEntry(f) {
 		return false
 	}
 	for _, s := range ino.sizes {
@@ -136,13 +136,13 @@ func (d *Disk) IsDurable(f event.File, off, n int64) bool {
 	return true
 }
 
-// durableImage is what a power cut leaves of the bytes if it keeps nothing, in the memory of into if there is room.
+// durableImage returns the durable contents, reusing into if it is large enough.
 func (ino *inode) durableImage(into []byte) []byte {
 	size := int(ino.sizes[0].size)
 	out := slices.Grow(into[:0], size)[:size]
 	clear(out)
 	for i := 0; i < len(ino.content) && i*event.BlockSize < size; i++ {
-		if p := ino.content[i].floor; p != nil {
+		if p := ino.content[i].durable; p != nil {
 			copy(out[i*event.BlockSize:], p[:])
 		}
 	}
@@ -159,15 +159,15 @@ func (d *Disk) durableInode(f event.File) *inode {
 		return nil
 	}
 	for _, e := range dir.durable {
-		if e.in(f.Dir()) == f {
+		if e.fileIn(f.Dir()) == f {
 			return e.ino
 		}
 	}
 	return nil
 }
 
-// entryInDoubt reports whether an unsynced change concerns the entry of f or of one of its parents.
-func (d *Disk) entryInDoubt(f event.File) bool {
+// hasUnsyncedEntry reports whether an unsynced change affects the entry of f or of an ancestor.
+func (d *Disk) hasUnsyncedEntry(f event.File) bool {
 	for ; f.Kind != event.FileNone; f = f.Dir() {
 		changes := d.index[f.Dir()].changes
 		if len(changes) == 0 {
@@ -175,7 +175,7 @@ func (d *Disk) entryInDoubt(f event.File) bool {
 		}
 		name := baseName(f)
 		for _, c := range changes {
-			if c.gone == name || c.made.ino != nil && c.made.name == name {
+			if c.removed == name || c.added.ino != nil && c.added.name == name {
 				return true
 			}
 		}
@@ -183,11 +183,10 @@ func (d *Disk) entryInDoubt(f event.File) bool {
 	return false
 }
 
-// Clone is a second disk in the same state, without the operations in flight. The two share their pages, and nothing
-// that happens to one is seen by the other.
+// Clone returns an independent copy of d without the in-flight operations. The two share immutable pages.
 func (d *Disk) Clone() *Disk {
 	copies := map[*inode]*inode{}
-	c := &Disk{root: d.root.clone(copies), seq: d.seq, limit: d.limit, crossed: d.crossed}
+	c := &Disk{root: d.root.clone(copies), seq: d.seq, limit: d.limit, hasCrossDirRename: d.hasCrossDirRename}
 	for _, b := range d.latent {
 		if ino := copies[b.ino]; ino != nil {
 			c.latent = append(c.latent, badBlock{ino: ino, block: b.block, left: b.left})
@@ -229,12 +228,12 @@ func (ino *inode) clone(copies map[*inode]*inode) *inode {
 		c.durable[i].ino = c.durable[i].ino.clone(copies)
 	}
 	for i := range c.changes {
-		c.changes[i].made.ino = c.changes[i].made.ino.clone(copies)
+		c.changes[i].added.ino = c.changes[i].added.ino.clone(copies)
 	}
 	return c
 }
 
-// Digest is a hash of the volatile image: names, sizes and bytes.
+// Digest hashes the names, sizes and contents of the volatile image.
 func (d *Disk) Digest() uint64 {
 	h := key(0)
 	for _, info := range d.Files() {

@@ -9,8 +9,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// history is the naive model: every state that a sector, a size or a folder ever had, and the first one that a power
-// cut may still go back to. It knows nothing of versions, floors or trees.
+// history is a naive model of a sector, size or directory: all its states, and the index of the oldest one that a
+// power loss may revert to. It shares no logic with Disk.
 type history struct {
 	states []string
 	floor  int
@@ -19,22 +19,23 @@ type history struct {
 func (h *history) now() string { return h.states[len(h.states)-1] }
 func (h *history) to(s string) { h.states = append(h.states, s) }
 
-// synced says that a sync submitted when mark states existed completed.
+// synced records the completion of a sync that was submitted when there were mark states.
 func (h *history) synced(mark int) { h.floor = max(h.floor, mark-1) }
 
 func (h *history) allows(s string) bool { return slices.Contains(h.states[h.floor:], s) }
 
 const modelBlocks = 3
 
-// model is one file of up to three blocks in one folder, and a second file that only comes and goes.
+// model describes a directory with one file of up to three blocks, and a second file that is only created and
+// removed.
 type model struct {
 	blocks [modelBlocks]history
 	size   history
-	folder history // the names of the files that exist
+	dir    history // the names of the files that exist
 }
 
 func newModel() *model {
-	m := &model{size: history{states: []string{"0"}}, folder: history{states: []string{"a"}}}
+	m := &model{size: history{states: []string{"0"}}, dir: history{states: []string{"a"}}}
 	for i := range m.blocks {
 		m.blocks[i].states = []string{"."}
 	}
@@ -45,30 +46,31 @@ func (m *model) marks() (out [modelBlocks + 2]int) {
 	for i := range m.blocks {
 		out[i] = len(m.blocks[i].states)
 	}
-	out[modelBlocks], out[modelBlocks+1] = len(m.size.states), len(m.folder.states)
+	out[modelBlocks], out[modelBlocks+1] = len(m.size.states), len(m.dir.states)
 	return out
 }
 
-// Every state that a power cut leaves is one that the naive model allows, and what IsDurable promises, every cut keeps.
-func TestPowerCut_LeavesOnlyAllowedStates(t *testing.T) {
+// A power loss leaves only states that the naive model allows, and preserves what IsDurable reports as durable.
+func TestPowerLoss_LeavesOnlyAllowedStates(t *testing.T) {
 	other := segment
 	other.Base = 43
 	rapid.Check(t, func(t *rapid.T) {
-		r := newRig(t)
+		r := newHarness(t)
 		r.create(segment)
 		r.syncFs()
 		m := newModel()
 		fill := byte('a')
 		for range rapid.IntRange(1, 12).Draw(t, "ops") {
 			at := rapid.IntRange(0, modelBlocks-1).Draw(t, "block")
-			switch rapid.SampledFrom([]string{"write", "write", "durable", "cut", "sync", "late-sync", "other", "dir", "fs", "kill"}).Draw(t, "op") {
+			switch rapid.SampledFrom([]string{"write", "write", "durable", "cut", "sync", "late-sync", "other", "dir",
+				"fs", "kill"}).Draw(t, "op") {
 			case "write", "durable":
 				durable := rapid.Bool().Draw(t, "durable")
 				r.write(segment, int64(at)*event.BlockSize, fill, durable)
 				m.write(at, fill)
 				if durable {
 					m.blocks[at].synced(len(m.blocks[at].states))
-					m.reach(at + 1)
+					m.raiseMinSize(at + 1)
 				}
 				fill++
 			case "cut":
@@ -92,40 +94,40 @@ func TestPowerCut_LeavesOnlyAllowedStates(t *testing.T) {
 				r.complete(io)
 				m.syncFile(marks)
 			case "other":
-				if m.folder.now() == "a" {
+				if m.dir.now() == "a" {
 					r.create(other)
-					m.folder.to("ab")
+					m.dir.to("ab")
 				} else {
 					r.remove(other)
-					m.folder.to("a")
+					m.dir.to("a")
 				}
 			case "dir":
 				r.syncDir(segment.Dir())
-				m.folder.synced(len(m.folder.states))
+				m.dir.synced(len(m.dir.states))
 			case "fs":
 				r.syncFs()
 				m.syncFile(m.marks())
-				m.folder.synced(len(m.folder.states))
+				m.dir.synced(len(m.dir.states))
 			case "kill":
 				r.Kill(Crash{})
 			}
 		}
 		durable := r.IsDurable(segment, 0, event.BlockSize)
-		before := sketch(r.Disk, segment)
+		before := renderBlocks(r.Disk, segment)
 		first := rapid.Uint64().Draw(t, "seed")
 		for seed := first; seed != first+8; seed++ {
 			d := r.Clone()
 			d.PowerCut(Crash{Seed: seed, Data: Keep(seed % 3), Meta: Keep(seed / 2 % 3)})
-			m.judge(t, d, other)
-			if after := sketch(d, segment); durable && (after == "" || after[0] != before[0]) {
-				t.Fatalf("promised %q, left %q", before, after)
+			m.check(t, d, other)
+			if after := renderBlocks(d, segment); durable && (after == "" || after[0] != before[0]) {
+				t.Fatalf("durable block changed: %q before power loss, %q after", before, after)
 			}
 		}
 		if image, _ := r.DurableImage(segment); len(image) > 0 {
 			d := r.Clone()
 			d.PowerCut(Crash{})
 			if left, _ := d.Image(segment); !slices.Equal(image, left) {
-				t.Fatal("DurableImage is not what a cut that keeps nothing leaves")
+				t.Fatal("DurableImage differs from the contents after a power loss with KeepNone")
 			}
 		}
 	})
@@ -140,8 +142,8 @@ func (m *model) write(at int, fill byte) {
 	}
 }
 
-// reach makes every size at least n: what a durable write needs of it is durable with the bytes.
-func (m *model) reach(n int) {
+// raiseMinSize raises every recorded size to at least n blocks, as a durable write does.
+func (m *model) raiseMinSize(n int) {
 	for i, s := range m.size.states {
 		var size int
 		fmt.Sscan(s, &size)
@@ -156,7 +158,7 @@ func (m *model) syncFile(marks [modelBlocks + 2]int) {
 	m.size.synced(marks[modelBlocks])
 }
 
-// grewThrough reports whether size lies inside a growth: the pieces of what made a file longer have their own fates.
+// grewThrough reports whether size is within an unsynced extension, which may survive in part.
 func (m *model) grewThrough(size string) bool {
 	open := m.size.states[m.size.floor:]
 	for i := 1; i < len(open); i++ {
@@ -167,7 +169,7 @@ func (m *model) grewThrough(size string) bool {
 	return false
 }
 
-func (m *model) judge(t *rapid.T, d *Disk, other event.File) {
+func (m *model) check(t *rapid.T, d *Disk, other event.File) {
 	image, ok := d.Image(segment)
 	if !ok {
 		t.Fatal("a synced file is gone")
@@ -188,16 +190,16 @@ func (m *model) judge(t *rapid.T, d *Disk, other event.File) {
 	if _, ok := d.Size(other); ok {
 		names = "ab"
 	}
-	if !m.folder.allows(names) {
-		t.Fatalf("folder holds %s, allowed %v", names, m.folder.states[m.folder.floor:])
+	if !m.dir.allows(names) {
+		t.Fatalf("directory contains %s, want one of %v", names, m.dir.states[m.dir.floor:])
 	}
 }
 
-// Over many seeds a cut reaches every combination that the model allows: two blocks with two unsynced versions each,
-// and one unsynced removal.
-func TestPowerCut_ReachesEveryAllowedState(t *testing.T) {
+// Across many seeds, a power loss reaches every allowed outcome for two blocks with two unsynced versions each and
+// one unsynced removal.
+func TestPowerLoss_ReachesEveryAllowedState(t *testing.T) {
 	seen := map[string]bool{}
-	r := made(t, segment, 'a', 'b')
+	r := newHarnessWithFile(t, segment, 'a', 'b')
 	other := segment
 	other.Base = 43
 	r.create(other)
@@ -210,7 +212,7 @@ func TestPowerCut_ReachesEveryAllowedState(t *testing.T) {
 	for seed := range uint64(2000) {
 		d := r.Clone()
 		d.PowerCut(Crash{Seed: seed, Data: KeepSome, Meta: KeepSome})
-		if s := sketch(d, segment); s[0] != '?' && s[1] != '?' {
+		if s := renderBlocks(d, segment); s[0] != '?' && s[1] != '?' {
 			_, ok := d.Size(other)
 			seen[fmt.Sprint(s, ok)] = true
 		}

@@ -14,58 +14,58 @@ const (
 	ToClient
 )
 
-// Other is the opposite direction.
+// Other returns the opposite direction.
 func (d Direction) Other() Direction { return 1 - d }
 
-// End says how a direction ended for its reader.
+// End is the state of a stream as seen by its reader.
 type End uint8
 
-// Ends.
+// Stream states.
 const (
 	Open   End = iota
-	Closed     // every byte arrived, then the peer's close
-	Reset      // told by the network or the peer; bytes may be missing
+	Closed     // the peer closed the stream and all bytes arrived
+	Reset      // reset by the network or the peer; bytes may be missing
 )
 
-// Config is one network.
+// Config describes a simulated network.
 type Config struct {
 	Seed  uint64
 	Delay Delay
-	Room  int // bytes that the wire of one direction holds; at least 1
-	Split int // one read in this many stops short of what has arrived; 0 for never
+	Room  int // maximum bytes in transit per direction; at least 1
+	Split int // one in Split reads is short; 0 for never
 }
 
-// Conn is one connection. Its number keys its draws.
+// Conn is a simulated TCP connection.
 type Conn struct {
 	cfg   *Config
 	pipes [2]pipe
 }
 
-// pipe is one direction. Bytes wait, then are on the wire in segments, then are read.
+// pipe is one direction of a connection. Bytes are buffered, travel on the wire in segments, and are then read.
 type pipe struct {
 	delay, split fault.Rand
-	segments     uint64 // put on the wire so far: ordinal of the delay
-	reads        uint64 // ordinal of the split
+	segments     uint64 // segments sent so far; indexes the random delays
+	reads        uint64 // reads so far; indexes the random splits
 	last         event.Time
-	bytes        []byte // what was sent: read up to start, on the wire up to loaded, waiting from there
+	bytes        []byte // [:start] is read, [start:loaded] is on the wire, [loaded:] is buffered
 	start        int
 	loaded       int
 	queue        []segment
-	head         int // of queue
+	head         int // index into queue
 	closing      bool
 	ended        bool // nothing more goes on the wire
-	silent       bool
-	clogged      event.Time // nothing arrives before
+	blackholed   bool
+	clogged      event.Time // delivery is paused until this time
 }
 
-// segment is n bytes that arrive together, or the end.
+// segment is n bytes that arrive together, or an end-of-stream marker.
 type segment struct {
 	n   int
 	at  event.Time
 	end End
 }
 
-// NewConn is an established connection.
+// NewConn returns an established connection. number seeds its delays and splits.
 func NewConn(cfg *Config, number uint64) *Conn {
 	c := &Conn{cfg: cfg}
 	for d := range c.pipes {
@@ -76,7 +76,7 @@ func NewConn(cfg *Config, number uint64) *Conn {
 	return c
 }
 
-// Send takes bytes to be carried in direction d. They are copied. After Close, Reset or their arrival they are dropped.
+// Send queues a copy of p in direction d. After Close or Reset, p is dropped.
 func (c *Conn) Send(d Direction, now event.Time, p []byte) {
 	q := &c.pipes[d]
 	if q.ended || q.closing || len(p) == 0 {
@@ -86,10 +86,10 @@ func (c *Conn) Send(d Direction, now event.Time, p []byte) {
 	c.load(q, now)
 }
 
-// Waiting is how many bytes of direction d have found no room on the wire yet.
+// Waiting returns the number of bytes buffered in direction d because the window is full.
 func (c *Conn) Waiting(d Direction) int { return c.pipes[d].waiting() }
 
-// Close ends direction d behind what was sent, and whatever comes in the other direction is read by nobody.
+// Close ends direction d after the bytes already sent, and discards all data in the other direction.
 func (c *Conn) Close(d Direction, now event.Time) {
 	q := &c.pipes[d]
 	if !q.ended {
@@ -99,7 +99,7 @@ func (c *Conn) Close(d Direction, now event.Time) {
 	c.pipes[d.Other()].drop()
 }
 
-// Reset drops everything and tells both sides.
+// Reset discards all unread data and delivers a reset to both sides.
 func (c *Conn) Reset(now event.Time) {
 	for d := range c.pipes {
 		q := &c.pipes[d]
@@ -111,36 +111,36 @@ func (c *Conn) Reset(now event.Time) {
 	}
 }
 
-// Silence lets nothing of direction d arrive any more, and tells nobody.
-func (c *Conn) Silence(d Direction) { c.pipes[d].silent = true }
+// Blackhole permanently stops delivery in direction d without notifying either side.
+func (c *Conn) Silence(d Direction) { c.pipes[d].blackholed = true }
 
-// Clog holds direction d: nothing arrives before until.
+// Clog pauses delivery in direction d until the given time.
 func (c *Conn) Clog(d Direction, until event.Time) {
 	q := &c.pipes[d]
 	q.clogged = max(q.clogged, until)
 }
 
-// Unclog lets both directions flow again.
+// Unclog resumes delivery in both directions.
 func (c *Conn) Unclog() {
 	for d := range c.pipes {
 		c.pipes[d].clogged = 0
 	}
 }
 
-// NextArrival is when direction d has bytes, or its end, to be read: event.Never if nothing is on the wire.
+// NextArrival returns when direction d next becomes readable, or event.Never if nothing will arrive.
 func (c *Conn) NextArrival(d Direction) event.Time {
 	q := &c.pipes[d]
-	if q.silent || q.head == len(q.queue) {
+	if q.blackholed || q.head == len(q.queue) {
 		return event.Never
 	}
 	return max(q.queue[q.head].at, q.clogged)
 }
 
-// Receive appends to dst what has arrived in direction d by now, or a first part of it, and tells whether the direction
-// has ended behind it. Reading makes room on the wire.
+// Receive appends to dst the bytes that have arrived in direction d by now, or a prefix of them, and returns the
+// state of the stream after them. Reading frees window space.
 func (c *Conn) Receive(d Direction, now event.Time, dst []byte) ([]byte, End) {
 	q := &c.pipes[d]
-	if q.silent || now < q.clogged {
+	if q.blackholed || now < q.clogged {
 		return dst, Open
 	}
 	n := 0
@@ -165,7 +165,7 @@ func (c *Conn) Receive(d Direction, now event.Time, dst []byte) ([]byte, End) {
 	return dst, end
 }
 
-// unread puts the last n bytes that were taken, and the end behind them, back at the head of the queue.
+// unread puts the last n dequeued bytes, and any end marker, back at the head of the queue.
 func (q *pipe) unread(n int, now event.Time, end End) {
 	if end != Open {
 		q.head--
@@ -179,7 +179,7 @@ func (q *pipe) waiting() int { return len(q.bytes) - q.loaded }
 
 func (q *pipe) wire() int { return q.loaded - q.start }
 
-// load puts on the wire what there is room for, and the end behind the last byte.
+// load moves buffered bytes onto the wire as the window allows, followed by a pending close.
 func (c *Conn) load(q *pipe, now event.Time) {
 	if n := min(q.waiting(), c.cfg.Room-q.wire()); n > 0 {
 		q.loaded += n
@@ -190,7 +190,7 @@ func (c *Conn) load(q *pipe, now event.Time) {
 	}
 }
 
-// push puts one segment behind the others.
+// push queues a segment with a random delay, preserving order.
 func (c *Conn) push(q *pipe, now event.Time, n int, end End) {
 	q.segments++
 	q.last = max(q.last, now+c.cfg.Delay.draw(q.delay, q.segments))
@@ -198,14 +198,14 @@ func (c *Conn) push(q *pipe, now event.Time, n int, end End) {
 	q.ended = q.ended || end != Open
 }
 
-// drop forgets everything that has not been read.
+// drop discards unread data and ends the stream.
 func (q *pipe) drop() {
 	q.bytes, q.start, q.loaded = q.bytes[:0], 0, 0
 	q.queue, q.head = q.queue[:0], 0
 	q.ended = true
 }
 
-// compact gives the front of the buffers back once most of it is read.
+// compact reclaims the consumed prefix of the buffers.
 func (q *pipe) compact() {
 	if q.start > len(q.bytes)/2 {
 		q.bytes = q.bytes[:copy(q.bytes, q.bytes[q.start:])]

@@ -12,8 +12,7 @@ func config(seed uint64) *Config {
 	return &Config{Seed: seed, Delay: Delay{Min: 100, Tail: 1000}, Room: 64, Split: 3}
 }
 
-// Whatever is sent arrives whole and in order, however it was cut, as long as somebody reads; the wire is never fuller
-// than its room; and time never goes back.
+// All bytes arrive in order, however reads are split, and the bytes in transit never exceed the window.
 func TestConn_CarriesBytesInOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		cfg := config(rapid.Uint64().Draw(t, "seed"))
@@ -31,11 +30,11 @@ func TestConn_CarriesBytesInOrder(t *testing.T) {
 				before := len(got)
 				got, end = c.Receive(ToNode, now, got)
 				if len(got) == before || end != Open {
-					t.Fatalf("due at %d, and nothing came", at)
+					t.Fatalf("no data at the announced arrival time %d", at)
 				}
 			}
 			if q := &c.pipes[ToNode]; q.wire() > cfg.Room {
-				t.Fatalf("%d bytes on a wire with room for %d", q.wire(), cfg.Room)
+				t.Fatalf("%d bytes in transit, want at most %d", q.wire(), cfg.Room)
 			}
 		}
 		c.Close(ToNode, now)
@@ -43,7 +42,7 @@ func TestConn_CarriesBytesInOrder(t *testing.T) {
 		for end == Open {
 			at := c.NextArrival(ToNode)
 			if at == event.Never {
-				t.Fatal("the end never comes")
+				t.Fatal("close is never delivered")
 			}
 			now = max(now, at)
 			got, end = c.Receive(ToNode, now, got)
@@ -69,15 +68,15 @@ func TestConn_ReadsAreSplitAndJoined(t *testing.T) {
 	}
 }
 
-func TestConn_AReaderWhoDoesNotReadStopsTheWriter(t *testing.T) {
+func TestConn_BackPressure(t *testing.T) {
 	c := NewConn(config(1), 1)
 	c.Send(ToNode, 0, make([]byte, 100))
 	if n := c.Waiting(ToNode); n != 36 {
-		t.Fatalf("%d bytes wait", n)
+		t.Fatalf("got %d buffered bytes, want 36", n)
 	}
 	c.Receive(ToNode, event.Second, nil)
 	if n := c.Waiting(ToNode); n != 0 {
-		t.Fatalf("%d bytes wait behind a read", n)
+		t.Fatalf("got %d buffered bytes after a read, want 0", n)
 	}
 }
 
@@ -88,7 +87,7 @@ func TestConn_ResetReachesBothSidesAndDropsTheWire(t *testing.T) {
 	for _, d := range []Direction{ToNode, ToClient} {
 		at := c.NextArrival(d)
 		if at < 100 || at == event.Never {
-			t.Fatalf("told at %d", at)
+			t.Fatalf("reset arrives at %d, want a finite time of at least 100", at)
 		}
 		if p, end := c.Receive(d, at, nil); len(p) != 0 || end != Reset {
 			t.Fatalf("%q, end %d", p, end)
@@ -96,19 +95,19 @@ func TestConn_ResetReachesBothSidesAndDropsTheWire(t *testing.T) {
 	}
 }
 
-func TestConn_SilenceTellsNobody(t *testing.T) {
+func TestConn_BlackholeDropsOneDirection(t *testing.T) {
 	c := NewConn(config(1), 1)
 	c.Silence(ToClient)
-	c.Send(ToClient, 0, []byte("into the void"))
+	c.Send(ToClient, 0, []byte("dropped"))
 	c.Close(ToClient, 0)
 	if at := c.NextArrival(ToClient); at != event.Never {
-		t.Fatalf("arrives at %d", at)
+		t.Fatalf("data arrives at %d, want never", at)
 	}
 	c = NewConn(config(1), 1)
 	c.Silence(ToClient)
 	c.Send(ToNode, 0, []byte("x"))
 	if c.NextArrival(ToNode) == event.Never {
-		t.Fatal("the other direction is silent as well")
+		t.Fatal("the other direction is blocked too")
 	}
 }
 
@@ -121,7 +120,7 @@ func TestConn_ClogHoldsAndThenDeliversAll(t *testing.T) {
 		t.Fatalf("%q, end %d", p, end)
 	}
 	if at := c.NextArrival(ToNode); at != event.Second {
-		t.Fatalf("due at %d", at)
+		t.Fatalf("data arrives at %d, want after one second", at)
 	}
 	var got []byte
 	for end, now := Open, event.Second; end == Open; now++ {
@@ -133,7 +132,7 @@ func TestConn_ClogHoldsAndThenDeliversAll(t *testing.T) {
 }
 
 // The same seed and number give the same delays, whatever other connections do.
-func TestConn_DelaysAreItsOwn(t *testing.T) {
+func TestConn_DelaysAreIndependent(t *testing.T) {
 	arrivals := func(others int) (out []event.Time) {
 		cfg := config(9)
 		for n := range others {
@@ -149,7 +148,7 @@ func TestConn_DelaysAreItsOwn(t *testing.T) {
 	a, b := arrivals(0), arrivals(5)
 	for i := range a {
 		if a[i] != b[i] {
-			t.Fatalf("%v and %v", a, b)
+			t.Fatalf("arrival times differ: %v and %v", a, b)
 		}
 	}
 }

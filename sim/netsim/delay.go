@@ -5,7 +5,7 @@ import (
 	"github.com/highwater-log/highwater/sim/fault"
 )
 
-// Delay is how long a segment travels: Min, and an exponential tail with mean Tail.
+// Delay is a latency distribution: Min plus an exponential tail with mean Tail.
 type Delay struct{ Min, Tail event.Time }
 
 // exponential are the quantiles (i+1/2)/64 of the exponential distribution with mean 256.
@@ -15,7 +15,7 @@ var exponential = [64]event.Time{
 	398, 418, 439, 463, 488, 517, 549, 585, 628, 680, 744, 830, 961, 1242,
 }
 
-// draw is one travel time.
+// draw samples the latency of the segment with the given ordinal.
 func (d Delay) draw(r fault.Rand, ordinal uint64) event.Time {
 	return d.Min + d.Tail*exponential[r.At(ordinal)%64]/256
 }

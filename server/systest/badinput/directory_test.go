@@ -17,21 +17,21 @@ import (
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
 
-// refusalTime is how long a refusal may take.
-const refusalTime = 2 * time.Second
+// maxExitTime is how long a broker that refuses to start may take to exit.
+const maxExitTime = 2 * time.Second
 
-// past are directories that a broker left behind.
-type past struct {
-	first   string // killed, after its first start
-	killed  string // the same, after a second one, killed again
-	stopped string // the same, stopped cleanly
+// fixtures holds copies of one data directory at three points in time.
+type fixtures struct {
+	first   string // after the first kill
+	killed  string // after a restart and a second kill
+	stopped string // after another restart and a clean shutdown
 }
 
-func newPast(t *testing.T) past {
+func newFixtures(t *testing.T) fixtures {
 	t.Helper()
 	dir := t.TempDir()
-	p := past{filepath.Join(dir, "first"), filepath.Join(dir, "killed"), filepath.Join(dir, "stopped")}
-	b := process.New(t, highwater, filepath.Join(dir, "data"), "--shards", "1") // so that all of it is in shard-0
+	p := fixtures{filepath.Join(dir, "first"), filepath.Join(dir, "killed"), filepath.Join(dir, "stopped")}
+	b := process.New(t, highwater, filepath.Join(dir, "data"), "--shards", "1") // all data is in shard-0
 	b.Start(t)
 	w := dial(t, b.Address)
 	if code, reason := create(w, topic(target)); code != 0 {
@@ -42,49 +42,51 @@ func newPast(t *testing.T) past {
 		func() { b.Kill(t); copyTree(t, b.Data, p.killed); b.Start(t) },
 		func() { b.Stop(t); copyTree(t, b.Data, p.stopped) },
 	} {
-		if answer := produce(dial(t, b.Address), target, goodBatch(targetEnd)); answer.ErrorCode != 0 {
-			t.Fatalf("produce: %d", answer.ErrorCode)
+		if result := produce(dial(t, b.Address), target, goodBatch(targetEnd)); result.ErrorCode != 0 {
+			t.Fatalf("produce: %d", result.ErrorCode)
 		}
 		end()
 	}
 	return p
 }
 
-// refuses starts a broker on data and checks that it does not start, says all of say, and leaves everything as it was.
-func refuses(t *testing.T, data string, say ...string) {
+// expectRejectedUnchanged checks that a broker refuses to start on data, prints every string in wantText, and
+// modifies nothing.
+func expectRejectedUnchanged(t *testing.T, data string, wantText ...string) {
 	t.Helper()
-	before := tree(t, data)
-	refusesToServe(t, process.Command(t.Context(), highwater, "serve", "--data", data, "--listen", "127.0.0.1:0"), say...)
-	if after := tree(t, data); after != before {
+	before := describeTree(t, data)
+	expectStartFailure(t, process.Command(t.Context(), highwater, "serve", "--data", data, "--listen", "127.0.0.1:0"),
+		wantText...)
+	if after := describeTree(t, data); after != before {
 		t.Errorf("before:\n%s\nafter:\n%s", before, after)
 	}
 }
 
-// refusesToServe runs a command that must end in time, with the exit code of an error and all of say.
-func refusesToServe(t *testing.T, cmd *exec.Cmd, say ...string) {
+// expectStartFailure checks that cmd promptly exits with an error and prints every string in wantText.
+func expectStartFailure(t *testing.T, cmd *exec.Cmd, wantText ...string) {
 	t.Helper()
-	r := process.RunCommand(t, patience, cmd)
-	if r.Code != exitError || r.Stdout != "" || r.Took > refusalTime {
+	r := process.RunCommand(t, timeout, cmd)
+	if r.Code != exitError || r.Stdout != "" || r.Took > maxExitTime {
 		t.Errorf("exit code %d after %s, and printed %q", r.Code, r.Took, r.Stdout)
 	}
-	for _, sentence := range say {
+	for _, sentence := range wantText {
 		if !strings.Contains(r.Stderr, sentence) {
-			t.Errorf("%q does not say %q", r.Stderr, sentence)
+			t.Errorf("got %q, want it to contain %q", r.Stderr, sentence)
 		}
 	}
 	t.Logf("exit code %d after %s: %s", r.Code, r.Took, r.Stderr)
 }
 
-// accepts starts a broker on data and stops it again.
-func accepts(t *testing.T, data string) {
+// expectStart starts a broker on data and stops it.
+func expectStart(t *testing.T, data string) {
 	t.Helper()
-	b := process.New(t, highwater, data, "--shards", "0") // as many as it has
+	b := process.New(t, highwater, data, "--shards", "0") // keep the existing shard count
 	b.Start(t)
 	b.Stop(t)
 }
 
-// spoilt inverts bytes at the front of a file, and of its second slot.
-func spoilt(content []byte) {
+// corruptSlots inverts the first bytes of both slots of a file.
+func corruptSlots(content []byte) {
 	for _, at := range []int{0, 4096} {
 		for i := at; i < min(at+64, len(content)); i++ {
 			content[i] ^= 0xff
@@ -92,8 +94,9 @@ func spoilt(content []byte) {
 	}
 }
 
-// newer raises the version of the envelope at the front of a file, and seals it again (docs/internals/formats/README.md).
-func newer(content []byte) {
+// bumpVersion increments the format version in a file's envelope and recomputes the checksum
+// (docs/internals/formats/README.md).
+func bumpVersion(content []byte) {
 	le := binary.LittleEndian
 	size := 24 + le.Uint64(content[8:])
 	le.PutUint32(content[4:], le.Uint32(content[4:])+1)
@@ -101,46 +104,52 @@ func newer(content []byte) {
 	le.PutUint32(content[16:], record.Checksum(content[:size]))
 }
 
-func TestDirectoriesThatAreNotWhole(t *testing.T) {
-	p := newPast(t)
+func TestDamagedDirectories(t *testing.T) {
+	p := newFixtures(t)
 	for _, c := range []struct {
-		name string
-		from string
-		hurt func(t *testing.T, data string)
-		say  []string
+		name     string
+		from     string
+		damage   func(t *testing.T, data string)
+		wantText []string
 	}{
-		{"home is gone", p.killed, func(t *testing.T, d string) { remove(t, d+"/home") },
+		{"metadata store missing", p.killed, func(t *testing.T, d string) { remove(t, d+"/home") },
 			[]string{"there is no home", "Put back the home folder"}},
-		{"home is gone after a clean stop", p.stopped, func(t *testing.T, d string) { remove(t, d+"/home") },
+		{"metadata store missing after a clean stop", p.stopped, func(t *testing.T, d string) { remove(t, d+"/home") },
 			[]string{"there is no home", "Put back the home folder"}},
-		{"shard-0 is gone", p.killed, func(t *testing.T, d string) { remove(t, d+"/shard-0") },
+		{"shard-0 missing", p.killed, func(t *testing.T, d string) { remove(t, d+"/shard-0") },
 			[]string{"there is no shard-0", "Put back the shard-0 folder"}},
-		{"shard-0 is gone after a clean stop", p.stopped, func(t *testing.T, d string) { remove(t, d+"/shard-0") },
+		{"shard-0 missing after a clean stop", p.stopped, func(t *testing.T, d string) { remove(t, d+"/shard-0") },
 			[]string{"there is no shard-0", "Put back the shard-0 folder"}},
-		{"shard-0 is empty", p.killed, func(t *testing.T, d string) { remove(t, d+"/shard-0"); put(t, d+"/shard-0/journal/x", "") },
-			[]string{"there is no shard-0"}},
-		{"the journal is gone", p.killed, func(t *testing.T, d string) { remove(t, d+"/shard-0/journal") },
+		{"shard-0 is empty", p.killed, func(t *testing.T, d string) {
+			remove(t, d+"/shard-0")
+			put(t, d+"/shard-0/journal/x", "")
+		}, []string{"there is no shard-0"}},
+		{"journal missing", p.killed, func(t *testing.T, d string) { remove(t, d+"/shard-0/journal") },
 			[]string{"its journal is missing", "Mount the volume"}},
-		{"the journal of home is gone", p.killed, func(t *testing.T, d string) { remove(t, d+"/home/journal") },
+		{"metadata journal missing", p.killed, func(t *testing.T, d string) { remove(t, d+"/home/journal") },
 			[]string{"the data in home", "its journal is missing"}},
-		{"the segments are gone", p.killed, func(t *testing.T, d string) { remove(t, d+"/shard-0/topics") },
+		{"segments missing", p.killed, func(t *testing.T, d string) { remove(t, d+"/shard-0/topics") },
 			[]string{"topics/identity is missing", "Mount the volume"}},
-		{"the hard state is gone", p.killed, func(t *testing.T, d string) { remove(t, d+"/shard-0/hard-state") },
+		{"hard state missing", p.killed, func(t *testing.T, d string) { remove(t, d+"/shard-0/hard-state") },
 			[]string{"its hard state is not readable", "Restore shard-0/hard-state"}},
-		{"both slots of the hard state are damaged", p.killed, func(t *testing.T, d string) { edit(t, d+"/shard-0/hard-state", spoilt) },
-			[]string{"its hard state is not readable", "Restore shard-0/hard-state"}},
-		{"both slots of the hard state of home are damaged", p.killed, func(t *testing.T, d string) { edit(t, d+"/home/hard-state", spoilt) },
-			[]string{"its hard state is not readable", "Restore home/hard-state"}},
-		{"a newer hard state", p.stopped, func(t *testing.T, d string) { edit(t, d+"/shard-0/hard-state", newer) },
-			[]string{"written by a newer version: format ", "this build knows up to ", "Start the newer version"}},
-		{"a newer hard state in home", p.killed, func(t *testing.T, d string) { edit(t, d+"/home/hard-state", newer) },
-			[]string{"written by a newer version: format ", "this build knows up to ", "Start the newer version"}},
+		{"both slots of the hard state are damaged", p.killed, func(t *testing.T, d string) {
+			edit(t, d+"/shard-0/hard-state", corruptSlots)
+		}, []string{"its hard state is not readable", "Restore shard-0/hard-state"}},
+		{"both metadata hard state slots damaged", p.killed, func(t *testing.T, d string) {
+			edit(t, d+"/home/hard-state", corruptSlots)
+		}, []string{"its hard state is not readable", "Restore home/hard-state"}},
+		{"hard state from a newer version", p.stopped, func(t *testing.T, d string) {
+			edit(t, d+"/shard-0/hard-state", bumpVersion)
+		}, []string{"written by a newer version: format ", "this build knows up to ", "Start the newer version"}},
+		{"metadata hard state from a newer version", p.killed, func(t *testing.T, d string) {
+			edit(t, d+"/home/hard-state", bumpVersion)
+		}, []string{"written by a newer version: format ", "this build knows up to ", "Start the newer version"}},
 		{"both checkpoints are damaged", p.killed, func(t *testing.T, d string) {
 			for i := range 2 {
-				edit(t, fmt.Sprintf("%s/shard-0/checkpoint-%d", d, i), spoilt)
+				edit(t, fmt.Sprintf("%s/shard-0/checkpoint-%d", d, i), corruptSlots)
 			}
 		}, []string{"both checkpoint copies are missing or damaged", "Restore the directory"}},
-		{"both checkpoints of home are gone", p.killed, func(t *testing.T, d string) {
+		{"both metadata checkpoints missing", p.killed, func(t *testing.T, d string) {
 			remove(t, d+"/home/checkpoint-0", d+"/home/checkpoint-1")
 		}, []string{"both checkpoint copies are missing or damaged", "Restore the directory"}},
 		{"an older journal and hard state", p.killed, func(t *testing.T, d string) {
@@ -157,19 +166,21 @@ func TestDirectoriesThatAreNotWhole(t *testing.T) {
 			remove(t, d+"/shard-0/topics")
 			copyTree(t, p.first+"/shard-0/topics", d+"/shard-0/topics")
 		}, []string{"the segments are an older copy", "Put back the segments"}},
-		{"a file for a store", p.killed, func(t *testing.T, d string) { remove(t, d+"/shard-0"); put(t, d+"/shard-0", "x") },
-			[]string{"not a directory", "Put back the folder"}},
+		{"shard directory is a file", p.killed, func(t *testing.T, d string) {
+			remove(t, d+"/shard-0")
+			put(t, d+"/shard-0", "x")
+		}, []string{"not a directory", "Put back the folder"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			data := filepath.Join(t.TempDir(), "data")
 			copyTree(t, c.from, data)
-			c.hurt(t, data)
-			refuses(t, data, c.say...)
+			c.damage(t, data)
+			expectRejectedUnchanged(t, data, c.wantText...)
 		})
 	}
 	for _, c := range []struct {
-		name string
-		hurt func(t *testing.T, data string)
+		name   string
+		damage func(t *testing.T, data string)
 	}{
 		{"a wiped journal", func(t *testing.T, d string) {
 			chunks, err := filepath.Glob(d + "/shard-0/journal/*")
@@ -188,29 +199,30 @@ func TestDirectoriesThatAreNotWhole(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			data := filepath.Join(t.TempDir(), "data")
 			copyTree(t, p.killed, data)
-			c.hurt(t, data)
-			refusesToServe(t, process.Command(t.Context(), highwater, "serve", "--data", data, "--listen", "127.0.0.1:0"),
+			c.damage(t, data)
+			expectStartFailure(t,
+				process.Command(t.Context(), highwater, "serve", "--data", data, "--listen", "127.0.0.1:0"),
 				"the data in shard-0", "the journal is an older copy, or wiped", "Restore the directory")
 		})
 	}
-	t.Run("another broker's", func(t *testing.T) {
-		before := tree(t, p.killed)
-		refusesToServe(t, process.Command(t.Context(), highwater, "serve", "--data", p.killed, "--node-id", "2", "--listen", "127.0.0.1:0"),
+	t.Run("wrong node ID", func(t *testing.T) {
+		before := describeTree(t, p.killed)
+		expectStartFailure(t, process.Command(t.Context(), highwater, "serve", "--data", p.killed, "--node-id", "2",
+			"--listen", "127.0.0.1:0"),
 			"it belongs to broker 1, this is broker 2. Start with --node-id 1")
-		if after := tree(t, p.killed); after != before {
+		if after := describeTree(t, p.killed); after != before {
 			t.Errorf("before:\n%s\nafter:\n%s", before, after)
 		}
 	})
-	t.Run("what is sound after all this starts", func(t *testing.T) {
+	t.Run("undamaged fixtures start", func(t *testing.T) {
 		for _, data := range []string{p.killed, p.stopped} {
-			accepts(t, data)
+			expectStart(t, data)
 		}
 	})
 }
 
-// Whenever a kill ends the very first start, the directory starts again: a store that is missing then was never there.
-// A directory of several shards is whole with all of them, and another number of them is not made of less.
-func TestDirectoriesOfSeveralShards(t *testing.T) {
+// A broker refuses to start, or to change its shard count, if any shard directory is missing.
+func TestMissingShardDirectory(t *testing.T) {
 	dir := t.TempDir()
 	data := filepath.Join(dir, "data")
 	b := process.New(t, highwater, data, "--shards", "4")
@@ -219,8 +231,8 @@ func TestDirectoriesOfSeveralShards(t *testing.T) {
 	if code, reason := create(w, topic(target)); code != 0 {
 		t.Fatalf("create: %d %s", code, reason)
 	}
-	if answer := produce(w, target, goodBatch(targetEnd)); answer.ErrorCode != 0 {
-		t.Fatalf("produce: %d", answer.ErrorCode)
+	if result := produce(w, target, goodBatch(targetEnd)); result.ErrorCode != 0 {
+		t.Fatalf("produce: %d", result.ErrorCode)
 	}
 	b.Kill(t)
 	for _, n := range []string{"1", "2", "5"} {
@@ -228,10 +240,11 @@ func TestDirectoriesOfSeveralShards(t *testing.T) {
 			half := filepath.Join(t.TempDir(), "half")
 			copyTree(t, data, half)
 			remove(t, filepath.Join(half, "shard-1"))
-			before := tree(t, half)
-			refusesToServe(t, process.Command(t.Context(), highwater, "serve", "--data", half, "--listen", "127.0.0.1:0", "--shards", n),
+			before := describeTree(t, half)
+			expectStartFailure(t, process.Command(t.Context(), highwater, "serve", "--data", half, "--listen",
+				"127.0.0.1:0", "--shards", n),
 				"there is no shard-1", "Put back the shard-1 folder")
-			if after := tree(t, half); after != before {
+			if after := describeTree(t, half); after != before {
 				t.Errorf("before:\n%s\nafter:\n%s", before, after)
 			}
 		})
@@ -241,70 +254,73 @@ func TestDirectoriesOfSeveralShards(t *testing.T) {
 			half := filepath.Join(t.TempDir(), "half")
 			copyTree(t, data, half)
 			remove(t, filepath.Join(half, lost))
-			refuses(t, half, "there is no "+lost, "Put back the "+lost+" folder")
+			expectRejectedUnchanged(t, half, "there is no "+lost, "Put back the "+lost+" folder")
 		})
 	}
-	accepts(t, data) // by its own number, without being told
+	expectStart(t, data) // detects the shard count
 }
 
-func TestAKillDuringTheFirstStart(t *testing.T) {
+// A broker that is killed at any point of its first start can start again: a store that was never created is not
+// treated as lost.
+func TestKillDuringFirstStart(t *testing.T) {
 	for i := range 8 {
 		after := time.Duration(4000+1500*i) * time.Microsecond
 		data := filepath.Join(t.TempDir(), "data")
 		ctx, cancel := context.WithTimeout(t.Context(), after)
 		cmd := process.Command(ctx, highwater, "serve", "--data", data, "--listen", "127.0.0.1:0")
 		if err := cmd.Run(); err == nil {
-			t.Fatal("it ended by itself")
+			t.Fatal("broker exited before it was killed")
 		}
 		cancel()
 		_, home := os.Stat(data + "/home/hard-state")
 		_, shard := os.Stat(data + "/shard-0/hard-state")
-		t.Logf("killed after %s: home made %t, shard-0 made %t", after, home == nil, shard == nil)
-		accepts(t, data)
+		t.Logf("killed after %s: home/ created = %t, shard-0/ created = %t", after, home == nil, shard == nil)
+		expectStart(t, data)
 	}
 }
 
-// A shard that never had a partition has nothing that home would have to know.
-func TestAShardWithoutPartitionsNeedsNoHome(t *testing.T) {
+// A missing metadata store is acceptable if no shard ever had a partition.
+func TestEmptyShardStartsWithoutMetadata(t *testing.T) {
 	b := process.New(t, highwater, filepath.Join(t.TempDir(), "data"))
 	b.Start(t)
 	b.Kill(t)
 	remove(t, b.Data+"/home")
-	accepts(t, b.Data)
+	expectStart(t, b.Data)
 }
 
 func TestDirectoryInUse(t *testing.T) {
 	b := process.New(t, highwater, filepath.Join(t.TempDir(), "data"))
 	b.Start(t)
-	refusesToServe(t, process.Command(t.Context(), highwater, "serve", "--data", b.Data, "--listen", "127.0.0.1:0"),
+	expectStartFailure(t, process.Command(t.Context(), highwater, "serve", "--data", b.Data, "--listen", "127.0.0.1:0"),
 		"in use by pid "+strconv.Itoa(b.PID())+": stop it, or choose another directory with --data")
-	dial(t, b.Address) // nothing happened to the first one
+	dial(t, b.Address) // the first broker is unaffected
 	b.Stop(t)
 }
 
-func TestDirectoriesOfOthers(t *testing.T) {
+func TestForeignDirectories(t *testing.T) {
 	t.Run("not empty", func(t *testing.T) {
 		data := t.TempDir()
 		put(t, data+"/thesis.tex", "years of work")
-		refuses(t, data, `holds "thesis.tex" and no data of a broker: choose an empty directory`)
+		expectRejectedUnchanged(t, data, `holds "thesis.tex" and no data of a broker: choose an empty directory`)
 		if _, err := os.Stat(data + "/lock"); err == nil {
-			t.Error("a lock was made in it")
+			t.Error("a lock file was created in the rejected directory")
 		}
 	})
-	t.Run("a store of somebody else", func(t *testing.T) {
+	t.Run("foreign file in a store directory", func(t *testing.T) {
 		data := t.TempDir()
 		put(t, data+"/home/thesis.tex", "years of work")
-		refuses(t, data, "it is not empty and holds no store")
+		expectRejectedUnchanged(t, data, "it is not empty and holds no store")
 	})
 	t.Run("a file", func(t *testing.T) {
 		data := filepath.Join(t.TempDir(), "data")
 		put(t, data, "years of work")
-		refuses(t, data, "is not a directory: choose one with --data")
+		expectRejectedUnchanged(t, data, "is not a directory: choose one with --data")
 	})
 	t.Run("below a file", func(t *testing.T) {
 		data := t.TempDir()
 		put(t, data+"/file", "years of work")
-		refusesToServe(t, process.Command(t.Context(), highwater, "serve", "--data", data+"/file/data", "--listen", "127.0.0.1:0"),
+		expectStartFailure(t,
+			process.Command(t.Context(), highwater, "serve", "--data", data+"/file/data", "--listen", "127.0.0.1:0"),
 			"not a directory")
 	})
 	t.Run("a new file system", func(t *testing.T) {
@@ -312,24 +328,25 @@ func TestDirectoriesOfOthers(t *testing.T) {
 		if err := os.Mkdir(data+"/lost+found", 0o700); err != nil {
 			t.Fatal(err)
 		}
-		accepts(t, data)
+		expectStart(t, data)
 	})
 }
 
-// A directory in which this user may not write is refused, whether there is something in it or not.
-func TestDirectoryThatIsNotWritable(t *testing.T) {
-	data := filepath.Join(filepath.Dir(highwater), "data") // whose parents everybody may enter
+// The broker refuses to start if it cannot write to, or create, the data directory.
+func TestUnwritableDirectory(t *testing.T) {
+	data := filepath.Join(filepath.Dir(highwater), "data") // its parents are accessible to all users
 	if err := os.Mkdir(data, 0o555); err != nil {
 		t.Fatal(err)
 	}
 	for _, dir := range []string{data, data + "/below"} {
 		cmd := process.Command(t.Context(), highwater, "serve", "--data", dir, "--listen", "127.0.0.1:0")
-		if os.Getuid() == 0 { // who may write everywhere
+		if os.Getuid() == 0 { // root ignores permissions
 			cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}
 		}
-		refusesToServe(t, cmd, "this user may not write there. Give it the directory, or choose another one with --data")
+		expectStartFailure(t, cmd,
+			"this user may not write there. Give it the directory, or choose another one with --data")
 	}
-	if list := tree(t, data); strings.Count(list, "\n") != 1 {
-		t.Errorf("something was made: %s", list)
+	if list := describeTree(t, data); strings.Count(list, "\n") != 1 {
+		t.Errorf("files were created: %s", list)
 	}
 }

@@ -1,16 +1,14 @@
-// Package badinput holds no code but tests: the real binary is given everything that it must refuse, over real sockets, on
-// real command lines and in real directories, and nothing else may come of it.
+// Package badinput tests that the real binary rejects invalid input without side effects.
 //
-//	                       +-- bytes that are no request, requests that lie, batches that are none
-//	highwater (a process) <+-- flags, keys and addresses that are wrong
-//	                       +-- directories that are not its own, not whole, not of one moment
+//	                       +-- malformed network frames, requests and batches
+//	highwater (a process) <+-- invalid flags, configuration keys and addresses
+//	                       +-- foreign, incomplete or inconsistent data directories
 //
-// After each bad request, whatever was answered: a connection that was open before still reads, writes and sees the same
-// topics; no log has grown by anything but that write; the most memory that the process ever held is bounded.
+// After each bad request, a control connection that was opened earlier must still produce, fetch and see the same
+// topics. No other record may be appended, and peak memory must stay bounded.
 //
-// After each refused directory: exit code 1 within two seconds, a sentence that says what to do, and every file but the
-// lock as it was.
+// On a bad data directory, the broker must exit with code 1 within two seconds, print a remedy, and leave all data
+// files unchanged.
 //
-// The decoders behind the socket have their own tests, fuzzed ones too; this package proves that the process as a whole
-// keeps what they promise.
+// The decoders have their own unit and fuzz tests; this package covers the process end to end.
 package badinput

@@ -13,20 +13,20 @@ const requestMax = 104857600
 
 func length(n int32) []byte { return binary.BigEndian.AppendUint32(nil, uint32(n)) }
 
-// header is the fixed part of a request header with a null client id.
+// header returns a request header with a null client ID.
 func header(key, version int16) []byte {
 	p := binary.BigEndian.AppendUint16(nil, uint16(key))
 	p = binary.BigEndian.AppendUint16(p, uint16(version))
 	return append(p, 0, 0, 0, 7, 0xff, 0xff)
 }
 
-// Frames that are none: the connection ends, and nothing is said.
-func TestFramesEndTheirConnection(t *testing.T) {
-	r := newRig(t)
+// The broker closes the connection without a response when it receives a malformed network frame.
+func TestMalformedFramesCloseConnection(t *testing.T) {
+	r := newHarness(t)
 	for _, c := range []struct {
-		name  string
-		trust bool // after a first good request, when larger frames are taken
-		bytes []byte
+		name        string
+		established bool // send a valid request first, which raises the frame size limit
+		bytes       []byte
 	}{
 		{"length of 2 GiB", false, length(1<<31 - 1)},
 		{"length of 2 GiB later", true, length(1<<31 - 1)},
@@ -46,7 +46,7 @@ func TestFramesEndTheirConnection(t *testing.T) {
 		{"Produce in version 2", false, framed(append(header(0, 2), make([]byte, 10)...))},
 		{"API key 999", false, framed(header(999, 0))},
 		{"API key -1", true, framed(header(-1, 0))},
-		{"a key that brokers use", false, framed(append(header(6, 4), make([]byte, 64)...))},
+		{"an inter-broker API key", false, framed(append(header(6, 4), make([]byte, 64)...))},
 		{"2^31-1 topics", false, framed(append(header(3, 1), 0x7f, 0xff, 0xff, 0xff))},
 		{"-2 topics", false, framed(append(header(3, 1), 0xff, 0xff, 0xff, 0xfe))},
 		{"2^31 topics, compact", false, framed(append(header(3, 9), 0, 0xff, 0xff, 0xff, 0xff, 0x0f))},
@@ -57,19 +57,19 @@ func TestFramesEndTheirConnection(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := dial(t, r.Address)
-			if c.trust {
-				ask[*kmsg.MetadataResponse](w, metadataRequest(target))
+			if c.established {
+				roundTrip[*kmsg.MetadataResponse](w, metadataRequest(target))
 			}
 			w.send(c.bytes)
-			w.closed()
-			r.unharmed(t)
+			w.expectClosed()
+			r.checkHealthy(t)
 		})
 	}
 }
 
-// A request that ends early, at every byte: with a length that says so, and with one that promises more.
+// Each request is truncated at every byte, once with a matching length prefix and once with the original one.
 func TestTruncatedRequests(t *testing.T) {
-	r := newRig(t)
+	r := newHarness(t)
 	for name, req := range map[string]kmsg.Request{
 		"Metadata": metadataRequest(target, "never"),
 		"Produce":  produceRequest(target, goodBatch(2)),
@@ -80,34 +80,35 @@ func TestTruncatedRequests(t *testing.T) {
 			for n := range len(whole) - 4 {
 				w := dial(t, r.Address)
 				w.send(framed(whole[4 : 4+n]))
-				w.closed()
+				w.expectClosed()
 				w = dial(t, r.Address)
 				w.send(whole[:4+n])
 				w.close()
-				r.witness.t = t
-				if end := r.end(target); end != targetEnd || t.Failed() {
-					t.Fatalf("%d of %d bytes: the target ends at %d", n, len(whole)-4, end)
+				r.control.t = t
+				if end := r.endOffset(target); end != targetEnd || t.Failed() {
+					t.Fatalf("%d of %d bytes sent: end offset of the target topic changed to %d", n, len(whole)-4, end)
 				}
 			}
-			r.unharmed(t)
+			r.checkHealthy(t)
 		})
 	}
 }
 
-// Connections that announce the largest request and send but its beginning hold next to nothing.
-func TestAnnouncedBytesTakeNoMemory(t *testing.T) {
-	r := newRig(t)
+// Connections that declare a maximum-size request but send only its beginning use little memory.
+func TestDeclaredLengthIsNotPreallocated(t *testing.T) {
+	r := newHarness(t)
 	for range 50 {
 		w := dial(t, r.Address)
-		ask[*kmsg.MetadataResponse](w, metadataRequest(target))
+		roundTrip[*kmsg.MetadataResponse](w, metadataRequest(target))
 		w.send(append(length(requestMax), make([]byte, 10_000)...))
 	}
-	r.unharmed(t)
+	r.checkHealthy(t)
 }
 
-// The one request that is answered in a version that is not served: the client learns which ones are (KIP-511).
-func TestApiVersionsOfTheFuture(t *testing.T) {
-	r := newRig(t)
+// ApiVersions is the only request that gets a response in an unsupported version, so that the client can learn the
+// supported ones (KIP-511).
+func TestApiVersions_UnsupportedVersion(t *testing.T) {
+	r := newHarness(t)
 	for _, version := range []int16{5, 99, 32767, -1} {
 		w := dial(t, r.Address)
 		w.send(framed(header(18, version)))
@@ -118,7 +119,7 @@ func TestApiVersionsOfTheFuture(t *testing.T) {
 		if resp.ErrorCode != 35 || len(resp.ApiKeys) == 0 {
 			t.Errorf("version %d: error %d, %d keys", version, resp.ErrorCode, len(resp.ApiKeys))
 		}
-		ask[*kmsg.MetadataResponse](w, metadataRequest(target)) // it goes on in a version that is served
-		r.unharmed(t)
+		roundTrip[*kmsg.MetadataResponse](w, metadataRequest(target)) // the connection is still usable
+		r.checkHealthy(t)
 	}
 }

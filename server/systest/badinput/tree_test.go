@@ -12,11 +12,12 @@ import (
 	"github.com/highwater-log/highwater/server/systest/damage"
 )
 
-// seed makes the sums of one run of the tests comparable.
+// seed is shared so that hashes are comparable within a test run.
 var seed = maphash.MakeSeed()
 
-// tree lists everything below root but what each start writes, lock and probe, with mode, size and a sum of the content.
-func tree(t *testing.T, root string) string {
+// describeTree lists the mode, size and content hash of everything under root, except the lock and probe files, which
+// every start writes.
+func describeTree(t *testing.T, root string) string {
 	t.Helper()
 	var list bytes.Buffer
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
@@ -56,7 +57,7 @@ func copyTree(t *testing.T, from, to string) {
 	}
 }
 
-// edit changes a file.
+// edit modifies a file in place.
 func edit(t *testing.T, path string, change func(content []byte)) {
 	t.Helper()
 	content, err := os.ReadFile(path)
@@ -73,7 +74,7 @@ func remove(t *testing.T, paths ...string) {
 	t.Helper()
 	for _, path := range paths {
 		if _, err := os.Stat(path); err != nil {
-			t.Fatalf("there is nothing to lose: %v", err)
+			t.Fatalf("file to remove does not exist: %v", err)
 		}
 		if err := os.RemoveAll(path); err != nil {
 			t.Fatal(err)

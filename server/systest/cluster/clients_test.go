@@ -20,7 +20,7 @@ import (
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
 
-// client is one that writes a record every 10 ms, and was told nothing but where the brokers are.
+// client tracks the acknowledgements of a producer that uses default settings and sends a record every 10 ms.
 type client struct {
 	name    string
 	mu      sync.Mutex
@@ -29,7 +29,7 @@ type client struct {
 	longest time.Duration
 }
 
-// ack notes an acknowledgement.
+// ack records an acknowledgement.
 func (c *client) ack() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -37,8 +37,8 @@ func (c *client) ack() {
 	c.longest, c.last, c.acks = max(c.longest, now.Sub(c.last)), now, c.acks+1
 }
 
-// silence is the longest time without an acknowledgement since this was last asked.
-func (c *client) silence() time.Duration {
+// takeLongestGap returns the longest time without an acknowledgement since the previous call.
+func (c *client) takeLongestGap() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	longest := max(c.longest, time.Since(c.last))
@@ -46,8 +46,8 @@ func (c *client) silence() time.Duration {
 	return longest
 }
 
-// goesOn waits until the client was told of n more records.
-func (c *client) goesOn(t *testing.T, n int) {
+// awaitAcks waits for n more acknowledgements.
+func (c *client) awaitAcks(t *testing.T, n int) {
 	t.Helper()
 	count := func() int {
 		c.mu.Lock()
@@ -56,14 +56,15 @@ func (c *client) goesOn(t *testing.T, n int) {
 	}
 	for begun, want := time.Now(), count()+n; count() < want; time.Sleep(time.Millisecond) {
 		if time.Since(begun) > 3*time.Minute {
-			t.Fatalf("%s gets no acknowledgement any more", c.name)
+			t.Fatalf("%s: timed out waiting for acknowledgements", c.name)
 		}
 	}
 }
 
-// steadyGo writes with franz-go.
-func steadyGo(t *testing.T, c *client, servers, topic string) {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(servers, ",")...), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+// startGoProducer produces with franz-go.
+func startGoProducer(t *testing.T, c *client, servers, topic string) {
+	cl, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(servers, ",")...),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -80,8 +81,8 @@ func steadyGo(t *testing.T, c *client, servers, topic string) {
 	}()
 }
 
-// steadyProcess writes with another program, which has a line for each acknowledgement.
-func steadyProcess(t *testing.T, c *client, name string, args ...string) {
+// startExternalProducer runs a program that prints one line per acknowledgement.
+func startExternalProducer(t *testing.T, c *client, name string, args ...string) {
 	cmd := exec.CommandContext(t.Context(), name, args...)
 	cmd.Stderr = os.Stderr
 	out, err := cmd.StdoutPipe()
@@ -104,25 +105,25 @@ func steadyProcess(t *testing.T, c *client, name string, args ...string) {
 	})
 }
 
-// TestFailover_OfClientsAsTheyAre tells for how long clients with default settings are without an acknowledgement when a broker fails. HIGHWATER_CLIENTS
-// names them: kgo, librdkafka (python3 with confluent_kafka), java (HIGHWATER_KAFKA_JARS is a folder with Kafka's own). HIGHWATER_FAILOVER_ROUNDS times
-// for each fault.
-func TestFailover_OfClientsAsTheyAre(t *testing.T) {
+// TestFailover_DefaultClients measures how long clients with default settings go without an acknowledgement when a
+// broker fails. HIGHWATER_CLIENTS selects them: kgo, librdkafka (needs python3 with confluent_kafka) or java (needs
+// Kafka's jars in the directory HIGHWATER_KAFKA_JARS). Each fault is injected HIGHWATER_FAILOVER_ROUNDS times.
+func TestFailover_DefaultClients(t *testing.T) {
 	names := os.Getenv("HIGHWATER_CLIENTS")
 	if names == "" {
-		t.Skip("HIGHWATER_CLIENTS names none: make failover CLIENTS=kgo,librdkafka,java")
+		t.Skip("HIGHWATER_CLIENTS is not set; run make failover CLIENTS=kgo,librdkafka,java")
 	}
 	const topic = "steady"
-	data, faults := process.Folders(t, members), []fault{
+	data, faults := process.DataDirs(t, members), []fault{
 		{"leader killed", true, func(b *process.Broker) { b.Kill(t) }, func(b *process.Broker) { b.Start(t) }},
 		{"leader stopped", true, func(b *process.Broker) { b.Freeze(t) }, func(b *process.Broker) { b.Thaw(t) }},
 		{"follower killed", false, func(b *process.Broker) { b.Kill(t) }, func(b *process.Broker) { b.Start(t) }},
 	}
-	if device.Missing("ext4") == "" {
-		disks, hang, goOn := disksThatHang(t)
-		data, faults = disks, append(faults, fault{"leader's disk hangs", true, hang, goOn})
+	if device.SkipReason("ext4") == "" {
+		disks, hang, resume := newHangableDisks(t)
+		data, faults = disks, append(faults, fault{"leader's disk hangs", true, hang, resume})
 	}
-	brokers := process.Cluster(t, highwater, data, process.Straight)
+	brokers := process.Cluster(t, highwater, data, process.Direct)
 	var addresses []string
 	for _, b := range brokers {
 		addresses = append(addresses, b.Address)
@@ -130,18 +131,18 @@ func TestFailover_OfClientsAsTheyAre(t *testing.T) {
 	servers := strings.Join(addresses, ",")
 	must := func(do func(context.Context) error) {
 		t.Helper()
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
 		defer cancel()
 		if err := do(ctx); err != nil {
 			t.Fatal(err)
 		}
 	}
-	books, err := ledger.New(ledger.Config{Address: servers, Topic: topic, Partitions: 1, Clients: 1, Window: 1})
+	led, err := ledger.New(ledger.Config{Address: servers, Topic: topic, Partitions: 1, Clients: 1, Window: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer books.Close()
-	must(books.CreateTopic)
+	defer led.Close()
+	must(led.CreateTopic)
 	settle := func() {
 		t.Helper()
 		must(func(ctx context.Context) error { return ledger.AwaitReplicas(ctx, topic, addresses...) })
@@ -153,13 +154,14 @@ func TestFailover_OfClientsAsTheyAre(t *testing.T) {
 		clients = append(clients, c)
 		switch name {
 		case "kgo":
-			steadyGo(t, c, servers, topic)
+			startGoProducer(t, c, servers, topic)
 		case "librdkafka":
-			steadyProcess(t, c, "/usr/bin/python3", "testdata/steady.py", servers, topic)
+			startExternalProducer(t, c, "/usr/bin/python3", "testdata/steady.py", servers, topic)
 		case "java":
-			steadyProcess(t, c, "java", "-cp", filepath.Join(os.Getenv("HIGHWATER_KAFKA_JARS"), "*"), "testdata/Steady.java", servers, topic)
+			startExternalProducer(t, c, "java", "-cp", filepath.Join(os.Getenv("HIGHWATER_KAFKA_JARS"), "*"),
+				"testdata/Steady.java", servers, topic)
 		default:
-			t.Fatalf("no client %q", name)
+			t.Fatalf("unknown client %q", name)
 		}
 	}
 	leads := func(of *process.Broker) int {
@@ -175,32 +177,33 @@ func TestFailover_OfClientsAsTheyAre(t *testing.T) {
 		return at
 	}
 	took := map[string][]time.Duration{}
-	for range times(t, "HIGHWATER_FAILOVER_ROUNDS", 1) {
+	for range envCount(t, "HIGHWATER_FAILOVER_ROUNDS", 1) {
 		for _, fault := range faults {
 			leader := leads(brokers[0])
 			victim := brokers[leader]
-			if !fault.leads {
+			if !fault.onLeader {
 				victim = brokers[(leader+1)%members]
 			}
 			for _, c := range clients {
-				c.goesOn(t, 50)
-				c.silence()
+				c.awaitAcks(t, 50)
+				c.takeLongestGap()
 			}
 			fault.begin(victim)
 			for _, c := range clients {
-				c.goesOn(t, 50)
+				c.awaitAcks(t, 50)
 			}
 			for _, c := range clients {
-				took[fault.name+", "+c.name] = append(took[fault.name+", "+c.name], c.silence())
+				took[fault.name+", "+c.name] = append(took[fault.name+", "+c.name], c.takeLongestGap())
 			}
-			fault.back(victim)
+			fault.end(victim)
 			settle()
 		}
 	}
 	for _, fault := range faults {
 		for _, c := range clients {
 			list := took[fault.name+", "+c.name]
-			fmt.Printf("failover: %s, %s as it comes: times=%d, without an acknowledgement for %s\n", fault.name, c.name, len(list), spread(slices.Clone(list)))
+			fmt.Printf("failover: %s, %s with default settings: times=%d, without an acknowledgement for %s\n",
+				fault.name, c.name, len(list), formatPercentiles(slices.Clone(list)))
 		}
 	}
 }

@@ -27,17 +27,17 @@ func TestMain(m *testing.M) { os.Exit(device.Main(process.Tests{M: m, Path: &hig
 const (
 	members = 3
 	rounds  = 2 * members
-	// patience is how long anything may take that must happen at all.
-	patience = 2 * time.Minute
+	// timeout limits every wait. It is generous, to allow for slow machines.
+	timeout = 2 * time.Minute
 )
 
-// start starts the members, which only together are able to serve.
+// start starts a cluster and waits until it is ready.
 func start(t *testing.T, args ...string) []*process.Broker {
 	t.Helper()
-	return process.Cluster(t, highwater, process.Folders(t, members), process.Straight, args...)
+	return process.Cluster(t, highwater, process.DataDirs(t, members), process.Direct, args...)
 }
 
-// admin is a client that knows one broker.
+// admin returns an admin client that bootstraps from b.
 func admin(t *testing.T, b *process.Broker) *kadm.Client {
 	t.Helper()
 	cl, err := kgo.NewClient(kgo.SeedBrokers(b.Address), kgo.MetadataMinAge(10*time.Millisecond))
@@ -48,11 +48,12 @@ func admin(t *testing.T, b *process.Broker) *kadm.Client {
 	return kadm.NewClient(cl)
 }
 
-// create has a topic acknowledged by b, however often it must be asked. An attempt without an answer may have made it.
+// create creates a topic through b, retrying until it succeeds. TOPIC_ALREADY_EXISTS counts as success, because an
+// earlier attempt may have taken effect.
 func create(t *testing.T, b *process.Broker, name string) (took time.Duration) {
 	t.Helper()
 	begun := time.Now()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	a := admin(t, b)
 	for {
@@ -61,13 +62,13 @@ func create(t *testing.T, b *process.Broker, name string) (took time.Duration) {
 			return time.Since(begun)
 		}
 		if ctx.Err() != nil {
-			t.Fatalf("%s is not created: %v", name, err)
+			t.Fatalf("create topic %s: %v", name, err)
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
 }
 
-// topics are the ids of all topics that b shows, by name.
+// topics returns the topic IDs that b reports, by name.
 func topics(t *testing.T, b *process.Broker) map[string]kadm.TopicID {
 	t.Helper()
 	list, err := admin(t, b).ListTopics(t.Context())
@@ -81,8 +82,8 @@ func topics(t *testing.T, b *process.Broker) map[string]kadm.TopicID {
 	return ids
 }
 
-// agree waits until all brokers show the same topics, and fails if one of names is not among them.
-func agree(t *testing.T, brokers []*process.Broker, names []string) {
+// awaitSameTopics waits until all brokers list the same topics, and fails if any of names is missing.
+func awaitSameTopics(t *testing.T, brokers []*process.Broker, names []string) {
 	t.Helper()
 	for begun := time.Now(); ; time.Sleep(20 * time.Millisecond) {
 		first, same := topics(t, brokers[0]), true
@@ -94,15 +95,15 @@ func agree(t *testing.T, brokers []*process.Broker, names []string) {
 		case same && len(lost) == 0:
 			return
 		case same:
-			t.Fatalf("acknowledged, and known to nobody: %v", lost)
-		case time.Since(begun) > patience:
-			t.Fatal("the brokers do not agree on what topics there are")
+			t.Fatalf("acknowledged topics are missing on all brokers: %v", lost)
+		case time.Since(begun) > timeout:
+			t.Fatal("timed out waiting for the brokers to list the same topics")
 		}
 	}
 }
 
-// TestCluster_AnyOneMayDie kills each in its turn; it comes back with its directory.
-func TestCluster_AnyOneMayDie(t *testing.T) {
+// Each broker in turn is killed and restarted on its data directory.
+func TestCluster_SurvivesKilledBroker(t *testing.T) {
 	t.Parallel()
 	brokers := start(t)
 	var names []string
@@ -113,15 +114,15 @@ func TestCluster_AnyOneMayDie(t *testing.T) {
 		names = append(names, name)
 		t.Logf("%s: acknowledged after %s", name, create(t, other, name))
 		victim.Launch(t)
-		if err := victim.Await(); err != nil {
+		if err := victim.AwaitReady(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	agree(t, brokers, names)
+	awaitSameTopics(t, brokers, names)
 }
 
-// TestCluster_WhoLostItsJournalIsToldHowToGoOn does what the refusal says.
-func TestCluster_WhoLostItsJournalIsToldHowToGoOn(t *testing.T) {
+// A broker that lost its metadata journal refuses to start, and the remedy that it prints works.
+func TestCluster_LostJournalErrorGivesRemedy(t *testing.T) {
 	t.Parallel()
 	brokers := start(t)
 	victim, names := brokers[0], []string{"before"}
@@ -131,18 +132,19 @@ func TestCluster_WhoLostItsJournalIsToldHowToGoOn(t *testing.T) {
 		t.Fatal(err)
 	}
 	victim.Launch(t)
-	if up, _ := victim.Settle(patience); up || !strings.Contains(victim.Told(), "do not restore it from an older copy") {
-		t.Fatalf("serves: %v; %s", up, victim.Told())
+	if up, _ := victim.AwaitReadyOrExit(timeout); up ||
+		!strings.Contains(victim.Output(), "do not restore it from an older copy") {
+		t.Fatalf("got ready = %v, want a startup error with a remedy: %s", up, victim.Output())
 	}
 	if err := os.RemoveAll(victim.Data); err != nil {
 		t.Fatal(err)
 	}
 	victim.Start(t)
-	agree(t, brokers, names)
+	awaitSameTopics(t, brokers, names)
 }
 
-// TestCluster_AnyOneMayHang stops each in its turn: its connections stay, its kernel acknowledges, and it says nothing.
-func TestCluster_AnyOneMayHang(t *testing.T) {
+// Each broker in turn gets SIGSTOP, so that its connections stay open but it does not respond.
+func TestCluster_SurvivesHungBroker(t *testing.T) {
 	t.Parallel()
 	brokers := start(t)
 	var names []string
@@ -153,5 +155,5 @@ func TestCluster_AnyOneMayHang(t *testing.T) {
 		t.Logf("%s: acknowledged after %s", name, create(t, brokers[(i+1)%members], name))
 		victim.Thaw(t)
 	}
-	agree(t, brokers, names)
+	awaitSameTopics(t, brokers, names)
 }

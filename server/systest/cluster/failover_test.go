@@ -19,8 +19,8 @@ import (
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
 
-// times is how often something is to be done: a variable of the environment, or unset.
-func times(t *testing.T, variable string, unset int) int {
+// envCount returns the positive integer in an environment variable, or the given default.
+func envCount(t *testing.T, variable string, unset int) int {
 	t.Helper()
 	text := os.Getenv(variable)
 	if text == "" {
@@ -28,26 +28,26 @@ func times(t *testing.T, variable string, unset int) int {
 	}
 	n, err := strconv.Atoi(text)
 	if err != nil || n < 1 {
-		t.Fatalf("%s=%q is no number of times", variable, text)
+		t.Fatalf("%s=%q is not a positive integer", variable, text)
 	}
 	return n
 }
 
-// spread is what half of the times, 99 of 100, and all of them took at most.
-func spread(took []time.Duration) string {
+// formatPercentiles sorts took and formats its p50, p99 and maximum.
+func formatPercentiles(took []time.Duration) string {
 	slices.Sort(took)
 	at := func(percent int) time.Duration { return took[(len(took)*percent+99)/100-1].Round(time.Millisecond) }
 	return fmt.Sprintf("p50=%s p99=%s max=%s", at(50), at(99), at(100))
 }
 
-// TestFailover kills whoever leads the metadata, again and again, and tells how long it takes until the others acknowledge a change of it:
-// HIGHWATER_FAILOVER_KILLS times. What is slow is not wrong here.
+// TestFailover kills the active controller HIGHWATER_FAILOVER_KILLS times and reports how long it takes until a topic
+// can be created. It sets no latency threshold.
 func TestFailover(t *testing.T) {
 	brokers := start(t)
 	var took []time.Duration
 	var names []string
-	leader, _ := whole(t, brokers[0])
-	for i := range times(t, "HIGHWATER_FAILOVER_KILLS", 3) {
+	leader, _ := awaitFullQuorum(t, brokers[0])
+	for i := range envCount(t, "HIGHWATER_FAILOVER_KILLS", 3) {
 		victim, other := brokers[leader], brokers[(leader+1+i%2)%members]
 		names = append(names, fmt.Sprintf("kill-%d", i))
 		begun := time.Now()
@@ -55,43 +55,45 @@ func TestFailover(t *testing.T) {
 		create(t, other, names[i])
 		took = append(took, time.Since(begun))
 		victim.Start(t)
-		leader, _ = whole(t, other)
+		leader, _ = awaitFullQuorum(t, other)
 	}
-	agree(t, brokers, names)
-	fmt.Printf("failover: kills=%d %s\n", len(took), spread(took))
+	awaitSameTopics(t, brokers, names)
+	fmt.Printf("failover: kills=%d %s\n", len(took), formatPercentiles(took))
 }
 
-// fault is what befalls a broker that leads a partition, or one that follows it, and how that ends.
+// fault is a failure of a partition's leader or follower, and the action that clears it.
 type fault struct {
-	name        string
-	leads       bool
-	begin, back func(*process.Broker)
+	name       string
+	onLeader   bool
+	begin, end func(*process.Broker)
 }
 
-// TestFailover_OfRecords measures processes that fail.
-func TestFailover_OfRecords(t *testing.T) {
-	t.Parallel() // make failover runs nothing beside it
+// TestFailover_ProcessFaults measures produce downtime when a broker is killed, paused or restarted.
+func TestFailover_ProcessFaults(t *testing.T) {
+	t.Parallel() // runs alone under make failover
 	kill, start := func(b *process.Broker) { b.Kill(t) }, func(b *process.Broker) { b.Start(t) }
 	freeze, thaw := func(b *process.Broker) { b.Freeze(t) }, func(b *process.Broker) { b.Thaw(t) }
-	replicate(t, process.Folders(t, members), oneByOne()).measure(t, []fault{
+	startLoadedCluster(t, process.DataDirs(t, members), steadyProducerConfig()).measure(t, []fault{
 		{"leader killed", true, kill, start}, {"leader stopped", true, freeze, thaw},
 		{"follower killed", false, kill, start}, {"follower stopped", false, freeze, thaw},
 		{"leader restarted", true, func(b *process.Broker) { b.Stop(t) }, start},
 	})
 }
 
-// TestFailover_OfDisks measures disks that hang, while the processes on them go on.
-func TestFailover_OfDisks(t *testing.T) {
-	if reason := device.Missing("ext4"); reason != "" {
-		fmt.Printf("failover: no disk hangs: %s\n", reason)
+// TestFailover_HungDisks measures produce downtime when a disk hangs while its broker keeps running.
+func TestFailover_HungDisks(t *testing.T) {
+	if reason := device.SkipReason("ext4"); reason != "" {
+		fmt.Printf("failover: disk faults skipped: %s\n", reason)
 		t.Skip(reason)
 	}
-	data, hang, goOn := disksThatHang(t)
-	replicate(t, data, oneByOne()).measure(t, []fault{{"leader's disk hangs", true, hang, goOn}, {"follower's disk hangs", false, hang, goOn}})
+	data, hang, resume := newHangableDisks(t)
+	startLoadedCluster(t, data, steadyProducerConfig()).measure(t,
+		[]fault{{"leader's disk hangs", true, hang, resume}, {"follower's disk hangs", false, hang, resume}})
 }
 
-// disksThatHang are data directories for all members, each on a disk of its own, and what has the disk of a broker hang and go on.
-func disksThatHang(t *testing.T) (data []string, hang, goOn func(*process.Broker)) {
+// newHangableDisks returns a data directory on a separate device for each broker, and functions that hang and resume
+// a broker's device.
+func newHangableDisks(t *testing.T) (data []string, hang, resume func(*process.Broker)) {
 	t.Helper()
 	disks := map[string]*device.Disk{}
 	for range members {
@@ -99,69 +101,75 @@ func disksThatHang(t *testing.T) (data []string, hang, goOn func(*process.Broker
 		data = append(data, filepath.Join(d.Dir, "data"))
 		disks[data[len(data)-1]] = d
 	}
-	return data, func(b *process.Broker) { disks[b.Data].Slow(t, device.Hang) }, func(b *process.Broker) { disks[b.Data].Slow(t, 0) }
+	hang = func(b *process.Broker) { disks[b.Data].Slow(t, device.Hang) }
+	resume = func(b *process.Broker) { disks[b.Data].Slow(t, 0) }
+	return data, hang, resume
 }
 
-// oneByOne is a client that writes a record every 10 ms to a partition with three replicas.
-func oneByOne() ledger.Config {
+// steadyProducerConfig configures one producer that sends a record every 10 ms to one partition.
+func steadyProducerConfig() ledger.Config {
 	return ledger.Config{
-		Topic: "steady", Partitions: 1, Clients: 1, Window: 1000, Burst: 1, Rest: 10 * time.Millisecond,
-		// It asks who leads four times a second. By itself it asks once in six requests that nobody answers: that would be measured, and not the brokers.
-		Client: append(giveUpAfter(100*time.Millisecond), kgo.MetadataMinAge(100*time.Millisecond), kgo.MetadataMaxAge(250*time.Millisecond)),
+		Topic: "steady", Partitions: 1, Clients: 1, Window: 1000, Burst: 1, Pause: 10 * time.Millisecond,
+		// Refresh metadata every 250 ms. By default the client refreshes only after six timed-out requests, which
+		// would dominate the measurement.
+		Client: append(requestTimeoutOpts(100*time.Millisecond), kgo.MetadataMinAge(100*time.Millisecond),
+			kgo.MetadataMaxAge(250*time.Millisecond)),
 	}
 }
 
-// measure tells for how long the client gets no acknowledgement when a broker fails: the longest time from the fault until all are in sync again.
-// HIGHWATER_FAILOVER_ROUNDS times for each fault.
-func (r *replicated) measure(t *testing.T, faults []fault) {
+// measure injects each fault HIGHWATER_FAILOVER_ROUNDS times, and reports the longest gap in acknowledgements between
+// the fault and full ISR recovery.
+func (r *loadedCluster) measure(t *testing.T, faults []fault) {
 	t.Helper()
 	took := make([][]time.Duration, len(faults))
-	for round := range times(t, "HIGHWATER_FAILOVER_ROUNDS", 1) {
+	for round := range envCount(t, "HIGHWATER_FAILOVER_ROUNDS", 1) {
 		for i, fault := range faults {
-			r.restore(t)
+			r.electPreferredLeader(t)
 			victim, other := r.leader(t, 0)
-			if !fault.leads {
+			if !fault.onLeader {
 				victim = other
 			}
-			r.steady(t)
-			r.books.Silence()
+			r.awaitSteadyAcks(t)
+			r.ledger.TakeLongestGap()
 			fault.begin(victim)
-			r.steady(t)
-			fault.back(victim)
-			r.settle(t)
-			r.steady(t)
-			took[i] = append(took[i], r.books.Silence())
+			r.awaitSteadyAcks(t)
+			fault.end(victim)
+			r.awaitInSync(t)
+			r.awaitSteadyAcks(t)
+			took[i] = append(took[i], r.ledger.TakeLongestGap())
 			t.Logf("round %d, %s: %s", round+1, fault.name, took[i][round].Round(time.Millisecond))
 		}
 	}
 	r.finish(t)
 	for i, fault := range faults {
-		fmt.Printf("failover: %s: times=%d, without an acknowledgement for %s\n", fault.name, len(took[i]), spread(took[i]))
+		fmt.Printf("failover: %s: times=%d, without an acknowledgement for %s\n",
+			fault.name, len(took[i]), formatPercentiles(took[i]))
 	}
 }
 
-// restore has the preferred replica of the partition lead. The controller would see to that by itself within some seconds, perhaps while something fails:
-// then two changes of the leader would be measured.
-func (r *replicated) restore(t *testing.T) {
+// electPreferredLeader moves leadership to the preferred replica. Otherwise the controller might do so during a
+// fault, and the test would measure two leader changes.
+func (r *loadedCluster) electPreferredLeader(t *testing.T) {
 	t.Helper()
 	r.must(t, func(ctx context.Context) error {
 		topic := kadm.TopicsSet{}
-		topic.Add(r.books.Topic, 0)
+		topic.Add(r.ledger.Topic, 0)
 		_, err := admin(t, r.brokers[0]).ElectLeaders(ctx, kadm.ElectPreferredReplica, topic)
 		for err == nil {
 			var partitions []kmsg.MetadataResponseTopicPartition
-			if partitions, err = ledger.Replicas(ctx, r.books.Topic, r.addresses[0]); err == nil && partitions[0].Leader == partitions[0].Replicas[0] {
+			if partitions, err = ledger.Replicas(ctx, r.ledger.Topic, r.addresses[0]); err == nil &&
+				partitions[0].Leader == partitions[0].Replicas[0] {
 				break
 			}
 			time.Sleep(10 * time.Millisecond)
 		}
 		return err
 	})
-	r.settle(t)
+	r.awaitInSync(t)
 }
 
-// steady waits until a client that sends a record every 10 ms has had answers to half a second of them: more than were under way.
-func (r *replicated) steady(t *testing.T) {
+// awaitSteadyAcks waits for half a second's worth of acknowledgements, which is more than were in flight.
+func (r *loadedCluster) awaitSteadyAcks(t *testing.T) {
 	t.Helper()
-	r.must(t, func(ctx context.Context) error { return r.books.AwaitAck(ctx, 50) })
+	r.must(t, func(ctx context.Context) error { return r.ledger.AwaitAck(ctx, 50) })
 }

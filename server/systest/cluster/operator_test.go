@@ -15,20 +15,20 @@ import (
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
 
-// operator types commands that know one broker.
+// operator runs CLI commands against one bootstrap broker.
 type operator struct {
 	t  *testing.T
 	at *process.Broker
 }
 
-// run is what a command prints; it must end with the exit code.
+// run runs a command, checks its exit code and returns its standard output.
 func (o operator) run(code int, stdin string, args ...string) string {
 	o.t.Helper()
-	ctx, cancel := context.WithTimeout(o.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(o.t.Context(), timeout)
 	defer cancel()
 	cmd := process.Command(ctx, highwater, append(args, "-b", o.at.Address)...)
 	cmd.Stdin = strings.NewReader(stdin)
-	r := process.RunCommand(o.t, patience, cmd)
+	r := process.RunCommand(o.t, timeout, cmd)
 	if r.Code != code {
 		o.t.Fatalf("highwater %s: exit %d, want %d\n%s%s", strings.Join(args, " "), r.Code, code, r.Stdout, r.Stderr)
 	}
@@ -36,13 +36,13 @@ func (o operator) run(code int, stdin string, args ...string) string {
 	return r.Stdout
 }
 
-// status is what cluster status finds, with counts, once that is want.
-func (o operator) status(want ...string) {
+// awaitStatus polls "cluster status" until its findings, formatted as "ID COUNT", equal want.
+func (o operator) awaitStatus(want ...string) {
 	o.t.Helper()
 	slices.Sort(want)
 	var found []string
-	for begun := time.Now(); time.Since(begun) < patience; time.Sleep(100 * time.Millisecond) {
-		r := process.Run(o.t, patience, highwater, "cluster", "status", "--output", "json", "-b", o.at.Address)
+	for begun := time.Now(); time.Since(begun) < timeout; time.Sleep(100 * time.Millisecond) {
+		r := process.Run(o.t, timeout, highwater, "cluster", "status", "--output", "json", "-b", o.at.Address)
 		var f struct {
 			Findings []struct {
 				ID    string `json:"id"`
@@ -64,10 +64,10 @@ func (o operator) status(want ...string) {
 			return
 		}
 	}
-	o.t.Fatalf("cluster status finds %v, want %v", found, want)
+	o.t.Fatalf("cluster status: got findings %v, want %v", found, want)
 }
 
-// partition is what topic describe says of partition 0.
+// partition is a partition in the JSON output of "topic describe".
 type partition struct {
 	Leader        int       `json:"leader"`
 	ISR           []int32   `json:"isr"`
@@ -84,30 +84,31 @@ type replica struct {
 
 func (o operator) describe(topic string) partition {
 	o.t.Helper()
-	var facts struct {
+	var report struct {
 		Partitions []partition `json:"partitions"`
 	}
-	if err := json.Unmarshal([]byte(o.run(0, "", "topic", "describe", topic, "--output", "json")), &facts); err != nil {
+	out := o.run(0, "", "topic", "describe", topic, "--output", "json")
+	if err := json.Unmarshal([]byte(out), &report); err != nil {
 		o.t.Fatal(err)
 	}
-	return facts.Partitions[0]
+	return report.Partitions[0]
 }
 
-// TestCluster_OperatorsSeeWhatHappensToReplicas kills a leader and starts it again, and has the commands tell of it. A consumer reads through it
-// all, and asks the new leader whether what it has read is there (KIP-320).
-func TestCluster_OperatorsSeeWhatHappensToReplicas(t *testing.T) {
+// The CLI reports replica state correctly while a leader is killed and restarted. A consumer reads throughout and
+// validates its position with the new leader (KIP-320).
+func TestCluster_CLIReportsReplicaState(t *testing.T) {
 	brokers := start(t)
 	o := operator{t, brokers[0]}
 	o.run(0, "", "topic", "create", "orders")
 	o.run(0, "one\ntwo\n", "produce", "orders")
-	o.status()
+	o.awaitStatus()
 	o.run(0, "", "cluster", "status")
 	o.run(0, "", "topic", "describe", "orders")
 	p := o.describe("orders")
 	if len(p.ISR) != members || len(p.ELR) != 0 || p.HighWatermark != 2 || p.End != 2 || len(p.Logs) != members {
 		t.Errorf("%+v", p)
 	}
-	reader := follow(t, brokers, "orders")
+	reader := newTailConsumer(t, brokers, "orders")
 	reader.read(2)
 
 	leader := brokers[p.Leader-1]
@@ -115,7 +116,7 @@ func TestCluster_OperatorsSeeWhatHappensToReplicas(t *testing.T) {
 	o.at = brokers[p.Leader%members]
 	o.run(0, "three\n", "produce", "orders")
 	reader.read(1)
-	o.status("broker-fenced 1", "partitions-under-replicated 1", "quorum-without-spare 1", "voter-lagging 1")
+	o.awaitStatus("broker-fenced 1", "partitions-under-replicated 1", "quorum-without-spare 1", "voter-lagging 1")
 	o.run(10, "", "cluster", "status")
 	o.run(0, "", "topic", "describe", "orders")
 	if now := o.describe("orders"); len(now.ISR) != members-1 || now.Leader == p.Leader || now.HighWatermark != 3 {
@@ -126,7 +127,7 @@ func TestCluster_OperatorsSeeWhatHappensToReplicas(t *testing.T) {
 	}
 
 	leader.Start(t)
-	o.status()
+	o.awaitStatus()
 	o.run(0, "four\n", "produce", "orders")
 	reader.read(1)
 	if now := o.describe("orders"); len(now.ISR) != members || now.HighWatermark != 4 ||
@@ -135,30 +136,31 @@ func TestCluster_OperatorsSeeWhatHappensToReplicas(t *testing.T) {
 	}
 }
 
-// follower is a consumer that lives through everything.
-type follower struct {
+// tailConsumer is a consumer that stays connected for the whole test.
+type tailConsumer struct {
 	t  *testing.T
 	cl *kgo.Client
 }
 
-func follow(t *testing.T, brokers []*process.Broker, topic string) follower {
+func newTailConsumer(t *testing.T, brokers []*process.Broker, topic string) tailConsumer {
 	t.Helper()
 	var at []string
 	for _, b := range brokers {
 		at = append(at, b.Address)
 	}
-	cl, err := kgo.NewClient(kgo.SeedBrokers(at...), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.MetadataMinAge(10*time.Millisecond))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(at...), kgo.ConsumeTopics(topic),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.MetadataMinAge(10*time.Millisecond))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(cl.Close)
-	return follower{t, cl}
+	return tailConsumer{t, cl}
 }
 
-// read takes the next n records. That something was lost would be told with them.
-func (f follower) read(n int) {
+// read consumes n records, and fails if the client detects data loss.
+func (f tailConsumer) read(n int) {
 	f.t.Helper()
-	ctx, cancel := context.WithTimeout(f.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(f.t.Context(), timeout)
 	defer cancel()
 	for n > 0 {
 		fetches := f.cl.PollRecords(ctx, n)

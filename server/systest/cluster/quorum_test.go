@@ -13,8 +13,8 @@ import (
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
 
-// quorum is what b tells of the metadata quorum; nil while nobody leads it.
-func quorum(t *testing.T, b *process.Broker) *kmsg.DescribeQuorumResponseTopicPartition {
+// describeQuorum returns b's view of the metadata quorum, or nil while there is no leader.
+func describeQuorum(t *testing.T, b *process.Broker) *kmsg.DescribeQuorumResponseTopicPartition {
 	t.Helper()
 	cl, err := kgo.NewClient(kgo.SeedBrokers(b.Address))
 	if err != nil {
@@ -22,7 +22,8 @@ func quorum(t *testing.T, b *process.Broker) *kmsg.DescribeQuorumResponseTopicPa
 	}
 	defer cl.Close()
 	req, topic := kmsg.NewPtrDescribeQuorumRequest(), kmsg.NewDescribeQuorumRequestTopic()
-	topic.Topic, topic.Partitions = "__cluster_metadata", append(topic.Partitions, kmsg.NewDescribeQuorumRequestTopicPartition())
+	topic.Topic, topic.Partitions = "__cluster_metadata",
+		append(topic.Partitions, kmsg.NewDescribeQuorumRequestTopicPartition())
 	req.Topics = append(req.Topics, topic)
 	resp, err := req.RequestWith(t.Context(), cl)
 	if err != nil || resp.ErrorCode != 0 {
@@ -31,11 +32,12 @@ func quorum(t *testing.T, b *process.Broker) *kmsg.DescribeQuorumResponseTopicPa
 	return &resp.Topics[0].Partitions[0]
 }
 
-// whole waits until every member votes and has fetched the whole log, and returns the leader's index and each member's directory.
-func whole(t *testing.T, b *process.Broker) (leader int, directories [members][16]byte) {
+// awaitFullQuorum waits until every broker is a caught-up voter. It returns the leader's index and the voters'
+// directory IDs.
+func awaitFullQuorum(t *testing.T, b *process.Broker) (leader int, directories [members][16]byte) {
 	t.Helper()
-	for begun := time.Now(); time.Since(begun) < patience; time.Sleep(10 * time.Millisecond) {
-		q := quorum(t, b)
+	for begun := time.Now(); time.Since(begun) < timeout; time.Sleep(10 * time.Millisecond) {
+		q := describeQuorum(t, b)
 		if q == nil || len(q.CurrentVoters) != members {
 			continue
 		}
@@ -49,17 +51,17 @@ func whole(t *testing.T, b *process.Broker) (leader int, directories [members][1
 		}
 		return int(q.LeaderID - 1), directories
 	}
-	t.Fatalf("not everybody votes again: %+v", quorum(t, b))
+	t.Fatalf("timed out waiting for all voters to catch up: %+v", describeQuorum(t, b))
 	return 0, directories
 }
 
-// TestCluster_AnyOneMayBeWiped takes the data directory of whoever leads, and then of another one. Each gets its vote back by itself: without it, the
-// next one that dies would take the majority along.
-func TestCluster_AnyOneMayBeWiped(t *testing.T) {
+// The test wipes the data directory of the quorum leader, then that of a follower. Each must become a voter again
+// automatically, or the next failure would lose the majority.
+func TestCluster_SurvivesWipedBroker(t *testing.T) {
 	t.Parallel()
 	brokers := start(t)
 	for round := range 2 {
-		leader, before := whole(t, brokers[0])
+		leader, before := awaitFullQuorum(t, brokers[0])
 		victim := (leader + round) % members
 		other := (victim + 1) % members
 		brokers[victim].Kill(t)
@@ -70,15 +72,19 @@ func TestCluster_AnyOneMayBeWiped(t *testing.T) {
 		create(t, brokers[other], names[0])
 		begun := time.Now()
 		brokers[victim].Start(t)
-		for _, after := whole(t, brokers[other]); after[victim] == before[victim]; _, after = whole(t, brokers[other]) {
-			if time.Since(begun) > patience {
-				t.Fatalf("broker %d does not vote with its new directory: %+v", victim+1, quorum(t, brokers[other]))
+		for {
+			if _, after := awaitFullQuorum(t, brokers[other]); after[victim] != before[victim] {
+				break
+			}
+			if time.Since(begun) > timeout {
+				t.Fatalf("broker %d does not vote with its new directory: %+v",
+					victim+1, describeQuorum(t, brokers[other]))
 			}
 		}
-		t.Logf("broker %d votes again %s after it was started with nothing", victim+1, time.Since(begun))
+		t.Logf("broker %d is a voter again %s after starting with an empty directory", victim+1, time.Since(begun))
 		brokers[other].Kill(t)
 		create(t, brokers[victim], names[1])
 		brokers[other].Start(t)
-		agree(t, brokers, names)
+		awaitSameTopics(t, brokers, names)
 	}
 }

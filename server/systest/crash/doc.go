@@ -1,13 +1,12 @@
-// Package crash holds no code but a test: the real binary is killed with SIGKILL again and again under an idempotent
-// producer that wants every acknowledgement, and every time it must come back with all that it acknowledged;
-// with one shard, and with four that are killed at different moments of their work.
+// Package crash repeatedly kills the real binary with SIGKILL under an idempotent acks=all producer, and checks that
+// every acknowledged record survives. It runs with one shard and with several.
 //
 //	producer (one for all rounds) --> highwater serve --kill -9--> highwater serve --kill -9--> ...
 //	                                                                                 |
 //	                        0 1 2 3 4 ... of each partition, once each, in order <---+
 //
-// A kill is not a power cut: what the kernel had taken survives. The simulator cuts the power, and server/systest/powercut does so
-// under the real binary; this test needs nothing for it, and meets a broker at full speed.
+// Unlike a power loss, a kill preserves writes that the kernel has accepted. The simulator and
+// server/systest/powercut cover power loss; these tests need no privileges and run the broker at full speed.
 //
-// HIGHWATER_CRASH_ROUNDS sets the number of kills; the default is small enough for every run of the tests.
+// HIGHWATER_CRASH_ROUNDS sets the number of kills (default 3).
 package crash

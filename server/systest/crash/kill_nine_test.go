@@ -32,7 +32,9 @@ func TestKillNine(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, x := range []struct{ loop, shards string }{{"auto", "1"}, {"auto", "4"}, {"posix", "2"}} {
-		t.Run("disk loop "+x.loop+" and "+x.shards+" shards", func(t *testing.T) { killNine(t, binary, x.loop, x.shards) })
+		t.Run("disk loop "+x.loop+" and "+x.shards+" shards", func(t *testing.T) {
+			killNine(t, binary, x.loop, x.shards)
+		})
 	}
 }
 
@@ -53,7 +55,7 @@ func killNine(t *testing.T, binary, loop, shards string) {
 	var group sync.WaitGroup
 	group.Go(func() { p.Run(producing) })
 	for round := range n {
-		// Every third kill meets a broker that is still recovering.
+		// Every third kill comes right after the restart.
 		pause := 200*time.Millisecond + rand.N(600*time.Millisecond)
 		if round%3 == 2 {
 			pause = rand.N(60 * time.Millisecond)
@@ -62,7 +64,7 @@ func killNine(t *testing.T, binary, loop, shards string) {
 		time.Sleep(pause)
 		b.Kill(t)
 		if round%3 != 2 && p.Acked() == before {
-			t.Errorf("round %d: nothing was acknowledged in %s: the kill met no load", round, pause)
+			t.Errorf("round %d: nothing was acknowledged in the %s before the kill", round, pause)
 		}
 		verify(t, binary, b)
 		took := b.Start(t)
@@ -76,8 +78,8 @@ func killNine(t *testing.T, binary, loop, shards string) {
 	v, err := p.Check(ctx)
 	must(t, err)
 	t.Log(v)
-	if !v.Sound() || v.Read != v.Acked {
-		t.Error("not each record once, in order, where it was acknowledged")
+	if !v.OK() || v.Read != v.Acked {
+		t.Error("want every record exactly once, in order, at its acknowledged offset")
 	}
 	b.Stop(t)
 	verify(t, binary, b)

@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// TestKillNine_KeepsLogStarts deletes records by the command line and kills the broker as soon as that is answered: the
-// log begins there ever after, no later, and what lies behind is whole.
+// TestKillNine_KeepsLogStarts kills the broker right after "topic delete-records" returns. After the restart, the log
+// must start exactly at the requested offset, with all later records intact.
 func TestKillNine_KeepsLogStarts(t *testing.T) {
 	dir := t.TempDir()
 	binary, err := process.Build(dir)
@@ -55,12 +55,13 @@ func TestKillNine_KeepsLogStarts(t *testing.T) {
 		if err := client.Flush(ctx); err != nil {
 			t.Fatal(err)
 		}
-		var facts []struct {
+		var report []struct {
 			Partition int32
 			Start     int64
 		}
 		r := run(0, "topic", "delete-records", "trimmed", "--before", fmt.Sprint(start), "-p", "1", "--output", "json")
-		if err := json.Unmarshal([]byte(r.Stdout), &facts); err != nil || len(facts) != 1 || facts[0].Start != start {
+		if err := json.Unmarshal([]byte(r.Stdout), &report); err != nil || len(report) != 1 ||
+			report[0].Start != start {
 			t.Fatalf("%s: %v", r.Stdout, err)
 		}
 		b.Kill(t)
@@ -81,7 +82,7 @@ func TestKillNine_KeepsLogStarts(t *testing.T) {
 	}
 }
 
-// readFrom reads partition 1 from its start, which must be start, to its end.
+// readFrom checks that partition 1 starts at start and has the expected records up to end.
 func readFrom(ctx context.Context, t *testing.T, address string, start int64, end int) {
 	t.Helper()
 	client, err := kgo.NewClient(kgo.SeedBrokers(address),

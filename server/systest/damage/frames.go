@@ -9,23 +9,23 @@ import (
 	"slices"
 )
 
-// Kinds of entries of a frame's directory (docs/internals/formats/journal_frame.md).
+// Entry kinds in a journal frame's directory (docs/internals/formats/journal_frame.md).
 const (
 	EntryAppend = 1
 	EntrySeal   = 10
 	EntryDirect = 11
 )
 
-// Frame is one flush group as it lies in a journal.
+// Frame is a journal frame: one group commit on disk.
 type Frame struct {
-	Header   Place // its first block: the directory, and the copy of that of the frame before
-	Body     Place // the first block of its payloads; none where Body.File is empty
+	Header   Location // first block: the directory and a copy of the previous frame's
+	Body     Location // first payload block; Body.File is empty if there is no payload
 	Sequence uint64
-	Durable  uint64 // every frame below was durable when this one was submitted
+	Durable  uint64 // all frames below this sequence were durable at submission
 	Entries  []Entry
 }
 
-// Entry is a line of a frame's directory.
+// Entry is an entry in a journal frame's directory.
 type Entry struct {
 	Kind      byte
 	Partition int32
@@ -38,8 +38,8 @@ func (f *Frame) Has(kind byte) bool {
 	return slices.ContainsFunc(f.Entries, func(e Entry) bool { return e.Kind == kind })
 }
 
-// Frames are the frames of the latest incarnation in the journal of a store ("home", "shard-0"), in their order. No checksum is
-// looked at: the directory must be sound.
+// Frames returns the journal frames of the latest incarnation of a store ("home", "shard-0"), in sequence order. It
+// does not verify checksums, so the data directory must be undamaged.
 func Frames(data, store string) ([]Frame, error) {
 	chunks, err := filepath.Glob(filepath.Join(data, store, "journal", "*"))
 	if err != nil {
@@ -76,7 +76,7 @@ const (
 	entrySize = 64
 )
 
-// frameAt reads the frame that begins at a block, if one does.
+// frameAt parses the journal frame that starts at byte at, if there is one.
 func frameAt(file string, content []byte, at int) (incarnation uint64, f Frame, found bool) {
 	b, be := content[at:], binary.BigEndian
 	if string(b[:4]) != "HWJF" {
@@ -87,11 +87,11 @@ func frameAt(file string, content []byte, at int) (incarnation uint64, f Frame, 
 		return 0, f, false
 	}
 	f = Frame{
-		Header:   Place{File: file, At: int64(at), Used: int64(frameHead + entries*entrySize)},
+		Header:   Location{File: file, At: int64(at), Used: int64(frameHead + entries*entrySize)},
 		Sequence: be.Uint64(b[24:]), Durable: be.Uint64(b[32:]),
 	}
 	if body > 0 {
-		f.Body = Place{File: file, At: int64(at + header), Used: int64(min(body, Block))}
+		f.Body = Location{File: file, At: int64(at + header), Used: int64(min(body, Block))}
 	}
 	for i := range entries {
 		e := b[frameHead+i*entrySize:]
@@ -101,9 +101,9 @@ func frameAt(file string, content []byte, at int) (incarnation uint64, f Frame, 
 	return be.Uint64(b[16:]), f, true
 }
 
-// Covered is the frame from which on a store needs its journal: its newest checkpoint speaks of those before
+// ReplayStart returns the sequence of the first journal frame that the store's newest checkpoint does not cover
 // (docs/internals/formats/checkpoint.md).
-func Covered(data, store string) (uint64, error) {
+func ReplayStart(data, store string) (uint64, error) {
 	generation, covered := uint64(0), uint64(0)
 	for i := range 2 {
 		content, err := os.ReadFile(filepath.Join(data, store, fmt.Sprintf("checkpoint-%d", i)))

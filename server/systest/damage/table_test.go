@@ -9,12 +9,11 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "make every row, and write the page anew")
+var update = flag.Bool("update", false, "run all rows and regenerate docs/operating/damage.md")
 
-// TestTable makes rows of the page, and fails where one is WRONG that is not known to be, or worse than the page says. One that is
-// better is told: the page wants to be written anew.
+// TestTable fails if a row is unexpectedly WRONG, or worse than documented. It logs rows that have improved.
 func TestTable(t *testing.T) {
-	p := newPast(t)
+	p := newFixture(t)
 	rows, known := p.rows(t), readPage(t)
 	rowsDir := t.TempDir()
 	results := make([]*result, len(rows))
@@ -26,28 +25,29 @@ func TestTable(t *testing.T) {
 			}
 			t.Run(r.name(), func(t *testing.T) {
 				t.Parallel()
-				data := filepath.Join(rowsDir, strconv.Itoa(i), "data") // the name of a folder of the row's own would have commas
-				if err := p.harm(t, r, data); errors.Is(err, ErrNoHarm) || errors.Is(err, ErrNoBlock) || errors.Is(err, fs.ErrNotExist) {
-					t.Skipf("no such row: %v", err)
+				data := filepath.Join(rowsDir, strconv.Itoa(i), "data") // the subtest's TempDir would contain commas
+				if err := p.prepareDir(t, r, data); errors.Is(err, ErrUnchanged) || errors.Is(err, ErrNoBlock) ||
+					errors.Is(err, fs.ErrNotExist) {
+					t.Skipf("row does not apply: %v", err)
 				} else if err != nil {
 					t.Fatal(err)
 				}
-				got := p.try(t, data)
-				if got.verdict == wrong && r.open == noMemory {
-					got.verdict = beyond
+				got := p.runTrial(t, data)
+				if got.verdict == wrong && r.knownIssue == needsReplica {
+					got.verdict = undetectable
 				}
 				results[i] = &got
 				t.Logf("%+v", got)
-				if got.verdict == wrong && r.open == "" {
+				if got.verdict == wrong && r.knownIssue == "" {
 					t.Errorf("WRONG: %s", got.clients)
 				}
-				if got.verdict == refused && got.verify == "sound" {
-					t.Error("log verify calls sound what the broker refuses")
+				if got.verdict == refused && got.verify == "intact" {
+					t.Error("log verify accepts a directory on which the broker refuses to start")
 				}
 				if before, ok := known[r.name()]; !*update && (!ok || got.verdict.worse(before)) {
-					t.Errorf("the page says %q of it: see `make damage`", before)
+					t.Errorf("verdict is undocumented or worse than the documented %q; see `make damage`", before)
 				} else if !*update && got.verdict != before {
-					t.Logf("the page says %q of it, which is worse: `make damage` writes it anew", before)
+					t.Logf("verdict is better than the documented %q; run `make damage` to update the page", before)
 				}
 			})
 		}

@@ -18,18 +18,18 @@ import (
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
 
-// verdict is what a harm came to. They are ordered: what is behind is worse.
+// verdict classifies the outcome of a row. The constants are listed from best to worst.
 type verdict string
 
 const (
-	harmless verdict = "harmless"
-	named    verdict = "named"
-	refused  verdict = "refused"
-	beyond   verdict = "beyond one node"
-	wrong    verdict = "WRONG"
+	harmless     verdict = "harmless"
+	reported     verdict = "reported"
+	refused      verdict = "refused"
+	undetectable verdict = "undetectable"
+	wrong        verdict = "WRONG"
 )
 
-var verdicts = []verdict{harmless, named, refused, beyond, wrong}
+var verdicts = []verdict{harmless, reported, refused, undetectable, wrong}
 
 func (v verdict) worse(than verdict) bool {
 	return slices.Index(verdicts, v) > slices.Index(verdicts, than)
@@ -38,28 +38,29 @@ func (v verdict) worse(than verdict) bool {
 // result is a row of the page.
 type result struct {
 	verdict verdict
-	verify  string // what `log verify` says of the directory before anything starts on it
-	told    string // what the broker says
-	clients string // what they get
+	verify  string // result of `log verify` before the broker starts
+	message string // the broker's error or log message
+	clients string // summary of what clients can read
 }
 
-// trial is one row in the making.
+// trial is the state of a running row.
 type trial struct {
-	*past
-	broker *process.Broker
-	books  []*ledger.Ledger
+	*fixture
+	broker  *process.Broker
+	ledgers []*ledger.Ledger
 	result
 }
 
-// try starts a broker on a harmed directory, and judges.
-func (p *past) try(t *testing.T, data string) result {
+// runTrial starts a broker on a damaged directory and classifies the outcome.
+func (p *fixture) runTrial(t *testing.T, data string) result {
 	t.Helper()
-	x := &trial{past: p, result: result{verdict: harmless}}
+	x := &trial{fixture: p, result: result{verdict: harmless}}
 	x.verify = verify(t, data)
-	before := tree(t, data)
+	before := hashTree(t, data)
 	if !x.start(t, data) {
-		if m := store.FindStringSubmatch(x.broker.Told()); m != nil && below(before, m[1]) != below(tree(t, data), m[1]) {
-			x.fail("it says that nothing was changed in " + m[1])
+		if m := unchangedStorePattern.FindStringSubmatch(x.broker.Output()); m != nil &&
+			hashesUnder(before, m[1]) != hashesUnder(hashTree(t, data), m[1]) {
+			x.fail("contrary to its error message, the broker modified " + m[1])
 		}
 		return x.result
 	}
@@ -69,186 +70,188 @@ func (p *past) try(t *testing.T, data string) result {
 			t.Fatal(err)
 		}
 		defer fork.Close()
-		x.books = append(x.books, fork)
+		x.ledgers = append(x.ledgers, fork)
 	}
-	first := x.survey(t)
+	first := x.scan(t)
 	if x.verdict == wrong {
 		return x.result
 	}
 	x.clients = first.String()
-	x.hear(first)
+	x.awaitDamageLog(first)
 	x.append(t, first)
-	if x.broker.Ended() {
-		t.Logf("it ended:\n%s", x.broker.Told())
-		x.fail("the broker ends under its clients")
+	if x.broker.Exited() {
+		t.Logf("broker exited:\n%s", x.broker.Output())
+		x.fail("the broker exits while serving clients")
 		return x.result
 	}
-	x.broker.End()
+	x.broker.EnsureKilled()
 	if !x.start(t, data) {
-		x.fail("the second start fails: " + x.told)
+		x.fail("the second start fails: " + x.message)
 		return x.result
 	}
-	if second := x.survey(t); second.missing > first.missing {
+	if second := x.scan(t); second.missing > first.missing {
 		x.fail("after a second start clients get " + second.String())
 	}
 	return x.result
 }
 
-// fail is the worst that can be said.
+// fail sets the verdict to WRONG.
 func (x *trial) fail(reason string) {
 	x.verdict, x.clients = wrong, reason
 }
 
-// start starts the broker, and reports whether it answers. Where it does not, the verdict and what it said are noted.
+// start starts the broker and reports whether it became ready. If not, it records the verdict and the error message.
 func (x *trial) start(t *testing.T, data string) bool {
 	t.Helper()
 	for {
-		x.broker = x.past.broker(t, data)
+		x.broker = x.fixture.broker(t, data)
 		x.broker.Launch(t)
-		up, err := x.broker.Settle(patience)
+		up, err := x.broker.AwaitReadyOrExit(timeout)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if up {
 			return true
 		}
-		x.broker.End()
-		said := x.broker.Told()
-		if strings.Contains(said, "address already in use") {
-			continue // somebody was faster
+		x.broker.EnsureKilled()
+		output := x.broker.Output()
+		if strings.Contains(output, "address already in use") {
+			continue // another process took the port
 		}
-		x.told = reason(said)
-		if x.verdict = refused; x.told == "" {
-			t.Logf("it ended:\n%s", said)
-			x.fail("it ends without a reason")
+		x.message = startError(output)
+		if x.verdict = refused; x.message == "" {
+			t.Logf("broker exited:\n%s", output)
+			x.fail("the broker crashes or exits without an error message")
 		}
 		return false
 	}
 }
 
 var (
-	refusal = regexp.MustCompile(`(?m)^highwater: (.*?)(?:\. .*)?$`)
-	store   = regexp.MustCompile(`the data in (\S+) cannot be used.* Nothing in it was changed`)
-	naming  = regexp.MustCompile(`msg="damage found.* why="?([^"\n]*)`)
-	numbers = regexp.MustCompile(`[0-9a-f]{8}[0-9a-f-]{8,}|[0-9]+`)
+	startErrorPattern     = regexp.MustCompile(`(?m)^highwater: (.*?)(?:\. .*)?$`)
+	unchangedStorePattern = regexp.MustCompile(`the data in (\S+) cannot be used.* Nothing in it was changed`)
+	damageLogPattern      = regexp.MustCompile(`msg="damage found.* why="?([^"\n]*)`)
+	numbers               = regexp.MustCompile(`[0-9a-f]{8}[0-9a-f-]{8,}|[0-9]+`)
 )
 
-// reason is why a broker did not start, without numbers that differ from run to run; "" where it did not say.
-func reason(said string) string {
-	m := refusal.FindStringSubmatch(said)
-	if m == nil || strings.Contains(said, "goroutine ") || strings.Contains(said, "broken law") {
+// startError extracts the startup error from output and masks its numbers, which vary between runs. It returns "" if
+// the broker crashed or printed no error.
+func startError(output string) string {
+	m := startErrorPattern.FindStringSubmatch(output)
+	if m == nil || strings.Contains(output, "goroutine ") || strings.Contains(output, "broken law") {
 		return ""
 	}
 	return numbers.ReplaceAllString(m[1], "n")
 }
 
-// got is what clients get.
-type got struct {
-	read, missing  int
-	broken, all    int // partitions
-	silent, wrong  string
-	whole          [][]int // by ledger: the partitions that gave everything
-	afterAppending int     // partitions that gave everything, and take no appends
+// clientView summarizes what clients can read and write.
+type clientView struct {
+	read, missing int
+	broken, all   int // partitions
+	silent, wrong string
+	intact        [][]int // fully readable partitions, per ledger
+	readOnly      int     // fully readable partitions that reject appends
 }
 
-func (g *got) String() string {
+func (g *clientView) String() string {
 	switch {
 	case g.wrong != "":
 		return g.wrong
 	case g.silent != "":
 		return g.silent
-	case g.missing == 0 && g.afterAppending == 0:
+	case g.missing == 0 && g.readOnly == 0:
 		return "everything"
 	case g.missing == 0:
-		return fmt.Sprintf("everything; %d of %d partitions take no appends", g.afterAppending, g.all)
+		return fmt.Sprintf("everything; %d of %d partitions reject appends", g.readOnly, g.all)
 	}
-	return fmt.Sprintf("%d of %d records, %d of %d partitions whole; else KAFKA_STORAGE_ERROR", g.read, g.read+g.missing, g.all-g.broken, g.all)
+	return fmt.Sprintf("%d of %d records, %d of %d partitions intact; otherwise KAFKA_STORAGE_ERROR",
+		g.read, g.read+g.missing, g.all-g.broken, g.all)
 }
 
-// survey reads everything, and judges what it gets.
-func (x *trial) survey(t *testing.T) *got {
+// scan reads all partitions and updates the verdict.
+func (x *trial) scan(t *testing.T) *clientView {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
-	g := &got{}
-	for _, l := range x.books {
-		shelves, err := l.Survey(ctx, x.broker.Address)
+	g := &clientView{}
+	for _, l := range x.ledgers {
+		scans, err := l.Scan(ctx, x.broker.Address)
 		if err != nil {
-			t.Errorf("%v\n%s", err, x.broker.Told())
-			x.fail("clients get no answer")
+			t.Errorf("%v\n%s", err, x.broker.Output())
+			x.fail("clients get no response")
 			return g
 		}
-		var whole []int
-		for _, s := range shelves {
+		var intact []int
+		for _, s := range scans {
 			g.all++
 			g.read, g.missing = g.read+s.Read, g.missing+s.Missing
 			if s.Wrong != "" {
 				t.Log(s.Wrong)
-				g.wrong = "bytes that belong elsewhere"
+				g.wrong = "wrong records"
 			}
-			if s.Missing == 0 && s.Refused == nil {
-				whole = append(whole, s.Partition)
+			if s.Missing == 0 && s.Err == nil {
+				intact = append(intact, s.Partition)
 				continue
 			}
 			g.broken++
-			if s.Silent() {
-				t.Logf("partition %d: %d are missing, and reading ended with %v", s.Partition, s.Missing, s.Refused)
-				g.silent = "acknowledged records are missing without a word"
+			if s.SilentLoss() {
+				t.Logf("partition %d: %d are missing, and reading ended with %v", s.Partition, s.Missing, s.Err)
+				g.silent = "acknowledged records are silently missing"
 			}
 		}
-		g.whole = append(g.whole, whole)
+		g.intact = append(g.intact, intact)
 	}
 	switch {
 	case g.wrong != "" || g.silent != "":
 		x.fail(g.String())
 	case g.missing > 0 && x.verdict == harmless:
-		x.verdict = named
+		x.verdict = reported
 	}
 	return g
 }
 
-// hear waits for the line that names what clients miss.
-func (x *trial) hear(g *got) {
-	if x.verdict != named {
+// awaitDamageLog waits for the broker to log the damage that clients observe, and records the causes.
+func (x *trial) awaitDamageLog(g *clientView) {
+	if x.verdict != reported {
 		return
 	}
-	if x.broker.Hear(patience, "damage found") == "" {
-		x.fail("clients are refused, and the broker's log does not say why")
+	if x.broker.AwaitOutput(timeout, "damage found") == "" {
+		x.fail("clients get errors, but the broker logs no cause")
 		return
 	}
 	var reasons []string
-	for _, m := range naming.FindAllStringSubmatch(x.broker.Told(), -1) {
+	for _, m := range damageLogPattern.FindAllStringSubmatch(x.broker.Output(), -1) {
 		reasons = append(reasons, numbers.ReplaceAllString(m[1], "n"))
 	}
 	slices.Sort(reasons)
-	x.told = strings.Join(slices.Compact(reasons), "; ")
+	x.message = strings.Join(slices.Compact(reasons), "; ")
 }
 
-// append sends a record to every partition that is whole: it must be there after the next start.
-func (x *trial) append(t *testing.T, g *got) {
+// append sends a record to every intact partition. The record must survive the next restart.
+func (x *trial) append(t *testing.T, g *clientView) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
-	for i, whole := range g.whole {
-		for _, partition := range whole {
-			if err := x.books[i].Append(ctx, partition); err != nil {
+	for i, intact := range g.intact {
+		for _, partition := range intact {
+			if err := x.ledgers[i].Append(ctx, partition); err != nil {
 				t.Log(err)
-				g.afterAppending++
+				g.readOnly++
 			}
 		}
 	}
-	if g.afterAppending > 0 && x.verdict != wrong {
-		x.verdict, x.clients = named, g.String()
-		x.hear(g)
+	if g.readOnly > 0 && x.verdict != wrong {
+		x.verdict, x.clients = reported, g.String()
+		x.awaitDamageLog(g)
 	}
 }
 
-// verify asks the offline verifier.
+// verify runs "log verify" and classifies its exit code.
 func verify(t *testing.T, data string) string {
 	t.Helper()
-	switch r := process.Run(t, patience, highwater, "log", "verify", data); r.Code {
+	switch r := process.Run(t, timeout, highwater, "log", "verify", data); r.Code {
 	case 0:
-		return "sound"
+		return "intact"
 	case 10:
 		return "damaged"
 	default:
@@ -258,8 +261,8 @@ func verify(t *testing.T, data string) string {
 
 var seed = maphash.MakeSeed()
 
-// tree is a sum of each file of a directory, by its name.
-func tree(t *testing.T, root string) map[string]uint64 {
+// hashTree returns the hash of each file under root, by relative path.
+func hashTree(t *testing.T, root string) map[string]uint64 {
 	t.Helper()
 	sums := map[string]uint64{}
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
@@ -271,7 +274,7 @@ func tree(t *testing.T, root string) map[string]uint64 {
 			return err
 		}
 		content, err := os.ReadFile(path)
-		if errors.Is(err, syscall.EIO) { // how much of it came is the kernel's affair
+		if errors.Is(err, syscall.EIO) { // the length of the partial read depends on the kernel
 			content, err = []byte(unreadable), nil
 		}
 		sums[name] = maphash.Bytes(seed, content)
@@ -283,11 +286,11 @@ func tree(t *testing.T, root string) map[string]uint64 {
 	return sums
 }
 
-// below are the files of one folder.
-func below(sums map[string]uint64, folder string) string {
+// hashesUnder formats the hashes of the files under dir, for comparison.
+func hashesUnder(sums map[string]uint64, dir string) string {
 	var list []string
 	for name, sum := range sums {
-		if strings.HasPrefix(name, folder+"/") {
+		if strings.HasPrefix(name, dir+"/") {
 			list = append(list, fmt.Sprintf("%s %016x", name, sum))
 		}
 	}

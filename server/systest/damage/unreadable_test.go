@@ -8,21 +8,21 @@ import (
 	"github.com/highwater-log/highwater/server/systest/harness/device"
 )
 
-// unreadable is the harm that no change of a file makes: the disk gives an I/O error for a block, until it is written.
-const unreadable = "the block unreadable"
+// unreadable is a latent sector error: reads of the block fail until it is overwritten.
+const unreadable = "unreadable block"
 
-// harm makes the directory that a row is about: a copy, harmed. One with a block that cannot be read lies on a disk of its own.
-func (p *past) harm(t *testing.T, r *row, data string) error {
+// prepareDir creates the damaged copy for r at data. For an unreadable block, the copy is on its own test device.
+func (p *fixture) prepareDir(t *testing.T, r *row, data string) error {
 	t.Helper()
-	from := p.from(r)
-	if r.harm != unreadable {
+	from := p.sourceDir(r)
+	if r.damage != unreadable {
 		if err := Copy(from, data); err != nil {
 			t.Fatal(err)
 		}
 		return r.do(data)
 	}
-	if reason := device.Missing("ext4"); reason != "" {
-		t.Skipf("no block can be made unreadable here: %s", reason)
+	if reason := device.SkipReason("ext4"); reason != "" {
+		t.Skipf("test device unavailable: %s", reason)
 	}
 	bad := p.bad[r.name()]
 	if _, err := bad.Read(from); err != nil {
@@ -35,6 +35,6 @@ func (p *past) harm(t *testing.T, r *row, data string) error {
 	if err := Copy(from, data); err != nil {
 		t.Fatal(err)
 	}
-	d.Spoil(t, filepath.Join(data, bad.File), bad.At)
+	d.MakeUnreadable(t, filepath.Join(data, bad.File), bad.At)
 	return nil
 }

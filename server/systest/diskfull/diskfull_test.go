@@ -12,7 +12,7 @@ import (
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
 
-// roundsOnDisk is how many rounds one disk takes: what the clients append stays on it.
+// roundsOnDisk limits the rounds per disk, because appended records accumulate.
 const roundsOnDisk = 20
 
 func TestMain(m *testing.M) { os.Exit(device.Main(m)) }
@@ -30,9 +30,9 @@ func TestDiskFull(t *testing.T) {
 	}
 	for _, kind := range kinds {
 		t.Run(kind, func(t *testing.T) {
-			if reason := device.Missing(kind); reason != "" {
+			if reason := device.SkipReason(kind); reason != "" {
 				fmt.Printf("diskfull: fs=%s skipped: %s\n", kind, reason)
-				t.Skipf("no file system can be made here: %s", reason)
+				t.Skipf("test device unavailable: %s", reason)
 			}
 			binary, err := process.Build(t.TempDir())
 			if err != nil {
@@ -42,15 +42,15 @@ func TestDiskFull(t *testing.T) {
 			acked, lost, doubled := 0, 0, 0
 			for from := 0; from < rounds; from += roundsOnDisk {
 				t.Run(fmt.Sprint("from ", from), func(t *testing.T) {
-					r := newRig(t, kind, binary)
+					r := newHarness(t, kind, binary)
 					for n := from; n < min(rounds, from+roundsOnDisk); n++ {
 						r.round(t, n)
 					}
 					v := r.finish(t)
-					acked, lost, doubled = acked+r.books.Acked(), lost+v.Lost, doubled+v.Doubled
+					acked, lost, doubled = acked+r.ledger.Acked(), lost+v.Lost, doubled+v.Duplicated
 				})
 			}
-			t.Logf("%s a round", (time.Since(begun) / time.Duration(rounds)).Round(time.Millisecond))
+			t.Logf("%s per round", (time.Since(begun) / time.Duration(rounds)).Round(time.Millisecond))
 			fmt.Printf("diskfull: fs=%s rounds=%d acked=%d lost=%d doubled=%d\n", kind, rounds, acked, lost, doubled)
 		})
 	}

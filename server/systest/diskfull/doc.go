@@ -1,13 +1,13 @@
-// Package diskfull holds no code but tests: the real binary on a small file system that fills up under clients that keep books, and is
-// freed again.
+// Package diskfull tests the real binary on a small file system that repeatedly fills up under load.
 //
-//	a topic to delete, a foreign file ---> ext4, xfs: a little room ---> load ---> /readyz: full ---> reads go on
+//	filler topic and file --> little free space --> produce --> /readyz: full --> reads still work
 //	                                                                                   |
-//	ledger: nothing lost or doubled <--- load goes on, without a restart <--- ready <--- the topic is deleted, or the file goes
+//	no loss or duplicates <-- writes resume without a restart <-- delete the filler topic or file
 //
-// In some rounds the broker is killed while the disk is full, and started on it.
+// In some rounds the broker is killed and restarted while the disk is full.
 //
-//	HIGHWATER_DISKFULL_ROUNDS   number of rounds (2)     HIGHWATER_DISKFULL_FS     ext4, xfs or both (ext4)
+//	HIGHWATER_DISKFULL_ROUNDS   number of rounds (default 2)
+//	HIGHWATER_DISKFULL_FS       ext4, xfs or both (default ext4)
 //
-// It needs what server/systest/harness/device needs, and says what is missing.
+// The tests are skipped if server/systest/harness/device is unavailable.
 package diskfull

@@ -1,25 +1,24 @@
-// Package powercut holds no code but tests: the real binary on a real file system whose device loses its power, again and
-// again, under clients that keep books.
+// Package powercut tests the real binary under load on a real file system whose device repeatedly loses power.
 //
-//	ledger --> highwater serve --> ext4, xfs --> device --X  cut, SIGKILL
+//	ledger --> highwater serve --> ext4, xfs --> device --X  power loss, SIGKILL
 //	                                               |
-//	           log verify, highwater serve <-- mount, journal replay of the file system
-//	ledger: nothing acknowledged is lost, doubled, moved or out of order
+//	           log verify, highwater serve <-- mount, file system journal replay
+//	ledger: no acknowledged record is lost, duplicated, moved or reordered
 //
-// A round is one cut, or two: under load; inside the recovery from the cut before; or inside the recovery from a SIGKILL,
-// which read what was never flushed (WAL10). The instant is a request of the device, drawn from the seed: inside a journal
-// write, inside its flush, between the two, inside a checkpoint. What stays of the unflushed sectors is drawn as well.
-// One time in four the disk dies a moment before the machine, and the broker sees I/O errors.
+// Power is lost under load, during recovery from a previous power loss, or during recovery from a SIGKILL, which
+// reads unflushed data (WAL10). The seed selects the device request that is interrupted and the unflushed sectors
+// that survive. One time in four the disk fails shortly before the process, so that the broker sees I/O errors.
 //
-// On request, two cuts of three are followed by a harm: what the cut left is copied, a block of the copy is spoilt (server/systest/damage), and a
-// broker on it must serve or refuse by name whatever was acknowledged.
+// Optionally, two rounds in three also copy the surviving directory and damage one block (server/systest/damage). A
+// broker on that copy must serve every acknowledged record or report an error.
 //
-// That the rig bites is shown by a device that drops flushes, and by a broker that acknowledges before them.
+// To validate the harness, two tests check that it detects a device that drops flushes and a broker that acknowledges
+// before flushing.
 //
-//	HIGHWATER_POWERCUT_CUTS   number of cuts (2)        HIGHWATER_POWERCUT_FS     ext4, xfs or both (ext4)
-//	HIGHWATER_POWERCUT_DAMAGE anything for harmed copies (none)
-//	HIGHWATER_POWERCUT_SEED   of all that is drawn (random; printed)
+//	HIGHWATER_POWERCUT_CUTS     number of power losses (default 2)
+//	HIGHWATER_POWERCUT_FS       ext4, xfs or both (default ext4)
+//	HIGHWATER_POWERCUT_DAMAGE   if set, also test damaged copies
+//	HIGHWATER_POWERCUT_SEED     random seed (default random; printed)
 //
-// It needs root, FUSE and loop devices, and says so where they are missing; trace_test.go proves less, and needs nothing
-// but strace.
+// The tests are skipped without root, FUSE and loop devices. trace_test.go is a weaker check that needs only strace.
 package powercut

@@ -12,13 +12,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// A byte rots in a segment: the read that meets it is counted, the partition shows as offline, and the log names what is lost, once.
-func TestDamage_IsCountedAndTold(t *testing.T) {
-	r := newRig(t)
+// When a fetch hits a corrupt segment, the failure is counted, the partition is shown as offline, and the loss is
+// logged once.
+func TestDamage_IsCountedAndLogged(t *testing.T) {
+	r := newHarness(t)
 	r.Start(t)
 	fill(t, r.Address, 1)
 	r.Stop(t)
-	rot(t, r.Data)
+	corruptSegment(t, r.Data)
 	r.Start(t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -29,26 +30,29 @@ func TestDamage_IsCountedAndTold(t *testing.T) {
 	defer cl.Close()
 	for range 3 {
 		if code := read(ctx, t, cl); code != 56 {
-			t.Errorf("the rotten log gives error %d", code)
+			t.Errorf("fetch from the corrupt log: got error %d, want 56", code)
 		}
 	}
-	n := r.until(t, "a partition is offline", func(n numbers) bool { return n[`highwater_partitions_offline{found="read"}`] == 1 })
-	if n.sum("highwater_read_verification_failures_total") < 3 || n[`highwater_partitions_offline{found="recovery"}`] != 0 ||
+	n := r.scrapeUntil(t, "a partition is offline", func(n samples) bool {
+		return n[`highwater_partitions_offline{found="read"}`] == 1
+	})
+	if n.sum("highwater_read_verification_failures_total") < 3 ||
+		n[`highwater_partitions_offline{found="recovery"}`] != 0 ||
 		n[`highwater_request_errors_total{api="Fetch",error="KAFKA_STORAGE_ERROR"}`] != 3 || n["highwater_ready"] != 1 {
-		t.Errorf("the numbers say %v", n)
+		t.Errorf("unexpected metrics: %v", n)
 	}
 	const line = `level=ERROR msg="damage found: the partition is offline for appends" topic=fill topic_id=`
-	if r.Hear(3*patience, line) == "" {
-		t.Error("the log does not say it")
+	if r.AwaitOutput(3*timeout, line) == "" {
+		t.Error("damage was not logged")
 	}
-	time.Sleep(2500 * time.Millisecond) // two more looks
-	if told := strings.Count(string(r.Said()), line); told != 1 {
-		t.Errorf("it was told %d times", told)
+	time.Sleep(2500 * time.Millisecond) // two more reporting intervals
+	if count := strings.Count(string(r.Said()), line); count != 1 {
+		t.Errorf("damage was logged %d times, want 1", count)
 	}
 }
 
-// rot alters a byte in the middle of the largest segment.
-func rot(t *testing.T, data string) {
+// corruptSegment flips a bit in the middle of the only segment.
+func corruptSegment(t *testing.T, data string) {
 	t.Helper()
 	segments, err := filepath.Glob(filepath.Join(data, "shard-*", "topics", "*", "*.log"))
 	if err != nil || len(segments) != 1 {
@@ -64,7 +68,7 @@ func rot(t *testing.T, data string) {
 	}
 }
 
-// read fetches from the middle of the log, and returns its error code.
+// read fetches the whole log and returns the error code.
 func read(ctx context.Context, t *testing.T, cl *kgo.Client) int16 {
 	t.Helper()
 	m := kmsg.NewPtrMetadataRequest()

@@ -1,8 +1,8 @@
-// Package scrape holds no code but tests: the real binary is put under load and asked for its metrics and probes, and what it says must
-// be what its clients did, to the byte.
+// Package scrape tests the metrics and health endpoints of the real binary. Under load, the metrics must exactly
+// match what the clients counted.
 //
-//	kgo, with hooks that count --load--> highwater (a process) <--/metrics, /livez, /readyz-- the test
-//	      \__________________ the same numbers __________________________________/
+//	kgo with counting hooks --load--> highwater (a process) <--/metrics, /livez, /readyz-- the test
+//	      \_________________________ counts must match _______________________________/
 //
-// What it does not do: names and format of the metrics are held in server/metrics.
+// Metric names and the exposition format are tested in server/metrics.
 package scrape

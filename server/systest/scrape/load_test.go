@@ -9,13 +9,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Under a load that is scraped all the while, the numbers add up to what the clients did: records, requests, connections, and every byte
-// on the sockets.
-func TestMetrics_AddUpToWhatClientsDid(t *testing.T) {
-	r := newRig(t)
+// Under load and continuous scraping, the metrics match the client's counts of records, requests, connections and
+// bytes.
+func TestMetrics_MatchClientCounts(t *testing.T) {
+	r := newHarness(t)
 	r.Start(t)
-	settled := func(n numbers) bool { return n["highwater_connections"] == 0 }
-	before := r.until(t, "the connections of the start are gone", settled)
+	settled := func(n samples) bool { return n["highwater_connections"] == 0 }
+	before := r.scrapeUntil(t, "startup connections are closed", settled)
 	if code, text := r.get(t, "/readyz"); code != 200 || text != "ready\n" {
 		t.Errorf("/readyz: %d %q", code, text)
 	}
@@ -35,14 +35,15 @@ func TestMetrics_AddUpToWhatClientsDid(t *testing.T) {
 		}
 	}()
 	const records = 20_000
-	b := &books{}
+	b := &clientStats{}
 	load(t, r.Address, b, records)
 	close(stop)
 	if n := <-scraped; n == 0 {
-		t.Error("nothing could be scraped under load")
+		t.Error("no scrape succeeded under load")
 	}
-	after := r.until(t, "the clients are gone, and the loops have told all", func(n numbers) bool {
-		return settled(n) && n.sum("highwater_appended_records_total")-before.sum("highwater_appended_records_total") >= records
+	after := r.scrapeUntil(t, "clients are disconnected and all shards have published stats", func(n samples) bool {
+		return settled(n) &&
+			n.sum("highwater_appended_records_total")-before.sum("highwater_appended_records_total") >= records
 	})
 	for _, c := range []struct {
 		series string
@@ -56,38 +57,44 @@ func TestMetrics_AddUpToWhatClientsDid(t *testing.T) {
 		{"highwater_connections_refused_total", 0},
 	} {
 		if got := int64(after.sum(c.series) - before.sum(c.series)); got != c.want {
-			t.Errorf("%s: %d, the clients say %d", c.series, got, c.want)
+			t.Errorf("%s: got %d, clients counted %d", c.series, got, c.want)
 		}
 	}
 	const produced = `highwater_requests_total{api="Produce"}`
 	if got := int64(after[produced] - before[produced]); got != b.produces.Load() {
-		t.Errorf("%s: %d, the clients say %d", produced, got, b.produces.Load())
+		t.Errorf("%s: got %d, clients counted %d", produced, got, b.produces.Load())
 	}
 	if count := after[`highwater_request_duration_seconds_count{api="Produce"}`]; count != after[produced] {
-		t.Errorf("a histogram of %g among %g requests", count, after[produced])
+		t.Errorf("histogram count is %g, want %g", count, after[produced])
 	}
-	if appended, fetched := after.sum("highwater_appended_bytes_total"), after.sum("highwater_fetched_bytes_total"); fetched < appended || appended == 0 {
+	if appended, fetched := after.sum("highwater_appended_bytes_total"),
+		after.sum("highwater_fetched_bytes_total"); fetched < appended || appended == 0 {
 		t.Errorf("%g bytes appended, %g fetched", appended, fetched)
 	}
-	for _, none := range []string{"highwater_requests_in_flight", "highwater_request_memory_bytes", "highwater_connection_memory_bytes",
+	for _, none := range []string{"highwater_requests_in_flight", "highwater_request_memory_bytes",
+		"highwater_connection_memory_bytes",
 		"highwater_partitions_offline", "highwater_read_verification_failures_total", "highwater_produce_held"} {
 		if v := after.sum(none); v != 0 {
-			t.Errorf("%s is %g at rest", none, v)
+			t.Errorf("%s is %g on an idle broker, want 0", none, v)
 		}
 	}
-	if after.sum("highwater_partitions") != 4 || after[`highwater_flush_duration_seconds_count{target="journal"}`] == 0 ||
-		after["highwater_disk_free_bytes"] <= 0 || after["highwater_disk_size_bytes"] < after["highwater_disk_free_bytes"] {
+	if after.sum("highwater_partitions") != 4 ||
+		after[`highwater_flush_duration_seconds_count{target="journal"}`] == 0 ||
+		after["highwater_disk_free_bytes"] <= 0 ||
+		after["highwater_disk_size_bytes"] < after["highwater_disk_free_bytes"] {
 		t.Errorf("%g partitions, %g flushes, %g of %g bytes free", after.sum("highwater_partitions"),
-			after[`highwater_flush_duration_seconds_count{target="journal"}`], after["highwater_disk_free_bytes"], after["highwater_disk_size_bytes"])
+			after[`highwater_flush_duration_seconds_count{target="journal"}`], after["highwater_disk_free_bytes"],
+			after["highwater_disk_size_bytes"])
 	}
 }
 
-// load produces records over four partitions and reads them back, and keeps books.
-func load(t *testing.T, address string, b *books, records int) {
+// load produces records to four partitions and consumes them, counting the traffic in b.
+func load(t *testing.T, address string, b *clientStats, records int) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.WithHooks(b), kgo.Dialer(b.dial), kgo.DefaultProduceTopic("load"),
+	cl, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.WithHooks(b), kgo.Dialer(b.dial),
+		kgo.DefaultProduceTopic("load"),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchMaxWait(100*time.Millisecond))
 	if err != nil {
 		t.Fatal(err)

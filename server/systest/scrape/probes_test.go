@@ -27,17 +27,18 @@ func create(ctx context.Context, t *testing.T, cl *kgo.Client, name string, part
 	}
 }
 
-// A probe is answered from the first moment on, and says what the broker does: it recovers, serves, stops.
-func TestReadyz_FollowsALife(t *testing.T) {
-	r := newRig(t, "--log-format", "json")
+// /readyz responds from the start of the process, and reports recovery, readiness and shutdown.
+func TestReadyz_FollowsLifecycle(t *testing.T) {
+	r := newHarness(t, "--log-format", "json")
 	r.Start(t)
 	fill(t, r.Address, 64)
 	r.Kill(t)
 	r.Launch(t)
-	rising := r.watch(t, 200)
-	if first := rising[0]; !strings.HasPrefix(first, "503 not ready\n") || !strings.Contains(first, "broker: it opens") &&
-		!strings.Contains(first, "it recovers") {
-		t.Errorf("at first %q", first)
+	starting := r.pollReadyz(t, 200)
+	if first := starting[0]; !strings.HasPrefix(first, "503 not ready\n") ||
+		!strings.Contains(first, "broker: it opens") &&
+			!strings.Contains(first, "it recovers") {
+		t.Errorf("first /readyz response: got %q, want 503 for startup", first)
 	}
 	if code, text := r.get(t, "/livez?verbose"); code != 200 || !strings.Contains(text, `{"name":"cell-0","ok":true}`) {
 		t.Errorf("/livez: %d %s", code, text)
@@ -46,20 +47,20 @@ func TestReadyz_FollowsALife(t *testing.T) {
 	if err := syscall.Kill(r.PID(), syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	falling := r.watch(t, 0)
-	said := strings.Join(falling, ";")
-	if !strings.Contains(said, "503 not ready\nbroker: it is stopping") {
-		t.Errorf("while it stopped: %q", falling)
+	stopping := r.pollReadyz(t, 0)
+	joined := strings.Join(stopping, ";")
+	if !strings.Contains(joined, "503 not ready\nbroker: it is stopping") {
+		t.Errorf("/readyz during shutdown: got %q, want 503 for shutdown", stopping)
 	}
-	if i := strings.Index(said, "503"); strings.Contains(said[max(i, 0):], "200") {
-		t.Errorf("ready again while it stopped: %q", falling)
+	if i := strings.Index(joined, "503"); strings.Contains(joined[max(i, 0):], "200") {
+		t.Errorf("/readyz became ready again during shutdown: %q", stopping)
 	}
-	r.End()
+	r.EnsureKilled()
 	want := map[string]int{"starting": 2, "ready": 2, "stopping": 1, "stopped": 1}
 	for line := range strings.Lines(string(r.Said())) {
 		var l struct{ Time, Level, Msg string }
 		if !strings.HasPrefix(line, "{") {
-			continue // the greeting
+			continue // startup banner
 		}
 		if err := json.Unmarshal([]byte(line), &l); err != nil || l.Time == "" || l.Level == "" {
 			t.Errorf("%q: %v", line, err)
@@ -73,33 +74,35 @@ func TestReadyz_FollowsALife(t *testing.T) {
 	}
 }
 
-// watch asks for /readyz until it has the code, where 0 is that nobody answers, and returns the different answers until then.
-func (r *rig) watch(t *testing.T, until int) (answers []string) {
+// pollReadyz polls /readyz until it returns the status until, where 0 means unreachable. It returns the distinct
+// responses seen before that.
+func (h *harness) pollReadyz(t *testing.T, until int) (responses []string) {
 	t.Helper()
-	answered := until != 0
+	wantResponse := until != 0
 	for begun := time.Now(); time.Since(begun) < 20*time.Second; time.Sleep(time.Millisecond) {
-		code, text := r.get(t, "/readyz")
-		if code == until && (answered || len(answers) > 0) {
-			return append(answers, "")
+		code, text := h.get(t, "/readyz")
+		if code == until && (wantResponse || len(responses) > 0) {
+			return append(responses, "")
 		}
 		if code == 0 {
-			continue // not yet
+			continue // not listening yet
 		}
-		answer := strings.Join([]string{map[int]string{200: "200", 503: "503"}[code], text}, " ")
-		if n := len(answers); n == 0 || answers[n-1] != answer {
-			answers = append(answers, answer)
+		response := strings.Join([]string{map[int]string{200: "200", 503: "503"}[code], text}, " ")
+		if n := len(responses); n == 0 || responses[n-1] != response {
+			responses = append(responses, response)
 		}
 	}
-	t.Fatalf("/readyz never gives %d, but %q", until, answers)
+	t.Fatalf("/readyz never returned %d; got %q", until, responses)
 	return nil
 }
 
-// fill appends so many MiB.
+// fill produces mib MiB to the topic "fill".
 func fill(t *testing.T, address string, mib int) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.AllowAutoTopicCreation(), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.AllowAutoTopicCreation(),
+		kgo.ProducerBatchCompression(kgo.NoCompression()))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,20 +9,20 @@ import (
 	"time"
 )
 
-// Network is what lies between the brokers of a cluster: every byte that one of them sends to another goes through it. Brokers count from 1.
+// Network is a fault-injecting TCP proxy for all inter-broker traffic. Brokers are numbered from 1.
 type Network struct {
 	t       testing.TB
-	roads   map[[2]int]*road
+	pipes   map[[2]int]*pipe
 	links   map[[2]int]*link
 	running sync.WaitGroup
 }
 
-// NewNetwork is a network that carries everything at once. It ends with the test.
+// NewNetwork returns a network without faults. It is closed when the test ends.
 func NewNetwork(t testing.TB) *Network {
-	n := &Network{t: t, roads: map[[2]int]*road{}, links: map[[2]int]*link{}}
+	n := &Network{t: t, pipes: map[[2]int]*pipe{}, links: map[[2]int]*link{}}
 	t.Cleanup(func() {
 		for _, l := range n.links {
-			_ = l.listener.Close() // nobody listens any more
+			_ = l.listener.Close() // best effort
 			l.sever()
 		}
 		n.running.Wait()
@@ -30,67 +30,67 @@ func NewNetwork(t testing.TB) *Network {
 	return n
 }
 
-// Way is a process.Way: it gives broker from an address of its own for broker to.
-func (n *Network) Way(from, to int, address string) string {
+// Route implements process.Route. It starts a proxy for connections from broker from to broker to.
+func (n *Network) Route(from, to int, address string) string {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	l := &link{listener: listener, to: address, there: n.road(from, to), back: n.road(to, from)}
-	l.mend()
+	l := &link{listener: listener, to: address, forward: n.pipe(from, to), reverse: n.pipe(to, from)}
+	l.restore()
 	n.links[[2]int{from, to}] = l
 	n.running.Go(func() { l.serve(&n.running) })
 	return listener.Addr().String()
 }
 
-func (n *Network) road(from, to int) *road {
-	r := n.roads[[2]int{from, to}]
-	if r == nil {
-		r = &road{changed: make(chan struct{})}
-		n.roads[[2]int{from, to}] = r
+func (n *Network) pipe(from, to int) *pipe {
+	pp := n.pipes[[2]int{from, to}]
+	if pp == nil {
+		pp = &pipe{changed: make(chan struct{})}
+		n.pipes[[2]int{from, to}] = pp
 	}
-	return r
+	return pp
 }
 
-// Hold lets nothing arrive that from sends to to, whoever of them made the connection, until the network is mended. Then it arrives: a kernel
-// sends again what was lost.
-func (n *Network) Hold(from, to int) { n.road(from, to).become(true, 0) }
+// Hold stalls all data from one broker to another, regardless of which one dialed. The data arrives after Restore, as
+// it would through TCP retransmission.
+func (n *Network) Hold(from, to int) { n.pipe(from, to).set(true, 0) }
 
-// Delay lets everything that from sends to to arrive so much later.
-func (n *Network) Delay(from, to int, late time.Duration) { n.road(from, to).become(false, late) }
+// Delay adds latency to all data from one broker to another.
+func (n *Network) Delay(from, to int, latency time.Duration) { n.pipe(from, to).set(false, latency) }
 
-// Cut ends all connections between two brokers, and lets them make no new one until the network is mended.
+// Cut closes all connections between two brokers and resets new ones until Restore.
 func (n *Network) Cut(a, b int) {
 	n.links[[2]int{a, b}].sever()
 	n.links[[2]int{b, a}].sever()
 }
 
-// Mend ends everything that was done to the network.
-func (n *Network) Mend() {
+// Restore clears all network faults.
+func (n *Network) Restore() {
 	for _, l := range n.links {
-		l.mend()
+		l.restore()
 	}
-	for _, r := range n.roads {
-		r.become(false, 0)
+	for _, r := range n.pipes {
+		r.set(false, 0)
 	}
 }
 
-// link is where one broker finds another one.
+// link proxies the connections that one broker opens to another.
 type link struct {
-	listener    net.Listener
-	to          string
-	there, back *road
+	listener         net.Listener
+	to               string
+	forward, reverse *pipe
 
-	mu    sync.Mutex
-	whole context.Context // over when the link is severed; its connections end with it
-	end   context.CancelFunc
+	mu  sync.Mutex
+	up  context.Context // cancelled when the link is severed, which closes its connections
+	end context.CancelFunc
 }
 
-func (l *link) mend() {
+func (l *link) restore() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.whole == nil || l.whole.Err() != nil {
-		l.whole, l.end = context.WithCancel(context.Background())
+	if l.up == nil || l.up.Err() != nil {
+		l.up, l.end = context.WithCancel(context.Background())
 	}
 }
 
@@ -100,7 +100,7 @@ func (l *link) sever() {
 	l.end()
 }
 
-// serve takes connections until the listener is closed.
+// serve accepts connections until the listener is closed.
 func (l *link) serve(running *sync.WaitGroup) {
 	for {
 		near, err := l.listener.Accept()
@@ -108,31 +108,31 @@ func (l *link) serve(running *sync.WaitGroup) {
 			return
 		}
 		if err != nil {
-			time.Sleep(10 * time.Millisecond) // no descriptors are left, or who came has gone
+			time.Sleep(10 * time.Millisecond) // out of descriptors, or the peer aborted
 			continue
 		}
 		running.Go(func() { l.connect(near) })
 	}
 }
 
-// connect joins a connection with one to the broker that it is for, until either ends or the link is severed.
+// connect proxies near to the target broker until either side closes or the link is severed.
 func (l *link) connect(near net.Conn) {
 	l.mu.Lock()
-	whole := l.whole
+	up := l.up
 	l.mu.Unlock()
-	far, err := (&net.Dialer{Timeout: time.Second}).DialContext(whole, "tcp", l.to)
+	far, err := (&net.Dialer{Timeout: time.Second}).DialContext(up, "tcp", l.to)
 	if err != nil {
-		_ = near.(*net.TCPConn).SetLinger(0) // a reset, as from the kernel of a broker that is dead
+		_ = near.(*net.TCPConn).SetLinger(0) // send a reset, as for a dead broker
 		_ = near.Close()
 		return
 	}
-	open, end := context.WithCancel(whole)
+	open, end := context.WithCancel(up)
 	context.AfterFunc(open, func() {
-		_ = near.Close() // either may have ended by itself
+		_ = near.Close() // either may already be closed
 		_ = far.Close()
 	})
 	var both sync.WaitGroup
-	both.Go(func() { l.there.carry(open, end, near, far) })
-	both.Go(func() { l.back.carry(open, end, far, near) })
+	both.Go(func() { l.forward.forward(open, end, near, far) })
+	both.Go(func() { l.reverse.forward(open, end, far, near) })
 	both.Wait()
 }

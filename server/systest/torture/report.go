@@ -11,57 +11,58 @@ import (
 	"time"
 )
 
-// Deed is one thing that was done to the brokers.
-type Deed struct {
+// Fault records an injected fault.
+type Fault struct {
 	Name     string
 	Broker   int // 0 for all
 	From, To time.Time
 }
 
-// String is what was done to whom, and for how long.
-func (d Deed) String() string {
-	whom := ""
+// String returns the fault's name, target and duration.
+func (d Fault) String() string {
+	target := ""
 	if d.Broker > 0 {
-		whom = fmt.Sprintf(" broker %d", d.Broker)
+		target = fmt.Sprintf(" broker %d", d.Broker)
 	}
-	return fmt.Sprintf("%s%s for %s", d.Name, whom, d.To.Sub(d.From).Round(10*time.Millisecond))
+	return fmt.Sprintf("%s%s for %s", d.Name, target, d.To.Sub(d.From).Round(10*time.Millisecond))
 }
 
-// Round is some deeds, from when all replicas are in sync until they are again.
+// Round covers the time from injecting faults into a healthy cluster until all replicas are in sync again.
 type Round struct {
 	Number         int
 	Begun, Settled time.Time
-	Deeds          []Deed
-	Silences       []Silence
+	Faults         []Fault
+	Gaps           []AckGap
 }
 
-// Fault is what the round counts as.
-func (r *Round) Fault() string {
-	if len(r.Deeds) > 1 {
+// Category returns the report row that the round belongs to.
+func (r *Round) Category() string {
+	if len(r.Faults) > 1 {
 		return "two at once"
 	}
-	return r.Deeds[0].Name
+	return r.Faults[0].Name
 }
 
-// Silent is the longest time that a partition acknowledged nothing.
-func (r *Round) Silent() (longest time.Duration) {
-	for _, s := range r.Silences {
+// LongestGap returns the longest time that any partition went without an acknowledgement.
+func (r *Round) LongestGap() (longest time.Duration) {
+	for _, s := range r.Gaps {
 		longest = max(longest, s.To.Sub(s.From))
 	}
 	return longest
 }
 
-// String is the round in one line.
+// String summarizes the round in one line.
 func (r *Round) String() string {
-	var deeds []string
-	for _, d := range r.Deeds {
-		deeds = append(deeds, d.String())
+	var faults []string
+	for _, d := range r.Faults {
+		faults = append(faults, d.String())
 	}
-	return fmt.Sprintf("round %d: %s: %s without an acknowledgement, in sync after %s", r.Number, strings.Join(deeds, "; "),
-		r.Silent().Round(time.Millisecond), r.Settled.Sub(r.Begun).Round(time.Millisecond))
+	return fmt.Sprintf("round %d: %s: %s without an acknowledgement, in sync after %s",
+		r.Number, strings.Join(faults, "; "),
+		r.LongestGap().Round(time.Millisecond), r.Settled.Sub(r.Begun).Round(time.Millisecond))
 }
 
-// Report is a run.
+// Report is the result of a run.
 type Report struct {
 	Seed       uint64
 	Partitions int
@@ -69,43 +70,44 @@ type Report struct {
 	Verdict    *Verdict
 }
 
-// Row is what one fault did to writers: for how long a partition acknowledged nothing, in half of the rounds, in 99 of 100, and in all, at most.
+// Row gives percentiles of LongestGap over the rounds of one category.
 type Row struct {
-	Fault          string
-	Rounds         int
-	P50, P99, Most time.Duration
+	Fault         string
+	Rounds        int
+	P50, P99, Max time.Duration
 }
 
-// Rows are all faults, in the order of their names.
+// Rows returns one row per category, sorted by name.
 func (r *Report) Rows() []Row {
 	silent := map[string][]time.Duration{}
 	for _, round := range r.Rounds {
-		silent[round.Fault()] = append(silent[round.Fault()], round.Silent())
+		silent[round.Category()] = append(silent[round.Category()], round.LongestGap())
 	}
 	var rows []Row
 	for _, fault := range slices.Sorted(maps.Keys(silent)) {
 		all := silent[fault]
 		slices.Sort(all)
 		at := func(percent int) time.Duration { return all[(len(all)*percent+99)/100-1].Round(time.Millisecond) }
-		rows = append(rows, Row{Fault: fault, Rounds: len(all), P50: at(50), P99: at(99), Most: at(100)})
+		rows = append(rows, Row{Fault: fault, Rounds: len(all), P50: at(50), P99: at(99), Max: at(100)})
 	}
 	return rows
 }
 
-// Last is the line that a run ends with.
-func (r *Report) Last() string {
-	return fmt.Sprintf("torture: rounds=%d acked=%d lost=%d doubled=%d", len(r.Rounds), r.Verdict.Acked, r.Verdict.Lost, r.Verdict.Doubled)
+// Summary returns the closing line of a run.
+func (r *Report) Summary() string {
+	return fmt.Sprintf("torture: rounds=%d acked=%d lost=%d doubled=%d",
+		len(r.Rounds), r.Verdict.Acked, r.Verdict.Lost, r.Verdict.Duplicated)
 }
 
-// WriteText writes a line for each fault, and the last one.
+// WriteText writes one line per row, followed by the summary.
 func (r *Report) WriteText(w io.Writer) error {
 	for _, row := range r.Rows() {
 		if _, err := fmt.Fprintf(w, "torture: %-14s rounds=%-3d without an acknowledgement for p50=%s p99=%s max=%s\n",
-			row.Fault, row.Rounds, row.P50, row.P99, row.Most); err != nil {
+			row.Fault, row.Rounds, row.P50, row.P99, row.Max); err != nil {
 			return err
 		}
 	}
-	_, err := fmt.Fprintln(w, r.Last())
+	_, err := fmt.Fprintln(w, r.Summary())
 	return err
 }
 
@@ -115,7 +117,7 @@ var page string
 // scale is the width of a second on the page, in pixels.
 const scale = 60
 
-// Bar is a stretch of time on the page.
+// Bar is a time interval in a round's timeline.
 type Bar struct {
 	X, Width float64
 	Line     int
@@ -123,24 +125,25 @@ type Bar struct {
 	Title    string
 }
 
-// Bars are what happened in a round, a line for each deed and for each partition.
+// Bars returns the round's timeline, with one line per fault and per partition.
 func (r *Round) Bars() []Bar {
 	at := func(t time.Time) float64 { return max(t.Sub(r.Begun).Seconds()*scale, 0) }
 	var bars []Bar
-	for i, d := range r.Deeds {
-		bars = append(bars, Bar{at(d.From), max(at(d.To)-at(d.From), 2), i, "deed", d.String()})
+	for i, d := range r.Faults {
+		bars = append(bars, Bar{at(d.From), max(at(d.To)-at(d.From), 2), i, "fault", d.String()})
 	}
-	for _, s := range r.Silences {
-		title := fmt.Sprintf("partition %d: %s without an acknowledgement", s.Partition, s.To.Sub(s.From).Round(time.Millisecond))
-		bars = append(bars, Bar{at(s.From), at(s.To) - at(s.From), len(r.Deeds) + int(s.Partition), "silence", title})
+	for _, s := range r.Gaps {
+		title := fmt.Sprintf("partition %d: %s without an acknowledgement",
+			s.Partition, s.To.Sub(s.From).Round(time.Millisecond))
+		bars = append(bars, Bar{at(s.From), at(s.To) - at(s.From), len(r.Faults) + int(s.Partition), "gap", title})
 	}
 	return bars
 }
 
-// Width is that of the round's picture.
+// Width returns the width of the round's timeline, in pixels.
 func (r *Round) Width() float64 { return r.Settled.Sub(r.Begun).Seconds() * scale }
 
-// WritePage writes one HTML file that needs nothing else.
+// WritePage writes the report as a self-contained HTML page.
 func (r *Report) WritePage(w io.Writer) error {
 	t, err := template.New("page").Funcs(template.FuncMap{
 		"y":   func(line int) int { return 16 * line },

@@ -28,12 +28,12 @@ func TestMain(m *testing.M) { os.Exit(device.Main(brokers.Tests{M: m, Path: &hig
 const (
 	members = 3
 	topic   = "tortured"
-	// limit is how long anything may take that must happen at all.
+	// limit is the timeout of every wait.
 	limit = 2 * time.Minute
 )
 
-// number is a variable of the environment.
-func number(t *testing.T, name string, unset uint64) uint64 {
+// envUint returns the value of an environment variable, or the given default.
+func envUint(t *testing.T, name string, unset uint64) uint64 {
 	t.Helper()
 	text := os.Getenv(name)
 	if text == "" {
@@ -46,152 +46,152 @@ func number(t *testing.T, name string, unset uint64) uint64 {
 	return n
 }
 
-// rig is a cluster, its network and its clients.
-type rig struct {
+// harness is a cluster, its network and its clients.
+type harness struct {
 	t         *testing.T
 	brokers   []*brokers.Broker
-	disks     []*device.Disk // of each of them; none where this machine cannot have disks that fail
+	disks     []*device.Disk // one per broker; empty if the test device is unavailable
 	addresses []string
 	network   *Network
-	late      time.Duration // what a delay adds to each way, and to each request of a disk
-	loss      device.Loss   // of a power cut
-	witness   *Witness
+	latency   time.Duration // for this round's network and disk delays
+	loss      device.Loss   // for this round's power loss
+	workload  *Workload
 	stop      context.CancelFunc
-	out       string // where the report goes
+	out       string // report directory
 }
 
-func newRig(t *testing.T, binary string, args ...string) *rig {
+func newHarness(t *testing.T, binary string, args ...string) *harness {
 	t.Helper()
-	r := &rig{t: t, network: NewNetwork(t), out: os.Getenv("HIGHWATER_TORTURE_OUT")}
+	r := &harness{t: t, network: NewNetwork(t), out: os.Getenv("HIGHWATER_TORTURE_OUT")}
 	if temporary := t.TempDir(); r.out == "" {
 		r.out = temporary
 	}
-	data := r.plug()
-	t.Cleanup(r.keep) // behind the end of the brokers, and before their directories go
-	r.brokers = brokers.Cluster(t, binary, data, r.network.Way, args...)
+	data := r.createDataDirs()
+	t.Cleanup(r.saveDataOnFailure) // runs after the brokers are killed and before their directories are removed
+	r.brokers = brokers.Cluster(t, binary, data, r.network.Route, args...)
 	for _, b := range r.brokers {
 		r.addresses = append(r.addresses, b.Address)
 	}
 	r.must(func(ctx context.Context) (err error) {
-		r.witness, err = NewWitness(ctx, strings.Join(r.addresses, ","), topic, members)
+		r.workload, err = NewWorkload(ctx, strings.Join(r.addresses, ","), topic, members)
 		return err
 	})
 	var writing context.Context
 	writing, r.stop = context.WithCancel(t.Context())
-	w := r.witness
+	w := r.workload
 	for _, start := range []func(context.Context) error{w.Produce, w.Produce, w.Consume} {
 		r.must(func(context.Context) error { return start(writing) })
 	}
 	for p := range int32(members) {
 		r.must(func(context.Context) error { return w.ProduceOnce(writing, p) })
 	}
-	r.settle()
+	r.awaitHealthy()
 	return r
 }
 
-// plug gives each broker a disk of its own, as far as it can be had, and tells where their directories are to be.
-func (r *rig) plug() (data []string) {
-	if why := device.Missing("ext4"); why != "" {
-		r.t.Logf("no disk fails: %s", why)
-		return brokers.Folders(r.t, members)
+// createDataDirs returns a data directory per broker, each on its own test device if possible.
+func (h *harness) createDataDirs() (data []string) {
+	if reason := device.SkipReason("ext4"); reason != "" {
+		h.t.Logf("disk faults skipped: %s", reason)
+		return brokers.DataDirs(h.t, members)
 	}
 	for range members {
-		d := device.New(r.t, "ext4")
-		r.disks, data = append(r.disks, d), append(data, filepath.Join(d.Dir, "data"))
+		d := device.New(h.t, "ext4")
+		h.disks, data = append(h.disks, d), append(data, filepath.Join(d.Dir, "data"))
 	}
 	return data
 }
 
-// keep copies the data directories to the report if the test has failed.
-func (r *rig) keep() {
-	for i, b := range r.brokers {
-		if to := filepath.Join(r.out, fmt.Sprintf("broker-%d", i+1)); r.t.Failed() {
-			_ = os.RemoveAll(to) // of an earlier run
-			r.t.Logf("broker %d: data in %s, %v", i+1, to, damage.Copy(b.Data, to))
+// saveDataOnFailure copies the data directories to the report directory if the test failed.
+func (h *harness) saveDataOnFailure() {
+	for i, b := range h.brokers {
+		if to := filepath.Join(h.out, fmt.Sprintf("broker-%d", i+1)); h.t.Failed() {
+			_ = os.RemoveAll(to) // left by an earlier run
+			h.t.Logf("broker %d: data in %s, %v", i+1, to, damage.Copy(b.Data, to))
 		}
 	}
 }
 
-// must does what has to succeed within the limit.
-func (r *rig) must(do func(context.Context) error) {
-	r.t.Helper()
-	ctx, cancel := context.WithTimeout(r.t.Context(), limit)
+// must logs the cluster status and fails the test unless do succeeds within limit.
+func (h *harness) must(do func(context.Context) error) {
+	h.t.Helper()
+	ctx, cancel := context.WithTimeout(h.t.Context(), limit)
 	defer cancel()
 	if err := do(ctx); err != nil {
-		for _, address := range r.addresses {
-			status := brokers.Run(r.t, time.Minute, highwater, "cluster", "status", "-b", address)
-			r.t.Logf("%s says:\n%s%s", address, status.Stdout, status.Stderr)
+		for _, address := range h.addresses {
+			status := brokers.Run(h.t, time.Minute, highwater, "cluster", "status", "-b", address)
+			h.t.Logf("cluster status from %s:\n%s%s", address, status.Stdout, status.Stderr)
 		}
-		r.t.Fatal(err)
+		h.t.Fatal(err)
 	}
 }
 
-// settle waits until all brokers answer, all replicas are in sync, and every partition acknowledges.
-func (r *rig) settle() {
-	r.t.Helper()
-	for _, b := range r.brokers {
-		r.must(func(context.Context) error { return b.Await() })
+// awaitHealthy waits until all brokers are ready, all replicas are in sync, and every partition accepts writes.
+func (h *harness) awaitHealthy() {
+	h.t.Helper()
+	for _, b := range h.brokers {
+		h.must(func(context.Context) error { return b.AwaitReady() })
 	}
-	r.must(func(ctx context.Context) error { return ledger.AwaitReplicas(ctx, topic, r.addresses...) })
-	r.must(func(ctx context.Context) error { return r.witness.AwaitAcks(ctx, 20) })
+	h.must(func(ctx context.Context) error { return ledger.AwaitReplicas(ctx, topic, h.addresses...) })
+	h.must(func(ctx context.Context) error { return h.workload.AwaitAcks(ctx, 20) })
 }
 
-// round does what dice say, and waits until all is well again.
-func (r *rig) round(n int, dice *rand.Rand) *Round {
+// round injects random faults and waits for the cluster to recover.
+func (h *harness) round(n int, rng *rand.Rand) *Round {
 	round := &Round{Number: n, Begun: time.Now()}
-	r.late = time.Duration(5+dice.IntN(100)) * time.Millisecond
-	r.loss = device.DrawLoss(dice)
-	round.Deeds = r.do(draw(dice, len(r.disks) > 0))
-	r.settle()
-	round.Settled, round.Silences = time.Now(), r.witness.Silences(round.Begun)
+	h.latency = time.Duration(5+rng.IntN(100)) * time.Millisecond
+	h.loss = device.RandomLoss(rng)
+	round.Faults = h.injectFaults(pickFaults(rng, len(h.disks) > 0))
+	h.awaitHealthy()
+	round.Settled, round.Gaps = time.Now(), h.workload.Gaps(round.Begun)
 	return round
 }
 
-// finish ends the load and judges all that was seen, and the files of all brokers.
-func (r *rig) finish(report *Report) {
-	r.stop()
+// finish stops the load, checks the history, writes the report and compares the brokers' files.
+func (h *harness) finish(report *Report) {
+	h.stop()
 	var ops []*history.Op
-	r.must(func(ctx context.Context) (err error) {
-		ops, err = r.witness.Finish(ctx)
+	h.must(func(ctx context.Context) (err error) {
+		ops, err = h.workload.Finish(ctx)
 		return err
 	})
-	r.write("history.ndjson", func(w io.Writer) error { return history.Write(w, ops) })
-	report.Verdict = Judge(ops)
+	h.write("history.ndjson", func(w io.Writer) error { return history.Write(w, ops) })
+	report.Verdict = CheckHistory(ops)
 	if err := report.Verdict.Err(); err != nil {
-		r.t.Error(err)
+		h.t.Error(err)
 	}
-	r.write("report.html", report.WritePage)
-	r.write("windows.html", func(w io.Writer) error {
+	h.write("report.html", report.WritePage)
+	h.write("windows.html", func(w io.Writer) error {
 		return viz.Write(w, fmt.Sprintf("torture, seed %d", report.Seed), report.Verdict.Windows, time.Second)
 	})
-	for _, b := range r.brokers {
-		b.Stop(r.t)
+	for _, b := range h.brokers {
+		b.Stop(h.t)
 	}
-	r.t.Logf("each broker has the same %d bytes", brokers.SameLogs(r.t, r.brokers...))
+	h.t.Logf("each broker has the same %d bytes", brokers.SameLogs(h.t, h.brokers...))
 }
 
-func (r *rig) write(name string, content func(io.Writer) error) {
-	r.t.Helper()
-	f, err := os.Create(filepath.Join(r.out, name))
+func (h *harness) write(name string, content func(io.Writer) error) {
+	h.t.Helper()
+	f, err := os.Create(filepath.Join(h.out, name))
 	if err != nil {
-		r.t.Fatal(err)
+		h.t.Fatal(err)
 	}
 	if err := content(f); err != nil {
-		r.t.Errorf("%s: %v", name, err)
+		h.t.Errorf("%s: %v", name, err)
 	}
 	if err := f.Close(); err != nil {
-		r.t.Errorf("%s: %v", name, err)
+		h.t.Errorf("%s: %v", name, err)
 	}
 }
 
 func TestTorture(t *testing.T) {
 	if testing.Short() {
-		t.Skip("it drives a built binary")
+		t.Skip("starts real brokers")
 	}
-	report := &Report{Seed: number(t, "HIGHWATER_TORTURE_SEED", uint64(rand.Uint32())), Partitions: members}
+	report := &Report{Seed: envUint(t, "HIGHWATER_TORTURE_SEED", uint64(rand.Uint32())), Partitions: members}
 	fmt.Printf("torture: SEED=%d\n", report.Seed)
-	r := newRig(t, highwater)
-	for n := range int(number(t, "HIGHWATER_TORTURE_ROUNDS", 2)) {
+	r := newHarness(t, highwater)
+	for n := range int(envUint(t, "HIGHWATER_TORTURE_ROUNDS", 2)) {
 		round := r.round(n+1, rand.New(rand.NewPCG(report.Seed, uint64(n))))
 		t.Log(round)
 		report.Rounds = append(report.Rounds, round)
@@ -202,35 +202,35 @@ func TestTorture(t *testing.T) {
 	}
 }
 
-// Brokers that forget what producers sent, when they recover, take a record again that was sent again. The clients must notice, or they notice nothing.
-func TestTorture_NoticesRecordsThatAreTakenTwice(t *testing.T) {
+// The harness must detect the duplicates that result when brokers lose producer state during recovery.
+func TestTorture_DetectsDuplicates(t *testing.T) {
 	if testing.Short() {
-		t.Skip("it drives a built binary")
+		t.Skip("starts real brokers")
 	}
 	binary, err := brokers.Build(t.TempDir(), "mutants")
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := newRig(t, binary, "--mutant", "producers-forgotten")
+	r := newHarness(t, binary, "--mutant", "producers-forgotten")
 	for kill := range 2 {
 		r.killAll()
 		ctx, cancel := context.WithTimeout(t.Context(), limit)
 		defer cancel()
-		if err := r.witness.AwaitAcks(ctx, 100); err != nil {
-			t.Logf("noticed after kill %d: %v", kill+1, err)
+		if err := r.workload.AwaitAcks(ctx, 100); err != nil {
+			t.Logf("detected after kill %d: %v", kill+1, err)
 			return
 		}
 	}
 	r.stop()
 	r.must(func(ctx context.Context) error {
-		ops, err := r.witness.Finish(ctx)
+		ops, err := r.workload.Finish(ctx)
 		if err == nil {
-			err = Judge(ops).Err()
+			err = CheckHistory(ops).Err()
 		}
 		if err == nil {
-			t.Error("nothing was noticed")
+			t.Error("the mutant was not detected")
 		}
-		t.Logf("noticed at the end: %v", err)
+		t.Logf("detected by the final check: %v", err)
 		return nil
 	})
 }

@@ -8,25 +8,26 @@ import (
 	"github.com/highwater-log/highwater/linearizability/model"
 )
 
-// Verdict is what a history says of the brokers.
+// Verdict is the result of checking a history.
 type Verdict struct {
-	Acked   int // records
-	Lost    int // acknowledged, and not there at the end, or not there
-	Doubled int // there more than once
-	Broken  []check.Violation
-	Windows []model.Window
+	Acked      int // records
+	Lost       int // missing from the acknowledged offset in the final log
+	Duplicated int // present more than once
+	Violations []check.Violation
+	Windows    []model.Window
 }
 
-// Judge holds a history to all laws, as highwater check --moved does, and to one more: nobody deleted anything, so no log may begin later.
-func Judge(ops []*history.Op) *Verdict {
+// CheckHistory runs the checks of "highwater check --moved". It also requires that no log start offset advances,
+// because the workload deletes nothing.
+func CheckHistory(ops []*history.Op) *Verdict {
 	all := func(string, int32) bool { return true }
 	direct := check.Check(ops, check.Options{Moved: all, Forgets: func(string, int32) bool { return false }})
-	v := &Verdict{Broken: direct.Violations, Windows: model.Check(ops, model.Options{Windows: 4, Moved: true})}
+	v := &Verdict{Violations: direct.Violations, Windows: model.Check(ops, model.Options{Windows: 4, Moved: true})}
 	v.count(ops)
 	return v
 }
 
-// count counts records of what was read at the end.
+// count compares the acknowledged records with the final reads.
 func (v *Verdict) count(ops []*history.Op) {
 	type place struct {
 		partition int32
@@ -40,7 +41,7 @@ func (v *Verdict) count(ops []*history.Op) {
 		for _, r := range op.Records {
 			there[place{op.Partition, r.Offset}] = r.Value
 			if times[r.Value]++; times[r.Value] == 2 {
-				v.Doubled++
+				v.Duplicated++
 			}
 		}
 	}
@@ -57,18 +58,19 @@ func (v *Verdict) count(ops []*history.Op) {
 	}
 }
 
-// Err is the first thing that is wrong, and how many there are.
+// Err describes the first violation, or returns nil.
 func (v *Verdict) Err() error {
-	if len(v.Broken) > 0 {
-		return fmt.Errorf("%d violations, the first one: %s", len(v.Broken), v.Broken[0])
+	if len(v.Violations) > 0 {
+		return fmt.Errorf("%d violations, the first one: %s", len(v.Violations), v.Violations[0])
 	}
 	for _, w := range v.Windows {
 		if w.Verdict == model.Illegal {
-			return fmt.Errorf("no order of %d operations on [%d, %d) of partition %d explains what was seen", w.Ops, w.From, w.To, w.Partition)
+			return fmt.Errorf("%d operations on [%d, %d) of partition %d are not linearizable",
+				w.Ops, w.From, w.To, w.Partition)
 		}
 	}
-	if v.Lost+v.Doubled > 0 {
-		return fmt.Errorf("%d records are lost, %d are there more than once", v.Lost, v.Doubled)
+	if v.Lost+v.Duplicated > 0 {
+		return fmt.Errorf("%d records lost, %d duplicated", v.Lost, v.Duplicated)
 	}
 	return nil
 }

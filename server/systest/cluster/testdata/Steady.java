@@ -3,7 +3,10 @@ import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 
-/** Writes a record every 10 ms with Kafka's own client as it comes, and a line for each acknowledgement: Steady.java SERVERS TOPIC */
+/**
+ * Produces a record every 10 ms with the Java client's default settings, and prints a line per acknowledgement.
+ * Usage: Steady.java SERVERS TOPIC
+ */
 class Steady {
 	public static void main(String[] args) throws Exception {
 		var settings = new Properties();

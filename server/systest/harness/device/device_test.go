@@ -30,12 +30,12 @@ func TestDurableWritesFlushTheDevice(t *testing.T) {
 				t.Fatal(err)
 			}
 			p := files.Alloc(4096)
-			for i := range 8 { // blocks that are there, so that nothing but the write itself asks for a flush
+			for i := range 8 { // allocate the blocks first, so that metadata updates cause no flushes later
 				if err := files.WriteBlocks(fd, p, int64(i)*4096, true, mode); err != nil {
 					t.Fatal(err)
 				}
 			}
-			before := d.Look()
+			before := d.Stats()
 			const n = 100
 			for i := range n {
 				copy(p, fmt.Sprint(i))
@@ -43,12 +43,13 @@ func TestDurableWritesFlushTheDevice(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			after := d.Look()
-			t.Logf("%s, %s: %d durable writes are %d writes and %d flushes of the device", kind, mode, n, after.Writes-before.Writes, after.Flushes-before.Flushes)
+			after := d.Stats()
+			t.Logf("%s, %s: %d durable writes are %d writes and %d flushes of the device",
+				kind, mode, n, after.Writes-before.Writes, after.Flushes-before.Flushes)
 			if after.Flushes-before.Flushes < n {
-				t.Errorf("%d flushes", after.Flushes-before.Flushes)
+				t.Errorf("got %d flushes, want at least one per write", after.Flushes-before.Flushes)
 			}
-			d.Cut(Loss{})
+			d.LosePower(Loss{})
 			d.Release()
 			if err := unix.Close(fd); err != nil {
 				t.Log(err)
@@ -61,15 +62,15 @@ func TestDurableWritesFlushTheDevice(t *testing.T) {
 			}
 			for i := n - 8; i < n; i++ {
 				if s := fmt.Sprint(i); string(got[i%8*4096:][:len(s)]) != s {
-					t.Errorf("write %d is gone", i)
+					t.Errorf("write %d was lost", i)
 				}
 			}
 		})
 	}
 }
 
-// A spoilt block, and no other, cannot be read, however it is read, until something is written there.
-func TestSpoil(t *testing.T) {
+// Buffered and direct reads fail for exactly the bad block, until it is overwritten.
+func TestMakeUnreadable(t *testing.T) {
 	for _, kind := range []string{"ext4", "xfs"} {
 		t.Run(kind, func(t *testing.T) {
 			d := New(t, kind)
@@ -78,7 +79,7 @@ func TestSpoil(t *testing.T) {
 			if err := os.WriteFile(path, want, 0o600); err != nil {
 				t.Fatal(err)
 			}
-			d.Spoil(t, path, 3*block)
+			d.MakeUnreadable(t, path, 3*block)
 			if _, err := os.ReadFile(path); !errors.Is(err, unix.EIO) {
 				t.Errorf("reading through the page cache: %v", err)
 			}
@@ -109,8 +110,8 @@ func TestSpoil(t *testing.T) {
 	}
 }
 
-// A disk that hangs answers when it does not any more, and what it was given is there.
-func TestSlow(t *testing.T) {
+// A write to a hung disk blocks, and succeeds once the disk resumes.
+func TestSetDelay(t *testing.T) {
 	d := New(t, "ext4")
 	path := filepath.Join(d.Dir, "f")
 	d.Slow(t, Hang)
@@ -125,7 +126,7 @@ func TestSlow(t *testing.T) {
 	}()
 	select {
 	case err := <-written:
-		t.Fatalf("a disk that hangs has answered: %v", err)
+		t.Fatalf("write completed on a hung disk: %v", err)
 	case <-time.After(100 * time.Millisecond):
 	}
 	d.Slow(t, time.Millisecond)

@@ -12,44 +12,44 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Disk is a block device of our own with a file system on it.
+// Disk is a fault-injecting block device with a file system on it.
 type Disk struct {
-	Dir string // where the file system is mounted while the power is on
+	Dir string // mount point while the power is on
 
-	kind   string // ext4 or xfs
-	folder string // where the file of the device is mounted
-	device int    // the keeper's number for it
-	life   int
-	dark   chan struct{} // of this life
-	loop   string
-	on     bool
+	kind      string // ext4 or xfs
+	fuseDir   string // mount point of the FUSE backing file
+	device    int    // device number in the supervisor
+	boot      int
+	powerLost chan struct{} // for the current boot
+	loop      string
+	on        bool
 }
 
-// size of the device, in bytes: room for a journal and for what a test writes. Only what is written takes memory, twice.
+// size is the device size in bytes. Only written data uses memory: once in the cache and once on the medium.
 const size = 1 << 30
 
-// New is a disk with a fresh file system of the kind (ext4, xfs), switched on. What the machine lacks skips the test, with what
-// that is. Nothing of it outlives the test.
+// New returns a powered-on disk with a fresh file system of the given kind (ext4 or xfs). It skips the test if a
+// prerequisite is missing. The disk is destroyed when the test ends.
 func New(t testing.TB, kind string) *Disk {
 	t.Helper()
-	if reason := Missing(kind); reason != "" {
-		t.Skipf("no power can be cut here: %s", reason)
+	if reason := SkipReason(kind); reason != "" {
+		t.Skipf("test device unavailable: %s", reason)
 	}
 	root := t.TempDir()
-	d := &Disk{Dir: filepath.Join(root, "fs"), folder: filepath.Join(root, "device"), kind: kind}
-	for _, dir := range []string{d.Dir, d.folder} {
+	d := &Disk{Dir: filepath.Join(root, "fs"), fuseDir: filepath.Join(root, "device"), kind: kind}
+	for _, dir := range []string{d.Dir, d.fuseDir} {
 		if err := os.Mkdir(dir, 0o700); err != nil {
 			t.Fatal(err)
 		}
 	}
-	call("Create", Place{Dir: d.folder, Size: size}, &d.device)
+	call("Create", CreateArgs{Dir: d.fuseDir, Size: size}, &d.device)
 	t.Cleanup(func() {
 		if d.on {
-			d.Cut(Loss{})
+			d.LosePower(Loss{})
 			d.Release()
 			d.PowerOff(t)
 		}
-		call("Destroy", Where{d.device}, &Nothing{})
+		call("Destroy", Ref{d.device}, &Empty{})
 	})
 	if err := d.format(); err != nil {
 		t.Fatal(err)
@@ -58,21 +58,20 @@ func New(t testing.TB, kind string) *Disk {
 	return d
 }
 
-// makers are the commands that make a file system; the device comes last. Nothing is left for the kernel to do in the
-// background.
-var makers = map[string][]string{
+// mkfsCommands take the device as their last argument. Lazy initialization is disabled to avoid background I/O.
+var mkfsCommands = map[string][]string{
 	"ext4": {"mkfs.ext4", "-q", "-F", "-E", "nodiscard,lazy_itable_init=0,lazy_journal_init=0"},
 	"xfs":  {"mkfs.xfs", "-q", "-f", "-K"},
 }
 
 func (d *Disk) format() error {
-	d.begin()
+	d.beginBoot()
 	name, fd, err := attach(d.file())
 	if err != nil {
 		return err
 	}
 	defer func() { _ = unix.Close(fd) }() // mkfs has synced it
-	args := makers[d.kind]
+	args := mkfsCommands[d.kind]
 	out, err := exec.Command(args[0], append(args[1:], name)...).CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("%s: %w\n%s", args[0], err, out)
@@ -80,22 +79,22 @@ func (d *Disk) format() error {
 	return nil
 }
 
-// begin begins a life.
-func (d *Disk) begin() {
-	call("PowerOn", Where{d.device}, &d.life)
-	dark := make(chan struct{})
-	d.dark = dark
-	waiting := keeper.Go(serviceName+".AwaitDark", Where{d.device}, &Nothing{}, nil)
+// beginBoot powers the device on.
+func (d *Disk) beginBoot() {
+	call("PowerOn", Ref{d.device}, &d.boot)
+	powerLost := make(chan struct{})
+	d.powerLost = powerLost
+	waiting := supervisor.Go(serviceName+".AwaitPowerLoss", Ref{d.device}, &Empty{}, nil)
 	go func() {
-		<-waiting.Done // or the keeper is gone, which the next call tells
-		close(dark)
+		<-waiting.Done // if the supervisor exited, the next call reports it
+		close(powerLost)
 	}()
 }
 
-// file is the device's file in this life.
-func (d *Disk) file() string { return fmt.Sprintf("%s/%s%d", d.folder, fileName, d.life) }
+// file returns the backing file for the current boot.
+func (d *Disk) file() string { return fmt.Sprintf("%s/%s%d", d.fuseDir, fileName, d.boot) }
 
-// PowerOn attaches the device and mounts what is on it: the kernel replays the journal of the file system.
+// PowerOn attaches and mounts the device. The kernel replays the file system's journal.
 func (d *Disk) PowerOn(t testing.TB) {
 	t.Helper()
 	if err := d.TryPowerOn(); err != nil {
@@ -103,15 +102,15 @@ func (d *Disk) PowerOn(t testing.TB) {
 	}
 }
 
-// TryPowerOn is PowerOn for a device that may have lost more than a file system survives.
+// TryPowerOn is like PowerOn, but returns the error, for file systems that may be too damaged to mount.
 func (d *Disk) TryPowerOn() error {
-	d.begin()
+	d.beginBoot()
 	name, fd, err := attach(d.file())
 	if err != nil {
 		return err
 	}
 	err = unix.Mount(name, d.Dir, d.kind, unix.MS_NOATIME, "")
-	_ = unix.Close(fd) // the mount holds it, or nobody wants it
+	_ = unix.Close(fd) // a successful mount holds its own reference
 	if err != nil {
 		return fmt.Errorf("mount %s on %s: %w", d.kind, name, err)
 	}
@@ -119,67 +118,70 @@ func (d *Disk) TryPowerOn() error {
 	return nil
 }
 
-// Arm cuts the power inside the n-th write or flush from now on, before that one is acknowledged.
-func (d *Disk) Arm(n int, loss Loss) { call("Arm", Arming{d.device, n, loss}, &Nothing{}) }
+// Arm schedules a power loss during the n-th write or flush from now, before that request is acknowledged.
+func (d *Disk) Arm(n int, loss Loss) { call("Arm", ArmArgs{d.device, n, loss}, &Empty{}) }
 
-// Dark is closed when the power of this life is cut.
-func (d *Disk) Dark() <-chan struct{} { return d.dark }
+// PowerLost returns a channel that is closed when the current boot loses power.
+func (d *Disk) PowerLost() <-chan struct{} { return d.powerLost }
 
-// Cut cuts the power now, if it is on. From here on nothing is answered until Release.
-func (d *Disk) Cut(loss Loss) { call("Arm", Arming{d.device, 0, loss}, &Nothing{}) }
+// LosePower cuts the power now, if it is on. All requests then block until Release.
+func (d *Disk) LosePower(loss Loss) { call("Arm", ArmArgs{d.device, 0, loss}, &Empty{}) }
 
-// Release lets everything go that waits for a device without power: it gets an I/O error.
-func (d *Disk) Release() { call("Release", Where{d.device}, &Nothing{}) }
+// Release fails the requests blocked by a power loss with an I/O error.
+func (d *Disk) Release() { call("Release", Ref{d.device}, &Empty{}) }
 
-// Lie makes flushes say that they are done, and do nothing.
-func (d *Disk) Lie(lies bool) { call("Lie", Lying{d.device, lies}, &Nothing{}) }
+// DropFlushes sets whether the device acknowledges flushes without performing them.
+func (d *Disk) DropFlushes(dropFlushes bool) {
+	call("DropFlushes", DropFlushesArgs{d.device, dropFlushes}, &Empty{})
+}
 
-// Slow has every read, write and flush take so much longer, also those that are under way. With Hang nothing is answered until it is 0 again, which it is
-// when the test ends, before whatever was started earlier is ended: a process that waits for its disk cannot be killed.
-func (d *Disk) Slow(t testing.TB, late time.Duration) {
-	call("Slow", Delay{d.device, late}, &Nothing{})
-	if late > 0 {
+// SetDelay adds latency to every read, write and flush, including those in flight. The delay is reset at the end of
+// the test, before earlier cleanups run, because a process blocked on disk I/O cannot be killed.
+func (d *Disk) Slow(t testing.TB, delay time.Duration) {
+	call("SetDelay", DelayArgs{d.device, delay}, &Empty{})
+	if delay > 0 {
 		t.Cleanup(func() { d.Slow(t, 0) })
 	}
 }
 
-// Hang is longer than anybody waits.
+// Hang is an effectively infinite delay for SetDelay.
 const Hang = 24 * time.Hour
 
-// Spoil makes a block of the file at path unreadable, that which begins at byte at: reads get an I/O error, until a write puts something
-// else there. The disk is switched off and on, so that the kernel remembers nothing of it.
-func (d *Disk) Spoil(t testing.TB, path string, at int64) {
+// MakeUnreadable makes reads of the block at byte offset at of path fail with an I/O error until the block is
+// overwritten. It remounts the disk to drop the page cache.
+func (d *Disk) MakeUnreadable(t testing.TB, path string, at int64) {
 	t.Helper()
 	n, err := blockOf(path, at)
 	if errors.Is(err, unix.EPERM) {
-		t.Skipf("nobody tells where a file lies: %v", err)
+		t.Skipf("FIBMAP is not permitted: %v", err)
 	} else if err != nil {
 		t.Fatal(err)
 	}
 	d.PowerOff(t)
-	call("Spoil", Spot{d.device, n * block}, &Nothing{})
+	call("MakeUnreadable", BlockArgs{d.device, n * block}, &Empty{})
 	d.PowerOn(t)
 }
 
-// Look tells what was asked of the device so far, over all its lives, and what waits for a flush.
-func (d *Disk) Look() (f Facts) {
-	call("Look", Where{d.device}, &f)
+// Stats returns the device's request counts across all boots, and its unflushed bytes.
+func (d *Disk) Stats() (f Stats) {
+	call("Stats", Ref{d.device}, &f)
 	return f
 }
 
-// PowerOff unmounts the file system and waits until the loop device is gone. After a cut and a Release that changes nothing on
-// the medium; before one it is a clean end.
+// PowerOff unmounts the file system and waits for the loop device to detach. After a power loss and Release, this
+// does not change the medium; otherwise it is a clean unmount.
 func (d *Disk) PowerOff(t testing.TB) {
 	t.Helper()
 	d.on = false
-	// A process that was killed a moment ago may still be letting go of its files.
+	// A process that was just killed may still have files open.
 	err := unix.Unmount(d.Dir, 0)
-	for begun := time.Now(); errors.Is(err, unix.EBUSY) && time.Since(begun) < 5*time.Second; err = unix.Unmount(d.Dir, 0) {
+	begun := time.Now()
+	for ; errors.Is(err, unix.EBUSY) && time.Since(begun) < 5*time.Second; err = unix.Unmount(d.Dir, 0) {
 		time.Sleep(time.Millisecond)
 	}
 	if err != nil {
 		t.Errorf("unmount: %v", errors.Join(err, unix.Unmount(d.Dir, unix.MNT_DETACH)))
-		return // the loop device goes with whoever holds the mount
+		return // the loop device detaches when the last user of the mount exits
 	}
 	backing := fmt.Sprintf("/sys/block/%s/loop/backing_file", filepath.Base(d.loop))
 	for begun := time.Now(); time.Since(begun) < 10*time.Second; time.Sleep(time.Millisecond) {
@@ -188,5 +190,5 @@ func (d *Disk) PowerOff(t testing.TB) {
 			return
 		}
 	}
-	t.Errorf("%s does not go", d.loop)
+	t.Errorf("timed out waiting for %s to detach", d.loop)
 }

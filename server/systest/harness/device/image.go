@@ -10,75 +10,73 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Sector is the unit in which a power cut keeps or loses what was not flushed: what drives promise to write whole.
+// Sector is the atomic write unit in bytes. A power loss keeps or loses whole sectors.
 const Sector = 512
 
-// wholeBelow is where the part of a device ends in which the sectors of one write share their fate. ext4 checks the checksum of
-// its superblock, two sectors at byte 1,024, before it replays its journal: torn between them, it is not mounted again.
-// That is between the file system and the device; whoever stores on it can do nothing about it.
-const wholeBelow = 4096
+// atomicBelow is the device offset below which writes are never torn. ext4 verifies its superblock (two sectors at
+// byte 1,024) before journal replay, and cannot mount if it is torn. No application can protect against that.
+const atomicBelow = 4096
 
-// block is what cannot be read where a medium has worn out, in bytes: drives check their sectors by as many.
+// block is the granularity of read errors, in bytes: a drive's physical sector size.
 const block = 4096
 
-// cacheAtMost bounds the writes that wait for a flush, in bytes. A cache that is full writes its oldest half down, as a
-// drive does.
-const cacheAtMost = 256 << 20
+// maxCacheBytes limits unflushed writes. Like a real drive, a full cache writes back its older half.
+const maxCacheBytes = 256 << 20
 
-// Loss says what a power cut takes of the writes that no flush covered.
+// Loss describes which unflushed writes survive a power loss.
 type Loss struct {
 	Seed uint64
-	// Kept of 16 sectors stay, drawn one by one: 0 loses all, 16 keeps all.
+	// Kept is the survival probability in sixteenths: 0 loses everything, 16 keeps everything.
 	Kept int
-	// Whole writes share one draw, as far as they reach. Otherwise each sector has its own.
-	Whole bool
+	// PerWrite decides survival once per write rather than per sector.
+	PerWrite bool
 }
 
-// String is how a test names a loss.
+// String describes l for test output.
 func (l Loss) String() string {
 	unit := "sectors"
-	if l.Whole {
+	if l.PerWrite {
 		unit = "writes"
 	}
-	return fmt.Sprintf("%d/16 of the %s that were not flushed stay, seed %d", l.Kept, unit, l.Seed)
+	return fmt.Sprintf("%d/16 of unflushed %s survive, seed %d", l.Kept, unit, l.Seed)
 }
 
-// DrawLoss is a loss: everything, nothing, or some.
-func DrawLoss(r *rand.Rand) Loss {
-	return Loss{Seed: r.Uint64(), Kept: []int{0, 0, 1, 4, 8, 12, 15, 16}[r.IntN(8)], Whole: r.IntN(3) == 0}
+// RandomLoss returns a Loss that keeps all, none or some of the unflushed data.
+func RandomLoss(r *rand.Rand) Loss {
+	return Loss{Seed: r.Uint64(), Kept: []int{0, 0, 1, 4, 8, 12, 15, 16}[r.IntN(8)], PerWrite: r.IntN(3) == 0}
 }
 
-// Counts is what a device was asked for.
+// Counts holds a device's request counters.
 type Counts struct {
 	Writes, Flushes int
 	Bytes           int64 // written
 }
 
-// image is the medium with a volatile write cache before it.
+// image is a storage medium with a volatile write cache.
 //
-//	write --> cached: what reads see      log: the writes since the last flush, in order
-//	flush --> medium: what every power cut leaves <-- the log, applied
-//	cut   --> medium <-- some of the log; cached <-- medium
+//	write        updates cached, which serves reads, and appends to log
+//	flush        applies log to medium
+//	power loss   applies part of log to medium, then resets cached to medium
 type image struct {
 	size int64
 
-	mu     sync.Mutex
-	cached *os.File
-	medium *os.File
-	log    []write
-	held   int64 // bytes in log
-	count  Counts
-	lies   bool
-	late   time.Duration  // that each request takes longer
-	paced  chan struct{}  // closed when late changes
-	bad    map[int64]bool // blocks that cannot be read until they are written, by number
+	mu           sync.Mutex
+	cached       *os.File
+	medium       *os.File
+	log          []write
+	held         int64 // bytes in log
+	count        Counts
+	dropFlushes  bool
+	delay        time.Duration  // added to each request
+	delayChanged chan struct{}  // closed when delay changes
+	bad          map[int64]bool // numbers of blocks that are unreadable until overwritten
 
-	life   int           // which power-on this is; requests of an earlier one fail
-	dark   chan struct{} // closed at the cut of this life
-	resume chan struct{} // closed when what waits in the dark is let go
-	off    bool
-	left   int // requests until the armed cut; 0 for none
-	loss   Loss
+	boot      int           // power-on count; requests from earlier boots fail
+	powerLost chan struct{} // closed when this boot loses power
+	resume    chan struct{} // closed to release requests blocked by the power loss
+	off       bool
+	left      int // requests until the armed power loss; 0 if not armed
+	loss      Loss
 }
 
 // write is one write in the cache.
@@ -87,17 +85,20 @@ type write struct {
 	data   []byte
 }
 
-// newImage is an empty image in memory: only what is written takes room.
+// newImage returns an empty, sparse in-memory image.
 func newImage(size int64) (*image, error) {
-	m := &image{size: size, bad: map[int64]bool{}, dark: make(chan struct{}), resume: make(chan struct{}), paced: make(chan struct{})}
+	m := &image{
+		size: size, bad: map[int64]bool{}, powerLost: make(chan struct{}), resume: make(chan struct{}),
+		delayChanged: make(chan struct{}),
+	}
 	for _, f := range []**os.File{&m.cached, &m.medium} {
 		fd, err := unix.MemfdCreate(Prefix, unix.MFD_CLOEXEC)
 		if err != nil {
-			return nil, fmt.Errorf("memory for an image: %w", err)
+			return nil, fmt.Errorf("create memfd for device image: %w", err)
 		}
 		*f = os.NewFile(uintptr(fd), Prefix)
 		if err := (*f).Truncate(size); err != nil {
-			return nil, fmt.Errorf("an image of %d bytes: %w", size, err)
+			return nil, fmt.Errorf("resize device image to %d bytes: %w", size, err)
 		}
 	}
 	return m, nil
@@ -110,49 +111,49 @@ func (m *image) close() error {
 	return m.medium.Close()
 }
 
-// powerOn begins a life and returns its number.
+// powerOn starts a boot and returns its number.
 func (m *image) powerOn() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.life++
+	m.boot++
 	m.off, m.left = false, 0
-	m.dark, m.resume = make(chan struct{}), make(chan struct{})
-	return m.life
+	m.powerLost, m.resume = make(chan struct{}), make(chan struct{})
+	return m.boot
 }
 
-// slow has each request take so much longer, also those that are under way. mu is held.
-func (m *image) slow(late time.Duration) {
-	m.late = late
-	close(m.paced)
-	m.paced = make(chan struct{})
+// setDelay sets the latency of all requests, including those in flight. The caller must hold mu.
+func (m *image) setDelay(delay time.Duration) {
+	m.delay = delay
+	close(m.delayChanged)
+	m.delayChanged = make(chan struct{})
 }
 
-// lag waits as long as the device is slow.
-func (m *image) lag() {
+// waitDelay sleeps for the configured delay, which may change meanwhile.
+func (m *image) waitDelay() {
 	for begun := time.Now(); ; {
 		m.mu.Lock()
-		left, paced := m.late-time.Since(begun), m.paced
+		left, changed := m.delay-time.Since(begun), m.delayChanged
 		m.mu.Unlock()
 		if left <= 0 {
 			return
 		}
 		select {
-		case <-paced:
+		case <-changed:
 		case <-time.After(left):
 		}
 	}
 }
 
-// enter admits a request of a life, or reports false once the power is gone: then it waits until release, since nothing
-// is answered in the dark. mu is held if and only if it reports true.
-func (m *image) enter(life int) bool {
-	m.lag()
+// enter admits a request and returns true with mu held. If the power is off, it blocks until release and returns
+// false. A request from an earlier boot fails immediately.
+func (m *image) enter(boot int) bool {
+	m.waitDelay()
 	m.mu.Lock()
-	if life == m.life && !m.off {
+	if boot == m.boot && !m.off {
 		return true
 	}
 	resume := m.resume
-	stale := life != m.life
+	stale := boot != m.boot
 	m.mu.Unlock()
 	if !stale {
 		<-resume
@@ -160,8 +161,8 @@ func (m *image) enter(life int) bool {
 	return false
 }
 
-// strikes counts a request and cuts the power if it is the one. mu is held.
-func (m *image) strikes() bool {
+// countDown counts a request and reports whether it triggered the armed power loss. The caller must hold mu.
+func (m *image) countDown() bool {
 	if m.left == 0 {
 		return false
 	}
@@ -169,13 +170,13 @@ func (m *image) strikes() bool {
 	if m.left > 0 {
 		return false
 	}
-	m.cut(m.loss)
+	m.losePower(m.loss)
 	return true
 }
 
-// read fills p, or reports false where the medium does not give all of it.
-func (m *image) read(life int, p []byte, offset int64) bool {
-	if !m.enter(life) {
+// read fills p and reports whether it succeeded.
+func (m *image) read(boot int, p []byte, offset int64) bool {
+	if !m.enter(boot) {
 		return false
 	}
 	defer m.mu.Unlock()
@@ -188,62 +189,62 @@ func (m *image) read(life int, p []byte, offset int64) bool {
 	return err == nil
 }
 
-// write takes a write into the cache. It reports false if the power goes before it is acknowledged.
-func (m *image) write(life int, p []byte, offset int64) bool {
-	if !m.enter(life) {
+// write caches p. It returns false if power is lost before the write is acknowledged.
+func (m *image) write(boot int, p []byte, offset int64) bool {
+	if !m.enter(boot) {
 		return false
 	}
 	for n := offset / block; len(m.bad) > 0 && n*block < offset+int64(len(p)); n++ {
-		delete(m.bad, n) // a drive takes a spare one for it
+		delete(m.bad, n) // a drive remaps the sector
 	}
 	_, err := m.cached.WriteAt(p, offset)
 	m.log = append(m.log, write{offset: offset, data: append([]byte(nil), p...)})
 	m.held += int64(len(p))
 	m.count.Writes++
 	m.count.Bytes += int64(len(p))
-	if m.held > cacheAtMost {
+	if m.held > maxCacheBytes {
 		m.spill()
 	}
-	return m.leave(m.strikes()) && err == nil
+	return m.leave(m.countDown()) && err == nil
 }
 
-// flush makes every write that was taken durable. A flush that the cut strikes does nothing.
-func (m *image) flush(life int) bool {
-	if !m.enter(life) {
+// flush makes all cached writes durable. A flush that triggers the power loss has no effect.
+func (m *image) flush(boot int) bool {
+	if !m.enter(boot) {
 		return false
 	}
 	m.count.Flushes++
-	if m.strikes() {
+	if m.countDown() {
 		return m.leave(true)
 	}
 	ok := true
-	if !m.lies {
-		ok = m.settle(len(m.log)) == nil
+	if !m.dropFlushes {
+		ok = m.persist(len(m.log)) == nil
 	}
 	return m.leave(false) && ok
 }
 
-// leave ends a request: one that was struck waits for release and fails.
-func (m *image) leave(struck bool) bool {
+// leave unlocks mu. An interrupted request then blocks until release and fails.
+func (m *image) leave(interrupted bool) bool {
 	resume := m.resume
 	m.mu.Unlock()
-	if struck {
+	if interrupted {
 		<-resume
 	}
-	return !struck
+	return !interrupted
 }
 
-// spill writes down the older half of the cache. mu is held.
+// spill writes back the older half of the cache. The caller must hold mu.
 func (m *image) spill() {
 	n := 0
 	for left := m.held / 2; left > 0; n++ {
 		left -= int64(len(m.log[n].data))
 	}
-	_ = m.settle(n) // memory does not fail
+	_ = m.persist(n) // writes to memory do not fail
 }
 
-// settle applies the first n writes to the medium. mu is held.
-func (m *image) settle(n int) error {
+// persist applies the first n cached writes to the medium. The caller must hold mu.
+func (m *image) persist(n int) error {
 	for _, w := range m.log[:n] {
 		if _, err := m.medium.WriteAt(w.data, w.offset); err != nil {
 			return err
@@ -256,13 +257,13 @@ func (m *image) settle(n int) error {
 	return nil
 }
 
-// cut takes the power away: what was flushed stays, and of the rest what the loss says. mu is held.
-func (m *image) cut(loss Loss) {
+// losePower persists the unflushed sectors that loss selects and discards the rest. The caller must hold mu.
+func (m *image) losePower(loss Loss) {
 	r := rand.New(rand.NewPCG(loss.Seed, 0))
 	for _, w := range m.log {
 		stays := r.IntN(16) < loss.Kept
 		for at := 0; at < len(w.data); at += Sector {
-			if !loss.Whole && (at == 0 || w.offset+int64(at) >= wholeBelow) {
+			if !loss.PerWrite && (at == 0 || w.offset+int64(at) >= atomicBelow) {
 				stays = r.IntN(16) < loss.Kept
 			}
 			if stays {
@@ -278,12 +279,12 @@ func (m *image) cut(loss Loss) {
 	}
 	clear(m.log)
 	m.log, m.held, m.off = m.log[:0], 0, true
-	close(m.dark)
+	close(m.powerLost)
 }
 
-// release lets go what waits in the dark. mu is held.
+// release unblocks the requests blocked by a power loss or a delay. The caller must hold mu.
 func (m *image) release() {
-	m.slow(0)
+	m.setDelay(0)
 	select {
 	case <-m.resume:
 	default:
@@ -291,19 +292,19 @@ func (m *image) release() {
 	}
 }
 
-// abandon takes the power for good.
-func (m *image) abandon() {
+// shutDown cuts the power and fails all blocked requests.
+func (m *image) shutDown() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if !m.off {
-		m.cut(Loss{})
+		m.losePower(Loss{})
 	}
 	m.release()
 }
 
-// must ends the test process if memory fails: nothing that it could say afterwards would be true.
+// must panics if memfd I/O fails, because later test results would be meaningless.
 func (m *image) must(_ int, err error) {
 	if err != nil {
-		panic(fmt.Errorf("image of the device: %w", err))
+		panic(fmt.Errorf("device image: %w", err))
 	}
 }

@@ -12,25 +12,25 @@ import (
 func TestImage(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		const sectors = 8
-		m, err := newImage(wholeBelow + sectors*Sector)
+		m, err := newImage(atomicBelow + sectors*Sector)
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer func() { _ = m.close() }() // memory
-		life := m.powerOn()
-		var states [sectors][]byte // every fill since the last flush, the flushed one first
+		defer func() { _ = m.close() }() // in memory only
+		boot := m.powerOn()
+		var states [sectors][]byte // per sector: the flushed fill byte, then the unflushed ones
 		for i := range states {
 			states[i] = []byte{0}
 		}
-		lies := rapid.Bool().Draw(t, "lies")
-		m.lies = lies
+		dropFlushes := rapid.Bool().Draw(t, "dropFlushes")
+		m.dropFlushes = dropFlushes
 		for n := range rapid.IntRange(0, 20).Draw(t, "requests") {
 			if rapid.IntRange(0, 4).Draw(t, "flush") == 0 {
-				if !m.flush(life) {
+				if !m.flush(boot) {
 					t.Fatal("a flush failed")
 				}
 				for i := range states {
-					if !lies {
+					if !dropFlushes {
 						states[i] = states[i][len(states[i])-1:]
 					}
 				}
@@ -38,26 +38,26 @@ func TestImage(t *testing.T) {
 			}
 			at := rapid.IntRange(0, sectors-1).Draw(t, "at")
 			length := rapid.IntRange(1, sectors-at).Draw(t, "length")
-			if !m.write(life, bytes.Repeat([]byte{byte(n + 1)}, length*Sector), wholeBelow+int64(at)*Sector) {
+			if !m.write(boot, bytes.Repeat([]byte{byte(n + 1)}, length*Sector), atomicBelow+int64(at)*Sector) {
 				t.Fatal("a write failed")
 			}
 			for i := at; i < at+length; i++ {
 				states[i] = append(states[i], byte(n+1))
 			}
 		}
-		now := sectorsOf(t, m, life)
+		now := sectorsOf(t, m, boot)
 		for i := range states {
 			if now[i] != states[i][len(states[i])-1] {
 				t.Fatalf("sector %d reads %d, wrote %v", i, now[i], states[i])
 			}
 		}
-		loss := DrawLoss(rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0)))
+		loss := RandomLoss(rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0)))
 		m.mu.Lock()
-		m.cut(loss)
+		m.losePower(loss)
 		m.mu.Unlock()
 		close(m.resume)
-		if m.write(life, make([]byte, Sector), 0) || m.flush(life) {
-			t.Fatal("answered in the dark")
+		if m.write(boot, make([]byte, Sector), 0) || m.flush(boot) {
+			t.Fatal("request succeeded without power")
 		}
 		after := sectorsOf(t, m, m.powerOn())
 		for i, s := range states {
@@ -65,21 +65,21 @@ func TestImage(t *testing.T) {
 			case !slices.Contains(s, after[i]):
 				t.Fatalf("sector %d holds %d, allowed %v (%s)", i, after[i], s, loss)
 			case loss.Kept == 0 && after[i] != s[0]:
-				t.Fatalf("sector %d kept %d of %v, though all is lost", i, after[i], s)
+				t.Fatalf("sector %d: got %d, want the first of %v", i, after[i], s)
 			case loss.Kept == 16 && after[i] != s[len(s)-1]:
-				t.Fatalf("sector %d lost the last of %v, though all is kept", i, s)
+				t.Fatalf("sector %d: want the last of %v", i, s)
 			}
 		}
-		if m.write(life, make([]byte, Sector), 0) {
-			t.Fatal("a request of an earlier life was answered")
+		if m.write(boot, make([]byte, Sector), 0) {
+			t.Fatal("request from an earlier boot succeeded")
 		}
 	})
 }
 
-// sectorsOf is the fill of each sector.
-func sectorsOf(t *rapid.T, m *image, life int) []byte {
-	p := make([]byte, m.size-wholeBelow)
-	if !m.read(life, p, wholeBelow) {
+// sectorsOf returns the fill byte of each sector.
+func sectorsOf(t *rapid.T, m *image, boot int) []byte {
+	p := make([]byte, m.size-atomicBelow)
+	if !m.read(boot, p, atomicBelow) {
 		t.Fatal("a read failed")
 	}
 	var fills []byte
@@ -92,17 +92,17 @@ func sectorsOf(t *rapid.T, m *image, life int) []byte {
 	return fills
 }
 
-// The sectors that a file system takes to be one share their fate; others do not.
-func TestImage_WholeBelow(t *testing.T) {
-	for _, at := range []int64{0, wholeBelow} {
+// Writes below atomicBelow are never torn; other writes can be.
+func TestImage_AtomicBelow(t *testing.T) {
+	for _, at := range []int64{0, atomicBelow} {
 		torn := false
 		for seed := range uint64(50) {
-			m, err := newImage(2 * wholeBelow)
+			m, err := newImage(2 * atomicBelow)
 			if err != nil {
 				t.Fatal(err)
 			}
 			m.write(m.powerOn(), bytes.Repeat([]byte{1}, 2*Sector), at)
-			m.cut(Loss{Seed: seed, Kept: 8})
+			m.losePower(Loss{Seed: seed, Kept: 8})
 			close(m.resume)
 			p := make([]byte, 2*Sector)
 			if !m.read(m.powerOn(), p, at) {
@@ -113,27 +113,27 @@ func TestImage_WholeBelow(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		if torn != (at == wholeBelow) {
+		if torn != (at == atomicBelow) {
 			t.Errorf("a write at %d: torn=%t", at, torn)
 		}
 	}
 }
 
-// An armed cut goes off inside its request, which is not acknowledged, and what it asks for may stay or not.
+// The request that triggers an armed power loss is not acknowledged, and its data may or may not survive.
 func TestImage_Arm(t *testing.T) {
 	for _, kept := range []int{0, 16} {
 		m, err := newImage(2 * Sector)
 		if err != nil {
 			t.Fatal(err)
 		}
-		life := m.powerOn()
+		boot := m.powerOn()
 		m.left, m.loss = 2, Loss{Kept: kept}
-		if !m.write(life, bytes.Repeat([]byte{1}, Sector), 0) {
-			t.Fatal("the cut came early")
+		if !m.write(boot, bytes.Repeat([]byte{1}, Sector), 0) {
+			t.Fatal("power was lost too early")
 		}
 		acked := make(chan bool)
-		go func() { acked <- m.write(life, bytes.Repeat([]byte{2}, Sector), 0) }()
-		<-m.dark
+		go func() { acked <- m.write(boot, bytes.Repeat([]byte{2}, Sector), 0) }()
+		<-m.powerLost
 		close(m.resume)
 		if <-acked {
 			t.Error("acknowledged without power")

@@ -7,11 +7,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// attachAtMost bounds the attempts to get a loop device: others may take the one that was found free.
-const attachAtMost = 50
+// maxAttachAttempts limits retries when another process takes the free loop device first.
+const maxAttachAttempts = 50
 
-// attach makes a loop device over the file at path. It goes by itself when the last who holds it lets go: the descriptor
-// returned, or a mount.
+// attach creates a loop device backed by path. The device detaches automatically once fd is closed and no mount uses
+// it.
 func attach(path string) (name string, fd int, err error) {
 	file, err := unix.Open(path, unix.O_RDWR|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -26,7 +26,7 @@ func attach(path string) (name string, fd int, err error) {
 	config := &unix.LoopConfig{Fd: uint32(file), Size: Sector}
 	config.Info.Flags = unix.LO_FLAGS_AUTOCLEAR | unix.LO_FLAGS_DIRECT_IO
 	copy(config.Info.File_name[:], path)
-	for range attachAtMost {
+	for range maxAttachAttempts {
 		n, err := unix.IoctlRetInt(control, unix.LOOP_CTL_GET_FREE)
 		if err != nil {
 			return "", -1, fmt.Errorf("find a free loop device: %w", err)
@@ -39,10 +39,10 @@ func attach(path string) (name string, fd int, err error) {
 		if err == nil {
 			return name, fd, nil
 		}
-		_ = unix.Close(fd) // it is somebody else's
+		_ = unix.Close(fd) // we did not get this device
 		if !errors.Is(err, unix.EBUSY) {
 			return "", -1, fmt.Errorf("attach %s to %s: %w", path, name, err)
 		}
 	}
-	return "", -1, fmt.Errorf("no loop device is free after %d attempts", attachAtMost)
+	return "", -1, fmt.Errorf("no loop device is free after %d attempts", maxAttachAttempts)
 }

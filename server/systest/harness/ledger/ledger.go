@@ -12,36 +12,37 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Connect makes a client of brokers that may be killed at any moment, on a machine that may be slow: other clients give up where a
-// connection takes ten seconds, or ends before its first answer.
+// Connect returns a client that tolerates killed brokers and slow machines. A default client gives up if dialing
+// takes ten seconds, or if a connection closes before the first response.
 func Connect(addresses string, more ...kgo.Opt) (*kgo.Client, error) {
-	return kgo.NewClient(append(more, kgo.SeedBrokers(strings.Split(addresses, ",")...), kgo.DialTimeout(time.Minute), kgo.AlwaysRetryEOF())...)
+	return kgo.NewClient(append(more, kgo.SeedBrokers(strings.Split(addresses, ",")...), kgo.DialTimeout(time.Minute),
+		kgo.AlwaysRetryEOF())...)
 }
 
-// Config says what is sent.
+// Config describes the produce workload.
 type Config struct {
-	Address    string // of a broker; of several of one cluster, with commas between them
+	Address    string // comma-separated bootstrap addresses
 	Topic      string
 	Partitions int
 	Clients    int
-	Window     int // records of a client that are sent and not acknowledged, at most
-	Filler     int // bytes that a record has beyond its name, at most
-	Size       int // bytes of every record, instead: batches that are sent singly then lie alike in every partition
-	// Burst records are sent in one go, then a client rests for Rest. No Rest: as fast as the window lets it.
+	Window     int // maximum unacknowledged records per client
+	Filler     int // maximum padding per record, in bytes
+	Size       int // if positive, a fixed record size in bytes; overrides Filler
+	// A client sleeps for Pause after every Burst records. If Pause is 0, only Window limits the rate.
 	Burst int
-	Rest  time.Duration
-	Tries int // of a record; 0 for as many as it takes
-	// Settings of the topic, where it is made here.
+	Pause time.Duration
+	Tries int // attempts per record; 0 for unlimited
+	// Settings is the topic configuration for CreateTopic.
 	Settings map[string]*string
-	// Client are options of the producers; they count more than those that every client here has.
+	// Client holds producer options that override this package's defaults.
 	Client []kgo.Opt
 }
 
-// Ledger is some producers and what they know.
+// Ledger is a set of producers and their acknowledged offsets.
 type Ledger struct {
 	Config
 	clients []*client
-	checker *checker // of the last check; nil for none
+	checker *checker // state of the last check, or nil
 }
 
 // New connects the clients. They send nothing yet.
@@ -58,18 +59,18 @@ func New(c Config) (*Ledger, error) {
 	return l, nil
 }
 
-// Close gives up what is not acknowledged.
+// Close closes the clients and abandons unacknowledged records.
 func (l *Ledger) Close() {
 	for _, c := range l.clients {
 		c.kafka.Close()
 	}
 }
 
-// CreateTopic creates the topic, with as many replicas as the brokers choose, and waits for it.
+// CreateTopic creates the topic with the default replication factor.
 func (l *Ledger) CreateTopic(ctx context.Context) error {
-	made, err := kadm.NewClient(l.clients[0].kafka).CreateTopic(ctx, int32(l.Partitions), -1, l.Settings, l.Topic)
+	created, err := kadm.NewClient(l.clients[0].kafka).CreateTopic(ctx, int32(l.Partitions), -1, l.Settings, l.Topic)
 	if err == nil {
-		err = made.Err
+		err = created.Err
 	}
 	if err != nil {
 		return fmt.Errorf("create topic %s: %w", l.Topic, err)
@@ -77,7 +78,7 @@ func (l *Ledger) CreateTopic(ctx context.Context) error {
 	return nil
 }
 
-// Run lets every client send until ctx ends. What was sent is acknowledged later, whoever waits.
+// Run produces from every client until ctx is done. It does not wait for outstanding acknowledgements.
 func (l *Ledger) Run(ctx context.Context) {
 	var group sync.WaitGroup
 	for _, c := range l.clients {
@@ -86,8 +87,7 @@ func (l *Ledger) Run(ctx context.Context) {
 	group.Wait()
 }
 
-// Send has every client send n records to each of the partitions, one at a time: each is a batch of its own, and acknowledged when
-// the next one is sent.
+// Send synchronously produces n records from every client to each partition, one record per batch.
 func (l *Ledger) Send(ctx context.Context, n int, partitions ...int) error {
 	for range n {
 		for _, partition := range partitions {
@@ -99,25 +99,25 @@ func (l *Ledger) Send(ctx context.Context, n int, partitions ...int) error {
 	return nil
 }
 
-// Append has every client send a record to the partition and wait for its answer.
+// Append synchronously produces one record from every client to partition.
 func (l *Ledger) Append(ctx context.Context, partition int) error {
 	for _, c := range l.clients {
-		answered := make(chan error, 1)
-		c.send(partition, func(err error) { answered <- err })
+		done := make(chan error, 1)
+		c.send(partition, func(err error) { done <- err })
 		select {
-		case err := <-answered:
+		case err := <-done:
 			if err != nil {
 				return fmt.Errorf("client %d, partition %d: %w", c.number, partition, err)
 			}
 		case <-ctx.Done():
-			return fmt.Errorf("client %d waits for partition %d: %w", c.number, partition, ctx.Err())
+			return fmt.Errorf("client %d, waiting for partition %d: %w", c.number, partition, ctx.Err())
 		}
 	}
 	return nil
 }
 
-// Fork is other clients with the same books, of a broker elsewhere that has a copy of the log. They give up a record that was refused
-// so many times.
+// Fork returns a copy of the ledger with new clients for the broker at address, which must have a copy of the log.
+// They attempt each record at most tries times.
 func (l *Ledger) Fork(address string, tries int) (*Ledger, error) {
 	config := l.Config
 	config.Address, config.Tries = address, tries
@@ -126,7 +126,7 @@ func (l *Ledger) Fork(address string, tries int) (*Ledger, error) {
 		return nil, err
 	}
 	for i, c := range fork.clients {
-		c.offsets = l.clients[i].books()
+		c.offsets = l.clients[i].ackedOffsets()
 		for _, offsets := range c.offsets {
 			for _, offset := range offsets {
 				if offset >= 0 {
@@ -145,10 +145,10 @@ func (l *Ledger) Flush(ctx context.Context) error {
 			return fmt.Errorf("client %d: flush: %w", c.number, err)
 		}
 	}
-	return l.Refused()
+	return l.Err()
 }
 
-// Acked is how many records were acknowledged so far.
+// Acked returns the number of records acknowledged so far.
 func (l *Ledger) Acked() int {
 	n := 0
 	for _, c := range l.clients {
@@ -159,11 +159,11 @@ func (l *Ledger) Acked() int {
 	return n
 }
 
-// Refused is the first refusal of a record. An idempotent producer with endless retries has none.
-func (l *Ledger) Refused() error {
+// Err returns the first produce error of any client. With unlimited retries there should be none.
+func (l *Ledger) Err() error {
 	for _, c := range l.clients {
 		c.mu.Lock()
-		err := c.refused
+		err := c.err
 		c.mu.Unlock()
 		if err != nil {
 			return err
@@ -175,7 +175,7 @@ func (l *Ledger) Refused() error {
 // AwaitAck waits until n more records are acknowledged.
 func (l *Ledger) AwaitAck(ctx context.Context, n int) error {
 	for want := l.Acked() + n; l.Acked() < want; time.Sleep(time.Millisecond) {
-		if err := errors.Join(l.Refused(), ctx.Err()); err != nil {
+		if err := errors.Join(l.Err(), ctx.Err()); err != nil {
 			return fmt.Errorf("%d of %d records are acknowledged: %w", l.Acked(), want, err)
 		}
 	}
@@ -189,10 +189,10 @@ type client struct {
 	kafka  *kgo.Client
 
 	mu      sync.Mutex
-	offsets [][]int64 // by partition and number: where it was acknowledged; -1 for not yet
-	count   int       // of those acknowledged
-	refused error
-	silence silence
+	offsets [][]int64 // acknowledged offsets by partition and record number; -1 if pending
+	count   int       // acknowledged records
+	err     error
+	gap     ackGap
 }
 
 func newClient(c *Config, number int) (*client, error) {
@@ -206,30 +206,32 @@ func newClient(c *Config, number int) (*client, error) {
 		kgo.RequiredAcks(kgo.AllISRAcks()),
 		kgo.MaxBufferedRecords(c.Window),
 		kgo.ProducerLinger(time.Millisecond),
-		kgo.ProducerBatchCompression(kgo.NoCompression()), // a filler would be nothing
+		kgo.ProducerBatchCompression(kgo.NoCompression()), // the padding would compress away
 		kgo.RecordRetries(tries),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }),
-		kgo.MetadataMinAge(20 * time.Millisecond), // or it rests for seconds once it has met a dead broker
+		kgo.MetadataMinAge(20 * time.Millisecond), // the default delays recovery from a dead broker by seconds
 		kgo.UnknownTopicRetries(-1),
-		kgo.StopProducerOnDataLossDetected(), // a sequence that does not fit must be told, not healed
+		kgo.StopProducerOnDataLossDetected(), // surface sequence errors instead of recovering from them
 	}, c.Client...)...)
 	if err != nil {
 		return nil, fmt.Errorf("client %d: %w", number, err)
 	}
-	return &client{Config: c, number: number, kafka: cl, offsets: make([][]int64, c.Partitions), silence: silence{since: time.Now()}}, nil
+	return &client{
+		Config: c, number: number, kafka: cl, offsets: make([][]int64, c.Partitions), gap: ackGap{since: time.Now()},
+	}, nil
 }
 
 func (c *client) run(ctx context.Context) {
 	for i := 0; ctx.Err() == nil; i++ {
 		c.send(i%c.Partitions, func(error) {})
-		if c.Rest > 0 && (i+1)%c.Burst == 0 {
-			time.Sleep(c.Rest)
+		if c.Pause > 0 && (i+1)%c.Burst == 0 {
+			time.Sleep(c.Pause)
 		}
 	}
 }
 
-// send sends the next record to a partition, and notes its answer before it calls answered.
-func (c *client) send(partition int, answered func(error)) {
+// send produces the next record to partition, records the result and then calls done.
+func (c *client) send(partition int, done func(error)) {
 	c.mu.Lock()
 	n := len(c.offsets[partition])
 	c.offsets[partition] = append(c.offsets[partition], -1)
@@ -237,11 +239,11 @@ func (c *client) send(partition int, answered func(error)) {
 	r := &kgo.Record{Partition: int32(partition), Value: c.value(c.number, partition, n)}
 	c.kafka.Produce(context.Background(), r, func(r *kgo.Record, err error) {
 		c.done(r, n, err)
-		answered(err)
+		done(err)
 	})
 }
 
-// value is record n of a client in a partition: its name, and a filler whose length and byte follow from it.
+// value returns the payload of a client's n-th record in partition: an identifier and deterministic padding.
 func (c *Config) value(client, partition, n int) []byte {
 	v := fmt.Appendf(nil, "%d/%d/%d ", client, partition, n)
 	filler := n * 7919 % (c.Filler + 1)
@@ -258,18 +260,18 @@ func (c *client) done(r *kgo.Record, n int, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err != nil {
-		if c.refused == nil {
-			c.refused = fmt.Errorf("client %d, record %d of partition %d was refused: %w", c.number, n, r.Partition, err)
+		if c.err == nil {
+			c.err = fmt.Errorf("client %d, record %d of partition %d was rejected: %w", c.number, n, r.Partition, err)
 		}
 		return
 	}
 	c.offsets[r.Partition][n] = r.Offset
 	c.count++
-	c.silence.end(time.Now())
+	c.gap.end(time.Now())
 }
 
-// books is a copy of the client's knowledge as of now.
-func (c *client) books() [][]int64 {
+// ackedOffsets returns a copy of c.offsets.
+func (c *client) ackedOffsets() [][]int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	out := make([][]int64, len(c.offsets))

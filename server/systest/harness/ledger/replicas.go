@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// AwaitReplicas waits until every broker says of every partition of the topic that all its replicas are in sync, and all name the same leaders.
+// AwaitReplicas waits until all brokers report a full ISR and the same leader for every partition of topic.
 func AwaitReplicas(ctx context.Context, topic string, brokers ...string) error {
 	for {
 		reason := compareReplicas(ctx, topic, brokers)
@@ -25,7 +25,7 @@ func AwaitReplicas(ctx context.Context, topic string, brokers ...string) error {
 	}
 }
 
-// compareReplicas says what is missing.
+// compareReplicas returns why the condition of AwaitReplicas does not hold yet, or nil.
 func compareReplicas(ctx context.Context, topic string, brokers []string) error {
 	var first []kmsg.MetadataResponseTopicPartition
 	for _, address := range brokers {
@@ -39,28 +39,29 @@ func compareReplicas(ctx context.Context, topic string, brokers []string) error 
 		for i, p := range partitions {
 			switch {
 			case p.Leader < 0 || len(p.ISR) < len(p.Replicas):
-				return fmt.Errorf("%s: partition %d is led by %d, and of replicas %v, %v are in sync", address, i, p.Leader, p.Replicas, p.ISR)
+				return fmt.Errorf("%s: partition %d has leader %d, replicas %v, ISR %v",
+					address, i, p.Leader, p.Replicas, p.ISR)
 			case len(first) != len(partitions) || p.Leader != first[i].Leader || p.LeaderEpoch != first[i].LeaderEpoch:
-				return fmt.Errorf("%s and %s name different leaders of partition %d", brokers[0], address, i)
+				return fmt.Errorf("%s and %s report different leaders for partition %d", brokers[0], address, i)
 			}
 		}
 	}
 	return nil
 }
 
-// Replicas is what one broker says of the partitions of a topic, by their numbers. Another one may know better.
+// Replicas returns one broker's possibly stale metadata for topic, sorted by partition.
 func Replicas(ctx context.Context, topic, broker string) ([]kmsg.MetadataResponseTopicPartition, error) {
 	cl, err := Connect(broker)
 	if err != nil {
 		return nil, err
 	}
 	defer cl.Close()
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second) // it may hang
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second) // the broker may hang
 	defer cancel()
 	req, asked := kmsg.NewPtrMetadataRequest(), kmsg.NewMetadataRequestTopic()
 	asked.Topic = &topic
 	req.Topics = append(req.Topics, asked)
-	resp, err := cl.SeedBrokers()[0].Request(ctx, req) // a client would ask any of them
+	resp, err := cl.SeedBrokers()[0].Request(ctx, req) // cl.Request would pick any broker
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", broker, err)
 	}
@@ -69,6 +70,8 @@ func Replicas(ctx context.Context, topic, broker string) ([]kmsg.MetadataRespons
 		return nil, errors.Join(fmt.Errorf("%s does not know the partitions of %s", broker, topic), ctx.Err())
 	}
 	partitions := topics[0].Partitions
-	slices.SortFunc(partitions, func(a, b kmsg.MetadataResponseTopicPartition) int { return int(a.Partition - b.Partition) })
+	slices.SortFunc(partitions, func(a, b kmsg.MetadataResponseTopicPartition) int {
+		return int(a.Partition - b.Partition)
+	})
 	return partitions, nil
 }

@@ -12,10 +12,11 @@ import (
 	"time"
 )
 
-// Build builds the binary into the folder dir, with build tags if there are any, and returns its path.
+// Build compiles the binary into dir with the given build tags, and returns its path.
 func Build(dir string, tags ...string) (string, error) {
 	path := filepath.Join(dir, "highwater")
-	build := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s -w", "-tags="+strings.Join(tags, ","), "-o", path,
+	build := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s -w", "-tags="+strings.Join(tags, ","), "-o",
+		path,
 		"github.com/highwater-log/highwater/cmd/highwater")
 	if out, err := build.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build: %w\n%s", err, out)
@@ -23,28 +24,28 @@ func Build(dir string, tags ...string) (string, error) {
 	return path, nil
 }
 
-// Result is how a command ended.
+// Result is the outcome of a command.
 type Result struct {
 	Code           int // exit code; -1 if a signal ended it
 	Stdout, Stderr string
 	Took           time.Duration
 }
 
-// Run runs one command line to its end: see RunCommand.
-func Run(t testing.TB, patience time.Duration, binary string, args ...string) Result {
+// Run runs a command line to completion; see RunCommand.
+func Run(t testing.TB, timeout time.Duration, binary string, args ...string) Result {
 	t.Helper()
-	return RunCommand(t, patience, Command(context.Background(), binary, args...))
+	return RunCommand(t, timeout, Command(context.Background(), binary, args...))
 }
 
-// Command is a command line that knows nothing of the environment of the test. It is killed when ctx ends.
+// Command returns a command that does not inherit the test's environment. It is killed when ctx is done.
 func Command(ctx context.Context, binary string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, binary, args...)
 	cmd.Env = []string{"PATH=/usr/bin:/bin"}
 	return cmd
 }
 
-// RunCommand runs cmd to its end, and kills it where that takes longer than patience: the test fails then.
-func RunCommand(t testing.TB, patience time.Duration, cmd *exec.Cmd) Result {
+// RunCommand runs cmd to completion. After timeout it kills cmd and fails the test.
+func RunCommand(t testing.TB, timeout time.Duration, cmd *exec.Cmd) Result {
 	t.Helper()
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
@@ -52,13 +53,15 @@ func RunCommand(t testing.TB, patience time.Duration, cmd *exec.Cmd) Result {
 	if err := cmd.Start(); err != nil {
 		t.Fatalf("%s: %v", cmd, err)
 	}
-	impatient := time.AfterFunc(patience, func() { _ = cmd.Process.Kill() }) // it may have ended just now
+	watchdog := time.AfterFunc(timeout, func() { _ = cmd.Process.Kill() }) // may have just exited
 	err := cmd.Wait()
-	r := Result{Code: cmd.ProcessState.ExitCode(), Stdout: stdout.String(), Stderr: stderr.String(), Took: time.Since(begun)}
+	r := Result{
+		Code: cmd.ProcessState.ExitCode(), Stdout: stdout.String(), Stderr: stderr.String(), Took: time.Since(begun),
+	}
 	var ended *exec.ExitError
 	switch {
-	case !impatient.Stop():
-		t.Errorf("%s: not over after %s\n%s%s", cmd, r.Took, r.Stdout, r.Stderr)
+	case !watchdog.Stop():
+		t.Errorf("%s: timed out after %s\n%s%s", cmd, r.Took, r.Stdout, r.Stderr)
 	case err != nil && !errors.As(err, &ended):
 		t.Fatalf("%s: %v", cmd, err)
 	}

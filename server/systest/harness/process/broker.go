@@ -19,26 +19,26 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// startPatience is how long a broker may take until it answers: a machine may be slow, and no test is about time.
-const startPatience = 2 * time.Minute
+// startTimeout limits broker startup. It is generous, to allow for slow machines.
+const startTimeout = 2 * time.Minute
 
 // Broker is `highwater serve` as a child process.
 type Broker struct {
 	Data    string // the data directory
-	Address string // where it listens
+	Address string // client listener address
 
-	binary string
-	args   []string
-	log    *os.File
-	before int // bytes of log that were said before the last launch
-	cmd    *exec.Cmd
+	binary       string
+	args         []string
+	log          *os.File
+	launchOffset int // size of log at the last launch, in bytes
+	cmd          *exec.Cmd
 }
 
-// shardsVariable sets the number of shards of every broker that a test starts without naming it.
+// shardsVariable is the environment variable that sets the shard count of brokers started without --shards.
 const shardsVariable = "HIGHWATER_TEST_SHARDS"
 
-// New is a broker that does not run yet, on a free address. args follow those that name directory and address. Metrics and probes are
-// off, unless args say --http.
+// New returns an unstarted broker with a free address. args are appended to its command line. The HTTP endpoint is
+// off unless args include --http.
 func New(t testing.TB, binary, data string, args ...string) *Broker {
 	t.Helper()
 	if n := os.Getenv(shardsVariable); n != "" && !slices.Contains(args, "--shards") {
@@ -50,19 +50,19 @@ func New(t testing.TB, binary, data string, args ...string) *Broker {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		b.End()
+		b.EnsureKilled()
 		if t.Failed() {
-			t.Logf("what the broker said:\n%s", b.Said())
+			t.Logf("broker output:\n%s", b.Said())
 		}
-		_ = b.log.Close() // it was read already
+		_ = b.log.Close() // no longer needed
 	})
 	return b
 }
 
-// SetArgs replaces the arguments that follow those for directory and address, from the next start on.
+// SetArgs replaces the extra arguments for subsequent starts.
 func (b *Broker) SetArgs(args ...string) { b.args = args }
 
-// Said is the end of what the broker has written to its standard outputs, over all its lives.
+// OutputTail returns the last 20,000 bytes of the broker's stdout and stderr, across restarts.
 func (b *Broker) Said() []byte {
 	text, err := os.ReadFile(b.log.Name())
 	if err != nil {
@@ -71,17 +71,17 @@ func (b *Broker) Said() []byte {
 	return text[max(0, len(text)-20_000):]
 }
 
-// given are the addresses that FreeAddress has chosen in this process: nobody may listen there yet.
-var given sync.Map
+// usedAddresses holds the addresses chosen by FreeAddress, which may not be bound yet.
+var usedAddresses sync.Map
 
-// FreeAddress is an address of this machine on which nobody listens now. Its port is below those that kernels give away by themselves: no connection
-// and no other listener takes it while its broker is dead.
+// FreeAddress returns an unused loopback address. The port is below the ephemeral range, so that the kernel does not
+// assign it to another socket while the broker is down.
 func FreeAddress(t testing.TB) string {
 	t.Helper()
 	const least, most = 10_000, 32_767
 	for range 1000 {
 		address := net.JoinHostPort("127.0.0.1", strconv.Itoa(least+rand.N(most-least+1)))
-		if _, taken := given.LoadOrStore(address, true); taken {
+		if _, taken := usedAddresses.LoadOrStore(address, true); taken {
 			continue
 		}
 		if l, err := net.Listen("tcp", address); err == nil {
@@ -93,12 +93,12 @@ func FreeAddress(t testing.TB) string {
 	return ""
 }
 
-// Start starts the broker and waits until it answers. It returns how long that took.
+// Start starts the broker, waits until it is ready and returns how long that took.
 func (b *Broker) Start(t testing.TB) time.Duration {
 	t.Helper()
 	begun := time.Now()
 	b.Launch(t)
-	if err := b.Await(); err != nil {
+	if err := b.AwaitReady(); err != nil {
 		t.Fatal(err)
 	}
 	return time.Since(begun)
@@ -108,9 +108,10 @@ func (b *Broker) Start(t testing.TB) time.Duration {
 func (b *Broker) Launch(t testing.TB) {
 	t.Helper()
 	if info, err := b.log.Stat(); err == nil {
-		b.before = int(info.Size())
+		b.launchOffset = int(info.Size())
 	}
-	args := append([]string{"serve", "--data", b.Data, "--listen", b.Address, "--http", "off"}, b.args...) // the last one counts
+	// later flags win
+	args := append([]string{"serve", "--data", b.Data, "--listen", b.Address, "--http", "off"}, b.args...)
 	b.cmd = exec.Command(b.binary, args...)
 	b.cmd.Env = []string{"PATH=/usr/bin:/bin"}
 	b.cmd.Stdout, b.cmd.Stderr = b.log, b.log
@@ -120,16 +121,16 @@ func (b *Broker) Launch(t testing.TB) {
 	}
 }
 
-// Hear waits until the broker has said one of the texts since it was launched, and returns the first of them that it said: "" if
-// patience was over before.
-func (b *Broker) Hear(patience time.Duration, texts ...string) string {
-	for begun := time.Now(); time.Since(begun) < patience; time.Sleep(time.Millisecond) {
-		said, err := os.ReadFile(b.log.Name())
+// AwaitOutput waits until the output since the last launch contains one of texts, and returns that text. It returns
+// "" on timeout.
+func (b *Broker) AwaitOutput(timeout time.Duration, texts ...string) string {
+	for begun := time.Now(); time.Since(begun) < timeout; time.Sleep(time.Millisecond) {
+		output, err := os.ReadFile(b.log.Name())
 		if err != nil {
 			continue
 		}
 		for _, text := range texts {
-			if bytes.Contains(said[min(b.before, len(said)):], []byte(text)) {
+			if bytes.Contains(output[min(b.launchOffset, len(output)):], []byte(text)) {
 				return text
 			}
 		}
@@ -137,80 +138,79 @@ func (b *Broker) Hear(patience time.Duration, texts ...string) string {
 	return ""
 }
 
-// Await waits until the broker answers.
-func (b *Broker) Await() error {
-	up, err := b.Settle(startPatience)
+// AwaitReady waits until the broker responds to requests.
+func (b *Broker) AwaitReady() error {
+	up, err := b.AwaitReadyOrExit(startTimeout)
 	if err == nil && !up {
-		err = errors.New("the broker ended by itself")
+		err = errors.New("broker exited unexpectedly")
 	}
 	return err
 }
 
-// Settle waits until the broker answers or has ended by itself, and reports whether it answers. It ends neither: End does, after which
-// nothing but Told is left of it.
-func (b *Broker) Settle(patience time.Duration) (up bool, err error) {
-	for begun := time.Now(); time.Since(begun) < patience; time.Sleep(10 * time.Millisecond) {
-		if ask(b.Address) == nil {
+// AwaitReadyOrExit waits until the broker responds or exits, and reports whether it responds. It does not reap the
+// process; EnsureKilled does.
+func (b *Broker) AwaitReadyOrExit(timeout time.Duration) (up bool, err error) {
+	for begun := time.Now(); time.Since(begun) < timeout; time.Sleep(10 * time.Millisecond) {
+		if ping(b.Address) == nil {
 			return true, nil
 		}
-		if b.Ended() {
+		if b.Exited() {
 			return false, nil
 		}
 	}
-	return false, fmt.Errorf("after %s the broker neither answers nor ends", patience)
+	return false, fmt.Errorf("broker neither responded nor exited within %s", timeout)
 }
 
-// Ended reports whether the process is over, and leaves it to be waited for.
-func (b *Broker) Ended() bool {
+// Exited reports whether the process has exited, without reaping it.
+func (b *Broker) Exited() bool {
 	var info unix.Siginfo
 	err := unix.Waitid(unix.P_PID, b.cmd.Process.Pid, &info, unix.WEXITED|unix.WNOHANG|unix.WNOWAIT, nil)
 	return err == nil && info.Signo == int32(unix.SIGCHLD)
 }
 
-// Told is what the broker has written since it was launched.
-func (b *Broker) Told() string {
+// Output returns the broker's stdout and stderr since the last launch.
+func (b *Broker) Output() string {
 	text, err := os.ReadFile(b.log.Name())
 	if err != nil {
 		return err.Error()
 	}
-	return string(text[min(b.before, len(text)):])
+	return string(text[min(b.launchOffset, len(text)):])
 }
 
-// Strike sends SIGKILL and does not wait: what waits for a disk cannot end yet. That the broker may have ended by itself is not
-// Strike's to judge.
-func (b *Broker) Strike() {
+// SendKill sends SIGKILL without waiting, because a process blocked on disk I/O cannot exit yet.
+func (b *Broker) SendKill() {
 	if b.cmd != nil {
-		_ = b.cmd.Process.Kill() // see above
+		_ = b.cmd.Process.Kill() // may have exited already
 	}
 }
 
-// End sends SIGKILL and waits for the end. That the broker may have ended by itself is not End's to judge.
-func (b *Broker) End() {
+// EnsureKilled sends SIGKILL and reaps the process. Unlike Kill, it accepts a broker that has already exited.
+func (b *Broker) EnsureKilled() {
 	if b.cmd == nil {
 		return
 	}
-	b.Strike()
-	_ = b.cmd.Wait() // it was killed, or ended by itself
+	b.SendKill()
+	_ = b.cmd.Wait() // any exit status is fine
 	b.cmd = nil
 }
 
-// PID is the process id of a running broker.
+// PID returns the process ID of a running broker.
 func (b *Broker) PID() int { return b.cmd.Process.Pid }
 
-// Kill sends SIGKILL and waits for the end.
+// Kill sends SIGKILL and reaps the process. It fails the test if the broker had already exited.
 func (b *Broker) Kill(t testing.TB) {
 	t.Helper()
 	if err := b.cmd.Process.Kill(); err != nil {
-		t.Fatalf("the broker ended by itself: %v", err)
+		t.Fatalf("broker exited before the kill: %v", err)
 	}
-	_ = b.cmd.Wait() // it was killed: that is its error
+	_ = b.cmd.Wait() // the status is checked below
 	if !b.cmd.ProcessState.Sys().(syscall.WaitStatus).Signaled() {
-		t.Fatalf("the broker ended by itself: %s", b.cmd.ProcessState)
+		t.Fatalf("broker exited before the kill: %s", b.cmd.ProcessState)
 	}
 	b.cmd = nil
 }
 
-// Stop asks for a clean stop and waits for it.
+// Stop sends SIGTERM and waits for a clean exit.
 func (b *Broker) Stop(t testing.TB) {
 	t.Helper()
 	if err := b.cmd.Process.Signal(syscall.SIGTERM); err != nil {
@@ -219,6 +219,6 @@ func (b *Broker) Stop(t testing.TB) {
 	err := b.cmd.Wait()
 	b.cmd = nil
 	if err != nil {
-		t.Fatalf("a clean stop ended with %v", err)
+		t.Fatalf("clean shutdown failed: %v", err)
 	}
 }

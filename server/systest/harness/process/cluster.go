@@ -9,14 +9,15 @@ import (
 	"testing"
 )
 
-// Way says where broker from finds broker to, which listens for brokers at address. Brokers count from 1.
-type Way func(from, to int, address string) string
+// Route returns the address that broker from dials to reach broker to, whose inter-broker listener is at address.
+// Brokers are numbered from 1.
+type Route func(from, to int, address string) string
 
-// Straight is a Way with nothing in between.
-func Straight(_, _ int, address string) string { return address }
+// Direct is a Route without a proxy.
+func Direct(_, _ int, address string) string { return address }
 
-// Folders are new data directories for n brokers.
-func Folders(t testing.TB, n int) (data []string) {
+// DataDirs returns paths for n temporary data directories.
+func DataDirs(t testing.TB, n int) (data []string) {
 	t.Helper()
 	for range n {
 		data = append(data, filepath.Join(t.TempDir(), "data"))
@@ -24,9 +25,9 @@ func Folders(t testing.TB, n int) (data []string) {
 	return data
 }
 
-// Cluster starts brokers that are one cluster, one on each data directory and with one shard, and waits until all of them answer. args go to each, with
-// its number in place of {id}.
-func Cluster(t testing.TB, binary string, data []string, way Way, args ...string) []*Broker {
+// Cluster starts one single-shard broker per data directory and waits until all are ready. Each gets args, with {id}
+// replaced by its node ID.
+func Cluster(t testing.TB, binary string, data []string, route Route, args ...string) []*Broker {
 	t.Helper()
 	var listen []string
 	for range data {
@@ -39,7 +40,7 @@ func Cluster(t testing.TB, binary string, data []string, way Way, args ...string
 		for to := 1; to <= len(data); to++ {
 			at := listen[to-1]
 			if to != from {
-				at = way(from, to, at)
+				at = route(from, to, at)
 			}
 			quorum = append(quorum, fmt.Sprintf("%d@%s", to, at))
 		}
@@ -48,24 +49,24 @@ func Cluster(t testing.TB, binary string, data []string, way Way, args ...string
 			own = append(own, strings.ReplaceAll(arg, "{id}", strconv.Itoa(from)))
 		}
 		b := New(t, binary, data[i], own...)
-		b.Launch(t) // it answers when most of them are there
+		b.Launch(t) // not ready until a majority is running
 		brokers = append(brokers, b)
 	}
 	for _, b := range brokers {
-		if err := b.Await(); err != nil {
+		if err := b.AwaitReady(); err != nil {
 			t.Fatal(err)
 		}
 	}
 	return brokers
 }
 
-// Freeze stops the process where it is: its connections stay, its kernel acknowledges what comes, and it says nothing. Thaw lets it go on.
+// Freeze pauses the process with SIGSTOP. Its connections stay open and the kernel still acknowledges packets.
 func (b *Broker) Freeze(t testing.TB) {
 	t.Helper()
 	b.signal(t, syscall.SIGSTOP)
 }
 
-// Thaw ends a Freeze.
+// Thaw resumes the process after Freeze.
 func (b *Broker) Thaw(t testing.TB) {
 	t.Helper()
 	b.signal(t, syscall.SIGCONT)

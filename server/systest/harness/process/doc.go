@@ -1,11 +1,9 @@
-// Package process runs the real binary as a child process. Only tests use it: those that must see the exit code, what a
-// person is told, and what a SIGKILL leaves behind.
+// Package process runs the real binary as a child process, for tests that need its exit code, its output, or its
+// files after a SIGKILL.
 //
-//	Build --> highwater --+-- Run:    a command, to its end: exit code, both outputs, how long it took
-//	                      +-- Broker: serve, until it answers; then Kill or Stop, and Start again on the same directory
+//	Build --> highwater --+-- Run:    a command; returns exit code, stdout, stderr and duration
+//	                      +-- Broker: serve; Start, then Kill or Stop, and Start again on the same directory
 //
-// Life of a broker: New chooses a free address, Start waits until a request is answered that needs a recovered broker,
-// Kill or Stop end it. What it said is shown if the test fails, and nothing of it outlives the test.
-//
-// What it does not do: it speaks no protocol but one empty Metadata request; clients belong to the tests.
+// Start waits until the broker has recovered and responds to a Metadata request. When the test ends the broker is
+// killed, and its output is logged if the test failed. Tests bring their own Kafka clients.
 package process

@@ -11,25 +11,26 @@ import (
 	"testing"
 )
 
-// content is what one partition holds.
-type content struct {
+// logDigest is the size and hash of a partition's concatenated segments.
+type logDigest struct {
 	bytes int64
 	sum   [sha256.Size]byte
 }
 
-// SameLogs fails the test unless the brokers, each stopped cleanly, have the same bytes in each partition. Where one file ends and the next
-// begins, each decides for itself. It returns how many bytes one of them has.
+// SameLogs fails the test unless every partition is byte-identical on all brokers, ignoring segment boundaries. The
+// brokers must have been stopped cleanly. It returns the total bytes per broker.
 func SameLogs(t testing.TB, brokers ...*Broker) (bytes int64) {
 	t.Helper()
-	first := logs(t, brokers[0])
+	first := hashLogs(t, brokers[0])
 	if len(first) == 0 {
 		t.Error("there is no log to compare")
 	}
 	for i, b := range brokers[1:] {
-		if other := logs(t, b); !maps.Equal(first, other) {
+		if other := hashLogs(t, b); !maps.Equal(first, other) {
 			for name := range first {
 				if first[name] != other[name] {
-					t.Errorf("partition %s: broker 1 has %d bytes %.4x, broker %d has %d bytes %.4x", name, first[name].bytes, first[name].sum, i+2,
+					t.Errorf("partition %s: broker 1 has %d bytes %.4x, broker %d has %d bytes %.4x",
+						name, first[name].bytes, first[name].sum, i+2,
 						other[name].bytes, other[name].sum)
 				}
 			}
@@ -44,20 +45,21 @@ func SameLogs(t testing.TB, brokers ...*Broker) (bytes int64) {
 	return bytes
 }
 
-// logs reads every partition, by the name of its folder.
-func logs(t testing.TB, b *Broker) map[string]content {
+// hashLogs returns the digest of every partition, by directory name.
+func hashLogs(t testing.TB, b *Broker) map[string]logDigest {
 	t.Helper()
-	files, err := filepath.Glob(filepath.Join(b.Data, "shard-*", "topics", "*", "*.log")) // in name order, which is the order of offsets
+	// sorted, hence in offset order
+	files, err := filepath.Glob(filepath.Join(b.Data, "shard-*", "topics", "*", "*.log"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	hashes, found := map[string]hash.Hash{}, map[string]content{}
+	hashes, found := map[string]hash.Hash{}, map[string]logDigest{}
 	for _, file := range files {
 		name := filepath.Base(filepath.Dir(file))
 		if hashes[name] == nil {
 			hashes[name] = sha256.New()
 		}
-		n, err := pour(hashes[name], file)
+		n, err := copyFileTo(hashes[name], file)
 		if err != nil {
 			t.Fatal(fmt.Errorf("read a log: %w", err))
 		}
@@ -69,11 +71,11 @@ func logs(t testing.TB, b *Broker) map[string]content {
 	return found
 }
 
-func pour(to io.Writer, file string) (int64, error) {
+func copyFileTo(to io.Writer, file string) (int64, error) {
 	f, err := os.Open(file)
 	if err != nil {
 		return 0, err
 	}
-	defer func() { _ = f.Close() }() // only read
+	defer func() { _ = f.Close() }() // read-only
 	return io.Copy(to, f)
 }

@@ -6,21 +6,21 @@ import (
 	"testing"
 )
 
-// Tests are those of a package that run the binary, for who prepares more for them than Main does.
+// Tests adapts Main for use inside another TestMain wrapper, such as device.Main.
 type Tests struct {
 	*testing.M
-	Path *string // as of Main
+	Path *string // receives the path of the binary
 }
 
-// Run runs them.
+// Run calls Main and returns the exit code.
 func (t Tests) Run() int { return Main(t.M, t.Path) }
 
-// Main is the TestMain of a package whose tests run the binary: it builds it once, and path is where it lies while they run. Any user of the
-// machine may run it. It returns the exit code.
+// Main builds the binary once, stores its location in path, runs the tests and returns the exit code. The binary is
+// executable by all users.
 func Main(m *testing.M, path *string) int {
 	dir, err := os.MkdirTemp("", "highwater-test-")
 	if err == nil {
-		defer func() { _ = os.RemoveAll(dir) }() // nobody needs it any more
+		defer func() { _ = os.RemoveAll(dir) }() // best effort
 		if err = os.Chmod(dir, 0o755); err == nil {
 			*path, err = Build(dir)
 		}

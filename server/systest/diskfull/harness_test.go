@@ -1,0 +1,200 @@
+package diskfull
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/highwater-log/highwater/server/systest/harness/device"
+	"github.com/highwater-log/highwater/server/systest/harness/ledger"
+	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// settings uses small segments and a small reserve, so that the disk fills quickly.
+const settings = "journal.bytes=67108864\nlog.segment.bytes=4194304\nlog.reserve.bytes=4194304\nnum.shards=2\n"
+
+// timeout limits each round.
+const timeout = 2 * time.Minute
+
+// The size of the topic that is deleted to free space, and the free space left for the load.
+const (
+	fillerTopicBytes = 24 << 20
+	freeBytes        = 6 << 20
+)
+
+// harness is a broker on a small disk, with producers that track acknowledgements.
+type harness struct {
+	disk   *device.Disk
+	broker *process.Broker
+	http   string
+	ledger *ledger.Ledger
+	admin  *kgo.Client
+	binary string
+
+	stop context.CancelFunc // ends the load
+	load sync.WaitGroup
+}
+
+// newHarness starts the broker and the load.
+func newHarness(t *testing.T, kind, binary string) *harness {
+	t.Helper()
+	r := &harness{disk: device.New(t, kind), binary: binary, http: process.FreeAddress(t)}
+	file := filepath.Join(t.TempDir(), "server.properties")
+	if err := os.WriteFile(file, []byte(settings), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	r.broker = process.New(t, binary, filepath.Join(r.disk.Dir, "data"), "--config", file, "--http", r.http)
+	r.broker.Start(t)
+	var err error
+	r.ledger, err = ledger.New(ledger.Config{
+		Address: r.broker.Address, Topic: "load", Partitions: 4, Clients: 3, Window: 200, Filler: 4000, Burst: 32,
+		Pause: 20 * time.Millisecond,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(r.ledger.Close)
+	if r.admin, err = kgo.NewClient(kgo.SeedBrokers(r.broker.Address),
+		kgo.ProducerBatchCompression(kgo.NoCompression())); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(r.admin.Close)
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
+	defer cancel()
+	if err := r.ledger.CreateTopic(ctx); err != nil {
+		t.Fatal(err)
+	}
+	sending, stop := context.WithCancel(context.WithoutCancel(t.Context()))
+	r.stop = stop
+	r.load.Go(func() { r.ledger.Run(sending) })
+	t.Cleanup(func() { // Close unblocks producers that wait for buffer space
+		r.stop()
+		r.ledger.Close()
+		r.load.Wait()
+	})
+	return r
+}
+
+// round fills the disk and frees it by deleting a topic. Every third round instead restarts the broker on the full
+// disk and removes the filler file.
+func (h *harness) round(t *testing.T, n int) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
+	defer cancel()
+	topic := fmt.Sprintf("filler-%d", n)
+	h.must(t, "write the filler topic", h.writeFillerTopic(ctx, topic))
+	h.must(t, "create the filler file", h.disk.Fill(freeBytes))
+	h.must(t, "fill the disk", h.awaitReadyz(ctx, "the file system of the data directory is full"))
+	acked := h.ledger.Acked()
+	h.must(t, "read on a full disk", h.read(ctx, topic))
+	if n%3 == 2 {
+		h.broker.Kill(t)
+		h.must(t, "allocate the last free block", h.disk.Exhaust())
+		h.broker.Launch(t)
+		h.must(t, "wait for the disk-full status", h.awaitReadyz(ctx, "the file system of the data directory is full"))
+		h.must(t, "remove the filler file", h.disk.Free())
+		h.must(t, "start on a full disk", h.broker.AwaitReady())
+	} else {
+		_, err := kadm.NewClient(h.admin).DeleteTopics(ctx, topic)
+		h.must(t, "delete a topic on a full disk", err)
+	}
+	h.must(t, "wait for readiness", h.awaitReadyz(ctx, "ready\n"))
+	h.must(t, "wait for appends to resume", h.ledger.AwaitAck(ctx, 500))
+	h.must(t, "remove the filler file", h.disk.Free())
+	v, err := h.ledger.CheckIncremental(ctx)
+	h.must(t, "check acknowledged records", err)
+	if !v.OK() {
+		t.Fatalf("round %d: %s", n, v)
+	}
+	t.Logf("round %d: full with %d acknowledged, %d now", n, acked, h.ledger.Acked())
+}
+
+// must fails the test if err is not nil.
+func (h *harness) must(t *testing.T, what string, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatalf("%s: %v", what, err)
+	}
+}
+
+// writeFillerTopic writes a topic that can later be deleted to free space.
+func (h *harness) writeFillerTopic(ctx context.Context, topic string) error {
+	if _, err := kadm.NewClient(h.admin).CreateTopic(ctx, 2, 1, nil, topic); err != nil {
+		return err
+	}
+	value := make([]byte, 512<<10)
+	var records []*kgo.Record
+	for range fillerTopicBytes / len(value) {
+		records = append(records, &kgo.Record{Topic: topic, Value: value})
+	}
+	return h.admin.ProduceSync(ctx, records...).FirstErr()
+}
+
+// read reads a record of topic.
+func (h *harness) read(ctx context.Context, topic string) error {
+	c, err := kgo.NewClient(kgo.SeedBrokers(h.broker.Address), kgo.ConsumeTopics(topic),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	fetched := c.PollRecords(ctx, 1)
+	if fetched.NumRecords() == 0 {
+		return fmt.Errorf("no record fetched: %w", fetched.Err())
+	}
+	return nil
+}
+
+// awaitReadyz waits until /readyz reports text.
+func (h *harness) awaitReadyz(ctx context.Context, text string) error {
+	last := ""
+	for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
+		req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+h.http+"/readyz", nil)
+		if err != nil {
+			return err
+		}
+		resp, err := http.DefaultClient.Do(req)
+		if err != nil {
+			continue // the broker is starting
+		}
+		body, err := io.ReadAll(resp.Body)
+		if err := errors.Join(err, resp.Body.Close()); err != nil {
+			continue
+		}
+		if last = string(body); strings.HasPrefix(last, text) || strings.Contains(last, ": "+text) {
+			return nil
+		}
+	}
+	return fmt.Errorf("timed out; last /readyz response: %s", last)
+}
+
+// finish stops the load, checks every record sent, and runs "log verify" after a clean stop.
+func (h *harness) finish(t *testing.T) *ledger.Verdict {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
+	defer cancel()
+	h.stop()
+	h.load.Wait()
+	h.must(t, "flush the producers", h.ledger.Flush(ctx))
+	v, err := h.ledger.Check(ctx)
+	h.must(t, "check acknowledged records", err)
+	if !v.OK() || v.Read != v.Acked {
+		t.Errorf("at the end: %s", v)
+	}
+	h.broker.Stop(t)
+	out, err := process.Command(ctx, h.binary, "log", "verify", h.broker.Data).CombinedOutput()
+	if err != nil {
+		t.Errorf("log verify: %v\n%s", err, out)
+	}
+	return v
+}

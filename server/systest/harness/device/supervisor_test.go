@@ -1,0 +1,143 @@
+package device
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// hang is the environment variable that enables TestHang and selects how it ends.
+const hang = "HIGHWATER_POWERCUT_HANG"
+
+// TestHang is a helper process for TestCleanupAfterCrash.
+func TestHang(t *testing.T) {
+	how := os.Getenv(hang)
+	if how == "" {
+		t.Skip("helper process for TestCleanupAfterCrash")
+	}
+	d := New(t, "ext4")
+	f, err := os.Create(filepath.Join(d.Dir, "f"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	d.LosePower(Loss{})
+	go func() {
+		_, err := f.WriteString("x") // into the page cache
+		fmt.Println(err, f.Sync())   // blocks uninterruptibly on the powered-off device
+	}()
+	broker := exec.Command("sh", "-c", "cd "+d.Dir+"; exec sleep 1000") // deliberately leaked
+	broker.Stdout = os.Stdout
+	if err := broker.Start(); err != nil {
+		t.Fatal(err)
+	}
+	time.Sleep(50 * time.Millisecond) // usually enough for the sync to start
+	fmt.Printf("\nhanging on %s\n", d.loop)
+	if how == "panic" {
+		go panic("intentional panic") // in another goroutine, to bypass the test's cleanups
+	}
+	select {}
+}
+
+// No process, mount or loop device remains after the tests panic or are killed.
+func TestCleanupAfterCrash(t *testing.T) {
+	if reason := SkipReason("ext4"); reason != "" {
+		t.Skipf("test device unavailable: %s", reason)
+	}
+	for _, how := range []string{"panic", "kill"} {
+		t.Run(how, func(t *testing.T) {
+			cmd := exec.Command("/proc/self/exe", "-test.run=^TestHang$", "-test.v")
+			for _, v := range os.Environ() {
+				if !strings.HasPrefix(v, role+"=") {
+					cmd.Env = append(cmd.Env, v)
+				}
+			}
+			dir := t.TempDir()
+			cmd.Env = append(cmd.Env, hang+"="+how, "TMPDIR="+dir)
+			stdout, err := cmd.StdoutPipe()
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err := cmd.Start(); err != nil {
+				t.Fatal(err)
+			}
+			watchdog := time.AfterFunc(time.Minute, func() { _ = cmd.Process.Kill() })
+			defer watchdog.Stop()
+			lines := bufio.NewScanner(stdout)
+			loop := ""
+			for loop == "" && lines.Scan() {
+				loop, _ = strings.CutPrefix(lines.Text(), "hanging on ")
+				if loop == lines.Text() {
+					loop = ""
+				}
+			}
+			if loop == "" {
+				t.Fatal("helper process did not report that it hangs")
+			}
+			// A killed supervisor may deadlock while unmounting a device that it no longer serves.
+			rescue := time.AfterFunc(20*time.Second, abort(t, dir))
+			defer rescue.Stop()
+			if how == "kill" {
+				if err := cmd.Process.Kill(); err != nil {
+					t.Fatal(err)
+				}
+			}
+			// Every process in the namespace holds the pipe, so EOF means that all have exited.
+			if _, err := io.Copy(io.Discard, stdout); err != nil {
+				t.Fatal(err)
+			}
+			if err := cmd.Wait(); err == nil {
+				t.Error("helper process succeeded, want a failure")
+			}
+			backing := fmt.Sprintf("/sys/block/%s/loop/backing_file", filepath.Base(loop))
+			for begun := time.Now(); ; time.Sleep(time.Millisecond) {
+				text, err := os.ReadFile(backing)
+				if err != nil || !strings.HasPrefix(string(text), dir) {
+					return
+				}
+				if time.Since(begun) > 10*time.Second {
+					t.Fatalf("%s is still attached to %s", loop, text)
+				}
+			}
+		})
+	}
+}
+
+// abort returns a function that aborts the FUSE connections of the devices mounted under dir.
+func abort(t *testing.T, dir string) func() {
+	t.Helper()
+	var ids []string
+	tables, err := filepath.Glob("/proc/[0-9]*/mountinfo")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range tables {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			continue // the process has exited
+		}
+		for line := range strings.Lines(string(text)) {
+			if f := strings.Fields(line); strings.Contains(line, " - fuse."+Prefix) && strings.HasPrefix(f[4], dir) {
+				_, minor, _ := strings.Cut(f[2], ":")
+				ids = append(ids, minor)
+			}
+		}
+	}
+	if len(ids) == 0 {
+		t.Fatalf("no device is mounted below %s", dir)
+	}
+	return func() {
+		const control = "/sys/fs/fuse/connections"
+		_ = unix.Mount("fusectl", control, "fusectl", 0, "") // may already be mounted
+		for _, id := range ids {
+			_ = os.WriteFile(filepath.Join(control, id, "abort"), []byte("1"), 0) // ids may contain duplicates
+		}
+	}
+}

@@ -1,0 +1,138 @@
+package disk
+
+import (
+	"bytes"
+	"slices"
+	"sort"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
+// HoldsDurably reports whether needle occurs in the durable image of any file. It searches recent durable writes
+// first, because they usually contain the data that was just acknowledged.
+func (d *Disk) HoldsDurably(needle []byte) bool {
+	if d.holdsInRecentWrite(needle) {
+		return true
+	}
+	for _, info := range d.Files() {
+		if ino := d.durableInode(info.File); ino != nil {
+			if d.scratch = ino.durableImage(d.scratch); contains(d.scratch, needle) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// holdsInRecentWrite is HoldsDurably restricted to recent durable writes.
+func (d *Disk) holdsInRecentWrite(needle []byte) bool {
+	return d.anyRecentWrite(func(w *span) bool { return contains(w.data, needle) })
+}
+
+// anyRecentWrite reports whether a recent durable write satisfies wanted and is still durable. It tests wanted first,
+// which is cheaper and usually false.
+func (d *Disk) anyRecentWrite(wanted func(*span) bool) bool {
+	for i := range d.recent {
+		w := &d.recent[(d.newest+len(d.recent)-i)%len(d.recent)]
+		if w.n > 0 && wanted(w) && d.stillDurable(w) {
+			return true
+		}
+	}
+	return false
+}
+
+// stillDurable reports whether the pages written by w are durable and have not been replaced.
+func (d *Disk) stillDurable(w *span) bool {
+	if !d.IsDurable(w.file, w.off, w.n) {
+		return false
+	}
+	content, first := d.index[w.file].content, int(w.off/event.BlockSize)
+	for i := range len(w.data) / event.BlockSize {
+		if first+i >= len(content) || content[first+i].durable != (*page)(w.data[i*event.BlockSize:]) {
+			return false
+		}
+	}
+	return true
+}
+
+// HoldsInPieces is like HoldsDurably, but also accepts the layout of a direct write: the block-aligned middle of
+// needle is in a file of the given kind, and its head and tail, at most a block each, may be in other files.
+func (d *Disk) HoldsInPieces(needle []byte, kind event.FileKind) bool {
+	lately := func(w *span) bool { return w.file.Kind == kind && matchSplit(needle, w.data, d.holdsInRecentWrite) }
+	if d.holdsInRecentWrite(needle) || d.anyRecentWrite(lately) || d.HoldsDurably(needle) {
+		return true
+	}
+	for _, info := range d.Files() {
+		if info.File.Kind != kind {
+			continue
+		}
+		if image, ok := d.DurableImage(info.File); ok && matchSplit(needle, image, d.HoldsDurably) {
+			return true
+		}
+	}
+	return false
+}
+
+// matchSplit reports whether part of needle occurs in image, which is block-aligned, and held finds the remaining
+// head and tail.
+func matchSplit(needle, image []byte, held func([]byte) bool) bool {
+	for at := 0; at <= len(image); at += event.BlockSize {
+		if matchSplitAt(needle, image, at, held) {
+			return true
+		}
+	}
+	return false
+}
+
+// matchSplitAt is matchSplit for the case that offset at of image is the first block boundary within needle. It tries
+// long heads first: a short head may match by chance, which causes a slow, failing search for the rest.
+func matchSplitAt(needle, image []byte, at int, held func([]byte) bool) bool {
+	for from := min(event.BlockSize, len(needle)) - 1; from >= 0; from-- {
+		n := (len(needle) - from) / event.BlockSize * event.BlockSize
+		if at+n > len(image) || n > 0 && image[at] != needle[from] ||
+			!bytes.Equal(image[at:at+n], needle[from:from+n]) {
+			continue
+		}
+		head, rest := needle[:from], needle[from+n:]
+		before := from <= at && bytes.Equal(image[at-from:at], head)
+		after := len(rest) > 0 && bytes.HasPrefix(image[at+n:], rest) // other batches follow in the same write
+		if (before || (n > 0 || after) && held(head)) && (after || held(rest)) {
+			return true
+		}
+	}
+	return false
+}
+
+// KeepHistory makes the disk retain every durable write, for EverHeld.
+func (d *Disk) Remember() { d.keepHistory = true }
+
+// EverHeld reports whether, since KeepHistory, needle occurred in durable writes or in segments at their removal. It
+// may be split into up to three pieces, as by a direct write.
+func (d *Disk) HeldOnce(needle []byte) bool {
+	held := func(p []byte) bool {
+		return slices.ContainsFunc(d.history, func(write []byte) bool { return contains(write, p) })
+	}
+	head := sort.Search(len(needle), func(n int) bool { return !held(needle[:n+1]) })
+	tail := sort.Search(len(needle), func(at int) bool { return held(needle[at:]) })
+	return head >= tail || held(needle[head:tail])
+}
+
+// anchorLen is the length in bytes of the substring that contains searches for. It is short enough for the vectorized
+// path of bytes.Index.
+const anchorLen = 32
+
+// contains is equivalent to bytes.Contains, but anchors on the middle of needle, because all batches start with
+// similar headers.
+func contains(s, needle []byte) bool {
+	at := len(needle) / 2
+	part := needle[at:min(at+anchorLen, len(needle))]
+	for from := at; ; from++ {
+		i := bytes.Index(s[min(from, len(s)):], part)
+		if i < 0 {
+			return false
+		}
+		if from += i; bytes.HasPrefix(s[from-at:], needle) {
+			return true
+		}
+	}
+}
