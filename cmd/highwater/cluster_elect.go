@@ -6,105 +6,63 @@ import (
 	"io"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/highwater-log/highwater/server/api"
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/server/admin"
 )
 
 func newClusterElect() *cobra.Command {
-	var c client
-	var out output
+	var c cli.Client
+	var out cli.Output
 	var unclean int32
 	cmd := &cobra.Command{
 		Use:   "elect [TOPIC[:PARTITION]]...",
-		Short: "Give partitions back to the brokers that should lead them",
-		Long: `The first replica of a partition should lead it. After a restart it does so again by itself when it is up and in sync for a few seconds, unless
-auto.leader.rebalance.enable=false; elect does not wait for that. Nobody is elected who may lack records. Without an argument it is about all partitions.
+		Short: "Run a preferred or unclean leader election",
+		Long: `Move leadership to each partition's preferred (first) replica, provided it has all committed
+records. Without arguments, this applies to all partitions. Unless
+auto.leader.rebalance.enable=false, it also happens automatically once the preferred replica has
+been in sync for a few seconds.
 
-Where nobody leads any more, because who had all records has lost its disk, --unclean-leader has another replica lead. What that one lacks is lost, also
-where a broker comes back that has it. Start every broker that may have the records first, and see how far each log goes: topic describe.`,
+If a partition is offline because every replica with all committed records has lost its disk,
+--unclean-leader elects another replica. Records missing from that replica are lost permanently,
+even if a broker that has them returns later. First start every broker that may have the records,
+and compare their logs with 'topic describe'.`,
 		Example: `  highwater cluster elect
   highwater cluster elect orders payments:3
   highwater cluster elect orders:2 --unclean-leader 4`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			list, err := parseAllWanted(args)
+			list, err := parseSelectors(args)
 			if err != nil {
 				return err
 			}
 			if cmd.Flags().Changed("unclean-leader") && (len(list) == 0 || unclean < 0) {
-				return usage("--unclean-leader takes the id of a broker, and the partitions that it shall lead have to be named")
+				return cli.Usagef("--unclean-leader requires a broker ID and explicit topics or partitions")
 			}
-			return c.talk(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
-				who := "its first replica"
+			return c.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
+				leader := "its preferred replica"
 				if unclean >= 0 {
-					who = fmt.Sprintf("broker %d", unclean)
+					leader = fmt.Sprintf("broker %d", unclean)
 				}
-				verdicts, err := elect(ctx, cl, int32(c.timeout.Milliseconds()), list, unclean)
+				results, err := admin.ElectLeaders(ctx, cl, c.Timeout, list, unclean)
 				if err != nil {
 					return err
 				}
-				err = out.print(cmd.OutOrStdout(), verdicts, func(w io.Writer) {
-					if failed(verdicts, "") == nil {
-						say(w, "every partition asked for is led by %s", who)
+				err = out.Print(cmd.OutOrStdout(), results, func(w io.Writer) {
+					if admin.ResultsError(results, "") == nil {
+						cli.Linef(w, "every requested partition is led by %s", leader)
 					}
 				})
 				if err == nil {
-					err = failed(verdicts, "are not led by "+who)
+					err = admin.ResultsError(results, "are not led by "+leader)
 				}
 				return err
 			})
 		},
 	}
-	c.flags(cmd)
-	out.flag(cmd)
-	cmd.Flags().Int32Var(&unclean, "unclean-leader", -1, "`BROKER` that shall lead where nobody does, whatever it lacks")
+	c.AddClientFlags(cmd)
+	out.AddOutputFlag(cmd)
+	cmd.Flags().Int32Var(&unclean, "unclean-leader", -1,
+		"make `BROKER` the leader of offline partitions, even if committed records are lost")
 	return cmd
-}
-
-// elect asks for elections. Of all partitions only those are told that were not led as they should be. unclean is who shall lead although it may lack
-// records, -1 for nobody.
-func elect(ctx context.Context, cl *kgo.Client, timeout int32, list []wanted, unclean int32) ([]verdict, error) {
-	req := kmsg.NewPtrElectLeadersRequest()
-	req.TimeoutMillis = timeout
-	if len(list) > 0 {
-		all, _, err := whereabouts(ctx, cl)
-		if err != nil {
-			return nil, err
-		}
-		chosen, err := choose(all, list)
-		if err != nil {
-			return nil, err
-		}
-		for _, s := range chosen {
-			t := kmsg.NewElectLeadersRequestTopic()
-			t.Topic, t.Partitions = s.Topic, []int32{s.Partition}
-			req.Topics = append(req.Topics, t)
-		}
-		if unclean >= 0 {
-			if err := holdsMost(ctx, cl, chosen, unclean); err != nil {
-				return nil, err
-			}
-			api.ElectUnclean(req, unclean)
-		}
-	}
-	resp, err := req.RequestWith(ctx, cl)
-	if err == nil {
-		err = kerr.ErrorForCode(resp.ErrorCode)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("to elect leaders: %w", err)
-	}
-	verdicts := []verdict{}
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
-			v := verdict{Topic: t.Topic, Partition: p.Partition}
-			if p.ErrorCode != kerr.ElectionNotNeeded.Code || unclean >= 0 {
-				v.take(p.ErrorCode, p.ErrorMessage)
-			}
-			verdicts = append(verdicts, v)
-		}
-	}
-	return verdicts, nil
 }

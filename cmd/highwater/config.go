@@ -3,55 +3,56 @@ package main
 import (
 	"io"
 
-	"github.com/highwater-log/highwater/server/config"
 	"github.com/spf13/cobra"
+
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/server/config"
 )
 
-func init() {
-	register(func() *cobra.Command {
-		return group("config", "Explain the configuration of a broker", newConfigExplain())
-	})
+func newConfig() *cobra.Command {
+	return cli.Group("config", "Show documentation for broker configuration keys", newConfigExplain())
 }
 
 func newConfigExplain() *cobra.Command {
-	var out output
+	var out cli.Output
 	cmd := &cobra.Command{
 		Use:   "explain [KEY]",
-		Short: "Print what a key means, its type and its default; without KEY all of them",
+		Short: "Print the description, type and default of KEY, or of all keys",
 		Example: `  highwater config explain
   highwater config explain journal.bytes`,
-		Args: atMost(1),
+		Args: cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			keys := config.Keys()
 			if len(args) == 1 {
 				k, err := config.Find(args[0])
 				if err != nil {
-					return usage("%w", err)
+					return cli.Usagef("%w", err)
 				}
 				keys = []config.Key{k}
 			}
-			return out.print(cmd.OutOrStdout(), keys, func(w io.Writer) { printKeys(w, keys) })
+			return out.Print(cmd.OutOrStdout(), keys, func(w io.Writer) { printKeys(w, keys) })
 		},
 	}
-	out.flag(cmd)
+	out.AddOutputFlag(cmd)
 	return cmd
 }
 
 func printKeys(w io.Writer, keys []config.Key) {
 	for i, k := range keys {
 		if i > 0 {
-			say(w, "")
+			cli.Linef(w, "")
 		}
-		say(w, "%s\n  %s\n  type %s, default %q, environment %s", k.Name, k.Doc, k.Type, k.Default, k.Env)
+		cli.Linef(w, "%s\n  %s\n  type %s, default %q, environment %s", k.Name, k.Doc, k.Type, k.Default, k.Env)
 		if k.Kafka == "" {
-			say(w, "  Highwater's own: Kafka has no such key.")
+			cli.Linef(w, "  Specific to Highwater.")
 		} else {
-			say(w, "  The same as %s of Kafka.", k.Kafka)
+			cli.Linef(w, "  Equivalent to Kafka's %s.", k.Kafka)
 		}
 		if k.Restart {
-			say(w, "  Read at start: a change needs a restart.")
+			cli.Linef(w, "  Read at startup; changes require a restart.")
 		} else {
-			say(w, "  IncrementalAlterConfigs changes it while brokers run; what is set so counts before this.")
+			cli.Linef(w,
+				"  Can be changed at run time with IncrementalAlterConfigs; the dynamic value takes precedence.")
 		}
 	}
 }

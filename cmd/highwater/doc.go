@@ -1,9 +1,15 @@
-// Command highwater is the broker, its client and its tools in one binary.
+// Command highwater is the broker, command-line client and tools in one binary.
 //
-//	main.go       the root command; each command adds itself from its own file by register
-//	exit.go       exit codes, which are a contract, and how errors become one
-//	output.go     --output text|json
-//	load/         what the bench commands load a broker with, and how they prove what was read
+// This package parses flags and prints results for serve, cluster, topic, config and version. Cluster and topic
+// operations are implemented in server/admin. The other commands have their own packages:
 //
-// Errors go to standard error, facts to standard output; nothing else is printed there.
+//	internal/cli          exit codes, output formats and flags shared by all commands
+//	internal/records      produce, consume
+//	internal/bench        bench
+//	internal/logtool      log dump, log verify
+//	internal/devcluster   dev
+//	internal/simtool      sim, check
+//	load                  load generator and record verifier used by bench
+//
+// Results go to standard output; errors and progress go to standard error.
 package main

@@ -13,12 +13,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/cmd/highwater/internal/logtool"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/node"
 )
 
-// batchAt is a batch of n small records from offset base on.
+// batchAt returns a batch of n small records starting at offset base.
 func batchAt(base int64, epoch int32, n int) []byte {
 	w := record.NewBuilder()
 	for i := range n {
@@ -29,16 +31,16 @@ func batchAt(base int64, epoch int32, n int) []byte {
 	return b
 }
 
-// writeFolder makes a partition's folder whose segments have these contents.
-func writeFolder(t *testing.T, segments ...[]byte) string {
+// writePartitionDir creates a partition directory with the given segment contents.
+func writePartitionDir(t *testing.T, segments ...[]byte) string {
 	t.Helper()
-	folder := t.TempDir()
+	dir := t.TempDir()
 	for i, content := range segments {
-		if err := os.WriteFile(filepath.Join(folder, fmt.Sprintf("%020d.log", i*100)), content, 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, fmt.Sprintf("%020d.log", i*100)), content, 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	return folder
+	return dir
 }
 
 func TestLogVerify_Segments(t *testing.T) {
@@ -52,26 +54,29 @@ func TestLogVerify_Segments(t *testing.T) {
 		code     int
 		want     string
 	}{
-		{"sound", [][]byte{whole, batchAt(5, 1, 1)}, exitOK, "2 segment(s), 3 batches (0 only in the journal), 6 records"},
-		{"cut at the end", [][]byte{whole[:len(whole)-1]}, exitOK, "note"},
-		{"padded at the end", [][]byte{append(slices.Clone(whole), make([]byte, 5000)...)}, exitOK, "note"},
-		{"cut in the middle", [][]byte{whole[:len(whole)-1], batchAt(5, 1, 1)}, exitFinding, "ends inside a batch"},
-		{"zeroed", [][]byte{slices.Concat(first, make([]byte, 100), second)}, exitFinding, "length"},
-		{"flipped", [][]byte{flipped}, exitFinding, fmt.Sprintf("at byte %d: record batch: checksum", len(first))},
-		{"gap", [][]byte{slices.Concat(first, batchAt(4, 1, 1))}, exitFinding, "offset 4 comes where 3 should"},
-		{"gap between files", [][]byte{first, batchAt(9, 1, 1)}, exitFinding, "offset 9 comes where 3 should"},
-		{"twice", [][]byte{slices.Concat(first, first)}, exitFinding, "offset 0 comes where 3 should"},
-		{"old epoch", [][]byte{slices.Concat(batchAt(0, 7, 3), second)}, exitFinding, "leader epoch 1 comes after 7"},
+		{"intact", [][]byte{whole, batchAt(5, 1, 1)}, cli.ExitOK,
+			"2 segment(s), 3 batches (0 only in the journal), 6 records"},
+		{"last segment truncated", [][]byte{whole[:len(whole)-1]}, cli.ExitOK, "note"},
+		{"padded at the end", [][]byte{append(slices.Clone(whole), make([]byte, 5000)...)}, cli.ExitOK, "note"},
+		{"earlier segment truncated", [][]byte{whole[:len(whole)-1], batchAt(5, 1, 1)}, cli.ExitFinding,
+			"ends inside a batch"},
+		{"zeroed", [][]byte{slices.Concat(first, make([]byte, 100), second)}, cli.ExitFinding, "length"},
+		{"flipped", [][]byte{flipped}, cli.ExitFinding, fmt.Sprintf("at byte %d: record batch: checksum", len(first))},
+		{"gap", [][]byte{slices.Concat(first, batchAt(4, 1, 1))}, cli.ExitFinding, "found offset 4, expected 3"},
+		{"gap between files", [][]byte{first, batchAt(9, 1, 1)}, cli.ExitFinding, "found offset 9, expected 3"},
+		{"twice", [][]byte{slices.Concat(first, first)}, cli.ExitFinding, "found offset 0, expected 3"},
+		{"old epoch", [][]byte{slices.Concat(batchAt(0, 7, 3), second)}, cli.ExitFinding,
+			"leader epoch 1 is lower than the previous epoch 7"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			code, stdout, stderr := try("log", "verify", writeFolder(t, c.segments...))
+			code, stdout, stderr := runCommand("log", "verify", writePartitionDir(t, c.segments...))
 			if code != c.code || !strings.Contains(stdout, c.want) {
 				t.Errorf("exit %d, want %d\n%s%s", code, c.code, stdout, stderr)
 			}
 		})
 	}
-	if code, _, _ := try("log", "verify", t.TempDir()); code != exitError {
-		t.Errorf("a directory of something else: exit %d", code)
+	if code, _, _ := runCommand("log", "verify", t.TempDir()); code != cli.ExitError {
+		t.Errorf("unrelated directory: exit %d", code)
 	}
 }
 
@@ -79,12 +84,16 @@ func TestLogVerify_Segments(t *testing.T) {
 func runBroker(t *testing.T, data string, n int, commands ...[]string) {
 	t.Helper()
 	c, err := config.Load("", nil, []config.Setting{
-		{Key: config.LogDirs, Value: data}, {Key: config.Listeners, Value: "127.0.0.1:0"}, {Key: config.JournalSize, Value: "64MiB"},
+		{Key: config.LogDirs, Value: data}, {Key: config.Listeners, Value: "127.0.0.1:0"}, {
+			Key: config.JournalSize, Value: "64MiB",
+		},
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := node.Start(c, node.Options{Log: slog.New(slog.DiscardHandler), Fatal: func(p any, _ func(io.Writer)) { panic(p) }})
+	s, err := node.Start(c, node.Options{
+		Log: slog.New(slog.DiscardHandler), Fatal: func(p any, _ func(io.Writer)) { panic(p) },
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -101,12 +110,13 @@ func runBroker(t *testing.T, data string, n int, commands ...[]string) {
 		t.Error(err)
 	}
 	for _, command := range commands {
-		if code, _, stderr := try(append(command, "-b", s.Addresses()[0])...); code != exitOK {
+		if code, _, stderr := runCommand(append(command, "-b", s.Addresses()[0])...); code != cli.ExitOK {
 			t.Errorf("%v: exit %d, %s", command, code, stderr)
 		}
 	}
-	if code, _, stderr := try("log", "verify", data); code != exitError || !strings.Contains(stderr, "in use by pid") {
-		t.Errorf("verify under a running broker: exit %d, %s", code, stderr)
+	if code, _, stderr := runCommand("log", "verify", data); code != cli.ExitError ||
+		!strings.Contains(stderr, "in use by pid") {
+		t.Errorf("verify while the broker is running: exit %d, %s", code, stderr)
 	}
 	s.Stop()
 	if err := s.Wait(); err != nil {
@@ -117,21 +127,23 @@ func runBroker(t *testing.T, data string, n int, commands ...[]string) {
 func TestLogVerify_WholeDirectory(t *testing.T) {
 	data := t.TempDir()
 	runBroker(t, data, 1000)
-	code, stdout, stderr := try("log", "verify", data)
-	if code != exitOK || !strings.Contains(stdout, "0 finding(s)") || !strings.Contains(stdout, "(0 only in the journal)") {
+	code, stdout, stderr := runCommand("log", "verify", data)
+	if code != cli.ExitOK || !strings.Contains(stdout, "0 finding(s)") ||
+		!strings.Contains(stdout, "(0 only in the journal)") {
 		t.Fatalf("after a clean stop: exit %d\n%s%s", code, stdout, stderr)
 	}
 	segments, err := filepath.Glob(filepath.Join(data, "shard-*", "topics", "*", "*.log"))
 	if err != nil || len(segments) != 1 {
 		t.Fatalf("segments %v: %v", segments, err)
 	}
-	sound, err := os.ReadFile(segments[0])
+	valid, err := os.ReadFile(segments[0])
 	if err != nil {
 		t.Fatal(err)
 	}
-	flipped := slices.Clone(sound)
+	flipped := slices.Clone(valid)
 	flipped[len(flipped)-1] ^= 1
-	for name, content := range map[string][]byte{"flipped": flipped, "cut": sound[:len(sound)-1], "emptied": {}, "removed": nil} {
+	for name, content := range map[string][]byte{"flipped": flipped, "truncated": valid[:len(valid)-1], "emptied": {},
+		"removed": nil} {
 		err := os.WriteFile(segments[0], content, 0o600)
 		if content == nil {
 			err = os.Remove(segments[0])
@@ -139,11 +151,12 @@ func TestLogVerify_WholeDirectory(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if code, stdout, _ := try("log", "verify", data); code != exitFinding || !strings.Contains(stdout, "DAMAGED") {
+		if code, stdout, _ := runCommand("log", "verify", data); code != cli.ExitFinding ||
+			!strings.Contains(stdout, "DAMAGED") {
 			t.Errorf("%s: exit %d\n%s", name, code, stdout)
 		}
 	}
-	if err := os.WriteFile(segments[0], sound, 0o600); err != nil {
+	if err := os.WriteFile(segments[0], valid, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	store := filepath.Join(segments[0], "..", "..", "..")
@@ -153,17 +166,19 @@ func TestLogVerify_WholeDirectory(t *testing.T) {
 	if err := os.Remove(filepath.Join(store, "hard-state")); err != nil {
 		t.Fatal(err)
 	}
-	if code, stdout, _ := try("log", "verify", data); code != exitFinding {
+	if code, stdout, _ := runCommand("log", "verify", data); code != cli.ExitFinding {
 		t.Errorf("without hard state and journal: exit %d\n%s", code, stdout)
 	}
 }
 
-// Each store may be sound by itself, and a start refuses them together: so does the verifier, in the same words.
-func TestLogVerify_StoresApart(t *testing.T) {
+// A broker refuses to start if its stores are individually valid but do not belong together. `log verify` reports the
+// same reason.
+func TestLogVerify_MismatchedStores(t *testing.T) {
 	data, older, newer := t.TempDir(), t.TempDir(), t.TempDir()
 	put := func(from, to, store string) {
 		t.Helper()
-		if err := errors.Join(os.RemoveAll(filepath.Join(to, store)), os.CopyFS(filepath.Join(to, store), os.DirFS(filepath.Join(from, store)))); err != nil {
+		if err := errors.Join(os.RemoveAll(filepath.Join(to, store)),
+			os.CopyFS(filepath.Join(to, store), os.DirFS(filepath.Join(from, store)))); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -171,7 +186,7 @@ func TestLogVerify_StoresApart(t *testing.T) {
 	put(data, older, ".")
 	runBroker(t, data, 10)
 	put(data, newer, ".")
-	if code, stdout, _ := try("log", "verify", data); code != exitOK {
+	if code, stdout, _ := runCommand("log", "verify", data); code != cli.ExitOK {
 		t.Fatalf("exit %d\n%s", code, stdout)
 	}
 	for _, c := range []struct{ store, want string }{
@@ -184,15 +199,17 @@ func TestLogVerify_StoresApart(t *testing.T) {
 		} else if err := os.RemoveAll(filepath.Join(data, "shard-0")); err != nil {
 			t.Fatal(err)
 		}
-		if code, stdout, _ := try("log", "verify", data); code != exitFinding || !strings.Contains(stdout, "DAMAGED  "+data+": "+c.want) {
+		if code, stdout, _ := runCommand("log", "verify", data); code != cli.ExitFinding ||
+			!strings.Contains(stdout, "DAMAGED  "+data+": "+c.want) {
 			t.Errorf("exit %d, want %q\n%s", code, c.want, stdout)
 		}
-		code, stdout, _ := try("log", "verify", data, "--output", "json")
-		var facts verifyFacts
-		if err := json.Unmarshal([]byte(stdout), &facts); err != nil {
+		code, stdout, _ := runCommand("log", "verify", data, "--output", "json")
+		var report logtool.VerifyReport
+		if err := json.Unmarshal([]byte(stdout), &report); err != nil {
 			t.Fatal(err)
 		}
-		if code != exitFinding || len(facts.Findings) != 1 || facts.Findings[0].File != data || !strings.HasPrefix(facts.Findings[0].What, c.want) {
+		if code != cli.ExitFinding || len(report.Findings) != 1 || report.Findings[0].File != data ||
+			!strings.HasPrefix(report.Findings[0].Message, c.want) {
 			t.Errorf("exit %d, want %q\n%s", code, c.want, stdout)
 		}
 		if c.store != "" {
@@ -201,7 +218,8 @@ func TestLogVerify_StoresApart(t *testing.T) {
 	}
 }
 
-// The index file of a segment that is not sealed speaks of a part of it. What it says is held to the batches; a bad one is noted.
+// An active segment's index covers part of the segment. A torn index yields a note; an intact index that contradicts
+// the batches yields a finding.
 func TestLogVerify_Index(t *testing.T) {
 	data := t.TempDir()
 	runBroker(t, data, 60000)
@@ -209,41 +227,43 @@ func TestLogVerify_Index(t *testing.T) {
 	if err != nil || len(found) != 1 {
 		t.Fatalf("index files %v: %v", found, err)
 	}
-	if code, stdout, _ := try("log", "verify", data); code != exitOK || strings.Contains(stdout, "note") {
+	if code, stdout, _ := runCommand("log", "verify", data); code != cli.ExitOK || strings.Contains(stdout, "note") {
 		t.Fatalf("exit %d\n%s", code, stdout)
 	}
-	sound, err := os.ReadFile(found[0])
+	valid, err := os.ReadFile(found[0])
 	if err != nil {
 		t.Fatal(err)
 	}
-	torn := slices.Clone(sound)
+	torn := slices.Clone(valid)
 	clear(torn[30:60])
-	lying := slices.Clone(sound)
-	binary.LittleEndian.PutUint64(lying[20+56+8:], binary.LittleEndian.Uint64(lying[20+56+8:])+1) // position of the first entry
-	n := 24 + binary.LittleEndian.Uint64(lying[8:])
-	clear(lying[16:20])
-	binary.LittleEndian.PutUint32(lying[16:], record.Checksum(lying[:n]))
+	wrong := slices.Clone(valid)
+	// position of the first entry
+	binary.LittleEndian.PutUint64(wrong[20+56+8:], binary.LittleEndian.Uint64(wrong[20+56+8:])+1)
+	n := 24 + binary.LittleEndian.Uint64(wrong[8:])
+	clear(wrong[16:20])
+	binary.LittleEndian.PutUint32(wrong[16:], record.Checksum(wrong[:n]))
 	for _, c := range []struct {
 		name    string
 		content []byte
 		code    int
 		want    string
-	}{{"torn", torn, exitOK, "torn as it was written"}, {"lying", lying, exitFinding, "its index has offset"}} {
+	}{{"torn", torn, cli.ExitOK, "torn or corrupt"},
+		{"wrong position", wrong, cli.ExitFinding, "its index has offset"}} {
 		if err := os.WriteFile(found[0], c.content, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if code, stdout, _ := try("log", "verify", data); code != c.code || !strings.Contains(stdout, c.want) {
+		if code, stdout, _ := runCommand("log", "verify", data); code != c.code || !strings.Contains(stdout, c.want) {
 			t.Errorf("%s: exit %d\n%s", c.name, code, stdout)
 		}
 	}
 }
 
-func TestLogDump_MarksWhatIsDeleted(t *testing.T) {
+func TestLogDump_MarksDeletedBatches(t *testing.T) {
 	data := t.TempDir()
 	runBroker(t, data, 100)
 	runBroker(t, data, 10, []string{"topic", "delete-records", "t", "--before", "105"})
-	code, stdout, _ := try("log", "dump", data, "--output", "json")
-	if code != exitOK {
+	code, stdout, _ := runCommand("log", "dump", data, "--output", "json")
+	if code != cli.ExitOK {
 		t.Fatalf("exit %d\n%s", code, stdout)
 	}
 	for line := range strings.Lines(stdout) {
@@ -260,21 +280,22 @@ func TestLogDump_MarksWhatIsDeleted(t *testing.T) {
 		}
 	}
 	if !strings.Contains(stdout, `"deleted":true`) {
-		t.Errorf("nothing is marked:\n%s", stdout)
+		t.Errorf("no batch is marked deleted:\n%s", stdout)
 	}
-	if code, stdout, _ := try("log", "verify", data); code != exitOK {
+	if code, stdout, _ := runCommand("log", "verify", data); code != cli.ExitOK {
 		t.Errorf("verify: exit %d\n%s", code, stdout)
 	}
 }
 
 func TestLogDump(t *testing.T) {
-	dir := writeFolder(t, slices.Concat(batchAt(0, 0, 3), batchAt(3, 1, 2)))
-	code, stdout, _ := try("log", "dump", dir)
-	if code != exitOK || !strings.Contains(stdout, "offsets 0..2  records 3  epoch 0") || !strings.Contains(stdout, "offsets 3..4") {
+	dir := writePartitionDir(t, slices.Concat(batchAt(0, 0, 3), batchAt(3, 1, 2)))
+	code, stdout, _ := runCommand("log", "dump", dir)
+	if code != cli.ExitOK || !strings.Contains(stdout, "offsets 0..2  records 3  epoch 0") ||
+		!strings.Contains(stdout, "offsets 3..4") {
 		t.Errorf("exit %d\n%s", code, stdout)
 	}
-	code, stdout, _ = try("log", "dump", dir, "--output", "json")
-	if code != exitOK || strings.Count(stdout, "\n") != 2 || !strings.Contains(stdout, `"last_offset":4`) {
+	code, stdout, _ = runCommand("log", "dump", dir, "--output", "json")
+	if code != cli.ExitOK || strings.Count(stdout, "\n") != 2 || !strings.Contains(stdout, `"last_offset":4`) {
 		t.Errorf("exit %d\n%s", code, stdout)
 	}
 }

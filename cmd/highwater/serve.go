@@ -6,129 +6,134 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"os"
 	"os/signal"
 	"runtime/debug"
 	"strings"
 	"syscall"
 
+	"github.com/spf13/cobra"
+
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/cmd/highwater/internal/simtool"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/node"
-	"github.com/spf13/cobra"
 )
 
-func init() { register(newServe) }
-
-// serving is one run of the command.
-type serving struct {
-	file   string
-	data   string
-	listen string
-	http   string
-	level  string
-	format string
-	nodeID string
-	quorum string
-	loop   string
-	shards string
-	copies string
-	insync string
+// serveOptions holds the flags of `serve`.
+type serveOptions struct {
+	file              string
+	data              string
+	listen            string
+	http              string
+	level             string
+	format            string
+	nodeID            string
+	quorum            string
+	loop              string
+	shards            string
+	replicationFactor string
+	minISR            string
 }
 
 func newServe() *cobra.Command {
-	s := &serving{}
+	s := &serveOptions{}
 	cmd := &cobra.Command{
 		Use:   "serve",
 		Short: "Run a broker",
-		Long: `Without flags: one durable node, data in ./highwater-data, clients on 127.0.0.1:9092, metrics and probes on 127.0.0.1:9644
-(/metrics, /livez, /readyz).
+		Long: `By default, run a single durable broker with data in ./highwater-data, clients on 127.0.0.1:9092,
+and /metrics, /livez and /readyz on 127.0.0.1:9644.
 
-Configuration is read from a file of Kafka's keys (--config), then from the environment (HIGHWATER_NUM_PARTITIONS=6),
-then from flags; the later ones win. 'highwater config explain' lists the keys.
+Configuration is read from a Kafka-style properties file (--config), the environment
+(HIGHWATER_NUM_PARTITIONS=6) and flags, in increasing order of precedence. 'highwater config
+explain' lists the keys.
 
-A start with another --shards than the data directory has changes the directory first, and says so. A start that is stopped or
-killed meanwhile loses nothing: the next one goes on.
+If --shards differs from the data directory's shard count, the broker reshards the directory before
+serving. Resharding is safe to interrupt and resumes at the next start.
 
-SIGTERM or SIGINT stop it cleanly; a second one at once. Whatever was acknowledged survives both, and a power cut.
-SIGUSR1 prints the last events and effects of the broker to standard error.`,
+SIGTERM or SIGINT starts a clean shutdown; a second signal exits immediately. Acknowledged records
+survive both, as well as power loss. SIGUSR1 prints a trace of the broker's recent events and
+effects to standard error.`,
 		Example: `  highwater serve
   highwater serve --data /var/lib/highwater --listen 0.0.0.0:9092
   highwater serve --config server.properties
   highwater serve --node-id 1 --quorum 1@10.0.0.1:9093,2@10.0.0.2:9093,3@10.0.0.3:9093   one of three`,
-		Args: exactly(0),
+		Args: cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error { return s.run(cmd) },
 	}
-	cmd.Flags().StringVar(&s.file, "config", "", "a `FILE` of keys, as server.properties")
-	cmd.Flags().StringVar(&s.data, "data", "", "the data `DIR`ectory (log.dirs)")
+	cmd.Flags().StringVar(&s.file, "config", "", "configuration `FILE` in server.properties format")
+	cmd.Flags().StringVar(&s.data, "data", "", "data directory `DIR` (log.dirs)")
 	cmd.Flags().StringVar(&s.listen, "listen", "", "`HOST:PORT` to listen on (listeners)")
-	cmd.Flags().StringVar(&s.http, "http", "", "`HOST:PORT` of metrics and probes, or off (http.listener)")
-	cmd.Flags().StringVar(&s.level, "log-level", "", "`LEVEL` of the log: debug, info, warn or error (logging.level)")
-	cmd.Flags().StringVar(&s.format, "log-format", "", "`FORMAT` of the log: text or json (logging.format)")
-	cmd.Flags().StringVar(&s.nodeID, "node-id", "", "this broker's `NUMBER` (node.id)")
-	cmd.Flags().StringVar(&s.quorum, "quorum", "", "the brokers of the cluster, as `ID@HOST:PORT,...`; this one listens at its own entry (controller.quorum.voters)")
-	cmd.Flags().StringVar(&s.loop, "disk-loop", "", "`NAME` of the disk loop: auto, io_uring or posix (disk.loop)")
-	cmd.Flags().StringVar(&s.copies, "replication-factor", "",
-		"copies of topics that nobody gives a `NUMBER` (default.replication.factor)")
-	cmd.Flags().StringVar(&s.insync, "min-insync-replicas", "",
-		"`NUMBER` of copies without which nothing is acknowledged, for a cluster that is founded now (min.insync.replicas)")
-	canaryFlag(cmd)
-	cmd.Flags().StringVar(&s.shards, "shards", "", "how many shards, each with a thread of its own (num.shards)")
+	cmd.Flags().StringVar(&s.http, "http", "", "`HOST:PORT` for metrics and health checks, or off (http.listener)")
+	cmd.Flags().StringVar(&s.level, "log-level", "", "logging `LEVEL`: debug, info, warn or error (logging.level)")
+	cmd.Flags().StringVar(&s.format, "log-format", "", "logging `FORMAT`: text or json (logging.format)")
+	cmd.Flags().StringVar(&s.nodeID, "node-id", "", "this broker's `ID` (node.id)")
+	cmd.Flags().StringVar(&s.quorum, "quorum", "",
+		"metadata voters, including this broker, as `ID@HOST:PORT,...` (controller.quorum.voters)")
+	cmd.Flags().StringVar(&s.loop, "disk-loop", "", "disk I/O `BACKEND`: auto, io_uring or posix (disk.loop)")
+	cmd.Flags().StringVar(&s.replicationFactor, "replication-factor", "",
+		"default replication `FACTOR` for new topics (default.replication.factor)")
+	cmd.Flags().StringVar(&s.minISR, "min-insync-replicas", "",
+		"minimum `NUMBER` of in-sync replicas to commit; applies only to a new cluster (min.insync.replicas)")
+	simtool.AddMutantFlag(cmd)
+	cmd.Flags().StringVar(&s.shards, "shards", "", "`NUMBER` of shards, each with its own thread (num.shards)")
 	return cmd
 }
 
-func (s *serving) run(cmd *cobra.Command) error {
+func (s *serveOptions) run(cmd *cobra.Command) error {
 	c, err := config.Load(s.file, os.Environ(), s.settings(cmd))
 	if err != nil {
-		return usage("%w", err)
+		return cli.Usagef("%w", err)
 	}
 	err = serve(cmd, c)
-	if h, ok := errors.AsType[*node.Halted](err); ok && len(c.Quorum) > 1 && (h.Code == event.HaltLost || h.Code == event.HaltRefused) {
-		return fmt.Errorf("%w\n%s", err, oneOfSeveral)
+	if h, ok := errors.AsType[*node.Halted](err); ok && len(c.Quorum) > 1 &&
+		(h.Code == event.HaltLost || h.Code == event.HaltRefused) {
+		return fmt.Errorf("%w\n%s", err, clusterRecoveryAdvice)
 	}
 	return err
 }
 
-// oneOfSeveral overrules the advice of a store, which does not know that there are other brokers. An older copy has the directory's id, and with it its vote
-// and its places among those in sync.
-const oneOfSeveral = "This broker is one of several: do not restore it from an older copy, which has forgotten what it promised the others since. If its data " +
-	"cannot be put right, and `highwater cluster status` finds a leader for every partition, set the directory aside and start the broker with the same " +
-	"node id and an empty one: it copies everything from the others"
+// clusterRecoveryAdvice overrides the store's recovery advice, which assumes a single broker. A restored backup keeps
+// its directory ID, so the cluster would still trust it as a voter and ISR member.
+const clusterRecoveryAdvice = "This broker is part of a cluster: do not restore it from an older copy, which lacks " +
+	"later votes and acknowledged records. If its data cannot be repaired and `highwater cluster status` shows a " +
+	"leader for every partition, move the directory aside and start the broker with the same node ID and an empty " +
+	"directory. It will replicate its data from the other brokers"
 
-// serve runs a broker until it ends.
+// serve runs a broker until it stops.
 func serve(cmd *cobra.Command, c config.Config) error {
-	collectForServer()
-	log := newLog(cmd.ErrOrStderr(), &c)
-	slog.SetDefault(log) // for the few who have no log of their own
-	o, err := operate(&c, log)
+	tuneGC()
+	log := newLogger(cmd.ErrOrStderr(), &c)
+	slog.SetDefault(log) // for code that is not given a logger
+	o, err := startMonitoring(&c, log)
 	if err != nil {
 		return err
 	}
 	defer o.close()
-	tellStart(log, &c, o.address())
+	logStartup(log, &c, o.address())
 	server, err := node.Start(c, node.Options{Log: log, Fatal: fatal, Stop: cmd.Context().Done()})
 	if halted := (*node.Halted)(nil); errors.As(err, &halted) && halted.Code == event.HaltClean {
-		log.Info("stopped", "why", halted.Text)
+		log.Info("stopped", "reason", halted.Text)
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	if err := o.show(server); err != nil {
+	if err := o.attach(server); err != nil {
 		return err
 	}
 	dumpOnSignal(cmd.ErrOrStderr(), server)
 	select {
 	case <-server.Ready():
-		greet(cmd.OutOrStdout(), server)
+		printBanner(cmd.OutOrStdout(), server)
 	case <-server.Done():
 		return server.Wait()
 	case <-cmd.Context().Done():
 	}
 	stop := context.AfterFunc(cmd.Context(), func() {
-		log.Info("stopping", "why", context.Cause(cmd.Context()).Error())
+		log.Info("stopping", "reason", context.Cause(cmd.Context()).Error())
 		server.Stop()
 	})
 	defer stop()
@@ -139,7 +144,7 @@ func serve(cmd *cobra.Command, c config.Config) error {
 	return err
 }
 
-// dumpOnSignal writes the last events and effects of the broker whenever SIGUSR1 comes.
+// dumpOnSignal writes the broker's recent events and effects on every SIGUSR1.
 func dumpOnSignal(w io.Writer, s *node.Server) {
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGUSR1)
@@ -156,8 +161,8 @@ func dumpOnSignal(w io.Writer, s *node.Server) {
 	}()
 }
 
-// settings are the flags that were given.
-func (s *serving) settings(cmd *cobra.Command) []config.Setting {
+// settings returns the configuration settings for flags that were set.
+func (s *serveOptions) settings(cmd *cobra.Command) []config.Setting {
 	var settings []config.Setting
 	for _, f := range []struct{ flag, key, value string }{
 		{"data", config.LogDirs, s.data}, {"listen", config.Listeners, s.listen}, {"node-id", config.NodeID, s.nodeID},
@@ -166,7 +171,8 @@ func (s *serving) settings(cmd *cobra.Command) []config.Setting {
 		{"log-format", config.LoggingFormat, s.format},
 		{"disk-loop", config.DiskLoop, s.loop},
 		{"shards", config.Shards, s.shards},
-		{"replication-factor", config.Replication, s.copies}, {"min-insync-replicas", config.MinISR, s.insync},
+		{"replication-factor", config.Replication, s.replicationFactor},
+		{"min-insync-replicas", config.MinISR, s.minISR},
 	} {
 		if cmd.Flags().Changed(f.flag) {
 			settings = append(settings, config.Setting{Key: f.key, Value: f.value, Where: "--" + f.flag})
@@ -175,52 +181,39 @@ func (s *serving) settings(cmd *cobra.Command) []config.Setting {
 	return settings
 }
 
-// greet prints one line of facts and three to try.
-func greet(w io.Writer, s *node.Server) {
+// printBanner prints a summary of the broker and example commands.
+func printBanner(w io.Writer, s *node.Server) {
 	at := s.Addresses()
-	say(w, "highwater %s: listening on %s, data in %s, %s, durable by %s",
-		readBuild().Version, strings.Join(at, ","), s.DataDir(), shards(s.Shards()), s.DiskLoop())
-	tryOut(w, at[0])
+	cli.Linef(w, "highwater %s: listening on %s, data in %s, %s, disk I/O via %s",
+		readBuild().Version, strings.Join(at, ","), s.DataDir(), formatShards(s.Shards()), s.DiskLoop())
+	cli.PrintQuickStart(w, at[0])
 }
 
-// tryOut prints three lines to try on the broker at address.
-func tryOut(w io.Writer, address string) {
-	say(w, `Try:
-  highwater topic create greetings%[1]s
-  echo hello | highwater produce greetings%[1]s
-  highwater consume greetings%[1]s`, bootstrapFlag(address))
-}
-
-func shards(n int) string {
+func formatShards(n int) string {
 	if n == 1 {
 		return "1 shard"
 	}
 	return fmt.Sprintf("%d shards", n)
 }
 
-// bootstrapFlag is what a client on this machine must add to reach address: nothing, if it is where clients look.
-func bootstrapFlag(address string) string {
-	host, port, err := net.SplitHostPort(address)
-	if err != nil {
-		return " -b " + address
-	}
-	if ip := net.ParseIP(host); ip != nil && ip.IsUnspecified() {
-		host = "127.0.0.1"
-	}
-	if address = net.JoinHostPort(host, port); address == "127.0.0.1:9092" {
-		return ""
-	}
-	return " -b " + address
-}
-
-// fatal ends the process because something panicked: a broken law of the core, or a bug anywhere else.
+// fatal exits the process after a panic. Invariant violations have their own exit code.
 func fatal(panicked any, dump func(io.Writer)) {
 	dump(os.Stderr)
 	var violation invariant.Violation
 	if err, ok := panicked.(error); ok && errors.As(err, &violation) {
-		fmt.Fprintf(os.Stderr, "highwater: %s\nNothing more is acknowledged. Please report this with the lines above.\n", violation.Error())
-		os.Exit(exitIncorrect)
+		fmt.Fprintf(os.Stderr,
+			"highwater: %s\nThe broker has stopped. Please report this bug and include the output above.\n",
+			violation.Error())
+		os.Exit(cli.ExitIncorrect)
 	}
 	fmt.Fprintf(os.Stderr, "highwater: panic: %v\n%s", panicked, debug.Stack())
-	os.Exit(exitError)
+	os.Exit(cli.ExitError)
+}
+
+// tuneGC lets the heap grow to five times its live size, unless GOGC is set. Payloads are off-heap, so the live heap
+// is small, and at the default setting a small request would cost more in garbage collection than in decoding.
+func tuneGC() {
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(400)
+	}
 }

@@ -4,26 +4,27 @@ import (
 	"log/slog"
 	"sync/atomic"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/health"
 	"github.com/highwater-log/highwater/server/http"
 	"github.com/highwater-log/highwater/server/metrics"
 	"github.com/highwater-log/highwater/server/node"
-	"github.com/prometheus/client_golang/prometheus"
 )
 
-// operations is what operators see of a broker: it is there before the broker is, and until the process ends.
-type operations struct {
-	listener *http.Server // nil for none
+// monitoring serves metrics and health checks from before the broker starts until the process exits.
+type monitoring struct {
+	listener *http.Server // nil if disabled
 	registry *prometheus.Registry
-	broker   atomic.Pointer[node.Server] // nil while it is being opened
+	broker   atomic.Pointer[node.Server] // nil during startup
 }
 
-// operate begins to answer metrics and probes, where the configuration wants that. A port that was asked for must be had; for the
-// default one a broker is not kept from its clients.
-func operate(c *config.Config, log *slog.Logger) (*operations, error) {
+// startMonitoring starts the HTTP listener, if enabled. Failure to bind is an error for an explicitly configured
+// address, but only a warning for the default.
+func startMonitoring(c *config.Config, log *slog.Logger) (*monitoring, error) {
 	b := readBuild()
-	o := &operations{registry: metrics.NewRegistry(metrics.Build{Version: b.Version, Revision: b.Revision, Go: b.Go})}
+	o := &monitoring{registry: metrics.NewRegistry(metrics.Build{Version: b.Version, Revision: b.Revision, Go: b.Go})}
 	if c.HTTP == nil {
 		return o, nil
 	}
@@ -32,44 +33,45 @@ func operate(c *config.Config, log *slog.Logger) (*operations, error) {
 	case err != nil && c.IsSet(config.HTTPListener):
 		return nil, err
 	case err != nil:
-		log.Warn("no metrics and no probes: set "+config.HTTPListener+", or --http, to an address that is free, or to off", "error", err)
+		log.Warn("metrics and health checks are disabled: set "+config.HTTPListener+
+			" or --http to a free address, or to off", "error", err)
 		return o, nil
 	}
 	o.listener = l
-	l.Serve(http.Pages{Metrics: metrics.Handler(o.registry), Live: o.live, Ready: o.ready}, log)
+	l.Serve(http.Endpoints{Metrics: metrics.Handler(o.registry), Live: o.live, Ready: o.ready}, log)
 	return o, nil
 }
 
-// address is where metrics and probes are answered, off for nowhere.
-func (o *operations) address() string {
+// address returns the listener's address, or "off".
+func (o *monitoring) address() string {
 	if o.listener == nil {
 		return "off"
 	}
 	return o.listener.Address()
 }
 
-// show lets operators see s.
-func (o *operations) show(s *node.Server) error {
+// attach exposes the metrics and health of s.
+func (o *monitoring) attach(s *node.Server) error {
 	o.broker.Store(s)
 	return o.registry.Register(metrics.NewCollector(s))
 }
 
-func (o *operations) close() {
+func (o *monitoring) close() {
 	if o.listener != nil {
 		o.listener.Close()
 	}
 }
 
-func (o *operations) live() []health.Check {
+func (o *monitoring) live() []health.Check {
 	if s := o.broker.Load(); s != nil {
 		return s.Live()
 	}
 	return []health.Check{health.Passed("process")}
 }
 
-func (o *operations) ready() []health.Check {
+func (o *monitoring) ready() []health.Check {
 	if s := o.broker.Load(); s != nil {
 		return s.Serving()
 	}
-	return []health.Check{health.Failed("broker", "it opens its data directory, or changes the number of shards of it")}
+	return []health.Check{health.Failed("broker", "opening or resharding the data directory")}
 }

@@ -7,10 +7,10 @@ import (
 	"github.com/highwater-log/highwater/server/config"
 )
 
-// newLog writes to w as the configuration says. docs/operating/operations.md has the keys.
-func newLog(w io.Writer, c *config.Config) *slog.Logger {
+// newLogger returns a logger with the configured level and format.
+func newLogger(w io.Writer, c *config.Config) *slog.Logger {
 	var level slog.Level
-	switch c.LoggingLevel { // config lets no other in
+	switch c.LoggingLevel { // validated by package config
 	case "debug":
 		level = slog.LevelDebug
 	case "warn":
@@ -25,9 +25,10 @@ func newLog(w io.Writer, c *config.Config) *slog.Logger {
 	return slog.New(slog.NewTextHandler(w, options))
 }
 
-// tellStart writes the line that says what runs, where, and with which settings that are not the default.
-func tellStart(log *slog.Logger, c *config.Config, http string) {
+// logStartup logs the build, the broker's identity and the keys that were set explicitly.
+func logStartup(log *slog.Logger, c *config.Config, http string) {
 	b := readBuild()
-	log.Info("starting", "version", b.Version, "revision", b.Revision, "go", b.Go, "platform", b.Platform, "node", c.NodeID,
+	log.Info("starting", "version", b.Version, "revision", b.Revision, "go", b.Go, "platform", b.Platform, "node",
+		c.NodeID,
 		"data", c.DataDir, "http", http, "set", c.Set)
 }

@@ -3,33 +3,23 @@ package main
 import (
 	"context"
 	"io"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/server/admin"
 )
 
-func init() {
-	register(func() *cobra.Command {
-		return group("topic", "Create, list, describe, alter and delete topics, and their oldest records",
-			newTopicCreate(), newTopicList(), newTopicDescribe(), newTopicAlter(), newTopicDelete(), newTopicDeleteRecords())
-	})
-}
-
-// topicFacts describe one topic.
-type topicFacts struct {
-	Name              string            `json:"name"`
-	ID                string            `json:"id"` // as Kafka's tools print it
-	Internal          bool              `json:"internal"`
-	ReplicationFactor int               `json:"replication_factor"`
-	Partitions        []partitionFacts  `json:"partitions"`
-	Configs           map[string]string `json:"configs,omitempty"`
+func newTopic() *cobra.Command {
+	return cli.Group("topic", "Manage topics and delete old records",
+		newTopicCreate(), newTopicList(), newTopicDescribe(), newTopicAlter(), newTopicDelete(),
+		newTopicDeleteRecords())
 }
 
 func newTopicCreate() *cobra.Command {
-	var c client
+	var c cli.Client
 	var partitions int32
 	var replicas int16
 	var configs []string
@@ -38,30 +28,28 @@ func newTopicCreate() *cobra.Command {
 		Short: "Create a topic",
 		Example: `  highwater topic create orders --partitions 6
   highwater topic create orders --config max.message.bytes=2097152`,
-		Args: exactly(1),
+		Args: cli.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			settings, err := parseConfigs(configs)
 			if err != nil {
 				return err
 			}
-			return c.ask(cmd.Context(), func(ctx context.Context, admin *kadm.Client) error {
-				made, err := admin.CreateTopic(ctx, partitions, replicas, settings, args[0])
-				if err == nil {
-					err = made.Err
-				}
+			return c.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
+				created, err := admin.CreateTopic(ctx, cl, args[0], partitions, replicas, settings)
 				if err != nil {
-					return explained(&c, args[0], err, made.ErrMessage)
+					return cli.TopicError(err, args[0])
 				}
-				say(cmd.OutOrStdout(), "created %s with %d partition(s), replication factor %d",
-					args[0], made.NumPartitions, made.ReplicationFactor)
+				cli.Linef(cmd.OutOrStdout(), "created %s with %d partition(s), replication factor %d",
+					args[0], created.NumPartitions, created.ReplicationFactor)
 				return nil
 			})
 		},
 	}
-	c.flags(cmd)
-	cmd.Flags().Int32VarP(&partitions, "partitions", "p", -1, "number of partitions; -1 for the broker's default")
-	cmd.Flags().Int16VarP(&replicas, "replication-factor", "r", -1, "copies of each partition; -1 for the broker's default")
-	cmd.Flags().StringArrayVar(&configs, "config", nil, "`KEY=VALUE` of the topic; may be repeated")
+	c.AddClientFlags(cmd)
+	cmd.Flags().Int32VarP(&partitions, "partitions", "p", -1, "number of partitions; -1 uses the broker default")
+	cmd.Flags().Int16VarP(&replicas, "replication-factor", "r", -1,
+		"replicas per partition; -1 uses the broker default")
+	cmd.Flags().StringArrayVar(&configs, "config", nil, "topic configuration as `KEY=VALUE`; may be repeated")
 	return cmd
 }
 
@@ -70,7 +58,7 @@ func parseConfigs(pairs []string) (map[string]*string, error) {
 	for _, pair := range pairs {
 		key, value, ok := strings.Cut(pair, "=")
 		if !ok || key == "" {
-			return nil, usage("--config %q is not KEY=VALUE", pair)
+			return nil, cli.Usagef("--config %q is not KEY=VALUE", pair)
 		}
 		configs[key] = &value
 	}
@@ -78,34 +66,33 @@ func parseConfigs(pairs []string) (map[string]*string, error) {
 }
 
 func newTopicList() *cobra.Command {
-	var c client
-	var out output
+	var c cli.Client
+	var out cli.Output
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List the topics",
-		Args:  exactly(0),
+		Args:  cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.talk(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
-				topics, err := readTopics(ctx, cl)
+			return c.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
+				topics, err := admin.ListTopics(ctx, cl)
 				if err != nil {
 					return err
 				}
-				topics = slices.DeleteFunc(topics, func(t topicFacts) bool { return t.Internal })
-				return out.print(cmd.OutOrStdout(), topics, func(w io.Writer) { printTopics(w, topics) })
+				return out.Print(cmd.OutOrStdout(), topics, func(w io.Writer) { printTopics(w, topics) })
 			})
 		},
 	}
-	c.flags(cmd)
-	out.flag(cmd)
+	c.AddClientFlags(cmd)
+	out.AddOutputFlag(cmd)
 	return cmd
 }
 
-func printTopics(w io.Writer, topics []topicFacts) {
+func printTopics(w io.Writer, topics []admin.Topic) {
 	if len(topics) == 0 {
-		say(w, "no topics")
+		cli.Linef(w, "no topics")
 		return
 	}
-	table(w, func(row func(workers ...any)) {
+	cli.Table(w, func(row func(columns ...any)) {
 		row("TOPIC", "PARTITIONS", "REPLICAS")
 		for _, t := range topics {
 			row(t.Name, len(t.Partitions), t.ReplicationFactor)
@@ -114,25 +101,21 @@ func printTopics(w io.Writer, topics []topicFacts) {
 }
 
 func newTopicDelete() *cobra.Command {
-	var c client
+	var c cli.Client
 	cmd := &cobra.Command{
 		Use:   "delete TOPIC",
-		Short: "Delete a topic and everything in it",
-		Args:  exactly(1),
+		Short: "Delete a topic and all its records",
+		Args:  cli.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.ask(cmd.Context(), func(ctx context.Context, admin *kadm.Client) error {
-				gone, err := admin.DeleteTopic(ctx, args[0])
-				if err == nil {
-					err = gone.Err
+			return c.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
+				if err := admin.DeleteTopic(ctx, cl, args[0]); err != nil {
+					return cli.TopicError(err, args[0])
 				}
-				if err != nil {
-					return c.explainTopic(err, args[0])
-				}
-				say(cmd.OutOrStdout(), "deleted %s", args[0])
+				cli.Linef(cmd.OutOrStdout(), "deleted %s", args[0])
 				return nil
 			})
 		},
 	}
-	c.flags(cmd)
+	c.AddClientFlags(cmd)
 	return cmd
 }

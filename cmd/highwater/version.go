@@ -6,12 +6,12 @@ import (
 	"runtime/debug"
 
 	"github.com/spf13/cobra"
+
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 )
 
-func init() { register(newVersion) }
-
-// build is what this binary knows of how it was made.
-type build struct {
+// buildInfo describes how this binary was built.
+type buildInfo struct {
 	Version  string `json:"version"`
 	Revision string `json:"revision,omitempty"`
 	Time     string `json:"time,omitempty"`
@@ -21,22 +21,22 @@ type build struct {
 }
 
 func newVersion() *cobra.Command {
-	var out output
+	var out cli.Output
 	cmd := &cobra.Command{
 		Use:   "version",
 		Short: "Print the version of this binary",
-		Args:  exactly(0),
+		Args:  cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			b := readBuild()
-			return out.print(cmd.OutOrStdout(), b, func(w io.Writer) { say(w, "%s", b) })
+			return out.Print(cmd.OutOrStdout(), b, func(w io.Writer) { cli.Linef(w, "%s", b) })
 		},
 	}
-	out.flag(cmd)
+	out.AddOutputFlag(cmd)
 	return cmd
 }
 
-func readBuild() build {
-	b := build{Version: "unknown", Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
+func readBuild() buildInfo {
+	b := buildInfo{Version: "unknown", Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return b
@@ -56,7 +56,7 @@ func readBuild() build {
 }
 
 // String renders b on one line.
-func (b build) String() string {
+func (b buildInfo) String() string {
 	text := "highwater " + b.Version
 	if b.Revision != "" {
 		text += " " + b.Revision[:min(12, len(b.Revision))]

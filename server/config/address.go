@@ -7,28 +7,28 @@ import (
 	"strings"
 )
 
-// Address is where a broker listens, or where clients reach it.
+// Address is a listener address or an advertised address.
 type Address struct {
-	Host string // empty: every address of the machine
-	Port int32  // 0: any free one
+	Host string // empty means all interfaces
+	Port int32  // 0 means any free port
 }
 
 // String renders a as HOST:PORT.
 func (a Address) String() string { return net.JoinHostPort(a.Host, strconv.Itoa(int(a.Port))) }
 
-// Everywhere reports whether a names no single host: nothing that a client could dial.
+// IsWildcard reports whether a stands for all interfaces, so that clients cannot dial it.
 func (a Address) Everywhere() bool {
 	ip := net.ParseIP(a.Host)
 	return a.Host == "" || (ip != nil && ip.IsUnspecified())
 }
 
-// ParseAddress reads HOST:PORT or PLAINTEXT://HOST:PORT.
+// ParseAddress parses HOST:PORT or PLAINTEXT://HOST:PORT.
 func ParseAddress(text string) (Address, error) {
 	protocol, rest, named := strings.Cut(text, "://")
 	if !named {
 		rest = text
 	} else if !strings.EqualFold(protocol, "PLAINTEXT") {
-		return Address{}, fmt.Errorf("%q: only PLAINTEXT:// is spoken", text)
+		return Address{}, fmt.Errorf("%q: only PLAINTEXT:// is supported", text)
 	}
 	host, port, err := net.SplitHostPort(rest)
 	if err != nil {
@@ -36,7 +36,7 @@ func ParseAddress(text string) (Address, error) {
 	}
 	n, err := strconv.ParseUint(port, 10, 16)
 	if err != nil {
-		return Address{}, fmt.Errorf("%q is no port: it must be 0 to 65535", port)
+		return Address{}, fmt.Errorf("invalid port %q: must be 0 to 65535", port)
 	}
 	return Address{Host: host, Port: int32(n)}, nil
 }

@@ -7,54 +7,54 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// Config is what a broker is told. Every field has a key in keys.go.
+// Config is a broker's static configuration. Keys documents the key for each field.
 type Config struct {
 	NodeID     int32
 	DataDir    string
 	Listen     []Address
-	Advertised []Address // empty: the address that is listened on
+	Advertised []Address // empty means the listener address
 	Rack       string
-	Quorum     []event.Voter // by id, this broker included; empty: it is alone
+	Quorum     []event.Voter // sorted by ID, including this broker; empty for a standalone broker
 
-	Partitions      int32 // of a topic whose creation names no number
-	Replication     int32 // of a topic whose creation names no number; 0: by the number of brokers
-	MinISR          int32 // of a cluster that is founded now; 0: likewise
+	Partitions      int32 // default for new topics
+	Replication     int32 // default for new topics; 0 derives it from the number of voters
+	MinISR          int32 // default for a new cluster; 0 derives it from the number of voters
 	AutoCreate      bool
 	Rebalance       bool
-	MaxMessageBytes int32 // of one record batch
+	MaxMessageBytes int32 // per record batch
 	SegmentBytes    int64
-	Shards          int   // 0: as many as the directory has
-	JournalBytes    int64 // of one shard's journal ring
-	ReserveBytes    int64 // that a shard keeps for a full file system
+	Shards          int   // 0 keeps the data directory's shard count
+	JournalBytes    int64 // journal size per shard
+	ReserveBytes    int64 // disk space reserved per shard for when the file system is full
 	DiskLoop        string
 
-	ScrubPeriod time.Duration // in which everything is read once, to find rot; 0 for never
-	ScrubRate   int64         // bytes of that per second, over all shards
-	CopyRate    int64         // bytes per second that replicas with much to copy copy at most, over all shards
+	ScrubPeriod time.Duration // time between full scrubs; 0 disables scrubbing
+	ScrubRate   int64         // maximum scrub bytes per second, per broker
+	CopyRate    int64         // maximum catch-up replication bytes per second, per broker
 
-	// How long topics keep records, unless they say otherwise; -1 for ever. The finest unit that is set counts.
+	// Default retention time; -1 means unlimited. The finest unit that is set takes precedence.
 	RetentionMs, RetentionMinutes, RetentionHours int64
-	RetentionBytes                                int64 // of a partition
-	RollMs, RollHours                             int64 // the age at which a segment is closed, likewise
+	RetentionBytes                                int64 // per partition
+	RollMs, RollHours                             int64 // age at which a segment rolls; RollMs takes precedence
 	RetentionCheckMs                              int64
 
 	MaxRequestBytes int32
 	MaxConnections  int
-	MaxIdle         time.Duration // a connection that sends nothing for so long is closed
+	MaxIdle         time.Duration // idle time after which a connection is closed
 
 	MaxConnectionsPerIP int
 	MaxConnectionRate   int           // new connections per second from one address; 0 for no limit
-	FirstRequest        time.Duration // a connection whose first request is not there after so long is closed
-	QueuedBytes         int64         // of large requests on their way in
-	ResponseBytes       int64         // of records on their way out
+	FirstRequest        time.Duration // timeout for a connection's first request
+	QueuedBytes         int64         // memory limit for large requests being received
+	ResponseBytes       int64         // memory limit for records being sent
 
-	HTTP          *Address // of metrics and probes; nil for none
+	HTTP          *Address // metrics and health listener; nil if disabled
 	LoggingLevel  string
 	LoggingFormat string
 
-	// Set are the keys that some place gave a value, in the order of Keys: what is not in it stands at its default.
+	// Set lists the explicitly configured keys, in the order of Keys.
 	Set []string
 }
 
-// IsSet reports whether some place gave key a value.
+// IsSet reports whether key was configured explicitly.
 func (c *Config) IsSet(key string) bool { return slices.Contains(c.Set, key) }

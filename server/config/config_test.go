@@ -10,12 +10,13 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-func TestLoad_DefaultsAreWhole(t *testing.T) {
+func TestLoad_Defaults(t *testing.T) {
 	c, err := Load("", nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if c.NodeID != 1 || c.DataDir != "./highwater-data" || len(c.Listen) != 1 || c.Listen[0].String() != "127.0.0.1:9092" {
+	if c.NodeID != 1 || c.DataDir != "./highwater-data" || len(c.Listen) != 1 ||
+		c.Listen[0].String() != "127.0.0.1:9092" {
 		t.Errorf("defaults %+v", c)
 	}
 	if !c.AutoCreate || c.MaxIdle != 10*time.Minute || c.MaxMessageBytes != 1048588 || c.Advertised != nil {
@@ -23,7 +24,7 @@ func TestLoad_DefaultsAreWhole(t *testing.T) {
 	}
 }
 
-func TestLoad_LaterPlacesWin(t *testing.T) {
+func TestLoad_Precedence(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "server.properties")
 	text := "# mine\nnode.id = 2\nnum.partitions: 6\n! also a comment\nlisteners=PLAINTEXT://0.0.0.0:1,\\\n  h:2\n"
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
@@ -37,12 +38,13 @@ func TestLoad_LaterPlacesWin(t *testing.T) {
 	if c.NodeID != 4 || c.Partitions != 6 || c.JournalBytes != 512<<20 {
 		t.Errorf("merged %+v", c)
 	}
-	if len(c.Listen) != 2 || c.Listen[0].String() != "0.0.0.0:1" || !c.Listen[0].Everywhere() || c.Listen[1].Everywhere() {
+	if len(c.Listen) != 2 || c.Listen[0].String() != "0.0.0.0:1" || !c.Listen[0].Everywhere() ||
+		c.Listen[1].Everywhere() {
 		t.Errorf("listeners %v", c.Listen)
 	}
 }
 
-func TestLoad_ErrorsNamePlaceAndRemedy(t *testing.T) {
+func TestLoad_ErrorsNameSourceAndRemedy(t *testing.T) {
 	for _, c := range []struct {
 		name, file string
 		env        []string
@@ -51,13 +53,13 @@ func TestLoad_ErrorsNamePlaceAndRemedy(t *testing.T) {
 		{"typo", "node.idd=1", nil, []string{"f:1", `"node.idd"`, `did you mean "node.id"`}},
 		{"swapped letters", "num.partitoins=3", nil, []string{`did you mean "num.partitions"`}},
 		{"typo in the environment", "", []string{"HIGHWATER_NODEID=1"}, []string{`did you mean "HIGHWATER_NODE_ID"`}},
-		{"nothing near", "zookeeper.connect=x", nil, []string{"f:1", `unknown key "zookeeper.connect"`}},
-		{"no number", "\nnode.id=one", nil, []string{"f:2", "node.id", `"one"`}},
+		{"no similar key", "zookeeper.connect=x", nil, []string{"f:1", `unknown key "zookeeper.connect"`}},
+		{"not a number", "\nnode.id=one", nil, []string{"f:2", "node.id", `"one"`}},
 		{"out of range", "num.partitions=0", nil, []string{"1 to 10000"}},
-		{"no boolean", "auto.create.topics.enable=yes", nil, []string{"neither true nor false"}},
+		{"not a boolean", "auto.create.topics.enable=yes", nil, []string{"neither true nor false"}},
 		{"twice", "node.id=1\nnode.id=2", nil, []string{"f:2", "line 1"}},
 		{"no value", "node.id", nil, []string{"KEY=VALUE"}},
-		{"two directories", "log.dirs=/a,/b", nil, []string{"not one directory"}},
+		{"two directories", "log.dirs=/a,/b", nil, []string{"exactly one directory"}},
 		{"protocol", "listeners=SSL://h:1", nil, []string{"PLAINTEXT"}},
 		{"port", "listeners=h:99999", nil, []string{"0 to 65535"}},
 		{"no listener", "listeners=", nil, []string{"listeners is empty"}},
@@ -77,7 +79,7 @@ func TestLoad_ErrorsNamePlaceAndRemedy(t *testing.T) {
 			}
 			for _, want := range c.want {
 				if !strings.Contains(err.Error(), want) {
-					t.Errorf("%q does not say %q", err, want)
+					t.Errorf("error %q does not contain %q", err, want)
 				}
 			}
 		})
@@ -108,8 +110,8 @@ func TestDistance(t *testing.T) {
 	}
 }
 
-// What config explain says about restarts is what the core says about the same keys.
-func TestKeys_NeedARestartWhereTheCoreReadsThemAtStart(t *testing.T) {
+// Key.Restart must agree with the read-only flag that DescribeConfigs reports.
+func TestKeys_RestartMatchesReadOnly(t *testing.T) {
 	s, err := metadata.NewSettings(nil, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -118,14 +120,14 @@ func TestKeys_NeedARestartWhereTheCoreReadsThemAtStart(t *testing.T) {
 	for _, k := range Keys() {
 		described := s.DescribeBroker([]string{k.Name}, false)
 		if len(described) == 0 {
-			continue // not one of the core's
+			continue // unknown to the core
 		}
 		known++
 		if described[0].ReadOnly != k.Restart {
-			t.Errorf("%s: needs a restart %v, read at start %v", k.Name, k.Restart, described[0].ReadOnly)
+			t.Errorf("%s: Restart is %v, but ReadOnly is %v", k.Name, k.Restart, described[0].ReadOnly)
 		}
 	}
 	if known < 5 {
-		t.Errorf("the core knows only %d keys", known)
+		t.Errorf("the core describes %d keys, want at least 5", known)
 	}
 }

@@ -1,14 +1,13 @@
-// Package config reads a broker's configuration: flat dotted keys with the names that Kafka gives them, from four places.
+// Package config loads a broker's configuration. Keys use Kafka's names and come from four sources, in increasing
+// order of precedence:
 //
-//	defaults  <  server.properties  <  HIGHWATER_NODE_ID=3 ...  <  command-line flags        the right-most wins
-//	                        \________________|________________/
-//	                                     Config, and for each key where its value came from
+//	defaults  <  server.properties  <  environment (HIGHWATER_NODE_ID=3)  <  command-line flags
 //
-// Laws:
+// Invariants:
 //
-//	CF-1  A key that nobody reads is an error with the nearest name, wherever it stands: a typo never means the default.
-//	      (by construction)
-//	CF-2  Only keys that change something exist. (by construction)
+//	CF-1  An unknown key from any source is an error that suggests the closest name, so a typo never
+//	      silently selects the default. (by construction)
+//	CF-2  Every accepted key has an effect. (by construction)
 //
-// Start reading at keys.go: it is the table of all keys. load.go merges the places, properties.go reads the file.
+// Start reading at keys.go, which lists all keys. load.go merges the sources and properties.go parses the file.
 package config

@@ -9,7 +9,7 @@ import (
 	"github.com/highwater-log/highwater/core/coretest/fuzz"
 )
 
-// FuzzProperties feeds a whole configuration file.
+// FuzzProperties checks that configuration files round-trip through the parser.
 func FuzzProperties(f *testing.F) {
 	f.Add([]byte("# comment\nnode.id=3\nlisteners = PLAINTEXT://:9092, \\\n  PLAINTEXT://:9093\n!x\ndata.dir:C\\\\x\n"))
 	f.Add([]byte("a=1\na=2"))
@@ -25,14 +25,16 @@ func FuzzProperties(f *testing.F) {
 			return []byte(b.String())
 		},
 		Same: func(list, again []Setting) bool {
-			return slices.EqualFunc(list, again, func(a, b Setting) bool { return a.Key == b.Key && a.Value == b.Value })
+			return slices.EqualFunc(list, again, func(a, b Setting) bool {
+				return a.Key == b.Key && a.Value == b.Value
+			})
 		},
-		Memory: fuzz.Memory{PerByte: 256}, // a line of four bytes has a place in a list and in a map, and a text that says where
+		Memory: fuzz.Memory{PerByte: 256}, // a four-byte line costs a slice entry, a map entry and a location
 	}
 	f.Fuzz(func(t *testing.T, p []byte) { file.Judge(t, p) })
 }
 
-// FuzzSetting feeds the value of one key: it is taken, or refused by a sentence that names the place and the key.
+// FuzzSetting checks that a value is either applied or rejected with an error that names the key.
 func FuzzSetting(f *testing.F) {
 	keys := Keys()
 	for i, k := range keys {
@@ -43,17 +45,19 @@ func FuzzSetting(f *testing.F) {
 		k := keys[int(key)%len(keys)]
 		var c Config
 		var err error
-		fuzz.Memory{}.Judge(t, len(value), func() { c, err = Load("", nil, []Setting{{Key: k.Name, Value: value, Where: "here"}}) })
+		fuzz.Memory{}.Judge(t, len(value), func() {
+			c, err = Load("", nil, []Setting{{Key: k.Name, Value: value, Where: "here"}})
+		})
 		if err != nil && !strings.HasPrefix(err.Error(), "here: "+k.Name) && !strings.HasPrefix(err.Error(), k.Name) {
 			t.Fatalf("%s=%q: %v", k.Name, value, err)
 		}
 		if err == nil && !c.IsSet(k.Name) {
-			t.Fatalf("%s=%q is taken and not set", k.Name, value)
+			t.Fatalf("%s=%q was accepted but is not marked as set", k.Name, value)
 		}
 	})
 }
 
-// FuzzAddress feeds what listeners and clients are told.
+// FuzzAddress checks that addresses round-trip through the parser.
 func FuzzAddress(f *testing.F) {
 	for _, s := range []string{":9092", "PLAINTEXT://[::1]:0", "host:65535", "plaintext://0.0.0.0:9092"} {
 		f.Add([]byte(s))

@@ -12,20 +12,20 @@ import (
 	"github.com/highwater-log/highwater/core/broker"
 )
 
-// Key describes one key: what `highwater config explain` prints.
+// Key describes a configuration key, as printed by `highwater config explain`.
 type Key struct {
 	Name    string `json:"name"`
 	Type    string `json:"type"`
 	Default string `json:"default"`
 	Doc     string `json:"doc"`
-	Kafka   string `json:"kafka"` // the key of Kafka that means the same; empty for our own
+	Kafka   string `json:"kafka"` // the equivalent Kafka key; empty if there is none
 	Env     string `json:"env"`
 	Restart bool   `json:"needs_restart"`
 
 	set func(c *Config, value string) error
 }
 
-// Names of the keys that more than this package knows: the command line sets some, the core describes them to clients.
+// Configuration key names.
 const (
 	NodeID      = "node.id"
 	LogDirs     = "log.dirs"
@@ -47,14 +47,14 @@ const (
 	DiskReserve = "log.reserve.bytes"
 	ScrubPeriod = "log.scrub.period.ms"
 	ScrubRate   = "log.scrub.max.bytes.per.second"
-	CopyRate    = "follower.replication.throttled.rate"
+	CatchUpRate = "follower.replication.throttled.rate"
 
 	MaxConnsPerIP = "max.connections.per.ip"
 	MaxConnRate   = "max.connection.rate.per.ip"
 	FirstRequest  = "connections.first.request.ms"
 
 	QueuedBytes = "queued.max.request.bytes"
-	// AnswerBytes is our own key.
+	// ResponseBytes has no Kafka equivalent.
 	ResponseBytes = "queued.max.response.bytes"
 
 	HTTPListener  = "http.listener"
@@ -80,165 +80,180 @@ const (
 	LoopPosix = "posix"
 )
 
-// Keys are all keys, in the order of the documentation.
+// Keys returns all configuration keys in documentation order.
 func Keys() []Key {
 	keys := []Key{
 		{Name: NodeID, Type: "int", Default: "1", Kafka: NodeID,
-			Doc: "The broker's number in its cluster. A data directory belongs to one node for ever.",
-			set: func(c *Config, v string) error { return number(&c.NodeID, v, 0, math.MaxInt32) }},
+			Doc: "The broker's unique ID in the cluster. A data directory is permanently bound to one ID.",
+			set: func(c *Config, v string) error { return parseInt(&c.NodeID, v, 0, math.MaxInt32) }},
 		{Name: LogDirs, Type: "path", Default: "./highwater-data", Kafka: LogDirs,
-			Doc: "The data directory: journal, segments, metadata. Exactly one; a file system of its own is best.",
-			set: func(c *Config, v string) error { return path(&c.DataDir, v) }},
+			Doc: "The data directory for journals, segments and metadata. Only one is supported; a dedicated file " +
+				"system is recommended.",
+			set: func(c *Config, v string) error { return parsePath(&c.DataDir, v) }},
 		{Name: Listeners, Type: "list of [PLAINTEXT://]HOST:PORT", Default: "127.0.0.1:9092", Kafka: Listeners,
-			Doc: "Addresses to listen on. An empty host or 0.0.0.0 means all; port 0 means any free one.",
-			set: func(c *Config, v string) error { return addresses(&c.Listen, v) }},
+			Doc: "Addresses to listen on for clients. An empty host or 0.0.0.0 binds all interfaces; port 0 picks a " +
+				"free port.",
+			set: func(c *Config, v string) error { return parseAddresses(&c.Listen, v) }},
 		{Name: Advertised, Type: "list of [PLAINTEXT://]HOST:PORT", Default: "", Kafka: Advertised,
-			Doc: "The address that clients are told to connect to: the first one. Empty: the first one that is listened on.",
-			set: func(c *Config, v string) error { return addresses(&c.Advertised, v) }},
+			Doc: "Address advertised to clients. Only the first entry is used. Defaults to the first listener.",
+			set: func(c *Config, v string) error { return parseAddresses(&c.Advertised, v) }},
 		{Name: Rack, Type: "string", Default: "", Kafka: Rack,
-			Doc: "The rack, zone or room in which this broker stands. Replicas of new partitions lie in as many of them as they can, and a consumer " +
-				"with the same client.rack reads from the replica there, leader or not. Empty: it does not say.",
+			Doc: "The broker's rack or availability zone, if any. Replicas of new partitions are spread across " +
+				"racks, and a consumer with a matching client.rack fetches from the replica in its rack, even if " +
+				"that is a follower.",
 			set: func(c *Config, v string) error { c.Rack = v; return nil }},
 		{Name: Quorum, Type: "list of ID@HOST:PORT", Default: "", Kafka: Quorum,
-			Doc: "The brokers that lead the metadata log together, the same list for each of them, and where they reach each other. This broker " +
-				"listens for the others at its own entry, which serves no clients and has no authentication: leave it to a network of brokers. " +
-				"Empty: it is alone, and has no such listener.",
+			Doc: "Voters of the metadata quorum and their inter-broker addresses. Use the same list on every " +
+				"broker. Each broker listens on its own entry, which serves no clients and is unauthenticated, so " +
+				"keep it on a private network. If empty, the broker runs standalone without this listener.",
 			set: func(c *Config, v string) (err error) { c.Quorum, err = ParseQuorum(v); return err }},
 		{Name: Partitions, Type: "int", Default: "1", Kafka: Partitions,
-			Doc: "Partitions of a topic whose creation names no number.",
-			set: func(c *Config, v string) error { return number(&c.Partitions, v, 1, 10_000) }},
+			Doc: "Default number of partitions for new topics.",
+			set: func(c *Config, v string) error { return parseInt(&c.Partitions, v, 1, 10_000) }},
 		{Name: Replication, Type: "int", Default: "0", Kafka: Replication,
-			Doc: "Replicas of a topic whose creation names no number. 0 means 3 where controller.quorum.voters has three brokers or more, else 1. " +
-				"The broker that leads the metadata decides by its own value: give all brokers the same.",
-			set: func(c *Config, v string) error { return number(&c.Replication, v, 0, math.MaxInt16) }},
+			Doc: "Default replication factor for new topics. 0 means 3 if controller.quorum.voters lists at least " +
+				"three brokers, and otherwise 1. The active controller's value applies, so use the same on every " +
+				"broker.",
+			set: func(c *Config, v string) error { return parseInt(&c.Replication, v, 0, math.MaxInt16) }},
 		{Name: MinISR, Type: "int", Default: "0", Kafka: MinISR,
-			Doc: "How many replicas have to be in sync so that anything is committed, unless the topic says otherwise; never counted above the number " +
-				"of replicas. It counts when a cluster is founded, and is kept in the metadata log from then on. 0 means 2 where " +
-				"controller.quorum.voters has three brokers or more, else 1.",
-			set: func(c *Config, v string) error { return number(&c.MinISR, v, 0, math.MaxInt16) }},
+			Doc: "Default minimum number of in-sync replicas required to commit records, capped at the replication " +
+				"factor. Read when the cluster is created and stored in the metadata log from then on. 0 means 2 if " +
+				"controller.quorum.voters lists at least three brokers, and otherwise 1.",
+			set: func(c *Config, v string) error { return parseInt(&c.MinISR, v, 0, math.MaxInt16) }},
 		{Name: AutoCreate, Type: "boolean", Default: "true", Kafka: AutoCreate,
-			Doc: "Whether a client that asks for an unknown topic creates it.",
-			set: func(c *Config, v string) error { return boolean(&c.AutoCreate, v) }},
+			Doc: "Whether to create a topic automatically when a client requests an unknown one.",
+			set: func(c *Config, v string) error { return parseBool(&c.AutoCreate, v) }},
 		{Name: Rebalance, Type: "boolean", Default: "true", Kafka: Rebalance,
-			Doc: "Whether the first replica of a partition leads it again when it is up and in sync for a few seconds.",
-			set: func(c *Config, v string) error { return boolean(&c.Rebalance, v) }},
+			Doc: "Whether leadership returns to the preferred replica once it has been in sync for a few seconds.",
+			set: func(c *Config, v string) error { return parseBool(&c.Rebalance, v) }},
 		{Name: MaxMessage, Type: "bytes", Default: "1048588", Kafka: MaxMessage,
-			Doc: fmt.Sprintf("The largest record batch, as compressed by the client, that a topic takes unless max.message.bytes "+
-				"says otherwise. At most %d: a batch is written at once.", broker.LargestBatch()),
+			Doc: fmt.Sprintf("Maximum size of a record batch after compression, in bytes. Topics can override it "+
+				"with max.message.bytes. At most %d, because a batch is written in one operation.",
+				broker.LargestBatch()),
 			set: func(c *Config, v string) error {
-				return bytes(&c.MaxMessageBytes, v, 1024, uint64(broker.LargestBatch()))
+				return parseBytes(&c.MaxMessageBytes, v, 1024, uint64(broker.LargestBatch()))
 			}},
 		{Name: Segment, Type: "bytes", Default: "1073741824", Kafka: Segment,
-			Doc: "A segment file is closed, and the next begun, before it grows beyond this.",
-			set: func(c *Config, v string) error { return bytes(&c.SegmentBytes, v, 1<<20, math.MaxInt32) }},
+			Doc: "Maximum size of a segment file, in bytes.",
+			set: func(c *Config, v string) error { return parseBytes(&c.SegmentBytes, v, 1<<20, math.MaxInt32) }},
 		{Name: RetentionMs, Type: "milliseconds", Default: "604800000", Kafka: RetentionMs,
-			Doc: "How long after its largest timestamp a segment is removed, unless retention.ms of its topic says otherwise; -1 for never.",
-			set: func(c *Config, v string) error { return number(&c.RetentionMs, v, -1, math.MaxInt64) }},
+			Doc: "Milliseconds to keep a segment after its largest timestamp; -1 means no limit. Topics can " +
+				"override it with retention.ms.",
+			set: func(c *Config, v string) error { return parseInt(&c.RetentionMs, v, -1, math.MaxInt64) }},
 		{Name: RetentionMinutes, Type: "minutes", Default: "10080", Kafka: RetentionMinutes,
-			Doc: "The same in minutes, if log.retention.ms is not set.",
-			set: func(c *Config, v string) error { return number(&c.RetentionMinutes, v, -1, math.MaxInt32) }},
+			Doc: "Segment retention time in minutes. Used if log.retention.ms is not set.",
+			set: func(c *Config, v string) error { return parseInt(&c.RetentionMinutes, v, -1, math.MaxInt32) }},
 		{Name: RetentionHours, Type: "hours", Default: "168", Kafka: RetentionHours,
-			Doc: "The same in hours, if neither log.retention.ms nor log.retention.minutes is set.",
-			set: func(c *Config, v string) error { return number(&c.RetentionHours, v, -1, math.MaxInt32) }},
+			Doc: "Segment retention time in hours. Used if neither log.retention.ms nor log.retention.minutes is set.",
+			set: func(c *Config, v string) error { return parseInt(&c.RetentionHours, v, -1, math.MaxInt32) }},
 		{Name: RetentionBytes, Type: "bytes", Default: "-1", Kafka: RetentionBytes,
-			Doc: "Bytes of a partition beyond which its oldest segments are removed, unless retention.bytes of its topic says " +
-				"otherwise; -1 for no limit.",
+			Doc: "Partition size in bytes above which the oldest segments are deleted; -1 means no limit. Topics " +
+				"can override it with retention.bytes.",
 			set: func(c *Config, v string) error {
 				if v == "-1" {
 					c.RetentionBytes = -1
 					return nil
 				}
-				return bytes(&c.RetentionBytes, v, 0, math.MaxInt64)
+				return parseBytes(&c.RetentionBytes, v, 0, math.MaxInt64)
 			}},
 		{Name: RollMs, Type: "milliseconds", Default: "604800000", Kafka: RollMs,
-			Doc: "A segment file is closed before its records' timestamps span more than this, unless segment.ms of its topic says otherwise.",
-			set: func(c *Config, v string) error { return number(&c.RollMs, v, 1, math.MaxInt64) }},
+			Doc: "Maximum span of record timestamps in one segment, in milliseconds. Topics can override it with " +
+				"segment.ms.",
+			set: func(c *Config, v string) error { return parseInt(&c.RollMs, v, 1, math.MaxInt64) }},
 		{Name: RollHours, Type: "hours", Default: "168", Kafka: RollHours,
-			Doc: "The same in hours, if log.roll.ms is not set.",
-			set: func(c *Config, v string) error { return number(&c.RollHours, v, 1, math.MaxInt32) }},
+			Doc: "Maximum span of record timestamps in one segment, in hours. Used if log.roll.ms is not set.",
+			set: func(c *Config, v string) error { return parseInt(&c.RollHours, v, 1, math.MaxInt32) }},
 		{Name: RetentionCheck, Type: "milliseconds", Default: "300000", Kafka: RetentionCheck,
-			Doc: "How often the broker looks for segments that are to be removed.",
-			set: func(c *Config, v string) error { return number(&c.RetentionCheckMs, v, 1, math.MaxInt64) }},
+			Doc: "Milliseconds between checks for segments that exceed their retention limits.",
+			set: func(c *Config, v string) error { return parseInt(&c.RetentionCheckMs, v, 1, math.MaxInt64) }},
 		{Name: Shards, Type: "int", Default: "0",
-			Doc: "Shards, and threads that run them: each owns a part of the partitions, with a journal of its own. 0 means as many as " +
-				"the data directory has, or, for a new one, one for each CPU, at most 16. " +
-				"A start with another number than the directory has changes it before it serves.",
-			set: func(c *Config, v string) error { return number(&c.Shards, v, 0, broker.MaxShards) }},
+			Doc: "Number of shards. Each has its own thread and journal and owns a subset of the partitions. 0 " +
+				"keeps the data directory's count or, for a new directory, uses one per CPU, up to 16. After a " +
+				"change, the broker reshards the directory at startup.",
+			set: func(c *Config, v string) error { return parseInt(&c.Shards, v, 0, broker.MaxShards) }},
 		{Name: JournalSize, Type: "bytes", Default: "268435456",
-			Doc: "The journal ring of each shard. It bounds what a restart replays and the memory for what is not yet in its segment.",
-			set: func(c *Config, v string) error { return bytes(&c.JournalBytes, v, 64<<20, 64<<30) }},
+			Doc: "Size of each shard's journal (write-ahead log), in bytes. Limits both the data replayed at " +
+				"startup and the memory for records not yet written to segments.",
+			set: func(c *Config, v string) error { return parseBytes(&c.JournalBytes, v, 64<<20, 64<<30) }},
 		{Name: DiskReserve, Type: "bytes", Default: strconv.Itoa(broker.DiskReserve),
-			Doc: "Room on the file system that each shard keeps in a file of its own, and the metadata store an eighth of it. When the file " +
-				"system is full, the file goes, so that what is under way can end and deletions go on; produce is refused until there is " +
-				"room for it again. 0 for none.",
-			set: func(c *Config, v string) error { return bytes(&c.ReserveBytes, v, 0, 64<<30) }},
+			Doc: "Disk space that each shard reserves in a file, in bytes; the metadata store reserves an eighth as " +
+				"much. When the disk fills up, the reserve is released so that in-flight writes and deletions can " +
+				"complete. Produce requests are rejected until it is restored. 0 disables the reserve.",
+			set: func(c *Config, v string) error { return parseBytes(&c.ReserveBytes, v, 0, 64<<30) }},
 		{Name: ScrubPeriod, Type: "milliseconds", Default: "604800000",
-			Doc: "The broker reads all segments once in so long, and names what is rotten before anybody needs it. 0 for never.",
+			Doc: "Period in which all segments are read once to detect corruption, in milliseconds. 0 disables " +
+				"scrubbing.",
 			set: func(c *Config, v string) error {
 				var n int64
-				err := number(&n, v, 0, math.MaxInt64/int64(time.Millisecond)/2)
+				err := parseInt(&n, v, 0, math.MaxInt64/int64(time.Millisecond)/2)
 				c.ScrubPeriod = time.Duration(n) * time.Millisecond
 				return err
 			}},
 		{Name: ScrubRate, Type: "bytes", Default: "33554432",
-			Doc: "The most that it reads for that in a second, over all shards.",
-			set: func(c *Config, v string) error { return bytes(&c.ScrubRate, v, 64<<10, 1<<40) }},
-		{Name: CopyRate, Type: "bytes", Default: "9223372036854775807", Kafka: CopyRate,
-			Doc: "The most that replicas copy here in a second while they have much to copy and are not in sync: those of a new or wiped " +
-				"broker, or of partitions that move. Who is in sync is not held back.",
-			set: func(c *Config, v string) error { return bytes(&c.CopyRate, v, 64<<10, math.MaxInt64) }},
+			Doc: "Maximum scrub read rate per broker, in bytes per second.",
+			set: func(c *Config, v string) error { return parseBytes(&c.ScrubRate, v, 64<<10, 1<<40) }},
+		{Name: CatchUpRate, Type: "bytes", Default: "9223372036854775807", Kafka: CatchUpRate,
+			Doc: "Maximum fetch rate per broker for out-of-sync replicas with a large backlog, in bytes per second. " +
+				"Applies to new or wiped brokers and to reassignments. In-sync replicas are not throttled.",
+			set: func(c *Config, v string) error { return parseBytes(&c.CopyRate, v, 64<<10, math.MaxInt64) }},
 		{Name: DiskLoop, Type: "auto, io_uring or posix", Default: LoopAuto,
-			Doc: "What executes writes and reads: io_uring, or plain system calls on threads (posix). auto takes io_uring where a " +
-				"trial in the data directory works, and says why where it does not.",
-			set: func(c *Config, v string) error { return oneOf(&c.DiskLoop, v, LoopAuto, LoopUring, LoopPosix) }},
+			Doc: "Disk I/O backend: io_uring, or blocking system calls on threads (posix). auto uses io_uring if it " +
+				"works in the data directory, and otherwise logs the reason and uses posix.",
+			set: func(c *Config, v string) error { return parseEnum(&c.DiskLoop, v, LoopAuto, LoopUring, LoopPosix) }},
 		{Name: MaxRequest, Type: "bytes", Default: "104857600", Kafka: MaxRequest,
-			Doc: "The largest request. A connection that sends a larger one is closed.",
-			set: func(c *Config, v string) error { return bytes(&c.MaxRequestBytes, v, 4096, math.MaxInt32) }},
+			Doc: "Maximum request size, in bytes. A connection that sends a larger request is closed.",
+			set: func(c *Config, v string) error { return parseBytes(&c.MaxRequestBytes, v, 4096, math.MaxInt32) }},
 		{Name: MaxConns, Type: "int", Default: "10000", Kafka: MaxConns,
-			Doc: "Client connections at a time. Beyond that, a new one is closed at once.",
-			set: func(c *Config, v string) error { return number(&c.MaxConnections, v, 1, 1_000_000) }},
+			Doc: "Maximum number of client connections. Further connections are closed immediately.",
+			set: func(c *Config, v string) error { return parseInt(&c.MaxConnections, v, 1, 1_000_000) }},
 		{Name: MaxIdle, Type: "milliseconds", Default: "600000", Kafka: MaxIdle,
-			Doc: "A connection on which nothing happens for so long is closed.",
-			set: func(c *Config, v string) error { return millis(&c.MaxIdle, v) }},
+			Doc: "Milliseconds of inactivity after which a connection is closed.",
+			set: func(c *Config, v string) error { return parseMillis(&c.MaxIdle, v) }},
 		{Name: MaxConnsPerIP, Type: "int", Default: "2147483647", Kafka: MaxConnsPerIP,
-			Doc: "Client connections at a time from one address (IPv6: one /64 network). Beyond that, a new one is closed at once.",
-			set: func(c *Config, v string) error { return number(&c.MaxConnectionsPerIP, v, 1, math.MaxInt32) }},
+			Doc: "Maximum number of client connections per IP address (per /64 network for IPv6). Further " +
+				"connections are closed immediately.",
+			set: func(c *Config, v string) error { return parseInt(&c.MaxConnectionsPerIP, v, 1, math.MaxInt32) }},
 		{Name: MaxConnRate, Type: "int", Default: "200",
-			Doc: "New client connections per second from one address (IPv6: one /64 network), over five seconds. Beyond that, a new one " +
-				"is closed at once. 0 for no limit; addresses of the loopback have none.",
-			set: func(c *Config, v string) error { return number(&c.MaxConnectionRate, v, 0, 1_000_000) }},
+			Doc: "Maximum new client connections per second per IP address (per /64 network for IPv6), averaged " +
+				"over five seconds. Further connections are closed immediately. 0 means no limit. Loopback " +
+				"addresses are exempt.",
+			set: func(c *Config, v string) error { return parseInt(&c.MaxConnectionRate, v, 0, 1_000_000) }},
 		{Name: FirstRequest, Type: "milliseconds", Default: "30000",
-			Doc: "How long a new connection may take until its first request is there. Later, connections.max.idle.ms counts.",
-			set: func(c *Config, v string) error { return millis(&c.FirstRequest, v) }},
+			Doc: "Milliseconds that a new connection has to send its first request. After that, " +
+				"connections.max.idle.ms applies.",
+			set: func(c *Config, v string) error { return parseMillis(&c.FirstRequest, v) }},
 		{Name: QueuedBytes, Type: "bytes", Default: "1073741824", Kafka: QueuedBytes,
-			Doc: "Bytes of large requests that may be on their way in, over all connections. Beyond that, a connection in the middle of one " +
-				"is not read from, and closed where that does not end within ten seconds. Requests below 64 KiB are not counted.",
-			set: func(c *Config, v string) error { return bytes(&c.QueuedBytes, v, 1<<20, math.MaxInt64) }},
+			Doc: "Total memory for requests being received, in bytes. At the limit, the broker pauses connections " +
+				"with a partial request, and closes them after ten seconds. Requests below 64 KiB are exempt.",
+			set: func(c *Config, v string) error { return parseBytes(&c.QueuedBytes, v, 1<<20, math.MaxInt64) }},
 		{Name: ResponseBytes, Type: "bytes", Default: "536870912",
-			Doc: "Memory for records on their way to clients, over all connections. Beyond that, a fetch gets one batch at a time; from half of it " +
-				"on, a connection that does not take its answer within ten seconds is closed.",
-			set: func(c *Config, v string) error { return bytes(&c.ResponseBytes, v, 1<<20, math.MaxInt64) }},
+			Doc: "Total memory for records being sent to clients, in bytes. At the limit, each fetch returns one " +
+				"batch. Above half the limit, a connection that does not read its response within ten seconds is " +
+				"closed.",
+			set: func(c *Config, v string) error { return parseBytes(&c.ResponseBytes, v, 1<<20, math.MaxInt64) }},
 		{Name: HTTPListener, Type: "HOST:PORT or off", Default: "127.0.0.1:9644",
-			Doc: "Where /metrics, /livez and /readyz are answered, without authentication: leave it to the loopback, or to a network " +
-				"of operators. Where it is not set and somebody else has the port, the broker says so and does without.",
-			set: func(c *Config, v string) error { return listener(&c.HTTP, v) }},
+			Doc: "Address for /metrics, /livez and /readyz. These are unauthenticated, so use loopback or a private " +
+				"network. If the key is unset and the default port is in use, the broker logs a warning and runs " +
+				"without them.",
+			set: func(c *Config, v string) error { return parseOptionalAddress(&c.HTTP, v) }},
 		{Name: LoggingLevel, Type: "debug, info, warn or error", Default: "info",
-			Doc: "The least severe lines that are written to standard error. debug has one for each connection that ends.",
-			set: func(c *Config, v string) error { return oneOf(&c.LoggingLevel, v, "debug", "info", "warn", "error") }},
+			Doc: "Minimum severity of messages logged to standard error. debug logs every closed connection.",
+			set: func(c *Config, v string) error {
+				return parseEnum(&c.LoggingLevel, v, "debug", "info", "warn", "error")
+			}},
 		{Name: LoggingFormat, Type: "text or json", Default: "text",
-			Doc: "How a line of the log is written: key=value, or one JSON object.",
-			set: func(c *Config, v string) error { return oneOf(&c.LoggingFormat, v, "text", "json") }},
+			Doc: "Log line format: key=value pairs (text) or one JSON object (json).",
+			set: func(c *Config, v string) error { return parseEnum(&c.LoggingFormat, v, "text", "json") }},
 	}
 	for i := range keys {
 		keys[i].Env = EnvName(keys[i].Name)
-		// What gives topics a default may be changed while brokers run; the rest is read at start.
-		keys[i].Restart = !slices.Contains(whileRunning, keys[i].Name)
+		keys[i].Restart = !slices.Contains(dynamicKeys, keys[i].Name)
 	}
 	return keys
 }
 
-// whileRunning are the keys that may be changed while brokers run.
-var whileRunning = []string{
+// dynamicKeys are the topic defaults, which can change at run time. All other keys are read at startup.
+var dynamicKeys = []string{
 	MinISR, MaxMessage, Segment, RetentionMs, RetentionMinutes, RetentionHours, RetentionBytes, RollMs, RollHours,
 }
 
@@ -247,31 +262,31 @@ func EnvName(key string) string {
 	return envPrefix + strings.ToUpper(strings.ReplaceAll(key, ".", "_"))
 }
 
-func number[T ~int | ~int32 | ~int64](to *T, value string, least, most int64) error {
+func parseInt[T ~int | ~int32 | ~int64](to *T, value string, lo, hi int64) error {
 	n, err := strconv.ParseInt(value, 10, 64)
 	if err != nil {
-		return fmt.Errorf("%q is not a whole number", value)
+		return fmt.Errorf("%q is not an integer", value)
 	}
-	if n < least || n > most {
-		return fmt.Errorf("%d is out of range: %d to %d", n, least, most)
+	if n < lo || n > hi {
+		return fmt.Errorf("%d is out of range: %d to %d", n, lo, hi)
 	}
 	*to = T(n)
 	return nil
 }
 
-func bytes[T ~int32 | ~int64](to *T, value string, least, most uint64) error {
+func parseBytes[T ~int32 | ~int64](to *T, value string, lo, hi uint64) error {
 	n, err := humanize.ParseBytes(value)
 	if err != nil {
 		return fmt.Errorf("%q is not a number of bytes, such as 1048576 or 1MiB", value)
 	}
-	if n < least || n > most {
-		return fmt.Errorf("%d bytes are out of range: %d to %d", n, least, most)
+	if n < lo || n > hi {
+		return fmt.Errorf("%d bytes is out of range: %d to %d", n, lo, hi)
 	}
 	*to = T(n)
 	return nil
 }
 
-func boolean(to *bool, value string) error {
+func parseBool(to *bool, value string) error {
 	switch strings.ToLower(value) {
 	case "true":
 		*to = true
@@ -283,32 +298,32 @@ func boolean(to *bool, value string) error {
 	return nil
 }
 
-func oneOf(to *string, value string, allowed ...string) error {
+func parseEnum(to *string, value string, allowed ...string) error {
 	if !slices.Contains(allowed, value) {
-		return fmt.Errorf("%q is none of %s%s", value, strings.Join(allowed, ", "), DidYouMean(value, allowed))
+		return fmt.Errorf("%q is not one of %s%s", value, strings.Join(allowed, ", "), DidYouMean(value, allowed))
 	}
 	*to = value
 	return nil
 }
 
-func millis(to *time.Duration, value string) error {
+func parseMillis(to *time.Duration, value string) error {
 	var n int64
-	if err := number(&n, value, 1, math.MaxInt64/int64(time.Millisecond)); err != nil {
+	if err := parseInt(&n, value, 1, math.MaxInt64/int64(time.Millisecond)); err != nil {
 		return err
 	}
 	*to = time.Duration(n) * time.Millisecond
 	return nil
 }
 
-func path(to *string, value string) error {
+func parsePath(to *string, value string) error {
 	if value == "" || strings.Contains(value, ",") {
-		return fmt.Errorf("%q is not one directory", value)
+		return fmt.Errorf("%q must name exactly one directory", value)
 	}
 	*to = value
 	return nil
 }
 
-func addresses(to *[]Address, value string) error {
+func parseAddresses(to *[]Address, value string) error {
 	*to = nil
 	if value == "" {
 		return nil
@@ -323,8 +338,8 @@ func addresses(to *[]Address, value string) error {
 	return nil
 }
 
-// listener reads one address, or off for none.
-func listener(to **Address, value string) error {
+// parseOptionalAddress parses an address, or "off" as nil.
+func parseOptionalAddress(to **Address, value string) error {
 	*to = nil
 	if value == "off" {
 		return nil

@@ -9,14 +9,14 @@ import (
 
 const envPrefix = "HIGHWATER_"
 
-// Setting is one key with the value that a place gives it.
+// Setting is a key and value from one configuration source.
 type Setting struct {
 	Key, Value string
-	Where      string // "server.properties:12", "HIGHWATER_NODE_ID", "--node-id": for messages
+	Where      string // source for error messages: "server.properties:12", "HIGHWATER_NODE_ID", "--node-id"
 }
 
-// Load merges the defaults with the settings of file (none if it is empty), of the environment env (as os.Environ gives
-// it) and of flags; later ones win. An error names the place.
+// Load applies the defaults, file (unless it is ""), env (in os.Environ format) and flags, in increasing order of
+// precedence. An error names the source of the invalid setting.
 func Load(file string, env []string, flags []Setting) (Config, error) {
 	var settings []Setting
 	if file != "" {
@@ -44,7 +44,7 @@ func merge(settings []Setting) (Config, error) {
 	for _, s := range settings {
 		at := slices.IndexFunc(keys, func(k Key) bool { return k.Name == s.Key || k.Env == s.Key })
 		if at < 0 {
-			return c, Unknown(s.Where, s.Key)
+			return c, unknownKeyError(s.Where, s.Key)
 		}
 		if err := keys[at].set(&c, s.Value); err != nil {
 			return c, fmt.Errorf("%s: %s: %w", s.Where, keys[at].Name, err)
@@ -57,12 +57,12 @@ func merge(settings []Setting) (Config, error) {
 		}
 	}
 	if len(c.Listen) == 0 {
-		return c, fmt.Errorf("%s is empty: a broker listens somewhere", Listeners)
+		return c, fmt.Errorf("%s is empty: set at least one address", Listeners)
 	}
 	return c, c.checkQuorum()
 }
 
-// fromEnv picks the variables that begin with HIGHWATER_. Their names stay as they are, for messages.
+// fromEnv returns the HIGHWATER_ variables as settings. It keeps the variable names for error messages.
 func fromEnv(env []string) []Setting {
 	var settings []Setting
 	for _, pair := range env {
@@ -79,13 +79,13 @@ func Find(name string) (Key, error) {
 	keys := Keys()
 	at := slices.IndexFunc(keys, func(k Key) bool { return k.Name == name || k.Env == name })
 	if at < 0 {
-		return Key{}, Unknown("", name)
+		return Key{}, unknownKeyError("", name)
 	}
 	return keys[at], nil
 }
 
-// Unknown is the error for a key that does not exist, CF-1. where may be empty.
-func Unknown(where, name string) error {
+// unknownKeyError returns the error for an unknown key (CF-1). where may be empty.
+func unknownKeyError(where, name string) error {
 	var names []string
 	for _, k := range Keys() {
 		if strings.HasPrefix(name, envPrefix) {

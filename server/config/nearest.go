@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// DidYouMean is `: did you mean "X"?` for the nearest of names, or empty if none is near.
+// DidYouMean returns `: did you mean "X"?` for the closest of names, or "" if none is close.
 func DidYouMean(name string, names []string) string {
 	plain := func(s string) string { return strings.ToLower(strings.TrimLeft(s, "-")) }
 	best, least := "", len(plain(name))/3+1

@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// ParseProperties reads the syntax of server.properties: KEY=VALUE or KEY:VALUE per line, # and ! begin comment lines, a
-// backslash at a line's end goes on with the next one. A key that stands twice is an error: one of them was not meant.
-// name is the file's, for messages. Escapes other than the doubled backslash do not occur in our values and are refused.
+// ParseProperties parses server.properties syntax: one KEY=VALUE or KEY:VALUE per line, comments starting with # or
+// !, and a trailing backslash to continue a line. Duplicate keys and escapes other than a doubled backslash are
+// errors. name is the file name for error messages.
 func ParseProperties(name, text string) ([]Setting, error) {
 	var settings []Setting
 	first := make(map[string]int)
@@ -18,8 +18,8 @@ func ParseProperties(name, text string) ([]Setting, error) {
 		if line == "" || line[0] == '#' || line[0] == '!' {
 			continue
 		}
-		if goesOn(line) {
-			line, at = joined(lines, at)
+		if isContinued(line) {
+			line, at = joinLines(lines, at)
 		}
 		where := fmt.Sprintf("%s:%d", name, number)
 		split := strings.IndexAny(line, "=:")
@@ -32,7 +32,7 @@ func ParseProperties(name, text string) ([]Setting, error) {
 			return nil, fmt.Errorf("%s: %s: %w", where, key, err)
 		}
 		if first[key] != 0 {
-			return nil, fmt.Errorf("%s: %s already stands in line %d", where, key, first[key])
+			return nil, fmt.Errorf("%s: %s is already set on line %d", where, key, first[key])
 		}
 		first[key] = number
 		settings = append(settings, Setting{Key: key, Value: value, Where: where})
@@ -40,17 +40,17 @@ func ParseProperties(name, text string) ([]Setting, error) {
 	return settings, nil
 }
 
-// goesOn reports whether the next line belongs to this one: it ends with a backslash that is not one of a pair.
-func goesOn(line string) bool {
+// isContinued reports whether line ends with an unescaped backslash.
+func isContinued(line string) bool {
 	return (len(line)-len(strings.TrimRight(line, `\`)))%2 == 1
 }
 
-// joined puts the line at and those that it goes on with together, and says which was the last.
-func joined(lines []string, at int) (whole string, last int) {
+// joinLines joins lines[at] with its continuation lines and returns the index of the last one.
+func joinLines(lines []string, at int) (whole string, last int) {
 	var b strings.Builder
 	for {
 		line := strings.TrimSpace(lines[at])
-		if !goesOn(line) || at+1 == len(lines) {
+		if !isContinued(line) || at+1 == len(lines) {
 			b.WriteString(line)
 			return b.String(), at
 		}
@@ -59,12 +59,12 @@ func joined(lines []string, at int) (whole string, last int) {
 	}
 }
 
-// unescape makes one backslash of two.
+// unescape replaces doubled backslashes with single ones.
 func unescape(value string) (string, error) {
 	pieces := strings.Split(value, `\\`)
 	for _, piece := range pieces {
 		if strings.Contains(piece, `\`) {
-			return "", fmt.Errorf(`%q: a backslash is written as \\`, value)
+			return "", fmt.Errorf(`%q: a backslash must be escaped as \\`, value)
 		}
 	}
 	return strings.Join(pieces, `\`), nil

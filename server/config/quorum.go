@@ -11,7 +11,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// ParseQuorum reads ID@HOST:PORT of each voter, separated by commas, and returns them by their ids. Empty: none.
+// ParseQuorum parses a comma-separated list of ID@HOST:PORT, which may be empty, and returns the voters sorted by ID.
 func ParseQuorum(text string) ([]event.Voter, error) {
 	var voters []event.Voter
 	if text == "" {
@@ -24,10 +24,11 @@ func ParseQuorum(text string) ([]event.Voter, error) {
 		}
 		for _, other := range voters {
 			if other.Node == v.Node {
-				return nil, fmt.Errorf("broker %d stands there twice: each broker has one entry", v.Node)
+				return nil, fmt.Errorf("broker %d is listed twice", v.Node)
 			}
 			if other.Address == v.Address {
-				return nil, fmt.Errorf("brokers %d and %d have the same address %s: each listens on one of its own", other.Node, v.Node, v.Address)
+				return nil, fmt.Errorf("brokers %d and %d have the same address %s: addresses must be unique",
+					other.Node, v.Node, v.Address)
 			}
 		}
 		voters = append(voters, v)
@@ -48,16 +49,16 @@ func parseVoter(text string) (v event.Voter, err error) {
 	}
 	p, err := strconv.ParseUint(port, 10, 16)
 	if err != nil || p == 0 {
-		return v, fmt.Errorf("%q: %q is no port that others could reach: it must be 1 to 65535", text, port)
+		return v, fmt.Errorf("%q: invalid port %q: must be 1 to 65535", text, port)
 	}
 	if (Address{Host: host}).Everywhere() {
-		return v, fmt.Errorf("%q names no host that others could reach", text)
+		return v, fmt.Errorf("%q has a wildcard host: use an address that other brokers can reach", text)
 	}
 	v.Node, v.Address = event.NodeID(n), net.JoinHostPort(host, strconv.FormatUint(p, 10))
 	return v, nil
 }
 
-// Own is this broker's entry in the quorum: where it listens for other brokers. ok is false without a quorum.
+// LocalVoter returns this broker's quorum entry, which holds its inter-broker address. ok is false if it has none.
 func (c *Config) Own() (v event.Voter, ok bool) {
 	i := slices.IndexFunc(c.Quorum, func(v event.Voter) bool { return v.Node == event.NodeID(c.NodeID) })
 	if i < 0 {
@@ -66,7 +67,7 @@ func (c *Config) Own() (v event.Voter, ok bool) {
 	return c.Quorum[i], true
 }
 
-// checkQuorum says what is wrong between the quorum and the rest of the configuration.
+// checkQuorum checks that a configured quorum includes this broker.
 func (c *Config) checkQuorum() error {
 	if _, ok := c.Own(); ok || len(c.Quorum) == 0 {
 		return nil
@@ -75,6 +76,7 @@ func (c *Config) checkQuorum() error {
 	for _, v := range c.Quorum {
 		ids = append(ids, strconv.Itoa(int(v.Node)))
 	}
-	return fmt.Errorf("%s names brokers %s, and this is broker %d: set %s to one of them, or add its entry",
+	return fmt.Errorf(
+		"%s lists brokers %s, but this is broker %d: set %s to one of them, or add this broker to the list",
 		Quorum, strings.Join(ids, ", "), c.NodeID, NodeID)
 }

@@ -1,16 +1,16 @@
 package health
 
-// Check is one thing that a probe looks at.
+// Check is the result of one health check.
 type Check struct {
 	Name   string `json:"name"`
 	OK     bool   `json:"ok"`
-	Reason string `json:"why,omitempty"` // a sentence, where it is not OK
+	Reason string `json:"reason,omitempty"` // set if the check failed
 }
 
-// Passed is a check that found nothing.
+// Passed returns a successful check.
 func Passed(name string) Check { return Check{Name: name, OK: true} }
 
-// Failed is a check that found why.
+// Failed returns a check that failed for the given reason.
 func Failed(name, reason string) Check { return Check{Name: name, Reason: reason} }
 
 // allOK reports whether all checks passed.

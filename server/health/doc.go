@@ -1,10 +1,10 @@
-// Package health says whether a broker lives and whether it serves, to whoever probes it over HTTP.
+// Package health serves HTTP liveness and readiness probes.
 //
-//	/livez  --> Live checks:  does each loop turn?          503: end the process and start it anew
-//	/readyz --> Ready checks: are requests served now?      503: send clients elsewhere, and wait
+//	/livez    is every event loop making progress?    503: restart the process
+//	/readyz   is the broker serving requests?         503: route clients elsewhere and wait
 //
-// Life of an answer: each probe asks anew, and nothing is kept. 200 or 503, and a sentence for each check that failed; with ?verbose, or
-// to a client that accepts application/json, the checks that passed too.
+// Every request reruns the checks. The response is 200 or 503, with a reason for each failed check. With ?verbose or
+// "Accept: application/json", the body is JSON and includes the checks that passed.
 //
-// What it does not do: it measures nothing itself. Who makes the checks must not wait for what is checked.
+// The caller supplies the checks. They must not block on the component being checked.
 package health

@@ -7,13 +7,13 @@ import (
 	"strings"
 )
 
-// report is the body of a JSON answer.
+// report is the JSON response body.
 type report struct {
 	Status string  `json:"status"`
 	Checks []Check `json:"checks"`
 }
 
-// Handler answers a probe with what checks says at that moment: good is the word for a broker that passes all.
+// Handler runs checks on every request. The reported status is good if all pass, and otherwise "not " + good.
 func Handler(good string, checks func() []Check) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		found := checks()
@@ -25,7 +25,7 @@ func Handler(good string, checks func() []Check) http.Handler {
 		if r.URL.Query().Has("verbose") || strings.Contains(r.Header.Get("Accept"), "application/json") {
 			w.Header().Set("Content-Type", "application/json")
 			w.WriteHeader(code)
-			_ = json.NewEncoder(w).Encode(report{status, found}) // that the asker has gone changes nothing
+			_ = json.NewEncoder(w).Encode(report{status, found}) // the client may have disconnected
 			return
 		}
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
@@ -36,6 +36,6 @@ func Handler(good string, checks func() []Check) http.Handler {
 				text += "\n" + c.Name + ": " + c.Reason
 			}
 		}
-		_, _ = fmt.Fprintln(w, text) // likewise
+		_, _ = fmt.Fprintln(w, text) // the client may have disconnected
 	})
 }

@@ -9,7 +9,7 @@ import (
 )
 
 func TestHandler(t *testing.T) {
-	bad := Failed("cell-1", "its loop stands still")
+	bad := Failed("shard-1", "event loop is stalled")
 	for _, c := range []struct {
 		name, target, accept string
 		checks               []Check
@@ -17,10 +17,11 @@ func TestHandler(t *testing.T) {
 		json                 bool
 		want, never          string
 	}{
-		{"all well", "/readyz", "", []Check{Passed("cell-0")}, 200, false, "ready\n", "cell-0"},
-		{"one bad", "/readyz", "", []Check{Passed("cell-0"), bad}, 503, false, "not ready\ncell-1: its loop stands still\n", "cell-0"},
-		{"verbose", "/readyz?verbose", "", []Check{Passed("cell-0"), bad}, 503, true, `"cell-0"`, ""},
-		{"accept", "/readyz", "application/json", []Check{Passed("cell-0")}, 200, true, `"ready"`, ""},
+		{"all pass", "/readyz", "", []Check{Passed("shard-0")}, 200, false, "ready\n", "shard-0"},
+		{"one fails", "/readyz", "", []Check{Passed("shard-0"), bad}, 503, false,
+			"not ready\nshard-1: event loop is stalled\n", "shard-0"},
+		{"verbose", "/readyz?verbose", "", []Check{Passed("shard-0"), bad}, 503, true, `"shard-0"`, ""},
+		{"accept", "/readyz", "application/json", []Check{Passed("shard-0")}, 200, true, `"ready"`, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, c.target, nil)
@@ -33,9 +34,9 @@ func TestHandler(t *testing.T) {
 			}
 			var got report
 			if err := json.Unmarshal(w.Body.Bytes(), &got); (err == nil) != c.json {
-				t.Errorf("%q is JSON: %v", text, err)
+				t.Errorf("body %q has the wrong format (JSON error: %v)", text, err)
 			} else if c.json && len(got.Checks) != len(c.checks) {
-				t.Errorf("%d checks of %d", len(got.Checks), len(c.checks))
+				t.Errorf("got %d checks, want %d", len(got.Checks), len(c.checks))
 			}
 		})
 	}

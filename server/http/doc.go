@@ -1,16 +1,16 @@
-// Package http listens for operators: metrics and probes, in plain HTTP, apart from what clients talk to.
+// Package http serves metrics and health checks over plain HTTP, separately from the Kafka listeners.
 //
-//	http.listener --> /metrics   what server/metrics counts
-//	                  /livez     server/health, about the loops
-//	                  /readyz    server/health, about the service
+//	http.listener --> /metrics   Prometheus metrics (server/metrics)
+//	                  /livez     liveness (server/health)
+//	                  /readyz    readiness (server/health)
 //
-// Life of a listener: Listen before anything else of the broker begins, so that an address in use is told at once; Serve; Close when
-// the broker has ended, so that a probe sees the whole stop.
+// Call Listen and Serve before starting the broker, so that an address in use is reported immediately. Call Close
+// after the broker has stopped, so that probes work throughout shutdown.
 //
-// Laws:
+// Invariants:
 //
-//	HT-1  A client of this listener can neither change anything nor hold much: only GET and HEAD, short headers, no bodies, a few
-//	      connections, and a time limit for each step.
+//	HT-1  An HTTP client cannot change state or hold significant resources: only GET and HEAD are allowed,
+//	      without a body, and header size, connection count and the duration of each step are limited.
 //
-// What it does not do: it authenticates nobody, and there is no pprof and no other door for debugging behind it.
+// There is no authentication, and no pprof or other debugging endpoint.
 package http

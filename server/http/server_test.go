@@ -20,15 +20,15 @@ func serve(t *testing.T) *Server {
 		t.Fatal(err)
 	}
 	t.Cleanup(s.Close)
-	s.Serve(Pages{
+	s.Serve(Endpoints{
 		Metrics: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "numbers") }),
 		Live:    func() []health.Check { return nil },
-		Ready:   func() []health.Check { return []health.Check{health.Failed("broker", "it rests")} },
+		Ready:   func() []health.Check { return []health.Check{health.Failed("broker", "still starting")} },
 	}, slog.New(slog.DiscardHandler))
 	return s
 }
 
-func TestPages(t *testing.T) {
+func TestEndpoints(t *testing.T) {
 	s := serve(t)
 	for _, c := range []struct {
 		method, path string
@@ -38,7 +38,7 @@ func TestPages(t *testing.T) {
 		{"GET", "/metrics", 200, "numbers"},
 		{"HEAD", "/metrics", 200, ""},
 		{"GET", "/livez", 200, "alive"},
-		{"GET", "/readyz", 503, "it rests"},
+		{"GET", "/readyz", 503, "still starting"},
 		{"POST", "/metrics", 405, ""},
 		{"GET", "/", 404, ""},
 		{"GET", "/debug/pprof/", 404, ""},
@@ -52,14 +52,14 @@ func TestPages(t *testing.T) {
 			t.Fatal(err)
 		}
 		text, err := io.ReadAll(got.Body)
-		_ = got.Body.Close() // it was read
+		_ = got.Body.Close() // already read
 		if err != nil || got.StatusCode != c.code || !strings.Contains(string(text), c.want) {
 			t.Errorf("%s %s: %d %q %v", c.method, c.path, got.StatusCode, text, err)
 		}
 	}
 }
 
-// HT-1: connections are few, headers are short, and who holds a place without asking for anything loses it.
+// HT-1: connection count and header size are limited, and idle connections are closed.
 func TestServer_BoundsItsClients(t *testing.T) {
 	s := serve(t)
 	dial := func() net.Conn {
@@ -70,32 +70,33 @@ func TestServer_BoundsItsClients(t *testing.T) {
 		t.Cleanup(func() { _ = c.Close() })
 		return c
 	}
-	answered := func(c net.Conn, within time.Duration) bool {
+	responds := func(c net.Conn, within time.Duration) bool {
 		_, _ = fmt.Fprint(c, "GET /livez HTTP/1.0\r\n\r\n")
 		_ = c.SetReadDeadline(time.Now().Add(within))
 		text, _ := io.ReadAll(c)
 		return strings.Contains(string(text), "200 OK")
 	}
-	var silent []net.Conn
-	for range connectionsAtMost {
-		silent = append(silent, dial())
+	var idle []net.Conn
+	for range maxConnections {
+		idle = append(idle, dial())
 	}
 	late := dial()
-	if answered(late, 200*time.Millisecond) {
-		t.Error("one more than the bound is answered at once")
+	if responds(late, 200*time.Millisecond) {
+		t.Error("a connection above the limit was served")
 	}
-	begun := time.Now()
-	_ = silent[0].SetReadDeadline(time.Now().Add(2 * headerPatience))
-	if _, err := io.ReadAll(silent[0]); err != nil {
-		t.Errorf("a silent one is still there after %s: %v", time.Since(begun), err)
+	start := time.Now()
+	_ = idle[0].SetReadDeadline(time.Now().Add(2 * headerTimeout))
+	if _, err := io.ReadAll(idle[0]); err != nil {
+		t.Errorf("idle connection is still open after %s: %v", time.Since(start), err)
 	}
-	if !answered(dial(), 2*headerPatience) {
-		t.Error("their places stay taken")
+	if !responds(dial(), 2*headerTimeout) {
+		t.Error("idle connections did not release their slots")
 	}
 	long := dial()
-	_, _ = fmt.Fprintf(long, "GET /livez HTTP/1.1\r\nHost: h\r\nLong: %s\r\n\r\n", strings.Repeat("x", 4*headerBytes))
-	_ = long.SetReadDeadline(time.Now().Add(headerPatience))
+	_, _ = fmt.Fprintf(long, "GET /livez HTTP/1.1\r\nHost: h\r\nLong: %s\r\n\r\n",
+		strings.Repeat("x", 4*maxHeaderBytes))
+	_ = long.SetReadDeadline(time.Now().Add(headerTimeout))
 	if text, _ := io.ReadAll(long); !strings.Contains(string(text), "431") {
-		t.Errorf("a long header: %q", text)
+		t.Errorf("oversized header: got %q, want status 431", text)
 	}
 }

@@ -2,17 +2,17 @@ package metrics
 
 import "github.com/highwater-log/highwater/core/event"
 
-// Broker is where one broker counts.
+// Broker holds the counters of one broker.
 type Broker struct {
 	Connections Connections
-	Workers     []*Worker // by number
+	Workers     []*Worker // indexed by shard
 
-	stripes [stripes]Stripe
-	errors  failures
+	stripes [numStripes]Stripe
+	errors  errorCounts
 	peers   peers
 }
 
-// New is a broker of so many cells that has done nothing yet.
+// New returns zeroed counters for a broker with the given number of workers.
 func New(workers int) *Broker {
 	b := &Broker{}
 	for range workers {
@@ -21,30 +21,30 @@ func New(workers int) *Broker {
 	for i := range b.stripes {
 		b.stripes[i].errors = &b.errors
 	}
-	b.peers.errors = &b.peers.failures
+	b.peers.errors = &b.peers.errorCounts
 	return b
 }
 
-// Stripe is where a connection counts.
-func (b *Broker) Stripe(id event.ConnID) *Stripe { return &b.stripes[id%stripes] }
+// Stripe returns the counters that a client connection updates.
+func (b *Broker) Stripe(id event.ConnID) *Stripe { return &b.stripes[id%numStripes] }
 
-// Facts are numbers that are kept anyway, and are asked for at a scrape.
+// Gauges holds values that the server tracks itself and samples at each scrape.
 type Facts struct {
 	Connections      int
-	InFlight         int   // requests that were taken and not answered
-	RequestBytes     int64 // of them, over all connections
-	ConnectionBytes  int64 // of requests, whole and not, and of answers that connections hold
-	BuffersUsed      int64 // memory of the core that is in use
-	BuffersFree      int64 // and kept for use
-	DiskFree         int64 // of the data directory's file system, for this user
+	InFlight         int   // requests accepted and awaiting a response
+	RequestBytes     int64 // total size of those requests
+	ConnectionBytes  int64 // buffered requests, including partial ones, and responses
+	BuffersUsed      int64 // bytes of core buffers in use
+	BuffersFree      int64 // bytes of core buffers pooled for reuse
+	DiskFree         int64 // bytes available to this user on the data file system
 	DiskSize         int64
-	DiskAsked        bool // the two above are known
+	DiskAsked        bool // DiskFree and DiskSize are valid
 	Ready            bool
 	RequestBytesMost int64
-	Orphans          int // partitions of the cluster that nobody leads, where this broker leads the metadata
+	Orphans          int // partitions without a leader; set only on the active controller
 }
 
-// Source is a broker that is scraped.
+// Source supplies a broker's metrics at each scrape.
 type Source interface {
 	Counts() *Broker
 	Facts() Facts

@@ -11,10 +11,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// collector asks a broker at each scrape.
+// collector reads its source at each scrape.
 type collector struct{ source Source }
 
-// NewCollector gives what source counts to a registry.
+// NewCollector returns a Prometheus collector for source.
 func NewCollector(source Source) prometheus.Collector { return collector{source} }
 
 // Describe implements prometheus.Collector.
@@ -34,7 +34,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	for i, worker := range b.Workers {
 		worker.collect(to, i)
 	}
-	b.collectCells(to)
+	b.collectTotals(to)
 }
 
 func counter[T ~uint64 | ~int](to chan<- prometheus.Metric, d *prometheus.Desc, v T, labels ...string) {
@@ -45,14 +45,14 @@ func gauge[T ~int64 | ~int](to chan<- prometheus.Metric, d *prometheus.Desc, v T
 	to <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(v), labels...)
 }
 
-func number(b bool) int {
+func boolToInt(b bool) int {
 	if b {
 		return 1
 	}
 	return 0
 }
 
-// apiName is the name of a place in the version table.
+// apiName returns the name of the API at index i of kafka.APIs.
 func apiName(i int) string {
 	if known := kafka.APIs(); i < len(known) {
 		return known[i].Name
@@ -90,17 +90,17 @@ func (b *Broker) collectRequests(to chan<- prometheus.Metric) {
 
 func (c *Connections) collect(to chan<- prometheus.Metric) {
 	counter(to, connectionsOpened, c.opened.Load())
-	for r := range refusals {
-		counter(to, connectionsRefused, c.refused[r].Load(), r.String())
+	for r := range numRejectReasons {
+		counter(to, connectionsRejected, c.rejected[r].Load(), r.String())
 	}
-	for e := range endings {
-		counter(to, connectionsEnded, c.ended[e].Load(), e.String())
+	for e := range numCloseReasons {
+		counter(to, connectionsClosed, c.closed[e].Load(), e.String())
 	}
 }
 
 func (f Facts) collect(to chan<- prometheus.Metric) {
 	gauge(to, connections, f.Connections)
-	gauge(to, partitionsOrphaned, f.Orphans)
+	gauge(to, partitionsLeaderless, f.Orphans)
 	gauge(to, requestsInFlight, f.InFlight)
 	gauge(to, requestBytes, f.RequestBytes)
 	gauge(to, requestBytesLimit, f.RequestBytesMost)
@@ -118,21 +118,21 @@ func (f Facts) collect(to chan<- prometheus.Metric) {
 	gauge(to, readyNow, ready)
 }
 
-// collect tells what belongs to one cell.
-func (c *Worker) collect(to chan<- prometheus.Metric, number int) {
-	s, worker := c.Read(), strconv.Itoa(number)
+// collect emits the per-shard metrics.
+func (w *Worker) collect(to chan<- prometheus.Metric, number int) {
+	s, worker := w.Read(), strconv.Itoa(number)
 	counter(to, loopTurns, s.Turns, worker)
 	counter(to, loopEvents, s.Events, worker)
 	gauge(to, partitions, s.Shard.Store.Partitions, worker)
-	gauge(to, produceHeld, s.Shard.Held, worker)
+	gauge(to, produceWaiting, s.Shard.Held, worker)
 	counter(to, produceThrottled, s.Shard.EverHeld, worker)
 	counter(to, appendedBatches, s.Shard.Batches, worker)
 	counter(to, appendedRecords, s.Shard.Records, worker)
 	counter(to, appendedBytes, s.Shard.Bytes, worker)
 	collectReplicas(to, &s.Shard, worker)
 	gauge(to, tailBytes, s.Shard.Store.Unwritten, worker, "unwritten")
-	gauge(to, tailBytes, s.Shard.Store.Warm, worker, "kept")
-	c.collectScrub(to, s.Shard.Store.Scrub, s.Metadata.Scrub, worker)
+	gauge(to, tailBytes, s.Shard.Store.Warm, worker, "cached")
+	w.collectScrub(to, s.Shard.Store.Scrub, s.Metadata.Scrub, worker)
 	collectStore(to, &s.Shard.Store, "shard-"+worker)
 	if s.Metadata != (store.Stats{}) {
 		collectStore(to, &s.Metadata, "home")
@@ -141,76 +141,76 @@ func (c *Worker) collect(to chan<- prometheus.Metric, number int) {
 }
 
 func collectQuorum(to chan<- prometheus.Metric, s *broker.Stats) {
-	gauge(to, controls, number(s.Leads))
-	gauge(to, controlled, number(s.Led))
+	gauge(to, isController, boolToInt(s.Leads))
+	gauge(to, controllerKnown, boolToInt(s.Led))
 }
 
-// collectReplicas tells how the replicas of a cell stand, and those of others that follow it.
+// collectReplicas emits a shard's replication metrics.
 func collectReplicas(to chan<- prometheus.Metric, s *shard.Stats, worker string) {
 	gauge(to, partitionsLed, s.Survey.Led, worker)
 	gauge(to, partitionsFollowed, s.Survey.Followed, worker)
-	gauge(to, partitionsThin, s.Survey.Thin, worker)
-	gauge(to, partitionsShort, s.Survey.Short, worker)
+	gauge(to, underReplicated, s.Survey.Thin, worker)
+	gauge(to, underMinISR, s.Survey.Short, worker)
 	gauge(to, followerLag, s.Survey.Lag, worker)
 	counter(to, isrChanges, s.Survey.Shrinks, worker, "shrink")
 	counter(to, isrChanges, s.Survey.Expansions, worker, "expand")
 	counter(to, replicasStopped, len(s.Stopped), worker)
-	counter(to, replicasGivenUp, len(s.GivenUp), worker)
-	counter(to, rangesUnlike, len(s.Unlike), worker)
-	counter(to, copiedBytes, s.Copied, worker)
+	counter(to, uncleanTruncations, len(s.GivenUp), worker)
+	counter(to, replicaMismatches, len(s.Unlike), worker)
+	counter(to, replicatedBytes, s.Copied, worker)
 	counter(to, partitionsRepaired, len(s.Repaired), worker)
 }
 
-// collectScrub tells how far a cell's search for rot has come, in its shard and in the metadata store if it has that. The age is that of
-// now, however long the cell has had nothing to show.
-func (c *Worker) collectScrub(to chan<- prometheus.Metric, s, home store.ScrubStats, worker string) {
-	counter(to, scrubbedBytes, s.Bytes+home.Bytes, worker)
-	counter(to, scrubbed, s.Segments+home.Segments, worker)
-	counter(to, scrubFound, s.Found+home.Found, worker)
+// collectScrub emits the combined scrub metrics of a worker's shard and metadata store, if any. The age is based on
+// the latest turn, so it keeps growing when no new snapshot is published.
+func (w *Worker) collectScrub(to chan<- prometheus.Metric, s, meta store.ScrubStats, worker string) {
+	counter(to, scrubbedBytes, s.Bytes+meta.Bytes, worker)
+	counter(to, scrubbed, s.Segments+meta.Segments, worker)
+	counter(to, scrubFound, s.Found+meta.Found, worker)
 	ended := s.Ended
-	if home.Ended > 0 {
-		ended = min(ended, home.Ended)
+	if meta.Ended > 0 {
+		ended = min(ended, meta.Ended)
 	}
 	age := event.Time(0)
 	if ended > 0 {
-		age = max(c.Beat()-ended, 0)
+		age = max(w.Beat()-ended, 0)
 	}
 	gauge(to, scrubAge, int64(age/event.Second), worker)
 }
 
-// collectStore tells what any store has: that of a shard, or the metadata's.
+// collectStore emits the metrics common to shard and metadata stores. name is the store's directory.
 func collectStore(to chan<- prometheus.Metric, s *store.Stats, name string) {
 	gauge(to, journalOccupied, s.Occupied+s.Referred, name)
 	gauge(to, journalCapacity, s.Capacity, name)
-	gauge(to, journalFlying, s.Flying, name)
+	gauge(to, journalInFlight, s.Flying, name)
 	counter(to, readFailures, s.BadReads, name)
-	gauge(to, diskFull, number(s.Full), name)
-	gauge(to, diskFailed, number(s.ReadOnly), name)
+	gauge(to, diskFull, boolToInt(s.Full), name)
+	gauge(to, diskFailed, boolToInt(s.ReadOnly), name)
 }
 
-// collectCells tells what is summed over all cells.
-func (b *Broker) collectCells(to chan<- prometheus.Metric) {
-	var flushes [targets]total
+// collectTotals emits the metrics that are summed over all workers.
+func (b *Broker) collectTotals(to chan<- prometheus.Metric) {
+	var flushes [numTargets]total
 	atStart, byReader := 0, 0
 	for _, c := range b.Workers {
-		for t := range targets {
+		for t := range numTargets {
 			flushes[t].add(&c.flushes[t])
 		}
-		lost, unreadable := offline(c.Read().Wounded)
+		lost, unreadable := countOffline(c.Read().Wounded)
 		atStart, byReader = atStart+lost, byReader+unreadable
 	}
-	for t := range targets {
+	for t := range numTargets {
 		to <- flushes[t].metric(flushSeconds, t.String())
 	}
 	gauge(to, partitionsOffline, atStart, "recovery")
 	gauge(to, partitionsOffline, byReader, "read")
 }
 
-// offline counts the partitions that take no appends, by where their first damage was met: a recovery, or a read.
-func offline(wounded []shard.Wounded) (recovery, read int) {
-	for i := range wounded {
-		switch w := &wounded[i]; {
-		case i > 0 && wounded[i-1].TP == w.TP:
+// countOffline counts damaged partitions by whether their first damage was found by recovery or by a read.
+func countOffline(damaged []shard.Wounded) (recovery, read int) {
+	for i := range damaged {
+		switch w := &damaged[i]; {
+		case i > 0 && damaged[i-1].TP == w.TP:
 		case w.Damage.Kept:
 			recovery++
 		default:

@@ -2,7 +2,6 @@ package metrics
 
 import (
 	"bytes"
-	"errors"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -17,20 +16,19 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// source is a broker to scrape.
+// source is a fixed Source.
 type source struct {
 	counts *Broker
-	facts  Facts
+	gauges Facts
 }
 
 func (s source) Counts() *Broker { return s.counts }
-func (s source) Facts() Facts    { return s.facts }
+func (s source) Facts() Facts    { return s.gauges }
 
-// busy is a broker of two cells to which a bit of everything has happened.
-func busy() source {
+// populatedSource returns a two-worker broker with sample data for every metric.
+func populatedSource() source {
 	b := New(2)
 	b.Connections.Opened()
 	b.Connections.Refused(TooFast)
@@ -79,9 +77,9 @@ func scrape(t *testing.T, s Source) string {
 	return w.Body.String()
 }
 
-// What is written keeps the conventions: names, units, HELP and TYPE.
-func TestExposition_IsClean(t *testing.T) {
-	problems, err := promlint.New(bytes.NewReader([]byte(scrape(t, busy())))).Lint()
+// The output follows the Prometheus conventions for names, units, HELP and TYPE.
+func TestExposition_PassesLint(t *testing.T) {
+	problems, err := promlint.New(bytes.NewReader([]byte(scrape(t, populatedSource())))).Lint()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,8 +90,8 @@ func TestExposition_IsClean(t *testing.T) {
 	}
 }
 
-func TestExposition_SaysWhatHappened(t *testing.T) {
-	text := scrape(t, busy())
+func TestExposition_Values(t *testing.T) {
+	text := scrape(t, populatedSource())
 	for _, want := range []string{
 		`highwater_requests_total{api="Produce"} 1`,
 		`highwater_request_errors_total{api="Produce",error="CORRUPT_MESSAGE"} 1`,
@@ -106,55 +104,56 @@ func TestExposition_SaysWhatHappened(t *testing.T) {
 		`highwater_fetched_bytes_total 30`,
 		`highwater_received_bytes_total 100`,
 		`highwater_sent_bytes_total 50`,
-		`highwater_connections_refused_total{reason="rate_per_ip"} 1`,
-		`highwater_connections_ended_total{reason="slow_reader"} 1`,
+		`highwater_connections_rejected_total{reason="rate_per_ip"} 1`,
+		`highwater_connections_closed_total{reason="slow_reader"} 1`,
 		`highwater_peer_requests_total 1`,
-		`highwater_peer_questions_total{outcome="answered"} 1`,
-		`highwater_peer_questions_total{outcome="unsent"} 1`,
-		`highwater_peer_questions_total{outcome="lost"} 1`,
+		`highwater_peer_requests_completed_total{outcome="ok"} 1`,
+		`highwater_peer_requests_completed_total{outcome="unsent"} 1`,
+		`highwater_peer_requests_completed_total{outcome="lost"} 1`,
 		`highwater_flush_duration_seconds_bucket{target="journal",le="0.00025"} 1`,
 		`highwater_partitions_offline{found="recovery"} 1`,
 		`highwater_partitions_offline{found="read"} 1`,
-		`highwater_appended_records_total{cell="0"} 7`,
-		`highwater_partitions_repaired_total{cell="0"} 2`,
-		`highwater_partitions_led{cell="0"} 5`,
-		`highwater_partitions_followed{cell="0"} 4`,
-		`highwater_partitions_under_replicated{cell="0"} 3`,
-		`highwater_partitions_under_min_isr{cell="0"} 2`,
+		`highwater_appended_records_total{shard="0"} 7`,
+		`highwater_partitions_repaired_total{shard="0"} 2`,
+		`highwater_partitions_led{shard="0"} 5`,
+		`highwater_partitions_followed{shard="0"} 4`,
+		`highwater_partitions_under_replicated{shard="0"} 3`,
+		`highwater_partitions_under_min_isr{shard="0"} 2`,
 		`highwater_partitions_without_leader 1`,
-		`highwater_follower_lag_records{cell="0"} 60`,
-		`highwater_isr_changes_total{cell="0",change="shrink"} 9`,
-		`highwater_isr_changes_total{cell="0",change="expand"} 8`,
-		`highwater_replicas_stopped_total{cell="0"} 1`,
-		`highwater_replica_ranges_unlike_total{cell="0"} 3`,
-		`highwater_copied_bytes_total{cell="0"} 80`,
+		`highwater_follower_lag_records{shard="0"} 60`,
+		`highwater_isr_changes_total{change="shrink",shard="0"} 9`,
+		`highwater_isr_changes_total{change="expand",shard="0"} 8`,
+		`highwater_replicas_stopped_total{shard="0"} 1`,
+		`highwater_replica_mismatches_total{shard="0"} 3`,
+		`highwater_replicated_bytes_total{shard="0"} 80`,
 		`highwater_disk_free_bytes 5`,
 		`highwater_build_info{go="go",revision="",version="v0"} 1`,
 		"process_start_time_seconds ", "go_goroutines ",
 	} {
 		if !strings.Contains(text, "\n"+want) {
-			t.Errorf("it does not say %s", want)
+			t.Errorf("output lacks %s", want)
 		}
 	}
 }
 
-// MT-3: the table of docs/operating/operations.md and the metrics are the same, labels included.
-func TestNames_AreThoseOfThePage(t *testing.T) {
+// MT-3: the metrics and their labels match the table in docs/operating/operations.md.
+func TestNames_MatchDocumentation(t *testing.T) {
 	page, err := os.ReadFile("../../docs/operating/operations.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	var documented []string
-	for _, row := range regexp.MustCompile("(?m)^\\| `(highwater_\\w+)` \\| ([\\w, ]*) ?\\|").FindAllSubmatch(page, -1) {
+	for _, row := range regexp.MustCompile("(?m)^\\| `(highwater_\\w+)` \\| ([\\w, ]*) ?\\|").FindAllSubmatch(page,
+		-1) {
 		labels := strings.Split(strings.TrimSpace(string(row[2])), ", ")
 		slices.Sort(labels)
 		documented = append(documented, string(row[1])+" "+strings.Join(labels, ","))
 	}
-	families, err := registry(busy()).Gather()
+	families, err := registry(populatedSource()).Gather()
 	if err != nil {
 		t.Fatal(err)
 	}
-	var told []string
+	var exposed []string
 	for _, f := range families {
 		if !strings.HasPrefix(f.GetName(), "highwater_") {
 			continue
@@ -164,32 +163,29 @@ func TestNames_AreThoseOfThePage(t *testing.T) {
 			labels = append(labels, l.GetName())
 		}
 		slices.Sort(labels)
-		told = append(told, f.GetName()+" "+strings.Join(labels, ","))
+		exposed = append(exposed, f.GetName()+" "+strings.Join(labels, ","))
 	}
 	slices.Sort(documented)
-	slices.Sort(told)
-	if len(told) != len(descs)+1 { // and build_info
-		t.Errorf("%d of %d metrics were told", len(told), len(descs)+1)
+	slices.Sort(exposed)
+	if len(exposed) != len(descs)+1 { // and build_info
+		t.Errorf("gathered %d metrics, want %d", len(exposed), len(descs)+1)
 	}
-	for _, name := range told {
+	for _, name := range exposed {
 		if !slices.Contains(documented, name) {
-			t.Errorf("%q is on no row of the page", name)
+			t.Errorf("metric %q is not documented", name)
 		}
 	}
 	for _, name := range documented {
-		if !slices.Contains(told, name) {
-			t.Errorf("the page says %q, which does not exist", name)
+		if !slices.Contains(exposed, name) {
+			t.Errorf("documented metric %q does not exist", name)
 		}
 	}
 }
 
-func TestCodeNames_AreKafkas(t *testing.T) {
-	for code, name := range codeNames {
-		if known := (*kerr.Error)(nil); !errors.As(kerr.ErrorForCode(int16(code)), &known) || known.Message != name {
-			t.Errorf("%d is called %s", code, name)
+func TestCodeName(t *testing.T) {
+	for code, want := range map[int]string{-1: "UNKNOWN_SERVER_ERROR", 0: "0", 2: "CORRUPT_MESSAGE", 5000: "5000"} {
+		if got := codeName(code); got != want {
+			t.Errorf("codeName(%d) = %q, want %q", code, got, want)
 		}
-	}
-	if codeName(130) == "" || codeName(codes) != "135" && codeName(5000) != "5000" {
-		t.Errorf("%q, %q", codeName(codes), codeName(5000))
 	}
 }

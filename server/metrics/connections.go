@@ -2,61 +2,62 @@ package metrics
 
 import "sync/atomic"
 
-// Refusal is why a connection was turned away.
+// RejectReason is the reason why a new connection was rejected.
 type Refusal uint8
 
-// Reasons to turn a connection away.
+// Reasons for rejecting a connection.
 const (
 	TooMany     Refusal = iota // max.connections
 	TooManyOfIP                // max.connections.per.ip
 	TooFast                    // max.connection.rate.per.ip
-	Stopping                   // the broker stops
-	refusals
+	Stopping                   // the broker is shutting down
+	numRejectReasons
 )
 
-// String is the reason as a label.
+// String returns the label value.
 func (r Refusal) String() string {
 	return [...]string{"max_connections", "max_connections_per_ip", "rate_per_ip", "stopping"}[r]
 }
 
-// Ending is why a connection ended.
+// CloseReason is the reason why an accepted connection was closed.
 type Ending uint8
 
-// Reasons to end.
+// Reasons for closing a connection.
 const (
 	ByClient    Ending = iota // the client closed it
 	Idle                      // connections.max.idle.ms
 	NoRequest                 // connections.first.request.ms
-	BadFrame                  // a length that no request may have
-	BadRequest                // bytes that are no request
-	SlowReader                // answers were not taken in time
-	NoResponse                // a request that wants no answer failed: that is how its client learns of it
-	Broken                    // the network gave an error
-	ByBroker                  // the core asked for it
+	BadFrame                  // invalid request length
+	BadRequest                // malformed request
+	SlowReader                // the client did not read its responses in time
+	NoResponse                // an acks=0 request failed; closing is the only way to notify the client
+	Broken                    // a socket operation failed
+	ByBroker                  // requested by the core
 	BrokerEnded               // the broker stopped
 	NoRoom                    // queued.max.request.bytes
-	SlowSender                // a large request whose rest does not come
-	endings
+	SlowSender                // a large request was not completed in time
+	numCloseReasons
 )
 
-// String is the reason as a label.
+// String returns the label value.
 func (e Ending) String() string {
-	return [...]string{"client", "idle", "no_first_request", "bad_frame", "bad_request", "slow_reader", "failed_without_answer",
-		"network_error", "broker", "stopped", "no_room", "slow_sender"}[e]
+	return [...]string{"client", "idle", "no_first_request", "bad_frame", "bad_request", "slow_reader",
+		"failed_without_response",
+		"network_error", "broker", "stopped", "request_memory_full", "slow_sender"}[e]
 }
 
-// Connections counts connections that came and went.
+// Connections counts opened, rejected and closed connections. It is safe for concurrent use.
 type Connections struct {
-	opened  atomic.Uint64
-	refused [refusals]atomic.Uint64
-	ended   [endings]atomic.Uint64
+	opened   atomic.Uint64
+	rejected [numRejectReasons]atomic.Uint64
+	closed   [numCloseReasons]atomic.Uint64
 }
 
-// Opened counts one that was let in.
+// Opened counts an accepted connection.
 func (c *Connections) Opened() { c.opened.Add(1) }
 
-// Refused counts one that was turned away.
-func (c *Connections) Refused(reason Refusal) { c.refused[reason].Add(1) }
+// Rejected counts a rejected connection.
+func (c *Connections) Refused(reason Refusal) { c.rejected[reason].Add(1) }
 
-// Ended counts one that was let in and has ended.
-func (c *Connections) Ended(reason Ending) { c.ended[reason].Add(1) }
+// Closed counts the close of an accepted connection.
+func (c *Connections) Ended(reason Ending) { c.closed[reason].Add(1) }

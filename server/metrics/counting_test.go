@@ -9,7 +9,7 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// MT-1: what happens for each request, read, write and flush costs no allocation.
+// MT-1: counting requests, bytes and flushes does not allocate.
 func TestCounting_AllocatesNothing(t *testing.T) {
 	b := New(1)
 	produced := event.Body(&event.ProduceReply{Partitions: make([]event.ProducePartitionReply, 3)})
@@ -27,24 +27,24 @@ func TestCounting_AllocatesNothing(t *testing.T) {
 		b.Workers[0].Flushed(Journal, event.Millisecond)
 		b.Workers[0].Publish(&snapshot)
 	}); n != 0 {
-		t.Errorf("%.0f allocations", n)
+		t.Errorf("got %.0f allocations, want 0", n)
 	}
 }
 
-// MT-2: whoever reads a cell does not hold its loop up.
-func TestCell_PublishNeverWaits(t *testing.T) {
+// MT-2: a scrape never blocks the event loop.
+func TestWorker_PublishNeverBlocks(t *testing.T) {
 	c := &Worker{}
 	c.mu.Lock()
 	if c.Publish(&Snapshot{Turns: 1}) {
-		t.Error("published under a reader")
+		t.Error("Publish succeeded while a reader held the lock")
 	}
 	c.mu.Unlock()
 	if !c.Publish(&Snapshot{Turns: 2}) || c.Read().Turns != 2 {
-		t.Errorf("read %d", c.Read().Turns)
+		t.Errorf("got %d turns, want 2", c.Read().Turns)
 	}
 }
 
-// Many connections at once lose nothing.
+// Concurrent updates are not lost.
 func TestStripes_AddUp(t *testing.T) {
 	b := New(1)
 	const connections, each = 40, 500
@@ -64,10 +64,10 @@ func TestStripes_AddUp(t *testing.T) {
 	var t3 total
 	received := uint64(0)
 	for i := range b.stripes {
-		t3.add(&b.stripes[i].requests[place(kafka.KeyMetadata)])
+		t3.add(&b.stripes[i].requests[apiIndex(kafka.KeyMetadata)])
 		received += b.stripes[i].received.Load()
 	}
-	failed := b.errors[place(kafka.KeyMetadata)][event.CodeInvalidTopic+1].Load()
+	failed := b.errors[apiIndex(kafka.KeyMetadata)][event.CodeInvalidTopic+1].Load()
 	if t3.count() != connections*each || received != 2*connections*each || failed != connections*each {
 		t.Errorf("%d requests, %d bytes, %d errors", t3.count(), received, failed)
 	}
@@ -76,27 +76,27 @@ func TestStripes_AddUp(t *testing.T) {
 	}
 }
 
-// Every API has a place of its own, and what is none shares one.
-func TestPlaces(t *testing.T) {
-	if len(kafka.APIs()) >= apis {
-		t.Fatalf("%d APIs, places for %d", len(kafka.APIs()), apis-1)
+// Every supported API has its own index, and unknown keys share one.
+func TestAPIIndex(t *testing.T) {
+	if len(kafka.APIs()) >= numAPIs {
+		t.Fatalf("%d APIs, but only %d slots", len(kafka.APIs()), numAPIs-1)
 	}
 	seen := map[int]bool{}
 	for _, a := range kafka.APIs() {
-		if p := place(a.Key); seen[p] || apiName(p) != a.Name {
+		if p := apiIndex(a.Key); seen[p] || apiName(p) != a.Name {
 			t.Errorf("%s is counted as %s", a.Name, apiName(p))
 		} else {
 			seen[p] = true
 		}
 	}
 	for _, key := range []kafka.Key{-1, 4, 999} {
-		if place(key) != apis-1 || apiName(place(key)) != "unknown" {
-			t.Errorf("key %d has the place %d", key, place(key))
+		if apiIndex(key) != numAPIs-1 || apiName(apiIndex(key)) != "unknown" {
+			t.Errorf("unknown key %d has index %d", key, apiIndex(key))
 		}
 	}
 }
 
-// BenchmarkServed is what counting costs one request, while as many goroutines as there are processors count too.
+// BenchmarkServed measures the cost of counting a request while all CPUs do the same.
 func BenchmarkServed(b *testing.B) {
 	counts := New(1)
 	produced := event.Body(&event.ProduceReply{Partitions: make([]event.ProducePartitionReply, 1)})
@@ -110,7 +110,7 @@ func BenchmarkServed(b *testing.B) {
 	})
 }
 
-// BenchmarkPublish is what a loop pays ten times a second.
+// BenchmarkPublish measures a cost that each event loop pays ten times per second.
 func BenchmarkPublish(b *testing.B) {
 	c := &Worker{}
 	s := Snapshot{}

@@ -1,22 +1,21 @@
-// Package metrics counts what a broker does, and says it in the text format of Prometheus.
+// Package metrics collects broker metrics and exposes them in the Prometheus text format.
 //
-//	readers, writers of connections --add--> Stripe (one of several, by connection) --+
-//	loop of a cell --at most ten times a second--> Cell: a copy of its Stats          +--summed at a scrape--> Collector
-//	             \--each durable write--> Cell: a histogram                           |
-//	listener, ends of connections --add--> Connections                                |
-//	what is kept anyway (open connections, memory, disk) --asked at a scrape--> Facts-+
+//	connection readers and writers --add--> Stripe, chosen by connection ID --+
+//	event loop --at most 10 times per second--> Worker: stats snapshot        |
+//	           \--each durable write--> Worker: latency histogram             +--scrape--> collector
+//	connection accept and close --add--> Connections                          |
+//	server state (connections, memory, disk) --sampled--> Gauges -------------+
 //
-// Life of a number: it is added to where the thing happens, with one atomic addition and no allocation, in a place that few
-// others touch. A scrape sums the places up. Nothing of it is kept in the library: that one only writes the text.
+// Hot paths update striped atomic counters, which avoids allocation and most contention. A scrape sums the stripes.
+// The Prometheus library only formats the result.
 //
-// Laws:
+// Invariants:
 //
-//	MT-1  Counting a request, a frame of bytes or a flush allocates nothing.
-//	MT-2  A loop never waits for a scrape: while its Cell is being read it keeps its numbers for the next turn.
+//	MT-1  Counting a request, network bytes or a flush does not allocate.
+//	MT-2  An event loop never waits for a scrape: if its Worker is being read, it publishes in a later turn.
 //	MT-3  Every metric has a row in docs/operating/operations.md, and every row has a metric.
 //
-// What it does not do: no metric has a label that a client chooses, such as a topic or a client id, so that no client decides
-// how many there are.
+// No label value is chosen by a client, as a topic name or client ID would be, so clients cannot inflate cardinality.
 //
-// Start reading at broker.go, then stripe.go and cell.go; collector.go has the names.
+// Start reading at broker.go, then stripe.go and worker.go. names.go lists the metrics.
 package metrics

@@ -7,8 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// bounds are the upper bounds of the buckets of every histogram: from a durable write of a fast disk to a wait that is out of
-// patience.
+// bounds are the bucket upper bounds of every histogram. They range from a fast disk flush to a request timeout.
 var bounds = [...]event.Time{
 	50 * event.Microsecond, 100 * event.Microsecond, 250 * event.Microsecond, 500 * event.Microsecond,
 	event.Millisecond, 2500 * event.Microsecond, 5 * event.Millisecond, 10 * event.Millisecond, 25 * event.Millisecond,
@@ -16,9 +15,9 @@ var bounds = [...]event.Time{
 	event.Second, 2500 * event.Millisecond, 5 * event.Second, 10 * event.Second, 30 * event.Second,
 }
 
-// histogram counts durations. The zero value is an empty one.
+// histogram counts durations. The zero value is empty.
 type histogram struct {
-	buckets [len(bounds) + 1]atomic.Uint64 // each for itself; the last one is what lies above all bounds
+	buckets [len(bounds) + 1]atomic.Uint64 // not cumulative; the last is the overflow bucket
 	sum     atomic.Int64                   // nanoseconds
 }
 
@@ -44,7 +43,7 @@ func (t *total) add(h *histogram) {
 	t.sum += h.sum.Load()
 }
 
-// count is how many durations there are.
+// count returns the number of observations.
 func (t *total) count() (n uint64) {
 	for _, b := range t.buckets {
 		n += b
@@ -52,7 +51,7 @@ func (t *total) count() (n uint64) {
 	return n
 }
 
-// metric renders t in seconds. The library wants buckets that hold those below them too.
+// metric converts t to a Prometheus histogram, in seconds and with cumulative buckets.
 func (t *total) metric(d *prometheus.Desc, labels ...string) prometheus.Metric {
 	below := make(map[float64]uint64, len(bounds))
 	n := uint64(0)

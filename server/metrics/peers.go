@@ -8,29 +8,30 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// peers counts what brokers ask each other.
+// peers counts inter-broker requests.
 type peers struct {
-	Stripe                    // requests of others
-	failures                  // in their answers: nobody shows them
-	ended    [3]atomic.Uint64 // questions to others, by outcome
+	Stripe                       // incoming requests
+	errorCounts                  // errors in the responses to them; not exposed
+	completed   [3]atomic.Uint64 // outgoing requests, by outcome
 }
 
-// outcomes are the labels of how questions end.
-var outcomes = [...]string{"answered", "unsent", "lost"}
+// outcomes are the label values for completed outgoing requests.
+var outcomes = [...]string{"ok", "unsent", "lost"}
 
-// QuestionEnded counts a question to another broker: StatusOK has an answer, StatusNotFound never left, any other may have arrived.
+// PeerRequestCompleted counts a request to another broker. StatusOK means that it got a response, and StatusNotFound
+// that it was never sent. With any other status it may or may not have arrived.
 func (b *Broker) QuestionEnded(status event.Status) {
 	switch status {
 	case event.StatusOK:
-		b.peers.ended[0].Add(1)
+		b.peers.completed[0].Add(1)
 	case event.StatusNotFound:
-		b.peers.ended[1].Add(1)
+		b.peers.completed[1].Add(1)
 	default:
-		b.peers.ended[2].Add(1)
+		b.peers.completed[2].Add(1)
 	}
 }
 
-// Brokers is where connections of other brokers count. What they ask is no request of a client.
+// PeerStripe returns the counters for connections from other brokers, which are excluded from client metrics.
 func (b *Broker) Brokers() *Stripe { return &b.peers.Stripe }
 
 func (p *peers) collect(to chan<- prometheus.Metric) {
@@ -39,7 +40,7 @@ func (p *peers) collect(to chan<- prometheus.Metric) {
 		t.add(&p.requests[i])
 	}
 	counter(to, peerRequests, t.count())
-	for i := range p.ended {
-		counter(to, peerQuestions, p.ended[i].Load(), outcomes[i])
+	for i := range p.completed {
+		counter(to, peerRequestsCompleted, p.completed[i].Load(), outcomes[i])
 	}
 }

@@ -9,15 +9,15 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-// Build says which binary runs.
+// Build identifies the running binary.
 type Build struct{ Version, Revision, Go string }
 
-// NewRegistry knows the process: the collector's and the kernel's numbers under their usual names, go_ and process_, and the
-// build. A broker comes with Register(NewCollector(broker)).
+// NewRegistry returns a registry with the standard go_ and process_ metrics and the build information. Add a broker
+// with Register(NewCollector(broker)).
 func NewRegistry(b Build) *prometheus.Registry {
 	r := prometheus.NewRegistry()
 	info := prometheus.NewGauge(prometheus.GaugeOpts{
-		Name: "highwater_build_info", Help: "1, with the binary that runs as labels.",
+		Name: "highwater_build_info", Help: "Always 1; the labels identify the running binary.",
 		ConstLabels: prometheus.Labels{"version": b.Version, "revision": b.Revision, "go": b.Go},
 	})
 	info.Set(1)
@@ -25,13 +25,15 @@ func NewRegistry(b Build) *prometheus.Registry {
 	return r
 }
 
-// Limits of scraping: whoever asks more often than that has an error, not the broker's processors.
+// Scrape limits. Excess scrapes fail instead of taking CPU time from the broker.
 const (
-	scrapesAtOnce  = 2
-	scrapePatience = 10 * time.Second
+	maxConcurrentScrapes = 2
+	scrapeTimeout        = 10 * time.Second
 )
 
-// Handler answers with everything that r knows.
+// Handler serves the metrics in r.
 func Handler(r *prometheus.Registry) http.Handler {
-	return promhttp.HandlerFor(r, promhttp.HandlerOpts{MaxRequestsInFlight: scrapesAtOnce, Timeout: scrapePatience})
+	return promhttp.HandlerFor(r, promhttp.HandlerOpts{
+		MaxRequestsInFlight: maxConcurrentScrapes, Timeout: scrapeTimeout,
+	})
 }

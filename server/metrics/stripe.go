@@ -7,33 +7,32 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// stripes is in how many places requests are counted. Connections that share a place may take its cache line from each
-// other's processors: a few places suffice to make that rare.
-const stripes = 16
+// numStripes is the number of counter sets. A few are enough to make cache-line contention between connections rare.
+const numStripes = 16
 
-// apis is how many APIs there are, and one more for what is none.
-const apis = 26
+// numAPIs is the number of per-API slots. The last is for unknown API keys.
+const numAPIs = 26
 
-// Stripe counts what some of the connections do. Safe for concurrent use; nothing in it allocates.
+// Stripe holds the counters for a subset of connections. Its methods are safe for concurrent use and do not allocate.
 type Stripe struct {
-	requests [apis]histogram // from the whole request to its encoded answer
-	received atomic.Uint64   // bytes from sockets
-	sent     atomic.Uint64   // bytes to sockets
-	fetched  atomic.Uint64   // bytes of record batches in answers to Fetch
-	errors   *failures
+	requests [numAPIs]histogram // latency from complete request to encoded response
+	received atomic.Uint64      // bytes from sockets
+	sent     atomic.Uint64      // bytes to sockets
+	fetched  atomic.Uint64      // bytes of record batches in Fetch responses
+	errors   *errorCounts
 
-	_ [64]byte // the next stripe begins on a line of its own
+	_ [64]byte // prevents false sharing with the next stripe
 }
 
-// Received counts bytes that came from a client.
+// Received counts bytes received from a client.
 func (s *Stripe) Received(n int) { s.received.Add(uint64(n)) }
 
-// Sent counts bytes that went to a client.
+// Sent counts bytes sent to a client.
 func (s *Stripe) Sent(n int64) { s.sent.Add(uint64(n)) }
 
-// Served counts a request that the broker has answered with reply, so long after it came.
+// Served records a completed request's latency and the error codes in its response.
 func (s *Stripe) Served(key kafka.Key, took event.Time, reply event.Body) {
-	api := place(key)
+	api := apiIndex(key)
 	s.requests[api].observe(took)
 	switch r := reply.(type) {
 	case *event.ProduceReply:
@@ -55,21 +54,21 @@ func (s *Stripe) Served(key kafka.Key, took event.Time, reply event.Body) {
 	}
 }
 
-// AnsweredAtOnce counts a request that needed no broker.
-func (s *Stripe) AnsweredAtOnce(key kafka.Key) { s.requests[place(key)].observe(0) }
+// ServedImmediately counts a request that the protocol layer handled without the core.
+func (s *Stripe) AnsweredAtOnce(key kafka.Key) { s.requests[apiIndex(key)].observe(0) }
 
-// place is where an API is counted: by its place in the version table.
-func place(key kafka.Key) int {
-	if key < 0 || int(key) >= len(places) {
-		return apis - 1
+// apiIndex returns the index of key in kafka.APIs, or the slot for unknown keys.
+func apiIndex(key kafka.Key) int {
+	if key < 0 || int(key) >= len(apiIndexes) {
+		return numAPIs - 1
 	}
-	return int(places[key])
+	return int(apiIndexes[key])
 }
 
-// places are the places by key.
-var places = func() (p [kafka.KeyRemoveRaftVoter + 1]uint8) {
+// apiIndexes is the lookup table of apiIndex.
+var apiIndexes = func() (p [kafka.KeyRemoveRaftVoter + 1]uint8) {
 	for i := range p {
-		p[i] = apis - 1
+		p[i] = numAPIs - 1
 	}
 	for i, a := range kafka.APIs() {
 		p[a.Key] = uint8(i)

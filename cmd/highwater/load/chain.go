@@ -1,21 +1,21 @@
 package load
 
-// Chain is what one producer has appended to one partition.
+// Chain tracks the record groups that one producer has appended to one partition.
 type Chain struct {
 	Producer  uint32
 	Partition int32
-	Parcels   uint64 // that were sent; once everything is acknowledged: that the log holds
-	hash      uint64 // of all of them
-	sequence  int32  // the idempotent producer's next
+	Groups    uint64 // number of groups sent
+	hash      uint64 // running hash of all groups
+	sequence  int32  // next idempotent producer sequence number
 }
 
-// add counts one more parcel, which ended with that link.
+// add appends a group whose last record has the given link.
 func (c *Chain) add(link uint32) {
-	c.hash = mix(c.hash, c.Parcels, link)
-	c.Parcels++
+	c.hash = mix(c.hash, c.Groups, link)
+	c.Groups++
 }
 
-// mix is the hash of a chain with one more parcel: the finalizer of splitmix64 over everything.
+// mix extends a chain hash by one group, using the splitmix64 finalizer.
 func mix(hash, sequence uint64, link uint32) uint64 {
 	x := hash ^ sequence*0x9e3779b97f4a7c15 ^ uint64(link)<<32 ^ uint64(link)
 	x ^= x >> 30

@@ -16,189 +16,193 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// Reading says how a load of consumers reads.
-type Reading struct {
+// ConsumeOptions configures a run of consumers.
+type ConsumeOptions struct {
 	Consumers int
-	Verify    bool // look at every record; else at the frames of batches only
-	Follow    bool // wait for more at the end; the run ends with its window
-	Again     bool // begin again at the end, until the window ends and all was read once
-	// Ends are where the partitions end. Without Follow and Again, reading ends there.
+	Verify    bool // verify every record instead of only counting batches
+	Follow    bool // start at Ends and wait for new records until the window ends
+	Repeat    bool // reread from offset 0 until the window ends, completing at least one pass
+	// Ends holds the end offset of each partition. Without Follow or Repeat, reading stops there.
 	Ends map[int32]int64
 }
 
-// A consumer is one connection that fetches some partitions, one request after the other.
+// A consumer is one connection of the raw client, with one fetch in flight at a time.
 type consumer struct {
-	plan    *Plan
-	reading *Reading
-	wire    *wire
-	window  Window
-	parts   []*part // that are still read
-	all     []*part
-	frame   *fetchFrame
-	buf     []byte
-	verify  *Verifier
-	look    bool // at every record
-	codec   *kafka.Codec
-	plain   []byte // memory for records that were compressed
-	number  int32
+	plan        *Plan
+	opts        *ConsumeOptions
+	conn        *brokerConn
+	window      Window
+	cursors     []*cursor // partitions still being read
+	all         []*cursor
+	frame       *fetchFrame
+	buf         []byte
+	verifier    *Verifier
+	verifying   bool // verify every record in this pass
+	codec       *kafka.Codec
+	plain       []byte // decompression buffer
+	correlation int32
 
-	asked, answers atomic.Int64
+	requests, responses atomic.Int64
 	gauge
 	counts  Counts
 	total   Counts
-	latency Histogram // from the intended send time to here, of batches that tell it
+	latency Histogram // from scheduled send time to receipt, for batches that carry a send time
 }
 
-// part is one partition as its consumer sees it.
-type part struct {
+// cursor is a consumer's position in one partition.
+type cursor struct {
 	partition int32
 	next, end int64
 }
 
-// What one fetch may bring, in bytes.
+// Fetch size limits, in bytes.
 const (
 	fetchBytes     = 8 << 20
 	partitionBytes = 1 << 20
 )
 
-// NewConsumers prepares a load of the raw client.
-func NewConsumers(ctx context.Context, plan *Plan, reading *Reading) (*Run, error) {
+// NewConsumers connects raw consumers. The caller must close the Run.
+func NewConsumers(ctx context.Context, plan *Plan, opts *ConsumeOptions) (*Run, error) {
 	r := &Run{plan: plan}
-	for i := range reading.Consumers {
-		c, err := newConsumer(ctx, plan, reading, i)
+	for i := range opts.Consumers {
+		c, err := newConsumer(ctx, plan, opts, i)
 		if err != nil {
 			return nil, errors.Join(err, r.Close())
 		}
-		r.work = append(r.work, c)
+		r.workers = append(r.workers, c)
 	}
 	return r, nil
 }
 
-func newConsumer(ctx context.Context, plan *Plan, reading *Reading, number int) (*consumer, error) {
-	address, partitions, err := plan.share(number, reading.Consumers)
+func newConsumer(ctx context.Context, plan *Plan, opts *ConsumeOptions, number int) (*consumer, error) {
+	address, partitions, err := plan.assignPartitions(number, opts.Consumers)
 	if err != nil {
 		return nil, err
 	}
-	c := &consumer{plan: plan, reading: reading, codec: kafka.NewCodec(kafka.Limits{}), buf: make([]byte, fetchBytes+(1<<20))}
-	if reading.Verify {
-		c.verify, c.look = NewVerifier(), true
+	c := &consumer{plan: plan, opts: opts, codec: kafka.NewCodec(kafka.Limits{}), buf: make([]byte, fetchBytes+(1<<20))}
+	if opts.Verify {
+		c.verifier, c.verifying = NewVerifier(), true
 	}
 	for _, p := range partitions {
-		one := &part{partition: p, end: reading.Ends[p]}
-		if reading.Follow {
+		one := &cursor{partition: p, end: opts.Ends[p]}
+		if opts.Follow {
 			one.next = one.end
 		}
 		c.all = append(c.all, one)
 	}
-	c.begin()
-	c.wire, err = dial(ctx, address, plan.Timeout)
+	c.beginPass()
+	c.conn, err = dial(ctx, address, plan.Timeout)
 	return c, err
 }
 
-// begin reads all partitions, from where they are now.
-func (c *consumer) begin() {
-	c.parts = slices.DeleteFunc(slices.Clone(c.all), func(p *part) bool { return !c.reading.Follow && p.next >= p.end })
-	c.encode()
+// beginPass selects the partitions that have records left to read.
+func (c *consumer) beginPass() {
+	c.cursors = slices.DeleteFunc(slices.Clone(c.all), func(p *cursor) bool {
+		return !c.opts.Follow && p.next >= p.end
+	})
+	c.encodeRequest()
 }
 
-// encode makes the request for the partitions that are still read.
-func (c *consumer) encode() {
-	partitions := make([]int32, len(c.parts))
-	for i, p := range c.parts {
+// encodeRequest builds the Fetch request for the remaining partitions.
+func (c *consumer) encodeRequest() {
+	partitions := make([]int32, len(c.cursors))
+	for i, p := range c.cursors {
 		partitions[i] = p.partition
 	}
 	c.frame = newFetchFrame(c.plan.Topic, partitions, 500, 1, fetchBytes, partitionBytes)
 }
 
-func (c *consumer) measure(w Window)                 { c.window = w }
+func (c *consumer) setWindow(w Window)               { c.window = w }
 func (c *consumer) progress() (bytes, records int64) { return c.bytes.Load(), c.records.Load() }
-func (c *consumer) stuck() (awaited bool, done int64) {
-	return c.asked.Load() > c.answers.Load(), c.answers.Load()
+func (c *consumer) pollState() (awaited bool, done int64) {
+	return c.requests.Load() > c.responses.Load(), c.responses.Load()
 }
-func (c *consumer) close() error { return c.wire.Close() }
+func (c *consumer) close() error { return c.conn.Close() }
 func (c *consumer) collect(r *Result) {
 	r.Add(c.counts)
 	r.Total.Add(c.total)
 	r.Latency.Merge(&c.latency)
-	if c.verify != nil {
-		r.Verifiers = append(r.Verifiers, c.verify)
+	if c.verifier != nil {
+		r.Verifiers = append(r.Verifiers, c.verifier)
 	}
 }
 
-// run fetches until all is read, or until the window ends where it follows or begins again.
+// run fetches up to the end offsets or, with Follow or Repeat, until the window ends.
 func (c *consumer) run(ctx context.Context) error {
-	stop := context.AfterFunc(ctx, func() { _ = c.wire.SetDeadline(time.Unix(1, 0)) })
+	stop := context.AfterFunc(ctx, func() { _ = c.conn.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
-	for passes := 0; Now() < c.window.End || !c.reading.Follow && (!c.reading.Again || passes == 0); {
-		if len(c.parts) == 0 {
-			if !c.reading.Again {
+	for passes := 0; Now() < c.window.End || !c.opts.Follow && (!c.opts.Repeat || passes == 0); {
+		if len(c.cursors) == 0 {
+			if !c.opts.Repeat {
 				return nil
 			}
 			for _, p := range c.all {
 				p.next = 0
 			}
-			c.look = false // one pass was enough
+			c.verifying = false // verify only the first pass
 			passes++
-			if c.begin(); len(c.parts) == 0 {
-				return errors.New("there is nothing to read")
+			if c.beginPass(); len(c.cursors) == 0 {
+				return errors.New("the assigned partitions are empty")
 			}
 		}
 		if err := c.fetch(); err != nil {
-			return first(context.Cause(ctx), err)
+			return firstError(context.Cause(ctx), err)
 		}
 	}
 	return nil
 }
 
-// fetch asks once and takes what comes.
+// fetch sends one request and processes the response.
 func (c *consumer) fetch() error {
-	c.number++
-	binary.BigEndian.PutUint32(c.frame.bytes[atCorrelation:], uint32(c.number))
-	for i, p := range c.parts {
-		c.frame.from(i, p.next)
+	c.correlation++
+	binary.BigEndian.PutUint32(c.frame.bytes[atCorrelation:], uint32(c.correlation))
+	for i, p := range c.cursors {
+		c.frame.setOffset(i, p.next)
 	}
-	c.asked.Add(1)
-	if _, err := c.wire.Write(c.frame.bytes); err != nil {
+	c.requests.Add(1)
+	if _, err := c.conn.Write(c.frame.bytes); err != nil {
 		return err
 	}
-	if _, err := io.ReadFull(c.wire, c.buf[:4]); err != nil {
+	if _, err := io.ReadFull(c.conn, c.buf[:4]); err != nil {
 		return fmt.Errorf("fetch: %w", err)
 	}
 	size := int(binary.BigEndian.Uint32(c.buf))
-	if size > mostReply || size < 8 {
-		return fmt.Errorf("fetch: an answer of %d bytes", size)
+	if size > maxResponseBytes || size < 8 {
+		return fmt.Errorf("fetch: invalid response size %d", size)
 	}
 	if size > len(c.buf) {
 		c.buf = make([]byte, size)
 	}
-	if _, err := io.ReadFull(c.wire, c.buf[:size]); err != nil {
+	if _, err := io.ReadFull(c.conn, c.buf[:size]); err != nil {
 		return fmt.Errorf("fetch: %w", err)
 	}
-	c.answers.Add(1)
+	c.responses.Add(1)
 	before := c.total
 	now := Now()
-	if err := c.take(c.buf[:size], now); err != nil {
+	if err := c.handleResponse(c.buf[:size], now); err != nil {
 		return fmt.Errorf("fetch: %w", err)
 	}
 	c.total.Requests++
-	if c.window.Holds(now) {
-		c.counts.Add(Counts{1, c.total.Records - before.Records, c.total.Bytes - before.Bytes, c.total.Batches - before.Batches})
+	if c.window.Contains(now) {
+		c.counts.Add(Counts{1, c.total.Records - before.Records, c.total.Bytes - before.Bytes,
+			c.total.Batches - before.Batches})
 	}
 	c.bytes.Store(c.total.Bytes)
 	c.records.Store(c.total.Records)
-	if n := len(c.parts); !c.reading.Follow {
-		if c.parts = slices.DeleteFunc(c.parts, func(p *part) bool { return p.next >= p.end }); len(c.parts) < n {
-			c.encode()
+	if n := len(c.cursors); !c.opts.Follow {
+		if c.cursors = slices.DeleteFunc(c.cursors, func(p *cursor) bool { return p.next >= p.end }); len(
+			c.cursors) < n {
+			c.encodeRequest()
 		}
 	}
 	return nil
 }
 
-// take reads an answer to Fetch of version 11.
-func (c *consumer) take(p []byte, now int64) error {
+// handleResponse processes a Fetch v11 response.
+func (c *consumer) handleResponse(p []byte, now int64) error {
 	r := &replyReader{rest: p}
-	if number := r.int32(); number != c.number {
-		return fmt.Errorf("an answer to request %d, not %d", number, c.number)
+	if number := r.int32(); number != c.correlation {
+		return fmt.Errorf("response has correlation ID %d, expected %d", number, c.correlation)
 	}
 	r.int32() // throttle
 	if code := r.int16(); code != 0 {
@@ -219,16 +223,16 @@ func (c *consumer) take(p []byte, now int64) error {
 				return io.ErrUnexpectedEOF
 			}
 			if code != 0 {
-				return refused(partition, code)
+				return partitionError(partition, code)
 			}
 			if len(records) == 0 {
 				continue
 			}
-			at := c.find(i, partition)
+			at := c.findCursor(i, partition)
 			if at == nil {
-				return fmt.Errorf("partition %d, which was not asked for", partition)
+				return fmt.Errorf("response contains unrequested partition %d", partition)
 			}
-			if err := c.batches(at, records, now); err != nil {
+			if err := c.handleBatches(at, records, now); err != nil {
 				return fmt.Errorf("partition %d: %w", partition, err)
 			}
 		}
@@ -239,12 +243,12 @@ func (c *consumer) take(p []byte, now int64) error {
 	return nil
 }
 
-// find is the partition of an answer: usually the i-th that was asked for.
-func (c *consumer) find(i int, partition int32) *part {
-	if i < len(c.parts) && c.parts[i].partition == partition {
-		return c.parts[i]
+// findCursor returns the cursor for the i-th partition of a response, which is usually the i-th one requested.
+func (c *consumer) findCursor(i int, partition int32) *cursor {
+	if i < len(c.cursors) && c.cursors[i].partition == partition {
+		return c.cursors[i]
 	}
-	for _, p := range c.parts {
+	for _, p := range c.cursors {
 		if p.partition == partition {
 			return p
 		}
@@ -252,12 +256,12 @@ func (c *consumer) find(i int, partition int32) *part {
 	return nil
 }
 
-// batches takes all whole batches of a partition.
-func (c *consumer) batches(at *part, p []byte, now int64) error {
+// handleBatches processes the complete batches in p.
+func (c *consumer) handleBatches(at *cursor, p []byte, now int64) error {
 	for len(p) > 0 {
 		b, rest, err := record.Parse(p)
 		if errors.Is(err, record.ErrShort) {
-			return nil // a broker may cut the last one off
+			return nil // a broker may truncate the last batch
 		}
 		if err != nil {
 			return fmt.Errorf("offset %d: %w", at.next, err)
@@ -267,12 +271,12 @@ func (c *consumer) batches(at *part, p []byte, now int64) error {
 			continue
 		}
 		if b.BaseOffset() > at.next {
-			if !c.look {
-				return fmt.Errorf("offset %d was asked for, and the next batch begins at %d", at.next, b.BaseOffset())
+			if !c.verifying {
+				return fmt.Errorf("requested offset %d, but the next batch starts at %d", at.next, b.BaseOffset())
 			}
-			c.verify.gap(at.partition, at.next, b.BaseOffset())
+			c.verifier.reportGap(at.partition, at.next, b.BaseOffset())
 		}
-		if err := c.batch(at, b, now); err != nil {
+		if err := c.handleBatch(at, b, now); err != nil {
 			return fmt.Errorf("offset %d: %w", b.BaseOffset(), err)
 		}
 		at.next = b.NextOffset()
@@ -280,27 +284,29 @@ func (c *consumer) batches(at *part, p []byte, now int64) error {
 	return nil
 }
 
-func (c *consumer) batch(at *part, b record.Batch, now int64) error {
+func (c *consumer) handleBatch(at *cursor, b record.Batch, now int64) error {
 	c.total.Records += int64(b.Count())
 	c.total.Batches += int64(len(b))
-	if !c.look && b.Codec() == record.CodecNone {
-		return c.glance(b, now)
+	if !c.verifying && b.Codec() == record.CodecNone {
+		return c.sampleFirstRecord(b, now)
 	}
-	if c.look {
+	if c.verifying {
 		if err := record.Verify(b); err != nil {
-			c.verify.found(&c.verify.Altered, 1, "altered: partition %d, offset %d: %s", at.partition, b.BaseOffset(), err)
+			c.verifier.addFinding(&c.verifier.Altered, 1, "altered: partition %d, offset %d: %s",
+				at.partition, b.BaseOffset(), err)
 		}
 	}
-	err := c.walk(at, b, now)
-	if err != nil && c.look {
-		c.verify.found(&c.verify.Altered, 1, "altered: partition %d, offset %d: the batch cannot be read: %s", at.partition, b.BaseOffset(), err)
+	err := c.scanRecords(at, b, now)
+	if err != nil && c.verifying {
+		c.verifier.addFinding(&c.verifier.Altered, 1, "altered: partition %d, offset %d: cannot decode batch: %s",
+			at.partition, b.BaseOffset(), err)
 		return nil
 	}
 	return err
 }
 
-// walk looks at every record of a batch.
-func (c *consumer) walk(at *part, b record.Batch, now int64) error {
+// scanRecords decodes every record of a batch.
+func (c *consumer) scanRecords(at *cursor, b record.Batch, now int64) error {
 	records, err := c.codec.Inflate(b, c.plain)
 	if err != nil {
 		return err
@@ -310,41 +316,41 @@ func (c *consumer) walk(at *part, b record.Batch, now int64) error {
 	}
 	return record.Walk(records, b.Count(), func(r *record.Record) error {
 		c.total.Bytes += int64(len(r.Value))
-		if v := value(r.Value); v.whole() && v.head() && v.sent() > 0 && c.window.Holds(now) {
+		if v := value(r.Value); v.hasHeader() && v.isHead() && v.sent() > 0 && c.window.Contains(now) {
 			c.latency.Record(now - v.sent())
 		}
-		if c.look {
-			c.verify.Record(at.partition, b.BaseOffset()+int64(r.Index), r.Value)
+		if c.verifying {
+			c.verifier.Record(at.partition, b.BaseOffset()+int64(r.Index), r.Value)
 		}
 		return nil
 	})
 }
 
-// glance looks at the first record of a batch only, and takes all others to be as long.
-func (c *consumer) glance(b record.Batch, now int64) error {
+// sampleFirstRecord decodes only the first record of a batch and assumes that the others have the same size.
+func (c *consumer) sampleFirstRecord(b record.Batch, now int64) error {
 	p := b.Records()
 	length, n := binary.Varint(p)
 	if n <= 0 || length < 0 || length > int64(len(p)-n) {
-		return errors.New("a malformed record")
+		return errors.New("malformed record")
 	}
 	p = p[n : n+int(length)]
 	at := min(len(p), 3)
 	for range 2 { // key, value
 		size, n := binary.Varint(p[at:])
 		if at += n; n <= 0 || size > int64(len(p)-at) {
-			return errors.New("a malformed record")
+			return errors.New("malformed record")
 		}
 		p, at = p[at:], int(max(0, size))
 		length = size
 	}
 	c.total.Bytes += max(0, length) * int64(b.Count())
-	if v := value(p[:max(0, length)]); v.whole() && v.head() && v.sent() > 0 && c.window.Holds(now) {
+	if v := value(p[:max(0, length)]); v.hasHeader() && v.isHead() && v.sent() > 0 && c.window.Contains(now) {
 		c.latency.Record(now - v.sent())
 	}
 	return nil
 }
 
-// replyReader takes an answer apart. Behind its end everything is zero, and short is set.
+// replyReader decodes a response. Reading past the end returns zeros and sets short.
 type replyReader struct {
 	rest  []byte
 	short bool

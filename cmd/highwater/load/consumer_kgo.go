@@ -9,16 +9,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A kgoConsumer is one client of franz-go that reads some partitions.
+// A kgoConsumer reads a set of partitions with a franz-go client.
 type kgoConsumer struct {
-	reading *Reading
-	cl      *kgo.Client
-	window  Window
-	parts   map[int32]*part
-	left    int // partitions that are not read to their end
-	verify  *Verifier
-	look    bool // at every record
-	topic   string
+	opts      *ConsumeOptions
+	cl        *kgo.Client
+	window    Window
+	cursors   map[int32]*cursor
+	left      int // partitions not yet read to the end
+	verifier  *Verifier
+	verifying bool // verify every record in this pass
+	topic     string
 
 	done atomic.Int64
 	gauge
@@ -26,50 +26,51 @@ type kgoConsumer struct {
 	latency       Histogram
 }
 
-// NewKgoConsumers prepares a load of franz-go clients.
-func NewKgoConsumers(plan *Plan, reading *Reading) (*Run, error) {
+// NewKgoConsumers creates franz-go consumers. The caller must close the Run.
+func NewKgoConsumers(plan *Plan, opts *ConsumeOptions) (*Run, error) {
 	r := &Run{plan: plan}
-	for i := range reading.Consumers {
-		_, partitions, err := plan.share(i, reading.Consumers)
+	for i := range opts.Consumers {
+		_, partitions, err := plan.assignPartitions(i, opts.Consumers)
 		if err != nil {
 			return nil, err
 		}
-		c := &kgoConsumer{reading: reading, parts: map[int32]*part{}, topic: plan.Topic}
-		if reading.Verify {
-			c.verify, c.look = NewVerifier(), true
+		c := &kgoConsumer{opts: opts, cursors: map[int32]*cursor{}, topic: plan.Topic}
+		if opts.Verify {
+			c.verifier, c.verifying = NewVerifier(), true
 		}
 		for _, p := range partitions {
-			one := &part{partition: p, end: reading.Ends[p]}
-			if reading.Follow {
+			one := &cursor{partition: p, end: opts.Ends[p]}
+			if opts.Follow {
 				one.next = one.end
 			} else if one.end == 0 {
 				continue
 			}
-			c.parts[p] = one
+			c.cursors[p] = one
 		}
-		c.left = len(c.parts)
-		c.cl, err = kgo.NewClient(kgo.SeedBrokers(plan.Seeds...), kgo.ClientID(clientID), kgo.ConsumePartitions(c.offsets()),
+		c.left = len(c.cursors)
+		c.cl, err = kgo.NewClient(kgo.SeedBrokers(plan.Seeds...), kgo.ClientID(clientID),
+			kgo.ConsumePartitions(c.offsets()),
 			kgo.FetchMaxWait(500*time.Millisecond))
 		if err != nil {
 			return nil, err
 		}
-		r.work = append(r.work, c)
+		r.workers = append(r.workers, c)
 	}
 	return r, nil
 }
 
-// offsets are where the partitions are read next.
+// offsets returns the next offset to read in each partition.
 func (c *kgoConsumer) offsets() map[string]map[int32]kgo.Offset {
 	at := map[int32]kgo.Offset{}
-	for p, one := range c.parts {
+	for p, one := range c.cursors {
 		at[p] = kgo.NewOffset().At(one.next)
 	}
 	return map[string]map[int32]kgo.Offset{c.topic: at}
 }
 
-func (c *kgoConsumer) measure(w Window)                  { c.window = w }
-func (c *kgoConsumer) progress() (bytes, records int64)  { return c.bytes.Load(), c.records.Load() }
-func (c *kgoConsumer) stuck() (awaited bool, done int64) { return !c.reading.Follow, c.done.Load() }
+func (c *kgoConsumer) setWindow(w Window)                    { c.window = w }
+func (c *kgoConsumer) progress() (bytes, records int64)      { return c.bytes.Load(), c.records.Load() }
+func (c *kgoConsumer) pollState() (awaited bool, done int64) { return !c.opts.Follow, c.done.Load() }
 func (c *kgoConsumer) close() error {
 	c.cl.Close()
 	return nil
@@ -79,79 +80,79 @@ func (c *kgoConsumer) collect(r *Result) {
 	r.Add(c.counts)
 	r.Total.Add(c.total)
 	r.Latency.Merge(&c.latency)
-	if c.verify != nil {
-		r.Verifiers = append(r.Verifiers, c.verify)
+	if c.verifier != nil {
+		r.Verifiers = append(r.Verifiers, c.verifier)
 	}
 }
 
 func (c *kgoConsumer) run(ctx context.Context) error {
 	window, cancel := context.WithDeadline(ctx, time.Now().Add(time.Duration(min(c.window.End-Now(), int64(1<<62)))))
 	defer cancel()
-	until := ctx // all is read once
-	if c.reading.Follow {
+	until := ctx // the first pass completes even if the window ends
+	if c.opts.Follow {
 		until = window
 	}
 	for {
-		if c.left == 0 && !c.reading.Follow {
-			if !c.reading.Again || len(c.parts) == 0 || window.Err() != nil {
+		if c.left == 0 && !c.opts.Follow {
+			if !c.opts.Repeat || len(c.cursors) == 0 || window.Err() != nil {
 				return ctx.Err()
 			}
-			c.again()
+			c.rewind()
 			until = window
 		}
 		fetches := c.cl.PollFetches(until)
 		if err := fetches.Err0(); err != nil && until.Err() != nil {
-			return ctx.Err() // the end of the window is none
+			return ctx.Err() // the end of the window is not an error
 		}
 		for _, failed := range fetches.Errors() {
 			return fmt.Errorf("partition %d: %w", failed.Partition, failed.Err)
 		}
-		if err := c.take(&fetches); err != nil {
+		if err := c.handleFetches(&fetches); err != nil {
 			return err
 		}
 	}
 }
 
-// again begins at the start of all partitions.
-func (c *kgoConsumer) again() {
-	c.look = false // one pass was enough
-	c.left = len(c.parts)
-	for _, p := range c.parts {
+// rewind restarts all partitions at offset 0.
+func (c *kgoConsumer) rewind() {
+	c.verifying = false // verify only the first pass
+	c.left = len(c.cursors)
+	for _, p := range c.cursors {
 		p.next = 0
 	}
 	c.cl.AddConsumePartitions(c.offsets())
 }
 
-func (c *kgoConsumer) take(fetches *kgo.Fetches) error {
+func (c *kgoConsumer) handleFetches(fetches *kgo.Fetches) error {
 	now := Now()
 	var one Counts
 	var finished []int32
 	for records := fetches.RecordIter(); !records.Done(); {
 		r := records.Next()
-		p := c.parts[r.Partition]
-		if p == nil || !c.reading.Follow && r.Offset >= p.end {
+		p := c.cursors[r.Partition]
+		if p == nil || !c.opts.Follow && r.Offset >= p.end {
 			continue
 		}
 		if r.Offset != p.next {
-			if !c.look || r.Offset < p.next {
-				return fmt.Errorf("partition %d: offset %d, where %d is next", r.Partition, r.Offset, p.next)
+			if !c.verifying || r.Offset < p.next {
+				return fmt.Errorf("partition %d: got offset %d, expected %d", r.Partition, r.Offset, p.next)
 			}
-			c.verify.gap(r.Partition, p.next, r.Offset)
+			c.verifier.reportGap(r.Partition, p.next, r.Offset)
 		}
 		p.next = r.Offset + 1
 		one.Add(Counts{Records: 1, Bytes: int64(len(r.Value)), Batches: int64(len(r.Value))})
-		if v := value(r.Value); v.whole() && v.head() && v.sent() > 0 && c.window.Holds(now) {
+		if v := value(r.Value); v.hasHeader() && v.isHead() && v.sent() > 0 && c.window.Contains(now) {
 			c.latency.Record(now - v.sent())
 		}
-		if c.look {
-			c.verify.Record(r.Partition, r.Offset, r.Value)
+		if c.verifying {
+			c.verifier.Record(r.Partition, r.Offset, r.Value)
 		}
-		if p.next == p.end && !c.reading.Follow {
+		if p.next == p.end && !c.opts.Follow {
 			finished = append(finished, r.Partition)
 		}
 	}
 	c.total.Add(one)
-	if c.window.Holds(now) {
+	if c.window.Contains(now) {
 		c.counts.Add(one)
 	}
 	c.done.Add(1)

@@ -1,30 +1,29 @@
-// Package load makes load for a broker, measures what comes of it, and proves that what was read is what was
-// acknowledged. The commands below `highwater bench` are thin layers over it.
+// Package load generates and measures broker load, and verifies that the records read back are those that were
+// acknowledged. It is the engine of `highwater bench`.
 //
-//	           template --stamp--> frame --TCP--> broker --TCP--> batch --Verifier--> sound, or what is wrong
-//	Producer      |                                |                    |
-//	(a connection)'-- chain of (producer, partition): sequence, hash ---'     Consumer (a connection)
-//	                        |
-//	intended send time --> acknowledgement --> Histogram
+//	producer: template --stamp--> request --TCP--> broker --TCP--> consumer: batch --> Verifier
+//	              |                                                                       |
+//	              '------------ chain per (producer, partition): sequence, hash ----------'
 //
-// Life of a batch of the raw client: it is encoded once, before the clock runs. For each request a few of its bytes are
-// stamped (timestamps, the head of the first record, the producer's sequence) and the checksum is moved along, which
-// costs some table look-ups whatever the size of the batch (crc_delta.go). It is sent from where it lies, with up to
-// a window of requests outstanding, and no memory is taken per request. So the figures are the broker's, not the
-// client's. The other client, kgo, is franz-go as its users use it: a record at a time, and the cost is theirs.
+//	scheduled send time --> acknowledgement --> Histogram
 //
-// The integrity chain (value.go, chain.go, verifier.go): records come in parcels, which are batches of the raw client
-// and single records of kgo. Every record carries its producer, its place in its parcel and a checksum of itself that is
-// chained to the one of the record before; the first of a parcel carries the number of the parcel and the hash of all
-// parcels before. When a producer ends, it appends an end mark to each of its chains: how many parcels were acknowledged. So
-// the log alone says what it must hold, and whoever reads it can tell lost from doubled from reordered from altered.
+// There are two clients. The raw client encodes its batches once, before measurement starts. For each request it
+// patches a few bytes (timestamps, producer sequence and the start of the first record) and updates the checksum in
+// constant time (crc_delta.go). It pipelines requests without allocating, so results reflect the broker rather than
+// the client. The kgo client uses franz-go as an application would, one record at a time.
 //
-// Limits of the proof: it detects mistakes, not malice (CRC-32C and a 64-bit mix). A compressed batch cannot be stamped
-// inside: its head carries the number modulo the number of templates, so that a loss of exactly that many batches in
-// a row is told by the end mark's count, not by its place.
+// Verification uses a hash chain (value.go, chain.go, verifier.go). Records are sent in groups: a batch for the raw
+// client, a single record for kgo. Every record carries its producer, its index in the group, and a link: a checksum
+// chained to that of the previous record. The head (first record) of a group also carries the group's sequence number
+// and a hash of all earlier groups. A producer finishes each chain with an end marker that holds the number of
+// acknowledged groups. A reader can therefore distinguish lost, duplicated, reordered and altered records from the
+// log alone.
 //
-// What the package does not do: it knows no command line, prints nothing but what its callers hand it a writer for, and
-// decides nothing about brokers.
+// The chain uses CRC-32C and a 64-bit mix, so it detects bugs but not deliberate tampering. Compressed records cannot
+// be patched, so their sequence numbers are modulo the number of templates. The loss of a whole cycle of batches is
+// then detected only at the end marker, without its position.
+//
+// The package parses no flags and prints only to writers supplied by the caller.
 //
 // Start reading at value.go, template.go and producer.go.
 package load

@@ -2,20 +2,20 @@ package load
 
 import "encoding/binary"
 
-// Requests of the load are encoded by hand, once, into memory that is patched for each of them. Their versions are the
-// last ones whose fields all have fixed places for one topic: Produce 7 and Fetch 11. frame_test.go compares with kmsg.
+// The raw client encodes a request once and patches it for each send. It uses Produce v7 and Fetch v11, in which all
+// fields have fixed positions for a single topic. frame_test.go checks the encoding against kmsg.
 const (
 	keyProduce, versionProduce = 0, 7
 	keyFetch, versionFetch     = 1, 11
 )
 
-// Places in every request: length, key, version, correlation id.
+// Byte positions in the request header: length, API key, version, correlation ID, client ID.
 const (
 	atCorrelation = 8
 	atClient      = 12
 )
 
-// appendRequest begins a request: its length is set by endRequest.
+// appendRequest appends a request header. endRequest fills in the length.
 func appendRequest(p []byte, key, version uint16) []byte {
 	p = append(p, 0, 0, 0, 0)
 	p = binary.BigEndian.AppendUint16(p, key)
@@ -33,14 +33,14 @@ func endRequest(p []byte) []byte {
 	return p
 }
 
-// produceFrame is a Produce request of one batch.
+// produceFrame is an encoded Produce request with one batch.
 type produceFrame struct {
 	bytes       []byte
 	atPartition int
 	atBatch     int
 }
 
-// newProduceFrame encodes everything around a batch of that many bytes, which is to be copied behind atBatch.
+// newProduceFrame encodes a request with a copy of batch at position atBatch.
 func newProduceFrame(topic string, acks int16, timeoutMillis int32, batch []byte) *produceFrame {
 	f := &produceFrame{}
 	p := appendRequest(make([]byte, 0, 128+len(topic)+len(batch)), keyProduce, versionProduce)
@@ -58,13 +58,13 @@ func newProduceFrame(topic string, acks int16, timeoutMillis int32, batch []byte
 	return f
 }
 
-// address makes the frame the request of that number to that partition.
-func (f *produceFrame) address(correlation, partition int32) {
+// setTarget patches the correlation ID and partition.
+func (f *produceFrame) setTarget(correlation, partition int32) {
 	binary.BigEndian.PutUint32(f.bytes[atCorrelation:], uint32(correlation))
 	binary.BigEndian.PutUint32(f.bytes[f.atPartition:], uint32(partition))
 }
 
-// produceReply is the layout of the answer to a produceFrame, which has a fixed size: the topic's name is known.
+// produceReply is the layout of the response to a produceFrame. Its size is fixed for a given topic name.
 //
 //	length correlation 1 topic 1 partition error baseOffset appendTime logStart throttle
 type produceReply struct{ size, atPartition int }
@@ -74,7 +74,7 @@ func newProduceReply(topic string) produceReply {
 	return produceReply{size: at + 4 + 2 + 8 + 8 + 8 + 4, atPartition: at}
 }
 
-// read takes one answer apart. ok is false if it has another form than every answer has.
+// read decodes one response. ok is false if its length is unexpected.
 func (r produceReply) read(p []byte) (correlation, partition int32, code int16, base int64, ok bool) {
 	ok = int(binary.BigEndian.Uint32(p)) == r.size-4
 	correlation = int32(binary.BigEndian.Uint32(p[4:]))
@@ -84,27 +84,27 @@ func (r produceReply) read(p []byte) (correlation, partition int32, code int16, 
 	return correlation, partition, code, int64(binary.BigEndian.Uint64(p[6:])), ok
 }
 
-// fetchFrame is a Fetch request of some partitions of one topic, without a session.
+// fetchFrame is an encoded sessionless Fetch request for partitions of one topic.
 type fetchFrame struct {
 	bytes   []byte
-	entries int // where the entries of the partitions begin
+	entries int // byte position of the first partition entry
 	wait    int
 }
 
-// fetchEntry is the size of the entry of a partition: partition, epoch, offset, log start, most bytes.
+// fetchEntry is the size in bytes of a partition entry: partition, epoch, offset, log start offset, max bytes.
 const fetchEntry = 4 + 4 + 8 + 8 + 4
 
 func newFetchFrame(topic string, partitions []int32, waitMillis, minBytes, maxBytes, partitionBytes int32) *fetchFrame {
 	f := &fetchFrame{}
 	p := appendRequest(nil, keyFetch, versionFetch)
-	p = binary.BigEndian.AppendUint32(p, 0xffffffff) // no replica
+	p = binary.BigEndian.AppendUint32(p, 0xffffffff) // replica ID -1: a consumer
 	f.wait = len(p)
 	p = binary.BigEndian.AppendUint32(p, uint32(waitMillis))
 	p = binary.BigEndian.AppendUint32(p, uint32(minBytes))
 	p = binary.BigEndian.AppendUint32(p, uint32(maxBytes))
 	p = append(p, 0)                                 // read uncommitted
 	p = binary.BigEndian.AppendUint32(p, 0)          // no session
-	p = binary.BigEndian.AppendUint32(p, 0xffffffff) // and none wanted
+	p = binary.BigEndian.AppendUint32(p, 0xffffffff) // session epoch -1: do not create one
 	p = binary.BigEndian.AppendUint32(p, 1)
 	p = appendString(p, topic)
 	p = binary.BigEndian.AppendUint32(p, uint32(len(partitions)))
@@ -116,12 +116,12 @@ func newFetchFrame(topic string, partitions []int32, waitMillis, minBytes, maxBy
 		p = binary.BigEndian.AppendUint64(p, ^uint64(0))
 		p = binary.BigEndian.AppendUint32(p, uint32(partitionBytes))
 	}
-	p = binary.BigEndian.AppendUint32(p, 0) // nothing forgotten
+	p = binary.BigEndian.AppendUint32(p, 0) // no forgotten topics
 	f.bytes = endRequest(appendString(p, ""))
 	return f
 }
 
-// from sets where entry i begins to read.
-func (f *fetchFrame) from(i int, offset int64) {
+// setOffset patches the fetch offset of entry i.
+func (f *fetchFrame) setOffset(i int, offset int64) {
 	binary.BigEndian.PutUint64(f.bytes[f.entries+i*fetchEntry+8:], uint64(offset))
 }

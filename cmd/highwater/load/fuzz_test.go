@@ -12,11 +12,10 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// FuzzFetched feeds what a broker answers to the raw client, which may be any broker: once as the load reads it, and once as
-// the proof does, which looks at every record.
+// FuzzFetched feeds arbitrary Fetch responses to the raw consumer, with and without verification.
 func FuzzFetched(f *testing.F) {
 	b := record.NewBuilder()
-	b.Add(1, nil, []byte("no value of a load"))
+	b.Add(1, nil, []byte("foreign value"))
 	resp := kmsg.NewPtrFetchResponse()
 	resp.Version = versionFetch
 	topic := kmsg.NewFetchResponseTopic()
@@ -27,16 +26,19 @@ func FuzzFetched(f *testing.F) {
 	resp.Topics = append(resp.Topics, topic)
 	f.Add(resp.AppendTo(nil))
 	broken := slices.Clone(one.RecordBatches)
-	broken[record.HeaderSize] = 1 // a record of -1 bytes
+	broken[record.HeaderSize] = 1 // record length -1
 	resp.Topics[0].Partitions[0].RecordBatches = broken
 	f.Add(resp.AppendTo(nil))
 	codec := kafka.NewCodec(kafka.Limits{Floor: 1 << 20, Inflated: 4 << 20, Window: 1 << 20})
 	f.Fuzz(func(t *testing.T, body []byte) {
 		p := append(binary.BigEndian.AppendUint32(nil, 7), body...)
-		for _, look := range []bool{false, true} {
-			fuzz.Memory{Floor: 16 << 20}.Judge(t, len(p), func() { // a decompressor's windows
-				c := &consumer{number: 7, look: look, verify: NewVerifier(), codec: codec, parts: []*part{{end: 1 << 40}}}
-				_ = c.take(p, 1)
+		for _, verifying := range []bool{false, true} {
+			fuzz.Memory{Floor: 16 << 20}.Judge(t, len(p), func() { // allows for decompression windows
+				c := &consumer{
+					correlation: 7, verifying: verifying, verifier: NewVerifier(), codec: codec,
+					cursors: []*cursor{{end: 1 << 40}},
+				}
+				_ = c.handleResponse(p, 1)
 			})
 		}
 	})

@@ -4,9 +4,9 @@ import (
 	"math/bits"
 )
 
-// A Histogram counts durations in nanoseconds in buckets that grow with the value: 128 to each doubling, so that a
-// quantile is off by less than one part in 128. Recording takes no memory. The zero value is empty; it is not safe for
-// concurrent use: each connection has its own, and they are merged at the end.
+// A Histogram counts durations in nanoseconds. It has 128 buckets per power of two, so a quantile's relative error is
+// below 1/128. Recording does not allocate, and the zero value is empty. It is not safe for concurrent use: each
+// connection has its own, and they are merged at the end.
 //
 //	value   0 1 ... 255 | 256 258 ... | 512 516 ... |      width 1, 2, 4, ...
 type Histogram struct {
@@ -17,23 +17,23 @@ type Histogram struct {
 
 const (
 	subBits = 7
-	// buckets reach to 2^42 ns, which is more than an hour; what is longer counts as the longest.
+	// The buckets cover 2^42 ns, over an hour. Longer durations go into the last one.
 	buckets = (42 - subBits + 1) << subBits
 )
 
-// bucketOf is the bucket of a value that is not negative.
+// bucketOf returns the bucket for v, which must not be negative.
 func bucketOf(v int64) int {
 	shift := max(0, bits.Len64(uint64(v))-subBits-1)
 	return min(shift<<subBits+int(v>>shift), buckets-1)
 }
 
-// top is the largest value of a bucket.
-func top(bucket int) int64 {
+// bucketMax returns the largest value in a bucket.
+func bucketMax(bucket int) int64 {
 	shift := max(0, bucket>>subBits-1)
 	return int64(bucket-shift<<subBits+1)<<shift - 1
 }
 
-// Record counts one duration. A negative one counts as none.
+// Record adds a duration in nanoseconds. Negative values count as zero.
 func (h *Histogram) Record(v int64) {
 	v = max(v, 0)
 	h.counts[bucketOf(v)]++
@@ -41,7 +41,7 @@ func (h *Histogram) Record(v int64) {
 	h.max = max(h.max, v)
 }
 
-// Merge adds everything that other counted.
+// Merge adds the samples of other to h.
 func (h *Histogram) Merge(other *Histogram) {
 	for i, n := range other.counts {
 		h.counts[i] += n
@@ -50,19 +50,18 @@ func (h *Histogram) Merge(other *Histogram) {
 	h.max = max(h.max, other.max)
 }
 
-// Count is how many durations were recorded.
+// Count returns the number of samples.
 func (h *Histogram) Count() int64 { return h.count }
 
-// Max is the longest one, exactly.
+// Max returns the exact largest sample, in nanoseconds.
 func (h *Histogram) Max() int64 { return h.max }
 
-// Quantile is the smallest duration that at least the share q of all do not exceed, rounded up to the end of its bucket.
-// 0 if nothing was recorded.
+// Quantile returns the q-quantile in nanoseconds, rounded up to the end of its bucket, or 0 if h is empty.
 func (h *Histogram) Quantile(q float64) int64 {
 	rank := max(1, int64(q*float64(h.count)+0.999999))
 	for i, n := range h.counts {
 		if rank -= n; rank <= 0 {
-			return min(top(i), h.max)
+			return min(bucketMax(i), h.max)
 		}
 	}
 	return h.max

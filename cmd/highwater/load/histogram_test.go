@@ -8,10 +8,11 @@ import (
 	"pgregory.net/rapid"
 )
 
-// The oracle sorts everything. A quantile may be rounded up within its bucket and no further.
+// A quantile may exceed the exact value by at most the width of its bucket.
 func TestHistogram_AgreesWithSorting(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		values := rapid.SliceOfN(rapid.OneOf(rapid.Int64Range(0, 600), rapid.Int64Range(0, 1<<41)), 1, 500).Draw(t, "values")
+		values := rapid.SliceOfN(rapid.OneOf(rapid.Int64Range(0, 600), rapid.Int64Range(0, 1<<41)), 1, 500).Draw(t,
+			"values")
 		var whole, left, right Histogram
 		for i, v := range values {
 			whole.Record(v)
@@ -23,7 +24,7 @@ func TestHistogram_AgreesWithSorting(t *testing.T) {
 		}
 		left.Merge(&right)
 		if left != whole {
-			t.Fatal("two halves merged are not the whole")
+			t.Fatal("merged halves differ from the whole histogram")
 		}
 		slices.Sort(values)
 		if whole.Count() != int64(len(values)) || whole.Max() != values[len(values)-1] {
@@ -33,21 +34,22 @@ func TestHistogram_AgreesWithSorting(t *testing.T) {
 			want := values[max(0, int(math.Ceil(q*float64(len(values))-1e-6))-1)]
 			got := whole.Quantile(q)
 			if got < want || float64(got-want) > float64(want)/128 {
-				t.Fatalf("quantile %g: %d, by sorting %d", q, got, want)
+				t.Fatalf("quantile %g: got %d, want %d", q, got, want)
 			}
 		}
 	})
 }
 
-func TestHistogram_BucketsFollowEachOther(t *testing.T) {
+func TestHistogram_BucketsAreContiguous(t *testing.T) {
 	for b := range buckets - 1 {
-		if bucketOf(top(b)) != b || bucketOf(top(b)+1) != b+1 {
-			t.Fatalf("bucket %d ends at %d, which lies in %d, and the next value in %d", b, top(b), bucketOf(top(b)), bucketOf(top(b)+1))
+		if bucketOf(bucketMax(b)) != b || bucketOf(bucketMax(b)+1) != b+1 {
+			t.Fatalf("bucket %d: its maximum %d maps to bucket %d and the next value to %d",
+				b, bucketMax(b), bucketOf(bucketMax(b)), bucketOf(bucketMax(b)+1))
 		}
 	}
 	var h Histogram
 	if h.Quantile(0.5) != 0 {
-		t.Error("an empty histogram has a median")
+		t.Error("empty histogram has a nonzero median")
 	}
 	h.Record(-5)
 	h.Record(math.MaxInt64)

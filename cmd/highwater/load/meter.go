@@ -10,15 +10,15 @@ import (
 	"github.com/dustin/go-humanize"
 )
 
-// Counts are what was acknowledged, or read.
+// Counts totals the data acknowledged or consumed.
 type Counts struct {
-	Requests int64 // requests that were answered; kgo tells none
+	Requests int64 // completed requests; always 0 for kgo
 	Records  int64
-	Bytes    int64 // of values
-	Batches  int64 // bytes of batches, as they are stored
+	Bytes    int64 // bytes of record values
+	Batches  int64 // bytes of encoded batches
 }
 
-// Add counts what o counts.
+// Add adds o to c.
 func (c *Counts) Add(o Counts) {
 	c.Requests += o.Requests
 	c.Records += o.Records
@@ -26,21 +26,24 @@ func (c *Counts) Add(o Counts) {
 	c.Batches += o.Batches
 }
 
-// Result is what was measured in the window of a run.
+// Result holds the measurements of a run. The embedded Counts cover only the window.
 type Result struct {
 	Counts
-	Total     Counts // of the whole run, warm-up included
+	Total     Counts // whole run, including warm-up
 	Latency   Histogram
-	Chains    []Chain // after a run of producers
+	Chains    []Chain // set by producers
 	Seconds   float64
-	Verifiers []*Verifier // after a run of consumers that verify
+	Verifiers []*Verifier // set by verifying consumers
 }
 
-// gauge is what a connection tells of itself while it runs: bytes of values so far.
+// gauge publishes a worker's running totals for progress reports.
 type gauge struct{ bytes, records atomic.Int64 }
 
-// Ticker writes a line each second until ctx ends.
-func Ticker(ctx context.Context, w io.Writer, what string, begin int64, read func() (bytes, records int64), each func() error) error {
+// ReportProgress writes a progress line and calls each once per second, until ctx is done or each fails. Lines before
+// begin are marked as warm-up.
+func ReportProgress(
+	ctx context.Context, w io.Writer, what string, begin int64, read func() (bytes, records int64), each func() error,
+) error {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	last, at := int64(0), Now()
@@ -57,7 +60,8 @@ func Ticker(ctx context.Context, w io.Writer, what string, begin int64, read fun
 			phase = " (warm-up)"
 		}
 		_, _ = fmt.Fprintf(w, "%3ds  %s/s  %s records %s%s\n", second,
-			humanize.Bytes(uint64(float64(bytes-last)/(float64(now-at)/1e9))), humanize.Comma(records), what, phase) // nobody may be listening
+			// best effort
+			humanize.Bytes(uint64(float64(bytes-last)/(float64(now-at)/1e9))), humanize.Comma(records), what, phase)
 		last, at = bytes, now
 		if err := each(); err != nil {
 			return err

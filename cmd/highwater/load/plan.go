@@ -10,25 +10,25 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Plan is what all connections of a load share.
+// Plan is the configuration shared by all connections of a run.
 type Plan struct {
 	Shape
 	Seeds      []string // HOST:PORT of brokers
 	Topic      string
 	Partitions int
-	Replicas   int16 // copies of each; -1: the broker's default
+	Replicas   int16 // replication factor; -1 for the broker default
 	Acks       int16
 	Idempotent bool
-	InFlight   int           // requests of a connection that may be unanswered
-	Rate       float64       // bytes of values to send in a second, over all connections; 0: as fast as they are taken
-	Most       int64         // bytes of values after which a load ends, over all connections; 0: it ends with its window
-	Timeout    time.Duration // how long nothing may be answered
-	Producers  int           // connections of the raw client, or clients of the other
+	InFlight   int           // maximum in-flight requests per connection
+	Rate       float64       // total value bytes per second; 0 for unlimited
+	MaxBytes   int64         // total value bytes after which to stop; 0 to run until the window ends
+	Timeout    time.Duration // maximum wait for a response
+	Producers  int           // number of raw connections or kgo clients
 
-	Leaders map[int32]string // by partition
+	Leaders map[int32]string // leader address by partition, set by Prepare
 }
 
-// Prepare creates the topic unless it is there, and learns who leads its partitions. It is the first thing to do.
+// Prepare creates the topic if create is set, and discovers the partition leaders. Call it before creating a Run.
 func (p *Plan) Prepare(ctx context.Context, create bool) error {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(p.Seeds...), kgo.ClientID(clientID), kgo.RetryTimeout(p.Timeout),
 		kgo.DialTimeout(min(p.Timeout, 5*time.Second)), kgo.MetadataMinAge(10*time.Millisecond))
@@ -44,30 +44,30 @@ func (p *Plan) Prepare(ctx context.Context, create bool) error {
 			return err
 		}
 	}
-	return p.learn(ctx, admin)
+	return p.awaitLeaders(ctx, admin)
 }
 
 func (p *Plan) create(ctx context.Context, admin *kadm.Client) error {
 	configs := map[string]*string{}
-	// A batch of one record may be larger than asked for, and compression may make it larger still.
-	if most := max(p.BatchSize, p.RecordSize+100); most > 1<<20 || p.Compressed && most > 1<<20-64<<10 {
-		configs["max.message.bytes"] = kadm.StringPtr(fmt.Sprint(most + most/64))
+	// A single-record batch can exceed BatchSize, and compression can expand a batch.
+	if limit := max(p.BatchSize, p.RecordSize+100); limit > 1<<20 || p.Compressed && limit > 1<<20-64<<10 {
+		configs["max.message.bytes"] = kadm.StringPtr(fmt.Sprint(limit + limit/64))
 	}
-	answer, err := admin.CreateTopic(ctx, int32(p.Partitions), p.Replicas, configs, p.Topic)
+	resp, err := admin.CreateTopic(ctx, int32(p.Partitions), p.Replicas, configs, p.Topic)
 	if err == nil {
-		err = answer.Err
+		err = resp.Err
 	}
 	if err != nil {
-		if answer.ErrMessage != "" {
-			err = fmt.Errorf("%w (%s)", err, answer.ErrMessage)
+		if resp.ErrMessage != "" {
+			err = fmt.Errorf("%w (%s)", err, resp.ErrMessage)
 		}
 		return fmt.Errorf("create topic %s with %d partitions: %w", p.Topic, p.Partitions, err)
 	}
 	return nil
 }
 
-// learn waits until every partition has a leader.
-func (p *Plan) learn(ctx context.Context, admin *kadm.Client) error {
+// awaitLeaders waits until every partition has a leader.
+func (p *Plan) awaitLeaders(ctx context.Context, admin *kadm.Client) error {
 	for {
 		m, err := admin.Metadata(ctx, p.Topic)
 		if err != nil {
@@ -85,7 +85,7 @@ func (p *Plan) learn(ctx context.Context, admin *kadm.Client) error {
 			}
 		}
 		if topic.Err == nil && len(p.Leaders) > 0 && len(p.Leaders) == len(topic.Partitions) {
-			// A leader may be named before it knows: one that tells its end does.
+			// Metadata can name a leader before it has taken over. ListOffsets confirms that it is serving.
 			listed, err := admin.ListEndOffsets(ctx, p.Topic)
 			if err == nil {
 				err = listed.Error()
@@ -97,15 +97,16 @@ func (p *Plan) learn(ctx context.Context, admin *kadm.Client) error {
 		}
 		select {
 		case <-ctx.Done():
-			return errors.Join(fmt.Errorf("topic %s: %d of %d partitions have a leader", p.Topic, len(p.Leaders), len(topic.Partitions)),
+			return errors.Join(fmt.Errorf("topic %s: %d of %d partitions have a leader",
+				p.Topic, len(p.Leaders), len(topic.Partitions)),
 				topic.Err, ctx.Err())
 		case <-time.After(20 * time.Millisecond):
 		}
 	}
 }
 
-// Ends are the partitions' ends: the offset behind the last record.
-func (p *Plan) Ends(ctx context.Context) (map[int32]int64, error) {
+// EndOffsets returns the end offset of each partition.
+func (p *Plan) EndOffsets(ctx context.Context) (map[int32]int64, error) {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(p.Seeds...), kgo.ClientID(clientID), kgo.RetryTimeout(p.Timeout))
 	if err != nil {
 		return nil, err
@@ -118,7 +119,7 @@ func (p *Plan) Ends(ctx context.Context) (map[int32]int64, error) {
 		err = listed.Error()
 	}
 	if err != nil {
-		return nil, fmt.Errorf("ends of topic %s: %w", p.Topic, err)
+		return nil, fmt.Errorf("list end offsets of topic %s: %w", p.Topic, err)
 	}
 	ends := map[int32]int64{}
 	listed.Each(func(o kadm.ListedOffset) { ends[o.Partition] = o.Offset })
@@ -134,9 +135,9 @@ func (p *Plan) Delete(ctx context.Context) error {
 	defer cl.Close()
 	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
 	defer cancel()
-	answer, err := kadm.NewClient(cl).DeleteTopic(ctx, p.Topic)
+	resp, err := kadm.NewClient(cl).DeleteTopic(ctx, p.Topic)
 	if err == nil {
-		err = answer.Err
+		err = resp.Err
 	}
 	if err != nil {
 		return fmt.Errorf("delete topic %s: %w", p.Topic, err)
@@ -144,9 +145,10 @@ func (p *Plan) Delete(ctx context.Context) error {
 	return nil
 }
 
-// share is which partitions connection i of n serves, all led by one broker: every n-th; or one, if there are fewer
-// partitions than connections. With several brokers, connections are dealt to them first.
-func (p *Plan) share(i, n int) (address string, partitions []int32, err error) {
+// assignPartitions returns the broker and partitions for connection i of n. Connections are spread over the leaders
+// round-robin, then each leader's partitions over its connections. If a leader has fewer partitions than connections,
+// several connections share a partition.
+func (p *Plan) assignPartitions(i, n int) (address string, partitions []int32, err error) {
 	byLeader := map[string][]int32{}
 	var order []string
 	for partition := range int32(p.Partitions) {
@@ -160,15 +162,16 @@ func (p *Plan) share(i, n int) (address string, partitions []int32, err error) {
 		byLeader[a] = append(byLeader[a], partition)
 	}
 	if n < len(order) {
-		return "", nil, fmt.Errorf("%d brokers lead partitions of %s: at least so many connections are needed", len(order), p.Topic)
+		return "", nil, fmt.Errorf("%d brokers lead partitions of %s: use at least that many connections",
+			len(order), p.Topic)
 	}
 	address = order[i%len(order)]
 	led := byLeader[address]
-	mine, of := i/len(order), (n-i%len(order)+len(order)-1)/len(order)
-	if len(led) < of {
-		return address, []int32{led[mine%len(led)]}, nil
+	slot, slots := i/len(order), (n-i%len(order)+len(order)-1)/len(order)
+	if len(led) < slots {
+		return address, []int32{led[slot%len(led)]}, nil
 	}
-	for j := mine; j < len(led); j += of {
+	for j := slot; j < len(led); j += slots {
 		partitions = append(partitions, led[j])
 	}
 	return address, partitions, nil

@@ -9,19 +9,19 @@ import (
 	"time"
 )
 
-// Usage is what a process has taken so far.
+// Usage is the resource usage of a process since it started.
 type Usage struct {
 	CPU          time.Duration
-	DiskWritten  int64 // bytes that it caused to be written to storage
+	DiskWritten  int64 // bytes written to storage
 	DiskRead     int64
-	Resident     int64 // bytes in memory now
+	Resident     int64 // resident set size in bytes
 	PeakResident int64
 }
 
 // tick is the unit of CPU time in /proc: USER_HZ, which is 100 on every Linux that Go runs on.
 const tick = 10 * time.Millisecond
 
-// UsageOf reads the usage of a process of this machine.
+// UsageOf reads the resource usage of a local process from /proc.
 func UsageOf(pid int) (u Usage, err error) {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
@@ -39,12 +39,12 @@ func UsageOf(pid int) (u Usage, err error) {
 		}
 		u.CPU += time.Duration(n) * tick
 	}
-	status, err := keyed(pid, "status")
+	status, err := readProcFields(pid, "status")
 	if err != nil {
 		return u, err
 	}
 	u.Resident, u.PeakResident = status["VmRSS"]<<10, status["VmHWM"]<<10
-	io, err := keyed(pid, "io")
+	io, err := readProcFields(pid, "io")
 	if err != nil {
 		return u, err
 	}
@@ -52,8 +52,8 @@ func UsageOf(pid int) (u Usage, err error) {
 	return u, nil
 }
 
-// keyed reads a file of /proc of lines KEY: NUMBER.
-func keyed(pid int, name string) (map[string]int64, error) {
+// readProcFields parses the "KEY: NUMBER" lines of /proc/pid/name.
+func readProcFields(pid int, name string) (map[string]int64, error) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/%s", pid, name))
 	if err != nil {
 		return nil, fmt.Errorf("usage of process %d: %w", pid, err)
@@ -70,11 +70,11 @@ func keyed(pid int, name string) (map[string]int64, error) {
 	return values, nil
 }
 
-// OwnCPU is the CPU time that this process has taken.
+// OwnCPU returns the user and system CPU time of this process.
 func OwnCPU() time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		return 0 // no Linux refuses it
+		return 0 // cannot happen on Linux
 	}
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }

@@ -15,27 +15,29 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// A producer is one connection of the raw client: a goroutine that sends and one that takes the answers.
+// A producer is one connection of the raw client, with a writer and a reader goroutine.
 //
-//	writer: stamp a template -> frame -> TCP      sent: requests written            at most InFlight apart
-//	reader: TCP -> answers -> histogram           acked: requests answered, in order
+//	writer: stamp a template -> frame -> TCP      sent:  requests written
+//	reader: TCP -> responses -> histogram         acked: responses received, in order
+//
+// sent exceeds acked by at most Plan.InFlight.
 type producer struct {
 	plan      *Plan
-	wire      *wire
+	conn      *brokerConn
 	window    Window
 	chains    []*Chain // one per partition
 	templates []*template
-	frames    []*produceFrame // one per template, which lies in it
+	frames    []*produceFrame // one per template, whose batch aliases the frame
 	reply     produceReply
-	id        int64 // of the idempotent producer, or -1
+	id        int64 // idempotent producer ID, or -1
 	epoch     int16
 
 	sent  atomic.Int64
 	acked atomic.Int64
-	ended atomic.Bool   // the writer has nothing more
-	wake  chan struct{} // acked has grown
-	ring  []pending     // what is not answered: by number, modulo its length
-	out   []byte        // small frames on their way
+	ended atomic.Bool   // the writer has finished
+	wake  chan struct{} // signaled when acked advances
+	ring  []pending     // in-flight requests, indexed by request number modulo the length
+	out   []byte        // small frames buffered for one write
 
 	gauge
 	counts  Counts // in the window
@@ -43,35 +45,38 @@ type producer struct {
 	latency Histogram
 }
 
-// pending is what the reader must know of a request.
+// pending describes an in-flight request.
 type pending struct {
-	sent  int64 // when it was to be sent
+	sent  int64 // scheduled send time
 	chain int32
-	bytes int32 // of its batch
+	bytes int32 // batch size
 }
 
-// coalesce is the size up to which frames are written together, and how much.
+// Frames of up to coalesceFrame bytes are buffered into writes of about coalesceBytes.
 const (
 	coalesceFrame = 32 << 10
 	coalesceBytes = 256 << 10
 )
 
 func newProducer(ctx context.Context, plan *Plan, number int, window Window) (_ *producer, err error) {
-	p := &producer{plan: plan, window: window, wake: make(chan struct{}, 1), ring: make([]pending, plan.InFlight), id: -1, epoch: -1}
-	address, partitions, err := plan.share(number, plan.Producers)
+	p := &producer{
+		plan: plan, window: window, wake: make(chan struct{}, 1), ring: make([]pending, plan.InFlight), id: -1,
+		epoch: -1,
+	}
+	address, partitions, err := plan.assignPartitions(number, plan.Producers)
 	if err != nil {
 		return nil, err
 	}
-	if p.wire, err = dial(ctx, address, plan.Timeout); err != nil {
+	if p.conn, err = dial(ctx, address, plan.Timeout); err != nil {
 		return nil, err
 	}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, p.wire.Close())
+			err = errors.Join(err, p.conn.Close())
 		}
 	}()
 	if plan.Idempotent {
-		if err := p.identify(); err != nil {
+		if err := p.initProducerID(); err != nil {
 			return nil, err
 		}
 	}
@@ -90,11 +95,10 @@ func newProducer(ctx context.Context, plan *Plan, number int, window Window) (_ 
 	return p, nil
 }
 
-// identify asks for a producer id.
-func (p *producer) identify() error {
+func (p *producer) initProducerID() error {
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.Version = 1
-	resp, err := p.wire.ask(req)
+	resp, err := p.conn.roundTrip(req)
 	if err != nil {
 		return fmt.Errorf("InitProducerId: %w", err)
 	}
@@ -103,11 +107,11 @@ func (p *producer) identify() error {
 	return kerr.ErrorForCode(got.ErrorCode)
 }
 
-// run sends until the window ends and takes all answers.
+// run produces until the window ends, then waits for the remaining responses.
 func (p *producer) run(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	stop := context.AfterFunc(ctx, func() { _ = p.wire.SetDeadline(time.Unix(1, 0)) }) // wakes both goroutines
+	stop := context.AfterFunc(ctx, func() { _ = p.conn.SetDeadline(time.Unix(1, 0)) }) // wakes both goroutines
 	defer stop()
 	var readErr error
 	read := make(chan struct{})
@@ -123,18 +127,18 @@ func (p *producer) run(ctx context.Context) error {
 	}
 	p.ended.Store(true)
 	if err != nil {
-		cancel(err) // unless the reader has given the cause
+		cancel(err) // no effect if the reader failed first
 		<-read
 		return context.Cause(ctx)
 	}
-	_ = p.wire.SetReadDeadline(time.Unix(1, 0)) // a reader without anything to wait for ends
+	_ = p.conn.SetReadDeadline(time.Unix(1, 0)) // unblock the idle reader
 	if <-read; readErr != nil {
 		return readErr
 	}
-	return p.wire.SetDeadline(time.Time{})
+	return p.conn.SetDeadline(time.Time{})
 }
 
-// write sends requests until the window ends, and one at least.
+// write sends requests until the window ends. It sends at least one.
 func (p *producer) write(ctx context.Context) error {
 	values := p.templates[0].records * p.plan.RecordSize
 	interval, due := float64(0), float64(Now())
@@ -142,13 +146,13 @@ func (p *producer) write(ctx context.Context) error {
 		interval = float64(values) * float64(p.plan.Producers) / p.plan.Rate * 1e9
 		due += interval * float64(p.chains[0].Producer) / float64(p.plan.Producers)
 	}
-	most := int64(math.MaxInt64)
-	if p.plan.Most > 0 {
-		most = max(1, p.plan.Most/int64(p.plan.Producers)/int64(values))
+	limit := int64(math.MaxInt64)
+	if p.plan.MaxBytes > 0 {
+		limit = max(1, p.plan.MaxBytes/int64(p.plan.Producers)/int64(values))
 	}
 	wall := time.Now().UnixMilli() - Now()/1e6
 	for turn := 0; ; turn++ {
-		if err := p.room(ctx); err != nil {
+		if err := p.awaitSlot(ctx); err != nil {
 			return err
 		}
 		now := Now()
@@ -161,7 +165,7 @@ func (p *producer) write(ctx context.Context) error {
 			}
 			now, due = int64(due), due+interval
 		}
-		if turn > 0 && now >= p.window.End || p.sent.Load() >= most || ctx.Err() != nil {
+		if turn > 0 && now >= p.window.End || p.sent.Load() >= limit || ctx.Err() != nil {
 			return p.flush()
 		}
 		if err := p.send(turn%len(p.chains), now, wall+now/1e6); err != nil {
@@ -170,14 +174,14 @@ func (p *producer) write(ctx context.Context) error {
 	}
 }
 
-// room waits until one more request may be in flight.
-func (p *producer) room(ctx context.Context) error {
+// awaitSlot blocks until fewer than Plan.InFlight requests are in flight.
+func (p *producer) awaitSlot(ctx context.Context) error {
 	for p.sent.Load()-p.acked.Load() >= int64(p.plan.InFlight) {
 		if err := p.flush(); err != nil {
 			return err
 		}
 		if p.sent.Load()-p.acked.Load() < int64(p.plan.InFlight) {
-			return nil // with acks=0 there is nothing to wait for
+			return nil // with acks=0, flushing completes the requests
 		}
 		select {
 		case <-p.wake:
@@ -188,24 +192,24 @@ func (p *producer) room(ctx context.Context) error {
 	return nil
 }
 
-// send makes the next request of a chain and writes it, or gathers it to be written.
+// send builds the next request of a chain and writes or buffers it.
 func (p *producer) send(chain int, sent, wall int64) error {
 	c := p.chains[chain]
 	number := p.sent.Load()
-	which := int(c.Parcels % uint64(len(p.templates)))
+	which := int(c.Groups % uint64(len(p.templates)))
 	t, f := p.templates[which], p.frames[which]
 	t.stamp(c, sent, wall)
-	f.address(int32(number), c.Partition)
+	f.setTarget(int32(number), c.Partition)
 	p.ring[number%int64(len(p.ring))] = pending{sent: sent, chain: int32(chain), bytes: int32(len(t.batch))}
 	p.sent.Store(number + 1)
 	if len(f.bytes) > coalesceFrame {
 		if err := p.flush(); err != nil {
 			return err
 		}
-		if _, err := p.wire.Write(f.bytes); err != nil {
+		if _, err := p.conn.Write(f.bytes); err != nil {
 			return err
 		}
-		return p.unasked()
+		return p.completeIfNoAcks()
 	}
 	p.out = append(p.out, f.bytes...)
 	if len(p.out) >= coalesceBytes {
@@ -214,33 +218,33 @@ func (p *producer) send(chain int, sent, wall int64) error {
 	return nil
 }
 
-// flush writes what was gathered.
+// flush writes the buffered frames.
 func (p *producer) flush() error {
 	if len(p.out) > 0 {
-		if _, err := p.wire.Write(p.out); err != nil {
+		if _, err := p.conn.Write(p.out); err != nil {
 			return err
 		}
 		p.out = p.out[:0]
 	}
-	return p.unasked()
+	return p.completeIfNoAcks()
 }
 
-// unasked counts, with acks=0, what is written as answered: nobody answers.
-func (p *producer) unasked() error {
+// completeIfNoAcks counts written requests as complete when acks=0, because the broker does not respond.
+func (p *producer) completeIfNoAcks() error {
 	if p.plan.Acks == 0 {
-		p.answered(p.sent.Load(), Now())
+		p.complete(p.sent.Load(), Now())
 	}
 	return nil
 }
 
-// answered takes all requests below number as answered.
-func (p *producer) answered(number, now int64) {
+// complete records the completion of all requests below number.
+func (p *producer) complete(number, now int64) {
 	records := int64(p.templates[0].records)
 	for n := p.acked.Load(); n < number; n++ {
 		r := p.ring[n%int64(len(p.ring))]
 		one := Counts{Requests: 1, Records: records, Bytes: records * int64(p.plan.RecordSize), Batches: int64(r.bytes)}
 		p.total.Add(one)
-		if p.window.Holds(now) {
+		if p.window.Contains(now) {
 			p.counts.Add(one)
 			if p.plan.Acks != 0 {
 				p.latency.Record(now - r.sent)
@@ -256,10 +260,10 @@ func (p *producer) answered(number, now int64) {
 	}
 }
 
-// drain waits until everything is answered.
+// drain waits for all outstanding responses.
 func (p *producer) drain(ctx context.Context) error {
 	if p.plan.Acks == 0 {
-		return nil // end finds out
+		return nil // confirmDelivery checks later
 	}
 	for p.acked.Load() < p.sent.Load() {
 		select {
@@ -271,7 +275,7 @@ func (p *producer) drain(ctx context.Context) error {
 	return nil
 }
 
-// read takes the answers of the load, and ends when the writer has ended and everything is answered.
+// read processes responses until the writer has finished and no request is in flight.
 func (p *producer) read() error {
 	if p.plan.Acks == 0 {
 		return nil
@@ -279,7 +283,7 @@ func (p *producer) read() error {
 	buf := make([]byte, max(64<<10, 2*p.reply.size))
 	have := 0
 	for {
-		n, err := p.wire.Read(buf[have:])
+		n, err := p.conn.Read(buf[have:])
 		have += n
 		if err != nil {
 			if errors.Is(err, os.ErrDeadlineExceeded) && p.ended.Load() {
@@ -290,7 +294,7 @@ func (p *producer) read() error {
 			}
 			return err
 		}
-		taken, err := p.take(buf[:have])
+		taken, err := p.handleResponses(buf[:have])
 		if err != nil {
 			return err
 		}
@@ -298,63 +302,64 @@ func (p *producer) read() error {
 	}
 }
 
-// take reads all whole answers in p and returns how many bytes they had.
-func (p *producer) take(buf []byte) (taken int, err error) {
+// handleResponses processes the complete responses in buf and returns the number of bytes consumed.
+func (p *producer) handleResponses(buf []byte) (taken int, err error) {
 	number := p.acked.Load()
-	for asked := p.sent.Load(); len(buf)-taken >= p.reply.size; {
-		if number >= asked {
-			return 0, errors.New("an answer to a request that was not sent")
+	for requests := p.sent.Load(); len(buf)-taken >= p.reply.size; {
+		if number >= requests {
+			return 0, errors.New("received a response with no request in flight")
 		}
 		correlation, partition, code, _, ok := p.reply.read(buf[taken:])
 		sent := p.chains[p.ring[number%int64(len(p.ring))].chain].Partition
 		switch {
 		case !ok:
-			return 0, errors.New("an answer to Produce has not the form of version 7")
+			return 0, errors.New("malformed Produce v7 response")
 		case correlation != int32(number) || partition != sent:
-			return 0, fmt.Errorf("an answer to request %d of partition %d, where request %d of partition %d is due",
+			return 0, fmt.Errorf("got a response to request %d for partition %d, expected request %d for partition %d",
 				correlation, partition, int32(number), sent)
 		case code != 0:
-			return 0, refused(partition, code)
+			return 0, partitionError(partition, code)
 		}
 		number++
 		taken += p.reply.size
 	}
-	p.answered(number, Now())
+	p.complete(number, Now())
 	return taken, nil
 }
 
-// end ends every chain: it appends how many parcels there are.
-func (p *producer) end() error {
+// writeEndMarkers appends an end marker to every chain.
+func (p *producer) writeEndMarkers() error {
 	wall := time.Now().UnixMilli()
 	for _, c := range p.chains {
 		req := kmsg.NewPtrProduceRequest()
 		req.Version, req.TimeoutMillis, req.Acks = versionProduce, int32(p.plan.Timeout.Milliseconds()), p.plan.Acks
 		if req.Acks == 0 {
-			req.Acks = 1 // somebody must say that all before it has arrived
+			req.Acks = 1 // the response confirms that all earlier batches arrived
 		}
 		partition := kmsg.NewProduceRequestTopicPartition()
 		partition.Partition, partition.Records = c.Partition, endBatch(c, p.id, p.epoch, wall)
 		topic := kmsg.NewProduceRequestTopic()
 		topic.Topic, topic.Partitions = p.plan.Topic, []kmsg.ProduceRequestTopicPartition{partition}
 		req.Topics = []kmsg.ProduceRequestTopic{topic}
-		resp, err := p.wire.ask(req)
+		resp, err := p.conn.roundTrip(req)
 		if err != nil {
-			return fmt.Errorf("end of chain: %w", err)
+			return fmt.Errorf("write end marker: %w", err)
 		}
 		if code := resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode; code != 0 {
-			return fmt.Errorf("end of chain: %w", refused(c.Partition, code))
+			return fmt.Errorf("write end marker: %w", partitionError(c.Partition, code))
 		}
 	}
 	return nil
 }
 
-// arrived makes sure, with acks=0, that the broker has taken everything: answers come in order.
-func (p *producer) arrived() error {
+// confirmDelivery ensures that the broker has received every acks=0 request. Requests are handled in order, so one
+// round trip is enough.
+func (p *producer) confirmDelivery() error {
 	if p.plan.Acks != 0 {
 		return nil
 	}
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.Version = 0
-	_, err := p.wire.ask(req)
+	_, err := p.conn.roundTrip(req)
 	return err
 }

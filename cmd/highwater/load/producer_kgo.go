@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A kgoProducer is one client of franz-go as its users use it: a record at a time, batches made by the library.
+// A kgoProducer produces one record at a time through franz-go, which does the batching.
 type kgoProducer struct {
 	plan   *Plan
 	cl     *kgo.Client
@@ -20,15 +20,15 @@ type kgoProducer struct {
 	sent, done atomic.Int64
 	gauge
 
-	mu      sync.Mutex    // promises are called by the client's goroutines
-	free    []*kgo.Record // whose values may be stamped anew
+	mu      sync.Mutex    // guards the fields below; callbacks run on franz-go's goroutines
+	free    []*kgo.Record // completed records available for reuse
 	counts  Counts
 	total   Counts
 	latency Histogram
 	failed  error
 }
 
-// NewKgoProducers prepares a load of franz-go clients.
+// NewKgoProducers creates franz-go producers. The caller must close the Run.
 func NewKgoProducers(plan *Plan) (*Run, error) {
 	r := &Run{plan: plan}
 	for i := range plan.Producers {
@@ -36,7 +36,8 @@ func NewKgoProducers(plan *Plan) (*Run, error) {
 			kgo.SeedBrokers(plan.Seeds...), kgo.ClientID(clientID), kgo.DefaultProduceTopic(plan.Topic),
 			kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(plan.Codec),
 			kgo.ProducerBatchMaxBytes(int32(max(plan.BatchSize, plan.RecordSize+256))),
-			kgo.RecordDeliveryTimeout(plan.Timeout), kgo.MaxBufferedBytes(64 << 20), // beside the library's own 10,000 records
+			// the 10,000-record default also applies
+			kgo.RecordDeliveryTimeout(plan.Timeout), kgo.MaxBufferedBytes(64 << 20),
 			kgo.RequiredAcks(map[int16]kgo.Acks{-1: kgo.AllISRAcks(), 1: kgo.LeaderAck(), 0: kgo.NoAck()}[plan.Acks]),
 		}
 		if !plan.Idempotent {
@@ -50,21 +51,21 @@ func NewKgoProducers(plan *Plan) (*Run, error) {
 			return nil, err
 		}
 		p := &kgoProducer{plan: plan, cl: cl}
-		_, partitions, err := plan.share(i, plan.Producers)
+		_, partitions, err := plan.assignPartitions(i, plan.Producers)
 		if err != nil {
 			return nil, err
 		}
 		for _, partition := range partitions {
 			p.chains = append(p.chains, &Chain{Producer: uint32(i), Partition: partition})
 		}
-		r.work = append(r.work, p)
+		r.workers = append(r.workers, p)
 	}
 	return r, nil
 }
 
-func (p *kgoProducer) measure(w Window)                 { p.window = w }
+func (p *kgoProducer) setWindow(w Window)               { p.window = w }
 func (p *kgoProducer) progress() (bytes, records int64) { return p.bytes.Load(), p.records.Load() }
-func (p *kgoProducer) stuck() (awaited bool, done int64) {
+func (p *kgoProducer) pollState() (awaited bool, done int64) {
 	return p.done.Load() < p.sent.Load(), p.done.Load()
 }
 
@@ -84,8 +85,8 @@ func (p *kgoProducer) collect(r *Result) {
 	}
 }
 
-// run produces until the window ends, and one record at least. It stays with a partition for about one batch, as the library's own sticky
-// partitioner does.
+// run produces until the window ends, at least one record. Like franz-go's sticky partitioner, it switches partitions
+// about once per batch.
 func (p *kgoProducer) run(ctx context.Context) error {
 	interval, due := float64(0), float64(Now())
 	if p.plan.Rate > 0 {
@@ -102,7 +103,7 @@ func (p *kgoProducer) run(ctx context.Context) error {
 			break
 		}
 		p.sent.Add(1)
-		r := p.record(p.chains[n/batch%len(p.chains)], now)
+		r := p.nextRecord(p.chains[n/batch%len(p.chains)], now)
 		p.cl.Produce(ctx, r, func(r *kgo.Record, err error) { p.acked(r, now, err) })
 	}
 	if err := p.cl.Flush(ctx); err != nil {
@@ -111,19 +112,19 @@ func (p *kgoProducer) run(ctx context.Context) error {
 	return p.failure()
 }
 
-// record is the next record of a chain: what lies outside of its stamp never changes, nor does its link.
-func (p *kgoProducer) record(c *Chain, sent int64) *kgo.Record {
-	r := p.take(c.Producer)
+// nextRecord returns the next record of a chain. Only the stamp changes, so a reused record's link stays valid.
+func (p *kgoProducer) nextRecord(c *Chain, sent int64) *kgo.Record {
+	r := p.allocRecord(c.Producer)
 	v := value(r.Value)
-	s := makeStamp(c.Parcels, c.hash, sent)
+	s := makeStamp(c.Groups, c.hash, sent)
 	copy(v[atStamp:], s[:])
 	c.add(v.link())
-	*r = kgo.Record{Value: v, Partition: c.Partition} // nothing of its last life
+	*r = kgo.Record{Value: v, Partition: c.Partition} // clear the fields set during its previous use
 	return r
 }
 
-// take gets a record that is acknowledged, or makes one.
-func (p *kgoProducer) take(producer uint32) *kgo.Record {
+// allocRecord reuses a completed record or creates one.
+func (p *kgoProducer) allocRecord(producer uint32) *kgo.Record {
 	p.mu.Lock()
 	if n := len(p.free); n > 0 {
 		r := p.free[n-1]
@@ -133,7 +134,7 @@ func (p *kgoProducer) take(producer uint32) *kgo.Record {
 	}
 	p.mu.Unlock()
 	v := make(value, p.plan.RecordSize)
-	filler(v[MinRecord:], producer)
+	fillRandom(v[MinRecord:], producer)
 	v.put(0, 0, producer, 1, 0)
 	return &kgo.Record{Value: v}
 }
@@ -150,7 +151,7 @@ func (p *kgoProducer) acked(r *kgo.Record, sent int64, err error) {
 	} else {
 		one := Counts{Records: 1, Bytes: size, Batches: size}
 		p.total.Add(one)
-		if p.window.Holds(now) {
+		if p.window.Contains(now) {
 			p.counts.Add(one)
 			if p.plan.Acks != 0 {
 				p.latency.Record(now - sent)
@@ -169,18 +170,19 @@ func (p *kgoProducer) failure() error {
 	return p.failed
 }
 
-// end ends every chain.
-func (p *kgoProducer) end(ctx context.Context) error {
+// writeEndMarkers appends an end marker to every chain.
+func (p *kgoProducer) writeEndMarkers(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, p.plan.Timeout)
 	defer cancel()
 	for _, c := range p.chains {
-		p.cl.Produce(ctx, &kgo.Record{Value: endMark(c), Partition: c.Partition, Timestamp: time.Now()}, func(r *kgo.Record, err error) {
-			p.mu.Lock()
-			defer p.mu.Unlock()
-			if err != nil && p.failed == nil {
-				p.failed = fmt.Errorf("end of chain: partition %d: %w", r.Partition, err)
-			}
-		})
+		p.cl.Produce(ctx, &kgo.Record{Value: endMarker(c), Partition: c.Partition, Timestamp: time.Now()},
+			func(r *kgo.Record, err error) {
+				p.mu.Lock()
+				defer p.mu.Unlock()
+				if err != nil && p.failed == nil {
+					p.failed = fmt.Errorf("write end marker: partition %d: %w", r.Partition, err)
+				}
+			})
 	}
 	if err := p.cl.Flush(ctx); err != nil {
 		return err

@@ -15,33 +15,34 @@ import (
 	"time"
 )
 
-// A Server is a broker as a child process, so that the load is never in one process with it.
+// A Server is a broker in a child process, isolated from the load generator.
 type Server struct {
 	Address string
-	Startup time.Duration // from its start until it served
+	Startup time.Duration // time from process start until it was serving
 
 	cmd    *exec.Cmd
-	ended  chan struct{}
-	err    error // how it ended
+	exited chan struct{}
+	err    error // result of Wait; valid once exited is closed
 	stderr tail
 }
 
-// StartServer runs the binary with those arguments until it tells where it listens. It does not outlive this process.
-func StartServer(ctx context.Context, patience time.Duration, binary string, args ...string) (*Server, error) {
-	s := &Server{ended: make(chan struct{})}
-	begun := time.Now()
+// StartServer starts binary and waits up to timeout for it to print its address. The child is killed if this process
+// exits.
+func StartServer(ctx context.Context, timeout time.Duration, binary string, args ...string) (*Server, error) {
+	s := &Server{exited: make(chan struct{})}
+	start := time.Now()
 	s.cmd = exec.Command(binary, args...)
 	s.cmd.Stderr = &s.stderr
-	// A group of its own: the terminal's interrupt is for the load, which then stops the server.
+	// A separate process group keeps Ctrl-C away from the server; the benchmark stops it.
 	s.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	stdout, err := s.cmd.StdoutPipe()
 	if err != nil {
 		return nil, err
 	}
 	begin := make(chan error, 1)
-	said := make(chan string, 1)
+	banner := make(chan string, 1)
 	go func() {
-		// The signal at the parent's death is bound to the thread that started the child: it must live as long.
+		// Pdeathsig fires when the thread that started the child exits, so keep that thread alive.
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		err := s.cmd.Start()
@@ -50,74 +51,75 @@ func StartServer(ctx context.Context, patience time.Duration, binary string, arg
 			return
 		}
 		lines := bufio.NewReader(stdout)
-		line, _ := lines.ReadString('\n') // an early end is told by Wait
-		said <- line
+		line, _ := lines.ReadString('\n') // Wait reports an early exit
+		banner <- line
 		_, _ = io.Copy(io.Discard, lines) // as above
 		s.err = s.cmd.Wait()
-		close(s.ended)
+		close(s.exited)
 	}()
 	if err := <-begin; err != nil {
 		return nil, fmt.Errorf("start the server: %w", err)
 	}
 	select {
-	case line := <-said:
-		s.Startup = time.Since(begun)
+	case line := <-banner:
+		s.Startup = time.Since(start)
 		_, rest, ok := strings.Cut(line, "listening on ")
 		if s.Address, _, _ = strings.Cut(rest, ","); ok && s.Address != "" {
 			return s, nil
 		}
-		err = fmt.Errorf("the server does not tell where it listens: %q", line)
-	case <-time.After(patience):
-		err = fmt.Errorf("the server does not begin to serve within %s: %w", patience, os.ErrDeadlineExceeded)
+		err = fmt.Errorf("server did not print its address: %q", line)
+	case <-time.After(timeout):
+		err = fmt.Errorf("server was not ready within %s: %w", timeout, os.ErrDeadlineExceeded)
 	case <-ctx.Done():
 		err = ctx.Err()
 	}
-	_ = s.cmd.Process.Kill() // it may have ended
-	<-s.ended
-	return nil, errors.Join(err, s.words())
+	_ = s.cmd.Process.Kill() // may have exited already
+	<-s.exited
+	return nil, errors.Join(err, s.stderrError())
 }
 
 // PID is the server's process id.
 func (s *Server) PID() int { return s.cmd.Process.Pid }
 
-// Died is an error if the server has ended, with its last words.
-func (s *Server) Died() error {
+// ExitErr returns nil while the server is running, and afterwards an error with its exit status and last log output.
+func (s *Server) ExitErr() error {
 	select {
-	case <-s.ended:
-		return errors.Join(fmt.Errorf("the server ended: %w", first(s.err, errors.New("exit status 0"))), s.words())
+	case <-s.exited:
+		return errors.Join(fmt.Errorf("server exited: %w", firstError(s.err, errors.New("exit status 0"))),
+			s.stderrError())
 	default:
 		return nil
 	}
 }
 
-// words are what the server said last, as an error.
-func (s *Server) words() error {
+// stderrError returns the end of the server's standard error as an error, or nil if it is empty.
+func (s *Server) stderrError() error {
 	if text := s.stderr.String(); text != "" {
-		return errors.New("it said:\n" + text)
+		return errors.New("server output:\n" + text)
 	}
 	return nil
 }
 
-// Stop asks for a clean stop and waits; where that takes longer than patience, it kills.
-func (s *Server) Stop(patience time.Duration) error {
-	if err := s.Died(); err != nil {
+// Stop sends SIGTERM and waits for the server to exit, killing it after timeout.
+func (s *Server) Stop(timeout time.Duration) error {
+	if err := s.ExitErr(); err != nil {
 		return err
 	}
-	_ = s.cmd.Process.Signal(syscall.SIGTERM) // it may end just now
+	_ = s.cmd.Process.Signal(syscall.SIGTERM) // may have just exited
 	select {
-	case <-s.ended:
+	case <-s.exited:
 		if s.err != nil {
-			return errors.Join(fmt.Errorf("the server ended: %w", s.err), s.words())
+			return errors.Join(fmt.Errorf("server exited: %w", s.err), s.stderrError())
 		}
 		return nil
-	case <-time.After(patience):
+	case <-time.After(timeout):
 		_ = s.cmd.Process.Kill()
-		<-s.ended
-		return fmt.Errorf("the server did not stop within %s and was killed", patience)
+		<-s.exited
+		return fmt.Errorf("the server did not stop within %s and was killed", timeout)
 	}
 }
 
-// tail keeps the end of what is written to it.
+// tail is a writer that keeps the last tailSize bytes.
 type tail struct {
 	mu   sync.Mutex
 	text []byte

@@ -9,19 +9,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Shape says what the batches of a load look like.
+// Shape describes the batches to produce.
 type Shape struct {
-	RecordSize int // bytes of a value
-	BatchSize  int // most bytes of a batch before compression, header included, where more than one record fits
+	RecordSize int // bytes per record value
+	BatchSize  int // maximum uncompressed bytes, including the header; a batch has at least one record
 	Codec      kgo.CompressionCodec
 	Compressed bool // the codec is not none
 }
 
-// recordOverhead is what a record without a key takes beside its value, at most: length, attributes, time, place, key,
-// length of the value, headers.
+// recordOverhead is the maximum encoded size of a keyless record without its value: length, attributes, timestamp
+// delta, offset delta, key length, value length and header count.
 const recordOverhead = 5 + 1 + 1 + 3 + 1 + 5 + 1
 
-// Records is how many records a batch has.
+// Records returns the number of records per batch.
 func (s Shape) Records() int {
 	b := record.NewBuilder()
 	blank := make([]byte, s.RecordSize)
@@ -32,44 +32,44 @@ func (s Shape) Records() int {
 	return int(b.Count())
 }
 
-// templates is how many batches of different content follow each other in a chain: so that a block of one in place of a
-// block of another is noticed, and few enough to stay near the processor.
-func (s Shape) templates() int {
+// templateCount returns how many distinct batches a chain cycles through: enough to detect a block copied from
+// another batch, and few enough to fit in the CPU cache.
+func (s Shape) templateCount() int {
 	if s.BatchSize >= 64<<10 {
 		return 4
 	}
 	return 16
 }
 
-// Places in a batch that are stamped, all numbers big-endian there: Kafka's format.
+// Byte positions of the patched fields in a Kafka record batch. All are big-endian.
 const (
 	batchCRC      = 17
-	batchTimes    = 27 // base and largest timestamp
+	batchTimes    = 27 // base and max timestamp
 	batchSequence = 53
 )
 
-// A template is a batch that is encoded once, and the few bytes of it that differ each time.
+// A template is a pre-encoded batch in which a few bytes are patched for each send.
 type template struct {
 	batch   record.Batch
 	records int
 	link    uint32 // of its last record
-	head    int    // where the head's stamp lies; 0 if it is compressed
-	sum     uint32 // the batch's checksum
+	head    int    // byte position of the first record's stamp; 0 if compressed
+	crc     uint32
 	delta   *crcDelta
 }
 
 // newTemplates encodes all templates of a producer.
 func newTemplates(s Shape, producer uint32, id int64, epoch int16) ([]*template, error) {
-	all := make([]*template, s.templates())
+	all := make([]*template, s.templateCount())
 	for i := range all {
 		t, err := newTemplate(s, producer, id, epoch, i)
 		if err != nil {
 			return nil, err
 		}
 		if i > 0 && !s.Compressed {
-			t.delta = all[0].delta // the same length, so the same tables
+			t.delta = all[0].delta // batches of equal length share their tables
 		} else {
-			t.delta = newCRCDelta(t.batch[crcFrom:], t.places())
+			t.delta = newCRCDelta(t.batch[crcFrom:], t.mutablePositions())
 		}
 		all[i] = t
 	}
@@ -90,16 +90,16 @@ func newTemplate(s Shape, producer uint32, id int64, epoch int16, number int) (*
 	if s.Compressed {
 		flags = flagCyclic
 	}
-	for place := range t.records {
+	for index := range t.records {
 		v := make(value, s.RecordSize)
-		filler(v[min(len(v), MinRecord):], producer<<16^uint32(number)<<12^uint32(place))
-		if place > 0 {
-			filler(v[followSize:min(len(v), MinRecord)], uint32(place))
+		fillRandom(v[min(len(v), MinRecord):], producer<<16^uint32(number)<<12^uint32(index))
+		if index > 0 {
+			fillRandom(v[baseHeaderSize:min(len(v), MinRecord)], uint32(index))
 		} else if s.Compressed {
-			st := makeStamp(uint64(number), uint64(s.templates()), 0)
+			st := makeStamp(uint64(number), uint64(s.templateCount()), 0)
 			copy(v[atStamp:], st[:])
 		}
-		t.link = v.put(flags, uint32(place), producer, uint32(t.records), t.link)
+		t.link = v.put(flags, uint32(index), producer, uint32(t.records), t.link)
 		b.Add(0, nil, v)
 	}
 	t.batch = b.Build()
@@ -108,20 +108,20 @@ func newTemplate(s Shape, producer uint32, id int64, epoch int16, number int) (*
 			return nil, err
 		}
 	} else {
-		t.head = headStamp(t.batch, s.RecordSize)
+		t.head = findHeadStamp(t.batch, s.RecordSize)
 	}
-	t.sum = t.batch.CRC()
+	t.crc = t.batch.CRC()
 	return t, nil
 }
 
-// headStamp finds the stamp of the first record in a batch that is not compressed.
-func headStamp(b record.Batch, size int) int {
+// findHeadStamp returns the byte position of the first record's stamp in an uncompressed batch.
+func findHeadStamp(b record.Batch, size int) int {
 	at := record.HeaderSize
 	_, n := binary.Varint(b[at:])      // length
-	at += n + 1 + 1 + 1 + 1            // attributes, time, place, no key
-	length, n := binary.Varint(b[at:]) // of the value
+	at += n + 1 + 1 + 1 + 1            // attributes, timestamp delta, offset delta, null key
+	length, n := binary.Varint(b[at:]) // value length
 	if at += n; int(length) != size {
-		panic(fmt.Sprintf("load: the first value has %d bytes, not %d", length, size)) // a bug of this file
+		panic(fmt.Sprintf("load: first value has %d bytes, want %d", length, size))
 	}
 	return at + atStamp
 }
@@ -134,7 +134,7 @@ func (t *template) compress(codec kgo.CompressionCodec) error {
 	}
 	small, kind := c.Compress(new(bytes.Buffer), t.batch.Records())
 	if kind == kgo.CodecError || kind == kgo.CodecNone {
-		return fmt.Errorf("compress a batch: the codec refused")
+		return fmt.Errorf("compress batch: the codec failed")
 	}
 	b := append(t.batch[:record.HeaderSize:record.HeaderSize], small...)
 	binary.BigEndian.PutUint16(b[crcFrom:], uint16(kind))
@@ -143,8 +143,8 @@ func (t *template) compress(codec kgo.CompressionCodec) error {
 	return nil
 }
 
-// places are the bytes that stamp may change, relative to the checksummed part: times, sequence, the head's stamp.
-func (t *template) places() (at []int) {
+// mutablePositions returns the positions, relative to crcFrom, of the bytes that stamp changes.
+func (t *template) mutablePositions() (at []int) {
 	span := func(from, n int) {
 		for i := range n {
 			at = append(at, from-crcFrom+i)
@@ -158,42 +158,42 @@ func (t *template) places() (at []int) {
 	return at
 }
 
-// stamp makes the batch the next one of its chain. sent is Now, wall is milliseconds since 1970.
+// stamp patches the batch to be the next one in c. sent is on the clock of Now; wall is Unix milliseconds.
 func (t *template) stamp(c *Chain, sent, wall int64) {
 	m := t.batch[crcFrom:]
 	var times [16]byte
 	binary.BigEndian.PutUint64(times[0:], uint64(wall))
 	binary.BigEndian.PutUint64(times[8:], uint64(wall))
-	t.sum = t.delta.put(m, t.sum, 0, times[:])
+	t.crc = t.delta.put(m, t.crc, 0, times[:])
 	if t.batch.ProducerID() >= 0 {
 		var sequence [4]byte
 		binary.BigEndian.PutUint32(sequence[:], uint32(c.sequence))
-		t.sum = t.delta.put(m, t.sum, 16, sequence[:])
+		t.crc = t.delta.put(m, t.crc, 16, sequence[:])
 		c.sequence = int32((int64(c.sequence) + int64(t.records)) & 0x7fffffff)
 	}
 	if t.head > 0 {
-		s := makeStamp(c.Parcels, c.hash, sent)
-		t.sum = t.delta.put(m, t.sum, 20, s[:])
+		s := makeStamp(c.Groups, c.hash, sent)
+		t.crc = t.delta.put(m, t.crc, 20, s[:])
 	}
-	binary.BigEndian.PutUint32(t.batch[batchCRC:], t.sum)
+	binary.BigEndian.PutUint32(t.batch[batchCRC:], t.crc)
 	c.add(t.link)
 }
 
-// endMark is the value that ends a chain.
-func endMark(c *Chain) []byte {
+// endMarker returns the record value that ends a chain.
+func endMarker(c *Chain) []byte {
 	v := make(value, MinRecord)
-	s := makeStamp(c.Parcels, c.hash, 0)
+	s := makeStamp(c.Groups, c.hash, 0)
 	copy(v[atStamp:], s[:])
 	v.put(flagEnd, 0, c.Producer, 1, 0)
 	return v
 }
 
-// endBatch is the batch that ends a chain.
+// endBatch returns a batch containing the end marker of c.
 func endBatch(c *Chain, id int64, epoch int16, wall int64) record.Batch {
 	b := record.NewBuilder()
 	if b.ProducerID, b.ProducerEpoch = id, epoch; id >= 0 {
 		b.BaseSequence = c.sequence
 	}
-	b.Add(wall, nil, endMark(c))
+	b.Add(wall, nil, endMarker(c))
 	return b.Build()
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Whatever was stamped, a template is a sound batch: the server's own validation says so, checksum and records included.
-func TestTemplates_AreSoundBatches(t *testing.T) {
+// A stamped template passes the broker's own checksum and record validation.
+func TestTemplates_AreValidBatches(t *testing.T) {
 	for name, s := range map[string]Shape{
 		"one record":   {RecordSize: 1024, BatchSize: 1024},
 		"smallest":     {RecordSize: MinRecord, BatchSize: 1},
@@ -34,7 +34,7 @@ func TestTemplates_AreSoundBatches(t *testing.T) {
 				b := templates[n%len(templates)]
 				sequence := c.sequence
 				b.stamp(c, int64(n)*1e6, 1_700_000_000_000+int64(n))
-				if n%7 == 0 && b.records > 1 { // stamping must not depend on what validation may mend
+				if n%7 == 0 && b.records > 1 { // stamping must not rely on fixes made by validation
 					if code, reason := record.Validate(b.batch); code != event.CodeNone {
 						t.Fatalf("batch %d: %s", n, reason)
 					}
@@ -43,8 +43,10 @@ func TestTemplates_AreSoundBatches(t *testing.T) {
 				if v := codec.Validate(b.batch, 7); !v.OK() || b.batch.CRC() != before {
 					t.Fatalf("batch %d: %+v", n, v)
 				}
-				if b.batch.BaseSequence() != sequence || int(b.batch.Count()) != s.Records() || b.batch.ProducerID() != 42 {
-					t.Fatalf("batch %d: sequence %d, %d records, producer %d", n, b.batch.BaseSequence(), b.batch.Count(), b.batch.ProducerID())
+				if b.batch.BaseSequence() != sequence || int(b.batch.Count()) != s.Records() ||
+					b.batch.ProducerID() != 42 {
+					t.Fatalf("batch %d: sequence %d, %d records, producer %d",
+						n, b.batch.BaseSequence(), b.batch.Count(), b.batch.ProducerID())
 				}
 				if !s.Compressed && s.Records() > 1 && len(b.batch) > s.BatchSize {
 					t.Fatalf("batch %d has %d bytes, more than %d", n, len(b.batch), s.BatchSize)
@@ -54,20 +56,22 @@ func TestTemplates_AreSoundBatches(t *testing.T) {
 	}
 }
 
-// Stamping and addressing a request takes no memory.
-func TestTemplate_StampTakesNoMemory(t *testing.T) {
+func TestTemplate_StampDoesNotAllocate(t *testing.T) {
 	templates, err := newTemplates(Shape{RecordSize: 1024, BatchSize: 16 << 10}, 1, -1, -1)
 	if err != nil {
 		t.Fatal(err)
 	}
 	c := &Chain{Producer: 1}
 	n := 0
-	if allocs := testing.AllocsPerRun(1000, func() { templates[n%len(templates)].stamp(c, Now(), 1); n++ }); allocs != 0 {
-		t.Errorf("%g allocations for a stamp", allocs)
+	if allocs := testing.AllocsPerRun(1000, func() {
+		templates[n%len(templates)].stamp(c, Now(), 1)
+		n++
+	}); allocs != 0 {
+		t.Errorf("got %g allocations per stamp, want 0", allocs)
 	}
 }
 
-// A sequence wraps to 0, as Kafka's do.
+// Producer sequence numbers wrap to 0, as in Kafka.
 func TestTemplate_SequenceWraps(t *testing.T) {
 	templates, err := newTemplates(Shape{RecordSize: 100, BatchSize: 1024}, 1, 7, 0)
 	if err != nil {
@@ -89,6 +93,6 @@ func BenchmarkStamp(b *testing.B) {
 	b.SetBytes(int64(len(templates[0].batch)))
 	b.ReportAllocs()
 	for b.Loop() {
-		templates[c.Parcels%uint64(len(templates))].stamp(c, int64(c.Parcels), int64(c.Parcels))
+		templates[c.Groups%uint64(len(templates))].stamp(c, int64(c.Groups), int64(c.Groups))
 	}
 }

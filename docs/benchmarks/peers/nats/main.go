@@ -1,6 +1,5 @@
-// Command nats loads a JetStream server and prints figures under the names of `highwater bench produce`: the same
-// histogram, the same window, the same view of the server's process. One message is one record; JetStream acknowledges
-// each of them.
+// Command nats benchmarks a JetStream server with the measurement code and JSON report format of `highwater bench
+// produce`. Each message counts as one record and is acknowledged individually.
 package main
 
 import (
@@ -19,14 +18,14 @@ import (
 )
 
 var (
-	url         = flag.String("url", "127.0.0.1:4222", "the server")
-	label       = flag.String("label", "nats", "name of the figures")
-	serverPID   = flag.Int("server-pid", 0, "the server's process, to tell what it takes")
-	recordSize  = flag.Int("record-size", 1024, "bytes of a message")
-	connections = flag.Int("connections", 4, "connections that publish")
-	inFlight    = flag.Int("in-flight", 256, "messages of a connection that may be unanswered")
+	url         = flag.String("url", "127.0.0.1:4222", "NATS server address")
+	label       = flag.String("label", "nats", "name for this run in the report")
+	serverPID   = flag.Int("server-pid", 0, "process ID of the server, to report its resource usage")
+	recordSize  = flag.Int("record-size", 1024, "message size in bytes")
+	connections = flag.Int("connections", 4, "number of publisher connections")
+	inFlight    = flag.Int("in-flight", 256, "maximum unacknowledged messages per connection")
 	duration    = flag.Duration("duration", 10*time.Second, "how long to measure")
-	warmup      = flag.Duration("warmup", 2*time.Second, "how long to run before")
+	warmup      = flag.Duration("warmup", 2*time.Second, "how long to run before measuring")
 )
 
 const stream = "bench"
@@ -51,7 +50,8 @@ func run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if _, err := js.CreateStream(ctx, jetstream.StreamConfig{Name: stream, Subjects: []string{stream}, Storage: jetstream.FileStorage}); err != nil {
+	if _, err := js.CreateStream(ctx,
+		jetstream.StreamConfig{Name: stream, Subjects: []string{stream}, Storage: jetstream.FileStorage}); err != nil {
 		return err
 	}
 	begin := load.Now() + int64(*warmup)
@@ -70,29 +70,30 @@ func run(ctx context.Context) error {
 			}
 		})
 	}
-	cost := watch(window)
+	cost := measureCost(window)
 	group.Wait()
 	if err := errors.Join(failed...); err != nil {
 		return err
 	}
-	facts := load.Facts{
-		Label: *label, Command: "produce", Client: "nats.go", Partitions: 1, RecordSize: *recordSize, BatchSize: *recordSize, PerBatch: 1,
+	report := load.Report{
+		Label: *label, Command: "produce", Client: "nats.go", Partitions: 1, RecordSize: *recordSize,
+		BatchSize: *recordSize, PerBatch: 1,
 		Producers: *connections, InFlight: *inFlight, Codec: "none", Acks: "all", Acknowledged: result.Total.Records,
 	}
-	facts.Measured(&result, cost)
+	report.SetResult(&result, cost)
 	if *serverPID != 0 {
 		if u, err := load.UsageOf(*serverPID); err == nil {
-			facts.RSS, facts.PeakRSS = &u.Resident, &u.PeakResident
+			report.RSS, report.PeakRSS = &u.Resident, &u.PeakResident
 		}
 	}
 	if err := js.DeleteStream(ctx, stream); err != nil {
 		return err
 	}
-	return json.NewEncoder(os.Stdout).Encode(facts)
+	return json.NewEncoder(os.Stdout).Encode(report)
 }
 
-// watch waits for the window and measures what it costs.
-func watch(w load.Window) (c load.Cost) {
+// measureCost blocks until w ends and returns the resource usage during it.
+func measureCost(w load.Window) (c load.Cost) {
 	time.Sleep(time.Duration(w.Begin - load.Now()))
 	client := load.OwnCPU()
 	server, err := load.UsageOf(*serverPID)
@@ -114,7 +115,7 @@ type publisher struct {
 	latency       load.Histogram
 }
 
-// pending is a message that is not answered.
+// pending is an unacknowledged message.
 type pending struct {
 	ack  jetstream.PubAckFuture
 	sent int64
@@ -137,18 +138,20 @@ func (p *publisher) run(ctx context.Context) error {
 		payload[i] = byte(x >> 24)
 	}
 	window := make(chan pending, *inFlight)
-	room := make(chan struct{}, *inFlight)
-	answered := make(chan error, 1)
-	go func() { answered <- p.read(ctx, window, room) }()
-	err = p.publish(ctx, js, payload, window, room)
+	slots := make(chan struct{}, *inFlight)
+	readErr := make(chan error, 1)
+	go func() { readErr <- p.read(ctx, window, slots) }()
+	err = p.publish(ctx, js, payload, window, slots)
 	close(window)
-	return errors.Join(err, <-answered)
+	return errors.Join(err, <-readErr)
 }
 
-func (p *publisher) publish(ctx context.Context, js jetstream.JetStream, payload []byte, window chan<- pending, room chan<- struct{}) error {
+func (p *publisher) publish(
+	ctx context.Context, js jetstream.JetStream, payload []byte, window chan<- pending, slots chan<- struct{},
+) error {
 	for {
 		select {
-		case room <- struct{}{}:
+		case slots <- struct{}{}:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -160,12 +163,12 @@ func (p *publisher) publish(ctx context.Context, js jetstream.JetStream, payload
 		if err != nil {
 			return err
 		}
-		window <- pending{ack, now} // there is room for it
+		window <- pending{ack, now} // cannot block: a slot is reserved
 	}
 }
 
-// read takes the answers, which come in order.
-func (p *publisher) read(ctx context.Context, window <-chan pending, room <-chan struct{}) error {
+// read processes the acknowledgements, which arrive in order.
+func (p *publisher) read(ctx context.Context, window <-chan pending, slots <-chan struct{}) error {
 	var failed error
 	for r := range window {
 		if failed == nil {
@@ -176,13 +179,13 @@ func (p *publisher) read(ctx context.Context, window <-chan pending, room <-chan
 				failed = ctx.Err()
 			}
 		}
-		if <-room; failed != nil {
-			continue // whoever publishes is not held up
+		if <-slots; failed != nil {
+			continue // keep draining so that publish does not block
 		}
 		now := load.Now()
 		one := load.Counts{Requests: 1, Records: 1, Bytes: int64(*recordSize), Batches: int64(*recordSize)}
 		p.total.Add(one)
-		if p.window.Holds(now) {
+		if p.window.Contains(now) {
 			p.counts.Add(one)
 			p.latency.Record(now - r.sent)
 		}

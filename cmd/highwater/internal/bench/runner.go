@@ -1,0 +1,487 @@
+package bench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/sys/unix"
+
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/cmd/highwater/load"
+	"github.com/highwater-log/highwater/server/config"
+)
+
+// runner holds the flags and state shared by `bench produce`, `bench consume` and `bench e2e`.
+type runner struct {
+	cli.Output
+	bootstrap   []string
+	label       string
+	serverPID   int
+	serverFile  string
+	data        string
+	topic       string
+	keep        bool
+	clientKind  string // raw or kgo
+	partitions  int
+	replicas    int16
+	recordSize  string
+	batchSize   string
+	connections int
+	inFlight    int
+	acks        string
+	codec       string
+	idempotent  bool
+	rate        string
+	duration    time.Duration
+	warmup      time.Duration
+	timeout     time.Duration
+	limitsFor   time.Duration
+	verify      bool
+
+	progress io.Writer
+	plan     load.Plan
+	dir      string // temporary, on the file system to measure
+	server   *load.Server
+	idleRSS  int64 // resident bytes of the broker just after startup
+	limits   *limitMeter
+}
+
+func (r *runner) addFlags(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.StringSliceVarP(&r.bootstrap, "bootstrap-server", "b", nil,
+		"`HOST:PORT`,... of a running cluster (default: start a temporary broker)")
+	f.IntVar(&r.serverPID, "server-pid", 0, "with -b: process `ID` of a local broker, to report its resource usage")
+	f.StringVar(&r.serverFile, "server-config", "", "configuration `FILE` for the temporary broker")
+	f.StringVar(&r.data, "data", ".",
+		"directory `DIR` on the file system to measure; a temporary subdirectory is created in it")
+	f.StringVar(&r.topic, "topic", "", "name of the topic to create (default: a random name)")
+	f.BoolVar(&r.keep, "keep", false, "keep the topic (with -b) or the temporary broker's data directory")
+	f.StringVar(&r.clientKind, "client", "raw", "client to use: raw (pre-encoded batches) or kgo (franz-go)")
+	f.IntVar(&r.partitions, "partitions", 1, "number of partitions")
+	f.Int16VarP(&r.replicas, "replication-factor", "r", 1, "replicas per partition; -1 uses the broker default")
+	f.StringVar(&r.recordSize, "record-size", "1KiB", fmt.Sprintf("size of each record value in bytes, at least %d",
+		load.MinRecord))
+	f.StringVar(&r.batchSize, "batch-size", "1MiB", "maximum batch size in bytes; a batch holds at least one record")
+	f.IntVar(&r.connections, "connections", 4, "number of producer connections (raw) or clients (kgo)")
+	f.IntVar(&r.inFlight, "in-flight", 0,
+		"maximum in-flight requests per connection (default: 4 MiB worth, from 4 to 64; kgo uses its own)")
+	f.StringVar(&r.acks, "acks", "all", "required acknowledgements: all, 1 or 0")
+	f.StringVarP(&r.codec, "compression", "z", "none", "compression codec: none, gzip, snappy, lz4 or zstd")
+	f.BoolVar(&r.idempotent, "idempotent", false, "use idempotent producers (default true for kgo with --acks all)")
+	f.StringVar(&r.rate, "rate", "",
+		"bytes of record values per second, such as 200MB, sent on a fixed schedule (default: unlimited)")
+	f.DurationVar(&r.duration, "duration", 10*time.Second, "how long to measure")
+	f.DurationVar(&r.warmup, "warmup", 2*time.Second, "how long to run before measuring")
+	f.DurationVar(&r.timeout, "timeout", 30*time.Second, "how long to wait for a response")
+	f.DurationVar(&r.limitsFor, "limits-for", 500*time.Millisecond,
+		"duration of each hardware limit measurement before and after the run; 0 skips them")
+	f.BoolVar(&r.verify, "verify", false, "read all records back and compare them with those acknowledged")
+	f.StringVar(&r.label, "label", "", "name for this run in the output of 'bench table'")
+	r.AddOutputFlag(cmd)
+}
+
+// parseFlags validates the flags and builds the load plan.
+func (r *runner) parseFlags(flags *pflag.FlagSet) error {
+	r.progress = os.Stderr
+	for _, b := range r.bootstrap {
+		if _, err := config.ParseAddress(b); err != nil {
+			return cli.Usagef("--bootstrap-server: %w", err)
+		}
+	}
+	if r.clientKind != "raw" && r.clientKind != "kgo" {
+		return cli.Usagef("--client must be raw or kgo, not %q%s",
+			r.clientKind, config.DidYouMean(r.clientKind, []string{"raw", "kgo"}))
+	}
+	acks, ok := map[string]int16{"all": -1, "-1": -1, "1": 1, "0": 0}[r.acks]
+	if !ok {
+		return cli.Usagef("--acks must be all, 1 or 0, not %q", r.acks)
+	}
+	if !flags.Changed("idempotent") {
+		r.idempotent = r.clientKind == "kgo" && acks == -1
+	}
+	if r.idempotent && acks != -1 {
+		return cli.Usagef("--idempotent needs --acks all")
+	}
+	if r.clientKind == "kgo" && r.idempotent && r.inFlight > 0 {
+		return cli.Usagef(
+			"--in-flight requires --client raw or --idempotent=false: franz-go fixes it for idempotent producers")
+	}
+	for name, d := range map[string]time.Duration{"duration": r.duration, "timeout": r.timeout} {
+		if d <= 0 {
+			return cli.Usagef("--%s must be positive, not %s", name, d)
+		}
+	}
+	if r.warmup < 0 || r.limitsFor < 0 {
+		return cli.Usagef("--warmup and --limits-for cannot be negative")
+	}
+	if r.serverPID != 0 && len(r.bootstrap) == 0 {
+		return cli.Usagef("--server-pid requires -b")
+	}
+	if r.serverFile != "" && len(r.bootstrap) > 0 {
+		return cli.Usagef("--server-config cannot be used with -b: no broker is started")
+	}
+	if r.topic == "" {
+		r.topic = fmt.Sprintf("bench-%08x", rand.Uint32())
+	}
+	r.plan = load.Plan{
+		Seeds: r.bootstrap, Topic: r.topic, Partitions: r.partitions, Replicas: r.replicas, Acks: acks,
+		Idempotent: r.idempotent, Timeout: r.timeout, Producers: r.connections,
+	}
+	return r.parseSizes()
+}
+
+// parseSizes validates the numeric and compression flags and adds them to the plan.
+func (r *runner) parseSizes() error {
+	for _, n := range []struct {
+		name   string
+		value  int
+		lo, hi int
+	}{
+		{"partitions", r.partitions, 1, 10_000},
+		{"connections", r.connections, 1, 1000},
+		{"in-flight", r.inFlight, 0, 100_000},
+	} {
+		if n.value < n.lo || n.value > n.hi {
+			return cli.Usagef("--%s must be between %d and %d, not %d", n.name, n.lo, n.hi, n.value)
+		}
+	}
+	record, err := cli.ParseSize("record-size", r.recordSize, load.MinRecord, 64<<20)
+	if err != nil {
+		return err
+	}
+	batch, err := cli.ParseSize("batch-size", r.batchSize, 1, 64<<20)
+	if err != nil {
+		return err
+	}
+	r.plan.RecordSize, r.plan.BatchSize = int(record), int(batch)
+	if r.rate != "" {
+		rate, err := cli.ParseSize("rate", r.rate, 1, 1<<40)
+		if err != nil {
+			return err
+		}
+		r.plan.Rate = float64(rate)
+	}
+	codec, ok := map[string]kgo.CompressionCodec{
+		"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(),
+		"lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
+	}[r.codec]
+	if !ok {
+		return cli.Usagef("--compression must be none, gzip, snappy, lz4 or zstd, not %q", r.codec)
+	}
+	r.plan.Codec, r.plan.Compressed = codec, r.codec != "none"
+	if r.plan.InFlight = r.inFlight; r.inFlight == 0 && r.clientKind == "raw" {
+		r.plan.InFlight = min(max(4<<20/max(r.plan.BatchSize, r.plan.RecordSize), 4), 64)
+	}
+	return nil
+}
+
+// open creates the temporary directory, measures the limits and starts a broker if needed. close cleans up.
+func (r *runner) open(ctx context.Context, reads bool) (err error) {
+	if err := r.ping(ctx); err != nil {
+		return err
+	}
+	if r.dir, err = os.MkdirTemp(r.data, "highwater-bench-"); err != nil {
+		return fmt.Errorf("bench directory: %w", err)
+	}
+	oneInFlight := r.plan.InFlight == 1 && r.connections == 1 && !reads
+	r.limits, err = newLimitMeter(ctx, r.dir, r.limitsFor, reads, oneInFlight, r.plan.BatchSize, r.progress)
+	if err != nil {
+		return err
+	}
+	if err := r.limits.measure(ctx, limitsBefore); err != nil {
+		return err
+	}
+	return r.startServer(ctx)
+}
+
+// ping checks that the cluster given with -b, if any, is reachable.
+func (r *runner) ping(ctx context.Context) error {
+	if len(r.bootstrap) == 0 {
+		return nil
+	}
+	c := cli.Client{Bootstrap: r.bootstrap, Timeout: r.timeout}
+	cl, err := c.Open()
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	return c.Ping(ctx, cl)
+}
+
+// startServer starts a temporary broker unless -b was given.
+func (r *runner) startServer(ctx context.Context) (err error) {
+	if len(r.bootstrap) > 0 {
+		return nil
+	}
+	binary, err := os.Executable()
+	if err != nil {
+		return fmt.Errorf("locate the highwater executable: %w", err)
+	}
+	args := []string{"serve", "--data", filepath.Join(r.dir, "data"), "--listen", "127.0.0.1:0", "--http", "off"}
+	if r.serverFile != "" {
+		args = append(args, "--config", r.serverFile)
+	}
+	if r.server, err = load.StartServer(ctx, r.timeout, binary, args...); err != nil {
+		return err
+	}
+	r.plan.Seeds = []string{r.server.Address}
+	u, err := load.UsageOf(r.server.PID())
+	if err != nil {
+		return err
+	}
+	r.idleRSS = u.Resident
+	cli.Linef(r.progress, "server: process %d at %s, started in %.3f s",
+		r.server.PID(), r.server.Address, r.server.Startup.Seconds())
+	return nil
+}
+
+// stopServer stops the temporary broker, if any.
+func (r *runner) stopServer() error {
+	if r.server == nil {
+		return nil
+	}
+	s := r.server
+	r.server = nil
+	return s.Stop(max(r.timeout, 10*time.Second))
+}
+
+// finish stops the broker and measures the limits again. It runs before the data is removed, because removal keeps
+// some disks busy for a long time.
+func (r *runner) finish(ctx context.Context) error {
+	if err := r.stopServer(); err != nil {
+		return err
+	}
+	return r.limits.measure(ctx, limitsAfter)
+}
+
+// close removes the topic and the temporary files, subject to --keep. It returns err joined with any cleanup errors.
+func (r *runner) close(err error) error {
+	if r.server != nil {
+		if died := r.server.ExitErr(); died != nil {
+			err = errors.Join(err, died)
+			r.server = nil
+		}
+	}
+	if err == nil && r.keep {
+		if len(r.bootstrap) == 0 {
+			cli.Linef(r.progress, "kept: %s", filepath.Join(r.dir, "data"))
+			return r.limits.close()
+		}
+		cli.Linef(r.progress, "kept: topic %s", r.topic)
+	} else if len(r.bootstrap) > 0 && len(r.plan.Leaders) > 0 {
+		err = errors.Join(err, r.plan.Delete(context.Background()))
+	}
+	err = errors.Join(err, r.stopServer())
+	if r.limits != nil {
+		err = errors.Join(err, r.limits.close())
+	}
+	if r.dir != "" {
+		err = errors.Join(err, os.RemoveAll(r.dir))
+	}
+	return err
+}
+
+func (r *runner) createTopic(ctx context.Context) error {
+	if err := r.plan.Prepare(ctx, true); err != nil {
+		return r.explain(err)
+	}
+	return nil
+}
+
+// explain adds a remedy or an exit code to err.
+func (r *runner) explain(err error) error {
+	c := cli.Client{Bootstrap: r.plan.Seeds, Timeout: r.timeout}
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return cli.WithCode(cli.ExitTimeout, "%w", err)
+	}
+	return c.Explain(err)
+}
+
+// newProducers creates producers of the kind selected by --client.
+func (r *runner) newProducers(ctx context.Context) (*load.Run, error) {
+	if r.clientKind == "kgo" {
+		return load.NewKgoProducers(&r.plan)
+	}
+	return load.NewProducers(ctx, &r.plan)
+}
+
+// newConsumers creates consumers of the kind selected by --client.
+func (r *runner) newConsumers(ctx context.Context, opts *load.ConsumeOptions) (*load.Run, error) {
+	if r.clientKind == "kgo" {
+		return load.NewKgoConsumers(&r.plan, opts)
+	}
+	return load.NewConsumers(ctx, &r.plan, opts)
+}
+
+// window returns the measurement window for a warm-up that starts now.
+func (r *runner) window() load.Window {
+	begin := load.Now() + int64(r.warmup)
+	return load.Window{Begin: begin, End: begin + int64(r.duration)}
+}
+
+// pid returns the broker's process ID, or 0 if unknown.
+func (r *runner) pid() int {
+	if r.server != nil {
+		return r.server.PID()
+	}
+	return r.serverPID
+}
+
+// monitor stores the resource usage during w in c, prints progress, and cancels the run if the disk is nearly full.
+func (r *runner) monitor(
+	ctx context.Context, cancel context.CancelCauseFunc, run *load.Run, what string, w load.Window, c *load.Cost,
+) {
+	progress, stop := context.WithCancel(ctx)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		if err := load.ReportProgress(progress, r.progress, what, w.Begin, run.Progress, r.checkFreeSpace); err != nil {
+			cancel(err)
+		}
+	}()
+	defer func() {
+		stop()
+		<-done
+	}()
+	if !waitUntil(ctx, w.Begin) {
+		return
+	}
+	client, server, err := r.usage()
+	waitUntil(ctx, w.End) // returns early if the run finishes first
+	clientAfter, serverAfter, errAfter := r.usage()
+	c.Client = clientAfter - client
+	if c.Known = err == nil && errAfter == nil && r.pid() != 0; c.Known {
+		c.Server = load.Usage{
+			CPU: serverAfter.CPU - server.CPU, DiskWritten: serverAfter.DiskWritten - server.DiskWritten,
+			DiskRead: serverAfter.DiskRead - server.DiskRead,
+		}
+	}
+}
+
+// waitUntil blocks until load.Now reaches at. It returns false if ctx is done first.
+func waitUntil(ctx context.Context, at int64) bool {
+	wait := at - load.Now()
+	if at == math.MaxInt64 {
+		<-ctx.Done()
+		return false
+	}
+	select {
+	case <-time.After(time.Duration(wait)):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+func (r *runner) usage() (client time.Duration, server load.Usage, err error) {
+	if pid := r.pid(); pid != 0 {
+		server, err = load.UsageOf(pid)
+	}
+	return load.OwnCPU(), server, err
+}
+
+// minFreeBytes is the free space below which a benchmark aborts.
+const minFreeBytes = 1 << 30
+
+func (r *runner) checkFreeSpace() error {
+	var s unix.Statfs_t
+	if err := unix.Statfs(r.dir, &s); err != nil {
+		return fmt.Errorf("check free space in %s: %w", r.dir, err)
+	}
+	if free := int64(s.Bavail) * s.Bsize; free < minFreeBytes {
+		return fmt.Errorf("only %s free in %s: use a shorter --duration or set --rate",
+			humanize.IBytes(uint64(free)), r.data)
+	}
+	return nil
+}
+
+// runLoad runs the load and measures its resource usage.
+func (r *runner) runLoad(
+	ctx context.Context, run *load.Run, what string, w load.Window,
+) (*load.Result, load.Cost, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	var c load.Cost
+	watched := make(chan struct{})
+	watching, stop := context.WithCancel(ctx)
+	defer stop()
+	go func() {
+		defer close(watched)
+		r.monitor(watching, cancel, run, what, w, &c)
+	}()
+	result, err := run.Do(ctx, w)
+	if err != nil || w.End == math.MaxInt64 {
+		stop()
+	}
+	<-watched
+	if err != nil {
+		return nil, c, r.explain(err)
+	}
+	return result, c, nil
+}
+
+// readBack reads the whole topic and compares it with the acknowledged chains.
+func (r *runner) readBack(ctx context.Context, wrote []load.Chain) (*load.Verifier, error) {
+	ends, err := r.plan.EndOffsets(ctx)
+	if err != nil {
+		return nil, r.explain(err)
+	}
+	opts := &load.ConsumeOptions{Consumers: min(r.connections, r.plan.Partitions), Verify: true, Ends: ends}
+	run, err := load.NewConsumers(ctx, &r.plan, opts)
+	if err != nil {
+		return nil, r.explain(err)
+	}
+	result, _, err := r.runLoad(ctx, run, "read back", load.Window{Begin: load.Now(), End: math.MaxInt64})
+	if err = errors.Join(err, run.Close()); err != nil {
+		return nil, err
+	}
+	return mergeVerifiers(result.Verifiers, wrote), nil
+}
+
+// mergeVerifiers finishes and combines verifiers of different partitions. wrote is nil if the acknowledged chains are
+// unknown.
+func mergeVerifiers(all []*load.Verifier, wrote []load.Chain) *load.Verifier {
+	sum := load.NewVerifier()
+	for _, v := range all {
+		var own []load.Chain
+		if wrote != nil {
+			own = []load.Chain{}
+		}
+		for _, c := range wrote {
+			if v.HasPartition(c.Partition) {
+				own = append(own, c)
+			}
+		}
+		v.Finish(own)
+		sum.Add(v)
+	}
+	if wrote != nil {
+		sum.MarkLost(slices.DeleteFunc(slices.Clone(wrote), func(c load.Chain) bool {
+			return slices.ContainsFunc(all, func(v *load.Verifier) bool { return v.HasPartition(c.Partition) })
+		}))
+	}
+	return sum
+}
+
+// verificationError returns an error if v found a discrepancy. v may be nil.
+func verificationError(v *load.Verifier) error {
+	if v == nil || v.OK() {
+		return nil
+	}
+	return cli.WithCode(cli.ExitIncorrect, "records read differ from those acknowledged: lost %d, duplicated %d, "+
+		"reordered %d, altered %d, unexpected %d\n  %s",
+		v.Lost, v.Duplicated, v.Reordered, v.Altered, v.Unexpected, strings.Join(v.Findings, "\n  "))
+}

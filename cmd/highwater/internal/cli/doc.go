@@ -1,0 +1,3 @@
+// Package cli provides what all highwater commands share: exit codes, argument checks, output formats, progress
+// display and broker connection flags.
+package cli

@@ -1,0 +1,69 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+)
+
+// Output prints results in the format selected by --output.
+type Output struct{ format string }
+
+// AddOutputFlag registers and validates --output.
+func (o *Output) AddOutputFlag(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&o.format, "output", "text", "output format: text or json")
+	before := cmd.PreRunE
+	cmd.PreRunE = func(cmd *cobra.Command, args []string) error {
+		if o.format != "text" && o.format != "json" {
+			return Usagef("--output must be text or json, not %q", o.format)
+		}
+		if before != nil {
+			return before(cmd, args)
+		}
+		return nil
+	}
+}
+
+// JSON reports whether JSON output was selected.
+func (o *Output) JSON() bool { return o.format == "json" }
+
+// Print writes report to w as one JSON value, or calls text to render it.
+func (o *Output) Print(w io.Writer, report any, text func(w io.Writer)) error {
+	if !o.JSON() {
+		var b strings.Builder
+		text(&b)
+		_, err := io.WriteString(w, b.String())
+		return err
+	}
+	enc := json.NewEncoder(w)
+	enc.SetIndent("", "  ")
+	return enc.Encode(report)
+}
+
+// Table writes aligned columns. rows calls row once for each row.
+func Table(w io.Writer, rows func(row func(columns ...any))) {
+	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	rows(func(columns ...any) {
+		for i, column := range columns {
+			if i > 0 {
+				_, _ = t.Write([]byte{'\t'}) // errors are ignored as in Linef
+			}
+			_, _ = fmt.Fprint(t, column)
+		}
+		_, _ = t.Write([]byte{'\n'})
+	})
+	_ = t.Flush()
+}
+
+// Linef writes a formatted line and ignores write errors. It is meant for progress messages and for text that
+// Output.Print buffers.
+func Linef(w io.Writer, format string, args ...any) { _, _ = fmt.Fprintf(w, format+"\n", args...) }
+
+// SortedKeys returns the keys of m in order, for deterministic output.
+func SortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }

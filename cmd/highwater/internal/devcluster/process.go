@@ -1,0 +1,149 @@
+package devcluster
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"os/exec"
+	"runtime"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+)
+
+// restartDelay is how long --restart waits before restarting a broker.
+const restartDelay = time.Second
+
+// brokerProcess supervises one broker of the cluster.
+type brokerProcess struct {
+	id     int
+	binary string
+	args   []string
+	http   string // address of its health endpoints
+	out    *lineWriter
+	exited chan struct{} // closed when run returns
+	err    error         // exit reason; valid once exited is closed
+}
+
+// run runs the broker until ctx is done or, unless restart is set, until it exits.
+func (n *brokerProcess) run(ctx context.Context, restart bool) {
+	defer close(n.exited)
+	for {
+		err := n.runOnce(ctx)
+		if ctx.Err() != nil {
+			if err != nil {
+				n.err = fmt.Errorf("broker %d did not stop cleanly: %w", n.id, err)
+			}
+			return
+		}
+		if err == nil {
+			err = fmt.Errorf("stopped externally")
+		}
+		if !restart {
+			n.err = fmt.Errorf("broker %d exited: %w", n.id, err)
+			n.out.line("broker %d exited; the others keep running: %s", n.id, err)
+			return
+		}
+		n.out.line("broker %d exited; restarting: %s", n.id, err)
+		select {
+		case <-time.After(restartDelay):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// runOnce starts the process and waits for it to exit. It gets its own process group so that Ctrl-C reaches it only
+// once, through ctx. Pdeathsig stops it if the parent dies; that signal is tied to the starting thread, so the thread
+// stays locked.
+func (n *brokerProcess) runOnce(ctx context.Context) error {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	log := &prefixWriter{to: n.out, prefix: fmt.Appendf(nil, "%d | ", n.id)}
+	defer log.flush()
+	cmd := exec.CommandContext(ctx, n.binary, n.args...)
+	cmd.Stderr = log // stdout carries only the single-broker banner and is discarded
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM}
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	err := cmd.Run()
+	if cmd.ProcessState != nil && cmd.ProcessState.Success() {
+		return nil // err can only report that ctx is done
+	}
+	return err
+}
+
+// awaitReady polls /readyz until the broker is ready. It returns false if the broker exits or ctx is done first.
+func (n *brokerProcess) awaitReady(ctx context.Context) bool {
+	client := http.Client{Timeout: 5 * time.Second}
+	ticker := time.NewTicker(50 * time.Millisecond)
+	defer ticker.Stop()
+	for {
+		if resp, err := client.Get("http://" + n.http + "/readyz"); err == nil {
+			_ = resp.Body.Close() // only the status matters
+			if resp.StatusCode == http.StatusOK {
+				return true
+			}
+		}
+		select {
+		case <-ticker.C:
+		case <-n.exited:
+			return false
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+// lineWriter serializes whole lines from several brokers.
+type lineWriter struct {
+	mu sync.Mutex
+	w  io.Writer
+}
+
+func (s *lineWriter) line(format string, args ...any) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	cli.Linef(s.w, format, args...)
+}
+
+// prefixWriter splits its input into lines and writes each with a prefix.
+type prefixWriter struct {
+	to      *lineWriter
+	prefix  []byte
+	partial []byte // the current unterminated line
+}
+
+// maxLineBytes is the length at which an unterminated line is written anyway.
+const maxLineBytes = 64 << 10
+
+// Write implements io.Writer.
+func (p *prefixWriter) Write(b []byte) (int, error) {
+	p.partial = append(p.partial, b...)
+	for {
+		n := bytes.IndexByte(p.partial, '\n') + 1
+		if n == 0 && len(p.partial) < maxLineBytes {
+			return len(b), nil
+		}
+		if n == 0 {
+			n = len(p.partial)
+		}
+		p.print(p.partial[:n])
+		p.partial = p.partial[:copy(p.partial, p.partial[n:])]
+	}
+}
+
+// flush writes any unterminated line.
+func (p *prefixWriter) flush() {
+	if len(p.partial) > 0 {
+		p.print(p.partial)
+		p.partial = nil
+	}
+}
+
+func (p *prefixWriter) print(line []byte) {
+	p.to.line("%s%s", p.prefix, bytes.TrimSuffix(line, []byte("\n")))
+}

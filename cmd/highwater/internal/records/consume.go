@@ -1,0 +1,240 @@
+package records
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+)
+
+// consumer is one run of `consume`.
+type consumer struct {
+	cli.Client
+	cli.Output
+	topic      string
+	from       string
+	partitions []int32
+	format     string
+	follow     bool
+	limit      int64
+
+	print     printer
+	printed   int64
+	next, end map[int32]int64 // per partition: next offset to read, and where to stop
+}
+
+// NewConsumeCommand returns the `consume` command.
+func NewConsumeCommand() *cobra.Command {
+	c := &consumer{}
+	cmd := &cobra.Command{
+		Use:   "consume TOPIC",
+		Short: "Print the records of a topic",
+		Long: `Read every partition up to its current end and exit. With --follow, keep waiting for new records.
+
+--from sets the starting position: start, end, an OFFSET (relative to the end if negative), a TIME
+(2006-01-02T15:04:05Z or 2006-01-02), or a duration before now, such as 90s or 15m.
+
+--format uses franz-go's record format: %t topic, %p partition, %o offset, %k key, %v value, %d
+timestamp in milliseconds, %h{ %k=%v } headers, %K and %V lengths, and the escapes \n \t \xNN.`,
+		Example: `  highwater consume greetings
+  highwater consume greetings --follow
+  highwater consume orders --from 15m --format '%p %o %k %v\n'
+  highwater consume orders --from -10 --output json`,
+		Args: cli.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			c.topic = args[0]
+			return c.run(cmd)
+		},
+	}
+	c.AddClientFlags(cmd)
+	c.AddOutputFlag(cmd)
+	cmd.Flags().StringVar(&c.from, "from", "start",
+		"starting position: start, end, OFFSET, TIME or a duration before now")
+	cmd.Flags().Int32SliceVarP(&c.partitions, "partition", "p", nil, "partitions to read (default: all)")
+	cmd.Flags().StringVarP(&c.format, "format", "f", `%v\n`, "format string for each record")
+	cmd.Flags().BoolVar(&c.follow, "follow", false, "keep waiting for new records")
+	cmd.Flags().Int64VarP(&c.limit, "number", "n", 0, "maximum number of records to print; 0 means no limit")
+	return cmd
+}
+
+func (c *consumer) run(cmd *cobra.Command) (err error) {
+	if c.print, err = c.printer(); err != nil {
+		return err
+	}
+	if err := c.DoAdmin(cmd.Context(), c.resolveOffsets); err != nil {
+		return err
+	}
+	if !c.follow && c.done() {
+		return nil
+	}
+	cl, err := c.Open(kgo.ConsumePartitions(c.starts()), kgo.KeepControlRecords(),
+		kgo.FetchMaxWait(500*time.Millisecond))
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	out := bufio.NewWriterSize(cmd.OutOrStdout(), 64<<10)
+	return errors.Join(c.read(cmd.Context(), cl, out), out.Flush())
+}
+
+// printer appends a formatted record to line.
+type printer func(line []byte, r *kgo.Record) []byte
+
+func (c *consumer) printer() (printer, error) {
+	if c.JSON() {
+		return appendRecordJSON, nil
+	}
+	f, err := kgo.NewRecordFormatter(c.format)
+	if err != nil {
+		return nil, cli.Usagef("--format: %w", err)
+	}
+	return f.AppendRecord, nil
+}
+
+// resolveOffsets determines the offset range to read in each partition.
+func (c *consumer) resolveOffsets(ctx context.Context, adm *kadm.Client) error {
+	starts, err := adm.ListStartOffsets(ctx, c.topic)
+	if err == nil {
+		err = starts.Error()
+	}
+	if err != nil {
+		return c.ExplainTopic(err, c.topic)
+	}
+	ends, err := adm.ListEndOffsets(ctx, c.topic)
+	if err == nil {
+		err = ends.Error()
+	}
+	if err != nil {
+		return c.ExplainTopic(err, c.topic)
+	}
+	from, err := c.parseFrom(ctx, adm, starts, ends)
+	if err != nil {
+		return err
+	}
+	wanted := make(map[int32]bool)
+	for _, p := range c.partitions {
+		if _, ok := starts.Lookup(c.topic, p); !ok {
+			return fmt.Errorf("topic %q has no partition %d", c.topic, p)
+		}
+		wanted[p] = true
+	}
+	c.next, c.end = make(map[int32]int64), make(map[int32]int64)
+	starts.Each(func(start kadm.ListedOffset) {
+		if len(wanted) > 0 && !wanted[start.Partition] {
+			return
+		}
+		end, _ := ends.Lookup(c.topic, start.Partition)
+		c.end[start.Partition] = end.Offset
+		c.next[start.Partition] = min(max(from(start.Partition), start.Offset), end.Offset)
+	})
+	return nil
+}
+
+// parseFrom parses --from and returns a function that gives each partition's starting offset.
+func (c *consumer) parseFrom(
+	ctx context.Context, adm *kadm.Client, starts, ends kadm.ListedOffsets,
+) (func(partition int32) int64, error) {
+	offset := func(o kadm.ListedOffsets, p int32) int64 {
+		found, _ := o.Lookup(c.topic, p)
+		return found.Offset
+	}
+	switch c.from {
+	case "start":
+		return func(p int32) int64 { return offset(starts, p) }, nil
+	case "end":
+		return func(p int32) int64 { return offset(ends, p) }, nil
+	}
+	if n, err := strconv.ParseInt(c.from, 10, 64); err == nil {
+		if n < 0 {
+			return func(p int32) int64 { return offset(ends, p) + n }, nil
+		}
+		return func(int32) int64 { return n }, nil
+	}
+	when, err := cli.ParseTime(c.from, time.Now())
+	if err != nil {
+		return nil, err
+	}
+	found, err := adm.ListOffsetsAfterMilli(ctx, when.UnixMilli(), c.topic)
+	if err == nil {
+		err = found.Error()
+	}
+	return func(p int32) int64 { return offset(found, p) }, err
+}
+
+func (c *consumer) starts() map[string]map[int32]kgo.Offset {
+	offsets := make(map[int32]kgo.Offset)
+	for p, at := range c.next {
+		if c.follow || at < c.end[p] {
+			offsets[p] = kgo.NewOffset().At(at)
+		}
+	}
+	return map[string]map[int32]kgo.Offset{c.topic: offsets}
+}
+
+// done reports whether every partition has been read to the end offset it had at startup.
+func (c *consumer) done() bool {
+	for p, at := range c.next {
+		if at < c.end[p] {
+			return false
+		}
+	}
+	return true
+}
+
+// poll waits for records, indefinitely with --follow and otherwise up to the timeout.
+func (c *consumer) poll(ctx context.Context, cl *kgo.Client) kgo.Fetches {
+	if c.follow {
+		return cl.PollFetches(ctx)
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	return cl.PollFetches(ctx)
+}
+
+func (c *consumer) read(ctx context.Context, cl *kgo.Client, out *bufio.Writer) error {
+	var line []byte
+	for {
+		fetches := c.poll(ctx, cl)
+		if ctx.Err() != nil {
+			return nil // an interrupt is a normal way to stop
+		}
+		if errors.Is(fetches.Err0(), context.DeadlineExceeded) {
+			return cli.WithCode(cli.ExitTimeout,
+				"timed out after %s before reaching the end of the topic: %d record(s) printed", c.Timeout, c.printed)
+		}
+		for _, failed := range fetches.Errors() {
+			return c.ExplainTopic(fmt.Errorf("partition %d: %w", failed.Partition, failed.Err), c.topic)
+		}
+		for records := fetches.RecordIter(); !records.Done(); {
+			r := records.Next()
+			if !c.follow && r.Offset >= c.end[r.Partition] {
+				continue
+			}
+			c.next[r.Partition] = r.Offset + 1
+			if r.Attrs.IsControl() {
+				continue
+			}
+			line = c.print(line[:0], r)
+			if _, err := out.Write(line); err != nil {
+				return fmt.Errorf("print: %w", err)
+			}
+			if c.printed++; c.printed == c.limit {
+				return nil
+			}
+		}
+		if err := out.Flush(); err != nil {
+			return fmt.Errorf("print: %w", err)
+		}
+		if !c.follow && c.done() {
+			return nil
+		}
+	}
+}

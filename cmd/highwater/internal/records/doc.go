@@ -1,0 +1,2 @@
+// Package records implements the console clients `highwater produce` and `highwater consume`.
+package records

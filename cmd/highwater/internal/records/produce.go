@@ -1,0 +1,179 @@
+package records
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"sync"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+)
+
+// producer is one run of `produce`.
+type producer struct {
+	cli.Client
+	cli.Output
+	topic    string
+	keyDelim string
+	acks     string
+	codec    string
+
+	mu     sync.Mutex
+	report produceReport
+	failed error // the first failure
+}
+
+// produceReport counts the acknowledged records.
+type produceReport struct {
+	Topic        string `json:"topic"`
+	Acknowledged int64  `json:"acknowledged"`
+	Bytes        int64  `json:"bytes"` // of keys and values
+}
+
+// NewProduceCommand returns the `produce` command.
+func NewProduceCommand() *cobra.Command {
+	p := &producer{}
+	cmd := &cobra.Command{
+		Use:   "produce TOPIC",
+		Short: "Append the lines of standard input to a topic",
+		Long: `Each line becomes one record. With --key-delim, the text before the delimiter is the key, and keys
+map to the same partitions as in Kafka's Java client. The command exits once all records are
+acknowledged, or at the first failure.`,
+		Example: `  echo hello | highwater produce greetings
+  seq 1 100000 | highwater produce numbers -z zstd
+  printf 'anna:1\nbert:2\n' | highwater produce scores --key-delim :`,
+		Args: cli.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			p.topic, p.report.Topic = args[0], args[0]
+			return p.run(cmd)
+		},
+	}
+	p.AddClientFlags(cmd)
+	p.AddOutputFlag(cmd)
+	cmd.Flags().StringVar(&p.keyDelim, "key-delim", "",
+		"delimiter between key and value in each line (default: no keys)")
+	cmd.Flags().StringVar(&p.acks, "acks", "all", "required acknowledgements: all, 1 or 0")
+	cmd.Flags().StringVarP(&p.codec, "compression", "z", "none", "compression codec: none, gzip, snappy, lz4 or zstd")
+	return cmd
+}
+
+func (p *producer) run(cmd *cobra.Command) error {
+	opts, err := p.options()
+	if err != nil {
+		return err
+	}
+	cl, err := p.Open(opts...)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	if err := p.Ping(cmd.Context(), cl); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(cmd.Context())
+	defer cancel()
+	readErr := p.produceLines(ctx, cl, cmd.InOrStdin())
+	flushErr := cl.Flush(cmd.Context())
+
+	p.mu.Lock()
+	report, failed := p.report, p.failed
+	p.mu.Unlock()
+	err = p.Print(cmd.OutOrStdout(), report, func(io.Writer) {
+		cli.Linef(cmd.ErrOrStderr(), "%d record(s) acknowledged, %d bytes", report.Acknowledged, report.Bytes)
+	})
+	if failed != nil {
+		failed = p.ExplainTopic(failed, p.topic)
+	}
+	return errors.Join(failed, readErr, flushErr, err)
+}
+
+func (p *producer) options() ([]kgo.Opt, error) {
+	acks, ok := map[string]kgo.Acks{
+		"all": kgo.AllISRAcks(), "-1": kgo.AllISRAcks(), "1": kgo.LeaderAck(), "0": kgo.NoAck(),
+	}[p.acks]
+	if !ok {
+		return nil, cli.Usagef("--acks must be all, 1 or 0, not %q", p.acks)
+	}
+	codec, ok := map[string]kgo.CompressionCodec{
+		"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(),
+		"lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
+	}[p.codec]
+	if !ok {
+		return nil, cli.Usagef("--compression must be none, gzip, snappy, lz4 or zstd, not %q", p.codec)
+	}
+	opts := []kgo.Opt{
+		kgo.DefaultProduceTopic(p.topic),
+		kgo.RequiredAcks(acks),
+		kgo.ProducerBatchCompression(codec),
+		kgo.RecordPartitioner(javaPartitioner()),
+		kgo.RecordDeliveryTimeout(p.Timeout),
+		kgo.MaxBufferedBytes(64 << 20),
+		kgo.AllowAutoTopicCreation(),
+	}
+	if p.acks != "all" && p.acks != "-1" {
+		opts = append(opts, kgo.DisableIdempotentWrite()) // idempotence requires acks=all
+	}
+	return opts, nil
+}
+
+// javaPartitioner partitions like Kafka's Java client: murmur2 of the key modulo the partition count. Records without
+// a key stick to one partition per batch.
+func javaPartitioner() kgo.Partitioner { return kgo.StickyKeyPartitioner(nil) }
+
+// produceLines appends every line of in, and stops at the first failure.
+func (p *producer) produceLines(ctx context.Context, cl *kgo.Client, in io.Reader) error {
+	lines := bufio.NewReaderSize(in, 256<<10)
+	for number := int64(1); ; number++ {
+		line, err := lines.ReadBytes('\n')
+		if len(line) > 0 {
+			record, bad := p.record(line, number)
+			if bad != nil {
+				return bad
+			}
+			cl.Produce(ctx, record, func(r *kgo.Record, err error) { p.acked(r, number, err) })
+		}
+		if errors.Is(err, io.EOF) || p.stopped() {
+			return nil
+		}
+		if err != nil {
+			return fmt.Errorf("standard input, line %d: %w", number, err)
+		}
+	}
+}
+
+func (p *producer) record(line []byte, number int64) (*kgo.Record, error) {
+	text := strings.TrimSuffix(strings.TrimSuffix(string(line), "\n"), "\r")
+	if p.keyDelim == "" {
+		return kgo.StringRecord(text), nil
+	}
+	key, value, ok := strings.Cut(text, p.keyDelim)
+	if !ok {
+		return nil, fmt.Errorf("line %d has no %q between key and value", number, p.keyDelim)
+	}
+	return kgo.KeyStringRecord(key, value), nil
+}
+
+func (p *producer) acked(r *kgo.Record, number int64, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if err != nil {
+		if p.failed == nil {
+			p.failed = fmt.Errorf("line %d: %w", number, err)
+		}
+		return
+	}
+	p.report.Acknowledged++
+	p.report.Bytes += int64(len(r.Key) + len(r.Value))
+}
+
+func (p *producer) stopped() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.failed != nil
+}

@@ -1,0 +1,27 @@
+package simtool
+
+import (
+	"os"
+	"runtime"
+	"sync"
+
+	"golang.org/x/sys/unix"
+)
+
+// garbagePerThread is how many bytes each thread may allocate between collections: enough for a few simulations.
+const garbagePerThread = 192 << 20
+
+// ballast counts as live heap and so raises the GC target. It is never touched and uses no physical memory.
+var ballast []byte //nolint:unused // exists only to raise the GC target
+
+// tuneGC makes simulations reuse one region of memory, unless GOGC or GOMEMLIMIT is set. Nothing stays live between
+// simulations, so by default the runtime would release the pages and the next run would fault them in again.
+var tuneGC = sync.OnceFunc(func() {
+	if os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != "" {
+		return
+	}
+	size := min(runtime.GOMAXPROCS(0), 8) * garbagePerThread
+	ballast = make([]byte, size)
+	_ = unix.Madvise(make([]byte, 2*size), unix.MADV_HUGEPAGE) // best effort; the advice outlives the slice
+	runtime.GC()
+})

@@ -1,0 +1,178 @@
+//go:build mutants
+
+package simtool
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"runtime"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/sim/check"
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/mutation"
+)
+
+// mutantCommands returns the commands that require the mutants build tag.
+func mutantCommands() []*cobra.Command { return []*cobra.Command{newSimMutants()} }
+
+// AddMutantFlag adds --mutant to cmd, so that system tests can enable a mutant in a broker process.
+func AddMutantFlag(cmd *cobra.Command) {
+	cmd.Flags().Func("mutant", "enable the mutant (deliberate bug) `NAME` in this broker", func(name string) error {
+		for c := mutant.None + 1; c < mutant.Count; c++ {
+			if c.String() == name {
+				mutant.Enable(c)
+				return nil
+			}
+		}
+		return fmt.Errorf("unknown mutant; see package core/mutant for the list")
+	})
+}
+
+// mutationRun is one run of `sim mutants`.
+type mutationRun struct {
+	mutation.Config
+	only     string
+	variants int // seeds per variant
+	keep     string
+	shrink   bool
+
+	ran                                             bool
+	killed, survived, baselineFailures, falseAlarms int
+}
+
+func newSimMutants() *cobra.Command {
+	var from string
+	h := mutationRun{Config: mutation.Config{Jobs: runtime.GOMAXPROCS(0), Run: check.Sampled, Plant: mutant.Enable}}
+	cmd := &cobra.Command{
+		Use:   "mutants",
+		Short: "Check that the simulator detects each mutant (deliberate bug)",
+		Long: `Enable each mutant in turn and run seeds until a checker detects it, either in the client history or
+when a write is acknowledged. A surviving mutant indicates a gap in the simulator. A seed that also
+fails without the mutant counts under baseline_failures, not as a kill. Then run the variants:
+correct alternative broker behaviors, which must pass every checker.
+
+The budget is a number of seeds, so a commit gives the same result on any machine. Use --from random
+for new seeds.`,
+		Args: cli.ExactArgs(0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var err error
+			if h.From, err = parseFirstSeed(from); err != nil {
+				return err
+			}
+			h.GoOn = func() bool { return cmd.Context().Err() == nil }
+			return h.runAll(cmd)
+		},
+	}
+	cmd.Flags().StringVar(&h.only, "only", "", "run only the mutant or variant with this name")
+	cmd.Flags().IntVar(&h.Seeds, "seeds", 4000, "number of seeds after which an undetected mutant counts as survived")
+	cmd.Flags().IntVar(&h.variants, "variant-seeds", 500, "number of seeds that each variant must pass")
+	cmd.Flags().StringVar(&from, "from", "1", "first seed, or random")
+	cmd.Flags().StringVar(&h.Profile, "profile", "", "fault profile: "+strings.Join(fault.Profiles(), ", "))
+	cmd.Flags().StringVar(&h.keep, "keep", "", "write the plans that kill mutants to this directory")
+	cmd.Flags().BoolVar(&h.shrink, "shrink", false, "with --keep: shrink the plans first")
+	return cmd
+}
+
+// runAll tests every mutant and then every variant.
+func (m *mutationRun) runAll(cmd *cobra.Command) error {
+	for bug := mutant.None + 1; bug < mutant.VariantInline; bug++ {
+		if bug >= mutant.Count && m.only == "" {
+			break // the remaining mutants are covered by unit tests and run here only with --only
+		}
+		if err := m.runOne(cmd, bug); err != nil {
+			return err
+		}
+	}
+	m.Seeds = m.variants
+	for variant := mutant.VariantInline; variant < mutant.VariantEnd; variant++ {
+		if err := m.runOne(cmd, variant); err != nil {
+			return err
+		}
+	}
+	if !m.ran {
+		return cli.Usagef("sim mutants: unknown mutant or variant %q; see package core/mutant for the list", m.only)
+	}
+	cli.Linef(cmd.OutOrStdout(), "mutants: killed=%d survived=%d baseline_failures=%d false_alarms=%d",
+		m.killed, m.survived, m.baselineFailures, m.falseAlarms)
+	switch {
+	case m.baselineFailures > 0:
+		return cli.WithCode(cli.ExitIncorrect, "%d seeds fail with no mutant enabled", m.baselineFailures)
+	case m.falseAlarms > 0:
+		return cli.WithCode(cli.ExitFinding, "checkers rejected %d correct variants", m.falseAlarms)
+	case m.survived > 0:
+		return cli.WithCode(cli.ExitFinding, "%d mutants survived", m.survived)
+	}
+	return nil
+}
+
+// runOne tests one mutant or variant, and prints and counts the outcome.
+func (m *mutationRun) runOne(cmd *cobra.Command, bug mutant.ID) error {
+	if name := bug.String(); m.only != "" && name != m.only || name == mutant.None.String() {
+		return nil
+	}
+	m.ran = true
+	cpu := cpuTime()
+	out, err := mutation.For(bug, m.Config)
+	if err != nil {
+		return cli.Usagef("sim mutants: %w", err)
+	}
+	cli.Linef(cmd.OutOrStdout(), "%s cpu=%.2f", &out, (cpuTime() - cpu).Seconds())
+	if err := cmd.Context().Err(); err != nil {
+		return err // an interrupted run is inconclusive
+	}
+	for _, p := range out.Unsound {
+		m.baselineFailures++
+		cli.Linef(cmd.OutOrStdout(), "  seed=%d fails with no mutant enabled: %s: %s",
+			p.Header.Seed, p.Verdict.Checker, p.Verdict.Text)
+	}
+	switch found := out.Killer != nil; {
+	case bug.Right() && found:
+		m.falseAlarms++
+	case bug.Right():
+	case found:
+		m.killed++
+	default:
+		m.survived++
+	}
+	if out.Killer == nil || m.keep == "" {
+		return nil
+	}
+	return saveKillingPlan(cmd, m.keep, &out, m.shrink)
+}
+
+// parseFirstSeed parses --from, which is a seed or "random".
+func parseFirstSeed(text string) (uint64, error) {
+	if text == "random" {
+		return uint64(rand.Uint32()), nil
+	}
+	seed, err := strconv.ParseUint(text, 10, 64)
+	if err != nil {
+		return 0, cli.Usagef("--from must be a seed or random, not %q", text)
+	}
+	return seed, nil
+}
+
+// saveKillingPlan writes the plan that killed a mutant to dir.
+func saveKillingPlan(cmd *cobra.Command, dir string, out *mutation.Outcome, small bool) error {
+	p := out.Killer
+	if small {
+		mutant.Enable(out.Mutant)
+		defer mutant.Enable(mutant.None)
+		q, stats, err := shrinkPlan(cmd, p, 2*time.Minute)
+		if err != nil {
+			return fmt.Errorf("shrink the plan of %s: %w", out.Mutant, err)
+		}
+		cli.Linef(cmd.OutOrStdout(), "  shrunk: operations %d -> %d, faults %d -> %d in %d runs",
+			stats.OpsBefore, stats.OpsAfter,
+			stats.FaultsBefore, stats.FaultsAfter, stats.Runs)
+		p = q
+	}
+	return writePlan(fmt.Sprintf("%s/%s.plan", dir, out.Mutant), p)
+}

@@ -1,0 +1,126 @@
+package simtool
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/shrink"
+	"github.com/highwater-log/highwater/sim/sweep"
+	"github.com/highwater-log/highwater/sim/world"
+)
+
+func newSimShrink() *cobra.Command {
+	var (
+		to     string
+		budget time.Duration
+	)
+	cmd := &cobra.Command{
+		Use:   "shrink PLAN",
+		Short: "Minimize a failing plan",
+		Long: `Remove operations and faults from a failing plan, and reduce sizes, as long as the same checker
+fails with the same message. A nondeterministic plan is rejected with exit code 13.`,
+		Example: `  highwater sim run --seed 7 --plan seed-7.plan; highwater sim shrink seed-7.plan
+  highwater sim replay seed-7.min.plan --trace -`,
+		Args: cli.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			p, err := readPlan(args[0])
+			if err != nil {
+				return err
+			}
+			if to == "" {
+				to = strings.TrimSuffix(args[0], ".plan") + ".min.plan"
+			}
+			small, stats, err := shrinkPlan(cmd, p, budget)
+			switch {
+			case errors.Is(err, shrink.ErrUnstable):
+				return cli.WithCode(cli.ExitNondeterminism, "%s: %w", args[0], err)
+			case err != nil:
+				return fmt.Errorf("%s: %w", args[0], err)
+			}
+			if err := writePlan(to, small); err != nil {
+				return err
+			}
+			cli.Linef(cmd.OutOrStdout(), "%s: operations %d -> %d, faults %d -> %d in %d runs: %s: %s",
+				to, stats.OpsBefore, stats.OpsAfter,
+				stats.FaultsBefore, stats.FaultsAfter, stats.Runs, small.Verdict.Checker, small.Verdict.Text)
+			return nil
+		},
+	}
+	cmd.Flags().StringVarP(&to, "to", "o", "", "output file (default: PLAN with the extension .min.plan)")
+	cmd.Flags().DurationVar(&budget, "for", 2*time.Minute,
+		"time limit, after which the smallest plan so far is written")
+	return cmd
+}
+
+func shrinkPlan(cmd *cobra.Command, p *fault.Plan, budget time.Duration) (*fault.Plan, shrink.Stats, error) {
+	began := time.Now()
+	return shrink.Shrink(p,
+		func(q *fault.Plan) fault.Verdict { return *runChecked(q, world.Options{}).Judged(q).Verdict },
+		func() bool { return time.Since(began) < budget && cmd.Context().Err() == nil })
+}
+
+// enumerateReport is the JSON output of `sim enumerate`.
+type enumerateReport struct {
+	CrashPoints int            `json:"crash_points"`
+	Failed      int            `json:"failed"`
+	ByPoint     map[string]int `json:"by_point"`
+}
+
+func newSimEnumerate() *cobra.Command {
+	var seed uint64
+	var out cli.Output
+	cmd := &cobra.Command{
+		Use:   "enumerate",
+		Short: "Crash a small scenario at every step",
+		Long: `Run a small scenario once for every possible crash point: before and after each disk operation is
+submitted, when it completes, after each event, and before and after each response. Each point is
+tested with a process kill and with power losses that keep none, some or all of the unflushed data.
+The search is exhaustive.`,
+		Args: cli.ExactArgs(0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var first *sweep.Enumerated
+			report := enumerateReport{ByPoint: map[string]int{}}
+			var err error
+			report.CrashPoints, err = sweep.Enumerate(seed, func(p *fault.Plan) *world.Result {
+				return runChecked(p, world.Options{})
+			},
+				func(e sweep.Enumerated) bool {
+					report.ByPoint[string(e.Point)]++
+					if e.Result.Verdict != world.VerdictOK {
+						if report.Failed++; first == nil {
+							first = &e
+						}
+					}
+					return cmd.Context().Err() == nil
+				})
+			if err != nil {
+				return err
+			}
+			err = out.Print(cmd.OutOrStdout(), report, func(w io.Writer) {
+				for _, point := range cli.SortedKeys(report.ByPoint) {
+					cli.Linef(cmd.ErrOrStderr(), "%-10s %d", point, report.ByPoint[point])
+				}
+				cli.Linef(w, "crash points=%d failed=%d", report.CrashPoints, report.Failed)
+			})
+			if err != nil {
+				return err
+			}
+			if first != nil {
+				return cli.WithCode(cli.ExitIncorrect, "crash at %s number %d by %s: %s: %s",
+					first.Point, first.Nth, first.Plan.Faults[0].Do,
+					first.Result.Checker, first.Result.Text)
+			}
+			return nil
+		},
+	}
+	cmd.Flags().Uint64Var(&seed, "seed", 1, "seed for the scenario's delays and IDs")
+	out.AddOutputFlag(cmd)
+	return cmd
+}

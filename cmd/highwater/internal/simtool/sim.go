@@ -1,0 +1,279 @@
+package simtool
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/linearizability/history"
+	"github.com/highwater-log/highwater/sim/check"
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/world"
+)
+
+// NewCommand returns the `sim` command.
+func NewCommand() *cobra.Command {
+	cmd := cli.Group("sim", "Run the broker in the deterministic simulator",
+		newSimRun(), newSimSweep(), newSimReplay(), newSimShrink(), newSimEnumerate())
+	cmd.AddCommand(mutantCommands()...)
+	cmd.PersistentPreRun = func(*cobra.Command, []string) { tuneGC() }
+	cmd.Long = `The simulator runs the real broker code on a simulated disk, network and clock, injects faults
+chosen by a seed, and checks what the clients observed. The same seed and build always produce an
+identical run.
+
+Exit codes: 0 passed, 11 invariant violated, 12 liveness failure, 13 two runs of one seed differ.`
+	return cmd
+}
+
+// runChecked runs a plan with all checkers enabled.
+func runChecked(p *fault.Plan, opt world.Options) *world.Result {
+	return check.Run(p, opt, check.Options{SearchWindows: true, Recovery: true})
+}
+
+// runOptions holds the output file flags of `sim run` and `sim replay`.
+type runOptions struct {
+	trace   string
+	history string
+	plan    string
+}
+
+func (w *runOptions) addFlags(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&w.trace, "trace", "", "write one line per step to this file (- for standard output)")
+	cmd.Flags().StringVar(&w.history, "history", "", "write the client history to this file, as NDJSON")
+	cmd.Flags().StringVar(&w.plan, "plan", "", "write the plan, with its verdict, to this file")
+}
+
+// run executes the plan and writes the requested files.
+func (w *runOptions) run(cmd *cobra.Command, p *fault.Plan) (r *world.Result, wall time.Duration, err error) {
+	opt := world.Options{Probes: true}
+	if w.trace == "-" {
+		opt.Trace = cmd.OutOrStdout()
+	} else if w.trace != "" {
+		var f *os.File
+		if f, err = os.Create(w.trace); err != nil {
+			return nil, 0, err
+		}
+		defer func() { err = errors.Join(err, f.Close()) }()
+		opt.Trace = f
+	}
+	began := time.Now()
+	r = runChecked(p, opt)
+	wall = time.Since(began)
+	if w.history != "" {
+		world.Histories(r.History)
+		if err := writeFile(w.history, func(f *os.File) error { return history.Write(f, r.History) }); err != nil {
+			return nil, 0, err
+		}
+	}
+	if w.plan != "" {
+		if err := writePlan(w.plan, r.Judged(p)); err != nil {
+			return nil, 0, err
+		}
+	}
+	return r, wall, nil
+}
+
+func newSimRun() *cobra.Command {
+	var (
+		out     cli.Output
+		seed    uint64
+		profile string
+		opts    runOptions
+	)
+	cmd := &cobra.Command{
+		Use:   "run --seed N",
+		Short: "Run one seed",
+		Example: `  highwater sim run --seed 7
+  highwater sim run --seed 7 --profile rot --trace - | less
+  highwater sim run --seed 7 --history h.ndjson && highwater check h.ndjson`,
+		Args: cli.ExactArgs(0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			p, err := world.Generate(seed, profile)
+			if err != nil {
+				return cli.Usagef("sim run: %w", err)
+			}
+			r, wall, err := opts.run(cmd, p)
+			if err != nil {
+				return err
+			}
+			return printRun(cmd, &out, r, wall)
+		},
+	}
+	out.AddOutputFlag(cmd)
+	opts.addFlags(cmd)
+	cmd.Flags().Uint64Var(&seed, "seed", 1, "seed that determines the workload and faults")
+	cmd.Flags().StringVar(&profile, "profile", "", "fault profile: "+strings.Join(fault.Profiles(), ", "))
+	return cmd
+}
+
+func newSimReplay() *cobra.Command {
+	var (
+		out    cli.Output
+		opts   runOptions
+		strict bool
+	)
+	cmd := &cobra.Command{
+		Use:   "replay PLAN",
+		Short: "Run a plan file",
+		Long: `Run the operations and faults recorded in a plan file. Faults that no longer fire are reported as
+stale, because the plan may then have stopped testing its scenario. With --strict, the run's digest
+must match the plan's.`,
+		Example: `  highwater sim replay failing.plan --trace - | less`,
+		Args:    cli.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			p, err := readPlan(args[0])
+			if err != nil {
+				return err
+			}
+			r, wall, err := opts.run(cmd, p)
+			if err != nil {
+				return err
+			}
+			for _, id := range r.Stale {
+				cli.Linef(cmd.ErrOrStderr(), "stale: fault %d did not fire", id)
+			}
+			if got := formatDigest(r); strict && (p.Verdict == nil || p.Verdict.Digest != got) {
+				return cli.WithCode(cli.ExitNondeterminism, "%s: digest %s does not match the plan", args[0], got)
+			}
+			return printRun(cmd, &out, r, wall)
+		},
+	}
+	out.AddOutputFlag(cmd)
+	opts.addFlags(cmd)
+	cmd.Flags().BoolVar(&strict, "strict", false, "fail unless the digest matches the one recorded in the plan")
+	return cmd
+}
+
+// runReport is the JSON output for one run.
+type runReport struct {
+	Seed      uint64   `json:"seed"`
+	Digest    string   `json:"digest"`
+	Events    uint64   `json:"events"`
+	Simulated float64  `json:"simulated_s"`
+	Wall      float64  `json:"wall_s"`
+	Acked     int      `json:"acked"`
+	Crashes   int      `json:"crashes"`
+	Faults    int      `json:"faults"`
+	Stale     []int    `json:"stale"`
+	Label     string   `json:"label"`
+	Ended     string   `json:"ended,omitempty"`
+	Verdict   string   `json:"verdict"`
+	Checker   string   `json:"checker,omitempty"`
+	Text      string   `json:"text,omitempty"`
+	Event     uint64   `json:"event,omitempty"`
+	Probes    []string `json:"probes"`
+
+	FaultsByKind map[string]int `json:"faults_by_kind"`
+	Exemptions   map[string]int `json:"exemptions"`
+
+	Costs map[string]int `json:"step_costs"` // maximum step cost by event kind
+}
+
+// printRun prints one run and turns its verdict into an exit code.
+func printRun(cmd *cobra.Command, out *cli.Output, r *world.Result, wall time.Duration) error {
+	w := cmd.OutOrStdout()
+	if out.JSON() {
+		report := runReport{
+			Seed: r.Seed, Digest: formatDigest(r), Events: r.Events, Simulated: simulatedSeconds(r),
+			Wall: wall.Seconds(), Acked: r.Acked,
+			Crashes: r.Crashes, Faults: r.Faults, Stale: r.Stale, Label: r.Label, Ended: r.Ended, Verdict: r.Verdict,
+			Checker: r.Checker, Text: r.Text, Event: r.Event, Probes: r.Probes, Costs: costReport(r.Costs),
+			FaultsByKind: r.Struck, Exemptions: r.Excused,
+		}
+		if err := out.Print(w, report, nil); err != nil {
+			return err
+		}
+	} else {
+		if r.Ended != "" {
+			cli.Linef(w, "ended: %s", r.Ended)
+		}
+		if r.Text != "" {
+			cli.Linef(w, "%s: %s", r.Checker, r.Text)
+		}
+		cli.Linef(w, "label=%s acked=%d crashes=%d faults=%d stale=%d probes=%d",
+			r.Label, r.Acked, r.Crashes, r.Faults, len(r.Stale),
+			len(r.Probes))
+		cli.Linef(w, "faults by kind: %s; exemptions: %s", formatCounts(r.Struck), formatCounts(r.Excused))
+		cli.Linef(w, "max step costs: %s", world.CostText(r.Costs))
+		line := fmt.Sprintf("seed=%d digest=%016x events=%d simulated=%.3f wall=%.3f verdict=%s",
+			r.Seed, r.Digest, r.Events,
+			simulatedSeconds(r), wall.Seconds(), r.Verdict)
+		if r.Checker != "" {
+			line += " checker=" + r.Checker
+		}
+		cli.Linef(w, "%s", line)
+	}
+	return resultError(r)
+}
+
+// resultError returns the error for a failed run, or nil if it passed.
+func resultError(r *world.Result) error {
+	switch {
+	case r.Verdict == world.VerdictOK:
+		return nil
+	case r.Checker == "liveness":
+		return cli.WithCode(cli.ExitStuck, "seed %d failed the liveness check", r.Seed)
+	}
+	return cli.WithCode(cli.ExitIncorrect, "seed %d violates %s", r.Seed, r.Checker)
+}
+
+func simulatedSeconds(r *world.Result) float64 { return float64(r.Simulated) / 1e9 }
+
+// formatDigest formats a run's digest as in plan files.
+func formatDigest(r *world.Result) string { return fmt.Sprintf("%016x", r.Digest) }
+
+func readPlan(name string) (*fault.Plan, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }() // read-only
+	p, err := fault.Read(f)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return p, nil
+}
+
+func writePlan(name string, p *fault.Plan) error {
+	return writeFile(name, func(f *os.File) error { return fault.Write(f, p) })
+}
+
+// writeFile creates a file and its parent directories, and calls write to fill it.
+func writeFile(name string, write func(*os.File) error) error {
+	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
+		return err
+	}
+	f, err := os.Create(name)
+	if err != nil {
+		return err
+	}
+	if err := write(f); err != nil {
+		_ = f.Close() // the write error takes precedence
+		return fmt.Errorf("write %s: %w", name, err)
+	}
+	return f.Close()
+}
+
+// parseSeedRange parses "7" or "1-10000".
+func parseSeedRange(text string) (from, to uint64, err error) {
+	a, b, both := strings.Cut(text, "-")
+	if !both {
+		b = a
+	}
+	from, err = strconv.ParseUint(a, 10, 64)
+	if err == nil {
+		to, err = strconv.ParseUint(b, 10, 64)
+	}
+	if err != nil || from > to {
+		return 0, 0, cli.Usagef("--seeds must be N or A-B with A <= B, not %q", text)
+	}
+	return from, to, nil
+}

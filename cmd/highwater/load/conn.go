@@ -1,0 +1,94 @@
+package load
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const clientID = "highwater-bench"
+
+// brokerConn sends synchronous kmsg requests during setup and teardown. During the run its owner uses the embedded
+// Conn directly.
+type brokerConn struct {
+	net.Conn
+	correlation int32
+	timeout     time.Duration
+}
+
+// maxResponseBytes limits the size of a response.
+const maxResponseBytes = 64 << 20
+
+// dial connects and sends ApiVersions. Many brokers accept large requests only after a connection's first request.
+func dial(ctx context.Context, address string, timeout time.Duration) (*brokerConn, error) {
+	d := net.Dialer{Timeout: timeout}
+	c, err := d.DialContext(ctx, "tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	w := &brokerConn{Conn: c, timeout: timeout}
+	req := kmsg.NewPtrApiVersionsRequest()
+	req.Version = 0
+	resp, err := w.roundTrip(req)
+	if err == nil {
+		err = kerr.ErrorForCode(resp.(*kmsg.ApiVersionsResponse).ErrorCode)
+	}
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("%s: %w", address, err), c.Close())
+	}
+	return w, nil
+}
+
+// roundTrip sends one request and waits for its response.
+func (w *brokerConn) roundTrip(req kmsg.Request) (kmsg.Response, error) {
+	w.correlation++
+	frame := kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID)).AppendRequest(nil, req, w.correlation)
+	if err := w.SetDeadline(time.Now().Add(w.timeout)); err != nil {
+		return nil, err
+	}
+	if _, err := w.Write(frame); err != nil {
+		return nil, err
+	}
+	body, err := w.readResponse()
+	if err != nil {
+		return nil, err
+	}
+	if req.IsFlexible() && req.Key() != 18 && len(body) > 0 {
+		body = body[1:] // skip the empty tagged fields
+	}
+	resp := req.ResponseKind()
+	resp.SetVersion(req.GetVersion())
+	if err := resp.ReadFrom(body); err != nil {
+		return nil, fmt.Errorf("decode %s response: %w", kmsg.NameForKey(req.Key()), err)
+	}
+	return resp, w.SetDeadline(time.Time{})
+}
+
+// readResponse reads one response and returns the bytes after the correlation ID.
+func (w *brokerConn) readResponse() ([]byte, error) {
+	var head [8]byte
+	if _, err := io.ReadFull(w, head[:]); err != nil {
+		return nil, err
+	}
+	size := int32(binary.BigEndian.Uint32(head[:]))
+	if size < 4 || size > maxResponseBytes {
+		return nil, fmt.Errorf("invalid response size %d", size)
+	}
+	if got := int32(binary.BigEndian.Uint32(head[4:])); got != w.correlation {
+		return nil, fmt.Errorf("response has correlation ID %d, expected %d", got, w.correlation)
+	}
+	body := make([]byte, size-4)
+	_, err := io.ReadFull(w, body)
+	return body, err
+}
+
+func partitionError(partition int32, code int16) error {
+	return fmt.Errorf("partition %d: %w", partition, kerr.ErrorForCode(code))
+}

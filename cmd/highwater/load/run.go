@@ -1,0 +1,166 @@
+package load
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"sync"
+	"time"
+)
+
+// A Run is a set of producers or consumers whose setup is complete, so that Do measures only the load.
+type Run struct {
+	plan    *Plan
+	workers []worker
+}
+
+// worker is one connection, or one client, of a run.
+type worker interface {
+	setWindow(w Window) // called before run
+	run(ctx context.Context) error
+	progress() (bytes, records int64)
+	// pollState reports whether a response is outstanding and how many have arrived, for stall detection.
+	pollState() (awaited bool, done int64)
+	collect(r *Result)
+	close() error
+}
+
+// NewProducers connects raw producers and encodes their batches. The caller must close the Run.
+func NewProducers(ctx context.Context, plan *Plan) (*Run, error) {
+	r := &Run{plan: plan}
+	for i := range plan.Producers {
+		p, err := newProducer(ctx, plan, i, Window{})
+		if err != nil {
+			return nil, errors.Join(err, r.Close())
+		}
+		r.workers = append(r.workers, rawProducer{p})
+	}
+	return r, nil
+}
+
+// rawProducer adapts a producer to the worker interface.
+type rawProducer struct{ *producer }
+
+func (p rawProducer) setWindow(w Window)               { p.window = w }
+func (p rawProducer) progress() (bytes, records int64) { return p.bytes.Load(), p.records.Load() }
+func (p rawProducer) pollState() (awaited bool, done int64) {
+	return p.acked.Load() < p.sent.Load(), p.acked.Load()
+}
+func (p rawProducer) close() error { return p.conn.Close() }
+func (p rawProducer) collect(r *Result) {
+	r.Add(p.counts)
+	r.Total.Add(p.total)
+	r.Latency.Merge(&p.latency)
+	for _, c := range p.chains {
+		r.Chains = append(r.Chains, *c)
+	}
+}
+
+// Progress returns the value bytes and records acknowledged or consumed so far. It may be called during Do.
+func (r *Run) Progress() (bytes, records int64) {
+	for _, w := range r.workers {
+		b, n := w.progress()
+		bytes, records = bytes+b, records+n
+	}
+	return bytes, records
+}
+
+// Do runs the load and returns the measurements for window. It fails if ctx is done, a worker fails, or no response
+// arrives within Plan.Timeout (os.ErrDeadlineExceeded).
+func (r *Run) Do(ctx context.Context, window Window) (*Result, error) {
+	for _, w := range r.workers {
+		w.setWindow(window)
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	var group, watching sync.WaitGroup
+	failed := make([]error, len(r.workers))
+	for i, w := range r.workers {
+		group.Go(func() {
+			if failed[i] = w.run(ctx); failed[i] != nil {
+				cancel(failed[i])
+			}
+		})
+	}
+	watched, stop := context.WithCancel(ctx)
+	watching.Go(func() { r.detectStall(watched, cancel) })
+	group.Wait()
+	stop()
+	watching.Wait()
+	if err := context.Cause(ctx); err != nil {
+		return nil, err
+	}
+	window.End = min(window.End, Now()) // the run may finish before the window does
+	result := &Result{Seconds: window.Seconds()}
+	for _, w := range r.workers {
+		w.collect(result)
+	}
+	return result, nil
+}
+
+// detectStall cancels the run if a worker waits longer than Plan.Timeout for a response.
+func (r *Run) detectStall(ctx context.Context, cancel context.CancelCauseFunc) {
+	type state struct {
+		done  int64
+		since time.Time
+	}
+	states := make([]state, len(r.workers))
+	tick := time.NewTicker(max(10*time.Millisecond, min(time.Second, r.plan.Timeout/4)))
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		for i, w := range r.workers {
+			awaited, done := w.pollState()
+			if s := &states[i]; !awaited || s.since.IsZero() || done != s.done {
+				*s = state{done, time.Now()}
+			} else if time.Since(s.since) > r.plan.Timeout {
+				cancel(fmt.Errorf("no response within %s: %w", r.plan.Timeout, os.ErrDeadlineExceeded))
+				return
+			}
+		}
+	}
+}
+
+// End confirms that the broker has received the raw producers' requests. If mark is set, it also appends an end
+// marker to every chain, which verification requires.
+func (r *Run) End(ctx context.Context, mark bool) error {
+	for _, w := range r.workers {
+		var err error
+		switch p := w.(type) {
+		case rawProducer:
+			if err = p.confirmDelivery(); err == nil && mark {
+				err = p.writeEndMarkers()
+			}
+		case *kgoProducer:
+			if mark {
+				err = p.writeEndMarkers(ctx)
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Close closes all connections.
+func (r *Run) Close() error {
+	var err error
+	for _, w := range r.workers {
+		err = errors.Join(err, w.close())
+	}
+	return err
+}
+
+// firstError returns a if it is not nil, and otherwise b.
+func firstError(a, b error) error {
+	if a != nil {
+		return a
+	}
+	return b
+}

@@ -1,0 +1,76 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// Assignment is the current or target replica list of a partition. The first replica is the preferred leader.
+type Assignment struct {
+	Topic     string  `json:"topic"`
+	Partition int32   `json:"partition"`
+	Replicas  []int32 `json:"replicas"`
+}
+
+// String returns the partition's name as "topic-partition".
+func (a *Assignment) String() string { return fmt.Sprintf("%s-%d", a.Topic, a.Partition) }
+
+// Selector selects one partition or all partitions of a topic.
+type Selector struct {
+	Topic     string
+	Partition int32 // -1 for all
+}
+
+func (sel Selector) matches(s *Assignment) bool {
+	return sel.Topic == s.Topic && (sel.Partition < 0 || sel.Partition == s.Partition)
+}
+
+// listAssignments returns the assignment that every partition will have once ongoing reassignments complete.
+func listAssignments(ctx context.Context, cl *kgo.Client) (all []Assignment, err error) {
+	moving, err := ListReassignments(ctx, cl)
+	if err != nil {
+		return nil, err
+	}
+	topics, err := kadm.NewClient(cl).ListTopicsWithInternal(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("list topics: %w", err)
+	}
+	for _, t := range topics.Sorted() {
+		for _, p := range t.Partitions.Sorted() {
+			s := Assignment{p.Topic, p.Partition, p.Replicas}
+			for i := range moving {
+				if m := &moving[i]; m.Topic == s.Topic && m.Partition == s.Partition {
+					s.Replicas = slices.DeleteFunc(slices.Clone(m.Replicas), func(n int32) bool {
+						return slices.Contains(m.Removing, n)
+					})
+				}
+			}
+			all = append(all, s)
+		}
+	}
+	return all, nil
+}
+
+// selectPartitions returns the assignments that match list. A selector that matches nothing is an error.
+func selectPartitions(all []Assignment, list []Selector) (chosen []Assignment, err error) {
+	for _, w := range list {
+		found := false
+		for i := range all {
+			if s := &all[i]; w.matches(s) {
+				found = true
+				chosen = append(chosen, *s)
+			}
+		}
+		switch {
+		case !found && w.Partition < 0:
+			return nil, fmt.Errorf("topic %q does not exist", w.Topic)
+		case !found:
+			return nil, fmt.Errorf("topic %q has no partition %d", w.Topic, w.Partition)
+		}
+	}
+	return chosen, nil
+}

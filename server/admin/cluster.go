@@ -1,0 +1,149 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Cluster is the state of a cluster as reported by its brokers. Partitions are listed as "topic-partition".
+type Cluster struct {
+	ID              string    `json:"cluster"`
+	Brokers         []Broker  `json:"brokers"`
+	Quorum          Quorum    `json:"quorum"`
+	Topics          int       `json:"topics"`
+	Partitions      int       `json:"partitions"`
+	Offline         []string  `json:"offline_partitions"` // without a leader
+	UnderReplicated []string  `json:"under_replicated_partitions"`
+	UnderMinISR     []string  `json:"under_min_isr_partitions"` // a subset of UnderReplicated
+	Recovering      []string  `json:"recovering_partitions"`    // after an unclean leader election
+	Findings        []Finding `json:"findings"`
+}
+
+// Broker describes a registered broker. It is fenced if the active controller has no recent heartbeat from it.
+type Broker struct {
+	Node     int32  `json:"node"`
+	Address  string `json:"address"`
+	Rack     string `json:"rack,omitempty"`
+	Fenced   bool   `json:"fenced"`
+	Leads    int    `json:"leads"`    // number of partitions it leads
+	Replicas int    `json:"replicas"` // number of replicas it hosts
+}
+
+// DescribeCluster collects the state of the brokers, partitions and metadata quorum, and runs the health checks. An
+// unhealthy cluster is reported in Findings, not as an error.
+func DescribeCluster(ctx context.Context, cl *kgo.Client) (*Cluster, error) {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.IncludeFencedBrokers = true
+	cluster, err := req.RequestWith(ctx, cl)
+	if err == nil {
+		err = kerr.ErrorForCode(cluster.ErrorCode)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("list brokers: %w", err)
+	}
+	c := &Cluster{
+		ID: cluster.ClusterID, Offline: []string{}, UnderReplicated: []string{}, UnderMinISR: []string{},
+		Recovering: []string{}, Findings: []Finding{},
+	}
+	for _, b := range cluster.Brokers {
+		one := Broker{Node: b.NodeID, Address: net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))), Fenced: b.IsFenced}
+		if b.Rack != nil {
+			one.Rack = *b.Rack
+		}
+		c.Brokers = append(c.Brokers, one)
+	}
+	topics, err := readTopics(ctx, cl)
+	if err != nil {
+		return nil, fmt.Errorf("list topics: %w", err)
+	}
+	c.Topics = len(topics)
+	minISR, err := readMinISR(ctx, cl, topics)
+	if err != nil {
+		return nil, fmt.Errorf("read min.insync.replicas: %w", err)
+	}
+	for _, t := range topics {
+		for i := range t.Partitions {
+			c.addPartition(t.Name, &t.Partitions[i], minISR[t.Name])
+		}
+	}
+	c.Quorum, err = DescribeQuorum(ctx, cl)
+	if err != nil {
+		return nil, err
+	}
+	c.checkHealth()
+	return c, nil
+}
+
+// addPartition adds one partition to the totals.
+func (c *Cluster) addPartition(topic string, p *Partition, minISR int) {
+	c.Partitions++
+	name := fmt.Sprintf("%s-%d", topic, p.Partition)
+	switch {
+	case p.Leader < 0:
+		c.Offline = append(c.Offline, name)
+	case len(p.ISR) < len(p.Replicas):
+		c.UnderReplicated = append(c.UnderReplicated, name)
+		if len(p.ISR) < min(minISR, len(p.Replicas)) {
+			c.UnderMinISR = append(c.UnderMinISR, name)
+		}
+	}
+	if p.Recovering {
+		c.Recovering = append(c.Recovering, name)
+	}
+	for i := range c.Brokers {
+		b := &c.Brokers[i]
+		if b.Node == p.Leader {
+			b.Leads++
+		}
+		if slices.Contains(p.Replicas, b.Node) {
+			b.Replicas++
+		}
+	}
+}
+
+// readMinISR returns min.insync.replicas by topic. It queries only topics with an under-replicated partition.
+func readMinISR(ctx context.Context, cl *kgo.Client, topics []Topic) (map[string]int, error) {
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	for _, t := range topics {
+		if slices.ContainsFunc(t.Partitions, func(p Partition) bool { return len(p.ISR) < len(p.Replicas) }) {
+			r := kmsg.NewDescribeConfigsRequestResource()
+			r.ResourceType, r.ResourceName, r.ConfigNames = kmsg.ConfigResourceTypeTopic, t.Name,
+				[]string{"min.insync.replicas"}
+			req.Resources = append(req.Resources, r)
+		}
+	}
+	minISR := map[string]int{}
+	if len(req.Resources) == 0 {
+		return minISR, nil
+	}
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range resp.Resources {
+		if len(r.Configs) == 1 && r.Configs[0].Value != nil { // skip topics deleted in the meantime
+			if minISR[r.ResourceName], err = strconv.Atoi(*r.Configs[0].Value); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return minISR, nil
+}
+
+// UnregisterBroker removes the registration of a stopped broker. It does not change the metadata quorum.
+func UnregisterBroker(ctx context.Context, cl *kgo.Client, node int32) error {
+	req := kmsg.NewPtrUnregisterBrokerRequest()
+	req.BrokerID = node
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil {
+		return err
+	}
+	return responseError(resp.ErrorCode, resp.ErrorMessage)
+}

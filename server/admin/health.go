@@ -1,0 +1,90 @@
+package admin
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+// Finding is one kind of health problem. Count is the number of affected brokers, voters or partitions.
+type Finding struct {
+	ID     string `json:"id"`
+	Count  int    `json:"count"`
+	Reason string `json:"reason"`
+}
+
+// Values of Finding.ID. They are stable, because scripts depend on them.
+const (
+	FindingNoController    = "no-controller"
+	FindingBrokerFenced    = "broker-fenced"
+	FindingOffline         = "partitions-offline"
+	FindingRecovering      = "partitions-recovering"
+	FindingUnderReplicated = "partitions-under-replicated"
+	FindingUnderMinISR     = "partitions-under-min-isr"
+	FindingVoterLagging    = "voter-lagging"
+	FindingNoSpareVoter    = "quorum-without-spare"
+)
+
+// maxVoterLagMs is how long a voter may go without catching up before it counts as lagging: a few fetch intervals.
+const maxVoterLagMs = 5000
+
+// checkHealth adds one finding for each kind of problem present.
+func (c *Cluster) checkHealth() {
+	add := func(id string, count int, format string, args ...any) {
+		if count > 0 {
+			c.Findings = append(c.Findings, Finding{id, count, fmt.Sprintf(format, args...)})
+		}
+	}
+	q := &c.Quorum
+	if q.Leader < 0 {
+		add(FindingNoController, 1, "no active controller, so metadata cannot change and brokers cannot join: %s",
+			q.Error)
+	}
+	var fenced []string
+	for _, b := range c.Brokers {
+		if b.Fenced {
+			fenced = append(fenced, fmt.Sprintf("%d (%s)", b.Node, b.Address))
+		}
+	}
+	add(FindingBrokerFenced, len(fenced), "broker %s is fenced: no recent heartbeat", summarize(fenced))
+	add(FindingOffline, len(c.Offline), "%d of %d partitions have no leader (run 'cluster elect' for details): %s",
+		len(c.Offline), c.Partitions, summarize(c.Offline))
+	add(FindingUnderMinISR, len(c.UnderMinISR),
+		"%d of %d partitions are below min.insync.replicas and cannot commit records: %s",
+		len(c.UnderMinISR), c.Partitions, summarize(c.UnderMinISR))
+	add(FindingRecovering, len(c.Recovering),
+		"%d of %d partitions have replicas still recovering from an unclean leader election: %s",
+		len(c.Recovering), c.Partitions, summarize(c.Recovering))
+	add(FindingUnderReplicated, len(c.UnderReplicated), "%d of %d partitions are under-replicated: %s",
+		len(c.UnderReplicated), c.Partitions, summarize(c.UnderReplicated))
+	if q.Leader < 0 {
+		return // only the leader tracks the voters' progress
+	}
+	voters, lagging := q.Voters(), []string(nil)
+	for _, v := range voters {
+		switch {
+		case v.SinceCaughtUpMs < 0:
+			lagging = append(lagging, fmt.Sprintf("%d since broker %d became leader", v.Node, q.Leader))
+		case v.SinceCaughtUpMs >= maxVoterLagMs:
+			lagging = append(lagging, fmt.Sprintf("%d for %s", v.Node, milliseconds(v.SinceCaughtUpMs)))
+		}
+	}
+	add(FindingVoterLagging, len(lagging), "not caught up with the metadata log: voter %s", summarize(lagging))
+	healthy, need := len(voters)-len(lagging), len(voters)/2+1
+	if len(c.Brokers) > 1 && healthy <= need {
+		add(FindingNoSpareVoter, 1,
+			"%d of %d voters are healthy and %d are required: one more failure would block metadata changes",
+			healthy, len(voters), need)
+	}
+}
+
+func milliseconds(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
+
+// summarize joins the first few names and counts the rest.
+func summarize(names []string) string {
+	const few = 5
+	if len(names) > few {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:few], ", "), len(names)-few)
+	}
+	return strings.Join(names, ", ")
+}

@@ -1,0 +1,84 @@
+package admin
+
+import (
+	"context"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// ListTopics returns the metadata of all topics except internal ones, without offsets or configuration.
+func ListTopics(ctx context.Context, cl *kgo.Client) ([]Topic, error) {
+	topics, err := readTopics(ctx, cl)
+	return slices.DeleteFunc(topics, func(t Topic) bool { return t.Internal }), err
+}
+
+// CreateTopic creates a topic. A partition or replica count of -1 selects the broker default. If the broker rejects
+// the request, the error wraps a *kerr.Error.
+func CreateTopic(
+	ctx context.Context, cl *kgo.Client, topic string, partitions int32, replicas int16, configs map[string]*string,
+) (kadm.CreateTopicResponse, error) {
+	resp, err := kadm.NewClient(cl).CreateTopic(ctx, partitions, replicas, configs, topic)
+	if err == nil {
+		err = resp.Err
+	}
+	return resp, withMessage(err, resp.ErrMessage)
+}
+
+// DeleteTopic deletes a topic and its records. A missing topic yields kerr.UnknownTopicOrPartition.
+func DeleteTopic(ctx context.Context, cl *kgo.Client, topic string) error {
+	resp, err := kadm.NewClient(cl).DeleteTopic(ctx, topic)
+	if err != nil {
+		return err
+	}
+	return resp.Err
+}
+
+// TopicChange describes the changes that AlterTopic makes.
+type TopicChange struct {
+	Partitions   int32 // new total; 0 leaves it unchanged
+	Configs      []kadm.AlterConfig
+	ValidateOnly bool
+}
+
+// AlterTopic adds partitions to a topic and changes its configuration. The two requests are not atomic, so both are
+// validated before either is applied. If the broker rejects one, the error wraps a *kerr.Error.
+func AlterTopic(ctx context.Context, cl *kgo.Client, topic string, change TopicChange) error {
+	adm := kadm.NewClient(cl)
+	validation := change
+	validation.ValidateOnly = true
+	if err := validation.send(ctx, adm, topic); err != nil || change.ValidateOnly {
+		return err
+	}
+	return change.send(ctx, adm, topic)
+}
+
+func (c TopicChange) send(ctx context.Context, adm *kadm.Client, topic string) error {
+	updatePartitions, alterConfigs := adm.UpdatePartitions, adm.AlterTopicConfigs
+	if c.ValidateOnly {
+		updatePartitions, alterConfigs = adm.ValidateUpdatePartitions, adm.ValidateAlterTopicConfigs
+	}
+	if c.Partitions > 0 {
+		resp, err := updatePartitions(ctx, int(c.Partitions), topic)
+		if err == nil {
+			err = withMessage(resp[topic].Err, resp[topic].ErrMessage)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if len(c.Configs) == 0 {
+		return nil
+	}
+	resp, err := alterConfigs(ctx, c.Configs, topic)
+	if err != nil {
+		return err
+	}
+	for _, r := range resp {
+		if r.Err != nil {
+			return withMessage(r.Err, r.ErrMessage)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,232 @@
+package admin
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/server/api"
+)
+
+// Topic describes a topic. Configs holds only topic-level overrides.
+type Topic struct {
+	Name              string            `json:"name"`
+	ID                string            `json:"id"` // in base64, as in Kafka's tools
+	Internal          bool              `json:"internal"`
+	ReplicationFactor int               `json:"replication_factor"`
+	Partitions        []Partition       `json:"partitions"`
+	Configs           map[string]string `json:"configs,omitempty"`
+}
+
+// Partition describes a partition. Unknown offsets are -1.
+type Partition struct {
+	Partition     int32        `json:"partition"`
+	Leader        int32        `json:"leader"` // -1 for none
+	Epoch         int32        `json:"leader_epoch"`
+	Replicas      []int32      `json:"replicas"`
+	ISR           []int32      `json:"isr"`
+	ELR           []int32      `json:"elr"`        // eligible leader replicas (KIP-966)
+	Recovering    bool         `json:"recovering"` // not all replicas have caught up since an unclean election
+	Start         int64        `json:"start"`
+	HighWatermark int64        `json:"high_watermark"`
+	End           int64        `json:"end"` // the leader's log end offset
+	Logs          []ReplicaLog `json:"logs,omitempty"`
+	Error         string       `json:"error,omitempty"`
+}
+
+// ReplicaLog describes a replica's log as reported by its broker. Lag is the number of records by which it trails the
+// leader. Unknown values are -1.
+type ReplicaLog struct {
+	Node  int32  `json:"node"`
+	End   int64  `json:"end"`
+	Epoch int32  `json:"epoch"` // leader epoch of the last record
+	Lag   int64  `json:"lag"`
+	Error string `json:"error,omitempty"`
+}
+
+// DescribeTopic returns a topic's metadata, offsets, replica logs and configuration. Unreachable brokers are reported
+// in the Error fields of the result. A missing topic yields kerr.UnknownTopicOrPartition.
+func DescribeTopic(ctx context.Context, cl *kgo.Client, name string) (Topic, error) {
+	found, err := readTopics(ctx, cl, name)
+	if err != nil {
+		return Topic{}, err
+	}
+	t, adm := found[0], kadm.NewClient(cl)
+	starts, err := adm.ListStartOffsets(ctx, name)
+	if !hasResults(err) {
+		return t, err
+	}
+	ends, err := adm.ListEndOffsets(ctx, name)
+	if !hasResults(err) {
+		return t, err
+	}
+	for i := range t.Partitions {
+		p := &t.Partitions[i]
+		if o, ok := starts.Lookup(name, p.Partition); ok && o.Err == nil {
+			p.Start = o.Offset
+		}
+		switch o, ok := ends.Lookup(name, p.Partition); {
+		case ok && o.Err == nil:
+			p.HighWatermark = o.Offset
+		case p.Error != "":
+		case ok:
+			p.Error = o.Err.Error()
+		default:
+			p.Error = fmt.Sprintf("no response from broker %d", p.Leader)
+		}
+	}
+	t.readLogs(ctx, cl)
+	t.Configs, err = readTopicConfigs(ctx, adm, name)
+	return t, err
+}
+
+// readTopics pages through the metadata of the named topics, or of all topics if none is named.
+func readTopics(ctx context.Context, cl *kgo.Client, names ...string) (topics []Topic, err error) {
+	req := kmsg.NewPtrDescribeTopicPartitionsRequest()
+	for _, name := range names {
+		t := kmsg.NewDescribeTopicPartitionsRequestTopic()
+		t.Topic = name
+		req.Topics = append(req.Topics, t)
+	}
+	for {
+		resp, err := req.RequestWith(ctx, cl)
+		if err != nil {
+			return nil, err
+		}
+		for i := range resp.Topics {
+			t := &resp.Topics[i]
+			if err := kerr.ErrorForCode(t.ErrorCode); err != nil {
+				return nil, err
+			}
+			if n := len(topics); n == 0 || topics[n-1].Name != *t.Topic {
+				topics = append(topics, Topic{
+					Name: *t.Topic, ID: base64.RawURLEncoding.EncodeToString(t.TopicID[:]), Internal: t.IsInternal,
+					Partitions: []Partition{},
+				})
+			}
+			topics[len(topics)-1].addPartitions(t.Partitions)
+		}
+		if resp.NextCursor == nil {
+			return topics, nil
+		}
+		req.Cursor = &kmsg.DescribeTopicPartitionsRequestCursor{
+			Topic: resp.NextCursor.Topic, Partition: resp.NextCursor.Partition,
+		}
+	}
+}
+
+func (t *Topic) addPartitions(partitions []kmsg.DescribeTopicPartitionsResponseTopicPartition) {
+	for i := range partitions {
+		from := &partitions[i]
+		p := Partition{
+			Partition: from.Partition, Leader: from.LeaderID, Epoch: from.LeaderEpoch,
+			Replicas: from.Replicas, ISR: from.ISR, ELR: from.EligibleLeaderReplicas, Recovering: api.Recovering(from),
+			Start: -1, HighWatermark: -1, End: -1,
+		}
+		if err := kerr.ErrorForCode(from.ErrorCode); err != nil {
+			p.Error = err.Error()
+		}
+		t.Partitions = append(t.Partitions, p)
+		t.ReplicationFactor = max(t.ReplicationFactor, len(p.Replicas))
+	}
+}
+
+// hasResults reports whether a sharded request that returned err still has usable, possibly partial, results.
+func hasResults(err error) bool {
+	var shards *kadm.ShardErrors
+	return err == nil || errors.As(err, &shards)
+}
+
+// replicaLogTimeout limits each broker's log end offset query, so that a hung broker does not block the rest.
+const replicaLogTimeout = 3 * time.Second
+
+// readLogs fills in the log end offset and lag of every replica.
+func (t *Topic) readLogs(ctx context.Context, cl *kgo.Client) {
+	var nodes []int32
+	for i := range t.Partitions {
+		nodes = append(nodes, t.Partitions[i].Replicas...)
+	}
+	slices.Sort(nodes)
+	ends := map[int32]map[int32]ReplicaLog{}
+	for _, node := range slices.Compact(nodes) {
+		ends[node] = t.readBrokerLogs(ctx, cl, node)
+	}
+	for i := range t.Partitions {
+		p := &t.Partitions[i]
+		if l, ok := ends[p.Leader][p.Partition]; ok {
+			p.End = l.End
+		}
+		for _, node := range p.Replicas {
+			l := ends[node][p.Partition]
+			if l.Lag = -1; l.End >= 0 && p.End >= 0 {
+				l.Lag = max(0, p.End-l.End) // a follower queried later can appear to be ahead
+			}
+			p.Logs = append(p.Logs, l)
+		}
+	}
+}
+
+// readBrokerLogs returns one broker's log end offsets by partition. It uses Kafka's debugging replica ID, to which
+// followers also respond.
+func (t *Topic) readBrokerLogs(ctx context.Context, cl *kgo.Client, node int32) map[int32]ReplicaLog {
+	const debuggingReplicaID, end = -2, -1
+	ctx, cancel := context.WithTimeout(ctx, replicaLogTimeout)
+	defer cancel()
+	req, topic := kmsg.NewPtrListOffsetsRequest(), kmsg.NewListOffsetsRequestTopic()
+	topic.Topic = t.Name
+	logs := map[int32]ReplicaLog{}
+	for i := range t.Partitions {
+		if p := &t.Partitions[i]; slices.Contains(p.Replicas, node) {
+			part := kmsg.NewListOffsetsRequestTopicPartition()
+			part.Partition, part.Timestamp = p.Partition, end
+			topic.Partitions = append(topic.Partitions, part)
+			logs[p.Partition] = ReplicaLog{Node: node, End: -1, Epoch: -1}
+		}
+	}
+	req.ReplicaID, req.Topics = debuggingReplicaID, append(req.Topics, topic)
+	resp, err := req.RequestWith(ctx, cl.Broker(int(node)))
+	if err != nil {
+		for n := range logs {
+			logs[n] = ReplicaLog{Node: node, End: -1, Epoch: -1, Error: err.Error()}
+		}
+		return logs
+	}
+	for _, respTopic := range resp.Topics {
+		for _, p := range respTopic.Partitions {
+			l := ReplicaLog{Node: node, End: p.Offset, Epoch: p.LeaderEpoch}
+			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
+				l.Error = err.Error()
+			}
+			logs[p.Partition] = l
+		}
+	}
+	return logs
+}
+
+// readTopicConfigs returns the topic-level configuration overrides.
+func readTopicConfigs(ctx context.Context, adm *kadm.Client, topic string) (map[string]string, error) {
+	described, err := adm.DescribeTopicConfigs(ctx, topic)
+	if err != nil {
+		return nil, err
+	}
+	set := make(map[string]string)
+	for _, resource := range described {
+		if resource.Err != nil {
+			return nil, resource.Err
+		}
+		for _, c := range resource.Configs {
+			if c.Source.String() == "DYNAMIC_TOPIC_CONFIG" {
+				set[c.Key] = c.MaybeValue()
+			}
+		}
+	}
+	return set, nil
+}
