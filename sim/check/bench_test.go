@@ -11,21 +11,22 @@ import (
 	"github.com/highwater-log/highwater/sim/world"
 )
 
-// BenchmarkSeed is what a seed costs: with the world's own judges alone, with each dear judge, and with all.
+// BenchmarkSeed measures the cost of one seed: with only the world's built-in checks, with the default checkers, and
+// with each expensive checker.
 func BenchmarkSeed(b *testing.B) {
-	run := func(name string, judged bool, jopt Options) {
+	run := func(name string, checked bool, checkOpt Options) {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
-			began := cpu()
+			began := cpuTime()
 			for i := range b.N {
 				p := plan(b, uint64(i%100), "crash")
-				if judged {
-					Run(p, world.Options{}, jopt)
+				if checked {
+					Run(p, world.Options{}, checkOpt)
 				} else {
 					world.Run(p, world.Options{})
 				}
 			}
-			b.ReportMetric(float64(cpu()-began)/float64(b.N)/1e6, "cpu-ms/seed")
+			b.ReportMetric(float64(cpuTime()-began)/float64(b.N)/1e6, "cpu-ms/seed")
 		})
 	}
 	run("world", false, Options{})
@@ -34,8 +35,8 @@ func BenchmarkSeed(b *testing.B) {
 	run("recovery", true, Options{Recovery: true})
 }
 
-// cpu is the time that the process has computed: wall time says little on a machine that others use.
-func cpu() time.Duration {
+// cpuTime returns the CPU time of the process. Wall time is unreliable on a shared machine.
+func cpuTime() time.Duration {
 	var u syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {
 		return 0
@@ -43,26 +44,26 @@ func cpu() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// BenchmarkCluster is what a seed of each profile with several brokers costs in a sweep.
+// BenchmarkCluster measures the cost of one sweep seed for the main cluster profiles.
 func BenchmarkCluster(b *testing.B) {
 	for _, profile := range []string{"quorum", "quorum-all", "replicas", "replicas-all"} {
 		b.Run(profile, func(b *testing.B) {
 			b.ReportAllocs()
-			began, events := cpu(), uint64(0)
+			began, events := cpuTime(), uint64(0)
 			for i := range b.N {
 				events += Sampled(plan(b, uint64(i), profile)).Events
 			}
-			b.ReportMetric(float64(cpu()-began)/float64(b.N)/1e6, "cpu-ms/seed")
+			b.ReportMetric(float64(cpuTime()-began)/float64(b.N)/1e6, "cpu-ms/seed")
 			b.ReportMetric(float64(events)/float64(b.N), "events/seed")
 		})
 	}
 }
 
-// BenchmarkThreeBrokers has one shape in all seeds: three brokers, six clients, and about 20 acknowledgements in a simulated second, under the faults of the
-// profile replicas.
+// BenchmarkThreeBrokers uses the same topology for every seed: three brokers, six clients and about 20
+// acknowledgements per simulated second, with the faults of the "replicas" profile.
 func BenchmarkThreeBrokers(b *testing.B) {
 	profile, _ := fault.ProfileOf(0, "replicas")
-	began, acked, simulated := cpu(), 0, event.Time(0)
+	began, acked, simulated := cpuTime(), 0, event.Time(0)
 	for seed := range uint64(b.N) {
 		p := fault.Cluster(3)
 		h := &p.Header
@@ -71,14 +72,14 @@ func BenchmarkThreeBrokers(b *testing.B) {
 			h.Clients[i].Backoff = 100 * event.Millisecond
 		}
 		p.Ops = workload.Generate(h, workload.Size{Produce: 300, Fetch: 180})
-		p.Faults = fault.Faults(h, profile, fault.Expected{Events: 8000, Writes: 60, Replies: 100, Hands: 300})
+		p.Faults = fault.Faults(h, profile, fault.Expected{Events: 8000, Writes: 60, Replies: 100, Messages: 300})
 		r := Sampled(p)
 		if r.Verdict != world.VerdictOK {
 			b.Fatal(r.Line(), r.Text)
 		}
 		acked, simulated = acked+r.Acked, simulated+r.Simulated
 	}
-	took := (cpu() - began).Seconds()
+	took := (cpuTime() - began).Seconds()
 	b.ReportMetric(1e3*took/float64(b.N), "cpu-ms/seed")
 	b.ReportMetric(float64(acked)/took, "acked/cpu-s")
 	b.ReportMetric(float64(acked)/time.Duration(simulated).Seconds(), "acked/simulated-s")

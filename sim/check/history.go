@@ -13,56 +13,62 @@ import (
 	"github.com/highwater-log/highwater/sim/world"
 )
 
-// place is one partition, as the clients of a run name it.
-type place struct {
+// partitionKey identifies a partition by topic name, as clients do.
+type partitionKey struct {
 	topic     string
 	partition int32
 }
 
-// judgeHistory holds a finished run to the laws of what its clients saw. Where the plan's label says that damage beyond
-// repair may be met, a loss is excused if the broker named it and it was harmed: the whole run where it ended itself with a reason, a
-// partition, from the first offset that was harmed, where the last reads were told of its damage. Nothing excuses bytes that are
-// wrong, or an offset that changes its value.
-// r says nothing of partitions that are lost.
-func judgeHistory(p *fault.Plan, r *world.Result, became fate) finding {
+// checkHistory checks what the clients of a finished run observed. r must not contain operations on lost partitions.
+//
+// If the plan's label allows unrepairable damage, data loss is excused only where a fault caused damage and the
+// broker reported it: for the whole run if the broker halted with a reason, or for one partition, from its first
+// damaged offset, if the final read got a storage error. Wrong bytes, or an offset whose value changes, are never
+// excused.
+func checkHistory(p *fault.Plan, r *world.Result, outcomes partitionOutcomes) violation {
 	ids, names := map[string]string{}, map[string]string{}
 	for _, op := range r.History {
 		if op.TopicID != "" {
 			ids[op.TopicID], names[op.Topic] = op.Topic, op.TopicID
 		}
 	}
-	named := calledDamaged(r)
-	for at := range named {
-		if _, may := r.Harm.Lacks(names[at.topic], at.partition); !may {
-			return finding{"O1", fmt.Sprintf("%s/%d is called damaged, and nothing of it was harmed", at.topic, at.partition)}
+	damaged := reportedDamaged(r)
+	for at := range damaged {
+		if _, may := r.Damage.DamagedFrom(names[at.topic], at.partition); !may {
+			return violation{"O1",
+				fmt.Sprintf("%s/%d returned a storage error, expected it to be readable: no fault damaged it",
+					at.topic, at.partition)}
 		}
-		r.Excuse(world.ExcuseNamed)
+		r.Excuse(world.ExcuseDamaged)
 	}
-	maps.Copy(named, became.lost)
-	if len(named) > 0 && !shows(p, r) {
-		r.Excuse(world.ExcuseAll)
+	maps.Copy(damaged, outcomes.lost)
+	if len(damaged) > 0 && !hasCheckableData(p, r) {
+		r.Excuse(world.ExcuseAllDamaged)
 	}
-	res := direct.Check(ofOneTopic(r), direct.Options{LossNamed: func(id string, partition int32) (int64, bool) {
-		from, _ := r.Harm.Lacks(id, partition)
-		return from, named[place{ids[id], partition}]
+	res := direct.Check(excludeRecreated(r), direct.Options{LossNamed: func(id string, partition int32) (int64, bool) {
+		from, _ := r.Damage.DamagedFrom(id, partition)
+		return from, damaged[partitionKey{ids[id], partition}]
 	}, Forgets: func(id string, _ int32) bool {
 		at := slices.IndexFunc(p.Header.Topics, func(t fault.Topic) bool { return t.Name == ids[id] })
-		return at >= 0 && !p.Header.Topics[at].Retained()
-	}, Moved: func(id string, partition int32) bool { return became.moved[place{ids[id], partition}] }})
+		return at >= 0 && !p.Header.Topics[at].RetainsAll()
+	}, Moved: func(id string, partition int32) bool {
+		return outcomes.leaderChanged[partitionKey{ids[id], partition}]
+	}})
 	if len(res.Violations) > 0 {
 		v := res.Violations[0]
-		return finding{v.Law, v.String()}
+		return violation{v.Law, v.String()}
 	}
 	if r.Ended != "" {
-		return finding{}
+		return violation{}
 	}
-	return judgeReadBack(p, r, named)
+	return checkFinalReads(p, r, damaged)
 }
 
-// ofOneTopic is the history without what may have been seen of a topic that was made anew under the name of a deleted one. A run makes no
-// topic twice, but a CreateTopics that was never answered may take effect behind the deletion, and who names a topic means the new one then.
-// What was asked for is true of either: that records were sent, or should go.
-func ofOneTopic(r *world.Result) []*history.Op {
+// excludeRecreated returns the history without results that may come from a re-created topic. Plans never create a
+// topic twice, but a CreateTopics request that got no response may take effect after the deletion, and the name then
+// refers to a new topic. Produce and DeleteRecords operations stay, with unknown outcome, because they may have
+// affected either topic.
+func excludeRecreated(r *world.Result) []*history.Op {
 	pending, gone := map[string]bool{}, map[string]uint64{}
 	for _, op := range r.History {
 		switch {
@@ -72,56 +78,55 @@ func ofOneTopic(r *world.Result) []*history.Op {
 			gone[op.Topic] = op.Invoke
 		}
 	}
-	out, either := []*history.Op(nil), false
+	out, ambiguous := []*history.Op(nil), false
 	for _, op := range r.History {
 		at := gone[op.Topic]
-		tells := op.Outcome == history.OK || event.Code(op.Code) == event.CodeOffsetOutOfRange
-		if !pending[op.Topic] || at == 0 || op.Return <= at || !tells || op.Kind == history.DeleteTopic {
+		reports := op.Outcome == history.OK || event.Code(op.Code) == event.CodeOffsetOutOfRange
+		if !pending[op.Topic] || at == 0 || op.Return <= at || !reports || op.Kind == history.DeleteTopic {
 			out = append(out, op)
 			continue
 		}
-		either = true
+		ambiguous = true
 		if op.Kind == history.Produce || op.Kind == history.DeleteRecords {
-			asked := *op
-			if asked.Outcome = history.Unknown; op.Kind == history.Produce {
-				asked.Offset = -1
+			req := *op
+			if req.Outcome = history.Unknown; op.Kind == history.Produce {
+				req.Offset = -1
 			}
-			out = append(out, &asked)
+			out = append(out, &req)
 		}
 	}
-	if either {
-		r.Excuse(world.ExcuseAnew)
+	if ambiguous {
+		r.Excuse(world.ExcuseRecreated)
 	}
 	return out
 }
 
-// shows reports whether a run has something left to judge: its broker served to the end, and a log at least was whole.
-func shows(p *fault.Plan, r *world.Result) bool {
+// hasCheckableData reports whether the broker served until the end of the run and at least one log is undamaged.
+func hasCheckableData(p *fault.Plan, r *world.Result) bool {
 	logs := 0
 	for i := range p.Header.Topics {
-		if t := &p.Header.Topics[i]; !t.Doomed {
+		if t := &p.Header.Topics[i]; !t.ToDelete {
 			logs += int(t.Partitions)
 		}
 	}
-	return r.Ended == "" && len(calledDamaged(r)) < logs
+	return r.Ended == "" && len(reportedDamaged(r)) < logs
 }
 
-// calledDamaged are the partitions of which the last reader was told that they are damaged.
-func calledDamaged(r *world.Result) map[place]bool {
-	out := map[place]bool{}
+// reportedDamaged returns the partitions for which the final reader got a storage error.
+func reportedDamaged(r *world.Result) map[partitionKey]bool {
+	out := map[partitionKey]bool{}
 	for _, op := range r.History {
 		if op.Final && event.Code(op.Code) == event.CodeKafkaStorageError {
-			out[place{op.Topic, op.Partition}] = true
+			out[partitionKey{op.Topic, op.Partition}] = true
 		}
 	}
 	return out
 }
 
-// judgeReadBack demands that the last reader came to the end of every log: a log that cannot be read has lost
-// everything (O1).
-func judgeReadBack(p *fault.Plan, r *world.Result, named map[place]bool) finding {
-	read := map[place]bool{}
-	code := map[place]event.Code{}
+// checkFinalReads checks that the final reader reached the end of every log. An unreadable log counts as lost (O1).
+func checkFinalReads(p *fault.Plan, r *world.Result, damaged map[partitionKey]bool) violation {
+	read := map[partitionKey]bool{}
+	code := map[partitionKey]event.Code{}
 	grown := map[string]int32{}
 	for _, op := range r.History {
 		if op.Kind == history.CreatePartitions && op.Outcome == history.OK {
@@ -130,53 +135,56 @@ func judgeReadBack(p *fault.Plan, r *world.Result, named map[place]bool) finding
 		if !op.Final || op.Kind == history.DescribeConfig {
 			continue
 		}
-		at := place{op.Topic, op.Partition}
+		at := partitionKey{op.Topic, op.Partition}
 		code[at] = event.Code(op.Code)
-		if op.Kind == history.Fetch && op.Outcome == history.OK && op.Offset+int64(len(op.Records)) >= op.HighWatermark {
+		if op.Kind == history.Fetch && op.Outcome == history.OK &&
+			op.Offset+int64(len(op.Records)) >= op.HighWatermark {
 			read[at] = true
 		}
 	}
 	for _, t := range p.Header.Topics {
 		for n := range max(t.Partitions, grown[t.Name]) {
-			at := place{t.Name, n}
-			if !t.Doomed && !read[at] && !named[at] {
-				return finding{"O1", fmt.Sprintf("%s/%d cannot be read to its end after the run: the last answer was code %d",
+			at := partitionKey{t.Name, n}
+			if !t.ToDelete && !read[at] && !damaged[at] {
+				return violation{"O1", fmt.Sprintf("%s/%d: expected the final read to reach the high watermark, but "+
+					"it stopped early (last error code %d)",
 					t.Name, n, code[at])}
 			}
 		}
 	}
-	return finding{}
+	return violation{}
 }
 
-// search looks for an order of all operations that a sequential log explains, in windows of each log that was read
-// back. What a broker told that may have led once is left out. A search that runs out of time is told in the result.
-func search(r *world.Result, became fate) finding {
-	damaged := calledDamaged(r)
-	var whole []*history.Op
+// checkLinearizable searches windows of each undamaged log for a sequential order that explains the history. It
+// ignores reads that a follower or former leader may have served. Search timeouts are noted in r.Text.
+func checkLinearizable(r *world.Result, outcomes partitionOutcomes) violation {
+	damaged := reportedDamaged(r)
+	var ops []*history.Op
 	for _, op := range r.History {
-		if !damaged[place{op.Topic, op.Partition}] && !became.mayBeStale(op) {
-			whole = append(whole, op)
+		if !damaged[partitionKey{op.Topic, op.Partition}] && !outcomes.mayBeStale(op) {
+			ops = append(ops, op)
 		}
 	}
-	f, note := judgeWindows(model.Check(whole, model.Options{}))
+	f, note := checkWindows(model.Check(ops, model.Options{}))
 	r.Text += note
 	return f
 }
 
-// judgeWindows finds the window that no order explains, and says how many are undecided.
-func judgeWindows(windows []model.Window) (f finding, note string) {
+// checkWindows returns a violation for the first non-linearizable window, or else a note on how many timed out.
+func checkWindows(windows []model.Window) (f violation, note string) {
 	unknown := 0
 	for _, w := range windows {
 		switch w.Verdict {
 		case model.Illegal:
-			return finding{"O2-search", fmt.Sprintf("no order of %d operations on [%d, %d) of %s/%d explains what was seen",
+			return violation{"O2-search", fmt.Sprintf("history is not linearizable: no order of the %d operations "+
+				"on offsets [%d, %d) of %s/%d explains the responses",
 				w.Ops, w.From, w.To, w.Topic, w.Partition)}, ""
 		case model.Unknown:
 			unknown++
 		}
 	}
 	if unknown > 0 {
-		note = fmt.Sprintf("the search ran out of time in %d of %d windows", unknown, len(windows))
+		note = fmt.Sprintf("linearizability search timed out in %d of %d windows", unknown, len(windows))
 	}
 	return f, note
 }

@@ -12,63 +12,68 @@ import (
 	"github.com/highwater-log/highwater/sim/world"
 )
 
-// quorum judges what the nodes of a cluster make of one metadata log: whatever one of them has ever applied is committed, and so it is what all
-// others have there, for ever.
-type quorum struct {
-	leaders map[int32]world.Process // by epoch; only looked up
-	images  map[int64]*image        // by offset: what was applied first up to there; only looked up
-	seen    []*metadata.Image       // by node: the last one
+// quorumChecker checks that the nodes agree on the metadata log. A record that any node has applied is committed, so
+// no node may ever apply a different record at that offset.
+type quorumChecker struct {
+	leaders map[int32]world.Process // by epoch; never iterated
+	images  map[int64]*image        // first image seen at each offset; never iterated
+	seen    []*metadata.Image       // latest image of each node
 }
 
-// image is one that a node had.
+// image is a metadata image and the node it was seen on.
 type image struct {
 	*metadata.Image
-	node int
-	sum  uint64 // 0 for not summed yet
+	node     int
+	checksum uint64 // 0 until computed
 }
 
-// sampled is how many offsets there are to one at which whole images are compared. What differs once, differs for long.
-const sampled = 4
+// Whole images are compared at one in imageSampleRate offsets. Sampling is enough because a divergence persists.
+const imageSampleRate = 4
 
-// stepped looks at a node behind each of its steps.
-func (q *quorum) stepped(w *world.World, node int) finding {
+// onStepped checks a node after each of its steps (O35, O36).
+func (q *quorumChecker) onStepped(w *world.World, node int) violation {
 	if epoch, leads := w.Leads(node); leads {
 		if q.leaders == nil {
 			q.leaders = map[int32]world.Process{}
 		}
-		is := w.Process(node)
-		if was, known := q.leaders[epoch]; known && was != is {
-			return finding{"O35", fmt.Sprintf("%s and %s both lead epoch %d of the metadata quorum", was, is, epoch)}
+		got := w.Process(node)
+		if prev, known := q.leaders[epoch]; known && prev != got {
+			return violation{"O35", fmt.Sprintf(
+				"%s and %s both lead epoch %d of the metadata quorum, expected one leader per epoch", prev, got, epoch)}
 		}
-		q.leaders[epoch] = is
+		q.leaders[epoch] = got
 	}
 	im := w.Image(node)
 	if q.seen == nil {
 		q.seen, q.images = make([]*metadata.Image, w.Plan().Header.NodeCount()), map[int64]*image{}
 	}
 	if im == q.seen[node] {
-		return finding{}
+		return violation{}
 	}
 	if q.seen[node] = im; im == nil || im.Offset() < 0 {
-		return finding{}
+		return violation{}
 	}
 	first, now := q.images[im.Offset()], &image{Image: im, node: node}
 	switch {
 	case first == nil:
 		q.images[im.Offset()] = now
 	case first.Epoch() != im.Epoch():
-		return finding{"O36", fmt.Sprintf("metadata record %d is of epoch %d at node %d, and was of epoch %d at node %d", im.Offset(), im.Epoch(), node,
-			first.Epoch(), first.node)}
-	case rand.Mix2(uint64(im.Offset()), 0)%sampled == 0 && first.digest() != now.digest():
-		return finding{"O36", fmt.Sprintf("the metadata up to record %d is other at node %d than it was at node %d", im.Offset(), node, first.node)}
+		return violation{"O36",
+			fmt.Sprintf("metadata record %d has epoch %d on node %d, expected epoch %d as on node %d",
+				im.Offset(), im.Epoch(), node,
+				first.Epoch(), first.node)}
+	case rand.Mix2(uint64(im.Offset()), 0)%imageSampleRate == 0 && first.digest() != now.digest():
+		return violation{"O36",
+			fmt.Sprintf("metadata image at offset %d differs between nodes %d and %d, expected identical images",
+				im.Offset(), node, first.node)}
 	}
-	return finding{}
+	return violation{}
 }
 
-// digest is a hash of all that an image says.
+// digest returns a nonzero hash of the image's records.
 func (im *image) digest() uint64 {
-	if im.sum != 0 {
-		return im.sum
+	if im.checksum != 0 {
+		return im.checksum
 	}
 	var bytes []byte
 	for at, more := (metadata.Place{}), true; more; {
@@ -79,27 +84,28 @@ func (im *image) digest() uint64 {
 		}
 		more = len(records) > 0
 	}
-	im.sum = uint64(record.Checksum(bytes))<<32 | uint64(len(bytes)) | 1<<31
-	return im.sum
+	im.checksum = uint64(record.Checksum(bytes))<<32 | uint64(len(bytes)) | 1<<31
+	return im.checksum
 }
 
-// entry is one batch of the metadata log.
-type entry struct {
-	epoch int32
-	sum   uint32
-	node  int
+// metadataBatch is a batch of the metadata log on one node.
+type metadataBatch struct {
+	epoch    int32
+	checksum uint32
+	node     int
 }
 
-// stopped compares the metadata logs of nodes that have stopped, batch by batch, as far as all of them had applied them.
-func (q *quorum) stopped(w *world.World) finding {
+// onStopped compares the metadata logs on disk, up to the offset that every node had applied (O37).
+func (q *quorumChecker) onStopped(w *world.World) violation {
 	committed := event.Never
 	for _, im := range q.seen {
 		committed = min(committed, event.Time(im.Offset()+1))
 	}
-	log := map[int64]entry{}
+	log := map[int64]metadataBatch{}
 	for node := range q.seen {
 		for _, info := range w.Disk(node).Files() {
-			if f := info.File; f.Kind != event.FileSegment || f.Store != event.MetadataManager || f.TP() != metadata.LogTP() {
+			if f := info.File; f.Kind != event.FileSegment || f.Store != event.MetadataManager ||
+				f.TP() != metadata.LogTP() {
 				continue
 			}
 			data, _ := w.Disk(node).Image(info.File)
@@ -109,41 +115,43 @@ func (q *quorum) stopped(w *world.World) finding {
 					break
 				}
 				data = rest
-				is := entry{b.LeaderEpoch(), b.CRC(), node}
-				was, known := log[b.BaseOffset()]
-				if known && (was.epoch != is.epoch || was.sum != is.sum) {
-					return finding{"O37", fmt.Sprintf("the batch at %d of the metadata log is of epoch %d with checksum %08x at node %d, of epoch %d with "+
-						"checksum %08x at node %d", b.BaseOffset(), is.epoch, is.sum, node, was.epoch, was.sum, was.node)}
+				got := metadataBatch{b.LeaderEpoch(), b.CRC(), node}
+				prev, known := log[b.BaseOffset()]
+				if known && (prev.epoch != got.epoch || prev.checksum != got.checksum) {
+					return violation{"O37", fmt.Sprintf("metadata batch at offset %d has epoch %d and checksum %08x "+
+						"on node %d, expected epoch %d and checksum %08x as on node %d",
+						b.BaseOffset(), got.epoch, got.checksum, node, prev.epoch, prev.checksum, prev.node)}
 				}
-				log[b.BaseOffset()] = is
+				log[b.BaseOffset()] = got
 			}
 		}
 	}
-	return finding{}
+	return violation{}
 }
 
-// lost are the partitions that went with the disks that were taken away: nobody leads them any more, or who does lacks what an operator gave up. All
-// others are led, once everything is healed, and who leads has everything.
-func (q *quorum) lost(w *world.World) (map[place]bool, finding) {
-	lost := map[place]bool{}
+// lostPartitions returns the partitions that were lost with wiped disks: those that have no leader or had an unclean
+// election. A leaderless partition that the faults do not explain is a violation.
+func (q *quorumChecker) lostPartitions(w *world.World) (map[partitionKey]bool, violation) {
+	lost := map[partitionKey]bool{}
 	for t := range w.Image(0).Topics() {
 		for p := range t.Partitions() {
-			gaveUp := w.GaveUp(event.TP{Topic: t.ID, Partition: p.Number})
-			if p.Leader != metadata.NoLeader && !gaveUp {
+			unclean := w.UncleanElected(event.TP{Topic: t.ID, Partition: p.Number})
+			if p.Leader != metadata.NoLeader && !unclean {
 				continue
 			}
-			if !gaveUp && !w.MayLose(t, p) {
-				return nil, finding{"O1", fmt.Sprintf("nobody leads %s-%d after the run, and not all of brokers %v that may have had everything have lost their disks",
+			if !unclean && !w.MayLose(t, p) {
+				return nil, violation{"O1", fmt.Sprintf("%s-%d has no leader after the run, expected one: too few "+
+					"of its replicas %v lost their disks to explain data loss",
 					t.Name, p.Number, p.Replicas)}
 			}
-			lost[place{t.Name, p.Number}] = true
+			lost[partitionKey{t.Name, p.Number}] = true
 		}
 	}
-	return lost, finding{}
+	return lost, violation{}
 }
 
-// without is a result that says nothing of the partitions that are lost.
-func without(r *world.Result, lost map[place]bool) *world.Result {
+// excludeLost returns r without the data operations on lost partitions.
+func excludeLost(r *world.Result, lost map[partitionKey]bool) *world.Result {
 	if len(lost) == 0 {
 		return r
 	}
@@ -151,23 +159,26 @@ func without(r *world.Result, lost map[place]bool) *world.Result {
 	rest := *r
 	rest.History = nil
 	for _, op := range r.History {
-		if !lost[place{op.Topic, op.Partition}] || op.Kind == history.CreateTopic || op.Kind == history.DeleteTopic || op.Kind == history.CreatePartitions {
+		if !lost[partitionKey{op.Topic, op.Partition}] || op.Kind == history.CreateTopic ||
+			op.Kind == history.DeleteTopic || op.Kind == history.CreatePartitions {
 			rest.History = append(rest.History, op)
 		}
 	}
 	return &rest
 }
 
-// names looks for an order of all creations and deletions of topics that explains their answers, and what there is in the end.
-func (q *quorum) names(w *world.World, r *world.Result) finding {
+// checkTopicOps searches for an order of topic creations and deletions that explains their responses and the final
+// set of topics (O38).
+func (q *quorumChecker) checkTopicOps(w *world.World, r *world.Result) violation {
 	exists := func(name string) bool { return w.Image(0).TopicNamed(name) != nil }
 	for _, n := range model.Names(r.History, exists, 0) {
 		switch n.Verdict {
 		case model.Illegal:
-			return finding{"O38", fmt.Sprintf("no order of %d creations and deletions of topic %s explains their answers", n.Ops, n.Topic)}
+			return violation{"O38", fmt.Sprintf("history is not linearizable: no order of the %d creations and "+
+				"deletions of topic %s explains the responses", n.Ops, n.Topic)}
 		case model.Unknown:
-			r.Text += "the search ran out of time for topic " + n.Topic
+			r.Text += "linearizability search timed out for topic " + n.Topic
 		}
 	}
-	return finding{}
+	return violation{}
 }

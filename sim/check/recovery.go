@@ -9,41 +9,43 @@ import (
 	"github.com/highwater-log/highwater/sim/world"
 )
 
-// recovery judges recoveries (O22), on copies of the disk that a node is started on.
+// recoveryChecker checks that recovery is idempotent and crash-safe (O22), using copies of the disk that a node is
+// about to boot from.
 //
-//	disk --recover--> first                             what the node will show
-//	               \--kill--> recover --> the same      WAL9
-//	                \--cut--> recover --> the same      WAL10: what was counted was durable, unless it refused
-//	disk --recover, kill midway--> recover --> the same WAL9
-//	disk --cut--> recover --> least
-//	disk --recover, cut midway--> recover --> between least and first
-type recovery struct{ boots uint64 }
+//	recover                               -> first: what the node will serve
+//	recover, kill, recover                -> same as first (WAL9)
+//	recover, power loss, recover          -> same as first, unless first refused to start (WAL10)
+//	kill during recovery, recover         -> same as first (WAL9)
+//	power loss, recover                   -> lower
+//	power loss during recovery, recover   -> between lower and first
+type recoveryChecker struct{ boots uint64 }
 
-// judge recovers copies of the disk of a node that is about to be started, and tells what they show.
-func (r *recovery) judge(w *world.World, node int) (*content, finding) {
+// check runs the scenarios on copies of a node's disk and returns the recovered content.
+func (r *recoveryChecker) check(w *world.World, node int) (*content, violation) {
 	r.boots++
 	h := &w.Plan().Header
-	room := w.Disk(node).Clone() // a recovery on a full file system ends, and another one goes on
-	room.SetCapacity(0)
-	b := &bench{
-		disk: room, config: func(seed uint64) broker.Config { return w.Config(node, seed) },
-		wall: h.WallMs, harm: w.Harm(), seed: rand.Mix3(h.Seed, rand.Label("recovery"), r.boots),
+	clone := w.Disk(node).Clone() // unlimited capacity: a full disk could halt one recovery but not the next
+	clone.SetCapacity(0)
+	b := &recoveryHarness{
+		disk: clone, config: func(seed uint64) broker.Config { return w.Config(node, seed) },
+		wall: h.WallMs, damage: w.Damage(), seed: rand.Mix3(h.Seed, rand.Label("recovery"), r.boots),
 	}
-	return b.judge()
+	return b.check()
 }
 
-// bench makes the trials of one boot.
-type bench struct {
-	disk   *disk.Disk // only copied
+// recoveryHarness runs the trial recoveries for one boot.
+type recoveryHarness struct {
+	disk   *disk.Disk // cloned, never modified
 	config func(seed uint64) broker.Config
 	wall   int64
-	harm   *world.Harm // beyond repair, which may be met and named
+	damage *world.Damage // unrepairable damage that recovery may report
 	seed   uint64
 	trials uint64
 }
 
-// trial is a broker on d with identities of its own. All but the first one have a disk that reorders operations.
-func (b *bench) trial(d *disk.Disk) *trial {
+// newTrial returns a broker on d with its own random IDs. Every trial but the first completes disk operations in
+// random order.
+func (b *recoveryHarness) newTrial(d *disk.Disk) *trial {
 	b.trials++
 	seed := rand.Mix2(b.seed, b.trials)
 	order := seed
@@ -53,20 +55,20 @@ func (b *bench) trial(d *disk.Disk) *trial {
 	return newTrial(d, b.config(seed), b.wall, order)
 }
 
-// recovered is what a broker shows that recovers d.
-func (b *bench) recovered(d *disk.Disk) (*content, finding) {
-	t := b.trial(d)
+// recoverDisk starts a broker on d and returns what it serves.
+func (b *recoveryHarness) recoverDisk(d *disk.Disk) (*content, violation) {
+	t := b.newTrial(d)
 	c := &content{}
 	if t.start(-1) {
 		c.read(t)
 	}
 	c.halted = t.halted
-	return c, t.law
+	return c, t.violation
 }
 
-// judge tells what the first recovery shows, and what is wrong with the others.
-func (b *bench) judge() (*content, finding) {
-	t := b.trial(b.disk.Clone())
+// check returns the content of the first recovery, and the first violation in any scenario.
+func (b *recoveryHarness) check() (*content, violation) {
+	t := b.newTrial(b.disk.Clone())
 	first := &content{}
 	ready := t.start(-1)
 	operations, after := t.done, t.disk.Clone()
@@ -74,69 +76,72 @@ func (b *bench) judge() (*content, finding) {
 		first.read(t)
 	}
 	first.halted, first.torn = t.halted, t.torn
-	if f := b.compare("a copy, recovered", first, t.law, ""); f != (finding{}) {
+	if f := b.evaluate("recovery of a disk copy", first, t.violation, ""); f != (violation{}) {
 		return nil, f
 	}
-	cut := after.Clone()
-	cut.PowerCut(disk.Crash{})
+	powerLost := after.Clone()
+	powerLost.PowerCut(disk.Crash{})
 	for _, again := range []struct {
 		name string
 		disk *disk.Disk
-	}{{"recovered, killed", after}, {"recovered, power cut", cut}} {
-		c, law := b.recovered(again.disk)
-		difference := differ(first, c)
-		if again.disk == cut && first.halted != "" {
-			difference = "" // it refused before it made anything durable: what it refused for may be gone
+	}{{"kill after recovery", after}, {"power loss after recovery", powerLost}} {
+		c, violated := b.recoverDisk(again.disk)
+		difference := diffContent(first, c)
+		if again.disk == powerLost && first.halted != "" {
+			difference = "" // nothing was synced before the halt, so its cause may be gone
 		}
-		if f := b.compare(again.name, c, law, difference); f != (finding{}) {
+		if f := b.evaluate(again.name, c, violated, difference); f != (violation{}) {
 			return nil, f
 		}
 	}
-	return first, b.midway(first, operations)
+	return first, b.checkInterrupted(first, operations)
 }
 
-// midway ends a recovery after some of its operations, and recovers what that leaves.
-func (b *bench) midway(first *content, operations int) finding {
+// checkInterrupted crashes a recovery after a random number of disk operations, then recovers again.
+func (b *recoveryHarness) checkInterrupted(first *content, operations int) violation {
 	draw := rand.Mix2(b.seed, 0)
-	t := b.trial(b.disk.Clone())
+	t := b.newTrial(b.disk.Clone())
 	at := int(draw % uint64(operations+1))
 	t.start(at)
-	if f := b.compare("a recovery that will be ended", &content{halted: t.halted}, t.law, ""); f != (finding{}) {
+	if f := b.evaluate("partial recovery of a disk copy", &content{halted: t.halted}, t.violation, ""); f !=
+		(violation{}) {
 		return f
 	}
 	if draw>>32%2 == 0 {
 		t.disk.Kill(disk.Crash{Seed: draw, Flight: disk.KeepSome})
-		c, law := b.recovered(t.disk)
-		what := fmt.Sprintf("killed after %d of %d operations of its recovery", at, operations)
-		return b.compare(what, c, law, differ(first, c))
+		c, violated := b.recoverDisk(t.disk)
+		what := fmt.Sprintf("kill after %d of %d disk operations of recovery", at, operations)
+		return b.evaluate(what, c, violated, diffContent(first, c))
 	}
-	keep := disk.Keep(draw >> 33 % 2) // none or some
+	keep := disk.Keep(draw >> 33 % 2) // KeepNone or KeepSome
 	t.disk.PowerCut(disk.Crash{Seed: draw, Flight: disk.KeepSome, Data: keep, Meta: keep})
-	c, law := b.recovered(t.disk)
+	c, violated := b.recoverDisk(t.disk)
 	d := b.disk.Clone()
 	d.PowerCut(disk.Crash{})
-	least, broken := b.recovered(d)
-	if f := b.compare("power cut before its recovery", least, broken, ""); f != (finding{}) {
+	lower, failure := b.recoverDisk(d)
+	if f := b.evaluate("power loss before recovery", lower, failure, ""); f != (violation{}) {
 		return f
 	}
-	what := fmt.Sprintf("power cut after %d of %d operations of its recovery", at, operations)
-	return b.compare(what, c, law, between(least, c, first))
+	what := fmt.Sprintf("power loss after %d of %d disk operations of recovery", at, operations)
+	return b.evaluate(what, c, violated, diffBounds(lower, c, first))
 }
 
-// compare makes a finding of what a recovery showed: a law that broke, a difference, or damage where there is none.
-func (b *bench) compare(what string, c *content, law finding, difference string) finding {
+// evaluate returns a violation if a recovery failed an assertion, differed from its reference, or halted or reported
+// damage without a fault that explains it.
+func (b *recoveryHarness) evaluate(what string, c *content, violated violation, difference string) violation {
 	switch {
-	case law != (finding{}):
-		return finding{law.law, what + ": " + law.text}
+	case violated != (violation{}):
+		return violation{violated.invariant, what + ": " + violated.text}
 	case difference != "":
-		return finding{"O22", what + ", recovered again: " + difference}
-	case c.halted != "" && !b.harm.MayEnd():
-		return finding{"halt", what + ": " + c.halted}
+		return violation{"O22", what + " changed the result of the next recovery: " + difference}
+	case c.halted != "" && !b.damage.MayHalt():
+		return violation{"halt", what + ": the broker halted unexpectedly: " + c.halted}
 	}
 	for i := range c.logs {
-		if l := &c.logs[i]; l.damaged() && !b.harm.LacksLog(l.tp) {
-			return finding{"O1", what + ": " + l.label() + " is damaged, and nothing of it was harmed beyond repair"}
+		if l := &c.logs[i]; l.damaged() && !b.damage.Affects(l.tp) {
+			return violation{"O1", what + ": " + l.label() +
+				" returned a storage error, expected it to be readable: no fault damaged it beyond repair"}
 		}
 	}
-	return finding{}
+	return violation{}
 }

@@ -14,26 +14,26 @@ import (
 	"github.com/highwater-log/highwater/sim/world"
 )
 
-// replicas judges what the nodes of a cluster know of the partitions that several of them have, before each acknowledgement and behind some of their
-// steps.
+// replicaChecker checks the state of replicated partitions (O3, O4, O7) before each produce response and after a
+// sample of steps.
 //
-//	high watermark moves ---> marks that it passed ---> what was committed there first ---> the same?     O4
-//
-// A mark is a place in a segment for which a log knows the running sum of all batches before it (ADR 0018): to compare two logs there costs one
-// comparison, whatever lies between. Logs are rolled alike, so most marks are common. What lies between the last ones is compared at the end.
-type replicas struct {
-	leaders map[reign]world.Process // only looked up
-	marks   map[mark]committed      // likewise
-	rows    [][]view                // by node: in the order in which its broker names them
-	healed  healed
-	steps   int
+// A mark is a position in a segment where the log knows the running checksum of all earlier batches (ADR 0018), so
+// two logs can be compared there in constant time. Whenever a high watermark passes a mark, the checksum must equal
+// that of the first replica to commit it (O4). Replicas roll segments the same way and so share most marks.
+// convergenceChecker covers the data after the last marks.
+type replicaChecker struct {
+	leaders     map[epochKey]world.Process // never iterated
+	marks       map[mark]committed         // never iterated
+	views       [][]view                   // by node, in the broker's iteration order
+	convergence convergenceChecker
+	steps       int
 }
 
-// paced is how many steps there are to one behind which a node is looked at: what it knows lasts longer.
-const paced = 8
+// One in stepSampleRate steps is checked. Replica state changes more slowly than that.
+const stepSampleRate = 8
 
-// reign is one leader epoch of one partition.
-type reign struct {
+// epochKey identifies one leader epoch of one partition.
+type epochKey struct {
 	tp    event.TP
 	epoch int32
 }
@@ -44,139 +44,154 @@ type mark struct {
 	base, offset int64
 }
 
-// committed is the running sum of all batches of a segment before a mark, and who said first that they are committed.
+// committed is the running checksum at a mark, and the first process whose high watermark passed it.
 type committed struct {
-	sum uint64
-	by  world.Process
+	checksum uint64
+	process  world.Process
 }
 
-// view is what a process knew of a partition when it was looked at last.
+// view is a process's state for one partition at the last check.
 type view struct {
-	by    world.Process
-	tp    event.TP
-	epoch int32
-	leads bool
-	hw    int64
-	holds *replica.Replica
+	process world.Process
+	tp      event.TP
+	epoch   int32
+	leads   bool
+	hw      int64
+	replica *replica.Replica
 }
 
-// stepped is called behind each step of a node.
-func (r *replicas) stepped(w *world.World, node int) finding {
-	if r.steps++; r.steps%paced != 0 {
-		return finding{}
+// onStepped is called after each step of a node.
+func (r *replicaChecker) onStepped(w *world.World, node int) violation {
+	if r.steps++; r.steps%stepSampleRate != 0 {
+		return violation{}
 	}
-	return r.look(w, node)
+	return r.checkNode(w, node)
 }
 
-// look judges what a node knows now.
-func (r *replicas) look(w *world.World, node int) finding {
-	if r.rows == nil {
-		r.rows = make([][]view, w.Plan().Header.NodeCount())
-		r.leaders, r.marks = map[reign]world.Process{}, map[mark]committed{}
+// checkNode checks the current state of all replicas on a node.
+func (r *replicaChecker) checkNode(w *world.World, node int) violation {
+	if r.views == nil {
+		r.views = make([][]view, w.Plan().Header.NodeCount())
+		r.leaders, r.marks = map[epochKey]world.Process{}, map[mark]committed{}
 	}
 	by, at := w.Process(node), 0
-	for _, u := range w.Unlike(node) {
-		return finding{"O4", fmt.Sprintf("%s has found that node %d has other batches in [%d, %d) of partition %s-%d", by, u.Node, u.From, u.To, u.TP.Topic, u.TP.Partition)}
+	for _, u := range w.Mismatches(node) {
+		return violation{"O4", fmt.Sprintf("leader %s found different batches on follower %d at offsets [%d, %d) of "+
+			"partition %s-%d, expected identical logs", by, u.Node, u.From, u.To, u.TP.Topic, u.TP.Partition)}
 	}
 	for held := range w.Replicas(node) {
-		was := r.find(by, at, held.TP)
+		prev := r.find(by, at, held.TP)
 		at++
-		is := view{by, held.TP, held.Replica.Epoch(), held.Replica.Role() == replica.Leader, held.Replica.HighWatermark(), held.Replica}
-		if *was == is {
+		got := view{by, held.TP, held.Replica.Epoch(), held.Replica.Role() == replica.Leader,
+			held.Replica.HighWatermark(), held.Replica}
+		if *prev == got {
 			continue
 		}
-		if is.holds != was.holds && is.hw < was.hw && (moves(w, held.TP) || w.Decayed(node, held.TP) || w.HarmedAt(node, held.TP)) {
-			*was = view{by: by, tp: held.TP, epoch: was.epoch} // it was on other brokers meanwhile, or damaged, and begins anew here
+		if got.replica != prev.replica && got.hw < prev.hw &&
+			(mayBeReassigned(w, held.TP) || w.WasCorrupted(node, held.TP) || w.DamagedAt(node, held.TP)) {
+			*prev = view{process: by, tp: held.TP, epoch: prev.epoch} // re-created after reassignment or damage
 		}
-		if w.GaveUp(held.TP) {
-			was.hw = is.hw // other records lie at the same offsets now
+		if w.UncleanElected(held.TP) {
+			prev.hw = got.hw // an unclean election reuses offsets
 		}
-		if f := r.judge(was, &is, &held); f != (finding{}) {
+		if f := r.checkTransition(prev, &got, &held); f != (violation{}) {
 			return f
 		}
-		*was = is
+		*prev = got
 	}
-	return finding{}
+	return violation{}
 }
 
-// find is what the process knew of a partition, which is the one at the given place if nothing came or went.
-func (r *replicas) find(by world.Process, at int, tp event.TP) *view {
-	row := r.rows[by.Node]
-	if len(row) > 0 && row[0].by != by {
-		row = nil // of another life
+// find returns the process's last view of tp, creating it if needed. at is its index unless partitions were added or
+// removed.
+func (r *replicaChecker) find(by world.Process, at int, tp event.TP) *view {
+	row := r.views[by.Node]
+	if len(row) > 0 && row[0].process != by {
+		row = nil // from an earlier incarnation
 	}
 	if at >= len(row) || row[at].tp != tp {
 		old := slices.IndexFunc(row, func(v view) bool { return v.tp == tp })
 		switch {
-		case old > at: // others have gone
+		case old > at: // earlier partitions were removed
 			row = slices.Delete(row, at, old)
 		default:
-			row = slices.Insert(row, min(at, len(row)), view{by: by, tp: tp, epoch: -1})
+			row = slices.Insert(row, min(at, len(row)), view{process: by, tp: tp, epoch: -1})
 		}
 	}
-	r.rows[by.Node] = row
+	r.views[by.Node] = row
 	return &row[at]
 }
 
-func (r *replicas) judge(was, is *view, held *shard.Held) finding {
+func (r *replicaChecker) checkTransition(prev, got *view, held *shard.Held) violation {
 	switch {
-	case is.epoch < was.epoch:
-		return finding{"O7", fmt.Sprintf("%s knows leader epoch %d of partition %s-%d, and knew %d", is.by, is.epoch, is.tp.Topic, is.tp.Partition, was.epoch)}
-	case is.hw < was.hw:
-		return finding{"O3", fmt.Sprintf("%s has high watermark %d of partition %s-%d, and had %d", is.by, is.hw, is.tp.Topic, is.tp.Partition, was.hw)}
+	case got.epoch < prev.epoch:
+		return violation{"O7",
+			fmt.Sprintf("leader epoch decreased: %s has epoch %d for partition %s-%d, expected at least %d",
+				got.process, got.epoch, got.tp.Topic, got.tp.Partition, prev.epoch)}
+	case got.hw < prev.hw:
+		return violation{"O3",
+			fmt.Sprintf("high watermark decreased: %s has %d for partition %s-%d, expected at least %d",
+				got.process, got.hw, got.tp.Topic, got.tp.Partition, prev.hw)}
 	}
-	if is.leads {
-		at := reign{is.tp, is.epoch}
-		if first, known := r.leaders[at]; known && first != is.by {
-			return finding{"O7", fmt.Sprintf("%s and %s both lead epoch %d of partition %s-%d", first, is.by, is.epoch, is.tp.Topic, is.tp.Partition)}
+	if got.leads {
+		at := epochKey{got.tp, got.epoch}
+		if first, known := r.leaders[at]; known && first != got.process {
+			return violation{"O7",
+				fmt.Sprintf("%s and %s both lead epoch %d of partition %s-%d, expected one leader per epoch",
+					first, got.process, got.epoch, got.tp.Topic, got.tp.Partition)}
 		}
-		r.leaders[at] = is.by
+		r.leaders[at] = got.process
 	}
-	if is.hw > was.hw && !held.Cut {
-		return r.passed(is, held, was.hw)
+	if got.hw > prev.hw && !held.Cut {
+		return r.checkPassedMarks(got, held, prev.hw)
 	}
-	return finding{}
+	return violation{}
 }
 
-// passed compares at the marks that a high watermark has passed on its way from an offset.
-func (r *replicas) passed(is *view, held *shard.Held, from int64) finding {
+// checkPassedMarks checks every mark after offset from, up to the new high watermark.
+func (r *replicaChecker) checkPassedMarks(got *view, held *shard.Held, from int64) violation {
 	segments := held.Log.Segments()
-	for i := held.Log.Find(from); i < len(segments) && segments[i].Base < is.hw; i++ {
+	for i := held.Log.Find(from); i < len(segments) && segments[i].Base < got.hw; i++ {
 		s := &segments[i]
-		if slices.ContainsFunc(held.Damage, func(d store.Damage) bool { return d.Kept && d.From < s.End && s.Base < d.To }) {
-			continue // the books lack a part of it, and have the sum of the rest
+		if slices.ContainsFunc(held.Damage, func(d store.Damage) bool {
+			return d.Kept && d.From < s.End && s.Base < d.To
+		}) {
+			continue // the running checksum omits the damaged range
 		}
 		marks := s.Index.Entries
 		next := sort.Search(len(marks), func(i int) bool { return marks[i].Offset > from })
-		for ; next < len(marks) && marks[next].Offset <= is.hw; next++ {
-			if f := r.compare(is, mark{is.tp, s.Base, marks[next].Offset}, marks[next].Sum); f != (finding{}) {
+		for ; next < len(marks) && marks[next].Offset <= got.hw; next++ {
+			if f := r.checkMark(got, mark{got.tp, s.Base, marks[next].Offset}, marks[next].Sum); f != (violation{}) {
 				return f
 			}
 		}
-		if s.End > from && s.End <= is.hw {
-			if f := r.compare(is, mark{is.tp, s.Base, s.End}, s.Sum); f != (finding{}) {
+		if s.End > from && s.End <= got.hw {
+			if f := r.checkMark(got, mark{got.tp, s.Base, s.End}, s.Sum); f != (violation{}) {
 				return f
 			}
 		}
 	}
-	return finding{}
+	return violation{}
 }
 
-// compare holds one mark to what was committed there first. A sum of 0 is not known.
-func (r *replicas) compare(is *view, at mark, sum uint64) finding {
+// checkMark compares a checksum with the first one committed at the mark. Zero means unknown.
+func (r *replicaChecker) checkMark(got *view, at mark, checksum uint64) violation {
 	first, known := r.marks[at]
 	switch {
-	case sum == 0:
+	case checksum == 0:
 	case !known:
-		r.marks[at] = committed{sum, is.by}
-	case first.sum != sum:
-		return finding{"O4", fmt.Sprintf("%s and %s have other batches in [%d, %d) of partition %s-%d, and both take them for committed",
-			first.by, is.by, at.base, at.offset, at.tp.Topic, at.tp.Partition)}
+		r.marks[at] = committed{checksum, got.process}
+	case first.checksum != checksum:
+		return violation{"O4", fmt.Sprintf(
+			"%s and %s committed different batches at offsets [%d, %d) of partition %s-%d, expected identical logs",
+			first.process, got.process, at.base, at.offset, at.tp.Topic, at.tp.Partition)}
 	}
-	return finding{}
+	return violation{}
 }
 
-// moves reports whether an operator of the run may send a partition to other brokers.
-func moves(w *world.World, tp event.TP) bool {
-	return slices.ContainsFunc(w.Plan().Ops, func(op fault.Op) bool { return op.Do == workload.DoReassign && op.Partition == tp.Partition })
+// mayBeReassigned reports whether the plan may reassign tp.
+func mayBeReassigned(w *world.World, tp event.TP) bool {
+	return slices.ContainsFunc(w.Plan().Ops, func(op fault.Op) bool {
+		return op.Do == workload.DoReassign && op.Partition == tp.Partition
+	})
 }

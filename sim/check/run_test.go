@@ -7,7 +7,7 @@ import (
 	"github.com/highwater-log/highwater/sim/world"
 )
 
-func TestRun_IsTheSameRun(t *testing.T) {
+func TestRun_PreservesDigestAndCallerHooks(t *testing.T) {
 	var events, replies, boots, recovered, ends int
 	opt := world.Options{Hooks: world.Hooks{
 		OnEvent:     func(*world.World, int, *event.Event) { events++ },
@@ -18,27 +18,27 @@ func TestRun_IsTheSameRun(t *testing.T) {
 	}}
 	p := plan(t, 3, "")
 	plain := world.Run(p, world.Options{})
-	judged := Run(p, opt, Options{SearchWindows: true, Recovery: true})
-	if plain.Digest != judged.Digest {
-		t.Fatalf("digest %016x, without judges %016x", judged.Digest, plain.Digest)
+	checked := Run(p, opt, Options{SearchWindows: true, Recovery: true})
+	if plain.Digest != checked.Digest {
+		t.Fatalf("got digest %016x, want %016x as without checkers", checked.Digest, plain.Digest)
 	}
 	if events == 0 || replies == 0 || boots == 0 || recovered == 0 || ends != 1 {
-		t.Fatal("hooks of the caller were not called:", events, replies, boots, recovered, ends)
+		t.Fatal("want all of the caller's hooks to run, got call counts", events, replies, boots, recovered, ends)
 	}
 }
 
-// What a judge sees in a hook ends the run: here, a batch that is acknowledged a second time, one offset further.
-func TestHooks_AFindingEndsTheRun(t *testing.T) {
+// The test provokes a violation by acknowledging a batch a second time at the next offset.
+func TestHooks_ViolationFailsRun(t *testing.T) {
 	p := plan(t, 3, "calm")
 	j := New(p, Options{})
 	h := j.Hooks()
 	h.OnReply = func(w *world.World, node int, requestID event.RequestID, request, reply event.Body) {
 		j.onReply(w, node, requestID, request, reply)
-		told, ok := reply.(*event.ProduceReply)
-		if !ok || told.Partitions[0].Code != event.CodeNone {
+		reported, ok := reply.(*event.ProduceReply)
+		if !ok || reported.Partitions[0].Code != event.CodeNone {
 			return
 		}
-		j.onReply(w, node, requestID, request, answer(event.CodeNone, told.Partitions[0].BaseOffset+1))
+		j.onReply(w, node, requestID, request, produceReply(event.CodeNone, reported.Partitions[0].BaseOffset+1))
 	}
 	if r := world.Run(p, world.Options{Hooks: h}); r.Verdict != world.VerdictFail || r.Checker != "O11" {
 		t.Fatalf("%s: %s", r.Line(), r.Text)

@@ -7,105 +7,116 @@ import (
 	"github.com/highwater-log/highwater/sim/fault"
 )
 
-// topics judges what a broker says of topics (O26, by K-3): what CreateTopics acknowledged exists for every request that comes later,
-// through any connection; what Metadata showed exists for every later request of the same cell.
-type topics struct {
-	known   map[topicKey][]uint64      // by partition: the moment at which it was told; only looked up
-	arrived map[event.RequestID]uint64 // when each request came; only looked up
-	workers int                        // of the broker that runs now
+// topicChecker checks topic visibility on one broker (O26; see K-3). A topic acknowledged by CreateTopics must exist
+// for later requests on every connection. A topic returned by Metadata must exist for later requests to the same
+// worker.
+type topicChecker struct {
+	known   map[topicKey][]uint64      // per partition, the event that first reported it; never iterated
+	arrived map[event.RequestID]uint64 // event number of each request; never iterated
+	workers int                        // in the current incarnation
 }
 
-// topicKey is a topic, by name or by id, as the connections of a cell know it.
+// topicKey identifies a topic, by name or by ID, as seen through one worker.
 type topicKey struct {
 	worker int
 	name   string
 	id     event.UUID
 }
 
-// booted forgets: a restart ends every connection, and what was not acknowledged may be gone.
-func (t *topics) booted(workers int) {
+// onBoot resets the checker. A restart closes all connections and may lose unacknowledged topics.
+func (t *topicChecker) onBoot(workers int) {
 	t.workers = workers
 	t.known, t.arrived = map[topicKey][]uint64{}, map[event.RequestID]uint64{}
 }
 
-func (t *topics) cellOf(requestID event.RequestID) int { return int(requestID.Conn) % t.workers }
+func (t *topicChecker) workerOf(requestID event.RequestID) int {
+	return int(requestID.Conn) % t.workers
+}
 
-// asked notes when a request came.
-func (t *topics) asked(moment uint64, requestID event.RequestID) { t.arrived[requestID] = moment }
+func (t *topicChecker) onRequest(eventNum uint64, requestID event.RequestID) {
+	t.arrived[requestID] = eventNum
+}
 
-// learn notes that a topic was told of, with so many partitions. Doomed topics are deleted some time: of them nothing is promised.
-func (t *topics) learn(h *fault.Header, moment uint64, worker int, name string, id event.UUID, partitions int) {
+// recordTopic records that a response reported a topic. It ignores topics that the plan deletes.
+func (t *topicChecker) recordTopic(
+	h *fault.Header, eventNum uint64, worker int, name string, id event.UUID, partitions int,
+) {
 	for i := range h.Topics {
-		if h.Topics[i].Doomed && h.Topics[i].Name == name {
+		if h.Topics[i].ToDelete && h.Topics[i].Name == name {
 			return
 		}
 	}
 	for _, key := range []topicKey{{worker: worker, name: name}, {worker: worker, id: id}} {
 		for len(t.known[key]) < partitions {
-			t.known[key] = append(t.known[key], moment)
+			t.known[key] = append(t.known[key], eventNum)
 		}
 	}
 }
 
-// answered learns from an answer, and judges it.
-func (t *topics) answered(h *fault.Header, moment uint64, requestID event.RequestID, request, reply event.Body) finding {
-	came, worker := t.arrived[requestID], t.cellOf(requestID)
+// onReply records the topics that a response reports and checks its unknown-topic errors.
+func (t *topicChecker) onReply(
+	h *fault.Header, eventNum uint64, requestID event.RequestID, request, reply event.Body,
+) violation {
+	arrivedAt, worker := t.arrived[requestID], t.workerOf(requestID)
 	delete(t.arrived, requestID)
-	switch answer := reply.(type) {
+	switch resp := reply.(type) {
 	case *event.CreateTopicsReply:
-		for i := range answer.Topics {
-			if r := &answer.Topics[i]; r.Code == event.CodeNone {
+		for i := range resp.Topics {
+			if r := &resp.Topics[i]; r.Code == event.CodeNone {
 				for c := range t.workers {
-					t.learn(h, moment, c, r.Name, r.ID, int(r.Partitions))
+					t.recordTopic(h, eventNum, c, r.Name, r.ID, int(r.Partitions))
 				}
 			}
 		}
 	case *event.MetadataReply:
-		for i := range answer.Topics {
-			if r := &answer.Topics[i]; r.Code == event.CodeNone {
-				t.learn(h, moment, worker, r.Name, r.ID, len(r.Partitions))
-			} else if f := t.judge(came, worker, r.Name, r.ID, 0, r.Code); f != (finding{}) {
+		for i := range resp.Topics {
+			if r := &resp.Topics[i]; r.Code == event.CodeNone {
+				t.recordTopic(h, eventNum, worker, r.Name, r.ID, len(r.Partitions))
+			} else if f := t.check(arrivedAt, worker, r.Name, r.ID, 0, r.Code); f != (violation{}) {
 				return f
 			}
 		}
 	case *event.ProduceReply:
-		asked := request.(*event.Produce)
-		for i := range answer.Partitions {
-			p := &asked.Partitions[i]
-			if f := t.judge(came, worker, p.Name, p.ID, p.Partition, answer.Partitions[i].Code); f != (finding{}) {
+		req := request.(*event.Produce)
+		for i := range resp.Partitions {
+			p := &req.Partitions[i]
+			if f := t.check(arrivedAt, worker, p.Name, p.ID, p.Partition, resp.Partitions[i].Code); f != (violation{}) {
 				return f
 			}
 		}
 	case *event.FetchReply:
-		about := answer.Named
+		about := resp.Named
 		if about == nil {
 			about = request.(*event.Fetch).Partitions
 		}
-		for i := range answer.Partitions {
+		for i := range resp.Partitions {
 			p := &about[i]
-			if f := t.judge(came, worker, p.Name, p.ID, p.Partition, answer.Partitions[i].Code); f != (finding{}) {
+			if f := t.check(arrivedAt, worker, p.Name, p.ID, p.Partition, resp.Partitions[i].Code); f != (violation{}) {
 				return f
 			}
 		}
 	}
-	return finding{}
+	return violation{}
 }
 
-// judge holds one item of an answer to what was told before its request came.
-func (t *topics) judge(came uint64, worker int, name string, id event.UUID, partition int32, code event.Code) finding {
+// check fails if code denies a partition that was reported before the request arrived.
+func (t *topicChecker) check(
+	arrivedAt uint64, worker int, name string, id event.UUID, partition int32, code event.Code,
+) violation {
 	if code != event.CodeUnknownTopicOrPartition && code != event.CodeUnknownTopicID {
-		return finding{}
+		return violation{}
 	}
 	key := topicKey{worker: worker, name: name}
 	if !id.IsZero() {
 		key = topicKey{worker: worker, id: id}
 	}
-	told := t.known[key]
-	if int(partition) >= len(told) || came <= told[partition] {
-		return finding{}
+	reported := t.known[key]
+	if int(partition) >= len(reported) || arrivedAt <= reported[partition] {
+		return violation{}
 	}
-	return finding{"O26", fmt.Sprintf("a request that came at moment %d is told that %s%s-%d does not exist (code %d): "+
-		"moment %d told that it does", came, name, idText(id), partition, code, told[partition])}
+	return violation{"O26", fmt.Sprintf("request received at event %d found no partition %s%s-%d (error code %d), "+
+		"expected it to exist: a response reported it at event %d",
+		arrivedAt, name, idText(id), partition, code, reported[partition])}
 }
 
 func idText(id event.UUID) string {

@@ -2,15 +2,14 @@ package fault
 
 import "github.com/highwater-log/highwater/core/event"
 
-// bound moves every other size of a header to one of its bounds: the smallest that works, one, or more than is ever needed. What
-// is off by one shows there.
-func bound(h *Header, s *Seq) {
+// drawBoundaries sets about a third of the header's settings to extreme values, to expose off-by-one errors.
+func drawBoundaries(h *Header, s *Seq) {
 	for _, move := range []func(){
 		func() { h.Turn = Pick(s, 1, 1000) },
 		func() { h.WallMs = Pick[int64](s, 0, 1, 4_102_444_800_000, 253_402_300_799_000) },
-		func() { h.HandOver = Pick(s, 1, 20*event.Millisecond) },
-		func() { h.Net.Min, h.Net.Tail, h.Net.Room = 1, 0, Pick(s, 256, 1<<20) }, // little room on a slow wire carries no batch in time
-		func() { h.Net.Min, h.Net.Tail, h.Net.Room = 1, 10*event.Millisecond, 1<<20 },
+		func() { h.MessageDelay = Pick(s, 1, 20*event.Millisecond) },
+		func() { h.Net.Min, h.Net.Tail, h.Net.Buffer = 1, 0, Pick(s, 256, 1<<20) }, // small buffers need low latency
+		func() { h.Net.Min, h.Net.Tail, h.Net.Buffer = 1, 10*event.Millisecond, 1<<20 },
 		func() { h.Net.Split = Pick(s, 0, 2) },
 		func() { h.Disk.Read, h.Disk.Write, h.Disk.Flush = 1, 1, 1 },
 		func() { h.Disk.TailRatio = 1000 },
@@ -30,7 +29,7 @@ func bound(h *Header, s *Seq) {
 			move()
 		}
 	}
-	if h.Store.MaxChunks == 2 { // a ring of two chunks holds a frame and the reserve in one of them
+	if h.Store.MaxChunks == 2 { // one of the two chunks must hold both a frame and the reserve
 		h.Store.ChunkSize, h.Store.MaxFrame = max(h.Store.ChunkSize, 64<<10), 32<<10
 	}
 	for i := range h.Topics {

@@ -9,7 +9,7 @@ import (
 	"io"
 )
 
-// Write writes p, one object per line.
+// Write encodes p as one JSON object per line.
 func Write(w io.Writer, p *Plan) error {
 	b := bufio.NewWriter(w)
 	writeLine(b, "header", p.Header)
@@ -28,17 +28,17 @@ func Write(w io.Writer, p *Plan) error {
 	return nil
 }
 
-// writeLine puts the kind of the line before the fields of v. Errors stay in the writer.
+// writeLine writes v with a leading "line" field. Write errors surface when b is flushed.
 func writeLine(b *bufio.Writer, kind string, v any) {
 	text, err := json.Marshal(v)
 	if err != nil {
 		panic(err) // the types of a plan always marshal
 	}
-	_, _ = fmt.Fprintf(b, "{\"line\":%q,%s\n", kind, text[1:]) // Flush tells
+	_, _ = fmt.Fprintf(b, "{\"line\":%q,%s\n", kind, text[1:]) // Flush reports the error
 }
 
-// Read reads what Write wrote. Unknown lines, fields and formats are errors: a plan that is half understood would run
-// as another one.
+// Read decodes a plan. Unknown line kinds, fields and format versions are errors, because ignoring them would
+// silently run a different plan.
 func Read(r io.Reader) (*Plan, error) {
 	p := &Plan{}
 	scan := bufio.NewScanner(r)
@@ -55,7 +55,7 @@ func Read(r io.Reader) (*Plan, error) {
 		return nil, fmt.Errorf("read plan: %w", err)
 	}
 	if p.Header.Format == 0 {
-		return nil, errors.New("plan without a header")
+		return nil, errors.New("plan has no header line")
 	}
 	return p, nil
 }
@@ -73,7 +73,7 @@ func (p *Plan) readLine(text []byte) error {
 			return err
 		}
 		if p.Header.Format != Format {
-			return fmt.Errorf("format %d: this build reads %d", p.Header.Format, Format)
+			return fmt.Errorf("unsupported plan format %d: this build reads format %d", p.Header.Format, Format)
 		}
 		return nil
 	case "op":
@@ -86,10 +86,10 @@ func (p *Plan) readLine(text []byte) error {
 		p.Verdict = &Verdict{}
 		return readStrict(text, p.Verdict)
 	}
-	return fmt.Errorf("unknown kind of line %q", kind.Line)
+	return fmt.Errorf("unknown line kind %q: expected header, op, fault or verdict", kind.Line)
 }
 
-// readStrict reads the fields of a line into v, which must know all of them but the kind.
+// readStrict decodes a line into v, rejecting unknown fields other than "line".
 func readStrict(text []byte, v any) error {
 	var fields map[string]json.RawMessage
 	if err := json.Unmarshal(text, &fields); err != nil {

@@ -1,26 +1,26 @@
-// Package fault holds plans: everything about a simulated run that was chosen, as text that can be read, edited, cut down
-// and run again.
+// Package fault defines and generates plans. A plan is the configuration, client operations and faults of one
+// simulated run, as text that can be edited, minimized and replayed.
 //
-//	seed --Generate--> Plan --Write--> lines of JSON --Read--> Plan --world.Run--> digest, history, verdict
-//	                     |                                       ^
-//	                     +---- the shrinker deletes lines -------+
+//	seed --Generate--> Plan --Write--> JSON lines --Read--> Plan --world.Run--> digest, history, verdict
+//	                     |                                   ^
+//	                     +---- the shrinker deletes lines ---+
 //
-// Choosing and doing are two steps with the plan between them: running a plan generates nothing, so that a plan survives
-// changes of the generator, and a line that is taken away moves nothing else. What a run still draws (delays, sectors,
-// tie-breaks) it draws by key from the seed in the header.
+// Generation and execution are separate, so a saved plan survives changes to the generator, and deleting a line does
+// not change the others. The remaining randomness of a run (delays, torn sectors, tie-breaks) is derived by key from
+// the seeds in the plan.
 //
-// The lines of a plan:
+// A plan has four kinds of line:
 //
 //	{"line":"header", ...}   format, seed, profile, label, topics, clients, sizes, delays
-//	{"line":"op", ...}       one operation of one client, in its order
-//	{"line":"fault", ...}    what goes wrong, and when
-//	{"line":"verdict", ...}  how the run ended, once it was run
+//	{"line":"op", ...}       one client operation; each client runs its own in order
+//	{"line":"fault", ...}    a fault and its trigger
+//	{"line":"verdict", ...}  the result, if the plan has been run
 //
-// A fault is triggered by meaning, not by time: "on node 0, before the 3rd durable write reaches the disk". If that does
-// not come about before the world's event number Event, it fires there. A fault that never fires is stale, and a run
-// says so.
+// A trigger is a logical condition rather than a time: "on node 0, before the third durable write reaches the disk".
+// If the condition is not met by event number Trigger.Event, the fault fires then. A fault that never fires is
+// reported as stale.
 //
-// Families of faults are drawn from streams of their own, each behind its own switch: a family that is off draws nothing.
+// Faults are grouped into families. Each family is enabled independently and has its own random stream.
 //
-// Start reading at plan.go, then trigger.go, then generate.go.
+// Start with plan.go, then trigger.go and generate.go.
 package fault

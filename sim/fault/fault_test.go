@@ -20,7 +20,9 @@ func generate(seed uint64, name string) *Plan { // the plan of a seed, without o
 func TestPlan_ReadInvertsWrite(t *testing.T) {
 	for seed := range uint64(100) {
 		p := generate(seed, "")
-		p.Ops = []Op{{Client: 1, Do: "produce", Topic: 2, Acks: -1, Records: 3}, {Do: "fetch", Pause: event.Millisecond}}
+		p.Ops = []Op{{Client: 1, Do: "produce", Topic: 2, Acks: -1, Records: 3}, {
+			Do: "fetch", Pause: event.Millisecond,
+		}}
 		p.Verdict = &Verdict{Verdict: "FAIL", Checker: "O1", Event: 17, Stale: []int{3}}
 		var b bytes.Buffer
 		if err := Write(&b, p); err != nil {
@@ -37,19 +39,19 @@ func TestPlan_ReadInvertsWrite(t *testing.T) {
 	}
 }
 
-func TestRead_RefusesWhatItDoesNotKnow(t *testing.T) {
+func TestRead_RejectsInvalidPlans(t *testing.T) {
 	for _, text := range []string{
 		"", `{"line":"header","format":2}`, `{"line":"header","format":1,"colour":1}`, `{"line":"poem"}`, `{`,
 		`{"line":"header","format":1}` + "\n" + `{"line":"fault","flight":"most"}`,
 	} {
 		if _, err := Read(strings.NewReader(text)); err == nil {
-			t.Errorf("accepted %q", text)
+			t.Errorf("Read(%q) succeeded, want an error", text)
 		}
 	}
 }
 
-// A family draws from its own stream: its faults are the same whatever other families are on.
-func TestFaults_OfOneFamilyDoNotDependOnOthers(t *testing.T) {
+// Each family has its own random stream, so its faults do not depend on which others are enabled.
+func TestFaults_FamiliesAreIndependent(t *testing.T) {
 	only := func(all []Fault, f Family) (out []Fault) {
 		for _, x := range all {
 			if x.Family == f {
@@ -77,7 +79,7 @@ func TestFaults_OfOneFamilyDoNotDependOnOthers(t *testing.T) {
 		for _, f := range every {
 			alone := Faults(h, on(f), want)
 			if len(alone) == 0 || !reflect.DeepEqual(only(all, f), alone) {
-				t.Fatalf("seed %d: %s differs", seed, f)
+				t.Fatalf("seed %d: faults of family %s are missing or depend on other families", seed, f)
 			}
 		}
 	}
@@ -88,7 +90,7 @@ func TestFaults_IdsAreUniqueAndReferToEarlierOnes(t *testing.T) {
 		seen := map[int]bool{}
 		for _, f := range generate(seed, "").Faults {
 			if seen[f.ID] || f.On.After != 0 && !seen[f.On.After] || f.On.Nth < 1 {
-				t.Fatalf("seed %d: %+v", seed, f)
+				t.Fatalf("seed %d: duplicate ID or invalid trigger: %+v", seed, f)
 			}
 			seen[f.ID] = true
 		}
@@ -97,105 +99,107 @@ func TestFaults_IdsAreUniqueAndReferToEarlierOnes(t *testing.T) {
 
 func TestProfiles(t *testing.T) {
 	if p := generate(3, "calm"); len(p.Faults) != 0 || p.Header.Label != LabelSurvive {
-		t.Errorf("calm has faults: %+v", p.Faults)
+		t.Errorf("profile calm: got faults %+v, want none", p.Faults)
 	}
 	if p := generate(3, "rot"); p.Header.Label != LabelDetect {
-		t.Error("rot is to be detected, not survived")
+		t.Error("profile rot is not labeled detect")
 	}
 	if _, ok := ProfileOf(1, "weather"); ok {
-		t.Error("unknown profile")
+		t.Error("ProfileOf accepted an unknown name")
 	}
 	seen := map[string]int{}
 	for seed := range uint64(1000) {
-		one, _ := ProfileOf(seed, Drawn)
-		several, _ := ProfileOf(seed, Clusters)
+		one, _ := ProfileOf(seed, AnySingle)
+		several, _ := ProfileOf(seed, AnyCluster)
 		if one.Cluster || !several.Cluster {
-			t.Fatalf("seed %d draws %s for one broker, and %s for several", seed, one.Name, several.Name)
+			t.Fatalf("seed %d: got profiles %s and %s, want a single-broker and a cluster profile",
+				seed, one.Name, several.Name)
 		}
 		seen[one.Name]++
 		seen[several.Name]++
 	}
 	for _, name := range Profiles()[2:] {
 		if p, _ := ProfileOf(1, name); p.Weight > 0 && seen[name] < 10 {
-			t.Errorf("profile %s is drawn %d times in 1000", name, seen[name])
+			t.Errorf("profile %s was picked for %d of 1000 seeds, want at least 10", name, seen[name])
 		}
 	}
 }
 
-// A switch is a family's own: it is thrown alike whatever else a profile has.
-func TestProfile_SwitchesAreIndependent(t *testing.T) {
+// Whether a family is enabled does not depend on the profile's other families.
+func TestProfile_EnablesFamiliesIndependently(t *testing.T) {
 	few := Profile{Families: []Chance{{Clock, 1, 2}}}
 	many := Profile{Families: []Chance{{Crash, 1, 2}, {Net, 1, 3}, {Clock, 1, 2}}}
 	on, apart := 0, 0
 	for seed := range uint64(1000) {
-		if few.On(seed, Clock) != many.On(seed, Clock) {
-			t.Fatalf("seed %d", seed)
+		if few.Enabled(seed, Clock) != many.Enabled(seed, Clock) {
+			t.Fatalf("seed %d: other families changed whether Clock is enabled", seed)
 		}
-		if many.On(seed, Clock) {
+		if many.Enabled(seed, Clock) {
 			on++
 		}
-		if many.On(seed, Clock) != many.On(seed, Crash) {
+		if many.Enabled(seed, Clock) != many.Enabled(seed, Crash) {
 			apart++
 		}
 	}
-	if on < 400 || on > 600 || apart < 400 || apart > 600 || few.On(1, Crash) {
+	if on < 400 || on > 600 || apart < 400 || apart > 600 || few.Enabled(1, Crash) {
 		t.Fatal(on, apart)
 	}
 }
 
-func TestWatch_FiresOnceAtTheNthPassing(t *testing.T) {
+func TestScheduler_FiresOnceAtNthOccurrence(t *testing.T) {
 	faults := []Fault{
 		{ID: 1, Do: DoKill, On: Trigger{Point: AtSubmitted, Op: DurableWrite, Nth: 3}},
-		{ID: 2, Do: DoCut, On: Trigger{Point: AtSubmitted, Nth: 2, After: 1}},
+		{ID: 2, Do: DoPowerLoss, On: Trigger{Point: AtSubmitted, Nth: 2, After: 1}},
 		{ID: 3, Do: DoReset, On: Trigger{Point: AtReply, Client: 2, ByClient: true, Nth: 1}},
-		{ID: 4, Do: DoCut, On: Trigger{Point: AtBoot, Nth: 9, Event: 100}},
-		{ID: 5, Do: DoCut, On: Trigger{Point: AtBoot, Nth: 9}},
+		{ID: 4, Do: DoPowerLoss, On: Trigger{Point: AtBoot, Nth: 9, Event: 100}},
+		{ID: 5, Do: DoPowerLoss, On: Trigger{Point: AtBoot, Nth: 9}},
 	}
-	faults = append(faults, Fault{ID: 6, Do: DoCut, On: Trigger{Point: AtSubmitted, Op: DirectWrite, Nth: 1}})
-	w := NewWatch(faults)
-	write := Passing{Point: AtSubmitted, Op: event.OpWriteFile, Durable: true}
+	faults = append(faults, Fault{ID: 6, Do: DoPowerLoss, On: Trigger{Point: AtSubmitted, Op: DirectWrite, Nth: 1}})
+	w := NewScheduler(faults)
+	write := Occurrence{Point: AtSubmitted, Op: event.OpWriteFile, Durable: true}
 	for i, step := range []struct {
-		p    Passing
+		p    Occurrence
 		want int
 	}{
 		{write, 0},
-		{Passing{Point: AtSubmitted, Op: event.OpWriteFile}, 0},
-		{Passing{Point: AtCompleted, Op: event.OpWriteFile, Durable: true}, 0},
-		{Passing{Point: AtSubmitted, Op: event.OpWriteFile, Durable: true, Node: 1}, 0},
+		{Occurrence{Point: AtSubmitted, Op: event.OpWriteFile}, 0},
+		{Occurrence{Point: AtCompleted, Op: event.OpWriteFile, Durable: true}, 0},
+		{Occurrence{Point: AtSubmitted, Op: event.OpWriteFile, Durable: true, Node: 1}, 0},
 		{write, 0},
 		{write, 1},
 		{write, 0},
-		{Passing{Point: AtReply, Client: 1}, 0},
-		{Passing{Point: AtReply, Client: 2}, 3},
-		{Passing{Point: AtReply, Client: 2}, 0},
-		{Passing{Point: AtSubmitted, Op: event.OpSyncFs}, 2},
-		{Passing{Point: AtReply, Event: 100}, 0},
-		{Passing{Point: AtEvent, Event: 101}, 4},
-		{Passing{Point: AtEvent, Event: 102}, 0},
-		{Passing{Point: AtSubmitted, Op: event.OpWriteFile, Segment: true}, 0},
-		{Passing{Point: AtSubmitted, Op: event.OpWriteFile, Segment: true, Durable: true}, 6},
+		{Occurrence{Point: AtReply, Client: 1}, 0},
+		{Occurrence{Point: AtReply, Client: 2}, 3},
+		{Occurrence{Point: AtReply, Client: 2}, 0},
+		{Occurrence{Point: AtSubmitted, Op: event.OpSyncFs}, 2},
+		{Occurrence{Point: AtReply, Event: 100}, 0},
+		{Occurrence{Point: AtEvent, Event: 101}, 4},
+		{Occurrence{Point: AtEvent, Event: 102}, 0},
+		{Occurrence{Point: AtSubmitted, Op: event.OpWriteFile, Segment: true}, 0},
+		{Occurrence{Point: AtSubmitted, Op: event.OpWriteFile, Segment: true, Durable: true}, 6},
 	} {
 		got := 0
-		if f := w.Pass(step.p); f != nil {
+		if f := w.Observe(step.p); f != nil {
 			got = f.ID
 		}
 		if got != step.want {
-			t.Fatalf("step %d: fault %d, want %d", i, got, step.want)
+			t.Fatalf("step %d: got fault %d, want %d", i, got, step.want)
 		}
 	}
 	if stale := w.Stale(); !reflect.DeepEqual(stale, []int{5}) || w.Fired() != 5 {
-		t.Fatalf("stale %v, fired %d", stale, w.Fired())
+		t.Fatalf("got stale %v and %d fired, want [5] and 5", stale, w.Fired())
 	}
 	w.Stop()
-	if w.Pass(Passing{Point: AtBoot}) != nil {
-		t.Fatal("stopped, and fires")
+	if w.Observe(Occurrence{Point: AtBoot}) != nil {
+		t.Fatal("a fault fired after Stop")
 	}
 }
 
 func TestRand_IsKeyed(t *testing.T) {
 	a := NewRand(1, StreamCrash, 2)
-	if a.At(5) != NewRand(1, StreamCrash, 2).At(5) || a.At(5) == NewRand(1, StreamNetFault, 2).At(5) || a.At(5) == a.At(6) {
-		t.Fatal("draws are not a function of their keys")
+	if a.At(5) != NewRand(1, StreamCrash, 2).At(5) || a.At(5) == NewRand(1, StreamNetFault, 2).At(5) ||
+		a.At(5) == a.At(6) {
+		t.Fatal("want equal values for equal keys and different values for different keys")
 	}
 	s := a.Seq()
 	counts := map[int]int{}
@@ -214,6 +218,6 @@ func TestRand_IsKeyed(t *testing.T) {
 		}
 	}
 	if counts[0] < 200 || counts[1] < 200 || counts[2] < 200 {
-		t.Fatalf("orders of magnitude %v", counts)
+		t.Fatalf("got counts %v per order of magnitude, want at least 200 each", counts)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/coretest/fuzz"
 )
 
-// FuzzPlan feeds plans: people edit them.
+// FuzzPlan fuzzes the plan decoder, since plans are edited by hand.
 func FuzzPlan(f *testing.F) {
 	write := func(p *Plan) []byte {
 		var b bytes.Buffer
@@ -23,7 +23,7 @@ func FuzzPlan(f *testing.F) {
 	plans := fuzz.Decoder[*Plan]{
 		Decode: func(p []byte) (*Plan, error) { return Read(bytes.NewReader(p)) },
 		Encode: write,
-		Memory: fuzz.Memory{PerByte: 1024}, // each line is read three times, so that no unknown field is passed over
+		Memory: fuzz.Memory{PerByte: 1024}, // each line is decoded three times to detect unknown fields
 	}
 	f.Fuzz(func(t *testing.T, p []byte) { plans.Judge(t, p) })
 }

@@ -5,40 +5,40 @@ import (
 	"github.com/highwater-log/highwater/sim/disk"
 )
 
-// Expected is how often the points of a run are passed, roughly: what triggers are spread over. Being wrong costs
-// nothing but stale faults.
+// Expected estimates the length of a run, so that triggers can be spread over it. An overestimate only produces
+// faults that never fire.
 type Expected struct {
-	Events  int // of the world until the clients are done
-	Writes  int // durable writes
-	Replies int
-	Hands   int // messages between cells, on each side
+	Events   int // simulator events until the clients finish
+	Writes   int // durable writes
+	Replies  int
+	Messages int // messages between workers, counted at both send and delivery
 }
 
-// Faults draws the faults of a run of shape h.
+// Faults generates the faults for a run with header h.
 func Faults(h *Header, p Profile, want Expected) []Fault {
 	g := &generator{clients: len(h.Clients), nodes: h.NodeCount(), topics: len(h.Topics), want: want}
 	for i := range families {
 		k := &families[i]
-		if k.draw == nil || !p.On(h.Seed, k.family) {
+		if k.draw == nil || !p.Enabled(h.Seed, k.family) {
 			continue
 		}
-		g.kin, g.drawn = k, 0
+		g.spec, g.drawn = k, 0
 		g.Seq = NewRand(h.Seed, k.stream, 0).Seq()
 		k.draw(g)
 	}
-	g.scatter(h.Seed)
+	g.assignNodes(h.Seed)
 	if h.BadDisk != nil {
-		g.gather(*h.BadDisk)
+		g.confineDamage(*h.BadDisk)
 	}
 	return g.faults
 }
 
-// generator draws the faults of one family after the other. Ids are unique across families and do not depend on which
-// families are on.
+// generator generates faults one family at a time. IDs are unique across families and do not depend on which families
+// are enabled.
 type generator struct {
 	*Seq
-	kin     *kin
-	drawn   int // of this family
+	spec    *familySpec
+	drawn   int // faults generated for the current family
 	clients int
 	nodes   int
 	topics  int
@@ -48,50 +48,55 @@ type generator struct {
 
 func (g *generator) add(f Fault) *Fault {
 	g.drawn++
-	f.Family, f.ID = g.kin.family, g.kin.base+g.drawn
+	f.Family, f.ID = g.spec.family, g.spec.base+g.drawn
 	g.faults = append(g.faults, f)
 	return &g.faults[len(g.faults)-1]
 }
 
-// rate is how often something happens in a run: every order of magnitude up to most is as likely as every other.
-func (g *generator) rate(most int) int { return g.LogBetween(1, most) }
+// drawCount returns a log-uniform number from 1 to limit.
+func (g *generator) drawCount(limit int) int { return g.LogBetween(1, limit) }
 
-// crashes spreads two to six crashes over the run. Behind each there may be another one during its recovery, and
-// behind a kill a power cut that comes when what recovery read has been built upon.
-func (g *generator) crashes() {
+// addCrashes spreads two to six crashes over the run. Each may be followed by another during recovery. A kill may
+// also be followed by a power loss, after the broker has acted on the unflushed data it recovered.
+func (g *generator) addCrashes() {
 	n := g.LogBetween(2, 6)
 	for i := range n {
-		first := g.crash(Pick(g.Seq, DoKill, DoCut))
+		first := g.addCrash(Pick(g.Seq, DoKill, DoPowerLoss))
 		first.On = g.crashPoint(i, n)
 		if first.On.Op == DirectWrite && g.OneIn(2) {
-			first.Do, first.Shorn, first.Data, first.Meta = DoCut, true, g.keep(), g.keep()
+			first.Do, first.Shorn, first.Data, first.Meta = DoPowerLoss, true, g.drawKeep(), g.drawKeep()
 		}
 		id, kill := first.ID, first.Do == DoKill
 		if g.OneIn(3) {
-			again := g.crash(Pick(g.Seq, DoKill, DoCut))
+			again := g.addCrash(Pick(g.Seq, DoKill, DoPowerLoss))
 			again.On = Trigger{Point: g.diskPoint(), Nth: g.LogBetween(1, 40), After: id}
 		}
-		if g.OneIn(6) { // when the next life has said a few things upon what the last one left
-			soon := g.crash(Pick(g.Seq, DoKill, DoCut))
+		if g.OneIn(6) { // crash again after the next incarnation's first few responses
+			soon := g.addCrash(Pick(g.Seq, DoKill, DoPowerLoss))
 			soon.On = Trigger{Point: Pick(g.Seq, AtReplied, AtReply), Nth: g.LogBetween(1, 8), After: id}
 		}
 		if kill && g.OneIn(3) {
-			cut := g.crash(DoCut)
-			cut.Data, cut.Meta = disk.KeepNone, disk.KeepNone
-			cut.On = Trigger{Point: Pick(g.Seq, AtReplied, AtReply, AtDelivered), Nth: g.LogBetween(1, 30), After: id}
+			powerLoss := g.addCrash(DoPowerLoss)
+			powerLoss.Data, powerLoss.Meta = disk.KeepNone, disk.KeepNone
+			powerLoss.On = Trigger{
+				Point: Pick(g.Seq, AtReplied, AtReply, AtDelivered), Nth: g.LogBetween(1, 30), After: id,
+			}
 		}
 	}
 }
 
-func (g *generator) crash(do string) *Fault {
-	f := Fault{Do: do, Seed: g.Next(), Flight: g.keep(), For: event.Time(g.LogBetween(100, 1_000_000)) * event.Microsecond}
-	if do == DoCut {
-		f.Data, f.Meta, f.Shorn = g.keep(), g.keep(), g.OneIn(2)
+func (g *generator) addCrash(do string) *Fault {
+	f := Fault{
+		Do: do, Seed: g.Next(), InFlight: g.drawKeep(),
+		For: event.Time(g.LogBetween(100, 1_000_000)) * event.Microsecond,
+	}
+	if do == DoPowerLoss {
+		f.Data, f.Meta, f.Shorn = g.drawKeep(), g.drawKeep(), g.OneIn(2)
 	}
 	return g.add(f)
 }
 
-func (g *generator) keep() disk.Keep {
+func (g *generator) drawKeep() disk.Keep {
 	return Pick(g.Seq, disk.KeepNone, disk.KeepSome, disk.KeepSome, disk.KeepAll)
 }
 
@@ -99,7 +104,7 @@ func (g *generator) diskPoint() Point {
 	return Pick(g.Seq, AtSubmit, AtSubmitted, AtSubmitted, AtCompleted)
 }
 
-// crashPoint is a moment in the i-th of n stretches of the run.
+// crashPoint returns a trigger in the i-th of n equal parts of the run.
 func (g *generator) crashPoint(i, n int) Trigger {
 	t := Trigger{Event: uint64(g.within(g.want.Events, i, n))}
 	switch g.Below(10) {
@@ -119,18 +124,18 @@ func (g *generator) crashPoint(i, n int) Trigger {
 	case 7:
 		t.Point, t.Nth = AtEvent, g.within(g.want.Events/2, i, n)
 	case 8:
-		t.Point, t.Nth = AtHand, g.within(g.want.Hands, i, n)
+		t.Point, t.Nth = AtMessage, g.within(g.want.Messages, i, n)
 	}
 	return t
 }
 
-// within is a number in the i-th of n equal parts of 1..total.
+// within returns a random number in the i-th of n equal parts of 1..total.
 func (g *generator) within(total, i, n int) int {
 	return 1 + max(0, total*i/n) + g.Below(max(1, total/n))
 }
 
-func (g *generator) network() {
-	for range g.rate(12) {
+func (g *generator) addNetFaults() {
+	for range g.drawCount(12) {
 		client := g.Below(g.clients)
 		f := g.add(Fault{Do: Pick(g.Seq, DoReset, DoReset, DoReset, DoSilence, DoClog), Client: client})
 		f.On = Trigger{
@@ -143,8 +148,8 @@ func (g *generator) network() {
 	}
 }
 
-func (g *generator) slowDisk() {
-	for range g.rate(6) {
+func (g *generator) addSlowDisk() {
+	for range g.drawCount(6) {
 		g.add(Fault{
 			Do: DoSlow, Factor: g.LogBetween(2, 1000), For: event.Time(g.LogBetween(1, 500)) * event.Millisecond,
 			On: Trigger{Point: AtEvent, Nth: g.within(g.want.Events/2, 0, 1)},
@@ -152,20 +157,21 @@ func (g *generator) slowDisk() {
 	}
 }
 
-// rot damages a file and then makes the node read it: a crash follows.
-func (g *generator) rot() {
-	f := Fault{Do: DoRot, Seed: g.Next(), Where: Pick(g.Seq, InJournal, InJournal, InSegment)}
+// addBitFlip corrupts a file, then crashes the node so that recovery reads it.
+func (g *generator) addBitFlip() {
+	f := Fault{Do: DoBitFlip, Seed: g.Next(), Where: Pick(g.Seq, InJournal, InJournal, InSegment)}
 	f.On = Trigger{
-		Point: AtCompleted, Op: DurableWrite, Nth: g.Between(20, max(21, g.want.Writes)), Event: uint64(g.within(g.want.Events, 0, 1)),
+		Point: AtCompleted, Op: DurableWrite, Nth: g.Between(20, max(21, g.want.Writes)),
+		Event: uint64(g.within(g.want.Events, 0, 1)),
 	}
 	id := g.add(f).ID
-	crash := g.crash(Pick(g.Seq, DoKill, DoCut))
+	crash := g.addCrash(Pick(g.Seq, DoKill, DoPowerLoss))
 	crash.On = Trigger{Point: AtEvent, Nth: g.LogBetween(1, 100), After: id}
 }
 
-// readError hits recovery, which reads the journal, or the reads of consumers: blocks cannot be read once or twice, and
-// now and then never again.
-func (g *generator) readError() {
+// addReadErrors makes blocks unreadable for journal recovery or for fetches: once or twice, or occasionally until
+// they are overwritten.
+func (g *generator) addReadErrors() {
 	for range g.Between(1, 3) {
 		f := Fault{Do: DoReadError, Seed: g.Next(), Times: g.Between(1, 2), Where: Pick(g.Seq, InJournal, InSegment)}
 		if g.OneIn(8) {
@@ -179,46 +185,52 @@ func (g *generator) readError() {
 	}
 }
 
-func (g *generator) writeError() {
-	g.add(Fault{Do: DoWriteError, Seed: g.Next(), For: event.Time(g.LogBetween(1, 1000)) * event.Millisecond, On: Trigger{
-		Point: AtSubmit, Op: Pick(g.Seq, DurableWrite, DurableWrite, event.OpWriteFile.String(), event.OpSyncFs.String()),
-		Nth: g.LogBetween(1, g.want.Writes),
-	}})
-	if g.OneIn(2) { // a folder that cannot be listed is asked again, or ends a start
-		g.add(Fault{Do: DoWriteError, Seed: g.Next(), On: Trigger{Point: AtSubmit, Op: event.OpListDir.String(), Nth: g.LogBetween(1, 30)}})
+func (g *generator) addWriteErrors() {
+	g.add(Fault{Do: DoWriteError, Seed: g.Next(), For: event.Time(g.LogBetween(1, 1000)) * event.Millisecond,
+		On: Trigger{
+			Point: AtSubmit,
+			Op:    Pick(g.Seq, DurableWrite, DurableWrite, event.OpWriteFile.String(), event.OpSyncFs.String()),
+			Nth:   g.LogBetween(1, g.want.Writes),
+		}})
+	if g.OneIn(2) { // a failed directory listing is retried or aborts startup
+		g.add(Fault{
+			Do: DoWriteError, Seed: g.Next(),
+			On: Trigger{Point: AtSubmit, Op: event.OpListDir.String(), Nth: g.LogBetween(1, 30)},
+		})
 	}
 }
 
-// clock lets wall clocks jump and stand still, by up to days, and the monotonic clock go too fast, too slowly or not at all.
-func (g *generator) clock() {
-	for range g.rate(6) {
-		f := Fault{Do: Pick(g.Seq, DoWall, DoWall, DoFreeze, DoDrift, DoDrift)}
+// addClockFaults makes the wall clock freeze or jump by up to a day, and the monotonic clock run fast, run slow or
+// stop.
+func (g *generator) addClockFaults() {
+	for range g.drawCount(6) {
+		f := Fault{Do: Pick(g.Seq, DoClockJump, DoClockJump, DoClockFreeze, DoDrift, DoDrift)}
 		f.On = Trigger{Point: AtEvent, Nth: g.within(g.want.Events/2, 0, 1)}
 		switch f.Do {
-		case DoWall:
-			f.StepMs = g.signed(86_400_000)
-		case DoFreeze:
+		case DoClockJump:
+			f.StepMs = g.drawSigned(86_400_000)
+		case DoClockFreeze:
 			f.For = event.Time(g.LogBetween(1, 10_000)) * event.Millisecond
 		case DoDrift:
 			f.For = event.Time(g.LogBetween(1, 3000)) * event.Millisecond
-			f.PPM = max(-1_000_000, g.signed(10_000_000))
+			f.PPM = max(-1_000_000, g.drawSigned(10_000_000))
 		}
 		g.add(f)
 	}
 }
 
-// signed is up to most, every order of magnitude as likely as every other, in either direction.
-func (g *generator) signed(most int) int64 {
-	n := int64(g.LogBetween(1, most))
+// drawSigned returns a number with a random sign and a log-uniform magnitude up to limit.
+func (g *generator) drawSigned(limit int) int64 {
+	n := int64(g.LogBetween(1, limit))
 	if g.OneIn(2) {
 		n = -n
 	}
 	return n
 }
 
-// pauses stops processes, or single cells, for up to half a minute.
-func (g *generator) pauses() {
-	for range g.rate(8) {
+// addPauses suspends a process or a single worker for up to 30 seconds.
+func (g *generator) addPauses() {
+	for range g.drawCount(8) {
 		f := Fault{Do: DoPause, For: event.Time(g.LogBetween(1, 30_000_000)) * event.Microsecond}
 		if g.OneIn(2) {
 			f.Worker = g.Between(1, 4)

@@ -1,29 +1,30 @@
 package fault
 
-// Label is what the oracles may demand of a run with these faults.
+// Label returns the guarantee that checkers can demand of a run with these faults.
 func Label(h *Header, faults []Fault) string {
 	label := LabelSurvive
 	for i := range faults {
 		switch f := &faults[i]; {
-		case f.Harms() && !h.HasBadDisk(f.On.Node):
+		case f.DestroysData() && !h.HasBadDisk(f.On.Node):
 			return LabelDetect
-		case f.withholds():
+		case f.blocksService():
 			label = LabelUnavailable
 		}
 	}
 	return label
 }
 
-// Harms reports whether f takes away what one disk has only once: a hard state, an identity, a checkpoint and an index have a twin, or can
-// be made anew. The two files of checkpoints are of different moments: the older one serves only as long as the journal goes back so far.
-func (f *Fault) Harms() bool {
+// DestroysData reports whether f can destroy data beyond repair. The hard state, identity file and checkpoints are
+// mirrored, and indexes can be rebuilt. The two checkpoint files do not back each other up, because the older one is
+// usable only while the journal reaches back to it.
+func (f *Fault) DestroysData() bool {
 	switch f.Do {
-	case DoRot, DoZero, DoStale:
+	case DoBitFlip, DoZero, DoStale:
 	case DoReadError:
 		if f.Times >= 0 {
 			return false
 		}
-	case DoMisdirect, DoShorten, DoLose:
+	case DoMisdirect, DoTruncate, DoDeleteFile:
 		return true
 	default:
 		return false
@@ -37,6 +38,6 @@ func (f *Fault) Harms() bool {
 	return true
 }
 
-// withholds reports whether f may keep the broker from serving without harming anything: a full disk ends it (docs/using/kafka-compatibility.md), an
-// older part is refused until the right one is put back.
-func (f *Fault) withholds() bool { return f.Do == DoFull || f.Do == DoPutBack }
+// blocksService reports whether f can make the broker unavailable without losing data. A full disk can halt it
+// (docs/using/kafka-compatibility.md), and stale files keep it from starting until the current ones are put back.
+func (f *Fault) blocksService() bool { return f.Do == DoFull || f.Do == DoRestore }

@@ -10,13 +10,13 @@ import (
 	"github.com/highwater-log/highwater/core/coretest/golden"
 )
 
-// manual has a table of all profiles, which begins with this line and ends with an empty one.
+// The manual's profile table starts with tableHead and ends at a blank line.
 const (
 	manual    = "../../docs/testing/testing.md"
 	tableHead = "| profile | weight | families, and in how many runs each is on |\n|---|---|---|\n"
 )
 
-// TestProfiles_AreInTheManual holds the table to the profiles (go test ./sim/fault -run Manual -update writes it).
+// The manual's table must match the profiles. Regenerate it with go test ./sim/fault -run Manual -update.
 func TestProfiles_AreInTheManual(t *testing.T) {
 	text, err := os.ReadFile(manual)
 	if err != nil {
@@ -29,13 +29,13 @@ func TestProfiles_AreInTheManual(t *testing.T) {
 	}
 	var rows strings.Builder
 	for i := range profiles {
-		rows.WriteString(row(&profiles[i]))
+		rows.WriteString(formatRow(&profiles[i]))
 	}
 	golden.File(t, manual, before+tableHead+strings.TrimSuffix(rows.String(), "\n")+rest[at:])
 }
 
-// row is a profile's line: families that are on in as many runs stand together, the most frequent first.
-func row(p *Profile) string {
+// formatRow returns a profile's table row, with families grouped by descending probability.
+func formatRow(p *Profile) string {
 	weight, kind := "", ""
 	if p.Weight > 0 {
 		weight = fmt.Sprintf("%d ", p.Weight)

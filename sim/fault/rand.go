@@ -2,19 +2,19 @@ package fault
 
 import "github.com/highwater-log/highwater/core/rand"
 
-// Stream separates the draws of one subject from those of every other: a family that is switched off draws nothing, and
-// a draw added to one shifts no other.
+// Stream identifies an independent sequence of random numbers. Adding or removing a draw in one stream does not
+// affect any other.
 type Stream uint64
 
-// The streams. The order is part of what a seed means: append, never insert.
+// The numeric values determine what each seed generates. Append new streams; never insert or reorder.
 const (
-	StreamShape Stream = iota + 1
+	StreamFamilies Stream = iota + 1
 	StreamKnobs
 	StreamWorkload
 	StreamCrash
 	StreamNetFault
 	StreamSlowDisk
-	StreamRot
+	StreamBitFlip
 	StreamReadError
 	StreamWriteError
 	StreamClock
@@ -25,57 +25,57 @@ const (
 	StreamTurn
 	StreamIdentity
 	StreamRetention
-	StreamHand   // messages between cells
-	StreamWide   // requests that span partitions
-	StreamShards // their number, from life to life
+	StreamMessage        // messages between workers
+	StreamMultiPartition // requests that span partitions
+	StreamShards         // shard count per incarnation
 	StreamProfile
 	StreamPause
 	StreamBoundary
 	StreamSyncError
 	StreamBootCrash
 	StreamStop
-	StreamSlot
-	StreamSpoil
+	StreamRedundantDamage
+	StreamFatalDamage
 	StreamNoSpace
-	StreamPutBack
+	StreamStaleRestore
 	StreamScrub
-	StreamShorten
-	StreamLeft
-	StreamQuorum    // the shape of clusters
+	StreamTruncation
+	StreamDirectDamage
+	StreamQuorum    // cluster topology
 	StreamPeers     // connections between brokers
-	StreamPartition // between nodes
-	StreamPeerNet   // what else happens to their connections
+	StreamPartition // network partitions
+	StreamPeerNet   // other inter-broker network faults
 	StreamWipe
 	StreamSwap
 	StreamLeader
-	StreamPromise
-	StreamCopies // how many replicas topics have
+	StreamVoteCrash
+	StreamReplication // replication factors
 	StreamReplica
 	StreamBlackout
-	StreamMoves // of partitions
-	StreamRacks // of brokers and consumers
-	StreamDecay
-	StreamCreep
+	StreamReassign
+	StreamRacks // racks of brokers and consumers
+	StreamReplicaDamage
+	StreamLiveDamage
 	StreamBadDisk
-	StreamImplied // topics that are made on the way
+	StreamAutoCreate // automatic topic creation
 )
 
-// Rand is counter-based randomness: the n-th number of (seed, stream, entity) is a hash of all four. It has no state, so
-// that it never matters who draws first.
+// Rand is a counter-based random source: the n-th number is a hash of seed, stream, entity and n. It is stateless, so
+// the order of calls does not matter.
 type Rand struct{ key uint64 }
 
-// NewRand is the randomness of one entity (a client, a connection, a node) in a stream.
+// NewRand returns the source for one entity, such as a client, connection or node, in stream s.
 func NewRand(seed uint64, s Stream, entity uint64) Rand {
 	return Rand{key: rand.Mix3(seed, uint64(s), entity)}
 }
 
-// At is the n-th number.
+// At returns the n-th number.
 func (r Rand) At(n uint64) uint64 { return rand.Mix2(r.key, n) }
 
-// Below is the n-th number, at least 0 and less than limit.
+// Below returns the n-th number, reduced to [0, limit).
 func (r Rand) Below(n uint64, limit int) int { return int(r.At(n) % uint64(limit)) }
 
-// Seq draws the numbers of r one after the other, for generators whose draws belong together.
+// Seq returns a cursor that yields the numbers of r in order.
 func (r Rand) Seq() *Seq { return &Seq{r: r} }
 
 // Seq is a cursor over a Rand.
@@ -84,25 +84,25 @@ type Seq struct {
 	n uint64
 }
 
-// Next is the next number.
+// Next returns the next number.
 func (s *Seq) Next() uint64 {
 	s.n++
 	return s.r.At(s.n)
 }
 
-// Below is the next number, at least 0 and less than limit.
+// Below returns a number in [0, limit).
 func (s *Seq) Below(limit int) int { return int(s.Next() % uint64(limit)) }
 
-// Between is the next number, from lo to hi, both included.
+// Between returns a number in [lo, hi].
 func (s *Seq) Between(lo, hi int) int { return lo + s.Below(hi-lo+1) }
 
-// OneIn is true once in n times.
+// OneIn returns true with probability 1/n.
 func (s *Seq) OneIn(n int) bool { return s.Next()%uint64(n) == 0 }
 
-// Pick is one of the choices.
+// Pick returns a random element of choices.
 func Pick[T any](s *Seq, choices ...T) T { return choices[s.Below(len(choices))] }
 
-// LogBetween is from lo to hi with every order of magnitude as likely as every other. lo is at least 1.
+// LogBetween returns a roughly log-uniform number in [lo, hi]. lo must be at least 1.
 func (s *Seq) LogBetween(lo, hi int) int {
 	span := 0
 	for v := lo; v < hi; v *= 2 {

@@ -6,104 +6,105 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// Point is a place in the life of an event or an effect where a fault may strike.
+// Point is an injection point: a stage in processing an event or effect at which a fault can fire.
 type Point string
 
-// The points. A disk operation passes submit, submitted and completed; its completion, like every event of a node,
-// passes event and delivered.
+// Injection points. A disk operation passes submit, submitted and completed. Its completion, like any other event,
+// then passes event and delivered.
 const (
-	AtSubmit    Point = "submit"    // an effect was decided and has not reached the disk
-	AtSubmitted Point = "submitted" // it is in flight
-	AtCompleted Point = "completed" // it is done, and the node has not been told
-	AtEvent     Point = "event"     // an event is about to be applied
-	AtDelivered Point = "delivered" // an event was applied, and none of its effects has left
-	AtRequest   Point = "request"   // a request arrived whole, and has not been applied
-	AtReply     Point = "reply"     // a reply was decided, and has not left
-	AtReplied   Point = "replied"   // it is on the wire
-	AtBoot      Point = "boot"      // a node was started
-	AtAsk       Point = "ask"       // a question to another broker is about to leave
-	AtHand      Point = "hand-over" // a message between two cells is handed over, or arrives
+	AtSubmit      Point = "submit"    // a disk operation is about to be submitted
+	AtSubmitted   Point = "submitted" // it is in flight
+	AtCompleted   Point = "completed" // it has completed, but the broker has not been notified
+	AtEvent       Point = "event"     // an event is about to be applied
+	AtDelivered   Point = "delivered" // an event was applied, but its effects have not been executed
+	AtRequest     Point = "request"   // a request was received but not yet applied
+	AtReply       Point = "reply"     // a response is about to be sent
+	AtReplied     Point = "replied"   // a response was sent
+	AtBoot        Point = "boot"      // a node is booting
+	AtPeerRequest Point = "ask"       // a request to another broker is about to be sent
+	AtMessage     Point = "hand-over" // a message between workers is sent or delivered
 )
 
-// Trigger says when a fault fires: at the Nth time that Point is passed by Op, from the moment on when the fault After
-// fired, or at the world's event number Event, whichever is first.
+// Trigger specifies when a fault fires: the Nth time that Op passes Point, or at event number Event, whichever comes
+// first. If After is set, the trigger is inactive until that fault has fired.
 type Trigger struct {
 	Node  int  `json:"node"`
-	Leads bool `json:"leads,omitempty"` // at whichever node leads the metadata quorum then, instead of Node
-	// Role is what a node is to a partition, of a topic by its number in the header: the fault strikes at whichever node is that then, instead of Node.
+	Leads bool `json:"leads,omitempty"` // match the current quorum leader instead of Node
+	// Role, if set, replaces Node: it matches any node that currently has this role for the given partition. Topic is
+	// an index into Header.Topics.
 	Role      string `json:"role,omitempty"`
 	Topic     int    `json:"topic,omitempty"`
 	Partition int32  `json:"partition,omitempty"`
 	Point     Point  `json:"point"`
-	Op        string `json:"op,omitempty"`     // verb of an effect, durable-write, direct-write or small-write; empty for any
-	Client    int    `json:"client,omitempty"` // requests and replies of this client only, if ByClient
-	// ByClient says that Client counts.
+	Op        string `json:"op,omitempty"` // effect name, durable-write, direct-write or small-write; "" for any
+	Client    int    `json:"client,omitempty"`
+	// ByClient restricts the trigger to the requests and responses of Client.
 	ByClient bool   `json:"by_client,omitempty"`
 	Nth      int    `json:"nth"`
-	After    int    `json:"after,omitempty"` // id of another fault; 0 for none
+	After    int    `json:"after,omitempty"` // ID of another fault; 0 for none
 	Event    uint64 `json:"event,omitempty"` // fallback; 0 for none
 }
 
-// Passing is one passing of a point.
-type Passing struct {
+// Occurrence describes a node passing an injection point.
+type Occurrence struct {
 	Node    int
-	Leads   bool // the metadata quorum
+	Leads   bool // the node leads the metadata quorum
 	Point   Point
-	Op      event.Op // of an effect or of its completion
+	Op      event.Op // the effect being executed or completed
 	Durable bool
-	Segment bool // of an effect: its file is a segment
-	Small   bool // of an effect: it writes hard state, identity or a checkpoint
+	Segment bool // the effect targets a segment
+	Control bool // the effect targets the hard state, identity file or a checkpoint
 	Client  int
 	Event   uint64
 }
 
-// Watch follows the triggers of a plan.
-type Watch struct {
-	// Leaders says that some fault asks which node leads.
-	Leaders bool
-	// Plays reports whether a node has the role of a trigger. Only triggers with a role ask.
-	Plays func(node int, t *Trigger) bool
+// Scheduler evaluates a plan's triggers and decides when each fault fires.
+type Scheduler struct {
+	// NeedsLeader is true if some trigger depends on Occurrence.Leads.
+	NeedsLeader bool
+	// HasRole reports whether a node has t.Role. It must be set if any trigger has a role.
+	HasRole func(node int, t *Trigger) bool
 
-	faults []watched
-	fired  map[int]bool // by id; only looked up
-	armed  []armed      // of the points that were passed since it was last emptied
-	late   uint64       // the next event at which a fault stops waiting for its own moment
+	faults       []faultState
+	fired        map[int]bool // by fault ID; never iterated
+	armed        []armed      // cache, filled per point on first use
+	nextFallback uint64       // next fallback event number, at which the cache expires
 }
 
-// armed are the faults that may count a passing of one point, in the order of the plan. A run passes points some hundred thousand times, and at
-// most of them nothing waits.
+// armed caches the faults that can match one point, in plan order. A run passes points hundreds of thousands of
+// times, usually with no fault waiting.
 type armed struct {
 	point  Point
-	faults []*watched
+	faults []*faultState
 }
 
-type watched struct {
+type faultState struct {
 	*Fault
 	count int
 	done  bool
 }
 
-// NewWatch follows faults, none of which has fired.
-func NewWatch(faults []Fault) *Watch {
-	w := &Watch{fired: map[int]bool{}}
+// NewScheduler returns a Scheduler for faults. It retains the slice.
+func NewScheduler(faults []Fault) *Scheduler {
+	w := &Scheduler{fired: map[int]bool{}}
 	for i := range faults {
-		w.faults = append(w.faults, watched{Fault: &faults[i]})
-		w.Leaders = w.Leaders || faults[i].On.Leads
+		w.faults = append(w.faults, faultState{Fault: &faults[i]})
+		w.NeedsLeader = w.NeedsLeader || faults[i].On.Leads
 	}
 	return w
 }
 
-// Pass tells that a point is passed, and returns the fault that fires there: nil for none. If several are due, the
-// others fire at the next passings of their points.
-func (w *Watch) Pass(p Passing) *Fault {
-	var due *watched
-	for _, f := range w.armedAt(&p) {
-		late := f.late(&p)
-		if !f.On.matches(&p) && !late || !w.at(&f.On, &p) {
+// Observe records an occurrence and returns the fault to inject, or nil. If several are due, the others fire at their
+// next matching occurrence.
+func (s *Scheduler) Observe(p Occurrence) *Fault {
+	var due *faultState
+	for _, f := range s.armedAt(&p) {
+		overdue := f.overdue(&p)
+		if !f.On.matches(&p) && !overdue || !s.matchesNode(&f.On, &p) {
 			continue
 		}
 		f.count++
-		if due == nil && (late || f.count >= f.On.Nth) {
+		if due == nil && (overdue || f.count >= f.On.Nth) {
 			due = f
 		}
 	}
@@ -111,65 +112,64 @@ func (w *Watch) Pass(p Passing) *Fault {
 		return nil
 	}
 	due.done = true
-	w.fired[due.ID], w.armed = true, nil
+	s.fired[due.ID], s.armed = true, nil
 	return due.Fault
 }
 
-// armedAt is what may count p. That changes when a fault fires or is late.
-func (w *Watch) armedAt(p *Passing) []*watched {
-	if p.Event >= w.late {
-		w.armed, w.late = nil, math.MaxUint64
+// armedAt returns the faults that can match p. The set changes only when a fault fires or becomes overdue.
+func (s *Scheduler) armedAt(p *Occurrence) []*faultState {
+	if p.Event >= s.nextFallback {
+		s.armed, s.nextFallback = nil, math.MaxUint64
 	}
-	for i := range w.armed {
-		if a := &w.armed[i]; a.point == p.Point {
+	for i := range s.armed {
+		if a := &s.armed[i]; a.point == p.Point {
 			return a.faults
 		}
 	}
-	var faults []*watched
-	for i := range w.faults {
-		f := &w.faults[i]
-		if f.done || f.On.After != 0 && !w.fired[f.On.After] {
+	var faults []*faultState
+	for i := range s.faults {
+		f := &s.faults[i]
+		if f.done || f.On.After != 0 && !s.fired[f.On.After] {
 			continue
 		}
-		if f.On.Point == p.Point || f.late(p) {
+		if f.On.Point == p.Point || f.overdue(p) {
 			faults = append(faults, f)
 		}
 		if f.On.Event > p.Event {
-			w.late = min(w.late, f.On.Event)
+			s.nextFallback = min(s.nextFallback, f.On.Event)
 		}
 	}
-	w.armed = append(w.armed, armed{p.Point, faults})
+	s.armed = append(s.armed, armed{p.Point, faults})
 	return faults
 }
 
-// late reports whether f strikes at p because its own moment did not come.
-func (f *watched) late(p *Passing) bool {
-	return f.On.Event != 0 && p.Event >= f.On.Event && fits(f.Do, p.Point)
+// overdue reports whether f has reached its fallback event number and can fire at p.
+func (f *faultState) overdue(p *Occurrence) bool {
+	return f.On.Event != 0 && p.Event >= f.On.Event && isFallbackPoint(f.Do, p.Point)
 }
 
-// fits reports whether a fault whose own moment did not come can strike at p.
-func fits(do string, p Point) bool {
+// isFallbackPoint reports whether an overdue fault with the given action can fire at p.
+func isFallbackPoint(do string, p Point) bool {
 	switch do {
 	case DoWriteError, DoSyncError:
 		return p == AtSubmit
-	case DoPutBack, DoShorten, DoLose, DoWipe, DoSwap:
+	case DoRestore, DoTruncate, DoDeleteFile, DoWipe, DoSwap:
 		return p == AtBoot
 	}
 	return p == AtEvent
 }
 
-// at reports whether a node is the one that t means.
-func (w *Watch) at(t *Trigger, p *Passing) bool {
+func (s *Scheduler) matchesNode(t *Trigger, p *Occurrence) bool {
 	switch {
 	case t.Role != "":
-		return w.Plays(p.Node, t)
+		return s.HasRole(p.Node, t)
 	case t.Leads:
 		return p.Leads
 	}
 	return t.Node == p.Node
 }
 
-func (t *Trigger) matches(p *Passing) bool {
+func (t *Trigger) matches(p *Occurrence) bool {
 	if t.Point != p.Point || t.ByClient && t.Client != p.Client {
 		return false
 	}
@@ -180,44 +180,46 @@ func (t *Trigger) matches(p *Passing) bool {
 		return p.Op == event.OpWriteFile && p.Durable
 	case DirectWrite:
 		return p.Op == event.OpWriteFile && p.Durable && p.Segment
-	case SmallWrite:
-		return p.Op == event.OpWriteFile && p.Small
+	case ControlWrite:
+		return p.Op == event.OpWriteFile && p.Control
 	}
 	return t.Op == p.Op.String()
 }
 
-// Roles of nodes, for one partition each.
+// Partition roles, the values of Trigger.Role.
 const (
-	PlaysLeader   = "leader"
-	PlaysFollower = "follower"
-	PlaysLast     = "last" // the only one in sync, of several replicas
+	RoleLeader     = "leader"
+	RoleFollower   = "follower"
+	RoleLastInSync = "last" // the only in-sync replica of a replicated partition
 )
 
-// DurableWrite is the verb of a write whose completion makes it durable, in triggers.
+// DurableWrite is the Trigger.Op for a write that is durable on completion.
 const DurableWrite = "durable-write"
 
-// DirectWrite is the verb of a durable write to a segment, at submit and submitted: of a batch that goes beside the journal.
+// DirectWrite is the Trigger.Op for a durable segment write that bypasses the journal. It matches only at AtSubmit
+// and AtSubmitted.
 const DirectWrite = "direct-write"
 
-// SmallWrite is the verb of a write of hard state, identity or checkpoint, at submit and submitted.
-const SmallWrite = "small-write"
+// ControlWrite is the Trigger.Op for a write of the hard state, identity file or a checkpoint. It matches only at
+// AtSubmit and AtSubmitted.
+const ControlWrite = "small-write"
 
-// Stop turns off every fault that has not fired: the world is being healed.
-func (w *Watch) Stop() {
-	for i := range w.faults {
-		w.faults[i].done = true
+// Stop disables all faults that have not fired.
+func (s *Scheduler) Stop() {
+	for i := range s.faults {
+		s.faults[i].done = true
 	}
-	w.armed = nil
+	s.armed = nil
 }
 
-// Fired counts the faults that have struck.
-func (w *Watch) Fired() int { return len(w.fired) }
+// Fired returns the number of faults that have fired.
+func (s *Scheduler) Fired() int { return len(s.fired) }
 
-// Stale are the ids of the faults that have not fired.
-func (w *Watch) Stale() []int {
+// Stale returns the IDs of the faults that have not fired.
+func (s *Scheduler) Stale() []int {
 	var out []int
-	for i := range w.faults {
-		if id := w.faults[i].ID; !w.fired[id] {
+	for i := range s.faults {
+		if id := s.faults[i].ID; !s.fired[id] {
 			out = append(out, id)
 		}
 	}

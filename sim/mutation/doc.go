@@ -1,12 +1,13 @@
-// Package mutation measures the simulator: it plants a bug in the broker and counts the seeds until a judge notices.
+// Package mutation measures how well the simulator finds bugs. It enables a mutant (a deliberate bug) in the broker
+// and counts the seeds until a checker fails.
 //
-//	seeds --> sweep with the bug --first that a black-box judge fails--> the same plan without it --sound--> killed
-//	                                                                                             \--fails--> unsound: a finding
+//	sweep with the mutant --> first black-box failure --> rerun without it --passes--> mutant killed
+//	                                                                       \--fails---> real bug
 //
-// Only judges that see what clients see count, or the moment of an acknowledgement: laws inside the core notice many bugs before
-// any client could, and are told beside. What fails without the bug too is no kill but a bug that nobody planted.
+// Only black-box checkers can kill a mutant: those that see what clients see, or check durability at the time of an
+// acknowledgement. Assertions in the core catch many mutants sooner and are reported separately.
 //
-// The budget of a hunt is seeds, not time, and seeds are taken in their order: one tree has one result, on any machine.
+// The budget is a number of seeds, taken in order, so the result is the same on every machine.
 //
-// The package plants nothing by itself: only builds with the tag canary can, and give it the way (Config.Plant).
+// Mutants can be enabled only in builds with the "mutants" tag. The caller supplies the switch as Config.Enable.
 package mutation

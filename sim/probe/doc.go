@@ -1,12 +1,11 @@
-// Package probe is the register of reach probes: the names of all rare branches of the core, and of rare moments of simulated
-// worlds, in one sorted list.
+// Package probe lists all coverage probes. A probe is a named rare branch in the core or a rare situation in the
+// simulator:
 //
-//	out.Hit("store/gap")         in core/                \
-//	w.hit("world/crash-in-stop") in sim/world            / --source, by a test--> Names --minus Reached--> Cold
+//	out.Hit("store/gap")           in core
+//	w.hit("world/crash-in-stop")   in sim/world
 //
-// A branch that no sweep reaches is not tested, whatever the sweep says. So a sweep names what it did not reach, and can be told
-// to fail for it (sim sweep --no-cold). What no plan of the simulator reaches is Explained: it says why,
-// and may be cold.
+// A passing sweep proves nothing about a branch it never reached. Sweeps therefore report unreached ("cold") probes,
+// and fail on them with sim sweep --no-cold. Exempt lists the probes that may stay cold.
 //
-// names.go is written from the source: go test ./sim/probe -update.
+// names.go is generated from the source by go test ./sim/probe -update.
 package probe

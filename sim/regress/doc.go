@@ -1,9 +1,9 @@
-// Package regress keeps the plans that once failed, shrunk, and the plans that kill each canary.
+// Package regress replays minimized plans that once failed, and plans that kill mutants.
 //
-//	testdata/bugs/NAME.plan       a bug that was found and mended: every fault fires, and the run is sound
-//	testdata/open/NAME.plan       a finding that is not mended: it fails as its verdict says. Mended, it moves to bugs
-//	testdata/canaries/NAME.plan   kills the planted bug NAME in builds with the tag canary; sound in every other build
+//	testdata/bugs/NAME.plan      a fixed bug: every fault must fire and the run must pass
+//	testdata/open/NAME.plan      an open bug: must fail with the recorded checker; move it to bugs once fixed
+//	testdata/mutants/NAME.plan   must kill mutant NAME with the "mutants" build tag, and pass without it
 //
-// A plan whose faults no longer fire proves nothing. Such a plan is reported as stale, not as green: make it anew, or take it
-// away and say why.
+// A bug plan whose faults no longer fire tests nothing, so it fails as stale. Record it again, or delete it and
+// explain why.
 package regress

@@ -9,12 +9,12 @@ import (
 	"github.com/highwater-log/highwater/sim/world"
 )
 
-func skipped(folder string) bool { return folder == "mutants" }
+func skipped(dir string) bool { return dir == "mutants" }
 
-// TestMutants_AreKilledByTheirPlans plants each bug that has a plan, and demands the verdict that the plan was kept for.
+// Each mutant that has a plan must fail the checker recorded in that plan.
 func TestMutants_AreKilledByTheirPlans(t *testing.T) {
 	defer mutant.Enable(mutant.None)
-	kept := plans(t, "mutants")
+	kept := readPlans(t, "mutants")
 	for c := mutant.None + 1; c < mutant.Count; c++ {
 		p := kept[c.String()]
 		if p == nil {

@@ -11,10 +11,10 @@ import (
 	"github.com/highwater-log/highwater/sim/world"
 )
 
-// plans reads every plan of a folder, by name.
-func plans(t *testing.T, folder string) map[string]*fault.Plan {
+// readPlans returns the plans in a testdata directory, by name.
+func readPlans(t *testing.T, dir string) map[string]*fault.Plan {
 	t.Helper()
-	names, err := filepath.Glob(filepath.Join("testdata", folder, "*.plan"))
+	names, err := filepath.Glob(filepath.Join("testdata", dir, "*.plan"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,29 +38,30 @@ func run(p *fault.Plan) *world.Result {
 	return check.Run(p, world.Options{}, check.Options{SearchWindows: true, Recovery: true})
 }
 
-// TestPlans_ThatAreOpenFail replays findings that are not mended: the next one to look knows where they stand.
-func TestPlans_ThatAreOpenFail(t *testing.T) {
-	for name, p := range plans(t, "open") {
+// Plans of open bugs must keep failing the same checker, so that the list stays accurate.
+func TestPlans_OpenBugsFail(t *testing.T) {
+	for name, p := range readPlans(t, "open") {
 		if r := run(p); r.Verdict == world.VerdictOK || r.Checker != p.Verdict.Checker {
-			t.Errorf("%s: %s %s, and it was kept for %s: mended, it belongs to bugs", name, r.Line(), r.Text, p.Verdict.Checker)
+			t.Errorf("%s: got %s %s, want a violation of %s; if the bug is fixed, move the plan to testdata/bugs",
+				name, r.Line(), r.Text, p.Verdict.Checker)
 		}
 	}
 }
 
-// TestPlans_AreSound replays what once failed. Canary plans are for the tagged test, and sound here.
-func TestPlans_AreSound(t *testing.T) {
-	for _, folder := range []string{"bugs", "mutants"} {
-		for name, p := range plans(t, folder) {
-			if skipped(folder) {
+// Plans of fixed bugs must pass, as must mutant plans when no mutant is enabled.
+func TestPlans_Pass(t *testing.T) {
+	for _, dir := range []string{"bugs", "mutants"} {
+		for name, p := range readPlans(t, dir) {
+			if skipped(dir) {
 				continue
 			}
-			t.Run(folder+"/"+name, func(t *testing.T) {
+			t.Run(dir+"/"+name, func(t *testing.T) {
 				r := run(p)
 				if r.Verdict != world.VerdictOK {
 					t.Fatalf("%s: %s", r.Line(), r.Text)
 				}
-				if folder == "bugs" && len(r.Stale) > 0 {
-					t.Errorf("stale: faults %v do not fire any more, so this plan proves nothing", r.Stale)
+				if dir == "bugs" && len(r.Stale) > 0 {
+					t.Errorf("plan is stale: faults %v no longer fire; record it again or delete it", r.Stale)
 				}
 			})
 		}

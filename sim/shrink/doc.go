@@ -1,14 +1,13 @@
-// Package shrink makes a failing plan small: the fewest operations and faults that still end in the same verdict.
+// Package shrink minimizes a failing plan to the fewest operations and faults that reproduce the failure.
 //
-//	failing plan --> twice? --> faults --> operations --> sizes --> shape --> one by one --> minimal plan
-//	                  |            \___________\____________\________\__________/
-//	                  |                 a candidate is kept iff it fails the same way
-//	                  +-- refused if two runs of the plan differ
+//	failing plan --> run twice --> drop faults --> drop operations --> reduce sizes --> simplify header
+//	                     |              ^                                                     |
+//	           error if they differ     +------------- while the plan gets smaller -----------+
 //
-// "The same way" is the same oracle and the same message with its numbers left out: a shrinker that takes any failure
-// wanders to another bug. Because a plan's lines do not depend on each other's draws, taking one away moves nothing else;
-// a fault that waits for one that is gone simply never fires, and is taken away next.
+// A candidate is kept only if it fails the same checker with the same message, ignoring numbers. Accepting any
+// failure would drift to a different bug. Plan lines use independent random numbers, so deleting one does not change
+// the others. A fault that waits for a deleted fault never fires and is deleted next.
 //
-// Deletion is delta debugging (Zeller and Hildebrandt, 2002) over lines: halves first, then ever smaller parts, then a
-// pass over single lines until none can go. What it does not do: change the seed, or search for a shorter run of its own.
+// Lines are deleted by delta debugging (Zeller and Hildebrandt, 2002): first halves, then smaller ranges, down to
+// single lines. The shrinker never changes the seed or adds lines.
 package shrink

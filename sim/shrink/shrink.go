@@ -8,10 +8,10 @@ import (
 	"github.com/highwater-log/highwater/sim/fault"
 )
 
-// Run executes a plan and tells how it ended. It must not change the plan.
+// Run executes a plan and returns its verdict. It must not modify the plan.
 type Run func(*fault.Plan) fault.Verdict
 
-// Stats says what shrinking cost and brought.
+// Stats reports the number of runs and the size of the plan before and after shrinking.
 type Stats struct {
 	Runs         int
 	OpsBefore    int
@@ -20,18 +20,18 @@ type Stats struct {
 	FaultsAfter  int
 }
 
-// ErrPasses says that the plan to shrink does not fail, ErrUnstable that two runs of it differ.
+// Shrink returns ErrPasses if the plan does not fail, and ErrUnstable if two runs of it differ.
 var (
 	ErrPasses   = errors.New("the plan passes: there is nothing to shrink")
-	ErrUnstable = errors.New("two runs of the plan differ: mend determinism first")
+	ErrUnstable = errors.New("two runs of the plan gave different results: fix the nondeterminism before shrinking")
 )
 
-// Shrink returns a smaller plan that fails as p does, with its verdict. Go on is asked before every run; when it says no,
-// the smallest plan so far is returned.
-func Shrink(p *fault.Plan, run Run, goOn func() bool) (*fault.Plan, Stats, error) {
-	s := &shrinker{run: run, goOn: goOn, best: clone(p)}
+// Shrink returns a smaller plan that fails the same way as p, with its verdict. keepGoing, if not nil, is called
+// before each candidate. Once it returns false, Shrink returns the smallest plan so far.
+func Shrink(p *fault.Plan, run Run, keepGoing func() bool) (*fault.Plan, Stats, error) {
+	s := &shrinker{run: run, keepGoing: keepGoing, best: clone(p)}
 	s.stats = Stats{OpsBefore: len(p.Ops), FaultsBefore: len(p.Faults)}
-	first, second := s.try(p), s.try(p)
+	first, second := s.runPlan(p), s.runPlan(p)
 	switch {
 	case first.Checker == "":
 		return nil, s.stats, ErrPasses
@@ -41,10 +41,10 @@ func Shrink(p *fault.Plan, run Run, goOn func() bool) (*fault.Plan, Stats, error
 	s.want, s.verdict = signature(first), first
 	for again := true; again && s.more(); {
 		before := s.size()
-		s.faults()
-		s.ops()
-		s.sizes()
-		s.shape()
+		s.shrinkFaults()
+		s.shrinkOps()
+		s.shrinkSizes()
+		s.simplifyHeader()
 		again = s.size() < before
 	}
 	s.best.Verdict = &s.verdict
@@ -53,27 +53,27 @@ func Shrink(p *fault.Plan, run Run, goOn func() bool) (*fault.Plan, Stats, error
 }
 
 type shrinker struct {
-	run     Run
-	goOn    func() bool
-	best    *fault.Plan
-	want    string
-	verdict fault.Verdict
-	stats   Stats
+	run       Run
+	keepGoing func() bool
+	best      *fault.Plan
+	want      string
+	verdict   fault.Verdict
+	stats     Stats
 }
 
-func (s *shrinker) more() bool { return s.goOn == nil || s.goOn() }
+func (s *shrinker) more() bool { return s.keepGoing == nil || s.keepGoing() }
 
-func (s *shrinker) try(p *fault.Plan) fault.Verdict {
+func (s *shrinker) runPlan(p *fault.Plan) fault.Verdict {
 	s.stats.Runs++
 	return s.run(p)
 }
 
-// keep runs candidate and makes it the best plan if it fails the same way.
-func (s *shrinker) keep(candidate *fault.Plan) bool {
+// tryCandidate runs candidate and makes it the best plan if it fails the same way.
+func (s *shrinker) tryCandidate(candidate *fault.Plan) bool {
 	if !s.more() {
 		return false
 	}
-	v := s.try(candidate)
+	v := s.runPlan(candidate)
 	if v.Checker == "" || signature(v) != s.want {
 		return false
 	}
@@ -81,7 +81,7 @@ func (s *shrinker) keep(candidate *fault.Plan) bool {
 	return true
 }
 
-// size is what shrinking lowers: lines first, then the numbers in them.
+// size is the measure being minimized: mainly the number of lines, then the number of records.
 func (s *shrinker) size() int {
 	n := 1000 * (len(s.best.Ops) + len(s.best.Faults))
 	for i := range s.best.Ops {
@@ -90,25 +90,25 @@ func (s *shrinker) size() int {
 	return n
 }
 
-func (s *shrinker) faults() {
+func (s *shrinker) shrinkFaults() {
 	for _, family := range families(s.best.Faults) {
 		c := clone(s.best)
 		c.Faults = slices.DeleteFunc(c.Faults, func(f fault.Fault) bool { return f.Family == family })
-		s.keep(c)
+		s.tryCandidate(c)
 	}
 	reduce(s, func(p *fault.Plan) *[]fault.Fault { return &p.Faults })
 }
 
-func (s *shrinker) ops() { reduce(s, func(p *fault.Plan) *[]fault.Op { return &p.Ops }) }
+func (s *shrinker) shrinkOps() { reduce(s, func(p *fault.Plan) *[]fault.Op { return &p.Ops }) }
 
-// reduce deletes parts of one list of the plan: halves, quarters, and so on to single lines.
+// reduce deletes ranges from one list of the plan: halves, then quarters, down to single lines.
 func reduce[T any](s *shrinker, list func(*fault.Plan) *[]T) {
 	for part := max(1, len(*list(s.best))/2); ; part /= 2 {
 		for at := 0; at < len(*list(s.best)); {
 			c := clone(s.best)
 			l := list(c)
 			*l = slices.Delete(*l, at, min(at+part, len(*l)))
-			if !s.keep(c) {
+			if !s.tryCandidate(c) {
 				at += part
 			}
 			if !s.more() {
@@ -121,8 +121,8 @@ func reduce[T any](s *shrinker, list func(*fault.Plan) *[]T) {
 	}
 }
 
-// sizes makes operations small: one record, one byte, no pause.
-func (s *shrinker) sizes() {
+// shrinkSizes tries to reduce operations to one record, one byte and no pause.
+func (s *shrinker) shrinkSizes() {
 	s.edit(func(op *fault.Op) { op.Records, op.Bytes, op.Pause = min(op.Records, 1), min(op.Bytes, 1), 0 }, -1)
 	for i := range s.best.Ops {
 		s.edit(func(op *fault.Op) { op.Records = min(op.Records, 1) }, i)
@@ -140,13 +140,13 @@ func (s *shrinker) edit(change func(*fault.Op), i int) {
 		}
 	}
 	if !slices.Equal(c.Ops, s.best.Ops) {
-		s.keep(c)
+		s.tryCandidate(c)
 	}
 }
 
-// shape makes the world plain: no grouping of turns, one frame in flight, frames that arrive in one piece, disks and
-// links without a tail.
-func (s *shrinker) shape() {
+// simplifyHeader tries one event per turn, one journal frame in flight, no splitting of network writes, and no tail
+// latency on the network or disk.
+func (s *shrinker) simplifyHeader() {
 	for _, change := range []func(*fault.Header){
 		func(h *fault.Header) { h.Turn = 1 },
 		func(h *fault.Header) { h.Store.InFlight = 1 },
@@ -156,7 +156,7 @@ func (s *shrinker) shape() {
 	} {
 		c := clone(s.best)
 		change(&c.Header)
-		s.keep(c)
+		s.tryCandidate(c)
 	}
 }
 
@@ -178,10 +178,11 @@ func clone(p *fault.Plan) *fault.Plan {
 }
 
 func equal(a, b fault.Verdict) bool {
-	return a.Verdict == b.Verdict && a.Checker == b.Checker && a.Text == b.Text && a.Event == b.Event && a.Digest == b.Digest
+	return a.Verdict == b.Verdict && a.Checker == b.Checker && a.Text == b.Text && a.Event == b.Event &&
+		a.Digest == b.Digest
 }
 
-// signature is a verdict without its numbers.
+// signature returns the checker and message of v, with each number replaced by '#'.
 func signature(v fault.Verdict) string {
 	var b strings.Builder
 	b.WriteString(v.Checker)

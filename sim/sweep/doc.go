@@ -1,11 +1,8 @@
-// Package sweep runs many worlds: all seeds of a range over the processor's cores, or one small world once for every place
-// where its node can crash.
+// Package sweep runs many simulations: a range of seeds in parallel (sweep.go), or one small scenario once for every
+// possible crash point (enumerate.go).
 //
-//	seeds --> worker --plan--> world + judges --> Result --+
-//	      \-> worker -------------------------> Result ----+--> in order of seeds --> Stats, failures, probes
+//	seeds --> worker --plan--> world + checkers --> Result --+
+//	      \-> worker --plan--> world + checkers --> Result --+--> in seed order --> Stats, failures, probes
 //
-// Worlds share nothing, so workers share nothing but the counter of seeds. Results are handed on in the order of their
-// seeds: what a sweep prints does not depend on how many cores it had.
-//
-// Start at sweep.go; enumerate.go is the exhaustive form.
+// Runs share no state. Results are delivered in seed order, so the output does not depend on the number of cores.
 package sweep

@@ -9,21 +9,21 @@ import (
 	"github.com/highwater-log/highwater/sim/world"
 )
 
-// points are the places where the node of an enumerated run is ended, each time one of them is passed.
-var points = []fault.Point{
+// crashPoints are the injection points at which Enumerate crashes the node.
+var crashPoints = []fault.Point{
 	fault.AtSubmit, fault.AtSubmitted, fault.AtCompleted, fault.AtDelivered, fault.AtReply, fault.AtReplied,
 }
 
-// endings are the ways in which it ends: a kill that leaves what was written, and power cuts that leave nothing, some
-// or all of what was not flushed. Flight says what becomes of the writes under way.
-var endings = []fault.Fault{
-	{Do: fault.DoKill, Flight: disk.KeepSome},
-	{Do: fault.DoCut, Flight: disk.KeepNone, Data: disk.KeepNone, Meta: disk.KeepNone},
-	{Do: fault.DoCut, Flight: disk.KeepSome, Data: disk.KeepSome, Meta: disk.KeepSome},
-	{Do: fault.DoCut, Flight: disk.KeepAll, Data: disk.KeepAll, Meta: disk.KeepAll},
+// crashKinds are a kill, which keeps completed writes, and power losses that keep none, some or all unflushed data.
+// InFlight selects what happens to writes in flight.
+var crashKinds = []fault.Fault{
+	{Do: fault.DoKill, InFlight: disk.KeepSome},
+	{Do: fault.DoPowerLoss, InFlight: disk.KeepNone, Data: disk.KeepNone, Meta: disk.KeepNone},
+	{Do: fault.DoPowerLoss, InFlight: disk.KeepSome, Data: disk.KeepSome, Meta: disk.KeepSome},
+	{Do: fault.DoPowerLoss, InFlight: disk.KeepAll, Data: disk.KeepAll, Meta: disk.KeepAll},
 }
 
-// Enumerated is one run of an enumeration: its plan and how it ended.
+// Enumerated is one run of Enumerate, which crashed at the Nth occurrence of Point.
 type Enumerated struct {
 	Point  fault.Point
 	Nth    int
@@ -31,8 +31,8 @@ type Enumerated struct {
 	Result *world.Result
 }
 
-// Enumerate runs a small scenario once for every passing of every point and every ending: not sampled. It stops where a
-// point is passed no more. each is told every run, and says whether to go on.
+// Enumerate runs the Small scenario once for every kind of crash at every occurrence of every crash point. It passes
+// every run to each, and stops early if each returns false.
 func Enumerate(seed uint64, run Run, each func(Enumerated) bool) (runs int, err error) {
 	base, err := Small(seed)
 	if err != nil {
@@ -41,10 +41,10 @@ func Enumerate(seed uint64, run Run, each func(Enumerated) bool) (runs int, err 
 	if r := run(base); r.Verdict != world.VerdictOK {
 		return 0, fmt.Errorf("the scenario fails without any crash: %s: %s", r.Line(), r.Text)
 	}
-	for _, point := range points {
-		for _, ending := range endings {
+	for _, point := range crashPoints {
+		for _, crash := range crashKinds {
 			for nth := 1; ; nth++ {
-				p := crashedAt(base, point, nth, ending)
+				p := withCrash(base, point, nth, crash)
 				r := run(p)
 				if len(r.Stale) > 0 {
 					break
@@ -59,8 +59,8 @@ func Enumerate(seed uint64, run Run, each func(Enumerated) bool) (runs int, err 
 	return runs, nil
 }
 
-// Small is a scenario that can be enumerated: one producer, one consumer, a few batches on two partitions, and sizes that
-// make segments roll, large batches go straight to them, and checkpoints happen all the same.
+// Small returns a scenario short enough to enumerate: one producer, one consumer and a few batches on two partitions.
+// Its sizes still cause segment rolls, direct writes and checkpoints.
 func Small(seed uint64) (*fault.Plan, error) {
 	p, err := world.Generate(seed, "calm")
 	if err != nil {
@@ -78,11 +78,14 @@ func Small(seed uint64) (*fault.Plan, error) {
 	h.Store.DirectBytes, h.Store.DirectWrites = 4096, 2
 	p.Ops, p.Faults = nil, nil
 	for i := range 14 {
-		p.Ops = append(p.Ops, fault.Op{Client: 0, Do: "produce", Partition: int32(i % 2), Acks: -1, Records: 1 + i%3, Bytes: 700 * (i % 4)})
+		p.Ops = append(p.Ops, fault.Op{
+			Client: 0, Do: "produce", Partition: int32(i % 2), Acks: -1, Records: 1 + i%3, Bytes: 700 * (i % 4),
+		})
 	}
 	for i := range 8 {
 		p.Ops = append(p.Ops, fault.Op{
-			Client: 0, Do: "produce", Partition: int32(i % 2), Pause: 2 * event.Millisecond, Acks: -1, Records: 3, Bytes: 2400,
+			Client: 0, Do: "produce", Partition: int32(i % 2), Pause: 2 * event.Millisecond, Acks: -1, Records: 3,
+			Bytes: 2400,
 		})
 	}
 	for i := range 6 {
@@ -91,10 +94,10 @@ func Small(seed uint64) (*fault.Plan, error) {
 	return p, nil
 }
 
-// crashedAt is base with one ending at the nth passing of point.
-func crashedAt(base *fault.Plan, point fault.Point, nth int, ending fault.Fault) *fault.Plan {
+// withCrash returns a copy of base that crashes at the nth occurrence of point.
+func withCrash(base *fault.Plan, point fault.Point, nth int, crash fault.Fault) *fault.Plan {
 	p := *base
-	f := ending
+	f := crash
 	f.ID, f.Family, f.Seed, f.For = 1, fault.Crash, uint64(nth), event.Millisecond
 	f.On = fault.Trigger{Point: point, Nth: nth}
 	p.Faults = []fault.Fault{f}

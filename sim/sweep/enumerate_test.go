@@ -8,8 +8,7 @@ import (
 	"github.com/highwater-log/highwater/sim/world"
 )
 
-// The scenario that is enumerated reaches what it is there for.
-func TestSmall_ReachesWhatItIsFor(t *testing.T) {
+func TestSmall_CoversRollsDirectWritesAndCheckpoints(t *testing.T) {
 	p, err := Small(1)
 	if err != nil {
 		t.Fatal(err)
@@ -20,7 +19,7 @@ func TestSmall_ReachesWhatItIsFor(t *testing.T) {
 	}
 	for _, probe := range []string{"store/roll", "store/direct", "store/checkpoint-by-age"} {
 		if !slices.Contains(r.Probes, probe) {
-			t.Errorf("%s is not reached: %v", probe, r.Probes)
+			t.Errorf("want probe %s to be reached, got %v", probe, r.Probes)
 		}
 	}
 }

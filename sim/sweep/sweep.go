@@ -9,24 +9,24 @@ import (
 	"github.com/highwater-log/highwater/sim/world"
 )
 
-// Run executes one plan under its judges.
+// Run executes one plan with its checkers. It is called concurrently.
 type Run func(*fault.Plan) *world.Result
 
-// Config is one sweep.
+// Config configures a sweep.
 type Config struct {
-	From, To uint64 // seeds, both included
-	Jobs     int    // worlds at a time
+	From, To uint64 // inclusive range of seeds
+	Jobs     int    // concurrent runs
 	Profile  string
 	Run      Run
-	// Skip leaves out seeds by their plans; nil for none.
+	// Skip, if not nil, reports whether to skip a plan.
 	Skip func(*fault.Plan) bool
-	// GoOn is asked before each seed; nil for always.
+	// Continue, if not nil, is called before each seed. Returning false stops the sweep.
 	GoOn func() bool
-	// OnResult is told every result, in the order of seeds, one at a time.
+	// OnResult, if not nil, is called serially with every result, in seed order.
 	OnResult func(*fault.Plan, *world.Result)
 }
 
-// Stats is what a sweep came to.
+// Stats holds the totals of a sweep.
 type Stats struct {
 	Seeds     int
 	Failed    int
@@ -34,28 +34,30 @@ type Stats struct {
 	Crashes   int
 	Faults    int
 	Stale     int
-	Detect    int // runs whose label was detect
-	Ended     int // of them, those that a refusal or a halt ended
+	Detect    int // runs labeled fault.LabelDetect
+	Ended     int // those of them that ended early because a broker halted
 	Events    uint64
 	Simulated event.Time
-	Costs     []int          // of the costliest step, by kind of event
-	Probes    map[string]int // runs that reached each rare branch
+	Costs     []int          // highest step cost, by event kind
+	Probes    map[string]int // runs that reached each probe
 	Labels    map[string]int // runs by label
-	Struck    map[string]int // faults that fired, by verb
-	Excused   map[string]int // what judges let pass, by kind
+	Struck    map[string]int // faults that fired, by action
+	Excused   map[string]int // tolerated failures, by kind
 }
 
-// Seeds sweeps over a range.
+// Seeds runs the seeds from c.From to c.To. It returns an error if the profile is unknown.
 func Seeds(c Config) (Stats, error) {
 	if _, err := world.Generate(c.From, c.Profile); err != nil {
 		return Stats{}, err
 	}
-	stats := Stats{Probes: map[string]int{}, Labels: map[string]int{}, Struck: map[string]int{}, Excused: map[string]int{}}
+	stats := Stats{
+		Probes: map[string]int{}, Labels: map[string]int{}, Struck: map[string]int{}, Excused: map[string]int{},
+	}
 	var (
 		next  atomic.Uint64
-		order = newSequencer(c.From, func(d done) {
+		order = newSequencer(c.From, func(d finishedRun) {
 			if d.result == nil {
-				return // left out
+				return // skipped
 			}
 			stats.add(d.result)
 			if c.OnResult != nil {
@@ -73,12 +75,12 @@ func Seeds(c Config) (Stats, error) {
 				}
 				plan, err := world.Generate(seed, c.Profile)
 				if err != nil {
-					return // the profile was found good before
+					return // unreachable: the profile was validated above
 				}
 				if c.Skip != nil && c.Skip(plan) {
-					order.put(seed, done{})
+					order.put(seed, finishedRun{})
 				} else {
-					order.put(seed, done{plan, c.Run(plan)})
+					order.put(seed, finishedRun{plan, c.Run(plan)})
 				}
 			}
 		})
@@ -124,35 +126,35 @@ func merge(sum, more map[string]int) {
 	}
 }
 
-// done is one finished run.
-type done struct {
+// finishedRun is a plan and its result. Both are nil for a skipped seed.
+type finishedRun struct {
 	plan   *fault.Plan
 	result *world.Result
 }
 
-// sequencer hands results on in the order of their seeds, whatever the order in which they come.
+// sequencer accepts results in any order and delivers them in seed order.
 type sequencer struct {
-	mu   sync.Mutex
-	next uint64
-	wait map[uint64]done
-	to   func(done)
+	mu      sync.Mutex
+	next    uint64
+	pending map[uint64]finishedRun
+	deliver func(finishedRun)
 }
 
-func newSequencer(first uint64, to func(done)) *sequencer {
-	return &sequencer{next: first, wait: make(map[uint64]done), to: to}
+func newSequencer(first uint64, deliver func(finishedRun)) *sequencer {
+	return &sequencer{next: first, pending: make(map[uint64]finishedRun), deliver: deliver}
 }
 
-func (s *sequencer) put(seed uint64, d done) {
+func (s *sequencer) put(seed uint64, d finishedRun) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.wait[seed] = d
+	s.pending[seed] = d
 	for {
-		d, ok := s.wait[s.next]
+		d, ok := s.pending[s.next]
 		if !ok {
 			return
 		}
-		delete(s.wait, s.next)
+		delete(s.pending, s.next)
 		s.next++
-		s.to(d)
+		s.deliver(d)
 	}
 }

@@ -13,46 +13,47 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// stride is how many entries lie between two checkpoints of the digest.
-const stride = 1024
+// checkpointInterval is the number of entries between digest checkpoints.
+const checkpointInterval = 1024
 
-// Checkpoint is the digest after the event Event: where two runs part can be searched for between two of them.
+// Checkpoint is an intermediate digest. Comparing checkpoints narrows down where two runs diverge.
 type Checkpoint struct {
 	Event  uint64
 	Time   event.Time
 	Digest uint64
 }
 
-// Trace collects one run. The zero value is ready to use and prints nothing.
+// Trace records one run. The zero value is ready to use and prints nothing.
 type Trace struct {
-	Out io.Writer // where lines go; nil for nowhere
+	Out io.Writer // receives the printed trace; may be nil
 
 	digest  uint64
 	entries uint64
 	points  []Checkpoint
 	line    bytes.Buffer
-	open    bool // a step's line waits for its effects
+	open    bool // the current line is a step, and effects may still be appended
 	effects int
 }
 
-// Digest is the hash of everything so far.
+// Digest returns the hash of everything recorded so far.
 func (t *Trace) Digest() uint64 { return t.digest }
 
-// Checkpoints are digests along the way.
+// Checkpoints returns the intermediate digests, oldest first.
 func (t *Trace) Checkpoints() []Checkpoint { return t.points }
 
-// mix takes in one of the million words of a run. It is a bijection of either argument, so that runs which differ in one word differ in their digests.
-func (t *Trace) mix(v uint64) { t.digest = bits.RotateLeft64((t.digest^v)*odd, 29) + 1 }
+// mix adds a word to the digest. It runs about a million times per run, so it must be cheap. It is a bijection in
+// both the digest and v, so runs that differ in a single word have different digests.
+func (t *Trace) mix(v uint64) { t.digest = bits.RotateLeft64((t.digest^v)*multiplier, 29) + 1 }
 
-const odd = 0x9e3779b97f4a7c15
+const multiplier = 0x9e3779b97f4a7c15
 
-func (t *Trace) begin(id uint64, now event.Time, kind uint64, who uint64) {
+func (t *Trace) begin(id uint64, now event.Time, kind uint64, actor uint64) {
 	t.flush()
 	t.entries++
 	t.mix(id)
 	t.mix(uint64(now))
-	t.mix(kind<<56 | who)
-	if t.entries%stride == 0 {
+	t.mix(kind<<56 | actor)
+	if t.entries%checkpointInterval == 0 {
 		t.points = append(t.points, Checkpoint{Event: id, Time: now, Digest: t.digest})
 	}
 }
@@ -64,38 +65,38 @@ const (
 	entryBytes
 )
 
-// Place is where a step happens: a cell of an incarnation of a node. Cells is how many there are.
-type Place struct{ Node, Incarnation, Worker, Workers int }
+// Location identifies the worker that runs a step. Workers is the node's worker count.
+type Location struct{ Node, Incarnation, Worker, Workers int }
 
-// String renders p as n0.3, or n0.3/1 where there are several cells.
-func (p Place) String() string {
+// String formats p as n0.3 (node 0, incarnation 3), or as n0.3/1 if there are several workers.
+func (p Location) String() string {
 	if p.Workers <= 1 {
 		return fmt.Sprintf("n%d.%d", p.Node, p.Incarnation)
 	}
 	return fmt.Sprintf("n%d.%d/%d", p.Node, p.Incarnation, p.Worker)
 }
 
-// Step records that a cell is about to apply ev.
-func (t *Trace) Step(id uint64, now event.Time, at Place, ev *event.Event) {
+// Step records that a worker is about to apply ev.
+func (t *Trace) Step(id uint64, now event.Time, at Location, ev *event.Event) {
 	t.begin(id, now, entryStep, uint64(at.Node)<<32|uint64(at.Worker)<<24|uint64(at.Incarnation))
 	more := uint64(0)
 	if ev.More {
 		more = 1
 	}
-	t.mix(uint64(ev.Kind) | uint64(ev.Status)<<8 | more<<16 | machine(ev.To)<<24 | machine(ev.From)<<40)
+	t.mix(uint64(ev.Kind) | uint64(ev.Status)<<8 | more<<16 | packMachine(ev.To)<<24 | packMachine(ev.From)<<40)
 	t.mix(uint64(ev.Now))
 	t.mix(uint64(ev.Wall))
 	t.mix(uint64(ev.RequestID.Conn))
 	t.mix(ev.RequestID.Seq)
 	t.mix(uint64(ev.IO))
 	t.mix(uint64(ev.N))
-	t.payload(ev.Data)
+	t.mixPayload(ev.Data)
 	for i := range ev.Files {
-		t.file(&ev.Files[i].File)
+		t.mixFile(&ev.Files[i].File)
 		t.mix(uint64(ev.Files[i].Size))
 	}
 	if t.Out != nil {
-		t.head(id, now, at.String(), ' ')
+		t.writePrefix(id, now, at.String(), ' ')
 		text := ev.String()
 		_, text, _ = strings.Cut(text, " ")
 		fmt.Fprintf(&t.line, "%-50s |", text)
@@ -109,18 +110,18 @@ func (t *Trace) Effect(e *event.Effect) {
 	if e.Durable {
 		durable = 1
 	}
-	t.mix(uint64(e.Op) | durable<<8 | uint64(e.Halt)<<16 | machine(e.Machine)<<24 | machine(e.From)<<40)
+	t.mix(uint64(e.Op) | durable<<8 | uint64(e.Halt)<<16 | packMachine(e.Machine)<<24 | packMachine(e.From)<<40)
 	t.mix(uint64(e.IO))
 	if e.File.Kind != event.FileNone {
-		t.file(&e.File)
+		t.mixFile(&e.File)
 		t.mix(uint64(e.Offset))
 		t.mix(uint64(e.Length))
 	}
 	if e.RenameTo != nil {
-		t.file(e.RenameTo)
+		t.mixFile(e.RenameTo)
 	}
-	if e.Op != event.OpReadFile { // whose Data is yet to be read
-		t.payload(e.Data)
+	if e.Op != event.OpReadFile { // a read's buffer is not filled yet
+		t.mixPayload(e.Data)
 	}
 	t.mix(uint64(e.RequestID.Conn))
 	t.mix(e.RequestID.Seq)
@@ -133,16 +134,16 @@ func (t *Trace) Effect(e *event.Effect) {
 	}
 }
 
-// Note records something that the world did to a node: what names it, a and b are its numbers. text renders it for
-// readers, and is called only if there are any.
-func (t *Trace) Note(id uint64, now event.Time, node, life int, what string, a, b uint64, text func() string) {
-	t.begin(id, now, entryNote, uint64(node)<<32|uint64(life))
-	t.mix(rand.Label(what))
+// Note records a simulator action on a node. label, a and b are hashed. text, which may be nil, adds detail to the
+// printed line and is called only if Out is set.
+func (t *Trace) Note(id uint64, now event.Time, node, incarnation int, label string, a, b uint64, text func() string) {
+	t.begin(id, now, entryNote, uint64(node)<<32|uint64(incarnation))
+	t.mix(rand.Label(label))
 	t.mix(a)
 	t.mix(b)
 	if t.Out != nil {
-		t.head(id, now, fmt.Sprintf("n%d.%d", node, life), '!')
-		t.line.WriteString(what)
+		t.writePrefix(id, now, fmt.Sprintf("n%d.%d", node, incarnation), '!')
+		t.line.WriteString(label)
 		if text != nil {
 			t.line.WriteByte(' ')
 			t.line.WriteString(text())
@@ -154,15 +155,15 @@ func (t *Trace) Note(id uint64, now event.Time, node, life int, what string, a, 
 // Bytes records that p arrived on connection conn: at the node, or at the client.
 func (t *Trace) Bytes(id uint64, now event.Time, client int, conn event.ConnID, atNode bool, p []byte) {
 	mark := byte('<')
-	way := uint64(0)
+	direction := uint64(0)
 	if atNode {
-		mark, way = '>', 1
+		mark, direction = '>', 1
 	}
 	t.begin(id, now, entryBytes, uint64(conn))
-	t.mix(way)
-	sum := t.payload(p)
+	t.mix(direction)
+	sum := t.mixPayload(p)
 	if t.Out != nil {
-		t.head(id, now, fmt.Sprintf("c%d", client), mark)
+		t.writePrefix(id, now, fmt.Sprintf("c%d", client), mark)
 		fmt.Fprintf(&t.line, "conn %d: %d bytes crc %08x", conn, len(p), sum)
 		t.flush()
 	}
@@ -171,8 +172,8 @@ func (t *Trace) Bytes(id uint64, now event.Time, client int, conn event.ConnID, 
 // Close writes the last line.
 func (t *Trace) Close() { t.flush() }
 
-func (t *Trace) head(id uint64, now event.Time, who string, mark byte) {
-	fmt.Fprintf(&t.line, "%8d %13s %-6s %c ", id, now, who, mark)
+func (t *Trace) writePrefix(id uint64, now event.Time, actor string, mark byte) {
+	fmt.Fprintf(&t.line, "%8d %13s %-6s %c ", id, now, actor, mark)
 }
 
 func (t *Trace) flush() {
@@ -188,8 +189,8 @@ func (t *Trace) flush() {
 	t.open, t.effects = false, 0
 }
 
-// payload takes in length and checksum of p.
-func (t *Trace) payload(p []byte) uint32 {
+// mixPayload hashes the length and checksum of p, and returns the checksum.
+func (t *Trace) mixPayload(p []byte) uint32 {
 	if len(p) == 0 {
 		t.mix(0)
 		return 0
@@ -199,11 +200,11 @@ func (t *Trace) payload(p []byte) uint32 {
 	return sum
 }
 
-func (t *Trace) file(f *event.File) {
-	t.mix(uint64(f.Kind) | machine(f.Store)<<8 | uint64(uint32(f.Partition))<<32)
+func (t *Trace) mixFile(f *event.File) {
+	t.mix(uint64(f.Kind) | packMachine(f.Store)<<8 | uint64(uint32(f.Partition))<<32)
 	t.mix(uint64(f.Base))
 	t.mix(binary.BigEndian.Uint64(f.Topic[:8]))
 	t.mix(binary.BigEndian.Uint64(f.Topic[8:]))
 }
 
-func machine(m event.Machine) uint64 { return uint64(m.Role)<<8 | uint64(m.Index) }
+func packMachine(m event.Machine) uint64 { return uint64(m.Role)<<8 | uint64(m.Index) }

@@ -9,37 +9,37 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// admin creates the topics of the run before anything else, then does the operations of the plan.
+// admin creates the header's topics, then runs its operations from the plan.
 type admin struct {
 	metadata
-	made    bool // the run's topics exist
+	created bool // the header's topics exist
 	busy    bool
 	backoff event.Time
 }
 
-func (a *admin) done(c *Client) bool { return a.made && !a.busy && c.next == len(c.ops) }
+func (a *admin) done(c *Client) bool { return a.created && !a.busy && c.next == len(c.ops) }
 
-func (a *admin) due(c *Client) event.Time {
+func (a *admin) deadline(c *Client) event.Time {
 	switch {
 	case a.busy:
 		return event.Never
-	case !a.made:
+	case !a.created:
 		return a.backoff
-	case a.next(c).Do == DoDeleteRecords && a.missing(c):
-		return max(a.backoff, a.metadata.due())
+	case a.peekOp(c).Do == DoDeleteRecords && a.needsRefresh(c):
+		return max(a.backoff, a.metadata.deadline())
 	}
-	return max(a.backoff, c.pauseTil, a.lookAt)
+	return max(a.backoff, c.pauseUntil, a.retryAt)
 }
 
 func (a *admin) pump(c *Client, m Moment) {
 	if a.busy || m.Now < a.backoff || a.done(c) {
 		return
 	}
-	if !a.made {
-		a.create(c, m, c.topics, func() { a.made = true })
+	if !a.created {
+		a.createTopics(c, m, c.topics, func() { a.created = true })
 		return
 	}
-	if a.next(c).Do == DoDeleteRecords && !a.ready(c, m) {
+	if a.peekOp(c).Do == DoDeleteRecords && !a.ensureFresh(c, m) {
 		return
 	}
 	op := c.nextOp(m)
@@ -49,69 +49,73 @@ func (a *admin) pump(c *Client, m Moment) {
 	switch op.Do {
 	case DoDeleteRecords:
 		t := &c.topics[op.Topic]
-		if led := c.leader(t, op.Partition) != nobody; led && !a.reaches(c, m, t, op.Partition) {
+		if led := c.leader(t, op.Partition) != noLeader; led && !a.connectLeader(c, m, t, op.Partition) {
 			return
 		} else if c.advance(m); led {
-			a.trim(c, m, t, op)
+			a.deleteRecords(c, m, t, op)
 		}
 	case DoCreateTopic, DoDeleteTopic:
 		if op.Key != "" {
-			a.name(c, m, op)
+			a.changeSharedTopic(c, m, op)
 			return
 		}
 		if op.Do == DoDeleteTopic {
-			a.remove(c, m, &c.topics[op.Topic], func() { c.advance(m) })
+			a.deleteTopic(c, m, &c.topics[op.Topic], func() { c.advance(m) })
 			return
 		}
-		t := topic{Topic: fault.Topic{Name: "extra-" + strconv.Itoa(c.next), Partitions: max(1, op.Partition), Replicas: op.Replicas}}
-		a.create(c, m, []topic{t}, func() { c.advance(m) })
+		t := topic{
+			Topic: fault.Topic{
+				Name: "extra-" + strconv.Itoa(c.next), Partitions: max(1, op.Partition), Replicas: op.Replicas,
+			},
+		}
+		a.createTopics(c, m, []topic{t}, func() { c.advance(m) })
 	case DoCreatePartitions:
-		a.grow(c, m, op, func() { c.advance(m) })
+		a.createPartitions(c, m, op, func() { c.advance(m) })
 	case DoAlterConfig:
-		a.alter(c, m, op, func() { c.advance(m) })
+		a.alterConfig(c, m, op, func() { c.advance(m) })
 	case DoDescribeConfig:
 		a.describe(c, m, op.Topic, func() { c.advance(m) })
 	case DoReassign:
 		c.advance(m)
-		a.move(c, m, op)
-	case DoImplyTopic:
+		a.reassign(c, m, op)
+	case DoAutoCreateTopic:
 		c.advance(m)
-		a.imply(c, m, op.Key)
+		a.autoCreate(c, m, op.Key)
 	case DoChangeVoters:
 		c.advance(m)
-		a.revote(c, m, op.Partition)
+		a.toggleVoter(c, m, op.Partition)
 	}
 }
 
-// name creates or deletes a topic that other clients have a hand in too. It is asked once, whatever comes of it.
-func (a *admin) name(c *Client, m Moment, op *fault.Op) {
+// changeSharedTopic creates or deletes a topic that other admins also use. It does not retry.
+func (a *admin) changeSharedTopic(c *Client, m Moment, op *fault.Op) {
 	t := topic{Topic: fault.Topic{Name: op.Key, Partitions: max(1, op.Partition), Replicas: op.Replicas}}
 	c.advance(m)
 	if op.Do == DoCreateTopic {
-		a.create(c, m, []topic{t}, func() {})
+		a.createTopics(c, m, []topic{t}, func() {})
 	} else {
-		a.remove(c, m, &t, func() {})
+		a.deleteTopic(c, m, &t, func() {})
 	}
 }
 
-// create makes topics. then is called once all of them exist; until then it is asked again.
-func (a *admin) create(c *Client, m Moment, topics []topic, then func()) {
+// createTopics sends CreateTopics and calls then if all topics exist afterwards. Otherwise pump retries.
+func (a *admin) createTopics(c *Client, m Moment, topics []topic, then func()) {
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.Version = 7
 	req.TimeoutMillis = 10_000
 	var ops []*history.Op
 	for i := range topics {
-		ops = append(ops, c.begin(m, history.CreateTopic, &topics[i], 0))
+		ops = append(ops, c.beginOp(m, history.CreateTopic, &topics[i], 0))
 		t := kmsg.NewCreateTopicsRequestTopic()
 		t.Topic, t.NumPartitions, t.ReplicationFactor = topics[i].Name, topics[i].Partitions, max(1, topics[i].Replicas)
-		t.Configs = configs(&topics[i].Topic)
+		t.Configs = topicConfigs(&topics[i].Topic)
 		req.Topics = append(req.Topics, t)
 	}
 	a.busy = true
-	c.call(m, req, func(m Moment, answer kmsg.Response) {
+	c.call(m, req, func(m Moment, response kmsg.Response) {
 		a.busy = false
-		a.backoff = c.again(m)
-		resp, ok := answer.(*kmsg.CreateTopicsResponse)
+		a.backoff = c.retryTime(m)
+		resp, ok := response.(*kmsg.CreateTopicsResponse)
 		if !ok {
 			return
 		}
@@ -119,7 +123,7 @@ func (a *admin) create(c *Client, m Moment, topics []topic, then func()) {
 		for i := range resp.Topics {
 			code := event.Code(resp.Topics[i].ErrorCode)
 			if i < len(ops) {
-				end(m, ops[i], code)
+				finishAdminOp(m, ops[i], code)
 			}
 			if code == event.CodeNone || code == event.CodeTopicAlreadyExists {
 				exist++
@@ -131,8 +135,8 @@ func (a *admin) create(c *Client, m Moment, topics []topic, then func()) {
 	})
 }
 
-// configs are what a topic sets of its own.
-func configs(t *fault.Topic) (list []kmsg.CreateTopicsRequestTopicConfig) {
+// topicConfigs returns the configs to create t with.
+func topicConfigs(t *fault.Topic) (list []kmsg.CreateTopicsRequestTopicConfig) {
 	add := func(name string, value int64) {
 		if value > 0 {
 			text := strconv.FormatInt(value, 10)
@@ -147,20 +151,20 @@ func configs(t *fault.Topic) (list []kmsg.CreateTopicsRequestTopicConfig) {
 	return list
 }
 
-// next is the operation that comes next; an empty one if there is none.
-func (a *admin) next(c *Client) fault.Op {
+// peekOp returns the next operation, or the zero Op.
+func (a *admin) peekOp(c *Client) fault.Op {
 	if c.next == len(c.ops) {
 		return fault.Op{}
 	}
 	return c.ops[c.next]
 }
 
-// trim lets a log begin at its high watermark, or asks where it ends, and then lets it begin at a part of that: a damaged
-// log tells no end. An operation of which nobody knows whether it took effect is not tried again: the next one comes anyway.
-func (a *admin) trim(c *Client, m Moment, t *topic, op *fault.Op) {
+// deleteRecords advances a log start offset to op.Percent of the high watermark. For 100 percent it skips
+// ListOffsets, which fails on a damaged log. It does not retry, even if the outcome is unknown.
+func (a *admin) deleteRecords(c *Client, m Moment, t *topic, op *fault.Op) {
 	partition, percent := op.Partition, int64(op.Percent)
 	if percent == 100 {
-		a.trimTo(c, m, t, partition, event.HighWatermark)
+		a.deleteRecordsBefore(c, m, t, partition, event.HighWatermark)
 		return
 	}
 	req := kmsg.NewPtrListOffsetsRequest()
@@ -170,40 +174,43 @@ func (a *admin) trim(c *Client, m Moment, t *topic, op *fault.Op) {
 	p.Partition, p.Timestamp = partition, event.TimestampLatest
 	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: t.Name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}}}
 	a.busy = true
-	c.callAt(m, c.leader(t, partition), req, func(m Moment, answer kmsg.Response) {
+	c.callAt(m, c.leader(t, partition), req, func(m Moment, response kmsg.Response) {
 		a.busy = false
-		a.backoff = c.again(m)
-		resp, ok := answer.(*kmsg.ListOffsetsResponse)
-		if !ok || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 || resp.Topics[0].Partitions[0].ErrorCode != 0 {
+		a.backoff = c.retryTime(m)
+		resp, ok := response.(*kmsg.ListOffsetsResponse)
+		if !ok || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 ||
+			resp.Topics[0].Partitions[0].ErrorCode != 0 {
 			return
 		}
 		target := resp.Topics[0].Partitions[0].Offset * percent / 100
 		if percent > 100 {
 			target += 1000
 		}
-		a.trimTo(c, m, t, partition, target)
+		a.deleteRecordsBefore(c, m, t, partition, target)
 	})
 }
 
-func (a *admin) trimTo(c *Client, m Moment, t *topic, partition int32, target int64) {
+func (a *admin) deleteRecordsBefore(c *Client, m Moment, t *topic, partition int32, target int64) {
 	req := kmsg.NewPtrDeleteRecordsRequest()
 	req.Version = 2
 	req.TimeoutMillis = int32(c.spec.Timeout / event.Millisecond)
 	p := kmsg.NewDeleteRecordsRequestTopicPartition()
 	p.Partition, p.Offset = partition, target
-	req.Topics = []kmsg.DeleteRecordsRequestTopic{{Topic: t.Name, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{p}}}
-	op := c.begin(m, history.DeleteRecords, t, partition)
+	req.Topics = []kmsg.DeleteRecordsRequestTopic{{
+		Topic: t.Name, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{p},
+	}}
+	op := c.beginOp(m, history.DeleteRecords, t, partition)
 	op.Offset, op.LogStart = target, -1
 	a.busy = true
-	c.callAt(m, c.leader(t, partition), req, func(m Moment, answer kmsg.Response) {
+	c.callAt(m, c.leader(t, partition), req, func(m Moment, response kmsg.Response) {
 		a.busy = false
-		a.backoff = c.again(m)
-		resp, ok := answer.(*kmsg.DeleteRecordsResponse)
+		a.backoff = c.retryTime(m)
+		resp, ok := response.(*kmsg.DeleteRecordsResponse)
 		if !ok {
 			return
 		}
 		if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-			c.fail("a delete-records answer for other partitions than asked")
+			c.fail("DeleteRecords response does not have exactly the one requested partition")
 			return
 		}
 		part := &resp.Topics[0].Partitions[0]
@@ -213,14 +220,14 @@ func (a *admin) trimTo(c *Client, m Moment, t *topic, partition int32, target in
 			op.Outcome, op.Return = history.OK, m.Event
 		case event.CodeOffsetOutOfRange, event.CodePolicyViolation:
 			op.Outcome, op.Return = history.Fail, m.Event
-		default: // it may have been staged before its leader went
+		default: // outcome unknown: the leader may have written the deletion before failing
 			a.stale = true
 		}
 	})
 }
 
-// remove deletes a topic. then is called once it is gone; until then it is asked again.
-func (a *admin) remove(c *Client, m Moment, t *topic, then func()) {
+// deleteTopic sends DeleteTopics and calls then if the topic is gone afterwards. Otherwise pump retries.
+func (a *admin) deleteTopic(c *Client, m Moment, t *topic, then func()) {
 	req := kmsg.NewPtrDeleteTopicsRequest()
 	req.Version = 6
 	req.TimeoutMillis = 10_000
@@ -228,30 +235,31 @@ func (a *admin) remove(c *Client, m Moment, t *topic, then func()) {
 	rt := kmsg.NewDeleteTopicsRequestTopic()
 	rt.Topic = &name
 	req.Topics = []kmsg.DeleteTopicsRequestTopic{rt}
-	op := c.begin(m, history.DeleteTopic, t, 0)
+	op := c.beginOp(m, history.DeleteTopic, t, 0)
 	a.busy = true
-	c.call(m, req, func(m Moment, answer kmsg.Response) {
+	c.call(m, req, func(m Moment, response kmsg.Response) {
 		a.busy = false
-		a.backoff = c.again(m)
-		resp, ok := answer.(*kmsg.DeleteTopicsResponse)
+		a.backoff = c.retryTime(m)
+		resp, ok := response.(*kmsg.DeleteTopicsResponse)
 		if !ok || len(resp.Topics) != 1 {
 			return
 		}
 		code := event.Code(resp.Topics[0].ErrorCode)
-		end(m, op, code)
+		finishAdminOp(m, op, code)
 		if code == event.CodeNone || code == event.CodeUnknownTopicOrPartition {
 			then()
 		}
 	})
 }
 
-// end writes the outcome of an admin operation. Errors that say that the broker is not ready leave the outcome open.
-func end(m Moment, op *history.Op, code event.Code) {
+// finishAdminOp records the outcome of an admin operation. Transient errors leave it unknown.
+func finishAdminOp(m Moment, op *history.Op, code event.Code) {
 	op.Code, op.Return = int16(code), m.Event
 	switch code {
 	case event.CodeNone:
 		op.Outcome = history.OK
-	case event.CodeTopicAlreadyExists, event.CodeUnknownTopicOrPartition, event.CodeInvalidPartitions, event.CodeInvalidReplicationFactor:
+	case event.CodeTopicAlreadyExists, event.CodeUnknownTopicOrPartition, event.CodeInvalidPartitions,
+		event.CodeInvalidReplicationFactor:
 		op.Outcome = history.Fail
 	default:
 		op.Return = 0

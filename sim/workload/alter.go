@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// grow gives a topic more partitions. then is called once it has them; until then it is asked again.
-func (a *admin) grow(c *Client, m Moment, plan *fault.Op, then func()) {
+// createPartitions sends CreatePartitions and calls then if the partitions exist afterwards. Otherwise pump retries.
+func (a *admin) createPartitions(c *Client, m Moment, plan *fault.Op, then func()) {
 	t := &c.topics[plan.Topic]
 	req := kmsg.NewPtrCreatePartitionsRequest()
 	req.Version = 3
@@ -16,44 +16,44 @@ func (a *admin) grow(c *Client, m Moment, plan *fault.Op, then func()) {
 	rt := kmsg.NewCreatePartitionsRequestTopic()
 	rt.Topic, rt.Count = t.Name, plan.Partition
 	req.Topics = []kmsg.CreatePartitionsRequestTopic{rt}
-	op := c.begin(m, history.CreatePartitions, t, plan.Partition)
-	a.ask(c, m, req, func(m Moment, answer kmsg.Response) {
-		resp := answer.(*kmsg.CreatePartitionsResponse)
+	op := c.beginOp(m, history.CreatePartitions, t, plan.Partition)
+	a.sendRequest(c, m, req, func(m Moment, response kmsg.Response) {
+		resp := response.(*kmsg.CreatePartitionsResponse)
 		if len(resp.Topics) != 1 {
-			c.fail("a create-partitions answer for other topics than asked")
+			c.fail("CreatePartitions response does not have exactly the one requested topic")
 			return
 		}
 		code := event.Code(resp.Topics[0].ErrorCode)
-		end(m, op, code)
-		if code == event.CodeNone || code == event.CodeInvalidPartitions { // it has them, from an attempt whose answer was lost
+		finishAdminOp(m, op, code)
+		if code == event.CodeNone || code == event.CodeInvalidPartitions { // an earlier attempt may have succeeded
 			then()
 		}
 	})
 }
 
-// ask sends a request; then gets its answer, and is not called if there is none.
-func (a *admin) ask(c *Client, m Moment, req kmsg.Request, then func(m Moment, answer kmsg.Response)) {
+// sendRequest sends req and passes the response to then. If no response arrives, then is not called.
+func (a *admin) sendRequest(c *Client, m Moment, req kmsg.Request, then func(m Moment, response kmsg.Response)) {
 	a.busy = true
-	c.call(m, req, func(m Moment, answer kmsg.Response) {
+	c.call(m, req, func(m Moment, response kmsg.Response) {
 		a.busy = false
-		a.backoff = c.again(m)
-		if answer != nil {
-			then(m, answer)
+		a.backoff = c.retryTime(m)
+		if response != nil {
+			then(m, response)
 		}
 	})
 }
 
-// resource is what a topic of the header is called as a resource with configurations; -1 is all brokers.
-func (c *Client) resource(n int) (kmsg.ConfigResourceType, *topic) {
+// configResource returns the config resource for topic index n, or the cluster-wide broker default for -1.
+func (c *Client) configResource(n int) (kmsg.ConfigResourceType, *topic) {
 	if n < 0 {
 		return kmsg.ConfigResourceTypeBroker, &topic{}
 	}
 	return kmsg.ConfigResourceTypeTopic, &c.topics[n]
 }
 
-// alter changes one configuration. then is called once it is changed; until then it is asked again.
-func (a *admin) alter(c *Client, m Moment, plan *fault.Op, then func()) {
-	kind, t := c.resource(plan.Topic)
+// alterConfig changes one config and calls then on success. Otherwise pump retries.
+func (a *admin) alterConfig(c *Client, m Moment, plan *fault.Op, then func()) {
+	kind, t := c.configResource(plan.Topic)
 	change := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
 	change.Name, change.Op, change.Value = plan.Key, kmsg.IncrementalAlterConfigOpSet, &plan.Value
 	if plan.Value == "" {
@@ -65,60 +65,60 @@ func (a *admin) alter(c *Client, m Moment, plan *fault.Op, then func()) {
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Version = 1
 	req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{r}
-	op := c.begin(m, history.AlterConfig, t, -1)
+	op := c.beginOp(m, history.AlterConfig, t, -1)
 	op.Key, op.Setting = plan.Key, plan.Value
-	a.ask(c, m, req, func(m Moment, answer kmsg.Response) {
-		resp := answer.(*kmsg.IncrementalAlterConfigsResponse)
+	a.sendRequest(c, m, req, func(m Moment, response kmsg.Response) {
+		resp := response.(*kmsg.IncrementalAlterConfigsResponse)
 		if len(resp.Resources) != 1 {
-			c.fail("an alter-configs answer for other resources than asked")
+			c.fail("IncrementalAlterConfigs response does not have exactly the one requested resource")
 			return
 		}
 		code := event.Code(resp.Resources[0].ErrorCode)
-		end(m, op, code)
+		finishAdminOp(m, op, code)
 		switch code {
 		case event.CodeNone:
 			then()
 		case event.CodeInvalidConfig, event.CodeInvalidRequest:
-			c.fail("a sound configuration, " + plan.Key + "=" + plan.Value + ", is refused")
+			c.fail("valid config " + plan.Key + "=" + plan.Value + " was rejected as invalid")
 		}
 	})
 }
 
-// describe asks what is configured: the judges look at the answer.
+// describe sends DescribeConfigs, so that the checkers can verify the response.
 func (a *admin) describe(c *Client, m Moment, n int, then func()) {
 	op := describeConfigs(c, m, n)
-	a.ask(c, m, op.req, func(m Moment, answer kmsg.Response) {
-		if op.answered(c, m, answer) {
+	a.sendRequest(c, m, op.req, func(m Moment, response kmsg.Response) {
+		if op.finish(c, m, response) {
 			then()
 		}
 	})
 }
 
-// description is a describe-config under way.
-type description struct {
+// describeCall is a DescribeConfigs request in flight.
+type describeCall struct {
 	req kmsg.Request
 	op  *history.Op
 }
 
-func describeConfigs(c *Client, m Moment, n int) description {
-	kind, t := c.resource(n)
+func describeConfigs(c *Client, m Moment, n int) describeCall {
+	kind, t := c.configResource(n)
 	r := kmsg.NewDescribeConfigsRequestResource()
 	r.ResourceType, r.ResourceName = kind, t.Name
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Version = 4
 	req.IncludeSynonyms = true
 	req.Resources = []kmsg.DescribeConfigsRequestResource{r}
-	return description{req, c.begin(m, history.DescribeConfig, t, -1)}
+	return describeCall{req, c.beginOp(m, history.DescribeConfig, t, -1)}
 }
 
-// answered ends the operation, and reports whether the broker described anything.
-func (d description) answered(c *Client, m Moment, answer kmsg.Response) bool {
-	resp := answer.(*kmsg.DescribeConfigsResponse)
+// finish records the outcome and reports whether the request succeeded.
+func (d describeCall) finish(c *Client, m Moment, response kmsg.Response) bool {
+	resp := response.(*kmsg.DescribeConfigsResponse)
 	if len(resp.Resources) != 1 {
-		c.fail("a describe-configs answer for other resources than asked")
+		c.fail("DescribeConfigs response does not have exactly the one requested resource")
 		return false
 	}
 	code := event.Code(resp.Resources[0].ErrorCode)
-	end(m, d.op, code)
+	finishAdminOp(m, d.op, code)
 	return code == event.CodeNone
 }

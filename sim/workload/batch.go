@@ -8,7 +8,7 @@ import (
 	"github.com/highwater-log/highwater/linearizability/history"
 )
 
-// identity is what an idempotent producer stamps on a batch: -1 everywhere for others.
+// identity holds the idempotence fields of a batch. All are -1 for a non-idempotent producer.
 type identity struct {
 	pid      int64
 	epoch    int16
@@ -54,8 +54,8 @@ func appendBatch(dst []byte, id identity, timestamp int64, values []history.Valu
 	return dst
 }
 
-// parseBatches appends to dst the records at and behind offset from in the batches p. A batch that is not one, or whose
-// checksum is wrong, is one foreign record; a batch cut off at the end is left out, as Kafka allows.
+// parseBatches appends to dst the records in p with offsets of at least from. A malformed or corrupt batch yields one
+// history.Foreign record. A partial batch at the end is ignored, as the protocol allows.
 func parseBatches(dst []history.Record, p []byte, from int64) []history.Record {
 	for len(p) >= record.HeaderSize {
 		b := record.Batch(p)
@@ -78,7 +78,7 @@ func parseBatches(dst []history.Record, p []byte, from int64) []history.Record {
 	return dst
 }
 
-// parseRecords appends the records of one sound batch.
+// parseRecords appends the records of a batch whose checksum is valid.
 func parseRecords(dst []history.Record, b record.Batch, from int64) []history.Record {
 	r := reader{p: b.Records()}
 	for range b.Count() {
@@ -102,7 +102,7 @@ func parseRecords(dst []history.Record, b record.Batch, from int64) []history.Re
 	return dst
 }
 
-// reader takes a record apart; bad is set once something is missing.
+// reader decodes record fields. bad is set if the input is truncated or malformed.
 type reader struct {
 	p   []byte
 	bad bool

@@ -9,19 +9,20 @@ import (
 	"github.com/highwater-log/highwater/sim/fault"
 )
 
-// Moment is when something happens to a client: the world's clock, and the number by which histories order things.
+// Moment is a simulated time together with the event number that orders it in histories.
 type Moment struct {
 	Now   event.Time
 	Event uint64
 }
 
-// How long a client waits before it dials again or asks again.
+// Delays before a client reconnects or retries.
 const (
-	redialAfter = 20 * event.Millisecond
-	askAgain    = 10 * event.Millisecond
+	redialAfter     = 20 * event.Millisecond
+	minRetryBackoff = 10 * event.Millisecond
 )
 
-// Client is one simulated client. Its methods take what happens to it; what it wants done is then in Wants.
+// Client is a simulated Kafka client. The simulator feeds it network events and ticks, then collects its output with
+// TakeActions.
 type Client struct {
 	id     int
 	name   string
@@ -30,41 +31,41 @@ type Client struct {
 	wallMs int64
 	role   role
 	ops    []fault.Op
-	next   int // of ops
+	next   int // index into ops
 
-	lines    []line     // by broker
-	known    []int      // brokers whose addresses it was told
-	home     int        // the one of them that is asked what any may answer
-	pauseTil event.Time // no operation is begun before
-	freeCall int32
+	conns         []conn     // by broker
+	bootstrap     []int      // bootstrap brokers
+	defaultBroker int        // the bootstrap broker used for requests that any broker can serve
+	pauseUntil    event.Time // earliest start of the next operation
+	correlationID int32
 
 	history []*history.Op
 	err     error
 }
 
-// again is when a client asks again that was refused, or found nobody.
-func (c *Client) again(m Moment) event.Time { return m.Now + max(askAgain, c.spec.Backoff) }
+// retryTime returns when to retry a request that failed at m.
+func (c *Client) retryTime(m Moment) event.Time { return m.Now + max(minRetryBackoff, c.spec.Backoff) }
 
-// role is what a client does.
+// role is the behavior of a client, such as producer, consumer or admin.
 type role interface {
-	// pump begins what can be begun now. It is called after everything that happens.
+	// pump starts any work that can start now. It is called after every event.
 	pump(c *Client, m Moment)
-	// due is when pump should be called although nothing happens.
-	due(c *Client) event.Time
+	// deadline returns when to call pump if no event occurs first.
+	deadline(c *Client) event.Time
 	// done reports whether nothing is left to do.
 	done(c *Client) bool
 }
 
-// topic is what a client knows of a topic.
+// topic is a client's cached metadata for one topic.
 type topic struct {
 	fault.Topic
-	id    [16]byte
-	known bool
-	count int32 // of partitions, as metadata told it
-	leads []int // by partition: the broker that leads it, nobody for none
+	id      [16]byte
+	known   bool
+	count   int32 // partition count
+	leaders []int // by partition; noLeader if there is none
 }
 
-// New is the client number id of the run. ops are its own, in order.
+// New returns the client configured by h.Clients[id], which runs ops in order.
 func New(id int, h *fault.Header, ops []fault.Op) *Client {
 	c := newClient(id, h, h.Clients[id])
 	c.ops = ops
@@ -79,7 +80,8 @@ func New(id int, h *fault.Header, ops []fault.Op) *Client {
 	return c
 }
 
-// NewReader is a client that reads every partition of every topic that is not doomed, from start to end.
+// NewReader returns a client that reads all partitions from start to end, except those of topics that the plan
+// deletes.
 func NewReader(id int, h *fault.Header) *Client {
 	c := newClient(id, h, fault.Client{Timeout: 5 * event.Second})
 	c.role = newFinalReader(h)
@@ -87,74 +89,78 @@ func NewReader(id int, h *fault.Header) *Client {
 }
 
 func newClient(id int, h *fault.Header, spec fault.Client) *Client {
-	c := &Client{id: id, name: fmt.Sprintf("c%d", id), spec: spec, wallMs: h.WallMs, lines: make([]line, h.NodeCount()), known: spec.Known}
-	if len(c.known) == 0 {
-		c.known = []int{0}
+	c := &Client{
+		id: id, name: fmt.Sprintf("c%d", id), spec: spec, wallMs: h.WallMs, conns: make([]conn, h.NodeCount()),
+		bootstrap: spec.Bootstrap,
 	}
-	c.home = c.known[0]
+	if len(c.bootstrap) == 0 {
+		c.bootstrap = []int{0}
+	}
+	c.defaultBroker = c.bootstrap[0]
 	for _, t := range h.Topics {
 		c.topics = append(c.topics, topic{Topic: t})
 	}
 	return c
 }
 
-// History is what the client did, in the order of the calls. Operations that still wait have no Return.
+// History returns the client's operations in invocation order. Return is 0 for those with an unknown outcome.
 func (c *Client) History() []*history.Op { return c.history }
 
-// Err is why the client cannot believe that it talks to a broker: an answer that no broker may give.
+// Err returns the first protocol violation that the client saw in a response, or nil.
 func (c *Client) Err() error { return c.err }
 
 // Done reports whether all operations have ended.
 func (c *Client) Done() bool { return c.role.done(c) }
 
-// NextDeadline is when Tick should be called.
+// NextDeadline returns when Tick should next be called, or event.Never.
 func (c *Client) NextDeadline() event.Time {
 	if c.role.done(c) {
 		return event.Never
 	}
 	at := event.Never
-	if c.lines[c.home].link == linkUp {
-		at = c.role.due(c)
+	if c.conns[c.defaultBroker].state == connUp {
+		at = c.role.deadline(c)
 	}
-	for i := range c.lines {
-		at = min(at, c.lines[i].due(i == c.home))
+	for i := range c.conns {
+		at = min(at, c.conns[i].deadline(i == c.defaultBroker))
 	}
 	return at
 }
 
-// Tick tells the client the time.
+// Tick drops connections with timed-out requests and starts work that is due.
 func (c *Client) Tick(m Moment) {
-	for i := range c.lines {
-		if c.lines[i].late(m.Now) {
-			c.lines[i].wants.Hang = true
-			c.lost(m, i)
+	for i := range c.conns {
+		if c.conns[i].timedOut(m.Now) {
+			c.conns[i].actions.Close = true
+			c.dropConn(m, i)
 		}
 	}
 	c.step(m)
 }
 
-// fail notes that the broker broke the protocol.
+// fail records a protocol violation by the broker.
 func (c *Client) fail(reason string) {
 	if c.err == nil {
 		c.err = fmt.Errorf("%s: %s", c.name, reason)
 	}
 }
 
-// step does what the state asks for.
+// step runs the role and dials the connections it needs.
 func (c *Client) step(m Moment) {
-	if c.lines[c.home].link == linkUp {
+	if c.conns[c.defaultBroker].state == connUp {
 		c.role.pump(c, m)
 	}
-	for i := range c.lines {
-		if l := &c.lines[i]; l.link == linkDown && (i == c.home || l.wanted) && m.Now >= l.redialAt && !c.role.done(c) {
-			l.link, l.wanted = linkDialing, false
-			l.wants.Dial = true
+	for i := range c.conns {
+		if l := &c.conns[i]; l.state == connDown && (i == c.defaultBroker || l.wanted) && m.Now >= l.redialAt &&
+			!c.role.done(c) {
+			l.state, l.wanted = connDialing, false
+			l.actions.Dial = true
 		}
 	}
 }
 
-// begin opens an operation in the history.
-func (c *Client) begin(m Moment, kind history.Kind, t *topic, partition int32) *history.Op {
+// beginOp appends an operation with an unknown outcome to the history.
+func (c *Client) beginOp(m Moment, kind history.Kind, t *topic, partition int32) *history.Op {
 	op := &history.Op{
 		Client: c.id, N: len(c.history), Kind: kind, Topic: t.Name, Partition: partition,
 		Invoke: m.Event, Outcome: history.Unknown, Offset: -1, PID: -1,
@@ -166,18 +172,18 @@ func (c *Client) begin(m Moment, kind history.Kind, t *topic, partition int32) *
 	return op
 }
 
-// nextOp is the next operation of the plan, if its time has come.
+// nextOp returns the next planned operation, or nil if none is due.
 func (c *Client) nextOp(m Moment) *fault.Op {
-	if c.next == len(c.ops) || m.Now < c.pauseTil {
+	if c.next == len(c.ops) || m.Now < c.pauseUntil {
 		return nil
 	}
 	return &c.ops[c.next]
 }
 
-// advance goes on to the operation behind the one that was begun.
+// advance moves to the next planned operation and starts its pause.
 func (c *Client) advance(m Moment) {
 	c.next++
 	if c.next < len(c.ops) {
-		c.pauseTil = m.Now + c.ops[c.next].Pause
+		c.pauseUntil = m.Now + c.ops[c.next].Pause
 	}
 }

@@ -2,19 +2,18 @@ package workload
 
 import "github.com/highwater-log/highwater/core/event"
 
-// verdict is what a producer concludes from an error code.
-type verdict uint8
+// errorClass is how a producer interprets an error code.
+type errorClass uint8
 
 const (
-	accepted verdict = iota
-	again            // not appended, or perhaps: ask again
-	refused          // this request appended nothing, and asking again is of no use
-	broken           // the sequence of the producer id is broken
+	accepted      errorClass = iota
+	retriable                // the batch may or may not have been appended
+	rejected                 // this attempt appended nothing, and a retry would fail too
+	sequenceError            // the producer ID or its sequence numbers are no longer valid
 )
 
-// judge reads the error code of a produce answer. Codes that a client does not expect count as a broken protocol: ok is
-// false.
-func judge(code event.Code) (v verdict, ok bool) {
+// classifyError classifies a produce error code. ok is false for a code that a valid batch should never get.
+func classifyError(code event.Code) (v errorClass, ok bool) {
 	switch code {
 	case event.CodeNone:
 		return accepted, true
@@ -22,17 +21,18 @@ func judge(code event.Code) (v verdict, ok bool) {
 		event.CodeCoordinatorNotAvailable, event.CodeNotEnoughReplicas, event.CodeNotEnoughReplicasAfter,
 		event.CodeKafkaStorageError, event.CodeThrottlingQuotaExceeded, event.CodeUnknownTopicOrPartition,
 		event.CodeUnknownTopicID, event.CodeInconsistentTopicID:
-		return again, true
+		return retriable, true
 	case event.CodeMessageTooLarge, event.CodeRecordListTooLarge, event.CodePolicyViolation, event.CodeInvalidTopic,
 		event.CodeInvalidTimestamp:
-		return refused, true
+		return rejected, true
 	case event.CodeOutOfOrderSequence, event.CodeInvalidProducerEpoch, event.CodeUnknownProducerID:
-		return broken, true
+		return sequenceError, true
 	}
-	return again, false
+	return retriable, false
 }
 
-// undecided reports whether an error answer leaves open if the batch was appended.
-func undecided(code event.Code) bool {
-	return code == event.CodeRequestTimedOut || code == event.CodeNotEnoughReplicasAfter || code == event.CodeKafkaStorageError
+// mayHaveAppended reports whether the batch may be in the log despite the error.
+func mayHaveAppended(code event.Code) bool {
+	return code == event.CodeRequestTimedOut || code == event.CodeNotEnoughReplicasAfter ||
+		code == event.CodeKafkaStorageError
 }

@@ -9,26 +9,26 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// unset is the position of a consumer that has not looked yet.
+// unset marks a position that must first be looked up with ListOffsets.
 const unset = -1
 
-// consumer reads: one request in flight, each from where the last one of its partition ended.
+// consumer fetches each partition sequentially, with one request in flight.
 type consumer struct {
 	metadata
-	positions [][]int64 // by topic and partition
-	busy      bool
-	sessions  []session // by broker
-	session   *session  // the one of them that was used last
-	backoff   event.Time
-	sources   map[spot]int // brokers that partitions are read from though others lead them, counted from 1; only looked up
-	again     bool         // the operation is done a second time, elsewhere
+	positions  [][]int64 // by topic and partition
+	busy       bool
+	sessions   []session // by broker
+	session    *session  // the most recently used of sessions
+	backoff    event.Time
+	sources    map[partitionRef]int // preferred read replica plus 1; never iterated
+	redirected bool                 // the current operation is being repeated on another replica
 }
 
 func newConsumer(h *fault.Header) *consumer {
-	r := &consumer{sessions: make([]session, h.NodeCount()), sources: map[spot]int{}}
+	r := &consumer{sessions: make([]session, h.NodeCount()), sources: map[partitionRef]int{}}
 	r.session = &r.sessions[0]
 	for _, t := range h.Topics {
-		row := make([]int64, t.Most())
+		row := make([]int64, t.MaxPartitions())
 		for i := range row {
 			row[i] = unset
 		}
@@ -39,18 +39,18 @@ func newConsumer(h *fault.Header) *consumer {
 
 func (r *consumer) done(c *Client) bool { return c.next == len(c.ops) && !r.busy }
 
-func (r *consumer) due(c *Client) event.Time {
+func (r *consumer) deadline(c *Client) event.Time {
 	switch {
-	case r.missing(c):
-		return r.metadata.due()
+	case r.needsRefresh(c):
+		return r.metadata.deadline()
 	case r.busy:
 		return event.Never
 	}
-	return max(c.pauseTil, r.backoff, r.lookAt)
+	return max(c.pauseUntil, r.backoff, r.retryAt)
 }
 
 func (r *consumer) pump(c *Client, m Moment) {
-	if r.busy || c.next == len(c.ops) || !r.ready(c, m) || m.Now < r.backoff {
+	if r.busy || c.next == len(c.ops) || !r.ensureFresh(c, m) || m.Now < r.backoff {
 		return
 	}
 	op := c.nextOp(m)
@@ -60,27 +60,27 @@ func (r *consumer) pump(c *Client, m Moment) {
 	t := &c.topics[op.Topic]
 	position := &r.positions[op.Topic][op.Partition]
 	switch {
-	case !r.has(c, op):
+	case !r.hasLeader(c, op):
 		c.advance(m)
-	case op.Do == DoFetch && *position != unset && !r.reachesSource(c, m, spot{op.Topic, op.Partition}):
-	case (op.Do != DoFetch || *position == unset) && !r.reaches(c, m, t, op.Partition):
+	case op.Do == DoFetch && *position != unset && !r.connectSource(c, m, partitionRef{op.Topic, op.Partition}):
+	case (op.Do != DoFetch || *position == unset) && !r.connectLeader(c, m, t, op.Partition):
 	case op.Do == DoListOffsets:
 		c.advance(m)
 		if c.spec.Rack == "" || op.Timestamp != event.TimestampLatest {
 			position = nil
-		} // else it goes on at the end that the leader tells, of which a replica near it may not know yet
-		r.list(c, m, t, op.Partition, op.Timestamp, position)
+		} // otherwise seek to the leader's high watermark, which the read replica may not have reached
+		r.listOffsets(c, m, t, op.Partition, op.Timestamp, position)
 	case *position == unset:
-		r.list(c, m, t, op.Partition, event.TimestampEarliest, position)
+		r.listOffsets(c, m, t, op.Partition, event.TimestampEarliest, position)
 	default:
 		c.advance(m)
 		r.fetch(c, m, op, c.spec.MaxWait)
 	}
 }
 
-// list asks for an offset, and takes it as the position if one is given.
-func (r *consumer) list(c *Client, m Moment, t *topic, partition int32, timestamp int64, position *int64) {
-	op := c.begin(m, history.ListOffsets, t, partition)
+// listOffsets looks up an offset and stores it in position, unless position is nil.
+func (r *consumer) listOffsets(c *Client, m Moment, t *topic, partition int32, timestamp int64, position *int64) {
+	op := c.beginOp(m, history.ListOffsets, t, partition)
 	op.Timestamp = timestamp
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.Version = 8
@@ -89,14 +89,14 @@ func (r *consumer) list(c *Client, m Moment, t *topic, partition int32, timestam
 	p.Partition, p.Timestamp = partition, timestamp
 	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: t.Name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}}}
 	r.busy = true
-	c.callAt(m, c.leader(t, partition), req, func(m Moment, answer kmsg.Response) {
+	c.callAt(m, c.leader(t, partition), req, func(m Moment, response kmsg.Response) {
 		r.busy = false
-		resp, ok := answer.(*kmsg.ListOffsetsResponse)
+		resp, ok := response.(*kmsg.ListOffsetsResponse)
 		if !ok {
 			return
 		}
 		if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-			c.fail("a list-offsets answer for other partitions than asked")
+			c.fail("ListOffsets response does not have exactly the one requested partition")
 			return
 		}
 		part := &resp.Topics[0].Partitions[0]
@@ -104,7 +104,7 @@ func (r *consumer) list(c *Client, m Moment, t *topic, partition int32, timestam
 		op.Return = m.Event
 		if part.ErrorCode != 0 {
 			op.Outcome = history.Fail
-			r.later(c, m)
+			r.retryLater(c, m)
 			return
 		}
 		op.Outcome, op.Offset = history.OK, part.Offset
@@ -114,52 +114,52 @@ func (r *consumer) list(c *Client, m Moment, t *topic, partition int32, timestam
 	})
 }
 
-// later waits a little before the next request, and asks for the metadata again.
-func (r *consumer) later(c *Client, m Moment) {
-	r.backoff = c.again(m)
+// retryLater backs off and schedules a metadata refresh.
+func (r *consumer) retryLater(c *Client, m Moment) {
+	r.backoff = c.retryTime(m)
 	r.stale = true
-	if op := c.nextOp(m); op != nil && c.topics[op.Topic].Doomed {
+	if op := c.nextOp(m); op != nil && c.topics[op.Topic].ToDelete {
 		c.advance(m)
 	}
 }
 
-// reading is one partition of a fetch under way.
-type reading struct {
-	spot
+// fetchPart is one partition of a fetch in flight.
+type fetchPart struct {
+	partitionRef
 	op *history.Op
 }
 
-func (x reading) at() spot { return x.spot }
+func (x fetchPart) ref() partitionRef { return x.partitionRef }
 
-// fetch asks for the partitions of op that have a position, and the same source as the first one.
+// fetch requests those partitions of the operation that have a position and the same source broker as the first.
 func (r *consumer) fetch(c *Client, m Moment, plan *fault.Op, maxWait int32) *history.Op {
-	var parts []reading
-	source := r.source(c, spot{plan.Topic, plan.Partition})
+	var parts []fetchPart
+	source := r.source(c, partitionRef{plan.Topic, plan.Partition})
 	r.session = &r.sessions[source]
-	for _, s := range c.spots(plan) {
+	for _, s := range c.partitionsOf(plan) {
 		if position := r.positions[s.topic][s.partition]; position != unset && r.source(c, s) == source {
-			op := c.begin(m, history.Fetch, &c.topics[s.topic], s.partition)
+			op := c.beginOp(m, history.Fetch, &c.topics[s.topic], s.partition)
 			op.Offset, op.Follower = position, r.sources[s] != 0
-			parts = append(parts, reading{s, op})
+			parts = append(parts, fetchPart{s, op})
 		}
 	}
 	r.busy = true
-	c.callAt(m, source, r.request(c, parts, plan.MaxBytes, maxWait), func(m Moment, answer kmsg.Response) {
+	c.callAt(m, source, r.buildRequest(c, parts, plan.MaxBytes, maxWait), func(m Moment, response kmsg.Response) {
 		r.busy = false
-		resp, ok := answer.(*kmsg.FetchResponse)
+		resp, ok := response.(*kmsg.FetchResponse)
 		if !ok {
-			*r.session = session{} // it ended with its connection
+			*r.session = session{} // sessions end with their connection
 			for _, x := range parts {
-				delete(r.sources, x.spot)
+				delete(r.sources, x.partitionRef)
 			}
 			return
 		}
-		r.fetched(c, m, parts, resp)
+		r.handleResponse(c, m, parts, resp)
 	})
 	return parts[0].op
 }
 
-func (r *consumer) request(c *Client, parts []reading, maxBytes, maxWait int32) kmsg.Request {
+func (r *consumer) buildRequest(c *Client, parts []fetchPart, maxBytes, maxWait int32) kmsg.Request {
 	req := kmsg.NewPtrFetchRequest()
 	req.Version = 12
 	if c.spec.ByID {
@@ -174,12 +174,12 @@ func (r *consumer) request(c *Client, parts []reading, maxBytes, maxWait int32) 
 	req.SessionEpoch, req.Rack = -1, c.spec.Rack
 	if c.spec.Sessions {
 		all := parts
-		parts = r.session.wants(all)
-		r.session.ask(c, req, all)
+		parts = r.session.changedParts(all)
+		r.session.fillRequest(c, req, all)
 	}
-	group(parts, reading.at, func(topic int, its []reading) {
+	groupByTopic(parts, fetchPart.ref, func(topic int, members []fetchPart) {
 		t := kmsg.FetchRequestTopic{Topic: c.topics[topic].Name, TopicID: c.topics[topic].id}
-		for _, x := range its {
+		for _, x := range members {
 			p := kmsg.NewFetchRequestTopicPartition()
 			p.Partition, p.FetchOffset, p.CurrentLeaderEpoch, p.PartitionMaxBytes = x.partition, x.op.Offset, -1, 32<<10
 			t.Partitions = append(t.Partitions, p)
@@ -189,42 +189,43 @@ func (r *consumer) request(c *Client, parts []reading, maxBytes, maxWait int32) 
 	return req
 }
 
-func (r *consumer) fetched(c *Client, m Moment, parts []reading, resp *kmsg.FetchResponse) {
+func (r *consumer) handleResponse(c *Client, m Moment, parts []fetchPart, resp *kmsg.FetchResponse) {
 	if resp.ErrorCode != 0 {
 		*r.session = session{}
 		for _, x := range parts {
 			x.op.Code, x.op.Return, x.op.Outcome = resp.ErrorCode, m.Event, history.Fail
 		}
-		r.later(c, m)
+		r.retryLater(c, m)
 		return
 	}
-	news := c.spec.Sessions && r.session.answered(resp)
-	told := make([]bool, len(parts))
+	incremental := c.spec.Sessions && r.session.advance(resp)
+	reported := make([]bool, len(parts))
 	for i := range resp.Topics {
 		for j := range resp.Topics[i].Partitions {
 			part := &resp.Topics[i].Partitions[j]
 			for n, x := range parts {
-				if x.partition == part.Partition && names(&c.topics[x.topic], resp.Topics[i].Topic, resp.Topics[i].TopicID) {
-					told[n] = true
-					r.session.remember(x.spot, part)
-					r.got(c, m, x, part)
+				if x.partition == part.Partition &&
+					matchesTopic(&c.topics[x.topic], resp.Topics[i].Topic, resp.Topics[i].TopicID) {
+					reported[n] = true
+					r.session.recordState(x.partitionRef, part)
+					r.handlePartition(c, m, x, part)
 				}
 			}
 		}
 	}
 	for n, x := range parts {
 		switch {
-		case told[n]:
-		case news:
-			r.silent(c, m, x)
+		case reported[n]:
+		case incremental:
+			r.handleOmitted(c, m, x)
 		default:
-			c.fail("a fetch answer without a partition that was asked")
+			c.fail("full Fetch response omits a requested partition")
 		}
 	}
 }
 
-// got takes the answer about one partition.
-func (r *consumer) got(c *Client, m Moment, x reading, part *kmsg.FetchResponseTopicPartition) {
+// handlePartition processes one partition of a fetch response.
+func (r *consumer) handlePartition(c *Client, m Moment, x fetchPart, part *kmsg.FetchResponseTopicPartition) {
 	op, position := x.op, &r.positions[x.topic][x.partition]
 	op.Return = m.Event
 	op.Code = part.ErrorCode
@@ -234,20 +235,21 @@ func (r *consumer) got(c *Client, m Moment, x reading, part *kmsg.FetchResponseT
 		if event.Code(part.ErrorCode) == event.CodeOffsetOutOfRange {
 			*position = unset
 		}
-		delete(r.sources, x.spot)
-		r.later(c, m)
+		delete(r.sources, x.partitionRef)
+		r.retryLater(c, m)
 		return
 	}
 	op.Outcome = history.OK
 	if part.PreferredReadReplica >= 0 {
-		r.sent(c, x.spot, part)
+		r.followRedirect(c, x.partitionRef, part)
 		return
 	}
-	r.again = false
+	r.redirected = false
 	op.Records = parseBatches(nil, part.RecordBatches, op.Offset)
 	if n := len(op.Records); n > 0 {
 		*position = op.Records[n-1].Offset + 1
 	} else if len(part.RecordBatches) > 0 {
-		c.fail(fmt.Sprintf("a fetch from %d got %d bytes that hold nothing from there on", op.Offset, len(part.RecordBatches)))
+		c.fail(fmt.Sprintf("Fetch from offset %d returned %d bytes, but no record at or after that offset",
+			op.Offset, len(part.RecordBatches)))
 	}
 }

@@ -1,29 +1,28 @@
-// Package workload is the clients of a simulated run. They speak Kafka's protocol, byte by byte, and write down what they
-// asked and what they were told.
+// Package workload implements the clients of a simulated run. They speak the Kafka wire protocol and record every
+// operation and its outcome.
 //
 //	plan's ops --> producer | consumer | admin --requests--> Client --bytes--> sim/netsim --> node
 //	                        |                                  ^
-//	                        v                                  |  bytes, ends, time
+//	                        v                                  |  bytes, disconnects, time
 //	                   history.Op                            sim/world
 //
-// A Client does no I/O: the world hands it bytes, ends of connections and time, and asks what it wants sent. It has one
-// connection to each broker that it needs, and asks the leaders of partitions that Metadata names; what was in flight when a connection ends, or when a
-// request times out, has an unknown outcome.
+// A Client does no I/O. The simulator feeds it bytes, disconnects and ticks, and collects the bytes to send. A client
+// keeps one connection per broker and finds partition leaders with Metadata. A request that times out or loses its
+// connection has an unknown outcome.
 //
-// What the roles do:
+// The roles are:
 //
-//	producer   batches with up to five requests in flight. Idempotent ones send a batch again, under the same sequence
-//	           number, until they know; others give up and call the outcome unknown. A sequence that broke is left
-//	           behind under a new producer id.
-//	consumer   long polls from its own position, which it finds by ListOffsets.
-//	admin      creates the run's topics, and others; deletes what is marked for it.
-//	reader     at the end, reads every partition from its start to its high watermark, then asks for its end.
+//	producer   Keeps up to five requests in flight. After an ambiguous failure, an idempotent producer retries
+//	           with the same sequence number; others record an unknown outcome. After a sequence error, the
+//	           producer gets a new producer ID.
+//	consumer   Finds its position with ListOffsets, then long-polls.
+//	admin      Creates and deletes topics, and runs the other admin operations.
+//	reader     At the end of the run, reads every partition up to its high watermark and lists its end offset.
 //
-// Values are text that says who wrote them and the how-manieth they are, over and over up to their length, so that one
-// wrong byte is seen.
+// A record's value repeats its producer and serial number to fill its length, so any wrong byte is detected.
 //
-// A client never lies about what it knows: an outcome is OK only by an answer that says so, Fail only by an answer after
-// which the batch can never appear.
+// Outcomes are conservative: OK requires a successful response, and Fail requires a response that guarantees the
+// batch will never appear.
 //
-// Start reading at client.go, then producer.go.
+// Start with client.go, then producer.go.
 package workload

@@ -12,7 +12,7 @@ import (
 	"github.com/highwater-log/highwater/linearizability/history"
 )
 
-// FuzzBatches feeds what a fetch returned to the clients of a simulated run: a judge must not fall over what it judges.
+// FuzzBatches fuzzes the clients' batch parser, which must survive anything a faulty broker returns.
 func FuzzBatches(f *testing.F) {
 	none := identity{pid: -1, epoch: -1, sequence: -1}
 	whole := appendBatch(nil, none, 5, []history.Value{history.NewValue(1, 1), history.NewValue(1, 2)}, 20)
@@ -26,13 +26,13 @@ func FuzzBatches(f *testing.F) {
 		var records []history.Record
 		fuzz.Memory{}.Judge(t, len(p), func() { records = parseBatches(nil, p, from) })
 		if len(records) > len(p) {
-			t.Fatalf("%d records in %d bytes", len(records), len(p))
+			t.Fatalf("parsed %d records from only %d bytes", len(records), len(p))
 		}
 	})
 }
 
-// FuzzAnswer feeds answers of every kind that the clients ask for.
-func FuzzAnswer(f *testing.F) {
+// FuzzResponse fuzzes the clients' response decoder.
+func FuzzResponse(f *testing.F) {
 	keys := []kmsg.Key{kmsg.Produce, kmsg.Fetch, kmsg.ListOffsets, kmsg.Metadata, kmsg.CreateTopics, kmsg.DeleteRecords}
 	for i, k := range keys {
 		resp := kmsg.ResponseForKey(int16(k))
@@ -47,6 +47,7 @@ func FuzzAnswer(f *testing.F) {
 			frame = append(frame, 0)
 		}
 		frame = append(frame, body...)
-		fuzz.Memory{PerByte: 512}.Judge(t, len(frame), func() { _ = readResponse(frame, 7, resp) }) // kmsg's structs
+		// kmsg's structs are large
+		fuzz.Memory{PerByte: 512}.Judge(t, len(frame), func() { _ = readResponse(frame, 7, resp) })
 	})
 }

@@ -6,55 +6,55 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// metadata is what roles need to know before they work: the topics' ids, and how many partitions they have. A doomed topic
-// may be gone already.
+// metadata refreshes the topic IDs, partition counts and leaders that a role needs. It does not wait for topics that
+// the plan deletes, since they may already be gone.
 type metadata struct {
-	asking bool
-	askAt  event.Time
-	stale  bool       // an answer said that what is known is out of date
-	lookAt event.Time // when a leader may be in reach that was not
+	refreshing bool
+	refreshAt  event.Time
+	stale      bool       // the cached metadata may be out of date
+	retryAt    event.Time // when to retry an unreachable leader
 }
 
-// missing reports whether the role must ask before it goes on.
-func (md *metadata) missing(c *Client) bool {
+func (md *metadata) needsRefresh(c *Client) bool {
 	missing := md.stale
 	for i := range c.topics {
-		missing = missing || !c.topics[i].known && !c.topics[i].Doomed
+		missing = missing || !c.topics[i].known && !c.topics[i].ToDelete
 	}
 	return missing
 }
 
-// ready reports whether enough is known; if not, it asks.
-func (md *metadata) ready(c *Client, m Moment) bool {
-	if !md.missing(c) {
+// ensureFresh reports whether the cached metadata is usable, and starts a refresh if it is not.
+func (md *metadata) ensureFresh(c *Client, m Moment) bool {
+	if !md.needsRefresh(c) {
 		return true
 	}
-	if !md.asking && m.Now >= md.askAt {
-		md.ask(c, m)
+	if !md.refreshing && m.Now >= md.refreshAt {
+		md.refresh(c, m)
 	}
 	return false
 }
 
-// has reports whether the partition of op is known to be there, and led; if not, metadata is asked for again.
-func (md *metadata) has(c *Client, op *fault.Op) bool {
+// hasLeader reports whether op's partition exists and has a leader. If only its topic is known, it marks the metadata
+// stale.
+func (md *metadata) hasLeader(c *Client, op *fault.Op) bool {
 	t := &c.topics[op.Topic]
-	if !t.known || op.Partition < t.count && c.leader(t, op.Partition) != nobody {
+	if !t.known || op.Partition < t.count && c.leader(t, op.Partition) != noLeader {
 		return t.known
 	}
 	md.stale = true
 	return false
 }
 
-// due is when ready should be called again although nothing happens.
-func (md *metadata) due() event.Time {
-	if md.asking {
+// deadline returns when to call ensureFresh again if no event occurs first.
+func (md *metadata) deadline() event.Time {
+	if md.refreshing {
 		return event.Never
 	}
-	return md.askAt
+	return md.refreshAt
 }
 
-func (md *metadata) ask(c *Client, m Moment) {
-	md.asking = true
+func (md *metadata) refresh(c *Client, m Moment) {
+	md.refreshing = true
 	req := kmsg.NewPtrMetadataRequest()
 	req.Version = 12
 	for i := range c.topics {
@@ -62,10 +62,10 @@ func (md *metadata) ask(c *Client, m Moment) {
 		t.Topic = &c.topics[i].Name
 		req.Topics = append(req.Topics, t)
 	}
-	c.call(m, req, func(m Moment, answer kmsg.Response) {
-		md.asking = false
-		md.askAt = c.again(m)
-		resp, ok := answer.(*kmsg.MetadataResponse)
+	c.call(m, req, func(m Moment, response kmsg.Response) {
+		md.refreshing = false
+		md.refreshAt = c.retryTime(m)
+		resp, ok := response.(*kmsg.MetadataResponse)
 		if !ok {
 			return
 		}
@@ -73,26 +73,28 @@ func (md *metadata) ask(c *Client, m Moment) {
 		for i := range resp.Topics {
 			t := &resp.Topics[i]
 			for j := range c.topics {
-				if t.Topic != nil && *t.Topic == c.topics[j].Name && t.ErrorCode == 0 && !c.topics[j].anew(t.TopicID) {
+				if t.Topic != nil && *t.Topic == c.topics[j].Name && t.ErrorCode == 0 &&
+					!c.topics[j].recreated(t.TopicID) {
 					c.topics[j].id, c.topics[j].known, c.topics[j].count = t.TopicID, true, int32(len(t.Partitions))
-					c.topics[j].leads = leads(t.Partitions, len(c.lines))
+					c.topics[j].leaders = leadersOf(t.Partitions, len(c.conns))
 				}
 			}
 		}
 	})
 }
 
-// anew reports whether a topic with another id has the name now: answers to what was asked of the first one speak of that.
-func (t *topic) anew(id [16]byte) bool { return t.known && t.id != id }
+// recreated reports whether the topic's name now has a different ID. The client keeps the original ID, so that its
+// history stays about one topic.
+func (t *topic) recreated(id [16]byte) bool { return t.known && t.id != id }
 
-// leads tells by partition which of so many brokers leads it: their ids are their numbers.
-func leads(partitions []kmsg.MetadataResponseTopicPartition, brokers int) []int {
+// leadersOf returns the leader of each partition, or nil for a single broker. Broker IDs equal node indexes.
+func leadersOf(partitions []kmsg.MetadataResponseTopicPartition, brokers int) []int {
 	if brokers == 1 {
 		return nil
 	}
 	led := make([]int, len(partitions))
 	for i := range partitions {
-		led[i] = nobody
+		led[i] = noLeader
 	}
 	for i := range partitions {
 		if p := &partitions[i]; int(p.Partition) < len(led) && p.Leader >= 0 && int(p.Leader) < brokers {

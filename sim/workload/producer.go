@@ -9,121 +9,121 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// attempts is how often a batch is sent before its producer gives up; hopeless how often to a partition that answers
-// what seldom passes.
+// A producer gives up on a batch after maxAttempts sends, or after maxAttemptsPersistent if the error is unlikely to
+// clear.
 const (
-	attempts = 100
-	hopeless = 4
+	maxAttempts           = 100
+	maxAttemptsPersistent = 4
 )
 
-// producer appends the batches of the plan.
+// producer sends the plan's batches.
 //
-//	ops --begin--> open batches, oldest first: [sent][sent][to be sent][to be sent]
-//	                    |  answered: OK, Fail                |  connection lost, or "again"
-//	                    v                                    +--> sent again, under the same sequence number
+//	ops --startOp--> open batches, oldest first: [sent][sent][queued][queued]
+//	                    |  response: OK or Fail       |  connection lost, or retriable error
+//	                    v                             +--> resent with the same sequence number
 //	                 history
 type producer struct {
 	metadata
-	id      identity // pid -1 until InitProducerId is answered; sequence unused
-	askedID bool
-	idAt    event.Time
-	open    []*batch
-	flying  int
-	backoff event.Time
-	values  uint64 // written so far
-	next    []sequence
+	id        identity // pid is -1 until InitProducerId succeeds; sequence is unused
+	idPending bool
+	idRetryAt event.Time
+	open      []*batch
+	inFlight  int
+	backoff   event.Time
+	values    uint64 // values generated so far
+	next      []sequence
 }
 
-// sequence is the next sequence number of one partition under the producer's id, and how many batches have taken one.
+// sequence holds a partition's next sequence number and batch count under the current producer ID.
 type sequence struct {
-	spot
+	partitionRef
 	next    int32
 	batches int
 }
 
-// remembered is how many batches of a producer a partition knows again.
-const remembered = 5
+// dedupWindow is how many recent batches per producer a partition remembers.
+const dedupWindow = 5
 
-// batch is one operation under way.
+// batch is an unfinished produce operation on one partition.
 type batch struct {
 	op   *history.Op
 	plan *fault.Op
-	spot
-	bytes  []byte
-	number int // among those of its partition, where it has a sequence number
-	flying bool
-	doubt  bool // an attempt may have been appended
-	closed bool // its outcome is written; answers no longer matter
-	begun  event.Time
+	partitionRef
+	bytes     []byte
+	number    int // ordinal within its partition; idempotent producers only
+	inFlight  bool
+	inDoubt   bool // some attempt may have been appended
+	closed    bool // the outcome is final; later responses are ignored
+	startedAt event.Time
 }
 
 func newProducer() *producer { return &producer{id: identity{pid: -1, epoch: -1}} }
 
 func (p *producer) done(c *Client) bool { return c.next == len(c.ops) && len(p.open) == 0 }
 
-func (p *producer) due(c *Client) event.Time {
-	if p.missing(c) {
-		return p.metadata.due()
+func (p *producer) deadline(c *Client) event.Time {
+	if p.needsRefresh(c) {
+		return p.metadata.deadline()
 	}
-	if p.nameless(c) {
-		if p.askedID {
+	if p.needsID(c) {
+		if p.idPending {
 			return event.Never
 		}
-		return p.idAt
+		return p.idRetryAt
 	}
 	at := event.Never
-	if len(p.open) > p.flying && p.flying < c.spec.InFlight {
-		at = max(p.backoff, p.lookAt)
+	if len(p.open) > p.inFlight && p.inFlight < c.spec.InFlight {
+		at = max(p.backoff, p.retryAt)
 	}
 	if c.next < len(c.ops) && len(p.open) < c.spec.InFlight {
-		at = min(at, max(c.pauseTil, p.backoff))
+		at = min(at, max(c.pauseUntil, p.backoff))
 	}
 	return at
 }
 
 func (p *producer) pump(c *Client, m Moment) {
-	if p.done(c) || !p.ready(c, m) || c.spec.Idempotent && !p.identified(c, m) || m.Now < p.backoff {
+	if p.done(c) || !p.ensureFresh(c, m) || c.spec.Idempotent && !p.ensureID(c, m) || m.Now < p.backoff {
 		return
 	}
 	for i := 0; i < len(p.open); {
 		b := p.open[i]
-		if !b.flying && p.flying < c.spec.InFlight && p.finds(c, m, b) {
+		if !b.inFlight && p.inFlight < c.spec.InFlight && p.prepareSend(c, m, b) {
 			p.send(c, m, []*batch{b})
 		}
 		if i < len(p.open) && p.open[i] == b { // else it was closed
 			i++
 		}
 	}
-	for len(p.open) < c.spec.InFlight && !p.nameless(c) {
+	for len(p.open) < c.spec.InFlight && !p.needsID(c) {
 		op := c.nextOp(m)
 		if op == nil {
 			return
 		}
 		c.advance(m)
-		if p.has(c, op) {
-			p.begin(c, m, op)
+		if p.hasLeader(c, op) {
+			p.startOp(c, m, op)
 		}
 	}
 }
 
-// nameless reports whether the producer has left its id behind, and has no other one yet: what it sent now could be taken twice.
-func (p *producer) nameless(c *Client) bool { return c.spec.Idempotent && p.id.pid < 0 }
+// needsID reports whether an idempotent producer has no producer ID. A batch sent now could be duplicated.
+func (p *producer) needsID(c *Client) bool { return c.spec.Idempotent && p.id.pid < 0 }
 
-// identified reports whether the producer has an id; if not, it asks for one.
-func (p *producer) identified(c *Client, m Moment) bool {
+// ensureID reports whether the producer has an ID, and requests one if not.
+func (p *producer) ensureID(c *Client, m Moment) bool {
 	if p.id.pid >= 0 {
 		return true
 	}
-	if p.askedID || m.Now < p.idAt {
+	if p.idPending || m.Now < p.idRetryAt {
 		return false
 	}
-	p.askedID = true
+	p.idPending = true
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.Version = 4
-	c.call(m, req, func(m Moment, answer kmsg.Response) {
-		p.askedID = false
-		p.idAt = c.again(m)
-		if resp, ok := answer.(*kmsg.InitProducerIDResponse); ok && resp.ErrorCode == 0 {
+	c.call(m, req, func(m Moment, response kmsg.Response) {
+		p.idPending = false
+		p.idRetryAt = c.retryTime(m)
+		if resp, ok := response.(*kmsg.InitProducerIDResponse); ok && resp.ErrorCode == 0 {
 			p.id = identity{pid: resp.ProducerID, epoch: resp.ProducerEpoch}
 			p.next = p.next[:0]
 		}
@@ -131,20 +131,20 @@ func (p *producer) identified(c *Client, m Moment) bool {
 	return false
 }
 
-// begin opens the operation, a batch for each partition that it spans, and sends it for the first time. What is to be sent
-// again later goes batch by batch.
-func (p *producer) begin(c *Client, m Moment, plan *fault.Op) {
+// startOp creates a batch for each partition of the operation and sends them, grouped by leader. Retries are sent one
+// batch per request.
+func (p *producer) startOp(c *Client, m Moment, plan *fault.Op) {
 	var batches []*batch
-	for _, s := range c.spots(plan) {
-		batches = append(batches, p.fill(c, m, plan, s))
+	for _, s := range c.partitionsOf(plan) {
+		batches = append(batches, p.newBatch(c, m, plan, s))
 	}
 	p.open = append(p.open, batches...)
-	for len(batches) > 0 && !p.nameless(c) {
+	for len(batches) > 0 && !p.needsID(c) {
 		n := 1
 		for n < len(batches) && p.leader(c, batches[n]) == p.leader(c, batches[0]) {
 			n++
 		}
-		if p.finds(c, m, batches[0]) {
+		if p.prepareSend(c, m, batches[0]) {
 			p.send(c, m, batches[:n])
 		}
 		batches = batches[n:]
@@ -153,26 +153,27 @@ func (p *producer) begin(c *Client, m Moment, plan *fault.Op) {
 
 func (p *producer) leader(c *Client, b *batch) int { return c.leader(&c.topics[b.topic], b.partition) }
 
-// orphaned is how long a batch waits for a leader of its partition.
-const orphaned = 5 * event.Second
+// leaderTimeout is how long a batch waits for its partition to get a leader.
+const leaderTimeout = 5 * event.Second
 
-// finds reports whether a batch can be sent now. One whose partition is led by nobody is given up after a while.
-func (p *producer) finds(c *Client, m Moment, b *batch) bool {
-	if p.reaches(c, m, &c.topics[b.topic], b.partition) {
+// prepareSend reports whether the batch's leader is connected. It fails a batch that still has no leader after
+// leaderTimeout.
+func (p *producer) prepareSend(c *Client, m Moment, b *batch) bool {
+	if p.connectLeader(c, m, &c.topics[b.topic], b.partition) {
 		return true
 	}
-	if p.leader(c, b) == nobody && m.Now > b.begun+orphaned {
-		p.refuse(m, b)
+	if p.leader(c, b) == noLeader && m.Now > b.startedAt+leaderTimeout {
+		p.failBatch(m, b)
 		if c.spec.Idempotent {
-			p.abandon()
+			p.abandonID()
 		}
 	}
 	return false
 }
 
-// fill makes a batch for one partition.
-func (p *producer) fill(c *Client, m Moment, plan *fault.Op, s spot) *batch {
-	op := c.begin(m, history.Produce, &c.topics[s.topic], s.partition)
+// newBatch builds a batch for one partition and adds it to the history.
+func (p *producer) newBatch(c *Client, m Moment, plan *fault.Op, s partitionRef) *batch {
+	op := c.beginOp(m, history.Produce, &c.topics[s.topic], s.partition)
 	op.Acks = plan.Acks
 	for range max(1, plan.Records) {
 		op.Values = append(op.Values, history.NewValue(c.id, p.values))
@@ -187,19 +188,19 @@ func (p *producer) fill(c *Client, m Moment, plan *fault.Op, s spot) *batch {
 		number = q.batches
 	}
 	op.PID, op.Epoch, op.Sequence = id.pid, id.epoch, id.sequence
-	b := &batch{op: op, plan: plan, spot: s, number: number, begun: m.Now}
+	b := &batch{op: op, plan: plan, partitionRef: s, number: number, startedAt: m.Now}
 	b.bytes = appendBatch(nil, id, c.wallMs+int64(m.Now/event.Millisecond), op.Values, plan.Bytes)
 	return b
 }
 
-// sequence is that of a partition.
-func (p *producer) sequence(at spot) *sequence {
+// sequence returns a partition's sequence state, creating it if needed.
+func (p *producer) sequence(at partitionRef) *sequence {
 	for i := range p.next {
-		if s := &p.next[i]; s.spot == at {
+		if s := &p.next[i]; s.partitionRef == at {
 			return s
 		}
 	}
-	p.next = append(p.next, sequence{spot: at})
+	p.next = append(p.next, sequence{partitionRef: at})
 	return &p.next[len(p.next)-1]
 }
 
@@ -216,31 +217,31 @@ func (p *producer) send(c *Client, m Moment, batches []*batch) {
 	}
 	for _, b := range batches {
 		b.op.Attempts++
-		b.flying = true
-		p.flying++
+		b.inFlight = true
+		p.inFlight++
 	}
-	c.callAt(m, leader, req, func(m Moment, answer kmsg.Response) {
-		resp, ok := answer.(*kmsg.ProduceResponse)
+	c.callAt(m, leader, req, func(m Moment, response kmsg.Response) {
+		resp, ok := response.(*kmsg.ProduceResponse)
 		for _, b := range batches {
-			b.flying = false
-			p.flying--
+			b.inFlight = false
+			p.inFlight--
 		}
 		for _, b := range batches {
 			switch {
 			case b.closed:
 			case !ok:
-				p.lost(c, b)
+				p.handleNoResponse(c, b)
 			default:
-				p.answered(c, m, b, resp)
+				p.handleResponse(c, m, b, resp)
 			}
 		}
-		if ok && answers(resp) != len(batches) {
-			c.fail("a produce answer for other partitions than asked")
+		if ok && countPartitions(resp) != len(batches) {
+			c.fail("Produce response has a different number of partitions than the request")
 		}
 	})
 }
 
-func (b *batch) at() spot { return b.spot }
+func (b *batch) ref() partitionRef { return b.partitionRef }
 
 func produceRequest(c *Client, batches []*batch) kmsg.Request {
 	req := kmsg.NewPtrProduceRequest()
@@ -250,18 +251,19 @@ func produceRequest(c *Client, batches []*batch) kmsg.Request {
 	}
 	req.Acks = batches[0].op.Acks
 	req.TimeoutMillis = int32(c.spec.Timeout / event.Millisecond)
-	group(batches, (*batch).at, func(topic int, its []*batch) {
+	groupByTopic(batches, (*batch).ref, func(topic int, members []*batch) {
 		t := kmsg.ProduceRequestTopic{Topic: c.topics[topic].Name, TopicID: c.topics[topic].id}
-		for _, b := range its {
-			t.Partitions = append(t.Partitions, kmsg.ProduceRequestTopicPartition{Partition: b.partition, Records: b.bytes})
+		for _, b := range members {
+			t.Partitions = append(t.Partitions, kmsg.ProduceRequestTopicPartition{
+				Partition: b.partition, Records: b.bytes,
+			})
 		}
 		req.Topics = append(req.Topics, t)
 	})
 	return req
 }
 
-// answers counts the partitions of an answer.
-func answers(resp *kmsg.ProduceResponse) int {
+func countPartitions(resp *kmsg.ProduceResponse) int {
 	n := 0
 	for i := range resp.Topics {
 		n += len(resp.Topics[i].Partitions)
@@ -269,12 +271,12 @@ func answers(resp *kmsg.ProduceResponse) int {
 	return n
 }
 
-// about is what an answer says of the partition of b: nil if nothing.
-func about(c *Client, b *batch, resp *kmsg.ProduceResponse) *kmsg.ProduceResponseTopicPartition {
+// findPartition returns the entry of resp for b's partition, or nil.
+func findPartition(c *Client, b *batch, resp *kmsg.ProduceResponse) *kmsg.ProduceResponseTopicPartition {
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
 		for j := range t.Partitions {
-			if t.Partitions[j].Partition == b.partition && names(&c.topics[b.topic], t.Topic, t.TopicID) {
+			if t.Partitions[j].Partition == b.partition && matchesTopic(&c.topics[b.topic], t.Topic, t.TopicID) {
 				return &t.Partitions[j]
 			}
 		}
@@ -282,96 +284,98 @@ func about(c *Client, b *batch, resp *kmsg.ProduceResponse) *kmsg.ProduceRespons
 	return nil
 }
 
-// lost is the end of an attempt without an answer. An idempotent producer asks again; another one must not.
-func (p *producer) lost(c *Client, b *batch) {
-	b.doubt = true
+// handleNoResponse handles an attempt whose connection was lost. Only an idempotent producer may retry.
+func (p *producer) handleNoResponse(c *Client, b *batch) {
+	b.inDoubt = true
 	if !c.spec.Idempotent {
 		p.close(b)
-	} else if b.op.Attempts >= attempts {
-		p.abandon()
+	} else if b.op.Attempts >= maxAttempts {
+		p.abandonID()
 	}
 }
 
-func (p *producer) answered(c *Client, m Moment, b *batch, resp *kmsg.ProduceResponse) {
-	part := about(c, b, resp)
+func (p *producer) handleResponse(c *Client, m Moment, b *batch, resp *kmsg.ProduceResponse) {
+	part := findPartition(c, b, resp)
 	if part == nil {
-		c.fail("a produce answer for other partitions than asked")
+		c.fail("Produce response omits a requested partition")
 		return
 	}
 	b.op.Code = part.ErrorCode
 	code := event.Code(part.ErrorCode)
-	if code == event.CodeDuplicateSequence && b.doubt && p.sequence(b.spot).batches-b.number >= remembered {
-		p.close(b) // it was appended, and where is forgotten: later ones overtook it while it was not taken again
+	if code == event.CodeDuplicateSequence && b.inDoubt && p.sequence(b.partitionRef).batches-b.number >= dedupWindow {
+		p.close(b) // appended at an unknown offset: later batches pushed it out of the deduplication window
 		return
 	}
-	v, expected := judge(code)
+	v, expected := classifyError(code)
 	if !expected {
-		c.fail(fmt.Sprintf("produce of a sound batch answered with code %d", code))
+		c.fail(fmt.Sprintf("Produce of a valid batch failed with unexpected error code %d", code))
 	}
-	b.doubt = b.doubt || undecided(code) || code == event.CodeNotLeaderOrFollower && len(c.lines) > 1 // fenced while the batch was being flushed
+	// the leader may have been deposed after appending
+	b.inDoubt = b.inDoubt || mayHaveAppended(code) || code == event.CodeNotLeaderOrFollower && len(c.conns) > 1
 	switch {
 	case v == accepted:
 		b.op.Outcome, b.op.Return, b.op.Offset = history.OK, m.Event, part.BaseOffset
 		p.close(b)
-	case v == again || v == broken && p.hasEarlier(b):
+	case v == retriable || v == sequenceError && p.hasEarlier(b):
 		p.retry(c, m, b)
-	case v == refused:
-		p.refuse(m, b)
+	case v == rejected:
+		p.failBatch(m, b)
 		if c.spec.Idempotent {
-			p.abandon()
+			p.abandonID()
 		}
 	default:
-		p.refuse(m, b)
-		p.abandon()
+		p.failBatch(m, b)
+		p.abandonID()
 	}
 }
 
-// refuse ends an operation that this answer says was not appended: definite, unless an earlier attempt may have been.
-func (p *producer) refuse(m Moment, b *batch) {
-	if !b.doubt {
+// failBatch closes a rejected batch. The outcome is Fail, or stays unknown if an attempt may have been appended.
+func (p *producer) failBatch(m Moment, b *batch) {
+	if !b.inDoubt {
 		b.op.Outcome, b.op.Return = history.Fail, m.Event
 	}
 	p.close(b)
 }
 
-// retry sends the batch again later. A producer without sequence numbers gives up where the batch may be there.
+// retry schedules another attempt. A non-idempotent producer gives up instead if the batch may have been appended.
 func (p *producer) retry(c *Client, m Moment, b *batch) {
 	p.stale = true
-	p.backoff = c.again(m)
-	lame := c.topics[b.topic].Doomed || event.Code(b.op.Code) == event.CodeKafkaStorageError
+	p.backoff = c.retryTime(m)
+	persistent := c.topics[b.topic].ToDelete || event.Code(b.op.Code) == event.CodeKafkaStorageError
 	switch {
-	case !c.spec.Idempotent && b.doubt:
+	case !c.spec.Idempotent && b.inDoubt:
 		p.close(b)
-	case b.op.Attempts >= attempts || lame && b.op.Attempts >= hopeless:
-		p.refuse(m, b)
+	case b.op.Attempts >= maxAttempts || persistent && b.op.Attempts >= maxAttemptsPersistent:
+		p.failBatch(m, b)
 		if c.spec.Idempotent {
-			p.abandon()
+			p.abandonID()
 		}
 	}
 }
 
-// hasEarlier reports whether an older batch of the same partition is still open: then a broken sequence is its matter.
+// hasEarlier reports whether an older batch for the same partition is still open, which would explain a sequence
+// error for b.
 func (p *producer) hasEarlier(b *batch) bool {
 	for _, o := range p.open {
 		if o == b {
 			return false
 		}
-		if o.spot == b.spot {
+		if o.partitionRef == b.partitionRef {
 			return true
 		}
 	}
 	return false
 }
 
-// abandon leaves the producer id behind: every open batch that was sent may be there or not, for ever.
-func (p *producer) abandon() {
+// abandonID discards the producer ID. The outcomes of all open batches stay unknown.
+func (p *producer) abandonID() {
 	for len(p.open) > 0 {
 		p.close(p.open[0])
 	}
 	p.id.pid = -1
 }
 
-// close takes b off the open batches. Its outcome stands as it is.
+// close removes b from the open batches without changing its outcome.
 func (p *producer) close(b *batch) {
 	b.closed = true
 	for i, o := range p.open {

@@ -2,30 +2,29 @@ package workload
 
 import "github.com/highwater-log/highwater/core/event"
 
-// nobody leads a partition whose broker is not there.
-const nobody = -1
+const noLeader = -1
 
-// lookAgain is how often metadata is asked for while a leader cannot be reached: another one may lead by then.
-const lookAgain = 100 * event.Millisecond
+// refreshInterval is how often to refresh metadata while a leader is unreachable, in case leadership has moved.
+const refreshInterval = 100 * event.Millisecond
 
-// leader is the broker that leads a partition, as metadata told it last.
+// leader returns a partition's leader according to the cached metadata, or noLeader.
 func (c *Client) leader(t *topic, partition int32) int {
 	switch {
-	case len(c.lines) == 1:
+	case len(c.conns) == 1:
 		return 0
-	case int(partition) >= len(t.leads):
-		return nobody
+	case int(partition) >= len(t.leaders):
+		return noLeader
 	}
-	return t.leads[partition]
+	return t.leaders[partition]
 }
 
-// reaches reports whether the leader of a partition can be asked now. If not, lookAt is when to try again.
-func (md *metadata) reaches(c *Client, m Moment, t *topic, partition int32) bool {
-	if c.reach(c.leader(t, partition)) {
+// connectLeader reports whether a partition's leader is connected. If not, it requests a dial and sets retryAt.
+func (md *metadata) connectLeader(c *Client, m Moment, t *topic, partition int32) bool {
+	if c.ensureConnected(c.leader(t, partition)) {
 		return true
 	}
-	md.lookAt = c.again(m)
-	if m.Now >= md.askAt+lookAgain {
+	md.retryAt = c.retryTime(m)
+	if m.Now >= md.refreshAt+refreshInterval {
 		md.stale = true
 	}
 	return false

@@ -8,14 +8,16 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// revote takes the vote of the metadata quorum from a broker that has one, or gives it one. The broker may refuse, and nobody is asked twice: whether it is
-// done or not, the cluster has to go on.
-func (a *admin) revote(c *Client, m Moment, node int32) {
+// toggleVoter removes a node from the metadata quorum's voters, or adds it if it is an observer. It does not retry:
+// the cluster must keep working whether or not the change succeeds.
+func (a *admin) toggleVoter(c *Client, m Moment, node int32) {
 	req := kmsg.NewPtrDescribeQuorumRequest()
 	req.Version = 2
-	req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}
-	a.ask(c, m, req, func(m Moment, answer kmsg.Response) {
-		resp := answer.(*kmsg.DescribeQuorumResponse)
+	req.Topics = []kmsg.DescribeQuorumRequestTopic{{
+		Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}},
+	}}
+	a.sendRequest(c, m, req, func(m Moment, response kmsg.Response) {
+		resp := response.(*kmsg.DescribeQuorumResponse)
 		if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 			return
 		}
@@ -23,16 +25,19 @@ func (a *admin) revote(c *Client, m Moment, node int32) {
 			if v.ReplicaID == node {
 				remove := kmsg.NewPtrRemoveRaftVoterRequest()
 				remove.VoterID, remove.VoterDirectoryID = node, v.ReplicaDirectoryID
-				a.ask(c, m, remove, func(Moment, kmsg.Response) {})
+				a.sendRequest(c, m, remove, func(Moment, kmsg.Response) {})
 				return
 			}
 		}
 		for _, o := range resp.Topics[0].Partitions[0].Observers {
 			if o.ReplicaID == node {
 				add := kmsg.NewPtrAddRaftVoterRequest()
-				add.TimeoutMillis, add.VoterID, add.VoterDirectoryID = int32(c.spec.Timeout/event.Millisecond), node, o.ReplicaDirectoryID
-				add.Listeners = []kmsg.AddRaftVoterRequestListener{{Name: "CONTROLLER", Host: fmt.Sprintf("node-%d", node), Port: 9093}}
-				a.ask(c, m, add, func(Moment, kmsg.Response) {})
+				add.TimeoutMillis, add.VoterID, add.VoterDirectoryID = int32(c.spec.Timeout/event.Millisecond), node,
+					o.ReplicaDirectoryID
+				add.Listeners = []kmsg.AddRaftVoterRequestListener{{
+					Name: "CONTROLLER", Host: fmt.Sprintf("node-%d", node), Port: 9093,
+				}}
+				a.sendRequest(c, m, add, func(Moment, kmsg.Response) {})
 				return
 			}
 		}

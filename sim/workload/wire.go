@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// appendRequest appends one request frame: length, header, body. The client names itself in each.
+// appendRequest appends a network frame: length, request header and body. name is the client ID.
 func appendRequest(dst []byte, req kmsg.Request, correlation int32, name string) []byte {
 	start := len(dst)
 	dst = append(dst, 0, 0, 0, 0)
@@ -24,7 +24,7 @@ func appendRequest(dst []byte, req kmsg.Request, correlation int32, name string)
 	return dst
 }
 
-// cutFrame takes the first whole frame off p.
+// cutFrame splits the first complete network frame off p.
 func cutFrame(p []byte) (frame, rest []byte, ok bool) {
 	if len(p) < 4 {
 		return nil, p, false
@@ -36,23 +36,24 @@ func cutFrame(p []byte) (frame, rest []byte, ok bool) {
 	return p[4 : 4+n], p[4+n:], true
 }
 
-// readResponse decodes the answer to a request whose correlation id was want.
+// readResponse decodes a response into resp and checks that its correlation ID is want.
 func readResponse(frame []byte, want int32, resp kmsg.Response) error {
 	if len(frame) < 4 {
-		return fmt.Errorf("an answer of %d bytes", len(frame))
+		return fmt.Errorf("response has %d bytes, expected at least 4", len(frame))
 	}
 	if got := int32(binary.BigEndian.Uint32(frame)); got != want {
-		return fmt.Errorf("an answer to request %d, expected one to %d", got, want)
+		return fmt.Errorf("response has correlation ID %d, expected %d", got, want)
 	}
 	body := frame[4:]
 	if resp.IsFlexible() && resp.Key() != 18 {
 		if len(body) == 0 || body[0] != 0 {
-			return fmt.Errorf("a flexible answer of key %d without its empty tag section", resp.Key())
+			return fmt.Errorf("flexible response for API key %d lacks the empty tagged-fields section in its header",
+				resp.Key())
 		}
 		body = body[1:]
 	}
 	if err := resp.ReadFrom(body); err != nil {
-		return fmt.Errorf("answer of key %d version %d: %w", resp.Key(), resp.GetVersion(), err)
+		return fmt.Errorf("decode response for API key %d version %d: %w", resp.Key(), resp.GetVersion(), err)
 	}
 	return nil
 }

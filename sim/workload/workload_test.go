@@ -14,7 +14,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// What a producer sends is what the edge of a broker takes for sound, and what a consumer reads back.
+// Generated batches pass the broker's validation and parse back to the same records, and corruption is detected.
 func TestBatch_RoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var all []byte
@@ -37,7 +37,8 @@ func TestBatch_RoundTrip(t *testing.T) {
 			all = append(all, b...)
 		}
 		skip := rapid.IntRange(0, len(want)).Draw(t, "skip")
-		if got := parseBatches(nil, all, from+int64(skip)); len(got)+len(want[skip:]) > 0 && !reflect.DeepEqual(got, want[skip:]) {
+		if got := parseBatches(nil, all, from+int64(skip)); len(got)+len(want[skip:]) > 0 &&
+			!reflect.DeepEqual(got, want[skip:]) {
 			t.Fatalf("from %d: got %v, want %v", skip, got, want[skip:])
 		}
 		at := rapid.IntRange(17, len(all)-1).Draw(t, "flip")
@@ -49,7 +50,7 @@ func TestBatch_RoundTrip(t *testing.T) {
 				offset -= b.Size()
 			}
 			if offset >= 17 {
-				t.Fatalf("byte %d is wrong, and nobody sees it", at)
+				t.Fatalf("corruption of byte %d was not detected", at)
 			}
 		}
 	})
@@ -77,14 +78,15 @@ func TestGenerate_ClientsDrawFromTheirOwnStreams(t *testing.T) {
 			t.Fatalf("seed %d: another client's role changes what client 0 does", seed)
 		}
 		for _, op := range all {
-			if op.Topic >= len(h.Topics) || op.Do == DoProduce && (op.Partition >= h.Topics[op.Topic].Most() || op.Records*op.Bytes > mostDirect+64) {
-				t.Fatalf("seed %d: %+v", seed, op)
+			if op.Topic >= len(h.Topics) || op.Do == DoProduce &&
+				(op.Partition >= h.Topics[op.Topic].MaxPartitions() || op.Records*op.Bytes > maxDirectBatchBytes+64) {
+				t.Fatalf("seed %d: operation is out of range: %+v", seed, op)
 			}
 		}
 	}
 }
 
-// script is a client with one batch to write, at the point where it has been sent once.
+// script drives a producer by hand, starting just after it has sent its first batches.
 type script struct {
 	t *testing.T
 	c *Client
@@ -105,9 +107,9 @@ func newScript(t *testing.T, spec fault.Client, ops int) *script {
 	topic.Topic, topic.TopicID = &name, [16]byte{1}
 	topic.Partitions = append(topic.Partitions, kmsg.NewMetadataResponseTopicPartition())
 	meta.Topics = append(meta.Topics, topic)
-	s.answer(meta, 12)
+	s.respond(meta, 12)
 	if spec.Idempotent {
-		s.answer(&kmsg.InitProducerIDResponse{ProducerID: 7}, 4)
+		s.respond(&kmsg.InitProducerIDResponse{ProducerID: 7}, 4)
 	}
 	return s
 }
@@ -120,20 +122,20 @@ func (s *script) tick(d event.Time) {
 
 func (s *script) connect() {
 	s.tick(event.Second)
-	if !s.c.Wants(0).Dial {
-		s.t.Fatal("no dial")
+	if !s.c.TakeActions(0).Dial {
+		s.t.Fatal("the client did not dial")
 	}
 	s.m.Event += 2
 	s.c.Connected(s.m, 0)
 }
 
-// answer gives the oldest request in flight its answer.
-func (s *script) answer(resp kmsg.Response, version int16) {
-	if len(s.c.lines[0].waiting) == 0 {
-		s.t.Fatal("nothing was asked")
+// respond delivers resp for the oldest request in flight.
+func (s *script) respond(resp kmsg.Response, version int16) {
+	if len(s.c.conns[0].waiting) == 0 {
+		s.t.Fatal("no request is in flight")
 	}
 	resp.SetVersion(version)
-	frame := []byte{0, 0, 0, 0, 0, 0, 0, byte(s.c.lines[0].waiting[0].correlation)}
+	frame := []byte{0, 0, 0, 0, 0, 0, 0, byte(s.c.conns[0].waiting[0].correlation)}
 	if resp.IsFlexible() {
 		frame = append(frame, 0)
 	}
@@ -148,37 +150,39 @@ func (s *script) produced(code event.Code, offset int64) {
 	part.ErrorCode, part.BaseOffset = int16(code), offset
 	topic := kmsg.NewProduceResponseTopic()
 	topic.Topic, topic.Partitions = "a", []kmsg.ProduceResponseTopicPartition{part}
-	s.answer(&kmsg.ProduceResponse{Topics: []kmsg.ProduceResponseTopic{topic}}, 9)
+	s.respond(&kmsg.ProduceResponse{Topics: []kmsg.ProduceResponseTopic{topic}}, 9)
 }
 
 func (s *script) op(n int) *history.Op { return s.c.History()[n] }
 
-func TestProducer_SendsAgainUnderTheSameSequence(t *testing.T) {
+func TestProducer_RetriesWithSameSequence(t *testing.T) {
 	s := newScript(t, fault.Client{Role: fault.Producer, Idempotent: true, InFlight: 2, Timeout: event.Second}, 2)
-	first := bytes.Clone(s.c.Wants(0).Send)
+	first := bytes.Clone(s.c.TakeActions(0).Send)
 	batch := bytes.Clone(s.c.role.(*producer).open[0].bytes)
 	s.tick(2 * event.Second) // the requests time out
-	if !s.c.Wants(0).Hang {
-		t.Fatal("a request that timed out leaves the connection up")
+	if !s.c.TakeActions(0).Close {
+		t.Fatal("the client kept the connection open after a request timeout")
 	}
 	s.connect()
-	again := s.c.Wants(0).Send
-	if s.op(0).Attempts != 2 || s.op(1).Attempts != 2 || !bytes.Contains(first, batch) || !bytes.Contains(again, batch) {
+	again := s.c.TakeActions(0).Send
+	if s.op(0).Attempts != 2 || s.op(1).Attempts != 2 || !bytes.Contains(first, batch) ||
+		!bytes.Contains(again, batch) {
 		t.Fatalf("%+v", s.op(0))
 	}
 	s.produced(event.CodeNone, 40)
 	s.produced(event.CodeNone, 42)
 	for i, want := range []int64{40, 42} {
-		if op := s.op(i); op.Outcome != history.OK || op.Offset != want || op.Sequence != int32(2*i) || op.PID != 7 || op.Return <= op.Invoke {
+		if op := s.op(i); op.Outcome != history.OK || op.Offset != want || op.Sequence != int32(2*i) || op.PID != 7 ||
+			op.Return <= op.Invoke {
 			t.Errorf("%+v", op)
 		}
 	}
 	if !s.c.Done() {
-		t.Error("not done")
+		t.Error("the client is not done after both acknowledgements")
 	}
 }
 
-func TestProducer_OutcomesSayOnlyWhatIsKnown(t *testing.T) {
+func TestProducer_OutcomesAreConservative(t *testing.T) {
 	for _, tc := range []struct {
 		name       string
 		idempotent bool
@@ -186,43 +190,47 @@ func TestProducer_OutcomesSayOnlyWhatIsKnown(t *testing.T) {
 		want       history.Outcome
 	}{
 		{"accepted", false, func(s *script) { s.produced(event.CodeNone, 0) }, history.OK},
-		{"refused", false, func(s *script) { s.produced(event.CodeMessageTooLarge, -1) }, history.Fail},
-		{"lost without sequence numbers", false, func(s *script) { s.tick(2 * event.Second) }, history.Unknown},
-		{"time-out told by the broker", false, func(s *script) { s.produced(event.CodeRequestTimedOut, -1) }, history.Unknown},
-		{"broken sequence", true, func(s *script) { s.produced(event.CodeOutOfOrderSequence, -1) }, history.Fail},
-		{"broken sequence, second attempt", true, func(s *script) {
+		{"rejected", false, func(s *script) { s.produced(event.CodeMessageTooLarge, -1) }, history.Fail},
+		{"no response, not idempotent", false, func(s *script) { s.tick(2 * event.Second) }, history.Unknown},
+		{"timeout reported by the broker", false, func(s *script) {
+			s.produced(event.CodeRequestTimedOut, -1)
+		}, history.Unknown},
+		{"sequence error", true, func(s *script) { s.produced(event.CodeOutOfOrderSequence, -1) }, history.Fail},
+		{"sequence error, second attempt", true, func(s *script) {
 			s.tick(2 * event.Second)
 			s.connect()
 			s.produced(event.CodeOutOfOrderSequence, -1)
 		}, history.Unknown},
-		{"refused, second attempt", true, func(s *script) {
+		{"rejected, second attempt", true, func(s *script) {
 			s.tick(2 * event.Second)
 			s.connect()
 			s.produced(event.CodeMessageTooLarge, -1)
 		}, history.Unknown},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			s := newScript(t, fault.Client{Role: fault.Producer, Idempotent: tc.idempotent, InFlight: 1, Timeout: event.Second}, 1)
+			s := newScript(t, fault.Client{
+				Role: fault.Producer, Idempotent: tc.idempotent, InFlight: 1, Timeout: event.Second,
+			}, 1)
 			tc.do(s)
 			if op := s.op(0); op.Outcome != tc.want || (op.Return != 0) != (tc.want != history.Unknown) {
 				t.Errorf("%+v", op)
 			}
 			if !s.c.Done() || s.c.Err() != nil {
-				t.Errorf("done %v, %v", s.c.Done(), s.c.Err())
+				t.Errorf("got done=%v and error %v, want true and nil", s.c.Done(), s.c.Err())
 			}
 		})
 	}
 }
 
-func TestClient_SeesABrokenProtocol(t *testing.T) {
+func TestClient_DetectsProtocolViolations(t *testing.T) {
 	s := newScript(t, fault.Client{Role: fault.Producer, InFlight: 1, Timeout: event.Second}, 1)
 	s.produced(event.CodeInvalidRecord, -1)
 	if s.c.Err() == nil {
-		t.Error("a sound batch is called invalid, and the client believes it")
+		t.Error("got no error for INVALID_RECORD on a valid batch")
 	}
 	s = newScript(t, fault.Client{Role: fault.Producer, InFlight: 1, Timeout: event.Second}, 1)
 	s.c.Received(s.m, 0, []byte{0, 0, 0, 4, 0, 0, 0, 99})
 	if s.c.Err() == nil {
-		t.Error("an answer to nobody's question")
+		t.Error("got no error for an unknown correlation ID")
 	}
 }

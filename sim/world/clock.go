@@ -4,26 +4,26 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// clock is what a machine believes of the time: a wall clock that may be off, jump and stand still, and a monotonic one that may
-// go at another rate for a while, but never back. The world's own clock is the truth.
+// clock holds a node's two clocks, relative to world time. The wall clock can be skewed, jump or freeze. The
+// monotonic clock can run fast or slow for a while but never goes backwards.
 type clock struct {
-	off    int64 // milliseconds by which the wall clock is off
-	frozen int64 // what it shows until thaw
-	froze  event.Time
-	thaw   event.Time // 0 while it goes
+	skewMs   int64 // wall clock error
+	frozen   int64 // wall clock reading until thawAt
+	frozenAt event.Time
+	thawAt   event.Time // 0 unless frozen
 
-	local event.Time // the monotonic clock at since, by the world's clock
+	local event.Time // monotonic reading at world time since
 	since event.Time
-	ppm   int64      // by how much it is faster, until then
-	until event.Time // 0 where it goes as it should
+	ppm   int64      // drift in parts per million; positive is fast
+	until event.Time // world time at which the drift ends; 0 if there is none
 }
 
 const million = 1_000_000
 
-// start makes the monotonic clock of a process that begins now.
+// start sets the monotonic clock of a new process to local.
 func (c *clock) start(now, local event.Time) { c.local, c.since, c.ppm, c.until = local, now, 0, 0 }
 
-// mono is the monotonic clock.
+// mono returns the monotonic reading at world time now.
 func (c *clock) mono(now event.Time) event.Time {
 	if c.until != 0 && now >= c.until {
 		c.local, c.since, c.ppm, c.until = c.at(c.until), c.until, 0, 0
@@ -36,8 +36,8 @@ func (c *clock) at(now event.Time) event.Time {
 	return c.local + d + d/million*event.Time(c.ppm) + d%million*event.Time(c.ppm)/million
 }
 
-// when is the moment of the world at which the monotonic clock shows local, or a little later.
-func (c *clock) when(local event.Time) event.Time {
+// worldTime returns the world time at which the monotonic clock reaches local, rounded up.
+func (c *clock) worldTime(local event.Time) event.Time {
 	d := local - c.local
 	if c.until == 0 {
 		return c.since + d
@@ -49,30 +49,30 @@ func (c *clock) when(local event.Time) event.Time {
 	return c.since + d/rate*million + (d%rate*million+rate-1)/rate
 }
 
-// drift lets the monotonic clock be faster by ppm, or slower, for a while.
+// drift changes the rate of the monotonic clock by ppm for duration d.
 func (c *clock) drift(now event.Time, ppm int64, d event.Time) {
 	c.local, c.since = c.mono(now), now
 	c.ppm, c.until = max(ppm, -million), now+d
 }
 
-// wall is the wall clock in milliseconds, where one that is right shows right.
-func (c *clock) wall(now event.Time, right int64) int64 {
+// wall returns the wall clock reading in milliseconds, given the true time.
+func (c *clock) wall(now event.Time, trueMs int64) int64 {
 	switch {
-	case c.thaw == 0:
-	case now < c.thaw:
+	case c.thawAt == 0:
+	case now < c.thawAt:
 		return c.frozen
 	default:
-		c.off -= int64((c.thaw - c.froze) / event.Millisecond)
-		c.thaw = 0
+		c.skewMs -= int64((c.thawAt - c.frozenAt) / event.Millisecond)
+		c.thawAt = 0
 	}
-	return right + c.off
+	return trueMs + c.skewMs
 }
 
-// freeze lets the wall clock stand still for a while, and go on from there.
-func (c *clock) freeze(now event.Time, right int64, d event.Time) {
-	c.frozen = c.wall(now, right)
-	if c.thaw == 0 {
-		c.froze = now
+// freeze stops the wall clock for duration d. It then resumes from the frozen reading.
+func (c *clock) freeze(now event.Time, trueMs int64, d event.Time) {
+	c.frozen = c.wall(now, trueMs)
+	if c.thawAt == 0 {
+		c.frozenAt = now
 	}
-	c.thaw = max(c.thaw, now+d)
+	c.thawAt = max(c.thawAt, now+d)
 }

@@ -1,46 +1,47 @@
-// Package world runs a plan: nodes with their disks, clients with their connections, one clock, one goroutine.
+// Package world is the deterministic simulator. It runs a plan's nodes, disks, clients and network on one simulated
+// clock and one goroutine.
 //
-//	           +------------------------- World ---------------------------+
-//	plan ----> |  queue: what is due, by (time, drawn tie-break, number)    | ----> Result: digest, history, verdict
-//	           |     |                                                      |
+//	           +-------------------------- World ---------------------------+
+//	plan ----> |  event queue, ordered by (time, random tie-break, ID)      | ----> Result: digest, history,
+//	           |     |                                                      |       verdict
 //	           |     v                                                      |
 //	           |  client --bytes--> netsim --bytes--> node <--netsim--> other nodes
 //	           |                                       | net/conn, net/peer, server/api
 //	           |                                       v                    |
-//	           |             inbox of a cell --turn--> core/broker, a cell  |
+//	           |             worker inbox ---turn---> core/broker worker    |
 //	           |                ^    ^                     | effects        |
-//	           |                |    +------ sim/disk <----+--> replies     |
-//	           |                +-- messages of other cells <---+           |
-//	           +-----------------------------------------------------------+
+//	           |                |    +------ sim/disk <----+--> responses   |
+//	           |                +-- other workers <--------+                |
+//	           +------------------------------------------------------------+
 //
-// A node runs the very code of the server: net/conn cuts frames, server/api decodes and encodes, core/broker decides. The
-// world is its shell. Each cell of the broker has an inbox, turns and a timer of its own, as if a thread ran it: the world
-// reads the clock once per turn, says More while the turn has events left, executes effects, delivers completions in any
-// order, and ticks when NextDeadline says so, or a little later. A message to another cell arrives after a drawn time, and
-// after everything that was sent there before.
+// A node runs the production code: net/conn for framing, server/api for the protocol and core/broker for the logic.
+// The world replaces only the I/O layer. Each worker has its own inbox and timer, as if it ran on its own thread. A
+// turn is one iteration of its event loop: the clock is read once, and every event but the last has More set. Disk
+// operations complete in any order, and ticks fire at or shortly after NextDeadline. Messages between two workers
+// arrive in order, after a random delay.
 //
-// There are one or more nodes, each with its disk, cells, clock and lives. Several ones are a cluster: their brokers are the voters of one
-// metadata quorum, and ask each other on ways of their own (way.go).
+// Each node has its own disk and clocks. Several nodes form a cluster, whose brokers are the voters of one metadata
+// quorum.
 //
-// Life of a run, by phases:
+// A run has these phases:
 //
-//	chaos   clients work, faults strike
-//	heal    no more faults; nodes that are down come up; clients finish (or the run is not live); a cluster comes to agree,
-//	        and its replicas to have the same
-//	stop    a clean stop, and then a power cut that keeps nothing: a clean stop leaves nothing volatile
-//	meet    a cluster comes to agree once more
-//	read    everything is read back
+//	chaos   clients work while faults are injected
+//	heal    faults stop, crashed nodes restart, clients finish, metadata converges and replicas catch up
+//	stop    clean shutdown, then a power loss that drops all unflushed data (there must be none)
+//	rejoin  clusters only: the restarted nodes converge again
+//	read    a final client reads every log
 //
-// Life of a crash: the fault's trigger says at which boundary; what the node was about to do is not done; the disk keeps
-// what a kill or a power cut leaves; connections end, or fall silent; after a while the node is started again with
-// nothing but its disk.
+// A crash happens at the injection point named by the fault's trigger, and the node's next action is not executed.
+// The disk keeps what would survive a kill or a power loss, and connections close or go silent. The node later
+// restarts from its disk alone.
 //
-// Judges hang on Hooks, and end the run by Fail. The world itself judges: broken invariants (a panic of the core is the
-// verdict), answers no broker may give, liveness, halts, and O9: what a produce answer acknowledges is in the durable
-// image of the disk when the answer leaves, and of as many disks as have to be in sync.
+// Checkers attach through Hooks and end the run with World.Fail. The world itself checks for panics and failed
+// assertions, protocol violations, liveness and unexpected halts. It also checks O9: when a produce response is sent,
+// the acknowledged batch is durable on the leader and, for acks=all, on min.insync.replicas disks.
 //
-// Everything random is a hash of the plan's seed and of what it is drawn for. A run reads no clock, no environment and
-// iterates over no map: the same plan gives the same digest, always.
+// Every random value is a hash of the plan's seed and the value's purpose. A run does not depend on the real clock,
+// the environment or map order, so a plan always produces the same digest.
 //
-// Start reading at world.go, then phase.go, node.go, cell.go and step.go; quorum.go, replicas.go, baddisk.go, way.go and cut.go are what clusters have besides.
+// Start with world.go, then phase.go, node.go, worker.go and step.go. Cluster support is in quorum.go, replicas.go,
+// bad_disk.go, peer_conn.go and net_partition.go.
 package world

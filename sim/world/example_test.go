@@ -9,27 +9,28 @@ import (
 	"github.com/highwater-log/highwater/sim/world"
 )
 
-// The leader of a partition is cut off from the other brokers while a producer writes. Clients still reach it.
+// This example isolates a partition's leader from the other brokers while a producer writes. Clients can still reach
+// it.
 func Example() {
 	plan := fault.Cluster(3)
 	for range 20 {
 		plan.Ops = append(plan.Ops, fault.Op{Do: "produce", Acks: -1, Records: 2, Pause: 100 * event.Millisecond})
 	}
 	plan.AddFaults(fault.Fault{
-		Do: fault.DoPart, Alone: true, For: 5 * event.Second,
-		On: fault.Trigger{Role: fault.PlaysLeader, Point: fault.AtReplied, Nth: 5}, // when it has answered for the fifth time
+		Do: fault.DoPartition, Isolate: true, For: 5 * event.Second,
+		On: fault.Trigger{Role: fault.RoleLeader, Point: fault.AtReplied, Nth: 5}, // after its fifth response
 	})
 	r := world.Run(plan, world.Options{})
 	fmt.Println(r.Verdict, r.Struck, "acknowledged:", r.Acked)
-	fmt.Println("my law:", onceInOrder(r.History))
+	fmt.Println("my invariant:", onceInOrder(r.History))
 
 	// Output:
 	// ok map[part:1] acknowledged: 20
-	// my law: <nil>
+	// my invariant: <nil>
 }
 
-// onceInOrder is a law: each record that was acknowledged to the producer is there once, and in the order in which it was written. What is there
-// was read when all brokers were well again.
+// onceInOrder is a custom invariant: every acknowledged record appears exactly once and in produce order. It uses the
+// final reads, which happen after all brokers have recovered.
 func onceInOrder(ops []*history.Op) error {
 	found := map[history.Value]int64{}
 	for _, op := range ops {
@@ -38,7 +39,7 @@ func onceInOrder(ops []*history.Op) error {
 				continue
 			}
 			if at, twice := found[r.Value]; twice {
-				return fmt.Errorf("%v is there twice, at offsets %d and %d", r.Value, at, r.Offset)
+				return fmt.Errorf("%v is duplicated at offsets %d and %d", r.Value, at, r.Offset)
 			}
 			found[r.Value] = r.Offset
 		}
@@ -51,9 +52,9 @@ func onceInOrder(ops []*history.Op) error {
 			case !op.Acked():
 				continue
 			case !there:
-				return fmt.Errorf("%v was acknowledged at offset %d, and is lost", v, op.Offset)
+				return fmt.Errorf("%v was acknowledged at offset %d but is missing from the log", v, op.Offset)
 			case at < last:
-				return fmt.Errorf("%v is at offset %d, and what was written before it at %d", v, at, last)
+				return fmt.Errorf("%v is out of order: it is at offset %d, but an earlier record is at %d", v, at, last)
 			}
 			last = at
 		}

@@ -12,7 +12,7 @@ import (
 	"github.com/highwater-log/highwater/sim/world"
 )
 
-// Whatever breaks, the law holds. docs/testing/properties.md goes through this file.
+// The onceInOrder invariant holds under random faults. docs/testing/properties.md uses this file as a tutorial.
 func TestFailover_KeepsWhatWasAcknowledged(t *testing.T) { rapid.Check(t, failover) }
 
 func failover(t *rapid.T) {
@@ -23,38 +23,44 @@ func failover(t *rapid.T) {
 
 	r := world.Run(plan, world.Options{})
 	if r.Verdict != world.VerdictOK {
-		t.Fatalf("%s: %s\n%s", r.Checker, r.Text, keep(t, plan))
+		t.Fatalf("%s: %s\n%s", r.Checker, r.Text, savePlan(t, plan))
 	}
 	if err := onceInOrder(r.History); err != nil {
-		t.Fatalf("%v\n%s", err, keep(t, plan))
+		t.Fatalf("%v\n%s", err, savePlan(t, plan))
 	}
 }
 
 func aBatch(t *rapid.T) fault.Op {
-	return fault.Op{Do: "produce", Acks: -1, Records: 1, Pause: event.Time(rapid.IntRange(0, 5).Draw(t, "pause")) * 100 * event.Millisecond}
+	return fault.Op{
+		Do: "produce", Acks: -1, Records: 1,
+		Pause: event.Time(rapid.IntRange(0, 5).Draw(t, "pause")) * 100 * event.Millisecond,
+	}
 }
 
 func aFault(t *rapid.T) fault.Fault {
 	f := fault.Fault{
-		Do:  rapid.SampledFrom([]string{fault.DoKill, fault.DoCut, fault.DoPause, fault.DoPart, fault.DoWipe}).Draw(t, "do"),
+		Do: rapid.SampledFrom([]string{fault.DoKill, fault.DoPowerLoss, fault.DoPause, fault.DoPartition,
+			fault.DoWipe}).Draw(t, "do"),
 		For: event.Time(rapid.IntRange(0, 5).Draw(t, "for")) * event.Second,
 		On: fault.Trigger{
-			Role:  rapid.SampledFrom([]string{fault.PlaysLeader, fault.PlaysFollower}).Draw(t, "role"),
-			Point: rapid.SampledFrom([]fault.Point{fault.AtReplied, fault.AtSubmitted, fault.AtAsk}).Draw(t, "point"),
-			Nth:   rapid.IntRange(1, 20).Draw(t, "nth"),
+			Role: rapid.SampledFrom([]string{fault.RoleLeader, fault.RoleFollower}).Draw(t, "role"),
+			Point: rapid.SampledFrom([]fault.Point{fault.AtReplied, fault.AtSubmitted, fault.AtPeerRequest}).Draw(t,
+				"point"),
+			Nth: rapid.IntRange(1, 20).Draw(t, "nth"),
 		},
 	}
 	switch f.Do {
-	case fault.DoPart:
-		f.Alone = true // nobody but clients reaches it
-	case fault.DoWipe: // a broker that starts again does so with an empty disk
+	case fault.DoPartition:
+		f.Isolate = true // only clients can reach the broker
+	case fault.DoWipe: // the broker restarts with an empty disk
 		f.On = fault.Trigger{Node: rapid.IntRange(0, 2).Draw(t, "node"), Point: fault.AtBoot, Nth: 2}
 	}
 	return f
 }
 
-// keep writes the plan down. Rapid runs the smallest one that fails last.
-func keep(t *rapid.T, plan *fault.Plan) (hint string) {
+// savePlan writes the plan to a file and returns the command that replays it. Rapid runs the smallest failing case
+// last, so that is the plan left in the file.
+func savePlan(t *rapid.T, plan *fault.Plan) (hint string) {
 	name := filepath.Join(os.TempDir(), "failover.plan")
 	f, err := os.Create(name)
 	if err == nil {

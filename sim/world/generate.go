@@ -8,26 +8,28 @@ import (
 	"github.com/highwater-log/highwater/sim/workload"
 )
 
-// expected is how long runs of the default size are: measured, and only used to spread faults.
-var expected = fault.Expected{Events: 8000, Writes: 220, Replies: 420, Hands: 1500}
+// expected is the measured length of a default-size run. It is used only to spread faults over the run.
+var expected = fault.Expected{Events: 8000, Writes: 220, Replies: 420, Messages: 1500}
 
-// expectedOfCluster is the same for runs of several brokers, over all of them.
-var expectedOfCluster = fault.Expected{Events: 8000, Writes: 60, Replies: 100, Hands: 300}
+// expectedCluster is the same for a cluster run, summed over all brokers.
+var expectedCluster = fault.Expected{Events: 8000, Writes: 60, Replies: 100, Messages: 300}
 
-// Generate draws the plan of a seed. The empty profile is the default one: another one for each seed.
+// Generate returns the plan for a seed. If profile is empty, the seed selects a single-broker profile. An unknown
+// profile is an error.
 func Generate(seed uint64, profile string) (*fault.Plan, error) {
 	p, ok := fault.ProfileOf(seed, profile)
 	if !ok {
-		return nil, fmt.Errorf("no profile %q: there are %s", profile, strings.Join(fault.Profiles(), ", "))
+		return nil, fmt.Errorf("unknown profile %q: valid profiles are %s",
+			profile, strings.Join(fault.Profiles(), ", "))
 	}
 	plan := &fault.Plan{Header: fault.NewHeader(seed, p)}
 	size, want := workload.DefaultSize, expected
 	if plan.Header.NodeCount() > 1 {
-		size, want = workload.ClusterSize, expectedOfCluster
+		size, want = workload.ClusterSize, expectedCluster
 	}
 	plan.Ops = workload.Generate(&plan.Header, size)
-	if p.On(seed, fault.Boundary) {
-		workload.Bound(&plan.Header, plan.Ops)
+	if p.Enabled(seed, fault.Boundary) {
+		workload.ApplyBoundaries(&plan.Header, plan.Ops)
 	}
 	plan.Faults = fault.Faults(&plan.Header, p, want)
 	plan.Header.Label = fault.Label(&plan.Header, plan.Faults)

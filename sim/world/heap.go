@@ -5,14 +5,14 @@ import (
 	"github.com/highwater-log/highwater/core/invariant"
 )
 
-// heap is the memory of one process: what was released is handed out again, and is noise in between. Whoever looks at
-// memory that is not his shows noise to a client, whoever counts on zeros writes noise to the disk.
+// heap is the buffer allocator of one process. It poisons and reuses released buffers, so a use after release sends
+// garbage to a client, and code that assumes zeroed memory writes garbage to disk.
 type heap struct {
-	free map[int][][]byte // by size, shared by all processes of a world; only looked up
-	live int              // buffers that are handed out
+	free map[int][][]byte // by size, shared by all processes of a world; never iterated
+	live int              // buffers allocated and not yet released
 }
 
-const noise = 0xdb
+const poisonByte = 0xdb
 
 func (h *heap) alloc(size int) *event.Buffer {
 	h.live++
@@ -22,35 +22,34 @@ func (h *heap) alloc(size int) *event.Buffer {
 		return event.NewBuffer(b, event.Machine{})
 	}
 	b := make([]byte, size)
-	fill(b)
+	poison(b)
 	return event.NewBuffer(b, event.Machine{})
 }
 
 func (h *heap) release(b *event.Buffer) {
 	if b.Bytes == nil {
-		invariant.Violated("V-6: a buffer is released twice")
+		invariant.Violated("V-6: buffer released twice")
 	}
 	h.live--
-	fill(b.Bytes)
+	poison(b.Bytes)
 	h.free[len(b.Bytes)] = append(h.free[len(b.Bytes)], b.Bytes)
 	b.Bytes = nil
 }
 
-func fill(b []byte) {
+func poison(b []byte) {
 	if len(b) == 0 {
 		return
 	}
-	b[0] = noise
+	b[0] = poisonByte
 	for n := 1; n < len(b); n *= 2 {
 		copy(b[n:], b[:n])
 	}
 }
 
-// leaked is how many buffers nobody will ever give back: of those that are handed out, all but those of replies on their way, of
-// reads under way, and of messages that were not delivered.
-func (n *node) leaked() int {
+// leakedBuffers counts the live buffers that no unsent response, in-flight read or undelivered message holds.
+func (n *node) leakedBuffers() int {
 	leaked := n.heap.live - n.disk.PendingInto()
-	seen := map[*event.Buffer]bool{} // only looked up
+	seen := map[*event.Buffer]bool{} // never iterated
 	count := func(held []*event.Buffer) {
 		for _, b := range held {
 			if !seen[b] {
@@ -64,19 +63,19 @@ func (n *node) leaked() int {
 	}
 	for _, c := range n.workers {
 		for i := c.head; i < len(c.inbox); i++ {
-			count(carried(&c.inbox[i]))
+			count(buffersOf(&c.inbox[i]))
 		}
 		for k := range c.pipes {
-			for i := range c.pipes[k].under {
-				count(carried(&c.pipes[k].under[i]))
+			for i := range c.pipes[k].inFlight {
+				count(buffersOf(&c.pipes[k].inFlight[i]))
 			}
 		}
 	}
 	return leaked
 }
 
-// carried is the memory that a message hands over, or shows on its way to a front.
-func carried(ev *event.Event) []*event.Buffer {
+// buffersOf returns the buffers that a message returns to their owner or lends to a router.
+func buffersOf(ev *event.Event) []*event.Buffer {
 	switch m := ev.Body.(type) {
 	case *event.ReturnBuffers:
 		return m.Held

@@ -2,29 +2,29 @@ package world
 
 import "github.com/highwater-log/highwater/core/event"
 
-// Hooks are where judges watch a run. Any may be nil. They must not change what they are shown, and keep nothing of it:
-// events, effects and bodies are reused. A judge ends the run with World.Fail.
+// Hooks let checkers observe a run. Any hook may be nil. Hooks must not modify or retain their arguments, because
+// events, effects and bodies are reused. A hook fails the run by calling World.Fail.
 type Hooks struct {
-	// OnEvent: node is about to apply ev.
+	// OnEvent is called before node applies ev.
 	OnEvent func(w *World, node int, ev *event.Event)
-	// OnEffect: node decided e; it has not been executed.
+	// OnEffect is called after node emits e and before e is executed.
 	OnEffect func(w *World, node int, e *event.Effect)
-	// OnStepped: node has applied an event, and none of its effects has been executed.
+	// OnStepped is called after node applies an event and before any of its effects is executed.
 	OnStepped func(w *World, node int)
-	// OnComplete: the disk of node has carried out the operation that ev completes; node has not been told.
+	// OnComplete is called after a disk operation completes and before node receives the completion ev.
 	OnComplete func(w *World, node int, ev *event.Event)
-	// OnReply: an answer is about to leave. request and reply are the core's words.
+	// OnReply is called before a response is sent to a client, with the decoded request and response.
 	OnReply func(w *World, node int, t event.RequestID, request, reply event.Body)
-	// OnCrash: node ended by a kill or a power cut; its disk is as that left it.
-	OnCrash func(w *World, node int, powerCut bool)
-	// OnBoot: node is about to be started on its disk.
+	// OnCrash is called after a kill or power loss, with the disk in its post-crash state.
+	OnCrash func(w *World, node int, powerLoss bool)
+	// OnBoot is called before node starts.
 	OnBoot func(w *World, node int)
-	// OnRecovered: node has become ready to serve.
+	// OnRecovered is called when node becomes ready to serve.
 	OnRecovered func(w *World, node int)
-	// OnHealed: the nodes of a cluster agree, and their replicas have caught up; they are about to be stopped.
+	// OnHealed is called when a cluster's metadata and replicas have converged, just before shutdown.
 	OnHealed func(w *World)
-	// OnStopped: all nodes of a cluster have stopped cleanly, with the same metadata.
+	// OnStopped is called when all nodes of a cluster have shut down cleanly.
 	OnStopped func(w *World)
-	// OnEnd: everything was read back, and the history is complete.
+	// OnEnd is called after the final reads, with the complete history, unless the run has already failed.
 	OnEnd func(w *World, r *Result)
 }

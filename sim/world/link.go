@@ -10,19 +10,19 @@ import (
 	"github.com/highwater-log/highwater/sim/netsim"
 )
 
-// caller is the end of a connection that asks: a client, or another broker.
+// caller is the side of a connection that sends requests: a client or another broker.
 type caller interface {
-	// number tells callers apart, in traces and triggers: those of clients are their ids.
-	number() int
-	// has reports whether l is still its connection.
-	has(l *link) bool
-	// deafUntil is until when it takes nothing.
-	deafUntil() event.Time
-	// received takes what arrived on l.
-	received(l *link, p []byte, end netsim.End)
+	// callerID identifies the caller in traces and triggers. For a client it is the client's ID.
+	callerID() int
+	// usesLink reports whether l is still the caller's connection.
+	usesLink(l *link) bool
+	// blockedUntil returns the time before which the caller does not read.
+	blockedUntil() event.Time
+	// receive handles bytes or a close that arrived on l.
+	receive(l *link, p []byte, end netsim.End)
 }
 
-// link is one connection: the wire, the node's end of it, and the requests that wait there.
+// link is one connection to a node: the simulated wire, the server's connection state and its pending requests.
 type link struct {
 	id      event.ConnID
 	caller  caller
@@ -30,23 +30,24 @@ type link struct {
 	api     *api.API
 	wire    *netsim.Conn
 	server  *conn.Conn
-	waiting []request // in the order of their arrival
-	open    bool      // the node's end is there
+	waiting []request // in arrival order
+	open    bool      // the node has not closed its end
 	due     [2]event.Time
 }
 
-// request is one request that the node has not answered.
+// request is a request that awaits its response.
 type request struct {
 	seq     uint64
 	pending *api.Pending
 	body    event.Body
 }
 
-// accept makes the node's end of a connection, whose draws a number keys.
+// accept creates the node's end of a connection. number keys the connection's random delays.
 func (n *node) accept(c caller, number uint64) *link {
 	n.accepted++
 	l := &link{
-		id: event.ConnID(n.accepted), caller: c, node: n, api: n.api, open: true, due: [2]event.Time{event.Never, event.Never},
+		id: event.ConnID(n.accepted), caller: c, node: n, api: n.api, open: true,
+		due:  [2]event.Time{event.Never, event.Never},
 		wire: netsim.NewConn(&n.w.net, number),
 	}
 	l.server = conn.New(l.id, conn.Limits{})
@@ -54,69 +55,71 @@ func (n *node) accept(c caller, number uint64) *link {
 	return l
 }
 
-// acceptBroker is accept on the listener for brokers: all of its connections belong to cell 0, where home is.
-func (n *node) acceptBroker(w *way) *link {
+// acceptBroker accepts a connection on the inter-broker listener. These connections all belong to worker 0, which
+// runs the metadata manager.
+func (n *node) acceptBroker(pc *peerConn) *link {
 	for int(n.accepted+1)%len(n.workers) != 0 {
 		n.accepted++
 	}
-	l := n.accept(w, 1<<62|uint64(w.n.id)<<48|uint64(w.index)<<40|uint64(w.n.life)<<24|w.attempt)
-	l.api, l.wire = n.peers, netsim.NewConn(&n.w.between, 1<<62|uint64(w.n.id)<<48|uint64(w.index)<<40|uint64(w.n.life)<<24|w.attempt)
+	l := n.accept(pc, 1<<62|uint64(pc.n.id)<<48|uint64(pc.index)<<40|uint64(pc.n.incarnation)<<24|pc.attempt)
+	l.api, l.wire = n.peerAPI, netsim.NewConn(&n.w.peerNet,
+		1<<62|uint64(pc.n.id)<<48|uint64(pc.index)<<40|uint64(pc.n.incarnation)<<24|pc.attempt)
 	return l
 }
 
-// watchLink sees to it that whatever is on the wire arrives, where somebody reads.
-func (w *World) watchLink(l *link) {
-	reads := [2]bool{netsim.ToNode: l.open && l.server.WantRead(), netsim.ToClient: l.caller.has(l)}
+// scheduleArrivals schedules the next delivery on l in each direction whose receiver is reading.
+func (w *World) scheduleArrivals(l *link) {
+	reads := [2]bool{netsim.ToNode: l.open && l.server.WantRead(), netsim.ToClient: l.caller.usesLink(l)}
 	for d := range l.due {
 		at := l.wire.NextArrival(netsim.Direction(d))
 		if netsim.Direction(d) == netsim.ToNode {
-			at = max(at, l.node.pausedAt(l.id))
+			at = max(at, l.node.connPausedUntil(l.id))
 		} else {
-			at = max(at, l.caller.deafUntil())
+			at = max(at, l.caller.blockedUntil())
 		}
 		if reads[d] && at < l.due[d] {
 			l.due[d] = at
-			w.due(item{at: max(at, w.now), kind: dueArrival, a: uint64(d), link: l})
+			w.schedule(item{at: max(at, w.now), kind: dueArrival, a: uint64(d), link: l})
 		}
 	}
 }
 
-// arrival is bytes, or an end, reaching one side of l.
-func (w *World) arrival(l *link, d netsim.Direction, at event.Time) {
+// onArrival delivers bytes or a close to one side of l.
+func (w *World) onArrival(l *link, d netsim.Direction, at event.Time) {
 	if at < l.due[d] {
 		return
 	}
 	l.due[d] = event.Never
-	if at := l.wire.NextArrival(d); at > w.now || d == netsim.ToNode && l.node.pausedAt(l.id) > w.now ||
-		d == netsim.ToClient && l.caller.deafUntil() > w.now {
-		w.watchLink(l)
+	if at := l.wire.NextArrival(d); at > w.now || d == netsim.ToNode && l.node.connPausedUntil(l.id) > w.now ||
+		d == netsim.ToClient && l.caller.blockedUntil() > w.now {
+		w.scheduleArrivals(l)
 		return
 	}
 	if d == netsim.ToNode {
-		w.atNode(l)
+		w.deliverToNode(l)
 	} else {
-		w.atClient(l)
+		w.deliverToCaller(l)
 	}
-	w.watchLink(l)
+	w.scheduleArrivals(l)
 }
 
-// atClient gives who asked what arrived, and the node room to send more.
-func (w *World) atClient(l *link) {
+// deliverToCaller passes arrived bytes to the caller, which frees buffer space for the node to send more.
+func (w *World) deliverToCaller(l *link) {
 	var end netsim.End
 	w.bytes, end = l.wire.Receive(netsim.ToClient, w.now, w.bytes[:0])
-	if l.caller.has(l) {
+	if l.caller.usesLink(l) {
 		if len(w.bytes) > 0 {
-			w.trace.Bytes(w.event, w.now, l.caller.number(), l.id, false, w.bytes)
+			w.trace.Bytes(w.event, w.now, l.caller.callerID(), l.id, false, w.bytes)
 		}
-		l.caller.received(l, w.bytes, end)
+		l.caller.receive(l, w.bytes, end)
 	}
-	if l.open && l.node.pausedAt(l.id) <= w.now {
+	if l.open && l.node.connPausedUntil(l.id) <= w.now {
 		l.node.flush(l)
 	}
 }
 
-// atNode gives the node what arrived, as far as it wants to read.
-func (w *World) atNode(l *link) {
+// deliverToNode passes arrived bytes to the node, unless it is applying backpressure.
+func (w *World) deliverToNode(l *link) {
 	if !l.open || !l.server.WantRead() {
 		return
 	}
@@ -124,21 +127,21 @@ func (w *World) atNode(l *link) {
 	w.bytes, end = l.wire.Receive(netsim.ToNode, w.now, w.bytes[:0])
 	var fault error
 	if len(w.bytes) > 0 {
-		w.trace.Bytes(w.event, w.now, l.caller.number(), l.id, true, w.bytes)
+		w.trace.Bytes(w.event, w.now, l.caller.callerID(), l.id, true, w.bytes)
 		fault = l.server.Feed(w.bytes)
 	}
-	l.node.takeRequests(l)
+	l.node.decodeRequests(l)
 	switch {
 	case !l.open:
 	case fault != nil:
-		w.Fail("protocol", "the node does not take a client's frame: "+fault.Error())
+		w.Fail("protocol", "the broker rejected a network frame that should be valid: "+fault.Error())
 	case end != netsim.Open:
 		l.node.closeLink(l)
 	}
 }
 
-// takeRequests decodes the whole frames that arrived, and puts them into the inbox.
-func (n *node) takeRequests(l *link) {
+// decodeRequests decodes all complete network frames and queues the requests for their worker.
+func (n *node) decodeRequests(l *link) {
 	for l.open {
 		seq, frame, ok := l.server.Next()
 		if !ok {
@@ -148,13 +151,13 @@ func (n *node) takeRequests(l *link) {
 		out := l.api.Decode(t, frame)
 		switch {
 		case out.Close:
-			n.w.Fail("protocol", "the node does not take a client's request: "+out.Reason)
+			n.w.Fail("protocol", "the broker rejected a request that should be valid: "+out.Reason)
 			return
 		case out.Response != nil:
 			l.server.Response(seq, out.Response, nil)
 		default:
 			l.waiting = append(l.waiting, request{seq: seq, pending: out.Pending, body: out.Body})
-			if n.pass(fault.Passing{Point: fault.AtRequest, Client: l.caller.number()}) {
+			if n.faultPoint(fault.Occurrence{Point: fault.AtRequest, Client: l.caller.callerID()}) {
 				return
 			}
 			if l.open {
@@ -167,23 +170,23 @@ func (n *node) takeRequests(l *link) {
 	}
 }
 
-// reply sends an answer on its way. It reports whether the node still stands.
+// reply sends a response. It reports whether the process is still running.
 func (n *node) reply(t event.RequestID, body event.Body) bool {
 	l := n.link(t.Conn)
 	if l == nil {
-		n.giveBack(event.HeldBy(body))
+		n.returnBuffers(event.HeldBy(body))
 		return true
 	}
-	r := l.take(t.Seq)
-	if n.pass(fault.Passing{Point: fault.AtReply, Client: l.caller.number()}) {
+	r := l.takeRequest(t.Seq)
+	if n.faultPoint(fault.Occurrence{Point: fault.AtReply, Client: l.caller.callerID()}) {
 		return false
 	}
 	if !l.open {
-		n.giveBack(event.HeldBy(body))
+		n.returnBuffers(event.HeldBy(body))
 		return true
 	}
 	if l.api == n.api {
-		n.w.judgeReply(n, t, r.body, body)
+		n.w.checkReply(n, t, r.body, body)
 	}
 	bufs, closing := l.api.Encode(r.pending, body)
 	l.server.Response(t.Seq, bufs, event.HeldBy(body))
@@ -191,26 +194,26 @@ func (n *node) reply(t event.RequestID, body event.Body) bool {
 	if closing {
 		n.closeLink(l)
 	} else {
-		n.takeRequests(l)
-		n.w.atNode(l)
-		n.w.watchLink(l)
+		n.decodeRequests(l)
+		n.w.deliverToNode(l)
+		n.w.scheduleArrivals(l)
 	}
-	return n.up && !n.pass(fault.Passing{Point: fault.AtReplied, Client: l.caller.number()})
+	return n.up && !n.faultPoint(fault.Occurrence{Point: fault.AtReplied, Client: l.caller.callerID()})
 }
 
-// take takes the waiting request seq away.
-func (l *link) take(seq uint64) request {
+// takeRequest removes and returns the pending request seq.
+func (l *link) takeRequest(seq uint64) request {
 	for i := range l.waiting {
 		if r := l.waiting[i]; r.seq == seq {
 			l.waiting = append(l.waiting[:i], l.waiting[i+1:]...)
 			return r
 		}
 	}
-	invariant.Violated("V-5: request %d of connection %d is answered, and was not asked", seq, l.id)
+	invariant.Violated("V-5: response to request %d of connection %d, which is not pending", seq, l.id)
 	return request{}
 }
 
-// flush puts answers on the wire, once it has taken what it was given before.
+// flush writes queued responses to the wire, unless earlier output is still waiting for buffer space.
 func (n *node) flush(l *link) {
 	if l.wire.Waiting(netsim.ToClient) > 0 {
 		return
@@ -218,12 +221,12 @@ func (n *node) flush(l *link) {
 	for _, b := range l.server.Output() {
 		l.wire.Send(netsim.ToClient, n.w.now, b)
 	}
-	n.giveBack(l.server.Sent())
-	n.w.watchLink(l)
+	n.returnBuffers(l.server.Sent())
+	n.w.scheduleArrivals(l)
 }
 
-// giveBack returns buffers whose bytes were sent, or never will be, to the machines that count their users.
-func (n *node) giveBack(held []*event.Buffer) {
+// returnBuffers returns the buffers of sent or abandoned responses to the state machines that own them.
+func (n *node) returnBuffers(held []*event.Buffer) {
 	event.Return(held, func(ev event.Event) {
 		if n.up {
 			n.workers[broker.WorkerOf(ev.To)].push(ev)
@@ -240,17 +243,17 @@ func (n *node) link(id event.ConnID) *link {
 	return nil
 }
 
-// closeLink ends the node's end of l and tells the broker.
+// closeLink closes the node's end of l and notifies the broker.
 func (n *node) closeLink(l *link) {
 	l.wire.Close(netsim.ToClient, n.w.now)
-	n.w.watchLink(l)
-	n.forget(l)
+	n.w.scheduleArrivals(l)
+	n.dropLink(l)
 }
 
-// forget drops the node's end of l and tells the broker.
-func (n *node) forget(l *link) {
+// dropLink discards the node's state for l and notifies the broker.
+func (n *node) dropLink(l *link) {
 	l.open = false
-	n.giveBack(l.server.Abandon())
+	n.returnBuffers(l.server.Abandon())
 	for i := range n.links {
 		if n.links[i] == l {
 			n.links = append(n.links[:i], n.links[i+1:]...)

@@ -10,21 +10,21 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// The test of the test: a broker that forgets what producers have sent, when it begins to lead, breaks the law.
+// The failover property test must catch a new leader that has lost its producer state.
 func TestMutants_AreFoundByFailover(t *testing.T) {
 	defer mutant.Enable(mutant.None)
 	mutant.Enable(mutant.ProducersUncopied)
 	for seed := range 300 {
-		if reason := broken(seed); reason != nil {
+		if reason := failoverFailure(seed); reason != nil {
 			t.Logf("seed %d: %v", seed, reason)
 			return
 		}
 	}
-	t.Error("not found")
+	t.Error("the mutant survived all seeds")
 }
 
-// broken says how the run of a seed breaks the law, if it does.
-func broken(seed int) (reason any) {
+// failoverFailure runs the failover property for one seed and returns its failure, or nil.
+func failoverFailure(seed int) (reason any) {
 	rapid.Custom(func(t *rapid.T) bool {
 		defer func() { reason = recover() }()
 		failover(t)

@@ -16,163 +16,171 @@ import (
 	"github.com/highwater-log/highwater/sim/netsim"
 )
 
-// node is one machine: a disk that lasts, and a process that comes and goes.
+// node is one simulated host: a persistent disk and a broker process that can crash and restart.
 type node struct {
 	w     *World
 	id    int
 	disk  *disk.Disk
 	clock clock
 
-	life     int // number of the process, from 1
-	up       bool
-	ready    bool
-	halted   event.HaltCode // 0 while it runs
-	broker   *broker.Broker
-	move     *broker.Move // runs before the broker, where the directory has another number of shards
-	begun    uint64       // machines of this life
-	api      *api.API     // for clients
-	peers    *api.API     // for other brokers; nil for one that is alone
-	workers  []*worker
-	accepted uint64
-	links    []*link
-	ways     []*way       // to other brokers
-	cutOff   []event.Time // by node: until when nothing gets there
-	asleep   event.Time   // until when the whole process does nothing
-	wiped    bool         // it lost a disk
-	swapped  *node        // whose disk is in it; nil for its own
-	diskTime fault.Rand
-	heap     *heap
-	killed   bool                   // the last crash was a kill: what recovery reads may be volatile
-	failing  map[event.IOID]failure // operations that will fail; only looked up
+	incarnation      int // counts boots, starting at 1
+	up               bool
+	ready            bool
+	halted           event.HaltCode // 0 while running
+	broker           *broker.Broker
+	reshard          *broker.Move // runs before the broker if the shard count changed
+	stages           uint64       // calls of createWorkers in this incarnation
+	api              *api.API     // for clients
+	peerAPI          *api.API     // for other brokers; nil in a single-node run
+	workers          []*worker
+	accepted         uint64
+	links            []*link
+	peerConns        []*peerConn  // outgoing connections to other brokers
+	partitionedUntil []event.Time // by destination node
+	pausedUntil      event.Time   // end of a whole-process pause
+	wiped            bool         // the disk was replaced with an empty one at some point
+	swapped          *node        // the node whose disk this one has; nil normally
+	diskTime         fault.Rand
+	heap             *heap
+	killed           bool                     // the last crash was a kill, so recovery may read unflushed data
+	failing          map[event.IOID]ioFailure // operations that will fail; never iterated
 
-	flushes   []event.IOID // of the file system, in this life
-	unflushed bool         // one of them failed: none succeeds any more
-	frozen    bool         // a store takes no write any more: somebody will restart the broker
-	stopping  bool         // it was asked to end by the plan
-	rest      event.Time   // until it is started again then
-	noSpace   bool         // this process was told that there is no room
-	copies    map[int]part // by the fault that took them; only looked up
-	displaced *displaced   // nil where every part is the right one
-	unhealed  []harmed
-	decays    []decay
-	taking    offsets // by the damage that is being done
-	lacks     bool    // some of the run's harm was done here
-	deadUntil event.Time
-	fullUntil event.Time
-	slowUntil event.Time
-	slowBy    event.Time
+	syncFsOps    []event.IOID   // syncfs operations of this incarnation
+	syncFsFailed bool           // one has failed, so all later ones fail
+	readOnly     bool           // a store is read-only and a restart is scheduled
+	stopping     bool           // a fault caused a clean shutdown
+	restartDelay event.Time     // downtime after that shutdown
+	noSpace      bool           // this incarnation has seen ENOSPC
+	backups      map[int]backup // by ID of the fault that took them; never iterated
+	restore      *staleRestore  // nil unless stale files are in place
+	unrepaired   []damagedBlock
+	corruptions  []corruption
+	corrupting   offsetRange // offsets affected by the corruption being injected
+	damaged      bool        // the disk has unrepairable damage
+	deadUntil    event.Time
+	fullUntil    event.Time
+	slowUntil    event.Time
+	slowBy       event.Time
 }
 
 func newNode(w *World, id int) *node {
-	n := &node{w: w, id: id, disk: disk.New(), copies: map[int]part{}, cutOff: make([]event.Time, w.plan.Header.NodeCount())}
+	n := &node{
+		w: w, id: id, disk: disk.New(), backups: map[int]backup{},
+		partitionedUntil: make([]event.Time, w.plan.Header.NodeCount()),
+	}
 	if skews := w.plan.Header.Skews; id < len(skews) {
-		n.clock.off = skews[id]
+		n.clock.skewMs = skews[id]
 	}
 	return n
 }
 
-// listens reports whether a process takes connections.
-func (n *node) listens() bool { return n.up && n.halted == 0 && n.move == nil }
+// listening reports whether the node accepts connections.
+func (n *node) listening() bool { return n.up && n.halted == 0 && n.reshard == nil }
 
 // boot starts a process on the node's disk.
 func (n *node) boot() {
 	w := n.w
 	seed := w.plan.Header.Seed
-	n.life++
-	life := rand.Mix2(uint64(n.id), uint64(n.life))
-	identity := fault.NewRand(seed, fault.StreamIdentity, life)
+	n.incarnation++
+	randKey := rand.Mix2(uint64(n.id), uint64(n.incarnation))
+	identity := fault.NewRand(seed, fault.StreamIdentity, randKey)
 	n.up, n.ready, n.halted = true, false, 0
 	n.clock.start(w.now, event.Time(identity.At(1)%uint64(event.Second)))
-	n.links, n.workers, n.ways = nil, nil, nil
-	n.diskTime = fault.NewRand(seed, fault.StreamDiskTime, life)
-	n.failing = map[event.IOID]failure{}
-	n.stopping, n.noSpace, n.frozen, n.unflushed, n.flushes = false, false, false, false, nil
-	n.asleep = 0
+	n.links, n.workers, n.peerConns = nil, nil, nil
+	n.diskTime = fault.NewRand(seed, fault.StreamDiskTime, randKey)
+	n.failing = map[event.IOID]ioFailure{}
+	n.stopping, n.noSpace, n.readOnly, n.syncFsFailed, n.syncFsOps = false, false, false, false, nil
+	n.pausedUntil = 0
 	n.heap = &heap{free: w.free}
 	n.api = api.New(api.Config{})
 	if len(w.nodes) > 1 {
-		n.peers = api.NewForBrokers(api.Config{})
+		n.peerAPI = api.NewForBrokers(api.Config{})
 	}
-	n.move, n.begun = nil, 0
-	said := HomeSays(n.disk)
-	if !n.begin(said) {
+	n.reshard, n.stages = nil, 0
+	hard := MetadataHardState(n.disk)
+	if !n.createWorkers(hard) {
 		return
 	}
-	w.trace.Note(w.event, w.now, n.id, n.life, "boot", uint64(n.life), 0, nil)
+	w.trace.Note(w.event, w.now, n.id, n.incarnation, "boot", uint64(n.incarnation), 0, nil)
 	if w.hooks.OnBoot != nil {
 		w.hooks.OnBoot(w, n.id)
 	}
-	fired := w.watch.Fired()
-	if n.pass(fault.Passing{Point: fault.AtBoot}) {
+	fired := w.faults.Fired()
+	if n.faultPoint(fault.Occurrence{Point: fault.AtBoot}) {
 		return
 	}
-	if w.watch.Fired() > fired { // what strikes at a boot was there before the shell looked
-		if now := HomeSays(n.disk); (now.Shards != said.Shards || now.Moving != said.Moving) && !n.begin(now) {
+	if w.faults.Fired() > fired { // boot faults logically precede startup, so read the hard state again
+		if now := MetadataHardState(n.disk); (now.Shards != hard.Shards || now.Moving != hard.Moving) &&
+			!n.createWorkers(now) {
 			return
 		}
 	}
 	n.start()
 }
 
-// start starts the machines.
+// start sends the start event to all workers.
 func (n *node) start() {
 	n.pushAll(event.Event{Kind: event.KindStart})
-	if n.w.phase == phaseStop && n.move == nil { // its disk failed while it was to stop: whoever wanted that still does
+	if n.w.phase == phaseStop && n.reshard == nil { // restarted by a disk error during the final shutdown
 		n.pushAll(event.Event{Kind: event.KindStop})
 	}
 }
 
-// config is the broker's configuration: the plan's sizes, identities drawn anew for each life. looks: it looks for what may
-// go, and for rot, if the plan says so.
-func (n *node) config(seed uint64, looks bool) broker.Config {
+// config returns the broker's configuration, with the plan's sizes and IDs derived from seed. If background is set,
+// retention and scrubbing run as the plan specifies; otherwise they are off.
+func (n *node) config(seed uint64, background bool) broker.Config {
 	c := broker.Tiny(rand.New(seed))
 	c.Node, c.Rack = event.NodeID(n.id), n.w.plan.Header.RackOf(n.id)
 	c.Endpoints = []event.Endpoint{{Name: "PLAINTEXT", Host: fmt.Sprintf("node-%d", n.id), Port: 9092}}
 	if n.w.quorum != nil {
 		c.Quorum, c.Address = n.w.quorum, n.w.quorum[n.id].Address
 	}
-	if ms := n.w.plan.Header.RetentionCheckMs; ms > 0 && looks {
-		c.Configs = append(c.Configs, event.ConfigEntry{Key: retentionCheck, Value: strconv.FormatInt(ms, 10)})
+	if ms := n.w.plan.Header.RetentionCheckMs; ms > 0 && background {
+		c.Configs = append(c.Configs, event.ConfigEntry{Key: retentionCheckKey, Value: strconv.FormatInt(ms, 10)})
 	} else {
-		c.Configs = append(c.Configs, event.ConfigEntry{Key: retentionCheck, Value: strconv.Itoa(math.MaxInt64)}) // never
+		// never
+		c.Configs = append(c.Configs, event.ConfigEntry{Key: retentionCheckKey, Value: strconv.Itoa(math.MaxInt64)})
 	}
 	c.SessionIdle = cmp.Or(n.w.plan.Header.SessionIdle, c.SessionIdle)
 	c.SetShards(n.shards(), rand.New(rand.Mix2(seed, rand.Label("shards"))))
 	k := n.w.plan.Header.Store
-	for _, s := range append(slicesOf(c.Shards), &c.Metadata) {
-		s.InFlight, s.ChunkSize, s.MaxChunks, s.MaxFrame, s.Reserve = k.InFlight, k.ChunkSize, k.MaxChunks, k.MaxFrame, k.Reserve
-		s.SealAfter, s.WriteBehind, s.CheckpointAge, s.CheckpointAt = k.SealAfter, k.WriteBehind, k.CheckpointAge, k.CheckpointAt
+	for _, s := range append(pointersTo(c.Shards), &c.Metadata) {
+		s.InFlight, s.ChunkSize, s.MaxChunks, s.MaxFrame, s.Reserve = k.InFlight, k.ChunkSize, k.MaxChunks, k.MaxFrame,
+			k.Reserve
+		s.SealAfter, s.WriteBehind, s.CheckpointAge, s.CheckpointAt = k.SealAfter, k.WriteBehind, k.CheckpointAge,
+			k.CheckpointAt
 		s.DirectBytes, s.DirectWrites = k.DirectBytes, k.DirectWrites
 		s.Writing = min(cmp.Or(k.Writing, k.InFlight), k.InFlight)
-		s.TailBytes, s.SegmentBytes, s.IndexInterval, s.MaxReadBytes = k.TailBytes, k.SegmentBytes, k.IndexInterval, k.MaxReadBytes
+		s.TailBytes, s.SegmentBytes, s.IndexInterval, s.MaxReadBytes = k.TailBytes, k.SegmentBytes, k.IndexInterval,
+			k.MaxReadBytes
 		s.ScrubSparesHeads = !k.ScrubHeads
 		s.Alloc = n.heap.alloc
 		s.DiskReserve = n.w.reserve
 	}
-	if looks {
+	if background {
 		c.SetScrub(k.ScrubPeriod, scrubRate)
 	}
 	return c
 }
 
-// scrubRate is how many bytes a second brokers read to find rot. A round of a run's few segments takes some milliseconds; and one who begins
-// anew at once, because his period is shorter than that, leaves the run most of its events.
+// scrubRate is the scrub read rate in bytes per second. A pass over a run's few segments takes several milliseconds,
+// so even a scrubber that runs continuously uses little of the run's event budget.
 const scrubRate = 32 << 20
 
-// retentionCheck is the configuration that says how often a broker looks for what may go.
-const retentionCheck = "log.retention.check.interval.ms"
+const retentionCheckKey = "log.retention.check.interval.ms"
 
-// Config is the configuration for a broker on a copy of a node's disk: the node's sizes, identities drawn from seed, memory of
-// its own. It keeps what it finds, so that two brokers on one disk can be compared.
+// Config returns a configuration for running a broker on a copy of a node's disk. It has the node's sizes, IDs
+// derived from seed and its own allocator. Retention and scrubbing are off, so that two recoveries of one disk can be
+// compared.
 func (w *World) Config(node int, seed uint64) broker.Config {
 	c := w.nodes[node].config(seed, false)
-	for _, s := range append(slicesOf(c.Shards), &c.Metadata) {
+	for _, s := range append(pointersTo(c.Shards), &c.Metadata) {
 		s.Alloc = func(size int) *event.Buffer { return event.NewBuffer(make([]byte, size), event.Machine{}) }
 	}
 	return c
 }
 
-func slicesOf(shards []store.Config) []*store.Config {
+func pointersTo(shards []store.Config) []*store.Config {
 	var out []*store.Config
 	for i := range shards {
 		out = append(out, &shards[i])
@@ -180,31 +188,31 @@ func slicesOf(shards []store.Config) []*store.Config {
 	return out
 }
 
-// now is the node's monotonic clock.
+// now reads the node's monotonic clock.
 func (n *node) now() event.Time { return n.clock.mono(n.w.now) }
 
-// pushAll tells every cell.
+// pushAll queues ev for every worker.
 func (n *node) pushAll(ev event.Event) {
 	for _, c := range n.workers {
 		c.push(ev)
 	}
 }
 
-// pushConn tells the cell that owns a connection, for all its life.
+// pushConn queues ev for the worker that owns its connection.
 func (n *node) pushConn(ev event.Event) {
 	if n.up {
 		n.workers[int(ev.RequestID.Conn)%len(n.workers)].push(ev)
 	}
 }
 
-// ioDone lets the disk carry out an operation, and tells the broker in its next turn.
-func (n *node) ioDone(life uint64, io event.IOID) {
-	if !n.up || uint64(n.life) != life {
+// completeIO executes a disk operation and queues its completion event.
+func (n *node) completeIO(incarnation uint64, io event.IOID) {
+	if !n.up || uint64(n.incarnation) != incarnation {
 		return
 	}
 	ev := &n.w.done
 	if x, ok := n.failing[io]; ok {
-		n.fail(io, x, ev)
+		n.failIO(io, x, ev)
 	} else {
 		n.disk.Complete(io, ev)
 	}
@@ -213,19 +221,19 @@ func (n *node) ioDone(life uint64, io event.IOID) {
 	if n.w.hooks.OnComplete != nil {
 		n.w.hooks.OnComplete(n.w, n.id, ev)
 	}
-	if n.pass(fault.Passing{Point: fault.AtCompleted, Op: op, Durable: durable}) {
+	if n.faultPoint(fault.Occurrence{Point: fault.AtCompleted, Op: op, Durable: durable}) {
 		return
 	}
-	if n.move != nil {
+	if n.reshard != nil {
 		n.workers[0].push(*ev)
 		return
 	}
 	n.workers[broker.WorkerOf(io.Machine())].push(*ev)
 }
 
-// end stops the process: by a crash, or because it halted. The network is told in the way of such an end.
-func (n *node) end(c disk.Crash, powerCut bool) {
-	if powerCut {
+// terminate ends the process with a kill or power loss. Each connection is closed, reset or silenced accordingly.
+func (n *node) terminate(c disk.Crash, powerLoss bool) {
+	if powerLoss {
 		n.disk.PowerCut(c)
 	} else {
 		n.disk.Kill(c)
@@ -233,21 +241,21 @@ func (n *node) end(c disk.Crash, powerCut bool) {
 	for i, l := range n.links {
 		l.open = false
 		switch by := rand.Mix2(c.Seed, uint64(i)) % 2; {
-		case powerCut && by == 0:
+		case powerLoss && by == 0:
 			l.wire.Silence(netsim.ToClient)
-		case !powerCut && by == 0:
+		case !powerLoss && by == 0:
 			l.wire.Close(netsim.ToClient, n.w.now)
 		default:
 			l.wire.Reset(n.w.now)
 		}
-		n.w.watchLink(l)
-		if w, ok := l.caller.(*way); ok && w.link == l {
-			w.mute()
+		n.w.scheduleArrivals(l)
+		if pc, ok := l.caller.(*peerConn); ok && pc.link == l {
+			pc.scheduleTCPTimeout()
 		}
 	}
-	for i, w := range n.ways {
-		w.end(rand.Mix2(c.Seed, uint64(len(n.links)+i)), powerCut)
+	for i, pc := range n.peerConns {
+		pc.terminate(rand.Mix2(c.Seed, uint64(len(n.links)+i)), powerLoss)
 	}
 	n.up, n.ready = false, false
-	n.links, n.ways, n.workers, n.broker, n.move = nil, nil, nil, nil, nil
+	n.links, n.peerConns, n.workers, n.broker, n.reshard = nil, nil, nil, nil, nil
 }

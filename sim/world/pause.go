@@ -6,61 +6,61 @@ import (
 	"github.com/highwater-log/highwater/sim/netsim"
 )
 
-// A process that is paused (stopped, swapped out, moved to another host) or a thread that gets no core does nothing: its inbox
-// grows, its clocks go on, the disk ends what was ordered, and the kernel takes connections and bytes. Afterwards everything is
-// due at once.
+// A pause simulates a process that is suspended, swapped out or migrated, or a thread that gets no CPU. Clocks keep
+// running, disk operations complete, and the kernel accepts connections and bytes. When the pause ends, all of that
+// work is due at once.
 
-// pause stops the process, or one of its cells.
+// pause suspends the process or one of its workers.
 func (n *node) pause(f *fault.Fault) {
 	until := n.w.now + f.For
 	if !n.ready {
 		n.w.hit("world/pause-in-recovery")
 	}
 	if f.Worker == 0 {
-		n.asleep = max(n.asleep, until)
+		n.pausedUntil = max(n.pausedUntil, until)
 	}
 	for i, c := range n.workers {
 		if f.Worker == 0 || (f.Worker-1)%len(n.workers) == i {
-			c.paused = max(c.paused, until)
+			c.pausedUntil = max(c.pausedUntil, until)
 		}
 	}
-	n.w.due(item{at: until, kind: dueResume, a: uint64(n.life), node: n})
+	n.w.schedule(item{at: until, kind: dueResume, a: uint64(n.incarnation), node: n})
 }
 
-// postpone puts off what is due in a cell that is paused.
+// postpone reschedules an item for the end of a worker's pause.
 func (w *World) postpone(c *worker, x *item) {
 	y := *x
-	y.at = c.paused
+	y.at = c.pausedUntil
 	if x.kind == dueTick {
 		if x.at != c.tickDueAt {
 			return
 		}
 		c.tickDueAt = y.at
 	}
-	w.due(y)
+	w.schedule(y)
 }
 
-// resume goes on with what nothing else wakes: answers that waited for room on the wire.
+// resume restarts network I/O that no queued item would, such as responses that were waiting for buffer space.
 func (n *node) resume() {
-	for _, w := range n.ways {
-		if w.link != nil {
-			n.w.watchLink(w.link)
+	for _, pc := range n.peerConns {
+		if pc.link != nil {
+			n.w.scheduleArrivals(pc.link)
 		}
 	}
 	for _, l := range n.links {
 		if l.wire.Waiting(netsim.ToClient) > 0 {
 			n.w.hit("world/resume-with-answers-waiting")
 		}
-		if n.pausedAt(l.id) <= n.w.now {
+		if n.connPausedUntil(l.id) <= n.w.now {
 			n.flush(l)
 		}
 	}
 }
 
-// pausedAt is until when the cell does nothing that owns a connection.
-func (n *node) pausedAt(id event.ConnID) event.Time {
+// connPausedUntil returns the end of the pause of the worker that owns a connection.
+func (n *node) connPausedUntil(id event.ConnID) event.Time {
 	if len(n.workers) == 0 {
 		return 0
 	}
-	return n.workers[int(id)%len(n.workers)].paused
+	return n.workers[int(id)%len(n.workers)].pausedUntil
 }

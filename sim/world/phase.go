@@ -2,6 +2,7 @@ package world
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -9,7 +10,7 @@ import (
 	"github.com/highwater-log/highwater/sim/workload"
 )
 
-// phase is a part of a run.
+// phase is a stage of a run; see the package documentation.
 type phase uint8
 
 const (
@@ -18,62 +19,65 @@ const (
 	phaseStop
 	phaseRead
 	phaseEnd
-	phaseMeet // between stop and read, where there are several nodes: they find together again
+	phaseRejoin // clusters only, between stop and read: the restarted nodes converge
 )
 
-func (p phase) String() string { return [...]string{"chaos", "heal", "stop", "read", "end", "meet"}[p] }
+func (p phase) String() string {
+	return [...]string{"chaos", "heal", "stop", "read", "end", "rejoin"}[p]
+}
 
-// changePhase moves on when a phase has done its work, and fails the run when it never will.
-func (w *World) changePhase() {
+// advancePhase enters the next phase if the current one is complete, and fails the run if it takes too long.
+func (w *World) advancePhase() {
 	switch w.phase {
 	case phaseChaos:
 		if w.clientsDone() || w.event > chaosEvents || w.now > chaosTime {
-			w.enter(phaseHeal)
+			w.enterPhase(phaseHeal)
 			w.heal()
 		}
 	case phaseHeal:
-		w.awaitLeader()
-		if w.clientsDone() && w.together() && !w.surrender() {
+		w.checkElection()
+		if w.clientsDone() && w.checkConverged() && !w.startUncleanElections() {
 			if w.hooks.OnHealed != nil && len(w.nodes) > 1 {
 				w.hooks.OnHealed(w)
 			}
-			w.enter(phaseStop)
+			w.enterPhase(phaseStop)
 			for _, n := range w.nodes {
 				n.pushAll(event.Event{Kind: event.KindStop})
 			}
 		}
 	case phaseStop:
-		if w.every(func(n *node) bool { return n.halted == event.HaltClean }) {
+		if w.allNodes(func(n *node) bool { return n.halted == event.HaltClean }) {
 			if w.hooks.OnStopped != nil && len(w.nodes) > 1 {
 				w.hooks.OnStopped(w)
 			}
-			w.again()
+			w.powerCycle()
 		}
-	case phaseMeet:
-		w.awaitLeader()
-		if w.together() {
-			w.readBack()
+	case phaseRejoin:
+		w.checkElection()
+		if w.checkConverged() {
+			w.enterReadPhase()
 		}
 	case phaseRead:
 		if w.clientsDone() {
-			w.enter(phaseEnd)
+			w.enterPhase(phaseEnd)
 		}
 	}
-	if w.now < w.awake { // nothing ends before
+	if w.now < w.pausesEnd { // the limits count from the end of the last pause
 		w.phaseAt, w.phaseEv = w.now, w.event
 	}
-	if w.phase != phaseChaos && w.phase != phaseEnd && (w.now > w.phaseAt+settleTime || w.event > w.phaseEv+settleEvents) {
-		w.Fail("liveness", "phase "+w.phase.String()+" does not end: "+w.pending())
+	if w.phase != phaseChaos && w.phase != phaseEnd &&
+		(w.now > w.phaseAt+settleTime || w.event > w.phaseEv+settleEvents) {
+		w.Fail("liveness",
+			"phase "+w.phase.String()+" did not finish within its time and event limits: "+w.describePending())
 	}
 }
 
-func (w *World) enter(p phase) {
-	w.phase, w.phaseAt, w.phaseEv, w.well, w.led, w.quiet = p, w.now, w.event, 0, false, 0
-	w.trace.Note(w.event, w.now, w.nodes[0].id, w.nodes[0].life, "phase", uint64(p), 0, p.String)
+func (w *World) enterPhase(p phase) {
+	w.phase, w.phaseAt, w.phaseEv, w.healthySince, w.leaderSeen, w.quietSince = p, w.now, w.event, 0, false, 0
+	w.trace.Note(w.event, w.now, w.nodes[0].id, w.nodes[0].incarnation, "phase", uint64(p), 0, p.String)
 }
 
-// every reports whether something holds of all nodes.
-func (w *World) every(holds func(*node) bool) bool {
+func (w *World) allNodes(holds func(*node) bool) bool {
 	for _, n := range w.nodes {
 		if !holds(n) {
 			return false
@@ -82,26 +86,27 @@ func (w *World) every(holds func(*node) bool) bool {
 	return true
 }
 
-// sound reports whether every node serves, and takes writes.
-func (w *World) sound() bool {
-	return w.every(func(n *node) bool { return n.up && n.ready && !n.frozen })
+// allWritable reports whether every node is ready and accepts writes.
+func (w *World) allWritable() bool {
+	return w.allNodes(func(n *node) bool { return n.up && n.ready && !n.readOnly })
 }
 
-// heal ends every fault that goes on, but for pauses, and lets no other begin. A slow disk is as fast as any from here on, also with what is under way.
+// heal stops injecting faults, ends disk and network faults, and boots crashed nodes. Pauses run to their end. A slow
+// disk returns to normal speed, even for operations in flight.
 func (w *World) heal() {
-	w.watch.Stop()
+	w.faults.Stop()
 	for _, n := range w.nodes {
 		n.slowUntil, n.deadUntil, n.fullUntil = 0, 0, 0
-		n.empty()
-		w.awake = max(w.awake, n.asleep)
+		n.restoreCapacity()
+		w.pausesEnd = max(w.pausesEnd, n.pausedUntil)
 		for _, c := range n.workers {
-			w.awake = max(w.awake, c.paused)
+			w.pausesEnd = max(w.pausesEnd, c.pausedUntil)
 		}
-		w.queue.hurry(dueIO, w.now+n.longest())
+		w.queue.expedite(dueIO, w.now+n.maxIOLatency())
 		n.disk.HealReads()
 	}
 	if len(w.nodes) > 1 {
-		w.join()
+		w.healNetwork()
 	}
 	for _, n := range w.nodes {
 		if !n.up {
@@ -110,40 +115,40 @@ func (w *World) heal() {
 	}
 }
 
-// again takes the power away from the stopped nodes, and starts them on what is durable.
-func (w *World) again() {
+// powerCycle restarts the stopped nodes with only their durable data.
+func (w *World) powerCycle() {
 	if len(w.nodes) > 1 {
-		w.enter(phaseMeet)
+		w.enterPhase(phaseRejoin)
 	} else {
-		w.enter(phaseRead)
+		w.enterPhase(phaseRead)
 	}
 	for _, n := range w.nodes {
-		n.end(disk.Crash{}, true)
+		n.terminate(disk.Crash{}, true)
 	}
 	for _, n := range w.nodes {
 		n.boot()
 	}
 	if len(w.nodes) == 1 {
-		w.reader()
+		w.startFinalReader()
 	}
 }
 
-// readBack reads everything once the nodes have found together.
-func (w *World) readBack() {
-	w.enter(phaseRead)
-	w.reader()
+// enterReadPhase starts the final reads once the cluster has converged.
+func (w *World) enterReadPhase() {
+	w.enterPhase(phaseRead)
+	w.startFinalReader()
 }
 
-// reader lets a last client at what there is.
-func (w *World) reader() {
+// startFinalReader adds the client that reads every log.
+func (w *World) startFinalReader() {
 	id := len(w.clients)
 	h := w.plan.Header
 	w.addClient(workload.NewReader(id, &h), id)
-	w.wake(id)
+	w.tickClient(id)
 }
 
-// pending says what a run waits for.
-func (w *World) pending() string {
+// describePending describes what the run is waiting for.
+func (w *World) describePending() string {
 	var out []string
 	for _, n := range w.nodes {
 		if !n.up {
@@ -154,11 +159,11 @@ func (w *World) pending() string {
 	}
 	for id, c := range w.clients {
 		if !c.Done() {
-			out = append(out, fmt.Sprintf("client %d is at operation %d", id, len(c.History())))
+			out = append(out, fmt.Sprintf("client %d is unfinished after %d operations", id, len(c.History())))
 		}
 	}
 	if len(w.nodes) > 1 {
-		out = append(out, w.disagreement(), w.behind())
+		out = append(out, w.describeMetadataLag(), w.describeReplicaLag())
 	}
-	return strings.Join(out, ", ")
+	return strings.Join(slices.DeleteFunc(out, func(s string) bool { return s == "" }), ", ")
 }

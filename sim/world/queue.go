@@ -6,29 +6,29 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// kind is what is due.
+// kind is the type of a scheduled item. It determines the meaning of item.a and item.b.
 type kind uint8
 
 const (
-	dueClient  kind = iota + 1 // a deadline of client a
-	dueDial                    // the connection attempt b of client a reaches the node
-	dueDialled                 // its answer reaches the client
-	dueArrival                 // bytes, or an end, of a link
-	dueIO                      // completion of operation b of life a
-	dueTick                    // a deadline of cell b of life a
-	dueTurn                    // cell b of life a works on its inbox
-	dueHand                    // a message between two cells of life a arrives: b is from<<8 | to
-	dueBoot                    // the node is started
-	dueRoom                    // a full file system has room again
-	dueRelief                  // somebody restarts a broker of life a whose disk failed
-	dueResume                  // a process of life a that was paused goes on
-	dueReach                   // an attempt of life a to connect to another node gets there: b is way<<32 | attempt, here and below
-	dueReached                 // its answer comes back
-	dueLook                    // a deadline of the way
-	dueGone                    // the kernel gives up a connection that is deaf
+	dueClient       kind = iota + 1 // timer of client a
+	dueDial                         // connection attempt b of client a reaches the node
+	dueDialDone                     // the result of that attempt reaches the client
+	dueArrival                      // bytes or a close arrive on a link, in direction a
+	dueIO                           // disk operation b of incarnation a completes
+	dueTick                         // timer of worker b of incarnation a
+	dueTurn                         // worker b of incarnation a processes its inbox
+	dueMessage                      // a message between workers of incarnation a arrives; b is from<<8 | to
+	dueBoot                         // the node boots
+	dueFreeSpace                    // a disk-full fault expires
+	dueRestart                      // the operator restarts incarnation a after a disk failure
+	dueResume                       // a pause of incarnation a ends
+	duePeerDial                     // a dial of incarnation a reaches the peer; b is index<<32 | attempt, also below
+	duePeerDialDone                 // the result of that dial comes back
+	duePeerTick                     // timer of a peer connection
+	duePeerTimeout                  // TCP times out on an unresponsive peer connection
 )
 
-// item is one thing that is due at a time. Equal times are put in an order by a drawn tie-break.
+// item is a scheduled simulator event. Items with equal times are ordered by a random tie-break.
 type item struct {
 	at   event.Time
 	tie  uint64
@@ -68,8 +68,8 @@ func (q *queue) push(x item) {
 	q.items[i] = x
 }
 
-// hurry lets no item of a kind be due later than at.
-func (q *queue) hurry(k kind, at event.Time) {
+// expedite reschedules all items of kind k to no later than at.
+func (q *queue) expedite(k kind, at event.Time) {
 	for i := range q.items {
 		if x := &q.items[i]; x.kind == k {
 			x.at = min(x.at, at)

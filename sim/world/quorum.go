@@ -11,12 +11,12 @@ import (
 	"github.com/highwater-log/highwater/sim/netsim"
 )
 
-// place makes the nodes, and what each is told of the others.
-func (w *World) place() {
+// createNodes creates the nodes and, for a cluster, the voter list and the inter-broker network.
+func (w *World) createNodes() {
 	h := &w.plan.Header
 	for id := range h.NodeCount() {
 		n := newNode(w, id)
-		if w.forgets {
+		if w.deletesData {
 			n.disk.Remember()
 		}
 		w.nodes = append(w.nodes, n)
@@ -25,15 +25,17 @@ func (w *World) place() {
 		return
 	}
 	for id := range w.nodes {
-		w.quorum = append(w.quorum, event.Voter{VoterID: event.VoterID{Node: event.NodeID(id)}, Address: fmt.Sprintf("node-%d:9093", id)})
+		w.quorum = append(w.quorum, event.Voter{
+			VoterID: event.VoterID{Node: event.NodeID(id)}, Address: fmt.Sprintf("node-%d:9093", id),
+		})
 	}
-	w.between = w.net
-	w.between.Delay = netsim.Delay{Min: h.Between.Min, Tail: h.Between.Tail}
-	w.between.Room, w.between.Split = h.Between.Room, h.Between.Split
+	w.peerNet = w.net
+	w.peerNet.Delay = netsim.Delay{Min: h.PeerNet.Min, Tail: h.PeerNet.Tail}
+	w.peerNet.Room, w.peerNet.Split = h.PeerNet.Buffer, h.PeerNet.Split
 }
 
-// at is the node that listens for brokers at an address, nil for none.
-func (w *World) at(address string) *node {
+// nodeAt returns the node with the given inter-broker address, or nil.
+func (w *World) nodeAt(address string) *node {
 	for id := range w.quorum {
 		if w.quorum[id].Address == address {
 			return w.nodes[id]
@@ -42,7 +44,7 @@ func (w *World) at(address string) *node {
 	return nil
 }
 
-// Image is the metadata that the broker of a node has applied, nil while it has none.
+// Image returns the metadata image that a node has applied, or nil if it has none.
 func (w *World) Image(node int) *metadata.Image {
 	if n := w.nodes[node]; n.up && n.broker != nil {
 		return n.broker.Image()
@@ -50,7 +52,7 @@ func (w *World) Image(node int) *metadata.Image {
 	return nil
 }
 
-// Leads tells the epoch of the metadata quorum at a node, and whether its broker leads it.
+// Leads returns a node's metadata quorum epoch and whether the node is the leader. The epoch is -1 if it is down.
 func (w *World) Leads(node int) (epoch int32, yes bool) {
 	if n := w.nodes[node]; n.up && n.broker != nil {
 		return n.broker.Leads()
@@ -58,7 +60,7 @@ func (w *World) Leads(node int) (epoch int32, yes bool) {
 	return -1, false
 }
 
-// Replicas yields what the broker of a node holds of each partition, nothing while it has none: to be read before its next step.
+// Replicas iterates over a node's replicas, if it is up. The values are valid until the node's next step.
 func (w *World) Replicas(node int) iter.Seq[shard.Held] {
 	if n := w.nodes[node]; n.up && n.broker != nil {
 		return n.broker.Replicas()
@@ -66,31 +68,32 @@ func (w *World) Replicas(node int) iter.Seq[shard.Held] {
 	return func(func(shard.Held) bool) {}
 }
 
-// Unlike lists where the broker of a node has found other records at its followers.
-func (w *World) Unlike(node int) []shard.Unlike {
+// Mismatches returns the ranges in which a node, as leader, found different records on its followers.
+func (w *World) Mismatches(node int) []shard.Unlike {
 	if n := w.nodes[node]; n.up && n.broker != nil {
 		return n.broker.Unlike()
 	}
 	return nil
 }
 
-// Process is one life of a node.
+// Process identifies one incarnation of a node.
 type Process struct{ Node, Incarnation int }
 
-// String names it as traces do.
+// String formats p as in traces: n0.3 is node 0, incarnation 3.
 func (p Process) String() string { return fmt.Sprintf("n%d.%d", p.Node, p.Incarnation) }
 
-// Process is the one that runs on a node, or ran last.
-func (w *World) Process(node int) Process { return Process{node, w.nodes[node].life} }
+// Process returns a node's current or most recent process.
+func (w *World) Process(node int) Process { return Process{node, w.nodes[node].incarnation} }
 
-// Wiped reports whether a node has lost a disk.
+// Wiped reports whether a node's disk was ever replaced with an empty one.
 func (w *World) Wiped(node int) bool { return w.nodes[node].wiped }
 
-// agreed reports whether the nodes know the same metadata, by which all of them serve, and one of them leads.
-func (w *World) agreed() bool { return len(w.nodes) == 1 || w.disagreement() == "" }
+// metadataConverged reports whether all nodes have the same metadata, none is fenced and exactly one leads the
+// quorum.
+func (w *World) metadataConverged() bool { return len(w.nodes) == 1 || w.describeMetadataLag() == "" }
 
-// disagreement says what is missing to that.
-func (w *World) disagreement() string {
+// describeMetadataLag describes why the metadata has not converged, or returns "".
+func (w *World) describeMetadataLag() string {
 	var leads, out []string
 	first := w.Image(0)
 	for _, n := range w.nodes {
@@ -102,14 +105,15 @@ func (w *World) disagreement() string {
 			leads = append(leads, fmt.Sprintf("node %d", n.id))
 		}
 		if im.Offset() != first.Offset() || im.Epoch() != first.Epoch() {
-			out = append(out, fmt.Sprintf("node %d knows the metadata up to %d of epoch %d", n.id, im.Offset(), im.Epoch()))
+			out = append(out, fmt.Sprintf("node %d is at metadata offset %d (epoch %d) and differs from node 0",
+				n.id, im.Offset(), im.Epoch()))
 		}
 		if b := first.Broker(event.NodeID(n.id)); b == nil || b.Fenced {
 			out = append(out, fmt.Sprintf("broker %d is fenced", n.id))
 		}
 	}
 	if len(leads) != 1 {
-		out = append(out, "controllers: "+strings.Join(leads, " and "))
+		out = append(out, fmt.Sprintf("expected one active controller, found [%s]", strings.Join(leads, ", ")))
 	}
 	return strings.Join(out, ", ")
 }

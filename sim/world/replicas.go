@@ -11,31 +11,36 @@ import (
 	"github.com/highwater-log/highwater/sim/fault"
 )
 
-// catchUp is how long replicas may take to be in sync once nothing is wrong and nobody writes, or to copy something more at least: a network may be slow. One
-// that was refused waits for the in-sync window, two seconds; an election and a change of the set each take a few round trips, of a tenth of a second at most.
-const catchUp = 20 * event.Second
+// catchUpDeadline is how long replicas may take, without faults or writes, to get in sync or at least make progress
+// (the network may be slow). A replica whose ISR change was rejected waits out the 2 s lag limit. An election and an
+// ISR change each take a few round trips of up to 100 ms.
+const catchUpDeadline = 20 * event.Second
 
-// together reports whether the nodes serve, agree, and have everything that the others have. It fails the run if their replicas do not get there.
-func (w *World) together() bool {
-	if !w.sound() || !w.agreed() {
-		w.quiet = 0
+// checkConverged reports whether all nodes are serving, agree on the metadata and have caught up. It fails the run if
+// replication stalls (O18).
+func (w *World) checkConverged() bool {
+	if !w.allWritable() || !w.metadataConverged() {
+		w.quietSince = 0
 		return false
 	}
-	behind := w.behind()
-	if behind == "" {
+	lag := w.describeReplicaLag()
+	if lag == "" {
 		return true
 	}
-	late := w.now > w.quiet+catchUp
-	if w.quiet == 0 || w.now < w.awake || late && w.copied() > w.had {
-		w.quiet, w.had = w.now, w.copied()
+	late := w.now > w.quietSince+catchUpDeadline
+	if w.quietSince == 0 || w.now < w.pausesEnd || late && w.totalFlushed() > w.lastFlushed {
+		w.quietSince, w.lastFlushed = w.now, w.totalFlushed()
 	} else if late {
-		w.Fail("O18", fmt.Sprintf("%s, though all brokers agree, and nobody has written for %d s", behind, catchUp/event.Second))
+		w.Fail("O18",
+			fmt.Sprintf(
+				"replicas did not converge: %s; expected convergence or progress within %d s without faults or writes",
+				lag, catchUpDeadline/event.Second))
 	}
 	return false
 }
 
-// copied is how far the logs of all replicas go together.
-func (w *World) copied() (records int64) {
+// totalFlushed returns the sum of all replicas' flushed end offsets, as a measure of progress.
+func (w *World) totalFlushed() (records int64) {
 	for _, n := range w.nodes {
 		for held := range n.broker.Replicas() {
 			records += held.Log.Flushed()
@@ -44,9 +49,9 @@ func (w *World) copied() (records int64) {
 	return records
 }
 
-// behind names a replicated partition that is not as it will be when nothing is wrong: led, and all that its leader has is committed, and on the disk
-// of each replica, also of one that began with an empty disk. "" if there is none.
-func (w *World) behind() string {
+// describeReplicaLag describes a replicated partition that has not converged, or returns "". A converged partition
+// has a leader whose whole log is committed and flushed on every replica, including replicas that were wiped.
+func (w *World) describeReplicaLag() string {
 	if !w.plan.Header.Replicated() {
 		return ""
 	}
@@ -55,16 +60,16 @@ func (w *World) behind() string {
 		return "node 0 has no metadata"
 	}
 	for _, n := range w.nodes {
-		if n.unsearched() {
-			return fmt.Sprintf("node %d has not read all of its bad disk", n.id)
+		if n.awaitingScrub() {
+			return fmt.Sprintf("node %d has not finished scrubbing its bad disk", n.id)
 		}
-		if file := n.rotten(); file != "" {
-			return fmt.Sprintf("%s is rotten at node %d", file, n.id)
+		if file := n.unrepairedSegment(); file != "" {
+			return fmt.Sprintf("%s is still corrupt on node %d", file, n.id)
 		}
 	}
 	for t := range im.Topics() {
 		for p := range t.Partitions() {
-			if reason := w.lags(t, p); reason != "" {
+			if reason := w.describePartitionLag(t, p); reason != "" {
 				return fmt.Sprintf("%s-%d %s", t.Name, p.Number, reason)
 			}
 		}
@@ -72,57 +77,58 @@ func (w *World) behind() string {
 	return ""
 }
 
-func (w *World) lags(t *metadata.Topic, p *metadata.Partition) string {
+func (w *World) describePartitionLag(t *metadata.Topic, p *metadata.Partition) string {
 	tp := event.TP{Topic: t.ID, Partition: p.Number}
-	if p.Leader == metadata.NoLeader && w.gaveUp[tp] {
-		return "is led by nobody, though an operator gave up what is lost"
+	if p.Leader == metadata.NoLeader && w.uncleanElected[tp] {
+		return "has no leader after an unclean election"
 	}
 	if len(p.Replicas) == 1 {
 		return ""
 	}
-	if w.Harm().LacksLog(tp) { // it may be beyond repair
-		return w.unsure(tp, p)
+	if w.Damage().Affects(tp) { // the damage may be unrepairable
+		return w.describeDamagedLag(tp, p)
 	}
 	if p.Leader == metadata.NoLeader {
 		if w.MayLose(t, p) {
 			w.hit("world/replicas-lost")
 			return ""
 		}
-		return "is led by nobody"
+		return "has no leader"
 	}
 	leader, ok := w.Replica(p.Leader, tp)
 	if !ok || leader.Replica.Role() != replica.Leader || leader.Replica.Epoch() != p.LeaderEpoch {
-		return fmt.Sprintf("is not led by node %d, who should", p.Leader)
+		return fmt.Sprintf("has leader %d in the metadata, but that node has not taken over", p.Leader)
 	}
 	if hw, end := leader.Replica.HighWatermark(), leader.Log.End(); hw < end {
-		return fmt.Sprintf("has %d records, and the first %d are committed", end, hw)
+		return fmt.Sprintf("has log end offset %d but high watermark %d", end, hw)
 	}
 	for _, n := range p.Replicas {
 		follower, ok := w.Replica(n, tp)
 		if !ok || !slices.Contains(p.ISR, n) || follower.Log.Flushed() < leader.Log.End() {
-			return fmt.Sprintf("is not in sync at node %d", n)
+			return fmt.Sprintf("is not in sync on node %d", n)
 		}
 	}
 	return ""
 }
 
-// unsure is lags for a partition that was harmed. Where no replica knows of that, its leader comes to know what was committed before it led.
-func (w *World) unsure(tp event.TP, p *metadata.Partition) string {
+// describeDamagedLag is describePartitionLag for a damaged partition. If no replica has detected the damage, the
+// leader must still learn the high watermark of earlier epochs before the final reads.
+func (w *World) describeDamagedLag(tp event.TP, p *metadata.Partition) string {
 	knows := func(n event.NodeID) bool {
 		held, ok := w.Replica(n, tp)
 		return !ok || len(held.Damage) > 0
 	}
-	if w.phase != phaseMeet || p.Leader == metadata.NoLeader || slices.ContainsFunc(p.Replicas, knows) {
+	if w.phase != phaseRejoin || p.Leader == metadata.NoLeader || slices.ContainsFunc(p.Replicas, knows) {
 		return ""
 	}
 	leader, _ := w.Replica(p.Leader, tp)
 	if _, code := leader.Replica.Latest(); code != event.CodeNone {
-		return fmt.Sprintf("is led by node %d, who does not know what is committed", p.Leader)
+		return fmt.Sprintf("has leader %d, which does not know the high watermark yet", p.Leader)
 	}
 	return ""
 }
 
-// Replica is what the broker of a node holds of one partition.
+// Replica returns a node's replica of tp. ok is false if the node is down or has none.
 func (w *World) Replica(n event.NodeID, tp event.TP) (held shard.Held, ok bool) {
 	if at := w.nodes[n]; at.up && at.broker != nil {
 		return at.broker.Replica(tp)
@@ -130,25 +136,27 @@ func (w *World) Replica(n event.NodeID, tp event.TP) (held shard.Held, ok bool) 
 	return held, false
 }
 
-// MayLose reports whether a partition that nobody leads may have lost what was acknowledged: with the disks that were taken away, or by damage beyond
-// repair. A broker whose disk is gone is in sync until the controller notices. Those that find rot in their logs until then leave the in-sync set to
-// it: nothing may be lost then, and nobody leads.
+// MayLose reports whether wiped disks or unrepairable damage explain why a partition has no leader.
+//
+// If one replica was wiped, corrupted replicas count as lost too. A wiped broker stays in the ISR until the
+// controller notices, and replicas that detect corruption in the meantime leave it as the only member. The partition
+// then has no leader even though the data may still exist.
 func (w *World) MayLose(t *metadata.Topic, p *metadata.Partition) bool {
 	tp, gone := event.TP{Topic: t.ID, Partition: p.Number}, w.Wiped
 	if slices.ContainsFunc(p.Replicas, func(n event.NodeID) bool { return w.Wiped(int(n)) }) {
-		gone = func(node int) bool { return w.Wiped(node) || w.Decayed(node, tp) }
+		gone = func(node int) bool { return w.Wiped(node) || w.WasCorrupted(node, tp) }
 	}
-	return w.plan.MayLose(t.Name, p.Replicas, gone) || w.Harm().LacksLog(tp)
+	return w.plan.MayLose(t.Name, p.Replicas, gone) || w.Damage().Affects(tp)
 }
 
-// lost reports whether a partition went with the disks of its replicas.
-func (w *World) lost(tp event.TP) bool {
+// partitionLost reports whether tp has no leader because its replicas lost their data.
+func (w *World) partitionLost(tp event.TP) bool {
 	t, p := w.Image(0).Partition(tp)
 	return p != nil && p.Leader == metadata.NoLeader && w.MayLose(t, p)
 }
 
-// plays reports whether a node is to a partition what the trigger asks for, by what its own broker knows.
-func (w *World) plays(node int, t *fault.Trigger) bool {
+// hasRole reports whether a node has the partition role that t requires, according to its own metadata.
+func (w *World) hasRole(node int, t *fault.Trigger) bool {
 	im := w.Image(node)
 	if im == nil || t.Topic >= len(w.plan.Header.Topics) {
 		return false
@@ -159,9 +167,9 @@ func (w *World) plays(node int, t *fault.Trigger) bool {
 	}
 	p, me := topic.Partition(t.Partition), event.NodeID(node)
 	switch t.Role {
-	case fault.PlaysLeader:
+	case fault.RoleLeader:
 		return p.Leader == me
-	case fault.PlaysFollower:
+	case fault.RoleFollower:
 		return p.Leader != me && slices.Contains(p.Replicas, me)
 	}
 	return len(p.Replicas) > 1 && len(p.ISR) == 1 && p.ISR[0] == me

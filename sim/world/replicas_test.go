@@ -10,8 +10,8 @@ import (
 	"github.com/highwater-log/highwater/sim/fault"
 )
 
-// A batch counts once for each disk that no power cut takes it from.
-func TestCopies(t *testing.T) {
+// A batch counts once for each disk on which it would survive a power loss.
+func TestCountDurableCopies(t *testing.T) {
 	w := &World{plan: &fault.Plan{Header: fault.Header{Nodes: 4}}}
 	block := make([]byte, event.BlockSize)
 	copy(block[100:], "this is a batch, though a short one, and it is acknowledged")
@@ -23,7 +23,8 @@ func TestCopies(t *testing.T) {
 		f := event.File{Kind: event.FileHardState, Store: event.MetadataManager}
 		var ev event.Event
 		for i, e := range []event.Effect{
-			{Op: event.OpCreateFile, File: f}, {Op: event.OpWriteFile, File: f, Data: block, Length: event.BlockSize, Durable: durable}, {Op: event.OpSyncDir, File: f.Dir()},
+			{Op: event.OpCreateFile, File: f}, {Op: event.OpWriteFile, File: f, Data: block, Length: event.BlockSize,
+				Durable: durable}, {Op: event.OpSyncDir, File: f.Dir()},
 		} {
 			e.IO = event.IOID(i + 1)
 			d.Submit(&e)
@@ -34,43 +35,51 @@ func TestCopies(t *testing.T) {
 	write(w.nodes[1].disk, false)
 	write(w.nodes[3].disk, true)
 	count := func(enough int, replicas ...event.NodeID) int {
-		return w.copies(w.nodes[0], &metadata.Partition{ISR: replicas[:1], Replicas: replicas}, batch, enough)
+		return w.countDurableCopies(w.nodes[0], &metadata.Partition{ISR: replicas[:1], Replicas: replicas}, batch,
+			enough)
 	}
 	for _, tc := range []struct {
 		replicas     []event.NodeID
 		enough, want int
-	}{{[]event.NodeID{0, 1, 2}, 2, 1}, {[]event.NodeID{0, 1, 3}, 2, 2}, {[]event.NodeID{3, 0, 1}, 3, 2}, {[]event.NodeID{0, 3}, 1, 1}} {
+	}{{[]event.NodeID{0, 1, 2}, 2, 1}, {[]event.NodeID{0, 1, 3}, 2, 2}, {[]event.NodeID{3, 0, 1}, 3, 2},
+		{[]event.NodeID{0, 3}, 1, 1}} {
 		if got := count(tc.enough, tc.replicas...); got != tc.want {
-			t.Errorf("%v: %d of %d", tc.replicas, got, tc.enough)
+			t.Errorf("replicas %v: got the wrong count %d with limit %d", tc.replicas, got, tc.enough)
 		}
 	}
 	if w.nodes[2].wiped = true; count(2, 0, 1, 2) != 2 {
-		t.Error("a disk that was taken away may have had it")
+		t.Error("a wiped disk was not counted as a copy")
 	}
 	w.nodes[1].swapped, w.nodes[3].swapped = w.nodes[3], w.nodes[1]
 	w.nodes[1].disk, w.nodes[3].disk = w.nodes[3].disk, w.nodes[1].disk
 	if count(2, 0, 3) != 2 || count(2, 0, 1) != 1 {
-		t.Error("a disk counts for the node that it belongs to")
+		t.Error("a swapped disk was not counted for its original node")
 	}
 }
 
-// All nodes end at one instant, and a fault that is for a role strikes whoever has it.
-func TestFaults_ThatAreForManyOrForARole(t *testing.T) {
-	for seed := range seeds(6) {
+// A role trigger hits the node that has the role, and a fault with All crashes every node at once.
+func TestFaults_TargetRoleOrAllNodes(t *testing.T) {
+	for seed := range seedCount(6) {
 		p := plan(t, seed, "quorum-calm")
 		if p.Header.NodeCount() == 1 {
 			continue
 		}
 		p.Faults = []fault.Fault{
-			{ID: 1, Do: fault.DoKill, For: event.Second, On: fault.Trigger{Role: fault.PlaysLeader, Point: fault.AtReply, Nth: 20}},
-			{ID: 2, Do: fault.DoCut, All: true, For: event.Second, On: fault.Trigger{Role: fault.PlaysLeader, Point: fault.AtReply, Nth: 3, After: 1}},
+			{
+				ID: 1, Do: fault.DoKill, For: event.Second,
+				On: fault.Trigger{Role: fault.RoleLeader, Point: fault.AtReply, Nth: 20},
+			},
+			{
+				ID: 2, Do: fault.DoPowerLoss, All: true, For: event.Second,
+				On: fault.Trigger{Role: fault.RoleLeader, Point: fault.AtReply, Nth: 3, After: 1},
+			},
 		}
-		var ended []int
-		r := Run(p, Options{Hooks: Hooks{OnCrash: func(w *World, node int, powerCut bool) {
-			if ended = append(ended, node); !powerCut {
+		var crashed []int
+		r := Run(p, Options{Hooks: Hooks{OnCrash: func(w *World, node int, powerLoss bool) {
+			if crashed = append(crashed, node); !powerLoss {
 				im := w.Image((node + 1) % p.Header.NodeCount())
 				if leader := im.TopicNamed("alpha").Partition(0).Leader; int(leader) != node {
-					t.Errorf("seed %d: node %d ended, and %d leads", seed, node, leader)
+					t.Errorf("seed %d: node %d crashed, want leader %d", seed, node, leader)
 				}
 			}
 		}}})
@@ -78,9 +87,9 @@ func TestFaults_ThatAreForManyOrForARole(t *testing.T) {
 			t.Errorf("%s: %s, stale %v", r.Line(), r.Text, r.Stale)
 			continue
 		}
-		together := slices.Sorted(slices.Values(ended[1:]))
-		if len(slices.Compact(together)) != p.Header.NodeCount() || len(ended) != 1+p.Header.NodeCount() {
-			t.Errorf("seed %d: nodes %v ended", seed, ended)
+		together := slices.Sorted(slices.Values(crashed[1:]))
+		if len(slices.Compact(together)) != p.Header.NodeCount() || len(crashed) != 1+p.Header.NodeCount() {
+			t.Errorf("seed %d: nodes %v crashed, want the leader and then every node", seed, crashed)
 		}
 	}
 }

@@ -10,58 +10,58 @@ import (
 	"github.com/highwater-log/highwater/sim/trace"
 )
 
-// Verdicts.
+// Values of Result.Verdict.
 const (
 	VerdictOK   = "ok"
 	VerdictFail = "FAIL"
 )
 
-// Result is what a run came to.
+// Result is the outcome of a run.
 type Result struct {
 	Seed      uint64
 	Label     string
 	Digest    uint64
-	Points    []trace.Checkpoint // of the digest, along the way
+	Points    []trace.Checkpoint // intermediate digests
 	Events    uint64
 	Simulated event.Time
 
 	Verdict string
-	Checker string // that failed, "" if none: a law's number, or a judge's name
+	Checker string // number of the violated invariant or name of the failed check; "" if none
 	Text    string
-	Event   uint64 // at which it failed
+	Event   uint64 // event number of the failure
 
-	History []*history.Op  // of all clients, by client and number
+	History []*history.Op  // ordered by client, then by operation number
 	Acked   int            // produce operations acknowledged with acks other than 0
-	Crashes int            // kills and power cuts while clients worked
-	Faults  int            // of the plan that fired
-	Stale   []int          // ids of those that did not
-	Struck  map[string]int // faults that fired, by verb; looked up only
-	Excused map[string]int // what a judge let pass because the label allows it; looked up only
-	Harm    *Harm          // what was damaged that one disk has only once; nil for nothing
-	Ended   string         // how a run ended that could not go on: a refusal, where the plan's label allows it
+	Crashes int            // injected kills and power losses
+	Faults  int            // number of faults that fired
+	Stale   []int          // IDs of the faults that never fired
+	Struck  map[string]int // faults that fired, by action
+	Excused map[string]int // tolerated failures, by Excuse constant
+	Damage  *Damage        // unrepairable damage; nil if none
+	Ended   string         // set if the run ended early with a halt that the plan's label allows
 
-	Costs  []int    // of the costliest step, by kind of event: see event.Buf.Cost
-	Probes []string // rare branches reached, in the order of their first reach
+	Costs  []int    // highest step cost, by event kind; see event.Buf.Cost
+	Probes []string // probes reached, in order of first hit
 }
 
-// Excuses: what the judges of a run let pass because its label, or a fault of its plan, allows it.
+// An excuse is a failure that the checkers tolerate because the plan's label or one of its faults explains it.
 const (
-	ExcuseEnded     = "ended"      // a broker ended itself over damage, with a reason
-	ExcuseDiskError = "disk-error" // it ended itself over a write or sync that failed, and was started again
-	ExcuseFull      = "full"       // it found no room for a clean stop, and was started again
-	ExcuseOlder     = "older-part" // it refused an older part, and the right one was put back
-	ExcuseNamed     = "named"      // a partition is called damaged, and what it lacks is not asked for
-	ExcuseAll       = "all-named"  // every partition is: such a run shows little
-	ExcuseWiped     = "wiped"      // a partition went with the disk of its only replica
-	ExcuseReplaced  = "replaced"   // a broker ended itself over its bad disk, and got an empty one; nothing may be missing for that
-	ExcuseAnew      = "made-anew"  // a deleted topic may exist again, and what its clients saw may be of either
+	ExcuseHalted       = "halted"        // a broker halted and reported damage
+	ExcuseDiskError    = "disk-error"    // a broker halted after a failed write or sync and was restarted
+	ExcuseFull         = "full"          // a full disk prevented a clean shutdown and the broker was restarted
+	ExcuseStaleRestore = "stale-restore" // a broker rejected stale files and the current ones were put back
+	ExcuseDamaged      = "damaged"       // a partition was reported as damaged, so it may lack data
+	ExcuseAllDamaged   = "all-damaged"   // all partitions were, so the run checks little
+	ExcuseWiped        = "wiped"         // a partition was lost with the disks of its replicas
+	ExcuseReplaced     = "replaced"      // a broker halted on its bad disk and got an empty one; no loss is allowed
+	ExcuseRecreated    = "recreated"     // a deleted topic may have been re-created, so results are ambiguous
 )
 
-func (r *Result) struck(do string) { count(&r.Struck, do) }
+func (r *Result) countInjected(do string) { count(&r.Struck, do) }
 
 func (r *Result) excuse(kind string) { count(&r.Excused, kind) }
 
-// Excuse counts something that a judge lets pass.
+// Excuse counts one tolerated failure of the given kind.
 func (r *Result) Excuse(kind string) { r.excuse(kind) }
 
 func count(m *map[string]int, name string) {
@@ -71,7 +71,7 @@ func count(m *map[string]int, name string) {
 	(*m)[name]++
 }
 
-// Line is the last line of a run as the command prints it, without its wall time.
+// Line returns the one-line summary that the sim command prints, without the wall time.
 func (r *Result) Line() string {
 	s := fmt.Sprintf("seed=%d digest=%016x events=%d simulated=%d.%03d verdict=%s", r.Seed, r.Digest, r.Events,
 		r.Simulated/event.Second, r.Simulated%event.Second/event.Millisecond, r.Verdict)
@@ -81,16 +81,17 @@ func (r *Result) Line() string {
 	return s
 }
 
-// Judged is a copy of the plan that was run, with its verdict.
+// PlanWithVerdict returns a shallow copy of p with the verdict of r.
 func (r *Result) Judged(p *fault.Plan) *fault.Plan {
 	q := *p
 	q.Verdict = &fault.Verdict{
-		Verdict: r.Verdict, Checker: r.Checker, Text: r.Text, Event: r.Event, Digest: fmt.Sprintf("%016x", r.Digest), Stale: r.Stale,
+		Verdict: r.Verdict, Checker: r.Checker, Text: r.Text, Event: r.Event, Digest: fmt.Sprintf("%016x", r.Digest),
+		Stale: r.Stale,
 	}
 	return &q
 }
 
-// CostText tells the costliest step of each kind of event: start=12 tick=40 io-done=93.
+// CostText formats the highest step cost of each event kind, as in "start=12 tick=40 io-done=93".
 func CostText(costs []int) string {
 	var out []string
 	for kind, cost := range costs {

@@ -9,50 +9,52 @@ import (
 	"github.com/highwater-log/highwater/sim/trace"
 )
 
-// apply steps the cell with one event and executes what it decides. It reports whether the process still runs.
+// apply steps the worker with one event and executes the effects. It reports whether the process is still running.
 func (c *worker) apply(ev *event.Event) bool {
 	n := c.n
 	w := n.w
 	ev.Now = n.now()
-	ev.Wall = n.clock.wall(w.now, w.rightWall())
-	if n.pass(fault.Passing{Point: fault.AtEvent}) {
+	ev.Wall = n.clock.wall(w.now, w.trueWallMs())
+	if n.faultPoint(fault.Occurrence{Point: fault.AtEvent}) {
 		return false
 	}
-	w.trace.Step(w.event, w.now, trace.Place{Node: n.id, Incarnation: n.life, Worker: c.index, Workers: len(n.workers)}, ev)
+	w.trace.Step(w.event, w.now, trace.Location{
+		Node: n.id, Incarnation: n.incarnation, Worker: c.index, Workers: len(n.workers),
+	}, ev)
 	if w.hooks.OnEvent != nil {
 		w.hooks.OnEvent(w, n.id, ev)
 	}
 	w.buf.Reset()
 	c.machine.Step(ev, &w.buf)
 	if ev.Kind == event.KindResponse {
-		used{}.Give(ev.Data)
+		poisonPool{}.Give(ev.Data)
 	}
 	effects := w.buf.Effects()
-	w.cost(ev)
+	w.recordCost(ev)
 	for i := range effects {
 		w.trace.Effect(&effects[i])
 		if w.hooks.OnEffect != nil {
 			w.hooks.OnEffect(w, n.id, &effects[i])
 		}
 	}
-	w.probe()
+	w.collectProbes()
 	if w.hooks.OnStepped != nil {
 		w.hooks.OnStepped(w, n.id)
 	}
-	if len(n.failing) > 0 && !n.frozen && n.move == nil {
-		n.freeze(n.broker.Workers()[c.index].Stats())
+	if len(n.failing) > 0 && !n.readOnly && n.reshard == nil {
+		n.restartIfReadOnly(n.broker.Workers()[c.index].Stats())
 	}
-	if !n.ready && n.move == nil && n.broker.Ready() {
+	if !n.ready && n.reshard == nil && n.broker.Ready() {
 		n.ready = true
-		n.used()
+		n.checkRestoreAccepted()
 		if n.swapped != nil {
-			w.Fail("O39", "a broker serves on the disk of another one")
+			w.Fail("O39", "the broker became ready on another broker's disk, expected it to refuse to start")
 		}
 		if w.hooks.OnRecovered != nil {
 			w.hooks.OnRecovered(w, n.id)
 		}
 	}
-	if n.pass(fault.Passing{Point: fault.AtDelivered}) {
+	if n.faultPoint(fault.Occurrence{Point: fault.AtDelivered}) {
 		return false
 	}
 	for i := range effects {
@@ -63,19 +65,19 @@ func (c *worker) apply(ev *event.Event) bool {
 	return true
 }
 
-// execute carries out one effect, or sees to it that it will be. It reports whether the process still runs.
+// execute performs or schedules one effect. It reports whether the process is still running.
 func (c *worker) execute(e *event.Effect) bool {
 	n := c.n
 	switch e.Op {
 	case event.OpSendMachine:
-		return c.hand(e)
+		return c.sendMessage(e)
 	case event.OpReply:
 		return n.reply(e.RequestID, e.Body)
 	case event.OpSendRequest:
-		if n.pass(fault.Passing{Point: fault.AtAsk}) {
+		if n.faultPoint(fault.Occurrence{Point: fault.AtPeerRequest}) {
 			return false
 		}
-		n.ask(e)
+		n.sendRequest(e)
 		return true
 	case event.OpCloseConn:
 		if l := n.link(e.RequestID.Conn); l != nil {
@@ -89,28 +91,31 @@ func (c *worker) execute(e *event.Effect) bool {
 		n.heap.release(e.Memory)
 		return true
 	}
-	here := fault.Passing{Point: fault.AtSubmit, Op: e.Op, Durable: e.Durable, Segment: e.File.Kind == event.FileSegment, Small: small(e.File.Kind)}
-	if n.passIO(here, e.IO) {
+	here := fault.Occurrence{
+		Point: fault.AtSubmit, Op: e.Op, Durable: e.Durable, Segment: e.File.Kind == event.FileSegment,
+		Control: isControlFile(e.File.Kind),
+	}
+	if n.faultPointIO(here, e.IO) {
 		return false
 	}
-	n.dying(e)
-	n.flushing(e)
+	n.failIfDiskDead(e)
+	n.trackSyncFs(e)
 	n.disk.Submit(e)
 	here.Point = fault.AtSubmitted
-	if n.passIO(here, e.IO) {
+	if n.faultPointIO(here, e.IO) {
 		return false
 	}
-	n.w.due(item{at: n.w.now + n.duration(e), kind: dueIO, a: uint64(n.life), b: uint64(e.IO), node: n})
+	n.w.schedule(item{at: n.w.now + n.ioLatency(e), kind: dueIO, a: uint64(n.incarnation), b: uint64(e.IO), node: n})
 	return true
 }
 
-// small reports whether a kind of file is read before anything else is believed.
-func small(k event.FileKind) bool {
+// isControlFile reports whether k is one of the small files that recovery reads first.
+func isControlFile(k event.FileKind) bool {
 	return k == event.FileHardState || k == event.FileSidecar || k == event.FileCheckpoint
 }
 
-// duration is how long the disk takes for e.
-func (n *node) duration(e *event.Effect) event.Time {
+// ioLatency returns how long the disk takes to execute e.
+func (n *node) ioLatency(e *event.Effect) event.Time {
 	t := &n.w.plan.Header.Disk
 	d := t.Write
 	switch {
@@ -130,71 +135,73 @@ func (n *node) duration(e *event.Effect) event.Time {
 	return d
 }
 
-// longest is a bound of duration where the disk is not slow.
-func (n *node) longest() event.Time {
+// maxIOLatency returns an upper bound on ioLatency without a slow-disk fault.
+func (n *node) maxIOLatency() event.Time {
 	t := &n.w.plan.Header.Disk
 	d := 2 * max(t.Write, t.Flush, t.Read)
 	return d + d*event.Time(t.TailRatio)/100*15
 }
 
-// halt ends a process that has decided to. Only a clean stop, or an end that the plan provokes, is right.
+// halt handles a process that stops itself. It fails the run unless the stop was requested or a fault explains it.
 func (n *node) halt(e *event.Effect) {
 	w := n.w
-	if n.move != nil && e.Halt == event.HaltClean {
+	if n.reshard != nil && e.Halt == event.HaltClean {
 		if !n.stopping {
-			n.moved()
+			n.onResharded()
 			return
 		}
-		w.hit("world/move-stopped") // at once: the next start does again what is under way
-		n.again(disk.Crash{Seed: w.event, Flight: disk.KeepSome}, n.rest)
+		w.hit("world/move-stopped") // stops immediately; the next boot redoes the unfinished work
+		n.restart(disk.Crash{Seed: w.event, Flight: disk.KeepSome}, n.restartDelay)
 		return
 	}
 	n.halted = e.Halt
-	w.trace.Note(w.event, w.now, n.id, n.life, "halt", uint64(e.Halt), 0, func() string { return e.Halt.String() + ": " + e.Text })
+	w.trace.Note(w.event, w.now, n.id, n.incarnation, "halt", uint64(e.Halt), 0, func() string {
+		return e.Halt.String() + ": " + e.Text
+	})
 	switch e.Halt {
 	case event.HaltClean:
 		if w.phase != phaseStop && !n.stopping {
-			w.Fail("halt", "a clean stop that nobody asked for: "+e.Text)
+			w.Fail("halt", "the broker shut down without being asked to: "+e.Text)
 		}
 		if w.phase != phaseStop {
-			n.stopped() // requests that it had not answered may hold memory: their connections end with it
-		} else if leaked := n.leaked(); leaked != 0 {
-			w.Fail("O21", fmt.Sprintf("%d buffers are not given back by a broker that stopped", leaked))
+			n.onStopped() // no leak check: pending requests may still hold buffers
+		} else if leaked := n.leakedBuffers(); leaked != 0 {
+			w.Fail("O21", fmt.Sprintf("the broker leaked %d buffers at shutdown, expected all to be released", leaked))
 		}
 		return
 	case event.HaltDisk:
 		if len(n.failing) > 0 {
 			w.result.excuse(ExcuseDiskError)
 			w.hit("world/disk-error-halts")
-			n.again(disk.Crash{Seed: w.event, Flight: disk.KeepSome}, 50*event.Millisecond)
+			n.restart(disk.Crash{Seed: w.event, Flight: disk.KeepSome}, 50*event.Millisecond)
 			return
 		}
-		if n.noSpace && (n.stopping || n.move != nil) { // which ends with a clean stop of home
+		if n.noSpace && (n.stopping || n.reshard != nil) { // resharding also shuts down the metadata store
 			w.result.excuse(ExcuseFull)
 			w.hit("world/full-disk-ends-a-stop")
-			n.again(disk.Crash{Seed: w.event, Flight: disk.KeepSome}, n.rest)
+			n.restart(disk.Crash{Seed: w.event, Flight: disk.KeepSome}, n.restartDelay)
 			return
 		}
 	case event.HaltRefused, event.HaltLost:
 		if n.swapped != nil {
-			n.sentAway()
+			n.undoSwap()
 			return
 		}
-		if n.displaced != nil {
-			n.refused(e.Text)
+		if n.restore != nil {
+			n.onRestoreRejected(e.Text)
 			return
 		}
 	}
-	if n.ruined() && w.harm.MayEnd() {
+	if n.badDiskDamaged() && w.damage.MayHalt() {
 		n.replaceDisk()
 		return
 	}
-	if w.Harm().MayEnd() {
-		w.result.excuse(ExcuseEnded)
+	if w.Damage().MayHalt() {
+		w.result.excuse(ExcuseHalted)
 		w.result.Ended = e.Halt.String() + ": " + e.Text
 		n.up = false
-		w.enter(phaseEnd)
+		w.enterPhase(phaseEnd)
 		return
 	}
-	w.Fail("halt", e.Halt.String()+": "+e.Text)
+	w.Fail("halt", "the broker halted unexpectedly: "+e.Halt.String()+": "+e.Text)
 }

@@ -16,63 +16,63 @@ import (
 	"github.com/highwater-log/highwater/sim/workload"
 )
 
-// Bounds of a run. A run that goes beyond them is not live.
+// Limits on simulated time and events per phase.
 const (
-	chaosEvents  = 60_000             // then the world is healed even if clients still work
+	chaosEvents  = 60_000             // the chaos phase ends here even if clients are unfinished
 	chaosTime    = 120 * event.Second // likewise
-	settleTime   = 120 * event.Second // that each later phase may take
+	settleTime   = 120 * event.Second // a later phase that exceeds a settle limit fails the liveness check
 	settleEvents = 400_000
 )
 
-// Options are how a run is watched.
+// Options controls how a run is observed. It does not affect the digest.
 type Options struct {
 	Hooks  Hooks
-	Trace  io.Writer // where one line per step goes; nil for nowhere
-	Probes bool      // collect reach probes
+	Trace  io.Writer // receives one line per step; may be nil
+	Probes bool      // collect coverage probes
 }
 
-// World is one run under way.
+// World is the state of a running simulation.
 type World struct {
-	plan  *fault.Plan
-	hooks Hooks
-	trace trace.Trace
-	net   netsim.Config
-	watch *fault.Watch
-	ties  fault.Rand
+	plan   *fault.Plan
+	hooks  Hooks
+	trace  trace.Trace
+	net    netsim.Config
+	faults *fault.Scheduler
+	ties   fault.Rand
 
 	now    event.Time
-	event  uint64 // numbers given out; histories and plans name moments by them
+	event  uint64 // latest event number: the logical time of histories and plans
 	queue  queue
 	pushed uint64
 
-	nodes   []*node
-	quorum  []event.Voter // the nodes, as each broker is told of them; nil for one that is alone
-	between netsim.Config // the network between nodes
-	clients []*client
-	phase   phase
-	phaseAt event.Time
-	phaseEv uint64
-	well    event.Time // since when nothing is wrong with any node, in this phase; 0 for not yet
-	led     bool       // the quorum had a leader since
-	quiet   event.Time // since when replicas have nothing to do but to catch up, in this phase; 0 for not yet
-	had     int64      // how far their logs went together then
+	nodes        []*node
+	quorum       []event.Voter // bootstrap voters; nil in a single-node run
+	peerNet      netsim.Config // the inter-broker network
+	clients      []*client
+	phase        phase
+	phaseAt      event.Time
+	phaseEv      uint64
+	healthySince event.Time // when all nodes became healthy in this phase; 0 if not yet
+	leaderSeen   bool       // the quorum has had a leader since then
+	quietSince   event.Time // start of the current catch-up period; 0 if none
+	lastFlushed  int64      // totalFlushed at quietSince
 
-	reserve int64             // bytes that each store keeps for a full file system
-	awake   event.Time        // when the last pause is over that had begun before the world was healed
-	forgets bool              // logs may let go of records
-	harm    *Harm             // what was damaged that one disk has only once; nil for nothing
-	gaveUp  map[event.TP]bool // of which an operator gave up records; nil as long as nobody looked for them
+	reserve        int64             // bytes that each store reserves for a full disk
+	pausesEnd      event.Time        // end of the last pause that began in the chaos phase
+	deletesData    bool              // the plan may delete records or topics
+	damage         *Damage           // damage to data with no second copy on its disk; nil if none
+	uncleanElected map[event.TP]bool // nil until startUncleanElections has run
 
-	buf    event.Buf
-	bytes  []byte           // scratch of receipts
-	done   event.Event      // scratch of completions
-	free   map[int][][]byte // of heaps
-	result Result
-	failed bool
-	seen   map[string]bool // probes; only looked up
+	buf        event.Buf
+	bytes      []byte           // scratch buffer for network reads
+	done       event.Event      // scratch event for disk completions
+	free       map[int][][]byte // free lists shared by all heaps
+	result     Result
+	failed     bool
+	probesSeen map[string]bool // never iterated
 }
 
-// Run executes a plan to its end.
+// Run executes a plan until it completes or fails.
 func Run(plan *fault.Plan, opt Options) *Result {
 	w := newWorld(plan, opt)
 	w.run()
@@ -83,17 +83,20 @@ func Run(plan *fault.Plan, opt Options) *Result {
 func newWorld(plan *fault.Plan, opt Options) *World {
 	h := &plan.Header
 	w := &World{
-		plan: plan, hooks: opt.Hooks, watch: fault.NewWatch(plan.Faults), seen: map[string]bool{}, free: map[int][][]byte{},
-		net:  netsim.Config{Seed: h.Seed, Delay: netsim.Delay{Min: h.Net.Min, Tail: h.Net.Tail}, Room: h.Net.Room, Split: h.Net.Split},
+		plan: plan, hooks: opt.Hooks, faults: fault.NewScheduler(plan.Faults), probesSeen: map[string]bool{},
+		free: map[int][][]byte{},
+		net: netsim.Config{
+			Seed: h.Seed, Delay: netsim.Delay{Min: h.Net.Min, Tail: h.Net.Tail}, Room: h.Net.Buffer, Split: h.Net.Split,
+		},
 		ties: fault.NewRand(h.Seed, fault.StreamTieBreak, 0),
 	}
-	w.watch.Plays = w.plays
-	w.reserve = reserveOf(plan)
+	w.faults.HasRole = w.hasRole
+	w.reserve = diskReserveOf(plan)
 	w.trace.Out = opt.Trace
 	w.buf.Probing = opt.Probes
 	w.result = Result{Seed: h.Seed, Label: h.Label, Verdict: VerdictOK}
-	w.forgets = plan.Forgets()
-	w.place()
+	w.deletesData = plan.DeletesData()
+	w.createNodes()
 	ops := make([][]fault.Op, len(h.Clients))
 	for _, op := range plan.Ops {
 		ops[op.Client] = append(ops[op.Client], op)
@@ -104,53 +107,54 @@ func newWorld(plan *fault.Plan, opt Options) *World {
 	return w
 }
 
-// Now is the world's clock; Event the number of the latest moment.
+// Now returns the simulated time.
 func (w *World) Now() event.Time { return w.now }
 
-// Event is the number of the latest moment.
+// Event returns the latest event number.
 func (w *World) Event() uint64 { return w.event }
 
-// Plan is what is being run.
+// Plan returns the plan being run.
 func (w *World) Plan() *fault.Plan { return w.plan }
 
-// Disk is the disk of a node, to be looked at or cloned.
+// Disk returns a node's disk. The caller may read or clone it but must not modify it.
 func (w *World) Disk(node int) *disk.Disk { return w.nodes[node].disk }
 
-// Harmed reports whether the plan has damaged what one disk has only once, and said that it would: from then on logs may be called
-// damaged, and the broker may end.
-func (w *World) Harmed() bool { return w.Harm() != nil }
+// Damaged reports whether a plan labeled fault.LabelDetect has caused unrepairable damage. From then on, brokers may
+// report damaged logs or halt.
+func (w *World) Damaged() bool { return w.Damage() != nil }
 
-// Harm is what was damaged so, or nil.
-func (w *World) Harm() *Harm {
+// Damage returns the unrepairable damage so far. It is nil if there is none or the plan's label excuses none.
+func (w *World) Damage() *Damage {
 	if w.plan.Header.Label != fault.LabelDetect {
 		return nil
 	}
-	return w.harm
+	return w.damage
 }
 
-// Displaced reports whether an older part is in the place of the right one on a node. It is refused, or nothing is missing for it.
-func (w *World) Displaced(node int) bool { return w.nodes[node].displaced != nil }
+// HasStaleFiles reports whether a stale backup was restored on a node and its broker has yet to accept or reject it.
+func (w *World) HasStaleFiles(node int) bool { return w.nodes[node].restore != nil }
 
-// rightWall is what a wall clock shows that is right.
-func (w *World) rightWall() int64 { return w.plan.Header.WallMs + int64(w.now/event.Millisecond) }
+// trueWallMs returns the correct wall time in Unix milliseconds.
+func (w *World) trueWallMs() int64 { return w.plan.Header.WallMs + int64(w.now/event.Millisecond) }
 
-// Fail ends the run: oracle is the judge or the law, text what it saw. The first failure stands.
-func (w *World) Fail(oracle, text string) {
+// Fail ends the run. checker names the check or invariant, and text describes the violation. Only the first failure
+// is kept.
+func (w *World) Fail(checker, text string) {
 	if w.failed {
 		return
 	}
 	w.failed = true
-	w.result.Verdict, w.result.Checker, w.result.Text, w.result.Event = VerdictFail, oracle, text, w.event
+	w.result.Verdict, w.result.Checker, w.result.Text, w.result.Event = VerdictFail, checker, text, w.event
 }
 
-// run goes through the phases. What panics is a verdict: a broken law of the core or of the disk, or a plain bug.
+// run executes all phases. A panic, whether a failed assertion or an ordinary bug, becomes a failed verdict.
 func (w *World) run() {
 	defer func() {
 		switch r := recover().(type) {
 		case nil:
 		case invariant.Violation:
-			law, _, _ := strings.Cut(r.Text, ":")
-			w.Fail(law, r.Text)
+			id, _, _ := strings.Cut(r.Text, ":")
+			w.Fail(id, r.Text)
 		case error:
 			w.Fail("panic", r.Error())
 		default:
@@ -161,27 +165,28 @@ func (w *World) run() {
 		n.boot()
 	}
 	for id := range w.clients {
-		w.wake(id)
+		w.tickClient(id)
 	}
 	for w.phase != phaseEnd && !w.failed {
 		if w.queue.len() == 0 {
 			before := w.phase
-			if w.changePhase(); w.phase != before {
-				continue // a phase that had nothing left to do
+			if w.advancePhase(); w.phase != before {
+				continue // the phase was complete
 			}
-			w.Fail("liveness", "nothing is due in phase "+w.phase.String()+": "+w.pending())
+			w.Fail("liveness", "deadlock: work is unfinished but no event is scheduled in phase "+w.phase.String()+": "+
+				w.describePending())
 			return
 		}
 		x := w.queue.pop()
 		w.now = max(w.now, x.at)
 		w.event++
 		w.dispatch(&x)
-		w.changePhase()
+		w.advancePhase()
 	}
 }
 
-// due puts something into the queue.
-func (w *World) due(x item) {
+// schedule adds x to the event queue.
+func (w *World) schedule(x item) {
 	w.pushed++
 	x.id = w.pushed
 	x.tie = w.ties.At(w.pushed)
@@ -191,54 +196,54 @@ func (w *World) due(x item) {
 func (w *World) dispatch(x *item) {
 	switch x.kind {
 	case dueClient:
-		w.clientDue(int(x.a), x.at)
+		w.onClientTimer(int(x.a), x.at)
 	case dueDial:
-		w.dialArrives(int(x.a), x.b, x.node)
-	case dueDialled:
-		w.dialEnds(int(x.a), x.b, x.node, x.link)
+		w.onDialArrived(int(x.a), x.b, x.node)
+	case dueDialDone:
+		w.onDialDone(int(x.a), x.b, x.node, x.link)
 	case dueArrival:
-		w.arrival(x.link, netsim.Direction(x.a), x.at)
+		w.onArrival(x.link, netsim.Direction(x.a), x.at)
 	case dueIO:
-		x.node.ioDone(x.a, event.IOID(x.b))
-	case dueTick, dueTurn, dueHand:
-		if x.node.up && x.node.halted == 0 && uint64(x.node.life) == x.a {
-			w.cellDue(x)
+		x.node.completeIO(x.a, event.IOID(x.b))
+	case dueTick, dueTurn, dueMessage:
+		if x.node.up && x.node.halted == 0 && uint64(x.node.incarnation) == x.a {
+			w.dispatchWorker(x)
 		}
-	case dueRoom:
-		x.node.empty()
-	case dueRelief:
-		if x.node.up && uint64(x.node.life) == x.a {
-			x.node.stop(&fault.Fault{For: 50 * event.Millisecond})
+	case dueFreeSpace:
+		x.node.restoreCapacity()
+	case dueRestart:
+		if x.node.up && uint64(x.node.incarnation) == x.a {
+			x.node.requestStop(&fault.Fault{For: 50 * event.Millisecond})
 		}
 	case dueResume:
-		if x.node.up && x.node.halted == 0 && uint64(x.node.life) == x.a {
+		if x.node.up && x.node.halted == 0 && uint64(x.node.incarnation) == x.a {
 			x.node.resume()
 		}
 	case dueBoot:
 		if !x.node.up && w.phase != phaseEnd {
 			x.node.boot()
 		}
-	case dueReach, dueReached, dueLook, dueGone:
-		if x.node.up && x.node.halted == 0 && uint64(x.node.life) == x.a {
-			x.node.wayDue(x)
+	case duePeerDial, duePeerDialDone, duePeerTick, duePeerTimeout:
+		if x.node.up && x.node.halted == 0 && uint64(x.node.incarnation) == x.a {
+			x.node.dispatchPeer(x)
 		}
 	}
 }
 
-func (w *World) cellDue(x *item) {
+func (w *World) dispatchWorker(x *item) {
 	if x.kind == dueTick || x.kind == dueTurn {
-		if c := x.node.workers[x.b]; w.now < c.paused {
+		if c := x.node.workers[x.b]; w.now < c.pausedUntil {
 			w.postpone(c, x)
 			return
 		}
 	}
 	switch x.kind {
 	case dueTick:
-		x.node.workers[x.b].tickDue(x.at)
+		x.node.workers[x.b].onTick(x.at)
 	case dueTurn:
-		x.node.workers[x.b].turn()
-	case dueHand:
-		x.node.handed(x.b>>8, x.b&0xff)
+		x.node.workers[x.b].runTurn()
+	case dueMessage:
+		x.node.deliverMessage(x.b>>8, x.b&0xff)
 	}
 }
 
@@ -255,7 +260,7 @@ func (w *World) finish() {
 			r.Acked++
 		}
 	}
-	r.Faults, r.Stale, r.Harm = w.watch.Fired(), w.watch.Stale(), w.Harm()
+	r.Faults, r.Stale, r.Damage = w.faults.Fired(), w.faults.Stale(), w.Damage()
 	if w.hooks.OnEnd != nil && !w.failed {
 		w.hooks.OnEnd(w, r)
 	}
@@ -263,30 +268,30 @@ func (w *World) finish() {
 	r.Digest, r.Points, r.Events, r.Simulated = w.trace.Digest(), w.trace.Checkpoints(), w.event, w.now
 }
 
-// cost remembers the costliest step of each kind of event.
-func (w *World) cost(ev *event.Event) {
+// recordCost tracks the highest step cost for each event kind.
+func (w *World) recordCost(ev *event.Event) {
 	for len(w.result.Costs) <= int(ev.Kind) {
 		w.result.Costs = append(w.result.Costs, 0)
 	}
 	w.result.Costs[ev.Kind] = max(w.result.Costs[ev.Kind], w.buf.Cost())
 }
 
-// probe remembers the rare branches of the last step.
-func (w *World) probe() {
+// collectProbes records the probes that the last step hit.
+func (w *World) collectProbes() {
 	for _, name := range w.buf.Probes() {
 		w.hit(name)
 	}
 }
 
-// hit records that a rare moment of the world came about, as event.Buf.Hit does for branches of the core.
+// hit records a simulator probe, as event.Buf.Hit does for the core.
 func (w *World) hit(name string) {
-	if w.buf.Probing && !w.seen[name] {
-		w.seen[name] = true
+	if w.buf.Probing && !w.probesSeen[name] {
+		w.probesSeen[name] = true
 		w.result.Probes = append(w.result.Probes, name)
 	}
 }
 
-// Histories sorts operations by their calls: the order in which files hold them.
+// SortHistory sorts operations by invocation, the order used in history files.
 func Histories(ops []*history.Op) {
 	slices.SortStableFunc(ops, func(a, b *history.Op) int {
 		switch {

@@ -20,8 +20,8 @@ func plan(t testing.TB, seed uint64, profile string) *fault.Plan {
 	return p
 }
 
-// seeds is how many seeds a test runs: a third where tests are to be short, and as many as HIGHWATER_SEEDS says.
-func seeds(n uint64) uint64 {
+// seedCount returns how many seeds to run: HIGHWATER_SEEDS if set, a third of n with -short, and otherwise n.
+func seedCount(n uint64) uint64 {
 	if more, err := strconv.ParseUint(os.Getenv("HIGHWATER_SEEDS"), 10, 64); err == nil {
 		return more
 	}
@@ -31,43 +31,45 @@ func seeds(n uint64) uint64 {
 	return n
 }
 
-func TestRun_SeedsOfEveryProfileAreSound(t *testing.T) {
+func TestRun_EveryProfilePasses(t *testing.T) {
 	for _, profile := range fault.Profiles() {
 		t.Run(profile, func(t *testing.T) {
 			acked, crashes, fired, stale := 0, 0, 0, 0
-			n := seeds(8)
+			n := seedCount(8)
 			for seed := range n {
 				p := plan(t, seed, profile)
 				r := Run(p, Options{})
 				acked, crashes, fired, stale = acked+r.Acked, crashes+r.Crashes, fired+r.Faults, stale+len(r.Stale)
 				if r.Verdict != VerdictOK {
 					t.Errorf("%s: %s", r.Line(), r.Text)
-				} else if err := judge(p, r); err != nil {
+				} else if err := checkHistory(p, r); err != nil {
 					t.Errorf("%s: %v", r.Line(), err)
 				}
 			}
-			t.Logf("a seed: %d acked, %.1f crashes, %.1f faults, %.1f stale", acked/int(n), float64(crashes)/float64(n), float64(fired)/float64(n), float64(stale)/float64(n))
+			t.Logf("per seed: %d acked, %.1f crashes, %.1f faults, %.1f stale",
+				acked/int(n), float64(crashes)/float64(n), float64(fired)/float64(n), float64(stale)/float64(n))
 		})
 	}
 }
 
-// The same plan gives the same digest: again, with another collector, with somebody watching, and from its text.
+// A plan has the same digest when it is rerun, run with other GC settings, traced, or serialized and read back.
 func TestRun_IsDeterministic(t *testing.T) {
-	for seed := range seeds(6) {
+	for seed := range seedCount(6) {
 		p := plan(t, seed, []string{"", "quorum"}[seed%2])
 		want := Run(p, Options{}).Digest
 		if got := Run(p, Options{}).Digest; got != want {
-			t.Fatalf("seed %d: again: %016x, first %016x", seed, got, want)
+			t.Fatalf("seed %d, rerun: got digest %016x, want %016x", seed, got, want)
 		}
 		old := debug.SetGCPercent(1)
 		got := Run(p, Options{}).Digest
 		debug.SetGCPercent(old)
 		if got != want {
-			t.Fatalf("seed %d: under GOGC=1: %016x, first %016x", seed, got, want)
+			t.Fatalf("seed %d, GOGC=1: got digest %016x, want %016x", seed, got, want)
 		}
 		var lines bytes.Buffer
-		if got := Run(p, Options{Trace: &lines, Probes: true, Hooks: Hooks{OnEvent: func(*World, int, *event.Event) {}}}).Digest; got != want {
-			t.Fatalf("seed %d: watched: %016x, first %016x", seed, got, want)
+		if got := Run(p, Options{Trace: &lines, Probes: true,
+			Hooks: Hooks{OnEvent: func(*World, int, *event.Event) {}}}).Digest; got != want {
+			t.Fatalf("seed %d, traced: got digest %016x, want %016x", seed, got, want)
 		}
 		var text bytes.Buffer
 		if err := fault.Write(&text, p); err != nil {
@@ -78,13 +80,13 @@ func TestRun_IsDeterministic(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := Run(again, Options{}).Digest; got != want {
-			t.Fatalf("seed %d: from text: %016x, first %016x", seed, got, want)
+			t.Fatalf("seed %d, serialized: got digest %016x, want %016x", seed, got, want)
 		}
 	}
 }
 
-// A plan still runs when any of its lines is taken away, which is all that a shrinker does to it.
-func TestRun_GoesOnWithoutAnyLine(t *testing.T) {
+// The shrinker relies on a plan remaining valid when lines are deleted.
+func TestRun_ToleratesDeletedPlanLines(t *testing.T) {
 	p := plan(t, 3, "crash")
 	for i := range p.Faults {
 		q := *p
@@ -100,14 +102,14 @@ func TestRun_GoesOnWithoutAnyLine(t *testing.T) {
 	}
 }
 
-// Brokers that know nothing but each other's addresses become a cluster, and serve clients who were told of any of them.
-func TestRun_NodesBecomeACluster(t *testing.T) {
-	for seed := range seeds(12) {
+// Brokers configured with only each other's addresses form a cluster, and clients can bootstrap from any of them.
+func TestRun_NodesFormCluster(t *testing.T) {
+	for seed := range seedCount(12) {
 		p := plan(t, seed, "quorum-calm")
 		r := Run(p, Options{Hooks: Hooks{OnStopped: func(w *World) {
 			for node := range p.Header.NodeCount() {
 				if w.Image(node).TopicNamed("alpha") == nil {
-					t.Errorf("seed %d: node %d does not know what was created", seed, node)
+					t.Errorf("seed %d: topic alpha is missing from the metadata of node %d", seed, node)
 				}
 			}
 		}}})
@@ -117,7 +119,7 @@ func TestRun_NodesBecomeACluster(t *testing.T) {
 	}
 }
 
-func TestHooks_SeeTheRun(t *testing.T) {
+func TestHooks_AreCalled(t *testing.T) {
 	var events, effects, completions, replies, crashes, boots, recovered, ends int
 	h := Hooks{
 		OnEvent:     func(*World, int, *event.Event) { events++ },
@@ -130,18 +132,21 @@ func TestHooks_SeeTheRun(t *testing.T) {
 		OnEnd:       func(*World, *Result) { ends++ },
 	}
 	r := Run(plan(t, 3, "crash"), Options{Hooks: h})
-	if events == 0 || effects == 0 || completions == 0 || replies < r.Acked || crashes != r.Crashes || boots < crashes+2 ||
+	if events == 0 || effects == 0 || completions == 0 || replies < r.Acked || crashes != r.Crashes ||
+		boots < crashes+2 ||
 		recovered == 0 || recovered > boots || ends != 1 {
 		t.Fatal(events, effects, completions, replies, crashes, boots, recovered, ends)
 	}
-	r = Run(plan(t, 3, "crash"), Options{Hooks: Hooks{OnCrash: func(w *World, _ int, _ bool) { w.Fail("mine", "seen enough") }}})
+	r = Run(plan(t, 3, "crash"), Options{
+		Hooks: Hooks{OnCrash: func(w *World, _ int, _ bool) { w.Fail("mine", "failed by a hook") }},
+	})
 	if r.Verdict != VerdictFail || r.Checker != "mine" {
 		t.Fatal(r.Line())
 	}
 }
 
-// A hook that panics stands for a broken law of the core: the run ends with that verdict.
-func TestRun_APanicIsAVerdict(t *testing.T) {
+// The panicking hook stands in for a panic in the core.
+func TestRun_PanicFailsRun(t *testing.T) {
 	var m map[string]int
 	r := Run(plan(t, 1, "calm"), Options{Hooks: Hooks{OnEvent: func(*World, int, *event.Event) {
 		m["x"] = 1
@@ -165,7 +170,7 @@ func TestHistories_AreWellFormed(t *testing.T) {
 		}
 	}
 	if finals == 0 {
-		t.Fatal("nothing was read back")
+		t.Fatal("the history has no final reads")
 	}
 }
 

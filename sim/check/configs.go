@@ -1,0 +1,322 @@
+package check
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
+// configChecker checks the partition counts and configs that one node reports, across restarts (O30, O31, O32). It
+// sees only requests and responses, never the core's state.
+//
+//	5 partitions requested   the count may be 5
+//	  ... and acknowledged   at least 5, immediately and after any crash
+//	  ... and reported       at least 5 on that connection, and on all connections after a crash
+//	value v requested        the config may be v
+//	  ... and acknowledged   v, or the value of a concurrent or later request
+//
+// A reported count binds only one connection because routers learn of a change one at a time. The change is
+// acknowledged once all of them have it.
+//
+// Concurrent config changes may apply in any order. A request ends when its response is sent, its connection closes,
+// or the node restarts. By then it has taken effect or never will.
+type configChecker struct {
+	clock       uint64
+	topics      map[string]*partitionBounds // by topic name
+	settings    []*setting
+	requestedAt map[event.RequestID]uint64 // arrival time of AlterConfigs requests; never iterated
+	batches     sentBatches
+}
+
+// partitionBounds is the range of partition counts that may be reported for a topic.
+type partitionBounds struct {
+	lower, upper int32
+	reported     map[event.ConnID]int32 // in this incarnation
+}
+
+// setting is the expected state of one config key of one resource. A Null value means unset.
+type setting struct {
+	kind      int8
+	name, key string
+
+	known       bool   // value has been acknowledged
+	ackedAt     uint64 // logical time of the acknowledgement
+	requestedAt uint64 // logical time of the request; responses may be reordered
+	value       event.ConfigEntry
+	pending     []change // other changes that may be in effect
+}
+
+type change struct {
+	requestedAt uint64
+	value       event.ConfigEntry
+	conn        event.ConnID // set for a request to this node
+	remote      *request     // set for a request to another node
+	endedAt     uint64       // logical time at which the request ended; 0 while in flight
+}
+
+// request identifies a request across the cluster.
+type request struct {
+	node      int
+	requestID event.RequestID
+}
+
+// onRequest records the possible effects of a request to this node.
+func (s *configChecker) onRequest(t event.RequestID, body event.Body) {
+	switch req := body.(type) {
+	case *event.Metadata:
+		for i := range req.Topics {
+			if c := s.topic(req.Topics[i].Name); req.AllowAutoCreate {
+				c.upper = max(c.upper, 1) // num.partitions
+			}
+		}
+	case *event.Produce:
+		s.onProduce(t, req)
+	case *event.CreatePartitions:
+		for _, topic := range req.Topics {
+			c := s.topic(topic.Name)
+			c.upper = max(c.upper, topic.Count)
+		}
+	case *event.CreateTopics:
+		for _, topic := range req.Topics {
+			c := s.topic(topic.Name)
+			c.upper = max(c.upper, topic.Partitions)
+		}
+	case *event.AlterConfigs:
+		s.clock++
+		if s.requestedAt == nil {
+			s.requestedAt = map[event.RequestID]uint64{}
+		}
+		s.requestedAt[t] = s.clock
+		s.addPending(t.Conn, nil, req)
+	}
+}
+
+// onConnClosed ends the requests of a closed connection.
+func (s *configChecker) onConnClosed(c event.ConnID) {
+	s.endChanges(func(x *change) bool { return x.conn == c })
+}
+
+// endChanges marks the matching changes requested from this node as ended.
+func (s *configChecker) endChanges(over func(*change) bool) {
+	s.clock++
+	for _, cfg := range s.settings {
+		for i := range cfg.pending {
+			if c := &cfg.pending[i]; c.remote == nil && c.endedAt == 0 && over(c) {
+				c.endedAt = s.clock
+			}
+		}
+	}
+}
+
+// addPending records the changes in req as possibly in effect.
+func (s *configChecker) addPending(conn event.ConnID, by *request, req *event.AlterConfigs) {
+	for i := range req.Resources {
+		r := &req.Resources[i]
+		for _, op := range r.Ops {
+			cfg := s.setting(r.Type, r.Name, op.Key)
+			cfg.pending = append(cfg.pending, change{requestedAt: s.clock, value: valueOf(op), conn: conn, remote: by})
+		}
+	}
+}
+
+// onRemoteRequest records the possible effects of a request to another node.
+func (s *configChecker) onRemoteRequest(by request, body event.Body) {
+	switch req := body.(type) {
+	case *event.Metadata, *event.CreatePartitions, *event.CreateTopics:
+		s.onRequest(event.RequestID{}, body)
+	case *event.AlterConfigs:
+		s.clock++
+		s.addPending(0, new(by), req)
+	case *event.Produce:
+		s.recordBatches(req)
+	}
+}
+
+// onRemoteReply ends a request to another node, which orders its changes before all future requests.
+func (s *configChecker) onRemoteReply(by request, r *event.AlterConfigsReply) {
+	s.clock++
+	for _, cfg := range s.settings {
+		for i := range cfg.pending {
+			if c := &cfg.pending[i]; c.remote != nil && *c.remote == by &&
+				!slices.ContainsFunc(r.Resources, undecided) {
+				c.endedAt = s.clock
+			}
+		}
+	}
+}
+
+// undecided reports whether a change may still take effect.
+func undecided(r event.ConfigAlterationReply) bool { return r.Code == event.CodeRequestTimedOut }
+
+func valueOf(op event.ConfigOp) event.ConfigEntry {
+	if op.Op == event.ConfigDelete {
+		return event.ConfigEntry{Key: op.Key, Null: true}
+	}
+	return event.ConfigEntry{Key: op.Key, Value: op.Value}
+}
+
+func (s *configChecker) topic(name string) *partitionBounds {
+	if s.topics == nil {
+		s.topics = map[string]*partitionBounds{}
+	}
+	if s.topics[name] == nil {
+		s.topics[name] = &partitionBounds{}
+	}
+	return s.topics[name]
+}
+
+func (s *configChecker) setting(kind int8, name, key string) *setting {
+	for _, cfg := range s.settings {
+		if cfg.kind == kind && cfg.name == name && cfg.key == key {
+			return cfg
+		}
+	}
+	s.settings = append(s.settings, &setting{kind: kind, name: name, key: key})
+	return s.settings[len(s.settings)-1]
+}
+
+// onReply checks a response that is about to be sent.
+func (s *configChecker) onReply(t event.RequestID, request, reply event.Body) violation {
+	switch r := reply.(type) {
+	case *event.ProduceReply:
+		return s.checkMessageSize(t, request.(*event.Produce), r)
+	case *event.CreatePartitionsReply:
+		s.onPartitionsCreated(request.(*event.CreatePartitions), r)
+	case *event.AlterConfigsReply:
+		s.onConfigsAltered(s.requestedAt[t], request.(*event.AlterConfigs), r)
+	case *event.MetadataReply:
+		return s.checkPartitionCounts(t.Conn, r)
+	case *event.DescribeConfigsReply:
+		return s.checkConfigs(request.(*event.DescribeConfigs), r)
+	}
+	return violation{}
+}
+
+func (s *configChecker) onPartitionsCreated(req *event.CreatePartitions, r *event.CreatePartitionsReply) {
+	for i := range r.Topics {
+		if c := s.topic(req.Topics[i].Name); r.Topics[i].Code == event.CodeNone && !req.ValidateOnly {
+			c.lower = max(c.lower, req.Topics[i].Count)
+		}
+	}
+}
+
+func (s *configChecker) onConfigsAltered(requestedAt uint64, req *event.AlterConfigs, r *event.AlterConfigsReply) {
+	s.endChanges(func(c *change) bool { return c.requestedAt == requestedAt })
+	for i := range r.Resources {
+		if r.Resources[i].Code == event.CodeRequestTimedOut {
+			continue // it may still take effect
+		}
+		for _, op := range req.Resources[i].Ops {
+			cfg := s.setting(req.Resources[i].Type, req.Resources[i].Name, op.Key)
+			done := r.Resources[i].Code == event.CodeNone
+			kept := cfg.pending[:0]
+			for _, c := range cfg.pending {
+				if (c.requestedAt != requestedAt || c.remote != nil) &&
+					(!done || c.endedAt == 0 || c.endedAt > requestedAt) {
+					kept = append(kept, c)
+				}
+			}
+			if done && cfg.known && cfg.ackedAt > requestedAt { // the previous value was concurrent and may have won
+				kept = append(kept, change{requestedAt: cfg.requestedAt, value: cfg.value, endedAt: cfg.ackedAt})
+			}
+			cfg.pending = kept
+			if done {
+				s.clock++
+				cfg.known, cfg.value, cfg.ackedAt, cfg.requestedAt = true, valueOf(op), s.clock, requestedAt
+			}
+		}
+	}
+}
+
+// checkPartitionCounts checks every topic that a Metadata response returns without an error (O30).
+func (s *configChecker) checkPartitionCounts(conn event.ConnID, r *event.MetadataReply) violation {
+	for i := range r.Topics {
+		t := &r.Topics[i]
+		if t.Code != event.CodeNone {
+			continue
+		}
+		if s.batches.names == nil {
+			s.batches.names = map[event.UUID]string{}
+		}
+		s.batches.names[t.ID] = t.Name
+		c, n := s.topic(t.Name), int32(len(t.Partitions))
+		if lower := max(c.lower, c.reported[conn]); n < lower || n > c.upper {
+			return violation{"O30", fmt.Sprintf("Metadata reports topic %s with %d partitions, expected at least %d "+
+				"(already reported or acknowledged) and at most %d (requested)", t.Name, n, lower, c.upper)}
+		}
+		if c.reported == nil {
+			c.reported = map[event.ConnID]int32{}
+		}
+		c.reported[conn] = n
+	}
+	return violation{}
+}
+
+// onBoot starts a new incarnation. A count reported on any connection must survive the restart.
+func (s *configChecker) onBoot() {
+	s.endChanges(func(*change) bool { return true })
+	for _, c := range s.topics {
+		for _, n := range c.reported {
+			c.lower = max(c.lower, n)
+		}
+		clear(c.reported)
+	}
+}
+
+// checkConfigs checks the described configs that have an acknowledged change (O31).
+func (s *configChecker) checkConfigs(req *event.DescribeConfigs, r *event.DescribeConfigsReply) violation {
+	for i := range r.Resources {
+		from := &r.Resources[i]
+		if from.Code != event.CodeNone || !req.Resources[i].All {
+			continue
+		}
+		for _, cfg := range s.settings {
+			if cfg.kind != from.Type || cfg.name != from.Name || !cfg.known {
+				continue
+			}
+			if got := overrideOf(from, cfg.key); !cfg.allows(got) {
+				return violation{"O31", fmt.Sprintf("DescribeConfigs reports %s of %q as %s, expected %s (last "+
+					"acknowledged) or the value of one of %d pending changes",
+					cfg.key, cfg.name, formatConfig(got), formatConfig(cfg.value), len(cfg.pending))}
+			}
+		}
+	}
+	return violation{}
+}
+
+// overrideOf returns the value of key that is set on the resource itself, ignoring inherited values.
+func overrideOf(r *event.ConfigResourceReply, key string) event.ConfigEntry {
+	source := event.SourceTopic
+	if r.Type == event.ResourceBroker {
+		source = event.SourceBroker
+		if r.Name == "" {
+			source = event.SourceAllBrokers
+		}
+	}
+	for i := range r.Configs {
+		if c := &r.Configs[i]; c.Key == key && c.Source == source {
+			return event.ConfigEntry{Key: key, Value: c.Value}
+		}
+	}
+	return event.ConfigEntry{Key: key, Null: true}
+}
+
+func (cfg *setting) allows(got event.ConfigEntry) bool {
+	if got == cfg.value {
+		return true
+	}
+	for _, c := range cfg.pending {
+		if got == c.value {
+			return true
+		}
+	}
+	return false
+}
+
+func formatConfig(c event.ConfigEntry) string {
+	if c.Null {
+		return "unset"
+	}
+	return fmt.Sprintf("%q", c.Value)
+}

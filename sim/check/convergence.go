@@ -1,0 +1,162 @@
+package check
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/workload"
+	"github.com/highwater-log/highwater/sim/world"
+)
+
+// convergenceChecker records the replicated partitions once faults have stopped and all replicas have caught up, and
+// compares their logs after shutdown (O17).
+type convergenceChecker struct {
+	logs   []convergedLog
+	stable map[partitionKey]bool // partitions still in leader epoch 0; never iterated
+}
+
+type convergedLog struct {
+	tp     event.TP
+	name   string
+	inSync []event.NodeID
+	start  int64
+	end    int64 // high watermark before shutdown; the leader may append more
+}
+
+// onHealed records the partitions before shutdown, because shutdown itself moves leadership.
+func (c *convergenceChecker) onHealed(w *world.World) {
+	c.logs, c.stable = nil, map[partitionKey]bool{}
+	for t := range w.Image(0).Topics() {
+		for p := range t.Partitions() {
+			tp := event.TP{Topic: t.ID, Partition: p.Number}
+			if len(p.Replicas) > 1 && p.Leader != metadata.NoLeader && !w.Damage().Affects(tp) {
+				held, _ := w.Replica(p.Leader, tp)
+				c.logs = append(c.logs,
+					convergedLog{tp, t.Name, p.ISR, maxLogStart(w, tp, p.ISR), held.Replica.HighWatermark()})
+				c.stable[partitionKey{t.Name, p.Number}] = p.LeaderEpoch == 0
+			}
+		}
+	}
+}
+
+// maxLogStart returns the highest log start offset among the given replicas. A follower's can exceed its leader's, if
+// the previous leader began deleting records and only that follower learned of it.
+func maxLogStart(w *world.World, tp event.TP, nodes []event.NodeID) (start int64) {
+	for _, n := range nodes {
+		held, _ := w.Replica(n, tp)
+		start = max(start, held.Log.Start())
+	}
+	return start
+}
+
+// leaderChanges returns the partitions that may have had more than one leader. Any replicated or reassigned partition
+// counts unless it is known to be stable. Topics that the plan deletes are never known to be, since the name may now
+// belong to a new topic.
+func (c *convergenceChecker) leaderChanges(plan *fault.Plan) map[partitionKey]bool {
+	leaderChanged := map[partitionKey]bool{}
+	for i := range plan.Header.Topics {
+		t := &plan.Header.Topics[i]
+		sent := slices.ContainsFunc(plan.Ops, func(op fault.Op) bool {
+			return op.Do == workload.DoReassign && op.Topic == i
+		})
+		for n := range t.MaxPartitions() {
+			if at := (partitionKey{t.Name, n}); (t.Replicas > 1 || sent) && (t.ToDelete || !c.stable[at]) {
+				leaderChanged[at] = true
+			}
+		}
+	}
+	return leaderChanged
+}
+
+// storedBatch is a batch in a segment file.
+type storedBatch struct {
+	base, next int64
+	checksum   uint32 // covers the whole batch
+}
+
+// onStopped checks that in-sync replicas have identical batches on disk, from their highest log start offset (O17).
+func (c *convergenceChecker) onStopped(w *world.World) violation {
+	disks := make([]map[event.TP][]storedBatch, w.Plan().Header.NodeCount()) // never iterated
+	for node := range disks {
+		disks[node] = readSegments(w, node)
+	}
+	for _, l := range c.logs {
+		first := l.inSync[0]
+		for _, other := range l.inSync[1:] {
+			if d := diffBatches(batchesAfter(batchesUpTo(disks[first][l.tp], l.end), l.start),
+				batchesAfter(batchesUpTo(disks[other][l.tp], l.end), l.start)); d != "" {
+				return violation{"O17", fmt.Sprintf(
+					"%s-%d differs between in-sync replicas %d and %d, expected identical logs: %s",
+					l.name, l.tp.Partition, first, other, d)}
+			}
+		}
+	}
+	return violation{}
+}
+
+// readSegments returns the batches in a node's segment files, by partition.
+func readSegments(w *world.World, node int) map[event.TP][]storedBatch {
+	logs := map[event.TP][]storedBatch{}
+	for _, info := range w.Disk(node).Files() {
+		f := info.File
+		if f.Kind != event.FileSegment || f.Store == event.MetadataManager {
+			continue
+		}
+		data, _ := w.Disk(node).Image(f)
+		for len(data) > 0 {
+			b, rest, err := record.Parse(data)
+			if err != nil {
+				break
+			}
+			data = rest
+			logs[f.TP()] = append(logs[f.TP()], storedBatch{b.BaseOffset(), b.NextOffset(), record.Checksum(b)})
+		}
+	}
+	return logs
+}
+
+// batchesAfter returns the batches that end after offset from. It searches backwards, because deleted batches may be
+// corrupt and carry arbitrary offsets.
+func batchesAfter(log []storedBatch, from int64) []storedBatch {
+	i := len(log)
+	for i > 0 && (i == len(log) || log[i].base > from) {
+		i--
+	}
+	if i < len(log) && log[i].next <= from {
+		i++
+	}
+	return log[i:]
+}
+
+// batchesUpTo returns the batches that end at or before offset end.
+func batchesUpTo(log []storedBatch, end int64) []storedBatch {
+	for len(log) > 0 && log[len(log)-1].next > end {
+		log = log[:len(log)-1]
+	}
+	return log
+}
+
+// diffBatches describes the first difference between two logs from the later of their starts, or returns "". An empty
+// log matches any other, since all of its records may have been deleted.
+func diffBatches(a, b []storedBatch) string {
+	if len(a) == 0 || len(b) == 0 {
+		return ""
+	}
+	from := max(a[0].base, b[0].base)
+	a, b = batchesAfter(a, from), batchesAfter(b, from)
+	for i := range min(len(a), len(b)) {
+		if a[i] != b[i] {
+			return fmt.Sprintf(
+				"the first has batch [%d, %d) with checksum %08x, the second [%d, %d) with checksum %08x",
+				a[i].base, a[i].next, a[i].checksum, b[i].base, b[i].next, b[i].checksum)
+		}
+	}
+	if len(a) != len(b) {
+		return fmt.Sprintf("from offset %d, the first has %d batches and the second %d", from, len(a), len(b))
+	}
+	return ""
+}

@@ -1,0 +1,136 @@
+package check
+
+import (
+	"fmt"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/sim/fault"
+)
+
+// restartChecker compares what successive incarnations of a node recover. Data that one recovery found must survive
+// unless the next reports it as damaged (O22, WAL10). Data it did not find must never reappear unless a client sent
+// it again (O10).
+type restartChecker struct {
+	seen    map[fingerprint]uint64 // event number of each batch's latest arrival; never iterated
+	last    *recoveredState        // from the last completed recovery; nil before the first
+	current *recoveredState        // from the recovery in progress
+}
+
+// fingerprint identifies a batch by the bytes that the leader does not overwrite.
+type fingerprint struct {
+	checksum uint32
+	size     int
+}
+
+func fingerprintOf(b []byte) fingerprint {
+	return fingerprint{record.Checksum(b[stampedBytes:]), len(b)}
+}
+
+// recoveredState is the result of one recovery. A damaged log keeps its last intact state, so a later recovery that
+// no longer reports the damage must serve all of it.
+type recoveredState struct {
+	bootEvent uint64         // event number of the boot; later arrivals may extend the logs
+	logs      []recoveredLog // sorted by partition
+	halted    bool
+}
+
+type recoveredLog struct {
+	logContent
+	bootEvent uint64
+}
+
+// find returns the recovered log of tp, or an empty log.
+func (f *recoveredState) find(tp event.TP) *recoveredLog {
+	for i := range f.logs {
+		if f.logs[i].tp == tp {
+			return &f.logs[i]
+		}
+	}
+	return &recoveredLog{logContent: logContent{tp: tp}, bootEvent: f.bootEvent}
+}
+
+// onProduce records the arrival of a request's batches.
+func (l *restartChecker) onProduce(eventNum uint64, req *event.Produce) {
+	if l.seen == nil {
+		l.seen = map[fingerprint]uint64{}
+	}
+	for i := range req.Partitions {
+		if b := req.Partitions[i].Batch; len(b) >= record.HeaderSize {
+			l.seen[fingerprintOf(b)] = eventNum
+		}
+	}
+}
+
+// onBoot checks the content recovered by the boot at eventNum.
+func (l *restartChecker) onBoot(h *fault.Header, eventNum uint64, now *content) violation {
+	l.current = &recoveredState{bootEvent: eventNum, halted: now.halted != ""}
+	if l.current.halted {
+		return violation{}
+	}
+	for i := range now.logs {
+		got := &now.logs[i]
+		keep := recoveredLog{*got, eventNum}
+		if l.last != nil {
+			prev := l.last.find(got.tp)
+			if f := l.checkLog(got, prev); f != (violation{}) {
+				return f
+			}
+			if got.damaged() {
+				keep = *prev
+				keep.tp, keep.name = got.tp, got.name // the previous recovery may not have had this log
+			}
+		}
+		if gap := got.findGap(); gap != "" && got.code == event.CodeNone {
+			return violation{"O24", gap}
+		}
+		l.current.logs = append(l.current.logs, keep)
+	}
+	return l.checkMissingLogs(h, now)
+}
+
+// checkLog compares a log with its state after the previous recovery.
+func (l *restartChecker) checkLog(got *logContent, prev *recoveredLog) violation {
+	if prev.code == event.CodeNone && got.code == event.CodeNone {
+		if d := got.diffExtension(&prev.logContent); d != "" {
+			return violation{"O22", "log changed across a restart: " + d}
+		}
+	}
+	for _, b := range got.batches {
+		if b.base < prev.end {
+			continue
+		}
+		if at := l.seen[b.fingerprint]; at < prev.bootEvent {
+			return violation{"O10", fmt.Sprintf("discarded batch reappeared: %s has %s, last sent at event %d, but "+
+				"the recovery at event %d ended the log at offset %d without it",
+				got.label(), b, at, prev.bootEvent, prev.end)}
+		}
+	}
+	return violation{}
+}
+
+// checkMissingLogs checks that no log disappeared, except those of topics that the plan deletes.
+func (l *restartChecker) checkMissingLogs(h *fault.Header, now *content) violation {
+	if l.last == nil {
+		return violation{}
+	}
+	for i := range l.last.logs {
+		prev := &l.last.logs[i]
+		deleted := false
+		for _, t := range h.Topics {
+			deleted = deleted || t.ToDelete && t.Name == prev.name
+		}
+		if _, ok := now.find(prev.tp); !ok && !deleted {
+			return violation{"O22",
+				"log lost across a restart: " + prev.label() + " is missing, but its topic was never deleted"}
+		}
+	}
+	return violation{}
+}
+
+// onRecovered makes the completed recovery the baseline for the next one.
+func (l *restartChecker) onRecovered() {
+	if l.current != nil && !l.current.halted {
+		l.last = l.current
+	}
+}

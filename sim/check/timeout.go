@@ -1,0 +1,71 @@
+package check
+
+import (
+	"fmt"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
+// timeoutChecker checks that requests do not time out early (O34). An empty fetch response or a produce timeout may
+// be sent only after the requested time has elapsed on the monotonic clock.
+type timeoutChecker struct {
+	now     event.Time                     // the broker's monotonic time of the current event
+	arrived map[event.RequestID]event.Time // never iterated
+}
+
+// onEvent tracks the current time and the arrival time of requests.
+func (p *timeoutChecker) onEvent(ev *event.Event) {
+	p.now = ev.Now
+	if ev.Kind != event.KindRequest {
+		return
+	}
+	if p.arrived == nil {
+		p.arrived = map[event.RequestID]event.Time{}
+	}
+	p.arrived[ev.RequestID] = ev.Now
+}
+
+// onReply checks the elapsed time if the response indicates a timeout.
+func (p *timeoutChecker) onReply(t event.RequestID, request, reply event.Body) violation {
+	arrivedAt := p.arrived[t]
+	delete(p.arrived, t)
+	wait, over := int32(0), false
+	switch req := request.(type) {
+	case *event.Fetch:
+		wait, over = req.MaxWaitMs, isEmptyFetch(req, reply)
+	case *event.Produce:
+		wait, over = req.TimeoutMs, timedOut(reply)
+	}
+	if waited := p.now - arrivedAt; over && waited < event.Time(wait)*event.Millisecond {
+		return violation{"O34",
+			fmt.Sprintf("request timed out early: expected a wait of at least %d ms, got a response after %d us",
+				wait, waited/event.Microsecond)}
+	}
+	return violation{}
+}
+
+// isEmptyFetch reports whether a fetch that requested data got no records, error or redirect. Every simulated fetch,
+// including an incremental one, covers at least one partition.
+func isEmptyFetch(req *event.Fetch, reply event.Body) bool {
+	resp, ok := reply.(*event.FetchReply)
+	if !ok || resp.Code != event.CodeNone || req.MinBytes <= 0 || req.MaxBytes <= 0 {
+		return false
+	}
+	for i := range resp.Partitions {
+		if p := &resp.Partitions[i]; p.Code != event.CodeNone || p.Bytes() > 0 || p.Elsewhere {
+			return false
+		}
+	}
+	return true
+}
+
+// timedOut reports whether any partition of a produce response has REQUEST_TIMED_OUT.
+func timedOut(reply event.Body) bool {
+	resp, ok := reply.(*event.ProduceReply)
+	for i := 0; ok && i < len(resp.Partitions); i++ {
+		if resp.Partitions[i].Code == event.CodeRequestTimedOut {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,157 @@
+package mutation
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"sync/atomic"
+
+	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/sweep"
+	"github.com/highwater-log/highwater/sim/world"
+)
+
+// blackBox lists the checkers that can kill a mutant. "liveness" is visible as a client that waits forever or a
+// shutdown that hangs. O18 is visible in Metadata as a leaderless or permanently under-replicated partition.
+var blackBox = []string{
+	"O1", "O2", "O5", "O9", "O11", "O14", "O15", "O18", "O24", "O25", "O26", "O30", "O31", "O32", "O34", "O38", "halt",
+	"liveness", "protocol",
+}
+
+// cannotTrigger reports whether plan p lacks the faults that mutant c needs. Some mutants need disk damage (one
+// default seed in 10), and one needs a missing journal file (one in 130). Skipped seeds could not have killed the
+// mutant, so they do not count against the budget.
+func cannotTrigger(c mutant.ID, p *fault.Plan) bool {
+	switch c {
+	case mutant.CutBelowDurable, mutant.CopyIgnored:
+		return p.Header.Label != fault.LabelDetect
+	case mutant.ChunkUncounted:
+		return !slices.ContainsFunc(p.Faults, func(f fault.Fault) bool {
+			return f.Do == fault.DoDeleteFile && f.Where == fault.InJournal && !f.Metadata
+		})
+	}
+	return false
+}
+
+// profileOf returns the profile to test a mutant with, or "" for the default. Mutants that the default profile rarely
+// or never triggers get a more specific one.
+func profileOf(c mutant.ID) string {
+	between := func(first, last mutant.ID) bool { return c >= first && c <= last }
+	switch {
+	case between(mutant.StaleController, mutant.ServeBehind),
+		between(mutant.RaftVoteEarly, mutant.RaftSnapshotOffByOne):
+		return "quorum"
+	case between(mutant.ProducersUncopied, mutant.EpochsOutliveCut),
+		between(mutant.ReplicaUnflushed, mutant.StandingStaleProposal),
+		between(mutant.VariantLastLeads, mutant.VariantRestartUnseen):
+		return "replicas"
+	}
+	switch c {
+	case mutant.DirectRewrites, mutant.DedupWindow:
+		return "crash"
+	case mutant.CopyIgnored:
+		return "disk"
+	case mutant.LostAtRoll:
+		return "full"
+	}
+	return ""
+}
+
+// clusterCostFactor is the approximate cost of a cluster seed relative to a single-broker seed. Variants always use
+// their whole budget, so it is divided by this factor.
+const clusterCostFactor = 5
+
+// Config configures the test of a mutant.
+type Config struct {
+	From    uint64 // the first seed
+	Seeds   int    // budget: a mutant that passes this many seeds survives
+	Jobs    int    // concurrent runs
+	Profile string // "" selects a suitable profile for each mutant
+	Run     sweep.Run
+	Plant   func(mutant.ID)
+	// Continue, if not nil, is called before each seed. Returning false stops the test.
+	GoOn func() bool
+}
+
+// Outcome is the result of testing one mutant.
+type Outcome struct {
+	Mutant   mutant.ID
+	Killer   *fault.Plan   // includes the verdict; nil if the mutant survived
+	Seeds    int           // seeds run with the mutant, including the one that killed it
+	Internal string        // first core assertion or white-box checker to fail before the kill
+	Unsound  []*fault.Plan // plans that also fail without the mutant
+}
+
+// Run tests one mutant and disables it before returning. A variant (a correct alternative implementation) must
+// survive, so for variants a failure of any checker counts.
+func For(bug mutant.ID, c Config) (Outcome, error) {
+	out := Outcome{Mutant: bug}
+	if c.Profile == "" {
+		if c.Profile = profileOf(bug); c.Profile != "" && bug.Right() {
+			c.Seeds /= clusterCostFactor
+		}
+	}
+	for next := c.From; out.Seeds < c.Seeds; {
+		c.Plant(bug)
+		found, err := out.sweep(&c, next)
+		c.Plant(mutant.None)
+		if err != nil || found == nil {
+			return out, err
+		}
+		r := c.Run(found)
+		if r.Verdict == world.VerdictOK {
+			out.Killer = found
+			return out, nil
+		}
+		out.Unsound = append(out.Unsound, r.Judged(found))
+		next = found.Header.Seed + 1
+	}
+	return out, nil
+}
+
+// sweep runs seeds starting at next and returns the first plan that kills the mutant, or nil.
+func (o *Outcome) sweep(c *Config, next uint64) (found *fault.Plan, err error) {
+	var done atomic.Bool
+	_, err = sweep.Seeds(sweep.Config{
+		From: next, To: math.MaxUint64, Jobs: c.Jobs, Profile: c.Profile, Run: c.Run,
+		Skip: func(p *fault.Plan) bool { return cannotTrigger(o.Mutant, p) },
+		GoOn: func() bool { return !done.Load() && (c.GoOn == nil || c.GoOn()) },
+		OnResult: func(p *fault.Plan, r *world.Result) {
+			if done.Load() {
+				return // started before the sweep was stopped
+			}
+			if o.Seeds++; o.Seeds == c.Seeds {
+				done.Store(true)
+			}
+			switch {
+			case r.Verdict == world.VerdictOK:
+			case o.Mutant.Right() || slices.Contains(blackBox, r.Checker):
+				found = r.Judged(p)
+				done.Store(true)
+			case o.Internal == "":
+				o.Internal = r.Checker
+			}
+		},
+	})
+	return found, err
+}
+
+// String formats the outcome as one line of the report.
+func (o *Outcome) String() string {
+	s := fmt.Sprintf("%-26s SURVIVED       seeds=%d", o.Mutant, o.Seeds)
+	switch {
+	case o.Mutant.Right() && o.Killer == nil:
+		return fmt.Sprintf("%-26s variant passed seeds=%d", o.Mutant, o.Seeds)
+	case o.Mutant.Right():
+		return fmt.Sprintf("%-26s FALSE ALARM from %s seed=%d: %s",
+			o.Mutant, o.Killer.Verdict.Checker, o.Killer.Header.Seed, o.Killer.Verdict.Text)
+	case o.Killer != nil:
+		s = fmt.Sprintf("%-26s killed by %-4s seeds=%d seed=%d",
+			o.Mutant, o.Killer.Verdict.Checker, o.Seeds, o.Killer.Header.Seed)
+	}
+	if o.Internal != "" {
+		s += " first detected internally by " + o.Internal
+	}
+	return s
+}

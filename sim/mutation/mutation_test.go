@@ -1,0 +1,105 @@
+package mutation
+
+import (
+	"testing"
+
+	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/world"
+)
+
+// fakeSim is a simulator that fails chosen seeds, either always or only with a mutant.
+type fakeSim struct {
+	enabled    mutant.ID
+	withMutant map[uint64]string // seed -> failing checker
+	always     map[uint64]string
+}
+
+func (r *fakeSim) run(p *fault.Plan) *world.Result {
+	seed := p.Header.Seed
+	checker := r.always[seed]
+	if checker == "" && r.enabled != mutant.None {
+		checker = r.withMutant[seed]
+	}
+	if checker == "" {
+		return &world.Result{Seed: seed, Verdict: world.VerdictOK}
+	}
+	return &world.Result{Seed: seed, Verdict: world.VerdictFail, Checker: checker}
+}
+
+func (r *fakeSim) config(seeds int) Config {
+	return Config{From: 1, Seeds: seeds, Jobs: 4, Run: r.run, Plant: func(c mutant.ID) { r.enabled = c }}
+}
+
+func runMutant(t *testing.T, r *fakeSim, seeds int) Outcome {
+	t.Helper()
+	out, err := For(mutant.AckBeforeFlush, r.config(seeds))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r.enabled != mutant.None {
+		t.Error("the mutant is still enabled after the test")
+	}
+	return out
+}
+
+// The lowest seed with a black-box failure kills the mutant, for any number of jobs. Internal failures are reported
+// separately.
+func TestRun_KillsAtFirstBlackBoxFailure(t *testing.T) {
+	out := runMutant(t, &fakeSim{withMutant: map[uint64]string{3: "J-7", 5: "O22", 9: "O1", 10: "O9"}}, 100)
+	want := "ack-before-flush           killed by O1   seeds=9 seed=9 first detected internally by J-7"
+	if out.String() != want {
+		t.Errorf("got  %s\nwant %s", &out, want)
+	}
+}
+
+// A seed that also fails without the mutant is reported, and the test continues with the next seed.
+func TestRun_ReportsBaselineFailures(t *testing.T) {
+	out := runMutant(t, &fakeSim{always: map[uint64]string{4: "O5"}, withMutant: map[uint64]string{4: "O1", 7: "O1"}},
+		100)
+	if len(out.Unsound) != 1 || out.Unsound[0].Header.Seed != 4 || out.Unsound[0].Verdict.Checker != "O5" {
+		t.Errorf("got baseline failures %+v, want only seed 4 with O5", out.Unsound)
+	}
+	if out.Killer == nil || out.Killer.Header.Seed != 7 || out.Seeds != 7 {
+		t.Error(&out)
+	}
+}
+
+// A baseline failure does not reset the seed budget.
+func TestRun_StopsAtSeedBudget(t *testing.T) {
+	for _, r := range []*fakeSim{
+		{withMutant: map[uint64]string{21: "O1"}},
+		{withMutant: map[uint64]string{21: "O1"}, always: map[uint64]string{4: "O5", 20: "O5"}},
+	} {
+		if out := runMutant(t, r, 20); out.Killer != nil || out.Seeds != 20 || len(out.Unsound) != len(r.always) {
+			t.Error(&out)
+		}
+	}
+}
+
+// A variant is correct, so any failure, even of a core assertion, is a false alarm.
+func TestRun_AnyVariantFailureCounts(t *testing.T) {
+	r := &fakeSim{withMutant: map[uint64]string{3: "J-7"}}
+	out, err := For(mutant.VariantSmallGroups, r.config(100))
+	if err != nil || out.Killer == nil || out.Seeds != 3 {
+		t.Error(&out, err)
+	}
+	if out, err = For(mutant.VariantSmallGroups, r.config(2)); err != nil || out.Killer != nil {
+		t.Error(&out, err)
+	}
+}
+
+// A mutant that needs disk damage is tested only with seeds that inject some.
+func TestRun_SkipsSeedsWithoutDamage(t *testing.T) {
+	r := &fakeSim{}
+	c := r.config(5)
+	c.Run = func(p *fault.Plan) *world.Result {
+		if p.Header.Label != fault.LabelDetect {
+			t.Errorf("seed %d was run but injects no damage", p.Header.Seed)
+		}
+		return r.run(p)
+	}
+	if out, err := For(mutant.CopyIgnored, c); err != nil || out.Seeds != 5 {
+		t.Error(&out, err)
+	}
+}

@@ -1,0 +1,55 @@
+package workload
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/sim/fault"
+)
+
+// DoReassign reassigns a partition to Op.Replicas consecutive brokers, starting at the broker ID in Op.Percent. With
+// zero replicas, it cancels the reassignment in progress.
+const DoReassign = "reassign"
+
+// addReassignments adds reassignments to half of all runs. It uses its own random stream.
+//
+// It skips topics that delete records, because a new replica does not know producers whose batches were deleted and
+// would append their retries again. It also skips topics that grow, because CreatePartitions fails during a
+// reassignment.
+func addReassignments(h *fault.Header, ops []fault.Op) []fault.Op {
+	s := fault.NewRand(h.Seed, fault.StreamReassign, 1).Seq()
+	admin := slices.IndexFunc(h.Clients, func(c fault.Client) bool { return c.Role == fault.Admin })
+	if admin < 0 || s.OneIn(2) {
+		return ops
+	}
+	g := &generator{Seq: s, h: h, client: admin}
+	for range s.Between(1, 12) {
+		op := g.withPause(g.drawOp(DoReassign))
+		if t := &h.Topics[op.Topic]; t.GrowsTo > 0 || t.RetentionBytes > 0 || t.RetentionMs > 0 ||
+			slices.ContainsFunc(ops, func(o fault.Op) bool { return o.Do == DoDeleteRecords && o.Topic == op.Topic }) {
+			continue
+		}
+		op.Percent = s.Below(h.NodeCount())
+		if !s.OneIn(5) { // keep the replication factor, which the durability check relies on
+			op.Replicas = max(1, h.Topics[op.Topic].Replicas)
+		}
+		ops = slices.Insert(ops, s.Below(len(ops)), op) // the position sets the order among the admin's operations
+	}
+	return ops
+}
+
+// reassign sends the request once. The broker may reject it.
+func (a *admin) reassign(c *Client, m Moment, op *fault.Op) {
+	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
+	req.Version = 1
+	part := kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
+	part.Partition = op.Partition
+	for i := range int(op.Replicas) {
+		part.Replicas = append(part.Replicas, int32((op.Percent+i)%len(c.conns)))
+	}
+	req.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{
+		Topic: c.topics[op.Topic].Name, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{part},
+	}}
+	a.sendRequest(c, m, req, func(Moment, kmsg.Response) {})
+}

@@ -1,0 +1,30 @@
+package world
+
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/sim/disk"
+)
+
+// One node of a cluster may have a bad disk (fault.Header.BadDisk). Any file on it may be damaged, yet clients must
+// see no data loss. Either the broker keeps running and repairs its data from other replicas, or it halts with a
+// reason and the simulated operator gives it an empty disk.
+
+// badDiskDamaged reports whether the node has the bad disk and a fault has damaged it.
+func (n *node) badDiskDamaged() bool { return n.damaged && n.w.plan.Header.HasBadDisk(n.id) }
+
+// replaceDisk restarts a broker on an empty disk after it halted because of its bad one.
+func (n *node) replaceDisk() {
+	n.w.result.excuse(ExcuseReplaced)
+	n.w.hit("world/bad-disk-replaced")
+	n.restart(disk.Crash{}, 200*event.Millisecond)
+	n.wipe()
+	n.damaged = false
+}
+
+// awaitingScrub reports whether the bad disk may still hold undetected damage. The scrubber gets time for two full
+// passes after writes stop.
+func (n *node) awaitingScrub() bool {
+	w := n.w
+	return n.badDiskDamaged() && w.phase == phaseHeal &&
+		(w.quietSince == 0 || w.now < w.quietSince+3*w.plan.Header.Store.ScrubPeriod)
+}

@@ -1,0 +1,192 @@
+package world
+
+import (
+	"math"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/sim/fault"
+)
+
+// corruption is damage to records of which another replica has an intact copy. No data may be lost, and the damaged
+// replica must eventually be repaired.
+type corruption struct {
+	tp       event.TP
+	at       blockRef
+	digest   uint64 // of the block just after it was corrupted
+	affected offsetRange
+}
+
+// offsetRange is the half-open range of offsets [from, to).
+type offsetRange struct{ from, to int64 }
+
+func (o offsetRange) overlaps(p offsetRange) bool { return o.from < p.to && p.from < o.to }
+
+// pickReplicatedBlock picks a block with records of the partition that f targets, such that every record corrupted so
+// far, including these, is intact on another in-sync replica.
+func (n *node) pickReplicatedBlock(f *fault.Fault) (blockRef, bool) {
+	tp, inSync, ok := n.w.targetPartition(f.On.Topic)
+	for try := range uint64(16) {
+		if !ok {
+			break
+		}
+		at, found := n.pickFileBlock(f, event.FileSegment, try)
+		if f.Seed>>7%2 == 0 || !found {
+			at, found = n.pickJournalBlock(f, try+1)
+		}
+		if !found {
+			continue
+		}
+		if size, _ := n.scanSegment(at.file, 0); at.file.Kind == event.FileSegment && size < at.off+event.BlockSize {
+			continue // a segment's last block stays in memory until it is full
+		}
+		h := (*Damage)(nil).clone()
+		n.addBlockDamage(h, at)
+		if len(h.logs) != 1 || !h.Affects(tp) || h.MayHalt() {
+			continue
+		}
+		if n.corrupting = n.affectedOffsets(tp, at); n.w.staysRepairable(tp, inSync, n, n.corrupting) {
+			return at, true
+		}
+	}
+	return blockRef{}, false
+}
+
+// targetPartition returns partition 0 of a topic and its ISR. ok is false if the partition has, or is being
+// reassigned to, a single replica: the others could be removed before the corruption is detected.
+func (w *World) targetPartition(topic int) (tp event.TP, inSync []event.NodeID, ok bool) {
+	var im *metadata.Image
+	for _, other := range w.nodes {
+		if known := w.Image(other.id); known != nil && (im == nil || known.Offset() > im.Offset()) {
+			im = known
+		}
+	}
+	t := im.TopicNamed(w.plan.Header.Topics[topic].Name)
+	if t == nil {
+		return tp, nil, false
+	}
+	part := t.Partition(0)
+	return event.TP{Topic: t.ID}, part.ISR, len(part.Replicas)-len(part.Removing) > 1
+}
+
+// affectedOffsets returns the records that n must fetch again if the block is damaged. For a segment these are the
+// batches near the block. For a journal frame it is the whole log, which is then copied again.
+func (n *node) affectedOffsets(tp event.TP, at blockRef) offsetRange {
+	held, _ := n.w.Replica(event.NodeID(n.id), tp)
+	if held.Log == nil {
+		return offsetRange{0, math.MaxInt64} // the log end offset is unknown
+	}
+	if at.file.Kind != event.FileSegment {
+		return offsetRange{0, held.Log.End()}
+	}
+	near := event.BlockSize + n.w.plan.Header.Store.IndexInterval
+	lost, pos := offsetRange{from: math.MaxInt64}, int64(0)
+	for rest, _ := n.disk.Image(at.file); len(rest) > 0; {
+		b, next, err := record.Parse(rest)
+		if err != nil {
+			return offsetRange{0, held.Log.End()}
+		}
+		if pos+int64(len(b)) > at.off-near && pos < at.off+event.BlockSize+near {
+			lost.from, lost.to = min(lost.from, b.BaseOffset()), b.NextOffset()
+		}
+		pos, rest = pos+int64(len(b)), next
+	}
+	return lost
+}
+
+// staysRepairable reports whether, if n also loses the range more, every record of tp that was ever corrupted is
+// still intact on another in-sync replica.
+func (w *World) staysRepairable(tp event.TP, inSync []event.NodeID, n *node, more offsetRange) bool {
+	intactElsewhere := func(by *node, lost offsetRange) bool {
+		return slices.ContainsFunc(inSync, func(id event.NodeID) bool {
+			o := w.nodes[id]
+			held, ok := w.Replica(id, tp)
+			if !ok || o == by || o.swapped != nil || o.wiped || o == n && lost.overlaps(more) {
+				return false
+			}
+			return held.Log.Flushed() >= lost.to && !slices.ContainsFunc(o.corruptions, func(d corruption) bool {
+				return d.tp == tp && d.affected.overlaps(lost)
+			})
+		})
+	}
+	return intactElsewhere(n, more) && !slices.ContainsFunc(w.nodes, func(o *node) bool {
+		return slices.ContainsFunc(o.corruptions, func(d corruption) bool {
+			return d.tp == tp && !intactElsewhere(o, d.affected)
+		})
+	})
+}
+
+// recordCorruption remembers the block that f has just corrupted.
+func (n *node) recordCorruption(f *fault.Fault, at blockRef) {
+	tp, _, _ := n.w.targetPartition(f.On.Topic)
+	n.w.hit("world/replica-decays")
+	others := 0
+	for _, o := range n.w.nodes {
+		if o != n && o.hasCorruption(tp) {
+			others++
+		}
+	}
+	if others > 0 {
+		n.w.hit("world/two-replicas-decay")
+	}
+	if _, inSync, _ := n.w.targetPartition(f.On.Topic); others > 0 && others+1 >= len(inSync) {
+		n.w.hit("world/all-replicas-decay")
+	}
+	n.corruptions = append(n.corruptions, corruption{tp, at, n.disk.BlockDigest(at.file, at.off), n.corrupting})
+}
+
+// scanSegment returns the total size of a segment's batches, and whether a batch ending after offset start is
+// corrupt.
+func (n *node) scanSegment(f event.File, start int64) (size int64, bad bool) {
+	rest, _ := n.disk.Image(f)
+	for len(rest) > 0 {
+		b, next, err := record.Parse(rest)
+		if err != nil {
+			break
+		}
+		bad = bad || b.NextOffset() > start && record.Verify(b) != nil
+		size, rest = size+int64(len(b)), next
+	}
+	return size, bad
+}
+
+// stillCorrupt reports whether the block is unchanged since it was corrupted.
+func (n *node) stillCorrupt(d *corruption) bool {
+	return n.ownDisk().BlockDigest(d.at.file, d.at.off) == d.digest
+}
+
+// hasCorruption reports whether n still has a corrupt block of tp.
+func (n *node) hasCorruption(tp event.TP) bool {
+	return slices.ContainsFunc(n.corruptions, func(d corruption) bool { return d.tp == tp && n.stillCorrupt(&d) })
+}
+
+// unrepairedSegment returns the path of a live segment whose corruption is repairable but not yet repaired, or "".
+func (n *node) unrepairedSegment() string {
+	for i := range n.corruptions {
+		d := &n.corruptions[i]
+		held, ok := n.w.Replica(event.NodeID(n.id), d.tp)
+		if !ok || d.at.file.Kind != event.FileSegment || !n.stillCorrupt(d) || n.w.partitionLost(d.tp) {
+			continue
+		}
+		for _, s := range held.Log.Segments() {
+			if _, bad := n.scanSegment(d.at.file, held.Log.Start()); bad && s.Base == d.at.file.Base {
+				return d.at.file.Path()
+			}
+		}
+	}
+	return ""
+}
+
+// anyCorruption reports whether any replica still has a corrupt block.
+func (w *World) anyCorruption() bool {
+	return slices.ContainsFunc(w.nodes, func(n *node) bool {
+		return slices.ContainsFunc(n.corruptions, func(d corruption) bool { return n.stillCorrupt(&d) })
+	})
+}
+
+// WasCorrupted reports whether repairable corruption was ever injected into a node's replica of tp.
+func (w *World) WasCorrupted(node int, tp event.TP) bool {
+	return slices.ContainsFunc(w.nodes[node].corruptions, func(d corruption) bool { return d.tp == tp })
+}

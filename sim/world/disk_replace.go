@@ -1,0 +1,67 @@
+package world
+
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/rand"
+	"github.com/highwater-log/highwater/sim/disk"
+	"github.com/highwater-log/highwater/sim/fault"
+)
+
+// This file simulates an operator who installs an empty disk or another node's disk. A voter that loses its disk
+// loses its vote, so only a minority is ever wiped: state lost by a majority is unrecoverable.
+
+// wipe gives the node an empty disk, unless the cluster cannot be expected to survive that.
+func (n *node) wipe() {
+	w := n.w
+	lost := 1
+	for _, other := range w.nodes {
+		if other.wiped && other != n {
+			lost++
+		}
+	}
+	if lost > (len(w.nodes)-1)/2 || w.plan.Header.VoterChanges { // a minority of nodes may be a majority of voters
+		return
+	}
+	if w.anyCorruption() { // this disk may have the last intact copy
+		return
+	}
+	if n.swapped != nil { // the disk must go back to its owner
+		return
+	}
+	w.hit("world/disk-wiped")
+	n.wiped, n.disk = true, disk.New()
+	if w.deletesData {
+		n.disk.Remember()
+	}
+}
+
+// swapDisks exchanges the disks of two nodes, as a maintenance mistake would. Both brokers must refuse to start.
+func (n *node) swapDisks(f *fault.Fault) {
+	w := n.w
+	other := w.nodes[(n.id+1+int(rand.Mix2(f.Seed, 1)%uint64(len(w.nodes)-1)))%len(w.nodes)]
+	claimed := func(n *node) bool { return n.swapped == nil && !MetadataHardState(n.disk).Cluster.IsZero() }
+	if !claimed(n) || !claimed(other) {
+		return
+	}
+	w.hit("world/disks-swapped")
+	if other.up {
+		other.restart(disk.Crash{}, swapDowntime)
+	}
+	n.disk, other.disk = other.disk, n.disk
+	n.swapped, other.swapped = other, n
+}
+
+// swapDowntime is how long a node is down while its disk is exchanged.
+const swapDowntime = 50 * event.Millisecond
+
+// undoSwap gives both nodes their own disks back after a broker has rejected the wrong one.
+func (n *node) undoSwap() {
+	other := n.swapped
+	for _, n := range []*node{n, other} {
+		if n.up {
+			n.restart(disk.Crash{}, swapDowntime)
+		}
+	}
+	n.disk, other.disk = other.disk, n.disk
+	n.swapped, other.swapped = nil, nil
+}

@@ -1,0 +1,99 @@
+package world
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/sim/disk"
+)
+
+// checkReply checks that every acknowledged batch is durable before the response is sent (O9): on the leader and, for
+// acks=all, on min.insync.replicas disks. A batch is stored either contiguously or, after a direct write, in its
+// segment with its unaligned ends in the journal.
+//
+// A batch below the response's log start offset is exempt, since it may have been deleted before a retry or during a
+// long wait. A multi-partition response also waits for its slowest partition, while the others may be trimmed or
+// deleted. In plans that delete data it is therefore enough that the batch was durable at some point.
+func (w *World) checkReply(n *node, t event.RequestID, request, reply event.Body) {
+	if w.hooks.OnReply != nil {
+		w.hooks.OnReply(w, n.id, t, request, reply)
+	}
+	req, ok := request.(*event.Produce)
+	resp, isProduce := reply.(*event.ProduceReply)
+	if !ok || !isProduce || req.Acks == 0 || w.Damaged() {
+		return
+	}
+	for i := range resp.Partitions {
+		if resp.Partitions[i].Code != event.CodeNone || i >= len(req.Partitions) {
+			continue
+		}
+		p, a := &req.Partitions[i], &resp.Partitions[i]
+		if a.BaseOffset+int64(record.Batch(p.Batch).Count()) <= a.LogStart {
+			continue
+		}
+		bytes := p.Batch[stampedBytes:]
+		if !n.badDiskDamaged() && !w.isDurable(n.disk, bytes) {
+			w.Fail("O9", fmt.Sprintf("request %s: the batch for %s/%d at offset %d was acknowledged before it was "+
+				"durable, so a power loss could lose it",
+				t, p.Name, p.Partition, a.BaseOffset))
+		}
+		if req.Acks == -1 && w.plan.Header.Replicated() {
+			w.checkDurableCopies(n, t, p, a.BaseOffset)
+		}
+	}
+}
+
+// checkDurableCopies checks that an acks=all batch is durable on min.insync.replicas disks.
+func (w *World) checkDurableCopies(n *node, t event.RequestID, p *event.ProducePartition, offset int64) {
+	im := n.broker.Image()
+	topic := im.TopicNamed(p.Name)
+	if !p.ID.IsZero() {
+		topic = im.Topic(p.ID)
+	}
+	if topic == nil || topic.Partition(p.Partition) == nil {
+		return // the topic has since been deleted
+	}
+	part := topic.Partition(p.Partition)
+	minCopies := min(w.plan.LowestMinInsync(topic.Name), len(part.Replicas))
+	if copies := w.countDurableCopies(n, part, p.Batch[stampedBytes:], minCopies); copies < minCopies {
+		w.Fail("O9", fmt.Sprintf("request %s: the batch for %s/%d at offset %d was acknowledged with acks=all while "+
+			"durable on %d replicas, expected at least %d",
+			t, topic.Name, p.Partition, offset, copies, minCopies))
+	}
+}
+
+// isDurable reports whether d durably holds a batch, or may have held it until it was deleted or corrupted.
+func (w *World) isDurable(d *disk.Disk, bytes []byte) bool {
+	return d.HoldsInPieces(bytes, event.FileSegment) || w.deletesData && d.HeldOnce(bytes) || w.anyCorruption()
+}
+
+// countDurableCopies counts, up to enough, the disks that hold a batch acknowledged by n. Wiped and bad disks count,
+// since they may have held it.
+func (w *World) countDurableCopies(n *node, p *metadata.Partition, bytes []byte, enough int) int {
+	copies, replicas := 1, slices.Concat(p.ISR, p.Replicas) // ISR first: most likely to have the batch
+	for i, id := range replicas {
+		if copies >= enough {
+			break
+		}
+		if other := w.nodes[id]; other != n && !slices.Contains(replicas[:i], id) &&
+			(other.wiped || other.badDiskDamaged() || w.isDurable(other.ownDisk(), bytes)) {
+			copies++
+		}
+	}
+	return copies
+}
+
+// ownDisk returns the node's own disk, even while it is swapped into another node.
+func (n *node) ownDisk() *disk.Disk {
+	if n.swapped != nil {
+		return n.swapped.disk
+	}
+	return n.disk
+}
+
+// stampedBytes is the length of the batch prefix that the leader may overwrite. With LogAppendTime it extends through
+// the max timestamp.
+const stampedBytes = 43

@@ -1,0 +1,169 @@
+package world
+
+import (
+	"fmt"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/rand"
+	"github.com/highwater-log/highwater/sim/disk"
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/netsim"
+)
+
+// faultPoint marks an injection point and injects the fault due there, if any. It reports whether the process
+// crashed.
+func (n *node) faultPoint(p fault.Occurrence) bool { return n.faultPointIO(p, 0) }
+
+// faultPointIO is faultPoint for disk operation io, which the fault may cause to fail.
+func (n *node) faultPointIO(p fault.Occurrence, io event.IOID) bool {
+	if n.w.phase != phaseChaos {
+		return false
+	}
+	p.Node, p.Event = n.id, n.w.event
+	if n.w.faults.NeedsLeader {
+		_, p.Leads = n.w.Leads(n.id)
+	}
+	f := n.w.faults.Observe(p)
+	return f != nil && n.inject(f, p, io)
+}
+
+// inject applies f. It reports whether the process crashed.
+func (n *node) inject(f *fault.Fault, p fault.Occurrence, io event.IOID) bool {
+	w := n.w
+	w.result.countInjected(f.Do)
+	if f.On.Role == fault.RoleLastInSync {
+		w.hit("world/last-in-sync-struck")
+	}
+	w.trace.Note(w.event, w.now, n.id, n.incarnation, f.Do, uint64(f.ID), 0, func() string {
+		return fmt.Sprintf("(fault %d, at %s %s)", f.ID, p.Point, p.Op)
+	})
+	switch f.Do {
+	case fault.DoKill, fault.DoPowerLoss:
+		if f.All {
+			n.crashOthers(f)
+		}
+		n.crash(f)
+		return true
+	case fault.DoWipe:
+		n.wipe()
+	case fault.DoSwap:
+		n.swapDisks(f)
+	case fault.DoPartition:
+		w.partitionNetwork(n.resolveSides(f))
+	case fault.DoReset, fault.DoSilence, fault.DoClog:
+		if f.Side != nil {
+			w.disruptPeers(f)
+		} else {
+			w.disruptClient(f)
+		}
+	case fault.DoSlow:
+		n.slowUntil, n.slowBy = w.now+f.For, event.Time(f.Factor)
+	case fault.DoBitFlip, fault.DoZero, fault.DoStale, fault.DoMisdirect, fault.DoReadError:
+		n.applyDamage(n.injectDamage, f)
+	case fault.DoTruncate, fault.DoDeleteFile:
+		n.applyDamage(n.truncateFile, f)
+	case fault.DoWriteError:
+		n.failing[io] = ioFailure{seed: f.Seed}
+	case fault.DoSyncError:
+		n.failing[io] = ioFailure{seed: f.Seed, dropsData: true, keep: f.Data}
+	case fault.DoDeadDisk:
+		n.deadUntil = w.now + f.For
+	case fault.DoFull:
+		n.fillDisk(f)
+	case fault.DoStop:
+		n.requestStop(f)
+	case fault.DoBackup:
+		n.takeBackup(f)
+	case fault.DoRestore:
+		n.restoreBackup(f)
+	case fault.DoClockJump:
+		n.clock.skewMs += f.StepMs
+	case fault.DoClockFreeze:
+		n.clock.freeze(w.now, w.trueWallMs(), f.For)
+	case fault.DoDrift:
+		n.clock.drift(w.now, f.PPM, f.For)
+	case fault.DoPause:
+		n.pause(f)
+	}
+	return false
+}
+
+// crash terminates the process and schedules its restart.
+func (n *node) crash(f *fault.Fault) {
+	w := n.w
+	w.result.Crashes++
+	powerLoss := f.Do == fault.DoPowerLoss
+	n.probeCrash(powerLoss)
+	n.terminate(disk.Crash{Seed: f.Seed, Flight: f.InFlight, Data: f.Data, Meta: f.Meta, Shorn: f.Shorn}, powerLoss)
+	if w.hooks.OnCrash != nil {
+		w.hooks.OnCrash(w, n.id, powerLoss)
+	}
+	w.schedule(item{at: w.now + f.For, kind: dueBoot, node: n})
+}
+
+// crashOthers crashes all other running nodes, each with its own seed and downtime.
+func (n *node) crashOthers(f *fault.Fault) {
+	n.w.hit("world/all-ended-at-once")
+	for _, other := range n.w.nodes {
+		if other == n || !other.up || other.halted != 0 {
+			continue
+		}
+		g := *f
+		g.Seed = rand.Mix2(f.Seed, uint64(other.id)+1)
+		g.For = f.For/2 + event.Time(g.Seed%uint64(f.For+1))
+		other.crash(&g)
+	}
+}
+
+// probeCrash records probes for crashes in rare states.
+func (n *node) probeCrash(powerLoss bool) {
+	w := n.w
+	switch {
+	case n.stopping:
+		w.hit("world/crash-in-stop")
+	case n.reshard != nil:
+		w.hit("world/crash-in-move")
+	case !n.ready:
+		w.hit("world/crash-in-recovery")
+	}
+	if !n.ready && n.killed && powerLoss {
+		w.hit("world/cut-in-recovery-from-kill")
+	}
+	n.killed = !powerLoss
+	if len(n.workers) > 0 && w.now < n.workers[0].pausedUntil {
+		w.hit("world/crash-in-pause")
+	}
+	switch pending := n.disk.Pending(); {
+	case pending > 8:
+		w.hit("world/crash-with-many-in-flight")
+	case pending == 0:
+		w.hit("world/crash-with-none-in-flight")
+	}
+}
+
+// disruptClient resets, silences or delays all connections of a client.
+func (w *World) disruptClient(f *fault.Fault) {
+	if f.Client >= len(w.clients) {
+		return
+	}
+	for _, end := range w.clients[f.Client].ends {
+		if end.link != nil {
+			w.disruptLink(f, end.link)
+		}
+	}
+}
+
+func (w *World) disruptLink(f *fault.Fault, l *link) {
+	switch f.Do {
+	case fault.DoReset:
+		l.wire.Reset(w.now)
+		if l.open {
+			l.node.dropLink(l)
+		}
+	case fault.DoSilence:
+		l.wire.Silence(netsim.ToClient)
+	case fault.DoClog:
+		l.wire.Clog(netsim.ToNode, w.now+f.For)
+	}
+	w.scheduleArrivals(l)
+}

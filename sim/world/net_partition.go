@@ -1,0 +1,91 @@
+package world
+
+import (
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/netsim"
+)
+
+// This file injects network faults between nodes. A partition delays traffic instead of dropping it, because TCP
+// retransmits. A sender that gets no TCP acknowledgement for too long drops the connection.
+
+// partitioned reports whether traffic from one node to another is blocked.
+func (w *World) partitioned(from, to *node) bool { return w.now < from.partitionedUntil[to.id] }
+
+// resolveSides returns f or, if f.Isolate is set, a copy with n on one side and all other nodes on the other.
+func (n *node) resolveSides(f *fault.Fault) *fault.Fault {
+	if !f.Isolate {
+		return f
+	}
+	g := *f
+	g.Side = []int{n.id}
+	for _, other := range n.w.nodes {
+		if other != n {
+			g.Other = append(g.Other, other.id)
+		}
+	}
+	return &g
+}
+
+// partitionNetwork blocks traffic between the two sides of f.
+func (w *World) partitionNetwork(f *fault.Fault) {
+	until := w.now + f.For
+	for _, from := range w.nodes {
+		for _, to := range w.nodes {
+			if f.Between(from.id, to.id) || !f.OneWay && f.Between(to.id, from.id) {
+				from.partitionedUntil[to.id] = max(from.partitionedUntil[to.id], until)
+			}
+		}
+	}
+	w.forEachPeerConn(f, func(l *peerConn) {
+		if w.partitioned(l.n, l.link.node) {
+			l.link.wire.Clog(netsim.ToNode, until)
+		}
+		if w.partitioned(l.link.node, l.n) {
+			l.link.wire.Clog(netsim.ToClient, until)
+		}
+		l.scheduleTCPTimeout()
+	})
+}
+
+// disruptPeers resets, silences or delays the connections between the two sides of f.
+func (w *World) disruptPeers(f *fault.Fault) {
+	w.forEachPeerConn(f, func(l *peerConn) {
+		link := l.link
+		switch f.Do {
+		case fault.DoReset:
+			link.wire.Reset(w.now)
+			if link.open {
+				link.node.dropLink(link)
+			}
+		case fault.DoSilence:
+			link.wire.Silence(netsim.ToClient)
+		case fault.DoClog:
+			link.wire.Clog(netsim.ToNode, w.now+f.For)
+		}
+		w.scheduleArrivals(link)
+	})
+}
+
+// forEachPeerConn calls do for every connection between the sides of f, whichever side opened it.
+func (w *World) forEachPeerConn(f *fault.Fault, do func(*peerConn)) {
+	for _, n := range w.nodes {
+		for _, l := range n.peerConns {
+			if l.link != nil && (f.Between(n.id, l.link.node.id) || f.Between(l.link.node.id, n.id)) {
+				do(l)
+			}
+		}
+	}
+}
+
+// healNetwork ends all partitions and injected delays between nodes.
+func (w *World) healNetwork() {
+	for _, n := range w.nodes {
+		clear(n.partitionedUntil)
+		for _, l := range n.peerConns {
+			if l.link != nil {
+				l.link.wire.Unclog()
+				w.scheduleArrivals(l.link)
+			}
+		}
+	}
+}

@@ -1,0 +1,250 @@
+package world
+
+import (
+	"github.com/highwater-log/highwater/core/broker"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/rand"
+	"github.com/highwater-log/highwater/net/peer"
+	"github.com/highwater-log/highwater/server/api"
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/netsim"
+)
+
+// peerConn is an outgoing connection to another broker on one lane. It drives the net/peer state machine over a
+// simulated link, as server/peers does over a socket.
+type peerConn struct {
+	n        *node
+	index    int // in node.peerConns
+	to       event.NodeID
+	address  string
+	lane     peer.Lane
+	client   *peer.Line
+	link     *link  // nil while disconnected
+	attempt  uint64 // latest connection attempt; earlier ones are ignored
+	dialing  bool
+	due      event.Time // earliest scheduled tick, or event.Never
+	dialRand fault.Rand
+}
+
+// tcpTimeout is how long the kernel keeps a connection without TCP acknowledgements, as configured by server/peers.
+// The simulator adds up to a second.
+const tcpTimeout = 2 * event.Second
+
+// sendRequest sends a request to another broker.
+func (n *node) sendRequest(e *event.Effect) {
+	pc := n.peerConnTo(e.Peer, peer.LaneOf(e.Body))
+	if pc.address != e.Text {
+		pc.client.Close(n.now()) // the peer's address changed
+		pc.address = e.Text
+	}
+	pc.client.Ask(n.now(), e.RequestID, api.Ask(e.RequestID, e.Body))
+	pc.tick()
+}
+
+// peerConnTo returns the connection to a broker on a lane, creating it if needed.
+func (n *node) peerConnTo(to event.NodeID, lane peer.Lane) *peerConn {
+	for _, pc := range n.peerConns {
+		if pc.to == to && pc.lane == lane {
+			return pc
+		}
+	}
+	limits := peer.Limits{Timeout: lane.Timeout()}
+	if lane.Passing() {
+		limits.Memory = poisonPool{}
+	}
+	pc := &peerConn{
+		n: n, index: len(n.peerConns), to: to, lane: lane, due: event.Never,
+		client: peer.New(to, limits),
+		dialRand: fault.NewRand(n.w.plan.Header.Seed, fault.StreamPeers,
+			rand.Mix3(uint64(n.id)<<32|uint64(n.incarnation), uint64(to), uint64(lane))),
+	}
+	n.peerConns = append(n.peerConns, pc)
+	return pc
+}
+
+// poisonPool poisons returned buffers, to expose any use after release.
+type poisonPool struct{}
+
+func (poisonPool) Take(size int) []byte { return make([]byte, size) }
+
+func (poisonPool) Give(b []byte) { poison(b) }
+
+// tick advances the connection's timers and performs its pending actions. If a timeout shows that the peer is down,
+// it also closes the other connections to that peer.
+func (pc *peerConn) tick() {
+	n := pc.n
+	silent := pc.client.Tick(n.now()) && pc.lane.Prompt()
+	pc.performActions()
+	if silent {
+		for _, other := range n.peerConns {
+			if other.to == pc.to && other != pc {
+				n.w.hit("world/peer-forsaken")
+				other.client.Close(n.now())
+				other.performActions()
+			}
+		}
+	}
+}
+
+// performActions performs pending network actions, delivers completed requests and schedules the next tick.
+func (pc *peerConn) performActions() {
+	n := pc.n
+	actions := pc.client.Wants()
+	if actions.HangUp {
+		pc.disconnect()
+	}
+	if actions.Dial {
+		pc.attempt++
+		pc.dialing = true
+		pc.schedule(duePeerDial, n.w.now+pc.dialTime(), nil)
+	}
+	if len(actions.Send) > 0 && pc.link != nil {
+		pc.link.wire.Send(netsim.ToNode, n.w.now, actions.Send)
+		n.w.scheduleArrivals(pc.link)
+	}
+	for _, ev := range pc.client.Answered() {
+		n.workers[broker.WorkerOf(ev.RequestID.Asker())].push(ev)
+	}
+	if d := pc.client.NextDeadline(); d != event.Never {
+		if at := max(n.w.now+event.Microsecond, n.clock.worldTime(d)); at < pc.due {
+			pc.due = at
+			pc.schedule(duePeerTick, at, nil)
+		}
+	}
+}
+
+// schedule queues an item tagged with the current connection attempt.
+func (pc *peerConn) schedule(k kind, at event.Time, l *link) {
+	pc.n.w.schedule(item{
+		at: at, kind: k, a: uint64(pc.n.incarnation), b: uint64(pc.index)<<32 | pc.attempt, node: pc.n, link: l,
+	})
+}
+
+// dispatchPeer handles a scheduled item for one of n's peer connections.
+func (n *node) dispatchPeer(x *item) {
+	pc, attempt := n.peerConns[x.b>>32], x.b&(1<<32-1)
+	if n.w.now < n.pausedUntil {
+		y := *x
+		if y.at = n.pausedUntil; x.kind == duePeerTick && x.at == pc.due {
+			pc.due = y.at
+		}
+		n.w.schedule(y)
+		return
+	}
+	switch {
+	case x.kind == duePeerTick:
+		if x.at == pc.due {
+			pc.due = event.Never
+			pc.tick()
+		}
+	case attempt != pc.attempt:
+	case x.kind == duePeerDial:
+		pc.onDialArrived()
+	case x.kind == duePeerDialDone:
+		pc.onDialDone(x.link)
+	case x.kind == duePeerTimeout && pc.link == x.link && pc.link != nil && pc.unresponsive():
+		pc.disconnect()
+		pc.client.Ended(n.now(), "TCP timeout")
+		pc.tick()
+	}
+}
+
+func (pc *peerConn) dialTime() event.Time {
+	net := &pc.n.w.peerNet
+	return net.Delay.Min + event.Time(pc.dialRand.At(pc.attempt)%uint64(net.Delay.Tail+1))
+}
+
+// onDialArrived handles a connection attempt at the peer. A partition in either direction drops it.
+func (pc *peerConn) onDialArrived() {
+	world, to := pc.n.w, pc.n.w.nodeAt(pc.address)
+	if to != nil && (world.partitioned(pc.n, to) || world.partitioned(to, pc.n)) {
+		return
+	}
+	var l *link
+	if to != nil && to.listening() {
+		l = to.acceptBroker(pc)
+	}
+	pc.schedule(duePeerDialDone, world.now+pc.dialTime(), l)
+}
+
+// onDialDone handles the result of a connection attempt. l is nil if it was refused.
+func (pc *peerConn) onDialDone(l *link) {
+	if !pc.dialing {
+		if l != nil {
+			l.wire.Close(netsim.ToNode, pc.n.w.now)
+			pc.n.w.scheduleArrivals(l)
+		}
+		return
+	}
+	pc.dialing = false
+	if l == nil {
+		pc.client.Ended(pc.n.now(), "refused")
+	} else {
+		pc.link = l
+		if pc.client.Connected(); pc.unresponsive() { // the peer became unreachable after accepting
+			pc.scheduleTCPTimeout()
+		}
+	}
+	pc.tick()
+	if l != nil {
+		pc.n.w.scheduleArrivals(l)
+	}
+}
+
+// disconnect closes this end of the connection or abandons the dial.
+func (pc *peerConn) disconnect() {
+	pc.dialing = false
+	if l := pc.link; l != nil {
+		pc.link = nil
+		l.wire.Close(netsim.ToNode, pc.n.w.now)
+		pc.n.w.scheduleArrivals(l)
+	}
+}
+
+// terminate handles the death of the local process. A kill closes the connection. After a power loss the peer sees
+// either nothing or a reset from the rebooted host.
+func (pc *peerConn) terminate(draw uint64, powerLoss bool) {
+	l := pc.link
+	if pc.link = nil; l == nil {
+		return
+	}
+	switch {
+	case !powerLoss:
+		l.wire.Close(netsim.ToNode, pc.n.w.now)
+	case draw%2 == 0:
+		l.wire.Reset(pc.n.w.now)
+	}
+	pc.n.w.scheduleArrivals(l)
+}
+
+// unresponsive reports whether the connection gets no TCP acknowledgements.
+func (pc *peerConn) unresponsive() bool {
+	l := pc.link
+	return !l.open || pc.n.w.partitioned(pc.n, l.node) || pc.n.w.partitioned(l.node, pc.n)
+}
+
+// scheduleTCPTimeout arranges to drop the connection later if it is still unresponsive.
+func (pc *peerConn) scheduleTCPTimeout() {
+	pc.schedule(duePeerTimeout, pc.n.w.now+tcpTimeout+event.Time(pc.dialRand.At(1<<32|pc.attempt)%uint64(event.Second)),
+		pc.link)
+}
+
+func (pc *peerConn) callerID() int { return brokerCallerBase + pc.n.id }
+
+// brokerCallerBase is added to node IDs to keep brokers' caller IDs apart from clients'.
+const brokerCallerBase = 100
+
+func (pc *peerConn) blockedUntil() event.Time { return pc.n.pausedUntil }
+
+func (pc *peerConn) usesLink(l *link) bool { return pc.link == l }
+
+func (pc *peerConn) receive(_ *link, p []byte, end netsim.End) {
+	if len(p) > 0 {
+		pc.client.Received(pc.n.now(), p)
+	}
+	if end != netsim.Open {
+		pc.link = nil
+		pc.client.Ended(pc.n.now(), "closed by the peer")
+	}
+	pc.tick()
+}

@@ -1,0 +1,87 @@
+package world
+
+import (
+	"fmt"
+
+	"github.com/highwater-log/highwater/core/broker"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/rand"
+	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/sim/disk"
+	"github.com/highwater-log/highwater/sim/fault"
+)
+
+// MetadataHardState returns whatever is readable of the metadata store's hard state on d. The server reads it the
+// same way before startup.
+func MetadataHardState(d *disk.Disk) store.Hard {
+	return store.Examine(readControlFiles(d, event.MetadataManager)).Hard
+}
+
+// shards returns the shard count of the current incarnation.
+func (n *node) shards() int { return n.w.plan.Header.WorkersOf(n.incarnation) }
+
+// Shards returns the number of shards, and thus workers, of a node's current incarnation.
+func (w *World) Shards(node int) int { return w.nodes[node].shards() }
+
+// createWorkers sets up what the process runs next: resharding if the shard count has changed, otherwise the broker.
+// It fails the run and returns false if the configuration is invalid.
+func (n *node) createWorkers(hard store.Hard) bool {
+	randKey := rand.Mix2(uint64(n.id), uint64(n.incarnation))
+	draw := n.stages
+	if draw > 0 {
+		draw++ // draw 1 seeds the clock
+	}
+	seed := fault.NewRand(n.w.plan.Header.Seed, fault.StreamIdentity, randKey).At(draw)
+	n.stages++
+	n.reshard, n.workers = nil, nil
+	if broker.MoveDue(hard, n.shards()) {
+		m, err := broker.NewMove(n.config(seed, false), hard)
+		if err != nil {
+			n.w.Fail("configuration", err.Error())
+			return false
+		}
+		n.reshard, n.workers = m, []*worker{newWorker(n, 0, 1, m, randKey)}
+		return true
+	}
+	n.checkShardIncarnations(&hard)
+	b, err := broker.New(n.config(seed, true))
+	if err != nil {
+		n.w.Fail("configuration", err.Error())
+		return false
+	}
+	n.broker = b
+	for i, c := range b.Workers() {
+		n.workers = append(n.workers, newWorker(n, i, len(b.Workers()), c, randKey))
+	}
+	return true
+}
+
+// checkShardIncarnations runs the server's startup check for stale shards, which no crash may trigger (O33).
+func (n *node) checkShardIncarnations(hard *store.Hard) {
+	if n.restore != nil || n.badDiskDamaged() || n.w.plan.Header.Label == fault.LabelDetect {
+		return // a fault may have replaced or destroyed a hard state
+	}
+	for i := range n.shards() {
+		shard := store.Examine(readControlFiles(n.disk, event.Machine{Role: event.RoleShard, Index: uint8(i)}))
+		if reason := broker.OlderShard(hard, &shard.Hard, i); reason != "" && shard.Refusal == nil {
+			n.w.Fail("O33", "a shard looks stale, but no fault replaced its files: "+reason)
+		}
+	}
+}
+
+// onResharded continues startup after resharding. The node has accepted no connections yet.
+func (n *node) onResharded() {
+	w := n.w
+	w.trace.Note(w.event, w.now, n.id, n.incarnation, "moved", uint64(n.shards()), 0, nil)
+	if leaked := n.leakedBuffers(); leaked != 0 {
+		w.Fail("O21", fmt.Sprintf("resharding leaked %d buffers, expected all to be released", leaked))
+		return
+	}
+	if left := n.disk.Pending(); left != 0 {
+		w.Fail("O21", fmt.Sprintf("resharding finished with %d disk operations in flight, expected none", left))
+		return
+	}
+	if n.createWorkers(MetadataHardState(n.disk)) {
+		n.start()
+	}
+}
