@@ -1,34 +1,34 @@
-// Package loop is the fast disk loop: it executes the core's reads, writes and file syncs over a ring shared with the
-// kernel, and hands everything else to a portable loop. Its contract is that of server/posix, laws IO-1 to IO-5 included.
+// Package loop is the io_uring disk loop. It executes the core's reads, writes and file syncs through a ring and
+// passes all other effects to a portable loop. It has the same contract as server/posix, including IO-1 to IO-5.
 //
 //	                    file open, memory aligned
-//	Effect --Submit--> operation --> place --> [ring] --Flush: one system call for all--> kernel
-//	   |                  ^ |                                                               |
-//	   | all else         | +-- waits while every place is taken                         eventfd
-//	   v                  |                                                                 v
-//	portable loop         +----- goes on: short, interrupted, still to be synced ------- reaper --> done(Event)
+//	Effect --Submit--> operation --> slot --> [ring] --Flush: one system call--> kernel
+//	   |                  ^ |                                                      |
+//	   | otherwise        | +-- queued while all slots are in use               eventfd
+//	   v                  |                                                        v
+//	portable loop         +---- resubmit: short, interrupted or needs a sync --- reaper --> Done(Event)
 //
-// Life of one durable write: Submit finds the descriptor among the open ones, takes a place, pins the bytes and pushes an
-// order with RWF_DSYNC. Flush, at the end of the turn, hands the kernel all orders of the turn at once. The outcome is read by
-// the next Flush, or by the reaper, which is parked in the netpoller meanwhile: whoever comes first. A short write goes on behind its last whole block; the last outcome gives
-// place and descriptor back and calls done with the IODone event. Where the file system has no RWF_DSYNC, an
-// fdatasync follows the write in the same place.
+// For a durable write, Submit looks up the cached descriptor, takes a slot, pins the data and pushes a submission
+// queue entry (SQE) with RWF_DSYNC. At the end of the turn, Flush submits all SQEs at once. The completion is
+// collected by a later Flush or by the reaper goroutine, which waits in the netpoller. A short write resumes after
+// its last whole block. The final completion releases the slot and the descriptor and calls Done. Without RWF_DSYNC
+// support, an fdatasync follows the write in the same slot.
 //
-// The ring never opens a file, never copies and never waits: a file that is not open, memory that is not aligned and an
-// empty range are the portable loop's. The next operation on that file finds it open.
+// The ring never opens files, copies data or blocks. Uncached files, unaligned memory and empty ranges go to the
+// portable loop, which leaves the file cached for the next operation.
 //
-// Laws, beside those of server/posix:
+// Invariants, in addition to those of server/posix:
 //
-//	UL-1  A place holds one operation, and an operation has at most one order in flight: neither ring can overflow. The last
-//	      places are kept for durable writes, so that a flush does not wait behind reads and write-behind.
-//	UL-2  A completion belongs to an operation in flight.
-//	UL-3  Memory and descriptor of an operation stay until its last completion, also at Close. (by construction)
-//	UL-4  If the kernel stops taking orders, what it did not take is executed by the portable loop, from the start.
-//	UL-5  A disk that hangs holds up nobody who calls: while nothing completes, a thread of the kernel begins each order. Flush would begin it
-//	      itself, and wait for the file system, which notes the time of a write in the journal that hangs.
+//	UL-1  A slot holds one operation with at most one SQE in flight, so neither ring can overflow. Some slots
+//	      are reserved for durable writes, so that a flush does not wait for reads or write-behind.
+//	UL-2  Every completion belongs to an operation in flight.
+//	UL-3  An operation's memory and descriptor stay valid until its last completion, even during Close.
+//	      (by construction)
+//	UL-4  If the kernel stops accepting SQEs, the portable loop runs the affected operations from the start.
+//	UL-5  A hung disk does not block callers: while nothing completes, SQEs are marked IOSQE_ASYNC. Otherwise
+//	      Flush would start a write inline and block on the file system's journal to update mtime.
 //
-// What it does not do: it decides nothing, orders nothing, retries nothing but EINTR, EAGAIN and ECANCELED (not begun),
-// and opens, names and removes no file.
+// The package makes no decisions and retries only EINTR, EAGAIN and ECANCELED (not started).
 //
-// Start reading at loop.go, then operation.go and reap.go. docs/internals/adr has the measurements behind it.
+// Start reading at loop.go, then operation.go and reap.go. The measurements are in docs/internals/adr.
 package loop

@@ -14,28 +14,28 @@ import (
 )
 
 const (
-	// places is how many operations the kernel works on at a time. A deeper queue helps no disk that is known here.
-	places = 128
-	// kept is how many of them only durable writes may take: a journal has one to four frames in flight.
-	kept = 8
-	// stuckAfter is how long nothing may complete until the disk is taken to hang.
-	stuckAfter = 50 * time.Millisecond
-	// againAfter is when orders are offered again that the kernel had no memory for.
-	againAfter = time.Millisecond
+	// numSlots is the maximum number of operations in flight. No tested disk benefits from a deeper queue.
+	numSlots = 128
+	// reservedSlots are for durable writes only. A journal has one to four frames in flight.
+	reservedSlots = 8
+	// stallThreshold is how long the disk may complete nothing before it counts as hung.
+	stallThreshold = 50 * time.Millisecond
+	// resubmitDelay is the delay before resubmitting when the kernel is short of resources.
+	resubmitDelay = time.Millisecond
 )
 
 // Handle is an open file.
 type Handle interface{ Descriptor() int }
 
-// Files knows which files are open.
+// Files is a cache of open files.
 type Files interface {
-	// Cached returns the handle of f if it is open. It does not wait.
+	// Cached returns the handle of f if it is open. It must not block.
 	Cached(f event.File) (Handle, bool)
-	// Release gives a handle back. It does not wait.
+	// Release releases a handle. It must not block.
 	Release(h Handle)
 }
 
-// Portable is the loop that executes what the ring does not: posix.Loop.
+// Portable executes the effects that the ring cannot. posix.Loop implements it.
 type Portable interface {
 	Submit(e *event.Effect)
 	Close()
@@ -43,23 +43,24 @@ type Portable interface {
 
 // Mode is how the files were opened.
 type Mode struct {
-	// Direct: with O_DIRECT. Memory must be aligned then. Without it the kernel copies, on a thread of its own.
+	// Direct means O_DIRECT, which requires aligned memory. Otherwise a kernel thread copies the data.
 	Direct bool
-	// DSync: RWF_DSYNC makes a write durable. Otherwise fdatasync follows it.
+	// DSync means that durable writes use RWF_DSYNC. Otherwise they are followed by fdatasync.
 	DSync bool
 }
 
-// Config is what a loop needs. All fields are needed.
+// Config configures a Loop. All fields are required.
 type Config struct {
 	Mode  Mode
 	Files Files
-	// Rest completes what it is given by Done as well. The loop closes it.
-	Rest Portable
-	// Alloc gives aligned memory, for reads that bring none.
+	// Fallback must also report its completions to Done. Loop.Close closes it.
+	Fallback Portable
+	// Alloc returns aligned memory for reads that supply no buffer.
 	Alloc func(size int) []byte
-	// Status is the outcome that the core is told for an error.
+	// Status maps an error to the status reported to the core.
 	Status func(err error) event.Status
-	// Done receives one IODone event per submitted effect, from any goroutine, without Now and Wall. It must not call Close.
+	// Done receives one IODone event per submitted effect, on any goroutine, with Now and Wall unset. It must not
+	// call Close.
 	Done func(event.Event)
 	Log  *slog.Logger
 }
@@ -67,88 +68,89 @@ type Config struct {
 // Loop executes disk effects.
 type Loop struct {
 	c    Config
-	ring *ring.Ring // its submitting side belongs to who holds mu
+	ring *ring.Ring // mu guards submission
 
-	mu       sync.Mutex
-	idle     sync.Cond // live is 0
-	places   []operation
-	free     []uint32
-	urgent   queue     // durable writes that wait for a place
-	waiting  queue     // everything else that does
-	live     int       // operations that are in a place, wait for one, or are being told
-	moved    time.Time // when the last order of all was done, or the first one of now was pushed
-	broken   bool      // the ring takes no more orders, UL-4
-	stopping bool
-	finished []outcome
-	spare    []outcome // for Flush
+	mu         sync.Mutex
+	idle       sync.Cond // signaled when live reaches 0
+	slots      []operation
+	free       []uint32
+	urgent     queue     // durable writes waiting for a slot
+	waiting    queue     // other operations waiting for a slot
+	live       int       // operations queued, in a slot, or being reported
+	progressAt time.Time // last completion, or first submission after being idle
+	broken     bool      // the ring accepts no more SQEs (UL-4)
+	stopping   bool
+	finished   []completion
+	spare      []completion // scratch for Flush
 
 	reaper sync.WaitGroup
 }
 
-// New makes the ring and starts the reaper. On an error, which tells why the ring cannot be had, Rest stays open.
+// New creates the ring and starts the reaper. If io_uring is unavailable it returns the cause and leaves Fallback
+// open.
 func New(c Config) (*Loop, error) {
-	r, err := ring.New(places, operations...)
+	r, err := ring.New(numSlots, requiredOps...)
 	if err != nil {
 		return nil, err
 	}
-	l := &Loop{c: c, ring: r, places: make([]operation, places), free: make([]uint32, places)}
+	l := &Loop{c: c, ring: r, slots: make([]operation, numSlots), free: make([]uint32, numSlots)}
 	l.idle.L = &l.mu
 	for i := range l.free {
-		l.free[i] = uint32(len(l.free) - 1 - i) // the first places are taken first
+		l.free[i] = uint32(len(l.free) - 1 - i) // lowest slots are used first
 	}
 	l.reaper.Go(l.reap)
 	return l, nil
 }
 
-// Submit takes one disk effect, which begins at the next Flush at the latest. It does not wait. The effect's Data must
-// not change until its completion.
+// Submit queues a disk effect without blocking. The effect starts no later than the next Flush. Its Data must not
+// change until it completes.
 func (l *Loop) Submit(e *event.Effect) {
 	check(e)
-	h, ok := l.ours(e)
+	h, ok := l.ringHandle(e)
 	if !ok {
-		l.c.Rest.Submit(e)
+		l.c.Fallback.Submit(e)
 		return
 	}
 	w := waiter{*e, h, e.Data}
 	if e.Op == event.OpReadFile && e.Data == nil {
-		w.data = l.c.Alloc(int(e.Length)) // before the lock: large memory takes its time
+		w.data = l.c.Alloc(int(e.Length)) // outside the lock: large allocations are slow
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.live++
 	if e.Op == event.OpWriteFile && e.Durable && e.File.Kind != event.FileSegment {
-		l.urgent.push(w) // large batches that go straight to their segments stay out of its way
+		l.urgent.push(w) // ahead of large direct writes to segments
 	} else {
 		l.waiting.push(w)
 	}
 	l.admit()
 }
 
-// Flush hands the kernel what was submitted since the last Flush, in one system call, and tells what has completed. To be called at
-// the end of a turn. The reaper would tell that too, but only when a processor has nothing else to run.
+// Flush submits all pending SQEs in one system call. Call it at the end of each turn. It also reports available
+// completions, because the reaper runs only when a processor is idle.
 func (l *Loop) Flush() {
 	l.mu.Lock()
 	if l.stopping {
 		l.mu.Unlock()
 		return
 	}
-	told := l.collect(l.spare)
-	if l.spare = told; len(told) == 0 {
+	finished := l.collect(l.spare)
+	if l.spare = finished; len(finished) == 0 {
 		l.mu.Unlock()
 		return
 	}
-	l.spare = nil // others may flush while these are told
+	l.spare = nil // another Flush may run while mu is released
 	l.mu.Unlock()
-	for i := range told {
-		l.tell(&told[i])
+	for i := range finished {
+		l.report(&finished[i])
 	}
 	l.mu.Lock()
-	l.gone(len(told))
-	l.spare = told
+	l.retire(len(finished))
+	l.spare = finished
 	l.mu.Unlock()
 }
 
-// Close completes everything submitted so far and ends the loop, and the portable one with it.
+// Close waits for all submitted effects, then stops the loop and its fallback.
 func (l *Loop) Close() {
 	l.mu.Lock()
 	if l.stopping {
@@ -159,18 +161,18 @@ func (l *Loop) Close() {
 	for l.live > 0 {
 		l.idle.Wait()
 	}
-	l.stopping, l.broken = true, true // nothing touches the ring from here on, also no late attempt of flush
+	l.stopping, l.broken = true, true // keeps delayed retries away from the closed ring
 	l.mu.Unlock()
 	err := l.ring.Wake()
 	l.reaper.Wait()
 	if err := errors.Join(err, l.ring.Close()); err != nil {
-		l.c.Log.Warn("close of the io_uring loop", "error", err)
+		l.c.Log.Warn("cannot close the io_uring loop", "error", err)
 	}
-	l.c.Rest.Close()
+	l.c.Fallback.Close()
 }
 
-// ours finds the handle of an effect that the ring can execute as it is.
-func (l *Loop) ours(e *event.Effect) (Handle, bool) {
+// ringHandle returns the file handle for e if the ring can execute e directly.
+func (l *Loop) ringHandle(e *event.Effect) (Handle, bool) {
 	switch e.Op {
 	case event.OpWriteFile, event.OpReadFile:
 		if e.Length == 0 || l.c.Mode.Direct && len(e.Data) > 0 && !aligned(e.Data) {
@@ -183,93 +185,96 @@ func (l *Loop) ours(e *event.Effect) (Handle, bool) {
 	return l.c.Files.Cached(e.File)
 }
 
-// admit gives free places to what waits, durable writes first, and pushes their orders. mu is held.
+// admit assigns free slots to queued operations, durable writes first, and pushes their SQEs. The caller holds mu.
 func (l *Loop) admit() {
 	for !l.broken {
 		from := &l.urgent
 		if from.empty() {
 			from = &l.waiting
-			if len(l.free) <= kept {
+			if len(l.free) <= reservedSlots {
 				return
 			}
 		}
 		if from.empty() || len(l.free) == 0 {
 			return
 		}
-		if len(l.free) == len(l.places) {
-			l.moved = time.Now()
+		if len(l.free) == len(l.slots) {
+			l.progressAt = time.Now()
 		}
-		at := l.free[len(l.free)-1]
+		slot := l.free[len(l.free)-1]
 		l.free = l.free[:len(l.free)-1]
-		l.places[at].begin(from.pop())
-		l.order(at)
+		l.slots[slot].begin(from.pop())
+		l.pushSQE(slot)
 	}
-	l.giveUp()
+	l.fallBackQueued()
 }
 
-// order pushes the next order of the operation in a place. mu is held.
-func (l *Loop) order(at uint32) {
+// pushSQE pushes the next SQE of the operation in a slot. The caller holds mu.
+func (l *Loop) pushSQE(slot uint32) {
 	sqe := l.ring.Push()
 	if sqe == nil {
-		invariant.Violated("UL-1: %d orders wait for the kernel, in a ring of %d", l.ring.Pending(), l.ring.Entries())
+		invariant.Violated("UL-1: submission queue overflow: %d SQEs pending, capacity %d",
+			l.ring.Pending(), l.ring.Entries())
 	}
-	l.places[at].order(sqe, l.c.Mode)
-	sqe.UserData = uint64(at)
-	if l.stuck() {
+	l.slots[slot].prepare(sqe, l.c.Mode)
+	sqe.UserData = uint64(slot)
+	if l.stalled() {
 		sqe.Flags |= sys.Async // UL-5
 	}
 }
 
-// stuck reports whether the disk seems to hang. mu is held.
-func (l *Loop) stuck() bool { return len(l.free) < len(l.places) && time.Since(l.moved) > stuckAfter }
+// stalled reports whether the disk appears to be hung. The caller holds mu.
+func (l *Loop) stalled() bool {
+	return len(l.free) < len(l.slots) && time.Since(l.progressAt) > stallThreshold
+}
 
-// flush hands over what is pending. mu is held.
+// flush submits the pending SQEs. The caller holds mu.
 func (l *Loop) flush() {
 	for !l.broken && l.ring.Pending() > 0 {
 		taken, err := l.ring.Submit()
 		switch {
 		case errors.Is(err, unix.EINTR):
 		case errors.Is(err, unix.EAGAIN), errors.Is(err, unix.EBUSY), err == nil && taken == 0:
-			time.AfterFunc(againAfter, l.Flush)
+			time.AfterFunc(resubmitDelay, l.Flush)
 			return
 		case err != nil:
-			l.c.Log.Error("io_uring takes no more orders: plain system calls do its work from now on", "error", err)
+			l.c.Log.Error("io_uring submission failed: falling back to plain system calls until restart", "error", err)
 			l.broken = true
-			l.ring.TakeBack(func(place uint64) { l.surrender(uint32(place)) })
-			l.giveUp()
+			l.ring.Withdraw(func(userData uint64) { l.fallBackSlot(uint32(userData)) })
+			l.fallBackQueued()
 			return
 		}
 	}
 }
 
-// surrender has the operation in a place, of which nothing is in flight, executed by the portable loop. What was done of
-// it is done again. mu is held.
-func (l *Loop) surrender(at uint32) {
-	op := &l.places[at]
+// fallBackSlot restarts a slot's operation from the beginning on the portable loop. The slot must have no SQE in
+// flight. The caller holds mu.
+func (l *Loop) fallBackSlot(slot uint32) {
+	op := &l.slots[slot]
 	e, h := op.effect, op.handle
 	op.end()
-	l.free = append(l.free, at)
-	l.hand(e, h)
+	l.free = append(l.free, slot)
+	l.fallBack(e, h)
 }
 
-// giveUp has everything that waits executed by the portable loop. mu is held.
-func (l *Loop) giveUp() {
+// fallBackQueued moves all queued operations to the portable loop. The caller holds mu.
+func (l *Loop) fallBackQueued() {
 	for _, q := range []*queue{&l.urgent, &l.waiting} {
 		for !q.empty() {
 			w := q.pop()
-			l.hand(w.effect, w.handle)
+			l.fallBack(w.effect, w.handle)
 		}
 	}
 }
 
-func (l *Loop) hand(e event.Effect, h Handle) {
+func (l *Loop) fallBack(e event.Effect, h Handle) {
 	l.c.Files.Release(h)
-	l.c.Rest.Submit(&e)
-	l.gone(1)
+	l.c.Fallback.Submit(&e)
+	l.retire(1)
 }
 
-// gone notes that n operations are no longer the ring's. mu is held.
-func (l *Loop) gone(n int) {
+// retire records that n operations have left the loop. The caller holds mu.
+func (l *Loop) retire(n int) {
 	if l.live -= n; l.live == 0 {
 		l.idle.Broadcast()
 	}

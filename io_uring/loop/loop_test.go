@@ -19,28 +19,31 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// rig is a loop over real files. It is also what lies around one: the open files, and the loop for the rest, which notes what
-// it is given and answers that all is well.
-type rig struct {
+// fixture runs a loop on real files. It also acts as the file cache and as the portable loop, which records each
+// effect and reports success.
+type fixture struct {
 	t    *testing.T
 	loop *Loop
 	mode Mode
 	path string
 	next uint64
 
-	mu    sync.Mutex
-	open  map[event.File]number
-	held  int // handles that were given out
-	wait  map[event.IOID]chan event.Event
-	other []event.Effect // what the rest was given
+	mu        sync.Mutex
+	open      map[event.File]rawFD
+	held      int // unreleased handles
+	wait      map[event.IOID]chan event.Event
+	fallbacks []event.Effect // effects passed to the portable loop
 }
 
-func newRig(t *testing.T, m Mode) *rig {
+func newFixture(t *testing.T, m Mode) *fixture {
 	t.Helper()
-	r := &rig{t: t, mode: m, path: t.TempDir(), open: make(map[event.File]number), wait: make(map[event.IOID]chan event.Event)}
+	r := &fixture{
+		t: t, mode: m, path: t.TempDir(), open: make(map[event.File]rawFD), wait: make(map[event.IOID]chan event.Event),
+	}
 	var err error
 	r.loop, err = New(Config{
-		Mode: m, Files: r, Rest: r, Alloc: alloc, Status: statusOf, Done: r.done, Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
+		Mode: m, Files: r, Fallback: r, Alloc: alloc, Status: statusOf, Done: r.done,
+		Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
 	})
 	if errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EPERM) {
 		t.Skip(err)
@@ -51,23 +54,23 @@ func newRig(t *testing.T, m Mode) *rig {
 	t.Cleanup(func() {
 		r.loop.Close()
 		if r.held != 0 {
-			t.Errorf("%d handles were not given back", r.held)
+			t.Errorf("%d handles were not released", r.held)
 		}
 		for _, fd := range r.open {
-			_ = unix.Close(int(fd)) // what it reports is not this test's
+			_ = unix.Close(int(fd)) // best effort
 		}
 	})
 	return r
 }
 
-// alloc gives aligned memory.
+// alloc returns block-aligned memory.
 func alloc(n int) []byte {
 	p := make([]byte, n+block)
 	skip := block - int(uintptr(unsafe.Pointer(&p[0]))%block)
 	return p[skip : skip+n : skip+n]
 }
 
-func (r *rig) Cached(f event.File) (Handle, bool) {
+func (r *fixture) Cached(f event.File) (Handle, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	fd, ok := r.open[f]
@@ -77,22 +80,22 @@ func (r *rig) Cached(f event.File) (Handle, bool) {
 	return fd, ok
 }
 
-func (r *rig) Release(Handle) {
+func (r *fixture) Release(Handle) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.held--
 }
 
-func (r *rig) Submit(e *event.Effect) {
+func (r *fixture) Submit(e *event.Effect) {
 	r.mu.Lock()
-	r.other = append(r.other, *e)
+	r.fallbacks = append(r.fallbacks, *e)
 	r.mu.Unlock()
 	r.done(event.Event{Kind: event.KindIODone, IO: e.IO, N: e.Length})
 }
 
-func (r *rig) Close() {}
+func (r *fixture) Close() {}
 
-func (r *rig) done(ev event.Event) {
+func (r *fixture) done(ev event.Event) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	c := r.wait[ev.IO]
@@ -104,8 +107,8 @@ func (r *rig) done(ev event.Event) {
 	c <- ev
 }
 
-// submit orders one effect, without a flush.
-func (r *rig) submit(order func(b *event.Buf, io event.IOID)) chan event.Event {
+// submit submits one effect without flushing.
+func (r *fixture) submit(emit func(b *event.Buf, io event.IOID)) chan event.Event {
 	c := make(chan event.Event, 1)
 	r.mu.Lock()
 	r.next++
@@ -113,28 +116,28 @@ func (r *rig) submit(order func(b *event.Buf, io event.IOID)) chan event.Event {
 	r.wait[io] = c
 	r.mu.Unlock()
 	var b event.Buf
-	order(&b, io)
+	emit(&b, io)
 	r.loop.Submit(&b.Effects()[0])
 	return c
 }
 
-func (r *rig) do(order func(b *event.Buf, io event.IOID)) event.Event {
-	c := r.submit(order)
+func (r *fixture) do(emit func(b *event.Buf, io event.IOID)) event.Event {
+	c := r.submit(emit)
 	r.loop.Flush()
 	return <-c
 }
 
-func (r *rig) ok(order func(b *event.Buf, io event.IOID)) event.Event {
+func (r *fixture) ok(emit func(b *event.Buf, io event.IOID)) event.Event {
 	r.t.Helper()
-	ev := r.do(order)
+	ev := r.do(emit)
 	if ev.Status != event.StatusOK {
 		r.t.Fatalf("%s", &ev)
 	}
 	return ev
 }
 
-// file makes a file of size bytes and opens it as the mode says.
-func (r *rig) file(n int64, size int) event.File {
+// createFile creates a file of size bytes and opens it in the fixture's mode.
+func (r *fixture) createFile(n int64, size int) event.File {
 	r.t.Helper()
 	path := filepath.Join(r.path, strconv.FormatInt(n, 10))
 	if err := os.WriteFile(path, make([]byte, size), 0o600); err != nil {
@@ -144,18 +147,18 @@ func (r *rig) file(n int64, size int) event.File {
 	if r.mode.Direct {
 		flags |= unix.O_DIRECT
 	}
-	return r.opened(n, path, flags)
+	return r.openFile(n, path, flags)
 }
 
-func (r *rig) opened(n int64, path string, flags int) event.File {
+func (r *fixture) openFile(n int64, path string, flags int) event.File {
 	r.t.Helper()
 	fd, err := unix.Open(path, flags, 0)
 	if err != nil {
-		r.t.Skipf("%s: %v", path, err) // no O_DIRECT in the folder for tests
+		r.t.Skipf("%s: %v", path, err) // the temporary directory may not support O_DIRECT
 	}
 	f := event.File{Kind: event.FileChunk, Base: n}
 	r.mu.Lock()
-	r.open[f] = number(fd)
+	r.open[f] = rawFD(fd)
 	r.mu.Unlock()
 	return f
 }
@@ -173,63 +176,66 @@ var modes = []Mode{{Direct: true, DSync: true}, {Direct: true}, {DSync: true}, {
 func TestLoop_WritesAndReadsBackInEveryMode(t *testing.T) {
 	for _, m := range modes {
 		t.Run(fmt.Sprintf("%+v", m), func(t *testing.T) {
-			r := newRig(t, m)
-			f := r.file(1, 8*block)
+			r := newFixture(t, m)
+			f := r.createFile(1, 8*block)
 			for i, durable := range []bool{true, false} {
 				want := pattern(byte(1+i), 2)
-				if ev := r.ok(func(b *event.Buf, io event.IOID) { b.WriteFile(io, f, int64(i)*3*block, want, durable) }); ev.N != 2*block {
-					t.Errorf("wrote %d bytes", ev.N)
+				if ev := r.ok(func(b *event.Buf, io event.IOID) {
+					b.WriteFile(io, f, int64(i)*3*block, want, durable)
+				}); ev.N != 2*block {
+					t.Errorf("wrote %d bytes, want two blocks", ev.N)
 				}
 				r.ok(func(b *event.Buf, io event.IOID) { b.SyncFile(io, f) })
 				got := r.ok(func(b *event.Buf, io event.IOID) { b.ReadFile(io, f, int64(i)*3*block, 2*block) })
 				if !bytes.Equal(got.Data, want) || !aligned(got.Data) {
-					t.Errorf("durable=%v: other bytes came back", durable)
+					t.Errorf("durable=%v: read data is wrong or unaligned", durable)
 				}
 			}
 			ev := r.do(func(b *event.Buf, io event.IOID) { b.ReadFile(io, f, 7*block, 4*block) })
 			if ev.Status != event.StatusShort || ev.N != block {
-				t.Errorf("read over the end: %s", &ev)
+				t.Errorf("read past the end: got %s, want a short read of one block", &ev)
 			}
-			if len(r.other) > 0 {
-				t.Errorf("the portable loop was given %s", &r.other[0])
+			if len(r.fallbacks) > 0 {
+				t.Errorf("unexpected fallback for %s", &r.fallbacks[0])
 			}
 		})
 	}
 }
 
-// A read into memory that the effect brings: of the collector, or mapped beside it.
-func TestLoop_ReadsIntoMemoryThatIsGiven(t *testing.T) {
+// A read can use the effect's own buffer, on the Go heap or mapped.
+func TestLoop_ReadsIntoCallerBuffer(t *testing.T) {
 	mapped, err := unix.Mmap(-1, 0, 4*block, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = unix.Munmap(mapped) }() // the process ends soon
+	defer func() { _ = unix.Munmap(mapped) }() // best effort
 	for _, m := range modes {
-		r := newRig(t, m)
-		f := r.file(1, 3*block)
+		r := newFixture(t, m)
+		f := r.createFile(1, 3*block)
 		copy(mapped, pattern(4, 3))
 		r.ok(func(b *event.Buf, io event.IOID) { b.WriteFile(io, f, 0, mapped[:3*block], true) })
-		for name, into := range map[string][]byte{"the collector's": alloc(4 * block), "mapped": mapped} {
+		for name, into := range map[string][]byte{"heap": alloc(4 * block), "mapped": mapped} {
 			clear(into)
 			ev := r.do(func(b *event.Buf, io event.IOID) {
 				b.ReadFile(io, f, 0, 4*block)
 				b.Effects()[0].Data = into
 			})
-			if ev.Status != event.StatusShort || ev.N != 3*block || &ev.Data[0] != &into[0] || !bytes.Equal(into[:3*block], pattern(4, 3)) {
+			if ev.Status != event.StatusShort || ev.N != 3*block || &ev.Data[0] != &into[0] ||
+				!bytes.Equal(into[:3*block], pattern(4, 3)) {
 				t.Errorf("%+v, %s memory: %s", m, name, &ev)
 			}
 		}
-		if len(r.other) > 0 {
-			t.Errorf("the portable loop was given %s", &r.other[0])
+		if len(r.fallbacks) > 0 {
+			t.Errorf("unexpected fallback for %s", &r.fallbacks[0])
 		}
 	}
 }
 
-func TestLoop_GivesTheRestAway(t *testing.T) {
-	r := newRig(t, Mode{Direct: true, DSync: true})
-	f := r.file(1, 8*block)
+func TestLoop_FallsBackForUnsupportedEffects(t *testing.T) {
+	r := newFixture(t, Mode{Direct: true, DSync: true})
+	f := r.createFile(1, 8*block)
 	missing := event.File{Kind: event.FileChunk, Base: 99}
-	orders := []func(b *event.Buf, io event.IOID){
+	effects := []func(b *event.Buf, io event.IOID){
 		func(b *event.Buf, io event.IOID) { b.WriteFile(io, missing, 0, pattern(1, 1), true) },
 		func(b *event.Buf, io event.IOID) { b.ReadFile(io, missing, 0, block) },
 		func(b *event.Buf, io event.IOID) { b.SyncFile(io, missing) },
@@ -250,20 +256,20 @@ func TestLoop_GivesTheRestAway(t *testing.T) {
 		func(b *event.Buf, io event.IOID) { b.SyncDir(io, f.Dir()) },
 		func(b *event.Buf, io event.IOID) { b.SyncFs(io) },
 	}
-	for i, order := range orders {
-		<-r.submit(order) // without a flush: the rest needs none
-		if len(r.other) != i+1 {
-			t.Fatalf("order %d was not given to the portable loop", i)
+	for i, emit := range effects {
+		<-r.submit(emit) // the portable loop needs no Flush
+		if len(r.fallbacks) != i+1 {
+			t.Fatalf("effect %d was not passed to the portable loop", i)
 		}
 	}
 }
 
-// IO-1, with far more operations than there are places.
-func TestLoop_CompletesMoreThanThereArePlaces(t *testing.T) {
-	const n = 8*places + 5
+// IO-1, with far more operations than slots.
+func TestLoop_MoreOperationsThanSlots(t *testing.T) {
+	const n = 8*numSlots + 5
 	for _, m := range []Mode{{Direct: true, DSync: true}, {}} {
-		r := newRig(t, m)
-		f := r.file(1, 0)
+		r := newFixture(t, m)
+		f := r.createFile(1, 0)
 		var waits []chan event.Event
 		for i := range n {
 			waits = append(waits, r.submit(func(b *event.Buf, io event.IOID) {
@@ -278,26 +284,28 @@ func TestLoop_CompletesMoreThanThereArePlaces(t *testing.T) {
 		}
 		waits = waits[:0]
 		for i := range n {
-			waits = append(waits, r.submit(func(b *event.Buf, io event.IOID) { b.ReadFile(io, f, int64(i)*block, block) }))
+			waits = append(waits, r.submit(func(b *event.Buf, io event.IOID) {
+				b.ReadFile(io, f, int64(i)*block, block)
+			}))
 		}
 		r.loop.Flush()
 		for i, c := range waits {
 			if ev := <-c; !bytes.Equal(ev.Data, pattern(byte(i), 1)) {
-				t.Fatalf("read %d: %s, other bytes", i, ev.Status)
+				t.Fatalf("read %d: wrong data, status %s", i, ev.Status)
 			}
 		}
-		if len(r.other) > 0 {
-			t.Errorf("the portable loop was given %s", &r.other[0])
+		if len(r.fallbacks) > 0 {
+			t.Errorf("unexpected fallback for %s", &r.fallbacks[0])
 		}
 	}
 }
 
-// UL-1: a durable write takes a place although more reads wait than there are places.
-func TestLoop_KeepsPlacesForDurableWrites(t *testing.T) {
-	r := newRig(t, Mode{Direct: true, DSync: true})
-	f := r.file(1, 2*places*block)
+// UL-1: a durable write gets a slot even when reads are queued for one.
+func TestLoop_ReservesSlotsForDurableWrites(t *testing.T) {
+	r := newFixture(t, Mode{Direct: true, DSync: true})
+	f := r.createFile(1, 2*numSlots*block)
 	var waits []chan event.Event
-	for i := range 2 * places {
+	for i := range 2 * numSlots {
 		waits = append(waits, r.submit(func(b *event.Buf, io event.IOID) { b.ReadFile(io, f, int64(i)*block, block) }))
 	}
 	free := func() int {
@@ -305,13 +313,15 @@ func TestLoop_KeepsPlacesForDurableWrites(t *testing.T) {
 		defer r.loop.mu.Unlock()
 		return len(r.loop.free)
 	}
-	if n := free(); n != kept {
-		t.Fatalf("%d places are free, want %d", n, kept)
+	if n := free(); n != reservedSlots {
+		t.Fatalf("got %d free slots, want %d", n, reservedSlots)
 	}
-	for i := range kept {
-		waits = append(waits, r.submit(func(b *event.Buf, io event.IOID) { b.WriteFile(io, f, int64(i)*block, pattern(1, 1), true) }))
-		if n := free(); n != kept-1-i {
-			t.Fatalf("durable write %d took no place: %d are free", i, n)
+	for i := range reservedSlots {
+		waits = append(waits, r.submit(func(b *event.Buf, io event.IOID) {
+			b.WriteFile(io, f, int64(i)*block, pattern(1, 1), true)
+		}))
+		if n := free(); n != reservedSlots-1-i {
+			t.Fatalf("durable write %d got no slot: %d are free", i, n)
 		}
 	}
 	r.loop.Flush()
@@ -322,10 +332,10 @@ func TestLoop_KeepsPlacesForDurableWrites(t *testing.T) {
 	}
 }
 
-// IO-1 at Close: with operations in flight, others that wait for a place, and no flush.
+// IO-1: Close completes in-flight, queued and unflushed operations.
 func TestLoop_CloseCompletesEverything(t *testing.T) {
-	r := newRig(t, Mode{Direct: true, DSync: true})
-	f := r.file(1, 0)
+	r := newFixture(t, Mode{Direct: true, DSync: true})
+	f := r.createFile(1, 0)
 	var mu sync.Mutex
 	var waits []chan event.Event
 	var group sync.WaitGroup
@@ -358,19 +368,19 @@ func TestLoop_CloseCompletesEverything(t *testing.T) {
 	}
 }
 
-// The kernel cancels what a thread that ends has submitted and what was not begun: it is begun again.
+// When a thread exits, the kernel cancels its unstarted submissions. The loop must resubmit them.
 func TestLoop_OutlivesTheThreadThatSubmitted(t *testing.T) {
 	for _, m := range []Mode{{Direct: true, DSync: true}, {}} {
-		r := newRig(t, m)
-		f := r.file(1, 0)
+		r := newFixture(t, m)
+		f := r.createFile(1, 0)
 		var waits []chan event.Event
 		for round := range 20 {
 			submitted := make(chan bool)
 			go func() {
-				runtime.LockOSThread() // and never unlocked: the thread ends with the goroutine
-				for i := range places {
+				runtime.LockOSThread() // never unlocked, so the thread exits with the goroutine
+				for i := range numSlots {
 					waits = append(waits, r.submit(func(b *event.Buf, io event.IOID) {
-						b.WriteFile(io, f, int64(round*places+i)*block, pattern(byte(i), 1), i%2 == 0)
+						b.WriteFile(io, f, int64(round*numSlots+i)*block, pattern(byte(i), 1), i%2 == 0)
 					}))
 				}
 				r.loop.Flush()
@@ -383,29 +393,30 @@ func TestLoop_OutlivesTheThreadThatSubmitted(t *testing.T) {
 				t.Fatalf("%+v, write %d: %s", m, i, ev.Status)
 			}
 		}
-		for i := range 20 * places {
-			if ev := r.ok(func(b *event.Buf, io event.IOID) { b.ReadFile(io, f, int64(i)*block, block) }); !bytes.Equal(ev.Data, pattern(byte(i%places), 1)) {
-				t.Fatalf("%+v, write %d: other bytes", m, i)
+		for i := range 20 * numSlots {
+			if ev := r.ok(func(b *event.Buf, io event.IOID) { b.ReadFile(io, f, int64(i)*block, block) }); !bytes.Equal(
+				ev.Data, pattern(byte(i%numSlots), 1)) {
+				t.Fatalf("%+v, write %d: wrong data", m, i)
 			}
 		}
 	}
 }
 
-// UL-5: the disk is taken to hang while something is in flight and nothing completes.
-func TestLoop_KnowsADiskThatHangs(t *testing.T) {
-	r := newRig(t, Mode{Direct: true, DSync: true})
+// UL-5: the disk counts as hung while operations are in flight and none completes.
+func TestLoop_DetectsHungDisk(t *testing.T) {
+	r := newFixture(t, Mode{Direct: true, DSync: true})
 	var ends [2]int
 	if err := unix.Pipe2(ends[:], unix.O_CLOEXEC); err != nil {
 		t.Fatal(err)
 	}
 	f := event.File{Kind: event.FileChunk, Base: 1}
-	r.open[f] = number(ends[0]) // a file whose reads take their time
+	r.open[f] = rawFD(ends[0]) // reads block until the test writes to the pipe
 	hangs := func(want bool) {
 		t.Helper()
 		r.loop.mu.Lock()
 		defer r.loop.mu.Unlock()
-		if r.loop.stuck() != want {
-			t.Errorf("it hangs: %v", !want)
+		if r.loop.stalled() != want {
+			t.Errorf("stalled() = %v, want the opposite", !want)
 		}
 	}
 	read := func() chan event.Event {
@@ -416,7 +427,7 @@ func TestLoop_KnowsADiskThatHangs(t *testing.T) {
 	hangs(false)
 	for range 2 {
 		c := read()
-		time.Sleep(stuckAfter + time.Millisecond)
+		time.Sleep(stallThreshold + time.Millisecond)
 		hangs(true)
 		if _, err := unix.Write(ends[1], make([]byte, block)); err != nil {
 			t.Fatal(err)
@@ -429,58 +440,60 @@ func TestLoop_KnowsADiskThatHangs(t *testing.T) {
 	}
 }
 
-// UL-4: the ring's descriptor becomes something that takes no orders, while operations are in flight.
-func TestLoop_HandsOnWhatTheKernelRefuses(t *testing.T) {
-	r := newRig(t, Mode{Direct: true, DSync: true})
-	f := r.file(1, 4*places*block)
+// UL-4: the ring's descriptor becomes unusable while operations are in flight.
+func TestLoop_FallsBackWhenSubmitFails(t *testing.T) {
+	r := newFixture(t, Mode{Direct: true, DSync: true})
+	f := r.createFile(1, 4*numSlots*block)
 	var before, after []chan event.Event
-	for i := range places / 2 {
-		before = append(before, r.submit(func(b *event.Buf, io event.IOID) { b.WriteFile(io, f, int64(i)*block, pattern(3, 1), false) }))
+	for i := range numSlots / 2 {
+		before = append(before, r.submit(func(b *event.Buf, io event.IOID) {
+			b.WriteFile(io, f, int64(i)*block, pattern(3, 1), false)
+		}))
 	}
 	r.loop.Flush()
-	spoil(t)
-	for i := range 2 * places {
+	breakRing(t)
+	for i := range 2 * numSlots {
 		after = append(after, r.submit(func(b *event.Buf, io event.IOID) { b.ReadFile(io, f, int64(i)*block, block) }))
 	}
 	r.loop.Flush()
 	for i, c := range before {
 		if ev := <-c; ev.Status != event.StatusOK || ev.To != event.Shard0 {
-			t.Errorf("operation %d, in flight before: %s", i, &ev)
+			t.Errorf("operation %d, submitted before the failure: got %s, want StatusOK", i, &ev)
 		}
 	}
 	for _, c := range after {
 		<-c
 	}
-	if len(r.other) != 2*places {
-		t.Errorf("the portable loop was given %d effects, want %d", len(r.other), 2*places)
+	if len(r.fallbacks) != 2*numSlots {
+		t.Errorf("the portable loop was given %d effects, want %d", len(r.fallbacks), 2*numSlots)
 	}
 	<-r.submit(func(b *event.Buf, io event.IOID) { b.SyncFile(io, f) })
-	if len(r.other) != 2*places+1 {
-		t.Error("a later effect was kept from the portable loop")
+	if len(r.fallbacks) != 2*numSlots+1 {
+		t.Error("an effect submitted after the failure did not fall back")
 	}
 }
 
-// An order that the kernel did not begin is offered again, to the portable loop if the ring has broken meanwhile.
-func TestLoop_OffersAgainWhatWasNotBegun(t *testing.T) {
+// An operation that fails with EAGAIN is retried, on the portable loop if the ring has failed since.
+func TestLoop_RetriesEAGAIN(t *testing.T) {
 	for _, broken := range []bool{false, true} {
-		r := newRig(t, Mode{Direct: true, DSync: true})
-		f := r.file(1, block)
+		r := newFixture(t, Mode{Direct: true, DSync: true})
+		f := r.createFile(1, block)
 		c := r.submit(func(b *event.Buf, io event.IOID) { b.WriteFile(io, f, 0, pattern(1, 1), true) })
 		r.loop.mu.Lock()
-		r.loop.ring.TakeBack(func(place uint64) { r.loop.completed(place, -int32(unix.EAGAIN)) })
+		r.loop.ring.Withdraw(func(userData uint64) { r.loop.handleCQE(userData, -int32(unix.EAGAIN)) })
 		r.loop.broken = broken
 		r.loop.mu.Unlock()
 		if ev := <-c; ev.Status != event.StatusOK || ev.N != block {
 			t.Errorf("broken=%v: %s", broken, &ev)
 		}
-		if (len(r.other) > 0) != broken {
-			t.Errorf("broken=%v: the portable loop was given %d effects", broken, len(r.other))
+		if (len(r.fallbacks) > 0) != broken {
+			t.Errorf("broken=%v: the portable loop was given %d effects", broken, len(r.fallbacks))
 		}
 	}
 }
 
-// spoil puts another file in the place of the descriptor of every ring of the process.
-func spoil(t *testing.T) {
+// breakRing replaces the process's io_uring descriptor with /dev/null.
+func breakRing(t *testing.T) {
 	t.Helper()
 	null, err := os.Open(os.DevNull)
 	if err != nil {
@@ -491,7 +504,7 @@ func spoil(t *testing.T) {
 	if err != nil {
 		t.Skip(err)
 	}
-	spoiled := 0
+	replaced := 0
 	for _, e := range entries {
 		if target, err := os.Readlink("/proc/self/fd/" + e.Name()); err != nil || target != "anon_inode:[io_uring]" {
 			continue
@@ -503,44 +516,48 @@ func spoil(t *testing.T) {
 		if err := unix.Dup3(int(null.Fd()), fd, unix.O_CLOEXEC); err != nil {
 			t.Fatal(err)
 		}
-		spoiled++
+		replaced++
 	}
-	if spoiled != 1 {
-		t.Fatalf("%d rings were found", spoiled)
+	if replaced != 1 {
+		t.Fatalf("found %d rings, want 1", replaced)
 	}
 }
 
-func TestLoop_TellsErrorsOfTheKernel(t *testing.T) {
-	r := newRig(t, Mode{})
-	full := r.opened(1, "/dev/full", unix.O_RDWR)
-	if ev := r.do(func(b *event.Buf, io event.IOID) { b.WriteFile(io, full, 0, pattern(1, 1), true) }); ev.Status != event.StatusNoSpace {
+func TestLoop_ReportsKernelErrors(t *testing.T) {
+	r := newFixture(t, Mode{})
+	full := r.openFile(1, "/dev/full", unix.O_RDWR)
+	if ev := r.do(func(b *event.Buf, io event.IOID) {
+		b.WriteFile(io, full, 0, pattern(1, 1), true)
+	}); ev.Status != event.StatusNoSpace {
 		t.Errorf("write to a full disk: %s", ev.Status)
 	}
-	r.file(2, block)
-	readOnly := r.opened(3, filepath.Join(r.path, "2"), unix.O_RDONLY)
-	if ev := r.do(func(b *event.Buf, io event.IOID) { b.WriteFile(io, readOnly, 0, pattern(1, 1), true) }); ev.Status != event.StatusIOError {
+	r.createFile(2, block)
+	readOnly := r.openFile(3, filepath.Join(r.path, "2"), unix.O_RDONLY)
+	if ev := r.do(func(b *event.Buf, io event.IOID) {
+		b.WriteFile(io, readOnly, 0, pattern(1, 1), true)
+	}); ev.Status != event.StatusIOError {
 		t.Errorf("write to a file opened for reading: %s", ev.Status)
 	}
 }
 
-func TestLoop_RefusesWhatIsOutsideTheContract(t *testing.T) {
-	r := newRig(t, Mode{})
-	f := r.file(1, block)
+func TestLoop_RejectsContractViolations(t *testing.T) {
+	r := newFixture(t, Mode{})
+	f := r.createFile(1, block)
 	for name, broken := range map[string]func(){
-		"IO-5: odd offset": func() {
+		"IO-5: unaligned offset": func() {
 			r.submit(func(b *event.Buf, io event.IOID) { b.WriteFile(io, f, 512, pattern(0, 1), true) })
 		},
-		"IO-5: odd read": func() {
+		"IO-5: unaligned read": func() {
 			r.submit(func(b *event.Buf, io event.IOID) { b.ReadFile(io, f, 0, 100) })
 		},
-		"IO-5: other length": func() {
+		"IO-5: length mismatch": func() {
 			r.submit(func(b *event.Buf, io event.IOID) {
 				b.ReadFile(io, f, 0, block)
 				b.Effects()[0].Data = pattern(1, 2)
 			})
 		},
-		"UL-2: nothing in flight": func() { r.loop.completed(5, 0) },
-		"UL-2: no such place":     func() { r.loop.completed(places, 0) },
+		"UL-2: nothing in flight": func() { r.loop.handleCQE(5, 0) },
+		"UL-2: no such slot":      func() { r.loop.handleCQE(numSlots, 0) },
 	} {
 		func() {
 			defer func() {

@@ -11,49 +11,49 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// operations are what the kernel must have.
-var operations = []uint8{sys.OpFsync, sys.OpRead, sys.OpWrite}
+// requiredOps are the opcodes that the kernel must support.
+var requiredOps = []uint8{sys.OpFsync, sys.OpRead, sys.OpWrite}
 
 const (
-	// againAtMost bounds how often one operation is offered again without having moved.
-	againAtMost = 100
-	// orderAtMost bounds the bytes of one order: the kernel's own bound for one call, in whole blocks.
-	orderAtMost = math.MaxInt32 / event.BlockSize * event.BlockSize
+	// maxRetries limits the retries of an operation that makes no progress.
+	maxRetries = 100
+	// maxSQEBytes is the kernel's limit for one read or write, rounded down to whole blocks.
+	maxSQEBytes = math.MaxInt32 / event.BlockSize * event.BlockSize
 )
 
-// operation is an effect in its place. The zero value is a free place.
+// operation is an effect that occupies a slot. The zero value is a free slot.
 type operation struct {
-	effect event.Effect
-	handle Handle // nil in a free place
-	data   []byte // what is written, or where is read to
-	moved  int    // bytes of it that were
-	synced bool   // all is written, and the order in flight is the fdatasync that makes it durable
-	again  int    // attempts in a row that moved nothing
-	pins   runtime.Pinner
+	effect      event.Effect
+	handle      Handle // nil in a free slot
+	data        []byte // write source or read destination
+	transferred int    // bytes of data transferred so far
+	syncing     bool   // all data is written, and the fdatasync is in flight
+	retries     int    // consecutive attempts without progress
+	pins        runtime.Pinner
 }
 
-// begin takes the place for w.
+// begin occupies the slot with w.
 func (o *operation) begin(w waiter) {
 	o.effect, o.handle, o.data = w.effect, w.handle, w.data
 	if len(o.data) > 0 {
-		o.pins.Pin(unsafe.SliceData(o.data)) // the kernel knows only the address
+		o.pins.Pin(unsafe.SliceData(o.data)) // the kernel holds a raw address
 	}
 }
 
-// end frees the place.
+// end frees the slot.
 func (o *operation) end() {
 	o.pins.Unpin()
 	*o = operation{}
 }
 
-// order fills in the next order of the operation.
-func (o *operation) order(e *sys.SQE, m Mode) {
+// prepare fills in the operation's next SQE.
+func (o *operation) prepare(e *sys.SQE, m Mode) {
 	e.FD = int32(o.handle.Descriptor())
 	switch {
 	case o.effect.Op == event.OpSyncFile:
 		e.Opcode = sys.OpFsync
 		return
-	case o.synced:
+	case o.syncing:
 		e.Opcode, e.OpFlags = sys.OpFsync, sys.FsyncDatasync
 		return
 	case o.effect.Op == event.OpReadFile:
@@ -65,79 +65,79 @@ func (o *operation) order(e *sys.SQE, m Mode) {
 		}
 	}
 	if !m.Direct {
-		e.Flags = sys.Async // the copy is made by a thread of the kernel, not inside of Flush
+		e.Flags = sys.Async // copy on a kernel thread, not inside Flush
 	}
-	left := o.data[o.moved:]
+	left := o.data[o.transferred:]
 	e.Addr = uint64(uintptr(unsafe.Pointer(unsafe.SliceData(left))))
-	e.Len = uint32(min(len(left), orderAtMost))
-	e.Off = uint64(o.effect.Offset) + uint64(o.moved)
+	e.Len = uint32(min(len(left), maxSQEBytes))
+	e.Off = uint64(o.effect.Offset) + uint64(o.transferred)
 }
 
-// next is what becomes of an operation after a completion.
-type next uint8
+// nextStep is what an operation needs after a completion.
+type nextStep uint8
 
 const (
-	over     next = iota // it is complete
-	goesOn               // it has another order, at once
-	goesLate             // it has another order, after a pause
+	stepDone     nextStep = iota // complete
+	stepContinue                 // submit another SQE now
+	stepRetry                    // submit another SQE after a delay
 )
 
-// advance takes the result of the order in flight, and says what comes next. An error ends the operation.
-func (o *operation) advance(result int32, m Mode) (next, error) {
+// advance applies the result of the in-flight SQE and returns the next step. An error completes the operation.
+func (o *operation) advance(result int32, m Mode) (nextStep, error) {
 	if result < 0 {
 		switch err := unix.Errno(-result); err {
 		case unix.EINTR, unix.EAGAIN, unix.ECANCELED:
-			return o.once(goesLate, err)
+			return o.retry(stepRetry, err)
 		default:
-			return over, o.failed(err)
+			return stepDone, o.wrapError(err)
 		}
 	}
 	switch {
-	case o.effect.Op == event.OpSyncFile || o.synced:
-		return over, nil
+	case o.effect.Op == event.OpSyncFile || o.syncing:
+		return stepDone, nil
 	case o.effect.Op == event.OpReadFile:
-		return o.read(int(result)), nil
+		return o.advanceRead(int(result)), nil
 	}
-	return o.wrote(int(result), m)
+	return o.advanceWrite(int(result), m)
 }
 
-func (o *operation) read(n int) next {
-	o.moved += n
-	// A read that ends inside a block met the end: a direct read could not go on from there.
-	if n == 0 || n%event.BlockSize != 0 || o.moved == len(o.data) {
-		return over
+func (o *operation) advanceRead(n int) nextStep {
+	o.transferred += n
+	// A partial block means end of file. Direct I/O could not resume there anyway.
+	if n == 0 || n%event.BlockSize != 0 || o.transferred == len(o.data) {
+		return stepDone
 	}
-	return goesOn
+	return stepContinue
 }
 
-func (o *operation) wrote(n int, m Mode) (next, error) {
-	// A direct write must go on at a block: what lies behind the last whole one is written again.
-	if o.moved+n < len(o.data) {
+func (o *operation) advanceWrite(n int, m Mode) (nextStep, error) {
+	// Direct I/O must resume on a block boundary, so rewrite any partial block.
+	if o.transferred+n < len(o.data) {
 		n -= n % event.BlockSize
 	}
-	o.moved += n
+	o.transferred += n
 	switch {
 	case n == 0:
-		return o.once(goesLate, unix.EIO)
-	case o.moved < len(o.data):
-		o.again = 0
-		return goesOn, nil
+		return o.retry(stepRetry, unix.EIO)
+	case o.transferred < len(o.data):
+		o.retries = 0
+		return stepContinue, nil
 	case o.effect.Durable && !m.DSync:
-		o.synced, o.again = true, 0
-		return goesOn, nil
+		o.syncing, o.retries = true, 0
+		return stepContinue, nil
 	}
-	return over, nil
+	return stepDone, nil
 }
 
-// once lets the operation be offered again, unless that was done too often.
-func (o *operation) once(how next, err unix.Errno) (next, error) {
-	if o.again++; o.again > againAtMost {
-		return over, o.failed(err)
+// retry returns how, or fails with err once maxRetries is exceeded.
+func (o *operation) retry(how nextStep, err unix.Errno) (nextStep, error) {
+	if o.retries++; o.retries > maxRetries {
+		return stepDone, o.wrapError(err)
 	}
 	return how, nil
 }
 
-func (o *operation) failed(err unix.Errno) error {
+func (o *operation) wrapError(err unix.Errno) error {
 	switch o.effect.Op {
 	case event.OpReadFile:
 		return fmt.Errorf("read: %w", err)
@@ -147,7 +147,7 @@ func (o *operation) failed(err unix.Errno) error {
 	return fmt.Errorf("sync: %w", err)
 }
 
-// event is the completion of the operation, which ended with err.
+// event returns the completion event for an operation that finished with err.
 func (o *operation) event(err error, status func(error) event.Status) event.Event {
 	io := o.effect.IO
 	ev := event.Event{Kind: event.KindIODone, To: io.Machine(), IO: io, Status: status(err)}
@@ -158,8 +158,8 @@ func (o *operation) event(err error, status func(error) event.Status) event.Even
 		if err != nil {
 			break
 		}
-		ev.N, ev.Data = int64(o.moved), o.data[:o.moved]
-		if o.moved < len(o.data) {
+		ev.N, ev.Data = int64(o.transferred), o.data[:o.transferred]
+		if o.transferred < len(o.data) {
 			ev.Status = event.StatusShort
 		}
 	}

@@ -2,16 +2,16 @@ package loop
 
 import "github.com/highwater-log/highwater/core/event"
 
-// waiter is an effect without a place yet.
+// waiter is an effect waiting for a slot.
 type waiter struct {
 	effect event.Effect
 	handle Handle
-	data   []byte // what is written, or where is read to
+	data   []byte // write source or read destination
 }
 
-// queue is first in, first out. It has no bound of its own: the core bounds what it has in flight.
+// queue is a FIFO queue. It is unbounded, because the core limits its in-flight I/O.
 type queue struct {
-	waiters []waiter // waiters[first:] wait
+	waiters []waiter // waiters[first:] is pending
 	first   int
 }
 
@@ -19,7 +19,7 @@ func (q *queue) empty() bool { return q.first == len(q.waiters) }
 
 func (q *queue) push(w waiter) {
 	if q.first > len(q.waiters)/2 {
-		left := copy(q.waiters, q.waiters[q.first:]) // amortized: at least as many were popped as move
+		left := copy(q.waiters, q.waiters[q.first:]) // amortized O(1): moves fewer entries than were popped
 		clear(q.waiters[left:])
 		q.waiters, q.first = q.waiters[:left], 0
 	}
@@ -28,7 +28,7 @@ func (q *queue) push(w waiter) {
 
 func (q *queue) pop() waiter {
 	w := q.waiters[q.first]
-	q.waiters[q.first] = waiter{} // its memory belongs to the operation alone now
+	q.waiters[q.first] = waiter{} // drop the reference to data
 	q.first++
 	return w
 }

@@ -7,105 +7,106 @@ import (
 	"github.com/highwater-log/highwater/core/invariant"
 )
 
-// outcome is an operation that has left its place and is still to be told.
-type outcome struct {
+// completion is a finished operation that has not been reported yet.
+type completion struct {
 	ev     event.Event
 	handle Handle
-	effect event.Effect // for the log, and only if err is set
+	effect event.Effect // for logging; set only with err
 	err    error
 }
 
-// reap tells completions until the loop is closed.
+// reap reports completions until the loop is closed.
 func (l *Loop) reap() {
-	var told []outcome
+	var finished []completion
 	for {
 		if err := l.ring.Wait(); err != nil {
-			invariant.Violated("IO-1: completions cannot be seen: %s", err)
+			invariant.Violated("IO-1: cannot wait for io_uring completions: %s", err)
 		}
 		for {
 			l.mu.Lock()
-			l.gone(len(told))
+			l.retire(len(finished))
 			if l.stopping {
 				l.mu.Unlock()
 				return
 			}
-			told = l.collect(told)
+			finished = l.collect(finished)
 			l.mu.Unlock()
-			if len(told) == 0 {
+			if len(finished) == 0 {
 				break
 			}
-			for i := range told {
-				l.tell(&told[i])
+			for i := range finished {
+				l.report(&finished[i])
 			}
 		}
 	}
 }
 
-// collect takes what has completed, keeps going what has more to do, and lets in what waited. The memory of spare is used
-// for the next ones. mu is held.
-func (l *Loop) collect(spare []outcome) []outcome {
+// collect reaps completions, resubmits unfinished operations, starts queued ones, and returns those that finished. It
+// reuses spare for the next call. The caller holds mu.
+func (l *Loop) collect(spare []completion) []completion {
 	clear(spare)
 	l.finished = l.finished[:0]
-	done, err := l.ring.Reap(l.completed)
+	done, err := l.ring.Reap(l.handleCQE)
 	if err != nil {
-		invariant.Violated("IO-1: completions cannot be fetched: %s", err)
+		invariant.Violated("IO-1: cannot reap io_uring completions: %s", err)
 	}
 	if done > 0 {
-		l.moved = time.Now()
+		l.progressAt = time.Now()
 	}
 	l.admit()
 	l.flush()
-	told := l.finished
+	finished := l.finished
 	l.finished = spare
-	return told
+	return finished
 }
 
-// completed takes the result of the order of a place. mu is held.
-func (l *Loop) completed(place uint64, result int32) {
-	if place >= uint64(len(l.places)) || l.places[place].handle == nil {
-		invariant.Violated("UL-2: completion of place %d, in which nothing is in flight", place)
+// handleCQE applies one kernel result to its slot. The caller holds mu.
+func (l *Loop) handleCQE(userData uint64, result int32) {
+	if userData >= uint64(len(l.slots)) || l.slots[userData].handle == nil {
+		invariant.Violated("UL-2: completion for slot %d, which has no operation in flight", userData)
 	}
-	at := uint32(place)
-	op := &l.places[at]
+	slot := uint32(userData)
+	op := &l.slots[slot]
 	how, err := op.advance(result, l.c.Mode)
 	switch {
-	case how == over:
-		o := outcome{ev: op.event(err, l.c.Status), handle: op.handle, err: err}
+	case how == stepDone:
+		o := completion{ev: op.event(err, l.c.Status), handle: op.handle, err: err}
 		if err != nil {
 			o.effect = op.effect
 		}
 		l.finished = append(l.finished, o)
 		op.end()
-		l.free = append(l.free, at)
+		l.free = append(l.free, slot)
 	case l.broken:
-		l.surrender(at)
-	case how == goesOn:
-		l.order(at)
+		l.fallBackSlot(slot)
+	case how == stepContinue:
+		l.pushSQE(slot)
 	default:
-		time.AfterFunc(time.Duration(op.again)*pauseStep, func() { l.again(at) })
+		time.AfterFunc(time.Duration(op.retries)*backoffStep, func() { l.resubmit(slot) })
 	}
 }
 
-// pauseStep is by how much each pause is longer than the one before.
-const pauseStep = 100 * time.Microsecond
+// backoffStep is the increase in delay with each retry.
+const backoffStep = 100 * time.Microsecond
 
-// again offers the operation in a place once more.
-func (l *Loop) again(at uint32) {
+// resubmit retries the operation in a slot.
+func (l *Loop) resubmit(slot uint32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.broken {
-		l.surrender(at)
+		l.fallBackSlot(slot)
 		return
 	}
-	l.order(at)
+	l.pushSQE(slot)
 	l.flush()
 }
 
-// tell gives the descriptor back and the completion out.
-func (l *Loop) tell(o *outcome) {
+// report releases the file handle and delivers the completion event.
+func (l *Loop) report(o *completion) {
 	l.c.Files.Release(o.handle)
-	if o.ev.Status == event.StatusIOError { // as in server/posix
-		l.c.Log.Error("disk operation failed", "operation", o.effect.String(), "status", o.ev.Status.String(), "error", o.err)
+	if o.ev.Status == event.StatusIOError { // as in server/posix, ENOSPC is not logged
+		l.c.Log.Error("disk operation failed", "operation", o.effect.String(), "status", o.ev.Status.String(), "error",
+			o.err)
 	}
 	l.c.Done(o.ev)
 }

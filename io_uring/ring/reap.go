@@ -10,20 +10,21 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Wait parks the goroutine until an outcome is there or Wake was called.
+// Wait parks the goroutine until a completion is available or Wake is called.
 //
-// The eventfd is never read: the netpoller is told of every count, not only of the first one, and the look at the ring comes
-// after it began to listen. So a completion is either seen by the look or announced behind it, and no call is spent on it.
+// It never reads the eventfd, which saves a system call. The netpoller is notified of every increment, and the ring
+// is checked after polling is armed, so no completion is missed.
 func (r *Ring) Wait() error {
-	if err := r.poll.Read(r.look); err != nil {
+	if err := r.poll.Read(r.readyFunc); err != nil {
 		return fmt.Errorf("wait for completions: %w", err)
 	}
 	return nil
 }
 
-// something reports whether there is a reason not to wait. The overflow flag is one: Reap fetches what it stands for.
-func (r *Ring) something(uintptr) bool {
-	return atomic.LoadUint32(r.cqTail) != r.reaped.Load() || atomic.LoadUint32(r.sqFlags)&sys.FlagCQOverflow != 0 || r.awake.Swap(false)
+// ready reports whether Wait should return: the ring has completions or has overflowed, or Wake was called.
+func (r *Ring) ready(uintptr) bool {
+	return atomic.LoadUint32(r.cqTail) != r.reaped.Load() || atomic.LoadUint32(r.sqFlags)&sys.FlagCQOverflow != 0 ||
+		r.awake.Swap(false)
 }
 
 // Wake makes Wait return. It may be called by any goroutine.
@@ -32,18 +33,18 @@ func (r *Ring) Wake() error {
 	var one [8]byte
 	binary.NativeEndian.PutUint64(one[:], 1)
 	for {
-		switch _, err := unix.Write(r.bell, one[:]); err {
-		case nil, unix.EAGAIN: // the counter is at its end, which wakes as well
+		switch _, err := unix.Write(r.eventFD, one[:]); err {
+		case nil, unix.EAGAIN: // EAGAIN: the counter is saturated, so the eventfd is readable
 			return nil
 		case unix.EINTR:
 		default:
-			return fmt.Errorf("wake who waits for completions: %w", err)
+			return fmt.Errorf("signal the io_uring eventfd: %w", err)
 		}
 	}
 }
 
-// Reap hands out every outcome that is there, and returns how many. It does not wait, and costs nothing where there is none. Whoever
-// calls it sees to it that nobody else does.
+// Reap calls each for every available completion and returns their number. It does not block, and makes a system call
+// only after an overflow. Calls must not be concurrent.
 func (r *Ring) Reap(each func(userData uint64, result int32)) (reaped int, err error) {
 	for {
 		tail, head := atomic.LoadUint32(r.cqTail), r.reaped.Load()
@@ -59,7 +60,7 @@ func (r *Ring) Reap(each func(userData uint64, result int32)) (reaped int, err e
 		if atomic.LoadUint32(r.sqFlags)&sys.FlagCQOverflow == 0 {
 			return reaped, nil
 		}
-		// Completions wait outside. There is room for them now; the call moves them in.
+		// The ring overflowed and has space again. Have the kernel move the backlog into it.
 		_, err := sys.Enter(r.fd, 0, 0, sys.EnterGetEvents)
 		if err != nil && !errors.Is(err, unix.EINTR) && !errors.Is(err, unix.EAGAIN) && !errors.Is(err, unix.EBUSY) {
 			return reaped, fmt.Errorf("fetch completions: %w", err)

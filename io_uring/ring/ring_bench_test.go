@@ -12,40 +12,42 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// BenchmarkRegistered is whether files and buffers that the kernel knows beforehand pay: direct writes to a file that is written
-// already, one in flight, not durable, so that the disk's flush does not drown the difference.
+// BenchmarkRegistered measures the benefit of registered files and buffers. It overwrites a file with O_DIRECT at
+// queue depth 1, without syncing, so that flush latency does not hide the difference.
 func BenchmarkRegistered(b *testing.B) {
 	for _, size := range []int{4 << 10, 1 << 20} {
 		for _, registered := range []bool{false, true} {
-			b.Run(fmt.Sprintf("%dKiB/registered=%v", size>>10, registered), func(b *testing.B) { benchWrite(b, size, registered) })
+			b.Run(fmt.Sprintf("%dKiB/registered=%v", size>>10, registered), func(b *testing.B) {
+				benchWrite(b, size, registered)
+			})
 		}
 	}
 }
 
 func benchWrite(b *testing.B, size int, registered bool) {
 	r := newRing(b, 8, sys.OpWrite, sys.OpWriteFixed)
-	order, data := directWrite(b, size)
+	sqe, data := directWrite(b, size)
 	if registered {
-		files := []int32{order.FD}
+		files := []int32{sqe.FD}
 		vector := unix.Iovec{Base: &data[0]}
 		vector.SetLen(size)
 		if err := errors.Join(sys.Register(r.fd, sys.RegisterFiles, unsafe.Pointer(&files[0]), 1),
 			sys.Register(r.fd, sys.RegisterBuffers, unsafe.Pointer(&vector), 1)); err != nil {
-			b.Skip(err) // the limit of locked memory
+			b.Skip(err) // probably RLIMIT_MEMLOCK
 		}
-		order.Opcode, order.Flags, order.FD = sys.OpWriteFixed, sys.FixedFile, 0
+		sqe.Opcode, sqe.Flags, sqe.FD = sys.OpWriteFixed, sys.FixedFile, 0
 	}
 	measure(b, size, func(at uint64) {
 		e := r.Push()
-		*e = order
+		*e = sqe
 		e.Off = at
 		submit(b, r, nil)
-		reap(b, r, 1, func(_ uint64, result int32) { whole(b, size, result) })
+		reap(b, r, 1, func(_ uint64, result int32) { checkFullWrite(b, size, result) })
 	})
 }
 
-// BenchmarkWait is what a wake-up costs: one goroutine submits, another one waits, by the eventfd in the netpoller or inside of
-// io_uring_enter, on a thread of its own.
+// BenchmarkWait compares the wake-up cost of waiting on the eventfd in the netpoller with blocking a thread in
+// io_uring_enter.
 func BenchmarkWait(b *testing.B) {
 	b.Run("eventfd", func(b *testing.B) { benchWait(b, func(r *Ring) error { return r.Wait() }) })
 	b.Run("enter", func(b *testing.B) {
@@ -62,7 +64,7 @@ func BenchmarkWait(b *testing.B) {
 func benchWait(b *testing.B, wait func(r *Ring) error) {
 	const size = 4 << 10
 	r := newRing(b, 8, sys.OpWrite)
-	order, _ := directWrite(b, size)
+	sqe, _ := directWrite(b, size)
 	done := make(chan int32, 1)
 	ended := make(chan error)
 	go func() {
@@ -84,25 +86,26 @@ func benchWait(b *testing.B, wait func(r *Ring) error) {
 	}()
 	measure(b, size, func(at uint64) {
 		e := r.Push()
-		*e = order
+		*e = sqe
 		e.Off = at
 		submit(b, r, nil)
-		whole(b, size, <-done)
+		checkFullWrite(b, size, <-done)
 	})
-	r.Push().UserData = 1 // the last one, and no write
+	r.Push().UserData = 1 // a no-op that stops the reaper
 	submit(b, r, nil)
 	if err := <-ended; err != nil {
 		b.Error(err)
 	}
 }
 
-// length is how many bytes of a file are written over and over.
-const length = 16 << 20
+// benchFileSize is the size of the file that is repeatedly overwritten, in bytes.
+const benchFileSize = 16 << 20
 
-// directWrite is an order to write a file of its own past the page cache.
-func directWrite(b *testing.B, size int) (order sys.SQE, data []byte) {
+// directWrite returns an SQE that writes to a new O_DIRECT file, and its buffer.
+func directWrite(b *testing.B, size int) (sqe sys.SQE, data []byte) {
 	b.Helper()
-	data, err := unix.Mmap(-1, 0, size, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS|unix.MAP_POPULATE)
+	data, err := unix.Mmap(-1, 0, size, unix.PROT_READ|unix.PROT_WRITE,
+		unix.MAP_PRIVATE|unix.MAP_ANONYMOUS|unix.MAP_POPULATE)
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -113,7 +116,7 @@ func directWrite(b *testing.B, size int) (order sys.SQE, data []byte) {
 	})
 	fd, err := unix.Open(filepath.Join(b.TempDir(), "f"), unix.O_RDWR|unix.O_CREAT|unix.O_DIRECT|unix.O_CLOEXEC, 0o600)
 	if errors.Is(err, unix.EINVAL) {
-		b.Skip("no O_DIRECT in the folder for tests")
+		b.Skip("the temporary directory does not support O_DIRECT")
 	}
 	if err != nil {
 		b.Fatal(err)
@@ -123,24 +126,26 @@ func directWrite(b *testing.B, size int) (order sys.SQE, data []byte) {
 			b.Error(err)
 		}
 	})
-	order = sys.SQE{Opcode: sys.OpWrite, FD: int32(fd), Addr: uint64(uintptr(unsafe.Pointer(&data[0]))), Len: uint32(size)}
-	return order, data
+	sqe = sys.SQE{
+		Opcode: sys.OpWrite, FD: int32(fd), Addr: uint64(uintptr(unsafe.Pointer(&data[0]))), Len: uint32(size),
+	}
+	return sqe, data
 }
 
-func whole(b *testing.B, size int, result int32) {
+func checkFullWrite(b *testing.B, size int, result int32) {
 	if int(result) != size {
 		b.Fatalf("write: %d", result)
 	}
 }
 
-// measure calls write for one place after the other, first for all of them, so that every block is written.
+// measure benchmarks sequential calls to write, after writing the whole file once.
 func measure(b *testing.B, size int, write func(at uint64)) {
 	at := uint64(0)
 	one := func() {
 		write(at)
-		at = (at + uint64(size)) % length
+		at = (at + uint64(size)) % benchFileSize
 	}
-	for range length / size {
+	for range benchFileSize / size {
 		one()
 	}
 	b.SetBytes(int64(size))
@@ -151,7 +156,7 @@ func measure(b *testing.B, size int, write func(at uint64)) {
 	b.ReportMetric(float64((processorTime(b)-before).Nanoseconds())/float64(b.N)/1000, "cpu-us/op")
 }
 
-// processorTime is what the process has used, in its own code and in the kernel.
+// processorTime returns the user and system CPU time of the process.
 func processorTime(b *testing.B) time.Duration {
 	var used unix.Rusage
 	if err := unix.Getrusage(unix.RUSAGE_SELF, &used); err != nil {

@@ -29,7 +29,7 @@ func newRing(t testing.TB, entries uint32, operations ...uint8) *Ring {
 	return r
 }
 
-// submit hands over what is pending, however many calls that takes.
+// submit calls Submit until no SQEs are pending.
 func submit(t testing.TB, r *Ring, seen func(userData uint64, result int32)) {
 	t.Helper()
 	for r.Pending() > 0 {
@@ -45,7 +45,7 @@ func submit(t testing.TB, r *Ring, seen func(userData uint64, result int32)) {
 	}
 }
 
-// reap waits until n outcomes were seen.
+// reap waits for n completions.
 func reap(t testing.TB, r *Ring, n int, seen func(userData uint64, result int32)) {
 	t.Helper()
 	for n > 0 {
@@ -59,12 +59,12 @@ func reap(t testing.TB, r *Ring, n int, seen func(userData uint64, result int32)
 		n -= got
 	}
 	if n != 0 {
-		t.Fatalf("%d outcomes too many", -n)
+		t.Fatalf("got %d extra completions", -n)
 	}
 }
 
-// Rounds of every size up to the ring's, so that the indices pass its end at every place.
-func TestRing_OrdersComeOutOnce(t *testing.T) {
+// Batches of every size make the indices wrap at different positions.
+func TestRing_CompletesEachSQEOnce(t *testing.T) {
 	r := newRing(t, 8, sys.OpNop)
 	next, seen := uint64(0), make(map[uint64]bool)
 	for round := range 100 {
@@ -74,31 +74,31 @@ func TestRing_OrdersComeOutOnce(t *testing.T) {
 			next++
 		}
 		if taken, err := r.Submit(); err != nil || taken != n {
-			t.Fatalf("round %d: the kernel took %d of %d: %v", round, taken, n, err)
+			t.Fatalf("round %d: submitted %d, want %d: %v", round, taken, n, err)
 		}
 		reap(t, r, n, func(id uint64, result int32) {
 			if seen[id] || id >= next || id < next-uint64(n) || result != 0 {
-				t.Fatalf("round %d: outcome %d of order %d", round, result, id)
+				t.Fatalf("round %d: unexpected completion with result %d for SQE %d", round, result, id)
 			}
 			seen[id] = true
 		})
 	}
 }
 
-// UR-1: many more completions than the ring has room for, none of them reaped.
-func TestRing_KeepsCompletionsThatFindItFull(t *testing.T) {
-	const orders = 1000
+// UR-1: no completion is lost when the completion ring overflows.
+func TestRing_SurvivesCQOverflow(t *testing.T) {
+	const total = 1000
 	r := newRing(t, 4)
 	seen := make(map[uint64]int)
 	note := func(id uint64, _ int32) { seen[id]++ }
-	for id := range uint64(orders) {
+	for id := range uint64(total) {
 		for r.Pending() == r.Entries() {
 			submit(t, r, note)
 		}
 		r.Push().UserData = id
 	}
 	submit(t, r, note)
-	for len(seen) < orders {
+	for len(seen) < total {
 		if err := r.Wait(); err != nil {
 			t.Fatal(err)
 		}
@@ -106,9 +106,9 @@ func TestRing_KeepsCompletionsThatFindItFull(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for id := range uint64(orders) {
+	for id := range uint64(total) {
 		if seen[id] != 1 {
-			t.Errorf("order %d came out %d times", id, seen[id])
+			t.Errorf("SQE %d completed %d times, want 1", id, seen[id])
 		}
 	}
 }
@@ -117,34 +117,34 @@ func TestRing_IsFullWithoutSubmit(t *testing.T) {
 	r := newRing(t, 4)
 	for i := range r.Entries() {
 		if r.Push() == nil {
-			t.Fatalf("no room for order %d of %d", i, r.Entries())
+			t.Fatalf("Push %d of %d returned nil", i, r.Entries())
 		}
 	}
 	if r.Push() != nil {
-		t.Error("an order was pushed over another one")
+		t.Error("Push succeeded on a full ring")
 	}
 }
 
-func TestRing_TakesBackWhatWasNotSubmitted(t *testing.T) {
+func TestRing_Withdraw(t *testing.T) {
 	r := newRing(t, 4)
 	for id := range uint64(3) {
 		r.Push().UserData = id
 	}
 	var back []uint64
-	r.TakeBack(func(id uint64) { back = append(back, id) })
+	r.Withdraw(func(id uint64) { back = append(back, id) })
 	if len(back) != 3 || back[0] != 0 || back[2] != 2 || r.Pending() != 0 {
-		t.Fatalf("took back %v, %d pending", back, r.Pending())
+		t.Fatalf("withdrew %v with %d pending, want [0 1 2] and 0", back, r.Pending())
 	}
 	r.Push().UserData = 9
 	submit(t, r, nil)
 	reap(t, r, 1, func(id uint64, _ int32) {
 		if id != 9 {
-			t.Errorf("order %d was executed although it was taken back", id)
+			t.Errorf("withdrawn SQE %d was executed", id)
 		}
 	})
 }
 
-func TestRing_WakesWhoWaits(t *testing.T) {
+func TestRing_Wake(t *testing.T) {
 	r := newRing(t, 4)
 	for range 3 {
 		if err := r.Wake(); err != nil {
@@ -164,7 +164,7 @@ func TestRing_WakesWhoWaits(t *testing.T) {
 	}
 }
 
-func TestRing_WritesReadsAndTellsErrors(t *testing.T) {
+func TestRing_ReadWriteAndErrors(t *testing.T) {
 	r := newRing(t, 4, sys.OpRead, sys.OpWrite)
 	f, err := os.Create(filepath.Join(t.TempDir(), "file"))
 	if err != nil {
@@ -190,17 +190,17 @@ func TestRing_WritesReadsAndTellsErrors(t *testing.T) {
 		t.Errorf("read: %d, %q", n, got)
 	}
 	if n := do(sys.OpRead, -1, got); unix.Errno(-n) != unix.EBADF {
-		t.Errorf("read of no file: %d", n)
+		t.Errorf("read of an invalid descriptor: got %d, want -EBADF", n)
 	}
 }
 
-func TestNew_SaysWhatTheKernelLacks(t *testing.T) {
-	newRing(t, 1) // or skip
-	var lacks *Lacks
-	if _, err := New(4, sys.OpNop, 250); !errors.As(err, &lacks) {
-		t.Errorf("an operation that no kernel has: %v", err)
+func TestNew_ReportsUnsupportedOpcode(t *testing.T) {
+	newRing(t, 1) // skips the test if io_uring is unavailable
+	var unsupported *UnsupportedError
+	if _, err := New(4, sys.OpNop, 250); !errors.As(err, &unsupported) {
+		t.Errorf("unknown opcode: got %v, want UnsupportedError", err)
 	}
 	if _, err := New(0); !errors.Is(err, unix.EINVAL) {
-		t.Errorf("no entries: %v", err)
+		t.Errorf("zero entries: got %v, want EINVAL", err)
 	}
 }

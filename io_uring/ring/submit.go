@@ -6,7 +6,7 @@ import (
 	"github.com/highwater-log/highwater/io_uring/sys"
 )
 
-// Push returns the next free place, emptied, or nil if as many orders as the ring has places wait for Submit.
+// Push returns the next free SQE, zeroed, or nil if the submission ring is full.
 func (r *Ring) Push() *sys.SQE {
 	if r.Pending() == len(r.sqes) {
 		return nil
@@ -17,18 +17,19 @@ func (r *Ring) Push() *sys.SQE {
 	return e
 }
 
-// Pending counts the orders that were pushed and that the kernel has not taken.
+// Pending returns the number of pushed SQEs that the kernel has not consumed.
 func (r *Ring) Pending() int { return int(r.pushed - atomic.LoadUint32(r.sqHead)) }
 
-// Submit hands the kernel what is pending, in one system call, and tells how many orders it took: it may take fewer. It
-// does not wait for any of them. EAGAIN and EBUSY ask for another attempt, after completions were reaped.
+// Submit passes the pending SQEs to the kernel in one system call and returns how many it consumed, which may be
+// fewer. It does not wait for completions. After EAGAIN or EBUSY, reap and retry.
 func (r *Ring) Submit() (taken int, err error) {
 	atomic.StoreUint32(r.sqTail, r.pushed)
 	return sys.Enter(r.fd, uint32(r.Pending()), 0, 0)
 }
 
-// TakeBack withdraws what is pending, oldest first: the kernel reads orders inside of Submit only.
-func (r *Ring) TakeBack(each func(userData uint64)) {
+// Withdraw removes the pending SQEs and calls each for them, oldest first. This is safe because the kernel reads SQEs
+// only during Submit.
+func (r *Ring) Withdraw(each func(userData uint64)) {
 	head := atomic.LoadUint32(r.sqHead)
 	for at := head; at != r.pushed; at++ {
 		each(r.sqes[at&r.sqMask].UserData)

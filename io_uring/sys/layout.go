@@ -2,7 +2,7 @@ package sys
 
 import "unsafe"
 
-// Params is struct io_uring_params: what setup is asked for, and what it made.
+// Params is struct io_uring_params, the input and output of Setup.
 type Params struct {
 	SQEntries    uint32
 	CQEntries    uint32
@@ -16,7 +16,7 @@ type Params struct {
 	CQOff        CQOffsets
 }
 
-// SQOffsets is struct io_sqring_offsets: where the parts of the submission ring lie in its mapping, in bytes.
+// SQOffsets is struct io_sqring_offsets: the byte offsets of the submission ring's fields in its mapping.
 type SQOffsets struct {
 	Head, Tail, RingMask, RingEntries uint32
 	Flags, Dropped, Array             uint32
@@ -24,7 +24,7 @@ type SQOffsets struct {
 	UserAddr                          uint64
 }
 
-// CQOffsets is struct io_cqring_offsets: where the parts of the completion ring lie in its mapping, in bytes.
+// CQOffsets is struct io_cqring_offsets: the byte offsets of the completion ring's fields in its mapping.
 type CQOffsets struct {
 	Head, Tail, RingMask, RingEntries uint32
 	Overflow, CQEs, Flags             uint32
@@ -32,7 +32,7 @@ type CQOffsets struct {
 	UserAddr                          uint64
 }
 
-// SQE is struct io_uring_sqe: one order. Fields that an operation does not use are zero.
+// SQE is struct io_uring_sqe, a submission queue entry. Unused fields must be zero.
 type SQE struct {
 	Opcode      uint8
 	Flags       uint8
@@ -42,7 +42,7 @@ type SQE struct {
 	Addr        uint64
 	Len         uint32
 	OpFlags     uint32 // rw_flags of reads and writes, fsync_flags of fsync
-	UserData    uint64 // comes back in the CQE
+	UserData    uint64 // echoed in the CQE
 	BufIndex    uint16
 	Personality uint16
 	SpliceFD    int32
@@ -50,14 +50,14 @@ type SQE struct {
 	_           uint64
 }
 
-// CQE is struct io_uring_cqe: the outcome of one order.
+// CQE is struct io_uring_cqe, a completion queue entry.
 type CQE struct {
 	UserData uint64
-	Res      int32 // what the system call of that name would return; errors as -errno
+	Res      int32 // result of the equivalent system call, or -errno
 	Flags    uint32
 }
 
-// ProbeOps is how many operations a Probe has room for.
+// ProbeOps is the capacity of Probe.Ops.
 const ProbeOps = 256
 
 // Probe is struct io_uring_probe with its operations.
@@ -77,7 +77,7 @@ type ProbeOp struct {
 	_     uint32
 }
 
-// Each line compiles only if both sides are arrays of one length.
+// Compile-time checks of sizes and offsets.
 var (
 	_ [120]byte  = [unsafe.Sizeof(Params{})]byte{}
 	_ [40]byte   = [unsafe.Offsetof(Params{}.SQOff)]byte{}

@@ -2,37 +2,36 @@ package conn
 
 import "github.com/highwater-log/highwater/core/invariant"
 
-// Sizes of chunks in bytes: a connection begins with the small one, and one that has shown traffic reads into the usual
-// one.
+// Chunk sizes in bytes. A connection uses smallChunk until its first request, and defaultChunk after that.
 const (
-	smallChunk = 4 << 10
-	usualChunk = 64 << 10
-	// minRoom is the least worth a read of its own.
-	minRoom = 1 << 10
+	smallChunk   = 4 << 10
+	defaultChunk = 64 << 10
+	// minReadSize is the smallest free space worth reading into.
+	minReadSize = 1 << 10
 )
 
-// chunk is memory that received bytes lie in. Frames are views into it, so it lives until its last frame is answered.
+// chunk is a receive buffer. Frames alias it, so it stays in use until all its requests are answered.
 type chunk struct {
 	buf []byte
-	// read is where the next frame begins, filled is where the next byte received goes: read <= filled <= len(buf).
+	// read is the start of the next frame and filled is the end of the received bytes: read <= filled <= len(buf).
 	read, filled int
-	// live counts the frames handed out and not yet answered.
+	// live counts the frames returned by Next and not yet answered.
 	live int
 }
 
-// room is the part of the chunk that received bytes may be put into.
-func (k *chunk) room() []byte { return k.buf[k.filled:] }
+// free returns the unfilled part of the chunk.
+func (k *chunk) free() []byte { return k.buf[k.filled:] }
 
-// pending is what was received and not yet handed out.
+// pending returns the received bytes that Next has not consumed.
 func (k *chunk) pending() []byte { return k.buf[k.read:k.filled] }
 
-// rewind makes the whole chunk free again. Only for a chunk without frames and without pending bytes.
+// rewind empties the chunk, which must have no live frames or pending bytes.
 func (k *chunk) rewind() {
 	k.read, k.filled = 0, 0
 }
 
-// mangle overwrites a frame whose borrowing is over, in builds that check dear laws.
-func mangle(frame []byte) {
+// poison overwrites a released frame in builds with expensive invariant checks (N-3).
+func poison(frame []byte) {
 	if !invariant.Expensive {
 		return
 	}
@@ -41,9 +40,8 @@ func mangle(frame []byte) {
 	}
 }
 
-// nextChunk gives a chunk to read into when the current one is full or cannot hold the frame that lies at its end: need
-// is what that frame takes together with the whole ones before it (0 if unknown). Its size follows what was received
-// (law N-4); bytes that were received and not handed out move over.
+// nextChunk moves the pending bytes to the start of a large enough chunk, when the current one is full or cannot hold
+// its last frame. need is the result of bytesNeeded. The size depends on the bytes actually received (N-4).
 func (c *Conn) nextChunk(need int) {
 	old := c.cur
 	have := old.pending()
@@ -56,7 +54,7 @@ func (c *Conn) nextChunk(need int) {
 	if fresh != nil && len(fresh.buf) >= size {
 		c.spare = nil
 	} else {
-		fresh = &chunk{buf: c.memory(size)}
+		fresh = &chunk{buf: c.allocChunk(size)}
 	}
 	fresh.read, fresh.filled = 0, copy(fresh.buf, have)
 	old.filled = old.read
@@ -64,17 +62,17 @@ func (c *Conn) nextChunk(need int) {
 	c.release(old)
 }
 
-// chunkSize is how large a chunk should be for a frame that needs need bytes (0 if unknown), of which have arrived. A client that
-// sent a large frame is believed that another one comes: it gets the room for it at once.
+// chunkSize returns the chunk size when have of need bytes have arrived; need is 0 if unknown. A client that has just
+// sent a large frame gets the full space for a similar one immediately.
 func (c *Conn) chunkSize(need, have int) int {
-	size := usualChunk
+	size := defaultChunk
 	if c.next == 0 {
 		size = smallChunk
 	}
 	size = max(size, 4*have)
-	if need > usualChunk {
+	if need > defaultChunk {
 		size = min(size, need)
-		if need <= min(c.last, mostTrusted)+slack {
+		if need <= min(c.last, maxPrealloc)+preallocSlack {
 			size = need
 		}
 	}
@@ -82,21 +80,20 @@ func (c *Conn) chunkSize(need, have int) int {
 }
 
 const (
-	// mostTrusted is the largest frame for which room is made before its bytes are there.
-	mostTrusted = 4 << 20
-	// slack is by how much a frame may be larger than the last one and still be believed.
-	slack = 64 << 10
+	// maxPrealloc caps the frame size for which memory is allocated before the bytes arrive.
+	maxPrealloc = 4 << 20
+	// preallocSlack is how much a frame may exceed the previous one and still be preallocated.
+	preallocSlack = 64 << 10
 )
 
-// memory is fresh memory for a chunk.
-func (c *Conn) memory(size int) []byte {
+func (c *Conn) allocChunk(size int) []byte {
 	if size > smallChunk {
-		return c.limits.Memory.Take(size)[:size] // no more: what comes behind the frame would have to move
+		return c.limits.Memory.Take(size)[:size] // exact size: bytes read past the frame would need copying
 	}
 	return make([]byte, size)
 }
 
-// release keeps a chunk for reuse, or gives it to others, if nothing looks at it any more.
+// release keeps an unused chunk as the spare, or returns it to the shared pool.
 func (c *Conn) release(k *chunk) {
 	if k == c.cur || k.live > 0 || len(k.buf) == 0 {
 		return

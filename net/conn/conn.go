@@ -8,131 +8,131 @@ import (
 	"github.com/highwater-log/highwater/core/invariant"
 )
 
-// prefix is the size of a frame's length field, minFrame the least a request header needs: key, version, correlation
-// id.
+// prefix is the size of a frame's length field. minFrame is the smallest request header: API key, version and
+// correlation ID.
 const (
 	prefix   = 4
 	minFrame = 8
 )
 
-// Conn is one connection. Not safe for concurrent use.
+// Conn is the framing state of one incoming connection. It is not safe for concurrent use.
 type Conn struct {
 	id     event.ConnID
 	limits Limits
 
-	cur   *chunk // what bytes are received into
+	cur   *chunk // current receive buffer
 	spare *chunk // kept for reuse; nil if none
 
-	// whole is how many bytes from cur.read on are whole frames, their lengths judged: what Next may hand out.
-	whole int
-	// fault is why the connection must end once the whole frames are served; nil while it is sound.
-	fault error
-	// lent is set between Space and Filled: what Space gave must stay where it is.
-	lent bool
-	// trusted is set by the first answer: the cap of the first frame no longer applies.
+	// complete is the number of bytes from cur.read that form complete frames with valid lengths.
+	complete int
+	// err is the framing error, if any. The connection must close once the complete frames are served.
+	err error
+	// reading is set between Space and Filled, while the buffer returned by Space must not move.
+	reading bool
+	// trusted is set by the first response, and lifts Limits.FirstFrame.
 	trusted bool
 
-	// window holds the requests from sequence number base on that were taken and have not left yet; next is the
-	// number that Next gives out. next - base == len(window) - head.
+	// window[head:] holds the requests whose responses Output has not returned yet, starting at sequence number base.
+	// next is the next number to assign: next - base == len(window) - head.
 	window []request
 	head   int
 	base   uint64
 	next   uint64
-	open   int // of the window, not yet answered
-	last   int // size of the last frame that Next gave out
+	open   int // unanswered requests in window
+	last   int // size of the last frame returned by Next
 
-	// heldIn are bytes of unanswered frames, heldOut bytes of answers that Output has not given away.
+	// heldIn counts the bytes of unanswered requests, and heldOut the bytes of responses waiting for Output.
 	heldIn, heldOut int
-	// awaited are the bytes that the answers of open requests may take, as far as Weigh knows.
-	awaited int
+	// estimatedOut is the estimated total response size of the unanswered requests, in bytes.
+	estimatedOut int
 
-	out  [][]byte        // what Output returned last; reused
-	sent []*event.Buffer // that out lies in
+	out  [][]byte        // last result of Output; reused
+	sent []*event.Buffer // backing memory of out
 }
 
-// request is one place of the window.
+// request is an entry in the window.
 type request struct {
-	chunk  *chunk
-	frame  []byte // nil once answered
-	weight int    // of its answer, while that is awaited
-	done   bool
-	bufs   [][]byte
-	held   []*event.Buffer // that bufs lie in
+	chunk    *chunk
+	frame    []byte // nil once answered
+	estimate int    // estimated response size, until answered
+	done     bool
+	bufs     [][]byte
+	held     []*event.Buffer // backing memory of bufs
 }
 
-// New makes the connection id.
+// New returns a connection with the given ID and limits.
 func New(id event.ConnID, limits Limits) *Conn {
 	return &Conn{id: id, limits: limits.withDefaults(), cur: &chunk{}}
 }
 
-// ID is the connection's number.
+// ID returns the connection's ID.
 func (c *Conn) ID() event.ConnID { return c.id }
 
-// Space is memory for received bytes to be put into, never empty; Filled says how many were. It spares the copy that
-// Feed makes. Valid until the next call of any other method but Answer and Output: a read may be under way while
-// earlier requests are answered.
+// Space returns a non-empty buffer to read into, avoiding the copy that Feed makes. Call Filled after the read. Only
+// Respond and Output may be called in between, so earlier requests can be answered during the read.
 func (c *Conn) Space() []byte {
-	c.lent = true
-	need, room := c.needs(), len(c.cur.room())
+	c.reading = true
+	need, free := c.bytesNeeded(), len(c.cur.free())
 	switch fits := need <= len(c.cur.buf)-c.cur.read; {
-	case need == 0 && room < minRoom, need > 0 && !fits && (room == 0 || c.cur.read > 0):
+	case need == 0 && free < minReadSize, need > 0 && !fits && (free == 0 || c.cur.read > 0):
 		c.nextChunk(need)
 	}
-	return c.cur.room()
+	return c.cur.free()
 }
 
-// needs is what the whole frames not yet handed out and the incomplete one behind them take together; 0 if the length
-// of the latter is not known yet.
-func (c *Conn) needs() int {
-	rest := c.cur.pending()[c.whole:]
-	if len(rest) < prefix || c.fault != nil {
+// bytesNeeded returns the total size of the pending complete frames and the partial frame after them, or 0 if the
+// partial frame's length is unknown.
+func (c *Conn) bytesNeeded() int {
+	rest := c.cur.pending()[c.complete:]
+	if len(rest) < prefix || c.err != nil {
 		return 0
 	}
-	return c.whole + prefix + int(binary.BigEndian.Uint32(rest))
+	return c.complete + prefix + int(binary.BigEndian.Uint32(rest))
 }
 
-// Filled says that n bytes were put into Space. It returns why the connection must be ended, if it must: the frames
-// before the faulty one can still be taken. The same fault is returned ever after.
+// Filled records that n bytes were read into Space. An error means that the connection must be closed, and is
+// returned by every later call. Next still returns the frames before the invalid one.
 func (c *Conn) Filled(n int) error {
-	c.lent = false
+	c.reading = false
 	c.cur.filled += n
 	c.scan()
-	return c.fault
+	return c.err
 }
 
-// Feed takes received bytes; p is copied. Errors are those of Filled.
+// Feed copies in received bytes. It returns the same errors as Filled.
 func (c *Conn) Feed(p []byte) error {
-	for len(p) > 0 && c.fault == nil {
+	for len(p) > 0 && c.err == nil {
 		n := copy(c.Space(), p)
 		p = p[n:]
 		_ = c.Filled(n)
 	}
-	return c.fault
+	return c.err
 }
 
-// scan judges the lengths of the frames that arrived, and finds how far they are whole.
+// scan validates the lengths of newly received frames and advances c.complete.
 func (c *Conn) scan() {
 	data := c.cur.pending()
-	for c.fault == nil && len(data)-c.whole >= prefix {
-		n := int(int32(binary.BigEndian.Uint32(data[c.whole:])))
-		if !c.judge(n) || len(data)-c.whole-prefix < n {
+	for c.err == nil && len(data)-c.complete >= prefix {
+		n := int(int32(binary.BigEndian.Uint32(data[c.complete:])))
+		if !c.checkLength(n) || len(data)-c.complete-prefix < n {
 			return
 		}
-		c.whole += prefix + n
+		c.complete += prefix + n
 	}
 }
 
-// judge reports whether a frame of n bytes may be received now. A frame that is too large only as long as no request
-// was answered waits for that answer.
-func (c *Conn) judge(n int) bool {
+// checkLength reports whether a frame of n bytes may be received now, and sets c.err if it is invalid. A later frame
+// that exceeds only Limits.FirstFrame waits for the first response.
+func (c *Conn) checkLength(n int) bool {
 	switch {
 	case n < minFrame:
-		c.fault = fmt.Errorf("a request declares %d bytes: its header alone has %d", n, minFrame)
+		c.err = fmt.Errorf("a request declares %d bytes: its header alone has %d", n, minFrame)
 	case n > c.limits.Frame:
-		c.fault = fmt.Errorf("a request declares %d bytes: more than the limit of %d", n, c.limits.Frame)
+		c.err = fmt.Errorf("a request declares %d bytes: more than the limit of %d", n, c.limits.Frame)
 	case !c.trusted && n > c.limits.FirstFrame:
-		if c.whole == 0 && c.next == 0 {
-			c.fault = fmt.Errorf("the first request declares %d bytes: more than its limit of %d; is this Kafka's protocol?",
+		if c.complete == 0 && c.next == 0 {
+			c.err = fmt.Errorf(
+				"the first request declares %d bytes: more than its limit of %d; is this Kafka's protocol?",
 				n, c.limits.FirstFrame)
 		}
 	default:
@@ -141,29 +141,29 @@ func (c *Conn) judge(n int) bool {
 	return false
 }
 
-// Next takes the next whole request, if there is one and the limits let it in. The frame, without its length, stays
-// valid until Answer(seq). An answer may make room for another request: call Next again after it.
+// Next returns the next complete request, if there is one and the limits allow it. The frame excludes the length
+// prefix and is valid until Respond(seq). Call Next again after each response, which may unblock another request.
 func (c *Conn) Next() (seq uint64, frame []byte, ok bool) {
-	if c.whole == 0 || c.full() {
+	if c.complete == 0 || c.full() {
 		return 0, nil, false
 	}
 	k := c.cur
 	n := int(binary.BigEndian.Uint32(k.pending()))
 	frame = k.buf[k.read+prefix : k.read+prefix+n : k.read+prefix+n]
-	weight := c.limits.Weigh(frame)
-	if weight > 0 && c.next != c.base && c.awaited+c.heldOut >= c.limits.Responses {
+	estimate := c.limits.EstimateResponse(frame)
+	if estimate > 0 && c.next != c.base && c.estimatedOut+c.heldOut >= c.limits.Responses {
 		return 0, nil, false
 	}
 	k.read += prefix + n
 	k.live++
-	c.whole -= prefix + n
+	c.complete -= prefix + n
 	seq = c.next
 	c.next++
 	c.open++
 	c.last = n
 	c.heldIn += len(frame)
-	c.awaited += weight
-	c.window = append(c.window, request{chunk: k, frame: frame, weight: weight})
+	c.estimatedOut += estimate
+	c.window = append(c.window, request{chunk: k, frame: frame, estimate: estimate})
 	return seq, frame, true
 }
 
@@ -175,29 +175,30 @@ func (c *Conn) full() bool {
 	return c.open >= c.limits.InFlight || c.heldIn+c.heldOut >= c.limits.Held
 }
 
-// WantRead reports whether more bytes should be read from the peer now. False is back-pressure: it turns true after
-// Next, Answer or Output, so ask again after each.
+// WantRead reports whether the caller should read more bytes. False means back-pressure; check again after Next,
+// Respond or Output.
 func (c *Conn) WantRead() bool {
-	return c.fault == nil && c.whole == 0 && !c.full() && !c.mistrusted()
+	return c.err == nil && c.complete == 0 && !c.full() && !c.awaitsFirstResponse()
 }
 
-// mistrusted reports whether a frame waits for the first answer before it may be received.
-func (c *Conn) mistrusted() bool {
+// awaitsFirstResponse reports whether the next frame is too large to receive before the first response.
+func (c *Conn) awaitsFirstResponse() bool {
 	rest := c.cur.pending()
 	return !c.trusted && len(rest) >= prefix && int(binary.BigEndian.Uint32(rest)) > c.limits.FirstFrame
 }
 
-// Answer gives the reply of request seq: its pieces in order, none for a request that gets no reply (acks=0). The pieces must
-// not change until they are sent; held is the memory that some of them lie in. The frame's bytes are given up.
+// Respond sets the response to request seq and releases the request's frame. bufs is empty if there is no response
+// (acks=0), and must not change until sent. held lists the reference-counted buffers that back bufs.
 func (c *Conn) Response(seq uint64, bufs [][]byte, held []*event.Buffer) {
 	i := c.head + int(seq-c.base)
 	if seq < c.base || seq >= c.next || c.window[i].done {
-		invariant.Violated("N-2: connection %d: request %d is not open (base %d, next %d)", c.id, seq, c.base, c.next)
+		invariant.Violated("N-2: connection %d: request %d is not in flight (base %d, next %d)",
+			c.id, seq, c.base, c.next)
 	}
 	r := &c.window[i]
-	mangle(r.frame)
+	poison(r.frame)
 	c.heldIn -= len(r.frame)
-	c.awaited -= r.weight
+	c.estimatedOut -= r.estimate
 	c.open--
 	k := r.chunk
 	k.live--
@@ -206,7 +207,7 @@ func (c *Conn) Response(seq uint64, bufs [][]byte, held []*event.Buffer) {
 		c.heldOut += len(b)
 	}
 	c.release(k)
-	if k == c.cur && k.live == 0 && k.read == k.filled && !c.lent {
+	if k == c.cur && k.live == 0 && k.read == k.filled && !c.reading {
 		k.rewind()
 	}
 	if !c.trusted {
@@ -215,8 +216,9 @@ func (c *Conn) Response(seq uint64, bufs [][]byte, held []*event.Buffer) {
 	}
 }
 
-// Output gives away the replies that may leave, in order: nothing if the oldest request is unanswered. The slice, not
-// the pieces in it, is valid until the next Output. They count as sent from then on: call it when the last ones are.
+// Output removes and returns the responses that are ready, in request order; none are if the oldest request is
+// unanswered. The outer slice is valid until the next call. The responses stop counting against the limits, so call
+// Output only once the previous output has been sent.
 func (c *Conn) Output() [][]byte {
 	clear(c.out)
 	c.out, c.sent = c.out[:0], nil
@@ -234,10 +236,10 @@ func (c *Conn) Output() [][]byte {
 	return c.out
 }
 
-// Sent is the memory that what Output returned last lies in: to be given back when those pieces are sent.
+// Sent returns the buffers that back the last Output. The caller releases them after sending it.
 func (c *Conn) Sent() []*event.Buffer { return c.sent }
 
-// Unsent is the memory of all replies that Output has not given away.
+// Unsent returns the buffers that back the responses still waiting for Output.
 func (c *Conn) Unsent() (held []*event.Buffer) {
 	for i := c.head; i < len(c.window); i++ {
 		held = append(held, c.window[i].held...)
@@ -245,7 +247,7 @@ func (c *Conn) Unsent() (held []*event.Buffer) {
 	return held
 }
 
-// Abandon is the memory of all replies that Output has not given away, and never will: the connection has ended.
+// Abandon drops the unsent responses of a closed connection and returns their buffers for the caller to release.
 func (c *Conn) Abandon() (held []*event.Buffer) {
 	held = c.Unsent()
 	for i := c.head; i < len(c.window); i++ {
@@ -254,7 +256,7 @@ func (c *Conn) Abandon() (held []*event.Buffer) {
 	return held
 }
 
-// compact gives the window's front back once it is empty or mostly behind us.
+// compact reclaims the consumed front of the window once the window is empty or that part is large.
 func (c *Conn) compact() {
 	if c.head < len(c.window) && c.head < c.limits.InFlight {
 		return
@@ -264,11 +266,11 @@ func (c *Conn) compact() {
 	c.window, c.head = c.window[:n], 0
 }
 
-// Pending is how many bytes were received of requests that Next has not handed out, whole or not.
+// Pending returns the number of received bytes that Next has not consumed.
 func (c *Conn) Pending() int { return len(c.cur.pending()) }
 
-// InFlight counts the requests taken and not yet answered, Held the bytes of requests and replies that are held.
+// InFlight returns the number of requests returned by Next and not yet answered.
 func (c *Conn) InFlight() int { return c.open }
 
-// Held is how many bytes of requests and replies the connection holds, received ones of incomplete frames included.
+// Held returns the bytes of buffered requests and responses, including partial frames.
 func (c *Conn) Held() int { return c.heldIn + c.heldOut + len(c.cur.pending()) }

@@ -13,12 +13,12 @@ import (
 	"github.com/highwater-log/highwater/core/invariant"
 )
 
-// frame wraps body in its length.
+// frame adds the length prefix to body.
 func frame(body []byte) []byte {
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...)
 }
 
-// body is a frame's content of n bytes that tells its number.
+// body returns n bytes of content that encode number.
 func body(number, n int) []byte {
 	b := bytes.Repeat([]byte{byte(number)}, n)
 	binary.BigEndian.PutUint32(b, uint32(number))
@@ -27,42 +27,45 @@ func body(number, n int) []byte {
 
 func TestFramesDoNotDependOnReads(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		// Sizes around that of a chunk, so that frames meet its end in every way.
+		// Sizes near the chunk size exercise frames that cross chunk boundaries.
 		sizes := rapid.SliceOfN(rapid.OneOf(
-			rapid.IntRange(minFrame, 40), rapid.IntRange(minFrame, 5000), rapid.IntRange(15_000, usualChunk+9),
+			rapid.IntRange(minFrame, 40), rapid.IntRange(minFrame, 5000), rapid.IntRange(15_000, defaultChunk+9),
 			rapid.IntRange(minFrame, 300_000),
 		), 1, 20).Draw(t, "sizes")
 		limits := Limits{
-			InFlight:  rapid.IntRange(1, 8).Draw(t, "in flight"),
-			Held:      rapid.SampledFrom([]int{1, 20_000, 400_000, 1 << 30}).Draw(t, "held"),
-			Spare:     rapid.SampledFrom([]int{1, 1 << 16, 1 << 20}).Draw(t, "spare"),
-			Responses: rapid.SampledFrom([]int{1, 10, 1 << 20}).Draw(t, "answers"),
-			Weigh:     func(frame []byte) int { return int(frame[3]) % 3 * 5 },
+			InFlight:         rapid.IntRange(1, 8).Draw(t, "in flight"),
+			Held:             rapid.SampledFrom([]int{1, 20_000, 400_000, 1 << 30}).Draw(t, "held"),
+			Spare:            rapid.SampledFrom([]int{1, 1 << 16, 1 << 20}).Draw(t, "spare"),
+			Responses:        rapid.SampledFrom([]int{1, 10, 1 << 20}).Draw(t, "responses"),
+			EstimateResponse: func(frame []byte) int { return int(frame[3]) % 3 * 5 },
 		}
 		var stream []byte
 		for i, n := range sizes {
 			stream = append(stream, frame(body(i, n))...)
 		}
-		w := &walk{t: t, c: New(1, limits), sizes: sizes, patience: rapid.IntRange(0, 20).Draw(t, "patience")}
+		w := &randomWalk{
+			t: t, c: New(1, limits), sizes: sizes, respondOdds: rapid.IntRange(0, 20).Draw(t, "respond odds"),
+		}
 		for len(stream) > 0 || len(w.open) > 0 || w.sent < len(sizes) {
 			w.step(&stream)
 		}
 		if !w.c.WantRead() || w.c.Held() != 0 || w.c.InFlight() != 0 {
-			t.Fatalf("at rest: want read %v, held %d, in flight %d", w.c.WantRead(), w.c.Held(), w.c.InFlight())
+			t.Fatalf("idle: got WantRead %v, Held %d, InFlight %d, want true, 0, 0",
+				w.c.WantRead(), w.c.Held(), w.c.InFlight())
 		}
 	})
 }
 
-// walk drives a connection at random and checks what it does against the list of frames that were sent.
-type walk struct {
+// randomWalk drives a connection randomly and checks it against the frames that were sent.
+type randomWalk struct {
 	t     *rapid.T
 	c     *Conn
 	sizes []int
 	taken int
-	// patience is how rarely a request is answered while there are others to take.
-	patience int
-	open     []openRequest
-	sent     int // replies that left
+	// A step that made progress responds with probability 1/(respondOdds+1).
+	respondOdds int
+	open        []openRequest
+	sent        int // responses returned by Output
 }
 
 type openRequest struct {
@@ -70,7 +73,7 @@ type openRequest struct {
 	frame []byte
 }
 
-func (w *walk) step(stream *[]byte) {
+func (w *randomWalk) step(stream *[]byte) {
 	progress := false
 	if w.c.WantRead() && len(*stream) > 0 {
 		progress = true
@@ -84,33 +87,33 @@ func (w *walk) step(stream *[]byte) {
 		progress = true
 		w.take(seq, f)
 	}
-	for len(w.open) > 0 && (!progress || rapid.IntRange(0, w.patience).Draw(w.t, "answer") == 0) {
+	for len(w.open) > 0 && (!progress || rapid.IntRange(0, w.respondOdds).Draw(w.t, "respond") == 0) {
 		progress = true
-		w.answer()
+		w.respond()
 	}
 	if rapid.Bool().Draw(w.t, "send") || !progress {
 		w.send()
 	}
 	if len(w.open) == 0 && w.c.InFlight() != 0 {
-		w.t.Fatalf("%d in flight, none open", w.c.InFlight())
+		w.t.Fatalf("InFlight = %d, want 0", w.c.InFlight())
 	}
 }
 
-func (w *walk) read(stream *[]byte) {
+func (w *randomWalk) read(stream *[]byte) {
 	n := min(len(*stream), rapid.OneOf(rapid.IntRange(1, 9), rapid.IntRange(1, 1<<18)).Draw(w.t, "read"))
 	if rapid.Bool().Draw(w.t, "copied") {
 		if err := w.c.Feed((*stream)[:n]); err != nil {
 			w.t.Fatal(err)
 		}
 	} else {
-		room := w.c.Space()
-		if len(room) == 0 {
-			w.t.Fatal("no space")
+		free := w.c.Space()
+		if len(free) == 0 {
+			w.t.Fatal("Space returned an empty buffer")
 		}
-		if len(w.open) > 0 && rapid.Bool().Draw(w.t, "answer while reading") {
-			w.answer()
+		if len(w.open) > 0 && rapid.Bool().Draw(w.t, "respond while reading") {
+			w.respond()
 		}
-		n = copy(room, (*stream)[:n])
+		n = copy(free, (*stream)[:n])
 		if err := w.c.Filled(n); err != nil {
 			w.t.Fatal(err)
 		}
@@ -118,9 +121,9 @@ func (w *walk) read(stream *[]byte) {
 	*stream = (*stream)[n:]
 }
 
-func (w *walk) take(seq uint64, f []byte) {
+func (w *randomWalk) take(seq uint64, f []byte) {
 	if int(seq) != w.taken || !bytes.Equal(f, body(w.taken, w.sizes[w.taken])) {
-		w.t.Fatalf("frame %d came as %d with %d bytes", w.taken, seq, len(f))
+		w.t.Fatalf("frame %d: wrong sequence number (%d) or content (%d bytes)", w.taken, seq, len(f))
 	}
 	held := 0
 	for _, r := range w.open {
@@ -132,23 +135,23 @@ func (w *walk) take(seq uint64, f []byte) {
 		}
 	}
 	if w.sent < w.taken && (len(w.open) >= w.c.limits.InFlight || held >= w.c.limits.Held) {
-		w.t.Fatalf("request %d taken with %d open and %d bytes held", seq, len(w.open), held)
+		w.t.Fatalf("request %d admitted over the limits: %d in flight, %d bytes held", seq, len(w.open), held)
 	}
 	w.taken++
 	w.open = append(w.open, openRequest{seq, f})
 }
 
-func (w *walk) answer() {
+func (w *randomWalk) respond() {
 	i := rapid.IntRange(0, len(w.open)-1).Draw(w.t, "which")
 	r := w.open[i]
 	if !bytes.Equal(r.frame, body(int(r.seq), w.sizes[r.seq])) {
-		w.t.Fatalf("frame %d changed before its answer", r.seq)
+		w.t.Fatalf("frame %d changed before its response", r.seq)
 	}
 	w.open = append(w.open[:i:i], w.open[i+1:]...)
 	w.c.Response(r.seq, replyTo(r.seq), nil)
 }
 
-// replyTo is the reply to request seq: every third gets none.
+// replyTo returns the response to request seq. Every third request has none.
 func replyTo(seq uint64) [][]byte {
 	if seq%3 == 2 {
 		return nil
@@ -156,7 +159,7 @@ func replyTo(seq uint64) [][]byte {
 	return [][]byte{{byte(seq)}, bytes.Repeat([]byte{byte(seq)}, int(seq))}
 }
 
-func (w *walk) send() {
+func (w *randomWalk) send() {
 	oldest := uint64(w.taken)
 	for _, r := range w.open {
 		oldest = min(oldest, r.seq)
@@ -174,11 +177,11 @@ func TestBadLengths(t *testing.T) {
 	tests := []struct {
 		name   string
 		length uint32
-		before int  // frames before it
-		fault  bool // at once
+		before int  // preceding valid frames
+		fault  bool // Feed fails immediately
 	}{
-		{"header alone", minFrame, 0, false},
-		{"below a header", minFrame - 1, 0, true},
+		{"header only", minFrame, 0, false},
+		{"shorter than a header", minFrame - 1, 0, true},
 		{"empty", 0, 0, true},
 		{"negative", 0xffffffff, 0, true},
 		{"most negative", 0x80000000, 0, true},
@@ -199,24 +202,24 @@ func TestBadLengths(t *testing.T) {
 			stream = binary.BigEndian.AppendUint32(stream, test.length)
 			err := c.Feed(stream)
 			if (err != nil) != test.fault {
-				t.Fatalf("fault: %v", err)
+				t.Fatalf("unexpected Feed result: %v", err)
 			}
 			if again := c.Feed([]byte{1}); test.fault && !errors.Is(again, err) {
-				t.Fatalf("then: %v", again)
+				t.Fatalf("second Feed: got %v, want the same error", again)
 			}
 			for range test.before {
 				if _, _, ok := c.Next(); !ok {
-					t.Fatal("the frames before it are lost")
+					t.Fatal("a preceding valid frame was lost")
 				}
 			}
 			if _, _, ok := c.Next(); ok || test.fault && c.WantRead() {
-				t.Fatal("the connection goes on")
+				t.Fatal("got an extra frame, or WantRead after an error")
 			}
 		})
 	}
 }
 
-func TestLargeFrameWaitsForFirstAnswer(t *testing.T) {
+func TestLargeFrameWaitsForFirstResponse(t *testing.T) {
 	c := New(1, Limits{FirstFrame: 100})
 	large := frame(body(1, 200))
 	if err := c.Feed(append(frame(body(0, 50)), large[:50]...)); err != nil {
@@ -224,11 +227,11 @@ func TestLargeFrameWaitsForFirstAnswer(t *testing.T) {
 	}
 	seq, _, _ := c.Next()
 	if c.WantRead() {
-		t.Fatal("reads on although nothing was answered yet")
+		t.Fatal("WantRead = true before the first response")
 	}
 	c.Response(seq, nil, nil)
 	if !c.WantRead() {
-		t.Fatal("does not read on after the first answer")
+		t.Fatal("WantRead = false after the first response")
 	}
 	if err := c.Feed(large[50:]); err != nil {
 		t.Fatal(err)
@@ -238,9 +241,9 @@ func TestLargeFrameWaitsForFirstAnswer(t *testing.T) {
 	}
 }
 
-// A request with a large answer waits until those before it are given away; others do not.
-func TestLargeAnswersAreTakenOneAtATime(t *testing.T) {
-	c := New(1, Limits{Responses: 100, Weigh: func(frame []byte) int { return int(frame[3]) * 100 }})
+// A request with a large estimated response waits until earlier large responses are sent. Other requests do not.
+func TestLargeResponsesAreAdmittedOneAtATime(t *testing.T) {
+	c := New(1, Limits{Responses: 100, EstimateResponse: func(frame []byte) int { return int(frame[3]) * 100 }})
 	for _, large := range []int{0, 1, 0, 1, 0} {
 		if err := c.Feed(frame(body(large, 20))); err != nil {
 			t.Fatal(err)
@@ -250,20 +253,20 @@ func TestLargeAnswersAreTakenOneAtATime(t *testing.T) {
 		t.Helper()
 		for range want {
 			if _, _, ok := c.Next(); !ok {
-				t.Fatalf("fewer than %d requests are let in", want)
+				t.Fatalf("fewer than %d requests were admitted", want)
 			}
 		}
 		if _, _, ok := c.Next(); ok || c.WantRead() {
-			t.Fatalf("more than %d requests are let in", want)
+			t.Fatalf("more than %d requests were admitted", want)
 		}
 	}
 	take(3)
 	c.Response(1, [][]byte{make([]byte, 100)}, nil)
-	take(0) // its answer has not left
+	take(0) // the large response is still buffered
 	c.Response(0, nil, nil)
 	c.Output()
 	if _, _, ok := c.Next(); !ok {
-		t.Fatal("the second large answer is not to be had")
+		t.Fatal("the second request with a large response was not admitted")
 	}
 }
 
@@ -278,18 +281,18 @@ func TestMemoryFollowsReceivedBytes(t *testing.T) {
 		_ = c.Feed(part[:n])
 		received += n
 		runtime.ReadMemStats(&after)
-		if limit := max(4*(received+prefix), usualChunk); len(c.cur.buf) > limit {
+		if limit := max(4*(received+prefix), defaultChunk); len(c.cur.buf) > limit {
 			t.Fatalf("%d received, chunk of %d", received, len(c.cur.buf))
 		}
-		if grown := int(after.TotalAlloc - before.TotalAlloc); grown > 6*received+usualChunk {
+		if grown := int(after.TotalAlloc - before.TotalAlloc); grown > 6*received+defaultChunk {
 			t.Fatalf("%d received, %d allocated at once", received, grown)
 		}
 	}
 }
 
-func TestChunksWaitForTheirFrames(t *testing.T) {
+func TestLiveFramesAreNotOverwritten(t *testing.T) {
 	c := New(1, Limits{InFlight: 100})
-	const size = 10_000 // six to a chunk
+	const size = 10_000 // six frames per chunk
 	var frames [][]byte
 	for i := range 40 {
 		if err := c.Feed(frame(body(i, size))); err != nil {
@@ -321,18 +324,18 @@ func TestPingPongDoesNotAllocate(t *testing.T) {
 	}
 	turn()
 	if n := testing.AllocsPerRun(1000, turn); n > 0 {
-		t.Fatalf("%v allocations per request", n)
+		t.Fatalf("got %v allocations per request, want 0", n)
 	}
 }
 
-func TestAnswerTwiceBreaksTheLaw(t *testing.T) {
+func TestRespondTwiceViolatesInvariant(t *testing.T) {
 	c := New(1, Limits{})
 	_ = c.Feed(frame(body(0, 20)))
 	seq, _, _ := c.Next()
 	c.Response(seq, nil, nil)
 	defer func() {
 		if _, ok := recover().(invariant.Violation); !ok {
-			t.Fatal("answered twice without a violation")
+			t.Fatal("responding twice did not violate N-2")
 		}
 	}()
 	c.Response(seq, nil, nil)

@@ -1,37 +1,37 @@
-// Package conn is a client connection without a socket: bytes go in, request frames come out, answers go in, and bytes
-// to send come out in the order of the requests. It does no I/O, reads no clock and starts nothing, so that the server
-// and the simulator run the very same code.
+// Package conn implements request framing and response ordering for an incoming connection. It does no I/O, reads no
+// clock and starts no goroutines, so the server and the simulator run the same code. In this package a frame is a
+// length-prefixed network frame.
 //
-//	socket -> Space/Filled (or Feed)                                     Answer(seq, bufs) <- whoever decides
-//	              |                                                           |  in any order
-//	              v                                                           v
-//	   chunk  [frame 7][frame 8][fra...          window of requests:   7    8    9
-//	              |                              taken, unanswered  [open][done][done]
-//	              +--> Next: (seq, frame) -----------------------------^   |
-//	                                                                       +--> Output, once 7 is done too
+//	socket -> Space/Filled (or Feed)                           Respond(seq, bufs), in any order
+//	              |                                                     |
+//	              v                                                     v
+//	   chunk  [frame 7][frame 8][fra...     request window:   7     8     9
+//	              |                                         [open][done][done]
+//	              +--> Next: (seq, frame) --------------------^     |
+//	                                                                +--> Output, once 7 is done too
 //
-// The life of one request: its bytes land in a chunk; once the frame is whole Next hands it out under the next sequence
-// number, as a view into the chunk; Answer gives the buffers of its reply and ends the view; Output gives those buffers
-// away when every earlier request is answered. The sequence numbers of a connection are 0, 1, 2, ...
+// Received bytes go into a chunk. Once a frame is complete, Next returns it as a slice of the chunk, with a sequence
+// number that counts from 0. Respond stores the response and releases the frame. Output returns the response once all
+// earlier requests are answered.
 //
-// Laws:
+// Invariants:
 //
-//	N-1  Frames depend on the bytes received, never on how they were split into reads. (by construction)
-//	N-2  Replies leave in the order of the requests; each request is answered exactly once, possibly with nothing.
-//	N-3  The bytes of a frame stay as they are until its Answer. In builds that check dear laws they are overwritten
-//	     then, so that whoever still looks is found out. (by construction)
-//	N-4  Memory follows the bytes received, not the lengths declared: a chunk is at most four times what it holds, or
-//	     64 KiB, or as large as the last frame that came whole, up to 4 MiB. Small ones are kept for reuse, large ones shared
-//	     with other connections. (by construction)
-//	     What the answers take is bounded before they are made: Limits.Weigh says which may be large.
-//	N-5  Nothing is taken beyond the limits, and back-pressure ends: with everything answered and given away, the
-//	     connection either wants to read or has a frame for Next. (by construction)
+//	N-1  Frames depend only on the bytes received, not on how they were split into reads. (by construction)
+//	N-2  Responses are sent in request order. Each request gets exactly one response, which may be empty.
+//	N-3  A frame's bytes do not change until Respond. Builds with expensive checks then overwrite them, to
+//	     expose later use. (by construction)
+//	N-4  Memory use depends on bytes received, not on declared lengths. A chunk is at most four times its
+//	     content, or 64 KiB, or the size of the last complete frame up to 4 MiB. Small chunks are reused and
+//	     large ones are shared between connections. Response memory is bounded in advance with
+//	     Limits.EstimateResponse. (by construction)
+//	N-5  No request is admitted beyond the limits, and back-pressure always ends: once all responses are sent,
+//	     the connection either wants to read or has a frame for Next. (by construction)
 //
-// The length of a frame is judged as soon as its four bytes are there: below a request header, negative or above the
-// cap ends the connection. Until the first request has been answered the cap is a small one (Limits.FirstFrame),
-// because whatever speaks another protocol to this port declares lengths like "GET " (1195725856).
+// A frame's length is validated as soon as its four bytes arrive. A length that is negative, shorter than a request
+// header or above the limit is a fatal error. A lower limit (Limits.FirstFrame) applies until the first response,
+// because other protocols look like huge frames: "GET " is 1195725856.
 //
-// The package does not know what a frame means, does not time anything out and does not close anything.
+// The package does not interpret frames, enforce timeouts or close connections.
 //
 // Start reading at conn.go, then chunk.go.
 package conn

@@ -1,40 +1,42 @@
 package conn
 
-// Limits bound what one connection may hold. The zero value of a field means its default.
+// Limits bounds the resources of one connection. Zero fields use their defaults.
 type Limits struct {
-	// FirstFrame is the largest frame accepted before the first request was answered, in bytes without the length
-	// prefix. A client may begin with a Produce, so it is not tiny. Default 1 MiB.
+	// FirstFrame is the largest frame accepted before the first response, in bytes excluding the length prefix. It
+	// must allow for a client that starts with Produce. Default 1 MiB.
 	FirstFrame int
 	// Frame is the largest frame accepted later (Kafka's socket.request.max.bytes). Default 100 MiB.
 	Frame int
-	// InFlight is how many requests may be taken and not yet answered. Default 64.
+	// InFlight is the maximum number of unanswered requests. Default 64.
 	InFlight int
 	// Held is how many bytes of requests and replies may be held before reading pauses. One request is always
 	// allowed, whatever its size. Default 32 MiB.
 	Held int
-	// Answers is how many bytes the answers of requests that Weigh knows may take, before another one of them is taken. One is
-	// always allowed. Default 8 MiB.
+	// Responses is the total of estimated and buffered response bytes at which requests with large responses must
+	// wait. One request is always allowed. Default 8 MiB.
 	Responses int
-	// Weigh tells about how many bytes the answer to a request may take, 0 for few. Default: always few.
-	Weigh func(frame []byte) int
+	// EstimateResponse returns the approximate maximum response size for a request in bytes, or 0 if it is small. By
+	// default it returns 0.
+	EstimateResponse func(frame []byte) int
 	// Spare is the largest chunk that the connection keeps for reuse when all its frames are answered. Default 64 KiB.
 	Spare int
-	// Memory is where larger chunks come from and go to. Default: the collector.
+	// Memory provides the larger chunks. The default is the Go heap.
 	Memory Memory
 }
 
-// Memory is chunks that connections share. Take gives at least size bytes, whatever is in them; Give returns what Take gave, once
-// nobody looks at it any more. What a connection holds when it ends is never given back: requests of it may still be served.
+// Memory is a buffer pool shared by connections. Take returns at least size uninitialized bytes, and Give returns an
+// unused buffer to the pool. A closed connection never returns its buffers, because its requests may still be in
+// flight.
 type Memory interface {
 	Take(size int) []byte
 	Give(b []byte)
 }
 
-// collected is memory of the collector.
-type collected struct{}
+// heapMemory allocates from the Go heap without pooling.
+type heapMemory struct{}
 
-func (collected) Take(size int) []byte { return make([]byte, size) }
-func (collected) Give([]byte)          {}
+func (heapMemory) Take(size int) []byte { return make([]byte, size) }
+func (heapMemory) Give([]byte)          {}
 
 func (l Limits) withDefaults() Limits {
 	or := func(v *int, def int) {
@@ -47,12 +49,12 @@ func (l Limits) withDefaults() Limits {
 	or(&l.InFlight, 64)
 	or(&l.Held, 32<<20)
 	or(&l.Responses, 8<<20)
-	or(&l.Spare, usualChunk)
-	if l.Weigh == nil {
-		l.Weigh = func([]byte) int { return 0 }
+	or(&l.Spare, defaultChunk)
+	if l.EstimateResponse == nil {
+		l.EstimateResponse = func([]byte) int { return 0 }
 	}
 	if l.Memory == nil {
-		l.Memory = collected{}
+		l.Memory = heapMemory{}
 	}
 	l.FirstFrame = min(l.FirstFrame, l.Frame)
 	return l

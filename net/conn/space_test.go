@@ -5,9 +5,8 @@ import (
 	"testing"
 )
 
-// A read into Space may be under way while requests are answered and replies leave: what it puts there must not move,
-// even when the answer makes the chunk free.
-func TestAnswersMayComeWhileSpaceIsLent(t *testing.T) {
+// Requests can be answered during a read into Space. The buffer must not move, even if a response empties the chunk.
+func TestRespondDuringRead(t *testing.T) {
 	c := New(1, Limits{})
 	for i := range 200 {
 		first, second := frame(body(2*i, 40)), frame(body(2*i+1, 700*(i%5)+40))
@@ -32,7 +31,7 @@ func TestAnswersMayComeWhileSpaceIsLent(t *testing.T) {
 		}
 		seq, got, ok := c.Next()
 		if !ok || !bytes.Equal(got, second[prefix:]) {
-			t.Fatalf("round %d: the frame received meanwhile is not what was sent", i)
+			t.Fatalf("round %d: the frame received during the response is missing or corrupt", i)
 		}
 		c.Response(seq, nil, nil)
 		c.Output()

@@ -9,55 +9,56 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// Verdict is what validating a batch came to: CodeNone and nothing else, or why it is refused.
+// ValidationResult is the result of validating a batch. Code is CodeNone if the batch is valid.
 type Verdict struct {
 	Code event.Code
-	// Record is the number of the record that is wrong, from 0; -1 if it is the batch as a whole.
+	// Record is the index of the invalid record, or -1 if no single record is at fault.
 	Record int32
 	Reason string
-	// Earliest is the smallest timestamp of a record in milliseconds, of a sound batch; -1 if none has one. It is a
-	// fact: if it is too early is not judged here.
+	// Earliest is the smallest record timestamp of a valid batch in milliseconds, or -1 if no record has one. The
+	// caller checks it against any limit.
 	Earliest int64
-	// Inflated is how many bytes were decompressed for the verdict.
+	// Inflated is the number of bytes decompressed during validation.
 	Inflated int
 }
 
 // OK reports whether the batch may be appended.
 func (v Verdict) OK() bool { return v.Code == event.CodeNone }
 
-// zstdVersion is the first Produce version whose senders know that others may not read zstd (KIP-110).
+// zstdVersion is the first Produce version that allows zstd (KIP-110).
 const zstdVersion = 7
 
-// refuse is a verdict on the batch as a whole.
-func refuse(code event.Code, reason string) Verdict {
+// rejectBatch returns a failure that applies to the whole batch.
+func rejectBatch(code event.Code, reason string) Verdict {
 	return Verdict{Code: code, Record: -1, Reason: reason}
 }
 
-// Validate judges the record data of one partition in a Produce request of the version given, down to the last record.
-// The codes are Kafka's: those of record.Validate for the header, UNSUPPORTED_COMPRESSION_TYPE for zstd in old
-// versions, MESSAGE_TOO_LARGE for what decompresses to more than the limits (senders split the batch and try again),
-// INVALID_RECORD for everything else.
+// Validate checks every record of one partition's batch in a Produce request of the given version. The error codes
+// are those of record.Validate for the header, UNSUPPORTED_COMPRESSION_TYPE for zstd in old versions,
+// MESSAGE_TOO_LARGE if decompression exceeds the limits (producers then split the batch and retry), and otherwise
+// INVALID_RECORD.
 //
-// Of a sound batch the largest timestamp is set right where the client left it wrong: lookups by time rely on it. What
-// the batch declares for base offset and leader epoch is not judged: the leader stamps both.
+// Validate corrects a valid batch's max timestamp in place, because lookups by time depend on it. It ignores the base
+// offset and leader epoch, which the leader overwrites.
 func (c *Codec) Validate(data []byte, version int16) Verdict {
 	b := record.Batch(data)
 	if len(b) == 0 {
-		return refuse(event.CodeInvalidRecord, "no record batch: exactly one is expected for each partition")
+		return rejectBatch(event.CodeInvalidRecord, "no record batch: exactly one is expected for each partition")
 	}
 	if code, reason := record.Validate(b); code != event.CodeNone {
-		return refuse(code, reason)
+		return rejectBatch(code, reason)
 	}
 	if b.Codec() == record.CodecZstd && version < zstdVersion {
-		return refuse(event.CodeUnsupportedCompression, "zstd needs Produce version 7 or later")
+		return rejectBatch(event.CodeUnsupportedCompression, "zstd needs Produce version 7 or later")
 	}
-	v := c.judgeRecords(b)
-	v.Inflated = c.walk.inflated
+	v := c.validateRecords(b)
+	v.Inflated = c.iter.inflated
 	return v
 }
 
-// judgeRecords walks the records: their lengths agree, their offsets are 0, 1, 2, ..., and nothing follows them.
-func (c *Codec) judgeRecords(b record.Batch) Verdict {
+// validateRecords checks that record lengths are consistent, that offset deltas are 0, 1, 2, ..., and that no bytes
+// follow the last record.
+func (c *Codec) validateRecords(b record.Batch) Verdict {
 	r := c.Records(b)
 	earliest, latest := int64(math.MaxInt64), int64(math.MinInt64)
 	for want := int32(0); ; want++ {
@@ -76,7 +77,7 @@ func (c *Codec) judgeRecords(b record.Batch) Verdict {
 		}
 	}
 	if err := r.Err(); err != nil {
-		return unreadable(r, err)
+		return rejectUnreadable(r, err)
 	}
 	if latest != b.MaxTimestamp() {
 		b.SetMaxTimestamp(latest)
@@ -90,9 +91,9 @@ func (c *Codec) judgeRecords(b record.Batch) Verdict {
 // noTimestamp is the timestamp of a record that has none (Kafka's RecordBatch.NO_TIMESTAMP).
 const noTimestamp = -1
 
-// unreadable is the verdict on a batch whose walk ended early. What the decompressor has against it concerns no record.
-func unreadable(r *Records, err error) Verdict {
-	v := refuse(event.CodeInvalidRecord, "")
+// rejectUnreadable converts an iteration error to a result. Decompression errors are not attributed to a record.
+func rejectUnreadable(r *Records, err error) Verdict {
+	v := rejectBatch(event.CodeInvalidRecord, "")
 	var bad *recordError
 	switch {
 	case errors.Is(err, errInflated):
@@ -107,8 +108,8 @@ func unreadable(r *Records, err error) Verdict {
 	return v
 }
 
-// FindTimestamp gives the offset and timestamp of the first record in b, from the offset floor on, with a timestamp of
-// at least ts. ok is false if there is none. Errors mean that the batch cannot be read.
+// FindTimestamp returns the offset and timestamp of the first record in b with offset >= floor and timestamp >= ts.
+// ok is false if there is none. An error means that the batch cannot be decoded.
 func (c *Codec) FindTimestamp(b record.Batch, floor, ts int64) (offset, timestamp int64, ok bool, err error) {
 	r := c.Records(b)
 	for {
@@ -123,8 +124,8 @@ func (c *Codec) FindTimestamp(b record.Batch, floor, ts int64) (offset, timestam
 	}
 }
 
-// FindMax gives the offset and timestamp of the first record in b, from the offset floor on, that holds the largest
-// timestamp there. ok is false if there is none. Errors mean that the batch cannot be read.
+// FindMax returns the offset and timestamp of the first record with the largest timestamp among those in b with
+// offset >= floor. ok is false if there is none. An error means that the batch cannot be decoded.
 func (c *Codec) FindMax(b record.Batch, floor int64) (offset, timestamp int64, ok bool, err error) {
 	offset, timestamp = -1, -1
 	r := c.Records(b)
@@ -140,7 +141,8 @@ func (c *Codec) FindMax(b record.Batch, floor int64) (offset, timestamp int64, o
 	}
 }
 
-// timestampOf is the timestamp of a record of b, in milliseconds: the batch's own where the broker stamped it.
+// timestampOf returns a record's timestamp in milliseconds. With LogAppendTime, all records share the batch's
+// timestamp.
 func timestampOf(b record.Batch, rec Record) int64 {
 	if b.LogAppendTime() {
 		return b.MaxTimestamp()

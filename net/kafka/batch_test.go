@@ -21,10 +21,10 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// newestProduce is the version that batches are validated under unless a test is about versions.
+// newestProduce is the default Produce version in these tests.
 const newestProduce = 13
 
-// codecCases are all codecs, snappy in both framings.
+// codecCases covers every codec, and both snappy framings.
 var codecCases = []struct {
 	name   string
 	codec  int8
@@ -34,7 +34,7 @@ var codecCases = []struct {
 	{"xerial", record.CodecSnappy, true}, {"lz4", record.CodecLZ4, false}, {"zstd", record.CodecZstd, false},
 }
 
-func TestValidateAcceptsSoundBatches(t *testing.T) {
+func TestValidateAcceptsValidBatches(t *testing.T) {
 	c := NewCodec(Limits{})
 	for _, test := range codecCases {
 		t.Run(test.name, func(t *testing.T) {
@@ -53,7 +53,7 @@ func TestValidateAcceptsSoundBatches(t *testing.T) {
 	}
 }
 
-func TestValidateRefuses(t *testing.T) {
+func TestValidateRejects(t *testing.T) {
 	const corrupt, invalid = event.CodeCorruptMessage, event.CodeInvalidRecord
 	header := func(f func(b *kmsg.RecordBatch)) builder {
 		return builder{timestamps: []int64{5, 6, 7}, seal: f}
@@ -64,15 +64,18 @@ func TestValidateRefuses(t *testing.T) {
 	count := func(n int32) builder {
 		return header(func(b *kmsg.RecordBatch) { b.NumRecords, b.LastOffsetDelta = n, n-1 })
 	}
-	// fill has one record of these very bytes, claims the codec without using it, squeezed changes compressed bytes.
+	// fill builds one record from raw bytes, claims sets the codec without compressing, and editCompressed alters the
+	// compressed bytes.
 	fill := func(p []byte) builder {
 		return builder{timestamps: []int64{5}, change: func(_ *kmsg.RecordBatch, r *[]byte) { *r = p }}
 	}
 	claims := func(codec int8) builder {
 		return header(func(b *kmsg.RecordBatch) { b.Attributes = int16(codec) })
 	}
-	squeezed := func(codec int8, f func(p []byte) []byte) builder {
-		return builder{timestamps: []int64{5}, codec: codec, seal: func(b *kmsg.RecordBatch) { b.Records = f(b.Records) }}
+	editCompressed := func(codec int8, f func(p []byte) []byte) builder {
+		return builder{
+			timestamps: []int64{5}, codec: codec, seal: func(b *kmsg.RecordBatch) { b.Records = f(b.Records) },
+		}
 	}
 	one := func(f func(r *kmsg.Record)) builder {
 		return records(func(out *[]byte) {
@@ -92,7 +95,7 @@ func TestValidateRefuses(t *testing.T) {
 		record  int32
 		reason  string
 	}{
-		// The header is judged by record.Validate, and tested there: a sample.
+		// Only a sample of header errors: record.Validate has its own tests.
 		{name: "last byte missing", raw: func(b []byte) []byte { return b[:len(b)-1] },
 			code: corrupt, record: -1, reason: "length field"},
 		{name: "two batches", raw: func(b []byte) []byte { return append(b, b...) },
@@ -119,7 +122,7 @@ func TestValidateRefuses(t *testing.T) {
 		{name: "length too long", builder: records(func(r *[]byte) { (*r)[0] += 2 }), code: invalid, reason: "length"},
 		{name: "length too short", builder: records(func(r *[]byte) { (*r)[0] -= 2 }), code: invalid, reason: "length"},
 		{name: "length negative", builder: records(func(r *[]byte) { (*r)[0] = 1 }), code: invalid, reason: "length"},
-		{name: "varint without end", builder: fill(bytes.Repeat([]byte{0xff}, 40)), code: invalid, reason: "integer"},
+		{name: "unterminated varint", builder: fill(bytes.Repeat([]byte{0xff}, 40)), code: invalid, reason: "integer"},
 		{name: "offset of six bytes", builder: fill([]byte{24, 0, 0, 0x80, 0x80, 0x80, 0x80, 0x80, 0, 1, 1, 0}),
 			code: invalid, reason: "integer"},
 		{name: "key of -2", builder: fill([]byte{12, 0, 0, 0, 3, 1, 0}), code: invalid, reason: "length"},
@@ -130,11 +133,13 @@ func TestValidateRefuses(t *testing.T) {
 		{name: "not snappy", builder: claims(record.CodecSnappy), code: invalid, record: -1, reason: "snappy"},
 		{name: "not lz4", builder: claims(record.CodecLZ4), code: invalid, record: -1, reason: "LZ4"},
 		{name: "not zstd", builder: claims(record.CodecZstd), code: invalid, record: -1, reason: "magic"},
-		{name: "gzip cut", builder: squeezed(record.CodecGzip, func(p []byte) []byte { return p[:len(p)-4] }),
-			code: invalid, record: -1, reason: "EOF"},
-		{name: "gzip checksum", builder: squeezed(record.CodecGzip, func(p []byte) []byte { p[len(p)-6] ^= 1; return p }),
-			code: invalid, record: -1, reason: "checksum"},
-		{name: "legacy lz4", builder: squeezed(record.CodecLZ4, func(p []byte) []byte {
+		{name: "truncated gzip",
+			builder: editCompressed(record.CodecGzip, func(p []byte) []byte { return p[:len(p)-4] }),
+			code:    invalid, record: -1, reason: "EOF"},
+		{name: "gzip checksum",
+			builder: editCompressed(record.CodecGzip, func(p []byte) []byte { p[len(p)-6] ^= 1; return p }),
+			code:    invalid, record: -1, reason: "checksum"},
+		{name: "legacy lz4", builder: editCompressed(record.CodecLZ4, func(p []byte) []byte {
 			binary.LittleEndian.PutUint32(p, 0x184c2102)
 			return p
 		}), code: invalid, record: -1, reason: "LZ4"},
@@ -143,24 +148,25 @@ func TestValidateRefuses(t *testing.T) {
 			seal: func(b *kmsg.RecordBatch) {
 				plain, err := snappy.DecodeStrict(nil, b.Records)
 				b.Records = s2.EncodeBest(nil, plain) //nolint:staticcheck // deprecated, and what some producers send all the same
-				if again, s2err := snappy.Decode(nil, b.Records); err != nil || s2err != nil || !bytes.Equal(again, plain) {
+				if again, s2err := snappy.Decode(nil, b.Records); err != nil || s2err != nil ||
+					!bytes.Equal(again, plain) {
 					t.Fatal(err, s2err)
 				}
 			},
 		}, code: invalid, record: -1, reason: "snappy"},
-		{name: "a block behind the last record", builder: builder{
+		{name: "a block after the last record", builder: builder{
 			timestamps: []int64{5}, codec: record.CodecSnappy, xerial: true,
 			change: func(_ *kmsg.RecordBatch, records *[]byte) {
 				r := kmsg.NewRecord()
-				r.Headers = []kmsg.Header{{Key: "h", Value: make([]byte, 40)}} // nothing to look ahead for at the end
+				r.Headers = []kmsg.Header{{Key: "h", Value: make([]byte, 40)}} // avoids varint lookahead at the end
 				*records = encodeRecord(r)
 			},
 			seal: func(b *kmsg.RecordBatch) { b.Records = append(b.Records, 0, 0, 0, 3, 1, 0, 'x') },
 		}, code: invalid, record: 0, reason: "bytes follow"},
-		{name: "xerial block longer than the batch", builder: squeezed(record.CodecSnappy, func([]byte) []byte {
+		{name: "xerial block longer than the batch", builder: editCompressed(record.CodecSnappy, func([]byte) []byte {
 			return []byte(xerialMagic + "\x00\x00\x00\x01\x00\x00\x00\x01\xff\xff\xff\xff")
 		}), code: invalid, record: -1, reason: "snappy"},
-		{name: "snappy that declares 4 GiB", builder: squeezed(record.CodecSnappy, func([]byte) []byte {
+		{name: "snappy that declares 4 GiB", builder: editCompressed(record.CodecSnappy, func([]byte) []byte {
 			return []byte{0xff, 0xff, 0xff, 0xff, 0x0f, 0}
 		}), code: invalid, record: -1, reason: "snappy"},
 	}
@@ -186,7 +192,7 @@ func TestValidateRefuses(t *testing.T) {
 	}
 }
 
-// TestValidateIgnoresTheBrokersFields: base offset and leader epoch are stamped later, whatever they say.
+// Any base offset and leader epoch is accepted, because the leader overwrites both.
 func TestValidateIgnoresTheBrokersFields(t *testing.T) {
 	b := builder{timestamps: []int64{1, 2}}.build(t)
 	b.Stamp(1<<63-1, 1<<31-1)
@@ -195,8 +201,8 @@ func TestValidateIgnoresTheBrokersFields(t *testing.T) {
 	}
 }
 
-// TestWalkAgreesWithRecord holds the streaming walk against the plain one of core/record, on sound and unsound bytes.
-func TestWalkAgreesWithRecord(t *testing.T) {
+// The streaming iterator must agree with core/record on valid and invalid input.
+func TestRecordsMatchesCoreRecord(t *testing.T) {
 	c := NewCodec(Limits{})
 	for _, test := range codecCases {
 		t.Run(test.name, func(t *testing.T) {
@@ -216,10 +222,10 @@ func TestWalkAgreesWithRecord(t *testing.T) {
 				}.build(t)
 				want := record.Walk(plain, int32(n), nil)
 				if got := c.Validate(b, newestProduce); got.OK() != (want == nil) {
-					rt.Fatalf("%+v, but %v", got, want)
+					rt.Fatalf("Validate = %+v, but core/record returns %v", got, want)
 				}
 				if got, err := c.Inflate(b, nil); err != nil || !bytes.Equal(got, plain) {
-					rt.Fatalf("%x, %v; compressed was %x", got, err, plain)
+					rt.Fatalf("Inflate = %x, %v, want %x", got, err, plain)
 				}
 			})
 		})
@@ -228,35 +234,39 @@ func TestWalkAgreesWithRecord(t *testing.T) {
 
 func TestValidateSetsTheLargestTimestamp(t *testing.T) {
 	for _, wrong := range []int64{-1, 0, 25, 99} {
-		b := builder{timestamps: []int64{10, 30, 20}, seal: func(b *kmsg.RecordBatch) { b.MaxTimestamp = wrong }}.build(t)
-		if v := NewCodec(Limits{}).Validate(b, newestProduce); !v.OK() || b.MaxTimestamp() != 30 || record.Verify(b) != nil {
-			t.Errorf("declared %d: %+v, set to %d, %v", wrong, v, b.MaxTimestamp(), record.Verify(b))
+		b := builder{
+			timestamps: []int64{10, 30, 20}, seal: func(b *kmsg.RecordBatch) { b.MaxTimestamp = wrong },
+		}.build(t)
+		if v := NewCodec(Limits{}).Validate(b, newestProduce); !v.OK() || b.MaxTimestamp() != 30 ||
+			record.Verify(b) != nil {
+			t.Errorf("declared %d: got %+v, max timestamp %d, %v, want a valid batch with 30",
+				wrong, v, b.MaxTimestamp(), record.Verify(b))
 		}
 	}
 }
 
-// TestMutatedBatches: no bytes behind a matching checksum make Validate panic, and what it answers does not depend on
-// what the decoders saw before (law X-2).
+// Validate never panics on a mutated batch with a valid checksum, and its result does not depend on earlier input
+//
 func TestMutatedBatches(t *testing.T) {
 	used := NewCodec(Limits{})
 	for _, test := range codecCases {
 		t.Run(test.name, func(t *testing.T) {
-			sound := builder{
+			valid := builder{
 				timestamps: []int64{1, 2, 3, 4}, value: bytes.Repeat([]byte("0123456789"), 10),
 				codec: test.codec, xerial: test.xerial,
 			}.build(t)
 			rapid.Check(t, func(t *rapid.T) {
-				b := bytes.Clone(sound)
+				b := bytes.Clone(valid)
 				for range rapid.IntRange(1, 4).Draw(t, "changes") {
 					b[rapid.IntRange(23, len(b)-1).Draw(t, "at")] = rapid.Byte().Draw(t, "byte")
 				}
-				b = sealed(b[:rapid.IntRange(61, len(b)).Draw(t, "cut")])
+				b = fixChecksum(b[:rapid.IntRange(61, len(b)).Draw(t, "cut")])
 				v, again := used.Validate(b, newestProduce), NewCodec(Limits{}).Validate(b, newestProduce)
 				if v != again {
-					t.Fatalf("a used codec says %+v, a new one %+v", v, again)
+					t.Fatalf("reused codec returned %+v, new codec %+v", v, again)
 				}
-				if again := used.Validate(sound, newestProduce); !again.OK() {
-					t.Fatalf("a sound batch after %+v: %+v", v, again)
+				if again := used.Validate(valid, newestProduce); !again.OK() {
+					t.Fatalf("after %+v, a valid batch was rejected: %+v", v, again)
 				}
 			})
 		})
@@ -274,14 +284,16 @@ func TestBombs(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			bomb := builder{timestamps: []int64{1}, value: zeros, codec: test.codec, xerial: test.xerial}.build(t)
 			if v := c.Validate(bomb, newestProduce); v.Code != event.CodeMessageTooLarge {
-				t.Errorf("%d bytes for %d: %+v", len(bomb), len(zeros), v)
+				t.Errorf("%d bytes expanding to %d: got %+v, want MESSAGE_TOO_LARGE", len(bomb), len(zeros), v)
 			}
 			if p, err := c.Inflate(bomb, nil); !errors.Is(err, errInflated) {
-				t.Errorf("%d bytes for %d: %v", len(p), len(zeros), err)
+				t.Errorf("inflated %d of %d bytes: got %v, want errInflated", len(p), len(zeros), err)
 			}
-			small := builder{timestamps: []int64{1}, value: zeros[:1<<19], codec: test.codec, xerial: test.xerial}.build(t)
+			small := builder{
+				timestamps: []int64{1}, value: zeros[:1<<19], codec: test.codec, xerial: test.xerial,
+			}.build(t)
 			if v := c.Validate(small, newestProduce); !v.OK() {
-				t.Errorf("%d bytes for %d: %+v", len(small), 1<<19, v)
+				t.Errorf("%d bytes expanding to %d: got %+v, want success", len(small), 1<<19, v)
 			}
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
@@ -318,21 +330,24 @@ func TestZstdWindowIsBounded(t *testing.T) {
 	}
 }
 
-// TestGzipTablesEndWithTheirBlock: one record in two compressed blocks, each with a copy in it. Where the second block has no code for
-// distances, that of the first must not be taken: consumers cannot read such a batch.
+// One record spans two deflate blocks, each with a back-reference. If the second block has no distance code, the
+// decoder must not reuse the first block's, because consumers cannot read such a batch.
 func TestGzipTablesEndWithTheirBlock(t *testing.T) {
 	const (
-		front = "1f8b08000000000000ff" + "000600f9ff1c0000000110" + "0cc0010900000080a0adfe3f515a" + "0cc0010900000080a0adfe3f51"
-		back  = "010100feff00" + "62f06f9b0f000000"
+		front = "1f8b08000000000000ff" + "000600f9ff1c0000000110" + "0cc0010900000080a0adfe3f515a" +
+			"0cc0010900000080a0adfe3f51"
+		back = "010100feff00" + "62f06f9b0f000000"
 	)
 	c := NewCodec(Limits{})
-	for second, sound := range map[string]bool{"5a": true, "58": false} {
+	for second, valid := range map[string]bool{"5a": true, "58": false} {
 		p, err := hex.DecodeString(front + second + back)
 		if err != nil {
 			t.Fatal(err)
 		}
-		b := builder{timestamps: []int64{1}, codec: record.CodecGzip, seal: func(b *kmsg.RecordBatch) { b.Records = p }}.build(t)
-		if v := c.Validate(b, newestProduce); v.OK() != sound {
+		b := builder{
+			timestamps: []int64{1}, codec: record.CodecGzip, seal: func(b *kmsg.RecordBatch) { b.Records = p },
+		}.build(t)
+		if v := c.Validate(b, newestProduce); v.OK() != valid {
 			t.Errorf("the second block ends in %s: %+v", second, v)
 		}
 	}
@@ -353,7 +368,7 @@ func TestFindByTime(t *testing.T) {
 		{[]int64{10, 20, 30}, 0, 0, 100, 10, 102, 30},
 		{[]int64{10, 20, 30}, 102, 0, 102, 30, 102, 30},
 		{[]int64{10, 20, 30}, 103, 0, -1, -1, -1, -1},
-		{[]int64{30, 10, 30, 20}, 0, 25, 100, 30, 100, 30}, // out of order: the first that is late enough, the first maximum
+		{[]int64{30, 10, 30, 20}, 0, 25, 100, 30, 100, 30}, // unsorted: the first match wins
 		{[]int64{30, 10, 30, 20}, 101, 25, 102, 30, 102, 30},
 	}
 	for _, test := range tests {

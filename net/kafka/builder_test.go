@@ -14,17 +14,17 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// builder makes batches for tests: sound ones, unless change says otherwise.
+// builder builds test batches, which are valid unless change or seal alters them.
 type builder struct {
 	timestamps []int64 // one record each
 	value      []byte
 	codec      int8
 	xerial     bool
 	change     func(b *kmsg.RecordBatch, records *[]byte) // before compression
-	seal       func(b *kmsg.RecordBatch)                  // after it
+	seal       func(b *kmsg.RecordBatch)                  // after compression
 }
 
-// encodeRecords gives the records one after the other.
+// encodeRecords returns the concatenated, uncompressed records.
 func (s builder) encodeRecords() (out []byte) {
 	for i, ts := range s.timestamps {
 		r := kmsg.NewRecord()
@@ -62,11 +62,11 @@ func (s builder) build(t testing.TB) record.Batch {
 	if s.seal != nil {
 		s.seal(&b)
 	}
-	return sealed(b.AppendTo(nil))
+	return fixChecksum(b.AppendTo(nil))
 }
 
-// sealed sets length and checksum to what they should be.
-func sealed(raw []byte) record.Batch {
+// fixChecksum recomputes the batch's length and checksum in place.
+func fixChecksum(raw []byte) record.Batch {
 	binary.BigEndian.PutUint32(raw[8:], uint32(len(raw)-12))
 	binary.BigEndian.PutUint32(raw[17:], record.Checksum(raw[21:]))
 	return raw

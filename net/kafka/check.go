@@ -6,23 +6,24 @@ import (
 	"math"
 )
 
-// What decoding a request may take: CostPerByte bytes of memory per byte of its body, plus CostFloor. A request that
-// would take more is refused before anything is allocated; only tagged fields that nobody knows, in great number, come
-// near it. MaxElements bounds what one request may ask for, over all its arrays and unknown tags.
+// Decoding a request may use CostPerByte bytes of memory per body byte, plus CostFloor. A more expensive request is
+// rejected before any allocation; only large numbers of unknown tagged fields come close. MaxElements limits the
+// total number of array elements and unknown tags in a request.
 const (
 	CostPerByte = 64
 	CostFloor   = 8 << 10
 	MaxElements = 1 << 20
 )
 
-// MaxString is the longest string of the protocol, in bytes. Flexible versions could declare longer ones, but nobody reads or writes them.
+// MaxString is the protocol's maximum string length, in bytes. Flexible versions could encode more, but
+// implementations do not support it.
 const MaxString = math.MaxInt16
 
-// What kmsg takes for tagged fields that it does not know: a map for each section that has any, a place for each field.
+// Bytes that kmsg allocates for unknown tagged fields: a map per section and an entry per field.
 const (
 	costTagSection = 384
 	costTag        = 96
-	// costPointer is what a nullable string takes beside its bytes.
+	// costPointer is the overhead of a nullable string, in bytes.
 	costPointer = 16
 )
 
@@ -34,9 +35,9 @@ var (
 	errCost     = errors.New("too much memory to decode for its size")
 )
 
-// Check judges the body of a request before it is decoded: every count and length against the bytes that remain, the
-// order of tagged fields, and the memory that decoding would take. A body that passes is decoded without surprise. It
-// allocates nothing. Bytes behind the last field are let be, as Kafka does.
+// Check validates a request body without allocating, so that kmsg can decode it safely. It checks every count and
+// length against the remaining bytes, the order of tagged fields, and the memory needed for decoding. Like Kafka, it
+// ignores trailing bytes.
 func Check(h Header, body []byte) error {
 	if err := check(schemaOf(h.Key), h, body); err != nil {
 		return fmt.Errorf("request body: %w", err)
@@ -44,22 +45,22 @@ func Check(h Header, body []byte) error {
 	return nil
 }
 
-// CheckAnswer is Check for the body of an answer to the request h, one that brokers ask each other.
+// CheckResponse is like Check, for the response to the inter-broker request h.
 func CheckResponse(h Header, body []byte) error {
-	if err := check(layout(answers[:], h.Key), h, body); err != nil {
+	if err := check(findSchema(responseSchemas[:], h.Key), h, body); err != nil {
 		return fmt.Errorf("body of an answer: %w", err)
 	}
 	return nil
 }
 
 func check(layout []field, h Header, body []byte) error {
-	w := newWalk(h, body)
+	w := newScanner(h, body)
 	w.fields(layout, true)
 	return w.err
 }
 
-// walk follows a schema over a body. It nests as deep as the schema does, whatever the input says.
-type walk struct {
+// scanner reads a message body within a memory budget. Its recursion depth depends on the schema, never on the input.
+type scanner struct {
 	reader
 	version  int16
 	flexible bool
@@ -67,8 +68,8 @@ type walk struct {
 	elements int // array elements left
 }
 
-// fields walks a struct; section says that tagged fields follow it where the version has them.
-func (w *walk) fields(fs []field, section bool) {
+// fields scans a struct. If section is set, tagged fields follow it in flexible versions.
+func (w *scanner) fields(fs []field, section bool) {
 	for i := range fs {
 		f := &fs[i]
 		if !f.in(w.version) || f.isTagged() {
@@ -103,23 +104,23 @@ func (w *walk) fields(fs []field, section bool) {
 	}
 }
 
-// charge takes n bytes of memory off the budget.
-func (w *walk) charge(n int) {
+// charge deducts n bytes from the memory budget.
+func (w *scanner) charge(n int) {
 	if w.budget -= n; w.budget < 0 {
 		w.fail(errCost)
 	}
 }
 
-// count takes n elements off what one request may have.
-func (w *walk) count(n int) {
+// count deducts n from the element budget.
+func (w *scanner) count(n int) {
 	if w.elements -= n; w.elements < 0 {
 		w.fail(errElements)
 	}
 }
 
-// length takes a length or count: int16 or int32 before flexible versions, then an unsigned varint of it plus one. -1
-// is null, an error unless nullable.
-func (w *walk) length(nullable bool, wide bool) int {
+// length reads a length or count: an unsigned varint of the value plus one in flexible versions, and otherwise an
+// int32 if wide or an int16 if not. -1 means null, which is an error unless nullable.
+func (w *scanner) length(nullable bool, wide bool) int {
 	var n int
 	switch {
 	case w.flexible:
@@ -135,8 +136,8 @@ func (w *walk) length(nullable bool, wide bool) int {
 	return n
 }
 
-// str takes a string, which has at most MaxString bytes in every version.
-func (w *walk) str(nullable bool) []byte {
+// str reads a string of at most MaxString bytes.
+func (w *scanner) str(nullable bool) []byte {
 	n := max(w.length(nullable, false), 0)
 	if n > MaxString {
 		w.fail(errString)
@@ -145,8 +146,8 @@ func (w *walk) str(nullable bool) []byte {
 	return w.span(n)
 }
 
-// nullBytes takes bytes with their length before them; nil is null.
-func (w *walk) nullBytes() []byte {
+// nullBytes reads length-prefixed bytes, returning nil for null.
+func (w *scanner) nullBytes() []byte {
 	n := w.length(true, true)
 	if n < 0 {
 		return nil
@@ -154,18 +155,18 @@ func (w *walk) nullBytes() []byte {
 	return w.span(n)
 }
 
-func (w *walk) array(f *field) {
-	n := w.elems(f.leastElem(w.version, w.flexible), f.cost, f.kind == kindNullArray)
+func (w *scanner) array(f *field) {
+	n := w.arrayLen(f.minElemSize(w.version, w.flexible), f.cost, f.kind == kindNullArray)
 	for i := 0; i < n && w.err == nil; i++ {
 		w.fields(f.elem, !f.flat)
 	}
 }
 
-// elems takes the count of an array whose elements take at least so many bytes each, and cost so much memory. It is 0
-// where the bytes that remain cannot hold them, and for null.
-func (w *walk) elems(least, cost int, nullable bool) int {
+// arrayLen reads the length of an array whose elements each take at least minSize bytes on the wire and cost bytes in
+// memory. It returns 0 for null, and fails if the remaining bytes cannot hold the elements.
+func (w *scanner) arrayLen(minSize, cost int, nullable bool) int {
 	n := max(w.length(nullable, true), 0)
-	if n > len(w.rest)/max(least, 1) {
+	if n > len(w.rest)/max(minSize, 1) {
 		w.fail(errCount)
 		return 0
 	}
@@ -174,8 +175,8 @@ func (w *walk) elems(least, cost int, nullable bool) int {
 	return n
 }
 
-// unknownTags passes over the tagged fields behind a struct that has none of its own, in the versions that have them.
-func (w *walk) unknownTags() {
+// skipTags skips the tag section, if any, of a struct that defines no tagged fields.
+func (w *scanner) skipTags() {
 	if !w.flexible || w.err != nil {
 		return
 	}
@@ -184,14 +185,14 @@ func (w *walk) unknownTags() {
 	}
 }
 
-// chargeUnknown takes n tagged fields that nobody knows, of one struct, off the budget.
-func (w *walk) chargeUnknown(n int) {
+// chargeUnknown charges the budgets for n unknown tagged fields of one struct.
+func (w *scanner) chargeUnknown(n int) {
 	w.charge(costTagSection + costTag*n)
 	w.count(n)
 }
 
-// tagSection walks the tagged fields behind a struct whose fields are fs.
-func (w *walk) tagSection(fs []field) {
+// tagSection scans the tag section of a struct with fields fs.
+func (w *scanner) tagSection(fs []field) {
 	outer := w.reader
 	unknown := 0
 	tags := outer.tags(func(tag uint32, value []byte) {
@@ -216,8 +217,8 @@ func (w *walk) tagSection(fs []field) {
 	}
 }
 
-// knownTag finds the field of fs that tag is in this version.
-func (w *walk) knownTag(fs []field, tag uint32) *field {
+// knownTag returns the field in fs that has tag in this version, or nil.
+func (w *scanner) knownTag(fs []field, tag uint32) *field {
 	for i := range fs {
 		if f := &fs[i]; f.isTagged() && f.tag == tag && f.in(w.version) {
 			return f
@@ -226,9 +227,8 @@ func (w *walk) knownTag(fs []field, tag uint32) *field {
 	return nil
 }
 
-// newWalk is a walk over body with its budgets.
-func newWalk(h Header, body []byte) walk {
-	return walk{
+func newScanner(h Header, body []byte) scanner {
+	return scanner{
 		reader:   reader{rest: body},
 		version:  h.Version,
 		flexible: h.Flexible,

@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// eachVersion runs f for every version of every API that clients and brokers are served, but for those that kmsg does not know.
+// eachVersion runs f for every supported version of every client and inter-broker API that kmsg defines.
 func eachVersion(f func(api API, version int16)) {
 	for _, api := range slices.Concat(APIs(), BrokerAPIs()) {
 		for v := api.Served; v <= api.Max && api.Key != KeyIntroduce; v++ {
@@ -20,14 +20,14 @@ func eachVersion(f func(api API, version int16)) {
 	}
 }
 
-// requestOf is an empty request of kmsg in version v.
+// requestOf returns an empty kmsg request of version v.
 func requestOf(key Key, v int16) kmsg.Request {
 	r := kmsg.RequestForKey(int16(key))
 	r.SetVersion(v)
 	return r
 }
 
-// fill draws values for the exported fields of a kmsg struct, whatever it holds.
+// fill recursively sets a kmsg struct's fields to random values.
 func fill(t *rapid.T, v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Struct:
@@ -65,12 +65,11 @@ func fill(t *rapid.T, v reflect.Value) {
 	case reflect.Uint16:
 		v.SetUint(uint64(rapid.Uint16().Draw(t, "port")))
 	default:
-		t.Fatalf("a field of kind %v", v.Kind())
+		t.Fatalf("unsupported field kind %v", v.Kind())
 	}
 }
 
-// TestSchemasAgreeWithKmsg holds the table of layouts against kmsg: what kmsg writes passes, to its last byte, and
-// nothing shorter does.
+// Check consumes exactly the bytes that kmsg encodes, and rejects any truncation of them.
 func TestSchemasAgreeWithKmsg(t *testing.T) {
 	eachVersion(func(api API, v int16) {
 		rapid.Check(t, func(t *rapid.T) {
@@ -81,7 +80,9 @@ func TestSchemasAgreeWithKmsg(t *testing.T) {
 			if err := Check(h, body); err != nil {
 				t.Fatalf("%s v%d: %v", api.Name, v, err)
 			}
-			w := walk{reader: reader{rest: body}, version: v, flexible: h.Flexible, budget: 1 << 30, elements: 1 << 30}
+			w := scanner{
+				reader: reader{rest: body}, version: v, flexible: h.Flexible, budget: 1 << 30, elements: 1 << 30,
+			}
 			w.fields(schemaOf(api.Key), true)
 			if len(w.rest) != 0 {
 				t.Fatalf("%s v%d: %d bytes left", api.Name, v, len(w.rest))
@@ -89,14 +90,14 @@ func TestSchemasAgreeWithKmsg(t *testing.T) {
 			if len(body) > 0 {
 				cut := rapid.IntRange(0, len(body)-1).Draw(t, "cut")
 				if err := Check(h, body[:cut]); err == nil {
-					t.Fatalf("%s v%d: %d of %d bytes pass", api.Name, v, cut, len(body))
+					t.Fatalf("%s v%d: accepted a body truncated to %d of %d bytes", api.Name, v, cut, len(body))
 				}
 			}
 		})
 	})
 }
 
-// newestOf is the version in which brokers answer each other.
+// newestOf returns the API entry whose Max version brokers use with each other.
 func newestOf(key Key) API {
 	if api, ok := BrokerAPIs().Lookup(key); ok {
 		return api
@@ -105,11 +106,11 @@ func newestOf(key Key) API {
 	return api
 }
 
-// TestAnswersAgreeWithKmsg does the same for what brokers answer each other, and holds CheckAnswer to its promise on bytes that nobody meant.
-func TestAnswersAgreeWithKmsg(t *testing.T) {
-	for _, s := range answers {
+// CheckResponse accepts what kmsg encodes and rejects truncations. Any mutated body that it accepts must decode.
+func TestResponseSchemasAgreeWithKmsg(t *testing.T) {
+	for _, s := range responseSchemas {
 		if s.key == KeyIntroduce {
-			continue // kmsg does not know it
+			continue // not defined in kmsg
 		}
 		api := newestOf(s.key)
 		h := Header{Key: s.key, Version: api.Max, Flexible: true}
@@ -127,7 +128,7 @@ func TestAnswersAgreeWithKmsg(t *testing.T) {
 			}
 			cut := rapid.IntRange(0, len(body)-1).Draw(t, "cut")
 			if err := CheckResponse(h, body[:cut]); err == nil {
-				t.Fatalf("%s: %d of %d bytes pass", api.Name, cut, len(body))
+				t.Fatalf("%s: accepted a body truncated to %d of %d bytes", api.Name, cut, len(body))
 			}
 			for range rapid.IntRange(0, 3).Draw(t, "flips") {
 				body[rapid.IntRange(0, len(body)-1).Draw(t, "at")] = rapid.Byte().Draw(t, "byte")
@@ -136,13 +137,13 @@ func TestAnswersAgreeWithKmsg(t *testing.T) {
 				return
 			}
 			if err := fresh().ReadFrom(body); err != nil {
-				t.Fatalf("%s: passed but %v", api.Name, err)
+				t.Fatalf("%s: passed CheckResponse but failed to decode: %v", api.Name, err)
 			}
 		})
 	}
 }
 
-// TestPassedBodiesDecode holds Check to its promise on bytes that nobody meant as a request.
+// Any mutated body that Check accepts must decode.
 func TestPassedBodiesDecode(t *testing.T) {
 	eachVersion(func(api API, v int16) {
 		rapid.Check(t, func(t *rapid.T) {
@@ -159,21 +160,21 @@ func TestPassedBodiesDecode(t *testing.T) {
 				return
 			}
 			if err := requestOf(api.Key, v).ReadFrom(body); err != nil {
-				t.Fatalf("%s v%d: passed but %v", api.Name, v, err)
+				t.Fatalf("%s v%d: passed Check but failed to decode: %v", api.Name, v, err)
 			}
 		})
 	})
 }
 
-// TestCostsCoverKmsg compares the cost of every array element with what kmsg makes of it, array by array.
+// Each array element's declared cost must cover the size of its kmsg struct.
 func TestCostsCoverKmsg(t *testing.T) {
 	for _, s := range schemas {
 		if s.key == KeyIntroduce {
-			continue // kmsg does not know it
+			continue // not defined in kmsg
 		}
 		compareCosts(t, s, reflect.TypeOf(kmsg.RequestForKey(int16(s.key))).Elem())
 	}
-	for _, s := range answers {
+	for _, s := range responseSchemas {
 		if s.key == KeyIntroduce {
 			continue
 		}
@@ -199,7 +200,7 @@ func compareCosts(t *testing.T, s schema, message reflect.Type) {
 func costsOf(fs []field, out *[]int) {
 	for _, f := range fs {
 		if f.to == 0 {
-			continue // the same array of version 0, which has other nulls
+			continue // duplicate entry for version 0, which differs only in nullability
 		}
 		if f.kind == kindArray || f.kind == kindNullArray {
 			*out = append(*out, f.cost)
@@ -220,8 +221,7 @@ func sizesOf(typ reflect.Type, out *[]int) {
 	}
 }
 
-// TestLies are bodies that promise more than they hold.
-func TestLies(t *testing.T) {
+func TestCheckRejectsInvalidLengths(t *testing.T) {
 	flexible := func(key Key, v int16, body ...byte) error {
 		return Check(Header{Key: key, Version: v, Flexible: true}, body)
 	}
@@ -240,12 +240,12 @@ func TestLies(t *testing.T) {
 	}{
 		{"array of 2^31-1", plain(KeyMetadata, 1, 0x7f, 0xff, 0xff, 0xff)},
 		{"array of -2", plain(KeyMetadata, 1, 0xff, 0xff, 0xff, 0xfe, 0)},
-		{"null array where there is none", plain(KeyListOffsets, 1, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff)},
+		{"null for a non-nullable array", plain(KeyListOffsets, 1, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff)},
 		{"compact array of 2^32-2", flexible(KeyMetadata, 9, 0xff, 0xff, 0xff, 0xff, 0x0f)},
 		{"varint of six bytes", flexible(KeyMetadata, 9, 0x80, 0x80, 0x80, 0x80, 0x80, 0x00)},
 		{"varint above 32 bits", flexible(KeyMetadata, 9, 0xff, 0xff, 0xff, 0xff, 0x1f)},
 		{"string longer than the body", flexible(KeyMetadata, 9, 2, 0x7f, 'a', 0, 0)},
-		{"null string where there is none", flexible(KeyMetadata, 9, 2, 0, 0, 0, 0, 0, 0)},
+		{"null for a non-nullable string", flexible(KeyMetadata, 9, 2, 0, 0, 0, 0, 0, 0)},
 		{"tag count", flexible(KeyDescribeCluster, 0, 0, 0xff, 0x7f)},
 		{"tag size", flexible(KeyDescribeCluster, 0, 0, 1, 0, 0x7f)},
 		{"tags out of order", flexible(KeyDescribeCluster, 0, 0, 2, 5, 0, 4, 0)},
@@ -253,7 +253,7 @@ func TestLies(t *testing.T) {
 	}
 	for _, test := range tests {
 		if test.err == nil {
-			t.Errorf("%s: passed", test.name)
+			t.Errorf("%s: accepted, want an error", test.name)
 		}
 	}
 	if err := flexible(KeyMetadata, 9, manyTags()...); !errors.Is(err, errCost) {
@@ -293,6 +293,6 @@ func TestCheckDoesNotAllocate(t *testing.T) {
 	body := req.AppendTo(nil)
 	h := Header{Key: KeyFetch, Version: 16, Flexible: true}
 	if n := testing.AllocsPerRun(100, func() { _ = Check(h, body) }); n > 0 {
-		t.Errorf("%v allocations", n)
+		t.Errorf("got %v allocations, want 0", n)
 	}
 }

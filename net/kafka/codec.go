@@ -13,15 +13,15 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// Limits bound what decompression may take. The zero value of a field means its default.
+// Limits bounds the resources used for decompression. Zero fields use their defaults.
 type Limits struct {
-	// Ratio is how many decompressed bytes one compressed byte may stand for, beyond Floor bytes that any batch may
-	// have. Honest logs reach a few dozen, bombs a thousand and more. Defaults 100 and 16 MiB.
+	// A batch may decompress to Floor bytes plus Ratio times its compressed size. Real data reaches ratios of a few
+	// dozen, and decompression bombs a thousand or more. Defaults: Ratio 100, Floor 16 MiB.
 	Ratio, Floor int
-	// Inflated is the most that a batch may decompress to, in bytes. Default 256 MiB.
+	// Inflated is the maximum decompressed size of a batch, in bytes. Default 256 MiB.
 	Inflated int
-	// Window is the largest zstd window, in bytes: memory that one small batch can claim, kept for reuse. Default
-	// 8 MiB, which RFC 8878 asks every decoder to have; zstd's levels up to 19 stay within it.
+	// Window is the maximum zstd window in bytes, which even a small batch can make the decoder allocate and keep.
+	// The default of 8 MiB follows RFC 8878 and covers compression levels up to 19.
 	Window int
 }
 
@@ -38,21 +38,22 @@ func (l Limits) withDefaults() Limits {
 	return l
 }
 
-// Together is how many bytes the batches of one request of so many bytes may decompress to: a few hundred bytes can stand for
-// Floor, a request can hold a hundred thousand of such batches, and each keeps a core busy for milliseconds.
+// MaxInflatedPerRequest returns the total decompressed bytes allowed for a request of the given size. The per-batch
+// limit is not enough: a request can hold 100,000 tiny batches that each expand to Floor and cost milliseconds of
+// CPU.
 func (l Limits) Together(request int) int {
 	l = l.withDefaults()
 	return l.Inflated + l.Ratio*request
 }
 
-// inflated is how many bytes compressed ones may decompress to.
-func (l Limits) inflated(compressed int) int { return min(l.Inflated, l.Floor+l.Ratio*compressed) }
+// maxInflated returns the decompressed bytes allowed for one batch.
+func (l Limits) maxInflated(compressed int) int { return min(l.Inflated, l.Floor+l.Ratio*compressed) }
 
-// windowSize is the memory through which decompressed records are walked, in bytes.
+// windowSize is the size of the buffer for streaming decompression, in bytes.
 const windowSize = 32 << 10
 
-// Codec decompresses batches, one after the other, through decoders that it makes when first needed and reuses. What it
-// answers does not depend on what it did before (law X-2). Not safe for concurrent use.
+// Codec decompresses batches one at a time, with decoders that it creates lazily and reuses. Results do not depend on
+// earlier input. It is not safe for concurrent use.
 type Codec struct {
 	limits Limits
 	source bytes.Reader
@@ -61,26 +62,27 @@ type Codec struct {
 	lz4    *lz4.Reader
 	zstd   *zstd.Decoder
 	window []byte
-	walk   Records
+	iter   Records
 }
 
-// NewCodec makes a Codec within limits.
+// NewCodec returns a Codec with the given limits.
 func NewCodec(limits Limits) *Codec { return &Codec{limits: limits.withDefaults()} }
 
-// Errors of decompression.
+// Decompression errors.
 var (
 	errInflated   = errors.New("decompresses to more than is allowed")
 	errLZ4Frame   = errors.New("not an LZ4 frame")
 	errZstdWindow = errors.New("zstd window larger than is allowed")
 )
 
-// Inflate gives the records of b, whose header was judged before: decompressed into the memory of dst, if that suffices, or as they are.
-// What holds for the judgement of a batch bounds it too. Whoever needs no keys and values has Records, which needs no memory for them.
+// Inflate returns the uncompressed records of b, whose header must already be validated. The result aliases b if b is
+// uncompressed, and otherwise reuses dst if it fits. The same limits apply as in Validate. Callers that need no keys
+// or values should use Records instead.
 func (c *Codec) Inflate(b record.Batch, dst []byte) ([]byte, error) {
 	if b.Codec() == record.CodecNone {
 		return b.Records(), nil
 	}
-	limit := c.limits.inflated(len(b.Records()))
+	limit := c.limits.maxInflated(len(b.Records()))
 	source, err := c.open(b.Codec(), b.Records(), limit)
 	if err != nil {
 		return nil, err
@@ -93,7 +95,7 @@ func (c *Codec) Inflate(b record.Batch, dst []byte) ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// open starts the decompression of src to at most limit bytes.
+// open returns a reader that decompresses src. Only snappy, which decodes whole blocks, applies limit itself.
 func (c *Codec) open(codec int8, src []byte, limit int) (io.Reader, error) {
 	c.source.Reset(src)
 	switch codec {
@@ -120,8 +122,8 @@ func (c *Codec) openGzip() (io.Reader, error) {
 	return c.gzip, nil
 }
 
-// openLZ4 takes the frame format only: the older one, which the library would also read, is unknown to consumers. The
-// library takes the memory of one or two blocks, of at most 4 MiB each, from a pool of its own.
+// openLZ4 accepts only the LZ4 frame format, because consumers cannot read the legacy format that the library also
+// supports. The library takes one or two blocks of up to 4 MiB from its own pool.
 func (c *Codec) openLZ4(src []byte) (io.Reader, error) {
 	if !bytes.HasPrefix(src, []byte{0x04, 0x22, 0x4d, 0x18}) {
 		return nil, errLZ4Frame
@@ -151,7 +153,7 @@ func (c *Codec) openZstd() (io.Reader, error) {
 	return zstdReader{c.zstd}, nil
 }
 
-// zstdReader names the one error that a client can do something about.
+// zstdReader translates window size errors, which the producer can fix, to errZstdWindow.
 type zstdReader struct{ d *zstd.Decoder }
 
 func (z zstdReader) Read(p []byte) (int, error) {

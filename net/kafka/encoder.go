@@ -13,7 +13,7 @@ func (e *encoder) int16(v int16) { e.buf = binary.BigEndian.AppendUint16(e.buf, 
 func (e *encoder) int32(v int32) { e.buf = binary.BigEndian.AppendUint32(e.buf, uint32(v)) }
 func (e *encoder) int64(v int64) { e.buf = binary.BigEndian.AppendUint64(e.buf, uint64(v)) }
 
-// length writes a count or the length of bytes.
+// length writes an array or byte string length.
 func (e *encoder) length(n int) {
 	if e.flexible {
 		e.buf = binary.AppendUvarint(e.buf, uint64(n)+1)
@@ -35,13 +35,13 @@ func (e *encoder) tagsEnd() {
 	}
 }
 
-// sized writes the length of a whole frame to its front.
-func sized(frame []byte) []byte {
+// setFrameLength fills in the length prefix of a complete frame.
+func setFrameLength(frame []byte) []byte {
 	binary.BigEndian.PutUint32(frame, uint32(len(frame)-4))
 	return frame
 }
 
-// sizeOf is how many bytes the pieces have together.
+// sizeOf returns the total length of pieces.
 func sizeOf(pieces [][]byte) int {
 	n := 0
 	for _, p := range pieces {

@@ -6,13 +6,14 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// tagEndpoints is the field of Produce and Fetch responses that tells how to reach the leaders which they hint at (KIP-951).
+// tagEndpoints is the NodeEndpoints field of Produce and Fetch responses, which holds the addresses of hinted leaders
+// (KIP-951).
 const tagEndpoints = 0
 
-// endpointSize is what one broker takes at most beside its names, in bytes: id, port, lengths and tags.
+// endpointSize is the maximum encoded size of an endpoint excluding host and rack: ID, port, lengths and tags.
 const endpointSize = 4 + 4 + 5 + 5 + 1
 
-// endpointsSize is at most how many bytes endpoints appends, but for the count of tags.
+// endpointsSize returns an upper bound on the bytes that endpoints appends, excluding the tag count.
 func endpointsSize(brokers []event.Broker) int {
 	if len(brokers) == 0 {
 		return 0
@@ -24,7 +25,7 @@ func endpointsSize(brokers []event.Broker) int {
 	return size
 }
 
-// endpoints ends a response: with the brokers, if there are any, in its only tagged field.
+// endpoints writes a response's final tag section, with NodeEndpoints if brokers is not empty.
 func (e *encoder) endpoints(brokers []event.Broker) {
 	if len(brokers) == 0 {
 		e.tagsEnd()
@@ -44,7 +45,7 @@ func (e *encoder) endpoints(brokers []event.Broker) {
 		e.buf = append(e.buf, b.Host...)
 		e.int32(b.Port)
 		if b.Rack == "" {
-			e.buf = append(e.buf, 0) // null: it names none
+			e.buf = append(e.buf, 0) // null rack
 		} else {
 			e.length(len(b.Rack))
 			e.buf = append(e.buf, b.Rack...)
@@ -53,7 +54,7 @@ func (e *encoder) endpoints(brokers []event.Broker) {
 	}
 }
 
-// compactSize is how many bytes a compact string takes; the empty one takes as many as null.
+// compactSize returns the encoded size of a compact string. Empty and null have the same size.
 func compactSize(s string) int { return uvarintSize(len(s)+1) + len(s) }
 
 func uvarintSize(n int) int {

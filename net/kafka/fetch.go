@@ -8,35 +8,36 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// The largest parts of a Fetch response that stand around names and records, in bytes: fixed fields, lengths and tags.
+// Maximum encoded sizes of the parts of a Fetch response in bytes, excluding names and records.
 const (
 	fetchTop       = responseHeader + 4 + 2 + 4 + 5 + 1
 	fetchTopic     = 16 + 5 + 5 + 1
-	fetchPartition = 4 + 2 + 8 + 8 + 8 + 4 + 4 + 5 + 1 + mostDiverging + mostLeader
+	fetchPartition = 4 + 2 + 8 + 8 + 8 + 4 + 4 + 5 + 1 + maxDivergingTag + maxLeaderTag
 )
 
-// endpointsVersion is the version in which answers began to say where the leaders are that they hint at (KIP-951).
+// endpointsVersion is the first Fetch version with NodeEndpoints (KIP-951).
 const endpointsVersion = 16
 
-// EncodeFetch gives the whole reply to the Fetch request req, length prefix included, as buffers to be sent in order.
-// The record batches of reply are among them as they are: they are never copied. Partitions without records get zero
-// bytes, never null, which librdkafka would not read. In a session the reply names the partitions that have news (KIP-227).
-// A leader is hinted at only where the code says that the client asked the wrong one (KIP-951): elsewhere the hint stays at its
-// default of -1, since 0 would name broker 0.
+// EncodeFetch encodes the response to req, including the length prefix, as buffers to send in order. The buffers
+// alias the record batches in reply.
+//
+// A partition without records gets empty bytes, because librdkafka cannot read null. In a fetch session the response
+// lists only changed partitions (KIP-227). The current leader is included only with a wrong-leader error (KIP-951);
+// otherwise it keeps its default of -1, since 0 is a valid broker ID.
 func EncodeFetch(h Header, req *kmsg.FetchRequest, reply *event.FetchReply) [][]byte {
 	topics := req.Topics
 	if reply.Named != nil {
-		topics = named(reply.Named)
+		topics = groupByTopic(reply.Named)
 	}
 	e := newFetchEncoder(h, req, topics, reply)
 	e.top(reply, len(topics))
-	answers := reply.Partitions
+	results := reply.Partitions
 	for i := range topics {
 		topic := &topics[i]
 		e.topic(topic)
 		for j := range topic.Partitions {
-			e.partition(topic.Partitions[j].Partition, &answers[0])
-			answers = answers[1:]
+			e.partition(topic.Partitions[j].Partition, &results[0])
+			results = results[1:]
 		}
 		e.tagsEnd()
 	}
@@ -48,8 +49,8 @@ func EncodeFetch(h Header, req *kmsg.FetchRequest, reply *event.FetchReply) [][]
 	return e.finish()
 }
 
-// named gives the topics of answers that name their partitions: neighbours of one topic together.
-func named(parts []event.FetchPartition) []kmsg.FetchRequestTopic {
+// groupByTopic groups consecutive partitions of the same topic.
+func groupByTopic(parts []event.FetchPartition) []kmsg.FetchRequestTopic {
 	var topics []kmsg.FetchRequestTopic
 	for i := range parts {
 		p := &parts[i]
@@ -63,17 +64,19 @@ func named(parts []event.FetchPartition) []kmsg.FetchRequestTopic {
 	return topics
 }
 
-// fetchEncoder writes the small parts into one buffer and cuts it wherever records go between them.
+// fetchEncoder writes all fields to one buffer, and splits it wherever record batches are spliced in.
 type fetchEncoder struct {
 	encoder
 	committed bool // the client asked for read_committed
-	cut       int  // of buf, what went into out
+	flushed   int  // buf[:flushed] is already in out
 	out       [][]byte
-	size      int // of everything in out
+	size      int // total bytes in out
 }
 
-// newFetchEncoder allocates for the whole reply at once: the buffer never moves.
-func newFetchEncoder(h Header, req *kmsg.FetchRequest, topics []kmsg.FetchRequestTopic, reply *event.FetchReply) *fetchEncoder {
+// newFetchEncoder allocates the maximum size up front, so the buffer is never reallocated.
+func newFetchEncoder(
+	h Header, req *kmsg.FetchRequest, topics []kmsg.FetchRequestTopic, reply *event.FetchReply,
+) *fetchEncoder {
 	size, pieces := fetchTop+endpointsSize(reply.Leaders), 1
 	for i := range topics {
 		size += fetchTopic + len(topics[i].Topic) + fetchPartition*len(topics[i].Partitions)
@@ -122,7 +125,7 @@ func (e *fetchEncoder) partition(number int32, p *event.FetchPartitionReply) {
 	}
 	e.aborted()
 	if e.version >= 11 {
-		preferred := event.NodeID(-1) // the one that answers (KIP-392)
+		preferred := event.NodeID(-1) // no preferred read replica (KIP-392)
 		if p.Elsewhere {
 			preferred = p.Preferred
 		}
@@ -133,7 +136,7 @@ func (e *fetchEncoder) partition(number int32, p *event.FetchPartitionReply) {
 	e.partitionTags(p)
 }
 
-// aborted writes the list of aborted transactions: none, and null unless the client asked for committed data only.
+// aborted writes the aborted transactions: an empty list for read_committed, otherwise null.
 func (e *fetchEncoder) aborted() {
 	if e.committed {
 		e.length(0)
@@ -142,7 +145,7 @@ func (e *fetchEncoder) aborted() {
 	}
 }
 
-// splice puts records between what was written and what comes.
+// splice inserts records at the current position without copying them.
 func (e *fetchEncoder) splice(records [][]byte) {
 	for _, r := range records {
 		if len(r) > 0 {
@@ -153,16 +156,16 @@ func (e *fetchEncoder) splice(records [][]byte) {
 	}
 }
 
-// flush moves what was written since the last cut into out.
+// flush appends the unflushed part of buf to out.
 func (e *fetchEncoder) flush() {
-	if part := e.buf[e.cut:len(e.buf):len(e.buf)]; len(part) > 0 {
+	if part := e.buf[e.flushed:len(e.buf):len(e.buf)]; len(part) > 0 {
 		e.out = append(e.out, part)
 		e.size += len(part)
-		e.cut = len(e.buf)
+		e.flushed = len(e.buf)
 	}
 }
 
-// partitionTags writes where the logs part, if they do, and the current leader where there is something to hint at.
+// partitionTags writes the DivergingEpoch and CurrentLeader fields, where they apply.
 func (e *fetchEncoder) partitionTags(p *event.FetchPartitionReply) {
 	if !e.flexible {
 		return
@@ -179,13 +182,13 @@ func (e *fetchEncoder) partitionTags(p *event.FetchPartitionReply) {
 	}
 }
 
-// What the tags of one partition take at most, in bytes.
+// Maximum encoded sizes of a partition's tagged fields, in bytes.
 const (
-	mostDiverging = 1 + 1 + 13
-	mostLeader    = 1 + 1 + 9
+	maxDivergingTag = 1 + 1 + 13
+	maxLeaderTag    = 1 + 1 + 9
 )
 
-// diverging writes the epoch after which the logs part, and where it ends.
+// diverging writes DivergingEpoch: the last epoch that both logs may share, and its end offset.
 func (e *fetchEncoder) diverging(epoch int32, end int64) {
 	e.tag(tagDivergingEpoch, 4+8+1)
 	e.int32(epoch)
@@ -193,7 +196,7 @@ func (e *fetchEncoder) diverging(epoch int32, end int64) {
 	e.tagsEnd()
 }
 
-// leader writes who leads.
+// leader writes the CurrentLeader field.
 func (e *fetchEncoder) leader(l event.Leader) {
 	e.tag(tagCurrentLeader, 4+4+1)
 	e.int32(int32(l.Node))
@@ -201,7 +204,7 @@ func (e *fetchEncoder) leader(l event.Leader) {
 	e.tagsEnd()
 }
 
-// finish writes the length of it all to the front.
+// finish fills in the length prefix and returns the buffers.
 func (e *fetchEncoder) finish() [][]byte {
 	e.flush()
 	binary.BigEndian.PutUint32(e.out[0], uint32(e.size-4))

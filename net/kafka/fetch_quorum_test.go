@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestEncodeQuorumFetch is law X-3 for answers to brokers.
+// X-3 for metadata log Fetch responses.
 func TestEncodeQuorumFetch(t *testing.T) {
 	api, _ := BrokerAPIs().Lookup(KeyFetch)
 	h := Header{Key: KeyFetch, Version: api.Max, Correlation: 77, Flexible: true}

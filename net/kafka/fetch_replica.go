@@ -9,37 +9,38 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// Tagged fields of ours in a Fetch between replicas. Their numbers go on from those of server/api (docs/internals/protocol/brokers.md).
+// Highwater's own tagged fields in replica fetches. They share a number range with those in server/api; see
+// docs/internals/protocol/brokers.md.
 const (
-	tagStream      = 10_008 // shard of who asks, shard of who is asked, and a 1 for partitions in bulk: one byte each
-	tagFlushed     = 10_009 // int64, for each partition: what is durable; left out where that is all of the log
-	tagBrokerEpoch = 10_010 // int64: registration of who answers
-	tagAnswered    = 10_012 // int64 and int32, for each partition: log end and last epoch of the follower's log that this is an answer to
-	tagProducers   = 10_014 // for each partition: what idempotent producers have written below its log start; left out for nothing
-	tagRanges      = 10_013 // for each range: its topic, partition, first offset, the one behind it, and the running sum; left out where there are none
+	tagFetcher       = 10_008 // one byte each: follower shard, leader shard, and an optional 1 for catch-up
+	tagFlushed       = 10_009 // per partition, int64: flushed end offset; omitted if equal to the log end
+	tagBrokerEpoch   = 10_010 // int64: broker epoch of the responder
+	tagFetchPosition = 10_012 // per partition, int64 and int32: the request's fetch offset and last epoch
+	tagProducers     = 10_014 // per partition, optional: producer state below the log start offset
+	tagRanges        = 10_013 // optional, per range: topic, partition, start, end, running checksum
 )
 
-// Kafka's own that replicas set.
+// Standard Kafka tagged fields that followers set.
 const (
-	tagReplicaState  = 1 // of the request: node, and epoch of its registration (KIP-903)
-	tagHighWatermark = 1 // of a partition: the high watermark that the replica knows (KIP-1166)
+	tagReplicaState  = 1 // per request: node ID and broker epoch (KIP-903)
+	tagHighWatermark = 1 // per partition: the follower's high watermark (KIP-1166)
 )
 
-// What a request takes on the wire, in bytes: at least, mostly, and at most with the tags that are written.
+// Minimum, typical and maximum encoded sizes of the parts of a request, in bytes.
 const (
-	leastStateTopic = 16 + 1 + 1
-	leastState      = 4 + 4 + 8 + 4 + 8 + 4 + 1
-	usualState      = leastState + (1 + 1 + 8) // who follows knows a high watermark
-	mostFetchTop    = 5*4 + 1 + 5 + 1 + 1 + 1 + (1 + 1 + 13) + (2 + 1 + 3) + (2 + 5)
-	mostStateTopic  = 16 + 5 + 1
-	mostState       = usualState + (2 + 1 + 8)
-	rangeSize       = 16 + 4 + 3*8
+	minStateTopic = 16 + 1 + 1
+	minState      = 4 + 4 + 8 + 4 + 8 + 4 + 1
+	typicalState  = minState + (1 + 1 + 8) // followers usually send a high watermark
+	maxFetchTop   = 5*4 + 1 + 5 + 1 + 1 + 1 + (1 + 1 + 13) + (2 + 1 + 3) + (2 + 5)
+	maxStateTopic = 16 + 5 + 1
+	maxState      = typicalState + (2 + 1 + 8)
+	rangeSize     = 16 + 4 + 3*8
 )
 
-// replicaStateCost is the memory that a decoded ReplicaState takes in a list that grows, in bytes.
+// replicaStateCost is the memory charged per decoded partition in bytes, allowing for slice growth.
 const replicaStateCost = 3 * 64
 
-// Errors of who asks for what no follower asks for.
+// Errors for invalid replica fetch requests.
 var (
 	errSession = errors.New("it is of no fetch session, as it has to be between brokers, or forgets a part of it")
 	errNoShard = errors.New("it does not say which shard of which broker asks")
@@ -47,20 +48,24 @@ var (
 	errRanges  = errors.New("a part of a range")
 )
 
-// EncodeReplicaFetch gives the whole request of a follower, length prefix included. Neighbours of one topic share its id.
+// EncodeReplicaFetch encodes a follower's Fetch request, including the length prefix. Consecutive partitions of a
+// topic share one topic entry.
 func EncodeReplicaFetch(h Header, b *event.ReplicaFetch) []byte {
 	topics := countTopics(b.Partitions, topicOfState)
-	e := encoder{flexible: true, buf: make([]byte, 0, requestHeader+mostFetchTop+topics*mostStateTopic+len(b.Partitions)*mostState+len(b.Ranges)*rangeSize)}
+	e := encoder{
+		flexible: true, buf: make([]byte, 0,
+			requestHeader+maxFetchTop+topics*maxStateTopic+len(b.Partitions)*maxState+len(b.Ranges)*rangeSize),
+	}
 	e.buf = h.appendRequestHeader(e.buf)
 	e.int32(int32(b.MaxWait / event.Millisecond))
-	e.int32(1) // least bytes: any news will do
+	e.int32(1) // min bytes
 	e.int32(b.MaxBytes)
 	e.buf = append(e.buf, 0) // isolation level
 	e.int32(b.Session)
 	e.int32(b.Epoch)
 	e.length(topics)
 	for rest := b.Partitions; len(rest) > 0; {
-		n := ofOneTopic(rest, topicOfState)
+		n := topicRunLen(rest, topicOfState)
 		e.buf = append(e.buf, rest[0].TP.Topic[:]...)
 		e.length(n)
 		for i := range rest[:n] {
@@ -78,17 +83,17 @@ func EncodeReplicaFetch(h Header, b *event.ReplicaFetch) []byte {
 	e.int64(b.BrokerEpoch)
 	e.tagsEnd()
 	if b.Bulk {
-		e.tag(tagStream, 3)
+		e.tag(tagFetcher, 3)
 		e.buf = append(e.buf, b.From, b.To, 1)
 	} else {
-		e.tag(tagStream, 2)
+		e.tag(tagFetcher, 2)
 		e.buf = append(e.buf, b.From, b.To)
 	}
 	if len(b.Ranges) > 0 {
 		e.buf[tags]++
 		e.ranges(b.Ranges)
 	}
-	return sized(e.buf)
+	return setFrameLength(e.buf)
 }
 
 func (e *encoder) ranges(list []event.RangeSum) {
@@ -103,7 +108,7 @@ func (e *encoder) ranges(list []event.RangeSum) {
 	}
 }
 
-// appendReplicaState writes one partition, to a buffer that it has for itself meanwhile: there may be thousands.
+// appendReplicaState appends one partition. It bypasses the encoder for speed, since a request can have thousands.
 func appendReplicaState(p []byte, s *event.ReplicaState, maxBytes int32) []byte {
 	p = binary.BigEndian.AppendUint32(p, uint32(s.TP.Partition))
 	p = binary.BigEndian.AppendUint32(p, uint32(s.LeaderEpoch))
@@ -129,19 +134,19 @@ func appendInt64Tag(p []byte, number uint32, v int64) []byte {
 	return binary.BigEndian.AppendUint64(p, uint64(v))
 }
 
-// DecodeReplicaFetch reads the body of what EncodeReplicaFetch wrote, in one pass: Check and kmsg, which it stands in for, are its oracle in the
-// tests. Nothing in b is a view of body. Where it fails b is not to be used.
+// DecodeReplicaFetch decodes a follower's Fetch request into b in one pass. b does not alias body, and is invalid
+// after an error. Tests compare the result with Check and kmsg.
 func DecodeReplicaFetch(h Header, body []byte, b *event.ReplicaFetch) error {
-	w := newWalk(h, body)
+	w := newScanner(h, body)
 	b.MaxWait = event.Time(max(w.int32(), 0)) * event.Millisecond
-	w.int32() // least bytes
+	w.int32() // min bytes
 	b.MaxBytes = max(w.int32(), 0)
 	w.span(1) // isolation level
 	if b.Session, b.Epoch = w.int32(), w.int32(); b.Session <= 0 || b.Epoch < 0 {
 		w.fail(errSession)
 	}
-	topics := w.elems(leastStateTopic, replicaStateCost, false)
-	b.Partitions = make([]event.ReplicaState, 0, len(w.rest)/usualState)
+	topics := w.arrayLen(minStateTopic, replicaStateCost, false)
+	b.Partitions = make([]event.ReplicaState, 0, len(w.rest)/typicalState)
 	for i := 0; i < topics && w.err == nil; i++ {
 		b.Partitions = w.replicaStates(b.Partitions)
 	}
@@ -149,18 +154,18 @@ func DecodeReplicaFetch(h Header, body []byte, b *event.ReplicaFetch) error {
 		w.fail(errSession)
 	}
 	w.str(false) // rack
-	w.replica(b)
+	w.replicaFetchTags(b)
 	if w.err != nil {
 		return fmt.Errorf("request body: %w", w.err)
 	}
 	return nil
 }
 
-// replicaStates takes the partitions of one topic.
-func (w *walk) replicaStates(list []event.ReplicaState) []event.ReplicaState {
+// replicaStates reads one topic and appends its partitions to list.
+func (w *scanner) replicaStates(list []event.ReplicaState) []event.ReplicaState {
 	var topic event.UUID
 	copy(topic[:], w.span(len(topic)))
-	n := w.elems(leastState, replicaStateCost, false)
+	n := w.arrayLen(minState, replicaStateCost, false)
 	for i := 0; i < n && w.err == nil; i++ {
 		list = append(list, w.replicaState(topic))
 	}
@@ -168,9 +173,9 @@ func (w *walk) replicaStates(list []event.ReplicaState) []event.ReplicaState {
 	return list
 }
 
-func (w *walk) replicaState(topic event.UUID) event.ReplicaState {
+func (w *scanner) replicaState(topic event.UUID) event.ReplicaState {
 	s := event.ReplicaState{HighWatermark: math.MaxInt64}
-	p := w.span(leastState - 1)
+	p := w.span(minState - 1)
 	if p == nil {
 		return s
 	}
@@ -178,7 +183,7 @@ func (w *walk) replicaState(topic event.UUID) event.ReplicaState {
 	s.LeaderEpoch = int32(binary.BigEndian.Uint32(p[4:]))
 	s.Offset = int64(binary.BigEndian.Uint64(p[8:]))
 	s.LastEpoch = int32(binary.BigEndian.Uint32(p[16:]))
-	s.LogStart = int64(binary.BigEndian.Uint64(p[20:])) // behind it: the most bytes, of which one partition may have all
+	s.LogStart = int64(binary.BigEndian.Uint64(p[20:])) // partition max bytes follows and is ignored
 	s.Flushed = s.Offset
 	w.tags(func(tag uint32, value []byte) {
 		r := reader{rest: value}
@@ -198,17 +203,17 @@ func (w *walk) replicaState(topic event.UUID) event.ReplicaState {
 	return s
 }
 
-// replica takes the tagged fields behind the request: who asks.
-func (w *walk) replica(b *event.ReplicaFetch) {
-	named, placed := false, false
+// replicaFetchTags reads the request's tagged fields, which must identify the follower and its shard.
+func (w *scanner) replicaFetchTags(b *event.ReplicaFetch) {
+	hasNode, hasShards := false, false
 	w.tags(func(tag uint32, value []byte) {
 		r := reader{rest: value}
 		switch tag {
 		case tagReplicaState:
 			b.Node, b.BrokerEpoch = event.NodeID(r.int32()), r.int64()
-			named = r.err == nil
-		case tagStream:
-			if placed = len(value) == 2 || len(value) == 3 && value[2] == 1; placed {
+			hasNode = r.err == nil
+		case tagFetcher:
+			if hasShards = len(value) == 2 || len(value) == 3 && value[2] == 1; hasShards {
 				b.From, b.To, b.Bulk = value[0], value[1], len(value) == 3
 			}
 		case tagRanges:
@@ -222,7 +227,7 @@ func (w *walk) replica(b *event.ReplicaFetch) {
 			}
 		}
 	})
-	if !named || !placed {
+	if !hasNode || !hasShards {
 		w.fail(errNoShard)
 	}
 }
@@ -233,8 +238,8 @@ func (r *reader) rangeSum() (x event.RangeSum) {
 	return x
 }
 
-// FirstFetched is the topic that the body of a Fetch request between brokers asks for first: the metadata log, or one with replicas. Zero where
-// there is none.
+// FirstFetchTopic returns the first topic ID in an inter-broker Fetch body, or zero if there is none. It
+// distinguishes metadata log fetches from replica fetches.
 func FirstFetched(body []byte) (topic event.UUID) {
 	r := reader{rest: body}
 	r.span(5*4 + 1)
@@ -244,11 +249,11 @@ func FirstFetched(body []byte) (topic event.UUID) {
 	return topic
 }
 
-func topicOfState(s *event.ReplicaState) *event.UUID     { return &s.TP.Topic }
-func topicOfAnswer(a *event.ReplicaResponse) *event.UUID { return &a.TP.Topic }
+func topicOfState(s *event.ReplicaState) *event.UUID       { return &s.TP.Topic }
+func topicOfResponse(a *event.ReplicaResponse) *event.UUID { return &a.TP.Topic }
 
-// ofOneTopic is how many of list, which is not empty, are of the topic of the first one: up to the first of another.
-func ofOneTopic[T any](list []T, topic func(*T) *event.UUID) int {
+// topicRunLen returns how many leading elements of the non-empty list have the same topic.
+func topicRunLen[T any](list []T, topic func(*T) *event.UUID) int {
 	n := 1
 	for n < len(list) && *topic(&list[n]) == *topic(&list[0]) {
 		n++
@@ -256,11 +261,11 @@ func ofOneTopic[T any](list []T, topic func(*T) *event.UUID) int {
 	return n
 }
 
-// countTopics is how many topics a message has for list. One whose partitions stand apart counts more than once.
+// countTopics returns the number of topic entries needed for list: one per run of consecutive partitions of a topic.
 func countTopics[T any](list []T, topic func(*T) *event.UUID) int {
 	topics := 0
 	for ; len(list) > 0; topics++ {
-		list = list[ofOneTopic(list, topic):]
+		list = list[topicRunLen(list, topic):]
 	}
 	return topics
 }

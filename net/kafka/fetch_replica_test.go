@@ -13,21 +13,26 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// The oracle of fetches between replicas is kmsg: what it writes of the same facts, and what it reads.
+// These tests use kmsg as the reference encoder and decoder.
 
 var replicaHeader = Header{Key: KeyFetch, Version: 18, Correlation: 77, Flexible: true}
 
-// drawTP draws one of few partitions, so that neighbours are often of one topic, and topics come back.
+// drawTP draws from a small set, so that topics repeat both consecutively and with gaps.
 func drawTP(t *rapid.T) event.TP {
-	return event.TP{Topic: event.UUID{byte(rapid.IntRange(1, 3).Draw(t, "topic"))}, Partition: rapid.Int32Range(0, 9).Draw(t, "partition")}
+	return event.TP{
+		Topic:     event.UUID{byte(rapid.IntRange(1, 3).Draw(t, "topic"))},
+		Partition: rapid.Int32Range(0, 9).Draw(t, "partition"),
+	}
 }
 
 func drawReplicaFetch(t *rapid.T) *event.ReplicaFetch {
 	b := &event.ReplicaFetch{
 		Node: event.NodeID(rapid.Int32Range(0, 9).Draw(t, "node")), BrokerEpoch: rapid.Int64().Draw(t, "broker epoch"),
 		From: rapid.Byte().Draw(t, "from"), To: rapid.Byte().Draw(t, "to"), Bulk: rapid.Bool().Draw(t, "bulk"),
-		Session: rapid.Int32Range(1, math.MaxInt32).Draw(t, "session"), Epoch: rapid.Int32Range(0, math.MaxInt32).Draw(t, "question"),
-		MaxWait: event.Time(rapid.IntRange(0, 500).Draw(t, "wait")) * event.Millisecond, MaxBytes: rapid.Int32Range(0, math.MaxInt32).Draw(t, "bytes"),
+		Session:  rapid.Int32Range(1, math.MaxInt32).Draw(t, "session"),
+		Epoch:    rapid.Int32Range(0, math.MaxInt32).Draw(t, "session epoch"),
+		MaxWait:  event.Time(rapid.IntRange(0, 500).Draw(t, "wait")) * event.Millisecond,
+		MaxBytes: rapid.Int32Range(0, math.MaxInt32).Draw(t, "bytes"),
 	}
 	seen := map[event.TP]bool{}
 	for range rapid.IntRange(0, 12).Draw(t, "partitions") {
@@ -47,7 +52,8 @@ func drawReplicaFetch(t *rapid.T) *event.ReplicaFetch {
 	}
 	for range rapid.IntRange(0, 3).Draw(t, "ranges") {
 		b.Ranges = append(b.Ranges, event.RangeSum{
-			TP: drawTP(t), From: rapid.Int64().Draw(t, "from"), To: rapid.Int64().Draw(t, "to"), Sum: rapid.Uint64().Draw(t, "sum"),
+			TP: drawTP(t), From: rapid.Int64().Draw(t, "from"), To: rapid.Int64().Draw(t, "to"),
+			Sum: rapid.Uint64().Draw(t, "sum"),
 		})
 	}
 	return b
@@ -59,15 +65,15 @@ func int64Tag(tags *kmsg.Tags, number uint32, n int64) {
 	tags.Set(number, e.buf)
 }
 
-// fetchOfKmsg is b as kmsg has it.
+// fetchOfKmsg converts b to a kmsg request.
 func fetchOfKmsg(b *event.ReplicaFetch) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
 	req.Version = replicaHeader.Version
 	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(b.MaxWait/event.Millisecond), 1, b.MaxBytes
 	req.ReplicaState.ID, req.ReplicaState.Epoch = int32(b.Node), b.BrokerEpoch
 	req.SessionID, req.SessionEpoch = b.Session, b.Epoch
-	if req.UnknownTags.Set(tagStream, []byte{b.From, b.To}); b.Bulk {
-		req.UnknownTags.Set(tagStream, []byte{b.From, b.To, 1})
+	if req.UnknownTags.Set(tagFetcher, []byte{b.From, b.To}); b.Bulk {
+		req.UnknownTags.Set(tagFetcher, []byte{b.From, b.To, 1})
 	}
 	if len(b.Ranges) > 0 {
 		e := encoder{}
@@ -83,7 +89,8 @@ func fetchOfKmsg(b *event.ReplicaFetch) *kmsg.FetchRequest {
 	for i := range b.Partitions {
 		s := &b.Partitions[i]
 		part := kmsg.NewFetchRequestTopicPartition()
-		part.Partition, part.CurrentLeaderEpoch, part.FetchOffset, part.LastFetchedEpoch = s.TP.Partition, s.LeaderEpoch, s.Offset, s.LastEpoch
+		part.Partition, part.CurrentLeaderEpoch, part.FetchOffset, part.LastFetchedEpoch = s.TP.Partition,
+			s.LeaderEpoch, s.Offset, s.LastEpoch
 		part.LogStartOffset, part.PartitionMaxBytes, part.HighWatermark = s.LogStart, b.MaxBytes, s.HighWatermark
 		if s.Flushed != s.Offset {
 			int64Tag(&part.UnknownTags, tagFlushed, s.Flushed)
@@ -100,14 +107,13 @@ func fetchOfKmsg(b *event.ReplicaFetch) *kmsg.FetchRequest {
 	return req
 }
 
-// TestReplicaFetch is law X-3 for what followers ask: kmsg writes the same, and that is read as it was meant. What Check refuses would never reach
-// kmsg.
+// X-3 for replica fetch requests. They must also pass Check and round-trip, and fail to decode if truncated.
 func TestReplicaFetch(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		want := drawReplicaFetch(t)
 		frame := EncodeReplicaFetch(replicaHeader, want)
 		if byKmsg := EncodeRequest(replicaHeader, fetchOfKmsg(want)); !bytes.Equal(frame, byKmsg) {
-			t.Fatalf("%+v is\n%x, kmsg has\n%x", want, frame, byKmsg)
+			t.Fatalf("encode %+v:\ngot  %x\nwant %x", want, frame, byKmsg)
 		}
 		_, body, err := BrokerAPIs().ReadHeader(frame[4:])
 		if err != nil || Check(replicaHeader, body) != nil {
@@ -121,29 +127,32 @@ func TestReplicaFetch(t *testing.T) {
 			got.Partitions = nil
 		}
 		if !reflect.DeepEqual(got, want) {
-			t.Fatalf("%+v is read as %+v", want, got)
+			t.Fatalf("encoded %+v, decoded %+v", want, got)
 		}
-		if cut := rapid.IntRange(0, len(body)-1).Draw(t, "cut"); DecodeReplicaFetch(replicaHeader, body[:cut], new(event.ReplicaFetch)) == nil {
-			t.Fatalf("%d of %d bytes pass", cut, len(body))
+		if cut := rapid.IntRange(0, len(body)-1).Draw(t, "cut"); DecodeReplicaFetch(replicaHeader, body[:cut],
+			new(event.ReplicaFetch)) == nil {
+			t.Fatalf("accepted a body truncated to %d of %d bytes", cut, len(body))
 		}
 	})
 }
 
-// TestReplicaFetch_AsKmsgReadsIt: bytes that nobody meant are refused, or say the same to kmsg.
-func TestReplicaFetch_AsKmsgReadsIt(t *testing.T) {
+// A mutated request is either rejected or decoded as kmsg decodes it.
+func TestReplicaFetch_MutatedMatchesKmsg(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		body := fetchOfKmsg(drawReplicaFetch(t)).AppendTo(nil)
 		flip(t, body)
 		got, req := new(event.ReplicaFetch), kmsg.NewPtrFetchRequest()
 		req.Version = replicaHeader.Version
-		if DecodeReplicaFetch(replicaHeader, body, got) != nil || Check(replicaHeader, body) != nil || req.ReadFrom(body) != nil {
+		if DecodeReplicaFetch(replicaHeader, body, got) != nil || Check(replicaHeader, body) != nil ||
+			req.ReadFrom(body) != nil {
 			return
 		}
-		if req.ReplicaState.ID != int32(got.Node) || req.ReplicaState.Epoch != got.BrokerEpoch || max(req.MaxBytes, 0) != got.MaxBytes {
-			t.Fatalf("%x is %+v, and to kmsg %+v", body, got, req)
+		if req.ReplicaState.ID != int32(got.Node) || req.ReplicaState.Epoch != got.BrokerEpoch ||
+			max(req.MaxBytes, 0) != got.MaxBytes {
+			t.Fatalf("decode %x: got %+v, want %+v", body, got, req)
 		}
 		if a, b := statesOfKmsg(req), statesOfKmsg(fetchOfKmsg(got)); !reflect.DeepEqual(a, b) {
-			t.Fatalf("%x is\n%+v, and to kmsg\n%+v", body, b, a)
+			t.Fatalf("decode %x:\ngot  %+v\nwant %+v", body, b, a)
 		}
 	})
 }
@@ -155,7 +164,7 @@ func flip(t *rapid.T, body []byte) {
 	}
 }
 
-// statesOfKmsg are the partitions of req, topic by topic, without what followers neither mean nor read.
+// statesOfKmsg returns the partitions of req, clearing the fields that are not compared.
 func statesOfKmsg(req *kmsg.FetchRequest) (list []kmsg.FetchRequestTopicPartition) {
 	for i := range req.Topics {
 		for _, part := range req.Topics[i].Partitions {
@@ -166,48 +175,62 @@ func statesOfKmsg(req *kmsg.FetchRequest) (list []kmsg.FetchRequestTopicPartitio
 	return list
 }
 
-// TestReplicaFetch_Refused is what no follower asks.
-func TestReplicaFetch_Refused(t *testing.T) {
-	base := &event.ReplicaFetch{Session: 1, Partitions: []event.ReplicaState{{TP: event.TP{Topic: event.UUID{1}}, Offset: 5, Flushed: 5}}}
+func TestReplicaFetch_RejectsInvalid(t *testing.T) {
+	base := &event.ReplicaFetch{
+		Session: 1, Partitions: []event.ReplicaState{{TP: event.TP{Topic: event.UUID{1}}, Offset: 5, Flushed: 5}},
+	}
 	for name, test := range map[string]struct {
 		change func(*kmsg.FetchRequest)
 		want   error
 	}{
-		"nothing of it":    {func(*kmsg.FetchRequest) {}, nil},
-		"no session":       {func(r *kmsg.FetchRequest) { r.SessionID, r.SessionEpoch = 0, -1 }, errSession},
-		"one to be named":  {func(r *kmsg.FetchRequest) { r.SessionID, r.SessionEpoch = 0, 0 }, errSession},
-		"the end of one":   {func(r *kmsg.FetchRequest) { r.SessionEpoch = -1 }, errSession},
-		"forgotten topics": {func(r *kmsg.FetchRequest) { r.ForgottenTopics = make([]kmsg.FetchRequestForgottenTopic, 1) }, errSession},
-		"a consumer":       {func(r *kmsg.FetchRequest) { r.ReplicaState = kmsg.NewFetchRequestReplicaState() }, errNoShard},
-		"no shard":         {func(r *kmsg.FetchRequest) { r.UnknownTags = kmsg.Tags{} }, errNoShard},
-		"half of a bulk":   {func(r *kmsg.FetchRequest) { r.UnknownTags.Set(tagStream, []byte{1, 2, 0}) }, errNoShard},
-		"half a range":     {func(r *kmsg.FetchRequest) { r.UnknownTags.Set(tagRanges, make([]byte, rangeSize+1)) }, errRanges},
-		"half a shard":     {func(r *kmsg.FetchRequest) { r.UnknownTags.Set(tagStream, []byte{1}) }, errNoShard},
-		"more on the disk than in the log": {func(r *kmsg.FetchRequest) {
+		"valid":                 {func(*kmsg.FetchRequest) {}, nil},
+		"no session":            {func(r *kmsg.FetchRequest) { r.SessionID, r.SessionEpoch = 0, -1 }, errSession},
+		"unassigned session ID": {func(r *kmsg.FetchRequest) { r.SessionID, r.SessionEpoch = 0, 0 }, errSession},
+		"final session epoch":   {func(r *kmsg.FetchRequest) { r.SessionEpoch = -1 }, errSession},
+		"forgotten topics": {func(r *kmsg.FetchRequest) {
+			r.ForgottenTopics = make([]kmsg.FetchRequestForgottenTopic, 1)
+		}, errSession},
+		"a consumer": {func(r *kmsg.FetchRequest) {
+			r.ReplicaState = kmsg.NewFetchRequestReplicaState()
+		}, errNoShard},
+		"no shard": {func(r *kmsg.FetchRequest) { r.UnknownTags = kmsg.Tags{} }, errNoShard},
+		"invalid catch-up flag": {func(r *kmsg.FetchRequest) {
+			r.UnknownTags.Set(tagFetcher, []byte{1, 2, 0})
+		}, errNoShard},
+		"truncated range": {func(r *kmsg.FetchRequest) {
+			r.UnknownTags.Set(tagRanges, make([]byte, rangeSize+1))
+		}, errRanges},
+		"truncated shard pair": {func(r *kmsg.FetchRequest) { r.UnknownTags.Set(tagFetcher, []byte{1}) }, errNoShard},
+		"flushed offset above log end": {func(r *kmsg.FetchRequest) {
 			int64Tag(&r.Topics[0].Partitions[0].UnknownTags, tagFlushed, 6)
 		}, errFlushed},
-		"half a number": {func(r *kmsg.FetchRequest) { r.Topics[0].Partitions[0].UnknownTags.Set(tagFlushed, []byte{6}) }, errShort},
+		"truncated flushed offset": {func(r *kmsg.FetchRequest) {
+			r.Topics[0].Partitions[0].UnknownTags.Set(tagFlushed, []byte{6})
+		}, errShort},
 	} {
 		req := fetchOfKmsg(base)
 		test.change(req)
-		if err := DecodeReplicaFetch(replicaHeader, req.AppendTo(nil), new(event.ReplicaFetch)); !errors.Is(err, test.want) {
+		if err := DecodeReplicaFetch(replicaHeader, req.AppendTo(nil), new(event.ReplicaFetch)); !errors.Is(err,
+			test.want) {
 			t.Errorf("%s: %v, want %v", name, err, test.want)
 		}
 	}
 }
 
-// drawReplicaFetched is any answer. Records are any bytes: they are not judged here.
-func drawReplicaFetched(t *rapid.T) *event.ReplicaFetched {
+// drawReplicaFetchResponse draws a response. Its records are arbitrary bytes, since decoding does not validate them.
+func drawReplicaFetchResponse(t *rapid.T) *event.ReplicaFetched {
 	r := &event.ReplicaFetched{BrokerEpoch: rapid.Int64().Draw(t, "broker epoch")}
-	r.Code = rapid.SampledFrom([]event.Code{event.CodeNone, event.CodeFetchSessionIDNotFound}).Draw(t, "code for all")
+	r.Code = rapid.SampledFrom([]event.Code{event.CodeNone, event.CodeFetchSessionIDNotFound}).Draw(t, "top-level code")
 	for range rapid.IntRange(0, 12).Draw(t, "partitions") {
 		a := event.ReplicaResponse{
-			TP: drawTP(t), Code: event.Code(rapid.Int16().Draw(t, "code")), LeaderEpoch: rapid.Int32Range(-1, 3).Draw(t, "epoch"),
-			Offset: rapid.Int64().Draw(t, "offset"), LastEpoch: rapid.Int32().Draw(t, "last epoch"),
+			TP: drawTP(t), Code: event.Code(rapid.Int16().Draw(t, "code")),
+			LeaderEpoch: rapid.Int32Range(-1, 3).Draw(t, "epoch"),
+			Offset:      rapid.Int64().Draw(t, "offset"), LastEpoch: rapid.Int32().Draw(t, "last epoch"),
 			LogStart: rapid.Int64().Draw(t, "start"), HighWatermark: rapid.Int64().Draw(t, "high watermark"),
 		}
 		if a.Diverging = rapid.Bool().Draw(t, "diverging"); a.Diverging {
-			a.DivergingEpoch, a.DivergingEnd = rapid.Int32Range(-1, 3).Draw(t, "diverging epoch"), rapid.Int64Range(0, math.MaxInt64).Draw(t, "end")
+			a.DivergingEpoch, a.DivergingEnd = rapid.Int32Range(-1, 3).Draw(t, "diverging epoch"),
+				rapid.Int64Range(0, math.MaxInt64).Draw(t, "end")
 		}
 		a.Records = rapid.SliceOfN(rapid.SliceOfN(rapid.Byte(), 0, 200), 0, 3).Draw(t, "records")
 		if rapid.Bool().Draw(t, "known") {
@@ -218,23 +241,25 @@ func drawReplicaFetched(t *rapid.T) *event.ReplicaFetched {
 	return r
 }
 
-// fetchedOfKmsg is r as kmsg has it.
-func fetchedOfKmsg(r *event.ReplicaFetched) *kmsg.FetchResponse {
+// responseOfKmsg converts r to a kmsg response.
+func responseOfKmsg(r *event.ReplicaFetched) *kmsg.FetchResponse {
 	resp := kmsg.NewPtrFetchResponse()
 	resp.Version, resp.ErrorCode = replicaHeader.Version, int16(r.Code)
 	int64Tag(&resp.UnknownTags, tagBrokerEpoch, r.BrokerEpoch)
 	for i := range r.Partitions {
 		a := &r.Partitions[i]
 		part := kmsg.NewFetchResponseTopicPartition()
-		part.Partition, part.ErrorCode, part.HighWatermark, part.LogStartOffset = a.TP.Partition, int16(a.Code), a.HighWatermark, a.LogStart
-		part.CurrentLeader.LeaderEpoch, part.RecordBatches = a.LeaderEpoch, append([]byte{}, bytes.Join(a.Records, nil)...)
+		part.Partition, part.ErrorCode, part.HighWatermark, part.LogStartOffset = a.TP.Partition, int16(a.Code),
+			a.HighWatermark, a.LogStart
+		part.CurrentLeader.LeaderEpoch, part.RecordBatches = a.LeaderEpoch,
+			append([]byte{}, bytes.Join(a.Records, nil)...)
 		if a.Diverging {
 			part.DivergingEpoch.Epoch, part.DivergingEpoch.EndOffset = a.DivergingEpoch, a.DivergingEnd
 		}
 		e := encoder{}
 		e.int64(a.Offset)
 		e.int32(a.LastEpoch)
-		part.UnknownTags.Set(tagAnswered, e.buf)
+		part.UnknownTags.Set(tagFetchPosition, e.buf)
 		if a.Producers != nil {
 			part.UnknownTags.Set(tagProducers, a.Producers)
 		}
@@ -250,8 +275,8 @@ func fetchedOfKmsg(r *event.ReplicaFetched) *kmsg.FetchResponse {
 	return resp
 }
 
-// joined has the records of each partition in one piece, as they are once they were received.
-func joined(r *event.ReplicaFetched) *event.ReplicaFetched {
+// joinRecords concatenates each partition's records, which is how the decoder returns them.
+func joinRecords(r *event.ReplicaFetched) *event.ReplicaFetched {
 	for i := range r.Partitions {
 		a := &r.Partitions[i]
 		all := bytes.Join(a.Records, nil)
@@ -265,18 +290,18 @@ func joined(r *event.ReplicaFetched) *event.ReplicaFetched {
 	return r
 }
 
-// TestReplicaFetched is law X-3 for what leaders answer, and that it is read as it was meant. Records are spliced in as they are.
-func TestReplicaFetched(t *testing.T) {
+// X-3 for replica fetch responses. They must also round-trip, and encoding must not copy records.
+func TestReplicaFetchResponse(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		want := drawReplicaFetched(t)
+		want := drawReplicaFetchResponse(t)
 		bufs := EncodeReplicaFetched(replicaHeader, want)
 		frame := bytes.Join(bufs, nil)
-		if byKmsg := Encode(replicaHeader, fetchedOfKmsg(want), 0); !bytes.Equal(frame, byKmsg) {
-			t.Fatalf("%+v is\n%x, kmsg has\n%x", want, frame, byKmsg)
+		if byKmsg := Encode(replicaHeader, responseOfKmsg(want), 0); !bytes.Equal(frame, byKmsg) {
+			t.Fatalf("encode %+v:\ngot  %x\nwant %x", want, frame, byKmsg)
 		}
 		for i := range want.Partitions {
 			for _, piece := range want.Partitions[i].Records {
-				if len(piece) > 0 && !among(bufs, piece) {
+				if len(piece) > 0 && !containsAlias(bufs, piece) {
 					t.Fatal("records were copied")
 				}
 			}
@@ -289,17 +314,17 @@ func TestReplicaFetched(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, want := joined(got), joined(want); !reflect.DeepEqual(got, want) {
-			t.Fatalf("%+v is read as %+v", want, got)
+		if got, want := joinRecords(got), joinRecords(want); !reflect.DeepEqual(got, want) {
+			t.Fatalf("encoded %+v, decoded %+v", want, got)
 		}
-		if cut := rapid.IntRange(0, len(body)-1).Draw(t, "cut"); !refusesAnswer(body[:cut]) {
-			t.Fatalf("%d of %d bytes pass", cut, len(body))
+		if cut := rapid.IntRange(0, len(body)-1).Draw(t, "cut"); !rejectsResponse(body[:cut]) {
+			t.Fatalf("accepted a body truncated to %d of %d bytes", cut, len(body))
 		}
 	})
 }
 
-// among reports whether one of bufs is the very memory of piece.
-func among(bufs [][]byte, piece []byte) bool {
+// containsAlias reports whether one of bufs is the same memory as piece.
+func containsAlias(bufs [][]byte, piece []byte) bool {
 	for _, b := range bufs {
 		if len(b) == len(piece) && &b[0] == &piece[0] {
 			return true
@@ -308,15 +333,15 @@ func among(bufs [][]byte, piece []byte) bool {
 	return false
 }
 
-func refusesAnswer(body []byte) bool {
+func rejectsResponse(body []byte) bool {
 	_, err := DecodeReplicaFetched(replicaHeader, body)
 	return err != nil
 }
 
-// TestReplicaFetched_AsKmsgReadsIt: bytes that nobody meant are refused, or say the same to kmsg.
-func TestReplicaFetched_AsKmsgReadsIt(t *testing.T) {
+// A mutated response is either rejected or decoded as kmsg decodes it.
+func TestReplicaFetchResponse_MutatedMatchesKmsg(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		body := fetchedOfKmsg(drawReplicaFetched(t)).AppendTo(nil)
+		body := responseOfKmsg(drawReplicaFetchResponse(t)).AppendTo(nil)
 		flip(t, body)
 		got, err := DecodeReplicaFetched(replicaHeader, body)
 		resp := kmsg.NewPtrFetchResponse()
@@ -324,19 +349,21 @@ func TestReplicaFetched_AsKmsgReadsIt(t *testing.T) {
 		if err != nil || CheckResponse(replicaHeader, body) != nil || resp.ReadFrom(body) != nil {
 			return
 		}
-		if a, b := answersOfKmsg(resp), answersOfKmsg(fetchedOfKmsg(got)); !reflect.DeepEqual(a, b) {
-			t.Fatalf("%x is\n%+v, and to kmsg\n%+v", body, b, a)
+		if a, b := partitionsOfKmsg(resp), partitionsOfKmsg(responseOfKmsg(got)); !reflect.DeepEqual(a, b) {
+			t.Fatalf("decode %x:\ngot  %+v\nwant %+v", body, b, a)
 		}
 	})
 }
 
-// answersOfKmsg are the partitions of resp, topic by topic, as far as replicas read them.
-func answersOfKmsg(resp *kmsg.FetchResponse) (list []kmsg.FetchResponseTopicPartition) {
+// partitionsOfKmsg returns the partitions of resp, with only the fields that followers read.
+func partitionsOfKmsg(resp *kmsg.FetchResponse) (list []kmsg.FetchResponseTopicPartition) {
 	for i := range resp.Topics {
 		for _, from := range resp.Topics[i].Partitions {
 			part := kmsg.NewFetchResponseTopicPartition()
-			part.Partition, part.ErrorCode, part.HighWatermark, part.LogStartOffset = from.Partition, from.ErrorCode, from.HighWatermark, from.LogStartOffset
-			part.CurrentLeader.LeaderEpoch, part.RecordBatches = from.CurrentLeader.LeaderEpoch, append([]byte{}, from.RecordBatches...)
+			part.Partition, part.ErrorCode, part.HighWatermark, part.LogStartOffset = from.Partition, from.ErrorCode,
+				from.HighWatermark, from.LogStartOffset
+			part.CurrentLeader.LeaderEpoch, part.RecordBatches = from.CurrentLeader.LeaderEpoch,
+				append([]byte{}, from.RecordBatches...)
 			if d := &from.DivergingEpoch; d.EndOffset >= 0 {
 				part.DivergingEpoch.Epoch, part.DivergingEpoch.EndOffset = d.Epoch, d.EndOffset
 			}
@@ -346,22 +373,27 @@ func answersOfKmsg(resp *kmsg.FetchResponse) (list []kmsg.FetchResponseTopicPart
 	return list
 }
 
-// TestReplicaFetched_Refused is what no leader answers.
-func TestReplicaFetched_Refused(t *testing.T) {
-	base := &event.ReplicaFetched{Partitions: []event.ReplicaResponse{{TP: event.TP{Topic: event.UUID{1}}}, {TP: event.TP{Topic: event.UUID{2}}}}}
+func TestReplicaFetchResponse_RejectsInvalid(t *testing.T) {
+	base := &event.ReplicaFetched{
+		Partitions: []event.ReplicaResponse{{TP: event.TP{Topic: event.UUID{1}}}, {TP: event.TP{Topic: event.UUID{2}}}},
+	}
 	for name, test := range map[string]struct {
 		change func(*kmsg.FetchResponse)
 		want   error
 	}{
-		"nothing of it":       {func(*kmsg.FetchResponse) {}, nil},
-		"no news":             {func(r *kmsg.FetchResponse) { r.Topics = nil }, nil},
-		"no news but a topic": {func(r *kmsg.FetchResponse) { r.Topics[0].Partitions = nil }, nil},
-		"no registration":     {func(r *kmsg.FetchResponse) { r.UnknownTags = kmsg.Tags{} }, errUnsigned},
-		"to no log":           {func(r *kmsg.FetchResponse) { r.Topics[1].Partitions[0].UnknownTags = kmsg.Tags{} }, errUnrelated},
-		"to half a log":       {func(r *kmsg.FetchResponse) { r.Topics[1].Partitions[0].UnknownTags.Set(tagAnswered, make([]byte, 8)) }, errShort},
-		"transactions":        {func(r *kmsg.FetchResponse) { abort(&r.Topics[0].Partitions[0]) }, errAborted},
+		"valid":                    {func(*kmsg.FetchResponse) {}, nil},
+		"no topics":                {func(r *kmsg.FetchResponse) { r.Topics = nil }, nil},
+		"topic without partitions": {func(r *kmsg.FetchResponse) { r.Topics[0].Partitions = nil }, nil},
+		"no broker epoch":          {func(r *kmsg.FetchResponse) { r.UnknownTags = kmsg.Tags{} }, errNoBrokerEpoch},
+		"no fetch position": {func(r *kmsg.FetchResponse) {
+			r.Topics[1].Partitions[0].UnknownTags = kmsg.Tags{}
+		}, errNoFetchPosition},
+		"truncated fetch position": {func(r *kmsg.FetchResponse) {
+			r.Topics[1].Partitions[0].UnknownTags.Set(tagFetchPosition, make([]byte, 8))
+		}, errShort},
+		"transactions": {func(r *kmsg.FetchResponse) { abort(&r.Topics[0].Partitions[0]) }, errAborted},
 	} {
-		resp := fetchedOfKmsg(base)
+		resp := responseOfKmsg(base)
 		test.change(resp)
 		if _, err := DecodeReplicaFetched(replicaHeader, resp.AppendTo(nil)); !errors.Is(err, test.want) {
 			t.Errorf("%s: %v, want %v", name, err, test.want)

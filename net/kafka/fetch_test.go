@@ -11,11 +11,13 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// drawFetch draws a request and a reply that fits it.
+// drawFetch draws a request and a matching reply.
 func drawFetch(t *rapid.T) (*kmsg.FetchRequest, *event.FetchReply) {
 	req := kmsg.NewPtrFetchRequest()
 	req.IsolationLevel = int8(rapid.IntRange(0, 1).Draw(t, "isolation"))
-	reply := &event.FetchReply{Code: event.Code(rapid.SampledFrom([]int16{0, 0, 70}).Draw(t, "code")), Leaders: drawLeaders(t)}
+	reply := &event.FetchReply{
+		Code: event.Code(rapid.SampledFrom([]int16{0, 0, 70}).Draw(t, "code")), Leaders: drawLeaders(t),
+	}
 	for range rapid.IntRange(0, 3).Draw(t, "topics") {
 		topic := kmsg.NewFetchRequestTopic()
 		topic.Topic = rapid.StringMatching("[a-z]{0,200}").Draw(t, "name")
@@ -24,14 +26,14 @@ func drawFetch(t *rapid.T) (*kmsg.FetchRequest, *event.FetchReply) {
 			p := kmsg.NewFetchRequestTopicPartition()
 			p.Partition = rapid.Int32().Draw(t, "partition")
 			topic.Partitions = append(topic.Partitions, p)
-			reply.Partitions = append(reply.Partitions, drawFetched(t))
+			reply.Partitions = append(reply.Partitions, drawPartitionReply(t))
 		}
 		req.Topics = append(req.Topics, topic)
 	}
 	return req, reply
 }
 
-func drawFetched(t *rapid.T) event.FetchPartitionReply {
+func drawPartitionReply(t *rapid.T) event.FetchPartitionReply {
 	r := event.FetchPartitionReply{
 		Code: rapid.SampledFrom([]event.Code{
 			event.CodeNone, event.CodeNone, event.CodeOffsetOutOfRange, event.CodeNotLeaderOrFollower,
@@ -45,16 +47,18 @@ func drawFetched(t *rapid.T) event.FetchPartitionReply {
 		},
 	}
 	if rapid.Bool().Draw(t, "diverging") {
-		r.Diverging, r.DivergingEpoch, r.DivergingEnd = true, rapid.Int32Min(0).Draw(t, "diverging epoch"), rapid.Int64Min(0).Draw(t, "diverging end")
+		r.Diverging, r.DivergingEpoch, r.DivergingEnd = true, rapid.Int32Min(0).Draw(t, "diverging epoch"),
+			rapid.Int64Min(0).Draw(t, "diverging end")
 	}
-	r.Elsewhere, r.Preferred = rapid.Bool().Draw(t, "elsewhere"), event.NodeID(rapid.Int32Range(0, 3).Draw(t, "preferred"))
+	r.Elsewhere, r.Preferred = rapid.Bool().Draw(t, "elsewhere"),
+		event.NodeID(rapid.Int32Range(0, 3).Draw(t, "preferred"))
 	for range rapid.IntRange(0, 3).Draw(t, "pieces") {
 		r.Records = append(r.Records, bytes.Repeat([]byte{7}, rapid.IntRange(0, 300).Draw(t, "piece")))
 	}
 	return r
 }
 
-// fetchByKmsg is the response as kmsg has it.
+// fetchByKmsg builds the equivalent kmsg response.
 func fetchByKmsg(version int16, req *kmsg.FetchRequest, reply *event.FetchReply) *kmsg.FetchResponse {
 	resp := kmsg.NewPtrFetchResponse()
 	resp.Version = version
@@ -66,13 +70,13 @@ func fetchByKmsg(version int16, req *kmsg.FetchRequest, reply *event.FetchReply)
 		}
 		resp.Brokers = append(resp.Brokers, broker)
 	}
-	answers := reply.Partitions
+	results := reply.Partitions
 	for _, t := range req.Topics {
 		topic := kmsg.NewFetchResponseTopic()
 		topic.Topic, topic.TopicID = t.Topic, t.TopicID
 		for _, p := range t.Partitions {
-			a, to := answers[0], kmsg.NewFetchResponseTopicPartition()
-			answers = answers[1:]
+			a, to := results[0], kmsg.NewFetchResponseTopicPartition()
+			results = results[1:]
 			to.Partition, to.ErrorCode = p.Partition, int16(a.Code)
 			to.HighWatermark, to.LastStableOffset, to.LogStartOffset = a.HighWatermark, a.LastStable, a.LogStart
 			to.RecordBatches = append([]byte{}, bytes.Join(a.Records, nil)...)
@@ -95,15 +99,15 @@ func fetchByKmsg(version int16, req *kmsg.FetchRequest, reply *event.FetchReply)
 	return resp
 }
 
-// TestFetchAsKmsgWouldWriteIt is law X-3.
-func TestFetchAsKmsgWouldWriteIt(t *testing.T) {
+// X-3 for consumer Fetch responses.
+func TestEncodeFetchMatchesKmsg(t *testing.T) {
 	for version := int16(4); version <= 18; version++ {
 		rapid.Check(t, func(t *rapid.T) {
 			req, reply := drawFetch(t)
 			h := Header{Key: KeyFetch, Version: version, Correlation: 5, Flexible: version >= 12}
 			want := Encode(h, fetchByKmsg(version, req, reply), 0)
 			if got := bytes.Join(EncodeFetch(h, req, reply), nil); !bytes.Equal(got, want) {
-				t.Fatalf("version %d:\n%x\n%x", version, got, want)
+				t.Fatalf("version %d:\ngot  %x\nwant %x", version, got, want)
 			}
 		})
 	}

@@ -14,10 +14,10 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// fuzzLimits keep a bomb small enough to be fed a thousand times a second.
+// fuzzLimits keeps decompression bombs small enough for about a thousand runs per second.
 var fuzzLimits = Limits{Floor: 1 << 20, Inflated: 4 << 20, Window: 1 << 20}
 
-// FuzzHeader feeds what stands before every request.
+// FuzzHeader fuzzes request header decoding.
 func FuzzHeader(f *testing.F) {
 	for _, api := range APIs() {
 		req := kmsg.RequestForKey(int16(api.Key))
@@ -64,12 +64,13 @@ func FuzzProduce(f *testing.F) {
 	f.Fuzz(func(t *testing.T, version int16, body []byte) {
 		if api, _ := Lookup(KeyProduce); api.Serves(version) {
 			var names Names
-			compareProduce(t, Header{Key: KeyProduce, Version: version, Flexible: api.IsFlexible(version)}, body, &names)
+			compareProduce(t, Header{Key: KeyProduce, Version: version, Flexible: api.IsFlexible(version)}, body,
+				&names)
 		}
 	})
 }
 
-// FuzzValidate feeds the data of one partition, as it is and with a right checksum.
+// FuzzValidate validates each input twice: unchanged, and with a corrected checksum.
 func FuzzValidate(f *testing.F) {
 	for _, test := range codecCases {
 		f.Add([]byte(builder{timestamps: []int64{1, 2}, codec: test.codec, xerial: test.xerial}.build(f)))
@@ -78,31 +79,32 @@ func FuzzValidate(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		c.Validate(b, newestProduce)
 		if len(b) >= 61 {
-			sealed(b)
+			fixChecksum(b)
 			if v := c.Validate(b, newestProduce); v.Code == event.CodeCorruptMessage {
-				t.Errorf("sealed, but %+v", v)
+				t.Errorf("batch with a correct checksum reported as corrupt: %+v", v)
 			}
 		}
 	})
 }
 
-func FuzzGzip(f *testing.F)   { feedCodec(f, record.CodecGzip, fuzz.Memory{}) }
-func FuzzSnappy(f *testing.F) { feedCodec(f, record.CodecSnappy, fuzz.Memory{}) }
+func FuzzGzip(f *testing.F)   { fuzzCodec(f, record.CodecGzip, fuzz.Memory{}) }
+func FuzzSnappy(f *testing.F) { fuzzCodec(f, record.CodecSnappy, fuzz.Memory{}) }
 
-// FuzzLZ4 allows two of the largest blocks of the format, which the library may take again for each batch.
-func FuzzLZ4(f *testing.F) { feedCodec(f, record.CodecLZ4, fuzz.Memory{Floor: 9 << 20}) }
+// FuzzLZ4 allows memory for two maximum-size blocks, which the library may reallocate for each batch.
+func FuzzLZ4(f *testing.F) { fuzzCodec(f, record.CodecLZ4, fuzz.Memory{Floor: 9 << 20}) }
 
-// FuzzZstd allows a few windows: history, and blocks on their way.
+// FuzzZstd allows memory for a few windows: the history and the blocks being decoded.
 func FuzzZstd(f *testing.F) {
-	feedCodec(f, record.CodecZstd, fuzz.Memory{Floor: 4 * fuzzLimits.Window})
+	fuzzCodec(f, record.CodecZstd, fuzz.Memory{Floor: 4 * fuzzLimits.Window})
 }
 
-// feedCodec feeds compressed records in a batch that is sound otherwise: law X-4, bombs among the seeds, and law X-2.
-func feedCodec(f *testing.F, codec int8, memory fuzz.Memory) {
-	sound := builder{timestamps: []int64{1, 2}, value: []byte("value")}.encodeRecords()
-	f.Add(compress(f, codec, false, sound), int32(2))
-	f.Add(compress(f, codec, true, sound), int32(2))
-	f.Add(compress(f, codec, false, make([]byte, 2<<20)), int32(1)) // empty records without end
+// fuzzCodec fuzzes the compressed records of an otherwise valid batch, checking. The seeds include
+// decompression bombs.
+func fuzzCodec(f *testing.F, codec int8, memory fuzz.Memory) {
+	valid := builder{timestamps: []int64{1, 2}, value: []byte("value")}.encodeRecords()
+	f.Add(compress(f, codec, false, valid), int32(2))
+	f.Add(compress(f, codec, true, valid), int32(2))
+	f.Add(compress(f, codec, false, make([]byte, 2<<20)), int32(1)) // a long run of empty records
 	bomb := encodeRecord(kmsg.Record{Value: make([]byte, 2<<20)})
 	f.Add(compress(f, codec, false, bomb), int32(1))
 	frame := builder{timestamps: []int64{1}}.build(f)[:record.HeaderSize]
@@ -112,18 +114,18 @@ func feedCodec(f *testing.F, codec int8, memory fuzz.Memory) {
 		b := append(bytes.Clone(frame), compressed...)
 		binary.BigEndian.PutUint32(b[23:], uint32(count-1))
 		binary.BigEndian.PutUint32(b[57:], uint32(count))
-		sealed(b)
+		fixChecksum(b)
 		var v Verdict
 		memory.Judge(t, len(b), func() { v = reused.Validate(b, newestProduce) })
 		if v.OK() == (v.Reason != "") {
-			t.Fatalf("verdict %+v", v)
+			t.Fatalf("got %+v, want a reason only on failure", v)
 		}
 		again := NewCodec(fuzzLimits).Validate(b, newestProduce)
-		if again.Inflated = v.Inflated; again != v { // who fails early may have read more or less
-			t.Fatalf("%+v by a codec that was used before, %+v by a fresh one", v, again)
+		if again.Inflated = v.Inflated; again != v { // read-ahead before an error may differ
+			t.Fatalf("reused codec returned %+v, new codec %+v", v, again)
 		}
 		if _, _, found, err := reused.FindMax(b, 0); v.OK() && (!found || err != nil) {
-			t.Fatalf("valid, and no record in it: %v", err)
+			t.Fatalf("FindMax found no record in a valid batch: %v", err)
 		}
 		if v.OK() && codec == record.CodecGzip {
 			standard, err := gzip.NewReader(bytes.NewReader(compressed))
@@ -131,7 +133,7 @@ func feedCodec(f *testing.F, codec int8, memory fuzz.Memory) {
 				_, err = io.Copy(io.Discard, standard)
 			}
 			if err != nil {
-				t.Fatalf("valid, and consumers cannot read it: %v", err)
+				t.Fatalf("compress/gzip cannot read an accepted batch: %v", err)
 			}
 		}
 	})

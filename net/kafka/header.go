@@ -8,29 +8,29 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Header is what stands before every request.
+// Header is a Kafka request header.
 type Header struct {
 	Key         Key
 	Version     int16
 	Correlation int32
 	// ClientID aliases the frame; nil is null.
 	ClientID []byte
-	// Flexible says that the request has compact lengths and tagged fields.
+	// Flexible is set if the request uses compact lengths and tagged fields (KIP-482).
 	Flexible bool
 }
 
-// ErrUnserved is what ReadHeader fails with for a key or version that is not served. Key, Version and Correlation of
-// the header are set then: an ApiVersions request is answered all the same (KIP-511).
+// ErrUnsupported is returned by ReadHeader for an unsupported API key or version. The header's Key, Version and
+// Correlation are still set, because ApiVersions must be answered regardless (KIP-511).
 var ErrUnserved = errors.New("not served")
 
 // fixedHeader is the part of the header that every version has, in bytes.
 const fixedHeader = 8
 
-// ReadHeader splits the frame of a client into its header and the request's body.
+// ReadHeader splits a client's request frame into header and body.
 func ReadHeader(frame []byte) (h Header, body []byte, err error) { return APIs().ReadHeader(frame) }
 
-// ReadHeader splits a frame into its header and the request's body. Request header versions 1 and 2: the client id
-// keeps its two-byte length in both, version 2 has tagged fields behind it (KIP-482).
+// ReadHeader splits a request frame into header and body. It reads header versions 1 and 2. The client ID has a
+// two-byte length in both, and version 2 adds tagged fields (KIP-482).
 func (t Table) ReadHeader(frame []byte) (h Header, body []byte, err error) {
 	if len(frame) < fixedHeader {
 		return h, nil, fmt.Errorf("request header: %d bytes, %d needed", len(frame), fixedHeader)
@@ -43,7 +43,8 @@ func (t Table) ReadHeader(frame []byte) (h Header, body []byte, err error) {
 		return h, nil, fmt.Errorf("API key %d: %w", h.Key, ErrUnserved)
 	}
 	if !api.Serves(h.Version) {
-		return h, nil, fmt.Errorf("%s version %d: %w (%d to %d are)", api.Name, h.Version, ErrUnserved, api.Served, api.Max)
+		return h, nil, fmt.Errorf("%s version %d: %w (%d to %d are)",
+			api.Name, h.Version, ErrUnserved, api.Served, api.Max)
 	}
 	h.Flexible = api.IsFlexible(h.Version)
 	r := reader{rest: frame[fixedHeader:]}
@@ -57,14 +58,14 @@ func (t Table) ReadHeader(frame []byte) (h Header, body []byte, err error) {
 	return h, r.rest, nil
 }
 
-// KeyOf is the API that a frame with a whole header asks for, whether it is served or not.
+// KeyOf returns the API key of a request frame, supported or not. The frame must have at least two bytes.
 func KeyOf(frame []byte) Key { return Key(binary.BigEndian.Uint16(frame)) }
 
 // responseHeader is the length prefix and the largest response header, in bytes.
 const responseHeader = 4 + 4 + 1
 
-// appendHeader begins a reply: room for the length, the correlation id, and in header version 1 an empty tag section.
-// ApiVersions keeps header version 0 in every version, so that a client can read it before it knows what is spoken.
+// appendHeader appends a length placeholder and the response header. ApiVersions always uses header version 0, which
+// has no tag section, so that clients can parse it before negotiating versions.
 func (h Header) appendHeader(dst []byte) []byte {
 	dst = append(dst, 0, 0, 0, 0)
 	dst = binary.BigEndian.AppendUint32(dst, uint32(h.Correlation))
@@ -74,20 +75,20 @@ func (h Header) appendHeader(dst []byte) []byte {
 	return dst
 }
 
-// Encode gives the whole reply to the request h, length prefix included. resp has its version set; size is about how
-// many bytes it will take, so that large replies are not moved over and over while they grow. Nil: a string of it is longer than MaxString.
+// Encode encodes the response to request h, including the length prefix. resp must have its version set, and size is
+// a capacity hint in bytes. Encode returns nil if a string exceeds MaxString.
 func Encode(h Header, resp kmsg.Response, size int) []byte {
 	dst := resp.AppendTo(h.appendHeader(make([]byte, 0, responseHeader+size)))
 	if dst == nil {
 		return nil
 	}
-	return sized(dst)
+	return setFrameLength(dst)
 }
 
-// requestHeader is the length prefix and the largest header of a request of ours, in bytes.
+// requestHeader is the maximum size of the length prefix and header of an outgoing request, in bytes.
 const requestHeader = 4 + fixedHeader + 2 + 1
 
-// appendRequestHeader begins a request of a client without a name: room for the length, and the header.
+// appendRequestHeader appends a length placeholder and a request header with a null client ID.
 func (h Header) appendRequestHeader(dst []byte) []byte {
 	dst = append(dst, 0, 0, 0, 0)
 	dst = binary.BigEndian.AppendUint16(dst, uint16(h.Key))
@@ -100,12 +101,13 @@ func (h Header) appendRequestHeader(dst []byte) []byte {
 	return dst
 }
 
-// EncodeRequest gives a whole request, length prefix included, of a client without a name.
+// EncodeRequest encodes a request with a null client ID, including the length prefix.
 func EncodeRequest(h Header, req kmsg.Request) []byte {
-	return sized(req.AppendTo(h.appendRequestHeader(make([]byte, 0, 256))))
+	return setFrameLength(req.AppendTo(h.appendRequestHeader(make([]byte, 0, 256))))
 }
 
-// ReadAnswer takes the header off the frame of an answer to the request h, and returns the body. The correlation id is its caller's to judge.
+// ReadResponse strips the header from the response to request h and returns the body. The caller must check the
+// correlation ID.
 func ReadResponse(h Header, frame []byte) (body []byte, err error) {
 	r := reader{rest: frame}
 	r.int32()

@@ -28,7 +28,7 @@ func TestReadHeader(t *testing.T) {
 		}
 		for cut := range len(frame) - len(body) {
 			if _, _, err := table.ReadHeader(frame[:cut]); err == nil {
-				t.Fatalf("%s v%d: %d bytes of a header pass", api.Name, v, cut)
+				t.Fatalf("%s v%d: accepted a header truncated to %d bytes", api.Name, v, cut)
 			}
 		}
 	})
@@ -44,8 +44,9 @@ func TestReadHeaderByHand(t *testing.T) {
 	}{
 		{"null client", "0003 0001 0000002a ffff 01", nil, "01", false, false},
 		{"empty client", "0003 0001 0000002a 0000 01", []byte{}, "01", false, false},
-		{"tags behind the client", "0003 0009 0000002a 0001 61 02 00 01 ff 05 00 01", []byte("a"), "01", false, false},
-		{"client of -2", "0003 0001 0000002a fffe 01", nil, "", false, true},
+		{"tags after the client ID", "0003 0009 0000002a 0001 61 02 00 01 ff 05 00 01", []byte("a"), "01", false,
+			false},
+		{"client ID length -2", "0003 0001 0000002a fffe 01", nil, "", false, true},
 		{"client too long", "0003 0001 0000002a 0005 61", nil, "", false, true},
 		{"tags out of order", "0003 0009 0000002a 0001 61 02 05 00 05 00 01", nil, "", false, true},
 		{"unknown key", "03e7 0001 0000002a ffff", nil, "", true, true},
@@ -60,7 +61,7 @@ func TestReadHeaderByHand(t *testing.T) {
 			continue
 		}
 		if h.Correlation != 42 {
-			t.Errorf("%s: correlation %d", test.name, h.Correlation)
+			t.Errorf("%s: correlation ID = %d, want 42", test.name, h.Correlation)
 		}
 		if err == nil && (!bytes.Equal(h.ClientID, test.client) || (h.ClientID == nil) != (test.client == nil) ||
 			!bytes.Equal(body, unhex(test.body))) {
@@ -69,7 +70,7 @@ func TestReadHeaderByHand(t *testing.T) {
 	}
 }
 
-// unhex reads hex digits with spaces; what follows them as plain text is taken as it is.
+// unhex decodes space-separated hex words. Other words are copied verbatim.
 func unhex(s string) (out []byte) {
 	for _, word := range bytes.Fields([]byte(s)) {
 		if p, err := hex.DecodeString(string(word)); err == nil {

@@ -6,52 +6,53 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// The largest parts of a Produce response that stand around names and sentences, in bytes: fixed fields, lengths and
-// tags.
+// Maximum encoded sizes of the parts of a Produce response in bytes, excluding names and error messages.
 const (
-	producedTop       = responseHeader + 5 + 4 + 1
-	producedTopic     = 16 + 5 + 5 + 1
-	producedPartition = 4 + 2 + 8 + 8 + 8 + 5 + 5 + 12
-	producedFault     = 4 + 5 + 1
+	maxProduceTop       = responseHeader + 5 + 4 + 1
+	maxProduceTopic     = 16 + 5 + 5 + 1
+	maxProducePartition = 4 + 2 + 8 + 8 + 8 + 5 + 5 + 12
+	maxRecordError      = 4 + 5 + 1
 )
 
-// The versions in which fields joined the answer to a partition.
+// The Produce versions that introduced response fields.
 const (
-	logStartVersion = 5  // the log's start
-	faultsVersion   = 8  // record_errors and error_message (KIP-467)
-	hintVersion     = 10 // the leader, where the client asked the wrong broker, and how to reach it (KIP-951)
+	logStartVersion     = 5  // log_start_offset
+	recordErrorsVersion = 8  // record_errors and error_message (KIP-467)
+	hintVersion         = 10 // current_leader and node_endpoints (KIP-951)
 )
 
-// RecordFault is one record that is why a batch was refused: Item is the place of its partition in the request.
+// InvalidRecord identifies the record that caused a batch to be rejected. Item is the index of its partition in the
+// request.
 type RecordFault struct {
 	Item   int
 	Record int32
 }
 
-// ProducedSize is at most how many bytes AppendProduced appends.
+// ProduceResponseSize returns an upper bound on the bytes that AppendProduceResponse appends.
 func ProducedSize(req *ProduceRequest, reply *event.ProduceReply, faults []RecordFault) int {
-	answers := reply.Partitions
-	size := producedTop + endpointsSize(reply.Leaders) + producedTopic*len(req.Topics) + producedPartition*len(answers) + producedFault*len(faults)
+	results := reply.Partitions
+	size := maxProduceTop + endpointsSize(reply.Leaders) + maxProduceTopic*len(req.Topics) +
+		maxProducePartition*len(results) + maxRecordError*len(faults)
 	for i := range req.Topics {
 		size += len(req.Topics[i].Name)
 	}
-	for i := range answers {
-		size += len(answers[i].Reason)
+	for i := range results {
+		size += len(results[i].Reason)
 	}
 	for i := range faults {
-		size += len(answers[faults[i].Item].Reason)
+		size += len(results[faults[i].Item].Reason)
 	}
 	return size
 }
 
-// AppendProduced appends the whole reply to the Produce request req, length prefix included: it answers the request's
-// partitions in their order, faults ascend by item. A leader is hinted at only where the code says that the client
-// asked the wrong one (KIP-951). It gives the very bytes that kmsg would (law X-3).
+// AppendProduceResponse appends the response to req, including the length prefix. reply must list partitions in
+// request order, and faults must be sorted by Item. The current leader is included only with a wrong-leader error
+// (KIP-951). The output is identical to kmsg's.
 func AppendProduced(
 	dst []byte, h Header, req *ProduceRequest, reply *event.ProduceReply, faults []RecordFault,
 ) []byte {
 	at := len(dst)
-	e := producedEncoder{encoder{version: h.Version, flexible: h.Flexible, buf: h.appendHeader(dst)}}
+	e := produceEncoder{encoder{version: h.Version, flexible: h.Flexible, buf: h.appendHeader(dst)}}
 	e.length(len(req.Topics))
 	item := 0
 	for i := range req.Topics {
@@ -77,10 +78,9 @@ func AppendProduced(
 	return e.buf
 }
 
-// producedEncoder appends the parts of the reply.
-type producedEncoder struct{ encoder }
+type produceEncoder struct{ encoder }
 
-func (e *producedEncoder) string(s string) {
+func (e *produceEncoder) string(s string) {
 	if e.flexible {
 		e.length(len(s))
 	} else {
@@ -89,8 +89,8 @@ func (e *producedEncoder) string(s string) {
 	e.buf = append(e.buf, s...)
 }
 
-// sentence writes a nullable string: null for the empty one.
-func (e *producedEncoder) sentence(s string) {
+// nullableString writes s, or null if s is empty.
+func (e *produceEncoder) nullableString(s string) {
 	switch {
 	case s != "":
 		e.string(s)
@@ -101,8 +101,8 @@ func (e *producedEncoder) sentence(s string) {
 	}
 }
 
-func (e *producedEncoder) topic(t *ProduceTopic) {
-	if e.version >= idsVersion {
+func (e *produceEncoder) topic(t *ProduceTopic) {
+	if e.version >= topicIDVersion {
 		e.buf = append(e.buf, t.ID[:]...)
 	} else {
 		e.string(t.Name)
@@ -110,8 +110,8 @@ func (e *producedEncoder) topic(t *ProduceTopic) {
 	e.length(t.Partitions)
 }
 
-// partition writes the answer to one partition, and what is wrong with a record of it, if anything is.
-func (e *producedEncoder) partition(number int32, r *event.ProducePartitionReply, fault []RecordFault) {
+// partition writes one partition's response, including any record error.
+func (e *produceEncoder) partition(number int32, r *event.ProducePartitionReply, fault []RecordFault) {
 	e.int32(number)
 	e.int16(int16(r.Code))
 	reason := ""
@@ -126,20 +126,20 @@ func (e *producedEncoder) partition(number int32, r *event.ProducePartitionReply
 	if e.version >= logStartVersion {
 		e.int64(r.LogStart)
 	}
-	if e.version >= faultsVersion {
+	if e.version >= recordErrorsVersion {
 		e.length(len(fault))
 		for _, f := range fault {
 			e.int32(f.Record)
-			e.sentence(r.Reason)
+			e.nullableString(r.Reason)
 			e.tagsEnd()
 		}
-		e.sentence(reason)
+		e.nullableString(reason)
 	}
 	e.leader(r)
 }
 
-// leader writes the tags of a partition: the current leader (tag 0) where there is something to hint at.
-func (e *producedEncoder) leader(r *event.ProducePartitionReply) {
+// leader writes a partition's tag section, with CurrentLeader (tag 0) where it applies.
+func (e *produceEncoder) leader(r *event.ProducePartitionReply) {
 	if e.version < hintVersion || r.Leader.Node < 0 || !r.Code.WrongLeader() {
 		e.tagsEnd()
 		return

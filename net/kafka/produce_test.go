@@ -13,7 +13,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// The oracle of Produce is what every other API goes through: Check, and kmsg behind it.
+// The reference for the Produce decoder is the path that other APIs take: Check, then kmsg.
 
 // produceByKmsg decodes body as Check and kmsg do.
 func produceByKmsg(h Header, body []byte) (*kmsg.ProduceRequest, error) {
@@ -25,8 +25,8 @@ func produceByKmsg(h Header, body []byte) (*kmsg.ProduceRequest, error) {
 	return req, req.ReadFrom(body)
 }
 
-// sameProduce says where got differs from what kmsg read; "" if it does not.
-func sameProduce(got *ProduceRequest, want *kmsg.ProduceRequest) string {
+// diffProduce describes how got differs from want, or returns "".
+func diffProduce(got *ProduceRequest, want *kmsg.ProduceRequest) string {
 	if got.Acks != want.Acks || got.TimeoutMs != max(want.TimeoutMillis, 0) || len(got.Topics) != len(want.Topics) {
 		return fmt.Sprintf("acks %d, timeout %d, %d topics", got.Acks, got.TimeoutMs, len(got.Topics))
 	}
@@ -47,7 +47,7 @@ func sameProduce(got *ProduceRequest, want *kmsg.ProduceRequest) string {
 	return ""
 }
 
-// compareProduce decodes body in both ways: the same request, or the same refusal.
+// compareProduce checks that both decoders return the same request or the same error.
 func compareProduce(t interface{ Fatalf(string, ...any) }, h Header, body []byte, names *Names) {
 	want, wantErr := produceByKmsg(h, body)
 	got := new(ProduceRequest)
@@ -55,7 +55,7 @@ func compareProduce(t interface{ Fatalf(string, ...any) }, h Header, body []byte
 	case (err == nil) != (wantErr == nil) || err != nil && err.Error() != wantErr.Error():
 		t.Fatalf("v%d %x: %v, want %v", h.Version, body, err, wantErr)
 	case err == nil:
-		if diff := sameProduce(got, want); diff != "" {
+		if diff := diffProduce(got, want); diff != "" {
 			t.Fatalf("v%d %x: %s", h.Version, body, diff)
 		}
 	}
@@ -69,7 +69,7 @@ func eachProduce(f func(h Header)) {
 	}
 }
 
-// drawTags draws tagged fields that nobody knows.
+// drawTags draws unknown tagged fields.
 func drawTags(t *rapid.T, tags *kmsg.Tags) {
 	for range rapid.SampledFrom([]int{0, 0, 0, 1, 2, 9}).Draw(t, "tags") {
 		tags.Set(rapid.Uint32().Draw(t, "tag"), rapid.SliceOfN(rapid.Byte(), 0, 9).Draw(t, "value"))
@@ -108,14 +108,14 @@ func TestProduceDecodesAsKmsgDoes(t *testing.T) {
 			body := drawProduce(t, h.Version)
 			compareProduce(t, h, body, &names)
 			if got := new(ProduceRequest); got.Decode(h, body, &names) != nil {
-				t.Fatalf("v%d: refused", h.Version)
+				t.Fatalf("v%d: valid request rejected", h.Version)
 			}
 			compareProduce(t, h, append(body, 1, 2, 3), &names)
 		})
 	})
 }
 
-func TestProduceRefusesAsKmsgDoes(t *testing.T) {
+func TestProduceRejectsAsKmsgDoes(t *testing.T) {
 	var names Names
 	eachProduce(func(h Header) {
 		rapid.Check(t, func(t *rapid.T) {
@@ -123,18 +123,20 @@ func TestProduceRefusesAsKmsgDoes(t *testing.T) {
 			compareProduce(t, h, body[:rapid.IntRange(0, len(body)).Draw(t, "cut")], &names)
 			for range rapid.IntRange(1, 3).Draw(t, "changes") {
 				at := rapid.IntRange(0, len(body)-1).Draw(t, "at")
-				body[at] = rapid.OneOf(rapid.SampledFrom([]byte{0, 1, 2, 0x7f, 0x80, 0xfe, 0xff}), rapid.Byte()).Draw(t, "byte")
+				body[at] = rapid.OneOf(rapid.SampledFrom([]byte{0, 1, 2, 0x7f, 0x80, 0xfe, 0xff}), rapid.Byte()).Draw(t,
+					"byte")
 			}
 			compareProduce(t, h, body, &names)
 		})
 	})
 }
 
-// TestProduceLies puts the largest and the smallest counts and lengths at every place of a request.
-func TestProduceLies(t *testing.T) {
+// Extreme counts and lengths are written at every position of a request.
+func TestProduceInvalidLengths(t *testing.T) {
 	var names Names
-	lies := [][]byte{
-		{0x7f, 0xff, 0xff, 0xff}, {0x80, 0, 0, 0}, {0xff, 0xff, 0xff, 0xff}, {0xff, 0xff, 0xff, 0xfe}, {0x00, 0x10, 0, 0},
+	badLengths := [][]byte{
+		{0x7f, 0xff, 0xff, 0xff}, {0x80, 0, 0, 0}, {0xff, 0xff, 0xff, 0xff}, {0xff, 0xff, 0xff, 0xfe},
+		{0x00, 0x10, 0, 0},
 		{0x7f, 0xff}, {0x80, 0x00}, {0xff, 0xff}, {0xff, 0xff, 0xff, 0xff, 0x0f}, {0xff, 0xff, 0xff, 0xff, 0x1f},
 		{0x80, 0x80, 0x80, 0x80, 0x80, 0}, {0xff, 0x7f}, {2, 5, 0, 4, 0}, {2, 5, 0, 5, 0}, {0}, {1}, {3},
 	}
@@ -151,18 +153,18 @@ func TestProduceLies(t *testing.T) {
 			}
 			req.Topics = append(req.Topics, topic)
 		}
-		sound := req.AppendTo(nil)
-		for at := range sound {
-			for _, lie := range lies {
-				body := bytes.Clone(sound)
-				copy(body[at:], lie)
+		valid := req.AppendTo(nil)
+		for at := range valid {
+			for _, bad := range badLengths {
+				body := bytes.Clone(valid)
+				copy(body[at:], bad)
 				compareProduce(t, h, body, &names)
 			}
 		}
 	})
 }
 
-// TestProduceBudgets: what takes too much memory or has too many elements is refused as elsewhere.
+// The Produce decoder enforces the same memory and element limits as Check.
 func TestProduceBudgets(t *testing.T) {
 	var names Names
 	eachProduce(func(h Header) {
@@ -181,15 +183,16 @@ func TestProduceBudgets(t *testing.T) {
 			return req.AppendTo(nil)
 		}
 		for _, body := range [][]byte{
-			many(3000, 0, 0), many(3000, 1, 0), many(1, 3000, 0), many(3000, 3, 1), many(2, 3000, 9), many(1, MaxElements+1, 0),
+			many(3000, 0, 0), many(3000, 1, 0), many(1, 3000, 0), many(3000, 3, 1), many(2, 3000, 9),
+			many(1, MaxElements+1, 0),
 		} {
 			compareProduce(t, h, body, &names)
 		}
 	})
 }
 
-// producedByKmsg is the whole reply as kmsg has it.
-func producedByKmsg(h Header, req *ProduceRequest, reply *event.ProduceReply, faults []RecordFault) []byte {
+// produceResponseByKmsg encodes the response with kmsg.
+func produceResponseByKmsg(h Header, req *ProduceRequest, reply *event.ProduceReply, faults []RecordFault) []byte {
 	text := func(s string) *string {
 		if s == "" {
 			return nil
@@ -199,7 +202,9 @@ func producedByKmsg(h Header, req *ProduceRequest, reply *event.ProduceReply, fa
 	resp := kmsg.NewPtrProduceResponse()
 	resp.Version = h.Version
 	for _, b := range since(h.Version, hintVersion, reply.Leaders) {
-		resp.Brokers = append(resp.Brokers, kmsg.ProduceResponseBroker{NodeID: int32(b.Node), Host: b.Host, Port: b.Port, Rack: text(b.Rack)})
+		resp.Brokers = append(resp.Brokers, kmsg.ProduceResponseBroker{
+			NodeID: int32(b.Node), Host: b.Host, Port: b.Port, Rack: text(b.Rack),
+		})
 	}
 	item := 0
 	for _, from := range req.Topics {
@@ -230,7 +235,7 @@ func producedByKmsg(h Header, req *ProduceRequest, reply *event.ProduceReply, fa
 	return Encode(h, resp, 64)
 }
 
-// since is list from a version on, and nothing before: kmsg would write these tags in any flexible version.
+// since returns list, or nil before version first. kmsg would write these tags in any flexible version.
 func since[T any](version, first int16, list []T) []T {
 	if version < first {
 		return nil
@@ -238,18 +243,19 @@ func since[T any](version, first int16, list []T) []T {
 	return list
 }
 
-// drawLeaders draws how to reach some leaders.
+// drawLeaders draws leader endpoints.
 func drawLeaders(t *rapid.T) (brokers []event.Broker) {
 	for range rapid.IntRange(0, 3).Draw(t, "leaders") {
 		brokers = append(brokers, event.Broker{
-			Node: event.NodeID(rapid.Int32Range(0, 9).Draw(t, "node")), Host: rapid.StringMatching("[a-z]{0,200}").Draw(t, "host"),
+			Node: event.NodeID(rapid.Int32Range(0, 9).Draw(t, "node")),
+			Host: rapid.StringMatching("[a-z]{0,200}").Draw(t, "host"),
 			Port: rapid.Int32().Draw(t, "port"), Rack: rapid.StringMatching("[a-z]{0,200}").Draw(t, "rack"),
 		})
 	}
 	return brokers
 }
 
-func drawProduced(t *rapid.T) (req *ProduceRequest, reply *event.ProduceReply, faults []RecordFault) {
+func drawProduceResponse(t *rapid.T) (req *ProduceRequest, reply *event.ProduceReply, faults []RecordFault) {
 	req, reply = new(ProduceRequest), &event.ProduceReply{Leaders: drawLeaders(t)}
 	for range rapid.IntRange(0, 3).Draw(t, "topics") {
 		topic := ProduceTopic{
@@ -260,16 +266,19 @@ func drawProduced(t *rapid.T) (req *ProduceRequest, reply *event.ProduceReply, f
 			if rapid.IntRange(0, 2).Draw(t, "fault") == 0 {
 				faults = append(faults, RecordFault{len(reply.Partitions), rapid.Int32().Draw(t, "record")})
 			}
-			req.Partitions = append(req.Partitions, event.ProducePartition{Partition: rapid.Int32().Draw(t, "partition")})
+			req.Partitions = append(req.Partitions, event.ProducePartition{
+				Partition: rapid.Int32().Draw(t, "partition"),
+			})
 			reply.Partitions = append(reply.Partitions, event.ProducePartitionReply{
 				Code: rapid.SampledFrom([]event.Code{
 					event.CodeNone, event.CodeNone, event.CodeInvalidRecord, event.CodeNotLeaderOrFollower,
 					event.CodeFencedLeaderEpoch, event.CodeUnknownServer,
 				}).Draw(t, "code"),
 				BaseOffset: rapid.Int64().Draw(t, "base"), LogAppendTime: rapid.Int64().Draw(t, "time"),
-				LogStart: rapid.Int64().Draw(t, "start"), Reason: rapid.StringN(0, 9, 300).Draw(t, "why"),
+				LogStart: rapid.Int64().Draw(t, "start"), Reason: rapid.StringN(0, 9, 300).Draw(t, "reason"),
 				Leader: event.Leader{
-					Node: event.NodeID(rapid.Int32Range(-1, 3).Draw(t, "leader")), Epoch: rapid.Int32().Draw(t, "epoch"),
+					Node:  event.NodeID(rapid.Int32Range(-1, 3).Draw(t, "leader")),
+					Epoch: rapid.Int32().Draw(t, "epoch"),
 				},
 			})
 		}
@@ -278,12 +287,12 @@ func drawProduced(t *rapid.T) (req *ProduceRequest, reply *event.ProduceReply, f
 	return req, reply, faults
 }
 
-// TestProducedIsWhatKmsgWouldWrite is law X-3.
-func TestProducedIsWhatKmsgWouldWrite(t *testing.T) {
+// X-3 for Produce responses.
+func TestProduceResponseMatchesKmsg(t *testing.T) {
 	eachProduce(func(h Header) {
 		rapid.Check(t, func(t *rapid.T) {
-			req, reply, faults := drawProduced(t)
-			want := producedByKmsg(h, req, reply, faults)
+			req, reply, faults := drawProduceResponse(t)
+			want := produceResponseByKmsg(h, req, reply, faults)
 			size := ProducedSize(req, reply, faults)
 			before := []byte("before")
 			got := AppendProduced(append(make([]byte, 0, len(before)+size), before...), h, req, reply, faults)
@@ -291,7 +300,7 @@ func TestProducedIsWhatKmsgWouldWrite(t *testing.T) {
 				t.Fatalf("v%d:\n%x\n%x", h.Version, got[len(before):], want)
 			}
 			if cap(got) != len(before)+size {
-				t.Fatalf("v%d: %d bytes, and room for %d was said to be enough", h.Version, len(got)-len(before), size)
+				t.Fatalf("v%d: got %d bytes, want at most %d", h.Version, len(got)-len(before), size)
 			}
 			resp := kmsg.NewPtrProduceResponse()
 			resp.Version = h.Version
@@ -306,7 +315,7 @@ func TestProducedIsWhatKmsgWouldWrite(t *testing.T) {
 	})
 }
 
-// A request for one partition is decoded and answered without an allocation, once its topic is known.
+// Decoding and answering a single-partition request does not allocate once its topic name is interned.
 func TestOneProduceDoesNotAllocate(t *testing.T) {
 	var names Names
 	eachProduce(func(h Header) {
@@ -325,22 +334,22 @@ func TestOneProduceDoesNotAllocate(t *testing.T) {
 			}
 			AppendProduced(buf, h, call, reply, nil)
 		}); n > 0 {
-			t.Errorf("v%d: %v allocations", h.Version, n)
+			t.Errorf("v%d: got %v allocations, want 0", h.Version, n)
 		}
 	})
 }
 
-// TestNamesAreTheirBytes is law X-2 of names: what was there before does not show.
-func TestNamesAreTheirBytes(t *testing.T) {
+// interning does not depend on earlier names, and does not alias its input.
+func TestInterner(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var names Names
 		for range rapid.IntRange(1, 200).Draw(t, "names") {
-			b := []byte(rapid.StringN(0, 2, 2*longestName).Draw(t, "name"))
+			b := []byte(rapid.StringN(0, 2, 2*maxTopicName).Draw(t, "name"))
 			if rapid.IntRange(0, 9).Draw(t, "long") == 0 {
-				b = bytes.Repeat([]byte("x"), longestName+rapid.IntRange(0, 1).Draw(t, "more"))
+				b = bytes.Repeat([]byte("x"), maxTopicName+rapid.IntRange(0, 1).Draw(t, "more"))
 			}
 			want := string(b)
-			got := names.Of(b)
+			got := names.Intern(b)
 			clear(b)
 			if got != want {
 				t.Fatalf("%q, want %q", got, want)

@@ -5,7 +5,7 @@ import (
 	"errors"
 )
 
-// What a malformed message fails with.
+// Errors for malformed messages.
 var (
 	errShort    = errors.New("ends before its fields do")
 	errVarint   = errors.New("a variable-length integer has more bytes than its type")
@@ -13,8 +13,8 @@ var (
 	errTagOrder = errors.New("tagged fields are not in ascending order")
 )
 
-// reader takes Kafka's primitives off the front of a message, without copying. After an error everything reads as zero
-// and rest is empty, so that callers check once.
+// reader reads Kafka primitives without copying. After an error, rest is empty and all reads return zero, so callers
+// need to check only once.
 type reader struct {
 	rest []byte
 	err  error
@@ -27,7 +27,7 @@ func (r *reader) fail(err error) {
 	r.rest = nil
 }
 
-// span takes n bytes; negative n is an error.
+// span reads n bytes. A negative n is an error.
 func (r *reader) span(n int) []byte {
 	if n < 0 || n > len(r.rest) {
 		r.fail(errShort)
@@ -59,9 +59,9 @@ func (r *reader) int64() int64 {
 	return 0
 }
 
-// uvarint takes an unsigned integer of at most 32 bits.
+// uvarint reads an unsigned varint of at most 32 bits.
 func (r *reader) uvarint() uint32 {
-	if len(r.rest) > 0 && r.rest[0] < 0x80 { // as most are
+	if len(r.rest) > 0 && r.rest[0] < 0x80 { // fast path
 		v := r.rest[0]
 		r.rest = r.rest[1:]
 		return uint32(v)
@@ -79,7 +79,7 @@ func (r *reader) uvarint() uint32 {
 	return uint32(v)
 }
 
-// nullableShort takes a string with a two-byte length; nil is null.
+// nullableShort reads a string with a two-byte length, returning nil for null.
 func (r *reader) nullableShort() []byte {
 	n := r.int16()
 	if n == -1 {
@@ -88,8 +88,8 @@ func (r *reader) nullableShort() []byte {
 	return r.span(int(n))
 }
 
-// tags takes a section of tagged fields (KIP-482) and hands each to visit, if there is one. Tags ascend strictly;
-// unknown ones are skipped. Returns how many there were.
+// tags reads a tag section (KIP-482) and returns the number of fields. It calls visit, if not nil, for each. Tags
+// must be strictly ascending.
 func (r *reader) tags(visit func(tag uint32, value []byte)) int {
 	count := r.uvarint()
 	if uint64(count)*2 > uint64(len(r.rest)) {

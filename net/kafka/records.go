@@ -8,39 +8,39 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// Record is what decisions need of one record: no key, value or header is kept.
+// Record holds the fields of a record that the broker uses. It omits the key, value and headers.
 type Record struct {
 	OffsetDelta    int32
 	TimestampDelta int64 // milliseconds
 	NullKey        bool
 }
 
-// Records walks the records of one batch in order, through a window of fixed size where they are compressed:
+// Records iterates over the records of a batch, decompressing through a fixed-size window. The record format is:
 //
-//	length attributes timestampDelta offsetDelta keyLength key valueLength value headers...      (all varints zigzag)
+//	length attributes timestampDelta offsetDelta keyLength key valueLength value headers...   (zigzag varints)
 //
 // Source: Kafka's DefaultRecord; KIP-98.
 type Records struct {
-	data   []byte    // received and not yet walked
-	source io.Reader // where more comes from; nil if data is all there is
-	end    error     // why source gives no more; io.EOF if that was all
-	window []byte
-	allow  int // bytes that source may still give
-	// inflated is how many it gave.
+	data      []byte    // buffered and not yet parsed
+	source    io.Reader // decompressor; nil for an uncompressed batch
+	sourceErr error     // error from source; io.EOF at the normal end
+	window    []byte
+	budget    int // bytes that may still be decompressed
+	// inflated counts the bytes read from source.
 	inflated int
 
 	count, next int32
-	left        int // bytes of the current record
+	left        int // unread bytes of the current record
 	err         error
 }
 
-// recordError is what is wrong with the bytes of one record. Other errors of a walk come from the decompressor.
+// recordError describes a malformed record. All other iteration errors come from decompression.
 type recordError struct{ reason string }
 
 // Error implements error.
 func (e *recordError) Error() string { return "a record " + e.reason }
 
-// Errors of the walk.
+// Errors for malformed records.
 var (
 	errRecordEnd     = &recordError{"is cut off"}
 	errRecordLength  = &recordError{"has a length that does not agree with its fields"}
@@ -49,10 +49,10 @@ var (
 	errRecordRest    = &recordError{"should be the last, but bytes follow"}
 )
 
-// Records begins to walk the records of b, whose header was judged before. The Codec does nothing else until the walk
-// is over.
+// Records returns an iterator over b, whose header must already be validated. Any other use of the Codec invalidates
+// the iterator.
 func (c *Codec) Records(b record.Batch) *Records {
-	r := &c.walk
+	r := &c.iter
 	*r = Records{count: b.Count()}
 	if b.Codec() == record.CodecNone {
 		r.data = b.Records()
@@ -62,13 +62,13 @@ func (c *Codec) Records(b record.Batch) *Records {
 		c.window = make([]byte, windowSize)
 	}
 	r.window = c.window
-	r.allow = c.limits.inflated(len(b.Records()))
-	r.source, r.err = c.open(b.Codec(), b.Records(), r.allow)
+	r.budget = c.limits.maxInflated(len(b.Records()))
+	r.source, r.err = c.open(b.Codec(), b.Records(), r.budget)
 	return r
 }
 
-// Next takes the next record. False at the end and on errors: see Err. At the end everything was read and nothing was
-// left over.
+// Next returns the next record. ok is false at the end or on an error; see Err. Bytes after the last record are an
+// error.
 func (r *Records) Next() (rec Record, ok bool) {
 	if r.err != nil {
 		return rec, false
@@ -89,17 +89,17 @@ func (r *Records) Next() (rec Record, ok bool) {
 	r.skip(1) // attributes, unused
 	rec.TimestampDelta = r.varint()
 	rec.OffsetDelta = r.int32()
-	rec.NullKey = r.field()
-	r.field() // value
+	rec.NullKey = r.skipField()
+	r.skipField() // value
 	headers := r.int32()
 	if int(headers) < 0 || int(headers) > r.left/2 {
 		r.fail(errRecordHeaders)
 	}
 	for i := int32(0); i < headers && r.err == nil; i++ {
-		if null := r.field(); null {
+		if null := r.skipField(); null {
 			r.fail(errRecordHeaders)
 		}
-		r.field()
+		r.skipField()
 	}
 	if r.left != 0 {
 		r.fail(errRecordLength)
@@ -107,10 +107,10 @@ func (r *Records) Next() (rec Record, ok bool) {
 	return rec, r.err == nil
 }
 
-// Index is the number of the record that Next took or failed on last, from 0.
+// Index returns the zero-based index of the record that Next last returned or failed on.
 func (r *Records) Index() int32 { return r.next - 1 }
 
-// Err is why the walk ended early; nil if it did not.
+// Err returns the error that ended the iteration, if any.
 func (r *Records) Err() error { return r.err }
 
 func (r *Records) fail(err error) {
@@ -121,7 +121,7 @@ func (r *Records) fail(err error) {
 	r.data = nil
 }
 
-// finish makes sure that nothing follows the last record, decompressor's trailer included.
+// finish checks that no data follows the last record, which also makes the decompressor verify its trailer.
 func (r *Records) finish() {
 	if len(r.data) == 0 && r.source != nil {
 		r.fill(1)
@@ -131,18 +131,18 @@ func (r *Records) finish() {
 	}
 }
 
-// fill gets at least n bytes into data unless the source ends. An error that comes along with bytes counts when they are not enough:
-// how many come in one read differs between a decompressor that was used before and a fresh one (law X-2).
+// fill buffers at least n bytes unless the source ends. A read error is deferred until the buffered bytes run out,
+// because reused and new decompressors return different amounts per read.
 func (r *Records) fill(n int) {
 	if r.source == nil || r.err != nil {
 		return
 	}
 	have := copy(r.window, r.data)
-	for idle := 0; have < n && r.end == nil; idle++ {
+	for idle := 0; have < n && r.sourceErr == nil; idle++ {
 		got, err := r.source.Read(r.window[have:])
 		r.inflated += got
-		if got > r.allow {
-			got, err = r.allow, errInflated
+		if got > r.budget {
+			got, err = r.budget, errInflated
 		}
 		if got > 0 {
 			idle = 0
@@ -151,17 +151,17 @@ func (r *Records) fill(n int) {
 			err = io.ErrNoProgress
 		}
 		have += got
-		r.allow -= got
-		r.end = err
+		r.budget -= got
+		r.sourceErr = err
 	}
-	if have < n && !errors.Is(r.end, io.EOF) {
-		r.fail(r.end)
+	if have < n && !errors.Is(r.sourceErr, io.EOF) {
+		r.fail(r.sourceErr)
 		return
 	}
 	r.data = r.window[:have]
 }
 
-// varint takes a zigzag integer of at most 64 bits.
+// varint reads a zigzag varint of at most 64 bits.
 func (r *Records) varint() int64 {
 	if len(r.data) < binary.MaxVarintLen64 {
 		r.fill(binary.MaxVarintLen64)
@@ -185,7 +185,7 @@ func (r *Records) varint() int64 {
 	return v
 }
 
-// int32 takes a zigzag integer of at most 32 bits.
+// int32 reads a zigzag varint of at most 32 bits.
 func (r *Records) int32() int32 {
 	before := r.left
 	v := r.varint()
@@ -196,8 +196,8 @@ func (r *Records) int32() int32 {
 	return int32(v)
 }
 
-// field passes over bytes with their length before them, -1 for null.
-func (r *Records) field() (null bool) {
+// skipField skips length-prefixed bytes and reports whether they were null.
+func (r *Records) skipField() (null bool) {
 	n := r.int32()
 	if n < -1 {
 		r.fail(errRecordLength)
@@ -207,7 +207,7 @@ func (r *Records) field() (null bool) {
 	return n == -1
 }
 
-// skip passes over n bytes of the current record.
+// skip skips n bytes of the current record.
 func (r *Records) skip(n int) {
 	if n > r.left {
 		r.fail(errRecordLength)

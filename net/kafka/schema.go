@@ -1,6 +1,6 @@
 package kafka
 
-// kind is how a field lies on the wire.
+// kind is the wire encoding of a field.
 type kind uint8
 
 const (
@@ -10,28 +10,27 @@ const (
 	kindNullBytes                // length and bytes, or null; int32, or unsigned varint of length+1 if flexible
 	kindBytes                    // the same, but never null
 	kindStruct                   // fields, with a tag section of their own
-	kindNullStruct               // the same behind a byte, which is -1 for null
+	kindNullStruct               // the same after a marker byte, which is -1 for null
 	kindArray                    // count and elements; int32, or unsigned varint of count+1 if flexible
 	kindNullArray                // the same, or null
 	kindTaggedStruct             // a known tagged field: its value is a struct of its own
 	kindTaggedString             // a known tagged field: its value is a nullable string
 )
 
-// field is one field of a request, as much of it as bounds need.
+// field describes a message field in enough detail for bounds checking.
 type field struct {
 	kind     kind
 	size     int // kindFixed: bytes
 	from, to int16
 	tag      uint32
 	elem     []field
-	// flat says that the elements of an array are bare values, without a tag section of their own.
+	// flat is set if array elements are primitives, which have no tag section.
 	flat bool
-	// cost is the memory that one element of an array takes once it is decoded, in bytes: kmsg's struct and the
-	// core's together.
+	// cost is the memory used by one decoded array element in bytes, in kmsg and the core together.
 	cost int
 }
 
-// anyVersion is the upper end of a field that has not been removed.
+// anyVersion is the last version of a field that has not been removed.
 const anyVersion = 1<<15 - 1
 
 func fixed(size int) field          { return field{kind: kindFixed, size: size, to: anyVersion} }
@@ -39,7 +38,7 @@ func of(k kind) field               { return field{kind: k, to: anyVersion} }
 func (f field) v(n int16) field     { f.from = n; return f }
 func (f field) until(n int16) field { f.to = n; return f }
 
-// list is an array of structs, flatList one of bare values.
+// list describes an array of structs. flatList describes an array of primitives.
 func list(cost int, elem ...field) field {
 	return field{kind: kindArray, to: anyVersion, cost: cost, elem: elem}
 }
@@ -48,10 +47,10 @@ func flatList(cost int, elem field) field {
 	return field{kind: kindArray, to: anyVersion, cost: cost, elem: []field{elem}, flat: true}
 }
 
-// structure is a struct that stands by itself.
+// structure describes a nested struct.
 func structure(elem ...field) field { return field{kind: kindStruct, to: anyVersion, elem: elem} }
 
-// nullStructure is one that may be null.
+// nullStructure describes a nullable nested struct.
 func nullStructure(elem ...field) field {
 	return field{kind: kindNullStruct, to: anyVersion, elem: elem}
 }
@@ -62,7 +61,7 @@ func tagged(tag uint32, k kind, elem ...field) field {
 	return field{kind: k, to: anyVersion, tag: tag, elem: elem}
 }
 
-// Shorthand of the table below.
+// Shorthands for the schema tables.
 var ( //pure:ok constants; Go has no constant structs
 	i8       = fixed(1)
 	i16      = fixed(2)
@@ -75,14 +74,14 @@ var ( //pure:ok constants; Go has no constant structs
 	nullRaw  = of(kindNullBytes)
 )
 
-// schema is the layout of one request in all versions that are served.
+// schema is the layout of one message in all supported versions.
 type schema struct {
 	key    Key
 	fields []field
 }
 
-// schemas are the requests of the version table, after Kafka's message definitions. A test holds them against kmsg in
-// every version: field by field in size, and in the cost of each element.
+// schemas holds the layout of every supported request, following Kafka's message definitions. Tests compare field
+// sizes and element costs with kmsg.
 var schemas = [...]schema{ //pure:ok constant table; Go has no constant arrays
 	{KeyProduce, []field{
 		nullStr, // transactional id
@@ -120,7 +119,7 @@ var schemas = [...]schema{ //pure:ok constant table; Go has no constant arrays
 		i32, i8,
 	}},
 	{KeyDeleteTopics, []field{
-		flatList(144, str).until(5), // the answer included: server/api refuses names that are there twice
+		flatList(144, str).until(5), // cost includes the response, which server/api builds for duplicates
 		list(80, nullStr, uuid).v(6),
 		i32,
 	}},
@@ -145,16 +144,17 @@ var schemas = [...]schema{ //pure:ok constant table; Go has no constant arrays
 		list(128, str, i32, list(64, flatList(8, i32)).nullable()),
 		i32, i8,
 	}},
-	{KeyElectLeaders, []field{i8.v(1), list(48, str, flatList(160, i32)).nullable(), i32}}, // the answer included
+	// cost includes the response
+	{KeyElectLeaders, []field{i8.v(1), list(48, str, flatList(160, i32)).nullable(), i32}},
 	{KeyIncrementalAlterConfigs, []field{
 		list(128, i8, str, list(96, str, i8, nullStr)),
 		i8,
 	}},
 	{KeyAlterReassignments, []field{
 		i32, i8.v(1),
-		list(48, str, list(200, i32, flatList(8, i32).nullable())), // the answer included
+		list(48, str, list(200, i32, flatList(8, i32).nullable())), // cost includes the response
 	}},
-	{KeyListReassignments, []field{i32, list(48, str, flatList(160, i32)).nullable()}}, // likewise
+	{KeyListReassignments, []field{i32, list(48, str, flatList(160, i32)).nullable()}}, // cost includes the response
 	{KeyDescribeQuorum, []field{list(56, str, list(40, i32))}},
 	{KeyUpdateFeatures, []field{
 		i32, list(88, str, i16, i8.until(0), i8.v(1)),
@@ -181,7 +181,8 @@ var schemas = [...]schema{ //pure:ok constant table; Go has no constant arrays
 	}},
 	{KeyAlterPartition, []field{
 		i32, i64,
-		list(64, str.until(1), uuid.v(2), list(144, i32, i32, flatList(4, i32).until(2), list(40, i32, i64).v(3), i8.v(1), i32)),
+		list(64, str.until(1), uuid.v(2),
+			list(144, i32, i32, flatList(4, i32).until(2), list(40, i32, i64).v(3), i8.v(1), i32)),
 	}},
 	{KeyEnvelope, []field{rawBytes, nullRaw, rawBytes}},
 	{KeyFetchSnapshot, []field{
@@ -202,11 +203,10 @@ var schemas = [...]schema{ //pure:ok constant table; Go has no constant arrays
 	{KeyIntroduce, []field{i32, uuid, str, uuid}},
 }
 
-// schemaOf finds the layout of key's requests.
-func schemaOf(key Key) []field { return layout(schemas[:], key) }
+// schemaOf returns the request layout for key, or nil.
+func schemaOf(key Key) []field { return findSchema(schemas[:], key) }
 
-// layout finds the layout of key.
-func layout(schemas []schema, key Key) []field {
+func findSchema(schemas []schema, key Key) []field {
 	for i := range schemas {
 		if schemas[i].key == key {
 			return schemas[i].fields
@@ -218,11 +218,10 @@ func layout(schemas []schema, key Key) []field {
 // in reports whether version has the field.
 func (f *field) in(version int16) bool { return version >= f.from && version <= f.to }
 
-// isTagged reports whether the field lies in the tag section.
 func (f *field) isTagged() bool { return f.kind == kindTaggedStruct || f.kind == kindTaggedString }
 
-// least is the fewest bytes that the field takes.
-func (f *field) least(flexible bool) int {
+// minSize returns the minimum encoded size of the field, in bytes.
+func (f *field) minSize(flexible bool) int {
 	switch f.kind {
 	case kindFixed:
 		return f.size
@@ -237,19 +236,19 @@ func (f *field) least(flexible bool) int {
 		}
 		return 4
 	case kindStruct, kindNullStruct:
-		return 1 // at least: it is in no request that comes in great number
+		return 1 // a loose bound, but no high-volume request has nested structs
 	case kindTaggedStruct, kindTaggedString:
 		return 0
 	}
 	return 0
 }
 
-// leastElem is the fewest bytes that one element of the array takes in version.
-func (f *field) leastElem(version int16, flexible bool) int {
+// minElemSize returns the minimum encoded size of an array element, in bytes.
+func (f *field) minElemSize(version int16, flexible bool) int {
 	n := 0
 	for i := range f.elem {
 		if e := &f.elem[i]; e.in(version) {
-			n += e.least(flexible)
+			n += e.minSize(flexible)
 		}
 	}
 	if flexible && !f.flat {

@@ -10,25 +10,25 @@ import (
 
 var errSnappy = errors.New("not snappy")
 
-// xerialMagic begins the framing of the Java library: magic, two version numbers, then blocks with their size before
-// them. Other clients write one bare block. Consumers read both.
+// xerialMagic starts the snappy-java framing: magic, two version numbers, then length-prefixed blocks. Other clients
+// write a single unframed block. Consumers read both.
 const (
 	xerialMagic  = "\x82SNAPPY\x00"
 	xerialHeader = len(xerialMagic) + 8
 )
 
-// snappyExpansion is the most bytes that one byte of a snappy block can stand for, rounded up: a copy takes three bytes
-// and yields at most 64. A block that declares more lies.
+// snappyExpansion is snappy's maximum compression ratio, rounded up: a three-byte copy yields at most 64 bytes. A
+// block that declares more is invalid.
 const snappyExpansion = 22
 
-// keepBlock is the largest decoded block whose memory is kept, in bytes.
-const keepBlock = 1 << 20
+// maxRetainedBlock is the largest decode buffer kept for reuse, in bytes.
+const maxRetainedBlock = 1 << 20
 
 // snappyReader decodes block by block.
 type snappyReader struct {
 	src    []byte
 	framed bool
-	limit  int // decoded bytes of one block that are allowed; whoever reads counts the sum
+	limit  int // maximum decoded bytes per block; the caller limits the total
 	memory []byte
 	block  []byte // decoded and not yet read; part of memory
 }
@@ -39,7 +39,7 @@ func (s *snappyReader) reset(src []byte, limit int) {
 	if s.framed {
 		s.src = src[xerialHeader:]
 	}
-	if cap(s.memory) > keepBlock {
+	if cap(s.memory) > maxRetainedBlock {
 		s.memory = nil
 	}
 }
@@ -83,7 +83,7 @@ func (s *snappyReader) next() error {
 	case size > s.limit:
 		return errInflated
 	}
-	// The strict decoder: others take an extension of the format that consumers cannot read.
+	// The non-strict decoder accepts S2 extensions, which consumers cannot read.
 	block, err := snappy.DecodeStrict(s.memory[:cap(s.memory)], in)
 	if err != nil {
 		return errSnappy

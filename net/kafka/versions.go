@@ -1,9 +1,9 @@
 package kafka
 
-// Key is the number of an API in a request header.
+// Key is a Kafka API key.
 type Key int16
 
-// The APIs that clients are served.
+// Client APIs.
 const (
 	KeyProduce                 Key = 0
 	KeyFetch                   Key = 1
@@ -32,7 +32,7 @@ const (
 	KeyRemoveRaftVoter         Key = 81
 )
 
-// The APIs that only brokers are served, beside Fetch and ApiVersions.
+// Inter-broker APIs. Brokers also use Fetch and ApiVersions.
 const (
 	KeyVote                Key = 52
 	KeyBeginQuorumEpoch    Key = 53
@@ -43,7 +43,7 @@ const (
 	KeyBrokerRegistration  Key = 62
 	KeyBrokerHeartbeat     Key = 63
 	KeyAllocateProducerIDs Key = 67
-	// KeyIntroduce is none of Kafka's, and far from where its keys grow (docs/internals/protocol/brokers.md).
+	// KeyIntroduce is specific to Highwater and far above Kafka's key range (docs/internals/protocol/brokers.md).
 	KeyIntroduce Key = 20_000
 )
 
@@ -51,22 +51,22 @@ const (
 type API struct {
 	Key  Key
 	Name string
-	// Advertised is the lowest version that ApiVersions tells, Served the lowest that is really answered, Max the
-	// highest of both.
+	// Advertised is the lowest version listed by ApiVersions, and Served the lowest actually supported. Max is the
+	// highest version for both.
 	Advertised, Served, Max int16
 	// Flexible is the first version with compact lengths and tagged fields (KIP-482).
 	Flexible int16
 }
 
-// Table is what one listener answers, in key order, as ApiVersions lists it.
+// Table lists the APIs of one listener in key order, as ApiVersions returns them.
 type Table []API
 
-// apis is the table of the listeners for clients.
+// apis is the table for client listeners.
 //
-// Produce is advertised from 0 but served from 3: librdkafka before 2.11.1 takes a range that lacks version 0 as "no
-// compression" and silently sends everything uncompressed (KAFKA-18659). It never sends the versions in between.
+// Produce is advertised from version 0 but served from 3. If version 0 is missing, librdkafka before 2.11.1 silently
+// disables compression (KAFKA-18659). It never actually sends versions below 3.
 //
-// Versions 17 and 18 of Fetch only add fields that replicas set.
+// Fetch versions 17 and 18 only add fields that replicas set.
 var apis = [...]API{ //pure:ok constant table; Go has no constant arrays
 	{KeyProduce, "Produce", 0, 3, 13, 9},
 	{KeyFetch, "Fetch", 4, 4, 18, 12},
@@ -95,8 +95,8 @@ var apis = [...]API{ //pure:ok constant table; Go has no constant arrays
 	{KeyRemoveRaftVoter, "RemoveRaftVoter", 0, 0, 0, 0},
 }
 
-// brokerAPIs is the table of the listener for brokers: one version of each, the newest in which Kafka's own brokers speak them. ApiVersions
-// tells them apart on the day on which there are two.
+// brokerAPIs is the table for the inter-broker listener. It has one version of each API, the latest that Kafka
+// brokers use. ApiVersions is included so that future versions can be negotiated.
 var brokerAPIs = [...]API{ //pure:ok constant table; Go has no constant arrays
 	{KeyFetch, "Fetch", 18, 18, 18, 12},
 	{KeyAPIVersions, "ApiVersions", 0, 0, 4, 3},
@@ -112,13 +112,13 @@ var brokerAPIs = [...]API{ //pure:ok constant table; Go has no constant arrays
 	{KeyIntroduce, "Introduce", 0, 0, 0, 0},
 }
 
-// APIs is the table of the listeners for clients. Do not change it.
+// APIs returns the table for client listeners. The caller must not modify it.
 func APIs() Table { return apis[:] }
 
-// BrokerAPIs is the table of the listener for brokers. Do not change it.
+// BrokerAPIs returns the table for the inter-broker listener. The caller must not modify it.
 func BrokerAPIs() Table { return brokerAPIs[:] }
 
-// Lookup finds the row of key.
+// Lookup returns the entry for key.
 func (t Table) Lookup(key Key) (API, bool) {
 	for i := range t {
 		if t[i].Key == key {
@@ -128,10 +128,10 @@ func (t Table) Lookup(key Key) (API, bool) {
 	return API{}, false
 }
 
-// Lookup finds the row of key among the APIs for clients.
+// Lookup returns the client API entry for key.
 func Lookup(key Key) (API, bool) { return APIs().Lookup(key) }
 
-// Serves reports whether version is answered.
+// Serves reports whether version is supported.
 func (a API) Serves(version int16) bool { return version >= a.Served && version <= a.Max }
 
 // IsFlexible reports whether version has compact lengths and tagged fields.

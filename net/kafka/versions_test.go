@@ -2,15 +2,14 @@ package kafka
 
 import "testing"
 
-// TestOldClientsFindTheirVersions keeps the single versions that librdkafka up to 2.11.0 looks for in the ranges: it
-// takes a feature as absent if the one version that it knows is not advertised, whatever else is.
+// librdkafka up to 2.11.0 disables a feature unless one specific API version is advertised, even if newer ones are.
 func TestOldClientsFindTheirVersions(t *testing.T) {
 	needed := []struct {
 		key      Key
 		versions []int16
 		feature  string
 	}{
-		{KeyAPIVersions, []int16{0}, "asking at all"},
+		{KeyAPIVersions, []int16{0}, "version negotiation"},
 		{KeyProduce, []int16{0, 3, 7}, "compression, batches, zstd"},
 		{KeyFetch, []int16{4, 10}, "batches, zstd"},
 		{KeyFindCoordinator, []int16{0}, "LZ4, groups"},
@@ -40,7 +39,7 @@ func TestVersionTable(t *testing.T) {
 				t.Errorf("%s: advertised from %d, served %d to %d", api.Name, api.Advertised, api.Served, api.Max)
 			}
 			if schemaOf(api.Key) == nil && api.Key != KeyAPIVersions {
-				t.Errorf("%s has no layout", api.Name)
+				t.Errorf("%s has no schema", api.Name)
 			}
 		}
 	}
@@ -50,16 +49,16 @@ func TestVersionTable(t *testing.T) {
 			t.Errorf("%s version %d: flexible %v", api.Name, v, api.IsFlexible(v))
 		}
 		if v > req.MaxVersion() {
-			t.Errorf("%s version %d: kmsg ends at %d", api.Name, v, req.MaxVersion())
+			t.Errorf("%s version %d: kmsg supports only up to %d", api.Name, v, req.MaxVersion())
 		}
 	})
 }
 
-// TestBrokersHaveAListenerOfTheirOwn: what brokers ask each other is no API for clients, and the other way round.
-func TestBrokersHaveAListenerOfTheirOwn(t *testing.T) {
+// Only Fetch and ApiVersions are served on both the client and inter-broker listeners.
+func TestClientAndBrokerAPIsAreSeparate(t *testing.T) {
 	for _, api := range BrokerAPIs() {
 		if _, both := Lookup(api.Key); both && api.Key != KeyFetch && api.Key != KeyAPIVersions {
-			t.Errorf("%s is answered on both listeners", api.Name)
+			t.Errorf("%s is served on both listeners", api.Name)
 		}
 	}
 }

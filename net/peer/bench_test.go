@@ -7,26 +7,26 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// anything is a question whose answer may be what it likes.
-type anything struct{}
+// acceptAny is a request that accepts any response.
+type acceptAny struct{}
 
-func (anything) Frame(correlation int32) []byte { return echo(0).Frame(correlation) }
+func (acceptAny) Frame(correlation int32) []byte { return echo(0).Frame(correlation) }
 
-func (anything) Response([]byte) (event.Body, error) { return &event.PIDBlock{}, nil }
+func (acceptAny) Response([]byte) (event.Body, error) { return &event.PIDBlock{}, nil }
 
-// BenchmarkLine_LargeAnswers receives answers of 4 MiB from a socket that has 256 KiB at a time.
-func BenchmarkLine_LargeAnswers(b *testing.B) {
+// BenchmarkClient_LargeResponses receives 4 MiB responses in reads of 256 KiB.
+func BenchmarkClient_LargeResponses(b *testing.B) {
 	const size, piece = 4 << 20, 256 << 10
-	l, answer := New(3, Limits{}), make([]byte, 4+size)
-	binary.BigEndian.PutUint32(answer, size)
-	l.Ask(0, event.RequestID{}, anything{})
+	l, response := New(3, Limits{}), make([]byte, 4+size)
+	binary.BigEndian.PutUint32(response, size)
+	l.Ask(0, event.RequestID{}, acceptAny{})
 	l.Wants()
 	l.Connected()
 	b.SetBytes(size)
 	b.ReportAllocs()
 	for i := int32(1); b.Loop(); i++ {
-		binary.BigEndian.PutUint32(answer[4:], uint32(i))
-		for rest := answer; len(rest) > 0; {
+		binary.BigEndian.PutUint32(response[4:], uint32(i))
+		for rest := response; len(rest) > 0; {
 			n := copy(l.Space(), rest[:min(piece, len(rest))])
 			l.Filled(0, n)
 			rest = rest[n:]
@@ -34,7 +34,7 @@ func BenchmarkLine_LargeAnswers(b *testing.B) {
 		if len(l.Answered()) != 1 {
 			b.Fatal(l.Reason())
 		}
-		l.Ask(0, event.RequestID{}, anything{})
+		l.Ask(0, event.RequestID{}, acceptAny{})
 		l.Wants()
 	}
 }

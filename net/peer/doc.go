@@ -1,38 +1,36 @@
-// Package peer is the asking side of a connection between two brokers, without a socket: questions go in, bytes to send come out, received bytes
-// go in, and for each question exactly one event comes out. It does no I/O, reads no clock and starts nothing, so that the server and the
-// simulator run the very same code. The answering side is net/conn, as for clients.
+// Package peer implements the client side of an inter-broker connection. It does no I/O, reads no clock and starts no
+// goroutines, so the server and the simulator run the same code. net/conn implements the server side.
 //
-//	an OpAsk of the core                                                                        KindAnswered for the core
-//	    |                                                                                              ^
-//	    v                                                                                              |
-//	   Ask --> [ 7 ][ 8 ][ 9 ]  asked and not answered, in their order ------- the first one's answer, or all are lost
-//	              |                                                                    ^
-//	              v                                                                    |
-//	            Wants: dial, send these bytes, hang up             Connected, Received, Ended, Tick: what became of it
+//	OpSendRequest                                                  KindResponse
+//	    |                                                               ^
+//	    v                                                               |
+//	  Send --> [ 7 ][ 8 ][ 9 ]  pending requests ---- the oldest gets a response, or all fail
+//	              |                                                     ^
+//	              v                                                     |
+//	     TakeActions: disconnect, dial, send          Connected, Received, Disconnected, Tick
 //
-// The life of a line: the first question has it want a connection. While that is being made, questions wait. Once it stands they leave at once,
-// and are answered in their order. When it ends, when it could not be made, or when an answer makes no sense or does not come in time, everything
-// that was asked is lost, and is told so at once: who asked knows best whether to ask again, and whom. The next question begins a new connection.
+// The first request makes a Client dial. Requests wait until it is connected and are then pipelined; responses arrive
+// in order. If dialing fails, the connection breaks, or a response is invalid or late, all pending requests fail
+// immediately. The core decides whether and where to retry. The next request opens a new connection.
 //
-// Laws:
+// Invariants:
 //
-//	NP-1  Each question that is asked gets exactly one event, with its ticket: the answer, or none. Then its status tells whether the
-//	      question never left, and may be asked anew, or may have arrived.
-//	NP-2  Nothing is sent twice: a question that is lost may have been heard.
-//	NP-3  Attempts that come to nothing follow each other more and more slowly, from Limits.Pause on: asking in vain costs little, and a
-//	      connection that has served is made anew without a pause.
-//	NP-4  Memory follows the bytes received, not the lengths declared: an answer has room for four times what is there of it, or as much as the
-//	      last one took.
-//	NP-5  The bytes of an answer are its own: nobody writes to them any more, unless the driver gives them back (Limits.Memory). (by construction)
-//	NP-6  Who keeps silent on a lane where answers come within half a second, as they do on all but Work, is not waited for on the others: when
-//	      Tick says so, the driver closes the peer's other lines. A process that hangs still has its kernel acknowledge what it is sent.
+//	NP-1  Each request yields exactly one event with its request ID. On failure, the status tells whether the
+//	      request was never sent (StatusNotFound) or may have arrived (StatusIOError).
+//	NP-2  No request is sent twice, because a failed request may have been processed.
+//	NP-3  Failed connection attempts back off exponentially from Limits.MinBackoff. A connection that
+//	      delivered a response is re-established without delay.
+//	NP-4  Memory use depends on bytes received, not on declared lengths. A response buffer is at most four
+//	      times its content, or the size of the previous response.
+//	NP-5  A delivered response's bytes are not modified until the driver returns them to Limits.Memory.
+//	      (by construction)
+//	NP-6  When Tick reports a response timeout on any lane but CommitLane, the driver also closes the peer's
+//	      other clients. TCP cannot detect a hung process, whose kernel still acknowledges data.
 //
-// How a driver uses it, simulated ones too: a Line for each peer and Lane; after every call do what Wants says and take the events; call Tick at
-// NextDeadline. After a HangUp nothing of the old connection is told to the line any more. What is asked comes from server/api:
+// The driver (server/peers or the simulator) keeps one Client per peer and Lane. After every call it performs
+// TakeActions and delivers TakeCompleted, and it calls Tick at NextDeadline. After a Disconnect action it must report
+// nothing more from the old connection. server/api builds the requests and has a complete example; this package does
+// not interpret them.
 //
-//	line.Ask(now, e.Ticket, api.Ask(e.Ticket, e.Body)) // server/api/example_test.go has it all
-//
-// The package does not know what is asked, nor why.
-//
-// Start reading at line.go, then lane.go and inbox.go.
+// Start reading at client.go, then lane.go and inbox.go.
 package peer

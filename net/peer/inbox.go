@@ -3,93 +3,95 @@ package peer
 import "encoding/binary"
 
 const (
-	// prefix is the size of a frame's length field, leastAnswer the least that an answer has: its correlation id.
-	prefix, leastAnswer = 4, 4
-	// shelfSize is how much is received at a time, in bytes, unless more of one answer is missing.
-	shelfSize = 16 << 10
-	// growth is how many times the bytes that are there an answer may have room for.
+	// prefix is the size of a frame's length field. minResponse is the smallest response: just a correlation ID.
+	prefix, minResponse = 4, 4
+	// scratchSize is the read size in bytes, unless more than that is missing from the current response.
+	scratchSize = 16 << 10
+	// growth is the ratio of a new response buffer's capacity to the bytes received so far.
 	growth = 4
 )
 
-// inbox is what one connection has received of the next answer.
+// inbox assembles the next response of a connection.
 //
-//	16 KiB shelf --copied--> answer, with room for four times what is there      small ones, and how large ones begin
-//	socket ---------------------------^                                          the rest of a large one
+//	socket --> 16 KiB scratch --copy--> response buffer    small responses, and the start of large ones
+//	socket ---------------------------> response buffer    the bulk of a large response
 type inbox struct {
-	length [prefix]byte
-	known  int    // bytes of length
-	size   int    // of the answer, once length is known
-	answer []byte // as far as it is there; its capacity is the room for it, at most size
-	last   int    // size of the answer before this one
-	shelf  []byte // nil until Space is asked for it
-	memory Memory // nil for the collector's
-	lent   []byte // of it, that answer lies in
+	length   [prefix]byte
+	known    int    // bytes of length received
+	size     int    // response size, once length is complete
+	response []byte // bytes received so far; capacity is at most size
+	last     int    // size of the previous response
+	scratch  []byte // allocated on first use
+	memory   Memory // nil to use the Go heap
+	pooled   []byte // buffer from memory that backs response, if any
 }
 
-// missing is how much of the answer has not come yet; 0 while its length is not known.
-func (in *inbox) missing() int { return in.size - len(in.answer) }
+// missing returns how many bytes of the response have not arrived, or 0 if its length is unknown.
+func (in *inbox) missing() int { return in.size - len(in.response) }
 
-// space is where bytes are to be received: behind what is there of a large answer, else on the shelf.
+// space returns the buffer for the next read: the free part of a large response's buffer, or else scratch.
 func (in *inbox) space() []byte {
-	if in.missing() > shelfSize {
+	if in.missing() > scratchSize {
 		in.grow(1)
-		return in.answer[len(in.answer):cap(in.answer)]
+		return in.response[len(in.response):cap(in.response)]
 	}
-	if in.shelf == nil {
-		in.shelf = make([]byte, shelfSize)
+	if in.scratch == nil {
+		in.scratch = make([]byte, scratchSize)
 	}
-	return in.shelf
+	return in.scratch
 }
 
-// filled takes n bytes that space was filled with. on are those that lie on the shelf, and are still to be taken.
-func (in *inbox) filled(n int) (on []byte) {
-	if in.missing() > shelfSize {
-		in.answer = in.answer[:len(in.answer)+n]
+// filled records that n bytes were read into space. If they are in scratch, it returns them to be passed to take.
+func (in *inbox) filled(n int) (unread []byte) {
+	if in.missing() > scratchSize {
+		in.response = in.response[:len(in.response)+n]
 		return nil
 	}
-	return in.shelf[:n]
+	return in.scratch[:n]
 }
 
-// take copies what p has of this answer, and returns the rest of p. ok is false where the answer declares a length that none has.
-func (in *inbox) take(p []byte, most int) (rest []byte, ok bool) {
+// take consumes bytes of the current response from p and returns the rest. ok is false if the declared length is
+// invalid.
+func (in *inbox) take(p []byte, limit int) (rest []byte, ok bool) {
 	if in.known < prefix {
 		n := copy(in.length[in.known:], p)
 		if in.known += n; in.known < prefix {
 			return nil, true
 		}
 		in.size = int(int32(binary.BigEndian.Uint32(in.length[:])))
-		return p[n:], in.size >= leastAnswer && in.size <= most
+		return p[n:], in.size >= minResponse && in.size <= limit
 	}
 	n := min(in.missing(), len(p))
 	in.grow(n)
-	in.answer = append(in.answer, p[:n]...)
+	in.response = append(in.response, p[:n]...)
 	return p[n:], true
 }
 
-// grow makes room for n bytes that are there, or at least for one that comes. Whoever sent a large answer is believed that another one comes.
+// grow ensures capacity for n more bytes. A peer that has just sent a large response gets that much capacity
+// immediately.
 func (in *inbox) grow(n int) {
-	have := len(in.answer) + n
-	if have <= cap(in.answer) {
+	have := len(in.response) + n
+	if have <= cap(in.response) {
 		return
 	}
-	room, before := min(in.size, max(growth*have, in.last, shelfSize)), in.lent
-	if in.memory == nil || room <= shelfSize {
-		in.answer = append(make([]byte, 0, room), in.answer...)
+	capacity, before := min(in.size, max(growth*have, in.last, scratchSize)), in.pooled
+	if in.memory == nil || capacity <= scratchSize {
+		in.response = append(make([]byte, 0, capacity), in.response...)
 		return
 	}
-	in.lent = in.memory.Take(room)
-	in.answer = append(in.lent[:0:room], in.answer...)
+	in.pooled = in.memory.Take(capacity)
+	in.response = append(in.pooled[:0:capacity], in.response...)
 	if before != nil {
 		in.memory.Give(before)
 	}
 }
 
-// whole hands out the answer if it is complete, with the memory that it was lent, and makes the inbox ready for the next one.
-func (in *inbox) whole() (answer, lent []byte, ok bool) {
+// takeResponse returns the response and its pooled buffer, if it is complete, and resets the inbox for the next one.
+func (in *inbox) takeResponse() (response, pooled []byte, ok bool) {
 	if in.known < prefix || in.missing() > 0 {
 		return nil, nil, false
 	}
-	answer, lent = in.answer, in.lent
-	*in = inbox{last: in.size, shelf: in.shelf, memory: in.memory}
-	return answer, lent, true
+	response, pooled = in.response, in.pooled
+	*in = inbox{last: in.size, scratch: in.scratch, memory: in.memory}
+	return response, pooled, true
 }

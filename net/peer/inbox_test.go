@@ -10,28 +10,28 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// keeps is a question that keeps its answer.
-type keeps struct{ answer *[]byte }
+// capture is a request that saves its response frame.
+type capture struct{ response *[]byte }
 
-func (keeps) Frame(correlation int32) []byte { return echo(0).Frame(correlation) }
+func (capture) Frame(correlation int32) []byte { return echo(0).Frame(correlation) }
 
-func (k keeps) Response(frame []byte) (event.Body, error) {
-	*k.answer = frame
+func (k capture) Response(frame []byte) (event.Body, error) {
+	*k.response = frame
 	return &event.PIDBlock{}, nil
 }
 
-// lender is memory that spoils what is given back, and knows what is not.
-type lender struct{ out map[*byte]bool }
+// trackingPool tracks outstanding buffers and overwrites returned ones.
+type trackingPool struct{ out map[*byte]bool }
 
-func (m *lender) Take(size int) []byte {
+func (m *trackingPool) Take(size int) []byte {
 	b := make([]byte, size+size/3)
 	m.out[&b[0]] = true
 	return b
 }
 
-func (m *lender) Give(b []byte) {
+func (m *trackingPool) Give(b []byte) {
 	if !m.out[&b[0]] {
-		panic("given back twice")
+		panic("buffer returned twice")
 	}
 	delete(m.out, &b[0])
 	for i := range b {
@@ -39,7 +39,7 @@ func (m *lender) Give(b []byte) {
 	}
 }
 
-// receive hands a line a part of p as a socket would, or as a copy, and returns the rest.
+// receive passes a random prefix of p to the client, through Received or Space, and returns the rest.
 func receive(t *rapid.T, l *Line, p []byte) []byte {
 	n := rapid.IntRange(1, len(p)).Draw(t, "piece")
 	if rapid.Bool().Draw(t, "copied") {
@@ -51,57 +51,64 @@ func receive(t *rapid.T, l *Line, p []byte) []byte {
 	return p[n:]
 }
 
-// TestLine_AnswersOfAnySize arrive as they were sent, in whatever pieces, and nobody writes to them any more (NP-5). On their way they take no
-// more memory than NP-4 allows.
-func TestLine_AnswersOfAnySize(t *testing.T) {
+// Responses arrive intact however they are split, are not modified afterwards (NP-5), and stay within the memory
+// bound (NP-4).
+func TestClient_ResponsesOfAnySize(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		memory := &lender{out: map[*byte]bool{}}
+		memory := &trackingPool{out: map[*byte]bool{}}
 		l := New(3, Limits{Memory: memory})
 		var stream []byte
 		var want, got [][]byte
-		sizes := rapid.SliceOfN(rapid.OneOf(rapid.IntRange(4, 40), rapid.IntRange(4, 40<<10), rapid.IntRange(4, 1<<20)), 1, 5).Draw(t, "sizes")
+		sizes := rapid.SliceOfN(rapid.OneOf(rapid.IntRange(4, 40), rapid.IntRange(4, 40<<10), rapid.IntRange(4, 1<<20)),
+			1, 5).Draw(t, "sizes")
 		for i, size := range sizes {
-			answer := bytes.Repeat([]byte{byte(i + 1)}, size)
-			binary.BigEndian.PutUint32(answer, uint32(i+1))
-			stream = append(binary.BigEndian.AppendUint32(stream, uint32(size)), answer...)
-			want, got = append(want, answer), append(got, nil)
+			response := bytes.Repeat([]byte{byte(i + 1)}, size)
+			binary.BigEndian.PutUint32(response, uint32(i+1))
+			stream = append(binary.BigEndian.AppendUint32(stream, uint32(size)), response...)
+			want, got = append(want, response), append(got, nil)
 		}
 		for i := range got {
-			l.Ask(0, event.RequestID{}, keeps{&got[i]})
+			l.Ask(0, event.RequestID{}, capture{&got[i]})
 		}
 		l.Wants()
 		l.Connected()
 		for len(stream) > 0 {
 			stream = receive(t, l, stream)
 			in := &l.inbox
-			if room, most := cap(in.answer), max(growth*(len(in.answer)+1), in.last, shelfSize); room > most {
-				t.Fatalf("NP-4: room for %d bytes, %d are there, and the last answer had %d", room, len(in.answer), in.last)
+			if capacity, limit := cap(in.response),
+				max(growth*(len(in.response)+1), in.last, scratchSize); capacity > limit {
+				t.Fatalf("NP-4: capacity %d for %d received bytes; the previous response had %d",
+					capacity, len(in.response), in.last)
 			}
 		}
 		done := l.Answered()
 		if len(done) != len(want) {
-			t.Fatalf("%d answers of %d: %s", len(done), len(want), l.Reason())
+			t.Fatalf("got %d responses, want %d: %s", len(done), len(want), l.Reason())
 		}
 		for i := range want {
 			if !bytes.Equal(got[i], want[i]) {
-				t.Fatalf("answer %d of %d bytes arrives as %d others", i, len(want[i]), len(got[i]))
+				t.Fatalf("response %d differs: sent %d bytes, received %d", i, len(want[i]), len(got[i]))
 			}
-			if lent := done[i].Data; lent != nil {
-				memory.Give(lent)
+			if pooled := done[i].Data; pooled != nil {
+				memory.Give(pooled)
 			}
 		}
 		if len(memory.out) > 0 {
-			t.Fatalf("%d pieces of memory are not given back", len(memory.out))
+			t.Fatalf("%d buffers were not returned", len(memory.out))
 		}
 	})
 }
 
-// TestLane: streams of replicas have a lane for each pair of shards, and everything else has one for all.
+// Each traffic class has its own lane, and replica fetches have one per pair of shards.
 func TestLane(t *testing.T) {
 	seen := map[Lane]event.Body{}
 	bodies := []event.Body{
-		&event.BrokerHeartbeat{}, &event.Packet{Message: event.QuorumFetch{}}, &event.Forward{Request: &event.AlterPartition{}},
-		&event.ReplicaFetch{}, &event.ReplicaFetch{To: 1}, &event.ReplicaFetch{From: 1}, &event.ReplicaFetch{From: 255, To: 255},
+		&event.BrokerHeartbeat{}, &event.Packet{Message: event.QuorumFetch{}}, &event.Forward{
+			Request: &event.AlterPartition{},
+		},
+		&event.ReplicaFetch{}, &event.ReplicaFetch{To: 1}, &event.ReplicaFetch{From: 1}, &event.ReplicaFetch{
+			From: 255, To: 255,
+		},
 	}
 	for _, body := range bodies {
 		lane := LaneOf(body)
@@ -109,12 +116,12 @@ func TestLane(t *testing.T) {
 			t.Errorf("%+v and %+v share the lane %s", body, other, lane)
 		}
 		seen[lane] = body
-		_, stream := body.(*event.ReplicaFetch)
-		if stream && (!lane.Prompt() || lane.Timeout() != 2*event.Second) {
-			t.Errorf("%s: prompt %v, patient for %s", lane, lane.Prompt(), lane.Timeout())
+		_, isFetch := body.(*event.ReplicaFetch)
+		if isFetch && (!lane.Prompt() || lane.Timeout() != 2*event.Second) {
+			t.Errorf("%s: got DetectsFailure %v, timeout %s, want true, 2s", lane, lane.Prompt(), lane.Timeout())
 		}
 	}
-	if got := Replicas(3, 7).String(); got != "replicas of shard 3 from shard 7" {
+	if got := ReplicaLane(3, 7).String(); got != "replicas of shard 3 from shard 7" {
 		t.Error(got)
 	}
 }

@@ -6,70 +6,73 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// Lane is one of the connections to a peer. Answers leave a connection in the order of their questions: so what may be answered late never stands
-// before what must be answered soon.
+// Lane is a class of traffic that has its own connection to each peer. Responses arrive in request order, so separate
+// lanes keep slow requests from blocking urgent ones.
 type Lane uint32
 
-// The lanes that lead to every peer. Each pair of shards that share partitions has one more, and another one for who has much to copy: see Replicas.
+// The lanes to every peer. In addition, each pair of shards has a replication lane and a catch-up lane; see
+// ReplicaLane.
 const (
-	// Talk is for what is answered as soon as it is heard, or written: votes, heartbeats, introductions.
-	Talk Lane = iota
-	// Log is for what carries the metadata log, and may be held back until there is more of it.
-	Log
-	// Work is for what is answered when it is committed. That takes a majority, which may need the very votes that would wait behind it.
-	Work
+	// ControlLane carries requests that wait for at most a local write: votes, heartbeats and Introduce.
+	ControlLane Lane = iota
+	// MetadataLane carries metadata log and snapshot fetches, which may long-poll.
+	MetadataLane
+	// CommitLane carries requests that wait for a metadata commit. They must not block the votes that the commit may
+	// need.
+	CommitLane
 )
 
-// ofReplicas marks the lanes of pairs of shards; the two bytes below it are the shards. inBulk marks the second one that a pair may have.
+// replicaBit marks a replication lane, whose low two bytes are the shard indexes. catchUpBit marks the pair's
+// catch-up lane.
 const (
-	ofReplicas Lane = 1 << 16
-	inBulk     Lane = 1 << 17
+	replicaBit Lane = 1 << 16
+	catchUpBit Lane = 1 << 17
 )
 
-// Replicas is the lane on which the shard from, here, follows partitions of the shard to, there. Each answer may be held back until there is news:
-// for half a second, which no other pair of shards waits for.
-func Replicas(from, to uint8) Lane { return ofReplicas | Lane(from)<<8 | Lane(to) }
+// ReplicaLane returns the lane on which local shard from fetches from the peer's shard to. A fetch may long-poll for
+// half a second, so each pair needs its own lane.
+func ReplicaLane(from, to uint8) Lane { return replicaBit | Lane(from)<<8 | Lane(to) }
 
-// LaneOf is the lane of a question.
-func LaneOf(question event.Body) Lane {
-	switch b := question.(type) {
+// LaneOf returns the lane for a request.
+func LaneOf(request event.Body) Lane {
+	switch b := request.(type) {
 	case *event.ReplicaFetch:
 		if b.Bulk {
-			return Replicas(b.From, b.To) | inBulk
+			return ReplicaLane(b.From, b.To) | catchUpBit
 		}
-		return Replicas(b.From, b.To)
+		return ReplicaLane(b.From, b.To)
 	case *event.Forward, *event.RegisterBroker:
-		return Work
+		return CommitLane
 	case *event.Packet:
 		switch b.Message.(type) {
 		case event.QuorumFetch, event.FetchSnapshot:
-			return Log
+			return MetadataLane
 		}
 	}
-	return Talk
+	return ControlLane
 }
 
-// Prompt reports whether silence on the lane tells that the peer is gone.
-func (l Lane) Prompt() bool { return l != Work }
+// DetectsFailure reports whether a response timeout on the lane means that the peer has failed (NP-6).
+func (l Lane) Prompt() bool { return l != CommitLane }
 
-// Passing reports whether answers on the lane are looked at in the step that brings them alone, so that their memory may be used again. They are as
-// large as what clients produce.
-func (l Lane) Passing() bool { return l&ofReplicas != 0 }
+// PoolsResponses reports whether the core consumes the lane's responses in a single step, so that their buffers can
+// be reused. This holds for replica fetches, which carry all produced data.
+func (l Lane) Passing() bool { return l&replicaBit != 0 }
 
-// Patience is how long an answer on the lane may take.
+// Timeout returns the lane's response timeout.
 func (l Lane) Timeout() event.Time {
-	if l == Work {
+	if l == CommitLane {
 		return 30 * event.Second
 	}
 	return 2 * event.Second
 }
 
-// String names a lane.
+// String returns the lane's name.
 func (l Lane) String() string {
 	switch {
-	case l&inBulk != 0:
+	case l&catchUpBit != 0:
 		return fmt.Sprintf("replicas of shard %d from shard %d, in bulk", uint8(l>>8), uint8(l))
-	case l >= ofReplicas:
+	case l >= replicaBit:
 		return fmt.Sprintf("replicas of shard %d from shard %d", uint8(l>>8), uint8(l))
 	}
 	return [...]string{"talk", "log", "work"}[l]

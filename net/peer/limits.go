@@ -2,25 +2,26 @@ package peer
 
 import "github.com/highwater-log/highwater/core/event"
 
-// Limits bound what one line may hold and wait for. The zero value of a field means its default.
+// Limits holds the size limits and timeouts of a Client. Zero fields use their defaults.
 type Limits struct {
-	// Asked is how many questions may be without an answer. A further one is lost at once. Default 64.
-	Asked int
-	// Answer is the largest answer, in bytes. Default 128 MiB.
+	// MaxPending is the maximum number of unanswered requests. Further requests fail immediately. Default 64.
+	MaxPending int
+	// Response is the maximum response size, in bytes. Default 128 MiB.
 	Response int
-	// Dial is how long a connection may take to be made. Default one second.
+	// Dial is the connection timeout. Default 1 s.
 	Dial event.Time
-	// Patience is how long nothing may come of an answer, from the question on. Default two seconds.
+	// Timeout is how long a request may wait without any response bytes arriving. Default 2 s.
 	Timeout event.Time
-	// Pause is how long the line rests after a first attempt that came to nothing, LongPause the most that this grows to. Defaults 4 and
-	// 128 milliseconds.
-	Pause, LongPause event.Time
-	// Memory is where answers of more than 16 KiB come from. Default: the collector.
+	// MinBackoff is the delay after the first failed connection attempt. It doubles up to MaxBackoff. Defaults 4 ms
+	// and 128 ms.
+	MinBackoff, MaxBackoff event.Time
+	// Memory provides buffers for responses above 16 KiB. The default is the Go heap.
 	Memory Memory
 }
 
-// Memory is what lines share to receive large answers. Take gives at least size bytes, whatever is in them. Give takes them back: the line's, where
-// an answer needs more, and the driver's, when the event whose Data they are has been dealt with. What is never given back is the collector's.
+// Memory is a shared pool of buffers for large responses. Take returns at least size uninitialized bytes. The Client
+// calls Give when a response outgrows its buffer, and the driver calls it with an event's Data after processing the
+// event. Buffers that are never returned must be garbage collected.
 type Memory interface {
 	Take(size int) []byte
 	Give(b []byte)
@@ -37,11 +38,11 @@ func (l Limits) withDefaults() Limits {
 			*v = def
 		}
 	}
-	number(&l.Asked, 64)
+	number(&l.MaxPending, 64)
 	number(&l.Response, 128<<20)
 	span(&l.Dial, event.Second)
 	span(&l.Timeout, 2*event.Second)
-	span(&l.Pause, 4*event.Millisecond)
-	span(&l.LongPause, 128*event.Millisecond)
+	span(&l.MinBackoff, 4*event.Millisecond)
+	span(&l.MaxBackoff, 128*event.Millisecond)
 	return l
 }

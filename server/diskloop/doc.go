@@ -1,20 +1,20 @@
-// Package diskloop chooses the loop that executes a broker's disk effects, and puts it together.
+// Package diskloop selects and assembles the loop that executes a broker's disk effects.
 //
-//	disk.loop=auto ----> trial: a ring, and through it one durable write and one read in the data directory
-//	                        |  it works                       |  it does not, because WHY
+//	disk.loop=auto ----> probe: one durable write and one read through io_uring in the data directory
+//	                        |  success                        |  failure
 //	                        v                                 v
-//	          io_uring/loop + server/posix for the rest    server/posix, and WHY is told once
+//	          io_uring/loop, backed by server/posix     server/posix, and the reason is reported
 //
-// Life of a choice: Open tries what is asked for on the directory itself, because what a kernel accepts on one file system
-// fails on another, and what it has a container may forbid. disk.loop=io_uring makes WHY an error; disk.loop=posix tries
-// nothing. After that there is no way back: a ring that fails later hands its work to the portable loop (UL-4).
+// Open probes the data directory itself, because support varies by file system and containers may block io_uring.
+// With disk.loop=io_uring a failed probe is an error; disk.loop=posix skips the probe. The choice is made once. A
+// ring that fails later passes its work to the portable loop (UL-4).
 //
-// Laws:
+// Invariants:
 //
-//	DL-1  io_uring is used only where a durable write and a read through it have just worked in this very directory.
-//	      Where it is not used although it was wanted, the reason is told.
+//	DL-1  io_uring is used only after a durable write and a read through it have succeeded in the data
+//	      directory. A fallback always reports its reason.
 //
-// What it does not do: it executes nothing itself. That both loops give the same answers is shown in sim/conform.
+// sim/conform tests that both loops behave the same.
 //
-// Start reading at open.go; why.go has the reasons in words.
+// Start reading at open.go. reason.go explains probe failures to the operator.
 package diskloop

@@ -13,21 +13,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A disk that hangs holds up nobody who gives it orders, though its file system is in the middle of a commit: a broker has other things to say.
+// Submit and Flush must not block on a hung disk, even during a file system journal commit, because the event loop
+// has other work to do.
 func TestLoops_DoNotHangWithTheDisk(t *testing.T) {
 	for _, choice := range []string{config.LoopPosix, config.LoopUring} {
 		t.Run(choice, func(t *testing.T) {
 			if choice == config.LoopUring {
-				mustHave(t)
+				requireUring(t)
 			}
 			d := device.New(t, "ext4")
-			w := newWorker(t, choice, filepath.Join(d.Dir, "data"), 2)
+			w := newFixture(t, choice, filepath.Join(d.Dir, "data"), 2)
 			f, block := event.File{Kind: event.FileChunk, Store: event.Shard0}, files.Alloc(event.BlockSize)
-			write := func() { w.begin(func() { w.buf.WriteFile(0, f, 0, block, true) }) }
-			w.file(f, 1<<20)
+			write := func() { w.submit(func() { w.buf.WriteFile(0, f, 0, block, true) }) }
+			w.createFile(f, 1<<20)
 			write()
 			w.await()
-			time.Sleep(10 * time.Millisecond) // the next write has another time, which goes to the file system's journal
+			time.Sleep(10 * time.Millisecond) // the next write changes mtime, which the file system journals
 			write()
 			w.await()
 			d.Slow(t, device.Hang)
@@ -42,7 +43,7 @@ func TestLoops_DoNotHangWithTheDisk(t *testing.T) {
 			select {
 			case <-begun:
 			case <-time.After(10 * time.Second):
-				t.Error("who gives an order to a disk that hangs, hangs with it")
+				t.Error("submitting to a hung disk blocked the caller")
 			}
 			d.Slow(t, 0)
 			<-begun
@@ -52,10 +53,10 @@ func TestLoops_DoNotHangWithTheDisk(t *testing.T) {
 	}
 }
 
-// commit has the file system write its journal.
-func commit(folder string) {
-	if f, err := os.Open(folder); err == nil {
-		_ = unix.Syncfs(int(f.Fd())) // it ends when the disk goes on
+// commit forces a file system journal commit.
+func commit(root string) {
+	if f, err := os.Open(root); err == nil {
+		_ = unix.Syncfs(int(f.Fd())) // returns when the disk resumes
 		_ = f.Close()
 	}
 }

@@ -12,11 +12,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// benchFile is written once before anything is measured, so that no write meets an unwritten extent.
+// benchFile is the file size in bytes. The file is zero-filled first, so that no measured write hits an unwritten
+// extent.
 const benchFile = 64 << 20
 
-// BenchmarkDisk is what each loop gets through on the disk of the folder for tests, with so many operations in flight, and what
-// processor time the process spends on each.
+// BenchmarkDisk measures each loop's throughput and CPU time per operation in the temporary directory, at several
+// queue depths.
 func BenchmarkDisk(b *testing.B) {
 	for _, c := range []struct {
 		name  string
@@ -35,22 +36,23 @@ func BenchmarkDisk(b *testing.B) {
 	}
 }
 
-// worker is a loop over a new directory, and who gives it one order after the other.
-type worker struct {
+// fixture drives a disk loop on a new directory.
+type fixture struct {
 	t    testing.TB
 	loop Loop
 	buf  event.Buf
 	done chan event.Event
 }
 
-// newWorker opens the loop of that name, or skips what needs it. depth is how many orders may be in flight.
-func newWorker(t testing.TB, choice, folder string, depth int) *worker {
+// newFixture opens the chosen loop, or skips the test if it is unavailable. depth is the maximum number of operations
+// in flight.
+func newFixture(t testing.TB, choice, root string, depth int) *fixture {
 	t.Helper()
-	dir, err := files.Open(folder)
+	dir, err := files.Open(root)
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := &worker{t: t, done: make(chan event.Event, depth)}
+	w := &fixture{t: t, done: make(chan event.Event, depth)}
 	t.Cleanup(func() {
 		if w.loop != nil {
 			w.loop.Close()
@@ -59,52 +61,54 @@ func newWorker(t testing.TB, choice, folder string, depth int) *worker {
 			t.Error(err)
 		}
 	})
-	if w.loop, err = Open(choice, dir, slog.New(slog.DiscardHandler), func(ev event.Event) { w.done <- ev }); err != nil {
+	if w.loop, err = Open(choice, dir, slog.New(slog.DiscardHandler), func(ev event.Event) {
+		w.done <- ev
+	}); err != nil {
 		t.Skip(err)
 	}
 	return w
 }
 
-// begin gives an order.
-func (w *worker) begin(order func()) {
+// submit starts the effect that emit adds to w.buf.
+func (w *fixture) submit(emit func()) {
 	w.buf.Reset()
-	order()
+	emit()
 	w.loop.Submit(&w.buf.Effects()[0])
 	w.loop.Flush()
 }
 
-// await takes the next outcome.
-func (w *worker) await() {
+// await waits for the next completion.
+func (w *fixture) await() {
 	w.t.Helper()
 	if ev := <-w.done; ev.Status != event.StatusOK {
 		w.t.Fatal(ev.Status)
 	}
 }
 
-// file makes a file of so many bytes.
-func (w *worker) file(f event.File, size int64) {
+// createFile creates and syncs a file of size bytes.
+func (w *fixture) createFile(f event.File, size int64) {
 	w.t.Helper()
-	for _, order := range []func(){
+	for _, emit := range []func(){
 		func() { w.buf.CreateFile(0, f) },
 		func() { w.buf.AllocateFile(0, f, size) },
 		func() { w.buf.SyncFile(0, f) },
 		func() { w.buf.SyncDir(0, f.Dir()) },
 	} {
-		w.begin(order)
+		w.submit(emit)
 		w.await()
 	}
 }
 
 func benchDisk(b *testing.B, choice string, size, depth int, read bool) {
-	w := newWorker(b, choice, b.TempDir(), depth)
+	w := newFixture(b, choice, b.TempDir(), depth)
 	f := event.File{Kind: event.FileChunk, Store: event.Shard0}
-	w.file(f, benchFile)
+	w.createFile(f, benchFile)
 	data := make([][]byte, depth)
 	for i := range data {
 		data[i] = fmt.Append(files.Alloc(size)[:0], "bench")[:size]
 	}
 	next := 0
-	order := func() {
+	emit := func() {
 		at := int64(next) * int64(size) % benchFile
 		if read {
 			w.buf.ReadFile(0, f, at, int64(size))
@@ -115,11 +119,11 @@ func benchDisk(b *testing.B, choice string, size, depth int, read bool) {
 	}
 	b.SetBytes(int64(size))
 	for range depth - 1 {
-		w.begin(order)
+		w.submit(emit)
 	}
 	before := processorTime(b)
 	for b.Loop() {
-		w.begin(order)
+		w.submit(emit)
 		w.await()
 	}
 	b.ReportMetric(float64((processorTime(b)-before).Microseconds())/float64(b.N), "cpu-us/op")
@@ -128,7 +132,7 @@ func benchDisk(b *testing.B, choice string, size, depth int, read bool) {
 	}
 }
 
-// processorTime is what the process has used, in its own code and in the kernel.
+// processorTime returns the user and system CPU time of the process.
 func processorTime(b *testing.B) time.Duration {
 	var used unix.Rusage
 	if err := unix.Getrusage(unix.RUSAGE_SELF, &used); err != nil {

@@ -16,13 +16,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// folder is where the binary under test lies.
-var folder string
+// binaryDir holds the binary under test.
+var binaryDir string
 
-// highwater is the path of the binary under test, built when the first test wants it: benchmarks do not.
-var highwater = sync.OnceValues(func() (string, error) { return process.Build(folder) })
+// highwater builds the binary on first use and returns its path. Benchmarks do not need it.
+var highwater = sync.OnceValues(func() (string, error) { return process.Build(binaryDir) })
 
-// binary is highwater, or the end of the test.
+// binary returns the path of the binary, failing the test if the build fails.
 func binary(t *testing.T) string {
 	t.Helper()
 	path, err := highwater()
@@ -32,34 +32,34 @@ func binary(t *testing.T) string {
 	return path
 }
 
-// confinement is the variable that makes this test binary confine itself and become the command that it is given.
+// confinement is the environment variable that makes this test binary sandbox itself and exec its arguments.
 const confinement = "CONFINEMENT"
 
 func TestMain(m *testing.M) {
 	if how := os.Getenv(confinement); how != "" {
-		fmt.Fprintln(os.Stderr, become(how, os.Args[1:]))
+		fmt.Fprintln(os.Stderr, execConfined(how, os.Args[1:]))
 		os.Exit(1)
 	}
 	os.Exit(device.Main(tests{m}))
 }
 
-// tests are those of this package, with a folder for the binary.
+// tests wraps testing.M to create and remove binaryDir.
 type tests struct{ *testing.M }
 
 func (m tests) Run() int {
 	var err error
-	if folder, err = os.MkdirTemp("", "highwater-diskloop-"); err != nil {
+	if binaryDir, err = os.MkdirTemp("", "highwater-diskloop-"); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
-	defer func() { _ = os.RemoveAll(folder) }() // nobody needs it any more
+	defer func() { _ = os.RemoveAll(binaryDir) }() // best effort
 	return m.M.Run()
 }
 
-// confined is a command like the real binary, which runs it confined as how says:
+// confined returns a script that runs the binary under one of these restrictions:
 //
-//	deny SYSCALL ERRNO    a seccomp filter answers the system call with the error
-//	memlock BYTES         so much locked memory, and no right to lock more
+//	deny SYSCALL ERRNO    a seccomp filter fails the system call with ERRNO
+//	memlock BYTES         locked memory is limited to BYTES
 func confined(t *testing.T, how string) string {
 	t.Helper()
 	self, err := os.Executable()
@@ -74,8 +74,8 @@ func confined(t *testing.T, how string) string {
 	return path
 }
 
-// become confines this thread and executes args on it: the confinement stays. It returns only an error.
-func become(how string, args []string) error {
+// execConfined restricts this thread and execs args, which inherit the restriction. It returns only on error.
+func execConfined(how string, args []string) error {
 	runtime.LockOSThread()
 	var number uint32
 	var value uint64
@@ -92,7 +92,7 @@ func become(how string, args []string) error {
 			return err
 		}
 		if err := limitLocked(value); err != nil {
-			return fmt.Errorf("limit of locked memory: %w", err)
+			return fmt.Errorf("set RLIMIT_MEMLOCK: %w", err)
 		}
 	default:
 		return fmt.Errorf("unknown confinement %q", how)
@@ -100,10 +100,10 @@ func become(how string, args []string) error {
 	return syscall.Exec(args[0], args, []string{"PATH=/usr/bin:/bin"})
 }
 
-// deny makes the system call of that number fail with errno, for this thread and all that it becomes.
+// deny makes a system call fail with errno, in this thread and any program it execs.
 func deny(number, errno uint32) error {
 	filter := []unix.SockFilter{
-		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: 0}, // the number of the call
+		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: 0}, // load the system call number
 		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: number, Jf: 1},
 		{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ERRNO | errno},
 		{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ALLOW},
@@ -115,7 +115,7 @@ func deny(number, errno uint32) error {
 	return unix.Prctl(unix.PR_SET_SECCOMP, unix.SECCOMP_MODE_FILTER, uintptr(unsafe.Pointer(&program)), 0, 0)
 }
 
-// limitLocked takes the right to lock memory beyond bytes away, root's as well.
+// limitLocked limits locked memory to bytes, even for root.
 func limitLocked(bytes uint64) error {
 	if err := unix.Setrlimit(unix.RLIMIT_MEMLOCK, &unix.Rlimit{Cur: bytes, Max: bytes}); err != nil {
 		return err

@@ -8,32 +8,32 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// againAtMost bounds how often EAGAIN is believed. Blocking descriptors do not give it, some file systems under memory
-// pressure do.
-const againAtMost = 100
+// maxRetries limits retries after EAGAIN. Blocking descriptors should not return it, but some file systems do under
+// memory pressure.
+const maxRetries = 100
 
-// WriteBlocks writes all of data at offset, both multiples of BlockSize, through what the kernel may cut short. If
-// durable, the bytes survive a power cut when it returns nil. data must be Aligned in direct mode.
+// WriteBlocks writes all of data at offset, continuing after short writes. The length and offset must be multiples of
+// BlockSize, and data must be Aligned in direct mode. If durable is set, a successful write survives power loss.
 func WriteBlocks(fd int, data []byte, offset int64, durable bool, m Mode) error {
 	flags := 0
 	if durable && m.DSync {
 		flags = unix.RWF_DSYNC
 	}
-	again := 0
+	retries := 0
 	for len(data) > 0 {
 		n, err := unix.Pwritev2(fd, [][]byte{data}, offset, flags)
 		if err != nil {
-			if retry(err, &again) {
+			if retry(err, &retries) {
 				continue
 			}
 			return err
 		}
-		// A direct write must go on at a block: what lies behind the last whole one is written again.
+		// Direct I/O must resume on a block boundary, so rewrite any partial block.
 		if n < len(data) {
 			n -= n % event.BlockSize
 		}
 		if n <= 0 {
-			if again++; again > againAtMost {
+			if retries++; retries > maxRetries {
 				return unix.EIO
 			}
 			continue
@@ -46,20 +46,20 @@ func WriteBlocks(fd int, data []byte, offset int64, durable bool, m Mode) error 
 	return nil
 }
 
-// ReadBlocks fills p from offset, both multiples of BlockSize, and tells how many bytes there were: fewer only at the
-// end of the file. p must be Aligned in direct mode.
+// ReadBlocks fills p from offset and returns the number of bytes read, which is short only at end of file. The length
+// and offset must be multiples of BlockSize, and p must be Aligned in direct mode.
 func ReadBlocks(fd int, p []byte, offset int64) (int, error) {
-	got, again := 0, 0
+	got, retries := 0, 0
 	for got < len(p) {
 		n, err := unix.Pread(fd, p[got:], offset+int64(got))
 		if err != nil {
-			if retry(err, &again) {
+			if retry(err, &retries) {
 				continue
 			}
 			return got, err
 		}
 		got += n
-		// A read that ends inside a block met the end: a direct read could not go on from there.
+		// A partial block means end of file. Direct I/O could not resume there anyway.
 		if n == 0 || n%event.BlockSize != 0 {
 			break
 		}
@@ -76,7 +76,7 @@ func Fdatasync(fd int) error {
 	}
 }
 
-// Fsync makes the content, the size and the rest of the inode of fd durable, and empties the device's write cache.
+// Fsync makes the content and all metadata of fd durable, and flushes the device's write cache.
 func Fsync(fd int) error {
 	for {
 		if err := unix.Fsync(fd); err != unix.EINTR {
@@ -85,15 +85,15 @@ func Fsync(fd int) error {
 	}
 }
 
-// retry reports whether err asks for another attempt, and waits a little before it.
-func retry(err error, again *int) bool {
+// retry reports whether to retry after err. It backs off first on EAGAIN.
+func retry(err error, retries *int) bool {
 	switch {
 	case errors.Is(err, unix.EINTR):
 		return true
 	case errors.Is(err, unix.EAGAIN):
-		*again++
-		time.Sleep(time.Duration(*again) * 100 * time.Microsecond)
-		return *again <= againAtMost
+		*retries++
+		time.Sleep(time.Duration(*retries) * 100 * time.Microsecond)
+		return *retries <= maxRetries
 	}
 	return false
 }

@@ -14,27 +14,28 @@ import (
 type Handle struct {
 	FD   int
 	file event.File
-	refs int           // its users, and one for the cache while it is in it
-	at   *list.Element // nil when the cache has dropped it
+	refs int           // one per user, plus one while cached
+	elem *list.Element // LRU position; nil once removed from the cache
 }
 
-// cache keeps descriptors of recently used files open. Its mutex is never held over a system call that can wait.
+// cache is an LRU cache of open files. mu is never held across a blocking system call.
 type cache struct {
 	mu    sync.Mutex
 	open  map[event.File]*Handle
-	order *list.List // of *Handle, least recently used in front
-	most  int
+	lru   *list.List // of *Handle, least recently used first
+	limit int
 }
 
-func (c *cache) init(most int) {
+func (c *cache) init(limit int) {
 	c.open = make(map[event.File]*Handle)
-	c.order = list.New()
-	c.most = most
+	c.lru = list.New()
+	c.limit = limit
 }
 
-// Acquire opens f, or finds it open. With create it is made if it is missing. Every Acquire ends in one Release.
+// Acquire returns a handle for f, opening the file if it is not cached. If create is set, a missing file is created.
+// The caller must Release the handle.
 func (d *Dir) Acquire(f event.File, create bool) (*Handle, error) {
-	if h := d.cache.take(f); h != nil {
+	if h := d.cache.get(f); h != nil {
 		return h, nil
 	}
 	flags := d.mode.openFlags()
@@ -48,10 +49,10 @@ func (d *Dir) Acquire(f event.File, create bool) (*Handle, error) {
 	return d.cache.add(&Handle{FD: fd, file: f}), nil
 }
 
-// Cached is Acquire for who must not wait: nil if f is not open.
-func (d *Dir) Cached(f event.File) *Handle { return d.cache.take(f) }
+// Cached is a non-blocking Acquire. It returns nil if f is not already open.
+func (d *Dir) Cached(f event.File) *Handle { return d.cache.get(f) }
 
-// Descriptor is FD, for who knows a handle by its interface.
+// Descriptor returns h.FD.
 func (h *Handle) Descriptor() int { return h.FD }
 
 func openRetry(path string, flags int) (int, error) {
@@ -62,19 +63,20 @@ func openRetry(path string, flags int) (int, error) {
 	}
 }
 
-// Release gives h back.
-func (d *Dir) Release(h *Handle) { closeAll(d.cache.drop(h)) }
+// Release drops the caller's reference to h.
+func (d *Dir) Release(h *Handle) { closeAll(d.cache.unref(h)) }
 
-// ReleaseSoon is Release for who must not wait: the last close of a removed file frees its blocks, which takes a while.
-func (d *Dir) ReleaseSoon(h *Handle) {
-	if last := d.cache.drop(h); len(last) > 0 {
+// ReleaseAsync is a non-blocking Release. It closes the file in the background, because the last close of a removed
+// file frees its blocks and can be slow.
+func (d *Dir) ReleaseAsync(h *Handle) {
+	if last := d.cache.unref(h); len(last) > 0 {
 		d.closing.Go(func() { closeAll(last) })
 	}
 }
 
-// Forget closes the handles of the files for which gone holds, as soon as their users have released them. To be called
-// before a path changes its meaning.
-func (d *Dir) Forget(gone func(event.File) bool) { d.cache.forget(gone) }
+// Invalidate removes the matching files from the cache; each is closed once its users release it. Call it before
+// renaming or removing a path.
+func (d *Dir) Invalidate(match func(event.File) bool) { d.cache.invalidate(match) }
 
 // OpenFiles counts the files that the cache holds open.
 func (d *Dir) OpenFiles() int {
@@ -83,18 +85,19 @@ func (d *Dir) OpenFiles() int {
 	return len(d.cache.open)
 }
 
-func (c *cache) take(f event.File) *Handle {
+func (c *cache) get(f event.File) *Handle {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	h := c.open[f]
 	if h != nil {
 		h.refs++
-		c.order.MoveToBack(h.at)
+		c.lru.MoveToBack(h.elem)
 	}
 	return h
 }
 
-// add puts h into the cache, unless another opened the same file meanwhile: then that one is used and h is closed.
+// add caches and returns h. If another goroutine opened the same file first, add closes h and returns the cached
+// handle.
 func (c *cache) add(h *Handle) *Handle {
 	c.mu.Lock()
 	if first := c.open[h.file]; first != nil {
@@ -104,7 +107,7 @@ func (c *cache) add(h *Handle) *Handle {
 		return first
 	}
 	h.refs = 2
-	h.at = c.order.PushBack(h)
+	h.elem = c.lru.PushBack(h)
 	c.open[h.file] = h
 	cold := c.evict()
 	c.mu.Unlock()
@@ -112,10 +115,11 @@ func (c *cache) add(h *Handle) *Handle {
 	return h
 }
 
-// evict takes the coldest handles that nobody uses out of a full cache. A cache whose every handle is used grows.
+// evict removes the least recently used idle handles until the cache is within its limit. The cache exceeds the limit
+// if all handles are in use.
 func (c *cache) evict() []*Handle {
 	var cold []*Handle
-	for at := c.order.Front(); at != nil && len(c.open) > c.most; {
+	for at := c.lru.Front(); at != nil && len(c.open) > c.limit; {
 		h := at.Value.(*Handle)
 		at = at.Next()
 		if h.refs == 1 {
@@ -128,14 +132,14 @@ func (c *cache) evict() []*Handle {
 
 // remove takes h out of the cache and drops the cache's reference.
 func (c *cache) remove(h *Handle) {
-	c.order.Remove(h.at)
+	c.lru.Remove(h.elem)
 	delete(c.open, h.file)
-	h.at = nil
+	h.elem = nil
 	h.refs--
 }
 
-// drop takes one user's reference away and returns h if it was the last.
-func (c *cache) drop(h *Handle) []*Handle {
+// unref drops one reference and returns h if it must now be closed.
+func (c *cache) unref(h *Handle) []*Handle {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if h.refs--; h.refs == 0 {
@@ -144,11 +148,11 @@ func (c *cache) drop(h *Handle) []*Handle {
 	return nil
 }
 
-func (c *cache) forget(gone func(event.File) bool) {
+func (c *cache) invalidate(match func(event.File) bool) {
 	c.mu.Lock()
 	var unused []*Handle
 	for f, h := range c.open {
-		if gone(f) {
+		if match(f) {
 			c.remove(h)
 			if h.refs == 0 {
 				unused = append(unused, h)
@@ -159,11 +163,11 @@ func (c *cache) forget(gone func(event.File) bool) {
 	closeAll(unused)
 }
 
-// closeAll closes descriptors. What a close reports was already told by the write or the sync that failed.
+// closeAll closes the handles. Errors are only logged, since a failed write or sync has already reported them.
 func closeAll(handles []*Handle) {
 	for _, h := range handles {
 		if err := unix.Close(h.FD); err != nil {
-			slog.Warn("close failed", "file", h.file.Path(), "error", err)
+			slog.Warn("cannot close file", "file", h.file.Path(), "error", err)
 		}
 	}
 }

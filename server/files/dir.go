@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Permissions of what is created: the data of a log is nobody else's to read.
+// Permissions of new directories and files. Log data is not world-readable.
 const (
 	dirPerm  = 0o750
 	filePerm = 0o640
@@ -22,25 +22,25 @@ const (
 // Dir is a locked data directory.
 type Dir struct {
 	root    string
-	fd      int // of root, open for the whole life: syncfs reports only errors that came after the descriptor was opened
+	fd      int // of root; kept open because syncfs reports only errors since the open
 	lock    *os.File
 	mode    Mode
 	cache   cache
-	closing sync.WaitGroup // of ReleaseSoon
+	closing sync.WaitGroup // background closes started by ReleaseAsync
 }
 
-// Open makes the data directory root if it is missing, locks it and finds out how its file system writes. It fails with
-// InUse if another process holds it, and with Foreign if it holds other things than a broker's.
+// Open creates the data directory root if needed, locks it, and probes its write mode. It returns *InUse if another
+// process holds the lock, and *Foreign if the directory contains unrelated files and no store.
 func Open(root string) (*Dir, error) {
 	root, err := filepath.Abs(root)
 	if err != nil {
 		return nil, fmt.Errorf("data directory: %w", err)
 	}
-	if err := checkOurs(root); err != nil {
+	if err := checkNotForeign(root); err != nil {
 		return nil, fmt.Errorf("data directory: %w", err)
 	}
-	if err := makeRoot(root); err != nil {
-		return nil, fmt.Errorf("make data directory: %w%s", err, remedy(err))
+	if err := createRoot(root); err != nil {
+		return nil, fmt.Errorf("create data directory: %w%s", err, remedy(err))
 	}
 	lock, err := takeLock(root)
 	if err != nil {
@@ -54,20 +54,20 @@ func Open(root string) (*Dir, error) {
 	if d.mode, err = Probe(root); err != nil {
 		return nil, errors.Join(fmt.Errorf("write to data directory %s: %w%s", root, err, remedy(err)), d.Close())
 	}
-	d.cache.init(openFilesAtMost())
+	d.cache.init(maxOpenFiles())
 	return d, nil
 }
 
-// remedy is what to do about an error that a directory gives.
+// remedy returns advice to append to a permission error, or "" for other errors.
 func remedy(err error) string {
 	if errors.Is(err, fs.ErrPermission) || errors.Is(err, unix.EROFS) {
-		return ": this user may not write there. Give it the directory, or choose another one with --data"
+		return ": make the directory writable by this user, or choose another one with --data"
 	}
 	return ""
 }
 
-// makeRoot makes root and its missing parents, and makes the entry of what it made durable.
-func makeRoot(root string) error {
+// createRoot creates root and any missing parents, and syncs root's directory entry.
+func createRoot(root string) error {
 	if _, err := os.Stat(root); err == nil {
 		return nil
 	}
@@ -77,32 +77,32 @@ func makeRoot(root string) error {
 	return SyncPath(filepath.Dir(root))
 }
 
-// Close closes every handle that nobody holds and gives the directory up.
+// Close closes all unused handles and unlocks the directory.
 func (d *Dir) Close() error {
-	d.cache.forget(func(event.File) bool { return true })
+	d.cache.invalidate(func(event.File) bool { return true })
 	d.closing.Wait()
 	return errors.Join(unix.Close(d.fd), d.lock.Close())
 }
 
-// Root is the absolute path of the data directory.
+// Root returns the absolute path of the data directory.
 func (d *Dir) Root() string { return d.root }
 
-// FD is the descriptor of the data directory, for syncfs.
+// FD returns the descriptor of the data directory, for syncfs.
 func (d *Dir) FD() int { return d.fd }
 
-// LockFD is the descriptor of the lock file: a regular file of the file system that is always open.
+// LockFD returns the descriptor of the lock file, a regular file that stays open until Close.
 func (d *Dir) LockFD() int { return int(d.lock.Fd()) }
 
-// Mode says how files of this directory are opened and made durable.
+// Mode returns how files in this directory are opened and made durable.
 func (d *Dir) Mode() Mode { return d.mode }
 
-// Path is where f lies.
+// Path returns the absolute path of f.
 func (d *Dir) Path(f event.File) string { return filepath.Join(d.root, filepath.FromSlash(f.Path())) }
 
-// MakeParents makes the directories above f.
+// MakeParents creates the parent directories of f.
 func (d *Dir) MakeParents(f event.File) error { return os.MkdirAll(filepath.Dir(d.Path(f)), dirPerm) }
 
-// MakeDir makes the directory f and those above it.
+// MakeDir creates the directory f and its parents.
 func (d *Dir) MakeDir(f event.File) error { return os.MkdirAll(d.Path(f), dirPerm) }
 
 // SyncPath makes the entries of the directory at path durable.
@@ -114,27 +114,27 @@ func SyncPath(path string) error {
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
-// descriptorsKept are for what is open besides connections of clients and the cache of handles: names that are being changed, listeners,
-// connections of operators.
-const descriptorsKept = 128
+// reservedDescriptors are set aside for directory operations, listeners and HTTP connections.
+const reservedDescriptors = 128
 
-// ConnectionsAtMost is how many connections leave enough descriptors for files: without one the disk would count as broken.
-func ConnectionsAtMost() int {
+// MaxConnections returns how many connections can be open while leaving enough descriptors for files. A failure to
+// open a file would be treated as a disk failure.
+func MaxConnections() int {
 	const least = 16
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
-		return least // openFilesAtMost has told it
+		return least // maxOpenFiles logs this error
 	}
-	left := min(limit.Cur, 1<<30) // it may be infinite
-	return max(int(left)-openFilesAtMost()-descriptorsKept, least)
+	left := min(limit.Cur, 1<<30) // the limit may be RLIM_INFINITY
+	return max(int(left)-maxOpenFiles()-reservedDescriptors, least)
 }
 
-// openFilesAtMost bounds the cache of handles: half of what the process may open, the rest is for connections.
-func openFilesAtMost() int {
+// maxOpenFiles returns the size of the handle cache: half the open file limit, leaving the rest for connections.
+func maxOpenFiles() int {
 	const least, most = 64, 16384
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
-		slog.Warn("cannot read the limit of open files", "assumed", least*2, "error", err)
+		slog.Warn("cannot read the open file limit (RLIMIT_NOFILE)", "assumed", least*2, "error", err)
 		return least
 	}
 	return int(min(max(limit.Cur/2, least), most))

@@ -1,24 +1,24 @@
-// Package files is the ground a broker stands on: one data directory, locked against a second process, in which every
-// event.File has its place.
+// Package files manages a broker's data directory. It locks the directory and maps each event.File to a path and an
+// open descriptor.
 //
-//	event.File --Path--> DATA/shard-0/journal/00000003 --Acquire--> Handle{FD} --Release--> cache, closed when cold
+//	event.File --Path--> DATA/shard-0/journal/00000003 --Acquire--> Handle{FD} --Release--> LRU cache
 //	DATA/lock   flock: one process per directory
 //
-// Life of a file: the core names it by an event.File; the disk loop acquires its handle (opened on first use, kept in a
-// bounded cache, O_DIRECT where the file system allows), works on the descriptor, and releases it. A rename or a removal
-// forgets the handles below the path; whoever holds one keeps a valid descriptor until its Release.
+// The core identifies a file by an event.File. The disk loop acquires a handle, uses its descriptor and releases it.
+// Files are opened on first use, with O_DIRECT if supported, and kept in a bounded cache. A rename or removal
+// invalidates the cached handles under that path, but an acquired handle stays valid until Release.
 //
-// Laws:
+// Invariants:
 //
-//	FS-1  One process uses a data directory at a time: the lock is held from Open to Close and dies with the process.
+//	FS-1  Only one process uses a data directory. The lock is held from Open until Close or process exit.
 //	      (by construction)
-//	FS-2  A descriptor is closed only when neither the cache nor a user holds it: no write can meet a reused number.
-//	      (by construction)
-//	FS-3  Parse is the inverse of event.File.Path: a name that no Path yields is unknown, counted and never touched.
+//	FS-2  A descriptor is closed only when neither the cache nor a user holds it, so a write never goes to a
+//	      reused descriptor number. (by construction)
+//	FS-3  Parse is the inverse of event.File.Path. Any other name is counted as unknown and never modified.
 //
-// The package makes the data directory and the lock file and nothing else; what lies inside is ordered by the core. A
-// directory that holds other people's files and no store is refused before the lock is made (foreign.go).
+// On its own the package creates only the data directory and its lock and probe files; the core decides the rest. A
+// directory with unrelated files and no store is rejected before the lock file is created (foreign.go).
 //
-// Start reading at dir.go, then cache.go; names.go reads directory entries back, store.go a whole store for who judges it
-// offline, mode.go finds out what the file system can do, memory.go allocates what direct I/O needs.
+// Start reading at dir.go, then cache.go. names.go parses directory entries, store.go reads a store for offline
+// inspection, mode.go probes the file system, and memory.go allocates aligned buffers.
 package files

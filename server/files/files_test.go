@@ -27,7 +27,7 @@ func open(t *testing.T) *Dir {
 	return d
 }
 
-func TestOpen_LocksTheDirectoryAndSaysWhoHoldsIt(t *testing.T) {
+func TestOpen_ReportsLockHolder(t *testing.T) {
 	d := open(t)
 	_, err := Open(d.Root())
 	var held *InUse
@@ -38,7 +38,7 @@ func TestOpen_LocksTheDirectoryAndSaysWhoHoldsIt(t *testing.T) {
 		t.Errorf("holder is pid %d, want %d", held.PID, os.Getpid())
 	}
 	if !strings.Contains(err.Error(), "--data") {
-		t.Errorf("message does not say what to do: %q", err)
+		t.Errorf("error %q does not suggest --data", err)
 	}
 }
 
@@ -66,7 +66,7 @@ func TestOpen_AfterCloseTakesTheLockAgain(t *testing.T) {
 	}
 }
 
-func TestOpen_RefusesAFileInPlaceOfTheDirectory(t *testing.T) {
+func TestOpen_RejectsRegularFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "data")
 	if err := os.WriteFile(path, nil, filePerm); err != nil {
 		t.Fatal(err)
@@ -76,10 +76,10 @@ func TestOpen_RefusesAFileInPlaceOfTheDirectory(t *testing.T) {
 	}
 }
 
-func TestHold_ExcludesBrokersAndChangesNothing(t *testing.T) {
+func TestLock_ExcludesBrokers(t *testing.T) {
 	root := t.TempDir()
 	if _, err := Hold(root); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("a directory that no broker ever used: %v", err)
+		t.Errorf("unused directory: got %v, want ErrNotExist", err)
 	}
 	d, err := Open(root)
 	if err != nil {
@@ -87,7 +87,7 @@ func TestHold_ExcludesBrokersAndChangesNothing(t *testing.T) {
 	}
 	var held *InUse
 	if _, err := Hold(root); !errors.As(err, &held) {
-		t.Errorf("a directory in use: %v", err)
+		t.Errorf("locked directory: got %v, want InUse", err)
 	}
 	if err := d.Close(); err != nil {
 		t.Fatal(err)
@@ -121,7 +121,8 @@ func TestParseStore(t *testing.T) {
 
 // anyFile draws a file or directory of any kind.
 func anyFile(t *rapid.T) event.File {
-	store := rapid.SampledFrom([]event.Machine{event.MetadataManager, event.Shard0, {Role: event.RoleShard, Index: 7}}).Draw(t, "store")
+	store := rapid.SampledFrom([]event.Machine{event.MetadataManager, event.Shard0,
+		{Role: event.RoleShard, Index: 7}}).Draw(t, "store")
 	kind := event.FileKind(rapid.IntRange(int(event.FileHardState), int(event.DirTopics)).Draw(t, "kind"))
 	f := event.File{Kind: kind, Store: store}
 	switch kind {
@@ -140,12 +141,12 @@ func anyFile(t *rapid.T) event.File {
 	return f
 }
 
-// FS-3, one half: every path is read back as the file it came from.
+// FS-3: every path parses back to its file.
 func TestParse_InvertsPath(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		f := anyFile(t)
 		if f.Kind == event.DirStore {
-			return // lies in the data directory itself, which is never listed
+			return // its parent, the data directory, is never listed
 		}
 		got, ok := Parse(f.Dir(), filepath.Base(f.Path()))
 		if !ok || got != f {
@@ -154,7 +155,7 @@ func TestParse_InvertsPath(t *testing.T) {
 	})
 }
 
-// FS-3, the other half: whatever name is accepted is the name that its file renders.
+// FS-3: Parse rejects names that Path would not produce.
 func TestParse_AcceptsOnlyCanonicalNames(t *testing.T) {
 	const id = "00112233445566778899aabbccddeeff"
 	dirs := []event.File{
@@ -164,7 +165,8 @@ func TestParse_AcceptsOnlyCanonicalNames(t *testing.T) {
 	names := []string{
 		"", ".", "..", "hard-state ", "Hard-state", "checkpoint-", "checkpoint--1", "checkpoint-00", "checkpoint-x",
 		"3", "00000003.tmp", "+0000003", "-0000003", "0000000003", "99999999999999999999", id, id + "-", id + "--1",
-		id + "-01", strings.ToUpper(id) + "-1", id + "-1.deleted.deleted", id + "-4294967296", "00000000000000000001.log~",
+		id + "-01", strings.ToUpper(id) + "-1", id + "-1.deleted.deleted", id + "-4294967296",
+		"00000000000000000001.log~",
 		"1.log", "-0000000000000000001.log", "00000000000000000001.LOG", "99999999999999999999.index", "lost+found",
 	}
 	for _, dir := range dirs {
@@ -193,7 +195,7 @@ func TestList_SortsEntriesAndCountsUnknownNames(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// A directory under a file's name is as unknown as any other.
+	// A directory with a file's name also counts as unknown.
 	if err := os.Mkdir(filepath.Join(d.Path(journal), "00000009"), dirPerm); err != nil {
 		t.Fatal(err)
 	}
@@ -236,7 +238,7 @@ func TestBlocks_RoundTripInEveryMode(t *testing.T) {
 		t.Run(m.String(), func(t *testing.T) {
 			fd, err := OpenMode(filepath.Join(t.TempDir(), "f"), m)
 			if errors.Is(err, unix.EINVAL) {
-				t.Skipf("this file system does not know %s", m)
+				t.Skipf("this file system does not support %s", m)
 			}
 			if err != nil {
 				t.Fatal(err)
@@ -258,18 +260,18 @@ func TestBlocks_RoundTripInEveryMode(t *testing.T) {
 			if err != nil || n != len(want) || !bytes.Equal(got[:n], want) {
 				t.Fatalf("read %d bytes (%v), want the %d written", n, err, len(want))
 			}
-			// A file that was cut to an odd length ends there.
+			// A read stops at an unaligned end of file.
 			if err := unix.Ftruncate(fd, event.BlockSize+5); err != nil {
 				t.Fatal(err)
 			}
 			if n, err := ReadBlocks(fd, got, event.BlockSize); err != nil || n != 5 {
-				t.Fatalf("read %d bytes (%v) behind the cut, want 5", n, err)
+				t.Fatalf("read %d bytes (%v) after truncation, want 5", n, err)
 			}
 		})
 	}
 }
 
-func TestCache_KeepsAHeldDescriptorThroughForget(t *testing.T) {
+func TestCache_AcquiredHandleSurvivesInvalidate(t *testing.T) {
 	d := open(t)
 	f := event.File{Kind: event.FileSegment, Store: event.Shard0, Base: 1}
 	if err := d.MakeParents(f); err != nil {
@@ -279,16 +281,16 @@ func TestCache_KeepsAHeldDescriptorThroughForget(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d.Forget(func(g event.File) bool { return g == f })
+	d.Invalidate(func(g event.File) bool { return g == f })
 	if err := unix.Fstat(h.FD, &unix.Stat_t{}); err != nil {
-		t.Fatalf("descriptor died under its user: %v", err)
+		t.Fatalf("descriptor closed while in use: %v", err)
 	}
 	again, err := d.Acquire(f, false)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if again == h {
-		t.Error("a forgotten handle was given out again")
+		t.Error("Acquire returned an invalidated handle")
 	}
 	d.Release(again)
 	d.Release(h)
@@ -297,15 +299,15 @@ func TestCache_KeepsAHeldDescriptorThroughForget(t *testing.T) {
 	}
 }
 
-// What who must not wait does: finds a file only if it is open, and lets somebody else close it.
-func TestCache_FindsWithoutOpeningAndClosesAside(t *testing.T) {
+// Cached never opens a file, and ReleaseAsync closes it in the background.
+func TestCache_NonBlockingAccess(t *testing.T) {
 	d := open(t)
 	f := event.File{Kind: event.FileSegment, Store: event.Shard0, Base: 1}
 	if err := d.MakeParents(f); err != nil {
 		t.Fatal(err)
 	}
 	if h := d.Cached(f); h != nil {
-		t.Fatal("a file that was never opened was found open")
+		t.Fatal("Cached returned a file that was never opened")
 	}
 	h, err := d.Acquire(f, true)
 	if err != nil {
@@ -313,24 +315,24 @@ func TestCache_FindsWithoutOpeningAndClosesAside(t *testing.T) {
 	}
 	same := d.Cached(f)
 	if same != h || same.Descriptor() != h.FD {
-		t.Fatalf("found %v, open is %v", same, h)
+		t.Fatalf("Cached = %v, want %v", same, h)
 	}
 	d.Release(h)
-	d.Forget(func(event.File) bool { return true })
+	d.Invalidate(func(event.File) bool { return true })
 	if h := d.Cached(f); h != nil {
-		t.Error("a forgotten file was found open")
+		t.Error("Cached returned an invalidated handle")
 	}
 	if err := unix.Fstat(same.FD, &unix.Stat_t{}); err != nil {
-		t.Fatalf("descriptor died under its user: %v", err)
+		t.Fatalf("descriptor closed while in use: %v", err)
 	}
-	d.ReleaseSoon(same)
+	d.ReleaseAsync(same)
 	d.closing.Wait()
 	if err := unix.Fstat(same.FD, &unix.Stat_t{}); !errors.Is(err, unix.EBADF) {
-		t.Errorf("the last release left it open: %v", err)
+		t.Errorf("fstat after the last release: got %v, want EBADF", err)
 	}
 }
 
-func TestTry_BelievesOnlyWhatComesBack(t *testing.T) {
+func TestProbeWith_VerifiesData(t *testing.T) {
 	d := open(t)
 	write := func(fd int, p []byte) error { return WriteBlocks(fd, p, 0, true, d.Mode()) }
 	read := func(fd int, p []byte) (int, error) { return ReadBlocks(fd, p, 0) }
@@ -340,14 +342,17 @@ func TestTry_BelievesOnlyWhatComesBack(t *testing.T) {
 		read  func(int, []byte) (int, error)
 		want  string
 	}{
-		"all well":     {write, read, ""},
-		"no write":     {func(int, []byte) error { return broken }, read, "broken"},
-		"lost write":   {func(fd int, p []byte) error { return write(fd, Alloc(len(p))) }, read, "other bytes"},
-		"no read":      {write, func(int, []byte) (int, error) { return 0, broken }, "broken"},
-		"short read":   {write, func(fd int, p []byte) (int, error) { n, err := read(fd, p); return n / 2, err }, "unexpected EOF"},
-		"nothing read": {write, func(_ int, p []byte) (int, error) { return len(p), nil }, "other bytes"},
+		"success":     {write, read, ""},
+		"write error": {func(int, []byte) error { return broken }, read, "broken"},
+		"lost write":  {func(fd int, p []byte) error { return write(fd, Alloc(len(p))) }, read, "data differs"},
+		"read error":  {write, func(int, []byte) (int, error) { return 0, broken }, "broken"},
+		"short read": {write, func(fd int, p []byte) (int, error) {
+			n, err := read(fd, p)
+			return n / 2, err
+		}, "unexpected EOF"},
+		"nothing read": {write, func(_ int, p []byte) (int, error) { return len(p), nil }, "data differs"},
 	} {
-		switch err := d.Try(c.write, c.read); {
+		switch err := d.ProbeWith(c.write, c.read); {
 		case c.want == "" && err != nil:
 			t.Errorf("%s: %v", name, err)
 		case c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)):
@@ -356,7 +361,7 @@ func TestTry_BelievesOnlyWhatComesBack(t *testing.T) {
 	}
 }
 
-func TestCache_ClosesTheColdestBeyondItsBound(t *testing.T) {
+func TestCache_EvictsLeastRecentlyUsed(t *testing.T) {
 	d := open(t)
 	d.cache.init(3)
 	file := func(base int64) event.File {
@@ -390,26 +395,26 @@ func TestCache_ClosesTheColdestBeyondItsBound(t *testing.T) {
 	d.Release(held)
 }
 
-func TestOpen_LeavesWhatIsSomebodyElsesAlone(t *testing.T) {
+func TestOpen_RejectsForeignDirectory(t *testing.T) {
 	for _, c := range []struct {
 		name    string
-		entries []string // those that end in / are folders
+		entries []string // a trailing / marks a directory
 		foreign bool
 	}{
 		{"nothing", nil, false},
 		{"a new file system", []string{"lost+found/"}, false},
-		{"a start that was killed", []string{"lock", "probe"}, false},
+		{"an interrupted first start", []string{"lock", "probe"}, false},
 		{"a store and a note", []string{"home/", "note"}, false},
 		{"a note", []string{"note"}, true},
-		{"a folder", []string{"photos/"}, true},
+		{"a directory", []string{"photos/"}, true},
 		{"a file with a store's name", []string{"home"}, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			root := t.TempDir()
 			for _, name := range c.entries {
 				var err error
-				if folder, ok := strings.CutSuffix(name, "/"); ok {
-					err = os.Mkdir(filepath.Join(root, folder), dirPerm)
+				if dir, ok := strings.CutSuffix(name, "/"); ok {
+					err = os.Mkdir(filepath.Join(root, dir), dirPerm)
 				} else {
 					err = os.WriteFile(filepath.Join(root, name), nil, filePerm)
 				}
@@ -429,7 +434,7 @@ func TestOpen_LeavesWhatIsSomebodyElsesAlone(t *testing.T) {
 				return
 			}
 			if entries, err := os.ReadDir(root); err != nil || len(entries) != len(c.entries) {
-				t.Errorf("entries %v, %v", entries, err)
+				t.Errorf("got entries %v, %v, want the directory unchanged", entries, err)
 			}
 		})
 	}

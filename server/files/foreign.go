@@ -7,21 +7,21 @@ import (
 	"os"
 )
 
-// Foreign says that a directory is somebody else's: it holds files, and no store.
+// Foreign is the error for a directory that contains unrelated files and no store.
 type Foreign struct {
 	Root string
-	Name string // of one entry
+	Name string // one of the unrelated entries
 }
 
-// Error says what to do.
+// Error implements error.
 func (e *Foreign) Error() string {
-	return fmt.Sprintf("directory %s holds %q and no data of a broker: choose an empty directory, or another one, with --data. "+
-		"Nothing in it was changed", e.Root, e.Name)
+	return fmt.Sprintf("directory %s contains %q and no broker data: choose an empty directory or an existing data "+
+		"directory with --data. The directory was not modified", e.Root, e.Name)
 }
 
-// checkOurs refuses a directory that holds other things and no store, before anything is made in it. A directory that does
-// not exist is nobody's. Beside a store, other entries are left alone.
-func checkOurs(root string) error {
+// checkNotForeign rejects a directory that contains unrelated entries and no store. It accepts a missing directory,
+// and unrelated entries next to a store.
+func checkNotForeign(root string) error {
 	info, err := os.Stat(root)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -40,7 +40,7 @@ func checkOurs(root string) error {
 		if _, store := ParseStore(e.Name()); store && e.IsDir() {
 			return nil
 		}
-		if !ours(e.Name()) {
+		if !isInitialEntry(e.Name()) {
 			other = e.Name()
 		}
 	}
@@ -50,6 +50,7 @@ func checkOurs(root string) error {
 	return nil
 }
 
-// ours reports whether an entry may lie in a data directory that has no store yet: what Open makes, and what every new
-// file system has.
-func ours(name string) bool { return name == lockName || name == probeName || name == "lost+found" }
+// isInitialEntry reports whether name is expected in a data directory that has no store yet.
+func isInitialEntry(name string) bool {
+	return name == lockName || name == probeName || name == "lost+found"
+}

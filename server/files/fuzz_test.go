@@ -9,11 +9,13 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// FuzzName feeds names of entries of each of a store's directories: law FS-3.
+// FuzzName checks FS-3 for entry names in each of a store's directories.
 func FuzzName(f *testing.F) {
 	shard := event.Machine{Role: event.RoleShard, Index: 3}
 	dirs := []event.File{
-		{Kind: event.DirStore, Store: shard}, {Kind: event.DirJournal, Store: shard}, {Kind: event.DirTopics, Store: shard},
+		{Kind: event.DirStore, Store: shard}, {Kind: event.DirJournal, Store: shard}, {
+			Kind: event.DirTopics, Store: shard,
+		},
 		{Kind: event.DirPartition, Store: shard, Topic: event.UUID{1}, Partition: 7},
 	}
 	for i, d := range dirs {
@@ -30,7 +32,7 @@ func FuzzName(f *testing.F) {
 			Decode: func(p []byte) (event.File, error) {
 				file, ok := Parse(dirs[int(dir)%len(dirs)], string(p))
 				if !ok {
-					return file, errors.New("no file of a store")
+					return file, errors.New("not a store file")
 				}
 				return file, nil
 			},
@@ -38,8 +40,9 @@ func FuzzName(f *testing.F) {
 			Same:   func(file, again event.File) bool { return file == again },
 		}
 		names.Judge(t, name)
-		if m, ok := ParseStore(string(name)); ok && (event.File{Kind: event.DirStore, Store: m}).Path() != string(name) {
-			t.Fatalf("%q is the folder of %v", name, m)
+		if m, ok := ParseStore(string(name)); ok &&
+			(event.File{Kind: event.DirStore, Store: m}).Path() != string(name) {
+			t.Fatalf("ParseStore accepted non-canonical name %q as %v", name, m)
 		}
 	})
 }

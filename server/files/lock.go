@@ -12,26 +12,27 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// lockName is the file that says who uses the directory.
+// lockName is the lock file. It contains the holder's process ID.
 const lockName = "lock"
 
-// InUse says that another process holds the data directory.
+// InUse is the error for a data directory that another process has locked.
 type InUse struct {
 	Root string
 	PID  int // 0 if it could not be read
 }
 
-// Error says what to do.
+// Error implements error.
 func (e *InUse) Error() string {
 	holder := "another process"
 	if e.PID != 0 {
 		holder = "pid " + strconv.Itoa(e.PID)
 	}
-	return fmt.Sprintf("data directory %s in use by %s: stop it, or choose another directory with --data", e.Root, holder)
+	return fmt.Sprintf("data directory %s in use by %s: stop it, or choose another directory with --data",
+		e.Root, holder)
 }
 
-// Hold locks the data directory root for who reads it while no broker may, and changes nothing in it. It fails with
-// InUse if a process holds it, and with fs.ErrNotExist if no broker ever did.
+// Lock locks the data directory root for offline inspection, without modifying it. It returns *InUse if the directory
+// is already locked, and fs.ErrNotExist if no broker has ever used it.
 func Hold(root string) (release func() error, err error) {
 	lock, err := os.OpenFile(filepath.Join(root, lockName), os.O_RDWR, 0)
 	if err != nil {
@@ -54,8 +55,8 @@ func flock(lock *os.File, root string) error {
 	return fmt.Errorf("lock data directory %s: %w", root, err)
 }
 
-// takeLock locks root/lock and writes the process id into it. The lock belongs to the open file: the kernel drops it
-// with the process, so a crash leaves nothing to clean up.
+// takeLock locks root/lock and writes the process ID to it. The kernel releases the lock when the process exits, so a
+// crash needs no cleanup.
 func takeLock(root string) (*os.File, error) {
 	lock, err := os.OpenFile(filepath.Join(root, lockName), os.O_RDWR|os.O_CREATE, filePerm)
 	if err != nil {
@@ -70,7 +71,7 @@ func takeLock(root string) (*os.File, error) {
 	return lock, nil
 }
 
-// writePID writes over what is there before it cuts the file: on a full file system there is no other block.
+// writePID overwrites the file before truncating it, because a full file system could not allocate a new block.
 func writePID(lock *os.File) error {
 	n, err := lock.WriteAt([]byte(strconv.Itoa(os.Getpid())+"\n"), 0)
 	if err != nil {

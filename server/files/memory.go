@@ -6,11 +6,10 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// Alloc returns size zeroed bytes whose first lies on a BlockSize boundary, as direct I/O needs it. The memory is the
-// garbage collector's: who drops the last slice frees it.
+// Alloc returns size zeroed, garbage-collected bytes, aligned to BlockSize for direct I/O.
 func Alloc(size int) []byte {
 	if p := make([]byte, size); Aligned(p) {
-		return p // every multiple of BlockSize is, as the runtime places them; but it promises nothing
+		return p // usual for multiples of BlockSize, but not guaranteed by the runtime
 	}
 	p := make([]byte, size+event.BlockSize-1)
 	skip := 0

@@ -12,16 +12,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Mode is how the files of a directory are written: found out by really writing, because flags that open(2) accepts may
-// still fail at the first write (network and overlay file systems, sandboxes).
+// Mode is how files in a data directory are written. It is detected with a real write, because on network and overlay
+// file systems and in sandboxes, flags that open(2) accepts can still fail later.
 type Mode struct {
-	// Direct: O_DIRECT, past the page cache.
+	// Direct selects O_DIRECT, which bypasses the page cache.
 	Direct bool
-	// DSync: pwritev2 with RWF_DSYNC, which is O_DSYNC for one write. Otherwise a durable write is followed by fdatasync.
+	// DSync selects pwritev2 with RWF_DSYNC for durable writes. Otherwise they are followed by fdatasync.
 	DSync bool
 }
 
-// String names the mode for the line that a broker prints when it starts.
+// String describes the mode for the startup message.
 func (m Mode) String() string {
 	switch {
 	case m.Direct && m.DSync:
@@ -40,47 +40,50 @@ func (m Mode) openFlags() int {
 	return flags
 }
 
-// OpenMode opens the file at path as m says, and makes it if it is missing.
+// OpenMode opens or creates the file at path in mode m.
 func OpenMode(path string, m Mode) (fd int, err error) {
 	return openRetry(path, m.openFlags()|unix.O_CREAT)
 }
 
-// probeName is the file with which Probe tries. It keeps its block, so that a start on a full file system needs no other.
+// probeName is the file that Probe writes. It is never removed, so that startup on a full file system needs no new
+// block.
 const probeName = "probe"
 
-// Probe writes and reads one block in the directory root, in the best mode first.
+// Probe returns the best mode in which a block can be written to and read back from the directory root.
 func Probe(root string) (Mode, error) {
 	var err error
 	for _, m := range []Mode{{Direct: true, DSync: true}, {Direct: true}, {}} {
-		if err = try(filepath.Join(root, probeName), m); err == nil {
+		if err = probeMode(filepath.Join(root, probeName), m); err == nil {
 			return m, nil
 		}
 		if errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EACCES) || errors.Is(err, unix.EROFS) {
-			break // says nothing about the mode, and no other would do better
+			break // every other mode would fail too
 		}
 	}
 	return Mode{}, err
 }
 
-func try(path string, m Mode) error {
-	return tryBy(path, m,
+func probeMode(path string, m Mode) error {
+	return probeWith(path, m,
 		func(fd int, p []byte) error { return WriteBlocks(fd, p, 0, true, m) },
 		func(fd int, p []byte) (int, error) { return ReadBlocks(fd, p, 0) })
 }
 
-// Try does what Probe does, in the directory's own mode, with somebody else's way to write and read at offset 0.
-func (d *Dir) Try(write func(fd int, p []byte) error, read func(fd int, p []byte) (int, error)) error {
-	return tryBy(filepath.Join(d.root, probeName), d.mode, write, read)
+// ProbeWith repeats the probe in the directory's mode, using the caller's functions to write and read at offset 0.
+func (d *Dir) ProbeWith(write func(fd int, p []byte) error, read func(fd int, p []byte) (int, error)) error {
+	return probeWith(filepath.Join(d.root, probeName), d.mode, write, read)
 }
 
-func tryBy(path string, m Mode, write func(fd int, p []byte) error, read func(fd int, p []byte) (int, error)) (err error) {
+func probeWith(
+	path string, m Mode, write func(fd int, p []byte) error, read func(fd int, p []byte) (int, error),
+) (err error) {
 	fd, err := OpenMode(path, m)
 	if err != nil {
 		return fmt.Errorf("open %s (%s): %w", path, m, err)
 	}
 	defer func() { err = errors.Join(err, unix.Close(fd)) }()
 	want := Alloc(event.BlockSize)
-	_, _ = rand.Read(want) // never fails; what an earlier trial left must not pass for this one's
+	_, _ = rand.Read(want) // never fails; random so that an earlier probe's data cannot match
 	if err := write(fd, want); err != nil {
 		return fmt.Errorf("write %s (%s): %w", path, m, err)
 	}
@@ -89,7 +92,7 @@ func tryBy(path string, m Mode, write func(fd int, p []byte) error, read func(fd
 		return fmt.Errorf("read %s (%s): %d bytes: %w", path, m, n, orUnexpectedEOF(err))
 	}
 	if !bytes.Equal(got, want) {
-		return fmt.Errorf("read %s (%s): other bytes than were written", path, m)
+		return fmt.Errorf("read %s (%s): data differs from what was written", path, m)
 	}
 	return nil
 }

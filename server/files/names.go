@@ -10,8 +10,8 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// List reads the directory f: its entries in name order, and, if there were any, one last entry of Kind FileNone whose
-// Size counts the names that no event.File yields.
+// List returns the entries of directory f in name order. If any names are unknown, it appends an entry of Kind
+// FileNone whose Size is their count.
 func (d *Dir) List(f event.File) ([]event.FileInfo, error) {
 	entries, err := os.ReadDir(d.Path(f))
 	if err != nil {
@@ -44,17 +44,16 @@ func (d *Dir) List(f event.File) ([]event.FileInfo, error) {
 	return infos, nil
 }
 
-// Parse reads the name of an entry of the directory dir back into the file that it names. FS-3: what it accepts, Path
-// renders as the very same name.
+// Parse returns the file that name denotes in directory dir. It accepts only names that Path produces (FS-3).
 func Parse(dir event.File, name string) (event.File, bool) {
-	f, ok := guess(dir, name)
+	f, ok := parseEntry(dir, name)
 	if !ok || f.Dir() != dir || path.Base(f.Path()) != name {
 		return event.File{}, false
 	}
 	return f, true
 }
 
-// ParseStore reads the name of a store's folder in the data directory: home, shard-0.
+// ParseStore parses the name of a store directory, such as "home" (the metadata store) or "shard-0".
 func ParseStore(name string) (event.Machine, bool) {
 	m := event.MetadataManager
 	if number, ok := strings.CutPrefix(name, "shard-"); ok {
@@ -67,30 +66,30 @@ func ParseStore(name string) (event.Machine, bool) {
 	return m, name == event.File{Kind: event.DirStore, Store: m}.Path()
 }
 
-func guess(dir event.File, name string) (event.File, bool) {
+func parseEntry(dir event.File, name string) (event.File, bool) {
 	f := event.File{Store: dir.Store}
 	switch dir.Kind {
 	case event.DirStore:
-		return guessStore(f, name)
+		return parseStoreEntry(f, name)
 	case event.DirJournal:
-		return guessNumber(f, event.FileChunk, name)
+		return parseNumbered(f, event.FileChunk, name)
 	case event.DirTopics:
-		return guessPartition(f, name)
+		return parseTopicsEntry(f, name)
 	case event.DirPartition:
 		f.Topic, f.Partition = dir.Topic, dir.Partition
 		if base, ok := strings.CutSuffix(name, ".log"); ok {
-			return guessNumber(f, event.FileSegment, base)
+			return parseNumbered(f, event.FileSegment, base)
 		}
 		base, ok := strings.CutSuffix(name, ".index")
 		if !ok {
 			return f, false
 		}
-		return guessNumber(f, event.FileIndex, base)
+		return parseNumbered(f, event.FileIndex, base)
 	}
 	return f, false
 }
 
-func guessStore(f event.File, name string) (event.File, bool) {
+func parseStoreEntry(f event.File, name string) (event.File, bool) {
 	switch name {
 	case "hard-state":
 		f.Kind = event.FileHardState
@@ -105,18 +104,18 @@ func guessStore(f event.File, name string) (event.File, bool) {
 		if !ok {
 			return f, false
 		}
-		return guessNumber(f, event.FileCheckpoint, number)
+		return parseNumbered(f, event.FileCheckpoint, number)
 	}
 	return f, true
 }
 
-func guessNumber(f event.File, kind event.FileKind, digits string) (event.File, bool) {
+func parseNumbered(f event.File, kind event.FileKind, digits string) (event.File, bool) {
 	n, err := strconv.ParseInt(digits, 10, 64)
 	f.Kind, f.Base = kind, n
 	return f, err == nil && n >= 0
 }
 
-func guessPartition(f event.File, name string) (event.File, bool) {
+func parseTopicsEntry(f event.File, name string) (event.File, bool) {
 	if name == "identity" {
 		f.Kind = event.FileSidecar
 		return f, true

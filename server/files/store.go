@@ -14,34 +14,35 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ReadStore reads everything of the store of m in the data directory root but its segments. A file or folder that is missing
-// is empty. Blocks that the disk does not give are told, and are no error.
+// ReadStore reads m's store in the data directory root. Segments are read only on demand. Missing files and
+// directories count as empty. Unreadable blocks are recorded in the result instead of causing an error.
 func ReadStore(root string, m event.Machine) (*store.Files, error) {
 	r := storeReader{root: root, journal: true}
 	return r.read(m), r.err
 }
 
-// ReadSmall is ReadStore for who judges a store without its journal: the chunks are listed, and have no bytes.
-func ReadSmall(root string, m event.Machine) (*store.Files, error) {
+// ReadStoreWithoutJournal is like ReadStore, but lists the journal chunks without reading them.
+func ReadStoreWithoutJournal(root string, m event.Machine) (*store.Files, error) {
 	r := storeReader{root: root}
 	return r.read(m), r.err
 }
 
-// Held are the partitions that have a folder in the store of m, in the order of their names. Those that are being removed are not among them.
-func Held(root string, m event.Machine) ([]event.TP, error) {
+// ListPartitions returns the partitions that have a directory in m's store, in name order. It skips those pending
+// deletion.
+func ListPartitions(root string, m event.Machine) ([]event.TP, error) {
 	r := storeReader{root: root}
-	folders, _ := r.list(event.File{Kind: event.DirTopics, Store: m}, event.DirPartition)
-	held := make([]event.TP, len(folders))
-	for i, f := range folders {
+	dirs, _ := r.list(event.File{Kind: event.DirTopics, Store: m}, event.DirPartition)
+	held := make([]event.TP, len(dirs))
+	for i, f := range dirs {
 		held[i] = f.TP()
 	}
 	return held, r.err
 }
 
-// storeReader reads files below root. The first error stays; a missing file or folder is none.
+// storeReader reads files under root and keeps the first error. A missing file or directory is not an error.
 type storeReader struct {
 	root    string
-	journal bool // the bytes of chunks are wanted
+	journal bool // also read the journal chunks
 	err     error
 }
 
@@ -50,7 +51,9 @@ func (r *storeReader) read(m event.Machine) *store.Files {
 	small := func(file event.File) []byte {
 		data, unread := r.file(file)
 		for _, at := range unread {
-			f.Unread = append(f.Unread, store.Finding{File: file, Pos: at, Text: fmt.Sprintf("the disk does not give byte %d", at)})
+			f.Unread = append(f.Unread, store.Finding{
+				File: file, Pos: at, Text: fmt.Sprintf("I/O error reading the block at byte %d", at),
+			})
 		}
 		return data
 	}
@@ -71,8 +74,8 @@ func (r *storeReader) read(m event.Machine) *store.Files {
 		}
 		f.Chunks = append(f.Chunks, chunk)
 	}
-	folders, _ := r.list(event.File{Kind: event.DirTopics, Store: m}, event.DirPartition, event.DirTombstone)
-	f.Partitions = len(folders)
+	dirs, _ := r.list(event.File{Kind: event.DirTopics, Store: m}, event.DirPartition, event.DirTombstone)
+	f.Partitions = len(dirs)
 	_, f.Foreign = r.list(event.File{Kind: event.DirStore, Store: m})
 	return f
 }
@@ -87,23 +90,23 @@ func (r *storeReader) fail(err error) {
 	}
 }
 
-// file reads f. Where the disk does not give a block, it is zeros, and unread says where it begins.
+// file reads f. Unreadable blocks are returned as zeros, with their offsets in unread.
 func (r *storeReader) file(f event.File) (data []byte, unread []int64) {
 	data, err := os.ReadFile(r.path(f))
 	if errors.Is(err, unix.EIO) {
-		data, unread, err = readAround(r.path(f))
+		data, unread, err = readSkippingBadBlocks(r.path(f))
 	}
 	r.fail(err)
 	return data, unread
 }
 
-// readAround reads the file at path block by block: a read of many has nothing behind one that the disk does not give.
-func readAround(path string) (data []byte, unread []int64, err error) {
+// readSkippingBadBlocks reads a file block by block, because a larger read stops at the first bad block.
+func readSkippingBadBlocks(path string) (data []byte, unread []int64, err error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, nil, err
 	}
-	defer func() { _ = f.Close() }() // it was only read
+	defer func() { _ = f.Close() }() // opened read-only
 	info, err := f.Stat()
 	if err != nil {
 		return nil, nil, err
@@ -120,7 +123,7 @@ func readAround(path string) (data []byte, unread []int64, err error) {
 	return data, unread, nil
 }
 
-// segment reads up to n bytes of f; a missing file has none.
+// segment reads up to n bytes of f at offset at. A missing file counts as empty.
 func (r *storeReader) segment(f event.File, at, n int64) ([]byte, error) {
 	file, err := os.Open(r.path(f))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -138,7 +141,7 @@ func (r *storeReader) segment(f event.File, at, n int64) ([]byte, error) {
 	return p[:got], errors.Join(err, closed)
 }
 
-// list is the entries of some kinds in the folder dir, and whether there are any that no event.File yields.
+// list returns the entries of the given kinds in dir, and whether dir contains unknown names.
 func (r *storeReader) list(dir event.File, kinds ...event.FileKind) (found []event.File, foreign bool) {
 	entries, err := os.ReadDir(r.path(dir))
 	r.fail(err)

@@ -2,8 +2,8 @@ package memory
 
 import "math/bits"
 
-// Classes of sizes: whole pages up to 16 KiB, then four to each doubling, so that a frame of 4 MiB and its header do not
-// take 8. At most a fifth of a block is unused.
+// Size classes are whole pages up to 16 KiB, then four per doubling, so that a 4 MiB journal frame plus its header
+// does not take 8 MiB. At most a fifth of a larger block is wasted.
 //
 //	class   0    1    2    3     4     5     6     7     8  ...
 //	KiB     4    8   12   16    20    24    28    32    40  ...  8192
@@ -12,7 +12,8 @@ const (
 	classes = 4 + 9*4 // up to 8 MiB
 )
 
-// classOf is the class of blocks for size bytes, and their size. Beyond the last class it is classes, and size in whole pages.
+// classOf returns the size class and block size for size bytes. Above the largest class it returns classes, and size
+// rounded up to whole pages.
 func classOf(size int) (class, block int) {
 	pages := (max(size, 1) + page - 1) / page
 	if pages <= 4 {
@@ -28,7 +29,7 @@ func classOf(size int) (class, block int) {
 	return class, (1<<k + n*step) * page
 }
 
-// sizeOf is the size of a class's blocks.
+// sizeOf returns the block size of a class, in bytes.
 func sizeOf(class int) int {
 	if class < 4 {
 		return (class + 1) * page

@@ -1,18 +1,17 @@
-// Package memory is where the buffers of the core come from: mapped outside the heap, aligned to blocks as direct I/O needs
-// it, and handed out again when they were released.
+// Package memory is the core's buffer pool. Buffers are mapped outside the Go heap, aligned for direct I/O, and
+// reused after release.
 //
-//	core --Alloc--> free list of a class ---empty---> a new mapping        grower: fills lists ahead of need, off the loops
+//	core --Alloc--> free list of a size class --if empty--> mmap, and refill the list in the background
 //	  |                     ^
-//	  +------Release--------+   beyond the limit: unmapped
+//	  +------Release--------+   above the limit: munmap
 //
-// Why not the collector: at a gigabyte per second of appends, every frame and every copy on its way to a segment would be
-// garbage of a gigabyte per second more, each page of it touched anew; first touches cost more than the disk on virtual
-// machines.
+// With garbage-collected buffers, 1 GB/s of appends would create 1 GB/s of garbage for each copy of the data, all in
+// fresh pages. On virtual machines those page faults cost more than the disk writes.
 //
-// Laws:
+// Invariants:
 //
-//	ME-1  A buffer is released once, and its bytes belong to nobody until they are handed out again.
-//	ME-2  What is mapped and free never exceeds the limit. (by construction)
+//	ME-1  A buffer is released once, and is not accessed until it is allocated again.
+//	ME-2  Free mapped memory never exceeds the limit. (by construction)
 //
-// Builds that check dear laws overwrite what was released: whoever still looks at it sees noise.
+// Builds with expensive invariant checks overwrite released buffers to expose use after release.
 package memory

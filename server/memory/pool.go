@@ -10,54 +10,54 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Pool hands out buffers. Safe for concurrent use.
+// Pool allocates and reuses buffers. It is safe for concurrent use.
 type Pool struct {
-	limit int64 // bytes that may be mapped and free
+	limit int64 // maximum free bytes kept mapped
 
 	mu    sync.Mutex
 	free  [classes][][]byte
 	stats Stats
-	want  [classes]int // blocks of a class that the grower is to have ready
+	want  [classes]int // blocks for refill to map, by class
 
 	wake chan struct{}
 	done chan struct{}
 }
 
-// Stats are the pool's counters, in bytes but for Cold.
+// Stats holds the pool's counters.
 type Stats struct {
-	Used int64 // handed out
-	Free int64 // mapped and not handed out
-	Peak int64 // most that was ever mapped
-	Cold int64 // how often a buffer had to be mapped while somebody waited for it
+	Used int64 // bytes allocated
+	Free int64 // bytes mapped but not allocated
+	Peak int64 // maximum bytes ever mapped
+	Cold int64 // number of allocations that had to call mmap
 }
 
-// New makes a pool that keeps up to limit bytes for reuse, of which warm are touched at once: in the sizes that a broker under
-// load asks for.
+// New returns a pool that keeps up to limit free bytes for reuse. It prefaults up to warm bytes, in block sizes
+// typical of a loaded broker.
 func New(limit, warm int64) *Pool {
 	p := &Pool{limit: limit, wake: make(chan struct{}, 1), done: make(chan struct{})}
 	for left, size := warm, int64(largestWarm); size >= smallestWarm; size /= 2 {
 		for share := left / 2; share >= size; share -= size {
-			p.keep(mapped(int(size), true))
+			p.put(mapBlock(int(size), true))
 			left -= size
 		}
 	}
-	go p.grow()
+	go p.refill()
 	return p
 }
 
-// The blocks that New touches have these sizes, and those that lie a power of two apart between them. A full journal frame
-// fits into the largest.
+// New prefaults blocks from largestWarm down to smallestWarm, halving the size each time. The largest holds a full
+// journal frame.
 const (
 	largestWarm  = 5 << 20
 	smallestWarm = 20 << 10
 )
 
-// Alloc hands out a buffer of at least size bytes, whatever is in them, with one user.
+// Alloc returns an uninitialized buffer of at least size bytes, with one reference.
 func (p *Pool) Alloc(size int) *event.Buffer {
 	return event.NewBuffer(p.take(size), event.Machine{})
 }
 
-// Release takes b back. Nobody looks at its bytes any more.
+// Release returns b to the pool. Its bytes must not be accessed afterwards.
 func (p *Pool) Release(b *event.Buffer) {
 	bytes := b.Bytes
 	if bytes == nil {
@@ -72,28 +72,28 @@ func (p *Pool) Release(b *event.Buffer) {
 	p.mu.Lock()
 	p.stats.Used -= int64(len(bytes))
 	p.mu.Unlock()
-	p.keep(bytes)
+	p.put(bytes)
 }
 
-// Stats are the counters now.
+// Stats returns the current counters.
 func (p *Pool) Stats() Stats {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.stats
 }
 
-// Close ends the grower. What is handed out stays usable, and what is free stays mapped until the process ends.
+// Close stops background refilling. Allocated buffers stay valid, and free ones stay mapped until the process exits.
 func (p *Pool) Close() { close(p.done) }
 
-// stretch is how many classes a block may come from when its own is empty: to less than double the size that was asked for. Frames
-// of a steady load differ in size from turn to turn; fresh memory costs a fault for each of its pages.
-const stretch = 4
+// classesSearched is how many size classes an allocation tries, starting with its own. Journal frame sizes vary even
+// under steady load, and a somewhat larger block is cheaper than faulting in fresh pages.
+const classesSearched = 4
 
 func (p *Pool) take(size int) []byte {
 	c, size := classOf(size)
 	p.mu.Lock()
 	p.stats.Used += int64(size)
-	for up := c; up < min(c+stretch, classes); up++ {
+	for up := c; up < min(c+classesSearched, classes); up++ {
 		if len(p.free[up]) > 0 {
 			b := p.pop(up)
 			p.stats.Used += int64(len(b) - size)
@@ -102,7 +102,7 @@ func (p *Pool) take(size int) []byte {
 		}
 	}
 	if c < classes {
-		p.want[c] = min(p.want[c]+1, ahead)
+		p.want[c] = min(p.want[c]+1, maxRefill)
 	}
 	p.stats.Cold++
 	p.stats.Peak = max(p.stats.Peak, p.stats.Used+p.stats.Free)
@@ -111,15 +111,15 @@ func (p *Pool) take(size int) []byte {
 	case p.wake <- struct{}{}:
 	default:
 	}
-	return mapped(size, false)
+	return mapBlock(size, false)
 }
 
-// keep puts a block into its list. Where that is more than may be kept, blocks of the class that has most go: those that a burst of
-// another kind has left, and not those that come and go now.
-func (p *Pool) keep(b []byte) {
+// put adds a block to its free list. Above the limit it unmaps blocks from the class with the most free bytes, which
+// are probably left over from an earlier burst.
+func (p *Pool) put(b []byte) {
 	c, size := classOf(len(b))
 	if size != len(b) {
-		invariant.Violated("ME-1: %d bytes are no block of this pool", len(b))
+		invariant.Violated("ME-1: %d bytes is not a block size of this pool", len(b))
 	}
 	if c >= classes {
 		unmap(b)
@@ -129,17 +129,17 @@ func (p *Pool) keep(b []byte) {
 	p.free[c] = append(p.free[c], b)
 	p.stats.Free += int64(size)
 	p.stats.Peak = max(p.stats.Peak, p.stats.Used+p.stats.Free)
-	var gone [][]byte
+	var evicted [][]byte
 	for p.stats.Free > p.limit {
-		gone = append(gone, p.evict())
+		evicted = append(evicted, p.evict())
 	}
 	p.mu.Unlock()
-	for _, b := range gone {
+	for _, b := range evicted {
 		unmap(b)
 	}
 }
 
-// evict takes a block from the class that has most bytes. mu is held.
+// evict removes a block from the class with the most free bytes. The caller holds mu.
 func (p *Pool) evict() (b []byte) {
 	most, class := 0, 0
 	for c := range p.free {
@@ -150,7 +150,7 @@ func (p *Pool) evict() (b []byte) {
 	return p.pop(class)
 }
 
-// pop takes a free block of a class that has one. mu is held.
+// pop removes a block from a non-empty free list. The caller holds mu.
 func (p *Pool) pop(class int) (b []byte) {
 	list := p.free[class]
 	b, list[len(list)-1] = list[len(list)-1], nil
@@ -165,12 +165,11 @@ func unmap(b []byte) {
 	}
 }
 
-// ahead is how many blocks of a class that ran dry the grower makes at most: each costs a touch of all its pages, which no
-// loop should pay for.
-const ahead = 4
+// maxRefill limits the blocks mapped per class in one refill.
+const maxRefill = 4
 
-// grow makes blocks of the classes that ran dry.
-func (p *Pool) grow() {
+// refill maps and prefaults blocks for exhausted classes, keeping the page faults off the event loops.
+func (p *Pool) refill() {
 	for {
 		select {
 		case <-p.done:
@@ -183,16 +182,16 @@ func (p *Pool) grow() {
 			p.want[c] = 0
 			p.mu.Unlock()
 			for range n {
-				p.keep(mapped(sizeOf(c), true))
+				p.put(mapBlock(sizeOf(c), true))
 			}
 		}
 	}
 }
 
-// mapped is fresh memory; touched: all its pages are there.
-func mapped(size int, touched bool) []byte {
+// mapBlock maps size bytes of anonymous memory, optionally prefaulted.
+func mapBlock(size int, prefault bool) []byte {
 	flags := unix.MAP_ANON | unix.MAP_PRIVATE
-	if touched {
+	if prefault {
 		flags |= unix.MAP_POPULATE
 	}
 	b, err := unix.Mmap(-1, 0, size, unix.PROT_READ|unix.PROT_WRITE, flags)

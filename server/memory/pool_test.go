@@ -9,15 +9,15 @@ import (
 	"github.com/highwater-log/highwater/core/invariant"
 )
 
-func TestClassOf_HoldsWhatWasAskedAndWastesLittle(t *testing.T) {
+func TestClassOf_BoundsWaste(t *testing.T) {
 	last := -1
 	for size := 1; size <= 8<<20; size += 1 + size/97 {
 		c, block := classOf(size)
 		if block < size || block%page != 0 || c < last || c >= classes || sizeOf(c) != block {
-			t.Fatalf("%d bytes: class %d of %d, which has %d, behind class %d", size, c, block, sizeOf(c), last)
+			t.Fatalf("classOf(%d) = %d, %d; sizeOf = %d, previous class %d", size, c, block, sizeOf(c), last)
 		}
 		if size > 16<<10 && (block-size)*5 > block+5*page {
-			t.Fatalf("%d bytes get %d", size, block)
+			t.Fatalf("%d bytes got a block of %d, which wastes more than a fifth", size, block)
 		}
 		last = c
 	}
@@ -26,7 +26,7 @@ func TestClassOf_HoldsWhatWasAskedAndWastesLittle(t *testing.T) {
 	}
 }
 
-// release is what the shell does with an order to release b: its last user has gone.
+// release drops a reference to b and executes any release effect, as the server does.
 func release(p *Pool, b *event.Buffer) {
 	var out event.Buf
 	out.Drop(b)
@@ -35,7 +35,7 @@ func release(p *Pool, b *event.Buffer) {
 	}
 }
 
-func TestPool_ReusesWhatWasReleasedAndNothingElse(t *testing.T) {
+func TestPool_ReusesOnlyReleasedBuffers(t *testing.T) {
 	p := New(64<<20, 0)
 	defer p.Close()
 	seen := map[*byte]bool{}
@@ -43,10 +43,10 @@ func TestPool_ReusesWhatWasReleasedAndNothingElse(t *testing.T) {
 	for i := range 200 {
 		b := p.Alloc(1 << (12 + i%9))
 		if uintptr(unsafe.Pointer(&b.Bytes[0]))%event.BlockSize != 0 {
-			t.Fatal("it is not aligned")
+			t.Fatal("buffer is not block-aligned")
 		}
 		if at := &b.Bytes[0]; seen[at] {
-			t.Fatal("it is handed out twice")
+			t.Fatal("buffer was allocated twice")
 		} else {
 			seen[at] = true
 		}
@@ -62,17 +62,17 @@ func TestPool_ReusesWhatWasReleasedAndNothingElse(t *testing.T) {
 	cold := p.Stats().Cold
 	b := p.Alloc(1 << 20)
 	if p.Stats().Cold != cold {
-		t.Error("there was a free one")
+		t.Error("Alloc mapped memory although a free block existed")
 	}
 	b.Retain()
 	var out event.Buf
 	if out.Drop(b); out.Len() != 0 {
-		t.Error("it is released with a user left")
+		t.Error("buffer was released while still referenced")
 	}
 	release(p, b)
 	defer func() {
 		if _, broken := recover().(invariant.Violation); !broken {
-			t.Error("a second release breaks no law")
+			t.Error("double release did not violate ME-1")
 		}
 	}()
 	p.Release(b)
@@ -102,11 +102,11 @@ func TestPool_IsWarm(t *testing.T) {
 		t.Errorf("%+v", s)
 	}
 	if b := p.Alloc(4<<20 + 4096); p.Stats().Cold != 0 {
-		t.Errorf("a frame of %d bytes is cold", len(b.Bytes))
+		t.Errorf("buffer of %d bytes was not prefaulted", len(b.Bytes))
 	}
 }
 
-func TestPool_ServesManyAtOnce(t *testing.T) {
+func TestPool_ConcurrentUse(t *testing.T) {
 	p := New(16<<20, 0)
 	defer p.Close()
 	var all sync.WaitGroup
@@ -119,7 +119,7 @@ func TestPool_ServesManyAtOnce(t *testing.T) {
 				}
 				for k := 0; k < len(b.Bytes); k += 4096 {
 					if b.Bytes[k] != g {
-						t.Error("somebody else writes here")
+						t.Error("buffer was overwritten by another goroutine")
 					}
 				}
 				release(p, b)
@@ -138,22 +138,21 @@ func BenchmarkPool(b *testing.B) {
 	}
 }
 
-// A frame that is a little smaller than the last ones takes one of their blocks: fresh memory would cost a fault for each page. One
-// that is much smaller does not.
-func TestPool_StretchesToALargerBlock(t *testing.T) {
+// An allocation reuses a slightly larger free block, but not one twice its size.
+func TestPool_ReusesLargerBlock(t *testing.T) {
 	p := New(64<<20, 0)
 	defer p.Close()
 	large := p.Alloc(2 << 20)
 	at := &large.Bytes[0]
 	release(p, large)
-	small := p.Alloc(1 << 20) // below half of it, and a header
+	small := p.Alloc(1 << 20) // half the size of the free block
 	if &small.Bytes[0] == at {
 		t.Error("1 MiB got a block of 2 MiB")
 	}
 	cold := p.Stats().Cold
 	near := p.Alloc(2<<20 - 600<<10)
 	if len(near.Bytes) != 2<<20 || p.Stats().Cold != cold {
-		t.Errorf("1.4 MiB got %d bytes, and %d buffers were made anew", len(near.Bytes), p.Stats().Cold-cold)
+		t.Errorf("1.4 MiB got %d bytes and %d new mappings, want 2 MiB and 0", len(near.Bytes), p.Stats().Cold-cold)
 	}
 	release(p, near)
 	release(p, small)
@@ -162,7 +161,7 @@ func TestPool_StretchesToALargerBlock(t *testing.T) {
 	}
 }
 
-// What a burst has left makes room for what is in use now.
+// Blocks left over from a burst are evicted in favor of the sizes now in use.
 func TestPool_ABurstOfAnotherSizeDoesNotStarveTheRest(t *testing.T) {
 	p := New(16<<20, 0)
 	defer p.Close()
@@ -190,6 +189,6 @@ func TestPool_ABurstOfAnotherSizeDoesNotStarveTheRest(t *testing.T) {
 		}
 	}
 	if s := p.Stats(); s.Cold != cold || s.Free > 16<<20 {
-		t.Errorf("buffers of a steady load are mapped anew: %+v, and %d cold after two rounds", s, cold)
+		t.Errorf("steady load keeps mapping memory: got %+v, want Cold to stay at %d", s, cold)
 	}
 }

@@ -5,61 +5,60 @@ import (
 	"time"
 )
 
-// budget bounds the bytes of requests that are in the broker's hands, over all connections. A request that finds it
-// empty is always let in, so that none is too large for ever.
+// budget limits the bytes of request memory across all connections. An unused budget admits a request of any size, so
+// an oversized request cannot block forever.
 type budget struct {
-	mu   sync.Mutex
-	room sync.Cond
-	held int64
-	most int64
+	mu       sync.Mutex
+	released sync.Cond
+	held     int64
+	limit    int64
 }
 
-func newBudget(most int64) *budget {
-	b := &budget{most: most}
-	b.room.L = &b.mu
+func newBudget(limit int64) *budget {
+	b := &budget{limit: limit}
+	b.released.L = &b.mu
 	return b
 }
 
-// acquire waits until n bytes fit.
+// acquire blocks until n bytes are available, then reserves them.
 func (b *budget) acquire(n int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for b.held > 0 && b.held+n > b.most {
-		b.room.Wait()
+	for b.held > 0 && b.held+n > b.limit {
+		b.released.Wait()
 	}
 	b.held += n
 }
 
-// acquireMore is acquire for somebody who holds own bytes already, and who gives up: it reports false where n more do not fit for so
-// long. Whoever is the only holder is let in.
-func (b *budget) acquireMore(own, n int64, patience time.Duration) bool {
+// acquireMore reserves n more bytes for a caller that already holds own bytes. It returns false on timeout. A caller
+// that is the only holder never waits.
+func (b *budget) acquireMore(own, n int64, timeout time.Duration) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	full := func() bool { return b.held > own && b.held+n > b.most }
+	full := func() bool { return b.held > own && b.held+n > b.limit }
 	if full() {
-		until := time.Now().Add(patience)
-		over := time.AfterFunc(patience, b.room.Broadcast)
-		defer over.Stop()
+		until := time.Now().Add(timeout)
+		timer := time.AfterFunc(timeout, b.released.Broadcast)
+		defer timer.Stop()
 		for full() {
 			if !time.Now().Before(until) {
 				return false
 			}
-			b.room.Wait()
+			b.released.Wait()
 		}
 	}
 	b.held += n
 	return true
 }
 
-// release gives n bytes back.
 func (b *budget) release(n int64) {
 	b.mu.Lock()
 	b.held -= n
 	b.mu.Unlock()
-	b.room.Broadcast()
+	b.released.Broadcast()
 }
 
-// inUse is how many bytes are held.
+// inUse returns the number of reserved bytes.
 func (b *budget) inUse() int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()

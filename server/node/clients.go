@@ -7,76 +7,76 @@ import (
 	"github.com/highwater-log/highwater/server/metrics"
 )
 
-// clients are the open connections of all cells. A connection is numbered when it comes, and its number says which cell it
-// belongs to for its life.
+// clients tracks all open connections. A connection's ID determines the worker that serves it until it closes.
 type clients struct {
-	groups []*group // by cell
+	groups []*connGroup // indexed by worker
 
 	mu      sync.Mutex
 	next    event.ConnID
-	open    int // but those of brokers
-	most    int
-	brokers int // connections of other brokers
-	// stopped turns every new connection away.
+	open    int // open client connections
+	limit   int
+	brokers int // open inter-broker connections
+	// stopped rejects all new connections.
 	stopped bool
 }
 
-// brokersAtMost bounds the connections of other brokers: a few from each.
-const brokersAtMost = 1000
+// maxBrokerConns limits incoming inter-broker connections. Each peer opens several.
+const maxBrokerConns = 1000
 
-// group finds the open connections of one cell by their number. Only the loop of the cell answers them.
-type group struct {
+// connGroup holds one worker's open connections and batches the replies to them.
+type connGroup struct {
 	mu   sync.Mutex
 	open map[event.ConnID]*connection
 
-	given    []given       // answers of this turn; the loop's
-	answered []*connection // whose they are, each once; the loop's
-	giveBack func([]*event.Buffer)
+	batch         []queuedReply // replies of this turn; loop owner only
+	recipients    []*connection // distinct recipients of batch; loop owner only
+	returnBuffers func([]*event.Buffer)
 }
 
-// given is one answer of the broker.
-type given struct {
+// queuedReply is a reply from the core that has not been passed to its connection yet.
+type queuedReply struct {
 	requestID event.RequestID
 	body      event.Body
 }
 
-func newClients(most, workers int, giveBack func([]*event.Buffer)) *clients {
-	cs := &clients{most: most}
+func newClients(limit, workers int, returnBuffers func([]*event.Buffer)) *clients {
+	cs := &clients{limit: limit}
 	for range workers {
-		cs.groups = append(cs.groups, newGroup(giveBack))
+		cs.groups = append(cs.groups, newConnGroup(returnBuffers))
 	}
 	return cs
 }
 
-func newGroup(giveBack func([]*event.Buffer)) *group {
-	return &group{open: make(map[event.ConnID]*connection), giveBack: giveBack}
+func newConnGroup(returnBuffers func([]*event.Buffer)) *connGroup {
+	return &connGroup{open: make(map[event.ConnID]*connection), returnBuffers: returnBuffers}
 }
 
-// cellOf is the cell that a connection belongs to.
-func (cs *clients) cellOf(id event.ConnID) int { return int(id % event.ConnID(len(cs.groups))) }
+// workerOf returns the index of the worker that serves a connection.
+func (cs *clients) workerOf(id event.ConnID) int { return int(id % event.ConnID(len(cs.groups))) }
 
-// add gives c its number, or says why it is turned away. begin, with the number, makes whole what others may see from then on.
-func (cs *clients) add(c *connection, begin func()) (reason metrics.Refusal, ok bool) {
+// add assigns c an ID and registers it, or returns the reason for rejecting it. setup runs once c has its ID, before
+// other goroutines can see c.
+func (cs *clients) add(c *connection, setup func()) (reason metrics.Refusal, ok bool) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	switch {
 	case cs.stopped:
 		return metrics.Stopping, false
-	case c.broker && cs.brokers >= brokersAtMost, !c.broker && cs.open >= cs.most:
+	case c.broker && cs.brokers >= maxBrokerConns, !c.broker && cs.open >= cs.limit:
 		return metrics.TooMany, false
 	}
 	cs.next++
 	if c.broker {
 		cs.brokers++
-		for cs.cellOf(cs.next) != 0 { // home is there
+		for cs.workerOf(cs.next) != 0 { // worker 0 runs the metadata manager
 			cs.next++
 		}
 	} else {
 		cs.open++
 	}
 	c.id = cs.next
-	begin()
-	g := cs.groups[cs.cellOf(c.id)]
+	setup()
+	g := cs.groups[cs.workerOf(c.id)]
 	g.mu.Lock()
 	g.open[c.id] = c
 	g.mu.Unlock()
@@ -91,23 +91,23 @@ func (cs *clients) remove(c *connection) {
 	} else {
 		cs.open--
 	}
-	g := cs.groups[cs.cellOf(c.id)]
+	g := cs.groups[cs.workerOf(c.id)]
 	g.mu.Lock()
 	delete(g.open, c.id)
 	g.mu.Unlock()
 }
 
-// closeAll ends every connection, and turns every further one away.
-func (cs *clients) closeAll(reason metrics.Ending, why string) {
+// closeAll closes every connection and rejects new ones.
+func (cs *clients) closeAll(reason metrics.Ending, detail string) {
 	cs.mu.Lock()
 	cs.stopped = true
 	cs.mu.Unlock()
 	for _, c := range cs.all() {
-		c.end(reason, why)
+		c.close(reason, detail)
 	}
 }
 
-// all are the open connections.
+// all returns the open connections.
 func (cs *clients) all() []*connection {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
@@ -122,63 +122,64 @@ func (cs *clients) all() []*connection {
 	return open
 }
 
-func (g *group) get(id event.ConnID) *connection {
+func (g *connGroup) get(id event.ConnID) *connection {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.open[id]
 }
 
-// reply keeps the answer of a request for flush.
-func (g *group) reply(t event.RequestID, body event.Body) {
-	g.given = append(g.given, given{t, body})
+// reply queues a reply until the next flush.
+func (g *connGroup) reply(t event.RequestID, body event.Body) {
+	g.batch = append(g.batch, queuedReply{t, body})
 }
 
-// flush hands what the turn has answered to the connections, each of which gets all of its own at once, and wakes their writers. Whoever
-// has room for all of them in left gets them there, and writes their answers instead.
-func (g *group) flush(left []*connection) (n int) {
-	if len(g.given) == 0 {
+// flush passes the turn's replies to their connections, one batch each, and wakes the writers. If all recipients fit
+// in inline, it stores them there instead of waking them and returns their number; the caller must then write the
+// replies.
+func (g *connGroup) flush(inline []*connection) (n int) {
+	if len(g.batch) == 0 {
 		return 0
 	}
-	g.sort()
-	if len(g.answered) <= len(left) {
-		n = copy(left, g.answered)
+	g.groupByConn()
+	if len(g.recipients) <= len(inline) {
+		n = copy(inline, g.recipients)
 	}
-	for i, c := range g.answered {
-		c.takeReplies(c.given, n == 0)
-		clear(c.given)
-		c.given = c.given[:0]
-		g.answered[i] = nil
+	for i, c := range g.recipients {
+		c.enqueueReplies(c.batch, n == 0)
+		clear(c.batch)
+		c.batch = c.batch[:0]
+		g.recipients[i] = nil
 	}
-	g.answered = g.answered[:0]
+	g.recipients = g.recipients[:0]
 	return n
 }
 
-// sort gives each answer to its connection's list, if that is still there.
-func (g *group) sort() {
+// groupByConn moves each queued reply to its connection's batch, dropping replies to closed connections.
+func (g *connGroup) groupByConn() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	var c *connection // of the answer before: neighbours often have the same
-	for i := range g.given {
-		r := &g.given[i]
+	var c *connection // cached: consecutive replies often share a connection
+	for i := range g.batch {
+		r := &g.batch[i]
 		if c == nil || c.id != r.requestID.Conn {
 			c = g.open[r.requestID.Conn]
 		}
 		switch {
 		case c == nil:
-			g.giveBack(event.HeldBy(r.body))
+			g.returnBuffers(event.HeldBy(r.body))
 			continue
-		case len(c.given) == 0:
-			g.answered = append(g.answered, c)
+		case len(c.batch) == 0:
+			g.recipients = append(g.recipients, c)
 		}
-		c.given = append(c.given, reply{seq: r.requestID.Seq, body: r.body})
+		c.batch = append(c.batch, reply{seq: r.requestID.Seq, body: r.body})
 	}
-	clear(g.given)
-	g.given = g.given[:0]
+	clear(g.batch)
+	g.batch = g.batch[:0]
 }
 
-func (g *group) close(id event.ConnID, reason string) {
-	g.flush(nil) // what was answered before may still leave
+func (g *connGroup) close(id event.ConnID, reason string) {
+	g.flush(nil) // give earlier replies a chance to be sent
 	if c := g.get(id); c != nil {
-		c.end(metrics.ByBroker, reason)
+		c.close(metrics.ByBroker, reason)
 	}
 }

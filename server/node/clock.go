@@ -6,12 +6,12 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// clock tells both times of a node: since its start on the monotonic clock, and on the wall.
+// clock provides monotonic time since startup, and wall-clock time.
 type clock struct{ start time.Time }
 
 func newClock() clock { return clock{start: time.Now()} }
 
-// read returns monotonic time and wall time in milliseconds since 1970.
+// read returns the monotonic time, and the wall-clock time in Unix milliseconds.
 func (c clock) read() (event.Time, int64) {
 	now := time.Now()
 	return event.Time(now.Sub(c.start)), now.UnixMilli()

@@ -13,57 +13,57 @@ import (
 	"github.com/highwater-log/highwater/server/metrics"
 )
 
-// connection is one client: a socket, its sans-IO state, and two goroutines. The reader blocks in Read and hands requests
-// to the loop; the writer encodes replies and blocks in Write.
+// connection is an accepted socket, its framing state and two goroutines. The reader decodes requests and passes them
+// to the event loop; the writer encodes and sends replies.
 type connection struct {
-	id     event.ConnID
-	socket net.Conn
-	raw    syscall.RawConn // of socket, or nil
-	server *Server
-	worker *loop
-	source netip.Addr
-	broker bool       // it came by the listener for brokers
-	apis   *sync.Pool // of *api.API: what is answered on its listener
-	count  *metrics.Stripe
+	id       event.ConnID
+	socket   net.Conn
+	raw      syscall.RawConn // for non-blocking writes; may be nil
+	server   *Server
+	worker   *loop
+	source   netip.Addr
+	broker   bool       // accepted on the inter-broker listener
+	apis     *sync.Pool // of *api.API, for this connection's listener
+	counters *metrics.Stripe
 
-	mu      sync.Mutex
-	room    sync.Cond // the reader waits on it while the limits let no request in
-	frames  *conn.Conn
-	fault   error   // why frames takes nothing more
-	waiting waiting // requests in the broker's hands
-	replies []reply // that the loop gave and the writer has not taken
-	held    int64   // bytes of the server's budget that waiting takes
-	ended   bool
-	reason  string
+	mu       sync.Mutex
+	canRead  sync.Cond // the reader waits here under back-pressure
+	frames   *conn.Conn
+	frameErr error           // framing error; no more input is accepted
+	pending  pendingRequests // dispatched to the core, not yet answered
+	replies  []reply         // from the loop, not yet encoded
+	held     int64           // bytes reserved in the server's request budget
+	closed   bool
+	reason   string
 
-	sending atomic.Int64 // when the writer began to wait for the socket, by the server's clock; 0 while it does not
+	writeStart atomic.Int64 // monotonic start time of the current write, or 0
 
-	wake chan struct{} // the writer waits on it; closed when the connection ends
+	wake chan struct{} // wakes the writer; closed when the connection closes
 
-	// The reader's.
-	taken   []request     // reused
-	events  []event.Event // reused: for the broker
-	answers []reply       // reused: of requests that need no broker
-	readBy  time.Time     // the deadline that the socket has
-	charged int64         // bytes of the server's receiving
-	first   time.Time     // until then its first request must be there; zero once it is
+	// Owned by the reader goroutine.
+	taken         []request     // scratch
+	events        []event.Event // scratch: requests for the core
+	localReplies  []reply       // scratch: replies from the protocol layer alone
+	readDeadline  time.Time     // currently set on the socket
+	charged       int64         // bytes reserved in the server's receive budget
+	firstDeadline time.Time     // zero once the first request has arrived
 
-	// The writer's, and of who has its pen.
-	pen      sync.Mutex
-	leaving  leaving
-	encoding []reply   // reused
-	waited   []request // reused
-	writeBy  time.Time // the deadline that the socket has
+	// Guarded by writeMu.
+	writeMu       sync.Mutex
+	out           output
+	encoding      []reply   // scratch
+	matched       []request // scratch
+	writeDeadline time.Time // currently set on the socket
 
-	given []reply // the loop's: in this turn
+	batch []reply // replies of the current turn; loop owner only
 }
 
-// reply is the broker's answer to the request seq. The writer adds what it becomes.
+// reply is the response to request seq. Encoding fills in frameSize and bufs.
 type reply struct {
-	seq   uint64
-	body  event.Body
-	frame int // size of the request's
-	bufs  [][]byte
+	seq       uint64
+	body      event.Body
+	frameSize int // size of the request, in bytes
+	bufs      [][]byte
 }
 
 func newConnection(socket net.Conn, s *Server, broker bool) *connection {
@@ -71,43 +71,44 @@ func newConnection(socket net.Conn, s *Server, broker bool) *connection {
 	if broker {
 		c.apis = &s.peerAPIs
 	}
-	c.room.L = &c.mu
+	c.canRead.L = &c.mu
 	if s, ok := socket.(syscall.Conn); ok {
-		c.raw, _ = s.SyscallConn() // nil if it has none: then only its writer writes
+		c.raw, _ = s.SyscallConn() // nil disables inline writes
 	}
-	c.first = time.Now().Add(s.config.FirstRequest)
+	c.firstDeadline = time.Now().Add(s.config.FirstRequest)
 	return c
 }
 
-// serve runs the connection until it ends.
+// serve runs the connection until it closes.
 func (c *connection) serve() {
-	defer c.server.guard()
+	defer c.server.recoverFatal()
 	var writer sync.WaitGroup
 	writer.Go(func() {
-		defer c.server.guard()
-		c.write()
+		defer c.server.recoverFatal()
+		c.writeLoop()
 	})
-	c.fail(c.read())
-	c.charge(0)
+	c.fail(c.readLoop())
+	c.chargeReceiveBudget(0)
 	writer.Wait()
 	c.server.clients.remove(c)
 	if !c.broker {
-		c.server.sources.leave(c.source)
+		c.server.ipLimits.release(c.source)
 	}
 	c.worker.queue.push(event.Event{Kind: event.KindConnClosed, RequestID: event.RequestID{Conn: c.id}})
-	c.server.log.Debug("connection closed", "connection", c.id, "client", c.socket.RemoteAddr().String(), "why", c.reason)
+	c.server.log.Debug("connection closed", "connection", c.id, "client", c.socket.RemoteAddr().String(), "reason",
+		c.reason)
 }
 
-// end ends the connection, from any goroutine; the first reason counts. What waits will not be answered.
-func (c *connection) end(reason metrics.Ending, why string) {
+// close closes the connection and drops its pending requests. Any goroutine may call it; the first reason wins.
+func (c *connection) close(reason metrics.Ending, detail string) {
 	c.mu.Lock()
-	if c.ended {
+	if c.closed {
 		c.mu.Unlock()
 		return
 	}
-	c.ended, c.reason = true, why
-	c.waiting = waiting{}
-	c.server.count.Connections.Ended(reason)
+	c.closed, c.reason = true, detail
+	c.pending = pendingRequests{}
+	c.server.counters.Connections.Ended(reason)
 	held := c.held
 	c.held = 0
 	memory := c.frames.Abandon()
@@ -116,23 +117,23 @@ func (c *connection) end(reason metrics.Ending, why string) {
 	}
 	c.replies = nil
 	close(c.wake)
-	c.room.Broadcast()
+	c.canRead.Broadcast()
 	c.mu.Unlock()
-	c.server.giveBack(memory)
-	_ = c.socket.Close() // it may be broken already, and nothing more is to be told
-	c.server.memory.release(held)
+	c.server.returnBuffers(memory)
+	_ = c.socket.Close() // the socket may already be broken
+	c.server.requestBudget.release(held)
 }
 
-// wakeWriter tells the writer that there are replies. It never waits.
+// wakeWriter signals the writer that replies are queued. It does not block.
 func (c *connection) wakeWriter() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.ended { // else wake is closed
+	if !c.closed { // otherwise c.wake is closed
 		c.wakeLocked()
 	}
 }
 
-// wakeLocked is wakeWriter for who holds mu and knows that the connection has not ended.
+// wakeLocked is wakeWriter for a caller that holds mu and knows the connection is open.
 func (c *connection) wakeLocked() {
 	select {
 	case c.wake <- struct{}{}:
@@ -140,24 +141,24 @@ func (c *connection) wakeLocked() {
 	}
 }
 
-// takeReplies takes what the broker answered in one turn, and wakes the writer if wanted. It never waits.
-func (c *connection) takeReplies(given []reply, wake bool) {
+// enqueueReplies queues one turn's replies and optionally wakes the writer. It does not block.
+func (c *connection) enqueueReplies(batch []reply, wake bool) {
 	c.mu.Lock()
-	ended := c.ended
+	ended := c.closed
 	if !ended {
-		if c.replies = append(c.replies, given...); wake {
+		if c.replies = append(c.replies, batch...); wake {
 			c.wakeLocked()
 		}
 	}
 	c.mu.Unlock()
 	if ended {
-		c.forgo(given)
+		c.discardReplies(batch)
 	}
 }
 
-// forgo gives up replies that will not be sent.
-func (c *connection) forgo(replies []reply) {
+// discardReplies releases the buffers of replies that will not be sent.
+func (c *connection) discardReplies(replies []reply) {
 	for i := range replies {
-		c.server.giveBack(event.HeldBy(replies[i].body))
+		c.server.returnBuffers(event.HeldBy(replies[i].body))
 	}
 }

@@ -1,45 +1,47 @@
-// Package node runs a broker on a real machine: sockets and disk on one side, the core on the other, and between them a loop
-// for each cell.
+// Package node runs a broker process. It connects the core to real sockets and disks, with one event loop per worker.
 //
-//	client --> connection goroutines (read, frame, decode, CRC) --one batch per read--+
-//	                                                                                   v
-//	                                     queue of events <-- completions <-- disk loop (server/diskloop)
-//	                                           |                                  ^
-//	                                           v                                  |
-//	                       loop of a cell, one goroutine: Step --> effects -----------+
-//	                                           |  ^
-//	                                           |  +-- messages of other cells: one batch per pair and turn --> their queues
-//	                                           |
-//	client <-- writer goroutines (encode, writev) <--one wake-up per turn-- replies
+//	client --> reader goroutines (read, frame, decode, CRC)
+//	                   | one batch per read
+//	                   v
+//	              event queue <-- completions <-- disk loop (server/diskloop)
+//	                   |                              ^
+//	                   v                              |
+//	         worker's event loop: Step --> effects ---+
+//	                   |   |
+//	                   |   +--> other workers' queues, one batch per pair and turn
+//	                   v replies, one wake-up per turn
+//	client <-- writer goroutines (encode, writev)
 //
-// Life of a turn: the loop takes what waits in the queue, completions of the disk first and apart, reads the clock once,
-// steps the broker through the events (More is set on all but the last, so that one flush group serves the turn), steps a
-// Tick if a deadline has passed, executes the effects of each step as it is done, flushes the disk loop, so that one system call begins all disk
-// operations of the turn, hands the other cells what it had to say to them, wakes the writers of the connections it
-// answered, and shows its numbers if it has not done so for a while. It turns once a second though nothing happens, so that rest is
-// not taken for a stand.
+// A turn is one iteration of an event loop. The loop takes a batch of queued events; disk completions go first, in
+// their own turn. It reads the clock once and steps the worker through the events, plus a Tick if a deadline has
+// passed, executing the effects after each step. More is set on all but the last event, so one group commit covers
+// the turn. It then flushes the disk loop, delivers messages to other workers, wakes the writers that have replies,
+// and periodically publishes stats. An idle loop still turns once a second, so that health checks can tell idle from
+// stalled.
 //
-// A lone event needs no loop: who brings it, a reader of a client's request or of another broker's answer, or the disk loop, runs the turn in its
-// place while it sleeps, and sends the answer (errand.go). Whoever steps a cell has its seat.
+// If a single event arrives while the loop sleeps, the goroutine that delivers it runs the turn inline and sends the
+// reply, which saves a wake-up (inline_turn.go). The goroutine that holds a loop's ownership lock is the loop owner.
 //
-// Other brokers come in by a listener of their own. Their connections are like those of clients, but that all belong to cell 0, where home is, that
-// another API is served on them, and that they wait for no client: neither for its memory nor for its place. What this broker asks others is carried
-// by server/peers.
+// Other brokers connect to a separate listener that serves the inter-broker APIs. Their connections all belong to
+// worker 0, which runs the metadata manager, and are exempt from the clients' memory budgets and connection limits.
+// Outgoing requests go through server/peers.
 //
-// Laws:
+// Invariants:
 //
-//	SH-1  Only who has its seat touches a cell, its loop or an errand, and no turn waits for disk, socket or another goroutine's work.
-//	SH-2  Every event of a turn carries the same Now and Wall; Now never goes back, not from the cell that sends a message
-//	      to the one that gets it either: they read one clock.
-//	SH-3  The frame of a request stays untouched until its reply is encoded. (by construction)
-//	SH-4  What a client may hold is bounded: per connection by net/conn's limits, over all by the memory budget, in time
-//	      by deadlines for the first request, for rest and for writes, in number by limits for all and for one address. A client that does not read its replies is not read from.
-//	SH-5  A broken law ends the process, after the last events and effects were told. (by construction)
-//	SH-6  A data directory that is refused over its small files, or because some of its stores are missing, is refused
-//	      before any store is opened: nothing in it changes. (by construction)
-//	SH-7  The first cell that halts ends all loops, and its reason is the broker's.
+//	SH-1  Only the loop owner accesses a worker and its loop state. A turn never waits for the disk, a socket
+//	      or another goroutine's work.
+//	SH-2  All events of a turn carry the same Now and Wall. Now never decreases, even from the sender of a
+//	      message to its receiver, because all workers share one clock.
+//	SH-3  A request's network frame is not modified until its reply is encoded. (by construction)
+//	SH-4  Client resources are bounded: memory by net/conn's limits and the global budgets; time by the
+//	      first-request, idle and write timeouts; connections by total and per-address limits. The broker
+//	      stops reading from a client that does not read its replies.
+//	SH-5  An invariant violation dumps the recent events and effects, then ends the process. (by construction)
+//	SH-6  A data directory with invalid hard state, identity or checkpoint files, or with missing stores, is
+//	      rejected before any store is opened and is left unchanged. (by construction)
+//	SH-7  The first worker to halt stops all loops, and its reason becomes the broker's.
 //
-// What it does not do: it decides nothing about data, and knows no file or protocol field.
+// The package makes no decisions about data and knows no file format or protocol field.
 //
-// Start reading at server.go, then loop.go and crew.go, then connection.go.
+// Start reading at server.go, then loop.go, run_state.go and connection.go.
 package node

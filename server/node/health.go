@@ -8,20 +8,22 @@ import (
 	"github.com/highwater-log/highwater/server/health"
 )
 
-// standsAfter is how long a loop may take for one turn before it counts as standing still. A turn waits for nothing.
-const standsAfter = 10 * event.Second
+// stallThreshold is how long a loop may go without a turn before it counts as stalled. Turns never block.
+const stallThreshold = 10 * event.Second
 
-// Live says of each cell whether its loop turns. A cell that recovers is not judged: its steps may be long, and to kill it would
-// have it begin anew. Nor is a broker that has ended: its process ends by itself.
+// Live returns one liveness check per worker, which fails if its event loop has stalled. A recovering worker always
+// passes: its steps can be long, and a restart would only repeat recovery. So does a halted broker, whose process is
+// about to exit.
 func (s *Server) Live() []health.Check {
 	now, _ := s.clock.read()
 	var checks []health.Check
-	for i, c := range s.count.Workers {
-		name := fmt.Sprintf("cell-%d", i)
-		stood := now - c.Beat()
-		if c.Read().Ready && !s.crew.over() && stood > standsAfter {
-			checks = append(checks, health.Failed(name, fmt.Sprintf("its loop has made no turn for %s",
-				time.Duration(stood).Round(time.Second))))
+	for i, c := range s.counters.Workers {
+		name := fmt.Sprintf("shard-%d", i)
+		sinceTurn := now - c.Beat()
+		if c.Read().Ready && !s.state.isHalted() && sinceTurn > stallThreshold {
+			checks = append(checks,
+				health.Failed(name, fmt.Sprintf("event loop stalled: no progress for %s. Restart the broker",
+					time.Duration(sinceTurn).Round(time.Second))))
 		} else {
 			checks = append(checks, health.Passed(name))
 		}
@@ -29,48 +31,49 @@ func (s *Server) Live() []health.Check {
 	return checks
 }
 
-// Serving says whether requests are served, and why not.
+// Serving returns the readiness checks for the broker, each worker and the disk.
 func (s *Server) Serving() []health.Check {
-	switch end := s.crew.reason(); {
+	switch end := s.state.reason(); {
 	case end != nil && end.Code != event.HaltClean:
 		return []health.Check{health.Failed("broker", end.Error())}
 	case end != nil:
-		return []health.Check{health.Failed("broker", "it has stopped")}
+		return []health.Check{health.Failed("broker", "broker has stopped")}
 	case s.stopping.Load():
-		return []health.Check{health.Failed("broker", "it is stopping: what was acknowledged is being written behind")}
+		return []health.Check{health.Failed("broker",
+			"broker is shutting down: writing acknowledged records to segments")}
 	}
 	checks := []health.Check{health.Passed("broker")}
-	for i, c := range s.count.Workers {
-		name := fmt.Sprintf("cell-%d", i)
+	for i, c := range s.counters.Workers {
+		name := fmt.Sprintf("shard-%d", i)
 		if s.isReady() || c.Read().Ready {
 			checks = append(checks, health.Passed(name))
 		} else {
-			checks = append(checks, health.Failed(name, "it recovers what its part of the data directory holds"))
+			checks = append(checks, health.Failed(name, "recovery in progress"))
 		}
 	}
-	return append(checks, s.writes())
+	return append(checks, s.checkDisk())
 }
 
-// writes says whether the disk takes what clients want to write.
-func (s *Server) writes() health.Check {
-	for _, c := range s.count.Workers {
+// checkDisk fails if the disk cannot accept writes.
+func (s *Server) checkDisk() health.Check {
+	for _, c := range s.counters.Workers {
 		now := c.Read()
 		if now.Shard.Store.ReadOnly || now.Metadata.ReadOnly {
-			return health.Failed("disk", "it failed a write or a flush: nothing is written any more, and what is there is read. Repair or "+
-				"replace it, and start the broker again")
+			return health.Failed("disk", "disk write or flush failed: writes are rejected, reads are still served. "+
+				"Repair or replace the disk, then restart the broker")
 		}
 		if now.Shard.Store.Full || now.Metadata.Full {
-			return health.Failed("disk", "the file system of the data directory is full: produce is refused until there is room; reads and "+
-				"deletions are served")
+			return health.Failed("disk", "file system is full: produce requests are rejected, reads and deletions "+
+				"are still served. Free space in the data directory")
 		}
 	}
 	return health.Passed("disk")
 }
 
-// serves reports whether all of Serving passed.
-func (s *Server) serves() bool { return s.isReady() && !s.stopping.Load() && !s.crew.over() }
+// isServing reports whether the broker is ready and neither stopping nor halted. Unlike Serving, it ignores the disk.
+func (s *Server) isServing() bool { return s.isReady() && !s.stopping.Load() && !s.state.isHalted() }
 
-// isReady reports whether every cell has become ready.
+// isReady reports whether every worker has become ready.
 func (s *Server) isReady() bool {
 	select {
 	case <-s.Ready():

@@ -9,86 +9,87 @@ import (
 	"github.com/highwater-log/highwater/server/metrics"
 )
 
-// acceptPause is how long a listener rests when accepting fails, as it does when no descriptors are left.
-const acceptPause = 50 * time.Millisecond
+// acceptBackoff is the delay after Accept fails, for example when file descriptors run out.
+const acceptBackoff = 50 * time.Millisecond
 
-// accept takes connections of clients, or of brokers, from l until it is closed.
+// accept accepts client or broker connections from l until l is closed.
 func (s *Server) accept(l net.Listener, brokers bool) {
-	defer s.guard()
+	defer s.recoverFatal()
 	for {
 		socket, err := l.Accept()
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}
 		if err != nil {
-			s.complain.warn("accept", "cannot accept a connection", "listener", l.Addr().String(), "error", err)
-			time.Sleep(acceptPause)
+			s.warnings.warn("accept", "cannot accept a connection", "listener", l.Addr().String(), "error", err)
+			time.Sleep(acceptBackoff)
 			continue
 		}
 		if c, reason, ok := s.admit(socket, brokers); ok {
-			s.count.Connections.Opened()
+			s.counters.Connections.Opened()
 			s.served.Go(c.serve)
 		} else {
-			s.refuse(socket, reason, brokers)
+			s.reject(socket, reason, brokers)
 		}
 	}
 }
 
-// admit makes a connection of a socket, unless one of the limits speaks against it. Those are for clients: a broker that the others cannot reach
-// because of its clients would be no member of a cluster.
+// admit registers socket as a connection unless that would exceed a limit. Brokers are exempt from the client limits,
+// so that clients cannot cut a broker off from its cluster.
 func (s *Server) admit(socket net.Conn, broker bool) (c *connection, reason metrics.Refusal, ok bool) {
 	c = newConnection(socket, s, broker)
 	if !broker {
 		now, _ := s.clock.read()
 		c.source = sourceOf(socket)
-		if reason, ok := s.sources.admit(c.source, now); !ok {
+		if reason, ok := s.ipLimits.admit(c.source, now); !ok {
 			return nil, reason, false
 		}
 	}
 	reason, ok = s.clients.add(c, func() {
 		c.frames = conn.New(c.id, s.limitsOf(c))
-		c.worker = s.loops[s.clients.cellOf(c.id)]
-		c.count = s.count.Stripe(c.id)
+		c.worker = s.loops[s.clients.workerOf(c.id)]
+		c.counters = s.counters.Stripe(c.id)
 		if broker {
-			c.count = s.count.Brokers()
+			c.counters = s.counters.Brokers()
 		}
 	})
 	if !ok && !broker {
-		s.sources.leave(c.source)
+		s.ipLimits.release(c.source)
 	}
 	return c, reason, ok
 }
 
-// aroundRequest is what an envelope takes beside the client's request in it, at most.
-const aroundRequest = 64 << 10
+// maxEnvelopeOverhead is the most bytes that an Envelope adds to a forwarded client request.
+const maxEnvelopeOverhead = 64 << 10
 
-// limitsOf are the limits of one connection. What brokers hand on is as large as what clients send, the first request included.
+// limitsOf returns the limits for c. Even a broker's first request can be a forwarded client request of maximum size.
 func (s *Server) limitsOf(c *connection) conn.Limits {
 	limits := s.limits
 	if c.broker {
-		limits.Frame += aroundRequest
-		limits.FirstFrame, limits.Weigh = limits.Frame, nil
+		limits.Frame += maxEnvelopeOverhead
+		limits.FirstFrame, limits.EstimateResponse = limits.Frame, nil
 	}
 	return limits
 }
 
-// refuse turns a socket away.
-func (s *Server) refuse(socket net.Conn, reason metrics.Refusal, broker bool) {
-	s.count.Connections.Refused(reason)
+// reject closes a socket that was not admitted and logs the reason.
+func (s *Server) reject(socket net.Conn, reason metrics.Refusal, broker bool) {
+	s.counters.Connections.Refused(reason)
 	client := socket.RemoteAddr().String()
-	_ = socket.Close() // it was never ours
+	_ = socket.Close() // nothing was written to it
 	switch {
 	case broker && reason == metrics.TooMany:
-		s.complain.warn("many brokers", "connection refused on the listener for brokers: there are too many. Who else can reach it?", "client", client,
-			"limit", brokersAtMost)
+		s.warnings.warn("broker limit", "connection rejected: too many connections on the inter-broker listener. "+
+			"Check that only brokers can reach it", "client", client,
+			"limit", maxBrokerConns)
 	case reason == metrics.TooMany:
-		s.complain.warn("many", "connection refused: there are too many (max.connections)", "client", client,
-			"limit", s.clients.most)
+		s.warnings.warn("total limit", "connection rejected: max.connections reached", "client", client,
+			"limit", s.clients.limit)
 	case reason == metrics.TooManyOfIP:
-		s.complain.warn("many of one", "connection refused: its address has too many (max.connections.per.ip)", "client", client,
+		s.warnings.warn("per-IP limit", "connection rejected: max.connections.per.ip reached", "client", client,
 			"limit", s.config.MaxConnectionsPerIP)
 	case reason == metrics.TooFast:
-		s.complain.warn("fast", "connection refused: its address opens them too fast (max.connection.rate.per.ip)", "client", client,
+		s.warnings.warn("rate limit", "connection rejected: max.connection.rate.per.ip exceeded", "client", client,
 			"per_second", s.config.MaxConnectionRate)
 	}
 }

@@ -11,143 +11,147 @@ import (
 	"github.com/highwater-log/highwater/net/peer"
 )
 
-// turnAtMost bounds the events of one turn: a flush group is closed at its end, and what came first should not wait for
-// all that came with it.
-const turnAtMost = 128
+// maxTurnEvents limits the events in one turn. The group commit starts when the turn ends, so a long turn delays its
+// first requests.
+const maxTurnEvents = 128
 
-// machine is what a loop drives: a cell of a broker.
-type machine interface {
+// stateMachine is what a loop drives, normally a broker worker.
+type stateMachine interface {
 	Step(ev *event.Event, out *event.Buf)
 	NextDeadline() event.Time
 	Ready() bool
 }
 
-// disk executes disk effects and pushes their completions. Flush, at the end of a turn, begins what was submitted: a loop
-// may hold it back until then, so that one system call covers the turn.
+// disk executes disk effects and queues their completions. It may defer submitted effects until Flush, at the end of
+// the turn, so that one system call starts them all.
 type disk interface {
 	Submit(e *event.Effect)
 	Flush()
 }
 
-// asker carries questions to other brokers. It does not wait.
-type asker interface {
-	Ask(e *event.Effect)
+// requestSender sends requests to other brokers without blocking.
+type requestSender interface {
+	Send(e *event.Effect)
 }
 
-// releaser takes back the buffers that it gave the machine.
+// releaser takes back buffers that the state machine has finished with.
 type releaser interface {
 	Release(b *event.Buffer)
 }
 
-// loop steps one cell. All fields belong to who has the seat, but for queue, timer and what group, crew and peers guard. That is
-// the loop's own goroutine, unless it sleeps and an errand has come.
+// loop is one worker's event loop. ownerMu guards its fields, except queue, timer and the shared objects, which
+// synchronize themselves. The loop goroutine holds ownerMu unless it is asleep, when an inline turn may take it.
 type loop struct {
-	seat    sync.Mutex
-	worker  int
-	machine machine
-	disk    disk
-	buffers releaser
-	clients *group // the connections of this cell
-	queue   *queue
-	peers   []*loop // of every cell, by number
-	brokers asker
-	answers peer.Memory // of other brokers
-	trace   *trace
-	clock   clock
-	crew    *crew
-	timer   *time.Timer
-	pulse   pulse
-	flights flights
+	ownerMu      sync.Mutex
+	worker       int
+	machine      stateMachine
+	disk         disk
+	buffers      releaser
+	clients      *connGroup // this worker's connections
+	queue        *queue
+	loops        []*loop // all loops, indexed by worker
+	brokers      requestSender
+	responsePool peer.Memory // buffers of responses from other brokers
+	trace        *trace
+	clock        clock
+	state        *runState
+	timer        *time.Timer
+	stats        loopStats
+	writes       writeTracker
 
-	done    []event.Event // completions of the turn
-	taken   []event.Event // all other events of some turns
-	until   event.Time    // when the loop, which sleeps, wakes by itself
-	errand  errand
+	done    []event.Event // disk completions being processed
+	taken   []event.Event // other events being processed
+	wakeAt  event.Time    // when the timer fires
+	inline  inlineTurn
 	out     event.Buf
-	said    [][]event.Event // to each cell, in this turn
+	outbox  [][]event.Event // this turn's messages, by destination worker
 	isReady bool
 }
 
-// run steps the machine until the broker halts. It never gives the seat back after that: nobody else steps a cell that has ended.
+// run drives the state machine until the broker halts. It returns with ownerMu held, so that no inline turn can step
+// a halted worker.
 func (l *loop) run() {
 	l.timer = time.NewTimer(time.Hour)
 	defer l.timer.Stop()
-	l.seat.Lock()
-	l.said = make([][]event.Event, len(l.peers))
+	l.ownerMu.Lock()
+	l.outbox = make([][]event.Event, len(l.loops))
 	l.turn([]event.Event{{Kind: event.KindStart}})
-	for !l.crew.over() {
-		l.await()
-		l.errand.carried = false
-		if !l.work() {
-			l.turn(nil) // a deadline has passed, or it is time for a beat
+	for !l.state.isHalted() {
+		l.waitForWork()
+		l.inline.ranLast = false
+		if !l.drainQueue() {
+			l.turn(nil) // a deadline passed, or stats are due
 		}
 	}
 }
 
-// work steps the machine through everything that waits, and reports whether there was anything.
-func (l *loop) work() bool {
-	any := l.complete()
+// drainQueue processes the queued events and reports whether there were any.
+func (l *loop) drainQueue() bool {
+	any := l.drainCompletions()
 	l.taken = l.queue.take(l.taken)
-	for turn := range slices.Chunk(l.taken, turnAtMost) {
+	for turn := range slices.Chunk(l.taken, maxTurnEvents) {
 		l.turn(turn)
-		l.complete()
+		l.drainCompletions()
 	}
 	return any || len(l.taken) > 0
 }
 
-// complete gives the completions that wait a turn of their own, ahead of the requests that wait, and reports whether there were any.
-func (l *loop) complete() bool {
-	l.done = l.queue.completions(l.done)
+// drainCompletions processes queued disk completions in their own turn, ahead of queued requests, and reports whether
+// there were any.
+func (l *loop) drainCompletions() bool {
+	l.done = l.queue.takeCompletions(l.done)
 	if len(l.done) > 0 {
 		l.turn(l.done)
 	}
 	return len(l.done) > 0
 }
 
-// await waits until there are events, a deadline or the time of a beat has passed, or the broker is over. While it sleeps the seat is
-// free.
-func (l *loop) await() {
-	for !l.queue.waits() {
-		if !l.set() {
+// waitForWork blocks until events are queued, a deadline passes or the broker halts. It releases ownerMu while
+// asleep.
+func (l *loop) waitForWork() {
+	for !l.queue.hasEvents() {
+		if !l.armTimer() {
 			return
 		}
-		l.seat.Unlock()
+		l.ownerMu.Unlock()
 		woken := l.sleep()
-		l.seat.Lock()
+		l.ownerMu.Lock()
 		if !woken {
 			return
 		}
 	}
 }
 
-// due is when the loop must turn though nothing happens.
-func (l *loop) due() event.Time { return min(l.machine.NextDeadline(), l.pulse.due()) }
+// nextDeadline returns when the loop must turn even without events.
+func (l *loop) nextDeadline() event.Time {
+	return min(l.machine.NextDeadline(), l.stats.nextDeadline())
+}
 
-// set has the timer go off when the loop must turn. If that is now, it reports false.
-func (l *loop) set() bool {
-	l.until = l.due()
+// armTimer sets the timer to the next deadline. It returns false if the deadline has already passed.
+func (l *loop) armTimer() bool {
+	l.wakeAt = l.nextDeadline()
 	now, _ := l.clock.read()
-	if l.until <= now {
+	if l.wakeAt <= now {
 		return false
 	}
-	l.timer.Reset(time.Duration(l.until - now))
+	l.timer.Reset(time.Duration(l.wakeAt - now))
 	return true
 }
 
-// sleep waits for the timer, and reports whether somebody has woken the loop before.
+// sleep blocks until the timer fires, the broker halts or the queue wakes the loop. It returns true in the last case.
 func (l *loop) sleep() (woken bool) {
 	select {
 	case <-l.queue.wake:
 		return true
 	case <-l.timer.C:
-	case <-l.crew.halt:
+	case <-l.state.halt:
 	}
 	return false
 }
 
-// turn steps the machine through events, and a Tick if one is due.
+// turn steps the state machine through events, followed by a Tick if one is due.
 func (l *loop) turn(events []event.Event) {
-	if l.crew.over() {
+	if l.state.isHalted() {
 		return
 	}
 	now, wall := l.clock.read()
@@ -156,36 +160,36 @@ func (l *loop) turn(events []event.Event) {
 		ev := &events[i]
 		ev.Now, ev.Wall, ev.More = now, wall, tick || i+1 < len(events)
 		if ev.Kind == event.KindIODone {
-			l.flights.ended(ev.IO, now, l.pulse.count)
+			l.writes.complete(ev.IO, now, l.stats.counters)
 		}
 		l.step(ev)
 		if ev.Kind == event.KindResponse && ev.Data != nil {
-			l.answers.Give(ev.Data)
+			l.responsePool.Give(ev.Data)
 		}
 	}
 	if tick {
 		l.step(&event.Event{Kind: event.KindTick, Now: now, Wall: wall})
 	}
 	l.disk.Flush()
-	l.flights.begun(l.clock)
-	l.handOver()
-	l.answered()
+	l.writes.markStarted(l.clock)
+	l.flushOutbox()
+	l.flushReplies()
 	if !l.isReady && l.machine.Ready() {
-		l.isReady, l.pulse.now.Ready = true, true
-		l.pulse.show(now) // whoever hears of it may look
-		l.crew.cellReady()
+		l.isReady, l.stats.current.Ready = true, true
+		l.stats.publish(now) // stats must be visible before readiness is
+		l.state.markReady()
 	}
-	l.pulse.turned(now, len(events))
+	l.stats.recordTurn(now, len(events))
 }
 
-// handOver gives the other cells what this turn had to say to them, each in one batch: one lock and at most one wake-up a
-// turn, however many messages there are.
-func (l *loop) handOver() {
-	for to, events := range l.said {
+// flushOutbox delivers this turn's messages to other workers. Batching costs one lock and at most one wake-up per
+// destination.
+func (l *loop) flushOutbox() {
+	for to, events := range l.outbox {
 		if len(events) > 0 {
-			l.pass(l.peers[to], events)
-			clear(events) // their bodies belong to the receiver
-			l.said[to] = events[:0]
+			l.sendTo(l.loops[to], events)
+			clear(events) // the receiver now owns the bodies
+			l.outbox[to] = events[:0]
 		}
 	}
 }
@@ -206,25 +210,26 @@ func (l *loop) execute(e *event.Effect) {
 	case event.OpReply:
 		l.clients.reply(e.RequestID, e.Body)
 	case event.OpSendRequest:
-		l.brokers.Ask(e)
+		l.brokers.Send(e)
 	case event.OpCloseConn:
 		l.clients.close(e.RequestID.Conn, e.Text)
 	case event.OpHalt:
-		l.crew.halted(&Halted{Code: e.Halt, Text: e.Text})
+		l.state.haltAll(&Halted{Code: e.Halt, Text: e.Text})
 	case event.OpSendMachine:
 		to := broker.WorkerOf(e.Machine)
-		if to == l.worker || to >= len(l.said) {
-			invariant.Violated("SH-1: cell %d lets the shell carry a message to %s", l.worker, e.Machine)
+		if to == l.worker || to >= len(l.outbox) {
+			invariant.Violated("SH-1: worker %d emitted a cross-worker message to %s, which is not on another worker",
+				l.worker, e.Machine)
 		}
-		l.said[to] = append(l.said[to], event.Event{
+		l.outbox[to] = append(l.outbox[to], event.Event{
 			Kind: event.KindMessage, To: e.Machine, From: e.From, RequestID: e.RequestID, Body: e.Body,
 		})
 	case event.OpRelease:
 		l.buffers.Release(e.Memory)
 	case event.OpNone:
-		invariant.Violated("SH-1: %s is no work for the shell", e)
+		invariant.Violated("SH-1: the I/O layer cannot execute effect %s", e)
 	default:
-		l.flights.add(e)
+		l.writes.add(e)
 		l.disk.Submit(e)
 	}
 }

@@ -11,42 +11,42 @@ import (
 	"github.com/highwater-log/highwater/server/metrics"
 )
 
-// script is a machine that notes what it is told, and answers by the function step.
-type script struct {
+// fakeMachine records its events and passes them to step.
+type fakeMachine struct {
 	seen     []event.Event
 	deadline event.Time
 	step     func(ev *event.Event, out *event.Buf)
 }
 
-func (s *script) NextDeadline() event.Time { return s.deadline }
-func (s *script) Ready() bool              { return true }
-func (s *script) Step(ev *event.Event, out *event.Buf) {
+func (s *fakeMachine) NextDeadline() event.Time { return s.deadline }
+func (s *fakeMachine) Ready() bool              { return true }
+func (s *fakeMachine) Step(ev *event.Event, out *event.Buf) {
 	s.seen = append(s.seen, *ev)
 	s.step(ev, out)
 }
 
-// submitted is a disk that only notes what it is ordered, and where turns end: by an effect without a verb.
-type submitted []event.Effect
+// fakeDisk records submitted effects, and a zero effect for each Flush.
+type fakeDisk []event.Effect
 
-func (s *submitted) Submit(e *event.Effect) { *s = append(*s, *e) }
-func (s *submitted) Flush()                 { *s = append(*s, event.Effect{}) }
+func (s *fakeDisk) Submit(e *event.Effect) { *s = append(*s, *e) }
+func (s *fakeDisk) Flush()                 { *s = append(*s, event.Effect{}) }
 
-func newLoop(m machine, d disk) *loop {
+func newLoop(m stateMachine, d disk) *loop {
 	q := newQueue()
 	l := &loop{
-		machine: m, disk: d, clients: newGroup(func([]*event.Buffer) {}), queue: q, trace: &trace{},
-		clock: newClock(), crew: newCrew(1), pulse: pulse{count: &metrics.Worker{}},
+		machine: m, disk: d, clients: newConnGroup(func([]*event.Buffer) {}), queue: q, trace: &trace{},
+		clock: newClock(), state: newRunState(1), stats: loopStats{counters: &metrics.Worker{}},
 	}
-	l.peers = []*loop{l}
+	l.loops = []*loop{l}
 	return l
 }
 
-// halting ends the loop at the event that isLast picks, and orders a sync at every other one.
-func halting(isLast func(ev *event.Event) bool) *script {
-	s := &script{deadline: event.Never}
+// haltingMachine halts at the event that matches isLast and emits a sync for every other event.
+func haltingMachine(isLast func(ev *event.Event) bool) *fakeMachine {
+	s := &fakeMachine{deadline: event.Never}
 	s.step = func(ev *event.Event, out *event.Buf) {
 		if isLast(ev) {
-			out.Halt(event.HaltClean, "enough")
+			out.Halt(event.HaltClean, "test finished")
 			return
 		}
 		out.SyncFs(event.NewIOID(event.MetadataManager, uint64(len(s.seen))))
@@ -54,17 +54,18 @@ func halting(isLast func(ev *event.Event) bool) *script {
 	return s
 }
 
-// SH-2 and the flush rule: the events of one turn share a clock reading, and only the last one has More false.
-func TestLoop_TurnsShareTheClockAndTellTheLastEvent(t *testing.T) {
-	m := halting(func(ev *event.Event) bool { return ev.Kind == event.KindStop })
-	var d submitted
+// SH-2: the events of a turn share one clock reading. Only the last has More unset, and each turn flushes the disk
+// once.
+func TestLoop_TurnSharesClockAndMarksLastEvent(t *testing.T) {
+	m := haltingMachine(func(ev *event.Event) bool { return ev.Kind == event.KindStop })
+	var d fakeDisk
 	l := newLoop(m, &d)
-	for range 2*turnAtMost + 10 {
+	for range 2*maxTurnEvents + 10 {
 		l.queue.push(event.Event{Kind: event.KindConnClosed})
 	}
 	l.queue.push(event.Event{Kind: event.KindStop})
-	if l.run(); l.crew.reason().Code != event.HaltClean {
-		t.Fatalf("halted %v", l.crew.reason())
+	if l.run(); l.state.reason().Code != event.HaltClean {
+		t.Fatalf("halt reason = %v, want a clean halt", l.state.reason())
 	}
 	turns, now := 0, event.Time(-1)
 	for i, ev := range m.seen {
@@ -79,9 +80,9 @@ func TestLoop_TurnsShareTheClockAndTellTheLastEvent(t *testing.T) {
 			turns++
 		}
 	}
-	// Start has a turn of its own; then 2 full ones and a rest.
-	if turns != 4 || len(m.seen) != 2*turnAtMost+12 {
-		t.Errorf("%d events in %d turns", len(m.seen), turns)
+	// One turn for Start, two full turns and a partial one.
+	if turns != 4 || len(m.seen) != 2*maxTurnEvents+12 {
+		t.Errorf("got %d events in %d turns, want all events in 4", len(m.seen), turns)
 	}
 	effects, flushes := 0, 0
 	for _, e := range d {
@@ -95,39 +96,41 @@ func TestLoop_TurnsShareTheClockAndTellTheLastEvent(t *testing.T) {
 		t.Errorf("%d effects reached the disk, want %d", effects, len(m.seen)-1)
 	}
 	if flushes != turns || d[len(d)-1].Op != event.OpNone {
-		t.Errorf("the disk was told the end of %d turns, last of all %s", flushes, d[len(d)-1].Op)
+		t.Errorf("got %d flushes and last operation %s, want a flush at the end of each turn", flushes, d[len(d)-1].Op)
 	}
 	select {
-	case <-l.crew.ready:
+	case <-l.state.ready:
 	default:
-		t.Error("readiness was not told")
+		t.Error("readiness was not reported")
 	}
 }
 
 func TestLoop_TicksWhenADeadlinePasses(t *testing.T) {
-	m := halting(func(ev *event.Event) bool { return ev.Kind == event.KindTick && ev.Now >= 30*event.Millisecond })
+	m := haltingMachine(func(ev *event.Event) bool {
+		return ev.Kind == event.KindTick && ev.Now >= 30*event.Millisecond
+	})
 	m.deadline = 30 * event.Millisecond
-	begun := time.Now() // before the clock of the loop: what that says has passed has passed here
-	l := newLoop(m, &submitted{})
+	begun := time.Now() // before the loop's clock starts, so the elapsed time is not underestimated
+	l := newLoop(m, &fakeDisk{})
 	l.run()
 	if took := time.Since(begun); took < 30*time.Millisecond {
-		t.Errorf("the tick came after %s", took)
+		t.Errorf("tick after %s, want at least 30ms", took)
 	}
 	last := m.seen[len(m.seen)-1]
 	if last.More || last.Wall == 0 {
-		t.Errorf("last event %s", &last)
+		t.Errorf("last event = %s, want Wall set and More unset", &last)
 	}
 }
 
-func TestLoop_RefusesEffectsThatAreNotTheShells(t *testing.T) {
-	m := &script{deadline: event.Never, step: func(_ *event.Event, out *event.Buf) {
+func TestLoop_RejectsMessageToOwnWorker(t *testing.T) {
+	m := &fakeMachine{deadline: event.Never, step: func(_ *event.Event, out *event.Buf) {
 		out.SendMachine(event.Shard0, event.RequestID{}, &event.ShardUnwatch{})
 	}}
-	l := newLoop(m, &submitted{})
+	l := newLoop(m, &fakeDisk{})
 	defer func() {
 		v, ok := recover().(invariant.Violation)
 		if !ok || !strings.Contains(v.Text, "SH-1") {
-			t.Fatalf("recovered %v", v)
+			t.Fatalf("recovered %v, want an SH-1 violation", v)
 		}
 		var text bytes.Buffer
 		l.trace.dump(&text)
@@ -144,56 +147,58 @@ func TestTrace_KeepsTheLastLinesAndNoPayload(t *testing.T) {
 	var tr trace
 	payload := bytes.Repeat([]byte("secret"), 10)
 	for i := range 3 * traceLines {
-		tr.addEvent(&event.Event{Kind: event.KindIODone, IO: event.NewIOID(event.MetadataManager, uint64(i)), Data: payload})
+		tr.addEvent(&event.Event{
+			Kind: event.KindIODone, IO: event.NewIOID(event.MetadataManager, uint64(i)), Data: payload,
+		})
 	}
 	var text bytes.Buffer
 	tr.dump(&text)
 	lines := strings.Split(strings.TrimSpace(text.String()), "\n")
 	if len(lines) != traceLines+1 {
-		t.Fatalf("%d lines", len(lines))
+		t.Fatalf("got %d lines, want a header and a full trace", len(lines))
 	}
 	if !strings.Contains(lines[1], "home#1024 ") || !strings.Contains(lines[traceLines], "home#1535 ") {
-		t.Errorf("from %q to %q", lines[1], lines[traceLines])
+		t.Errorf("trace runs from %q to %q, want operations 1024 to 1535", lines[1], lines[traceLines])
 	}
 	if strings.Contains(text.String(), "secret") || !strings.Contains(lines[1], "bytes=60") {
-		t.Errorf("line %q", lines[1])
+		t.Errorf("got line %q, want the payload size but not its content", lines[1])
 	}
 	for i := range tr.lines {
 		if tr.lines[i].event.Data != nil {
-			t.Fatal("payload is kept alive")
+			t.Fatal("the trace retains a payload")
 		}
 	}
 }
 
-func TestTrace_RemembersWithoutAllocating(t *testing.T) {
+func TestTrace_DoesNotAllocate(t *testing.T) {
 	var tr trace
 	ev := event.Event{Kind: event.KindIODone, Data: make([]byte, 10)}
 	ef := event.Effect{Op: event.OpWriteFile, Data: make([]byte, 10)}
 	if n := testing.AllocsPerRun(100, func() { tr.addEvent(&ev); tr.addEffect(&ef) }); n != 0 {
-		t.Errorf("%.0f allocations", n)
+		t.Errorf("got %.0f allocations, want 0", n)
 	}
 }
 
-// Who holds something and wants more waits for a while and gives up, unless nobody else holds anything.
-func TestBudget_MoreIsWaitedForAndGivenUp(t *testing.T) {
+// acquireMore times out on an exhausted budget, unless the caller is the only holder.
+func TestBudget_AcquireMoreTimesOut(t *testing.T) {
 	b := newBudget(10)
 	if !b.acquireMore(0, 8, 0) || !b.acquireMore(8, 8, 0) {
-		t.Fatal("the only holder waits")
+		t.Fatal("the only holder was rejected")
 	}
 	begun := time.Now()
 	if b.acquireMore(0, 1, 30*time.Millisecond) {
-		t.Error("a full budget lets more in")
+		t.Error("acquireMore succeeded on an exhausted budget")
 	}
 	if took := time.Since(begun); took < 30*time.Millisecond {
-		t.Errorf("given up after %s", took)
+		t.Errorf("timed out after %s, want at least 30ms", took)
 	}
 	time.AfterFunc(20*time.Millisecond, func() { b.release(12) })
 	if !b.acquireMore(0, 5, 20*time.Second) || b.inUse() != 9 {
-		t.Errorf("what became free was not given: %d held", b.inUse())
+		t.Errorf("after release: got %d bytes in use, want 9", b.inUse())
 	}
 }
 
-func TestBudget_LetsOneLargeRequestThroughAndHoldsTheNext(t *testing.T) {
+func TestBudget_AdmitsOneOversizedRequest(t *testing.T) {
 	b := newBudget(10)
 	b.acquire(25)
 	entered := make(chan struct{})
@@ -203,7 +208,7 @@ func TestBudget_LetsOneLargeRequestThroughAndHoldsTheNext(t *testing.T) {
 	}()
 	select {
 	case <-entered:
-		t.Fatal("a second request entered a full budget")
+		t.Fatal("acquire did not block on an exhausted budget")
 	case <-time.After(20 * time.Millisecond):
 	}
 	b.release(25)

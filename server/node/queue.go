@@ -6,29 +6,28 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// queue hands events from many goroutines to the loop. Whole batches change hands by swapping slices; the loop is woken
-// once, however many were pushed meanwhile. It is bounded by what connections and disk may have in flight.
+// queue passes events from many goroutines to one loop. The loop takes whole batches by swapping slices and is woken
+// once per batch. The in-flight limits of connections and disk bound its size.
 //
-// Completions of the disk have a lane of their own: what they acknowledge and what they let begin should not wait behind requests
-// that are only at their beginning.
+// Disk completions are queued separately, so that acknowledgements and follow-up writes do not wait for new requests.
 type queue struct {
 	mu     sync.Mutex
-	done   []event.Event // completions
-	events []event.Event // all else
+	done   []event.Event // disk completions
+	events []event.Event // all other events
 	wake   chan struct{}
 }
 
 func newQueue() *queue { return &queue{wake: make(chan struct{}, 1)} }
 
-// push puts events of one lane behind those that wait there, and wakes the loop if it must be.
+// push appends events and wakes the loop if needed. Either all of the events or none must be disk completions.
 func (q *queue) push(events ...event.Event) {
 	if q.put(events...) {
-		q.ring()
+		q.wakeLoop()
 	}
 }
 
-// put is push for who wakes the loop, or does its work, where due says so.
-func (q *queue) put(events ...event.Event) (due bool) {
+// put is push without the wake-up. If it returns true, the caller must wake the loop or run the turn inline.
+func (q *queue) put(events ...event.Event) (needsWake bool) {
 	q.mu.Lock()
 	first := len(q.events)+len(q.done) == 0
 	if len(events) > 0 && events[0].Kind == event.KindIODone {
@@ -37,32 +36,30 @@ func (q *queue) put(events ...event.Event) (due bool) {
 		q.events = append(q.events, events...)
 	}
 	q.mu.Unlock()
-	return first // else who put the first has seen to it, and the loop has not come yet
+	return first // otherwise an earlier caller is responsible for the wake-up
 }
 
-// ring wakes the loop.
-func (q *queue) ring() {
+func (q *queue) wakeLoop() {
 	select {
 	case q.wake <- struct{}{}:
 	default:
 	}
 }
 
-// waits reports whether something waits.
-func (q *queue) waits() bool {
+func (q *queue) hasEvents() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return len(q.events)+len(q.done) > 0
 }
 
-// take returns what was pushed since the last take, but completions, and keeps the memory of spare for what comes.
+// take removes and returns all events except completions. It reuses spare as the new buffer.
 func (q *queue) take(spare []event.Event) []event.Event { return q.swap(&q.events, spare) }
 
-// completions is take for completions.
-func (q *queue) completions(spare []event.Event) []event.Event { return q.swap(&q.done, spare) }
+// takeCompletions is like take, for disk completions.
+func (q *queue) takeCompletions(spare []event.Event) []event.Event { return q.swap(&q.done, spare) }
 
 func (q *queue) swap(lane *[]event.Event, spare []event.Event) []event.Event {
-	clear(spare) // their bytes belong to the broker or to nobody
+	clear(spare) // drop references to payloads
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	events := *lane

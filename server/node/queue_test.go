@@ -6,35 +6,35 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// TestLoop_CompletionsGoFirst has requests wait for more than one turn: a completion that comes in the middle does not wait for all
-// of them, and has a turn of its own.
+// A completion overtakes a backlog of requests and gets its own turn.
 func TestLoop_CompletionsGoFirst(t *testing.T) {
-	l := newLoop(nil, &submitted{})
-	m := halting(func(ev *event.Event) bool { return ev.Kind == event.KindStop })
+	l := newLoop(nil, &fakeDisk{})
+	m := haltingMachine(func(ev *event.Event) bool { return ev.Kind == event.KindStop })
 	step := m.step
 	m.step = func(ev *event.Event, out *event.Buf) {
-		if len(m.seen) == 3 { // Start, and two requests: the first turn of them goes on
+		if len(m.seen) == 3 { // Start and two events: in the middle of the first batch
 			l.queue.push(event.Event{Kind: event.KindIODone})
 		}
 		step(ev, out)
 	}
 	l.machine = m
-	for range 2 * turnAtMost {
+	for range 2 * maxTurnEvents {
 		l.queue.push(event.Event{Kind: event.KindConnClosed})
 	}
 	l.queue.push(event.Event{Kind: event.KindStop})
 	l.run()
-	at := 1 + turnAtMost
+	at := 1 + maxTurnEvents
 	if ev := m.seen[at]; ev.Kind != event.KindIODone || ev.More || m.seen[at-1].More {
-		t.Errorf("event %d is %s, more %t, and %t before it: want a completion alone in its turn", at, ev.Kind, ev.More, m.seen[at-1].More)
+		t.Errorf("event %d is %s (More %t, previous More %t), want a completion alone in its turn",
+			at, ev.Kind, ev.More, m.seen[at-1].More)
 	}
-	if n := len(m.seen); n != 2*turnAtMost+3 || m.seen[n-1].Kind != event.KindStop {
-		t.Errorf("%d events, the last is %s", n, m.seen[n-1].Kind)
+	if n := len(m.seen); n != 2*maxTurnEvents+3 || m.seen[n-1].Kind != event.KindStop {
+		t.Errorf("got %d events ending in %s, want all events, ending in Stop", n, m.seen[n-1].Kind)
 	}
 }
 
-// A queue wakes its loop for either lane, and for the first event only.
-func TestQueue_WakesOncePerLane(t *testing.T) {
+// Only the first event in an empty queue wakes the loop, whether or not it is a completion.
+func TestQueue_WakesOncePerBatch(t *testing.T) {
 	q := newQueue()
 	woken := func() bool {
 		select {
@@ -46,22 +46,23 @@ func TestQueue_WakesOncePerLane(t *testing.T) {
 	}
 	q.push(event.Event{Kind: event.KindIODone})
 	q.push(event.Event{Kind: event.KindRequest})
-	if !woken() || woken() || !q.waits() {
-		t.Error("two events that wait: want one wake-up")
+	if !woken() || woken() || !q.hasEvents() {
+		t.Error("want exactly one wake-up for two queued events")
 	}
-	if got := q.completions(nil); len(got) != 1 || got[0].Kind != event.KindIODone {
-		t.Errorf("completions are %v", got)
+	if got := q.takeCompletions(nil); len(got) != 1 || got[0].Kind != event.KindIODone {
+		t.Errorf("got %v, want one completion", got)
 	}
 	q.push(event.Event{Kind: event.KindIODone})
 	if woken() {
-		t.Error("the loop has not taken all yet, and is woken again")
+		t.Error("push to a non-empty queue woke the loop")
 	}
-	if got := q.take(nil); len(got) != 1 || got[0].Kind != event.KindRequest || len(q.completions(nil)) != 1 || q.waits() {
-		t.Errorf("the rest is %v", got)
+	if got := q.take(nil); len(got) != 1 || got[0].Kind != event.KindRequest || len(q.takeCompletions(nil)) != 1 ||
+		q.hasEvents() {
+		t.Errorf("got %v, want one request", got)
 	}
 	q.push()
 	q.push(event.Event{Kind: event.KindRequest})
 	if !woken() {
-		t.Error("an event in an empty queue wakes nobody")
+		t.Error("push to an empty queue did not wake the loop")
 	}
 }

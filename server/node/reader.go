@@ -13,22 +13,25 @@ import (
 )
 
 var (
-	errEnded    = errors.New("ended by the server")
-	errIdle     = &ending{metrics.Idle, "idle for too long"}
-	errFirst    = &ending{metrics.NoRequest, "no first request in time"}
-	errRests    = &ending{metrics.SlowSender, "it rests in the middle of a large request"}
-	errNoRoom   = &ending{metrics.NoRoom, "there is no room for the large requests that are on their way in (queued.max.request.bytes)"}
-	errNoAnswer = &ending{metrics.NoResponse, "a request that wants no answer failed"}
-	errClosed   = &ending{metrics.ByClient, "closed by the client"}
+	errServerClosed        = errors.New("closed by the server")
+	errIdle                = &closeError{metrics.Idle, "idle timeout (connections.max.idle.ms)"}
+	errFirstRequestTimeout = &closeError{metrics.NoRequest,
+		"timed out waiting for the first request (connections.first.request.ms)"}
+	errPartialRequestTimeout = &closeError{metrics.SlowSender, "read timeout in the middle of a large request"}
+	errReceiveBudget         = &closeError{metrics.NoRoom,
+		"memory for incoming large requests is exhausted (queued.max.request.bytes)"}
+	errNoResponse = &closeError{metrics.NoResponse,
+		"request failed and no response can be sent, as with acks=0"}
+	errClientClosed = &closeError{metrics.ByClient, "closed by the client"}
 )
 
-// brokerIdle is how long a broker may have nothing to ask. One that is gone is found out by the probes of its socket.
-const brokerIdle = 30 * 24 * time.Hour
+// brokerIdleTimeout is effectively unlimited: TCP keepalive detects dead brokers.
+const brokerIdleTimeout = 30 * 24 * time.Hour
 
-// read hands the client's requests to the loop until the connection ends, and returns why it did.
-func (c *connection) read() error {
+// readLoop passes requests to the event loop until the connection must close, and returns the reason.
+func (c *connection) readLoop() error {
 	for {
-		taken, err := c.take()
+		taken, err := c.nextRequests()
 		if err != nil {
 			return err
 		}
@@ -44,13 +47,14 @@ func (c *connection) read() error {
 	}
 }
 
-// take waits until the limits let requests in, and returns them; or none, when bytes are wanted first.
-func (c *connection) take() ([]request, error) {
+// nextRequests returns the complete requests that the limits admit, blocking under back-pressure. It returns none if
+// more bytes must be read first.
+func (c *connection) nextRequests() ([]request, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for {
-		if c.ended {
-			return nil, errEnded
+		if c.closed {
+			return nil, errServerClosed
 		}
 		taken := c.taken[:0]
 		for {
@@ -64,69 +68,69 @@ func (c *connection) take() ([]request, error) {
 		switch {
 		case len(taken) > 0 || c.frames.WantRead():
 			return taken, nil
-		case c.fault != nil && c.frames.InFlight() == 0:
-			return nil, c.fault // what came whole before it has been served
+		case c.frameErr != nil && c.frames.InFlight() == 0:
+			return nil, c.frameErr // all requests before the bad frame have been served
 		}
-		c.room.Wait()
+		c.canRead.Wait()
 	}
 }
 
-// fill reads once from the socket, while the writer may go on answering.
+// fill reads once from the socket. It releases mu during the read, so that the writer can proceed.
 func (c *connection) fill() error {
 	c.mu.Lock()
 	pending := c.frames.Pending()
 	space := c.frames.Space()
 	c.mu.Unlock()
-	if !c.charge(pending) {
-		return errNoRoom
+	if !c.chargeReceiveBudget(pending) {
+		return errReceiveBudget
 	}
 	now := time.Now()
-	due, late := c.patience(now)
+	due, timeoutErr := c.nextReadDeadline(now)
 	n, err := c.receive(space, now, due)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.count.Received(n)
+	c.counters.Received(n)
 	if err := c.frames.Filled(n); err != nil {
-		c.fault = &ending{metrics.BadFrame, err.Error()}
+		c.frameErr = &closeError{metrics.BadFrame, err.Error()}
 	}
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		if c.frames.InFlight() > 0 {
-			return nil // it waits for us
+			return nil // not idle: the client is waiting for a response
 		}
-		return late
+		return timeoutErr
 	case errors.Is(err, io.EOF):
-		return errClosed
+		return errClientClosed
 	}
 	return err
 }
 
-// patience is until when the next bytes must come, and what the connection ends for if they do not.
-func (c *connection) patience(now time.Time) (due time.Time, late error) {
-	due, late = now.Add(c.server.config.MaxIdle), errIdle
+// nextReadDeadline returns the deadline for the next read and the error to report if it expires.
+func (c *connection) nextReadDeadline(now time.Time) (due time.Time, timeoutErr error) {
+	due, timeoutErr = now.Add(c.server.config.MaxIdle), errIdle
 	if c.broker {
-		due = now.Add(brokerIdle)
+		due = now.Add(brokerIdleTimeout)
 	}
-	if c.charged > 0 && restPatience < c.server.config.MaxIdle {
-		due, late = now.Add(restPatience), errRests
+	if c.charged > 0 && partialRequestTimeout < c.server.config.MaxIdle {
+		due, timeoutErr = now.Add(partialRequestTimeout), errPartialRequestTimeout
 	}
-	if !c.first.IsZero() && c.first.Before(due) {
-		due, late = c.first, errFirst
+	if !c.firstDeadline.IsZero() && c.firstDeadline.Before(due) {
+		due, timeoutErr = c.firstDeadline, errFirstRequestTimeout
 	}
-	return due, late
+	return due, timeoutErr
 }
 
-// receive reads once from the socket, until due at the latest. A deadline costs more than a small read: it is moved when it has passed
-// or is too late, not before each read, and a read that it ended too early goes on.
+// receive reads once from the socket, until due at the latest. Setting a deadline costs more than a small read, so
+// the socket keeps an earlier deadline until it expires, and the read is then retried.
 func (c *connection) receive(space []byte, now, due time.Time) (n int, err error) {
-	if !c.readBy.After(now) || c.readBy.After(due) {
-		if err := c.setReadBy(due); err != nil {
+	if !c.readDeadline.After(now) || c.readDeadline.After(due) {
+		if err := c.setReadDeadline(due); err != nil {
 			return 0, err
 		}
 	}
 	n, err = c.socket.Read(space)
-	if n == 0 && c.readBy.Before(due) && errors.Is(err, os.ErrDeadlineExceeded) {
-		if err := c.setReadBy(due); err != nil {
+	if n == 0 && c.readDeadline.Before(due) && errors.Is(err, os.ErrDeadlineExceeded) {
+		if err := c.setReadDeadline(due); err != nil {
 			return 0, err
 		}
 		n, err = c.socket.Read(space)
@@ -134,53 +138,54 @@ func (c *connection) receive(space []byte, now, due time.Time) (n int, err error
 	return n, err
 }
 
-func (c *connection) setReadBy(t time.Time) error {
-	c.readBy = t
+func (c *connection) setReadDeadline(t time.Time) error {
+	c.readDeadline = t
 	return c.socket.SetReadDeadline(t)
 }
 
-// dispatch decodes requests and hands them to the loop in one batch. Those that need no broker are answered at once.
+// dispatch decodes requests and passes them to the loop in one batch. Requests that do not need the core are answered
+// directly.
 func (c *connection) dispatch(taken []request) error {
-	if !c.hold(taken) {
-		return errEnded
+	if !c.reserveRequestBudget(taken) {
+		return errServerClosed
 	}
-	c.first = time.Time{}
-	expected, bad := c.decode(taken)
+	c.firstDeadline = time.Time{}
+	expected, decodeErr := c.decode(taken)
 	c.mu.Lock()
-	c.waiting.add(taken[:expected]...)
+	c.pending.add(taken[:expected]...)
 	alone := len(c.events) == 1 && c.frames.InFlight() == 1
 	c.mu.Unlock()
 	if alone {
-		c.worker.carry(c.events[0])
+		c.worker.deliver(c.events[0])
 	} else {
 		c.worker.queue.push(c.events...)
 	}
-	if len(c.answers) > 0 {
-		c.answerAll(c.answers)
+	if len(c.localReplies) > 0 {
+		c.completeRequests(c.localReplies)
 		c.wakeWriter()
 	}
-	clear(taken) // the frames' memory is net/conn's to reuse
+	clear(taken) // net/conn reuses the frames' memory
 	clear(c.events)
-	clear(c.answers)
-	return bad
+	clear(c.localReplies)
+	return decodeErr
 }
 
-// decode turns requests into events and answers, up to one that must end the connection because of bad. Those that the broker will
-// answer move to the front of taken: there are so many as are expected.
-func (c *connection) decode(taken []request) (expected int, bad error) {
+// decode fills c.events and c.localReplies, stopping with an error at a request that must close the connection. It
+// moves the requests bound for the core to the front of taken and returns their number.
+func (c *connection) decode(taken []request) (expected int, decodeErr error) {
 	a := c.apis.Get().(*api.API)
 	defer c.apis.Put(a)
-	c.events, c.answers = c.events[:0], c.answers[:0]
+	c.events, c.localReplies = c.events[:0], c.localReplies[:0]
 	now, _ := c.server.clock.read()
 	for _, r := range taken {
 		t := event.RequestID{Conn: c.id, Seq: r.seq}
 		out := a.Decode(t, r.frame)
 		switch {
 		case out.Close:
-			return expected, &ending{metrics.BadRequest, "request refused: " + out.Reason}
+			return expected, &closeError{metrics.BadRequest, "request rejected: " + out.Reason}
 		case out.Body == nil:
-			c.count.AnsweredAtOnce(kafka.KeyOf(r.frame))
-			c.answers = append(c.answers, reply{seq: r.seq, frame: len(r.frame), bufs: out.Response})
+			c.counters.AnsweredAtOnce(kafka.KeyOf(r.frame))
+			c.localReplies = append(c.localReplies, reply{seq: r.seq, frameSize: len(r.frame), bufs: out.Response})
 		default:
 			r.pending, r.since = out.Pending, now
 			taken[expected] = r
@@ -191,9 +196,9 @@ func (c *connection) decode(taken []request) (expected int, bad error) {
 	return expected, nil
 }
 
-// hold waits until the frames of taken fit into the server's budget. It reports false if the connection has ended. Brokers wait for no client:
-// they are few, and each is bounded by itself.
-func (c *connection) hold(taken []request) bool {
+// reserveRequestBudget blocks until the requests fit in the server's budget. It returns false if the connection has
+// closed. Broker connections are exempt: they are few, and each has its own limits.
+func (c *connection) reserveRequestBudget(taken []request) bool {
 	if c.broker {
 		return true
 	}
@@ -201,15 +206,15 @@ func (c *connection) hold(taken []request) bool {
 	for i := range taken {
 		bytes += int64(len(taken[i].frame))
 	}
-	c.server.memory.acquire(bytes)
+	c.server.requestBudget.acquire(bytes)
 	c.mu.Lock()
-	ended := c.ended
+	ended := c.closed
 	if !ended {
 		c.held += bytes
 	}
 	c.mu.Unlock()
 	if ended {
-		c.server.memory.release(bytes)
+		c.server.requestBudget.release(bytes)
 	}
 	return !ended
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 )
 
-// Clients that have read in an earlier epoch learn whether that is still there: by asking, and by a fetch that says what they have.
+// Consumers can detect log truncation (KIP-320), through OffsetForLeaderEpoch or the last fetched epoch in Fetch.
 func TestServer_ClientsLearnWhereEpochsEnd(t *testing.T) {
 	data := t.TempDir()
 	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
@@ -40,16 +40,17 @@ func TestServer_ClientsLearnWhereEpochsEnd(t *testing.T) {
 	topic.Topic, topic.Partitions = "t", append(topic.Partitions, part)
 	req := kmsg.NewPtrFetchRequest()
 	req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.Topics = 30_000, 1, 1<<20, append(req.Topics, topic)
-	old := dialClient(t, s, kgo.MaxVersions(fetchVersion(12))) // topics by name
+	old := dialClient(t, s, kgo.MaxVersions(fetchVersion(12))) // v12 identifies topics by name
 	got, err := req.RequestWith(ctx, old.Broker(1))
 	if err != nil || len(got.Topics) != 1 {
 		t.Fatalf("%+v, %v", got, err)
 	}
-	if p := got.Topics[0].Partitions[0]; p.ErrorCode != 0 || p.DivergingEpoch.Epoch != 0 || p.DivergingEpoch.EndOffset != 10 || len(p.RecordBatches) > 0 {
+	if p := got.Topics[0].Partitions[0]; p.ErrorCode != 0 || p.DivergingEpoch.Epoch != 0 ||
+		p.DivergingEpoch.EndOffset != 10 || len(p.RecordBatches) > 0 {
 		t.Errorf("%+v", p)
 	}
 
-	// franz-go asks for itself before it goes on from a place that it is told.
+	// franz-go validates the epoch before it resumes from an offset.
 	resumed := func(at int64, epoch int32) (first int64, loss *kgo.ErrDataLoss) {
 		t.Helper()
 		from := map[string]map[int32]kgo.Offset{"t": {0: kgo.NewOffset().At(at).WithEpoch(epoch)}}
@@ -67,21 +68,22 @@ func TestServer_ClientsLearnWhereEpochsEnd(t *testing.T) {
 		}
 	}
 	if first, loss := resumed(10, 0); first != 10 || loss != nil {
-		t.Errorf("who has read all of epoch 0 goes on at %d, and hears %v", first, loss)
+		t.Errorf("resume at the end of epoch 0: got offset %d, %v, want 10 and no data loss", first, loss)
 	}
 	if first, loss := resumed(12, 0); first != 10 || loss == nil || loss.ResetTo != 10 {
-		t.Errorf("who has read more of it than there is goes on at %d, and hears %v", first, loss)
+		t.Errorf("resume past the end of epoch 0: got offset %d, %v, want 10 and ErrDataLoss", first, loss)
 	}
 }
 
-// fetchVersion are the newest versions of everything, but for Fetch.
+// fetchVersion returns the latest stable API versions, with Fetch capped at v.
 func fetchVersion(v int16) *kversion.Versions {
 	versions := kversion.Stable()
 	versions.SetMaxKeyVersion(1, v)
 	return versions
 }
 
-// What a broker is started with counts when it founds a cluster; from then on the metadata log says it, so that all brokers count the same.
+// The static min.insync.replicas applies only at cluster bootstrap. After that it comes from the metadata log, so
+// that all brokers agree.
 func TestServer_ReplicasAsConfigured(t *testing.T) {
 	data := t.TempDir()
 	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
@@ -89,19 +91,19 @@ func TestServer_ReplicasAsConfigured(t *testing.T) {
 	s := startServer(t, data, "min.insync.replicas=3", "default.replication.factor=2")
 	admin := kadm.NewClient(dialClient(t, s))
 	if _, err := admin.CreateTopic(ctx, 1, -1, nil, "two"); !errors.Is(err, kerr.InvalidReplicationFactor) {
-		t.Errorf("two replicas on one broker: %v", err)
+		t.Errorf("two replicas on one broker: got %v, want INVALID_REPLICATION_FACTOR", err)
 	}
 	if _, err := admin.CreateTopic(ctx, 1, 1, nil, "one"); err != nil {
 		t.Fatal(err)
 	}
-	produceAll(ctx, t, dialClient(t, s), "one", 0, 1) // three of one replica are one
+	produceAll(ctx, t, dialClient(t, s), "one", 0, 1) // min ISR is capped at the replica count
 	stopServer(t, s)
 	s = startServer(t, data, "min.insync.replicas=2")
 	admin = kadm.NewClient(dialClient(t, s))
 	if got := describe(ctx, t, admin, "one", "min.insync.replicas"); got != "3 DYNAMIC_DEFAULT_BROKER_CONFIG" {
-		t.Errorf("min.insync.replicas is %s", got)
+		t.Errorf("min.insync.replicas = %s, want 3", got)
 	}
 	if _, err := admin.CreateTopic(ctx, 1, -1, nil, "more"); err != nil {
-		t.Errorf("without a number: %v", err)
+		t.Errorf("create with the default replication factor: %v", err)
 	}
 }

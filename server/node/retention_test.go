@@ -14,44 +14,44 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// makeTopic makes a topic of one partition.
-func makeTopic(ctx context.Context, t *testing.T, admin *kadm.Client, name string, settings map[string]string) {
+// createTopic creates a topic with one partition.
+func createTopic(ctx context.Context, t *testing.T, admin *kadm.Client, name string, settings map[string]string) {
 	t.Helper()
 	configs := map[string]*string{}
 	for k, v := range settings {
 		configs[k] = &v
 	}
-	made, err := admin.CreateTopic(ctx, 1, 1, configs, name)
-	if err := errors.Join(err, made.Err); err != nil {
+	created, err := admin.CreateTopic(ctx, 1, 1, configs, name)
+	if err := errors.Join(err, created.Err); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// startOf is where the log of partition 0 begins.
-func startOf(ctx context.Context, t *testing.T, admin *kadm.Client, topic string) int64 {
+// logStart returns the log start offset of partition 0.
+func logStart(ctx context.Context, t *testing.T, admin *kadm.Client, topic string) int64 {
 	t.Helper()
 	offsets, err := admin.ListStartOffsets(ctx, topic)
 	o, ok := offsets.Lookup(topic, 0)
 	if err := errors.Join(err, o.Err); err != nil || !ok {
-		t.Fatalf("start of %s: %v", topic, err)
+		t.Fatalf("list start offset of %s: %v", topic, err)
 	}
 	return o.Offset
 }
 
-// await asks until the answer is yes, as long as the context lasts.
-func await(ctx context.Context, t *testing.T, what string, yes func() bool) {
+// await polls until cond holds or ctx expires.
+func await(ctx context.Context, t *testing.T, what string, cond func() bool) {
 	t.Helper()
-	for !yes() {
+	for !cond() {
 		select {
 		case <-ctx.Done():
-			t.Fatalf("it does not come about: %s", what)
+			t.Fatalf("timed out waiting until %s", what)
 		case <-time.After(10 * time.Millisecond):
 		}
 	}
 }
 
-// filesOf lists the segment and index files below data.
-func filesOf(t *testing.T, data string) []string {
+// segmentFiles lists the segment and index files of shard 0.
+func segmentFiles(t *testing.T, data string) []string {
 	t.Helper()
 	logs, err := filepath.Glob(filepath.Join(data, "shard-0", "topics", "*", "*"))
 	if err != nil {
@@ -67,42 +67,45 @@ func TestServer_DeleteRecords(t *testing.T) {
 	s := startServer(t, data)
 	cl := dialClient(t, s, kgo.ProducerBatchCompression(kgo.NoCompression()))
 	admin := kadm.NewClient(cl)
-	makeTopic(ctx, t, admin, "trimmed", map[string]string{"segment.bytes": "4096"})
+	createTopic(ctx, t, admin, "trimmed", map[string]string{"segment.bytes": "4096"})
 	for i := range 40 {
 		r := &kgo.Record{Topic: "trimmed", Value: fmt.Appendf(make([]byte, 500), "v%d", i)}
 		if err := cl.ProduceSync(ctx, r).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	ask := func(topic string, partition int32, offset int64) (int64, error) {
-		rs, err := admin.DeleteRecords(ctx, kadm.Offsets{topic: {partition: {Topic: topic, Partition: partition, At: offset}}})
+	deleteRecords := func(topic string, partition int32, offset int64) (int64, error) {
+		rs, err := admin.DeleteRecords(ctx, kadm.Offsets{
+			topic: {partition: {Topic: topic, Partition: partition, At: offset}},
+		})
 		r, _ := rs.Lookup(topic, partition)
 		return r.LowWatermark, errors.Join(err, r.Err)
 	}
-	if low, err := ask("trimmed", 0, 25); err != nil || low != 25 {
-		t.Fatalf("low watermark %d, %v", low, err)
+	if low, err := deleteRecords("trimmed", 0, 25); err != nil || low != 25 {
+		t.Fatalf("got low watermark %d, %v, want 25", low, err)
 	}
-	if low, err := ask("trimmed", 0, 3); err != nil || low != 25 {
-		t.Errorf("a start that is passed already: low watermark %d, %v", low, err)
+	if low, err := deleteRecords("trimmed", 0, 3); err != nil || low != 25 {
+		t.Errorf("below the log start: got low watermark %d, %v, want 25", low, err)
 	}
-	if low, err := ask("trimmed", 0, 41); !errors.Is(err, kerr.OffsetOutOfRange) || low != -1 {
-		t.Errorf("above the high watermark: low watermark %d, %v", low, err)
+	if low, err := deleteRecords("trimmed", 0, 41); !errors.Is(err, kerr.OffsetOutOfRange) || low != -1 {
+		t.Errorf("above the high watermark: got low watermark %d, %v, want OFFSET_OUT_OF_RANGE", low, err)
 	}
-	if _, err := ask("trimmed", 1, 0); !errors.Is(err, kerr.UnknownTopicOrPartition) {
+	if _, err := deleteRecords("trimmed", 1, 0); !errors.Is(err, kerr.UnknownTopicOrPartition) {
 		t.Errorf("unknown partition: %v", err)
 	}
-	if _, err := ask("nowhere", 0, 0); !errors.Is(err, kerr.UnknownTopicOrPartition) {
+	if _, err := deleteRecords("nowhere", 0, 0); !errors.Is(err, kerr.UnknownTopicOrPartition) {
 		t.Errorf("unknown topic: %v", err)
 	}
-	if _, err := ask("__consumer_offsets", 0, 0); err == nil {
-		t.Error("an internal topic takes it")
+	if _, err := deleteRecords("__consumer_offsets", 0, 0); err == nil {
+		t.Error("DeleteRecords succeeded on an internal topic")
 	}
 	fromStart := func(s *Server) {
 		t.Helper()
-		if start := startOf(ctx, t, admin, "trimmed"); start != 25 {
-			t.Fatalf("the log begins at %d", start)
+		if start := logStart(ctx, t, admin, "trimmed"); start != 25 {
+			t.Fatalf("log start offset = %d, want 25", start)
 		}
-		reader := dialClient(t, s, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"trimmed": {0: kgo.NewOffset().AtStart()}}))
+		reader := dialClient(t, s,
+			kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"trimmed": {0: kgo.NewOffset().AtStart()}}))
 		defer reader.Close()
 		next := int64(25)
 		for next < 40 {
@@ -118,7 +121,7 @@ func TestServer_DeleteRecords(t *testing.T) {
 			})
 			fetches.EachPartition(func(p kgo.FetchTopicPartition) {
 				if p.LogStartOffset != 25 {
-					t.Errorf("a fetch says that the log begins at %d", p.LogStartOffset)
+					t.Errorf("fetched log start offset = %d, want 25", p.LogStartOffset)
 				}
 			})
 		}
@@ -127,7 +130,7 @@ func TestServer_DeleteRecords(t *testing.T) {
 	below := dialClient(t, s, kgo.ConsumeResetOffset(kgo.NoResetOffset()),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"trimmed": {0: kgo.NewOffset().At(24)}}))
 	if err := below.PollFetches(ctx).Err(); !errors.Is(err, kerr.OffsetOutOfRange) {
-		t.Errorf("a read below the start: %v", err)
+		t.Errorf("fetch below the log start: got %v, want OFFSET_OUT_OF_RANGE", err)
 	}
 	first := filepath.Join("*", "00000000000000000000.*")
 	await(ctx, t, "the first segment's files are removed", func() bool {
@@ -141,10 +144,10 @@ func TestServer_DeleteRecords(t *testing.T) {
 	fromStart(again)
 	rs, err := admin.DeleteRecords(ctx, kadm.Offsets{"trimmed": {0: {Topic: "trimmed", At: -1}}})
 	if r, _ := rs.Lookup("trimmed", 0); errors.Join(err, r.Err) != nil || r.LowWatermark != 40 {
-		t.Fatalf("to the end: %+v, %v", r, err)
+		t.Fatalf("delete all records: got %+v, %v, want low watermark 40", r, err)
 	}
 	await(ctx, t, "no record is left in any file", func() bool {
-		for _, name := range filesOf(t, data) {
+		for _, name := range segmentFiles(t, data) {
 			if info, err := os.Stat(name); err == nil && info.Size() > 0 {
 				return false
 			}
@@ -153,7 +156,7 @@ func TestServer_DeleteRecords(t *testing.T) {
 	})
 	r := &kgo.Record{Topic: "trimmed", Value: []byte("next")}
 	if err := cl.ProduceSync(ctx, r).FirstErr(); err != nil || r.Offset != 40 {
-		t.Errorf("the next record lies at %d: %v", r.Offset, err)
+		t.Errorf("next record: got offset %d, %v, want 40", r.Offset, err)
 	}
 }
 
@@ -172,23 +175,25 @@ func TestServer_RetentionBySizeAndAge(t *testing.T) {
 			}
 		}
 	}
-	makeTopic(ctx, t, admin, "sized", map[string]string{"segment.bytes": "4096", "retention.bytes": "10000"})
-	makeTopic(ctx, t, admin, "aged", map[string]string{"segment.bytes": "4096", "retention.ms": "60000"})
-	makeTopic(ctx, t, admin, "kept", map[string]string{"segment.bytes": "4096"})
+	createTopic(ctx, t, admin, "sized", map[string]string{"segment.bytes": "4096", "retention.bytes": "10000"})
+	createTopic(ctx, t, admin, "aged", map[string]string{"segment.bytes": "4096", "retention.ms": "60000"})
+	createTopic(ctx, t, admin, "kept", map[string]string{"segment.bytes": "4096"})
 	produce("sized", 50, time.Now())
-	// Three records share a segment; the young ones begin in a new one where segment.ms says so.
+	// A segment holds three records, so these fill three segments each.
 	produce("aged", 9, time.Now().Add(-time.Hour))
 	produce("kept", 9, time.Now().Add(-time.Hour))
-	await(ctx, t, "the size is kept", func() bool { return startOf(ctx, t, admin, "sized") >= 36 })
-	await(ctx, t, "the old ones are gone, the active segment too", func() bool { return startOf(ctx, t, admin, "aged") == 9 })
-	if start := startOf(ctx, t, admin, "sized"); start > 40 {
-		t.Errorf("retention by size leaves %d records", 50-start)
+	await(ctx, t, "retention.bytes is enforced", func() bool { return logStart(ctx, t, admin, "sized") >= 36 })
+	await(ctx, t, "all expired segments, including the active one, are deleted", func() bool {
+		return logStart(ctx, t, admin, "aged") == 9
+	})
+	if start := logStart(ctx, t, admin, "sized"); start > 40 {
+		t.Errorf("retention by size left %d records, want at least 10", 50-start)
 	}
-	if start := startOf(ctx, t, admin, "kept"); start != 0 {
-		t.Errorf("a log without limits begins at %d", start)
+	if start := logStart(ctx, t, admin, "kept"); start != 0 {
+		t.Errorf("unlimited retention: log start offset = %d, want 0", start)
 	}
 	produce("aged", 1, time.Now())
-	if start := startOf(ctx, t, admin, "aged"); start != 9 {
-		t.Errorf("a young record goes: the log begins at %d", start)
+	if start := logStart(ctx, t, admin, "aged"); start != 9 {
+		t.Errorf("unexpired record deleted: log start offset = %d, want 9", start)
 	}
 }

@@ -13,9 +13,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// BenchmarkAnswer is what a mebibyte of an answer costs the thread that sends it to a client on the same machine: from memory, as the
-// writer does; by sendfile from the page cache; and read from there into memory first. docs/internals/adr/0019 has the figures.
-func BenchmarkAnswer(b *testing.B) {
+// BenchmarkSendResponse measures the sender's CPU time per MiB over loopback: from memory (as the writer does), with
+// sendfile, and with a read from the page cache followed by a write. Results are in docs/internals/adr/0019.
+func BenchmarkSendResponse(b *testing.B) {
 	const chunk, chunks = 1 << 20, 64
 	path := filepath.Join(b.TempDir(), "segment")
 	if err := os.WriteFile(path, make([]byte, chunk*chunks), 0o600); err != nil {
@@ -25,7 +25,7 @@ func BenchmarkAnswer(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	defer func() { _ = f.Close() }() // it was read only
+	defer func() { _ = f.Close() }() // opened read-only
 	memory := make([]byte, chunk*chunks)
 	if _, err := f.ReadAt(memory, 0); err != nil {
 		b.Fatal(err)
@@ -50,7 +50,7 @@ func BenchmarkAnswer(b *testing.B) {
 		}},
 	} {
 		b.Run(c.name, func(b *testing.B) {
-			to := swallowed(b)
+			to := dialDiscard(b)
 			runtime.LockOSThread()
 			defer runtime.UnlockOSThread()
 			b.SetBytes(chunk)
@@ -65,13 +65,13 @@ func BenchmarkAnswer(b *testing.B) {
 	}
 }
 
-// swallowed is a connection whose other end reads all and keeps nothing.
-func swallowed(b *testing.B) *net.TCPConn {
+// dialDiscard returns a connection whose peer discards all input.
+func dialDiscard(b *testing.B) *net.TCPConn {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		b.Fatal(err)
 	}
-	defer func() { _ = l.Close() }() // one connection was accepted, or the test has failed
+	defer func() { _ = l.Close() }() // only one connection is needed
 	c, err := net.Dial("tcp", l.Addr().String())
 	if err != nil {
 		b.Fatal(err)

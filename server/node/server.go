@@ -22,13 +22,13 @@ import (
 	"github.com/highwater-log/highwater/server/peers"
 )
 
-// requestBytes bounds the requests that are in the broker's hands at a time, over all connections.
+// requestBytes limits the total size of in-flight requests across all connections.
 const requestBytes = 512 << 20
 
-// Buffers of the core, in bytes: what is kept for reuse while it is free, and what is touched before the first request.
+// Sizes for the core's buffer pool, in bytes: the free memory kept for reuse, and the memory prefaulted at startup.
 const (
-	keptBytes = 128 << 20
-	warmBytes = 32 << 20
+	poolFreeBytes = 128 << 20
+	poolWarmBytes = 32 << 20
 )
 
 // Server is one broker with its sockets and its data directory.
@@ -38,47 +38,49 @@ type Server struct {
 	fatal  func(panicked any, dump func(io.Writer))
 	limits conn.Limits
 
-	dir       *files.Dir
-	disk      diskloop.Loop
-	listeners []net.Listener // for clients
-	forPeers  net.Listener   // for brokers; nil where it is alone
-	peers     *peers.Peers   // whom it asks
-	clients   *clients
-	sources   *sources
-	clock     clock
-	count     *metrics.Broker
-	complain  *complaints
-	stopping  atomic.Bool
-	closing   sync.RWMutex          // while dir is being closed, nobody asks it for its space
-	loops     []*loop               // by cell
-	mover     atomic.Pointer[queue] // of the loop that changes the number of shards, while it does
-	crew      *crew
-	memory    *budget // of requests
-	receiving *budget // of large requests on their way in
-	buffers   *memory.Pool
-	apis      sync.Pool     // of *api.API: each keeps decompressors, and serves one goroutine at a time
-	peerAPIs  sync.Pool     // the same for brokers
-	done      chan struct{} // closed when everything is, and err is set
-	err       error
+	dir           *files.Dir
+	disk          diskloop.Loop
+	listeners     []net.Listener // for clients
+	peerListener  net.Listener   // inter-broker listener; nil for a standalone broker
+	peers         *peers.Peers   // outgoing connections to other brokers
+	clients       *clients
+	ipLimits      *ipLimiter
+	clock         clock
+	counters      *metrics.Broker
+	warnings      *rateLimitedLog
+	stopping      atomic.Bool
+	closing       sync.RWMutex          // keeps diskSpace from racing with dir.Close
+	loops         []*loop               // indexed by worker
+	reshardQueue  atomic.Pointer[queue] // non-nil only while resharding
+	state         *runState
+	requestBudget *budget // in-flight requests
+	receiveBudget *budget // partially received large requests
+	buffers       *memory.Pool
+	apis          sync.Pool     // of *api.API, which caches decompressors and is not goroutine-safe
+	peerAPIs      sync.Pool     // like apis, for the inter-broker listener
+	done          chan struct{} // closed after shutdown, once err is set
+	err           error
 
 	accepting, served sync.WaitGroup
 }
 
-// Options are what a server needs beside its configuration.
+// Options holds the server's dependencies and the settings that are not part of its configuration.
 type Options struct {
 	Log *slog.Logger
-	// Limits bound one connection. Frame comes from the configuration; zero fields have net/conn's defaults.
+	// Limits apply to each connection. Frame comes from the configuration; zero fields use net/conn's defaults.
 	Limits conn.Limits
-	// Fatal is called when a law of the core is broken, or anything else panics: it must end the process. dump writes
-	// the last events and effects.
+	// Fatal is called on an invariant violation or any other panic, and must end the process. dump writes the most
+	// recent events and effects.
 	Fatal func(panicked any, dump func(io.Writer))
-	// Stop, once closed, has Start give up what it waits for; nil for never. See Start.
+	// Stop, when closed, interrupts resharding in Start. It may be nil.
 	Stop <-chan struct{}
 }
 
-// Start locks the data directory, listens, and starts the broker. It returns before recovery is done: see Ready. What
-// fails at once is told at once: a directory in use, an address in use. Only where the directory has another number of shards
-// does it wait until that is changed; if Options.Stop comes first, it fails with a Halted of HaltClean, and the next start goes on.
+// Start locks and validates the data directory, opens the listeners and starts the broker. It returns before recovery
+// finishes; see Ready. It fails immediately if the directory or an address is in use.
+//
+// If the shard count has changed, Start blocks until resharding finishes. If Options.Stop is closed first, it returns
+// a *Halted with code HaltClean, and the next start resumes the resharding.
 func Start(c config.Config, o Options) (*Server, error) {
 	s := newServer(c, o)
 	var err error
@@ -88,74 +90,75 @@ func Start(c config.Config, o Options) (*Server, error) {
 	if err := s.listen(); err != nil {
 		return nil, errors.Join(err, s.closeListeners(), s.dir.Close())
 	}
-	s.buffers = memory.New(keptBytes, warmBytes)
-	b, err := s.settle(o.Stop)
+	s.buffers = memory.New(poolFreeBytes, poolWarmBytes)
+	b, err := s.openBroker(o.Stop)
 	if err != nil {
 		if s.disk != nil {
 			s.disk.Close()
 		}
 		return nil, errors.Join(err, s.closeListeners(), s.dir.Close())
 	}
-	s.makeLoops(b)
+	s.createLoops(b)
 	go s.run()
-	go s.tellChanges()
+	go s.logStatusChanges()
 	s.acceptAll()
 	return s, nil
 }
 
-// newServer is one that has touched nothing yet.
+// newServer returns a server that has not opened any files or sockets.
 func newServer(c config.Config, o Options) *Server {
 	s := &Server{
 		config: c, log: o.Log, fatal: o.Fatal, limits: o.Limits,
-		memory: newBudget(requestBytes), receiving: newBudget(c.QueuedBytes), done: make(chan struct{}),
-		sources: newSources(c.MaxConnectionsPerIP, c.MaxConnectionRate), complain: newComplaints(o.Log),
+		requestBudget: newBudget(requestBytes), receiveBudget: newBudget(c.QueuedBytes), done: make(chan struct{}),
+		ipLimits: newIPLimiter(c.MaxConnectionsPerIP, c.MaxConnectionRate), warnings: newRateLimitedLog(o.Log),
 	}
-	s.limits.Frame, s.limits.Memory, s.limits.Weigh = int(c.MaxRequestBytes), &chunks{}, kafka.Weigh
+	s.limits.Frame, s.limits.Memory, s.limits.EstimateResponse = int(c.MaxRequestBytes), &chunkPool{},
+		kafka.EstimateResponseSize
 	s.apis.New = func() any { return api.New(api.Config{}) }
 	s.peerAPIs.New = func() any { return api.NewForBrokers(api.Config{}) }
 	s.peers = peers.New(peers.Config{
-		Now:  func() event.Time { now, _ := s.clock.read(); return now },
-		Tell: s.answered, Memory: s.limits.Memory,
-		Guard: s.guard, Log: o.Log,
+		Now:     func() event.Time { now, _ := s.clock.read(); return now },
+		Deliver: s.deliverResponse, Memory: s.limits.Memory,
+		Recover: s.recoverFatal, Log: o.Log,
 	})
 	return s
 }
 
-// answered brings the end of a question to the cell that asked.
-func (s *Server) answered(ev event.Event) {
-	s.count.QuestionEnded(ev.Status)
-	s.loops[broker.WorkerOf(ev.RequestID.Asker())].carry(ev)
+// deliverResponse passes the result of an inter-broker request to the worker that sent it.
+func (s *Server) deliverResponse(ev event.Event) {
+	s.counters.QuestionEnded(ev.Status)
+	s.loops[broker.WorkerOf(ev.RequestID.Asker())].deliver(ev)
 }
 
 func (s *Server) acceptAll() {
 	for _, listener := range s.listeners {
 		s.accepting.Go(func() { s.accept(listener, false) })
 	}
-	if s.forPeers != nil {
-		s.accepting.Go(func() { s.accept(s.forPeers, true) })
+	if s.peerListener != nil {
+		s.accepting.Go(func() { s.accept(s.peerListener, true) })
 	}
 }
 
-// settle makes the broker, behind whatever must happen to the data directory before one can be started on it.
-func (s *Server) settle(stop <-chan struct{}) (*broker.Broker, error) {
+// openBroker validates the data directory, opens the disk loop, reshards if needed and creates the broker.
+func (s *Server) openBroker(stop <-chan struct{}) (*broker.Broker, error) {
 	root, node := s.dir.Root(), event.NodeID(s.config.NodeID)
-	hard, err := homeSays(root)
+	hard, err := readMetadataHardState(root)
 	if err != nil {
 		return nil, err
 	}
 	shards := s.shardCount(hard)
-	due := broker.MoveDue(hard, shards)
-	if err := s.examineBefore(hard, node, shards, due); err != nil {
+	needsReshard := broker.MoveDue(hard, shards)
+	if err := s.validateBeforeReshard(hard, node, shards, needsReshard); err != nil {
 		return nil, err
 	}
-	if s.disk, err = diskloop.Open(s.config.DiskLoop, s.dir, s.log, s.completed); err != nil {
+	if s.disk, err = diskloop.Open(s.config.DiskLoop, s.dir, s.log, s.deliverCompletion); err != nil {
 		return nil, err
 	}
-	if due {
-		if err := s.moveShards(shards, stop); err != nil {
+	if needsReshard {
+		if err := s.reshard(shards, stop); err != nil {
 			return nil, err
 		}
-		if err := examine(root, node, shards); err != nil {
+		if err := validateDataDir(root, node, shards); err != nil {
 			return nil, err
 		}
 	}
@@ -177,9 +180,9 @@ func (s *Server) listen() error {
 	if own, ok := s.config.Own(); ok {
 		l, err := net.Listen("tcp", own.Address)
 		if err != nil {
-			return fmt.Errorf("listen for brokers, at this broker's entry in %s: %w", config.Quorum, err)
+			return fmt.Errorf("listen on the inter-broker address from %s: %w", config.Quorum, err)
 		}
-		s.forPeers = l
+		s.peerListener = l
 	}
 	return nil
 }
@@ -189,52 +192,53 @@ func (s *Server) closeListeners() error {
 	for _, l := range s.listeners {
 		errs = append(errs, l.Close())
 	}
-	if s.forPeers != nil {
-		errs = append(errs, s.forPeers.Close())
+	if s.peerListener != nil {
+		errs = append(errs, s.peerListener.Close())
 	}
 	return errors.Join(errs...)
 }
 
-// makeLoops makes a loop for each cell of b.
-func (s *Server) makeLoops(b *broker.Broker) {
+// createLoops creates an event loop for each worker of b.
+func (s *Server) createLoops(b *broker.Broker) {
 	workers := b.Workers()
-	s.clients, s.crew = newClients(s.connectionsAtMost(), len(workers), s.giveBack), newCrew(len(workers))
-	s.clock = newClock() // one for all: cells tell each other deadlines
-	s.count = metrics.New(len(workers))
+	s.clients, s.state = newClients(s.maxConnections(), len(workers), s.returnBuffers), newRunState(len(workers))
+	s.clock = newClock() // shared, because workers exchange deadlines
+	s.counters = metrics.New(len(workers))
 	for i, c := range workers {
 		s.loops = append(s.loops, &loop{
 			worker: i, machine: c, disk: s.disk, buffers: s.buffers, clients: s.clients.groups[i], queue: newQueue(),
-			trace: &trace{}, clock: s.clock, crew: s.crew, pulse: pulse{worker: c, count: s.count.Workers[i]}, brokers: s.peers,
-			answers: s.limits.Memory,
+			trace: &trace{}, clock: s.clock, state: s.state,
+			stats: loopStats{worker: c, counters: s.counters.Workers[i]}, brokers: s.peers,
+			responsePool: s.limits.Memory,
 		})
 	}
 	for _, l := range s.loops {
-		l.peers = s.loops
+		l.loops = s.loops
 	}
 }
 
-// connectionsAtMost is how many connections may be open at a time.
-func (s *Server) connectionsAtMost() int {
-	most, asked := files.ConnectionsAtMost(), s.config.MaxConnections
-	if most < asked {
-		s.log.Warn("fewer connections than max.connections: the process may open too few files (ulimit -n)", "connections", most,
-			"asked", asked)
+// maxConnections returns max.connections, reduced to fit the open file limit.
+func (s *Server) maxConnections() int {
+	limit, configured := files.MaxConnections(), s.config.MaxConnections
+	if limit < configured {
+		s.log.Warn("max.connections reduced to fit the open file limit: raise ulimit -n", "connections", limit,
+			"configured", configured)
 	}
-	return min(most, asked)
+	return min(limit, configured)
 }
 
-// run runs the loops to their end and closes everything behind them.
+// run runs the event loops until the broker halts, then releases all resources.
 func (s *Server) run() {
-	defer s.guard()
+	defer s.recoverFatal()
 	var loops sync.WaitGroup
 	for _, l := range s.loops {
 		loops.Go(func() {
-			defer s.guard()
+			defer s.recoverFatal()
 			l.run()
 		})
 	}
 	loops.Wait()
-	halted := s.crew.reason()
+	halted := s.state.reason()
 	s.peers.Close()
 	errs := []error{s.closeListeners()}
 	s.accepting.Wait()
@@ -252,37 +256,37 @@ func (s *Server) run() {
 	close(s.done)
 }
 
-// giveBack returns buffers whose bytes were sent, or never will be, to the machines that count their users.
-func (s *Server) giveBack(held []*event.Buffer) {
-	event.Return(held, s.tell)
+// returnBuffers returns sent or discarded response buffers to the state machines that hold their reference counts.
+func (s *Server) returnBuffers(held []*event.Buffer) {
+	event.Return(held, s.enqueue)
 }
 
-// completed brings the completion of a disk operation to the cell that it is for.
-func (s *Server) completed(ev event.Event) {
-	defer s.guard()
-	if s.mover.Load() != nil {
-		s.tell(ev)
+// deliverCompletion passes a disk completion to its worker.
+func (s *Server) deliverCompletion(ev event.Event) {
+	defer s.recoverFatal()
+	if s.reshardQueue.Load() != nil {
+		s.enqueue(ev)
 		return
 	}
-	s.loops[broker.WorkerOf(ev.To)].carry(ev)
+	s.loops[broker.WorkerOf(ev.To)].deliver(ev)
 }
 
-// tell pushes a message to a machine, or a completion, to the cell that it is for.
-func (s *Server) tell(ev event.Event) {
-	if q := s.mover.Load(); q != nil {
+// enqueue queues ev for its destination worker, without running a turn inline.
+func (s *Server) enqueue(ev event.Event) {
+	if q := s.reshardQueue.Load(); q != nil {
 		q.push(ev)
 		return
 	}
 	s.loops[broker.WorkerOf(ev.To)].queue.push(ev)
 }
 
-// Ready is closed when recovery is done and requests are served.
-func (s *Server) Ready() <-chan struct{} { return s.crew.ready }
+// Ready returns a channel that is closed when recovery has finished and requests are served.
+func (s *Server) Ready() <-chan struct{} { return s.state.ready }
 
-// Done is closed when the broker has ended and everything is closed.
+// Done returns a channel that is closed when the broker has stopped and released its resources.
 func (s *Server) Done() <-chan struct{} { return s.done }
 
-// Stop asks for a clean stop. Wait tells when it is done.
+// Stop starts a clean shutdown. Call Wait to block until it finishes.
 func (s *Server) Stop() {
 	s.stopping.Store(true)
 	for _, l := range s.loops {
@@ -290,16 +294,17 @@ func (s *Server) Stop() {
 	}
 }
 
-// Shards is how many shards, and so loops, it runs.
+// Shards returns the number of shards, which equals the number of event loops.
 func (s *Server) Shards() int { return len(s.loops) }
 
-// Wait waits until the broker has ended, and returns why: nil after a clean stop, a Halted otherwise.
+// Wait blocks until the broker has stopped. It returns nil after a clean shutdown. If the broker halted for another
+// reason, the error wraps a *Halted.
 func (s *Server) Wait() error {
 	<-s.done
 	return s.err
 }
 
-// Addresses are where it listens.
+// Addresses returns the addresses of the client listeners.
 func (s *Server) Addresses() []string {
 	var found []string
 	for _, l := range s.listeners {
@@ -308,17 +313,17 @@ func (s *Server) Addresses() []string {
 	return found
 }
 
-// DataDir is the absolute path of the data directory.
+// DataDir returns the absolute path of the data directory.
 func (s *Server) DataDir() string { return s.dir.Root() }
 
-// DiskLoop says which disk loop runs, how it makes bytes durable, and why it is not the other one where that was wanted.
+// DiskLoop describes the disk loop in use, its write mode, and the reason for any fallback from io_uring.
 func (s *Server) DiskLoop() string { return s.disk.Name() }
 
-// DumpTrace writes the last events and effects, for whoever wonders what the broker is doing.
+// DumpTrace writes each worker's most recent events and effects to w, for debugging.
 func (s *Server) DumpTrace(w io.Writer) {
 	for _, l := range s.loops {
 		if len(s.loops) > 1 {
-			_, _ = fmt.Fprintf(w, "cell %d: ", l.worker) // that w fails changes nothing
+			_, _ = fmt.Fprintf(w, "shard %d: ", l.worker) // best effort
 		}
 		l.trace.dump(w)
 	}

@@ -12,20 +12,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// BenchmarkProduce is what one client on the same machine gets through, acks=all: its own work is part of the figure.
+// BenchmarkProduce measures acks=all throughput for one in-process client, including the client's own cost.
 func BenchmarkProduce(b *testing.B) {
 	for _, size := range []int{100, 1 << 10, 16 << 10, 128 << 10} {
 		for _, shards := range []string{"1", "2", "4"} {
 			for _, loop := range []string{config.LoopPosix, config.LoopAuto} {
-				b.Run(fmt.Sprintf("%dB/%s-shards/%s", size, shards, loop), func(b *testing.B) { benchProduce(b, size, shards, loop) })
+				b.Run(fmt.Sprintf("%dB/%s-shards/%s", size, shards, loop), func(b *testing.B) {
+					benchProduce(b, size, shards, loop)
+				})
 			}
 		}
 	}
 }
 
-// benchServer is a broker that is ready, until the benchmark ends.
+// benchServer starts a broker for the duration of the benchmark and waits until it is ready.
 func benchServer(b *testing.B, more ...config.Setting) *Server {
-	c, err := config.Load("", nil, append([]config.Setting{{Key: config.LogDirs, Value: b.TempDir()}, {Key: config.Listeners, Value: "127.0.0.1:0"}}, more...))
+	c, err := config.Load("", nil, append([]config.Setting{{Key: config.LogDirs, Value: b.TempDir()},
+		{Key: config.Listeners, Value: "127.0.0.1:0"}}, more...))
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -43,8 +46,8 @@ func benchServer(b *testing.B, more ...config.Setting) *Server {
 	return s
 }
 
-// BenchmarkCreateTopic is how long a topic of one partition takes that a client asks for, alone or in a request for many: committed, and known to
-// every shard.
+// BenchmarkCreateTopic measures the time until a one-partition topic is committed and known to every shard, with 1 or
+// 100 topics per request.
 func BenchmarkCreateTopic(b *testing.B) {
 	for _, many := range []int{1, 100} {
 		b.Run(fmt.Sprintf("%d-in-a-request", many), func(b *testing.B) {
@@ -53,18 +56,18 @@ func BenchmarkCreateTopic(b *testing.B) {
 				b.Fatal(err)
 			}
 			defer cl.Close()
-			admin, made := kadm.NewClient(cl), 0
+			admin, created := kadm.NewClient(cl), 0
 			for b.Loop() {
-				if made++; made%many > 0 {
+				if created++; created%many > 0 {
 					continue
 				}
 				names := make([]string, many)
 				for i := range names {
-					names[i] = fmt.Sprint("t", made+i)
+					names[i] = fmt.Sprint("t", created+i)
 				}
-				told, err := admin.CreateTopics(b.Context(), 1, 1, nil, names...)
+				resp, err := admin.CreateTopics(b.Context(), 1, 1, nil, names...)
 				if err == nil {
-					err = told.Error()
+					err = resp.Error()
 				}
 				if err != nil {
 					b.Fatal(err)
@@ -75,9 +78,12 @@ func BenchmarkCreateTopic(b *testing.B) {
 }
 
 func benchProduce(b *testing.B, size int, shards, loop string) {
-	s := benchServer(b, config.Setting{Key: config.Partitions, Value: "8"}, config.Setting{Key: config.DiskLoop, Value: loop},
+	s := benchServer(b, config.Setting{Key: config.Partitions, Value: "8"}, config.Setting{
+		Key: config.DiskLoop, Value: loop,
+	},
 		config.Setting{Key: config.Shards, Value: shards})
-	cl, err := kgo.NewClient(kgo.SeedBrokers(s.Addresses()...), kgo.DefaultProduceTopic("bench"), kgo.AllowAutoTopicCreation(),
+	cl, err := kgo.NewClient(kgo.SeedBrokers(s.Addresses()...), kgo.DefaultProduceTopic("bench"),
+		kgo.AllowAutoTopicCreation(),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MaxBufferedRecords(max(64, 32<<20/size)))
 	if err != nil {
 		b.Fatal(err)

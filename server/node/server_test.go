@@ -27,10 +27,10 @@ import (
 // startServer runs a real broker on a free port. settings are KEY=VALUE.
 func startServer(t *testing.T, data string, settings ...string) *Server {
 	t.Helper()
-	return startServerWithin(t, data, conn.Limits{}, settings...)
+	return startServerWithLimits(t, data, conn.Limits{}, settings...)
 }
 
-func startServerWithin(t *testing.T, data string, limits conn.Limits, settings ...string) *Server {
+func startServerWithLimits(t *testing.T, data string, limits conn.Limits, settings ...string) *Server {
 	t.Helper()
 	flags := []config.Setting{{Key: config.LogDirs, Value: data}, {Key: config.Listeners, Value: "127.0.0.1:0"},
 		{Key: config.JournalSize, Value: "64MiB"}}
@@ -59,10 +59,10 @@ func startServerWithin(t *testing.T, data string, limits conn.Limits, settings .
 	select {
 	case <-s.Ready():
 	case <-s.Done():
-		t.Fatalf("the broker ended: %v", s.Wait())
+		t.Fatalf("the broker stopped during startup: %v", s.Wait())
 	case <-time.After(20 * time.Second):
 		s.DumpTrace(t.Output())
-		t.Fatal("the broker does not become ready")
+		t.Fatal("timed out waiting for the broker to become ready")
 	}
 	t.Cleanup(func() { stopServer(t, s) })
 	return s
@@ -76,7 +76,7 @@ func stopServer(t *testing.T, s *Server) {
 	case <-s.Done():
 	case <-time.After(20 * time.Second):
 		s.DumpTrace(t.Output())
-		t.Fatal("the broker does not stop")
+		t.Fatal("timed out waiting for the broker to stop")
 	}
 	if err := s.Wait(); err != nil {
 		t.Errorf("stop: %v", err)
@@ -85,7 +85,8 @@ func stopServer(t *testing.T, s *Server) {
 
 func dialClient(t *testing.T, s *Server, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(s.Addresses()...), kgo.RetryTimeout(10 * time.Second)}, opts...)...)
+	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(s.Addresses()...), kgo.RetryTimeout(10 * time.Second)},
+		opts...)...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -97,14 +98,16 @@ func produceAll(ctx context.Context, t *testing.T, cl *kgo.Client, topic string,
 	t.Helper()
 	var records []*kgo.Record
 	for i := from; i < to; i++ {
-		records = append(records, &kgo.Record{Topic: topic, Key: fmt.Appendf(nil, "k%d", i%7), Value: fmt.Appendf(nil, "v%d", i)})
+		records = append(records, &kgo.Record{
+			Topic: topic, Key: fmt.Appendf(nil, "k%d", i%7), Value: fmt.Appendf(nil, "v%d", i),
+		})
 	}
 	if err := cl.ProduceSync(ctx, records...).FirstErr(); err != nil {
 		t.Fatalf("produce: %v", err)
 	}
 }
 
-// consumeAll reads n records of topic from its start, and checks that each value came once.
+// consumeAll reads n records from the start of topic and checks that each value appears once.
 func consumeAll(ctx context.Context, t *testing.T, s *Server, topic string, n int) {
 	t.Helper()
 	cl := dialClient(t, s, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
@@ -113,7 +116,7 @@ func consumeAll(ctx context.Context, t *testing.T, s *Server, topic string, n in
 	for len(seen) < n {
 		fetches := cl.PollFetches(ctx)
 		if ctx.Err() != nil {
-			t.Fatalf("%d of %d records came", len(seen), n)
+			t.Fatalf("got %d records, want %d", len(seen), n)
 		}
 		fetches.EachError(func(_ string, p int32, err error) { t.Fatalf("partition %d: %v", p, err) })
 		fetches.EachRecord(func(r *kgo.Record) {
@@ -141,8 +144,8 @@ func testRestarts(t *testing.T, shards string) {
 		s := startServer(t, data, shards)
 		cl := dialClient(t, s)
 		if round == 0 {
-			made, err := kadm.NewClient(cl).CreateTopic(ctx, 5, 1, nil, topic)
-			if err = errors.Join(err, made.Err); err != nil {
+			created, err := kadm.NewClient(cl).CreateTopic(ctx, 5, 1, nil, topic)
+			if err = errors.Join(err, created.Err); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -171,7 +174,8 @@ func TestServer_LargeMessages(t *testing.T) {
 	s := startServer(t, t.TempDir())
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
-	cl := dialClient(t, s, kgo.AllowAutoTopicCreation(), kgo.ProducerBatchMaxBytes(2<<20), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	cl := dialClient(t, s, kgo.AllowAutoTopicCreation(), kgo.ProducerBatchMaxBytes(2<<20),
+		kgo.ProducerBatchCompression(kgo.NoCompression()))
 	value := bytes.Repeat([]byte("0123456789abcdef"), 60_000)
 	for range 20 {
 		if err := cl.ProduceSync(ctx, &kgo.Record{Topic: "large", Value: value}).FirstErr(); err != nil {
@@ -182,22 +186,22 @@ func TestServer_LargeMessages(t *testing.T) {
 	for got := 0; got < 20; {
 		fetches := reader.PollFetches(ctx)
 		if ctx.Err() != nil {
-			t.Fatalf("%d of 20 came", got)
+			t.Fatalf("got %d records, want 20", got)
 		}
 		fetches.EachRecord(func(r *kgo.Record) {
 			if !bytes.Equal(r.Value, value) {
-				t.Fatal("other bytes came back")
+				t.Fatal("fetched value differs from the produced value")
 			}
 			got++
 		})
 	}
 	err := cl.ProduceSync(ctx, &kgo.Record{Topic: "large", Value: append(value, value...)}).FirstErr()
 	if !errors.Is(err, kerr.MessageTooLarge) {
-		t.Errorf("a record of %d bytes: %v", 2*len(value), err)
+		t.Errorf("record of %d bytes: got %v, want MESSAGE_TOO_LARGE", 2*len(value), err)
 	}
 }
 
-// A fetch that waits must not hold up a clean stop, and a client that waits must be told by the end of its connection.
+// A long-polling fetch must not delay a clean shutdown.
 func TestServer_StopsUnderLongPolls(t *testing.T) {
 	s := startServer(t, t.TempDir())
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
@@ -215,7 +219,7 @@ func TestServer_StopsUnderLongPolls(t *testing.T) {
 	begun := time.Now()
 	stopServer(t, s)
 	if took := time.Since(begun); took > 5*time.Second {
-		t.Errorf("the stop took %s", took)
+		t.Errorf("shutdown took %s, want at most 5s", took)
 	}
 }
 
@@ -232,44 +236,44 @@ func dialRaw(t *testing.T, s *Server) net.Conn {
 	return c
 }
 
-// closed waits for the server to close c.
-func closed(t *testing.T, c net.Conn, reason string) {
+// waitClosed waits for the server to close c.
+func waitClosed(t *testing.T, c net.Conn, reason string) {
 	t.Helper()
 	if _, err := io.Copy(io.Discard, c); err != nil && !strings.Contains(err.Error(), "reset") {
 		t.Errorf("%s: %v", reason, err)
 	}
 }
 
-// apiVersions is an ApiVersions request of version 0.
+// apiVersions encodes an ApiVersions v0 request.
 func apiVersions(correlation uint32) []byte {
 	body := []byte{0, 18, 0, 0, 0, 0, 0, 0, 0xff, 0xff}
 	binary.BigEndian.PutUint32(body[4:], correlation)
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...)
 }
 
-func TestServer_EndsWhatIsNotKafka(t *testing.T) {
+func TestServer_ClosesOnMalformedInput(t *testing.T) {
 	s := startServer(t, t.TempDir())
 	for name, bytes := range map[string][]byte{
 		"http":            []byte("GET / HTTP/1.1\r\nHost: x\r\n\r\n"),
 		"negative length": {0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0},
 		"tiny length":     {0, 0, 0, 1, 0},
 		"unknown key":     {0, 0, 0, 10, 0x7f, 0xff, 0, 0, 0, 0, 0, 1, 0xff, 0xff},
-		"cut body":        {0, 0, 0, 10, 0, 3, 0, 1, 0, 0, 0, 1, 0xff, 0xff},
+		"truncated body":  {0, 0, 0, 10, 0, 3, 0, 1, 0, 0, 0, 1, 0xff, 0xff},
 	} {
 		c := dialRaw(t, s)
 		if _, err := c.Write(bytes); err != nil {
 			t.Fatal(err)
 		}
-		closed(t, c, name)
+		waitClosed(t, c, name)
 	}
-	// And it still serves.
+	// Valid requests are still served.
 	c := dialRaw(t, s)
 	if _, err := c.Write(apiVersions(7)); err != nil {
 		t.Fatal(err)
 	}
 	head := make([]byte, 8)
 	if _, err := io.ReadFull(c, head); err != nil || binary.BigEndian.Uint32(head[4:]) != 7 {
-		t.Errorf("answer %x: %v", head, err)
+		t.Errorf("got response %x, %v, want correlation ID 7", head, err)
 	}
 }
 
@@ -285,10 +289,10 @@ func TestServer_AnswersPipelinedRequestsInOrder(t *testing.T) {
 	for i := range uint32(n) {
 		head := make([]byte, 8)
 		if _, err := io.ReadFull(c, head); err != nil {
-			t.Fatalf("answer %d: %v", i, err)
+			t.Fatalf("response %d: %v", i, err)
 		}
 		if got := binary.BigEndian.Uint32(head[4:]); got != i {
-			t.Fatalf("answer %d came where %d should", got, i)
+			t.Fatalf("got correlation ID %d, want %d", got, i)
 		}
 		if _, err := io.CopyN(io.Discard, c, int64(binary.BigEndian.Uint32(head))-4); err != nil {
 			t.Fatal(err)
@@ -296,12 +300,12 @@ func TestServer_AnswersPipelinedRequestsInOrder(t *testing.T) {
 	}
 }
 
-// SH-4: who does not read its replies is not read from, and gets every one of them once it reads.
-func TestServer_HoldsBackWhoDoesNotRead(t *testing.T) {
-	s := startServerWithin(t, t.TempDir(), conn.Limits{Held: 256 << 10})
+// SH-4: the server stops reading from a client that does not read its responses, and delivers them all once it does.
+func TestServer_BackPressuresSlowReader(t *testing.T) {
+	s := startServerWithLimits(t, t.TempDir(), conn.Limits{Held: 256 << 10})
 	c := dialRaw(t, s)
 	sent, burst := uint32(0), []byte(nil)
-	var rest []byte // of a request that was cut off by the deadline
+	var rest []byte // unsent part of the request interrupted by the deadline
 	for {
 		burst = burst[:0]
 		for i := range uint32(1000) {
@@ -318,10 +322,10 @@ func TestServer_HoldsBackWhoDoesNotRead(t *testing.T) {
 			break
 		}
 		if sent > 5_000_000 {
-			t.Fatal("the server reads on and on")
+			t.Fatal("the server never applied back-pressure")
 		}
 	}
-	t.Logf("held back after %d requests", sent)
+	t.Logf("back-pressure after %d requests", sent)
 	if len(rest) > 0 {
 		sent++
 		go func() {
@@ -333,18 +337,18 @@ func TestServer_HoldsBackWhoDoesNotRead(t *testing.T) {
 	head := make([]byte, 8)
 	for i := range sent {
 		if _, err := io.ReadFull(in, head); err != nil {
-			t.Fatalf("answer %d of %d: %v", i, sent, err)
+			t.Fatalf("response %d of %d: %v", i, sent, err)
 		}
 		if got := binary.BigEndian.Uint32(head[4:]); got != i {
-			t.Fatalf("answer %d came where %d should", got, i)
+			t.Fatalf("got correlation ID %d, want %d", got, i)
 		}
 		if _, err := in.Discard(int(binary.BigEndian.Uint32(head)) - 4); err != nil {
 			t.Fatal(err)
 		}
 	}
-	s.memory.mu.Lock()
-	defer s.memory.mu.Unlock()
-	if held := s.memory.held; held != 0 {
+	s.requestBudget.mu.Lock()
+	defer s.requestBudget.mu.Unlock()
+	if held := s.requestBudget.held; held != 0 {
 		t.Errorf("%d bytes of the budget are still held", held)
 	}
 }
@@ -353,16 +357,16 @@ func TestServer_BoundsConnectionsAndIdleness(t *testing.T) {
 	s := startServer(t, t.TempDir(), "max.connections=2", "connections.max.idle.ms=300")
 	first, second := dialRaw(t, s), dialRaw(t, s)
 	time.Sleep(50 * time.Millisecond)
-	closed(t, dialRaw(t, s), "a third connection")
+	waitClosed(t, dialRaw(t, s), "a third connection")
 	begun := time.Now()
-	closed(t, first, "idle")
-	closed(t, second, "idle")
+	waitClosed(t, first, "idle")
+	waitClosed(t, second, "idle")
 	if took := time.Since(begun); took > 2*time.Second {
-		t.Errorf("idle connections lived for %s", took)
+		t.Errorf("idle connections stayed open for %s, want at most 2s", took)
 	}
 }
 
-func TestStart_TellsWhatIsInTheWay(t *testing.T) {
+func TestStart_ReportsDirectoryOrPortInUse(t *testing.T) {
 	data := t.TempDir()
 	s := startServer(t, data)
 	start := func(settings ...config.Setting) error {
@@ -378,15 +382,17 @@ func TestStart_TellsWhatIsInTheWay(t *testing.T) {
 	}
 	var held *files.InUse
 	if err := start(config.Setting{Key: config.LogDirs, Value: data}); !errors.As(err, &held) {
-		t.Errorf("a second broker in one directory: %v", err)
+		t.Errorf("second broker in the same directory: got %v, want InUse", err)
 	}
-	err := start(config.Setting{Key: config.LogDirs, Value: t.TempDir()}, config.Setting{Key: config.Listeners, Value: s.Addresses()[0]})
+	err := start(config.Setting{Key: config.LogDirs, Value: t.TempDir()}, config.Setting{
+		Key: config.Listeners, Value: s.Addresses()[0],
+	})
 	if err == nil || !strings.Contains(err.Error(), "address already in use") {
-		t.Errorf("a second broker on one port: %v", err)
+		t.Errorf("second broker on the same port: got %v, want address already in use", err)
 	}
 }
 
-func TestHalted_SaysWhatHappened(t *testing.T) {
+func TestHalted_Error(t *testing.T) {
 	for _, code := range []event.HaltCode{event.HaltRefused, event.HaltDisk, event.HaltLost} {
 		if text := (&Halted{Code: code, Text: "WHY"}).Error(); !strings.HasSuffix(text, ": WHY") || len(text) < 20 {
 			t.Errorf("%s: %q", code, text)

@@ -10,25 +10,25 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// traceLines is how many events and effects are remembered.
+// traceLines is the number of events and effects that a trace keeps.
 const traceLines = 512
 
-// trace remembers the last events and effects, for the day on which a law breaks. Remembering allocates nothing and keeps
-// no payload alive; lines are rendered when they are asked for.
+// trace is a ring buffer of recent events and effects, for crash reports. Recording does not allocate or retain
+// payloads; lines are formatted only when dumped.
 type trace struct {
-	mu    sync.Mutex
-	lines [traceLines]traceLine
-	next  int // of lines; the oldest one, once full
-	count uint64
+	mu       sync.Mutex
+	lines    [traceLines]traceLine
+	next     int // index to write next; the oldest line once full
+	counters uint64
 }
 
-// traceLine is an event, or an effect if its Op is set, without what its slices and pointers refer to. The other of the two is left
-// over from a line before: a line is written for every event and effect, and the less there is to write the better.
+// traceLine holds an effect if effect.Op is set and otherwise an event, in both cases without payload. The unused
+// field is left stale, because recording is on the hot path.
 type traceLine struct {
 	event  event.Event
 	effect event.Effect
 	bytes  int
-	body   reflect.Type // nil for none
+	body   reflect.Type // nil if there is no body
 }
 
 func (t *trace) addEvent(ev *event.Event) {
@@ -47,7 +47,7 @@ func (t *trace) addEffect(e *event.Effect) {
 		l.bytes = len(e.Memory.Bytes)
 	}
 	if e.Op == event.OpReply {
-		l.effect.Op, l.effect.RequestID = e.Op, e.RequestID // all that is shown of it
+		l.effect.Op, l.effect.RequestID = e.Op, e.RequestID // the only fields printed for a reply
 	} else {
 		l.effect = *e
 		l.effect.Data, l.effect.Body, l.effect.Memory = nil, nil, nil
@@ -58,11 +58,11 @@ func (t *trace) addEffect(e *event.Effect) {
 func (t *trace) line() *traceLine {
 	l := &t.lines[t.next]
 	t.next = (t.next + 1) % traceLines
-	t.count++
+	t.counters++
 	return l
 }
 
-// dump writes what is remembered, oldest first. It is for the last moments of a process: that w fails changes nothing.
+// dump writes the trace, oldest line first. It ignores write errors, since the process is usually about to exit.
 func (t *trace) dump(w io.Writer) {
 	var b strings.Builder
 	t.render(&b)
@@ -72,8 +72,8 @@ func (t *trace) dump(w io.Writer) {
 func (t *trace) render(w *strings.Builder) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	shown := min(t.count, traceLines)
-	fmt.Fprintf(w, "the last %d of %d events (>) and effects (<):\n", shown, t.count)
+	shown := min(t.counters, traceLines)
+	fmt.Fprintf(w, "the last %d of %d events (>) and effects (<):\n", shown, t.counters)
 	for i := range int(shown) {
 		l := &t.lines[(t.next+traceLines-int(shown)+i)%traceLines]
 		mark, text := ">", ""

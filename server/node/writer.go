@@ -9,30 +9,31 @@ import (
 	"github.com/highwater-log/highwater/server/api"
 )
 
-// A client that takes its replies more slowly than this is no client: its memory is wanted elsewhere.
+// A write may take writeTimeout plus the time it needs at minReadRate. Slower clients are disconnected to free their
+// response memory.
 const (
-	writePatience = 30 * time.Second
-	slowestReader = 64 << 10 // bytes per second
+	writeTimeout = 30 * time.Second
+	minReadRate  = 64 << 10 // bytes per second
 )
 
-// write encodes replies and sends them until the connection ends.
-func (c *connection) write() {
+// writeLoop encodes and sends replies until the connection closes.
+func (c *connection) writeLoop() {
 	for range c.wake {
 		if err := c.writeAll(); err != nil {
-			c.fail(slow(err))
+			c.fail(classifyWriteError(err))
 			break
 		}
 	}
-	c.pen.Lock()
-	defer c.pen.Unlock()
-	c.server.giveBack(c.leaving.held) // of a connection that has ended nobody takes more
-	c.leaving = leaving{}
+	c.writeMu.Lock()
+	defer c.writeMu.Unlock()
+	c.server.returnBuffers(c.out.held) // a closed connection produces no more output
+	c.out = output{}
 }
 
-// writeAll sends everything that is there to be sent.
+// writeAll encodes and sends replies until none are ready.
 func (c *connection) writeAll() error {
-	c.pen.Lock()
-	defer c.pen.Unlock()
+	c.writeMu.Lock()
+	defer c.writeMu.Unlock()
 	for {
 		if err := c.encode(); err != nil {
 			return err
@@ -43,9 +44,9 @@ func (c *connection) writeAll() error {
 	}
 }
 
-// encode turns the replies that the loop gave into bytes, or tells why the connection must end instead.
+// encode encodes the queued replies. An error means that the connection must close.
 func (c *connection) encode() error {
-	replies, waited := c.settle()
+	replies, matched := c.takeReplies()
 	defer func() {
 		clear(replies)
 		c.encoding = replies[:0]
@@ -58,72 +59,73 @@ func (c *connection) encode() error {
 	now, _ := c.server.clock.read()
 	n, closing := 0, false
 	for ; n < len(replies) && !closing; n++ {
-		r, req := &replies[n], waited[n]
-		r.frame = len(req.frame)
+		r, req := &replies[n], matched[n]
+		r.frameSize = len(req.frame)
 		r.bufs, closing = a.Encode(req.pending, r.body)
-		c.count.Served(req.pending.Key(), now-req.since, r.body)
+		c.counters.Served(req.pending.Key(), now-req.since, r.body)
 	}
-	clear(waited)
-	c.answerAll(replies[:n])
-	c.forgo(replies[n:])
+	clear(matched)
+	c.completeRequests(replies[:n])
+	c.discardReplies(replies[n:])
 	if closing {
-		return errNoAnswer
+		return errNoResponse
 	}
 	return nil
 }
 
-// settle takes the replies that the loop gave, and their requests out of those that wait: none if the connection has ended. Both
-// slices are valid until the next settle.
-func (c *connection) settle() ([]reply, []request) {
+// takeReplies removes and returns the queued replies and their requests, or nothing if the connection has closed.
+// Both slices are valid until the next call.
+func (c *connection) takeReplies() ([]reply, []request) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.ended {
+	if c.closed {
 		return nil, nil
 	}
 	replies := c.replies
 	c.replies = c.encoding
-	waited := c.waited[:0]
+	matched := c.matched[:0]
 	for i := range replies {
-		req, ok := c.waiting.take(replies[i].seq)
+		req, ok := c.pending.take(replies[i].seq)
 		if !ok {
-			invariant.Violated("V-5: %s does not wait for an answer", event.RequestID{Conn: c.id, Seq: replies[i].seq})
+			invariant.Violated("V-5: reply to request %s, which is not pending",
+				event.RequestID{Conn: c.id, Seq: replies[i].seq})
 		}
-		waited = append(waited, req)
+		matched = append(matched, req)
 	}
-	c.waited = waited
-	return replies, waited
+	c.matched = matched
+	return replies, matched
 }
 
-// answerAll gives the bytes of replies, and ends the lives of their frames.
-func (c *connection) answerAll(replies []reply) {
+// completeRequests passes encoded replies to net/conn and releases their requests' frames and budget.
+func (c *connection) completeRequests(replies []reply) {
 	c.mu.Lock()
-	if c.ended {
+	if c.closed {
 		c.mu.Unlock()
-		c.forgo(replies)
+		c.discardReplies(replies)
 		return
 	}
 	bytes := int64(0)
 	for i := range replies {
 		r := &replies[i]
 		c.frames.Response(r.seq, r.bufs, event.HeldBy(r.body))
-		bytes += int64(r.frame)
+		bytes += int64(r.frameSize)
 	}
-	released := min(c.held, bytes) // nothing, if the connection's end released it all
+	released := min(c.held, bytes) // 0 if the connection holds no budget
 	c.held -= released
-	c.room.Signal()
+	c.canRead.Signal()
 	c.mu.Unlock()
-	c.server.memory.release(released)
+	c.server.requestBudget.release(released)
 }
 
-// leaving is what the connection has let out and the socket has not taken.
-type leaving struct {
+// output is response data taken from net/conn but not yet written to the socket.
+type output struct {
 	bufs [][]byte
 	size int
-	held []*event.Buffer // that bufs lie in
+	held []*event.Buffer // backing memory of bufs
 }
 
-// took says that the socket has the first n bytes.
-func (l *leaving) took(n int) {
+// advance drops the first n bytes, which have been written.
+func (l *output) advance(n int) {
 	l.size -= n
 	for n > 0 && n >= len(l.bufs[0]) {
 		n -= len(l.bufs[0])
@@ -134,74 +136,74 @@ func (l *leaving) took(n int) {
 	}
 }
 
-// pick lets out what may leave now, if all that was let out before is gone.
-func (c *connection) pick() *leaving {
-	if l := &c.leaving; l.size > 0 {
+// nextOutput returns the unwritten output, refilling it from net/conn if it is empty.
+func (c *connection) nextOutput() *output {
+	if l := &c.out; l.size > 0 {
 		return l
 	}
 	c.mu.Lock()
 	bufs := c.frames.Output()
-	c.leaving.held = c.frames.Sent()
-	c.room.Signal()
+	c.out.held = c.frames.Sent()
+	c.canRead.Signal()
 	c.mu.Unlock()
-	c.leaving.bufs, c.leaving.size = joined(bufs)
-	return &c.leaving
+	c.out.bufs, c.out.size = coalesce(bufs)
+	return &c.out
 }
 
-// send writes what may leave now, and returns how many bytes that were.
+// send writes the output that is ready and returns the number of bytes written.
 func (c *connection) send() (int64, error) {
-	l := c.pick()
+	l := c.nextOutput()
 	defer func() {
-		c.server.giveBack(l.held)
-		*l = leaving{}
+		c.server.returnBuffers(l.held)
+		*l = output{}
 	}()
 	if l.size == 0 {
 		return 0, nil
 	}
-	if err := c.setWriteBy(writePatience + time.Duration(l.size)*time.Second/slowestReader); err != nil {
+	if err := c.setWriteTimeout(writeTimeout + time.Duration(l.size)*time.Second/minReadRate); err != nil {
 		return 0, err
 	}
 	now, _ := c.server.clock.read()
-	c.sending.Store(int64(now))
-	defer c.sending.Store(0)
+	c.writeStart.Store(int64(now))
+	defer c.writeStart.Store(0)
 	if len(l.bufs) == 1 {
 		n, err := c.socket.Write(l.bufs[0])
-		c.count.Sent(int64(n))
+		c.counters.Sent(int64(n))
 		return int64(n), err
 	}
 	out := net.Buffers(l.bufs)
 	n, err := out.WriteTo(c.socket)
-	c.count.Sent(n)
+	c.counters.Sent(n)
 	return n, err
 }
 
-// setWriteBy makes sure that a write ends after the patience given, or at most a quarter later: a deadline costs more than a small
-// write, and is moved when it must be.
-func (c *connection) setWriteBy(patience time.Duration) error {
+// setWriteTimeout keeps the write deadline between 1 and 1.25 times timeout from now. The slack avoids most deadline
+// updates, which cost more than a small write.
+func (c *connection) setWriteTimeout(timeout time.Duration) error {
 	now := time.Now()
-	if left := c.writeBy.Sub(now); left >= patience && left <= patience+patience/4 {
+	if left := c.writeDeadline.Sub(now); left >= timeout && left <= timeout+timeout/4 {
 		return nil
 	}
-	c.writeBy = now.Add(patience + patience/4)
-	return c.socket.SetWriteDeadline(c.writeBy)
+	c.writeDeadline = now.Add(timeout + timeout/4)
+	return c.socket.SetWriteDeadline(c.writeDeadline)
 }
 
-// joined makes one of neighbours in memory, as small replies that were encoded in a row are, and counts the bytes of all. It works in
-// place: fewer buffers are fewer for the kernel to walk.
-func joined(bufs [][]byte) (fewer [][]byte, size int) {
-	fewer = bufs[:0]
+// coalesce merges, in place, buffers that are adjacent in memory, and returns them with their total size. Small
+// replies encoded in a row are adjacent, so this shortens the vector passed to writev.
+func coalesce(bufs [][]byte) (merged [][]byte, size int) {
+	merged = bufs[:0]
 	for _, b := range bufs {
 		if len(b) == 0 {
 			continue
 		}
 		size += len(b)
-		if n := len(fewer) - 1; n >= 0 {
-			if last := fewer[n]; cap(last) > len(last) && &last[:len(last)+1][len(last)] == &b[0] {
-				fewer[n] = last[:len(last)+len(b)]
+		if n := len(merged) - 1; n >= 0 {
+			if last := merged[n]; cap(last) > len(last) && &last[:len(last)+1][len(last)] == &b[0] {
+				merged[n] = last[:len(last)+len(b)]
 				continue
 			}
 		}
-		fewer = append(fewer, b)
+		merged = append(merged, b)
 	}
-	return fewer, size
+	return merged, size
 }

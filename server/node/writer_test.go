@@ -7,8 +7,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// What is sent is what was given, whatever lies next to what: only pieces that touch in memory become one.
-func TestJoined_KeepsTheBytes(t *testing.T) {
+// coalesce preserves the bytes and merges only buffers that are adjacent in memory.
+func TestCoalesce_PreservesBytes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var want []byte
 		var bufs [][]byte
@@ -33,17 +33,17 @@ func TestJoined_KeepsTheBytes(t *testing.T) {
 				}
 			}
 		}
-		got, size := joined(bufs)
+		got, size := coalesce(bufs)
 		if !bytes.Equal(bytes.Join(got, nil), want) || size != len(want) || len(got) > pieces {
 			t.Fatalf("%d bytes in %d pieces, want %d in %d", size, len(got), len(want), pieces)
 		}
 	})
 }
 
-// A piece that cannot reach behind itself is not stretched, whatever lies there.
-func TestJoined_LeavesCappedPiecesApart(t *testing.T) {
+// A buffer is never extended beyond its capacity.
+func TestCoalesce_RespectsCapacity(t *testing.T) {
 	p := []byte("abcdef")
-	if got, size := joined([][]byte{p[:3:3], p[3:]}); len(got) != 2 || size != 6 {
-		t.Errorf("%q, %d bytes", got, size)
+	if got, size := coalesce([][]byte{p[:3:3], p[3:]}); len(got) != 2 || size != 6 {
+		t.Errorf("got %q (%d bytes), want 2 buffers and 6 bytes", got, size)
 	}
 }

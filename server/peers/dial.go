@@ -10,21 +10,22 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// dialPatience is how long a connection may take to be made. Who refuses it is told of at once.
-const dialPatience = event.Second
+// dialTimeout limits a connection attempt. A refused connection fails immediately.
+const dialTimeout = event.Second
 
-// goneAfter is how long a peer may acknowledge nothing, bytes or probes, until its connection is broken: then a cable that was pulled does not hold
-// up a lane whose answers may take long.
-const goneAfter = 2 * time.Second
+// tcpUserTimeout is how long data or keepalives may go unacknowledged before the kernel drops the connection. It
+// detects network failures even on lanes with a long response timeout.
+const tcpUserTimeout = 2 * time.Second
 
 func dialer() *net.Dialer {
 	return &net.Dialer{
-		Timeout:         time.Duration(dialPatience),
+		Timeout:         time.Duration(dialTimeout),
 		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 2},
 		Control: func(_, _ string, raw syscall.RawConn) error {
 			var failed error
 			err := raw.Control(func(fd uintptr) {
-				failed = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(goneAfter.Milliseconds()))
+				failed = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT,
+					int(tcpUserTimeout.Milliseconds()))
 			})
 			if err != nil {
 				return err

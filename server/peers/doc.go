@@ -1,23 +1,25 @@
-// Package peers carries the questions of a broker to other brokers, over real connections, and brings their answers.
+// Package peers sends a broker's requests to other brokers over TCP and delivers the responses.
 //
-//	OpAsk of a cell --Ask--> way (one for each peer and lane) --> net/peer.Line --> socket --> another broker's listener for brokers
-//	                           |   one goroutine: dials, writes                        |
-//	KindAnswered <----Tell-----+------------------ one goroutine: reads <--------------+
+//	OpSendRequest --Send--> connection (per peer and lane) --> peer.Client --> socket --> inter-broker listener
+//	                           |   one goroutine dials and writes                |
+//	KindResponse <--Deliver----+-------------- one goroutine reads <-------------+
 //
-// The life of a way: the first question makes it; from then on a goroutine does what the line wants. Each connection that it makes has a reader of
-// its own, which ends with it. Who asks while the connection stands and nothing else is being sent, sends by itself, and who reads an answer may run
-// the turn that takes it (server/node): a record waits for its replicas as long as it takes to wake everybody between them.
+// A lane is a class of traffic with its own TCP connection; see peer.Lane. The first request on a lane starts a
+// goroutine that performs the actions of its peer.Client, and each socket gets a reader goroutine. Every wake-up adds
+// to replication latency, so the caller writes directly to an idle socket, and the reader may run the receiving
+// worker's turn inline (see server/node).
 //
-// Everything that is a decision, when to dial, what is lost, how long to rest, is net/peer's, which the simulator runs too; here are sockets and
-// clocks.
+// net/peer, which the simulator also runs, decides when to dial, fail requests and back off. This package adds
+// sockets and timers.
 //
-// Laws:
+// Invariants:
 //
-//	PE-1  Ask waits for nothing: whoever steps a cell may call it. (by construction)
-//	PE-2  Each question gets its one event (NP-1), unless the broker has ended.
-//	PE-3  A peer that is gone is noticed within seconds, whether it refuses, resets, or says nothing any more, whatever the lane.
+//	PE-1  Send never blocks, so it may be called during a turn. (by construction)
+//	PE-2  Each request yields exactly one event (NP-1), unless the broker has stopped.
+//	PE-3  A failed peer is detected within seconds on every lane, whether it refuses connections, resets them
+//	      or stops responding.
 //
-// The listening side is server/node's, like that for clients.
+// server/node handles incoming connections.
 //
-// Start reading at peers.go, then way.go and at_once.go.
+// Start reading at peers.go, then connection.go and inline_send.go.
 package peers

@@ -10,105 +10,110 @@ import (
 	"github.com/highwater-log/highwater/server/api"
 )
 
-// Config is what Peers need of the server that they belong to.
+// Config holds the dependencies of Peers.
 type Config struct {
-	// Now is the clock of the cells.
+	// Now reads the workers' monotonic clock.
 	Now func() event.Time
-	// Tell takes the event of a question. It must not wait; it may ask.
-	Tell func(event.Event)
-	// Memory is for large answers that are done with after one step of the core: who has stepped it gives back the event's Data.
+	// Deliver receives each request's response or failure. It must not block, and may call Send.
+	Deliver func(event.Event)
+	// Memory provides buffers for large responses that the core consumes in one step. The receiver returns the
+	// event's Data after that step.
 	Memory peer.Memory
-	// Guard is deferred by every goroutine.
-	Guard func()
-	Log   *slog.Logger
+	// Recover is deferred by every goroutine to handle panics.
+	Recover func()
+	Log     *slog.Logger
 }
 
-// Peers are the ways from one broker to all others. Safe for concurrent use.
+// Peers holds a broker's outgoing connections to other brokers. It is safe for concurrent use.
 type Peers struct {
 	config  Config
-	open    context.Context // over when Close is called
-	shut    context.CancelFunc
+	ctx     context.Context // canceled by Close
+	cancel  context.CancelFunc
 	running sync.WaitGroup
 
-	mu     sync.Mutex
-	ways   map[place]*way
-	closed bool
-	silent map[event.NodeID]bool // those that were told to be out of reach
+	mu          sync.Mutex
+	conns       map[connKey]*connection
+	closed      bool
+	unreachable map[event.NodeID]bool // peers last logged as unreachable
 }
 
-// place is which way it is.
-type place struct {
+type connKey struct {
 	peer event.NodeID
 	lane peer.Lane
 }
 
-// New are no ways yet.
+// New returns a Peers that connects on first use.
 func New(c Config) *Peers {
-	open, shut := context.WithCancel(context.Background())
-	return &Peers{config: c, open: open, shut: shut, ways: make(map[place]*way), silent: make(map[event.NodeID]bool)}
-}
-
-// Ask does what the OpAsk e orders.
-func (p *Peers) Ask(e *event.Effect) {
-	if w := p.wayTo(place{e.Peer, peer.LaneOf(e.Body)}); w != nil {
-		w.push(asked{e.Text, api.Ask(e.RequestID, e.Body)})
+	ctx, cancel := context.WithCancel(context.Background())
+	return &Peers{
+		config: c, ctx: ctx, cancel: cancel, conns: make(map[connKey]*connection),
+		unreachable: make(map[event.NodeID]bool),
 	}
 }
 
-// wayTo is the way to a place; nil if there are none any more.
-func (p *Peers) wayTo(at place) *way {
+// Send executes the OpSendRequest effect e without blocking.
+func (p *Peers) Send(e *event.Effect) {
+	if w := p.connectionTo(connKey{e.Peer, peer.LaneOf(e.Body)}); w != nil {
+		w.push(outgoing{e.Text, api.Ask(e.RequestID, e.Body)})
+	}
+}
+
+// connectionTo returns the connection for key, creating it if needed. It returns nil after Close.
+func (p *Peers) connectionTo(key connKey) *connection {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
 		return nil
 	}
-	w := p.ways[at]
+	w := p.conns[key]
 	if w == nil {
-		w = newWay(p, at)
-		p.ways[at] = w
+		w = newConnection(p, key)
+		p.conns[key] = w
 		p.running.Go(w.run)
 	}
 	return w
 }
 
-// forsake gives up what a peer was asked on its other lanes: it keeps silent on this one. Who is told of that may ask at once.
-func (p *Peers) forsake(silent place) {
-	var others []*way
+// resetOtherLanes fails the requests on a peer's other lanes after one lane timed out (NP-6). It releases mu first,
+// because Deliver may call Send.
+func (p *Peers) resetOtherLanes(timedOut connKey) {
+	var others []*connection
 	p.mu.Lock()
-	for at, w := range p.ways {
-		if at.peer == silent.peer && at.lane != silent.lane {
+	for key, w := range p.conns {
+		if key.peer == timedOut.peer && key.lane != timedOut.lane {
 			others = append(others, w)
 		}
 	}
 	p.mu.Unlock()
 	for _, w := range others {
-		w.forsake()
+		w.reset()
 	}
 }
 
-// Close ends all ways, behind what was asked before.
+// Close makes a last attempt to send queued requests, then closes all connections.
 func (p *Peers) Close() {
 	p.mu.Lock()
 	p.closed = true
-	for _, w := range p.ways {
+	for _, w := range p.conns {
 		w.close()
 	}
 	p.mu.Unlock()
-	p.shut()
+	p.cancel()
 	p.running.Wait()
 }
 
-// reached tells people when a peer comes into reach, or gets out of it.
-func (p *Peers) reached(to event.NodeID, address string, ok bool, reason string) {
+// logReachability logs when a peer becomes unreachable or reachable again.
+func (p *Peers) logReachability(to event.NodeID, address string, ok bool, reason string) {
 	p.mu.Lock()
-	changed := p.silent[to] == ok && !p.closed
-	p.silent[to] = !ok
+	changed := p.unreachable[to] == ok && !p.closed
+	p.unreachable[to] = !ok
 	p.mu.Unlock()
 	switch {
 	case !changed:
 	case ok:
-		p.config.Log.Info("broker reached again", "broker", to, "address", address)
+		p.config.Log.Info("broker reachable again", "broker", to, "address", address)
 	default:
-		p.config.Log.Warn("broker out of reach", "broker", to, "address", address, "why", reason)
+		p.config.Log.Warn("broker unreachable: check that it is running and that its address is correct", "broker", to,
+			"address", address, "reason", reason)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// zeros is what allocation writes. Large, because each write that makes a file longer costs a change of its inode.
+// zeros is the buffer for zero-filling. It is large because every write that extends a file updates the inode.
 var zeros = files.Alloc(1 << 20)
 
 func (l *Loop) write(fd int, e *event.Effect) error {
@@ -34,7 +34,7 @@ func (l *Loop) read(fd int, e *event.Effect, ev *event.Event) error {
 		return fmt.Errorf("read: %w", err)
 	}
 	if e.Data != nil {
-		copy(e.Data, data[:n]) // it is the same memory, unless that was not aligned
+		copy(e.Data, data[:n]) // a no-op unless e.Data was unaligned
 		data = e.Data
 	}
 	ev.N, ev.Data = int64(n), data[:n]
@@ -44,9 +44,9 @@ func (l *Loop) read(fd int, e *event.Effect, ev *event.Event) error {
 	return nil
 }
 
-// allocate writes zeros from the end of the file up to size. The space is reserved first, beyond the file's end: a full
-// disk shows at once, and the extents lie together. The end moves with the zeros alone, so that a file of the full
-// length has been written whole, and an interrupted allocation goes on where it stopped.
+// allocate zero-fills the file up to size. It first reserves the space without changing the file size, which detects
+// a full disk early and keeps extents contiguous. Only the writes extend the file, so a full-length file is fully
+// written and an interrupted allocation can resume.
 func allocate(fd int, size int64) error {
 	var stat unix.Stat_t
 	if err := unix.Fstat(fd, &stat); err != nil {
@@ -75,8 +75,8 @@ func allocate(fd int, size int64) error {
 	return nil
 }
 
-// reserve makes the file at least size bytes long, with space for them and nothing written: durable writes that each make the
-// file longer wait for each other, a quarter as fast as those within it.
+// reserve extends the file to at least size bytes without writing data. Durable writes that extend a file are
+// serialized, and run at a quarter of the speed of writes within it.
 func reserve(fd int, size int64) error {
 	for {
 		err := unix.Fallocate(fd, 0, 0, size)
@@ -85,14 +85,14 @@ func reserve(fd int, size int64) error {
 			return nil
 		case errors.Is(err, unix.EINTR):
 		case cannotReserve(err):
-			return nil // it grows with its writes, then
+			return nil // writes will extend the file instead
 		default:
 			return fmt.Errorf("reserve %d bytes: %w", size, err)
 		}
 	}
 }
 
-// reserveOrFill takes room for size bytes: by zeros where the file system reserves nothing.
+// reserveOrFill reserves size bytes, falling back to zero-filling if fallocate is unsupported.
 func reserveOrFill(fd int, size int64) error {
 	if err := unix.Fallocate(fd, 0, 0, size); err != nil && cannotReserve(err) {
 		return allocate(fd, size)
@@ -102,7 +102,7 @@ func reserveOrFill(fd int, size int64) error {
 	return nil
 }
 
-// cannotReserve reports whether err only says that this file system reserves nothing.
+// cannotReserve reports whether fallocate was unsupported or interrupted, rather than failed.
 func cannotReserve(err error) bool {
 	return errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EINTR)
 }

@@ -1,32 +1,32 @@
-// Package posix is the portable disk loop: it executes the core's disk effects with plain system calls on a few
-// goroutines, each of which blocks in one call at a time, and tells every completion as an event.
+// Package posix is the portable disk loop. It executes the core's disk effects with blocking system calls on pools of
+// goroutines, and reports each completion as an event.
 //
-//	                     +--> flush lane: durable writes, but of segments      --+
-//	Effect --Submit--> route  work lane: reads, other writes, names, SyncFile,   +--> done(Event)
-//	                     |               AllocateFile of segments               |
-//	                     +--> slow lane: other AllocateFile, RemoveFile         --+
-//	                     +--> sync lane: SyncFs, all that wait in one           --+
+//	                   +--> flush queue: durable writes, except to segments   --+
+//	Effect --Submit--> +--> work queue: reads, other writes, SyncFile,        --+--> done(Event)
+//	                   |      directory operations, AllocateFile of segments    |
+//	                   +--> slow queue: other AllocateFile, RemoveFile        --+
+//	                   +--> sync queue: SyncFs, batched                       --+
 //
-// A removal completes when the name is gone. Large files give their blocks back afterwards, step by step (free.go).
+// A removal completes once the name is unlinked. The blocks of large files are then freed gradually (free.go).
 //
-// Life of one write: Submit copies the effect into its lane; a worker acquires the file's descriptor, writes all of it
-// through short writes and interruptions, makes it durable if it is asked to, and calls done with the IODone event that
-// carries the effect's IOID. done is called from many goroutines.
+// For a write, Submit copies the effect into a queue. A goroutine acquires the descriptor, writes all the data
+// despite short writes and interruptions, syncs it if requested, and calls done with an IODone event that carries the
+// effect's IOID. done is called concurrently.
 //
-// Laws:
+// Invariants:
 //
-//	IO-1  Every submitted effect completes exactly once, also when the loop is closed.
-//	IO-2  No order is promised between effects, only that a completion follows what it tells. (by construction)
-//	IO-3  A durable write that completed with StatusOK survives a power cut; so does all that SyncFile, SyncDir and
-//	      SyncFs cover. An error is told as it is, never tried again: what a failed flush left behind is unknown (DISK6).
-//	      (by construction)
-//	IO-4  A flush never waits behind zeroing, a file-system sync or a removal: those have a lane of their own.
-//	      (by construction)
-//	IO-5  Offsets, lengths and sizes that the contract wants in whole blocks are; anything else is a bug of the core.
-//	IO-6  A file-system sync completes what was submitted before it began, and nothing else.
-//	IO-7  A file-system sync that failed has failed for every store that asks later: the kernel tells it once.
+//	IO-1  Every submitted effect completes exactly once, even if the loop is closed.
+//	IO-2  Effects may run in any order. A completion is reported only after its operation. (by construction)
+//	IO-3  A durable write that completed with StatusOK survives power loss, as does everything covered by
+//	      SyncFile, SyncDir or SyncFs. Errors are reported and never retried, because the state after a failed
+//	      flush is unknown (DISK6). (by construction)
+//	IO-4  A flush never queues behind zero-filling, a file system sync or a removal. (by construction)
+//	IO-5  Offsets, lengths and sizes are block-aligned where the contract requires it. Anything else is a bug
+//	      in the core.
+//	IO-6  A file system sync completes only the SyncFs effects submitted before it started.
+//	IO-7  Once a file system sync fails, all later ones fail too, because the kernel reports the error only once.
 //
-// What it does not do: it decides nothing, orders nothing, retries nothing but EINTR and EAGAIN, and keeps no data.
+// The package makes no decisions, caches no data, and retries only EINTR and EAGAIN.
 //
 // Start reading at loop.go, then execute.go.
 package posix

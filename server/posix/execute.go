@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// execute does what e orders and returns its completion.
+// execute performs e and returns its completion.
 func (l *Loop) execute(e *event.Effect) event.Event {
 	ev := event.Event{Kind: event.KindIODone, To: e.IO.Machine(), IO: e.IO}
 	err := l.do(e, &ev)
@@ -17,7 +17,7 @@ func (l *Loop) execute(e *event.Effect) event.Event {
 		return ev
 	}
 	ev.Status = StatusOf(err)
-	if ev.Status == event.StatusIOError { // a full file system is told once, and asked again and again
+	if ev.Status == event.StatusIOError { // ENOSPC is retried repeatedly, so server/node logs it once
 		l.log.Error("disk operation failed", "operation", e.String(), "status", ev.Status.String(), "error", err)
 	}
 	return ev
@@ -42,11 +42,11 @@ func (l *Loop) do(e *event.Effect, ev *event.Event) (err error) {
 	case event.OpSyncFs:
 		return l.syncFs()
 	}
-	return l.doOpen(e, ev)
+	return l.doWithHandle(e, ev)
 }
 
-// doOpen does the operations that need the file open.
-func (l *Loop) doOpen(e *event.Effect, ev *event.Event) error {
+// doWithHandle performs the operations that need an open file.
+func (l *Loop) doWithHandle(e *event.Effect, ev *event.Event) error {
 	h, err := l.dir.Acquire(e.File, false)
 	if err != nil {
 		return err
@@ -69,10 +69,10 @@ func (l *Loop) doOpen(e *event.Effect, ev *event.Event) error {
 	case event.OpTruncateFile:
 		return truncate(h.FD, e.Length)
 	}
-	return files.Fsync(h.FD) // OpSyncFile, the last one that check lets through
+	return files.Fsync(h.FD) // OpSyncFile is the only remaining operation
 }
 
-// StatusOf is the outcome that the core is told for err.
+// StatusOf maps err to the status reported to the core.
 func StatusOf(err error) event.Status {
 	switch {
 	case err == nil:

@@ -11,19 +11,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A file of more than freeAtOnce is freed in steps of freeStep. Some disks answer hardly any write for seconds while a file system gives
-// them back a GiB (mount option discard), and a leader that cannot write for so long has to step down.
+// Files larger than largeFileSize are freed in steps of freeStep. With the discard mount option, freeing a GiB at
+// once can stall writes for seconds, long enough to make a leader step down.
 const (
-	freeAtOnce = 64 << 20
-	freeStep   = 16 << 20
+	largeFileSize = 64 << 20
+	freeStep      = 16 << 20
 )
 
-// freedLater bounds the removed files that wait to be freed: each keeps a descriptor open. A removal waits for its place.
-const freedLater = 256
+// maxPendingFrees limits the removed files waiting to be freed, since each holds a descriptor. Further removals
+// block.
+const maxPendingFrees = 256
 
-// remove removes f with all that is in it. Its name is gone then; large files give their blocks back soon after.
+// remove unlinks f recursively. The blocks of large files are freed in the background.
 func (l *Loop) remove(f event.File) error {
-	l.dir.Forget(func(open event.File) bool { return within(open, f) })
+	l.dir.Invalidate(func(open event.File) bool { return within(open, f) })
 	root := l.dir.Path(f)
 	err := filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || !entry.Type().IsRegular() {
@@ -37,10 +38,10 @@ func (l *Loop) remove(f event.File) error {
 	return os.RemoveAll(root)
 }
 
-// removeLarge removes the file at path if it has to be freed in steps.
+// removeLarge unlinks the file at path and queues it for gradual freeing, if it is large.
 func (l *Loop) removeLarge(path string) error {
 	info, err := os.Stat(path)
-	if err != nil || info.Size() <= freeAtOnce {
+	if err != nil || info.Size() <= largeFileSize {
 		return err
 	}
 	file, err := os.OpenFile(path, os.O_RDWR, 0)
@@ -50,40 +51,40 @@ func (l *Loop) removeLarge(path string) error {
 	if err := os.Remove(path); err != nil {
 		return errors.Join(err, file.Close())
 	}
-	l.freed <- file
+	l.toFree <- file
 	return nil
 }
 
 // freeRemoved frees removed files, one after the other, until the loop is closed.
 func (l *Loop) freeRemoved() {
-	for file := range l.freed {
-		if nobodyElse(file) {
+	for file := range l.toFree {
+		if isLastDescriptor(file) {
 			l.shrink(file)
 		}
-		if err := file.Close(); err != nil { // frees what is left, as soon as nobody reads it
-			l.log.Warn("close of a removed file failed", "file", file.Name(), "error", err)
+		if err := file.Close(); err != nil { // the last close frees the remaining blocks
+			l.log.Warn("cannot close removed file", "file", file.Name(), "error", err)
 		}
 	}
 }
 
-// nobodyElse reports whether the removed file is open here only: then nobody can ever read it again. The kernel gives a lease for
-// writing to no other.
-func nobodyElse(file *os.File) bool {
+// isLastDescriptor reports whether file is the only open descriptor of a removed file, which makes truncating it
+// safe. The kernel grants a write lease only in that case.
+func isLastDescriptor(file *os.File) bool {
 	_, err := unix.FcntlInt(file.Fd(), unix.F_SETLEASE, unix.F_WRLCK)
 	return err == nil
 }
 
-// shrink cuts file step by step, and leaves the disk to others for as long as each step took. No crash shows a file that was cut and
-// has its name: file systems keep the order of the two.
+// shrink truncates file in steps, pausing after each for as long as it took. A crash cannot expose a truncated file
+// under its old name, because file systems persist the unlink first.
 func (l *Loop) shrink(file *os.File) {
 	info, err := file.Stat()
 	if err != nil {
-		return // its end frees it
+		return // Close frees the blocks
 	}
 	for size := info.Size() - freeStep; size > 0; size -= freeStep {
 		begun := time.Now()
 		if file.Truncate(size) != nil {
-			return // as above
+			return // Close frees the blocks
 		}
 		select {
 		case <-time.After(time.Since(begun)):

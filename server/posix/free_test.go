@@ -9,12 +9,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// large makes a segment that is freed in steps, and opens it as somebody who reads it.
-func (r *rig) large() (f event.File, reader *os.File) {
+// createLargeFile creates a segment large enough to be freed in steps, and opens it for reading.
+func (r *fixture) createLargeFile() (f event.File, reader *os.File) {
 	r.t.Helper()
 	f = event.File{Kind: event.FileSegment, Store: event.Shard0, Topic: event.UUID{1}}
 	r.ok(func(b *event.Buf, io event.IOID) { b.CreateFile(io, f) })
-	if err := os.Truncate(r.dir.Path(f), freeAtOnce+4*freeStep); err != nil {
+	if err := os.Truncate(r.dir.Path(f), largeFileSize+4*freeStep); err != nil {
 		r.t.Fatal(err)
 	}
 	reader, err := os.Open(r.dir.Path(f))
@@ -25,24 +25,24 @@ func (r *rig) large() (f event.File, reader *os.File) {
 	return f, reader
 }
 
-func TestRemove_LeavesReadersTheirFile(t *testing.T) {
-	r := newRig(t)
-	f, reader := r.large()
+func TestRemove_KeepsOpenFileReadable(t *testing.T) {
+	r := newFixture(t)
+	f, reader := r.createLargeFile()
 	r.ok(func(b *event.Buf, io event.IOID) { b.RemoveFile(io, f.Dir()) })
 	if _, err := os.Stat(r.dir.Path(f)); !os.IsNotExist(err) {
-		t.Errorf("its name after the removal: %v", err)
+		t.Errorf("stat after removal: got %v, want ErrNotExist", err)
 	}
-	for range 50 { // it would be cut by now
-		if n, err := reader.ReadAt(make([]byte, block), freeAtOnce+4*freeStep-block); n != block {
-			t.Fatalf("read what was removed: %d bytes, %v", n, err)
+	for range 50 { // long enough for a truncation to happen
+		if n, err := reader.ReadAt(make([]byte, block), largeFileSize+4*freeStep-block); n != block {
+			t.Fatalf("read of the removed file: got %d bytes, %v, want a full block", n, err)
 		}
 		time.Sleep(time.Millisecond)
 	}
 }
 
-func TestShrink_CutsWhatNobodyElseHas(t *testing.T) {
-	r := newRig(t)
-	f, reader := r.large()
+func TestShrink_TruncatesUnusedFile(t *testing.T) {
+	r := newFixture(t)
+	f, reader := r.createLargeFile()
 	file, err := os.OpenFile(r.dir.Path(f), os.O_RDWR, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -51,20 +51,20 @@ func TestShrink_CutsWhatNobodyElseHas(t *testing.T) {
 	if err := os.Remove(file.Name()); err != nil {
 		t.Fatal(err)
 	}
-	if nobodyElse(file) {
-		t.Fatal("a file is taken for unused while it is read")
+	if isLastDescriptor(file) {
+		t.Fatal("isLastDescriptor = true while a reader has the file open")
 	}
 	if err := reader.Close(); err != nil {
 		t.Fatal(err)
 	}
-	r.dir.Forget(func(event.File) bool { return true })
-	if !nobodyElse(file) {
+	r.dir.Invalidate(func(event.File) bool { return true })
+	if !isLastDescriptor(file) {
 		var fs unix.Statfs_t
 		_ = unix.Fstatfs(int(file.Fd()), &fs)
-		t.Skipf("file system %#x gives no leases: it frees large files at once", fs.Type)
+		t.Skipf("file system %#x does not support leases, so large files are freed at once", fs.Type)
 	}
 	r.loop.shrink(file)
 	if info, err := file.Stat(); err != nil || info.Size() > freeStep {
-		t.Errorf("%d bytes left, %v", info.Size(), err)
+		t.Errorf("got %d bytes, %v, want at most freeStep", info.Size(), err)
 	}
 }

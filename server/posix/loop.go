@@ -9,8 +9,9 @@ import (
 	"github.com/highwater-log/highwater/server/files"
 )
 
-// Workers per lane. The flush lane serves the frames that the journals of all shards keep in flight; the work lane keeps a
-// disk's queue busy with reads and write-behind; the slow lane lets a removal pass a long allocation.
+// Goroutines per queue. The flush queue needs enough for the in-flight journal frames of all shards, the work queue
+// enough to keep the device busy with reads and write-behind, and the slow queue two so that a removal can overtake a
+// long allocation.
 const (
 	flushWorkers = 16
 	workWorkers  = 8
@@ -23,42 +24,43 @@ type Loop struct {
 	log  *slog.Logger
 	done func(event.Event)
 
-	flush, work, slow, sync *lane
+	flush, work, slow, sync *effectQueue
 	workers                 sync.WaitGroup
-	unflushed               error // of the first flush of the file system that failed; syncTogether's
+	syncErr                 error // first SyncFs failure; used only by runSyncs
 
-	freed  chan *os.File // removed files whose blocks are to be given back
-	closed chan struct{} // by Close
+	toFree chan *os.File // removed files whose blocks are not freed yet
+	closed chan struct{} // closed by Close
 	freer  sync.WaitGroup
-	once   sync.Once // Close
+	once   sync.Once // makes Close idempotent
 }
 
-// New starts the loop's workers. done receives one IODone event per submitted effect, from any goroutine, without Now
-// and Wall: whoever reads the clock fills them in. done must not call Close.
+// New starts a loop. done receives one IODone event per submitted effect, on any goroutine, with Now and Wall unset.
+// done must not call Close.
 func New(dir *files.Dir, log *slog.Logger, done func(event.Event)) *Loop {
-	l := &Loop{dir: dir, log: log, done: done, flush: newLane(), work: newLane(), slow: newLane(), sync: newLane(),
-		freed: make(chan *os.File, freedLater), closed: make(chan struct{})}
+	l := &Loop{dir: dir, log: log, done: done, flush: newEffectQueue(), work: newEffectQueue(), slow: newEffectQueue(),
+		sync:   newEffectQueue(),
+		toFree: make(chan *os.File, maxPendingFrees), closed: make(chan struct{})}
 	l.start(l.flush, flushWorkers)
 	l.start(l.work, workWorkers)
 	l.start(l.slow, slowWorkers)
-	l.workers.Go(l.syncTogether)
+	l.workers.Go(l.runSyncs)
 	l.freer.Go(l.freeRemoved)
 	return l
 }
 
-// Name says how this loop makes bytes durable, for the line that a broker prints when it starts.
+// Name describes how writes are made durable, for the startup message.
 func (l *Loop) Name() string { return "pwrite, " + l.dir.Mode().String() }
 
-// Submit takes one disk effect. It does not wait. The effect's Data must not change until its completion.
+// Submit queues a disk effect without blocking. The effect's Data must not change until it completes.
 func (l *Loop) Submit(e *event.Effect) {
 	check(e)
 	l.route(e).push(e)
 }
 
-// Flush has nothing to do: what was submitted has begun.
+// Flush does nothing, because effects start as soon as they are submitted.
 func (l *Loop) Flush() {}
 
-// Close completes everything submitted so far and ends the workers.
+// Close waits for all submitted effects and stops the loop's goroutines.
 func (l *Loop) Close() { l.once.Do(l.close) }
 
 func (l *Loop) close() {
@@ -68,30 +70,30 @@ func (l *Loop) close() {
 	l.sync.close()
 	close(l.closed)
 	l.workers.Wait()
-	close(l.freed)
+	close(l.toFree)
 	l.freer.Wait()
 }
 
-// route chooses the lane by what the effect may have to wait for, IO-4.
-func (l *Loop) route(e *event.Effect) *lane {
+// route picks the queue for e, keeping slow operations away from flushes (IO-4).
+func (l *Loop) route(e *event.Effect) *effectQueue {
 	switch e.Op {
 	case event.OpSyncFs:
 		return l.sync
 	case event.OpAllocateFile:
 		if e.File.Kind != event.FileSegment {
-			return l.slow // zeros are written
+			return l.slow // zero-filling is slow
 		}
 	case event.OpRemoveFile:
 		return l.slow
 	case event.OpWriteFile:
 		if e.Durable && e.File.Kind != event.FileSegment {
-			return l.flush // what everybody waits for: large batches that go straight to their segments stay out of its way
+			return l.flush // latency-critical, so kept apart from large direct writes to segments
 		}
 	}
 	return l.work
 }
 
-func (l *Loop) start(from *lane, workers int) {
+func (l *Loop) start(from *effectQueue, workers int) {
 	for range workers {
 		l.workers.Go(func() {
 			for {
@@ -105,9 +107,9 @@ func (l *Loop) start(from *lane, workers int) {
 	}
 }
 
-// syncTogether flushes the file system for whoever waits for that: one flush that begins after they all were submitted is
-// one for them all, IO-6. Checkpoints of many stores ask for it at about the same time.
-func (l *Loop) syncTogether() {
+// runSyncs serves all queued SyncFs effects with a single sync that starts after they were submitted (IO-6). Stores
+// tend to checkpoint at about the same time.
+func (l *Loop) runSyncs() {
 	for {
 		waiting := l.sync.popAll()
 		if len(waiting) == 0 {

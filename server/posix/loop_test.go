@@ -19,8 +19,8 @@ import (
 
 const block = event.BlockSize
 
-// rig is a loop on a real directory. do orders one effect and waits for its completion.
-type rig struct {
+// fixture runs a loop on a real directory. Its do method submits one effect and waits for the completion.
+type fixture struct {
 	t    *testing.T
 	dir  *files.Dir
 	loop *Loop
@@ -31,13 +31,13 @@ type rig struct {
 	wait map[event.IOID]chan event.Event
 }
 
-func newRig(t *testing.T) *rig {
+func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	dir, err := files.Open(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &rig{t: t, dir: dir, wait: make(map[event.IOID]chan event.Event)}
+	r := &fixture{t: t, dir: dir, wait: make(map[event.IOID]chan event.Event)}
 	r.loop = New(dir, slog.New(slog.DiscardHandler), r.done)
 	t.Cleanup(func() {
 		r.loop.Close()
@@ -48,7 +48,7 @@ func newRig(t *testing.T) *rig {
 	return r
 }
 
-func (r *rig) done(ev event.Event) {
+func (r *fixture) done(ev event.Event) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	c := r.wait[ev.IO]
@@ -60,7 +60,7 @@ func (r *rig) done(ev event.Event) {
 	c <- ev
 }
 
-func (r *rig) submit(order func(b *event.Buf, io event.IOID)) chan event.Event {
+func (r *fixture) submit(emit func(b *event.Buf, io event.IOID)) chan event.Event {
 	r.next++
 	io := event.NewIOID(event.Shard0, r.next)
 	c := make(chan event.Event, 1)
@@ -68,21 +68,21 @@ func (r *rig) submit(order func(b *event.Buf, io event.IOID)) chan event.Event {
 	r.wait[io] = c
 	r.mu.Unlock()
 	r.buf.Reset()
-	order(&r.buf, io)
+	emit(&r.buf, io)
 	r.loop.Submit(&r.buf.Effects()[0])
 	return c
 }
 
-func (r *rig) do(order func(b *event.Buf, io event.IOID)) event.Event { return <-r.submit(order) }
+func (r *fixture) do(emit func(b *event.Buf, io event.IOID)) event.Event { return <-r.submit(emit) }
 
-func (r *rig) ok(order func(b *event.Buf, io event.IOID)) event.Event {
+func (r *fixture) ok(emit func(b *event.Buf, io event.IOID)) event.Event {
 	r.t.Helper()
-	ev := r.do(order)
+	ev := r.do(emit)
 	if ev.Status != event.StatusOK {
 		r.t.Fatalf("%s: %s", r.buf.Effects()[0].String(), ev.Status)
 	}
 	if ev.Kind != event.KindIODone || ev.To != event.Shard0 {
-		r.t.Fatalf("completion %v", &ev)
+		r.t.Fatalf("got %v, want IODone for shard 0", &ev)
 	}
 	return ev
 }
@@ -100,7 +100,7 @@ func pattern(seed byte, blocks int) []byte {
 }
 
 func TestLoop_WritesAndReadsBack(t *testing.T) {
-	r := newRig(t)
+	r := newFixture(t)
 	f := chunk(3)
 	r.ok(func(b *event.Buf, io event.IOID) { b.CreateFile(io, f) })
 	r.ok(func(b *event.Buf, io event.IOID) { b.AllocateFile(io, f, 8*block) })
@@ -112,7 +112,7 @@ func TestLoop_WritesAndReadsBack(t *testing.T) {
 		}
 		got := r.ok(func(b *event.Buf, io event.IOID) { b.ReadFile(io, f, int64(i)*3*block, 2*block) })
 		if got.N != 2*block || !bytes.Equal(got.Data, want) {
-			t.Errorf("durable=%v: other bytes came back", durable)
+			t.Errorf("durable=%v: read data differs from written data", durable)
 		}
 	}
 	if ev := r.ok(func(b *event.Buf, io event.IOID) { b.StatFile(io, f) }); ev.N != 8*block {
@@ -121,19 +121,19 @@ func TestLoop_WritesAndReadsBack(t *testing.T) {
 }
 
 func TestLoop_WritesMemoryThatIsNotAligned(t *testing.T) {
-	r := newRig(t)
+	r := newFixture(t)
 	f := chunk(0)
 	r.ok(func(b *event.Buf, io event.IOID) { b.CreateFile(io, f) })
 	want := pattern(9, 2)[100 : 100+block]
 	r.ok(func(b *event.Buf, io event.IOID) { b.WriteFile(io, f, 0, want, true) })
 	got := r.ok(func(b *event.Buf, io event.IOID) { b.ReadFile(io, f, 0, block) })
 	if !bytes.Equal(got.Data, want) {
-		t.Error("other bytes came back")
+		t.Error("read data differs from written data")
 	}
 }
 
-func TestLoop_CreateKeepsWhatIsThere(t *testing.T) {
-	r := newRig(t)
+func TestLoop_CreateKeepsExistingFile(t *testing.T) {
+	r := newFixture(t)
 	f := chunk(0)
 	for range 2 {
 		r.ok(func(b *event.Buf, io event.IOID) { b.CreateFile(io, f) })
@@ -144,9 +144,9 @@ func TestLoop_CreateKeepsWhatIsThere(t *testing.T) {
 	}
 }
 
-// A file that exists in its full length has been written whole: no later write meets an unwritten extent.
+// A full-length file is fully written, so later writes never hit an unwritten extent.
 func TestLoop_AllocateWritesZerosFromTheEnd(t *testing.T) {
-	r := newRig(t)
+	r := newFixture(t)
 	f := chunk(0)
 	r.ok(func(b *event.Buf, io event.IOID) { b.CreateFile(io, f) })
 	r.ok(func(b *event.Buf, io event.IOID) { b.WriteFile(io, f, 0, pattern(1, 2), false) })
@@ -157,7 +157,7 @@ func TestLoop_AllocateWritesZerosFromTheEnd(t *testing.T) {
 	want := make([]byte, size)
 	copy(want, pattern(1, 2)[:block+100])
 	if !bytes.Equal(got.Data, want) {
-		t.Error("allocation changed what was there, or left something else than zeros")
+		t.Error("allocation changed existing data or did not zero-fill")
 	}
 	var stat syscall.Stat_t
 	if err := syscall.Stat(r.dir.Path(f), &stat); err != nil {
@@ -173,7 +173,7 @@ func TestLoop_AllocateWritesZerosFromTheEnd(t *testing.T) {
 }
 
 func TestLoop_ReadsUpToTheEnd(t *testing.T) {
-	r := newRig(t)
+	r := newFixture(t)
 	f := event.File{Kind: event.FileSegment, Store: event.Shard0, Base: 7}
 	r.ok(func(b *event.Buf, io event.IOID) { b.CreateFile(io, f) })
 	r.ok(func(b *event.Buf, io event.IOID) { b.WriteFile(io, f, 0, pattern(5, 2), false) })
@@ -195,15 +195,15 @@ func TestLoop_ReadsUpToTheEnd(t *testing.T) {
 			continue
 		}
 		if !bytes.Equal(ev.Data, pattern(5, 2)[min(c.offset, 2*block):][:c.want]) {
-			t.Errorf("read %d at %d: other bytes", c.length, c.offset)
+			t.Errorf("read %d at %d: wrong data", c.length, c.offset)
 		}
 	}
 }
 
 func TestLoop_MissingFilesAreNotFound(t *testing.T) {
-	r := newRig(t)
+	r := newFixture(t)
 	f, dir := chunk(1), event.File{Kind: event.DirJournal, Store: event.Shard0}
-	orders := map[string]func(b *event.Buf, io event.IOID){
+	effects := map[string]func(b *event.Buf, io event.IOID){
 		"write":    func(b *event.Buf, io event.IOID) { b.WriteFile(io, f, 0, pattern(0, 1), true) },
 		"read":     func(b *event.Buf, io event.IOID) { b.ReadFile(io, f, 0, block) },
 		"allocate": func(b *event.Buf, io event.IOID) { b.AllocateFile(io, f, block) },
@@ -214,8 +214,8 @@ func TestLoop_MissingFilesAreNotFound(t *testing.T) {
 		"list":     func(b *event.Buf, io event.IOID) { b.ListDir(io, dir) },
 		"rename":   func(b *event.Buf, io event.IOID) { b.RenameFile(io, f, chunk(2)) },
 	}
-	for name, order := range orders {
-		if ev := r.do(order); ev.Status != event.StatusNotFound {
+	for name, emit := range effects {
+		if ev := r.do(emit); ev.Status != event.StatusNotFound {
 			t.Errorf("%s: %s", name, ev.Status)
 		}
 	}
@@ -223,40 +223,42 @@ func TestLoop_MissingFilesAreNotFound(t *testing.T) {
 	r.ok(func(b *event.Buf, io event.IOID) { b.RemoveFile(io, dir) })
 }
 
-// The walk of a deleted partition (DISK10): folder renamed while its segment is open, then removed with all it holds.
-func TestLoop_RenamesAndRemovesAWholeFolder(t *testing.T) {
-	r := newRig(t)
+// Partition deletion (DISK10): the directory is renamed while a segment is open, then removed recursively.
+func TestLoop_RenamesAndRemovesDirectory(t *testing.T) {
+	r := newFixture(t)
 	seg := event.File{Kind: event.FileSegment, Store: event.Shard0, Topic: event.UUID{1}, Partition: 4}
-	tomb := seg.Dir()
-	tomb.Kind = event.DirTombstone
+	tombstone := seg.Dir()
+	tombstone.Kind = event.DirTombstone
 	r.ok(func(b *event.Buf, io event.IOID) { b.CreateFile(io, seg) })
 	r.ok(func(b *event.Buf, io event.IOID) { b.WriteFile(io, seg, 0, pattern(2, 1), false) })
-	r.ok(func(b *event.Buf, io event.IOID) { b.RenameFile(io, seg.Dir(), tomb) })
+	r.ok(func(b *event.Buf, io event.IOID) { b.RenameFile(io, seg.Dir(), tombstone) })
 	r.ok(func(b *event.Buf, io event.IOID) { b.SyncDir(io, seg.Dir().Dir()) })
 
-	// The old name is gone, also for who had the file open; made again, it is another file.
-	if ev := r.do(func(b *event.Buf, io event.IOID) { b.ReadFile(io, seg, 0, block) }); ev.Status != event.StatusNotFound {
-		t.Errorf("read under the old name: %s", ev.Status)
+	// The old name no longer resolves, although its handle was cached. Recreating it gives a new file.
+	if ev := r.do(func(b *event.Buf, io event.IOID) {
+		b.ReadFile(io, seg, 0, block)
+	}); ev.Status != event.StatusNotFound {
+		t.Errorf("read under the old name: got %s, want StatusNotFound", ev.Status)
 	}
 	r.ok(func(b *event.Buf, io event.IOID) { b.CreateFile(io, seg) })
 	if ev := r.ok(func(b *event.Buf, io event.IOID) { b.StatFile(io, seg) }); ev.N != 0 {
-		t.Errorf("new file has %d bytes", ev.N)
+		t.Errorf("new file has %d bytes, want 0", ev.N)
 	}
 	topics := event.File{Kind: event.DirTopics, Store: event.Shard0}
 	list := r.ok(func(b *event.Buf, io event.IOID) { b.ListDir(io, topics) })
-	if len(list.Files) != 2 || list.Files[0].File != seg.Dir() || list.Files[1].File != tomb {
-		t.Errorf("folders %v", list.Files)
+	if len(list.Files) != 2 || list.Files[0].File != seg.Dir() || list.Files[1].File != tombstone {
+		t.Errorf("got directories %v, want the partition and its tombstone", list.Files)
 	}
-	r.ok(func(b *event.Buf, io event.IOID) { b.RemoveFile(io, tomb) })
-	r.ok(func(b *event.Buf, io event.IOID) { b.RemoveFile(io, tomb) })
+	r.ok(func(b *event.Buf, io event.IOID) { b.RemoveFile(io, tombstone) })
+	r.ok(func(b *event.Buf, io event.IOID) { b.RemoveFile(io, tombstone) })
 	list = r.ok(func(b *event.Buf, io event.IOID) { b.ListDir(io, topics) })
 	if len(list.Files) != 1 || list.Files[0].File != seg.Dir() {
-		t.Errorf("folders after removal: %v", list.Files)
+		t.Errorf("after removal: got directories %v, want only the partition", list.Files)
 	}
 }
 
 func TestLoop_SyncsEverything(t *testing.T) {
-	r := newRig(t)
+	r := newFixture(t)
 	r.ok(func(b *event.Buf, io event.IOID) { b.CreateFile(io, chunk(0)) })
 	r.ok(func(b *event.Buf, io event.IOID) { b.SyncFile(io, chunk(0)) })
 	r.ok(func(b *event.Buf, io event.IOID) { b.SyncDir(io, chunk(0).Dir()) })
@@ -264,15 +266,15 @@ func TestLoop_SyncsEverything(t *testing.T) {
 	r.ok(func(b *event.Buf, io event.IOID) { b.SyncFs(io) })
 }
 
-// A random history over many files in flight at once, each file in order, against a plain copy in memory.
-func TestLoop_AgreesWithMemory(t *testing.T) {
-	r := newRig(t)
+// Random reads and writes, concurrent across files and sequential within each, must match an in-memory model.
+func TestLoop_MatchesModel(t *testing.T) {
+	r := newFixture(t)
 	const filesN, steps, size = 8, 60, 16
 	var group sync.WaitGroup
-	var mu sync.Mutex // guards rig.submit
-	do := func(order func(b *event.Buf, io event.IOID)) event.Event {
+	var mu sync.Mutex // guards fixture.submit
+	do := func(emit func(b *event.Buf, io event.IOID)) event.Event {
 		mu.Lock()
-		c := r.submit(order)
+		c := r.submit(emit)
 		mu.Unlock()
 		return <-c
 	}
@@ -282,7 +284,9 @@ func TestLoop_AgreesWithMemory(t *testing.T) {
 			if ev := do(func(b *event.Buf, io event.IOID) { b.CreateFile(io, f) }); ev.Status != event.StatusOK {
 				t.Errorf("create: %s", ev.Status)
 			}
-			if ev := do(func(b *event.Buf, io event.IOID) { b.AllocateFile(io, f, size*block) }); ev.Status != event.StatusOK {
+			if ev := do(func(b *event.Buf, io event.IOID) {
+				b.AllocateFile(io, f, size*block)
+			}); ev.Status != event.StatusOK {
 				t.Errorf("allocate: %s", ev.Status)
 			}
 			for step := range steps {
@@ -300,7 +304,7 @@ func TestLoop_AgreesWithMemory(t *testing.T) {
 				}
 				ev := do(func(b *event.Buf, io event.IOID) { b.ReadFile(io, f, int64(at*block), int64(length*block)) })
 				if !bytes.Equal(ev.Data, model[at*block:(at+length)*block]) {
-					t.Errorf("file %d step %d: other bytes", n, step)
+					t.Errorf("file %d step %d: data differs from the model", n, step)
 					return
 				}
 			}
@@ -310,7 +314,7 @@ func TestLoop_AgreesWithMemory(t *testing.T) {
 }
 
 func TestLoop_CloseCompletesEverything(t *testing.T) {
-	r := newRig(t)
+	r := newFixture(t)
 	r.ok(func(b *event.Buf, io event.IOID) { b.CreateFile(io, chunk(0)) })
 	var waits []chan event.Event
 	for i := range 200 {
@@ -331,8 +335,8 @@ func TestLoop_CloseCompletesEverything(t *testing.T) {
 	}
 }
 
-func TestLoop_ErrorsOfTheDiskAreTold(t *testing.T) {
-	r := newRig(t)
+func TestLoop_ReportsDiskErrors(t *testing.T) {
+	r := newFixture(t)
 	// A directory where a file should be, and a file where a directory should be.
 	if err := os.MkdirAll(r.dir.Path(chunk(5)), 0o750); err != nil {
 		t.Fatal(err)
@@ -343,13 +347,13 @@ func TestLoop_ErrorsOfTheDiskAreTold(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(r.dir.Root(), "home"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	home := event.File{Kind: event.FileHardState, Store: event.MetadataManager}
-	if ev := r.do(func(b *event.Buf, io event.IOID) { b.CreateFile(io, home) }); ev.Status != event.StatusIOError {
+	hardState := event.File{Kind: event.FileHardState, Store: event.MetadataManager}
+	if ev := r.do(func(b *event.Buf, io event.IOID) { b.CreateFile(io, hardState) }); ev.Status != event.StatusIOError {
 		t.Errorf("create below a file: %s", ev.Status)
 	}
 }
 
-func TestStatusOf_NamesWhatTheCoreDecidesBy(t *testing.T) {
+func TestStatusOf(t *testing.T) {
 	for _, c := range []struct {
 		err  error
 		want event.Status
@@ -369,33 +373,35 @@ func TestStatusOf_NamesWhatTheCoreDecidesBy(t *testing.T) {
 	}
 }
 
-func TestLoop_RefusesOrdersOutsideTheContract(t *testing.T) {
-	r := newRig(t)
+func TestLoop_RejectsInvalidEffects(t *testing.T) {
+	r := newFixture(t)
 	bad := map[string]func(b *event.Buf, io event.IOID){
-		"odd offset":   func(b *event.Buf, io event.IOID) { b.WriteFile(io, chunk(0), 512, pattern(0, 1), true) },
-		"odd length":   func(b *event.Buf, io event.IOID) { b.WriteFile(io, chunk(0), 0, make([]byte, 100), true) },
-		"odd read":     func(b *event.Buf, io event.IOID) { b.ReadFile(io, chunk(0), 0, 100) },
-		"odd allocate": func(b *event.Buf, io event.IOID) { b.AllocateFile(io, chunk(0), 100) },
-		"remove root":  func(b *event.Buf, io event.IOID) { b.RemoveFile(io, event.File{}) },
-		"no disk verb": func(b *event.Buf, _ event.IOID) { b.Halt(event.HaltClean, "") },
+		"unaligned offset": func(b *event.Buf, io event.IOID) { b.WriteFile(io, chunk(0), 512, pattern(0, 1), true) },
+		"unaligned length": func(b *event.Buf, io event.IOID) {
+			b.WriteFile(io, chunk(0), 0, make([]byte, 100), true)
+		},
+		"unaligned read":     func(b *event.Buf, io event.IOID) { b.ReadFile(io, chunk(0), 0, 100) },
+		"unaligned allocate": func(b *event.Buf, io event.IOID) { b.AllocateFile(io, chunk(0), 100) },
+		"remove root":        func(b *event.Buf, io event.IOID) { b.RemoveFile(io, event.File{}) },
+		"not a disk effect":  func(b *event.Buf, _ event.IOID) { b.Halt(event.HaltClean, "") },
 	}
-	for name, order := range bad {
+	for name, emit := range bad {
 		func() {
 			defer func() {
 				if _, ok := recover().(invariant.Violation); !ok {
-					t.Errorf("%s: accepted", name)
+					t.Errorf("%s: accepted, want an invariant violation", name)
 				}
 			}()
 			var b event.Buf
-			order(&b, 1)
+			emit(&b, 1)
 			r.loop.Submit(&b.Effects()[0])
 		}()
 	}
 }
 
-// IO-6: those that wait together are taken together, in their order; what comes later waits for the next one.
-func TestLane_PopAllTakesWhatWaits(t *testing.T) {
-	l := newLane()
+// IO-6: popAll returns the queued effects in order, and later effects wait for the next call.
+func TestEffectQueue_PopAll(t *testing.T) {
+	l := newEffectQueue()
 	for i := range uint64(3) {
 		l.push(&event.Effect{Op: event.OpSyncFs, IO: event.NewIOID(event.Shard0, i)})
 	}
@@ -403,32 +409,32 @@ func TestLane_PopAllTakesWhatWaits(t *testing.T) {
 	l.push(&event.Effect{Op: event.OpSyncFs, IO: event.NewIOID(event.Shard0, 3)})
 	for i := range all {
 		if all[i].IO.Ordinal() != uint64(i) {
-			t.Errorf("at %d: %s", i, all[i].IO)
+			t.Errorf("effect %d is out of order: %s", i, all[i].IO)
 		}
 	}
 	if next := l.popAll(); len(all) != 3 || len(next) != 1 || next[0].IO.Ordinal() != 3 {
-		t.Errorf("took %d, then %d", len(all), len(next))
+		t.Errorf("popped %d, then %d, want 3, then 1", len(all), len(next))
 	}
 	l.close()
 	if rest := l.popAll(); rest != nil {
-		t.Errorf("a closed lane gives %d", len(rest))
+		t.Errorf("closed queue returned %d effects, want 0", len(rest))
 	}
 }
 
-// IO-7: the next one must not say that all is durable.
-func TestLoop_AFailedSyncFsIsNotForgotten(t *testing.T) {
-	r := newRig(t)
-	r.loop.unflushed = errors.New("what a disk said")
+// IO-7: after a failed SyncFs, later ones must not report success.
+func TestLoop_SyncFsFailureIsPermanent(t *testing.T) {
+	r := newFixture(t)
+	r.loop.syncErr = errors.New("injected disk error")
 	for range 2 {
 		if ev := r.do(func(b *event.Buf, io event.IOID) { b.SyncFs(io) }); ev.Status != event.StatusIOError {
-			t.Errorf("completion %s", &ev)
+			t.Errorf("got %s, want StatusIOError", &ev)
 		}
 	}
 }
 
-// IO-1, IO-6: each of many syncs completes once, whichever it shares its system call with, and tells the shard that asked.
-func TestLoop_SyncsTogetherCompleteEach(t *testing.T) {
-	r := newRig(t)
+// IO-1, IO-6: each batched sync completes once and is addressed to the shard that submitted it.
+func TestLoop_BatchedSyncsAllComplete(t *testing.T) {
+	r := newFixture(t)
 	var waiting []chan event.Event
 	for i := range 50 {
 		f := chunk(int64(i))
@@ -437,7 +443,7 @@ func TestLoop_SyncsTogetherCompleteEach(t *testing.T) {
 	}
 	for _, c := range waiting {
 		if ev := <-c; ev.Status != event.StatusOK || ev.To != event.Shard0 {
-			t.Errorf("completion %s", &ev)
+			t.Errorf("got %s, want StatusOK for shard 0", &ev)
 		}
 	}
 }

@@ -1,0 +1,178 @@
+package kafka
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
+// Standard Kafka tagged fields of a partition in a Fetch response.
+const (
+	tagDivergingEpoch = 0 // epoch and end offset (KIP-595)
+	tagCurrentLeader  = 1 // node and epoch (KIP-951)
+)
+
+// Minimum and maximum encoded sizes of the parts of a response in bytes, excluding records.
+const (
+	minResponseTopic     = 16 + 1 + 1
+	minResponsePartition = 4 + 2 + 3*8 + 1 + 4 + 1 + 1
+	maxResponseTop       = responseHeader + 4 + 2 + 4 + 5 + 1 + (2 + 1 + 8)
+	maxResponseTopic     = 16 + 5 + 1
+	maxResponsePartition = minResponsePartition + 4 + maxDivergingTag + maxLeaderTag + (2 + 1 + 12)
+)
+
+// replicaResponseCost is the memory charged per decoded partition in bytes, including its Records slice and allowing
+// for slice growth.
+const replicaResponseCost = 3 * (128 + 24)
+
+// Errors for invalid replica fetch responses.
+var (
+	errNoFetchPosition = errors.New("it does not say which log of a partition it is an answer to")
+	errAborted         = errors.New("aborted transactions for a replica")
+	errNoBrokerEpoch   = errors.New("it does not say under which registration it answers")
+)
+
+// EncodeReplicaFetchResponse encodes a leader's response to a follower, including the length prefix, as buffers to
+// send in order. The buffers alias the record batches in r.
+func EncodeReplicaFetched(h Header, r *event.ReplicaFetched) [][]byte {
+	topics, pieces := countTopics(r.Partitions, topicOfResponse), 1
+	for i := range r.Partitions {
+		if n := len(r.Partitions[i].Records); n > 0 {
+			pieces += n + 1
+		}
+	}
+	e := fetchEncoder{encoder: encoder{flexible: true}, out: make([][]byte, 0, pieces)}
+	e.buf = h.appendHeader(make([]byte, 0,
+		maxResponseTop+topics*maxResponseTopic+len(r.Partitions)*maxResponsePartition))
+	e.int32(0) // throttle
+	e.int16(int16(r.Code))
+	e.int32(0) // session ID: unused, because the follower assigns it
+	e.length(topics)
+	for rest := r.Partitions; len(rest) > 0; {
+		n := topicRunLen(rest, topicOfResponse)
+		e.buf = append(e.buf, rest[0].TP.Topic[:]...)
+		e.length(n)
+		for i := range rest[:n] {
+			e.replicaResponse(&rest[i])
+		}
+		e.tagsEnd()
+		rest = rest[n:]
+	}
+	e.buf = append(e.buf, 1)
+	e.tag(tagBrokerEpoch, 8)
+	e.int64(r.BrokerEpoch)
+	return e.finish()
+}
+
+func (e *fetchEncoder) replicaResponse(a *event.ReplicaResponse) {
+	e.int32(a.TP.Partition)
+	e.int16(int16(a.Code))
+	e.int64(a.HighWatermark)
+	e.int64(-1) // last stable offset: unused by followers
+	e.int64(a.LogStart)
+	e.length(-1) // aborted transactions
+	e.int32(-1)  // preferred read replica
+	e.length(sizeOf(a.Records))
+	e.splice(a.Records)
+	tags := len(e.buf)
+	e.buf = append(e.buf, 0)
+	if a.Diverging {
+		e.diverging(a.DivergingEpoch, a.DivergingEnd)
+		e.buf[tags]++
+	}
+	if a.LeaderEpoch != -1 { // Kafka's default
+		e.leader(event.Leader{Node: event.NoNode, Epoch: a.LeaderEpoch}) // followers use only the epoch
+		e.buf[tags]++
+	}
+	e.tag(tagFetchPosition, 8+4)
+	e.int64(a.Offset)
+	e.int32(a.LastEpoch)
+	e.buf[tags]++
+	if len(a.Producers) > 0 {
+		e.tag(tagProducers, len(a.Producers))
+		e.buf = append(e.buf, a.Producers...)
+		e.buf[tags]++
+	}
+}
+
+// DecodeReplicaFetchResponse decodes a leader's response. Records and Producers alias body and are not validated.
+func DecodeReplicaFetched(h Header, body []byte) (*event.ReplicaFetched, error) {
+	w, r := newScanner(h, body), new(event.ReplicaFetched)
+	w.int32() // throttle
+	r.Code = event.Code(w.int16())
+	w.int32() // session
+	topics := w.arrayLen(minResponseTopic, replicaResponseCost, false)
+	r.Partitions = make([]event.ReplicaResponse, 0, topics)
+	for i := 0; i < topics && w.err == nil; i++ {
+		r.Partitions = w.replicaResponses(r.Partitions)
+	}
+	hasEpoch := false
+	w.tags(func(tag uint32, value []byte) {
+		if tag == tagBrokerEpoch {
+			v := reader{rest: value}
+			r.BrokerEpoch, hasEpoch = v.int64(), v.err == nil
+		}
+	})
+	if !hasEpoch {
+		w.fail(errNoBrokerEpoch)
+	}
+	if w.err != nil {
+		return nil, fmt.Errorf("body of an answer: %w", w.err)
+	}
+	return r, nil
+}
+
+// replicaResponses reads one topic and appends its partitions to list.
+func (w *scanner) replicaResponses(list []event.ReplicaResponse) []event.ReplicaResponse {
+	var topic event.UUID
+	copy(topic[:], w.span(len(topic)))
+	n := w.arrayLen(minResponsePartition, replicaResponseCost, false)
+	list = slices.Grow(list, n)
+	for i := 0; i < n && w.err == nil; i++ {
+		list = append(list, w.replicaResponse(topic))
+	}
+	w.tags(nil)
+	return list
+}
+
+func (w *scanner) replicaResponse(topic event.UUID) event.ReplicaResponse {
+	a := event.ReplicaResponse{
+		TP: event.TP{Topic: topic, Partition: w.int32()}, Code: event.Code(w.int16()), HighWatermark: w.int64(),
+		LeaderEpoch: -1,
+	}
+	w.int64() // last stable offset
+	a.LogStart = w.int64()
+	if w.length(true, true) > 0 {
+		w.fail(errAborted)
+	}
+	w.int32() // preferred read replica
+	if records := w.nullBytes(); len(records) > 0 {
+		a.Records = [][]byte{records}
+	}
+	hasPosition := false
+	w.tags(func(tag uint32, value []byte) {
+		r := reader{rest: value}
+		switch tag {
+		case tagDivergingEpoch:
+			if epoch, end := r.int32(), r.int64(); end >= 0 { // Kafka's default is -1
+				a.Diverging, a.DivergingEpoch, a.DivergingEnd = true, epoch, end
+			}
+		case tagCurrentLeader:
+			r.int32()
+			a.LeaderEpoch = r.int32()
+		case tagFetchPosition:
+			a.Offset, a.LastEpoch, hasPosition = r.int64(), r.int32(), true
+		case tagProducers:
+			a.Producers = value
+		}
+		if r.err != nil {
+			w.fail(r.err)
+		}
+	})
+	if !hasPosition {
+		w.fail(errNoFetchPosition)
+	}
+	return a
+}

@@ -1,0 +1,282 @@
+package peer
+
+import (
+	"encoding/binary"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
+)
+
+// Request is an outgoing request. server/api builds one from a core request body.
+type Request interface {
+	// Frame encodes the request, including the length prefix. The caller owns the result.
+	Frame(correlation int32) []byte
+	// Response decodes the response frame, excluding the length prefix. An error closes the connection.
+	Response(frame []byte) (event.Body, error)
+}
+
+// state is a Client's connection state.
+type state uint8
+
+const (
+	down state = iota
+	dialing
+	up
+)
+
+// Client manages the requests and the connection of one lane to one broker. It is not safe for concurrent use.
+type Line struct {
+	peer   event.NodeID
+	limits Limits
+
+	state        state
+	retryAt      event.Time // down: earliest time of the next dial
+	backoff      event.Time // current reconnect delay
+	dialDeadline event.Time // dialing: when the attempt times out
+	served       bool       // up: a response has arrived on this connection
+
+	pending []pendingRequest // unanswered requests, oldest first
+	next    int32            // last correlation ID used
+	actions Actions
+	done    []event.Event
+	reason  string
+
+	inbox      inbox
+	progressAt event.Time // when part of a fragmented response last arrived
+	partial    bool       // the current response is partially received
+}
+
+type pendingRequest struct {
+	Request
+	requestID   event.RequestID
+	correlation int32
+	deadline    event.Time
+	sent        bool // the peer may have received it
+}
+
+// Actions is the I/O that the driver must perform, in field order.
+type Actions struct {
+	HangUp bool   // close the connection or cancel the dial
+	Dial   bool   // connect, then call Connected or Disconnected
+	Send   []byte // bytes to write
+}
+
+// New returns a disconnected client for peer.
+func New(peer event.NodeID, limits Limits) *Line {
+	return &Line{peer: peer, limits: limits.withDefaults(), inbox: inbox{memory: limits.Memory}}
+}
+
+// TakeActions returns and clears the pending actions. The caller owns the bytes to send.
+func (c *Line) Wants() Actions {
+	w := c.actions
+	c.actions = Actions{}
+	return w
+}
+
+// TakeCompleted returns and clears the events of finished requests, in completion order.
+func (c *Line) Answered() []event.Event {
+	done := c.done
+	c.done = nil
+	return done
+}
+
+// Active reports whether the client is connected or dialing.
+func (c *Line) Active() bool { return c.state != down }
+
+// Reason describes why the last connection or dial failed, for diagnostics.
+func (c *Line) Reason() string { return c.reason }
+
+// Send queues request q under request ID t.
+func (c *Line) Ask(now event.Time, t event.RequestID, q Request) {
+	if len(c.pending) >= c.limits.MaxPending {
+		c.finishRequest(t, event.StatusNotFound, nil)
+		return
+	}
+	c.next++
+	c.pending = append(c.pending, pendingRequest{
+		Request: q, requestID: t, correlation: c.next, deadline: now + c.limits.Timeout,
+	})
+	if c.state == up {
+		c.encodeRequest(&c.pending[len(c.pending)-1])
+	}
+	c.dial(now)
+}
+
+// dial requests a connection if one is needed and the backoff has elapsed.
+func (c *Line) dial(now event.Time) {
+	if c.state == down && len(c.pending) > 0 && now >= c.retryAt {
+		c.state, c.dialDeadline, c.actions.Dial = dialing, now+c.limits.Dial, true
+	}
+}
+
+func (c *Line) encodeRequest(q *pendingRequest) {
+	q.sent = true
+	frame := q.Frame(q.correlation)
+	if len(c.actions.Send) > 0 {
+		frame = append(c.actions.Send, frame...)
+	}
+	c.actions.Send = frame
+}
+
+// Connected records that the dial succeeded and sends the pending requests.
+func (c *Line) Connected() {
+	if c.state != dialing {
+		invariant.Violated("NP-2: connected to broker %d without a dial in progress", c.peer)
+	}
+	c.state = up
+	for i := range c.pending {
+		c.encodeRequest(&c.pending[i])
+	}
+}
+
+// Disconnected records that the connection closed or the dial failed, and fails all pending requests.
+func (c *Line) Ended(now event.Time, reason string) {
+	if c.state != down {
+		c.failAll(now, reason)
+	}
+}
+
+// failAll marks the connection as down, updates the backoff and fails all pending requests.
+func (c *Line) failAll(now event.Time, reason string) {
+	if c.state != down {
+		c.backoff = min(max(2*c.backoff, c.limits.MinBackoff), c.limits.MaxBackoff)
+		if c.served {
+			c.backoff = 0
+		}
+		c.retryAt = now + c.backoff
+	}
+	c.state, c.served, c.reason = down, false, reason
+	c.actions = Actions{HangUp: c.actions.HangUp}
+	// new buffers: a read may still be using the old ones
+	c.progressAt, c.partial, c.inbox = 0, false, inbox{memory: c.limits.Memory}
+	lost := c.pending
+	c.pending = nil
+	for i := range lost {
+		status := event.StatusNotFound
+		if lost[i].sent {
+			status = event.StatusIOError
+		}
+		c.finishRequest(lost[i].requestID, status, nil)
+	}
+}
+
+// disconnect fails all pending requests and has the driver close the connection.
+func (c *Line) disconnect(now event.Time, reason string) {
+	c.actions.HangUp = c.actions.HangUp || c.state != down
+	c.failAll(now, reason)
+}
+
+// finishRequest queues a request's only event (NP-1).
+func (c *Line) finishRequest(t event.RequestID, status event.Status, response event.Body) {
+	c.done = append(c.done, event.Event{
+		Kind: event.KindResponse, Peer: c.peer, RequestID: t, Status: status, Body: response,
+	})
+}
+
+// Space returns a non-empty buffer to read into, which for large responses avoids the copy that Received makes. The
+// buffer is valid until Filled is called or the connection is lost. Requests may be sent during the read.
+func (c *Line) Space() []byte { return c.inbox.space() }
+
+// Filled records that n bytes were read into Space.
+func (c *Line) Filled(now event.Time, n int) {
+	if c.state != up {
+		return
+	}
+	unread := c.inbox.filled(n)
+	c.handleIfComplete(now)
+	c.Received(now, unread)
+	c.noteProgress(now)
+}
+
+// Received copies in bytes read from the connection.
+func (c *Line) Received(now event.Time, p []byte) {
+	for len(p) > 0 && c.state == up {
+		rest, ok := c.inbox.take(p, c.limits.Response)
+		if !ok {
+			c.disconnect(now, "an answer declares a length that none has")
+			return
+		}
+		p = rest
+		c.handleIfComplete(now)
+	}
+	c.noteProgress(now)
+}
+
+// noteProgress extends the timeout while a response is arriving. Otherwise a large response on a slow link would time
+// out on every retry.
+func (c *Line) noteProgress(now event.Time) {
+	if c.inbox.known > 0 {
+		c.progressAt, c.partial = now, true
+	}
+}
+
+// responseDeadline returns when the oldest request times out, counting from Send or from the latest response
+// fragment.
+func (c *Line) responseDeadline() event.Time {
+	if c.progressAt == 0 {
+		return c.pending[0].deadline
+	}
+	return max(c.pending[0].deadline, c.progressAt+c.limits.Timeout)
+}
+
+// handleIfComplete processes the current response if all of it has arrived.
+func (c *Line) handleIfComplete(now event.Time) {
+	if response, pooled, ok := c.inbox.takeResponse(); ok {
+		c.handleResponse(now, response, pooled)
+	}
+}
+
+// handleResponse decodes the response to the oldest request.
+func (c *Line) handleResponse(now event.Time, frame, pooled []byte) {
+	if len(c.pending) == 0 || int32(binary.BigEndian.Uint32(frame)) != c.pending[0].correlation {
+		c.disconnect(now, "an answer to nothing that was asked")
+		return
+	}
+	q := c.pending[0]
+	response, err := q.Response(frame)
+	if err != nil {
+		c.disconnect(now, err.Error())
+		return
+	}
+	c.pending[0] = pendingRequest{}
+	c.pending = c.pending[1:]
+	if c.served = true; c.partial {
+		c.progressAt, c.partial = now, false // restart the timeout of the next request, which had to wait
+	}
+	c.finishRequest(q.requestID, event.StatusOK, response)
+	c.done[len(c.done)-1].Data = pooled
+}
+
+// Close disconnects and fails all pending requests. A later Send reconnects.
+func (c *Line) Close(now event.Time) { c.disconnect(now, "not needed any more") }
+
+// NextDeadline returns when Tick must next be called.
+func (c *Line) NextDeadline() event.Time {
+	if len(c.pending) == 0 {
+		return event.Never
+	}
+	at := c.responseDeadline()
+	switch c.state {
+	case down:
+		at = min(at, c.retryAt)
+	case dialing:
+		at = min(at, c.dialDeadline)
+	}
+	return at
+}
+
+// Tick handles timeouts and reconnects. Responses arrive in order, so all requests fail when the oldest times out.
+// Tick reports whether that just happened on an established connection (NP-6).
+func (c *Line) Tick(now event.Time) (timedOut bool) {
+	switch {
+	case len(c.pending) == 0:
+	case c.state == dialing && now >= c.dialDeadline:
+		c.disconnect(now, "no connection in time")
+	case now >= c.responseDeadline():
+		timedOut = c.state == up
+		c.disconnect(now, "no answer in time")
+	default:
+		c.dial(now)
+	}
+	return timedOut
+}

@@ -1,0 +1,37 @@
+package diskloop
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// disabledSysctl disables io_uring: 1 for unprivileged processes, 2 for all.
+const disabledSysctl = "/proc/sys/kernel/io_uring_disabled"
+
+// unavailableReason explains to an operator why io_uring cannot be used.
+func unavailableReason(err error) string {
+	switch {
+	case errors.Is(err, unix.ENOSYS):
+		return "not supported by this kernel or sandbox; Linux 5.6 or later is required"
+	case errors.Is(err, unix.EPERM), errors.Is(err, unix.EACCES):
+		if text, err := os.ReadFile(disabledSysctl); err == nil {
+			if value := strings.TrimSpace(string(text)); value != "0" {
+				return "sysctl kernel.io_uring_disabled=" + value + " disables it"
+			}
+		}
+		return "blocked by a sandbox, such as a container's default seccomp profile"
+	case errors.Is(err, unix.ENOMEM):
+		var limit unix.Rlimit
+		if unix.Getrlimit(unix.RLIMIT_MEMLOCK, &limit) == nil && limit.Cur != unix.RLIM_INFINITY {
+			return fmt.Sprintf("cannot allocate ring memory; before Linux 5.12 it counts against the locked memory "+
+				"limit of %d KiB. Raise ulimit -l",
+				limit.Cur>>10)
+		}
+		return "cannot allocate ring memory"
+	}
+	return err.Error()
+}

@@ -1,0 +1,174 @@
+package node
+
+import (
+	"crypto/rand"
+	"encoding/binary"
+	"fmt"
+	"net"
+	"os"
+	"runtime"
+	"strconv"
+	"strings"
+
+	"github.com/highwater-log/highwater/core/broker"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/server/config"
+)
+
+// entropy is the core's random source. It uses crypto/rand, so it is suitable for keys and IDs.
+type entropy struct{}
+
+// Uint64 returns 64 random bits.
+func (entropy) Uint64() uint64 {
+	var p [8]byte
+	_, _ = rand.Read(p[:]) // never fails: the runtime aborts instead
+	return binary.LittleEndian.Uint64(p[:])
+}
+
+// defaultReplicas is the default replication factor once the quorum has that many voters. Three replicas tolerate the
+// loss of one broker.
+const defaultReplicas = 3
+
+// brokerConfig builds the core configuration for the given shard count. The listeners must be open, so that port 0
+// has been resolved.
+func (s *Server) brokerConfig(shards int) (broker.Config, error) {
+	c := broker.Production(entropy{})
+	c.Node, c.Rack = event.NodeID(s.config.NodeID), s.config.Rack
+	at, err := s.advertisedAddress()
+	if err != nil {
+		return c, err
+	}
+	c.Endpoints = []event.Endpoint{{Name: "PLAINTEXT", Host: at.Host, Port: uint16(at.Port)}}
+	c.Configs = coreConfigs(&s.config)
+	own, _ := s.config.Own()
+	c.Quorum, c.Address = s.config.Quorum, own.Address
+	if len(c.Quorum) >= defaultReplicas {
+		c.Replicas = defaultReplicas
+	}
+	c.SetShards(shards, entropy{})
+	c.SetJournalBytes(s.config.JournalBytes)
+	c.SetDiskReserve(s.config.ReserveBytes)
+	c.SetScrub(event.Time(s.config.ScrubPeriod), s.config.ScrubRate)
+	c.BulkRate = s.config.CopyRate
+	c.Lent = s.config.ResponseBytes
+	c.Metadata.Alloc = s.buffers.Alloc
+	for i := range c.Shards {
+		c.Shards[i].Alloc = s.buffers.Alloc
+	}
+	return c, nil
+}
+
+// maxDefaultShards caps the default shard count of a new data directory, because each shard has its own journal on
+// disk.
+const maxDefaultShards = 16
+
+// shardCount returns the number of shards to run, given the metadata store's hard state. num.shards takes precedence.
+// Otherwise a new directory gets one shard per CPU, an interrupted resharding keeps its target, and any other
+// directory keeps its count.
+func (s *Server) shardCount(hard store.Hard) int {
+	switch {
+	case s.config.Shards != 0:
+		return s.config.Shards
+	case hard.Cluster.IsZero():
+		return min(runtime.GOMAXPROCS(0), maxDefaultShards)
+	case hard.Moving != 0:
+		return int(hard.Moving)
+	}
+	return recordedShards(hard)
+}
+
+// advertisedAddress returns the address that clients receive in Metadata responses.
+func (s *Server) advertisedAddress() (config.Address, error) {
+	host, port, err := net.SplitHostPort(s.listeners[0].Addr().String())
+	if err != nil {
+		return config.Address{}, fmt.Errorf("address of the first listener: %w", err)
+	}
+	bound, err := strconv.ParseUint(port, 10, 16)
+	if err != nil {
+		return config.Address{}, fmt.Errorf("port of the first listener: %w", err)
+	}
+	at := s.config.Listen[0]
+	if len(s.config.Advertised) > 0 {
+		at = s.config.Advertised[0]
+	}
+	if at.Port == 0 {
+		at.Port = int32(bound)
+	}
+	if !at.Everywhere() {
+		return at, nil
+	}
+	if at.Host, err = os.Hostname(); err != nil {
+		at.Host = host
+	}
+	if _, err := net.LookupHost(at.Host); err != nil {
+		s.log.Warn("advertised host name does not resolve on this machine: set "+config.Advertised,
+			"name", at.Host, "error", err)
+	}
+	return at, nil
+}
+
+// coreConfigs returns the explicitly set configs that the core understands, with Kafka's key names and value formats.
+func coreConfigs(c *config.Config) []event.ConfigEntry {
+	var entries []event.ConfigEntry
+	for _, key := range c.Set {
+		if value, known := coreConfig(c, key); known {
+			entries = append(entries, event.ConfigEntry{Key: key, Value: value})
+		}
+	}
+	return entries
+}
+
+func coreConfig(c *config.Config, key string) (value string, known bool) {
+	switch key {
+	case config.NodeID:
+		return strconv.Itoa(int(c.NodeID)), true
+	case config.LogDirs:
+		return c.DataDir, true
+	case config.Listeners:
+		return urls(c.Listen), true
+	case config.Advertised:
+		return urls(c.Advertised), true
+	case config.Rack:
+		return c.Rack, c.Rack != ""
+	case config.Partitions:
+		return strconv.Itoa(int(c.Partitions)), true
+	case config.Replication:
+		return strconv.Itoa(int(c.Replication)), c.Replication > 0
+	case config.MinISR:
+		return strconv.Itoa(int(c.MinISR)), c.MinISR > 0
+	case config.AutoCreate:
+		return strconv.FormatBool(c.AutoCreate), true
+	case config.Rebalance:
+		return strconv.FormatBool(c.Rebalance), true
+	case config.MaxMessage:
+		return strconv.Itoa(int(c.MaxMessageBytes)), true
+	case config.Segment:
+		return strconv.FormatInt(c.SegmentBytes, 10), true
+	case config.RetentionMs:
+		return strconv.FormatInt(c.RetentionMs, 10), true
+	case config.RetentionMinutes:
+		return strconv.FormatInt(c.RetentionMinutes, 10), true
+	case config.RetentionHours:
+		return strconv.FormatInt(c.RetentionHours, 10), true
+	case config.RetentionBytes:
+		return strconv.FormatInt(c.RetentionBytes, 10), true
+	case config.RollMs:
+		return strconv.FormatInt(c.RollMs, 10), true
+	case config.RollHours:
+		return strconv.FormatInt(c.RollHours, 10), true
+	case config.RetentionCheck:
+		return strconv.FormatInt(c.RetentionCheckMs, 10), true
+	case config.MaxRequest:
+		return strconv.Itoa(int(c.MaxRequestBytes)), true
+	}
+	return "", false
+}
+
+func urls(addresses []config.Address) string {
+	var texts []string
+	for _, a := range addresses {
+		texts = append(texts, "PLAINTEXT://"+a.String())
+	}
+	return strings.Join(texts, ",")
+}

@@ -1,0 +1,198 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"syscall"
+
+	"github.com/highwater-log/highwater/core/broker"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/server/files"
+)
+
+// dirState describes the stores of a data directory before any of them is opened.
+type dirState struct {
+	root     string
+	machines []event.Machine // the metadata store, then the shards
+	stores   []store.Standing
+}
+
+// validateDataDir rejects a data directory whose stores are missing, inconsistent, or invalid according to their hard
+// state, identity and checkpoint files (SH-6). It must run first because the broker opens its stores concurrently and
+// opening modifies them: recovery writes, and a missing store is recreated. A directory rejected here is left
+// unchanged.
+func validateDataDir(root string, node event.NodeID, shards int) error {
+	x, err := readDirState(root, shards)
+	if err != nil {
+		return err
+	}
+	for _, s := range x.stores {
+		if s.Refusal != nil {
+			return &Halted{Code: s.Refusal.Code, Text: s.Refusal.Text}
+		}
+	}
+	if meta := x.stores[0].Hard; !meta.Cluster.IsZero() && meta.Node != node {
+		return dataDirError("it belongs to broker %d, but this is broker %d. Start with --node-id %d, or choose "+
+			"another directory with --data", meta.Node, node, meta.Node)
+	}
+	if reason, err := x.findMismatch(); err != nil {
+		return err
+	} else if reason != "" {
+		return dataDirError("%s", reason)
+	}
+	return nil
+}
+
+// FindStoreMismatch returns why a broker would reject the data directory root even if each store is valid on its own:
+// a store is missing, misplaced or stale. It returns "" if the stores are consistent, or if one is itself invalid,
+// which inspecting that store reports. The directory must not be in use.
+func Apart(root string) (string, error) {
+	hard, err := readMetadataHardState(root)
+	if err != nil {
+		return "", err
+	}
+	x, err := readDirState(root, recordedShards(hard))
+	if err != nil {
+		return "", err
+	}
+	for _, s := range x.stores {
+		if s.Refusal != nil {
+			return "", nil
+		}
+	}
+	return x.findMismatch()
+}
+
+// readDirState reads the state of the metadata store and of each shard.
+func readDirState(root string, shards int) (*dirState, error) {
+	x := &dirState{root: root, machines: []event.Machine{event.MetadataManager}}
+	for i := range shards {
+		x.machines = append(x.machines, event.Machine{Role: event.RoleShard, Index: uint8(i)})
+	}
+	for _, m := range x.machines {
+		small, err := files.ReadStoreWithoutJournal(root, m)
+		if err != nil {
+			return nil, wrapReadError(err)
+		}
+		x.stores = append(x.stores, store.Examine(small))
+	}
+	return x, nil
+}
+
+// findMismatch describes the first inconsistency between individually valid stores, or returns "".
+func (x *dirState) findMismatch() (string, error) {
+	for _, find := range []func() (string, error){x.findMissingStore, x.findMisplacedPartition, x.findStaleShard} {
+		if reason, err := find(); reason != "" || err != nil {
+			return reason, err
+		}
+	}
+	return "", nil
+}
+
+// readMetadataHardState returns the metadata store's hard state. The result is zero if the directory is new or the
+// hard state is invalid; validateDataDir reports the latter.
+func readMetadataHardState(root string) (store.Hard, error) {
+	small, err := files.ReadStoreWithoutJournal(root, event.MetadataManager)
+	if err != nil {
+		return store.Hard{}, wrapReadError(err)
+	}
+	return store.Examine(small).Hard, nil
+}
+
+// recordedShards returns the directory's shard count. Directories that predate sharding record 0 and have one shard.
+func recordedShards(hard store.Hard) int { return max(1, int(hard.Shards)) }
+
+func wrapReadError(err error) error {
+	if errors.Is(err, syscall.ENOTDIR) {
+		err = fmt.Errorf("%w. Restore the directory at that path, or choose an empty directory with --data", err)
+	}
+	return fmt.Errorf("read data directory: %w", err)
+}
+
+func dataDirError(format string, args ...any) *Halted {
+	return &Halted{Code: event.HaltRefused, Text: fmt.Sprintf(format, args...) + ". The directory was not modified"}
+}
+
+// findMissingStore reports a missing store, unless all existing stores are unused. That can follow a crash during the
+// first start, before anything was acknowledged.
+func (x *dirState) findMissingStore() (string, error) {
+	for i, missing := range x.machines {
+		if !x.stores[i].Empty {
+			continue
+		}
+		for j, present := range x.machines {
+			if x.stores[j].Empty {
+				continue
+			}
+			if unused, err := x.isUnused(present); err != nil {
+				return "", err
+			} else if !unused {
+				return fmt.Sprintf("directory %s is missing or empty, but %s has been used. Restore this broker's "+
+					"%s directory, or choose an empty directory with --data",
+					storeDir(missing), storeDir(present), storeDir(missing)), nil
+			}
+		}
+	}
+	return "", nil
+}
+
+// findMisplacedPartition reports a partition stored in the wrong shard, which means that shard directories were
+// swapped or come from another broker. If the broker started, it would treat the partition as lost and delete the
+// misplaced copy.
+func (x *dirState) findMisplacedPartition() (string, error) {
+	shards := x.machines[1:]
+	for _, m := range shards {
+		held, err := files.ListPartitions(x.root, m)
+		if err != nil {
+			return "", wrapReadError(err)
+		}
+		for _, tp := range held {
+			if owner := (event.Machine{Role: event.RoleShard, Index: metadata.ShardOf(tp, len(shards))}); owner != m {
+				return fmt.Sprintf("%s contains partition %s, which belongs to %s: shard directories were swapped "+
+					"or come from another broker. Restore this broker's %s directory",
+					storeDir(m), tp, storeDir(owner), storeDir(m)), nil
+			}
+		}
+	}
+	return "", nil
+}
+
+// findStaleShard reports a shard whose incarnation is older than the metadata store recorded (K-8). Such a shard may
+// lack acknowledged records.
+func (x *dirState) findStaleShard() (string, error) {
+	for i := range x.machines[1:] {
+		if shard := &x.stores[1+i]; !shard.Empty {
+			if reason := broker.OlderShard(&x.stores[0].Hard, &shard.Hard, i); reason != "" {
+				return reason, nil
+			}
+		}
+	}
+	return "", nil
+}
+
+func storeDir(m event.Machine) string { return event.File{Kind: event.DirStore, Store: m}.Path() }
+
+// isUnused reports whether m's store holds nothing that other stores depend on: a shard has no partitions, and the
+// metadata log has only the record that opens each term. It reads the journal, so it is called only when a store is
+// missing.
+func (x *dirState) isUnused(m event.Machine) (bool, error) {
+	all, err := files.ReadStore(x.root, m)
+	if err != nil {
+		return false, wrapReadError(err)
+	}
+	found := store.Inspect(all)
+	for _, f := range found.Findings {
+		if f.File.Kind == event.DirJournal { // contents unknown; other findings may just be unwritten slots
+			return false, nil
+		}
+	}
+	for i := range found.Partitions {
+		p := &found.Partitions[i]
+		if p.TP != metadata.LogTP() || p.End > int64(len(p.Epochs)) {
+			return false, nil
+		}
+	}
+	return true, nil
+}

@@ -1,0 +1,61 @@
+package node
+
+import (
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// Limits on a write that bypasses the writer goroutine, because copying into the socket delays the caller. A replica
+// fetch response needs several buffers, since record batches are not copied.
+const (
+	maxInlineBytes   = 64 << 10
+	maxInlineBuffers = 16
+)
+
+// writeInline encodes and sends the queued replies on the caller's goroutine without blocking. The writer goroutine
+// sends whatever the socket does not accept immediately.
+func (c *connection) writeInline() {
+	if !c.writeMu.TryLock() {
+		c.wakeWriter() // the lock holder may already have checked for replies
+		return
+	}
+	err := c.encode()
+	done := err == nil && c.trySend()
+	c.writeMu.Unlock()
+	switch {
+	case err != nil:
+		c.fail(err)
+	case !done:
+		c.wakeWriter()
+	}
+}
+
+// trySend is a non-blocking send. It reports whether all output was written.
+func (c *connection) trySend() bool {
+	l := c.nextOutput()
+	if l.size > 0 {
+		if c.raw == nil || len(l.bufs) > maxInlineBuffers || l.size > maxInlineBytes ||
+			c.setWriteTimeout(writeTimeout+time.Second) != nil {
+			return false
+		}
+		n := c.tryWrite(l.bufs)
+		c.counters.Sent(int64(n))
+		if l.advance(n); l.size > 0 {
+			return false
+		}
+	}
+	c.server.returnBuffers(l.held)
+	*l = output{}
+	return true
+}
+
+// tryWrite writes as much of p as the socket accepts without blocking. It ignores errors: the writer goroutine
+// retries and gets the same error.
+func (c *connection) tryWrite(p [][]byte) (n int) {
+	_ = c.raw.Write(func(fd uintptr) (done bool) {
+		n, _ = unix.Writev(int(fd), p)
+		return true
+	})
+	return max(n, 0)
+}

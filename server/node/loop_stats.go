@@ -1,0 +1,66 @@
+package node
+
+import (
+	"slices"
+
+	"github.com/highwater-log/highwater/core/broker"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/shard"
+	"github.com/highwater-log/highwater/server/metrics"
+)
+
+// Publish stats at most every 100 ms. Wake at least once a second, so that health checks can tell idle from stalled.
+const (
+	publishInterval  = 100 * event.Millisecond
+	idleTurnInterval = event.Second
+)
+
+// loopStats collects and publishes an event loop's stats. Other goroutines may read only counters.
+type loopStats struct {
+	worker      *broker.Worker // nil if the loop does not drive a worker
+	counters    *metrics.Worker
+	unmonitored bool // disables idle turns
+	current     metrics.Snapshot
+	stale       bool // the published stats predate the last turn
+	publishedAt event.Time
+	lastTurn    event.Time
+}
+
+// recordTurn records a finished turn, given its start time and event count.
+func (p *loopStats) recordTurn(at event.Time, events int) {
+	p.current.Turns++
+	p.current.Events += uint64(events)
+	p.lastTurn, p.stale = at, true
+	p.counters.Turned(at)
+	if at-p.publishedAt >= publishInterval {
+		p.publish(at)
+	}
+}
+
+// publish publishes the current stats, unless a reader holds the previous ones.
+func (p *loopStats) publish(at event.Time) {
+	if p.worker != nil {
+		known := p.current.Wounds()
+		if p.current.Stats = p.worker.Stats(); p.current.Wounds() != known ||
+			slices.ContainsFunc(p.current.Wounded, lacksTopicName) {
+			p.current.Wounded = p.worker.Wounded()
+		}
+	}
+	if p.counters.Publish(&p.current) {
+		p.publishedAt, p.stale = at, false
+	}
+}
+
+// lacksTopicName reports whether damage was found before the shard learned the topic's name.
+func lacksTopicName(w shard.Wounded) bool { return w.Name == "" }
+
+// nextDeadline returns when an idle loop must turn to publish stats or show that it is alive.
+func (p *loopStats) nextDeadline() event.Time {
+	if p.unmonitored {
+		return event.Never
+	}
+	if p.stale {
+		return min(p.publishedAt+publishInterval, p.lastTurn+idleTurnInterval)
+	}
+	return p.lastTurn + idleTurnInterval
+}

@@ -1,0 +1,59 @@
+package node
+
+import (
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/server/metrics"
+)
+
+// Counts implements metrics.Source.
+func (s *Server) Counts() *metrics.Broker { return s.counters }
+
+// Gauges implements metrics.Source. It sums over all connections on each scrape, which keeps shared counters off the
+// request path.
+func (s *Server) Facts() metrics.Facts {
+	pool := s.buffers.Stats()
+	f := metrics.Facts{
+		RequestBytes: s.requestBudget.inUse(), RequestBytesMost: requestBytes, BuffersUsed: pool.Used,
+		BuffersFree: pool.Free,
+		Ready:       s.isServing(),
+	}
+	for _, c := range s.clients.all() {
+		c.mu.Lock()
+		f.Connections++
+		f.InFlight += c.frames.InFlight()
+		f.ConnectionBytes += int64(c.frames.Held())
+		c.mu.Unlock()
+	}
+	f.DiskFree, f.DiskSize, f.DiskAsked = s.diskSpace()
+	if meta := s.counters.Workers[0].Read(); meta.Leads && meta.Image != nil {
+		f.Orphans = countLeaderless(meta.Image)
+	}
+	return f
+}
+
+// countLeaderless counts the partitions without a leader. It visits every partition, so it must not run on an event
+// loop.
+func countLeaderless(im *metadata.Image) (n int) {
+	for t := range im.Topics() {
+		for p := range t.Partitions() {
+			if p.Leader == metadata.NoLeader {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+// diskSpace returns the free and total bytes of the data directory's file system. ok is false after shutdown or if
+// statfs fails.
+func (s *Server) diskSpace() (free, size int64, ok bool) {
+	s.closing.RLock()
+	defer s.closing.RUnlock()
+	select {
+	case <-s.done:
+		return 0, 0, false
+	default:
+	}
+	free, size, err := s.dir.Space()
+	return free, size, err == nil
+}

@@ -1,0 +1,56 @@
+package node
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/api"
+)
+
+// request is a request that the core is processing.
+type request struct {
+	seq     uint64
+	frame   []byte
+	pending *api.Pending // nil once removed
+	since   event.Time   // when it was fully received
+}
+
+// pendingRequests holds one connection's in-flight requests. They are added in sequence order and usually complete in
+// that order, so take tries the oldest first.
+type pendingRequests struct {
+	list []request // sorted by seq
+	head int       // list[:head] has been removed
+}
+
+func (w *pendingRequests) add(rs ...request) {
+	if w.head > 0 && len(w.list)+len(rs) > cap(w.list) {
+		n := copy(w.list, w.list[w.head:])
+		clear(w.list[n:])
+		w.list, w.head = w.list[:n], 0
+	}
+	w.list = append(w.list, rs...)
+}
+
+// take removes and returns request seq. ok is false if it is not pending.
+func (w *pendingRequests) take(seq uint64) (r request, ok bool) {
+	i := w.head
+	if i < len(w.list) && w.list[i].seq != seq {
+		at, _ := slices.BinarySearchFunc(w.list[i:], seq, func(r request, seq uint64) int {
+			return cmp.Compare(r.seq, seq)
+		})
+		i += at
+	}
+	if i == len(w.list) || w.list[i].seq != seq || w.list[i].pending == nil {
+		return request{}, false
+	}
+	r = w.list[i]
+	w.list[i] = request{seq: seq}
+	for w.head < len(w.list) && w.list[w.head].pending == nil {
+		w.head++
+	}
+	if w.head == len(w.list) {
+		w.list, w.head = w.list[:0], 0
+	}
+	return r, true
+}

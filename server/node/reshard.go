@@ -1,0 +1,123 @@
+package node
+
+import (
+	"log/slog"
+	"time"
+
+	"github.com/highwater-log/highwater/core/broker"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/server/config"
+	"github.com/highwater-log/highwater/server/files"
+	"github.com/highwater-log/highwater/server/metrics"
+)
+
+// validateBeforeReshard validates the data directory with its current shard count rather than the target. After an
+// interrupted resharding it can check only the metadata store; resharding validates the rest.
+func (s *Server) validateBeforeReshard(hard store.Hard, node event.NodeID, shards int, needsReshard bool) error {
+	root := s.dir.Root()
+	switch {
+	case !needsReshard:
+		return validateDataDir(root, node, shards)
+	case hard.Moving != 0:
+		return validateDataDir(root, node, 0)
+	}
+	if err := validateDataDir(root, node, recordedShards(hard)); err != nil {
+		return err
+	}
+	for i := range recordedShards(hard) {
+		m := event.Machine{Role: event.RoleShard, Index: uint8(i)}
+		if err := files.CheckSameVolume(root, m); err != nil {
+			return dataDirError("cannot change the shard count from %d to %d: %v. Start with --shards %d or without "+
+				"%s, or move all shard directories to one volume",
+				recordedShards(hard), shards, err, recordedShards(hard), config.Shards)
+		}
+	}
+	return nil
+}
+
+// reshard changes the data directory's shard count. It first finishes any interrupted resharding to a different
+// count.
+func (s *Server) reshard(shards int, stop <-chan struct{}) error {
+	for {
+		hard, err := readMetadataHardState(s.dir.Root())
+		if err != nil {
+			return err
+		}
+		if !broker.MoveDue(hard, shards) {
+			s.reshardQueue.Store(nil) // no resharding I/O is in flight any more
+			return nil
+		}
+		c, err := s.brokerConfig(shards)
+		if err != nil {
+			return err
+		}
+		m, err := broker.NewMove(c, hard)
+		if err != nil {
+			return dataDirError("%v", err)
+		}
+		began := time.Now()
+		halted := s.runReshard(m, hard.Moving != 0, stop)
+		select {
+		case <-stop:
+			return &Halted{
+				Code: event.HaltClean, Text: "shutdown requested during resharding: the next start will resume it",
+			}
+		default:
+		}
+		if halted.Code != event.HaltClean {
+			return halted
+		}
+		from, to := m.Shards()
+		moved, _ := m.Progress()
+		s.log.Info("resharding finished", "from", from, "to", to, "moved", moved, "took",
+			time.Since(began).Round(time.Millisecond))
+	}
+}
+
+// runReshard runs m to completion on an event loop without connections.
+func (s *Server) runReshard(m *broker.Move, resumed bool, stop <-chan struct{}) *Halted {
+	defer s.recoverFatal()
+	from, to := m.Shards()
+	t := &reshardLogger{Move: m, log: s.log.With("from", from, "to", to)}
+	t.log.Info("resharding started", "resumed", resumed)
+	q := newQueue()
+	s.reshardQueue.Store(q)
+	l := &loop{
+		machine: t, disk: s.disk, buffers: s.buffers, clients: newConnGroup(s.returnBuffers), queue: q, trace: &trace{},
+		clock: newClock(), state: newRunState(1), stats: loopStats{counters: &metrics.Worker{}, unmonitored: true},
+	}
+	l.loops = []*loop{l}
+	over := make(chan struct{})
+	defer close(over)
+	go func() {
+		select {
+		case <-stop:
+			q.push(event.Event{Kind: event.KindStop})
+		case <-over:
+		}
+	}()
+	l.run()
+	return l.state.reason()
+}
+
+// progressInterval is how often resharding logs its progress.
+const progressInterval = 5 * time.Second
+
+// reshardLogger wraps the resharding state machine and logs its progress.
+type reshardLogger struct {
+	*broker.Move
+	log      *slog.Logger
+	loggedAt time.Time
+	planned  bool
+}
+
+// Step implements stateMachine.
+func (t *reshardLogger) Step(ev *event.Event, out *event.Buf) {
+	t.Move.Step(ev, out)
+	moved, total := t.Progress()
+	if total > 0 && (!t.planned || time.Since(t.loggedAt) > progressInterval) {
+		t.planned, t.loggedAt = true, time.Now()
+		t.log.Info("resharding in progress", "moved", moved, "partitions", total)
+	}
+}

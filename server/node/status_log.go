@@ -1,0 +1,221 @@
+package node
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/shard"
+	"github.com/highwater-log/highwater/server/metrics"
+)
+
+// Worker stats are polled every pollInterval. Produce throttling is logged as ended after throttleQuietPeriod without
+// a throttled request.
+const (
+	pollInterval        = time.Second
+	throttleQuietPeriod = 5 * time.Second
+)
+
+// maxNamePolls is how many polls a damage report waits for its topic name. A deleted topic never gets one.
+const maxNamePolls = 5
+
+// logStatusChanges logs the state changes that matter to operators. It polls the stats that the event loops publish;
+// the loops do not log, because writing a log line can block.
+func (s *Server) logStatusChanges() {
+	w := statusLogger{server: s, workers: make([]workerStatus, len(s.counters.Workers))}
+	ticker := time.NewTicker(pollInterval)
+	defer ticker.Stop()
+	began, ready, halted := time.Now(), s.Ready(), s.state.halt
+	for {
+		select {
+		case <-ready:
+			ready = nil
+			s.log.Info("ready", "listening", s.Addresses(), "shards", s.Shards(), "disk_loop", s.DiskLoop(),
+				"partitions", s.partitionCount(),
+				"took", time.Since(began).Round(time.Millisecond))
+		case <-halted:
+			halted = nil
+			if end := s.state.reason(); end.Code != event.HaltClean {
+				s.log.Error("broker halted", "reason", end.Error())
+			}
+		case <-s.done:
+			return
+		case now := <-ticker.C:
+			w.poll(now)
+			s.closeSlowReaders()
+		}
+	}
+}
+
+// partitionCount returns the number of partitions on all workers, as last published.
+func (s *Server) partitionCount() (n int) {
+	for _, c := range s.counters.Workers {
+		n += c.Read().Shard.Store.Partitions
+	}
+	return n
+}
+
+// statusLogger logs the differences between successive worker stats.
+type statusLogger struct {
+	server  *Server
+	workers []workerStatus
+}
+
+// workerStatus records what has already been logged about one worker.
+type workerStatus struct {
+	logged          []damagedRange // damaged ranges already logged
+	stopped         int            // stopped replicas already logged
+	truncated       int            // unclean truncations already logged
+	mismatches      int            // replica mismatches already logged
+	throttleCount   uint64         // total throttled requests at the last poll
+	throttledSince  time.Time
+	lastThrottled   time.Time // when throttling was last observed
+	throttleBase    uint64    // total throttled requests when throttling began
+	diskFailed      bool      // the disk failure was logged
+	fullSince       time.Time // zero unless the file system is full
+	metadataRepairs uint64    // metadata log repairs already logged
+	repaired        int       // partition repairs already logged
+	namePolls       int       // consecutive polls that saw damage without a topic name
+}
+
+// damagedRange identifies a range of damaged offsets in a partition.
+type damagedRange struct {
+	tp       event.TP
+	from, to int64
+}
+
+// poll logs what has changed since the previous poll.
+func (w *statusLogger) poll(now time.Time) {
+	for i, c := range w.server.counters.Workers {
+		s := c.Read()
+		w.workers[i].logNewDamage(w.server, &s)
+		w.workers[i].logReplicaProblems(w.server, &s)
+		w.workers[i].logThrottling(w.server, i, &s, now)
+		w.workers[i].logDiskState(w.server, i, &s, now)
+	}
+}
+
+// logNewDamage logs damage and repairs that have not been logged yet.
+func (c *workerStatus) logNewDamage(server *Server, s *metrics.Snapshot) {
+	if s.Healed > c.metadataRepairs {
+		c.metadataRepairs = s.Healed
+		server.log.Warn("damage found in the metadata log and repaired from in-memory metadata: no data was lost. " +
+			"Check the disk, which returned corrupt data")
+	}
+	for i := range s.Shard.Repaired[c.repaired:] {
+		r, copied := &s.Shard.Repaired[c.repaired+i], "damaged range"
+		if r.Anew {
+			copied = "whole partition"
+		}
+		server.logDamage(slog.LevelWarn, "damage found and repaired from another replica: check the disk", &r.Wounded,
+			"copied", copied)
+	}
+	c.repaired = len(s.Shard.Repaired)
+	if len(c.logged)+len(s.Wounded) == 0 {
+		return
+	}
+	known, nameless := make(map[damagedRange]bool, len(c.logged)), false
+	for _, f := range c.logged {
+		known[f] = true
+	}
+	c.logged = c.logged[:0]
+	for i := range s.Wounded {
+		d := &s.Wounded[i]
+		f := damagedRange{d.TP, d.Damage.From, d.Damage.To}
+		if f.tp == metadata.LogTP() && !s.Frozen {
+			continue // repair is in progress
+		}
+		if d.Name == "" && !known[f] && c.namePolls < maxNamePolls {
+			nameless = true
+			continue // the shard has no assignment yet, and the operator needs the topic name
+		}
+		if c.logged = append(c.logged, f); !known[f] {
+			msg := "damage found: the partition is offline for appends"
+			if f.tp == metadata.LogTP() {
+				msg = "damage found in the metadata log: topics cannot be changed, and this broker will refuse to " +
+					"restart. Copy its records to another broker while it is still running"
+			}
+			server.logDamage(slog.LevelError, msg, d)
+		}
+	}
+	if c.namePolls++; !nameless {
+		c.namePolls = 0
+	}
+}
+
+func (s *Server) logDamage(level slog.Level, msg string, w *shard.Wounded, more ...any) {
+	found := "read"
+	if w.Damage.Kept {
+		found = "recovery"
+	}
+	s.log.Log(context.Background(), level, msg, append([]any{"topic", w.Name, "topic_id", w.TP.Topic.String(),
+		"partition", w.TP.Partition, "from", w.Damage.From, "to", w.Damage.To, "found_by", found, "reason",
+		w.Damage.Reason}, more...)...)
+}
+
+// logReplicaProblems logs replicas that stopped fetching, discarded committed records, or differ from their leader.
+func (c *workerStatus) logReplicaProblems(server *Server, s *metrics.Snapshot) {
+	for _, r := range s.Shard.Stopped[c.stopped:] {
+		server.log.Error("replica stopped: its committed records diverge from the leader's log. Keep this data "+
+			"directory: it may hold the only copy",
+			"topic", r.Name, "topic_id", r.TP.Topic.String(), "partition", r.TP.Partition, "reason", r.Reason)
+	}
+	c.stopped = len(s.Shard.Stopped)
+	for _, r := range s.Shard.GivenUp[c.truncated:] {
+		server.log.Warn(
+			"unclean leader election: this replica discarded committed records and is copying the new leader's log",
+			"topic", r.Name, "topic_id", r.TP.Topic.String(), "partition", r.TP.Partition, "reason", r.Reason)
+	}
+	c.truncated = len(s.Shard.GivenUp)
+	for _, u := range s.Shard.Unlike[c.mismatches:] {
+		server.log.Error("replica mismatch: two replicas hold different committed records, and neither is corrupt. "+
+			"Keep both data directories",
+			"topic", u.Name, "topic_id", u.TP.Topic.String(), "partition", u.TP.Partition, "from", u.From, "to", u.To,
+			"follower", u.Node)
+	}
+	c.mismatches = len(s.Shard.Unlike)
+}
+
+// logThrottling logs when journal back-pressure starts and stops delaying produce requests.
+func (c *workerStatus) logThrottling(server *Server, worker int, s *metrics.Snapshot, now time.Time) {
+	held := s.Shard.Held > 0 || s.Shard.EverHeld > c.throttleCount
+	switch {
+	case held && c.throttledSince.IsZero():
+		c.throttledSince, c.throttleBase = now, c.throttleCount
+		j := &s.Shard.Store
+		server.log.Warn("produce throttled: the disk cannot keep up. Reduce the write rate or use a faster disk",
+			"shard", worker, "waiting", s.Shard.Held,
+			"journal_bytes", j.Occupied+j.Referred, "journal_capacity", j.Capacity, "unwritten_bytes", j.Unwritten)
+	case !held && !c.throttledSince.IsZero() && now.Sub(c.lastThrottled) >= throttleQuietPeriod:
+		server.log.Info("produce no longer throttled", "shard", worker, "took",
+			c.lastThrottled.Sub(c.throttledSince).Round(time.Second),
+			"requests", s.Shard.EverHeld-c.throttleBase)
+		c.throttledSince = time.Time{}
+	}
+	if held {
+		c.lastThrottled = now
+	}
+	c.throttleCount = s.Shard.EverHeld
+}
+
+// logDiskState logs when the disk fails, fills up, or has free space again.
+func (c *workerStatus) logDiskState(server *Server, worker int, s *metrics.Snapshot, now time.Time) {
+	if failed := s.Shard.Store.ReadOnly || s.Metadata.ReadOnly; failed && !c.diskFailed {
+		c.diskFailed = true
+		server.log.Error("disk failed: writes are rejected, reads are still served. Repair or replace the disk, "+
+			"then restart the broker", "shard", worker, "data", server.DataDir())
+	}
+	switch full := s.Shard.Store.Full || s.Metadata.Full; {
+	case full && c.fullSince.IsZero():
+		c.fullSince = now
+		server.log.Error(
+			"file system is full: produce requests are rejected. Free disk space, or delete records or topics", "shard",
+			worker, "data", server.DataDir())
+	case !full && !c.fullSince.IsZero():
+		server.log.Info("file system has free space again", "shard", worker, "took",
+			now.Sub(c.fullSince).Round(time.Second))
+		c.fullSince = time.Time{}
+	}
+}

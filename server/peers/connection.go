@@ -1,0 +1,268 @@
+package peers
+
+import (
+	"net"
+	"sync"
+	"time"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/net/peer"
+	"github.com/highwater-log/highwater/server/api"
+)
+
+// closeWriteTimeout limits the last write after Close, which lets a stopping broker notify its peers.
+const closeWriteTimeout = 100 * time.Millisecond
+
+// outgoing is a request and its destination address.
+type outgoing struct {
+	address string
+	request *api.Question
+}
+
+// connection drives one peer.Client over a succession of sockets. One goroutine dials and writes, and another reads.
+// Callers write directly when it is idle (inline_send.go).
+type connection struct {
+	peers *Peers
+	key   connKey
+	wake  chan struct{}
+
+	writeMu sync.Mutex // held while taking and performing actions; acquired before mu
+	unsent  []byte     // remainder of a partial inline write, sent first; guarded by writeMu
+
+	mu      sync.Mutex
+	client  *peer.Line
+	queue   []outgoing
+	closing bool
+	socket  net.Conn // nil while disconnected
+	address string   // destination of the latest request
+}
+
+func newConnection(p *Peers, key connKey) *connection {
+	limits := peer.Limits{Timeout: key.lane.Timeout(), Dial: dialTimeout}
+	if key.lane.Passing() {
+		limits.Memory = p.config.Memory
+	}
+	return &connection{peers: p, key: key, wake: make(chan struct{}, 1), client: peer.New(key.peer, limits)}
+}
+
+// push sends or queues a request without blocking.
+func (c *connection) push(a outgoing) {
+	if c.trySendInline(a) {
+		return
+	}
+	c.mu.Lock()
+	c.queue = append(c.queue, a)
+	c.mu.Unlock()
+	c.wakeWriter()
+}
+
+func (c *connection) close() {
+	c.mu.Lock()
+	c.closing = true
+	c.mu.Unlock()
+	c.wakeWriter()
+}
+
+// reset fails the pending requests. The next request reconnects.
+func (c *connection) reset() {
+	c.mu.Lock()
+	c.client.Close(c.peers.config.Now())
+	c.unlockAndDeliver()
+	c.wakeWriter()
+}
+
+func (c *connection) wakeWriter() {
+	select {
+	case c.wake <- struct{}{}:
+	default:
+	}
+}
+
+// run performs the client's actions until the connection is closed.
+func (c *connection) run() {
+	defer c.peers.config.Recover()
+	timer := time.NewTimer(time.Hour)
+	defer timer.Stop()
+	for {
+		wait, closing := c.step()
+		if closing {
+			return
+		}
+		if wait > 0 {
+			timer.Reset(wait)
+			select {
+			case <-c.wake:
+			case <-timer.C:
+			}
+		}
+	}
+}
+
+// step performs one action. wait is how long run may then sleep, or 0 to continue immediately.
+func (c *connection) step() (wait time.Duration, closing bool) {
+	c.writeMu.Lock()
+	defer c.writeMu.Unlock()
+	if p := c.unsent; len(p) > 0 {
+		c.unsent = nil
+		c.send(p, false)
+		return 0, false
+	}
+	actions, wait, closing := c.poll()
+	switch {
+	case actions.Dial && !closing:
+		c.dial()
+	case len(actions.Send) > 0:
+		c.send(actions.Send, closing)
+	case closing:
+		c.closeSocket()
+		return 0, true
+	default:
+		return wait, false
+	}
+	return 0, false
+}
+
+// poll passes queued requests to the client, checks timeouts, and returns the next actions. wait is the time until
+// the next deadline.
+func (c *connection) poll() (actions peer.Actions, wait time.Duration, closing bool) {
+	c.mu.Lock()
+	now := c.peers.config.Now()
+	for i, a := range c.queue {
+		if c.address != a.address {
+			c.client.Close(now) // the peer's address changed
+			c.address = a.address
+		}
+		c.client.Ask(now, a.request.RequestID, a.request)
+		c.queue[i] = outgoing{}
+	}
+	c.queue = c.queue[:0]
+	timedOut := c.client.Tick(now) && c.key.lane.Prompt()
+	actions = c.client.Wants()
+	if actions.HangUp {
+		c.closeSocketLocked()
+	}
+	wait = time.Duration(c.key.lane.Timeout()) // a request sent inline cannot time out sooner
+	if at := c.client.NextDeadline(); at != event.Never {
+		wait = time.Duration(max(at-now, 1))
+	}
+	closing = c.closing
+	c.unlockAndDeliver()
+	if timedOut {
+		c.peers.resetOtherLanes(c.key)
+	}
+	return actions, wait, closing
+}
+
+// unlockAndDeliver releases mu, then delivers the completed requests to the core.
+func (c *connection) unlockAndDeliver() {
+	done := c.client.Answered()
+	c.mu.Unlock()
+	for _, ev := range done {
+		c.peers.config.Deliver(ev)
+	}
+}
+
+// closeSocketLocked closes the socket. The caller holds mu.
+func (c *connection) closeSocketLocked() {
+	if c.socket != nil {
+		_ = c.socket.Close() // no responses are expected on it
+		c.socket = nil
+	}
+}
+
+func (c *connection) closeSocket() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.closeSocketLocked()
+}
+
+// dial connects to the peer and starts the reader.
+func (c *connection) dial() {
+	socket, err := dialer().DialContext(c.peers.ctx, "tcp", c.address)
+	if err != nil {
+		c.handleError(nil, err)
+		c.peers.logReachability(c.key.peer, c.address, false, err.Error())
+		return
+	}
+	c.mu.Lock()
+	if !c.client.Active() { // reset while dialing
+		c.mu.Unlock()
+		_ = socket.Close() // nothing was written to it
+		return
+	}
+	c.socket = socket
+	c.client.Connected()
+	c.mu.Unlock()
+	c.peers.logReachability(c.key.peer, c.address, true, "")
+	c.peers.running.Go(func() { c.read(socket) })
+}
+
+// send writes p, blocking for at most the lane's timeout.
+func (c *connection) send(p []byte, last bool) {
+	c.mu.Lock()
+	socket := c.socket
+	c.mu.Unlock()
+	if socket == nil {
+		return // disconnected in the meantime
+	}
+	timeout := time.Duration(c.key.lane.Timeout())
+	if last {
+		timeout = closeWriteTimeout
+	}
+	err := socket.SetWriteDeadline(time.Now().Add(timeout))
+	if err == nil {
+		_, err = socket.Write(p)
+	}
+	if err != nil {
+		c.handleError(socket, err)
+	}
+}
+
+// read passes received bytes to the client until socket closes.
+func (c *connection) read(socket net.Conn) {
+	defer c.peers.config.Recover()
+	for space := c.received(socket, 0); space != nil; {
+		n, err := socket.Read(space)
+		space = c.received(socket, n)
+		if err != nil {
+			c.handleError(socket, err)
+			return
+		}
+	}
+}
+
+// received reports n bytes read from socket and returns the buffer for the next read, or nil if socket is no longer
+// in use.
+func (c *connection) received(socket net.Conn, n int) (space []byte) {
+	c.mu.Lock()
+	if c.socket != socket {
+		c.mu.Unlock()
+		return nil
+	}
+	if n > 0 {
+		c.client.Filled(c.peers.config.Now(), n)
+	}
+	if c.client.Active() {
+		space = c.client.Space()
+	} else {
+		c.wakeWriter() // run closes the socket
+	}
+	c.unlockAndDeliver()
+	return space
+}
+
+// handleError reports that socket failed, or that dialing failed if socket is nil. Errors from a replaced socket are
+// ignored.
+func (c *connection) handleError(socket net.Conn, err error) {
+	if socket != nil {
+		defer func() { _ = socket.Close() }() // may already be closed
+	}
+	c.mu.Lock()
+	if c.socket != socket {
+		c.mu.Unlock()
+		return
+	}
+	c.socket = nil
+	c.client.Ended(c.peers.config.Now(), err.Error())
+	c.unlockAndDeliver()
+}
