@@ -126,13 +126,15 @@ func (c *Conn) scan() {
 func (c *Conn) checkLength(n int) bool {
 	switch {
 	case n < minFrame:
-		c.err = fmt.Errorf("a request declares %d bytes: its header alone has %d", n, minFrame)
+		c.err = fmt.Errorf("request length %d is below the minimum of %d bytes", n, minFrame)
 	case n > c.limits.Frame:
-		c.err = fmt.Errorf("a request declares %d bytes: more than the limit of %d", n, c.limits.Frame)
+		c.err = fmt.Errorf("request length %d exceeds the limit of %d bytes (socket.request.max.bytes)",
+			n, c.limits.Frame)
 	case !c.trusted && n > c.limits.FirstFrame:
 		if c.complete == 0 && c.next == 0 {
 			c.err = fmt.Errorf(
-				"the first request declares %d bytes: more than its limit of %d; is this Kafka's protocol?",
+				"first request length %d exceeds the limit of %d bytes: check that the client uses the plaintext "+
+					"Kafka protocol",
 				n, c.limits.FirstFrame)
 		}
 	default:

@@ -147,7 +147,7 @@ func TestValidateRejects(t *testing.T) {
 			timestamps: make([]int64, 20), codec: record.CodecSnappy,
 			seal: func(b *kmsg.RecordBatch) {
 				plain, err := snappy.DecodeStrict(nil, b.Records)
-				b.Records = s2.EncodeBest(nil, plain) //nolint:staticcheck // deprecated, and what some producers send all the same
+				b.Records = s2.EncodeBest(nil, plain) //nolint:staticcheck // deprecated, but producers still use it
 				if again, s2err := snappy.Decode(nil, b.Records); err != nil || s2err != nil ||
 					!bytes.Equal(again, plain) {
 					t.Fatal(err, s2err)

@@ -29,10 +29,10 @@ const (
 
 // Errors of Check.
 var (
-	errCount    = errors.New("an array declares more elements than its bytes can hold")
-	errString   = errors.New("a string is longer than the protocol has them")
+	errCount    = errors.New("array length exceeds the remaining bytes")
+	errString   = errors.New("string exceeds the protocol limit of 32767 bytes")
 	errElements = errors.New("too many elements in one request")
-	errCost     = errors.New("too much memory to decode for its size")
+	errCost     = errors.New("decoding would exceed the memory limit for a message of this size")
 )
 
 // Check validates a request body without allocating, so that kmsg can decode it safely. It checks every count and
@@ -48,7 +48,7 @@ func Check(h Header, body []byte) error {
 // CheckResponse is like Check, for the response to the inter-broker request h.
 func CheckResponse(h Header, body []byte) error {
 	if err := check(findSchema(responseSchemas[:], h.Key), h, body); err != nil {
-		return fmt.Errorf("body of an answer: %w", err)
+		return fmt.Errorf("response body: %w", err)
 	}
 	return nil
 }

@@ -42,10 +42,10 @@ const replicaStateCost = 3 * 64
 
 // Errors for invalid replica fetch requests.
 var (
-	errSession = errors.New("it is of no fetch session, as it has to be between brokers, or forgets a part of it")
-	errNoShard = errors.New("it does not say which shard of which broker asks")
-	errFlushed = errors.New("more is durable than there is")
-	errRanges  = errors.New("a part of a range")
+	errSession = errors.New("replica fetch must use a fetch session and have no forgotten topics")
+	errNoShard = errors.New("replica fetch does not identify the follower's broker and shard")
+	errFlushed = errors.New("flushed offset exceeds the fetch offset")
+	errRanges  = errors.New("checksum range is truncated")
 )
 
 // EncodeReplicaFetch encodes a follower's Fetch request, including the length prefix. Consecutive partitions of a

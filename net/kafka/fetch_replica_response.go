@@ -29,9 +29,9 @@ const replicaResponseCost = 3 * (128 + 24)
 
 // Errors for invalid replica fetch responses.
 var (
-	errNoFetchPosition = errors.New("it does not say which log of a partition it is an answer to")
-	errAborted         = errors.New("aborted transactions for a replica")
-	errNoBrokerEpoch   = errors.New("it does not say under which registration it answers")
+	errNoFetchPosition = errors.New("partition does not echo the fetch offset and epoch")
+	errAborted         = errors.New("unexpected aborted transactions in a replica fetch response")
+	errNoBrokerEpoch   = errors.New("broker epoch is missing")
 )
 
 // EncodeReplicaFetchResponse encodes a leader's response to a follower, including the length prefix, as buffers to
@@ -119,7 +119,7 @@ func DecodeReplicaFetched(h Header, body []byte) (*event.ReplicaFetched, error) 
 		w.fail(errNoBrokerEpoch)
 	}
 	if w.err != nil {
-		return nil, fmt.Errorf("body of an answer: %w", w.err)
+		return nil, fmt.Errorf("response body: %w", w.err)
 	}
 	return r, nil
 }

@@ -21,7 +21,7 @@ type Header struct {
 
 // ErrUnsupported is returned by ReadHeader for an unsupported API key or version. The header's Key, Version and
 // Correlation are still set, because ApiVersions must be answered regardless (KIP-511).
-var ErrUnserved = errors.New("not served")
+var ErrUnserved = errors.New("not supported")
 
 // fixedHeader is the part of the header that every version has, in bytes.
 const fixedHeader = 8
@@ -43,7 +43,7 @@ func (t Table) ReadHeader(frame []byte) (h Header, body []byte, err error) {
 		return h, nil, fmt.Errorf("API key %d: %w", h.Key, ErrUnserved)
 	}
 	if !api.Serves(h.Version) {
-		return h, nil, fmt.Errorf("%s version %d: %w (%d to %d are)",
+		return h, nil, fmt.Errorf("%s version %d: %w (use %d to %d)",
 			api.Name, h.Version, ErrUnserved, api.Served, api.Max)
 	}
 	h.Flexible = api.IsFlexible(h.Version)
@@ -115,7 +115,7 @@ func ReadResponse(h Header, frame []byte) (body []byte, err error) {
 		r.tags(nil)
 	}
 	if r.err != nil {
-		return nil, fmt.Errorf("header of an answer: %w", r.err)
+		return nil, fmt.Errorf("response header: %w", r.err)
 	}
 	return r.rest, nil
 }

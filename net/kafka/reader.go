@@ -7,8 +7,8 @@ import (
 
 // Errors for malformed messages.
 var (
-	errShort    = errors.New("ends before its fields do")
-	errVarint   = errors.New("a variable-length integer has more bytes than its type")
+	errShort    = errors.New("message is truncated")
+	errVarint   = errors.New("varint overflows its type")
 	errNegative = errors.New("a length is negative where null is not allowed")
 	errTagOrder = errors.New("tagged fields are not in ascending order")
 )

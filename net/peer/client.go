@@ -193,7 +193,7 @@ func (c *Line) Received(now event.Time, p []byte) {
 	for len(p) > 0 && c.state == up {
 		rest, ok := c.inbox.take(p, c.limits.Response)
 		if !ok {
-			c.disconnect(now, "an answer declares a length that none has")
+			c.disconnect(now, "invalid response length")
 			return
 		}
 		p = rest
@@ -229,7 +229,7 @@ func (c *Line) handleIfComplete(now event.Time) {
 // handleResponse decodes the response to the oldest request.
 func (c *Line) handleResponse(now event.Time, frame, pooled []byte) {
 	if len(c.pending) == 0 || int32(binary.BigEndian.Uint32(frame)) != c.pending[0].correlation {
-		c.disconnect(now, "an answer to nothing that was asked")
+		c.disconnect(now, "response has an unexpected correlation ID")
 		return
 	}
 	q := c.pending[0]
@@ -248,7 +248,7 @@ func (c *Line) handleResponse(now event.Time, frame, pooled []byte) {
 }
 
 // Close disconnects and fails all pending requests. A later Send reconnects.
-func (c *Line) Close(now event.Time) { c.disconnect(now, "not needed any more") }
+func (c *Line) Close(now event.Time) { c.disconnect(now, "closed locally") }
 
 // NextDeadline returns when Tick must next be called.
 func (c *Line) NextDeadline() event.Time {
@@ -271,10 +271,10 @@ func (c *Line) Tick(now event.Time) (timedOut bool) {
 	switch {
 	case len(c.pending) == 0:
 	case c.state == dialing && now >= c.dialDeadline:
-		c.disconnect(now, "no connection in time")
+		c.disconnect(now, "connection timed out")
 	case now >= c.responseDeadline():
 		timedOut = c.state == up
-		c.disconnect(now, "no answer in time")
+		c.disconnect(now, "response timed out")
 	default:
 		c.dial(now)
 	}

@@ -121,7 +121,7 @@ func TestLane(t *testing.T) {
 			t.Errorf("%s: got DetectsFailure %v, timeout %s, want true, 2s", lane, lane.Prompt(), lane.Timeout())
 		}
 	}
-	if got := ReplicaLane(3, 7).String(); got != "replicas of shard 3 from shard 7" {
+	if got := ReplicaLane(3, 7).String(); got != "replica fetches by shard 3 from shard 7" {
 		t.Error(got)
 	}
 }

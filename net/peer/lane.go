@@ -71,9 +71,9 @@ func (l Lane) Timeout() event.Time {
 func (l Lane) String() string {
 	switch {
 	case l&catchUpBit != 0:
-		return fmt.Sprintf("replicas of shard %d from shard %d, in bulk", uint8(l>>8), uint8(l))
+		return fmt.Sprintf("catch-up fetches by shard %d from shard %d", uint8(l>>8), uint8(l))
 	case l >= replicaBit:
-		return fmt.Sprintf("replicas of shard %d from shard %d", uint8(l>>8), uint8(l))
+		return fmt.Sprintf("replica fetches by shard %d from shard %d", uint8(l>>8), uint8(l))
 	}
-	return [...]string{"talk", "log", "work"}[l]
+	return [...]string{"control", "metadata", "commit"}[l]
 }

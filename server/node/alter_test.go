@@ -39,9 +39,9 @@ func TestServer_PartitionsAndConfigurationsChange(t *testing.T) {
 	if err = errors.Join(err, checked.Error()); err != nil {
 		t.Fatal(err)
 	}
-	merged, err := admin.UpdatePartitions(ctx, 1, "t")
-	if err != nil || !errors.Is(merged.Error(), kerr.InvalidPartitions) {
-		t.Fatalf("unchanged partition count: got %v, %v, want INVALID_PARTITIONS", err, merged.Error())
+	unchanged, err := admin.UpdatePartitions(ctx, 1, "t")
+	if err != nil || !errors.Is(unchanged.Error(), kerr.InvalidPartitions) {
+		t.Fatalf("unchanged partition count: got %v, %v, want INVALID_PARTITIONS", err, unchanged.Error())
 	}
 	grown, err := admin.UpdatePartitions(ctx, 3, "t")
 	if err = errors.Join(err, grown.Error()); err != nil {

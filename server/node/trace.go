@@ -16,10 +16,10 @@ const traceLines = 512
 // trace is a ring buffer of recent events and effects, for crash reports. Recording does not allocate or retain
 // payloads; lines are formatted only when dumped.
 type trace struct {
-	mu       sync.Mutex
-	lines    [traceLines]traceLine
-	next     int // index to write next; the oldest line once full
-	counters uint64
+	mu    sync.Mutex
+	lines [traceLines]traceLine
+	next  int // index to write next; the oldest line once full
+	count uint64
 }
 
 // traceLine holds an effect if effect.Op is set and otherwise an event, in both cases without payload. The unused
@@ -58,7 +58,7 @@ func (t *trace) addEffect(e *event.Effect) {
 func (t *trace) line() *traceLine {
 	l := &t.lines[t.next]
 	t.next = (t.next + 1) % traceLines
-	t.counters++
+	t.count++
 	return l
 }
 
@@ -72,8 +72,8 @@ func (t *trace) dump(w io.Writer) {
 func (t *trace) render(w *strings.Builder) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	shown := min(t.counters, traceLines)
-	fmt.Fprintf(w, "the last %d of %d events (>) and effects (<):\n", shown, t.counters)
+	shown := min(t.count, traceLines)
+	fmt.Fprintf(w, "the last %d of %d events (>) and effects (<):\n", shown, t.count)
 	for i := range int(shown) {
 		l := &t.lines[(t.next+traceLines-int(shown)+i)%traceLines]
 		mark, text := ">", ""
