@@ -15,8 +15,9 @@ import (
 
 const module = "github.com/highwater-log/highwater/"
 
-// row says what the packages may import from this module and from others. Names are separated by spaces; "x/*" is every
-// package below x. The first row that matches a package counts. Why is printed with each offence.
+// row lists what some packages may import from this module (project) and from other modules. Names are separated by
+// spaces, and "x/*" matches every package below x. The first matching row applies, and its reason is printed with
+// each violation.
 type row struct {
 	packages string
 	project  string
@@ -24,105 +25,108 @@ type row struct {
 	reason   string
 }
 
-// policy is the architecture. A change here is a decision, not a repair: it belongs into an ADR.
+// policy is the allowed import graph. Changing it is an architectural decision and needs an ADR.
 var policy = []row{
-	{"core", "", "", "the map of the core holds no code"},
-	{"core/event core/invariant core/mutant core/rand core/wire", "", "", "words, laws, dice and primitives stand on nothing"},
-	{"core/coretest/fuzz core/coretest/golden", "", "", "a law for all decoders, and a way to compare with files, stand on nothing"},
-	{"core/coretest/memdisk", "core/event", "", "a disk for tests knows effects"},
-	{"core/record", "core/event core/invariant", "github.com/klauspost/crc32", "a batch knows nothing of logs"},
-	{"core/quorum core/timer", "core/event core/invariant", "", "pure arithmetic over the words of the core"},
+	{"core", "", "", "package core holds only documentation"},
+	{"core/event core/invariant core/mutant core/rand core/wire", "", "", "base packages have no dependencies"},
+	{"core/coretest/fuzz core/coretest/golden", "", "", "generic test helpers have no dependencies"},
+	{"core/coretest/memdisk", "core/event", "", "the test disk needs only events and effects"},
+	{"core/record", "core/event core/invariant", "github.com/klauspost/crc32", "the batch format does not depend on logs"},
+	{"core/quorum core/timer", "core/event core/invariant", "", "pure computation on the basic core types"},
 	{"core/log core/journal core/producer core/wait", "core/event core/invariant core/record core/timer", "",
-		"each keeps one kind of books, and none of them knows another"},
+		"these data structures are independent of each other"},
 	{"core/store", "core/event core/invariant core/record core/timer core/log core/journal", "",
-		"the store puts log and journal on files; it knows no replica"},
+		"the store persists logs and the journal, and does not depend on replication"},
 	{"core/metadata",
 		"core/event core/invariant core/record core/timer core/log core/producer core/quorum core/wait core/rand " +
 			"core/wire", "",
-		"the image is a function of records"},
+		"the metadata image depends only on metadata records"},
 	{"core/replica core/raft",
 		"core/event core/invariant core/record core/timer core/log core/producer core/quorum core/wait core/rand", "",
-		"a replica decides over the books of one log; raft and replica meet in broker"},
-	{"core/replica/model", "", "", "it tries out the rules of replication, and knows nobody who keeps them"},
+		"replication logic uses log state, not storage; core/broker combines raft and replica"},
+	{"core/replica/model", "", "", "the replication model is independent of the implementation"},
 	{"core/metalog",
 		"core/event core/invariant core/record core/timer core/log core/rand core/raft core/store core/wire", "",
-		"it puts the metadata log on a store, and does not know what it says"},
+		"metalog stores the metadata log without interpreting it"},
 	{"core/controller core/lifecycle core/group core/txn",
 		"core/event core/invariant core/record core/timer core/log core/producer core/quorum core/wait core/rand " +
-			"core/wire core/metadata", "", "they decide on the image; group and txn meet in broker"},
+			"core/wire core/metadata", "", "these packages work on the metadata image; core/broker combines them"},
 	{"core/router", "core/event core/invariant core/timer core/wait core/metadata", "",
-		"a front owns requests, not partitions: it talks to shards by messages only"},
+		"the router communicates with shards only by messages"},
 	{"core/shard",
 		"core/event core/invariant core/record core/timer core/log core/store core/replica core/producer core/quorum " +
-			"core/wait", "", "a shard owns partitions; it knows the image only as its assignment"},
-	{"core/broker", "core/*", "", "the composition, and the only package that knows all the others"},
+			"core/wait", "", "a shard sees metadata only through its assignments"},
+	{"core/broker", "core/*", "", "core/broker composes the other core packages"},
 
-	{"docs", "", "", "tests that hold the pages to the tree, and nothing else"},
+	{"docs", "", "", "docs holds only tests that check the pages against the tree"},
 	{"docs/benchmarks/peers/nats", "cmd/highwater/load", "github.com/nats-io/nats.go",
-		"a peer's load, in a module of its own: it shares the load's measuring, and nothing of ours imports it"},
+		"the NATS benchmark is a separate module that shares only the load generator"},
 
 	{"net/*", "core/event core/record core/invariant net/*",
 		"github.com/twmb/franz-go/pkg/kmsg github.com/klauspost/compress github.com/pierrec/lz4/v4",
-		"bytes to words and back: pure, also run by the simulator"},
+		"codecs are pure, because the simulator runs them too"},
 	{"server/api", "core/event core/record core/invariant core/wire net/*",
 		"github.com/twmb/franz-go/pkg/kmsg github.com/klauspost/compress github.com/pierrec/lz4/v4",
-		"wire to event and back: pure, also run by the simulator"},
-	{"io_uring/*", "core/event core/invariant io_uring/*", "golang.org/x/sys", "a disk loop knows effects, not decisions"},
+		"the protocol layer is pure, because the simulator runs it too"},
+	{"io_uring/*", "core/event core/invariant io_uring/*", "golang.org/x/sys", "a disk loop only executes effects"},
 	{"server/systest/harness/device", "server/files", "golang.org/x/sys github.com/hanwen/go-fuse",
-		"a block device for tests: it knows files, and nobody who is shipped knows it"},
+		"the test block device needs only file access"},
 	{"server/systest/harness/ledger", "", "github.com/twmb/franz-go",
-		"clients that count, for tests: they know the protocol, and nothing of the broker"},
+		"test clients use the Kafka protocol, not broker internals"},
 	{"server/systest/torture", "core/record linearizability/* server/systest/damage server/systest/harness/device server/systest/harness/ledger server/systest/harness/process", "github.com/twmb/franz-go",
-		"clients that write down what they see, and brokers that are hurt, for tests: they know how a record is written, and no broker from inside"},
-	{"server/health", "", "", "a probe's answer knows nothing of what is probed"},
-	{"server/http", "server/health", "", "a listener knows pages, not who fills them"},
+		"torture tests use the record format and the harness, not broker internals"},
+	{"server/health", "", "", "health checks are independent of what they report on"},
+	{"server/http", "server/health", "", "the HTTP server is independent of its handlers"},
 	{"server/metrics", "core/event core/store core/shard core/broker net/kafka", "github.com/prometheus/client_golang",
-		"it counts for the shell, and is the one place that the metrics library is linked to"},
+		"metrics reads core statistics, and is the only server package that links the metrics library"},
 	{"server/*", "core/* net/* io_uring/* server/*",
 		"golang.org/x/sys github.com/dustin/go-humanize",
-		"the shell obeys the core and never meets the simulator"},
+		"the server runs the core and does not depend on the simulator"},
 	{"linearizability/*", "core/event linearizability/*", "github.com/anishathalye/porcupine",
-		"a judge shares no code with what it judges"},
+		"a checker shares no code with the system it checks"},
 	{"sim/conform",
 		"core/* net/* server/api server/config server/systest/harness/device server/files server/posix server/diskloop io_uring/* linearizability/* sim/*",
 		"golang.org/x/sys",
-		"one suite, three disks: the one place where real loops and the simulated disk meet"},
+		"the conformance suite is the only user of both real and simulated disks"},
 	{"sim/*", "core/* net/* server/api linearizability/* sim/*", "github.com/twmb/franz-go/pkg/kmsg pgregory.net/rapid",
-		"the simulator runs the core and its pure edge, nothing that touches a real file or socket"},
+		"the simulator runs the core and the protocol layer, without real files or sockets"},
 	{"cmd/*", "core/* net/* io_uring/* server/* linearizability/* sim/* cmd/*",
 		"github.com/spf13/cobra github.com/spf13/pflag github.com/twmb/franz-go github.com/dustin/go-humanize " +
 			"github.com/klauspost/compress github.com/prometheus golang.org/x/sys",
-		"the binary puts everything together"},
+		"the binary combines all layers"},
 }
 
-// ban is an edge that no row may allow, tests included.
+// systemTests matches the system tests and their harness. Outside that tree, only test files may import them.
+const systemTests = "server/systest server/systest/*"
+
+// ban forbids an import, even in tests, whatever the policy allows.
 type ban struct{ from, to, reason string }
 
 var never = []ban{
-	{"core/*", "net/* server/* sim/* io_uring/* cmd/* linearizability/*", "the core knows nothing of what runs it"},
-	{"server/*", "sim/*", "what is shipped holds no simulator"},
+	{"core/*", "net/* server/* sim/* io_uring/* cmd/* linearizability/*", "the core does not depend on the code that runs it"},
+	{"server/*", "sim/*", "the server does not depend on the simulator"},
 	{"core/* net/* cmd/* linearizability/* server/api server/config server/files server/posix server/node",
-		"server/systest/harness/device server/systest/harness/ledger server/systest/harness/process", "what is shipped holds no rig of a test"},
-	{"net/* io_uring/*", "sim/* server/*", "the edge is below server and simulator"},
-	{"core/replica", "core/raft", "they meet in broker"},
-	{"core/raft", "core/replica", "they meet in broker"},
-	{"core/replica/model", "core/replica core/quorum", "a model shares no code with what keeps the same rules"},
-	{"core/group", "core/txn", "they meet in broker"},
-	{"core/txn", "core/group", "they meet in broker"},
+		systemTests, "product packages do not depend on the system tests"},
+	{"net/* io_uring/*", "sim/* server/*", "net and io_uring are lower layers than the server and the simulator"},
+	{"core/replica", "core/raft", "only core/broker combines them"},
+	{"core/raft", "core/replica", "only core/broker combines them"},
+	{"core/replica/model", "core/replica core/quorum", "the model shares no code with the implementation"},
+	{"core/group", "core/txn", "only core/broker combines them"},
+	{"core/txn", "core/group", "only core/broker combines them"},
 }
 
-// testsOnly are packages that every test may import, and nothing else.
+// testsOnly lists the packages that any test may import and no other code may.
 const testsOnly = "core/coretest/fuzz core/coretest/golden core/coretest/memdisk"
 
-// pureStd is the part of the standard library that computes and nothing else: all that the core may import from it.
+// pureStd lists the standard library packages that the core may import. They only compute.
 const pureStd = "bytes cmp encoding/binary encoding/hex errors fmt iter maps math math/bits slices sort strconv strings"
 
-// moreStd is what single packages may import besides, and why.
+// moreStd lists additional standard library imports allowed for specific packages.
 var moreStd = map[string]struct{ packages, reason string }{
-	"core/coretest/fuzz":   {"runtime runtime/metrics", "it measures memory, in tests alone"},
-	"core/coretest/golden": {"flag os path/filepath testing", "it reads testdata, in tests alone"},
-	"core/record":          {"unsafe", "views of batches"},
-	"core/metadata":        {"encoding/base64", "topic ids are shown to people as Kafka shows them"},
+	"core/coretest/fuzz":   {"runtime runtime/metrics", "test helper that measures allocations"},
+	"core/coretest/golden": {"flag os path/filepath testing", "test helper that reads testdata"},
+	"core/record":          {"unsafe", "zero-copy views of batches"},
+	"core/metadata":        {"encoding/base64", "topic IDs are formatted as in Kafka"},
 }
 
 // testModules may be imported by every test.
@@ -144,29 +148,32 @@ func TestArchitecture(t *testing.T) {
 				continue
 			}
 			count++
-			if reason := offence(path.Dir(file), target, strings.HasSuffix(file, "_test.go")); reason != "" {
+			if reason := importViolation(path.Dir(file), target, strings.HasSuffix(file, "_test.go")); reason != "" {
 				t.Errorf("%s -> %s: %s", file, strings.TrimPrefix(target, module), reason)
 			}
 		}
 	}
 	if count < 100 {
-		t.Errorf("only %d imports were found: the test looks at the wrong place", count)
+		t.Errorf("found only %d imports; is the working directory wrong?", count)
 	}
 }
 
-// offence says why the package (its folder in the module) may not import the target, or nothing.
-func offence(pkg, target string, test bool) string {
+// importViolation returns why the package in directory pkg may not import target, or "" if it may.
+func importViolation(pkg, target string, test bool) string {
 	to, ours := strings.CutPrefix(target, module)
 	for _, b := range never {
 		if ours && matches(b.from, pkg) && matches(b.to, to) {
 			return "never: " + b.reason
 		}
 	}
+	if ours && !test && matches(systemTests, to) && !matches(systemTests, pkg) {
+		return "never: product code does not depend on the system tests"
+	}
 	if ours && matches(testsOnly, to) {
 		if test {
 			return ""
 		}
-		return "only tests import it"
+		return "only tests may import it"
 	}
 	i := slices.IndexFunc(policy, func(r row) bool { return matches(r.packages, pkg) })
 	if i < 0 {
@@ -180,7 +187,7 @@ func offence(pkg, target string, test bool) string {
 			return ""
 		}
 	case strings.Contains(first, "."):
-		if below(r.modules, target) || test && below(testModules, target) {
+		if inModules(r.modules, target) || test && inModules(testModules, target) {
 			return ""
 		}
 	case !inCore || test:
@@ -189,23 +196,23 @@ func offence(pkg, target string, test bool) string {
 		if matches(pureStd, target) || matches(moreStd[pkg].packages, target) {
 			return ""
 		}
-		return "the core imports only what computes: " + pureStd
+		return "the core may import only pure packages: " + pureStd
 	}
 	return "not in its row: " + r.reason
 }
 
-// matches reports whether name is one of the patterns: itself, or below "x/*".
+// matches reports whether name equals one of the patterns or is below a pattern "x/*".
 func matches(patterns, name string) bool {
 	return slices.ContainsFunc(strings.Fields(patterns), func(p string) bool {
-		if folder, wild := strings.CutSuffix(p, "*"); wild {
-			return strings.HasPrefix(name, folder)
+		if dir, wild := strings.CutSuffix(p, "*"); wild {
+			return strings.HasPrefix(name, dir)
 		}
 		return p == name
 	})
 }
 
-// below reports whether the import path is one of the modules or inside one.
-func below(modules, target string) bool {
+// inModules reports whether the import path target belongs to one of the modules.
+func inModules(modules, target string) bool {
 	return slices.ContainsFunc(strings.Fields(modules), func(m string) bool {
 		return target == m || strings.HasPrefix(target, m+"/")
 	})
@@ -231,12 +238,12 @@ func goFiles(t *testing.T, root string) (files []string) {
 	return files
 }
 
-// The test of the test: edges that must be refused, and edges that must not.
-func TestArchitecture_FindsPlantedOffences(t *testing.T) {
+// Checks importViolation against known forbidden and allowed imports.
+func TestArchitecture_DetectsViolations(t *testing.T) {
 	for _, c := range []struct {
 		pkg, target string
 		test        bool
-		want        string // a part of the reason; "" for allowed
+		want        string // substring of the reason; "" if allowed
 	}{
 		{"core/log", module + "core/store", false, "not in its row"},
 		{"core/store", module + "core/replica", false, "not in its row"},
@@ -246,15 +253,18 @@ func TestArchitecture_FindsPlantedOffences(t *testing.T) {
 		{"core/store", module + "sim/disk", true, "never"},
 		{"core/raft", module + "core/replica", true, "never"},
 		{"server/node", module + "sim/world", true, "never"},
+		{"cmd/highwater", module + "server/systest/damage", false, "never"},
+		{"server/peers", module + "server/systest/harness/process", false, "never"},
+		{"sim/conform", module + "server/systest/harness/device", false, "never"},
 		{"net/conn", module + "server/api", false, "never"},
 		{"sim/world", module + "server/node", false, "not in its row"},
 		{"linearizability/check", module + "core/store", false, "not in its row"},
 		{"sim/check", module + "server/node", false, "not in its row"},
 		{"docs", module + "core/event", true, "not in its row"},
 		{"docs", "github.com/spf13/cobra", true, "not in its row"},
-		{"core/log", "time", false, "only what computes"},
-		{"core/log", "hash/crc32", false, "only what computes"},
-		{"core/log", "encoding/base64", false, "only what computes"},
+		{"core/log", "time", false, "only pure packages"},
+		{"core/log", "hash/crc32", false, "only pure packages"},
+		{"core/log", "encoding/base64", false, "only pure packages"},
 		{"core/journal", "github.com/klauspost/crc32", false, "not in its row"},
 		{"core/log", "pgregory.net/rapid", false, "not in its row"},
 		{"net/conn", "github.com/spf13/cobra", true, "not in its row"},
@@ -270,17 +280,19 @@ func TestArchitecture_FindsPlantedOffences(t *testing.T) {
 		{"server/node", "net", false, ""},
 		{"sim/conform", module + "server/posix", false, ""},
 		{"sim/check", module + "linearizability/model", false, ""},
+		{"server/diskloop", module + "server/systest/harness/device", true, ""},
+		{"server/systest/damage", module + "server/systest/harness/process", false, ""},
 		{"docs", "os", true, ""},
 		{"linearizability/history", module + "core/coretest/fuzz", true, ""},
 	} {
-		got := offence(c.pkg, c.target, c.test)
+		got := importViolation(c.pkg, c.target, c.test)
 		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%s -> %s: %q, want %q", c.pkg, c.target, got, c.want)
 		}
 	}
 }
 
-// Every row must be needed as it stands: a package in two rows, or a row without a reason, is a mistake.
+// No package has two rows, every row has a reason, and no row contradicts a ban.
 func TestArchitecture_PolicyIsWellFormed(t *testing.T) {
 	seen := map[string]bool{}
 	for _, r := range policy {
@@ -296,7 +308,7 @@ func TestArchitecture_PolicyIsWellFormed(t *testing.T) {
 		for _, p := range strings.Fields(r.project) {
 			for _, b := range never {
 				if from := strings.Fields(r.packages)[0]; matches(b.from, from) && matches(b.to, p) {
-					t.Errorf("%s may import %s by its row, and never: %s", from, p, b.reason)
+					t.Errorf("the row for %s allows %s, which is banned: %s", from, p, b.reason)
 				}
 			}
 		}

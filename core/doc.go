@@ -1,22 +1,21 @@
-// Package core is the map of Highwater's decisions. It holds no code: every folder below is a pure package.
+// Package core has no code of its own. Its subpackages hold Highwater's logic as pure, deterministic state machines,
+// which the server and the simulator both run. From the lowest layer to the highest:
 //
-//	                       event  invariant  rand  wire                 words, laws, dice, Kafka's primitives
-//	                            \     |      /
-//	                        record  quorum  timer                       batches, majorities, deadlines
-//	                       /     |      |      \
-//	                    log  journal  producer  wait                    one log's books, the ring, idempotence, parked requests
-//	                       \     |      |
-//	                         store      |                               journal + segments + checkpoints + hard state
-//	                           \        |
-//	       metadata ----------- replica      raft                       leader and follower of one partition; the quorum of the metadata log
-//	      /    |    \              |          |
-//	controller |  front          shard     metalog                      decisions, requests over shards, partitions of a core; the log of the quorum
-//	lifecycle  |     \             |
-//	       \___|______\______ broker _____/                                    composition and routing
+//	event  invariant  mutant      events and effects, invariant checks, mutation testing
+//	rand  wire                    deterministic random numbers, Kafka's primitive encodings
+//	record  quorum  timer         record batches, majority arithmetic, deadlines
+//	log  journal                  per-partition log state, the write-ahead log
+//	producer  wait                idempotent producer state, request purgatory
+//	store                         journal, segments, checkpoints and hard state on disk
+//	replica  raft  metadata       partition replication, the metadata quorum, the metadata image
+//	shard  metalog                the partitions of one worker, the stored metadata log
+//	controller  lifecycle         cluster decisions, broker registration
+//	router                        fans client requests out to shards
+//	broker                        composes all of the above
 //
-// Beside them stand packages for tests alone: fuzz, the law that they hold every decoder to; golden, which compares what is said with
-// files that a person has read; memdisk, a disk that does what it is told; and replica/model, which tries out the rules of replication.
+// Only tests use coretest (fuzzing checks, golden files and an in-memory disk) and replica/model (a model of the
+// replication protocol).
 //
-// The rules: no goroutine, no clock, no file, no socket, no random number that was not handed in, no iteration over a
-// map. arch_test.go holds the import graph as one literal, purity_test.go the bans; both are the authority.
+// Core code uses no goroutines, clocks, files, sockets, map iteration or unseeded randomness. purity_test.go enforces
+// this, and arch_test.go defines the allowed imports.
 package core

@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// impurities yields what is impure in a file, by place. info holds the types of the files that were built; without it
-// only what the syntax shows is found.
+// impurities yields the position and description of each impure construct in file. For files without type information
+// in info, only syntactic checks apply.
 func impurities(file *ast.File, info *types.Info) iter.Seq2[token.Pos, string] {
 	return func(yield func(token.Pos, string) bool) {
 		for _, spec := range file.Imports {
@@ -25,7 +25,7 @@ func impurities(file *ast.File, info *types.Info) iter.Seq2[token.Pos, string] {
 				yield(at, what)
 			}
 		}
-		sorted := map[ast.Node]bool{} // calls of maps.Keys and the like whose result is sorted at once
+		sorted := map[ast.Node]bool{} // calls such as maps.Keys whose result is sorted immediately
 		ast.Inspect(file, func(n ast.Node) bool {
 			if call, is := n.(*ast.CallExpr); is && strings.HasPrefix(selector(call.Fun), "slices.Sorted") {
 				for _, arg := range call.Args {
@@ -40,7 +40,7 @@ func impurities(file *ast.File, info *types.Info) iter.Seq2[token.Pos, string] {
 	}
 }
 
-// impureDecl yields the variables of a package that are no errors, and init.
+// impureDecl yields init functions and package variables other than errors.
 func impureDecl(d ast.Decl) iter.Seq2[token.Pos, string] {
 	return func(yield func(token.Pos, string) bool) {
 		if f, is := d.(*ast.FuncDecl); is && f.Recv == nil && f.Name.Name == "init" {
@@ -61,13 +61,13 @@ func impureDecl(d ast.Decl) iter.Seq2[token.Pos, string] {
 	}
 }
 
-// isError reports whether an initial value makes an error that nobody needs to change.
+// isError reports whether e constructs a sentinel error.
 func isError(e ast.Expr) bool {
 	call, is := e.(*ast.CallExpr)
 	return is && (selector(call.Fun) == "errors.New" || selector(call.Fun) == "fmt.Errorf")
 }
 
-// impureNode says what is impure about one node, or nothing.
+// impureNode describes why n is impure, or returns "".
 func impureNode(n ast.Node, info *types.Info) string {
 	switch n := n.(type) {
 	case *ast.GoStmt:
@@ -91,9 +91,9 @@ func impureNode(n ast.Node, info *types.Info) string {
 	case *ast.CallExpr:
 		switch name := selector(n.Fun); name {
 		case "maps.Keys", "maps.Values", "maps.All":
-			return name + " in no order: sort it at once with slices.Sorted"
+			return name + " in no order: wrap it in slices.Sorted"
 		case "panic":
-			return "panic: broken laws go through invariant.Violated"
+			return "panic: use invariant.Violated"
 		}
 	}
 	if e, is := n.(ast.Expr); is && isFloat(typeOf(e, info)) {
@@ -123,7 +123,7 @@ func isFloat(t types.Type) bool {
 	return is && b.Info()&(types.IsFloat|types.IsComplex) != 0
 }
 
-// underlying looks through names, and through a type parameter whose types all have one underlying type.
+// underlying returns the underlying type of t, or of its constraint if t is a type parameter with a single term.
 func underlying(t types.Type) types.Type {
 	p, is := types.Unalias(t).(*types.TypeParam)
 	if !is {
@@ -152,7 +152,7 @@ func typeOf(e ast.Expr, info *types.Info) types.Type {
 	return nil
 }
 
-// selector spells a called name: "panic", "maps.Keys".
+// selector returns the name of a called function, such as "panic" or "maps.Keys".
 func selector(e ast.Expr) string {
 	switch e := e.(type) {
 	case *ast.Ident:
@@ -167,9 +167,9 @@ func selector(e ast.Expr) string {
 	return ""
 }
 
-// planted is a package with one of everything that must be found. A line that must be reported ends in a comment with
-// what must be said of it; a line without one must not be reported.
-const planted = `package planted
+// impureSample contains every kind of impurity. Each line that must be reported ends in a comment with the expected
+// message, and no other line may be reported.
+const impureSample = `package sample
 
 import (
 	"errors"
@@ -184,7 +184,7 @@ var _ = ErrFine
 
 var Counter int // package variable Counter
 
-var Table = map[int]int{} //pure:ok planted, with a reason
+var Table = map[int]int{} //pure:ok sample, with a reason
 
 var Nothing int //pure:ok
 
@@ -254,16 +254,16 @@ func floats(n int) int {
 }
 `
 
-func TestPurity_FindsPlantedImpurities(t *testing.T) {
+func TestPurity_DetectsImpurities(t *testing.T) {
 	s := newSource()
-	s.add(module+"core/planted", "planted.go", planted, true)
-	p := s.check(module + "core/planted")
+	s.add(module+"core/sample", "sample.go", impureSample, true)
+	p := s.check(module + "core/sample")
 	if p.broken != nil {
 		t.Fatal(p.broken)
 	}
 	found, escaped := s.findings(p)
 	if escaped != 2 {
-		t.Errorf("%d escapes were counted, 2 are there", escaped)
+		t.Errorf("got %d escapes, want 2", escaped)
 	}
 	reported := map[string][]string{} // by line
 	for _, f := range found {
@@ -273,7 +273,7 @@ func TestPurity_FindsPlantedImpurities(t *testing.T) {
 		}
 		reported[parts[1]] = append(reported[parts[1]], parts[2])
 	}
-	for i, line := range strings.Split(planted, "\n") {
+	for i, line := range strings.Split(impureSample, "\n") {
 		_, want, marked := strings.Cut(line, " // ")
 		if strings.HasSuffix(line, escape) {
 			want, marked = "an escape without a reason", true
@@ -296,7 +296,7 @@ func TestPurity_ABrokenPackageFailsAlone(t *testing.T) {
 	}
 	upper := s.check(module + "core/upper")
 	if upper.broken != nil {
-		t.Errorf("blamed for what it imports: %v", upper.broken)
+		t.Errorf("got an error caused by an imported package: %v", upper.broken)
 	}
 	if found, _ := s.findings(upper); len(found) != 1 || !strings.Contains(found[0], "package variable V") {
 		t.Errorf("found %q", found)

@@ -19,46 +19,46 @@ import (
 	"github.com/highwater-log/highwater/core/coretest/golden"
 )
 
-// Marks in a law's text that say why no code checks it.
+// Marks in an invariant's text that explain why it has no runtime check.
 const (
 	byConstruction = "(by construction)"
-	inSimulation   = "(judged in simulation)"
+	inSimulation   = "(checked in simulation)"
 )
 
-// Where the repository lies, seen from here, and what is written.
+// Paths relative to this package.
 const (
 	repository     = ".."
 	invariantsPage = "../docs/internals/invariants.md"
 	rulesPage      = "../docs/internals/rules.md"
 )
 
-// restating are packages whose documentation holds somebody else to the somebody's own laws: they list no laws of theirs.
+// restating lists packages whose documentation repeats other packages' invariants instead of defining its own.
 var restating = []string{"sim/disk"}
 
-// law is one line of a package's documentation, or several.
-type law struct {
-	pkg    string
-	number string // as J-1
-	text   string
-	checks []string // files that call Violated with the number
-	dear   bool     // only in builds that pay for it
-	tests  []string // tests of the package that name it
+// invariant is a numbered invariant, or a simulator checker, parsed from package documentation.
+type invariant struct {
+	pkg       string
+	number    string // for example J-1
+	text      string
+	checks    []string // files that call Violated with the number
+	expensive bool     // every check is guarded by invariant.Expensive
+	tests     []string // test files in the package that mention the number
 }
 
-// lawbook is every law of the repository, and what was found wrong while reading it.
-type lawbook struct {
-	laws    []*law
-	oracles []*law
-	errors  []string
+// catalog holds all invariants in the repository and the errors found while collecting them.
+type catalog struct {
+	invariants []*invariant
+	checkers   []*invariant
+	errors     []string
 }
 
-// TestLaws holds laws and code together: what is checked is documented, what is documented is checked, tested or marked,
-// and docs/internals/invariants.md lists it all (go test ./core -run TestLaws -update writes it).
-func TestLaws(t *testing.T) {
-	b := readLaws(t)
-	for _, l := range b.laws {
+// TestInvariants verifies that every checked invariant is documented, that every documented one is checked, tested or
+// marked, and that docs/internals/invariants.md is current. Run it with -update to regenerate the page.
+func TestInvariants(t *testing.T) {
+	b := loadCatalog(t)
+	for _, l := range b.invariants {
 		if l.tier() == "" {
-			t.Errorf("%s: law %s is checked nowhere, no test of the package names it, and its text lacks the mark %s or %s",
+			t.Errorf("%s: invariant %s has no check, is not mentioned by a test in its package, and is not marked %s or %s",
 				l.pkg, l.number, byConstruction, inSimulation)
 		}
 	}
@@ -69,8 +69,8 @@ func TestLaws(t *testing.T) {
 	golden.File(t, invariantsPage, page)
 }
 
-// TestRules_AreWrittenDown: a rule that a comment cites is explained in docs/internals/rules.md.
-func TestRules_AreWrittenDown(t *testing.T) {
+// Every design rule cited in a comment must be explained in docs/internals/rules.md.
+func TestRules_AreDocumented(t *testing.T) {
 	page, err := os.ReadFile(rulesPage)
 	if err != nil {
 		t.Fatal(err)
@@ -91,17 +91,17 @@ func TestRules_AreWrittenDown(t *testing.T) {
 	}
 }
 
-func readLaws(t *testing.T) *lawbook {
+func loadCatalog(t *testing.T) *catalog {
 	t.Helper()
-	b := &lawbook{}
+	b := &catalog{}
 	eachFile(t, func(path string, f *ast.File) {
 		pkg := filepath.ToSlash(filepath.Dir(path))
 		if f.Doc != nil && !strings.HasSuffix(path, "_test.go") && !slices.Contains(restating, pkg) {
-			b.read(pkg, f.Doc)
+			b.parseDoc(pkg, f.Doc)
 		}
 	})
-	slices.SortStableFunc(b.laws, func(x, y *law) int { return cmp.Compare(x.pkg, y.pkg) })
-	b.unique()
+	slices.SortStableFunc(b.invariants, func(x, y *invariant) int { return cmp.Compare(x.pkg, y.pkg) })
+	b.checkUnique()
 	eachFile(t, func(path string, f *ast.File) {
 		if strings.HasSuffix(path, "_test.go") {
 			b.findTests(path, f)
@@ -139,23 +139,23 @@ func eachFile(t *testing.T, visit func(path string, f *ast.File)) {
 }
 
 var (
-	lawLine      = regexp.MustCompile(`^//\t([A-Z]{1,2}-[0-9]+)\s{2,}(\S.*)$`)
-	oracleLine   = regexp.MustCompile(`^//\t(O[0-9]+(?:-search)?)\s{2,}(\S.*)$`)
-	gap          = regexp.MustCompile(`\s{2,}`) // between an oracle's name and its text
-	continuation = regexp.MustCompile(`^//\t\s{2,}(\S.*)$`)
-	numbered     = regexp.MustCompile(`^([A-Z]{1,2}-[0-9]+): `)
+	invariantLine = regexp.MustCompile(`^//\t([A-Z]{1,2}-[0-9]+)\s{2,}(\S.*)$`)
+	checkerLine   = regexp.MustCompile(`^//\t(O[0-9]+(?:-search)?)\s{2,}(\S.*)$`)
+	gap           = regexp.MustCompile(`\s{2,}`) // between a checker's name and its description
+	continuation  = regexp.MustCompile(`^//\t\s{2,}(\S.*)$`)
+	numbered      = regexp.MustCompile(`^([A-Z]{1,2}-[0-9]+): `)
 )
 
-// read takes the laws out of one package's documentation.
-func (b *lawbook) read(pkg string, doc *ast.CommentGroup) {
-	var last *law
+// parseDoc collects the invariants and checkers listed in one package's documentation.
+func (b *catalog) parseDoc(pkg string, doc *ast.CommentGroup) {
+	var last *invariant
 	for _, c := range doc.List {
-		if m := lawLine.FindStringSubmatch(c.Text); m != nil {
-			last = &law{pkg: pkg, number: m[1], text: m[2]}
-			b.laws = append(b.laws, last)
-		} else if m := oracleLine.FindStringSubmatch(c.Text); m != nil {
-			last = &law{pkg: pkg, number: m[1], text: gap.ReplaceAllString(m[2], ": ")}
-			b.oracles = append(b.oracles, last)
+		if m := invariantLine.FindStringSubmatch(c.Text); m != nil {
+			last = &invariant{pkg: pkg, number: m[1], text: m[2]}
+			b.invariants = append(b.invariants, last)
+		} else if m := checkerLine.FindStringSubmatch(c.Text); m != nil {
+			last = &invariant{pkg: pkg, number: m[1], text: gap.ReplaceAllString(m[2], ": ")}
+			b.checkers = append(b.checkers, last)
 		} else if m := continuation.FindStringSubmatch(c.Text); m != nil && last != nil {
 			last.text += " " + m[1]
 		} else {
@@ -164,13 +164,13 @@ func (b *lawbook) read(pkg string, doc *ast.CommentGroup) {
 	}
 }
 
-// unique finds numbers that two laws have.
-func (b *lawbook) unique() {
-	first := map[string]*law{}
-	for _, l := range b.laws {
+// checkUnique reports duplicate invariant numbers.
+func (b *catalog) checkUnique() {
+	first := map[string]*invariant{}
+	for _, l := range b.invariants {
 		other := first[l.number]
 		if other != nil {
-			b.errors = append(b.errors, fmt.Sprintf("%s and %s both have a law %s", other.pkg, l.pkg, l.number))
+			b.errors = append(b.errors, fmt.Sprintf("%s and %s both define invariant %s", other.pkg, l.pkg, l.number))
 		}
 		if other == nil {
 			first[l.number] = l
@@ -178,10 +178,10 @@ func (b *lawbook) unique() {
 	}
 }
 
-// find is the law that a check in pkg means: its own, or else the only one of that number.
-func (b *lawbook) find(pkg, number string) *law {
-	var found *law
-	for _, l := range b.laws {
+// find returns the invariant with the given number, preferring one defined in pkg.
+func (b *catalog) find(pkg, number string) *invariant {
+	var found *invariant
+	for _, l := range b.invariants {
 		if l.number == number && (found == nil || l.pkg == pkg) {
 			found = l
 		}
@@ -190,30 +190,27 @@ func (b *lawbook) find(pkg, number string) *law {
 }
 
 // findChecks finds the calls of Violated in one file.
-func (b *lawbook) findChecks(path string, f *ast.File) {
+func (b *catalog) findChecks(path string, f *ast.File) {
 	pkg := filepath.ToSlash(filepath.Dir(path))
-	dear := dearRanges(f)
+	expensive := expensiveRanges(f)
 	ast.Inspect(f, func(n ast.Node) bool {
 		call, ok := n.(*ast.CallExpr)
 		if !ok || !named(call.Fun, "invariant", "Violated") || len(call.Args) == 0 {
 			return true
 		}
-		text := ""
-		if lit, ok := call.Args[0].(*ast.BasicLit); ok {
-			text, _ = strconv.Unquote(lit.Value)
-		}
+		text := literalText(call.Args[0])
 		m := numbered.FindStringSubmatch(text)
 		if m == nil {
-			b.errors = append(b.errors, fmt.Sprintf("%s: the message of Violated does not begin with the number of a law: %q", path, text))
+			b.errors = append(b.errors, fmt.Sprintf("%s: Violated message does not start with an invariant number: %q", path, text))
 			return true
 		}
 		l := b.find(pkg, m[1])
 		if l == nil {
-			b.errors = append(b.errors, fmt.Sprintf("%s: law %s is checked, and no package documentation lists it", path, m[1]))
+			b.errors = append(b.errors, fmt.Sprintf("%s: invariant %s is checked but not listed in any package documentation", path, m[1]))
 			return true
 		}
-		inDear := slices.ContainsFunc(dear, func(r [2]token.Pos) bool { return r[0] <= call.Pos() && call.Pos() < r[1] })
-		l.dear = inDear && (l.dear || len(l.checks) == 0)
+		guarded := slices.ContainsFunc(expensive, func(r [2]token.Pos) bool { return r[0] <= call.Pos() && call.Pos() < r[1] })
+		l.expensive = guarded && (l.expensive || len(l.checks) == 0)
 		if !slices.Contains(l.checks, path) {
 			l.checks = append(l.checks, path)
 		}
@@ -221,17 +218,43 @@ func (b *lawbook) findChecks(path string, f *ast.File) {
 	})
 }
 
-// dearRanges are the bodies of ifs that ask for invariant.Expensive.
-func dearRanges(f *ast.File) (ranges [][2]token.Pos) {
+// literalText returns the value of a string literal or of a concatenation of literals, and "" for anything else.
+func literalText(e ast.Expr) string {
+	switch e := ast.Unparen(e).(type) {
+	case *ast.BasicLit:
+		text, _ := strconv.Unquote(e.Value)
+		return text
+	case *ast.BinaryExpr:
+		if x, y := literalText(e.X), literalText(e.Y); e.Op == token.ADD && x != "" && y != "" {
+			return x + y
+		}
+	}
+	return ""
+}
+
+func TestLiteralText(t *testing.T) {
+	for expr, want := range map[string]string{`"a"`: "a", `"a" + ("b" + "c")`: "abc", `x + "a"`: "", `f()`: ""} {
+		e, err := parser.ParseExpr(expr)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := literalText(e); got != want {
+			t.Errorf("literalText(%s) = %q, want %q", expr, got, want)
+		}
+	}
+}
+
+// expensiveRanges returns the bodies of the if statements that test invariant.Expensive.
+func expensiveRanges(f *ast.File) (ranges [][2]token.Pos) {
 	ast.Inspect(f, func(n ast.Node) bool {
 		if s, ok := n.(*ast.IfStmt); ok {
-			asks := false
+			guarded := false
 			ast.Inspect(s.Cond, func(n ast.Node) bool {
 				e, ok := n.(ast.Expr)
-				asks = asks || ok && named(e, "invariant", "Expensive")
+				guarded = guarded || ok && named(e, "invariant", "Expensive")
 				return true
 			})
-			if asks {
+			if guarded {
 				ranges = append(ranges, [2]token.Pos{s.Body.Pos(), s.Body.End()})
 			}
 		}
@@ -251,12 +274,12 @@ func named(e ast.Expr, pkg, name string) bool {
 
 var mention = regexp.MustCompile(`\b[A-Z]{1,2}-[0-9]+\b`)
 
-// findTests finds laws that a test names, in a comment or in a text.
-func (b *lawbook) findTests(path string, f *ast.File) {
+// findTests records the invariants that a test file mentions in comments or strings.
+func (b *catalog) findTests(path string, f *ast.File) {
 	pkg := filepath.ToSlash(filepath.Dir(path))
 	note := func(text string) {
 		for _, number := range mention.FindAllString(text, -1) {
-			for _, l := range b.laws {
+			for _, l := range b.invariants {
 				if l.number == number && l.pkg == pkg && !slices.Contains(l.tests, path) {
 					l.tests = append(l.tests, path)
 				}
@@ -274,14 +297,14 @@ func (b *lawbook) findTests(path string, f *ast.File) {
 	})
 }
 
-// tier says how the law is kept; "" for nobody knows.
-func (l *law) tier() string {
+// tier returns how the invariant is enforced, or "" if it is not.
+func (l *invariant) tier() string {
 	outside := func(path string) bool { return !strings.HasPrefix(path, "sim/") }
 	switch {
 	case len(l.checks) > 0 && !slices.ContainsFunc(l.checks, outside):
 		return "simulation"
-	case len(l.checks) > 0 && l.dear:
-		return "dear"
+	case len(l.checks) > 0 && l.expensive:
+		return "expensive"
 	case len(l.checks) > 0:
 		return "always"
 	case strings.Contains(l.text, byConstruction):
@@ -294,27 +317,27 @@ func (l *law) tier() string {
 	return ""
 }
 
-// page is docs/internals/invariants.md.
-func (b *lawbook) page() string {
+// page renders docs/internals/invariants.md.
+func (b *catalog) page() string {
 	var w strings.Builder
 	w.WriteString(pageHead)
 	pkg := ""
-	for _, l := range b.laws {
+	for _, l := range b.invariants {
 		if l.pkg != pkg {
 			pkg = l.pkg
-			fmt.Fprintf(&w, "\n### %s\n\n| law | what always holds | tier | checked in | tests that name it |\n|---|---|---|---|---|\n", pkg)
+			fmt.Fprintf(&w, "\n### %s\n\n| invariant | statement | tier | checked in | mentioned in tests |\n|---|---|---|---|---|\n", pkg)
 		}
-		fmt.Fprintf(&w, "| %s | %s | %s | %s | %s |\n", l.number, worker(l.text), l.tier(), places(l.pkg, l.checks), places(l.pkg, l.tests))
+		fmt.Fprintf(&w, "| %s | %s | %s | %s | %s |\n", l.number, tableCell(l.text), l.tier(), formatFiles(l.pkg, l.checks), formatFiles(l.pkg, l.tests))
 	}
-	w.WriteString(oracleHead)
-	for _, l := range b.oracles {
-		fmt.Fprintf(&w, "| %s | %s | `%s` |\n", l.number, worker(l.text), l.pkg)
+	w.WriteString(checkerHead)
+	for _, l := range b.checkers {
+		fmt.Fprintf(&w, "| %s | %s | `%s` |\n", l.number, tableCell(l.text), l.pkg)
 	}
 	return w.String()
 }
 
-// cell is text that stays in its cell.
-func worker(text string) string {
+// tableCell removes the marks from text and escapes it for a Markdown table.
+func tableCell(text string) string {
 	for _, mark := range []string{byConstruction, inSimulation} {
 		text = strings.ReplaceAll(text, " "+mark, "")
 	}
@@ -322,8 +345,8 @@ func worker(text string) string {
 	return strings.TrimSpace(text)
 }
 
-// places are files, those of pkg by name alone.
-func places(pkg string, files []string) string {
+// formatFiles lists files as code spans, omitting the directory for those in pkg.
+func formatFiles(pkg string, files []string) string {
 	names := make([]string, len(files))
 	for i, f := range files {
 		names[i] = "`" + strings.TrimPrefix(f, pkg+"/") + "`"
@@ -331,35 +354,35 @@ func places(pkg string, files []string) string {
 	return strings.Join(names, ", ")
 }
 
-const pageHead = `# Invariants: the laws, and who keeps them
+const pageHead = `# Invariants
 
-Generated from the package documentation by ` + "`core/invariants_test.go`" + ` (go test ./core -run TestLaws -update). Do not edit it: edit the
-documentation of the package that keeps the law.
+This page is generated from the package documentation. To change it, edit the documentation of the package that
+owns the invariant and run ` + "`go test ./core -run TestInvariants -update`" + `.
 
-A law is a plain if in the code that could break it; breaking one ends the process with the law's number (` + "`core/invariant`" + `).
-Bytes from a client or a disk never trip a law: they get an answer, an error or a refusal.
+An invariant is checked by a plain if statement in the code that could violate it. A violation stops the process
+with the invariant's number (see ` + "`core/invariant`" + `). Bad input from a client or a disk never violates an
+invariant: it produces an error.
 
-| tier | what keeps the law |
+| tier | how the invariant is enforced |
 |---|---|
-| always | a check in every build, in O(1) |
-| dear | a check in builds with the tag ` + "`invariants`" + ` or the race detector |
-| construction | there is no code that could break it: one writer, one type, one caller |
-| simulation | an oracle, or the simulated disk: it takes more than one machine, or more than one moment, to see it |
-| tests | tests of the package that name it |
+| always | an O(1) check in every build |
+| expensive | a check in builds with the ` + "`invariants`" + ` tag or the race detector |
+| construction | the structure of the code rules out a violation, for example with a single writer or caller |
+| simulation | a simulator checker or the simulated disk, because it spans several state machines or steps |
+| tests | tests in the package that mention it |
 
-J-4 is a law; WAL4, without a dash, is a rule of the design: see [RULES](../internals/rules.md).
-The prefix K is used twice: by core/broker and by net/kafka.
+Numbers with a dash, such as J-4, are invariants. Those without, such as WAL4, are [design rules](rules.md).
 
-## Laws by package
+## Invariants by package
 `
 
-const oracleHead = `
-## Oracles of the simulator
+const checkerHead = `
+## Simulator checkers
 
-They share no code with what they judge. O9 (` + "`sim/world`" + `): what a produce answer acknowledges is in the durable image of the disk when the
-answer leaves. Broken laws of the table above, halts without a reason, answers that no broker may give and runs that do not come to an
-end are verdicts too.
+Checkers share no code with the system they check. In addition to those below, O9 (` + "`sim/world`" + `) checks that
+acknowledged records are durable on the simulated disk when the produce response is sent. A run also fails on an
+invariant violation, an unexplained halt or an invalid response, or if it does not finish.
 
-| oracle | what it demands | package |
+| checker | property | package |
 |---|---|---|
 `

@@ -19,17 +19,17 @@ import (
 	"github.com/highwater-log/highwater/core/coretest/golden"
 )
 
-// escape is the comment that lets one line of the core be impure, with its reason.
+// escape is the comment that exempts one line from the purity check. A reason must follow it.
 const escape = "//pure:ok"
 
-// impure are imports that bring in a clock, chance, other threads or the world.
+// impure lists imports that give access to clocks, randomness, concurrency or I/O.
 var impure = []string{
 	"context", "io", "log", "log/slog", "math/rand", "math/rand/v2", "net", "os", "reflect", "runtime", "sync",
 	"sync/atomic", "syscall", "time",
 }
 
-// TestPurity holds that the core is a function of its events: in no package below core/ is there a goroutine, a
-// channel, a select, a range over a map, a float, a variable of a package, an init, a bare panic or an impure import.
+// TestPurity checks that the core is deterministic. No package below core/ may use goroutines, channels, select, map
+// iteration, floats, package variables, init functions, a bare panic or an impure import.
 func TestPurity(t *testing.T) {
 	core := load(t)
 	escapes := map[string]int{}
@@ -51,7 +51,7 @@ func TestPurity(t *testing.T) {
 	compareEscapes(t, escapes)
 }
 
-// compareEscapes holds the number of escapes per package against the golden file.
+// compareEscapes compares the number of escapes per package with the golden file.
 func compareEscapes(t *testing.T, escapes map[string]int) {
 	var got strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(escapes)) {
@@ -60,21 +60,21 @@ func compareEscapes(t *testing.T, escapes map[string]int) {
 	golden.File(t, "testdata/pure_escapes.txt", got.String())
 }
 
-// source is the core as parsed and typed.
+// source holds the parsed and type-checked core packages.
 type source struct {
 	fset     *token.FileSet
 	std      types.Importer
 	packages map[string]*pkg // by import path
 }
 
-// pkg is one package without its tests. Files that the build leaves out (other tags) are parsed but not typed.
+// pkg is one package without its tests. Files excluded by build tags are parsed but not type-checked.
 type pkg struct {
 	files    []*ast.File
 	built    []*ast.File
 	info     *types.Info
 	types    *types.Package
 	checking bool
-	broken   error // the first error that is this package's own
+	broken   error // first error not caused by a dependency
 }
 
 // load parses every package below core/.
@@ -96,7 +96,7 @@ func load(t *testing.T) *source {
 		s.add(module+"core/"+path.Dir(file), file, string(text), included)
 	}
 	if len(s.packages) < 10 {
-		t.Fatalf("only %d packages were found: the test looks at the wrong place", len(s.packages))
+		t.Fatalf("found only %d packages; is the working directory wrong?", len(s.packages))
 	}
 	return s
 }
@@ -106,7 +106,7 @@ func newSource() *source {
 	return &source{fset: fset, std: importer.ForCompiler(fset, "source", nil), packages: map[string]*pkg{}}
 }
 
-// add parses one file into its package. One that does not parse breaks it.
+// add parses a file into its package. A syntax error marks the package as broken.
 func (s *source) add(pkgPath, file, text string, built bool) {
 	p := s.packages[pkgPath]
 	if p == nil {
@@ -124,8 +124,8 @@ func (s *source) add(pkgPath, file, text string, built bool) {
 	}
 }
 
-// Import gives the type checker another package. A broken one is given as far as it goes, so that only its own subtest
-// fails. The accelerated CRC is typed as the standard library's, whose interface it promises to keep.
+// Import implements types.Importer. A broken package is returned partially checked, so that only its own subtest
+// fails. The accelerated CRC package is replaced by hash/crc32, which has the same API.
 func (s *source) Import(pkgPath string) (*types.Package, error) {
 	switch {
 	case s.packages[pkgPath] != nil:
@@ -136,7 +136,7 @@ func (s *source) Import(pkgPath string) (*types.Package, error) {
 	return s.std.Import(pkgPath)
 }
 
-// check types a package, and those it imports before it.
+// check type-checks a package after its dependencies.
 func (s *source) check(pkgPath string) *pkg {
 	p := s.packages[pkgPath]
 	if p.types != nil || p.checking {
@@ -149,7 +149,7 @@ func (s *source) check(pkgPath string) *pkg {
 		for _, spec := range f.Imports {
 			target, _ := strconv.Unquote(spec.Path.Value)
 			if d := s.packages[target]; d != nil && (d.checking && d.types == nil || s.check(target).broken != nil) {
-				blame = false // its errors may come from there
+				blame = false // errors may be caused by the dependency
 			}
 		}
 	}
@@ -162,7 +162,7 @@ func (s *source) check(pkgPath string) *pkg {
 	return p
 }
 
-// findings lists what is impure in a package and not escaped, and counts the escapes.
+// findings returns a package's impurities that have no escape, and the number of escapes.
 func (s *source) findings(p *pkg) (found []string, escaped int) {
 	for _, file := range p.files {
 		excused := map[int]bool{}

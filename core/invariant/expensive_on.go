@@ -2,5 +2,6 @@
 
 package invariant
 
-// Expensive turns on laws that cost more than O(1) per step: builds with the tag invariants, or with the race detector.
+// Expensive enables checks that cost more than O(1) per step. It is true with the invariants build tag or the race
+// detector.
 const Expensive = true

@@ -1,27 +1,27 @@
-// Package invariant is where broken laws end.
+// Package invariant reports invariant violations.
 //
-// A law is a plain if in the code that could break it:
+// An invariant is checked with a plain if statement in the code that could violate it:
 //
 //	if r.hw > l.End() {
 //		invariant.Violated("R-3: high watermark %d above log end %d", r.hw, l.End())
 //	}
 //
-// The message begins with the number under which docs/internals/invariants.md lists the law. Violated panics with a Violation: the
-// server dumps the last trace lines and dies, the simulator fails the run and names the oracle. Laws are always on;
-// those that cost more than O(1) hide behind Expensive, a constant of the build.
+// The message starts with the invariant's number in docs/internals/invariants.md. On a violation the server dumps its
+// recent trace and exits, and the simulator fails the run. Checks are enabled in every build, except that those
+// costing more than O(1) are guarded by Expensive.
 package invariant
 
 import "fmt"
 
-// Violation is the panic value of a broken law.
+// Violation is the value with which Violated panics.
 type Violation struct{ Text string }
 
-// Error makes a Violation printable where panics are caught.
-func (v Violation) Error() string { return "law broken: " + v.Text }
+// Error implements error.
+func (v Violation) Error() string { return "invariant violated: " + v.Text }
 
-// Violated reports that a law does not hold. It does not return.
+// Violated panics with a Violation that holds the formatted message.
 //
 //go:noinline
 func Violated(format string, args ...any) {
-	panic(Violation{Text: fmt.Sprintf(format, args...)}) //pure:ok the one place where the core may stop
+	panic(Violation{Text: fmt.Sprintf(format, args...)}) //pure:ok the only panic allowed in the core
 }

@@ -2,8 +2,8 @@ package journal
 
 import "github.com/highwater-log/highwater/core/event"
 
-// Close ends the journal of a store that stops: nothing is staged any more, and no chunk is prepared for later. One that is being
-// prepared is left as it is, like by a crash: the next recovery takes it from there.
+// Close stops preparing chunks and releases the journal's memory. The caller must not stage entries afterwards. A
+// partly prepared chunk is left for the next recovery, as after a crash.
 func (j *Journal) Close(out *event.Buf) {
 	j.ended = true
 	if j.slab.memory != nil {
@@ -12,5 +12,5 @@ func (j *Journal) Close(out *event.Buf) {
 	j.slab = slab{}
 }
 
-// Quiet reports whether no disk operation of the journal is under way.
-func (j *Journal) Quiet() bool { return len(j.flight) == 0 && !j.prepare.busy }
+// Quiet reports whether the journal has no frame or chunk preparation in flight.
+func (j *Journal) Quiet() bool { return len(j.inFlight) == 0 && !j.prepare.busy }

@@ -9,9 +9,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// disk is the smallest disk that can lie to a journal: it holds chunk files, completes operations in any order, and at
-// a crash keeps of every operation in flight any subset of sectors. Sizes and directory entries are volatile until
-// synced.
+// disk is a minimal fault-injecting disk for chunk files. It completes operations in any order, and a crash persists
+// any subset of the sectors of in-flight writes. File sizes and directory entries are volatile until synced.
 type disk struct {
 	files   map[int64]*file
 	pending []event.Effect
@@ -20,9 +19,9 @@ type disk struct {
 }
 
 type file struct {
-	data    []byte
-	sized   int  // bytes of data that survive a crash for sure
-	entered bool // the directory entry survives
+	data       []byte
+	syncedSize int  // file size guaranteed to survive a crash
+	dirSynced  bool // the directory entry is durable
 }
 
 func newDisk() *disk { return &disk{files: map[int64]*file{}, bad: map[int64][]Span{}} }
@@ -36,12 +35,12 @@ func (d *disk) numbers() []int64 {
 	return list
 }
 
-// take queues what the journal ordered.
+// take queues the journal's disk effects.
 func (d *disk) take(out *event.Buf) {
 	for _, e := range out.Effects() {
 		if e.Op == event.OpRelease {
 			for i := range e.Memory.Bytes {
-				e.Memory.Bytes[i] = 0xdb // it is somebody else's now
+				e.Memory.Bytes[i] = 0xdb // expose use after release
 			}
 			continue
 		}
@@ -65,7 +64,7 @@ func (d *disk) finish(i int, now event.Time) *event.Event {
 		for _, n := range d.numbers() {
 			ev.Files = append(ev.Files, event.FileInfo{File: chunkFile(e.File.Store, n), Size: int64(len(d.files[n].data))})
 		}
-		ev.Files = append(ev.Files, event.FileInfo{}) // a name that nobody knows
+		ev.Files = append(ev.Files, event.FileInfo{}) // an unrecognized file name
 	case event.OpReadFile:
 		d.read(&e, f, ev)
 	case event.OpCreateFile:
@@ -83,16 +82,16 @@ func (d *disk) finish(i int, now event.Time) *event.Event {
 	case event.OpTruncateFile:
 		f.data = f.data[:e.Length]
 	case event.OpWriteFile:
-		if !e.Durable || !f.entered || f.sized < int(e.Offset)+len(e.Data) {
+		if !e.Durable || !f.dirSynced || f.syncedSize < int(e.Offset)+len(e.Data) {
 			panic("frame written to a chunk that is not durable")
 		}
 		copy(f.data[e.Offset:], e.Data)
 		ev.N = int64(len(e.Data))
 	case event.OpSyncFile:
-		f.sized = len(f.data)
+		f.syncedSize = len(f.data)
 	case event.OpSyncDir:
 		for _, n := range d.numbers() {
-			d.files[n].entered = true
+			d.files[n].dirSynced = true
 		}
 	case event.OpRemoveFile:
 		delete(d.files, e.File.Base)
@@ -115,7 +114,7 @@ func (d *disk) read(e *event.Effect, f *file, ev *event.Event) {
 	ev.N = int64(len(ev.Data))
 }
 
-// crash cuts the power: of each write in flight any subset of sectors arrived; what was not synced may be gone.
+// crash simulates power loss: in-flight writes are torn, and unsynced metadata may be lost.
 func (d *disk) crash(t *rapid.T) {
 	for _, e := range d.pending {
 		f := d.files[e.File.Base]
@@ -138,10 +137,10 @@ func (d *disk) crash(t *rapid.T) {
 	d.pending = nil
 	for _, n := range d.numbers() {
 		f := d.files[n]
-		if !f.entered && rapid.Bool().Draw(t, "entry lost") {
+		if !f.dirSynced && rapid.Bool().Draw(t, "entry lost") {
 			delete(d.files, n)
-		} else if f.sized < len(f.data) && rapid.Bool().Draw(t, "size lost") {
-			f.data = f.data[:f.sized+rapid.IntRange(0, len(f.data)-f.sized).Draw(t, "size")]
+		} else if f.syncedSize < len(f.data) && rapid.Bool().Draw(t, "size lost") {
+			f.data = f.data[:f.syncedSize+rapid.IntRange(0, len(f.data)-f.syncedSize).Draw(t, "size")]
 		}
 	}
 }
@@ -149,12 +148,12 @@ func (d *disk) crash(t *rapid.T) {
 func TestDisk_TearsWrites(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		d := newDisk()
-		d.files[0] = &file{data: make([]byte, 8192), sized: 8192, entered: true}
+		d.files[0] = &file{data: make([]byte, 8192), syncedSize: 8192, dirSynced: true}
 		d.pending = []event.Effect{{Op: event.OpWriteFile, File: event.File{Kind: event.FileChunk}, Offset: 4096,
 			Data: bytes.Repeat([]byte{1}, 4096), Durable: true}}
 		d.crash(t)
 		if bytes.ContainsAny(d.files[0].data[:4096], "\x01") {
-			t.Fatal("a crash wrote outside the write")
+			t.Fatal("crash modified bytes outside the in-flight write")
 		}
 	})
 }

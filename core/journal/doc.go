@@ -1,55 +1,68 @@
-// Package journal is the one thing that a store writes before it acknowledges: a ring of flush groups in recycled chunk
-// files. Its cost does not depend on the number of partitions: everything that happened in one turn of the loop, to any
-// partition, is one frame, one write, one flush.
+// Package journal implements a store's write-ahead log, with group commit, as a ring of recycled chunk files. All
+// changes from one turn (event-loop iteration) form one flush group and are written as one frame with one flush,
+// however many partitions they touch.
 //
 //	Stage Stage Stage   EndTurn          completion
 //	     \   |   /         |                 |
-//	    open group  -->  frame in flight --> durable, by contiguous prefix --> acknowledged by the store
+//	    open group  -->  frame in flight --> durable, in sequence order --> acknowledged by the store
 //	                       |
 //	  +--------------------v--------------------------------------------------+
 //	  | chunk 2: [frame 41][frame 42][frame 43]........ | chunk 0: free | ... |   the ring
 //	  +-----------------------------------------------------------------------+
-//	     ^ frames below the reuse bound, which a durable checkpoint of the store covers, may be overwritten
+//	     ^ frames covered by a durable checkpoint of the store may be overwritten
 //
-// The life of a frame: it opens with the first Stage of a turn; the batch is copied once, into the frame's memory, and
-// that copy is what readers get as long as they keep it. EndTurn submits it, if fewer than InFlight frames are in
-// flight; else it grows, and what does not fit into MaxFrame waits behind it. At submission it gets its place, its
-// header and the claim "every frame below Durable is durable". Its completion counts when all frames before it are
-// complete. Where only the reserve has room, a frame of control entries grows in memory until Demand says that somebody
-// needs it: the checkpoint that frees the ring does. When the journal falls silent, a seal follows that carries the claim
-// past it. A frame with direct entries, whose bytes go to their segments at the same time, counts when these are there too
-// (riders.go). When a checkpoint covers it, Reuse frees its chunk, and a later lap writes over it. frame.go has the layout, ring.go the places, prepare.go the
-// chunk files.
+// # Writing
 //
-// The life of an incarnation: Recover reads every chunk, Judge gives the verdict; the store makes what was recovered
-// durable in its segments, writes a superblock with a fresh incarnation, and calls Begin. Frames of older incarnations
-// are dead from then on, so a tail that was cut once never comes back.
+// Stage copies a payload into the open group, and readers share that one copy. EndTurn submits the group unless
+// Config.InFlight frames are already in flight; in that case the group keeps growing, and overflow beyond
+// Config.MaxFrame queues after it. A frame is durable once it, its dependent writes (dependent_writes.go) and all
+// earlier frames have completed. After a checkpoint, Reuse frees the chunks it covers.
 //
-// The verdict (judge.go). D is the largest bound that the superblock or any frame of the incarnation claims as durable.
+// Each frame header lists its entries (the frame's directory), repeats the previous frame's directory, and records
+// the sequence number below which all frames were durable at submission. When the journal goes idle it writes a seal:
+// an empty frame that records that the last frames are durable too.
 //
-//	frame below D, payload bad               that entry is Damage, everything else of the frame stays
-//	frame below D, header bad or missing     the copy of its directory in the next frame names what was lost: Damage
-//	                                         for each payload; control entries are whole and stay
-//	the same, and the next frame gone too    Lost: nobody can say what was in it
-//	frame at or above D, bad or missing      the torn tail of a crash: cut, later frames are dropped
-//	direct entry whose bytes are not there   the store says so, which alone looks into segments: Cut or Lose, by the same line
-//	block that the disk refuses to give      never a torn tail: corruption, wherever it lies
-//	the end of a file that was cut           the same (short.go)
-//	frame of a later incarnation             Lost: the superblock is an old copy
+// Part of the ring is reserved for control entries, which have no payload. When only this reserve is left, they
+// collect in memory until ForceSubmit, which the checkpoint that frees the ring calls.
 //
-// Laws (invariant.Violated):
+// See frame.go for the format, ring.go for placement and prepare.go for chunk files.
+//
+// # Recovery
+//
+// Recover reads every chunk and calls Validate. The store then makes the recovered data durable in its segments,
+// writes a superblock with a new incarnation number, and calls Begin. Frames of earlier incarnations are ignored from
+// then on, so a discarded tail cannot reappear.
+//
+// D, the durable bound, is the highest bound recorded in the superblock or in any frame of the incarnation. It
+// distinguishes corruption from a write torn by a crash:
+//
+//	below D, bad payload                 Damage for that entry; the rest of the frame is kept
+//	below D, bad or missing header       rebuilt from the next frame's copy of the directory: control
+//	                                     entries are kept, and each payload is Damage
+//	the same, next frame also missing    Lost: the contents are unknown
+//	at or above D, bad or missing        torn tail: this and all later frames are discarded
+//	direct write absent from segment     found by the store, which calls MarkDamaged below D, else DiscardTorn
+//	unreadable block                     always corruption, never a torn tail
+//	truncated chunk file                 the same (short_chunk.go)
+//	frame of a later incarnation         Lost: the superblock is stale
+//
+// Invariants:
 //
 //	J-1   Frames are submitted in sequence order, and durable <= submitted <= open.
-//	J-2   A frame lies inside one chunk, behind the frames before it.
-//	J-3   A frame and its header keep their bounds, and the header repeats the previous frame's directory whole.
-//	J-4   Only durable frames are given up for reuse.
-//	J-5   A header never claims its own or a later frame as durable.
-//	J-6   A full ring holds back no more than the reserve of control entries: the store checkpoints in time.
-//	J-7   Callers stage only when Ready, payloads only with kinds that have one and up to MaxPayload; Begin comes once.
-//	J-8   An incarnation is newer, and begins above, everything that recovery saw.
-//	J-9   A frame counts when its own write and the direct writes that it refers to are complete, each told once.
-//	J-10  A frame that anybody is told of lies in a chunk that the superblock counts. (by construction)
+//	J-2   A frame lies within one chunk, after the earlier frames in that chunk.
+//	J-3   A frame and its header respect their size limits, and the header holds a complete copy of the
+//	      previous frame's directory.
+//	J-4   Only durable frames are released for reuse.
+//	J-5   A header never records its own frame or a later one as durable.
+//	J-6   While the ring is full, at most the reserve plus one frame waits in memory: the store checkpoints
+//	      in time.
+//	J-7   Begin is called once. Entries are staged only when Ready, with a payload only if their kind has
+//	      one, and of at most MaxPayload bytes.
+//	J-8   A new incarnation has a higher number and first sequence number than any that recovery found.
+//	J-9   A frame is durable only when its own write and its dependent writes have completed, each reported
+//	      once.
+//	J-10  Every acknowledged frame lies in a chunk that is recorded in the superblock. (by construction)
 //
-// What it does not do: it knows no offsets, no batches and no segments; it does not decide when to checkpoint, when to
-// acknowledge or what damage means for a partition; it repairs nothing.
+// The journal does not interpret batches or segments, and repairs nothing. The store decides when to checkpoint, when
+// to acknowledge, and what damage means for a partition.
 package journal

@@ -7,13 +7,13 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// HasPayload reports whether entries of this kind carry bytes in the frame's body. The others are control entries:
-// they are whole wherever their directory is.
+// HasPayload reports whether entries of this kind have data in the frame body. The others are control entries, which
+// can be recovered from either copy of the directory.
 func (k EntryKind) HasPayload() bool {
 	return k == EntryAppend || k == EntryPrefix || k == EntryDirect || k == EntryKnown
 }
 
-// String names a kind in dumps and messages.
+// String returns the name used in dumps and messages.
 func (k EntryKind) String() string {
 	switch k {
 	case EntryAppend:
@@ -44,7 +44,7 @@ func (k EntryKind) String() string {
 	return "kind-" + strconv.Itoa(int(k))
 }
 
-// encodeEntry writes e into the first entrySize bytes of p, which are zero.
+// encodeEntry writes e to the first entrySize bytes of p, which must be zeroed.
 func encodeEntry(p []byte, e *Entry) {
 	be := binary.BigEndian
 	p[0] = byte(e.Kind)
@@ -58,8 +58,8 @@ func encodeEntry(p []byte, e *Entry) {
 	be.PutUint32(p[56:], e.CRC)
 }
 
-// decodeEntry reads the first entrySize bytes of p. It refuses kinds that this version does not write, and lengths that
-// their kind cannot have.
+// decodeEntry decodes the first entrySize bytes of p. It rejects unknown kinds, and lengths that are invalid for the
+// kind.
 func decodeEntry(p []byte) (e Entry, ok bool) {
 	be := binary.BigEndian
 	e = Entry{
@@ -81,7 +81,7 @@ func decodeEntry(p []byte) (e Entry, ok bool) {
 	return e, e.Len == 0 && e.CRC == 0
 }
 
-// decodeEntries reads n entries from p, which is long enough.
+// decodeEntries decodes n entries from p, which must be long enough.
 func decodeEntries(p []byte, n int) (list []Entry, ok bool) {
 	if n == 0 {
 		return nil, true
@@ -95,7 +95,7 @@ func decodeEntries(p []byte, n int) (list []Entry, ok bool) {
 	return list, true
 }
 
-// payloadLen is the bytes of body that a directory describes.
+// payloadLen returns the total payload size of the entries in bytes.
 func payloadLen(list []Entry) int64 {
 	n := int64(0)
 	for i := range list {

@@ -8,44 +8,44 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// A frame as it lies in its chunk, from a block boundary on. All numbers are big-endian.
+// On-disk frame layout. A frame starts at a block boundary. All integers are big-endian.
 //
 //	   0        4       6        8       12        16            24         32          40
 //	   +--------+-------+--------+-------+---------+-------------+----------+-----------+
 //	 0 | magic  | ver-  | header | keyed | entries | incarnation | sequence | durable   |  header blocks:
-//	   | "HWJF" | sion  | blocks | CRC   |         |             |          | through   |  read, checked and
-//	   +--------+-------+--------+-------+---------+-------------+----------+-----------+  believed as a whole
-//	40 | chunk  | block in chunk | body bytes | previous header's CRC | entries of copy  |
-//	   | (4)    | (4)            | (4)        | (4)                   | (4)    | 0 (4)   |
-//	   +--------+----------------+------------+-----------------------+--------+---------+
-//	64 | directory: one entry of 64 bytes per thing that happened                        |
-//	   |   kind(1) 0(3) partition(4) topic(16) epoch(4) len(4) base(8) end(8) pos(8)      |
-//	   |   crc(4) 0(4)                                                                   |
-//	   +---------------------------------------------------------------------------------+
-//	   | copy of the previous frame's directory (WAL3), same entries                       |
-//	   +---------------------------------------------------------------------------------+
-//	   | zeros up to the next block                                                      |
-//	   +=================================================================================+
-//	   | body: the payloads back to back, in directory order; each is covered by the     |  body blocks: a flipped
-//	   | CRC of its own entry                                                            |  byte costs one entry
-//	   +---------------------------------------------------------------------------------+
-//	   | zeros up to the next block (not checked: nothing is read from them)             |
-//	   +---------------------------------------------------------------------------------+
+//	   | "HWJF" | sion  | blocks | CRC   |         |             |          | bound     |  valid or invalid
+//	   +--------+-------+--------+-------+---------+-------------+----------+-----------+  as a whole
+//	40 | chunk  | block in chunk | body bytes | previous header's CRC | copied  | 0     |
+//	   | (4)    | (4)            | (4)        | (4)                   | entries | (4)   |
+//	   +--------+----------------+------------+-----------------------+---------+-------+
+//	64 | directory, 64 bytes per entry:                                                 |
+//	   |   kind(1) 0(3) partition(4) topic(16) epoch(4) len(4) base(8) end(8) pos(8)    |
+//	   |   crc(4) 0(4)                                                                  |
+//	   +--------------------------------------------------------------------------------+
+//	   | copy of the previous frame's directory (WAL3), in the same format              |
+//	   +--------------------------------------------------------------------------------+
+//	   | zero padding to the next block                                                 |
+//	   +================================================================================+
+//	   | body: the payloads, concatenated in directory order; each is covered by the    |  body blocks: a bad
+//	   | CRC in its entry                                                               |  byte loses one entry
+//	   +--------------------------------------------------------------------------------+
+//	   | zero padding to the next block (not verified)                                  |
+//	   +--------------------------------------------------------------------------------+
 //
-// The keyed CRC is CRC-32C(directory secret || header blocks with the CRC field zero). It binds chunk and block, so
-// bytes of a frame are a frame only in the place that they were written for, and only in the directory whose secret
-// made them: payload that imitates a frame, misdirected writes and foreign rings are noise.
+// The keyed CRC is CRC-32C(Superblock.Secret || header blocks with the CRC field zeroed). It covers the chunk and
+// block numbers, so a frame is valid only at its intended position in its own data directory. This rejects payloads
+// that imitate a frame, misdirected writes, and chunks from another journal.
 const (
 	fixedSize      = 64
 	entrySize      = 64
 	crcAt          = 8
 	frameMagic     = 0x48574a46 // "HWJF"
-	frameVersion   = 2          // what is written; 1 is the same without direct entries, and read
+	frameVersion   = 2          // version 1 has no direct entries and is still readable
 	maxChunkNumber = 1<<31 - 1
 )
 
-// Sizes that the layout rests on, checked by the compiler (a negative unsigned constant does not compile): entries never
-// straddle a block, and the largest block number, chunk number and header fit their fields.
+// Compile-time checks (a negative unsigned constant does not compile): entries never straddle a block, and the
+// largest block number, chunk number and header size fit their fields.
 const (
 	_ = -uint(event.BlockSize % entrySize)
 	_ = -uint(fixedSize % entrySize)
@@ -54,28 +54,28 @@ const (
 	_ = uint16(maxFrameSize / 4 / event.BlockSize)
 )
 
-// Header is what the header blocks of a frame say.
+// Header is the decoded header of a frame.
 type Header struct {
 	Incarnation uint64
 	Seq         uint64
-	Durable     uint64 // every frame with a lower sequence number was durable when this one was submitted
-	Chunk       int64  // number of the chunk that the frame was written into
-	Offset      int64  // byte in the chunk at which it begins
+	Durable     uint64 // all frames below this were durable when this frame was submitted
+	Chunk       int64  // chunk number
+	Offset      int64  // byte offset in the chunk
 	HeaderLen   int    // bytes of the header blocks
 	BodyLen     int    // bytes of payload
-	CRC         uint32 // keyed, of the header blocks
+	CRC         uint32 // keyed CRC of the header blocks
 	Previous    uint32 // CRC of the frame Seq-1; 0 for the first of an incarnation
 	Entries     []Entry
 	Copy        []Entry // directory of the frame Seq-1
 }
 
-// Size is the bytes that the frame takes in its chunk.
-func (h *Header) Size() int { return h.HeaderLen + blocksUp(h.BodyLen) }
+// Size returns the frame's size on disk in bytes.
+func (h *Header) Size() int { return h.HeaderLen + alignUp(h.BodyLen) }
 
-// headerSize is the size in bytes of header blocks with n entries and m copied ones.
-func headerSize(n, m int) int { return blocksUp(fixedSize + (n+m)*entrySize) }
+// headerSize returns the size in bytes of a header with n entries and m copied entries.
+func headerSize(n, m int) int { return alignUp(fixedSize + (n+m)*entrySize) }
 
-// encodeHeader writes h into dst, which is zero and exactly headerSize long, and returns the keyed CRC.
+// encodeHeader writes h to dst, which must be zeroed and exactly headerSize long, and returns the keyed CRC.
 func encodeHeader(dst []byte, secret *[16]byte, h *Header) uint32 {
 	be := binary.BigEndian
 	be.PutUint32(dst, frameMagic)
@@ -99,17 +99,17 @@ func encodeHeader(dst []byte, secret *[16]byte, h *Header) uint32 {
 		encodeEntry(p, &h.Copy[i])
 		p = p[entrySize:]
 	}
-	sum := keyedSum(secret, dst)
+	sum := keyedChecksum(secret, dst)
 	be.PutUint32(dst[crcAt:], sum)
 	return sum
 }
 
-// decodeHeader reads the frame at byte offset of the chunk whose bytes from there to its end are p. What
-// encodeHeader did not make for this place is no frame. Nothing is allocated before the keyed CRC agreed, and then no
-// more than p's own bytes describe.
+// decodeHeader decodes the frame at the given offset of a chunk; p is the rest of the chunk from there. It rejects
+// anything that encodeHeader did not write for this position. It allocates only after the keyed CRC matches, and then
+// in proportion to len(p).
 func decodeHeader(p []byte, secret *[16]byte, chunk, offset int64) (h Header, ok bool) {
 	be := binary.BigEndian
-	if len(p) < event.BlockSize || be.Uint32(p) != frameMagic || !readable(be.Uint16(p[4:])) {
+	if len(p) < event.BlockSize || be.Uint32(p) != frameMagic || !supportedVersion(be.Uint16(p[4:])) {
 		return h, false
 	}
 	h = Header{
@@ -132,7 +132,7 @@ func decodeHeader(p []byte, secret *[16]byte, chunk, offset int64) (h Header, ok
 	case h.HeaderLen != headerSize(n, m) || h.BodyLen > len(p)-h.HeaderLen ||
 		h.Durable > h.Seq || h.Seq == math.MaxUint64:
 		return h, false
-	case keyedSum(secret, p[:h.HeaderLen]) != h.CRC:
+	case keyedChecksum(secret, p[:h.HeaderLen]) != h.CRC:
 		return h, false
 	}
 	h.Entries, ok = decodeEntries(p[fixedSize:], n)
@@ -143,11 +143,11 @@ func decodeHeader(p []byte, secret *[16]byte, chunk, offset int64) (h Header, ok
 	return h, ok
 }
 
-// readable reports whether frames of that version are frames to this build.
-func readable(version uint16) bool { return version >= 1 && version <= frameVersion }
+// supportedVersion reports whether this build can read frames of the given version.
+func supportedVersion(version uint16) bool { return version >= 1 && version <= frameVersion }
 
-// keyedSum is the keyed CRC of header blocks, whatever their CRC field holds.
-func keyedSum(secret *[16]byte, p []byte) uint32 {
+// keyedChecksum returns the keyed CRC of header blocks, ignoring their CRC field.
+func keyedChecksum(secret *[16]byte, p []byte) uint32 {
 	var zero [4]byte
 	sum := record.Checksum(secret[:])
 	sum = record.ChecksumUpdate(sum, p[:crcAt])

@@ -17,8 +17,8 @@ import (
 
 var testSecret = [16]byte{0xde, 0xad, 15: 0x42}
 
-// sample is a header that uses every field.
-func sample() Header {
+// sampleHeader returns a header with every field set.
+func sampleHeader() Header {
 	topic := event.UUID{0: 0xaa, 15: 0xbb}
 	return Header{
 		Incarnation: 7, Seq: 0x1122334455667788, Durable: 0x1122334455667787, Chunk: 3, Offset: 5 * event.BlockSize,
@@ -40,46 +40,46 @@ func encoded(h *Header) []byte {
 }
 
 func TestFrame_BytesAreGolden(t *testing.T) {
-	h := sample()
+	h := sampleHeader()
 	p := encoded(&h)
-	golden.File(t, "testdata/frame.golden", hex.Dump(p[:fixedSize+3*entrySize])) // frames on disks are read by the old one
+	golden.File(t, "testdata/frame.golden", hex.Dump(p[:fixedSize+3*entrySize])) // a change breaks existing journals
 	if rest := p[fixedSize+3*entrySize : h.HeaderLen]; !bytes.Equal(rest, make([]byte, len(rest))) {
-		t.Fatal("the rest of the header blocks is not zero")
+		t.Fatal("header padding is not zero")
 	}
 }
 
-// Frames of version 1, which were written before there were direct entries, are still frames, byte for byte.
+// Version 1 frames, which predate direct entries, must remain readable.
 func TestFrame_Version1IsRead(t *testing.T) {
-	h := sample()
+	h := sampleHeader()
 	p := encoded(&h)
 	binary.BigEndian.PutUint16(p[4:], 1)
-	binary.BigEndian.PutUint32(p[crcAt:], keyedSum(&testSecret, p[:h.HeaderLen]))
+	binary.BigEndian.PutUint32(p[crcAt:], keyedChecksum(&testSecret, p[:h.HeaderLen]))
 	want, err := os.ReadFile(filepath.Join("testdata", "frame-1.golden"))
 	if got := []byte(hex.Dump(p[:fixedSize+3*entrySize])); err != nil || !bytes.Equal(got, want) {
-		t.Fatalf("this is not what version 1 wrote (%v):\n%s", err, got)
+		t.Fatalf("encoding differs from the version 1 golden file (%v):\n%s", err, got)
 	}
 	got, ok := decodeHeader(p, &testSecret, h.Chunk, h.Offset)
 	if got.CRC = h.CRC; !ok || !reflect.DeepEqual(got, h) {
 		t.Fatalf("wrote %+v, read %+v %t", h, got, ok)
 	}
 	binary.BigEndian.PutUint16(p[4:], frameVersion+1)
-	binary.BigEndian.PutUint32(p[crcAt:], keyedSum(&testSecret, p[:h.HeaderLen]))
+	binary.BigEndian.PutUint32(p[crcAt:], keyedChecksum(&testSecret, p[:h.HeaderLen]))
 	if _, ok := decodeHeader(p, &testSecret, h.Chunk, h.Offset); ok {
-		t.Fatal("a frame of a later version is believed")
+		t.Fatal("accepted a frame with a future version")
 	}
 }
 
-func TestFrame_ReadsWhatItWrote(t *testing.T) {
-	h := sample()
+func TestFrame_RoundTrip(t *testing.T) {
+	h := sampleHeader()
 	got, ok := decodeHeader(encoded(&h), &testSecret, h.Chunk, h.Offset)
 	if !ok || !reflect.DeepEqual(got, h) {
 		t.Fatalf("wrote %+v, read %+v %t", h, got, ok)
 	}
 }
 
-func TestFrame_RefusesWhatIsNoFrameOfThisPlace(t *testing.T) {
+func TestFrame_RejectsInvalidHeaders(t *testing.T) {
 	rekey := func(p []byte, n int) {
-		binary.BigEndian.PutUint32(p[crcAt:], keyedSum(&testSecret, p[:n]))
+		binary.BigEndian.PutUint32(p[crcAt:], keyedChecksum(&testSecret, p[:n]))
 	}
 	put32 := func(at int, v uint32) func(p []byte, n int) {
 		return func(p []byte, n int) { binary.BigEndian.PutUint32(p[at:], v); rekey(p, n) }
@@ -103,7 +103,7 @@ func TestFrame_RefusesWhatIsNoFrameOfThisPlace(t *testing.T) {
 		{name: "fewer entries than body", change: put32(12, 0)},
 		{name: "copies beyond the header", change: put32(56, 100)},
 		{name: "body of another length", change: put32(48, 8)},
-		{name: "claims itself", change: func(p []byte, n int) { copy(p[32:40], p[24:32]); p[39]++; rekey(p, n) }},
+		{name: "records itself as durable", change: func(p []byte, n int) { copy(p[32:40], p[24:32]); p[39]++; rekey(p, n) }},
 		{name: "unknown kind", change: func(p []byte, n int) { p[fixedSize] = 77; rekey(p, n) }},
 		{name: "negative length", change: put32(fixedSize+28, 1<<31)},
 		{name: "control entry with payload", change: func(p []byte, n int) { p[fixedSize] = byte(EntryCreate); rekey(p, n) }},
@@ -111,7 +111,7 @@ func TestFrame_RefusesWhatIsNoFrameOfThisPlace(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			h := sample()
+			h := sampleHeader()
 			p := encoded(&h)
 			chunk, offset := h.Chunk, h.Offset
 			if tt.offset != 0 {
@@ -130,14 +130,14 @@ func TestFrame_RefusesWhatIsNoFrameOfThisPlace(t *testing.T) {
 	}
 }
 
-// Frames that lie in one slab, or leave it for a larger one, keep what was staged into them, whatever comes behind them.
-func TestGroup_GrowsWithoutChangingWhatWasStored(t *testing.T) {
+// Staged payloads stay intact when later frames share their slab, or when a group moves to a larger slab.
+func TestGroup_GrowthPreservesPayloads(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		j := &Journal{cfg: Config{MaxFrame: rapid.IntRange(4, 64).Draw(t, "blocks") * event.BlockSize,
 			Alloc: func(n int) *event.Buffer { return event.NewBuffer(bytes.Repeat([]byte{0xdb}, n), event.Machine{}) }}}
 		cfg := &j.cfg
-		j.usualEntries = rapid.IntRange(0, cfg.maxEntries()).Draw(t, "usual entries")
-		j.usualBody = rapid.IntRange(0, cfg.MaxPayload()).Draw(t, "usual body")
+		j.avgEntries = rapid.IntRange(0, cfg.maxEntries()).Draw(t, "average entries")
+		j.avgBody = rapid.IntRange(0, cfg.MaxPayload()).Draw(t, "average body")
 		var frames, bodies [][]byte
 		for range rapid.IntRange(1, 4).Draw(t, "frames") {
 			var body []byte
@@ -147,38 +147,38 @@ func TestGroup_GrowsWithoutChangingWhatWasStored(t *testing.T) {
 				n := rapid.IntRange(0, min(3000, cfg.MaxPayload()-g.body)).Draw(t, "bytes")
 				p := bytes.Repeat([]byte{byte(len(stored) + 1)}, n)
 				if g.buf == nil {
-					j.begin(n)
+					j.initGroup(n)
 				}
-				j.reserve(n)
+				j.growGroup(n)
 				stored = append(stored, g.add(Entry{Kind: EntryAppend}, [][]byte{p[:n/2], p[n/2:]}))
 				body = append(body, p...)
 			}
-			j.close()
+			j.closeGroup()
 			g := &j.closed[len(j.closed)-1]
 			frame := g.frame()
 			if len(frame) != g.size() || len(frame) > cfg.MaxFrame || g.header() > cfg.headerLimit() {
 				t.Fatalf("frame of %d bytes, header %d, size %d", len(frame), g.header(), g.size())
 			}
 			if !bytes.Equal(bytes.Join(stored, nil), body) {
-				t.Fatal("what was stored is not what was staged")
+				t.Fatal("stored payloads differ from the staged payloads")
 			}
 			for i := range g.entries {
 				if g.entries[i].CRC != record.Checksum(stored[i]) || int(g.entries[i].Len) != len(stored[i]) {
-					t.Fatalf("entry %d does not describe its payload", i)
+					t.Fatalf("entry %d has the wrong CRC or length", i)
 				}
 			}
 			frames, bodies = append(frames, frame[g.header():]), append(bodies, body)
 		}
 		for i, frame := range frames {
 			if want := append(bodies[i], make([]byte, len(frame)-len(bodies[i]))...); !bytes.Equal(frame, want) {
-				t.Fatalf("frame %d is not what was staged, and zeros up to the end of its last block", i)
+				t.Fatalf("body of frame %d is not the staged payloads plus zero padding", i)
 			}
 		}
 	})
 }
 
-// laid is four blocks that begin with p, so that the fuzzer need not invent zeros.
-func laid(p []byte) []byte {
+// padToBlocks zero-pads p to four blocks, so that the fuzzer does not have to generate padding.
+func padToBlocks(p []byte) []byte {
 	b := make([]byte, 4*event.BlockSize)
 	copy(b, p)
 	return b

@@ -10,51 +10,51 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// rekey puts the keyed CRC of the frame at the front of p right: what a disk made up by accident would never pass it.
+// rekey recomputes the keyed CRC of the frame at the start of p, so that fuzzed input gets past the checksum.
 func rekey(p []byte) {
 	n := int(binary.BigEndian.Uint16(p[6:])) * event.BlockSize
 	if n > 0 && n <= len(p) {
-		binary.BigEndian.PutUint32(p[crcAt:], keyedSum(&testSecret, p[:n]))
+		binary.BigEndian.PutUint32(p[crcAt:], keyedChecksum(&testSecret, p[:n]))
 	}
 }
 
-// FuzzFrame feeds hostile header blocks, directory and copy included, with the keyed CRC put right.
+// FuzzFrame decodes arbitrary header blocks that have a valid keyed CRC.
 func FuzzFrame(f *testing.F) {
-	h := sample()
+	h := sampleHeader()
 	f.Add(encoded(&h)[:fixedSize+3*entrySize])
 	f.Add([]byte("HWJF"))
 	header := fuzz.Decoder[Header]{
 		Decode: func(p []byte) (Header, error) {
-			b := laid(p)
+			b := padToBlocks(p)
 			rekey(b)
 			h, ok := decodeHeader(b, &testSecret, 3, 5*event.BlockSize)
 			if !ok {
-				return h, errors.New("no frame")
+				return h, errors.New("invalid frame")
 			}
 			return h, nil
 		},
 		Encode: func(h Header) []byte { return encoded(&h) },
 		Same: func(h, again Header) bool {
-			again.CRC, again.HeaderLen = h.CRC, h.HeaderLen // the rest of the header blocks may hold anything
+			again.CRC, again.HeaderLen = h.CRC, h.HeaderLen // the input's padding is arbitrary
 			return reflect.DeepEqual(h, again)
 		},
 	}
 	f.Fuzz(func(t *testing.T, p []byte) { header.Judge(t, p) })
 }
 
-// FuzzJudge lets hostile headers with a right keyed CRC and place stand beside a valid frame: the verdict never panics,
-// comes to an end, and does not depend on the order of chunks.
-func FuzzJudge(f *testing.F) {
-	h := sample()
+// FuzzValidate mixes a valid frame with arbitrary headers that have a valid CRC and position. Validate must terminate
+// without a panic, and its result must not depend on chunk order.
+func FuzzValidate(f *testing.F) {
+	h := sampleHeader()
 	f.Add(encoded(&h)[:fixedSize+3*entrySize], uint64(1), uint64(1), uint64(0), byte(0))
 	f.Add([]byte("HWJF"), uint64(1), uint64(9), uint64(12), byte(3))
 	f.Fuzz(func(t *testing.T, p []byte, first, durable, from uint64, unread byte) {
 		super := Superblock{Secret: testSecret, Incarnation: 7, First: first, Durable: durable}
-		h := sample()
+		h := sampleHeader()
 		h.Seq, h.Durable, h.Chunk, h.Offset = first+1, min(durable, first), 1, 0
 		chunks := []ChunkImage{
-			{Number: 0, Data: append(laid(p), laid(p)...)},
-			{Number: 1, Data: append(encoded(&h), laid(p)...)},
+			{Number: 0, Data: append(padToBlocks(p), padToBlocks(p)...)},
+			{Number: 1, Data: append(encoded(&h), padToBlocks(p)...)},
 		}
 		size := 0
 		for c := range chunks {
@@ -77,7 +77,7 @@ func FuzzJudge(f *testing.F) {
 			t.Fatalf("next %d below D %d", r.Next, r.Durable)
 		}
 		if again := Judge(super, from, []ChunkImage{chunks[1], chunks[0]}); !reflect.DeepEqual(r, again) {
-			t.Fatalf("%+v, with the chunks in another order %+v", r, again)
+			t.Fatalf("got %+v, but %+v with the chunks reversed", r, again)
 		}
 	})
 }

@@ -5,32 +5,30 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// group is one flush group in memory: a frame that is still growing, or waits for its turn on the disk. Its header is
-// encoded at the end, when the number of entries is known, so it is kept right before the body:
+// group is a flush group: a frame in memory that is still growing or is waiting to be submitted. The header is
+// encoded last, when the entry count is known, into space reserved just before the body:
 //
-//	buf  | unused ... | header blocks | body ........ | unused, zero |
+//	buf  | unused ... | header blocks | body ........ | unused       |
 //	     0            head-header     head            head+body      len(buf)
-//
-// buf is all that the slab has left.
 type group struct {
-	seq     uint64
-	memory  *event.Buffer // the slab's; the group is one of its users
-	buf     []byte        // the part of it that it may use
-	head    int           // bytes kept before the body; whole blocks
-	body    int           // bytes of payload so far
-	copied  int           // entries of the previous frame, repeated in this one
-	riders  int           // direct writes that the frame waits for
-	entries []Entry
+	seq        uint64
+	memory     *event.Buffer // the slab's buffer; the group holds a reference
+	buf        []byte        // the rest of the slab
+	head       int           // bytes reserved before the body, in whole blocks
+	body       int           // bytes of payload so far
+	copied     int           // number of entries copied from the previous frame
+	dependents int           // outstanding dependent writes
+	entries    []Entry
 }
 
-// header is the size of the header blocks, in bytes.
+// header returns the size of the header blocks in bytes.
 func (g *group) header() int { return headerSize(len(g.entries), g.copied) }
 
-// size is the bytes that the frame will take in its chunk.
-func (g *group) size() int { return g.header() + blocksUp(g.body) }
+// size returns the frame's size on disk in bytes.
+func (g *group) size() int { return g.header() + alignUp(g.body) }
 
-// seals reports that the frame only carries D forward: it needs no seal of its own.
-func (g *group) seals() bool {
+// isSeal reports whether the group has only seal entries, and so needs no seal itself.
+func (g *group) isSeal() bool {
 	for i := range g.entries {
 		if g.entries[i].Kind != EntrySeal {
 			return false
@@ -39,7 +37,7 @@ func (g *group) seals() bool {
 	return true
 }
 
-// add stages one entry with its payload and returns the copy of the payload inside the frame's memory.
+// add appends an entry and returns the copy of its payload in the group's buffer.
 func (g *group) add(e Entry, payload [][]byte) []byte {
 	from := g.head + g.body
 	at := from
@@ -56,11 +54,10 @@ func (g *group) add(e Entry, payload [][]byte) []byte {
 	return stored
 }
 
-// frame is the whole frame as it goes to the disk: its header blocks, which encodeHeader fills, and what is left of the last
-// block of the body are zero.
+// frame returns the bytes to write, with the padding zeroed and the header blocks zeroed for encodeHeader.
 func (g *group) frame() []byte {
 	end := g.head + g.body
 	clear(g.buf[g.head-g.header() : g.head])
-	clear(g.buf[end : g.head+blocksUp(g.body)])
-	return g.buf[g.head-g.header() : g.head+blocksUp(g.body)]
+	clear(g.buf[end : g.head+alignUp(g.body)])
+	return g.buf[g.head-g.header() : g.head+alignUp(g.body)]
 }

@@ -8,59 +8,59 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// Journal is the ring of one store. It is a part of the store's machine: the store calls it within its own Step, and
-// the journal orders disk operations and hears of their completions. See the package documentation for its life.
+// Journal is the write-ahead log of one store. It runs inside the store's state machine: it emits disk effects, and
+// the store passes it their completions. It is not safe for concurrent use.
 type Journal struct {
 	cfg     Config
-	super   Superblock // of this incarnation, once begun
+	super   Superblock // set by Begin
 	began   bool
-	ready   bool   // a chunk was prepared
-	ended   bool   // no chunk is prepared any more
-	reason  string // why the journal failed: latched
-	reading *reading
+	ready   bool   // at least one chunk is prepared
+	ended   bool   // Close was called
+	failure string // first failure; never cleared
+	reader  *recoveryReader
 	ring    ring
 	prepare preparer
-	// uncounted chunks are prepared, and take no frame before the hard state knows of them.
-	uncounted []vacant
+	// unregistered chunks are prepared, but cannot hold frames until the superblock records them.
+	unregistered []freeChunk
 
 	// Sequence numbers, all exclusive bounds: durable <= submitted <= open.
-	durable   uint64 // every frame below is durable
-	submitted uint64 // every frame below was submitted
-	reuse     uint64 // every frame below may be overwritten
-	content   uint64 // the last submitted frame that is not a mere seal is content-1
-	claimed   uint64 // the largest Durable in a submitted header
-	proven    uint64 // the largest Durable in the header of a durable frame
-	demanded  uint64 // every frame below may take its place from the reserve
+	durable   uint64 // frames below are durable
+	submitted uint64 // frames below were submitted
+	reuse     uint64 // frames below may be overwritten
+	content   uint64 // one past the last submitted frame that is not a seal
+	claimed   uint64 // highest Header.Durable submitted
+	proven    uint64 // highest Header.Durable in a durable frame
+	forced    uint64 // frames below may use the reserve
 
-	open   group // takes what is staged; no memory until the first entry
-	closed []group
-	flight []flying
+	open     group // receives staged entries; has no buffer until the first
+	closed   []group
+	inFlight []inFlightFrame
 
 	sealAt      event.Time
 	previous    uint32  // CRC of the last submitted frame's header
 	lastEntries []Entry // its directory, for the copy in the next frame
-	spare       []Entry // memory of a directory that is no longer needed
+	spare       []Entry // reusable directory slice
 	slab        slab
-	// How large closed groups are, on average of late.
-	usualEntries, usualBody int // lines, bytes of payload
+	// Moving averages of group size, used to size buffers.
+	avgEntries, avgBody int // entries, payload bytes
 
-	outgrown []*event.Buffer // that groups and the slab have left in this turn
+	retired []*event.Buffer // replaced buffers, released at the end of the turn
 }
 
-// flying is one submitted frame.
-type flying struct {
-	seq    uint64
-	io     event.IOID
-	chunk  int64
-	offset int64
-	size   int64
-	claim  uint64 // the Durable in its header
-	memory *event.Buffer
-	done   bool // it is written
-	riders int  // direct writes that it waits for
+// inFlightFrame is a frame that has been submitted but is not yet durable.
+type inFlightFrame struct {
+	seq        uint64
+	io         event.IOID
+	chunk      int64
+	offset     int64
+	size       int64
+	claim      uint64 // its Header.Durable
+	memory     *event.Buffer
+	done       bool // its own write has completed
+	dependents int  // outstanding dependent writes
 }
 
-// New makes a journal that has neither recovered nor begun. cfg must pass its Check.
+// New returns a journal, ready for Recover or Begin. cfg must pass Config.Check.
 func New(cfg Config) *Journal {
 	if err := cfg.Check(); err != nil {
 		invariant.Violated("J-7: %v", err)
@@ -68,70 +68,73 @@ func New(cfg Config) *Journal {
 	return &Journal{cfg: cfg, ring: ring{size: cfg.ChunkSize}}
 }
 
-// Begin starts the incarnation super, which the store has made durable, on an empty ring: every chunk file that
-// recovery found is free, because everything in it that counts is durable elsewhere. Staging is possible once Ready.
-// The verdict of Recovery is forgotten.
+// Begin starts the incarnation described by super with an empty ring, and discards the recovery result. The caller
+// must already have made super and all recovered data durable, because every existing chunk becomes free. Entries may
+// be staged once Ready returns true.
 func (j *Journal) Begin(now event.Time, super Superblock, out *event.Buf) {
 	if j.began {
-		invariant.Violated("J-7: incarnation %d begins inside incarnation %d", super.Incarnation, j.super.Incarnation)
+		invariant.Violated("J-7: Begin called for incarnation %d while incarnation %d is active", super.Incarnation, j.super.Incarnation)
 	}
-	if r := j.reading; r != nil {
-		fresh := r.verdict != nil && super.Incarnation > r.super.Incarnation && super.First >= r.verdict.Next
-		if !fresh && !mutant.Enabled(mutant.TornFrameReturns) {
-			invariant.Violated("J-8: incarnation %d begins at frame %d, not above what recovery saw",
+	if r := j.reader; r != nil {
+		fresh := r.result != nil && super.Incarnation > r.super.Incarnation && super.First >= r.result.Next
+		if mutant.Enabled(mutant.TornFrameReturns) {
+			fresh = true
+		}
+		if !fresh {
+			invariant.Violated("J-8: incarnation %d with first frame %d is not newer than the recovered journal",
 				super.Incarnation, super.First)
 		}
-		j.prepare.found(r.found, &j.cfg)
-		j.reading = nil
+		j.prepare.adoptFiles(r.found, &j.cfg)
+		j.reader = nil
 	}
 	j.super, j.began = super, true
 	j.durable, j.submitted, j.reuse = super.First, super.First, super.First
 	j.content, j.claimed, j.proven = super.First, super.First, super.First
 	j.open.seq = super.First
-	j.work(now, out)
+	j.prepareChunks(now, out)
 }
 
-// Ready reports whether a chunk is prepared: entries may be staged. Once true it stays true.
+// Ready reports whether a chunk is prepared, so that entries may be staged. Once true, it stays true.
 func (j *Journal) Ready() bool { return j.ready }
 
-// Chunks is how many chunks this incarnation has prepared: those with the lowest numbers.
+// Chunks returns the number of chunks prepared in this incarnation. They are numbered from 0.
 func (j *Journal) Chunks() int64 {
-	return int64(len(j.ring.live) + len(j.ring.free) + len(j.uncounted))
+	return int64(len(j.ring.live) + len(j.ring.free) + len(j.unregistered))
 }
 
-// Count tells that the hard state knows of so many chunks: frames may go to them.
+// RegisterChunks makes the given number of chunks usable. Call it once the durable superblock records them (J-10).
 func (j *Journal) Count(chunks int64) {
-	for len(j.uncounted) > 0 && j.uncounted[0].number < chunks {
-		j.ring.free = append(j.ring.free, j.uncounted[0])
-		j.uncounted = slices.Delete(j.uncounted, 0, 1)
+	for len(j.unregistered) > 0 && j.unregistered[0].number < chunks {
+		j.ring.free = append(j.ring.free, j.unregistered[0])
+		j.unregistered = slices.Delete(j.unregistered, 0, 1)
 	}
 }
 
-// Failed reports whether a disk operation failed, and which. Nothing becomes durable and nothing is ordered after that,
-// until a restart has read the disk anew (DISK6).
-func (j *Journal) Failed() (failed bool, reason string) { return j.reason != "", j.reason }
+// Failed reports whether a disk operation has failed, and why. After a failure the journal emits no I/O and no frame
+// becomes durable, until a restart recovers from the disk (DISK6).
+func (j *Journal) Failed() (failed bool, reason string) { return j.failure != "", j.failure }
 
-// Fail latches a failure of its store: no frame that is under way counts any more.
+// Fail puts the journal into the failed state on behalf of the store. Frames in flight will not become durable.
 func (j *Journal) Fail(reason string) { j.fail(reason) }
 
-// fail latches the first failure.
+// fail records the first failure.
 func (j *Journal) fail(reason string) {
-	if j.reason == "" {
-		j.reason = reason
+	if j.failure == "" {
+		j.failure = reason
 	}
 }
 
-// MaxPayload is the size in bytes of the largest payload of one entry. The store refuses larger batches.
+// MaxPayload returns the maximum payload of one entry in bytes.
 func (j *Journal) MaxPayload() int { return j.cfg.MaxPayload() }
 
-// Open is the sequence number of the group that takes what is staged next.
+// Open returns the sequence number of the open group.
 func (j *Journal) Open() uint64 { return j.open.seq }
 
-// Submitted bounds the frames that were handed to the disk: all below it.
+// Submitted returns the sequence number below which all frames have been submitted to the disk.
 func (j *Journal) Submitted() uint64 { return j.submitted }
 
-// Durable bounds the frames that are durable together with all before them: all below it. Frames complete in any
-// order, but count only by contiguous prefix (WAL1).
+// Durable returns the sequence number below which all frames are durable. Writes may complete in any order, but this
+// advances only over a contiguous prefix (WAL1).
 func (j *Journal) Durable() uint64 {
 	if mutant.Enabled(mutant.AckBeforeFlush) {
 		return j.submitted
@@ -139,49 +142,51 @@ func (j *Journal) Durable() uint64 {
 	return j.durable
 }
 
-// Idle reports that nothing is staged, nothing is in flight, and every frame that counts is sealed.
+// Idle reports whether the journal is healthy, has nothing staged or in flight, and needs no seal.
 func (j *Journal) Idle() bool {
-	return j.reason == "" && !j.staged() && len(j.flight) == 0 && j.content <= j.claimed
+	return j.failure == "" && !j.staged() && len(j.inFlight) == 0 && j.content <= j.claimed
 }
 
-// Flying is how many frames are on their way to the disk.
-func (j *Journal) Flying() int { return len(j.flight) }
+// InFlight returns the number of frames submitted but not yet durable.
+func (j *Journal) Flying() int { return len(j.inFlight) }
 
-// staged reports whether anything waits to be submitted.
+// staged reports whether any entries are waiting to be submitted.
 func (j *Journal) staged() bool { return len(j.closed) > 0 || len(j.open.entries) > 0 }
 
-// Stage adds one entry to the open group, with the payload's pieces back to back, and returns the sequence number of
-// its frame and the copy of the payload inside the frame's memory: immutable, for as long as a user of that memory is counted.
-// Len of e is filled here, and CRC where the caller does not know it. Callers ask Room first; control entries may always be staged.
+// Stage adds an entry to the open group, with the concatenation of payload as its data. It sets e.Len, and e.CRC if
+// that is zero. It returns the frame's sequence number and the journal's copy of the payload, which is read-only and
+// stays valid while the caller holds a reference to memory.
+//
+// Check Available before staging a payload. Control entries may always be staged.
 func (j *Journal) Stage(e Entry, payload ...[]byte) (seq uint64, stored []byte, memory *event.Buffer) {
 	n := 0
 	for _, p := range payload {
 		n += len(p)
 	}
 	if !j.ready || n > j.cfg.MaxPayload() || (n > 0 && !e.Kind.HasPayload()) {
-		invariant.Violated("J-7: %v with %d bytes of payload staged, ready %t", e.Kind, n, j.ready)
+		invariant.Violated("J-7: invalid Stage call: kind %v, %d payload bytes, ready %t", e.Kind, n, j.ready)
 	}
 	j.Together(1, n)
 	g := &j.open
 	if g.buf == nil {
-		j.begin(n)
+		j.initGroup(n)
 	}
-	j.reserve(n)
+	j.growGroup(n)
 	return g.seq, g.add(e, payload), g.memory
 }
 
-// Together sees to it that the next entries, with bytes of payload in sum, are staged into one frame. They must fit
-// into an empty one.
+// KeepTogether ensures that the next entries, with the given total payload bytes, go into the same frame. They must
+// fit in an empty frame.
 func (j *Journal) Together(entries, bytes int) {
 	if g := &j.open; len(g.entries)+entries > j.cfg.maxEntries() || g.body+bytes > j.cfg.MaxPayload() {
 		if len(g.entries) == 0 {
-			invariant.Violated("J-3: %d entries with %d bytes do not fit into a frame of %d", entries, bytes, j.cfg.MaxFrame)
+			invariant.Violated("J-3: %d entries with %d payload bytes exceed the frame size of %d", entries, bytes, j.cfg.MaxFrame)
 		}
-		j.close()
+		j.closeGroup()
 	}
 }
 
-// copied is the number of entries that the open group has to repeat.
+// copied returns the size of the previous frame's directory, which the open group must repeat.
 func (j *Journal) copied() int {
 	if n := len(j.closed); n > 0 {
 		return len(j.closed[n-1].entries)
@@ -189,11 +194,11 @@ func (j *Journal) copied() int {
 	return len(j.lastEntries)
 }
 
-// close ends the open group. It waits for its turn, and the next one opens.
-func (j *Journal) close() {
-	j.usualEntries = (3*j.usualEntries + len(j.open.entries)) / 4
-	j.usualBody = (3*j.usualBody + j.open.body) / 4
-	j.slab.used += j.open.head + blocksUp(j.open.body)
+// closeGroup queues the open group for submission and opens the next.
+func (j *Journal) closeGroup() {
+	j.avgEntries = (3*j.avgEntries + len(j.open.entries)) / 4
+	j.avgBody = (3*j.avgBody + j.open.body) / 4
+	j.slab.used += j.open.head + alignUp(j.open.body)
 	j.closed = append(j.closed, j.open)
 	j.open = group{seq: j.open.seq + 1}
 }

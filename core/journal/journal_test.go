@@ -9,8 +9,8 @@ import (
 	"github.com/highwater-log/highwater/core/invariant"
 )
 
-// small is a configuration in which every limit is near.
-func small() Config {
+// smallConfig returns a configuration whose limits are easy to reach.
+func smallConfig() Config {
 	ios := uint64(0)
 	return Config{
 		Store: event.MetadataManager, ChunkSize: 8 * event.BlockSize, MaxChunks: 3, MaxFrame: 4 * event.BlockSize, InFlight: 2, Writing: 2,
@@ -20,8 +20,8 @@ func small() Config {
 	}
 }
 
-// bench is a journal with its disk, for walks.
-type bench struct {
+// fixture is a journal with a test disk.
+type fixture struct {
 	*testing.T
 	disk *disk
 	out  event.Buf
@@ -30,22 +30,22 @@ type bench struct {
 
 var testSuper = Superblock{Secret: testSecret, Incarnation: 1, First: 1, Durable: 1}
 
-func begin(t *testing.T, cfg Config) *bench {
-	b := &bench{T: t, disk: newDisk(), j: New(cfg)}
+func newFixture(t *testing.T, cfg Config) *fixture {
+	b := &fixture{T: t, disk: newDisk(), j: New(cfg)}
 	b.out.Probing = true
 	b.j.Begin(0, testSuper, &b.out)
 	b.disk.take(&b.out)
 	return b
 }
 
-func (b *bench) finishAll() {
+func (b *fixture) finishAll() {
 	for len(b.disk.pending) > 0 {
 		b.finish(0, event.StatusOK)
 	}
 }
 
-// finish completes operation i, with a status of the test's choice.
-func (b *bench) finish(i int, s event.Status) []string {
+// finish completes operation i with status s and returns the probes hit.
+func (b *fixture) finish(i int, s event.Status) []string {
 	ev := b.disk.finish(i, 0)
 	if s != event.StatusOK {
 		ev.Status, ev.N = s, 0
@@ -57,12 +57,12 @@ func (b *bench) finish(i int, s event.Status) []string {
 	return probes
 }
 
-func (b *bench) endTurn() {
+func (b *fixture) endTurn() {
 	b.j.EndTurn(0, &b.out)
 	b.disk.take(&b.out)
 }
 
-func (b *bench) ops() string {
+func (b *fixture) ops() string {
 	names := []string{}
 	for _, e := range b.disk.pending {
 		names = append(names, map[event.Op]string{
@@ -91,20 +91,20 @@ func TestConfig_Check(t *testing.T) {
 		ok     bool
 	}{
 		{"small", func(*Config) {}, true},
-		{"chunk of odd size", func(c *Config) { c.ChunkSize++ }, false},
+		{"unaligned chunk size", func(c *Config) { c.ChunkSize++ }, false},
 		{"chunk too large", func(c *Config) { c.ChunkSize = 2 << 30 }, false},
-		{"frame above chunk", func(c *Config) { c.MaxFrame = int(c.ChunkSize) + event.BlockSize }, false},
+		{"frame larger than chunk", func(c *Config) { c.MaxFrame = int(c.ChunkSize) + event.BlockSize }, false},
 		{"frame of the chunk's size", func(c *Config) { c.MaxFrame, c.Reserve = int(c.ChunkSize), event.BlockSize }, true},
 		{"frame too small", func(c *Config) { c.MaxFrame = event.BlockSize }, false},
 		{"one chunk", func(c *Config) { c.MaxChunks = 1 }, false},
 		{"nothing in flight", func(c *Config) { c.InFlight = 0 }, false},
 		{"too much in flight", func(c *Config) { c.InFlight = 5 }, false},
 		{"no reserve", func(c *Config) { c.Reserve = 0 }, false},
-		{"nothing but reserve", func(c *Config) { c.Reserve = 3 * c.ChunkSize }, false},
+		{"reserve fills the ring", func(c *Config) { c.Reserve = 3 * c.ChunkSize }, false},
 		{"no seal", func(c *Config) { c.SealAfter = 0 }, false},
 	}
 	for _, tt := range tests {
-		c := small()
+		c := smallConfig()
 		tt.change(&c)
 		if err := c.Check(); (err == nil) != tt.ok {
 			t.Errorf("%s: %v", tt.name, err)
@@ -113,32 +113,32 @@ func TestConfig_Check(t *testing.T) {
 }
 
 func TestPrepare_ChunkIsDurableBeforeItIsUsed(t *testing.T) {
-	b := begin(t, small())
+	b := newFixture(t, smallConfig())
 	for _, step := range []string{"create", "allocate", "sync", "syncdir"} {
 		if b.ops() != step || b.j.Ready() {
-			t.Fatalf("at %q: %q, ready %t", step, b.ops(), b.j.Ready())
+			t.Fatalf("want %q and not ready, got %q, ready %t", step, b.ops(), b.j.Ready())
 		}
 		b.finish(0, event.StatusOK)
 	}
 	if !b.j.Ready() || b.ops() != "create" {
-		t.Fatalf("ready %t, then %q: the next chunk is made ahead of need", b.j.Ready(), b.ops())
+		t.Fatalf("got ready %t and I/O %q, want ready and creation of the next chunk", b.j.Ready(), b.ops())
 	}
 }
 
 func TestPrepare_FullFileSystemIsTriedAgain(t *testing.T) {
-	b := begin(t, small())
+	b := newFixture(t, smallConfig())
 	b.finish(0, event.StatusOK)
 	if probes := b.finish(0, event.StatusNoSpace); !slices.Contains(probes, "journal/no-space") {
 		t.Fatalf("probes %v", probes)
 	}
 	if failed, reason := b.j.Failed(); failed || b.ops() != "" || b.j.NextDeadline() != growRetry {
-		t.Fatalf("failed %q, ordered %q, next tick %d", reason, b.ops(), b.j.NextDeadline())
+		t.Fatalf("got failure %q, I/O %q, deadline %d; want only a scheduled retry", reason, b.ops(), b.j.NextDeadline())
 	}
 	b.j.OnTick(growRetry-1, &b.out)
 	b.j.OnTick(growRetry, &b.out)
 	b.disk.take(&b.out)
 	if b.ops() != "allocate" {
-		t.Fatalf("tried again with %q", b.ops())
+		t.Fatalf("retried with %q, want allocate", b.ops())
 	}
 	b.finishAll()
 	if !b.j.Ready() {
@@ -146,13 +146,13 @@ func TestPrepare_FullFileSystemIsTriedAgain(t *testing.T) {
 	}
 }
 
-func TestPrepare_FoundFilesAreMadeFit(t *testing.T) {
-	cfg := small()
+func TestPrepare_ResizesOrRemovesExistingFiles(t *testing.T) {
+	cfg := smallConfig()
 	disk := newDisk()
 	for n, size := range []int64{cfg.ChunkSize, 100, cfg.ChunkSize + 1, cfg.ChunkSize, cfg.ChunkSize} {
 		disk.files[int64(n)] = &file{data: make([]byte, size)}
 	}
-	b := &bench{T: t, disk: disk, j: New(cfg)}
+	b := &fixture{T: t, disk: disk, j: New(cfg)}
 	b.j.Recover(testSuper, 0, &b.out)
 	b.disk.take(&b.out)
 	b.finishAll()
@@ -170,20 +170,20 @@ func TestPrepare_FoundFilesAreMadeFit(t *testing.T) {
 	}
 	want := "sync syncdir allocate sync syncdir truncate sync syncdir remove syncdir remove syncdir"
 	if got := strings.Join(ops, " "); got != want {
-		t.Fatalf("ordered %q\nwanted %q", got, want)
+		t.Fatalf("got  %q\nwant %q", got, want)
 	}
 	for n := range int64(3) {
-		if f := disk.files[n]; int64(len(f.data)) != cfg.ChunkSize || !f.entered || f.sized != len(f.data) {
-			t.Fatalf("chunk %d has %d bytes, %d of them durable, entry durable %t", n, len(f.data), f.sized, f.entered)
+		if f := disk.files[n]; int64(len(f.data)) != cfg.ChunkSize || !f.dirSynced || f.syncedSize != len(f.data) {
+			t.Fatalf("chunk %d has %d bytes, %d of them durable, entry durable %t", n, len(f.data), f.syncedSize, f.dirSynced)
 		}
 	}
 	if len(disk.files) != 3 {
-		t.Fatalf("files %v are left", disk.numbers())
+		t.Fatalf("got chunks %v, want 3 chunks", disk.numbers())
 	}
 }
 
-func TestJournal_CountsByContiguousPrefix(t *testing.T) {
-	b := begin(t, small())
+func TestJournal_DurableAdvancesByContiguousPrefix(t *testing.T) {
+	b := newFixture(t, smallConfig())
 	b.finishAll()
 	for range 2 {
 		b.j.Stage(Entry{Kind: EntryRoll})
@@ -196,28 +196,28 @@ func TestJournal_CountsByContiguousPrefix(t *testing.T) {
 	}
 	probes := b.finish(1, event.StatusOK)
 	if b.j.Durable() != 1 || !slices.Contains(probes, "journal/out-of-order-completion") {
-		t.Fatalf("frame 2 alone makes those below %d durable, probes %v", b.j.Durable(), probes)
+		t.Fatalf("only frame 2 completed: got durable bound %d, want 1; probes %v", b.j.Durable(), probes)
 	}
 	b.finish(0, event.StatusOK)
 	if b.j.Durable() != 3 {
-		t.Fatalf("frames below %d are durable, 1 and 2 are complete", b.j.Durable())
+		t.Fatalf("frames 1 and 2 completed: got durable bound %d, want 3", b.j.Durable())
 	}
 }
 
 func TestJournal_SealsOnceWhenIdle(t *testing.T) {
-	b := begin(t, small())
+	b := newFixture(t, smallConfig())
 	b.finishAll()
 	if !b.j.Idle() || b.j.NextDeadline() != event.Never {
-		t.Fatal("a journal without frames has nothing to seal")
+		t.Fatal("empty journal is not idle")
 	}
 	b.j.Stage(Entry{Kind: EntryRoll})
 	b.endTurn()
 	if b.j.Idle() || b.j.NextDeadline() != event.Never {
-		t.Fatal("a frame in flight is not sealed")
+		t.Fatal("journal is idle or has scheduled a seal while a frame is in flight")
 	}
 	b.finish(0, event.StatusOK)
 	if b.j.Idle() || b.j.NextDeadline() != event.Millisecond {
-		t.Fatalf("the seal is due at %d", b.j.NextDeadline())
+		t.Fatalf("seal due at %d, want 1 ms", b.j.NextDeadline())
 	}
 	b.j.OnTick(event.Millisecond-1, &b.out)
 	b.j.OnTick(event.Millisecond, &b.out)
@@ -228,17 +228,17 @@ func TestJournal_SealsOnceWhenIdle(t *testing.T) {
 	}
 	b.finish(0, event.StatusOK)
 	if !b.j.Idle() || b.j.NextDeadline() != event.Never {
-		t.Fatal("the seal wants to be sealed")
+		t.Fatal("journal is not idle after the seal")
 	}
 	r := Judge(testSuper, 0, []ChunkImage{{Number: 0, Data: b.disk.files[0].data}})
 	if r.Durable != 2 || len(r.Frames) != 2 || r.Next != 3 {
-		t.Fatalf("D is %d with %d frames, next %d: frame 1 must be below it", r.Durable, len(r.Frames), r.Next)
+		t.Fatalf("got D %d, %d frames, next %d; want 2, 2, 3", r.Durable, len(r.Frames), r.Next)
 	}
 }
 
 func TestJournal_FailureIsLatched(t *testing.T) {
 	for _, status := range []event.Status{event.StatusIOError, event.StatusNoSpace} {
-		b := begin(t, small())
+		b := newFixture(t, smallConfig())
 		b.finishAll()
 		for range 2 {
 			b.j.Stage(Entry{Kind: EntryRoll})
@@ -249,22 +249,22 @@ func TestJournal_FailureIsLatched(t *testing.T) {
 		b.j.Stage(Entry{Kind: EntryRoll})
 		b.endTurn()
 		failed, reason := b.j.Failed()
-		if !failed || !strings.Contains(reason, "frame 2") || b.j.Durable() != 1 || b.ops() != "" || b.j.Idle() || b.j.Room() > 0 {
-			t.Fatalf("failed %t %q, durable below %d, %q ordered, room %d", failed, reason, b.j.Durable(), b.ops(), b.j.Room())
+		if !failed || !strings.Contains(reason, "frame 2") || b.j.Durable() != 1 || b.ops() != "" || b.j.Idle() || b.j.Available() > 0 {
+			t.Fatalf("after a write error: failed %t %q, durable bound %d, I/O %q, %d bytes available", failed, reason, b.j.Durable(), b.ops(), b.j.Available())
 		}
 	}
 }
 
 func TestJournal_FailedPreparationIsLatched(t *testing.T) {
-	b := begin(t, small())
+	b := newFixture(t, smallConfig())
 	b.finish(0, event.StatusIOError)
 	if failed, _ := b.j.Failed(); !failed || b.ops() != "" {
-		t.Fatalf("failed %t, then %q", failed, b.ops())
+		t.Fatalf("got failed %t and I/O %q, want failed and no I/O", failed, b.ops())
 	}
 }
 
 func TestJournal_TogetherKeepsEntriesInOneFrame(t *testing.T) {
-	b := begin(t, small())
+	b := newFixture(t, smallConfig())
 	b.finishAll()
 	big := make([]byte, b.j.MaxPayload()-100)
 	first, _, _ := b.j.Stage(Entry{Kind: EntryAppend}, big)
@@ -272,19 +272,19 @@ func TestJournal_TogetherKeepsEntriesInOneFrame(t *testing.T) {
 	prefix, _, _ := b.j.Stage(Entry{Kind: EntryPrefix}, big[:60])
 	batch, _, _ := b.j.Stage(Entry{Kind: EntryAppend}, big[:60])
 	if prefix != first+1 || batch != prefix {
-		t.Fatalf("frames %d, %d, %d", first, prefix, batch)
+		t.Fatalf("got frames %d, %d, %d; want the last two together in a new frame", first, prefix, batch)
 	}
-	if b.j.Room() > 0 {
-		t.Fatalf("room %d although a frame queues", b.j.Room())
+	if b.j.Available() > 0 {
+		t.Fatalf("got %d bytes available with a frame queued, want none", b.j.Available())
 	}
 }
 
-// A ring that is never freed takes control entries up to the reserve, then dies rather than stand still.
+// A ring that is never freed accepts control entries up to the reserve, then panics rather than hang.
 func TestJournal_FullRing(t *testing.T) {
-	b := begin(t, small())
+	b := newFixture(t, smallConfig())
 	b.finishAll()
-	for b.j.Room() > 0 {
-		b.j.Stage(Entry{Kind: EntryAppend}, make([]byte, b.j.Room()))
+	for b.j.Available() > 0 {
+		b.j.Stage(Entry{Kind: EntryAppend}, make([]byte, b.j.Available()))
 		b.endTurn()
 		b.finishAll()
 	}
@@ -298,7 +298,7 @@ func TestJournal_FullRing(t *testing.T) {
 			frames++
 		}
 		if !b.j.Stuck(b.j.Open() - 1) {
-			t.Fatal("a frame without a place is not stuck")
+			t.Fatal("Stuck = false for a frame that does not fit")
 		}
 		for range b.j.cfg.maxEntries() * 8 {
 			b.j.Stage(Entry{Kind: EntryHighWater})
@@ -313,12 +313,12 @@ func TestJournal_FullRing(t *testing.T) {
 	}
 }
 
-// Control entries that nobody waits for gather in one frame rather than spend the reserve frame by frame.
+// Control entries collect in one frame until forced, instead of using up the reserve frame by frame.
 func TestJournal_ControlEntriesSpendTheReserveOnDemand(t *testing.T) {
-	b := begin(t, small())
+	b := newFixture(t, smallConfig())
 	b.finishAll()
-	for b.j.Room() > 0 {
-		b.j.Stage(Entry{Kind: EntryAppend}, make([]byte, b.j.Room()))
+	for b.j.Available() > 0 {
+		b.j.Stage(Entry{Kind: EntryAppend}, make([]byte, b.j.Available()))
 		b.endTurn()
 		b.finishAll()
 	}
@@ -329,38 +329,39 @@ func TestJournal_ControlEntriesSpendTheReserveOnDemand(t *testing.T) {
 		b.finishAll()
 	}
 	if b.j.Submitted() != held || b.j.Stuck(held) {
-		t.Fatalf("frames below %d were submitted, frame %d is to wait", b.j.Submitted(), held)
+		t.Fatalf("got submitted bound %d, want frame %d deferred", b.j.Submitted(), held)
 	}
 	b.j.Demand(held, 0, &b.out)
 	b.endTurn()
 	b.finishAll()
 	if b.j.Durable() != held+1 {
-		t.Fatalf("durable below %d after frame %d was demanded", b.j.Durable(), held)
+		t.Fatalf("got durable bound %d after forcing frame %d", b.j.Durable(), held)
 	}
 	b.j.Stage(Entry{Kind: EntryCreate})
 	b.endTurn()
 	if b.j.Submitted() != held+1 {
-		t.Fatal("a demand for one frame submitted the next")
+		t.Fatal("forcing one frame also submitted the next")
 	}
 	if due := b.j.NextDeadline(); due == event.Never {
-		t.Fatal("an idle journal with a held frame does not seal")
+		t.Fatal("no seal scheduled while a frame is deferred")
 	}
 	b.j.OnTick(b.j.NextDeadline(), &b.out)
 	b.endTurn()
 	b.finishAll()
 	if b.j.Durable() != held+2 || len(b.j.open.entries) > 0 {
-		t.Fatalf("durable below %d: the held frame did not serve as a seal", b.j.Durable())
+		t.Fatalf("got durable bound %d: the deferred frame was not used as the seal", b.j.Durable())
 	}
 }
 
-// However long a checkpoint takes, and control entries trickle in between seals, the frame that the next one waits for has a place.
+// A trickle of control entries and seals during a slow checkpoint must leave space for the frame that the next
+// checkpoint needs.
 func TestJournal_SealsDoNotSpendTheReserve(t *testing.T) {
-	cfg := small()
+	cfg := smallConfig()
 	cfg.Reserve = 4 * event.BlockSize
-	b := begin(t, cfg)
+	b := newFixture(t, cfg)
 	b.finishAll()
-	for b.j.Room() > 0 {
-		b.j.Stage(Entry{Kind: EntryAppend}, make([]byte, b.j.Room()))
+	for b.j.Available() > 0 {
+		b.j.Stage(Entry{Kind: EntryAppend}, make([]byte, b.j.Available()))
 		b.endTurn()
 		b.finishAll()
 	}
@@ -372,17 +373,17 @@ func TestJournal_SealsDoNotSpendTheReserve(t *testing.T) {
 		b.finishAll()
 	}
 	if b.j.content > b.j.claimed {
-		t.Errorf("frames below %d count, and those below %d are sealed", b.j.content, b.j.claimed)
+		t.Errorf("frames below %d have content, but only those below %d are sealed", b.j.content, b.j.claimed)
 	}
 	b.j.Demand(last, 0, &b.out)
 	b.endTurn()
 	if b.finishAll(); b.j.Durable() <= last {
-		t.Errorf("frame %d was demanded, and those below %d are durable", last, b.j.Durable())
+		t.Errorf("forced frame %d, but the durable bound is %d", last, b.j.Durable())
 	}
 }
 
 func TestJournal_WaitsForTheRingInMemory(t *testing.T) {
-	b := begin(t, small())
+	b := newFixture(t, smallConfig())
 	b.finishAll()
 	for !b.j.staged() {
 		b.j.Stage(Entry{Kind: EntryRoll})
@@ -394,39 +395,39 @@ func TestJournal_WaitsForTheRingInMemory(t *testing.T) {
 	b.endTurn()
 	b.finishAll()
 	if b.j.Durable() != waiting+1 || b.j.Oldest() != waiting {
-		t.Fatalf("durable below %d, frame %d waited for the ring", b.j.Durable(), waiting)
+		t.Fatalf("got durable bound %d, want waiting frame %d to be durable", b.j.Durable(), waiting)
 	}
 }
 
-func TestJournal_Laws(t *testing.T) {
+func TestJournal_Invariants(t *testing.T) {
 	tests := []struct {
-		law  string
-		work func(b *bench)
+		id   string
+		work func(b *fixture)
 	}{
-		{"J-4", func(b *bench) { b.j.Reuse(2) }},
-		{"J-7", func(b *bench) { b.j.Stage(Entry{Kind: EntryAppend}, make([]byte, b.j.MaxPayload()+1)) }},
-		{"J-7", func(b *bench) { b.j.Stage(Entry{Kind: EntryRoll}, []byte{1}) }},
-		{"J-7", func(b *bench) { b.j.Begin(0, testSuper, &b.out) }},
-		{"J-7", func(b *bench) { begin(b.T, small()).j.Stage(Entry{Kind: EntryRoll}) }},
-		{"J-7", func(*bench) { New(Config{}) }},
-		{"J-3", func(b *bench) { b.j.Together(1000, 0) }},
-		{"J-8", func(b *bench) {
-			j := New(small())
+		{"J-4", func(b *fixture) { b.j.Reuse(2) }},
+		{"J-7", func(b *fixture) { b.j.Stage(Entry{Kind: EntryAppend}, make([]byte, b.j.MaxPayload()+1)) }},
+		{"J-7", func(b *fixture) { b.j.Stage(Entry{Kind: EntryRoll}, []byte{1}) }},
+		{"J-7", func(b *fixture) { b.j.Begin(0, testSuper, &b.out) }},
+		{"J-7", func(b *fixture) { newFixture(b.T, smallConfig()).j.Stage(Entry{Kind: EntryRoll}) }},
+		{"J-7", func(*fixture) { New(Config{}) }},
+		{"J-3", func(b *fixture) { b.j.Together(1000, 0) }},
+		{"J-8", func(b *fixture) {
+			j := New(smallConfig())
 			j.Recover(testSuper, 0, &b.out)
 			j.Begin(0, testSuper, &b.out)
 		}},
 	}
 	for _, tt := range tests {
-		b := begin(t, small())
+		b := newFixture(t, smallConfig())
 		b.finishAll()
-		if text := violated(func() { tt.work(b) }); !strings.HasPrefix(text, tt.law) {
-			t.Errorf("%s: %q", tt.law, text)
+		if text := violated(func() { tt.work(b) }); !strings.HasPrefix(text, tt.id) {
+			t.Errorf("%s: %q", tt.id, text)
 		}
 	}
 }
 
 func TestRecover_ReadErrors(t *testing.T) {
-	b := &bench{T: t, disk: newDisk(), j: New(small())}
+	b := &fixture{T: t, disk: newDisk(), j: New(smallConfig())}
 	b.out.Probing = true
 	b.disk.files[0] = &file{data: make([]byte, 4*event.BlockSize)}
 	b.disk.bad = map[int64][]Span{0: {{2 * event.BlockSize, 3 * event.BlockSize}}}
@@ -442,13 +443,13 @@ func TestRecover_ReadErrors(t *testing.T) {
 	if reads[2] != readTries || reads[3] != 1 {
 		t.Fatalf("reads of single blocks: %v", reads)
 	}
-	if want := []Span{{2 * event.BlockSize, 3 * event.BlockSize}}; !slices.Equal(b.j.reading.images[0].Unread, want) {
-		t.Fatalf("unread %v", b.j.reading.images[0].Unread)
+	if want := []Span{{2 * event.BlockSize, 3 * event.BlockSize}}; !slices.Equal(b.j.reader.images[0].Unread, want) {
+		t.Fatalf("got unreadable ranges %v, want block 2", b.j.reader.images[0].Unread)
 	}
 }
 
 func TestRecover_ListErrors(t *testing.T) {
-	b := &bench{T: t, disk: newDisk(), j: New(small())}
+	b := &fixture{T: t, disk: newDisk(), j: New(smallConfig())}
 	b.j.Recover(testSuper, 5, &b.out)
 	b.disk.take(&b.out)
 	for range readTries {
@@ -464,7 +465,7 @@ func TestRecover_NoDirectory(t *testing.T) {
 		from uint64
 		lost bool
 	}{{0, false}, {1, false}, {2, true}} {
-		b := &bench{T: t, disk: newDisk(), j: New(small())}
+		b := &fixture{T: t, disk: newDisk(), j: New(smallConfig())}
 		b.j.Recover(testSuper, tt.from, &b.out)
 		b.disk.take(&b.out)
 		b.finish(0, event.StatusNotFound)
@@ -474,9 +475,9 @@ func TestRecover_NoDirectory(t *testing.T) {
 	}
 }
 
-// BenchmarkJournal_Turn is one turn of the loop: 100 appends of 1 KiB to one frame, submitted and completed.
+// BenchmarkJournal_Turn stages 100 appends of 1 KiB into one frame, then submits and completes it.
 func BenchmarkJournal_Turn(b *testing.B) {
-	cfg := small()
+	cfg := smallConfig()
 	cfg.ChunkSize, cfg.MaxChunks, cfg.MaxFrame, cfg.Reserve = 16<<20, 4, 4<<20, 1<<20
 	var out event.Buf
 	j := New(cfg)

@@ -9,9 +9,9 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// twoFrames writes two frames with one payload each, completes those in done, and returns the journal.
-func twoFrames(t *testing.T, done ...int) *bench {
-	b := begin(t, small())
+// twoFrames submits two frames with one payload each and completes the operations listed in done.
+func twoFrames(t *testing.T, done ...int) *fixture {
+	b := newFixture(t, smallConfig())
 	b.finishAll()
 	for range 2 {
 		b.j.Stage(Entry{Kind: EntryAppend}, []byte("payload"))
@@ -23,38 +23,38 @@ func twoFrames(t *testing.T, done ...int) *bench {
 	return b
 }
 
-// spoil flips a bit of the payload of frame 1 or 2 and judges.
-func (b *bench) spoil(frame int, super Superblock) *Recovery {
+// corruptAndValidate flips a payload bit in frame 1 or 2 and validates the journal.
+func (b *fixture) corruptAndValidate(frame int, super Superblock) *Recovery {
 	data := b.disk.files[0].data
 	data[(2*frame-1)*event.BlockSize] ^= 1
 	return Judge(super, 0, []ChunkImage{{Number: 0, Data: data}})
 }
 
-// Each planted bug breaks its law in the shortest walk that could show it, and the law holds without the bug.
-func TestMutant_BreaksItsLaw(t *testing.T) {
+// Each property holds normally, and fails in a minimal scenario when its mutant is enabled.
+func TestMutants_BreakTheirProperties(t *testing.T) {
 	sealed := testSuper
 	sealed.Durable = 3
-	laws := []struct {
+	tests := []struct {
 		bug   mutant.ID
 		holds func() bool
 	}{
 		{mutant.AckBeforeFlush, func() bool { return twoFrames(t).j.Durable() == 1 }},
 		{mutant.AckOutOfOrder, func() bool { return twoFrames(t, 1).j.Durable() == 1 }},
 		{mutant.TornTailAccepted, func() bool {
-			return len(twoFrames(t, 0, 0).spoil(2, testSuper).Frames) == 1
+			return len(twoFrames(t, 0, 0).corruptAndValidate(2, testSuper).Frames) == 1
 		}},
 		{mutant.CutBelowDurable, func() bool {
-			r := twoFrames(t, 0, 0).spoil(1, sealed)
+			r := twoFrames(t, 0, 0).corruptAndValidate(1, sealed)
 			return len(r.Frames) == 2 && len(r.Damage) == 1
 		}},
 	}
 	defer mutant.Enable(mutant.None)
-	for _, law := range laws {
-		if mutant.Enable(mutant.None); !law.holds() {
-			t.Errorf("%v: the law is broken without the bug", law.bug)
+	for _, tt := range tests {
+		if mutant.Enable(mutant.None); !tt.holds() {
+			t.Errorf("%v: property fails with the mutant disabled", tt.bug)
 		}
-		if mutant.Enable(law.bug); law.holds() {
-			t.Errorf("%v: the bug changes nothing", law.bug)
+		if mutant.Enable(tt.bug); tt.holds() {
+			t.Errorf("%v: mutant survived", tt.bug)
 		}
 	}
 }

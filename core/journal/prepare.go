@@ -6,48 +6,48 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// growRetry is how long the journal waits before it asks a full file system for a chunk again (DISK7: no restart needed).
+// growRetry is the delay before retrying chunk preparation on a full file system. No restart is needed (DISK7).
 const growRetry = event.Second
 
-// step is where the preparation of a chunk stands: the disk operation that is under way.
+// step is the current disk operation in preparing or removing a chunk.
 type step uint8
 
 const (
-	stepCreate   step = iota + 1 // the file exists
-	stepTruncate                 // a found file that is too long is cut
-	stepAllocate                 // zeros are written once, so that frames meet written extents
-	stepSync                     // content and size are durable
-	stepSyncDir                  // the directory entry is durable: the chunk may be counted on
-	stepRemove                   // a found file that the ring has no place for goes
-	stepRemoved                  // and its directory entry
+	stepCreate   step = iota + 1 // create the file
+	stepTruncate                 // shorten an existing file that is too long
+	stepAllocate                 // write zeros, so that frame writes do not allocate extents
+	stepSync                     // make contents and size durable
+	stepSyncDir                  // make the directory entry durable; the chunk is then prepared
+	stepRemove                   // remove a file beyond Config.MaxChunks
+	stepRemoved                  // make the removal durable
 )
 
-// job is one chunk file on its way to being prepared, or removed.
+// job is a chunk file being prepared or removed.
 type job struct {
 	number int64
 	step   step
 }
 
-// preparer makes chunk files ready ahead of need, one operation at a time, and never in the way of a flush: a frame is
-// only ever written to a chunk whose existence, size and entry are durable. Files that recovery found are treated like
-// new ones from their first missing step on, because what was read may still be volatile (WAL10).
+// preparer creates chunk files in the background, one operation at a time, so that a frame is only written to a file
+// whose size and directory entry are durable. Files found by recovery are synced again, because what recovery read
+// may still be volatile (WAL10).
 type preparer struct {
 	jobs    []job
-	numbers []int64 // of every chunk that is prepared or on its way, ascending
+	numbers []int64 // chunks prepared or being prepared, ascending
 	io      event.IOID
 	busy    bool
-	still   bool // others need what room there is
+	paused  bool // see Journal.PauseGrowth
 	retryAt event.Time
 }
 
-// waits reports whether the first job needs room on the file system that it must leave to others.
-func (p *preparer) waits() bool {
-	return p.still && len(p.jobs) > 0 && (p.jobs[0].step == stepCreate || p.jobs[0].step == stepAllocate)
+// blocked reports whether the first job needs disk space while growth is paused.
+func (p *preparer) blocked() bool {
+	return p.paused && len(p.jobs) > 0 && (p.jobs[0].step == stepCreate || p.jobs[0].step == stepAllocate)
 }
 
-// found plans for the chunk files that are already there, by number. Those that a smaller ring has no place for are
-// removed from the highest number down, each durably, so that no hole appears.
-func (p *preparer) found(files []event.FileInfo, cfg *Config) {
+// adoptFiles queues jobs for the existing chunk files, which are sorted by number. Files beyond Config.MaxChunks are
+// removed durably from the highest number down, so that a crash leaves no gap.
+func (p *preparer) adoptFiles(files []event.FileInfo, cfg *Config) {
 	n := 0
 	for n < len(files) && files[n].File.Base < int64(cfg.MaxChunks) {
 		first := stepSync
@@ -65,7 +65,7 @@ func (p *preparer) found(files []event.FileInfo, cfg *Config) {
 	}
 }
 
-// grow plans for one more chunk: the lowest number without one, so that a hole in the numbers is always a lost file.
+// grow queues a new chunk with the lowest unused number, so that a gap in the numbers always means a lost file.
 func (p *preparer) grow() {
 	at := 0
 	for at < len(p.numbers) && p.numbers[at] == int64(at) {
@@ -75,9 +75,9 @@ func (p *preparer) grow() {
 	p.jobs = append(p.jobs, job{number: int64(at), step: stepCreate})
 }
 
-// order begins the disk operation of the first job, if none is under way.
-func (p *preparer) order(cfg *Config, now event.Time, out *event.Buf) {
-	if p.busy || len(p.jobs) == 0 || now < p.retryAt || p.waits() {
+// startNext emits the next disk operation of the first job, unless one is in flight.
+func (p *preparer) startNext(cfg *Config, now event.Time, out *event.Buf) {
+	if p.busy || len(p.jobs) == 0 || now < p.retryAt || p.blocked() {
 		return
 	}
 	p.io, p.busy = cfg.NextIO(), true
@@ -98,8 +98,8 @@ func (p *preparer) order(cfg *Config, now event.Time, out *event.Buf) {
 	}
 }
 
-// onIO takes the completion of the operation under way. ready: the chunk number is prepared. why is not empty where
-// the disk failed; a full file system is no failure, the same step is tried again later.
+// onIO handles a completion. ready means that chunk number is now prepared. reason is set if the disk failed. A full
+// file system is not a failure: the step is retried later.
 func (p *preparer) onIO(ev *event.Event, out *event.Buf) (number int64, ready bool, reason string) {
 	p.busy = false
 	j := &p.jobs[0]
@@ -128,7 +128,7 @@ func (p *preparer) onIO(ev *event.Event, out *event.Buf) (number int64, ready bo
 	return number, ready, ""
 }
 
-// chunkFile names the file of a chunk.
+// chunkFile returns the file that holds a chunk.
 func chunkFile(store event.Machine, number int64) event.File {
 	return event.File{Kind: event.FileChunk, Store: store, Base: number}
 }

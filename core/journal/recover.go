@@ -6,65 +6,65 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// Reads of recovery: a block is given up after readTries errors of a read of that block alone.
+// Recovery read limits. A block is unreadable after readTries failed reads of that block alone.
 const (
 	readTries = 3
-	maxRead   = 32 << 20 // bytes of one read
+	maxRead   = 32 << 20 // bytes per read
 )
 
-// reading is a recovery under way: every chunk is read whole, then judged. A read that fails is halved until only the
-// blocks that cannot be read are left out.
-type reading struct {
+// recoveryReader reads every chunk and then validates the journal. Failed reads are bisected to isolate the
+// unreadable blocks.
+type recoveryReader struct {
 	super   Superblock
 	from    uint64
 	found   []event.FileInfo // chunk files, by number
-	images  []ChunkImage     // aligned with found
-	todo    []stretch        // the next one last
-	tries   int              // failed tries of the operation under way
-	again   int              // how often all was read anew, because what was read is damaged: it may be the read that was
+	images  []ChunkImage     // parallel to found
+	todo    []readRange      // stack of pending reads
+	tries   int              // failed attempts of the current operation
+	rereads int              // full rereads after finding damage, in case the read was at fault
 	io      event.IOID
-	verdict *Recovery
+	result  *Recovery
 }
 
-// stretch is bytes [from, to) of one chunk file that are still to be read.
-type stretch struct {
+// readRange is the byte range [from, to) of a chunk file.
+type readRange struct {
 	chunk    int
 	from, to int64
 }
 
-// Recover lists and reads the chunks of the ring and judges them under super. Frames below from are covered by the
-// store's checkpoint: they are neither returned nor required. The verdict is at Recovery when all reads are done.
+// Recover starts reading and validating the journal. Frames below from are covered by the store's checkpoint, and are
+// neither returned nor required. Recovery returns the result once all reads have completed.
 func (j *Journal) Recover(super Superblock, from uint64, out *event.Buf) {
-	j.reading = &reading{super: super, from: from}
-	j.reading.list(&j.cfg, out)
+	j.reader = &recoveryReader{super: super, from: from}
+	j.reader.list(&j.cfg, out)
 }
 
-// Recovery is the verdict, once there is one. Its payloads are views of the chunks' memory.
+// Recovery returns the result of Recover, if it has finished. The payloads alias the chunk buffers.
 func (j *Journal) Recovery() (*Recovery, bool) {
-	if j.reading == nil || j.reading.verdict == nil {
+	if j.reader == nil || j.reader.result == nil {
 		return nil, false
 	}
-	return j.reading.verdict, true
+	return j.reader.result, true
 }
 
-func (r *reading) list(cfg *Config, out *event.Buf) {
+func (r *recoveryReader) list(cfg *Config, out *event.Buf) {
 	r.io = cfg.NextIO()
 	out.ListDir(r.io, event.File{Kind: event.DirJournal, Store: cfg.Store})
 }
 
-// next orders the next read, or judges when nothing is left to read.
-func (r *reading) next(cfg *Config, out *event.Buf) {
+// next emits the next read, or validates the chunks when all are read.
+func (r *recoveryReader) next(cfg *Config, out *event.Buf) {
 	if len(r.todo) == 0 {
 		v := Judge(r.super, r.from, r.images)
-		if r.again+1 < readTries && (v.Lost != "" || len(v.Damage) > 0) {
+		if r.rereads+1 < readTries && (v.Lost != "" || len(v.Damage) > 0) {
 			out.Hit("journal/read-again")
-			r.again++
-			r.plan()
+			r.rereads++
+			r.queueReads()
 			r.next(cfg, out)
 			return
 		}
-		r.verdict = v
-		r.verdict.probe(out)
+		r.result = v
+		r.result.hitProbes(out)
 		return
 	}
 	s := r.todo[len(r.todo)-1]
@@ -72,9 +72,9 @@ func (r *reading) next(cfg *Config, out *event.Buf) {
 	out.ReadFile(r.io, chunkFile(cfg.Store, r.found[s.chunk].File.Base), s.from, s.to-s.from)
 }
 
-// onIO takes the completion of the listing or of a read; false: it was neither.
-func (r *reading) onIO(ev *event.Event, cfg *Config, out *event.Buf) bool {
-	if r.verdict != nil || ev.IO != r.io {
+// onIO handles the completion of the listing or of a read. It returns false for any other operation.
+func (r *recoveryReader) onIO(ev *event.Event, cfg *Config, out *event.Buf) bool {
+	if r.result != nil || ev.IO != r.io {
 		return false
 	}
 	if r.images == nil {
@@ -85,8 +85,8 @@ func (r *reading) onIO(ev *event.Event, cfg *Config, out *event.Buf) bool {
 	return true
 }
 
-// onListed plans the reads. A directory that cannot be listed is lost like its chunks.
-func (r *reading) onListed(ev *event.Event, cfg *Config, out *event.Buf) {
+// onListed queues the reads. If the directory cannot be listed, the whole journal counts as lost.
+func (r *recoveryReader) onListed(ev *event.Event, cfg *Config, out *event.Buf) {
 	switch {
 	case ev.Status == event.StatusOK || ev.Status == event.StatusNotFound:
 	case r.tries+1 < readTries:
@@ -95,7 +95,7 @@ func (r *reading) onListed(ev *event.Event, cfg *Config, out *event.Buf) {
 		r.list(cfg, out)
 		return
 	default:
-		r.verdict = &Recovery{Next: max(r.super.First, r.super.Durable, r.from), Durable: r.super.Durable,
+		r.result = &Recovery{Next: max(r.super.First, r.super.Durable, r.from), Durable: r.super.Durable,
 			Lost: "the journal's directory cannot be listed: " + ev.Status.String()}
 		return
 	}
@@ -106,24 +106,24 @@ func (r *reading) onListed(ev *event.Event, cfg *Config, out *event.Buf) {
 		}
 	}
 	slices.SortFunc(r.found, func(a, b event.FileInfo) int { return int(a.File.Base - b.File.Base) })
-	r.plan()
+	r.queueReads()
 	r.next(cfg, out)
 }
 
-// plan has every chunk read from its beginning.
-func (r *reading) plan() {
+// queueReads queues reads that cover every chunk.
+func (r *recoveryReader) queueReads() {
 	r.images = make([]ChunkImage, len(r.found))
 	for i := len(r.found) - 1; i >= 0; i-- {
 		r.images[i].Number = r.found[i].File.Base
 		size := min(r.found[i].Size, maxChunkSize) &^ (event.BlockSize - 1)
 		for at := (size - 1) / maxRead * maxRead; at >= 0 && size > 0; at -= maxRead {
-			r.todo = append(r.todo, stretch{chunk: i, from: at, to: min(at+maxRead, size)})
+			r.todo = append(r.todo, readRange{chunk: i, from: at, to: min(at+maxRead, size)})
 		}
 	}
 }
 
-// onRead keeps what was read, and halves or repeats what was not.
-func (r *reading) onRead(ev *event.Event, cfg *Config, out *event.Buf) {
+// onRead stores the data of a successful read, and bisects or retries a failed one.
+func (r *recoveryReader) onRead(ev *event.Event, cfg *Config, out *event.Buf) {
 	s := r.todo[len(r.todo)-1]
 	image := &r.images[s.chunk]
 	size := min(r.found[s.chunk].Size, maxChunkSize) &^ (event.BlockSize - 1)
@@ -131,11 +131,11 @@ func (r *reading) onRead(ev *event.Event, cfg *Config, out *event.Buf) {
 	case ev.Status == event.StatusOK && s.from == 0 && s.to == size && int64(len(ev.Data)) == size:
 		image.Data = ev.Data
 	case ev.Status == event.StatusOK || ev.Status == event.StatusShort:
-		copy(image.memory(size)[s.from:s.to], ev.Data)
+		copy(image.ensureData(size)[s.from:s.to], ev.Data)
 	case ev.Status == event.StatusIOError && s.to-s.from > event.BlockSize:
 		out.Hit("journal/read-halved")
 		mid := s.from + (s.to-s.from)/2&^(event.BlockSize-1)
-		r.todo = append(r.todo[:len(r.todo)-1], stretch{s.chunk, mid, s.to}, stretch{s.chunk, s.from, mid})
+		r.todo = append(r.todo[:len(r.todo)-1], readRange{s.chunk, mid, s.to}, readRange{s.chunk, s.from, mid})
 		r.next(cfg, out)
 		return
 	case ev.Status == event.StatusIOError && r.tries+1 < readTries:
@@ -144,7 +144,7 @@ func (r *reading) onRead(ev *event.Event, cfg *Config, out *event.Buf) {
 		return
 	default:
 		out.Hit("journal/unreadable")
-		image.memory(size)
+		image.ensureData(size)
 		image.Unread = append(image.Unread, Span{From: s.from, To: s.to})
 	}
 	r.tries = 0
@@ -152,8 +152,8 @@ func (r *reading) onRead(ev *event.Event, cfg *Config, out *event.Buf) {
 	r.next(cfg, out)
 }
 
-// memory is the image's bytes, for reads that bring only a part of them.
-func (c *ChunkImage) memory(size int64) []byte {
+// ensureData returns c.Data, allocating it for the first partial read.
+func (c *ChunkImage) ensureData(size int64) []byte {
 	if c.Data == nil {
 		c.Data = make([]byte, size)
 	}

@@ -10,7 +10,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// world is a journal on a lying disk beside the naive model of what it was told: every entry staged, by frame.
+// world pairs a journal on a fault-injecting disk with a model that records every staged entry by frame.
 type world struct {
 	t     *rapid.T
 	cfg   Config
@@ -18,14 +18,14 @@ type world struct {
 	out   event.Buf
 	j     *Journal
 	super Superblock
-	from  uint64 // the model's checkpoint: frames below are covered by it
+	from  uint64 // frames below are checkpointed
 	now   event.Time
 	ios   uint64
 
 	staged map[uint64][]stagedEntry
 	acked  uint64 // largest Durable seen
-	late   bool   // the superblock is saved by a step of its own, and not at once
-	next   uint64 // first sequence number that no frame has yet
+	late   bool   // register chunks in a separate step, not immediately
+	next   uint64 // first unused sequence number
 }
 
 type stagedEntry struct {
@@ -65,11 +65,11 @@ func (w *world) begin() {
 		w.disk.take(&w.out)
 		w.j.OnIO(w.disk.finish(0, w.now), &w.out)
 	}
-	w.count()
+	w.registerChunks()
 	w.disk.take(&w.out)
 }
 
-// stage tells the journal and the model the same.
+// stage stages an entry in both the journal and the model.
 func (w *world) stage(e Entry, payload []byte) {
 	seq, stored, _ := w.j.Stage(e, payload)
 	if !bytes.Equal(stored, payload) {
@@ -80,11 +80,11 @@ func (w *world) stage(e Entry, payload []byte) {
 }
 
 func (w *world) append() {
-	room := min(w.j.Room(), int64(w.j.MaxPayload()))
-	if room <= 0 {
+	available := min(w.j.Available(), int64(w.j.MaxPayload()))
+	if available <= 0 {
 		return
 	}
-	n := rapid.OneOf(rapid.IntRange(0, int(min(room, 300))), rapid.IntRange(0, int(room))).Draw(w.t, "payload")
+	n := rapid.OneOf(rapid.IntRange(0, int(min(available, 300))), rapid.IntRange(0, int(available))).Draw(w.t, "payload")
 	e := Entry{Kind: EntryAppend, TP: event.TP{Partition: int32(n % 7)}, Epoch: 3, Base: int64(w.next), End: int64(n)}
 	if n%5 == 0 {
 		e.Kind = EntryPrefix
@@ -93,7 +93,7 @@ func (w *world) append() {
 }
 
 func (w *world) control() {
-	if w.j.Room() > 0 || len(w.j.closed) == 0 {
+	if w.j.Available() > 0 || len(w.j.closed) == 0 {
 		w.stage(Entry{Kind: EntryTruncate, TP: event.TP{Partition: 1}, Base: int64(w.next), Pos: 9}, nil)
 	}
 }
@@ -104,17 +104,17 @@ func (w *world) complete() {
 	}
 	i := rapid.IntRange(0, len(w.disk.pending)-1).Draw(w.t, "completes")
 	if !w.j.OnIO(w.disk.finish(i, w.now), &w.out) {
-		w.t.Fatal("the journal denies its own operation")
+		w.t.Fatal("OnIO = false for the journal's own operation")
 	}
 	if !w.late {
-		w.count()
+		w.registerChunks()
 	}
 	w.disk.take(&w.out)
 	w.acked = max(w.acked, w.j.Durable())
 }
 
-// count saves a superblock that knows of every chunk.
-func (w *world) count() {
+// registerChunks records every prepared chunk in the superblock.
+func (w *world) registerChunks() {
 	w.super.Chunks = w.j.Chunks()
 	w.j.Count(w.super.Chunks)
 }
@@ -135,14 +135,14 @@ func (w *world) checkpoint() {
 	}
 }
 
-// settle completes what is in flight.
-func (w *world) settle() {
+// completeAll completes all pending I/O.
+func (w *world) completeAll() {
 	for len(w.disk.pending) > 0 {
 		w.complete()
 	}
 }
 
-// drain completes everything, seal included.
+// drain runs the journal until it is idle and sealed.
 func (w *world) drain() {
 	for range 10_000 {
 		if w.j.Idle() && len(w.disk.pending) == 0 {
@@ -158,10 +158,10 @@ func (w *world) drain() {
 			w.tick()
 		}
 	}
-	w.t.Fatal("the journal never comes to rest")
+	w.t.Fatal("journal did not become idle")
 }
 
-// recover runs the recovery machine on the disk, to its verdict.
+// recover runs a full recovery from the disk.
 func (w *world) recover() *Recovery {
 	w.j = New(w.cfg)
 	w.out.Reset()
@@ -184,7 +184,7 @@ func (w *world) images() []ChunkImage {
 	return list
 }
 
-// restart begins the next incarnation on what the verdict left.
+// restart begins the next incarnation after recovery r.
 func (w *world) restart(r *Recovery) {
 	w.super.Incarnation++
 	w.super.First, w.super.Durable, w.from, w.next = r.Next, r.Next, r.Next, r.Next
@@ -192,20 +192,20 @@ func (w *world) restart(r *Recovery) {
 	w.begin()
 }
 
-// checkFrames holds recovered frames against the model: an unbroken run from the checkpoint on that reaches the last
-// acknowledged frame at least, each equal to what was staged.
+// checkFrames checks that the recovered frames are contiguous from the checkpoint, include every acknowledged frame,
+// and match the model.
 func (w *world) checkFrames(r *Recovery) {
 	first := max(w.super.First, w.from)
 	for i, f := range r.Frames {
 		if f.Seq != first+uint64(i) || f.Seq >= w.next {
-			w.t.Fatalf("frame %d is the %d. recovered from %d on, staged were those below %d", f.Seq, i, first, w.next)
+			w.t.Fatalf("got frame %d at index %d, want contiguous frames in [%d, %d)", f.Seq, i, first, w.next)
 		}
 		want := w.staged[f.Seq]
 		if want == nil { // a seal that a tick staged
 			want = []stagedEntry{{entry: Entry{Kind: EntrySeal}}}
 		}
 		if len(f.Entries) != len(want) || len(f.Payload) != len(want) {
-			w.t.Fatalf("frame %d has %d entries, staged were %d", f.Seq, len(f.Entries), len(want))
+			w.t.Fatalf("frame %d: got %d entries, want %d", f.Seq, len(f.Entries), len(want))
 		}
 		for k := range want {
 			checkEntry(w.t, f.Seq, f.Entries[k], f.Payload[k], want[k])
@@ -214,13 +214,13 @@ func (w *world) checkFrames(r *Recovery) {
 	if end := first + uint64(len(r.Frames)); end < w.acked {
 		w.t.Fatalf("acknowledged frames [%d, %d) are lost: %+v", end, w.acked, r.Lost)
 	}
-	if r.Next < w.j0next() || r.Next < r.Durable {
-		w.t.Fatalf("next frame %d collides with frames that exist below %d", r.Next, w.j0next())
+	if r.Next < w.minNext() || r.Next < r.Durable {
+		w.t.Fatalf("next frame %d collides with frames that exist below %d", r.Next, w.minNext())
 	}
 }
 
-// j0next bounds the frames that were certainly on the disk.
-func (w *world) j0next() uint64 { return max(w.acked, w.super.First, w.from) }
+// minNext returns the sequence number below which frames certainly reached the disk.
+func (w *world) minNext() uint64 { return max(w.acked, w.super.First, w.from) }
 
 func checkEntry(t *rapid.T, seq uint64, got Entry, payload []byte, want stagedEntry) {
 	plain := got
@@ -233,11 +233,11 @@ func checkEntry(t *rapid.T, seq uint64, got Entry, payload []byte, want stagedEn
 func (w *world) checkClean(r *Recovery) {
 	w.checkFrames(r)
 	if len(r.Damage) > 0 || r.Lost != "" {
-		w.t.Fatalf("damage without rot: %+v %q", r.Damage, r.Lost)
+		w.t.Fatalf("damage reported without corruption: %+v %q", r.Damage, r.Lost)
 	}
 }
 
-// run takes the journal through a random history.
+// run performs up to steps random operations.
 func (w *world) run(steps int) {
 	for range rapid.IntRange(0, steps).Draw(w.t, "steps") {
 		switch rapid.IntRange(0, 10).Draw(w.t, "step") {
@@ -254,7 +254,7 @@ func (w *world) run(steps int) {
 		case 9:
 			w.checkpoint()
 		case 10:
-			w.count()
+			w.registerChunks()
 		}
 	}
 }
@@ -273,7 +273,7 @@ func TestJournal_RecoversEveryAckedFrameAfterAnyCrash(t *testing.T) {
 			images := w.images()
 			slices.Reverse(images)
 			if again := Judge(w.super, w.from, images); !reflect.DeepEqual(r, again) {
-				t.Fatalf("the order of chunks changes the verdict from %+v to %+v", r, again)
+				t.Fatalf("chunk order changes the result from %+v to %+v", r, again)
 			}
 			w.restart(r)
 		}
@@ -285,16 +285,16 @@ func TestJournal_LapsTheRing(t *testing.T) {
 		w := newWorld(t)
 		size := w.j.MaxPayload() / rapid.IntRange(1, 3).Draw(t, "share")
 		for i := range 40 {
-			w.settle()
-			if w.j.Room() < int64(size) {
-				t.Fatalf("append %d: room %d for %d bytes in an empty ring, occupied %d", i, w.j.Room(), size, w.j.Occupied())
+			w.completeAll()
+			if w.j.Available() < int64(size) {
+				t.Fatalf("append %d: %d bytes available in an empty ring, want %d; occupied %d", i, w.j.Available(), size, w.j.Occupied())
 			}
 			w.stage(Entry{Kind: EntryAppend, Base: int64(i)}, bytes.Repeat([]byte{byte(i)}, size))
 			w.drain()
 			w.from = w.acked
 			w.j.Reuse(w.from)
 			if w.j.Occupied() != 0 {
-				t.Fatalf("occupied %d with nothing to keep", w.j.Occupied())
+				t.Fatalf("got %d bytes occupied after a full checkpoint, want 0", w.j.Occupied())
 			}
 		}
 		w.disk.crash(t)
@@ -306,31 +306,31 @@ func TestJournal_LapsTheRing(t *testing.T) {
 	})
 }
 
-// A store that stages appends only by Room, and checkpoints when Room ends, never waits for the ring with control
-// entries, and always gets room again.
-func TestJournal_RoomKeepsTheReserve(t *testing.T) {
+// If the caller respects Available and checkpoints when it reaches zero, control entries always fit and space always
+// returns.
+func TestJournal_AvailableExcludesReserve(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := newWorld(t)
 		for range 30 {
-			for w.settle(); w.j.Room() > 0; w.settle() {
+			for w.completeAll(); w.j.Available() > 0; w.completeAll() {
 				w.append()
 				w.endTurn()
 			}
 			w.control()
 			w.endTurn()
 			if len(w.j.closed) > 0 {
-				t.Fatalf("a control entry does not fit: room %d, space %d", w.j.Room(), w.j.ring.space())
+				t.Fatalf("control entry does not fit: available %d, free %d", w.j.Available(), w.j.ring.space())
 			}
 			if used := w.j.Capacity() - w.j.Occupied(); used > w.cfg.Reserve+2*int64(w.cfg.MaxFrame)+w.cfg.ChunkSize {
-				t.Fatalf("no room left although %d bytes are not occupied", used)
+				t.Fatalf("no space available although %d bytes are unoccupied", used)
 			}
 			w.drain()
 			w.checkpoint()
 			w.from = w.acked
 			w.j.Reuse(w.from)
-			w.settle()
-			if w.j.Room() < int64(w.j.MaxPayload()) {
-				t.Fatalf("room %d in a free ring", w.j.Room())
+			w.completeAll()
+			if w.j.Available() < int64(w.j.MaxPayload()) {
+				t.Fatalf("got %d bytes available in an empty ring, want MaxPayload", w.j.Available())
 			}
 		}
 	})

@@ -2,24 +2,24 @@ package journal
 
 import "github.com/highwater-log/highwater/core/event"
 
-// slab is memory that frames take one behind the other: so a frame grows in its place, and none keeps more than it uses, however much
-// one differs from the next and however long readers keep it.
+// slab is a buffer that consecutive frames share. The open frame grows in place, and a closed frame takes only the
+// blocks it uses, which matters because frame sizes vary widely and readers may retain them.
 //
 //	| header body | header body | header body .. grows -> |
 //	0                           used                      len(memory.Bytes)
 type slab struct {
-	memory *event.Buffer // from Config.Alloc; the journal is one of its users. nil before the first frame
-	used   int           // bytes that closed groups take; whole blocks
+	memory *event.Buffer // from Config.Alloc; the journal holds a reference; nil before the first frame
+	used   int           // bytes used by closed groups, in whole blocks
 }
 
-// Bounds of a slab in bytes, and how many usual frames fit into it.
+// Slab size limits in bytes, and the target number of average frames per slab.
 const (
-	leastSlab  = 64 << 10
-	mostSlab   = 2 << 20
+	minSlab    = 64 << 10
+	maxSlab    = 2 << 20
 	slabFrames = 8
 )
 
-// rest is what the open group may take.
+// rest returns the part of the slab available to the open group.
 func (s *slab) rest() []byte {
 	if s.memory == nil {
 		return nil
@@ -27,39 +27,39 @@ func (s *slab) rest() []byte {
 	return s.memory.Bytes[s.used:]
 }
 
-// fresh replaces the slab by one for about as much as is usual, at least need bytes. Who uses the old one keeps it.
-func (j *Journal) fresh(need int) {
+// replaceSlab allocates a new slab of at least need bytes. The old one lives until its last reference is dropped.
+func (j *Journal) replaceSlab(need int) {
 	if j.slab.memory != nil {
-		j.outgrown = append(j.outgrown, j.slab.memory)
+		j.retired = append(j.retired, j.slab.memory)
 	}
-	size := min(max(slabFrames*j.usualBody, leastSlab), mostSlab, 2*j.cfg.MaxFrame)
+	size := min(max(slabFrames*j.avgBody, minSlab), maxSlab, 2*j.cfg.MaxFrame)
 	j.slab = slab{memory: j.cfg.Alloc(max(size, need))}
 }
 
-// begin gives the open group memory, for a payload of n bytes at least.
-func (j *Journal) begin(n int) {
+// initGroup gives the open group a buffer for at least n payload bytes.
+func (j *Journal) initGroup(n int) {
 	g := &j.open
 	copied := j.copied()
-	head := min(headerSize(j.usualEntries+j.usualEntries/4, copied), j.cfg.headerLimit())
-	if need := head + blocksUp(max(n, min(j.usualBody, j.cfg.MaxPayload()))); len(j.slab.rest()) < need {
-		j.fresh(need)
+	head := min(headerSize(j.avgEntries+j.avgEntries/4, copied), j.cfg.headerLimit())
+	if need := head + alignUp(max(n, min(j.avgBody, j.cfg.MaxPayload()))); len(j.slab.rest()) < need {
+		j.replaceSlab(need)
 	}
 	*g = group{seq: g.seq, head: head, copied: copied, entries: j.spare[:0]}
 	j.spare = nil
-	j.settle(g)
+	j.attachToSlab(g)
 }
 
-// settle gives g what the slab has left.
-func (j *Journal) settle(g *group) {
+// attachToSlab gives g the rest of the current slab.
+func (j *Journal) attachToSlab(g *group) {
 	g.memory, g.buf = j.slab.memory, j.slab.rest()
 	g.memory.Retain()
 }
 
-// reserve makes room for one more entry and n more bytes of payload in the open group. Where the slab has none, that means one copy.
-// The old memory stays as it is for those who use it.
-func (j *Journal) reserve(n int) {
+// growGroup ensures that the open group has space for one more entry with n payload bytes, copying it to a new slab
+// if necessary. The old buffer is left unchanged for its readers.
+func (j *Journal) growGroup(n int) {
 	g := &j.open
-	head, body := g.head, blocksUp(g.body+n)
+	head, body := g.head, alignUp(g.body+n)
 	for head < headerSize(len(g.entries)+1, g.copied) {
 		head *= 2
 	}
@@ -68,9 +68,9 @@ func (j *Journal) reserve(n int) {
 		return
 	}
 	old := *g
-	j.fresh(head + min(2*body, j.cfg.MaxPayload()))
+	j.replaceSlab(head + min(2*body, j.cfg.MaxPayload()))
 	g.head = head
-	j.settle(g)
+	j.attachToSlab(g)
 	copy(g.buf[head:], old.buf[old.head:old.head+old.body])
-	j.outgrown = append(j.outgrown, old.memory)
+	j.retired = append(j.retired, old.memory)
 }

@@ -6,72 +6,70 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// EntryOverhead is the bytes that an entry takes beside its payload: its line in the directory, and the copy in the
-// next frame.
+// EntryOverhead is the journal space in bytes that an entry uses besides its payload: its directory entry and the
+// copy in the next frame.
 const EntryOverhead = 2 * entrySize
 
-// Room is the size in bytes of the largest payload that may be staged as one more entry without touching the reserve
-// (WAL6) and without queueing a second frame behind the open one (REPL15). 0 or less: hold appends back until a completion,
-// a checkpoint or a prepared chunk makes room. It answers for one entry at a time; who stages several on one answer
-// counts EntryOverhead with each.
-func (j *Journal) Room() int64 { return j.RoomBehind(0) }
+// Available returns the largest payload, in bytes, that can be staged as one more entry without using the reserve
+// (WAL6) or queueing a second frame (REPL15). If it is 0 or less, the caller must delay appends until a completion,
+// checkpoint or new chunk frees space. To stage several entries after one call, add EntryOverhead for each.
+func (j *Journal) Available() int64 { return j.RoomBehind(0) }
 
-// RoomBehind is Room when so many entries without payload are staged before.
+// AvailableAfter is like Available, but assumes that the given number of control entries are staged first.
 func (j *Journal) RoomBehind(entries int) int64 {
 	entries += len(j.open.entries)
-	if !j.ready || j.reason != "" || len(j.closed) > 0 || entries >= j.cfg.maxEntries() {
+	if !j.ready || j.failure != "" || len(j.closed) > 0 || entries >= j.cfg.maxEntries() {
 		return 0
 	}
-	frame := min(j.ring.largest(j.cfg.Reserve), int64(j.cfg.MaxFrame)) &^ (event.BlockSize - 1)
+	frame := min(j.ring.largestFrame(j.cfg.Reserve), int64(j.cfg.MaxFrame)) &^ (event.BlockSize - 1)
 	ring := frame - int64(headerSize(entries+1, j.copied())) - int64(j.open.body)
 	return min(ring, int64(j.cfg.MaxPayload()-j.open.body))
 }
 
-// holding reports whether the next frame waits in memory because it has control entries only and would take its place
-// from the reserve: what comes meanwhile joins it. So the reserve is spent on frames that somebody cannot do without, by
-// Demand, and not turn by turn on what can wait until the ring is freed (WAL6).
-func (j *Journal) holding() bool {
+// deferring reports whether the next frame is kept in memory because it has only control entries and would use the
+// reserve. Later entries join it. This saves the reserve for frames that ForceSubmit requests (WAL6).
+func (j *Journal) deferring() bool {
 	g := &j.open
 	if len(j.closed) > 0 {
 		g = &j.closed[0]
 	}
 	control := len(g.entries) > 0 && g.body == 0
-	return control && g.seq >= j.demanded && int64(g.size()) > j.ring.largest(j.cfg.Reserve)
+	return control && g.seq >= j.forced && int64(g.size()) > j.ring.largestFrame(j.cfg.Reserve)
 }
 
-// Demand has the frames up to seq submitted, from the reserve if need be: the checkpoint that frees the ring waits for
-// them, or the end of the store.
+// ForceSubmit lets the frames up to and including seq use the reserve. The store calls it when a checkpoint or
+// shutdown is waiting for them.
 func (j *Journal) Demand(seq uint64, now event.Time, out *event.Buf) {
-	held := j.holding()
-	if j.demanded = max(j.demanded, seq+1); held {
+	held := j.deferring()
+	if j.forced = max(j.forced, seq+1); held {
 		out.Hit("journal/reserve-spent")
 		j.EndTurn(now, out)
 	}
 }
 
-// Stuck reports that the frame seq has no place in the ring, and no chunk is on its way that it could go to.
+// Stuck reports whether frame seq cannot be submitted because the ring is full and cannot grow.
 func (j *Journal) Stuck(seq uint64) bool {
 	if seq < j.submitted || len(j.closed) == 0 || j.preparing() || len(j.prepare.numbers) < j.cfg.MaxChunks {
 		return false
 	}
-	return int64(j.closed[0].size()) > j.ring.largest(0)
+	return int64(j.closed[0].size()) > j.ring.largestFrame(0)
 }
 
-// Capacity is the bytes of the ring when it has all its chunks.
+// Capacity returns the maximum size of the ring in bytes.
 func (j *Journal) Capacity() int64 { return int64(j.cfg.MaxChunks) * j.cfg.ChunkSize }
 
-// Occupied is the bytes of the ring that frames from Oldest on keep from being written again: whole chunks, but for the
-// one that is being filled. Where Room is used up, at most Reserve and about one frame of Capacity is not occupied.
+// Occupied returns the bytes held by frames from Oldest on, counting every chunk but the active one in full. When the
+// ring has no space available, Occupied is within Reserve plus about one frame of Capacity.
 func (j *Journal) Occupied() int64 { return j.ring.occupied() }
 
-// Oldest is the first frame that the ring keeps: those below it may be overwritten.
+// Oldest returns the first frame that the ring retains. Earlier frames may be overwritten.
 func (j *Journal) Oldest() uint64 { return j.reuse }
 
-// Reuse allows frames below the bound to be overwritten. The store says so only when a durable checkpoint covers them
-// (WAL6). A lower bound than the last one changes nothing.
+// Reuse allows frames below the given sequence number to be overwritten. A durable checkpoint must cover them (WAL6).
+// The bound never decreases.
 func (j *Journal) Reuse(below uint64) {
 	if below > j.Durable() {
-		invariant.Violated("J-4: frames below %d are given up, durable are those below %d", below, j.Durable())
+		invariant.Violated("J-4: releasing frames below %d, but the durable bound is %d", below, j.Durable())
 	}
 	if below > j.reuse {
 		j.reuse = below
@@ -79,38 +77,39 @@ func (j *Journal) Reuse(below uint64) {
 	}
 }
 
-// work keeps a prepared chunk ahead of need: whenever less than one chunk, one frame and the reserve are free, and the
-// ring may still grow, another one is begun.
-func (j *Journal) work(now event.Time, out *event.Buf) {
-	if !j.began || j.ended || j.reason != "" {
+// prepareChunks advances chunk preparation, and starts a new chunk if free space is below headroom and the ring may
+// still grow.
+func (j *Journal) prepareChunks(now event.Time, out *event.Buf) {
+	if !j.began || j.ended || j.failure != "" {
 		return
 	}
-	there := j.ring.space() + int64(len(j.uncounted))*j.cfg.ChunkSize
-	if there < j.ahead() && len(j.prepare.numbers) < j.cfg.MaxChunks && len(j.prepare.jobs) == 0 {
+	free := j.ring.space() + int64(len(j.unregistered))*j.cfg.ChunkSize
+	if free < j.headroom() && len(j.prepare.numbers) < j.cfg.MaxChunks && len(j.prepare.jobs) == 0 {
 		if j.ready {
 			out.Hit("journal/grow")
 		}
 		j.prepare.grow()
 	}
-	j.prepare.order(&j.cfg, now, out)
+	j.prepare.startNext(&j.cfg, now, out)
 }
 
-// ahead is how many bytes are kept free before they are needed.
-func (j *Journal) ahead() int64 { return j.cfg.ChunkSize + int64(j.cfg.MaxFrame) + j.cfg.Reserve }
+// headroom returns the free bytes that the journal tries to keep prepared.
+func (j *Journal) headroom() int64 { return j.cfg.ChunkSize + int64(j.cfg.MaxFrame) + j.cfg.Reserve }
 
-// WantsCount reports that a prepared chunk will soon be needed that the hard state does not know of.
-func (j *Journal) WantsCount() bool { return len(j.uncounted) > 0 && j.ring.space() < j.ahead() }
+// NeedsRegistration reports whether a prepared chunk will be needed soon but is not yet recorded in the superblock.
+func (j *Journal) WantsCount() bool { return len(j.unregistered) > 0 && j.ring.space() < j.headroom() }
 
-// preparing reports whether a chunk is on its way.
-func (j *Journal) preparing() bool { return len(j.prepare.jobs)+len(j.uncounted) > 0 }
+// preparing reports whether a chunk is being prepared or awaits registration.
+func (j *Journal) preparing() bool { return len(j.prepare.jobs)+len(j.unregistered) > 0 }
 
-// Starved reports whether a chunk waits for room on the file system.
-func (j *Journal) Starved() bool { return j.reason == "" && j.prepare.retryAt != 0 }
+// Starved reports whether chunk preparation is waiting for file system space.
+func (j *Journal) Starved() bool { return j.failure == "" && j.prepare.retryAt != 0 }
 
-// Leave has the ring grow no further while others need what room there is on the file system: what ends the shortage is under way.
-func (j *Journal) Leave(room bool) { j.prepare.still = room }
+// PauseGrowth stops or resumes the allocation of new chunks. The store pauses it on a full file system, to leave the
+// remaining space for the work that will free more.
+func (j *Journal) Leave(paused bool) { j.prepare.paused = paused }
 
-// onPrepared takes one step of a chunk's preparation.
+// onPrepared handles the completion of a chunk preparation step.
 func (j *Journal) onPrepared(ev *event.Event, out *event.Buf) {
 	number, ready, reason := j.prepare.onIO(ev, out)
 	if reason != "" {
@@ -119,11 +118,11 @@ func (j *Journal) onPrepared(ev *event.Event, out *event.Buf) {
 		return
 	}
 	if ready {
-		j.uncounted = append(j.uncounted, vacant{number: number})
+		j.unregistered = append(j.unregistered, freeChunk{number: number})
 		j.ready = true
 		if mutant.Enabled(mutant.ChunkUncounted) {
 			j.Count(number + 1)
 		}
 	}
-	j.work(ev.Now, out)
+	j.prepareChunks(ev.Now, out)
 }

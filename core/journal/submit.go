@@ -9,27 +9,27 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// Accepts reports whether a frame may go to the disk now: fewer than InFlight do not count yet, and fewer than Writing of them are
-// being written. The others only wait for their riders.
+// CanSubmit reports whether another frame may be submitted under the Config.InFlight and Config.Writing limits. A
+// frame that waits only for dependent writes does not count against Writing.
 func (j *Journal) Accepts() bool {
-	if j.reason != "" || len(j.flight) >= j.cfg.InFlight {
+	if j.failure != "" || len(j.inFlight) >= j.cfg.InFlight {
 		return false
 	}
 	writing := 0
-	for i := range j.flight {
-		if !j.flight[i].done {
+	for i := range j.inFlight {
+		if !j.inFlight[i].done {
 			writing++
 		}
 	}
 	return writing < j.cfg.Writing
 }
 
-// EndTurn submits what is staged, if the next frame is accepted. Otherwise the open group keeps growing until a completion:
-// that is the group commit.
+// EndTurn submits the staged entries if CanSubmit allows. Otherwise the open group keeps growing until a write
+// completes, which is how group commit arises.
 func (j *Journal) EndTurn(now event.Time, out *event.Buf) {
-	for j.staged() && j.Accepts() && !j.holding() {
+	for j.staged() && j.Accepts() && !j.deferring() {
 		if len(j.closed) == 0 {
-			j.close()
+			j.closeGroup()
 		}
 		if !j.submit(&j.closed[0], out) {
 			break
@@ -37,35 +37,35 @@ func (j *Journal) EndTurn(now event.Time, out *event.Buf) {
 		j.closed[0] = group{}
 		j.closed = append(j.closed[:0], j.closed[1:]...)
 	}
-	for i, memory := range j.outgrown {
+	for i, memory := range j.retired {
 		out.Drop(memory)
-		j.outgrown[i] = nil
+		j.retired[i] = nil
 	}
-	j.outgrown = j.outgrown[:0]
-	j.work(now, out)
+	j.retired = j.retired[:0]
+	j.prepareChunks(now, out)
 }
 
-// submit hands the frame of g to the disk. It reports false where no chunk is free: the frame waits in memory for the
-// next one, which is either being prepared or freed by the checkpoint that the store must have begun.
+// submit emits the write for g. It returns false if no chunk is free; the frame then waits for a new chunk or a
+// checkpoint.
 func (j *Journal) submit(g *group, out *event.Buf) bool {
 	size := int64(g.size())
 	if size > int64(j.cfg.MaxFrame) || g.header() > j.cfg.headerLimit() || g.copied != len(j.lastEntries) {
-		invariant.Violated("J-3: frame %d of %d bytes with a header of %d repeats %d entries instead of %d",
+		invariant.Violated("J-3: frame %d is malformed: %d bytes, header %d bytes, %d copied entries (want %d)",
 			g.seq, size, g.header(), g.copied, len(j.lastEntries))
 	}
 	number, offset, lap, ok := j.ring.place(g.seq, size)
 	if !ok {
-		j.full(out)
+		j.checkBacklog(out)
 		return false
 	}
 	if lap {
 		out.Hit("journal/lap")
 	}
 	if g.seq != j.submitted {
-		invariant.Violated("J-1: frame %d is submitted where %d is next", g.seq, j.submitted)
+		invariant.Violated("J-1: submitting frame %d, expected frame %d", g.seq, j.submitted)
 	}
 	if j.durable > g.seq {
-		invariant.Violated("J-5: frame %d would claim that those below %d are durable", g.seq, j.durable)
+		invariant.Violated("J-5: frame %d would record durable bound %d", g.seq, j.durable)
 	}
 	frame := g.frame()
 	j.previous = encodeHeader(frame[:g.header()], &j.super.Secret, &Header{
@@ -74,62 +74,65 @@ func (j *Journal) submit(g *group, out *event.Buf) bool {
 	})
 	j.spare, j.lastEntries = j.lastEntries, g.entries
 	j.submitted, j.claimed = g.seq+1, max(j.claimed, j.durable)
-	if !g.seals() {
+	if !g.isSeal() {
 		j.content = g.seq + 1
 	}
-	f := flying{
-		seq: g.seq, io: j.cfg.NextIO(), chunk: number, offset: offset, size: size, claim: j.durable, memory: g.memory, riders: g.riders,
+	f := inFlightFrame{
+		seq: g.seq, io: j.cfg.NextIO(), chunk: number, offset: offset, size: size, claim: j.durable, memory: g.memory, dependents: g.dependents,
 	}
-	j.flight = append(j.flight, f)
+	j.inFlight = append(j.inFlight, f)
 	out.WriteFile(f.io, chunkFile(j.cfg.Store, number), offset, frame, true)
 	return true
 }
 
-// full judges a ring without a free chunk. Frames that wait in memory are the store's control entries, and what it
-// staged before Room said no: more than the reserve of them means that no checkpoint frees the ring, and to die, restart
-// and free it by recovery is better than to stand still.
-func (j *Journal) full(out *event.Buf) {
+// checkBacklog runs when the ring is full. Only control entries, and payloads staged while Available was positive,
+// can be waiting. A larger backlog means that no checkpoint is freeing the ring. A crash is then better than a hang,
+// because recovery frees it.
+func (j *Journal) checkBacklog(out *event.Buf) {
 	out.Hit("journal/full")
 	waiting := int64(j.open.size())
 	for i := range j.closed {
 		waiting += int64(j.closed[i].size())
 	}
 	if len(j.prepare.numbers) == j.cfg.MaxChunks && !j.preparing() && waiting > j.cfg.Reserve+int64(j.cfg.MaxFrame) {
-		invariant.Violated("J-6: %d bytes wait in memory for a full ring, frames from %d on are not freed", waiting, j.reuse)
+		invariant.Violated("J-6: journal is full with %d bytes waiting; no checkpoint has released frame %d", waiting, j.reuse)
 	}
 }
 
-// OnIO takes the completion of a disk operation. It reports false where the operation was not the journal's.
+// OnIO handles a disk completion. It returns false if the operation does not belong to the journal.
 func (j *Journal) OnIO(ev *event.Event, out *event.Buf) bool {
 	if j.prepare.busy && ev.IO == j.prepare.io {
 		j.onPrepared(ev, out)
 		return true
 	}
-	for i := range j.flight {
-		if j.flight[i].io == ev.IO {
+	for i := range j.inFlight {
+		if j.inFlight[i].io == ev.IO {
 			j.onWritten(i, ev, out)
 			return true
 		}
 	}
-	return j.reading != nil && j.reading.onIO(ev, &j.cfg, out)
+	return j.reader != nil && j.reader.onIO(ev, &j.cfg, out)
 }
 
-// onWritten counts frame i of those in flight. Durable moves over the frames that are complete together with all
-// before them.
+// onWritten handles the write completion of in-flight frame i.
 func (j *Journal) onWritten(i int, ev *event.Event, out *event.Buf) {
-	f := &j.flight[i]
-	if (ev.Status != event.StatusOK || ev.N != f.size) && !mutant.Enabled(mutant.FrameErrorIgnored) {
+	f := &j.inFlight[i]
+	failed := ev.Status != event.StatusOK || ev.N != f.size
+	if mutant.Enabled(mutant.FrameErrorIgnored) {
+		failed = false
+	}
+	if failed {
 		j.fail(fmt.Sprintf("write of frame %d to journal chunk %d at %d: %v, %d of %d bytes",
 			f.seq, f.chunk, f.offset, ev.Status, ev.N, f.size))
 		out.Hit("journal/write-failed")
 	}
-	if j.reason != "" {
+	if j.failure != "" {
 		return
 	}
 	out.Drop(f.memory)
 	f.memory = nil
 	if mutant.Enabled(mutant.CompletionByOrder) {
-		f = &j.flight[slices.IndexFunc(j.flight, func(f flying) bool { return !f.done })]
+		f = &j.inFlight[slices.IndexFunc(j.inFlight, func(f inFlightFrame) bool { return !f.done })]
 	}
 	f.done = true
 	if i > 0 {
@@ -138,68 +141,71 @@ func (j *Journal) onWritten(i int, ev *event.Event, out *event.Buf) {
 	if mutant.Enabled(mutant.AckOutOfOrder) {
 		j.durable = max(j.durable, f.seq+1)
 	}
-	j.count(ev.Now, out)
+	j.advanceDurable(ev.Now, out)
 }
 
-// count moves the durable bound over the frames that are whole.
-func (j *Journal) count(now event.Time, out *event.Buf) {
+// advanceDurable advances the durable bound over the contiguous prefix of complete frames.
+func (j *Journal) advanceDurable(now event.Time, out *event.Buf) {
 	n := 0
-	for n < len(j.flight) && j.flight[n].whole() {
-		j.durable = max(j.durable, j.flight[n].seq+1)
-		j.proven = max(j.proven, j.flight[n].claim)
+	for n < len(j.inFlight) && j.inFlight[n].complete() {
+		j.durable = max(j.durable, j.inFlight[n].seq+1)
+		j.proven = max(j.proven, j.inFlight[n].claim)
 		n++
 	}
-	j.flight = append(j.flight[:0], j.flight[n:]...)
+	j.inFlight = append(j.inFlight[:0], j.inFlight[n:]...)
 	if j.durable > j.submitted {
-		invariant.Violated("J-1: frames below %d count as durable, submitted were those below %d", j.durable, j.submitted)
+		invariant.Violated("J-1: durable bound %d exceeds submitted bound %d", j.durable, j.submitted)
 	}
 	j.sealAt = now + j.cfg.SealAfter
 	if mutant.Enabled(mutant.VariantSealAtOnce) {
 		j.sealAt = now
 	}
-	j.work(now, out)
+	j.prepareChunks(now, out)
 }
 
-// unsealed reports that acknowledged frames may lie above every D that the disk knows, and nothing is under way that
-// would carry it forward (WAL2).
-func (j *Journal) unsealed() bool {
-	return !mutant.Enabled(mutant.NoSeal) && j.began && j.reason == "" && j.content > j.claimed && j.durable >= j.content && (!j.staged() || j.holding())
+// needsSeal reports whether acknowledged frames lie above the D recorded on disk, with no upcoming frame to record a
+// higher one (WAL2).
+func (j *Journal) needsSeal() bool {
+	if mutant.Enabled(mutant.NoSeal) {
+		return false
+	}
+	return j.began && j.failure == "" && j.content > j.claimed && j.durable >= j.content && (!j.staged() || j.deferring())
 }
 
-// OnTick seals an idle journal: one small frame says that all before it are durable. It needs no seal itself. A frame
-// that is held back serves as well.
+// OnTick seals an idle journal by writing a small frame that records all earlier frames as durable. A deferred frame
+// is used instead if there is one. OnTick also retries chunk preparation.
 func (j *Journal) OnTick(now event.Time, out *event.Buf) {
-	if j.unsealed() && now >= j.sealAt {
+	if j.needsSeal() && now >= j.sealAt {
 		out.Hit("journal/sealed")
 		if !j.staged() {
 			j.Stage(Entry{Kind: EntrySeal})
 		}
-		j.demanded = max(j.demanded, j.submitted+1)
+		j.forced = max(j.forced, j.submitted+1)
 		j.EndTurn(now, out)
-		j.spareReserve(out)
+		j.protectReserve(out)
 		return
 	}
-	j.work(now, out)
+	j.prepareChunks(now, out)
 }
 
-// spareReserve ends a chain of frames that seal each other. One that was held back needs a seal in its turn, and takes along what has come by then: a trickle
-// of control entries would spend, frame by frame, the place of the one that the next checkpoint waits for (WAL6). So once half of the reserve is gone, the next
-// frame is a seal and nothing else.
-func (j *Journal) spareReserve(out *event.Buf) {
+// protectReserve stops seals from exhausting the reserve. A deferred frame used as a seal needs a seal itself, so a
+// trickle of control entries could consume the space that the next checkpoint needs (WAL6). Once half the reserve is
+// used, the next frame is a pure seal, which ends the chain.
+func (j *Journal) protectReserve(out *event.Buf) {
 	if j.content == j.submitted && !j.staged() && j.ring.space() <= j.cfg.Reserve/2 {
 		out.Hit("journal/reserve-spared")
 		j.Stage(Entry{Kind: EntrySeal})
-		j.close()
+		j.closeGroup()
 	}
 }
 
-// NextDeadline is when the next tick is due.
+// NextDeadline returns the time at which OnTick should next be called.
 func (j *Journal) NextDeadline() event.Time {
 	due := event.Never
-	if j.unsealed() {
+	if j.needsSeal() {
 		due = j.sealAt
 	}
-	if j.began && j.reason == "" && !j.prepare.busy && len(j.prepare.jobs) > 0 && !j.prepare.waits() {
+	if j.began && j.failure == "" && !j.prepare.busy && len(j.prepare.jobs) > 0 && !j.prepare.blocked() {
 		due = min(due, j.prepare.retryAt)
 	}
 	return due

@@ -8,21 +8,24 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// The encoding of a Log, little-endian: version (1 byte), start, end, generation; the number of epochs (4) and each as
-// epoch (4) and start (8); the number of segments (4) and each as base, end, size, largest timestamp, largest timestamp
-// of the first batch, the time at which it was found at rest, and running sum. The flushed end is not in it: a checkpoint is written of
-// what is durable, so it is the end. Nor are indexes: they are rebuilt. Version 1 ends each segment with its largest
-// timestamp, version 2 has no running sum; both are read.
+// Encoding of a Log in a checkpoint. Integers are little-endian, and 8 bytes unless noted:
+//
+//	version (1), start, end, generation
+//	epoch count (4), then for each: epoch (4), start
+//	segment count (4), then for each: Base, End, Size, MaxTimestamp, First, Idle, Sum
+//
+// The flushed end is omitted because a checkpoint covers only durable data. Indexes are rebuilt. Older versions are
+// still readable: version 1 segments end after MaxTimestamp, and version 2 after Idle.
 
 const (
 	codecVersion = 3
 	epochSize    = 12
 )
 
-// segmentSize is that of a segment's line in bytes.
+// segmentSize returns the encoded size of one segment in bytes.
 func segmentSize(version byte) int { return [...]int{0, 32, 48, 56}[version] }
 
-var errShort = errors.New("log state: it ends early") //pure:ok an error value, never assigned
+var errShort = errors.New("log state: unexpected end of data") //pure:ok sentinel error
 
 // AppendTo appends the encoding of l to dst.
 func (l *Log) AppendTo(dst []byte) []byte {
@@ -45,13 +48,13 @@ func (l *Log) AppendTo(dst []byte) []byte {
 	return dst
 }
 
-// Decode reads what AppendTo wrote from the front of p and returns the rest. What it accepts obeys the package's laws;
-// memory is bounded by the length of p.
+// Decode decodes the output of AppendTo from the front of p and returns the remaining bytes. It returns an error for
+// state that would violate the package's invariants, and allocates in proportion to len(p).
 func Decode(settings Settings, p []byte) (l *Log, rest []byte, err error) {
 	d := decoder{p: p}
 	version := d.byte()
 	if d.err == nil && (version < 1 || version > codecVersion) {
-		return nil, nil, fmt.Errorf("log state: version %d, this build knows up to %d", version, codecVersion)
+		return nil, nil, fmt.Errorf("log state: unsupported version %d; this build reads up to %d", version, codecVersion)
 	}
 	l = &Log{settings: settings, start: d.int64(), end: d.int64(), generation: d.int64()}
 	l.flushed = l.end
@@ -78,16 +81,16 @@ func Decode(settings Settings, p []byte) (l *Log, rest []byte, err error) {
 	if d.err != nil {
 		return nil, nil, d.err
 	}
-	if err := l.plausible(); err != nil {
+	if err := l.validate(); err != nil {
 		return nil, nil, err
 	}
 	return l, d.p, nil
 }
 
-// plausible checks the laws on decoded state.
-func (l *Log) plausible() error {
+// validate checks decoded state against the package's invariants.
+func (l *Log) validate() error {
 	if l.start < 0 || l.start > l.end || l.generation < 0 || len(l.segments) == 0 {
-		return fmt.Errorf("log state: start %d, end %d, %d segments", l.start, l.end, len(l.segments))
+		return fmt.Errorf("log state: invalid bounds: start %d, end %d, %d segments", l.start, l.end, len(l.segments))
 	}
 	for i, e := range l.epochs {
 		if e.Epoch < 0 || e.Start < 0 || e.Start > l.end ||
@@ -100,12 +103,12 @@ func (l *Log) plausible() error {
 		s := &l.segments[i]
 		last := i == len(l.segments)-1
 		if s.Base < at || s.End < s.Base || s.Size < 0 || (s.End == s.Base) != (s.Size == 0) || s.Size == 0 && !last {
-			return fmt.Errorf("log state: segment [%d, %d) of %d bytes behind offset %d", s.Base, s.End, s.Size, at)
+			return fmt.Errorf("log state: invalid segment [%d, %d) of %d bytes after offset %d", s.Base, s.End, s.Size, at)
 		}
 		at = s.End
 	}
 	if at != l.end {
-		return fmt.Errorf("log state: segments end at %d, the log at %d", at, l.end)
+		return fmt.Errorf("log state: last segment ends at %d, but the log end offset is %d", at, l.end)
 	}
 	return nil
 }
@@ -117,7 +120,7 @@ func appendInts(dst []byte, v ...int64) []byte {
 	return dst
 }
 
-// decoder reads fixed-size fields until the input ends; from then on it yields zeros and keeps the error.
+// decoder reads fixed-size fields. Once the input runs out, it sets err and returns zeros.
 type decoder struct {
 	p   []byte
 	err error
@@ -139,7 +142,7 @@ func (d *decoder) uint32() uint32 { return binary.LittleEndian.Uint32(d.take(4))
 func (d *decoder) uint64() uint64 { return binary.LittleEndian.Uint64(d.take(8)) }
 func (d *decoder) int64() int64   { return int64(d.uint64()) }
 
-// count reads how many items of size bytes follow; they must be there.
+// count reads an item count, and checks that the input holds that many items of size bytes.
 func (d *decoder) count(size int) int {
 	n := int64(d.uint32())
 	if n*int64(size) > int64(len(d.p)) {

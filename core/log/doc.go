@@ -1,27 +1,29 @@
-// Package log keeps the books of one partition's log: which offsets exist, in which segment and at which byte they lie,
-// and which leader epoch wrote them. It holds no record bytes and touches no file; core/store does both.
+// Package log tracks the in-memory state of one partition's log: which offsets exist, their segments and byte
+// positions, and their leader epochs. It holds no record data and does no I/O; core/store does both.
 //
 //	          start                    flushed        end
 //	            v                         v            v
-//	segments  [ 0 ......... 71 ][ 72 ........ 130 ][ 131 ... )      the last one is active, the others are sealed
-//	epochs      (0, 0)    (3, 40)      (4, 90)        (7, 131)      epoch, and the first offset that it owns
-//	index       . . . . . . . . . . . . . . . . . . .               every few KiB: offset -> byte, with a running
-//	                                                                maximum of timestamps
+//	segments  [ 0 ......... 71 ][ 72 ........ 130 ][ 131 ... )   the last is active, the others are sealed
+//	epochs      (0, 0)    (3, 40)      (4, 90)        (7, 131)   (leader epoch, start offset)
+//	index       . . . . . . . . . . . . . . . . . . .            every few KiB: offset, byte position and
+//	                                                             largest timestamp so far
 //
-// Life of a batch: NeedsRoll is asked, Roll begins a segment if so; Append moves the end; Flush moves the flushed end
-// when the store learns that the batch is durable; Locate finds it for a reader; Truncate may take it back; Retire says
-// that it may go, Advance moves the start over it, and its segment leaves with the last batch that is there.
+// To append, the store checks NeedsRoll, calls Roll if needed, then calls Append, and later Flush once the batch is
+// durable. Readers use Locate. Truncate removes a suffix. RetentionStart computes how much retention may delete, and
+// AdvanceStart removes that prefix.
 //
-// Laws (checked always):
+// Invariants:
 //
-//	L-1  start <= flushed <= end. The start only grows.
-//	L-2  An append begins at the end and is not empty.
-//	L-3  Epochs and their starts both grow strictly along the cache, and no batch has an epoch below the last.
-//	L-4  The flushed end only grows, except by truncation.
-//	L-5  A truncation does not cut below the log start.
-//	L-6  Segments are in offset order; only the last may be empty; an empty segment is never rolled.
+//	L-1  start <= flushed <= end, and the log start offset never decreases.
+//	L-2  An appended batch is not empty and starts at the log end offset.
+//	L-3  Epochs and their start offsets strictly increase in the epoch cache, and no batch is appended with an
+//	     epoch below the latest.
+//	L-4  The flushed end decreases only by truncation.
+//	L-5  A log is never truncated below its start offset.
+//	L-6  Segments are in offset order. Only the last may be empty, and an empty segment is never rolled.
 //
-// What a checkpoint or a journal says is checked before it comes here: Decode answers with an error, it never trips a law.
+// Callers validate data from disk before applying it, and Decode returns an error for bad input, so corruption never
+// violates an invariant.
 //
-// Start reading at log.go, then epochs.go (KIP-101, KIP-279) and index.go; start.go and retention.go are the end of a batch's life.
+// Start with log.go, then epochs.go (KIP-101, KIP-279) and index.go. Deletion is in log_start.go and retention.go.
 package log

@@ -6,7 +6,7 @@ import (
 	"github.com/highwater-log/highwater/core/invariant"
 )
 
-// LastEpoch is the latest leader epoch of the log, -1 if it never had one.
+// LastEpoch returns the latest leader epoch in the log, or -1 if there is none.
 func (l *Log) LastEpoch() int32 {
 	if len(l.epochs) == 0 {
 		return -1
@@ -14,30 +14,30 @@ func (l *Log) LastEpoch() int32 {
 	return l.epochs[len(l.epochs)-1].Epoch
 }
 
-// Epochs is the leader-epoch cache, oldest first. The slice is the log's own: do not change it.
+// Epochs returns the leader epoch cache, oldest first. The caller must not modify it.
 func (l *Log) Epochs() []EpochEntry { return l.epochs }
 
-// Assign records that epoch begins at start, before its first append (KIP-101; a leader that never appends has its entry
-// too). Entries that begin at or behind start owned no record and go. An epoch that is already known is no news.
+// Assign records that epoch starts at offset start, even if it has no records yet (KIP-101). Entries starting at or
+// after start are empty and are removed. Assigning the latest epoch again does nothing.
 func (l *Log) Assign(epoch int32, start int64) {
 	last := l.LastEpoch()
 	if epoch == last {
 		return
 	}
 	if epoch < last {
-		invariant.Violated("L-3: epoch %d begins at %d, but epoch %d is known", epoch, start, last)
+		invariant.Violated("L-3: epoch %d assigned at offset %d, but the latest epoch is %d", epoch, start, last)
 	}
-	l.trimEpochs(start)
+	l.truncateEpochs(start)
 	l.epochs = append(l.epochs, EpochEntry{Epoch: epoch, Start: start})
 }
 
-// trimEpochs drops the entries that begin at or behind to.
-func (l *Log) trimEpochs(to int64) {
+// truncateEpochs removes the entries that start at or after to.
+func (l *Log) truncateEpochs(to int64) {
 	n := sort.Search(len(l.epochs), func(i int) bool { return l.epochs[i].Start >= to })
 	l.epochs = l.epochs[:n:n]
 }
 
-// advanceEpochs drops the entries that end at or before start, and lets the one that holds start begin there.
+// advanceEpochs removes the entries that end at or before start, and moves the entry containing start up to it.
 func (l *Log) advanceEpochs(start int64) {
 	n := sort.Search(len(l.epochs), func(i int) bool { return l.epochs[i].Start > start }) - 1
 	if n < 0 {
@@ -47,8 +47,8 @@ func (l *Log) advanceEpochs(start int64) {
 	l.epochs[0].Start = max(l.epochs[0].Start, start)
 }
 
-// EndOffsetFor answers a replica that asks where epoch ends (KIP-279): the largest known epoch that is not above the one
-// asked for, and the offset behind its last record. (-1, -1) if every known epoch is above it. Epoch 0 is as real as any.
+// EndOffsetFor returns the largest epoch in the log that is at most epoch, and its exclusive end offset (KIP-279). It
+// returns (-1, -1) if there is none. 0 is a valid epoch.
 func (l *Log) EndOffsetFor(epoch int32) (found int32, end int64) {
 	n := sort.Search(len(l.epochs), func(i int) bool { return l.epochs[i].Epoch > epoch })
 	if n == 0 {

@@ -6,7 +6,7 @@ import (
 	"github.com/highwater-log/highwater/core/coretest/fuzz"
 )
 
-// FuzzDecode feeds the books of a log, epochs and segments, as checkpoints hold them.
+// FuzzDecode fuzzes the log state stored in checkpoints.
 func FuzzDecode(f *testing.F) {
 	l := New(settings, 3)
 	l.Append(header(3, 5, 100, 0, 7))
@@ -16,12 +16,12 @@ func FuzzDecode(f *testing.F) {
 	l.Flush(l.End())
 	l.Advance(4)
 	f.Add(l.AppendTo(nil))
-	books := fuzz.Decoder[*Log]{
+	state := fuzz.Decoder[*Log]{
 		Decode: func(p []byte) (*Log, error) { l, _, err := Decode(settings, p); return l, err },
 		Encode: func(l *Log) []byte { return l.AppendTo(nil) },
 	}
 	f.Fuzz(func(t *testing.T, p []byte) {
-		l, ok := books.Judge(t, p)
+		l, ok := state.Judge(t, p)
 		if !ok {
 			return
 		}
@@ -29,7 +29,7 @@ func FuzzDecode(f *testing.F) {
 			t.Fatalf("%d bytes in [%d, %d)", n, l.Start(), l.End())
 		}
 		if epoch, end := l.EndOffsetFor(l.LastEpoch()); epoch != l.LastEpoch() || epoch >= 0 && end != l.End() {
-			t.Fatalf("epoch %d, the last one, ends at %d of %d", epoch, end, l.End())
+			t.Fatalf("last epoch %d ends at %d, want %d", epoch, end, l.End())
 		}
 		l.NeedsRoll(1, 1)
 		l.Advance(l.End())

@@ -6,7 +6,7 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// header is that of the batch [base, next) of size bytes: all that a log looks at.
+// header returns the header of a batch [base, next) of size bytes. A Log reads nothing else.
 func header(base, next, size int64, epoch int32, maxTimestamp int64) record.Batch {
 	b := record.Batch(make([]byte, record.HeaderSize))
 	be := binary.BigEndian

@@ -6,8 +6,8 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// IndexEntry says that the batch at byte Pos of a segment has the base offset Offset, and that no batch before it has a
-// timestamp above MaxTimestamp (-1 where none has one). Sum is the running sum of the batches before it: see marks.go.
+// IndexEntry maps a batch's base Offset to its byte position Pos in a segment. MaxTimestamp (-1 if none) and the
+// running checksum Sum cover the batches before it.
 type IndexEntry struct {
 	Offset       int64
 	Pos          int64
@@ -15,16 +15,16 @@ type IndexEntry struct {
 	Sum          uint64
 }
 
-// Index is the sparse index of one segment, from byte From on. It is a hint: a lookup gives a floor from which batches
-// are walked. Entries below From are not known until the segment was scanned, or its index file read.
+// Index is the sparse index of one segment. A lookup returns a position from which to scan forward. Entries below
+// byte From are missing until the index file is loaded or the segment is scanned.
 type Index struct {
 	Entries []IndexEntry
 	From    int64
-	Sum     uint64 // running sum of the batches below From
+	Sum     uint64 // running checksum of the batches below From
 }
 
-// add notes a batch at pos, if the last entry is at least interval bytes behind. before is the largest timestamp of the
-// batches in front of it, sum their running sum.
+// add indexes the batch at pos if it is at least interval bytes after the last entry. before and sum are the largest
+// timestamp and running checksum of the preceding batches.
 func (x *Index) add(offset, pos, before int64, sum uint64, interval int64) {
 	last := x.From
 	if n := len(x.Entries); n > 0 {
@@ -35,8 +35,8 @@ func (x *Index) add(offset, pos, before int64, sum uint64, interval int64) {
 	}
 }
 
-// cut drops what lies at or behind pos, where the running sum is sum.
-func (x *Index) cut(pos int64, sum uint64) {
+// truncate removes the entries at or after pos. sum is the running checksum at pos.
+func (x *Index) truncate(pos int64, sum uint64) {
 	n := sort.Search(len(x.Entries), func(i int) bool { return x.Entries[i].Pos >= pos })
 	x.Entries = x.Entries[:n:n]
 	if x.From > pos {
@@ -44,7 +44,7 @@ func (x *Index) cut(pos int64, sum uint64) {
 	}
 }
 
-// floor is the position of the last entry at or below offset, or 0.
+// floor returns the position of the last entry at or below offset, or 0.
 func (x *Index) floor(offset int64) int64 {
 	n := sort.Search(len(x.Entries), func(i int) bool { return x.Entries[i].Offset > offset })
 	if n == 0 {
@@ -53,7 +53,7 @@ func (x *Index) floor(offset int64) int64 {
 	return x.Entries[n-1].Pos
 }
 
-// floorTime is the position of the last entry before which every timestamp is below ts, or 0.
+// floorTime returns the position of the last entry before which all timestamps are below ts, or 0.
 func (x *Index) floorTime(ts int64) int64 {
 	n := sort.Search(len(x.Entries), func(i int) bool { return x.Entries[i].MaxTimestamp >= ts })
 	if n == 0 {
@@ -62,7 +62,7 @@ func (x *Index) floorTime(ts int64) int64 {
 	return x.Entries[n-1].Pos
 }
 
-// ceiling is the position of the first entry at or above offset, or -1.
+// ceiling returns the position of the first entry at or above offset, or -1.
 func (x *Index) ceiling(offset int64) int64 {
 	n := sort.Search(len(x.Entries), func(i int) bool { return x.Entries[i].Offset >= offset })
 	if n == len(x.Entries) {
@@ -71,8 +71,8 @@ func (x *Index) ceiling(offset int64) int64 {
 	return x.Entries[n].Pos
 }
 
-// Below is the segment as it was when it ended at byte pos or before: where the last batch begins there that the index
-// knows, if pos is not its end.
+// Prefix returns the longest prefix of s that ends at or before byte pos, either at an index entry or at the end of
+// s.
 func (s *Segment) Below(pos int64) Segment {
 	part := *s
 	if pos >= s.Size {
@@ -80,27 +80,27 @@ func (s *Segment) Below(pos int64) Segment {
 	}
 	n := sort.Search(len(s.Index.Entries), func(i int) bool { return s.Index.Entries[i].Pos > pos })
 	if n == 0 {
-		return empty(s.Base)
+		return emptySegment(s.Base)
 	}
 	last := s.Index.Entries[n-1]
 	part.End, part.Size, part.Sum, part.Index.Entries = last.Offset, last.Pos, last.Sum, s.Index.Entries[:n-1:n-1]
 	return part
 }
 
-// Scanner builds the part of an index that is not known from a walk over the segment's batches.
+// Scanner rebuilds an index from a sequential scan of a segment's batches.
 type Scanner struct {
-	Index    Index // its Sum is that of all batches so far
+	Index    Index // Index.Sum covers all batches scanned so far
 	interval int64
 	max      int64
 }
 
-// NewScanner begins at the first byte of a segment.
+// NewScanner returns a scanner at the start of a segment. interval is the index interval in bytes.
 func NewScanner(interval int64) *Scanner {
 	return &Scanner{Index: Index{Sum: record.FirstSum}, interval: interval, max: -1}
 }
 
-// Resume begins at the last entry of x, which is known below it; at the first byte of the segment where x has none. The walk
-// begins with the batch [offset, ..) at byte pos.
+// Resume returns a scanner that extends the index prefix x of the segment with the given base offset. The caller must
+// scan from the returned offset and byte position.
 func Resume(interval, base int64, x Index) (s *Scanner, offset, pos int64) {
 	s = NewScanner(interval)
 	n := len(x.Entries)
@@ -112,7 +112,7 @@ func Resume(interval, base int64, x Index) (s *Scanner, offset, pos int64) {
 	return s, last.Offset, last.Pos
 }
 
-// Batch takes the next batch of the walk, which lies at pos.
+// Batch adds the next batch, which is at byte pos.
 func (s *Scanner) Batch(b record.Batch, pos int64) {
 	s.Index.add(b.BaseOffset(), pos, s.max, s.Index.Sum, s.interval)
 	s.max = max(s.max, b.MaxTimestamp())

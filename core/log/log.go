@@ -1,6 +1,7 @@
 package log
 
 import (
+	"math"
 	"slices"
 	"sort"
 
@@ -9,7 +10,7 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// Log is the bookkeeping of one partition's log.
+// Log holds the offsets, segments and leader epochs of one partition.
 type Log struct {
 	settings   Settings
 	start      int64
@@ -20,53 +21,51 @@ type Log struct {
 	epochs     []EpochEntry
 }
 
-// New is the empty log whose first offset will be base.
+// New returns an empty log that starts at offset base.
 func New(settings Settings, base int64) *Log {
 	return &Log{
 		settings: settings, start: base, flushed: base, end: base,
-		segments: []Segment{empty(base)},
+		segments: []Segment{emptySegment(base)},
 	}
 }
 
-// empty is a segment that begins at base and holds nothing.
-func empty(base int64) Segment {
+func emptySegment(base int64) Segment {
 	return Segment{
 		Base: base, End: base, MaxTimestamp: -1, First: -1, Idle: -1, idleAt: -1, Sum: record.FirstSum, Index: Index{Sum: record.FirstSum},
 	}
 }
 
-// Clone is a log of the same content: what happens to one does not happen to the other.
+// Clone returns a copy with its own segment and epoch lists. Existing index entries are shared.
 func (l *Log) Clone() *Log {
 	c := *l
 	c.segments, c.epochs = slices.Clone(l.segments), slices.Clone(l.epochs)
 	return &c
 }
 
-// Start is the first offset that exists.
+// Start returns the log start offset.
 func (l *Log) Start() int64 { return l.start }
 
-// Flushed is the end of what is durable: every offset below it survives a power cut.
+// Flushed returns the flushed end: all offsets below it survive power loss.
 func (l *Log) Flushed() int64 { return l.flushed }
 
-// End is the offset that the next record gets.
+// End returns the log end offset, which the next record will get.
 func (l *Log) End() int64 { return l.end }
 
-// Generation counts truncations. What was learned about a log before one is not to be used after it.
+// Generation returns the number of truncations. Positions obtained in an earlier generation are invalid.
 func (l *Log) Generation() int64 { return l.generation }
 
-// SetSegments changes the size in bytes and the age in milliseconds at which the log is rolled; it concerns later appends
-// only.
+// SetSegments sets the size in bytes and age in milliseconds at which later appends roll a segment.
 func (l *Log) SetSegments(size, age int64) { l.settings.SegmentBytes, l.settings.SegmentMs = size, age }
 
-// Segments are the log's segments in offset order, the active one last. The slice is the log's own: do not change it.
+// Segments returns the segments in offset order, the active one last. The caller must not modify them.
 func (l *Log) Segments() []Segment { return l.segments }
 
-// Active is the segment that takes appends.
+// Active returns the segment that receives appends.
 func (l *Log) Active() *Segment { return &l.segments[len(l.segments)-1] }
 
-// NeedsRoll reports whether a batch of size bytes, with that largest timestamp (-1 for none), must begin a new segment. A
-// batch larger than a segment gets one alone. Age is told by the records, from the first batch of the segment on, so that
-// a log rolls alike wherever and whenever it is written.
+// NeedsRoll reports whether a batch with the given size in bytes and largest timestamp (-1 for none) must start a new
+// segment. An oversized batch gets a segment to itself. Age is measured by record timestamps, not the clock, so all
+// replicas roll at the same offsets.
 func (l *Log) NeedsRoll(size, maxTimestamp int64) bool {
 	a := l.Active()
 	if a.Size == 0 {
@@ -76,32 +75,32 @@ func (l *Log) NeedsRoll(size, maxTimestamp int64) bool {
 	return old || a.Size+size > l.settings.SegmentBytes
 }
 
-// Roll seals the active segment and begins another at the log's end.
+// Roll seals the active segment and starts a new one at the log end offset.
 func (l *Log) Roll() {
 	if a := l.Active(); a.Base == l.end {
-		invariant.Violated("L-6: roll of the empty segment %d", a.Base)
+		invariant.Violated("L-6: rolling empty segment %d", a.Base)
 	}
-	l.segments = append(l.segments, empty(l.end))
+	l.segments = append(l.segments, emptySegment(l.end))
 }
 
-// Gap begins a segment at base although the offsets from the end to base are not there: recovery keeps what follows a
-// damaged range, so that it can be repaired. base is above the end.
+// SkipTo starts a new segment at base, which must be above the log end offset, leaving a gap. Recovery uses it to
+// keep the records that follow a damaged range.
 func (l *Log) Gap(base int64) {
 	if base <= l.end {
-		invariant.Violated("L-6: gap to %d at log end %d", base, l.end)
+		invariant.Violated("L-6: skipping to offset %d, which is not above log end offset %d", base, l.end)
 	}
 	if l.Active().Size == 0 {
 		l.segments = l.segments[:len(l.segments)-1]
 	}
-	l.segments = append(l.segments, empty(base))
+	l.segments = append(l.segments, emptySegment(base))
 	l.end = base
 }
 
-// Append takes the next batch. It lies at the active segment's size before the call. Only its header is looked at.
+// Append records b at the end of the active segment. It reads only the batch header.
 func (l *Log) Append(b record.Batch) {
 	base, next, size, maxTimestamp := b.BaseOffset(), b.NextOffset(), int64(b.Size()), b.MaxTimestamp()
 	if base != l.end || next <= base || size <= 0 {
-		invariant.Violated("L-2: append of [%d, %d), %d bytes, at log end %d", base, next, size, l.end)
+		invariant.Violated("L-2: invalid append of [%d, %d), %d bytes, at log end offset %d", base, next, size, l.end)
 	}
 	l.Assign(b.LeaderEpoch(), base)
 	a := l.Active()
@@ -116,10 +115,10 @@ func (l *Log) Append(b record.Batch) {
 	l.end = next
 }
 
-// Flush says that everything below to is durable.
+// Flush records that all offsets below to are durable.
 func (l *Log) Flush(to int64) {
 	if to < l.flushed {
-		invariant.Violated("L-4: flushed end back from %d to %d", l.flushed, to)
+		invariant.Violated("L-4: flushed end moving back from %d to %d", l.flushed, to)
 	}
 	if to > l.end {
 		invariant.Violated("L-1: flushed end %d above log end %d", to, l.end)
@@ -127,26 +126,25 @@ func (l *Log) Flush(to int64) {
 	l.flushed = to
 }
 
-// Find is the index of the segment that holds offset, or the last one that begins before it.
+// Find returns the index of the last segment whose base offset is at most offset, or 0 if there is none.
 func (l *Log) Find(offset int64) int {
 	n := sort.Search(len(l.segments), func(i int) bool { return l.segments[i].Base > offset })
 	return max(n-1, 0)
 }
 
-// Locate finds the segment that holds offset, as an index of Segments, and a byte position in it at or before the batch
-// with that offset, where a batch begins.
+// Locate returns the index of the segment containing offset, and the byte position of a batch at or before that
+// offset.
 func (l *Log) Locate(offset int64) (segment int, pos int64) {
 	segment = l.Find(offset)
 	return segment, l.segments[segment].Index.floor(offset)
 }
 
-// LocateTime finds a byte position in the segment of the given index before which every timestamp is below ts, where a
-// batch begins.
+// LocateTime returns the byte position of a batch in the given segment before which all timestamps are below ts.
 func (l *Log) LocateTime(segment int, ts int64) (pos int64) {
 	return l.segments[segment].Index.floorTime(ts)
 }
 
-// BytesBetween estimates the bytes of the batches of [from, to) from below. It is positive whenever from < to, within
+// BytesBetween returns a lower bound on the size of the batches in [from, to). It is positive if the range overlaps
 // the log.
 func (l *Log) BytesBetween(from, to int64) int64 {
 	from, to = max(from, l.start), min(to, l.end)
@@ -171,41 +169,46 @@ func (l *Log) BytesBetween(from, to int64) int64 {
 	return max(n, 1)
 }
 
-// Truncate cuts the log to the offset to and bumps the generation. size is what remains of the segment that holds to, in
-// bytes, and sum the running sum of that, 0 if it is not known. Epochs that begin at or behind to go even where no record does.
-// It returns the bases of the segments that are gone. The segment that holds to stays, though perhaps empty; where to lies before the
-// first one, among offsets that were lost, all go and an empty one begins there.
-func (l *Log) Truncate(to, size int64, sum uint64) (gone []int64) {
+// Truncate removes the records and leader epochs at or after offset to, increments the generation, and returns the
+// base offsets of the removed segments.
+//
+// The segment containing to is kept, even if empty. size is its remaining length in bytes, and sum the running
+// checksum of that part, or 0 if unknown. If to lies in a gap before the first segment, a new empty segment replaces
+// all others.
+func (l *Log) Truncate(to, size int64, sum uint64) (removed []int64) {
 	if to < l.start {
 		invariant.Violated("L-5: truncation to %d below log start %d", to, l.start)
 	}
 	l.generation++
-	if !mutant.Enabled(mutant.EpochsOutliveCut) {
-		l.trimEpochs(to)
+	epochsEnd := to
+	if mutant.Enabled(mutant.EpochsOutliveCut) {
+		epochsEnd = math.MaxInt64
 	}
+	l.truncateEpochs(epochsEnd)
 	if to >= l.end {
 		return nil
 	}
 	if to < l.segments[0].Base {
-		l.segments = slices.Insert(l.segments, 0, empty(to))
+		l.segments = slices.Insert(l.segments, 0, emptySegment(to))
 	}
 	n := l.Find(to)
 	for _, s := range l.segments[n+1:] {
-		gone = append(gone, s.Base)
+		removed = append(removed, s.Base)
 	}
 	l.segments = slices.Clip(l.segments[:n+1])
 	s := &l.segments[n]
 	s.End, s.Size, s.Sum = min(to, s.End), size, sum
-	s.Index.cut(size, sum)
+	s.Index.truncate(size, sum)
 	if s.End == s.Base {
 		s.MaxTimestamp, s.First, s.Sum = -1, -1, record.FirstSum
 	}
-	l.end = s.End // below to, where to lies among offsets that were lost: a gap follows
+	l.end = s.End // less than to if to lies in a gap
 	l.flushed = min(l.flushed, l.end)
-	return gone
+	return removed
 }
 
-// Resolve corrects the books of the segment base, where a truncation had to guess its size from below.
+// Resolve sets the exact size, largest timestamp and index of segment base, after a truncation that knew only a lower
+// bound for the size.
 func (l *Log) Resolve(base, size, maxTimestamp int64, x Index) {
 	if n := l.Find(base); l.segments[n].Base == base {
 		s := &l.segments[n]
@@ -213,8 +216,8 @@ func (l *Log) Resolve(base, size, maxTimestamp int64, x Index) {
 	}
 }
 
-// KnowIndex gives the log the part of segment base's index that it lacked: x is known as far as the log's own begins, and so is its
-// Sum. Where the log did not know that (the segment was written by a version that had none), it is what the segment has from now on.
+// CompleteIndex supplies the missing index prefix of segment base. x and x.Sum must cover everything below the
+// segment's Index.From. A segment from a format without running checksums adopts x.Sum.
 func (l *Log) KnowIndex(base int64, x Index) {
 	n := l.Find(base)
 	s := &l.segments[n]
@@ -228,16 +231,16 @@ func (l *Log) KnowIndex(base int64, x Index) {
 	s.Index.From, s.Index.Sum = 0, record.FirstSum
 }
 
-// KnowPart gives the log the beginning of that part, where the rest of it cannot be known.
+// AddIndexPrefix is like CompleteIndex when only the first part of the missing entries is available.
 func (l *Log) KnowPart(base int64, x Index) {
 	if s := &l.segments[l.Find(base)]; s.Base == base && s.Index.From > 0 {
 		s.merge(x)
 	}
 }
 
-// merge puts the entries of x in the place of those below From.
+// merge replaces the entries below Index.From with those of x.
 func (s *Segment) merge(x Index) {
 	known := s.Index.Entries
-	x.cut(s.Index.From, 0)
+	x.truncate(s.Index.From, 0)
 	s.Index.Entries = append(x.Entries, known[sort.Search(len(known), func(i int) bool { return known[i].Pos >= s.Index.From }):]...)
 }

@@ -11,7 +11,7 @@ import (
 
 var settings = Settings{SegmentBytes: 400, IndexInterval: 60}
 
-// batch is what the naive log remembers of one append.
+// batch is the model's record of one append.
 type batch struct {
 	base, next, size, ts int64
 	epoch                int32
@@ -19,7 +19,7 @@ type batch struct {
 	pos                  int64
 }
 
-// naive is a log as a plain list.
+// naive models a log as a plain list.
 type naive struct {
 	start, base int64
 	batches     []batch
@@ -73,7 +73,7 @@ func (n *naive) advance(to int64) {
 	}
 }
 
-func TestLog_EqualsAListOfBatches(t *testing.T) {
+func TestLog_MatchesModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		base := rapid.Int64Range(0, 5).Draw(t, "base")
 		l, n := New(settings, base), &naive{start: base, base: base}
@@ -113,7 +113,7 @@ func TestLog_EqualsAListOfBatches(t *testing.T) {
 	})
 }
 
-// truncate cuts both at a batch, or at the end, where only epochs go.
+// truncate truncates log and model at a batch boundary, or at the end, which removes only epochs.
 func truncate(t *rapid.T, l *Log, n *naive) {
 	to, size := n.end(), l.Active().Size
 	if k := len(n.batches); k > 0 && rapid.Bool().Draw(t, "data") {
@@ -124,13 +124,13 @@ func truncate(t *rapid.T, l *Log, n *naive) {
 	generation := l.Generation()
 	l.Truncate(to, size, l.Segments()[l.Find(to)].SumAt(size))
 	if l.Generation() != generation+1 {
-		t.Fatalf("a truncation leaves generation %d", generation)
+		t.Fatalf("truncation did not increment generation %d", generation)
 	}
 	n.batches = slices.DeleteFunc(n.batches, func(b batch) bool { return b.next > to })
 	n.epochs = slices.DeleteFunc(n.epochs, func(e EpochEntry) bool { return e.Start >= to })
 }
 
-// recode replaces l by what a checkpoint keeps of it, and rebuilds the index that is not in it.
+// recode encodes and decodes l as a checkpoint would, which drops its index.
 func recode(t *rapid.T, l *Log) *Log {
 	flushed := l.Flushed()
 	r, rest, err := Decode(settings, l.AppendTo(nil))
@@ -168,24 +168,24 @@ func compare(t *rapid.T, l *Log, n *naive) {
 	for i, b := range n.batches {
 		s, pos := l.Locate(b.next - 1)
 		if l.Segments()[s].Base != b.segment || pos > b.pos {
-			t.Fatalf("offset %d is looked for in %d at %d, it is in %d at %d", b.next-1, l.Segments()[s].Base, pos, b.segment, b.pos)
+			t.Fatalf("Locate(%d) = segment %d, byte %d; want segment %d, at most byte %d", b.next-1, l.Segments()[s].Base, pos, b.segment, b.pos)
 		}
 		if at := l.LocateTime(l.Find(b.base), b.ts); at > b.pos {
-			t.Fatalf("timestamp %d is looked for from %d on, a batch with it is at %d", b.ts, at, b.pos)
+			t.Fatalf("LocateTime(%d) = %d, want at most %d", b.ts, at, b.pos)
 		}
 		if l.Segments()[s].MaxTimestamp < b.ts {
-			t.Fatalf("segment %d has a bound of %d, and a batch at %d", b.segment, l.Segments()[s].MaxTimestamp, b.ts)
+			t.Fatalf("segment %d has MaxTimestamp %d, want at least %d", b.segment, l.Segments()[s].MaxTimestamp, b.ts)
 		}
 		real := int64(0)
 		for _, c := range n.batches[i:] {
 			real += c.size
 			if got := l.BytesBetween(max(b.base, n.start), c.next); got <= 0 || got > real {
-				t.Fatalf("[%d, %d) is estimated at %d bytes, it has %d", b.base, c.next, got, real)
+				t.Fatalf("BytesBetween(%d, %d) = %d, want 1 to %d", b.base, c.next, got, real)
 			}
 		}
 	}
 	if got := l.BytesBetween(l.End(), l.End()); got != 0 {
-		t.Fatalf("nothing is estimated at %d bytes", got)
+		t.Fatalf("empty range: got %d bytes, want 0", got)
 	}
 }
 
@@ -206,15 +206,15 @@ func TestLog_TruncationBeforeTheFirstSegment(t *testing.T) {
 	l := New(settings, 0)
 	l.Gap(6)
 	l.Append(header(6, 9, 100, 1, 7))
-	if gone := l.Truncate(4, 0, 0); !slices.Equal(gone, []int64{6}) || l.End() != 4 || l.Active().Base != 4 || l.Active().Size != 0 {
-		t.Errorf("gone %v, the log ends at %d with %+v", gone, l.End(), l.Active())
+	if removed := l.Truncate(4, 0, 0); !slices.Equal(removed, []int64{6}) || l.End() != 4 || l.Active().Base != 4 || l.Active().Size != 0 {
+		t.Errorf("removed %v, log end %d, active segment %+v; want [6], 4, empty", removed, l.End(), l.Active())
 	}
 	if _, _, err := Decode(settings, l.AppendTo(nil)); err != nil {
 		t.Error(err)
 	}
 }
 
-func TestLog_GapKeepsWhatFollows(t *testing.T) {
+func TestLog_KeepsBatchesAfterGap(t *testing.T) {
 	l := New(settings, 0)
 	l.Append(header(0, 5, 100, 0, 7))
 	l.Gap(9)
@@ -235,14 +235,14 @@ func TestLog_AdvanceDropsWholeSegmentsOnly(t *testing.T) {
 		l.Roll()
 	}
 	l.Flush(30)
-	if gone := l.Advance(15); !slices.Equal(gone, []int64{0}) || l.Start() != 15 {
-		t.Errorf("gone %v, start %d", gone, l.Start())
+	if removed := l.Advance(15); !slices.Equal(removed, []int64{0}) || l.Start() != 15 {
+		t.Errorf("removed %v, start %d; want [0], 15", removed, l.Start())
 	}
 	if want := []EpochEntry{{1, 15}, {2, 20}}; !slices.Equal(l.Epochs(), want) {
 		t.Errorf("epochs %v, want %v", l.Epochs(), want)
 	}
-	if gone := l.Advance(12); gone != nil || l.Start() != 15 {
-		t.Errorf("the start goes back to %d", l.Start())
+	if removed := l.Advance(12); removed != nil || l.Start() != 15 {
+		t.Errorf("log start moved to %d, want 15", l.Start())
 	}
 }
 
@@ -263,8 +263,8 @@ func TestScanner_BuildsTheIndexThatAppendsBuild(t *testing.T) {
 	}
 }
 
-// However much of an index a file has, a walk over the rest makes the index that appends made.
-func TestScanner_GoesOnBehindAPrefix(t *testing.T) {
+// Resuming a scan from any index prefix yields the same index as the original appends.
+func TestScanner_ResumesFromPrefix(t *testing.T) {
 	l := New(settings, 5)
 	type placed struct {
 		base, pos int64
@@ -279,17 +279,17 @@ func TestScanner_GoesOnBehindAPrefix(t *testing.T) {
 	for at := int64(0); at <= g.Size; at++ {
 		part := g.Below(at)
 		if part.Size > at || part.Size < at-2*settings.IndexInterval-200 || part.Base != 5 {
-			t.Fatalf("below %d there are %d bytes", at, part.Size)
+			t.Fatalf("prefix up to byte %d has unexpected size %d", at, part.Size)
 		}
 		for _, b := range batches {
 			if (b.pos < part.Size) != (b.base < part.End) {
-				t.Fatalf("below %d it ends at offset %d, byte %d; batch %d lies at %d", at, part.End, part.Size, b.base, b.pos)
+				t.Fatalf("prefix up to %d ends at offset %d, byte %d, but batch %d is at byte %d", at, part.End, part.Size, b.base, b.pos)
 			}
 		}
 		x, offset, pos := Resume(settings.IndexInterval, 5, part.Index)
 		for _, b := range batches {
 			if (b.pos < pos) != (b.base < offset) {
-				t.Fatalf("the walk begins at offset %d, byte %d; batch %d lies at %d", offset, pos, b.base, b.pos)
+				t.Fatalf("scan resumes at offset %d, byte %d, but batch %d is at byte %d", offset, pos, b.base, b.pos)
 			}
 			if b.pos >= pos {
 				x.Batch(b.header, b.pos)

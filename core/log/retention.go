@@ -1,23 +1,22 @@
 package log
 
-// Retention says what of a log may go. Negative numbers are no limit.
+// Retention holds a topic's retention limits. A negative value means unlimited.
 type Retention struct {
-	Bytes int64 // as many are kept at least
-	Ms    int64 // a segment goes this long after its largest timestamp
+	Bytes int64 // delete a segment if at least this many bytes remain
+	Ms    int64 // delete a segment this many milliseconds after its largest timestamp
 }
 
-// maxRetire is how many segments one call of Retire gives up: each is a file to be removed.
-const maxRetire = 32
+// maxExpiredSegments limits the segments, and so the file deletions, per RetentionStart call.
+const maxExpiredSegments = 32
 
-// Retire is the offset at which the log should begin by r, at most bound, the high watermark: the log start where
-// everything stays. Whole segments go, oldest first, up to the first one that stays; the active one too, if all of it has
-// to go. more: there may be others behind.
+// RetentionStart returns the log start offset that r requires, at most bound (the high watermark). Whole segments
+// expire oldest first, including the active one. more reports that the per-call limit was reached.
 //
-// wall is the wall clock in milliseconds. The age of a segment is what its records say, as long as that is in the past. A
-// timestamp that lies ahead would keep its segment for as long as somebody cared to write into it, and one without a
-// timestamp for ever: such a segment ages from when Retire first found it at rest.
-func (l *Log) Retire(r Retention, bound, wall int64) (start int64, more bool) {
-	excess := int64(-1) // bytes that may go, by size
+// wall is the current time in milliseconds. A segment ages from its largest timestamp. If that is missing or in the
+// future, it ages from when RetentionStart first saw it at its current size, so that bad timestamps cannot keep it
+// forever.
+func (l *Log) RetentionStart(r Retention, bound, wall int64) (start int64, more bool) {
+	excess := int64(-1) // bytes over the size limit
 	if r.Bytes >= 0 {
 		excess = -r.Bytes
 		for i := range l.segments {
@@ -31,21 +30,21 @@ func (l *Log) Retire(r Retention, bound, wall int64) (start int64, more bool) {
 			break
 		}
 		excess -= g.Size
-		if start = max(start, g.End); i+1 == maxRetire {
+		if start = max(start, g.End); i+1 == maxExpiredSegments {
 			return start, true
 		}
 	}
 	return start, false
 }
 
-// expired reports whether the segment is older than ms, and notes when it was found at rest where only that can tell.
+// expired reports whether the segment is older than ms. It updates Idle if the timestamps are unusable.
 func (s *Segment) expired(ms, wall int64) bool {
-	born := s.MaxTimestamp
-	if born < 0 || born > wall {
+	since := s.MaxTimestamp
+	if since < 0 || since > wall {
 		if s.idleAt != s.End || s.Idle > wall {
 			s.Idle, s.idleAt = wall, s.End
 		}
-		born = s.Idle
+		since = s.Idle
 	}
-	return wall-born > ms
+	return wall-since > ms
 }

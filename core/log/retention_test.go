@@ -7,8 +7,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// aged is a log of segments with a batch of size bytes each, at the timestamps given.
-func aged(size int64, timestamps ...int64) *Log {
+// logWithTimestamps returns a log with one single-batch segment of size bytes per timestamp.
+func logWithTimestamps(size int64, timestamps ...int64) *Log {
 	l := New(Settings{SegmentBytes: size, IndexInterval: 1 << 20}, 0)
 	for i, ts := range timestamps {
 		if l.NeedsRoll(size, ts) {
@@ -20,29 +20,29 @@ func aged(size int64, timestamps ...int64) *Log {
 	return l
 }
 
-func TestNeedsRoll_ByTheAgeThatRecordsTell(t *testing.T) {
+func TestNeedsRoll_ByRecordTimestamps(t *testing.T) {
 	l := New(Settings{SegmentBytes: 1000, SegmentMs: 50, IndexInterval: 1 << 20}, 0)
 	if l.NeedsRoll(10, 1_000) {
 		t.Error("an empty segment is rolled")
 	}
 	l.Append(header(0, 1, 10, 0, 1_000))
-	l.Append(header(1, 2, 10, 0, 1_040)) // counts for nothing: the first batch does
+	l.Append(header(1, 2, 10, 0, 1_040)) // only the first batch determines the age
 	for ts, want := range map[int64]bool{900: false, 1_050: false, 1_051: true, -1: false} {
 		if got := l.NeedsRoll(10, ts); got != want {
-			t.Errorf("a batch at %d rolls: %v", ts, got)
+			t.Errorf("NeedsRoll at timestamp %d = %v", ts, got)
 		}
 	}
 	l, _, err := Decode(l.settings, l.AppendTo(nil))
 	if err != nil || !l.NeedsRoll(10, 1_051) {
-		t.Errorf("the age is forgotten in a checkpoint: %v", err)
+		t.Errorf("segment age was lost in encoding: %v", err)
 	}
 	l.SetSegments(1000, 0)
 	if l.NeedsRoll(10, 1<<60) || !l.NeedsRoll(990, 0) {
-		t.Error("without a limit of age, only size rolls")
+		t.Error("without an age limit, want a roll by size only")
 	}
 }
 
-func TestRetire(t *testing.T) {
+func TestRetentionStart(t *testing.T) {
 	const forever = -1
 	for _, c := range []struct {
 		name        string
@@ -51,86 +51,85 @@ func TestRetire(t *testing.T) {
 		bound, wall int64
 		want        int64
 	}{
-		{"no limits", aged(10, 1, 2, 3), forever, forever, 3, 1 << 50, 0},
-		{"too old", aged(10, 1, 2, 30, 40), forever, 20, 4, 40, 2},
-		{"the active one too", aged(10, 1, 2, 3), forever, 20, 3, 100, 3},
-		{"an old one behind a young one stays", aged(10, 50, 1, 60), forever, 20, 3, 60, 0},
-		{"not above the high watermark", aged(10, 1, 2, 3), forever, 20, 1, 100, 1},
-		{"part of a segment is above it", aged(30, 1, 2, 3), forever, 20, 0, 100, 0},
-		{"exactly as old as allowed", aged(10, 80, 90), forever, 20, 2, 100, 0},
-		{"too large", aged(10, 1, 2, 3, 4), 25, forever, 4, 1 << 50, 1},
-		{"exactly as large as allowed", aged(10, 1, 2, 3, 4), 20, forever, 4, 1 << 50, 2},
-		{"nothing is wanted", aged(10, 1, 2), 0, forever, 2, 1 << 50, 2},
-		{"both limits", aged(10, 1, 90, 95), 20, 20, 3, 100, 1},
+		{"no limits", logWithTimestamps(10, 1, 2, 3), forever, forever, 3, 1 << 50, 0},
+		{"too old", logWithTimestamps(10, 1, 2, 30, 40), forever, 20, 4, 40, 2},
+		{"the active one too", logWithTimestamps(10, 1, 2, 3), forever, 20, 3, 100, 3},
+		{"old segment after a recent one", logWithTimestamps(10, 50, 1, 60), forever, 20, 3, 60, 0},
+		{"not above the high watermark", logWithTimestamps(10, 1, 2, 3), forever, 20, 1, 100, 1},
+		{"nothing committed", logWithTimestamps(30, 1, 2, 3), forever, 20, 0, 100, 0},
+		{"exactly as old as allowed", logWithTimestamps(10, 80, 90), forever, 20, 2, 100, 0},
+		{"too large", logWithTimestamps(10, 1, 2, 3, 4), 25, forever, 4, 1 << 50, 1},
+		{"exactly as large as allowed", logWithTimestamps(10, 1, 2, 3, 4), 20, forever, 4, 1 << 50, 2},
+		{"zero bytes", logWithTimestamps(10, 1, 2), 0, forever, 2, 1 << 50, 2},
+		{"both limits", logWithTimestamps(10, 1, 90, 95), 20, 20, 3, 100, 1},
 	} {
-		if got, more := c.l.Retire(Retention{Bytes: c.bytes, Ms: c.ms}, c.bound, c.wall); got != c.want || more {
-			t.Errorf("%s: begins at %d, want %d", c.name, got, c.want)
+		if got, more := c.l.RetentionStart(Retention{Bytes: c.bytes, Ms: c.ms}, c.bound, c.wall); got != c.want || more {
+			t.Errorf("%s: got start %d, want %d", c.name, got, c.want)
 		}
 	}
 }
 
-// A timestamp that lies ahead of the clock, or none at all, holds its segment for as long as it rests, and not for ever.
-func TestRetire_TimestampsThatTellNothing(t *testing.T) {
+// A segment with a future or missing timestamp expires once it has been idle for the retention time.
+func TestRetentionStart_UnusableTimestamps(t *testing.T) {
 	r := Retention{Bytes: -1, Ms: 100}
 	for name, ts := range map[string]int64{"ahead": 1 << 60, "none": -1} {
-		l := aged(10, ts, 5_000)
-		at := func(wall int64) int64 { start, _ := l.Retire(r, l.End(), wall); return start }
+		l := logWithTimestamps(10, ts, 5_000)
+		at := func(wall int64) int64 { start, _ := l.RetentionStart(r, l.End(), wall); return start }
 		if got := at(1_000); got != 0 {
-			t.Fatalf("%s: gone at first sight", name)
+			t.Fatalf("%s: expired on the first check", name)
 		}
 		var err error
 		if l, _, err = Decode(l.settings, l.AppendTo(nil)); err != nil {
 			t.Fatal(err)
 		}
 		if got := at(1_100); got != 0 {
-			t.Errorf("%s: gone too early", name)
+			t.Errorf("%s: expired too early", name)
 		}
 		if got := at(1_101); got != 1 {
-			t.Errorf("%s: it stays for ever, also over a checkpoint", name)
+			t.Errorf("%s: did not expire after a checkpoint round trip", name)
 		}
-		l = aged(10, ts)
+		l = logWithTimestamps(10, ts)
 		at(1_000)
 		l.SetSegments(100, 0)
 		l.Append(header(1, 2, 10, 0, ts))
 		l.Flush(2)
 		if got := at(1_101); got != 0 {
-			t.Errorf("%s: what was appended since is taken for old", name)
+			t.Errorf("%s: an append did not reset the idle time", name)
 		}
-		l = aged(10, ts)
+		l = logWithTimestamps(10, ts)
 		if at(1 << 50); at(1_000) != 0 || at(1_100) != 0 || at(1_101) != 1 {
-			t.Errorf("%s: a clock that was ahead holds it", name)
+			t.Errorf("%s: wrong expiry after the clock jumped back", name)
 		}
 	}
 }
 
-// Whatever a log looks like, what goes is a prefix of whole segments below the bound, each of which had to go by size or
-// by age at its turn, and the one behind them did not have to, or was not allowed to.
-func TestRetire_TakesWhatMustGoAndNoMore(t *testing.T) {
+// Retention deletes exactly the longest prefix of segments that are below the bound and over the size or age limit.
+func TestRetentionStart_MatchesModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		timestamps := rapid.SliceOfN(rapid.Int64Range(0, 100), 1, 50).Draw(t, "timestamps")
-		l := aged(10, timestamps...)
+		l := logWithTimestamps(10, timestamps...)
 		r := Retention{Bytes: rapid.Int64Range(-1, 300).Draw(t, "bytes"), Ms: rapid.Int64Range(-1, 60).Draw(t, "ms")}
 		bound, wall := rapid.Int64Range(0, l.End()).Draw(t, "bound"), rapid.Int64Range(100, 120).Draw(t, "wall")
 		var want []bool
 		left := int64(len(timestamps)) * 10
 		for i, ts := range timestamps {
-			goes := int64(i) < bound && (r.Bytes >= 0 && left-10 >= r.Bytes || r.Ms >= 0 && wall-ts > r.Ms)
-			want, left = append(want, goes), left-10
+			expires := int64(i) < bound && (r.Bytes >= 0 && left-10 >= r.Bytes || r.Ms >= 0 && wall-ts > r.Ms)
+			want, left = append(want, expires), left-10
 		}
 		n := slices.Index(append(want, false), false)
-		start, more := l.Retire(r, bound, wall)
-		if n < maxRetire && (start != int64(n) || more) || n >= maxRetire && (start != maxRetire || !more) {
-			t.Fatalf("begins at %d, more %v, want %d", start, more, n)
+		start, more := l.RetentionStart(r, bound, wall)
+		if n < maxExpiredSegments && (start != int64(n) || more) || n >= maxExpiredSegments && (start != maxExpiredSegments || !more) {
+			t.Fatalf("got start %d, more %v; want start %d", start, more, n)
 		}
 		l.Flush(l.End())
-		if gone := l.Advance(start); len(gone) != min(int(start), len(timestamps)-1) {
-			t.Fatalf("%d segments leave the books at %d", len(gone), start)
+		if removed := l.Advance(start); len(removed) != min(int(start), len(timestamps)-1) {
+			t.Fatalf("wrong number of segments removed (%d) for start %d", len(removed), start)
 		}
 	})
 }
 
 func TestDecode_ReadsOlderVersions(t *testing.T) {
-	l := aged(10, 7, 8)
+	l := logWithTimestamps(10, 7, 8)
 	p := l.AppendTo(nil)
 	size := segmentSize(codecVersion)
 	for version := byte(1); version < codecVersion; version++ {
@@ -146,6 +145,6 @@ func TestDecode_ReadsOlderVersions(t *testing.T) {
 		}
 	}
 	if _, _, err := Decode(l.settings, append([]byte{codecVersion + 1}, p[1:]...)); err == nil {
-		t.Error("a version of the future is guessed at")
+		t.Error("accepted a future version")
 	}
 }

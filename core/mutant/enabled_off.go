@@ -2,5 +2,5 @@
 
 package mutant
 
-// Enabled reports whether the bug c is enabled in this run: never, in this build.
+// Enabled always returns false without the mutants build tag.
 func Enabled(ID) bool { return false }

@@ -2,10 +2,10 @@
 
 package mutant
 
-var enabled ID //pure:ok only in builds that plant bugs on purpose; set once, before any machine exists
+var enabled ID //pure:ok mutants build only; set before any state machine runs
 
-// Enable chooses the one bug of this process.
+// Enable selects the one active mutant for the process. Do not call it while state machines are running.
 func Enable(c ID) { enabled = c }
 
-// Enabled reports whether the bug c is enabled in this run.
+// Enabled reports whether c is the active mutant.
 func Enabled(c ID) bool { return enabled == c }

@@ -17,7 +17,7 @@ const (
 	batchSize    = 8 + 8 + 4
 )
 
-// ErrState says that bytes are not the state of a table.
+// ErrState is wrapped by every error that Load returns.
 var ErrState = errors.New("producer state is malformed")
 
 // AppendTo appends the encoding of the table to dst.
@@ -30,17 +30,17 @@ func (t *Table) AppendTo(dst []byte) []byte {
 	return dst
 }
 
-// Below is an encoding of what batches up to an offset have said, for a table that is not told of them: of as many producers as fit into most
-// bytes, those that wrote last. nil for none.
-func (t *Table) Below(offset int64, most int) []byte {
+// EncodeBelow encodes the state from batches that end at or before offset, for a replica that will not receive those
+// batches. It includes the most recently active producers that fit in maxBytes, and returns nil if there are none.
+func (t *Table) EncodeBelow(offset int64, maxBytes int) []byte {
 	var kept []entry
 	size := 5
 	for i := t.newest; i != none; i = t.entries[i].prev {
 		e := t.entries[i]
-		if e.keep(offset); e.n == 0 {
+		if e.truncate(offset); e.n == 0 {
 			continue
 		}
-		if size += entrySize + int(e.n)*batchSize; size > most {
+		if size += entrySize + int(e.n)*batchSize; size > maxBytes {
 			break
 		}
 		kept = append(kept, e)
@@ -69,7 +69,8 @@ func (e *entry) appendTo(dst []byte) []byte {
 	return dst
 }
 
-// Load replaces the table by what AppendTo wrote. On an error the table is empty. Memory is bounded by the length of p.
+// Load replaces the table with the output of AppendTo or EncodeBelow. On error the table is left empty. It allocates
+// in proportion to len(p).
 func (t *Table) Load(p []byte) error {
 	t.Reset()
 	if err := t.load(p); err != nil {
@@ -81,35 +82,35 @@ func (t *Table) Load(p []byte) error {
 
 func (t *Table) load(p []byte) error {
 	if len(p) < 5 {
-		return fmt.Errorf("%w: %d bytes", ErrState, len(p))
+		return fmt.Errorf("%w: only %d bytes", ErrState, len(p))
 	}
 	if p[0] != codecVersion {
-		return fmt.Errorf("%w: version %d, this build knows %d", ErrState, p[0], codecVersion)
+		return fmt.Errorf("%w: unsupported version %d; this build reads %d", ErrState, p[0], codecVersion)
 	}
 	n := int64(binary.LittleEndian.Uint32(p[1:]))
 	p = p[5:]
 	if n*(entrySize+batchSize) > int64(len(p)) {
-		return fmt.Errorf("%w: %d producers in %d bytes", ErrState, n, len(p))
+		return fmt.Errorf("%w: %d producers do not fit in %d bytes", ErrState, n, len(p))
 	}
 	for range n {
 		var e entry
 		var ok bool
 		if p, ok = e.load(p); !ok {
-			return fmt.Errorf("%w: producer %d", ErrState, e.producer)
+			return fmt.Errorf("%w: invalid entry for producer %d", ErrState, e.producer)
 		}
 		if _, twice := t.index[e.producer]; twice {
-			return fmt.Errorf("%w: producer %d twice", ErrState, e.producer)
+			return fmt.Errorf("%w: duplicate producer %d", ErrState, e.producer)
 		}
 		e.touched = true
 		t.link(t.add(e))
 	}
 	if len(p) > 0 {
-		return fmt.Errorf("%w: %d bytes behind the end", ErrState, len(p))
+		return fmt.Errorf("%w: %d trailing bytes", ErrState, len(p))
 	}
 	return nil
 }
 
-// load reads one producer from the front of p. What it accepts obeys P-1.
+// load decodes one producer from the front of p, rejecting state that would violate P-1.
 func (e *entry) load(p []byte) (rest []byte, ok bool) {
 	if len(p) < entrySize {
 		return nil, false
@@ -135,7 +136,7 @@ func (e *entry) load(p []byte) (rest []byte, ok bool) {
 		}
 		w.first = first
 		w.last = int32((int64(first) + count - 1) & 0x7fffffff)
-		first, at = after(w.last), w.end
+		first, at = nextSequence(w.last), w.end
 		covered += count
 	}
 	return p, e.run <= maxRun && e.run >= min(covered, maxRun)

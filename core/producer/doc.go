@@ -1,42 +1,37 @@
-// Package producer keeps idempotent producers honest: per producer id of one partition, which sequences were appended
-// and at which offsets.
+// Package producer tracks idempotent producer state for one partition: for each producer ID, which sequence numbers
+// were appended and at which offsets.
 //
-//	producer 7, epoch 2      first known sequence 40
+//	sequence   40                 50    60    70    80    90    100 = next expected
+//	           |                  [====][====][====][====][====]|
+//	unknown    | appended, but    | window: the last five       | gap
+//	           | offset not kept  | batches and their offsets   |
 //
-//	     ... 40      50      60      70      80      90     sequences of the window's last five batches
-//	          |       [======][======][======][======][======]
-//	          |       o 112   o 130   o 131   o 140   o 155  | next expected: 100
-//	 older    |   surely appended,  |    exact repeats:      |  a gap
-//	 unknown  |   offset forgotten  |    original offset     |
+// A leader calls Check, appends the batch, and then calls Apply. Recovery and followers call only Apply, because the
+// log is authoritative even where Check would reject a batch.
 //
-// The life of a batch: Check gives the verdict and changes nothing; the log appends it; Apply takes it in. Replay and
-// followers call Apply alone: what a log holds is a fact, whatever Check would have said.
+// Check applies these rules to a batch with a producer ID:
 //
-// Check's rules, in order, for a batch with a producer id:
-//
-//	unknown producer                          append, whatever its sequence (KIP-360)
+//	unknown producer                          append at any sequence (KIP-360)
 //	older epoch                               INVALID_PRODUCER_EPOCH
-//	newer epoch                               append from sequence 0, else OUT_OF_ORDER_SEQUENCE_NUMBER
+//	newer epoch                               append if sequence is 0, else OUT_OF_ORDER_SEQUENCE_NUMBER
+//	the next expected sequence                append (2^31-1 wraps to 0)
 //	exactly one of the last five batches      duplicate, with the original base offset
-//	below the window, above the first known   duplicate, DUPLICATE_SEQUENCE_NUMBER: appended, but where is forgotten
-//	the next expected sequence                append (2^31-1 is followed by 0)
+//	known sequences before the window         duplicate, DUPLICATE_SEQUENCE_NUMBER
 //	anything else                             OUT_OF_ORDER_SEQUENCE_NUMBER
 //
-// A sequence below the first known one is not called a duplicate: it may never have been appended. Producers take
-// DUPLICATE_SEQUENCE_NUMBER for success, so that answer is given only where it is true.
+// A sequence below the first known one is not reported as a duplicate. It may never have been appended, and producers
+// treat DUPLICATE_SEQUENCE_NUMBER as success.
 //
-// Laws:
+// Invariants:
 //
-//	P-1  The batches of a window follow each other without a gap, in sequence and in growing offsets.
+//	P-1  The batches in a window have contiguous sequence numbers and increasing offsets. (by construction)
+//	P-2  The state depends only on the sequence of applied batches, expirations and truncations.
 //	     (by construction)
-//	P-2  The state is a function of the batches that were applied, in their order, and of Expire and Keep.
+//	P-3  A table never exceeds its producer limit; the least recently active producer is evicted.
 //	     (by construction)
-//	P-3  A table holds at most its limit of producers; the one that wrote longest ago makes room. (by construction)
 //
-// A duplicate is answered only when its original is committed: the verdict says up to which offset. That is the owner's
-// wait, not this package's.
-//
-// Transactions are not kept here; control batches pass unnoticed.
+// The caller must delay the response to a duplicate until the original is committed; Verdict.End is the offset to
+// wait for. Transactions are not tracked, and control batches are ignored.
 //
 // Sources: Kafka's ProducerStateEntry and ProducerAppendInfo; KIP-98, KIP-360.
 package producer

@@ -7,7 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/coretest/fuzz"
 )
 
-// FuzzLoad feeds the table of idempotent producers, as checkpoints hold it.
+// FuzzLoad fuzzes the producer state stored in checkpoints.
 func FuzzLoad(f *testing.F) {
 	f.Add(encoded())
 	f.Add(New(1).AppendTo(nil))

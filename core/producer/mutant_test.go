@@ -9,7 +9,7 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// The planted bug is real: the fifth last batch loses its offset. And it is quiet: nothing is appended twice.
+// With the mutant, the fifth most recent batch loses its offset but is still not appended twice.
 func TestMutant_DedupWindow(t *testing.T) {
 	mutant.Enable(mutant.DedupWindow)
 	defer mutant.Enable(mutant.None)

@@ -5,24 +5,24 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// DefaultLimit is how many producers a table keeps unless it is told otherwise: about 3 MiB.
+// DefaultLimit is the default number of producers per table, which takes about 3 MiB.
 const DefaultLimit = 16384
 
-// none is the index of no entry.
+// none marks the end of the LRU list.
 const none int32 = -1
 
-// Table is the state of all producers of one partition. It must be made by New.
+// Table holds the producer state of one partition. Create it with New.
 type Table struct {
 	limit   int
-	index   map[int64]int32 // producer id -> entries
+	index   map[int64]int32 // producer ID -> index in entries
 	entries []entry
 	free    []int32
-	// The entries in the order of their last batch, as a list: the oldest makes room (P-3).
+	// Ends of the LRU list, ordered by last write. The oldest is evicted first (P-3).
 	oldest, newest int32
 	evicted        int64
 }
 
-// New makes an empty table of at most limit producers.
+// New returns an empty table that holds at most limit producers.
 func New(limit int) *Table {
 	t := &Table{limit: max(limit, 1)}
 	t.Reset()
@@ -36,37 +36,38 @@ func (t *Table) Reset() {
 	t.oldest, t.newest = none, none
 }
 
-// Keep forgets what batches that reach beyond an offset have said: whoever cuts a log tells it again of those that stay.
+// Keep drops the state from batches that end after the given offset. The caller must reapply any of them that
+// remain in the log.
 func (t *Table) Keep(below int64) {
 	for i := t.oldest; i != none; {
 		e := &t.entries[i]
 		next := e.next
-		if e.keep(below); e.n == 0 {
+		if e.truncate(below); e.n == 0 {
 			t.remove(i)
 		}
 		i = next
 	}
 }
 
-// Len counts the producers.
+// Len returns the number of producers.
 func (t *Table) Len() int { return len(t.index) }
 
-// Evicted counts the producers that had to make room since the table was made.
+// Evicted returns the number of producers evicted since the table was created.
 func (t *Table) Evicted() int64 { return t.evicted }
 
-// Kind is what is to be done with a batch.
+// Kind is the action to take for a batch.
 type Kind uint8
 
 // Kinds of verdicts.
 const (
-	Append    Kind = iota // append it
-	Duplicate             // it was appended before: answer Code and Base once End is committed, append nothing
-	Refuse                // answer Code, append nothing
+	Append    Kind = iota // append the batch
+	Duplicate             // do not append; respond with Code and Base once End is committed
+	Reject                // do not append; respond with Code
 )
 
-// Verdict is the answer of Check. Code is CodeNone except where Kind says otherwise. Base and End are -1 except for a
-// Duplicate: Base is the original base offset, or -1 where it is forgotten (Code is CodeDuplicateSequence then); when
-// End is committed, the original is.
+// Verdict is the result of Check. For a Duplicate, Base is the original base offset, or -1 with CodeDuplicateSequence
+// if that is no longer known, and the original is committed once the high watermark reaches End. For other kinds Base
+// and End are -1.
 type Verdict struct {
 	Kind Kind
 	Code event.Code
@@ -74,7 +75,8 @@ type Verdict struct {
 	End  int64
 }
 
-// Check judges a batch of a client. It changes nothing. A batch without producer id is always appended.
+// Check decides what to do with a client's batch, without changing the table. A batch with no producer ID is always
+// appended.
 func (t *Table) Check(b record.Batch) Verdict {
 	if b.ProducerID() < 0 {
 		return accept()
@@ -86,7 +88,7 @@ func (t *Table) Check(b record.Batch) Verdict {
 	return t.entries[i].check(b)
 }
 
-// Apply takes in a batch that was appended, whatever Check says of it.
+// Apply records an appended batch, even one that Check would reject.
 func (t *Table) Apply(b record.Batch) {
 	if b.ProducerID() < 0 || b.Control() || b.BaseSequence() < 0 {
 		return
@@ -103,10 +105,10 @@ func (t *Table) Apply(b record.Batch) {
 	t.link(i)
 }
 
-// Expire forgets the producers that wrote nothing for longer than age. now and age are in milliseconds of any clock
-// that does not go back; a batch counts as written at the first Expire after it. Timestamps of records are not looked
-// at: they are the clients'.
-func (t *Table) Expire(now, age int64) (forgotten int) {
+// Expire removes the producers that have been idle for longer than age, and returns how many. now and age are
+// milliseconds on any monotonic clock. Idle time starts at the first Expire after a producer's last batch; record
+// timestamps are ignored because clients control them.
+func (t *Table) Expire(now, age int64) (expired int) {
 	for i := t.oldest; i != none; {
 		e := &t.entries[i]
 		next := e.next
@@ -115,14 +117,14 @@ func (t *Table) Expire(now, age int64) (forgotten int) {
 			e.touched, e.seen = false, now
 		case now-e.seen > age:
 			t.remove(i)
-			forgotten++
+			expired++
 		}
 		i = next
 	}
-	return forgotten
+	return expired
 }
 
-// add puts an entry into a slot, not yet into the list, and makes room for it before.
+// add stores e, evicting the oldest producer if the table is full. The caller must link it.
 func (t *Table) add(e entry) int32 {
 	if len(t.index) >= t.limit {
 		t.remove(t.oldest)
@@ -173,4 +175,4 @@ func (t *Table) unlink(i int32) {
 
 func accept() Verdict { return Verdict{Kind: Append, Base: -1, End: -1} }
 
-func refuse(code event.Code) Verdict { return Verdict{Kind: Refuse, Code: code, Base: -1, End: -1} }
+func reject(code event.Code) Verdict { return Verdict{Kind: Reject, Code: code, Base: -1, End: -1} }

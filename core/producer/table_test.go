@@ -11,7 +11,7 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// batch makes a batch of count records by producer id, in its epoch, from the sequence on, as if it lay at base.
+// newBatch builds a batch of count records with the given producer fields and base offset.
 func newBatch(id int64, epoch int16, sequence, count int32, base int64) record.Batch {
 	w := record.NewBuilder()
 	w.ProducerID, w.ProducerEpoch, w.BaseSequence, w.BaseOffset = id, epoch, sequence, base
@@ -26,7 +26,7 @@ const last = 1<<31 - 1 // the last sequence before the wrap
 func TestCheck_FollowsTheRules(t *testing.T) {
 	duplicate := func(base, end int64) Verdict { return Verdict{Duplicate, event.CodeNone, base, end} }
 	forgotten := func(end int64) Verdict { return Verdict{Duplicate, event.CodeDuplicateSequence, -1, end} }
-	// Each case applies batches of producer 7, epoch 2, one behind the other from offset 100 on, then checks one.
+	// Each case applies consecutive batches of producer 7, epoch 2, from offset 100, then checks one more.
 	type span struct{ sequence, count int32 }
 	window := []span{{40, 10}, {50, 1}, {51, 9}, {60, 5}, {65, 5}, {70, 10}} // the first is out of the window
 	wrapped := []span{{last - 10, 10}, {last, 3}, {2, 4}}
@@ -42,32 +42,32 @@ func TestCheck_FollowsTheRules(t *testing.T) {
 		{"unknown producer, any sequence", nil, 3, 999, 5, accept()},
 
 		{"next sequence", window, 2, 80, 3, accept()},
-		{"gap", window, 2, 81, 3, refuse(event.CodeOutOfOrderSequence)},
-		{"gap by half of the sequences", window, 2, 1 << 30, 1, refuse(event.CodeOutOfOrderSequence)},
+		{"gap", window, 2, 81, 3, reject(event.CodeOutOfOrderSequence)},
+		{"gap by half of the sequences", window, 2, 1 << 30, 1, reject(event.CodeOutOfOrderSequence)},
 
-		{"older epoch", window, 1, 80, 3, refuse(event.CodeInvalidProducerEpoch)},
-		{"older epoch, exact repeat", window, 1, 70, 10, refuse(event.CodeInvalidProducerEpoch)},
+		{"older epoch", window, 1, 80, 3, reject(event.CodeInvalidProducerEpoch)},
+		{"older epoch, exact repeat", window, 1, 70, 10, reject(event.CodeInvalidProducerEpoch)},
 		{"newer epoch from 0", window, 3, 0, 3, accept()},
-		{"newer epoch goes on", window, 3, 80, 3, refuse(event.CodeOutOfOrderSequence)},
-		{"newer epoch repeats", window, 3, 70, 10, refuse(event.CodeOutOfOrderSequence)},
+		{"newer epoch, continued sequence", window, 3, 80, 3, reject(event.CodeOutOfOrderSequence)},
+		{"newer epoch repeats", window, 3, 70, 10, reject(event.CodeOutOfOrderSequence)},
 
 		{"repeat of the last", window, 2, 70, 10, duplicate(130, 140)},
 		{"repeat of the fifth last", window, 2, 50, 1, duplicate(110, 111)},
 		{"repeat of the sixth last", window, 2, 40, 10, forgotten(110)},
 		{"part of the sixth last", window, 2, 43, 2, forgotten(110)},
-		{"below the first known", window, 2, 30, 10, refuse(event.CodeOutOfOrderSequence)},
-		{"across the first known", window, 2, 35, 10, refuse(event.CodeOutOfOrderSequence)},
-		{"across the window's start", window, 2, 49, 2, refuse(event.CodeOutOfOrderSequence)},
-		{"a part of the last", window, 2, 70, 9, refuse(event.CodeOutOfOrderSequence)},
-		{"two of the window at once", window, 2, 60, 10, refuse(event.CodeOutOfOrderSequence)},
-		{"the last and more", window, 2, 70, 11, refuse(event.CodeOutOfOrderSequence)},
+		{"below the first known", window, 2, 30, 10, reject(event.CodeOutOfOrderSequence)},
+		{"across the first known", window, 2, 35, 10, reject(event.CodeOutOfOrderSequence)},
+		{"across the window's start", window, 2, 49, 2, reject(event.CodeOutOfOrderSequence)},
+		{"a part of the last", window, 2, 70, 9, reject(event.CodeOutOfOrderSequence)},
+		{"two of the window at once", window, 2, 60, 10, reject(event.CodeOutOfOrderSequence)},
+		{"the last and more", window, 2, 70, 11, reject(event.CodeOutOfOrderSequence)},
 
 		{"next after the wrap", wrapped, 2, 6, 1, accept()},
 		{"repeat across the wrap", wrapped, 2, last, 3, duplicate(110, 113)},
 		{"repeat before the wrap", wrapped, 2, last - 10, 10, duplicate(100, 110)},
-		{"below the first known, across the wrap", wrapped, 2, last - 11, 1, refuse(event.CodeOutOfOrderSequence)},
+		{"below the first known, across the wrap", wrapped, 2, last - 11, 1, reject(event.CodeOutOfOrderSequence)},
 		{"next is 0", []span{{last, 1}}, 2, 0, 1, accept()},
-		{"next would be 2^31", []span{{last - 1, 2}}, 2, 1, 1, refuse(event.CodeOutOfOrderSequence)},
+		{"next would be 2^31", []span{{last - 1, 2}}, 2, 1, 1, reject(event.CodeOutOfOrderSequence)},
 		{"window full across the wrap", full, 2, last - 20, 10, forgotten(110)},
 	} {
 		table := New(10)
@@ -89,7 +89,7 @@ func TestCheck_FollowsTheRules(t *testing.T) {
 	}
 }
 
-func TestTable_LooksAwayWhereThereIsNoProducer(t *testing.T) {
+func TestTable_IgnoresBatchesWithoutProducerID(t *testing.T) {
 	table := New(10)
 	plain := newBatch(-1, -1, -1, 2, 0)
 	control := record.LeaderChange(0, 0, 0, 1, nil, nil)
@@ -101,19 +101,19 @@ func TestTable_LooksAwayWhereThereIsNoProducer(t *testing.T) {
 	}
 }
 
-// What a log holds is a fact: Apply takes a gap, an older epoch, a sequence again, and goes on from there.
-func TestApply_TakesWhatTheLogHolds(t *testing.T) {
+// The log is authoritative: Apply accepts a sequence gap or an older epoch and continues from there.
+func TestApply_AcceptsAnyBatch(t *testing.T) {
 	table := New(10)
 	table.Apply(newBatch(7, 5, 0, 10, 0))
-	table.Apply(newBatch(7, 5, 50, 10, 10)) // a gap: the producer was forgotten in between
-	if v := table.Check(newBatch(7, 5, 0, 10, 0)); v != refuse(event.CodeOutOfOrderSequence) {
+	table.Apply(newBatch(7, 5, 50, 10, 10)) // a gap, as after the producer expired
+	if v := table.Check(newBatch(7, 5, 0, 10, 0)); v != reject(event.CodeOutOfOrderSequence) {
 		t.Errorf("before the gap: %+v", v)
 	}
-	if v := table.Check(newBatch(7, 5, 20, 10, 0)); v != refuse(event.CodeOutOfOrderSequence) {
+	if v := table.Check(newBatch(7, 5, 20, 10, 0)); v != reject(event.CodeOutOfOrderSequence) {
 		t.Errorf("inside the gap: %+v", v)
 	}
 	if v := table.Check(newBatch(7, 5, 50, 10, 0)); v.Kind != Duplicate || v.Base != 10 || v.End != 20 {
-		t.Errorf("behind the gap: %+v", v)
+		t.Errorf("after the gap: %+v", v)
 	}
 	table.Apply(newBatch(7, 4, 3, 1, 20))
 	if v := table.Check(newBatch(7, 4, 4, 1, 0)); v != accept() {
@@ -121,17 +121,17 @@ func TestApply_TakesWhatTheLogHolds(t *testing.T) {
 	}
 }
 
-func TestTable_TheOneThatWroteLongestAgoMakesRoom(t *testing.T) {
+func TestTable_EvictsLeastRecentProducer(t *testing.T) {
 	table := New(2)
 	table.Apply(newBatch(1, 0, 0, 1, 0))
 	table.Apply(newBatch(2, 0, 0, 1, 1))
 	table.Apply(newBatch(1, 0, 1, 1, 2))
-	table.Apply(newBatch(3, 0, 0, 1, 3)) // 2 goes
+	table.Apply(newBatch(3, 0, 0, 1, 3)) // evicts producer 2
 	if table.Len() != 2 || table.Evicted() != 1 {
 		t.Errorf("%d producers, %d evicted", table.Len(), table.Evicted())
 	}
 	if table.Check(newBatch(2, 0, 0, 1, 0)).Kind != Append || table.Check(newBatch(1, 0, 1, 1, 0)).Kind != Duplicate {
-		t.Error("the wrong one went")
+		t.Error("evicted the wrong producer")
 	}
 	other := New(1)
 	err := other.Load(table.AppendTo(nil))
@@ -145,32 +145,32 @@ func TestExpire(t *testing.T) {
 	table.Apply(newBatch(1, 0, 0, 1, 0))
 	table.Apply(newBatch(2, 0, 0, 1, 1))
 	if n := table.Expire(1000, 50); n != 0 {
-		t.Errorf("%d forgotten although they just wrote", n)
+		t.Errorf("expired %d active producers, want 0", n)
 	}
 	table.Apply(newBatch(2, 0, 1, 1, 2))
 	if n := table.Expire(1050, 50); n != 0 {
-		t.Errorf("%d forgotten at the limit", n)
+		t.Errorf("expired %d producers at the limit, want 0", n)
 	}
 	if n := table.Expire(1051, 50); n != 1 || table.Check(newBatch(1, 0, 0, 1, 0)).Kind != Append {
-		t.Errorf("%d forgotten, 1 should be", n)
+		t.Errorf("expired %d producers, want 1", n)
 	}
 	if table.Check(newBatch(2, 0, 1, 1, 0)).Kind != Duplicate {
-		t.Error("the one that wrote was forgotten")
+		t.Error("the active producer expired")
 	}
 	again := New(10)
 	if err := again.Load(table.AppendTo(nil)); err != nil || again.Expire(9999, 50) != 0 || again.Len() != 1 {
-		t.Errorf("loading does not count as writing: %v", err)
+		t.Errorf("Load did not reset the idle time: %v", err)
 	}
 	if n := table.Expire(1101, 50); n != 1 || table.Len() != 0 {
-		t.Errorf("%d forgotten, %d left", n, table.Len())
+		t.Errorf("expired %d, %d left; want 1, 0", n, table.Len())
 	}
 }
 
-// naive is the table as the package doc defines it: the whole history of applied batches.
+// naive implements the documented rules over the full history of applied batches.
 type naive struct{ log []record.Batch }
 
 func (n *naive) check(b record.Batch) Verdict {
-	var run []record.Batch // the newest batches of the producer that follow each other
+	var run []record.Batch // the producer's latest contiguous batches
 	for _, l := range n.log {
 		if l.ProducerID() != b.ProducerID() {
 			continue
@@ -190,11 +190,11 @@ func (n *naive) check(b record.Batch) Verdict {
 	next := (int64(run[len(run)-1].LastSequence()) + 1) % (1 << 31)
 	switch {
 	case b.ProducerEpoch() < epoch:
-		return refuse(event.CodeInvalidProducerEpoch)
+		return reject(event.CodeInvalidProducerEpoch)
 	case b.ProducerEpoch() > epoch && b.BaseSequence() == 0, b.ProducerEpoch() == epoch && int64(b.BaseSequence()) == next:
 		return accept()
 	case b.ProducerEpoch() > epoch:
-		return refuse(event.CodeOutOfOrderSequence)
+		return reject(event.CodeOutOfOrderSequence)
 	}
 	window := run[max(0, len(run)-5):]
 	for _, w := range window {
@@ -210,13 +210,13 @@ func (n *naive) check(b record.Batch) Verdict {
 	}
 	for i := range b.LastOffsetDelta() + 1 {
 		if !forgotten[int32((int64(b.BaseSequence())+int64(i))%(1<<31))] {
-			return refuse(event.CodeOutOfOrderSequence)
+			return reject(event.CodeOutOfOrderSequence)
 		}
 	}
 	return Verdict{Kind: Duplicate, Code: event.CodeDuplicateSequence, Base: -1, End: window[0].BaseOffset()}
 }
 
-func TestTable_EqualsTheWholeHistory(t *testing.T) {
+func TestTable_MatchesModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		table, model := New(10), naive{}
 		at := int64(0)
@@ -249,7 +249,7 @@ func TestTable_EqualsTheWholeHistory(t *testing.T) {
 func nextOf(log []record.Batch, id int64) int32 {
 	for _, b := range slices.Backward(log) {
 		if b.ProducerID() == id {
-			return after(b.LastSequence())
+			return nextSequence(b.LastSequence())
 		}
 	}
 	return -1

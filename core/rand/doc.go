@@ -1,21 +1,20 @@
-// Package rand is the one source of chance in the core and in the simulator: splitmix64, fixed for ever.
+// Package rand is the deterministic random number generator (splitmix64) for the core and the simulator. It offers
+// three forms:
 //
-//	seed --New--> Source --Uint64--> draw 0, draw 1, draw 2 ...        a stream: order matters
-//	                |
-//	                +-----Split("disk")--> Source                      a child: only seed and label matter
+//	New(seed).Uint64()                   a stream; each value depends on the number of earlier draws
+//	source.Split("disk")                 a child stream that depends only on the seed and the label
+//	Mix(seed, stream, entity, ordinal)   one value that depends only on its keys
 //
-//	(seed, stream, entity, ordinal) --Mix--> one draw                  keyed: nothing but the keys matters
+// Keyed values make failing runs shrinkable: removing one fault does not change the random choices of the others.
 //
-// A keyed draw is what makes a faulty run shrinkable: taking one fault away does not move the dice of the others.
+// Guarantees:
+//   - The output never changes, even across Go releases. Golden tests pin it.
+//   - Every drawing method of Source consumes exactly one value, so changing a probability does not shift later
+//     draws.
+//   - Split consumes no value, so adding a child affects neither the parent nor other children.
 //
-// What holds:
+// It is not cryptographically secure. Secrets and unique IDs come from the I/O layer.
 //
-//   - The numbers belong to this package, not to a Go release: golden values in the tests pin them.
-//   - Every method of Source takes exactly one draw, whatever it returns, so that a changed probability does not shift
-//     the stream behind it.
-//   - Split takes no draw: adding a child changes neither the parent nor its other children.
-//
-// It is not for secrets: keys and identities come from the shell.
-//
-// Source: Steele, Lea, Flood, "Fast Splittable Pseudorandom Number Generators" (2014); the mixer is Stafford's 13th.
+// Source: Steele, Lea, Flood, "Fast Splittable Pseudorandom Number Generators" (2014), with Stafford's Mix13
+// finalizer.
 package rand

@@ -7,17 +7,17 @@ const (
 	fnvPrime  = 0x100000001b3
 )
 
-// scramble is the finalizer of splitmix64: a bijection in which every input bit moves every output bit.
+// scramble is the splitmix64 finalizer: a bijection in which every input bit affects every output bit.
 func scramble(z uint64) uint64 {
 	z = (z ^ z>>30) * 0xbf58476d1ce4e5b9
 	z = (z ^ z>>27) * 0x94d049bb133111eb
 	return z ^ z>>31
 }
 
-// absorb takes one key into a state.
+// absorb mixes key into the state h.
 func absorb(h, key uint64) uint64 { return scramble((h ^ key) + gamma) }
 
-// Mix is the draw that the keys name, uniform over 64 bits: order and number of keys matter.
+// Mix hashes keys to a uniform 64-bit value. Their order and number matter.
 func Mix(keys ...uint64) uint64 {
 	h := uint64(len(keys))
 	for _, k := range keys {
@@ -35,7 +35,7 @@ func Mix3(a, b, c uint64) uint64 { return absorb(absorb(absorb(3, a), b), c) }
 // Mix4 is Mix(a, b, c, d), for hot paths.
 func Mix4(a, b, c, d uint64) uint64 { return absorb(absorb(absorb(absorb(4, a), b), c), d) }
 
-// Label turns a name into a key: FNV-1a over its bytes.
+// Label hashes a name to a key with FNV-1a.
 func Label(name string) uint64 {
 	h := uint64(fnvOffset)
 	for i := range len(name) {

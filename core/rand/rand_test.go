@@ -6,7 +6,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// The published first outputs of splitmix64 for the seed 1234567: the generator is that one and no other.
+// Checks the published splitmix64 outputs for seed 1234567.
 func TestSource_IsSplitmix64(t *testing.T) {
 	s := New(1234567)
 	for i, want := range []uint64{
@@ -18,7 +18,7 @@ func TestSource_IsSplitmix64(t *testing.T) {
 	}
 }
 
-// Golden values: a change of any of them changes every recorded seed.
+// Changing any of these values invalidates every recorded seed.
 func TestDraws_NeverChange(t *testing.T) {
 	s := New(42)
 	child := s.Split("disk")
@@ -75,7 +75,7 @@ func TestSplit_DependsOnSeedAndLabelOnly(t *testing.T) {
 		t.Error("drawing from the parent moved the child")
 	}
 	if b.Split("x").Uint64() == b.Split("y").Uint64() || b.Split("x").Uint64() == New(8).Split("x").Uint64() {
-		t.Error("children of other labels or seeds are the same")
+		t.Error("different labels or seeds gave the same child")
 	}
 	before := New(7)
 	before.Split("x")
@@ -83,7 +83,7 @@ func TestSplit_DependsOnSeedAndLabelOnly(t *testing.T) {
 		t.Error("Split took a draw")
 	}
 	if grand, child := New(7).Split("x").Split("x"), New(7).Split("x"); grand.Uint64() == child.Uint64() {
-		t.Error("a grandchild is its parent")
+		t.Error("nested Split repeats its parent's stream")
 	}
 }
 
@@ -110,12 +110,12 @@ func TestSource_StaysInRange(t *testing.T) {
 			t.Fatalf("IntN(%d) = %d", n, v)
 		}
 		if num := rapid.Uint64Range(0, 9).Draw(t, "num"); s.Chance(0, num) || !s.Chance(num+1, num+1) {
-			t.Fatal("a chance of 0 came true, or one of 1 did not")
+			t.Fatal("Chance is wrong for probability 0 or 1")
 		}
 	})
 }
 
-// A rough look at uniformity: 64 buckets of 64,000 draws each hold 1,000 plus or minus 20 per cent.
+// A rough uniformity check: 64,000 draws put 1,000 +/- 20% in each of 64 buckets.
 func TestUniform(t *testing.T) {
 	const buckets, draws = 64, 64000
 	s := New(3)

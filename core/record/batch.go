@@ -25,8 +25,7 @@ const (
 	CodecZstd   int8 = 4
 )
 
-// Batch is one whole record batch in memory: header and records, nothing behind. Accessors assume that Parse or
-// Validate accepted it.
+// Batch is exactly one record batch: header and records. Its accessors assume that Parse or Validate has accepted it.
 type Batch []byte
 
 // BaseOffset is the offset of the first record.
@@ -50,20 +49,19 @@ func (b Batch) Attributes() int16 { return int16(binary.BigEndian.Uint16(b[21:])
 // Codec is the compression codec: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd.
 func (b Batch) Codec() int8 { return int8(b.Attributes() & codecMask) }
 
-// Control reports whether the batch is a control batch: never from a client.
+// Control reports whether b is a control batch, which clients may not send.
 func (b Batch) Control() bool { return b.Attributes()&controlBit != 0 }
 
 // Transactional reports whether the batch belongs to a transaction.
 func (b Batch) Transactional() bool { return b.Attributes()&transactionalBit != 0 }
 
-// LogAppendTime reports whether the broker's clock gave the records their timestamp, MaxTimestamp, instead of the
-// client.
+// LogAppendTime reports whether the timestamp type is LogAppendTime. If so, MaxTimestamp applies to every record.
 func (b Batch) LogAppendTime() bool { return b.Attributes()&logAppendTimeBit != 0 }
 
-// LastOffsetDelta is the offset of the last record less the base offset.
+// LastOffsetDelta is the offset of the last record minus the base offset.
 func (b Batch) LastOffsetDelta() int32 { return int32(binary.BigEndian.Uint32(b[23:])) }
 
-// NextOffset is the offset behind the last record.
+// NextOffset is the offset after the last record.
 func (b Batch) NextOffset() int64 { return b.BaseOffset() + int64(b.LastOffsetDelta()) + 1 }
 
 // BaseTimestamp is the timestamp of the first record, in milliseconds.
@@ -89,5 +87,5 @@ func (b Batch) LastSequence() int32 {
 // Count is the number of records.
 func (b Batch) Count() int32 { return int32(binary.BigEndian.Uint32(b[57:])) }
 
-// Records are the bytes behind the header, compressed if Codec says so.
+// Records returns the bytes after the header, compressed with Codec. The result aliases b.
 func (b Batch) Records() []byte { return b[HeaderSize:] }

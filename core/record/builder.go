@@ -7,8 +7,8 @@ import (
 	"github.com/highwater-log/highwater/core/invariant"
 )
 
-// Builder makes uncompressed batches, one after the other. The exported fields go into the header of every batch that
-// is built; NewBuilder sets them to what a batch without a producer has.
+// Builder builds uncompressed batches, and can be reused after Build. Its exported fields are copied into each batch
+// header.
 type Builder struct {
 	BaseOffset    int64
 	LeaderEpoch   int32
@@ -18,13 +18,13 @@ type Builder struct {
 	Transactional bool
 	Control       bool
 
-	p             []byte // room for the header, then the records so far
+	p             []byte // space for the header, then the records
 	count         int32
 	baseTimestamp int64
 	maxTimestamp  int64
 }
 
-// NewBuilder makes a builder without records: base offset 0, no leader epoch, no producer.
+// NewBuilder returns an empty builder with base offset 0, no leader epoch and no producer.
 func NewBuilder() *Builder {
 	return &Builder{LeaderEpoch: -1, ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}
 }
@@ -63,10 +63,10 @@ func (w *Builder) Add(timestamp int64, key, value []byte, headers ...Header) {
 	w.count++
 }
 
-// Build returns the batch, which the caller owns, and begins the next one. There must be a record.
+// Build returns the batch, which the caller owns, and resets the records. At least one record must have been added.
 func (w *Builder) Build() Batch {
 	if w.count == 0 || len(w.p) > math.MaxInt32 {
-		invariant.Violated("B-1: a batch of %d records in %d bytes", w.count, len(w.p))
+		invariant.Violated("B-1: cannot build a batch of %d records and %d bytes", w.count, len(w.p))
 	}
 	b := Batch(w.p)
 	binary.BigEndian.PutUint64(b, uint64(w.BaseOffset))

@@ -11,12 +11,12 @@ const (
 	ControlAbort        int16 = 0
 	ControlCommit       int16 = 1
 	ControlLeaderChange int16 = 2
-	ControlHeader       int16 = 3 // a snapshot begins (KIP-630)
-	ControlFooter       int16 = 4 // and is whole
+	ControlHeader       int16 = 3 // start of a snapshot (KIP-630)
+	ControlFooter       int16 = 4 // end of a snapshot
 	ControlVoters       int16 = 6 // the voters of the metadata quorum (KIP-853)
 )
 
-// ControlType is the type that the key of a control record carries: int16 version, int16 type.
+// ControlType parses a control record's key (int16 version, int16 type). ok is false if the key is too short.
 func ControlType(key []byte) (controlType int16, ok bool) {
 	if len(key) < 4 {
 		return 0, false
@@ -24,8 +24,8 @@ func ControlType(key []byte) (controlType int16, ok bool) {
 	return int16(binary.BigEndian.Uint16(key[2:])), true
 }
 
-// LeaderChange makes the control batch that opens a leader's epoch of the metadata log: one record, key version 0 of
-// type 2, value Kafka's LeaderChangeMessage version 0. The time is in milliseconds. Source: KIP-595.
+// LeaderChange builds the control batch that starts a leader epoch in the metadata log (KIP-595). Its one record
+// holds a version 0 LeaderChangeMessage. ms is the timestamp in milliseconds.
 func LeaderChange(base int64, epoch int32, ms int64, leader event.NodeID, voters, granting []event.NodeID) Batch {
 	value := binary.BigEndian.AppendUint16(nil, 0)
 	value = binary.BigEndian.AppendUint32(value, uint32(leader))
@@ -35,7 +35,7 @@ func LeaderChange(base int64, epoch int32, ms int64, leader event.NodeID, voters
 	return Control(ControlLeaderChange, base, epoch, ms, value)
 }
 
-// Control makes a batch of one control record: its key is version 0 of a type, its time in milliseconds.
+// Control builds a batch with one control record of the given type. ms is the timestamp in milliseconds.
 func Control(controlType int16, base int64, epoch int32, ms int64, value []byte) Batch {
 	key := binary.BigEndian.AppendUint16(nil, 0)
 	key = binary.BigEndian.AppendUint16(key, uint16(controlType))

@@ -2,7 +2,7 @@ package record
 
 import "encoding/binary"
 
-// cursor takes fields off the front of one record. The first complaint stays; after it every field is zero.
+// cursor reads the fields of one record. After the first error, kept in reason, all reads return zero.
 type cursor struct {
 	p      []byte
 	reason string
@@ -25,7 +25,7 @@ func (c *cursor) int8(field string) int8 {
 	return v
 }
 
-// varlong takes a zigzag varint of 64 bits: at most ten bytes, padded or not, as Kafka's readers take it.
+// varlong reads a 64-bit zigzag varint of at most ten bytes. Like Kafka, it accepts non-minimal encodings.
 func (c *cursor) varlong(field string) int64 {
 	if len(c.p) > 0 && c.p[0] < 0x80 { // most are one byte
 		u := c.p[0]
@@ -45,7 +45,7 @@ func (c *cursor) varlong(field string) int64 {
 	return v
 }
 
-// varint takes a zigzag varint of 32 bits: at most five bytes.
+// varint reads a 32-bit zigzag varint of at most five bytes.
 func (c *cursor) varint(field string) int {
 	before := len(c.p)
 	v := c.varlong(field)
@@ -56,7 +56,7 @@ func (c *cursor) varint(field string) int {
 	return int(v)
 }
 
-// bytes takes a length and so many bytes, as a view.
+// bytes reads a length-prefixed field without copying it.
 func (c *cursor) bytes(field string) []byte {
 	n := c.varint(field)
 	if c.reason == "" && (n < 0 || n > len(c.p)) {
@@ -70,7 +70,7 @@ func (c *cursor) bytes(field string) []byte {
 	return p
 }
 
-// nullable takes bytes, or nil where the length is -1.
+// nullable is like bytes, but returns nil for length -1.
 func (c *cursor) nullable(field string) []byte {
 	if len(c.p) > 0 && c.p[0] == 1 { // -1 in zigzag
 		c.p = c.p[1:]
@@ -79,7 +79,7 @@ func (c *cursor) nullable(field string) []byte {
 	return c.bytes(field)
 }
 
-// count takes how many headers follow: each has at least two bytes.
+// count reads the header count, and checks it against a minimum of two bytes per header.
 func (c *cursor) count(field string) int {
 	n := c.varint(field)
 	if c.reason == "" && (n < 0 || n > len(c.p)/2) {

@@ -8,7 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// FuzzParse feeds a stream of batches, as a disk has them.
+// FuzzParse fuzzes a sequence of batches, as stored in a segment.
 func FuzzParse(f *testing.F) {
 	f.Add([]byte(sample()))
 	f.Add([]byte(LeaderChange(0, 1, 2, 3, nil, nil)))
@@ -29,17 +29,17 @@ func FuzzParse(f *testing.F) {
 			}
 			code, _ := Validate(b)
 			if code == event.CodeNone && Verify(b) != nil && b.BaseOffset() >= 0 && b.BaseOffset() <= MaxOffset {
-				t.Fatal("what a client may send cannot be stored")
+				t.Fatal("batch passes Validate but fails Verify")
 			}
 			if Verify(b) == nil && b.SumBehind(7) != ChecksumUpdate(7, b) {
-				t.Fatal("the sum that the batch's own checksum gives is not that of its bytes")
+				t.Fatal("checksum derived from the stored CRC differs from the computed one")
 			}
 			p = p[len(b):]
 		}
 	})
 }
 
-// FuzzWalk feeds what lies behind a batch's header.
+// FuzzWalk fuzzes the records of a batch.
 func FuzzWalk(f *testing.F) {
 	f.Add(sample().Records(), int32(2))
 	f.Add(raw(0, 0, 0, 1, 1, 0), int32(1))
@@ -62,7 +62,7 @@ func FuzzWalk(f *testing.F) {
 		})
 		var malformed *MalformedError
 		if err != nil && !errors.As(err, &malformed) {
-			t.Fatalf("%v says of no record what is wrong", err)
+			t.Fatalf("got %v, want a *MalformedError", err)
 		}
 		if err == nil && (seen != max(count, 0) || int64(seen)*minRecordSize > int64(len(p))) {
 			t.Fatalf("%d records of %d in %d bytes", seen, count, len(p))

@@ -5,7 +5,7 @@ import (
 	"errors"
 )
 
-// What Parse and Verify refuse.
+// Errors returned by Parse and Verify.
 var (
 	ErrShort  = errors.New("record batch: it ends early")
 	ErrLength = errors.New("record batch: length field below the header's size")
@@ -14,14 +14,14 @@ var (
 	ErrOffset = errors.New("record batch: offsets out of range")
 )
 
-// logOverhead is the part of the header that the length field does not count, in bytes.
+// logOverhead is the number of header bytes that the length field excludes.
 const logOverhead = 12
 
-// MaxOffset is the largest base offset that a batch may have: far enough from the end that no sum of offsets overflows.
+// MaxOffset is the largest valid base offset. It leaves enough headroom that offset arithmetic cannot overflow.
 const MaxOffset = 1<<62 - 1
 
-// Parse takes the first batch off p and returns it with what lies behind it. It looks at the framing only. ErrShort
-// says that p ends inside the batch, so that more bytes may help.
+// Parse splits the first batch from p without copying. It checks only the length. ErrShort means that p ends inside
+// the batch.
 func Parse(p []byte) (b Batch, rest []byte, err error) {
 	if len(p) < logOverhead {
 		return nil, p, ErrShort
@@ -36,8 +36,8 @@ func Parse(p []byte) (b Batch, rest []byte, err error) {
 	return Batch(p[:n:n]), p[n:], nil
 }
 
-// Verify judges a batch that Parse framed and that a broker has stamped: what must hold for every batch of a log,
-// control batches and compacted ones included. It is what stands between a disk and a reader.
+// Verify checks the magic byte, CRC and offsets of a parsed batch from a log. It accepts control and compacted
+// batches. Every batch read from disk must pass it before it is served.
 func Verify(b Batch) error {
 	switch {
 	case b.Magic() != 2:
@@ -50,8 +50,8 @@ func Verify(b Batch) error {
 	return nil
 }
 
-// ComputeCRC is the checksum that the batch should carry.
+// ComputeCRC computes the correct value of the CRC field.
 func (b Batch) ComputeCRC() uint32 { return Checksum(b[crcFrom:]) }
 
-// crcFrom is where the checksummed bytes begin: at the attributes.
+// crcFrom is the position of the first byte that the CRC covers: the attributes.
 const crcFrom = 21

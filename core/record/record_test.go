@@ -19,7 +19,7 @@ func sample() Batch {
 	return w.Build()
 }
 
-// changed is sample after edit, with length and checksum made to fit.
+// changed returns sample with edit applied, and length and CRC recomputed.
 func changed(edit func(Batch)) Batch {
 	b := sample()
 	edit(b)
@@ -27,7 +27,7 @@ func changed(edit func(Batch)) Batch {
 	return b
 }
 
-// The bytes of sample: any change of the builder shows here.
+// Pins the exact bytes that Builder produces.
 func TestBuilder_KnownBytes(t *testing.T) {
 	want := "0000000000000000" + "0000004d" + "ffffffff" + "02" + "CRC" + "0000" + "00000001" + "00000000000003e8" +
 		"00000000000003ed" + "ffffffffffffffff" + "ffff" + "ffffffff" + "00000002" +
@@ -43,7 +43,7 @@ func TestBuilder_KnownBytes(t *testing.T) {
 	}
 }
 
-func TestBatch_AccessorsTellWhatTheBuilderWrote(t *testing.T) {
+func TestBatch_Accessors(t *testing.T) {
 	w := NewBuilder()
 	w.BaseOffset, w.LeaderEpoch, w.ProducerID, w.ProducerEpoch, w.BaseSequence = 40, 3, 7, 2, 1<<31-1
 	w.Transactional = true
@@ -101,8 +101,8 @@ func TestParse(t *testing.T) {
 		{"a batch and a part of the next", long, 20, nil},
 		{"nothing", nil, 0, ErrShort},
 		{"no length yet", b[:11], 11, ErrShort},
-		{"cut in the header", b[:40], 40, ErrShort},
-		{"cut in the records", b[:len(b)-1], len(b) - 1, ErrShort},
+		{"truncated header", b[:40], 40, ErrShort},
+		{"truncated records", b[:len(b)-1], len(b) - 1, ErrShort},
 		{"length below a header", tiny, len(b), ErrLength},
 		{"length negative", negative, len(b), ErrLength},
 	} {
@@ -158,8 +158,8 @@ func TestValidate(t *testing.T) {
 		{"compressed", changed(func(b Batch) { b[22] = 4 }), event.CodeNone},
 
 		{"nothing", nil, event.CodeCorruptMessage},
-		{"header cut off", sample()[:60], event.CodeCorruptMessage},
-		{"records cut off", sample()[:70], event.CodeCorruptMessage},
+		{"truncated header", sample()[:60], event.CodeCorruptMessage},
+		{"truncated records", sample()[:70], event.CodeCorruptMessage},
 		{"length below a header", func() Batch { b := sample(); b[11] = 48; return b }(), event.CodeCorruptMessage},
 		{"length negative", func() Batch { b := sample(); b[8] = 0xff; return b }(), event.CodeCorruptMessage},
 		{"one bit of the records", func() Batch { b := sample(); b[70] ^= 4; return b }(), event.CodeCorruptMessage},
@@ -197,7 +197,7 @@ func TestLeaderChange_KnownRecord(t *testing.T) {
 		t.Errorf("header % x", []byte(b[:HeaderSize]))
 	}
 	if code, _ := Validate(b); code != event.CodeInvalidRecord {
-		t.Error("a client could write it")
+		t.Error("Validate accepted a control batch")
 	}
 	err := Walk(b.Records(), b.Count(), func(r *Record) error {
 		controlType, ok := ControlType(r.Key)
@@ -215,7 +215,7 @@ func TestLeaderChange_KnownRecord(t *testing.T) {
 		t.Error(err)
 	}
 	if _, ok := ControlType([]byte{0, 0, 0}); ok {
-		t.Error("a key of three bytes has a type")
+		t.Error("ControlType accepted a 3-byte key")
 	}
 }
 

@@ -2,28 +2,27 @@ package record
 
 import "encoding/binary"
 
-// Stamp writes base offset and leader epoch. Both lie outside the checksum.
+// Stamp sets the base offset and leader epoch. The CRC does not cover them and stays valid.
 func (b Batch) Stamp(base int64, leaderEpoch int32) {
 	binary.BigEndian.PutUint64(b, uint64(base))
 	binary.BigEndian.PutUint32(b[12:], uint32(leaderEpoch))
 }
 
-// SetLogAppendTime gives every record of the batch the time ms, in milliseconds: readers take the batch's largest
-// timestamp for all of them. The checksum is computed anew.
+// SetLogAppendTime sets the timestamp type to LogAppendTime and the timestamp to ms, in milliseconds, and recomputes
+// the CRC.
 func (b Batch) SetLogAppendTime(ms int64) {
 	binary.BigEndian.PutUint16(b[crcFrom:], uint16(b.Attributes()|logAppendTimeBit))
 	b.SetMaxTimestamp(ms)
 }
 
-// SetMaxTimestamp corrects the largest timestamp, in milliseconds: lookups by time rely on it, and some clients do not
-// fill it in. The checksum is computed anew.
+// SetMaxTimestamp sets the largest timestamp, in milliseconds, and recomputes the CRC. Timestamp lookups rely on this
+// field, but some clients leave it unset.
 func (b Batch) SetMaxTimestamp(ms int64) {
 	binary.BigEndian.PutUint64(b[35:], uint64(ms))
 	b.Seal()
 }
 
-// Seal makes length field and checksum fit the rest of the batch, which is all of b: the last step of whoever changed
-// it.
+// Seal recomputes the length field and CRC from the contents of b. Call it after modifying a batch.
 func (b Batch) Seal() {
 	binary.BigEndian.PutUint32(b[8:], uint32(len(b)-logOverhead))
 	binary.BigEndian.PutUint32(b[17:], b.ComputeCRC())

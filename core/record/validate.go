@@ -6,8 +6,8 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// Validate judges bytes that a client sent as one batch, up to the records: CodeNone, or the answer to the client and
-// its reason. Records that are not compressed must still pass Walk, the others after decompression.
+// Validate checks the header and CRC of a batch sent by a client. It returns CodeNone, or the error code and message
+// for the client. The records must be checked separately with Walk, after any decompression.
 func Validate(b Batch) (event.Code, string) {
 	if len(b) < HeaderSize {
 		return event.CodeCorruptMessage, "the batch ends inside its header"
@@ -60,7 +60,7 @@ func (b Batch) validateCount() (event.Code, string) {
 	return event.CodeNone, ""
 }
 
-// validateProducer leaves epoch and sequence of a batch without producer id alone: there are clients that put 0 there.
+// validateProducer ignores epoch and sequence if there is no producer ID, because some clients set them to 0.
 func (b Batch) validateProducer() (event.Code, string) {
 	switch {
 	case b.ProducerID() < -1:

@@ -8,10 +8,10 @@ import (
 // minRecordSize is the size of a record with null key, null value and no headers, in bytes.
 const minRecordSize = 7
 
-// Record is one record of a batch, as a view of its bytes. Nil key or value is null; an empty one is not nil.
+// Record is one decoded record. Key and Value alias the batch; nil means null, which differs from empty.
 type Record struct {
-	Index          int32 // place in the batch, and offset less the batch's base offset
-	Attributes     int8  // none is in use
+	Index          int32 // index in the batch, equal to the offset delta
+	Attributes     int8  // unused
 	TimestampDelta int64 // milliseconds from the batch's base timestamp
 	Key            []byte
 	Value          []byte
@@ -25,7 +25,7 @@ type Header struct {
 	Value []byte
 }
 
-// Headers yields key and value of each header, as views.
+// Headers yields the key and value of each header. Both alias the batch.
 func (r *Record) Headers() iter.Seq2[[]byte, []byte] {
 	return func(yield func([]byte, []byte) bool) {
 		c := cursor{p: r.headers}
@@ -37,7 +37,7 @@ func (r *Record) Headers() iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// MalformedError says which record of a batch is malformed, and how.
+// MalformedError identifies a malformed record and the problem with it.
 type MalformedError struct {
 	Index  int32
 	Reason string
@@ -46,16 +46,16 @@ type MalformedError struct {
 // Error implements error.
 func (e *MalformedError) Error() string { return fmt.Sprintf("record %d: %s", e.Index, e.Reason) }
 
-// Walk yields the count records that lie in records, which must not be compressed and must hold nothing else: every
-// length exact, offset deltas 0, 1, 2 and so on. A malformed record ends it with a *MalformedError, an error of f with
-// that error. A nil f checks only. The record is valid until f returns; it may keep views of records. Walk does not
-// allocate, whatever the input claims.
+// Walk calls f, if it is not nil, for each record in the uncompressed data records. It requires exactly count records
+// with exact lengths and offset deltas 0, 1, 2 and so on. It stops with a *MalformedError or the first error from f.
+// The *Record is reused between calls, but its slices stay valid as long as records does. Allocation does not depend
+// on the input.
 func Walk(records []byte, count int32, f func(*Record) error) error {
 	var rec Record
 	rest := records
 	for i := range count {
 		var reason string
-		rest, reason = rec.take(rest, i)
+		rest, reason = rec.decode(rest, i)
 		if reason != "" {
 			return &MalformedError{Index: i, Reason: reason}
 		}
@@ -72,8 +72,9 @@ func Walk(records []byte, count int32, f func(*Record) error) error {
 	return nil
 }
 
-// take reads the record that must have index from the front of p, and returns the rest or what is wrong.
-func (r *Record) take(p []byte, index int32) (rest []byte, reason string) {
+// decode reads the record with the given index from the front of p. It returns the remaining bytes, or why the record
+// is malformed.
+func (r *Record) decode(p []byte, index int32) (rest []byte, reason string) {
 	c := cursor{p: p}
 	length := c.varint("length")
 	if c.reason == "" && (length < 0 || length > len(c.p)) {

@@ -10,14 +10,14 @@ import (
 	"pgregory.net/rapid"
 )
 
-// plain is one record as a test thinks of it.
+// plain is the test's model of a record.
 type plain struct {
 	timestamp  int64
 	key, value []byte
 	headers    []Header
 }
 
-// plainBatch is what a test builds and expects back.
+// plainBatch is the test's model of a batch.
 type plainBatch []plain
 
 func (p plainBatch) build() (Batch, plainBatch) {
@@ -73,10 +73,10 @@ func TestWalk_ReadsWhatTheBuilderWrote(t *testing.T) {
 		if err != nil || i != len(want) {
 			t.Fatalf("%d of %d records: %v", i, len(want), err)
 		}
-		// Every cut, and every wrong count, is an error.
+		// Any truncation or wrong count is an error.
 		cut := rapid.IntRange(0, len(b.Records())-1).Draw(t, "cut")
 		if Walk(b.Records()[:cut], b.Count(), nil) == nil {
-			t.Fatalf("cut at %d of %d: no error", cut, len(b.Records()))
+			t.Fatalf("truncated to %d of %d bytes: no error", cut, len(b.Records()))
 		}
 		if Walk(b.Records(), b.Count()-1, nil) == nil || Walk(b.Records(), b.Count()+1, nil) == nil {
 			t.Fatal("a wrong count: no error")
@@ -84,12 +84,12 @@ func TestWalk_ReadsWhatTheBuilderWrote(t *testing.T) {
 	})
 }
 
-// raw is a record of the given fields with its length in front.
+// raw returns the given bytes as a length-prefixed record.
 func raw(fields ...byte) []byte {
 	return append(binary.AppendVarint(nil, int64(len(fields))), fields...)
 }
 
-func TestWalk_Refuses(t *testing.T) {
+func TestWalk_RejectsMalformedRecords(t *testing.T) {
 	good := raw(0, 0, 0, 1, 1, 0)
 	if err := Walk(good, 1, nil); err != nil || len(good) != minRecordSize {
 		t.Fatalf("the smallest record, %d bytes: %v", len(good), err)
@@ -139,14 +139,14 @@ func TestWalk_Refuses(t *testing.T) {
 	}
 }
 
-// A padded varint is not what this builder writes, but Kafka's readers take it.
-func TestWalk_TakesPaddedVarints(t *testing.T) {
+// Builder never writes padded varints, but Kafka accepts them.
+func TestWalk_AcceptsPaddedVarints(t *testing.T) {
 	if err := Walk(raw(0, 0x80, 0x00, 0x80, 0x00, 1, 1, 0), 1, nil); err != nil {
 		t.Error(err)
 	}
 }
 
-func TestWalk_EndsWithTheErrorOfTheBody(t *testing.T) {
+func TestWalk_ReturnsCallbackError(t *testing.T) {
 	b := sample()
 	stop := errors.New("stop")
 	n := 0

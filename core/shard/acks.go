@@ -7,23 +7,25 @@ import (
 	"github.com/highwater-log/highwater/core/replica"
 )
 
-// acks are outcomes of one partition that wait until an offset is passed, lowest first. They come in the order of
-// offsets and go in it, by the hundred thousand a second: a queue serves them without a search or an allocation each.
-type acks struct {
+// ackQueue holds one partition's produce results until the flushed end or high watermark passes them, lowest offset
+// first. Results almost always arrive in offset order and at a high rate, so a queue avoids a search and an
+// allocation per result.
+type ackQueue struct {
 	list []ack
-	head int // list[:head] were released
+	head int // list[:head] has been released
 }
 
-// ack is one outcome: r is told to item i of w once everything below end is durable, or committed.
+// ack is a delayed produce result: item i of w completes with r once all offsets below end are durable (acks=1) or
+// committed (acks=all).
 type ack struct {
-	w   *produceWait
+	w   *pendingProduce
 	i   int
 	end int64
 	r   event.ProducePartitionReply
 }
 
-// push adds an outcome. Appends come in order; a repeated batch may belong further to the front.
-func (a *acks) push(x ack) {
+// push inserts x in offset order. New batches go at the back; a duplicate may belong earlier.
+func (a *ackQueue) push(x ack) {
 	if a.head == len(a.list) {
 		a.list, a.head = a.list[:0], 0
 	}
@@ -33,8 +35,8 @@ func (a *acks) push(x ack) {
 	}
 }
 
-// pop takes out the first outcome whose end is at most passed.
-func (a *acks) pop(passed int64) (x ack, ok bool) {
+// pop removes and returns the first ack if its end is at most passed.
+func (a *ackQueue) pop(passed int64) (x ack, ok bool) {
 	if a.head == len(a.list) || a.list[a.head].end > passed {
 		return ack{}, false
 	}
@@ -49,36 +51,37 @@ func (a *acks) pop(passed int64) (x ack, ok bool) {
 	return x, true
 }
 
-// park keeps the outcome of an appended or repeated batch until what was asked for is true. With acks 0 nothing was.
-func (s *Shard) park(p *partition, w *produceWait, i int, r event.ProducePartitionReply, end int64, out *event.Buf) {
+// queueAck delays the result of an appended or duplicate batch until the request's acks level is met.
+func (s *Shard) queueAck(p *partition, w *pendingProduce, i int, r event.ProducePartitionReply, end int64, out *event.Buf) {
 	x := ack{w: w, i: i, end: end, r: r}
 	switch w.acks {
 	case 0:
-		s.settle(w, i, r, out)
+		s.completeProduceItem(w, i, r, out)
 	case 1:
-		p.flushed.push(x)
+		p.flushAcks.push(x)
 		s.releaseFlushed(p, out)
 	default:
-		p.commit.push(x)
+		p.commitAcks.push(x)
 		s.releaseCommitted(p, out)
 	}
 }
 
-// release tells the outcomes that a flushed end or a high watermark has passed, and lets watchers know what is new.
-func (s *Shard) release(p *partition, out *event.Buf) {
+// notifyProgress runs after the offsets or the assignment of p change. It completes the produce and DeleteRecords
+// requests that are now satisfied, and notifies waiting followers and consumers.
+func (s *Shard) notifyProgress(p *partition, out *event.Buf) {
 	s.releaseFlushed(p, out)
 	s.releaseCommitted(p, out)
 	s.releaseTrims(p, out)
 	if len(p.replica.Assignment().Replicas) > 1 {
 		s.store.HighWater(p.log, p.replica.HighWatermark(), out)
-		s.grew(p)
+		s.markUpdated(p)
 	}
-	s.look(p)
+	s.refreshWatches(p)
 }
 
 func (s *Shard) releaseFlushed(p *partition, out *event.Buf) {
 	for {
-		x, ok := p.flushed.pop(p.log.Log().Flushed())
+		x, ok := p.flushAcks.pop(p.log.Log().Flushed())
 		if !ok {
 			return
 		}
@@ -88,7 +91,7 @@ func (s *Shard) releaseFlushed(p *partition, out *event.Buf) {
 
 func (s *Shard) releaseCommitted(p *partition, out *event.Buf) {
 	for {
-		x, ok := p.commit.pop(p.replica.HighWatermark())
+		x, ok := p.commitAcks.pop(p.replica.HighWatermark())
 		if !ok {
 			return
 		}
@@ -96,33 +99,36 @@ func (s *Shard) releaseCommitted(p *partition, out *event.Buf) {
 	}
 }
 
-// acknowledge tells a success.
+// acknowledge completes x successfully, after checking H-1.
 func (s *Shard) acknowledge(p *partition, x ack, out *event.Buf) {
 	if flushed := p.log.Log().Flushed(); x.end > flushed {
-		invariant.Violated("H-1: batch up to %d acknowledged, flushed is %d", x.end, flushed)
+		invariant.Violated("H-1: acknowledging a batch ending at %d, but the flushed end is %d", x.end, flushed)
 	}
 	if p.replica.Role() != replica.Leader {
-		invariant.Violated("H-1: a %s acknowledges a batch up to %d", p.replica.Role(), x.end)
+		invariant.Violated("H-1: replica with role %s is acknowledging a batch ending at %d", p.replica.Role(), x.end)
 	}
 	if x.r.LogStart >= 0 {
-		x.r.LogStart = p.log.Log().Start() // it may have moved while the outcome was parked
+		x.r.LogStart = p.log.Log().Start() // it may have advanced while the ack was queued
 	}
-	s.settle(x.w, x.i, x.r, out)
+	s.completeProduceItem(x.w, x.i, x.r, out)
 }
 
-// abandon gives every parked outcome of p the failure r: nobody here will ever know the true one.
-func (s *Shard) abandon(p *partition, r event.ProducePartitionReply, out *event.Buf) {
-	for _, a := range []*acks{&p.flushed, &p.commit} {
+// failPending fails every queued produce and DeleteRecords result of p with r. It is used when this broker can no
+// longer learn their real outcome.
+func (s *Shard) failPending(p *partition, r event.ProducePartitionReply, out *event.Buf) {
+	for _, a := range []*ackQueue{&p.flushAcks, &p.commitAcks} {
 		for _, x := range a.list[a.head:] {
-			if mutant.Enabled(mutant.AckAtHandover) && r.Code == event.CodeNotLeaderOrFollower {
-				s.settle(x.w, x.i, x.r, out)
+			if mutant.Enabled(mutant.AckAtHandover) {
+				if r.Code == event.CodeNotLeaderOrFollower {
+					s.completeProduceItem(x.w, x.i, x.r, out)
+				}
 			}
-			s.settle(x.w, x.i, r, out)
+			s.completeProduceItem(x.w, x.i, r, out)
 		}
-		*a = acks{}
+		*a = ackQueue{}
 	}
 	for _, x := range p.trims {
-		s.settleTrim(x.w, x.i, r.Code, -1, out)
+		s.completeTrimItem(x.w, x.i, r.Code, -1, out)
 	}
 	p.trims = nil
 }

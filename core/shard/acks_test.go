@@ -6,12 +6,12 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestAcks_ReleaseByOffset compares the queue with a list that is searched: what is passed comes out, lowest end first,
-// equal ends in the order of arrival, each once.
+// Compares the queue with a linear-search model: each passed ack is popped once, lowest end first, with ties in
+// arrival order.
 func TestAcks_ReleaseByOffset(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var a acks
-		var oracle []ack
+		var a ackQueue
+		var model []ack
 		end := int64(0)
 		for n := range rapid.IntRange(1, 300).Draw(t, "steps") {
 			if rapid.IntRange(0, 2).Draw(t, "what") > 0 {
@@ -21,28 +21,28 @@ func TestAcks_ReleaseByOffset(t *testing.T) {
 					x.end = rapid.Int64Range(1, end).Draw(t, "original")
 				}
 				a.push(x)
-				oracle = append(oracle, x)
+				model = append(model, x)
 				continue
 			}
 			passed := rapid.Int64Range(0, end).Draw(t, "passed")
 			for {
 				least := -1
-				for i, x := range oracle {
-					if x.end <= passed && (least < 0 || x.end < oracle[least].end) {
+				for i, x := range model {
+					if x.end <= passed && (least < 0 || x.end < model[least].end) {
 						least = i
 					}
 				}
 				x, ok := a.pop(passed)
 				if ok != (least >= 0) {
-					t.Fatalf("passed %d: %v %v, %d left", passed, x, ok, len(oracle))
+					t.Fatalf("pop(%d) = %v, %v, which disagrees with the model of %d acks", passed, x, ok, len(model))
 				}
 				if !ok {
 					break
 				}
-				if want := oracle[least]; x.i != want.i || x.end != want.end {
-					t.Fatalf("passed %d: %d up to %d, want %d up to %d", passed, x.i, x.end, want.i, want.end)
+				if want := model[least]; x.i != want.i || x.end != want.end {
+					t.Fatalf("pop(%d): got ack %d ending at %d, want ack %d ending at %d", passed, x.i, x.end, want.i, want.end)
 				}
-				oracle = append(oracle[:least], oracle[least+1:]...)
+				model = append(model[:least], model[least+1:]...)
 			}
 		}
 	})

@@ -8,33 +8,33 @@ import (
 	"github.com/highwater-log/highwater/core/store"
 )
 
-// assignment is a message of home, with its sender.
+// assignment is a ShardAssign message together with its sender.
 type assignment struct {
 	from    event.Machine
 	message *event.ShardAssign
 }
 
-// onAssign obeys an assignment, as soon as the store can.
+// onAssign applies an assignment, or queues it while the store is still opening.
 func (s *Shard) onAssign(from event.Machine, m *event.ShardAssign, out *event.Buf) {
 	switch s.store.State() {
 	case store.Ready, store.ReadOnly:
-		s.assign(from, m, out)
+		s.applyAssignments(from, m, out)
 	case store.Opening:
-		s.early = append(s.early, assignment{from, m})
+		s.earlyAssignments = append(s.earlyAssignments, assignment{from, m})
 	}
 }
 
-// assign takes on, changes and gives up partitions. A complete list also names what must not be here: partitions whose
-// deletion this broker slept through. When it is done, its sender hears so.
-func (s *Shard) assign(from event.Machine, m *event.ShardAssign, out *event.Buf) {
+// applyAssignments adds, updates and removes partitions, then confirms to the sender. A full assignment also removes
+// every unlisted partition: those were deleted while this broker was down.
+func (s *Shard) applyAssignments(from event.Machine, m *event.ShardAssign, out *event.Buf) {
 	defer out.SendMachine(from, event.RequestID{}, &event.ShardAssigned{})
 	out.Touch(len(m.Assign) + len(m.Removed))
-	s.broker = m.BrokerEpoch
+	s.brokerEpoch = m.BrokerEpoch
 	for i := range m.Assign {
-		s.take(&m.Assign[i], out)
+		s.assignPartition(&m.Assign[i], out)
 	}
 	for _, tp := range m.Removed {
-		s.remove(tp, nobody(), out)
+		s.removePartition(tp, unknownLeader(), out)
 	}
 	if !m.Full {
 		return
@@ -46,26 +46,26 @@ func (s *Shard) assign(from event.Machine, m *event.ShardAssign, out *event.Buf)
 	for _, sp := range slices.Clone(s.store.Partitions()) {
 		if !listed[sp.TP()] {
 			out.Hit("shard/stray-deleted")
-			s.remove(sp.TP(), nobody(), out)
+			s.removePartition(sp.TP(), unknownLeader(), out)
 		}
 	}
 }
 
-// take makes one partition what the assignment says. One that is new here begins empty. One that has gone to other brokers is deleted: they have
-// everything, or would not be all that have it.
-func (s *Shard) take(a *event.Assignment, out *event.Buf) {
+// assignPartition applies one partition's assignment. A new partition starts empty. A partition reassigned to other
+// brokers is deleted, which is safe because a reassignment completes only after the new replicas have caught up.
+func (s *Shard) assignPartition(a *event.Assignment, out *event.Buf) {
 	p := s.partitions[a.TP]
 	if !slices.Contains(a.Replicas, s.cfg.Node) {
 		if p != nil {
 			out.Hit("shard/moved-away")
-			s.remove(a.TP, event.Leader{Node: a.Leader, Epoch: a.LeaderEpoch}, out)
+			s.removePartition(a.TP, event.Leader{Node: a.Leader, Epoch: a.LeaderEpoch}, out)
 		}
 		return
 	}
 	if p == nil {
 		sp := s.store.Get(a.TP)
-		if sp == nil && s.frozen {
-			return // the next start makes it
+		if sp == nil && s.readOnly {
+			return // it is created after the next restart
 		}
 		if sp == nil {
 			sp = s.store.Create(a.TP, 0, out)
@@ -76,28 +76,28 @@ func (s *Shard) take(a *event.Assignment, out *event.Buf) {
 	}
 	p.name = a.Name
 	p.log.SetSegments(a.Limits.SegmentBytes, a.Limits.SegmentMs)
-	epoch, insync := p.replica.Epoch(), p.replica.Assignment().ISR
-	p.replica.Assign(s.now, *a, s.broker)
-	s.countChange(p, insync)
+	epoch, oldISR := p.replica.Epoch(), p.replica.Assignment().ISR
+	p.replica.Assign(s.now, *a, s.brokerEpoch)
+	s.countISRChange(p, oldISR)
 	if p.replica.Epoch() != epoch || p.replica.Role() != replica.Leader {
-		s.abandon(p, notLeader(p.replica.LeaderHint()), out)
+		s.failPending(p, notLeaderReply(p.replica.LeaderHint()), out)
 	}
-	s.enlist(p)
-	s.insync.led, s.hurt.known = nil, false
-	s.release(p, out)
+	s.addToFetcher(p)
+	s.isr.led, s.damage.valid = nil, false
+	s.notifyProgress(p, out)
 }
 
-// remove deletes one partition. Whoever waits on it hears that this broker leads it no more, also where its topic is gone: another one may have
-// committed what was appended here, and shown it, before that.
-func (s *Shard) remove(tp event.TP, leader event.Leader, out *event.Buf) {
+// removePartition deletes a partition. Waiting requests get NOT_LEADER_OR_FOLLOWER, even if the topic was deleted,
+// because their outcome is unknown: another leader may already have committed and served the records.
+func (s *Shard) removePartition(tp event.TP, leader event.Leader, out *event.Buf) {
 	if p := s.partitions[tp]; p != nil {
 		delete(s.partitions, tp)
-		s.desert(p)
-		s.insync.led = nil
-		s.abandon(p, notLeader(leader), out)
-		s.orphan(p)
+		s.removeFromFetcher(p)
+		s.isr.led = nil
+		s.failPending(p, notLeaderReply(leader), out)
+		s.detachWatches(p)
 	}
-	if !s.frozen { // else the next start finds a stray
+	if !s.readOnly { // otherwise it is deleted as a stray after the next restart
 		s.store.Delete(tp, out)
 	}
 }

@@ -9,13 +9,13 @@ import (
 	"github.com/highwater-log/highwater/core/store"
 )
 
-// BenchmarkShard_Produce appends acks=all batches of 1 KiB over 100 partitions, a turn of many at a time, with a disk
-// that costs a copy. What is counted is one batch from ShardProduce to ShardProduced.
+// BenchmarkShard_Produce appends 1 KiB acks=all batches to 100 partitions on an in-memory disk. One operation is one
+// batch, from ShardProduce to ShardProduced.
 func BenchmarkShard_Produce(b *testing.B) {
 	for _, perTurn := range []int{1, 16} {
-		b.Run(fmt.Sprintf("turn of %d", perTurn), func(b *testing.B) {
+		b.Run(fmt.Sprintf("%d per turn", perTurn), func(b *testing.B) {
 			const partitions = 100
-			r := newRig(b)
+			r := newHarness(b)
 			r.out.Probing = false
 			r.cfg.ChunkSize, r.cfg.MaxFrame, r.cfg.Reserve = 16<<20, 4<<20, 1<<20
 			r.cfg.WriteBehind, r.cfg.TailBytes = 256<<10, 32<<20
@@ -25,13 +25,13 @@ func BenchmarkShard_Produce(b *testing.B) {
 				topics[i] = i + 1
 			}
 			r.assign(true, topics...)
-			r.settle()
+			r.drainIO()
 			record := batch(1, 950, -1, 0)
 			messages := make([]event.ShardProduce, perTurn)
 			for i := range messages {
 				messages[i].Items = []event.ShardProduceItem{{Batch: record}}
 			}
-			answered := 0
+			acked := 0
 			b.ReportAllocs()
 			b.SetBytes(int64(len(record)))
 			b.ResetTimer()
@@ -43,24 +43,24 @@ func BenchmarkShard_Produce(b *testing.B) {
 					r.more = i < perTurn-1
 					r.message(event.ConnID(i), uint64(n), &m)
 				}
-				r.settle()
+				r.drainIO()
 				for _, e := range r.sent {
 					if p, ok := e.Body.(*event.ShardProduced); ok && p.Results[0].Code == event.CodeNone {
-						answered++
+						acked++
 					}
 				}
 				clear(r.sent)
 				r.sent = r.sent[:0]
 			}
-			if answered < b.N {
-				b.Fatalf("%d of %d batches were acknowledged", answered, b.N)
+			if acked < b.N {
+				b.Fatalf("%d of %d batches were acknowledged", acked, b.N)
 			}
 		})
 	}
 }
 
-// BenchmarkReplicas has a batch of 1 KiB committed by two brokers that share so many partitions. What counts is the work of both shards, with disks
-// and a network that cost next to nothing.
+// BenchmarkReplicas measures the CPU cost, on leader and follower together, of committing a 1 KiB batch as the number
+// of shared partitions grows. Disk and network are in memory.
 func BenchmarkReplicas(b *testing.B) {
 	for _, partitions := range []int{1, 100, 3000} {
 		b.Run(fmt.Sprint(partitions), func(b *testing.B) {
@@ -75,20 +75,20 @@ func BenchmarkReplicas(b *testing.B) {
 			b.ResetTimer()
 			for n := range b.N {
 				c.replicate(uint64(n), 1+n%partitions)
-				c.node(1).tickets = c.node(1).tickets[:0]
+				c.node(1).requestIDs = c.node(1).requestIDs[:0]
 			}
 		})
 	}
 }
 
-// BenchmarkShard_LongestStep has a small batch appended to each of 10,000 partitions and lets time pass until a checkpoint has covered
-// them, round after round. What counts is the longest step of a round, because everybody else of the cell waits for it, and of the
-// rounds the calmest, because others may have the processor meanwhile.
+// BenchmarkShard_LongestStep measures the longest single Step, which blocks everything else on the worker. Each round
+// appends a small batch to each of 10,000 partitions and waits for a checkpoint. It reports the minimum over rounds,
+// to filter out scheduling noise.
 func BenchmarkShard_LongestStep(b *testing.B) {
 	for _, imageStep := range []int{0, 128} {
 		b.Run(fmt.Sprintf("image step %d", imageStep), func(b *testing.B) {
 			const partitions, perMessage = 10_000, 100
-			r := newRig(b)
+			r := newHarness(b)
 			r.out.Probing = false
 			r.cfg.ChunkSize, r.cfg.MaxChunks, r.cfg.MaxFrame, r.cfg.Reserve = 16<<20, 16, 4<<20, 8<<20
 			r.cfg.WriteBehind, r.cfg.TailBytes, r.cfg.MaxReadBytes, r.cfg.ImageStep = 1<<20, 64<<20, 1<<20, imageStep
@@ -98,31 +98,31 @@ func BenchmarkShard_LongestStep(b *testing.B) {
 				topics[i] = i + 1
 			}
 			r.assign(true, topics...)
-			r.settle()
-			calmest := map[event.Kind]time.Duration{}
-			for n := range b.N + 1 { // the first one makes the files
+			r.drainIO()
+			best := map[event.Kind]time.Duration{}
+			for n := range b.N + 1 { // round 0 creates the files and is not measured
 				r.longest = map[event.Kind]time.Duration{}
 				small := batch(1, 100, 7, int32(n))
 				for at := 0; at < partitions; at += perMessage {
-					r.tickets = r.tickets[:0]
+					r.requestIDs = r.requestIDs[:0]
 					r.produce(1, uint64(n*partitions+at), -1, small, topics[at:at+perMessage]...)
-					r.settle()
+					r.drainIO()
 					r.take()
 				}
 				for end := r.now + 2*r.cfg.CheckpointAge; r.now < end; {
 					r.now = max(r.now, min(r.s.NextDeadline(), end))
 					r.step(event.Event{Kind: event.KindTick})
-					r.settle()
+					r.drainIO()
 				}
 				for kind, d := range r.longest {
-					if n == 1 || n > 1 && d < calmest[kind] {
-						calmest[kind] = d
+					if n == 1 || n > 1 && d < best[kind] {
+						best[kind] = d
 					}
 				}
 			}
-			b.ReportMetric(float64(calmest[event.KindMessage].Microseconds()), "us/longest-produce")
-			b.ReportMetric(float64(calmest[event.KindTick].Microseconds()), "us/longest-tick")
-			b.ReportMetric(float64(calmest[event.KindIODone].Microseconds()), "us/longest-io-done")
+			b.ReportMetric(float64(best[event.KindMessage].Microseconds()), "us/longest-produce")
+			b.ReportMetric(float64(best[event.KindTick].Microseconds()), "us/longest-tick")
+			b.ReportMetric(float64(best[event.KindIODone].Microseconds()), "us/longest-io-done")
 		})
 	}
 }

@@ -12,45 +12,45 @@ import (
 	"github.com/highwater-log/highwater/core/store"
 )
 
-// cluster is a few shards with the real store, each of another broker, wired by what they ask and answer. Who leads is decided by the test, and every
-// in-sync set that a leader proposes is committed at once.
+// cluster connects one shard per broker, each with a real store, through an in-memory network. The test picks the
+// leaders, and every proposed ISR change is committed immediately.
 type cluster struct {
-	t       fataler
-	nodes   []*rig // node n is at n-1
-	now     event.Time
-	topics  []*leadership // in order
-	letters []letter      // under way, in order
-	open    []letter      // questions without an answer
-	lost    []letter      // questions that never arrived
-	late    event.Time    // how long one is under way
-	begun   event.Time    // the last command
-	said    []string
-	mute    bool
-	deaf    event.NodeID // hears nothing of what is committed: the disk of its metadata hangs
+	t               fataler
+	nodes           []*harness // node n is at index n-1
+	now             event.Time
+	topics          []*leadership // in creation order
+	packets         []packet      // in flight, in send order
+	open            []packet      // requests without a response
+	lost            []packet      // requests that were dropped
+	latency         event.Time    // one-way network delay
+	commandStart    event.Time    // start time of the current command
+	transcript      []string
+	mute            bool
+	metadataBlocked event.NodeID // receives no metadata updates, as if its metadata disk hung
 }
 
-// leadership is what the controller has committed of partition 0 of a topic.
+// leadership is the committed controller state for partition 0 of a topic.
 type leadership struct {
-	topic   int
-	leader  event.NodeID
-	granted int64 // registration of the leader
-	epoch   int32
-	part    int32
-	isr     []event.NodeID
+	topic          int
+	leader         event.NodeID
+	brokerEpoch    int64 // broker epoch of the leader
+	epoch          int32
+	partitionEpoch int32
+	isr            []event.NodeID
 }
 
-// letter is a question under way to a leader, or an answer under way to who asked.
-type letter struct {
+// packet is a replica fetch request or response in flight.
+type packet struct {
 	from, to event.NodeID
-	at       event.Time // when it is there
-	seq      uint64     // of the question
-	body     event.Body // nil: there is no answer
+	at       event.Time // delivery time
+	seq      uint64     // sequence number of the request
+	body     event.Body // nil signals a failed request
 }
 
 func newCluster(t fataler, n int, configure ...func(*store.Config)) *cluster {
-	c := &cluster{t: t, now: event.Second, late: 100 * event.Microsecond}
+	c := &cluster{t: t, now: event.Second, latency: 100 * event.Microsecond}
 	for i := range n {
-		r := newRig(t)
+		r := newHarness(t)
 		r.node = event.NodeID(i + 1)
 		for _, f := range configure {
 			f(&r.cfg)
@@ -61,17 +61,17 @@ func newCluster(t fataler, n int, configure ...func(*store.Config)) *cluster {
 	return c
 }
 
-func (c *cluster) node(n event.NodeID) *rig { return c.nodes[n-1] }
+func (c *cluster) node(n event.NodeID) *harness { return c.nodes[n-1] }
 
-// boot starts an incarnation of a node, and tells it what is committed. What it was asked before has no answer.
-func (c *cluster) boot(r *rig) {
+// boot restarts a node and sends it the committed assignments. Requests to its previous incarnation fail.
+func (c *cluster) boot(r *harness) {
 	r.now = c.now
 	r.boot()
-	c.letters = slices.DeleteFunc(c.letters, func(l letter) bool { return l.from == r.node || l.to == r.node })
-	c.open = slices.DeleteFunc(c.open, func(l letter) bool { return l.from == r.node })
+	c.packets = slices.DeleteFunc(c.packets, func(l packet) bool { return l.from == r.node || l.to == r.node })
+	c.open = slices.DeleteFunc(c.open, func(l packet) bool { return l.from == r.node })
 	for _, l := range c.open {
 		if l.to == r.node {
-			c.letters = append(c.letters, letter{l.to, l.from, c.now + c.late, l.seq, nil})
+			c.packets = append(c.packets, packet{l.to, l.from, c.now + c.latency, l.seq, nil})
 		}
 	}
 	m := &event.ShardAssign{Full: true, BrokerEpoch: r.broker}
@@ -79,31 +79,31 @@ func (c *cluster) boot(r *rig) {
 		m.Assign = append(m.Assign, c.assignment(x))
 	}
 	r.step(event.Event{Kind: event.KindMessage, From: event.MetadataManager, Body: m})
-	r.settle()
+	r.drainIO()
 	c.collect(r)
 }
 
-// lead has a node lead topics under their next epoch. Everybody who was in sync still is.
+// lead makes node n the leader of topics in a new leader epoch. The ISR is unchanged.
 func (c *cluster) lead(n event.NodeID, topics ...int) {
 	for _, topic := range topics {
 		i := slices.IndexFunc(c.topics, func(x *leadership) bool { return x.topic == topic })
 		if i < 0 {
 			i = len(c.topics)
-			c.topics = append(c.topics, &leadership{topic: topic, epoch: -1, part: -1})
+			c.topics = append(c.topics, &leadership{topic: topic, epoch: -1, partitionEpoch: -1})
 			for k := range c.nodes {
 				c.topics[i].isr = append(c.topics[i].isr, event.NodeID(k+1))
 			}
 		}
 		x := c.topics[i]
-		x.leader, x.granted, x.epoch, x.part = n, c.node(n).broker, x.epoch+1, x.part+1
+		x.leader, x.brokerEpoch, x.epoch, x.partitionEpoch = n, c.node(n).broker, x.epoch+1, x.partitionEpoch+1
 	}
-	c.tell(topics...)
+	c.publish(topics...)
 }
 
-// tell has everybody hear what is committed of topics.
-func (c *cluster) tell(topics ...int) {
+// publish sends the committed assignments of topics to the nodes.
+func (c *cluster) publish(topics ...int) {
 	for _, r := range c.nodes {
-		if r.node == c.deaf {
+		if r.node == c.metadataBlocked {
 			continue
 		}
 		m := &event.ShardAssign{BrokerEpoch: r.broker}
@@ -118,7 +118,7 @@ func (c *cluster) tell(topics ...int) {
 
 func (c *cluster) assignment(x *leadership) event.Assignment {
 	a := c.nodes[0].assignment(x.topic)
-	a.Leader, a.LeaderEpoch, a.LeaderBrokerEpoch, a.PartitionEpoch, a.ISR = x.leader, x.epoch, x.granted, x.part, slices.Clone(x.isr)
+	a.Leader, a.LeaderEpoch, a.LeaderBrokerEpoch, a.PartitionEpoch, a.ISR = x.leader, x.epoch, x.brokerEpoch, x.partitionEpoch, slices.Clone(x.isr)
 	a.LeaderAddress = fmt.Sprint("node-", x.leader)
 	a.Replicas = nil
 	for i := range c.nodes {
@@ -127,51 +127,51 @@ func (c *cluster) assignment(x *leadership) event.Assignment {
 	return a
 }
 
-// step steps one node, and takes up what it has to say to others.
-func (c *cluster) step(r *rig, ev event.Event) {
+// step delivers one event to a node and collects its output.
+func (c *cluster) step(r *harness, ev event.Event) {
 	r.now = c.now
 	r.step(ev)
 	c.collect(r)
 }
 
-// collect sends the questions and answers of a node on their way, and notes the rest.
-func (c *cluster) collect(r *rig) {
+// collect puts a node's fetch requests and responses on the network, and records its output in the transcript.
+func (c *cluster) collect(r *harness) {
 	for _, e := range r.take() {
 		switch m := e.Body.(type) {
 		case *event.ReplicaFetch:
-			c.say(r, "asks %d%s", e.Peer, renderFetch(m))
-			l := letter{r.node, e.Peer, c.now + c.late, e.RequestID.Seq, m}
-			c.letters, c.open = append(c.letters, l), append(c.open, l)
+			c.logf(r, "fetches from %d%s", e.Peer, renderFetch(m))
+			l := packet{r.node, e.Peer, c.now + c.latency, e.RequestID.Seq, m}
+			c.packets, c.open = append(c.packets, l), append(c.open, l)
 		case *event.ReplicaFetched:
-			if to := c.connected(e.RequestID.Conn); to != nil {
-				c.say(r, "answers %d%s", to.node, renderFetched(m))
-				c.letters = append(c.letters, letter{r.node, to.node, c.now + c.late, e.RequestID.Seq, received(m)})
+			if to := c.connOwner(e.RequestID.Conn); to != nil {
+				c.logf(r, "responds to %d%s", to.node, renderFetched(m))
+				c.packets = append(c.packets, packet{r.node, to.node, c.now + c.latency, e.RequestID.Seq, cloneResponse(m)})
 			}
 			if len(m.Held) > 0 {
 				c.step(r, event.Event{Kind: event.KindMessage, From: event.MetadataManager, Body: &event.ReturnBuffers{Held: m.Held}})
 			}
 		case *event.AlterPartition:
-			c.alter(r, m)
+			c.alterPartition(r, m)
 		case *event.ShardAssigned, *event.ShardReady:
 		default:
-			c.say(r, "%s", render(&e))
+			c.logf(r, "%s", render(&e))
 		}
 	}
 }
 
-// connection is that of an incarnation, to everybody.
-func (r *rig) connection() event.ConnID { return event.ConnID(r.broker<<8 | int64(r.node)) }
+// connection returns the connection ID that this incarnation uses with all peers.
+func (r *harness) connection() event.ConnID { return event.ConnID(r.broker<<8 | int64(r.node)) }
 
-// connected is who has a connection; nil if its incarnation is over.
-func (c *cluster) connected(conn event.ConnID) *rig {
+// connOwner returns the node that owns conn, or nil if that node has since restarted.
+func (c *cluster) connOwner(conn event.ConnID) *harness {
 	if r := c.node(event.NodeID(conn & 255)); r.connection() == conn {
 		return r
 	}
 	return nil
 }
 
-// received is an answer as it comes out of a socket: in memory of its own.
-func received(m *event.ReplicaFetched) *event.ReplicaFetched {
+// cloneResponse copies a response into fresh memory, as reading it from a socket would.
+func cloneResponse(m *event.ReplicaFetched) *event.ReplicaFetched {
 	got := *m
 	got.Held, got.Partitions = nil, slices.Clone(m.Partitions)
 	for i := range got.Partitions {
@@ -182,9 +182,9 @@ func received(m *event.ReplicaFetched) *event.ReplicaFetched {
 	return &got
 }
 
-// forge makes the batches that are on their way to a node others, with checksums that say that they are right.
+// forge alters the batches in flight to a node and recomputes their CRCs, so that they still verify.
 func (c *cluster) forge(to event.NodeID) {
-	for _, l := range c.letters {
+	for _, l := range c.packets {
 		m, ok := l.body.(*event.ReplicaFetched)
 		for i := 0; ok && l.to == to && i < len(m.Partitions); i++ {
 			for _, b := range m.Partitions[i].Records {
@@ -195,76 +195,76 @@ func (c *cluster) forge(to event.NodeID) {
 	}
 }
 
-// alter commits what a leader proposes.
-func (c *cluster) alter(r *rig, m *event.AlterPartition) {
+// alterPartition commits the proposed ISR changes.
+func (c *cluster) alterPartition(r *harness, m *event.AlterPartition) {
 	for i := range m.Partitions {
 		p := &m.Partitions[i]
 		for _, x := range c.topics {
-			if partitionOf(x.topic) == p.TP && x.part == p.PartitionEpoch {
-				x.part, x.isr = x.part+1, nil
+			if partitionOf(x.topic) == p.TP && x.partitionEpoch == p.PartitionEpoch {
+				x.partitionEpoch, x.isr = x.partitionEpoch+1, nil
 				for _, member := range p.ISR {
 					x.isr = append(x.isr, member.Node)
 				}
 				if slices.Contains(x.isr, r.node) {
-					c.say(r, "has %d in sync with it at %d", x.isr, x.topic)
-					c.tell(x.topic)
+					c.logf(r, "sets ISR %d for topic %d", x.isr, x.topic)
+					c.publish(x.topic)
 					continue
 				}
 				if x.leader == r.node {
-					x.leader, x.granted = x.isr[0], c.node(x.isr[0]).broker
+					x.leader, x.brokerEpoch = x.isr[0], c.node(x.isr[0]).broker
 				}
 				x.epoch++
-				c.say(r, "lacks a part of %d: %d in sync, led by %d", x.topic, x.isr, x.leader)
-				c.tell(x.topic)
+				c.logf(r, "leaves the ISR of topic %d: ISR %d, leader %d", x.topic, x.isr, x.leader)
+				c.publish(x.topic)
 			}
 		}
 	}
 	c.step(r, event.Event{Kind: event.KindMessage, From: event.MetadataManager, Body: &event.AlterPartitionReply{Codes: make([]event.Code, len(m.Partitions))}})
 }
 
-func (c *cluster) say(r *rig, format string, args ...any) {
+func (c *cluster) logf(r *harness, format string, args ...any) {
 	if c.mute {
 		return
 	}
 	when := ""
-	if d := c.now - c.begun; d > 0 {
+	if d := c.now - c.commandStart; d > 0 {
 		when = fmt.Sprintf("%3d.%d ms: ", d/event.Millisecond, d/(100*event.Microsecond)%10)
 	}
-	c.said = append(c.said, when+fmt.Sprintf("%d ", r.node)+fmt.Sprintf(format, args...))
+	c.transcript = append(c.transcript, when+fmt.Sprintf("%d ", r.node)+fmt.Sprintf(format, args...))
 }
 
-// lose takes letters away: each question that has no answer any more is told so.
-func (c *cluster) lose(which func(*letter) bool) {
-	letters := c.letters
-	c.letters = nil
-	for i := range letters {
-		l := &letters[i]
+// lose drops the matching packets and fails the affected requests.
+func (c *cluster) lose(which func(*packet) bool) {
+	packets := c.packets
+	c.packets = nil
+	for i := range packets {
+		l := &packets[i]
 		if !which(l) {
-			c.letters = append(c.letters, *l)
+			c.packets = append(c.packets, *l)
 			continue
 		}
-		asker := l.to
+		requester := l.to
 		if _, ok := l.body.(*event.ReplicaFetch); ok {
-			asker, c.lost = l.from, append(c.lost, *l)
+			requester, c.lost = l.from, append(c.lost, *l)
 		}
-		c.letters = append(c.letters, letter{0, asker, c.now + c.late, l.seq, nil})
+		c.packets = append(c.packets, packet{0, requester, c.now + c.latency, l.seq, nil})
 	}
 }
 
-// deliver hands over the first letter that is there. It reports whether there was one.
+// deliver delivers the first packet that is due, and reports whether there was one.
 func (c *cluster) deliver() bool {
-	i := slices.IndexFunc(c.letters, func(l letter) bool { return l.at <= c.now })
+	i := slices.IndexFunc(c.packets, func(l packet) bool { return l.at <= c.now })
 	if i < 0 {
 		return false
 	}
-	l := c.letters[i]
-	c.letters = slices.Delete(c.letters, i, i+1)
+	l := c.packets[i]
+	c.packets = slices.Delete(c.packets, i, i+1)
 	if m, ok := l.body.(*event.ReplicaFetch); ok {
 		requestID := event.RequestID{Conn: c.node(l.from).connection(), Seq: l.seq}
 		c.step(c.node(l.to), event.Event{Kind: event.KindMessage, From: event.MetadataManager, RequestID: requestID, Body: m})
 		return true
 	}
-	c.open = slices.DeleteFunc(c.open, func(q letter) bool { return q.from == l.to && q.seq == l.seq })
+	c.open = slices.DeleteFunc(c.open, func(q packet) bool { return q.from == l.to && q.seq == l.seq })
 	ev := event.Event{Kind: event.KindResponse, Peer: l.from, RequestID: event.RequestID{Seq: l.seq}, Body: l.body}
 	if l.body == nil {
 		ev.Status = event.StatusIOError
@@ -273,17 +273,17 @@ func (c *cluster) deliver() bool {
 	if m, ok := l.body.(*event.ReplicaFetched); ok {
 		for i := range m.Partitions {
 			for _, records := range m.Partitions[i].Records {
-				clear(records) // the shell uses the memory again
+				clear(records) // the I/O layer reuses this memory
 			}
 		}
 	}
 	return true
 }
 
-// work has one disk complete one order, unless it is held up.
-func (c *cluster) work() bool {
+// completeOneIO delivers one completion from a disk that is not stalled, and reports whether there was one.
+func (c *cluster) completeOneIO() bool {
 	for _, r := range c.nodes {
-		if len(r.done) > 0 && !r.stuck {
+		if len(r.done) > 0 && !r.stalled {
 			ev := r.done[0]
 			r.done = r.done[1:]
 			c.step(r, ev)
@@ -293,19 +293,19 @@ func (c *cluster) work() bool {
 	return false
 }
 
-// run lets time pass. Disks need none of it.
+// run advances the clock by d. Disk I/O takes no time.
 func (c *cluster) run(d event.Time) {
 	end := c.now + d
 	for n := 0; ; n++ {
 		if n > 100_000 {
-			c.t.Fatal("the cluster never rests")
+			c.t.Fatal("cluster did not become idle")
 		}
-		if c.work() || c.deliver() {
+		if c.completeOneIO() || c.deliver() {
 			continue
 		}
 		next := event.Never
-		for i := range c.letters {
-			next = min(next, c.letters[i].at)
+		for i := range c.packets {
+			next = min(next, c.packets[i].at)
 		}
 		for _, r := range c.nodes {
 			next = min(next, r.s.NextDeadline())
@@ -323,29 +323,29 @@ func (c *cluster) run(d event.Time) {
 	c.now = end
 }
 
-// show says what each node has of a topic.
+// show records each node's replica state for a topic in the transcript.
 func (c *cluster) show(topic int) {
 	for _, r := range c.nodes {
 		h, ok := r.s.Replica(partitionOf(topic))
 		if !ok {
-			c.say(r, "has nothing")
+			c.logf(r, "has no replica")
 			continue
 		}
-		c.say(r, "%s of epoch %d: [%d, %d), flushed %d, committed %d", h.Replica.Role(), h.Replica.Epoch(), h.Log.Start(), h.Log.End(), h.Log.Flushed(),
+		c.logf(r, "%s of epoch %d: [%d, %d), flushed %d, committed %d", h.Replica.Role(), h.Replica.Epoch(), h.Log.Start(), h.Log.End(), h.Log.Flushed(),
 			h.Replica.HighWatermark())
 	}
 	for _, r := range c.nodes {
 		for _, x := range r.s.Stats().Unlike {
-			c.say(r, "has other records than %d in [%d, %d) of %d", x.Node, x.From, x.To, topicOf(x.TP))
+			c.logf(r, "mismatch with node %d in [%d, %d) of topic %d", x.Node, x.From, x.To, topicOf(x.TP))
 		}
 	}
 }
 
-// topicOf is the topic that partitionOf gave tp.
+// topicOf is the inverse of partitionOf.
 func topicOf(tp event.TP) int { return int(tp.Topic[0]) | int(tp.Topic[1])<<8 }
 
-// renderFetch says in a line what a follower asks: the session, the question in it, and of each partition its log with its last epoch, and what
-// it knows to be committed.
+// renderFetch formats a replica fetch request: session ID and epoch, then each partition's offset range, last epoch
+// and high watermark.
 func renderFetch(m *event.ReplicaFetch) string {
 	var s strings.Builder
 	fmt.Fprintf(&s, " %d.%d", m.Session, m.Epoch)
@@ -363,7 +363,7 @@ func renderFetch(m *event.ReplicaFetch) string {
 	return s.String()
 }
 
-// renderFetched says in a line what a leader answers.
+// renderFetched formats a replica fetch response.
 func renderFetched(m *event.ReplicaFetched) string {
 	var s strings.Builder
 	if m.Code != event.CodeNone {
@@ -376,12 +376,12 @@ func renderFetched(m *event.ReplicaFetched) string {
 		case a.Code != event.CodeNone:
 			fmt.Fprintf(&s, " error %d", a.Code)
 		case a.Diverging:
-			fmt.Fprintf(&s, " parts at %de%d", a.DivergingEnd, a.DivergingEpoch)
+			fmt.Fprintf(&s, " diverges at %de%d", a.DivergingEnd, a.DivergingEpoch)
 		default:
-			fmt.Fprintf(&s, "%s committed %d", offsets(a.Records), a.HighWatermark)
+			fmt.Fprintf(&s, "%s committed %d", renderBatches(a.Records), a.HighWatermark)
 		}
 		if a.LogStart > 0 {
-			fmt.Fprintf(&s, " from %d on", a.LogStart)
+			fmt.Fprintf(&s, " log start %d", a.LogStart)
 		}
 	}
 	return s.String()

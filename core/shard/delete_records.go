@@ -7,84 +7,84 @@ import (
 	"github.com/highwater-log/highwater/core/store"
 )
 
-// trimWait is one ShardDeleteRecords on its way to its outcomes.
-type trimWait struct {
+// pendingTrim is a ShardDeleteRecords request in progress. To trim a log is to advance its log start offset.
+type pendingTrim struct {
 	from      event.Machine
 	requestID event.RequestID
-	key       uint64 // of its deadline
+	key       uint64 // key in Shard.deadlines and Shard.trims
 	tps       []event.TP
 	items     []event.DeleteRecordsPartition
-	next      int // the first item that was not tried yet
-	open      int // items without an outcome
-	answer    event.ShardDeletedRecords
+	next      int // first item not yet attempted
+	remaining int // items without a result
+	response  event.ShardDeletedRecords
 }
 
-// trimAck is one outcome: item i of w succeeds once the log durably begins at start or above.
+// trimAck is a delayed result: item i of w succeeds once the durable log start offset is at least start.
 type trimAck struct {
-	w     *trimWait
+	w     *pendingTrim
 	i     int
 	start int64
 }
 
-// onDeleteRecords moves the starts of logs, at once or as soon as the journal has room.
+// onDeleteRecords advances log start offsets, waiting for journal space if necessary.
 func (s *Shard) onDeleteRecords(ev *event.Event, m *event.ShardDeleteRecords, out *event.Buf) {
 	s.nextKey++
-	w := &trimWait{
-		from: ev.From, requestID: ev.RequestID, key: s.nextKey, tps: m.TP, items: m.Items, open: len(m.Items),
-		answer: event.ShardDeletedRecords{
+	w := &pendingTrim{
+		from: ev.From, requestID: ev.RequestID, key: s.nextKey, tps: m.TP, items: m.Items, remaining: len(m.Items),
+		response: event.ShardDeletedRecords{
 			Index: m.Index, Results: make([]event.DeleteRecordsPartitionReply, len(m.Items)),
 		},
 	}
-	for i := range w.answer.Results {
-		w.answer.Results[i].Code = undecided
+	for i := range w.response.Results {
+		w.response.Results[i].Code = codePending
 	}
 	s.trims[w.key] = w
-	if len(s.heldTrims) > 0 || !s.tryTrim(w, out) {
+	if len(s.blockedTrims) > 0 || !s.tryTrim(w, out) {
 		out.Hit("shard/trim-held")
-		s.heldTrims = append(s.heldTrims, w)
+		s.blockedTrims = append(s.blockedTrims, w)
 	}
-	if w.open > 0 {
+	if w.remaining > 0 {
 		s.deadlines.Set(w.key, m.Deadline)
 	}
 }
 
-// tryTrim stages the items of w in order, as far as there is room. It reports whether all were tried.
-func (s *Shard) tryTrim(w *trimWait, out *event.Buf) bool {
+// tryTrim processes the items of w in order until the journal is full. It reports whether it reached the end.
+func (s *Shard) tryTrim(w *pendingTrim, out *event.Buf) bool {
 	for ; w.next < len(w.items); w.next++ {
-		if !s.trim(w, w.next, out) {
+		if !s.trimItem(w, w.next, out) {
 			return false
 		}
 	}
 	return true
 }
 
-// resumeTrims tries again what was held back, in order of arrival. It reports whether anything was tried.
+// resumeTrims retries blocked requests in arrival order. It reports whether any item was processed.
 func (s *Shard) resumeTrims(out *event.Buf) (tried bool) {
-	for len(s.heldTrims) > 0 {
-		w := s.heldTrims[0]
+	for len(s.blockedTrims) > 0 {
+		w := s.blockedTrims[0]
 		before := w.next
 		done := s.tryTrim(w, out)
 		tried = tried || w.next > before
 		if !done {
 			break
 		}
-		s.unholdTrim(w)
+		s.removeBlockedTrim(w)
 	}
 	return tried
 }
 
-// trim decides over one item and stages the record of it. It reports false if that has to wait for room: then nothing
-// happened.
-func (s *Shard) trim(w *trimWait, i int, out *event.Buf) bool {
+// trimItem validates one item and stages its journal entry. It returns false, with no side effects, if the item must
+// wait for journal space.
+func (s *Shard) trimItem(w *pendingTrim, i int, out *event.Buf) bool {
 	p := s.partitions[w.tps[i]]
-	start, code := s.target(p, w.items[i].Offset)
+	start, code := s.resolveTrimOffset(p, w.items[i].Offset)
 	switch {
 	case code != event.CodeNone:
-		s.settleTrim(w, i, code, -1, out)
+		s.completeTrimItem(w, i, code, -1, out)
 		return true
-	case start <= p.log.Log().Start(): // readers are told that start: the answer tells no lower one, and waits for all who may lead next
+	case start <= p.log.Log().Start(): // Readers already see the current start, so report no less, once every possible next leader has it.
 		if start = p.log.Log().Start(); start <= p.replica.Begun() {
-			s.settleTrim(w, i, event.CodeNone, start, out)
+			s.completeTrimItem(w, i, event.CodeNone, start, out)
 		} else {
 			p.trims = append(p.trims, trimAck{w, i, start})
 		}
@@ -92,26 +92,26 @@ func (s *Shard) trim(w *trimWait, i int, out *event.Buf) bool {
 	case !s.store.MayFree():
 		return false
 	}
-	s.letGo(p, start, out)
+	s.advanceLogStart(p, start, out)
 	p.trims = append(p.trims, trimAck{w, i, start})
 	return true
 }
 
-// letGo orders that the log of p begin at start.
-func (s *Shard) letGo(p *partition, start int64, out *event.Buf) {
+// advanceLogStart asks the store to move the log start offset of p to start.
+func (s *Shard) advanceLogStart(p *partition, start int64, out *event.Buf) {
 	if end := p.replica.HighWatermark(); start > end {
-		invariant.Violated("H-7: log start of %s-%d to %d, committed is what lies below %d", p.name, p.tp.Partition, start, end)
+		invariant.Violated("H-7: advancing log start offset of %s-%d to %d, beyond high watermark %d", p.name, p.tp.Partition, start, end)
 	}
 	s.store.Trim(p.log, start, out)
 }
 
-// target is where the log of p is to begin so that nothing below offset is left, or why it cannot. A log that is damaged
-// may begin behind the damage: whoever asks for that gives up what was lost.
-func (s *Shard) target(p *partition, offset int64) (int64, event.Code) {
+// resolveTrimOffset returns the log start offset that a DeleteRecords offset stands for, or an error code. The offset
+// may lie after a damaged range: this is how an operator gives up lost records.
+func (s *Shard) resolveTrimOffset(p *partition, offset int64) (int64, event.Code) {
 	switch {
 	case p == nil:
-		return -1, elsewhere
-	case s.frozen:
+		return -1, codeNotHosted
+	case s.readOnly:
 		return -1, event.CodeKafkaStorageError
 	case s.store.State() != store.Ready || p.replica.Role() != replica.Leader:
 		return -1, event.CodeNotLeaderOrFollower
@@ -128,7 +128,7 @@ func (s *Shard) target(p *partition, offset int64) (int64, event.Code) {
 	return offset, event.CodeNone
 }
 
-// releaseTrims tells the outcomes that the log start of p has reached.
+// releaseTrims completes the DeleteRecords items whose offset the replicated log start of p has reached.
 func (s *Shard) releaseTrims(p *partition, out *event.Buf) {
 	start := p.replica.Begun()
 	kept := p.trims[:0]
@@ -137,41 +137,41 @@ func (s *Shard) releaseTrims(p *partition, out *event.Buf) {
 			kept = append(kept, x)
 			continue
 		}
-		s.settleTrim(x.w, x.i, event.CodeNone, start, out)
+		s.completeTrimItem(x.w, x.i, event.CodeNone, start, out)
 	}
 	clear(p.trims[len(kept):])
 	p.trims = kept
 }
 
-// settleTrim gives item i of w its outcome, and answers w with the last one.
-func (s *Shard) settleTrim(w *trimWait, i int, code event.Code, low int64, out *event.Buf) {
-	r := &w.answer.Results[i]
-	if r.Code != undecided {
-		return // it timed out before
+// completeTrimItem sets the result of item i, and sends the response once every item has one.
+func (s *Shard) completeTrimItem(w *pendingTrim, i int, code event.Code, low int64, out *event.Buf) {
+	r := &w.response.Results[i]
+	if r.Code != codePending {
+		return // already timed out
 	}
 	*r = event.DeleteRecordsPartitionReply{Code: code, LowWatermark: low}
-	if w.open--; w.open > 0 {
+	if w.remaining--; w.remaining > 0 {
 		return
 	}
 	s.deadlines.Cancel(w.key)
 	delete(s.trims, w.key)
-	out.SendMachine(w.from, w.requestID, &w.answer)
+	out.SendMachine(w.from, w.requestID, &w.response)
 }
 
-// refuseTrim gives every item of w without an outcome the code: what was staged may still come about.
-func (s *Shard) refuseTrim(w *trimWait, code event.Code, out *event.Buf) {
-	s.unholdTrim(w)
+// failTrim fails all incomplete items of w with code. Trims that were already staged may still take effect.
+func (s *Shard) failTrim(w *pendingTrim, code event.Code, out *event.Buf) {
+	s.removeBlockedTrim(w)
 	w.next = len(w.items)
 	for i := range w.items {
-		s.settleTrim(w, i, code, -1, out)
+		s.completeTrimItem(w, i, code, -1, out)
 	}
 }
 
-// unholdTrim takes w out of those that wait for room.
-func (s *Shard) unholdTrim(w *trimWait) {
-	for i, h := range s.heldTrims {
+// removeBlockedTrim removes w from the requests waiting for journal space.
+func (s *Shard) removeBlockedTrim(w *pendingTrim) {
+	for i, h := range s.blockedTrims {
 		if h == w {
-			s.heldTrims = append(s.heldTrims[:i], s.heldTrims[i+1:]...)
+			s.blockedTrims = append(s.blockedTrims[:i], s.blockedTrims[i+1:]...)
 			return
 		}
 	}

@@ -7,16 +7,17 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// memory is a disk that executes effects at once and loses nothing. Completions are the caller's to deliver.
-type memory struct {
+// fakeDisk is an in-memory disk that executes effects immediately and never loses data. The caller delivers the
+// completions.
+type fakeDisk struct {
 	files  map[event.File][]byte
-	broken bool // every write fails from now on
+	broken bool // fail every write
 }
 
-func newMemory() *memory { return &memory{files: map[event.File][]byte{}} }
+func newFakeDisk() *fakeDisk { return &fakeDisk{files: map[event.File][]byte{}} }
 
-// apply executes a disk effect and returns its completion; ok is false for effects that are none of a disk's.
-func (d *memory) apply(e *event.Effect) (done event.Event, ok bool) {
+// apply executes a disk effect and returns its completion. ok is false if e is not a disk effect.
+func (d *fakeDisk) apply(e *event.Effect) (done event.Event, ok bool) {
 	done = event.Event{Kind: event.KindIODone, IO: e.IO, To: e.IO.Machine()}
 	switch e.Op {
 	case event.OpCreateFile:
@@ -58,14 +59,14 @@ func (d *memory) apply(e *event.Effect) (done event.Event, ok bool) {
 	return done, true
 }
 
-// spoil makes noise of memory that was released.
-func spoil(m *event.Buffer) {
+// poison overwrites a released buffer to expose use after release.
+func poison(m *event.Buffer) {
 	for i := range m.Bytes {
 		m.Bytes[i] = 0xdb
 	}
 }
 
-func (d *memory) write(e *event.Effect) event.Status {
+func (d *fakeDisk) write(e *event.Effect) event.Status {
 	p, found := d.files[e.File]
 	switch {
 	case !found:
@@ -83,7 +84,7 @@ func (d *memory) write(e *event.Effect) event.Status {
 	return event.StatusOK
 }
 
-func (d *memory) resize(e *event.Effect) event.Status {
+func (d *fakeDisk) resize(e *event.Effect) event.Status {
 	p, found := d.files[e.File]
 	switch {
 	case !found:
@@ -99,7 +100,7 @@ func (d *memory) resize(e *event.Effect) event.Status {
 	return event.StatusOK
 }
 
-func (d *memory) read(e *event.Effect, done *event.Event) {
+func (d *fakeDisk) read(e *event.Effect, done *event.Event) {
 	p, found := d.files[e.File]
 	if !found {
 		done.Status = event.StatusNotFound
@@ -113,7 +114,7 @@ func (d *memory) read(e *event.Effect, done *event.Event) {
 	}
 }
 
-func (d *memory) rename(from, to event.File) event.Status {
+func (d *fakeDisk) rename(from, to event.File) event.Status {
 	moved := event.StatusNotFound
 	for _, f := range d.list() {
 		if f == from || f.Dir() == from {
@@ -125,8 +126,8 @@ func (d *memory) rename(from, to event.File) event.Status {
 	return moved
 }
 
-// list is every file by its path.
-func (d *memory) list() []event.File {
+// list returns all files, sorted by path.
+func (d *fakeDisk) list() []event.File {
 	var files []event.File
 	for f := range d.files {
 		files = append(files, f)
@@ -135,8 +136,8 @@ func (d *memory) list() []event.File {
 	return files
 }
 
-// entries are the files and directories in dir.
-func (d *memory) entries(dir event.File) (found []event.FileInfo) {
+// entries returns the files and directories in dir.
+func (d *fakeDisk) entries(dir event.File) (found []event.FileInfo) {
 	for _, file := range d.list() {
 		for f := file; f.Kind != event.FileNone; f = f.Dir() {
 			known := slices.ContainsFunc(found, func(i event.FileInfo) bool { return i.File == f })

@@ -1,60 +1,61 @@
-// Package shard is the machine that owns partitions: their store, who leads them, and the requests that wait on them.
+// Package shard implements the state machine that owns a subset of a broker's partitions: their store, their replica
+// state, and the requests waiting on them. It corresponds to Kafka's ReplicaManager and replica fetchers.
 //
-//	 front                          shard                               disk
-//	                 +--------------------------------------+
-//	ShardProduce --> | produce --> store.Append ------------|--> frame of the turn
-//	                 |    |                                 |
-//	                 |  parked in acks (by offset)          |
-//	ShardProduced <--|--- released by flushed end or        | <-- IODone: flushed end moves,
-//	                 |    high watermark, or by deadline    |     then the high watermark
-//	ShardWatch ----> | watch: what is there, now and        |
-//	ShardState <---- |        whenever it changes           |
-//	ShardRead -----> | read: from memory, or parked until   | --> ReadFile
-//	ShardData <----- |       every piece is there           | <-- IODone
-//	ShardDelete- --> | delete_records: store.Trim ----------|--> frame of the turn
-//	  Records        |    parked until the start is durable |
-//	                 | retention: the same, once a period   |
-//	                 | sessions: who follows what is led    |
-//	ReplicaFetch --> |   here; answered when there is news  |
-//	ReplicaFetched <-|                                      |
-//	                 | streams: what is followed here; the  | --Ask--> leaders' shards
-//	                 |   answer is appended like a produce  | <-- Answered
-//	                 +--------------------------------------+
-//	 home: ShardAssign --> replicas --> ShardAssigned      store: Ready, Failed, Stopped --> ShardReady, Halt, ShardStopped
-//	 other shards: CheckpointBegun, when this one begins a checkpoint by itself; from them: join if one is half due here
+//	request router                        shard                      disk, peers
+//	                       +---------------------------------+
+//	ShardProduce --------> | append, then queue the ack      | --> journal frame
+//	ShardProduced <------- | when flushed, committed or late | <-- IODone
+//	ShardWatch ----------> | report the readable bytes, now  |
+//	ShardState <---------- | and whenever they change        |
+//	ShardRead -----------> | read from memory, or wait for   | --> ReadFile
+//	ShardData <----------- | the segment reads               | <-- IODone
+//	ShardDeleteRecords --> | advance the log start offset;   | --> journal frame
+//	                       | retention does so periodically  |
+//	ReplicaFetch --------> | leader: fetch sessions, which   |
+//	ReplicaFetched <------ | long-poll for new data          |
+//	                       | follower: fetchers, which       | --> request to the leader
+//	                       | append or truncate              | <-- response
+//	                       +---------------------------------+
 //
-// Life of one acks=all batch: ShardProduce arrives; the partition is led here, the ISR is large enough, the producer's
-// sequence is next; the batch is stamped with the log end and the leader epoch and appended to the turn's flush group,
-// the first one of an epoch behind the epoch's start. Its outcome is parked at the partition. When the frame is durable
-// the flushed end moves, the replica moves the high watermark, the outcome is released, and once every batch of the
-// message has one, ShardProduced leaves.
+// The metadata manager sends ShardAssign and receives ShardAssigned. When the store becomes ready, fails or stops,
+// the shard emits ShardReady, Halt or ShardStopped. A shard that starts a checkpoint sends CheckpointBegun to the
+// other shards, which join if their own checkpoint is at least half due.
 //
-// Laws:
+// For an acks=all batch, the shard checks leadership, ISR size and the producer's sequence number. It stamps the
+// batch with the log end offset and leader epoch, appends it to the flush group of the current turn (one event-loop
+// iteration), and queues the ack. When the journal frame is durable the flushed end advances. When the high watermark
+// passes the batch the ack is released, and ShardProduced is sent once every batch in the request has a result.
 //
-//	H-1  No success is answered for an offset above the flushed end (acks 1) or the high watermark (acks all), be it a
-//	     new batch or a repeated one.
-//	H-2  Every ShardProduce, ShardRead and ShardListOffsets is answered exactly once, with an outcome for every item, as
-//	     long as its client and the machine last.
-//	H-3  Batches of one connection are appended in the order in which they came, also where they had to wait for room.
-//	     (judged in simulation)
-//	H-4  A read shows nothing at or above the high watermark, and only what the replica that began it may still show
-//	     when it ends (REPL13). (judged in simulation)
-//	H-5  Nothing is done for anybody after the store refused or failed. (by construction)
-//	H-6  The start of a leader epoch is journalled before the first batch of the epoch.
-//	H-7  Only what is committed is let go, by whomever, and a log start is told when it is durable.
-//	H-9  A batch is judged by the configuration that holds in the step that appends it, and one that was appended is
-//	     never judged again. (judged in simulation)
-//	H-10  What answers on their way to clients take of the memory is counted, once for each buffer, and bounded but for the first
+// Invariants:
+//
+//	H-1  No batch, new or duplicate, is acknowledged above the flushed end (acks=1) or the high watermark
+//	     (acks=all).
+//	H-2  Every ShardProduce, ShardRead and ShardListOffsets gets exactly one response, with a result for every
+//	     item, unless the client disconnects or the shard stops.
+//	H-3  Batches from one connection are appended in arrival order, even if they wait for journal space.
+//	     (checked in simulation)
+//	H-4  A read returns nothing at or above the high watermark, and returns data only if the replica may still
+//	     serve it when the read completes (REPL13). (checked in simulation)
+//	H-5  No request is processed after the store has refused to open or has failed. (by construction)
+//	H-6  The start of a leader epoch is journaled before the first batch of that epoch.
+//	H-7  DeleteRecords and retention remove only committed records, and a log start offset is reported only
+//	     once it is durable.
+//	H-9  A batch is validated against the topic configuration in force in the step that appends it, and is
+//	     never validated again. (checked in simulation)
+//	H-10  Memory held by in-flight responses is counted once per buffer and is bounded, except for the first
 //	     batch of each fetch.
-//	H-11  What a follower said is counted when it is heard, under the epoch that it said it in, and never again from memory. (by construction)
-//	H-12  A partition is deleted here when it has gone to other brokers by a committed record, and begins anew when it comes back.
-//	H-13  A follower shows consumers what it knows to be committed, and has on its disk; and nobody is sent to one that is not in sync.
+//	H-11  A follower's position is applied once, on arrival, under the epoch in which it was reported. The
+//	     cached copy is never applied again. (by construction)
+//	H-12  A partition is deleted locally once its reassignment to other brokers is committed, and starts empty
+//	     if it is assigned back.
+//	H-13  A follower serves consumers only records that it has flushed and knows to be committed, and the
+//	     leader never redirects a consumer to a follower outside the ISR.
 //
-// The beginning of a log moves when a client asks for it, or when the limits of its topic say so: both are one record, and
-// the start counts, for readers and for whoever asked, when that is durable.
+// The shard does not fan out requests, resolve topic names, manage files or handle the wire format.
 //
-// What it does not do: it fans nothing out, knows no topic names but for messages, keeps no files and no wire format.
-//
-// Start reading at shard.go, then produce.go and acks.go; each message has its file. Replicas: stream.go and obey.go at the follower, session.go and
-// feed.go at the leader, insync.go; near.go for consumers that read from followers; compare.go.
+// Start with shard.go, produce.go and acks.go; each message has its own file. Replication is in:
+//   - fetcher.go, fetcher_apply.go and follower_truncation.go, for the follower
+//   - replica_fetch_session.go, replica_fetch.go and isr_shrink_expand.go, for the leader
+//   - read_replica.go, for consumers that fetch from followers
+//   - repair.go and replica_compare.go, for damaged or mismatched logs
 package shard

@@ -6,24 +6,25 @@ import (
 	"github.com/highwater-log/highwater/core/store"
 )
 
-// newProducers makes the state that the store keeps along with each partition's log.
+// newProducers creates the producer state table that the store maintains alongside each log.
 func newProducers(event.TP) store.Derived { return producer.New(producer.DefaultLimit) }
 
-// producers is the idempotence state of p.
+// producers returns the idempotent producer state of p.
 func (p *partition) producers() *producer.Table { return p.log.Derived().(*producer.Table) }
 
-// repeat is the outcome of a batch that was appended before: a promise like the first one, told no earlier than that
-// one could be. Where the original offset is forgotten, the code says so.
-func repeat(p *partition, v producer.Verdict) event.ProducePartitionReply {
-	r := success(p, v.Base)
+// duplicateReply returns the result for a batch that is already in the log. It is a full acknowledgement, so it must
+// not be sent before the original could be. If the original offset is no longer known, the code says so.
+func duplicateReply(p *partition, v producer.Verdict) event.ProducePartitionReply {
+	r := successReply(p, v.Base)
 	r.Code = v.Code
 	return r
 }
 
-// knownBytes bounds what a replica is told of producers whose records are deleted: a hundred of them or more.
-const knownBytes = 8 << 10
+// maxProducerSnapshot limits the producer state sent to a replica, in bytes. It fits at least 100 producers.
+const maxProducerSnapshot = 8 << 10
 
-// known is what producers have written below an offset, for a replica whose log begins there: as many of them as fit into so many bytes.
-func (p *partition) known(below int64, most int) []byte {
-	return p.producers().Below(below, min(most, knownBytes))
+// producerSnapshot encodes, in at most maxBytes, the producer state for offsets before below. A replica whose log
+// starts there needs it to detect duplicates of deleted batches.
+func (p *partition) producerSnapshot(below int64, maxBytes int) []byte {
+	return p.producers().EncodeBelow(below, min(maxBytes, maxProducerSnapshot))
 }

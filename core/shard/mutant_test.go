@@ -10,10 +10,10 @@ import (
 
 func TestMutants_AreFoundByTests(t *testing.T) {
 	defer mutant.Enable(mutant.None)
-	mutant.Enable(mutant.CopyUnmade)
-	if err := beginAnew(t); err == nil {
-		t.Errorf("%v: not found", mutant.CopyUnmade)
+	mutant.Enable(mutant.ResetReportedEarly)
+	if err := checkFollowerReset(t); err == nil {
+		t.Errorf("mutant %v survived", mutant.ResetReportedEarly)
 	} else {
-		t.Logf("%v: %v", mutant.CopyUnmade, err)
+		t.Logf("%v: %v", mutant.ResetReportedEarly, err)
 	}
 }

@@ -12,116 +12,116 @@ import (
 	"github.com/highwater-log/highwater/core/store"
 )
 
-// produceWait is one ShardProduce on its way to its outcomes.
-type produceWait struct {
+// pendingProduce is a ShardProduce request in progress.
+type pendingProduce struct {
 	from      event.Machine
 	requestID event.RequestID
-	key       uint64 // of its deadline, for Lanes
+	key       uint64 // key in Shard.produces
 	acks      int16
-	next      int  // the first item that was not tried yet
-	open      int  // items without an outcome
-	gone      bool // it was answered, or its client has gone
-	// answer becomes the message: Code of a result is undecided where the outcome is open.
-	answer event.ShardProduced
+	next      int  // first item not yet attempted
+	remaining int  // items without a result
+	closed    bool // the response was sent, or the client disconnected
+	// response is filled in as items complete. Incomplete items have the code codePending.
+	response event.ShardProduced
 }
 
-// loneProduce is a request for one partition.
-type loneProduce struct {
-	produceWait
+// singleProduce holds a single-partition request and its result in one allocation.
+type singleProduce struct {
+	pendingProduce
 	result [1]event.ProducePartitionReply
 }
 
 const (
-	// lonesAtOnce is how many requests for one partition share an allocation.
-	lonesAtOnce = 32
-	// smallBatch is the largest batch of one that does, in bytes: none keeps a large batch of a neighbour in memory.
+	// singlesPerAlloc is the number of single-partition requests allocated together.
+	singlesPerAlloc = 32
+	// smallBatch is the largest batch, in bytes, whose request shares an allocation. Without the limit, one live
+	// request would keep its neighbors' large batches in memory.
 	smallBatch = 4 << 10
 )
 
-// newLone is a request with a batch of so many bytes.
-func (s *Shard) newLone(batch int) *loneProduce {
+// allocSingle allocates a single-partition request for a batch of the given size in bytes.
+func (s *Shard) allocSingle(batch int) *singleProduce {
 	if batch > smallBatch {
-		return new(loneProduce)
+		return new(singleProduce)
 	}
-	if len(s.lones) == 0 {
-		s.lones = make([]loneProduce, lonesAtOnce)
+	if len(s.singles) == 0 {
+		s.singles = make([]singleProduce, singlesPerAlloc)
 	}
-	l := &s.lones[0]
-	s.lones = s.lones[1:]
+	l := &s.singles[0]
+	s.singles = s.singles[1:]
 	return l
 }
 
-// newProduce is a request that was not tried yet.
-func (s *Shard) newProduce(ev *event.Event, m *event.ShardProduce) *produceWait {
-	var w *produceWait
+func (s *Shard) newProduce(ev *event.Event, m *event.ShardProduce) *pendingProduce {
+	var w *pendingProduce
 	if n := len(m.Items); n == 1 {
-		l := s.newLone(len(m.Items[0].Batch))
-		w = &l.produceWait
-		w.answer.Results = l.result[:]
+		l := s.allocSingle(len(m.Items[0].Batch))
+		w = &l.pendingProduce
+		w.response.Results = l.result[:]
 	} else {
-		w = &produceWait{answer: event.ShardProduced{Results: make([]event.ProducePartitionReply, n)}}
+		w = &pendingProduce{response: event.ShardProduced{Results: make([]event.ProducePartitionReply, n)}}
 	}
-	w.from, w.requestID, w.acks, w.open, w.answer.Items = ev.From, ev.RequestID, m.Acks, len(m.Items), m.Items
-	for i := range w.answer.Results {
-		w.answer.Results[i].Code = undecided
+	w.from, w.requestID, w.acks, w.remaining, w.response.Items = ev.From, ev.RequestID, m.Acks, len(m.Items), m.Items
+	for i := range w.response.Results {
+		w.response.Results[i].Code = codePending
 	}
 	return w
 }
 
-// undecided is no code of Kafka's: the outcome is not known yet.
-const undecided event.Code = -2
+// codePending marks a result that is not known yet. It is not a Kafka error code.
+const codePending event.Code = -2
 
-// onProduce tries the batches at once, or behind those that are held back already.
+// onProduce appends the request's batches, or queues the request after any that are already blocked (H-3).
 func (s *Shard) onProduce(ev *event.Event, m *event.ShardProduce, out *event.Buf) {
 	out.Touch(len(m.Items))
 	w := s.newProduce(ev, m)
-	if len(s.held) > 0 || !s.try(w, out) {
+	if len(s.blocked) > 0 || !s.tryProduce(w, out) {
 		out.Hit("shard/produce-held")
-		s.count.held++
-		s.held = append(s.held, w)
+		s.count.blocked++
+		s.blocked = append(s.blocked, w)
 	}
-	if w.open > 0 {
+	if w.remaining > 0 {
 		w.key = s.produces.Set(w, m.Wait, m.Deadline)
 	}
 }
 
-// try appends the items of w in order, as far as there is room. It reports whether all were tried.
-func (s *Shard) try(w *produceWait, out *event.Buf) bool {
-	for ; w.next < len(w.answer.Items); w.next++ {
-		if !s.append(w, w.next, out) {
+// tryProduce processes the items of w in order until one must wait. It reports whether it reached the end.
+func (s *Shard) tryProduce(w *pendingProduce, out *event.Buf) bool {
+	for ; w.next < len(w.response.Items); w.next++ {
+		if !s.produceItem(w, w.next, out) {
 			return false
 		}
 	}
 	return true
 }
 
-// resume tries again what was held back, in order of arrival. It reports whether anything was tried.
-func (s *Shard) resume(out *event.Buf) bool {
+// resumeProduces retries blocked requests in arrival order. It reports whether any item was processed.
+func (s *Shard) resumeProduces(out *event.Buf) bool {
 	n := 0
 	tried := false
-	for ; n < len(s.held); n++ {
-		w := s.held[n]
+	for ; n < len(s.blocked); n++ {
+		w := s.blocked[n]
 		before := w.next
-		done := s.try(w, out)
+		done := s.tryProduce(w, out)
 		tried = tried || w.next > before
 		if !done {
 			break
 		}
 	}
-	left := copy(s.held, s.held[n:])
-	clear(s.held[left:])
-	s.held = s.held[:left]
+	left := copy(s.blocked, s.blocked[n:])
+	clear(s.blocked[left:])
+	s.blocked = s.blocked[:left]
 	return tried
 }
 
-// append decides over one item and appends it. It reports false if that has to wait, for room or for the producers'
-// state after a truncation: then nothing happened.
-func (s *Shard) append(w *produceWait, i int, out *event.Buf) bool {
-	item := &w.answer.Items[i]
+// produceItem validates and appends one batch. It returns false, with no side effects, if the batch must wait for
+// journal space or for producer state to be rebuilt after a truncation.
+func (s *Shard) produceItem(w *pendingProduce, i int, out *event.Buf) bool {
+	item := &w.response.Items[i]
 	batch := record.Batch(item.Batch)
 	p := s.partitions[item.TP]
-	if refused, ok := s.refuse(p, w.acks); ok {
-		s.settle(w, i, refused, out)
+	if rejection, ok := s.produceRejection(p, w.acks); ok {
+		s.completeProduceItem(w, i, rejection, out)
 		return true
 	}
 	if batch.ProducerID() >= 0 && p.log.Rebuilding() {
@@ -132,23 +132,23 @@ func (s *Shard) append(w *produceWait, i int, out *event.Buf) bool {
 	if v.Kind == producer.Duplicate {
 		out.Hit("shard/duplicate")
 		if mutant.Enabled(mutant.DuplicateEarly) {
-			s.settle(w, i, repeat(p, v), out)
+			s.completeProduceItem(w, i, duplicateReply(p, v), out)
 			return true
 		}
-		s.park(p, w, i, repeat(p, v), v.End, out)
+		s.queueAck(p, w, i, duplicateReply(p, v), v.End, out)
 		return true
 	}
-	if code, reason := s.unfit(&p.replica.Assignment().Limits, item); code != event.CodeNone {
-		s.settle(w, i, failure(code, reason), out)
+	if code, reason := s.checkTopicLimits(&p.replica.Assignment().Limits, item); code != event.CodeNone {
+		s.completeProduceItem(w, i, errorReply(code, reason), out)
 		return true
 	}
-	if v.Kind == producer.Refuse {
-		s.settle(w, i, failure(v.Code, ""), out)
+	if v.Kind == producer.Reject {
+		s.completeProduceItem(w, i, errorReply(v.Code, ""), out)
 		return true
 	}
 	if s.store.Full() {
 		out.Hit("shard/produce-refused-full")
-		s.settle(w, i, failure(event.CodeKafkaStorageError, "the file system of the data directory is full; nothing was appended"), out)
+		s.completeProduceItem(w, i, errorReply(event.CodeKafkaStorageError, "the file system of the data directory is full; nothing was appended"), out)
 		return true
 	}
 	if s.store.Room() < int64(len(batch)) {
@@ -163,10 +163,10 @@ func (s *Shard) append(w *produceWait, i int, out *event.Buf) bool {
 		s.store.EpochStart(p.log, epoch, start, out)
 	}
 	if last := p.log.Log().LastEpoch(); last != epoch {
-		invariant.Violated("H-6: batch of epoch %d behind epoch %d, whose end is not recorded", epoch, last)
+		invariant.Violated("H-6: appending a batch of epoch %d, but the last recorded epoch is %d", epoch, last)
 	}
 	batch.Stamp(base, epoch)
-	r := success(p, base)
+	r := successReply(p, base)
 	if p.replica.Assignment().Limits.LogAppendTime {
 		batch.SetLogAppendTime(s.wall)
 		r.LogAppendTime = s.wall
@@ -176,65 +176,64 @@ func (s *Shard) append(w *produceWait, i int, out *event.Buf) bool {
 	s.count.records += uint64(batch.Count())
 	s.count.bytes += uint64(len(batch))
 	p.replica.OnAppended(s.now)
-	s.grew(p)
-	s.park(p, w, i, r, p.log.Log().End(), out)
+	s.markUpdated(p)
+	s.queueAck(p, w, i, r, p.log.Log().End(), out)
 	return true
 }
 
-// refuse says why nothing is appended to a partition now, whatever the batch: ok is false where nothing speaks against
-// it.
-func (s *Shard) refuse(p *partition, acks int16) (r event.ProducePartitionReply, ok bool) {
+// produceRejection returns the error result and true if p cannot currently accept any batch.
+func (s *Shard) produceRejection(p *partition, acks int16) (r event.ProducePartitionReply, ok bool) {
 	if p == nil {
-		return failure(elsewhere, ""), true
+		return errorReply(codeNotHosted, ""), true
 	}
 	switch code, reason := p.log.Offline(); {
-	case s.frozen:
-		return s.lame(), true
+	case s.readOnly:
+		return s.storageErrorReply(), true
 	case s.store.State() != store.Ready:
-		return notLeader(p.replica.LeaderHint()), true
+		return notLeaderReply(p.replica.LeaderHint()), true
 	case p.replica.Role() != replica.Leader:
-		r := notLeader(p.replica.LeaderHint())
+		r := notLeaderReply(p.replica.LeaderHint())
 		r.Reason = p.replica.Reason()
 		return r, true
 	case code != event.CodeNone:
-		return failure(code, reason), true
+		return errorReply(code, reason), true
 	case acks == -1 && !p.replica.EnoughReplicas():
-		return failure(event.CodeNotEnoughReplicas, fmt.Sprintf("%d in sync, min.insync.replicas asks for %d",
+		return errorReply(event.CodeNotEnoughReplicas, fmt.Sprintf("%d in sync, min.insync.replicas asks for %d",
 			len(p.replica.Assignment().ISR), p.replica.MinISR())), true
 	}
 	return r, false
 }
 
-// elsewhere is the answer about a partition that is not here. Whether it exists the fronts know: who asked may have done so before it was sent to other
-// brokers, or before it came.
-const elsewhere = event.CodeNotLeaderOrFollower
+// codeNotHosted is the error for a partition that this shard does not hold. Only the router knows whether the
+// partition exists, and the request may have raced with a reassignment.
+const codeNotHosted = event.CodeNotLeaderOrFollower
 
-// settle gives item i of w its outcome, and answers w with the last one.
-func (s *Shard) settle(w *produceWait, i int, r event.ProducePartitionReply, out *event.Buf) {
-	if w.gone || w.answer.Results[i].Code != undecided {
-		return // nobody waits, or it timed out before
+// completeProduceItem sets the result of item i, and sends the response once every item has one.
+func (s *Shard) completeProduceItem(w *pendingProduce, i int, r event.ProducePartitionReply, out *event.Buf) {
+	if w.closed || w.response.Results[i].Code != codePending {
+		return // the client disconnected, or the item timed out
 	}
-	w.answer.Results[i] = r
-	w.open--
-	if w.open > 0 {
+	w.response.Results[i] = r
+	w.remaining--
+	if w.remaining > 0 {
 		return
 	}
-	s.drop(w)
-	out.SendMachine(w.from, w.requestID, &w.answer)
+	s.closeProduce(w)
+	out.SendMachine(w.from, w.requestID, &w.response)
 }
 
-// drop forgets w.
-func (s *Shard) drop(w *produceWait) {
-	w.gone = true
+// closeProduce marks w as done and cancels its timeout.
+func (s *Shard) closeProduce(w *pendingProduce) {
+	w.closed = true
 	s.produces.Cancel(w.key)
 }
 
-// expire answers what has waited for too long. Batches that were appended may still be committed later: the outcome is
-// unknown, and the codes say so.
-func (s *Shard) expire(out *event.Buf) {
+// expireRequests times out overdue DeleteRecords and produce requests. A batch that was appended may still commit
+// later, so the error codes are those that mean an unknown outcome.
+func (s *Shard) expireRequests(out *event.Buf) {
 	for key, due := s.deadlines.Pop(s.now); due; key, due = s.deadlines.Pop(s.now) {
 		out.Hit("shard/trim-timed-out")
-		s.refuseTrim(s.trims[key], event.CodeRequestTimedOut, out)
+		s.failTrim(s.trims[key], event.CodeRequestTimedOut, out)
 	}
 	for {
 		w, due := s.produces.Pop(s.now)
@@ -242,54 +241,54 @@ func (s *Shard) expire(out *event.Buf) {
 			return
 		}
 		out.Hit("shard/produce-timed-out")
-		s.unhold(w)
+		s.removeBlockedProduce(w)
 		tried := w.next
-		w.next = len(w.answer.Items)
-		for i := range w.answer.Items {
-			if w.answer.Results[i].Code != undecided {
+		w.next = len(w.response.Items)
+		for i := range w.response.Items {
+			if w.response.Results[i].Code != codePending {
 				continue
 			}
-			r := failure(event.CodeRequestTimedOut, "not flushed in time")
-			if p := s.partitions[w.answer.Items[i].TP]; i >= tried {
+			r := errorReply(event.CodeRequestTimedOut, "not flushed in time")
+			if p := s.partitions[w.response.Items[i].TP]; i >= tried {
 				r.Reason = "no room in the journal; nothing was appended"
 			} else if p != nil && w.acks == -1 && !p.replica.EnoughReplicas() {
-				r = failure(event.CodeNotEnoughReplicasAfter, "too few replicas in sync since the append")
+				r = errorReply(event.CodeNotEnoughReplicasAfter, "too few replicas in sync since the append")
 			}
-			s.settle(w, i, r, out)
+			s.completeProduceItem(w, i, r, out)
 		}
 	}
 }
 
-// unhold takes w out of those that wait for room.
-func (s *Shard) unhold(w *produceWait) {
-	for i, h := range s.held {
+// removeBlockedProduce removes w from the blocked requests.
+func (s *Shard) removeBlockedProduce(w *pendingProduce) {
+	for i, h := range s.blocked {
 		if h == w {
-			s.held = append(s.held[:i], s.held[i+1:]...)
+			s.blocked = append(s.blocked[:i], s.blocked[i+1:]...)
 			return
 		}
 	}
 }
 
-// success is the outcome of a batch at base, once it may be told.
-func success(p *partition, base int64) event.ProducePartitionReply {
+// successReply returns the result for a batch appended at base.
+func successReply(p *partition, base int64) event.ProducePartitionReply {
 	return event.ProducePartitionReply{
-		BaseOffset: base, LogAppendTime: -1, LogStart: p.log.Log().Start(), Leader: nobody(),
+		BaseOffset: base, LogAppendTime: -1, LogStart: p.log.Log().Start(), Leader: unknownLeader(),
 	}
 }
 
-// failure is the outcome of a batch that was not appended, or of which nobody knows.
-func failure(code event.Code, reason string) event.ProducePartitionReply {
+// errorReply returns the result for a batch that was rejected or whose outcome is unknown.
+func errorReply(code event.Code, reason string) event.ProducePartitionReply {
 	return event.ProducePartitionReply{
-		Code: code, Reason: reason, BaseOffset: -1, LogAppendTime: -1, LogStart: -1, Leader: nobody(),
+		Code: code, Reason: reason, BaseOffset: -1, LogAppendTime: -1, LogStart: -1, Leader: unknownLeader(),
 	}
 }
 
-// nobody is the hint of who knows no leader.
-func nobody() event.Leader { return event.Leader{Node: event.NoNode, Epoch: -1} }
+// unknownLeader returns the leader hint used when no leader is known.
+func unknownLeader() event.Leader { return event.Leader{Node: event.NoNode, Epoch: -1} }
 
-// notLeader is a failure that tells whom to ask.
-func notLeader(hint event.Leader) event.ProducePartitionReply {
-	r := failure(event.CodeNotLeaderOrFollower, "")
+// notLeaderReply returns a NOT_LEADER_OR_FOLLOWER result with a leader hint.
+func notLeaderReply(hint event.Leader) event.ProducePartitionReply {
+	r := errorReply(event.CodeNotLeaderOrFollower, "")
 	r.Leader = hint
 	return r
 }

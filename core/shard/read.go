@@ -8,58 +8,59 @@ import (
 	"github.com/highwater-log/highwater/core/store"
 )
 
-// gather is a message whose items are answered by reads of the store, some of them later.
-type gather interface {
-	// take gives the answer of item i.
-	take(s *Shard, i int, done *store.ReadDone, out *event.Buf)
+// readReceiver is a request whose items are completed by store reads, possibly asynchronously.
+type readReceiver interface {
+	// onRead delivers the result for item i.
+	onRead(s *Shard, i int, done *store.ReadDone, out *event.Buf)
 }
 
-// pending is the item of a gather that a read of the store will answer.
-type pending struct {
-	g gather
-	i int
+// readTarget identifies the request item that a store read belongs to.
+type readTarget struct {
+	receiver readReceiver
+	i        int
 }
 
-// nextCookie names a read of the store. What it does not answer at once is kept under it in s.reads.
+// nextCookie returns a new ID for a store read. Asynchronous reads are tracked under it in s.reads.
 func (s *Shard) nextCookie() uint64 {
 	s.cookie++
 	return s.cookie
 }
 
-// onReadDone gives an answer of the store to whom it belongs.
+// onReadDone routes a completed store read to its request.
 func (s *Shard) onReadDone(done store.ReadDone, out *event.Buf) {
 	x, ok := s.reads[done.Cookie]
 	if !ok {
-		invariant.Violated("H-2: the store answers read %d, which nobody waits for", done.Cookie)
+		invariant.Violated("H-2: store completed read %d, but no request is waiting for it", done.Cookie)
 	}
 	delete(s.reads, done.Cookie)
-	x.g.take(s, x.i, &done, out)
+	x.receiver.onRead(s, x.i, &done, out)
 }
 
-// readWait is one ShardRead on its way to its bytes.
-type readWait struct {
+// pendingRead is a ShardRead request in progress.
+type pendingRead struct {
 	from      event.Machine
 	requestID event.RequestID
 	grants    []event.ShardGrant
-	began     []readBegan
-	open      int
+	contexts  []readContext
+	remaining int
 	data      event.ShardData
 }
 
-// readBegan is what the read of one item was begun under.
-type readBegan struct {
+// readContext records the partition's state when a read started, for revalidation when it completes.
+type readContext struct {
 	p     *partition
-	log   *store.Partition // a follower may have begun it anew since
+	log   *store.Partition // replaced if a follower resets its log
 	epoch int32
-	bytes int64 // about as many as will come
+	bytes int64 // estimated size of the result
 }
 
-// onRead ends the watch of the ticket and reads what was granted. How far a read may go is decided here, once per item.
+// onRead ends the request's watch and reads the bytes that the router granted. Each item's upper offset is fixed
+// here.
 func (s *Shard) onRead(ev *event.Event, m *event.ShardRead, out *event.Buf) {
 	s.unwatch(ev.RequestID)
 	n := len(m.Items)
-	w := &readWait{
-		from: ev.From, requestID: ev.RequestID, grants: m.Items, began: make([]readBegan, n), open: n + 1,
+	w := &pendingRead{
+		from: ev.From, requestID: ev.RequestID, grants: m.Items, contexts: make([]readContext, n), remaining: n + 1,
 		data: event.ShardData{Index: make([]int, n), Results: make([]event.FetchPartitionReply, n)},
 	}
 	for i := range m.Items {
@@ -68,12 +69,12 @@ func (s *Shard) onRead(ev *event.Event, m *event.ShardRead, out *event.Buf) {
 	w.finish(s, out)
 }
 
-// beginRead answers item i, or orders the read that will.
-func (s *Shard) beginRead(w *readWait, i int, out *event.Buf) {
+// beginRead completes item i, or starts the store read that will.
+func (s *Shard) beginRead(w *pendingRead, i int, out *event.Buf) {
 	g := &w.grants[i]
 	w.data.Index[i] = g.Item.Index
 	p := s.partitions[g.Item.TP]
-	st := s.state(p, &g.Item)
+	st := s.fetchState(p, &g.Item)
 	w.data.Results[i] = event.FetchPartitionReply{
 		Code: st.Code, HighWatermark: st.HighWatermark, LastStable: st.HighWatermark,
 		LogStart: st.LogStart, Leader: st.Leader, Diverging: st.Diverging, DivergingEpoch: st.DivergingEpoch, DivergingEnd: st.DivergingEnd,
@@ -83,7 +84,7 @@ func (s *Shard) beginRead(w *readWait, i int, out *event.Buf) {
 		w.finish(s, out)
 		return
 	}
-	bytes := s.lending.room(g.Bytes)
+	bytes := s.responseMemory.available(g.Bytes)
 	if bytes < g.Bytes {
 		out.Hit("shard/read-bounded")
 	}
@@ -91,72 +92,72 @@ func (s *Shard) beginRead(w *readWait, i int, out *event.Buf) {
 		w.finish(s, out)
 		return
 	}
-	w.began[i] = readBegan{p: p, log: p.log, epoch: p.replica.Epoch(), bytes: min(bytes, st.Bytes)}
+	w.contexts[i] = readContext{p: p, log: p.log, epoch: p.replica.Epoch(), bytes: min(bytes, st.Bytes)}
 	if p.replica.Role() == replica.Follower {
 		out.Hit("shard/follower-read")
 	}
-	s.lending.under += w.began[i].bytes
+	s.responseMemory.reserved += w.contexts[i].bytes
 	cookie := s.nextCookie()
 	done, now := s.store.Read(store.Read{
 		TP: g.Item.TP, From: g.Item.Offset, To: st.HighWatermark, Bytes: bytes, Whole: g.Whole, Cookie: cookie,
 	}, out)
 	if now {
-		w.take(s, i, &done, out)
+		w.onRead(s, i, &done, out)
 		return
 	}
 	out.Hit("shard/read-from-disk")
-	s.reads[cookie] = pending{w, i}
+	s.reads[cookie] = readTarget{w, i}
 }
 
-// take puts the bytes of item i into its place.
-func (w *readWait) take(s *Shard, i int, done *store.ReadDone, out *event.Buf) {
+// onRead stores the records read for item i.
+func (w *pendingRead) onRead(s *Shard, i int, done *store.ReadDone, out *event.Buf) {
 	r := &w.data.Results[i]
 	if r.Code = done.Code; done.Code == event.CodeNone {
 		r.Records = done.Batches
 	}
 	w.data.Held = append(w.data.Held, done.Held...)
-	s.lending.under -= w.began[i].bytes
+	s.responseMemory.reserved -= w.contexts[i].bytes
 	w.finish(s, out)
 }
 
-// still checks again, after an asynchronous step, that what was begun may be answered (REPL13). What was answered without
-// one has begun nothing.
-func (s *Shard) still(began readBegan, tp event.TP, current int32, near bool) (event.Code, event.Leader) {
+// revalidateRead checks that the replica may still serve a read that it started earlier (REPL13). Items that needed
+// no read always pass.
+func (s *Shard) revalidateRead(rc readContext, tp event.TP, current int32, near bool) (event.Code, event.Leader) {
 	p := s.partitions[tp]
 	switch {
-	case began.p == nil:
+	case rc.p == nil:
 		return event.CodeNone, event.Leader{}
-	case p != began.p:
-		return elsewhere, nobody()
+	case p != rc.p:
+		return codeNotHosted, unknownLeader()
 	}
-	code := answers(p, current, near)
-	if code == event.CodeNone && (p.replica.Epoch() != began.epoch || p.log != began.log) {
+	code := checkReadable(p, current, near)
+	if code == event.CodeNone && (p.replica.Epoch() != rc.epoch || p.log != rc.log) {
 		code = event.CodeNotLeaderOrFollower
 	}
 	return code, p.replica.LeaderHint()
 }
 
-// finish counts an answered item and sends the data with the last one: of each partition what this replica may still
-// show then.
-func (w *readWait) finish(s *Shard, out *event.Buf) {
-	w.open--
-	if w.open > 0 {
+// finish marks one item as done and sends the response after the last. Partitions whose leadership changed during the
+// read get an error instead of records.
+func (w *pendingRead) finish(s *Shard, out *event.Buf) {
+	w.remaining--
+	if w.remaining > 0 {
 		return
 	}
-	for i := range w.began {
-		if code, hint := s.still(w.began[i], w.grants[i].Item.TP, w.grants[i].Item.CurrentEpoch, w.grants[i].Item.Near); code != event.CodeNone {
+	for i := range w.contexts {
+		if code, hint := s.revalidateRead(w.contexts[i], w.grants[i].Item.TP, w.grants[i].Item.CurrentEpoch, w.grants[i].Item.Near); code != event.CodeNone {
 			out.Hit("shard/read-outlived-its-epoch")
 			w.data.Results[i] = event.FetchPartitionReply{
 				Code: code, HighWatermark: -1, LastStable: -1, LogStart: -1, Leader: hint,
 			}
 		}
 	}
-	s.lending.lend(w.data.Held)
+	s.responseMemory.pin(w.data.Held)
 	out.SendMachine(w.from, w.requestID, &w.data)
 }
 
-// batchAt is the first batch of the pieces that a lookup found.
-func batchAt(pieces [][]byte) record.Batch {
+// firstBatch returns the first batch in pieces.
+func firstBatch(pieces [][]byte) record.Batch {
 	b := record.Batch(pieces[0])
 	return b[:b.Size()]
 }

@@ -10,19 +10,23 @@ import (
 	"github.com/highwater-log/highwater/core/store"
 )
 
-// TestReplicas_Scripts walks the shards of a few brokers by hand. What they say to each other arrives while time passes. Verbs:
+// TestReplicas_Scripts runs golden scripts against the shards of several brokers. Messages are delivered only during
+// "run". Commands:
 //
-//	brokers N [scrub]     new ones, on empty disks; they look for rot all the time, and write everything behind soon
-//	rot NODE TOPIC...     a bit changes in the first segment there
-//	lead NODE TOPIC...    a new leader epoch; everybody who was in sync still is
-//	NODE: COMMAND...      one of TestShard_Scripts, for the shard of that node
-//	run MS                time passes for all
-//	stick NODE            its disk completes nothing any more, until "free NODE"
-//	deafen NODE           it hears nothing of what is committed, until "deafen 0"
-//	boot NODE             a new incarnation
-//	lose                  all that is under way; late: the questions that were lost arrive
-//	forge-to NODE         the records on their way there are others from now on
-//	show TOPIC
+//	brokers N [scrub]           start N empty brokers; scrub: scrub continuously and checkpoint often
+//	corrupt NODE TOPIC...       flip a bit in the first segment
+//	corrupt-at NODE TOPIC BYTE  the same, at the given position
+//	lead NODE TOPIC...          start a new leader epoch with the same ISR
+//	NODE: COMMAND...            run a TestShard_Scripts command on that node
+//	run MS                      advance the clock
+//	stall NODE                  stall the node's disk until "resume NODE"
+//	block-metadata NODE         withhold metadata updates until "block-metadata 0"
+//	boot NODE                   restart the node
+//	bulk BYTES RATE             set Config.Bulk and Config.BulkRate
+//	lose                        drop all messages in flight
+//	late                        deliver the dropped requests
+//	forge-to NODE               alter the records in flight to the node, keeping their CRCs valid
+//	show TOPIC                  print every replica's state
 func TestReplicas_Scripts(t *testing.T) {
 	golden.ScriptsIn(t, "testdata/replicas", func(t *testing.T) golden.Player {
 		var c *cluster
@@ -36,15 +40,15 @@ func TestReplicas_Scripts(t *testing.T) {
 			} else {
 				c.command(words)
 			}
-			said := c.said
-			c.said = nil
-			return said, nil
+			lines := c.transcript
+			c.transcript = nil
+			return lines, nil
 		}
 	})
 }
 
 func (c *cluster) command(words []string) {
-	c.begun = c.now
+	c.commandStart = c.now
 	if node, one := strings.CutSuffix(words[0], ":"); one {
 		r := c.node(event.NodeID(integer(node)))
 		r.now = c.now
@@ -58,20 +62,20 @@ func (c *cluster) command(words []string) {
 		c.lead(event.NodeID(n[0]), n[1:]...)
 	case "run":
 		c.run(event.Time(n[0]) * event.Millisecond)
-	case "stick", "free":
-		c.node(event.NodeID(n[0])).stuck = words[0] == "stick"
-	case "deafen":
-		c.deaf = event.NodeID(n[0])
+	case "stall", "resume":
+		c.node(event.NodeID(n[0])).stalled = words[0] == "stall"
+	case "block-metadata":
+		c.metadataBlocked = event.NodeID(n[0])
 	case "boot":
 		c.boot(c.node(event.NodeID(n[0])))
 	case "lose":
-		c.lose(func(*letter) bool { return true })
-	case "rot":
+		c.lose(func(*packet) bool { return true })
+	case "corrupt":
 		for _, topic := range n[1:] {
-			c.rot(n[0], topic, 100)
+			c.corrupt(n[0], topic, 100)
 		}
-	case "rot-at":
-		c.rot(n[0], n[1], n[2])
+	case "corrupt-at":
+		c.corrupt(n[0], n[1], n[2])
 	case "bulk":
 		for _, r := range c.nodes {
 			r.s.cfg.Bulk, r.s.cfg.BulkRate = int64(n[0]), int64(n[1])
@@ -79,7 +83,7 @@ func (c *cluster) command(words []string) {
 	case "forge-to":
 		c.forge(event.NodeID(n[0]))
 	case "late":
-		c.letters, c.lost = append(c.letters, c.lost...), nil
+		c.packets, c.lost = append(c.packets, c.lost...), nil
 	case "show":
 		c.show(n[0])
 	default:
@@ -87,13 +91,13 @@ func (c *cluster) command(words []string) {
 	}
 }
 
-// rot changes a byte of the first segment of a topic.
-func (c *cluster) rot(node, topic, at int) {
+// corrupt flips a bit in the first segment of a topic.
+func (c *cluster) corrupt(node, topic, at int) {
 	tp := partitionOf(topic)
 	c.node(event.NodeID(node)).disk.files[event.File{Kind: event.FileSegment, Store: event.Shard0, Topic: tp.Topic, Partition: tp.Partition}][at] ^= 1
 }
 
-// newIdleCluster is two brokers that share n partitions, led by the first one, and have nothing to say of them.
+// newIdleCluster returns two brokers that share n idle partitions, all led by broker 1.
 func newIdleCluster(t fataler, n int, configure ...func(*store.Config)) *cluster {
 	c := newCluster(t, 2, configure...)
 	c.mute = true
@@ -106,7 +110,7 @@ func newIdleCluster(t fataler, n int, configure ...func(*store.Config)) *cluster
 	return c
 }
 
-// replicate has a batch committed by both brokers.
+// replicate produces one batch and runs until it is committed.
 func (c *cluster) replicate(seq uint64, topic int) {
 	r := c.node(1)
 	r.now = c.now
@@ -115,25 +119,25 @@ func (c *cluster) replicate(seq uint64, topic int) {
 	c.run(event.Millisecond)
 }
 
-// TestReplicas_QuietOnesCostNothing: a batch takes the same work among a thousand quiet partitions as alone, on both sides.
-func TestReplicas_QuietOnesCostNothing(t *testing.T) {
+// Replicating a batch costs the same, on leader and follower, with 1 partition as with 1,000 mostly idle ones.
+func TestReplicas_IdlePartitionsAddNoCost(t *testing.T) {
 	costs := map[int][]map[event.Kind]int{}
 	for _, n := range []int{1, 1000} {
 		c := newIdleCluster(t, n)
 		c.replicate(0, 1)
 		c.run(20 * event.Millisecond)
 		for _, r := range c.nodes {
-			r.dearest = map[event.Kind]int{}
+			r.maxCost = map[event.Kind]int{}
 		}
 		c.replicate(1, 1)
 		for _, r := range c.nodes {
-			costs[n] = append(costs[n], r.dearest)
+			costs[n] = append(costs[n], r.maxCost)
 		}
 		if h, _ := c.node(2).s.Replica(partitionOf(1)); h.Log.Flushed() != 2 {
-			t.Fatalf("%d of 2 records are copied", h.Log.Flushed())
+			t.Fatalf("follower flushed %d records, want 2", h.Log.Flushed())
 		}
 	}
 	if !reflect.DeepEqual(costs[1], costs[1000]) {
-		t.Errorf("dearest steps of leader and follower by kind of event: %v alone, %v among 1,000", costs[1], costs[1000])
+		t.Errorf("maximum step costs differ: %v with 1 partition, %v with 1,000", costs[1], costs[1000])
 	}
 }

@@ -9,34 +9,35 @@ import (
 	"github.com/highwater-log/highwater/core/store"
 )
 
-// retention is the job that lets logs begin later, as their topics' limits say. Each period it goes over the partitions
-// in order, a few of them in one step: the next step follows at once.
+// retention is the state of the periodic job that enforces retention.bytes and retention.ms. Each pass visits the
+// partitions in order, spread over consecutive steps to keep each step short.
 type retention struct {
-	period event.Time // 0 for never
+	period event.Time // 0 disables retention
 	at     event.Time // when the next step is due
-	from   event.TP   // where the next step goes on
+	from   event.TP   // partition at which the next step resumes
 }
 
-// Bounds of one step of the job.
+// Limits on one retention step.
 const (
-	retainPartitions = 64
-	retainSegments   = 2048
-	// retainAgain is how long it waits for the journal: for room, or for what went to be durable where more is to go.
-	retainAgain = 10 * event.Millisecond
+	retentionStepPartitions = 64
+	retentionStepSegments   = 2048
+	// retentionBackoff is the wait for journal space, or for a trim to become durable when more segments remain to
+	// delete.
+	retentionBackoff = 10 * event.Millisecond
 )
 
-// retentionDue is when the job has something to do: never on a shard without partitions.
-func (s *Shard) retentionDue() event.Time {
+// retentionDeadline returns the time of the next retention step.
+func (s *Shard) retentionDeadline() event.Time {
 	if s.retention.period == 0 || len(s.partitions) == 0 || s.store.State() != store.Ready {
 		return event.Never
 	}
 	return s.retention.at
 }
 
-// retain is one step of the job, if it is due.
-func (s *Shard) retain(out *event.Buf) {
+// runRetention runs one retention step, if it is due.
+func (s *Shard) runRetention(out *event.Buf) {
 	r := &s.retention
-	if s.now < s.retentionDue() {
+	if s.now < s.retentionDeadline() {
 		return
 	}
 	list := s.store.Partitions()
@@ -44,7 +45,7 @@ func (s *Shard) retain(out *event.Buf) {
 	partitions, segments := 0, 0
 	for ; at < len(list); at++ {
 		r.from = list[at].TP()
-		if partitions++; partitions > retainPartitions || segments > retainSegments {
+		if partitions++; partitions > retentionStepPartitions || segments > retentionStepSegments {
 			r.at = s.now
 			return
 		}
@@ -53,21 +54,22 @@ func (s *Shard) retain(out *event.Buf) {
 			continue
 		}
 		segments += len(p.log.Log().Segments())
-		if !s.retainOne(p, out) {
-			r.at = s.now + retainAgain
+		if !s.applyRetention(p, out) {
+			r.at = s.now + retentionBackoff
 			return
 		}
 	}
 	r.from, r.at = event.TP{}, s.now+r.period
 }
 
-// retainOne lets the log of p begin where its limits say, never above the high watermark. It reports whether that was all.
-func (s *Shard) retainOne(p *partition, out *event.Buf) (all bool) {
+// applyRetention advances the log start offset of p as its retention limits require, never beyond the high watermark.
+// It reports whether p is finished for this pass.
+func (s *Shard) applyRetention(p *partition, out *event.Buf) (all bool) {
 	limits := &p.replica.Assignment().Limits
 	if !limits.Deleted || limits.RetentionBytes < 0 && limits.RetentionMs < 0 {
 		return true
 	}
-	start, more := p.log.Log().Retire(log.Retention{Bytes: limits.RetentionBytes, Ms: limits.RetentionMs},
+	start, more := p.log.Log().RetentionStart(log.Retention{Bytes: limits.RetentionBytes, Ms: limits.RetentionMs},
 		p.replica.HighWatermark(), s.wall)
 	if start <= p.log.Log().Start() {
 		return true
@@ -77,6 +79,6 @@ func (s *Shard) retainOne(p *partition, out *event.Buf) (all bool) {
 		return false
 	}
 	out.Hit("shard/retired")
-	s.letGo(p, start, out)
+	s.advanceLogStart(p, start, out)
 	return !more
 }

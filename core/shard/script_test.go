@@ -10,31 +10,35 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// TestShard_Scripts walks a shard with the real store by hand. Completions of the disk wait until "disk". Verbs:
+// TestShard_Scripts runs golden scripts against one shard with a real store. Disk completions are delivered only by
+// "disk" and "seal". Commands:
 //
-//	boot                                  a new incarnation on the same disk, under a new registration and epoch
-//	assign|full TOPIC...                  lead these (full: and no others); epoch: under a new leader epoch
-//	depose TOPIC                          another broker leads
-//	move TOPIC                            another broker has it (H-12)
+//	boot                                  restart on the same disk, with new broker and leader epochs
+//	assign|full|epoch TOPIC...            lead these topics (full: and no others; epoch: in a new leader epoch)
+//	depose TOPIC                          make another broker the leader
+//	move TOPIC                            reassign to another broker (H-12)
 //	delete TOPIC
-//	configure KEY VALUE TOPIC...          a limit changes
+//	configure KEY VALUE TOPIC...          change a topic limit
 //	produce CONN/SEQ ACKS RECORDS[xSIZE] [PID:SEQUENCE] TOPIC...
-//	watch CONN/SEQ MIN TOPIC@OFFSET...    unwatch CONN/SEQ
-//	read CONN/SEQ BYTES TOPIC@OFFSET...   list CONN/SEQ TOPIC@TIME...
-//	after EPOCH                           whoever watches and reads from now on has a record of this leader epoch before the offset; -1: says nothing
-//	near [NODE...]                        whoever watches and reads from now on stands near these brokers (H-13); none: says nothing of it
-//	epochs CONN/SEQ TOPIC@EPOCH...        where these leader epochs end
-//	replica CONN/SEQ TOPIC@TIME...        list, of the log that is here
-//	trim CONN/SEQ MS TOPIC@OFFSET...      delete records, for so long at most
-//	limits SEGMENT BYTES MS [compact]     of topics that are assigned from now on; MS counts from the records' timestamps
+//	watch CONN/SEQ MIN TOPIC@OFFSET...
+//	unwatch CONN/SEQ
+//	read CONN/SEQ BYTES TOPIC@OFFSET...
+//	list CONN/SEQ TOPIC@TIME...           ListOffsets
+//	replica CONN/SEQ TOPIC@TIME...        ListOffsets on the local replica, leader or not
+//	after EPOCH                           set the last fetched epoch for later watches and reads; -1 for none
+//	near [NODE...]                        set the brokers in the client's rack for later watches and reads (H-13)
+//	epochs CONN/SEQ TOPIC@EPOCH...        OffsetForLeaderEpoch
+//	trim CONN/SEQ MS TOPIC@OFFSET...      DeleteRecords with a timeout of MS
+//	limits SEGMENT BYTES MS [compact]     set segment size and retention for later assignments
 //	close CONN
-//	disk [break]                          the disk completes everything; or fails from now on
-//	prove                                 the same, until a recovery is sure to know of it all
-//	wait MS                               stop
-//	more|turn                             the next events belong to one turn, until "turn"
+//	disk [break]                          complete all I/O; break: fail writes from now on
+//	seal                                  complete all I/O and seal the last journal frame
+//	wait MS
+//	stop
+//	more|turn                             group the events from "more" to "turn" into one turn
 func TestShard_Scripts(t *testing.T) {
 	golden.Scripts(t, func(t *testing.T) golden.Player {
-		r := newRig(t)
+		r := newHarness(t)
 		return func(words []string) (sent []string, err error) {
 			r.command(words[0], words[1:])
 			for _, e := range r.take() {
@@ -45,7 +49,7 @@ func TestShard_Scripts(t *testing.T) {
 	})
 }
 
-// pair splits "a/b", "a@b", "axb" or "a:b" into numbers; b is 0 where it is missing.
+// pair splits "a/b", "a@b", "axb" or "a:b" into numbers. A missing b is 0.
 func pair(word, by string) (a, b int) {
 	left, right, _ := strings.Cut(word, by)
 	return integer(left), integer(right)
@@ -69,7 +73,7 @@ func integers(words []string) (list []int) {
 	return list
 }
 
-func (r *rig) command(verb string, words []string) {
+func (r *harness) command(verb string, words []string) {
 	switch verb {
 	case "boot":
 		r.boot()
@@ -81,14 +85,14 @@ func (r *rig) command(verb string, words []string) {
 		r.epoch++
 		r.assign(false, integers(words)...)
 	case "depose":
-		r.epoch, r.part = r.epoch+1, r.part+1
+		r.epoch, r.partitionEpoch = r.epoch+1, r.partitionEpoch+1
 		a := r.assignment(integer(words[0]))
 		a.Leader, a.LeaderBrokerEpoch = 2, 99
 		r.step(event.Event{Kind: event.KindMessage, From: event.MetadataManager, Body: &event.ShardAssign{
 			Assign: []event.Assignment{a}, BrokerEpoch: r.broker,
 		}})
 	case "move":
-		r.epoch, r.part = r.epoch+1, r.part+1
+		r.epoch, r.partitionEpoch = r.epoch+1, r.partitionEpoch+1
 		a := r.assignment(integer(words[0]))
 		a.Leader, a.LeaderBrokerEpoch, a.Replicas, a.ISR = 2, 99, []event.NodeID{2}, []event.NodeID{2}
 		r.step(event.Event{Kind: event.KindMessage, From: event.MetadataManager, Body: &event.ShardAssign{
@@ -101,7 +105,7 @@ func (r *rig) command(verb string, words []string) {
 	case "configure":
 		r.configure(words[0], int64(integer(words[1])), integers(words[2:])...)
 	case "produce":
-		r.produceWords(words)
+		r.runProduceCommand(words)
 	case "limits":
 		r.limits.SegmentBytes, r.limits.RetentionBytes = int64(integer(words[0])), int64(integer(words[1]))
 		r.limits.RetentionMs, r.limits.Deleted = int64(integer(words[2])), len(words) == 3
@@ -109,11 +113,11 @@ func (r *rig) command(verb string, words []string) {
 		r.close(event.ConnID(integer(words[0])))
 	case "disk":
 		r.disk.broken = len(words) > 0
-		r.settle()
-	case "prove":
-		r.prove()
+		r.drainIO()
+	case "seal":
+		r.drainAndSeal()
 	case "after":
-		r.after = int32(integer(words[0]))
+		r.lastFetchedEpoch = int32(integer(words[0]))
 	case "near":
 		r.near = nil
 		for _, n := range integers(words) {
@@ -128,12 +132,12 @@ func (r *rig) command(verb string, words []string) {
 			r.step(event.Event{Kind: event.KindTick})
 		}
 	default:
-		r.fetchWords(verb, words)
+		r.runOffsetCommand(verb, words)
 	}
 }
 
-// produceWords reads CONN/SEQ ACKS RECORDS[xSIZE] [PID:SEQUENCE] TOPIC...
-func (r *rig) produceWords(words []string) {
+// runProduceCommand takes the arguments CONN/SEQ ACKS RECORDS[xSIZE] [PID:SEQUENCE] TOPIC...
+func (r *harness) runProduceCommand(words []string) {
 	conn, seq := pair(words[0], "/")
 	n, size := pair(words[2], "x")
 	pid, sequence := -1, 0
@@ -146,20 +150,20 @@ func (r *rig) produceWords(words []string) {
 		integers(topics)...)
 }
 
-// fetchWords reads the verbs that name places in topics.
-func (r *rig) fetchWords(verb string, words []string) {
+// runOffsetCommand runs the commands that take positions in topics.
+func (r *harness) runOffsetCommand(verb string, words []string) {
 	c, q := pair(words[0], "/")
 	conn, seq := event.ConnID(c), uint64(q)
 	switch verb {
 	case "watch":
 		m := &event.ShardWatch{MinBytes: int64(integer(words[1]))}
-		m.Items = r.reads(words[2:])
+		m.Items = r.fetchItems(words[2:])
 		r.message(conn, seq, m)
 	case "unwatch":
 		r.message(conn, seq, &event.ShardUnwatch{})
 	case "read":
 		m := &event.ShardRead{}
-		for i, item := range r.reads(words[2:]) {
+		for i, item := range r.fetchItems(words[2:]) {
 			m.Items = append(m.Items, event.ShardGrant{Item: item, Bytes: int64(integer(words[1])), Whole: i == 0})
 		}
 		r.message(conn, seq, m)
@@ -194,11 +198,11 @@ func (r *rig) fetchWords(verb string, words []string) {
 	}
 }
 
-// reads are places with what the client says of the record before them.
-func (r *rig) reads(words []string) []event.ShardFetchItem {
-	items := places(words)
+// fetchItems is parsePositions plus the client's last fetched epoch and rack.
+func (r *harness) fetchItems(words []string) []event.ShardFetchItem {
+	items := parsePositions(words)
 	for i := range items {
-		items[i].LastFetchedEpoch = r.after
+		items[i].LastFetchedEpoch = r.lastFetchedEpoch
 		items[i].Near = slices.Contains(r.near, r.node)
 		if !items[i].Near {
 			items[i].Nearer = r.near
@@ -207,8 +211,8 @@ func (r *rig) reads(words []string) []event.ShardFetchItem {
 	return items
 }
 
-// places reads TOPIC@OFFSET...
-func places(words []string) (items []event.ShardFetchItem) {
+// parsePositions parses TOPIC@OFFSET...
+func parsePositions(words []string) (items []event.ShardFetchItem) {
 	for i, w := range words {
 		n, offset := pair(w, "@")
 		items = append(items, event.ShardFetchItem{

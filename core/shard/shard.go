@@ -11,109 +11,110 @@ import (
 	"github.com/highwater-log/highwater/core/timer"
 )
 
-// Config is what a shard is told about its world.
+// Config configures a Shard.
 type Config struct {
 	Node   event.NodeID // this broker
-	Lag    event.Time   // the window of the in-sync rule
-	Shards int          // of the broker
-	// RetentionCheck is the period of the job that lets logs begin later; 0 for never.
+	Lag    event.Time   // how long a follower may lag before it is removed from the ISR
+	Shards int          // number of shards on this broker
+	// RetentionCheck is the interval between retention passes. 0 disables retention.
 	RetentionCheck event.Time
-	// Bulk is how many bytes an answer brings of a partition that has much to copy, and how many one question of such partitions asks for; 0: none has
-	// much. BulkRate bounds what they copy together, in bytes per second; 0 for no bound.
+	// Bulk is the size in bytes of a catch-up fetch, and the response size at which a partition moves to the catch-up
+	// fetcher; 0 disables catch-up fetchers. BulkRate limits all catch-up fetchers together, in bytes per second; 0
+	// means unlimited.
 	Bulk, BulkRate int64
-	// Lent bounds the memory that answers on their way to clients lie in, in bytes; 0 for no bound.
+	// MaxResponseMemory limits the bytes held by in-flight responses. 0 means unlimited.
 	Lent  int64
-	Store store.Config // NewDerived is the shard's own
+	Store store.Config // New overrides Store.NewDerived
 }
 
-// Shard is one shard of a broker.
+// Shard is the state machine for one shard of a broker. It is not safe for concurrent use.
 type Shard struct {
-	cfg    Config
-	store  *store.Store
-	now    event.Time
-	wall   int64
-	told   bool         // ShardReady was sent
-	frozen bool         // the store is read-only, and whoever waited for it has heard
-	over   bool         // refused, failed or stopped: nothing is done any more
-	early  []assignment // that came before the store was ready
-	broker int64        // this broker's registration
+	cfg              Config
+	store            *store.Store
+	now              event.Time
+	wall             int64
+	readySent        bool         // ShardReady was sent
+	readOnly         bool         // the store is read-only, and pending writes have been failed
+	terminated       bool         // the store refused to open, failed or stopped
+	earlyAssignments []assignment // received before the store was ready
+	brokerEpoch      int64
 
-	partitions map[event.TP]*partition // for lookups; to iterate, go through the store's
+	partitions map[event.TP]*partition // lookups only; iterate over the store's ordered list
 
-	lending   lending
-	produces  timer.Lanes[*produceWait] // open ones, by deadline
-	deadlines timer.Heap
-	nextKey   uint64
-	held      []*produceWait       // wait for room, in order of arrival
-	trims     map[uint64]*trimWait // open ones, likewise
-	heldTrims []*trimWait
-	retention retention
-	watches   map[event.RequestID]*watch // looked up, never iterated
-	changed   []*watch                   // have something to tell, in the order in which it happened
-	reads     map[uint64]pending
-	cookie    uint64
-	lones     []loneProduce // room for those that come
-	count     counters
-	survey    Survey
-	stopped   []Parted   // only ever grows
-	givenUp   []Parted   // likewise
-	repaired  []Repaired // likewise
-	unlike    []Unlike   // likewise
+	responseMemory     responseMemory
+	produces           timer.Lanes[*pendingProduce] // requests in progress, by deadline
+	deadlines          timer.Heap
+	nextKey            uint64
+	blocked            []*pendingProduce       // waiting to append, in arrival order
+	trims              map[uint64]*pendingTrim // DeleteRecords requests in progress
+	blockedTrims       []*pendingTrim
+	retention          retention
+	watches            map[event.RequestID]*watch // lookups only
+	changedWatches     []*watch                   // watches with unreported changes, oldest first
+	reads              map[uint64]readTarget
+	cookie             uint64
+	singles            []singleProduce // preallocated requests
+	count              counters
+	replication        Survey
+	stopped            []Parted   // append-only
+	uncleanTruncations []Parted   // append-only
+	repaired           []Repaired // append-only
+	mismatches         []Unlike   // append-only
 
-	streams  []*stream  // to the leaders of what is followed here
-	resting  event.Time // until when no stream in bulk asks
-	asked    uint64     // questions so far
-	parsed   []record.Batch
-	sessions int32        // that these streams began
-	served   []*session   // of those who follow what is led here
-	grown    []*partition // that may be news for them
-	insync   insync
-	hurt     hurt
+	fetchers         []*fetcher // follower side
+	throttledUntil   event.Time // no catch-up fetcher sends before this time
+	fetchSeq         uint64     // fetch requests sent so far
+	parsed           []record.Batch
+	lastSessionID    int32        // last session ID used by a fetcher
+	followerSessions []*session   // leader side
+	updated          []*partition // may have updates for followers
+	isr              isrState
+	damage           damageState
 }
 
-// partition is one partition that this shard holds.
+// partition is the shard's state for one hosted partition.
 type partition struct {
-	tp        event.TP
-	name      string
-	log       *store.Partition
-	replica   *replica.Replica
-	flushed   acks // outcomes that wait for the flushed end
-	commit    acks // outcomes that wait for the high watermark
-	trims     []trimAck
-	watchers  []watcher
-	following         // as a follower
-	bulk      bool    // it has much to copy
-	heard     []heard // as a leader: from followers that wait for news
-	grown     bool    // it is in Shard.grown
+	tp         event.TP
+	name       string
+	log        *store.Partition
+	replica    *replica.Replica
+	flushAcks  ackQueue // acks=1 results waiting for the flushed end
+	commitAcks ackQueue // acks=all results waiting for the high watermark
+	trims      []trimAck
+	watchers   []watcher
+	followerState
+	bulk      bool               // follower: uses the catch-up fetcher
+	positions []followerPosition // leader: followers waiting for an update
+	updated   bool               // leader: listed in Shard.updated
 }
 
-// New is a shard that has not looked at its directory yet.
+// New returns a shard. It opens its store when it receives a KindStart event.
 func New(cfg Config) *Shard {
 	cfg.Store.NewDerived = newProducers
 	return &Shard{
-		cfg:        cfg,
-		store:      store.New(cfg.Store),
-		broker:     -1,
-		partitions: map[event.TP]*partition{},
-		produces:   timer.Lanes[*produceWait]{Waits: func(w *produceWait) bool { return !w.gone }},
-		trims:      map[uint64]*trimWait{},
-		retention:  retention{period: cfg.RetentionCheck},
-		lending:    lending{most: cfg.Lent},
-		watches:    map[event.RequestID]*watch{},
-		reads:      map[uint64]pending{},
+		cfg:            cfg,
+		store:          store.New(cfg.Store),
+		brokerEpoch:    -1,
+		partitions:     map[event.TP]*partition{},
+		produces:       timer.Lanes[*pendingProduce]{Pending: func(w *pendingProduce) bool { return !w.closed }},
+		trims:          map[uint64]*pendingTrim{},
+		retention:      retention{period: cfg.RetentionCheck},
+		responseMemory: responseMemory{limit: cfg.Lent},
+		watches:        map[event.RequestID]*watch{},
+		reads:          map[uint64]readTarget{},
 	}
 }
 
-// Step applies one event and appends what follows from it to out.
+// Step handles one event and appends the resulting effects to out.
 func (s *Shard) Step(ev *event.Event, out *event.Buf) {
 	if back, ok := ev.Body.(*event.ReturnBuffers); ok {
-		s.lending.back(back.Held)
+		s.responseMemory.unpin(back.Held)
 		for _, memory := range back.Held {
 			out.Drop(memory)
 		}
 		return
 	}
-	if s.over {
+	if s.terminated {
 		return
 	}
 	s.now, s.wall = ev.Now, ev.Wall
@@ -124,26 +125,26 @@ func (s *Shard) Step(ev *event.Event, out *event.Buf) {
 		s.store.OnIO(ev, out)
 	case event.KindTick:
 		s.store.OnTick(ev.Now, out)
-		s.expire(out)
-		s.retain(out)
-		s.propose(out)
+		s.expireRequests(out)
+		s.runRetention(out)
+		s.shrinkOrExpandISRs(out)
 	case event.KindResponse:
-		s.onAnswered(ev, out)
+		s.onFetchResponse(ev, out)
 	case event.KindMessage:
 		s.onMessage(ev, out)
 	default:
-		invariant.Violated("H-2: a shard got an event of kind %d", ev.Kind)
+		invariant.Violated("H-2: shard received unexpected event kind %d", ev.Kind)
 	}
-	s.follow(out)
-	for !ev.More && !s.over {
+	s.pollStore(out)
+	for !ev.More && !s.terminated {
 		s.store.EndTurn(ev.Now, out)
-		if !s.follow(out) {
+		if !s.pollStore(out) {
 			break
 		}
 	}
-	if !ev.More && !s.over {
-		s.feed(out)
-		s.fetch(out)
+	if !ev.More && !s.terminated {
+		s.serveFollowers(out)
+		s.runFetchers(out)
 	}
 }
 
@@ -156,7 +157,7 @@ func (s *Shard) onMessage(ev *event.Event, out *event.Buf) {
 	case *event.ShardUnwatch:
 		s.unwatch(ev.RequestID)
 	case *event.Forget:
-		s.forgetHeld(ev.RequestID, out)
+		s.cancelBlocked(ev.RequestID, out)
 	case *event.CheckpointBegun:
 		s.store.Join(ev.Now, out)
 	case *event.ShardRead:
@@ -174,77 +175,77 @@ func (s *Shard) onMessage(ev *event.Event, out *event.Buf) {
 	case *event.ReplicaFetch:
 		s.onReplicaFetch(ev, m, out)
 	case *event.AlterPartitionReply:
-		s.onAltered(m, out)
+		s.onAlterPartitionReply(m, out)
 	default:
-		invariant.Violated("H-2: a shard got a message %T", ev.Body)
+		invariant.Violated("H-2: shard received unexpected message %T", ev.Body)
 	}
 }
 
-// NextDeadline is when a tick is due next.
+// NextDeadline returns the time at which the shard next needs a tick.
 func (s *Shard) NextDeadline() event.Time {
-	if s.over {
+	if s.terminated {
 		return event.Never
 	}
-	return min(s.store.NextDeadline(), s.deadlines.Next(), s.produces.Next(), s.retentionDue(), s.fetchDue(), s.feedDue(), s.insyncDue())
+	return min(s.store.NextDeadline(), s.deadlines.Next(), s.produces.Next(), s.retentionDeadline(), s.fetcherDeadline(), s.replicaFetchDeadline(), s.isrCheckDeadline())
 }
 
-// follow does what the store's progress allows: it releases outcomes, gives finished reads to those who wait for them,
-// and appends what was held back. It reports whether anything was appended.
-func (s *Shard) follow(out *event.Buf) bool {
-	s.watchStore(out)
-	if s.over {
+// pollStore acts on the store's progress: it releases acks, delivers completed reads and retries blocked requests. It
+// reports whether a blocked request made progress.
+func (s *Shard) pollStore(out *event.Buf) bool {
+	s.handleStoreState(out)
+	if s.terminated {
 		return false
 	}
 	if s.store.TakeCheckpointBegun() {
-		s.invite(out)
+		s.announceCheckpoint(out)
 	}
 	for _, sp := range s.store.TakeFlushed() {
 		if p := s.partitions[sp.TP()]; p != nil {
 			p.replica.OnTrimmed()
 			p.replica.OnFlushed()
-			s.release(p, out)
-			s.pace(p)
-			s.tellLeader(p)
+			s.notifyProgress(p, out)
+			s.trackUnflushed(p)
+			s.markPositionChanged(p)
 		}
 	}
 	for _, done := range s.store.TakeReads() {
 		s.onReadDone(done, out)
 	}
-	appended := s.resume(out)
+	appended := s.resumeProduces(out)
 	trimmed := s.resumeTrims(out)
-	s.notePatched()
-	s.vouch()
-	s.findHurt()
-	s.tell(out)
+	s.recordPatches()
+	s.queueScrubbedRanges()
+	s.refreshDamaged()
+	s.reportChangedWatches(out)
 	return appended || trimmed
 }
 
-// watchStore passes on what the store has become.
-func (s *Shard) watchStore(out *event.Buf) {
+// handleStoreState reacts to changes in the store's lifecycle state.
+func (s *Shard) handleStoreState(out *event.Buf) {
 	switch s.store.State() {
 	case store.Ready:
-		if !s.told {
-			s.told = true
-			s.begin(out)
+		if !s.readySent {
+			s.readySent = true
+			s.onStoreReady(out)
 		}
 	case store.Refused:
-		s.over = true
+		s.terminated = true
 		out.Halt(s.store.Refusal().Code, s.store.Refusal().Text)
 	case store.ReadOnly:
-		if !s.frozen {
-			s.freeze(out)
+		if !s.readOnly {
+			s.enterReadOnly(out)
 		}
 	case store.Failed:
-		s.over = true
+		s.terminated = true
 		out.Halt(event.HaltDisk, s.store.Refusal().Text)
 	case store.Stopped:
-		s.over = true
+		s.terminated = true
 		out.SendMachine(event.MetadataManager, event.RequestID{}, &event.ShardStopped{})
 	}
 }
 
-// begin tells home what recovery found, and obeys what came meanwhile.
-func (s *Shard) begin(out *event.Buf) {
+// onStoreReady reports the recovered logs to the metadata manager and applies the queued assignments.
+func (s *Shard) onStoreReady(out *event.Buf) {
 	found := make([]event.FoundLog, 0, len(s.store.Partitions()))
 	for _, sp := range s.store.Partitions() {
 		found = append(found, event.FoundLog{TP: sp.TP(), Epoch: sp.Log().LastEpoch()})
@@ -252,53 +253,53 @@ func (s *Shard) begin(out *event.Buf) {
 	hard := s.store.Hard()
 	out.SendMachine(event.MetadataManager, event.RequestID{}, &event.ShardReady{Directory: hard.Directory, Incarnation: hard.Super.Incarnation, Found: found})
 	s.retention.at = s.now + s.retention.period
-	for _, m := range s.early {
-		s.assign(m.from, m.message, out)
+	for _, m := range s.earlyAssignments {
+		s.applyAssignments(m.from, m.message, out)
 	}
-	s.early = nil
+	s.earlyAssignments = nil
 }
 
-// stop refuses what was held back, and lets the store end.
+// stop rejects the blocked requests and starts shutting down the store.
 func (s *Shard) stop(out *event.Buf) {
 	if s.store.State() == store.ReadOnly {
-		s.over = true
+		s.terminated = true
 		out.Halt(event.HaltDisk, s.store.Refusal().Text)
 		return
 	}
-	held := s.held
-	s.held = nil
-	for _, w := range held {
-		for ; w.next < len(w.answer.Items); w.next++ {
-			s.settle(w, w.next, notLeader(nobody()), out)
+	blocked := s.blocked
+	s.blocked = nil
+	for _, w := range blocked {
+		for ; w.next < len(w.response.Items); w.next++ {
+			s.completeProduceItem(w, w.next, notLeaderReply(unknownLeader()), out)
 		}
 	}
-	for len(s.heldTrims) > 0 {
-		s.refuseTrim(s.heldTrims[0], event.CodeNotLeaderOrFollower, out)
+	for len(s.blockedTrims) > 0 {
+		s.failTrim(s.blockedTrims[0], event.CodeNotLeaderOrFollower, out)
 	}
 	s.store.Stop(s.now, out)
 }
 
-// forgetHeld gives up what is held back of a request whose client has gone: nobody waits for it, and it would keep the
-// request's memory. What was appended stays appended.
-func (s *Shard) forgetHeld(t event.RequestID, out *event.Buf) {
-	for _, w := range slices.Clone(s.heldTrims) {
+// cancelBlocked drops a blocked request whose client has disconnected, to free its memory. Batches that were already
+// appended stay in the log.
+func (s *Shard) cancelBlocked(t event.RequestID, out *event.Buf) {
+	for _, w := range slices.Clone(s.blockedTrims) {
 		if w.requestID == t {
-			s.unholdTrim(w)
+			s.removeBlockedTrim(w)
 			s.deadlines.Cancel(w.key)
 			delete(s.trims, w.key)
 		}
 	}
-	i := slices.IndexFunc(s.held, func(w *produceWait) bool { return w.requestID == t })
+	i := slices.IndexFunc(s.blocked, func(w *pendingProduce) bool { return w.requestID == t })
 	if i < 0 {
 		return
 	}
-	s.drop(s.held[i])
-	s.held = slices.Delete(s.held, i, i+1)
+	s.closeProduce(s.blocked[i])
+	s.blocked = slices.Delete(s.blocked, i, i+1)
 	out.Hit("shard/held-produce-dropped")
 }
 
-// invite lets the other shards begin their checkpoints too, if they have something worth it.
-func (s *Shard) invite(out *event.Buf) {
+// announceCheckpoint tells the other shards that a checkpoint has started, so that they can join it.
+func (s *Shard) announceCheckpoint(out *event.Buf) {
 	for i := range s.cfg.Shards {
 		if m := (event.Machine{Role: event.RoleShard, Index: uint8(i)}); m != s.cfg.Store.Machine {
 			out.SendMachine(m, event.RequestID{}, &event.CheckpointBegun{})

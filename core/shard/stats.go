@@ -5,50 +5,52 @@ import (
 	"github.com/highwater-log/highwater/core/store"
 )
 
-// Stats are the numbers of a shard at one moment. Filling them walks over nothing.
+// Stats is a snapshot of a shard's metrics. Its slices list events since startup, oldest first, and must not be
+// modified.
 type Stats struct {
 	Survey   Survey
-	Stopped  []Parted   // since the start, oldest first: they follow nobody any more
-	GivenUp  []Parted   // likewise: an operator gave up what they had, and it was dropped for the leader's (REPL8)
-	Repaired []Repaired // likewise
-	Unlike   []Unlike   // likewise
+	Stopped  []Parted   // followers that stopped fetching because committed records diverged
+	GivenUp  []Parted   // followers that discarded records after an unclean leader election (REPL8)
+	Repaired []Repaired // damage repaired from other replicas
+	Unlike   []Unlike   // ranges in which a follower differs from this leader
 
 	Store store.Stats
-	Held  int   // produce requests that wait for room in the journal, or for producers that are being rebuilt
-	Lent  int64 // bytes of memory that answers on their way to clients lie in
-	// Since the start: requests that were ever held, and what was appended.
+	Held  int   // produce requests waiting for journal space or a producer state rebuild
+	Lent  int64 // bytes held by in-flight responses
+	// Totals since startup: produce requests that were blocked, and data appended as leader.
 	EverHeld       uint64
 	Batches        uint64
 	Records, Bytes uint64
-	Copied         uint64 // bytes that came from leaders
+	Copied         uint64 // bytes appended as follower
 }
 
-// counters are what a shard counts for its Stats.
-type counters struct{ held, batches, records, bytes, copied uint64 }
+// counters holds the running totals for Stats.
+type counters struct{ blocked, batches, records, bytes, copied uint64 }
 
-// Stats are the shard's numbers now.
+// Stats returns the current metrics in constant time.
 func (s *Shard) Stats() Stats {
 	return Stats{
-		Survey: s.survey, Stopped: s.stopped, GivenUp: s.givenUp, Repaired: s.repaired, Unlike: s.unlike,
-		Store: s.store.Stats(), Held: len(s.held), Lent: s.lending.out, EverHeld: s.count.held, Batches: s.count.batches, Records: s.count.records,
+		Survey: s.replication, Stopped: s.stopped, GivenUp: s.uncleanTruncations, Repaired: s.repaired, Unlike: s.mismatches,
+		Store: s.store.Stats(), Held: len(s.blocked), Lent: s.responseMemory.pinned, EverHeld: s.count.blocked, Batches: s.count.batches, Records: s.count.records,
 		Bytes: s.count.bytes, Copied: s.count.copied,
 	}
 }
 
-// Wounded is one range of offsets of a partition that is lost or rotten.
+// DamagedRange is a lost or corrupt offset range of a partition.
 type Wounded struct {
-	Name   string // of the topic; "" where no assignment has named it yet
+	Name   string // topic name; empty until the partition is assigned
 	TP     event.TP
 	Damage store.Damage
 }
 
-// Repaired is damage that other brokers have mended.
+// Repaired is a damaged range that was restored from another replica.
 type Repaired struct {
 	Wounded
-	Anew bool // the whole log was copied; else only what was lost, which takes its old place
+	Anew bool // the whole log was copied, rather than the range patched in place
 }
 
-// Wounded lists everything that is damaged, by partition. It walks over all partitions: ask when Stats.Store.Wounds has grown.
+// DamagedRanges lists all damage, in partition order. It visits every partition, so call it only when the damage
+// counter in Stats.Store has increased.
 func (s *Shard) Wounded() (list []Wounded) {
 	for _, sp := range s.store.Partitions() {
 		for _, d := range sp.Damaged() {

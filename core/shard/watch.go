@@ -8,57 +8,57 @@ import (
 	"github.com/highwater-log/highwater/core/replica"
 )
 
-// watch is a fetch that waits for enough bytes.
+// watch is a consumer fetch that is waiting for its minimum bytes.
 type watch struct {
-	from      event.Machine
-	requestID event.RequestID
-	min       int64
-	items     []watched
-	bytes     int64 // over all items
-	told      int64 // the same, when it was last told
-	failed    bool  // an item has a code, or parts from what the client has, and that was not told yet
-	listed    bool  // in the shard's list of those that have something to tell
+	from          event.Machine
+	requestID     event.RequestID
+	min           int64
+	items         []watchItem
+	bytes         int64 // readable bytes over all items
+	reportedBytes int64 // value of bytes at the last report
+	failed        bool  // an item has an unreported error or divergence
+	listed        bool  // listed in Shard.changedWatches
 }
 
-// watched is one item: as it is, and whether it is so since the last ShardState.
-type watched struct {
-	item  event.ShardFetchItem
-	part  *partition // nil where it is not here
-	state event.ShardFetchState
-	news  bool
+// watchItem is the current state of one partition in a watch.
+type watchItem struct {
+	item    event.ShardFetchItem
+	part    *partition // nil if the shard does not hold the partition
+	state   event.ShardFetchState
+	changed bool
 }
 
-// watcher is a place in a watch, as a partition knows it.
+// watcher is a partition's reference to item i of a watch.
 type watcher struct {
 	w *watch
 	i int
 }
 
-// onWatch tells what is there, and remembers who wants to know more.
+// onWatch reports the current state of the requested partitions and registers for changes.
 func (s *Shard) onWatch(ev *event.Event, m *event.ShardWatch, out *event.Buf) {
 	s.unwatch(ev.RequestID)
 	out.Touch(len(m.Items))
-	w := &watch{from: ev.From, requestID: ev.RequestID, min: m.MinBytes, items: make([]watched, len(m.Items))}
+	w := &watch{from: ev.From, requestID: ev.RequestID, min: m.MinBytes, items: make([]watchItem, len(m.Items))}
 	for i := range m.Items {
 		x := &w.items[i]
-		x.item, x.part, x.news = m.Items[i], s.partitions[m.Items[i].TP], true
-		x.state = s.state(x.part, &x.item)
+		x.item, x.part, x.changed = m.Items[i], s.partitions[m.Items[i].TP], true
+		x.state = s.fetchState(x.part, &x.item)
 		w.bytes += x.state.Bytes
 		if x.part != nil {
 			x.part.watchers = append(x.part.watchers, watcher{w, i})
 		}
 	}
 	s.watches[ev.RequestID] = w
-	s.report(w, out)
+	s.reportWatch(w, out)
 }
 
-// state is what a fetch finds at one partition now.
-func (s *Shard) state(p *partition, item *event.ShardFetchItem) event.ShardFetchState {
+// fetchState returns what a consumer fetch would find in p, which may be nil.
+func (s *Shard) fetchState(p *partition, item *event.ShardFetchItem) event.ShardFetchState {
 	st := event.ShardFetchState{
-		Index: item.Index, HighWatermark: -1, LogStart: -1, Leader: nobody(),
+		Index: item.Index, HighWatermark: -1, LogStart: -1, Leader: unknownLeader(),
 	}
 	if p == nil {
-		st.Code = elsewhere
+		st.Code = codeNotHosted
 		return st
 	}
 	log := p.log.Log()
@@ -66,41 +66,42 @@ func (s *Shard) state(p *partition, item *event.ShardFetchItem) event.ShardFetch
 	if mutant.Enabled(mutant.ReadUncommitted) {
 		st.HighWatermark = log.End()
 	}
-	switch st.Code = answers(p, item.CurrentEpoch, item.Near); {
+	switch st.Code = checkReadable(p, item.CurrentEpoch, item.Near); {
 	case st.Code != event.CodeNone:
 		st.Leader = p.replica.LeaderHint()
 	case p.replica.Role() == replica.Follower:
-		s.followed(p, item, &st)
+		s.followerFetchState(p, item, &st)
 		return st
 	case damagedAt(p, item.Offset):
 		st.Code = event.CodeKafkaStorageError
 	case item.Offset < log.Start():
 		st.Code = event.CodeOffsetOutOfRange
 	case item.LastFetchedEpoch >= 0:
-		part(p, item.LastFetchedEpoch, item.Offset, &st)
+		checkDivergence(p, item.LastFetchedEpoch, item.Offset, &st)
 	}
 	switch {
 	case st.Code != event.CodeNone || st.Diverging:
 	case item.Offset > log.End():
 		st.Code = event.CodeOffsetOutOfRange
 	default:
-		if st.Preferred, st.Elsewhere = s.nearer(p, item); !st.Elsewhere {
+		if st.Preferred, st.Elsewhere = s.preferredReadReplica(p, item); !st.Elsewhere {
 			st.Bytes = log.BytesBetween(item.Offset, st.HighWatermark)
 		}
 	}
 	return st
 }
 
-// damagedAt reports whether offset lies where the log of p is damaged, or behind it: whatever is said of such a place but
-// that it is damaged would move a consumer past records that were acknowledged.
+// damagedAt reports whether offset is in or after the first damaged range of p. Such offsets must get a storage
+// error: any other response could move a consumer past acknowledged records.
 func damagedAt(p *partition, offset int64) bool {
 	d := p.log.Damaged()
 	return len(d) > 0 && offset >= d[0].From
 }
 
-// leads reports whether p may serve a client that believes in the given leader epoch. Who asks somebody that leads no more is told so,
-// rather than that its epoch is over: not every client follows the hint there (KIP-951).
-func leads(p *partition, current int32) event.Code {
+// checkLeader returns CodeNone if p is the leader for a client whose leader epoch is current. A former leader returns
+// NOT_LEADER_OR_FOLLOWER rather than FENCED_LEADER_EPOCH, because not every client follows the leader hint on the
+// latter (KIP-951).
+func checkLeader(p *partition, current int32) event.Code {
 	code := p.replica.CheckEpoch(current)
 	if p.replica.Role() != replica.Leader && code != event.CodeUnknownLeaderEpoch {
 		return event.CodeNotLeaderOrFollower
@@ -108,72 +109,72 @@ func leads(p *partition, current int32) event.Code {
 	return code
 }
 
-// look brings the watches of p up to date.
-func (s *Shard) look(p *partition) {
+// refreshWatches recomputes the state of every watch on p.
+func (s *Shard) refreshWatches(p *partition) {
 	for _, at := range p.watchers {
-		s.update(at.w, at.i, s.state(p, &at.w.items[at.i].item))
+		s.updateWatch(at.w, at.i, s.fetchState(p, &at.w.items[at.i].item))
 	}
 }
 
-// orphan tells the watches of p that it is gone.
-func (s *Shard) orphan(p *partition) {
+// detachWatches updates the watches on p after it has been removed.
+func (s *Shard) detachWatches(p *partition) {
 	for _, at := range p.watchers {
 		at.w.items[at.i].part = nil
-		s.update(at.w, at.i, s.state(nil, &at.w.items[at.i].item))
+		s.updateWatch(at.w, at.i, s.fetchState(nil, &at.w.items[at.i].item))
 	}
 	p.watchers = nil
 }
 
-// update notes the state of one item of a watch.
-func (s *Shard) update(w *watch, i int, st event.ShardFetchState) {
+// updateWatch sets the state of item i and marks the watch as changed.
+func (s *Shard) updateWatch(w *watch, i int, st event.ShardFetchState) {
 	x := &w.items[i]
 	if st == x.state {
 		return
 	}
 	w.bytes += st.Bytes - x.state.Bytes
 	w.failed = w.failed || st.Code != event.CodeNone && st.Code != x.state.Code || st.Diverging && !x.state.Diverging
-	x.state, x.news = st, true
+	x.state, x.changed = st, true
 	if !w.listed {
 		w.listed = true
-		s.changed = append(s.changed, w)
+		s.changedWatches = append(s.changedWatches, w)
 	}
 }
 
-// tell reports to each watch that changed in a way that could end its wait.
-func (s *Shard) tell(out *event.Buf) {
-	for _, w := range s.changed {
+// reportChangedWatches reports each watch whose change could complete its fetch.
+func (s *Shard) reportChangedWatches(out *event.Buf) {
+	for _, w := range s.changedWatches {
 		w.listed = false
-		if w.failed || w.bytes > w.told && w.bytes >= w.min {
-			s.report(w, out)
+		if w.failed || w.bytes > w.reportedBytes && w.bytes >= w.min {
+			s.reportWatch(w, out)
 		}
 	}
-	clear(s.changed)
-	s.changed = s.changed[:0]
+	clear(s.changedWatches)
+	s.changedWatches = s.changedWatches[:0]
 }
 
-// report sends what is new since the last report: everything, the first time.
-func (s *Shard) report(w *watch, out *event.Buf) {
+// reportWatch sends the items that changed since the last report. The first report has all items.
+func (s *Shard) reportWatch(w *watch, out *event.Buf) {
 	m := &event.ShardState{}
 	for i := range w.items {
-		if x := &w.items[i]; x.news {
+		if x := &w.items[i]; x.changed {
 			m.Items = append(m.Items, x.state)
-			x.news = false
+			x.changed = false
 		}
 	}
-	w.told, w.failed = w.bytes, false
+	w.reportedBytes, w.failed = w.bytes, false
 	out.SendMachine(w.from, w.requestID, m)
 }
 
-// unwatch ends the watch of a ticket, if there is one.
+// unwatch ends the watch of a request, if it has one.
 func (s *Shard) unwatch(t event.RequestID) {
 	if w := s.watches[t]; w != nil {
 		delete(s.watches, t)
-		s.forget(w)
+		s.unlinkWatch(w)
 	}
 }
 
-// forget takes a watch away from its partitions and from those that have something to tell.
-func (s *Shard) forget(w *watch) {
+// unlinkWatch removes w from its partitions and from the list of changed watches.
+func (s *Shard) unlinkWatch(w *watch) {
 	for i := range w.items {
 		p := w.items[i].part
 		if p == nil {
@@ -186,6 +187,6 @@ func (s *Shard) forget(w *watch) {
 		p.watchers = p.watchers[:last]
 	}
 	if w.listed {
-		s.changed = slices.DeleteFunc(s.changed, func(c *watch) bool { return c == w })
+		s.changedWatches = slices.DeleteFunc(s.changedWatches, func(c *watch) bool { return c == w })
 	}
 }

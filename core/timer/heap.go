@@ -2,11 +2,10 @@ package timer
 
 import "github.com/highwater-log/highwater/core/event"
 
-// Heap holds the deadlines of many things, each known by a key that is unique among those in the heap. The zero value
-// is empty.
+// Heap is a min-heap of deadlines with unique keys. The zero value is empty.
 type Heap struct {
 	items []item
-	place map[uint64]int // key -> index in items
+	index map[uint64]int // key -> index in items
 }
 
 type item struct {
@@ -16,19 +15,19 @@ type item struct {
 
 func (a item) before(b item) bool { return a.at < b.at || a.at == b.at && a.key < b.key }
 
-// Len counts the keys.
+// Len returns the number of armed keys.
 func (h *Heap) Len() int { return len(h.items) }
 
-// Set arms key for the time at, in place of what it was armed for. Never disarms it.
+// Set sets or replaces the deadline of key. event.Never cancels it.
 func (h *Heap) Set(key uint64, at event.Time) {
 	if at == event.Never {
 		h.Cancel(key)
 		return
 	}
-	if h.place == nil {
-		h.place = make(map[uint64]int)
+	if h.index == nil {
+		h.index = make(map[uint64]int)
 	}
-	i, ok := h.place[key]
+	i, ok := h.index[key]
 	if !ok {
 		i = len(h.items)
 		h.items = append(h.items, item{})
@@ -39,11 +38,11 @@ func (h *Heap) Set(key uint64, at event.Time) {
 
 // Cancel disarms key and reports whether it was armed.
 func (h *Heap) Cancel(key uint64) bool {
-	i, ok := h.place[key]
+	i, ok := h.index[key]
 	if !ok {
 		return false
 	}
-	delete(h.place, key)
+	delete(h.index, key)
 	last := len(h.items) - 1
 	moved := h.items[last]
 	h.items = h.items[:last]
@@ -54,7 +53,7 @@ func (h *Heap) Cancel(key uint64) bool {
 	return true
 }
 
-// Next is the earliest deadline, Never if the heap is empty.
+// Next returns the earliest deadline, or event.Never.
 func (h *Heap) Next() event.Time {
 	if len(h.items) == 0 {
 		return event.Never
@@ -62,7 +61,7 @@ func (h *Heap) Next() event.Time {
 	return h.items[0].at
 }
 
-// Pop takes out the first key that is due at now: by deadline, then by key.
+// Pop removes and returns the first key that is due at now, ordered by deadline and then key.
 func (h *Heap) Pop(now event.Time) (key uint64, ok bool) {
 	if len(h.items) == 0 || h.items[0].at > now {
 		return 0, false
@@ -74,10 +73,10 @@ func (h *Heap) Pop(now event.Time) (key uint64, ok bool) {
 
 func (h *Heap) put(i int, it item) {
 	h.items[i] = it
-	h.place[it.key] = i
+	h.index[it.key] = i
 }
 
-// up moves the item at i towards the root to where it belongs, and tells where that is.
+// up sifts item i towards the root and returns its new index.
 func (h *Heap) up(i int) int {
 	it := h.items[i]
 	for i > 0 {
@@ -92,7 +91,7 @@ func (h *Heap) up(i int) int {
 	return i
 }
 
-// down moves the item at i away from the root to where it belongs.
+// down sifts item i towards the leaves.
 func (h *Heap) down(i int) {
 	it := h.items[i]
 	for {

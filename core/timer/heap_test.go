@@ -12,7 +12,7 @@ func TestHeap_EqualsSortedMap(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var heap Heap
 		model := map[uint64]event.Time{}
-		// pop is the oracle: the least (deadline, key) that is due.
+		// pop returns the model's smallest due (deadline, key).
 		pop := func(now event.Time) (best uint64, ok bool) {
 			for key, at := range model {
 				if at <= now && (!ok || at < model[best] || at == model[best] && key < best) {
@@ -58,7 +58,7 @@ func TestHeap_EqualsSortedMap(t *testing.T) {
 	})
 }
 
-// Cancelling moves the last item into the gap: from another branch it may belong above the gap, not below.
+// Cancel moves the last item into the gap. If it comes from another subtree, it may have to sift up.
 func TestHeap_CancelMovesUpToo(t *testing.T) {
 	var heap Heap
 	for key, at := range []event.Time{1, 10, 2, 11, 12, 3, 4} {
@@ -67,10 +67,10 @@ func TestHeap_CancelMovesUpToo(t *testing.T) {
 	heap.Cancel(3)
 	for i, it := range heap.items {
 		if parent := heap.items[max(i-1, 0)/2]; i > 0 && it.before(parent) {
-			t.Errorf("key %d, due at %d, lies below key %d, due at %d", it.key, it.at, parent.key, parent.at)
+			t.Errorf("key %d (deadline %d) is a child of key %d (deadline %d)", it.key, it.at, parent.key, parent.at)
 		}
-		if heap.place[it.key] != i {
-			t.Errorf("key %d is said to lie at %d, not %d", it.key, heap.place[it.key], i)
+		if heap.index[it.key] != i {
+			t.Errorf("key %d is indexed at %d, want %d", it.key, heap.index[it.key], i)
 		}
 	}
 }

@@ -6,23 +6,22 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// mostLanes bounds the waits that have a lane of their own.
-const mostLanes = 8
+// maxLanes limits the distinct durations that get their own queue.
+const maxLanes = 8
 
-// Lanes holds the deadlines of very many things that nearly all end long before, and that mostly wait equally long: clients
-// have few timeouts. Things of one wait stand in one lane in the order in which they came, which is the order of their
-// deadlines; who is no longer waiting is passed over when he comes to the front. So a thing costs no more than its place in a
-// list, and nothing is looked up. The zero value is empty but for Waits, which must be set.
+// Lanes holds request timeouts, which are numerous, rarely fire and use few distinct durations. Each duration has a
+// FIFO queue (a lane), in which arrival order is deadline order. Completed values are skipped when they reach the
+// front, so neither insertion nor cancellation needs a lookup. The zero value is ready to use once Pending is set.
 //
-//	wait 30s  [ gone ][ gone ][ 12.1s ][ gone ][ 12.2s ] <- Set
+//	wait 30s  [ done ][ done ][ 12.1s ][ done ][ 12.2s ] <- Set
 //	wait  1s  [  3.4s ][  3.5s ]                          Next = 3.4s
-//	others    a Heap, for those who come with a ninth wait
+//	overflow  a Heap, for durations beyond the first eight
 type Lanes[T any] struct {
-	Waits  func(T) bool // says whether a thing still waits
-	lanes  []lane[T]
-	others Heap
-	keyed  map[uint64]T // those in others
-	key    uint64
+	Pending  func(T) bool // reports whether a value is still waiting
+	lanes    []lane[T]
+	overflow Heap
+	keyed    map[uint64]T // values in overflow
+	key      uint64
 }
 
 type lane[T any] struct {
@@ -33,67 +32,67 @@ type lane[T any] struct {
 
 type laneItem[T any] struct {
 	at    event.Time
-	thing T
+	value T
 }
 
-// Set has thing come out at the deadline at, which is that of a wait begun about now, unless it no longer waits then. Never is
-// no deadline. A key that is not 0 is to be given to Cancel when thing stops waiting.
-func (l *Lanes[T]) Set(thing T, wait, at event.Time) (key uint64) {
+// Set schedules value for the deadline at, which should be about now + wait. event.Never schedules nothing. If the
+// returned key is not 0, the caller must pass it to Cancel when value stops waiting.
+func (l *Lanes[T]) Set(value T, wait, at event.Time) (key uint64) {
 	if at == event.Never {
 		return 0
 	}
 	for i := range l.lanes {
 		if l.lanes[i].wait == wait {
-			l.lanes[i].add(at, thing)
+			l.lanes[i].add(at, value)
 			return 0
 		}
 	}
-	if len(l.lanes) < mostLanes {
+	if len(l.lanes) < maxLanes {
 		l.lanes = append(l.lanes, lane[T]{wait: wait})
-		l.lanes[len(l.lanes)-1].add(at, thing)
+		l.lanes[len(l.lanes)-1].add(at, value)
 		return 0
 	}
 	if l.keyed == nil {
 		l.keyed = make(map[uint64]T)
 	}
 	l.key++
-	l.keyed[l.key] = thing
-	l.others.Set(l.key, at)
+	l.keyed[l.key] = value
+	l.overflow.Set(l.key, at)
 	return l.key
 }
 
-// Cancel takes out what Set gave a key for.
+// Cancel removes the value for a key returned by Set. Key 0 is ignored.
 func (l *Lanes[T]) Cancel(key uint64) {
 	if key != 0 {
 		delete(l.keyed, key)
-		l.others.Cancel(key)
+		l.overflow.Cancel(key)
 	}
 }
 
-// add puts a thing behind those with the same or an earlier deadline.
-func (l *lane[T]) add(at event.Time, thing T) {
+// add inserts value after those with the same or an earlier deadline.
+func (l *lane[T]) add(at event.Time, value T) {
 	if l.head > 64 && l.head > len(l.list)/2 {
 		n := copy(l.list, l.list[l.head:])
 		clear(l.list[n:])
 		l.list, l.head = l.list[:n], 0
 	}
-	l.list = append(l.list, laneItem[T]{at, thing})
+	l.list = append(l.list, laneItem[T]{at, value})
 	n := len(l.list) - 1
 	if n == l.head || l.list[n-1].at <= at {
 		return
 	}
-	// It comes from elsewhere, where the clock was read earlier: behind it are those of a turn or two.
+	// The deadline came from another worker's slightly older clock reading, so only a few items have to move.
 	waiting := l.list[l.head:n]
 	i := l.head + sort.Search(len(waiting), func(i int) bool { return waiting[i].at > at })
 	copy(l.list[i+1:], l.list[i:n])
-	l.list[i] = laneItem[T]{at, thing}
+	l.list[i] = laneItem[T]{at, value}
 }
 
-// first is the earliest deadline of a lane of which the thing still waits, Never for none.
+// first drops completed values from the front of lane i and returns its earliest deadline, or event.Never.
 func (l *Lanes[T]) first(i int) event.Time {
 	x := &l.lanes[i]
 	for x.head < len(x.list) {
-		if l.Waits(x.list[x.head].thing) {
+		if l.Pending(x.list[x.head].value) {
 			return x.list[x.head].at
 		}
 		x.list[x.head] = laneItem[T]{}
@@ -103,35 +102,35 @@ func (l *Lanes[T]) first(i int) event.Time {
 	return event.Never
 }
 
-// Next is the earliest deadline of something that still waits, Never for none.
+// Next returns the earliest deadline of a pending value, or event.Never.
 func (l *Lanes[T]) Next() event.Time {
-	next := l.others.Next()
+	next := l.overflow.Next()
 	for i := range l.lanes {
 		next = min(next, l.first(i))
 	}
 	return next
 }
 
-// Pop takes out a thing that is due at now: by deadline, then by lane.
-func (l *Lanes[T]) Pop(now event.Time) (thing T, ok bool) {
+// Pop removes and returns a value that is due at now, ordered by deadline and then lane.
+func (l *Lanes[T]) Pop(now event.Time) (value T, ok bool) {
 	best, at := -1, event.Never
 	for i := range l.lanes {
 		if first := l.first(i); first < at {
 			best, at = i, first
 		}
 	}
-	if l.others.Next() < at {
-		key, due := l.others.Pop(now)
-		thing = l.keyed[key]
+	if l.overflow.Next() < at {
+		key, due := l.overflow.Pop(now)
+		value = l.keyed[key]
 		delete(l.keyed, key)
-		return thing, due
+		return value, due
 	}
 	if best < 0 || at > now {
-		return thing, false
+		return value, false
 	}
 	x := &l.lanes[best]
-	thing = x.list[x.head].thing
+	value = x.list[x.head].value
 	x.list[x.head] = laneItem[T]{}
 	x.head++
-	return thing, true
+	return value, true
 }

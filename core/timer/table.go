@@ -6,13 +6,13 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// ID names one timer of an owner: a small number from the owner's own enumeration, from 0.
+// ID identifies a timer in a Table. The owner numbers its timers from 0.
 type ID uint8
 
 // Table holds the deadlines of one owner, one per id. The zero value has none set.
 type Table struct{ at []event.Time }
 
-// Set arms the timer id for the time at, in place of what it was armed for.
+// Set sets or replaces the deadline of timer id.
 func (t *Table) Set(id ID, at event.Time) {
 	for len(t.at) <= int(id) {
 		t.at = append(t.at, event.Never)
@@ -20,7 +20,7 @@ func (t *Table) Set(id ID, at event.Time) {
 	t.at[id] = at
 }
 
-// SetEarlier arms the timer id for the time at unless it is due before.
+// SetEarlier is like Set, but keeps an existing earlier deadline.
 func (t *Table) SetEarlier(id ID, at event.Time) { t.Set(id, min(at, t.At(id))) }
 
 // Clear disarms the timer id.
@@ -30,7 +30,7 @@ func (t *Table) Clear(id ID) {
 	}
 }
 
-// At is when the timer id is due, Never if it is not armed.
+// At returns the deadline of timer id, or event.Never.
 func (t *Table) At(id ID) event.Time {
 	if int(id) >= len(t.at) {
 		return event.Never
@@ -38,7 +38,7 @@ func (t *Table) At(id ID) event.Time {
 	return t.at[id]
 }
 
-// Next is when the first timer is due, Never if none is armed.
+// Next returns the earliest deadline, or event.Never.
 func (t *Table) Next() event.Time {
 	next := event.Never
 	for _, at := range t.at {
@@ -47,9 +47,9 @@ func (t *Table) Next() event.Time {
 	return next
 }
 
-// Due yields the timers that are due at now, by deadline and then by id, each cleared before it is yielded, so that the
-// body may arm it again. Deadlines never go back within one Due: a timer that the body arms at or before the one at
-// hand waits for the next call, and Next tells of it. So a loop that re-arms in the past still ends.
+// Due yields the timers that are due at now, ordered by deadline and then ID. Each is cleared first, so the loop body
+// may rearm it. A timer rearmed at or before the current position in that order waits for the next call, so the loop
+// always terminates.
 func (t *Table) Due(now event.Time) iter.Seq[ID] {
 	return func(yield func(ID) bool) {
 		first := true

@@ -45,8 +45,9 @@ func TestTable_SetEarlierKeepsTheEarlier(t *testing.T) {
 	}
 }
 
-// A periodic timer that is late catches up within one call; one that is armed at or before the one at hand waits.
-func TestTable_DueEndsThoughTheBodyArmsAnew(t *testing.T) {
+// A late periodic timer catches up within one call. A timer rearmed at or before its current deadline waits for the
+// next.
+func TestTable_DueTerminatesWhenRearmed(t *testing.T) {
 	var table Table
 	table.Set(0, 10)
 	var at []event.Time
@@ -67,7 +68,7 @@ func TestTable_DueEndsThoughTheBodyArmsAnew(t *testing.T) {
 			table.Set(id, again)
 		}
 		if n != 1 || table.Next() != again {
-			t.Errorf("armed anew for %d, it fired %d times in one call, next %d", again, n, table.Next())
+			t.Errorf("rearmed for %d: fired %d times in one call, want 1; next %d", again, n, table.Next())
 		}
 	}
 }

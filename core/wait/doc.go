@@ -1,29 +1,27 @@
-// Package wait is the purgatory: requests that cannot be answered yet, each until its conditions hold, its deadline
-// passes or its connection closes.
+// Package wait implements a request purgatory, like Kafka's. It holds each request until its conditions are met, its
+// deadline passes or its connection closes.
 //
-//	Park(ticket, deadline, payload, needs)
+//	Park(request ID, deadline, payload, conditions)
 //	    |
-//	    v              partition a: (offset 10, req 1) (offset 12, req 3)        <- Reach(a, 11): req 1's need is met
-//	  Room[T]          partition b: (offset 40, req 1)                           <- Fail(b): req 1's need will never be
-//	    |              deadlines:   (3ms, req 2) (8ms, req 1) (never, req 3)     <- Expire(now)
-//	    |              connections: c7: req 1, req 2                             <- Drop(c7)
+//	    v          partition a: (offset 10, req 1) (offset 12, req 3)    <- Reach(a, 11)
+//	Purgatory[T]   partition b: (offset 40, req 1)                       <- Fail(b)
+//	    |          deadlines:   (3ms, req 2) (8ms, req 1)                <- Expire(now)
+//	    |          connections: c7: req 1, req 2                         <- Drop(c7)
 //	    v
-//	Met (one need)  or  Left (the whole request): the owner answers
+//	Resolved (one condition) or Removed (the whole request); the caller responds
 //
-// A need is "partition p is committed up to offset x". A produce request with acks=all has one per partition. A request
-// without needs waits to be told: a long poll, a join, a topic that is being created; Take ends it.
+// A condition is "partition p is committed up to offset x". A request without conditions, such as a long poll, waits
+// until the caller removes it with Take.
 //
-// The life of an acks=all produce: its owner appends the batches, parks the request with the offsets behind them, and
-// on every move of a high watermark calls Reach. Each Met names one need whose result the owner fills in; the one with
-// Last set was the request's final need: it has left the room, and is answered. At the deadline Expire gives it back
-// with the needs that are still unmet, which are answered as timed out.
+// For an acks=all produce, for example, a caller parks the request with one condition per partition and calls Reach
+// whenever a high watermark advances. It responds when a result has Last set, or when Expire returns the request with
+// its unmet conditions.
 //
-// Laws:
+// Invariants:
 //
-//	W-1  A ticket is parked at most once at a time, and leaves exactly once.
-//	W-2  What comes out of one call comes out in the order of parking; deadlines come out by time first.
-//	     (by construction)
-//	W-3  A need is met, failed, or named as unmet when its request leaves: one of these, once.
+//	W-1  A request ID is parked at most once at a time, and is removed exactly once.
+//	W-2  Each call returns its results in parking order; Expire orders by deadline first. (by construction)
+//	W-3  Each condition is reported exactly once: as met, as failed, or as unmet when its request is removed.
 //
-// It sends nothing, knows no clock, and does not look at the payload.
+// The package sends no messages, reads no clock and does not inspect payloads.
 package wait

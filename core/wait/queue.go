@@ -7,41 +7,43 @@ import (
 	"github.com/highwater-log/highwater/core/invariant"
 )
 
-// place is one open need in the queue of its partition.
-type place struct {
+// queueEntry is an unresolved condition in its partition's queue.
+type queueEntry struct {
 	offset int64
-	seq    uint64 // of the guest
-	need   int    // index among the guest's needs
+	seq    uint64 // waiter.seq
+	index  int    // index in waiter.conditions
 }
 
-func byOffset(a, b place) int { return cmp.Or(cmp.Compare(a.offset, b.offset), byParking(a, b)) }
+func byOffset(a, b queueEntry) int { return cmp.Or(cmp.Compare(a.offset, b.offset), byParking(a, b)) }
 
-func byParking(a, b place) int { return cmp.Or(cmp.Compare(a.seq, b.seq), cmp.Compare(a.need, b.need)) }
-
-// queue holds the open needs of one partition by offset. Appends come in offset order, so adding is nearly always at
-// the end, and what is met is always at the front.
-type queue struct{ places []place }
-
-func (q *queue) add(p place) {
-	at, _ := slices.BinarySearchFunc(q.places, p, byOffset)
-	q.places = slices.Insert(q.places, at, p)
+func byParking(a, b queueEntry) int {
+	return cmp.Or(cmp.Compare(a.seq, b.seq), cmp.Compare(a.index, b.index))
 }
 
-func (q *queue) remove(p place) {
-	at, found := slices.BinarySearchFunc(q.places, p, byOffset)
+// queue holds one partition's unresolved conditions, sorted by offset. Entries are almost always added at the back
+// and resolved from the front.
+type queue struct{ entries []queueEntry }
+
+func (q *queue) add(p queueEntry) {
+	at, _ := slices.BinarySearchFunc(q.entries, p, byOffset)
+	q.entries = slices.Insert(q.entries, at, p)
+}
+
+func (q *queue) remove(p queueEntry) {
+	at, found := slices.BinarySearchFunc(q.entries, p, byOffset)
 	if !found {
-		invariant.Violated("W-3: need %d of guest %d is not in its queue", p.need, p.seq)
+		invariant.Violated("W-3: condition %d of waiter %d is not in its queue", p.index, p.seq)
 	}
-	q.places = slices.Delete(q.places, at, at+1)
+	q.entries = slices.Delete(q.entries, at, at+1)
 }
 
-// take moves the places up to offset from the queue to dst.
-func (q *queue) take(dst []place, offset int64) []place {
+// take moves the entries at or below offset to dst.
+func (q *queue) take(dst []queueEntry, offset int64) []queueEntry {
 	n := 0
-	for n < len(q.places) && q.places[n].offset <= offset {
+	for n < len(q.entries) && q.entries[n].offset <= offset {
 		n++
 	}
-	dst = append(dst, q.places[:n]...)
-	q.places = slices.Delete(q.places, 0, n)
+	dst = append(dst, q.entries[:n]...)
+	q.entries = slices.Delete(q.entries, 0, n)
 	return dst
 }

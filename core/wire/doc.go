@@ -1,5 +1,5 @@
-// Package wire is Kafka's primitive encoding, as the metadata log and the internal topics need it: flexible versions
-// only.
+// Package wire implements Kafka's primitive encodings (flexible versions only) for the metadata log and internal
+// topics.
 //
 //	int8 .. int64, uint16, uint32   big-endian
 //	bool                            one byte, 0 or 1
@@ -9,12 +9,11 @@
 //	uuid                            16 bytes
 //	tagged fields                   uvarint count; each: uvarint tag (ascending), uvarint size, content
 //
-// Reader refuses what a writer of this encoding never writes: a varint that is longer than it need be, a bool of 2,
-// tags out of order, content that runs past the end. Its error is sticky: after the first, every read yields zero
-// values and every count is 0, so a decoder checks once, at the end.
+// Reader is strict: it rejects non-minimal varints, bools other than 0 and 1, unsorted tags and lengths beyond the
+// input. Errors are sticky and later reads return zero, so a decoder needs only one check at the end.
 //
-// The budget is the input itself: a count is believed only as far as so many elements could lie in the bytes that are
-// left. A decoder that allocates what Array returned allocates in proportion to its input, nested arrays included.
+// An array length is accepted only if that many elements could fit in the remaining input. A decoder that allocates
+// by the returned length therefore uses memory proportional to its input, even for nested arrays.
 //
 // Sources: Kafka's protocol guide; KIP-482 (compact types and tagged fields).
 package wire

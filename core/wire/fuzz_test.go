@@ -8,7 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/coretest/fuzz"
 )
 
-// FuzzReader takes one primitive after the other, arrays and tagged fields among them.
+// FuzzReader reads a sequence of primitives, arrays and tagged fields from arbitrary input.
 func FuzzReader(f *testing.F) {
 	f.Add([]byte{1, 2, 3, 'a', 'b', 1, 0, 1, 7})
 	f.Fuzz(func(t *testing.T, p []byte) {

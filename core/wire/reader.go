@@ -6,33 +6,33 @@ import (
 	"iter"
 )
 
-// What a Reader refuses.
+// Errors reported by Reader.
 var (
-	ErrShort   = errors.New("wire: it ends early")
+	ErrShort   = errors.New("wire: unexpected end of data")
 	ErrVarint  = errors.New("wire: varint too long")
 	ErrLength  = errors.New("wire: length runs past the end")
-	ErrNull    = errors.New("wire: null where none may be")
+	ErrNull    = errors.New("wire: unexpected null")
 	ErrBool    = errors.New("wire: bool is neither 0 nor 1")
 	ErrTags    = errors.New("wire: tags out of order")
-	ErrTrailer = errors.New("wire: bytes behind the end")
+	ErrTrailer = errors.New("wire: trailing bytes")
 )
 
-// Reader takes values from the front of its input. The first error stays, and all later reads yield zero values.
+// Reader decodes values from a byte slice. Errors are sticky: after the first, all reads return zero values.
 type Reader struct {
 	p   []byte
 	err error
 }
 
-// NewReader reads p. Bytes and Raw return views of it.
+// NewReader returns a Reader for p. Byte slices that it returns alias p.
 func NewReader(p []byte) *Reader { return &Reader{p: p} }
 
-// Err is the first error, nil so far.
+// Err returns the first error, if any.
 func (r *Reader) Err() error { return r.err }
 
-// Len counts the bytes that are left; 0 after an error.
+// Len returns the number of unread bytes, or 0 after an error.
 func (r *Reader) Len() int { return len(r.p) }
 
-// End is the first error, or ErrTrailer if bytes are left.
+// End returns the first error, or ErrTrailer if unread bytes remain.
 func (r *Reader) End() error {
 	if r.err == nil && len(r.p) > 0 {
 		r.fail(ErrTrailer)
@@ -40,7 +40,7 @@ func (r *Reader) End() error {
 	return r.err
 }
 
-// Fail makes err the reader's error unless it has one: for decoders that refuse a value.
+// Fail sets the reader's error, unless it already has one. Decoders use it to reject a value.
 func (r *Reader) Fail(err error) { r.fail(err) }
 
 func (r *Reader) fail(err error) {
@@ -50,7 +50,7 @@ func (r *Reader) fail(err error) {
 	r.p = nil
 }
 
-// Raw takes n bytes, as a view of the input; nil after an error.
+// Raw reads n bytes, as a view of the input; nil after an error.
 func (r *Reader) Raw(n int) []byte {
 	if r.err != nil {
 		return nil
@@ -64,7 +64,7 @@ func (r *Reader) Raw(n int) []byte {
 	return p
 }
 
-// Int8 takes one byte.
+// Int8 reads one byte.
 func (r *Reader) Int8() int8 {
 	if p := r.Raw(1); p != nil {
 		return int8(p[0])
@@ -72,7 +72,7 @@ func (r *Reader) Int8() int8 {
 	return 0
 }
 
-// Bool takes one byte that is 0 or 1.
+// Bool reads one byte that is 0 or 1.
 func (r *Reader) Bool() bool {
 	b := r.Int8()
 	if b != 0 && b != 1 {
@@ -81,7 +81,7 @@ func (r *Reader) Bool() bool {
 	return b == 1
 }
 
-// Uint16 takes two bytes.
+// Uint16 reads two bytes.
 func (r *Reader) Uint16() uint16 {
 	if p := r.Raw(2); p != nil {
 		return binary.BigEndian.Uint16(p)
@@ -89,10 +89,10 @@ func (r *Reader) Uint16() uint16 {
 	return 0
 }
 
-// Int16 takes two bytes.
+// Int16 reads two bytes.
 func (r *Reader) Int16() int16 { return int16(r.Uint16()) }
 
-// Uint32 takes four bytes.
+// Uint32 reads four bytes.
 func (r *Reader) Uint32() uint32 {
 	if p := r.Raw(4); p != nil {
 		return binary.BigEndian.Uint32(p)
@@ -100,10 +100,10 @@ func (r *Reader) Uint32() uint32 {
 	return 0
 }
 
-// Int32 takes four bytes.
+// Int32 reads four bytes.
 func (r *Reader) Int32() int32 { return int32(r.Uint32()) }
 
-// Int64 takes eight bytes.
+// Int64 reads eight bytes.
 func (r *Reader) Int64() int64 {
 	if p := r.Raw(8); p != nil {
 		return int64(binary.BigEndian.Uint64(p))
@@ -111,28 +111,28 @@ func (r *Reader) Int64() int64 {
 	return 0
 }
 
-// UUID takes 16 bytes.
+// UUID reads 16 bytes.
 func (r *Reader) UUID() (id [16]byte) {
 	copy(id[:], r.Raw(len(id)))
 	return id
 }
 
-// Uvarint takes an unsigned varint of 32 bits.
+// Uvarint reads an unsigned varint of 32 bits.
 func (r *Reader) Uvarint() uint32 { return uint32(r.varint(32)) }
 
-// Varint takes a zigzag varint of 32 bits.
+// Varint reads a zigzag varint of 32 bits.
 func (r *Reader) Varint() int32 {
 	u := uint32(r.varint(32))
 	return int32(u>>1) ^ -int32(u&1)
 }
 
-// Varlong takes a zigzag varint of 64 bits.
+// Varlong reads a zigzag varint of 64 bits.
 func (r *Reader) Varlong() int64 {
 	u := r.varint(64)
 	return int64(u>>1) ^ -int64(u&1)
 }
 
-// varint takes an unsigned varint of at most width bits, in its shortest form.
+// varint reads an unsigned varint of at most width bits, in its shortest form.
 func (r *Reader) varint(width int) uint64 {
 	if r.err != nil {
 		return 0
@@ -154,7 +154,7 @@ func (r *Reader) varint(width int) uint64 {
 	return 0
 }
 
-// CompactBytes takes the bytes, as a view of the input. Null is an error.
+// CompactBytes reads the bytes, as a view of the input. Null is an error.
 func (r *Reader) CompactBytes() []byte {
 	p, null := r.CompactNullableBytes()
 	if null {
@@ -163,22 +163,23 @@ func (r *Reader) CompactBytes() []byte {
 	return p
 }
 
-// CompactNullableBytes takes the bytes, as a view of the input, or null.
+// CompactNullableBytes reads the bytes, as a view of the input, or null.
 func (r *Reader) CompactNullableBytes() (p []byte, null bool) {
 	n, null := r.length()
 	return r.Raw(n), null
 }
 
-// CompactString takes a string. Null is an error.
+// CompactString reads a string. Null is an error.
 func (r *Reader) CompactString() string { return string(r.CompactBytes()) }
 
-// CompactNullableString takes a string or null.
+// CompactNullableString reads a string or null.
 func (r *Reader) CompactNullableString() (s string, null bool) {
 	p, null := r.CompactNullableBytes()
 	return string(p), null
 }
 
-// CompactArray takes the count of an array whose elements have at least size bytes (at least 1). Null is an error.
+// CompactArray reads an array length. size is the minimum encoded size of an element in bytes, and is used to reject
+// impossible lengths. Null is an error.
 func (r *Reader) CompactArray(size int) int {
 	n, null := r.CompactNullableArray(size)
 	if null {
@@ -187,7 +188,7 @@ func (r *Reader) CompactArray(size int) int {
 	return n
 }
 
-// CompactNullableArray takes the count of an array whose elements have at least size bytes (at least 1), or null.
+// CompactNullableArray is like CompactArray, but allows null.
 func (r *Reader) CompactNullableArray(size int) (n int, null bool) {
 	n, null = r.length()
 	if n > len(r.p)/max(size, 1) {
@@ -197,7 +198,7 @@ func (r *Reader) CompactNullableArray(size int) (n int, null bool) {
 	return n, null
 }
 
-// length takes a compact length: no more than what is left, or null. An error counts as empty, not as null.
+// length reads a compact length and checks it against the remaining input. On error it returns (0, false).
 func (r *Reader) length() (n int, null bool) {
 	u := r.Uvarint()
 	if r.err != nil || u == 0 {
@@ -210,13 +211,13 @@ func (r *Reader) length() (n int, null bool) {
 	return int(u) - 1, false
 }
 
-// SkipTags takes tagged fields of which none is known.
+// SkipTags reads and discards the tagged fields.
 func (r *Reader) SkipTags() {
 	r.Tags()(func(uint32, *Reader) bool { return true })
 }
 
-// Tags takes the tagged fields and yields each with a reader over its content. Tags that the body does not know it
-// leaves alone; an error of the content's reader becomes r's.
+// Tags yields each tagged field with a reader for its content. The caller may ignore unknown tags. An error in a
+// field's reader propagates to r.
 func (r *Reader) Tags() iter.Seq2[uint32, *Reader] {
 	return func(yield func(uint32, *Reader) bool) {
 		wanted := true

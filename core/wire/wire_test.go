@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Encodings that are known from Kafka's protocol guide, byte by byte.
+// Encodings from Kafka's protocol guide.
 func TestWriter_KnownBytes(t *testing.T) {
 	for _, c := range []struct {
 		name  string
@@ -38,7 +38,7 @@ func TestWriter_KnownBytes(t *testing.T) {
 	}
 }
 
-func TestReader_Refuses(t *testing.T) {
+func TestReader_RejectsMalformedInput(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		read func(*Reader)
@@ -90,7 +90,7 @@ func TestReader_FailKeepsTheFirst(t *testing.T) {
 	}
 }
 
-// A body that leaves the loop early leaves the reader behind all tags, each of them still checked.
+// Breaking out of the loop still consumes and validates the remaining tags.
 func TestReader_TagsAreReadToTheEnd(t *testing.T) {
 	in := []byte{2, 1, 1, 42, 4, 2, 8, 8, 99}
 	r := NewReader(in)
@@ -109,11 +109,11 @@ func TestReader_TagsAreReadToTheEnd(t *testing.T) {
 		break
 	}
 	if !errors.Is(bad.Err(), ErrTags) {
-		t.Errorf("tags behind a break: %v", bad.Err())
+		t.Errorf("after break: got %v, want ErrTags", bad.Err())
 	}
 }
 
-// A value is one thing that can be written and read back.
+// value pairs a write with a read that checks it.
 type value struct {
 	write func(*Writer)
 	same  func(*Reader) bool
@@ -169,7 +169,7 @@ func TestRoundTrip(t *testing.T) {
 		}
 		p, ok := bytes.CutPrefix(w.Bytes(), []byte("dst"))
 		if !ok {
-			t.Fatal("the writer lost what was there")
+			t.Fatal("writer dropped the existing prefix")
 		}
 		r := NewReader(p)
 		for i, v := range vs {
@@ -183,7 +183,7 @@ func TestRoundTrip(t *testing.T) {
 		cut := rapid.IntRange(0, len(p)).Draw(t, "cut")
 		r = NewReader(p[:cut])
 		for _, v := range vs {
-			v.same(r) // it may differ; what counts is that End tells
+			v.same(r) // only the error from End matters
 		}
 		if r.End() == nil && cut < len(p) {
 			t.Fatalf("%d of %d bytes were read without an error", cut, len(p))

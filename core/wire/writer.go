@@ -5,16 +5,16 @@ import (
 	"slices"
 )
 
-// Writer appends values to a byte slice. What it writes, Reader reads.
+// Writer appends encoded values to a byte slice.
 type Writer struct{ p []byte }
 
-// NewWriter appends to dst, which may be nil.
+// NewWriter returns a Writer that appends to dst, which may be nil.
 func NewWriter(dst []byte) *Writer { return &Writer{p: dst} }
 
-// Bytes is dst with everything that was written.
+// Bytes returns dst with all written values appended.
 func (w *Writer) Bytes() []byte { return w.p }
 
-// Raw writes p as it is.
+// Raw writes p without a length prefix.
 func (w *Writer) Raw(p []byte) { w.p = append(w.p, p...) }
 
 // Int8 writes one byte.
@@ -89,8 +89,7 @@ type Tag struct {
 	Data   []byte
 }
 
-// Tags writes tagged fields, in ascending order whatever theirs was; without any it writes the empty list. Numbers must
-// differ.
+// Tags writes a possibly empty list of tagged fields, sorted by number. The numbers must be distinct.
 func (w *Writer) Tags(tags ...Tag) {
 	w.Uvarint(uint32(len(tags)))
 	if !slices.IsSortedFunc(tags, byNumber) {

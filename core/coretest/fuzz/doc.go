@@ -1,21 +1,19 @@
-// Package fuzz is the law for decoders of foreign bytes: what disks and sockets hand over, files that people write, and
-// command lines. Fuzz targets of all packages call it; nothing that is shipped does.
+// Package fuzz provides the checks shared by all fuzz targets for decoders of untrusted input: disk contents, network
+// data, configuration files and command lines. Only tests import it.
 //
-//	                +--> an error that says what is wrong
+//	                +--> a descriptive error
 //	input --Decode--+
 //	                +--> a value --Encode--> bytes --Decode--> the same value
 //
-// Laws:
+// Invariants:
 //
-//	Z-1  Any input is decoded or refused. No decoder panics, and none lets foreign bytes break a law of its package.
-//	Z-2  Decoding takes at most so many bytes of memory for each byte of input, and a constant beside them.
-//	Z-3  What decodes, is encoded and decoded again, is the same.
+//	Z-1  Every input is decoded or rejected. No input causes a panic or an invariant violation.
+//	Z-2  Decoding allocates at most a constant plus a fixed multiple of the input size.
+//	Z-3  A decoded value is unchanged by encoding and decoding it again.
 //
-// The target of a decoder is a Decoder value and its seeds, which real encoders make:
+// A fuzz target consists of a Decoder and seeds produced by the real encoder:
 //
-//	f.Fuzz(func(t *testing.T, p []byte) { hardState.Judge(t, p) })
+//	f.Fuzz(func(t *testing.T, p []byte) { hardState.Check(t, p) })
 //
-// What it does not judge is time: a test must not depend on how busy its machine is.
-//
-// Start reading at decoder.go. docs/testing/fuzzing.md lists the targets.
+// Running time is not checked, because it depends on machine load. docs/testing/fuzzing.md lists the targets.
 package fuzz

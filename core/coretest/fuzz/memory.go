@@ -1,52 +1,52 @@
 package fuzz
 
 import (
-	"runtime"         //pure:ok what decoders take is measured, in tests alone
-	"runtime/metrics" //pure:ok likewise
+	"runtime"         //pure:ok what decoders take is measured, test-only code
+	"runtime/metrics" //pure:ok test-only code
 )
 
-// Memory is what a decoder may take, in bytes of the heap: PerByte for each byte of its input, and Floor whatever the input is. Zero
-// stands for the default, 64 and 64 KiB.
+// Memory limits a decoder's heap allocation to Floor + PerByte * input size, in bytes. Zero fields default to 64 KiB
+// and 64 respectively.
 type Memory struct{ PerByte, Floor int }
 
 const (
-	usualPerByte = 64
-	usualFloor   = 64 << 10
-	// tries is how often decode may run until it is found to keep to its bounds.
+	defaultPerByte = 64
+	defaultFloor   = 64 << 10
+	// tries is the maximum number of exact measurements.
 	tries = 10
 )
 
-// Judge runs decode, which decodes an input of so many bytes, and fails t if it takes too much memory. It may run it
-// again: the runtime counts what the whole process takes, so only the least of several runs says what decode took. What
-// is taken once, such as tables and pools, does not count either.
+// Check runs decode, whose input has size bytes, and fails t if it allocates too much. It may run decode several
+// times and use the minimum, which excludes other goroutines and one-time initialization.
 func (m Memory) Judge(t T, size int, decode func()) {
 	t.Helper()
-	allowed := m.of(size)
-	if roughly(decode) <= allowed {
+	allowed := m.limit(size)
+	if approxAllocs(decode) <= allowed {
 		return
 	}
-	least := exactly(decode)
+	least := exactAllocs(decode)
 	for n := 1; n < tries && least > allowed; n++ {
-		least = min(least, exactly(decode))
+		least = min(least, exactAllocs(decode))
 	}
 	if least > allowed {
-		t.Fatalf("Z-2: %d bytes of memory for %d bytes of input, where %d are allowed", least, size, allowed)
+		t.Fatalf("Z-2: allocated %d bytes for %d bytes of input, want at most %d", least, size, allowed)
 	}
 }
 
-// of is what an input of so many bytes may take.
-func (m Memory) of(size int) uint64 {
+// limit returns the bytes allowed for an input of the given size.
+func (m Memory) limit(size int) uint64 {
 	if m.PerByte == 0 {
-		m.PerByte = usualPerByte
+		m.PerByte = defaultPerByte
 	}
 	if m.Floor == 0 {
-		m.Floor = usualFloor
+		m.Floor = defaultFloor
 	}
 	return uint64(m.PerByte)*uint64(size) + uint64(m.Floor)
 }
 
-// roughly is what f takes, give or take the small objects of one span: in microseconds, where exactly stops the world.
-func roughly(f func()) uint64 {
+// approxAllocs returns the bytes allocated during f, to within a span of small objects. Unlike exactAllocs, it does
+// not stop the world.
+func approxAllocs(f func()) uint64 {
 	taken := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}
 	metrics.Read(taken)
 	before := taken[0].Value.Uint64()
@@ -55,8 +55,8 @@ func roughly(f func()) uint64 {
 	return taken[0].Value.Uint64() - before
 }
 
-// exactly is what f takes, and whoever else is running.
-func exactly(f func()) uint64 {
+// exactAllocs returns the bytes allocated by the whole process during f.
+func exactAllocs(f func()) uint64 {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	f()

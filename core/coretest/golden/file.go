@@ -2,22 +2,22 @@ package golden
 
 import (
 	"flag"
-	"os" //pure:ok testdata is read, in tests alone
+	"os" //pure:ok testdata is read, test-only code
 )
 
-var update = flag.Bool("update", false, "write the files anew that tests compare with: read the difference") //pure:ok a flag of tests
+var update = flag.Bool("update", false, "rewrite golden files with the current output") //pure:ok test flag
 
-// T is what a comparison needs of a test.
+// T is the subset of testing.TB that File uses.
 type T interface {
 	Helper()
 	Errorf(format string, args ...any)
 	Fatal(args ...any)
 }
 
-// Updating reports whether files are to be written anew.
+// Updating reports whether the -update flag is set.
 func Updating() bool { return *update }
 
-// File fails t unless the file at path holds got. With -update it does afterwards.
+// File fails t unless the file at path equals got. With -update, it writes got to the file instead.
 func File(t T, path, got string) {
 	t.Helper()
 	if *update {
@@ -31,6 +31,6 @@ func File(t T, path, got string) {
 		t.Fatal(err)
 	}
 	if got != string(want) {
-		t.Errorf("%s differs (-update writes it anew); now it says:\n%s", path, got)
+		t.Errorf("%s differs (run with -update to rewrite it); got:\n%s", path, got)
 	}
 }

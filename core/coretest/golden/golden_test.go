@@ -9,16 +9,16 @@ import (
 	"testing"
 )
 
-func TestPlay_SaysWhatIsNewAndKeepsTheRest(t *testing.T) {
+func TestPlay_ReplacesOnlyOutput(t *testing.T) {
 	do := func(words []string) ([]string, error) {
 		if words[0] == "break" {
-			return []string{"broken"}, errors.New("a law")
+			return []string{"broken"}, errors.New("failed")
 		}
 		return words[1:], nil
 	}
 	for _, c := range []struct{ name, script, want, err string }{
-		{"an answer changes", "# two words\nsay a b\n| c\n\nsay\n", "# two words\nsay a b\n| a\n| b\n\nsay\n", ""},
-		{"a law is broken", "break it\n| whole\nsay a\n", "break it\n| broken\n", "break it: a law"},
+		{"output changes", "# two words\nsay a b\n| c\n\nsay\n", "# two words\nsay a b\n| a\n| b\n\nsay\n", ""},
+		{"command fails", "break it\n| whole\nsay a\n", "break it\n| broken\n", "break it: failed"},
 	} {
 		got, err := Play(c.script, do)
 		if got != c.want || (err == nil) != (c.err == "") || err != nil && err.Error() != c.err {
@@ -27,18 +27,18 @@ func TestPlay_SaysWhatIsNewAndKeepsTheRest(t *testing.T) {
 	}
 }
 
-// verdict is a test that may fail.
-type verdict struct{ said []string }
+// recorder is a T that records its failures.
+type recorder struct{ output []string }
 
-func (v *verdict) Helper() {}
-func (v *verdict) Errorf(format string, args ...any) {
-	v.said = append(v.said, fmt.Sprintf(format, args...))
+func (v *recorder) Helper() {}
+func (v *recorder) Errorf(format string, args ...any) {
+	v.output = append(v.output, fmt.Sprintf(format, args...))
 }
-func (v *verdict) Fatal(args ...any) { v.said = append(v.said, fmt.Sprint(args...)) }
+func (v *recorder) Fatal(args ...any) { v.output = append(v.output, fmt.Sprint(args...)) }
 
-func TestFile_IsHeldToWhatWasRead(t *testing.T) {
+func TestFile_ComparesAndUpdates(t *testing.T) {
 	defer func(before bool) { *update = before }(*update)
-	path := filepath.Join(t.TempDir(), "said.txt")
+	path := filepath.Join(t.TempDir(), "output.txt")
 	for _, c := range []struct {
 		update bool
 		got    string
@@ -47,13 +47,13 @@ func TestFile_IsHeldToWhatWasRead(t *testing.T) {
 		{false, "one", "no such file"},
 		{true, "one", ""},
 		{false, "one", ""},
-		{false, "two", "now it says:\ntwo"},
+		{false, "two", "got:\ntwo"},
 	} {
-		v := &verdict{}
+		v := &recorder{}
 		*update = c.update
 		File(v, path, c.got)
-		if said := strings.Join(v.said, "\n"); (said == "") != (c.fails == "") || !strings.Contains(said, c.fails) {
-			t.Errorf("%+v: %q", c, said)
+		if output := strings.Join(v.output, "\n"); (output == "") != (c.fails == "") || !strings.Contains(output, c.fails) {
+			t.Errorf("%+v: %q", c, output)
 		}
 	}
 	if p, err := os.ReadFile(path); err != nil || string(p) != "one" {

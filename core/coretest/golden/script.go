@@ -2,22 +2,22 @@ package golden
 
 import (
 	"fmt"
-	"os" //pure:ok testdata is read, in tests alone
+	"os" //pure:ok testdata is read, test-only code
 	"path/filepath"
 	"strings"
 	"testing"
 )
 
-// Player does one command of a script, its words, and returns what there is to say of it, a line each. An error ends the test.
-type Player func(words []string) (said []string, err error)
+// Player runs one script command, split into words, and returns its output lines. An error fails the test.
+type Player func(words []string) (output []string, err error)
 
-// Scripts walks machines by hand, once for each text in testdata. Each line is a command, and what it did follows it, indented by "| ".
-// A line that begins with "# " is a comment. start makes new machines.
+// Scripts runs each testdata/*.txt file as a subtest, with a new Player from start. A script has one command per
+// line, followed by its expected output on lines prefixed with "| ". Lines starting with "# " are comments.
 func Scripts(t *testing.T, start func(t *testing.T) Player) { ScriptsIn(t, "testdata", start) }
 
-// ScriptsIn does the same for the texts in a folder of testdata: for machines that have other commands.
-func ScriptsIn(t *testing.T, folder string, start func(t *testing.T) Player) {
-	files, err := filepath.Glob(filepath.Join(folder, "*.txt"))
+// ScriptsIn is like Scripts, but reads the scripts from dir.
+func ScriptsIn(t *testing.T, dir string, start func(t *testing.T) Player) {
+	files, err := filepath.Glob(filepath.Join(dir, "*.txt"))
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no scripts: %v", err)
 	}
@@ -36,7 +36,7 @@ func ScriptsIn(t *testing.T, folder string, start func(t *testing.T) Player) {
 	}
 }
 
-// Play does every command of a script, and returns the script with what is said now.
+// Play runs every command in script and returns the script with the actual output in place of the expected output.
 func Play(script string, do Player) (string, error) {
 	var out strings.Builder
 	for line := range strings.Lines(script) {
@@ -49,8 +49,8 @@ func Play(script string, do Player) (string, error) {
 		if len(words) == 0 || words[0] == "#" {
 			continue
 		}
-		said, err := do(words)
-		for _, s := range said {
+		output, err := do(words)
+		for _, s := range output {
 			fmt.Fprintln(&out, "| "+s)
 		}
 		if err != nil {

@@ -8,43 +8,43 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// Disk is a data directory in memory. It loses nothing, and knows no power cut.
+// Disk is an in-memory data directory that never fails or loses data.
 type Disk struct {
 	Files map[event.File][]byte
 	Dirs  map[event.File]bool
 }
 
-// New is an empty directory.
+// New returns an empty disk.
 func New() *Disk { return &Disk{Files: map[event.File][]byte{}, Dirs: map[event.File]bool{}} }
 
-// Clone is a copy of everything.
+// Clone returns a deep copy.
 func (d *Disk) Clone() *Disk {
 	c := New()
-	for f, content := range d.Files { //pure:ok in tests alone
+	for f, content := range d.Files { //pure:ok test-only code
 		c.Files[f] = slices.Clone(content)
 	}
 	maps.Copy(c.Dirs, d.Dirs)
 	return c
 }
 
-// Swap puts the store of a machine, as it is on another disk, in the place of the one that is here.
+// Swap replaces the store of state machine m with a copy of that store from another disk.
 func (d *Disk) Swap(m event.Machine, from *Disk) {
 	of := func(f event.File) bool { return f.Store == m }
 	maps.DeleteFunc(d.Files, func(f event.File, _ []byte) bool { return of(f) })
 	maps.DeleteFunc(d.Dirs, func(f event.File, _ bool) bool { return of(f) })
-	for f, content := range from.Files { //pure:ok in tests alone
+	for f, content := range from.Files { //pure:ok test-only code
 		if of(f) {
 			d.Files[f] = slices.Clone(content)
 		}
 	}
-	for f := range from.Dirs { //pure:ok in tests alone
+	for f := range from.Dirs { //pure:ok test-only code
 		if of(f) {
 			d.Dirs[f] = true
 		}
 	}
 }
 
-// Do executes one disk order and gives its completion.
+// Do executes one disk effect and returns its completion.
 func (d *Disk) Do(e *event.Effect) event.Event {
 	done := event.Event{Kind: event.KindIODone, IO: e.IO}
 	content, exists := d.Files[e.File]
@@ -52,7 +52,7 @@ func (d *Disk) Do(e *event.Effect) event.Event {
 	case event.OpCreateFile:
 		if !exists {
 			d.Files[e.File] = nil
-			d.made(e.File)
+			d.addParents(e.File)
 		}
 	case event.OpAllocateFile:
 		if grow := e.Length - int64(len(content)); grow > 0 {
@@ -107,8 +107,8 @@ func (d *Disk) read(e *event.Effect, content []byte, exists bool, done *event.Ev
 	}
 }
 
-// made notes the directories above f.
-func (d *Disk) made(f event.File) {
+// addParents creates the parent directories of f.
+func (d *Disk) addParents(f event.File) {
 	for dir := f.Dir(); dir != (event.File{}); dir = dir.Dir() {
 		d.Dirs[dir] = true
 	}
@@ -120,8 +120,8 @@ func (d *Disk) rename(from, to event.File) {
 		delete(d.Files, from)
 		return
 	}
-	for f, content := range d.Files { //pure:ok in tests alone
-		if f.Dir() == from && to.Kind == event.DirPartition { // into another store; what is in a tombstone is nobody's
+	for f, content := range d.Files { //pure:ok test-only code
+		if f.Dir() == from && to.Kind == event.DirPartition { // a move to another store; a tombstone's files are dropped
 			f.Store = to.Store
 			d.Files[f] = content
 		}
@@ -130,14 +130,14 @@ func (d *Disk) rename(from, to event.File) {
 	d.Dirs[to] = true
 }
 
-// Remove takes a file away, or a directory with everything in it.
+// Remove deletes a file, or a directory and its contents.
 func (d *Disk) Remove(f event.File) {
-	for inside := range d.Files { //pure:ok in tests alone
+	for inside := range d.Files { //pure:ok test-only code
 		if inside == f || f.IsDir() && within(inside, f) {
 			delete(d.Files, inside)
 		}
 	}
-	for inside := range d.Dirs { //pure:ok in tests alone
+	for inside := range d.Dirs { //pure:ok test-only code
 		if within(inside, f) {
 			delete(d.Dirs, inside)
 		}
@@ -156,12 +156,12 @@ func within(f, dir event.File) bool {
 
 func (d *Disk) list(dir event.File) []event.FileInfo {
 	var out []event.FileInfo
-	for f, content := range d.Files { //pure:ok in tests alone
+	for f, content := range d.Files { //pure:ok test-only code
 		if f.Dir() == dir {
 			out = append(out, event.FileInfo{File: f, Size: int64(len(content))})
 		}
 	}
-	for f := range d.Dirs { //pure:ok in tests alone
+	for f := range d.Dirs { //pure:ok test-only code
 		if f.Dir() == dir {
 			out = append(out, event.FileInfo{File: f})
 		}
@@ -170,14 +170,14 @@ func (d *Disk) list(dir event.File) []event.FileInfo {
 	return out
 }
 
-// Holds reports whether anything of a topic is left.
+// HasTopic reports whether any file or directory of topic exists.
 func (d *Disk) Holds(topic event.UUID) bool {
-	for f := range d.Files { //pure:ok in tests alone
+	for f := range d.Files { //pure:ok test-only code
 		if f.Topic == topic {
 			return true
 		}
 	}
-	for f := range d.Dirs { //pure:ok in tests alone
+	for f := range d.Dirs { //pure:ok test-only code
 		if f.Topic == topic {
 			return true
 		}

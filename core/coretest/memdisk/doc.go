@@ -1,6 +1,5 @@
-// Package memdisk is a disk for tests of machines: a data directory in memory that does at once, and for good, what it is told.
+// Package memdisk provides an in-memory disk for state machine tests. Disk.Do executes an effect immediately and
+// durably, and returns the completion event for the test to deliver when it chooses.
 //
-//	machine --Effect--> Disk.Do --> Event: the completion, which the test gives back when it likes
-//
-// What it does not do: fail, tear or forget. That is sim/disk, which the core may not know.
+// It injects no faults. sim/disk does, but core packages may not import it.
 package memdisk

@@ -1,0 +1,353 @@
+package journal
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/record"
+)
+
+// Values of Damage.Reason.
+const (
+	ReasonPayload    = "payload does not match its checksum"
+	ReasonUnreadable = "payload cannot be read"
+	ReasonHeader     = "frame header is gone, the next frame names what it held"
+)
+
+// validator holds the state of one Validate call. seq advances from the first required frame to the end:
+//
+//	            from                           D                        end
+//	-------------|-----------------------------|------------------------|------
+//	checkpointed | a bad or missing frame is   | the first bad or       |
+//	             | corruption: report, go on   | missing frame: torn    |
+type validator struct {
+	super  Superblock
+	chunks []ChunkImage
+	frames []ScannedFrame // remaining frames of the incarnation, by sequence number
+	seq    uint64
+	newest uint64        // last frame found in the incarnation, even if checkpointed; 0 for none
+	prev   *ScannedFrame // frame seq-1, if its header is intact
+	out    Recovery
+}
+
+// Validate returns the frames of super's incarnation starting at sequence number from, and classifies any damage
+// (WAL1). It is pure, does not depend on the order of chunks, and accepts arbitrary chunk contents.
+func Judge(super Superblock, from uint64, chunks []ChunkImage) *Recovery {
+	v := validator{super: super, seq: max(super.First, from)}
+	v.out.Next = max(v.seq, super.Durable)
+	v.out.Durable = super.Durable
+	for i := range chunks {
+		for _, span := range chunks[i].Unread {
+			v.out.Unread = append(v.out.Unread, Hole{chunks[i].Number, span})
+		}
+	}
+	slices.SortStableFunc(v.out.Unread, func(a, b Hole) int { return cmp.Compare(a.Chunk, b.Chunk) })
+	shortReason := ""
+	v.chunks, shortReason = padShortChunks(&super, chunks)
+	v.checkMissingChunks(from)
+	v.selectFrames(Scan(super.Secret, v.chunks))
+	v.checkStaleJournal()
+	for v.step() {
+	}
+	if shortReason != "" && v.out.Lost != "" {
+		v.out.Lost, v.out.Doubt = shortReason+": "+v.out.Lost, false
+	}
+	return &v.out
+}
+
+// selectFrames keeps the required frames of the incarnation, and computes D and Next from all of its frames. A frame
+// from a later incarnation means that the superblock is stale, and ignoring it would drop acknowledged data.
+func (v *validator) selectFrames(all []ScannedFrame) {
+	for i := range all {
+		f := &all[i]
+		if f.Incarnation > v.super.Incarnation {
+			v.reportLoss("frame %d of incarnation %d: the hard state, of incarnation %d, is older than the journal",
+				f.Seq, f.Incarnation, v.super.Incarnation)
+			v.out.Next = max(v.out.Next, f.Seq+1)
+			continue
+		}
+		if f.Incarnation < v.super.Incarnation {
+			continue
+		}
+		v.newest = f.Seq
+		v.out.Durable = max(v.out.Durable, f.Durable)
+		v.out.Next = max(v.out.Next, f.Seq+1)
+		if f.Seq+1 == v.seq {
+			v.prev = f
+		}
+		if n := len(v.frames); f.Seq >= v.seq && (n == 0 || v.frames[n-1].Seq < f.Seq) {
+			v.frames = append(v.frames, *f)
+		}
+	}
+}
+
+// checkStaleJournal detects a journal that was wiped or restored from an older copy (WAL8). The superblock proves
+// that frames D-1 and D were written, and only newer frames can overwrite them. If none of these is found, later
+// acknowledged data may be gone too, even if the checkpoint needs no frames. Losing just one of the two is ordinary
+// corruption.
+func (v *validator) checkStaleJournal() {
+	if v.super.Durable > v.super.First && v.newest+1 < v.super.Durable {
+		v.reportLoss("frames below %d were durable, the newest in it is %d: the journal is an older copy, or wiped",
+			v.super.Durable, v.newest)
+	}
+}
+
+// step validates frame seq and advances. It returns false at the end of the journal.
+func (v *validator) step() bool {
+	if len(v.frames) == 0 || v.frames[0].Seq > v.seq {
+		return v.handleMissing()
+	}
+	f := &v.frames[0]
+	if !v.chainsToPrevious(f) {
+		if v.isTornTail(false) {
+			v.out.Torn = true
+			return false
+		}
+		v.reportLoss("frame %d does not follow the frame %d that was found", f.Seq, v.prev.Seq)
+	}
+	frame, damage := v.verifyPayloads(f)
+	if len(damage) > 0 && v.isTornTail(slices.ContainsFunc(damage, unreadable)) {
+		v.out.Torn = true
+		return false
+	}
+	v.out.Frames = append(v.out.Frames, frame)
+	v.out.Damage = append(v.out.Damage, damage...)
+	v.advancePast(f)
+	return true
+}
+
+// chainsToPrevious reports whether f records the CRC of the preceding frame, if that frame was found.
+func (v *validator) chainsToPrevious(f *ScannedFrame) bool {
+	if mutant.Enabled(mutant.TornFrameReturns) {
+		return true
+	}
+	return v.prev == nil || f.Previous == v.prev.CRC
+}
+
+// isTornTail reports whether the bad frame seq is a torn tail rather than corruption (WAL1). An unreadable block is
+// never a torn write.
+func (v *validator) isTornTail(unread bool) bool {
+	if mutant.Enabled(mutant.CutBelowDurable) {
+		return true
+	}
+	return v.seq >= v.out.Durable && !unread
+}
+
+// advancePast consumes f, the first remaining frame.
+func (v *validator) advancePast(f *ScannedFrame) {
+	v.prev, v.seq, v.frames = f, f.Seq+1, v.frames[1:]
+}
+
+// verifyPayloads splits the entries of f into intact and damaged ones.
+func (v *validator) verifyPayloads(f *ScannedFrame) (frame Frame, damage []Damage) {
+	frame = Frame{Seq: f.Seq, Entries: make([]Entry, 0, len(f.Entries)), Payload: make([][]byte, 0, len(f.Entries))}
+	body := f.body()
+	at := f.Offset + int64(f.HeaderLen)
+	for _, e := range f.Entries {
+		var payload []byte
+		if e.Kind.HasPayload() {
+			n := int64(e.Len)
+			payload, body = body[:n:n], body[n:]
+			corrupt := record.Checksum(payload) != e.CRC
+			if mutant.Enabled(mutant.TornTailAccepted) {
+				corrupt = corrupt && f.Seq < v.out.Durable
+			}
+			reason := ""
+			if f.image.isUnreadable(at, at+n) {
+				reason = ReasonUnreadable
+			} else if corrupt {
+				reason = ReasonPayload
+			}
+			at += n
+			if reason != "" {
+				damage = append(damage, Damage{Seq: f.Seq, Entry: e, Reason: reason})
+				continue
+			}
+		}
+		frame.Entries = append(frame.Entries, e)
+		frame.Payload = append(frame.Payload, payload)
+	}
+	return frame, damage
+}
+
+func unreadable(d Damage) bool { return d.Reason == ReasonUnreadable }
+
+// handleMissing handles the absence of frame seq. That is the end of the journal, unless seq is below D or may be in
+// an unreadable block. In those cases the frame after the gap identifies the entries of the last missing frame
+// (WAL3).
+func (v *validator) handleMissing() bool {
+	unread := v.mayBeUnreadable()
+	if v.isTornTail(unread) {
+		v.out.Torn = len(v.frames) > 0
+		return false
+	}
+	end := max(v.out.Durable, v.seq+1) // the first frame that need not exist
+	if len(v.frames) == 0 || v.frames[0].Seq > end {
+		above := v.seq >= v.out.Durable
+		v.out.Doubt = above && v.out.Lost == "" && len(v.frames) == 0
+		v.reportLostFrames(v.seq, end)
+		v.seq, v.prev = end, nil
+		v.out.Torn = above && len(v.frames) > 0
+		return !above // above D, the journal ends at the unreadable block
+	}
+	f := &v.frames[0]
+	if f.Seq-1 > v.seq {
+		v.reportLostFrames(v.seq, f.Seq-1)
+	}
+	v.rebuildFromCopy(f)
+	v.seq, v.prev = f.Seq, nil
+	return true
+}
+
+// rebuildFromCopy rebuilds the frame before f from f's copy of its directory. Control entries are recovered, and
+// payloads are reported as damage.
+func (v *validator) rebuildFromCopy(f *ScannedFrame) {
+	frame := Frame{Seq: f.Seq - 1}
+	for _, e := range f.Copy {
+		if mutant.Enabled(mutant.CopyIgnored) {
+			break
+		}
+		if e.Kind.HasPayload() {
+			v.out.Damage = append(v.out.Damage, Damage{Seq: frame.Seq, Entry: e, Reason: ReasonHeader})
+			continue
+		}
+		frame.Entries = append(frame.Entries, e)
+		frame.Payload = append(frame.Payload, nil)
+	}
+	v.out.Frames = append(v.out.Frames, frame)
+}
+
+// mayBeUnreadable reports whether frame seq could start in an unreadable block. A frame starts right after its
+// predecessor or at the start of a chunk. If the predecessor is unknown, it could be anywhere.
+func (v *validator) mayBeUnreadable() bool {
+	first := v.seq == v.super.First
+	for i := range v.chunks {
+		c := &v.chunks[i]
+		if len(c.Unread) == 0 {
+			continue
+		}
+		if c.isHeaderUnreadable(0) || (v.prev == nil && !first) {
+			return true
+		}
+		if v.prev != nil && v.prev.Chunk == c.Number && c.isHeaderUnreadable(v.prev.Offset+int64(v.prev.Size())) {
+			return true
+		}
+	}
+	return false
+}
+
+// checkMissingChunks detects deleted chunk files. Chunks are created durably in number order, so there can be no
+// gaps. The superblock gives a minimum count, and a checkpoint that covers a frame implies at least one.
+func (v *validator) checkMissingChunks(from uint64) {
+	numbers := make([]int64, len(v.chunks))
+	for i := range v.chunks {
+		numbers[i] = v.chunks[i].Number
+	}
+	slices.Sort(numbers)
+	if len(numbers) == 0 && (from > v.super.First || v.super.Chunks > 0) {
+		v.reportLoss("all journal chunks are missing")
+		return
+	}
+	for i := range max(int64(len(numbers)), v.super.Chunks) {
+		if i >= int64(len(numbers)) || numbers[i] != i {
+			v.reportLoss("journal chunk %d is missing", i)
+			return
+		}
+	}
+}
+
+// reportLostFrames reports that frames [from, to) and the copies of their directories are missing.
+func (v *validator) reportLostFrames(from, to uint64) {
+	if to == from+1 {
+		v.reportLoss("frame %d is gone, and no copy of its directory was found", from)
+	} else {
+		v.reportLoss("frames %d to %d are gone, and no copy of their directories was found", from, to-1)
+	}
+}
+
+// reportLoss sets Recovery.Lost. It describes the first loss and only mentions that others exist.
+func (v *validator) reportLoss(format string, args ...any) {
+	const more = "; and more"
+	if v.out.Lost == "" {
+		v.out.Lost = fmt.Sprintf(format, args...)
+	} else if len(v.out.Lost) < len(more) || v.out.Lost[len(v.out.Lost)-len(more):] != more {
+		v.out.Lost += more
+	}
+}
+
+// DiscardTorn removes entry k of r.Frames[i], whose direct write turned out to be incomplete, and the later entries
+// of the same partition that depend on it. Other partitions keep their entries: these were never acknowledged, but
+// keeping them is safe.
+func (r *Recovery) Withdraw(i, k int) {
+	e := r.Frames[i].Entries[k]
+	r.Torn = true
+	if seq := r.Frames[i].Seq; r.Withdrawn == 0 || seq < r.Withdrawn {
+		r.Withdrawn = seq
+	}
+	for superseded := false; i < len(r.Frames); i, k = i+1, 0 {
+		f := &r.Frames[i]
+		kept := k
+		for ; k < len(f.Entries); k++ {
+			x := &f.Entries[k]
+			superseded = superseded || x.TP == e.TP && x.supersedes(&e)
+			if superseded || x.TP != e.TP || !x.dependsOn(&e) {
+				f.Entries[kept], f.Payload[kept] = f.Entries[k], f.Payload[k]
+				kept++
+			}
+		}
+		f.Entries, f.Payload = f.Entries[:kept], f.Payload[:kept]
+	}
+}
+
+// dependsOn reports whether e is torn itself, or assumes that the batches of torn are in the log.
+func (e *Entry) dependsOn(torn *Entry) bool {
+	switch e.Kind {
+	case EntryAppend, EntryDirect:
+		return e.Base >= torn.Base
+	case EntryEpochStart, EntryHighWater:
+		return e.Base > torn.Base
+	}
+	return false
+}
+
+// supersedes reports whether e removes the batches of torn from the log, so that later entries do not depend on them.
+func (e *Entry) supersedes(torn *Entry) bool {
+	return e.Kind == EntryDelete || e.Kind == EntryTruncate && e.Base <= torn.Base || e.Kind == EntryLogStart && e.Base >= torn.End
+}
+
+// MarkDamaged moves entry k of r.Frames[i] to r.Damage, keeping that list in order.
+func (r *Recovery) Lose(i, k int, reason string) {
+	f := &r.Frames[i]
+	d := Damage{Seq: f.Seq, Entry: f.Entries[k], Reason: reason}
+	at := slices.IndexFunc(r.Damage, func(o Damage) bool {
+		return o.Seq > d.Seq || o.Seq == d.Seq && o.Entry.TP == d.Entry.TP && o.Entry.Base > d.Entry.Base
+	})
+	if at < 0 {
+		at = len(r.Damage)
+	}
+	r.Damage = slices.Insert(r.Damage, at, d)
+	f.Entries, f.Payload = slices.Delete(f.Entries, k, k+1), slices.Delete(f.Payload, k, k+1)
+}
+
+// hitProbes records the rare recovery outcomes for simulator coverage.
+func (r *Recovery) hitProbes(out *event.Buf) {
+	if r.Torn {
+		out.Hit("journal/torn-tail")
+	}
+	if r.Lost != "" {
+		out.Hit("journal/lost")
+	}
+	for i := range r.Damage {
+		switch r.Damage[i].Reason {
+		case ReasonPayload:
+			out.Hit("journal/corrupt-payload")
+		case ReasonHeader:
+			out.Hit("journal/corrupt-header")
+		case ReasonUnreadable:
+			out.Hit("journal/corrupt-unreadable")
+		}
+	}
+}

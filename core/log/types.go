@@ -1,0 +1,30 @@
+package log
+
+// EpochEntry is an entry in the leader epoch cache: the first record of Epoch is, or will be, at offset Start.
+type EpochEntry struct {
+	Epoch int32
+	Start int64
+}
+
+// Segment describes one segment file, which holds offsets [Base, End). A log has at least one segment. All but the
+// last are sealed and take no appends.
+type Segment struct {
+	Base         int64
+	End          int64
+	Size         int64  // bytes of batches
+	MaxTimestamp int64  // largest record timestamp, or -1
+	First        int64  // largest timestamp in the first batch, or -1
+	Sum          uint64 // running checksum of all batches; 0 if unknown
+	// Idle is the wall time in milliseconds at which retention first saw the segment end at offset idleAt, or -1. It
+	// gives the age of a segment whose timestamps are missing or in the future.
+	Idle   int64
+	idleAt int64
+	Index  Index
+}
+
+// Settings controls segment rolling and index density.
+type Settings struct {
+	SegmentBytes  int64 // roll before a segment would exceed this size
+	SegmentMs     int64 // roll before its timestamps would span more milliseconds; 0 means unlimited
+	IndexInterval int64 // minimum bytes between index entries
+}

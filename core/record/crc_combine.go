@@ -1,0 +1,49 @@
+package record
+
+// Combine returns the CRC-32C of two concatenated inputs from their separate CRCs, where n is the length of the
+// second in bytes. A CRC is a polynomial modulo the generator, and appending n bytes multiplies it by x^8n.
+func Combine(first, second uint32, n int64) uint32 {
+	shift, square := uint32(1)<<31, uint32(1)<<(31-8) // x^0 and x^8, bit-reversed
+	for ; n > 0; n >>= 1 {
+		if n&1 != 0 {
+			shift = product(square, shift)
+		}
+		square = product(square, square)
+	}
+	return product(shift, first) ^ second
+}
+
+// castagnoliBits is the bit-reversed generator polynomial without its leading term.
+const castagnoliBits = 0x82f63b78
+
+// product multiplies two polynomials modulo the generator.
+func product(a, b uint32) (p uint32) {
+	for ; a != 0; a <<= 1 {
+		if a&(1<<31) != 0 {
+			p ^= b
+		}
+		carry := b & 1
+		if b >>= 1; carry != 0 {
+			b ^= castagnoliBits
+		}
+	}
+	return p
+}
+
+// ExtendChecksum returns ChecksumUpdate(before, b). For a large batch it reuses the stored CRC, which must already
+// have been verified.
+func (b Batch) SumBehind(before uint32) uint32 {
+	if len(b) < combineFrom {
+		return ChecksumUpdate(before, b)
+	}
+	return Combine(ChecksumUpdate(before, b[:crcFrom]), b.CRC(), int64(len(b)-crcFrom))
+}
+
+// combineFrom is the size in bytes at which Combine becomes cheaper than reading the data.
+const combineFrom = 4096
+
+// Checksum returns the CRC-32C of the entire batch, including offset and leader epoch. It reuses the stored CRC,
+// which must already have been verified.
+func (b Batch) Sum() uint32 {
+	return Combine(Checksum(b[:crcFrom]), b.CRC(), int64(len(b)-crcFrom))
+}

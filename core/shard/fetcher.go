@@ -1,0 +1,291 @@
+package shard
+
+import (
+	"math"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/replica"
+	"github.com/highwater-log/highwater/core/store"
+)
+
+// fetcher replicates the partitions that this shard follows from one shard of another broker. It sends the next
+// request only once the previous response is durable, so each request is also an acknowledgement.
+//
+//	request: "flushed to 120" --> leader waits for new data --> response: [120, 150)
+//	   ^                                                             |
+//	   +------ [120, 150) is durable <------ appended to the log <---+
+//
+// A request lists only the partitions that changed; the leader caches the rest (see session). If a partition changes
+// while a request is waiting at the leader, the fetcher sends a second request, which makes the leader respond to the
+// first immediately.
+type fetcher struct {
+	leader        event.NodeID
+	address       string
+	shard         uint8
+	bulk          bool             // this is a catch-up fetcher
+	size          int              // number of partitions
+	session       int32            // fetch session ID
+	epoch         int32            // session epoch of the next request; 0 starts the session
+	inFlight      []uint64         // requests without a response, oldest first
+	changed       []*partition     // partitions to list in the next request
+	sendChangesAt event.Time       // when to send changes even with a request in flight, or Never
+	notBefore     event.Time       // earliest time of the next request
+	unflushed     int              // number of partitions with writes that are not yet durable
+	lastResponse  event.Time       // time of the last response, or of the fetcher's creation
+	scrubbed      []store.Scrubbed // intact ranges for the leader to compare
+}
+
+// followerState is a partition's state within its fetcher.
+type followerState struct {
+	fetcher          *fetcher           // nil if the partition is not being fetched
+	reported         event.ReplicaState // last position sent to the leader
+	awaitingResponse bool               // the leader has not yet responded to that position
+	changed          bool               // listed in fetcher.changed
+	unflushed        bool               // counted in fetcher.unflushed
+	retryAt          event.Time         // left out of requests until this time
+}
+
+// Fetcher limits.
+const (
+	// fetchMaxWait is how long the leader may delay a response.
+	fetchMaxWait = 500 * event.Millisecond
+	// fetchBackoff is the pause after an error or a lost response.
+	fetchBackoff = 20 * event.Millisecond
+	// fetchMaxBytes limits the records in one response.
+	fetchMaxBytes = 4 << 20
+	// maxFetchesInFlight limits the outstanding requests per fetcher.
+	maxFetchesInFlight = 2
+)
+
+// addToFetcher attaches p to the fetcher for its current leader, creating one if needed. If p is no longer a
+// follower, it is only detached.
+func (s *Shard) addToFetcher(p *partition) {
+	a := p.replica.Assignment()
+	follows := p.replica.Role() == replica.Follower && a.Leader >= 0 && a.LeaderAddress != ""
+	p.bulk = p.bulk && !p.replica.InSync()
+	matches := func(f *fetcher) bool {
+		return f.leader == a.Leader && f.address == a.LeaderAddress && f.shard == a.LeaderShard && f.bulk == p.bulk
+	}
+	if p.fetcher != nil && (!follows || !matches(p.fetcher)) {
+		s.removeFromFetcher(p)
+	}
+	if !follows {
+		return
+	}
+	if p.fetcher == nil {
+		i := slices.IndexFunc(s.fetchers, matches)
+		if i < 0 {
+			i = len(s.fetchers)
+			s.fetchers = append(s.fetchers, &fetcher{leader: a.Leader, address: a.LeaderAddress, shard: a.LeaderShard, bulk: p.bulk, lastResponse: s.now})
+			if p.bulk {
+				s.fetchers[i].notBefore = s.throttledUntil
+			}
+			s.beginSession(s.fetchers[i])
+		}
+		p.fetcher = s.fetchers[i]
+		p.fetcher.size++
+	}
+	p.retryAt = 0
+	s.markPositionChanged(p)
+}
+
+// removeFromFetcher detaches p from its fetcher. The leader may still include p in one more response. An empty
+// fetcher is deleted, and responses to its requests are ignored.
+func (s *Shard) removeFromFetcher(p *partition) {
+	f := p.fetcher
+	if f == nil {
+		return
+	}
+	if p.changed {
+		f.changed = slices.DeleteFunc(f.changed, func(q *partition) bool { return q == p })
+	}
+	if p.unflushed {
+		f.unflushed--
+	}
+	p.followerState = followerState{}
+	if f.size--; f.size == 0 {
+		s.fetchers = slices.DeleteFunc(s.fetchers, func(x *fetcher) bool { return x == f })
+	}
+}
+
+// markPositionChanged schedules p for the next fetch request. It is skipped there if the leader already has its
+// position.
+func (s *Shard) markPositionChanged(p *partition) {
+	if p.fetcher == nil {
+		return
+	}
+	p.fetcher.sendChangesAt = s.now
+	if !p.changed {
+		p.changed = true
+		p.fetcher.changed = append(p.fetcher.changed, p)
+	}
+}
+
+// trackUnflushed updates the count that pauses the fetcher while p has writes that are not durable.
+func (s *Shard) trackUnflushed(p *partition) {
+	unflushed := p.fetcher != nil && !p.log.Settled()
+	switch {
+	case unflushed && !p.unflushed:
+		p.fetcher.unflushed++
+	case !unflushed && p.unflushed:
+		p.fetcher.unflushed--
+	}
+	p.unflushed = unflushed
+}
+
+// beginSession starts a new fetch session. It abandons the requests in flight and lists every partition in the next.
+func (s *Shard) beginSession(f *fetcher) {
+	s.lastSessionID = s.lastSessionID%math.MaxInt32 + 1
+	f.session, f.epoch, f.inFlight = s.lastSessionID, 0, nil
+	for _, sp := range s.store.Partitions() {
+		if p := s.partitions[sp.TP()]; p != nil && p.fetcher == f {
+			p.awaitingResponse = false
+			s.markPositionChanged(p)
+		}
+	}
+}
+
+// nextSendTime returns when the fetcher may send its next request.
+func (f *fetcher) nextSendTime() event.Time {
+	switch {
+	case f.unflushed > 0 || len(f.inFlight) == maxFetchesInFlight:
+		return event.Never
+	case len(f.inFlight) > 0 || f.epoch == 0:
+		return max(f.notBefore, f.sendChangesAt)
+	}
+	return f.notBefore
+}
+
+// runFetchers sends a request on every fetcher that is due.
+func (s *Shard) runFetchers(out *event.Buf) {
+	if s.store.State() != store.Ready {
+		return
+	}
+	for _, f := range s.fetchers {
+		if s.now >= f.nextSendTime() {
+			s.sendFetch(f, out)
+		}
+	}
+}
+
+// fetcherDeadline returns the earliest time at which a fetcher is due.
+func (s *Shard) fetcherDeadline() event.Time {
+	due := event.Never
+	if s.store.State() != store.Ready {
+		return due
+	}
+	for _, f := range s.fetchers {
+		due = min(due, max(f.nextSendTime(), s.now))
+	}
+	return due
+}
+
+// sendFetch sends the leader a fetch request with the positions that changed.
+func (s *Shard) sendFetch(f *fetcher, out *event.Buf) {
+	if f.epoch == math.MaxInt32 {
+		s.beginSession(f)
+	}
+	positions := s.buildFetchPositions(f, out)
+	if len(positions) == 0 && (len(f.inFlight) > 0 || f.epoch == 0) {
+		return // nothing to add to the request in flight, or to start a session with
+	}
+	size := int64(fetchMaxBytes)
+	if f.bulk {
+		size = s.cfg.Bulk
+	}
+	s.fetchSeq++
+	seq := uint64(event.NewIOID(s.cfg.Store.Machine, s.fetchSeq))
+	out.SendRequest(f.leader, f.address, seq, &event.ReplicaFetch{
+		Node: s.cfg.Node, BrokerEpoch: s.brokerEpoch, From: s.cfg.Store.Machine.Index, To: f.shard, Bulk: f.bulk, Session: f.session,
+		Epoch: f.epoch, MaxWait: fetchMaxWait, MaxBytes: int32(size), Partitions: positions, Ranges: s.takeRangeChecksums(f),
+	})
+	f.inFlight = append(f.inFlight, seq)
+	f.epoch++
+}
+
+// buildFetchPositions returns the positions of the changed partitions. Partitions that are backing off or waiting for
+// the disk stay queued for a later request.
+func (s *Shard) buildFetchPositions(f *fetcher, out *event.Buf) []event.ReplicaState {
+	out.Touch(len(f.changed))
+	positions := make([]event.ReplicaState, 0, len(f.changed))
+	waiting := f.changed[:0]
+	f.sendChangesAt = event.Never
+	for _, p := range f.changed {
+		next, ok := p.replica.NextFetch()
+		wait := false
+		if len(p.log.Damaged()) > 0 {
+			if ok = ok && s.safeToRepair(p); ok {
+				if next.ReplicaState, wait = s.buildRepairRequest(p, &next.ReplicaState, out); wait {
+					p.retryAt = s.now + fetchBackoff/4 // can take seconds: direct writes wait for a checkpoint
+				}
+			}
+		}
+		switch {
+		case !ok:
+			p.changed = false // not fetched again until its assignment changes
+		case wait || s.now < p.retryAt || !s.logCreationDurable(p):
+			waiting = append(waiting, p)
+			f.sendChangesAt = min(f.sendChangesAt, max(p.retryAt, s.now+event.Millisecond))
+		case p.awaitingResponse && p.reported == next.ReplicaState:
+			p.changed = false
+		default:
+			p.reported, p.awaitingResponse, p.changed = next.ReplicaState, true, false
+			positions = append(positions, p.reported)
+		}
+	}
+	clear(f.changed[len(waiting):])
+	f.changed = waiting
+	return positions
+}
+
+// logCreationDurable reports whether the creation or reset of the log of p is durable. Until then its position must
+// not be reported, because a power loss would restore the old log.
+func (s *Shard) logCreationDurable(p *partition) bool {
+	if mutant.Enabled(mutant.ResetReportedEarly) {
+		return true
+	}
+	return s.store.Made(p.log)
+}
+
+// onFetchResponse handles the response to a fetcher's request, or the failure of that request.
+func (s *Shard) onFetchResponse(ev *event.Event, out *event.Buf) {
+	i := slices.IndexFunc(s.fetchers, func(f *fetcher) bool { return slices.Contains(f.inFlight, ev.RequestID.Seq) })
+	if i < 0 {
+		return // the fetcher was deleted or has started a new session
+	}
+	f := s.fetchers[i]
+	f.inFlight = slices.DeleteFunc(f.inFlight, func(seq uint64) bool { return seq == ev.RequestID.Seq })
+	m, ok := ev.Body.(*event.ReplicaFetched)
+	switch {
+	case !ok:
+		out.Hit("shard/leader-silent")
+		f.notBefore = s.now + fetchBackoff
+		s.beginSession(f)
+		return
+	case m.Code != event.CodeNone:
+		out.Hit("shard/session-refused")
+		s.beginSession(f)
+		return
+	}
+	f.lastResponse = s.now
+	s.throttleCatchUp(f, m.Partitions)
+	out.Touch(len(m.Partitions))
+	for i := range m.Partitions {
+		a := &m.Partitions[i]
+		p := s.partitions[a.TP]
+		if p == nil || p.fetcher != f || a.Offset != p.reported.Offset || a.LastEpoch != p.reported.LastEpoch {
+			continue // stale: p has changed fetcher or reported a newer position
+		}
+		p.awaitingResponse = false
+		switch {
+		case s.store.State() != store.Ready:
+		case len(p.log.Damaged()) > 0:
+			s.applyRepairResponse(p, a, out)
+		default:
+			s.applyFetchResponse(p, m.BrokerEpoch, a, out)
+		}
+		s.markPositionChanged(p)
+	}
+}

@@ -1,0 +1,103 @@
+package shard
+
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/replica"
+)
+
+// applyFetchResponse appends to, truncates or resets the log of follower p, as its replica state decides from the
+// leader's response. leaderBrokerEpoch identifies the incarnation that responded.
+func (s *Shard) applyFetchResponse(p *partition, leaderBrokerEpoch int64, resp *event.ReplicaResponse, out *event.Buf) {
+	batches := s.parseBatches(resp.Records)
+	decision := p.replica.OnFetchResponse(s.now, replica.FetchResponse{LeaderBrokerEpoch: leaderBrokerEpoch, ReplicaResponse: *resp}, batches)
+	switch decision.Action {
+	case replica.Append:
+		s.appendFetched(p, batches, out)
+		p.replica.Learn(decision.HighWatermark)
+		s.followLogStart(p, resp.LogStart, out)
+		s.notifyProgress(p, out)
+		s.chooseFetcher(p, batches, out)
+		s.trackUnflushed(p)
+	case replica.Truncate:
+		s.truncateFollower(p, decision.To, out)
+	case replica.Reset:
+		if s.resetLog(p, decision.To, resp.Producers, out) && decision.Reason != "" {
+			out.Hit("shard/records-given-up")
+			s.uncleanTruncations = append(s.uncleanTruncations, Parted{Name: p.name, TP: p.tp, Reason: decision.Reason})
+		}
+	case replica.Stop:
+		out.Hit("shard/replica-stopped")
+		s.stopped, s.isr.led = append(s.stopped, Parted{Name: p.name, TP: p.tp, Reason: decision.Reason}), nil
+		s.removeFromFetcher(p)
+	case replica.Drop:
+		log := p.log.Log()
+		startsInsideBatch := log.Start() == log.End() && len(batches) > 0 &&
+			batches[0].BaseOffset() < log.End() && log.End() < batches[0].NextOffset()
+		if startsInsideBatch && !s.store.Full() && s.store.RoomAnew() >= int64(len(batches[0])) {
+			// The leader's log starts inside this batch. Copy the whole batch, then advance the log start offset.
+			out.Hit("shard/replica-begins-inside-a-batch")
+			whole := *resp
+			whole.Offset = batches[0].BaseOffset()
+			s.resetLog(p, whole.Offset, p.producerSnapshot(whole.Offset, s.store.RoomBeside(len(batches[0]))), out)
+			s.applyFetchResponse(p, leaderBrokerEpoch, &whole, out)
+			return
+		}
+		if resp.Code != event.CodeNone || resp.Offset == p.log.Log().End() {
+			out.Hit("shard/fetch-refused")
+			p.retryAt = s.now + fetchBackoff
+		}
+	}
+}
+
+// parseBatches splits response data into batches, which the protocol layer has already validated. The result is valid
+// until the next call.
+func (s *Shard) parseBatches(pieces [][]byte) []record.Batch {
+	s.parsed = s.parsed[:0]
+	for _, rest := range pieces {
+		for len(rest) > 0 {
+			b, next, err := record.Parse(rest)
+			if err != nil {
+				return s.parsed
+			}
+			s.parsed, rest = append(s.parsed, b), next
+		}
+	}
+	return s.parsed
+}
+
+// appendFetched appends the leader's batches unchanged until the journal is full. The rest are fetched again.
+func (s *Shard) appendFetched(p *partition, batches []record.Batch, out *event.Buf) {
+	log := p.log.Log()
+	for _, b := range batches {
+		if s.store.Full() || s.store.Room() < int64(len(b)) {
+			out.Hit("shard/follower-throttled")
+			if p.fetcher.unflushed == 0 && p.log.Settled() { // otherwise the next fetch already waits for a flush
+				p.retryAt = s.now + fetchBackoff/4
+			}
+			break
+		}
+		if epoch := b.LeaderEpoch(); epoch > log.LastEpoch() {
+			s.store.EpochStart(p.log, epoch, b.BaseOffset(), out)
+		}
+		s.store.Append(p.log, b, out)
+		s.count.copied += uint64(len(b))
+		if mutant.Enabled(mutant.ProducersUncopied) {
+			p.producers().Reset()
+		}
+	}
+}
+
+// followLogStart advances the log start offset of p towards the leader's, but only over records that are committed
+// and flushed locally.
+func (s *Shard) followLogStart(p *partition, start int64, out *event.Buf) {
+	start = min(start, p.replica.HighWatermark(), p.log.Log().Flushed())
+	switch {
+	case start <= p.log.Log().Start():
+	case s.store.MayFree():
+		s.advanceLogStart(p, start, out)
+	default:
+		p.retryAt = s.now + fetchBackoff
+	}
+}

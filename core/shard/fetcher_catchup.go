@@ -1,0 +1,53 @@
+package shard
+
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/record"
+)
+
+// Replicas that are far behind use a separate catch-up ("bulk") fetcher, so that they do not delay commits:
+//
+//	normal fetcher     [ a few records ][ .. ][ .. ]      small responses, flushed quickly
+//	catch-up fetcher   [ Config.Bulk ] pause [ Config.Bulk ] pause
+//
+// The pauses keep all catch-up fetchers together within Config.BulkRate. A partition outside the ISR moves to the
+// catch-up fetcher when one response carries at least Config.Bulk bytes for it, and moves back when a response
+// carries less than a quarter of that.
+
+// chooseFetcher moves p between the normal and the catch-up fetcher, based on the size of the batches just fetched.
+func (s *Shard) chooseFetcher(p *partition, batches []record.Batch, out *event.Buf) {
+	n := int64(0)
+	for _, b := range batches {
+		n += int64(len(b))
+	}
+	threshold := s.cfg.Bulk
+	if p.bulk {
+		threshold /= 4
+	}
+	if bulk := n >= threshold && threshold > 0 && !p.replica.InSync(); bulk != p.bulk {
+		p.bulk = bulk
+		if bulk {
+			out.Hit("shard/copied-in-bulk")
+		}
+		s.addToFetcher(p)
+	}
+}
+
+// throttleCatchUp pauses every catch-up fetcher for the time that a catch-up response takes at Config.BulkRate.
+func (s *Shard) throttleCatchUp(f *fetcher, partitions []event.ReplicaResponse) {
+	if !f.bulk || s.cfg.BulkRate == 0 {
+		return
+	}
+	n := 0
+	for i := range partitions {
+		for _, piece := range partitions[i].Records {
+			n += len(piece)
+		}
+	}
+	s.throttledUntil = max(s.throttledUntil, s.now) + event.Time(n)*event.Second/event.Time(s.cfg.BulkRate)
+	for _, other := range s.fetchers {
+		if other.bulk {
+			other.notBefore = max(other.notBefore, s.throttledUntil)
+		}
+	}
+}

@@ -1,0 +1,54 @@
+package shard
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
+// checkFollowerReset tells an empty follower that its leader's log starts at 50, and checks the positions it reports
+// before and after the resulting log reset is durable.
+func checkFollowerReset(t *testing.T) error {
+	r := newHarness(t)
+	r.boot()
+	a := r.assignment(1)
+	a.Leader, a.LeaderAddress, a.LeaderBrokerEpoch, a.Replicas, a.ISR = 2, "two:1", 7, []event.NodeID{1, 2}, []event.NodeID{1, 2}
+	r.step(event.Event{Kind: event.KindMessage, From: event.MetadataManager, Body: &event.ShardAssign{Full: true, BrokerEpoch: r.broker, Assign: []event.Assignment{a}}})
+	r.drainIO()
+	r.wait(20 * event.Millisecond)
+	seq, states := r.takeLastFetch()
+	if len(states) != 1 || states[0].Offset != 0 {
+		return fmt.Errorf("new follower reported %+v, want offset 0", states)
+	}
+	r.step(event.Event{Kind: event.KindResponse, RequestID: event.RequestID{Seq: seq}, Body: &event.ReplicaFetched{BrokerEpoch: 7, Partitions: []event.ReplicaResponse{
+		{TP: a.TP, Code: event.CodeOffsetOutOfRange, LeaderEpoch: a.LeaderEpoch, LastEpoch: -1, LogStart: 50, HighWatermark: 60},
+	}}})
+	r.wait(20 * event.Millisecond)
+	if _, states = r.takeLastFetch(); len(states) > 0 {
+		return fmt.Errorf("follower reported %+v before the log reset was durable", states)
+	}
+	r.drainIO()
+	r.wait(20 * event.Millisecond)
+	if _, states = r.takeLastFetch(); len(states) != 1 || states[0].LogStart != 50 || states[0].Flushed != 50 {
+		return fmt.Errorf("after the reset, follower reported %+v, want log start and flushed end 50", states)
+	}
+	return nil
+}
+
+// takeLastFetch returns the last replica fetch request sent since the previous call.
+func (r *harness) takeLastFetch() (seq uint64, states []event.ReplicaState) {
+	for _, e := range r.take() {
+		if m, ok := e.Body.(*event.ReplicaFetch); ok && e.Op == event.OpSendRequest {
+			seq, states = e.RequestID.Seq, m.Partitions
+		}
+	}
+	return seq, states
+}
+
+// A follower must not report a reset log until the reset is durable, because a power loss would restore the old log.
+func TestFollower_ReportsResetOnlyWhenDurable(t *testing.T) {
+	if err := checkFollowerReset(t); err != nil {
+		t.Error(err)
+	}
+}

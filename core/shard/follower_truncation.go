@@ -1,0 +1,52 @@
+package shard
+
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/replica"
+)
+
+// truncateFollower performs follower truncation (KIP-101, KIP-279): it removes the records of p at and after offset
+// to, where package replica found that the log diverges from the leader's. If no record would remain, it resets the
+// log instead.
+func (s *Shard) truncateFollower(p *partition, to int64, out *event.Buf) {
+	if to <= p.log.Log().Start() {
+		start := max(to, p.log.Log().Start())
+		s.resetLog(p, start, p.producerSnapshot(start, maxProducerSnapshot), out)
+		return
+	}
+	out.Hit("shard/replica-truncated")
+	s.store.Truncate(p.log, to, p.replica.Epoch(), out)
+	s.trackUnflushed(p)
+}
+
+// canResetLog reports whether the journal has space for a log reset with the given producer snapshot. If the file
+// system is full, the snapshot is omitted and needs no space.
+func (s *Shard) canResetLog(snapshot []byte) bool {
+	return s.store.MayFree() && (s.store.Full() || s.store.RoomAnew() >= int64(len(snapshot)))
+}
+
+// resetLog discards the log of follower p and restarts it, empty, at start. snapshot is the producer state below
+// start, needed to detect duplicates of deleted batches. Fetching resumes once the reset is durable.
+//
+// Each reset takes a journal frame, from the reserve if necessary. Without space resetLog returns false, and the next
+// fetch response triggers it again.
+func (s *Shard) resetLog(p *partition, start int64, snapshot []byte, out *event.Buf) (ok bool) {
+	if !s.canResetLog(snapshot) {
+		out.Hit("shard/replica-anew-later")
+		p.retryAt = s.now + fetchBackoff
+		return false
+	}
+	if s.store.Full() {
+		snapshot = nil // the journal reserve is only for entries that free space
+	}
+	out.Hit("shard/replica-anew")
+	a := *p.replica.Assignment()
+	s.store.Delete(p.tp, out)
+	p.log = s.store.Inherit(p.tp, start, snapshot, out)
+	p.log.SetSegments(a.Limits.SegmentBytes, a.Limits.SegmentMs)
+	p.replica = replica.New(replica.Config{Self: s.cfg.Node, Lag: s.cfg.Lag}, p.log.Log(), start)
+	p.replica.Assign(s.now, a, s.brokerEpoch)
+	p.retryAt = s.now + event.Millisecond
+	s.trackUnflushed(p)
+	return true
+}

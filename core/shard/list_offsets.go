@@ -1,0 +1,131 @@
+package shard
+
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/store"
+)
+
+// pendingLookup is a ShardListOffsets request in progress.
+type pendingLookup struct {
+	from      event.Machine
+	requestID event.RequestID
+	tps       []event.TP
+	items     []event.ListOffsetsPartition
+	contexts  []readContext
+	remaining int
+	response  event.ShardListedOffsets
+	ofReplica bool
+}
+
+// onListOffsets serves each lookup from the in-memory log state, or by reading the batch that holds the timestamp.
+func (s *Shard) onListOffsets(ev *event.Event, m *event.ShardListOffsets, out *event.Buf) {
+	n := len(m.Items)
+	w := &pendingLookup{
+		from: ev.From, requestID: ev.RequestID, tps: m.TP, items: m.Items, ofReplica: m.OfReplica, contexts: make([]readContext, n), remaining: n + 1,
+		response: event.ShardListedOffsets{Index: m.Index, Results: make([]event.ListOffsetsPartitionReply, n)},
+	}
+	for i := range m.Items {
+		s.beginLookup(w, i, out)
+	}
+	w.finish(s, out)
+}
+
+// beginLookup completes item i, or starts the store lookup that will.
+func (s *Shard) beginLookup(w *pendingLookup, i int, out *event.Buf) {
+	r := &w.response.Results[i]
+	*r = event.ListOffsetsPartitionReply{Offset: -1, Timestamp: -1, Epoch: -1}
+	p := s.partitions[w.tps[i]]
+	if p == nil {
+		r.Code = codeNotHosted
+	} else if w.ofReplica {
+		lookupReplicaOffset(p, w.items[i].Timestamp, r)
+	} else if r.Code = checkLeader(p, w.items[i].CurrentEpoch); r.Code == event.CodeNone {
+		if ts := w.items[i].Timestamp; ts >= 0 || ts == event.TimestampMax {
+			w.contexts[i] = readContext{p: p, log: p.log, epoch: p.replica.Epoch()}
+			cookie := s.nextCookie()
+			s.reads[cookie] = readTarget{w, i}
+			s.store.FindTimestamp(w.tps[i], ts, p.replica.HighWatermark(), cookie, out)
+			return
+		}
+		lookupSpecialOffset(p, w.items[i].Timestamp, r)
+	}
+	w.finish(s, out)
+}
+
+// lookupSpecialOffset resolves the special timestamps that need no I/O. There is no tiered storage, so the local log
+// is the whole log and the tiered offsets are -1.
+func lookupSpecialOffset(p *partition, special int64, r *event.ListOffsetsPartitionReply) {
+	switch special {
+	case event.TimestampEarliest, event.TimestampEarliestLocal:
+		r.Offset = p.log.Log().Start()
+		if epochs := p.log.Log().Epochs(); len(epochs) > 0 {
+			r.Epoch = epochs[0].Epoch
+		}
+	case event.TimestampLatest:
+		if r.Offset, r.Code = latestOffset(p); r.Code == event.CodeNone {
+			r.Epoch = p.replica.Epoch()
+		}
+	case event.TimestampLatestTiered, event.TimestampPendingUpload:
+	default:
+		r.Code = event.CodeUnsupportedVersion
+	}
+}
+
+// lookupReplicaOffset returns the start or end of the local log, on a leader or a follower. It is for operators
+// comparing replicas, not for consumers.
+func lookupReplicaOffset(p *partition, special int64, r *event.ListOffsetsPartitionReply) {
+	switch log := p.log.Log(); {
+	case special == event.TimestampEarliest:
+		r.Offset = log.Start()
+	case special != event.TimestampLatest:
+		r.Code = event.CodeUnsupportedVersion
+	case len(p.log.Damaged()) > 0:
+		r.Code = event.CodeKafkaStorageError
+	default:
+		r.Offset, r.Epoch = log.End(), log.LastEpoch()
+	}
+}
+
+// latestOffset returns the end offset visible to consumers. It fails for a damaged log, whose real end may be lost.
+func latestOffset(p *partition) (int64, event.Code) {
+	if len(p.log.Damaged()) > 0 {
+		return -1, event.CodeKafkaStorageError
+	}
+	return p.replica.Latest()
+}
+
+// onRead completes item i with the batch found. An empty result is valid only once all records from earlier leader
+// epochs are committed (KIP-207).
+func (w *pendingLookup) onRead(s *Shard, i int, done *store.ReadDone, out *event.Buf) {
+	r := &w.response.Results[i]
+	if r.Code = done.Code; r.Code == event.CodeNone {
+		if len(done.Batches) == 0 {
+			_, r.Code = latestOffset(w.contexts[i].p)
+		} else {
+			b := firstBatch(done.Batches)
+			r.Batch, r.Epoch = b, b.LeaderEpoch()
+			if start := w.contexts[i].p.log.Log().Start(); b.BaseOffset() < start {
+				r.Offset = start
+			}
+			if len(done.Batches) > 1 {
+				r.Next = firstBatch(done.Batches[1:])
+			}
+		}
+	}
+	w.finish(s, out)
+}
+
+// finish marks one item as done and sends the response after the last. Partitions whose leadership changed during the
+// lookup get an error.
+func (w *pendingLookup) finish(s *Shard, out *event.Buf) {
+	w.remaining--
+	if w.remaining > 0 {
+		return
+	}
+	for i := range w.contexts {
+		if code, _ := s.revalidateRead(w.contexts[i], w.tps[i], w.items[i].CurrentEpoch, false); code != event.CodeNone {
+			w.response.Results[i] = event.ListOffsetsPartitionReply{Code: code, Offset: -1, Timestamp: -1, Epoch: -1}
+		}
+	}
+	out.SendMachine(w.from, w.requestID, &w.response)
+}

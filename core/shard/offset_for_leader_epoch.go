@@ -1,0 +1,56 @@
+package shard
+
+import "github.com/highwater-log/highwater/core/event"
+
+// onFindEpochEnds serves OffsetForLeaderEpoch from the in-memory leader epoch cache, without I/O.
+func (s *Shard) onFindEpochEnds(ev *event.Event, m *event.ShardFindEpochEnds, out *event.Buf) {
+	out.Touch(len(m.Items))
+	found := &event.ShardFoundEpochEnds{Index: m.Index, Results: make([]event.EpochEnd, len(m.Items))}
+	for i := range m.Items {
+		found.Results[i] = s.findEpochEnd(m.TP[i], &m.Items[i])
+	}
+	out.SendMachine(ev.From, ev.RequestID, found)
+}
+
+func (s *Shard) findEpochEnd(tp event.TP, item *event.EpochPartition) event.EpochEnd {
+	p, r := s.partitions[tp], event.EpochEnd{Epoch: -1, End: -1}
+	if p == nil {
+		r.Code = codeNotHosted
+		return r
+	}
+	if r.Code = checkLeader(p, item.CurrentEpoch); r.Code != event.CodeNone {
+		return r
+	}
+	epoch, end := endOfEpoch(p, item.Epoch)
+	if damagedAt(p, end) { // the real end is later, and the client would discard valid records
+		r.Code = event.CodeKafkaStorageError
+		return r
+	}
+	r.Epoch, r.End = epoch, end
+	return r
+}
+
+// endOfEpoch returns the largest epoch <= epoch in the leader's log and its end offset, or (-1, -1) for a negative or
+// future epoch. This is the client's view, which follows Kafka: an epoch whose records are all deleted ends at the
+// log start offset, so a consumer that read all of it continues there.
+func endOfEpoch(p *partition, epoch int32) (known int32, end int64) {
+	if epoch < 0 || epoch > p.replica.Epoch() {
+		return -1, -1
+	}
+	if known, end = p.replica.EndOffsetFor(epoch); known < 0 {
+		return epoch, p.log.Log().Start()
+	}
+	return known, end
+}
+
+// checkDivergence records in st where a consumer's position diverges from the log of p, if it does. last is the
+// leader epoch of the record before offset.
+func checkDivergence(p *partition, last int32, offset int64, st *event.ShardFetchState) {
+	known, end := endOfEpoch(p, last)
+	switch {
+	case known < 0:
+		st.Code = event.CodeOffsetOutOfRange
+	case known < last || end < offset:
+		st.Diverging, st.DivergingEpoch, st.DivergingEnd = true, known, end
+	}
+}

@@ -1,0 +1,55 @@
+package shard
+
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/replica"
+)
+
+// Fetch from follower (KIP-392). The leader redirects a consumer to an in-sync replica in the consumer's rack. That
+// follower serves the records it knows to be committed, and redirects the consumer back if it falls out of sync.
+//
+// A follower learns the high watermark from its next fetch response, so a consumer can be ahead of it. The consumer
+// then waits, and never receives a record twice.
+
+// checkReadable returns CodeNone if p may serve a consumer whose leader epoch is current: either as the leader, or as
+// a follower in the consumer's rack (near).
+func checkReadable(p *partition, current int32, near bool) event.Code {
+	if near && p.replica.Role() == replica.Follower && (current < 0 || current == p.replica.Epoch()) {
+		return event.CodeNone
+	}
+	return checkLeader(p, current)
+}
+
+// preferredReadReplica finds a replica in the consumer's rack that has the requested offset.
+func (s *Shard) preferredReadReplica(p *partition, item *event.ShardFetchItem) (event.NodeID, bool) {
+	for _, n := range item.Nearer {
+		if p.replica.Holds(s.now, n, item.Offset) {
+			return n, true
+		}
+	}
+	return -1, false
+}
+
+// followerFetchState fills in st for a consumer reading from a follower, which serves only records that are committed
+// and locally durable. If there are none and the follower may be lagging, it redirects to the leader. It also
+// redirects offsets outside its log, because an error would make some clients reset their position.
+func (s *Shard) followerFetchState(p *partition, item *event.ShardFetchItem, st *event.ShardFetchState) {
+	log := p.log.Log()
+	st.HighWatermark = min(p.replica.HighWatermark(), log.Flushed())
+	if mutant.Enabled(mutant.FollowerUncommitted) {
+		st.HighWatermark = log.End()
+	}
+	inRange := log.Start() <= item.Offset && item.Offset <= log.End() && !damagedAt(p, item.Offset)
+	if inRange {
+		st.Bytes = log.BytesBetween(item.Offset, st.HighWatermark)
+	}
+	if leader := p.replica.LeaderHint().Node; leader >= 0 && st.Bytes == 0 && (!inRange || !s.isCaughtUp(p)) {
+		st.Elsewhere, st.Preferred = true, leader
+	}
+}
+
+// isCaughtUp reports whether follower p is in the ISR and has had a response from its leader within Config.Lag.
+func (s *Shard) isCaughtUp(p *partition) bool {
+	return p.replica.InSync() && p.fetcher != nil && s.now < p.fetcher.lastResponse+s.cfg.Lag
+}

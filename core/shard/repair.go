@@ -1,0 +1,113 @@
+package shard
+
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/store"
+)
+
+// A damaged log is repaired from another replica. First the damaged replica proposes an ISR without itself. If it was
+// the leader, another ISR member takes over. If it was a follower, the leader starts a new epoch and so forgets the
+// positions it reported. Once no commit can depend on the replica, it fetches the damaged range:
+//   - If the leader has the batches, they are written back in place (store.Patch).
+//   - If they cannot be patched, the follower requests the whole log. An undamaged leader returns its log start
+//     offset, and the follower discards its log and copies it again.
+//   - If the leader is damaged too, the follower keeps its log and retries. Between them, the replicas may still hold
+//     every record.
+
+// damageState caches the list of partitions that are damaged or on a read-only store.
+type damageState struct {
+	valid    bool         // false after an assignment change
+	count    uint64       // the store's damage counter when the list was built
+	readOnly bool         // Shard.readOnly when the list was built
+	parts    []*partition // only partitions that have other replicas
+}
+
+// refreshDamaged rebuilds the list of damaged partitions if it may be stale.
+func (s *Shard) refreshDamaged() {
+	if n := s.store.Wounds(); !s.damage.valid || n != s.damage.count || s.readOnly != s.damage.readOnly {
+		for _, p := range s.damage.parts {
+			p.replica.Unfit(false) // startRepairs sets it again if p is still damaged
+		}
+		s.damage = damageState{valid: true, count: n, readOnly: s.readOnly}
+		for _, sp := range s.store.Partitions() {
+			if p := s.partitions[sp.TP()]; p != nil && (s.readOnly || len(sp.Damaged()) > 0) && len(p.replica.Assignment().Replicas) > 1 {
+				s.damage.parts = append(s.damage.parts, p)
+			}
+		}
+	}
+}
+
+// startRepairs marks damaged replicas as unfit to lead and schedules their repair fetches. It returns the proposals
+// with which damaged followers leave the ISR.
+func (s *Shard) startRepairs(out *event.Buf) (proposals []event.ISRProposal) {
+	for _, p := range s.damage.parts {
+		damaged := len(p.log.Damaged()) > 0
+		p.replica.Unfit(s.readOnly || damaged)
+		if !damaged || s.store.State() != store.Ready || s.partitions[p.tp] != p {
+			continue
+		}
+		if x, due := p.replica.Resign(p.hasReportedData()); due {
+			out.Hit("shard/damaged-follower-resigns")
+			proposals = append(proposals, x)
+		}
+		s.markPositionChanged(p)
+	}
+	return proposals
+}
+
+// hasReportedData reports whether this follower may have told the leader, in the current epoch, that it holds
+// records.
+func (p *partition) hasReportedData() bool {
+	return !isPatchRequest(&p.reported) && p.reported.Offset > p.reported.LogStart && p.reported.LeaderEpoch == p.replica.Epoch()
+}
+
+// safeToRepair reports whether no commit depends on this replica's data, or can come to depend on it.
+func (s *Shard) safeToRepair(p *partition) bool { return p.replica.Spare() && !p.hasReportedData() }
+
+// isPatchRequest reports whether st requests batches from st.Offset for a repair, rather than reporting a position.
+func isPatchRequest(st *event.ReplicaState) bool { return st.LogStart < 0 && st.Offset >= 0 }
+
+// buildRepairRequest returns the fetch position for the damaged follower p. wait is true if local I/O must finish
+// first.
+func (s *Shard) buildRepairRequest(p *partition, st *event.ReplicaState, out *event.Buf) (want event.ReplicaState, wait bool) {
+	want = fullCopyRequest(st)
+	next, stage := s.store.Patch(p.log, out)
+	if stage == store.PatchAsks {
+		want.Offset = next
+	}
+	return want, stage == store.PatchWaits
+}
+
+// fullCopyRequest returns the fetch position that requests the whole log: it has no records and no log start offset.
+func fullCopyRequest(st *event.ReplicaState) event.ReplicaState {
+	return event.ReplicaState{TP: st.TP, LeaderEpoch: st.LeaderEpoch, Offset: -1, LastEpoch: -1, LogStart: -1, Flushed: -1, HighWatermark: -1}
+}
+
+// applyRepairResponse handles the leader's response for a damaged partition.
+func (s *Shard) applyRepairResponse(p *partition, resp *event.ReplicaResponse, out *event.Buf) {
+	switch {
+	case isPatchRequest(&p.reported) && resp.Code == event.CodeNone && len(resp.Records) > 0:
+		s.store.PatchWith(p.log, s.parseBatches(resp.Records), out)
+		return
+	case isPatchRequest(&p.reported) && resp.Code == event.CodeOffsetOutOfRange:
+		p.log.GiveUp()
+		return
+	}
+	if resp.Offset >= 0 || resp.Code != event.CodeOffsetOutOfRange || resp.LeaderEpoch != p.replica.Epoch() || !s.safeToRepair(p) || !s.canResetLog(resp.Producers) {
+		out.Hit("shard/damage-kept")
+		p.retryAt = s.now + fetchMaxWait
+		return
+	}
+	out.Hit("shard/damage-copied-anew")
+	s.repaired = append(s.repaired, Repaired{Wounded: Wounded{Name: p.name, TP: p.tp, Damage: p.log.Damaged()[0]}, Anew: true})
+	s.resetLog(p, resp.LogStart, resp.Producers, out)
+}
+
+// recordPatches adds the store's completed patches to Stats.Repaired.
+func (s *Shard) recordPatches() {
+	for _, x := range s.store.TakePatched() {
+		if p := s.partitions[x.TP]; p != nil {
+			s.repaired = append(s.repaired, Repaired{Wounded: Wounded{Name: p.name, TP: x.TP, Damage: x.Damage}})
+		}
+	}
+}

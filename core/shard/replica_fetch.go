@@ -1,0 +1,130 @@
+package shard
+
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/replica"
+	"github.com/highwater-log/highwater/core/store"
+)
+
+// serveFollowers runs at the end of a turn. It responds to the replica fetches that have new data or whose wait has
+// expired.
+func (s *Shard) serveFollowers(out *event.Buf) {
+	for _, p := range s.updated {
+		p.updated = false
+		s.notifySessions(p)
+	}
+	clear(s.updated)
+	s.updated = s.updated[:0]
+	for _, f := range s.followerSessions {
+		if f.request != nil && (f.urgent || s.now >= f.deadline) {
+			s.serveSession(f, out)
+		}
+	}
+}
+
+// replicaFetchDeadline returns the earliest time at which a waiting replica fetch expires.
+func (s *Shard) replicaFetchDeadline() event.Time {
+	due := event.Never
+	for _, f := range s.followerSessions {
+		if f.request != nil {
+			due = min(due, f.deadline)
+		}
+	}
+	return due
+}
+
+// pendingReplicaFetch is a response to a follower that is waiting for its store reads.
+type pendingReplicaFetch struct {
+	from      event.Machine // state machine that forwards the response
+	requestID event.RequestID
+	reply     event.ReplicaFetched
+	contexts  []readContext // parallel to reply.Partitions
+	remaining int           // reads in flight, plus one while reads are still being started
+}
+
+// serveSession responds to the waiting request of f, up to its MaxBytes. Records are sent before they are durable on
+// the leader, so that both disks flush in parallel. Partitions that have waited longest go first, so none starves.
+func (s *Shard) serveSession(f *session, out *event.Buf) {
+	x := &pendingReplicaFetch{from: f.from, requestID: f.requestID, contexts: make([]readContext, len(f.ready)), remaining: 1}
+	x.reply.BrokerEpoch, x.reply.Partitions = s.brokerEpoch, f.ready
+	left := int64(f.request.MaxBytes)
+	n := 0
+	for ; n < len(f.updated) && left > 0; n++ {
+		left -= s.servePartition(x, f, f.updated[n], left, out)
+	}
+	rest := copy(f.updated, f.updated[n:])
+	clear(f.updated[rest:])
+	f.updated, f.urgent, f.ready, f.request = f.updated[:rest], rest > 0, nil, nil
+	x.finish(s, out)
+}
+
+// patchBytes limits the records sent in response to a repair request. Damage usually spans only a few blocks.
+const patchBytes = 64 << 10
+
+// servePartition adds p to the response and returns the approximate number of bytes added. The follower's position
+// was validated on arrival and needs no second check: a leader's log only grows, so the follower's log is still a
+// prefix of it.
+func (s *Shard) servePartition(x *pendingReplicaFetch, f *session, p *partition, left int64, out *event.Buf) int64 {
+	h, ok := p.takePosition(f)
+	if !ok || s.partitions[p.tp] != p || p.replica.Epoch() != h.state.LeaderEpoch {
+		return 0 // already served, or the leader epoch has changed
+	}
+	st, log := &h.state, p.log.Log()
+	a := event.ReplicaResponse{
+		TP: p.tp, LeaderEpoch: st.LeaderEpoch, Offset: st.Offset, LastEpoch: st.LastEpoch, LogStart: log.Start(),
+		HighWatermark: p.replica.HighWatermark(),
+	}
+	if st.Offset < log.Start() && !isPatchRequest(st) {
+		a.Code, a.Producers = event.CodeOffsetOutOfRange, p.producerSnapshot(log.Start(), maxProducerSnapshot)
+	}
+	i := len(x.contexts)
+	x.reply.Partitions, x.contexts = append(x.reply.Partitions, a), append(x.contexts, readContext{})
+	if a.Code != event.CodeNone || log.End() <= st.Offset {
+		return int64(len(a.Producers))
+	}
+	x.contexts[i] = readContext{p: p, epoch: p.replica.Epoch()}
+	x.remaining++
+	cookie := s.nextCookie()
+	if isPatchRequest(st) {
+		left = min(left, patchBytes)
+	}
+	if mutant.Enabled(mutant.VariantSmallResponses) {
+		left = min(left, 1)
+	}
+	took := min(left, log.BytesBetween(st.Offset, log.End()))
+	done, now := s.store.Read(store.Read{TP: p.tp, From: st.Offset, To: log.End(), Bytes: left, Whole: true, Beyond: true, Cookie: cookie}, out)
+	if now {
+		x.onRead(s, i, &done, out)
+	} else {
+		out.Hit("shard/follower-reads-from-disk")
+		s.reads[cookie] = readTarget{x, i}
+	}
+	return took
+}
+
+// onRead stores the records read for partition i.
+func (x *pendingReplicaFetch) onRead(s *Shard, i int, done *store.ReadDone, out *event.Buf) {
+	a := &x.reply.Partitions[i]
+	if a.Code = done.Code; done.Code == event.CodeNone {
+		a.Records = done.Batches
+	}
+	x.reply.Held = append(x.reply.Held, done.Held...)
+	x.finish(s, out)
+}
+
+// finish marks one read as done and sends the response after the last. Partitions whose leadership changed during the
+// read get an error instead of records (REPL13).
+func (x *pendingReplicaFetch) finish(s *Shard, out *event.Buf) {
+	if x.remaining--; x.remaining > 0 {
+		return
+	}
+	for i, rc := range x.contexts {
+		if a := &x.reply.Partitions[i]; rc.p != nil && (s.partitions[a.TP] != rc.p || rc.p.replica.Role() != replica.Leader || rc.p.replica.Epoch() != rc.epoch) {
+			out.Hit("shard/answer-outlived-its-epoch")
+			a.Code, a.Records = event.CodeNotLeaderOrFollower, nil
+		}
+	}
+	s.responseMemory.pin(x.reply.Held)
+	out.SendMachine(x.from, x.requestID, &x.reply)
+}

@@ -1,0 +1,69 @@
+package shard
+
+import (
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/replica"
+)
+
+// ReplicationStats summarizes a shard's partitions as of its last ISR check.
+type Survey struct {
+	Led, Followed int
+	Thin          int   // led partitions whose ISR is smaller than the replica set
+	Short         int   // led partitions whose ISR is too small to commit
+	Lag           int64 // records that the slowest follower has not flushed
+	// ISR changes of led partitions since startup.
+	Shrinks, Expansions uint64
+}
+
+// Diverged describes a follower whose committed records differ from its leader's log.
+type Parted struct {
+	Name   string // topic name
+	TP     event.TP
+	Reason string
+}
+
+// countRoles recomputes the partition counts after a role change.
+func (s *Shard) countRoles() {
+	s.replication.Led, s.replication.Followed, s.replication.Thin, s.replication.Short, s.replication.Lag = 0, 0, 0, 0, 0
+	for _, sp := range s.store.Partitions() {
+		p := s.partitions[sp.TP()]
+		switch {
+		case p == nil:
+		case p.replica.Role() == replica.Follower:
+			s.replication.Followed++
+		case p.replica.Role() == replica.Leader:
+			s.replication.Led++
+			s.replication.add(p.replica)
+		}
+	}
+}
+
+// add counts one led partition.
+func (v *Survey) add(r *replica.Replica) {
+	if a := r.Assignment(); len(a.ISR) < len(a.Replicas) {
+		v.Thin++
+	}
+	if !r.EnoughReplicas() {
+		v.Short++
+	}
+	v.Lag = max(v.Lag, r.Behind())
+}
+
+// countISRChange counts an ISR shrink or expansion of a led partition.
+func (s *Shard) countISRChange(p *partition, before []event.NodeID) {
+	after := p.replica.Assignment().ISR
+	if len(before) == 0 || p.replica.Role() != replica.Leader {
+		return
+	}
+	notIn := func(set []event.NodeID) func(event.NodeID) bool {
+		return func(n event.NodeID) bool { return !slices.Contains(set, n) }
+	}
+	if slices.ContainsFunc(before, notIn(after)) {
+		s.replication.Shrinks++
+	}
+	if slices.ContainsFunc(after, notIn(before)) {
+		s.replication.Expansions++
+	}
+}

@@ -1,0 +1,39 @@
+package shard
+
+import (
+	"fmt"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/record"
+)
+
+// checkTopicLimits returns an error code and message if the topic configuration rejects a batch. It runs in the same
+// step as the append, so a configuration change is never half applied (H-9). Duplicates are not checked: a batch
+// already in the log is acknowledged again even if the limits have changed.
+func (s *Shard) checkTopicLimits(limits *event.TopicLimits, item *event.ShardProduceItem) (event.Code, string) {
+	size := int64(len(item.Batch))
+	switch {
+	case size > int64(limits.MaxMessageBytes):
+		return event.CodeMessageTooLarge, fmt.Sprintf("batch of %d bytes, max.message.bytes is %d", size, limits.MaxMessageBytes)
+	case size > limits.SegmentBytes:
+		return event.CodeRecordListTooLarge, fmt.Sprintf("batch of %d bytes, segment.bytes is %d", size, limits.SegmentBytes)
+	case size > s.store.MaxBatch():
+		return event.CodeRecordListTooLarge, fmt.Sprintf("batch of %d bytes, a flush group takes %d", size, s.store.MaxBatch())
+	case limits.LogAppendTime || item.Earliest == noTimestamp:
+		return event.CodeNone, ""
+	case limits.TimestampBefore < noBound && item.Earliest < s.wall-limits.TimestampBefore:
+		return event.CodeInvalidTimestamp, fmt.Sprintf("timestamp %d is more than message.timestamp.before.max.ms, %d, behind the "+
+			"broker's clock, %d", item.Earliest, limits.TimestampBefore, s.wall)
+	}
+	if latest := record.Batch(item.Batch).MaxTimestamp(); latest > s.wall && latest-s.wall > limits.TimestampAfter {
+		return event.CodeInvalidTimestamp, fmt.Sprintf("timestamp %d is more than message.timestamp.after.max.ms, %d, ahead of the "+
+			"broker's clock, %d", latest, limits.TimestampAfter, s.wall)
+	}
+	return event.CodeNone, ""
+}
+
+// noTimestamp marks a record without a timestamp. noBound is the millisecond limit that means unlimited.
+const (
+	noTimestamp = -1
+	noBound     = 1<<63 - 1
+)
