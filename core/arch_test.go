@@ -31,7 +31,8 @@ var policy = []row{
 	{"core/event core/invariant core/mutant core/rand core/wire", "", "", "base packages have no dependencies"},
 	{"core/coretest/fuzz core/coretest/golden", "", "", "generic test helpers have no dependencies"},
 	{"core/coretest/memdisk", "core/event", "", "the test disk needs only events and effects"},
-	{"core/record", "core/event core/invariant", "github.com/klauspost/crc32", "the batch format does not depend on logs"},
+	{"core/record", "core/event core/invariant", "github.com/klauspost/crc32",
+		"the batch format does not depend on logs"},
 	{"core/quorum core/timer", "core/event core/invariant", "", "pure computation on the basic core types"},
 	{"core/log core/journal core/producer core/wait", "core/event core/invariant core/record core/timer", "",
 		"these data structures are independent of each other"},
@@ -73,7 +74,8 @@ var policy = []row{
 		"the test block device needs only file access"},
 	{"server/systest/harness/ledger", "", "github.com/twmb/franz-go",
 		"test clients use the Kafka protocol, not broker internals"},
-	{"server/systest/torture", "core/record linearizability/* server/systest/damage server/systest/harness/device server/systest/harness/ledger server/systest/harness/process", "github.com/twmb/franz-go",
+	{"server/systest/torture", "core/record linearizability/* server/systest/damage server/systest/harness/device " +
+		"server/systest/harness/ledger server/systest/harness/process", "github.com/twmb/franz-go",
 		"torture tests use the record format and the harness, not broker internals"},
 	{"server/health", "", "", "health checks are independent of what they report on"},
 	{"server/http", "server/health", "", "the HTTP server is independent of its handlers"},
@@ -85,7 +87,8 @@ var policy = []row{
 	{"linearizability/*", "core/event linearizability/*", "github.com/anishathalye/porcupine",
 		"a checker shares no code with the system it checks"},
 	{"sim/conform",
-		"core/* net/* server/api server/config server/systest/harness/device server/files server/posix server/diskloop io_uring/* linearizability/* sim/*",
+		"core/* net/* server/api server/config server/systest/harness/device server/files server/posix " +
+			"server/diskloop io_uring/* linearizability/* sim/*",
 		"golang.org/x/sys",
 		"the conformance suite is the only user of both real and simulated disks"},
 	{"sim/*", "core/* net/* server/api linearizability/* sim/*", "github.com/twmb/franz-go/pkg/kmsg pgregory.net/rapid",
@@ -103,7 +106,8 @@ const systemTests = "server/systest server/systest/*"
 type ban struct{ from, to, reason string }
 
 var never = []ban{
-	{"core/*", "net/* server/* sim/* io_uring/* cmd/* linearizability/*", "the core does not depend on the code that runs it"},
+	{"core/*", "net/* server/* sim/* io_uring/* cmd/* linearizability/*",
+		"the core does not depend on the code that runs it"},
 	{"server/*", "sim/*", "the server does not depend on the simulator"},
 	{"core/* net/* cmd/* linearizability/* server/api server/config server/files server/posix server/node",
 		systemTests, "product packages do not depend on the system tests"},

@@ -58,7 +58,8 @@ func TestInvariants(t *testing.T) {
 	b := loadCatalog(t)
 	for _, l := range b.invariants {
 		if l.tier() == "" {
-			t.Errorf("%s: invariant %s has no check, is not mentioned by a test in its package, and is not marked %s or %s",
+			t.Errorf(
+				"%s: invariant %s has no check, is not mentioned by a test in its package, and is not marked %s or %s",
 				l.pkg, l.number, byConstruction, inSimulation)
 		}
 	}
@@ -201,15 +202,19 @@ func (b *catalog) findChecks(path string, f *ast.File) {
 		text := literalText(call.Args[0])
 		m := numbered.FindStringSubmatch(text)
 		if m == nil {
-			b.errors = append(b.errors, fmt.Sprintf("%s: Violated message does not start with an invariant number: %q", path, text))
+			b.errors = append(b.errors, fmt.Sprintf("%s: Violated message does not start with an invariant number: %q",
+				path, text))
 			return true
 		}
 		l := b.find(pkg, m[1])
 		if l == nil {
-			b.errors = append(b.errors, fmt.Sprintf("%s: invariant %s is checked but not listed in any package documentation", path, m[1]))
+			b.errors = append(b.errors,
+				fmt.Sprintf("%s: invariant %s is checked but not listed in any package documentation", path, m[1]))
 			return true
 		}
-		guarded := slices.ContainsFunc(expensive, func(r [2]token.Pos) bool { return r[0] <= call.Pos() && call.Pos() < r[1] })
+		guarded := slices.ContainsFunc(expensive, func(r [2]token.Pos) bool {
+			return r[0] <= call.Pos() && call.Pos() < r[1]
+		})
 		l.expensive = guarded && (l.expensive || len(l.checks) == 0)
 		if !slices.Contains(l.checks, path) {
 			l.checks = append(l.checks, path)
@@ -325,9 +330,11 @@ func (b *catalog) page() string {
 	for _, l := range b.invariants {
 		if l.pkg != pkg {
 			pkg = l.pkg
-			fmt.Fprintf(&w, "\n### %s\n\n| invariant | statement | tier | checked in | mentioned in tests |\n|---|---|---|---|---|\n", pkg)
+			fmt.Fprintf(&w, "\n### %s\n\n| invariant | statement | tier | checked in | mentioned in tests "+
+				"|\n|---|---|---|---|---|\n", pkg)
 		}
-		fmt.Fprintf(&w, "| %s | %s | %s | %s | %s |\n", l.number, tableCell(l.text), l.tier(), formatFiles(l.pkg, l.checks), formatFiles(l.pkg, l.tests))
+		fmt.Fprintf(&w, "| %s | %s | %s | %s | %s |\n",
+			l.number, tableCell(l.text), l.tier(), formatFiles(l.pkg, l.checks), formatFiles(l.pkg, l.tests))
 	}
 	w.WriteString(checkerHead)
 	for _, l := range b.checkers {

@@ -31,7 +31,8 @@ func (c *Config) Check() error {
 	case c.Writing < 1 || c.Writing > c.InFlight:
 		return fmt.Errorf("journal concurrent write limit %d must be between 1 and %d", c.Writing, c.InFlight)
 	case c.Reserve < event.BlockSize || c.Reserve+int64(c.MaxFrame) > int64(c.MaxChunks-1)*c.ChunkSize:
-		return fmt.Errorf("journal reserve of %d bytes must be at least one block and leave space for a %d-byte frame in %d chunks of %d bytes",
+		return fmt.Errorf("journal reserve of %d bytes must be at least one block and leave space for a %d-byte "+
+			"frame in %d chunks of %d bytes",
 			c.Reserve, c.MaxFrame, c.MaxChunks-1, c.ChunkSize)
 	case c.SealAfter <= 0:
 		return fmt.Errorf("journal seal delay %d ns must be positive", c.SealAfter)

@@ -62,7 +62,8 @@ func expectDamage(before *Recovery, seq uint64, k int, reason string) (frames []
 
 func sameFrames(a, b []Frame) bool {
 	return slices.EqualFunc(a, b, func(a, b Frame) bool {
-		return a.Seq == b.Seq && slices.Equal(a.Entries, b.Entries) && slices.EqualFunc(a.Payload, b.Payload, slices.Equal)
+		return a.Seq == b.Seq && slices.Equal(a.Entries, b.Entries) &&
+			slices.EqualFunc(a.Payload, b.Payload, slices.Equal)
 	})
 }
 

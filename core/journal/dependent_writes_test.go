@@ -159,16 +159,21 @@ func TestRecovery_DiscardTornAffectsOnePartition(t *testing.T) {
 	}{
 		{"appends", []Entry{entry(EntryAppend, a, 20, 25), entry(EntryDirect, a, 25, 30)}, 0},
 		{"dependent control entries", []Entry{entry(EntryEpochStart, a, 20, 0), entry(EntryHighWater, a, 20, 0)}, 0},
-		{"independent control entries", []Entry{entry(EntryRoll, a, 20, 0), entry(EntryLogStart, a, 5, 0), entry(EntryHighWater, a, 10, 0)}, 3},
-		{"truncation before it", []Entry{entry(EntryAppend, a, 20, 25), entry(EntryTruncate, a, 10, 0), entry(EntryAppend, a, 10, 12)}, 2},
+		{"independent control entries",
+			[]Entry{entry(EntryRoll, a, 20, 0), entry(EntryLogStart, a, 5, 0), entry(EntryHighWater, a, 10, 0)}, 3},
+		{"truncation before it",
+			[]Entry{entry(EntryAppend, a, 20, 25), entry(EntryTruncate, a, 10, 0), entry(EntryAppend, a, 10, 12)}, 2},
 		{"truncation after it", []Entry{entry(EntryTruncate, a, 20, 0), entry(EntryAppend, a, 20, 25)}, 1},
 		{"log start after it", []Entry{entry(EntryLogStart, a, 20, 0), entry(EntryAppend, a, 20, 25)}, 2},
-		{"a deletion", []Entry{entry(EntryDelete, a, 0, 0), entry(EntryCreate, a, 0, 0), entry(EntryAppend, a, 30, 31)}, 3},
+		{"a deletion", []Entry{entry(EntryDelete, a, 0, 0), entry(EntryCreate, a, 0, 0), entry(EntryAppend, a, 30, 31)},
+			3},
 	} {
 		first := []Entry{entry(EntryAppend, a, 0, 10), entry(EntryDirect, a, 10, 20), entry(EntryAppend, b, 10, 20)}
 		r := &Recovery{Frames: []Frame{{Entries: first, Payload: make([][]byte, 3)}}}
 		for _, e := range c.after {
-			r.Frames = append(r.Frames, Frame{Entries: []Entry{e, entry(EntryAppend, b, 20, 30)}, Payload: make([][]byte, 2)})
+			r.Frames = append(r.Frames, Frame{
+				Entries: []Entry{e, entry(EntryAppend, b, 20, 30)}, Payload: make([][]byte, 2),
+			})
 		}
 		r.Withdraw(0, 1)
 		kept, others := -1, 0

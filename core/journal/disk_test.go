@@ -62,7 +62,9 @@ func (d *disk) finish(i int, now event.Time) *event.Event {
 	switch e.Op {
 	case event.OpListDir:
 		for _, n := range d.numbers() {
-			ev.Files = append(ev.Files, event.FileInfo{File: chunkFile(e.File.Store, n), Size: int64(len(d.files[n].data))})
+			ev.Files = append(ev.Files, event.FileInfo{
+				File: chunkFile(e.File.Store, n), Size: int64(len(d.files[n].data)),
+			})
 		}
 		ev.Files = append(ev.Files, event.FileInfo{}) // an unrecognized file name
 	case event.OpReadFile:

@@ -103,10 +103,21 @@ func TestFrame_RejectsInvalidHeaders(t *testing.T) {
 		{name: "fewer entries than body", change: put32(12, 0)},
 		{name: "copies beyond the header", change: put32(56, 100)},
 		{name: "body of another length", change: put32(48, 8)},
-		{name: "records itself as durable", change: func(p []byte, n int) { copy(p[32:40], p[24:32]); p[39]++; rekey(p, n) }},
+		{
+			name: "records itself as durable", change: func(p []byte, n int) {
+				copy(p[32:40], p[24:32])
+				p[39]++
+				rekey(p, n)
+			},
+		},
 		{name: "unknown kind", change: func(p []byte, n int) { p[fixedSize] = 77; rekey(p, n) }},
 		{name: "negative length", change: put32(fixedSize+28, 1<<31)},
-		{name: "control entry with payload", change: func(p []byte, n int) { p[fixedSize] = byte(EntryCreate); rekey(p, n) }},
+		{
+			name: "control entry with payload", change: func(p []byte, n int) {
+				p[fixedSize] = byte(EntryCreate)
+				rekey(p, n)
+			},
+		},
 		{name: "unknown kind in the copy", change: func(p []byte, n int) { p[fixedSize+2*entrySize] = 0; rekey(p, n) }},
 	}
 	for _, tt := range tests {
@@ -134,7 +145,9 @@ func TestFrame_RejectsInvalidHeaders(t *testing.T) {
 func TestGroup_GrowthPreservesPayloads(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		j := &Journal{cfg: Config{MaxFrame: rapid.IntRange(4, 64).Draw(t, "blocks") * event.BlockSize,
-			Alloc: func(n int) *event.Buffer { return event.NewBuffer(bytes.Repeat([]byte{0xdb}, n), event.Machine{}) }}}
+			Alloc: func(n int) *event.Buffer {
+				return event.NewBuffer(bytes.Repeat([]byte{0xdb}, n), event.Machine{})
+			}}}
 		cfg := &j.cfg
 		j.avgEntries = rapid.IntRange(0, cfg.maxEntries()).Draw(t, "average entries")
 		j.avgBody = rapid.IntRange(0, cfg.MaxPayload()).Draw(t, "average body")

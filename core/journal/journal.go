@@ -73,7 +73,8 @@ func New(cfg Config) *Journal {
 // be staged once Ready returns true.
 func (j *Journal) Begin(now event.Time, super Superblock, out *event.Buf) {
 	if j.began {
-		invariant.Violated("J-7: Begin called for incarnation %d while incarnation %d is active", super.Incarnation, j.super.Incarnation)
+		invariant.Violated("J-7: Begin called for incarnation %d while incarnation %d is active",
+			super.Incarnation, j.super.Incarnation)
 	}
 	if r := j.reader; r != nil {
 		fresh := r.result != nil && super.Incarnation > r.super.Incarnation && super.First >= r.result.Next
@@ -180,7 +181,8 @@ func (j *Journal) Stage(e Entry, payload ...[]byte) (seq uint64, stored []byte, 
 func (j *Journal) Together(entries, bytes int) {
 	if g := &j.open; len(g.entries)+entries > j.cfg.maxEntries() || g.body+bytes > j.cfg.MaxPayload() {
 		if len(g.entries) == 0 {
-			invariant.Violated("J-3: %d entries with %d payload bytes exceed the frame size of %d", entries, bytes, j.cfg.MaxFrame)
+			invariant.Violated("J-3: %d entries with %d payload bytes exceed the frame size of %d",
+				entries, bytes, j.cfg.MaxFrame)
 		}
 		j.closeGroup()
 	}

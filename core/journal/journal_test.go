@@ -13,7 +13,8 @@ import (
 func smallConfig() Config {
 	ios := uint64(0)
 	return Config{
-		Store: event.MetadataManager, ChunkSize: 8 * event.BlockSize, MaxChunks: 3, MaxFrame: 4 * event.BlockSize, InFlight: 2, Writing: 2,
+		Store: event.MetadataManager, ChunkSize: 8 * event.BlockSize, MaxChunks: 3, MaxFrame: 4 * event.BlockSize,
+		InFlight: 2, Writing: 2,
 		Reserve: 2 * event.BlockSize, SealAfter: event.Millisecond,
 		Alloc:  func(n int) *event.Buffer { return event.NewBuffer(make([]byte, n), event.Machine{}) },
 		NextIO: func() event.IOID { ios++; return event.NewIOID(event.MetadataManager, ios) },
@@ -94,7 +95,9 @@ func TestConfig_Check(t *testing.T) {
 		{"unaligned chunk size", func(c *Config) { c.ChunkSize++ }, false},
 		{"chunk too large", func(c *Config) { c.ChunkSize = 2 << 30 }, false},
 		{"frame larger than chunk", func(c *Config) { c.MaxFrame = int(c.ChunkSize) + event.BlockSize }, false},
-		{"frame of the chunk's size", func(c *Config) { c.MaxFrame, c.Reserve = int(c.ChunkSize), event.BlockSize }, true},
+		{"frame of the chunk's size", func(c *Config) {
+			c.MaxFrame, c.Reserve = int(c.ChunkSize), event.BlockSize
+		}, true},
 		{"frame too small", func(c *Config) { c.MaxFrame = event.BlockSize }, false},
 		{"one chunk", func(c *Config) { c.MaxChunks = 1 }, false},
 		{"nothing in flight", func(c *Config) { c.InFlight = 0 }, false},
@@ -132,7 +135,8 @@ func TestPrepare_FullFileSystemIsTriedAgain(t *testing.T) {
 		t.Fatalf("probes %v", probes)
 	}
 	if failed, reason := b.j.Failed(); failed || b.ops() != "" || b.j.NextDeadline() != growRetry {
-		t.Fatalf("got failure %q, I/O %q, deadline %d; want only a scheduled retry", reason, b.ops(), b.j.NextDeadline())
+		t.Fatalf("got failure %q, I/O %q, deadline %d; want only a scheduled retry",
+			reason, b.ops(), b.j.NextDeadline())
 	}
 	b.j.OnTick(growRetry-1, &b.out)
 	b.j.OnTick(growRetry, &b.out)
@@ -174,7 +178,8 @@ func TestPrepare_ResizesOrRemovesExistingFiles(t *testing.T) {
 	}
 	for n := range int64(3) {
 		if f := disk.files[n]; int64(len(f.data)) != cfg.ChunkSize || !f.dirSynced || f.syncedSize != len(f.data) {
-			t.Fatalf("chunk %d has %d bytes, %d of them durable, entry durable %t", n, len(f.data), f.syncedSize, f.dirSynced)
+			t.Fatalf("chunk %d has %d bytes, %d of them durable, entry durable %t",
+				n, len(f.data), f.syncedSize, f.dirSynced)
 		}
 	}
 	if len(disk.files) != 3 {
@@ -249,8 +254,10 @@ func TestJournal_FailureIsLatched(t *testing.T) {
 		b.j.Stage(Entry{Kind: EntryRoll})
 		b.endTurn()
 		failed, reason := b.j.Failed()
-		if !failed || !strings.Contains(reason, "frame 2") || b.j.Durable() != 1 || b.ops() != "" || b.j.Idle() || b.j.Available() > 0 {
-			t.Fatalf("after a write error: failed %t %q, durable bound %d, I/O %q, %d bytes available", failed, reason, b.j.Durable(), b.ops(), b.j.Available())
+		if !failed || !strings.Contains(reason, "frame 2") || b.j.Durable() != 1 || b.ops() != "" || b.j.Idle() ||
+			b.j.Available() > 0 {
+			t.Fatalf("after a write error: failed %t %q, durable bound %d, I/O %q, %d bytes available",
+				failed, reason, b.j.Durable(), b.ops(), b.j.Available())
 		}
 	}
 }

@@ -84,7 +84,8 @@ func (w *world) append() {
 	if available <= 0 {
 		return
 	}
-	n := rapid.OneOf(rapid.IntRange(0, int(min(available, 300))), rapid.IntRange(0, int(available))).Draw(w.t, "payload")
+	n := rapid.OneOf(rapid.IntRange(0, int(min(available, 300))), rapid.IntRange(0, int(available))).Draw(w.t,
+		"payload")
 	e := Entry{Kind: EntryAppend, TP: event.TP{Partition: int32(n % 7)}, Epoch: 3, Base: int64(w.next), End: int64(n)}
 	if n%5 == 0 {
 		e.Kind = EntryPrefix
@@ -287,7 +288,8 @@ func TestJournal_LapsTheRing(t *testing.T) {
 		for i := range 40 {
 			w.completeAll()
 			if w.j.Available() < int64(size) {
-				t.Fatalf("append %d: %d bytes available in an empty ring, want %d; occupied %d", i, w.j.Available(), size, w.j.Occupied())
+				t.Fatalf("append %d: %d bytes available in an empty ring, want %d; occupied %d",
+					i, w.j.Available(), size, w.j.Occupied())
 			}
 			w.stage(Entry{Kind: EntryAppend, Base: int64(i)}, bytes.Repeat([]byte{byte(i)}, size))
 			w.drain()

@@ -51,7 +51,8 @@ func TestRegisterChunks_PrecedesFirstFrame(t *testing.T) {
 		finish()
 	}
 	if b.j.Durable() != 3 || !b.j.WantsCount() || b.j.Chunks() < 2 {
-		t.Fatalf("got durable bound %d, %d chunks, needs registration %t; want 3, at least 2, true", b.j.Durable(), b.j.Chunks(), b.j.WantsCount())
+		t.Fatalf("got durable bound %d, %d chunks, needs registration %t; want 3, at least 2, true",
+			b.j.Durable(), b.j.Chunks(), b.j.WantsCount())
 	}
 	b.j.Count(b.j.Chunks())
 	b.endTurn()

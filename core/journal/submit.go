@@ -78,7 +78,8 @@ func (j *Journal) submit(g *group, out *event.Buf) bool {
 		j.content = g.seq + 1
 	}
 	f := inFlightFrame{
-		seq: g.seq, io: j.cfg.NextIO(), chunk: number, offset: offset, size: size, claim: j.durable, memory: g.memory, dependents: g.dependents,
+		seq: g.seq, io: j.cfg.NextIO(), chunk: number, offset: offset, size: size, claim: j.durable, memory: g.memory,
+		dependents: g.dependents,
 	}
 	j.inFlight = append(j.inFlight, f)
 	out.WriteFile(f.io, chunkFile(j.cfg.Store, number), offset, frame, true)
@@ -95,7 +96,8 @@ func (j *Journal) checkBacklog(out *event.Buf) {
 		waiting += int64(j.closed[i].size())
 	}
 	if len(j.prepare.numbers) == j.cfg.MaxChunks && !j.preparing() && waiting > j.cfg.Reserve+int64(j.cfg.MaxFrame) {
-		invariant.Violated("J-6: journal is full with %d bytes waiting; no checkpoint has released frame %d", waiting, j.reuse)
+		invariant.Violated("J-6: journal is full with %d bytes waiting; no checkpoint has released frame %d",
+			waiting, j.reuse)
 	}
 }
 
@@ -169,7 +171,8 @@ func (j *Journal) needsSeal() bool {
 	if mutant.Enabled(mutant.NoSeal) {
 		return false
 	}
-	return j.began && j.failure == "" && j.content > j.claimed && j.durable >= j.content && (!j.staged() || j.deferring())
+	return j.began && j.failure == "" && j.content > j.claimed && j.durable >= j.content &&
+		(!j.staged() || j.deferring())
 }
 
 // OnTick seals an idle journal by writing a small frame that records all earlier frames as durable. A deferred frame

@@ -315,7 +315,8 @@ func (e *Entry) dependsOn(torn *Entry) bool {
 
 // supersedes reports whether e removes the batches of torn from the log, so that later entries do not depend on them.
 func (e *Entry) supersedes(torn *Entry) bool {
-	return e.Kind == EntryDelete || e.Kind == EntryTruncate && e.Base <= torn.Base || e.Kind == EntryLogStart && e.Base >= torn.End
+	return e.Kind == EntryDelete || e.Kind == EntryTruncate && e.Base <= torn.Base ||
+		e.Kind == EntryLogStart && e.Base >= torn.End
 }
 
 // MarkDamaged moves entry k of r.Frames[i] to r.Damage, keeping that list in order.

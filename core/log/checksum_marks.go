@@ -38,7 +38,8 @@ func (l *Log) RangeChecksum(from, to int64) uint64 {
 		return s.Sum
 	}
 	entries := s.Index.Entries
-	if n := sort.Search(len(entries), func(i int) bool { return entries[i].Offset >= to }); n < len(entries) && entries[n].Offset == to {
+	n := sort.Search(len(entries), func(i int) bool { return entries[i].Offset >= to })
+	if n < len(entries) && entries[n].Offset == to {
 		return entries[n].Sum
 	}
 	return 0

@@ -54,7 +54,8 @@ func Decode(settings Settings, p []byte) (l *Log, rest []byte, err error) {
 	d := decoder{p: p}
 	version := d.byte()
 	if d.err == nil && (version < 1 || version > codecVersion) {
-		return nil, nil, fmt.Errorf("log state: unsupported version %d; this build reads up to %d", version, codecVersion)
+		return nil, nil, fmt.Errorf("log state: unsupported version %d; this build reads up to %d",
+			version, codecVersion)
 	}
 	l = &Log{settings: settings, start: d.int64(), end: d.int64(), generation: d.int64()}
 	l.flushed = l.end
@@ -62,7 +63,9 @@ func Decode(settings Settings, p []byte) (l *Log, rest []byte, err error) {
 		l.epochs = append(l.epochs, EpochEntry{Epoch: int32(d.uint32()), Start: d.int64()})
 	}
 	for n := d.count(segmentSize(version)); n > 0; n-- {
-		s := Segment{Base: d.int64(), End: d.int64(), Size: d.int64(), MaxTimestamp: d.int64(), First: -1, Idle: -1, idleAt: -1}
+		s := Segment{
+			Base: d.int64(), End: d.int64(), Size: d.int64(), MaxTimestamp: d.int64(), First: -1, Idle: -1, idleAt: -1,
+		}
 		if version > 1 {
 			s.First, s.Idle = d.int64(), max(d.int64(), -1)
 		}
@@ -103,7 +106,8 @@ func (l *Log) validate() error {
 		s := &l.segments[i]
 		last := i == len(l.segments)-1
 		if s.Base < at || s.End < s.Base || s.Size < 0 || (s.End == s.Base) != (s.Size == 0) || s.Size == 0 && !last {
-			return fmt.Errorf("log state: invalid segment [%d, %d) of %d bytes after offset %d", s.Base, s.End, s.Size, at)
+			return fmt.Errorf("log state: invalid segment [%d, %d) of %d bytes after offset %d",
+				s.Base, s.End, s.Size, at)
 		}
 		at = s.End
 	}

@@ -31,7 +31,8 @@ func New(settings Settings, base int64) *Log {
 
 func emptySegment(base int64) Segment {
 	return Segment{
-		Base: base, End: base, MaxTimestamp: -1, First: -1, Idle: -1, idleAt: -1, Sum: record.FirstSum, Index: Index{Sum: record.FirstSum},
+		Base: base, End: base, MaxTimestamp: -1, First: -1, Idle: -1, idleAt: -1, Sum: record.FirstSum,
+		Index: Index{Sum: record.FirstSum},
 	}
 }
 
@@ -242,5 +243,6 @@ func (l *Log) KnowPart(base int64, x Index) {
 func (s *Segment) merge(x Index) {
 	known := s.Index.Entries
 	x.truncate(s.Index.From, 0)
-	s.Index.Entries = append(x.Entries, known[sort.Search(len(known), func(i int) bool { return known[i].Pos >= s.Index.From }):]...)
+	s.Index.Entries = append(x.Entries,
+		known[sort.Search(len(known), func(i int) bool { return known[i].Pos >= s.Index.From }):]...)
 }

@@ -84,7 +84,9 @@ func TestLog_MatchesModel(t *testing.T) {
 				if l.NeedsRoll(size, -1) {
 					l.Roll()
 				}
-				b := batch{base: n.end(), size: size, ts: rapid.Int64Range(0, 50).Draw(t, "ts"), epoch: max(l.LastEpoch(), 0)}
+				b := batch{
+					base: n.end(), size: size, ts: rapid.Int64Range(0, 50).Draw(t, "ts"), epoch: max(l.LastEpoch(), 0),
+				}
 				b.next = b.base + rapid.Int64Range(1, 3).Draw(t, "count")
 				b.segment, b.pos = l.Active().Base, l.Active().Size
 				l.Shed()
@@ -168,7 +170,8 @@ func compare(t *rapid.T, l *Log, n *naive) {
 	for i, b := range n.batches {
 		s, pos := l.Locate(b.next - 1)
 		if l.Segments()[s].Base != b.segment || pos > b.pos {
-			t.Fatalf("Locate(%d) = segment %d, byte %d; want segment %d, at most byte %d", b.next-1, l.Segments()[s].Base, pos, b.segment, b.pos)
+			t.Fatalf("Locate(%d) = segment %d, byte %d; want segment %d, at most byte %d",
+				b.next-1, l.Segments()[s].Base, pos, b.segment, b.pos)
 		}
 		if at := l.LocateTime(l.Find(b.base), b.ts); at > b.pos {
 			t.Fatalf("LocateTime(%d) = %d, want at most %d", b.ts, at, b.pos)
@@ -206,7 +209,8 @@ func TestLog_TruncationBeforeTheFirstSegment(t *testing.T) {
 	l := New(settings, 0)
 	l.Gap(6)
 	l.Append(header(6, 9, 100, 1, 7))
-	if removed := l.Truncate(4, 0, 0); !slices.Equal(removed, []int64{6}) || l.End() != 4 || l.Active().Base != 4 || l.Active().Size != 0 {
+	if removed := l.Truncate(4, 0, 0); !slices.Equal(removed, []int64{6}) || l.End() != 4 || l.Active().Base != 4 ||
+		l.Active().Size != 0 {
 		t.Errorf("removed %v, log end %d, active segment %+v; want [6], 4, empty", removed, l.End(), l.Active())
 	}
 	if _, _, err := Decode(settings, l.AppendTo(nil)); err != nil {
@@ -283,7 +287,8 @@ func TestScanner_ResumesFromPrefix(t *testing.T) {
 		}
 		for _, b := range batches {
 			if (b.pos < part.Size) != (b.base < part.End) {
-				t.Fatalf("prefix up to %d ends at offset %d, byte %d, but batch %d is at byte %d", at, part.End, part.Size, b.base, b.pos)
+				t.Fatalf("prefix up to %d ends at offset %d, byte %d, but batch %d is at byte %d",
+					at, part.End, part.Size, b.base, b.pos)
 			}
 		}
 		x, offset, pos := Resume(settings.IndexInterval, 5, part.Index)

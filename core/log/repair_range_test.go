@@ -18,9 +18,11 @@ func TestSegment_RepairRange(t *testing.T) {
 	} {
 		from, to := s.Stretch(c.offset, 100, c.reach)
 		if from.Pos != c.from || to.Pos != c.to {
-			t.Errorf("offset %d, reach %d: got [%d, %d), want [%d, %d)", c.offset, c.reach, from.Pos, to.Pos, c.from, c.to)
+			t.Errorf("offset %d, reach %d: got [%d, %d), want [%d, %d)",
+				c.offset, c.reach, from.Pos, to.Pos, c.from, c.to)
 		}
-		if e := s.Index.At(to.Pos); e != nil && (to.Offset != e.Offset || to.Sum != e.Sum) || e == nil && to != (Mark{70, 1000, 9}) {
+		if e := s.Index.At(to.Pos); e != nil && (to.Offset != e.Offset || to.Sum != e.Sum) ||
+			e == nil && to != (Mark{70, 1000, 9}) {
 			t.Errorf("offset %d: wrong end mark %+v", c.offset, to)
 		}
 	}

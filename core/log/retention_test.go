@@ -63,7 +63,8 @@ func TestRetentionStart(t *testing.T) {
 		{"zero bytes", logWithTimestamps(10, 1, 2), 0, forever, 2, 1 << 50, 2},
 		{"both limits", logWithTimestamps(10, 1, 90, 95), 20, 20, 3, 100, 1},
 	} {
-		if got, more := c.l.RetentionStart(Retention{Bytes: c.bytes, Ms: c.ms}, c.bound, c.wall); got != c.want || more {
+		if got, more := c.l.RetentionStart(Retention{Bytes: c.bytes, Ms: c.ms}, c.bound, c.wall); got != c.want ||
+			more {
 			t.Errorf("%s: got start %d, want %d", c.name, got, c.want)
 		}
 	}
@@ -118,7 +119,8 @@ func TestRetentionStart_MatchesModel(t *testing.T) {
 		}
 		n := slices.Index(append(want, false), false)
 		start, more := l.RetentionStart(r, bound, wall)
-		if n < maxExpiredSegments && (start != int64(n) || more) || n >= maxExpiredSegments && (start != maxExpiredSegments || !more) {
+		if n < maxExpiredSegments && (start != int64(n) || more) ||
+			n >= maxExpiredSegments && (start != maxExpiredSegments || !more) {
 			t.Fatalf("got start %d, more %v; want start %d", start, more, n)
 		}
 		l.Flush(l.End())
@@ -139,7 +141,8 @@ func TestDecode_ReadsOlderVersions(t *testing.T) {
 			old = append(old, p[at:at+segmentSize(version)]...)
 		}
 		d, rest, err := Decode(l.settings, old)
-		if err != nil || len(rest) > 0 || d.End() != 2 || d.Segments()[1].MaxTimestamp != 8 || d.Segments()[0].Sum != 0 ||
+		if err != nil || len(rest) > 0 || d.End() != 2 || d.Segments()[1].MaxTimestamp != 8 ||
+			d.Segments()[0].Sum != 0 ||
 			(d.Segments()[0].First == -1) != (version == 1) {
 			t.Errorf("version %d: %+v, %d bytes left, %v", version, d, len(rest), err)
 		}

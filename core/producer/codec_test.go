@@ -85,7 +85,8 @@ func TestEncodeBelow_PlusLogRestoresState(t *testing.T) {
 			if sequence < 0 || rapid.IntRange(0, 9).Draw(t, "gap") == 0 {
 				sequence = rapid.Int32Range(0, 100).Draw(t, "sequence")
 			}
-			b := newBatch(id, int16(rapid.IntRange(0, 9).Draw(t, "epoch")/9), sequence, rapid.Int32Range(1, 4).Draw(t, "count"), at)
+			b := newBatch(id, int16(rapid.IntRange(0, 9).Draw(t, "epoch")/9), sequence,
+				rapid.Int32Range(1, 4).Draw(t, "count"), at)
 			log, at = append(log, b), b.NextOffset()
 			whole.Apply(b)
 		}
@@ -109,7 +110,8 @@ func TestEncodeBelow_PlusLogRestoresState(t *testing.T) {
 			truncated.Apply(b)
 		}
 		if want := windows(whole); windows(restored) != want || windows(truncated) != want {
-			t.Fatalf("from offset %d:\nrestored  %s\ntruncated %s\nwant      %s", start, windows(restored), windows(truncated), want)
+			t.Fatalf("from offset %d:\nrestored  %s\ntruncated %s\nwant      %s",
+				start, windows(restored), windows(truncated), want)
 		}
 	})
 }

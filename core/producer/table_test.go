@@ -177,7 +177,8 @@ func (n *naive) check(b record.Batch) Verdict {
 		}
 		if len(run) > 0 {
 			p := run[len(run)-1]
-			if p.ProducerEpoch() != l.ProducerEpoch() || int64(l.BaseSequence()) != (int64(p.LastSequence())+1)%(1<<31) {
+			if p.ProducerEpoch() != l.ProducerEpoch() ||
+				int64(l.BaseSequence()) != (int64(p.LastSequence())+1)%(1<<31) {
 				run = nil
 			}
 		}
@@ -191,7 +192,8 @@ func (n *naive) check(b record.Batch) Verdict {
 	switch {
 	case b.ProducerEpoch() < epoch:
 		return reject(event.CodeInvalidProducerEpoch)
-	case b.ProducerEpoch() > epoch && b.BaseSequence() == 0, b.ProducerEpoch() == epoch && int64(b.BaseSequence()) == next:
+	case b.ProducerEpoch() > epoch && b.BaseSequence() == 0,
+		b.ProducerEpoch() == epoch && int64(b.BaseSequence()) == next:
 		return accept()
 	case b.ProducerEpoch() > epoch:
 		return reject(event.CodeOutOfOrderSequence)
@@ -231,7 +233,8 @@ func TestTable_MatchesModel(t *testing.T) {
 			b := newBatch(id, epoch, sequence, rapid.Int32Range(1, 4).Draw(t, "count"), at)
 			got, want := table.Check(b), model.check(b)
 			if got != want {
-				t.Fatalf("producer %d epoch %d sequence %d..%d: %+v, want %+v", id, epoch, sequence, b.LastSequence(), got, want)
+				t.Fatalf("producer %d epoch %d sequence %d..%d: %+v, want %+v",
+					id, epoch, sequence, b.LastSequence(), got, want)
 			}
 			if rapid.IntRange(0, 9).Draw(t, "replay") == 0 || got.Kind == Append {
 				table.Apply(b)

@@ -56,7 +56,8 @@ func TestMix_FixedArityIsTheSame(t *testing.T) {
 func TestMix_OrderAndNumberOfKeysMatter(t *testing.T) {
 	seen := map[uint64]string{}
 	for name, v := range map[string]uint64{
-		"none": Mix(), "0": Mix(0), "0 0": Mix(0, 0), "0 0 0": Mix(0, 0, 0), "1 2": Mix(1, 2), "2 1": Mix(2, 1), "1": Mix(1),
+		"none": Mix(), "0": Mix(0), "0 0": Mix(0, 0), "0 0 0": Mix(0, 0, 0), "1 2": Mix(1, 2), "2 1": Mix(2, 1),
+		"1":     Mix(1),
 		"gamma": Mix(gamma), "gamma gamma": Mix(gamma, gamma),
 	} {
 		if other, twice := seen[v]; twice {

@@ -2,7 +2,7 @@
 //
 //	0        8      12     16   17    21     23        27          35          43        51     53      57      61
 //	+--------+------+------+----+-----+------+---------+-----------+-----------+---------+------+-------+-------+----
-//	| base   | len  | lead |mag | crc | attr | last    | base      | max       | prod.   | prod.| base  | count | records
+//	| base   | len  | lead |mag | crc | attr | last    | base      | max       | prod.   | prod.| base  | count | data
 //	| offset |      | epoch| ic | 32C |      | delta   | timestamp | timestamp | id      | epoch| seq.  |       | ...
 //	+--------+------+------+----+-----+------+---------+-----------+-----------+---------+------+-------+-------+----
 //	\_________ stamped by the broker _/      \________________ covered by the CRC ____________________________________

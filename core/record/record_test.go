@@ -31,7 +31,8 @@ func changed(edit func(Batch)) Batch {
 func TestBuilder_KnownBytes(t *testing.T) {
 	want := "0000000000000000" + "0000004d" + "ffffffff" + "02" + "CRC" + "0000" + "00000001" + "00000000000003e8" +
 		"00000000000003ed" + "ffffffffffffffff" + "ffff" + "ffffffff" + "00000002" +
-		"28" + "00" + "00" + "00" + "06" + "6b6579" + "0a" + "76616c7565" + "04" + "02" + "68" + "02" + "78" + "00" + "01" +
+		"28" + "00" + "00" + "00" + "06" + "6b6579" + "0a" + "76616c7565" + "04" + "02" + "68" + "02" + "78" + "00" +
+		"01" +
 		"0c" + "00" + "0a" + "02" + "01" + "00" + "00"
 	got := hex.EncodeToString(sample())
 	got = got[:34] + "CRC" + got[42:]
@@ -107,7 +108,8 @@ func TestParse(t *testing.T) {
 		{"length negative", negative, len(b), ErrLength},
 	} {
 		got, rest, err := Parse(c.in)
-		if !errors.Is(err, c.err) || len(rest) != c.rest || err == nil && !bytes.Equal(got, b) || err != nil && got != nil {
+		if !errors.Is(err, c.err) || len(rest) != c.rest || err == nil && !bytes.Equal(got, b) ||
+			err != nil && got != nil {
 			t.Errorf("%s: %d bytes, %d left, %v", c.name, len(got), len(rest), err)
 		}
 		if err == nil && cap(got) != len(got) {

@@ -52,7 +52,9 @@ func (a *ackQueue) pop(passed int64) (x ack, ok bool) {
 }
 
 // queueAck delays the result of an appended or duplicate batch until the request's acks level is met.
-func (s *Shard) queueAck(p *partition, w *pendingProduce, i int, r event.ProducePartitionReply, end int64, out *event.Buf) {
+func (s *Shard) queueAck(
+	p *partition, w *pendingProduce, i int, r event.ProducePartitionReply, end int64, out *event.Buf,
+) {
 	x := ack{w: w, i: i, end: end, r: r}
 	switch w.acks {
 	case 0:

@@ -40,7 +40,8 @@ func TestAcks_ReleaseByOffset(t *testing.T) {
 					break
 				}
 				if want := model[least]; x.i != want.i || x.end != want.end {
-					t.Fatalf("pop(%d): got ack %d ending at %d, want ack %d ending at %d", passed, x.i, x.end, want.i, want.end)
+					t.Fatalf("pop(%d): got ack %d ending at %d, want ack %d ending at %d",
+						passed, x.i, x.end, want.i, want.end)
 				}
 				model = append(model[:least], model[least+1:]...)
 			}

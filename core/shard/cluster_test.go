@@ -118,7 +118,8 @@ func (c *cluster) publish(topics ...int) {
 
 func (c *cluster) assignment(x *leadership) event.Assignment {
 	a := c.nodes[0].assignment(x.topic)
-	a.Leader, a.LeaderEpoch, a.LeaderBrokerEpoch, a.PartitionEpoch, a.ISR = x.leader, x.epoch, x.brokerEpoch, x.partitionEpoch, slices.Clone(x.isr)
+	a.Leader, a.LeaderEpoch, a.LeaderBrokerEpoch, a.PartitionEpoch, a.ISR = x.leader, x.epoch, x.brokerEpoch,
+		x.partitionEpoch, slices.Clone(x.isr)
 	a.LeaderAddress = fmt.Sprint("node-", x.leader)
 	a.Replicas = nil
 	for i := range c.nodes {
@@ -145,10 +146,13 @@ func (c *cluster) collect(r *harness) {
 		case *event.ReplicaFetched:
 			if to := c.connOwner(e.RequestID.Conn); to != nil {
 				c.logf(r, "responds to %d%s", to.node, renderFetched(m))
-				c.packets = append(c.packets, packet{r.node, to.node, c.now + c.latency, e.RequestID.Seq, cloneResponse(m)})
+				c.packets = append(c.packets,
+					packet{r.node, to.node, c.now + c.latency, e.RequestID.Seq, cloneResponse(m)})
 			}
 			if len(m.Held) > 0 {
-				c.step(r, event.Event{Kind: event.KindMessage, From: event.MetadataManager, Body: &event.ReturnBuffers{Held: m.Held}})
+				c.step(r, event.Event{
+					Kind: event.KindMessage, From: event.MetadataManager, Body: &event.ReturnBuffers{Held: m.Held},
+				})
 			}
 		case *event.AlterPartition:
 			c.alterPartition(r, m)
@@ -219,7 +223,10 @@ func (c *cluster) alterPartition(r *harness, m *event.AlterPartition) {
 			}
 		}
 	}
-	c.step(r, event.Event{Kind: event.KindMessage, From: event.MetadataManager, Body: &event.AlterPartitionReply{Codes: make([]event.Code, len(m.Partitions))}})
+	c.step(r, event.Event{
+		Kind: event.KindMessage, From: event.MetadataManager,
+		Body: &event.AlterPartitionReply{Codes: make([]event.Code, len(m.Partitions))},
+	})
 }
 
 func (c *cluster) logf(r *harness, format string, args ...any) {
@@ -261,7 +268,9 @@ func (c *cluster) deliver() bool {
 	c.packets = slices.Delete(c.packets, i, i+1)
 	if m, ok := l.body.(*event.ReplicaFetch); ok {
 		requestID := event.RequestID{Conn: c.node(l.from).connection(), Seq: l.seq}
-		c.step(c.node(l.to), event.Event{Kind: event.KindMessage, From: event.MetadataManager, RequestID: requestID, Body: m})
+		c.step(c.node(l.to), event.Event{
+			Kind: event.KindMessage, From: event.MetadataManager, RequestID: requestID, Body: m,
+		})
 		return true
 	}
 	c.open = slices.DeleteFunc(c.open, func(q packet) bool { return q.from == l.to && q.seq == l.seq })
@@ -331,7 +340,8 @@ func (c *cluster) show(topic int) {
 			c.logf(r, "has no replica")
 			continue
 		}
-		c.logf(r, "%s of epoch %d: [%d, %d), flushed %d, committed %d", h.Replica.Role(), h.Replica.Epoch(), h.Log.Start(), h.Log.End(), h.Log.Flushed(),
+		c.logf(r, "%s of epoch %d: [%d, %d), flushed %d, committed %d",
+			h.Replica.Role(), h.Replica.Epoch(), h.Log.Start(), h.Log.End(), h.Log.Flushed(),
 			h.Replica.HighWatermark())
 	}
 	for _, r := range c.nodes {

@@ -82,7 +82,8 @@ func (s *Shard) trimItem(w *pendingTrim, i int, out *event.Buf) bool {
 	case code != event.CodeNone:
 		s.completeTrimItem(w, i, code, -1, out)
 		return true
-	case start <= p.log.Log().Start(): // Readers already see the current start, so report no less, once every possible next leader has it.
+	case start <= p.log.Log().Start():
+		// Readers already see the current start, so report no less, once every possible next leader has it.
 		if start = p.log.Log().Start(); start <= p.replica.Begun() {
 			s.completeTrimItem(w, i, event.CodeNone, start, out)
 		} else {
@@ -100,7 +101,8 @@ func (s *Shard) trimItem(w *pendingTrim, i int, out *event.Buf) bool {
 // advanceLogStart asks the store to move the log start offset of p to start.
 func (s *Shard) advanceLogStart(p *partition, start int64, out *event.Buf) {
 	if end := p.replica.HighWatermark(); start > end {
-		invariant.Violated("H-7: advancing log start offset of %s-%d to %d, beyond high watermark %d", p.name, p.tp.Partition, start, end)
+		invariant.Violated("H-7: advancing log start offset of %s-%d to %d, beyond high watermark %d",
+			p.name, p.tp.Partition, start, end)
 	}
 	s.store.Trim(p.log, start, out)
 }

@@ -72,17 +72,21 @@ func TestDeleteRecords_SkipsLostTail(t *testing.T) {
 	}
 	r.produce(1, 10, -1, batch(2, 100, -1, 0), 1)
 	r.drainIO()
-	if p := last().(*event.ShardProduced).Results[0]; p.Code != event.CodeNone || p.BaseOffset != 12 || p.LogStart != 12 {
+	if p := last().(*event.ShardProduced).Results[0]; p.Code != event.CodeNone || p.BaseOffset != 12 ||
+		p.LogStart != 12 {
 		t.Fatalf("first append: got %+v, want base offset and log start 12", p)
 	}
 	r.boot()
 	r.assign(true, 1)
 	r.drainIO()
 	r.take()
-	r.message(2, 1, &event.ShardRead{Items: []event.ShardGrant{{Item: parsePositions([]string{"1@12"})[0], Bytes: 1 << 20, Whole: true}}})
+	r.message(2, 1, &event.ShardRead{
+		Items: []event.ShardGrant{{Item: parsePositions([]string{"1@12"})[0], Bytes: 1 << 20, Whole: true}},
+	})
 	r.drainIO()
 	d := last().(*event.ShardData).Results[0]
-	if d.Code != event.CodeNone || d.HighWatermark != 14 || d.LogStart != 12 || record.Batch(d.Records[0]).BaseOffset() != 12 {
+	if d.Code != event.CodeNone || d.HighWatermark != 14 || d.LogStart != 12 ||
+		record.Batch(d.Records[0]).BaseOffset() != 12 {
 		t.Errorf("after a restart: %+v", d)
 	}
 }

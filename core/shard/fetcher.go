@@ -78,7 +78,9 @@ func (s *Shard) addToFetcher(p *partition) {
 		i := slices.IndexFunc(s.fetchers, matches)
 		if i < 0 {
 			i = len(s.fetchers)
-			s.fetchers = append(s.fetchers, &fetcher{leader: a.Leader, address: a.LeaderAddress, shard: a.LeaderShard, bulk: p.bulk, lastResponse: s.now})
+			s.fetchers = append(s.fetchers, &fetcher{
+				leader: a.Leader, address: a.LeaderAddress, shard: a.LeaderShard, bulk: p.bulk, lastResponse: s.now,
+			})
 			if p.bulk {
 				s.fetchers[i].notBefore = s.throttledUntil
 			}
@@ -198,8 +200,9 @@ func (s *Shard) sendFetch(f *fetcher, out *event.Buf) {
 	s.fetchSeq++
 	seq := uint64(event.NewIOID(s.cfg.Store.Machine, s.fetchSeq))
 	out.SendRequest(f.leader, f.address, seq, &event.ReplicaFetch{
-		Node: s.cfg.Node, BrokerEpoch: s.brokerEpoch, From: s.cfg.Store.Machine.Index, To: f.shard, Bulk: f.bulk, Session: f.session,
-		Epoch: f.epoch, MaxWait: fetchMaxWait, MaxBytes: int32(size), Partitions: positions, Ranges: s.takeRangeChecksums(f),
+		Node: s.cfg.Node, BrokerEpoch: s.brokerEpoch, From: s.cfg.Store.Machine.Index, To: f.shard, Bulk: f.bulk,
+		Session: f.session, Epoch: f.epoch, MaxWait: fetchMaxWait, MaxBytes: int32(size), Partitions: positions,
+		Ranges: s.takeRangeChecksums(f),
 	})
 	f.inFlight = append(f.inFlight, seq)
 	f.epoch++

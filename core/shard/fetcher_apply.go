@@ -11,7 +11,9 @@ import (
 // leader's response. leaderBrokerEpoch identifies the incarnation that responded.
 func (s *Shard) applyFetchResponse(p *partition, leaderBrokerEpoch int64, resp *event.ReplicaResponse, out *event.Buf) {
 	batches := s.parseBatches(resp.Records)
-	decision := p.replica.OnFetchResponse(s.now, replica.FetchResponse{LeaderBrokerEpoch: leaderBrokerEpoch, ReplicaResponse: *resp}, batches)
+	decision := p.replica.OnFetchResponse(s.now, replica.FetchResponse{
+		LeaderBrokerEpoch: leaderBrokerEpoch, ReplicaResponse: *resp,
+	}, batches)
 	switch decision.Action {
 	case replica.Append:
 		s.appendFetched(p, batches, out)

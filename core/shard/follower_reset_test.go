@@ -13,17 +13,25 @@ func checkFollowerReset(t *testing.T) error {
 	r := newHarness(t)
 	r.boot()
 	a := r.assignment(1)
-	a.Leader, a.LeaderAddress, a.LeaderBrokerEpoch, a.Replicas, a.ISR = 2, "two:1", 7, []event.NodeID{1, 2}, []event.NodeID{1, 2}
-	r.step(event.Event{Kind: event.KindMessage, From: event.MetadataManager, Body: &event.ShardAssign{Full: true, BrokerEpoch: r.broker, Assign: []event.Assignment{a}}})
+	a.Leader, a.LeaderAddress, a.LeaderBrokerEpoch, a.Replicas, a.ISR = 2, "two:1", 7, []event.NodeID{1, 2},
+		[]event.NodeID{1, 2}
+	r.step(event.Event{
+		Kind: event.KindMessage, From: event.MetadataManager,
+		Body: &event.ShardAssign{Full: true, BrokerEpoch: r.broker, Assign: []event.Assignment{a}},
+	})
 	r.drainIO()
 	r.wait(20 * event.Millisecond)
 	seq, states := r.takeLastFetch()
 	if len(states) != 1 || states[0].Offset != 0 {
 		return fmt.Errorf("new follower reported %+v, want offset 0", states)
 	}
-	r.step(event.Event{Kind: event.KindResponse, RequestID: event.RequestID{Seq: seq}, Body: &event.ReplicaFetched{BrokerEpoch: 7, Partitions: []event.ReplicaResponse{
-		{TP: a.TP, Code: event.CodeOffsetOutOfRange, LeaderEpoch: a.LeaderEpoch, LastEpoch: -1, LogStart: 50, HighWatermark: 60},
-	}}})
+	r.step(event.Event{Kind: event.KindResponse, RequestID: event.RequestID{Seq: seq},
+		Body: &event.ReplicaFetched{BrokerEpoch: 7, Partitions: []event.ReplicaResponse{
+			{
+				TP: a.TP, Code: event.CodeOffsetOutOfRange, LeaderEpoch: a.LeaderEpoch, LastEpoch: -1, LogStart: 50,
+				HighWatermark: 60,
+			},
+		}}})
 	r.wait(20 * event.Millisecond)
 	if _, states = r.takeLastFetch(); len(states) > 0 {
 		return fmt.Errorf("follower reported %+v before the log reset was durable", states)

@@ -45,11 +45,15 @@ type harness struct {
 }
 
 func newHarness(t fataler) *harness {
-	r := &harness{t: t, node: 1, disk: newFakeDisk(), now: event.Second, epoch: -1, partitionEpoch: -1, lastFetchedEpoch: -1, probes: map[string]bool{}}
+	r := &harness{
+		t: t, node: 1, disk: newFakeDisk(), now: event.Second, epoch: -1, partitionEpoch: -1, lastFetchedEpoch: -1,
+		probes: map[string]bool{},
+	}
 	r.out.Probing = true
 	r.limits = event.TopicLimits{
 		MaxMessageBytes: 32 << 10, SegmentBytes: 1 << 20, MinInsyncReplicas: 1,
-		TimestampBefore: math.MaxInt64, TimestampAfter: math.MaxInt64, Deleted: true, RetentionBytes: -1, RetentionMs: -1,
+		TimestampBefore: math.MaxInt64, TimestampAfter: math.MaxInt64, Deleted: true, RetentionBytes: -1,
+		RetentionMs: -1,
 	}
 	r.cfg = store.Config{
 		Machine: event.Shard0, Directory: event.UUID{1}, Secret: [16]byte{2},
@@ -199,8 +203,9 @@ func (r *harness) configure(key string, value int64, topics ...int) {
 
 func (r *harness) assignment(n int) event.Assignment {
 	return event.Assignment{
-		TP: partitionOf(n), Name: fmt.Sprintf("topic-%d", n), Leader: 1, LeaderEpoch: r.epoch, LeaderBrokerEpoch: r.broker,
-		PartitionEpoch: r.partitionEpoch, Replicas: []event.NodeID{1}, ISR: []event.NodeID{1},
+		TP: partitionOf(n), Name: fmt.Sprintf("topic-%d", n), Leader: 1, LeaderEpoch: r.epoch,
+		LeaderBrokerEpoch: r.broker,
+		PartitionEpoch:    r.partitionEpoch, Replicas: []event.NodeID{1}, ISR: []event.NodeID{1},
 		Limits: r.limits,
 	}
 }
@@ -248,13 +253,15 @@ func render(e *event.Effect) string {
 			if p.Bytes > 0 {
 				more = "+"
 			}
-			fmt.Fprintf(&s, " %d:%s%s%s%s", p.Index, outcome(p.Code, p.HighWatermark), more, renderDivergence(p.Diverging, p.DivergingEpoch, p.DivergingEnd),
+			fmt.Fprintf(&s, " %d:%s%s%s%s", p.Index, outcome(p.Code, p.HighWatermark), more,
+				renderDivergence(p.Diverging, p.DivergingEpoch, p.DivergingEnd),
 				renderRedirect(p.Elsewhere, p.Preferred))
 		}
 	case *event.ShardData:
 		s.WriteString("data")
 		for i, p := range m.Results {
-			fmt.Fprintf(&s, " %d:%s%s%s%s", m.Index[i], outcome(p.Code, p.HighWatermark), renderBatches(p.Records), renderDivergence(p.Diverging, p.DivergingEpoch, p.DivergingEnd),
+			fmt.Fprintf(&s, " %d:%s%s%s%s", m.Index[i], outcome(p.Code, p.HighWatermark), renderBatches(p.Records),
+				renderDivergence(p.Diverging, p.DivergingEpoch, p.DivergingEnd),
 				renderRedirect(p.Elsewhere, p.Preferred))
 		}
 	case *event.ShardListedOffsets:

@@ -25,7 +25,8 @@ func (s *Shard) isrCheckDeadline() event.Time {
 		s.countRoles()
 		s.isr.led = []*partition{}
 		for _, sp := range s.store.Partitions() {
-			if p := s.partitions[sp.TP()]; p != nil && p.replica.Role() == replica.Leader && len(p.replica.Assignment().Replicas) > 1 {
+			if p := s.partitions[sp.TP()]; p != nil && p.replica.Role() == replica.Leader &&
+				len(p.replica.Assignment().Replicas) > 1 {
 				s.isr.led = append(s.isr.led, p)
 			}
 		}
@@ -61,7 +62,9 @@ func (s *Shard) shrinkOrExpandISRs(out *event.Buf) {
 	if len(proposals) > 0 {
 		out.Hit("shard/isr-proposed")
 		s.isr.inFlight = proposals
-		out.SendMachine(event.MetadataManager, event.RequestID{}, &event.AlterPartition{Partitions: slices.Clone(proposals)})
+		out.SendMachine(event.MetadataManager, event.RequestID{}, &event.AlterPartition{
+			Partitions: slices.Clone(proposals),
+		})
 	}
 }
 
@@ -77,7 +80,9 @@ func (s *Shard) onAlterPartitionReply(m *event.AlterPartitionReply, out *event.B
 			continue
 		}
 		led := p.replica.Role() == replica.Leader
-		p.replica.OnProposalResponse(s.now, replica.ProposalResponse{LeaderEpoch: x.LeaderEpoch, PartitionEpoch: x.PartitionEpoch, Code: code})
+		p.replica.OnProposalResponse(s.now, replica.ProposalResponse{
+			LeaderEpoch: x.LeaderEpoch, PartitionEpoch: x.PartitionEpoch, Code: code,
+		})
 		if led && p.replica.Role() != replica.Leader {
 			out.Hit("shard/leader-yielded")
 			s.failPending(p, notLeaderReply(p.replica.LeaderHint()), out)

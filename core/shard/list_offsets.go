@@ -21,7 +21,8 @@ type pendingLookup struct {
 func (s *Shard) onListOffsets(ev *event.Event, m *event.ShardListOffsets, out *event.Buf) {
 	n := len(m.Items)
 	w := &pendingLookup{
-		from: ev.From, requestID: ev.RequestID, tps: m.TP, items: m.Items, ofReplica: m.OfReplica, contexts: make([]readContext, n), remaining: n + 1,
+		from: ev.From, requestID: ev.RequestID, tps: m.TP, items: m.Items, ofReplica: m.OfReplica,
+		contexts: make([]readContext, n), remaining: n + 1,
 		response: event.ShardListedOffsets{Index: m.Index, Results: make([]event.ListOffsetsPartitionReply, n)},
 	}
 	for i := range m.Items {
@@ -123,7 +124,8 @@ func (w *pendingLookup) finish(s *Shard, out *event.Buf) {
 		return
 	}
 	for i := range w.contexts {
-		if code, _ := s.revalidateRead(w.contexts[i], w.tps[i], w.items[i].CurrentEpoch, false); code != event.CodeNone {
+		code, _ := s.revalidateRead(w.contexts[i], w.tps[i], w.items[i].CurrentEpoch, false)
+		if code != event.CodeNone {
 			w.response.Results[i] = event.ListOffsetsPartitionReply{Code: code, Offset: -1, Timestamp: -1, Epoch: -1}
 		}
 	}

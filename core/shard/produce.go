@@ -148,7 +148,8 @@ func (s *Shard) produceItem(w *pendingProduce, i int, out *event.Buf) bool {
 	}
 	if s.store.Full() {
 		out.Hit("shard/produce-refused-full")
-		s.completeProduceItem(w, i, errorReply(event.CodeKafkaStorageError, "the file system of the data directory is full; nothing was appended"), out)
+		s.completeProduceItem(w, i, errorReply(event.CodeKafkaStorageError,
+			"the file system of the data directory is full; nothing was appended"), out)
 		return true
 	}
 	if s.store.Room() < int64(len(batch)) {

@@ -77,7 +77,9 @@ func (b *clientModel) checkResponses() error {
 			switch r := m.Results[0]; {
 			case r.Code != event.CodeNone:
 			case r.LowWatermark < max(req.offset, b.low[req.topic]) || r.LowWatermark > b.maxTrim[req.topic]:
-				return fmt.Errorf("topic %d: got log start %d; requested %d, highest requested %d, previously reported %d", req.topic, r.LowWatermark,
+				return fmt.Errorf(
+					"topic %d: got log start %d; requested %d, highest requested %d, previously reported %d",
+					req.topic, r.LowWatermark,
 					req.offset, b.maxTrim[req.topic], b.low[req.topic])
 			default:
 				b.low[req.topic] = r.LowWatermark
@@ -115,7 +117,8 @@ func (b *clientModel) checkRead(topic int, r *event.FetchPartitionReply) error {
 			case next >= 0 && batch.BaseOffset() != next:
 				return fmt.Errorf("topic %d: got batch at offset %d, want %d", topic, batch.BaseOffset(), next)
 			case batch.NextOffset() > r.HighWatermark:
-				return fmt.Errorf("topic %d: batch ends at %d, beyond high watermark %d", topic, batch.NextOffset(), r.HighWatermark)
+				return fmt.Errorf("topic %d: batch ends at %d, beyond high watermark %d",
+					topic, batch.NextOffset(), r.HighWatermark)
 			}
 			if err := b.observe(topic, batch); err != nil {
 				return fmt.Errorf("read: %w", err)
@@ -180,7 +183,8 @@ func TestShard_RandomOperationsWithKills(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		b := &clientModel{
 			r: newHarness(t), seen: map[int]map[int64]uint32{1: {}, 2: {}}, end: map[int]int64{},
-			open: map[uint64]produceRequest{}, next: map[int]int32{}, low: map[int]int64{}, maxTrim: map[int]int64{}, trims: map[uint64]trimRequest{},
+			open: map[uint64]produceRequest{}, next: map[int]int32{}, low: map[int]int64{}, maxTrim: map[int]int64{},
+			trims: map[uint64]trimRequest{},
 		}
 		b.r.out.Probing = false
 		b.restart()
@@ -233,7 +237,8 @@ func TestShard_RandomOperationsWithKills(t *testing.T) {
 }
 
 var weightedActions = []string{
-	"produce", "produce", "produce", "produce", "fetch", "fetch", "disk", "disk", "disk", "turn", "wait", "kill", "trim",
+	"produce", "produce", "produce", "produce", "fetch", "fetch", "disk", "disk", "disk", "turn", "wait", "kill",
+	"trim",
 }
 
 // restart kills and restarts the shard. Outstanding requests never get a response.
@@ -255,13 +260,15 @@ func (b *clientModel) restart() {
 func (r *harness) readFrom(t *rapid.T, b *clientModel, n int, at int64) int64 {
 	b.seq++
 	r.message(2, b.seq, &event.ShardRead{Items: []event.ShardGrant{{
-		Item: event.ShardFetchItem{Index: n, TP: partitionOf(n), CurrentEpoch: -1, Offset: at}, Bytes: 1 << 20, Whole: true,
+		Item: event.ShardFetchItem{Index: n, TP: partitionOf(n), CurrentEpoch: -1, Offset: at}, Bytes: 1 << 20,
+		Whole: true,
 	}}})
 	r.drainIO()
 	sent := r.take()
 	data, ok := sent[len(sent)-1].Body.(*event.ShardData)
 	if !ok || data.Results[0].Code != event.CodeNone || len(data.Results[0].Records) == 0 {
-		t.Fatalf("topic %d: no records at offset %d, want records up to %d: %s", n, at, b.end[n], render(&sent[len(sent)-1]))
+		t.Fatalf("topic %d: no records at offset %d, want records up to %d: %s",
+			n, at, b.end[n], render(&sent[len(sent)-1]))
 	}
 	if err := b.checkRead(n, &data.Results[0]); err != nil {
 		t.Fatal(err)

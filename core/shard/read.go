@@ -77,8 +77,8 @@ func (s *Shard) beginRead(w *pendingRead, i int, out *event.Buf) {
 	st := s.fetchState(p, &g.Item)
 	w.data.Results[i] = event.FetchPartitionReply{
 		Code: st.Code, HighWatermark: st.HighWatermark, LastStable: st.HighWatermark,
-		LogStart: st.LogStart, Leader: st.Leader, Diverging: st.Diverging, DivergingEpoch: st.DivergingEpoch, DivergingEnd: st.DivergingEnd,
-		Elsewhere: st.Elsewhere, Preferred: st.Preferred,
+		LogStart: st.LogStart, Leader: st.Leader, Diverging: st.Diverging, DivergingEpoch: st.DivergingEpoch,
+		DivergingEnd: st.DivergingEnd, Elsewhere: st.Elsewhere, Preferred: st.Preferred,
 	}
 	if st.Code != event.CodeNone || st.Bytes == 0 || g.Bytes <= 0 && !g.Whole {
 		w.finish(s, out)
@@ -145,7 +145,9 @@ func (w *pendingRead) finish(s *Shard, out *event.Buf) {
 		return
 	}
 	for i := range w.contexts {
-		if code, hint := s.revalidateRead(w.contexts[i], w.grants[i].Item.TP, w.grants[i].Item.CurrentEpoch, w.grants[i].Item.Near); code != event.CodeNone {
+		item := &w.grants[i].Item
+		if code, hint := s.revalidateRead(w.contexts[i], item.TP, item.CurrentEpoch, item.Near); code !=
+			event.CodeNone {
 			out.Hit("shard/read-outlived-its-epoch")
 			w.data.Results[i] = event.FetchPartitionReply{
 				Code: code, HighWatermark: -1, LastStable: -1, LogStart: -1, Leader: hint,

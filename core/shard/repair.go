@@ -30,7 +30,8 @@ func (s *Shard) refreshDamaged() {
 		}
 		s.damage = damageState{valid: true, count: n, readOnly: s.readOnly}
 		for _, sp := range s.store.Partitions() {
-			if p := s.partitions[sp.TP()]; p != nil && (s.readOnly || len(sp.Damaged()) > 0) && len(p.replica.Assignment().Replicas) > 1 {
+			if p := s.partitions[sp.TP()]; p != nil && (s.readOnly || len(sp.Damaged()) > 0) &&
+				len(p.replica.Assignment().Replicas) > 1 {
 				s.damage.parts = append(s.damage.parts, p)
 			}
 		}
@@ -58,7 +59,8 @@ func (s *Shard) startRepairs(out *event.Buf) (proposals []event.ISRProposal) {
 // hasReportedData reports whether this follower may have told the leader, in the current epoch, that it holds
 // records.
 func (p *partition) hasReportedData() bool {
-	return !isPatchRequest(&p.reported) && p.reported.Offset > p.reported.LogStart && p.reported.LeaderEpoch == p.replica.Epoch()
+	return !isPatchRequest(&p.reported) && p.reported.Offset > p.reported.LogStart &&
+		p.reported.LeaderEpoch == p.replica.Epoch()
 }
 
 // safeToRepair reports whether no commit depends on this replica's data, or can come to depend on it.
@@ -69,7 +71,9 @@ func isPatchRequest(st *event.ReplicaState) bool { return st.LogStart < 0 && st.
 
 // buildRepairRequest returns the fetch position for the damaged follower p. wait is true if local I/O must finish
 // first.
-func (s *Shard) buildRepairRequest(p *partition, st *event.ReplicaState, out *event.Buf) (want event.ReplicaState, wait bool) {
+func (s *Shard) buildRepairRequest(
+	p *partition, st *event.ReplicaState, out *event.Buf,
+) (want event.ReplicaState, wait bool) {
 	want = fullCopyRequest(st)
 	next, stage := s.store.Patch(p.log, out)
 	if stage == store.PatchAsks {
@@ -80,7 +84,9 @@ func (s *Shard) buildRepairRequest(p *partition, st *event.ReplicaState, out *ev
 
 // fullCopyRequest returns the fetch position that requests the whole log: it has no records and no log start offset.
 func fullCopyRequest(st *event.ReplicaState) event.ReplicaState {
-	return event.ReplicaState{TP: st.TP, LeaderEpoch: st.LeaderEpoch, Offset: -1, LastEpoch: -1, LogStart: -1, Flushed: -1, HighWatermark: -1}
+	return event.ReplicaState{
+		TP: st.TP, LeaderEpoch: st.LeaderEpoch, Offset: -1, LastEpoch: -1, LogStart: -1, Flushed: -1, HighWatermark: -1,
+	}
 }
 
 // applyRepairResponse handles the leader's response for a damaged partition.
@@ -93,13 +99,16 @@ func (s *Shard) applyRepairResponse(p *partition, resp *event.ReplicaResponse, o
 		p.log.GiveUp()
 		return
 	}
-	if resp.Offset >= 0 || resp.Code != event.CodeOffsetOutOfRange || resp.LeaderEpoch != p.replica.Epoch() || !s.safeToRepair(p) || !s.canResetLog(resp.Producers) {
+	if resp.Offset >= 0 || resp.Code != event.CodeOffsetOutOfRange || resp.LeaderEpoch != p.replica.Epoch() ||
+		!s.safeToRepair(p) || !s.canResetLog(resp.Producers) {
 		out.Hit("shard/damage-kept")
 		p.retryAt = s.now + fetchMaxWait
 		return
 	}
 	out.Hit("shard/damage-copied-anew")
-	s.repaired = append(s.repaired, Repaired{Wounded: Wounded{Name: p.name, TP: p.tp, Damage: p.log.Damaged()[0]}, Anew: true})
+	s.repaired = append(s.repaired, Repaired{
+		Wounded: Wounded{Name: p.name, TP: p.tp, Damage: p.log.Damaged()[0]}, Anew: true,
+	})
 	s.resetLog(p, resp.LogStart, resp.Producers, out)
 }
 

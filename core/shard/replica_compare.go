@@ -32,7 +32,8 @@ const maxCompareRanges = 64
 // queueScrubbedRanges queues the ranges that the scrubber found intact for comparison with their leaders.
 func (s *Shard) queueScrubbedRanges() {
 	for _, x := range s.store.TakeScrubbed() {
-		if p := s.partitions[x.TP]; p != nil && p.fetcher != nil && len(p.fetcher.scrubbed) < maxCompareRanges && !slices.Contains(p.fetcher.scrubbed, x) {
+		if p := s.partitions[x.TP]; p != nil && p.fetcher != nil && len(p.fetcher.scrubbed) < maxCompareRanges &&
+			!slices.Contains(p.fetcher.scrubbed, x) {
 			p.fetcher.scrubbed = append(p.fetcher.scrubbed, x)
 		}
 	}

@@ -46,7 +46,9 @@ type pendingReplicaFetch struct {
 // serveSession responds to the waiting request of f, up to its MaxBytes. Records are sent before they are durable on
 // the leader, so that both disks flush in parallel. Partitions that have waited longest go first, so none starves.
 func (s *Shard) serveSession(f *session, out *event.Buf) {
-	x := &pendingReplicaFetch{from: f.from, requestID: f.requestID, contexts: make([]readContext, len(f.ready)), remaining: 1}
+	x := &pendingReplicaFetch{
+		from: f.from, requestID: f.requestID, contexts: make([]readContext, len(f.ready)), remaining: 1,
+	}
 	x.reply.BrokerEpoch, x.reply.Partitions = s.brokerEpoch, f.ready
 	left := int64(f.request.MaxBytes)
 	n := 0
@@ -93,7 +95,9 @@ func (s *Shard) servePartition(x *pendingReplicaFetch, f *session, p *partition,
 		left = min(left, 1)
 	}
 	took := min(left, log.BytesBetween(st.Offset, log.End()))
-	done, now := s.store.Read(store.Read{TP: p.tp, From: st.Offset, To: log.End(), Bytes: left, Whole: true, Beyond: true, Cookie: cookie}, out)
+	done, now := s.store.Read(store.Read{
+		TP: p.tp, From: st.Offset, To: log.End(), Bytes: left, Whole: true, Beyond: true, Cookie: cookie,
+	}, out)
 	if now {
 		x.onRead(s, i, &done, out)
 	} else {
@@ -120,7 +124,8 @@ func (x *pendingReplicaFetch) finish(s *Shard, out *event.Buf) {
 		return
 	}
 	for i, rc := range x.contexts {
-		if a := &x.reply.Partitions[i]; rc.p != nil && (s.partitions[a.TP] != rc.p || rc.p.replica.Role() != replica.Leader || rc.p.replica.Epoch() != rc.epoch) {
+		if a := &x.reply.Partitions[i]; rc.p != nil &&
+			(s.partitions[a.TP] != rc.p || rc.p.replica.Role() != replica.Leader || rc.p.replica.Epoch() != rc.epoch) {
 			out.Hit("shard/answer-outlived-its-epoch")
 			a.Code, a.Records = event.CodeNotLeaderOrFollower, nil
 		}

@@ -53,7 +53,9 @@ func (s *Shard) onReplicaFetch(ev *event.Event, m *event.ReplicaFetch, out *even
 	f := s.resolveSession(m, out)
 	if f == nil {
 		out.Hit("shard/session-unknown")
-		out.SendMachine(ev.From, ev.RequestID, &event.ReplicaFetched{Code: event.CodeFetchSessionIDNotFound, BrokerEpoch: s.brokerEpoch})
+		out.SendMachine(ev.From, ev.RequestID, &event.ReplicaFetched{
+			Code: event.CodeFetchSessionIDNotFound, BrokerEpoch: s.brokerEpoch,
+		})
 		return
 	}
 	f.epoch++
@@ -70,7 +72,9 @@ func (s *Shard) onReplicaFetch(ev *event.Event, m *event.ReplicaFetch, out *even
 // resolveSession returns the session that m continues or starts, or nil if m is out of sequence. It first responds to
 // the session's previous request, if that is still waiting.
 func (s *Shard) resolveSession(m *event.ReplicaFetch, out *event.Buf) (f *session) {
-	i := slices.IndexFunc(s.followerSessions, func(f *session) bool { return f.node == m.Node && f.shard == m.From && f.bulk == m.Bulk })
+	i := slices.IndexFunc(s.followerSessions, func(f *session) bool {
+		return f.node == m.Node && f.shard == m.From && f.bulk == m.Bulk
+	})
 	if i >= 0 {
 		f = s.followerSessions[i]
 	}
@@ -99,13 +103,15 @@ func (s *Shard) applyFollowerPosition(f *session, st *event.ReplicaState, out *e
 	p := s.partitions[st.TP]
 	if p == nil {
 		f.queueResult(event.ReplicaResponse{
-			TP: st.TP, Code: codeNotHosted, LeaderEpoch: st.LeaderEpoch, Offset: st.Offset, LastEpoch: st.LastEpoch, HighWatermark: -1,
+			TP: st.TP, Code: codeNotHosted, LeaderEpoch: st.LeaderEpoch, Offset: st.Offset, LastEpoch: st.LastEpoch,
+			HighWatermark: -1,
 		})
 		return
 	}
 	if code := checkRepairRequest(p, st); code != event.CodeNone {
 		f.queueResult(event.ReplicaResponse{
-			TP: st.TP, Code: code, LeaderEpoch: st.LeaderEpoch, Offset: st.Offset, LastEpoch: st.LastEpoch, HighWatermark: -1,
+			TP: st.TP, Code: code, LeaderEpoch: st.LeaderEpoch, Offset: st.Offset, LastEpoch: st.LastEpoch,
+			HighWatermark: -1,
 		})
 		return
 	}
@@ -132,7 +138,9 @@ func (s *Shard) applyFollowerPosition(f *session, st *event.ReplicaState, out *e
 // cachePosition stores a follower's position until there is an update for it.
 func (s *Shard) cachePosition(f *session, p *partition, st *event.ReplicaState) {
 	listed := p.clearPositions(f)
-	p.positions = append(p.positions, followerPosition{session: f, state: *st, epoch: p.replica.Assignment().PartitionEpoch, listed: listed})
+	p.positions = append(p.positions, followerPosition{
+		session: f, state: *st, epoch: p.replica.Assignment().PartitionEpoch, listed: listed,
+	})
 	s.markUpdated(p)
 }
 
@@ -141,7 +149,9 @@ func (s *Shard) cachePosition(f *session, p *partition, st *event.ReplicaState) 
 // which is newer, and an unneeded response is cheap.
 func (p *partition) clearPositions(f *session) (listed bool) {
 	x, _ := p.takePosition(f)
-	p.positions = slices.DeleteFunc(p.positions, func(x followerPosition) bool { return x.session.node == f.node && x.session.bulk == f.bulk })
+	p.positions = slices.DeleteFunc(p.positions, func(x followerPosition) bool {
+		return x.session.node == f.node && x.session.bulk == f.bulk
+	})
 	return x.listed
 }
 
@@ -155,7 +165,8 @@ func checkRepairRequest(p *partition, st *event.ReplicaState) event.Code {
 		return event.CodeNone
 	case p.replica.Role() != replica.Leader || p.replica.Epoch() != st.LeaderEpoch:
 		return event.CodeNotLeaderOrFollower
-	case st.Offset < log.Segments()[0].Base || st.Offset >= log.End(): // not log.Start(): damaged blocks may include deleted records
+	case st.Offset < log.Segments()[0].Base || st.Offset >= log.End():
+		// The lower bound is not log.Start(), because damaged blocks may include deleted records.
 		return event.CodeOffsetOutOfRange
 	}
 	return event.CodeNone

@@ -23,7 +23,8 @@ type Held struct {
 func (s *Shard) Replicas() iter.Seq[Held] {
 	return func(yield func(Held) bool) {
 		for _, sp := range s.store.Partitions() {
-			if p := s.partitions[sp.TP()]; p != nil && !yield(Held{p.tp, p.replica, sp.Log(), sp.Rebuilding(), sp.Damaged()}) {
+			if p := s.partitions[sp.TP()]; p != nil &&
+				!yield(Held{p.tp, p.replica, sp.Log(), sp.Rebuilding(), sp.Damaged()}) {
 				return
 			}
 		}

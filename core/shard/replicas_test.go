@@ -94,7 +94,9 @@ func (c *cluster) command(words []string) {
 // corrupt flips a bit in the first segment of a topic.
 func (c *cluster) corrupt(node, topic, at int) {
 	tp := partitionOf(topic)
-	c.node(event.NodeID(node)).disk.files[event.File{Kind: event.FileSegment, Store: event.Shard0, Topic: tp.Topic, Partition: tp.Partition}][at] ^= 1
+	c.node(event.NodeID(node)).disk.files[event.File{
+		Kind: event.FileSegment, Store: event.Shard0, Topic: tp.Topic, Partition: tp.Partition,
+	}][at] ^= 1
 }
 
 // newIdleCluster returns two brokers that share n idle partitions, all led by broker 1.

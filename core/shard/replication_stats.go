@@ -26,7 +26,8 @@ type Parted struct {
 
 // countRoles recomputes the partition counts after a role change.
 func (s *Shard) countRoles() {
-	s.replication.Led, s.replication.Followed, s.replication.Thin, s.replication.Short, s.replication.Lag = 0, 0, 0, 0, 0
+	s.replication.Led, s.replication.Followed = 0, 0
+	s.replication.Thin, s.replication.Short, s.replication.Lag = 0, 0, 0
 	for _, sp := range s.store.Partitions() {
 		p := s.partitions[sp.TP()]
 		switch {

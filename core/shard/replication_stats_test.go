@@ -11,7 +11,10 @@ func (r *harness) setISR(leader event.NodeID, isr ...event.NodeID) {
 	r.partitionEpoch++
 	a := r.assignment(1)
 	a.Leader, a.Replicas, a.ISR, a.Limits.MinInsyncReplicas = leader, []event.NodeID{1, 2, 3}, isr, 2
-	r.step(event.Event{Kind: event.KindMessage, From: event.MetadataManager, Body: &event.ShardAssign{Assign: []event.Assignment{a}, BrokerEpoch: r.broker}})
+	r.step(event.Event{
+		Kind: event.KindMessage, From: event.MetadataManager,
+		Body: &event.ShardAssign{Assign: []event.Assignment{a}, BrokerEpoch: r.broker},
+	})
 }
 
 func TestReplicationStats_TrackISRAndLag(t *testing.T) {
@@ -22,11 +25,16 @@ func TestReplicationStats_TrackISRAndLag(t *testing.T) {
 	r.produce(1, 0, 1, batch(3, 100, -1, 0), 1)
 	r.drainIO()
 	fetch := func(node event.NodeID, offset int64) {
-		st := event.ReplicaState{TP: partitionOf(1), LeaderEpoch: r.epoch, Offset: offset, Flushed: offset, LastEpoch: r.epoch}
+		st := event.ReplicaState{
+			TP: partitionOf(1), LeaderEpoch: r.epoch, Offset: offset, Flushed: offset, LastEpoch: r.epoch,
+		}
 		if offset == 0 {
 			st.LastEpoch = -1
 		}
-		r.step(event.Event{Kind: event.KindMessage, From: event.MetadataManager, Body: &event.ReplicaFetch{Node: node, MaxWait: event.Second, Partitions: []event.ReplicaState{st}}})
+		r.step(event.Event{
+			Kind: event.KindMessage, From: event.MetadataManager,
+			Body: &event.ReplicaFetch{Node: node, MaxWait: event.Second, Partitions: []event.ReplicaState{st}},
+		})
 		r.drainIO()
 	}
 	expect := func(when string, want Survey) {

@@ -41,7 +41,9 @@ func (s *Shard) runRetention(out *event.Buf) {
 		return
 	}
 	list := s.store.Partitions()
-	at, _ := slices.BinarySearchFunc(list, r.from, func(p *store.Partition, tp event.TP) int { return p.TP().Compare(tp) })
+	at, _ := slices.BinarySearchFunc(list, r.from, func(p *store.Partition, tp event.TP) int {
+		return p.TP().Compare(tp)
+	})
 	partitions, segments := 0, 0
 	for ; at < len(list); at++ {
 		r.from = list[at].TP()

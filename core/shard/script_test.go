@@ -216,7 +216,8 @@ func parsePositions(words []string) (items []event.ShardFetchItem) {
 	for i, w := range words {
 		n, offset := pair(w, "@")
 		items = append(items, event.ShardFetchItem{
-			Index: i, TP: partitionOf(n), CurrentEpoch: -1, LastFetchedEpoch: -1, Offset: int64(offset), MaxBytes: 1 << 20,
+			Index: i, TP: partitionOf(n), CurrentEpoch: -1, LastFetchedEpoch: -1, Offset: int64(offset),
+			MaxBytes: 1 << 20,
 		})
 	}
 	return items

@@ -186,7 +186,8 @@ func (s *Shard) NextDeadline() event.Time {
 	if s.terminated {
 		return event.Never
 	}
-	return min(s.store.NextDeadline(), s.deadlines.Next(), s.produces.Next(), s.retentionDeadline(), s.fetcherDeadline(), s.replicaFetchDeadline(), s.isrCheckDeadline())
+	return min(s.store.NextDeadline(), s.deadlines.Next(), s.produces.Next(), s.retentionDeadline(),
+		s.fetcherDeadline(), s.replicaFetchDeadline(), s.isrCheckDeadline())
 }
 
 // pollStore acts on the store's progress: it releases acks, delivers completed reads and retries blocked requests. It
@@ -251,7 +252,9 @@ func (s *Shard) onStoreReady(out *event.Buf) {
 		found = append(found, event.FoundLog{TP: sp.TP(), Epoch: sp.Log().LastEpoch()})
 	}
 	hard := s.store.Hard()
-	out.SendMachine(event.MetadataManager, event.RequestID{}, &event.ShardReady{Directory: hard.Directory, Incarnation: hard.Super.Incarnation, Found: found})
+	out.SendMachine(event.MetadataManager, event.RequestID{}, &event.ShardReady{
+		Directory: hard.Directory, Incarnation: hard.Super.Incarnation, Found: found,
+	})
 	s.retention.at = s.now + s.retention.period
 	for _, m := range s.earlyAssignments {
 		s.applyAssignments(m.from, m.message, out)

@@ -30,9 +30,19 @@ type counters struct{ blocked, batches, records, bytes, copied uint64 }
 // Stats returns the current metrics in constant time.
 func (s *Shard) Stats() Stats {
 	return Stats{
-		Survey: s.replication, Stopped: s.stopped, GivenUp: s.uncleanTruncations, Repaired: s.repaired, Unlike: s.mismatches,
-		Store: s.store.Stats(), Held: len(s.blocked), Lent: s.responseMemory.pinned, EverHeld: s.count.blocked, Batches: s.count.batches, Records: s.count.records,
-		Bytes: s.count.bytes, Copied: s.count.copied,
+		Survey:   s.replication,
+		Stopped:  s.stopped,
+		GivenUp:  s.uncleanTruncations,
+		Repaired: s.repaired,
+		Unlike:   s.mismatches,
+		Store:    s.store.Stats(),
+		Held:     len(s.blocked),
+		Lent:     s.responseMemory.pinned,
+		EverHeld: s.count.blocked,
+		Batches:  s.count.batches,
+		Records:  s.count.records,
+		Bytes:    s.count.bytes,
+		Copied:   s.count.copied,
 	}
 }
 

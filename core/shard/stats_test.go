@@ -24,11 +24,13 @@ func TestStats_CountAppendsAndBlockedRequests(t *testing.T) {
 		r.produce(2, uint64(i), -1, large, 2)
 	}
 	s = r.s.Stats()
-	if s.Held == 0 || s.EverHeld != uint64(s.Held) || s.Store.Flying == 0 || s.Store.Occupied == 0 || s.Store.Unwritten < int64(len(large)) {
+	if s.Held == 0 || s.EverHeld != uint64(s.Held) || s.Store.Flying == 0 || s.Store.Occupied == 0 ||
+		s.Store.Unwritten < int64(len(large)) {
 		t.Errorf("with writes in flight: %+v", s)
 	}
 	r.drainIO()
-	if s = r.s.Stats(); s.Held != 0 || s.EverHeld == 0 || s.Batches != 1+many || s.Records != 3+many || s.Store.Flying != 0 {
+	if s = r.s.Stats(); s.Held != 0 || s.EverHeld == 0 || s.Batches != 1+many || s.Records != 3+many ||
+		s.Store.Flying != 0 {
 		t.Errorf("after writes completed: %+v", s)
 	}
 	if n := testing.AllocsPerRun(10, func() { s = r.s.Stats() }); n != 0 {

@@ -155,7 +155,9 @@ func (r *Room[T]) Reach(tp event.TP, offset int64) []Resolved[T] {
 		w := r.bySeq[p.seq]
 		w.resolved[p.index] = true
 		w.open--
-		r.met = append(r.met, Resolved[T]{RequestID: w.requestID, Payload: w.payload, Index: p.index, Last: w.open == 0})
+		r.met = append(r.met, Resolved[T]{
+			RequestID: w.requestID, Payload: w.payload, Index: p.index, Last: w.open == 0,
+		})
 		if w.open == 0 {
 			r.remove(w)
 		}

@@ -50,7 +50,8 @@ func TestPurgatory_FailEndsEveryWaitForThePartition(t *testing.T) {
 	p.Park(requestID(1, 0), event.Never, 1, Condition{tp(0), math.MaxInt64}, Condition{tp(1), 1})
 	p.Park(requestID(1, 1), event.Never, 2, Condition{tp(0), 3}, Condition{tp(0), 2})
 	met := p.Fail(tp(0))
-	want := []Resolved[int]{{requestID(1, 0), 1, 0, false}, {requestID(1, 1), 2, 0, false}, {requestID(1, 1), 2, 1, true}}
+	want := []Resolved[int]{{requestID(1, 0), 1, 0, false}, {requestID(1, 1), 2, 0, false},
+		{requestID(1, 1), 2, 1, true}}
 	if !slices.Equal(met, want) {
 		t.Errorf("%v, want %v", met, want)
 	}
@@ -169,7 +170,8 @@ func TestPurgatory_MatchesModel(t *testing.T) {
 			conn := event.ConnID(rapid.IntRange(0, 3).Draw(t, "conn"))
 			id := requestID(conn, rapid.Uint64Range(0, 3).Draw(t, "seq"))
 			now := event.Time(rapid.IntRange(0, 9).Draw(t, "now"))
-			switch rapid.SampledFrom([]string{"park", "park", "park", "reach", "fail", "expire", "drop", "take"}).Draw(t, "op") {
+			switch rapid.SampledFrom([]string{"park", "park", "park", "reach", "fail", "expire", "drop", "take"}).Draw(
+				t, "op") {
 			case "park":
 				if p.Parked(id) {
 					continue
@@ -231,7 +233,8 @@ func BenchmarkPurgatory(b *testing.B) {
 			at := int64(0)
 			park := func() {
 				at++
-				p.Park(requestID(event.ConnID(at%100), uint64(at)), event.Time(at), int(at), Condition{tp(int32(at % 8)), at})
+				p.Park(requestID(event.ConnID(at%100), uint64(at)), event.Time(at), int(at),
+					Condition{tp(int32(at % 8)), at})
 			}
 			for range parked {
 				park()

@@ -52,8 +52,12 @@ func TestReader_RejectsMalformedInput(t *testing.T) {
 		{"varint of six bytes", func(r *Reader) { r.Uvarint() }, []byte{0xff, 0xff, 0xff, 0xff, 0x8f, 0}, ErrVarint},
 		{"varint beyond 32 bits", func(r *Reader) { r.Uvarint() }, []byte{0xff, 0xff, 0xff, 0xff, 0x1f}, ErrVarint},
 		{"padded varint", func(r *Reader) { r.Varint() }, []byte{0x81, 0}, ErrVarint},
-		{"varlong of eleven bytes", func(r *Reader) { r.Varlong() }, append(bytes.Repeat([]byte{0xff}, 10), 1), ErrVarint},
-		{"varlong beyond 64 bits", func(r *Reader) { r.Varlong() }, append(bytes.Repeat([]byte{0xff}, 9), 2), ErrVarint},
+		{"varlong of eleven bytes", func(r *Reader) {
+			r.Varlong()
+		}, append(bytes.Repeat([]byte{0xff}, 10), 1), ErrVarint},
+		{"varlong beyond 64 bits", func(r *Reader) {
+			r.Varlong()
+		}, append(bytes.Repeat([]byte{0xff}, 9), 2), ErrVarint},
 		{"string past the end", func(r *Reader) { r.CompactString() }, []byte{4, 'a', 'b'}, ErrLength},
 		{"string of 4 GiB", func(r *Reader) { r.CompactString() }, []byte{0xff, 0xff, 0xff, 0xff, 0x0f}, ErrLength},
 		{"null string", func(r *Reader) { r.CompactString() }, []byte{0}, ErrNull},
@@ -62,7 +66,9 @@ func TestReader_RejectsMalformedInput(t *testing.T) {
 		{"tags out of order", func(r *Reader) { r.SkipTags() }, []byte{2, 3, 0, 1, 0}, ErrTags},
 		{"tag twice", func(r *Reader) { r.SkipTags() }, []byte{2, 3, 0, 3, 0}, ErrTags},
 		{"tag past the end", func(r *Reader) { r.SkipTags() }, []byte{1, 3, 9, 0}, ErrLength},
-		{"more tags than bytes", func(r *Reader) { r.SkipTags() }, []byte{0xff, 0xff, 0xff, 0xff, 0x0f, 0, 0}, ErrShort},
+		{"more tags than bytes", func(r *Reader) {
+			r.SkipTags()
+		}, []byte{0xff, 0xff, 0xff, 0xff, 0x0f, 0, 0}, ErrShort},
 		{"inside a tag", func(r *Reader) {
 			for _, f := range r.Tags() {
 				f.Int32()
@@ -139,7 +145,9 @@ func values() *rapid.Generator[value] {
 			{func(w *Writer) { w.Varint(int32(i)) }, func(r *Reader) bool { return r.Varint() == int32(i) }},
 			{func(w *Writer) { w.Varlong(i) }, func(r *Reader) bool { return r.Varlong() == i }},
 			{func(w *Writer) { w.CompactString(s) }, func(r *Reader) bool { return r.CompactString() == s }},
-			{func(w *Writer) { w.CompactBytes([]byte(s)) }, func(r *Reader) bool { return string(r.CompactBytes()) == s }},
+			{func(w *Writer) {
+				w.CompactBytes([]byte(s))
+			}, func(r *Reader) bool { return string(r.CompactBytes()) == s }},
 			{func(w *Writer) { w.Raw([]byte(s)) }, func(r *Reader) bool { return string(r.Raw(len(s))) == s }},
 			{func(w *Writer) { w.CompactNullableString(s, null) }, func(r *Reader) bool {
 				got, isNull := r.CompactNullableString()

@@ -32,7 +32,8 @@ func (d *Decoder[V]) Judge(t T, p []byte) (v V, ok bool) {
 	var err error
 	d.Memory.Judge(t, len(p), func() { v, err = d.Decode(p) })
 	if err != nil {
-		if err.Error() == "" || len(d.Errors) > 0 && !slices.ContainsFunc(d.Errors, func(e error) bool { return errors.Is(err, e) }) {
+		listed := slices.ContainsFunc(d.Errors, func(e error) bool { return errors.Is(err, e) })
+		if err.Error() == "" || len(d.Errors) > 0 && !listed {
 			t.Fatalf("Z-1: input %x was rejected with unexpected error %q", p, err)
 		}
 		return v, false

@@ -52,7 +52,8 @@ func TestFile_ComparesAndUpdates(t *testing.T) {
 		v := &recorder{}
 		*update = c.update
 		File(v, path, c.got)
-		if output := strings.Join(v.output, "\n"); (output == "") != (c.fails == "") || !strings.Contains(output, c.fails) {
+		if output := strings.Join(v.output, "\n"); (output == "") != (c.fails == "") ||
+			!strings.Contains(output, c.fails) {
 			t.Errorf("%+v: %q", c, output)
 		}
 	}

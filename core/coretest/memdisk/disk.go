@@ -121,7 +121,8 @@ func (d *Disk) rename(from, to event.File) {
 		return
 	}
 	for f, content := range d.Files { //pure:ok test-only code
-		if f.Dir() == from && to.Kind == event.DirPartition { // a move to another store; a tombstone's files are dropped
+		// a move to another store; a tombstone's files are dropped
+		if f.Dir() == from && to.Kind == event.DirPartition {
 			f.Store = to.Store
 			d.Files[f] = content
 		}
