@@ -27,8 +27,12 @@ func (c *Controller) AlterConfigs(im *metadata.Image, req *event.AlterConfigs) (
 			continue
 		}
 		changes, no := c.alter(draft, r, req.Replace)
-		if len(changes) > 0 && !mutant.Enabled(mutant.StandingKeptByConfig) {
-			changes = append(changes, suffice(Draft(draft, changes), r)...)
+		if len(changes) > 0 {
+			elrChanges := suffice(Draft(draft, changes), r)
+			if mutant.Enabled(mutant.StandingKeptByConfig) {
+				elrChanges = nil
+			}
+			changes = append(changes, elrChanges...)
 		}
 		switch {
 		case altered(req.Resources, r) > 1:
@@ -94,7 +98,10 @@ func (c *Controller) alter(im *metadata.Image, r *event.ConfigAlteration, replac
 	a := &alteration{
 		settings: c.cfg.Settings.At(im, c.cfg.Node), kind: r.Type, name: r.Name, set: im.Configs(r.Type, r.Name),
 	}
-	if replace || mutant.Enabled(mutant.ConfigReset) {
+	if mutant.Enabled(mutant.ConfigReset) {
+		replace = true
+	}
+	if replace {
 		for _, entry := range a.set {
 			if !slices.ContainsFunc(r.Ops, func(op event.ConfigOp) bool { return op.Key == entry.Key }) {
 				a.record(entry.Key, "", true)

@@ -44,7 +44,11 @@ func dismiss(im *metadata.Image, n event.NodeID, change metadata.Record) []metad
 			}
 			s := stand(least, t, p)
 			s.leave(n)
-			if p.Leader == n && !mutant.Enabled(mutant.StandingFencedLeads) {
+			needsLeader := p.Leader == n
+			if mutant.Enabled(mutant.StandingFencedLeads) {
+				needsLeader = false
+			}
+			if needsLeader {
 				s.elect(im, p.Replicas)
 			}
 			if s.leader == metadata.NoLeader { // until a broker is unfenced, and this one has to be fenced for that

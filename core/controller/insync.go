@@ -43,9 +43,13 @@ func begin(im *metadata.Image, least metadata.MinISR, t *metadata.Topic, replica
 
 // become makes isr the in-sync set. Who was in it, or eligible, stays eligible as long as nothing is committed.
 func (s *standing) become(isr []event.NodeID) {
+	underMinISR := len(isr) < s.m
+	if mutant.Enabled(mutant.StandingKept) {
+		underMinISR = true
+	}
 	elr := []event.NodeID{}
 	for _, n := range s.place.replicas {
-		if (len(isr) < s.m || mutant.Enabled(mutant.StandingKept)) && !slices.Contains(isr, n) && s.has(n) {
+		if underMinISR && !slices.Contains(isr, n) && s.has(n) {
 			elr = append(elr, n)
 		}
 	}
@@ -66,9 +70,11 @@ func (s *standing) leave(n event.NodeID) {
 
 // lose says that a replica has nothing any more. If others have the partition, one of them is in sync.
 func (s *standing) lose(n event.NodeID) {
-	if s.isr = without(s.isr, n); !mutant.Enabled(mutant.StandingWiped) {
-		s.elr = without(s.elr, n)
+	isr, elr := without(s.isr, n), without(s.elr, n)
+	if mutant.Enabled(mutant.StandingWiped) {
+		elr = s.elr
 	}
+	s.isr, s.elr = isr, elr
 	if len(s.isr) == 0 && len(s.elr) > 0 {
 		s.become(s.elr[:1:1])
 	}
@@ -86,13 +92,18 @@ func without(set []event.NodeID, n event.NodeID) []event.NodeID {
 // elect gives the partition a leader out of candidates, the preferred one first: one who is up and in sync, or else one who is up and eligible, and
 // is in sync alone then. Otherwise nobody leads.
 func (s *standing) elect(im *metadata.Image, candidates []event.NodeID) {
+	if mutant.Enabled(mutant.VariantLastLeads) {
+		candidates = slices.Clone(candidates)
+		slices.Reverse(candidates)
+	}
 	s.leader = metadata.NoLeader
 	for _, set := range [2][]event.NodeID{s.isr, s.elr} {
-		for i, n := range candidates {
-			if mutant.Enabled(mutant.VariantLastLeads) {
-				n = candidates[len(candidates)-1-i]
+		for _, n := range candidates {
+			eligible := slices.Contains(set, n)
+			if mutant.Enabled(mutant.StandingOutsider) {
+				eligible = true
 			}
-			if (slices.Contains(set, n) || mutant.Enabled(mutant.StandingOutsider)) && up(im.Broker(n)) {
+			if eligible && up(im.Broker(n)) {
 				if s.leader = n; !slices.Contains(s.isr, n) {
 					s.become([]event.NodeID{n})
 				}

@@ -65,7 +65,12 @@ func judge(im *metadata.Image, req *event.AlterPartition, q *event.ISRProposal) 
 		return event.CodeNotController
 	case q.LeaderEpoch < p.LeaderEpoch || !resigns(p, req.Broker, q) && (p.Leader != req.Broker || p.LeaderBrokerEpoch != req.Epoch):
 		return event.CodeFencedLeaderEpoch
-	case q.PartitionEpoch < p.PartitionEpoch && !mutant.Enabled(mutant.StandingStaleProposal):
+	}
+	stale := q.PartitionEpoch < p.PartitionEpoch
+	if mutant.Enabled(mutant.StandingStaleProposal) {
+		stale = false
+	}
+	if stale {
 		return event.CodeInvalidUpdateVersion
 	}
 	return judgeMembers(im, p, q.ISR)
@@ -97,7 +102,10 @@ func judgeMembers(im *metadata.Image, p *metadata.Partition, isr []event.ISRMemb
 	}
 	for _, m := range isr {
 		b := im.Broker(m.Node)
-		seen := up(b) && (b.Epoch == m.BrokerEpoch || mutant.Enabled(mutant.StandingOldMember))
+		seen := up(b) && b.Epoch == m.BrokerEpoch
+		if mutant.Enabled(mutant.StandingOldMember) {
+			seen = up(b)
+		}
 		stays := up(b) && m.BrokerEpoch == -1 && slices.Contains(p.ISR, m.Node)
 		if !seen && !stays {
 			return event.CodeIneligibleReplica

@@ -37,7 +37,11 @@ func (c *Controller) Register(im *metadata.Image, r *event.RegisterBroker) ([]me
 		records = c.bootstrap()
 	}
 	fresh := old == nil || old.Incarnation != r.Incarnation
-	if fresh && old != nil && !sameHome(old, r) && !mutant.Enabled(mutant.WipedLeads) {
+	lostData := fresh && old != nil && !sameHome(old, r)
+	if mutant.Enabled(mutant.WipedLeads) {
+		lostData = false
+	}
+	if lostData {
 		records = append(records, expel(im, r.Broker)...) // before the registration, which forgets whose directory that was
 	}
 	epoch := im.Offset() + 1 + int64(len(records))
@@ -62,7 +66,10 @@ func welcome(im *metadata.Image, n event.NodeID) (records []metadata.Record) {
 				s := stand(least, t, p)
 				s.elect(im, candidates)
 				records = s.settle(records)
-			case p.Leader == n && p.LeaderBrokerEpoch != b.Epoch && !mutant.Enabled(mutant.StandingEpochKept):
+			case p.Leader == n && p.LeaderBrokerEpoch != b.Epoch:
+				if mutant.Enabled(mutant.StandingEpochKept) {
+					continue
+				}
 				s := stand(least, t, p)
 				s.renewed = true
 				records = s.settle(records)

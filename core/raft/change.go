@@ -28,9 +28,12 @@ func (r *Raft) VotersMoved(now event.Time, offset int64, voters []event.VoterID)
 		r.before = nil // one was cut off. The one before it is committed, or there had been no next one
 	}
 	r.changed, r.newest = offset, slices.Clone(voters)
-	if !mutant.Enabled(mutant.RaftVotersOnCommit) || offset < r.hw {
-		r.regroup()
+	if mutant.Enabled(mutant.RaftVotersOnCommit) {
+		if offset >= r.hw {
+			return r.finish()
+		}
 	}
+	r.regroup()
 	return r.finish()
 }
 
@@ -103,14 +106,22 @@ func (r *Raft) change(voters []event.VoterID) (orders []Output, code event.Code,
 			heard++ // who is new was looked at before
 		}
 	}
+	committedInEpoch := r.hw > r.start
+	changePending := r.changed >= r.hw
+	if mutant.Enabled(mutant.RaftVotersBeforeEpoch) {
+		committedInEpoch = true
+	}
+	if mutant.Enabled(mutant.RaftTwoChanges) {
+		changePending = false
+	}
 	switch {
 	case r.role != Leader:
 		code, reason = event.CodeNotLeaderOrFollower, "this node does not lead the metadata quorum: ask the one that does"
 	case r.leaving:
 		code, reason = event.CodeNotLeaderOrFollower, "this node is about to give up its leadership: ask the next leader"
-	case r.hw <= r.start && !mutant.Enabled(mutant.RaftVotersBeforeEpoch):
+	case !committedInEpoch:
 		code, reason = event.CodeNotLeaderOrFollower, "this leader has not committed anything yet: try again"
-	case r.changed >= r.hw && !mutant.Enabled(mutant.RaftTwoChanges):
+	case changePending:
 		code, reason = event.CodeRequestTimedOut, "the last change of the voters is not committed yet: try again when it is"
 	case heard < quorum.Majority(len(voters)):
 		code, reason = event.CodeRequestTimedOut, fmt.Sprintf("only %d of the %d voters that would be left are heard of, too few to commit the change: "+

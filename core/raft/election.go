@@ -62,7 +62,10 @@ func (r *Raft) weigh(p *event.Packet) {
 // reaches reports whether the asker's log reaches as far as this one: by the epoch of the last record first, by length only within
 // one epoch (Raft 5.4.1). Records that are not flushed yet count here: it is the careful side.
 func (r *Raft) reaches(v event.Vote) bool {
-	if last := r.lastEpoch(); v.LastOffsetEpoch != last && !mutant.Enabled(mutant.RaftLongerLogWins) {
+	if mutant.Enabled(mutant.RaftLongerLogWins) {
+		return v.LastOffset >= r.log.End()
+	}
+	if last := r.lastEpoch(); v.LastOffsetEpoch != last {
 		return v.LastOffsetEpoch > last
 	}
 	return v.LastOffset >= r.log.End()

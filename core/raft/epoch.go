@@ -18,8 +18,10 @@ func (r *Raft) save(h HardState) {
 	}
 	r.over = r.over && h.Epoch == old.Epoch
 	r.hard = h
-	if mutant.Enabled(mutant.RaftEpochInMemory) && h.Vote == r.cfg.Self {
-		return
+	if mutant.Enabled(mutant.RaftEpochInMemory) {
+		if h.Vote == r.cfg.Self {
+			return
+		}
 	}
 	r.persist(h)
 }

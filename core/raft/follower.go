@@ -12,12 +12,19 @@ import (
 // ask fetches what follows this log. That acknowledges all of it: so it waits until the log is flushed, and LogMoved comes back
 // here.
 func (r *Raft) ask() {
-	if r.halted || r.log.Flushed() < r.log.End() && !mutant.Enabled(mutant.RaftFetchUnflushed) {
+	unflushed := r.log.Flushed() < r.log.End()
+	if mutant.Enabled(mutant.RaftFetchUnflushed) {
+		unflushed = false
+	}
+	if r.halted || unflushed {
 		return
 	}
 	self, to := r.cfg.Self, r.leader
-	if r.hard.Amnesiac && !mutant.Enabled(mutant.RaftAmnesiacCounts) {
+	if r.hard.Amnesiac {
 		self.Directory = event.UUID{} // a voter without memory must not count (E-6)
+	}
+	if mutant.Enabled(mutant.RaftAmnesiacCounts) {
+		self = r.cfg.Self
 	}
 	if to == event.NoNode {
 		to = r.anybody()

@@ -111,11 +111,18 @@ func (r *Raft) advance() {
 		}
 		r.ends = append(r.ends, end)
 	}
-	if mutant.Enabled(mutant.RaftRemovedCounts) && r.member(r.cfg.Self) == nil {
-		slices.Sort(r.ends)
-		r.ends[0] = r.log.Flushed()
+	if mutant.Enabled(mutant.RaftRemovedCounts) {
+		if r.member(r.cfg.Self) == nil {
+			slices.Sort(r.ends)
+			r.ends[0] = r.log.Flushed()
+		}
 	}
-	if hw := quorum.Committed(r.ends); hw > r.hw && (hw > r.start || mutant.Enabled(mutant.RaftOlderEpoch)) {
+	hw := quorum.Committed(r.ends)
+	inOwnEpoch := hw > r.start
+	if mutant.Enabled(mutant.RaftOlderEpoch) {
+		inOwnEpoch = true
+	}
+	if hw > r.hw && inOwnEpoch {
 		r.setHW(hw)
 	}
 }
@@ -127,8 +134,10 @@ func (r *Raft) setHW(hw int64) {
 	}
 	r.hw = hw
 	r.put(Output{Kind: HighWatermark, Offset: hw})
-	if mutant.Enabled(mutant.RaftVotersOnCommit) && r.changed < hw {
-		r.regroup()
+	if mutant.Enabled(mutant.RaftVotersOnCommit) {
+		if r.changed < hw {
+			r.regroup()
+		}
 	}
 }
 

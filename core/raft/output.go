@@ -90,8 +90,9 @@ func (b *outbox) put(o Output) {
 	case (o.Kind == Send || o.Kind == Refused) && len(b.held) >= mostHeld:
 		return
 	}
-	if !mutant.Enabled(mutant.RaftVoteEarly) {
-		o.after = b.generation
+	o.after = b.generation
+	if mutant.Enabled(mutant.RaftVoteEarly) {
+		o.after = 0
 	}
 	b.held = append(b.held, o)
 }

@@ -81,8 +81,10 @@ type Raft struct {
 // New makes a machine that knows no leader. What log and hard state hold must be durable (WAL10). hw is the high watermark that
 // was known when the log was written last. Its first orders come with the first input: call Tick at once.
 func New(now event.Time, cfg Config, hard HardState, l Log, hw int64) *Raft {
-	if hard.Amnesiac && mutant.Enabled(mutant.RaftAmnesiaAsZero) {
-		hard = HardState{Epoch: max(0, l.LastEpoch())}
+	if mutant.Enabled(mutant.RaftAmnesiaAsZero) {
+		if hard.Amnesiac {
+			hard = HardState{Epoch: max(0, l.LastEpoch())}
+		}
 	}
 	r := &Raft{cfg: cfg, log: l, now: now, hard: hard, hw: max(min(hw, l.End()), l.Snapshot().End), told: roles, newest: cfg.Voters, changed: -1}
 	for _, id := range cfg.Voters {

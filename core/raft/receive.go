@@ -20,8 +20,12 @@ func (r *Raft) Receive(now event.Time, p event.Packet) []Output {
 	if a, ok := p.Message.(interface{ Hint() event.Leader }); ok {
 		r.heed(p.From.Node, a.Hint())
 	}
+	if mutant.Enabled(mutant.RaftStaleVote) {
+		if in == OnVoteResponse {
+			epoch = r.hard.Epoch
+		}
+	}
 	switch {
-	case in == OnVoteResponse && mutant.Enabled(mutant.RaftStaleVote):
 	case epoch < r.hard.Epoch:
 		r.refuse(&p, event.CodeFencedLeaderEpoch, "of an older epoch")
 		return r.finish()

@@ -26,8 +26,10 @@ func (r *Raft) lacks(f event.QuorumFetch) bool {
 	if s := r.log.Snapshot(); s.End < b.End || s.End > r.hw {
 		invariant.Violated("E-12: the log begins at %d, its snapshot ends at %d, the high watermark is %d", b.End, s.End, r.hw)
 	}
-	if mutant.Enabled(mutant.RaftSnapshotOffByOne) && f.FetchOffset == b.End-1 {
-		return false
+	if mutant.Enabled(mutant.RaftSnapshotOffByOne) {
+		if f.FetchOffset == b.End-1 {
+			return false
+		}
 	}
 	return f.FetchOffset < b.End || f.LastFetchedEpoch < b.Epoch || f.FetchOffset == b.End && f.LastFetchedEpoch != b.Epoch
 }

@@ -69,7 +69,10 @@ func find(peers []peer, id event.VoterID) *peer {
 
 // same reports whether two names are of one voter: of a node with one directory.
 func same(a, b event.VoterID) bool {
-	return a == b || a.Node == b.Node && mutant.Enabled(mutant.RaftWipedVotes)
+	if mutant.Enabled(mutant.RaftWipedVotes) {
+		return a.Node == b.Node
+	}
+	return a == b
 }
 
 // mostObservers is of how many observers a leader keeps account: anybody may fetch. The one that was silent for longest makes room.

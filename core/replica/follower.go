@@ -56,15 +56,17 @@ func (r *Replica) lastFetched() int32 {
 // OnFetchAnswer decides what an answer means. batches are whole, their checksums verified. An answer is about the log as it was
 // when it was asked for: one to another log, be it as long as this one, is late. It could cut off what was flushed since.
 func (r *Replica) OnFetchResponse(now event.Time, ans FetchResponse, batches []record.Batch) Order {
-	if r.role != Follower || r.distrusted || ans.LeaderEpoch != r.a.LeaderEpoch ||
-		(ans.Offset != r.log.End() || ans.LastEpoch != r.lastFetched() && !mutant.Enabled(mutant.ReplicaLateResponse)) &&
-			!mutant.Enabled(mutant.ReplicaAppendsGap) {
+	if r.role != Follower || r.distrusted || ans.LeaderEpoch != r.a.LeaderEpoch || !r.matchesLogEnd(ans) {
 		return Order{Reason: "late"}
 	}
-	switch {
-	case r.leaderBroker < 0:
+	if r.leaderBroker < 0 {
 		r.leaderBroker = ans.LeaderBrokerEpoch
-	case r.leaderBroker != ans.LeaderBrokerEpoch && !mutant.Enabled(mutant.VariantRestartUnseen):
+	}
+	restarted := r.leaderBroker != ans.LeaderBrokerEpoch
+	if mutant.Enabled(mutant.VariantRestartUnseen) {
+		restarted = false
+	}
+	if restarted {
 		r.distrusted = true
 		return Order{Reason: fmt.Sprintf("leader of epoch %d restarted inside it: broker epoch %d, now %d",
 			r.a.LeaderEpoch, r.leaderBroker, ans.LeaderBrokerEpoch)}
@@ -83,7 +85,10 @@ func (r *Replica) OnFetchResponse(now event.Time, ans FetchResponse, batches []r
 	next := r.log.End()
 	epoch := r.log.LastEpoch()
 	for _, b := range batches {
-		gap := b.BaseOffset() != next && !mutant.Enabled(mutant.ReplicaAppendsGap)
+		gap := b.BaseOffset() != next
+		if mutant.Enabled(mutant.ReplicaAppendsGap) {
+			gap = false
+		}
 		if gap || b.LeaderEpoch() < epoch || b.LeaderEpoch() > r.a.LeaderEpoch {
 			return Order{Reason: fmt.Sprintf("batch at %d of epoch %d does not follow the log end %d of epoch %d",
 				b.BaseOffset(), b.LeaderEpoch(), next, epoch)}
@@ -93,23 +98,30 @@ func (r *Replica) OnFetchResponse(now event.Time, ans FetchResponse, batches []r
 	return Order{Action: Append, HighWatermark: ans.HighWatermark}
 }
 
+// matchesLogEnd reports whether the log still ends at the offset and epoch that the fetch was sent with. The offset
+// alone is not enough: the log may have been truncated and refilled to the same length, and acting on the stale
+// response could then truncate records that this follower has already acknowledged.
+func (r *Replica) matchesLogEnd(ans FetchResponse) bool {
+	if mutant.Enabled(mutant.ReplicaAppendsGap) {
+		return true
+	}
+	if mutant.Enabled(mutant.ReplicaLateResponse) {
+		return ans.Offset == r.log.End()
+	}
+	return ans.Offset == r.log.End() && ans.LastEpoch == r.lastFetched()
+}
+
 // diverge finds the offset to cut to: the end, here, of the largest epoch that both logs may share (KIP-279). Where
 // this log knows the leader's epoch, the shorter of the two ends; where it does not, its own end of the next lower one,
 // and the next fetch compares again. Where they share no epoch at all, only what is known to be committed can stay.
 // Each cut keeps everything that the logs share.
 func (r *Replica) diverge(now event.Time, ans FetchResponse) Order {
-	epoch, to := r.log.EndOffsetFor(ans.DivergingEpoch)
-	switch {
-	case mutant.Enabled(mutant.ReplicaCutToWatermark):
+	to := r.truncationOffset(ans)
+	if mutant.Enabled(mutant.ReplicaCutToWatermark) {
 		to = r.hw
-	case mutant.Enabled(mutant.ReplicaCutByOffset):
+	}
+	if mutant.Enabled(mutant.ReplicaCutByOffset) {
 		to = min(r.log.End(), ans.DivergingEnd)
-	case (epoch < 0 || ans.DivergingEpoch < 0) && r.forsaken():
-		to = r.log.Start() // they share nothing, whatever is known to be committed here
-	case epoch < 0 || ans.DivergingEpoch < 0:
-		to = min(r.hw, ans.DivergingEnd)
-	case epoch == ans.DivergingEpoch:
-		to = min(to, ans.DivergingEnd)
 	}
 	if mutant.Enabled(mutant.ReplicaCutTooFar) {
 		to = max(r.hw, to-1)
@@ -125,6 +137,23 @@ func (r *Replica) diverge(now event.Time, ans FetchResponse) Order {
 	r.fatal = true
 	r.become(now, Offline, "refusing to cut the log below its "+logs)
 	return Order{Action: Stop, Reason: r.reason}
+}
+
+// truncationOffset returns the end of the largest leader epoch that both logs may share (KIP-101, KIP-279).
+// Truncating there keeps every record that the logs have in common.
+func (r *Replica) truncationOffset(ans FetchResponse) int64 {
+	epoch, end := r.log.EndOffsetFor(ans.DivergingEpoch)
+	noCommonEpoch := epoch < 0 || ans.DivergingEpoch < 0
+	switch {
+	case noCommonEpoch && r.forsaken():
+		return r.log.Start() // after an unclean election, even committed records may differ
+	case noCommonEpoch:
+		return min(r.hw, ans.DivergingEnd) // only records known to be committed can stay
+	case epoch == ans.DivergingEpoch:
+		return min(end, ans.DivergingEnd)
+	}
+	// This log lacks the diverging epoch. Fall back to the next lower one; the next fetch compares again.
+	return end
 }
 
 // forsaken reports whether an operator has given up records that may be here, known to be committed (REPL8). Then the leader's log counts, whatever it

@@ -49,7 +49,11 @@ func (r *Replica) Propose(now event.Time) (event.ISRProposal, bool) {
 		epoch := r.brokerEpoch
 		if p := r.peer(n); p != nil {
 			epoch = p.brokerEpoch
-			stays = in && now < r.outAt(p) || !in && !yields && r.mayJoin(now, p)
+			if in {
+				stays = now < r.outAt(p) // otherwise, ISR shrink
+			} else {
+				stays = !yields && r.mayJoin(now, p) // ISR expand
+			}
 		}
 		changed = changed || stays != in
 		if stays {
@@ -116,12 +120,14 @@ func (r *Replica) Proposal() (event.ISRProposal, bool) {
 // proposal that is accepted later. A member that was refused is not proposed again for a while. A leader that has yielded its place leads no more: the
 // disk that it yielded for may keep it from the metadata that says so.
 func (r *Replica) OnProposalResponse(now event.Time, ans ProposalResponse) {
-	if mutant.Enabled(mutant.ReplicaResponseSettles) && r.change.inFlight && ans.Code == event.CodeNone &&
-		ans.LeaderEpoch == r.a.LeaderEpoch && ans.PartitionEpoch == r.a.PartitionEpoch {
-		a := r.a
-		a.ISR = slices.DeleteFunc(r.ordered(), func(n event.NodeID) bool { return !r.change.has(n) })
-		a.PartitionEpoch++
-		r.adopt(now, a)
+	if mutant.Enabled(mutant.ReplicaResponseSettles) {
+		if r.change.inFlight && ans.Code == event.CodeNone &&
+			ans.LeaderEpoch == r.a.LeaderEpoch && ans.PartitionEpoch == r.a.PartitionEpoch {
+			a := r.a
+			a.ISR = slices.DeleteFunc(r.ordered(), func(n event.NodeID) bool { return !r.change.has(n) })
+			a.PartitionEpoch++
+			r.adopt(now, a)
+		}
 	}
 	if r.role != Leader || !r.change.inFlight || ans.LeaderEpoch != r.change.p.LeaderEpoch || ans.PartitionEpoch != r.change.p.PartitionEpoch {
 		return
@@ -204,7 +210,10 @@ func (r *Replica) mayJoin(now event.Time, p *peer) bool {
 		return false
 	}
 	behind := r.trail.behindSince(p.flushed)
-	return behind == event.Never || now-behind < r.cfg.Lag/2 && !mutant.Enabled(mutant.VariantJoinsLate)
+	if mutant.Enabled(mutant.VariantJoinsLate) {
+		return behind == event.Never
+	}
+	return behind == event.Never || now-behind < r.cfg.Lag/2
 }
 
 // ordered is every replica in node order.

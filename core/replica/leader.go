@@ -85,11 +85,10 @@ func (r *Replica) OnFollowerFetch(f FetchState) FetchResponse {
 
 // progress counts what a follower with a matching log has flushed.
 func (r *Replica) progress(p *peer, f FetchState) {
-	switch {
-	case f.BrokerEpoch <= p.brokerEpoch:
-	case mutant.Enabled(mutant.ReplicaOldIncarnation):
-		p.brokerEpoch = f.BrokerEpoch
-	default:
+	if mutant.Enabled(mutant.ReplicaOldIncarnation) {
+		p.brokerEpoch = max(p.brokerEpoch, f.BrokerEpoch)
+	}
+	if f.BrokerEpoch > p.brokerEpoch { // the follower restarted, so its earlier progress no longer counts
 		*p = peer{node: p.node, brokerEpoch: f.BrokerEpoch}
 	}
 	if mutant.Enabled(mutant.ReplicaUnflushed) {

@@ -135,7 +135,10 @@ func (r *Replica) CheckEpoch(current int32) event.Code {
 // Latest is the offset that readers may go to next. Until everything from before the leader's epoch is known to be
 // committed the answer could lie below one that an earlier leader gave: CodeOffsetNotAvailable (KIP-207).
 func (r *Replica) Latest() (int64, event.Code) {
-	if r.role == Leader && r.hw < r.epochStart && !mutant.Enabled(mutant.ReplicaLatestEarly) {
+	if mutant.Enabled(mutant.ReplicaLatestEarly) {
+		return r.hw, event.CodeNone
+	}
+	if r.role == Leader && r.hw < r.epochStart {
 		return -1, event.CodeOffsetNotAvailable
 	}
 	return r.hw, event.CodeNone

@@ -58,12 +58,13 @@ func (r *Replica) roleIn(a event.Assignment) Role {
 func (r *Replica) become(now event.Time, role Role, reason string) {
 	r.role, r.since, r.reason = role, now, reason
 	r.epochStart = 0
-	if !mutant.Enabled(mutant.ReplicaOldReports) {
-		r.peers = r.peers[:0]
-	}
 	r.trail.reset()
 	r.change.reset()
 	r.leaderBroker, r.distrusted = -1, false
+	if mutant.Enabled(mutant.ReplicaOldReports) {
+		return
+	}
+	r.peers = r.peers[:0]
 }
 
 // becomeLeader begins to lead the epoch of the assignment, unless the epoch is from before this incarnation:
@@ -73,7 +74,11 @@ func (r *Replica) becomeLeader(now event.Time) {
 		r.become(now, Offline, fmt.Sprintf("leader epoch %d is not newer than epoch %d of the log", r.a.LeaderEpoch, old))
 		return
 	}
-	if r.a.LeaderBrokerEpoch != r.brokerEpoch && !mutant.Enabled(mutant.ReplicaOldGrant) {
+	granted := r.a.LeaderBrokerEpoch == r.brokerEpoch
+	if mutant.Enabled(mutant.ReplicaOldGrant) {
+		granted = true
+	}
+	if !granted {
 		r.become(now, Offline, fmt.Sprintf("leader epoch %d was granted to broker epoch %d, this is %d",
 			r.a.LeaderEpoch, r.a.LeaderBrokerEpoch, r.brokerEpoch))
 		return

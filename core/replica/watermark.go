@@ -40,8 +40,10 @@ func (r *Replica) advance() {
 		if p.matched {
 			m.Flushed = p.flushed
 		}
-		if mutant.Enabled(mutant.ReplicaLeavingUncounted) && r.change.inFlight && !m.Proposed {
-			continue
+		if mutant.Enabled(mutant.ReplicaLeavingUncounted) {
+			if r.change.inFlight && !m.Proposed {
+				continue
+			}
 		}
 		r.members = append(r.members, m)
 	}
@@ -78,5 +80,8 @@ func (r *Replica) Begun() int64 {
 
 // proposed reports whether n is in the ISR that is proposed and not answered.
 func (r *Replica) proposed(n event.NodeID) bool {
-	return r.change.inFlight && r.change.has(n) && !mutant.Enabled(mutant.ReplicaJoiningUncounted)
+	if mutant.Enabled(mutant.ReplicaJoiningUncounted) {
+		return false
+	}
+	return r.change.inFlight && r.change.has(n)
 }
