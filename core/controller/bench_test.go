@@ -10,11 +10,11 @@ import (
 	"github.com/highwater-log/highwater/core/rand"
 )
 
-// large is an image of 30 brokers and 100,000 partitions in 2,000 topics.
-func large(b *testing.B) *metadata.Image { return filled(b, 30, 2000, 1) }
+// largeImage returns an image with 30 brokers and 100,000 partitions in 2,000 topics.
+func largeImage(b *testing.B) *metadata.Image { return buildImage(b, 30, 2000, 1) }
 
-// filled is an image of brokers and topics, each of 50 partitions.
-func filled(b *testing.B, brokers event.NodeID, topics int, replicas int16) *metadata.Image {
+// buildImage returns an image whose topics have 50 partitions each.
+func buildImage(b *testing.B, brokers event.NodeID, topics int, replicas int16) *metadata.Image {
 	c := New(Config{Settings: settings(), Rand: rand.New(1), MaxBytes: 1 << 20, MaxPartitions: 100, MaxTopics: 1})
 	im := metadata.New(event.UUID{1})
 	for id := event.NodeID(1); id <= brokers; id++ {
@@ -30,17 +30,17 @@ func filled(b *testing.B, brokers event.NodeID, topics int, replicas int16) *met
 }
 
 func create(b *testing.B, c *Controller, im *metadata.Image, name string, partitions int32, replicas int16) *metadata.Image {
-	records, says := c.CreateTopics(im, &event.CreateTopics{Topics: []event.CreateTopic{{Name: name, Partitions: partitions, Replicas: replicas}}})
-	if r := says.Topics[0]; r.Code != event.CodeNone {
+	records, resp := c.CreateTopics(im, &event.CreateTopics{Topics: []event.CreateTopic{{Name: name, Partitions: partitions, Replicas: replicas}}})
+	if r := resp.Topics[0]; r.Code != event.CodeNone {
 		b.Fatalf("%+v", r)
 	}
 	return Draft(im, records)
 }
 
-// BenchmarkCreateTopic decides on one topic of 10 partitions and applies it, in a cluster that has nothing, and in a large one: a change must cost what
-// it changes.
+// BenchmarkCreateTopic creates a 10-partition topic in an empty and in a large cluster. The cost should not depend on
+// the size of the cluster.
 func BenchmarkCreateTopic(b *testing.B) {
-	for name, im := range map[string]*metadata.Image{"empty": cluster(3), "large": large(b)} {
+	for name, im := range map[string]*metadata.Image{"empty": cluster(3), "large": largeImage(b)} {
 		b.Run(name, func(b *testing.B) {
 			c := controller()
 			for b.Loop() {
@@ -50,10 +50,10 @@ func BenchmarkCreateTopic(b *testing.B) {
 	}
 }
 
-// BenchmarkImage writes the large image down as a snapshot's records and reads them again: what a start does, and a follower that was away. It
-// says what a partition takes in memory and in the snapshot.
+// BenchmarkImage encodes the large image as a snapshot and loads it, as at startup or after a snapshot download. It
+// reports memory and snapshot bytes per partition.
 func BenchmarkImage(b *testing.B) {
-	im, size := large(b), 0
+	im, size := largeImage(b), 0
 	var before, after runtime.MemStats
 	for b.Loop() {
 		runtime.GC()
@@ -77,26 +77,26 @@ func BenchmarkImage(b *testing.B) {
 		runtime.GC()
 		runtime.ReadMemStats(&after)
 		if again.TopicCount() != im.TopicCount() {
-			b.Fatal("another image")
+			b.Fatal("the reloaded image has a different topic count")
 		}
 	}
 	b.ReportMetric(float64(after.HeapAlloc-before.HeapAlloc)/100_000, "B/partition")
 	b.ReportMetric(float64(size)/100_000, "snapshot-B/partition")
 }
 
-// BenchmarkFence takes a broker with 3,000 of 10,000 partitions out, and gives it back what it leads; applying the records is part of it. Then the
-// leaders propose it for the in-sync sets again.
+// BenchmarkFence measures fencing a broker that hosts 3,000 of 10,000 partitions (including applying the records),
+// unfencing it, and adding it back to the ISRs.
 func BenchmarkFence(b *testing.B) {
-	im, c := filled(b, 10, 200, 3), controller()
+	im, c := buildImage(b, 10, 200, 3), controller()
 	records, _ := c.AlterConfigs(im, &event.AlterConfigs{Resources: []event.ConfigAlteration{broker("", set("min.insync.replicas", "3"))}})
-	im = Draft(im, records) // so that each record has eligible leaders too
+	im = Draft(im, records) // so that every record also has an ELR
 	bytes := 0
 	b.Run("fence", func(b *testing.B) {
 		for b.Loop() {
 			records = c.Fence(im, 1, true)
 			Draft(im, records)
 		}
-		bytes = size(records)
+		bytes = encodedSize(records)
 		b.ReportMetric(float64(len(records)-1), "partitions")
 		b.ReportMetric(float64(bytes), "B")
 	})

@@ -5,35 +5,36 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-// Dice are where topic ids and placements are drawn from: seeded from the kernel by a server, from the seed in a
-// simulation.
+// Rand is the random source for topic IDs and replica placement. The server seeds it from the kernel, and the
+// simulator from the run's seed.
 type Rand interface{ Uint64() uint64 }
 
-// Config is what a controller is told about its world.
+// Config is the fixed configuration of a Controller.
 type Config struct {
 	Node     event.NodeID       // this broker
-	Settings *metadata.Settings // as it was started
+	Settings *metadata.Settings // static broker settings
 	Rand     Rand
-	// MaxBytes is the most bytes that the records of one request may take: they are committed as one batch.
+	// MaxBytes limits the size of one request's records, which are committed as a single batch.
 	MaxBytes int
-	// MaxPartitions is the most partitions that one request may make.
+	// MaxPartitions limits the partitions that one request may create.
 	MaxPartitions int
-	// MinISR is min.insync.replicas of a cluster that is founded now, for all topics; 0 leaves it at Kafka's 1.
+	// MinISR is the cluster-wide min.insync.replicas written at bootstrap. 0 keeps Kafka's default of 1.
 	MinISR int
-	// MaxTopics is the most topics, or resources with configurations, that one request may name.
+	// MaxTopics limits the topics or config resources in one request.
 	MaxTopics int
 }
 
-// Controller decides. It has no state beside its configuration.
+// Controller turns requests into metadata records. It has no state besides its configuration.
 type Controller struct{ cfg Config }
 
-// New makes a controller.
+// New returns a Controller.
 func New(cfg Config) *Controller { return &Controller{cfg: cfg} }
 
-// PIDBlockSize is the number of producer ids that one request of a broker is granted: Kafka's.
+// PIDBlockSize is the number of producer IDs allocated to a broker at a time, as in Kafka.
 const PIDBlockSize = 1000
 
-// ProducerIDs grants a block of producer ids to a broker. No records: there are no ids left.
+// ProducerIDs allocates a block of producer IDs. It returns no records if the broker is not registered or the IDs are
+// exhausted.
 func (c *Controller) ProducerIDs(im *metadata.Image, node event.NodeID) ([]metadata.Record, event.PIDBlock) {
 	b, first := im.Broker(node), im.NextProducerID()
 	if b == nil || first > 1<<63-1-PIDBlockSize {
@@ -43,9 +44,9 @@ func (c *Controller) ProducerIDs(im *metadata.Image, node event.NodeID) ([]metad
 	return []metadata.Record{r}, event.PIDBlock{First: first, Count: PIDBlockSize}
 }
 
-// size is how many bytes records take in a batch, at most.
-func size(records []metadata.Record) int {
-	const overhead = 16 // of one record in a batch: lengths, deltas, and no key
+// encodedSize returns an upper bound on the bytes that records occupy in a batch.
+func encodedSize(records []metadata.Record) int {
+	const overhead = 16 // per record: lengths, deltas and a null key
 	n := 0
 	for _, r := range records {
 		n += len(metadata.Append(nil, r)) + overhead
@@ -53,8 +54,8 @@ func size(records []metadata.Record) int {
 	return n
 }
 
-// topicID draws an id that no topic has had: 122 random bits in the form of RFC 9562, version 4.
-func (c *Controller) topicID(im *metadata.Image) event.UUID {
+// newTopicID returns an unused random topic ID: a version 4 UUID (RFC 9562) with 122 random bits.
+func (c *Controller) newTopicID(im *metadata.Image) event.UUID {
 	for {
 		var id event.UUID
 		for half := range 2 {
@@ -64,7 +65,7 @@ func (c *Controller) topicID(im *metadata.Image) event.UUID {
 			}
 		}
 		id[6], id[8] = id[6]&0x0f|0x40, id[8]&0x3f|0x80
-		// A first character '-' in Kafka's form reads like a flag on a command line.
+		// An ID whose base64 form starts with '-' would look like a command-line flag.
 		if !metadata.ReservedID(id) && metadata.IDString(id)[0] != '-' && im.Topic(id) == nil {
 			return id
 		}

@@ -24,8 +24,8 @@ func controller() *Controller {
 	return New(Config{Settings: settings(), Rand: rand.New(1), MaxBytes: 64 << 10, MaxPartitions: 100, MaxTopics: 10})
 }
 
-// heard is what a broker says of its registrations that has heard of all.
-func heard(im *metadata.Image, n event.NodeID) int64 {
+// lastBrokerEpoch returns the RegisterBroker.Previous value of a broker with up-to-date metadata.
+func lastBrokerEpoch(im *metadata.Image, n event.NodeID) int64 {
 	if b := im.Broker(n); b != nil {
 		return b.Epoch
 	}
@@ -57,7 +57,7 @@ func assignment(replicas ...[]event.NodeID) (out []event.PartitionAssignment) {
 	return out
 }
 
-func TestCreateTopics_Answers(t *testing.T) {
+func TestCreateTopics_Responses(t *testing.T) {
 	config := func(key, value string) []event.ConfigEntry { return []event.ConfigEntry{{Key: key, Value: value}} }
 	node := func(ids ...event.NodeID) []event.NodeID { return ids }
 	for name, c := range map[string]struct {
@@ -100,7 +100,7 @@ func TestCreateTopics_Answers(t *testing.T) {
 			event.CreateTopic{Name: "a", Partitions: 1, Replicas: 1,
 				Configs: config("prefix", "x")}, event.CodeInvalidConfig, "Unknown topic config name: prefix", -1, -1,
 		},
-		"configuration not honoured": {
+		"unsupported configuration": {
 			event.CreateTopic{Name: "a", Partitions: 1, Replicas: 1,
 				Configs: config("cleanup.policy", "compact")}, event.CodeInvalidConfig, "not supported yet", -1, -1,
 		},
@@ -118,15 +118,15 @@ func TestCreateTopics_Answers(t *testing.T) {
 				Assignment: []event.PartitionAssignment{{Partition: 1, Replicas: node(1)}}},
 			event.CodeInvalidReplicaAssignment, "numbered from 0", -1, -1,
 		},
-		"assignment to nobody": {event.CreateTopic{Name: "a", Partitions: -1, Replicas: -1,
+		"empty assignment": {event.CreateTopic{Name: "a", Partitions: -1, Replicas: -1,
 			Assignment: assignment(nil)}, event.CodeInvalidReplicaAssignment, "no replicas", -1, -1},
-		"assignment to strangers": {event.CreateTopic{Name: "a", Partitions: -1, Replicas: -1,
+		"unregistered broker": {event.CreateTopic{Name: "a", Partitions: -1, Replicas: -1,
 			Assignment: assignment(node(9))}, event.CodeInvalidReplicaAssignment, "not registered", -1, -1},
-		"assignment twice to one": {event.CreateTopic{Name: "a", Partitions: -1, Replicas: -1,
+		"duplicate replica": {event.CreateTopic{Name: "a", Partitions: -1, Replicas: -1,
 			Assignment: assignment(node(1, 1))}, event.CodeInvalidReplicaAssignment, "twice", -1, -1},
-		"assignment to nobody who is up": {event.CreateTopic{Name: "a", Partitions: -1, Replicas: -1,
+		"only fenced replicas": {event.CreateTopic{Name: "a", Partitions: -1, Replicas: -1,
 			Assignment: assignment(node(3))}, event.CodeInvalidReplicaAssignment, "is up", -1, -1},
-		"assignment of two kinds": {
+		"uneven replication factor": {
 			event.CreateTopic{Name: "a", Partitions: -1, Replicas: -1,
 				Assignment: assignment(node(1), node(1,
 					2))}, event.CodeInvalidReplicaAssignment, "has 2 replicas", -1, -1,
@@ -141,18 +141,18 @@ func TestCreateTopics_Answers(t *testing.T) {
 				r.Name != c.topic.Name {
 				t.Errorf("%s: %+v", name, r)
 			}
-			if made := len(records) > 0; made != (c.code == event.CodeNone && !validateOnly) {
+			if created := len(records) > 0; created != (c.code == event.CodeNone && !validateOnly) {
 				t.Errorf("%s, validate only %v: %d records", name, validateOnly, len(records))
 			}
 			if (len(r.Configs) > 0) != (c.code == event.CodeNone) {
-				t.Errorf("%s: %d configurations in the answer", name, len(r.Configs))
+				t.Errorf("%s: %d configurations in the response", name, len(r.Configs))
 			}
 			if len(records) == 0 {
 				continue
 			}
-			made := Draft(im, records).TopicNamed(c.topic.Name)
-			if made.ID != r.ID || made.Count() != c.parts || made.ReplicationFactor() != c.rf {
-				t.Errorf("%s: topic %+v, answer %+v", name, made, r)
+			created := Draft(im, records).TopicNamed(c.topic.Name)
+			if created.ID != r.ID || created.Count() != c.parts || created.ReplicationFactor() != c.rf {
+				t.Errorf("%s: topic %+v does not match response %+v", name, created, r)
 			}
 		}
 	}
@@ -185,7 +185,7 @@ func TestCreateTopics_ManyInOneRequest(t *testing.T) {
 	}
 }
 
-// However the request looks, its records fit the batch that commits them, and the image (C-1).
+// For any request, the records fit in one batch and apply to the image (C-1).
 func TestCreateTopics_RecordsFit(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := New(Config{
@@ -202,15 +202,15 @@ func TestCreateTopics_RecordsFit(t *testing.T) {
 			})
 		}
 		records, reply := c.CreateTopics(im, req)
-		if n := size(records); n > c.cfg.MaxBytes {
-			t.Fatalf("%d bytes of records, %d are allowed", n, c.cfg.MaxBytes)
+		if n := encodedSize(records); n > c.cfg.MaxBytes {
+			t.Fatalf("got %d bytes of records, want at most %d", n, c.cfg.MaxBytes)
 		}
 		after := Draft(im, records)
 		for i, r := range reply.Topics {
-			made := after.TopicNamed(req.Topics[i].Name)
-			if r.Code == event.CodeNone && (made == nil || made.ID != r.ID || made.Count() != r.Partitions ||
+			created := after.TopicNamed(req.Topics[i].Name)
+			if r.Code == event.CodeNone && (created == nil || created.ID != r.ID || created.Count() != r.Partitions ||
 				metadata.ReservedID(r.ID)) {
-				t.Fatalf("%+v, but the topic is %+v", r, made)
+				t.Fatalf("%+v, but the topic is %+v", r, created)
 			}
 		}
 	})
@@ -233,7 +233,7 @@ func TestCreateTopics_SpreadsLeaders(t *testing.T) {
 	}
 }
 
-func TestAutoCreate_TakesWhatExistsAsDone(t *testing.T) {
+func TestAutoCreate_ExistingTopicSucceeds(t *testing.T) {
 	records, reply := controller().AutoCreate(cluster(1), []string{"new", "taken.1", "bad name"})
 	if want := []event.Code{event.CodeNone, event.CodeNone, event.CodeInvalidTopic}; !slices.Equal(reply.Codes, want) {
 		t.Errorf("%v, want %v", reply.Codes, want)
@@ -262,12 +262,12 @@ func TestDeleteTopics(t *testing.T) {
 		t.Errorf("deleted by id: %+v", reply.Topics[4])
 	}
 	if len(records) != 1 || Draft(im, records).TopicNamed("taken.1") != nil {
-		t.Errorf("%d records", len(records))
+		t.Errorf("got %d records, want 1 that deletes the topic", len(records))
 	}
 }
 
 // C-3, REPL16.
-func TestRegister_BumpsWhatTheBrokerLeads(t *testing.T) {
+func TestRegister_BumpsLeaderEpochs(t *testing.T) {
 	im := cluster(3)
 	c := controller()
 	records, _ := c.CreateTopics(im, &event.CreateTopics{Topics: []event.CreateTopic{
@@ -284,9 +284,9 @@ func TestRegister_BumpsWhatTheBrokerLeads(t *testing.T) {
 		&metadata.PartitionChangeRecord{Topic: mine, Partition: 1, Leader: metadata.NoLeader,
 			Recovering: metadata.RecoveringUnchanged},
 	})
-	next := &event.RegisterBroker{Broker: 1, Incarnation: event.UUID{0xff}, Previous: heard(im, 1)}
+	next := &event.RegisterBroker{Broker: 1, Incarnation: event.UUID{0xff}, Previous: lastBrokerEpoch(im, 1)}
 	if r, reply := c.Register(im, next); len(r) != 0 || reply.Code != event.CodeDuplicateBrokerRegistration || reply.Reason == "" {
-		t.Errorf("a second process with the id of one that is up: %d records, %+v", len(r), reply)
+		t.Errorf("duplicate ID of an active broker: got %d records, %+v, want a rejection", len(r), reply)
 	}
 	next.Directories = im.Broker(1).Directories
 	records, _ = c.Register(im, next)
@@ -301,55 +301,56 @@ func TestRegister_BumpsWhatTheBrokerLeads(t *testing.T) {
 			switch {
 			case led && (p.Leader != 1 || p.LeaderEpoch != old.LeaderEpoch+1 ||
 				p.LeaderBrokerEpoch != after.Broker(1).Epoch):
-				t.Errorf("%s-%d was led and is %+v", topic.Name, p.Number, p)
+				t.Errorf("%s-%d: got %+v, want leader 1 in a new epoch", topic.Name, p.Number, p)
 			case !led && (p.LeaderEpoch != old.LeaderEpoch || p.Leader != old.Leader):
-				t.Errorf("%s-%d was not led and is %+v", topic.Name, p.Number, p)
+				t.Errorf("%s-%d: got %+v, want leader and epoch unchanged", topic.Name, p.Number, p)
 			}
 		}
 	}
 }
 
-// A crash, or another controller, between the batches of a registration: what was led must not stay under the old registration for ever.
-func TestRegister_FinishesWhatWasBegun(t *testing.T) {
+// If the controller fails between the batches of a registration, a retry bumps the remaining leader epochs.
+func TestRegister_CompletesPartialRegistration(t *testing.T) {
 	c, im := controller(), cluster(1)
-	next := &event.RegisterBroker{Broker: 1, Incarnation: event.UUID{0xff}, Directories: im.Broker(1).Directories, Previous: heard(im, 1)}
+	next := &event.RegisterBroker{Broker: 1, Incarnation: event.UUID{0xff}, Directories: im.Broker(1).Directories, Previous: lastBrokerEpoch(im, 1)}
 	records, first := c.Register(im, next)
-	for cut := 1; cut < len(records); cut++ {
-		begun := Draft(im, records[:cut])
+	for prefix := 1; prefix < len(records); prefix++ {
+		begun := Draft(im, records[:prefix])
 		rest, again := c.Register(begun, next)
-		if again.Epoch != first.Epoch || len(rest) != len(records)-cut {
-			t.Errorf("behind record %d: %d records, epoch %d and %d", cut, len(rest), again.Epoch, first.Epoch)
+		if again.Epoch != first.Epoch || len(rest) != len(records)-prefix {
+			t.Errorf("retry after record %d: %d records, broker epoch %d, originally %d", prefix, len(rest), again.Epoch, first.Epoch)
 		}
 		for topic := range Draft(begun, rest).Topics() {
 			for p := range topic.Partitions() {
 				if p.LeaderBrokerEpoch != first.Epoch {
-					t.Errorf("behind record %d: partition %d is led under registration %d", cut, p.Number, p.LeaderBrokerEpoch)
+					t.Errorf("retry after record %d: partition %d has stale leader broker epoch %d", prefix, p.Number, p.LeaderBrokerEpoch)
 				}
 			}
 		}
 	}
 }
 
-// A request may reach the controller when its process is dead, and the next one is registered: that one stays.
-func TestRegister_ALateRequestDisplacesNobody(t *testing.T) {
+// A delayed request from a dead process must not replace the registration of its successor.
+func TestRegister_RejectsStaleRequest(t *testing.T) {
 	c, im := controller(), cluster(1)
-	ask := func(incarnation byte, previous int64) *event.RegisterBroker {
+	request := func(incarnation byte, previous int64) *event.RegisterBroker {
 		return &event.RegisterBroker{Broker: 1, Incarnation: event.UUID{incarnation}, Directories: im.Broker(1).Directories, Previous: previous}
 	}
-	late, first, next := ask(0xfe, im.Broker(1).Epoch), ask(0xfc, 0), ask(0xff, im.Broker(1).Epoch)
+	late, first, next := request(0xfe, im.Broker(1).Epoch), request(0xfc, 0), request(0xff, im.Broker(1).Epoch)
 	records, reply := c.Register(im, next)
 	im = Draft(im, records)
 	for _, r := range []*event.RegisterBroker{late, first} {
-		if records, refused := c.Register(im, r); len(records) > 0 || refused.Code != event.CodeStaleBrokerEpoch {
-			t.Errorf("%d records, %+v", len(records), refused)
+		if records, rejected := c.Register(im, r); len(records) > 0 || rejected.Code != event.CodeStaleBrokerEpoch {
+			t.Errorf("%d records, %+v", len(records), rejected)
 		}
 	}
-	if records, taken := c.Register(im, ask(0xfd, reply.Epoch)); len(records) == 0 || taken.Code != event.CodeNone {
-		t.Errorf("the one behind that: %+v", taken)
+	if records, taken := c.Register(im, request(0xfd, reply.Epoch)); len(records) == 0 || taken.Code != event.CodeNone {
+		t.Errorf("next incarnation: got %+v, want success", taken)
 	}
 }
 
-// WAL8: what was on a directory that is lost is not led from an empty one, however far its registration came before a crash.
+// WAL8: a broker with a new, empty directory does not lead its former partitions, even if registration is
+// interrupted.
 func TestRegister_ALostDirectoryLeadsNothing(t *testing.T) {
 	c, im := controller(), cluster(3)
 	records, _ := c.CreateTopics(im, &event.CreateTopics{Topics: []event.CreateTopic{
@@ -358,15 +359,15 @@ func TestRegister_ALostDirectoryLeadsNothing(t *testing.T) {
 	}})
 	im = Draft(im, records)
 	im = Draft(im, c.Fence(im, 1, true))
-	next := &event.RegisterBroker{Broker: 1, Incarnation: event.UUID{0xff}, Directories: []event.UUID{{0xee}}, Previous: heard(im, 1)}
+	next := &event.RegisterBroker{Broker: 1, Incarnation: event.UUID{0xff}, Directories: []event.UUID{{0xee}}, Previous: lastBrokerEpoch(im, 1)}
 	records, _ = c.Register(im, next)
-	for cut := range records {
-		begun := Draft(im, records[:cut])
+	for prefix := range records {
+		begun := Draft(im, records[:prefix])
 		rest, _ := c.Register(begun, next)
 		for topic := range Draft(begun, rest).Topics() {
 			for p := range topic.Partitions() {
 				if p.Leader == 1 || slices.Contains(p.ISR, 1) {
-					t.Errorf("behind record %d of %d: %+v", cut, len(records), p)
+					t.Errorf("retry after record %d of %d: broker 1 is still leader or in the ISR: %+v", prefix, len(records), p)
 				}
 			}
 		}
@@ -374,7 +375,7 @@ func TestRegister_ALostDirectoryLeadsNothing(t *testing.T) {
 }
 
 // C-7.
-func TestFence_NobodyLeadsWhoIsFenced(t *testing.T) {
+func TestFence_FencedBrokerNeverLeads(t *testing.T) {
 	c, im := controller(), cluster(3) // 3 is fenced
 	records, _ := c.CreateTopics(im, &event.CreateTopics{Topics: []event.CreateTopic{
 		{Name: "t", Partitions: -1, Replicas: -1, Assignment: assignment([]event.NodeID{1, 2}, []event.NodeID{1, 3}, []event.NodeID{2, 1})},
@@ -388,11 +389,11 @@ func TestFence_NobodyLeadsWhoIsFenced(t *testing.T) {
 	}
 	fenced := Draft(im, c.Fence(im, 1, true))
 	if got := leaders(fenced); !slices.Equal(got, []event.NodeID{2, metadata.NoLeader, 2}) {
-		t.Errorf("1 is fenced, and led by %v", got)
+		t.Errorf("after fencing 1: got leaders %v, want [2 -1 2]", got)
 	}
 	back := Draft(fenced, c.Fence(fenced, 1, false))
 	if got := leaders(back); !slices.Equal(got, []event.NodeID{2, 1, 2}) || back.Broker(1).Fenced {
-		t.Errorf("1 is back, and led by %v", got)
+		t.Errorf("after unfencing 1: got leaders %v, want [2 1 2]", got)
 	}
 }
 
@@ -414,14 +415,14 @@ func TestProducerIDs_BlocksNeverOverlap(t *testing.T) {
 	im = Draft(im, []metadata.Record{&metadata.ProducerIDsRecord{Broker: 1, Epoch: im.Broker(1).Epoch,
 		Next: 1<<63 - 500}})
 	if records, block := c.ProducerIDs(im, 1); len(records) != 0 || block.Count != 0 {
-		t.Errorf("ids beyond the last one: %+v", block)
+		t.Errorf("allocated IDs past the maximum: %+v", block)
 	}
 }
 
-// loaded dice show what is drawn again.
-type loaded []uint64
+// fixedRand returns a predefined sequence.
+type fixedRand []uint64
 
-func (l *loaded) Uint64() uint64 {
+func (l *fixedRand) Uint64() uint64 {
 	v := (*l)[0]
 	*l = (*l)[1:]
 	return v
@@ -432,9 +433,9 @@ func TestTopicID_IsDrawnAgainUntilItIsFree(t *testing.T) {
 	im := cluster(1)
 	taken := event.UUID{6: 0x40, 8: 0x80, 15: 1}
 	im = Draft(im, []metadata.Record{&metadata.TopicRecord{Name: "x", ID: taken}})
-	dice := loaded{0, 1 << 56, 0xf8, 0, 0, 2 << 56} // taken; a flag in Kafka's form; free
-	c := New(Config{Settings: settings(), Rand: &dice})
-	if got, want := c.topicID(im), (event.UUID{6: 0x40, 8: 0x80, 15: 2}); got != want || len(dice) != 0 {
-		t.Errorf("got %s, want %s; %d draws left", got, want, len(dice))
+	rng := fixedRand{0, 1 << 56, 0xf8, 0, 0, 2 << 56} // IDs: in use, starts with '-', free
+	c := New(Config{Settings: settings(), Rand: &rng})
+	if got, want := c.newTopicID(im), (event.UUID{6: 0x40, 8: 0x80, 15: 2}); got != want || len(rng) != 0 {
+		t.Errorf("got %s, want %s; %d draws left", got, want, len(rng))
 	}
 }

@@ -5,8 +5,7 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-// Draft lays decided records over an image, as if they were committed at the next offsets: the draft that the next
-// decision of the batch is made on.
+// Draft returns im with records applied at the next offsets, as the basis for the next decision of the same batch.
 func Draft(im *metadata.Image, records []metadata.Record) *metadata.Image {
 	e := im.Edit()
 	for i, r := range records {

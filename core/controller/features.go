@@ -5,19 +5,19 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-// UpdateFeatures decides at which levels features are finalized (KIP-584): all that the request names, or none. There is one feature,
-// metadata.version, and this version writes and reads the records of one level of it.
+// UpdateFeatures finalizes feature levels atomically (KIP-584). The only feature is metadata.version, of which this
+// release supports one level.
 func (c *Controller) UpdateFeatures(im *metadata.Image, req *event.UpdateFeatures) ([]metadata.Record, *event.Decided) {
 	var records []metadata.Record
 	for i, u := range req.Updates {
-		no := checkFeature(im, &u)
+		rej := checkFeature(im, &u)
 		for _, before := range req.Updates[:i] {
 			if before.Name == u.Name {
-				no = refuse(event.CodeInvalidRequest, "Feature %q is named twice.", u.Name)
+				rej = reject(event.CodeInvalidRequest, "Feature %q is named twice.", u.Name)
 			}
 		}
-		if no != nil {
-			return nil, &event.Decided{Code: no.code, Reason: no.reason}
+		if rej != nil {
+			return nil, &event.Decided{Code: rej.code, Reason: rej.reason}
 		}
 		if im.FeatureLevel(u.Name) != u.Level {
 			records = append(records, &metadata.FeatureLevelRecord{Name: u.Name, Level: u.Level})
@@ -32,25 +32,25 @@ func (c *Controller) UpdateFeatures(im *metadata.Image, req *event.UpdateFeature
 	return records, &event.Decided{}
 }
 
-func checkFeature(im *metadata.Image, u *event.FeatureUpdate) *refusal {
+func checkFeature(im *metadata.Image, u *event.FeatureUpdate) *rejection {
 	is := im.FeatureLevel(u.Name)
 	switch {
 	case u.Name != metadata.VersionFeature:
-		return refuse(event.CodeInvalidUpdateVersion, "Feature %q is unknown: there is %s.", u.Name, metadata.VersionFeature)
+		return reject(event.CodeInvalidUpdateVersion, "Feature %q is unknown: there is %s.", u.Name, metadata.VersionFeature)
 	case u.Mode < event.FeatureUpgrade || u.Mode > event.FeatureUnsafeDowngrade:
-		return refuse(event.CodeInvalidRequest, "Upgrade type %d of feature %s is unknown.", u.Mode, u.Name)
+		return reject(event.CodeInvalidRequest, "Upgrade type %d of feature %s is unknown.", u.Mode, u.Name)
 	case u.Level < metadata.MinVersion || u.Level > metadata.MaxVersion:
-		return refuse(event.CodeInvalidUpdateVersion, "Feature %s cannot have level %d: this version supports %d to %d.", u.Name, u.Level,
+		return reject(event.CodeInvalidUpdateVersion, "Feature %s cannot have level %d: this version supports %d to %d.", u.Name, u.Level,
 			metadata.MinVersion, metadata.MaxVersion)
 	case u.Level < is && u.Mode == event.FeatureUpgrade:
-		return refuse(event.CodeInvalidUpdateVersion, "Feature %s is at level %d: ask for a downgrade if it shall go back to %d.", u.Name, is, u.Level)
+		return reject(event.CodeInvalidUpdateVersion, "Feature %s is at level %d: ask for a downgrade if it shall go back to %d.", u.Name, is, u.Level)
 	case u.Level > is && u.Mode != event.FeatureUpgrade:
-		return refuse(event.CodeInvalidUpdateVersion, "Feature %s is at level %d: %d is no downgrade.", u.Name, is, u.Level)
+		return reject(event.CodeInvalidUpdateVersion, "Feature %s is at level %d: %d is no downgrade.", u.Name, is, u.Level)
 	}
 	for b := range im.Brokers() {
 		for _, f := range b.Features {
 			if f.Name == u.Name && (u.Level < f.Min || u.Level > f.Max) {
-				return refuse(event.CodeInvalidUpdateVersion, "Broker %d supports levels %d to %d of feature %s, not %d.", b.Node, f.Min, f.Max, u.Name, u.Level)
+				return reject(event.CodeInvalidUpdateVersion, "Broker %d supports levels %d to %d of feature %s, not %d.", b.Node, f.Min, f.Max, u.Name, u.Level)
 			}
 		}
 	}

@@ -8,55 +8,46 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// Fence takes a broker that is silent out of every in-sync set and every leadership, or gives it back what nobody else leads when it is there again.
-// Somebody else leads where one is up who has everything that is committed (C-7).
+// Fence fences or unfences a broker. Fencing removes it from ISRs and moves its leaderships to active, electable
+// replicas (C-7). Unfencing elects it for the leaderless partitions that it can lead.
 //
-// The records may need several batches, and another controller may take over between two of them. So the registration changes only behind what would
-// not be looked at again otherwise: of a broker that is not fenced yet, or still is, the next controller decides the rest (C-10).
+// The records may span several batches, with a controller failover in between. The registration change therefore
+// comes after the records that would not be revisited otherwise: until it is committed, the next controller repeats
+// the decision (C-10).
 func (c *Controller) Fence(im *metadata.Image, node event.NodeID, fence bool) []metadata.Record {
 	change := &metadata.BrokerRegistrationChangeRecord{Broker: node, Epoch: im.Broker(node).Epoch, Fenced: 1}
 	if !fence {
 		change.Fenced = -1
-		return append(welcome(Draft(im, []metadata.Record{change}), node), change)
+		return append(activateBroker(Draft(im, []metadata.Record{change}), node), change)
 	}
-	return dismiss(Draft(im, []metadata.Record{change}), node, change)
+	return deactivateBroker(Draft(im, []metadata.Record{change}), node, change)
 }
 
-// Dismiss does the same for a broker that is about to stop, and waits with that: others lead while it still tells its clients who. It is fenced when
-// it has gone. No records: that was done before.
-func (c *Controller) Dismiss(im *metadata.Image, node event.NodeID) []metadata.Record {
-	b := im.Broker(node)
-	if b == nil || !up(b) {
-		return nil
-	}
-	change := &metadata.BrokerRegistrationChangeRecord{Broker: node, Epoch: b.Epoch, ControlledStop: 1}
-	return dismiss(Draft(im, []metadata.Record{change}), node, change)
-}
-
-// dismiss finds successors for a broker that is not up any more in im, by change.
-func dismiss(im *metadata.Image, n event.NodeID, change metadata.Record) []metadata.Record {
-	var taken, vacant []metadata.Record
-	least := im.MinISR()
+// deactivateBroker removes n from ISRs and elects new leaders. im must already reflect change, the registration
+// change that makes n inactive, which is included in the result.
+func deactivateBroker(im *metadata.Image, n event.NodeID, change metadata.Record) []metadata.Record {
+	var withLeader, leaderless []metadata.Record
+	minISR := im.MinISR()
 	for t := range im.Topics() {
 		for p := range t.Partitions() {
 			if p.Leader != n && !slices.Contains(p.ISR, n) {
 				continue
 			}
-			s := stand(least, t, p)
-			s.leave(n)
+			s := newPartitionChange(minISR, t, p)
+			s.shrinkISR(n)
 			needsLeader := p.Leader == n
 			if mutant.Enabled(mutant.StandingFencedLeads) {
 				needsLeader = false
 			}
 			if needsLeader {
-				s.elect(im, p.Replicas)
+				s.electLeader(im, p.Replicas)
 			}
-			if s.leader == metadata.NoLeader { // until a broker is unfenced, and this one has to be fenced for that
-				vacant = s.settle(vacant)
+			if s.leader == metadata.NoLeader { // goes after change: only unfencing restores a leader
+				leaderless = s.appendIfChanged(leaderless)
 				continue
 			}
-			taken = s.settle(taken)
+			withLeader = s.appendIfChanged(withLeader)
 		}
 	}
-	return slices.Concat(taken, []metadata.Record{change}, vacant)
+	return slices.Concat(withLeader, []metadata.Record{change}, leaderless)
 }

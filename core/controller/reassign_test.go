@@ -12,13 +12,13 @@ import (
 
 var tZero = event.PartitionNamed{Name: "t"}
 
-// lies is where a partition lies: its leader, its replicas, who is in sync, and who comes and goes.
-func lies(im *metadata.Image) string {
+// formatPlacement prints the leader, replicas, ISR, and adding and removing replicas of t-0.
+func formatPlacement(im *metadata.Image) string {
 	p := im.TopicNamed("t").Partition(0)
 	return fmt.Sprint(p.Leader, p.Replicas, p.ISR, " +", p.Adding, " -", p.Removing)
 }
 
-// to asks for t-0 to be moved to some brokers, none to give its move up.
+// to returns a reassignment of t-0 to nodes, or a cancellation if there are none.
 func to(nodes ...event.NodeID) event.Reassignment {
 	return event.Reassignment{PartitionNamed: tZero, Replicas: nodes, Cancel: len(nodes) == 0}
 }
@@ -32,8 +32,8 @@ func move(t *testing.T, im *metadata.Image, r event.Reassignment) *metadata.Imag
 	return Draft(im, records)
 }
 
-// sync has the leader of t-0 see these in sync.
-func sync(t *testing.T, im *metadata.Image, nodes ...event.NodeID) *metadata.Image {
+// proposeISR makes the leader of t-0 change the ISR to nodes.
+func proposeISR(t *testing.T, im *metadata.Image, nodes ...event.NodeID) *metadata.Image {
 	t.Helper()
 	p := im.TopicNamed("t").Partition(0)
 	q := event.ISRProposal{TP: event.TP{Topic: im.TopicNamed("t").ID}, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch}
@@ -48,7 +48,7 @@ func sync(t *testing.T, im *metadata.Image, nodes ...event.NodeID) *metadata.Ima
 }
 
 // C-12.
-func TestReassign_GoesAndArrives(t *testing.T) {
+func TestReassign_StartsAndCompletes(t *testing.T) {
 	type (
 		image = *metadata.Image
 		steps []func(image) image
@@ -56,36 +56,38 @@ func TestReassign_GoesAndArrives(t *testing.T) {
 	mv := func(n ...event.NodeID) func(image) image {
 		return func(im image) image { return move(t, im, to(n...)) }
 	}
-	in := func(n ...event.NodeID) func(image) image { return func(im image) image { return sync(t, im, n...) } }
-	on := func(line string) func(image) image { return func(im image) image { return happen(t, im, line) } }
-	tend := func(im image) image { return Draft(im, controller().Arrivals(im)) }
+	in := func(n ...event.NodeID) func(image) image {
+		return func(im image) image { return proposeISR(t, im, n...) }
+	}
+	on := func(line string) func(image) image { return func(im image) image { return applyEvents(t, im, line) } }
+	complete := func(im image) image { return Draft(im, controller().Arrivals(im)) }
 	for _, c := range []struct {
 		name string
 		do   steps
 		want string
 	}{
-		{"another follower", steps{mv(1, 2, 4)}, "1 [1 2 3 4] [1 2 3] +[4] -[3]"},
-		{"it has caught up", steps{mv(1, 2, 4), in(1, 2, 3, 4)}, "1 [1 2 4] [1 2 4] +[] -[]"},
-		{"another one has not", steps{mv(1, 2, 4), in(1, 3, 4)}, "1 [1 2 3 4] [1 3 4] +[4] -[3]"},
-		{"another leader", steps{mv(4, 2, 3)}, "1 [1 4 2 3] [1 2 3] +[4] -[1]"},
+		{"replace a follower", steps{mv(1, 2, 4)}, "1 [1 2 3 4] [1 2 3] +[4] -[3]"},
+		{"new replica caught up", steps{mv(1, 2, 4), in(1, 2, 3, 4)}, "1 [1 2 4] [1 2 4] +[] -[]"},
+		{"kept replica lags", steps{mv(1, 2, 4), in(1, 3, 4)}, "1 [1 2 3 4] [1 3 4] +[4] -[3]"},
+		{"replace the leader", steps{mv(4, 2, 3)}, "1 [1 4 2 3] [1 2 3] +[4] -[1]"},
 		{"the leader leaves", steps{mv(4, 2, 3), in(1, 2, 3, 4)}, "4 [4 2 3] [2 3 4] +[] -[]"},
-		{"given up", steps{mv(4, 2, 3), mv()}, "1 [1 2 3] [1 2 3] +[] -[]"},
-		{"given up in the last moment", steps{mv(4, 2, 3), in(1, 2, 4), mv()}, "1 [1 2 3] [1 2] +[] -[]"},
-		{"somewhere else", steps{mv(4, 2, 3), mv(1, 4)}, "1 [1 2 3 4] [1 2 3] +[4] -[2 3]"},
+		{"canceled", steps{mv(4, 2, 3), mv()}, "1 [1 2 3] [1 2 3] +[] -[]"},
+		{"canceled after catch-up", steps{mv(4, 2, 3), in(1, 2, 4), mv()}, "1 [1 2 3] [1 2] +[] -[]"},
+		{"redirected", steps{mv(4, 2, 3), mv(1, 4)}, "1 [1 2 3 4] [1 2 3] +[4] -[2 3]"},
 		{"fewer", steps{mv(1, 3)}, "1 [1 3] [1 3] +[] -[]"},
 		{"fewer, without the leader", steps{mv(3, 2)}, "3 [3 2] [2 3] +[] -[]"},
 		{"fewer, one of them is behind", steps{on("-3"), mv(1, 3)}, "1 [1 2 3] [1 2] +[] -[2]"},
 		{"more", steps{mv(1, 2, 3, 4)}, "1 [1 2 3 4] [1 2 3] +[4] -[]"},
-		{"in another order", steps{mv(3, 2, 1)}, "1 [3 2 1] [1 2 3] +[] -[]"},
-		{"in another order, and another one", steps{mv(3, 4, 1)}, "1 [3 4 1 2] [1 2 3] +[4] -[2]"},
-		{"where it is", steps{mv(1, 2, 3)}, "1 [1 2 3] [1 2 3] +[] -[]"},
-		{"the last one dies", steps{mv(2), on("-2 -3 -1 +2"), tend}, "2 [2] [2] +[] -[]"},
+		{"reorder", steps{mv(3, 2, 1)}, "1 [3 2 1] [1 2 3] +[] -[]"},
+		{"reorder and replace", steps{mv(3, 4, 1)}, "1 [3 4 1 2] [1 2 3] +[4] -[2]"},
+		{"unchanged", steps{mv(1, 2, 3)}, "1 [1 2 3] [1 2 3] +[] -[]"},
+		{"last replica restarts", steps{mv(2), on("-2 -3 -1 +2"), complete}, "2 [2] [2] +[] -[]"},
 	} {
-		im := quorate(t, "2")
+		im := replicatedCluster(t, "2")
 		for _, do := range c.do {
 			im = do(im)
 		}
-		if got := lies(im); got != c.want {
+		if got := formatPlacement(im); got != c.want {
 			t.Errorf("%s: %s, want %s", c.name, got, c.want)
 		}
 		if p := im.TopicNamed("t").Partition(0); len(p.Directories) != len(p.Replicas) {
@@ -94,9 +96,9 @@ func TestReassign_GoesAndArrives(t *testing.T) {
 	}
 }
 
-func TestReassign_Refuses(t *testing.T) {
-	im := happen(t, quorate(t, "2"), "-4")
-	halfway := sync(t, move(t, quorate(t, "2"), to(4, 2, 3)), 1, 4)
+func TestReassign_Rejects(t *testing.T) {
+	im := applyEvents(t, replicatedCluster(t, "2"), "-4")
+	halfway := proposeISR(t, move(t, replicatedCluster(t, "2"), to(4, 2, 3)), 1, 4)
 	other := func(name string, n int32) event.Reassignment {
 		return event.Reassignment{PartitionNamed: event.PartitionNamed{Name: name, Partition: n}, Replicas: []event.NodeID{1}}
 	}
@@ -110,14 +112,14 @@ func TestReassign_Refuses(t *testing.T) {
 	}{
 		"no such topic":     {im, []event.Reassignment{other("u", 0)}, false, event.CodeUnknownTopicOrPartition, `"u" does not exist`},
 		"no such partition": {im, []event.Reassignment{other("t", 7)}, false, event.CodeUnknownTopicOrPartition, "no partition 7"},
-		"to nobody":         {im, []event.Reassignment{none}, false, event.CodeInvalidReplicaAssignment, "no replicas"},
-		"one twice":         {im, []event.Reassignment{to(1, 2, 1)}, false, event.CodeInvalidReplicaAssignment, "twice"},
-		"a stranger":        {im, []event.Reassignment{to(1, 9)}, false, event.CodeInvalidReplicaAssignment, "not registered"},
-		"one who is away":   {im, []event.Reassignment{to(1, 4)}, false, event.CodeInvalidReplicaAssignment, "away"},
+		"no replicas":       {im, []event.Reassignment{none}, false, event.CodeInvalidReplicaAssignment, "no replicas"},
+		"duplicate replica": {im, []event.Reassignment{to(1, 2, 1)}, false, event.CodeInvalidReplicaAssignment, "twice"},
+		"unknown broker":    {im, []event.Reassignment{to(1, 9)}, false, event.CodeInvalidReplicaAssignment, "not registered"},
+		"fenced broker":     {im, []event.Reassignment{to(1, 4)}, false, event.CodeInvalidReplicaAssignment, "away"},
 		"nothing to cancel": {im, []event.Reassignment{to()}, false, event.CodeNoReassignmentInProgress, "not being reassigned"},
 		"named twice":       {im, []event.Reassignment{to(1), to(2)}, false, event.CodeInvalidRequest, "more than once"},
-		"another number":    {im, []event.Reassignment{to(1, 2)}, true, event.CodeInvalidReplicationFactor, "has 3 replicas"},
-		"back, and 2 and 3 are behind": {halfway, []event.Reassignment{to()}, false, event.CodeInvalidReplicaAssignment,
+		"factor changes":    {im, []event.Reassignment{to(1, 2)}, true, event.CodeInvalidReplicationFactor, "has 3 replicas"},
+		"cancel while 2 and 3 lag": {halfway, []event.Reassignment{to()}, false, event.CodeInvalidReplicaAssignment,
 			"would lose its copy at [4], and have 1 in sync; it needs 2"},
 	} {
 		records, reply := controller().AlterPartitionReassignments(c.im, &event.AlterPartitionReassignments{Partitions: c.ask, KeepFactor: c.keep})
@@ -130,41 +132,42 @@ func TestReassign_Refuses(t *testing.T) {
 	if records, _ := controller().AlterPartitionReassignments(im, &event.AlterPartitionReassignments{
 		Partitions: []event.Reassignment{to(3, 2, 1)}, KeepFactor: true,
 	}); len(records) != 1 {
-		t.Errorf("another order is refused as another number: %d records", len(records))
+		t.Errorf("reordering with KeepFactor: got %d records, want 1", len(records))
 	}
 }
 
-// Who has been away may keep its place, although it gets none.
-func TestReassign_KeepsWhoIsAway(t *testing.T) {
-	if got := lies(move(t, happen(t, quorate(t, "2"), "-3"), to(1, 3, 4))); got != "1 [1 2 3 4] [1 2] +[4] -[2]" {
+// A fenced broker may keep a replica that it already has.
+func TestReassign_KeepsFencedReplica(t *testing.T) {
+	if got := formatPlacement(move(t, applyEvents(t, replicatedCluster(t, "2"), "-3"), to(1, 3, 4))); got != "1 [1 2 3 4] [1 2] +[4] -[2]" {
 		t.Error(got)
 	}
 }
 
-// While replicas are on their way, as many have to be in sync as before: a partition with one copy that gets three takes records meanwhile.
-func TestReassign_AsManyInSyncAsBefore(t *testing.T) {
-	im := move(t, quorate(t, "2"), to(1))
+// Adding replicas do not raise the effective min ISR, so a partition growing from one to three replicas stays
+// writable.
+func TestReassign_MinISRIgnoresAddingReplicas(t *testing.T) {
+	im := move(t, replicatedCluster(t, "2"), to(1))
 	m := func() int {
 		topic := im.TopicNamed("t")
-		least := im.MinISR().Of(topic, topic.Partition(0))
+		minISR := im.MinISR().Of(topic, topic.Partition(0))
 		a, _ := im.Assignment(event.TP{Topic: topic.ID}, settings())
-		if leads := min(int(a.Limits.MinInsyncReplicas), len(a.Replicas)); leads != least {
-			t.Fatalf("the controller counts %d, the leader %d", least, leads)
+		if leads := min(int(a.Limits.MinInsyncReplicas), len(a.Replicas)); leads != minISR {
+			t.Fatalf("min ISR is %d on the controller but %d on the leader", minISR, leads)
 		}
-		return least
+		return minISR
 	}
 	before := m()
 	im = move(t, im, to(1, 2, 3))
 	during := m()
-	im = sync(t, im, 1, 2, 3)
+	im = proposeISR(t, im, 1, 2, 3)
 	if got := []int{before, during, m()}; !slices.Equal(got, []int{1, 1, 2}) {
-		t.Errorf("%v have to be in sync; %s", got, lies(im))
+		t.Errorf("got min ISR %v, want [1 1 2]; %s", got, formatPlacement(im))
 	}
 }
 
-// What a batch has no room for is refused, and the rest holds.
+// Reassignments that do not fit in the batch are rejected, and the others succeed.
 func TestReassign_FitsOneBatch(t *testing.T) {
-	c, im := controller(), quorate(t, "2")
+	c, im := controller(), replicatedCluster(t, "2")
 	grown, _ := c.CreatePartitions(im, &event.CreatePartitions{Topics: []event.GrowTopic{{
 		Name: "t", Count: 3, Assignment: [][]event.NodeID{{1, 2, 3}, {1, 2, 3}},
 	}}})
@@ -178,26 +181,26 @@ func TestReassign_FitsOneBatch(t *testing.T) {
 	for left := 3; left >= 0; left-- {
 		records, reply := c.AlterPartitionReassignments(im, req)
 		for i, d := range reply.Partitions {
-			if refused := d.Code == event.CodePolicyViolation; refused != (i >= left) {
-				t.Errorf("room for %d: %+v", left, d)
+			if rejected := d.Code == event.CodePolicyViolation; rejected != (i >= left) {
+				t.Errorf("space for %d records: unexpected result %+v", left, d)
 			}
 		}
 		if len(records) != left {
-			t.Fatalf("room for %d, and %d records", left, len(records))
+			t.Fatalf("space for %d records: got %d", left, len(records))
 		}
-		c.cfg.MaxBytes = size(records) - 1
+		c.cfg.MaxBytes = encodedSize(records) - 1
 	}
 }
 
-// Who goes may come back with nothing, and what it said of its log may be on its way for long: the leader counts it in one epoch only.
-func TestReassign_WhoGoesEndsTheEpoch(t *testing.T) {
-	im := quorate(t, "2")
+// Removing a replica bumps the leader epoch, so that its delayed fetches do not count if it is added back empty.
+func TestReassign_RemovalBumpsLeaderEpoch(t *testing.T) {
+	im := replicatedCluster(t, "2")
 	epoch := func() int32 { return im.TopicNamed("t").Partition(0).LeaderEpoch }
 	before := epoch()
 	if im = move(t, im, to(1, 2)); epoch() != before+1 {
-		t.Errorf("3 has gone, %s: epoch %d behind %d", lies(im), epoch(), before)
+		t.Errorf("after removing 3, %s: got leader epoch %d, want %d + 1", formatPlacement(im), epoch(), before)
 	}
 	if im = move(t, im, to(1, 2, 3)); epoch() != before+1 {
-		t.Errorf("3 is to come, %s: epoch %d", lies(im), epoch())
+		t.Errorf("after adding 3, %s: got leader epoch %d, want it unchanged", formatPlacement(im), epoch())
 	}
 }

@@ -10,8 +10,9 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// bootstrap is what a fresh metadata log begins with. That it says how many replicas must be in sync has everybody count the same.
-func (c *Controller) bootstrap() []metadata.Record {
+// bootstrapRecords returns the first records of a new metadata log. Recording min.insync.replicas there makes all
+// brokers use the same value.
+func (c *Controller) bootstrapRecords() []metadata.Record {
 	records := []metadata.Record{&metadata.FeatureLevelRecord{Name: metadata.VersionFeature, Level: metadata.MaxVersion}}
 	if c.cfg.MinISR > 0 {
 		records = append(records, &metadata.ConfigRecord{Type: event.ResourceBroker, Key: "min.insync.replicas", Value: strconv.Itoa(c.cfg.MinISR)})
@@ -19,30 +20,30 @@ func (c *Controller) bootstrap() []metadata.Record {
 	return records
 }
 
-// Register decides the registration of a broker's new incarnation. Its epoch is the offset of its record. The broker keeps its places among those
-// who are in sync and who are eligible, as its directory proved that nothing was lost, and every partition that it leads, or that it can lead because
-// nobody else does, gets a new leader epoch (C-3). Asked again for the same incarnation, it decides what is missing of that, if anything is.
+// Register registers a broker incarnation; the broker epoch is the offset of the record. A broker with the same
+// directory has lost no data, and keeps its ISR and ELR memberships. Every partition that it leads or takes over gets
+// a new leader epoch (C-3). A retry by the same incarnation returns only the records still missing.
 func (c *Controller) Register(im *metadata.Image, r *event.RegisterBroker) ([]metadata.Record, *event.RegisterBrokerReply) {
 	old := im.Broker(r.Broker)
-	if old != nil && old.Incarnation != r.Incarnation && !old.Fenced && !sameHome(old, r) {
+	if old != nil && old.Incarnation != r.Incarnation && !old.Fenced && !sameDirectory(old, r) {
 		return nil, &event.RegisterBrokerReply{Code: event.CodeDuplicateBrokerRegistration, Epoch: -1, Reason: fmt.Sprintf(
 			"a broker %d with another data directory is up. Give this one a node.id of its own, or stop the other", r.Broker)}
 	}
 	if old != nil && old.Incarnation != r.Incarnation && r.Previous < old.Epoch {
 		return nil, &event.RegisterBrokerReply{Code: event.CodeStaleBrokerEpoch, Epoch: -1, Reason: fmt.Sprintf(
-			"broker %d was registered in epoch %d since", r.Broker, old.Epoch)} // the request was long on its way: who sent it may be dead, and another one live
+			"broker %d was registered in epoch %d since", r.Broker, old.Epoch)} // a delayed request from an earlier process
 	}
 	var records []metadata.Record
 	if im.FeatureLevel(metadata.VersionFeature) == 0 {
-		records = c.bootstrap()
+		records = c.bootstrapRecords()
 	}
 	fresh := old == nil || old.Incarnation != r.Incarnation
-	lostData := fresh && old != nil && !sameHome(old, r)
+	lostData := fresh && old != nil && !sameDirectory(old, r)
 	if mutant.Enabled(mutant.WipedLeads) {
 		lostData = false
 	}
 	if lostData {
-		records = append(records, expel(im, r.Broker)...) // before the registration, which forgets whose directory that was
+		records = append(records, removeFromISRAndELR(im, r.Broker)...) // first, while the old directory is on record
 	}
 	epoch := im.Offset() + 1 + int64(len(records))
 	if fresh {
@@ -53,52 +54,54 @@ func (c *Controller) Register(im *metadata.Image, r *event.RegisterBroker) ([]me
 	} else {
 		epoch = old.Epoch
 	}
-	return append(records, welcome(Draft(im, records), r.Broker)...), &event.RegisterBrokerReply{Epoch: epoch}
+	return append(records, activateBroker(Draft(im, records), r.Broker)...), &event.RegisterBrokerReply{Epoch: epoch}
 }
 
-// welcome gives a broker that is up again what it may lead and nobody else does, and new epochs for what it led before it registered.
-func welcome(im *metadata.Image, n event.NodeID) (records []metadata.Record) {
-	b, least, candidates := im.Broker(n), im.MinISR(), []event.NodeID{n}
+// activateBroker elects n for the leaderless partitions that it can lead, and bumps the leader epochs that were
+// granted to its previous incarnation.
+func activateBroker(im *metadata.Image, n event.NodeID) (records []metadata.Record) {
+	b, minISR, candidates := im.Broker(n), im.MinISR(), []event.NodeID{n}
 	for t := range im.Topics() {
 		for p := range t.Partitions() {
 			switch {
-			case !up(im.Broker(p.Leader)): // also one who was fenced just before another controller took over
-				s := stand(least, t, p)
-				s.elect(im, candidates)
-				records = s.settle(records)
+			case !isActive(im.Broker(p.Leader)): // includes a leader fenced just before a controller failover
+				s := newPartitionChange(minISR, t, p)
+				s.electLeader(im, candidates)
+				records = s.appendIfChanged(records)
 			case p.Leader == n && p.LeaderBrokerEpoch != b.Epoch:
 				if mutant.Enabled(mutant.StandingEpochKept) {
 					continue
 				}
-				s := stand(least, t, p)
-				s.renewed = true
-				records = s.settle(records)
+				s := newPartitionChange(minISR, t, p)
+				s.bumpLeaderEpoch = true
+				records = s.appendIfChanged(records)
 			}
 		}
 	}
 	return records
 }
 
-// expel takes a broker off wherever it counts for one who has a partition: its records are lost with its directory. Where it was the last one, nobody
-// leads from now on: what was acknowledged is gone, and that is not passed over (WAL8).
-func expel(im *metadata.Image, n event.NodeID) (records []metadata.Record) {
-	least := im.MinISR()
+// removeFromISRAndELR handles the loss of broker n's data. If n was the last electable replica, the partition stays
+// leaderless, so that the loss of acknowledged records is not hidden (WAL8).
+func removeFromISRAndELR(im *metadata.Image, n event.NodeID) (records []metadata.Record) {
+	minISR := im.MinISR()
 	for t := range im.Topics() {
 		for p := range t.Partitions() {
 			if !slices.Contains(p.ISR, n) && !slices.Contains(p.ELR, n) {
 				continue
 			}
-			s := stand(least, t, p)
-			if s.lose(n); p.Leader == n || p.Leader == metadata.NoLeader {
-				s.elect(im, p.Replicas)
+			s := newPartitionChange(minISR, t, p)
+			if s.removeLostReplica(n); p.Leader == n || p.Leader == metadata.NoLeader {
+				s.electLeader(im, p.Replicas)
 			}
-			records = s.settle(records)
+			records = s.appendIfChanged(records)
 		}
 	}
 	return records
 }
 
-// sameHome reports whether r comes from the data directory that b was registered with: then b has ended, for a directory has one broker.
-func sameHome(b *metadata.Broker, r *event.RegisterBroker) bool {
+// sameDirectory reports whether r comes from b's data directory. If so, b's process has exited, because only one
+// process can use a directory.
+func sameDirectory(b *metadata.Broker, r *event.RegisterBroker) bool {
 	return len(b.Directories) > 0 && len(r.Directories) > 0 && b.Directories[0] == r.Directories[0]
 }

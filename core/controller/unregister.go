@@ -7,31 +7,31 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-// UnregisterBroker decides whether a broker may be forgotten that will not come back: one that is up would go on serving what nobody knows it for,
-// and of what it alone has, nobody would know any more who has it.
+// UnregisterBroker permanently removes a broker. It must be fenced, or it would keep serving without a registration,
+// and it must not hold the only complete replica of any partition.
 func (c *Controller) UnregisterBroker(im *metadata.Image, req *event.UnregisterBroker) ([]metadata.Record, *event.Decided) {
 	b := im.Broker(req.Broker)
-	var no *refusal
+	var rej *rejection
 	switch {
 	case b == nil:
-		no = refuse(event.CodeBrokerIDNotRegistered, "No broker %d is registered.", req.Broker)
+		rej = reject(event.CodeBrokerIDNotRegistered, "No broker %d is registered.", req.Broker)
 	case !b.Fenced:
-		no = refuse(event.CodeInvalidRequest, "Broker %d is up: stop it first.", req.Broker)
+		rej = reject(event.CodeInvalidRequest, "Broker %d is up: stop it first.", req.Broker)
 	default:
-		no = onlyHolder(im, req.Broker)
+		rej = checkNotSoleReplica(im, req.Broker)
 	}
-	if no != nil {
-		return nil, &event.Decided{Code: no.code, Reason: no.reason}
+	if rej != nil {
+		return nil, &event.Decided{Code: rej.code, Reason: rej.reason}
 	}
-	records := expel(im, req.Broker) // others have all of it
-	if records = append(records, &metadata.UnregisterBrokerRecord{Broker: req.Broker, Epoch: b.Epoch}); size(records) > c.cfg.MaxBytes {
+	records := removeFromISRAndELR(im, req.Broker) // other replicas have all its data
+	if records = append(records, &metadata.UnregisterBrokerRecord{Broker: req.Broker, Epoch: b.Epoch}); encodedSize(records) > c.cfg.MaxBytes {
 		return nil, &event.Decided{Code: event.CodePolicyViolation, Reason: "The broker has too many partitions for one change: reassign or delete some first."}
 	}
 	return records, &event.Decided{}
 }
 
-// onlyHolder refuses where a broker has a partition that nobody else is known to have whole.
-func onlyHolder(im *metadata.Image, n event.NodeID) *refusal {
+// checkNotSoleReplica rejects the request if n hosts a partition that has no other ISR or ELR member.
+func checkNotSoleReplica(im *metadata.Image, n event.NodeID) *rejection {
 	alone, name, number := 0, "", int32(0)
 	another := func(m event.NodeID) bool { return m != n }
 	for t := range im.Topics() {
@@ -47,6 +47,6 @@ func onlyHolder(im *metadata.Image, n event.NodeID) *refusal {
 	if alone == 0 {
 		return nil
 	}
-	return refuse(event.CodeInvalidRequest, "Broker %d alone has %d partition(s), %s-%d among them: start it again, or delete their topics first.",
+	return reject(event.CodeInvalidRequest, "Broker %d alone has %d partition(s), %s-%d among them: start it again, or delete their topics first.",
 		n, alone, name, number)
 }

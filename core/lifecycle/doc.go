@@ -1,19 +1,14 @@
-// Package lifecycle is one incarnation of this broker, from its start to its end.
+// Package lifecycle tracks the state of one broker incarnation from startup to shutdown.
 //
 //	Starting --> Recovering --> Registering --> Running --> Stopping --> Stopped
 //	    |            |               |             |            |
-//	    +------------+---------------+-------------+------------+----> Stopped (refused, or the disk failed)
+//	    +------------+---------------+-------------+------------+----> Stopped (refused to start, or disk failure)
 //
-// Starting: the data directory is being opened. Recovering: the metadata log is being replayed, the shards are reading
-// their journals. Registering: the new incarnation and its leader epochs are being committed. Running: requests are
-// served. Stopping: everything is being written behind. Stopped: nothing will happen any more.
+// Each incarnation registers with a new ID, so that its actions cannot be confused with an earlier one's (REPL16).
 //
-// An incarnation registers anew each time, under an id of its own, so that nothing it does can be mistaken for what an
-// earlier one did (REPL16).
+// Invariants:
 //
-// Laws:
+//	Y-1  States are entered in the order above. Only a failure or a shutdown skips states.
 //
-//	Y-1  States follow each other in the order above; only a failure or a stop skips any.
-//
-// What it does not do: heartbeats and fencing join it with the cluster.
+// Heartbeats, fencing and controlled shutdown are implemented in core/broker and core/controller.
 package lifecycle

@@ -6,20 +6,20 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-// State is how far an incarnation has come.
+// State is a phase of the broker's lifecycle.
 type State uint8
 
-// States, in the order in which they follow each other.
+// States, in order.
 const (
 	Starting    State = iota // the data directory is being opened
 	Recovering               // the metadata log is being replayed, the shards are recovering
 	Registering              // the registration and new leader epochs are being committed
 	Running                  // requests are served
-	Stopping                 // everything is being written behind for a clean stop
-	Stopped                  // nothing happens any more
+	Stopping                 // buffered data is being written to segments
+	Stopped                  // final state
 )
 
-// String names a state on consoles and in traces.
+// String returns the name used in logs and traces.
 func (s State) String() string {
 	switch s {
 	case Starting:
@@ -36,30 +36,30 @@ func (s State) String() string {
 	return "stopped"
 }
 
-// Sentence says what a state means, for people.
+// Description explains the state to an operator in one sentence.
 func (s State) Sentence() string {
 	switch s {
 	case Starting:
 		return "The data directory is being opened."
 	case Recovering:
-		return "What the last run left is being read and made durable; no request is served yet."
+		return "The broker is recovering its logs and is not serving requests yet."
 	case Registering:
-		return "This run of the broker is being registered; no request is served yet."
+		return "The broker is registering with the controller and is not serving requests yet."
 	case Running:
-		return "Requests are served."
+		return "The broker is serving requests."
 	case Stopping:
-		return "The broker is stopping: what is in memory is being written to its segments."
+		return "The broker is stopping and is writing buffered data to its segments."
 	}
 	return "The broker has stopped."
 }
 
-// Identity is what one incarnation registers with.
+// Identity holds the registration data of an incarnation.
 type Identity struct {
 	Node        event.NodeID
-	Incarnation event.UUID // drawn anew at each start
+	Incarnation event.UUID // random for each start
 	Endpoints   []event.Endpoint
 	Rack        string // "" for none
-	Shards      int    // which place each partition lies at (metadata.ShardOf)
+	Shards      int    // shard count, for metadata.ShardOf
 }
 
 // Lifecycle is the state of this incarnation.
@@ -70,30 +70,30 @@ type Lifecycle struct {
 	reason string
 }
 
-// New is an incarnation that has just begun.
+// New returns a Lifecycle in the Starting state.
 func New(id Identity) *Lifecycle { return &Lifecycle{id: id} }
 
-// State is the present state.
+// State returns the current state.
 func (l *Lifecycle) State() State { return l.state }
 
-// Since is when the present state was entered, on the node's clock.
+// Since returns when the current state was entered, on the node's clock.
 func (l *Lifecycle) Since() event.Time { return l.since }
 
-// Why is the reason of a stop; "" for a run that nothing ended.
+// Reason returns the reason passed to Stop, or "" before then.
 func (l *Lifecycle) Reason() string { return l.reason }
 
 // Ready reports whether requests are served.
 func (l *Lifecycle) Ready() bool { return l.state == Running }
 
-// Become enters the next state.
+// TransitionTo enters s, which must be the next state or a later Stopping or Stopped (Y-1).
 func (l *Lifecycle) Become(now event.Time, s State) {
 	if s <= l.state || s < Stopping && s != l.state+1 {
-		invariant.Violated("Y-1: from %s to %s", l.state, s)
+		invariant.Violated("Y-1: invalid transition from %s to %s", l.state, s)
 	}
 	l.state, l.since = s, now
 }
 
-// Stop enters Stopped, from any state, and says why. Stopping twice keeps the first reason.
+// Stop enters Stopped from any state. Repeated calls keep the first reason.
 func (l *Lifecycle) Stop(now event.Time, reason string) {
 	if l.state == Stopped {
 		return
@@ -101,11 +101,11 @@ func (l *Lifecycle) Stop(now event.Time, reason string) {
 	l.state, l.since, l.reason = Stopped, now, reason
 }
 
-// shardsFeature is the feature under which a registration carries the number of shards: Kafka's schema has no field for
-// it, and every broker must know where another one keeps a partition.
+// shardsFeature carries the shard count in a registration. Kafka's schema has no field for it, and brokers need it to
+// find the shard that owns a partition on a peer.
 const shardsFeature = "highwater.shards"
 
-// Shards is the number of shards that b registered with; 0 for a broker that did not say.
+// Shards returns the shard count that b registered with, or 0 if it gave none.
 func Shards(b *metadata.Broker) int {
 	for _, f := range b.Features {
 		if f.Name == shardsFeature {
@@ -115,7 +115,8 @@ func Shards(b *metadata.Broker) int {
 	return 0
 }
 
-// Registration is what registers this incarnation. directories are the ids of the data directories whose journals proved whole.
+// Registration builds this incarnation's registration request. directories are the IDs of the data directories whose
+// journals were recovered intact.
 func (l *Lifecycle) Registration(cluster event.UUID, directories []event.UUID) *event.RegisterBroker {
 	return &event.RegisterBroker{
 		Cluster:     cluster,

@@ -37,7 +37,7 @@ func TestLifecycle_NoStateIsSkippedOrEnteredAgain(t *testing.T) {
 		func() {
 			defer func() {
 				if _, broken := recover().(invariant.Violation); !broken {
-					t.Errorf("from starting to %s without a word", bad)
+					t.Errorf("transition from starting to %s did not violate Y-1", bad)
 				}
 			}()
 			New(Identity{}).Become(0, bad)

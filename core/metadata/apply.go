@@ -10,7 +10,7 @@ import (
 	"github.com/highwater-log/highwater/core/invariant"
 )
 
-// Edit is an image under change. It copies what it touches, once.
+// Edit builds a new Image from an existing one, using copy-on-write.
 type Edit struct {
 	im      Image
 	token   *token
@@ -18,18 +18,17 @@ type Edit struct {
 	removed []event.TP
 }
 
-// Edit begins a change of im. im itself never changes.
+// Edit starts an edit based on im, which is not modified.
 func (im *Image) Edit() *Edit { return &Edit{im: *im, token: new(token)} }
 
-// Image freezes the edit. The edit must not be applied to again.
+// Image returns the resulting image. No records may be applied afterwards.
 func (e *Edit) Image() *Image {
 	im := e.im
 	e.token = nil
 	return &im
 }
 
-// Touched are the partitions that exist and were made or changed, or whose topic's configuration was, in order, once
-// each.
+// Touched returns the existing partitions that were created, changed or reconfigured, sorted and without duplicates.
 func (e *Edit) Touched() []event.TP {
 	tps := slices.Clone(e.touched)
 	slices.SortFunc(tps, event.TP.Compare)
@@ -37,26 +36,26 @@ func (e *Edit) Touched() []event.TP {
 	return slices.DeleteFunc(tps, func(tp event.TP) bool { return e.im.Topic(tp.Topic) == nil })
 }
 
-// Removed are the partitions whose topic was removed, in order.
+// Removed returns the partitions of deleted topics, sorted.
 func (e *Edit) Removed() []event.TP {
 	tps := slices.Clone(e.removed)
 	slices.SortFunc(tps, event.TP.Compare)
 	return tps
 }
 
-// Advance moves the edit's offset without a record: a control batch of the metadata log has an offset of its own.
+// Advance moves the image's offset and epoch without applying a record, for example past a control batch.
 func (e *Edit) Advance(offset int64, epoch int32) {
 	if offset <= e.im.offset {
 		invariant.Violated("M-1: offset %d applied after offset %d", offset, e.im.offset)
 	}
 	if epoch < e.im.epoch {
-		invariant.Violated("M-4: metadata epoch goes back from %d to %d", e.im.epoch, epoch)
+		invariant.Violated("M-4: metadata epoch decreases from %d to %d", e.im.epoch, epoch)
 	}
 	e.im.offset, e.im.epoch = offset, epoch
 }
 
-// Apply lays the record at offset, written in the metadata epoch given, over the image. An error means that the record
-// does not fit (M-3): the edit is then spoiled, and its broker must not go on.
+// Apply applies the record at the given offset and metadata epoch. An error means that the record is inconsistent
+// with the image (M-3). The edit is then unusable, and the broker must stop.
 func (e *Edit) Apply(offset int64, epoch int32, r Record) error {
 	if e.token == nil {
 		invariant.Violated("M-2: a record is applied to a frozen image")
@@ -64,7 +63,7 @@ func (e *Edit) Apply(offset int64, epoch int32, r Record) error {
 	e.Advance(offset, epoch)
 	err := e.apply(r)
 	if err != nil {
-		return fmt.Errorf("metadata record at offset %d does not fit: %w", offset, err)
+		return fmt.Errorf("cannot apply metadata record at offset %d: %w", offset, err)
 	}
 	return nil
 }
@@ -78,11 +77,11 @@ func (e *Edit) apply(r Record) error {
 	case *BrokerRegistrationChangeRecord:
 		return e.changeBroker(r)
 	case *TopicRecord:
-		return e.makeTopic(r)
+		return e.createTopic(r)
 	case *RemoveTopicRecord:
 		return e.removeTopic(r)
 	case *PartitionRecord:
-		return e.makePartition(r)
+		return e.createPartition(r)
 	case *PartitionChangeRecord:
 		return e.changePartition(r)
 	case *ConfigRecord:
@@ -104,20 +103,20 @@ func (e *Edit) setConfig(r *ConfigRecord) error {
 		table = topicConfigs
 		t := e.im.TopicNamed(r.Name)
 		if t == nil {
-			return fmt.Errorf("configuration %q of absent topic %q", r.Key, r.Name)
+			return fmt.Errorf("configuration %q refers to unknown topic %q", r.Key, r.Name)
 		}
 		e.touch(t)
-	case event.ResourceBroker: // it gives topics their defaults
+	case event.ResourceBroker: // broker configs are topic defaults
 		table = brokerTable()
 		for t := range e.im.Topics() {
 			e.touch(t)
 		}
 	default:
-		return fmt.Errorf("configuration %q of resource type %d", r.Key, r.Type)
+		return fmt.Errorf("configuration %q has unsupported resource type %d", r.Key, r.Type)
 	}
-	if d := find(table, r.Key); d != nil && !r.Null {
+	if d := findConfig(table, r.Key); d != nil && !r.Null {
 		if reason := d.Check(r.Value); reason != "" {
-			return errors.New(reason) // a guess could be a retention that nobody asked for
+			return errors.New(reason) // guessing a value, such as a retention time, could delete data
 		}
 	}
 	key := resource{r.Type, r.Name}
@@ -144,7 +143,7 @@ func (e *Edit) setConfig(r *ConfigRecord) error {
 	return nil
 }
 
-// touch says that every partition of t may be told something new.
+// touch marks every partition of t as changed.
 func (e *Edit) touch(t *Topic) {
 	for p := range t.Partitions() {
 		e.touched = append(e.touched, event.TP{Topic: t.ID, Partition: p.Number})
@@ -153,7 +152,7 @@ func (e *Edit) touch(t *Topic) {
 
 func (e *Edit) setFeature(r *FeatureLevelRecord) error {
 	if r.Level < 0 {
-		return fmt.Errorf("feature %q at level %d", r.Name, r.Level)
+		return fmt.Errorf("feature %q has negative level %d", r.Name, r.Level)
 	}
 	if r.Level == 0 {
 		e.im.features.remove(e.token, r.Name)
@@ -165,7 +164,7 @@ func (e *Edit) setFeature(r *FeatureLevelRecord) error {
 
 func (e *Edit) advanceProducerIDs(r *ProducerIDsRecord) error {
 	if r.Next <= e.im.nextPID {
-		return fmt.Errorf("next producer id goes from %d to %d", e.im.nextPID, r.Next)
+		return fmt.Errorf("next producer ID must increase, but goes from %d to %d", e.im.nextPID, r.Next)
 	}
 	e.im.nextPID = r.Next
 	return nil

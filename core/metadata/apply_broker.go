@@ -8,7 +8,7 @@ import (
 
 func (e *Edit) registerBroker(r *RegisterBrokerRecord) error {
 	if r.Broker < 0 {
-		return fmt.Errorf("registration of broker %d", r.Broker)
+		return fmt.Errorf("registration has negative broker ID %d", r.Broker)
 	}
 	if old := e.im.Broker(r.Broker); old != nil && r.Epoch <= old.Epoch {
 		return fmt.Errorf("broker %d registers with epoch %d after epoch %d", r.Broker, r.Epoch, old.Epoch)
@@ -21,14 +21,14 @@ func (e *Edit) registerBroker(r *RegisterBrokerRecord) error {
 		Features:       r.Features,
 		Rack:           r.Rack,
 		Fenced:         r.Fenced,
-		ControlledStop: r.ControlledStop,
+		ControlledStop: r.InControlledShutdown,
 		Directories:    r.Directories,
 	})
 	return nil
 }
 
-// registered looks up the registration that a record speaks of.
-func (e *Edit) registered(id event.NodeID, epoch int64) (*Broker, error) {
+// lookupRegistration returns broker id, or an error unless it is registered with the given epoch.
+func (e *Edit) lookupRegistration(id event.NodeID, epoch int64) (*Broker, error) {
 	b := e.im.Broker(id)
 	if b == nil {
 		return nil, fmt.Errorf("broker %d is not registered", id)
@@ -40,7 +40,7 @@ func (e *Edit) registered(id event.NodeID, epoch int64) (*Broker, error) {
 }
 
 func (e *Edit) unregisterBroker(r *UnregisterBrokerRecord) error {
-	if _, err := e.registered(r.Broker, r.Epoch); err != nil {
+	if _, err := e.lookupRegistration(r.Broker, r.Epoch); err != nil {
 		return err
 	}
 	e.im.brokers.remove(e.token, r.Broker)
@@ -48,7 +48,7 @@ func (e *Edit) unregisterBroker(r *UnregisterBrokerRecord) error {
 }
 
 func (e *Edit) changeBroker(r *BrokerRegistrationChangeRecord) error {
-	old, err := e.registered(r.Broker, r.Epoch)
+	old, err := e.lookupRegistration(r.Broker, r.Epoch)
 	if err != nil {
 		return err
 	}
@@ -56,7 +56,7 @@ func (e *Edit) changeBroker(r *BrokerRegistrationChangeRecord) error {
 	if b.Fenced, err = changeFlag(b.Fenced, r.Fenced); err != nil {
 		return err
 	}
-	if b.ControlledStop, err = changeFlag(b.ControlledStop, r.ControlledStop); err != nil {
+	if b.ControlledStop, err = changeFlag(b.ControlledStop, r.InControlledShutdown); err != nil {
 		return err
 	}
 	if r.Directories != nil {
@@ -66,15 +66,15 @@ func (e *Edit) changeBroker(r *BrokerRegistrationChangeRecord) error {
 	return nil
 }
 
-// changeFlag reads Kafka's three-valued change: -1 takes back, 0 leaves, 1 sets.
-func changeFlag(was bool, change int8) (bool, error) {
+// changeFlag applies Kafka's three-valued change: -1 clears the flag, 0 keeps it, and 1 sets it.
+func changeFlag(old bool, change int8) (bool, error) {
 	switch change {
 	case -1:
 		return false, nil
 	case 0:
-		return was, nil
+		return old, nil
 	case 1:
 		return true, nil
 	}
-	return was, fmt.Errorf("registration change %d", change)
+	return old, fmt.Errorf("invalid registration change %d: must be -1, 0 or 1", change)
 }

@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// dump renders everything that an image says.
+// dump formats an image for comparison.
 func dump(im *Image) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "offset %d epoch %d pid %d\n", im.Offset(), im.Epoch(), im.NextProducerID())
@@ -61,7 +61,7 @@ func base(t *testing.T) *Image {
 		&ConfigRecord{Type: event.ResourceTopic, Name: "a", Key: "retention.ms", Value: "1"})
 }
 
-func TestApply_RefusesWhatDoesNotFit(t *testing.T) {
+func TestApply_RejectsInvalidRecords(t *testing.T) {
 	im := base(t)
 	before := dump(im)
 	bad := func(change func(*PartitionRecord)) *PartitionRecord {
@@ -70,49 +70,49 @@ func TestApply_RefusesWhatDoesNotFit(t *testing.T) {
 		return p
 	}
 	for name, r := range map[string]Record{
-		"topic exists by id":            &TopicRecord{Name: "z", ID: topicA},
-		"topic exists by name":          &TopicRecord{Name: "a", ID: topicB},
-		"topic without id":              &TopicRecord{Name: "z"},
-		"partition of absent topic":     partitionOf(topicB, 0),
-		"partition exists":              partitionOf(topicA, 1),
-		"partition leaves a gap":        partitionOf(topicA, 3),
-		"no replicas":                   &PartitionRecord{Partition: 2, Topic: topicA, Leader: NoLeader},
-		"leader is no replica":          bad(func(p *PartitionRecord) { p.Leader = 2 }),
-		"in-sync replica is no replica": bad(func(p *PartitionRecord) { p.ISR = []event.NodeID{2} }),
-		"eligible leader is in sync":    bad(func(p *PartitionRecord) { p.ELR = []event.NodeID{1} }),
-		"eligible leader is no replica": bad(func(p *PartitionRecord) { p.ELR = []event.NodeID{2} }),
-		"negative leader epoch":         bad(func(p *PartitionRecord) { p.LeaderEpoch = -1 }),
-		"directories do not align":      bad(func(p *PartitionRecord) { p.Directories = make([]event.UUID, 2) }),
-		"change of absent topic":        &PartitionChangeRecord{Topic: topicB, Leader: 1, Recovering: -1},
+		"topic exists by id":          &TopicRecord{Name: "z", ID: topicA},
+		"topic exists by name":        &TopicRecord{Name: "a", ID: topicB},
+		"topic without id":            &TopicRecord{Name: "z"},
+		"partition of absent topic":   partitionOf(topicB, 0),
+		"partition exists":            partitionOf(topicA, 1),
+		"partition leaves a gap":      partitionOf(topicA, 3),
+		"no replicas":                 &PartitionRecord{Partition: 2, Topic: topicA, Leader: NoLeader},
+		"leader is not a replica":     bad(func(p *PartitionRecord) { p.Leader = 2 }),
+		"ISR member is not a replica": bad(func(p *PartitionRecord) { p.ISR = []event.NodeID{2} }),
+		"ELR member is in the ISR":    bad(func(p *PartitionRecord) { p.ELR = []event.NodeID{1} }),
+		"ELR member is not a replica": bad(func(p *PartitionRecord) { p.ELR = []event.NodeID{2} }),
+		"negative leader epoch":       bad(func(p *PartitionRecord) { p.LeaderEpoch = -1 }),
+		"directories do not align":    bad(func(p *PartitionRecord) { p.Directories = make([]event.UUID, 2) }),
+		"change of absent topic":      &PartitionChangeRecord{Topic: topicB, Leader: 1, Recovering: -1},
 		"change of absent partition": &PartitionChangeRecord{Topic: topicA, Partition: 2, Leader: 1,
 			Recovering: -1},
-		"change to a leader outside":     &PartitionChangeRecord{Topic: topicA, Leader: 2, Recovering: -1},
-		"removal of absent topic":        &RemoveTopicRecord{Topic: topicB},
-		"config of absent topic":         &ConfigRecord{Type: event.ResourceTopic, Name: "b", Key: "k"},
-		"config of unknown resource":     &ConfigRecord{Type: 99, Name: "a", Key: "k"},
-		"retention that is no number":    &ConfigRecord{Type: event.ResourceTopic, Name: "a", Key: "retention.ms", Value: "7d"},
-		"compaction, which we lack":      &ConfigRecord{Type: event.ResourceTopic, Name: "a", Key: "cleanup.policy", Value: "compact"},
-		"a default that is no number":    &ConfigRecord{Type: event.ResourceBroker, Key: "log.retention.ms", Value: "7d"},
-		"negative feature level":         &FeatureLevelRecord{Name: "f", Level: -1},
-		"producer ids stand still":       &ProducerIDsRecord{Broker: 1, Epoch: 5, Next: 0},
-		"broker epoch goes back":         &RegisterBrokerRecord{Broker: 1, Epoch: 5},
-		"negative broker":                &RegisterBrokerRecord{Broker: -1, Epoch: 5},
-		"absent broker goes":             &UnregisterBrokerRecord{Broker: 2, Epoch: 5},
-		"broker of another epoch goes":   &UnregisterBrokerRecord{Broker: 1, Epoch: 4},
-		"absent broker changes":          &BrokerRegistrationChangeRecord{Broker: 2, Epoch: 5},
-		"broker changes to nonsense":     &BrokerRegistrationChangeRecord{Broker: 1, Epoch: 5, Fenced: 2},
-		"a record that nobody ever made": nil,
+		"new leader is not a replica":  &PartitionChangeRecord{Topic: topicA, Leader: 2, Recovering: -1},
+		"removal of absent topic":      &RemoveTopicRecord{Topic: topicB},
+		"config of absent topic":       &ConfigRecord{Type: event.ResourceTopic, Name: "b", Key: "k"},
+		"config of unknown resource":   &ConfigRecord{Type: 99, Name: "a", Key: "k"},
+		"non-numeric retention":        &ConfigRecord{Type: event.ResourceTopic, Name: "a", Key: "retention.ms", Value: "7d"},
+		"unsupported compaction":       &ConfigRecord{Type: event.ResourceTopic, Name: "a", Key: "cleanup.policy", Value: "compact"},
+		"non-numeric default":          &ConfigRecord{Type: event.ResourceBroker, Key: "log.retention.ms", Value: "7d"},
+		"negative feature level":       &FeatureLevelRecord{Name: "f", Level: -1},
+		"producer ID does not advance": &ProducerIDsRecord{Broker: 1, Epoch: 5, Next: 0},
+		"broker epoch is reused":       &RegisterBrokerRecord{Broker: 1, Epoch: 5},
+		"negative broker":              &RegisterBrokerRecord{Broker: -1, Epoch: 5},
+		"unregister unknown broker":    &UnregisterBrokerRecord{Broker: 2, Epoch: 5},
+		"unregister with wrong epoch":  &UnregisterBrokerRecord{Broker: 1, Epoch: 4},
+		"change of unknown broker":     &BrokerRegistrationChangeRecord{Broker: 2, Epoch: 5},
+		"invalid fencing change":       &BrokerRegistrationChangeRecord{Broker: 1, Epoch: 5, Fenced: 2},
+		"unknown record type":          nil,
 	} {
 		if err := im.Edit().Apply(im.Offset()+1, 1, r); err == nil {
-			t.Errorf("%s: applied", name)
+			t.Errorf("%s: applied, want an error", name)
 		}
 	}
 	if dump(im) != before {
-		t.Error("a refused record changed the image")
+		t.Error("a rejected record changed the image")
 	}
 }
 
-func TestApply_NamingALeaderRaisesItsEpochUnderTheRegistrationOfThatMoment(t *testing.T) {
+func TestApply_SettingLeaderBumpsEpochAndRecordsBrokerEpoch(t *testing.T) {
 	im := base(t)
 	again := broker1()
 	again.Epoch = 8
@@ -124,17 +124,17 @@ func TestApply_NamingALeaderRaisesItsEpochUnderTheRegistrationOfThatMoment(t *te
 	}
 	_, bumped := im.Partition(event.TP{Topic: topicA, Partition: 1})
 	if bumped.LeaderEpoch != 1 || bumped.LeaderBrokerEpoch != 8 || bumped.PartitionEpoch != 1 {
-		t.Errorf("naming the leader gave %+v", bumped)
+		t.Errorf("after setting the leader: got %+v, want epochs 1 and broker epoch 8", bumped)
 	}
 	im = commit(t, im, &PartitionChangeRecord{Topic: topicA, Partition: 1, Leader: LeaderUnchanged,
 		Recovering: RecoveringUnchanged, ISR: []event.NodeID{}})
 	_, p := im.Partition(event.TP{Topic: topicA, Partition: 1})
 	if p.LeaderEpoch != 1 || p.PartitionEpoch != 2 || len(p.ISR) != 0 {
-		t.Errorf("a change of the in-sync set gave %+v", p)
+		t.Errorf("after an ISR change: got %+v, want leader epoch 1, partition epoch 2, empty ISR", p)
 	}
 }
 
-func TestEdit_TellsWhatItTouchedAndRemoved(t *testing.T) {
+func TestEdit_ReportsTouchedAndRemoved(t *testing.T) {
 	im := base(t)
 	e := im.Edit()
 	for i, r := range []Record{
@@ -159,7 +159,7 @@ func TestEdit_TellsWhatItTouchedAndRemoved(t *testing.T) {
 	}
 	next := e.Image()
 	if next.TopicNamed("a").ID != (event.UUID{0xc}) || len(next.Configs(event.ResourceTopic, "a")) != 0 {
-		t.Error("a topic made anew has its namesake's configurations")
+		t.Error("a recreated topic inherited the ID or configuration of the deleted one")
 	}
 }
 
@@ -177,20 +177,20 @@ func TestColliding(t *testing.T) {
 	}
 }
 
-// Whatever is committed later, an image says for ever what it said when it was made (M-2).
+// Later edits never modify an existing image (M-2).
 func TestImage_NeverChanges(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		im := commit(t, New(event.UUID{1}), broker1())
 		type snapshot struct {
 			im   *Image
-			said string
+			want string
 		}
 		var old []snapshot
 		for range rapid.IntRange(1, 12).Draw(t, "edits") {
 			var batch []Record
 			draft := im
 			for range rapid.IntRange(0, 10).Draw(t, "records") {
-				r := fittingRecord(t, draft)
+				r := drawValidRecord(t, draft)
 				draft = commit(t, draft, r)
 				batch = append(batch, r)
 			}
@@ -200,16 +200,16 @@ func TestImage_NeverChanges(t *testing.T) {
 			}
 			old = append(old, snapshot{im, dump(im)})
 			for i, s := range old {
-				if got := dump(s.im); got != s.said {
-					t.Fatalf("image %d changed from\n%s\nto\n%s", i, s.said, got)
+				if got := dump(s.im); got != s.want {
+					t.Fatalf("image %d changed from\n%s\nto\n%s", i, s.want, got)
 				}
 			}
 		}
 	})
 }
 
-// fittingRecord draws a record that fits im.
-func fittingRecord(t *rapid.T, im *Image) Record {
+// drawValidRecord draws a record that can be applied to im.
+func drawValidRecord(t *rapid.T, im *Image) Record {
 	name := fmt.Sprintf("t%d", rapid.IntRange(0, 5).Draw(t, "topic"))
 	topic := im.TopicNamed(name)
 	if topic == nil {

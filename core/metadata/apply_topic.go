@@ -8,28 +8,28 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-func (e *Edit) makeTopic(r *TopicRecord) error {
+func (e *Edit) createTopic(r *TopicRecord) error {
 	if e.im.Topic(r.ID) != nil {
-		return fmt.Errorf("topic id %s exists", r.ID)
+		return fmt.Errorf("topic ID %s already exists", r.ID)
 	}
 	if e.im.TopicNamed(r.Name) != nil {
-		return fmt.Errorf("topic %q exists", r.Name)
+		return fmt.Errorf("topic %q already exists", r.Name)
 	}
 	if r.ID.IsZero() {
-		return fmt.Errorf("topic %q without an id", r.Name)
+		return fmt.Errorf("topic %q has no ID", r.Name)
 	}
-	e.im.folded.put(e.token, folded(r.Name), r.Name)
+	e.im.normalized.put(e.token, normalizeName(r.Name), r.Name)
 	e.putTopic(&Topic{ID: r.ID, Name: r.Name, partitions: sorted[int32, *Partition]{cmp: cmp.Compare[int32]}})
 	return nil
 }
 
-// putTopic files t under its id and its name.
+// putTopic indexes t by ID and by name.
 func (e *Edit) putTopic(t *Topic) {
 	e.im.topics.put(e.token, t.ID, t)
 	e.im.names.put(e.token, t.Name, t)
 }
 
-// putPartition files p in a copy of t.
+// putPartition stores p in a copy of t.
 func (e *Edit) putPartition(t *Topic, p *Partition) {
 	next := *t
 	next.partitions.put(e.token, p.Number, p)
@@ -40,27 +40,27 @@ func (e *Edit) putPartition(t *Topic, p *Partition) {
 func (e *Edit) removeTopic(r *RemoveTopicRecord) error {
 	t := e.im.Topic(r.Topic)
 	if t == nil {
-		return fmt.Errorf("topic id %s is absent", r.Topic)
+		return fmt.Errorf("topic ID %s does not exist", r.Topic)
 	}
 	for p := range t.Partitions() {
 		e.removed = append(e.removed, event.TP{Topic: t.ID, Partition: p.Number})
 	}
 	e.im.topics.remove(e.token, t.ID)
 	e.im.names.remove(e.token, t.Name)
-	if other, _ := e.im.folded.get(folded(t.Name)); other == t.Name {
-		e.im.folded.remove(e.token, folded(t.Name))
+	if other, _ := e.im.normalized.get(normalizeName(t.Name)); other == t.Name {
+		e.im.normalized.remove(e.token, normalizeName(t.Name))
 	}
 	e.im.configs.remove(e.token, resource{event.ResourceTopic, t.Name})
 	return nil
 }
 
-func (e *Edit) makePartition(r *PartitionRecord) error {
+func (e *Edit) createPartition(r *PartitionRecord) error {
 	t := e.im.Topic(r.Topic)
 	if t == nil {
-		return fmt.Errorf("partition %d of absent topic id %s", r.Partition, r.Topic)
+		return fmt.Errorf("partition %d refers to unknown topic ID %s", r.Partition, r.Topic)
 	}
 	if r.Partition != t.Count() {
-		return fmt.Errorf("partition %d of topic %q, which has %d", r.Partition, t.Name, t.Count())
+		return fmt.Errorf("partition %d of topic %q is out of sequence: expected %d", r.Partition, t.Name, t.Count())
 	}
 	p := &Partition{
 		Number:         r.Partition,
@@ -88,7 +88,7 @@ func (e *Edit) makePartition(r *PartitionRecord) error {
 func (e *Edit) changePartition(r *PartitionChangeRecord) error {
 	t, old := e.im.Partition(event.TP{Topic: r.Topic, Partition: r.Partition})
 	if old == nil {
-		return fmt.Errorf("change of absent partition %d of topic id %s", r.Partition, r.Topic)
+		return fmt.Errorf("change refers to unknown partition %d of topic ID %s", r.Partition, r.Topic)
 	}
 	p := *old
 	p.PartitionEpoch++
@@ -114,7 +114,7 @@ func (e *Edit) changePartition(r *PartitionChangeRecord) error {
 	return nil
 }
 
-// brokerEpoch is the registration under which a broker is given a leader epoch now; -1 for a broker without one.
+// brokerEpoch returns a broker's current epoch, or -1 if it is not registered.
 func (e *Edit) brokerEpoch(id event.NodeID) int64 {
 	b := e.im.Broker(id)
 	if b == nil {
@@ -123,14 +123,14 @@ func (e *Edit) brokerEpoch(id event.NodeID) int64 {
 	return b.Epoch
 }
 
-// replace puts next in place of *was, unless it is nil: unchanged.
-func replace[T any](was *[]T, next []T) {
+// replace sets *old to next, unless next is nil, which means unchanged.
+func replace[T any](old *[]T, next []T) {
 	if next != nil {
-		*was = next
+		*old = next
 	}
 }
 
-// check keeps M-5 and the lower bounds of the epochs.
+// check validates M-5, the epochs and the directory count.
 func (p *Partition) check() error {
 	if len(p.Replicas) == 0 {
 		return fmt.Errorf("no replicas")
@@ -145,11 +145,11 @@ func (p *Partition) check() error {
 	}
 	for _, id := range p.ELR {
 		if !slices.Contains(p.Replicas, id) || slices.Contains(p.ISR, id) {
-			return fmt.Errorf("eligible leader %d is in sync %v, or not among the replicas %v", id, p.ISR, p.Replicas)
+			return fmt.Errorf("ELR member %d is in the ISR %v or not among the replicas %v", id, p.ISR, p.Replicas)
 		}
 	}
 	if p.LeaderEpoch < 0 || p.PartitionEpoch < 0 {
-		return fmt.Errorf("leader epoch %d, partition epoch %d", p.LeaderEpoch, p.PartitionEpoch)
+		return fmt.Errorf("leader epoch %d and partition epoch %d must not be negative", p.LeaderEpoch, p.PartitionEpoch)
 	}
 	if len(p.Directories) != 0 && len(p.Directories) != len(p.Replicas) {
 		return fmt.Errorf("%d directories for %d replicas", len(p.Directories), len(p.Replicas))

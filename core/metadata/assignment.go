@@ -2,7 +2,7 @@ package metadata
 
 import "github.com/highwater-log/highwater/core/event"
 
-// Assignment is what a shard must know of the partition tp; ok is false where the image does not hold it.
+// Assignment returns the replication state and limits that a shard needs for tp. ok is false if tp does not exist.
 func (im *Image) Assignment(tp event.TP, s *Settings) (a event.Assignment, ok bool) {
 	t, p := im.Partition(tp)
 	if p == nil {
@@ -10,7 +10,7 @@ func (im *Image) Assignment(tp event.TP, s *Settings) (a event.Assignment, ok bo
 	}
 	limits := s.Limits(im.Configs(event.ResourceTopic, t.Name))
 	if len(p.Adding) > 0 {
-		limits.MinInsyncReplicas = min(limits.MinInsyncReplicas, int32(p.factor())) // the leader counts as the controller does (MinISR.Of)
+		limits.MinInsyncReplicas = min(limits.MinInsyncReplicas, int32(p.replicationFactor())) // as in MinISR.Of
 	}
 	return event.Assignment{
 		TP:                tp,

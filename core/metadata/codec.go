@@ -12,7 +12,7 @@ import (
 // which is always a flexible one.
 const frameVersion = 1
 
-// What a decoder refuses beside malformed bytes.
+// Errors for well-formed but unsupported records.
 var (
 	errFrame   = errors.New("metadata: unknown frame version")
 	errSchema  = errors.New("metadata: unknown record schema")
@@ -26,7 +26,7 @@ type schema interface {
 	decode(r *wire.Reader, v int16)
 }
 
-// newRecord makes an empty record of a schema and tells the newest version that is known; nil for an unknown schema.
+// newRecord returns an empty record for an API key and its highest supported version, or nil for an unknown key.
 func newRecord(key uint32) (r schema, newest uint32) {
 	switch key {
 	case keyRegisterBroker:
@@ -55,7 +55,7 @@ func newRecord(key uint32) (r schema, newest uint32) {
 	return nil, 0
 }
 
-// Append encodes r, framed, behind dst.
+// Append appends the framed encoding of r to dst.
 func Append(dst []byte, r Record) []byte {
 	w := wire.NewWriter(dst)
 	w.Uvarint(frameVersion)
@@ -65,8 +65,8 @@ func Append(dst []byte, r Record) []byte {
 	return w.Bytes()
 }
 
-// Decode reads one framed record. It shares no memory with p. An unknown schema or version is an error: skipping it
-// would give this broker another image than its peers' (M-3).
+// Decode decodes one framed record, which does not alias p. An unknown schema or version is an error, because
+// skipping the record would make this broker's image diverge from its peers' (M-3).
 func Decode(p []byte) (Record, error) {
 	r := wire.NewReader(p)
 	frame, key, version := r.Uvarint(), r.Uvarint(), r.Uvarint()
@@ -90,8 +90,8 @@ func Decode(p []byte) (Record, error) {
 	return rec, nil
 }
 
-// nodes writes a compact array of broker ids.
-func nodes(w *wire.Writer, ids []event.NodeID) {
+// writeNodes writes a compact array of broker IDs.
+func writeNodes(w *wire.Writer, ids []event.NodeID) {
 	w.CompactArray(len(ids))
 	for _, id := range ids {
 		w.Int32(int32(id))
@@ -108,8 +108,8 @@ func fillNodes(r *wire.Reader, n int) []event.NodeID {
 	return ids
 }
 
-// uuids writes a compact array of ids.
-func uuids(w *wire.Writer, ids []event.UUID) {
+// writeUUIDs writes a compact array of UUIDs.
+func writeUUIDs(w *wire.Writer, ids []event.UUID) {
 	w.CompactArray(len(ids))
 	for _, id := range ids {
 		w.UUID(id)
@@ -137,20 +137,20 @@ func (t *tagSet) add(number uint32, encode func(*wire.Writer)) {
 // addNodes adds a nullable array of broker ids whose default is null.
 func (t *tagSet) addNodes(number uint32, ids []event.NodeID) {
 	if ids != nil {
-		t.add(number, func(w *wire.Writer) { nodes(w, ids) })
+		t.add(number, func(w *wire.Writer) { writeNodes(w, ids) })
 	}
 }
 
 // addUUIDs adds an array of ids whose default is null, or empty.
 func (t *tagSet) addUUIDs(number uint32, ids []event.UUID) {
 	if ids != nil {
-		t.add(number, func(w *wire.Writer) { uuids(w, ids) })
+		t.add(number, func(w *wire.Writer) { writeUUIDs(w, ids) })
 	}
 }
 
 // addInt8 adds a byte unless it has its default.
-func (t *tagSet) addInt8(number uint32, v, standard int8) {
-	if v != standard {
+func (t *tagSet) addInt8(number uint32, v, defaultValue int8) {
+	if v != defaultValue {
 		t.add(number, func(w *wire.Writer) { w.Int8(v) })
 	}
 }

@@ -30,7 +30,7 @@ func (b *RegisterBrokerRecord) encode(w *wire.Writer, v int16) {
 	w.CompactNullableString(b.Rack, b.Rack == "")
 	w.Bool(b.Fenced)
 	if v >= 1 {
-		w.Bool(b.ControlledStop)
+		w.Bool(b.InControlledShutdown)
 	}
 	var tags tagSet
 	if v >= 3 && len(b.Directories) > 0 {
@@ -60,7 +60,7 @@ func (b *RegisterBrokerRecord) decode(r *wire.Reader, v int16) {
 	b.Rack, _ = r.CompactNullableString()
 	b.Fenced = r.Bool()
 	if v >= 1 {
-		b.ControlledStop = r.Bool()
+		b.InControlledShutdown = r.Bool()
 	}
 	for tag, field := range r.Tags() {
 		if tag == 0 && v >= 3 {
@@ -87,7 +87,7 @@ func (b *BrokerRegistrationChangeRecord) encode(w *wire.Writer, v int16) {
 	var tags tagSet
 	tags.addInt8(0, b.Fenced, 0)
 	if v >= 1 {
-		tags.addInt8(1, b.ControlledStop, 0)
+		tags.addInt8(1, b.InControlledShutdown, 0)
 	}
 	if v >= 2 {
 		tags.addUUIDs(2, b.Directories)
@@ -103,7 +103,7 @@ func (b *BrokerRegistrationChangeRecord) decode(r *wire.Reader, v int16) {
 		case tag == 0:
 			b.Fenced = field.Int8()
 		case tag == 1 && v >= 1:
-			b.ControlledStop = field.Int8()
+			b.InControlledShutdown = field.Int8()
 		case tag == 2 && v >= 2:
 			b.Directories = readUUIDs(field)
 		}

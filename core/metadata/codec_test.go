@@ -87,7 +87,7 @@ func TestAppend_GoldenVectors(t *testing.T) {
 	}
 }
 
-// Versions before the one that is written, and tags of a later schema, must be read too.
+// Older schema versions and unknown tags from newer ones must be accepted.
 func TestDecode_OlderVersionsAndUnknownTags(t *testing.T) {
 	const topicHex = "11000000000000000000000000000099"
 	for name, c := range map[string]struct{ hex, want string }{
@@ -115,15 +115,15 @@ func TestDecode_OlderVersionsAndUnknownTags(t *testing.T) {
 	}
 }
 
-func TestDecode_Refuses(t *testing.T) {
+func TestDecode_RejectsMalformedInput(t *testing.T) {
 	for name, h := range map[string]string{
 		"nothing":            "",
 		"frame version 0":    "00 02 00",
 		"frame version 2":    "02 02 00",
 		"unknown schema":     "01 63 00 00",
 		"unknown version":    "01 02 01 00",
-		"end in the middle":  "01 02 00 04 666f",
-		"bytes behind":       "01 14 00 00 00",
+		"truncated":          "01 02 00 04 666f",
+		"trailing bytes":     "01 14 00 00 00",
 		"count beyond bytes": "01 03 00 00000000 11000000000000000000000000000099 ffffffff0f",
 	} {
 		p, err := hex.DecodeString(strings.ReplaceAll(h, " ", ""))
@@ -141,7 +141,7 @@ func TestCodec_RoundTrip(t *testing.T) {
 		r := anyRecord(t)
 		p := Append([]byte("before"), r)
 		if !bytes.HasPrefix(p, []byte("before")) {
-			t.Fatal("Append overwrote what was there")
+			t.Fatal("Append overwrote the existing prefix")
 		}
 		back, err := Decode(p[6:])
 		if err != nil {
@@ -156,13 +156,13 @@ func TestCodec_RoundTrip(t *testing.T) {
 	})
 }
 
-// What was encoded and decoded does to an image what the record itself does.
+// A decoded record has the same effect on an image as the original.
 func TestCodec_AppliesTheSame(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		im := commit(t, New(event.UUID{1}), broker1())
 		twin := im
 		for range rapid.IntRange(1, 20).Draw(t, "records") {
-			r := fittingRecord(t, im)
+			r := drawValidRecord(t, im)
 			back, err := Decode(Append(nil, r))
 			if err != nil {
 				t.Fatal(err)
@@ -210,7 +210,7 @@ func anyRecord(t *rapid.T) Record {
 			Broker: node.Draw(t, "broker"), MigratingZK: rapid.Bool().Draw(t, "zk"), Incarnation: id.Draw(t,
 				"incarnation"),
 			Epoch: rapid.Int64().Draw(t, "epoch"), Rack: text.Draw(t, "rack"), Fenced: rapid.Bool().Draw(t, "fenced"),
-			ControlledStop: rapid.Bool().Draw(t, "stop"), Directories: ids.Draw(t, "directories"),
+			InControlledShutdown: rapid.Bool().Draw(t, "stop"), Directories: ids.Draw(t, "directories"),
 		}
 		for range rapid.IntRange(0, 3).Draw(t, "endpoints") {
 			r.Endpoints = append(r.Endpoints, event.Endpoint{Name: text.Draw(t, "name"), Host: text.Draw(t, "host"),
@@ -259,7 +259,7 @@ func anyRecord(t *rapid.T) Record {
 		return &ProducerIDsRecord{node.Draw(t, "broker"), rapid.Int64().Draw(t, "epoch"), rapid.Int64().Draw(t, "next")}
 	case 9:
 		r := &BrokerRegistrationChangeRecord{Broker: node.Draw(t, "broker"), Epoch: rapid.Int64().Draw(t, "epoch"),
-			Fenced: flag.Draw(t, "fenced"), ControlledStop: flag.Draw(t, "stop")}
+			Fenced: flag.Draw(t, "fenced"), InControlledShutdown: flag.Draw(t, "stop")}
 		if rapid.Bool().Draw(t, "directories?") {
 			r.Directories = ids.Draw(t, "directories")
 		}

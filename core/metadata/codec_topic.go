@@ -30,15 +30,15 @@ func (t *RemoveTopicRecord) decode(r *wire.Reader, _ int16) {
 func (p *PartitionRecord) encode(w *wire.Writer, v int16) {
 	w.Int32(p.Partition)
 	w.UUID(p.Topic)
-	nodes(w, p.Replicas)
-	nodes(w, p.ISR)
-	nodes(w, p.Removing)
-	nodes(w, p.Adding)
+	writeNodes(w, p.Replicas)
+	writeNodes(w, p.ISR)
+	writeNodes(w, p.Removing)
+	writeNodes(w, p.Adding)
 	w.Int32(int32(p.Leader))
 	w.Int32(p.LeaderEpoch)
 	w.Int32(p.PartitionEpoch)
 	if v >= 1 {
-		uuids(w, p.Directories)
+		writeUUIDs(w, p.Directories)
 	}
 	var tags tagSet
 	tags.addInt8(0, p.Recovering, 0)
@@ -52,7 +52,7 @@ func (p *PartitionRecord) encode(w *wire.Writer, v int16) {
 	w.Tags(tags...)
 }
 
-// tagLeaderBrokerEpoch is far from the tags that Kafka may come to use.
+// tagLeaderBrokerEpoch is a Highwater-specific tagged field, numbered far above Kafka's tags.
 const tagLeaderBrokerEpoch = 10_000
 
 func (p *PartitionRecord) decode(r *wire.Reader, v int16) {

@@ -12,31 +12,32 @@ import (
 type ConfigDef struct {
 	Name    string
 	Type    int8   // event.ConfigType...
-	Default string // as Kafka renders it
+	Default string // in Kafka's string form
 	Doc     string
-	// Broker is the broker's configuration that gives a topic's its default, "" for none.
+	// Broker is the broker config that provides this topic config's default, or "".
 	Broker string
-	// Coarse are configurations of the broker that mean the same as Broker in a larger unit, the finest first: the first
-	// one that is set counts, if Broker is not.
-	Coarse []Coarse
-	// Rule is what a value must satisfy. It may become wider, never narrower: metadata logs hold what passed it (M-3).
+	// UnitSynonyms are equivalents of Broker in larger units, finest first. If Broker is unset, the first one set
+	// applies.
+	UnitSynonyms []UnitSynonym
+	// Rule constrains the value. It may be relaxed but never tightened, because existing metadata logs must still
+	// apply (M-3).
 	Rule Rule
-	// Only, if not nil, are the values that this version honours, of those that Rule allows; Why says what is missing.
-	Only   []string
-	Reason string
-	// Static: set at start only (a broker's).
+	// Supported, if not nil, lists the valid values that this release implements. Reason explains the restriction.
+	Supported []string
+	Reason    string
+	// Static marks a broker config that can only be set at startup.
 	Static bool
 }
 
-// Coarse is a configuration of a broker that is another one in a larger unit.
-type Coarse struct {
+// UnitSynonym is a broker config that expresses another in multiples of Unit, such as log.retention.hours.
+type UnitSynonym struct {
 	Name string
 	Unit int64
 }
 
-// Rule says which values of a type are allowed. The zero rule allows all of them.
+// Rule restricts a config's values. The zero Rule allows every value of the type.
 type Rule struct {
-	Bounded  bool // Min and Max hold, both included
+	Bounded  bool // Min and Max apply, inclusive
 	Min, Max int64
 	OneOf    []string
 }
@@ -46,19 +47,17 @@ const (
 	maxInt64 = 1<<63 - 1
 )
 
-// MaxValue is how long the value of a configuration may be, in bytes.
+// MaxValue is the maximum length of a config value, in bytes.
 const MaxValue = 1024
 
-// atLeast is the rule of a number with a lower bound.
 func atLeast(low int64) Rule { return Rule{Bounded: true, Min: low, Max: maxInt64} }
 
-// between is the rule of a number with both bounds.
 func between(low, high int64) Rule { return Rule{Bounded: true, Min: low, Max: high} }
 
-// oneOf is the rule of a choice; for a list it holds for each element.
+// oneOf allows only the given values. For a list, it applies to each element.
 func oneOf(values ...string) Rule { return Rule{OneOf: values} }
 
-// Check says why value cannot be d's, in one sentence, or "" if it can.
+// Check returns an error message if value is invalid or unsupported, and "" otherwise.
 func (d *ConfigDef) Check(value string) string {
 	if len(value) > MaxValue {
 		return fmt.Sprintf("Invalid value for configuration %s: it is longer than %d bytes.", d.Name, MaxValue)
@@ -66,10 +65,10 @@ func (d *ConfigDef) Check(value string) string {
 	if reason := d.checkType(value); reason != "" {
 		return fmt.Sprintf("Invalid value %q for configuration %s: %s.", value, d.Name, reason)
 	}
-	if d.Only == nil {
+	if d.Supported == nil {
 		return ""
 	}
-	for _, ok := range d.Only {
+	for _, ok := range d.Supported {
 		if value == ok {
 			return ""
 		}
@@ -131,8 +130,7 @@ func (r Rule) checkChoice(value string) string {
 	return "it must be one of " + strings.Join(r.OneOf, ", ")
 }
 
-// isRatio reports whether value is a plain decimal from 0 to 1: the core computes with no fractions, so it checks the
-// text.
+// isRatio reports whether value is a plain decimal from 0 to 1. It checks the text because the core uses no floats.
 func isRatio(value string) bool {
 	whole, fraction, dotted := strings.Cut(value, ".")
 	if whole != "0" && whole != "1" || dotted && fraction == "" {
@@ -146,8 +144,8 @@ func isRatio(value string) bool {
 	return true
 }
 
-// find looks a definition up by name in a table.
-func find(table []ConfigDef, name string) *ConfigDef {
+// findConfig returns the definition of name, or nil.
+func findConfig(table []ConfigDef, name string) *ConfigDef {
 	for i := range table {
 		if table[i].Name == name {
 			return &table[i]
@@ -156,8 +154,8 @@ func find(table []ConfigDef, name string) *ConfigDef {
 	return nil
 }
 
-// unknown says that a table has no such name, and which name was perhaps meant.
-func unknown(table []ConfigDef, kind, name string) string {
+// unknownConfigMessage returns the error message for an unknown name, suggesting a similar one if possible.
+func unknownConfigMessage(table []ConfigDef, kind, name string) string {
 	best, distance := "", len(name)/3+2
 	for i := range table {
 		if d := editDistance(name, table[i].Name, distance); d < distance {
@@ -170,7 +168,7 @@ func unknown(table []ConfigDef, kind, name string) string {
 	return fmt.Sprintf("Unknown %s config name: %s (did you mean %s?)", kind, name, best)
 }
 
-// editDistance is Levenshtein's, or limit where it is not smaller.
+// editDistance returns the Levenshtein distance between a and b, capped at limit.
 func editDistance(a, b string, limit int) int {
 	if len(a) > len(b)+limit || len(b) > len(a)+limit {
 		return limit

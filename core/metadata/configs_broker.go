@@ -2,9 +2,8 @@ package metadata
 
 import "github.com/highwater-log/highwater/core/event"
 
-// brokerConfigs are a broker's configurations in name order; all of them are set at start. Those that give topics their
-// defaults, and may change while it runs, are not repeated here: brokerTable adds them from topicConfigs. Sources: Kafka's KafkaConfig and
-// ServerLogConfigs.
+// brokerConfigs lists the static broker configs, sorted by name. brokerTable adds the dynamic ones, which are topic
+// defaults, from topicConfigs. Sources: Kafka's KafkaConfig and ServerLogConfigs.
 var brokerConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant structs
 	{
 		Name: "advertised.listeners", Type: event.ConfigTypeString,
@@ -28,7 +27,7 @@ var brokerConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant 
 	},
 	{
 		Name: "delete.topic.enable", Type: event.ConfigTypeBoolean, Default: "true",
-		Only: []string{"true"}, Reason: "deletion of topics is always allowed",
+		Supported: []string{"true"}, Reason: "deletion of topics is always allowed",
 		Doc: "Whether topics may be deleted.",
 	},
 	{
@@ -58,7 +57,7 @@ var brokerConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant 
 	{
 		Name: "process.roles", Type: event.ConfigTypeList, Default: "broker,controller", Rule: oneOf("broker",
 			"controller"),
-		Only: []string{"broker,controller"}, Reason: "every node is broker and controller",
+		Supported: []string{"broker,controller"}, Reason: "every node is broker and controller",
 		Doc: "The roles of this node.",
 	},
 	{

@@ -6,11 +6,11 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// CheckTopicConfig judges one configuration of a topic: event.CodeNone, or event.CodeInvalidConfig and a sentence.
+// CheckTopicConfig validates a topic config. It returns event.CodeNone, or event.CodeInvalidConfig and a message.
 func CheckTopicConfig(c event.ConfigEntry, s *Settings) (event.Code, string) {
-	d := find(topicConfigs, c.Key)
+	d := findConfig(topicConfigs, c.Key)
 	if d == nil {
-		return event.CodeInvalidConfig, unknown(topicConfigs, "topic", c.Key)
+		return event.CodeInvalidConfig, unknownConfigMessage(topicConfigs, "topic", c.Key)
 	}
 	if c.Null {
 		return event.CodeInvalidConfig, fmt.Sprintf("Null value not supported for topic configs: %s", c.Key)
@@ -18,54 +18,54 @@ func CheckTopicConfig(c event.ConfigEntry, s *Settings) (event.Code, string) {
 	if reason := d.Check(c.Value); reason != "" {
 		return event.CodeInvalidConfig, reason
 	}
-	if reason := s.tooLarge(c); c.Key == "max.message.bytes" && reason != "" {
+	if reason := s.checkBatchLimit(c); c.Key == "max.message.bytes" && reason != "" {
 		return event.CodeInvalidConfig, reason
 	}
 	return event.CodeNone, ""
 }
 
-// CheckBrokerConfig judges one configuration that shall be set while brokers run. Whatever is wrong with a broker's
-// configuration Kafka calls an invalid request (KAFKA-13609).
+// CheckBrokerConfig validates a dynamic broker config. As in Kafka, every error is INVALID_REQUEST (KAFKA-13609).
 func CheckBrokerConfig(c event.ConfigEntry, s *Settings) (event.Code, string) {
-	if code, reason := s.Dynamic(c.Key); code != event.CodeNone {
+	if code, reason := s.CheckDynamic(c.Key); code != event.CodeNone {
 		return code, reason
 	}
-	if reason := find(s.table, c.Key).Check(c.Value); reason != "" {
+	if reason := findConfig(s.table, c.Key).Check(c.Value); reason != "" {
 		return event.CodeInvalidRequest, reason
 	}
-	if reason := s.tooLarge(c); c.Key == "message.max.bytes" && reason != "" {
+	if reason := s.checkBatchLimit(c); c.Key == "message.max.bytes" && reason != "" {
 		return event.CodeInvalidRequest, reason
 	}
 	return event.CodeNone, ""
 }
 
-// Dynamic judges whether a broker's configuration may be changed while it runs.
-func (s *Settings) Dynamic(key string) (event.Code, string) {
-	d := find(s.table, key)
+// CheckDynamic returns an error code and message unless key is a broker config that can be changed at runtime.
+func (s *Settings) CheckDynamic(key string) (event.Code, string) {
+	d := findConfig(s.table, key)
 	switch {
 	case d == nil:
-		return event.CodeInvalidRequest, unknown(s.table, "broker", key)
+		return event.CodeInvalidRequest, unknownConfigMessage(s.table, "broker", key)
 	case d.Static:
 		return event.CodeInvalidRequest, fmt.Sprintf("Cannot update configuration %s dynamically: it is read at start.", key)
 	}
 	return event.CodeNone, ""
 }
 
-// KnownTopicConfig judges whether topics have such a configuration.
+// KnownTopicConfig returns an error code and message unless key is a topic config.
 func KnownTopicConfig(key string) (event.Code, string) {
-	if find(topicConfigs, key) == nil {
-		return event.CodeInvalidConfig, unknown(topicConfigs, "topic", key)
+	if findConfig(topicConfigs, key) == nil {
+		return event.CodeInvalidConfig, unknownConfigMessage(topicConfigs, "topic", key)
 	}
 	return event.CodeNone, ""
 }
 
-// List gives the value in effect of a list of a topic, of which set are its own; ok is false where key is no list.
+// List returns the effective value of a list config for a resource with the overrides in set. ok is false if key is
+// not a list config.
 func (s *Settings) List(kind int8, key string, set []event.ConfigEntry) (value string, ok bool) {
 	table := s.table
 	if kind == event.ResourceTopic {
 		table = topicConfigs
 	}
-	d := find(table, key)
+	d := findConfig(table, key)
 	if d == nil || d.Type != event.ConfigTypeList {
 		return "", false
 	}

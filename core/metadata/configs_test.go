@@ -26,10 +26,10 @@ func TestConfigTables_AreSortedAndTheirDefaultsPass(t *testing.T) {
 				t.Errorf("%s: %s comes after %s", name, d.Name, table[i-1].Name)
 			}
 			if d.Doc == "" {
-				t.Errorf("%s: %s says nothing of itself", name, d.Name)
+				t.Errorf("%s: %s has no documentation", name, d.Name)
 			}
-			if (d.Only == nil) != (d.Reason == "") {
-				t.Errorf("%s: %s restricts without a reason, or the other way round", name, d.Name)
+			if (d.Supported == nil) != (d.Reason == "") {
+				t.Errorf("%s: %s must set both Supported and Reason, or neither", name, d.Name)
 			}
 			if d.Default == "" && d.Type == event.ConfigTypeString {
 				continue
@@ -45,7 +45,7 @@ func TestCheckTopicConfig(t *testing.T) {
 	s := settings(t)
 	for _, c := range []struct {
 		key, value string
-		want       string // part of the refusal; "" for accepted
+		want       string // substring of the error; "" if valid
 	}{
 		{"retention.ms", "-1", ""},
 		{"retention.ms", "-2", "at least -1"},
@@ -78,7 +78,7 @@ func TestCheckTopicConfig(t *testing.T) {
 	} {
 		code, reason := CheckTopicConfig(event.ConfigEntry{Key: c.key, Value: c.value}, s)
 		if c.want == "" && code != event.CodeNone {
-			t.Errorf("%s=%s is refused: %s", c.key, c.value, reason)
+			t.Errorf("%s=%s was rejected: %s", c.key, c.value, reason)
 		}
 		if c.want != "" && (code != event.CodeInvalidConfig || !strings.Contains(reason, c.want)) {
 			t.Errorf("%s=%s: code %d %q, want %q", c.key, c.value, code, reason, c.want)
@@ -90,7 +90,7 @@ func TestCheckTopicConfig(t *testing.T) {
 	}
 }
 
-func TestSettings_RefuseWhatIsWrong(t *testing.T) {
+func TestSettings_RejectInvalidValues(t *testing.T) {
 	for _, c := range []struct{ key, value, want string }{
 		{"num.partitions", "0", "at least 1"},
 		{"num.partition", "1", "did you mean num.partitions?"},
@@ -103,11 +103,11 @@ func TestSettings_RefuseWhatIsWrong(t *testing.T) {
 	}
 	twice := []event.ConfigEntry{{Key: "num.partitions", Value: "1"}, {Key: "num.partitions", Value: "2"}}
 	if _, err := NewSettings(twice, 0); err == nil {
-		t.Error("a configuration may be given twice")
+		t.Error("a duplicate key was accepted")
 	}
 }
 
-func TestDescribe_TellsWhereAValueComesFrom(t *testing.T) {
+func TestDescribe_ReportsSource(t *testing.T) {
 	s := settings(t, event.ConfigEntry{Key: "message.max.bytes", Value: "2000"},
 		event.ConfigEntry{Key: "num.partitions", Value: "3"})
 	own := []event.ConfigEntry{{Key: "retention.ms", Value: "5"}}
@@ -134,7 +134,7 @@ func TestDescribe_TellsWhereAValueComesFrom(t *testing.T) {
 		t.Errorf("cleanup.policy: %+v", c)
 	}
 	if one := s.DescribeTopic(own, []string{"retention.ms", "nonsense"}, false); len(one) != 1 {
-		t.Errorf("asked for one: %+v", one)
+		t.Errorf("got %+v, want one config", one)
 	}
 	broker := s.DescribeBroker([]string{"num.partitions"}, false)
 	if len(broker) != 1 || broker[0].Value != "3" || broker[0].Source != event.SourceStaticBroker ||
@@ -176,7 +176,7 @@ func TestLimits_FollowTopicThenBrokerThenDefault(t *testing.T) {
 			t.Errorf("%v: source %d", c.set, got.Source)
 		}
 		if b := s.DescribeBroker([]string{"log.retention.ms"}, false)[0]; b.Value != c.ms {
-			t.Errorf("%v: the broker says %+v", c.set, b)
+			t.Errorf("%v: unexpected broker config %+v", c.set, b)
 		}
 	}
 	tight, err := NewSettings(nil, 5000)
@@ -184,6 +184,6 @@ func TestLimits_FollowTopicThenBrokerThenDefault(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := tight.Limits(nil).MaxMessageBytes; got != 5000 {
-		t.Errorf("a batch of %d bytes is taken where the store takes 5000", got)
+		t.Errorf("got MaxMessageBytes %d, want the store's limit 5000", got)
 	}
 }

@@ -9,12 +9,12 @@ const (
 	never    = "9223372036854775807"
 )
 
-// topicConfigs are a topic's configurations in name order. Sources: Kafka's TopicConfig and LogConfig; KIP-1030 for
+// topicConfigs lists the topic configs, sorted by name. Sources: Kafka's TopicConfig and LogConfig; KIP-1030 for
 // bounds.
 var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant structs
 	{
 		Name: "cleanup.policy", Type: event.ConfigTypeList, Default: "delete", Broker: "log.cleanup.policy",
-		Rule: oneOf("compact", "delete"), Only: []string{"delete"}, Reason: "logs are not compacted yet",
+		Rule: oneOf("compact", "delete"), Supported: []string{"delete"}, Reason: "logs are not compacted yet",
 		Doc: "What is done with old segments: deleted when retention says so, or compacted by key.",
 	},
 	{
@@ -27,8 +27,8 @@ var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant s
 	},
 	{
 		Name: "compression.type", Type: event.ConfigTypeString, Default: "producer", Broker: "compression.type",
-		Rule: oneOf("uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"),
-		Only: []string{"producer"}, Reason: "batches are kept as their producer compressed them",
+		Rule:      oneOf("uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"),
+		Supported: []string{"producer"}, Reason: "batches are kept as their producer compressed them",
 		Doc: "Codec of the topic's batches; producer keeps each batch as it came.",
 	},
 	{
@@ -57,7 +57,7 @@ var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant s
 	},
 	{
 		Name: "follower.replication.throttled.replicas", Type: event.ConfigTypeList,
-		Only: []string{""}, Reason: "all that have much to copy are: see follower.replication.throttled.rate of the brokers",
+		Supported: []string{""}, Reason: "all that have much to copy are: see follower.replication.throttled.rate of the brokers",
 		Doc: "Replicas whose catching up is throttled on the follower's side.",
 	},
 	{
@@ -66,7 +66,7 @@ var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant s
 	},
 	{
 		Name: "leader.replication.throttled.replicas", Type: event.ConfigTypeList,
-		Only: []string{""}, Reason: "replicas are throttled on the follower's side: see follower.replication.throttled.rate of the brokers",
+		Supported: []string{""}, Reason: "replicas are throttled on the follower's side: see follower.replication.throttled.rate of the brokers",
 		Doc: "Replicas whose catching up is throttled on the leader's side.",
 	},
 	{
@@ -123,17 +123,17 @@ var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant s
 	},
 	{
 		Name: "remote.log.copy.disable", Type: event.ConfigTypeBoolean, Default: "false",
-		Only: []string{"false"}, Reason: "there is no tiered storage yet",
+		Supported: []string{"false"}, Reason: "there is no tiered storage yet",
 		Doc: "Whether a tiered topic stops copying segments to remote storage.",
 	},
 	{
 		Name: "remote.log.delete.on.disable", Type: event.ConfigTypeBoolean, Default: "false",
-		Only: []string{"false"}, Reason: "there is no tiered storage yet",
+		Supported: []string{"false"}, Reason: "there is no tiered storage yet",
 		Doc: "Whether a topic's remote data goes when tiering is turned off.",
 	},
 	{
 		Name: "remote.storage.enable", Type: event.ConfigTypeBoolean, Default: "false",
-		Only: []string{"false"}, Reason: "there is no tiered storage yet",
+		Supported: []string{"false"}, Reason: "there is no tiered storage yet",
 		Doc: "Whether sealed segments are copied to remote storage.",
 	},
 	{
@@ -143,7 +143,7 @@ var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant s
 	},
 	{
 		Name: "retention.ms", Type: event.ConfigTypeLong, Default: weekMs, Broker: "log.retention.ms",
-		Rule: atLeast(-1), Coarse: []Coarse{{"log.retention.minutes", minuteMs}, {"log.retention.hours", hourMs}},
+		Rule: atLeast(-1), UnitSynonyms: []UnitSynonym{{"log.retention.minutes", minuteMs}, {"log.retention.hours", hourMs}},
 		Doc: "Milliseconds after its largest timestamp at which a segment goes; -1 for no limit.",
 	},
 	{
@@ -160,12 +160,12 @@ var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant s
 	},
 	{
 		Name: "segment.ms", Type: event.ConfigTypeLong, Default: weekMs, Broker: "log.roll.ms",
-		Rule: atLeast(1), Coarse: []Coarse{{"log.roll.hours", hourMs}},
+		Rule: atLeast(1), UnitSynonyms: []UnitSynonym{{"log.roll.hours", hourMs}},
 		Doc: "A segment is rolled before its records' timestamps span more than this, in milliseconds.",
 	},
 	{
 		Name: "unclean.leader.election.enable", Type: event.ConfigTypeBoolean, Default: "false",
-		Broker: "unclean.leader.election.enable", Only: []string{"false"},
+		Broker: "unclean.leader.election.enable", Supported: []string{"false"},
 		Reason: "a replica that may lack committed records is never elected on its own",
 		Doc:    "Whether a replica outside the in-sync set may lead as a last resort.",
 	},

@@ -6,7 +6,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// DescribeTopic lists a topic's configurations in name order: all of them, or those of keys. set are the topic's own.
+// DescribeTopic returns all topic configs, or those in keys, sorted by name. set holds the topic's overrides.
 func (s *Settings) DescribeTopic(set []event.ConfigEntry, keys []string, all bool) []event.Config {
 	var out []event.Config
 	for i := range topicConfigs {
@@ -27,7 +27,7 @@ func (s *Settings) DescribeTopic(set []event.ConfigEntry, keys []string, all boo
 	return out
 }
 
-// DescribeBroker lists the broker's configurations in name order: all of them, or those of keys.
+// DescribeBroker returns all broker configs, or those in keys, sorted by name.
 func (s *Settings) DescribeBroker(keys []string, all bool) []event.Config {
 	var out []event.Config
 	for i := range s.table {
@@ -45,11 +45,11 @@ func (s *Settings) DescribeBroker(keys []string, all bool) []event.Config {
 	return out
 }
 
-// DescribeAllBrokers lists what is set for all brokers at once, in name order: all of it, or those of keys.
+// DescribeAllBrokers returns all dynamic cluster-wide defaults, or those in keys, sorted by name.
 func (s *Settings) DescribeAllBrokers(keys []string, all bool) []event.Config {
 	var out []event.Config
 	for _, c := range s.cluster {
-		d := find(s.table, c.Key)
+		d := findConfig(s.table, c.Key)
 		if d == nil || !all && !slices.Contains(keys, c.Key) {
 			continue
 		}
@@ -61,7 +61,7 @@ func (s *Settings) DescribeAllBrokers(keys []string, all bool) []event.Config {
 	return out
 }
 
-// synonyms lists where the value of a broker's configuration could come from, the one that counts first.
+// synonyms lists the sources of a broker config's value, highest precedence first.
 func (s *Settings) synonyms(name string) []event.ConfigSynonym {
 	var out []event.ConfigSynonym
 	for _, l := range s.layers() {
@@ -70,9 +70,9 @@ func (s *Settings) synonyms(name string) []event.ConfigSynonym {
 		}
 	}
 	def := ""
-	if d := find(s.table, name); d != nil {
+	if d := findConfig(s.table, name); d != nil {
 		def = d.Default
-		for _, c := range d.Coarse {
+		for _, c := range d.UnitSynonyms {
 			if v, source := s.lookup(c.Name); source != event.SourceDefault {
 				out = append(out, event.ConfigSynonym{Key: c.Name, Value: v, Source: source})
 			}

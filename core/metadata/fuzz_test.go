@@ -8,7 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// someRecords is one record of each schema, in an order in which they fit.
+// someRecords returns a valid sequence of records that covers every schema.
 func someRecords() []Record {
 	p := partitionOf(topicA, 0)
 	p.Directories, p.ELR = []event.UUID{{3}}, []event.NodeID{}
@@ -24,7 +24,7 @@ func someRecords() []Record {
 	}
 }
 
-// FuzzRecord feeds one record of the metadata log.
+// FuzzRecord fuzzes the record decoder.
 func FuzzRecord(f *testing.F) {
 	for _, r := range someRecords() {
 		f.Add(Append(nil, r))
@@ -37,8 +37,8 @@ func FuzzRecord(f *testing.F) {
 	f.Fuzz(func(t *testing.T, p []byte) { record.Judge(t, p) })
 }
 
-// FuzzLog replays a whole metadata log, each record with its length before it, and asks the image everything that a broker
-// asks: a record fits or is refused, nothing that fits breaks a law, and all of it together makes a snapshot that can be read.
+// FuzzLog replays length-prefixed records and queries the image as a broker would. Accepted records must not violate
+// any invariant, and the final image must survive a snapshot round trip.
 func FuzzLog(f *testing.F) {
 	var whole []byte
 	for _, r := range someRecords() {

@@ -8,22 +8,21 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// Image is everything that the metadata log says up to one offset. It never changes (M-2): machines share it by
-// pointer.
+// Image is the cluster metadata as of one log offset. It is immutable (M-2) and safe to share.
 type Image struct {
-	cluster  event.UUID
-	offset   int64
-	epoch    int32
-	brokers  sorted[event.NodeID, *Broker]
-	topics   sorted[event.UUID, *Topic]
-	names    sorted[string, *Topic]
-	folded   sorted[string, string] // a topic's name by its folded one, for collisions
-	configs  sorted[resource, []event.ConfigEntry]
-	features sorted[string, int16]
-	nextPID  int64
+	cluster    event.UUID
+	offset     int64
+	epoch      int32
+	brokers    sorted[event.NodeID, *Broker]
+	topics     sorted[event.UUID, *Topic]
+	names      sorted[string, *Topic]
+	normalized sorted[string, string] // normalized name to topic name, for collision checks
+	configs    sorted[resource, []event.ConfigEntry]
+	features   sorted[string, int16]
+	nextPID    int64
 }
 
-// resource is what configurations belong to: a topic or a broker, by name.
+// resource identifies the topic or broker that a config belongs to.
 type resource struct {
 	kind int8
 	name string
@@ -36,7 +35,7 @@ func compareResources(a, b resource) int {
 // Broker is one registered broker.
 type Broker struct {
 	Node           event.NodeID
-	Epoch          int64 // of the registration: the offset of its record
+	Epoch          int64 // offset of the registration record
 	Incarnation    event.UUID
 	Endpoints      []event.Endpoint
 	Features       []event.Feature
@@ -53,46 +52,46 @@ type Topic struct {
 	partitions sorted[int32, *Partition]
 }
 
-// Partition is one partition's place and epochs.
+// Partition holds a partition's replicas, leader and epochs.
 type Partition struct {
 	Number      int32
 	Leader      event.NodeID // NoLeader for none
 	LeaderEpoch int32
-	// LeaderBrokerEpoch is the registration of the leader when LeaderEpoch was granted (REPL16); -1 without a leader.
+	// LeaderBrokerEpoch is the leader's broker epoch when LeaderEpoch was granted (REPL16), or -1 without a leader.
 	LeaderBrokerEpoch int64
 	PartitionEpoch    int32
 	Replicas          []event.NodeID // in order of preference
 	ISR               []event.NodeID
-	Adding            []event.NodeID // of Replicas, those that are not to be counted on yet: a reassignment brings them
-	Removing          []event.NodeID // of Replicas, those that leave when all others are in sync
+	Adding            []event.NodeID // replicas being added by a reassignment
+	Removing          []event.NodeID // replicas to remove when it completes
 	Directories       []event.UUID   // aligned with Replicas
-	ELR               []event.NodeID // may lead although they are not in sync: none of them is in ISR (KIP-966)
+	ELR               []event.NodeID // eligible leader replicas, disjoint from ISR (KIP-966)
 	LastELR           []event.NodeID
 	Recovering        bool // from an unclean election
 }
 
-// Reassigned reports whether the partition is on its way to other replicas.
+// IsReassigning reports whether a reassignment is in progress.
 func (p *Partition) Reassigned() bool { return len(p.Adding)+len(p.Removing) > 0 }
 
-// factor is how many replicas the partition has, without those that are on their way to it.
-func (p *Partition) factor() int { return len(p.Replicas) - len(p.Adding) }
+// replicationFactor returns the number of replicas, excluding those being added.
+func (p *Partition) replicationFactor() int { return len(p.Replicas) - len(p.Adding) }
 
-// New is the image before the first record.
+// New returns an empty image.
 func New(cluster event.UUID) *Image {
 	return &Image{
-		cluster:  cluster,
-		offset:   -1,
-		epoch:    -1,
-		brokers:  sorted[event.NodeID, *Broker]{cmp: cmp.Compare[event.NodeID]},
-		topics:   sorted[event.UUID, *Topic]{cmp: event.UUID.Compare},
-		names:    sorted[string, *Topic]{cmp: strings.Compare},
-		folded:   sorted[string, string]{cmp: strings.Compare},
-		configs:  sorted[resource, []event.ConfigEntry]{cmp: compareResources},
-		features: sorted[string, int16]{cmp: strings.Compare},
+		cluster:    cluster,
+		offset:     -1,
+		epoch:      -1,
+		brokers:    sorted[event.NodeID, *Broker]{cmp: cmp.Compare[event.NodeID]},
+		topics:     sorted[event.UUID, *Topic]{cmp: event.UUID.Compare},
+		names:      sorted[string, *Topic]{cmp: strings.Compare},
+		normalized: sorted[string, string]{cmp: strings.Compare},
+		configs:    sorted[resource, []event.ConfigEntry]{cmp: compareResources},
+		features:   sorted[string, int16]{cmp: strings.Compare},
 	}
 }
 
-// ClusterID is the cluster's identity as clients see it: Kafka's form of a UUID.
+// ClusterID returns the cluster ID in Kafka's base64 form.
 func (im *Image) ClusterID() string { return IDString(im.cluster) }
 
 // Offset is the offset of the last record in the image, -1 before the first.
@@ -101,10 +100,10 @@ func (im *Image) Offset() int64 { return im.offset }
 // Epoch is the epoch of the metadata leader that wrote the last record, -1 before the first.
 func (im *Image) Epoch() int32 { return im.epoch }
 
-// NextProducerID is the first producer id that was never given out.
+// NextProducerID returns the first unallocated producer ID.
 func (im *Image) NextProducerID() int64 { return im.nextPID }
 
-// Broker looks a registered broker up; nil for none.
+// Broker returns the registered broker with the given ID, or nil.
 func (im *Image) Broker(id event.NodeID) *Broker {
 	b, _ := im.brokers.get(id)
 	return b
@@ -116,21 +115,21 @@ func (im *Image) Brokers() iter.Seq[*Broker] { return im.brokers.all() }
 // BrokerCount counts the registered brokers.
 func (im *Image) BrokerCount() int { return im.brokers.count }
 
-// Topic looks a topic up by id; nil for none.
+// Topic returns the topic with the given ID, or nil.
 func (im *Image) Topic(id event.UUID) *Topic {
 	t, _ := im.topics.get(id)
 	return t
 }
 
-// TopicNamed looks a topic up by name; nil for none.
+// TopicNamed returns the topic with the given name, or nil.
 func (im *Image) TopicNamed(name string) *Topic {
 	t, _ := im.names.get(name)
 	return t
 }
 
-// Colliding is a topic whose name differs from name only in '.' and '_', which metrics cannot tell apart; "" for none.
+// Colliding returns a topic name that differs from name only in '.' versus '_', or "". Such names collide in metrics.
 func (im *Image) Colliding(name string) string {
-	other, _ := im.folded.get(folded(name))
+	other, _ := im.normalized.get(normalizeName(name))
 	if other == name {
 		return ""
 	}
@@ -143,7 +142,7 @@ func (im *Image) Topics() iter.Seq[*Topic] { return im.names.all() }
 // TopicCount counts the topics.
 func (im *Image) TopicCount() int { return im.topics.count }
 
-// Partition looks one partition up; nil for none.
+// Partition returns tp's topic and partition. Each is nil if it does not exist.
 func (im *Image) Partition(tp event.TP) (*Topic, *Partition) {
 	t := im.Topic(tp.Topic)
 	if t == nil {
@@ -152,7 +151,7 @@ func (im *Image) Partition(tp event.TP) (*Topic, *Partition) {
 	return t, t.Partition(tp.Partition)
 }
 
-// Configs are the values set for a resource, in key order. The slice is shared: read only.
+// Configs returns a resource's overrides, sorted by key. The caller must not modify the slice.
 func (im *Image) Configs(kind int8, name string) []event.ConfigEntry {
 	c, _ := im.configs.get(resource{kind, name})
 	return c
@@ -164,7 +163,7 @@ func (im *Image) FeatureLevel(name string) int16 {
 	return l
 }
 
-// Partition looks a partition up by number; nil for none.
+// Partition returns partition n, or nil.
 func (t *Topic) Partition(n int32) *Partition {
 	p, _ := t.partitions.get(n)
 	return p

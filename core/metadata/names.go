@@ -10,7 +10,7 @@ import (
 // MaxTopicName is the largest length of a topic name, in bytes.
 const MaxTopicName = 249
 
-// LogName is the topic name of the metadata log: Kafka's.
+// LogName is the topic name of the metadata log, as in Kafka.
 const LogName = "__cluster_metadata"
 
 // LogTP is the partition that holds the metadata log, under the topic id that Kafka gives it.
@@ -19,7 +19,7 @@ func LogTP() event.TP { return event.TP{Topic: event.UUID{15: 1}} }
 // ReservedID reports whether id must never be given to a topic: the zero id, and the metadata log's.
 func ReservedID(id event.UUID) bool { return id.IsZero() || id == LogTP().Topic }
 
-// BadTopicName says why name cannot be a topic's, or "" if it can: Kafka's rules.
+// BadTopicName returns why name is invalid under Kafka's rules, or "" if it is valid.
 func BadTopicName(name string) string {
 	switch {
 	case name == "":
@@ -45,20 +45,20 @@ func topicByte(c byte) bool {
 	return c == '.' || c == '_' || c == '-'
 }
 
-// InternalTopic reports whether name is one that the broker keeps for itself.
+// InternalTopic reports whether name is one of Kafka's internal topics.
 func InternalTopic(name string) bool {
 	return name == "__consumer_offsets" || name == "__transaction_state" || name == LogName
 }
 
-// folded is the name as metrics spell it: '.' and '_' are alike there.
-func folded(name string) string { return strings.ReplaceAll(name, ".", "_") }
+// normalizeName replaces '.' with '_', as metric names do.
+func normalizeName(name string) string { return strings.ReplaceAll(name, ".", "_") }
 
 // IDString renders an id as Kafka's tools do: 22 characters of URL-safe base64 without padding.
 func IDString(id event.UUID) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
 
-// ShardOf is the shard that holds tp on a broker with the given number of shards, which every broker of the cluster computes
-// alike: a hash of the topic's id (FNV-1a) says where its partitions begin, and they go round from there. So every topic is
-// spread as evenly as its partitions allow, and many small topics are too.
+// ShardOf returns the shard that owns tp on a broker with the given shard count. All brokers must compute the same
+// result. Partitions are assigned round-robin, starting at the FNV-1a hash of the topic ID, which balances both large
+// topics and many small ones.
 func ShardOf(tp event.TP, shards int) uint8 {
 	h := uint64(14695981039346656037)
 	for _, c := range tp.Topic {

@@ -28,22 +28,22 @@ func TestIDString_IsKafkasForm(t *testing.T) {
 		{0: 0xfb, 1: 0xff, 2: 0xbf}: "-_-_AAAAAAAAAAAAAAAAAA",
 	} {
 		if got := IDString(id); got != want {
-			t.Errorf("%s is shown as %s, want %s", id, got, want)
+			t.Errorf("IDString(%s) = %s, want %s", id, got, want)
 		}
 	}
 }
 
 func TestShardOf_SpreadsPartitions(t *testing.T) {
 	for topic := range byte(50) {
-		var of [4]int // of one topic with ten partitions: two or three each
+		var of [4]int // partitions per shard
 		for p := range int32(10) {
 			of[ShardOf(event.TP{Topic: event.UUID{topic, 2, 3}, Partition: p}, 4)]++
 		}
 		if least, most := slices.Min(of[:]), slices.Max(of[:]); least < 2 || most > 3 {
-			t.Errorf("topic %d has %v of its ten partitions on the shards", topic, of)
+			t.Errorf("topic %d: got %v partitions per shard, want 2 or 3 each", topic, of)
 		}
 	}
-	var first [4]int // of many topics with one partition
+	var first [4]int // single-partition topics per shard
 	for i := range 4000 {
 		first[ShardOf(event.TP{Topic: event.UUID{byte(i), byte(i >> 8), 9}}, 4)]++
 	}
@@ -52,14 +52,14 @@ func TestShardOf_SpreadsPartitions(t *testing.T) {
 			t.Errorf("shard %d holds %d of 4000 topics", s, n)
 		}
 	}
-	// The hash is part of what brokers agree on, and of where a directory has its partitions: it must never change.
+	// The hash must never change: inter-broker routing and the on-disk layout depend on it.
 	for _, at := range []struct {
 		partition int32
 		shards    int
 		want      uint8
 	}{{0, 256, 58}, {7, 256, 65}, {300, 256, 102}, {7, 3, 1}} {
 		if got := ShardOf(event.TP{Topic: event.UUID{1, 2, 3}, Partition: at.partition}, at.shards); got != at.want {
-			t.Errorf("the hash has changed: partition %d of %d shards is at %d", at.partition, at.shards, got)
+			t.Errorf("the hash changed: partition %d with %d shards maps to shard %d", at.partition, at.shards, got)
 		}
 	}
 }

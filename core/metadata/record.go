@@ -2,12 +2,12 @@ package metadata
 
 import "github.com/highwater-log/highwater/core/event"
 
-// Record is one line of the metadata log: a pointer to one of the structs in this file, with Kafka's fields under
-// Kafka's API key. Sources: Kafka's metadata record schemas; KIP-500, KIP-631, KIP-858, KIP-966.
+// Record is a metadata log record: a pointer to one of the structs in this file, which use Kafka's fields and API
+// keys. Sources: Kafka's metadata record schemas; KIP-500, KIP-631, KIP-858, KIP-966.
 type Record interface {
-	// apiKey is Kafka's number of the schema.
+	// apiKey returns Kafka's ID for the schema.
 	apiKey() int16
-	// version is the lowest schema version that can hold the record: what Append writes.
+	// version returns the lowest schema version that can represent the record, which Append uses.
 	version() int16
 }
 
@@ -26,8 +26,8 @@ const (
 	keyNoOp                     = 20
 )
 
-// VersionFeature is the feature whose level says which records there may be, between MinVersion and MaxVersion in this version: Kafka's 3.9-IV0.
-// Records are written as that level has them, whichever is finalized; so there is no lower one.
+// VersionFeature is the feature whose level determines the record formats. This release supports MinVersion to
+// MaxVersion (Kafka's 3.9-IV0). Records are always written in that format, so no lower level is supported.
 const (
 	VersionFeature       = "metadata.version"
 	MinVersion     int16 = 21
@@ -41,18 +41,18 @@ const (
 	LeaderUnchanged event.NodeID = -2
 )
 
-// RegisterBrokerRecord says that an incarnation of a broker registered.
+// RegisterBrokerRecord registers a broker incarnation.
 type RegisterBrokerRecord struct {
-	Broker         event.NodeID
-	MigratingZK    bool // of Kafka's past; kept so that the schema round-trips
-	Incarnation    event.UUID
-	Epoch          int64 // the broker epoch: the offset of this record
-	Endpoints      []event.Endpoint
-	Features       []event.Feature
-	Rack           string // "" for none
-	Fenced         bool
-	ControlledStop bool
-	Directories    []event.UUID
+	Broker               event.NodeID
+	MigratingZK          bool // unused; kept so that the schema round-trips
+	Incarnation          event.UUID
+	Epoch                int64 // the broker epoch: the offset of this record
+	Endpoints            []event.Endpoint
+	Features             []event.Feature
+	Rack                 string // "" for none
+	Fenced               bool
+	InControlledShutdown bool
+	Directories          []event.UUID
 }
 
 // UnregisterBrokerRecord removes a broker.
@@ -61,13 +61,13 @@ type UnregisterBrokerRecord struct {
 	Epoch  int64
 }
 
-// TopicRecord makes a topic, without partitions yet.
+// TopicRecord creates a topic with no partitions.
 type TopicRecord struct {
 	Name string
 	ID   event.UUID
 }
 
-// PartitionRecord makes one partition of a topic.
+// PartitionRecord creates a partition.
 type PartitionRecord struct {
 	Partition      int32
 	Topic          event.UUID
@@ -82,13 +82,13 @@ type PartitionRecord struct {
 	Directories    []event.UUID   // aligned with Replicas
 	ELR            []event.NodeID // nil for none known
 	LastELR        []event.NodeID // nil for none known
-	// LeaderBrokerEpoch is the registration to which LeaderEpoch was granted, where that is not the leader's last one: only a snapshot that was taken
-	// while the broker registered anew has such. 0 for the last one.
+	// LeaderBrokerEpoch is the broker epoch that LeaderEpoch was granted to, or 0 for the leader's current one. It is
+	// only set in snapshots taken while the leader was re-registering.
 	LeaderBrokerEpoch int64
 }
 
-// PartitionChangeRecord changes a partition. Nil slices, LeaderUnchanged and RecoveringUnchanged leave things alone.
-// The partition epoch goes up by one; naming a leader, even the same one, also raises the leader epoch by one.
+// PartitionChangeRecord updates a partition. Nil slices, LeaderUnchanged and RecoveringUnchanged keep the current
+// values. It increments the partition epoch and, if Leader is set (even to the same broker), the leader epoch.
 type PartitionChangeRecord struct {
 	Partition   int32
 	Topic       event.UUID
@@ -103,7 +103,7 @@ type PartitionChangeRecord struct {
 	LastELR     []event.NodeID
 }
 
-// RecoveringUnchanged is the Recovering of a PartitionChangeRecord that leaves it alone.
+// RecoveringUnchanged is the PartitionChangeRecord.Recovering value that keeps the current state.
 const RecoveringUnchanged int8 = -1
 
 // RemoveTopicRecord removes a topic with its partitions and its configurations.
@@ -124,20 +124,20 @@ type FeatureLevelRecord struct {
 	Level int16
 }
 
-// ProducerIDsRecord says that every producer id below Next may have been given out, the last block to Broker.
+// ProducerIDsRecord allocates the block of producer IDs that ends before Next to Broker.
 type ProducerIDsRecord struct {
 	Broker event.NodeID
 	Epoch  int64
 	Next   int64
 }
 
-// BrokerRegistrationChangeRecord changes a registration: -1 takes a state back, 0 leaves it, 1 sets it.
+// BrokerRegistrationChangeRecord updates a registration. For each flag, -1 clears it, 0 keeps it, and 1 sets it.
 type BrokerRegistrationChangeRecord struct {
-	Broker         event.NodeID
-	Epoch          int64
-	Fenced         int8
-	ControlledStop int8
-	Directories    []event.UUID // nil leaves them
+	Broker               event.NodeID
+	Epoch                int64
+	Fenced               int8
+	InControlledShutdown int8
+	Directories          []event.UUID // nil means unchanged
 }
 
 // NoOpRecord changes nothing but the image's offset.
@@ -164,7 +164,7 @@ func (*FeatureLevelRecord) version() int16     { return 0 }
 func (*ProducerIDsRecord) version() int16      { return 0 }
 func (*NoOpRecord) version() int16             { return 0 }
 
-// version 1 brought directories, version 2 eligible leader replicas.
+// version 1 added directories, and version 2 the ELR.
 func (r *PartitionRecord) version() int16 {
 	if r.ELR != nil || r.LastELR != nil {
 		return 2
@@ -172,7 +172,7 @@ func (r *PartitionRecord) version() int16 {
 	return 1
 }
 
-// version 1 brought directories, version 2 eligible leader replicas.
+// version 1 added directories, and version 2 the ELR.
 func (r *PartitionChangeRecord) version() int16 {
 	if r.ELR != nil || r.LastELR != nil {
 		return 2
@@ -183,12 +183,12 @@ func (r *PartitionChangeRecord) version() int16 {
 	return 0
 }
 
-// version 1 brought the controlled stop, version 2 directories.
+// version 1 added controlled shutdown, and version 2 directories.
 func (r *BrokerRegistrationChangeRecord) version() int16 {
 	if r.Directories != nil {
 		return 2
 	}
-	if r.ControlledStop != 0 {
+	if r.InControlledShutdown != 0 {
 		return 1
 	}
 	return 0

@@ -9,17 +9,16 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// Settings are a broker's configurations: as it was started with them, and, where they come from At, as they were
-// changed since. Immutable.
+// Settings is an immutable view of a broker's static configs and, if returned by At, its dynamic configs.
 type Settings struct {
 	table    []ConfigDef // every broker configuration, in name order
 	set      []event.ConfigEntry
 	maxBatch int64 // bytes; 0 for no limit
-	// broker and cluster are what the metadata log sets for this broker and for all of them, in key order.
+	// broker and cluster are the dynamic per-broker and cluster-wide configs, sorted by key.
 	broker, cluster []event.ConfigEntry
 }
 
-// At is s with what im sets while brokers run, as node has it.
+// At returns s combined with the dynamic configs that im holds for node.
 func (s *Settings) At(im *Image, node event.NodeID) *Settings {
 	broker := im.Configs(event.ResourceBroker, strconv.FormatInt(int64(node), 10))
 	cluster := im.Configs(event.ResourceBroker, "")
@@ -31,8 +30,8 @@ func (s *Settings) At(im *Image, node event.NodeID) *Settings {
 	return &at
 }
 
-// NewSettings checks the broker's configurations given (Kafka's names, in any order) and adds defaults for the rest.
-// maxBatch is the largest record batch in bytes that the broker's store can take, which bounds max.message.bytes.
+// NewSettings validates static broker configs, given by their Kafka names in any order. maxBatch is the largest
+// record batch that the store can write, in bytes, and bounds max.message.bytes.
 func NewSettings(set []event.ConfigEntry, maxBatch int64) (*Settings, error) {
 	s := &Settings{table: brokerTable(), maxBatch: maxBatch}
 	s.set = slices.SortedFunc(slices.Values(set), func(a, b event.ConfigEntry) int {
@@ -40,9 +39,9 @@ func NewSettings(set []event.ConfigEntry, maxBatch int64) (*Settings, error) {
 			b.Key)
 	})
 	for i, c := range s.set {
-		d := find(s.table, c.Key)
+		d := findConfig(s.table, c.Key)
 		if d == nil {
-			return nil, fmt.Errorf("%s", unknown(s.table, "broker", c.Key))
+			return nil, fmt.Errorf("%s", unknownConfigMessage(s.table, "broker", c.Key))
 		}
 		if i > 0 && s.set[i-1].Key == c.Key {
 			return nil, fmt.Errorf("configuration %s is given twice", c.Key)
@@ -50,25 +49,24 @@ func NewSettings(set []event.ConfigEntry, maxBatch int64) (*Settings, error) {
 		if reason := d.Check(c.Value); reason != "" {
 			return nil, fmt.Errorf("%s", reason)
 		}
-		if reason := s.tooLarge(c); c.Key == "message.max.bytes" && reason != "" {
+		if reason := s.checkBatchLimit(c); c.Key == "message.max.bytes" && reason != "" {
 			return nil, fmt.Errorf("%s", reason)
 		}
 	}
 	return s, nil
 }
 
-// tooLarge says why the size of a batch that c allows cannot be written, "" if it can. What was asked for and is not kept is
-// refused; only a default gives way to what the store can take.
-func (s *Settings) tooLarge(c event.ConfigEntry) string {
-	n, _ := strconv.ParseInt(c.Value, 10, 64) // it was checked
+// checkBatchLimit returns an error message if c's value exceeds the store's batch limit. Explicit values are
+// rejected; only the default is silently capped.
+func (s *Settings) checkBatchLimit(c event.ConfigEntry) string {
+	n, _ := strconv.ParseInt(c.Value, 10, 64) // already validated
 	if s.maxBatch == 0 || n <= s.maxBatch {
 		return ""
 	}
 	return fmt.Sprintf("%s=%d is more than this broker can write at once, %d bytes.", c.Key, n, s.maxBatch)
 }
 
-// brokerTable is every configuration of a broker, in name order: its own, which are set at start only, and those that
-// give topics their defaults, which may be changed while it runs.
+// brokerTable returns all broker configs, sorted by name: the static ones and the dynamic topic defaults.
 func brokerTable() []ConfigDef {
 	table := slices.Clone(brokerConfigs)
 	for i := range table {
@@ -81,7 +79,7 @@ func brokerTable() []ConfigDef {
 		d.Doc = "Default for topics: " + d.Doc
 		d.Name, d.Broker = d.Broker, ""
 		table = append(table, d)
-		for _, c := range d.Coarse {
+		for _, c := range d.UnitSynonyms {
 			table = append(table, c.def(&d))
 		}
 	}
@@ -89,8 +87,8 @@ func brokerTable() []ConfigDef {
 	return table
 }
 
-// def is the definition of c, which is fine in a larger unit.
-func (c *Coarse) def(fine *ConfigDef) ConfigDef {
+// def derives c's definition from that of its millisecond equivalent, fine.
+func (c *UnitSynonym) def(fine *ConfigDef) ConfigDef {
 	n, _ := strconv.ParseInt(fine.Default, 10, 64)
 	return ConfigDef{
 		Name: c.Name, Type: event.ConfigTypeInt, Default: strconv.FormatInt(n/c.Unit, 10), Rule: between(fine.Rule.Min, maxInt32),
@@ -98,15 +96,15 @@ func (c *Coarse) def(fine *ConfigDef) ConfigDef {
 	}
 }
 
-// value is what the broker's configuration comes to, in whichever unit it was set, and where that comes from.
+// value returns a broker config's effective value and source, converting from a unit synonym if necessary.
 func (s *Settings) value(name string) (value string, source int8) {
 	if value, source = s.lookup(name); source != event.SourceDefault {
 		return value, source
 	}
-	if d := find(s.table, name); d != nil {
-		for _, c := range d.Coarse {
+	if d := findConfig(s.table, name); d != nil {
+		for _, c := range d.UnitSynonyms {
 			if v, source := s.lookup(c.Name); source != event.SourceDefault {
-				n, _ := strconv.ParseInt(v, 10, 64) // it was checked, and fits 32 bits
+				n, _ := strconv.ParseInt(v, 10, 64) // already validated as 32 bits
 				return strconv.FormatInt(max(n*c.Unit, -1), 10), source
 			}
 		}
@@ -114,33 +112,33 @@ func (s *Settings) value(name string) (value string, source int8) {
 	return value, event.SourceDefault
 }
 
-// layer is one place where a broker's configuration may be set.
+// layer is one source of broker configs.
 type layer struct {
 	source int8
 	set    []event.ConfigEntry
 }
 
-// layers are the places where a broker's configuration may be set, the one that counts first.
+// layers returns the sources, highest precedence first.
 func (s *Settings) layers() [3]layer {
 	return [3]layer{
 		{event.SourceBroker, s.broker}, {event.SourceAllBrokers, s.cluster}, {event.SourceStaticBroker, s.set},
 	}
 }
 
-// lookup gives the value of a broker's configuration and where it comes from: event.SourceDefault if nobody set it.
+// lookup returns a broker config's value and source, which is event.SourceDefault if it is not set.
 func (s *Settings) lookup(name string) (value string, source int8) {
 	for _, l := range s.layers() {
 		if value, found := valueOf(l.set, name); found {
 			return value, l.source
 		}
 	}
-	if d := find(s.table, name); d != nil {
+	if d := findConfig(s.table, name); d != nil {
 		return d.Default, event.SourceDefault
 	}
 	return "", event.SourceDefault
 }
 
-// valueOf finds a key among entries in key order.
+// valueOf looks up name in entries sorted by key.
 func valueOf(set []event.ConfigEntry, name string) (value string, found bool) {
 	i, found := slices.BinarySearchFunc(set, name, func(c event.ConfigEntry, k string) int {
 		return strings.Compare(c.Key, k)
@@ -151,25 +149,25 @@ func valueOf(set []event.ConfigEntry, name string) (value string, found bool) {
 	return set[i].Value, true
 }
 
-// String is the value of a broker's configuration: as set at start, or its default.
+// String returns a broker config's value, or its default.
 func (s *Settings) String(name string) string {
 	v, _ := s.lookup(name)
 	return v
 }
 
-// Int64 is the value of a numeric configuration of the broker.
+// Int64 returns the value of a numeric broker config.
 func (s *Settings) Int64(name string) int64 {
 	n, _ := strconv.ParseInt(s.String(name), 10, 64)
 	return n
 }
 
-// Int32 is the value of a numeric configuration of the broker that fits 32 bits.
+// Int32 returns the value of a 32-bit numeric broker config.
 func (s *Settings) Int32(name string) int32 { return int32(s.Int64(name)) }
 
-// Bool is the value of a configuration of the broker that is true or false.
+// Bool returns the value of a boolean broker config.
 func (s *Settings) Bool(name string) bool { return s.String(name) == "true" }
 
-// topicValue is the value of a topic's configuration d, and where it comes from.
+// topicValue returns the effective value and source of topic config d.
 func (s *Settings) topicValue(d *ConfigDef, set []event.ConfigEntry) (value string, source int8) {
 	if v, found := valueOf(set, d.Name); found {
 		return v, event.SourceTopic
@@ -182,15 +180,15 @@ func (s *Settings) topicValue(d *ConfigDef, set []event.ConfigEntry) (value stri
 	return d.Default, event.SourceDefault
 }
 
-// Limits are what a shard must know of a topic's configurations.
+// Limits returns the effective configs that a shard enforces for a topic with the overrides in set.
 func (s *Settings) Limits(set []event.ConfigEntry) event.TopicLimits {
 	number := func(name string) int64 {
-		v, _ := s.topicValue(find(topicConfigs, name), set)
+		v, _ := s.topicValue(findConfig(topicConfigs, name), set)
 		n, _ := strconv.ParseInt(v, 10, 64)
 		return n
 	}
 	text := func(name string) string {
-		v, _ := s.topicValue(find(topicConfigs, name), set)
+		v, _ := s.topicValue(findConfig(topicConfigs, name), set)
 		return v
 	}
 	limit := number("max.message.bytes")

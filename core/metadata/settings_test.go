@@ -9,7 +9,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// configured is an image with what records set, and a topic "t" of two partitions.
+// configured returns an image with a two-partition topic "t" and the given configs.
 func configured(t *testing.T, records ...*ConfigRecord) *Image {
 	t.Helper()
 	e := New(event.UUID{1}).Edit()
@@ -29,8 +29,8 @@ func configured(t *testing.T, records ...*ConfigRecord) *Image {
 	return e.Image()
 }
 
-// The nearest place counts, and synonyms name all of them in Kafka's order.
-func TestSettingsAt_LayersCountInOrder(t *testing.T) {
+// The most specific source wins, and synonyms list all sources in Kafka's order.
+func TestSettingsAt_Precedence(t *testing.T) {
 	base := settings(t, event.ConfigEntry{Key: "message.max.bytes", Value: "4000"})
 	const key, broker = "max.message.bytes", "message.max.bytes"
 	layers := []*ConfigRecord{
@@ -50,25 +50,25 @@ func TestSettingsAt_LayersCountInOrder(t *testing.T) {
 		s := base.At(im, 1)
 		own := im.Configs(event.ResourceTopic, "t")
 		c := s.DescribeTopic(own, []string{key}, false)[0]
-		var said []string
+		var synonyms []string
 		for _, from := range c.Synonyms {
-			said = append(said, fmt.Sprintf("%s=%s (%d)", from.Key, from.Value, from.Source))
+			synonyms = append(synonyms, fmt.Sprintf("%s=%s (%d)", from.Key, from.Value, from.Source))
 		}
-		if got := strings.Join(said, ", "); got != want[n] {
+		if got := strings.Join(synonyms, ", "); got != want[n] {
 			t.Errorf("%d layers: %s\nwant %s", n, got, want[n])
 		}
 		if c.Value != c.Synonyms[0].Value || c.Source != c.Synonyms[0].Source {
 			t.Errorf("%d layers: %s from %d, the first synonym is %+v", n, c.Value, c.Source, c.Synonyms[0])
 		}
 		if got := s.Limits(own).MaxMessageBytes; fmt.Sprint(got) != c.Value {
-			t.Errorf("%d layers: a limit of %d, %s is told", n, got, c.Value)
+			t.Errorf("%d layers: enforced limit %d differs from described value %s", n, got, c.Value)
 		}
 		b := s.DescribeBroker([]string{broker}, false)[0]
 		if b.ReadOnly || n < 3 && (b.Value != c.Value || b.Source != c.Source) {
 			t.Errorf("%d layers: broker %+v", n, b)
 		}
 		if other := base.At(im, 2).DescribeBroker([]string{broker}, false)[0]; n == 3 && other.Value != "3000" {
-			t.Errorf("broker 2 has %s", other.Value)
+			t.Errorf("broker 2: got %s, want 3000", other.Value)
 		}
 		all := s.DescribeAllBrokers(nil, true)
 		if len(all) != min(n, 1) || n > 0 && (all[0].Value != "3000" || all[0].Source != event.SourceAllBrokers) {
@@ -76,11 +76,11 @@ func TestSettingsAt_LayersCountInOrder(t *testing.T) {
 		}
 	}
 	if base.Limits(nil).MaxMessageBytes != 4000 {
-		t.Error("At changed what it was called on")
+		t.Error("At modified its receiver")
 	}
 }
 
-// A broker's own configurations are set at start, those that give topics their defaults are not.
+// Broker-only configs are static, and topic defaults are dynamic.
 func TestCheckBrokerConfig_FollowsTheTables(t *testing.T) {
 	s := settings(t)
 	for _, d := range brokerTable() {

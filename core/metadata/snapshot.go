@@ -6,18 +6,18 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// Place is how far an image has been written down as records; the zero value is its beginning.
+// SnapshotCursor is a position in the sequence returned by Image.Records. The zero value is the start.
 type Place struct {
-	part      int   // of the image, in the order of write
-	item      entry // of the part
-	partition entry // of the item, if it is a topic whose own record was given
+	part      int   // partFeatures to partPIDs
+	item      entry // position within the part
+	partition entry // position within a topic, once its TopicRecord was returned
 	inside    bool
 }
 
-// entry is a place in a sorted map.
+// entry is a position in a sorted map.
 type entry struct{ leaf, at int }
 
-// entry gives what is at a place, and the place behind it; not ok behind the last one.
+// entry returns the key and value at e, and the next position. ok is false at the end.
 func (s *sorted[K, V]) entry(e entry) (k K, v V, next entry, ok bool) {
 	if e.leaf == len(s.spine) {
 		return k, v, e, false
@@ -29,21 +29,22 @@ func (s *sorted[K, V]) entry(e entry) (k K, v V, next entry, ok bool) {
 	return l.keys[e.at], l.vals[e.at], next, true
 }
 
-// Records writes the image down as records that make it anew on an empty one (Edit.Lay): n of them, or what is left, from a place on. The next
-// call goes on at next. As the image never changes, the parts belong together however much time lies between them.
+// Records returns about n snapshot records starting at from, and the cursor for the next call; it returns none at the
+// end. Applying all of them to an empty image with Edit.ApplySnapshotRecord rebuilds im. The image is immutable, so
+// the calls may be spread over time.
 func (im *Image) Records(from Place, n int) (records []Record, next Place) {
 	for next = from; len(records) < n && next.part <= partPIDs; {
-		r, behind, ok := im.write(next)
+		r, after, ok := im.recordsAt(next)
 		if !ok {
 			next = Place{part: next.part + 1}
 			continue
 		}
-		records, next = append(records, r...), behind
+		records, next = append(records, r...), after
 	}
 	return records, next
 }
 
-// The parts of an image, in the order in which they are written: what others refer to comes first.
+// The parts of a snapshot, ordered so that records only refer to earlier ones.
 const (
 	partFeatures = iota
 	partBrokers
@@ -52,23 +53,23 @@ const (
 	partPIDs
 )
 
-// write gives the records of one thing.
-func (im *Image) write(at Place) (records []Record, next Place, ok bool) {
+// recordsAt returns the records of the item at the cursor. ok is false at the end of the part.
+func (im *Image) recordsAt(at Place) (records []Record, next Place, ok bool) {
 	next = at
 	switch at.part {
 	case partFeatures:
-		name, level, behind, ok := im.features.entry(at.item)
-		next.item = behind
+		name, level, after, ok := im.features.entry(at.item)
+		next.item = after
 		return []Record{&FeatureLevelRecord{Name: name, Level: level}}, next, ok
 	case partBrokers:
-		_, b, behind, ok := im.brokers.entry(at.item)
-		next.item = behind
+		_, b, after, ok := im.brokers.entry(at.item)
+		next.item = after
 		if !ok {
 			return nil, next, false
 		}
 		return []Record{b.record()}, next, true
 	case partTopics:
-		_, t, behind, ok := im.topics.entry(at.item)
+		_, t, after, ok := im.topics.entry(at.item)
 		switch {
 		case !ok:
 			return nil, next, false
@@ -78,13 +79,13 @@ func (im *Image) write(at Place) (records []Record, next Place, ok bool) {
 		}
 		_, p, more, ok := t.partitions.entry(at.partition)
 		if !ok {
-			return nil, Place{part: at.part, item: behind}, true
+			return nil, Place{part: at.part, item: after}, true
 		}
 		next.partition = more
 		return []Record{im.partitionRecord(t, p)}, next, true
 	case partConfigs:
-		of, entries, behind, ok := im.configs.entry(at.item)
-		next.item = behind
+		of, entries, after, ok := im.configs.entry(at.item)
+		next.item = after
 		for _, e := range entries {
 			records = append(records, &ConfigRecord{Type: of.kind, Name: of.name, Key: e.Key, Value: e.Value})
 		}
@@ -97,7 +98,7 @@ func (im *Image) write(at Place) (records []Record, next Place, ok bool) {
 func (b *Broker) record() Record {
 	return &RegisterBrokerRecord{
 		Broker: b.Node, Epoch: b.Epoch, Incarnation: b.Incarnation, Endpoints: b.Endpoints, Features: b.Features, Rack: b.Rack,
-		Fenced: b.Fenced, ControlledStop: b.ControlledStop, Directories: b.Directories,
+		Fenced: b.Fenced, InControlledShutdown: b.ControlledStop, Directories: b.Directories,
 	}
 }
 
@@ -115,10 +116,11 @@ func (im *Image) partitionRecord(t *Topic, p *Partition) Record {
 	return r
 }
 
-// Lay lays a record of a snapshot over the image: it has no offset of its own. Advance says at the end how far the snapshot reaches.
+// ApplySnapshotRecord applies a record without moving the offset. After the last one, call Advance with the last
+// offset that the snapshot covers.
 func (e *Edit) Lay(r Record) error {
 	if err := e.apply(r); err != nil {
-		return fmt.Errorf("record of a snapshot does not fit: %w", err)
+		return fmt.Errorf("cannot apply snapshot record: %w", err)
 	}
 	return nil
 }

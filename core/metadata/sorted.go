@@ -9,8 +9,8 @@ import (
 // leafMax is the number of entries at which a leaf is split.
 const leafMax = 64
 
-// token marks the leaves and spines that one edit made, and so may change in place. It has a size, so that two tokens
-// never share an address.
+// token identifies the edit that created a leaf or spine and may modify it in place. Its size is nonzero so that
+// tokens have distinct addresses.
 type token struct{ _ byte }
 
 // sorted is a map in key order whose copies are cheap: a spine of leaves, shared between images. An edit copies the
@@ -32,7 +32,7 @@ type leaf[K, V any] struct {
 	vals  []V
 }
 
-// find gives the leaf that holds k, or would, and k's place in it.
+// find returns the index of the leaf for k, and k's position or insertion point in it.
 func (s *sorted[K, V]) find(k K) (at, i int, found bool) {
 	at = sort.Search(len(s.spine), func(i int) bool { return s.cmp(s.spine[i].keys[0], k) > 0 }) - 1
 	if at < 0 {
@@ -42,7 +42,6 @@ func (s *sorted[K, V]) find(k K) (at, i int, found bool) {
 	return at, i, found
 }
 
-// get looks k up.
 func (s *sorted[K, V]) get(k K) (v V, ok bool) {
 	at, i, found := s.find(k)
 	if !found {
@@ -64,8 +63,8 @@ func (s *sorted[K, V]) all() iter.Seq[V] {
 	}
 }
 
-// from is the place of k, or of what follows where it is not there.
-func (s *sorted[K, V]) from(k K) entry {
+// seek returns the position of the first key >= k.
+func (s *sorted[K, V]) seek(k K) entry {
 	at, i, _ := s.find(k)
 	if at < len(s.spine) && i == len(s.spine[at].keys) {
 		return entry{at + 1, 0}
@@ -73,8 +72,8 @@ func (s *sorted[K, V]) from(k K) entry {
 	return entry{at, i}
 }
 
-// own makes the spine and the leaf at place at changeable by the edit t.
-func (s *sorted[K, V]) own(t *token, at int) *leaf[K, V] {
+// mutableLeaf returns leaf at, first copying it and the spine unless edit t already owns them.
+func (s *sorted[K, V]) mutableLeaf(t *token, at int) *leaf[K, V] {
 	if s.owner != t {
 		s.spine, s.owner = slices.Clone(s.spine), t
 	}
@@ -94,7 +93,7 @@ func (s *sorted[K, V]) put(t *token, k K, v V) {
 		return
 	}
 	at, i, found := s.find(k)
-	l := s.own(t, at)
+	l := s.mutableLeaf(t, at)
 	if found {
 		l.vals[i] = v
 		return
@@ -105,7 +104,7 @@ func (s *sorted[K, V]) put(t *token, k K, v V) {
 		return
 	}
 	half := leafMax / 2
-	if i == leafMax { // ascending keys, as partitions and fresh topics come: leave full leaves behind
+	if i == leafMax { // keep leaves full when keys ascend, as partition numbers do
 		half = leafMax
 	}
 	right := &leaf[K, V]{owner: t, keys: slices.Clone(l.keys[half:]), vals: slices.Clone(l.vals[half:])}
@@ -115,13 +114,13 @@ func (s *sorted[K, V]) put(t *token, k K, v V) {
 	s.spine = slices.Insert(s.spine, at+1, right)
 }
 
-// remove takes k out, if it is there.
+// remove deletes k if it is present.
 func (s *sorted[K, V]) remove(t *token, k K) {
 	at, i, found := s.find(k)
 	if !found {
 		return
 	}
-	l := s.own(t, at)
+	l := s.mutableLeaf(t, at)
 	l.keys, l.vals = slices.Delete(l.keys, i, i+1), slices.Delete(l.vals, i, i+1)
 	s.count--
 	if len(l.keys) == 0 {

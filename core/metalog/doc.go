@@ -1,29 +1,30 @@
-// Package metalog keeps the metadata log of one member of the quorum: it carries out on a core/store what core/raft decides.
+// Package metalog maintains one node's copy of the metadata log by applying the outputs of core/raft to a core/store.
 //
-//	other members                              the active controller of this broker
+//	other nodes                                this broker's active controller
 //	  |  ^                                        | Append          ^ Read: committed batches
 //	  v  |                                        v                 |
-//	+------------------------------- Log ------------------------------------+
-//	|  Question, Answer ---> core/raft ---> orders: persist, append, cut,     |
-//	|                          ^                    send, high watermark      |
-//	|                          |                       |                      |
-//	|        what is durable by now <---- core/store <-+                      |
-//	+------------------------------------------------------------------------+
+//	+------------------------------- Log --------------------------------------+
+//	|  requests, responses --> core/raft --> outputs: persist, append, send,   |
+//	|                            ^                    truncate, high watermark |
+//	|                            |                       |                     |
+//	|               completed writes <---- core/store <--+                     |
+//	+--------------------------------------------------------------------------+
 //
-// Life of a record: the leader appends it, and its store flushes it with the frame of the turn. Followers have asked for it before it was
-// there: their fetches were held back, and are answered as soon as the log grows. They append, flush, and ask again, which says that they have
-// it. When the machine has moved the high watermark over it, Read gives it, here as at the leader.
+// The leader appends a record, and the store flushes it with the next journal frame. Followers long-poll, so they
+// receive it as soon as it is appended. They append it, flush it, and acknowledge it with their next fetch. Once the
+// high watermark passes the record, Read returns it on leader and followers alike.
 //
-// Epoch and vote are in the hard state of the store (WAL7), the log is a partition like any other.
+// The epoch and vote are kept in the store's hard state (WAL7). The log is an ordinary partition.
 //
-// Laws:
+// Invariants:
 //
-//	ML-1  Orders are carried out in their order, and before the machine is told anything else. (by construction)
-//	ML-2  A fetch is answered once, and not before there is news or its time is over.
-//	ML-3  Records of another member are taken only as a continuation of this log, whole and verified, under epochs up to the present one.
+//	ML-1  Raft outputs are applied in order, before Raft receives any other input. (by construction)
+//	ML-2  A fetch gets one response, and not before there is something new or its wait time has expired.
+//	ML-3  Fetched batches are appended only if they are complete, verified, continue the local log, and are not
+//	      newer than the current epoch.
 //
-// What it does not do: it knows nothing of what the records say, but for the control records (marks.go). Who owns the image writes its snapshots
-// (snapshot.go has the picture), and this package keeps them, sends them, and lets the log begin behind them.
+// The package interprets only control records (control_state.go). The owner of the metadata image supplies snapshot
+// contents; this package stores and serves the snapshots, and trims the log to them (snapshot.go).
 //
-// Start reading at metalog.go, then carry.go; serve.go is the leader's side of a fetch.
+// Start with metalog.go and raft_outputs.go. fetch.go serves follower fetches and local reads.
 package metalog

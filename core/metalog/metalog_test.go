@@ -11,16 +11,16 @@ import (
 	"github.com/highwater-log/highwater/core/store"
 )
 
-// member is one log on its disk, between a test that plays the others.
+// member is a Log on an in-memory disk. The test acts as the other voters.
 type member struct {
-	t       *testing.T
-	disk    *memdisk.Disk
-	store   *store.Store
-	log     *Log
-	now     event.Time
-	asked   uint64
-	asks    []event.Packet // that it sent
-	answers []event.Packet // that it gave
+	t              *testing.T
+	disk           *memdisk.Disk
+	store          *store.Store
+	log            *Log
+	now            event.Time
+	requestCounter uint64
+	requests       []event.Packet // sent by the log
+	responses      []event.Packet // sent by the log
 }
 
 func voter(n event.NodeID) event.Voter {
@@ -42,18 +42,18 @@ func newMember(t *testing.T) *member {
 		Alloc: func(n int) *event.Buffer { return event.NewBuffer(make([]byte, n), event.Machine{}) },
 	})
 	m.do(func(out *event.Buf) { m.store.Open(m.now, out) })
-	m.begin()
+	m.openLog()
 	return m
 }
 
-// begin takes part from what the store has.
-func (m *member) begin() {
+// openLog creates the Log from the store's contents.
+func (m *member) openLog() {
 	m.t.Helper()
 	m.do(func(out *event.Buf) {
 		var err error
 		m.log, err = New(m.now, 0, Config{
 			TP: event.TP{Topic: event.UUID{1}}, Cluster: event.UUID{9}, Self: voter(1).VoterID, First: []event.Voter{voter(1), voter(2), voter(3)},
-			ElectionTimeout: event.Second, FetchTimeout: event.Second, Retry: 200 * event.Millisecond, Rand: rand.New(1), Asked: &m.asked, SnapshotPiece: 1000,
+			ElectionTimeout: event.Second, FetchTimeout: event.Second, Retry: 200 * event.Millisecond, Rand: rand.New(1), Asked: &m.requestCounter, SnapshotPiece: 1000,
 		}, m.store, out)
 		if err != nil {
 			m.t.Fatal(err)
@@ -61,7 +61,7 @@ func (m *member) begin() {
 	})
 }
 
-// do has something happen, and the disk do all that comes of it.
+// do runs a function and completes all disk I/O that results from it.
 func (m *member) do(what func(out *event.Buf)) {
 	m.t.Helper()
 	todo := []func(*event.Buf){what}
@@ -76,9 +76,9 @@ func (m *member) do(what func(out *event.Buf)) {
 		for _, e := range out.Effects() {
 			switch e.Op {
 			case event.OpSendRequest:
-				m.asks = append(m.asks, *e.Body.(*event.Packet))
+				m.requests = append(m.requests, *e.Body.(*event.Packet))
 			case event.OpReply:
-				m.answers = append(m.answers, *e.Body.(*event.Packet))
+				m.responses = append(m.responses, *e.Body.(*event.Packet))
 			case event.OpRelease:
 			default:
 				done := m.disk.Do(&e)
@@ -89,12 +89,12 @@ func (m *member) do(what func(out *event.Buf)) {
 	}
 }
 
-func (m *member) question(p event.Packet) {
+func (m *member) receiveRequest(p event.Packet) {
 	m.do(func(out *event.Buf) { m.log.Question(m.now, p, out) })
 }
 
-func (m *member) answer(p event.Packet) {
-	m.do(func(out *event.Buf) { m.log.Response(m.now, m.log.fetching, p, out) })
+func (m *member) receiveResponse(p event.Packet) {
+	m.do(func(out *event.Buf) { m.log.Response(m.now, m.log.lastFetchID, p, out) })
 }
 
 func (m *member) wait(d event.Time) {
@@ -102,16 +102,16 @@ func (m *member) wait(d event.Time) {
 	m.do(func(out *event.Buf) { m.store.OnTick(m.now, out) })
 }
 
-// lead has voter 2 grant whatever is asked, until this member leads.
-func (m *member) lead() {
+// becomeLeader grants voter 2's votes until this member is elected.
+func (m *member) becomeLeader() {
 	m.t.Helper()
 	for range 20 {
 		m.wait(300 * event.Millisecond)
-		for len(m.asks) > 0 {
-			p := m.asks[0]
-			m.asks = m.asks[1:]
+		for len(m.requests) > 0 {
+			p := m.requests[0]
+			m.requests = m.requests[1:]
 			if v, ok := p.Message.(event.Vote); ok && p.To.Node == 2 {
-				m.answer(packet(2, 0, event.VoteReply{
+				m.receiveResponse(packet(2, 0, event.VoteReply{
 					ReplicaEpoch: v.ReplicaEpoch, PreVote: v.PreVote, VoteGranted: true, Leader: event.Leader{Node: event.NoNode, Epoch: v.ReplicaEpoch},
 				}))
 			}
@@ -120,38 +120,38 @@ func (m *member) lead() {
 			return
 		}
 	}
-	m.t.Fatal("it does not lead")
+	m.t.Fatal("the member was not elected")
 }
 
-// A process may end when a snapshot is stored, and before the log has begun anew with it: the next one does that. Otherwise it would take what its own
-// log has below the snapshot's end for committed.
-func TestLog_BeginsWithASnapshotThatItDoesNotReach(t *testing.T) {
+// After a crash between storing a snapshot and resetting the log, recovery must reset it. Otherwise diverged local
+// records below the snapshot's end would be treated as committed.
+func TestLog_RecoveryInstallsStoredSnapshot(t *testing.T) {
 	for _, tc := range []struct {
-		name string
-		id   event.SnapshotID
-		anew bool
+		name  string
+		id    event.SnapshotID
+		reset bool
 	}{
 		{"beyond the log", event.SnapshotID{End: 9, Epoch: 1}, true},
-		{"of another history", event.SnapshotID{End: 1, Epoch: 2}, true},
+		{"of a diverged log", event.SnapshotID{End: 1, Epoch: 2}, true},
 		{"of this log", event.SnapshotID{End: 1, Epoch: 1}, false},
 	} {
 		m := newMember(t)
-		m.lead()
+		m.becomeLeader()
 		end := m.log.End()
 		m.do(func(out *event.Buf) {
 			m.log.draft = m.log.newDraft(tc.id, out)
-			for rest := slices.Concat([]byte(header(0, 0, 0)), []byte(footer(0, 0, 0))); len(rest) > 0; {
+			for rest := slices.Concat([]byte(snapshotHeader(0, 0, 0)), []byte(snapshotFooter(0, 0, 0))); len(rest) > 0; {
 				var b record.Batch
 				b, rest, _ = record.Parse(rest)
-				m.log.put(b, out)
+				m.log.appendToDraft(b, out)
 			}
 		})
-		m.begin()
-		if tc.anew {
+		m.openLog()
+		if tc.reset {
 			end = tc.id.End
 		}
-		if m.log.End() != end || m.log.HighWatermark() != tc.id.End || tc.anew && m.log.Base() != tc.id {
-			t.Errorf("a snapshot %s: the log begins with %+v and ends at %d, high watermark %d", tc.name, m.log.Base(), m.log.End(), m.log.HighWatermark())
+		if m.log.End() != end || m.log.HighWatermark() != tc.id.End || tc.reset && m.log.Base() != tc.id {
+			t.Errorf("snapshot %s: unexpected base %+v, log end %d, high watermark %d", tc.name, m.log.Base(), m.log.End(), m.log.HighWatermark())
 		}
 	}
 }
@@ -165,59 +165,59 @@ func batch(base int64, epoch int32, value string) record.Batch {
 }
 
 // ML-2.
-func TestLog_AFetchIsHeldUntilThereIsNews(t *testing.T) {
+func TestLog_FetchLongPolls(t *testing.T) {
 	m := newMember(t)
-	m.lead()
+	m.becomeLeader()
 	fetch := func(seq uint64, end, hw int64) {
-		m.question(packet(2, seq, event.QuorumFetch{CurrentLeaderEpoch: 1, FetchOffset: end, LastFetchedEpoch: min(int32(end), 1), HighWatermark: hw}))
+		m.receiveRequest(packet(2, seq, event.QuorumFetch{CurrentLeaderEpoch: 1, FetchOffset: end, LastFetchedEpoch: min(int32(end), 1), HighWatermark: hw}))
 	}
-	last := func() event.QuorumFetchReply { return m.answers[len(m.answers)-1].Message.(event.QuorumFetchReply) }
-	m.question(packet(2, 0, event.QuorumFetch{CurrentLeaderEpoch: 1, LastFetchedEpoch: -1, HighWatermark: -1}))
-	if len(m.answers) != 1 || len(last().Records) == 0 {
-		t.Fatalf("the first fetch: %v", m.answers)
+	last := func() event.QuorumFetchReply { return m.responses[len(m.responses)-1].Message.(event.QuorumFetchReply) }
+	m.receiveRequest(packet(2, 0, event.QuorumFetch{CurrentLeaderEpoch: 1, LastFetchedEpoch: -1, HighWatermark: -1}))
+	if len(m.responses) != 1 || len(last().Records) == 0 {
+		t.Fatalf("first fetch: got %v, want records", m.responses)
 	}
-	fetch(1, 1, 0) // the control batch is committed by that
-	if len(m.answers) != 2 || last().HighWatermark != 1 {
-		t.Fatalf("the fetch that commits: %v", m.answers)
+	fetch(1, 1, 0) // commits the control batch
+	if len(m.responses) != 2 || last().HighWatermark != 1 {
+		t.Fatalf("got %v, want a response with high watermark 1", m.responses)
 	}
 	fetch(2, 1, 1)
-	if len(m.answers) != 2 {
-		t.Fatal("a fetch is answered without news")
+	if len(m.responses) != 2 {
+		t.Fatal("a fetch with nothing new was not held")
 	}
 	m.do(func(out *event.Buf) { m.log.Append(batch(0, 0, "x"), out) })
-	if len(m.answers) != 3 || len(last().Records) == 0 || m.answers[2].RequestID.Seq != 2 {
-		t.Fatalf("an append: %v", m.answers)
+	if len(m.responses) != 3 || len(last().Records) == 0 || m.responses[2].RequestID.Seq != 2 {
+		t.Fatalf("after an append: got %v, want records for the held fetch", m.responses)
 	}
 	fetch(3, 2, 1)
-	if len(m.answers) != 4 || last().HighWatermark != 2 {
-		t.Fatalf("a commit: %v", m.answers)
+	if len(m.responses) != 4 || last().HighWatermark != 2 {
+		t.Fatalf("got %v, want a response with high watermark 2", m.responses)
 	}
 	fetch(4, 2, 2)
 	m.wait(150 * event.Millisecond)
-	if len(m.answers) != 5 || len(last().Records) != 0 {
-		t.Fatalf("the end of the wait: %v", m.answers)
+	if len(m.responses) != 5 || len(last().Records) != 0 {
+		t.Fatalf("after the maximum wait: got %v, want an empty response", m.responses)
 	}
 }
 
 // ML-3.
-func TestLog_TakesOnlyWhatContinuesIt(t *testing.T) {
+func TestLog_AppendsOnlyValidContiguousBatches(t *testing.T) {
 	good := func() record.Batch { return batch(0, 2, "a") }
-	rotten := good()
-	rotten[len(rotten)-1] ^= 1
+	corrupt := good()
+	corrupt[len(corrupt)-1] ^= 1
 	for name, c := range map[string]struct {
 		records []byte
 		end     int64
 	}{
-		"a continuation":   {slices.Concat(good(), batch(1, 3, "b")), 2},
-		"behind a gap":     {batch(1, 2, "a"), 0},
-		"rotten":           {rotten, 0},
-		"cut short":        {slices.Concat(good(), batch(1, 2, "b")[:40]), 1},
-		"of a newer epoch": {slices.Concat(good(), batch(1, 4, "b")), 1},
-		"of an older one":  {slices.Concat(good(), batch(1, 1, "b")), 1},
+		"contiguous":       {slices.Concat(good(), batch(1, 3, "b")), 2},
+		"offset gap":       {batch(1, 2, "a"), 0},
+		"corrupt":          {corrupt, 0},
+		"incomplete batch": {slices.Concat(good(), batch(1, 2, "b")[:40]), 1},
+		"future epoch":     {slices.Concat(good(), batch(1, 4, "b")), 1},
+		"decreasing epoch": {slices.Concat(good(), batch(1, 1, "b")), 1},
 	} {
 		m := newMember(t)
-		m.question(packet(2, 0, event.BeginQuorumEpoch{LeaderEpoch: 3}))
-		m.answer(packet(2, 0, event.QuorumFetchReply{
+		m.receiveRequest(packet(2, 0, event.BeginQuorumEpoch{LeaderEpoch: 3}))
+		m.receiveResponse(packet(2, 0, event.QuorumFetchReply{
 			AskedEpoch: 3, LastFetchedEpoch: -1, HighWatermark: 2, Records: [][]byte{c.records}, Leader: event.Leader{Node: 2, Epoch: 3},
 		}))
 		if m.log.End() != c.end || m.log.HighWatermark() != c.end {

@@ -10,55 +10,56 @@ import (
 	"github.com/highwater-log/highwater/core/store"
 )
 
-// A snapshot is a log of its own, in the same store, so that it is kept, checked, searched for rot and recovered like any other. It begins
-// where the log that it stands for may begin then, and all of it is of the epoch of the last record that it stands for: that is its name.
+// snapshot is stored as a separate partition in the same store, so it is checksummed, scrubbed and recovered like any
+// log. Its ID is implicit: the partition starts at the snapshot's end offset, and all its batches have the epoch of
+// the last record covered.
 //
 //	partition 0   [ 0 ........... 90 ........ 130 )        the log
-//	partition 1                   [ header, voters, records, footer )    everything below 90
+//	partition 1                   [ header, voters, records, footer )    covers offsets below 90
 //	then          trimmed to 90:  [ 90 ...... 130 )
-//	partition 2                               [ ...        the next one, of everything below 130
+//	partition 2                               [ ...        the next snapshot, of offsets below 130
 //
-// It counts when its footer is durable. The log begins with it when that is durable too, and only then the one before it goes.
+// A snapshot is valid once its footer is durable. The previous one is deleted only after the log trim is durable too.
 type snapshot struct {
 	id   event.SnapshotID
 	part *store.Partition
 }
 
-// marks are the voters of the snapshot, as a record of the log below it had them.
-func (s *snapshot) marks() (m marks) {
+// controlState returns the snapshot's voter set, as if recorded at the last offset covered.
+func (s *snapshot) controlState() (m controlState) {
 	if s.part == nil {
 		return m
 	}
-	if sets := s.part.Derived().(*marks).sets; len(sets) > 0 {
-		m.sets = []voterSet{{s.id.End - 1, sets[0].electorate}}
+	if sets := s.part.Derived().(*controlState).sets; len(sets) > 0 {
+		m.sets = []voterSet{{s.id.End - 1, sets[0].votersRecord}}
 	}
 	return m
 }
 
-// draft is a snapshot that is being made here, or that comes from the leader in pieces.
+// draft is a snapshot that is being written locally or downloaded from the leader.
 type draft struct {
 	snapshot
 	ended bool   // its footer is appended
-	ours  bool   // made here
-	rest  []byte // of a piece: bytes that are no whole batch yet, or that there was no room for
-	upTo  int64  // of a piece: where it ends, in bytes; 0 when the machine was told
-	last  bool   // of a piece: it is the last one
+	local bool   // not a download
+	rest  []byte // downloaded bytes not yet appended: a partial batch, or no space
+	upTo  int64  // end of the current piece in bytes; 0 once reported to Raft
+	last  bool   // the current piece is the last
 }
 
-// slots are the partitions that snapshots lie in, in turn.
+// slots is the number of partitions that snapshots alternate between.
 const slots = 2
 
 func (l *Log) slot(n int32) event.TP {
 	return event.TP{Topic: l.cfg.TP.Topic, Partition: l.cfg.TP.Partition + 1 + n}
 }
 
-// Settled reports whether everything that New needs to know of a store is known: what its control records say is built anew behind some recoveries.
+// StoreReady reports whether New may be called. After some recoveries the store must first rebuild the control state.
 func Settled(s *store.Store, tp event.TP) bool {
 	return !slices.ContainsFunc(s.Partitions(), func(p *store.Partition) bool { return p.TP().Topic == tp.Topic && p.Rebuilding() })
 }
 
-// findSnapshots looks for what an earlier life has left. What is not whole goes.
-func (l *Log) findSnapshots(out *event.Buf) error {
+// recoverSnapshots loads the snapshots and the log at startup, and deletes incomplete or damaged snapshots.
+func (l *Log) recoverSnapshots(out *event.Buf) error {
 	var found []snapshot
 	for n := range int32(slots) {
 		p := l.store.Get(l.slot(n))
@@ -66,7 +67,7 @@ func (l *Log) findSnapshots(out *event.Buf) error {
 			continue
 		}
 		code, _ := p.Offline()
-		if m := p.Derived().(*marks); !m.whole || code != event.CodeNone {
+		if m := p.Derived().(*controlState); !m.hasFooter || code != event.CodeNone {
 			out.Hit("metalog/snapshot-dropped")
 			l.store.Delete(p.TP(), out)
 			continue
@@ -74,81 +75,81 @@ func (l *Log) findSnapshots(out *event.Buf) error {
 		found = append(found, snapshot{id: event.SnapshotID{End: p.Log().Start(), Epoch: p.Log().LastEpoch()}, part: p})
 	}
 	for _, s := range found {
-		if s.id.End > l.kept.id.End {
-			l.kept = s
+		if s.id.End > l.latest.id.End {
+			l.latest = s
 		}
 	}
-	if l.part = l.store.Get(l.cfg.TP); l.part == nil { // a new directory, or one whose log was about to begin anew with a snapshot
+	if l.part = l.store.Get(l.cfg.TP); l.part == nil { // a new directory, or a crash during a log reset
 		out.Hit("metalog/created")
-		l.part = l.store.Create(l.cfg.TP, l.kept.id.End, out)
+		l.part = l.store.Create(l.cfg.TP, l.latest.id.End, out)
 	}
-	if l.kept.id.End > l.part.Log().Start() && !l.reaches(l.kept.id) { // the earlier life ended before the log began anew with it
+	if l.latest.id.End > l.part.Log().Start() && !l.containsSnapshotEnd(l.latest.id) { // crashed before the reset
 		out.Hit("metalog/snapshot-installed-late")
 		l.store.Delete(l.cfg.TP, out)
-		l.part, l.unmade = l.store.Create(l.cfg.TP, l.kept.id.End, out), true
+		l.part, l.resetPending = l.store.Create(l.cfg.TP, l.latest.id.End, out), true
 	}
 	start := l.part.Log().Start()
 	for _, s := range found {
 		if s.id.End == start {
-			l.base, l.marks = s.id, s.marks()
+			l.base, l.control = s.id, s.controlState()
 		}
 	}
-	for _, set := range l.part.Derived().(*marks).sets {
+	for _, set := range l.part.Derived().(*controlState).sets {
 		if set.offset >= start {
-			l.marks.sets = append(l.marks.sets, set)
+			l.control.sets = append(l.control.sets, set)
 		}
 	}
 	if start > 0 && l.base.End == 0 {
-		return fmt.Errorf("it begins at offset %d, and the snapshot of what was before that is gone", start)
+		return fmt.Errorf("the log starts at offset %d, but the snapshot of the earlier records is missing", start)
 	}
-	l.dropOthers(out)
+	l.deleteUnusedSnapshots(out)
 	return nil
 }
 
-// reaches reports whether the log has the last record that a snapshot stands for, and so all that it stands for.
-func (l *Log) reaches(id event.SnapshotID) bool {
+// containsSnapshotEnd reports whether the log has the snapshot's last record, and therefore matches the snapshot.
+func (l *Log) containsSnapshotEnd(id event.SnapshotID) bool {
 	epoch, end := l.part.Log().EndOffsetFor(id.Epoch)
 	_, start := l.part.Log().EndOffsetFor(id.Epoch - 1)
 	return epoch == id.Epoch && start < id.End && id.End <= end
 }
 
-// dropOthers removes the snapshots that nobody needs: all but the newest, and the one that the log begins with.
-func (l *Log) dropOthers(out *event.Buf) {
+// deleteUnusedSnapshots deletes all snapshots except the latest, the base and the draft.
+func (l *Log) deleteUnusedSnapshots(out *event.Buf) {
 	for n := range int32(slots) {
 		p := l.store.Get(l.slot(n))
-		if p == nil || p == l.kept.part || l.draft != nil && p == l.draft.part || p.Log().Start() == l.base.End && l.base.End > 0 {
+		if p == nil || p == l.latest.part || l.draft != nil && p == l.draft.part || p.Log().Start() == l.base.End && l.base.End > 0 {
 			continue
 		}
 		l.store.Delete(p.TP(), out)
 	}
 }
 
-// BeginSnapshot begins a snapshot of everything below id.End, which is committed and whose last record is of id.Epoch. It reports whether one
-// may be made now.
+// BeginSnapshot starts a snapshot of the committed records below id.End, the last of which has epoch id.Epoch. It
+// returns false if a snapshot cannot be started now.
 func (l *Log) BeginSnapshot(id event.SnapshotID, out *event.Buf) bool {
-	if l.draft != nil || id.End <= l.kept.id.End || l.base != l.kept.id {
+	if l.draft != nil || id.End <= l.latest.id.End || l.base != l.latest.id {
 		return false
 	}
-	first := header(0, 0, l.wall)
-	if voters := l.marks.at(id.End); voters.voters != nil {
+	first := snapshotHeader(0, 0, l.wall)
+	if voters := l.control.votersAt(id.End); voters.voters != nil {
 		first = append(first, votersBatch(0, 0, l.wall, voters)...)
 	}
-	if l.store.RoomFor(2) < int64(len(first)) { // asked first: an attempt that fails would fill the journal, too
+	if l.store.RoomFor(2) < int64(len(first)) { // check first: failed attempts would also fill the journal
 		return false
 	}
 	out.Hit("metalog/snapshot-begun")
-	l.early = early{}
+	l.deferred = deferredPiece{}
 	l.draft = l.newDraft(id, out)
-	l.draft.ours = true
+	l.draft.local = true
 	for len(first) > 0 {
 		b, rest, _ := record.Parse(first)
-		l.put(b, out)
+		l.appendToDraft(b, out)
 		first = rest
 	}
 	return true
 }
 
-// newDraft makes an empty snapshot in the slot that is free.
+// newDraft creates an empty snapshot in the free slot.
 func (l *Log) newDraft(id event.SnapshotID, out *event.Buf) *draft {
 	tp := l.slot(0)
 	if p := l.store.Get(tp); p != nil {
@@ -165,111 +166,112 @@ func (l *Log) dropDraft(out *event.Buf) {
 	}
 }
 
-// Sizes are the bytes that the log has, and those of the snapshot below it.
-func (l *Log) Sizes() (grown, before int64) {
-	if l.kept.part != nil {
-		b := l.kept.part.Log()
-		before = b.BytesBetween(b.Start(), b.End())
+// Sizes returns the sizes of the log and of the latest snapshot.
+func (l *Log) Sizes() (logBytes, snapshotBytes int64) {
+	if l.latest.part != nil {
+		b := l.latest.part.Log()
+		snapshotBytes = b.BytesBetween(b.Start(), b.End())
 	}
 	b := l.part.Log()
-	return b.BytesBetween(b.Start(), b.End()), before
+	return b.BytesBetween(b.Start(), b.End()), snapshotBytes
 }
 
-// Hurt reports whether rot was found in the log, or in the newest snapshot: another one should take the place of both.
+// Damaged reports whether the log or the latest snapshot is corrupt. A new snapshot should then replace both.
 func (l *Log) Hurt() bool {
-	return l.hurt() || l.kept.part != nil && len(l.kept.part.Damaged()) > 0
+	return l.logDamaged() || l.latest.part != nil && len(l.latest.part.Damaged()) > 0
 }
 
-// hurt reports whether the log takes no append.
-func (l *Log) hurt() bool { return len(l.part.Damaged()) > 0 }
+// logDamaged reports whether the log is corrupt and cannot be appended to.
+func (l *Log) logDamaged() bool { return len(l.part.Damaged()) > 0 }
 
-// Drafting reports whether the snapshot that was begun here waits for more records.
-func (l *Log) Drafting() bool { return l.draft != nil && l.draft.ours && !l.draft.ended }
+// WritingSnapshot reports whether a snapshot started by BeginSnapshot still accepts records.
+func (l *Log) Drafting() bool { return l.draft != nil && l.draft.local && !l.draft.ended }
 
-// PutSnapshot adds records to the snapshot that was begun. It reports whether there was room for them.
+// PutSnapshot appends a batch to the snapshot being written. It returns false if the store is full.
 func (l *Log) PutSnapshot(b record.Batch, out *event.Buf) bool {
 	if l.store.Room() < int64(len(b)) {
 		return false
 	}
-	l.put(b, out)
+	l.appendToDraft(b, out)
 	return true
 }
 
-func (l *Log) put(b record.Batch, out *event.Buf) {
+func (l *Log) appendToDraft(b record.Batch, out *event.Buf) {
 	d := l.draft
 	b.Stamp(d.part.Log().End(), d.id.Epoch)
 	l.store.Append(d.part, b, out)
 }
 
-// EndSnapshot ends the snapshot that was begun. It reports whether there was room for that.
+// EndSnapshot appends the snapshot's footer. It returns false if the store is full.
 func (l *Log) EndSnapshot(out *event.Buf) bool {
-	l.draft.ended = l.PutSnapshot(footer(0, 0, l.wall), out)
+	l.draft.ended = l.PutSnapshot(snapshotFooter(0, 0, l.wall), out)
 	return l.draft.ended
 }
 
-// mature takes a snapshot into use when it is durable, and lets the log begin with it.
-func (l *Log) mature(out *event.Buf) {
-	l.catchUp(out)
+// advanceSnapshot stores downloaded data, promotes a local draft once it is durable, and trims the log to it.
+func (l *Log) advanceSnapshot(out *event.Buf) {
+	l.storeDeferredPiece(out)
 	if d := l.draft; d != nil {
-		l.grow(out)
-		if d = l.draft; d != nil && d.ended && d.ours && d.part.Log().Flushed() == d.part.Log().End() {
+		l.appendDownloaded(out)
+		if d = l.draft; d != nil && d.ended && d.local && d.part.Log().Flushed() == d.part.Log().End() {
 			out.Hit("metalog/snapshot-made")
-			l.kept, l.draft = d.snapshot, nil
-			l.dropShipment(out)
+			l.latest, l.draft = d.snapshot, nil
+			l.dropCache(out)
 		}
 	}
-	if l.base == l.kept.id {
+	if l.base == l.latest.id {
 		return
 	}
 	switch log := l.part.Log(); {
-	case log.Start() >= l.kept.id.End:
-		l.base = l.kept.id
-		l.marks.forget(l.base.End)
-		l.dropOthers(out)
-	case l.trimming != l.kept.id.End && l.part.Log().Flushed() >= l.kept.id.End && l.store.MayFree():
-		l.trimming = l.kept.id.End
+	case log.Start() >= l.latest.id.End:
+		l.base = l.latest.id
+		l.control.trim(l.base.End)
+		l.deleteUnusedSnapshots(out)
+	case l.trimming != l.latest.id.End && l.part.Log().Flushed() >= l.latest.id.End && l.store.MayFree():
+		l.trimming = l.latest.id.End
 		l.store.Trim(l.part, l.trimming, out)
 	}
 }
 
-// storePiece takes a piece of a snapshot from the leader.
+// storePiece buffers a snapshot piece from the leader, creating the draft if necessary.
 func (l *Log) storePiece(id event.SnapshotID, position int64, out *event.Buf) {
-	if position == 0 || l.draft == nil || l.draft.id != id || l.draft.ours {
-		if l.store.Room() <= 0 { // a draft takes some, and the last there is belongs to what frees more
+	if position == 0 || l.draft == nil || l.draft.id != id || l.draft.local {
+		if l.store.Room() <= 0 { // the reserve is only for operations that free space
 			out.Hit("metalog/snapshot-comes-too-early")
-			l.early = early{id, position, l.piece}
-			l.early.piece.Bytes = slices.Clone(l.piece.Bytes)
+			l.deferred = deferredPiece{id, position, l.piece}
+			l.deferred.piece.Bytes = slices.Clone(l.piece.Bytes)
 			return
 		}
 		l.dropDraft(out)
 		l.draft = l.newDraft(id, out)
 	}
-	l.early = early{}
+	l.deferred = deferredPiece{}
 	d := l.draft
 	d.rest, d.upTo = append(d.rest, l.piece.Bytes...), position+int64(len(l.piece.Bytes))
 	d.last = d.upTo == l.piece.Size
 }
 
-// early is a piece of a snapshot that waits until there is room for a draft.
-type early struct {
+// deferredPiece is a snapshot piece that waits until there is space to create the draft.
+type deferredPiece struct {
 	id       event.SnapshotID
 	position int64
-	piece    event.FetchSnapshotReply // of no bytes: none waits
+	piece    event.FetchSnapshotReply // Bytes is empty if nothing is deferred
 }
 
-// catchUp stores the piece that waits, if there is room now.
-func (l *Log) catchUp(out *event.Buf) {
-	if e := l.early; len(e.piece.Bytes) > 0 && l.store.Room() > 0 {
+// storeDeferredPiece retries the deferred piece once space is available.
+func (l *Log) storeDeferredPiece(out *event.Buf) {
+	if e := l.deferred; len(e.piece.Bytes) > 0 && l.store.Room() > 0 {
 		l.piece = e.piece
 		l.storePiece(e.id, e.position, out)
 		l.piece = event.FetchSnapshotReply{}
 	}
 }
 
-// grow appends what has come of a snapshot, as far as there is room, and tells the machine when a piece is stored.
-func (l *Log) grow(out *event.Buf) {
+// appendDownloaded verifies and appends buffered batches while space allows, and reports each completed piece to
+// Raft.
+func (l *Log) appendDownloaded(out *event.Buf) {
 	d := l.draft
-	if d.ours || d.upTo == 0 {
+	if d.local || d.upTo == 0 {
 		return
 	}
 	for len(d.rest) > 0 {
@@ -278,7 +280,7 @@ func (l *Log) grow(out *event.Buf) {
 			break // the next piece has the rest
 		}
 		if err != nil || b.BaseOffset() != d.part.Log().End() || b.LeaderEpoch() != d.id.Epoch || record.Verify(b) != nil {
-			l.stored(0, out)
+			l.reportPieceStored(0, out)
 			return
 		}
 		if l.store.Room() < int64(len(b)) {
@@ -287,88 +289,88 @@ func (l *Log) grow(out *event.Buf) {
 		l.store.Append(d.part, slices.Clone(b), out)
 		d.rest = next
 	}
-	switch m := d.part.Derived().(*marks); {
+	switch m := d.part.Derived().(*controlState); {
 	case !d.last:
-		l.stored(d.upTo, out)
-	case !m.whole:
-		l.stored(0, out)
+		l.reportPieceStored(d.upTo, out)
+	case !m.hasFooter:
+		l.reportPieceStored(0, out)
 	case d.part.Log().Flushed() == d.part.Log().End():
-		l.stored(d.upTo, out)
+		l.reportPieceStored(d.upTo, out)
 	}
 }
 
-// stored tells the machine up to where the draft is stored; 0: it is unfit.
-func (l *Log) stored(upTo int64, out *event.Buf) {
+// reportPieceStored reports to Raft how many bytes of the draft are stored. 0 discards the draft as invalid.
+func (l *Log) reportPieceStored(upTo int64, out *event.Buf) {
 	d := l.draft
 	d.upTo, d.rest = 0, slices.Clone(d.rest)
 	if upTo == 0 {
 		out.Hit("metalog/snapshot-unfit")
 		l.dropDraft(out)
 	}
-	l.do(l.raft.Stored(l.now, d.id, upTo), out)
+	l.applyOutputs(l.raft.PieceStored(l.now, d.id, upTo), out)
 }
 
-// install puts a snapshot that came from the leader in the place of the log.
-func (l *Log) install(id event.SnapshotID, out *event.Buf) {
+// installSnapshot replaces the log with a downloaded snapshot.
+func (l *Log) installSnapshot(id event.SnapshotID, out *event.Buf) {
 	out.Hit("metalog/snapshot-installed")
-	l.kept, l.base, l.draft = l.draft.snapshot, id, nil
-	l.dropShipment(out)
+	l.latest, l.base, l.draft = l.draft.snapshot, id, nil
+	l.dropCache(out)
 	l.store.Delete(l.cfg.TP, out)
 	l.part = l.store.Create(l.cfg.TP, id.End, out)
-	l.unmade, l.moved, l.regrouped, l.reading = true, true, true, 0
-	l.marks = l.kept.marks()
-	l.dropOthers(out)
+	l.resetPending, l.logChanged, l.votersChanged, l.reading = true, true, true, 0
+	l.control = l.latest.controlState()
+	l.deleteUnusedSnapshots(out)
 }
 
-// shipment is the newest snapshot in memory, for members that fetch it.
-type shipment struct {
-	of      snapshot
-	bytes   []byte
-	next    int64 // offset from which it is read on
-	whole   bool
-	reading bool
-	waiting []event.Packet // answers that want a piece
+// snapshotCache holds the latest snapshot in memory to serve FetchSnapshot requests.
+type snapshotCache struct {
+	source   snapshot
+	bytes    []byte
+	next     int64 // next offset to read
+	complete bool
+	reading  bool
+	waiting  []event.Packet // responses waiting for the load to complete
 }
 
-// shipCookie is that of its reads.
-const shipCookie = ^uint64(0)
+// cacheCookie identifies the store reads of the snapshot cache.
+const cacheCookie = ^uint64(0)
 
-// sendPiece answers with a piece of a snapshot.
+// sendPiece completes and sends a FetchSnapshot response.
 func (l *Log) sendPiece(p event.Packet, out *event.Buf) {
 	m := p.Message.(event.FetchSnapshotReply)
 	switch {
 	case m.ErrorCode != event.CodeNone:
 		out.Reply(p.RequestID, &p)
 		return
-	case m.Snapshot != l.kept.id || l.kept.part == nil:
+	case m.Snapshot != l.latest.id || l.latest.part == nil:
 		m.ErrorCode = event.CodeSnapshotNotFound
 		p.Message = m
 		out.Reply(p.RequestID, &p)
 		return
-	case l.ship == nil:
-		l.ship = &shipment{of: l.kept, next: l.kept.id.End}
+	case l.cache == nil:
+		l.cache = &snapshotCache{source: l.latest, next: l.latest.id.End}
 	}
-	l.ship.waiting = append(l.ship.waiting, p)
-	l.load(out)
+	l.cache.waiting = append(l.cache.waiting, p)
+	l.loadCache(out)
 }
 
-// load reads the snapshot on, and answers when all of it is there.
-func (l *Log) load(out *event.Buf) {
-	s := l.ship
-	for !s.whole && !s.reading {
-		end := s.of.part.Log().End()
+// loadCache continues reading the snapshot, and sends the waiting responses once it is fully loaded.
+func (l *Log) loadCache(out *event.Buf) {
+	s := l.cache
+	for !s.complete && !s.reading {
+		end := s.source.part.Log().End()
 		if s.next == end {
-			s.whole = true
+			s.complete = true
 			break
 		}
 		done, now := l.store.Read(store.Read{
-			TP: s.of.part.TP(), From: s.next, To: end, Bytes: fetchBytes, Whole: true, Cookie: shipCookie,
+			TP: s.source.part.TP(), From: s.next, To: end, Bytes: fetchBytes, Whole: true, Cookie: cacheCookie,
 		}, out)
 		if s.reading = !now; now {
-			l.loaded(done, out)
+			l.onCacheRead(done, out)
 		}
 	}
-	if !s.whole {
+	if !s.complete {
 		return
 	}
 	for _, p := range s.waiting {
@@ -381,31 +383,31 @@ func (l *Log) load(out *event.Buf) {
 	s.waiting = nil
 }
 
-// dropShipment forgets what is in memory of a snapshot. Who waits for a piece of it begins anew.
-func (l *Log) dropShipment(out *event.Buf) {
-	if l.ship == nil {
+// dropCache discards the cached snapshot and fails the waiting requests, which restarts those downloads.
+func (l *Log) dropCache(out *event.Buf) {
+	if l.cache == nil {
 		return
 	}
-	for _, p := range l.ship.waiting {
+	for _, p := range l.cache.waiting {
 		m := p.Message.(event.FetchSnapshotReply)
 		m.ErrorCode = event.CodeSnapshotNotFound
 		p.Message = m
 		out.Reply(p.RequestID, &p)
 	}
-	l.ship.waiting, l.ship = nil, nil
+	l.cache.waiting, l.cache = nil, nil
 }
 
-// loaded takes a read of the snapshot.
-func (l *Log) loaded(done store.ReadDone, out *event.Buf) {
-	s := l.ship
-	if s == nil || done.TP != s.of.part.TP() || done.From != s.next {
+// onCacheRead adds a completed read to the cache.
+func (l *Log) onCacheRead(done store.ReadDone, out *event.Buf) {
+	s := l.cache
+	if s == nil || done.TP != s.source.part.TP() || done.From != s.next {
 		done.Drop(out)
 		return
 	}
 	s.reading = false
 	if done.Code != event.CodeNone || len(done.Batches) == 0 {
-		s.whole = true // as far as it can be read
-		l.dropShipment(out)
+		s.complete = true // ends the loop in loadCache
+		l.dropCache(out)
 		return
 	}
 	for _, piece := range done.Batches {
@@ -413,7 +415,7 @@ func (l *Log) loaded(done store.ReadDone, out *event.Buf) {
 		for len(piece) > 0 {
 			b, next, err := record.Parse(piece)
 			if err != nil {
-				break // the store gives whole batches
+				break // unreachable: the store returns complete batches
 			}
 			s.next, piece = b.NextOffset(), next
 		}

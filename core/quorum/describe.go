@@ -5,18 +5,18 @@ import (
 	"strings"
 )
 
-// Describe draws the members and what they add up to, for people:
+// Describe draws the members' flushed offsets and the resulting high watermark for minimum ISR size m:
 //
 //	node 1   committed                  17  #################
 //	node 2   committed  proposed        12  ############             <- high watermark
 //	node 3                               -
-//	m 2: high watermark 12
+//	min ISR 2: high watermark 12
 //
-// One # stands for one record. Bars begin at most eight records below the smallest end, and are cut at 24.
+// Each # is one record. Bars start at most eight records below the smallest offset and are at most 24 wide.
 func Describe(members []Member, m int) string {
 	var s strings.Builder
 	hw, ok := HighWatermark(members, m)
-	from := origin(members)
+	from := barOrigin(members)
 	for _, v := range members {
 		end, bar := "-", ""
 		if v.Flushed != Unknown {
@@ -27,22 +27,22 @@ func Describe(members []Member, m int) string {
 			mark = "<- high watermark"
 		}
 		line := fmt.Sprintf("node %-3d %-10s %-9s %8s  %-*s %s",
-			v.Node, word(v.Committed, "committed"), word(v.Proposed, "proposed"), end, barWidth, bar, mark)
+			v.Node, labelIf(v.Committed, "committed"), labelIf(v.Proposed, "proposed"), end, barWidth, bar, mark)
 		s.WriteString(strings.TrimRight(line, " ") + "\n")
 	}
 	if !ok {
-		fmt.Fprintf(&s, "m %d: no high watermark\n", m)
+		fmt.Fprintf(&s, "min ISR %d: no high watermark\n", m)
 		return s.String()
 	}
-	fmt.Fprintf(&s, "m %d: high watermark %d\n", m, hw)
+	fmt.Fprintf(&s, "min ISR %d: high watermark %d\n", m, hw)
 	return s.String()
 }
 
-// barWidth is how many # a line has at most.
+// barWidth is the maximum length of a bar.
 const barWidth = 24
 
-// origin is the offset at which the bars begin.
-func origin(members []Member) int64 {
+// barOrigin returns the offset at which the bars start.
+func barOrigin(members []Member) int64 {
 	least := int64(-1)
 	for _, v := range members {
 		if v.Flushed != Unknown && (least < 0 || v.Flushed < least) {
@@ -52,7 +52,7 @@ func origin(members []Member) int64 {
 	return max(0, least-8)
 }
 
-func word(is bool, name string) string {
+func labelIf(is bool, name string) string {
 	if is {
 		return name
 	}

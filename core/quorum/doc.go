@@ -1,21 +1,21 @@
-// Package quorum is the arithmetic of who must hold what: pure functions over small slices, without allocation.
+// Package quorum computes commit offsets from replica progress, with pure functions that do not allocate.
 //
-//	data partitions: the least over the maximal in-sync set        metadata quorum: what a majority has
+//	data partitions: minimum over the maximal ISR                  metadata quorum: reached by a majority
 //
 //	  leader   #################        flushed 17                   voter 1  ##################
 //	  isr      ############             flushed 12  <- HW            voter 2  ###########         <- committed
 //	  isr      ###################      flushed 19                   voter 3  ####
 //	  lagging  ####                     not counted
 //
-// What holds:
+// Invariants:
 //
-//	Q-1  The high watermark is at most the flushed end of every member of the maximal in-sync set: committed members and
-//	     proposed ones alike. A member of unknown end stops it. (by construction)
-//	Q-2  There is no high watermark while the committed set has fewer than m members, m = min(min.insync.replicas, RF).
-//	     (by construction)
-//	Q-3  A committed index is one that more than half of the voters have reached. (by construction)
+//	Q-1  The high watermark is at most the flushed offset of every committed or proposed ISR member. A member
+//	     with an unknown offset blocks it. (by construction)
+//	Q-2  The high watermark does not advance while the committed ISR has fewer than
+//	     min(min.insync.replicas, replication factor) members. (by construction)
+//	Q-3  A committed index has been reached by more than half of the voters. (by construction)
 //
-// It knows no epochs: whose report counts in which epoch is for the caller to say, by leaving the end Unknown.
+// The package is unaware of epochs. Callers pass Unknown for progress that is not valid in the current epoch.
 //
-// Sources: KIP-497 (maximal in-sync set), KIP-966 (strict minimum), KIP-595 (metadata quorum).
+// Sources: KIP-497 (maximal ISR), KIP-966 (strict min ISR), KIP-595 (metadata quorum).
 package quorum

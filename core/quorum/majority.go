@@ -1,10 +1,10 @@
 package quorum
 
-// Majority is how many of n voters are more than half of them.
+// Majority returns the size of the smallest majority of n voters.
 func Majority(n int) int { return n/2 + 1 }
 
-// Committed is the largest index that a majority of voters has reached, given what each one has; -1 without voters
-// . The quorum is small: comparing each with each needs no memory.
+// Committed returns the largest index that a majority of voters has reached, or -1 if there are no voters.
+// Quorums are small, so it uses a quadratic scan to avoid allocating.
 func Committed(reached []int64) int64 {
 	best := int64(-1)
 	for _, candidate := range reached {

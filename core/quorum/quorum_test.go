@@ -22,7 +22,7 @@ func members() *rapid.Generator[[]Member] {
 	}), 0, 7)
 }
 
-// naiveHW tries every offset: it is committed if all of the maximal set have it and the committed set is large enough.
+// naiveHW is the reference implementation. It tests every offset against the definition.
 func naiveHW(ms []Member, m int) (int64, bool) {
 	committed := 0
 	for _, v := range ms {
@@ -53,12 +53,12 @@ func TestHighWatermark_EqualsTryingEveryOffset(t *testing.T) {
 		got, ok := HighWatermark(ms, m)
 		want, wantOK := naiveHW(ms, m)
 		if got != want || ok != wantOK {
-			t.Fatalf("%d %v, want %d %v\n%s", got, ok, want, wantOK, Describe(ms, m))
+			t.Fatalf("got %d %v, want %d %v\n%s", got, ok, want, wantOK, Describe(ms, m))
 		}
 	})
 }
 
-// A larger maximal set never moves the high watermark up, and neither does a larger m.
+// Neither adding a proposed member nor raising the minimum ISR size can raise the high watermark.
 func TestHighWatermark_IsMonotone(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		ms := members().Draw(t, "members")
@@ -88,7 +88,7 @@ func TestMinISR(t *testing.T) {
 	}
 }
 
-// The oracle sorts: the majority-th largest index.
+// The reference implementation sorts the indexes and picks the one at the majority position.
 func TestCommitted_EqualsSorting(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		reached := rapid.SliceOfN(rapid.Int64Range(0, 9), 0, 9).Draw(t, "reached")
@@ -103,7 +103,7 @@ func TestCommitted_EqualsSorting(t *testing.T) {
 	})
 }
 
-func TestMajority_AnyTwoMeet(t *testing.T) {
+func TestMajority_AnyTwoIntersect(t *testing.T) {
 	for n := 1; n < 10; n++ {
 		if m := Majority(n); 2*m <= n || 2*(m-1) > n {
 			t.Errorf("majority of %d is %d", n, m)
@@ -118,7 +118,7 @@ func TestArithmetic_DoesNotAllocate(t *testing.T) {
 		HighWatermark(ms, 2)
 		Committed(reached)
 	}); n != 0 {
-		t.Errorf("%v allocations", n)
+		t.Errorf("got %v allocations, want 0", n)
 	}
 }
 
@@ -136,7 +136,7 @@ func TestDescribe_Golden(t *testing.T) {
 		{"a proposed member counts already", 2, []Member{{1, yes, no, 17}, {2, yes, no, 12}, {3, no, yes, 11}}},
 		{"a member that is proposed to leave still counts", 1, []Member{{1, yes, yes, 17}, {2, yes, no, 3}}},
 		{"too few committed members", 2, []Member{{1, yes, no, 17}, {2, no, yes, 17}, {3, no, no, 17}}},
-		{"a member that proved nothing yet", 2, []Member{{1, yes, no, 17}, {2, yes, no, 12}, {3, yes, no, Unknown}}},
+		{"a member with unknown progress", 2, []Member{{1, yes, no, 17}, {2, yes, no, 12}, {3, yes, no, Unknown}}},
 		{"an empty log", 1, []Member{{1, yes, no, 0}, {2, yes, no, 0}}},
 		{"large offsets", 2, []Member{{1, yes, no, 1_000_017}, {2, yes, no, 1_000_012}, {3, yes, no, 2_000_000}}},
 	} {

@@ -1,63 +1,65 @@
-// Package raft elects the leader of one replicated log and says what of it is committed: Raft, in the pull form of KRaft.
+// Package raft implements leader election and commitment for one replicated log: Raft, in KRaft's pull-based form.
 //
-//	                no leader        a majority would       a majority did
+//	             election timeout       pre-vote won        vote won
 //	Unattached --+-------------> Prospective --------> Candidate --------> Leader
-//	Voted -------+                  ^    |                |                  | no majority answers,
-//	Resigned ----+      it is silent |    | there is one   |                  | or it is asked to
+//	Voted -------+                  ^    |                |                  | majority lost,
+//	Resigned ----+    fetch timeout |    | leader found   |                  | or Resign
 //	                                |    v                |                  v
 //	                                Follower <------------+               Resigned
 //
-//	A larger epoch makes anybody Unattached, and a vote that is given Voted. Beside them stands the Observer, who is no voter by its
-//	log, or lost what it promised: it follows, and never stands.
+// A higher epoch moves any voter to Unattached, and granting a vote moves it to Voted. An Observer is a node that is
+// not a voter according to its log, or that lost its hard state. It fetches but never runs for election.
 //
-// What each role does with each input is one literal, rules.go. The machine acts on it, and docs/internals/protocol/metadata.md shows it.
+// The table in rules.go defines how each role handles each input. It drives the state machine and is rendered in
+// docs/internals/protocol/metadata.md.
 //
-// It is pure: messages, time and the ends of the log go in, orders come out, in one list. It sees offsets and epochs, never a
-// record. Whoever runs it carries out the orders in their order, before the next input; the disk may take its time with some of
-// them, and says when it is done (Persisted, LogMoved, Stored).
+// The state machine is pure: it takes messages, time and log offsets, and returns a list of outputs. It never sees
+// records. The caller applies the outputs in order before the next input, and reports the completion of disk
+// operations with Persisted, LogChanged and PieceStored.
 //
-// The life of one election: a follower whose leader is silent asks the others whether they would vote for it. A majority would,
-// so it begins an epoch, votes for itself, has both made durable, and only then asks for votes. Who grants one has that made
-// durable before the answer leaves. With a majority it leads: it appends the control batch that opens the epoch, and tells
-// everybody.
+// Election: a follower whose leader has timed out requests pre-votes. With a majority it starts a new epoch, votes
+// for itself, persists both, and only then requests votes. A voter persists its vote before responding. The winner
+// appends a LeaderChange control batch and sends BeginQuorumEpoch to all voters.
 //
-// The life of one record: the leader appends it, under its epoch. Followers fetch it, flush it, and fetch again: the offset that
-// they ask for says what they have. When a majority has flushed it, and the leader's first record of the epoch, it is committed;
-// the answer to the next fetch tells the followers.
+// Replication: the leader appends a record in its epoch. Followers fetch it, flush it and fetch again, so the fetch
+// offset is the acknowledgement. The record is committed when a majority has flushed both it and the first record of
+// the leader's epoch. Followers learn the high watermark from the next fetch response.
 //
-// The life of one change of the voters: a node fetches as an observer until it has the log. Then the leader is asked to add it, and appends
-// a record with the new voters. They are in effect from there on, committed or not, at everybody whose log has the record; and the old ones
-// are again where it is cut off. One member changes at a time, so that any majority of the old voters and any of the new ones have a member
-// in common.
+// Membership: a new node fetches as an observer until it has caught up. AddVoter then makes the leader append a
+// voters record, which takes effect on each node as soon as it is in that node's log, committed or not. Truncating
+// the record restores the previous set. One member changes at a time, so old and new majorities always overlap.
 //
-//	log   ... [1 2 3] ....... [1 2 3 4] ........ [1 2 4] ....        each record counts from its own offset on
+//	log   ... [1 2 3] ....... [1 2 3 4] ........ [1 2 4] ....        each set applies from its record's offset
 //	                          4 is added         3 is removed
 //
-// The life of one snapshot: the log of a leader begins above 0, and a follower asks for less. It is told which snapshot to fetch, does so
-// piece by piece, and when all of it is stored, that takes the place of its log.
+// Snapshots: a follower that fetches below the leader's log start offset receives a snapshot ID. It downloads the
+// snapshot in pieces and then replaces its log with it.
 //
-// Laws:
+// Invariants:
 //
-//	E-1  The epoch never falls, and a vote that was given in an epoch never changes.
-//	E-2  Nothing that was decided under an epoch or a vote leaves before both are durable. (by construction)
-//	E-3  Nobody leads an epoch of which its log has records already: a leader that starts again stands again.
-//	E-4  The leader's log grows under its own epoch only.
-//	E-5  The high watermark never falls, and never lies beyond the log. A leader moves it into its own epoch, or not at all.
-//	E-6  A voter that lost its hard state neither votes, nor stands, nor counts for the high watermark.
-//	E-7  Nobody cuts its log below the high watermark that it knows: the machine halts, and names both logs.
-//	E-8  A pre-vote changes nothing at who is asked.
-//	E-9  A voter's own vote and its own records count like those of others: when they are durable.
-//	E-10  Every message has its row in the table.
-//	E-11  The voters change by one, at a leader that has committed a record of its own epoch and the change before.
-//	E-12  A snapshot stands for what is committed, and reaches up to the log's start at least.
+//	E-1  The epoch never decreases, and the vote cast in an epoch never changes.
+//	E-2  No output is released before the epoch and vote that it depends on are durable. (by construction)
+//	E-3  A node never becomes leader of an epoch that its log already has records of: a restarted leader must
+//	     win a new election.
+//	E-4  The leader appends only in its own epoch.
+//	E-5  The high watermark never decreases or exceeds the log end. A leader only advances it into its own epoch.
+//	E-6  A voter that lost its hard state does not vote, run for election, or count toward the high watermark.
+//	E-7  A node never truncates below its high watermark. It halts instead, and describes both logs.
+//	E-8  A pre-vote request does not change the receiver's state.
+//	E-9  A voter's own vote and own records count only once they are durable, like those of other voters.
+//	E-10  Every message type has a row in the rules table.
+//	E-11  The voter set changes by one member at a time, and only after the leader has committed a record of its
+//	      own epoch and the previous change.
+//	E-12  A snapshot covers only committed records, and extends at least to the log start offset.
 //
-// Sources: Ongaro, Ousterhout, "In Search of an Understandable Consensus Algorithm" (2014), and Ongaro's thesis; KIP-595 (the pull
-// form), KIP-630 (snapshots), KIP-853 (directory ids, changes of the voters), KIP-996 (pre-vote).
+// Sources: Ongaro, Ousterhout, "In Search of an Understandable Consensus Algorithm" (2014), and Ongaro's thesis;
+// KIP-595 (pull-based replication), KIP-630 (snapshots), KIP-853 (directory IDs, voter changes), KIP-996 (pre-vote).
 //
-// What it does not do: send, read or write anything; hold fetches back until there is something to tell (the caller may, and gives
-// the same Fetch to Receive again); make a snapshot, or read one; know addresses.
+// The caller is responsible for I/O, addresses, snapshot contents and long polling (it may hold a fetch and pass it
+// to Receive again later).
 //
-// Start reading at rules.go and raft.go, then receive.go. election.go, leader.go and follower.go are what the table's words mean;
-// change.go is how voters change, snapshot.go how a log gets another start; epoch.go is how roles change, output.go how orders wait for the disk. world_test.go runs a few machines over a bad network,
-// walk_test.go at random, exhaustive_test.go through every history that is short enough.
+// Start with rules.go, raft.go and receive.go. The table's actions are in election.go, leader.go, follower.go and
+// snapshot.go. membership.go changes the voter set, transition.go changes roles, and output.go holds outputs until
+// the hard state is durable. world_test.go is the test cluster, which random_walk_test.go drives randomly and
+// exhaustive_test.go through every bounded history.
 package raft

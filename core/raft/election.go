@@ -7,61 +7,62 @@ import (
 	"github.com/highwater-log/highwater/core/quorum"
 )
 
-// vote gives the vote of the epoch, if it is free or went to this candidate already, to one whose log reaches far enough.
-func (r *Raft) vote(p *event.Packet) {
+// handleVote grants the vote if this node has not voted for another candidate in the epoch and the candidate's log is
+// at least as up to date as its own.
+func (r *Raft) handleVote(p *event.Packet) {
 	v := p.Message.(event.Vote)
 	free := r.hard.Vote.Nobody()
 	switch {
 	case !free && r.hard.Vote != p.From:
-		r.refuse(p, event.CodeNone, "the vote of the epoch went to another")
+		r.reject(p, event.CodeNone, "already voted for another candidate")
 		return
-	case !r.reaches(v):
-		r.refuse(p, event.CodeNone, "its log ends before this one")
+	case !r.candidateIsUpToDate(v):
+		r.reject(p, event.CodeNone, "candidate's log is behind")
 		return
 	}
 	if free {
-		r.save(HardState{Epoch: v.ReplicaEpoch, Vote: p.From})
-		r.enter(Voted, event.NoNode)
+		r.saveHardState(HardState{Epoch: v.ReplicaEpoch, Vote: p.From})
+		r.transitionTo(Voted, event.NoNode)
 	}
-	r.reply(p, event.VoteReply{ReplicaEpoch: v.ReplicaEpoch, VoteGranted: true, Leader: r.knows()})
+	r.reply(p, event.VoteReply{ReplicaEpoch: v.ReplicaEpoch, VoteGranted: true, Leader: r.leaderHint()})
 }
 
-// lend is for who has no say by its own log. It may have been added to the voters and not know it yet; and if nobody could count on it,
-// nobody might ever be elected who could tell (KIP-853). A candidate counts the votes of those that are voters by its log. So this machine
-// votes like any other when it is asked, but for one that forgot what it promised.
-func (r *Raft) lend(p *event.Packet) {
+// handleVoteAsObserver votes like a voter, unless the hard state was lost. This node may have been added to the voter
+// set without knowing it, and its vote may be needed to elect the leader that would inform it (KIP-853). This is safe
+// because a candidate only counts votes from its own voter set.
+func (r *Raft) handleVoteAsObserver(p *event.Packet) {
 	pre := p.Message.(event.Vote).PreVote
 	switch {
-	case r.hard.Amnesiac:
-		r.refuse(p, event.CodeNone, "it forgot what it promised")
-	case pre && r.heard:
-		r.refuse(p, event.CodeNone, "its leader answers")
+	case r.hard.Lost:
+		r.reject(p, event.CodeNone, "hard state was lost")
+	case pre && r.heardFromLeader:
+		r.reject(p, event.CodeNone, "leader is still responding")
 	case pre:
-		r.weigh(p)
+		r.handlePreVote(p)
 	case r.leader != event.NoNode:
-		r.refuse(p, event.CodeNone, "the epoch has a leader")
+		r.reject(p, event.CodeNone, "the epoch has a leader")
 	default:
-		r.vote(p)
+		r.handleVote(p)
 	}
 }
 
-// weigh answers what it would answer to a candidate of a new epoch. It changes nothing here: neither epoch nor vote, nor the
-// time that this machine waits (E-8).
-func (r *Raft) weigh(p *event.Packet) {
+// handlePreVote responds whether this node would vote for the sender in a new epoch. It leaves the epoch, the vote
+// and the timers unchanged (E-8).
+func (r *Raft) handlePreVote(p *event.Packet) {
 	v := p.Message.(event.Vote)
-	if !r.reaches(v) {
-		r.refuse(p, event.CodeNone, "its log ends before this one")
+	if !r.candidateIsUpToDate(v) {
+		r.reject(p, event.CodeNone, "candidate's log is behind")
 		return
 	}
 	if mutant.Enabled(mutant.RaftPreVoteWaits) {
-		r.timers.Set(election, r.now+r.jitter())
+		r.timers.Set(electionTimer, r.now+r.randomElectionTimeout())
 	}
-	r.reply(p, event.VoteReply{ReplicaEpoch: v.ReplicaEpoch, PreVote: true, VoteGranted: true, Leader: r.knows()})
+	r.reply(p, event.VoteReply{ReplicaEpoch: v.ReplicaEpoch, PreVote: true, VoteGranted: true, Leader: r.leaderHint()})
 }
 
-// reaches reports whether the asker's log reaches as far as this one: by the epoch of the last record first, by length only within
-// one epoch (Raft 5.4.1). Records that are not flushed yet count here: it is the careful side.
-func (r *Raft) reaches(v event.Vote) bool {
+// candidateIsUpToDate reports whether the candidate's log is at least as up to date as the local one, comparing last
+// epochs first and then end offsets (Raft 5.4.1). To be conservative, unflushed local records count.
+func (r *Raft) candidateIsUpToDate(v event.Vote) bool {
 	if mutant.Enabled(mutant.RaftLongerLogWins) {
 		return v.LastOffset >= r.log.End()
 	}
@@ -71,45 +72,46 @@ func (r *Raft) reaches(v event.Vote) bool {
 	return v.LastOffset >= r.log.End()
 }
 
-// stand begins a round of pre-votes, in the epoch as it is.
-func (r *Raft) stand() {
-	r.enter(Prospective, event.NoNode)
-	r.canvass()
-	r.tally()
+// startPreVote starts a pre-vote round without changing the epoch.
+func (r *Raft) startPreVote() {
+	r.transitionTo(Prospective, event.NoNode)
+	r.requestVotes()
+	r.tallyVotes()
 }
 
-// miss is for a follower without a leader: it asks at a moment that is drawn. The others lost the same leader at the same time. If all
-// asked at once, all would be candidates at once, each with its own vote.
-func (r *Raft) miss() {
-	r.enter(Prospective, event.NoNode)
-	r.timers.Set(retry, r.now+event.Time(r.cfg.Rand.Uint64N(uint64(r.cfg.ElectionTimeout/2))))
+// schedulePreVote starts a pre-vote round after a random delay. All followers lose the leader at the same time, and
+// would split the vote if they all became candidates at once.
+func (r *Raft) schedulePreVote() {
+	r.transitionTo(Prospective, event.NoNode)
+	r.timers.Set(retryTimer, r.now+event.Time(r.cfg.Rand.Uint64N(uint64(r.cfg.ElectionTimeout/2))))
 }
 
-// canvass asks everybody who has not answered.
-func (r *Raft) canvass() {
+// requestVotes sends a vote or pre-vote request to every voter that has not responded.
+func (r *Raft) requestVotes() {
 	for i := range r.voters {
-		if v := &r.voters[i]; v.id != r.cfg.Self && !v.answered {
+		if v := &r.voters[i]; v.id != r.cfg.Self && !v.responded {
 			r.send(v.id, event.Vote{
 				ReplicaEpoch: r.hard.Epoch, LastOffsetEpoch: r.lastEpoch(), LastOffset: r.log.End(),
 				PreVote: r.role == Prospective,
 			})
 		}
 	}
-	r.timers.Set(retry, r.now+r.cfg.Retry)
+	r.timers.Set(retryTimer, r.now+r.cfg.Retry)
 }
 
-// count takes an answer to what canvass asked.
-func (r *Raft) count(p *event.Packet) {
-	v := r.member(p.From)
-	v.answered = true
+// handleVoteResponse records a vote or pre-vote response.
+func (r *Raft) handleVoteResponse(p *event.Packet) {
+	v := r.voterByID(p.From)
+	v.responded = true
 	v.granted = v.granted || p.Message.(event.VoteReply).VoteGranted
-	r.tally()
+	r.tallyVotes()
 }
 
-// tally goes one role on when a majority agrees. This machine's own vote counts like any other: once it is durable.
-func (r *Raft) tally() {
-	if v := r.member(r.cfg.Self); v != nil {
-		v.granted = r.settled()
+// tallyVotes moves Prospective to Candidate, or Candidate to Leader, once a majority has granted its vote. The local
+// vote counts only when it is durable (E-9).
+func (r *Raft) tallyVotes() {
+	if v := r.voterByID(r.cfg.Self); v != nil {
+		v.granted = r.hardStateDurable()
 	}
 	granted := 0
 	for i := range r.voters {
@@ -121,18 +123,18 @@ func (r *Raft) tally() {
 		return
 	}
 	if r.role == Candidate {
-		r.lead()
+		r.becomeLeader()
 		return
 	}
-	r.save(HardState{Epoch: r.hard.Epoch + 1, Vote: r.cfg.Self})
-	r.enter(Candidate, event.NoNode)
-	r.canvass()
+	r.saveHardState(HardState{Epoch: r.hard.Epoch + 1, Vote: r.cfg.Self})
+	r.transitionTo(Candidate, event.NoNode)
+	r.requestVotes()
 }
 
-// lead begins to lead the epoch.
-func (r *Raft) lead() {
+// becomeLeader starts the epoch with a LeaderChange batch and announces it to the voters.
+func (r *Raft) becomeLeader() {
 	if last := r.lastEpoch(); last >= r.hard.Epoch {
-		invariant.Violated("E-3: elected for epoch %d with a log of epoch %d", r.hard.Epoch, last)
+		invariant.Violated("E-3: elected for epoch %d, but the log already has epoch %d", r.hard.Epoch, last)
 	}
 	var granting []event.NodeID
 	for i := range r.voters {
@@ -140,8 +142,8 @@ func (r *Raft) lead() {
 			granting = append(granting, r.voters[i].id.Node)
 		}
 	}
-	r.enter(Leader, r.cfg.Self.Node)
-	r.start = r.log.End()
-	r.put(Output{Kind: AppendLeaderChange, Epoch: r.hard.Epoch, Offset: r.start, Granting: granting})
-	r.announce()
+	r.transitionTo(Leader, r.cfg.Self.Node)
+	r.epochStart = r.log.End()
+	r.emit(Output{Kind: AppendLeaderChange, Epoch: r.hard.Epoch, Offset: r.epochStart, Granting: granting})
+	r.sendBeginQuorumEpoch()
 }

@@ -9,9 +9,9 @@ import (
 	"github.com/highwater-log/highwater/core/timer"
 )
 
-// ask fetches what follows this log. That acknowledges all of it: so it waits until the log is flushed, and LogMoved comes back
-// here.
-func (r *Raft) ask() {
+// sendFetch requests the next records or snapshot piece. The fetch offset acknowledges the whole log, so nothing is
+// sent until the log is flushed; LogChanged then calls sendFetch again.
+func (r *Raft) sendFetch() {
 	unflushed := r.log.Flushed() < r.log.End()
 	if mutant.Enabled(mutant.RaftFetchUnflushed) {
 		unflushed = false
@@ -20,48 +20,48 @@ func (r *Raft) ask() {
 		return
 	}
 	self, to := r.cfg.Self, r.leader
-	if r.hard.Amnesiac {
-		self.Directory = event.UUID{} // a voter without memory must not count (E-6)
+	if r.hard.Lost {
+		self.Directory = event.UUID{} // fetch as an observer, so as not to count toward the majority (E-6)
 	}
 	if mutant.Enabled(mutant.RaftAmnesiacCounts) {
 		self = r.cfg.Self
 	}
 	if to == event.NoNode {
-		to = r.anybody()
+		to = r.randomPeer()
 	}
 	if to == self.Node {
-		return // the only voter, which lost its memory: there is nobody to ask
+		return // the only voter lost its hard state and has no peer to fetch from
 	}
-	r.asked = true
-	r.timers.Set(retry, r.now+r.cfg.Retry)
+	r.fetchInFlight = true
+	r.timers.Set(retryTimer, r.now+r.cfg.Retry)
 	packet := event.Packet{Cluster: r.cfg.Cluster, From: self, To: event.VoterID{Node: to}}
-	switch l := r.load; {
+	switch l := r.download; {
 	case l.next > l.stored:
-		return // Stored goes on
+		return // PieceStored continues the download
 	case l.id.End > 0:
 		packet.Message = event.FetchSnapshot{CurrentLeaderEpoch: r.hard.Epoch, Snapshot: l.id, Position: l.stored, MaxBytes: r.cfg.SnapshotPiece}
 	default:
 		packet.Message = event.QuorumFetch{CurrentLeaderEpoch: r.hard.Epoch, FetchOffset: r.log.End(), LastFetchedEpoch: r.lastEpoch(), HighWatermark: r.hw}
 	}
-	r.put(Output{Kind: Send, Packet: packet})
+	r.emit(Output{Kind: Send, Packet: packet})
 }
 
-// Unanswered says that the fetch which is under way will never be answered: its connection has ended. gone: where the leader listened, nobody does.
-// A process that has ended need not be waited for like one that is silent; and a leader that has only lost a connection is asked again.
-func (r *Raft) Unanswered(now event.Time, gone bool) []Output {
+// FetchFailed reports that the connection of the fetch in flight has closed. If gone is set, nothing is listening at
+// the leader's address, so the follower acts without waiting for the fetch timeout. Otherwise it retries.
+func (r *Raft) FetchFailed(now event.Time, gone bool) []Output {
 	r.now = now
 	switch {
-	case r.halted || !r.asked || r.leader == event.NoNode:
+	case r.halted || !r.fetchInFlight || r.leader == event.NoNode:
 	case gone:
-		r.timeout(contact)
+		r.handleTimeout(fetchTimer)
 	default:
-		r.ask()
+		r.sendFetch()
 	}
 	return r.finish()
 }
 
-// anybody is a node that may know who leads: another one each time, for some may be gone.
-func (r *Raft) anybody() event.NodeID {
+// randomPeer picks a node to ask for the current leader. The choice is random because some nodes may be down.
+func (r *Raft) randomPeer() event.NodeID {
 	all := make([]event.NodeID, 0, len(r.voters)+len(r.cfg.Others))
 	for _, v := range r.voters {
 		all = append(all, v.id.Node)
@@ -78,92 +78,94 @@ func (r *Raft) anybody() event.NodeID {
 	return all[i]
 }
 
-// follow takes the sender for the leader of the epoch.
-func (r *Raft) follow(p *event.Packet) {
-	if r.over {
-		r.refuse(p, event.CodeInvalidRequest, "the leader of the epoch resigned")
+// followLeader accepts the sender as leader of the epoch.
+func (r *Raft) followLeader(p *event.Packet) {
+	if r.leaderResigned {
+		r.reject(p, event.CodeInvalidRequest, "the leader of the epoch resigned")
 		return
 	}
 	if p.From.Node != r.leader {
-		r.enter(Follower, p.From.Node)
-		r.ask()
+		r.transitionTo(Follower, p.From.Node)
+		r.sendFetch()
 	}
-	r.renew(p)
+	r.confirmLeader(p)
 }
 
-// renew hears from the leader that it lives.
-func (r *Raft) renew(p *event.Packet) {
+// confirmLeader handles BeginQuorumEpoch when the leader is already known.
+func (r *Raft) confirmLeader(p *event.Packet) {
 	if p.From.Node != r.leader {
-		r.refuse(p, event.CodeInvalidRequest, "the epoch has another leader")
+		r.reject(p, event.CodeInvalidRequest, "the epoch has another leader")
 		return
 	}
-	r.alive()
-	r.acknowledge(p, event.CodeNone)
+	r.resetFetchTimeout()
+	r.sendEpochReply(p, event.CodeNone)
 }
 
-// alive gives the leader another fetch timeout.
-func (r *Raft) alive() {
-	r.heard = true
-	r.timers.Set(contact, r.now+r.cfg.FetchTimeout)
+// resetFetchTimeout records contact with the leader.
+func (r *Raft) resetFetchTimeout() {
+	r.heardFromLeader = true
+	r.timers.Set(fetchTimer, r.now+r.cfg.FetchTimeout)
 }
 
-// succeed gives up a leader that resigned.
-func (r *Raft) succeed(p *event.Packet) {
+// handleEndQuorumEpoch drops a leader that resigned. The first preferred successor starts a pre-vote immediately.
+func (r *Raft) handleEndQuorumEpoch(p *event.Packet) {
 	if r.leader != event.NoNode && p.From.Node != r.leader {
-		r.refuse(p, event.CodeInvalidRequest, "the epoch has another leader")
+		r.reject(p, event.CodeInvalidRequest, "the epoch has another leader")
 		return
 	}
-	r.enter(Unattached, event.NoNode)
-	r.acknowledge(p, event.CodeNone)
-	if s := p.Message.(event.EndQuorumEpoch).PreferredSuccessors; len(s) > 0 && s[0] == r.cfg.Self.Node && r.stands() {
-		r.stand()
+	r.transitionTo(Unattached, event.NoNode)
+	r.sendEpochReply(p, event.CodeNone)
+	if s := p.Message.(event.EndQuorumEpoch).PreferredSuccessors; len(s) > 0 && s[0] == r.cfg.Self.Node && r.isElectable() {
+		r.startPreVote()
 	}
 }
 
-// take acts on the answer to a fetch. It is about the log as it was when it was asked for: about another one it says nothing,
-// and could cut off what was flushed since. Nor can an order to append wait for a hard state: the records are here now.
-func (r *Raft) take(p *event.Packet) {
+// handleFetchResponse appends, truncates or starts a snapshot download. It ignores the response if the log has
+// changed since the fetch, because it could truncate records flushed since then. It also ignores it while the hard
+// state is not durable: an Append output cannot be held, as the caller only has the records during this input.
+func (r *Raft) handleFetchResponse(p *event.Packet) {
 	a := p.Message.(event.QuorumFetchReply)
-	if p.From.Node != r.leader || !r.settled() || a.FetchOffset != r.log.End() || a.LastFetchedEpoch != r.lastEpoch() ||
-		a.Snapshot.End > 0 && a.Snapshot == r.load.id {
-		r.note(p, "too late")
+	if p.From.Node != r.leader || !r.hardStateDurable() || a.FetchOffset != r.log.End() || a.LastFetchedEpoch != r.lastEpoch() ||
+		a.Snapshot.End > 0 && a.Snapshot == r.download.id {
+		r.traceRejection(p, "stale message")
 		return
 	}
-	r.asked, r.load = false, download{} // whatever it says, it is newer than a snapshot that was begun before
+	r.fetchInFlight, r.download = false, download{} // this response supersedes any download
 	switch {
 	case a.ErrorCode == event.CodeNotLeaderOrFollower:
-		r.enter(Unattached, event.NoNode) // it resigned, or started again: in this epoch it will not lead any more
+		r.transitionTo(Unattached, event.NoNode) // the leader resigned or restarted
 		return
 	case a.ErrorCode != event.CodeNone:
-		r.note(p, "refused")
+		r.traceRejection(p, "error response")
 		return
 	}
-	r.alive()
+	r.resetFetchTimeout()
 	switch {
 	case a.Snapshot.End > 0:
-		r.download(a.Snapshot)
+		r.startDownload(a.Snapshot)
 		return
 	case a.Diverging:
-		r.diverge(a)
+		r.truncateDiverged(a)
 		return
 	}
 	r.leaderHW = max(r.leaderHW, a.HighWatermark)
-	r.learn()
-	r.put(Output{Kind: Append, Epoch: r.hard.Epoch})
+	r.updateFollowerHW()
+	r.emit(Output{Kind: Append, Epoch: r.hard.Epoch})
 }
 
-// learn takes over what the leader says is committed, as far as this log reaches. What a snapshot stands for is.
-func (r *Raft) learn() {
+// updateFollowerHW adopts the leader's high watermark, capped at the local log end. Records covered by a snapshot are
+// always committed.
+func (r *Raft) updateFollowerHW() {
 	if hw := max(min(r.leaderHW, r.log.End()), r.log.Base().End); hw > r.hw {
 		r.setHW(hw)
 	}
 }
 
-// diverge cuts the log to the end, here, of the largest epoch that both logs may share (KIP-595, as KIP-279). Where this log
-// knows the leader's epoch, that is the shorter of the two ends; where it does not, its own end of the next lower one, and the
-// next fetch compares again. What is known to be committed stays: rather the machine halts (E-7).
-func (r *Raft) diverge(a event.QuorumFetchReply) {
-	epoch, to := r.endOf(a.DivergingEpoch)
+// truncateDiverged implements follower truncation for the metadata log (KIP-595, as in KIP-279). If the local log has
+// the diverging epoch, it truncates to the smaller of the two epoch ends. Otherwise it truncates to the end of its
+// next lower epoch, and the next fetch compares again. It halts rather than truncate committed records (E-7).
+func (r *Raft) truncateDiverged(a event.QuorumFetchReply) {
+	epoch, to := r.endOffsetFor(a.DivergingEpoch)
 	switch {
 	case epoch < 0:
 		to = 0
@@ -171,18 +173,18 @@ func (r *Raft) diverge(a event.QuorumFetchReply) {
 		to = min(to, a.DivergingEnd)
 	}
 	if to < r.hw {
-		r.halt(fmt.Sprintf("refusing to cut the log below its high watermark %d: it ends at %d with epoch %d, and in the log of "+
-			"leader %d of epoch %d, epoch %d ends at %d",
+		r.halt(fmt.Sprintf("cannot truncate the log below its high watermark %d: the local log ends at offset %d in epoch %d, but leader %d (epoch %d) reports that epoch %d ends at offset %d",
 			r.hw, r.log.End(), r.lastEpoch(), r.leader, r.hard.Epoch, a.DivergingEpoch, a.DivergingEnd))
 		return
 	}
-	r.put(Output{Kind: Truncate, Offset: to})
+	r.emit(Output{Kind: Truncate, Offset: to})
 }
 
-// halt ends the machine: one of two logs that both count as committed is wrong, and nobody here can tell which.
+// halt stops the state machine permanently. Two logs disagree on committed records, and it cannot know which is
+// right.
 func (r *Raft) halt(reason string) {
-	r.enter(Observer, event.NoNode)
+	r.transitionTo(Observer, event.NoNode)
 	r.timers = timer.Table{}
 	r.halted = true
-	r.put(Output{Kind: Halt, Reason: reason})
+	r.emit(Output{Kind: Halt, Reason: reason})
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/highwater-log/highwater/core/quorum"
 )
 
-// announce tells voters that did not fetch since the last time who leads. One of them may be in a larger epoch: its answer ends
-// this one, and then it can follow somebody again.
-func (r *Raft) announce() {
+// sendBeginQuorumEpoch announces the leader to voters that have not fetched since the last call. If one of them is in
+// a higher epoch, its response forces a new election, which lets it rejoin.
+func (r *Raft) sendBeginQuorumEpoch() {
 	for i := range r.voters {
 		v := &r.voters[i]
 		if v.id != r.cfg.Self && !v.fetched {
@@ -20,86 +20,86 @@ func (r *Raft) announce() {
 		}
 		v.fetched = false
 	}
-	if !r.alone() {
-		// Who is silent for two of these periods is asked, and has answered before the fetch timeout of either side.
-		r.timers.Set(retry, r.now+r.cfg.FetchTimeout/3)
+	if !r.isOnlyVoter() {
+		// An idle voter is contacted within two periods, so it can respond before either side's fetch timeout.
+		r.timers.Set(retryTimer, r.now+r.cfg.FetchTimeout/3)
 	}
 }
 
-// serve answers a fetch. If the asker's log is a prefix of this one, all of it is flushed there and in this one's order: that
-// counts, if a voter says so.
-func (r *Raft) serve(p *event.Packet) {
+// handleFetch responds to a fetch. If the sender's log is a prefix of the leader's, the fetch offset is recorded as
+// flushed, and counts toward the high watermark if the sender is a voter.
+func (r *Raft) handleFetch(p *event.Packet) {
 	f := p.Message.(event.QuorumFetch)
 	if f.FetchOffset < 0 {
-		r.refuse(p, event.CodeOffsetOutOfRange, "it asks for what was never there")
+		r.reject(p, event.CodeOffsetOutOfRange, "negative fetch offset")
 		return
 	}
-	v := r.follower(p.From)
+	v := r.trackReplica(p.From)
 	v.fetched = true
-	r.hear(v)
-	if r.lacks(f) {
-		a := r.fetchAnswer(f)
+	r.recordContact(v)
+	if r.needsSnapshot(f) {
+		a := r.newFetchReply(f)
 		a.Snapshot = r.log.Snapshot()
 		r.reply(p, a)
 		return
 	}
-	epoch, end := r.endOf(f.LastFetchedEpoch)
+	epoch, end := r.endOffsetFor(f.LastFetchedEpoch)
 	if f.FetchOffset > 0 && (epoch < f.LastFetchedEpoch || end < f.FetchOffset) {
-		a := r.fetchAnswer(f)
+		a := r.newFetchReply(f)
 		a.Diverging, a.DivergingEpoch, a.DivergingEnd = true, epoch, max(end, 0)
 		r.reply(p, a)
 		return
 	}
-	if v.end = max(v.end, f.FetchOffset); f.FetchOffset >= v.goal {
-		v.caught = max(v.caught, v.asked)
+	if v.end = max(v.end, f.FetchOffset); f.FetchOffset >= v.leaderEndAtFetch {
+		v.lastCaughtUp = max(v.lastCaughtUp, v.lastFetch)
 	}
-	if v.asked, v.goal = r.now, r.log.End(); f.FetchOffset >= v.goal {
-		v.caught = r.now
+	if v.lastFetch, v.leaderEndAtFetch = r.now, r.log.End(); f.FetchOffset >= v.leaderEndAtFetch {
+		v.lastCaughtUp = r.now
 	}
-	r.advance()
-	r.reply(p, r.fetchAnswer(f))
-	r.handOver()
+	r.advanceHW()
+	r.reply(p, r.newFetchReply(f))
+	r.maybeResign()
 }
 
-// follower is who fetches, be it a voter or an observer.
-func (r *Raft) follower(id event.VoterID) *peer {
-	if v := r.member(id); v != nil {
+// trackReplica returns the state of a fetching voter or observer, creating it for a new observer.
+func (r *Raft) trackReplica(id event.VoterID) *peer {
+	if v := r.voterByID(id); v != nil {
 		return v
 	}
-	return r.observer(id)
+	return r.trackObserver(id)
 }
 
-// fetchAnswer is the answer to f as far as it is the same for all.
-func (r *Raft) fetchAnswer(f event.QuorumFetch) event.QuorumFetchReply {
+// newFetchReply fills in the fields common to all fetch responses.
+func (r *Raft) newFetchReply(f event.QuorumFetch) event.QuorumFetchReply {
 	return event.QuorumFetchReply{
 		AskedEpoch: f.CurrentLeaderEpoch, FetchOffset: f.FetchOffset, LastFetchedEpoch: f.LastFetchedEpoch,
-		HighWatermark: r.hw, Leader: r.knows(),
+		HighWatermark: r.hw, Leader: r.leaderHint(),
 	}
 }
 
-// hear notes that a voter follows. When a majority does, itself included, since it last was one, the leader has another fetch timeout. One
-// that is cut off must end: its followers have elected another, and its clients wait in vain. One whose followers have slow disks must
-// not: they fetch when they have flushed, and until then they answer to BeginQuorumEpoch.
-func (r *Raft) hear(v *peer) {
-	v.counted, v.seen = true, r.now
+// recordContact implements check-quorum: the leader's fetch timeout restarts each time a majority, including itself,
+// has been in contact. A partitioned leader must resign so that its clients look for the new one. BeginQuorumEpoch
+// responses count as contact too, because followers with slow disks do not fetch until they have flushed.
+func (r *Raft) recordContact(v *peer) {
+	v.contacted, v.lastContact = true, r.now
 	counted := 0
 	for i := range r.voters {
-		if r.voters[i].counted || r.voters[i].id == r.cfg.Self {
+		if r.voters[i].contacted || r.voters[i].id == r.cfg.Self {
 			counted++
 		}
 	}
-	if counted < quorum.Majority(len(r.voters)) || r.leaving || r.alone() {
+	if counted < quorum.Majority(len(r.voters)) || r.resigning || r.isOnlyVoter() {
 		return
 	}
 	for i := range r.voters {
-		r.voters[i].counted = false
+		r.voters[i].contacted = false
 	}
-	r.timers.Set(contact, r.now+r.cfg.FetchTimeout)
+	r.timers.Set(fetchTimer, r.now+r.cfg.FetchTimeout)
 }
 
-// advance moves the high watermark to what a majority has flushed, if that reaches into the epoch of this leader. A record of an
-// older epoch is not committed by its copies alone, but by one of this epoch behind it (Raft 5.4.2, figure 8).
-func (r *Raft) advance() {
+// advanceHW moves the high watermark to the offset that a majority has flushed, provided that covers a record of the
+// leader's own epoch. Records of older epochs are only committed indirectly (Raft 5.4.2, figure 8).
+func (r *Raft) advanceHW() {
 	r.ends = r.ends[:0]
 	for i := range r.voters {
 		end := r.voters[i].end
@@ -112,13 +112,13 @@ func (r *Raft) advance() {
 		r.ends = append(r.ends, end)
 	}
 	if mutant.Enabled(mutant.RaftRemovedCounts) {
-		if r.member(r.cfg.Self) == nil {
+		if r.voterByID(r.cfg.Self) == nil {
 			slices.Sort(r.ends)
 			r.ends[0] = r.log.Flushed()
 		}
 	}
 	hw := quorum.Committed(r.ends)
-	inOwnEpoch := hw > r.start
+	inOwnEpoch := hw > r.epochStart
 	if mutant.Enabled(mutant.RaftOlderEpoch) {
 		inOwnEpoch = true
 	}
@@ -127,42 +127,42 @@ func (r *Raft) advance() {
 	}
 }
 
-// setHW moves the high watermark and tells the caller.
+// setHW sets the high watermark and emits it.
 func (r *Raft) setHW(hw int64) {
-	if hw < r.hw || hw > r.log.End() || r.role == Leader && hw <= r.start {
-		invariant.Violated("E-5: high watermark from %d to %d as %v, in a log that ends at %d", r.hw, hw, r.role, r.log.End())
+	if hw < r.hw || hw > r.log.End() || r.role == Leader && hw <= r.epochStart {
+		invariant.Violated("E-5: invalid high watermark change from %d to %d as %v, log end offset %d", r.hw, hw, r.role, r.log.End())
 	}
 	r.hw = hw
-	r.put(Output{Kind: HighWatermark, Offset: hw})
+	r.emit(Output{Kind: HighWatermark, Offset: hw})
 	if mutant.Enabled(mutant.RaftVotersOnCommit) {
-		if r.changed < hw {
-			r.regroup()
+		if r.votersOffset < hw {
+			r.applyVoterSet()
 		}
 	}
 }
 
-// lookAfter sets a leader's timers for new voters, and tells them who leads. The only voter has nobody to look after.
-func (r *Raft) lookAfter() {
-	if r.alone() {
-		r.timers.Clear(contact)
-		r.timers.Clear(retry)
+// updateLeaderTimers adjusts the timers after a voter change and announces the leader. A sole voter needs no timers.
+func (r *Raft) updateLeaderTimers() {
+	if r.isOnlyVoter() {
+		r.timers.Clear(fetchTimer)
+		r.timers.Clear(retryTimer)
 		return
 	}
-	r.timers.SetEarlier(contact, r.now+r.cfg.FetchTimeout)
-	r.announce()
+	r.timers.SetEarlier(fetchTimer, r.now+r.cfg.FetchTimeout)
+	r.sendBeginQuorumEpoch()
 }
 
-// handOver resigns a leadership that is to end: of a leader that was removed, when that is committed; and of one that was asked to, when another
-// voter has all of the log. That one wins at once.
-func (r *Raft) handOver() {
-	removed := r.member(r.cfg.Self) == nil && r.changed < r.hw
+// maybeResign resigns once the leader's own removal is committed or, after Resign, once another voter has the whole
+// log and can win immediately.
+func (r *Raft) maybeResign() {
+	removed := r.voterByID(r.cfg.Self) == nil && r.votersOffset < r.hw
 	has := func(v peer) bool { return v.id != r.cfg.Self && v.end >= r.log.End() }
-	if removed || r.leaving && (r.alone() || slices.ContainsFunc(r.voters, has)) {
+	if removed || r.resigning && (r.isOnlyVoter() || slices.ContainsFunc(r.voters, has)) {
 		r.resign()
 	}
 }
 
-// resign gives the epoch up. Who holds most of the log is asked to stand first.
+// resign ends the leadership and sends EndQuorumEpoch, listing the most caught-up successors first.
 func (r *Raft) resign() {
 	others := slices.DeleteFunc(slices.Clone(r.voters), func(v peer) bool { return v.id == r.cfg.Self })
 	slices.SortStableFunc(others, func(v, w peer) int { return cmp.Compare(w.end, v.end) })
@@ -170,7 +170,7 @@ func (r *Raft) resign() {
 	for _, v := range others {
 		end.PreferredSuccessors = append(end.PreferredSuccessors, v.id.Node)
 	}
-	r.enter(Resigned, event.NoNode)
+	r.transitionTo(Resigned, event.NoNode)
 	for _, v := range others {
 		r.send(v.id, end)
 	}

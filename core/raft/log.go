@@ -2,24 +2,25 @@ package raft
 
 import "github.com/highwater-log/highwater/core/event"
 
-// Log is what the machine reads of the books of the replicated log. A *log.Log is one, with the two snapshots beside it.
+// Log is the state machine's read-only view of the replicated log: a *log.Log plus two snapshot IDs.
 type Log interface {
-	// Base is what lies below the log: it begins at Base().End, and a snapshot stands for the rest. None: it begins at 0.
+	// Base returns the snapshot that precedes the log, which starts at Base().End. It is zero if the log starts at 0.
 	Base() event.SnapshotID
-	// Snapshot is the newest snapshot that is durable here. Others fetch it. It ends between the log's start and the high watermark, and is none
-	// only while the log begins at 0. Where a crash left a log that ends below it, the log begins anew with it, before New.
+	// Snapshot returns the latest durable snapshot, which is served to followers. It ends between the log start
+	// offset and the high watermark, and may be zero only if the log starts at 0. If a crash left a log that ends
+	// before it, the caller must reset the log to the snapshot before calling New.
 	Snapshot() event.SnapshotID
-	// End is the offset behind the last record, Flushed the one behind the last record that is durable here: at most End. Where the log
-	// begins above 0 and that is not durable yet, Flushed is below End.
+	// End returns the log end offset, and Flushed the offset after the last durable record. After a snapshot is
+	// installed, Flushed stays below End until the log reset is durable.
 	End() int64
 	Flushed() int64
-	// LastEpoch is the leader epoch of the last record, -1 without one.
+	// LastEpoch returns the leader epoch of the last record, or -1 if the log is empty.
 	LastEpoch() int32
-	// EndOffsetFor tells the largest epoch <= the one asked for that the log knows, and the offset behind its last record. (-1, -1) for none.
+	// EndOffsetFor returns the largest epoch in the log that is <= epoch and its end offset, or (-1, -1).
 	EndOffsetFor(epoch int32) (int32, int64)
 }
 
-// lastEpoch is the epoch of the last record, be it in the log or below it.
+// lastEpoch returns the epoch of the last record, which is in the base snapshot if the log is empty.
 func (r *Raft) lastEpoch() int32 {
 	if b := r.log.Base(); b.End > 0 && b.End == r.log.End() {
 		return b.Epoch
@@ -27,9 +28,8 @@ func (r *Raft) lastEpoch() int32 {
 	return r.log.LastEpoch()
 }
 
-// endOf is EndOffsetFor for a log that may begin above 0: there, the last epoch below it ends, or goes on. What was before that one is not
-// known any more: (-1, -1).
-func (r *Raft) endOf(epoch int32) (int32, int64) {
+// endOffsetFor extends Log.EndOffsetFor with the base snapshot's last epoch. It returns (-1, -1) for older epochs.
+func (r *Raft) endOffsetFor(epoch int32) (int32, int64) {
 	known, end := r.log.EndOffsetFor(epoch)
 	b := r.log.Base()
 	switch {

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestMain makes the walks longer than rapid's default: they are cheap here. So is memory: the run through every history makes much that is soon
-// garbage.
+// TestMain raises rapid's default number of checks, which are cheap here, and relaxes the GC target because the
+// exhaustive search allocates many short-lived objects.
 func TestMain(m *testing.M) {
 	flag.Parse()
 	debug.SetGCPercent(400)

@@ -5,9 +5,8 @@ import (
 	"github.com/highwater-log/highwater/core/invariant"
 )
 
-// kindOf is the row of the table in rules.go that a message belongs to, and the epoch in which it was sent; an answer has that of its
-// question.
-func kindOf(m event.QuorumMessage) (in Input, epoch int32) {
+// classifyMessage returns a message's row in the rules table and its epoch. A response has its request's epoch.
+func classifyMessage(m event.QuorumMessage) (in Input, epoch int32) {
 	switch m := m.(type) {
 	case event.Vote:
 		if m.PreVote {
@@ -34,6 +33,6 @@ func kindOf(m event.QuorumMessage) (in Input, epoch int32) {
 	case event.FetchSnapshotReply:
 		return OnSnapshotResponse, m.AskedEpoch
 	}
-	invariant.Violated("E-10: nothing is decided about a %T", m)
+	invariant.Violated("E-10: no rule for message type %T", m)
 	return 0, 0
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/highwater-log/highwater/core/rand"
 )
 
-// broken says how a run failed: by a law of the tests, or of the machine.
-func broken(run func() error) (reason string) {
+// failureOf returns the error or invariant violation that run ends with, or "".
+func failureOf(run func() error) (reason string) {
 	defer func() {
 		if v, ok := recover().(invariant.Violation); ok {
 			reason = v.Text
@@ -25,14 +25,13 @@ func broken(run func() error) (reason string) {
 	return ""
 }
 
-// try runs one walk of a seed and reports how it failed.
-func try(seed uint64) string {
-	dice := rand.New(seed)
-	return broken(func() error { return walk(func(_ string, n int) int { return dice.IntN(n) }) })
+// runSeed runs one random walk and returns its failure, or "".
+func runSeed(seed uint64) string {
+	rng := rand.New(seed)
+	return failureOf(func() error { return randomWalk(func(_ string, n int) int { return rng.IntN(n) }) })
 }
 
-// Each bug that somebody could make in maintenance is found by the walks, but for three that need more steps than chance takes: the run through
-// every history finds these.
+// Random walks kill every mutant except three that need unlikely schedules. The exhaustive search kills those.
 func TestMutants_AreFoundByWalks(t *testing.T) {
 	defer mutant.Enable(mutant.None)
 	for c := mutant.RaftVoteEarly; c <= mutant.RaftSnapshotOffByOne; c++ {
@@ -42,51 +41,51 @@ func TestMutants_AreFoundByWalks(t *testing.T) {
 		mutant.Enable(c)
 		reason, seed := "", uint64(0)
 		for ; seed < 20_000 && reason == ""; seed++ {
-			reason = try(seed)
+			reason = runSeed(seed)
 		}
 		if reason == "" {
-			t.Errorf("%v: not found in %d walks", c, seed)
+			t.Errorf("%v: survived %d random walks", c, seed)
 			continue
 		}
 		t.Logf("%v: seed %d: %.200s", c, seed-1, reason)
 	}
 }
 
-// The run through every history finds them in a few steps. It asks for no pre-votes, and replaces no disks.
+// The exhaustive search kills every mutant except those that need pre-votes or disk replacement.
 func TestMutants_AreFoundInHistories(t *testing.T) {
 	defer mutant.Enable(mutant.None)
 	for c := mutant.RaftVoteEarly; c <= mutant.RaftSnapshotOffByOne; c++ {
-		b := bounds{epoch: 3, crashes: 1, forgets: 1}
+		b := bounds{epoch: 3, crashes: 1, hardStateLosses: 1}
 		switch c {
 		case mutant.RaftPreVoteWaits, mutant.RaftWipedVotes:
 			continue
 		case mutant.RaftVotersOnCommit, mutant.RaftTwoChanges, mutant.RaftRemovedCounts:
 			b = bounds{epoch: 2, changes: 2}
 		case mutant.RaftVotersBeforeEpoch:
-			b = bounds{epoch: 3, changes: 2, nodes: 4, founders: 4}
+			b = bounds{epoch: 3, changes: 2, nodes: 4, bootstrapVoters: 4}
 		case mutant.RaftSnapshotOffByOne:
 			b = bounds{epoch: 2, snapshots: 1, changes: 1}
 		}
 		mutant.Enable(c)
-		reason := broken(func() error {
+		reason := failureOf(func() error {
 			_, err := explore(b)
 			return err
 		})
 		if reason == "" {
-			t.Errorf("%v: not found", c)
+			t.Errorf("%v: survived", c)
 		}
 		t.Logf("%v: %s", c, reason)
 	}
 }
 
-// Some bugs have a walk of their own, which shows the cause.
+// Some mutants have a script that demonstrates the bug.
 func TestMutants_AreFoundByScripts(t *testing.T) {
 	defer mutant.Enable(mutant.None)
 	for _, c := range []struct {
-		canary mutant.ID
+		id     mutant.ID
 		script string
 	}{
-		{mutant.RaftAmnesiacCounts, "voter_without_memory"},
+		{mutant.RaftAmnesiacCounts, "voter_loses_hard_state"},
 		{mutant.RaftVotersBeforeEpoch, "voters_change_too_early"},
 		{mutant.RaftRemovedCounts, "leader_removes_itself"},
 		{mutant.RaftWipedVotes, "voter_gets_a_new_disk"},
@@ -95,9 +94,9 @@ func TestMutants_AreFoundByScripts(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		mutant.Enable(c.canary)
-		if said, err := golden.Play(string(script), walker(t)); err == nil && said == string(script) {
-			t.Errorf("%v: not found by %s", c.canary, c.script)
+		mutant.Enable(c.id)
+		if output, err := golden.Play(string(script), newPlayer(t)); err == nil && output == string(script) {
+			t.Errorf("%v: survived script %s", c.id, c.script)
 		}
 	}
 }

@@ -7,51 +7,53 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// OutputKind says what is ordered. The comment of each kind names the fields that are set.
+// OutputKind identifies an action that the caller must perform. Each kind documents the Output fields it uses.
 type OutputKind uint8
 
-// The orders of a machine.
+// Output kinds.
 const (
-	// Persist: make Hard durable, then call Persisted with Generation. A later one may take the place of an earlier one
-	// that is not written yet.
+	// Persist: make Hard durable, then call Persisted with Generation. A later Persist may supersede an unwritten
+	// one.
 	Persist OutputKind = iota
-	// Send: Packet. It may be lost, late, doubled or overtaken. A QuorumFetchReply with neither error, divergence nor snapshot takes records
-	// along. A FetchSnapshotReply without error takes the piece along, and its Size; or CodeSnapshotNotFound, where there is no such snapshot.
+	// Send: send Packet. It may be lost, delayed, duplicated or reordered. The caller attaches records to a
+	// QuorumFetchReply that has no error, divergence or snapshot. For a FetchSnapshotReply without an error it fills
+	// in the bytes and Size, or CodeSnapshotNotFound.
 	Send
-	// AppendLeaderChange: append the control batch that opens Epoch at Offset, the log end, with the voters Granting; then
-	// anything else.
+	// AppendLeaderChange: before anything else, append the LeaderChange batch for Epoch at Offset, the log end.
+	// Granting lists the voters that elected the leader.
 	AppendLeaderChange
-	// AppendVoters: append the control batch with the new Voters under Epoch at Offset, the log end, and call VotersMoved; then anything else.
+	// AppendVoters: before anything else, append a voters record with Voters in Epoch at Offset, the log end, and
+	// call VotersChanged.
 	AppendVoters
-	// Append: append the records that came with the answer that was received, if any did. Each must be of an epoch of at
-	// least the one before it, and of Epoch at most.
+	// Append: append the records, if any, of the fetch response just received. Their epochs must not decrease or
+	// exceed Epoch.
 	Append
-	// Truncate: cut the log to Offset, trimming its epochs even where that is the log end.
+	// Truncate: truncate the log and its epoch cache to Offset, even if Offset is the log end.
 	Truncate
-	// StorePiece: store the bytes that came with the answer that was received, as the piece of Snapshot that begins at byte Offset; then call
-	// Stored. At 0 a snapshot begins, and what is there of another one may go.
+	// StorePiece: store the bytes of the response just received at byte Offset of Snapshot, then call PieceStored.
+	// Offset 0 starts a new snapshot, and any other partial one may be discarded.
 	StorePiece
-	// Install: Snapshot is complete, and takes the place of the log: that is empty now, and begins at Snapshot.End. What was in it must stay on
-	// the disk until the snapshot is sure to be found there.
+	// Install: replace the log with an empty one that starts at Snapshot.End. The old records must stay on disk until
+	// recovery is certain to find the snapshot.
 	Install
 	// HighWatermark: everything below Offset is committed.
 	HighWatermark
-	// RoleChanged: Role, Epoch, and Leader if one is known. For others to read; who appends asks Leads, which is never late.
+	// RoleChanged: reports Role, Epoch and Leader. It may be delayed, so call Leads before appending.
 	RoleChanged
-	// Refused: the message Packet was refused or came to nothing, and Why. For people.
-	Refused
-	// Halt: the machine stopped, Why. It answers nothing any more.
+	// Rejected: Packet was rejected or ignored for Reason. For diagnostics only.
+	Rejected
+	// Halt: the state machine has stopped for Reason and ignores further input.
 	Halt
 )
 
-// String names a kind in traces.
+// String returns the name used in traces.
 func (k OutputKind) String() string {
 	return [...]string{
-		"persist", "send", "append leader change", "append voters", "append", "truncate", "store piece", "install", "high watermark", "role", "refused", "halt",
+		"persist", "send", "append leader change", "append voters", "append", "truncate", "store piece", "install", "high watermark", "role", "rejected", "halt",
 	}[k]
 }
 
-// Output is one order.
+// Output is one action for the caller to perform.
 type Output struct {
 	Kind       OutputKind
 	Hard       HardState
@@ -60,34 +62,34 @@ type Output struct {
 	Offset     int64
 	Epoch      int32
 	Role       Role
-	Leader     event.NodeID // None
+	Leader     event.NodeID // event.NoNode if unknown
 	Granting   []event.NodeID
 	Voters     []event.VoterID
 	Snapshot   event.SnapshotID
 	Reason     string
 
-	after uint64 // generation of the hard state under which it was decided
+	after uint64 // hard state generation that must be durable first
 }
 
-// outbox holds every order until the hard state under which it was decided is durable: then a crash can take back no
-// epoch and no vote that anybody has heard of (E-2). What is held when the machine ends was never said.
+// outbox holds each output until the hard state that it depends on is durable, so that a crash cannot undo an epoch
+// or vote that another node has seen (E-2).
 type outbox struct {
 	held       []Output
-	out        []Output // what the caller gets, reused
-	generation uint64   // of the newest hard state
-	durable    uint64   // of the newest one that is known to be on the disk
+	out        []Output // returned to the caller; reused
+	generation uint64   // latest hard state generation
+	durable    uint64   // latest durable generation
 }
 
-// mostHeld is how many orders there may be before messages are lost: a disk that hangs holds all of them back, and others go on asking.
-// One input orders far fewer.
-const mostHeld = 64
+// maxHeld is the number of held outputs at which messages start being dropped. It bounds memory while the disk hangs
+// and requests keep arriving. A single input produces far fewer.
+const maxHeld = 64
 
-// put adds an order behind those that were decided before.
-func (b *outbox) put(o Output) {
+// emit queues an output.
+func (b *outbox) emit(o Output) {
 	switch {
 	case o.Kind == RoleChanged:
-		b.replace(o.Kind)
-	case (o.Kind == Send || o.Kind == Refused) && len(b.held) >= mostHeld:
+		b.dropHeld(o.Kind)
+	case (o.Kind == Send || o.Kind == Rejected) && len(b.held) >= maxHeld:
 		return
 	}
 	o.after = b.generation
@@ -97,22 +99,22 @@ func (b *outbox) put(o Output) {
 	b.held = append(b.held, o)
 }
 
-// replace takes back what was ordered of a kind, and has not left: only the newest counts.
-func (b *outbox) replace(k OutputKind) {
+// dropHeld discards held outputs of kind k, which a newer one supersedes.
+func (b *outbox) dropHeld(k OutputKind) {
 	b.held = slices.DeleteFunc(b.held, func(o Output) bool { return o.Kind == k })
 }
 
-// persist orders a new hard state, once for each input. It is the one order that waits for nothing.
+// persist queues a Persist output, at most one per input. It is the only output that is never held.
 func (b *outbox) persist(h HardState) {
 	b.generation++
-	b.replace(Persist)
+	b.dropHeld(Persist)
 	b.held = append(b.held, Output{Kind: Persist, Hard: h, Generation: b.generation})
 }
 
-// settled reports whether the newest hard state is durable.
-func (b *outbox) settled() bool { return b.durable == b.generation }
+// hardStateDurable reports whether the latest hard state is on disk.
+func (b *outbox) hardStateDurable() bool { return b.durable == b.generation }
 
-// release takes out what may leave now. The list is valid until the next input.
+// release removes and returns the outputs whose hard state is durable. The slice is valid until the next input.
 func (b *outbox) release() []Output {
 	b.out = b.out[:0]
 	held := b.held[:0]

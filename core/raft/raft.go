@@ -10,39 +10,39 @@ import (
 	"github.com/highwater-log/highwater/core/timer"
 )
 
-// Config is what a machine is told about its world. It does not change.
+// Config is the fixed configuration of a node.
 type Config struct {
 	Cluster event.UUID
 	Self    event.VoterID
-	// Voters founded the cluster: the same at every member for ever. What the log says about voters since, VotersMoved tells.
+	// Voters are the bootstrap voters, always identical on all nodes. VotersChanged reports later changes.
 	Voters []event.VoterID
-	// Others are nodes that may know who leads, besides the voters of the log: who was away for long may know no voter that is still there.
+	// Others are additional nodes to ask for the leader. After a long downtime, all voters in the local log may have
+	// been replaced.
 	Others []event.NodeID
-	// ElectionTimeout is how long nobody stands, at least; as much again is drawn, so that two do not stand for ever at once. It must
-	// be several times what a message and the save of a hard state take together, or they do (Raft 5.6).
+	// ElectionTimeout is the minimum wait before an election; a random delay of up to the same length is added. To
+	// avoid repeated split votes it must be several times the latency of a message plus a hard state write (Raft
+	// 5.6).
 	ElectionTimeout event.Time
-	// FetchTimeout is how long a leader may be silent for its followers, and a majority of them for the leader.
+	// FetchTimeout is how long a follower waits for the leader, and the leader for a majority.
 	FetchTimeout event.Time
-	// Retry is the time after which a message that was not answered is sent again, and a follower that got nothing new asks
-	// again.
+	// Retry is the interval for resending requests that got no response and fetches that returned nothing.
 	Retry event.Time
-	// Founds says that the others expect this machine to lead first. In a log without any epoch it stands at once, and they wait.
-	Founds bool
-	// SnapshotPiece is how many bytes of a snapshot are asked for at once, at most.
+	// BootstrapLeader makes this node run for election immediately in a new cluster, while the others wait.
+	BootstrapLeader bool
+	// SnapshotPiece is the maximum number of bytes requested per FetchSnapshot.
 	SnapshotPiece int32
 	Rand          *rand.Source
 }
 
-// The timers. Which role has which is in the table; OnElectionTimeout + id is the row.
+// Timer IDs. A timer's row in the rules table is OnElectionTimeout + id.
 const (
-	election timer.ID = iota
-	contact
-	retry
+	electionTimer timer.ID = iota
+	fetchTimer
+	retryTimer
 )
 
-// Raft is one member of the quorum, or an observer of it. Its methods are its inputs; nothing else changes it. Each
-// returns what is to be done, in this order and before the next input; only Persist, and the flush of what is appended, may
-// take their time.
+// Raft is the state machine of one voter or observer. Each input method returns outputs that the caller must apply in
+// order before the next input. Only disk writes may complete asynchronously.
 type Raft struct {
 	cfg    Config
 	log    Log
@@ -50,146 +50,145 @@ type Raft struct {
 	timers timer.Table
 	outbox
 
-	hard   HardState
-	role   Role
-	leader event.NodeID // of the epoch; event.NoNode where it is not known
-	over   bool         // it resigned: what it said before that may still come, and makes it no leader again
-	hw     int64
-	halted bool // by E-7
+	hard           HardState
+	role           Role
+	leader         event.NodeID // event.NoNode if unknown
+	leaderResigned bool         // delayed messages must not reinstate this epoch's leader
+	hw             int64
+	halted         bool // see E-7
 
-	voters    []peer          // in effect
-	newest    []event.VoterID // those of the newest record, which are in effect
-	changed   int64           // offset of that record, -1 for none
-	before    []event.VoterID // those that it took the place of, as far as that may not be committed
-	observers []peer          // of a leader
+	voters       []peer          // state of the current voters
+	voterIDs     []event.VoterID // from the latest voters record
+	votersOffset int64           // offset of that record, or -1
+	prevVoterIDs []event.VoterID // the previous set, while that record may be uncommitted
+	observers    []peer          // tracked by the leader only
 
-	told     Role // what RoleChanged said last
-	toldHint event.Leader
+	reportedRole   Role // as of the last RoleChanged
+	reportedLeader event.Leader
 
-	// As a leader.
-	start   int64   // offset of the first record of its epoch
-	leaving bool    // it takes no more records, and resigns when another voter has all of them
-	ends    []int64 // scratch of advance
+	// Leader state.
+	epochStart int64   // offset of the epoch's first record
+	resigning  bool    // accepts no appends, and resigns once another voter has caught up
+	ends       []int64 // scratch space for advanceHW
 
-	// As a follower or an observer.
-	heard    bool  // the leader has answered
-	asked    bool  // a fetch is under way
-	leaderHW int64 // as the leader told it last; it may lie beyond this log
-	load     download
+	// Follower and observer state.
+	heardFromLeader bool
+	fetchInFlight   bool
+	leaderHW        int64 // last reported by the leader; may exceed the local log end
+	download        download
 }
 
-// New makes a machine that knows no leader. What log and hard state hold must be durable (WAL10). hw is the high watermark that
-// was known when the log was written last. Its first orders come with the first input: call Tick at once.
+// New returns a state machine with no known leader. The log and the hard state must be durable (WAL10). hw is the
+// last persisted high watermark. Call Tick immediately to collect the first outputs.
 func New(now event.Time, cfg Config, hard HardState, l Log, hw int64) *Raft {
 	if mutant.Enabled(mutant.RaftAmnesiaAsZero) {
-		if hard.Amnesiac {
+		if hard.Lost {
 			hard = HardState{Epoch: max(0, l.LastEpoch())}
 		}
 	}
-	r := &Raft{cfg: cfg, log: l, now: now, hard: hard, hw: max(min(hw, l.End()), l.Snapshot().End), told: roles, newest: cfg.Voters, changed: -1}
+	r := &Raft{cfg: cfg, log: l, now: now, hard: hard, hw: max(min(hw, l.End()), l.Snapshot().End), reportedRole: numRoles, voterIDs: cfg.Voters, votersOffset: -1}
 	for _, id := range cfg.Voters {
-		r.voters = append(r.voters, stranger(id))
+		r.voters = append(r.voters, newPeer(id))
 	}
 	if last := r.lastEpoch(); last > hard.Epoch {
-		// The log was written in an epoch that this hard state has not seen: it is an older one, and what was promised since
-		// is as lost as if it could not be read. This is saved, or a log that is cut would make it look sound again.
-		r.save(HardState{Epoch: last, Amnesiac: true})
+		// The hard state is older than the log, so later votes may be missing: treat it as lost. Persist that fact,
+		// or a truncation would make the hard state look valid again.
+		r.saveHardState(HardState{Epoch: last, Lost: true})
 	}
 	if r.hard.Vote.Nobody() {
-		r.enter(Unattached, event.NoNode)
+		r.transitionTo(Unattached, event.NoNode)
 	} else {
-		r.enter(Voted, event.NoNode) // perhaps for itself, and it led: not again in this epoch, whose records it may have lost
+		r.transitionTo(Voted, event.NoNode) // a former leader may have lost records and must not resume
 	}
-	r.hurry()
+	r.maybeSkipElectionWait()
 	return r
 }
 
-// Role is what the machine is.
+// Role returns the current role.
 func (r *Raft) Role() Role { return r.role }
 
-// Epoch is the epoch that the machine is in. It may not be durable yet, and is not to be told to others.
+// Epoch returns the current epoch. It may not be durable yet, so it must not be sent to other nodes.
 func (r *Raft) Epoch() int32 { return r.hard.Epoch }
 
 // Leads reports whether the caller may append records, and under which epoch.
-func (r *Raft) Leads() (epoch int32, yes bool) { return r.hard.Epoch, r.role == Leader && !r.leaving }
+func (r *Raft) Leads() (epoch int32, yes bool) { return r.hard.Epoch, r.role == Leader && !r.resigning }
 
-// Leader is who leads the epoch, as far as this machine knows.
-func (r *Raft) Leader() event.Leader { return r.knows() }
+// Leader returns the current epoch and its leader, if known.
+func (r *Raft) Leader() event.Leader { return r.leaderHint() }
 
-// HighWatermark is the offset behind the last record that is known to be committed.
+// HighWatermark returns the offset after the last record known to be committed.
 func (r *Raft) HighWatermark() int64 { return r.hw }
 
-// NextDeadline is when the next Tick is due.
+// NextDeadline returns the time at which Tick is next due.
 func (r *Raft) NextDeadline() event.Time { return r.timers.Next() }
 
-// Tick lets time pass. Early and repeated ticks are harmless.
+// Tick fires expired timers. Early and repeated calls are harmless.
 func (r *Raft) Tick(now event.Time) []Output {
 	r.now = now
 	for id := range r.timers.Due(now) {
-		r.timeout(id)
+		r.handleTimeout(id)
 	}
 	return r.finish()
 }
 
-// Persisted says that the hard state of a generation is durable, and with it every one before.
+// Persisted reports that the hard state is durable up to the given generation.
 func (r *Raft) Persisted(now event.Time, generation uint64) []Output {
 	r.now = now
 	r.durable = max(r.durable, generation)
 	if r.role == Prospective || r.role == Candidate {
-		r.tally() // its own vote counts now
+		r.tallyVotes() // its own vote counts now
 	}
 	return r.finish()
 }
 
-// LogMoved says that the log was appended to, flushed or cut, or began anew with a snapshot.
-func (r *Raft) LogMoved(now event.Time) []Output {
+// LogChanged reports that the log was appended to, flushed, truncated or reset to a snapshot.
+func (r *Raft) LogChanged(now event.Time) []Output {
 	r.now = now
 	if r.role == Leader {
 		if last := r.lastEpoch(); last != r.hard.Epoch {
-			invariant.Violated("E-4: the leader of epoch %d has a log of epoch %d", r.hard.Epoch, last)
+			invariant.Violated("E-4: leader of epoch %d has a log that ends in epoch %d", r.hard.Epoch, last)
 		}
-		r.advance()
-		r.handOver()
+		r.advanceHW()
+		r.maybeResign()
 		return r.finish()
 	}
-	r.learn()
-	if (r.role == Follower || r.role == Observer) && !r.asked {
-		r.ask()
+	r.updateFollowerHW()
+	if (r.role == Follower || r.role == Observer) && !r.fetchInFlight {
+		r.sendFetch()
 	}
 	return r.finish()
 }
 
-// Resign ends a leadership: before a clean stop, or because another node should lead. From now on nothing may be appended. The leadership ends
-// when another voter has all of the log, which then wins at once; or after an election timeout. RoleChanged says when.
+// Resign starts a leadership transfer, for example before a clean shutdown. The caller must stop appending. The
+// leader steps down, emitting RoleChanged, when another voter has caught up or after an election timeout.
 func (r *Raft) Resign(now event.Time) []Output {
 	r.now = now
-	if r.role == Leader && !r.leaving {
-		r.leaving = true
-		r.timers.SetEarlier(contact, now+r.cfg.ElectionTimeout)
-		r.handOver()
+	if r.role == Leader && !r.resigning {
+		r.resigning = true
+		r.timers.SetEarlier(fetchTimer, now+r.cfg.ElectionTimeout)
+		r.maybeResign()
 	}
 	return r.finish()
 }
 
-// timeout acts on a timer that ran out.
-func (r *Raft) timeout(id timer.ID) {
-	r.act(rules()[OnElectionTimeout+Input(id)][r.role], nil)
+// handleTimeout runs the rule for an expired timer.
+func (r *Raft) handleTimeout(id timer.ID) {
+	r.runAction(rules()[OnElectionTimeout+Input(id)][r.role], nil)
 }
 
-// stands reports whether this machine may be elected: a voter that remembers what it promised. One that was removed may, until that is known to be
-// committed: it can be the only one whose log reaches far enough, and then nobody else would ever be elected (thesis 4.2.2).
-func (r *Raft) stands() bool {
-	removed := r.changed >= r.hw && slices.Contains(r.before, r.cfg.Self)
-	return (r.member(r.cfg.Self) != nil || removed) && !r.hard.Amnesiac
+// isElectable reports whether this node is a voter with intact hard state. A removed voter stays electable until it
+// knows that the removal is committed, because it may be the only node whose log can win (thesis 4.2.2).
+func (r *Raft) isElectable() bool {
+	removed := r.votersOffset >= r.hw && slices.Contains(r.prevVoterIDs, r.cfg.Self)
+	return (r.voterByID(r.cfg.Self) != nil || removed) && !r.hard.Lost
 }
 
-// hurry has who need not wait for anybody stand at once: the only voter, and the one that founds the cluster.
-func (r *Raft) hurry() {
-	founds := r.cfg.Founds && r.hard.Epoch == 0 && r.log.End() == 0
-	if (r.alone() || founds) && r.stands() {
-		r.timers.Set(election, r.now)
+// maybeSkipElectionWait lets a sole voter or the bootstrap leader run for election immediately.
+func (r *Raft) maybeSkipElectionWait() {
+	bootstraps := r.cfg.BootstrapLeader && r.hard.Epoch == 0 && r.log.End() == 0
+	if (r.isOnlyVoter() || bootstraps) && r.isElectable() {
+		r.timers.Set(electionTimer, r.now)
 	}
 }
 
-// alone reports whether this machine is the only voter.
-func (r *Raft) alone() bool { return len(r.voters) == 1 && r.voters[0].id == r.cfg.Self }
+func (r *Raft) isOnlyVoter() bool { return len(r.voters) == 1 && r.voters[0].id == r.cfg.Self }

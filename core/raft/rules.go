@@ -1,9 +1,9 @@
 package raft
 
-// Input is what can happen to a machine in its epoch: a row of the table.
+// Input is a message type or a timeout: a row of the rules table.
 type Input uint8
 
-// Inputs. Three timers are enough: each role gives them its own meaning.
+// Inputs. The meaning of the three timeouts depends on the role.
 const (
 	OnVote Input = iota
 	OnPreVote
@@ -16,107 +16,148 @@ const (
 	OnQuorumEpochResponse
 	OnFetchResponse
 	OnSnapshotResponse
-	OnElectionTimeout // no leader came forth
-	OnFetchTimeout    // the leader did not answer; at a leader: no majority answered
-	OnRetry           // it is time to ask again
-	inputs
+	OnElectionTimeout // no leader was elected
+	OnFetchTimeout    // no contact with the leader or, on the leader, with a majority
+	OnRetry           // requests are due to be resent
+	numInputs
 )
 
-// String names an input in traces and in the table.
+// String returns the name used in traces and documentation.
 func (in Input) String() string {
 	return [...]string{
-		"Vote", "Vote (PreVote)", "BeginQuorumEpoch", "EndQuorumEpoch", "Fetch", "FetchSnapshot", "answer to Vote", "answer to PreVote",
-		"answer to Begin, End", "answer to Fetch", "answer to FetchSnapshot", "election timeout", "fetch timeout", "retry timeout",
+		"Vote", "Vote (PreVote)", "BeginQuorumEpoch", "EndQuorumEpoch", "Fetch", "FetchSnapshot", "Vote response", "PreVote response",
+		"Begin/EndQuorumEpoch response", "Fetch response", "FetchSnapshot response", "election timeout", "fetch timeout", "retry timeout",
 	}[in]
 }
 
-// action is a cell of the table: what a machine does.
+// action is an entry of the rules table.
 type action uint8
 
 const (
 	unarmed action = iota
-	late
-	done
+	stale
+	noop
 	vote
-	weigh
-	trust
-	lend
-	refuseVoted
-	refuseLed
-	refuseLeads
-	refuseRival
-	refuseFetch
+	preVote
+	followerPreVote
+	observerVote
+	rejectVoted
+	rejectHasLeader
+	rejectIsLeader
+	rejectOwnEpoch
+	rejectFetch
 	follow
-	renew
-	succeed
-	forget
-	serve
-	ship
-	count
-	hear
-	take
-	store
-	stand
-	miss
-	canvass
-	announce
+	confirmLeader
+	endEpoch
+	dropLeader
+	serveFetch
+	serveSnapshot
+	countVote
+	recordContact
+	applyFetch
+	storePiece
+	startPreVote
+	schedulePreVote
+	requestVotes
+	beginEpoch
 	fetch
 	resign
 )
 
-// words says each action in a word, for cells, and in a sentence, for the legend.
-func (a action) words() (word, sentence string) {
+// describe returns the action's label and legend text for the generated documentation.
+func (a action) describe() (word, sentence string) {
 	w := [...][2]string{
-		unarmed:     {"", "the timer is not armed"},
-		late:        {"late", "nothing: what it was waiting for is over"},
-		done:        {"-", "nothing more: what counts is the epoch that it tells of"},
-		vote:        {"vote", "grants if its vote of the epoch is free or went to this candidate, and the candidate's log reaches as far as its own"},
-		weigh:       {"weigh", "grants if the asker's log reaches as far as its own; changes nothing"},
-		trust:       {"trust", "refuses once its leader has answered; before that it weighs"},
-		lend:        {"lend", "votes or weighs like a voter without a leader, for the candidate may know that it is one; not if its epoch has a leader, or it forgot what it promised"},
-		refuseVoted: {"no: voted", "refuses: it voted for itself"},
-		refuseLed:   {"no: led", "refuses: the epoch has a leader"},
-		refuseLeads: {"no: leads", "refuses: it leads"},
-		refuseRival: {"no: rival", "refuses: it led the epoch itself"},
-		refuseFetch: {"no: not leader", "refuses, and names the leader if it knows one"},
-		follow:      {"follow", "follows the sender"},
-		renew:       {"renew", "its leader is alive; from anybody else it is refused"},
-		succeed:     {"succeed", "gives the leader up; the first of the preferred successors stands at once, the others when their time comes"},
-		forget:      {"forget", "gives the leader up, and asks around for another"},
-		serve:       {"serve", "counts what is flushed there, moves the high watermark, and answers"},
-		ship:        {"ship", "answers with a piece of its snapshot"},
-		count:       {"count", "counts it; with a majority it goes one role on"},
-		hear:        {"hear", "it has a follower there; when a majority has answered or fetched, it leads for another fetch timeout"},
-		take:        {"take", "has the records appended, or its log cut where the two part; or begins to fetch the snapshot that is offered"},
-		store:       {"store", "has the piece stored, and asks for the next one; after the last one the snapshot takes the place of the log"},
-		stand:       {"stand", "becomes Prospective, and asks whether it would be elected"},
-		miss:        {"stand soon", "becomes Prospective, and asks at a moment that it draws: the others have lost the same leader"},
-		canvass:     {"ask", "asks those that have not answered"},
-		announce:    {"announce", "sends BeginQuorumEpoch to voters that have not fetched since it did so last"},
-		fetch:       {"fetch", "asks for what follows its log, if all of it is flushed"},
-		resign:      {"resign", "becomes Resigned, and says so with EndQuorumEpoch"},
+		unarmed:         {"", "the timer is not armed"},
+		stale:           {"stale", "takes no action: the message no longer applies"},
+		noop:            {"-", "only uses the epoch and leader in the response"},
+		vote:            {"vote", "grants the vote if it has not voted for another candidate and the candidate's log is up to date"},
+		preVote:         {"pre-vote", "grants the pre-vote if the sender's log is up to date; changes no state"},
+		followerPreVote: {"pre-vote if no contact", "rejects the pre-vote if it has heard from its leader; otherwise handles it normally"},
+		observerVote:    {"vote as observer", "responds like a voter, which it may be without knowing; rejects if it has a leader or lost its hard state"},
+		rejectVoted:     {"no: voted", "rejects: it voted for itself"},
+		rejectHasLeader: {"no: has leader", "rejects: the epoch has a leader"},
+		rejectIsLeader:  {"no: is leader", "rejects: it is the leader"},
+		rejectOwnEpoch:  {"no: own epoch", "rejects: it was elected in this epoch"},
+		rejectFetch:     {"no: not leader", "rejects, and names the leader if known"},
+		follow:          {"follow", "follows the sender"},
+		confirmLeader:   {"confirm leader", "resets the fetch timeout if the sender is its leader; otherwise rejects"},
+		endEpoch:        {"end epoch", "drops the leader; the first preferred successor starts a pre-vote immediately, the others after a timeout"},
+		dropLeader:      {"drop leader", "drops the leader and asks random peers for the new one"},
+		serveFetch:      {"serve", "records the fetch offset, advances the high watermark and responds"},
+		serveSnapshot:   {"serve snapshot", "responds with a piece of the snapshot"},
+		countVote:       {"count", "counts the vote; with a majority, becomes Candidate or Leader"},
+		recordContact:   {"record contact", "records the contact; resets the fetch timeout once a majority has been in contact"},
+		applyFetch:      {"apply", "appends the records, truncates a diverged log, or starts a snapshot download"},
+		storePiece:      {"store", "stores the piece and requests the next; installs the snapshot after the last"},
+		startPreVote:    {"start pre-vote", "becomes Prospective and requests pre-votes"},
+		schedulePreVote: {"schedule pre-vote", "becomes Prospective and requests pre-votes after a random delay"},
+		requestVotes:    {"request votes", "requests votes from voters that have not responded"},
+		beginEpoch:      {"announce", "sends BeginQuorumEpoch to voters that have not fetched recently"},
+		fetch:           {"fetch", "fetches from its log end, once the log is flushed"},
+		resign:          {"resign", "becomes Resigned and sends EndQuorumEpoch"},
 	}[a]
 	return w[0], w[1]
 }
 
-// rules is the protocol: what each role does with each input of its own epoch. The machine acts on this table and on
-// nothing else, so what it says is what happens. What comes before it is in receive.go: strangers, and other epochs.
-func rules() [inputs][roles]action {
-	return [...][roles]action{
-		// Unattached, Voted, Prospective, Candidate, Leader, Follower, Resigned, Observer
-		OnVote:                {vote, vote, vote, refuseVoted, refuseVoted, refuseLed, refuseVoted, lend},
-		OnPreVote:             {weigh, weigh, weigh, weigh, refuseLeads, trust, weigh, lend},
-		OnBeginQuorumEpoch:    {follow, follow, follow, follow, refuseRival, renew, refuseRival, follow},
-		OnEndQuorumEpoch:      {succeed, succeed, late, late, refuseRival, succeed, refuseRival, succeed},
-		OnFetch:               {refuseFetch, refuseFetch, refuseFetch, refuseFetch, serve, refuseFetch, refuseFetch, refuseFetch},
-		OnFetchSnapshot:       {refuseFetch, refuseFetch, refuseFetch, refuseFetch, ship, refuseFetch, refuseFetch, refuseFetch},
-		OnVoteResponse:        {late, late, late, count, late, late, late, late},
-		OnPreVoteResponse:     {late, late, count, late, late, late, late, late},
-		OnQuorumEpochResponse: {done, done, done, done, hear, done, done, done},
-		OnFetchResponse:       {late, late, late, late, late, take, late, take},
-		OnSnapshotResponse:    {late, late, late, late, late, store, late, store},
-		OnElectionTimeout:     {stand, stand, stand, stand, unarmed, unarmed, stand, unarmed},
-		OnFetchTimeout:        {unarmed, unarmed, unarmed, unarmed, resign, miss, unarmed, forget},
-		OnRetry:               {unarmed, unarmed, canvass, canvass, announce, fetch, unarmed, fetch},
+// rules returns the protocol table: the action of each role for each input in the current epoch. Receive deals with
+// invalid senders and other epochs first.
+func rules() [numInputs][numRoles]action {
+	return [...][numRoles]action{
+		OnVote: {
+			Unattached: vote, Voted: vote, Prospective: vote, Candidate: rejectVoted,
+			Leader: rejectVoted, Follower: rejectHasLeader, Resigned: rejectVoted, Observer: observerVote,
+		},
+		OnPreVote: {
+			Unattached: preVote, Voted: preVote, Prospective: preVote, Candidate: preVote,
+			Leader: rejectIsLeader, Follower: followerPreVote, Resigned: preVote, Observer: observerVote,
+		},
+		OnBeginQuorumEpoch: {
+			Unattached: follow, Voted: follow, Prospective: follow, Candidate: follow,
+			Leader: rejectOwnEpoch, Follower: confirmLeader, Resigned: rejectOwnEpoch, Observer: follow,
+		},
+		OnEndQuorumEpoch: {
+			Unattached: endEpoch, Voted: endEpoch, Prospective: stale, Candidate: stale,
+			Leader: rejectOwnEpoch, Follower: endEpoch, Resigned: rejectOwnEpoch, Observer: endEpoch,
+		},
+		OnFetch: {
+			Unattached: rejectFetch, Voted: rejectFetch, Prospective: rejectFetch, Candidate: rejectFetch,
+			Leader: serveFetch, Follower: rejectFetch, Resigned: rejectFetch, Observer: rejectFetch,
+		},
+		OnFetchSnapshot: {
+			Unattached: rejectFetch, Voted: rejectFetch, Prospective: rejectFetch, Candidate: rejectFetch,
+			Leader: serveSnapshot, Follower: rejectFetch, Resigned: rejectFetch, Observer: rejectFetch,
+		},
+		OnVoteResponse: {
+			Unattached: stale, Voted: stale, Prospective: stale, Candidate: countVote,
+			Leader: stale, Follower: stale, Resigned: stale, Observer: stale,
+		},
+		OnPreVoteResponse: {
+			Unattached: stale, Voted: stale, Prospective: countVote, Candidate: stale,
+			Leader: stale, Follower: stale, Resigned: stale, Observer: stale,
+		},
+		OnQuorumEpochResponse: {
+			Unattached: noop, Voted: noop, Prospective: noop, Candidate: noop,
+			Leader: recordContact, Follower: noop, Resigned: noop, Observer: noop,
+		},
+		OnFetchResponse: {
+			Unattached: stale, Voted: stale, Prospective: stale, Candidate: stale,
+			Leader: stale, Follower: applyFetch, Resigned: stale, Observer: applyFetch,
+		},
+		OnSnapshotResponse: {
+			Unattached: stale, Voted: stale, Prospective: stale, Candidate: stale,
+			Leader: stale, Follower: storePiece, Resigned: stale, Observer: storePiece,
+		},
+		OnElectionTimeout: {
+			Unattached: startPreVote, Voted: startPreVote, Prospective: startPreVote, Candidate: startPreVote,
+			Leader: unarmed, Follower: unarmed, Resigned: startPreVote, Observer: unarmed,
+		},
+		OnFetchTimeout: {
+			Unattached: unarmed, Voted: unarmed, Prospective: unarmed, Candidate: unarmed,
+			Leader: resign, Follower: schedulePreVote, Resigned: unarmed, Observer: dropLeader,
+		},
+		OnRetry: {
+			Unattached: unarmed, Voted: unarmed, Prospective: requestVotes, Candidate: requestVotes,
+			Leader: beginEpoch, Follower: fetch, Resigned: unarmed, Observer: fetch,
+		},
 	}
 }

@@ -16,9 +16,9 @@ import (
 	"github.com/highwater-log/highwater/core/timer"
 )
 
-// inRole is machine 1 of three voters, in epoch 5 and as role says, after 2 led epoch 4. Where it knows a leader, that is 2.
+// inRole returns node 1 of three voters in epoch 5 with the given role. As follower or observer, it follows node 2.
 func inRole(role Role) *Raft {
-	b := &book{recs: []rec{{epoch: 4}}}
+	b := &memLog{recs: []rec{{epoch: 4}}}
 	b.disk = b.recs
 	cfg := Config{
 		Cluster: event.UUID{0xc}, Self: id(1), Voters: []event.VoterID{id(1), id(2), id(3)},
@@ -40,22 +40,22 @@ func inRole(role Role) *Raft {
 		cfg.Voters, leader = cfg.Voters[1:], 2
 	}
 	r := New(0, cfg, hard, b, 0)
-	r.enter(role, leader)
-	r.heard = leader != event.NoNode
+	r.transitionTo(role, leader)
+	r.heardFromLeader = leader != event.NoNode
 	switch role {
 	case Prospective, Candidate:
-		r.canvass()
+		r.requestVotes()
 	case Leader:
-		r.announce()
+		r.sendBeginQuorumEpoch()
 	case Follower, Observer:
-		r.ask()
+		r.sendFetch()
 	}
 	r.finish()
 	return r
 }
 
-// sample is what 2 would say to 1 in epoch 5, with a log as long as that of 1.
-func sample(r *Raft, in Input) event.QuorumMessage {
+// sampleMessage returns a message from node 2 in epoch 5, whose log is as long as r's.
+func sampleMessage(r *Raft, in Input) event.QuorumMessage {
 	last, end, piece := r.log.LastEpoch(), r.log.End(), event.SnapshotID{End: 9, Epoch: 4}
 	return [...]event.QuorumMessage{
 		OnVote:                event.Vote{ReplicaEpoch: 5, LastOffsetEpoch: last, LastOffset: end},
@@ -72,42 +72,42 @@ func sample(r *Raft, in Input) event.QuorumMessage {
 	}[in]
 }
 
-// Each cell of the table is what a machine does: where it says no, nothing changes and the answer says no; where it says that a
-// timer is not armed, it is not; and everything else does something. Each question is answered once: whoever asked waits for it.
-func TestRules_AreWhatHappens(t *testing.T) {
-	for in := range inputs {
-		for role := range roles {
+// The state machine matches the table: rejections change no state, unarmed timers are not armed, every other action
+// has an effect, and each request gets exactly one response.
+func TestRules_MatchBehavior(t *testing.T) {
+	for in := range numInputs {
+		for role := range numRoles {
 			a := rules()[in][role]
-			word, _ := a.words()
+			word, _ := a.describe()
 			t.Run(fmt.Sprintf("%s at %s", in, role), func(t *testing.T) {
 				r := inRole(role)
-				r.heard = false // or nobody who follows would weigh
+				r.heardFromLeader = false // otherwise a follower rejects pre-votes
 				switch a {
-				case lend:
-					r.leader = event.NoNode // or it would trust that one
-				case store:
-					r.load.id = event.SnapshotID{End: 9, Epoch: 4}
+				case observerVote:
+					r.leader = event.NoNode // otherwise an observer rejects votes
+				case storePiece:
+					r.download.id = event.SnapshotID{End: 9, Epoch: 4}
 				}
 				before := r.state()
-				var orders []Output
+				var outputs []Output
 				if in >= OnElectionTimeout {
 					id := timer.ID(in - OnElectionTimeout)
 					if armed := r.timers.At(id) != event.Never; armed != (a != unarmed) {
-						t.Fatalf("armed is %t", armed)
+						t.Fatalf("timer armed = %t, want the opposite", armed)
 					}
-					r.timeout(id)
-					orders = r.finish()
+					r.handleTimeout(id)
+					outputs = r.finish()
 				} else {
-					orders = r.Receive(event.Millisecond, event.Packet{Cluster: event.UUID{0xc}, From: id(2), To: id(1), Message: sample(r, in)})
+					outputs = r.Receive(event.Millisecond, event.Packet{Cluster: event.UUID{0xc}, From: id(2), To: id(1), Message: sampleMessage(r, in)})
 				}
-				idle := a == late || a == unarmed || a == done || strings.HasPrefix(word, "no")
-				if changed := r.state() != before; idle && changed || !idle && !changed && len(orders) == 0 {
-					t.Errorf("%q: from %s to %s with %v", word, before, r.state(), orders)
+				idle := a == stale || a == unarmed || a == noop || strings.HasPrefix(word, "no")
+				if changed := r.state() != before; idle && changed || !idle && !changed && len(outputs) == 0 {
+					t.Errorf("%q: from %s to %s with %v", word, before, r.state(), outputs)
 				}
-				if n := answers(append(slices.Clone(orders), sync(r)...)); in <= OnFetchSnapshot && n != 1 {
-					t.Errorf("%q: answered %d times", word, n)
+				if n := countResponses(append(slices.Clone(outputs), sync(r)...)); in <= OnFetchSnapshot && n != 1 {
+					t.Errorf("%q: got %d responses, want 1", word, n)
 				}
-				for _, o := range orders {
+				for _, o := range outputs {
 					if v, ok := o.Packet.Message.(event.VoteReply); ok && o.Kind == Send && v.VoteGranted == idle {
 						t.Errorf("%q: %s", word, o)
 					}
@@ -117,9 +117,8 @@ func TestRules_AreWhatHappens(t *testing.T) {
 	}
 }
 
-// answers counts the answers among orders.
-func answers(orders []Output) (n int) {
-	for _, m := range sent(orders) {
+func countResponses(outputs []Output) (n int) {
+	for _, m := range sent(outputs) {
 		if _, ok := m.(interface{ Hint() event.Leader }); ok {
 			n++
 		}
@@ -133,8 +132,8 @@ const (
 	tableEnd  = "<!-- end -->\n"
 )
 
-// docs/internals/protocol/metadata.md shows the table that the machine acts on.
-func TestRules_AreOnThePage(t *testing.T) {
+// The table in docs/internals/protocol/metadata.md is generated from rules.
+func TestRules_MatchDocs(t *testing.T) {
 	text, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)
@@ -142,13 +141,13 @@ func TestRules_AreOnThePage(t *testing.T) {
 	before, rest, found := strings.Cut(string(text), tableHead)
 	_, after, ended := strings.Cut(rest, tableEnd)
 	if !found || !ended {
-		t.Fatalf("%s has no place for the table", page)
+		t.Fatalf("%s lacks the markers for the generated table", page)
 	}
 	golden.File(t, page, before+tableHead+table()+tableEnd+after)
 }
 
-// What the page says would find a mistake is there: tests, planted bugs and walks.
-func TestPage_NamesWhatIsThere(t *testing.T) {
+// Every test, mutant and script cited in the protocol document exists.
+func TestDocs_ReferencesExist(t *testing.T) {
 	text, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)
@@ -173,37 +172,37 @@ func TestPage_NamesWhatIsThere(t *testing.T) {
 	for _, m := range names {
 		_, err := os.Stat("testdata/" + m[1] + ".txt")
 		if there := strings.Contains(sources.String(), "func "+m[1]+"(") || strings.Contains(sources.String(), m[1]+"\n"); !there && err != nil {
-			t.Errorf("%s is nowhere", m[1])
+			t.Errorf("the document cites %s, which does not exist", m[1])
 		}
 	}
 	if len(names) < 20 {
-		t.Errorf("the page names %d things", len(names))
+		t.Errorf("found %d references, want at least 20", len(names))
 	}
 }
 
-// table renders the rules and the words in them.
+// table renders the rules and their legend as Markdown.
 func table() string {
 	var s strings.Builder
 	s.WriteString("| |")
-	for role := range roles {
+	for role := range numRoles {
 		fmt.Fprintf(&s, " %s |", role)
 	}
-	s.WriteString("\n|" + strings.Repeat("---|", int(roles)+1) + "\n")
+	s.WriteString("\n|" + strings.Repeat("---|", int(numRoles)+1) + "\n")
 	var used []action
-	for in := range inputs {
+	for in := range numInputs {
 		fmt.Fprintf(&s, "| **%s** |", in)
-		for role := range roles {
+		for role := range numRoles {
 			a := rules()[in][role]
 			used = append(used, a)
-			word, _ := a.words()
+			word, _ := a.describe()
 			fmt.Fprintf(&s, " %s |", word)
 		}
 		s.WriteString("\n")
 	}
-	s.WriteString("\n| word | what the machine does |\n|---|---|\n")
+	s.WriteString("\n| action | what the node does |\n|---|---|\n")
 	slices.Sort(used)
 	for _, a := range slices.Compact(used) {
-		if word, sentence := a.words(); word != "" {
+		if word, sentence := a.describe(); word != "" {
 			fmt.Fprintf(&s, "| %s | %s |\n", word, sentence)
 		}
 	}

@@ -11,42 +11,41 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// TestRaft_Scripts walks a few machines by hand. What they say is messages as they arrive, and what machines
-// order. Verbs:
+// TestRaft_Scripts runs the scripts in testdata, which record delivered messages and outputs. Commands:
 //
-//	world N [V]       N nodes with empty disks, all of them voters, or the first V
-//	calm              a second in which everything arrives and every disk is done; nothing is told of it
-//	wait MS           time passes, and everybody sees it
-//	timeout N         nothing happens until N loses patience
-//	deliver [A>B]     everything under way arrives, and what it causes; or only what goes from A to B
-//	lose [A>B]        the same is lost
-//	persist N...      the hard state of N is on its disk
-//	flush N...        the log of N is
-//	append N          a client's record at N
-//	resign N          N is asked to lead no more
-//	add|remove N A    N is asked to make a voter of A, or an observer
-//	compact N         N makes a snapshot of what is committed, and its log begins there
-//	elect N A...      A and the others have lost their leader, and elect N; nobody else hears of it
-//	power off|on N    a power cut: what N had not made durable is gone
-//	forget N          the hard state of N, which is down, cannot be read any more
-//	replace N         the disk of N, which is down, is replaced
-//	settle            everything arrives, and every disk is done, until nothing is left to do
-//	show              every machine
-func TestRaft_Scripts(t *testing.T) { golden.Scripts(t, walker) }
+//	world N [V]       create N empty nodes; all, or the first V, are voters
+//	run               run for one second without faults or output
+//	wait MS           advance the time and tick every node
+//	timeout N         advance to N's next deadline and tick only N
+//	deliver [A>B]     deliver all packets and those they cause, or only those from A to B
+//	lose [A>B]        drop those packets instead
+//	persist N...      make N's hard state durable
+//	flush N...        make N's log durable
+//	append N          append a client record on N
+//	resign N          call Resign on N
+//	add|remove N A    ask N to add or remove voter A
+//	compact N         snapshot N's committed records and trim its log
+//	elect N A...      elect N with the votes of A..., unknown to the other nodes
+//	power off|on N    crash N, losing what is not durable, or restart it
+//	forget N          destroy the hard state of N, which is down
+//	replace N         replace the disk of N, which is down
+//	settle            deliver packets and complete writes until idle
+//	show              print every node
+func TestRaft_Scripts(t *testing.T) { golden.Scripts(t, newPlayer) }
 
-// walker obeys the commands of a script.
-func walker(t *testing.T) golden.Player {
+// newPlayer returns the script interpreter.
+func newPlayer(t *testing.T) golden.Player {
 	var w *world
-	var said []string
+	var output []string
 	return func(words []string) ([]string, error) {
 		if words[0] == "world" {
 			w = newWorldOf(number(t, words[1]), number(t, words[len(words)-1]))
-			w.log = func(format string, args ...any) { said = append(said, fmt.Sprintf(format, args...)) }
+			w.log = func(format string, args ...any) { output = append(output, fmt.Sprintf(format, args...)) }
 			return nil, nil
 		}
-		said = said[:0]
+		output = output[:0]
 		w.command(t, words[0], words[1:])
-		return said, w.laws()
+		return output, w.checkInvariants()
 	}
 }
 
@@ -66,11 +65,11 @@ func (w *world) command(t *testing.T, verb string, words []string) {
 		}
 	}
 	switch verb {
-	case "calm":
-		say := w.log
+	case "run":
+		logf := w.log
 		w.log = func(string, ...any) {}
-		w.together(everybody, 10)
-		w.log = say
+		w.runConnected(allNodes, 10)
+		w.log = logf
 	case "wait":
 		w.now += event.Time(number(t, words[0])) * event.Millisecond
 		for _, n := range w.nodes {
@@ -82,7 +81,7 @@ func (w *world) command(t *testing.T, verb string, words []string) {
 		w.now = max(w.now, nodes[0].raft.NextDeadline())
 		w.tick(nodes[0])
 	case "deliver", "lose":
-		w.pick(verb == "deliver", strings.Join(words, ""))
+		w.deliverOrDrop(verb == "deliver", strings.Join(words, ""))
 	case "persist":
 		each(nodes, w.persist)
 	case "flush":
@@ -92,19 +91,19 @@ func (w *world) command(t *testing.T, verb string, words []string) {
 			w.log("%s does not lead", words[0])
 		}
 	case "resign":
-		w.obey(nodes[0], nodes[0].raft.Resign(w.now), nil)
+		w.applyOutputs(nodes[0], nodes[0].raft.Resign(w.now), nil)
 	case "add", "remove":
 		change, id := nodes[0].raft.AddVoter, nodes[1].id
 		if verb == "remove" {
-			change, id = nodes[0].raft.RemoveVoter, nodes[0].raft.voter(id.Node).id
+			change, id = nodes[0].raft.RemoveVoter, nodes[0].raft.voterByNode(id.Node).id
 		}
-		orders, code, reason := change(w.now, id)
+		outputs, code, reason := change(w.now, id)
 		if reason != "" {
-			w.log("%s answers %d: %s", words[0], code, reason)
+			w.log("%s responds with code %d: %s", words[0], code, reason)
 		}
-		w.obey(nodes[0], orders, nil)
+		w.applyOutputs(nodes[0], outputs, nil)
 	case "compact":
-		if !nodes[0].book.compact(nodes[0].raft.HighWatermark(), true) {
+		if !nodes[0].log.compact(nodes[0].raft.HighWatermark(), true) {
 			w.log("%s has nothing new for a snapshot", words[0])
 		}
 	case "replace":
@@ -118,10 +117,10 @@ func (w *world) command(t *testing.T, verb string, words []string) {
 			w.start(nodes[0])
 		}
 	case "forget":
-		nodes[0].hard = HardState{Amnesiac: true}
+		nodes[0].hard = HardState{Lost: true}
 	case "settle":
 		for len(w.packets) > 0 || slices.ContainsFunc(w.nodes, func(n *node) bool { return n.up && len(n.saves) > 0 }) {
-			w.round(everybody)
+			w.round(allNodes)
 		}
 	case "show":
 		w.show()
@@ -130,9 +129,9 @@ func (w *world) command(t *testing.T, verb string, words []string) {
 	}
 }
 
-// elect makes n the leader by the votes of some, without a word about how: the script election.txt shows that.
+// elect makes n leader with the given votes, without logging the steps. election.txt shows them.
 func (w *world) elect(n *node, voters []*node) {
-	say := w.log
+	logf := w.log
 	w.log = func(string, ...any) {}
 	w.packets = nil
 	for _, v := range append([]*node{n}, voters...) {
@@ -144,17 +143,17 @@ func (w *world) elect(n *node, voters []*node) {
 	for n.raft.Role() != Leader {
 		w.now = max(w.now, n.raft.NextDeadline())
 		w.tick(n)
-		for range 3 { // pre-votes, votes, and what a disk does in between
+		for range 3 { // pre-vote, hard state write, vote
 			for _, v := range voters {
-				w.pick(true, fmt.Sprintf("%d>%d", n.id.Node, v.id.Node))
+				w.deliverOrDrop(true, fmt.Sprintf("%d>%d", n.id.Node, v.id.Node))
 				w.persist(v)
-				w.pick(true, fmt.Sprintf("%d>%d", v.id.Node, n.id.Node))
+				w.deliverOrDrop(true, fmt.Sprintf("%d>%d", v.id.Node, n.id.Node))
 			}
 			w.persist(n)
 		}
 	}
 	w.packets = nil
-	w.log = say
+	w.log = logf
 	w.log("%d leads epoch %d", n.id.Node, n.raft.Epoch())
 }
 
@@ -164,8 +163,8 @@ func each(nodes []*node, do func(*node)) {
 	}
 }
 
-// pick takes the messages between two nodes, written as A>B, or all of them and those that they cause.
-func (w *world) pick(deliver bool, between string) {
+// deliverOrDrop processes the packets matching between ("A>B") or, if it is empty, all packets and those they cause.
+func (w *world) deliverOrDrop(deliver bool, between string) {
 	for i := 0; i < len(w.packets); {
 		p := w.packets[i]
 		if between != "" && between != fmt.Sprintf("%d>%d", p.From.Node, p.To.Node) {
@@ -184,9 +183,9 @@ func (w *world) pick(deliver bool, between string) {
 func (w *world) show() {
 	for _, n := range w.nodes {
 		if !n.up {
-			w.log("%d: down, %s on the disk, log %s", n.id.Node, n.hard, n.book)
+			w.log("%d: down, %s on the disk, log %s", n.id.Node, n.hard, n.log)
 			continue
 		}
-		w.log("%d: %s in epoch %d, log %s, high watermark %d", n.id.Node, n.raft.Role(), n.raft.Epoch(), n.book, n.raft.HighWatermark())
+		w.log("%d: %s in epoch %d, log %s, high watermark %d", n.id.Node, n.raft.Role(), n.raft.Epoch(), n.log, n.raft.HighWatermark())
 	}
 }

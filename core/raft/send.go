@@ -2,47 +2,47 @@ package raft
 
 import "github.com/highwater-log/highwater/core/event"
 
-// send orders a message.
+// send emits a request.
 func (r *Raft) send(to event.VoterID, m event.QuorumMessage) {
-	r.put(Output{Kind: Send, Packet: event.Packet{Cluster: r.cfg.Cluster, From: r.cfg.Self, To: to, Message: m}})
+	r.emit(Output{Kind: Send, Packet: event.Packet{Cluster: r.cfg.Cluster, From: r.cfg.Self, To: to, Message: m}})
 }
 
-// reply orders the answer to a question.
+// reply emits the response to p.
 func (r *Raft) reply(p *event.Packet, m event.QuorumMessage) {
-	r.put(Output{Kind: Send, Packet: event.Packet{
+	r.emit(Output{Kind: Send, Packet: event.Packet{
 		Cluster: r.cfg.Cluster, From: r.cfg.Self, To: p.From, RequestID: p.RequestID, Message: m,
 	}})
 }
 
-// note tells people why a message came to nothing.
-func (r *Raft) note(p *event.Packet, reason string) {
-	r.put(Output{Kind: Refused, Packet: *p, Reason: reason})
+// traceRejection emits the reason why p had no effect, for diagnostics.
+func (r *Raft) traceRejection(p *event.Packet, reason string) {
+	r.emit(Output{Kind: Rejected, Packet: *p, Reason: reason})
 }
 
-// refuse answers a question with no, the epoch that this machine is in, and its leader. An answer is dropped.
-func (r *Raft) refuse(p *event.Packet, code event.Code, reason string) {
-	r.note(p, reason)
+// reject sends a negative response with the current epoch and leader. If p is itself a response, it is dropped.
+func (r *Raft) reject(p *event.Packet, code event.Code, reason string) {
+	r.traceRejection(p, reason)
 	switch m := p.Message.(type) {
 	case event.Vote:
-		r.reply(p, event.VoteReply{ErrorCode: code, ReplicaEpoch: m.ReplicaEpoch, PreVote: m.PreVote, Leader: r.knows()})
+		r.reply(p, event.VoteReply{ErrorCode: code, ReplicaEpoch: m.ReplicaEpoch, PreVote: m.PreVote, Leader: r.leaderHint()})
 	case event.BeginQuorumEpoch, event.EndQuorumEpoch:
-		r.acknowledge(p, code)
+		r.sendEpochReply(p, code)
 	case event.FetchSnapshot:
 		r.reply(p, event.FetchSnapshotReply{
-			ErrorCode: code, AskedEpoch: m.CurrentLeaderEpoch, Snapshot: m.Snapshot, Position: m.Position, Leader: r.knows(),
+			ErrorCode: code, AskedEpoch: m.CurrentLeaderEpoch, Snapshot: m.Snapshot, Position: m.Position, Leader: r.leaderHint(),
 		})
 	case event.QuorumFetch:
-		a := r.fetchAnswer(m)
+		a := r.newFetchReply(m)
 		a.ErrorCode = code
 		r.reply(p, a)
 	}
 }
 
-// acknowledge answers BeginQuorumEpoch and EndQuorumEpoch.
-func (r *Raft) acknowledge(p *event.Packet, code event.Code) {
-	_, epoch := kindOf(p.Message)
-	r.reply(p, event.QuorumEpochReply{ErrorCode: code, AskedEpoch: epoch, Leader: r.knows()})
+// sendEpochReply responds to BeginQuorumEpoch or EndQuorumEpoch.
+func (r *Raft) sendEpochReply(p *event.Packet, code event.Code) {
+	_, epoch := classifyMessage(p.Message)
+	r.reply(p, event.QuorumEpochReply{ErrorCode: code, AskedEpoch: epoch, Leader: r.leaderHint()})
 }
 
-// knows is what every answer tells about this machine's epoch.
-func (r *Raft) knows() event.Leader { return event.Leader{Node: r.leader, Epoch: r.hard.Epoch} }
+// leaderHint returns the epoch and leader that every response carries.
+func (r *Raft) leaderHint() event.Leader { return event.Leader{Node: r.leader, Epoch: r.hard.Epoch} }

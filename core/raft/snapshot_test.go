@@ -6,133 +6,134 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// offered is a follower of 2 in epoch 4 that was told to fetch a snapshot, and asks for its first piece.
-func offered(t *testing.T, id event.SnapshotID, epochs ...int32) (*Raft, *book) {
+// newDownloadingFollower returns a follower of node 2 in epoch 4 that has requested the first piece of snapshot id.
+func newDownloadingFollower(t *testing.T, id event.SnapshotID, epochs ...int32) (*Raft, *memLog) {
 	t.Helper()
-	r, b := lone(3, HardState{Epoch: 4}, epochs...)
-	tell(r, 2, event.BeginQuorumEpoch{LeaderEpoch: 4})
-	orders := offer(r, id)
-	if got := sent(orders); len(got) != 1 || got[0] != (event.FetchSnapshot{CurrentLeaderEpoch: 4, Snapshot: id, MaxBytes: 2}) {
-		t.Fatalf("offered %v, and orders %v", id, orders)
+	r, b := newTestRaft(3, HardState{Epoch: 4}, epochs...)
+	receiveFrom(r, 2, event.BeginQuorumEpoch{LeaderEpoch: 4})
+	outputs := offerSnapshot(r, id)
+	if got := sent(outputs); len(got) != 1 || got[0] != (event.FetchSnapshot{CurrentLeaderEpoch: 4, Snapshot: id, MaxBytes: 2}) {
+		t.Fatalf("offered snapshot %v: got %v, want a FetchSnapshot", id, outputs)
 	}
 	return r, b
 }
 
-func offer(r *Raft, id event.SnapshotID) []Output {
-	return tell(r, 2, event.QuorumFetchReply{
+func offerSnapshot(r *Raft, id event.SnapshotID) []Output {
+	return receiveFrom(r, 2, event.QuorumFetchReply{
 		AskedEpoch: 4, FetchOffset: r.log.End(), LastFetchedEpoch: r.lastEpoch(), Snapshot: id, HighWatermark: 99, Leader: event.Leader{Node: 2, Epoch: 4},
 	})
 }
 
-func came(r *Raft, id event.SnapshotID, at, size int64, bytes string) []Output {
-	return tell(r, 2, event.FetchSnapshotReply{AskedEpoch: 4, Snapshot: id, Position: at, Size: size, Bytes: []byte(bytes), Leader: event.Leader{Node: 2, Epoch: 4}})
+func receivePiece(r *Raft, id event.SnapshotID, at, size int64, bytes string) []Output {
+	return receiveFrom(r, 2, event.FetchSnapshotReply{AskedEpoch: 4, Snapshot: id, Position: at, Size: size, Bytes: []byte(bytes), Leader: event.Leader{Node: 2, Epoch: 4}})
 }
 
-// KIP-630, "Fetch": the leader names its newest snapshot to who asks for less than its log has, or has another history below it. Who has exactly
-// what the snapshot stands for needs none.
-func TestKIP630_WhoNeedsASnapshot(t *testing.T) {
-	r, b := lone(3, HardState{Epoch: 4}, 1, 2, 2, 4)
+// KIP-630, "Fetch": the leader offers its latest snapshot to a follower whose log ends or diverges before the log
+// start offset, but not to one whose log ends exactly at the snapshot.
+func TestKIP630_LeaderOffersSnapshot(t *testing.T) {
+	r, b := newTestRaft(3, HardState{Epoch: 4}, 1, 2, 2, 4)
 	b.compact(3, true)
-	r.LogMoved(0)
+	r.LogChanged(0)
 	elect(t, r, b)
 	if r.hw != 3 {
-		t.Fatalf("the high watermark is %d, and a snapshot stands for 3 records", r.hw)
+		t.Fatalf("got high watermark %d, want the snapshot end 3", r.hw)
 	}
 	for _, c := range []struct {
 		last     int32
 		end      int64
 		snapshot bool
 	}{{-1, 0, true}, {2, 2, true}, {2, 3, false}, {3, 3, true}, {1, 5, true}, {4, 4, false}, {3, 5, false}} {
-		a := sent(fetched(r, 2, c.last, c.end))[0].(event.QuorumFetchReply)
+		a := sent(fetchFrom(r, 2, c.last, c.end))[0].(event.QuorumFetchReply)
 		if (a.Snapshot == event.SnapshotID{End: 3, Epoch: 2}) != c.snapshot || a.Snapshot.End > 0 && a.Diverging {
 			t.Errorf("(%d, %d): %v, snapshot %v", c.last, c.end, a, a.Snapshot)
 		}
 	}
-	if a := sent(fetched(r, 3, 3, 5))[0].(event.QuorumFetchReply); !a.Diverging || a.DivergingEpoch != 2 || a.DivergingEnd != 3 {
-		t.Errorf("the epochs part at the log's start: %v", a)
+	if a := sent(fetchFrom(r, 3, 3, 5))[0].(event.QuorumFetchReply); !a.Diverging || a.DivergingEpoch != 2 || a.DivergingEnd != 3 {
+		t.Errorf("got %v, want divergence at the log start offset", a)
 	}
 }
 
-// KIP-630, "FetchSnapshot": pieces are fetched one after the other, each when the last one is stored; then the snapshot takes the place of the log.
+// KIP-630, "FetchSnapshot": each piece is requested after the previous one is stored, and the complete snapshot
+// replaces the log.
 func TestKIP630_ASnapshotComesInPieces(t *testing.T) {
 	snap := event.SnapshotID{End: 7, Epoch: 3}
-	r, b := offered(t, snap, 1, 1)
-	if o := ordered(came(r, snap, 0, 3, "ab"), StorePiece); o == nil || o.Snapshot != snap || o.Offset != 0 {
-		t.Errorf("the first piece: %v", o)
+	r, b := newDownloadingFollower(t, snap, 1, 1)
+	if o := firstOutput(receivePiece(r, snap, 0, 3, "ab"), StorePiece); o == nil || o.Snapshot != snap || o.Offset != 0 {
+		t.Errorf("first piece: got %v, want StorePiece at byte 0", o)
 	}
-	if orders := append(came(r, snap, 0, 3, "ab"), r.Tick(r.timers.At(retry))...); ordered(orders, StorePiece) != nil || len(sent(orders)) > 0 {
-		t.Errorf("before it is stored: %v", orders)
+	if outputs := append(receivePiece(r, snap, 0, 3, "ab"), r.Tick(r.timers.At(retryTimer))...); firstOutput(outputs, StorePiece) != nil || len(sent(outputs)) > 0 {
+		t.Errorf("got %v before the piece is stored, want no progress", outputs)
 	}
-	if got := sent(r.Stored(r.now, snap, 2)); len(got) != 1 || got[0].(event.FetchSnapshot).Position != 2 {
-		t.Errorf("it is stored: %v", got)
+	if got := sent(r.PieceStored(r.now, snap, 2)); len(got) != 1 || got[0].(event.FetchSnapshot).Position != 2 {
+		t.Errorf("got %v, want FetchSnapshot at byte 2", got)
 	}
-	came(r, snap, 2, 3, "c")
-	if o := ordered(r.Stored(r.now, snap, 3), Install); o == nil || o.Snapshot != snap {
-		t.Error("all of it is stored, and not installed")
+	receivePiece(r, snap, 2, 3, "c")
+	if o := firstOutput(r.PieceStored(r.now, snap, 3), Install); o == nil || o.Snapshot != snap {
+		t.Error("the complete snapshot was not installed")
 	}
-	b.recs, b.marks = make([]rec, 7), marks{snap, snap}
-	if orders := r.LogMoved(r.now); r.hw != 7 || len(sent(orders)) > 0 {
-		t.Errorf("it is installed, the high watermark is %d, and before that is durable: %v", r.hw, orders)
+	b.recs, b.snapshots = make([]rec, 7), snapshots{snap, snap}
+	if outputs := r.LogChanged(r.now); r.hw != 7 || len(sent(outputs)) > 0 {
+		t.Errorf("before the install is durable: got high watermark %d and %v, want 7 and no fetch", r.hw, outputs)
 	}
 	b.disk = b.recs
-	if got := sent(r.LogMoved(r.now)); len(got) != 1 || got[0] != (event.QuorumFetch{CurrentLeaderEpoch: 4, FetchOffset: 7, LastFetchedEpoch: 3, HighWatermark: 7}) {
-		t.Errorf("it is durable: %v", got)
+	if got := sent(r.LogChanged(r.now)); len(got) != 1 || got[0] != (event.QuorumFetch{CurrentLeaderEpoch: 4, FetchOffset: 7, LastFetchedEpoch: 3, HighWatermark: 7}) {
+		t.Errorf("got %v, want a fetch from offset 7", got)
 	}
 }
 
-// What came may be rotten, and the leader may have a newer snapshot before the old one is fetched. Both begin anew, after a while.
-func TestKIP630_ADownloadBeginsAnew(t *testing.T) {
+// A download restarts after a delay if the data is corrupt or the leader has replaced the snapshot.
+func TestKIP630_DownloadRestarts(t *testing.T) {
 	snap := event.SnapshotID{End: 7, Epoch: 3}
-	r, _ := offered(t, snap)
-	came(r, snap, 0, 2, "ab")
-	if got := sent(r.Stored(r.now, snap, 0)); len(got) > 0 {
-		t.Errorf("asks again at once: %v", got)
+	r, _ := newDownloadingFollower(t, snap)
+	receivePiece(r, snap, 0, 2, "ab")
+	if got := sent(r.PieceStored(r.now, snap, 0)); len(got) > 0 {
+		t.Errorf("got %v, want no immediate retry", got)
 	}
-	if got := sent(r.Tick(r.timers.At(retry))); len(got) != 1 || got[0].(event.FetchSnapshot).Position != 0 {
-		t.Errorf("it was rotten: %v", got)
+	if got := sent(r.Tick(r.timers.At(retryTimer))); len(got) != 1 || got[0].(event.FetchSnapshot).Position != 0 {
+		t.Errorf("corrupt snapshot: got %v, want FetchSnapshot at byte 0", got)
 	}
-	tell(r, 2, event.FetchSnapshotReply{ErrorCode: event.CodeSnapshotNotFound, AskedEpoch: 4, Snapshot: snap, Leader: event.Leader{Node: 2, Epoch: 4}})
-	if got := sent(r.Tick(r.timers.At(retry))); len(got) != 1 || got[0].(event.QuorumFetch).FetchOffset != 0 {
-		t.Errorf("it is gone: %v", got)
+	receiveFrom(r, 2, event.FetchSnapshotReply{ErrorCode: event.CodeSnapshotNotFound, AskedEpoch: 4, Snapshot: snap, Leader: event.Leader{Node: 2, Epoch: 4}})
+	if got := sent(r.Tick(r.timers.At(retryTimer))); len(got) != 1 || got[0].(event.QuorumFetch).FetchOffset != 0 {
+		t.Errorf("snapshot not found: got %v, want a fetch from offset 0", got)
 	}
 	newer := event.SnapshotID{End: 9, Epoch: 4}
-	if got := sent(offer(r, newer)); len(got) != 1 || got[0].(event.FetchSnapshot).Snapshot != newer {
-		t.Errorf("there is a newer one: %v", got)
+	if got := sent(offerSnapshot(r, newer)); len(got) != 1 || got[0].(event.FetchSnapshot).Snapshot != newer {
+		t.Errorf("got %v, want a request for the newer snapshot", got)
 	}
-	if orders := came(r, snap, 0, 2, "ab"); ordered(orders, StorePiece) != nil {
-		t.Errorf("takes a piece of the old one: %v", orders)
+	if outputs := receivePiece(r, snap, 0, 2, "ab"); firstOutput(outputs, StorePiece) != nil {
+		t.Errorf("stored a piece of the old snapshot: %v", outputs)
 	}
 }
 
-// A download may take longer than any timeout: each piece is a sign of life, and so is each that is asked for.
+// A download may outlast the fetch timeout, because every piece counts as contact on both sides.
 func TestKIP630_ASlowDownloadKeepsItsLeader(t *testing.T) {
 	snap := event.SnapshotID{End: 7, Epoch: 3}
-	r, _ := offered(t, snap)
+	r, _ := newDownloadingFollower(t, snap)
 	for at := range int64(100) {
 		r.Tick(r.now + r.cfg.FetchTimeout*2/3)
-		came(r, snap, at, 100, "a")
-		r.Stored(r.now, snap, at+1)
+		receivePiece(r, snap, at, 100, "a")
+		r.PieceStored(r.now, snap, at+1)
 	}
 	if r.role != Follower {
-		t.Errorf("1 is %v", r.role)
+		t.Errorf("got role %v, want Follower", r.role)
 	}
 
-	l, _ := established(t, 3)
+	l, _ := newEstablishedLeader(t, 3)
 	for range 10 {
 		l.Tick(l.now + l.cfg.FetchTimeout*2/3)
-		tell(l, 2, event.FetchSnapshot{CurrentLeaderEpoch: 4, Snapshot: snap})
+		receiveFrom(l, 2, event.FetchSnapshot{CurrentLeaderEpoch: 4, Snapshot: snap})
 	}
 	if l.role != Leader {
-		t.Errorf("with a follower that fetches a snapshot, 1 is %v", l.role)
+		t.Errorf("while serving a snapshot: got role %v, want Leader", l.role)
 	}
 }
 
-// No snapshot takes back what is known to be committed (E-7).
-func TestKIP630_NoSnapshotGoesBack(t *testing.T) {
-	r, b := lone(3, HardState{Epoch: 4}, 4, 4)
-	tell(r, 2, event.BeginQuorumEpoch{LeaderEpoch: 4})
-	tell(r, 2, event.QuorumFetchReply{AskedEpoch: 4, FetchOffset: 2, LastFetchedEpoch: 4, HighWatermark: 2, Leader: event.Leader{Node: 2, Epoch: 4}})
-	if o := ordered(offer(r, event.SnapshotID{End: 1, Epoch: 4}), Halt); o == nil || b.End() != 2 {
-		t.Error("took a snapshot below its high watermark")
+// Installing a snapshot never discards committed records (E-7).
+func TestKIP630_HaltsOnSnapshotBelowHighWatermark(t *testing.T) {
+	r, b := newTestRaft(3, HardState{Epoch: 4}, 4, 4)
+	receiveFrom(r, 2, event.BeginQuorumEpoch{LeaderEpoch: 4})
+	receiveFrom(r, 2, event.QuorumFetchReply{AskedEpoch: 4, FetchOffset: 2, LastFetchedEpoch: 4, HighWatermark: 2, Leader: event.Leader{Node: 2, Epoch: 4}})
+	if o := firstOutput(offerSnapshot(r, event.SnapshotID{End: 1, Epoch: 4}), Halt); o == nil || b.End() != 2 {
+		t.Error("accepted a snapshot below the high watermark")
 	}
 }

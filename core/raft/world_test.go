@@ -11,42 +11,42 @@ import (
 	"github.com/highwater-log/highwater/core/rand"
 )
 
-// The books that brokers keep will do, with the two snapshots beside them.
+// The production log implements Log once the snapshot IDs are added.
 var _ Log = struct {
 	*log.Log
-	marks
+	snapshots
 }{}
 
-// rec is one record: its epoch, and the life of the node that wrote it. A leader writes one record at one offset, once: so two
-// records at one offset are the same if these are.
+// rec is a record, identified by its epoch and the node incarnation that wrote it. A leader writes each offset only
+// once, so equal recs at the same offset are the same record.
 type rec struct {
 	epoch  int32
-	writer reign
-	set    set // of a record about the voters
+	writer leadership
+	set    set // nonzero for a voters record
 }
 
-// marks are the snapshots of a log: the one that it begins with, and the newest one.
-type marks struct{ base, newest event.SnapshotID }
+// snapshots holds a log's base snapshot and latest snapshot.
+type snapshots struct{ base, newest event.SnapshotID }
 
-func (m marks) Base() event.SnapshotID     { return m.base }
-func (m marks) Snapshot() event.SnapshotID { return m.newest }
+func (m snapshots) Base() event.SnapshotID     { return m.base }
+func (m snapshots) Snapshot() event.SnapshotID { return m.newest }
 
-// book is a log kept in the most naive way: a list of records, and that list as it was when it was last flushed. Those below the log's start
-// are in the list too: they are what the snapshot holds. The machine must not see them.
-type book struct {
-	marks
+// memLog is a naive log: a slice of records and its copy as of the last flush. Records before the log start offset
+// stay in the slice as the snapshot's contents, hidden from the state machine.
+type memLog struct {
+	snapshots
 	recs    []rec
-	disk    []rec // never changed in place: copies of a world share it
-	durable marks
+	disk    []rec // immutable, because cloned worlds share it
+	durable snapshots
 }
 
-func (b *book) End() int64 { return int64(len(b.recs)) }
+func (b *memLog) End() int64 { return int64(len(b.recs)) }
 
-// LastEpoch is that of the last record that is in the log itself.
-func (b *book) LastEpoch() int32 { return lastEpoch(b.recs[b.base.End:]) }
+// LastEpoch ignores records in the snapshot.
+func (b *memLog) LastEpoch() int32 { return lastEpoch(b.recs[b.base.End:]) }
 
-// Flushed is how much of the log is on the disk as it is now.
-func (b *book) Flushed() int64 {
+// Flushed returns the length of the common prefix of memory and disk.
+func (b *memLog) Flushed() int64 {
 	n := 0
 	for n < min(len(b.recs), len(b.disk)) && b.recs[n] == b.disk[n] {
 		n++
@@ -54,8 +54,8 @@ func (b *book) Flushed() int64 {
 	return int64(n)
 }
 
-// EndOffsetFor scans: the last record whose epoch is at most epoch tells both.
-func (b *book) EndOffsetFor(epoch int32) (int32, int64) {
+// EndOffsetFor scans for the last record whose epoch is at most epoch.
+func (b *memLog) EndOffsetFor(epoch int32) (int32, int64) {
 	for i, r := range slices.Backward(b.recs) {
 		if int64(i) < b.base.End {
 			break
@@ -74,8 +74,8 @@ func lastEpoch(recs []rec) int32 {
 	return recs[len(recs)-1].epoch
 }
 
-// String draws a log as its epochs: "112" are two records of epoch 1 and one of epoch 2. What is before a bar is in the snapshot.
-func (b *book) String() string {
+// String prints one epoch per record, such as "[112]". Records before "|" are in the snapshot.
+func (b *memLog) String() string {
 	var s strings.Builder
 	for i, r := range b.recs {
 		if i > 0 && i == int(b.base.End) {
@@ -92,8 +92,8 @@ func (b *book) String() string {
 	return "[" + s.String() + "]"
 }
 
-// voters are those of the newest record about them, and its offset.
-func (b *book) voters() (offset int64, voters set) {
+// voters returns the offset and contents of the latest voters record.
+func (b *memLog) voters() (offset int64, voters set) {
 	for i, r := range slices.Backward(b.recs) {
 		if r.set != 0 {
 			return int64(i), r.set
@@ -102,24 +102,24 @@ func (b *book) voters() (offset int64, voters set) {
 	return -1, 0
 }
 
-// snapshot stands for the records below end.
-func (b *book) snapshot(end int64) event.SnapshotID {
+// snapshot returns the ID of a snapshot of the records below end.
+func (b *memLog) snapshot(end int64) event.SnapshotID {
 	return event.SnapshotID{End: end, Epoch: b.recs[end-1].epoch}
 }
 
-// compact makes a snapshot of what is committed and flushed, and has the log begin there if it is to be cut.
-func (b *book) compact(hw int64, cut bool) bool {
+// compact takes a snapshot at hw, optionally trims the log to it, and reports whether a snapshot was possible.
+func (b *memLog) compact(hw int64, trim bool) bool {
 	if hw <= b.newest.End || b.Flushed() < b.End() {
 		return false
 	}
-	if b.newest = b.snapshot(hw); cut {
+	if b.newest = b.snapshot(hw); trim {
 		b.base = b.newest
 	}
-	b.durable = b.marks
+	b.durable = b.snapshots
 	return true
 }
 
-// set is a set of voters, in bits: 5 nodes, each with its first disk or its second.
+// set is a bit set of voters: 5 nodes with 2 possible directories each.
 type set uint16
 
 func setOf(voters []event.VoterID) (s set) {
@@ -129,7 +129,7 @@ func setOf(voters []event.VoterID) (s set) {
 	return s
 }
 
-func (s set) String() string { return nodes(s.voters()) }
+func (s set) String() string { return formatVoters(s.voters()) }
 
 func (s set) voters() (all []event.VoterID) {
 	for i := range 10 {
@@ -140,46 +140,46 @@ func (s set) voters() (all []event.VoterID) {
 	return all
 }
 
-// node is one machine with its disk.
+// node is a state machine and its disk.
 type node struct {
-	id     event.VoterID
-	up     bool
-	lives  int32 // how often it was started
-	raft   *Raft
-	book   *book
-	hard   HardState // on the disk
-	saves  []Output  // ordered, and not on the disk yet
-	hwDisk int64
-	floor  int64 // the high watermark that it said last, in this life
+	id          event.VoterID
+	up          bool
+	incarnation int32 // number of starts
+	raft        *Raft
+	log         *memLog
+	hard        HardState // on the disk
+	saves       []Output  // pending Persist outputs
+	hwDisk      int64
+	lastHW      int64 // last high watermark reported in this incarnation
 
-	voters int64   // offset of the record about voters that it was told of last
-	pieces []rec   // of a snapshot that it fetches
-	piece  *Output // that is not stored yet
+	voters int64   // offset last passed to VotersChanged
+	pieces []rec   // snapshot contents downloaded so far
+	piece  *Output // pending StorePiece output
 }
 
-// packet is a message under way. A fetch's answer has records with it.
+// packet is a message in flight, with the records of a fetch response.
 type packet struct {
 	event.Packet
 	recs []rec
 }
 
-// reign is one leadership: an epoch has one, of one life of one node.
-type reign struct {
-	node event.NodeID
-	life int32
+// leadership identifies the node incarnation that led an epoch.
+type leadership struct {
+	node        event.NodeID
+	incarnation int32
 }
 
-// world is a few machines, their disks and the messages between them, and a record of all that was ever committed.
+// world is a test cluster: nodes, disks, packets in flight and the history of committed records.
 type world struct {
-	now       event.Time
-	nodes     []*node
-	founders  set
-	changed   bool // somebody was added or removed
-	packets   []packet
-	reigns    []reign // by epoch
-	committed []rec
-	broken    string                           // the first broken law that one step shows
-	log       func(format string, args ...any) // nil where nobody reads it
+	now             event.Time
+	nodes           []*node
+	bootstrapVoters set
+	changed         bool // the voter set has changed
+	packets         []packet
+	leaders         []leadership // by epoch
+	committed       []rec
+	violation       string                           // first invariant violation
+	log             func(format string, args ...any) // may be nil
 }
 
 const (
@@ -197,9 +197,9 @@ func newWorld(n int) *world { return newWorldOf(n, n) }
 
 // newWorldOf starts n nodes with empty disks, the first of which are voters.
 func newWorldOf(n, voters int) *world {
-	w := &world{founders: 1<<voters - 1}
+	w := &world{bootstrapVoters: 1<<voters - 1}
 	for i := 1; i <= n; i++ {
-		w.nodes = append(w.nodes, &node{id: id(i), book: &book{}})
+		w.nodes = append(w.nodes, &node{id: id(i), log: &memLog{}})
 	}
 	for _, n := range w.nodes {
 		w.start(n)
@@ -215,78 +215,78 @@ func (w *world) config(n *node) Config {
 		others = append(others, n.id.Node)
 	}
 	return Config{
-		Cluster: event.UUID{0xc}, Self: n.id, Voters: w.founders.voters(), Others: others,
+		Cluster: event.UUID{0xc}, Self: n.id, Voters: w.bootstrapVoters.voters(), Others: others,
 		ElectionTimeout: electionTimeout, FetchTimeout: fetchTimeout, Retry: retryTimeout, SnapshotPiece: 2,
-		Rand: rand.New(uint64(n.id.Node)<<32 | uint64(n.lives)),
+		Rand: rand.New(uint64(n.id.Node)<<32 | uint64(n.incarnation)),
 	}
 }
 
-// start begins a life of a node with what its disk holds.
+// start boots a new incarnation of n from its disk.
 func (w *world) start(n *node) {
 	n.up = true
-	n.lives++
+	n.incarnation++
 	n.saves = nil
-	n.raft = New(w.now, w.config(n), n.hard, n.book, n.hwDisk)
-	n.floor = n.raft.HighWatermark()
+	n.raft = New(w.now, w.config(n), n.hard, n.log, n.hwDisk)
+	n.lastHW = n.raft.HighWatermark()
 	n.voters = -1
-	w.regroup(n)
-	w.obey(n, n.raft.Tick(w.now), nil)
+	w.notifyVoters(n)
+	w.applyOutputs(n, n.raft.Tick(w.now), nil)
 }
 
-// crash cuts the power of a node: what was not made durable is gone, and what was cut but not flushed is back.
+// crash simulates a power loss, which undoes unflushed appends and truncations.
 func (w *world) crash(n *node) {
 	n.up = false
 	n.saves, n.pieces, n.piece = nil, nil, nil
-	n.book.recs, n.book.marks = slices.Clone(n.book.disk), n.book.durable
+	n.log.recs, n.log.snapshots = slices.Clone(n.log.disk), n.log.durable
 }
 
-// persist makes the hard states durable that a node has ordered.
+// persist completes n's pending hard state writes.
 func (w *world) persist(n *node) {
 	if len(n.saves) == 0 {
 		return
 	}
 	last := n.saves[len(n.saves)-1]
 	n.hard, n.saves = last.Hard, nil
-	w.obey(n, n.raft.Persisted(w.now, last.Generation), nil)
+	w.applyOutputs(n, n.raft.Persisted(w.now, last.Generation), nil)
 }
 
-// regroup tells a node which voters its log names, if that is news.
-func (w *world) regroup(n *node) {
-	offset, voters := n.book.voters()
+// notifyVoters calls VotersChanged for voters records that were truncated or appended.
+func (w *world) notifyVoters(n *node) {
+	offset, voters := n.log.voters()
 	if offset < n.voters {
 		n.voters = offset
-		w.obey(n, n.raft.VotersMoved(w.now, offset, voters.voters()), nil)
+		w.applyOutputs(n, n.raft.VotersChanged(w.now, offset, voters.voters()), nil)
 	}
-	for i, r := range n.book.recs {
+	for i, r := range n.log.recs {
 		if r.set != 0 && int64(i) > n.voters {
 			n.voters = int64(i)
-			w.obey(n, n.raft.VotersMoved(w.now, int64(i), r.set.voters()), nil)
+			w.applyOutputs(n, n.raft.VotersChanged(w.now, int64(i), r.set.voters()), nil)
 		}
 	}
 }
 
-// keep stores what came of a snapshot.
-func (w *world) keep(n *node) {
+// storePiece completes the pending StorePiece, if any.
+func (w *world) storePiece(n *node) {
 	if o := n.piece; o != nil {
 		n.piece = nil
-		w.obey(n, n.raft.Stored(w.now, o.Snapshot, int64(len(n.pieces))), nil)
+		w.applyOutputs(n, n.raft.PieceStored(w.now, o.Snapshot, int64(len(n.pieces))), nil)
 	}
 }
 
-// flush makes the log of a node durable, and what came of a snapshot.
+// flush makes n's log and pending snapshot piece durable.
 func (w *world) flush(n *node) {
-	w.keep(n)
+	w.storePiece(n)
 	n.hwDisk = n.raft.HighWatermark()
-	if !slices.Equal(n.book.disk, n.book.recs) || n.book.durable != n.book.marks {
-		n.book.disk, n.book.durable = slices.Clone(n.book.recs), n.book.marks
-		w.obey(n, n.raft.LogMoved(w.now), nil)
+	if !slices.Equal(n.log.disk, n.log.recs) || n.log.durable != n.log.snapshots {
+		n.log.disk, n.log.durable = slices.Clone(n.log.recs), n.log.snapshots
+		w.applyOutputs(n, n.raft.LogChanged(w.now), nil)
 	}
 }
 
-// wipe replaces the disk of a node that is down: another directory, that remembers nothing.
+// wipe gives a stopped node an empty disk with a new directory ID.
 func (w *world) wipe(n *node) {
 	n.id.Directory[1]++
-	n.book, n.hard, n.hwDisk = &book{}, HardState{}, 0
+	n.log, n.hard, n.hwDisk = &memLog{}, HardState{}, 0
 }
 
 // append adds a client's record at a node, if it leads.
@@ -294,19 +294,18 @@ func (w *world) append(n *node) bool {
 	epoch, leads := n.raft.Leads()
 	if leads {
 		w.write(n, epoch, 0)
-		w.obey(n, n.raft.LogMoved(w.now), nil)
+		w.applyOutputs(n, n.raft.LogChanged(w.now), nil)
 	}
 	return leads
 }
 
 func (w *world) write(n *node, epoch int32, voters set) {
-	n.book.recs = append(slices.Clip(n.book.recs), rec{epoch, reign{n.id.Node, n.lives}, voters})
+	n.log.recs = append(slices.Clip(n.log.recs), rec{epoch, leadership{n.id.Node, n.incarnation}, voters})
 }
 
-// tick lets a node see the time.
-func (w *world) tick(n *node) { w.obey(n, n.raft.Tick(w.now), nil) }
+func (w *world) tick(n *node) { w.applyOutputs(n, n.raft.Tick(w.now), nil) }
 
-// deliver hands a message over. Nobody who is asked for a pre-vote may change by it (E-8).
+// deliver passes p to its recipient and checks that a pre-vote changes no state (E-8).
 func (w *world) deliver(p packet) {
 	n := w.node(p.To.Node)
 	if w.log != nil {
@@ -317,42 +316,42 @@ func (w *world) deliver(p packet) {
 	}
 	if v, ok := p.Message.(event.Vote); ok && v.PreVote {
 		before := n.raft.state()
-		w.obey(n, n.raft.Receive(w.now, p.Packet), nil)
+		w.applyOutputs(n, n.raft.Receive(w.now, p.Packet), nil)
 		if after := n.raft.state(); after != before {
-			w.breaks("E-8: a pre-vote made %v of %v", after, before)
+			w.recordViolation("E-8: state after a pre-vote is %v, want %v", after, before)
 		}
 		return
 	}
-	w.obey(n, n.raft.Receive(w.now, p.Packet), p.recs)
+	w.applyOutputs(n, n.raft.Receive(w.now, p.Packet), p.recs)
 }
 
-// state is what E-8 protects.
+// state formats the fields that E-8 covers.
 func (r *Raft) state() string {
 	return fmt.Sprint(r.role, r.hard, r.leader, r.timers, r.generation)
 }
 
-// obey carries out a machine's orders. recs came with the message that it answers to.
-func (w *world) obey(n *node, orders []Output, recs []rec) {
+// applyOutputs executes n's outputs. recs are the records of the message that caused them.
+func (w *world) applyOutputs(n *node, outputs []Output, recs []rec) {
 	moved := false
-	for _, o := range slices.Clone(orders) {
-		if w.log != nil && o.Kind != Send && (o.Kind != Append || len(recs) > 0) { // messages are told when they arrive
+	for _, o := range slices.Clone(outputs) {
+		if w.log != nil && o.Kind != Send && (o.Kind != Append || len(recs) > 0) { // deliver logs sends
 			w.log("%d: %s", n.id.Node, o)
 		}
 		switch o.Kind {
 		case Persist:
 			n.saves = append(n.saves, o)
 		case Send:
-			w.packets = append(w.packets, w.pack(n, o.Packet))
+			w.packets = append(w.packets, w.attachRecords(n, o.Packet))
 		case AppendLeaderChange:
-			if o.Offset != n.book.End() {
-				w.breaks("the epoch of leader %d begins at %d, its log ends at %d", n.id.Node, o.Offset, n.book.End())
+			if o.Offset != n.log.End() {
+				w.recordViolation("the epoch of leader %d begins at %d, its log ends at %d", n.id.Node, o.Offset, n.log.End())
 			}
-			w.crown(n, o.Epoch)
+			w.recordLeader(n, o.Epoch)
 			w.write(n, o.Epoch, 0)
 			moved = true
 		case AppendVoters:
-			if o.Offset != n.book.End() {
-				w.breaks("node %d changes the voters at %d, its log ends at %d", n.id.Node, o.Offset, n.book.End())
+			if o.Offset != n.log.End() {
+				w.recordViolation("node %d changes the voters at %d, its log ends at %d", n.id.Node, o.Offset, n.log.End())
 			}
 			w.write(n, o.Epoch, setOf(o.Voters))
 			w.changed = true
@@ -362,49 +361,49 @@ func (w *world) obey(n *node, orders []Output, recs []rec) {
 			n.piece = &o
 		case Install:
 			if int(o.Snapshot.End) != len(n.pieces) || o.Snapshot.Epoch != lastEpoch(n.pieces) {
-				w.breaks("node %d installs snapshot (%d, %d), and has %v of it", n.id.Node, o.Snapshot.Epoch, o.Snapshot.End, n.pieces)
+				w.recordViolation("node %d installs snapshot (%d, %d) but downloaded %v", n.id.Node, o.Snapshot.Epoch, o.Snapshot.End, n.pieces)
 				return
 			}
-			n.book.recs, n.pieces = n.pieces, nil
-			n.book.marks = marks{o.Snapshot, o.Snapshot}
+			n.log.recs, n.pieces = n.pieces, nil
+			n.log.snapshots = snapshots{o.Snapshot, o.Snapshot}
 			moved = true
 		case Append:
-			n.book.recs = append(slices.Clip(n.book.recs), recs...)
+			n.log.recs = append(slices.Clip(n.log.recs), recs...)
 			moved = moved || len(recs) > 0
 		case Truncate:
-			n.book.recs = slices.Clone(n.book.recs[:o.Offset])
+			n.log.recs = slices.Clone(n.log.recs[:o.Offset])
 			moved = true
 		case HighWatermark:
 			w.commit(n, o.Offset)
 		case Halt:
-			w.breaks("node %d halted: %s", n.id.Node, o.Reason)
+			w.recordViolation("node %d halted: %s", n.id.Node, o.Reason)
 		}
 	}
 	if moved {
-		w.regroup(n)
-		w.obey(n, n.raft.LogMoved(w.now), nil)
+		w.notifyVoters(n)
+		w.applyOutputs(n, n.raft.LogChanged(w.now), nil)
 	}
 }
 
-// pack adds to an answer what it takes along: one record at most, so that followers are behind in all the ways there are; or a piece of a
-// snapshot, the bytes of which are its records.
-func (w *world) pack(n *node, p event.Packet) packet {
+// attachRecords adds the payload to a response. A fetch gets at most one record, so that every degree of lag occurs.
+// In a snapshot piece, each byte represents one record.
+func (w *world) attachRecords(n *node, p event.Packet) packet {
 	switch a := p.Message.(type) {
 	case event.QuorumFetchReply:
 		if a.ErrorCode == event.CodeNone && !a.Diverging && a.Snapshot.End == 0 {
-			from := max(a.FetchOffset, n.book.base.End)
-			return packet{p, n.book.recs[from:min(n.book.End(), from+1)]}
+			from := max(a.FetchOffset, n.log.base.End)
+			return packet{p, n.log.recs[from:min(n.log.End(), from+1)]}
 		}
 	case event.FetchSnapshotReply:
 		if a.ErrorCode != event.CodeNone {
 			break
 		}
-		if a.Snapshot != n.book.newest {
+		if a.Snapshot != n.log.newest {
 			a.ErrorCode = event.CodeSnapshotNotFound
 			p.Message = a
 			break
 		}
-		recs := n.book.recs[a.Position:min(a.Snapshot.End, a.Position+2)]
+		recs := n.log.recs[a.Position:min(a.Snapshot.End, a.Position+2)]
 		a.Size, a.Bytes = a.Snapshot.End, make([]byte, len(recs))
 		p.Message = a
 		return packet{p, recs}
@@ -412,107 +411,108 @@ func (w *world) pack(n *node, p event.Packet) packet {
 	return packet{Packet: p}
 }
 
-// breaks notes a broken law; the first one counts.
-func (w *world) breaks(format string, args ...any) {
-	if w.broken == "" {
-		w.broken = fmt.Sprintf(format, args...)
+// recordViolation keeps the first invariant violation.
+func (w *world) recordViolation(format string, args ...any) {
+	if w.violation == "" {
+		w.violation = fmt.Sprintf(format, args...)
 	}
 }
 
-// crown notes a leader: election safety (Raft 5.2), and leader completeness (5.4).
-func (w *world) crown(n *node, epoch int32) {
-	r := reign{n.id.Node, n.lives}
-	for int(epoch) >= len(w.reigns) {
-		w.reigns = append(slices.Clip(w.reigns), reign{})
+// recordLeader checks election safety (Raft 5.2) and leader completeness (5.4) for a new leader.
+func (w *world) recordLeader(n *node, epoch int32) {
+	r := leadership{n.id.Node, n.incarnation}
+	for int(epoch) >= len(w.leaders) {
+		w.leaders = append(slices.Clip(w.leaders), leadership{})
 	}
-	if other := w.reigns[epoch]; other != (reign{}) && other != r {
-		w.breaks("epoch %d has two leaders: node %d in life %d, node %d in life %d", epoch, other.node, other.life, r.node, r.life)
+	if other := w.leaders[epoch]; other != (leadership{}) && other != r {
+		w.recordViolation("epoch %d has two leaders: node %d incarnation %d and node %d incarnation %d", epoch, other.node, other.incarnation, r.node, r.incarnation)
 	}
-	w.reigns = slices.Clone(w.reigns) // copies of a world share it
-	w.reigns[epoch] = r
-	if newest := int(epoch) == len(w.reigns)-1; newest && !begins(n.book.recs, w.committed) {
-		w.breaks("leader %d of epoch %d has %s, committed is %v", n.id.Node, epoch, n.book, w.committed)
+	w.leaders = slices.Clone(w.leaders) // copies of a world share it
+	w.leaders[epoch] = r
+	if newest := int(epoch) == len(w.leaders)-1; newest && !hasPrefix(n.log.recs, w.committed) {
+		w.recordViolation("leader %d of epoch %d has %s, want committed prefix %v", n.id.Node, epoch, n.log, w.committed)
 	}
 }
 
-// commit notes what a node says is committed: it never changes, and never shrinks.
+// commit checks a reported high watermark: it must not decrease, and committed records must never change.
 func (w *world) commit(n *node, hw int64) {
-	if hw < n.floor || hw > n.book.End() {
-		w.breaks("the high watermark of node %d goes from %d to %d in %s", n.id.Node, n.floor, hw, n.book)
+	if hw < n.lastHW || hw > n.log.End() {
+		w.recordViolation("the high watermark of node %d goes from %d to %d in %s", n.id.Node, n.lastHW, hw, n.log)
 		return
 	}
-	n.floor = hw
-	if w.reigns[min(int(n.raft.Epoch()), len(w.reigns)-1)] == (reign{n.id.Node, n.lives}) { // it leads, or did until now
-		_, voters := n.book.voters()
+	n.lastHW = hw
+	if w.leaders[min(int(n.raft.Epoch()), len(w.leaders)-1)] == (leadership{n.id.Node, n.incarnation}) { // this epoch's leader
+		_, voters := n.log.voters()
 		if voters == 0 {
-			voters = w.founders
+			voters = w.bootstrapVoters
 		}
-		if all := voters.voters(); w.copies(all, n.book.recs[:hw]) < quorum.Majority(len(all)) {
-			w.breaks("leader %d commits below %d, and too few disks of %v have it", n.id.Node, hw, voters)
+		if all := voters.voters(); w.countCopies(all, n.log.recs[:hw]) < quorum.Majority(len(all)) {
+			w.recordViolation("leader %d committed up to %d, which is not durable on a majority of %v", n.id.Node, hw, voters)
 		}
 	}
-	if shown := n.book.recs[:hw]; !begins(shown, w.committed) && !begins(w.committed, shown) {
-		w.breaks("node %d shows %v below %d, committed is %v", n.id.Node, shown, hw, w.committed)
+	if shown := n.log.recs[:hw]; !hasPrefix(shown, w.committed) && !hasPrefix(w.committed, shown) {
+		w.recordViolation("node %d has %v below high watermark %d, but the committed log is %v", n.id.Node, shown, hw, w.committed)
 	} else if len(shown) > len(w.committed) {
 		w.committed = slices.Clone(shown)
 	}
 }
 
-// begins reports whether recs begins with all of the prefix.
-func begins(recs, prefix []rec) bool {
+func hasPrefix(recs, prefix []rec) bool {
 	return len(recs) >= len(prefix) && slices.Equal(recs[:len(prefix)], prefix)
 }
 
-// laws judges the world as it is, and returns the first broken law.
-func (w *world) laws() error {
-	if w.broken != "" {
-		return fmt.Errorf("%s", w.broken)
+// checkInvariants returns the first invariant violation, if any.
+func (w *world) checkInvariants() error {
+	if w.violation != "" {
+		return fmt.Errorf("%s", w.violation)
 	}
 	for i, n := range w.nodes {
 		for _, m := range w.nodes[:i] {
-			if at := fork(n.book.recs, m.book.recs); at >= 0 {
-				return fmt.Errorf("log matching: %d has %s, %d has %s: the same epoch at %d, and other records up to there",
-					n.id.Node, n.book, m.id.Node, m.book, at)
+			if at := findMismatch(n.log.recs, m.log.recs); at >= 0 {
+				return fmt.Errorf("log matching: %d has %s and %d has %s: same epoch at offset %d, but different prefixes",
+					n.id.Node, n.log, m.id.Node, m.log, at)
 			}
 		}
 	}
-	return w.kept()
+	return w.checkDurability()
 }
 
-// voters are the newest ones that are committed.
+// voters returns the latest committed voter set.
 func (w *world) voters() set {
-	if _, voters := (&book{recs: w.committed}).voters(); voters != 0 {
+	if _, voters := (&memLog{recs: w.committed}).voters(); voters != 0 {
 		return voters
 	}
-	return w.founders
+	return w.bootstrapVoters
 }
 
-// kept demands that what is committed is on the disks of a majority of the newest voters that are committed. Where voters have changed, it may
-// have been committed by the next ones, whose record is gone: then no majority may be without it. A disk that was replaced may have had it.
-func (w *world) kept() error {
+// checkDurability checks that committed records are on the disks of a majority of the committed voters. After a voter
+// change they may have been committed by a newer set whose record was later truncated, so it only requires a copy in
+// every majority.
+func (w *world) checkDurability() error {
 	all := w.voters().voters()
 	needed := quorum.Majority(len(all))
 	if w.changed {
 		needed = len(all) - needed + 1
 	}
-	if w.copies(all, w.committed) < needed {
-		return fmt.Errorf("committed is %v, and too few disks of %v have it", w.committed, w.voters())
+	if w.countCopies(all, w.committed) < needed {
+		return fmt.Errorf("committed records %v are durable on too few of voters %v", w.committed, w.voters())
 	}
 	return nil
 }
 
-// copies counts the disks of voters that have some records.
-func (w *world) copies(voters []event.VoterID, recs []rec) (n int) {
+// countCopies counts the voters whose disk has recs. A replaced disk counts, since it may have had them.
+func (w *world) countCopies(voters []event.VoterID, recs []rec) (n int) {
 	for _, v := range voters {
-		if at := w.node(v.Node); at.id != v || begins(at.book.disk, recs) {
+		if at := w.node(v.Node); at.id != v || hasPrefix(at.log.disk, recs) {
 			n++
 		}
 	}
 	return n
 }
 
-// fork is the last offset at which both logs have the same epoch, if they differ at or before it; else -1 (Raft 5.3).
-func fork(a, b []rec) int {
+// findMismatch checks log matching (Raft 5.3). It returns the last offset with the same epoch in both logs if they
+// differ at or before it, and -1 otherwise.
+func findMismatch(a, b []rec) int {
 	for i := min(len(a), len(b)) - 1; i >= 0; i-- {
 		if a[i].epoch == b[i].epoch {
 			if slices.Equal(a[:i+1], b[:i+1]) {

@@ -1,48 +1,48 @@
-// Package replica decides for one replica of one partition: who leads, what is committed, what must be cut.
+// Package replica is the replication state machine of one partition replica: its role, the high watermark, follower
+// truncation, and ISR shrink and expand.
 //
 //	         Assign (committed metadata)                   
 //	              |                                            |
 //	     +--------+---------+                                  v
-//	     v                  v                             +---------+
-//	+--------+  epoch   +----------+                      | Offline |
-//	| Leader | <------> | Follower | -------------------> |  (why)  |
-//	+--------+          +----------+                      +---------+
+//	     v                  v                             +----------+
+//	+--------+  epoch   +----------+                      | Offline  |
+//	| Leader | <------> | Follower | -------------------> | (reason) |
+//	+--------+          +----------+                      +----------+
 //	     ^                  |
-//	     |  FetchState      |  "my log ends at (epoch, offset), flushed up to here, I know this high watermark"
+//	     |  FetchState      |  log end (epoch, offset), flushed offset, high watermark
 //	     | <--------------- |
-//	     |  FetchAnswer     |
+//	     |  FetchResponse   |
 //	     | ---------------> |  batches | diverging (epoch, end) | error
 //
-// It is pure and holds no bytes and no timers: values in, values out. It reads the books of its log (end, flushed end,
-// leader epochs) and tells its caller what to append, where to cut and what to answer; the caller (core/shard) does it.
+// It is pure and owns no data or timers. It reads the log's offsets and leader epochs, and returns what to append,
+// where to truncate and how to respond. The caller, core/shard, performs those actions.
 //
-// The life of one record under three replicas: the leader of epoch e appends it and, before the first record of e, the
-// line (e, start). Followers fetch it, flush it, and report the flushed end with their next fetch. The leader counts a
-// report only from a log that matches its own (same epoch, KIP-320) and moves the high watermark to the least flushed
-// end over the in-sync set (ISR) - over the larger of the committed and the proposed set while a change is in flight
-// (KIP-497) - and only while the committed set has at least m members. Then the record is committed: readable, and on
-// the disk of every replica that can be elected.
+// The leader writes an epoch cache entry before the first record of its epoch. Followers fetch records, flush them,
+// and report their flushed offset in the next fetch. The leader counts that progress only if the follower's log
+// matches its own (KIP-320). It advances the high watermark to the minimum flushed offset in the maximal ISR, the
+// union of the committed and the proposed ISR (KIP-497), and only while the committed ISR has at least MinISR
+// members. A committed record is therefore on the disk of every electable replica.
 //
-// Laws (each is an if that stays on in production, or a refusal where peers could cause it). They are this package's;
-// REPL1 to REPL17, without a dash, are the rules of the replication protocol:
+// The invariants below are checked in production, or enforced by rejecting the request where a peer could violate
+// them. REPL1 to REPL17 are separate: they are the rules of the replication protocol.
 //
-//	R-1  The high watermark never falls within a process, and log start <= high watermark <= log end.
-//	R-2  The high watermark moves only at a leader, to at most its own flushed end, and only while |ISR| >= m
-//	     with m = min(min.insync.replicas, |replicas|).
-//	R-3  A leader appends under its own epoch only, and its first record of the epoch lies at the epoch's start.
-//	R-4  An incarnation leads only under an epoch that was granted after its registration: never under one that its
-//	     log already holds from before. (by construction)
-//	R-5  Leader epoch and partition epoch of the committed assignment never fall. (by construction)
-//	R-6  Progress of a follower counts only with a matching log in the current leader epoch and the newest broker epoch.
-//	     (by construction)
-//	R-7  No replica cuts its log below the high watermark that it knows: it goes offline and names both logs.
-//	R-8  One ISR change is in flight at most; until it is settled the maximal set holds. (by construction)
+//	R-1  The high watermark never decreases within a process, and log start <= high watermark <= log end.
+//	R-2  Only the leader advances the high watermark, to at most its own flushed offset, and only while
+//	     |ISR| >= min(min.insync.replicas, |replicas|).
+//	R-3  A leader appends only in its own epoch, beginning at the epoch's start offset.
+//	R-4  An incarnation leads only in an epoch granted after its registration, never in one that its log
+//	     already contains. (by construction)
+//	R-5  The leader epoch and partition epoch of the committed assignment never decrease. (by construction)
+//	R-6  A follower's progress counts only with a matching log, the current leader epoch and the follower's
+//	     latest broker epoch. (by construction)
+//	R-7  A replica never truncates below its high watermark. It goes offline instead, and describes both logs.
+//	R-8  At most one ISR change is in flight, and the maximal ISR applies until it is resolved. (by construction)
 //
 // Sources: KIP-101, KIP-279, KIP-320 (epochs and truncation), KIP-207 (latest offset after an election), KIP-497
-// (AlterPartition), KIP-841 and KIP-903 (who may be in sync), KIP-966 (strict min ISR).
+// (AlterPartition), KIP-841 and KIP-903 (ISR eligibility), KIP-966 (strict min ISR).
 //
-// What it does not do: send anything, read or write bytes, elect leaders, choose replicas, reassign.
+// Leader election, replica placement and reassignment belong to core/controller.
 //
-// Start reading at replica.go, then transition.go; leader.go and watermark.go are the leader, follower.go the follower,
-// isr.go and lag.go who is in sync.
+// Start with replica.go and transition.go. The leader is in leader.go, high_watermark.go and isr_shrink_expand.go;
+// the follower is in follower.go and follower_truncation.go.
 package replica

@@ -8,7 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/replica"
 )
 
-// A record is committed when every replica in sync has it on its disk, and not when it has it in memory.
+// A record is committed only once every in-sync replica has flushed it.
 func Example() {
 	p := newPartition(3)
 	leader := p.brokers[0]
@@ -28,10 +28,10 @@ func Example() {
 	// and on every disk: 1
 }
 
-// partition is what connects replicas: here it is a few function calls. Everybody hears of a new leader at once, and all stay in sync.
+// partition connects replicas with direct calls. All of them learn of a new leader immediately and stay in the ISR.
 type partition struct {
 	brokers  []*broker
-	assigned event.Assignment // what the metadata says
+	assigned event.Assignment // the committed metadata
 }
 
 func newPartition(brokers int) *partition {
@@ -48,24 +48,24 @@ func newPartition(brokers int) *partition {
 	return p
 }
 
-// broker is the least that a replica needs: a log, and how much of it is on the disk.
+// broker is a minimal host for a replica: a log and its flushed offset.
 type broker struct {
 	*replica.Replica
-	id      event.NodeID
-	life    int64 // a new one with each start
-	log     []entry
-	flushed int64
+	id          event.NodeID
+	incarnation int64 // incremented on each start
+	log         []entry
+	flushed     int64
 }
 
 type entry struct {
-	epoch int32 // of the leader that took it
+	epoch int32 // leader epoch
 	value string
 }
 
 func (b *broker) start() {
-	b.life++
-	b.log = b.log[:b.flushed] // a power cut takes the rest
-	b.Replica = replica.New(replica.Config{Self: b.id, Lag: event.Second}, books{b}, 0)
+	b.incarnation++
+	b.log = b.log[:b.flushed] // a power loss drops unflushed records
+	b.Replica = replica.New(replica.Config{Self: b.id, Lag: event.Second}, brokerLog{b}, 0)
 }
 
 func (b *broker) flush() {
@@ -73,13 +73,13 @@ func (b *broker) flush() {
 	b.OnFlushed()
 }
 
-// elect has a broker lead from now on.
+// elect makes b the leader of a new epoch.
 func (p *partition) elect(b *broker) {
-	p.assigned.Leader, p.assigned.LeaderBrokerEpoch = b.id, b.life
+	p.assigned.Leader, p.assigned.LeaderBrokerEpoch = b.id, b.incarnation
 	p.assigned.LeaderEpoch++
 	p.assigned.PartitionEpoch++
 	for _, b := range p.brokers {
-		b.Assign(0, p.assigned, b.life)
+		b.Assign(0, p.assigned, b.incarnation)
 	}
 }
 
@@ -90,47 +90,47 @@ func (p *partition) write(leader *broker, value string) {
 	leader.OnAppended(0)
 }
 
-// fetch has a follower ask the leader for what it lacks. What it has flushed goes with the question. It returns why the follower gave up, if it did.
+// fetch runs one fetch round trip for b, which also reports its flushed offset. If b goes offline, it returns why.
 func (p *partition) fetch(b *broker) (reason string) {
-	question, follows := b.NextFetch()
+	req, follows := b.NextFetch()
 	if !follows {
 		return ""
 	}
 	leader := p.leader()
-	answer := leader.OnFollowerFetch(question)
-	var news []entry
+	resp := leader.OnFollowerFetch(req)
+	var entries []entry
 	var batches []record.Batch
-	if answer.Code == event.CodeNone && !answer.Diverging {
-		news = leader.log[question.Offset:]
+	if resp.Code == event.CodeNone && !resp.Diverging {
+		entries = leader.log[req.Offset:]
 	}
-	for i, e := range news {
+	for i, e := range entries {
 		batch := record.NewBuilder()
-		batch.BaseOffset, batch.LeaderEpoch = question.Offset+int64(i), e.epoch
+		batch.BaseOffset, batch.LeaderEpoch = req.Offset+int64(i), e.epoch
 		batch.Add(0, nil, []byte(e.value))
 		batches = append(batches, batch.Build())
 	}
-	switch order := b.OnFetchResponse(0, answer, batches); order.Action {
+	switch decision := b.OnFetchResponse(0, resp, batches); decision.Action {
 	case replica.Append:
-		b.log = append(b.log, news...)
-		b.Learn(order.HighWatermark)
+		b.log = append(b.log, entries...)
+		b.Learn(decision.HighWatermark)
 	case replica.Truncate:
-		b.log = b.log[:order.To]
-		b.flushed = min(b.flushed, order.To)
+		b.log = b.log[:decision.To]
+		b.flushed = min(b.flushed, decision.To)
 	case replica.Stop:
-		return order.Reason
+		return decision.Reason
 	}
 	return ""
 }
 
-// books are what a replica asks of its log.
-type books struct{ *broker }
+// brokerLog implements replica.Log.
+type brokerLog struct{ *broker }
 
-func (b books) Start() int64     { return 0 }
-func (b books) End() int64       { return int64(len(b.log)) }
-func (b books) Flushed() int64   { return b.flushed }
-func (b books) LastEpoch() int32 { epoch, _ := b.EndOffsetFor(1 << 30); return epoch }
+func (b brokerLog) Start() int64     { return 0 }
+func (b brokerLog) End() int64       { return int64(len(b.log)) }
+func (b brokerLog) Flushed() int64   { return b.flushed }
+func (b brokerLog) LastEpoch() int32 { epoch, _ := b.EndOffsetFor(1 << 30); return epoch }
 
-func (b books) EndOffsetFor(epoch int32) (int32, int64) {
+func (b brokerLog) EndOffsetFor(epoch int32) (int32, int64) {
 	for i := len(b.log) - 1; i >= 0; i-- {
 		if b.log[i].epoch <= epoch {
 			return b.log[i].epoch, int64(i) + 1

@@ -10,7 +10,7 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// The test of the test: with each of these bugs, somebody leads without what was committed.
+// The failover test must kill each of these mutants, all of which lose committed records.
 func TestMutants_AreFoundByFailover(t *testing.T) {
 	defer mutant.Enable(mutant.None)
 	for _, bug := range []mutant.ID{
@@ -21,18 +21,18 @@ func TestMutants_AreFoundByFailover(t *testing.T) {
 		var reason any
 		seed := 0
 		for ; seed < 5000 && reason == nil; seed++ {
-			reason = broken(seed)
+			reason = failureOf(seed)
 		}
 		if reason == nil {
-			t.Errorf("%v: not found", bug)
+			t.Errorf("%v: survived", bug)
 			continue
 		}
 		t.Logf("%v: seed %d: %v", bug, seed-1, reason)
 	}
 }
 
-// broken says how the run of a seed breaks the law, if it does.
-func broken(seed int) (reason any) {
+// failureOf runs the failover test with one seed and returns its failure, or nil.
+func failureOf(seed int) (reason any) {
 	rapid.Custom(func(t *rapid.T) bool {
 		defer func() { reason = recover() }()
 		failover(t)

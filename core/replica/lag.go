@@ -2,35 +2,35 @@ package replica
 
 import "github.com/highwater-log/highwater/core/event"
 
-// trail remembers when the leader's log grew past which offset, as far back as the in-sync window: enough to tell since
-// when a follower with a given flushed end has been behind. Marks closer than a sixteenth of the window are merged, so
-// it stays small whatever the rate of appends; the answer may be early by that much.
-type trail struct{ marks []mark }
+// lagTracker records when the leader's log end passed each offset within the lag window, to determine how long a
+// follower has been behind. Samples less than 1/16 of the window apart are merged. That bounds memory at any append
+// rate, and overestimates lag by at most that interval.
+type lagTracker struct{ samples []lagSample }
 
-// mark says that the log end reached end at the time at, or a little later.
-type mark struct {
+// lagSample records that the log end reached end at, or shortly after, time at.
+type lagSample struct {
 	at  event.Time
 	end int64
 }
 
-// grew records that the log end is end as of now.
-func (t *trail) grew(now event.Time, end int64, window event.Time) {
-	if n := len(t.marks); n > 0 && now-t.marks[n-1].at < window/16 {
-		t.marks[n-1].end = end
+// recordAppend records the current log end offset.
+func (t *lagTracker) recordAppend(now event.Time, end int64, window event.Time) {
+	if n := len(t.samples); n > 0 && now-t.samples[n-1].at < window/16 {
+		t.samples[n-1].end = end
 		return
 	}
-	// Of the marks that are older than the window the last one is enough: whoever is behind it is out of sync.
+	// Keep only the latest sample older than the window: any follower behind it is already out of sync.
 	old := 0
-	for old+1 < len(t.marks) && now-t.marks[old+1].at > window {
+	for old+1 < len(t.samples) && now-t.samples[old+1].at > window {
 		old++
 	}
-	t.marks = append(t.marks[:0], t.marks[old:]...)
-	t.marks = append(t.marks, mark{at: now, end: end})
+	t.samples = append(t.samples[:0], t.samples[old:]...)
+	t.samples = append(t.samples, lagSample{at: now, end: end})
 }
 
-// behindSince tells since when a follower with this flushed end has been behind; Never if it is not.
-func (t *trail) behindSince(flushed int64) event.Time {
-	for _, m := range t.marks {
+// behindSince returns when the log end first exceeded flushed, or Never if it has not.
+func (t *lagTracker) behindSince(flushed int64) event.Time {
+	for _, m := range t.samples {
 		if m.end > flushed {
 			return m.at
 		}
@@ -38,5 +38,5 @@ func (t *trail) behindSince(flushed int64) event.Time {
 	return event.Never
 }
 
-// reset forgets everything, and keeps the memory.
-func (t *trail) reset() { t.marks = t.marks[:0] }
+// reset drops all samples but keeps the buffer.
+func (t *lagTracker) reset() { t.samples = t.samples[:0] }

@@ -8,20 +8,20 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// TestTrail_IsEarlyByASixteenthAtMost compares the trail with the full history of appends.
-func TestTrail_IsEarlyByASixteenthAtMost(t *testing.T) {
+// Compared with the full append history, the tracker overestimates lag by at most 1/16 of the window.
+func TestLagTracker_ErrorIsBounded(t *testing.T) {
 	const window = 1600
 	rapid.Check(t, func(t *rapid.T) {
-		var tr trail
-		var history []mark
+		var tr lagTracker
+		var history []lagSample
 		now, end := event.Time(0), int64(0)
 		for range rapid.IntRange(1, 200).Draw(t, "appends") {
 			now += event.Time(rapid.IntRange(0, 150).Draw(t, "pause"))
 			end += int64(rapid.IntRange(1, 3).Draw(t, "records"))
-			tr.grew(now, end, window)
-			history = append(history, mark{now, end})
-			if len(tr.marks) > 20 {
-				t.Fatalf("%d marks", len(tr.marks))
+			tr.recordAppend(now, end, window)
+			history = append(history, lagSample{now, end})
+			if len(tr.samples) > 20 {
+				t.Fatalf("got %d samples, want at most 20", len(tr.samples))
 			}
 			flushed := int64(rapid.IntRange(0, int(end)).Draw(t, "flushed"))
 			want := event.Never
@@ -36,7 +36,7 @@ func TestTrail_IsEarlyByASixteenthAtMost(t *testing.T) {
 				continue
 			}
 			if want < now-window && got < now-window {
-				continue // both say: out of sync
+				continue // out of sync either way
 			}
 			t.Fatalf("flushed %d of %d at %d: behind since %d, want %d", flushed, end, now, got, want)
 		}

@@ -8,83 +8,83 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// FetchState is what a follower says about itself with each fetch: the request is also the acknowledgement.
+// FetchState is the state that a follower sends with each fetch. It also acknowledges the flushed records.
 type FetchState struct {
 	Node        event.NodeID
-	BrokerEpoch int64 // of its registration
+	BrokerEpoch int64 // the follower's broker epoch
 	event.ReplicaState
 }
 
-// FetchAnswer is the leader's answer to one FetchState, and who gives it.
+// FetchResponse is the leader's response to a FetchState.
 type FetchResponse struct {
 	LeaderBrokerEpoch int64
 	event.ReplicaResponse
 }
 
-// peer is what a leader knows of another replica in its epoch.
+// peer is a follower's progress in the current leader epoch.
 type peer struct {
 	node        event.NodeID
-	brokerEpoch int64 // the newest that it fetched with; -1 before its first fetch of this epoch
+	brokerEpoch int64 // highest seen; -1 before its first fetch in this epoch
 	matched     bool  // its log is a prefix of this one
 	flushed     int64
-	start       int64      // of its log
-	refusedAt   event.Time // when the controller refused to take it into the ISR
-	refused     bool
+	logStart    int64
+	rejectedAt  event.Time // when the controller last rejected it as an ISR member
+	rejected    bool
 }
 
-// OnFollowerFetch applies the progress that a follower reports and answers it. The caller adds the batches from Offset
-// on where Code is CodeNone and Diverging is false; they may go out before this leader has flushed them.
+// OnFollowerFetch validates a fetch, checks for log divergence and records the follower's progress. If Code is
+// CodeNone and Diverging is false, the caller attaches the batches from Offset on, which need not be flushed yet.
 func (r *Replica) OnFollowerFetch(f FetchState) FetchResponse {
-	ans := FetchResponse{LeaderBrokerEpoch: r.brokerEpoch, ReplicaResponse: event.ReplicaResponse{
-		TP: f.TP, LeaderEpoch: r.a.LeaderEpoch, Offset: f.Offset, LastEpoch: f.LastEpoch, LogStart: r.log.Start(), HighWatermark: r.hw,
+	resp := FetchResponse{LeaderBrokerEpoch: r.brokerEpoch, ReplicaResponse: event.ReplicaResponse{
+		TP: f.TP, LeaderEpoch: r.assignment.LeaderEpoch, Offset: f.Offset, LastEpoch: f.LastEpoch, LogStart: r.log.Start(), HighWatermark: r.hw,
 	}}
 	p := r.peer(f.Node)
 	switch code := r.CheckEpoch(f.LeaderEpoch); {
 	case code != event.CodeNone:
-		ans.Code = code
+		resp.Code = code
 	case p == nil:
-		ans.Code = event.CodeNotLeaderOrFollower
+		resp.Code = event.CodeNotLeaderOrFollower
 	case f.BrokerEpoch < p.brokerEpoch:
-		ans.Code = event.CodeStaleBrokerEpoch
+		resp.Code = event.CodeStaleBrokerEpoch
 	case f.Flushed > f.Offset || f.LogStart > f.Offset || (f.LastEpoch < 0 && f.Offset != f.LogStart):
-		ans.Code = event.CodeInvalidRequest
+		resp.Code = event.CodeInvalidRequest
 	}
-	if ans.Code != event.CodeNone {
-		return ans
+	if resp.Code != event.CodeNone {
+		return resp
 	}
 	if f.Offset < r.log.Start() {
-		ans.Code = event.CodeOffsetOutOfRange
-		return ans
+		resp.Code = event.CodeOffsetOutOfRange
+		return resp
 	}
 	if f.LastEpoch >= 0 {
 		epoch, end := r.EndOffsetFor(f.LastEpoch)
 		switch {
 		case epoch < 0 && f.Offset == r.log.Start():
-			// Nothing that the follower holds is still here to be compared with: it must begin anew at this start.
-			ans.Code = event.CodeOffsetOutOfRange
-			return ans
+			// The logs do not overlap and cannot be compared, so the follower must reset to the log start offset.
+			resp.Code = event.CodeOffsetOutOfRange
+			return resp
 		case epoch < 0:
 			end = r.log.Start()
 		}
 		if epoch < f.LastEpoch || end < f.Offset {
-			ans.Diverging, ans.DivergingEpoch, ans.DivergingEnd = true, epoch, end
+			resp.Diverging, resp.DivergingEpoch, resp.DivergingEnd = true, epoch, end
 			if mutant.Enabled(mutant.ReplicaDivergingCounts) {
-				r.progress(p, f)
+				r.recordProgress(p, f)
 			}
-			return ans
+			return resp
 		}
 	}
 	if f.Offset > r.log.End() {
-		ans.Code = event.CodeOffsetOutOfRange
-		return ans
+		resp.Code = event.CodeOffsetOutOfRange
+		return resp
 	}
-	r.progress(p, f)
-	ans.HighWatermark = r.hw
-	return ans
+	r.recordProgress(p, f)
+	resp.HighWatermark = r.hw
+	return resp
 }
 
-// progress counts what a follower with a matching log has flushed.
-func (r *Replica) progress(p *peer, f FetchState) {
+// recordProgress records the offsets of a follower whose log matches, and advances the high watermark.
+func (r *Replica) recordProgress(p *peer, f FetchState) {
 	if mutant.Enabled(mutant.ReplicaOldIncarnation) {
 		p.brokerEpoch = max(p.brokerEpoch, f.BrokerEpoch)
 	}
@@ -95,18 +95,19 @@ func (r *Replica) progress(p *peer, f FetchState) {
 		f.Flushed = f.Offset
 	}
 	p.matched = true
-	p.flushed, p.start = max(p.flushed, f.Flushed), max(p.start, f.LogStart) // within one epoch an overtaken fetch takes nothing back
-	r.advance()
+	p.flushed, p.logStart = max(p.flushed, f.Flushed), max(p.logStart, f.LogStart) // fetches may be reordered
+	r.advanceHW()
 }
 
-// Matches reports whether a follower has shown, under this registration, that all of this log below to is committed and on its disk.
+// FollowerMatches reports whether the log below offset to is committed, and follower n has reported it as flushed
+// under brokerEpoch.
 func (r *Replica) Matches(n event.NodeID, brokerEpoch, to int64) bool {
 	p := r.peer(n)
 	return r.role == Leader && p != nil && p.matched && p.brokerEpoch == brokerEpoch && to <= min(p.flushed, r.hw)
 }
 
-// Behind is how many records are not on the disk of the slowest follower, as far as this leader knows: who has not shown a matching log in this
-// epoch is not counted.
+// MaxFollowerLag returns the number of records that the slowest follower has not flushed. It ignores followers whose
+// log has not matched in this epoch.
 func (r *Replica) Behind() (records int64) {
 	for i := range r.peers {
 		if p := &r.peers[i]; p.matched {
@@ -116,26 +117,26 @@ func (r *Replica) Behind() (records int64) {
 	return records
 }
 
-// OnAppended tells the leader that its log grew to end, and when: the in-sync rule is about time.
+// OnAppended must be called after the leader appends. It records the time for measuring follower lag.
 func (r *Replica) OnAppended(now event.Time) {
 	if r.role != Leader {
-		invariant.Violated("R-3: append at a %s", r.role)
+		invariant.Violated("R-3: append in role %s", r.role)
 	}
-	if r.log.LastEpoch() != r.a.LeaderEpoch {
-		invariant.Violated("R-3: leader of epoch %d appended with epoch %d", r.a.LeaderEpoch, r.log.LastEpoch())
+	if r.log.LastEpoch() != r.assignment.LeaderEpoch {
+		invariant.Violated("R-3: leader of epoch %d appended with epoch %d", r.assignment.LeaderEpoch, r.log.LastEpoch())
 	}
 	if len(r.peers) > 0 {
-		r.trail.grew(now, r.log.End(), r.cfg.Lag)
+		r.lag.recordAppend(now, r.log.End(), r.cfg.Lag)
 	}
 }
 
-// OnFlushed tells the replica that its log's flushed end moved.
-func (r *Replica) OnFlushed() { r.advance() }
+// OnFlushed must be called when the log's flushed offset advances.
+func (r *Replica) OnFlushed() { r.advanceHW() }
 
-// meetPeers makes the follower table fit the assignment: progress of those that stay is kept.
-func (r *Replica) meetPeers() {
-	r.peers = slices.DeleteFunc(r.peers, func(p peer) bool { return !slices.Contains(r.a.Replicas, p.node) })
-	for _, n := range r.a.Replicas {
+// reconcilePeers updates the follower table to match the assignment, keeping the progress of remaining followers.
+func (r *Replica) reconcilePeers() {
+	r.peers = slices.DeleteFunc(r.peers, func(p peer) bool { return !slices.Contains(r.assignment.Replicas, p.node) })
+	for _, n := range r.assignment.Replicas {
 		if n != r.cfg.Self && r.peer(n) == nil {
 			r.peers = append(r.peers, peer{node: n, brokerEpoch: -1})
 		}
@@ -143,7 +144,7 @@ func (r *Replica) meetPeers() {
 	slices.SortFunc(r.peers, func(p, q peer) int { return int(p.node) - int(q.node) })
 }
 
-// peer finds a follower by its node.
+// peer returns the state of follower n, or nil.
 func (r *Replica) peer(n event.NodeID) *peer {
 	for i := range r.peers {
 		if r.peers[i].node == n {

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestMain makes the walks longer than rapid's default: they are cheap here.
+// TestMain raises rapid's default number of checks, which are cheap here.
 func TestMain(m *testing.M) {
 	flag.Parse()
 	if f := flag.Lookup("rapid.checks"); f.Value.String() == f.DefValue {

@@ -9,33 +9,32 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// TestReplica_Scripts walks a few replicas by hand. A script is a text in testdata: each line is a command, and what it
-// printed follows it, indented by "| ". Verbs:
+// TestReplica_Scripts runs the scripts in testdata. Each command is followed by its output, prefixed with "| ".
 //
-//	world N min M        N replicas, all in sync, min.insync.replicas M
-//	elect N              the controller makes N the leader of a new epoch
-//	fence N              the controller takes N out of the ISR
-//	power off|on N       a power cut: what N did not flush is gone
-//	append N K           N appends K records
-//	flush N
-//	fetch N              N asks its leader
-//	deliver [K]          everything under way arrives in order, or the packet K of the list alone
-//	lose [K]             everything under way is lost, or the packet K alone
-//	wait MS
-//	propose N            N proposes the ISR change that is due
-//	show                 every replica
+//	world N min M        create N in-sync replicas with min.insync.replicas M
+//	elect N              make N the leader of a new epoch
+//	fence N              remove N from the ISR
+//	power off|on N       crash N, losing unflushed data, or restart it
+//	append N K           append K records on N
+//	flush N              flush N's log
+//	fetch N              send a fetch from N to its leader
+//	deliver [K]          deliver all packets in order, or only packet K
+//	lose [K]             drop all packets, or only packet K
+//	wait MS              advance the time
+//	propose N            send the ISR change that is due on N
+//	show                 print every replica
 //
-// With the real controller, which elects whom it wants, some are others:
+// With the real controller, which chooses leaders itself, these commands apply:
 //
-//	cluster min M        three replicas, all in sync, min.insync.replicas M
-//	fence|unfence N      the controller takes N for lost, or for alive
-//	off|on N             a power cut, or N starts again and registers
-//	wipe N               N, which is down, loses its disk
-//	surrender N          an operator has N lead, whatever it lacks
-//	learn [N]            N hears of everything that is committed, or everybody does
+//	cluster min M        create three in-sync replicas with min.insync.replicas M
+//	fence|unfence N      fence or unfence N
+//	off|on N             crash N, or restart and register it
+//	wipe N               erase the disk of N, which is down
+//	elect-unclean N      make N leader by unclean election
+//	learn [N]            apply all committed metadata on N, or on every node
 func TestReplica_Scripts(t *testing.T) { golden.Scripts(t, player) }
 
-// player is who obeys a script.
+// player returns the script interpreter.
 func player(t *testing.T) golden.Player {
 	var w *world
 	command := func(t *testing.T, words []string) []string { return w.command(t, words) }
@@ -49,12 +48,12 @@ func player(t *testing.T) golden.Player {
 			w, command = c.world, c.command
 			return nil, nil
 		}
-		said := command(t, words)
-		return said, w.laws()
+		output := command(t, words)
+		return output, w.checkInvariants()
 	}
 }
 
-// number is the i-th word of a command as a number, 0 where there is none.
+// number parses word i of a command. It returns 0 if the word is missing.
 func number(words []string, i int) int {
 	if i >= len(words) {
 		return 0
@@ -85,10 +84,10 @@ func (w *world) command(t *testing.T, words []string) []string {
 		w.flush(id())
 	case "fetch":
 		if !w.fetch(id()) {
-			return []string{"nobody to ask"}
+			return []string{"no leader to fetch from"}
 		}
 	case "deliver", "lose":
-		return w.post(words[0] == "deliver", words[1:])
+		return w.deliverOrDrop(words[0] == "deliver", words[1:])
 	case "wait":
 		w.now += event.Time(number(words, 1)) * event.Millisecond
 	case "propose":
@@ -105,8 +104,8 @@ func (w *world) command(t *testing.T, words []string) []string {
 	return nil
 }
 
-// post delivers or loses one packet, or all of them and those that they cause.
-func (w *world) post(deliver bool, words []string) (lines []string) {
+// deliverOrDrop processes one packet, or all packets and those they cause.
+func (w *world) deliverOrDrop(deliver bool, words []string) (lines []string) {
 	take := func(i int) {
 		p := w.packets[i]
 		w.packets = append(w.packets[:i:i], w.packets[i+1:]...)
@@ -132,12 +131,12 @@ func (p *packet) kind() string {
 		return fmt.Sprintf("assign e%d p%d", p.assign.LeaderEpoch, p.assign.PartitionEpoch)
 	case p.fetch != nil:
 		return fmt.Sprintf("fetch (e%d, %d) flushed %d", p.fetch.LastEpoch, p.fetch.Offset, p.fetch.Flushed)
-	case p.answer != nil:
-		return "answer"
+	case p.response != nil:
+		return "response"
 	case p.proposal != nil:
 		return "proposal"
 	}
-	return "verdict"
+	return "proposal response"
 }
 
 func (w *world) show() (lines []string) {
@@ -147,7 +146,7 @@ func (w *world) show() (lines []string) {
 			state = "down"
 		}
 		lines = append(lines, fmt.Sprintf("%d %-8s e%d hw %d flushed %d isr %v%s",
-			n.id, state, n.r.Epoch(), n.r.HighWatermark(), n.book.Flushed(), n.r.Assignment().ISR, n.book))
+			n.id, state, n.r.Epoch(), n.r.HighWatermark(), n.log.Flushed(), n.r.Assignment().ISR, n.log))
 	}
 	return lines
 }

@@ -9,9 +9,9 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// lone is a replica of the partition {1, 2, 3} at node 1 with the records' epochs as given, all of them flushed.
-func lone(epochs ...int32) (*Replica, *book) {
-	b := &book{}
+// newTestReplica returns the replica on node 1, with one flushed record for each of the given epochs.
+func newTestReplica(epochs ...int32) (*Replica, *memLog) {
+	b := &memLog{}
 	for i, e := range epochs {
 		b.recs = append(b.recs, rec{e, i})
 	}
@@ -19,8 +19,8 @@ func lone(epochs ...int32) (*Replica, *book) {
 	return New(Config{Self: 1, Lag: event.Second}, b, 0), b
 }
 
-// under is an assignment of {1, 2, 3}, all in sync, to the incarnation 7 of the leader.
-func under(leader event.NodeID, leaderEpoch, partitionEpoch int32) event.Assignment {
+// assignment returns an assignment with replicas and ISR {1, 2, 3}, and leader broker epoch 7.
+func assignment(leader event.NodeID, leaderEpoch, partitionEpoch int32) event.Assignment {
 	nodes := []event.NodeID{1, 2, 3}
 	return event.Assignment{
 		Leader: leader, LeaderEpoch: leaderEpoch, PartitionEpoch: partitionEpoch, LeaderBrokerEpoch: 7,
@@ -28,14 +28,14 @@ func under(leader event.NodeID, leaderEpoch, partitionEpoch int32) event.Assignm
 	}
 }
 
-// report is what node n says after it flushed everything below end, whose last record is of epoch last.
-func report(n event.NodeID, current, last int32, end int64) FetchState {
+// fetchAt returns a fetch from node n, whose flushed log ends at offset end in epoch last.
+func fetchAt(n event.NodeID, current, last int32, end int64) FetchState {
 	return FetchState{Node: n, BrokerEpoch: 10 + int64(n), ReplicaState: event.ReplicaState{
 		LeaderEpoch: current, Offset: end, LastEpoch: last, Flushed: end,
 	}}
 }
 
-// members are nodes with their registrations, in turn.
+// members builds an ISR from (node, broker epoch) pairs.
 func members(of ...int64) (list []event.ISRMember) {
 	for i := 0; i < len(of); i += 2 {
 		list = append(list, event.ISRMember{Node: event.NodeID(of[i]), BrokerEpoch: of[i+1]})
@@ -43,18 +43,18 @@ func members(of ...int64) (list []event.ISRMember) {
 	return list
 }
 
-// reported is a report of node n that no other function makes.
-func reported(n event.NodeID, s event.ReplicaState) FetchState {
+// fetchWithState returns a fetch from node n with arbitrary state.
+func fetchWithState(n event.NodeID, s event.ReplicaState) FetchState {
 	return FetchState{Node: n, ReplicaState: s}
 }
 
-// answered is an answer of a leader with that registration.
-func answered(by int64, a event.ReplicaResponse) FetchResponse {
+// responseFrom returns a response from a leader with the given broker epoch.
+func responseFrom(by int64, a event.ReplicaResponse) FetchResponse {
 	return FetchResponse{LeaderBrokerEpoch: by, ReplicaResponse: a}
 }
 
-// grow appends n records as the leader and flushes them.
-func grow(r *Replica, b *book, now event.Time, n int) {
+// appendAndFlush appends n records on the leader and flushes them.
+func appendAndFlush(r *Replica, b *memLog, now event.Time, n int) {
 	for range n {
 		b.recs = append(b.recs, rec{r.Epoch(), len(b.recs)})
 	}
@@ -63,10 +63,10 @@ func grow(r *Replica, b *book, now event.Time, n int) {
 	r.OnFlushed()
 }
 
-// KIP-320: a request with an older leader epoch is fenced, one with a newer epoch meets a broker that lags behind.
+// KIP-320: an older leader epoch gets FENCED_LEADER_EPOCH, and a newer one UNKNOWN_LEADER_EPOCH.
 func TestReplica_FencesByLeaderEpoch(t *testing.T) {
-	r, _ := lone(0, 0)
-	r.Assign(0, under(1, 5, 1), 7)
+	r, _ := newTestReplica(0, 0)
+	r.Assign(0, assignment(1, 5, 1), 7)
 	for current, want := range map[int32]event.Code{
 		-1: event.CodeNone, 4: event.CodeFencedLeaderEpoch, 5: event.CodeNone, 6: event.CodeUnknownLeaderEpoch,
 	} {
@@ -74,10 +74,10 @@ func TestReplica_FencesByLeaderEpoch(t *testing.T) {
 			t.Errorf("current epoch %d: code %d, want %d", current, got, want)
 		}
 	}
-	if ans := r.OnFollowerFetch(report(2, 4, 0, 2)); ans.Code != event.CodeFencedLeaderEpoch {
-		t.Errorf("fetch of epoch 4: code %d", ans.Code)
+	if resp := r.OnFollowerFetch(fetchAt(2, 4, 0, 2)); resp.Code != event.CodeFencedLeaderEpoch {
+		t.Errorf("fetch of epoch 4: code %d", resp.Code)
 	}
-	r.Assign(0, under(2, 6, 2), 7)
+	r.Assign(0, assignment(2, 6, 2), 7)
 	if got := r.CheckEpoch(6); got != event.CodeNotLeaderOrFollower {
 		t.Errorf("follower: code %d", got)
 	}
@@ -85,20 +85,20 @@ func TestReplica_FencesByLeaderEpoch(t *testing.T) {
 
 // KIP-320: an assignment that is older in either epoch changes nothing.
 func TestReplica_IgnoresStaleAssignments(t *testing.T) {
-	r, _ := lone()
-	r.Assign(0, under(1, 5, 9), 7)
-	for _, a := range []event.Assignment{under(2, 4, 10), under(2, 6, 8), under(1, 5, 9)} {
+	r, _ := newTestReplica()
+	r.Assign(0, assignment(1, 5, 9), 7)
+	for _, a := range []event.Assignment{assignment(2, 4, 10), assignment(2, 6, 8), assignment(1, 5, 9)} {
 		if r.Assign(0, a, 7) || r.Role() != Leader || r.Epoch() != 5 {
-			t.Errorf("obeyed leader epoch %d, partition epoch %d", a.LeaderEpoch, a.PartitionEpoch)
+			t.Errorf("applied a stale assignment with leader epoch %d, partition epoch %d", a.LeaderEpoch, a.PartitionEpoch)
 		}
 	}
 }
 
-// The leader's epoch counts from the election on, before its first record: else a follower of the epoch before cannot
-// learn where that one ended.
+// The leader's epoch exists before its first record. Otherwise followers could not learn where the previous one
+// ended.
 func TestReplica_EpochStartIsKnownBeforeTheFirstAppend(t *testing.T) {
-	r, b := lone(0, 0, 1)
-	r.Assign(0, under(1, 4, 1), 7)
+	r, b := newTestReplica(0, 0, 1)
+	r.Assign(0, assignment(1, 4, 1), 7)
 	epoch, start, due := r.EpochStart()
 	if epoch != 4 || start != 3 || !due {
 		t.Fatalf("epoch start (%d, %d) due %v", epoch, start, due)
@@ -108,103 +108,102 @@ func TestReplica_EpochStartIsKnownBeforeTheFirstAppend(t *testing.T) {
 			t.Errorf("end of epoch %d: (%d, %d), want %v", asked, e, end, want)
 		}
 	}
-	grow(r, b, 0, 1)
+	appendAndFlush(r, b, 0, 1)
 	if _, _, due := r.EpochStart(); due {
 		t.Error("epoch start is still due after the first append")
 	}
 }
 
-// KIP-207: after an election the latest offset is not available until all from before the epoch is known as committed.
+// KIP-207: after an election, the latest offset is unavailable until the high watermark reaches the epoch start.
 func TestReplica_LatestWaitsForTheEpochStart(t *testing.T) {
-	r, _ := lone(0, 0, 0)
-	r.Assign(0, under(1, 1, 1), 7)
+	r, _ := newTestReplica(0, 0, 0)
+	r.Assign(0, assignment(1, 1, 1), 7)
 	if _, code := r.Latest(); code != event.CodeOffsetNotAvailable {
-		t.Fatalf("code %d", code)
+		t.Fatalf("got code %d, want OFFSET_NOT_AVAILABLE", code)
 	}
-	r.OnFollowerFetch(report(2, 1, 0, 3))
-	r.OnFollowerFetch(report(3, 1, 0, 3))
+	r.OnFollowerFetch(fetchAt(2, 1, 0, 3))
+	r.OnFollowerFetch(fetchAt(3, 1, 0, 3))
 	if at, code := r.Latest(); at != 3 || code != event.CodeNone {
-		t.Fatalf("latest %d, code %d", at, code)
+		t.Fatalf("got latest offset %d, code %d, want 3 and no error", at, code)
 	}
 }
 
-// A follower whose log diverges makes no progress, whatever it claims to have flushed; and it is told no high watermark
-// that it could believe.
+// The leader ignores the progress of a diverged follower, and the follower ignores the response's high watermark.
 func TestReplica_DivergingFetchIsNoProgress(t *testing.T) {
-	r, b := lone(0, 0)
-	r.Assign(0, under(1, 2, 1), 7)
-	grow(r, b, 0, 2)
-	r.OnFollowerFetch(report(3, 2, 2, 4))
-	ans := r.OnFollowerFetch(report(2, 2, 1, 4)) // epoch 1 is unknown here
-	if !ans.Diverging || ans.DivergingEpoch != 0 || ans.DivergingEnd != 2 {
-		t.Fatalf("answer %+v", ans)
+	r, b := newTestReplica(0, 0)
+	r.Assign(0, assignment(1, 2, 1), 7)
+	appendAndFlush(r, b, 0, 2)
+	r.OnFollowerFetch(fetchAt(3, 2, 2, 4))
+	resp := r.OnFollowerFetch(fetchAt(2, 2, 1, 4)) // epoch 1 is unknown here
+	if !resp.Diverging || resp.DivergingEpoch != 0 || resp.DivergingEnd != 2 {
+		t.Fatalf("got %+v, want divergence at (0, 2)", resp)
 	}
 	if r.HighWatermark() != 0 {
-		t.Fatalf("high watermark %d", r.HighWatermark())
+		t.Fatalf("got high watermark %d, want 0", r.HighWatermark())
 	}
-	f, _ := lone(0, 0, 1, 1)
-	f.Assign(0, under(2, 2, 1), 7)
-	o := f.OnFetchResponse(0, answered(9, event.ReplicaResponse{
+	f, _ := newTestReplica(0, 0, 1, 1)
+	f.Assign(0, assignment(2, 2, 1), 7)
+	o := f.OnFetchResponse(0, responseFrom(9, event.ReplicaResponse{
 		LeaderEpoch: 2, Offset: 4, LastEpoch: 1, Diverging: true, DivergingEnd: 2, HighWatermark: 4,
 	}), nil)
 	if o.Action != Truncate || o.To != 2 || f.HighWatermark() != 0 {
-		t.Fatalf("order %+v, high watermark %d", o, f.HighWatermark())
+		t.Fatalf("got %+v and high watermark %d, want truncation to 2 and 0", o, f.HighWatermark())
 	}
 }
 
-// An answer of an earlier epoch, or to a fetch from another log end, is dropped: also one that asks for a cut.
-func TestReplica_DropsLateAnswers(t *testing.T) {
-	f, b := lone(0, 0, 1, 1)
-	f.Assign(0, under(2, 2, 1), 7)
-	cut := answered(9, event.ReplicaResponse{LeaderEpoch: 2, Offset: 4, LastEpoch: 1, Diverging: true, DivergingEnd: 2})
+// A response for an earlier epoch or a different log end is dropped, even if it calls for truncation.
+func TestReplica_DropsStaleResponses(t *testing.T) {
+	f, b := newTestReplica(0, 0, 1, 1)
+	f.Assign(0, assignment(2, 2, 1), 7)
+	diverging := responseFrom(9, event.ReplicaResponse{LeaderEpoch: 2, Offset: 4, LastEpoch: 1, Diverging: true, DivergingEnd: 2})
 	b.recs = append(b.recs, rec{2, 9})
-	if o := f.OnFetchResponse(0, cut, nil); o.Action != Drop {
-		t.Errorf("log end moved: %v", o.Action)
+	if o := f.OnFetchResponse(0, diverging, nil); o.Action != Drop {
+		t.Errorf("log end changed: got %v, want drop", o.Action)
 	}
-	b.cut(3)
+	b.truncate(3)
 	b.recs = append(b.recs, rec{2, 9})
-	if o := f.OnFetchResponse(0, cut, nil); o.Action != Drop {
-		t.Errorf("log as long, and another: %v", o.Action)
+	if o := f.OnFetchResponse(0, diverging, nil); o.Action != Drop {
+		t.Errorf("same log end, different last epoch: got %v, want drop", o.Action)
 	}
-	b.cut(3)
+	b.truncate(3)
 	b.recs = append(b.recs, rec{1, 9})
-	f.Assign(0, under(3, 3, 2), 7)
-	if o := f.OnFetchResponse(0, cut, nil); o.Action != Drop {
-		t.Errorf("epoch moved: %v", o.Action)
+	f.Assign(0, assignment(3, 3, 2), 7)
+	if o := f.OnFetchResponse(0, diverging, nil); o.Action != Drop {
+		t.Errorf("leader epoch changed: got %v, want drop", o.Action)
 	}
-	f.Assign(0, under(1, 4, 3), 7)
-	if o := f.OnFetchResponse(0, cut, nil); o.Action != Drop {
-		t.Errorf("leads now: %v", o.Action)
+	f.Assign(0, assignment(1, 4, 3), 7)
+	if o := f.OnFetchResponse(0, diverging, nil); o.Action != Drop {
+		t.Errorf("now leader: got %v, want drop", o.Action)
 	}
 }
 
-// REPL7: nobody cuts below the high watermark that it knows. It stops, for good, and names both logs.
-func TestReplica_RefusesToCutCommitted(t *testing.T) {
-	f, _ := lone(0, 0, 0)
-	f.Assign(0, under(2, 1, 1), 7)
+// REPL7: rather than truncate below its high watermark, a follower stops permanently and describes both logs.
+func TestReplica_NeverTruncatesCommittedRecords(t *testing.T) {
+	f, _ := newTestReplica(0, 0, 0)
+	f.Assign(0, assignment(2, 1, 1), 7)
 	f.Learn(3)
-	o := f.OnFetchResponse(0, answered(9, event.ReplicaResponse{LeaderEpoch: 1, Offset: 3, Diverging: true, DivergingEnd: 2}), nil)
+	o := f.OnFetchResponse(0, responseFrom(9, event.ReplicaResponse{LeaderEpoch: 1, Offset: 3, Diverging: true, DivergingEnd: 2}), nil)
 	if o.Action != Stop || f.Role() != Offline {
-		t.Fatalf("order %+v as %s", o, f.Role())
+		t.Fatalf("got %+v as %s, want stop as offline", o, f.Role())
 	}
-	for _, what := range []string{"high watermark 3", "[0, 3)", "leader 2", "epoch 0 end at 2"} {
+	for _, what := range []string{"high watermark 3", "[0, 3)", "leader 2", "epoch 0 ends at 2"} {
 		if !strings.Contains(o.Reason, what) {
-			t.Errorf("%q does not name %q", o.Reason, what)
+			t.Errorf("%q does not contain %q", o.Reason, what)
 		}
 	}
-	if f.Assign(0, under(1, 2, 2), 7) {
-		t.Error("obeys after it stopped")
+	if f.Assign(0, assignment(1, 2, 2), 7) {
+		t.Error("accepted an assignment after stopping")
 	}
 }
 
 // REPL16: an incarnation leads only under epochs granted after its registration.
-func TestReplica_DoesNotLeadUnderAnEpochFromBefore(t *testing.T) {
-	r, _ := lone(0, 5)
-	if r.Assign(0, under(1, 5, 1), 7); r.Role() != Offline {
+func TestReplica_DoesNotLeadEpochOfEarlierIncarnation(t *testing.T) {
+	r, _ := newTestReplica(0, 5)
+	if r.Assign(0, assignment(1, 5, 1), 7); r.Role() != Offline {
 		t.Errorf("leads epoch 5, which its log holds already")
 	}
-	r, _ = lone(0, 0)
-	if r.Assign(0, under(1, 5, 1), 8); r.Role() != Offline {
+	r, _ = newTestReplica(0, 0)
+	if r.Assign(0, assignment(1, 5, 1), 8); r.Role() != Offline {
 		t.Errorf("leads epoch 5, which was granted to its predecessor: the log may have lost all of it")
 	}
 	if r.Assign(0, event.Assignment{
@@ -215,219 +214,217 @@ func TestReplica_DoesNotLeadUnderAnEpochFromBefore(t *testing.T) {
 	}
 }
 
-// REPL16, the follower's half: a leader that restarted inside its epoch is dropped until the next epoch.
+// REPL16, on the follower: stop fetching from a leader that restarted within its epoch, until the next epoch.
 func TestReplica_DropsALeaderThatRestartedInsideItsEpoch(t *testing.T) {
-	f, _ := lone()
-	f.Assign(0, under(2, 1, 1), 7)
-	ans := answered(20, event.ReplicaResponse{LeaderEpoch: 1, LastEpoch: -1})
-	if o := f.OnFetchResponse(0, ans, nil); o.Action != Append {
-		t.Fatalf("first answer: %v", o)
+	f, _ := newTestReplica()
+	f.Assign(0, assignment(2, 1, 1), 7)
+	resp := responseFrom(20, event.ReplicaResponse{LeaderEpoch: 1, LastEpoch: -1})
+	if o := f.OnFetchResponse(0, resp, nil); o.Action != Append {
+		t.Fatalf("first response: got %v, want append", o)
 	}
-	ans.LeaderBrokerEpoch = 21
-	if o := f.OnFetchResponse(0, ans, nil); o.Action != Drop {
-		t.Fatalf("restarted leader: %v", o)
+	resp.LeaderBrokerEpoch = 21
+	if o := f.OnFetchResponse(0, resp, nil); o.Action != Drop {
+		t.Fatalf("restarted leader: got %v, want drop", o)
 	}
 	if _, ok := f.NextFetch(); ok {
-		t.Error("still fetches from it")
+		t.Error("still fetches from the restarted leader")
 	}
-	f.Assign(0, under(2, 1, 2), 7)
+	f.Assign(0, assignment(2, 1, 2), 7)
 	if _, ok := f.NextFetch(); ok {
-		t.Error("a change of the ISR is not a new epoch")
+		t.Error("resumed fetching after an ISR change in the same leader epoch")
 	}
-	f.Assign(0, under(2, 2, 3), 7)
+	f.Assign(0, assignment(2, 2, 3), 7)
 	if _, ok := f.NextFetch(); !ok {
 		t.Error("does not fetch in the next epoch")
 	}
 }
 
-// KIP-903: a fetch from before a follower's restart counts no more; and what it reported before the restart is not what
-// its log holds now.
+// KIP-903: fetches and progress from a follower's previous incarnation do not count.
 func TestReplica_CountsOnlyTheNewestIncarnationOfAFollower(t *testing.T) {
-	r, b := lone()
-	r.Assign(0, under(1, 1, 1), 7)
-	grow(r, b, 0, 3)
-	r.OnFollowerFetch(report(2, 1, 1, 3))
-	after := report(3, 1, 1, 1)
+	r, b := newTestReplica()
+	r.Assign(0, assignment(1, 1, 1), 7)
+	appendAndFlush(r, b, 0, 3)
+	r.OnFollowerFetch(fetchAt(2, 1, 1, 3))
+	after := fetchAt(3, 1, 1, 1)
 	after.BrokerEpoch = 99
 	r.OnFollowerFetch(after)
-	if ans := r.OnFollowerFetch(report(3, 1, 1, 3)); ans.Code != event.CodeStaleBrokerEpoch {
-		t.Fatalf("code %d", ans.Code)
+	if resp := r.OnFollowerFetch(fetchAt(3, 1, 1, 3)); resp.Code != event.CodeStaleBrokerEpoch {
+		t.Fatalf("got code %d, want STALE_BROKER_EPOCH", resp.Code)
 	}
 	if r.HighWatermark() != 1 {
-		t.Fatalf("high watermark %d", r.HighWatermark())
+		t.Fatalf("got high watermark %d, want 1", r.HighWatermark())
 	}
 }
 
-// A rejoining follower must hold everything from before the leader's epoch, not only what the leader, fresh in office,
-// knows as committed.
-func TestReplica_JoinsOnlyBehindTheEpochStart(t *testing.T) {
-	r, _ := lone(0, 0, 0)
-	a := under(1, 1, 1)
+// A follower must reach the start of the leader's epoch to rejoin, because a new leader's high watermark may be
+// stale.
+func TestReplica_ExpandISRRequiresEpochStart(t *testing.T) {
+	r, _ := newTestReplica(0, 0, 0)
+	a := assignment(1, 1, 1)
 	a.ISR = []event.NodeID{1, 2}
 	r.Assign(0, a, 7)
-	r.OnFollowerFetch(report(3, 1, 0, 2))
+	r.OnFollowerFetch(fetchAt(3, 1, 0, 2))
 	if p, ok := r.Propose(1); ok {
-		t.Fatalf("proposes %v", p.ISR)
+		t.Fatalf("got proposal %v, want none", p.ISR)
 	}
-	r.OnFollowerFetch(report(3, 1, 0, 3))
+	r.OnFollowerFetch(fetchAt(3, 1, 0, 3))
 	p, ok := r.Propose(2)
 	if !ok || !slices.Equal(p.ISR, members(1, 7, 2, -1, 3, 13)) {
-		t.Fatalf("proposes %v %v", p.ISR, ok)
+		t.Fatalf("got proposal %v, %v, want ISR {1, 2, 3}", p.ISR, ok)
 	}
 	if _, ok := r.Propose(3); ok {
 		t.Fatal("two changes in flight")
 	}
 }
 
-// Only the answer to the change in flight settles it: a verdict over an earlier one, or one that merely says that the
-// epochs are stale, leaves the maximal set in force.
-func TestReplica_HoldsTheMaximalSetUntilTheAnswer(t *testing.T) {
-	r, b := lone()
-	a := under(1, 1, 1)
+// The maximal ISR applies until a new partition epoch is committed, whatever the controller responds.
+func TestReplica_UsesMaximalISRUntilCommit(t *testing.T) {
+	r, b := newTestReplica()
+	a := assignment(1, 1, 1)
 	a.ISR = []event.NodeID{1, 2}
 	r.Assign(0, a, 7)
-	r.OnFollowerFetch(report(3, 1, -1, 0))
+	r.OnFollowerFetch(fetchAt(3, 1, -1, 0))
 	p, ok := r.Propose(1)
 	if !ok {
 		t.Fatal("no proposal")
 	}
-	grow(r, b, 1, 2)
-	r.OnFollowerFetch(report(2, 1, 1, 2))
-	for _, ans := range []ProposalResponse{
+	appendAndFlush(r, b, 1, 2)
+	r.OnFollowerFetch(fetchAt(2, 1, 1, 2))
+	for _, resp := range []ProposalResponse{
 		{LeaderEpoch: 1, PartitionEpoch: 0, Code: event.CodeIneligibleReplica},
 		{LeaderEpoch: 0, PartitionEpoch: 1, Code: event.CodeIneligibleReplica},
 		{LeaderEpoch: 1, PartitionEpoch: 1, Code: event.CodeInvalidUpdateVersion},
 		{LeaderEpoch: 1, PartitionEpoch: 1, Code: event.CodeRequestTimedOut},
 	} {
-		r.OnProposalResponse(2, ans)
+		r.OnProposalResponse(2, resp)
 		if again, ok := r.Proposal(); r.HighWatermark() != 0 || !ok || !slices.Equal(again.ISR, p.ISR) {
-			t.Fatalf("after %+v: high watermark %d, proposal %v", ans, r.HighWatermark(), ok)
+			t.Fatalf("after %+v: high watermark %d, proposal %v", resp, r.HighWatermark(), ok)
 		}
 	}
 	r.OnProposalResponse(3, ProposalResponse{LeaderEpoch: 1, PartitionEpoch: 1, Code: event.CodeIneligibleReplica})
 	if r.HighWatermark() != 0 {
-		t.Fatalf("a refusal that is not committed is acted upon: high watermark %d", r.HighWatermark())
+		t.Fatalf("uncommitted rejection: got high watermark %d, want 0", r.HighWatermark())
 	}
 	a.PartitionEpoch = 2
 	r.Assign(3, a, 7)
 	if r.HighWatermark() != 2 {
-		t.Fatalf("refused, and still waits: high watermark %d", r.HighWatermark())
+		t.Fatalf("committed rejection: got high watermark %d, want 2", r.HighWatermark())
 	}
-	r.OnFollowerFetch(report(3, 1, 1, 2))
+	r.OnFollowerFetch(fetchAt(3, 1, 1, 2))
 	if _, ok := r.Propose(4); ok {
-		t.Fatal("proposes again at once what was refused")
+		t.Fatal("the rejected follower was proposed again immediately")
 	}
 	if _, ok := r.Propose(3 + event.Second); !ok {
-		t.Fatal("never proposes again what was refused")
+		t.Fatal("the rejected follower was not proposed again after the backoff")
 	}
 }
 
-// A leader that proposes the others steps down with the answer, and follows when the assignment comes.
-func TestReplica_YieldsWithTheAnswer(t *testing.T) {
-	r, b := lone()
-	a := under(1, 1, 1)
+// A leader that removes itself from the ISR steps down on a successful response, and follows on the next assignment.
+func TestReplica_StepsDownOnProposalResponse(t *testing.T) {
+	r, b := newTestReplica()
+	a := assignment(1, 1, 1)
 	a.ISR = []event.NodeID{1, 2, 3}
 	r.Assign(0, a, 7)
-	grow(r, b, 1, 2)
-	r.OnFollowerFetch(report(2, 1, 1, 2))
+	appendAndFlush(r, b, 1, 2)
+	r.OnFollowerFetch(fetchAt(2, 1, 1, 2))
 	r.Unfit(true)
 	if p, ok := r.Propose(1); !ok || slices.ContainsFunc(p.ISR, func(m event.ISRMember) bool { return m.Node == 1 }) {
-		t.Fatalf("proposes %+v, %v", p, ok)
+		t.Fatalf("got proposal %+v, %v, want an ISR without node 1", p, ok)
 	}
 	r.OnProposalResponse(2, ProposalResponse{LeaderEpoch: 1, PartitionEpoch: 1, Code: event.CodeRequestTimedOut})
 	if r.Role() != Leader {
-		t.Fatal("a leader gives up its place for nobody")
+		t.Fatal("the leader stepped down although its proposal timed out")
 	}
 	r.OnProposalResponse(3, ProposalResponse{LeaderEpoch: 1, PartitionEpoch: 1})
 	if r.Role() != Offline || r.LeaderHint().Node != event.NoNode {
-		t.Errorf("it is a %s, and names %+v", r.Role(), r.LeaderHint())
+		t.Errorf("got role %s and leader %+v, want offline and none", r.Role(), r.LeaderHint())
 	}
 	a.Leader, a.LeaderEpoch, a.PartitionEpoch = 2, 2, 2
 	if r.Assign(4, a, 7); r.Role() != Follower {
-		t.Errorf("it is a %s", r.Role())
+		t.Errorf("got role %s, want follower", r.Role())
 	}
 }
 
-// A follower whose whole log lies below the leader's begins anew at the leader's start, and so does its high watermark.
-func TestReplica_BeginsAnewBehindTheLeadersStart(t *testing.T) {
-	_, lb := lone()
+// A follower whose log ends before the leader's starts resets its log and high watermark to the leader's log start.
+func TestReplica_ResetsToLeaderLogStart(t *testing.T) {
+	_, lb := newTestReplica()
 	lb.start, lb.recs, lb.flushed = 10, []rec{{3, 1}}, 11
 	l := New(Config{Self: 2, Lag: event.Second}, lb, 11)
-	a := under(2, 4, 1)
+	a := assignment(2, 4, 1)
 	l.Assign(0, a, 7)
-	f, fb := lone(0, 0, 0)
+	f, fb := newTestReplica(0, 0, 0)
 	f.Assign(0, a, 1)
 	for _, length := range []int{3, 10} {
 		for len(fb.recs) < length {
 			fb.recs = append(fb.recs, rec{0, 0})
 		}
 		state, _ := f.NextFetch()
-		ans := l.OnFollowerFetch(state)
-		if o := f.OnFetchResponse(0, ans, nil); o.Action != Reset || o.To != 10 {
-			t.Fatalf("log end %d: answer %+v, order %+v", length, ans, o)
+		resp := l.OnFollowerFetch(state)
+		if o := f.OnFetchResponse(0, resp, nil); o.Action != Reset || o.To != 10 {
+			t.Fatalf("log end %d, response %+v: got %+v, want reset to 10", length, resp, o)
 		}
 	}
 	fb.start, fb.recs, fb.flushed = 10, nil, 10
 	f = New(Config{Self: 1}, fb, 10)
 	f.Assign(0, a, 1)
 	if f.HighWatermark() != 10 {
-		t.Fatalf("high watermark %d", f.HighWatermark())
+		t.Fatalf("got high watermark %d, want 10", f.HighWatermark())
 	}
 	state, _ := f.NextFetch()
-	if ans := l.OnFollowerFetch(state); ans.Code != event.CodeNone || ans.Diverging {
-		t.Fatalf("answer %+v", ans)
+	if resp := l.OnFollowerFetch(state); resp.Code != event.CodeNone || resp.Diverging {
+		t.Fatalf("got %+v, want success", resp)
 	}
 }
 
-// Batches that do not follow the log end are not appended: they were damaged on the way, and are fetched again.
+// Batches that do not continue the log are dropped and fetched again.
 func TestReplica_DropsBatchesThatDoNotFollow(t *testing.T) {
-	f, _ := lone(2, 2)
-	f.Assign(0, under(2, 3, 1), 7)
+	f, _ := newTestReplica(2, 2)
+	f.Assign(0, assignment(2, 3, 1), 7)
 	for name, batches := range map[string][]record.Batch{
-		"gap":         {oneRecord(3, 3)},
-		"overlap":     {oneRecord(1, 3)},
-		"epoch falls": {oneRecord(2, 3), oneRecord(3, 2)},
-		"epoch ahead": {oneRecord(2, 4)},
+		"gap":             {oneRecord(3, 3)},
+		"overlap":         {oneRecord(1, 3)},
+		"epoch decreases": {oneRecord(2, 3), oneRecord(3, 2)},
+		"epoch ahead":     {oneRecord(2, 4)},
 	} {
-		ans := answered(9, event.ReplicaResponse{LeaderEpoch: 3, Offset: 2, LastEpoch: 2})
-		if o := f.OnFetchResponse(0, ans, batches); o.Action != Drop {
+		resp := responseFrom(9, event.ReplicaResponse{LeaderEpoch: 3, Offset: 2, LastEpoch: 2})
+		if o := f.OnFetchResponse(0, resp, batches); o.Action != Drop {
 			t.Errorf("%s: %v", name, o.Action)
 		}
 	}
 }
 
-// What a peer says can be refused, but can break no law.
-func TestReplica_RefusesImpossibleReports(t *testing.T) {
-	r, b := lone()
-	r.Assign(0, under(1, 1, 1), 7)
-	grow(r, b, 0, 2)
+// Invalid input from a peer is rejected and never triggers an invariant violation.
+func TestReplica_RejectsInvalidFetches(t *testing.T) {
+	r, b := newTestReplica()
+	r.Assign(0, assignment(1, 1, 1), 7)
+	appendAndFlush(r, b, 0, 2)
 	for name, f := range map[string]FetchState{
-		"flushed beyond its end": reported(2, event.ReplicaState{LeaderEpoch: 1, LastEpoch: 1, Offset: 1, Flushed: 2}),
-		"records of no epoch":    reported(2, event.ReplicaState{LeaderEpoch: 1, LastEpoch: -1, Offset: 2}),
-		"not a replica":          reported(4, event.ReplicaState{LeaderEpoch: 1, LastEpoch: -1}),
-		"beyond the end":         reported(2, event.ReplicaState{LeaderEpoch: 1, LastEpoch: -1, Offset: 9, LogStart: 9}),
+		"flushed beyond its end":   fetchWithState(2, event.ReplicaState{LeaderEpoch: 1, LastEpoch: 1, Offset: 1, Flushed: 2}),
+		"records without an epoch": fetchWithState(2, event.ReplicaState{LeaderEpoch: 1, LastEpoch: -1, Offset: 2}),
+		"not a replica":            fetchWithState(4, event.ReplicaState{LeaderEpoch: 1, LastEpoch: -1}),
+		"beyond the end":           fetchWithState(2, event.ReplicaState{LeaderEpoch: 1, LastEpoch: -1, Offset: 9, LogStart: 9}),
 	} {
-		if ans := r.OnFollowerFetch(f); ans.Code == event.CodeNone {
+		if resp := r.OnFollowerFetch(f); resp.Code == event.CodeNone {
 			t.Errorf("%s: accepted", name)
 		}
 	}
 }
 
-// A follower is in sync at t if it has flushed what the leader's log held at t - lag: also after the leader was idle.
-func TestReplica_JudgesLagByTheLogEndOfAWindowAgo(t *testing.T) {
-	r, b := lone()
-	r.Assign(0, under(1, 1, 1), 7)
-	r.OnFollowerFetch(report(2, 1, -1, 0))
-	r.OnFollowerFetch(report(3, 1, -1, 0))
+// A follower is in sync at time t if it has flushed up to the leader's log end at t - Lag, even after an idle period.
+func TestReplica_ShrinkISRAfterLagWindow(t *testing.T) {
+	r, b := newTestReplica()
+	r.Assign(0, assignment(1, 1, 1), 7)
+	r.OnFollowerFetch(fetchAt(2, 1, -1, 0))
+	r.OnFollowerFetch(fetchAt(3, 1, -1, 0))
 	if at := r.NextDeadline(); at != event.Never {
 		t.Fatalf("idle: deadline %d", at)
 	}
 	const start = 100 * event.Second
 	for i := range 10 { // appends every 250 ms; 3 flushes each after 500 ms, 2 none
 		now := start + event.Time(i)*250*event.Millisecond
-		grow(r, b, now, 1)
+		appendAndFlush(r, b, now, 1)
 		if i >= 2 {
-			r.OnFollowerFetch(report(3, 1, 1, int64(i-1)))
+			r.OnFollowerFetch(fetchAt(3, 1, 1, int64(i-1)))
 		}
 		p, ok := r.Propose(now)
 		if late := now >= start+event.Second; ok != late {
@@ -435,12 +432,12 @@ func TestReplica_JudgesLagByTheLogEndOfAWindowAgo(t *testing.T) {
 		}
 		if ok {
 			if !slices.Equal(p.ISR, members(1, 7, 3, 13)) {
-				t.Fatalf("proposes %v", p.ISR)
+				t.Fatalf("got proposal %v, want ISR {1, 3}", p.ISR)
 			}
 			return
 		}
 		if at := r.NextDeadline(); at != start+event.Second {
-			t.Fatalf("deadline %d ms", (at-start)/event.Millisecond)
+			t.Fatalf("got deadline %d ms, want 1000", (at-start)/event.Millisecond)
 		}
 	}
 }

@@ -9,14 +9,14 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// rec is one record: its epoch and a value that no other record has.
+// rec is a record with a unique value.
 type rec struct {
 	epoch int32
 	value int
 }
 
-// book is a log kept in the most naive way: a list of records, and the list as it was when it was last flushed.
-type book struct {
+// memLog is a naive log: a slice of records and its copy as of the last flush.
+type memLog struct {
 	start   int64
 	recs    []rec
 	flushed int64
@@ -24,19 +24,19 @@ type book struct {
 	hwDisk  int64
 }
 
-func (b *book) Start() int64   { return b.start }
-func (b *book) End() int64     { return b.start + int64(len(b.recs)) }
-func (b *book) Flushed() int64 { return b.flushed }
+func (b *memLog) Start() int64   { return b.start }
+func (b *memLog) End() int64     { return b.start + int64(len(b.recs)) }
+func (b *memLog) Flushed() int64 { return b.flushed }
 
-func (b *book) LastEpoch() int32 {
+func (b *memLog) LastEpoch() int32 {
 	if len(b.recs) == 0 {
 		return -1
 	}
 	return b.recs[len(b.recs)-1].epoch
 }
 
-// EndOffsetFor scans: the last record whose epoch is at most epoch tells both.
-func (b *book) EndOffsetFor(epoch int32) (int32, int64) {
+// EndOffsetFor scans for the last record whose epoch is at most epoch.
+func (b *memLog) EndOffsetFor(epoch int32) (int32, int64) {
 	for i, r := range slices.Backward(b.recs) {
 		if r.epoch <= epoch {
 			return r.epoch, b.start + int64(i) + 1
@@ -45,19 +45,19 @@ func (b *book) EndOffsetFor(epoch int32) (int32, int64) {
 	return -1, -1
 }
 
-func (b *book) cut(to int64) {
+func (b *memLog) truncate(to int64) {
 	b.recs = b.recs[:to-b.start]
 	b.flushed = min(b.flushed, to)
 }
 
-func (b *book) flush(hw int64) {
+func (b *memLog) flush(hw int64) {
 	b.disk, b.flushed, b.hwDisk = slices.Clone(b.recs), b.End(), hw
 }
 
-// lose is a power cut: what was not flushed is gone, and what was cut but not flushed is back.
-func (b *book) lose() { b.recs, b.flushed = slices.Clone(b.disk), b.start+int64(len(b.disk)) }
+// losePower undoes unflushed appends and truncations.
+func (b *memLog) losePower() { b.recs, b.flushed = slices.Clone(b.disk), b.start+int64(len(b.disk)) }
 
-func (b *book) String() string {
+func (b *memLog) String() string {
 	var s strings.Builder
 	for i := 0; i < len(b.recs); {
 		j := i
@@ -78,48 +78,48 @@ type node struct {
 	id          event.NodeID
 	up          bool
 	brokerEpoch int64
-	book        *book
+	log         *memLog
 	r           *Replica
 	stopped     bool // by R-7
 }
 
-// packet is a message under way: a fetch, or its answer, or the committed assignment, or an ISR proposal or its answer.
+// packet is a message in flight: an assignment, a fetch, an ISR proposal, or a response.
 type packet struct {
-	from, to    event.NodeID // 0 is the controller
-	fetch       *FetchState
-	answer      *FetchResponse
-	batches     []record.Batch
-	values      []int
-	assign      *event.Assignment
-	brokerEpoch int64 // of who proposes
-	proposal    *event.ISRProposal
-	verdict     *ProposalResponse
+	from, to         event.NodeID // 0 is the controller
+	fetch            *FetchState
+	response         *FetchResponse
+	batches          []record.Batch
+	values           []int
+	assign           *event.Assignment
+	brokerEpoch      int64 // the proposer's broker epoch
+	proposal         *event.ISRProposal
+	proposalResponse *ProposalResponse
 }
 
-// world is a few replicas of one partition, a toy controller that commits in one step, and the packets under way.
+// world holds the replicas of one partition, a fake controller that commits instantly, and the packets in flight.
 type world struct {
-	now       event.Time
-	nodes     []*node
-	a         event.Assignment
-	elr       []event.NodeID // who may lead besides; the toy controller has none
-	packets   []packet
-	value     int
-	registry  int64
-	decide    func(packet) string // the controller, asked for another in-sync set
-	committed []rec
-	floors    map[event.NodeID]int64
-	lossy     int32 // the leader epoch since which committed counts: what it lacks was given up then
+	now             event.Time
+	nodes           []*node
+	a               event.Assignment
+	elr             []event.NodeID // always empty with the fake controller
+	packets         []packet
+	value           int
+	lastBrokerEpoch int64
+	decide          func(packet) string // handles ISR proposals
+	committed       []rec
+	lastHW          map[event.NodeID]int64
+	uncleanEpoch    int32 // leader epoch of the last unclean election
 }
 
 func newWorld(nodes, minISR int) *world {
-	w := &world{now: event.Second, floors: map[event.NodeID]int64{}}
+	w := &world{now: event.Second, lastHW: map[event.NodeID]int64{}}
 	w.a = event.Assignment{Leader: -1, LeaderEpoch: -1, PartitionEpoch: -1}
 	w.a.Limits.MinInsyncReplicas = int32(minISR)
 	w.decide = w.onProposal
 	for i := 1; i <= nodes; i++ {
 		id := event.NodeID(i)
 		w.a.Replicas, w.a.ISR = append(w.a.Replicas, id), append(w.a.ISR, id)
-		w.nodes = append(w.nodes, &node{id: id, book: &book{}})
+		w.nodes = append(w.nodes, &node{id: id, log: &memLog{}})
 		w.start(id)
 	}
 	return w
@@ -130,10 +130,10 @@ func (w *world) node(id event.NodeID) *node { return w.nodes[id-1] }
 // start brings a node up under a new registration, which bumps the epoch of the partition if the node led it (REPL16).
 func (w *world) start(id event.NodeID) {
 	n := w.node(id)
-	w.registry++
-	n.up, n.brokerEpoch, n.stopped = true, w.registry, false
-	n.r = New(Config{Self: id, Lag: 2 * event.Second}, n.book, n.book.hwDisk)
-	w.floors[id] = 0
+	w.lastBrokerEpoch++
+	n.up, n.brokerEpoch, n.stopped = true, w.lastBrokerEpoch, false
+	n.r = New(Config{Self: id, Lag: 2 * event.Second}, n.log, n.log.hwDisk)
+	w.lastHW[id] = 0
 	if w.a.Leader == id {
 		w.commit(func(a *event.Assignment) { a.Leader, a.LeaderEpoch = id, a.LeaderEpoch+1 })
 	} else {
@@ -141,16 +141,16 @@ func (w *world) start(id event.NodeID) {
 	}
 }
 
-// crash cuts the power of a node.
+// crash simulates a power loss.
 func (w *world) crash(id event.NodeID) {
 	n := w.node(id)
 	n.up = false
-	n.book.lose()
+	n.log.losePower()
 }
 
 // commit changes the assignment and publishes it to everyone.
 func (w *world) commit(change func(a *event.Assignment)) {
-	w.a = own(w.a)
+	w.a = cloneAssignment(w.a)
 	w.a.PartitionEpoch++
 	change(&w.a)
 	if w.a.Leader > 0 {
@@ -190,23 +190,23 @@ func (w *world) fence(id event.NodeID) {
 func (w *world) append(id event.NodeID, n int) {
 	nd := w.node(id)
 	epoch, start, due := nd.r.EpochStart()
-	if due && start != nd.book.End() {
+	if due && start != nd.log.End() {
 		panic("epoch start is not the log end")
 	}
 	for range n {
 		w.value++
-		nd.book.recs = append(nd.book.recs, rec{epoch, w.value})
+		nd.log.recs = append(nd.log.recs, rec{epoch, w.value})
 	}
 	nd.r.OnAppended(w.now)
 }
 
 func (w *world) flush(id event.NodeID) {
 	n := w.node(id)
-	n.book.flush(n.r.HighWatermark())
+	n.log.flush(n.r.HighWatermark())
 	n.r.OnFlushed()
 }
 
-// fetch lets a follower ask its leader.
+// fetch sends a fetch from a follower to its leader.
 func (w *world) fetch(id event.NodeID) bool {
 	n := w.node(id)
 	f, ok := n.r.NextFetch()
@@ -216,10 +216,9 @@ func (w *world) fetch(id event.NodeID) bool {
 	return ok
 }
 
-// round is a follower's whole exchange with its leader, past all packets under way: fetch, answer, flush, and the next
-// fetch that reports it.
+// round runs two fetch-and-flush round trips for a follower, ahead of all packets in flight.
 func (w *world) round(id event.NodeID) {
-	under := w.packets
+	inFlight := w.packets
 	w.packets = nil
 	for range 2 {
 		w.fetch(id)
@@ -230,7 +229,7 @@ func (w *world) round(id event.NodeID) {
 		}
 		w.flush(id)
 	}
-	w.packets = under
+	w.packets = inFlight
 }
 
 // propose lets a leader send the ISR change that is due, or the one in flight again.
@@ -246,8 +245,8 @@ func (w *world) propose(id event.NodeID) (event.ISRProposal, bool) {
 	return p, ok
 }
 
-// deliver hands one packet over and says in a few words what came of it. An answer counts if it comes from the leader that is followed now: so
-// core/shard has it, which asks each leader on a stream of its own.
+// deliver processes one packet and describes the result. As in core/shard, which has a fetcher per leader, only
+// responses from the current leader reach the replica.
 func (w *world) deliver(p packet) string {
 	if p.proposal != nil {
 		return w.decide(p)
@@ -257,55 +256,55 @@ func (w *world) deliver(p packet) string {
 		return "down"
 	}
 	switch {
-	case p.answer != nil && n.r.Assignment().Leader != p.from:
-		return "of another leader"
+	case p.response != nil && n.r.Assignment().Leader != p.from:
+		return "from another leader"
 	case p.assign != nil:
 		if !n.r.Assign(w.now, *p.assign, n.brokerEpoch) {
 			return "nothing new"
 		}
 		return n.r.Role().String()
 	case p.fetch != nil:
-		ans := n.r.OnFollowerFetch(*p.fetch)
-		out := packet{from: p.to, to: p.from, answer: &ans}
-		if ans.Code == event.CodeNone && !ans.Diverging {
-			for i := p.fetch.Offset; i < n.book.End() && i < p.fetch.Offset+3; i++ {
-				r := n.book.recs[i-n.book.start]
+		resp := n.r.OnFollowerFetch(*p.fetch)
+		out := packet{from: p.to, to: p.from, response: &resp}
+		if resp.Code == event.CodeNone && !resp.Diverging {
+			for i := p.fetch.Offset; i < n.log.End() && i < p.fetch.Offset+3; i++ {
+				r := n.log.recs[i-n.log.start]
 				out.batches = append(out.batches, oneRecord(i, r.epoch))
 				out.values = append(out.values, r.value)
 			}
 		}
 		w.packets = append(w.packets, out)
-		return answerText(ans, len(out.batches))
-	case p.answer != nil:
-		return w.onAnswer(n, p)
-	case p.verdict != nil:
-		n.r.OnProposalResponse(w.now, *p.verdict)
+		return formatResponse(resp, len(out.batches))
+	case p.response != nil:
+		return w.onFetchResponse(n, p)
+	case p.proposalResponse != nil:
+		n.r.OnProposalResponse(w.now, *p.proposalResponse)
 		return fmt.Sprintf("isr %v", n.r.Assignment().ISR)
 	}
 	return ""
 }
 
-func (w *world) onAnswer(n *node, p packet) string {
-	o := n.r.OnFetchResponse(w.now, *p.answer, p.batches)
+func (w *world) onFetchResponse(n *node, p packet) string {
+	o := n.r.OnFetchResponse(w.now, *p.response, p.batches)
 	switch o.Action {
 	case Append:
 		for i, b := range p.batches {
-			n.book.recs = append(n.book.recs, rec{b.LeaderEpoch(), p.values[i]})
+			n.log.recs = append(n.log.recs, rec{b.LeaderEpoch(), p.values[i]})
 		}
 		n.r.Learn(o.HighWatermark)
-		if n.r.forsaken() {
-			w.floors[n.id] = min(w.floors[n.id], n.r.HighWatermark())
+		if n.r.mayDiscardCommitted() {
+			w.lastHW[n.id] = min(w.lastHW[n.id], n.r.HighWatermark())
 		}
 		return fmt.Sprintf("append %d", len(p.batches))
 	case Truncate:
-		n.book.cut(o.To)
+		n.log.truncate(o.To)
 		return fmt.Sprintf("truncate to %d", o.To)
 	case Reset:
-		n.book.start, n.book.recs, n.book.flushed = o.To, nil, o.To
+		n.log.start, n.log.recs, n.log.flushed = o.To, nil, o.To
 		a := *n.r.Assignment()
-		n.r = New(n.r.cfg, n.book, o.To)
+		n.r = New(n.r.cfg, n.log, o.To)
 		n.r.Assign(w.now, a, n.brokerEpoch)
-		w.floors[n.id] = 0
+		w.lastHW[n.id] = 0
 		return fmt.Sprintf("reset to %d", o.To)
 	case Stop:
 		n.stopped = true
@@ -314,7 +313,8 @@ func (w *world) onAnswer(n *node, p packet) string {
 	return "drop: " + o.Reason
 }
 
-// onProposal is the controller: it accepts what is based on the current epochs and names only live registrations.
+// onProposal is the fake controller. It accepts a proposal with current epochs whose new members are running under
+// the given broker epochs.
 func (w *world) onProposal(p packet) string {
 	v := ProposalResponse{LeaderEpoch: p.proposal.LeaderEpoch, PartitionEpoch: p.proposal.PartitionEpoch}
 	var isr []event.NodeID
@@ -331,12 +331,12 @@ func (w *world) onProposal(p packet) string {
 		v.Code = event.CodeInvalidUpdateVersion
 	}
 	switch v.Code {
-	case event.CodeIneligibleReplica: // committed too: a copy of the proposal is too old from now on
+	case event.CodeIneligibleReplica: // bump the partition epoch to invalidate duplicates
 		w.commit(func(*event.Assignment) {})
 	case event.CodeNone:
 		w.commit(func(a *event.Assignment) { a.ISR = isr })
 	}
-	w.packets = append(w.packets, packet{to: p.from, verdict: &v})
+	w.packets = append(w.packets, packet{to: p.from, proposalResponse: &v})
 	return fmt.Sprintf("proposal %v code %d", isr, v.Code)
 }
 
@@ -348,7 +348,7 @@ func oneRecord(offset int64, epoch int32) record.Batch {
 	return b.Build()
 }
 
-func answerText(a FetchResponse, n int) string {
+func formatResponse(a FetchResponse, n int) string {
 	switch {
 	case a.Code != event.CodeNone:
 		return fmt.Sprintf("error %d", a.Code)
@@ -358,48 +358,48 @@ func answerText(a FetchResponse, n int) string {
 	return fmt.Sprintf("%d records, hw %d", n, a.HighWatermark)
 }
 
-// note takes what a leader holds below its high watermark for committed.
-func (w *world) note() {
+// recordCommitted adds the records below each leader's high watermark to the committed history.
+func (w *world) recordCommitted() {
 	for _, n := range w.nodes {
-		for o := int64(len(w.committed)); n.up && n.r.Role() == Leader && n.r.Epoch() >= w.lossy && o < n.r.HighWatermark(); o++ {
-			w.committed = append(w.committed, n.book.recs[o])
+		for o := int64(len(w.committed)); n.up && n.r.Role() == Leader && n.r.Epoch() >= w.uncleanEpoch && o < n.r.HighWatermark(); o++ {
+			w.committed = append(w.committed, n.log.recs[o])
 		}
 	}
 }
 
-// laws judges the whole world; it returns the first broken law.
-func (w *world) laws() error {
-	w.note()
+// checkInvariants returns the first invariant violation, if any.
+func (w *world) checkInvariants() error {
+	w.recordCommitted()
 	for _, n := range w.nodes {
 		if n.stopped {
 			return fmt.Errorf("node %d stopped itself: %s", n.id, n.r.Reason())
 		}
 		if hw := n.r.HighWatermark(); n.up {
-			if hw < w.floors[n.id] {
-				return fmt.Errorf("high watermark of %d fell from %d to %d", n.id, w.floors[n.id], hw)
+			if hw < w.lastHW[n.id] {
+				return fmt.Errorf("high watermark of %d fell from %d to %d", n.id, w.lastHW[n.id], hw)
 			}
-			w.floors[n.id] = hw
-			if !w.forsaken(n) && (hw > int64(len(w.committed)) || !slices.Equal(n.book.recs[:hw], w.committed[:hw])) {
-				return fmt.Errorf("node %d shows%s below %d, committed is %v", n.id, n.book, hw, w.committed)
+			w.lastHW[n.id] = hw
+			if !w.mayHoldDiscarded(n) && (hw > int64(len(w.committed)) || !slices.Equal(n.log.recs[:hw], w.committed[:hw])) {
+				return fmt.Errorf("node %d has%s with high watermark %d, but the committed log is %v", n.id, n.log, hw, w.committed)
 			}
 		}
-		if n.up && n.r.Role() == Leader && n.r.Epoch() == w.a.LeaderEpoch && !holds(n.book.recs, w.committed) {
+		if n.up && n.r.Role() == Leader && n.r.Epoch() == w.a.LeaderEpoch && !hasPrefix(n.log.recs, w.committed) {
 			return fmt.Errorf("leader %d of epoch %d lacks committed records", n.id, n.r.Epoch())
 		}
-		if slices.Contains(w.a.ISR, n.id) && !holds(n.book.disk, w.committed) {
-			return fmt.Errorf("in-sync %d lacks committed records on its disk", n.id)
+		if slices.Contains(w.a.ISR, n.id) && !hasPrefix(n.log.disk, w.committed) {
+			return fmt.Errorf("ISR member %d lacks committed records on disk", n.id)
 		}
-		if slices.Contains(w.elr, n.id) && !holds(n.book.disk, w.committed) {
-			return fmt.Errorf("eligible %d lacks committed records on its disk", n.id)
+		if slices.Contains(w.elr, n.id) && !hasPrefix(n.log.disk, w.committed) {
+			return fmt.Errorf("ELR member %d lacks committed records on disk", n.id)
 		}
 		if end, code := n.r.Latest(); code == event.CodeNone && n.up && n.r.Role() == Leader && n.r.Epoch() == w.a.LeaderEpoch &&
 			end < int64(len(w.committed)) {
-			return fmt.Errorf("leader %d calls %d the latest offset, committed is %v", n.id, end, w.committed)
+			return fmt.Errorf("leader %d reports latest offset %d, but the committed log is %v", n.id, end, w.committed)
 		}
 	}
 	for i, n := range w.nodes {
 		for _, m := range w.nodes[:i] {
-			if err := matching(n, m); err != nil {
+			if err := checkLogMatching(n, m); err != nil {
 				return err
 			}
 		}
@@ -407,25 +407,25 @@ func (w *world) laws() error {
 	return nil
 }
 
-// forsaken reports whether n may still know of committed records that were given up: then it is not in sync, or has not heard of that.
-func (w *world) forsaken(n *node) bool {
-	return n.r.Epoch() < w.lossy || w.a.Recovering && !slices.Contains(w.a.ISR, n.id)
+// mayHoldDiscarded reports whether n may still have committed records that an unclean election discarded, because it
+// has not seen that election or has not rejoined the ISR.
+func (w *world) mayHoldDiscarded(n *node) bool {
+	return n.r.Epoch() < w.uncleanEpoch || w.a.Recovering && !slices.Contains(w.a.ISR, n.id)
 }
 
-// holds reports whether recs begins with all that is committed.
-func holds(recs, committed []rec) bool {
+func hasPrefix(recs, committed []rec) bool {
 	return len(recs) >= len(committed) && slices.Equal(recs[:len(committed)], committed)
 }
 
-// matching is the log matching law: equal (offset, epoch) means equal prefixes.
-func matching(n, m *node) error {
-	short := min(len(n.book.recs), len(m.book.recs))
+// checkLogMatching checks that logs with the same epoch at an offset are identical up to that offset.
+func checkLogMatching(n, m *node) error {
+	short := min(len(n.log.recs), len(m.log.recs))
 	for o := short - 1; o >= 0; o-- {
-		if n.book.recs[o].epoch != m.book.recs[o].epoch {
+		if n.log.recs[o].epoch != m.log.recs[o].epoch {
 			continue
 		}
-		if !slices.Equal(n.book.recs[:o+1], m.book.recs[:o+1]) {
-			return fmt.Errorf("logs of %d and %d agree on the epoch at %d but not on what is below", n.id, m.id, o)
+		if !slices.Equal(n.log.recs[:o+1], m.log.recs[:o+1]) {
+			return fmt.Errorf("logs of %d and %d have the same epoch at offset %d, but different prefixes", n.id, m.id, o)
 		}
 		return nil
 	}

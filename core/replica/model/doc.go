@@ -1,18 +1,19 @@
-// Package model tries out the rules of replication: every history within some bounds, for one partition with three replicas. It has no
-// code but tests, and shares none with core/replica, which keeps the same rules.
+// Package model is a bounded model checker for the replication rules, for one partition with three replicas. It
+// contains only tests, and shares no code with core/replica, which implements the same rules.
 //
-//	      controller: assignments, one behind the other
-//	    /       |        \        each broker adopts them in order, and late
+//	      controller: a sequence of assignments
+//	    /       |        \        each broker applies them in order, with any delay
 //	   v        v         v
-//	+-----+  +-----+   +-----+    a log in memory and one on the disk,
+//	+-----+  +-----+   +-----+    a log in memory and on disk,
 //	|  A  |  |  B  |   |  C  |    a high watermark,
-//	+-----+  +-----+   +-----+    and what a leader knows of the others
+//	+-----+  +-----+   +-----+    and, on the leader, follower progress
 //	   ^        | fetch   |
 //	   +--------+---------+
 //
-// It is written naively, to be read beside docs/internals/protocol/replication.md. Every rule can be left out: then the search must find how a record is
-// lost, and testdata/without.txt tells each of these stories in words. A rule whose absence harms nobody is said to be one.
+// The model is deliberately naive, to be read alongside docs/internals/protocol/replication.md. Each safety rule can
+// be omitted, and the search must then find a counterexample; testdata/counterexamples.txt lists them. Rules that are
+// not needed for safety are listed separately.
 //
-// Start reading at rules_test.go; world_test.go has what there is, and the laws; then leader_test.go, follower_test.go and
-// controller_test.go. step_test.go lists what can happen, and search_test.go looks at all of it.
+// Start with rules_test.go and world_test.go (state and invariants), then leader_test.go, follower_test.go and
+// controller_test.go. step_test.go enumerates the transitions, and search_test.go explores them.
 package model

@@ -1,6 +1,6 @@
 package model
 
-// rule is a rule of replication that can be left out, to see what comes of it.
+// rule identifies a replication rule that the model can omit.
 type rule uint8
 
 const (
@@ -9,15 +9,15 @@ const (
 	leaderFlushes
 	matching
 	epochOfProgress
-	lifeOfProgress
+	incarnationOfProgress
 	minimum
 	joining
 	leaving
 	oneChange
-	refusal
+	rejection
 	partitionEpoch
 	epochStart
-	memberLife
+	memberIncarnation
 	order
 	onlyMembers
 	emptyELR
@@ -25,78 +25,77 @@ const (
 	wipedLeaves
 	newEpoch
 	grant
-	cutByEpoch
-	lateAnswer
-	hwBehind
+	truncateByEpoch
+	staleResponse
+	hwAfterRecords
 	lastStays
 )
 
-// needed has every rule that keeps something safe, and bounds within which it does harm to leave it out.
+// needed lists the safety rules, each with bounds that contain a counterexample when it is omitted.
 var needed = []struct {
-	rule  rule
-	text  string
-	harm  string // what comes of it without the rule
-	least uint8  // min.insync.replicas at first
-	b     bounds
+	rule    rule
+	text    string
+	failure string // what goes wrong without the rule
+	minISR  uint8  // initial min.insync.replicas
+	b       bounds
 }{
-	{followerFlushes, "A follower reports what it has flushed",
-		"it reports a record, and loses it with its power", 2, bounds{epochs: 1, appends: 1, cuts: 1}},
-	{leaderFlushes, "The leader counts of its own log what it has flushed",
-		"the same at the leader, which keeps its place in the ISR", 2, bounds{epochs: 1, appends: 1, cuts: 1}},
-	{matching, "A report counts if the log is the same as the leader's",
-		"the follower has as many records, but others", 2, bounds{epochs: 2, appends: 2}},
-	{epochOfProgress, "A leader begins each epoch without a report",
-		"the follower has cut its log since, for the leader in between", 2, bounds{epochs: 3, appends: 1}},
-	{lifeOfProgress, "What a follower reported before it restarted counts no more",
-		"its disk is lost, and it joins the ISR with an empty one", 2, bounds{epochs: 1, appends: 1, wipes: 1, late: 1}},
+	{followerFlushes, "A follower reports only flushed records",
+		"it acknowledges a record and loses it in a power loss", 2, bounds{epochs: 1, appends: 1, powerLosses: 1}},
+	{leaderFlushes, "The leader counts only its own flushed records",
+		"the leader loses the record in the same way, and stays in the ISR", 2, bounds{epochs: 1, appends: 1, powerLosses: 1}},
+	{matching, "A follower's progress counts only if its log matches the leader's",
+		"the follower has the same number of records, but different ones", 2, bounds{epochs: 2, appends: 2}},
+	{epochOfProgress, "A leader resets follower progress in each epoch",
+		"the follower has since truncated its log under another leader", 2, bounds{epochs: 3, appends: 1}},
+	{incarnationOfProgress, "A follower's progress is reset when it restarts",
+		"it loses its disk and joins the ISR with an empty log", 2, bounds{epochs: 1, appends: 1, wipes: 1, late: 1}},
 	{minimum, "Nothing is committed while the ISR has fewer than m members",
-		"who is in the ELR lacks it", 2, bounds{epochs: 1, appends: 1}},
-	{joining, "Who is proposed to join the ISR counts already",
-		"the controller has accepted it, and the leader, which has not heard of that, commits without it", 2, bounds{epochs: 1, appends: 1, late: 1}},
-	{leaving, "Who is proposed to leave the ISR counts still",
-		"the controller has not heard of it, and may elect it", 2, bounds{epochs: 1, appends: 1}},
-	{oneChange, "One change of the ISR is in flight",
-		"the first one is accepted, and the leader counts by the second", 2, bounds{epochs: 1, appends: 1, late: 1}},
-	{refusal, "A refusal is committed: it is the next partition epoch",
-		"the leader gives up; a copy of its proposal arrives when the refused one is up again, and is accepted", 2,
+		"ELR members lack the new records", 2, bounds{epochs: 1, appends: 1}},
+	{joining, "A replica proposed to join the ISR already counts",
+		"the controller adds it, and the leader commits without it before learning that", 2, bounds{epochs: 1, appends: 1, late: 1}},
+	{leaving, "A replica proposed to leave the ISR still counts",
+		"the controller may elect it before receiving the proposal", 2, bounds{epochs: 1, appends: 1}},
+	{oneChange, "At most one ISR change is in flight",
+		"the controller accepts the first while the leader uses the second", 2, bounds{epochs: 1, appends: 1, late: 1}},
+	{rejection, "A rejection is committed as a new partition epoch",
+		"the leader drops the proposal, and a duplicate is accepted once the rejected replica is back", 2,
 		bounds{epochs: 1, appends: 1, late: 1}},
-	{partitionEpoch, "A proposal counts on the partition epoch that it was made on",
-		"a copy of one that was settled long ago is accepted", 2, bounds{epochs: 1, appends: 1, late: 1}},
-	{epochStart, "Who joins the ISR has everything from before the epoch",
-		"a new leader does not know yet what is committed, and takes in one that lacks it", 2, bounds{epochs: 2, appends: 1, late: 1}},
-	{memberLife, "Who joins the ISR is the same start of the broker that the leader saw",
-		"it has lost its disk since", 2, bounds{epochs: 1, appends: 1, wipes: 1}},
-	{order, "A leader adopts assignments in their order, and m with them",
-		"m grew, then the ISR shrank below it: who hears of the second alone commits by itself, and there is an ELR", 1,
+	{partitionEpoch, "A proposal is valid only in its partition epoch",
+		"a duplicate of an old proposal is accepted", 2, bounds{epochs: 1, appends: 1, late: 1}},
+	{epochStart, "A replica that joins the ISR has reached the start of the leader's epoch",
+		"a new leader with a stale high watermark adds a replica that lacks committed records", 2, bounds{epochs: 2, appends: 1, late: 1}},
+	{memberIncarnation, "A replica that joins the ISR is the incarnation that the leader saw",
+		"it has since lost its disk", 2, bounds{epochs: 1, appends: 1, wipes: 1}},
+	{order, "A leader applies assignments and changes of m in order",
+		"m grows, then the ISR shrinks below it; a leader that sees only the shrink commits without the ELR", 1,
 		bounds{epochs: 1, appends: 1, configs: 1}},
 	{onlyMembers, "Only a member of the ISR or the ELR is elected",
-		"others lack what was committed without them", 2, bounds{epochs: 2, appends: 1}},
+		"other replicas may lack committed records", 2, bounds{epochs: 2, appends: 1}},
 	{emptyELR, "The ELR is emptied when the ISR has m members again",
-		"from then on records are committed that it lacks", 2, bounds{epochs: 1, appends: 1}},
+		"ELR members lack the records committed afterwards", 2, bounds{epochs: 1, appends: 1}},
 	{configELR, "The ELR is emptied when m falls to the size of the ISR, in the same step",
 		"the same", 2, bounds{epochs: 1, appends: 1, configs: 1}},
-	{wipedLeaves, "Who comes back with an empty disk is in neither ISR nor ELR",
-		"it is elected with nothing", 2, bounds{epochs: 1, appends: 1, wipes: 1}},
-	{newEpoch, "A leader that restarts leads under another epoch",
-		"a follower has what the leader has lost, and the leader writes another record there: one epoch, one offset, two records, and nobody " +
-			"can tell", 2, bounds{epochs: 1, appends: 2, cuts: 1}},
-	{grant, "A broker leads under epochs that were granted to this start of it",
-		"the same, while it has not heard yet of the new epoch", 2, bounds{epochs: 2, appends: 2, cuts: 1}},
-	{cutByEpoch, "A follower cuts its log where the epochs part, not at the high watermark that it knows",
-		"it has not heard yet that a record is committed, and cuts it off", 2, bounds{epochs: 2, appends: 1}},
-	{lateAnswer, "An answer is for the log that asked",
-		"an old one cuts off what was flushed and committed since", 2, bounds{epochs: 1, appends: 2, repeats: 1, late: 1}},
-	{hwBehind, "A high watermark is saved behind the records that it covers",
-		"the power fails before a cut is durable: the old records are back, and are taken for committed", 1,
-		bounds{epochs: 2, appends: 2, cuts: 1}},
+	{wipedLeaves, "A broker that returns with an empty disk leaves the ISR and the ELR",
+		"it is elected with an empty log", 2, bounds{epochs: 1, appends: 1, wipes: 1}},
+	{newEpoch, "A restarted leader gets a new epoch",
+		"the leader loses a replicated record and writes another with the same epoch and offset, which cannot be detected", 2, bounds{epochs: 1, appends: 2, powerLosses: 1}},
+	{grant, "A broker leads only in epochs granted to its current incarnation",
+		"the same, until it learns of the new epoch", 2, bounds{epochs: 2, appends: 2, powerLosses: 1}},
+	{truncateByEpoch, "A follower truncates by leader epoch, not to its high watermark",
+		"it truncates a record that it does not yet know is committed", 2, bounds{epochs: 2, appends: 1}},
+	{staleResponse, "A fetch response applies only to the log end that it was requested for",
+		"a stale response truncates records that have since been committed", 2, bounds{epochs: 1, appends: 2, repeats: 1, late: 1}},
+	{hwAfterRecords, "The high watermark is persisted after the records that it covers",
+		"a power loss undoes a truncation, and the old records appear committed", 1,
+		bounds{epochs: 2, appends: 2, powerLosses: 1}},
 }
 
-// spare are rules that keep nothing safe. The last member of an ISR would be in the ELR instead, and may be elected from there too.
-var spare = []struct {
-	rule  rule
-	text  string
-	least uint8
-	b     bounds
+// optional lists rules that safety does not need. The last ISR member would otherwise be electable from the ELR.
+var optional = []struct {
+	rule   rule
+	text   string
+	minISR uint8
+	b      bounds
 }{
 	{lastStays, "The last member of an ISR stays in it", 2, bounds{epochs: 2, appends: 1}},
 	{lastStays, "The last member of an ISR stays in it", 1, bounds{epochs: 2, appends: 1}},

@@ -6,57 +6,57 @@ import (
 	"strings"
 )
 
-// place is a world that was reached, named by the one before it and the step from there.
-type place struct {
+// searchNode identifies a reached state by its predecessor and the step taken from there.
+type searchNode struct {
 	from int32
 	by   step
 }
 
-// explore looks at every world that can be reached, the nearest first, and returns how many there are; or the first broken law, with the
-// shortest way to it in words. judge is one more law.
-func explore(first world, judge func(*world) error) (states int, way string, err error) {
+// explore visits all reachable states breadth first. It returns their number, and the first invariant violation with
+// the shortest trace to it. check is an additional invariant.
+func explore(first world, check func(*world) error) (states int, trace string, err error) {
 	seed := maphash.MakeSeed()
-	places := []place{{from: -1}}
+	places := []searchNode{{from: -1}}
 	seen := map[uint64]struct{}{first.fingerprint(seed): {}}
-	var w world // one for all, for the heap's sake
+	var w world // reused to avoid allocations
 	at := int32(0)
-	for edge := []world{first}; len(edge) > 0; {
+	for frontier := []world{first}; len(frontier) > 0; {
 		var next []world
-		for i := range edge {
-			edge[i].steps(func(s step) {
+		for i := range frontier {
+			frontier[i].steps(func(s step) {
 				if err != nil {
 					return
 				}
-				w = edge[i]
-				ok, broken := w.do(s)
-				if !ok && broken == nil {
+				w = frontier[i]
+				ok, violation := w.do(s)
+				if !ok && violation == nil {
 					return
 				}
-				if broken == nil {
-					w.tidy()
+				if violation == nil {
+					w.normalize()
 					key := w.fingerprint(seed)
 					if _, old := seen[key]; old {
 						return
 					}
 					seen[key] = struct{}{}
 					next = append(next, w)
-					broken = judge(&w)
+					violation = check(&w)
 				}
-				places = append(places, place{at, s})
-				err = broken
+				places = append(places, searchNode{at, s})
+				err = violation
 			})
 			if err != nil {
-				return len(seen), story(first, places), err
+				return len(seen), formatTrace(first, places), err
 			}
 			at++
 		}
-		edge = next
+		frontier = next
 	}
 	return len(seen), "", nil
 }
 
-// story tells the way to the last place.
-func story(w world, places []place) string {
+// formatTrace describes the steps that lead to the last search node.
+func formatTrace(w world, places []searchNode) string {
 	var steps []step
 	for k := len(places) - 1; k > 0; k = int(places[k].from) {
 		steps = append(steps, places[k].by)
@@ -65,18 +65,18 @@ func story(w world, places []place) string {
 	for i := range steps {
 		before := w
 		w.do(steps[len(steps)-1-i])
-		fmt.Fprintf(&s, "%2d. %s\n", i+1, before.tell(steps[len(steps)-1-i], &w))
-		w.tidy()
+		fmt.Fprintf(&s, "%2d. %s\n", i+1, before.describeStep(steps[len(steps)-1-i], &w))
+		w.normalize()
 	}
 	return s.String()
 }
 
-// fingerprint is the same for worlds that differ in the names of B and C only. A is the first leader: it is like nobody else.
+// fingerprint hashes the state, treating B and C as interchangeable. A is distinct because it is the first leader.
 func (w *world) fingerprint(seed maphash.Seed) uint64 {
 	return min(maphash.Comparable(seed, *w), maphash.Comparable(seed, w.swapped()))
 }
 
-// swapped is the world with B called C, and C called B.
+// swapped returns the world with B and C exchanged.
 func (w *world) swapped() world {
 	s := *w
 	who := func(i *uint8) {
@@ -97,75 +97,76 @@ func (w *world) swapped() world {
 		n := &s.nodes[i]
 		in(&n.proposed)
 		each(&n.reported)
-		each(&n.lives)
-		who(&n.mail.to)
+		each(&n.incarnations)
+		who(&n.inFlight.to)
 	}
 	for k := range s.sent {
 		in(&s.sent[k].isr)
-		each(&s.sent[k].lives)
+		each(&s.sent[k].incarnations)
 	}
-	who(&s.again.to)
-	who(&s.againTo)
+	who(&s.duplicate.to)
+	who(&s.duplicateTo)
 	return s
 }
 
-// tidy makes those worlds equal that can only go on alike: it drops mail that nobody will read, lets replicas learn of a later assignment where
-// it makes no difference when they do, and forgets assignments that nobody will act on.
-func (w *world) tidy() {
+// normalize merges equivalent states. It drops messages that would be ignored, applies assignments whose timing does
+// not matter, and prunes unused assignments.
+func (w *world) normalize() {
 	for changed := true; changed; {
 		changed = false
 		for i := range uint8(replicas) {
 			n := &w.nodes[i]
-			if f := &n.mail; f.stage != 0 && (f.epoch < w.view(i).epoch || f.stage == asked && !w.mayLead(f.to, f.epoch)) {
+			if f := &n.inFlight; f.stage != 0 && (f.epoch < w.view(i).epoch || f.stage == requested && !w.mayLead(f.to, f.epoch)) {
 				*f, changed = fetch{}, true
 			}
-			if n.at+1 < w.n && w.indifferent(i) {
-				if err := w.learn(i); err != nil {
+			if n.at+1 < w.n && w.canApplyEagerly(i) {
+				if err := w.applyNextAssignment(i); err != nil {
 					panic(err)
 				}
 				changed = true
 			}
 		}
 	}
-	if f := &w.again; f.stage != 0 && f.epoch < w.view(w.againTo).epoch {
-		*f, w.againTo = fetch{}, 0
+	if f := &w.duplicate; f.stage != 0 && f.epoch < w.view(w.duplicateTo).epoch {
+		*f, w.duplicateTo = fetch{}, 0
 	}
 	for k := uint8(0); k+1 < w.n; {
-		if !w.forget(k) {
+		if !w.pruneAssignment(k) {
 			k++
 		}
 	}
 	w.history[0].config = false
 }
 
-// mayLead reports whether i leads the epoch, or may still come to that.
+// mayLead reports whether i leads the epoch or may do so later.
 func (w *world) mayLead(i, epoch uint8) bool {
 	a := w.view(i)
 	return a.epoch < epoch || a.epoch == epoch && w.leads(i)
 }
 
-// indifferent reports whether i can do nothing before it learns of the next assignment that it could not do as well after that.
-func (w *world) indifferent(i uint8) bool {
+// canApplyEagerly reports whether applying i's next assignment now excludes no behavior.
+func (w *world) canApplyEagerly(i uint8) bool {
 	n, a, next := &w.nodes[i], w.view(i), &w.history[w.nodes[i].at+1]
 	if w.leads(i) {
-		return w.spent(i)
+		return w.isObsoleteLeader(i)
 	}
-	if a.epoch == next.epoch && a.life == next.life {
-		return true // what changes is for the leader
+	if a.epoch == next.epoch && a.incarnation == next.incarnation {
+		return true // the change only affects the leader
 	}
-	waits := n.mail.stage != 0 || w.again.stage != 0 && w.againTo == i
-	return next.leader != i && !waits && (a.leader == nobody || !w.mayLead(a.leader, a.epoch))
+	waits := n.inFlight.stage != 0 || w.duplicate.stage != 0 && w.duplicateTo == i
+	return next.leader != i && !waits && (a.leader == noReplica || !w.mayLead(a.leader, a.epoch))
 }
 
-// spent reports whether the leader i is replaced, and commits nothing more: nobody follows it, and somebody who counts has reported too little.
-func (w *world) spent(i uint8) bool {
+// isObsoleteLeader reports whether leader i was replaced and can commit nothing more: it has no followers left, and a
+// member of its maximal ISR has reported nothing above the high watermark.
+func (w *world) isObsoleteLeader(i uint8) bool {
 	n, a, next := &w.nodes[i], w.view(i), &w.history[w.nodes[i].at+1]
-	if w.out != none || next.epoch == a.epoch || next.leader == i {
+	if w.omitted != none || next.epoch == a.epoch || next.leader == i {
 		return false
 	}
 	lacks := false
 	for j := range uint8(replicas) {
-		if j != i && (w.view(j).epoch <= a.epoch || w.nodes[j].mail.stage == asked) {
+		if j != i && (w.view(j).epoch <= a.epoch || w.nodes[j].inFlight.stage == requested) {
 			return false
 		}
 		lacks = lacks || j != i && (a.isr|n.proposed).has(j) && n.reported[j] <= n.hw+1
@@ -173,11 +174,12 @@ func (w *world) spent(i uint8) bool {
 	return lacks
 }
 
-// forget drops assignment k if nobody is there, and its leader does not come there any more. Otherwise it drops what nobody will read of it.
-func (w *world) forget(k uint8) bool {
+// pruneAssignment removes assignment k, and returns true, if no node is at it and its leader will not reach it.
+// Otherwise it clears the fields that will not be read.
+func (w *world) pruneAssignment(k uint8) bool {
 	a := &w.history[k]
 	a.elr = 0
-	needed := a.leader != nobody && w.nodes[a.leader].at <= k && (w.nodes[a.leader].life == a.life || w.out == grant)
+	needed := a.leader != noReplica && w.nodes[a.leader].at <= k && (w.nodes[a.leader].incarnation == a.incarnation || w.omitted == grant)
 	if !needed {
 		a.isr, a.min = 0, 0
 	}

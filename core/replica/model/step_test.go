@@ -2,27 +2,27 @@ package model
 
 import "fmt"
 
-// step is one thing that can happen.
+// step is one state transition.
 type step struct {
-	what what
-	a, b uint8 // replicas
-	isr  set
-	not  bool // asks: what came is not flushed, or the answer before is still under way; takes: it comes once more
+	kind      stepKind
+	a, b      uint8 // replicas
+	isr       set
+	alternate bool // fetches: skip the flush, or keep the previous response in flight; receives: duplicate
 }
 
-type what uint8
+type stepKind uint8
 
 const (
-	appends what = iota
+	appends stepKind = iota
 	flushes
 	learns
-	asks
-	answers
-	takes
-	takesAgain
+	fetches
+	responds
+	receives
+	receivesDuplicate
 	proposes
 	accepts
-	refuses
+	rejects
 	fences
 	elects
 	powerFails
@@ -30,103 +30,103 @@ const (
 	configures
 )
 
-// steps calls do with all that might come next.
+// steps calls do for every possible next step.
 func (w *world) steps(do func(step)) {
 	for i := range uint8(replicas) {
 		w.stepsOf(i, do)
 	}
-	if w.out == partitionEpoch && w.n == backlog {
-		return // an old proposal could be accepted without end
+	if w.omitted == partitionEpoch && w.n == backlog {
+		return // a stale proposal could be accepted indefinitely
 	}
 	for i := range uint8(replicas) {
 		for next := range uint8(replicas) {
-			do(step{what: fences, a: i, b: next})
-			if w.left.cuts > 0 {
-				do(step{what: powerFails, a: i, b: next})
+			do(step{kind: fences, a: i, b: next})
+			if w.left.powerLosses > 0 {
+				do(step{kind: powerFails, a: i, b: next})
 			}
 			if w.left.wipes > 0 {
-				do(step{what: wipes, a: i, b: next})
+				do(step{kind: wipes, a: i, b: next})
 			}
 		}
-		if w.now().leader != i {
-			do(step{what: elects, a: i})
+		if w.current().leader != i {
+			do(step{kind: elects, a: i})
 		}
 	}
 	for k := range w.sent {
 		if w.sent[k].isr != 0 {
-			do(step{what: accepts, a: uint8(k)})
-			do(step{what: refuses, a: uint8(k)})
+			do(step{kind: accepts, a: uint8(k)})
+			do(step{kind: rejects, a: uint8(k)})
 		}
 	}
 	if w.left.configs > 0 {
-		do(step{what: configures, a: 3 - w.now().min})
+		do(step{kind: configures, a: 3 - w.current().min})
 	}
 }
 
-// stepsOf are those that a replica takes by itself.
+// stepsOf calls do for every step that replica i can take.
 func (w *world) stepsOf(i uint8, do func(step)) {
 	n, a := &w.nodes[i], w.view(i)
 	if n.at+1 < w.n {
-		do(step{what: learns, a: i})
+		do(step{kind: learns, a: i})
 	}
 	if n.disk != n.memory || n.flushed < n.memory.end() {
-		do(step{what: flushes, a: i})
+		do(step{kind: flushes, a: i})
 	}
-	switch n.mail.stage {
-	case asked:
-		do(step{what: answers, a: i})
-	case answered:
-		do(step{what: takes, a: i})
+	switch n.inFlight.stage {
+	case requested:
+		do(step{kind: responds, a: i})
+	case responded:
+		do(step{kind: receives, a: i})
 		if w.left.repeats > 0 {
-			do(step{what: takes, a: i, not: true})
+			do(step{kind: receives, a: i, alternate: true})
 		}
 	}
-	if w.again.stage == answered && w.againTo == i {
-		do(step{what: takesAgain, a: i})
+	if w.duplicate.stage == responded && w.duplicateTo == i {
+		do(step{kind: receivesDuplicate, a: i})
 	}
 	if !w.leads(i) {
-		if a.leader != nobody && a.leader != i {
-			do(step{what: asks, a: i})
-			if w.left.late == 0 && w.left.cuts > 0 || w.left.repeats > 0 && n.mail.stage == answered {
-				do(step{what: asks, a: i, not: true})
+		if a.leader != noReplica && a.leader != i {
+			do(step{kind: fetches, a: i})
+			if w.left.late == 0 && w.left.powerLosses > 0 || w.left.repeats > 0 && n.inFlight.stage == responded {
+				do(step{kind: fetches, a: i, alternate: true})
 			}
 		}
 		return
 	}
 	if w.left.appends > 0 {
-		do(step{what: appends, a: i})
+		do(step{kind: appends, a: i})
 	}
 	for isr := set(1); isr < 1<<replicas; isr++ {
 		if w.mayPropose(i, isr) {
-			do(step{what: proposes, a: i, isr: isr})
+			do(step{kind: proposes, a: i, isr: isr})
 		}
 	}
 }
 
-// do takes a step, if it can, and judges what comes of it.
+// do executes a step if it is possible, then checks the invariants.
 func (w *world) do(s step) (ok bool, err error) {
 	ok = true
-	switch s.what {
+	switch s.kind {
 	case appends:
 		w.append(s.a)
 	case flushes:
 		err = w.flush(s.a)
 	case learns:
-		err = w.learn(s.a)
-	case asks, answers, takes, takesAgain:
+		err = w.applyNextAssignment(s.a)
+	case fetches, responds, receives, receivesDuplicate:
 		err = w.exchange(s)
 	case proposes:
 		w.propose(s.a, s.isr)
 	case accepts:
 		ok = w.accept(w.sent[s.a])
-	case refuses:
-		ok = w.refuse(w.sent[s.a])
+	case rejects:
+		ok = w.reject(w.sent[s.a])
 	case fences:
 		ok = w.fence(s.a, s.b)
 	case elects:
-		ok = w.elect(*w.now(), s.a)
+		ok = w.elect(*w.current(), s.a)
 	case powerFails:
-		w.left.cuts--
+		w.left.powerLosses--
 		w.restart(s.a, false)
 		ok = w.register(s.a, s.b, false)
 	case wipes:
@@ -136,63 +136,63 @@ func (w *world) do(s step) (ok bool, err error) {
 	case configures:
 		w.configure(s.a)
 	}
-	for i := uint8(0); ok && err == nil && i < replicas && w.left.cuts == 0 && w.left.late == 0; i++ {
+	for i := uint8(0); ok && err == nil && i < replicas && w.left.powerLosses == 0 && w.left.late == 0; i++ {
 		err = w.flush(i)
 	}
 	if ok && err == nil {
-		w.hear()
-		err = w.laws()
+		w.propagateHW()
+		err = w.checkInvariants()
 	}
 	return ok, err
 }
 
-// exchange is a part of a fetch, or all of it where nothing is late.
+// exchange executes one phase of a fetch, or the whole round trip if delays are disabled.
 func (w *world) exchange(s step) error {
-	f := &w.nodes[s.a].mail
-	if s.not && w.left.late > 0 {
+	f := &w.nodes[s.a].inFlight
+	if s.alternate && w.left.late > 0 {
 		w.left.repeats--
-		w.again, w.againTo = *f, s.a
+		w.duplicate, w.duplicateTo = *f, s.a
 	}
-	switch s.what {
-	case asks:
-		w.ask(s.a)
+	switch s.kind {
+	case fetches:
+		w.sendFetch(s.a)
 		if w.left.late == 2 {
 			return nil
 		}
-		if err := w.answer(f, s.a); err != nil || w.left.late == 1 || f.stage == 0 {
+		if err := w.handleFetch(f, s.a); err != nil || w.left.late == 1 || f.stage == 0 {
 			return err
 		}
-		answer := *f
+		resp := *f
 		*f = fetch{}
-		if err := w.take(s.a, answer); err != nil || s.not {
+		if err := w.applyResponse(s.a, resp); err != nil || s.alternate {
 			return err
 		}
 		return w.flush(s.a)
-	case answers:
-		return w.answer(f, s.a)
-	case takes:
-		answer := *f
+	case responds:
+		return w.handleFetch(f, s.a)
+	case receives:
+		resp := *f
 		*f = fetch{}
-		return w.take(s.a, answer)
+		return w.applyResponse(s.a, resp)
 	}
-	answer := w.again
-	w.again, w.againTo = fetch{}, 0
-	return w.take(s.a, answer)
+	resp := w.duplicate
+	w.duplicate, w.duplicateTo = fetch{}, 0
+	return w.applyResponse(s.a, resp)
 }
 
-// tell says in words what the step s made of w.
-func (w *world) tell(s step, after *world) string {
-	who, now := name(s.a), after.now()
+// describeStep describes the transition from w to after.
+func (w *world) describeStep(s step, after *world) string {
+	who, now := name(s.a), after.current()
 	n := &after.nodes[min(s.a, replicas-1)]
 	in := fmt.Sprintf("ISR %s", now.isr)
 	if now.elr != 0 {
 		in += fmt.Sprintf(", ELR %s", now.elr)
 	}
 	led := fmt.Sprintf("%s leads epoch %d, %s", name(now.leader), now.epoch, in)
-	if now.epoch == w.now().epoch {
+	if now.epoch == w.current().epoch {
 		led = in
 	}
-	switch s.what {
+	switch s.kind {
 	case appends:
 		return fmt.Sprintf("%s appends a record of epoch %d: %s", who, after.view(s.a).epoch, &n.memory)
 	case flushes:
@@ -200,37 +200,37 @@ func (w *world) tell(s step, after *world) string {
 	case learns:
 		a := after.view(s.a)
 		return fmt.Sprintf("%s learns that %s leads epoch %d with ISR %s and m=%d", who, name(a.leader), a.epoch, a.isr, a.min)
-	case asks:
+	case fetches:
 		q := fmt.Sprintf("%s fetches from %s with %s, %d flushed", who, name(w.view(s.a).leader), &w.nodes[s.a].memory, w.nodes[s.a].flushed)
 		switch {
-		case w.left.late > 0 && s.not:
-			return q + "; the answer before is still under way"
+		case w.left.late > 0 && s.alternate:
+			return q + "; the previous response is still in flight"
 		case w.left.late > 0:
 			return q
-		case s.not:
-			return fmt.Sprintf("%s, and has %s then, not flushed", q, &n.memory)
+		case s.alternate:
+			return fmt.Sprintf("%s, and now has %s, unflushed", q, &n.memory)
 		}
-		return fmt.Sprintf("%s, and has %s then", q, &n.memory)
-	case answers:
-		return fmt.Sprintf("%s answers %s", name(w.nodes[s.a].mail.to), who)
-	case takes:
-		return fmt.Sprintf("%s has the answer, and %s", who, &n.memory)
-	case takesAgain:
-		return fmt.Sprintf("%s has the old answer, and %s", who, &n.memory)
+		return fmt.Sprintf("%s, and now has %s", q, &n.memory)
+	case responds:
+		return fmt.Sprintf("%s responds to %s", name(w.nodes[s.a].inFlight.to), who)
+	case receives:
+		return fmt.Sprintf("%s receives the response and now has %s", who, &n.memory)
+	case receivesDuplicate:
+		return fmt.Sprintf("%s receives the stale response and now has %s", who, &n.memory)
 	case proposes:
 		return fmt.Sprintf("%s proposes the ISR %s", who, s.isr)
 	case accepts:
 		return fmt.Sprintf("the controller accepts %s: %s", w.sent[s.a].isr, in)
-	case refuses:
-		return fmt.Sprintf("the controller refuses %s: who would join is down at the moment", w.sent[s.a].isr)
+	case rejects:
+		return fmt.Sprintf("the controller rejects %s: the joining replica is down", w.sent[s.a].isr)
 	case fences:
-		return fmt.Sprintf("the controller misses %s: %s", who, led)
+		return fmt.Sprintf("the controller fences %s: %s", who, led)
 	case elects:
 		return fmt.Sprintf("the controller elects %s: %s", who, led)
 	case powerFails:
-		return fmt.Sprintf("the power of %s fails, and it starts again with %s: %s", who, &n.memory, led)
+		return fmt.Sprintf("%s loses power and restarts with %s: %s", who, &n.memory, led)
 	case wipes:
-		return fmt.Sprintf("%s loses its disk, and starts again: %s", who, led)
+		return fmt.Sprintf("%s loses its disk and restarts: %s", who, led)
 	}
 	return fmt.Sprintf("min.insync.replicas becomes %d: %s", now.min, in)
 }

@@ -1,0 +1,244 @@
+package controller
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
+)
+
+// AlterConfigs handles AlterConfigs and IncrementalAlterConfigs (KIP-133, KIP-226, KIP-339). It returns the records
+// to commit and the response to send afterwards. Each resource changes atomically. ValidateOnly produces no records.
+func (c *Controller) AlterConfigs(im *metadata.Image, req *event.AlterConfigs) ([]metadata.Record,
+	*event.AlterConfigsReply) {
+	draft, records, bytes := im, []metadata.Record(nil), c.cfg.MaxBytes
+	reply := &event.AlterConfigsReply{Resources: make([]event.ConfigAlterationReply, len(req.Resources))}
+	for i := range req.Resources {
+		r, out := &req.Resources[i], &reply.Resources[i]
+		out.Type, out.Name = r.Type, r.Name
+		if len(req.Resources) > c.cfg.MaxTopics {
+			out.Code, out.Reason = event.CodePolicyViolation,
+				fmt.Sprintf("One request may change the configurations of %d resources at most.", c.cfg.MaxTopics)
+			continue
+		}
+		changes, rej := c.alterResource(draft, r, req.Replace)
+		if len(changes) > 0 {
+			elrChanges := clearStaleELRs(Draft(draft, changes), r)
+			if mutant.Enabled(mutant.StandingKeptByConfig) {
+				elrChanges = nil
+			}
+			changes = append(changes, elrChanges...)
+		}
+		switch {
+		case countResource(req.Resources, r) > 1:
+			rej = reject(event.CodeInvalidRequest, "Each resource must appear at most once.")
+		case rej == nil && encodedSize(changes) > bytes:
+			rej = reject(event.CodePolicyViolation, "The changes of this request are too many for one: ask for fewer at a time.")
+		}
+		if rej != nil {
+			out.Code, out.Reason = rej.code, rej.reason
+			continue
+		}
+		bytes -= encodedSize(changes)
+		draft = Draft(draft, changes)
+		if !req.ValidateOnly {
+			records = append(records, changes...)
+		}
+	}
+	return records, reply
+}
+
+func countResource(resources []event.ConfigAlteration, r *event.ConfigAlteration) int {
+	n := 0
+	for i := range resources {
+		if resources[i].Type == r.Type && resources[i].Name == r.Name {
+			n++
+		}
+	}
+	return n
+}
+
+// clearStaleELRs empties the ELR of partitions whose ISR satisfies min.insync.replicas after the change r. Those
+// partitions resume committing, so their ELR members would fall behind.
+func clearStaleELRs(im *metadata.Image, r *event.ConfigAlteration) (records []metadata.Record) {
+	minISR, topics := im.MinISR(), im.Topics()
+	if r.Type == event.ResourceTopic {
+		topics = slices.Values([]*metadata.Topic{im.TopicNamed(r.Name)})
+	}
+	for t := range topics {
+		for p := range t.Partitions() {
+			if len(p.ELR) > 0 {
+				s := newPartitionChange(minISR, t, p)
+				s.setISR(p.ISR)
+				records = s.appendIfChanged(records)
+			}
+		}
+	}
+	return records
+}
+
+// configChange collects the config records for one resource.
+type configChange struct {
+	settings *metadata.Settings
+	kind     int8
+	name     string
+	set      []event.ConfigEntry // the resource's overrides before the change
+	records  []metadata.Record
+}
+
+// alterResource validates all operations on one resource and returns records for those that change a value.
+func (c *Controller) alterResource(im *metadata.Image, r *event.ConfigAlteration, replace bool) ([]metadata.Record, *rejection) {
+	if rej := checkResource(im, r); rej != nil {
+		return nil, rej
+	}
+	a := &configChange{
+		settings: c.cfg.Settings.At(im, c.cfg.Node), kind: r.Type, name: r.Name, set: im.Configs(r.Type, r.Name),
+	}
+	if mutant.Enabled(mutant.ConfigReset) {
+		replace = true
+	}
+	if replace {
+		for _, entry := range a.set {
+			if !slices.ContainsFunc(r.Ops, func(op event.ConfigOp) bool { return op.Key == entry.Key }) {
+				a.addRecord(entry.Key, "", true)
+			}
+		}
+	}
+	for i, op := range r.Ops {
+		if slices.ContainsFunc(r.Ops[:i], func(before event.ConfigOp) bool { return before.Key == op.Key }) {
+			return nil, reject(event.CodeInvalidRequest, "Configuration %s is given twice.", op.Key)
+		}
+		if rej := a.apply(op); rej != nil {
+			return nil, rej
+		}
+	}
+	return a.records, nil
+}
+
+// checkResource rejects a resource that does not exist or cannot be configured.
+func checkResource(im *metadata.Image, r *event.ConfigAlteration) *rejection {
+	switch r.Type {
+	case event.ResourceTopic:
+		if r.Name == "" {
+			return reject(event.CodeInvalidRequest, "Default topic resources are not allowed: defaults belong to brokers.")
+		}
+		if reason := metadata.BadTopicName(r.Name); reason != "" {
+			return reject(event.CodeInvalidTopic, "Topic %q is illegal: %s.", r.Name, reason)
+		}
+		if im.TopicNamed(r.Name) == nil {
+			return reject(event.CodeUnknownTopicOrPartition, "Topic %q does not exist.", r.Name)
+		}
+	case event.ResourceBroker:
+		if r.Name == "" {
+			return nil
+		}
+		id, err := strconv.ParseInt(r.Name, 10, 32)
+		if err != nil || strconv.FormatInt(id, 10) != r.Name || im.Broker(event.NodeID(id)) == nil {
+			return reject(event.CodeInvalidRequest, "No broker %q is registered: brokers are named by number, all of them by \"\".",
+				r.Name)
+		}
+	case event.ResourceBrokerLogger:
+		return reject(event.CodeInvalidRequest, "Levels of loggers (BROKER_LOGGER) cannot be changed: this broker has one level.")
+	default:
+		return reject(event.CodeInvalidRequest, "Resources of type %d have no configurations here.", r.Type)
+	}
+	return nil
+}
+
+// apply validates one operation and adds a record if it changes the value.
+func (a *configChange) apply(op event.ConfigOp) *rejection {
+	if op.Null && op.Op != event.ConfigDelete {
+		return reject(event.CodeInvalidRequest, "Null value not supported for: %s", op.Key)
+	}
+	value := op.Value
+	switch op.Op {
+	case event.ConfigSet:
+	case event.ConfigDelete:
+		return a.remove(op.Key)
+	case event.ConfigAppend, event.ConfigSubtract:
+		if rej := a.checkKey(op.Key); rej != nil {
+			return rej
+		}
+		if len(op.Value) > metadata.MaxValue { // editList is quadratic
+			return reject(event.CodeInvalidConfig, "Invalid value for configuration %s: it is longer than %d bytes.", op.Key,
+				metadata.MaxValue)
+		}
+		now, ok := a.settings.List(a.kind, op.Key, a.set)
+		if !ok {
+			return reject(event.CodeInvalidConfig, "Cannot append to or subtract from configuration %s: it is no list.", op.Key)
+		}
+		value = editList(now, op.Value, op.Op == event.ConfigAppend)
+	default:
+		return reject(event.CodeInvalidRequest, "Unknown operation %d on configuration %s.", op.Op, op.Key)
+	}
+	check := metadata.CheckTopicConfig
+	if a.kind == event.ResourceBroker {
+		check = metadata.CheckBrokerConfig
+	}
+	if code, reason := check(event.ConfigEntry{Key: op.Key, Value: value}, a.settings); code != event.CodeNone {
+		return &rejection{code, reason}
+	}
+	if is, found := a.find(op.Key); !found || is != value {
+		a.addRecord(op.Key, value, false)
+	}
+	return nil
+}
+
+// checkKey rejects unknown keys and static broker keys.
+func (a *configChange) checkKey(key string) *rejection {
+	check := metadata.KnownTopicConfig
+	if a.kind == event.ResourceBroker {
+		check = a.settings.CheckDynamic
+	}
+	code, reason := check(key)
+	if code == event.CodeNone {
+		return nil
+	}
+	return &rejection{code, reason}
+}
+
+// remove deletes an override. A key that is set can always be deleted, even if this version no longer defines it.
+func (a *configChange) remove(key string) *rejection {
+	if _, found := a.find(key); found {
+		a.addRecord(key, "", true)
+		return nil
+	}
+	return a.checkKey(key)
+}
+
+func (a *configChange) find(key string) (value string, found bool) {
+	for _, entry := range a.set {
+		if entry.Key == key {
+			return entry.Value, true
+		}
+	}
+	return "", false
+}
+
+func (a *configChange) addRecord(key, value string, null bool) {
+	a.records = append(a.records, &metadata.ConfigRecord{Type: a.kind, Name: a.name, Key: key, Value: value, Null: null})
+}
+
+// editList adds elements to a comma-separated list, skipping duplicates, or removes them.
+func editList(list, elements string, add bool) string {
+	var out []string
+	if list != "" {
+		out = strings.Split(list, ",")
+	}
+	for element := range strings.SplitSeq(elements, ",") {
+		element = strings.TrimSpace(element)
+		at := slices.Index(out, element)
+		switch {
+		case element == "":
+		case add && at < 0:
+			out = append(out, element)
+		case !add && at >= 0:
+			out = slices.Delete(out, at, at+1)
+		}
+	}
+	return strings.Join(out, ",")
+}

@@ -1,0 +1,118 @@
+package controller
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+)
+
+// CreatePartitions returns the records that add partitions to topics, and the response to send once they are
+// committed (KIP-195). ValidateOnly produces no records.
+func (c *Controller) CreatePartitions(im *metadata.Image, req *event.CreatePartitions) ([]metadata.Record,
+	*event.CreatePartitionsReply) {
+	draft, records := im, []metadata.Record(nil)
+	reply := &event.CreatePartitionsReply{Topics: make([]event.GrowTopicReply, len(req.Topics))}
+	budget, bytes := c.cfg.MaxPartitions, c.cfg.MaxBytes
+	for i := range req.Topics {
+		t, out := &req.Topics[i], &reply.Topics[i]
+		out.Name = t.Name
+		if len(req.Topics) > c.cfg.MaxTopics {
+			out.Code, out.Reason = event.CodePolicyViolation, fmt.Sprintf("One request may grow %d topics at most.",
+				c.cfg.MaxTopics)
+			continue
+		}
+		created, rej := c.addPartitions(draft, t, budget)
+		switch {
+		case isDuplicateTopic(req.Topics, t.Name):
+			rej = reject(event.CodeInvalidRequest, "Topic %q is named more than once in the request.", t.Name)
+		case rej == nil && encodedSize(created) > bytes:
+			rej = reject(event.CodePolicyViolation,
+				"The partitions of this request are too many for one: ask for fewer at a time.")
+		}
+		if rej != nil {
+			out.Code, out.Reason = rej.code, rej.reason
+			continue
+		}
+		budget, bytes = budget-len(created), bytes-encodedSize(created)
+		draft = Draft(draft, created)
+		if !req.ValidateOnly {
+			records = append(records, created...)
+		}
+	}
+	return records, reply
+}
+
+func isDuplicateTopic(topics []event.GrowTopic, name string) bool {
+	n := 0
+	for i := range topics {
+		if topics[i].Name == name {
+			n++
+		}
+	}
+	return n > 1
+}
+
+// addPartitions validates one topic and returns the records of its new partitions, at the same replication factor.
+func (c *Controller) addPartitions(im *metadata.Image, t *event.GrowTopic, budget int) ([]metadata.Record, *rejection) {
+	topic := im.TopicNamed(t.Name)
+	if topic == nil {
+		return nil, reject(event.CodeUnknownTopicOrPartition, "Topic %q does not exist.", t.Name)
+	}
+	now := topic.Count()
+	switch {
+	case t.Count == now:
+		return nil, reject(event.CodeInvalidPartitions, "Topic %q already has %d partition(s).", t.Name, now)
+	case t.Count < now:
+		return nil, reject(event.CodeInvalidPartitions,
+			"Topic %q has %d partition(s), %d would not be an increase: partitions are never taken away.", t.Name, now, t.Count)
+	case int64(t.Count)-int64(now) > int64(budget):
+		return nil, reject(event.CodePolicyViolation, "One request may create %d partitions at most.", c.cfg.MaxPartitions)
+	}
+	for p := range topic.Partitions() {
+		if len(p.Adding)+len(p.Removing) > 0 {
+			return nil, reject(event.CodeReassignmentInProgress, "Partition %d of topic %q is being reassigned: ask again later.",
+				p.Number, t.Name)
+		}
+	}
+	plan, rej := c.placeNewPartitions(im, t, topic)
+	if rej != nil {
+		return nil, rej
+	}
+	minISR, records := im.MinISR(), make([]metadata.Record, 0, len(plan))
+	for i, replicas := range plan {
+		records = append(records, newPartitionRecord(im, minISR, topic, now+int32(i), replicas))
+	}
+	return records, nil
+}
+
+// placeNewPartitions returns the replicas of each new partition.
+func (c *Controller) placeNewPartitions(im *metadata.Image, t *event.GrowTopic, topic *metadata.Topic) ([][]event.NodeID, *rejection) {
+	more, replicas := int(t.Count-topic.Count()), int(topic.ReplicationFactor())
+	if t.Assignment == nil {
+		brokers := activeBrokers(im)
+		if len(brokers) == 0 || replicas > im.BrokerCount() {
+			return nil, reject(event.CodeInvalidReplicationFactor,
+				"Topic %q has %d replicas of each partition, and there are %d broker(s), of which %d are up.", t.Name, replicas, im.BrokerCount(), len(brokers))
+		}
+		return c.placeReplicas(im, brokers, more, replicas), nil
+	}
+	if len(t.Assignment) != more {
+		return nil, reject(event.CodeInvalidReplicaAssignment, "%d partition(s) would be added, and %d are assigned.", more,
+			len(t.Assignment))
+	}
+	plan := make([][]event.NodeID, more)
+	for i, nodes := range t.Assignment {
+		number := topic.Count() + int32(i)
+		if rej := checkReplicas(im, event.PartitionAssignment{Partition: number, Replicas: nodes}); rej != nil {
+			return nil, rej
+		}
+		if len(nodes) != replicas {
+			return nil, reject(event.CodeInvalidReplicaAssignment, "Partition %d has %d replicas, those of topic %q have %d.",
+				number, len(nodes), t.Name, replicas)
+		}
+		plan[i] = slices.Clone(nodes)
+	}
+	return plan, nil
+}

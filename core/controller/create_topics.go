@@ -1,0 +1,167 @@
+package controller
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+)
+
+// rejection is an error code and message for the client.
+type rejection struct {
+	code   event.Code
+	reason string
+}
+
+func reject(code event.Code, format string, args ...any) *rejection {
+	return &rejection{code, fmt.Sprintf(format, args...)}
+}
+
+// CreateTopics returns the records for all valid topics in req, and the response to send once they are committed
+// (KIP-4, KIP-464, KIP-525). ValidateOnly produces no records.
+func (c *Controller) CreateTopics(im *metadata.Image, req *event.CreateTopics) ([]metadata.Record,
+	*event.CreateTopicsReply) {
+	draft, records := im, []metadata.Record(nil)
+	reply := &event.CreateTopicsReply{Topics: make([]event.CreateTopicReply, len(req.Topics))}
+	budget, bytes := c.cfg.MaxPartitions, c.cfg.MaxBytes
+	for i := range req.Topics {
+		t, out := &req.Topics[i], &reply.Topics[i]
+		*out = event.CreateTopicReply{Name: t.Name, Partitions: -1, Replicas: -1}
+		if len(req.Topics) > c.cfg.MaxTopics {
+			out.Code, out.Reason = event.CodePolicyViolation, fmt.Sprintf("One request may create %d topics at most.",
+				c.cfg.MaxTopics)
+			continue
+		}
+		plan, rej := c.planTopic(draft, t, budget)
+		if countTopic(req.Topics, t.Name) > 1 {
+			rej = reject(event.CodeInvalidRequest, "Topic %q is named more than once in the request.", t.Name)
+		}
+		var created []metadata.Record
+		if rej == nil {
+			created = c.topicRecords(draft, t, plan)
+			if encodedSize(created) > bytes {
+				rej = reject(event.CodePolicyViolation,
+					"The topics of this request are too large for one: ask for fewer partitions at a time.")
+			}
+		}
+		if rej != nil {
+			out.Code, out.Reason = rej.code, rej.reason
+			continue
+		}
+		budget, bytes = budget-len(plan), bytes-encodedSize(created)
+		draft = Draft(draft, created)
+		out.Partitions, out.Replicas = int32(len(plan)), int16(len(plan[0]))
+		out.Configs = c.cfg.Settings.At(draft, c.cfg.Node).DescribeTopic(draft.Configs(event.ResourceTopic, t.Name), nil, true)
+		if !req.ValidateOnly {
+			out.ID = draft.TopicNamed(t.Name).ID
+			records = append(records, created...)
+		}
+	}
+	return records, reply
+}
+
+// AutoCreate creates topics with the broker's defaults. A topic that already exists counts as success.
+func (c *Controller) AutoCreate(im *metadata.Image, names []string) ([]metadata.Record, *event.AutoCreated) {
+	reply := &event.AutoCreated{Codes: make([]event.Code, len(names))}
+	req, at := &event.CreateTopics{}, []int(nil)
+	for i, name := range names {
+		if im.TopicNamed(name) == nil {
+			req.Topics = append(req.Topics, event.CreateTopic{Name: name, Partitions: -1, Replicas: -1})
+			at = append(at, i)
+		}
+	}
+	records, created := c.CreateTopics(im, req)
+	for i, t := range created.Topics {
+		reply.Codes[at[i]] = t.Code
+	}
+	return records, reply
+}
+
+func countTopic(topics []event.CreateTopic, name string) int {
+	n := 0
+	for i := range topics {
+		if topics[i].Name == name {
+			n++
+		}
+	}
+	return n
+}
+
+// planTopic validates a topic and returns the replicas of each partition. On success, no list is empty.
+func (c *Controller) planTopic(im *metadata.Image, t *event.CreateTopic, budget int) ([][]event.NodeID, *rejection) {
+	if reason := metadata.BadTopicName(t.Name); reason != "" {
+		return nil, reject(event.CodeInvalidTopic, "Topic %q is illegal: %s.", t.Name, reason)
+	}
+	if t.Name == metadata.LogName {
+		return nil, reject(event.CodeInvalidTopic, "Topic %q is the cluster's own.", t.Name)
+	}
+	if im.TopicNamed(t.Name) != nil {
+		return nil, reject(event.CodeTopicAlreadyExists, "Topic %q already exists.", t.Name)
+	}
+	if other := im.Colliding(t.Name); other != "" {
+		return nil, reject(event.CodeInvalidTopic,
+			"Topic %q collides with topic %q: '.' and '_' are alike in metrics.", t.Name, other)
+	}
+	if rej := c.checkConfigs(t.Configs); rej != nil {
+		return nil, rej
+	}
+	return c.placeTopic(im, t, budget)
+}
+
+func (c *Controller) checkConfigs(configs []event.ConfigEntry) *rejection {
+	for i, entry := range configs {
+		if code, reason := metadata.CheckTopicConfig(entry, c.cfg.Settings); code != event.CodeNone {
+			return &rejection{code, reason}
+		}
+		for _, before := range configs[:i] {
+			if before.Key == entry.Key {
+				return reject(event.CodeInvalidConfig, "Configuration %s is given twice.", entry.Key)
+			}
+		}
+	}
+	return nil
+}
+
+// topicRecords returns the topic, config and partition records that create one topic.
+func (c *Controller) topicRecords(im *metadata.Image, t *event.CreateTopic, plan [][]event.NodeID) []metadata.Record {
+	id := c.newTopicID(im)
+	out := []metadata.Record{&metadata.TopicRecord{Name: t.Name, ID: id}}
+	configs := slices.SortedFunc(slices.Values(t.Configs), func(a,
+		b event.ConfigEntry) int {
+		return strings.Compare(a.Key, b.Key)
+	})
+	for _, entry := range configs {
+		out = append(out, &metadata.ConfigRecord{Type: event.ResourceTopic, Name: t.Name, Key: entry.Key,
+			Value: entry.Value})
+	}
+	im = Draft(im, out)
+	minISR, topic := im.MinISR(), im.Topic(id)
+	for p, replicas := range plan {
+		out = append(out, newPartitionRecord(im, minISR, topic, int32(p), replicas))
+	}
+	return out
+}
+
+func newPartitionRecord(im *metadata.Image, minISR metadata.MinISR, t *metadata.Topic, number int32, replicas []event.NodeID) *metadata.PartitionRecord {
+	s := initialPartitionState(im, minISR, t, replicas)
+	r := &metadata.PartitionRecord{
+		Partition: number, Topic: t.ID, Replicas: replicas, Leader: s.leader, ISR: s.isr, Directories: make([]event.UUID, len(replicas)),
+	}
+	if len(s.elr) > 0 {
+		r.ELR = s.elr
+	}
+	for i, node := range replicas {
+		r.Directories[i] = directoryOf(im.Broker(node))
+	}
+	return r
+}
+
+// directoryOf returns the directory for a new replica on b, or zero if b has several and chooses one itself.
+func directoryOf(b *metadata.Broker) (id event.UUID) {
+	if len(b.Directories) == 1 {
+		return b.Directories[0]
+	}
+	return id
+}

@@ -1,0 +1,142 @@
+package controller
+
+import (
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+)
+
+// ElectLeaders runs preferred or unclean leader elections (KIP-183, KIP-460). A preferred election requires the
+// preferred replica to be active and in the ISR. An unclean election requires a leaderless partition and an
+// explicitly named broker (REPL8). With req.All, partitions that need no election are omitted from the response.
+func (c *Controller) ElectLeaders(im *metadata.Image, req *event.ElectLeaders) ([]metadata.Record, *event.ElectLeadersReply) {
+	names := req.Partitions
+	if req.All {
+		names = nil
+		for t := range im.Topics() {
+			for p := range t.Partitions() {
+				if req.Unclean && p.Leader == metadata.NoLeader || !req.Unclean && p.Leader != preferredLeader(p) {
+					names = append(names, event.PartitionNamed{Name: t.Name, Partition: p.Number})
+				}
+			}
+		}
+	}
+	minISR := im.MinISR()
+	records, results := c.decideEachPartition(im, names, func(_ int, t *metadata.Topic, p *metadata.Partition) ([]metadata.Record, *rejection) {
+		if req.Unclean {
+			return electUnclean(im, minISR, t, p, req)
+		}
+		if !canElectPreferred(im, p) {
+			return nil, rejectPreferredElection(im, t, p)
+		}
+		return electPreferred(minISR, t, p), nil
+	})
+	return records, &event.ElectLeadersReply{Partitions: results}
+}
+
+// preferredLeader returns the first replica that is not being removed.
+func preferredLeader(p *metadata.Partition) event.NodeID {
+	if len(p.Removing) == 0 {
+		return p.Replicas[0]
+	}
+	return except(p.Replicas, p.Removing)[0]
+}
+
+// canElectPreferred reports whether the preferred leader is active and in the ISR, but not the current leader.
+func canElectPreferred(im *metadata.Image, p *metadata.Partition) bool {
+	n := preferredLeader(p)
+	return p.Leader != n && slices.Contains(p.ISR, n) && isActive(im.Broker(n))
+}
+
+func rejectPreferredElection(im *metadata.Image, t *metadata.Topic, p *metadata.Partition) *rejection {
+	switch n := preferredLeader(p); {
+	case p.Leader == metadata.NoLeader:
+		return checkUncleanElection(im, t, p, event.NoNode)
+	case p.Leader == n:
+		return reject(event.CodeElectionNotNeeded, "Broker %d leads it already.", n)
+	case !isActive(im.Broker(n)):
+		return reject(event.CodePreferredLeaderNotAvailable, "Broker %d should lead it, and is away.", n)
+	default:
+		return reject(event.CodePreferredLeaderNotAvailable, "Broker %d should lead it, and has not caught up yet.", n)
+	}
+}
+
+// electUnclean makes req.Leader the leader of a leaderless partition, even if it lacks committed records.
+func electUnclean(im *metadata.Image, minISR metadata.MinISR, t *metadata.Topic, p *metadata.Partition, req *event.ElectLeaders) ([]metadata.Record, *rejection) {
+	n := req.Leader
+	if req.All {
+		n = event.NoNode // data loss must be requested for each partition explicitly
+	}
+	if rej := checkUncleanElection(im, t, p, n); rej != nil {
+		return nil, rej
+	}
+	s := newPartitionChange(minISR, t, p)
+	s.setUncleanLeader(n)
+	return s.appendIfChanged(nil), nil
+}
+
+// checkUncleanElection returns why n cannot be elected uncleanly, or nil if it can.
+func checkUncleanElection(im *metadata.Image, t *metadata.Topic, p *metadata.Partition, n event.NodeID) *rejection {
+	has := slices.Concat(p.ISR, p.ELR)
+	switch {
+	case p.Leader != metadata.NoLeader:
+		return reject(event.CodeElectionNotNeeded, "Broker %d leads it, and has all that is committed.", p.Leader)
+	case n != event.NoNode && !slices.Contains(p.Replicas, n):
+		return reject(event.CodeInvalidRequest, "Broker %d has nothing of it: its replicas are %v.", n, p.Replicas)
+	case n != event.NoNode && !isActive(im.Broker(n)):
+		return reject(event.CodeEligibleLeadersNotAvailable, "Broker %d is away.", n)
+	case n != event.NoNode:
+		return nil
+	case len(has) == 0:
+		return reject(event.CodeEligibleLeadersNotAvailable, "All who had its records have lost them. To go on with what another replica has: "+
+			"highwater cluster elect %s:%d --unclean-leader BROKER.", t.Name, p.Number)
+	}
+	return reject(event.CodeEligibleLeadersNotAvailable, "Start one of brokers %v, who have all its records. If their disks are gone, go on with what another "+
+		"replica has: highwater cluster elect %s:%d --unclean-leader BROKER.", has, t.Name, p.Number)
+}
+
+// electPreferred returns the record that moves leadership to the preferred leader.
+func electPreferred(minISR metadata.MinISR, t *metadata.Topic, p *metadata.Partition) []metadata.Record {
+	s := newPartitionChange(minISR, t, p)
+	s.leader = preferredLeader(p)
+	return s.appendIfChanged(nil)
+}
+
+// Rebalance elects the preferred leaders of at most limit partitions. To avoid flapping brokers, a preferred leader
+// must also have been electable in the earlier image before, and must not have restarted since.
+func (c *Controller) Rebalance(im, before *metadata.Image, limit int) (records []metadata.Record) {
+	minISR := im.MinISR()
+	for t := range im.Topics() {
+		for p := range t.Partitions() {
+			if len(records) == limit {
+				return records
+			}
+			if p.Reassigned() || !canElectPreferred(im, p) {
+				continue
+			}
+			n := preferredLeader(p)
+			_, old := before.Partition(event.TP{Topic: t.ID, Partition: p.Number})
+			if old != nil && preferredLeader(old) == n && canElectPreferred(before, old) && before.Broker(n).Epoch == im.Broker(n).Epoch {
+				records = append(records, electPreferred(minISR, t, p)...)
+			}
+		}
+	}
+	return records
+}
+
+// CompleteReassignments completes reassignments whose last target replica entered the ISR through an election. No
+// AlterPartition request follows in that case to complete them.
+func (c *Controller) Arrivals(im *metadata.Image) (records []metadata.Record) {
+	minISR := im.MinISR()
+	for t := range im.Topics() {
+		for p := range t.Partitions() {
+			if p.Reassigned() {
+				s := newPartitionChange(minISR, t, p)
+				s.maybeCompleteReassignment(im)
+				records = s.appendIfChanged(records)
+			}
+		}
+	}
+	return records
+}

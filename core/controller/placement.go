@@ -1,0 +1,119 @@
+package controller
+
+import (
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+)
+
+// placeTopic returns the replicas of each partition of a new topic, assigned manually or automatically.
+func (c *Controller) placeTopic(im *metadata.Image, t *event.CreateTopic, budget int) ([][]event.NodeID, *rejection) {
+	if len(t.Assignment) > 0 {
+		return placeManually(im, t, budget)
+	}
+	partitions, replicas := t.Partitions, int32(t.Replicas)
+	if partitions == -1 {
+		partitions = c.cfg.Settings.Int32("num.partitions")
+	}
+	if replicas == -1 {
+		replicas = c.cfg.Settings.Int32("default.replication.factor")
+	}
+	brokers := activeBrokers(im)
+	switch {
+	case partitions <= 0:
+		return nil, reject(event.CodeInvalidPartitions,
+			"Number of partitions must be at least 1, or -1 for the default, not %d.", partitions)
+	case int64(partitions) > int64(budget):
+		return nil, reject(event.CodePolicyViolation, "One request may create %d partitions at most.",
+			c.cfg.MaxPartitions)
+	case replicas <= 0:
+		return nil, reject(event.CodeInvalidReplicationFactor,
+			"Replication factor must be at least 1, or -1 for the default, not %d.", replicas)
+	case len(brokers) == 0:
+		return nil, reject(event.CodeInvalidReplicationFactor, "No broker is up.")
+	case int(replicas) > im.BrokerCount():
+		return nil, reject(event.CodeInvalidReplicationFactor,
+			"Replication factor %d is larger than the number of brokers, %d.", replicas, im.BrokerCount())
+	}
+	return c.placeReplicas(im, brokers, int(partitions), int(replicas)), nil
+}
+
+// placeReplicas places partitions on the given active brokers. Only if those are too few does it also use inactive
+// brokers, which catch up when they return.
+func (c *Controller) placeReplicas(im *metadata.Image, brokers []*metadata.Broker, partitions, replicas int) [][]event.NodeID {
+	plan := c.placeOnActive(brokers, partitions, min(replicas, len(brokers)))
+	if replicas <= len(brokers) {
+		return plan
+	}
+	var inactive []event.NodeID
+	for b := range im.Brokers() {
+		if !isActive(b) {
+			inactive = append(inactive, b.Node)
+		}
+	}
+	for p := range plan {
+		for r := range replicas - len(brokers) {
+			plan[p] = append(plan[p], inactive[(p+r)%len(inactive)])
+		}
+	}
+	return plan
+}
+
+// isActive reports whether b may become leader or join an ISR.
+func isActive(b *metadata.Broker) bool { return b != nil && !b.Fenced && !b.ControlledStop }
+
+func activeBrokers(im *metadata.Image) (brokers []*metadata.Broker) {
+	for b := range im.Brokers() {
+		if isActive(b) {
+			brokers = append(brokers, b)
+		}
+	}
+	return brokers
+}
+
+func placeManually(im *metadata.Image, t *event.CreateTopic, budget int) ([][]event.NodeID, *rejection) {
+	if t.Partitions != -1 || t.Replicas != -1 {
+		return nil, reject(event.CodeInvalidRequest,
+			"Topic %q has an explicit assignment: its partition count and replication factor must be -1.", t.Name)
+	}
+	if len(t.Assignment) > budget {
+		return nil, reject(event.CodePolicyViolation, "One request may create fewer partitions than %d.",
+			len(t.Assignment))
+	}
+	plan := make([][]event.NodeID, len(t.Assignment))
+	for _, a := range t.Assignment {
+		if a.Partition < 0 || int(a.Partition) >= len(plan) || plan[a.Partition] != nil {
+			return nil, reject(event.CodeInvalidReplicaAssignment,
+				"Partitions must be numbered from 0, each once; partition %d is not.", a.Partition)
+		}
+		if rej := checkReplicas(im, a); rej != nil {
+			return nil, rej
+		}
+		if len(a.Replicas) != len(t.Assignment[0].Replicas) {
+			return nil, reject(event.CodeInvalidReplicaAssignment, "Partition %d has %d replicas, partition %d has %d.",
+				a.Partition, len(a.Replicas), t.Assignment[0].Partition, len(t.Assignment[0].Replicas))
+		}
+		plan[a.Partition] = slices.Clone(a.Replicas)
+	}
+	return plan, nil
+}
+
+func checkReplicas(im *metadata.Image, a event.PartitionAssignment) *rejection {
+	if len(a.Replicas) == 0 {
+		return reject(event.CodeInvalidReplicaAssignment, "Partition %d has no replicas.", a.Partition)
+	}
+	for i, node := range a.Replicas {
+		if im.Broker(node) == nil {
+			return reject(event.CodeInvalidReplicaAssignment, "Partition %d names broker %d, which is not registered.",
+				a.Partition, node)
+		}
+		if slices.Contains(a.Replicas[:i], node) {
+			return reject(event.CodeInvalidReplicaAssignment, "Partition %d names broker %d twice.", a.Partition, node)
+		}
+	}
+	if !slices.ContainsFunc(a.Replicas, func(n event.NodeID) bool { return isActive(im.Broker(n)) }) { // the ISR would be empty
+		return reject(event.CodeInvalidReplicaAssignment, "None of the brokers that partition %d names is up.", a.Partition)
+	}
+	return nil
+}

@@ -1,0 +1,138 @@
+package raft
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/quorum"
+)
+
+// VotersChanged sets the voter set in effect: that of the latest voters record in the log, committed or not, or else
+// in the snapshot. offset is that record's offset. If there is no such record, voters is nil, offset is -1, and the
+// bootstrap voters apply.
+//
+// Call it after New for each existing voters record in order, and whenever one is appended or truncated, before
+// LogChanged or any other input.
+func (r *Raft) VotersChanged(now event.Time, offset int64, voters []event.VoterID) []Output {
+	r.now = now
+	if r.halted {
+		return r.finish()
+	}
+	if voters == nil {
+		voters = r.cfg.Voters
+	}
+	switch {
+	case offset > r.votersOffset:
+		r.prevVoterIDs = r.voterIDs
+	case offset < r.votersOffset:
+		r.prevVoterIDs = nil // truncated; the previous record is committed (E-11)
+	}
+	r.votersOffset, r.voterIDs = offset, slices.Clone(voters)
+	if mutant.Enabled(mutant.RaftVotersOnCommit) {
+		if offset >= r.hw {
+			return r.finish()
+		}
+	}
+	r.applyVoterSet()
+	return r.finish()
+}
+
+// applyVoterSet rebuilds the voter table from voterIDs, keeping the tracked state of known replicas.
+func (r *Raft) applyVoterSet() {
+	known := slices.Concat(r.voters, r.observers)
+	r.voters, r.observers = make([]peer, 0, len(r.voterIDs)), nil
+	for _, id := range r.voterIDs {
+		if p := findPeer(known, id); p != nil {
+			r.voters = append(r.voters, *p)
+		} else {
+			r.voters = append(r.voters, newPeer(id))
+		}
+	}
+	if r.role == Leader {
+		for _, p := range known {
+			if r.voterByID(p.id) == nil {
+				r.observers = append(r.observers, p)
+			}
+		}
+		r.updateLeaderTimers()
+		return
+	}
+	if r.reconcileObserverRole(); r.role == Unattached || r.role == Voted { // at startup
+		r.timers.Set(electionTimer, r.now+r.randomElectionTimeout())
+		r.maybeSkipElectionWait()
+	}
+}
+
+// AddVoter asks the leader to promote an observer to voter. If reason is empty, the outputs append a voters record,
+// and the change is complete once the high watermark passes it. Otherwise nothing changed, and code and reason
+// explain why.
+func (r *Raft) AddVoter(now event.Time, id event.VoterID) (outputs []Output, code event.Code, reason string) {
+	r.now = now
+	other, o := r.voterByNode(id.Node), findPeer(r.observers, id)
+	switch {
+	case r.role != Leader:
+	case id.Nobody():
+		return r.finish(), event.CodeInvalidVoterKey, "name the directory of the new voter too: DescribeQuorum lists it among the observers"
+	case other != nil && other.id == id:
+		return r.finish(), event.CodeDuplicateVoter, fmt.Sprintf("node %d is a voter already", id.Node)
+	case other != nil:
+		return r.finish(), event.CodeDuplicateVoter, fmt.Sprintf("node %d is a voter with another directory, %v: remove that voter first", id.Node, other.id.Directory)
+	case o == nil || !r.isRecent(o.lastCaughtUp):
+		return r.finish(), event.CodeRequestTimedOut, fmt.Sprintf("node %d has not fetched up to the end of the metadata log lately: "+
+			"start it with this directory, and try again when it has", id.Node)
+	}
+	return r.changeVoters(append(slices.Clone(r.voterIDs), id))
+}
+
+// RemoveVoter asks the leader to demote a voter to observer. A leader that removes itself resigns once the change is
+// committed. The results are as for AddVoter.
+func (r *Raft) RemoveVoter(now event.Time, id event.VoterID) (outputs []Output, code event.Code, reason string) {
+	r.now = now
+	switch {
+	case r.role != Leader:
+	case r.voterByID(id) == nil:
+		return r.finish(), event.CodeVoterNotFound, fmt.Sprintf("node %d with directory %v is no voter: DescribeQuorum lists those that are", id.Node, id.Directory)
+	case len(r.voters) == 1:
+		return r.finish(), event.CodeInvalidRequest, fmt.Sprintf("node %d is the only voter: add another one first", id.Node)
+	}
+	return r.changeVoters(slices.DeleteFunc(slices.Clone(r.voterIDs), func(v event.VoterID) bool { return v == id }))
+}
+
+// changeVoters emits a record with a new voter set, which differs from the current one by one member (E-11).
+// Majorities of two such sets overlap, but that is only sufficient if they are the last two sets of a single history.
+// The leader must therefore have committed both a record of its own epoch and the previous change. Otherwise an
+// earlier leader with an unreplicated change could win an election with a disjoint majority.
+func (r *Raft) changeVoters(voters []event.VoterID) (outputs []Output, code event.Code, reason string) {
+	heard := 0
+	for _, id := range voters {
+		if p := findPeer(r.voters, id); id == r.cfg.Self || p != nil && r.isRecent(p.lastContact) || p == nil {
+			heard++ // AddVoter has already checked a new voter
+		}
+	}
+	committedInEpoch := r.hw > r.epochStart
+	changePending := r.votersOffset >= r.hw
+	if mutant.Enabled(mutant.RaftVotersBeforeEpoch) {
+		committedInEpoch = true
+	}
+	if mutant.Enabled(mutant.RaftTwoChanges) {
+		changePending = false
+	}
+	switch {
+	case r.role != Leader:
+		code, reason = event.CodeNotLeaderOrFollower, "this node does not lead the metadata quorum: ask the one that does"
+	case r.resigning:
+		code, reason = event.CodeNotLeaderOrFollower, "this node is about to give up its leadership: ask the next leader"
+	case !committedInEpoch:
+		code, reason = event.CodeNotLeaderOrFollower, "this leader has not committed anything yet: try again"
+	case changePending:
+		code, reason = event.CodeRequestTimedOut, "the last change of the voters is not committed yet: try again when it is"
+	case heard < quorum.Majority(len(voters)):
+		code, reason = event.CodeRequestTimedOut, fmt.Sprintf("only %d of the %d voters that would be left are heard of, too few to commit the change: "+
+			"start the others first", heard, len(voters))
+	default:
+		r.emit(Output{Kind: AppendVoters, Epoch: r.hard.Epoch, Offset: r.log.End(), Voters: voters})
+	}
+	return r.finish(), code, reason
+}

@@ -1,0 +1,55 @@
+package replica
+
+import (
+	"fmt"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
+)
+
+// decideTruncation implements follower truncation when the leader reports a diverging epoch. A follower never
+// truncates below its high watermark: it goes offline instead or, after an unclean election, resets its log.
+func (r *Replica) decideTruncation(now event.Time, resp FetchResponse) FetchDecision {
+	to := r.truncationOffset(resp)
+	if mutant.Enabled(mutant.ReplicaCutToWatermark) {
+		to = r.hw
+	}
+	if mutant.Enabled(mutant.ReplicaCutByOffset) {
+		to = min(r.log.End(), resp.DivergingEnd)
+	}
+	if mutant.Enabled(mutant.ReplicaCutTooFar) {
+		to = max(r.hw, to-1)
+	}
+	if to >= r.hw {
+		return FetchDecision{Action: Truncate, To: to}
+	}
+	logs := fmt.Sprintf("high watermark %d: the local log is [%d, %d) with last epoch %d, but leader %d (epoch %d) reports that epoch %d ends at %d",
+		r.hw, r.log.Start(), r.log.End(), r.log.LastEpoch(), r.assignment.Leader, r.assignment.LeaderEpoch, resp.DivergingEpoch, resp.DivergingEnd)
+	if r.mayDiscardCommitted() {
+		return FetchDecision{Action: Reset, To: resp.LogStart, Reason: logs}
+	}
+	r.fatal = true
+	r.transitionTo(now, Offline, "cannot truncate the log below its "+logs)
+	return FetchDecision{Action: Stop, Reason: r.reason}
+}
+
+// truncationOffset returns the end of the largest leader epoch that both logs may share (KIP-101, KIP-279).
+// Truncating there keeps every record that the logs have in common.
+func (r *Replica) truncationOffset(resp FetchResponse) int64 {
+	epoch, end := r.log.EndOffsetFor(resp.DivergingEpoch)
+	noCommonEpoch := epoch < 0 || resp.DivergingEpoch < 0
+	switch {
+	case noCommonEpoch && r.mayDiscardCommitted():
+		return r.log.Start() // after an unclean election, even committed records may differ
+	case noCommonEpoch:
+		return min(r.hw, resp.DivergingEnd) // only records known to be committed can stay
+	case epoch == resp.DivergingEpoch:
+		return min(end, resp.DivergingEnd)
+	}
+	// This log lacks the diverging epoch. Fall back to the next lower one; the next fetch compares again.
+	return end
+}
+
+// mayDiscardCommitted reports whether the partition is recovering from an unclean leader election and this replica is
+// in neither the ISR nor the ELR. The leader's log then overrides even committed local records (REPL8).
+func (r *Replica) mayDiscardCommitted() bool { return r.assignment.Recovering && !r.inISROrELR() }

@@ -1,0 +1,235 @@
+package replica
+
+import (
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
+)
+
+// ProposalResponse is the controller's AlterPartition result for the proposal made at LeaderEpoch and PartitionEpoch.
+type ProposalResponse struct {
+	LeaderEpoch    int32
+	PartitionEpoch int32
+	Code           event.Code
+}
+
+// isrChange is the ISR proposal in flight.
+type isrChange struct {
+	inFlight bool
+	p        event.ISRProposal
+}
+
+// reset clears the proposal once it is resolved or its epoch has ended.
+func (c *isrChange) reset() { c.inFlight, c.p.ISR = false, c.p.ISR[:0] }
+
+// has reports whether n is a member of the proposed set.
+func (c *isrChange) has(n event.NodeID) bool {
+	return slices.ContainsFunc(c.p.ISR, func(m event.ISRMember) bool { return m.Node == n })
+}
+
+// ProposeISRChange returns the ISR change that is due, if any, and marks it as in flight. The ISR itself changes only
+// when the controller commits it.
+//
+//   - ISR shrink: a member that has lagged for Config.Lag is removed.
+//   - ISR expand: a follower that satisfies canExpandISR is added (REPL4).
+//   - A leader that is unfit, or whose own flushes lag, removes itself if another replica can take over, because it
+//     would otherwise block all commits.
+func (r *Replica) Propose(now event.Time) (event.ISRProposal, bool) {
+	if r.role != Leader || r.pendingISR.inFlight {
+		return event.ISRProposal{}, false
+	}
+	next := r.pendingISR.p.ISR[:0]
+	changed := false
+	stepDown := (r.unfit || now >= r.lagDeadline(r.log.Flushed())) &&
+		slices.ContainsFunc(r.peers, func(p peer) bool { return slices.Contains(r.assignment.ISR, p.node) && now < r.shrinkISRDeadline(&p) })
+	if !stepDown && r.unfit && len(r.assignment.ISR) == 1 && len(r.assignment.ELR) > 0 && now >= r.offeredAt+r.cfg.Lag {
+		stepDown, r.offeredAt = true, now // ELR members have all committed records; the controller picks one
+	}
+	for _, n := range r.sortedReplicas() {
+		inISR := slices.Contains(r.assignment.ISR, n)
+		include := n == r.cfg.Self && !stepDown
+		epoch := r.brokerEpoch
+		if p := r.peer(n); p != nil {
+			epoch = p.brokerEpoch
+			if inISR {
+				include = now < r.shrinkISRDeadline(p) // otherwise, ISR shrink
+			} else {
+				include = !stepDown && r.canExpandISR(now, p) // ISR expand
+			}
+		}
+		changed = changed || include != inISR
+		if include {
+			next = append(next, event.ISRMember{Node: n, BrokerEpoch: epoch})
+		}
+	}
+	r.pendingISR.p = event.ISRProposal{TP: r.assignment.TP, LeaderEpoch: r.assignment.LeaderEpoch, PartitionEpoch: r.assignment.PartitionEpoch, ISR: next}
+	if !changed {
+		return event.ISRProposal{}, false
+	}
+	r.pendingISR.inFlight = true
+	return r.Proposal()
+}
+
+// FullyReplicated reports whether every replica is in the ISR and has flushed the whole log. It is a fast path for
+// the common case in which there is nothing to propose.
+func (r *Replica) Calm() bool {
+	if r.unfit || r.pendingISR.inFlight || len(r.assignment.ISR) < len(r.assignment.Replicas) || r.log.Flushed() < r.log.End() {
+		return false
+	}
+	for i := range r.peers {
+		if p := &r.peers[i]; !p.matched || p.flushed < r.log.End() {
+			return false
+		}
+	}
+	return true
+}
+
+// SetUnfitToLead records whether this replica has a failed disk or has lost part of its log. An unfit leader proposes
+// an ISR without itself, so that the controller elects another ISR or ELR member.
+func (r *Replica) Unfit(yes bool) { r.unfit = yes }
+
+// ProposeLeavingISR returns the proposal with which a follower that lost records leaves the ISR and ELR, and whether
+// to send it. The controller also bumps the leader epoch, so the leader discards this follower's progress. reported
+// indicates that the leader may have recorded such progress.
+func (r *Replica) Resign(reported bool) (event.ISRProposal, bool) {
+	p := event.ISRProposal{TP: r.assignment.TP, LeaderEpoch: r.assignment.LeaderEpoch, PartitionEpoch: r.assignment.PartitionEpoch}
+	for _, n := range r.assignment.ISR {
+		if n != r.cfg.Self {
+			p.ISR = append(p.ISR, event.ISRMember{Node: n, BrokerEpoch: -1})
+		}
+	}
+	return p, r.role == Follower && r.assignment.Leader >= 0 && len(p.ISR) > 0 && (reported || r.inISROrELR())
+}
+
+// IsNonElectableFollower reports whether this replica follows a leader and is in neither the ISR nor the ELR, so that
+// no guarantee depends on its log.
+func (r *Replica) Spare() bool {
+	return r.role == Follower && r.assignment.Leader >= 0 && !r.inISROrELR()
+}
+
+func (r *Replica) inISROrELR() bool {
+	return slices.Contains(r.assignment.ISR, r.cfg.Self) || slices.Contains(r.assignment.ELR, r.cfg.Self)
+}
+
+// PendingProposal returns a copy of the proposal in flight, if any. Resending it is safe.
+func (r *Replica) Proposal() (event.ISRProposal, bool) {
+	if !r.pendingISR.inFlight {
+		return event.ISRProposal{}, false
+	}
+	p := r.pendingISR.p
+	p.ISR = slices.Clone(p.ISR)
+	return p, true
+}
+
+// OnProposalResponse handles the controller's response. It does not resolve the proposal: both acceptance and
+// rejection are committed as a new partition epoch, and the maximal ISR applies until that arrives. Acting on a
+// rejection earlier would be unsafe, because a duplicate of the proposal could still be accepted.
+//
+// A rejected follower is not proposed again for Config.Lag. A leader whose own removal was accepted steps down
+// immediately, because its failing disk may keep it from receiving the metadata update.
+func (r *Replica) OnProposalResponse(now event.Time, resp ProposalResponse) {
+	if mutant.Enabled(mutant.ReplicaResponseSettles) {
+		if r.pendingISR.inFlight && resp.Code == event.CodeNone &&
+			resp.LeaderEpoch == r.assignment.LeaderEpoch && resp.PartitionEpoch == r.assignment.PartitionEpoch {
+			a := r.assignment
+			a.ISR = slices.DeleteFunc(r.sortedReplicas(), func(n event.NodeID) bool { return !r.pendingISR.has(n) })
+			a.PartitionEpoch++
+			r.updateAssignment(now, a)
+		}
+	}
+	if r.role != Leader || !r.pendingISR.inFlight || resp.LeaderEpoch != r.pendingISR.p.LeaderEpoch || resp.PartitionEpoch != r.pendingISR.p.PartitionEpoch {
+		return
+	}
+	if resp.Code == event.CodeNone && !r.pendingISR.has(r.cfg.Self) {
+		r.transitionTo(now, Offline, "handed over leadership")
+		r.assignment.Leader = event.NoNode // the next assignment names the new leader
+		return
+	}
+	if resp.Code != event.CodeIneligibleReplica {
+		return
+	}
+	for _, m := range r.pendingISR.p.ISR {
+		if p := r.peer(m.Node); p != nil && !slices.Contains(r.assignment.ISR, m.Node) {
+			p.rejected, p.rejectedAt = true, now
+		}
+	}
+	if mutant.Enabled(mutant.ReplicaRefusalSettles) {
+		r.pendingISR.reset()
+		r.advanceHW()
+	}
+}
+
+// updateAssignment applies a newer assignment within the same leader epoch. It resolves any pending proposal, since
+// the controller rejects proposals with an older partition epoch. The ISR may have shrunk, so the high watermark is
+// recomputed.
+func (r *Replica) updateAssignment(now event.Time, a event.Assignment) {
+	r.assignment = cloneAssignment(a)
+	if r.role != Leader {
+		return
+	}
+	r.pendingISR.reset()
+	r.reconcilePeers()
+	r.advanceHW()
+	r.checkInvariants()
+}
+
+// NextDeadline returns the time at which an ISR member next falls out of sync, when ProposeISRChange should be
+// called.
+func (r *Replica) NextDeadline() event.Time {
+	at := event.Never
+	if r.role != Leader || r.pendingISR.inFlight {
+		return at
+	}
+	for i := range r.peers {
+		if p := &r.peers[i]; slices.Contains(r.assignment.ISR, p.node) {
+			at = min(at, r.shrinkISRDeadline(p))
+		}
+	}
+	return at
+}
+
+// shrinkISRDeadline returns when p falls out of sync unless it makes progress, or Never if it is caught up.
+func (r *Replica) shrinkISRDeadline(p *peer) event.Time {
+	if !p.matched {
+		return r.since + r.cfg.Lag
+	}
+	return r.lagDeadline(p.flushed)
+}
+
+// lagDeadline returns when a replica at this flushed offset has lagged for Config.Lag, or Never if it is caught up.
+func (r *Replica) lagDeadline(flushed int64) event.Time {
+	behind := r.lag.behindSince(flushed)
+	if behind == event.Never {
+		return event.Never
+	}
+	return behind + r.cfg.Lag
+}
+
+// canExpandISR reports whether p may join the ISR. It must have flushed up to both the high watermark and the start
+// of the leader's epoch, have reached the leader's log start offset, and lag by less than half of Config.Lag. After a
+// rejection it waits for Config.Lag.
+func (r *Replica) canExpandISR(now event.Time, p *peer) bool {
+	minOffset := max(r.hw, r.epochStart)
+	if mutant.Enabled(mutant.ReplicaJoinsEarly) {
+		minOffset = r.hw
+	}
+	if !p.matched || p.flushed < minOffset || p.logStart < r.log.Start() {
+		return false // as leader, it could lack committed records or expose deleted ones
+	}
+	if p.rejected && now-p.rejectedAt < r.cfg.Lag {
+		return false
+	}
+	behind := r.lag.behindSince(p.flushed)
+	if mutant.Enabled(mutant.VariantJoinsLate) {
+		return behind == event.Never
+	}
+	return behind == event.Never || now-behind < r.cfg.Lag/2
+}
+
+// sortedReplicas returns the replicas ordered by node ID.
+func (r *Replica) sortedReplicas() []event.NodeID {
+	nodes := slices.Clone(r.assignment.Replicas)
+	slices.Sort(nodes)
+	return nodes
+}
