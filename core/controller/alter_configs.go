@@ -37,7 +37,8 @@ func (c *Controller) AlterConfigs(im *metadata.Image, req *event.AlterConfigs) (
 		case countResource(req.Resources, r) > 1:
 			rej = reject(event.CodeInvalidRequest, "Each resource must appear at most once.")
 		case rej == nil && encodedSize(changes) > bytes:
-			rej = reject(event.CodePolicyViolation, "The changes of this request are too many for one: ask for fewer at a time.")
+			rej = reject(event.CodePolicyViolation,
+				"The changes of this request are too many for one: ask for fewer at a time.")
 		}
 		if rej != nil {
 			out.Code, out.Reason = rej.code, rej.reason
@@ -91,7 +92,9 @@ type configChange struct {
 }
 
 // alterResource validates all operations on one resource and returns records for those that change a value.
-func (c *Controller) alterResource(im *metadata.Image, r *event.ConfigAlteration, replace bool) ([]metadata.Record, *rejection) {
+func (c *Controller) alterResource(
+	im *metadata.Image, r *event.ConfigAlteration, replace bool,
+) ([]metadata.Record, *rejection) {
 	if rej := checkResource(im, r); rej != nil {
 		return nil, rej
 	}
@@ -124,7 +127,8 @@ func checkResource(im *metadata.Image, r *event.ConfigAlteration) *rejection {
 	switch r.Type {
 	case event.ResourceTopic:
 		if r.Name == "" {
-			return reject(event.CodeInvalidRequest, "Default topic resources are not allowed: defaults belong to brokers.")
+			return reject(event.CodeInvalidRequest,
+				"Default topic resources are not allowed: defaults belong to brokers.")
 		}
 		if reason := metadata.BadTopicName(r.Name); reason != "" {
 			return reject(event.CodeInvalidTopic, "Topic %q is illegal: %s.", r.Name, reason)
@@ -138,11 +142,13 @@ func checkResource(im *metadata.Image, r *event.ConfigAlteration) *rejection {
 		}
 		id, err := strconv.ParseInt(r.Name, 10, 32)
 		if err != nil || strconv.FormatInt(id, 10) != r.Name || im.Broker(event.NodeID(id)) == nil {
-			return reject(event.CodeInvalidRequest, "No broker %q is registered: brokers are named by number, all of them by \"\".",
+			return reject(event.CodeInvalidRequest,
+				"No broker %q is registered: brokers are named by number, all of them by \"\".",
 				r.Name)
 		}
 	case event.ResourceBrokerLogger:
-		return reject(event.CodeInvalidRequest, "Levels of loggers (BROKER_LOGGER) cannot be changed: this broker has one level.")
+		return reject(event.CodeInvalidRequest,
+			"Levels of loggers (BROKER_LOGGER) cannot be changed: this broker has one level.")
 	default:
 		return reject(event.CodeInvalidRequest, "Resources of type %d have no configurations here.", r.Type)
 	}
@@ -164,12 +170,13 @@ func (a *configChange) apply(op event.ConfigOp) *rejection {
 			return rej
 		}
 		if len(op.Value) > metadata.MaxValue { // editList is quadratic
-			return reject(event.CodeInvalidConfig, "Invalid value for configuration %s: it is longer than %d bytes.", op.Key,
-				metadata.MaxValue)
+			return reject(event.CodeInvalidConfig, "Invalid value for configuration %s: it is longer than %d bytes.",
+				op.Key, metadata.MaxValue)
 		}
 		now, ok := a.settings.List(a.kind, op.Key, a.set)
 		if !ok {
-			return reject(event.CodeInvalidConfig, "Cannot append to or subtract from configuration %s: it is no list.", op.Key)
+			return reject(event.CodeInvalidConfig, "Cannot append to or subtract from configuration %s: it is no list.",
+				op.Key)
 		}
 		value = editList(now, op.Value, op.Op == event.ConfigAppend)
 	default:
@@ -182,7 +189,7 @@ func (a *configChange) apply(op event.ConfigOp) *rejection {
 	if code, reason := check(event.ConfigEntry{Key: op.Key, Value: value}, a.settings); code != event.CodeNone {
 		return &rejection{code, reason}
 	}
-	if is, found := a.find(op.Key); !found || is != value {
+	if current, found := a.find(op.Key); !found || current != value {
 		a.addRecord(op.Key, value, false)
 	}
 	return nil
@@ -220,7 +227,9 @@ func (a *configChange) find(key string) (value string, found bool) {
 }
 
 func (a *configChange) addRecord(key, value string, null bool) {
-	a.records = append(a.records, &metadata.ConfigRecord{Type: a.kind, Name: a.name, Key: key, Value: value, Null: null})
+	a.records = append(a.records, &metadata.ConfigRecord{
+		Type: a.kind, Name: a.name, Key: key, Value: value, Null: null,
+	})
 }
 
 // editList adds elements to a comma-separated list, skipping duplicates, or removes them.

@@ -48,48 +48,78 @@ func TestAlterConfigs_Responses(t *testing.T) {
 		reason string
 		want   string // the resource's overrides afterwards
 	}{
-		"set":                    {topic(set("max.message.bytes", "777")), 0, "", "max.message.bytes=777 retention.ms=5 segment.bytes=8192"},
+		"set": {topic(set("max.message.bytes", "777")), 0, "",
+			"max.message.bytes=777 retention.ms=5 segment.bytes=8192"},
 		"overwrite":              {topic(set("retention.ms", "6")), 0, "", "retention.ms=6 segment.bytes=8192"},
 		"same value":             {topic(set("retention.ms", "5")), 0, "", "retention.ms=5 segment.bytes=8192"},
 		"delete":                 {topic(unset("retention.ms")), 0, "", "segment.bytes=8192"},
 		"delete what is not set": {topic(unset("flush.ms")), 0, "", "retention.ms=5 segment.bytes=8192"},
 		"nothing":                {topic(), 0, "", "retention.ms=5 segment.bytes=8192"},
-		"all brokers":            {broker("", set("min.insync.replicas", "2")), 0, "", "message.max.bytes=5000 min.insync.replicas=2"},
-		"one broker":             {broker("1", set("log.segment.bytes", "4096")), 0, "", "log.segment.bytes=4096"},
-		"unset for all":          {broker("", unset("message.max.bytes")), 0, "", ""},
-		"unknown":                {topic(set("retention.m", "1")), event.CodeInvalidConfig, "did you mean retention.ms?", ""},
-		"delete of unknown":      {topic(unset("retention.m")), event.CodeInvalidConfig, "did you mean retention.ms?", ""},
-		"value":                  {topic(set("retention.ms", "long")), event.CodeInvalidConfig, "whole number", ""},
-		"second value":           {topic(set("flush.ms", "1"), set("retention.ms", "-7")), event.CodeInvalidConfig, "at least -1", ""},
-		"unsupported value":      {topic(set("cleanup.policy", "compact")), event.CodeInvalidConfig, "not supported yet", ""},
-		"above the batch limit":  {topic(set("max.message.bytes", "2000000")), event.CodeInvalidConfig, "write at once", ""},
-		"null":                   {topic(event.ConfigOp{Key: "retention.ms", Null: true}), event.CodeInvalidRequest, "Null value not supported for: retention.ms", ""},
-		"append of null":         {topic(event.ConfigOp{Op: 2, Key: "cleanup.policy", Null: true}), event.CodeInvalidRequest, "Null value", ""},
-		"twice":                  {topic(set("flush.ms", "1"), unset("flush.ms")), event.CodeInvalidRequest, "flush.ms is given twice", ""},
-		"unknown operation":      {topic(event.ConfigOp{Op: 4, Key: "flush.ms"}), event.CodeInvalidRequest, "Unknown operation 4", ""},
-		"append to a number":     {topic(event.ConfigOp{Op: 2, Key: "retention.ms", Value: "1"}), event.CodeInvalidConfig, "it is no list", ""},
-		"append to unknown":      {topic(event.ConfigOp{Op: 2, Key: "x.y.z", Value: "1"}), event.CodeInvalidConfig, "Unknown topic config name", ""},
-		"append oversized value": {topic(event.ConfigOp{Op: 2, Key: "cleanup.policy", Value: strings.Repeat("delete,", 200)}),
+		"all brokers": {broker("", set("min.insync.replicas", "2")), 0, "",
+			"message.max.bytes=5000 min.insync.replicas=2"},
+		"one broker":    {broker("1", set("log.segment.bytes", "4096")), 0, "", "log.segment.bytes=4096"},
+		"unset for all": {broker("", unset("message.max.bytes")), 0, "", ""},
+		"unknown": {topic(set("retention.m", "1")), event.CodeInvalidConfig,
+			"did you mean retention.ms?", ""},
+		"delete of unknown": {topic(unset("retention.m")), event.CodeInvalidConfig, "did you mean retention.ms?",
+			""},
+		"value": {topic(set("retention.ms", "long")), event.CodeInvalidConfig, "whole number", ""},
+		"second value": {topic(set("flush.ms", "1"), set("retention.ms", "-7")), event.CodeInvalidConfig,
+			"at least -1", ""},
+		"unsupported value": {topic(set("cleanup.policy", "compact")), event.CodeInvalidConfig,
+			"not supported yet", ""},
+		"above the batch limit": {topic(set("max.message.bytes", "2000000")), event.CodeInvalidConfig, "write at once",
+			""},
+		"null": {topic(event.ConfigOp{Key: "retention.ms", Null: true}), event.CodeInvalidRequest,
+			"Null value not supported for: retention.ms", ""},
+		"append of null": {topic(event.ConfigOp{Op: 2, Key: "cleanup.policy", Null: true}),
+			event.CodeInvalidRequest, "Null value", ""},
+		"twice": {topic(set("flush.ms", "1"), unset("flush.ms")), event.CodeInvalidRequest,
+			"flush.ms is given twice", ""},
+		"unknown operation": {topic(event.ConfigOp{Op: 4, Key: "flush.ms"}), event.CodeInvalidRequest,
+			"Unknown operation 4", ""},
+		"append to a number": {topic(event.ConfigOp{Op: 2, Key: "retention.ms", Value: "1"}),
+			event.CodeInvalidConfig, "it is no list", ""},
+		"append to unknown": {topic(event.ConfigOp{Op: 2, Key: "x.y.z", Value: "1"}), event.CodeInvalidConfig,
+			"Unknown topic config name", ""},
+		"append oversized value": {topic(event.ConfigOp{
+			Op: 2, Key: "cleanup.policy", Value: strings.Repeat("delete,", 200),
+		}),
 			event.CodeInvalidConfig, "longer than 1024 bytes", ""},
-		"append duplicate":     {topic(event.ConfigOp{Op: 2, Key: "cleanup.policy", Value: "delete"}), 0, "", "cleanup.policy=delete retention.ms=5 segment.bytes=8192"},
-		"append unsupported":   {topic(event.ConfigOp{Op: 2, Key: "cleanup.policy", Value: "compact"}), event.CodeInvalidConfig, "cleanup.policy=delete,compact is not supported", ""},
-		"subtract absent":      {topic(event.ConfigOp{Op: 3, Key: "cleanup.policy", Value: "compact"}), 0, "", "cleanup.policy=delete retention.ms=5 segment.bytes=8192"},
-		"subtract all":         {topic(event.ConfigOp{Op: 3, Key: "cleanup.policy", Value: "delete"}), event.CodeInvalidConfig, "cleanup.policy= is not supported", ""},
-		"set static":           {broker("1", set("num.partitions", "3")), event.CodeInvalidRequest, "read at start", ""},
-		"delete static":        {broker("", unset("listeners")), event.CodeInvalidRequest, "read at start", ""},
-		"append to static":     {broker("", event.ConfigOp{Op: 2, Key: "process.roles", Value: "broker"}), event.CodeInvalidRequest, "read at start", ""},
-		"unknown broker key":   {broker("", set("log.segment.byte", "1")), event.CodeInvalidRequest, "did you mean log.segment.bytes?", ""},
-		"invalid broker value": {broker("", set("log.segment.bytes", "1")), event.CodeInvalidRequest, "at least 4096", ""},
-		"broker batch limit":   {broker("1", set("message.max.bytes", "2000000")), event.CodeInvalidRequest, "write at once", ""},
-		"no such broker":       {broker("7", set("log.segment.bytes", "4096")), event.CodeInvalidRequest, `No broker "7"`, ""},
-		"non-canonical ID":     {broker("01", set("log.segment.bytes", "4096")), event.CodeInvalidRequest, `No broker "01"`, ""},
-		"non-numeric ID":       {broker("one"), event.CodeInvalidRequest, `No broker "one"`, ""},
-		"no topic":             {event.ConfigAlteration{Type: event.ResourceTopic}, event.CodeInvalidRequest, "Default topic", ""},
-		"absent topic":         {event.ConfigAlteration{Type: event.ResourceTopic, Name: "absent"}, event.CodeUnknownTopicOrPartition, "does not exist", ""},
-		"illegal topic":        {event.ConfigAlteration{Type: event.ResourceTopic, Name: "a b"}, event.CodeInvalidTopic, "illegal", ""},
-		"loggers":              {event.ConfigAlteration{Type: event.ResourceBrokerLogger, Name: "1"}, event.CodeInvalidRequest, "BROKER_LOGGER", ""},
-		"groups":               {event.ConfigAlteration{Type: 32, Name: "g"}, event.CodeInvalidRequest, "type 32", ""},
-		"no type":              {event.ConfigAlteration{Name: "g"}, event.CodeInvalidRequest, "type 0", ""},
+		"append duplicate": {topic(event.ConfigOp{Op: 2, Key: "cleanup.policy", Value: "delete"}), 0, "",
+			"cleanup.policy=delete retention.ms=5 segment.bytes=8192"},
+		"append unsupported": {topic(event.ConfigOp{Op: 2, Key: "cleanup.policy", Value: "compact"}),
+			event.CodeInvalidConfig, "cleanup.policy=delete,compact is not supported", ""},
+		"subtract absent": {topic(event.ConfigOp{Op: 3, Key: "cleanup.policy", Value: "compact"}), 0, "",
+			"cleanup.policy=delete retention.ms=5 segment.bytes=8192"},
+		"subtract all": {topic(event.ConfigOp{Op: 3, Key: "cleanup.policy", Value: "delete"}),
+			event.CodeInvalidConfig, "cleanup.policy= is not supported", ""},
+		"set static": {broker("1", set("num.partitions", "3")), event.CodeInvalidRequest, "read at start",
+			""},
+		"delete static": {broker("", unset("listeners")), event.CodeInvalidRequest, "read at start", ""},
+		"append to static": {broker("", event.ConfigOp{Op: 2, Key: "process.roles", Value: "broker"}),
+			event.CodeInvalidRequest, "read at start", ""},
+		"unknown broker key": {broker("", set("log.segment.byte", "1")), event.CodeInvalidRequest,
+			"did you mean log.segment.bytes?", ""},
+		"invalid broker value": {broker("", set("log.segment.bytes", "1")), event.CodeInvalidRequest, "at least 4096",
+			""},
+		"broker batch limit": {broker("1", set("message.max.bytes", "2000000")), event.CodeInvalidRequest,
+			"write at once", ""},
+		"no such broker": {broker("7", set("log.segment.bytes", "4096")), event.CodeInvalidRequest,
+			`No broker "7"`, ""},
+		"non-canonical ID": {broker("01", set("log.segment.bytes", "4096")), event.CodeInvalidRequest,
+			`No broker "01"`, ""},
+		"non-numeric ID": {broker("one"), event.CodeInvalidRequest, `No broker "one"`, ""},
+		"no topic": {event.ConfigAlteration{Type: event.ResourceTopic}, event.CodeInvalidRequest,
+			"Default topic", ""},
+		"absent topic": {event.ConfigAlteration{Type: event.ResourceTopic, Name: "absent"},
+			event.CodeUnknownTopicOrPartition, "does not exist", ""},
+		"illegal topic": {event.ConfigAlteration{Type: event.ResourceTopic, Name: "a b"}, event.CodeInvalidTopic,
+			"illegal", ""},
+		"loggers": {event.ConfigAlteration{Type: event.ResourceBrokerLogger, Name: "1"},
+			event.CodeInvalidRequest, "BROKER_LOGGER", ""},
+		"groups":  {event.ConfigAlteration{Type: 32, Name: "g"}, event.CodeInvalidRequest, "type 32", ""},
+		"no type": {event.ConfigAlteration{Name: "g"}, event.CodeInvalidRequest, "type 0", ""},
 	} {
 		for _, validateOnly := range []bool{false, true} {
 			im := configured(t)
@@ -97,7 +127,8 @@ func TestAlterConfigs_Responses(t *testing.T) {
 				Resources: []event.ConfigAlteration{c.r}, ValidateOnly: validateOnly,
 			})
 			r := reply.Resources[0]
-			if r.Code != c.code || !strings.Contains(r.Reason, c.reason) || (r.Reason == "") != (c.code == event.CodeNone) ||
+			if r.Code != c.code || !strings.Contains(r.Reason, c.reason) ||
+				(r.Reason == "") != (c.code == event.CodeNone) ||
 				r.Name != c.r.Name || r.Type != c.r.Type {
 				t.Errorf("%s: %+v", name, r)
 			}
@@ -128,10 +159,11 @@ func TestAlterConfigs_ReplacesEverything(t *testing.T) {
 		ops  []event.ConfigOp
 		want string
 	}{
-		"one of two":   {[]event.ConfigOp{set("segment.bytes", "8192")}, "segment.bytes=8192"},
-		"another":      {[]event.ConfigOp{set("flush.ms", "9")}, "flush.ms=9"},
-		"nothing":      {nil, ""},
-		"the same two": {[]event.ConfigOp{set("segment.bytes", "8192"), set("retention.ms", "5")}, "retention.ms=5 segment.bytes=8192"},
+		"one of two": {[]event.ConfigOp{set("segment.bytes", "8192")}, "segment.bytes=8192"},
+		"another":    {[]event.ConfigOp{set("flush.ms", "9")}, "flush.ms=9"},
+		"nothing":    {nil, ""},
+		"the same two": {[]event.ConfigOp{set("segment.bytes", "8192"), set("retention.ms", "5")},
+			"retention.ms=5 segment.bytes=8192"},
 	} {
 		im := configured(t)
 		records, reply := controller().AlterConfigs(im, &event.AlterConfigs{
@@ -161,7 +193,8 @@ func TestAlterConfigs_ReplacesEverything(t *testing.T) {
 func TestAlterConfigs_ManyInOneRequest(t *testing.T) {
 	im := configured(t)
 	records, reply := controller().AlterConfigs(im, &event.AlterConfigs{Resources: []event.ConfigAlteration{
-		topic(set("flush.ms", "1")), broker("9"), broker("", set("log.flush.interval.ms", "2")), topic(set("flush.ms", "3")),
+		topic(set("flush.ms", "1")), broker("9"), broker("", set("log.flush.interval.ms", "2")),
+		topic(set("flush.ms", "3")),
 	}})
 	want := []event.Code{event.CodeInvalidRequest, event.CodeInvalidRequest, event.CodeNone, event.CodeInvalidRequest}
 	for i, r := range reply.Resources {
@@ -187,8 +220,9 @@ func TestAlterConfigs_IsAtomic(t *testing.T) {
 		var ops []event.ConfigOp
 		for range rapid.IntRange(0, 5).Draw(t, "ops") {
 			ops = append(ops, event.ConfigOp{
-				Op:    rapid.Int8Range(-1, 4).Draw(t, "op"),
-				Key:   rapid.SampledFrom([]string{"retention.ms", "segment.bytes", "cleanup.policy", "flush.ms", "nonsense"}).Draw(t, "key"),
+				Op: rapid.Int8Range(-1, 4).Draw(t, "op"),
+				Key: rapid.SampledFrom([]string{"retention.ms", "segment.bytes", "cleanup.policy", "flush.ms",
+					"nonsense"}).Draw(t, "key"),
 				Value: rapid.SampledFrom([]string{"", "delete", "5000", "x"}).Draw(t, "value"),
 				Null:  rapid.Bool().Draw(t, "null"),
 			})
@@ -205,7 +239,8 @@ func TestAlterConfigs_IsAtomic(t *testing.T) {
 		if n := encodedSize(records); n > c.cfg.MaxBytes {
 			t.Fatalf("got %d bytes of records, want at most %d", n, c.cfg.MaxBytes)
 		}
-		before, after := im.Configs(event.ResourceTopic, "taken.1"), Draft(im, records).Configs(event.ResourceTopic, "taken.1")
+		before, after := im.Configs(event.ResourceTopic, "taken.1"),
+			Draft(im, records).Configs(event.ResourceTopic, "taken.1")
 		if reply.Resources[0].Code != event.CodeNone {
 			if !slices.Equal(before, after) {
 				t.Fatalf("a rejected request changed %v to %v", before, after)
@@ -219,7 +254,8 @@ func TestAlterConfigs_IsAtomic(t *testing.T) {
 		}
 		for _, op := range ops {
 			at := slices.IndexFunc(after, func(e event.ConfigEntry) bool { return e.Key == op.Key })
-			if op.Op == event.ConfigSet && (at < 0 || after[at].Value != op.Value) || op.Op == event.ConfigDelete && at >= 0 {
+			if op.Op == event.ConfigSet && (at < 0 || after[at].Value != op.Value) ||
+				op.Op == event.ConfigDelete && at >= 0 {
 				t.Fatalf("%+v was accepted, but the overrides are %v", op, after)
 			}
 		}

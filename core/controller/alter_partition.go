@@ -11,7 +11,9 @@ import (
 // AlterPartition validates and applies ISR shrink and expand requests (KIP-497, KIP-841, KIP-903), with the error
 // codes of Kafka's controller. Changes that do not fit in the batch get event.CodeRequestTimedOut, and the leader
 // retries.
-func (c *Controller) AlterPartition(im *metadata.Image, req *event.AlterPartition) ([]metadata.Record, *event.AlterPartitionReply) {
+func (c *Controller) AlterPartition(
+	im *metadata.Image, req *event.AlterPartition,
+) ([]metadata.Record, *event.AlterPartitionReply) {
 	if b := im.Broker(req.Broker); b == nil || b.Epoch != req.Epoch {
 		return nil, &event.AlterPartitionReply{Code: event.CodeStaleBrokerEpoch}
 	}
@@ -23,23 +25,23 @@ func (c *Controller) AlterPartition(im *metadata.Image, req *event.AlterPartitio
 			reply.Codes[i] = event.CodeInvalidRequest // duplicate partition; entries must be independent
 			continue
 		}
-		var created metadata.Record
+		var change metadata.Record
 		switch reply.Codes[i] = validateProposal(im, req, q); reply.Codes[i] {
 		case event.CodeNone:
-			created = acceptProposal(im, minISR, req.Broker, q)
+			change = acceptProposal(im, minISR, req.Broker, q)
 		case event.CodeIneligibleReplica:
 			if mutant.Enabled(mutant.ReplicaRefusalSettles) {
 				continue
 			}
-			created = bumpPartitionEpoch(im, q)
+			change = bumpPartitionEpoch(im, q)
 		default:
 			continue
 		}
-		if budget -= encodedSize([]metadata.Record{created}); budget < 0 {
+		if budget -= encodedSize([]metadata.Record{change}); budget < 0 {
 			reply.Codes[i] = event.CodeRequestTimedOut
 			continue
 		}
-		records = append(records, created)
+		records = append(records, change)
 	}
 	return records, reply
 }
@@ -65,7 +67,8 @@ func validateProposal(im *metadata.Image, req *event.AlterPartition, q *event.IS
 		return event.CodeUnknownTopicOrPartition
 	case q.LeaderEpoch > p.LeaderEpoch || q.PartitionEpoch > p.PartitionEpoch:
 		return event.CodeNotController
-	case q.LeaderEpoch < p.LeaderEpoch || !isFollowerLeavingISR(p, req.Broker, q) && (p.Leader != req.Broker || p.LeaderBrokerEpoch != req.Epoch):
+	case q.LeaderEpoch < p.LeaderEpoch ||
+		!isFollowerLeavingISR(p, req.Broker, q) && (p.Leader != req.Broker || p.LeaderBrokerEpoch != req.Epoch):
 		return event.CodeFencedLeaderEpoch
 	}
 	stale := q.PartitionEpoch < p.PartitionEpoch
@@ -88,7 +91,8 @@ func isFollowerLeavingISR(p *metadata.Partition, n event.NodeID, q *event.ISRPro
 func validateISR(im *metadata.Image, p *metadata.Partition, isr []event.ISRMember) event.Code {
 	leads := false
 	for i, m := range isr {
-		if !slices.Contains(p.Replicas, m.Node) || slices.ContainsFunc(isr[:i], func(o event.ISRMember) bool { return o.Node == m.Node }) {
+		duplicate := slices.ContainsFunc(isr[:i], func(o event.ISRMember) bool { return o.Node == m.Node })
+		if duplicate || !slices.Contains(p.Replicas, m.Node) {
 			return event.CodeInvalidRequest
 		}
 		leads = leads || m.Node == p.Leader
@@ -99,7 +103,8 @@ func validateISR(im *metadata.Image, p *metadata.Partition, isr []event.ISRMembe
 		}
 		return event.CodeNone
 	}
-	if len(isr) == 0 || !leads && slices.ContainsFunc(isr, func(m event.ISRMember) bool { return !slices.Contains(p.ISR, m.Node) }) {
+	expands := slices.ContainsFunc(isr, func(m event.ISRMember) bool { return !slices.Contains(p.ISR, m.Node) })
+	if len(isr) == 0 || !leads && expands {
 		return event.CodeInvalidRequest // a leader that steps down cannot also add members
 	}
 	for _, m := range isr {
@@ -122,14 +127,17 @@ func validateISR(im *metadata.Image, p *metadata.Partition, isr []event.ISRMembe
 func bumpPartitionEpoch(im *metadata.Image, q *event.ISRProposal) metadata.Record {
 	_, p := im.Partition(q.TP)
 	return &metadata.PartitionChangeRecord{
-		Partition: q.TP.Partition, Topic: q.TP.Topic, Leader: metadata.LeaderUnchanged, Recovering: metadata.RecoveringUnchanged, ISR: p.ISR,
+		Partition: q.TP.Partition, Topic: q.TP.Topic, Leader: metadata.LeaderUnchanged,
+		Recovering: metadata.RecoveringUnchanged, ISR: p.ISR,
 	}
 }
 
 // acceptProposal returns the record for a valid proposal. A proposer that omits itself may have lost records, so it
 // also leaves the ELR. If it is the leader, another replica is elected; otherwise the leader epoch is bumped to reset
 // its progress. A record is produced even for an unchanged ISR, because the leader waits for a new partition epoch.
-func acceptProposal(im *metadata.Image, minISR metadata.MinISR, proposer event.NodeID, q *event.ISRProposal) metadata.Record {
+func acceptProposal(
+	im *metadata.Image, minISR metadata.MinISR, proposer event.NodeID, q *event.ISRProposal,
+) metadata.Record {
 	t, p := im.Partition(q.TP)
 	s := newPartitionChange(minISR, t, p)
 	isr := make([]event.NodeID, len(q.ISR))

@@ -17,7 +17,9 @@ func TestAlterPartition_Responses(t *testing.T) {
 		t.Fatal(formatLeadership(im))
 	}
 	in := func(n event.NodeID) event.ISRMember { return event.ISRMember{Node: n, BrokerEpoch: im.Broker(n).Epoch} }
-	request := func(change func(*event.AlterPartition, *event.ISRProposal), isr ...event.ISRMember) *event.AlterPartition {
+	request := func(
+		change func(*event.AlterPartition, *event.ISRProposal), isr ...event.ISRMember,
+	) *event.AlterPartition {
 		req := &event.AlterPartition{Broker: 1, Epoch: im.Broker(1).Epoch, Partitions: []event.ISRProposal{
 			{TP: tp, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, ISR: isr},
 		}}
@@ -35,24 +37,33 @@ func TestAlterPartition_Responses(t *testing.T) {
 		code event.Code
 		want string
 	}{
-		"expand":                {request(nil, in(1), in(3)), event.CodeNone, "1 [1 3] []"},
-		"unchanged":             {request(nil, in(1)), event.CodeNone, "1 [1] [2]"},
-		"member without epoch":  {request(nil, event.ISRMember{Node: 1, BrokerEpoch: -1}), event.CodeNone, "1 [1] [2]"},
-		"no such topic":         {request(func(_ all, q one) { q.TP.Topic = event.UUID{9} }, in(1)), event.CodeUnknownTopicID, ""},
-		"no such partition":     {request(func(_ all, q one) { q.TP.Partition = 1 }, in(1)), event.CodeUnknownTopicOrPartition, ""},
-		"newer leader epoch":    {request(func(_ all, q one) { q.LeaderEpoch++ }, in(1)), event.CodeNotController, ""},
-		"newer partition epoch": {request(func(_ all, q one) { q.PartitionEpoch++ }, in(1)), event.CodeNotController, ""},
-		"stale leader epoch":    {request(func(_ all, q one) { q.LeaderEpoch-- }, in(1)), event.CodeFencedLeaderEpoch, ""},
-		"stale partition epoch": {request(func(_ all, q one) { q.PartitionEpoch-- }, in(1)), event.CodeInvalidUpdateVersion, ""},
-		"not the leader":        {request(func(r all, _ one) { r.Broker, r.Epoch = 3, im.Broker(3).Epoch }, in(3)), event.CodeFencedLeaderEpoch, ""},
-		"empty ISR":             {request(nil), event.CodeIneligibleReplica, ""}, // the ELR member is fenced
-		"without the leader":    {request(nil, in(3)), event.CodeInvalidRequest, ""},
-		"not a replica":         {request(nil, in(1), in(4)), event.CodeInvalidRequest, ""},
-		"duplicate member":      {request(nil, in(1), in(3), in(3)), event.CodeInvalidRequest, ""},
-		"fenced member":         {request(nil, in(1), in(2)), event.CodeIneligibleReplica, ""},
-		"stale broker epoch":    {request(nil, in(1), event.ISRMember{Node: 3, BrokerEpoch: in(3).BrokerEpoch - 1}), event.CodeIneligibleReplica, ""},
-		"joiner without epoch":  {request(nil, in(1), event.ISRMember{Node: 3, BrokerEpoch: -1}), event.CodeIneligibleReplica, ""},
-		"duplicate partition":   {request(func(r all, q one) { r.Partitions = append(r.Partitions, *q) }, in(1)), event.CodeInvalidRequest, ""},
+		"expand":               {request(nil, in(1), in(3)), event.CodeNone, "1 [1 3] []"},
+		"unchanged":            {request(nil, in(1)), event.CodeNone, "1 [1] [2]"},
+		"member without epoch": {request(nil, event.ISRMember{Node: 1, BrokerEpoch: -1}), event.CodeNone, "1 [1] [2]"},
+		"no such topic": {request(func(_ all, q one) { q.TP.Topic = event.UUID{9} }, in(1)),
+			event.CodeUnknownTopicID, ""},
+		"no such partition": {request(func(_ all, q one) { q.TP.Partition = 1 }, in(1)),
+			event.CodeUnknownTopicOrPartition, ""},
+		"newer leader epoch": {request(func(_ all, q one) { q.LeaderEpoch++ }, in(1)), event.CodeNotController, ""},
+		"newer partition epoch": {request(func(_ all, q one) { q.PartitionEpoch++ }, in(1)), event.CodeNotController,
+			""},
+		"stale leader epoch": {request(func(_ all, q one) { q.LeaderEpoch-- }, in(1)), event.CodeFencedLeaderEpoch,
+			""},
+		"stale partition epoch": {request(func(_ all, q one) { q.PartitionEpoch-- }, in(1)),
+			event.CodeInvalidUpdateVersion, ""},
+		"not the leader": {request(func(r all, _ one) { r.Broker, r.Epoch = 3, im.Broker(3).Epoch }, in(3)),
+			event.CodeFencedLeaderEpoch, ""},
+		"empty ISR":          {request(nil), event.CodeIneligibleReplica, ""}, // the ELR member is fenced
+		"without the leader": {request(nil, in(3)), event.CodeInvalidRequest, ""},
+		"not a replica":      {request(nil, in(1), in(4)), event.CodeInvalidRequest, ""},
+		"duplicate member":   {request(nil, in(1), in(3), in(3)), event.CodeInvalidRequest, ""},
+		"fenced member":      {request(nil, in(1), in(2)), event.CodeIneligibleReplica, ""},
+		"stale broker epoch": {request(nil, in(1), event.ISRMember{Node: 3, BrokerEpoch: in(3).BrokerEpoch - 1}),
+			event.CodeIneligibleReplica, ""},
+		"joiner without epoch": {request(nil, in(1), event.ISRMember{Node: 3, BrokerEpoch: -1}),
+			event.CodeIneligibleReplica, ""},
+		"duplicate partition": {request(func(r all, q one) { r.Partitions = append(r.Partitions, *q) }, in(1)),
+			event.CodeInvalidRequest, ""},
 	} {
 		records, reply := controller().AlterPartition(im, c.req)
 		if reply.Code != event.CodeNone || reply.Codes[0] != c.code {
@@ -68,7 +79,8 @@ func TestAlterPartition_Responses(t *testing.T) {
 		}
 		after := Draft(im, records)
 		now := after.TopicNamed("t").Partition(0)
-		if formatLeadership(after) != c.want || now.PartitionEpoch != p.PartitionEpoch+1 || now.LeaderEpoch != p.LeaderEpoch {
+		if formatLeadership(after) != c.want || now.PartitionEpoch != p.PartitionEpoch+1 ||
+			now.LeaderEpoch != p.LeaderEpoch {
 			t.Errorf("%s: %s, %+v, want %s", name, formatLeadership(after), now, c.want)
 		}
 	}
@@ -76,7 +88,8 @@ func TestAlterPartition_Responses(t *testing.T) {
 		"an earlier registration": request(func(r all, _ one) { r.Epoch-- }, in(1)),
 		"unregistered broker":     request(func(r all, _ one) { r.Broker = 9 }, in(1)),
 	} {
-		if records, reply := controller().AlterPartition(im, req); len(records) != 0 || reply.Code != event.CodeStaleBrokerEpoch {
+		if records, reply := controller().AlterPartition(im, req); len(records) != 0 ||
+			reply.Code != event.CodeStaleBrokerEpoch {
 			t.Errorf("%s: %d records, %+v", name, len(records), reply)
 		}
 	}
@@ -88,13 +101,18 @@ func TestAlterPartition_FollowerLeavesISR(t *testing.T) {
 	im := replicatedCluster(t, "2")
 	request := func(proposer event.NodeID, isr ...event.NodeID) event.Code {
 		p := im.TopicNamed("t").Partition(0)
-		q := event.ISRProposal{TP: event.TP{Topic: im.TopicNamed("t").ID}, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch}
+		q := event.ISRProposal{
+			TP: event.TP{Topic: im.TopicNamed("t").ID}, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch,
+		}
 		for _, n := range isr {
 			q.ISR = append(q.ISR, event.ISRMember{Node: n, BrokerEpoch: -1})
 		}
-		records, reply := controller().AlterPartition(im, &event.AlterPartition{Broker: proposer, Epoch: im.Broker(proposer).Epoch, Partitions: []event.ISRProposal{q}})
+		records, reply := controller().AlterPartition(im, &event.AlterPartition{
+			Broker: proposer, Epoch: im.Broker(proposer).Epoch, Partitions: []event.ISRProposal{q},
+		})
 		im = Draft(im, records)
-		if now := im.TopicNamed("t").Partition(0); len(records) > 0 && proposer != 1 && now.LeaderEpoch != p.LeaderEpoch+1 {
+		if now := im.TopicNamed("t").Partition(0); len(records) > 0 && proposer != 1 &&
+			now.LeaderEpoch != p.LeaderEpoch+1 {
 			t.Errorf("got leader epoch %d, want %d + 1", now.LeaderEpoch, p.LeaderEpoch)
 		}
 		return reply.Codes[0]
@@ -123,16 +141,20 @@ func TestAlterPartition_LastISRMemberYieldsToELR(t *testing.T) {
 	im := replicatedCluster(t, "2")
 	request := func(isr ...event.ISRMember) event.Code {
 		p := im.TopicNamed("t").Partition(0)
-		records, reply := controller().AlterPartition(im, &event.AlterPartition{Broker: 1, Epoch: im.Broker(1).Epoch, Partitions: []event.ISRProposal{{
-			TP: event.TP{Topic: im.TopicNamed("t").ID}, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, ISR: isr,
-		}}})
+		records, reply := controller().AlterPartition(im,
+			&event.AlterPartition{Broker: 1, Epoch: im.Broker(1).Epoch, Partitions: []event.ISRProposal{{
+				TP: event.TP{Topic: im.TopicNamed("t").ID}, LeaderEpoch: p.LeaderEpoch,
+				PartitionEpoch: p.PartitionEpoch,
+				ISR:            isr,
+			}}})
 		im = Draft(im, records)
 		return reply.Codes[0]
 	}
 	if code := request(); code != event.CodeInvalidRequest {
 		t.Errorf("empty proposal with a full ISR: got %d, %s, want INVALID_REQUEST", code, formatLeadership(im))
 	}
-	if code := request(event.ISRMember{Node: 1, BrokerEpoch: -1}); code != event.CodeNone || formatLeadership(im) != "1 [1] [2 3]" && formatLeadership(im) != "1 [1] [3]" {
+	if code := request(event.ISRMember{Node: 1, BrokerEpoch: -1}); code != event.CodeNone ||
+		formatLeadership(im) != "1 [1] [2 3]" && formatLeadership(im) != "1 [1] [3]" {
 		t.Fatalf("shrink to the leader: got %d, %s, want success", code, formatLeadership(im))
 	}
 	saved := im
@@ -142,7 +164,8 @@ func TestAlterPartition_LastISRMemberYieldsToELR(t *testing.T) {
 		t.Errorf("ELR is fenced: got %d, %s, want INELIGIBLE_REPLICA", code, formatLeadership(im))
 	}
 	im = saved
-	if code := request(); code != event.CodeNone || strings.HasPrefix(formatLeadership(im), "1 ") || strings.Contains(formatLeadership(im), "1") {
+	if code := request(); code != event.CodeNone || strings.HasPrefix(formatLeadership(im), "1 ") ||
+		strings.Contains(formatLeadership(im), "1") {
 		t.Errorf("handover: got %d, %s, want broker 1 removed", code, formatLeadership(im))
 	}
 }
@@ -150,13 +173,17 @@ func TestAlterPartition_LastISRMemberYieldsToELR(t *testing.T) {
 // REPL16: while its registration is partly committed, a restarted broker cannot act as leader of its old epochs.
 func TestAlterPartition_NotUnderAnEarlierRegistration(t *testing.T) {
 	c, im := controller(), replicatedCluster(t, "2")
-	records, reply := c.Register(im, &event.RegisterBroker{Broker: 1, Incarnation: event.UUID{0xff}, Directories: im.Broker(1).Directories, Previous: lastBrokerEpoch(im, 1)})
+	records, reply := c.Register(im, &event.RegisterBroker{
+		Broker: 1, Incarnation: event.UUID{0xff}, Directories: im.Broker(1).Directories,
+		Previous: lastBrokerEpoch(im, 1),
+	})
 	im = Draft(im, records[:1])
 	p := im.TopicNamed("t").Partition(0)
-	_, resp := c.AlterPartition(im, &event.AlterPartition{Broker: 1, Epoch: reply.Epoch, Partitions: []event.ISRProposal{{
-		TP: event.TP{Topic: im.TopicNamed("t").ID}, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch,
-		ISR: []event.ISRMember{{Node: 1, BrokerEpoch: reply.Epoch}},
-	}}})
+	_, resp := c.AlterPartition(im,
+		&event.AlterPartition{Broker: 1, Epoch: reply.Epoch, Partitions: []event.ISRProposal{{
+			TP: event.TP{Topic: im.TopicNamed("t").ID}, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch,
+			ISR: []event.ISRMember{{Node: 1, BrokerEpoch: reply.Epoch}},
+		}}})
 	if p.Leader != 1 || resp.Code != event.CodeNone || resp.Codes[0] != event.CodeFencedLeaderEpoch {
 		t.Errorf("%+v: got %+v, want FENCED_LEADER_EPOCH", p, resp)
 	}
@@ -169,15 +196,17 @@ func TestAlterPartition_FitsOneBatch(t *testing.T) {
 	topic := im.TopicNamed("taken.1")
 	for p := range topic.Partitions() {
 		req.Partitions = append(req.Partitions, event.ISRProposal{
-			TP: event.TP{Topic: topic.ID, Partition: p.Number}, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch,
-			ISR: []event.ISRMember{{Node: 1, BrokerEpoch: req.Epoch}},
+			TP: event.TP{Topic: topic.ID, Partition: p.Number}, LeaderEpoch: p.LeaderEpoch,
+			PartitionEpoch: p.PartitionEpoch,
+			ISR:            []event.ISRMember{{Node: 1, BrokerEpoch: req.Epoch}},
 		})
 	}
 	for left := 2; left >= 0; left-- {
 		records, reply := c.AlterPartition(im, req)
 		want := slices.Repeat([]event.Code{event.CodeRequestTimedOut}, 2)
 		clear(want[:left])
-		if len(records) != left || !slices.Equal(reply.Codes, want) || left > 0 && encodedSize(records) > c.cfg.MaxBytes {
+		if len(records) != left || !slices.Equal(reply.Codes, want) ||
+			left > 0 && encodedSize(records) > c.cfg.MaxBytes {
 			t.Fatalf("%d records in %d bytes, %+v", len(records), c.cfg.MaxBytes, reply)
 		}
 		c.cfg.MaxBytes = encodedSize(records) - 1

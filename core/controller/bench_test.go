@@ -19,7 +19,8 @@ func buildImage(b *testing.B, brokers event.NodeID, topics int, replicas int16) 
 	im := metadata.New(event.UUID{1})
 	for id := event.NodeID(1); id <= brokers; id++ {
 		records, _ := c.Register(im, &event.RegisterBroker{
-			Broker: id, Incarnation: event.UUID{byte(id)}, Directories: []event.UUID{{0xd, byte(id)}}, Endpoints: []event.Endpoint{{Host: "h", Port: 1}},
+			Broker: id, Incarnation: event.UUID{byte(id)}, Directories: []event.UUID{{0xd, byte(id)}},
+			Endpoints: []event.Endpoint{{Host: "h", Port: 1}},
 		})
 		im = Draft(im, records)
 	}
@@ -29,8 +30,12 @@ func buildImage(b *testing.B, brokers event.NodeID, topics int, replicas int16) 
 	return im
 }
 
-func create(b *testing.B, c *Controller, im *metadata.Image, name string, partitions int32, replicas int16) *metadata.Image {
-	records, resp := c.CreateTopics(im, &event.CreateTopics{Topics: []event.CreateTopic{{Name: name, Partitions: partitions, Replicas: replicas}}})
+func create(
+	b *testing.B, c *Controller, im *metadata.Image, name string, partitions int32, replicas int16,
+) *metadata.Image {
+	records, resp := c.CreateTopics(im, &event.CreateTopics{
+		Topics: []event.CreateTopic{{Name: name, Partitions: partitions, Replicas: replicas}},
+	})
 	if r := resp.Topics[0]; r.Code != event.CodeNone {
 		b.Fatalf("%+v", r)
 	}
@@ -60,7 +65,8 @@ func BenchmarkImage(b *testing.B) {
 		runtime.ReadMemStats(&before)
 		edit := metadata.New(event.UUID{1}).Edit()
 		size = 0
-		for records, next := im.Records(metadata.Place{}, 128); len(records) > 0; records, next = im.Records(next, 128) {
+		for records, next := im.Records(metadata.Place{}, 128); len(records) > 0; records, next = im.Records(next,
+			128) {
 			for _, r := range records {
 				encoded := metadata.Append(nil, r)
 				size += len(encoded)
@@ -88,7 +94,9 @@ func BenchmarkImage(b *testing.B) {
 // unfencing it, and adding it back to the ISRs.
 func BenchmarkFence(b *testing.B) {
 	im, c := buildImage(b, 10, 200, 3), controller()
-	records, _ := c.AlterConfigs(im, &event.AlterConfigs{Resources: []event.ConfigAlteration{broker("", set("min.insync.replicas", "3"))}})
+	records, _ := c.AlterConfigs(im, &event.AlterConfigs{
+		Resources: []event.ConfigAlteration{broker("", set("min.insync.replicas", "3"))},
+	})
 	im = Draft(im, records) // so that every record also has an ELR
 	bytes := 0
 	b.Run("fence", func(b *testing.B) {
@@ -111,7 +119,10 @@ func BenchmarkFence(b *testing.B) {
 	for t := range im.Topics() {
 		for p := range t.Partitions() {
 			if p.Leader == 2 {
-				q := event.ISRProposal{TP: event.TP{Topic: t.ID, Partition: p.Number}, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch}
+				q := event.ISRProposal{
+					TP: event.TP{Topic: t.ID, Partition: p.Number}, LeaderEpoch: p.LeaderEpoch,
+					PartitionEpoch: p.PartitionEpoch,
+				}
 				for _, n := range p.Replicas {
 					q.ISR = append(q.ISR, event.ISRMember{Node: n, BrokerEpoch: im.Broker(n).Epoch})
 				}

@@ -137,7 +137,8 @@ func TestCreateTopics_Responses(t *testing.T) {
 			records, reply := controller().CreateTopics(im, &event.CreateTopics{Topics: []event.CreateTopic{c.topic},
 				ValidateOnly: validateOnly})
 			r := reply.Topics[0]
-			if r.Code != c.code || !strings.Contains(r.Reason, c.reason) || r.Partitions != c.parts || r.Replicas != c.rf ||
+			if r.Code != c.code || !strings.Contains(r.Reason, c.reason) || r.Partitions != c.parts ||
+				r.Replicas != c.rf ||
 				r.Name != c.topic.Name {
 				t.Errorf("%s: %+v", name, r)
 			}
@@ -276,7 +277,9 @@ func TestRegister_BumpsLeaderEpochs(t *testing.T) {
 	}})
 	im = Draft(im, records)
 	mine := im.TopicNamed("mine").ID
-	same := &event.RegisterBroker{Broker: 1, Incarnation: im.Broker(1).Incarnation, Directories: im.Broker(1).Directories}
+	same := &event.RegisterBroker{
+		Broker: 1, Incarnation: im.Broker(1).Incarnation, Directories: im.Broker(1).Directories,
+	}
 	if r, reply := c.Register(im, same); len(r) != 0 || reply.Epoch != im.Broker(1).Epoch {
 		t.Fatalf("the same incarnation yields %d records", len(r))
 	}
@@ -285,7 +288,8 @@ func TestRegister_BumpsLeaderEpochs(t *testing.T) {
 			Recovering: metadata.RecoveringUnchanged},
 	})
 	next := &event.RegisterBroker{Broker: 1, Incarnation: event.UUID{0xff}, Previous: lastBrokerEpoch(im, 1)}
-	if r, reply := c.Register(im, next); len(r) != 0 || reply.Code != event.CodeDuplicateBrokerRegistration || reply.Reason == "" {
+	if r, reply := c.Register(im, next); len(r) != 0 || reply.Code != event.CodeDuplicateBrokerRegistration ||
+		reply.Reason == "" {
 		t.Errorf("duplicate ID of an active broker: got %d records, %+v, want a rejection", len(r), reply)
 	}
 	next.Directories = im.Broker(1).Directories
@@ -312,18 +316,23 @@ func TestRegister_BumpsLeaderEpochs(t *testing.T) {
 // If the controller fails between the batches of a registration, a retry bumps the remaining leader epochs.
 func TestRegister_CompletesPartialRegistration(t *testing.T) {
 	c, im := controller(), cluster(1)
-	next := &event.RegisterBroker{Broker: 1, Incarnation: event.UUID{0xff}, Directories: im.Broker(1).Directories, Previous: lastBrokerEpoch(im, 1)}
+	next := &event.RegisterBroker{
+		Broker: 1, Incarnation: event.UUID{0xff}, Directories: im.Broker(1).Directories,
+		Previous: lastBrokerEpoch(im, 1),
+	}
 	records, first := c.Register(im, next)
 	for prefix := 1; prefix < len(records); prefix++ {
 		begun := Draft(im, records[:prefix])
 		rest, again := c.Register(begun, next)
 		if again.Epoch != first.Epoch || len(rest) != len(records)-prefix {
-			t.Errorf("retry after record %d: %d records, broker epoch %d, originally %d", prefix, len(rest), again.Epoch, first.Epoch)
+			t.Errorf("retry after record %d: %d records, broker epoch %d, originally %d",
+				prefix, len(rest), again.Epoch, first.Epoch)
 		}
 		for topic := range Draft(begun, rest).Topics() {
 			for p := range topic.Partitions() {
 				if p.LeaderBrokerEpoch != first.Epoch {
-					t.Errorf("retry after record %d: partition %d has stale leader broker epoch %d", prefix, p.Number, p.LeaderBrokerEpoch)
+					t.Errorf("retry after record %d: partition %d has stale leader broker epoch %d",
+						prefix, p.Number, p.LeaderBrokerEpoch)
 				}
 			}
 		}
@@ -334,7 +343,9 @@ func TestRegister_CompletesPartialRegistration(t *testing.T) {
 func TestRegister_RejectsStaleRequest(t *testing.T) {
 	c, im := controller(), cluster(1)
 	request := func(incarnation byte, previous int64) *event.RegisterBroker {
-		return &event.RegisterBroker{Broker: 1, Incarnation: event.UUID{incarnation}, Directories: im.Broker(1).Directories, Previous: previous}
+		return &event.RegisterBroker{
+			Broker: 1, Incarnation: event.UUID{incarnation}, Directories: im.Broker(1).Directories, Previous: previous,
+		}
 	}
 	late, first, next := request(0xfe, im.Broker(1).Epoch), request(0xfc, 0), request(0xff, im.Broker(1).Epoch)
 	records, reply := c.Register(im, next)
@@ -359,7 +370,9 @@ func TestRegister_ALostDirectoryLeadsNothing(t *testing.T) {
 	}})
 	im = Draft(im, records)
 	im = Draft(im, c.Fence(im, 1, true))
-	next := &event.RegisterBroker{Broker: 1, Incarnation: event.UUID{0xff}, Directories: []event.UUID{{0xee}}, Previous: lastBrokerEpoch(im, 1)}
+	next := &event.RegisterBroker{
+		Broker: 1, Incarnation: event.UUID{0xff}, Directories: []event.UUID{{0xee}}, Previous: lastBrokerEpoch(im, 1),
+	}
 	records, _ = c.Register(im, next)
 	for prefix := range records {
 		begun := Draft(im, records[:prefix])
@@ -367,7 +380,8 @@ func TestRegister_ALostDirectoryLeadsNothing(t *testing.T) {
 		for topic := range Draft(begun, rest).Topics() {
 			for p := range topic.Partitions() {
 				if p.Leader == 1 || slices.Contains(p.ISR, 1) {
-					t.Errorf("retry after record %d of %d: broker 1 is still leader or in the ISR: %+v", prefix, len(records), p)
+					t.Errorf("retry after record %d of %d: broker 1 is still leader or in the ISR: %+v",
+						prefix, len(records), p)
 				}
 			}
 		}
@@ -378,7 +392,10 @@ func TestRegister_ALostDirectoryLeadsNothing(t *testing.T) {
 func TestFence_FencedBrokerNeverLeads(t *testing.T) {
 	c, im := controller(), cluster(3) // 3 is fenced
 	records, _ := c.CreateTopics(im, &event.CreateTopics{Topics: []event.CreateTopic{
-		{Name: "t", Partitions: -1, Replicas: -1, Assignment: assignment([]event.NodeID{1, 2}, []event.NodeID{1, 3}, []event.NodeID{2, 1})},
+		{
+			Name: "t", Partitions: -1, Replicas: -1,
+			Assignment: assignment([]event.NodeID{1, 2}, []event.NodeID{1, 3}, []event.NodeID{2, 1}),
+		},
 	}})
 	im = Draft(im, records)
 	leaders := func(im *metadata.Image) (of []event.NodeID) {

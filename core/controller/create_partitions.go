@@ -66,13 +66,16 @@ func (c *Controller) addPartitions(im *metadata.Image, t *event.GrowTopic, budge
 		return nil, reject(event.CodeInvalidPartitions, "Topic %q already has %d partition(s).", t.Name, now)
 	case t.Count < now:
 		return nil, reject(event.CodeInvalidPartitions,
-			"Topic %q has %d partition(s), %d would not be an increase: partitions are never taken away.", t.Name, now, t.Count)
+			"Topic %q has %d partition(s), %d would not be an increase: partitions are never taken away.",
+			t.Name, now, t.Count)
 	case int64(t.Count)-int64(now) > int64(budget):
-		return nil, reject(event.CodePolicyViolation, "One request may create %d partitions at most.", c.cfg.MaxPartitions)
+		return nil, reject(event.CodePolicyViolation, "One request may create %d partitions at most.",
+			c.cfg.MaxPartitions)
 	}
 	for p := range topic.Partitions() {
 		if len(p.Adding)+len(p.Removing) > 0 {
-			return nil, reject(event.CodeReassignmentInProgress, "Partition %d of topic %q is being reassigned: ask again later.",
+			return nil, reject(event.CodeReassignmentInProgress,
+				"Partition %d of topic %q is being reassigned: ask again later.",
 				p.Number, t.Name)
 		}
 	}
@@ -88,19 +91,22 @@ func (c *Controller) addPartitions(im *metadata.Image, t *event.GrowTopic, budge
 }
 
 // placeNewPartitions returns the replicas of each new partition.
-func (c *Controller) placeNewPartitions(im *metadata.Image, t *event.GrowTopic, topic *metadata.Topic) ([][]event.NodeID, *rejection) {
+func (c *Controller) placeNewPartitions(
+	im *metadata.Image, t *event.GrowTopic, topic *metadata.Topic,
+) ([][]event.NodeID, *rejection) {
 	more, replicas := int(t.Count-topic.Count()), int(topic.ReplicationFactor())
 	if t.Assignment == nil {
 		brokers := activeBrokers(im)
 		if len(brokers) == 0 || replicas > im.BrokerCount() {
 			return nil, reject(event.CodeInvalidReplicationFactor,
-				"Topic %q has %d replicas of each partition, and there are %d broker(s), of which %d are up.", t.Name, replicas, im.BrokerCount(), len(brokers))
+				"Topic %q has %d replicas of each partition, and there are %d broker(s), of which %d are up.",
+				t.Name, replicas, im.BrokerCount(), len(brokers))
 		}
 		return c.placeReplicas(im, brokers, more, replicas), nil
 	}
 	if len(t.Assignment) != more {
-		return nil, reject(event.CodeInvalidReplicaAssignment, "%d partition(s) would be added, and %d are assigned.", more,
-			len(t.Assignment))
+		return nil, reject(event.CodeInvalidReplicaAssignment, "%d partition(s) would be added, and %d are assigned.",
+			more, len(t.Assignment))
 	}
 	plan := make([][]event.NodeID, more)
 	for i, nodes := range t.Assignment {
@@ -109,7 +115,8 @@ func (c *Controller) placeNewPartitions(im *metadata.Image, t *event.GrowTopic, 
 			return nil, rej
 		}
 		if len(nodes) != replicas {
-			return nil, reject(event.CodeInvalidReplicaAssignment, "Partition %d has %d replicas, those of topic %q have %d.",
+			return nil, reject(event.CodeInvalidReplicaAssignment,
+				"Partition %d has %d replicas, those of topic %q have %d.",
 				number, len(nodes), t.Name, replicas)
 		}
 		plan[i] = slices.Clone(nodes)

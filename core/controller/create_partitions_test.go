@@ -22,17 +22,19 @@ func TestCreatePartitions_Responses(t *testing.T) {
 		reason string
 		parts  int32 // afterwards
 	}{
-		"plain":            {to(5), event.CodeNone, "", 5},
-		"assigned":         {to(4, node(2), node(1)), event.CodeNone, "", 4},
-		"absent":           {event.GrowTopic{Name: "absent", Count: 3}, event.CodeUnknownTopicOrPartition, "does not exist", 2},
-		"no name":          {event.GrowTopic{Count: 3}, event.CodeUnknownTopicOrPartition, "does not exist", 2},
-		"the same":         {to(2), event.CodeInvalidPartitions, "already has 2", 2},
-		"fewer":            {to(1), event.CodeInvalidPartitions, "would not be an increase", 2},
-		"negative":         {to(-1 << 31), event.CodeInvalidPartitions, "would not be an increase", 2},
-		"too many":         {to(103), event.CodePolicyViolation, "100 partitions", 2},
-		"at the limit":     {to(102), event.CodeNone, "", 102},
-		"2^31":             {to(1<<31 - 1), event.CodePolicyViolation, "100 partitions", 2},
-		"assigned too few": {to(4, node(1)), event.CodeInvalidReplicaAssignment, "2 partition(s) would be added, and 1", 2},
+		"plain":    {to(5), event.CodeNone, "", 5},
+		"assigned": {to(4, node(2), node(1)), event.CodeNone, "", 4},
+		"absent": {event.GrowTopic{Name: "absent", Count: 3}, event.CodeUnknownTopicOrPartition,
+			"does not exist", 2},
+		"no name":      {event.GrowTopic{Count: 3}, event.CodeUnknownTopicOrPartition, "does not exist", 2},
+		"the same":     {to(2), event.CodeInvalidPartitions, "already has 2", 2},
+		"fewer":        {to(1), event.CodeInvalidPartitions, "would not be an increase", 2},
+		"negative":     {to(-1 << 31), event.CodeInvalidPartitions, "would not be an increase", 2},
+		"too many":     {to(103), event.CodePolicyViolation, "100 partitions", 2},
+		"at the limit": {to(102), event.CodeNone, "", 102},
+		"2^31":         {to(1<<31 - 1), event.CodePolicyViolation, "100 partitions", 2},
+		"assigned too few": {to(4, node(1)), event.CodeInvalidReplicaAssignment, "2 partition(s) would be added, and 1",
+			2},
 		"assigned none": {event.GrowTopic{Name: "taken.1", Count: 3, Assignment: [][]event.NodeID{}},
 			event.CodeInvalidReplicaAssignment, "and 0 are assigned", 2},
 		"empty replica list":  {to(3, node()), event.CodeInvalidReplicaAssignment, "no replicas", 2},
@@ -46,7 +48,8 @@ func TestCreatePartitions_Responses(t *testing.T) {
 				Topics: []event.GrowTopic{c.topic}, ValidateOnly: validateOnly,
 			})
 			r := reply.Topics[0]
-			if r.Code != c.code || !strings.Contains(r.Reason, c.reason) || (r.Reason == "") != (c.code == event.CodeNone) ||
+			if r.Code != c.code || !strings.Contains(r.Reason, c.reason) ||
+				(r.Reason == "") != (c.code == event.CodeNone) ||
 				r.Name != c.topic.Name {
 				t.Errorf("%s: %+v", name, r)
 			}
@@ -76,7 +79,8 @@ func TestCreatePartitions_WaitsForAReassignment(t *testing.T) {
 	_, p := im.Partition(event.TP{Topic: id, Partition: 1})
 	im = Draft(im, []metadata.Record{&metadata.PartitionChangeRecord{
 		Partition: 1, Topic: id, Leader: metadata.LeaderUnchanged, Replicas: []event.NodeID{1, 2},
-		Adding: []event.NodeID{3 - p.Leader}, Directories: make([]event.UUID, 2), Recovering: metadata.RecoveringUnchanged,
+		Adding: []event.NodeID{3 - p.Leader}, Directories: make([]event.UUID, 2),
+		Recovering: metadata.RecoveringUnchanged,
 	}})
 	req := &event.CreatePartitions{Topics: []event.GrowTopic{{Name: "taken.1", Count: 3}}}
 	records, reply := controller().CreatePartitions(im, req)
@@ -97,7 +101,8 @@ func TestCreatePartitions_WithFencedBroker(t *testing.T) {
 	if len(records) != 1 || reply.Topics[0].Code != event.CodeNone {
 		t.Fatalf("%d records, %+v", len(records), reply)
 	}
-	if p := records[0].(*metadata.PartitionRecord); len(p.Replicas) != 3 || p.Replicas[2] != 3 || len(p.ISR) != 2 || slices.Contains(p.ISR, 3) {
+	if p := records[0].(*metadata.PartitionRecord); len(p.Replicas) != 3 || p.Replicas[2] != 3 || len(p.ISR) != 2 ||
+		slices.Contains(p.ISR, 3) {
 		t.Errorf("replicas %v, in sync %v", p.Replicas, p.ISR)
 	}
 }
@@ -127,13 +132,14 @@ func TestCreatePartitions_RecordsFitAndNothingShrinks(t *testing.T) {
 		}
 		after := Draft(im, records)
 		for topic := range im.Topics() {
-			if old, is := topic.Count(), after.Topic(topic.ID).Count(); is < old {
-				t.Fatalf("%s shrinks from %d to %d", topic.Name, old, is)
+			if old, current := topic.Count(), after.Topic(topic.ID).Count(); current < old {
+				t.Fatalf("%s shrinks from %d to %d", topic.Name, old, current)
 			}
 		}
 		for i, r := range reply.Topics {
 			if r.Code == event.CodeNone && after.TopicNamed(r.Name).Count() != req.Topics[i].Count {
-				t.Fatalf("%+v was accepted, but the topic has %d partitions", req.Topics[i], after.TopicNamed(r.Name).Count())
+				t.Fatalf("%+v was accepted, but the topic has %d partitions",
+					req.Topics[i], after.TopicNamed(r.Name).Count())
 			}
 		}
 	})

@@ -53,7 +53,8 @@ func (c *Controller) CreateTopics(im *metadata.Image, req *event.CreateTopics) (
 		budget, bytes = budget-len(plan), bytes-encodedSize(created)
 		draft = Draft(draft, created)
 		out.Partitions, out.Replicas = int32(len(plan)), int16(len(plan[0]))
-		out.Configs = c.cfg.Settings.At(draft, c.cfg.Node).DescribeTopic(draft.Configs(event.ResourceTopic, t.Name), nil, true)
+		out.Configs = c.cfg.Settings.At(draft, c.cfg.Node).DescribeTopic(draft.Configs(event.ResourceTopic, t.Name),
+			nil, true)
 		if !req.ValidateOnly {
 			out.ID = draft.TopicNamed(t.Name).ID
 			records = append(records, created...)
@@ -144,10 +145,13 @@ func (c *Controller) topicRecords(im *metadata.Image, t *event.CreateTopic, plan
 	return out
 }
 
-func newPartitionRecord(im *metadata.Image, minISR metadata.MinISR, t *metadata.Topic, number int32, replicas []event.NodeID) *metadata.PartitionRecord {
+func newPartitionRecord(
+	im *metadata.Image, minISR metadata.MinISR, t *metadata.Topic, number int32, replicas []event.NodeID,
+) *metadata.PartitionRecord {
 	s := initialPartitionState(im, minISR, t, replicas)
 	r := &metadata.PartitionRecord{
-		Partition: number, Topic: t.ID, Replicas: replicas, Leader: s.leader, ISR: s.isr, Directories: make([]event.UUID, len(replicas)),
+		Partition: number, Topic: t.ID, Replicas: replicas, Leader: s.leader, ISR: s.isr,
+		Directories: make([]event.UUID, len(replicas)),
 	}
 	if len(s.elr) > 0 {
 		r.ELR = s.elr

@@ -10,7 +10,9 @@ import (
 // ElectLeaders runs preferred or unclean leader elections (KIP-183, KIP-460). A preferred election requires the
 // preferred replica to be active and in the ISR. An unclean election requires a leaderless partition and an
 // explicitly named broker (REPL8). With req.All, partitions that need no election are omitted from the response.
-func (c *Controller) ElectLeaders(im *metadata.Image, req *event.ElectLeaders) ([]metadata.Record, *event.ElectLeadersReply) {
+func (c *Controller) ElectLeaders(
+	im *metadata.Image, req *event.ElectLeaders,
+) ([]metadata.Record, *event.ElectLeadersReply) {
 	names := req.Partitions
 	if req.All {
 		names = nil
@@ -23,15 +25,16 @@ func (c *Controller) ElectLeaders(im *metadata.Image, req *event.ElectLeaders) (
 		}
 	}
 	minISR := im.MinISR()
-	records, results := c.decideEachPartition(im, names, func(_ int, t *metadata.Topic, p *metadata.Partition) ([]metadata.Record, *rejection) {
-		if req.Unclean {
-			return electUnclean(im, minISR, t, p, req)
-		}
-		if !canElectPreferred(im, p) {
-			return nil, rejectPreferredElection(im, t, p)
-		}
-		return electPreferred(minISR, t, p), nil
-	})
+	records, results := c.decideEachPartition(im, names,
+		func(_ int, t *metadata.Topic, p *metadata.Partition) ([]metadata.Record, *rejection) {
+			if req.Unclean {
+				return electUnclean(im, minISR, t, p, req)
+			}
+			if !canElectPreferred(im, p) {
+				return nil, rejectPreferredElection(im, t, p)
+			}
+			return electPreferred(minISR, t, p), nil
+		})
 	return records, &event.ElectLeadersReply{Partitions: results}
 }
 
@@ -63,7 +66,9 @@ func rejectPreferredElection(im *metadata.Image, t *metadata.Topic, p *metadata.
 }
 
 // electUnclean makes req.Leader the leader of a leaderless partition, even if it lacks committed records.
-func electUnclean(im *metadata.Image, minISR metadata.MinISR, t *metadata.Topic, p *metadata.Partition, req *event.ElectLeaders) ([]metadata.Record, *rejection) {
+func electUnclean(
+	im *metadata.Image, minISR metadata.MinISR, t *metadata.Topic, p *metadata.Partition, req *event.ElectLeaders,
+) ([]metadata.Record, *rejection) {
 	n := req.Leader
 	if req.All {
 		n = event.NoNode // data loss must be requested for each partition explicitly
@@ -78,7 +83,7 @@ func electUnclean(im *metadata.Image, minISR metadata.MinISR, t *metadata.Topic,
 
 // checkUncleanElection returns why n cannot be elected uncleanly, or nil if it can.
 func checkUncleanElection(im *metadata.Image, t *metadata.Topic, p *metadata.Partition, n event.NodeID) *rejection {
-	has := slices.Concat(p.ISR, p.ELR)
+	electable := slices.Concat(p.ISR, p.ELR)
 	switch {
 	case p.Leader != metadata.NoLeader:
 		return reject(event.CodeElectionNotNeeded, "Broker %d leads it, and has all that is committed.", p.Leader)
@@ -88,12 +93,14 @@ func checkUncleanElection(im *metadata.Image, t *metadata.Topic, p *metadata.Par
 		return reject(event.CodeEligibleLeadersNotAvailable, "Broker %d is away.", n)
 	case n != event.NoNode:
 		return nil
-	case len(has) == 0:
-		return reject(event.CodeEligibleLeadersNotAvailable, "All who had its records have lost them. To go on with what another replica has: "+
-			"highwater cluster elect %s:%d --unclean-leader BROKER.", t.Name, p.Number)
+	case len(electable) == 0:
+		return reject(event.CodeEligibleLeadersNotAvailable,
+			"All who had its records have lost them. To go on with what another replica has: "+
+				"highwater cluster elect %s:%d --unclean-leader BROKER.", t.Name, p.Number)
 	}
-	return reject(event.CodeEligibleLeadersNotAvailable, "Start one of brokers %v, who have all its records. If their disks are gone, go on with what another "+
-		"replica has: highwater cluster elect %s:%d --unclean-leader BROKER.", has, t.Name, p.Number)
+	return reject(event.CodeEligibleLeadersNotAvailable,
+		"Start one of brokers %v, who have all its records. If their disks are gone, go on with what another "+
+			"replica has: highwater cluster elect %s:%d --unclean-leader BROKER.", electable, t.Name, p.Number)
 }
 
 // electPreferred returns the record that moves leadership to the preferred leader.
@@ -117,7 +124,8 @@ func (c *Controller) Rebalance(im, before *metadata.Image, limit int) (records [
 			}
 			n := preferredLeader(p)
 			_, old := before.Partition(event.TP{Topic: t.ID, Partition: p.Number})
-			if old != nil && preferredLeader(old) == n && canElectPreferred(before, old) && before.Broker(n).Epoch == im.Broker(n).Epoch {
+			if old != nil && preferredLeader(old) == n && canElectPreferred(before, old) &&
+				before.Broker(n).Epoch == im.Broker(n).Epoch {
 				records = append(records, electPreferred(minISR, t, p)...)
 			}
 		}

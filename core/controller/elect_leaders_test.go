@@ -9,7 +9,8 @@ import (
 )
 
 func TestElectLeaders_Responses(t *testing.T) {
-	back, gone := proposeISR(t, applyEvents(t, replicatedCluster(t, "2"), "-1 +1"), 1, 2, 3), applyEvents(t, replicatedCluster(t, "2"), "-1 -2 -3 +1")
+	back, gone := proposeISR(t, applyEvents(t, replicatedCluster(t, "2"), "-1 +1"), 1, 2, 3),
+		applyEvents(t, replicatedCluster(t, "2"), "-1 -2 -3 +1")
 	for name, c := range map[string]struct {
 		im      *metadata.Image
 		unclean event.NodeID // broker to elect; NoNode if unspecified; 0 for a preferred election
@@ -17,15 +18,20 @@ func TestElectLeaders_Responses(t *testing.T) {
 		reason  string
 		want    string
 	}{
-		"preferred in sync":       {back, 0, event.CodeNone, "", "1 [1 2 3] []"},
-		"already leader":          {replicatedCluster(t, "2"), 0, event.CodeElectionNotNeeded, "already", ""},
-		"preferred fenced":        {applyEvents(t, replicatedCluster(t, "2"), "-1"), 0, event.CodePreferredLeaderNotAvailable, "away", ""},
-		"preferred lagging":       {applyEvents(t, replicatedCluster(t, "2"), "-1 +1"), 0, event.CodePreferredLeaderNotAvailable, "caught up", ""},
-		"preferred shutting down": {Draft(back, controller().Dismiss(back, 1)), 0, event.CodePreferredLeaderNotAvailable, "away", ""},
-		"unclean, not needed":     {back, event.NoNode, event.CodeElectionNotNeeded, "has all that is committed", ""},
-		"unclean, no broker":      {gone, event.NoNode, event.CodeEligibleLeadersNotAvailable, "Start one of brokers [3 2], who have all its records", ""},
+		"preferred in sync": {back, 0, event.CodeNone, "", "1 [1 2 3] []"},
+		"already leader":    {replicatedCluster(t, "2"), 0, event.CodeElectionNotNeeded, "already", ""},
+		"preferred fenced": {applyEvents(t, replicatedCluster(t, "2"), "-1"), 0,
+			event.CodePreferredLeaderNotAvailable, "away", ""},
+		"preferred lagging": {applyEvents(t, replicatedCluster(t, "2"), "-1 +1"), 0,
+			event.CodePreferredLeaderNotAvailable, "caught up", ""},
+		"preferred shutting down": {Draft(back, controller().Dismiss(back, 1)), 0,
+			event.CodePreferredLeaderNotAvailable, "away", ""},
+		"unclean, not needed": {back, event.NoNode, event.CodeElectionNotNeeded, "has all that is committed", ""},
+		"unclean, no broker": {gone, event.NoNode, event.CodeEligibleLeadersNotAvailable,
+			"Start one of brokers [3 2], who have all its records", ""},
 		"unclean, disks lost": {
-			applyEvents(t, gone, "!3 !2 -3 -2"), event.NoNode, event.CodeEligibleLeadersNotAvailable, "highwater cluster elect t:0 --unclean-leader BROKER", "",
+			applyEvents(t, gone, "!3 !2 -3 -2"), event.NoNode, event.CodeEligibleLeadersNotAvailable,
+			"highwater cluster elect t:0 --unclean-leader BROKER", "",
 		},
 		"unclean, not a replica": {gone, 4, event.CodeInvalidRequest, "its replicas are [1 2 3]", ""},
 		"unclean, fenced broker": {gone, 2, event.CodeEligibleLeadersNotAvailable, "Broker 2 is away", ""},
@@ -35,7 +41,9 @@ func TestElectLeaders_Responses(t *testing.T) {
 			if all && c.unclean > 0 {
 				continue // All ignores the named broker
 			}
-			req := &event.ElectLeaders{Unclean: c.unclean != 0, Leader: c.unclean, All: all, Partitions: []event.PartitionNamed{tZero}}
+			req := &event.ElectLeaders{
+				Unclean: c.unclean != 0, Leader: c.unclean, All: all, Partitions: []event.PartitionNamed{tZero},
+			}
 			records, reply := controller().ElectLeaders(c.im, req)
 			if all && c.code == event.CodeElectionNotNeeded {
 				if len(reply.Partitions)+len(records) != 0 {
@@ -44,16 +52,21 @@ func TestElectLeaders_Responses(t *testing.T) {
 				continue
 			}
 			d := reply.Partitions[0]
-			if len(reply.Partitions) != 1 || d.PartitionNamed != tZero || d.Code != c.code || !strings.Contains(d.Reason, c.reason) {
+			if len(reply.Partitions) != 1 || d.PartitionNamed != tZero || d.Code != c.code ||
+				!strings.Contains(d.Reason, c.reason) {
 				t.Errorf("%s: %+v", name, reply)
 			}
-			if got := formatLeadership(Draft(c.im, records)); c.code == event.CodeNone && got != c.want || c.code != event.CodeNone && len(records) > 0 {
+			if got := formatLeadership(Draft(c.im, records)); c.code == event.CodeNone && got != c.want ||
+				c.code != event.CodeNone && len(records) > 0 {
 				t.Errorf("%s: %d records, %s", name, len(records), got)
 			}
 		}
 	}
-	_, reply := controller().ElectLeaders(back, &event.ElectLeaders{Partitions: []event.PartitionNamed{{Name: "u"}, tZero, tZero}})
-	for i, code := range []event.Code{event.CodeUnknownTopicOrPartition, event.CodeInvalidRequest, event.CodeInvalidRequest} {
+	_, reply := controller().ElectLeaders(back, &event.ElectLeaders{
+		Partitions: []event.PartitionNamed{{Name: "u"}, tZero, tZero},
+	})
+	for i, code := range []event.Code{event.CodeUnknownTopicOrPartition, event.CodeInvalidRequest,
+		event.CodeInvalidRequest} {
 		if reply.Partitions[i].Code != code {
 			t.Errorf("%+v, want %d", reply.Partitions[i], code)
 		}
@@ -64,7 +77,9 @@ func TestElectLeaders_Responses(t *testing.T) {
 func TestElectLeaders_Unclean(t *testing.T) {
 	im := applyEvents(t, replicatedCluster(t, "2"), "-1 -2 -3 +1")
 	elect := func(all bool) *metadata.Image {
-		records, _ := controller().ElectLeaders(im, &event.ElectLeaders{Unclean: true, Leader: 1, All: all, Partitions: []event.PartitionNamed{tZero}})
+		records, _ := controller().ElectLeaders(im, &event.ElectLeaders{
+			Unclean: true, Leader: 1, All: all, Partitions: []event.PartitionNamed{tZero},
+		})
 		return Draft(im, records)
 	}
 	if got := formatLeadership(elect(true)); got != formatLeadership(im) {

@@ -33,24 +33,29 @@ func (c *Controller) UpdateFeatures(im *metadata.Image, req *event.UpdateFeature
 }
 
 func checkFeature(im *metadata.Image, u *event.FeatureUpdate) *rejection {
-	is := im.FeatureLevel(u.Name)
+	current := im.FeatureLevel(u.Name)
 	switch {
 	case u.Name != metadata.VersionFeature:
-		return reject(event.CodeInvalidUpdateVersion, "Feature %q is unknown: there is %s.", u.Name, metadata.VersionFeature)
+		return reject(event.CodeInvalidUpdateVersion, "Feature %q is unknown: there is %s.",
+			u.Name, metadata.VersionFeature)
 	case u.Mode < event.FeatureUpgrade || u.Mode > event.FeatureUnsafeDowngrade:
 		return reject(event.CodeInvalidRequest, "Upgrade type %d of feature %s is unknown.", u.Mode, u.Name)
 	case u.Level < metadata.MinVersion || u.Level > metadata.MaxVersion:
-		return reject(event.CodeInvalidUpdateVersion, "Feature %s cannot have level %d: this version supports %d to %d.", u.Name, u.Level,
+		return reject(event.CodeInvalidUpdateVersion,
+			"Feature %s cannot have level %d: this version supports %d to %d.", u.Name, u.Level,
 			metadata.MinVersion, metadata.MaxVersion)
-	case u.Level < is && u.Mode == event.FeatureUpgrade:
-		return reject(event.CodeInvalidUpdateVersion, "Feature %s is at level %d: ask for a downgrade if it shall go back to %d.", u.Name, is, u.Level)
-	case u.Level > is && u.Mode != event.FeatureUpgrade:
-		return reject(event.CodeInvalidUpdateVersion, "Feature %s is at level %d: %d is no downgrade.", u.Name, is, u.Level)
+	case u.Level < current && u.Mode == event.FeatureUpgrade:
+		return reject(event.CodeInvalidUpdateVersion,
+			"Feature %s is at level %d: ask for a downgrade if it shall go back to %d.", u.Name, current, u.Level)
+	case u.Level > current && u.Mode != event.FeatureUpgrade:
+		return reject(event.CodeInvalidUpdateVersion, "Feature %s is at level %d: %d is no downgrade.",
+			u.Name, current, u.Level)
 	}
 	for b := range im.Brokers() {
 		for _, f := range b.Features {
 			if f.Name == u.Name && (u.Level < f.Min || u.Level > f.Max) {
-				return reject(event.CodeInvalidUpdateVersion, "Broker %d supports levels %d to %d of feature %s, not %d.", b.Node, f.Min, f.Max, u.Name, u.Level)
+				return reject(event.CodeInvalidUpdateVersion,
+					"Broker %d supports levels %d to %d of feature %s, not %d.", b.Node, f.Min, f.Max, u.Name, u.Level)
 			}
 		}
 	}

@@ -24,25 +24,35 @@ func TestUpdateFeatures(t *testing.T) {
 		reason  string
 		level   int16 // afterwards
 	}{
-		"up":                   {older, one(name, newest, event.FeatureUpgrade), event.CodeNone, "", newest},
-		"the same":             {cluster(3), one(name, newest, event.FeatureUpgrade), event.CodeNone, "", newest},
-		"a broker is too old":  {narrow, one(name, newest, event.FeatureUpgrade), event.CodeInvalidUpdateVersion, "Broker 7", newest - 1},
-		"up as a downgrade":    {older, one(name, newest, event.FeatureSafeDowngrade), event.CodeInvalidUpdateVersion, "no downgrade", newest - 1},
-		"level too high":       {older, one(name, newest+1, event.FeatureUpgrade), event.CodeInvalidUpdateVersion, "supports", newest - 1},
-		"level too low":        {cluster(3), one(name, newest-1, event.FeatureUnsafeDowngrade), event.CodeInvalidUpdateVersion, "supports", newest},
-		"disable":              {cluster(3), one(name, 0, event.FeatureUnsafeDowngrade), event.CodeInvalidUpdateVersion, "supports", newest},
-		"unknown":              {older, one("transaction.version", 2, event.FeatureUpgrade), event.CodeInvalidUpdateVersion, "unknown", newest - 1},
+		"up":       {older, one(name, newest, event.FeatureUpgrade), event.CodeNone, "", newest},
+		"the same": {cluster(3), one(name, newest, event.FeatureUpgrade), event.CodeNone, "", newest},
+		"a broker is too old": {narrow, one(name, newest, event.FeatureUpgrade), event.CodeInvalidUpdateVersion,
+			"Broker 7", newest - 1},
+		"up as a downgrade": {older, one(name, newest, event.FeatureSafeDowngrade), event.CodeInvalidUpdateVersion,
+			"no downgrade", newest - 1},
+		"level too high": {older, one(name, newest+1, event.FeatureUpgrade), event.CodeInvalidUpdateVersion,
+			"supports", newest - 1},
+		"level too low": {cluster(3), one(name, newest-1, event.FeatureUnsafeDowngrade),
+			event.CodeInvalidUpdateVersion, "supports", newest},
+		"disable": {cluster(3), one(name, 0, event.FeatureUnsafeDowngrade), event.CodeInvalidUpdateVersion,
+			"supports", newest},
+		"unknown": {older, one("transaction.version", 2, event.FeatureUpgrade),
+			event.CodeInvalidUpdateVersion, "unknown", newest - 1},
 		"unknown upgrade type": {older, one(name, newest, 4), event.CodeInvalidRequest, "type 4", newest - 1},
 		"nothing":              {older, nil, event.CodeInvalidRequest, "No feature", newest - 1},
 		"twice": {
-			older, append(one(name, newest, event.FeatureUpgrade), one(name, newest, event.FeatureUpgrade)...), event.CodeInvalidRequest, "twice", newest - 1,
+			older, append(one(name, newest, event.FeatureUpgrade), one(name, newest, event.FeatureUpgrade)...),
+			event.CodeInvalidRequest, "twice", newest - 1,
 		},
 		"one of two": {
-			older, append(one(name, newest, event.FeatureUpgrade), one("x", 1, event.FeatureUpgrade)...), event.CodeInvalidUpdateVersion, "unknown", newest - 1,
+			older, append(one(name, newest, event.FeatureUpgrade), one("x", 1, event.FeatureUpgrade)...),
+			event.CodeInvalidUpdateVersion, "unknown", newest - 1,
 		},
 	} {
 		for _, only := range []bool{false, true} {
-			records, resp := controller().UpdateFeatures(c.on, &event.UpdateFeatures{Updates: c.updates, ValidateOnly: only})
+			records, resp := controller().UpdateFeatures(c.on, &event.UpdateFeatures{
+				Updates: c.updates, ValidateOnly: only,
+			})
 			if resp.Code != c.code || !strings.Contains(resp.Reason, c.reason) || only && len(records) > 0 {
 				t.Errorf("%s, validate only %v: %+v", what, only, resp)
 			}
@@ -84,14 +94,16 @@ func TestUnregisterBroker(t *testing.T) {
 			t.Errorf("%s: %+v", what, resp)
 		}
 		im := Draft(c.on, records)
-		if gone := im.Broker(c.broker) == nil; gone != (c.code == event.CodeNone || c.code == event.CodeBrokerIDNotRegistered) {
+		if gone := im.Broker(c.broker) == nil; gone != (c.code == event.CodeNone ||
+			c.code == event.CodeBrokerIDNotRegistered) {
 			t.Errorf("%s: unregistered = %v, want the opposite", what, gone)
 		}
 		for topic := range im.Topics() {
 			for p := range topic.Partitions() {
 				for _, n := range append(p.ISR, p.Leader) {
 					if n != metadata.NoLeader && im.Broker(n) == nil {
-						t.Errorf("%s: unregistered broker %d is leader or in the ISR of %s-%d: %+v", what, n, topic.Name, p.Number, p)
+						t.Errorf("%s: unregistered broker %d is leader or in the ISR of %s-%d: %+v",
+							what, n, topic.Name, p.Number, p)
 					}
 				}
 			}

@@ -32,13 +32,19 @@ type partitionChange struct {
 }
 
 func newPartitionChange(minISR metadata.MinISR, t *metadata.Topic, p *metadata.Partition) *partitionChange {
-	return &partitionChange{topic: t, old: p, minISR: minISR.Of(t, p), leader: p.Leader, isr: p.ISR, elr: p.ELR, placement: placementOf(p)}
+	return &partitionChange{
+		topic: t, old: p, minISR: minISR.Of(t, p), leader: p.Leader, isr: p.ISR, elr: p.ELR, placement: placementOf(p),
+	}
 }
 
 // initialPartitionState returns the state of a new partition. Its log is empty, so all active replicas are in sync,
 // and the first of them leads.
-func initialPartitionState(im *metadata.Image, minISR metadata.MinISR, t *metadata.Topic, replicas []event.NodeID) *partitionChange {
-	s := newPartitionChange(minISR, t, &metadata.Partition{Replicas: replicas, ISR: replicas, Leader: metadata.NoLeader})
+func initialPartitionState(
+	im *metadata.Image, minISR metadata.MinISR, t *metadata.Topic, replicas []event.NodeID,
+) *partitionChange {
+	s := newPartitionChange(minISR, t, &metadata.Partition{
+		Replicas: replicas, ISR: replicas, Leader: metadata.NoLeader,
+	})
 	s.setISR(slices.DeleteFunc(slices.Clone(replicas), func(n event.NodeID) bool { return !isActive(im.Broker(n)) }))
 	s.electLeader(im, replicas)
 	return s
@@ -122,10 +128,13 @@ func (s *partitionChange) electLeader(im *metadata.Image, candidates []event.Nod
 // epoch fences its delayed fetches.
 func (s *partitionChange) buildRecord() *metadata.PartitionChangeRecord {
 	r := &metadata.PartitionChangeRecord{
-		Partition: s.old.Number, Topic: s.topic.ID, Leader: metadata.LeaderUnchanged, Recovering: metadata.RecoveringUnchanged,
+		Partition: s.old.Number, Topic: s.topic.ID, Leader: metadata.LeaderUnchanged,
+		Recovering: metadata.RecoveringUnchanged,
 	}
-	gone := slices.ContainsFunc(s.old.Replicas, func(n event.NodeID) bool { return !slices.Contains(s.placement.replicas, n) })
-	if s.bumpLeaderEpoch || gone || s.leader != s.old.Leader {
+	removesReplica := slices.ContainsFunc(s.old.Replicas, func(n event.NodeID) bool {
+		return !slices.Contains(s.placement.replicas, n)
+	})
+	if s.bumpLeaderEpoch || removesReplica || s.leader != s.old.Leader {
 		r.Leader = s.leader
 	}
 	if !slices.Equal(s.isr, s.old.ISR) {
@@ -146,7 +155,8 @@ func (s *partitionChange) buildRecord() *metadata.PartitionChangeRecord {
 
 // appendIfChanged appends the change record to records, unless it would change nothing.
 func (s *partitionChange) appendIfChanged(records []metadata.Record) []metadata.Record {
-	if r := s.buildRecord(); r.Leader != metadata.LeaderUnchanged || r.ISR != nil || r.ELR != nil || r.Replicas != nil || r.Adding != nil || r.Removing != nil {
+	if r := s.buildRecord(); r.Leader != metadata.LeaderUnchanged || r.ISR != nil || r.ELR != nil ||
+		r.Replicas != nil || r.Adding != nil || r.Removing != nil {
 		return append(records, r)
 	}
 	return records

@@ -47,7 +47,10 @@ func applyEvents(t testing.TB, im *metadata.Image, line string) *metadata.Image 
 		case '-', '+':
 			records = c.Fence(im, n, word[0] == '-')
 		case '*', '!':
-			r := &event.RegisterBroker{Broker: n, Incarnation: event.UUID{0xee, byte(i)}, Directories: []event.UUID{{0xee, byte(i)}}, Previous: lastBrokerEpoch(im, n)}
+			r := &event.RegisterBroker{
+				Broker: n, Incarnation: event.UUID{0xee, byte(i)}, Directories: []event.UUID{{0xee, byte(i)}},
+				Previous: lastBrokerEpoch(im, n),
+			}
 			if word[0] == '*' {
 				r.Directories = im.Broker(n).Directories
 			}
@@ -148,14 +151,21 @@ func TestAlterConfigs_EndsEligibility(t *testing.T) {
 		before, change event.ConfigAlteration
 		want           string
 	}{
-		"none":                     {own(set("min.insync.replicas", "3")), own(set("retention.ms", "9")), "1 [1] [2 3]"},
-		"enough are in sync":       {own(set("min.insync.replicas", "3")), own(set("min.insync.replicas", "1")), "1 [1] []"},
-		"still too few":            {own(set("min.insync.replicas", "3")), own(set("min.insync.replicas", "2")), "1 [1] [2 3]"},
+		"none": {own(set("min.insync.replicas", "3")), own(set("retention.ms", "9")),
+			"1 [1] [2 3]"},
+		"enough are in sync": {own(set("min.insync.replicas", "3")), own(set("min.insync.replicas", "1")),
+			"1 [1] []"},
+		"still too few": {own(set("min.insync.replicas", "3")), own(set("min.insync.replicas", "2")),
+			"1 [1] [2 3]"},
 		"default is satisfied":     {all("", "1"), own(unset("min.insync.replicas")), "1 [1] []"},
 		"default is not satisfied": {all("", "2"), own(unset("min.insync.replicas")), "1 [1] [2 3]"},
-		"static config is ignored": {own(set("min.insync.replicas", "3")), own(unset("min.insync.replicas")), "1 [1] []"},
+		"static config is ignored": {own(set("min.insync.replicas", "3")), own(unset("min.insync.replicas")),
+			"1 [1] []"},
 	} {
-		c1 := New(Config{Settings: settings(event.ConfigEntry{Key: "min.insync.replicas", Value: "3"}), MaxBytes: 64 << 10, MaxTopics: 10})
+		c1 := New(Config{
+			Settings: settings(event.ConfigEntry{Key: "min.insync.replicas", Value: "3"}), MaxBytes: 64 << 10,
+			MaxTopics: 10,
+		})
 		im := replicatedCluster(t, "3")
 		for _, r := range []event.ConfigAlteration{c.before, c.change} {
 			records, reply := c1.AlterConfigs(im, &event.AlterConfigs{Resources: []event.ConfigAlteration{r}})
@@ -181,7 +191,8 @@ func TestAlterConfigs_EndsEligibilityByDefault(t *testing.T) {
 		want string
 	}{
 		{broker("", set("min.insync.replicas", "3")), "1 [1] [2 3]"},
-		{event.ConfigAlteration{Type: event.ResourceTopic, Name: "t", Ops: []event.ConfigOp{unset("min.insync.replicas")}}, "1 [1] [2 3]"},
+		{event.ConfigAlteration{Type: event.ResourceTopic, Name: "t",
+			Ops: []event.ConfigOp{unset("min.insync.replicas")}}, "1 [1] [2 3]"},
 		{broker("4", set("min.insync.replicas", "2")), "1 [1] [2 3]"},
 		{broker("4", set("min.insync.replicas", "1")), "1 [1] []"},
 	} {
@@ -195,7 +206,9 @@ func TestAlterConfigs_EndsEligibilityByDefault(t *testing.T) {
 	}
 	c.cfg.MaxBytes = 60 // fits the config record but not the partition change
 	im = applyEvents(t, replicatedCluster(t, "3"), "-2 -3")
-	lower := event.ConfigAlteration{Type: event.ResourceTopic, Name: "t", Ops: []event.ConfigOp{set("min.insync.replicas", "1")}}
+	lower := event.ConfigAlteration{
+		Type: event.ResourceTopic, Name: "t", Ops: []event.ConfigOp{set("min.insync.replicas", "1")},
+	}
 	records, reply := c.AlterConfigs(im, &event.AlterConfigs{Resources: []event.ConfigAlteration{lower}})
 	if len(records) != 0 || reply.Resources[0].Code != event.CodePolicyViolation {
 		t.Errorf("more than a batch holds: %d records, %+v", len(records), reply.Resources[0])

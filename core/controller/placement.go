@@ -41,7 +41,9 @@ func (c *Controller) placeTopic(im *metadata.Image, t *event.CreateTopic, budget
 
 // placeReplicas places partitions on the given active brokers. Only if those are too few does it also use inactive
 // brokers, which catch up when they return.
-func (c *Controller) placeReplicas(im *metadata.Image, brokers []*metadata.Broker, partitions, replicas int) [][]event.NodeID {
+func (c *Controller) placeReplicas(
+	im *metadata.Image, brokers []*metadata.Broker, partitions, replicas int,
+) [][]event.NodeID {
 	plan := c.placeOnActive(brokers, partitions, min(replicas, len(brokers)))
 	if replicas <= len(brokers) {
 		return plan
@@ -112,8 +114,10 @@ func checkReplicas(im *metadata.Image, a event.PartitionAssignment) *rejection {
 			return reject(event.CodeInvalidReplicaAssignment, "Partition %d names broker %d twice.", a.Partition, node)
 		}
 	}
-	if !slices.ContainsFunc(a.Replicas, func(n event.NodeID) bool { return isActive(im.Broker(n)) }) { // the ISR would be empty
-		return reject(event.CodeInvalidReplicaAssignment, "None of the brokers that partition %d names is up.", a.Partition)
+	// Without an active replica, the ISR would be empty.
+	if !slices.ContainsFunc(a.Replicas, func(n event.NodeID) bool { return isActive(im.Broker(n)) }) {
+		return reject(event.CodeInvalidReplicaAssignment, "None of the brokers that partition %d names is up.",
+			a.Partition)
 	}
 	return nil
 }

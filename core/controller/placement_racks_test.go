@@ -66,7 +66,8 @@ func TestSpread_OverEqualRacks(t *testing.T) {
 		}
 		holds := make([]int, len(brokers))
 		c := New(Config{Rand: rand.New(rapid.Uint64().Draw(t, "seed"))})
-		for _, nodes := range c.placeOnActive(brokers, rapid.IntRange(1, 50).Draw(t, "partitions"), rapid.IntRange(1, min(5, len(brokers))).Draw(t, "replicas")) {
+		for _, nodes := range c.placeOnActive(brokers, rapid.IntRange(1, 50).Draw(t, "partitions"),
+			rapid.IntRange(1, min(5, len(brokers))).Draw(t, "replicas")) {
 			for _, n := range nodes {
 				holds[n]++
 			}

@@ -31,14 +31,22 @@ type data struct {
 const walkBrokers = 4
 
 func newWalk(t *rapid.T) *walk {
-	w := &walk{T: t, c: controller(), im: metadata.New(event.UUID{1}), staticSettings: map[event.NodeID]*metadata.Settings{}, data: map[event.TP]*data{}}
+	w := &walk{
+		T: t, c: controller(), im: metadata.New(event.UUID{1}), staticSettings: map[event.NodeID]*metadata.Settings{},
+		data: map[event.TP]*data{},
+	}
 	for n := event.NodeID(1); n <= walkBrokers; n++ {
-		w.staticSettings[n] = settings(event.ConfigEntry{Key: "min.insync.replicas", Value: strconv.Itoa(rapid.IntRange(1, 3).Draw(t, "static min ISR"))})
+		w.staticSettings[n] = settings(event.ConfigEntry{
+			Key: "min.insync.replicas", Value: strconv.Itoa(rapid.IntRange(1, 3).Draw(t, "static min ISR")),
+		})
 		w.register(n, true, false)
 	}
 	w.c.cfg.Settings = w.staticSettings[1]
 	records, reply := w.c.CreateTopics(w.im, &event.CreateTopics{Topics: []event.CreateTopic{
-		{Name: "three", Partitions: -1, Replicas: -1, Assignment: assignment([]event.NodeID{1, 2, 3}, []event.NodeID{3, 4, 1})},
+		{
+			Name: "three", Partitions: -1, Replicas: -1,
+			Assignment: assignment([]event.NodeID{1, 2, 3}, []event.NodeID{3, 4, 1}),
+		},
 		{Name: "two", Partitions: -1, Replicas: -1, Assignment: assignment([]event.NodeID{1, 2})},
 		{Name: "one", Partitions: -1, Replicas: -1, Assignment: assignment([]event.NodeID{4})},
 	}})
@@ -81,7 +89,10 @@ func (w *walk) commitPrefix(records []metadata.Record) bool {
 // register restarts a broker, with a new directory if wiped.
 func (w *walk) register(n event.NodeID, wiped, interrupted bool) {
 	w.next++
-	r := &event.RegisterBroker{Broker: n, Incarnation: event.UUID{w.next}, Directories: []event.UUID{{0xd, w.next}}, Previous: lastBrokerEpoch(w.im, n)}
+	r := &event.RegisterBroker{
+		Broker: n, Incarnation: event.UUID{w.next}, Directories: []event.UUID{{0xd, w.next}},
+		Previous: lastBrokerEpoch(w.im, n),
+	}
 	if old := w.im.Broker(n); old != nil && !wiped {
 		r.Directories = old.Directories
 	}
@@ -163,7 +174,9 @@ func (w *walk) leaveISR() {
 	if !isActive(b) || p.Leader == metadata.NoLeader {
 		return
 	}
-	records, reply := w.c.AlterPartition(w.im, &event.AlterPartition{Broker: n, Epoch: b.Epoch, Partitions: []event.ISRProposal{q}})
+	records, reply := w.c.AlterPartition(w.im, &event.AlterPartition{
+		Broker: n, Epoch: b.Epoch, Partitions: []event.ISRProposal{q},
+	})
 	if w.commit(records); reply.Codes[0] == event.CodeNone {
 		w.data[tp].has[n] = -1
 	}
@@ -175,10 +188,13 @@ func (w *walk) reassign() {
 		{Name: "three"}, {Name: "three", Partition: 1}, {Name: "two"}, {Name: "one"},
 	}).Draw(w.T, "moved")}
 	if r.Cancel = rapid.IntRange(0, 3).Draw(w.T, "cancel") == 0; !r.Cancel {
-		r.Replicas = rapid.Permutation([]event.NodeID{1, 2, 3, 4}).Draw(w.T, "to")[:rapid.IntRange(1, walkBrokers).Draw(w.T, "replicas")]
+		r.Replicas = rapid.Permutation([]event.NodeID{1, 2, 3, 4}).Draw(w.T,
+			"to")[:rapid.IntRange(1, walkBrokers).Draw(w.T, "replicas")]
 	}
 	old := w.im.TopicNamed(r.Name).Partition(r.Partition)
-	records, reply := w.c.AlterPartitionReassignments(w.im, &event.AlterPartitionReassignments{Partitions: []event.Reassignment{r}})
+	records, reply := w.c.AlterPartitionReassignments(w.im, &event.AlterPartitionReassignments{
+		Partitions: []event.Reassignment{r},
+	})
 	w.commit(records)
 	if r.Cancel {
 		r.Replicas = originalReplicas(old)
@@ -270,7 +286,9 @@ func (w *walk) propose(tp event.TP, p *metadata.Partition, all bool) {
 			w.data[tp].has[n] = w.data[tp].has[p.Leader]
 		}
 	}
-	req := &event.AlterPartition{Broker: p.Leader, Epoch: w.im.Broker(p.Leader).Epoch, Partitions: []event.ISRProposal{q}}
+	req := &event.AlterPartition{
+		Broker: p.Leader, Epoch: w.im.Broker(p.Leader).Epoch, Partitions: []event.ISRProposal{q},
+	}
 	records, reply := w.c.AlterPartition(w.im, req)
 	if reply.Code != event.CodeNone || reply.Codes[0] != event.CodeNone {
 		w.Fatalf("%+v: got %+v, want success; partition %+v", req, reply, p)
@@ -298,7 +316,8 @@ func (w *walk) check(old *metadata.Image) {
 			for _, n := range except(old.Replicas, p.Replicas) {
 				d.has[n] = -1 // a removed replica deletes its data
 			}
-			if lost := except(slices.Concat(old.ISR, old.ELR), slices.Concat(p.Replicas, []event.NodeID{w.wiped})); len(lost) > 0 && len(p.ISR) < w.im.MinISR().Of(topic, p) {
+			if lost := except(slices.Concat(old.ISR, old.ELR), slices.Concat(p.Replicas, []event.NodeID{w.wiped})); len(
+				lost) > 0 && len(p.ISR) < w.im.MinISR().Of(topic, p) {
 				fail("lost an electable replica while below min ISR")
 			}
 			if len(except(originalReplicas(old), p.Replicas)) > 0 && len(except(p.Replicas, p.ISR)) > 0 {
@@ -322,7 +341,8 @@ func (w *walk) check(old *metadata.Image) {
 			if others := without(slices.Concat(old.ISR, old.ELR), w.wiped); len(p.ISR) == 0 && len(others) > 0 {
 				fail("has an empty ISR although a complete replica exists")
 			}
-			if p.LeaderEpoch < old.LeaderEpoch || p.PartitionEpoch < old.PartitionEpoch || p.Leader != old.Leader && p.LeaderEpoch == old.LeaderEpoch {
+			if p.LeaderEpoch < old.LeaderEpoch || p.PartitionEpoch < old.PartitionEpoch ||
+				p.Leader != old.Leader && p.LeaderEpoch == old.LeaderEpoch {
 				fail("has a stale epoch")
 			}
 			if b := w.im.Broker(p.Leader); isActive(b) && p.LeaderBrokerEpoch != b.Epoch {
@@ -350,7 +370,8 @@ func TestRandomWalk_LeadersHaveAllCommittedRecords(t *testing.T) {
 		for topic := range w.im.Topics() {
 			for p := range topic.Partitions() {
 				if p.Reassigned() && p.Leader != metadata.NoLeader {
-					t.Fatalf("all brokers are active, but %s-%d is still being reassigned: %+v", topic.Name, p.Number, *p)
+					t.Fatalf("all brokers are active, but %s-%d is still being reassigned: %+v",
+						topic.Name, p.Number, *p)
 				}
 			}
 		}

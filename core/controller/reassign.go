@@ -11,40 +11,45 @@ import (
 
 // AlterPartitionReassignments starts or cancels reassignments, independently for each partition (KIP-455). It returns
 // the records to commit and the response to send afterwards.
-func (c *Controller) AlterPartitionReassignments(im *metadata.Image, req *event.AlterPartitionReassignments) ([]metadata.Record,
-	*event.AlterPartitionReassignmentsReply) {
+func (c *Controller) AlterPartitionReassignments(
+	im *metadata.Image, req *event.AlterPartitionReassignments,
+) ([]metadata.Record, *event.AlterPartitionReassignmentsReply) {
 	names := make([]event.PartitionNamed, len(req.Partitions))
 	for i := range names {
 		names[i] = req.Partitions[i].PartitionNamed
 	}
 	minISR := im.MinISR()
-	records, results := c.decideEachPartition(im, names, func(i int, t *metadata.Topic, p *metadata.Partition) ([]metadata.Record, *rejection) {
-		return reassign(im, newPartitionChange(minISR, t, p), minISR, &req.Partitions[i], req.KeepFactor)
-	})
+	records, results := c.decideEachPartition(im, names,
+		func(i int, t *metadata.Topic, p *metadata.Partition) ([]metadata.Record, *rejection) {
+			return reassign(im, newPartitionChange(minISR, t, p), minISR, &req.Partitions[i], req.KeepFactor)
+		})
 	return records, &event.AlterPartitionReassignmentsReply{Partitions: results}
 }
 
 // decideEachPartition calls check for each named partition and collects the records and results. It rejects unknown
 // and duplicate partitions, and changes that do not fit in the batch.
-func (c *Controller) decideEachPartition(im *metadata.Image, names []event.PartitionNamed, check func(int, *metadata.Topic, *metadata.Partition) ([]metadata.Record, *rejection)) (
+func (c *Controller) decideEachPartition(im *metadata.Image, names []event.PartitionNamed,
+	check func(int, *metadata.Topic, *metadata.Partition) ([]metadata.Record, *rejection)) (
 	records []metadata.Record, results []event.PartitionDecided) {
 	budget, sorted := c.cfg.MaxBytes, slices.SortedFunc(slices.Values(names), compareNames)
 	results = make([]event.PartitionDecided, len(names))
 	for i, q := range names {
-		var created []metadata.Record
+		var changes []metadata.Record
 		t, p, rej := partitionNamed(im, q)
 		if at, _ := slices.BinarySearchFunc(sorted, q, compareNames); at+1 < len(sorted) && sorted[at+1] == q {
-			rej = reject(event.CodeInvalidRequest, "Partition %d of topic %q is named more than once in the request.", q.Partition, q.Name)
+			rej = reject(event.CodeInvalidRequest, "Partition %d of topic %q is named more than once in the request.",
+				q.Partition, q.Name)
 		}
 		if rej == nil {
-			created, rej = check(i, t, p)
+			changes, rej = check(i, t, p)
 		}
-		if rej == nil && encodedSize(created) > budget {
-			rej = reject(event.CodePolicyViolation, "The changes of this request are too many for one: ask again for the rest.")
+		if rej == nil && encodedSize(changes) > budget {
+			rej = reject(event.CodePolicyViolation,
+				"The changes of this request are too many for one: ask again for the rest.")
 		}
 		if results[i] = partitionResult(q, rej); rej == nil {
-			budget -= encodedSize(created)
-			records = append(records, created...)
+			budget -= encodedSize(changes)
+			records = append(records, changes...)
 		}
 	}
 	return records, results
@@ -77,11 +82,14 @@ func partitionNamed(im *metadata.Image, q event.PartitionNamed) (*metadata.Topic
 }
 
 // reassign validates one partition's reassignment and returns its record, if anything changes.
-func reassign(im *metadata.Image, s *partitionChange, minISR metadata.MinISR, r *event.Reassignment, keepFactor bool) ([]metadata.Record, *rejection) {
+func reassign(
+	im *metadata.Image, s *partitionChange, minISR metadata.MinISR, r *event.Reassignment, keepFactor bool,
+) ([]metadata.Record, *rejection) {
 	to := slices.Clone(r.Replicas)
 	if r.Cancel {
 		if to = originalReplicas(s.old); !s.old.Reassigned() {
-			return nil, reject(event.CodeNoReassignmentInProgress, "Partition %d of topic %q is not being reassigned.", r.Partition, r.Name)
+			return nil, reject(event.CodeNoReassignmentInProgress, "Partition %d of topic %q is not being reassigned.",
+				r.Partition, r.Name)
 		}
 	} else if rej := checkTargetReplicas(im, s.old, r, keepFactor); rej != nil {
 		return nil, rej
@@ -89,8 +97,9 @@ func reassign(im *metadata.Image, s *partitionChange, minISR metadata.MinISR, r 
 	s.startReassignment(im, to)
 	need := minISR.Of(s.topic, &metadata.Partition{Replicas: s.placement.replicas, Adding: s.placement.adding})
 	if lost := except(slices.Concat(s.old.ISR, s.old.ELR), s.placement.replicas); len(lost) > 0 && len(s.isr) < need {
-		return nil, reject(event.CodeInvalidReplicaAssignment, "Partition %d of topic %q would lose its copy at %v, and have %d in sync; it needs %d: wait until "+
-			"more of brokers %v are.", r.Partition, r.Name, lost, len(s.isr), need, s.placement.replicas)
+		return nil, reject(event.CodeInvalidReplicaAssignment,
+			"Partition %d of topic %q would lose its copy at %v, and have %d in sync; it needs %d: wait until "+
+				"more of brokers %v are.", r.Partition, r.Name, lost, len(s.isr), need, s.placement.replicas)
 	}
 	return s.appendIfChanged(nil), nil
 }
@@ -103,12 +112,14 @@ func checkTargetReplicas(im *metadata.Image, p *metadata.Partition, r *event.Rea
 	}
 	for _, n := range r.Replicas {
 		if !isActive(im.Broker(n)) && !slices.Contains(p.Replicas, n) {
-			return reject(event.CodeInvalidReplicaAssignment, "Partition %d of topic %q cannot be moved to broker %d, which is away: start it first.",
+			return reject(event.CodeInvalidReplicaAssignment,
+				"Partition %d of topic %q cannot be moved to broker %d, which is away: start it first.",
 				r.Partition, r.Name, n)
 		}
 	}
 	if has := len(originalReplicas(p)); keepFactor && len(r.Replicas) != has {
-		return reject(event.CodeInvalidReplicationFactor, "Partition %d of topic %q has %d replicas, and would have %d.", r.Partition, r.Name, has, len(r.Replicas))
+		return reject(event.CodeInvalidReplicationFactor,
+			"Partition %d of topic %q has %d replicas, and would have %d.", r.Partition, r.Name, has, len(r.Replicas))
 	}
 	return nil
 }

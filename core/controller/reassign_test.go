@@ -25,7 +25,9 @@ func to(nodes ...event.NodeID) event.Reassignment {
 
 func move(t *testing.T, im *metadata.Image, r event.Reassignment) *metadata.Image {
 	t.Helper()
-	records, reply := controller().AlterPartitionReassignments(im, &event.AlterPartitionReassignments{Partitions: []event.Reassignment{r}})
+	records, reply := controller().AlterPartitionReassignments(im, &event.AlterPartitionReassignments{
+		Partitions: []event.Reassignment{r},
+	})
 	if d := reply.Partitions[0]; d.Code != event.CodeNone {
 		t.Fatalf("%+v: %+v", r, d)
 	}
@@ -36,11 +38,15 @@ func move(t *testing.T, im *metadata.Image, r event.Reassignment) *metadata.Imag
 func proposeISR(t *testing.T, im *metadata.Image, nodes ...event.NodeID) *metadata.Image {
 	t.Helper()
 	p := im.TopicNamed("t").Partition(0)
-	q := event.ISRProposal{TP: event.TP{Topic: im.TopicNamed("t").ID}, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch}
+	q := event.ISRProposal{
+		TP: event.TP{Topic: im.TopicNamed("t").ID}, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch,
+	}
 	for _, n := range nodes {
 		q.ISR = append(q.ISR, event.ISRMember{Node: n, BrokerEpoch: im.Broker(n).Epoch})
 	}
-	records, reply := controller().AlterPartition(im, &event.AlterPartition{Broker: p.Leader, Epoch: im.Broker(p.Leader).Epoch, Partitions: []event.ISRProposal{q}})
+	records, reply := controller().AlterPartition(im, &event.AlterPartition{
+		Broker: p.Leader, Epoch: im.Broker(p.Leader).Epoch, Partitions: []event.ISRProposal{q},
+	})
 	if len(reply.Codes) != 1 || reply.Codes[0] != event.CodeNone || len(records) != 1 {
 		t.Fatalf("%v in sync: %d records, %+v", nodes, len(records), reply)
 	}
@@ -100,7 +106,9 @@ func TestReassign_Rejects(t *testing.T) {
 	im := applyEvents(t, replicatedCluster(t, "2"), "-4")
 	halfway := proposeISR(t, move(t, replicatedCluster(t, "2"), to(4, 2, 3)), 1, 4)
 	other := func(name string, n int32) event.Reassignment {
-		return event.Reassignment{PartitionNamed: event.PartitionNamed{Name: name, Partition: n}, Replicas: []event.NodeID{1}}
+		return event.Reassignment{
+			PartitionNamed: event.PartitionNamed{Name: name, Partition: n}, Replicas: []event.NodeID{1},
+		}
 	}
 	none := event.Reassignment{PartitionNamed: tZero}
 	for name, c := range map[string]struct {
@@ -110,21 +118,31 @@ func TestReassign_Rejects(t *testing.T) {
 		code   event.Code
 		reason string
 	}{
-		"no such topic":     {im, []event.Reassignment{other("u", 0)}, false, event.CodeUnknownTopicOrPartition, `"u" does not exist`},
-		"no such partition": {im, []event.Reassignment{other("t", 7)}, false, event.CodeUnknownTopicOrPartition, "no partition 7"},
-		"no replicas":       {im, []event.Reassignment{none}, false, event.CodeInvalidReplicaAssignment, "no replicas"},
-		"duplicate replica": {im, []event.Reassignment{to(1, 2, 1)}, false, event.CodeInvalidReplicaAssignment, "twice"},
-		"unknown broker":    {im, []event.Reassignment{to(1, 9)}, false, event.CodeInvalidReplicaAssignment, "not registered"},
-		"fenced broker":     {im, []event.Reassignment{to(1, 4)}, false, event.CodeInvalidReplicaAssignment, "away"},
-		"nothing to cancel": {im, []event.Reassignment{to()}, false, event.CodeNoReassignmentInProgress, "not being reassigned"},
-		"named twice":       {im, []event.Reassignment{to(1), to(2)}, false, event.CodeInvalidRequest, "more than once"},
-		"factor changes":    {im, []event.Reassignment{to(1, 2)}, true, event.CodeInvalidReplicationFactor, "has 3 replicas"},
+		"no such topic": {im, []event.Reassignment{other("u", 0)}, false, event.CodeUnknownTopicOrPartition,
+			`"u" does not exist`},
+		"no such partition": {im, []event.Reassignment{other("t", 7)}, false, event.CodeUnknownTopicOrPartition,
+			"no partition 7"},
+		"no replicas": {im, []event.Reassignment{none}, false, event.CodeInvalidReplicaAssignment, "no replicas"},
+		"duplicate replica": {im, []event.Reassignment{to(1, 2, 1)}, false, event.CodeInvalidReplicaAssignment,
+			"twice"},
+		"unknown broker": {im, []event.Reassignment{to(1, 9)}, false, event.CodeInvalidReplicaAssignment,
+			"not registered"},
+		"fenced broker": {im, []event.Reassignment{to(1, 4)}, false, event.CodeInvalidReplicaAssignment, "away"},
+		"nothing to cancel": {im, []event.Reassignment{to()}, false, event.CodeNoReassignmentInProgress,
+			"not being reassigned"},
+		"named twice": {im, []event.Reassignment{to(1), to(2)}, false, event.CodeInvalidRequest,
+			"more than once"},
+		"factor changes": {im, []event.Reassignment{to(1, 2)}, true, event.CodeInvalidReplicationFactor,
+			"has 3 replicas"},
 		"cancel while 2 and 3 lag": {halfway, []event.Reassignment{to()}, false, event.CodeInvalidReplicaAssignment,
 			"would lose its copy at [4], and have 1 in sync; it needs 2"},
 	} {
-		records, reply := controller().AlterPartitionReassignments(c.im, &event.AlterPartitionReassignments{Partitions: c.ask, KeepFactor: c.keep})
+		records, reply := controller().AlterPartitionReassignments(c.im, &event.AlterPartitionReassignments{
+			Partitions: c.ask, KeepFactor: c.keep,
+		})
 		for i, d := range reply.Partitions {
-			if len(records) > 0 || d.Code != c.code || !strings.Contains(d.Reason, c.reason) || d.PartitionNamed != c.ask[i].PartitionNamed {
+			if len(records) > 0 || d.Code != c.code || !strings.Contains(d.Reason, c.reason) ||
+				d.PartitionNamed != c.ask[i].PartitionNamed {
 				t.Errorf("%s: %d records, %+v", name, len(records), d)
 			}
 		}
@@ -138,7 +156,8 @@ func TestReassign_Rejects(t *testing.T) {
 
 // A fenced broker may keep a replica that it already has.
 func TestReassign_KeepsFencedReplica(t *testing.T) {
-	if got := formatPlacement(move(t, applyEvents(t, replicatedCluster(t, "2"), "-3"), to(1, 3, 4))); got != "1 [1 2 3 4] [1 2] +[4] -[2]" {
+	if got := formatPlacement(move(t, applyEvents(t, replicatedCluster(t, "2"), "-3"), to(1, 3, 4))); got !=
+		"1 [1 2 3 4] [1 2] +[4] -[2]" {
 		t.Error(got)
 	}
 }

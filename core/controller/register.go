@@ -13,9 +13,13 @@ import (
 // bootstrapRecords returns the first records of a new metadata log. Recording min.insync.replicas there makes all
 // brokers use the same value.
 func (c *Controller) bootstrapRecords() []metadata.Record {
-	records := []metadata.Record{&metadata.FeatureLevelRecord{Name: metadata.VersionFeature, Level: metadata.MaxVersion}}
+	records := []metadata.Record{&metadata.FeatureLevelRecord{
+		Name: metadata.VersionFeature, Level: metadata.MaxVersion,
+	}}
 	if c.cfg.MinISR > 0 {
-		records = append(records, &metadata.ConfigRecord{Type: event.ResourceBroker, Key: "min.insync.replicas", Value: strconv.Itoa(c.cfg.MinISR)})
+		records = append(records, &metadata.ConfigRecord{
+			Type: event.ResourceBroker, Key: "min.insync.replicas", Value: strconv.Itoa(c.cfg.MinISR),
+		})
 	}
 	return records
 }
@@ -23,15 +27,20 @@ func (c *Controller) bootstrapRecords() []metadata.Record {
 // Register registers a broker incarnation; the broker epoch is the offset of the record. A broker with the same
 // directory has lost no data, and keeps its ISR and ELR memberships. Every partition that it leads or takes over gets
 // a new leader epoch (C-3). A retry by the same incarnation returns only the records still missing.
-func (c *Controller) Register(im *metadata.Image, r *event.RegisterBroker) ([]metadata.Record, *event.RegisterBrokerReply) {
+func (c *Controller) Register(
+	im *metadata.Image, r *event.RegisterBroker,
+) ([]metadata.Record, *event.RegisterBrokerReply) {
 	old := im.Broker(r.Broker)
 	if old != nil && old.Incarnation != r.Incarnation && !old.Fenced && !sameDirectory(old, r) {
-		return nil, &event.RegisterBrokerReply{Code: event.CodeDuplicateBrokerRegistration, Epoch: -1, Reason: fmt.Sprintf(
-			"a broker %d with another data directory is up. Give this one a node.id of its own, or stop the other", r.Broker)}
+		return nil, &event.RegisterBrokerReply{Code: event.CodeDuplicateBrokerRegistration, Epoch: -1,
+			Reason: fmt.Sprintf(
+				"a broker %d with another data directory is up. Give this one a node.id of its own, or stop the other",
+				r.Broker)}
 	}
 	if old != nil && old.Incarnation != r.Incarnation && r.Previous < old.Epoch {
+		// A delayed request from an earlier process must not replace the current registration.
 		return nil, &event.RegisterBrokerReply{Code: event.CodeStaleBrokerEpoch, Epoch: -1, Reason: fmt.Sprintf(
-			"broker %d was registered in epoch %d since", r.Broker, old.Epoch)} // a delayed request from an earlier process
+			"broker %d was registered in epoch %d since", r.Broker, old.Epoch)}
 	}
 	var records []metadata.Record
 	if im.FeatureLevel(metadata.VersionFeature) == 0 {
@@ -48,8 +57,8 @@ func (c *Controller) Register(im *metadata.Image, r *event.RegisterBroker) ([]me
 	epoch := im.Offset() + 1 + int64(len(records))
 	if fresh {
 		records = append(records, &metadata.RegisterBrokerRecord{
-			Broker: r.Broker, Incarnation: r.Incarnation, Epoch: epoch, Endpoints: r.Endpoints, Features: r.Features, Rack: r.Rack,
-			Directories: r.Directories,
+			Broker: r.Broker, Incarnation: r.Incarnation, Epoch: epoch, Endpoints: r.Endpoints, Features: r.Features,
+			Rack: r.Rack, Directories: r.Directories,
 		})
 	} else {
 		epoch = old.Epoch

@@ -9,7 +9,9 @@ import (
 
 // UnregisterBroker permanently removes a broker. It must be fenced, or it would keep serving without a registration,
 // and it must not hold the only complete replica of any partition.
-func (c *Controller) UnregisterBroker(im *metadata.Image, req *event.UnregisterBroker) ([]metadata.Record, *event.Decided) {
+func (c *Controller) UnregisterBroker(
+	im *metadata.Image, req *event.UnregisterBroker,
+) ([]metadata.Record, *event.Decided) {
 	b := im.Broker(req.Broker)
 	var rej *rejection
 	switch {
@@ -24,8 +26,12 @@ func (c *Controller) UnregisterBroker(im *metadata.Image, req *event.UnregisterB
 		return nil, &event.Decided{Code: rej.code, Reason: rej.reason}
 	}
 	records := removeFromISRAndELR(im, req.Broker) // other replicas have all its data
-	if records = append(records, &metadata.UnregisterBrokerRecord{Broker: req.Broker, Epoch: b.Epoch}); encodedSize(records) > c.cfg.MaxBytes {
-		return nil, &event.Decided{Code: event.CodePolicyViolation, Reason: "The broker has too many partitions for one change: reassign or delete some first."}
+	records = append(records, &metadata.UnregisterBrokerRecord{Broker: req.Broker, Epoch: b.Epoch})
+	if encodedSize(records) > c.cfg.MaxBytes {
+		return nil, &event.Decided{
+			Code:   event.CodePolicyViolation,
+			Reason: "The broker has too many partitions for one change: reassign or delete some first.",
+		}
 	}
 	return records, &event.Decided{}
 }
@@ -36,7 +42,8 @@ func checkNotSoleReplica(im *metadata.Image, n event.NodeID) *rejection {
 	another := func(m event.NodeID) bool { return m != n }
 	for t := range im.Topics() {
 		for p := range t.Partitions() {
-			if !slices.Contains(p.Replicas, n) || slices.ContainsFunc(p.ISR, another) || slices.ContainsFunc(p.ELR, another) {
+			if !slices.Contains(p.Replicas, n) || slices.ContainsFunc(p.ISR, another) ||
+				slices.ContainsFunc(p.ELR, another) {
 				continue
 			}
 			if alone++; alone == 1 {
@@ -47,6 +54,7 @@ func checkNotSoleReplica(im *metadata.Image, n event.NodeID) *rejection {
 	if alone == 0 {
 		return nil
 	}
-	return reject(event.CodeInvalidRequest, "Broker %d alone has %d partition(s), %s-%d among them: start it again, or delete their topics first.",
+	return reject(event.CodeInvalidRequest,
+		"Broker %d alone has %d partition(s), %s-%d among them: start it again, or delete their topics first.",
 		n, alone, name, number)
 }

@@ -149,7 +149,8 @@ func (p *Partition) check() error {
 		}
 	}
 	if p.LeaderEpoch < 0 || p.PartitionEpoch < 0 {
-		return fmt.Errorf("leader epoch %d and partition epoch %d must not be negative", p.LeaderEpoch, p.PartitionEpoch)
+		return fmt.Errorf("leader epoch %d and partition epoch %d must not be negative",
+			p.LeaderEpoch, p.PartitionEpoch)
 	}
 	if len(p.Directories) != 0 && len(p.Directories) != len(p.Replicas) {
 		return fmt.Errorf("%d directories for %d replicas", len(p.Directories), len(p.Replicas))

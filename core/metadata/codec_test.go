@@ -59,8 +59,9 @@ func TestAppend_GoldenVectors(t *testing.T) {
 		},
 		"register": {
 			&RegisterBrokerRecord{
-				Broker: 1, Incarnation: topic, Epoch: 9, Endpoints: []event.Endpoint{{Name: "P", Host: "h", Port: 0x2384}},
-				Features: []event.Feature{{Name: "f", Min: 1, Max: 2}}, Directories: []event.UUID{topic},
+				Broker: 1, Incarnation: topic, Epoch: 9,
+				Endpoints: []event.Endpoint{{Name: "P", Host: "h", Port: 0x2384}},
+				Features:  []event.Feature{{Name: "f", Min: 1, Max: 2}}, Directories: []event.UUID{topic},
 			},
 			"01 00 03 00000001 00" + topicHex + "0000000000000009" +
 				"02 02 50 02 68 2384 0000 00" + // one endpoint
@@ -215,8 +216,9 @@ func anyRecord(t *rapid.T) Record {
 		for range rapid.IntRange(0, 3).Draw(t, "endpoints") {
 			r.Endpoints = append(r.Endpoints, event.Endpoint{Name: text.Draw(t, "name"), Host: text.Draw(t, "host"),
 				Port: rapid.Uint16().Draw(t, "port"), Security: rapid.Int16().Draw(t, "security")})
-			r.Features = append(r.Features, event.Feature{Name: text.Draw(t, "feature"), Min: rapid.Int16().Draw(t, "min"),
-				Max: rapid.Int16().Draw(t, "max")})
+			r.Features = append(r.Features,
+				event.Feature{Name: text.Draw(t, "feature"), Min: rapid.Int16().Draw(t, "min"),
+					Max: rapid.Int16().Draw(t, "max")})
 		}
 		return r
 	case 1:

@@ -169,7 +169,8 @@ func TestLimits_FollowTopicThenBrokerThenDefault(t *testing.T) {
 	} {
 		s := settings(t, c.set...)
 		got := s.DescribeTopic(nil, []string{"retention.ms"}, false)[0]
-		if got.Value != c.ms || got.Synonyms[0].Key != c.first || strconv.FormatInt(s.Limits(nil).RetentionMs, 10) != c.ms {
+		if got.Value != c.ms || got.Synonyms[0].Key != c.first ||
+			strconv.FormatInt(s.Limits(nil).RetentionMs, 10) != c.ms {
 			t.Errorf("%v: %+v", c.set, got)
 		}
 		if (got.Source == event.SourceDefault) != (c.set == nil) {

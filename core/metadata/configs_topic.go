@@ -57,8 +57,9 @@ var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant s
 	},
 	{
 		Name: "follower.replication.throttled.replicas", Type: event.ConfigTypeList,
-		Supported: []string{""}, Reason: "all that have much to copy are: see follower.replication.throttled.rate of the brokers",
-		Doc: "Replicas whose catching up is throttled on the follower's side.",
+		Supported: []string{""},
+		Reason:    "all that have much to copy are: see follower.replication.throttled.rate of the brokers",
+		Doc:       "Replicas whose catching up is throttled on the follower's side.",
 	},
 	{
 		Name: "index.interval.bytes", Type: event.ConfigTypeInt, Default: "4096", Broker: "log.index.interval.bytes",
@@ -66,8 +67,9 @@ var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant s
 	},
 	{
 		Name: "leader.replication.throttled.replicas", Type: event.ConfigTypeList,
-		Supported: []string{""}, Reason: "replicas are throttled on the follower's side: see follower.replication.throttled.rate of the brokers",
-		Doc: "Replicas whose catching up is throttled on the leader's side.",
+		Supported: []string{""},
+		Reason:    "replicas are throttled on the follower's side: see follower.replication.throttled.rate of the brokers",
+		Doc:       "Replicas whose catching up is throttled on the leader's side.",
 	},
 	{
 		Name: "local.retention.bytes", Type: event.ConfigTypeLong, Default: "-2", Broker: "log.local.retention.bytes",
@@ -143,8 +145,9 @@ var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant s
 	},
 	{
 		Name: "retention.ms", Type: event.ConfigTypeLong, Default: weekMs, Broker: "log.retention.ms",
-		Rule: atLeast(-1), UnitSynonyms: []UnitSynonym{{"log.retention.minutes", minuteMs}, {"log.retention.hours", hourMs}},
-		Doc: "Milliseconds after its largest timestamp at which a segment goes; -1 for no limit.",
+		Rule:         atLeast(-1),
+		UnitSynonyms: []UnitSynonym{{"log.retention.minutes", minuteMs}, {"log.retention.hours", hourMs}},
+		Doc:          "Milliseconds after its largest timestamp at which a segment goes; -1 for no limit.",
 	},
 	{
 		Name: "segment.bytes", Type: event.ConfigTypeInt, Default: "1073741824", Broker: "log.segment.bytes",

@@ -17,7 +17,9 @@ func someRecords() []Record {
 		&TopicRecord{Name: "a", ID: topicA}, p, partitionOf(topicA, 1),
 		&ConfigRecord{Type: event.ResourceTopic, Name: "a", Key: "retention.ms", Value: "7"},
 		&ConfigRecord{Type: event.ResourceBroker, Key: "log.retention.ms", Value: "9"},
-		&PartitionChangeRecord{Topic: topicA, Leader: NoLeader, Recovering: RecoveringUnchanged, ISR: []event.NodeID{1}},
+		&PartitionChangeRecord{
+			Topic: topicA, Leader: NoLeader, Recovering: RecoveringUnchanged, ISR: []event.NodeID{1},
+		},
 		&ProducerIDsRecord{Broker: 1, Epoch: 5, Next: 1000},
 		&BrokerRegistrationChangeRecord{Broker: 1, Epoch: 5, Fenced: 1},
 		&RemoveTopicRecord{Topic: topicA}, &UnregisterBrokerRecord{Broker: 1, Epoch: 5},

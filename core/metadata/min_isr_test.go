@@ -32,7 +32,9 @@ func TestMinISR(t *testing.T) {
 			}
 			for _, r := range []*ConfigRecord{
 				{Type: event.ResourceTopic, Name: "a", Value: c.topic}, {Type: event.ResourceBroker, Value: c.all},
-				{Type: event.ResourceBroker, Name: "1", Value: c.one}, {Type: event.ResourceBroker, Name: "10", Value: c.another},
+				{Type: event.ResourceBroker, Name: "1", Value: c.one}, {
+					Type: event.ResourceBroker, Name: "10", Value: c.another,
+				},
 			} {
 				if r.Key = "min.insync.replicas"; r.Value != "" {
 					im = commit(t, im, r)

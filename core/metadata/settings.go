@@ -91,8 +91,9 @@ func brokerTable() []ConfigDef {
 func (c *UnitSynonym) def(fine *ConfigDef) ConfigDef {
 	n, _ := strconv.ParseInt(fine.Default, 10, 64)
 	return ConfigDef{
-		Name: c.Name, Type: event.ConfigTypeInt, Default: strconv.FormatInt(n/c.Unit, 10), Rule: between(fine.Rule.Min, maxInt32),
-		Doc: fmt.Sprintf("%s in units of %d milliseconds; counts where no finer one is set.", fine.Name, c.Unit),
+		Name: c.Name, Type: event.ConfigTypeInt, Default: strconv.FormatInt(n/c.Unit, 10),
+		Rule: between(fine.Rule.Min, maxInt32),
+		Doc:  fmt.Sprintf("%s in units of %d milliseconds; counts where no finer one is set.", fine.Name, c.Unit),
 	}
 }
 

@@ -41,8 +41,10 @@ func TestSettingsAt_Precedence(t *testing.T) {
 	want := []string{
 		"message.max.bytes=4000 (4), message.max.bytes=1048588 (5)",
 		"message.max.bytes=3000 (3), message.max.bytes=4000 (4), message.max.bytes=1048588 (5)",
-		"message.max.bytes=2000 (2), message.max.bytes=3000 (3), message.max.bytes=4000 (4), message.max.bytes=1048588 (5)",
-		"max.message.bytes=1000 (1), message.max.bytes=2000 (2), message.max.bytes=3000 (3), message.max.bytes=4000 (4), " +
+		"message.max.bytes=2000 (2), message.max.bytes=3000 (3), message.max.bytes=4000 (4), " +
+			"message.max.bytes=1048588 (5)",
+		"max.message.bytes=1000 (1), message.max.bytes=2000 (2), message.max.bytes=3000 (3), " +
+			"message.max.bytes=4000 (4), " +
 			"message.max.bytes=1048588 (5)",
 	}
 	for n := range want {
@@ -103,7 +105,8 @@ func TestEdit_ABrokersConfigurationTouchesEveryPartition(t *testing.T) {
 		t.Errorf("touched %v", got)
 	}
 	after := e.Image()
-	if a, _ := after.Assignment(event.TP{Topic: event.UUID{7}}, settings(t).At(after, 1)); a.Limits.MinInsyncReplicas != 2 {
+	if a, _ := after.Assignment(event.TP{Topic: event.UUID{7}}, settings(t).At(after, 1)); a.Limits.MinInsyncReplicas !=
+		2 {
 		t.Errorf("%+v", a.Limits)
 	}
 }

@@ -92,20 +92,22 @@ func (im *Image) recordsAt(at Place) (records []Record, next Place, ok bool) {
 		return records, next, ok
 	}
 	next.item.at++
-	return []Record{&ProducerIDsRecord{Broker: event.NoNode, Epoch: -1, Next: im.nextPID}}, next, im.nextPID > 0 && at.item.at == 0
+	ok = im.nextPID > 0 && at.item.at == 0
+	return []Record{&ProducerIDsRecord{Broker: event.NoNode, Epoch: -1, Next: im.nextPID}}, next, ok
 }
 
 func (b *Broker) record() Record {
 	return &RegisterBrokerRecord{
-		Broker: b.Node, Epoch: b.Epoch, Incarnation: b.Incarnation, Endpoints: b.Endpoints, Features: b.Features, Rack: b.Rack,
-		Fenced: b.Fenced, InControlledShutdown: b.ControlledStop, Directories: b.Directories,
+		Broker: b.Node, Epoch: b.Epoch, Incarnation: b.Incarnation, Endpoints: b.Endpoints, Features: b.Features,
+		Rack: b.Rack, Fenced: b.Fenced, InControlledShutdown: b.ControlledStop, Directories: b.Directories,
 	}
 }
 
 func (im *Image) partitionRecord(t *Topic, p *Partition) Record {
 	r := &PartitionRecord{
-		Partition: p.Number, Topic: t.ID, Replicas: p.Replicas, ISR: p.ISR, Removing: p.Removing, Adding: p.Adding, Leader: p.Leader,
-		LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, Directories: p.Directories, ELR: p.ELR, LastELR: p.LastELR,
+		Partition: p.Number, Topic: t.ID, Replicas: p.Replicas, ISR: p.ISR, Removing: p.Removing, Adding: p.Adding,
+		Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, Directories: p.Directories,
+		ELR: p.ELR, LastELR: p.LastELR,
 	}
 	if p.Recovering {
 		r.Recovering = 1

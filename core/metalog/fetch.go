@@ -77,7 +77,8 @@ func (l *Log) retryParkedFetches(out *event.Buf) {
 	_, leads := l.raft.Leads()
 	for i := 0; i < len(l.fetches); {
 		f := &l.fetches[i]
-		if !f.parked || leads && l.now < f.deadline && l.End() <= f.request.FetchOffset && l.HighWatermark() <= f.request.HighWatermark {
+		if !f.parked || leads && l.now < f.deadline && l.End() <= f.request.FetchOffset &&
+			l.HighWatermark() <= f.request.HighWatermark {
 			i++
 			continue
 		}
@@ -135,7 +136,8 @@ func (l *Log) ReadBase(from, bytes int64, out *event.Buf) (done store.ReadDone, 
 			if from == p.Log().End() {
 				return done, false, true
 			}
-			done, now = l.pollRead(store.Read{TP: p.TP(), From: from, To: p.Log().End(), Bytes: bytes, Whole: true}, out)
+			done, now = l.pollRead(store.Read{TP: p.TP(), From: from, To: p.Log().End(), Bytes: bytes, Whole: true},
+				out)
 		}
 	}
 	return done, now, false

@@ -15,7 +15,9 @@ import (
 // someVoters returns a record with rejoining nodes, and with voters that have and lack an address.
 func someVoters() votersRecord {
 	return votersRecord{
-		voters:    []event.Voter{voter(1), {VoterID: event.VoterID{Node: 2}}, {VoterID: event.VoterID{Node: 3}, Address: "[::1]:9093"}},
+		voters: []event.Voter{voter(1), {VoterID: event.VoterID{Node: 2}}, {
+			VoterID: event.VoterID{Node: 3}, Address: "[::1]:9093",
+		}},
 		rejoining: []event.NodeID{4, 1 << 30},
 	}
 }
@@ -53,7 +55,8 @@ func FuzzControlState(f *testing.F) {
 func FuzzRecords(f *testing.F) {
 	records := slices.Concat(votersBatch(0, 2, 1, someVoters()), batch(1, 2, "a"), batch(2, 3, "b"))
 	f.Add([]byte(records), false)
-	whole := slices.Concat(snapshotHeader(7, 2, 1), votersBatch(8, 2, 1, someVoters()), batch(9, 2, "a"), snapshotFooter(10, 2, 1))
+	whole := slices.Concat(snapshotHeader(7, 2, 1), votersBatch(8, 2, 1, someVoters()), batch(9, 2, "a"),
+		snapshotFooter(10, 2, 1))
 	f.Add([]byte(whole), true)
 	f.Fuzz(func(t *testing.T, p []byte, snapshot bool) {
 		m := newMember(t)
@@ -70,7 +73,8 @@ func FuzzRecords(f *testing.F) {
 		half := len(p) / 2
 		for _, piece := range [][2]int{{0, half}, {half, len(p)}} {
 			m.receiveResponse(packet(2, 0, event.FetchSnapshotReply{
-				AskedEpoch: 3, Snapshot: resp.Snapshot, Size: int64(len(p)), Position: int64(piece[0]), Bytes: p[piece[0]:piece[1]], Leader: resp.Leader,
+				AskedEpoch: 3, Snapshot: resp.Snapshot, Size: int64(len(p)), Position: int64(piece[0]),
+				Bytes: p[piece[0]:piece[1]], Leader: resp.Leader,
 			}))
 		}
 		if bytes.Equal(p, whole) && m.log.Base() != resp.Snapshot {

@@ -79,8 +79,8 @@ func New(now event.Time, wall int64, cfg Config, s *store.Store, out *event.Buf)
 	}
 	h := s.Hard()
 	l.raft = raft.New(now, raft.Config{
-		Cluster: cfg.Cluster, Self: cfg.Self, Voters: ids, ElectionTimeout: cfg.ElectionTimeout, FetchTimeout: cfg.FetchTimeout,
-		Retry: cfg.Retry, SnapshotPiece: cfg.SnapshotPiece, Rand: cfg.Rand,
+		Cluster: cfg.Cluster, Self: cfg.Self, Voters: ids, ElectionTimeout: cfg.ElectionTimeout,
+		FetchTimeout: cfg.FetchTimeout, Retry: cfg.Retry, SnapshotPiece: cfg.SnapshotPiece, Rand: cfg.Rand,
 		BootstrapLeader: !slices.ContainsFunc(ids, func(v event.VoterID) bool { return v.Node < cfg.Self.Node }),
 	}, raft.HardState{
 		Epoch: h.Term, Vote: event.VoterID{Node: h.Vote, Directory: h.VoteDirectory}, Lost: h.Amnesiac,

@@ -29,15 +29,18 @@ func voter(n event.NodeID) event.Voter {
 
 func packet(from event.NodeID, seq uint64, m event.QuorumMessage) event.Packet {
 	return event.Packet{
-		Cluster: event.UUID{9}, From: voter(from).VoterID, To: voter(1).VoterID, RequestID: event.RequestID{Conn: event.ConnID(from), Seq: seq}, Message: m,
+		Cluster: event.UUID{9}, From: voter(from).VoterID, To: voter(1).VoterID,
+		RequestID: event.RequestID{Conn: event.ConnID(from), Seq: seq}, Message: m,
 	}
 }
 
 func newMember(t *testing.T) *member {
 	m := &member{t: t, disk: memdisk.New(), now: event.Second}
 	m.store = store.New(store.Config{
-		Machine: event.MetadataManager, Directory: voter(1).Directory, ChunkSize: 64 << 10, MaxChunks: 4, MaxFrame: 32 << 10, InFlight: 1, Writing: 1,
-		Reserve: 16 << 10, SealAfter: event.Millisecond, WriteBehind: 4 << 10, CheckpointAge: event.Second, CheckpointAt: 50, TailBytes: 64 << 10,
+		Machine: event.MetadataManager, Directory: voter(1).Directory, ChunkSize: 64 << 10, MaxChunks: 4,
+		MaxFrame: 32 << 10, InFlight: 1, Writing: 1,
+		Reserve: 16 << 10, SealAfter: event.Millisecond, WriteBehind: 4 << 10, CheckpointAge: event.Second,
+		CheckpointAt: 50, TailBytes: 64 << 10,
 		NewDerived: NewMarks, SegmentBytes: 1 << 20, IndexInterval: 1024, MaxReadBytes: 64 << 10,
 		Alloc: func(n int) *event.Buffer { return event.NewBuffer(make([]byte, n), event.Machine{}) },
 	})
@@ -52,8 +55,10 @@ func (m *member) openLog() {
 	m.do(func(out *event.Buf) {
 		var err error
 		m.log, err = New(m.now, 0, Config{
-			TP: event.TP{Topic: event.UUID{1}}, Cluster: event.UUID{9}, Self: voter(1).VoterID, First: []event.Voter{voter(1), voter(2), voter(3)},
-			ElectionTimeout: event.Second, FetchTimeout: event.Second, Retry: 200 * event.Millisecond, Rand: rand.New(1), Asked: &m.requestCounter, SnapshotPiece: 1000,
+			TP: event.TP{Topic: event.UUID{1}}, Cluster: event.UUID{9}, Self: voter(1).VoterID,
+			First:           []event.Voter{voter(1), voter(2), voter(3)},
+			ElectionTimeout: event.Second, FetchTimeout: event.Second, Retry: 200 * event.Millisecond,
+			Rand: rand.New(1), Asked: &m.requestCounter, SnapshotPiece: 1000,
 		}, m.store, out)
 		if err != nil {
 			m.t.Fatal(err)
@@ -112,7 +117,8 @@ func (m *member) becomeLeader() {
 			m.requests = m.requests[1:]
 			if v, ok := p.Message.(event.Vote); ok && p.To.Node == 2 {
 				m.receiveResponse(packet(2, 0, event.VoteReply{
-					ReplicaEpoch: v.ReplicaEpoch, PreVote: v.PreVote, VoteGranted: true, Leader: event.Leader{Node: event.NoNode, Epoch: v.ReplicaEpoch},
+					ReplicaEpoch: v.ReplicaEpoch, PreVote: v.PreVote, VoteGranted: true,
+					Leader: event.Leader{Node: event.NoNode, Epoch: v.ReplicaEpoch},
 				}))
 			}
 		}
@@ -140,7 +146,8 @@ func TestLog_RecoveryInstallsStoredSnapshot(t *testing.T) {
 		end := m.log.End()
 		m.do(func(out *event.Buf) {
 			m.log.draft = m.log.newDraft(tc.id, out)
-			for rest := slices.Concat([]byte(snapshotHeader(0, 0, 0)), []byte(snapshotFooter(0, 0, 0))); len(rest) > 0; {
+			for rest := slices.Concat([]byte(snapshotHeader(0, 0, 0)), []byte(snapshotFooter(0, 0, 0))); len(
+				rest) > 0; {
 				var b record.Batch
 				b, rest, _ = record.Parse(rest)
 				m.log.appendToDraft(b, out)
@@ -151,7 +158,8 @@ func TestLog_RecoveryInstallsStoredSnapshot(t *testing.T) {
 			end = tc.id.End
 		}
 		if m.log.End() != end || m.log.HighWatermark() != tc.id.End || tc.reset && m.log.Base() != tc.id {
-			t.Errorf("snapshot %s: unexpected base %+v, log end %d, high watermark %d", tc.name, m.log.Base(), m.log.End(), m.log.HighWatermark())
+			t.Errorf("snapshot %s: unexpected base %+v, log end %d, high watermark %d",
+				tc.name, m.log.Base(), m.log.End(), m.log.HighWatermark())
 		}
 	}
 }
@@ -169,7 +177,9 @@ func TestLog_FetchLongPolls(t *testing.T) {
 	m := newMember(t)
 	m.becomeLeader()
 	fetch := func(seq uint64, end, hw int64) {
-		m.receiveRequest(packet(2, seq, event.QuorumFetch{CurrentLeaderEpoch: 1, FetchOffset: end, LastFetchedEpoch: min(int32(end), 1), HighWatermark: hw}))
+		m.receiveRequest(packet(2, seq, event.QuorumFetch{
+			CurrentLeaderEpoch: 1, FetchOffset: end, LastFetchedEpoch: min(int32(end), 1), HighWatermark: hw,
+		}))
 	}
 	last := func() event.QuorumFetchReply { return m.responses[len(m.responses)-1].Message.(event.QuorumFetchReply) }
 	m.receiveRequest(packet(2, 0, event.QuorumFetch{CurrentLeaderEpoch: 1, LastFetchedEpoch: -1, HighWatermark: -1}))
@@ -218,7 +228,8 @@ func TestLog_AppendsOnlyValidContiguousBatches(t *testing.T) {
 		m := newMember(t)
 		m.receiveRequest(packet(2, 0, event.BeginQuorumEpoch{LeaderEpoch: 3}))
 		m.receiveResponse(packet(2, 0, event.QuorumFetchReply{
-			AskedEpoch: 3, LastFetchedEpoch: -1, HighWatermark: 2, Records: [][]byte{c.records}, Leader: event.Leader{Node: 2, Epoch: 3},
+			AskedEpoch: 3, LastFetchedEpoch: -1, HighWatermark: 2, Records: [][]byte{c.records},
+			Leader: event.Leader{Node: 2, Epoch: 3},
 		}))
 		if m.log.End() != c.end || m.log.HighWatermark() != c.end {
 			t.Errorf("%s: the log ends at %d, high watermark %d", name, m.log.End(), m.log.HighWatermark())

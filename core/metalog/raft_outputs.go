@@ -163,8 +163,8 @@ func (l *Log) appendFetched(epoch int32, out *event.Buf) {
 	l.logChanged = len(l.fetchedRecords) == 0 && !l.staleResponse
 	for rest := slices.Concat(l.fetchedRecords...); len(rest) > 0; {
 		b, next, err := record.Parse(rest)
-		if err != nil || b.BaseOffset() != l.End() || b.LeaderEpoch() < l.part.Log().LastEpoch() || b.LeaderEpoch() > epoch ||
-			record.Verify(b) != nil {
+		if err != nil || b.BaseOffset() != l.End() || b.LeaderEpoch() < l.part.Log().LastEpoch() ||
+			b.LeaderEpoch() > epoch || record.Verify(b) != nil {
 			out.Hit("metalog/unfit-records")
 			return
 		}

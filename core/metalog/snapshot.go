@@ -55,7 +55,9 @@ func (l *Log) slot(n int32) event.TP {
 
 // StoreReady reports whether New may be called. After some recoveries the store must first rebuild the control state.
 func Settled(s *store.Store, tp event.TP) bool {
-	return !slices.ContainsFunc(s.Partitions(), func(p *store.Partition) bool { return p.TP().Topic == tp.Topic && p.Rebuilding() })
+	return !slices.ContainsFunc(s.Partitions(), func(p *store.Partition) bool {
+		return p.TP().Topic == tp.Topic && p.Rebuilding()
+	})
 }
 
 // recoverSnapshots loads the snapshots and the log at startup, and deletes incomplete or damaged snapshots.
@@ -117,7 +119,8 @@ func (l *Log) containsSnapshotEnd(id event.SnapshotID) bool {
 func (l *Log) deleteUnusedSnapshots(out *event.Buf) {
 	for n := range int32(slots) {
 		p := l.store.Get(l.slot(n))
-		if p == nil || p == l.latest.part || l.draft != nil && p == l.draft.part || p.Log().Start() == l.base.End && l.base.End > 0 {
+		if p == nil || p == l.latest.part || l.draft != nil && p == l.draft.part ||
+			p.Log().Start() == l.base.End && l.base.End > 0 {
 			continue
 		}
 		l.store.Delete(p.TP(), out)
@@ -279,7 +282,8 @@ func (l *Log) appendDownloaded(out *event.Buf) {
 		if errors.Is(err, record.ErrShort) && !d.last {
 			break // the next piece has the rest
 		}
-		if err != nil || b.BaseOffset() != d.part.Log().End() || b.LeaderEpoch() != d.id.Epoch || record.Verify(b) != nil {
+		if err != nil || b.BaseOffset() != d.part.Log().End() || b.LeaderEpoch() != d.id.Epoch ||
+			record.Verify(b) != nil {
 			l.reportPieceStored(0, out)
 			return
 		}

@@ -11,16 +11,16 @@ import (
 // at least as up to date as its own.
 func (r *Raft) handleVote(p *event.Packet) {
 	v := p.Message.(event.Vote)
-	free := r.hard.Vote.Nobody()
+	notVoted := r.hard.Vote.Nobody()
 	switch {
-	case !free && r.hard.Vote != p.From:
+	case !notVoted && r.hard.Vote != p.From:
 		r.reject(p, event.CodeNone, "already voted for another candidate")
 		return
 	case !r.candidateIsUpToDate(v):
 		r.reject(p, event.CodeNone, "candidate's log is behind")
 		return
 	}
-	if free {
+	if notVoted {
 		r.saveHardState(HardState{Epoch: v.ReplicaEpoch, Vote: p.From})
 		r.transitionTo(Voted, event.NoNode)
 	}

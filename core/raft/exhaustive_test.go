@@ -75,7 +75,8 @@ func (b bounds) String() string {
 	for _, what := range []struct {
 		n    int
 		name string
-	}{{b.appends, "appends"}, {b.crashes, "crashes"}, {b.hardStateLosses, "hard state losses"}, {b.changes, "changes"}, {b.snapshots, "snapshots"}} {
+	}{{b.appends, "appends"}, {b.crashes, "crashes"}, {b.hardStateLosses, "hard state losses"}, {b.changes, "changes"},
+		{b.snapshots, "snapshots"}} {
 		if what.n > 0 {
 			s += fmt.Sprintf(", %d %s", what.n, what.name)
 		}
@@ -307,8 +308,12 @@ func (w *world) runElection(n *node, voters []*node, epoch int32) {
 	w.persist(n)
 	asked := w.packets
 	for _, v := range voters {
-		w.injectMessage(v, n, event.VoteReply{ReplicaEpoch: epoch - 1, VoteGranted: true, Leader: event.Leader{Node: event.NoNode, Epoch: epoch - 1}}) // a stale vote
-		if v.raft.role == Follower || v.raft.role == Observer || v.raft.role == Leader && v.raft.voterByID(n.id) == nil {
+		// a stale vote
+		w.injectMessage(v, n, event.VoteReply{
+			ReplicaEpoch: epoch - 1, VoteGranted: true, Leader: event.Leader{Node: event.NoNode, Epoch: epoch - 1},
+		})
+		if v.raft.role == Follower || v.raft.role == Observer ||
+			v.raft.role == Leader && v.raft.voterByID(n.id) == nil {
 			v.raft.transitionTo(Unattached, event.NoNode) // as if its fetch timer had expired
 		}
 		w.packets = asked
@@ -467,7 +472,8 @@ func (w *world) render(left bounds, order []int) []byte {
 		names[n+2] = byte(i + 1)
 	}
 	name := names[1:] // NoNode is 0, like node 0
-	b := append(make([]byte, 0, 256), byte(left.appends), byte(left.crashes), byte(left.hardStateLosses), byte(left.changes), byte(left.snapshots))
+	b := append(make([]byte, 0, 256), byte(left.appends), byte(left.crashes), byte(left.hardStateLosses),
+		byte(left.changes), byte(left.snapshots))
 	called := func(s set) (as byte) {
 		for i := range order {
 			if s>>i&1 == 1 {
@@ -491,7 +497,8 @@ func (w *world) render(left bounds, order []int) []byte {
 		n, r := w.nodes[i], w.nodes[i].raft
 		list(n.log.disk)
 		list(n.log.recs)
-		b = append(b, byte(n.incarnation), byte(n.hard.Epoch), name[n.hard.Vote.Node], byte(r.role), names[r.leader+1], byte(r.hw), byte(r.leaderHW))
+		b = append(b, byte(n.incarnation), byte(n.hard.Epoch), name[n.hard.Vote.Node], byte(r.role), names[r.leader+1],
+			byte(r.hw), byte(r.leaderHW))
 		if n.hard.Lost {
 			b = append(b, 'x')
 		}

@@ -39,20 +39,26 @@ func (r *Raft) sendFetch() {
 	case l.next > l.stored:
 		return // PieceStored continues the download
 	case l.id.End > 0:
-		packet.Message = event.FetchSnapshot{CurrentLeaderEpoch: r.hard.Epoch, Snapshot: l.id, Position: l.stored, MaxBytes: r.cfg.SnapshotPiece}
+		packet.Message = event.FetchSnapshot{
+			CurrentLeaderEpoch: r.hard.Epoch, Snapshot: l.id, Position: l.stored, MaxBytes: r.cfg.SnapshotPiece,
+		}
 	default:
-		packet.Message = event.QuorumFetch{CurrentLeaderEpoch: r.hard.Epoch, FetchOffset: r.log.End(), LastFetchedEpoch: r.lastEpoch(), HighWatermark: r.hw}
+		packet.Message = event.QuorumFetch{
+			CurrentLeaderEpoch: r.hard.Epoch, FetchOffset: r.log.End(), LastFetchedEpoch: r.lastEpoch(),
+			HighWatermark: r.hw,
+		}
 	}
 	r.emit(Output{Kind: Send, Packet: packet})
 }
 
-// FetchFailed reports that the connection of the fetch in flight has closed. If gone is set, nothing is listening at
-// the leader's address, so the follower acts without waiting for the fetch timeout. Otherwise it retries.
-func (r *Raft) FetchFailed(now event.Time, gone bool) []Output {
+// FetchFailed reports that the connection of the fetch in flight has closed. If connRefused is set, nothing is
+// listening at the leader's address, so the follower acts without waiting for the fetch timeout. Otherwise it
+// retries.
+func (r *Raft) FetchFailed(now event.Time, connRefused bool) []Output {
 	r.now = now
 	switch {
 	case r.halted || !r.fetchInFlight || r.leader == event.NoNode:
-	case gone:
+	case connRefused:
 		r.handleTimeout(fetchTimer)
 	default:
 		r.sendFetch()
@@ -115,7 +121,8 @@ func (r *Raft) handleEndQuorumEpoch(p *event.Packet) {
 	}
 	r.transitionTo(Unattached, event.NoNode)
 	r.sendEpochReply(p, event.CodeNone)
-	if s := p.Message.(event.EndQuorumEpoch).PreferredSuccessors; len(s) > 0 && s[0] == r.cfg.Self.Node && r.isElectable() {
+	if s := p.Message.(event.EndQuorumEpoch).PreferredSuccessors; len(s) > 0 && s[0] == r.cfg.Self.Node &&
+		r.isElectable() {
 		r.startPreVote()
 	}
 }
@@ -125,8 +132,8 @@ func (r *Raft) handleEndQuorumEpoch(p *event.Packet) {
 // state is not durable: an Append output cannot be held, as the caller only has the records during this input.
 func (r *Raft) handleFetchResponse(p *event.Packet) {
 	a := p.Message.(event.QuorumFetchReply)
-	if p.From.Node != r.leader || !r.hardStateDurable() || a.FetchOffset != r.log.End() || a.LastFetchedEpoch != r.lastEpoch() ||
-		a.Snapshot.End > 0 && a.Snapshot == r.download.id {
+	if p.From.Node != r.leader || !r.hardStateDurable() || a.FetchOffset != r.log.End() ||
+		a.LastFetchedEpoch != r.lastEpoch() || a.Snapshot.End > 0 && a.Snapshot == r.download.id {
 		r.traceRejection(p, "stale message")
 		return
 	}
@@ -173,7 +180,8 @@ func (r *Raft) truncateDiverged(a event.QuorumFetchReply) {
 		to = min(to, a.DivergingEnd)
 	}
 	if to < r.hw {
-		r.halt(fmt.Sprintf("cannot truncate the log below its high watermark %d: the local log ends at offset %d in epoch %d, but leader %d (epoch %d) reports that epoch %d ends at offset %d",
+		r.halt(fmt.Sprintf("cannot truncate the log below its high watermark %d: the local log ends at offset %d in "+
+			"epoch %d, but leader %d (epoch %d) reports that epoch %d ends at offset %d",
 			r.hw, r.log.End(), r.lastEpoch(), r.leader, r.hard.Epoch, a.DivergingEpoch, a.DivergingEnd))
 		return
 	}

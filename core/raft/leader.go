@@ -130,7 +130,8 @@ func (r *Raft) advanceHW() {
 // setHW sets the high watermark and emits it.
 func (r *Raft) setHW(hw int64) {
 	if hw < r.hw || hw > r.log.End() || r.role == Leader && hw <= r.epochStart {
-		invariant.Violated("E-5: invalid high watermark change from %d to %d as %v, log end offset %d", r.hw, hw, r.role, r.log.End())
+		invariant.Violated("E-5: invalid high watermark change from %d to %d as %v, log end offset %d",
+			r.hw, hw, r.role, r.log.End())
 	}
 	r.hw = hw
 	r.emit(Output{Kind: HighWatermark, Offset: hw})

@@ -74,14 +74,17 @@ func (r *Raft) AddVoter(now event.Time, id event.VoterID) (outputs []Output, cod
 	switch {
 	case r.role != Leader:
 	case id.Nobody():
-		return r.finish(), event.CodeInvalidVoterKey, "name the directory of the new voter too: DescribeQuorum lists it among the observers"
+		return r.finish(), event.CodeInvalidVoterKey,
+			"name the directory of the new voter too: DescribeQuorum lists it among the observers"
 	case other != nil && other.id == id:
 		return r.finish(), event.CodeDuplicateVoter, fmt.Sprintf("node %d is a voter already", id.Node)
 	case other != nil:
-		return r.finish(), event.CodeDuplicateVoter, fmt.Sprintf("node %d is a voter with another directory, %v: remove that voter first", id.Node, other.id.Directory)
+		return r.finish(), event.CodeDuplicateVoter, fmt.Sprintf(
+			"node %d is a voter with another directory, %v: remove that voter first", id.Node, other.id.Directory)
 	case o == nil || !r.isRecent(o.lastCaughtUp):
-		return r.finish(), event.CodeRequestTimedOut, fmt.Sprintf("node %d has not fetched up to the end of the metadata log lately: "+
-			"start it with this directory, and try again when it has", id.Node)
+		return r.finish(), event.CodeRequestTimedOut,
+			fmt.Sprintf("node %d has not fetched up to the end of the metadata log lately: "+
+				"start it with this directory, and try again when it has", id.Node)
 	}
 	return r.changeVoters(append(slices.Clone(r.voterIDs), id))
 }
@@ -93,9 +96,11 @@ func (r *Raft) RemoveVoter(now event.Time, id event.VoterID) (outputs []Output, 
 	switch {
 	case r.role != Leader:
 	case r.voterByID(id) == nil:
-		return r.finish(), event.CodeVoterNotFound, fmt.Sprintf("node %d with directory %v is no voter: DescribeQuorum lists those that are", id.Node, id.Directory)
+		return r.finish(), event.CodeVoterNotFound, fmt.Sprintf(
+			"node %d with directory %v is no voter: DescribeQuorum lists those that are", id.Node, id.Directory)
 	case len(r.voters) == 1:
-		return r.finish(), event.CodeInvalidRequest, fmt.Sprintf("node %d is the only voter: add another one first", id.Node)
+		return r.finish(), event.CodeInvalidRequest, fmt.Sprintf("node %d is the only voter: add another one first",
+			id.Node)
 	}
 	return r.changeVoters(slices.DeleteFunc(slices.Clone(r.voterIDs), func(v event.VoterID) bool { return v == id }))
 }
@@ -105,10 +110,10 @@ func (r *Raft) RemoveVoter(now event.Time, id event.VoterID) (outputs []Output, 
 // The leader must therefore have committed both a record of its own epoch and the previous change. Otherwise an
 // earlier leader with an unreplicated change could win an election with a disjoint majority.
 func (r *Raft) changeVoters(voters []event.VoterID) (outputs []Output, code event.Code, reason string) {
-	heard := 0
+	reachable := 0
 	for _, id := range voters {
 		if p := findPeer(r.voters, id); id == r.cfg.Self || p != nil && r.isRecent(p.lastContact) || p == nil {
-			heard++ // AddVoter has already checked a new voter
+			reachable++ // AddVoter has already checked a new voter
 		}
 	}
 	committedInEpoch := r.hw > r.epochStart
@@ -121,16 +126,20 @@ func (r *Raft) changeVoters(voters []event.VoterID) (outputs []Output, code even
 	}
 	switch {
 	case r.role != Leader:
-		code, reason = event.CodeNotLeaderOrFollower, "this node does not lead the metadata quorum: ask the one that does"
+		code, reason = event.CodeNotLeaderOrFollower,
+			"this node does not lead the metadata quorum: ask the one that does"
 	case r.resigning:
-		code, reason = event.CodeNotLeaderOrFollower, "this node is about to give up its leadership: ask the next leader"
+		code, reason = event.CodeNotLeaderOrFollower,
+			"this node is about to give up its leadership: ask the next leader"
 	case !committedInEpoch:
 		code, reason = event.CodeNotLeaderOrFollower, "this leader has not committed anything yet: try again"
 	case changePending:
-		code, reason = event.CodeRequestTimedOut, "the last change of the voters is not committed yet: try again when it is"
-	case heard < quorum.Majority(len(voters)):
-		code, reason = event.CodeRequestTimedOut, fmt.Sprintf("only %d of the %d voters that would be left are heard of, too few to commit the change: "+
-			"start the others first", heard, len(voters))
+		code, reason = event.CodeRequestTimedOut,
+			"the last change of the voters is not committed yet: try again when it is"
+	case reachable < quorum.Majority(len(voters)):
+		code, reason = event.CodeRequestTimedOut,
+			fmt.Sprintf("only %d of the %d voters that would be left are heard of, too few to commit the change: "+
+				"start the others first", reachable, len(voters))
 	default:
 		r.emit(Output{Kind: AppendVoters, Epoch: r.hard.Epoch, Offset: r.log.End(), Voters: voters})
 	}

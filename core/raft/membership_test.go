@@ -44,7 +44,8 @@ func newEstablishedLeader(t *testing.T, n int) (*Raft, *memLog) {
 	return r, b
 }
 
-// Thesis 4.1: "a server always uses the latest configuration in its log, regardless of whether the entry is committed"; KIP-853.
+// Thesis 4.1: "a server always uses the latest configuration in its log, regardless of whether the entry is
+// committed"; KIP-853.
 func TestThesis4_1_VotersAreInEffectAtOnce(t *testing.T) {
 	r, b := newEstablishedLeader(t, 3)
 	fetchFrom(r, 4, 4, 1)
@@ -159,8 +160,8 @@ func TestKIP853_RejectedVoterChanges(t *testing.T) {
 	}
 }
 
-// Thesis 4.2.2: "a leader that is removed from the configuration steps down once the C new entry is committed", and until then "it replicates log
-// entries but does not count itself in majorities".
+// Thesis 4.2.2: "a leader that is removed from the configuration steps down once the C new entry is committed", and
+// until then "it replicates log entries but does not count itself in majorities".
 func TestThesis4_2_2_RemovedLeaderResignsAfterCommit(t *testing.T) {
 	r, b := newEstablishedLeader(t, 3)
 	outputs, _, reason := r.RemoveVoter(r.now, id(1))
@@ -169,7 +170,8 @@ func TestThesis4_2_2_RemovedLeaderResignsAfterCommit(t *testing.T) {
 	}
 	applyVoterChange(t, r, b, outputs)
 	if fetchFrom(r, 2, 4, 2); r.hw != 1 || r.role != Leader {
-		t.Errorf("one of two remaining voters has the record: got high watermark %d, role %v, want 1, Leader", r.hw, r.role)
+		t.Errorf("one of two remaining voters has the record: got high watermark %d, role %v, want 1, Leader",
+			r.hw, r.role)
 	}
 	outputs = fetchFrom(r, 3, 4, 2)
 	if r.hw != 2 || r.role != Observer {
@@ -194,22 +196,28 @@ func TestKIP853_VotesAcrossVoterSets(t *testing.T) {
 	for _, pre := range []bool{false, true} {
 		req.PreVote = pre
 		r, _ := newTestRaft(3, HardState{Epoch: 4}, 4)
-		if got := sent(append(receiveFrom(r, 4, req), sync(r)...)); len(got) != 1 || !got[0].(event.VoteReply).VoteGranted {
+		if got := sent(append(receiveFrom(r, 4, req), sync(r)...)); len(got) != 1 ||
+			!got[0].(event.VoteReply).VoteGranted {
 			t.Errorf("pre-vote %t: unknown candidate got %v, want a granted vote", pre, got)
 		}
 		r, _ = newTestRaft(3, HardState{Epoch: 4}, 4)
 		r.VotersChanged(0, 0, []event.VoterID{id(2), id(3)})
-		if got := sent(append(receiveFrom(r, 2, req), sync(r)...)); len(got) != 1 || !got[0].(event.VoteReply).VoteGranted {
+		if got := sent(append(receiveFrom(r, 2, req), sync(r)...)); len(got) != 1 ||
+			!got[0].(event.VoteReply).VoteGranted {
 			t.Errorf("pre-vote %t: observer sent %v, want a granted vote", pre, got)
 		}
 		r, _ = newEstablishedLeader(t, 3)
-		if got := sent(receiveFrom(r, 4, req)); r.role != Leader || len(got) != 1 || got[0].(event.VoteReply).VoteGranted {
-			t.Errorf("pre-vote %t from a removed node: leader is now %v and sent %v, want a rejection", pre, r.role, got)
+		if got := sent(receiveFrom(r, 4, req)); r.role != Leader || len(got) != 1 ||
+			got[0].(event.VoteReply).VoteGranted {
+			t.Errorf("pre-vote %t from a removed node: leader is now %v and sent %v, want a rejection",
+				pre, r.role, got)
 		}
 		r, _ = newTestRaft(3, HardState{Epoch: 4})
 		receiveFrom(r, 2, event.BeginQuorumEpoch{LeaderEpoch: 4})
-		if got := sent(receiveFrom(r, 4, req)); r.hard.Epoch != 4 || r.role != Follower || got[0].(event.VoteReply).VoteGranted {
-			t.Errorf("pre-vote %t from a removed node: got %v in epoch %d, want Follower in epoch 4 and a rejection", pre, r.role, r.hard.Epoch)
+		if got := sent(receiveFrom(r, 4, req)); r.hard.Epoch != 4 || r.role != Follower ||
+			got[0].(event.VoteReply).VoteGranted {
+			t.Errorf("pre-vote %t from a removed node: got %v in epoch %d, want Follower in epoch 4 and a rejection",
+				pre, r.role, r.hard.Epoch)
 		}
 	}
 }

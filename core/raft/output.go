@@ -49,7 +49,8 @@ const (
 // String returns the name used in traces.
 func (k OutputKind) String() string {
 	return [...]string{
-		"persist", "send", "append leader change", "append voters", "append", "truncate", "store piece", "install", "high watermark", "role", "rejected", "halt",
+		"persist", "send", "append leader change", "append voters", "append", "truncate", "store piece", "install",
+		"high watermark", "role", "rejected", "halt",
 	}[k]
 }
 

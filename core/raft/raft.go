@@ -86,7 +86,10 @@ func New(now event.Time, cfg Config, hard HardState, l Log, hw int64) *Raft {
 			hard = HardState{Epoch: max(0, l.LastEpoch())}
 		}
 	}
-	r := &Raft{cfg: cfg, log: l, now: now, hard: hard, hw: max(min(hw, l.End()), l.Snapshot().End), reportedRole: numRoles, voterIDs: cfg.Voters, votersOffset: -1}
+	r := &Raft{
+		cfg: cfg, log: l, now: now, hard: hard, hw: max(min(hw, l.End()), l.Snapshot().End), reportedRole: numRoles,
+		voterIDs: cfg.Voters, votersOffset: -1,
+	}
 	for _, id := range cfg.Voters {
 		r.voters = append(r.voters, newPeer(id))
 	}

@@ -57,7 +57,8 @@ func randomWalk(draw draw) error {
 // stepKinds returns the steps to draw from, weighted by repetition. changes adds voter changes, snapshots and disk
 // replacement.
 func stepKinds(changes bool) []string {
-	all := "deliver deliver deliver deliver deliver deliver connect connect connect time timeout persist persist flush flush append append append power power resign"
+	all := "deliver deliver deliver deliver deliver deliver connect connect connect time timeout persist persist " +
+		"flush flush append append append power power resign"
 	if changes {
 		all += " change change change change compact compact replace"
 	}
@@ -217,7 +218,8 @@ const allNodes = -1
 // set may have changed, it picks all nodes, because the required majority is then unknown.
 func (w *world) drawHealthyNodes(draw draw) (mask int) {
 	for _, n := range w.nodes {
-		if _, changed := n.log.voters(); changed != 0 || n.id.Directory[1] != 0 || len(w.bootstrapVoters.voters()) < len(w.nodes) {
+		if _, changed := n.log.voters(); changed != 0 || n.id.Directory[1] != 0 ||
+			len(w.bootstrapVoters.voters()) < len(w.nodes) {
 			return 1<<len(w.nodes) - 1
 		}
 	}
@@ -270,7 +272,8 @@ func (w *world) checkLiveness(mask int) error {
 	}
 	var s strings.Builder
 	for _, n := range w.nodes {
-		fmt.Fprintf(&s, "; %d is %v in epoch %d, %s, high watermark %d", n.id.Node, n.raft.Role(), n.raft.Epoch(), n.log, n.lastHW)
+		fmt.Fprintf(&s, "; %d is %v in epoch %d, %s, high watermark %d",
+			n.id.Node, n.raft.Role(), n.raft.Epoch(), n.log, n.lastHW)
 	}
 	return fmt.Errorf("nodes did not converge%s", s.String())
 }
@@ -310,7 +313,8 @@ func TestRaft_ALostLeaderIsReplacedAtTheFirstTry(t *testing.T) {
 		leader := slices.IndexFunc(w.nodes, func(n *node) bool { return n.raft.Role() == Leader })
 		w.crash(w.nodes[leader])
 		others, again := allNodes&^(1<<leader), func(n *node) bool { return n.up && n.raft.Role() == Leader }
-		for until := w.now + fetchTimeout + electionTimeout; !slices.ContainsFunc(w.nodes, again); w.now += event.Millisecond {
+		for until := w.now + fetchTimeout + electionTimeout; !slices.ContainsFunc(w.nodes,
+			again); w.now += event.Millisecond {
 			if w.now > until {
 				slow++
 				break
@@ -349,7 +353,8 @@ func TestRaft_SlowDisksCommitInTheEnd(t *testing.T) {
 		}
 	}
 	if len(w.committed) == 0 || len(w.leaders) != 2 {
-		t.Errorf("got %d committed records and leaders %v, want a commit by the first leader", len(w.committed), w.leaders)
+		t.Errorf("got %d committed records and leaders %v, want a commit by the first leader",
+			len(w.committed), w.leaders)
 	}
 }
 
@@ -375,7 +380,8 @@ func TestRaft_LeaderSurvivesBrokenLink(t *testing.T) {
 	}
 	live(true)
 	if far.raft.Role() != Prospective || !w.append(leader) {
-		t.Errorf("node %d is %v and node %d is %v, want Prospective and Leader", far.id.Node, far.raft.Role(), leader.id.Node, leader.raft.Role())
+		t.Errorf("node %d is %v and node %d is %v, want Prospective and Leader",
+			far.id.Node, far.raft.Role(), leader.id.Node, leader.raft.Role())
 	}
 	live(false)
 	if !slices.Equal(w.leaders, leaders) || !converged(w.nodes) {

@@ -35,7 +35,8 @@ func (r *Raft) Receive(now event.Time, p event.Packet) []Output {
 	case epoch > r.hard.Epoch && in != OnPreVote:
 		r.advanceEpoch(epoch, event.NoNode)
 	}
-	r.leaderResigned = r.leaderResigned || in == OnEndQuorumEpoch && (r.leader == event.NoNode || r.leader == p.From.Node)
+	r.leaderResigned = r.leaderResigned ||
+		in == OnEndQuorumEpoch && (r.leader == event.NoNode || r.leader == p.From.Node)
 	r.runAction(rules()[in][r.role], &p)
 	return r.finish()
 }
@@ -86,7 +87,8 @@ func (r *Raft) applyLeaderHint(from event.NodeID, h event.Leader) {
 // BeginQuorumEpoch to its voters. But a node that is unaware of its removal gets no BeginQuorumEpoch, so it does
 // trust the leader itself, and any hint that names a leader outside its voter set.
 func (r *Raft) trustsLeaderHint(from, leader event.NodeID) bool {
-	return r.leader == event.NoNode && !r.leaderResigned && r.role != Resigned && (r.role != Prospective || from == leader || r.voterByNode(leader) == nil)
+	return r.leader == event.NoNode && !r.leaderResigned && r.role != Resigned &&
+		(r.role != Prospective || from == leader || r.voterByNode(leader) == nil)
 }
 
 // advanceEpoch moves to a higher epoch, with no vote cast.

@@ -25,8 +25,9 @@ const (
 // String returns the name used in traces and documentation.
 func (in Input) String() string {
 	return [...]string{
-		"Vote", "Vote (PreVote)", "BeginQuorumEpoch", "EndQuorumEpoch", "Fetch", "FetchSnapshot", "Vote response", "PreVote response",
-		"Begin/EndQuorumEpoch response", "Fetch response", "FetchSnapshot response", "election timeout", "fetch timeout", "retry timeout",
+		"Vote", "Vote (PreVote)", "BeginQuorumEpoch", "EndQuorumEpoch", "Fetch", "FetchSnapshot",
+		"Vote response", "PreVote response", "Begin/EndQuorumEpoch response", "Fetch response",
+		"FetchSnapshot response", "election timeout", "fetch timeout", "retry timeout",
 	}[in]
 }
 
@@ -67,13 +68,16 @@ const (
 // describe returns the action's label and legend text for the generated documentation.
 func (a action) describe() (word, sentence string) {
 	w := [...][2]string{
-		unarmed:         {"", "the timer is not armed"},
-		stale:           {"stale", "takes no action: the message no longer applies"},
-		noop:            {"-", "only uses the epoch and leader in the response"},
-		vote:            {"vote", "grants the vote if it has not voted for another candidate and the candidate's log is up to date"},
-		preVote:         {"pre-vote", "grants the pre-vote if the sender's log is up to date; changes no state"},
-		followerPreVote: {"pre-vote if no contact", "rejects the pre-vote if it has heard from its leader; otherwise handles it normally"},
-		observerVote:    {"vote as observer", "responds like a voter, which it may be without knowing; rejects if it has a leader or lost its hard state"},
+		unarmed: {"", "the timer is not armed"},
+		stale:   {"stale", "takes no action: the message no longer applies"},
+		noop:    {"-", "only uses the epoch and leader in the response"},
+		vote: {"vote",
+			"grants the vote if it has not voted for another candidate and the candidate's log is up to date"},
+		preVote: {"pre-vote", "grants the pre-vote if the sender's log is up to date; changes no state"},
+		followerPreVote: {"pre-vote if no contact",
+			"rejects the pre-vote if it has heard from its leader; otherwise handles it normally"},
+		observerVote: {"vote as observer", "responds like a voter, which it may be without knowing; rejects if " +
+			"it has a leader or lost its hard state"},
 		rejectVoted:     {"no: voted", "rejects: it voted for itself"},
 		rejectHasLeader: {"no: has leader", "rejects: the epoch has a leader"},
 		rejectIsLeader:  {"no: is leader", "rejects: it is the leader"},
@@ -81,12 +85,14 @@ func (a action) describe() (word, sentence string) {
 		rejectFetch:     {"no: not leader", "rejects, and names the leader if known"},
 		follow:          {"follow", "follows the sender"},
 		confirmLeader:   {"confirm leader", "resets the fetch timeout if the sender is its leader; otherwise rejects"},
-		endEpoch:        {"end epoch", "drops the leader; the first preferred successor starts a pre-vote immediately, the others after a timeout"},
-		dropLeader:      {"drop leader", "drops the leader and asks random peers for the new one"},
-		serveFetch:      {"serve", "records the fetch offset, advances the high watermark and responds"},
-		serveSnapshot:   {"serve snapshot", "responds with a piece of the snapshot"},
-		countVote:       {"count", "counts the vote; with a majority, becomes Candidate or Leader"},
-		recordContact:   {"record contact", "records the contact; resets the fetch timeout once a majority has been in contact"},
+		endEpoch: {"end epoch", "drops the leader; the first preferred successor starts a pre-vote " +
+			"immediately, the others after a timeout"},
+		dropLeader:    {"drop leader", "drops the leader and asks random peers for the new one"},
+		serveFetch:    {"serve", "records the fetch offset, advances the high watermark and responds"},
+		serveSnapshot: {"serve snapshot", "responds with a piece of the snapshot"},
+		countVote:     {"count", "counts the vote; with a majority, becomes Candidate or Leader"},
+		recordContact: {"record contact",
+			"records the contact; resets the fetch timeout once a majority has been in contact"},
 		applyFetch:      {"apply", "appends the records, truncates a diverged log, or starts a snapshot download"},
 		storePiece:      {"store", "stores the piece and requests the next; installs the snapshot after the last"},
 		startPreVote:    {"start pre-vote", "becomes Prospective and requests pre-votes"},

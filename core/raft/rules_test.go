@@ -58,17 +58,28 @@ func inRole(role Role) *Raft {
 func sampleMessage(r *Raft, in Input) event.QuorumMessage {
 	last, end, piece := r.log.LastEpoch(), r.log.End(), event.SnapshotID{End: 9, Epoch: 4}
 	return [...]event.QuorumMessage{
-		OnVote:                event.Vote{ReplicaEpoch: 5, LastOffsetEpoch: last, LastOffset: end},
-		OnPreVote:             event.Vote{ReplicaEpoch: 5, LastOffsetEpoch: last, LastOffset: end, PreVote: true},
-		OnBeginQuorumEpoch:    event.BeginQuorumEpoch{LeaderEpoch: 5},
-		OnEndQuorumEpoch:      event.EndQuorumEpoch{LeaderEpoch: 5},
-		OnFetch:               event.QuorumFetch{CurrentLeaderEpoch: 5, FetchOffset: end, LastFetchedEpoch: last},
-		OnFetchSnapshot:       event.FetchSnapshot{CurrentLeaderEpoch: 5, Snapshot: piece},
-		OnVoteResponse:        event.VoteReply{ReplicaEpoch: 5, VoteGranted: true, Leader: event.Leader{Node: event.NoNode, Epoch: 5}},
-		OnPreVoteResponse:     event.VoteReply{ReplicaEpoch: 5, PreVote: true, VoteGranted: true, Leader: event.Leader{Node: event.NoNode, Epoch: 5}},
-		OnQuorumEpochResponse: event.QuorumEpochReply{AskedEpoch: 5, Leader: event.Leader{Node: event.NoNode, Epoch: 5}},
-		OnFetchResponse:       event.QuorumFetchReply{AskedEpoch: 5, FetchOffset: end, LastFetchedEpoch: last, Leader: event.Leader{Node: event.NoNode, Epoch: 5}},
-		OnSnapshotResponse:    event.FetchSnapshotReply{AskedEpoch: 5, Snapshot: piece, Size: 2, Bytes: []byte{1}, Leader: event.Leader{Node: event.NoNode, Epoch: 5}},
+		OnVote:             event.Vote{ReplicaEpoch: 5, LastOffsetEpoch: last, LastOffset: end},
+		OnPreVote:          event.Vote{ReplicaEpoch: 5, LastOffsetEpoch: last, LastOffset: end, PreVote: true},
+		OnBeginQuorumEpoch: event.BeginQuorumEpoch{LeaderEpoch: 5},
+		OnEndQuorumEpoch:   event.EndQuorumEpoch{LeaderEpoch: 5},
+		OnFetch:            event.QuorumFetch{CurrentLeaderEpoch: 5, FetchOffset: end, LastFetchedEpoch: last},
+		OnFetchSnapshot:    event.FetchSnapshot{CurrentLeaderEpoch: 5, Snapshot: piece},
+		OnVoteResponse: event.VoteReply{
+			ReplicaEpoch: 5, VoteGranted: true, Leader: event.Leader{Node: event.NoNode, Epoch: 5},
+		},
+		OnPreVoteResponse: event.VoteReply{
+			ReplicaEpoch: 5, PreVote: true, VoteGranted: true, Leader: event.Leader{Node: event.NoNode, Epoch: 5},
+		},
+		OnQuorumEpochResponse: event.QuorumEpochReply{
+			AskedEpoch: 5, Leader: event.Leader{Node: event.NoNode, Epoch: 5},
+		},
+		OnFetchResponse: event.QuorumFetchReply{
+			AskedEpoch: 5, FetchOffset: end, LastFetchedEpoch: last, Leader: event.Leader{Node: event.NoNode, Epoch: 5},
+		},
+		OnSnapshotResponse: event.FetchSnapshotReply{
+			AskedEpoch: 5, Snapshot: piece, Size: 2, Bytes: []byte{1},
+			Leader: event.Leader{Node: event.NoNode, Epoch: 5},
+		},
 	}[in]
 }
 
@@ -98,7 +109,9 @@ func TestRules_MatchBehavior(t *testing.T) {
 					r.handleTimeout(id)
 					outputs = r.finish()
 				} else {
-					outputs = r.Receive(event.Millisecond, event.Packet{Cluster: event.UUID{0xc}, From: id(2), To: id(1), Message: sampleMessage(r, in)})
+					outputs = r.Receive(event.Millisecond, event.Packet{
+						Cluster: event.UUID{0xc}, From: id(2), To: id(1), Message: sampleMessage(r, in),
+					})
 				}
 				idle := a == stale || a == unarmed || a == noop || strings.HasPrefix(word, "no")
 				if changed := r.state() != before; idle && changed || !idle && !changed && len(outputs) == 0 {
@@ -171,7 +184,8 @@ func TestDocs_ReferencesExist(t *testing.T) {
 	names := regexp.MustCompile("`(Test\\w+|raft-[a-z-]+|[a-z0-9]+_[a-z0-9_]+)`").FindAllStringSubmatch(mistakes, -1)
 	for _, m := range names {
 		_, err := os.Stat("testdata/" + m[1] + ".txt")
-		if there := strings.Contains(sources.String(), "func "+m[1]+"(") || strings.Contains(sources.String(), m[1]+"\n"); !there && err != nil {
+		if there := strings.Contains(sources.String(), "func "+m[1]+"(") ||
+			strings.Contains(sources.String(), m[1]+"\n"); !there && err != nil {
 			t.Errorf("the document cites %s, which does not exist", m[1])
 		}
 	}

@@ -186,6 +186,7 @@ func (w *world) show() {
 			w.log("%d: down, %s on the disk, log %s", n.id.Node, n.hard, n.log)
 			continue
 		}
-		w.log("%d: %s in epoch %d, log %s, high watermark %d", n.id.Node, n.raft.Role(), n.raft.Epoch(), n.log, n.raft.HighWatermark())
+		w.log("%d: %s in epoch %d, log %s, high watermark %d",
+			n.id.Node, n.raft.Role(), n.raft.Epoch(), n.log, n.raft.HighWatermark())
 	}
 }

@@ -24,12 +24,15 @@ func (r *Raft) reject(p *event.Packet, code event.Code, reason string) {
 	r.traceRejection(p, reason)
 	switch m := p.Message.(type) {
 	case event.Vote:
-		r.reply(p, event.VoteReply{ErrorCode: code, ReplicaEpoch: m.ReplicaEpoch, PreVote: m.PreVote, Leader: r.leaderHint()})
+		r.reply(p, event.VoteReply{
+			ErrorCode: code, ReplicaEpoch: m.ReplicaEpoch, PreVote: m.PreVote, Leader: r.leaderHint(),
+		})
 	case event.BeginQuorumEpoch, event.EndQuorumEpoch:
 		r.sendEpochReply(p, code)
 	case event.FetchSnapshot:
 		r.reply(p, event.FetchSnapshotReply{
-			ErrorCode: code, AskedEpoch: m.CurrentLeaderEpoch, Snapshot: m.Snapshot, Position: m.Position, Leader: r.leaderHint(),
+			ErrorCode: code, AskedEpoch: m.CurrentLeaderEpoch, Snapshot: m.Snapshot, Position: m.Position,
+			Leader: r.leaderHint(),
 		})
 	case event.QuorumFetch:
 		a := r.newFetchReply(m)

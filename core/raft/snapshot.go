@@ -24,20 +24,23 @@ func (r *Raft) needsSnapshot(f event.QuorumFetch) bool {
 		return false
 	}
 	if s := r.log.Snapshot(); s.End < b.End || s.End > r.hw {
-		invariant.Violated("E-12: log start offset %d, snapshot end %d and high watermark %d are out of order", b.End, s.End, r.hw)
+		invariant.Violated("E-12: log start offset %d, snapshot end %d and high watermark %d are out of order",
+			b.End, s.End, r.hw)
 	}
 	if mutant.Enabled(mutant.RaftSnapshotOffByOne) {
 		if f.FetchOffset == b.End-1 {
 			return false
 		}
 	}
-	return f.FetchOffset < b.End || f.LastFetchedEpoch < b.Epoch || f.FetchOffset == b.End && f.LastFetchedEpoch != b.Epoch
+	return f.FetchOffset < b.End || f.LastFetchedEpoch < b.Epoch ||
+		f.FetchOffset == b.End && f.LastFetchedEpoch != b.Epoch
 }
 
 // startDownload starts fetching the offered snapshot. It halts if that would discard committed records (E-7).
 func (r *Raft) startDownload(id event.SnapshotID) {
 	if id.End < r.hw {
-		r.halt(fmt.Sprintf("cannot install a snapshot that ends below the high watermark %d: leader %d (epoch %d) offers one that ends at offset %d in epoch %d",
+		r.halt(fmt.Sprintf("cannot install a snapshot that ends below the high watermark %d: leader %d (epoch %d) "+
+			"offers one that ends at offset %d in epoch %d",
 			r.hw, r.leader, r.hard.Epoch, id.End, id.Epoch))
 		return
 	}
@@ -51,13 +54,16 @@ func (r *Raft) handleFetchSnapshot(p *event.Packet) {
 	v := r.trackReplica(p.From)
 	v.fetched = true
 	r.recordContact(v)
-	r.reply(p, event.FetchSnapshotReply{AskedEpoch: f.CurrentLeaderEpoch, Snapshot: f.Snapshot, Position: f.Position, Leader: r.leaderHint()})
+	r.reply(p, event.FetchSnapshotReply{
+		AskedEpoch: f.CurrentLeaderEpoch, Snapshot: f.Snapshot, Position: f.Position, Leader: r.leaderHint(),
+	})
 }
 
 // handleSnapshotResponse emits StorePiece. Each piece resets the fetch timeout, so a download may take any time.
 func (r *Raft) handleSnapshotResponse(p *event.Packet) {
 	a, l := p.Message.(event.FetchSnapshotReply), &r.download
-	if p.From.Node != r.leader || !r.hardStateDurable() || l.id.End == 0 || a.Snapshot != l.id || a.Position != l.stored || l.next > l.stored {
+	if p.From.Node != r.leader || !r.hardStateDurable() || l.id.End == 0 || a.Snapshot != l.id ||
+		a.Position != l.stored || l.next > l.stored {
 		r.traceRejection(p, "stale message")
 		return
 	}

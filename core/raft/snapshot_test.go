@@ -12,7 +12,8 @@ func newDownloadingFollower(t *testing.T, id event.SnapshotID, epochs ...int32) 
 	r, b := newTestRaft(3, HardState{Epoch: 4}, epochs...)
 	receiveFrom(r, 2, event.BeginQuorumEpoch{LeaderEpoch: 4})
 	outputs := offerSnapshot(r, id)
-	if got := sent(outputs); len(got) != 1 || got[0] != (event.FetchSnapshot{CurrentLeaderEpoch: 4, Snapshot: id, MaxBytes: 2}) {
+	if got := sent(outputs); len(got) != 1 ||
+		got[0] != (event.FetchSnapshot{CurrentLeaderEpoch: 4, Snapshot: id, MaxBytes: 2}) {
 		t.Fatalf("offered snapshot %v: got %v, want a FetchSnapshot", id, outputs)
 	}
 	return r, b
@@ -20,12 +21,16 @@ func newDownloadingFollower(t *testing.T, id event.SnapshotID, epochs ...int32) 
 
 func offerSnapshot(r *Raft, id event.SnapshotID) []Output {
 	return receiveFrom(r, 2, event.QuorumFetchReply{
-		AskedEpoch: 4, FetchOffset: r.log.End(), LastFetchedEpoch: r.lastEpoch(), Snapshot: id, HighWatermark: 99, Leader: event.Leader{Node: 2, Epoch: 4},
+		AskedEpoch: 4, FetchOffset: r.log.End(), LastFetchedEpoch: r.lastEpoch(), Snapshot: id, HighWatermark: 99,
+		Leader: event.Leader{Node: 2, Epoch: 4},
 	})
 }
 
 func receivePiece(r *Raft, id event.SnapshotID, at, size int64, bytes string) []Output {
-	return receiveFrom(r, 2, event.FetchSnapshotReply{AskedEpoch: 4, Snapshot: id, Position: at, Size: size, Bytes: []byte(bytes), Leader: event.Leader{Node: 2, Epoch: 4}})
+	return receiveFrom(r, 2, event.FetchSnapshotReply{
+		AskedEpoch: 4, Snapshot: id, Position: at, Size: size, Bytes: []byte(bytes),
+		Leader: event.Leader{Node: 2, Epoch: 4},
+	})
 }
 
 // KIP-630, "Fetch": the leader offers its latest snapshot to a follower whose log ends or diverges before the log
@@ -48,7 +53,8 @@ func TestKIP630_LeaderOffersSnapshot(t *testing.T) {
 			t.Errorf("(%d, %d): %v, snapshot %v", c.last, c.end, a, a.Snapshot)
 		}
 	}
-	if a := sent(fetchFrom(r, 3, 3, 5))[0].(event.QuorumFetchReply); !a.Diverging || a.DivergingEpoch != 2 || a.DivergingEnd != 3 {
+	if a := sent(fetchFrom(r, 3, 3, 5))[0].(event.QuorumFetchReply); !a.Diverging || a.DivergingEpoch != 2 ||
+		a.DivergingEnd != 3 {
 		t.Errorf("got %v, want divergence at the log start offset", a)
 	}
 }
@@ -58,10 +64,12 @@ func TestKIP630_LeaderOffersSnapshot(t *testing.T) {
 func TestKIP630_ASnapshotComesInPieces(t *testing.T) {
 	snap := event.SnapshotID{End: 7, Epoch: 3}
 	r, b := newDownloadingFollower(t, snap, 1, 1)
-	if o := firstOutput(receivePiece(r, snap, 0, 3, "ab"), StorePiece); o == nil || o.Snapshot != snap || o.Offset != 0 {
+	if o := firstOutput(receivePiece(r, snap, 0, 3, "ab"), StorePiece); o == nil || o.Snapshot != snap ||
+		o.Offset != 0 {
 		t.Errorf("first piece: got %v, want StorePiece at byte 0", o)
 	}
-	if outputs := append(receivePiece(r, snap, 0, 3, "ab"), r.Tick(r.timers.At(retryTimer))...); firstOutput(outputs, StorePiece) != nil || len(sent(outputs)) > 0 {
+	if outputs := append(receivePiece(r, snap, 0, 3, "ab"), r.Tick(r.timers.At(retryTimer))...); firstOutput(outputs,
+		StorePiece) != nil || len(sent(outputs)) > 0 {
 		t.Errorf("got %v before the piece is stored, want no progress", outputs)
 	}
 	if got := sent(r.PieceStored(r.now, snap, 2)); len(got) != 1 || got[0].(event.FetchSnapshot).Position != 2 {
@@ -76,7 +84,8 @@ func TestKIP630_ASnapshotComesInPieces(t *testing.T) {
 		t.Errorf("before the install is durable: got high watermark %d and %v, want 7 and no fetch", r.hw, outputs)
 	}
 	b.disk = b.recs
-	if got := sent(r.LogChanged(r.now)); len(got) != 1 || got[0] != (event.QuorumFetch{CurrentLeaderEpoch: 4, FetchOffset: 7, LastFetchedEpoch: 3, HighWatermark: 7}) {
+	if got := sent(r.LogChanged(r.now)); len(got) != 1 ||
+		got[0] != (event.QuorumFetch{CurrentLeaderEpoch: 4, FetchOffset: 7, LastFetchedEpoch: 3, HighWatermark: 7}) {
 		t.Errorf("got %v, want a fetch from offset 7", got)
 	}
 }
@@ -92,7 +101,9 @@ func TestKIP630_DownloadRestarts(t *testing.T) {
 	if got := sent(r.Tick(r.timers.At(retryTimer))); len(got) != 1 || got[0].(event.FetchSnapshot).Position != 0 {
 		t.Errorf("corrupt snapshot: got %v, want FetchSnapshot at byte 0", got)
 	}
-	receiveFrom(r, 2, event.FetchSnapshotReply{ErrorCode: event.CodeSnapshotNotFound, AskedEpoch: 4, Snapshot: snap, Leader: event.Leader{Node: 2, Epoch: 4}})
+	receiveFrom(r, 2, event.FetchSnapshotReply{
+		ErrorCode: event.CodeSnapshotNotFound, AskedEpoch: 4, Snapshot: snap, Leader: event.Leader{Node: 2, Epoch: 4},
+	})
 	if got := sent(r.Tick(r.timers.At(retryTimer))); len(got) != 1 || got[0].(event.QuorumFetch).FetchOffset != 0 {
 		t.Errorf("snapshot not found: got %v, want a fetch from offset 0", got)
 	}
@@ -132,7 +143,9 @@ func TestKIP630_ASlowDownloadKeepsItsLeader(t *testing.T) {
 func TestKIP630_HaltsOnSnapshotBelowHighWatermark(t *testing.T) {
 	r, b := newTestRaft(3, HardState{Epoch: 4}, 4, 4)
 	receiveFrom(r, 2, event.BeginQuorumEpoch{LeaderEpoch: 4})
-	receiveFrom(r, 2, event.QuorumFetchReply{AskedEpoch: 4, FetchOffset: 2, LastFetchedEpoch: 4, HighWatermark: 2, Leader: event.Leader{Node: 2, Epoch: 4}})
+	receiveFrom(r, 2, event.QuorumFetchReply{
+		AskedEpoch: 4, FetchOffset: 2, LastFetchedEpoch: 4, HighWatermark: 2, Leader: event.Leader{Node: 2, Epoch: 4},
+	})
 	if o := firstOutput(offerSnapshot(r, event.SnapshotID{End: 1, Epoch: 4}), Halt); o == nil || b.End() != 2 {
 		t.Error("accepted a snapshot below the high watermark")
 	}

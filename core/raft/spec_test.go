@@ -45,11 +45,17 @@ func elect(t *testing.T, r *Raft, b *memLog) {
 	t.Helper()
 	r.Tick(r.timers.At(electionTimer))
 	for i := 2; r.role == Prospective; i++ {
-		receiveFrom(r, i, event.VoteReply{ReplicaEpoch: r.hard.Epoch, PreVote: true, VoteGranted: true, Leader: event.Leader{Node: event.NoNode, Epoch: r.hard.Epoch}})
+		receiveFrom(r, i, event.VoteReply{
+			ReplicaEpoch: r.hard.Epoch, PreVote: true, VoteGranted: true,
+			Leader: event.Leader{Node: event.NoNode, Epoch: r.hard.Epoch},
+		})
 	}
 	sync(r)
 	for i := 2; r.role == Candidate; i++ {
-		receiveFrom(r, i, event.VoteReply{ReplicaEpoch: r.hard.Epoch, VoteGranted: true, Leader: event.Leader{Node: event.NoNode, Epoch: r.hard.Epoch}})
+		receiveFrom(r, i, event.VoteReply{
+			ReplicaEpoch: r.hard.Epoch, VoteGranted: true,
+			Leader: event.Leader{Node: event.NoNode, Epoch: r.hard.Epoch},
+		})
 	}
 	if r.role != Leader {
 		t.Fatalf("got role %v, want Leader", r.role)
@@ -60,21 +66,29 @@ func elect(t *testing.T, r *Raft, b *memLog) {
 
 // fetchFrom delivers a fetch from node i, whose log ends at offset end in epoch last.
 func fetchFrom(r *Raft, i int, last int32, end int64) []Output {
-	return receiveFrom(r, i, event.QuorumFetch{CurrentLeaderEpoch: r.hard.Epoch, FetchOffset: end, LastFetchedEpoch: last})
+	return receiveFrom(r, i, event.QuorumFetch{
+		CurrentLeaderEpoch: r.hard.Epoch, FetchOffset: end, LastFetchedEpoch: last,
+	})
 }
 
-// Raft 5.1: "If a candidate or leader discovers that its term is out of date, it immediately reverts to follower state." Here it
-// knows no leader yet. "If a server receives a request with a stale term number, it rejects the request."
+// Raft 5.1: "If a candidate or leader discovers that its term is out of date, it immediately reverts to follower
+// state." Here it knows no leader yet. "If a server receives a request with a stale term number, it rejects the
+// request."
 func TestSection5_1_LargerEpochsEndRoles(t *testing.T) {
 	r, b := newTestRaft(3, HardState{Epoch: 4}, 4)
 	elect(t, r, b)
-	outputs := receiveFrom(r, 2, event.QuorumEpochReply{AskedEpoch: 5, Leader: event.Leader{Node: event.NoNode, Epoch: 7}})
+	outputs := receiveFrom(r, 2, event.QuorumEpochReply{
+		AskedEpoch: 5, Leader: event.Leader{Node: event.NoNode, Epoch: 7},
+	})
 	if r.role != Unattached || r.hard.Epoch != 7 || len(outputs) != 1 || outputs[0].Kind != Persist {
-		t.Errorf("got %v in epoch %d with %v, want Unattached in epoch 7 with one Persist", r.role, r.hard.Epoch, outputs)
+		t.Errorf("got %v in epoch %d with %v, want Unattached in epoch 7 with one Persist",
+			r.role, r.hard.Epoch, outputs)
 	}
 	sync(r)
 	got := sent(receiveFrom(r, 2, event.Vote{ReplicaEpoch: 6, LastOffsetEpoch: 6, LastOffset: 99}))
-	want := event.VoteReply{ErrorCode: event.CodeFencedLeaderEpoch, ReplicaEpoch: 6, Leader: event.Leader{Node: event.NoNode, Epoch: 7}}
+	want := event.VoteReply{
+		ErrorCode: event.CodeFencedLeaderEpoch, ReplicaEpoch: 6, Leader: event.Leader{Node: event.NoNode, Epoch: 7},
+	}
 	if len(got) != 1 || got[0] != want {
 		t.Errorf("got %v, want %v", got, want)
 	}
@@ -106,11 +120,14 @@ func TestSection5_2_VotesOfOlderEpochsDoNotCount(t *testing.T) {
 	for epoch := range int32(2) {
 		for r.role != Candidate || r.hard.Epoch != 5+epoch {
 			r.Tick(r.timers.At(electionTimer))
-			receiveFrom(r, 3, event.VoteReply{ReplicaEpoch: 4 + epoch, PreVote: true, VoteGranted: true, Leader: noLeader(4 + epoch)})
+			receiveFrom(r, 3, event.VoteReply{
+				ReplicaEpoch: 4 + epoch, PreVote: true, VoteGranted: true, Leader: noLeader(4 + epoch),
+			})
 		}
 		sync(r)
 	}
-	if receiveFrom(r, 2, event.VoteReply{ReplicaEpoch: 5, VoteGranted: true, Leader: noLeader(5)}); r.role != Candidate {
+	if receiveFrom(r, 2,
+		event.VoteReply{ReplicaEpoch: 5, VoteGranted: true, Leader: noLeader(5)}); r.role != Candidate {
 		t.Errorf("vote of epoch 5 in epoch 6: got role %v, want Candidate", r.role)
 	}
 	if receiveFrom(r, 2, event.VoteReply{ReplicaEpoch: 6, VoteGranted: true, Leader: noLeader(6)}); r.role != Leader {
@@ -157,8 +174,9 @@ func TestSection5_3_LogsAreMadeToMatch(t *testing.T) {
 		r, b := newTestRaft(3, HardState{Epoch: 4}, c.epochs...)
 		receiveFrom(r, 2, event.BeginQuorumEpoch{LeaderEpoch: 4})
 		outputs := receiveFrom(r, 2, event.QuorumFetchReply{
-			AskedEpoch: 4, FetchOffset: b.End(), LastFetchedEpoch: b.LastEpoch(), Diverging: true, DivergingEpoch: c.epoch,
-			DivergingEnd: c.end, HighWatermark: 9, Leader: event.Leader{Node: 2, Epoch: 4},
+			AskedEpoch: 4, FetchOffset: b.End(), LastFetchedEpoch: b.LastEpoch(), Diverging: true,
+			DivergingEpoch: c.epoch,
+			DivergingEnd:   c.end, HighWatermark: 9, Leader: event.Leader{Node: 2, Epoch: 4},
 		})
 		if len(outputs) != 1 || outputs[0].Kind != Truncate || outputs[0].Offset != c.want {
 			t.Errorf("%s: got %v, want truncation to %d", c.name, outputs, c.want)
@@ -166,8 +184,8 @@ func TestSection5_3_LogsAreMadeToMatch(t *testing.T) {
 	}
 }
 
-// Raft 5.4.1: "If the logs have last entries with different terms, then the log with the later term is more up-to-date. If the logs
-// end with the same term, then whichever log is longer is more up-to-date."
+// Raft 5.4.1: "If the logs have last entries with different terms, then the log with the later term is more
+// up-to-date. If the logs end with the same term, then whichever log is longer is more up-to-date."
 func TestSection5_4_1_TheLaterEpochComesBeforeTheLongerLog(t *testing.T) {
 	for _, c := range []struct {
 		epoch   int32
@@ -176,7 +194,8 @@ func TestSection5_4_1_TheLaterEpochComesBeforeTheLongerLog(t *testing.T) {
 	}{{2, 9, false}, {3, 1, false}, {3, 2, true}, {3, 3, true}, {4, 1, true}} {
 		for _, pre := range []bool{false, true} {
 			r, _ := newTestRaft(3, HardState{Epoch: 4}, 1, 3)
-			outputs := append(receiveFrom(r, 2, event.Vote{ReplicaEpoch: 5, LastOffsetEpoch: c.epoch, LastOffset: c.end, PreVote: pre}), sync(r)...)
+			outputs := append(receiveFrom(r, 2,
+				event.Vote{ReplicaEpoch: 5, LastOffsetEpoch: c.epoch, LastOffset: c.end, PreVote: pre}), sync(r)...)
 			if got := sent(outputs); len(got) != 1 || got[0].(event.VoteReply).VoteGranted != c.granted {
 				t.Errorf("a log that ends at (%d, %d), pre-vote %t: %v", c.epoch, c.end, pre, got)
 			}
@@ -184,8 +203,8 @@ func TestSection5_4_1_TheLaterEpochComesBeforeTheLongerLog(t *testing.T) {
 	}
 }
 
-// Raft 5.4.2, figure 8: "Only log entries from the leader's current term are committed by counting replicas; once an entry from the
-// current term has been committed in this way, then all prior entries are committed indirectly."
+// Raft 5.4.2, figure 8: "Only log entries from the leader's current term are committed by counting replicas; once an
+// entry from the current term has been committed in this way, then all prior entries are committed indirectly."
 func TestSection5_4_2_OnlyOwnEpochsAreCommittedByCounting(t *testing.T) {
 	r, b := newTestRaft(5, HardState{Epoch: 3}, 1, 2)
 	elect(t, r, b) // the log is now 1, 2, 4: figure 8 (c)
@@ -255,7 +274,8 @@ func TestThesis3_10_MostCaughtUpVoterIsSuccessor(t *testing.T) {
 	for first, want := range map[event.NodeID]Role{1: Prospective, 3: Unattached} {
 		r, _ := newTestRaft(3, HardState{Epoch: 4})
 		receiveFrom(r, 2, event.BeginQuorumEpoch{LeaderEpoch: 4})
-		if receiveFrom(r, 2, event.EndQuorumEpoch{LeaderEpoch: 4, PreferredSuccessors: []event.NodeID{first, 3}}); r.role != want {
+		if receiveFrom(r, 2,
+			event.EndQuorumEpoch{LeaderEpoch: 4, PreferredSuccessors: []event.NodeID{first, 3}}); r.role != want {
 			t.Errorf("unexpected role %v when the first successor is %d", r.role, first)
 		}
 	}
@@ -266,7 +286,9 @@ func TestThesis3_10_AResignedLeaderStaysResigned(t *testing.T) {
 	r, _ := newTestRaft(3, HardState{Epoch: 4})
 	receiveFrom(r, 2, event.BeginQuorumEpoch{LeaderEpoch: 4})
 	receiveFrom(r, 2, event.EndQuorumEpoch{LeaderEpoch: 4, PreferredSuccessors: []event.NodeID{3, 1}})
-	receiveFrom(r, 2, event.QuorumFetchReply{AskedEpoch: 4, LastFetchedEpoch: -1, Leader: event.Leader{Node: 2, Epoch: 4}})
+	receiveFrom(r, 2, event.QuorumFetchReply{
+		AskedEpoch: 4, LastFetchedEpoch: -1, Leader: event.Leader{Node: 2, Epoch: 4},
+	})
 	receiveFrom(r, 3, event.QuorumEpochReply{AskedEpoch: 4, Leader: event.Leader{Node: 2, Epoch: 4}})
 	if receiveFrom(r, 2, event.BeginQuorumEpoch{LeaderEpoch: 4}); r.role != Unattached {
 		t.Errorf("got role %v, want Unattached", r.role)
@@ -322,14 +344,17 @@ func TestKIP595_DivergingLogsDoNotCount(t *testing.T) {
 func TestKIP595_NeverTruncatesCommittedRecords(t *testing.T) {
 	r, b := newTestRaft(3, HardState{Epoch: 4}, 4, 4)
 	receiveFrom(r, 2, event.BeginQuorumEpoch{LeaderEpoch: 4})
-	a := event.QuorumFetchReply{AskedEpoch: 4, FetchOffset: 2, LastFetchedEpoch: 4, HighWatermark: 2, Leader: event.Leader{Node: 2, Epoch: 4}}
+	a := event.QuorumFetchReply{
+		AskedEpoch: 4, FetchOffset: 2, LastFetchedEpoch: 4, HighWatermark: 2, Leader: event.Leader{Node: 2, Epoch: 4},
+	}
 	receiveFrom(r, 2, a)
 	a.Diverging, a.DivergingEpoch, a.DivergingEnd = true, 4, 1
 	outputs := receiveFrom(r, 2, a)
 	if !slices.ContainsFunc(outputs, func(o Output) bool { return o.Kind == Halt }) || b.End() != 2 {
 		t.Errorf("truncation to 1 with high watermark 2: got %v, want Halt", outputs)
 	}
-	if got := receiveFrom(r, 3, event.Vote{ReplicaEpoch: 9, LastOffsetEpoch: 9, LastOffset: 9}); len(got) > 0 || r.NextDeadline() != event.Never {
+	if got := receiveFrom(r, 3, event.Vote{ReplicaEpoch: 9, LastOffsetEpoch: 9, LastOffset: 9}); len(got) > 0 ||
+		r.NextDeadline() != event.Never {
 		t.Errorf("still active after halting: %v", got)
 	}
 }
@@ -345,9 +370,12 @@ func TestKIP853_VoterIDIncludesDirectory(t *testing.T) {
 		p    event.Packet
 		code event.Code
 	}{
-		{event.Packet{Cluster: event.UUID{1}, From: id(2), To: id(1), Message: event.Vote{ReplicaEpoch: 9}}, event.CodeInconsistentClusterID},
-		{event.Packet{Cluster: r.cfg.Cluster, From: id(2), To: event.VoterID{Node: 1, Directory: event.UUID{99}}, Message: event.Vote{ReplicaEpoch: 9}}, event.CodeInvalidVoterKey},
-		{event.Packet{Cluster: r.cfg.Cluster, From: wiped, To: id(1), Message: event.Vote{ReplicaEpoch: 9}}, event.CodeInconsistentVoterSet},
+		{event.Packet{Cluster: event.UUID{1}, From: id(2), To: id(1), Message: event.Vote{ReplicaEpoch: 9}},
+			event.CodeInconsistentClusterID},
+		{event.Packet{Cluster: r.cfg.Cluster, From: id(2), To: event.VoterID{Node: 1, Directory: event.UUID{99}},
+			Message: event.Vote{ReplicaEpoch: 9}}, event.CodeInvalidVoterKey},
+		{event.Packet{Cluster: r.cfg.Cluster, From: wiped, To: id(1), Message: event.Vote{ReplicaEpoch: 9}},
+			event.CodeInconsistentVoterSet},
 	} {
 		got := sent(r.Receive(0, c.p))
 		if len(got) != 1 || got[0].(event.VoteReply).ErrorCode != c.code || r.role != Leader {
@@ -398,7 +426,8 @@ func TestFetch_RejectsNegativeOffset(t *testing.T) {
 func TestLostHardState_OnlyObserves(t *testing.T) {
 	for name, hard := range map[string]HardState{"unreadable": {Lost: true}, "older than the log": {Epoch: 3}} {
 		r, _ := newTestRaft(3, hard, 4)
-		if got := sent(append(receiveFrom(r, 2, event.Vote{ReplicaEpoch: 9, LastOffsetEpoch: 9}), sync(r)...)); got[0].(event.VoteReply).VoteGranted {
+		if got := sent(append(receiveFrom(r, 2, event.Vote{ReplicaEpoch: 9, LastOffsetEpoch: 9}),
+			sync(r)...)); got[0].(event.VoteReply).VoteGranted {
 			t.Errorf("%s: granted a vote", name)
 		}
 		got := sent(append(receiveFrom(r, 2, event.BeginQuorumEpoch{LeaderEpoch: 9}), sync(r)...))
@@ -419,7 +448,8 @@ func TestAppend_IsNeverHeldBack(t *testing.T) {
 	r.Tick(r.timers.At(fetchTimer))
 	receiveFrom(r, 3, event.Vote{ReplicaEpoch: 4, LastOffsetEpoch: -1})
 	receiveFrom(r, 2, event.BeginQuorumEpoch{LeaderEpoch: 4})
-	outputs := append(receiveFrom(r, 2, event.QuorumFetchReply{AskedEpoch: 4, LastFetchedEpoch: -1, Leader: event.Leader{Node: 2, Epoch: 4}}), sync(r)...)
+	outputs := append(receiveFrom(r, 2, event.QuorumFetchReply{AskedEpoch: 4, LastFetchedEpoch: -1,
+		Leader: event.Leader{Node: 2, Epoch: 4}}), sync(r)...)
 	if r.role != Follower || slices.ContainsFunc(outputs, func(o Output) bool { return o.Kind == Append }) {
 		t.Errorf("got %v with %v, want Follower without Append", r.role, outputs)
 	}

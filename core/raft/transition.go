@@ -14,7 +14,8 @@ func (r *Raft) saveHardState(h HardState) {
 			h.Vote.Node, h.Epoch, old.Vote.Node, old.Epoch)
 	}
 	if old.Lost && (!h.Lost || !h.Vote.Nobody()) {
-		invariant.Violated("E-6: vote for node %d in epoch %d by a voter that lost its hard state", h.Vote.Node, h.Epoch)
+		invariant.Violated("E-6: vote for node %d in epoch %d by a voter that lost its hard state",
+			h.Vote.Node, h.Epoch)
 	}
 	r.leaderResigned = r.leaderResigned && h.Epoch == old.Epoch
 	r.hard = h

@@ -111,7 +111,9 @@ type Replica struct {
 func (r *Raft) Replicas() []Replica {
 	all := make([]Replica, 0, len(r.voters)+len(r.observers))
 	for _, p := range slices.Concat(r.voters, r.observers) {
-		all = append(all, Replica{ID: p.id, Votes: len(all) < len(r.voters), End: p.end, Fetched: p.lastFetch, Caught: p.lastCaughtUp})
+		all = append(all, Replica{
+			ID: p.id, Votes: len(all) < len(r.voters), End: p.end, Fetched: p.lastFetch, Caught: p.lastCaughtUp,
+		})
 		if p.id == r.cfg.Self {
 			me := &all[len(all)-1]
 			me.End, me.Fetched, me.Caught = r.log.Flushed(), r.now, r.now

@@ -134,7 +134,9 @@ func (s set) String() string { return formatVoters(s.voters()) }
 func (s set) voters() (all []event.VoterID) {
 	for i := range 10 {
 		if s>>i&1 == 1 {
-			all = append(all, event.VoterID{Node: event.NodeID(i%5 + 1), Directory: event.UUID{byte(i%5 + 1), byte(i / 5)}})
+			all = append(all, event.VoterID{
+				Node: event.NodeID(i%5 + 1), Directory: event.UUID{byte(i%5 + 1), byte(i / 5)},
+			})
 		}
 	}
 	return all
@@ -344,14 +346,16 @@ func (w *world) applyOutputs(n *node, outputs []Output, recs []rec) {
 			w.packets = append(w.packets, w.attachRecords(n, o.Packet))
 		case AppendLeaderChange:
 			if o.Offset != n.log.End() {
-				w.recordViolation("the epoch of leader %d begins at %d, its log ends at %d", n.id.Node, o.Offset, n.log.End())
+				w.recordViolation("the epoch of leader %d begins at %d, its log ends at %d",
+					n.id.Node, o.Offset, n.log.End())
 			}
 			w.recordLeader(n, o.Epoch)
 			w.write(n, o.Epoch, 0)
 			moved = true
 		case AppendVoters:
 			if o.Offset != n.log.End() {
-				w.recordViolation("node %d changes the voters at %d, its log ends at %d", n.id.Node, o.Offset, n.log.End())
+				w.recordViolation("node %d changes the voters at %d, its log ends at %d",
+					n.id.Node, o.Offset, n.log.End())
 			}
 			w.write(n, o.Epoch, setOf(o.Voters))
 			w.changed = true
@@ -361,7 +365,8 @@ func (w *world) applyOutputs(n *node, outputs []Output, recs []rec) {
 			n.piece = &o
 		case Install:
 			if int(o.Snapshot.End) != len(n.pieces) || o.Snapshot.Epoch != lastEpoch(n.pieces) {
-				w.recordViolation("node %d installs snapshot (%d, %d) but downloaded %v", n.id.Node, o.Snapshot.Epoch, o.Snapshot.End, n.pieces)
+				w.recordViolation("node %d installs snapshot (%d, %d) but downloaded %v",
+					n.id.Node, o.Snapshot.Epoch, o.Snapshot.End, n.pieces)
 				return
 			}
 			n.log.recs, n.pieces = n.pieces, nil
@@ -425,12 +430,14 @@ func (w *world) recordLeader(n *node, epoch int32) {
 		w.leaders = append(slices.Clip(w.leaders), leadership{})
 	}
 	if other := w.leaders[epoch]; other != (leadership{}) && other != r {
-		w.recordViolation("epoch %d has two leaders: node %d incarnation %d and node %d incarnation %d", epoch, other.node, other.incarnation, r.node, r.incarnation)
+		w.recordViolation("epoch %d has two leaders: node %d incarnation %d and node %d incarnation %d",
+			epoch, other.node, other.incarnation, r.node, r.incarnation)
 	}
 	w.leaders = slices.Clone(w.leaders) // copies of a world share it
 	w.leaders[epoch] = r
 	if newest := int(epoch) == len(w.leaders)-1; newest && !hasPrefix(n.log.recs, w.committed) {
-		w.recordViolation("leader %d of epoch %d has %s, want committed prefix %v", n.id.Node, epoch, n.log, w.committed)
+		w.recordViolation("leader %d of epoch %d has %s, want committed prefix %v",
+			n.id.Node, epoch, n.log, w.committed)
 	}
 }
 
@@ -441,17 +448,20 @@ func (w *world) commit(n *node, hw int64) {
 		return
 	}
 	n.lastHW = hw
-	if w.leaders[min(int(n.raft.Epoch()), len(w.leaders)-1)] == (leadership{n.id.Node, n.incarnation}) { // this epoch's leader
+	// this epoch's leader
+	if w.leaders[min(int(n.raft.Epoch()), len(w.leaders)-1)] == (leadership{n.id.Node, n.incarnation}) {
 		_, voters := n.log.voters()
 		if voters == 0 {
 			voters = w.bootstrapVoters
 		}
 		if all := voters.voters(); w.countCopies(all, n.log.recs[:hw]) < quorum.Majority(len(all)) {
-			w.recordViolation("leader %d committed up to %d, which is not durable on a majority of %v", n.id.Node, hw, voters)
+			w.recordViolation("leader %d committed up to %d, which is not durable on a majority of %v",
+				n.id.Node, hw, voters)
 		}
 	}
 	if shown := n.log.recs[:hw]; !hasPrefix(shown, w.committed) && !hasPrefix(w.committed, shown) {
-		w.recordViolation("node %d has %v below high watermark %d, but the committed log is %v", n.id.Node, shown, hw, w.committed)
+		w.recordViolation("node %d has %v below high watermark %d, but the committed log is %v",
+			n.id.Node, shown, hw, w.committed)
 	} else if len(shown) > len(w.committed) {
 		w.committed = slices.Clone(shown)
 	}
@@ -469,7 +479,8 @@ func (w *world) checkInvariants() error {
 	for i, n := range w.nodes {
 		for _, m := range w.nodes[:i] {
 			if at := findMismatch(n.log.recs, m.log.recs); at >= 0 {
-				return fmt.Errorf("log matching: %d has %s and %d has %s: same epoch at offset %d, but different prefixes",
+				return fmt.Errorf(
+					"log matching: %d has %s and %d has %s: same epoch at offset %d, but different prefixes",
 					n.id.Node, n.log, m.id.Node, m.log, at)
 			}
 		}

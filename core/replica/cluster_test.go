@@ -39,8 +39,10 @@ func newCluster(minISR int) *cluster {
 	c := &cluster{
 		world: &world{now: event.Second, lastHW: map[event.NodeID]int64{}},
 		set:   settings,
-		con:   controller.New(controller.Config{Settings: settings, Rand: rand.New(1), MaxBytes: 64 << 10, MaxPartitions: 1, MaxTopics: 1}),
-		im:    metadata.New(event.UUID{1}), applied: make([]int, 4), directories: make([]event.UUID, 4),
+		con: controller.New(controller.Config{
+			Settings: settings, Rand: rand.New(1), MaxBytes: 64 << 10, MaxPartitions: 1, MaxTopics: 1,
+		}),
+		im: metadata.New(event.UUID{1}), applied: make([]int, 4), directories: make([]event.UUID, 4),
 	}
 	c.decide = c.onProposal
 	replicas := []event.NodeID{1, 2, 3}
@@ -122,7 +124,9 @@ func (c *cluster) fence(id event.NodeID, fence bool) {
 
 // electUnclean attempts an unclean election of id, and drops the records that it lacks from the committed history.
 func (c *cluster) electUnclean(id event.NodeID) bool {
-	records, reply := c.con.ElectLeaders(c.im, &event.ElectLeaders{Unclean: true, Leader: id, Partitions: []event.PartitionNamed{{Name: "t"}}})
+	records, reply := c.con.ElectLeaders(c.im, &event.ElectLeaders{
+		Unclean: true, Leader: id, Partitions: []event.PartitionNamed{{Name: "t"}},
+	})
 	if reply.Partitions[0].Code != event.CodeNone {
 		return false
 	}
@@ -151,7 +155,8 @@ func (c *cluster) applyNextAssignment(id event.NodeID) bool {
 // configure sets min.insync.replicas.
 func (c *cluster) configure(minISR int) {
 	records, _ := c.con.AlterConfigs(c.im, &event.AlterConfigs{Resources: []event.ConfigAlteration{{
-		Type: event.ResourceTopic, Name: "t", Ops: []event.ConfigOp{{Key: "min.insync.replicas", Value: strconv.Itoa(minISR)}},
+		Type: event.ResourceTopic, Name: "t",
+		Ops: []event.ConfigOp{{Key: "min.insync.replicas", Value: strconv.Itoa(minISR)}},
 	}}})
 	c.commit(records...)
 }

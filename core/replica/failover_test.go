@@ -38,7 +38,8 @@ func failover(t *rapid.T) {
 					t.Fatalf("offset %d was committed as %v, but leader %d has %v", i, e, leader.id, leader.log)
 				}
 			}
-			committed = append(committed, leader.log[len(committed):max(len(committed), int(leader.HighWatermark()))]...)
+			committed = append(committed,
+				leader.log[len(committed):max(len(committed), int(leader.HighWatermark()))]...)
 		},
 	})
 }

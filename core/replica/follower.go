@@ -40,7 +40,8 @@ func (r *Replica) NextFetch() (f FetchState, ok bool) {
 		return FetchState{}, false
 	}
 	return FetchState{Node: r.cfg.Self, BrokerEpoch: r.brokerEpoch, ReplicaState: event.ReplicaState{
-		TP: r.assignment.TP, LeaderEpoch: r.assignment.LeaderEpoch, Offset: r.log.End(), LastEpoch: r.lastFetchedEpoch(), LogStart: r.log.Start(),
+		TP: r.assignment.TP, LeaderEpoch: r.assignment.LeaderEpoch, Offset: r.log.End(),
+		LastEpoch: r.lastFetchedEpoch(), LogStart: r.log.Start(),
 		Flushed: r.log.Flushed(), HighWatermark: r.hw,
 	}}, true
 }
@@ -57,10 +58,10 @@ func (r *Replica) lastFetchedEpoch() int32 {
 // are complete and that their checksums match.
 //
 // A response is used only if it is for the current leader epoch and log end, and the leader has not restarted within
-// the epoch (REPL16). Its batches must continue the log without a gap, in non-decreasing epochs up to the current
-// one.
+// the epoch (REPL16).
 func (r *Replica) OnFetchResponse(now event.Time, resp FetchResponse, batches []record.Batch) FetchDecision {
-	if r.role != Follower || r.leaderRestarted || resp.LeaderEpoch != r.assignment.LeaderEpoch || !r.matchesLogEnd(resp) {
+	sameLeader := r.role == Follower && resp.LeaderEpoch == r.assignment.LeaderEpoch && !r.leaderRestarted
+	if !sameLeader || !r.matchesLogEnd(resp) {
 		return FetchDecision{Reason: "stale response"}
 	}
 	if r.leaderBrokerEpoch < 0 {
@@ -72,7 +73,8 @@ func (r *Replica) OnFetchResponse(now event.Time, resp FetchResponse, batches []
 	}
 	if restarted {
 		r.leaderRestarted = true
-		return FetchDecision{Reason: fmt.Sprintf("leader restarted within epoch %d: its broker epoch changed from %d to %d",
+		return FetchDecision{Reason: fmt.Sprintf(
+			"leader restarted within epoch %d: its broker epoch changed from %d to %d",
 			r.assignment.LeaderEpoch, r.leaderBrokerEpoch, resp.LeaderBrokerEpoch)}
 	}
 	if mutant.Enabled(mutant.ReplicaDivergingTells) {
@@ -86,6 +88,11 @@ func (r *Replica) OnFetchResponse(now event.Time, resp FetchResponse, batches []
 	case resp.Diverging:
 		return r.decideTruncation(now, resp)
 	}
+	return r.decideAppend(resp, batches)
+}
+
+// decideAppend accepts batches that continue the log without a gap, in non-decreasing epochs up to the current one.
+func (r *Replica) decideAppend(resp FetchResponse, batches []record.Batch) FetchDecision {
 	next := r.log.End()
 	epoch := r.log.LastEpoch()
 	for _, b := range batches {
@@ -94,7 +101,8 @@ func (r *Replica) OnFetchResponse(now event.Time, resp FetchResponse, batches []
 			gap = false
 		}
 		if gap || b.LeaderEpoch() < epoch || b.LeaderEpoch() > r.assignment.LeaderEpoch {
-			return FetchDecision{Reason: fmt.Sprintf("batch at %d of epoch %d does not follow the log end %d of epoch %d",
+			return FetchDecision{Reason: fmt.Sprintf(
+				"batch at %d of epoch %d does not follow the log end %d of epoch %d",
 				b.BaseOffset(), b.LeaderEpoch(), next, epoch)}
 		}
 		next, epoch = b.NextOffset(), b.LeaderEpoch()

@@ -23,8 +23,10 @@ func (r *Replica) decideTruncation(now event.Time, resp FetchResponse) FetchDeci
 	if to >= r.hw {
 		return FetchDecision{Action: Truncate, To: to}
 	}
-	logs := fmt.Sprintf("high watermark %d: the local log is [%d, %d) with last epoch %d, but leader %d (epoch %d) reports that epoch %d ends at %d",
-		r.hw, r.log.Start(), r.log.End(), r.log.LastEpoch(), r.assignment.Leader, r.assignment.LeaderEpoch, resp.DivergingEpoch, resp.DivergingEnd)
+	logs := fmt.Sprintf("high watermark %d: the local log is [%d, %d) with last epoch %d, but leader %d (epoch %d) "+
+		"reports that epoch %d ends at %d",
+		r.hw, r.log.Start(), r.log.End(), r.log.LastEpoch(), r.assignment.Leader, r.assignment.LeaderEpoch,
+		resp.DivergingEpoch, resp.DivergingEnd)
 	if r.mayDiscardCommitted() {
 		return FetchDecision{Action: Reset, To: resp.LogStart, Reason: logs}
 	}

@@ -34,7 +34,8 @@ func (r *Replica) advanceHW() {
 	for i := range r.peers {
 		p := &r.peers[i]
 		m := quorum.Member{
-			Node: p.node, Committed: slices.Contains(r.assignment.ISR, p.node), Proposed: r.inProposedISR(p.node), Flushed: quorum.Unknown,
+			Node: p.node, Committed: slices.Contains(r.assignment.ISR, p.node), Proposed: r.inProposedISR(p.node),
+			Flushed: quorum.Unknown,
 		}
 		if p.matched {
 			m.Flushed = p.flushed
@@ -51,7 +52,8 @@ func (r *Replica) advanceHW() {
 		return
 	}
 	if hw > r.log.Flushed() || !r.EnoughReplicas() {
-		invariant.Violated("R-2: high watermark advances to %d, past flushed offset %d or below min ISR", hw, r.log.Flushed())
+		invariant.Violated("R-2: high watermark advances to %d, past flushed offset %d or below min ISR",
+			hw, r.log.Flushed())
 	}
 	r.setHW(hw)
 }

@@ -41,8 +41,8 @@ func (r *Replica) Propose(now event.Time) (event.ISRProposal, bool) {
 	}
 	next := r.pendingISR.p.ISR[:0]
 	changed := false
-	stepDown := (r.unfit || now >= r.lagDeadline(r.log.Flushed())) &&
-		slices.ContainsFunc(r.peers, func(p peer) bool { return slices.Contains(r.assignment.ISR, p.node) && now < r.shrinkISRDeadline(&p) })
+	inSync := func(p peer) bool { return slices.Contains(r.assignment.ISR, p.node) && now < r.shrinkISRDeadline(&p) }
+	stepDown := (r.unfit || now >= r.lagDeadline(r.log.Flushed())) && slices.ContainsFunc(r.peers, inSync)
 	if !stepDown && r.unfit && len(r.assignment.ISR) == 1 && len(r.assignment.ELR) > 0 && now >= r.offeredAt+r.cfg.Lag {
 		stepDown, r.offeredAt = true, now // ELR members have all committed records; the controller picks one
 	}
@@ -63,7 +63,10 @@ func (r *Replica) Propose(now event.Time) (event.ISRProposal, bool) {
 			next = append(next, event.ISRMember{Node: n, BrokerEpoch: epoch})
 		}
 	}
-	r.pendingISR.p = event.ISRProposal{TP: r.assignment.TP, LeaderEpoch: r.assignment.LeaderEpoch, PartitionEpoch: r.assignment.PartitionEpoch, ISR: next}
+	r.pendingISR.p = event.ISRProposal{
+		TP: r.assignment.TP, LeaderEpoch: r.assignment.LeaderEpoch, PartitionEpoch: r.assignment.PartitionEpoch,
+		ISR: next,
+	}
 	if !changed {
 		return event.ISRProposal{}, false
 	}
@@ -74,7 +77,8 @@ func (r *Replica) Propose(now event.Time) (event.ISRProposal, bool) {
 // FullyReplicated reports whether every replica is in the ISR and has flushed the whole log. It is a fast path for
 // the common case in which there is nothing to propose.
 func (r *Replica) Calm() bool {
-	if r.unfit || r.pendingISR.inFlight || len(r.assignment.ISR) < len(r.assignment.Replicas) || r.log.Flushed() < r.log.End() {
+	if r.unfit || r.pendingISR.inFlight || len(r.assignment.ISR) < len(r.assignment.Replicas) ||
+		r.log.Flushed() < r.log.End() {
 		return false
 	}
 	for i := range r.peers {
@@ -93,7 +97,9 @@ func (r *Replica) Unfit(yes bool) { r.unfit = yes }
 // to send it. The controller also bumps the leader epoch, so the leader discards this follower's progress. reported
 // indicates that the leader may have recorded such progress.
 func (r *Replica) Resign(reported bool) (event.ISRProposal, bool) {
-	p := event.ISRProposal{TP: r.assignment.TP, LeaderEpoch: r.assignment.LeaderEpoch, PartitionEpoch: r.assignment.PartitionEpoch}
+	p := event.ISRProposal{
+		TP: r.assignment.TP, LeaderEpoch: r.assignment.LeaderEpoch, PartitionEpoch: r.assignment.PartitionEpoch,
+	}
 	for _, n := range r.assignment.ISR {
 		if n != r.cfg.Self {
 			p.ISR = append(p.ISR, event.ISRMember{Node: n, BrokerEpoch: -1})
@@ -138,7 +144,8 @@ func (r *Replica) OnProposalResponse(now event.Time, resp ProposalResponse) {
 			r.updateAssignment(now, a)
 		}
 	}
-	if r.role != Leader || !r.pendingISR.inFlight || resp.LeaderEpoch != r.pendingISR.p.LeaderEpoch || resp.PartitionEpoch != r.pendingISR.p.PartitionEpoch {
+	if r.role != Leader || !r.pendingISR.inFlight || resp.LeaderEpoch != r.pendingISR.p.LeaderEpoch ||
+		resp.PartitionEpoch != r.pendingISR.p.PartitionEpoch {
 		return
 	}
 	if resp.Code == event.CodeNone && !r.pendingISR.has(r.cfg.Self) {

@@ -36,7 +36,8 @@ type peer struct {
 // CodeNone and Diverging is false, the caller attaches the batches from Offset on, which need not be flushed yet.
 func (r *Replica) OnFollowerFetch(f FetchState) FetchResponse {
 	resp := FetchResponse{LeaderBrokerEpoch: r.brokerEpoch, ReplicaResponse: event.ReplicaResponse{
-		TP: f.TP, LeaderEpoch: r.assignment.LeaderEpoch, Offset: f.Offset, LastEpoch: f.LastEpoch, LogStart: r.log.Start(), HighWatermark: r.hw,
+		TP: f.TP, LeaderEpoch: r.assignment.LeaderEpoch, Offset: f.Offset, LastEpoch: f.LastEpoch,
+		LogStart: r.log.Start(), HighWatermark: r.hw,
 	}}
 	p := r.peer(f.Node)
 	switch code := r.CheckEpoch(f.LeaderEpoch); {
@@ -123,7 +124,8 @@ func (r *Replica) OnAppended(now event.Time) {
 		invariant.Violated("R-3: append in role %s", r.role)
 	}
 	if r.log.LastEpoch() != r.assignment.LeaderEpoch {
-		invariant.Violated("R-3: leader of epoch %d appended with epoch %d", r.assignment.LeaderEpoch, r.log.LastEpoch())
+		invariant.Violated("R-3: leader of epoch %d appended with epoch %d",
+			r.assignment.LeaderEpoch, r.log.LastEpoch())
 	}
 	if len(r.peers) > 0 {
 		r.lag.recordAppend(now, r.log.End(), r.cfg.Lag)

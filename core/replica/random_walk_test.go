@@ -17,7 +17,9 @@ import (
 // step. Once the faults stop, all logs must become equal and fully committed.
 func TestCluster_RandomWalk(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		if err := walkCluster(func(what string, n int) int { return rapid.IntRange(0, n-1).Draw(t, what) }); err != nil {
+		if err := walkCluster(func(what string, n int) int {
+			return rapid.IntRange(0, n-1).Draw(t, what)
+		}); err != nil {
 			t.Fatal(err)
 		}
 	})
@@ -28,9 +30,11 @@ type draw func(what string, n int) int
 
 // baseSteps occur in every walk, weighted by repetition. Each group of optionalSteps is enabled in half of the walks,
 // because a cluster makes little progress under all faults at once.
-const baseSteps = "order order order order append append flush flush fetch fetch round round round round propose propose power power learn all all run"
+const baseSteps = "order order order order append append flush flush fetch fetch round round round round propose " +
+	"propose power power learn all all run"
 
-var optionalSteps = []string{"deliver deliver deliver lose", "fence unfence", "wipe", "elect-unclean elect-unclean", "configure", "time time"}
+var optionalSteps = []string{"deliver deliver deliver lose", "fence unfence", "wipe", "elect-unclean elect-unclean",
+	"configure", "time time"}
 
 // drawStepKinds chooses the steps that a walk uses.
 func drawStepKinds(draw draw) []string {
@@ -138,7 +142,8 @@ func (c *cluster) runStep(draw draw, what string, id event.NodeID) string {
 		}
 		return ""
 	}
-	return fmt.Sprintf("%s e%d hw %d flushed %d%s", n.r.Role(), n.r.Epoch(), n.r.HighWatermark(), n.log.Flushed(), n.log)
+	return fmt.Sprintf("%s e%d hw %d flushed %d%s",
+		n.r.Role(), n.r.Epoch(), n.r.HighWatermark(), n.log.Flushed(), n.log)
 }
 
 // transmit delivers or drops a packet. One in four "deliver" steps leaves a duplicate in flight.
@@ -217,7 +222,8 @@ func (c *cluster) converged() error {
 	}
 	for _, n := range c.nodes {
 		if !slices.Equal(n.log.recs, leader.log.recs) || n.r.HighWatermark() != leader.log.End() {
-			return fmt.Errorf("not converged: node %d has%s with high watermark %d, leader %d has%s", n.id, n.log, n.r.HighWatermark(), leader.id, leader.log)
+			return fmt.Errorf("not converged: node %d has%s with high watermark %d, leader %d has%s",
+				n.id, n.log, n.r.HighWatermark(), leader.id, leader.log)
 		}
 	}
 	return nil

@@ -11,7 +11,8 @@ import (
 // starts after offset, does not qualify.
 func (r *Replica) Holds(now event.Time, n event.NodeID, offset int64) bool {
 	p := r.peer(n)
-	return r.role == Leader && p != nil && p.matched && slices.Contains(r.assignment.ISR, n) && (!r.pendingISR.inFlight || r.pendingISR.has(n)) &&
+	return r.role == Leader && p != nil && p.matched && slices.Contains(r.assignment.ISR, n) &&
+		(!r.pendingISR.inFlight || r.pendingISR.has(n)) &&
 		now < r.shrinkISRDeadline(p) && p.logStart <= offset && offset <= min(r.hw, p.flushed)
 }
 

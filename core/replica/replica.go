@@ -155,10 +155,12 @@ func (r *Replica) EndOffsetFor(epoch int32) (int32, int64) {
 // checkInvariants verifies.
 func (r *Replica) checkInvariants() {
 	if r.hw < r.log.Start() || r.hw > r.log.End() {
-		invariant.Violated("R-1: high watermark %d outside log [%d, %d] as %s", r.hw, r.log.Start(), r.log.End(), r.role)
+		invariant.Violated("R-1: high watermark %d outside log [%d, %d] as %s",
+			r.hw, r.log.Start(), r.log.End(), r.role)
 	}
 	if r.role == Leader && r.log.LastEpoch() > r.assignment.LeaderEpoch {
-		invariant.Violated("R-3: leader of epoch %d has a log that ends in epoch %d", r.assignment.LeaderEpoch, r.log.LastEpoch())
+		invariant.Violated("R-3: leader of epoch %d has a log that ends in epoch %d",
+			r.assignment.LeaderEpoch, r.log.LastEpoch())
 	}
 }
 

@@ -89,7 +89,8 @@ func TestReplica_IgnoresStaleAssignments(t *testing.T) {
 	r.Assign(0, assignment(1, 5, 9), 7)
 	for _, a := range []event.Assignment{assignment(2, 4, 10), assignment(2, 6, 8), assignment(1, 5, 9)} {
 		if r.Assign(0, a, 7) || r.Role() != Leader || r.Epoch() != 5 {
-			t.Errorf("applied a stale assignment with leader epoch %d, partition epoch %d", a.LeaderEpoch, a.PartitionEpoch)
+			t.Errorf("applied a stale assignment with leader epoch %d, partition epoch %d",
+				a.LeaderEpoch, a.PartitionEpoch)
 		}
 	}
 }
@@ -155,7 +156,9 @@ func TestReplica_DivergingFetchIsNoProgress(t *testing.T) {
 func TestReplica_DropsStaleResponses(t *testing.T) {
 	f, b := newTestReplica(0, 0, 1, 1)
 	f.Assign(0, assignment(2, 2, 1), 7)
-	diverging := responseFrom(9, event.ReplicaResponse{LeaderEpoch: 2, Offset: 4, LastEpoch: 1, Diverging: true, DivergingEnd: 2})
+	diverging := responseFrom(9, event.ReplicaResponse{
+		LeaderEpoch: 2, Offset: 4, LastEpoch: 1, Diverging: true, DivergingEnd: 2,
+	})
 	b.recs = append(b.recs, rec{2, 9})
 	if o := f.OnFetchResponse(0, diverging, nil); o.Action != Drop {
 		t.Errorf("log end changed: got %v, want drop", o.Action)
@@ -182,7 +185,8 @@ func TestReplica_NeverTruncatesCommittedRecords(t *testing.T) {
 	f, _ := newTestReplica(0, 0, 0)
 	f.Assign(0, assignment(2, 1, 1), 7)
 	f.Learn(3)
-	o := f.OnFetchResponse(0, responseFrom(9, event.ReplicaResponse{LeaderEpoch: 1, Offset: 3, Diverging: true, DivergingEnd: 2}), nil)
+	o := f.OnFetchResponse(0,
+		responseFrom(9, event.ReplicaResponse{LeaderEpoch: 1, Offset: 3, Diverging: true, DivergingEnd: 2}), nil)
 	if o.Action != Stop || f.Role() != Offline {
 		t.Fatalf("got %+v as %s, want stop as offline", o, f.Role())
 	}
@@ -399,10 +403,14 @@ func TestReplica_RejectsInvalidFetches(t *testing.T) {
 	r.Assign(0, assignment(1, 1, 1), 7)
 	appendAndFlush(r, b, 0, 2)
 	for name, f := range map[string]FetchState{
-		"flushed beyond its end":   fetchWithState(2, event.ReplicaState{LeaderEpoch: 1, LastEpoch: 1, Offset: 1, Flushed: 2}),
+		"flushed beyond its end": fetchWithState(2, event.ReplicaState{
+			LeaderEpoch: 1, LastEpoch: 1, Offset: 1, Flushed: 2,
+		}),
 		"records without an epoch": fetchWithState(2, event.ReplicaState{LeaderEpoch: 1, LastEpoch: -1, Offset: 2}),
 		"not a replica":            fetchWithState(4, event.ReplicaState{LeaderEpoch: 1, LastEpoch: -1}),
-		"beyond the end":           fetchWithState(2, event.ReplicaState{LeaderEpoch: 1, LastEpoch: -1, Offset: 9, LogStart: 9}),
+		"beyond the end": fetchWithState(2, event.ReplicaState{
+			LeaderEpoch: 1, LastEpoch: -1, Offset: 9, LogStart: 9,
+		}),
 	} {
 		if resp := r.OnFollowerFetch(f); resp.Code == event.CodeNone {
 			t.Errorf("%s: accepted", name)

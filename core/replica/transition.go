@@ -70,7 +70,8 @@ func (r *Replica) transitionTo(now event.Time, role Role, reason string) {
 // records of the epoch that this log has lost, and their offsets would be reused.
 func (r *Replica) becomeLeader(now event.Time) {
 	if old := r.log.LastEpoch(); r.assignment.LeaderEpoch <= old {
-		r.transitionTo(now, Offline, fmt.Sprintf("leader epoch %d is not newer than epoch %d of the log", r.assignment.LeaderEpoch, old))
+		r.transitionTo(now, Offline, fmt.Sprintf("leader epoch %d is not newer than epoch %d of the log",
+			r.assignment.LeaderEpoch, old))
 		return
 	}
 	granted := r.assignment.LeaderBrokerEpoch == r.brokerEpoch
@@ -78,8 +79,9 @@ func (r *Replica) becomeLeader(now event.Time) {
 		granted = true
 	}
 	if !granted {
-		r.transitionTo(now, Offline, fmt.Sprintf("leader epoch %d was granted to broker epoch %d, but the current broker epoch is %d",
-			r.assignment.LeaderEpoch, r.assignment.LeaderBrokerEpoch, r.brokerEpoch))
+		r.transitionTo(now, Offline,
+			fmt.Sprintf("leader epoch %d was granted to broker epoch %d, but the current broker epoch is %d",
+				r.assignment.LeaderEpoch, r.assignment.LeaderBrokerEpoch, r.brokerEpoch))
 		return
 	}
 	r.transitionTo(now, Leader, "elected")

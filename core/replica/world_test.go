@@ -361,7 +361,8 @@ func formatResponse(a FetchResponse, n int) string {
 // recordCommitted adds the records below each leader's high watermark to the committed history.
 func (w *world) recordCommitted() {
 	for _, n := range w.nodes {
-		for o := int64(len(w.committed)); n.up && n.r.Role() == Leader && n.r.Epoch() >= w.uncleanEpoch && o < n.r.HighWatermark(); o++ {
+		for o := int64(len(w.committed)); n.up && n.r.Role() == Leader && n.r.Epoch() >= w.uncleanEpoch &&
+			o < n.r.HighWatermark(); o++ {
 			w.committed = append(w.committed, n.log.recs[o])
 		}
 	}
@@ -379,8 +380,10 @@ func (w *world) checkInvariants() error {
 				return fmt.Errorf("high watermark of %d fell from %d to %d", n.id, w.lastHW[n.id], hw)
 			}
 			w.lastHW[n.id] = hw
-			if !w.mayHoldDiscarded(n) && (hw > int64(len(w.committed)) || !slices.Equal(n.log.recs[:hw], w.committed[:hw])) {
-				return fmt.Errorf("node %d has%s with high watermark %d, but the committed log is %v", n.id, n.log, hw, w.committed)
+			if !w.mayHoldDiscarded(n) &&
+				(hw > int64(len(w.committed)) || !slices.Equal(n.log.recs[:hw], w.committed[:hw])) {
+				return fmt.Errorf("node %d has%s with high watermark %d, but the committed log is %v",
+					n.id, n.log, hw, w.committed)
 			}
 		}
 		if n.up && n.r.Role() == Leader && n.r.Epoch() == w.a.LeaderEpoch && !hasPrefix(n.log.recs, w.committed) {
@@ -392,7 +395,8 @@ func (w *world) checkInvariants() error {
 		if slices.Contains(w.elr, n.id) && !hasPrefix(n.log.disk, w.committed) {
 			return fmt.Errorf("ELR member %d lacks committed records on disk", n.id)
 		}
-		if end, code := n.r.Latest(); code == event.CodeNone && n.up && n.r.Role() == Leader && n.r.Epoch() == w.a.LeaderEpoch &&
+		if end, code := n.r.Latest(); code == event.CodeNone && n.up && n.r.Role() == Leader &&
+			n.r.Epoch() == w.a.LeaderEpoch &&
 			end < int64(len(w.committed)) {
 			return fmt.Errorf("leader %d reports latest offset %d, but the committed log is %v", n.id, end, w.committed)
 		}
@@ -425,7 +429,8 @@ func checkLogMatching(n, m *node) error {
 			continue
 		}
 		if !slices.Equal(n.log.recs[:o+1], m.log.recs[:o+1]) {
-			return fmt.Errorf("logs of %d and %d have the same epoch at offset %d, but different prefixes", n.id, m.id, o)
+			return fmt.Errorf("logs of %d and %d have the same epoch at offset %d, but different prefixes",
+				n.id, m.id, o)
 		}
 		return nil
 	}

@@ -81,7 +81,8 @@ func (w *world) register(i, next uint8, wiped bool) bool {
 func (w *world) accept(p proposal) bool {
 	a := *w.current()
 	for i := range uint8(replicas) {
-		if p.isr.has(i) && !a.isr.has(i) && w.nodes[i].incarnation != p.incarnations[i] && w.omitted != memberIncarnation {
+		if p.isr.has(i) && !a.isr.has(i) && w.nodes[i].incarnation != p.incarnations[i] &&
+			w.omitted != memberIncarnation {
 			return false
 		}
 	}

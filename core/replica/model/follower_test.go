@@ -6,7 +6,8 @@ import "fmt"
 func (w *world) sendFetch(i uint8) {
 	n, a := &w.nodes[i], w.view(i)
 	n.inFlight = fetch{
-		stage: requested, to: a.leader, epoch: a.epoch, end: n.memory.end(), lastEpoch: n.memory.lastEpoch(), flushed: n.flushed, incarnation: n.incarnation,
+		stage: requested, to: a.leader, epoch: a.epoch, end: n.memory.end(), lastEpoch: n.memory.lastEpoch(),
+		flushed: n.flushed, incarnation: n.incarnation,
 	}
 	if w.omitted == followerFlushes {
 		n.inFlight.flushed = n.inFlight.end
@@ -17,7 +18,8 @@ func (w *world) sendFetch(i uint8) {
 func (w *world) applyResponse(i uint8, f fetch) error {
 	n := &w.nodes[i]
 	end := n.memory.end()
-	if w.leads(i) || w.view(i).epoch != f.epoch || (end != f.end || n.memory.lastEpoch() != f.lastEpoch) && (w.omitted != staleResponse || end < f.end) {
+	if w.leads(i) || w.view(i).epoch != f.epoch ||
+		(end != f.end || n.memory.lastEpoch() != f.lastEpoch) && (w.omitted != staleResponse || end < f.end) {
 		return nil
 	}
 	if f.diverging {

@@ -74,7 +74,8 @@ func (b bounds) String() string {
 		n    uint8
 		name string
 	}{
-		{b.appends, "appends"}, {b.powerLosses, "powerLosses"}, {b.wipes, "wipes"}, {b.configs, "configs"}, {b.repeats, "repeats"}, {b.late, "late"},
+		{b.appends, "appends"}, {b.powerLosses, "powerLosses"}, {b.wipes, "wipes"}, {b.configs, "configs"},
+		{b.repeats, "repeats"}, {b.late, "late"},
 	} {
 		if what.n > 0 {
 			s += fmt.Sprintf(",%s=%d", what.name, what.n)
@@ -86,8 +87,9 @@ func (b bounds) String() string {
 // The replication document and the markers around its generated table.
 const (
 	page      = "../../../docs/internals/protocol/replication.md"
-	tableHead = "<!-- from core/replica/model/rules_test.go: go test ./core/replica/model -run TestRules_AreNeeded -update -->\n"
-	tableEnd  = "<!-- end -->"
+	tableHead = "<!-- from core/replica/model/rules_test.go: go test ./core/replica/model -run TestRules_AreNeeded " +
+		"-update -->\n"
+	tableEnd = "<!-- end -->"
 )
 
 // TestRules_AreNeeded omits one rule at a time and expects an invariant violation. The shortest counterexamples are
@@ -177,7 +179,8 @@ func (w *world) checkLiveness() error {
 	l := &v.nodes[v.current().leader]
 	for i := range v.nodes {
 		if n := &v.nodes[i]; n.memory != l.memory || n.hw != l.memory.end() || v.current().isr != all {
-			return fmt.Errorf("%s ends with %s up to %d, the leader with %s, and the ISR is %s", name(uint8(i)), &n.memory, n.hw, &l.memory, v.current().isr)
+			return fmt.Errorf("%s ends with %s up to %d, the leader with %s, and the ISR is %s",
+				name(uint8(i)), &n.memory, n.hw, &l.memory, v.current().isr)
 		}
 	}
 	return nil

@@ -116,7 +116,8 @@ func (w *world) normalize() {
 		changed = false
 		for i := range uint8(replicas) {
 			n := &w.nodes[i]
-			if f := &n.inFlight; f.stage != 0 && (f.epoch < w.view(i).epoch || f.stage == requested && !w.mayLead(f.to, f.epoch)) {
+			if f := &n.inFlight; f.stage != 0 &&
+				(f.epoch < w.view(i).epoch || f.stage == requested && !w.mayLead(f.to, f.epoch)) {
 				*f, changed = fetch{}, true
 			}
 			if n.at+1 < w.n && w.canApplyEagerly(i) {
@@ -179,7 +180,8 @@ func (w *world) isObsoleteLeader(i uint8) bool {
 func (w *world) pruneAssignment(k uint8) bool {
 	a := &w.history[k]
 	a.elr = 0
-	needed := a.leader != noReplica && w.nodes[a.leader].at <= k && (w.nodes[a.leader].incarnation == a.incarnation || w.omitted == grant)
+	needed := a.leader != noReplica && w.nodes[a.leader].at <= k &&
+		(w.nodes[a.leader].incarnation == a.incarnation || w.omitted == grant)
 	if !needed {
 		a.isr, a.min = 0, 0
 	}

@@ -199,9 +199,11 @@ func (w *world) describeStep(s step, after *world) string {
 		return fmt.Sprintf("%s flushes %s", who, &n.memory)
 	case learns:
 		a := after.view(s.a)
-		return fmt.Sprintf("%s learns that %s leads epoch %d with ISR %s and m=%d", who, name(a.leader), a.epoch, a.isr, a.min)
+		return fmt.Sprintf("%s learns that %s leads epoch %d with ISR %s and m=%d",
+			who, name(a.leader), a.epoch, a.isr, a.min)
 	case fetches:
-		q := fmt.Sprintf("%s fetches from %s with %s, %d flushed", who, name(w.view(s.a).leader), &w.nodes[s.a].memory, w.nodes[s.a].flushed)
+		q := fmt.Sprintf("%s fetches from %s with %s, %d flushed",
+			who, name(w.view(s.a).leader), &w.nodes[s.a].memory, w.nodes[s.a].flushed)
 		switch {
 		case w.left.late > 0 && s.alternate:
 			return q + "; the previous response is still in flight"

@@ -192,13 +192,15 @@ func (w *world) checkInvariants() error {
 	for i := range uint8(replicas) {
 		n := &w.nodes[i]
 		if (now.isr | now.elr).has(i) && !n.disk.sharesPrefix(&w.committed, end) {
-			return fmt.Errorf("%s is electable with %s on disk, but the committed log is %s", name(i), &n.disk, &w.committed)
+			return fmt.Errorf("%s is electable with %s on disk, but the committed log is %s",
+				name(i), &n.disk, &w.committed)
 		}
 		if w.leads(i) && w.view(i).epoch == now.epoch && !n.memory.sharesPrefix(&w.committed, end) {
 			return fmt.Errorf("%s leads with %s, but the committed log is %s", name(i), &n.memory, &w.committed)
 		}
 		if !n.memory.sharesPrefix(&w.committed, n.hw) {
-			return fmt.Errorf("%s exposes %s up to %d, but the committed log is %s", name(i), &n.memory, n.hw, &w.committed)
+			return fmt.Errorf("%s exposes %s up to %d, but the committed log is %s",
+				name(i), &n.memory, n.hw, &w.committed)
 		}
 		for j := range i {
 			if at, differ := findMismatch(&n.memory, &w.nodes[j].memory); differ {
