@@ -7,7 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// alter sets, or with an empty value takes back, one configuration of a topic, or with an empty name of all brokers.
+// alter sets one key on a topic, or on all brokers if name is empty. An empty value deletes the key.
 func (w *world) alter(name, key, value string) event.ConfigAlterationReply {
 	w.t.Helper()
 	r := event.ConfigAlteration{Type: event.ResourceTopic, Name: name, Ops: []event.ConfigOp{{Key: key, Value: value}}}
@@ -27,7 +27,7 @@ func (w *world) grow(name string, count int32) event.GrowTopicReply {
 	}).Topics[0]
 }
 
-// described is the value of a topic's configuration and where it comes from.
+// describeConfig returns the value and source of a topic configuration key.
 func (w *world) described(topic, key string) (string, int8) {
 	w.t.Helper()
 	r := ask[*event.DescribeConfigsReply](w, &event.DescribeConfigs{Resources: []event.ConfigResource{
@@ -39,7 +39,7 @@ func (w *world) described(topic, key string) (string, int8) {
 	return r.Configs[0].Value, r.Configs[0].Source
 }
 
-// K-3: who is told of a change can rely on it, over a kill too.
+// K-3: an acknowledged change takes effect immediately and survives a crash.
 func TestBroker_AnAcknowledgedChangeHoldsAtOnceAndForEver(t *testing.T) {
 	for _, n := range []int{1, 3} {
 		w := newWorld(t)
@@ -71,27 +71,27 @@ func TestBroker_AnAcknowledgedChangeHoldsAtOnceAndForEver(t *testing.T) {
 		}
 		limits("a", "max.message.bytes", "1000", true)
 		limits("a", "max.message.bytes", "5000", false)
-		limits("", "message.max.bytes", "1000", false) // the topic has its own
+		limits("", "message.max.bytes", "1000", false) // the topic's override wins
 		limits("a", "max.message.bytes", "", true)
-		w.start() // killed and started again
+		w.start() // crash and restart
 		if value, source := w.described("a", "max.message.bytes"); value != "1000" || source != event.SourceAllBrokers {
-			t.Errorf("after a kill: %s from %d", value, source)
+			t.Errorf("after restart: got %s from source %d, want 1000 from the cluster default", value, source)
 		}
 		if s := w.broker.Status(); s.Partitions != 7 {
-			t.Errorf("after a kill: %d partitions", s.Partitions)
+			t.Errorf("after restart: got %d partitions, want 7", s.Partitions)
 		}
 		if r := w.produce("a", 6, large); r.Code != event.CodeMessageTooLarge {
-			t.Errorf("after a kill: %+v", r)
+			t.Errorf("after restart: got %+v, want MESSAGE_TOO_LARGE", r)
 		}
 		if got := w.fetch("a", 6, 0); len(got) != 3 || got[0] != "first" {
-			t.Errorf("after a kill partition 6 holds %d records", len(got))
+			t.Errorf("after restart: got %d records in partition 6, want 3", len(got))
 		}
 		limits("", "message.max.bytes", "", false)
 		w.stop()
 	}
 }
 
-// While the disk stands nothing is told, and nothing is judged by what is not committed.
+// While the disk is stalled, uncommitted changes are not acknowledged, visible or enforced.
 func TestBroker_AChangeThatIsNotCommittedIsNone(t *testing.T) {
 	w := newWorld(t)
 	w.start()
@@ -103,18 +103,18 @@ func TestBroker_AChangeThatIsNotCommittedIsNone(t *testing.T) {
 	}}})
 	seen := w.send(&event.Metadata{All: true})
 	if n := len(w.replies[seen].(*event.MetadataReply).Topics[0].Partitions); n != 1 {
-		t.Errorf("%d partitions are told before they are durable", n)
+		t.Errorf("got %d partitions before the change is durable, want 1", n)
 	}
 	produced := w.send(&event.Produce{Acks: -1, TimeoutMs: 1000, Partitions: []event.ProducePartition{{Name: "a", Batch: batch("x")}}})
 	if w.replies[grow] != nil || w.replies[alter] != nil || w.replies[produced] != nil {
-		t.Error("something is answered while nothing is durable")
+		t.Error("got a response before its request was durable")
 	}
 	w.hold = false
 	w.run(func() bool { return w.replies[grow] != nil && w.replies[alter] != nil && w.replies[produced] != nil })
 	if r := w.replies[produced].(*event.ProduceReply).Partitions[0]; r.Code != event.CodeNone {
-		t.Errorf("a batch that came before the change was committed: %+v", r)
+		t.Errorf("produce before the commit: got %+v, want success", r)
 	}
 	if r := w.produce("a", 1, "x"); r.Code != event.CodeMessageTooLarge {
-		t.Errorf("a batch that came after it: %+v", r)
+		t.Errorf("produce after the commit: got %+v, want MESSAGE_TOO_LARGE", r)
 	}
 }

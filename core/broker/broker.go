@@ -8,13 +8,13 @@ import (
 	"github.com/highwater-log/highwater/core/shard"
 )
 
-// Broker is one broker: its cells. They share nothing that changes, so that each may be stepped by a thread of its own.
+// Broker is the set of workers of one broker. They share no mutable state, so each can run on its own thread.
 type Broker struct {
 	workers []*Worker
 	home    *home
 }
 
-// New makes a broker that has not looked at its directories yet: the first event of each cell is KindStart.
+// New validates cfg and creates a broker. It performs no I/O; send KindStart to each worker to start it.
 func New(cfg Config) (*Broker, error) {
 	if err := cfg.check(); err != nil {
 		return nil, fmt.Errorf("broker configuration: %w", err)
@@ -35,12 +35,12 @@ func New(cfg Config) (*Broker, error) {
 	return b, nil
 }
 
-// Cells are the cells, by number. Requests of a connection, and the news of its end, go to one of them, always the same;
-// completions and messages to the cell of their machine (CellOf); KindStart and KindStop to each. A Halt of any of them
-// ends the broker.
+// Workers returns the workers by index. The caller sends all events of a connection to the same worker, completions
+// and messages to WorkerOf their state machine, and KindStart and KindStop to every worker. A halt from any worker
+// terminates the broker.
 func (b *Broker) Workers() []*Worker { return b.workers }
 
-// Ready reports whether every cell serves requests. It is for shells that step all cells in one thread.
+// Ready reports whether every worker is serving. Call it only if all workers run on one thread.
 func (b *Broker) Ready() bool {
 	for _, c := range b.workers {
 		if !c.Ready() {
@@ -50,20 +50,20 @@ func (b *Broker) Ready() bool {
 	return true
 }
 
-// Status is what a broker says of itself to people.
+// Status is a summary of a broker's state for operators.
 type Status struct {
-	State      string // lifecycle.State by name
-	Sentence   string // the same, in a sentence
-	Reason     string // the reason of a stop
-	Cluster    string // the cluster's id, "" before it is known
-	Epoch      int64  // of this incarnation's registration, -1 before it
-	Term       int32  // of the metadata leader, -1 before the first
-	Offset     int64  // of the newest metadata record that was applied, -1 for none
+	State      string // name of the lifecycle.State
+	Sentence   string // State as a sentence
+	Reason     string // why the broker stopped
+	Cluster    string // cluster ID; "" until known
+	Epoch      int64  // broker epoch; -1 until registered
+	Term       int32  // metadata leader epoch; -1 until known
+	Offset     int64  // last applied metadata offset; -1 for none
 	Topics     int
 	Partitions int
 }
 
-// Status describes the broker now. It belongs to the thread of cell 0.
+// Status returns the current status. Call it on worker 0's thread.
 func (b *Broker) Status() Status {
 	h := b.home
 	s := Status{State: h.life.State().String(), Sentence: h.life.State().Sentence(), Reason: h.life.Reason(), Epoch: -1,

@@ -14,7 +14,7 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// world is one broker on one disk, with a clock.
+// world runs one broker with an in-memory disk and a fake clock.
 type world struct {
 	t       *testing.T
 	seed    uint64
@@ -22,26 +22,26 @@ type world struct {
 	broker  *Broker
 	now     event.Time
 	out     event.Buf
-	todo    []event.Event // completions that the disk owes
+	todo    []event.Event // undelivered disk completions
 	replies map[event.RequestID]event.Body
 	seq     uint64
 	halted  *event.Effect
-	conn    event.ConnID  // of the requests to come
-	hold    bool          // the disk does nothing
-	under   []event.Event // messages between cells, in the order in which they were sent
-	order   *rand.Source  // of their delivery
-	slow    bool          // they are not delivered by themselves
+	conn    event.ConnID  // connection for subsequent requests
+	hold    bool          // withhold disk completions
+	under   []event.Event // undelivered messages between workers, in send order
+	order   *rand.Source  // picks the delivery order
+	slow    bool          // the test delivers the messages itself
 	change  func(*Config)
 	down    bool
-	peers   *cluster          // that it belongs to, nil for none
-	asked   map[uint64]letter // by number of the request: what other brokers ask
+	peers   *cluster          // nil for a standalone broker
+	asked   map[uint64]letter // pending inter-broker requests, by sequence number
 }
 
 func newWorld(t *testing.T) *world {
 	return &world{t: t, seed: 1, disk: memdisk.New(), now: event.Second, order: rand.New(1), conn: 7}
 }
 
-// start begins an incarnation and waits until it serves.
+// start (re)starts the broker and waits until it is ready.
 func (w *world) start() {
 	w.t.Helper()
 	w.boot()
@@ -68,7 +68,7 @@ func (w *world) boot() {
 	w.step(event.Event{Kind: event.KindStart})
 }
 
-// step gives an event to the cell that it is for, or to all.
+// step delivers an event to the workers it concerns.
 func (w *world) step(ev event.Event) {
 	w.t.Helper()
 	n := len(w.broker.Workers())
@@ -89,7 +89,7 @@ func (w *world) step(ev event.Event) {
 	}
 }
 
-// deliver carries a message between cells: a drawn one that no older one of its pair of cells precedes.
+// deliver delivers a random message, preserving order within each pair of workers.
 func (w *world) deliver() {
 	w.t.Helper()
 	at := w.order.IntN(len(w.under))
@@ -107,7 +107,7 @@ func (w *world) deliver() {
 func (w *world) stepCell(worker int, ev event.Event) {
 	w.t.Helper()
 	if w.halted != nil {
-		return // a halt of any cell ends the process
+		return // a halt of any worker ends the process
 	}
 	ev.Now, ev.Wall = w.now, int64(w.now/event.Millisecond)
 	w.out.Reset()
@@ -116,7 +116,7 @@ func (w *world) stepCell(worker int, ev event.Event) {
 		switch e.Op {
 		case event.OpSendMachine:
 			if WorkerOf(e.From) != worker || WorkerOf(e.Machine) == worker {
-				w.t.Fatalf("cell %d lets the shell carry a message from %s to %s", worker, e.From, e.Machine)
+				w.t.Fatalf("worker %d emitted a misrouted message from %s to %s", worker, e.From, e.Machine)
 			}
 			w.under = append(w.under, event.Event{
 				Kind: event.KindMessage, From: e.From, To: e.Machine, RequestID: e.RequestID, Body: e.Body,
@@ -130,7 +130,7 @@ func (w *world) stepCell(worker int, ev event.Event) {
 				break
 			}
 			if w.replies[e.RequestID] != nil {
-				w.t.Fatalf("ticket %v was answered twice", e.RequestID)
+				w.t.Fatalf("request %v got two responses", e.RequestID)
 			}
 			w.replies[e.RequestID] = e.Body
 		case event.OpHalt:
@@ -147,7 +147,7 @@ func (w *world) stepCell(worker int, ev event.Event) {
 			}
 		case event.OpRelease:
 			for i := range e.Memory.Bytes {
-				e.Memory.Bytes[i] = 0xdb // it is somebody else's now
+				e.Memory.Bytes[i] = 0xdb // poison, to expose use after release
 			}
 		default:
 			w.todo = append(w.todo, w.disk.Do(&w.out.Effects()[i]))
@@ -155,7 +155,6 @@ func (w *world) stepCell(worker int, ev event.Event) {
 	}
 }
 
-// nextDeadline is the earliest one of all cells.
 func (w *world) nextDeadline() event.Time {
 	next := event.Never
 	for _, c := range w.broker.Workers() {
@@ -164,7 +163,7 @@ func (w *world) nextDeadline() event.Time {
 	return next
 }
 
-// run lets the disk and the clock go on until done, for at most a minute.
+// run advances the disk and the clock until done returns true, for at most a simulated minute.
 func (w *world) run(done func() bool) {
 	w.t.Helper()
 	if w.peers != nil {
@@ -181,21 +180,21 @@ func (w *world) run(done func() bool) {
 		}
 		next := w.nextDeadline()
 		if next == event.Never || next > end {
-			w.t.Fatalf("nothing happens any more: %+v", w.broker.Status())
+			w.t.Fatalf("broker made no progress: %+v", w.broker.Status())
 		}
 		w.now = max(next, w.now+1)
 		w.step(event.Event{Kind: event.KindTick})
 	}
 }
 
-// ask sends a request and waits for its reply.
+// call sends a request and waits for its response.
 func ask[R event.Body](w *world, body event.Body) R {
 	w.t.Helper()
 	t := w.send(body)
 	w.run(func() bool { return w.replies[t] != nil })
 	r, ok := w.replies[t].(R)
 	if !ok {
-		w.t.Fatalf("%T was answered with %T", body, w.replies[t])
+		w.t.Fatalf("%T: unexpected response type %T", body, w.replies[t])
 	}
 	return r
 }
@@ -231,7 +230,7 @@ func (w *world) produce(topic string, partition int32, values ...string) event.P
 	return r.Partitions[0]
 }
 
-// fetch gives the values from offset on.
+// fetch returns the record values starting at offset.
 func (w *world) fetch(topic string, partition int32, offset int64) []string {
 	w.t.Helper()
 	r := ask[*event.FetchReply](w, &event.Fetch{ReplicaID: -1, MaxWaitMs: 100, MinBytes: 1, MaxBytes: 1 << 20,
@@ -271,7 +270,7 @@ func (w *world) stop() {
 	}
 }
 
-// shards makes the broker one of n shards.
+// shards returns a configuration hook that sets n shards.
 func shards(n int) func(*Config) {
 	return func(c *Config) {
 		for i := 1; i < n; i++ {
@@ -325,7 +324,7 @@ func TestBroker_CreateProduceFetchRestartFetch(t *testing.T) {
 	}
 }
 
-// REPL16: nothing is ever appended under a leader epoch that an earlier incarnation held.
+// REPL16: a restarted broker never appends in a leader epoch from before the restart.
 func TestBroker_ARestartRaisesEveryLeaderEpoch(t *testing.T) {
 	w := newWorld(t)
 	w.start()
@@ -389,21 +388,21 @@ func TestBroker_DeletedTopicsAreGoneAndTheirNamesComeBackUnderANewID(t *testing.
 	w.produce("a", 0, "old")
 	w.start() // recovery writes the segment
 	if !w.disk.Holds(id) {
-		t.Fatal("the topic has no file yet: this test would prove nothing")
+		t.Fatal("test setup: the topic has no files on disk")
 	}
 	if r := ask[*event.DeleteTopicsReply](w, &event.DeleteTopics{TimeoutMs: 1000,
 		Topics: []event.MetadataTopic{{Name: "a"}}}); r.Topics[0].Code != event.CodeNone {
 		t.Fatalf("delete: %+v", r.Topics[0])
 	}
 	if r := w.produce("a", 0, "x"); r.Code != event.CodeUnknownTopicOrPartition {
-		t.Errorf("produce to what was deleted: %+v", r)
+		t.Errorf("produce to a deleted topic: got %+v, want UNKNOWN_TOPIC_OR_PARTITION", r)
 	}
 	again := w.create("a", 1).Topics[0].ID
 	if again == id {
 		t.Error("the new topic has the old id")
 	}
 	if r := w.produce("a", 0, "new"); r.BaseOffset != 0 {
-		t.Errorf("the new topic begins at %d", r.BaseOffset)
+		t.Errorf("recreated topic: got base offset %d, want 0", r.BaseOffset)
 	}
 	w.run(func() bool { return !w.disk.Holds(id) })
 	w.start()
@@ -432,7 +431,7 @@ func TestBroker_ProducerIDsAreNeverGivenTwice(t *testing.T) {
 	}
 }
 
-// A reply is a promise: nothing is answered while the disk has not made it durable (K-3).
+// K-3: no request is acknowledged before it is durable.
 func TestBroker_NothingIsAnsweredWhileTheDiskStands(t *testing.T) {
 	w := newWorld(t)
 	w.start()
@@ -448,10 +447,10 @@ func TestBroker_NothingIsAnsweredWhileTheDiskStands(t *testing.T) {
 		w.step(event.Event{Kind: event.KindTick})
 	}
 	if w.replies[made] != nil || w.replies[sent] != nil {
-		t.Fatal("answered before the disk did anything")
+		t.Fatal("got a response while the disk was stalled")
 	}
 	if r := ask[*event.MetadataReply](w, &event.Metadata{All: true}); len(r.Topics) != 1 {
-		t.Fatal("a topic that is not committed is shown")
+		t.Fatal("an uncommitted topic is visible")
 	}
 	w.hold = false
 	w.run(func() bool { return w.replies[made] != nil && w.replies[sent] != nil })
@@ -462,7 +461,7 @@ func TestBroker_RequestsBeforeReadinessWait(t *testing.T) {
 	w.boot()
 	early := w.send(&event.Metadata{All: true})
 	if w.replies[early] != nil {
-		t.Fatal("answered before the broker was ready")
+		t.Fatal("got a response before the broker was ready")
 	}
 	w.run(func() bool { return w.replies[early] != nil })
 	if r := w.replies[early].(*event.MetadataReply); len(r.Brokers) != 1 || r.ClusterID == "" || r.Controller != 1 {
@@ -470,7 +469,7 @@ func TestBroker_RequestsBeforeReadinessWait(t *testing.T) {
 	}
 }
 
-// The shards know what they hold before the first waiting request reaches them.
+// Shards receive their assignments before any request that was queued during startup.
 func TestBroker_AProduceThatWaitedForTheStartSucceeds(t *testing.T) {
 	w := newWorld(t)
 	w.start()
@@ -496,11 +495,11 @@ func TestBroker_RefusesAnotherBrokersDirectory(t *testing.T) {
 		t.Fatalf("%+v", w.halted)
 	}
 	if w.broker.Ready() || w.broker.Status().State != "stopped" || w.nextDeadline() != event.Never {
-		t.Errorf("still there: %+v", w.broker.Status())
+		t.Errorf("got status %+v, want stopped", w.broker.Status())
 	}
 }
 
-// K-6: with another number of shards the partitions would be sought where they are not.
+// K-6: a different shard count would map partitions to the wrong shards.
 func TestBroker_RefusesAnotherNumberOfShards(t *testing.T) {
 	for _, n := range [][2]int{{1, 2}, {2, 1}} {
 		w := newWorld(t)
@@ -528,7 +527,7 @@ func TestBroker_RefusesAnotherNumberOfShards(t *testing.T) {
 	}
 }
 
-// K-6, WAL8: a store that is missing comes back empty under another id; that is a lost disk, not an empty partition.
+// K-6, WAL8: a missing store is recreated with a new ID, which must be detected as data loss.
 func TestBroker_RefusesAMissingStore(t *testing.T) {
 	for _, missing := range []struct {
 		store event.Machine
@@ -559,13 +558,13 @@ func TestBroker_RefusesAMissingStore(t *testing.T) {
 		w.disk = kept
 		w.start()
 		if got := w.fetch("a", 0, 0); !slices.Equal(got, []string{"x"}) {
-			t.Fatalf("with everything back: %v", got)
+			t.Fatalf("after restoring the store: got %v, want [x]", got)
 		}
 	}
 }
 
-// K-7: home as it was before the last start knows neither the epochs of the logs nor the topics that were created since. It is refused
-// each time, though each start could raise the epochs, and with the right home put back everything is there.
+// K-7: a stale metadata store lacks recent leader epochs and topics. Every start must fail, without raising the
+// epochs, and restoring the current store must recover all data.
 func TestBroker_RefusesAnOlderHome(t *testing.T) {
 	w := newWorld(t)
 	w.change = shards(2)
@@ -581,19 +580,19 @@ func TestBroker_RefusesAnOlderHome(t *testing.T) {
 	for i := range 4 {
 		w.boot()
 		w.run(func() bool { return w.halted != nil || w.broker.Ready() })
-		if w.halted == nil || w.halted.Halt != event.HaltRefused || !strings.Contains(w.halted.Text, "home is an older copy") {
-			t.Fatalf("start %d on an older home: %+v", i, w.halted)
+		if w.halted == nil || w.halted.Halt != event.HaltRefused || !strings.Contains(w.halted.Text, "home is stale") {
+			t.Fatalf("start %d with stale metadata: got %+v, want a refusal", i, w.halted)
 		}
 	}
 	w.disk.Swap(event.MetadataManager, right)
 	w.start()
 	if a, b := w.fetch("a", 1, 0), w.fetch("b", 0, 0); !slices.Equal(a, []string{"x"}) || !slices.Equal(b, []string{"y"}) {
-		t.Fatalf("with the right home: %v, %v", a, b)
+		t.Fatalf("with current metadata: got %v, %v; want [x], [y]", a, b)
 	}
 }
 
-// K-8: a shard as it was in an earlier life is told from the shard itself before it is opened, and one whose start has only crashed,
-// wherever that was, is not taken for one.
+// K-8: a stale copy of a shard is detected before it is opened, and a crash at any point of startup is not mistaken
+// for one.
 func TestBroker_KnowsAnOlderShard(t *testing.T) {
 	w := newWorld(t)
 	w.change = shards(2)
@@ -608,17 +607,17 @@ func TestBroker_KnowsAnOlderShard(t *testing.T) {
 	w.boot()
 	w.run(func() bool {
 		if got := reason(); got != "" {
-			t.Fatalf("a crash in a start would look like a copy: %s", got)
+			t.Fatalf("a crash during startup would make the shard look stale: %s", got)
 		}
 		return w.broker.Ready()
 	})
 	w.disk.Swap(second, older)
-	if got := reason(); !strings.Contains(got, "shard-1 is an older copy") {
-		t.Fatalf("of an older shard it says %q", got)
+	if got := reason(); !strings.Contains(got, "shard-1 is stale") {
+		t.Fatalf("got %q, want a stale shard error", got)
 	}
 }
 
-// A log of many topics is replayed in bounded steps, and gives the same image.
+// Replaying a metadata log that takes several steps yields the same image.
 func TestBroker_ReplaysALongMetadataLog(t *testing.T) {
 	w := newWorld(t)
 	w.start()
@@ -640,7 +639,7 @@ func TestBroker_ReplaysALongMetadataLog(t *testing.T) {
 	}
 }
 
-// Home's store is the last to say that it is clean: not before every shard has stopped.
+// The metadata store records a clean shutdown only after every shard has stopped.
 func TestBroker_StopsTheShardsFirst(t *testing.T) {
 	w := newWorld(t)
 	w.start()
@@ -663,7 +662,7 @@ func TestBroker_StopsTheShardsFirst(t *testing.T) {
 	}
 }
 
-// K-5: what one turn brings is flushed together.
+// K-5: the batches of one turn are flushed together.
 func TestBroker_OneTurnIsOneFlush(t *testing.T) {
 	w := newWorld(t)
 	w.start()
@@ -685,12 +684,12 @@ func TestBroker_OneTurnIsOneFlush(t *testing.T) {
 		}
 	}
 	if flushes != 1 {
-		t.Fatalf("%d flushes for one turn", flushes)
+		t.Fatalf("got %d flushes in one turn, want 1", flushes)
 	}
 	w.run(func() bool { return len(w.replies) >= 8 })
 }
 
-// A stop is clean whenever it comes, also in the middle of a start.
+// Shutdown is clean at any point of startup.
 func TestBroker_StopsCleanlyAtAnyMomentOfItsStart(t *testing.T) {
 	for n := 0; ; n++ {
 		w := newWorld(t)
@@ -713,14 +712,14 @@ func TestBroker_StopsCleanlyAtAnyMomentOfItsStart(t *testing.T) {
 		}
 		if served {
 			if n < 5 {
-				t.Fatalf("ready after %d completions: this test proves nothing", n)
+				t.Fatalf("test setup: ready after %d completions, want at least 5", n)
 			}
 			return
 		}
 	}
 }
 
-// Killed between any two completions, it comes back with everything that it acknowledged, and each topic whole.
+// After a crash between any two events, acknowledged data survives and topic creation is atomic.
 func TestBroker_KilledAtAnyMoment(t *testing.T) {
 	for n := 0; n < 1000; n += 3 {
 		w := newWorld(t)
@@ -741,7 +740,7 @@ func TestBroker_KilledAtAnyMoment(t *testing.T) {
 	t.Fatal("nothing was ever acknowledged")
 }
 
-// killedAfter lets n events happen, while a topic is created and then produced to, and tells what was acknowledged.
+// killedAfter runs n events of a create-then-produce workload and reports what was acknowledged.
 func (w *world) killedAfter(n int) (created, produced bool) {
 	w.t.Helper()
 	var made, sent event.RequestID
@@ -810,7 +809,7 @@ func TestNew_RefusesWhatCannotWork(t *testing.T) {
 	}
 }
 
-// Topics roll where their store was told to, whoever changed that after the draw.
+// log.segment.bytes defaults to the store's segment size.
 func TestConfig_TopicsRollWhereTheStoreDoes(t *testing.T) {
 	cfg := Tiny(rand.New(1))
 	cfg.Shards[0].SegmentBytes = 5000
@@ -822,15 +821,14 @@ func TestConfig_TopicsRollWhereTheStoreDoes(t *testing.T) {
 		return s.Limits(nil).SegmentBytes
 	}
 	if got := set(); got != 5000 {
-		t.Errorf("segments of %d bytes, the store was told 5000", got)
+		t.Errorf("got segment size %d, want the store's 5000", got)
 	}
 	cfg.Configs = []event.ConfigEntry{{Key: "log.segment.bytes", Value: "8192"}}
 	if got := set(); got != 8192 {
-		t.Errorf("segments of %d bytes, the operator said 8192", got)
+		t.Errorf("got segment size %d, want the configured 8192", got)
 	}
 }
 
-// Every drawn size must work.
 func TestTiny_IsAlwaysValid(t *testing.T) {
 	for seed := range uint64(500) {
 		cfg := Tiny(rand.New(seed))

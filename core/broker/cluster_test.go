@@ -12,24 +12,24 @@ import (
 	"github.com/highwater-log/highwater/core/rand"
 )
 
-// cluster is a few brokers, each with its disk, and the network between them.
+// cluster runs several brokers over a fake network.
 type cluster struct {
 	t     *testing.T
-	all   []*world // by node id, from 1
+	all   []*world // indexed by node ID minus 1
 	mail  []letter
-	cut   map[event.NodeID]bool // nothing reaches them, and nothing comes from them
-	stale map[event.NodeID]bool // who asks them next does so on a connection that has ended
-	hung  event.NodeID          // its kernel takes what comes, and nobody ever reads it
+	cut   map[event.NodeID]bool // nodes that can neither send nor receive
+	stale map[event.NodeID]bool // the next request to these nodes hits a broken connection
+	hung  event.NodeID          // node that accepts data but never reads it
 	order *rand.Source
 }
 
-// letter is a question or an answer on its way.
+// packet is an in-flight request or response.
 type letter struct {
 	from, to  event.NodeID
 	question  bool
-	requestID event.RequestID // of who asks
-	body      event.Body      // nil: it was lost,
-	status    event.Status    // and how
+	requestID event.RequestID // assigned by the requester
+	body      event.Body      // nil if the request failed
+	status    event.Status    // the kind of failure
 }
 
 func newCluster(t *testing.T, n int) *cluster {
@@ -51,7 +51,7 @@ func newCluster(t *testing.T, n int) *cluster {
 	return c
 }
 
-// start starts all of them, and waits until they serve.
+// start starts all brokers and waits until they are ready.
 func (c *cluster) start() {
 	c.t.Helper()
 	for _, w := range c.all {
@@ -64,10 +64,10 @@ func (c *cluster) ready() bool {
 	return !slices.ContainsFunc(c.all, func(w *world) bool { return !w.down && !w.broker.Ready() })
 }
 
-// at is broker n.
+// at returns broker n.
 func (c *cluster) at(n event.NodeID) *world { return c.all[n-1] }
 
-// controller is the broker that leads the quorum, nil if none does that the others know.
+// controller returns the active controller, or nil.
 func (c *cluster) controller() *world {
 	for _, w := range c.all {
 		if h := w.broker.home; !w.down && h.log != nil {
@@ -79,7 +79,7 @@ func (c *cluster) controller() *world {
 	return nil
 }
 
-// kill ends a broker without a word; wipe takes its disk too.
+// kill crashes a broker and, if wipe is set, erases its disk.
 func (c *cluster) kill(w *world, wipe bool) {
 	w.down = true
 	if wipe {
@@ -87,7 +87,7 @@ func (c *cluster) kill(w *world, wipe bool) {
 	}
 }
 
-// run lets everything go on in a drawn order until done, for at most a minute.
+// run executes events in random order until done returns true, for at most a simulated minute.
 func (c *cluster) run(done func() bool) {
 	c.t.Helper()
 	for end := c.all[0].now + 60*event.Second; !done(); {
@@ -95,12 +95,12 @@ func (c *cluster) run(done func() bool) {
 			for _, w := range c.all {
 				c.t.Logf("broker %d: %+v, leader %+v", w.broker.home.node, w.broker.Status(), w.broker.home.log.Leader())
 			}
-			c.t.Fatal("nothing happens any more")
+			c.t.Fatal("cluster made no progress")
 		}
 	}
 }
 
-// step does one thing: a letter arrives, an operation of a disk is done, or time passes.
+// step delivers a packet, completes a disk operation or advances the clock.
 func (c *cluster) step(end event.Time) bool {
 	if len(c.mail) > 0 && c.order.IntN(2) == 0 {
 		l := c.mail[0]
@@ -125,7 +125,7 @@ func (c *cluster) step(end event.Time) bool {
 		}
 	}
 	if busy {
-		return true // another one's turn
+		return true // work is pending; draw again
 	}
 	if next == event.Never || next > end {
 		return false
@@ -139,14 +139,13 @@ func (c *cluster) step(end event.Time) bool {
 	return true
 }
 
-// pass moves the clock of all.
 func (c *cluster) pass(now event.Time) {
 	for _, w := range c.all {
 		w.now = now
 	}
 }
 
-// peerConn is the connection on which broker n asks: the others know it by this number.
+// peerConn returns the connection on which other brokers receive broker n's requests.
 func peerConn(n event.NodeID) event.ConnID { return 1000 + event.ConnID(n) }
 
 func (c *cluster) deliver(l letter) {
@@ -179,7 +178,7 @@ func (c *cluster) deliver(l letter) {
 	w.step(event.Event{Kind: event.KindResponse, Peer: l.from, RequestID: l.requestID, Body: l.body, Status: l.status})
 }
 
-// create makes a topic through a broker, whoever the active controller is by then.
+// create creates a topic through broker w.
 func (c *cluster) create(w *world, name string, partitions int32) {
 	c.t.Helper()
 	r := ask[*event.CreateTopicsReply](w, &event.CreateTopics{
@@ -190,7 +189,7 @@ func (c *cluster) create(w *world, name string, partitions int32) {
 	}
 }
 
-// A cluster is founded, serves through every broker, and goes on without any one of them.
+// A new cluster agrees on its ID and accepts requests through every broker.
 func TestCluster_OneQuorum(t *testing.T) {
 	c := newCluster(t, 3)
 	c.start()
@@ -208,12 +207,12 @@ func TestCluster_OneQuorum(t *testing.T) {
 			leaders[p.Leader.Node]++
 		}
 		if len(leaders) != 3 {
-			t.Errorf("partitions lie on %v", leaders)
+			t.Errorf("got leader counts %v, want 3 leaders", leaders)
 		}
 	}
 }
 
-// Any one of them may be killed: the others go on, what it led has no leader, and it leads it again when it is back. What was acknowledged is there.
+// The cluster survives the loss of any one broker. That broker is fenced, and regains its partitions when it returns.
 func TestCluster_GoesOnWithoutAnyOne(t *testing.T) {
 	c := newCluster(t, 3)
 	c.start()
@@ -246,12 +245,12 @@ func TestCluster_GoesOnWithoutAnyOne(t *testing.T) {
 			}
 		}
 		if victim.broker.home.image.TopicNamed(name) == nil {
-			t.Errorf("broker %d does not know what was made without it", gone)
+			t.Errorf("broker %d lacks the topic created while it was down", gone)
 		}
 	}
 }
 
-// All lose their power at once.
+// Metadata survives a simultaneous crash of all brokers.
 func TestCluster_AllStartAgain(t *testing.T) {
 	c := newCluster(t, 3)
 	c.start()
@@ -269,7 +268,7 @@ func TestCluster_AllStartAgain(t *testing.T) {
 	}
 }
 
-// A controller that nobody can reach decides nothing, and says so. Who is with the others learns of everything.
+// An isolated controller acknowledges nothing that the majority has not committed.
 func TestCluster_CutOffControllerDecidesNothing(t *testing.T) {
 	c := newCluster(t, 3)
 	c.start()
@@ -282,11 +281,11 @@ func TestCluster_CutOffControllerDecidesNothing(t *testing.T) {
 	c.run(func() bool { return old.replies[alone] != nil && old.broker.home.image.TopicNamed("together") != nil })
 	made := other.broker.home.image.TopicNamed("alone") != nil
 	if r := old.replies[alone].(*event.CreateTopicsReply).Topics[0]; r.Code == event.CodeNone && !made {
-		t.Errorf("a topic that nobody knows was acknowledged: %+v", r)
+		t.Errorf("an uncommitted topic was acknowledged: %+v", r)
 	}
 }
 
-// Who asked a controller that hangs is not kept waiting for longer than it wants to, though no connection ends.
+// A request forwarded to a hung controller times out even though the connection stays open.
 func TestCluster_AHungControllerIsNotWaitedFor(t *testing.T) {
 	c := newCluster(t, 3)
 	c.start()
@@ -297,11 +296,11 @@ func TestCluster_AHungControllerIsNotWaitedFor(t *testing.T) {
 	asked := other.send(&event.CreateTopics{TimeoutMs: 500, Topics: []event.CreateTopic{{Name: "a", Partitions: 1, Replicas: -1}}})
 	c.run(func() bool { return other.now >= end })
 	if r, ok := other.replies[asked].(*event.CreateTopicsReply); !ok || r.Topics[0].Code != event.CodeRequestTimedOut || len(other.broker.home.errands) > 0 {
-		t.Errorf("after a second: %+v, %d errands", r, len(other.broker.home.errands))
+		t.Errorf("after 1s: got %+v with %d forwarded requests pending, want a timeout and 0", r, len(other.broker.home.errands))
 	}
 }
 
-// What a controller refuses that nobody can reach any more may have become possible meanwhile: it does not say so either.
+// An isolated controller must not reject a request based on its stale image either.
 func TestCluster_CutOffControllerRefusesNothing(t *testing.T) {
 	c := newCluster(t, 3)
 	c.start()
@@ -320,11 +319,11 @@ func TestCluster_CutOffControllerRefusesNothing(t *testing.T) {
 	c.cut[old.broker.home.node] = false
 	c.run(func() bool { return old.replies[again] != nil })
 	if r := old.replies[again].(*event.CreateTopicsReply).Topics[0]; r.Code == event.CodeTopicAlreadyExists {
-		t.Errorf("a topic that was deleted exists: %+v", r)
+		t.Errorf("a deleted topic is reported to exist: %+v", r)
 	}
 }
 
-// Who lost its disk is another voter: it follows, and does not count.
+// A broker with an erased disk is an observer and does not count toward the majority.
 func TestCluster_AWipedDirectoryHasNoVote(t *testing.T) {
 	c := newCluster(t, 3)
 	c.start()
@@ -335,7 +334,7 @@ func TestCluster_AWipedDirectoryHasNoVote(t *testing.T) {
 	stuck := c.at(1).send(&event.CreateTopics{TimeoutMs: 10_000, Topics: []event.CreateTopic{{Name: "b", Partitions: 1, Replicas: -1}}})
 	c.run(func() bool { return c.at(1).replies[stuck] != nil })
 	if r := c.at(1).replies[stuck].(*event.CreateTopicsReply).Topics[0]; r.Code == event.CodeNone || c.at(3).broker.home.log == nil {
-		t.Errorf("one voter of three committed a topic with the help of one that forgot its promises: %+v", r)
+		t.Errorf("one voter and a wiped broker committed a topic: %+v", r)
 	}
 	c.at(2).boot()
 	c.run(c.ready)
@@ -344,12 +343,12 @@ func TestCluster_AWipedDirectoryHasNoVote(t *testing.T) {
 	}
 	for p := range c.at(1).broker.home.image.TopicNamed("a").Partitions() {
 		if lost := p.Replicas[0] == 3; lost != (p.Leader == event.NoNode) || lost != (len(p.ISR) == 0) {
-			t.Errorf("records that are lost are passed over: %+v", p)
+			t.Errorf("got %+v, want no leader and an empty ISR exactly if the only replica was wiped", p)
 		}
 	}
 }
 
-// Who was away for so long that the log begins behind what it has, gets a snapshot: with its own disk, or with an empty one.
+// A broker whose log ends before the leader's log start catches up from a snapshot, with or without its old disk.
 func TestCluster_ASnapshotBringsBackWhoWasAway(t *testing.T) {
 	for _, wiped := range []bool{false, true} {
 		c := newCluster(t, 3)
@@ -377,17 +376,17 @@ func TestCluster_ASnapshotBringsBackWhoWasAway(t *testing.T) {
 		}
 		c.start()
 		if n := away.broker.home.image.TopicCount(); n != 31 {
-			t.Errorf("wiped %v: %d topics behind a power cut", wiped, n)
+			t.Errorf("wiped %v: got %d topics after a full restart, want 31", wiped, n)
 		}
 	}
 }
 
-// The broker of the old number of shards would have to start for a change, and cannot without the others.
+// Resharding starts the broker offline with its old shard count, which a cluster member cannot do.
 func TestCluster_KeepsItsShards(t *testing.T) {
 	c := newCluster(t, 3)
 	c.start()
 	w := c.at(2)
-	if m, err := NewMove(w.config(2), w.hard()); err == nil || !strings.Contains(err.Error(), "one of several") {
+	if m, err := NewMove(w.config(2), w.hard()); err == nil || !strings.Contains(err.Error(), "cannot be resharded") {
 		t.Fatalf("%v, %v", m, err)
 	}
 }

@@ -15,55 +15,56 @@ import (
 	"github.com/highwater-log/highwater/core/store"
 )
 
-// Config is what a broker is told about its world. Production and Tiny fill everything but Node, Endpoints and Configs.
+// Config configures a broker. Start from Production and set at least Node and Endpoints.
 type Config struct {
 	Node event.NodeID
-	// Cluster is the cluster's id for a directory that is formatted now; a found one keeps its own.
+	// Cluster is the cluster ID to use when bootstrapping. An existing data directory keeps its own.
 	Cluster event.UUID
-	// Incarnation is drawn anew at each start.
+	// Incarnation is a random ID that must be new for each start.
 	Incarnation event.UUID
-	// Endpoints are the listeners as clients reach them; the first one is told to them.
+	// Endpoints are the advertised client listeners. Clients are given the first.
 	Endpoints []event.Endpoint
 	Rack      string
-	// Quorum are the brokers that lead the metadata together, this one among them, as the operator lists them: without directories. None, or
-	// one: this broker is alone. Address is where others reach this broker's listener for brokers.
+	// Quorum lists the configured metadata voters, including this broker, without directory IDs. With fewer than two,
+	// the broker is standalone. Address is this broker's inter-broker listener.
 	Quorum  []event.Voter
 	Address string
-	// Configs are the configurations that the operator set, by Kafka's names.
+	// Configs is the static broker configuration, with Kafka's key names.
 	Configs []event.ConfigEntry
-	// Replicas is how many replicas topics get that nobody gives a number; 0 for 1. A cluster that is founded with it commits nothing that is not on
-	// most of them.
+	// Replicas is the default replication factor; 0 means 1. A new cluster's min.insync.replicas defaults to a
+	// majority of it.
 	Replicas int
-	// Dice draw topic ids and placements.
+	// Rand is the random source for topic IDs and replica placement.
 	Rand controller.Rand
-	// Home and Shards are the stores; their Machine is set by New. The number of shards is theirs.
+	// Metadata and Shards configure the stores, one per shard. New sets their Machine fields.
 	Metadata store.Config
 	Shards   []store.Config
-	// Lag is how far a follower may be behind and still be in sync (replica.Config).
+	// Lag is how long a follower may lag before it leaves the ISR.
 	Lag event.Time
-	// Bulk is how much an answer brings of a replica that has much to copy, in bytes, and BulkRate how much such replicas copy in a second at most, over
-	// all shards; 0 for no bound (shard.Config).
+	// CatchUpBytes is the fetch size for replicas that lag far behind. CatchUpRate limits their total throughput over
+	// all shards, in bytes per second; 0 means no limit.
 	Bulk, BulkRate int64
-	// StartWait, MaxParked, CreateWait and IDWait are the fronts' (router.Config).
+	// StartWait, CreateWait, IDWait and MaxParked are described in router.Config.
 	StartWait, CreateWait, IDWait event.Time
 	MaxParked                     int
-	// SnapshotBytes is how long the metadata log grows, at least, before a snapshot takes the place of its beginning.
+	// SnapshotBytes is the minimum size of the metadata log at which a snapshot is taken.
 	SnapshotBytes int64
-	// Lent bounds the memory of answers on their way to clients, over all shards, in bytes; 0 for no bound.
+	// MaxResponseBytes limits the memory held by in-flight client responses over all shards; 0 means no limit.
 	Lent int64
-	// MaxPartitions and MaxTopics bound one request to create topics.
+	// MaxPartitions and MaxTopics limit the size of one CreateTopics request.
 	MaxPartitions, MaxTopics int
-	// MaxSessions bounds the fetch sessions over all fronts, MaxSessionPartitions their partitions for each of them.
+	// MaxSessions limits the fetch sessions of the broker; MaxSessionPartitions limits the session partitions of each
+	// router.
 	MaxSessions, MaxSessionPartitions int
-	// SessionIdle is how long a session must have been idle to make room for a new one (KIP-227).
+	// SessionIdle is how long a fetch session must be idle before it can be evicted (KIP-227).
 	SessionIdle event.Time
 }
 
 // productionSegment is the size of a segment in bytes: Kafka's default for log.segment.bytes.
 const productionSegment = 1 << 30
 
-// Production is a broker of one shard with good numbers for real disks: a journal ring of 256 MiB and a metadata
-// journal of 32 MiB. Identities and secrets are drawn from dice; a directory that is not empty keeps its own.
+// Production returns the default configuration: one shard with a 256 MiB journal, and a 32 MiB metadata journal. IDs
+// and secrets come from rng; an existing data directory keeps its own.
 func Production(dice controller.Rand) Config {
 	shard := productionShard()
 	home := shard
@@ -80,11 +81,11 @@ func Production(dice controller.Rand) Config {
 	return c
 }
 
-// DiskReserve is how many bytes a shard keeps for a full file system, unless SetDiskReserve says otherwise: as many as it has on their way
-// to segments at most, 16 writes of write-behind of 1 MiB each, and direct writes for the same.
+// DiskReserve is the default number of bytes that a shard sets aside for when the file system fills up. It covers the
+// most that can be in flight to segments: 16 write-behind writes of 1 MiB, and as much again in direct writes.
 const DiskReserve = 32 << 20
 
-// homeReserve is the metadata store's part, where a shard has n bytes: its writes are small.
+// metadataReserve returns the metadata store's reserve for a shard reserve of n bytes. Its writes are much smaller.
 func homeReserve(n int64) int64 { return n / 8 &^ (event.BlockSize - 1) }
 
 func productionShard() store.Config {
@@ -95,7 +96,7 @@ func productionShard() store.Config {
 	}
 }
 
-// LargestBatch is the largest record batch that a broker of Production takes, in bytes.
+// LargestBatch returns the size in bytes of the largest record batch that the Production configuration accepts.
 func LargestBatch() int64 {
 	s := productionShard()
 	return maxBatch(&s)
@@ -143,10 +144,10 @@ func Tiny(source *rand.Source) Config {
 	return c
 }
 
-// alloc is memory of the collector, for who has no better.
+// alloc is the default allocator, backed by the Go heap.
 func alloc(size int) *event.Buffer { return event.NewBuffer(make([]byte, size), event.Machine{}) }
 
-// draw gives the broker its identities and the stores their secrets.
+// generateIDs assigns random IDs to the broker and its stores, and random secrets to the stores.
 func (c *Config) draw(dice controller.Rand) {
 	c.Cluster, c.Incarnation = uuid(dice), uuid(dice)
 	c.Metadata.Directory, c.Metadata.Secret = uuid(dice), uuid(dice)
@@ -155,7 +156,7 @@ func (c *Config) draw(dice controller.Rand) {
 	}
 }
 
-// uuid draws 122 random bits in the form of RFC 9562, version 4.
+// uuid returns a random version 4 UUID (RFC 9562).
 func uuid(dice controller.Rand) (id event.UUID) {
 	for half := range 2 {
 		bits := dice.Uint64()
@@ -167,15 +168,15 @@ func uuid(dice controller.Rand) (id event.UUID) {
 	return id
 }
 
-// SetJournalBytes makes the ring of every shard as large as n bytes allow, rounded down to whole chunks.
+// SetJournalBytes sets each shard's journal size to n bytes, rounded down to whole chunks.
 func (c *Config) SetJournalBytes(n int64) {
 	for i := range c.Shards {
 		c.Shards[i].MaxChunks = int(n / c.Shards[i].ChunkSize)
 	}
 }
 
-// minISR is what a cluster that is founded now begins with: what this broker was started with, if anything. Later the metadata log says it, so
-// that all count the same.
+// minISR returns the min.insync.replicas for a new cluster, or 0 if unspecified. After bootstrap the value comes from
+// the metadata log, so that all brokers agree.
 func (c *Config) minISR() int {
 	for _, e := range c.Configs {
 		if n, err := strconv.Atoi(e.Value); e.Key == "min.insync.replicas" && err == nil {
@@ -188,7 +189,8 @@ func (c *Config) minISR() int {
 	return c.Replicas/2 + 1
 }
 
-// SetDiskReserve has each shard keep n bytes for a full file system, and the metadata store an eighth of it; 0 for none.
+// SetDiskReserve reserves n bytes per shard, and n/8 for the metadata store, for when the file system fills up. 0
+// disables the reserve.
 func (c *Config) SetDiskReserve(n int64) {
 	n &^= event.BlockSize - 1
 	for i := range c.Shards {
@@ -197,8 +199,8 @@ func (c *Config) SetDiskReserve(n int64) {
 	c.Metadata.DiskReserve = homeReserve(n)
 }
 
-// SetScrub has all stores read their segments once in a period, to find rot, at most n bytes a second together; 0 for never. A 32nd of
-// that is the metadata store's, which is small. To be called behind SetShards.
+// SetScrub makes every store check its segments for corruption once per period, reading at most n bytes per second in
+// total, of which the metadata store gets 1/32. A period of 0 disables scrubbing. Call it after SetShards.
 func (c *Config) SetScrub(period event.Time, n int64) {
 	home := n / 32
 	c.Metadata.ScrubPeriod, c.Metadata.ScrubRate = period, max(home, 1)
@@ -207,14 +209,14 @@ func (c *Config) SetScrub(period event.Time, n int64) {
 	}
 }
 
-// quorumTimes are the periods of the metadata quorum. A leader that is silent for fetch is replaced within about half of election more, and the
-// time in which the disks of most members save a vote.
+// quorumTimes holds the timeouts of the metadata quorum. Replacing a silent leader takes about fetch + election/2,
+// plus the time for a majority to persist their votes.
 type quorumTimes struct {
-	election, fetch, retry event.Time // raft.Config's
-	heartbeat              event.Time // between two signs of life of a broker
-	session                event.Time // after which the active controller fences a broker that is silent
-	leave                  event.Time // that a broker which is asked to stop waits for others to lead, at most
-	tend                   event.Time // between two looks of the active controller at who should lead
+	election, fetch, retry event.Time // see raft.Config
+	heartbeat              event.Time // interval between broker heartbeats
+	session                event.Time // time without a heartbeat after which a broker is fenced
+	leave                  event.Time // limit on controlled shutdown
+	tend                   event.Time // interval between leader rebalance checks
 }
 
 func (c *Config) quorumTimes() quorumTimes {
@@ -222,11 +224,11 @@ func (c *Config) quorumTimes() quorumTimes {
 	return quorumTimes{election: 1000 * ms, fetch: 1000 * ms, retry: 400 * ms, heartbeat: 500 * ms, session: 1500 * ms, leave: 3000 * ms, tend: 5000 * ms}
 }
 
-// MaxShards is the largest number of shards of a broker: machines are numbered by a byte.
+// MaxShards is the maximum shard count. Shard indexes are one byte.
 const MaxShards = 255
 
-// SetShards makes it a broker of n shards, and so of n cells, all like the first one. The others draw their identities and
-// secrets from dice.
+// SetShards sets the number of shards, and thus workers, to n. New shards copy the first one's settings, with IDs and
+// secrets from rng.
 func (c *Config) SetShards(n int, dice controller.Rand) {
 	for len(c.Shards) < n {
 		s := c.Shards[0]
@@ -236,16 +238,15 @@ func (c *Config) SetShards(n int, dice controller.Rand) {
 	c.Shards = c.Shards[:n]
 }
 
-// check says what cannot work.
 func (c *Config) check() error {
 	if c.Node < 0 {
-		return fmt.Errorf("node id %d: it must be at least 0", c.Node)
+		return fmt.Errorf("node ID is %d, must be at least 0", c.Node)
 	}
 	if len(c.Shards) < 1 || len(c.Shards) > MaxShards {
-		return fmt.Errorf("%d shards: there must be 1 to %d", len(c.Shards), MaxShards)
+		return fmt.Errorf("shard count is %d, must be between 1 and %d", len(c.Shards), MaxShards)
 	}
 	if len(c.Endpoints) == 0 {
-		return fmt.Errorf("no listener that clients could reach")
+		return fmt.Errorf("no client listener is configured")
 	}
 	if err := checkStore(&c.Metadata); err != nil {
 		return fmt.Errorf("metadata store: %w", err)
@@ -270,15 +271,14 @@ func ring(s *store.Config) journal.Config {
 	}
 }
 
-// maxBatch is the largest record batch that a store takes, in bytes: a frame's largest payload, less what may have to
-// ride along with it.
+// maxBatch returns the size in bytes of the largest batch that a store accepts: the maximum journal frame payload,
+// less space for the data that may accompany the batch.
 func maxBatch(s *store.Config) int64 {
 	j := ring(s)
 	return int64(j.MaxPayload()) - 2*event.BlockSize
 }
 
-// settings are the broker's configurations, with defaults. Topics roll where the store would, unless the operator says
-// otherwise.
+// settings returns Configs with defaults applied. log.segment.bytes defaults to the store's segment size.
 func (c *Config) settings() (*metadata.Settings, error) {
 	limit, set := maxBatch(&c.Shards[0]), slices.Clone(c.Configs)
 	for i := range c.Shards {
@@ -296,7 +296,8 @@ func (c *Config) settings() (*metadata.Settings, error) {
 	return metadata.NewSettings(set, limit)
 }
 
-// retentionCheck is how often shards look for what may go; 0 for never, which is what periods beyond a hundred years mean.
+// retentionCheck returns the interval between retention checks. Intervals long enough to risk overflow (over a
+// century) yield 0, which disables the checks.
 func retentionCheck(s *metadata.Settings) event.Time {
 	const longest = int64(event.Never / event.Millisecond / 2)
 	ms := s.Int64("log.retention.check.interval.ms")

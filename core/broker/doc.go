@@ -1,63 +1,64 @@
-// Package broker composes the machines of one broker into cells, one for each thread, and carries the messages within a cell.
+// Package broker assembles a broker's state machines into workers, one per thread, and implements the metadata
+// manager.
 //
-//	            Step(event)                                   effects: disk, replies, halt
+//	            Step(event)                              effects: disk, responses, halt
 //	                |                                                     ^
 //	                v                                                     |
-//	+----------------------------- cell 0 ------------------------------------+
-//	|  front 0  <--- requests and ends of its connections                     |
-//	|    |  ^             messages within the cell: first in, first out,      |
-//	|    v  |             until none is left, within the step                 |
+//	+---------------------------- worker 0 -----------------------------------+
+//	|  router 0 <--- requests and disconnects of its connections              |
+//	|    |  ^             local messages are delivered in FIFO order          |
+//	|    v  |             within the step                                     |
 //	|  shard 0  <--- disk completions of its store                            |
 //	|    |  ^                                                                 |
 //	|    v  |                                                                 |
-//	|   home    <--- disk completions of the metadata store                   |
-//	|    metadata log + image + controller + lifecycle     <--- other brokers |
+//	|  metadata manager <--- disk completions, requests from other brokers    |
+//	|    metadata log + image + controller + lifecycle                        |
 //	+-------------------------------------------------------------------------+
-//	        |  ^        messages between cells are effects of the one and events of
-//	        v  |        the other: first in, first out for each pair, no order between pairs
-//	+------------- cell 1 -------------+ +------------- cell 2 -------------+
-//	|        front 1, shard 1          | |        front 2, shard 2          | ...
+//	        |  ^        messages between workers go through the I/O layer,
+//	        v  |        in FIFO order for each pair of workers
+//	+------------ worker 1 ------------+ +------------ worker 2 ------------+
+//	|        router 1, shard 1         | |        router 2, shard 2         | ...
 //	+----------------------------------+ +----------------------------------+
 //
-// A broker has as many cells as shards. One cell is a broker without messages that its shell could see. A connection belongs
-// to the front of one cell for its life; that front asks the shards of all cells.
+// There is one worker per shard. Each connection stays with one router, which sends requests to the shards of all
+// workers.
 //
-// Life of a broker: Start opens every store. A new directory finds its cluster, or founds one (home_join.go). Home takes part in the quorum
-// (core/metalog), and applies what is committed. When it knows all that the leader of now had committed, and the shards have recovered, it asks
-// the active controller to register this incarnation, with new leader epochs for all that it leads; when that is applied it tells
-// the shards what they hold and, when each has said that it has heard, the fronts what there is. From then on requests are
-// served. Stop lets the shards write everything behind, then home, then halts; a halt of any cell ends the broker.
+// At startup every store is opened (startup.go). A broker with an empty directory joins or bootstraps a cluster
+// (bootstrap.go). The metadata manager then joins the quorum and applies committed records. Once it has caught up and
+// the shards have recovered, it registers with the active controller, which bumps the leader epoch of every partition
+// it leads (registration.go). It publishes the resulting image to the shards, then to the routers, which start
+// serving.
 //
-// Life of a CreateTopics: front, home, and from there to the active controller, which is this home or another broker's (home_ask.go); a
-// decision on the committed image (desk.go), one batch of records, committed by the quorum, applied here (home_apply.go); then the
-// shards are told and say that they heard, then the fronts, and only then the request is answered: what was created can be used, through any
-// connection to this broker (home_publish.go).
+// At shutdown a cluster member first moves its leaderships away (controlled_shutdown.go). Then the shards stop, then
+// the metadata store (shutdown.go).
 //
-// Of several brokers, the active controller gives partitions back to who should lead them (home_tend.go), and one that is asked to stop has others
-// lead first what it leads (home_leave.go).
+// A controller request such as CreateTopics goes from a router to the metadata manager and on to the local or remote
+// active controller (metadata_forward.go), which decides it against the committed image (active_controller.go). The
+// quorum commits the records, and this broker applies them (metadata_apply.go) and publishes the new image
+// (metadata_publish.go). Only then does the client get its response, so the topic is usable on any connection to this
+// broker.
 //
-// Operators see the quorum and change its voters, and who lost its directory gets its vote back by itself: home_voters.go.
+// The active controller also fences silent brokers (fencing.go), restores preferred leaders (leader_rebalance.go) and
+// changes the voter set (voters.go). Changing the shard count is an offline step before startup (reshard.go).
 //
-// Another number of shards (move.go): a Move starts and stops a broker of the old number, and has core/store deal its shards
-// out anew; the shell drives it before it makes the broker.
+// Invariants:
 //
-// Laws:
-//
-//	K-1  A new directory takes no part in anything before it is durable which cluster it is of. (by construction)
+//	K-1  A broker with a new directory takes no part in the quorum until its cluster ID is durable.
+//	     (by construction)
 //	K-2  Only committed records are applied, in offset order, from the bytes that were appended or read.
 //	     (by construction)
-//	K-3  A request of home is answered after its records are committed, every shard concerned has applied what they say,
-//	     and then every front has adopted the image. No front shows an image that a shard has not heard of.
-//	K-4  A halted cell does nothing any more.
-//	K-5  Batches that one turn brought share their flush groups: whoever was stepped in a turn learns of its end.
-//	K-6  A directory is used with the broker id, the number of shards and the stores that it was registered with, or
-//	     refused.
-//	K-7  No log has a leader epoch that the metadata log does not know of: a shard hears of one when it is durable there. A
-//	     directory where one has is refused, however often it is started.
-//	K-8  Home knows of no life of a shard that the shard does not know of: a shard that is behind is an older copy, and is not
-//	     opened. Nobody is served in a life that home does not know of.
-//	K-9  A clean stop of one of several brokers ends its shards when all its machines know that others lead, when most voters have gone, or when
-//	     too much time has passed.
+//	K-3  A controller request gets its response only after its records are committed, every affected shard has
+//	     applied them, and every router has adopted the image. Routers never get an image before the shards.
+//	K-4  A halted worker does nothing further.
+//	K-5  Batches received in one turn share a group commit: every store owner stepped in a turn is notified of its
+//	     end.
+//	K-6  A broker refuses to start unless its ID, shard count and stores match the directory's registration.
+//	K-7  No partition log has a leader epoch that is missing from the metadata log, because shards learn only of
+//	     durable epochs. If one does, the broker refuses to start, on every attempt.
+//	K-8  The metadata store never records a later shard incarnation than the shard itself. A shard that is behind is
+//	     a stale copy and is not opened. A shard serves only after its incarnation is recorded.
+//	K-9  Controlled shutdown stops the shards only when all local state machines know the new leaders, a majority of
+//	     voters is unreachable, or the timeout expires.
 //
-// Start reading at cell.go, then home.go, home_boot.go, desk.go and home_publish.go; home_snapshot.go writes the image down; config.go has the numbers.
+// Start reading at worker.go, then metadata_manager.go.
 package broker

@@ -7,8 +7,8 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// A follower whose fetch of the metadata log is answered late asks again by the clock. From then on it has one question under way, as before: five in a
-// second, as long as nothing happens.
+// A follower retries a metadata fetch whose response is late. It must then return to one fetch in flight, which is
+// five per second when idle.
 func TestCluster_ALateAnswerMakesNoMoreQuestions(t *testing.T) {
 	c := newCluster(t, 3)
 	c.start()
@@ -36,6 +36,6 @@ func TestCluster_ALateAnswerMakesNoMoreQuestions(t *testing.T) {
 		return took > 12*event.Second
 	})
 	if n := len(asked); n < 80 || n > 105 {
-		t.Errorf("two followers asked %d times in 10 s", n)
+		t.Errorf("two followers sent %d fetches in 10s, want 80 to 105", n)
 	}
 }

@@ -10,10 +10,10 @@ import (
 	"pgregory.net/rapid"
 )
 
-// parts of the one topic that the requests of these tests are about.
+// parts is the partition count of the test topic.
 const parts = 12
 
-// drawnRequest is a request about some partitions.
+// randomRequest returns a Produce or Fetch request for the given partitions.
 func drawnRequest(t *rapid.T, of []int32, n int) event.Body {
 	if rapid.Bool().Draw(t, "produce") {
 		req := &event.Produce{Acks: -1, TimeoutMs: 60_000}
@@ -25,14 +25,14 @@ func drawnRequest(t *rapid.T, of []int32, n int) event.Body {
 	req := &event.Fetch{ReplicaID: -1, MaxBytes: int32(rapid.IntRange(1, 600).Draw(t, "budget"))}
 	for _, p := range of {
 		req.Partitions = append(req.Partitions, event.FetchPartition{
-			Name: "a", Partition: p, CurrentEpoch: -1, LastFetchedEpoch: -1, MaxBytes: int32(rapid.IntRange(1, 300).Draw(t, "of one")),
+			Name: "a", Partition: p, CurrentEpoch: -1, LastFetchedEpoch: -1, MaxBytes: int32(rapid.IntRange(1, 300).Draw(t, "partition budget")),
 			Offset: int64(rapid.IntRange(0, 1).Draw(t, "offset")),
 		})
 	}
 	return req
 }
 
-// again is req with batches of its own: a broker stamps those that it is given.
+// cloneRequest copies req's batches, because the broker modifies them in place.
 func again(req event.Body) event.Body {
 	p, ok := req.(*event.Produce)
 	if !ok {
@@ -46,9 +46,8 @@ func again(req event.Body) event.Body {
 	return &c
 }
 
-// answers gives the answers of a broker of n cells to rounds of requests. Those of one round are about different partitions
-// and come at the same time, each through a connection of its own. What happens next is drawn: a message between cells
-// arrives, an operation of the disk is done, or time passes.
+// runRounds returns the responses of a broker with n workers. The requests of a round use different partitions and
+// connections and are sent together; messages and disk completions are then delivered in random order.
 func answers(t *testing.T, n int, order *rand.Source, rounds [][]event.Body) (said []string) {
 	w := manyCells(t, n, 1)
 	w.order = order
@@ -67,7 +66,7 @@ func answers(t *testing.T, n int, order *rand.Source, rounds [][]event.Body) (sa
 		for n := 0; waits(); n++ {
 			switch under, todo := len(w.under), len(w.todo); {
 			case n > 100_000:
-				t.Fatal("no answer comes")
+				t.Fatal("timed out waiting for responses")
 			case under > 0 && (todo == 0 || order.IntN(2) == 0):
 				w.deliver()
 			case todo > 0:
@@ -82,7 +81,7 @@ func answers(t *testing.T, n int, order *rand.Source, rounds [][]event.Body) (sa
 		}
 		for _, requestID := range tickets {
 			if r, ok := w.replies[requestID].(*event.FetchReply); ok {
-				r.Held = nil // where the bytes lie is nobody's business
+				r.Held = nil // buffer addresses differ between runs
 			}
 			said = append(said, fmt.Sprintf("%+v", w.replies[requestID]))
 		}
@@ -90,7 +89,7 @@ func answers(t *testing.T, n int, order *rand.Source, rounds [][]event.Body) (sa
 	return said
 }
 
-// However many cells there are, and however their work interleaves, the same requests have the same answers.
+// Responses do not depend on the number of workers or on how they interleave.
 func TestCells_AnswerLikeOne(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		var rounds [][]event.Body
@@ -114,7 +113,7 @@ func TestCells_AnswerLikeOne(t *testing.T) {
 		workers := rapid.IntRange(2, 5).Draw(rt, "cells")
 		for i, got := range answers(t, workers, rand.New(seed), rounds) {
 			if got != one[i] {
-				rt.Fatalf("answer %d of %d cells:\n%s\nof one:\n%s", i, workers, got, one[i])
+				rt.Fatalf("response %d with %d workers:\n%s\nwith one worker:\n%s", i, workers, got, one[i])
 			}
 		}
 	})

@@ -7,20 +7,21 @@ import (
 	"github.com/highwater-log/highwater/core/store"
 )
 
-// Stats are the numbers of a cell at one moment.
+// Stats is a snapshot of a worker's statistics. All fields but Shard are set only in worker 0.
 type Stats struct {
 	Shard    shard.Stats
-	Metadata store.Stats // of the metadata store: zero but in cell 0
-	// Healed is how often rot in the metadata log was found, and what the broker knows took its place. Frozen: the log takes no change any more.
+	Metadata store.Stats
+	// MetadataRepairs counts the times that a snapshot repaired metadata log corruption. MetadataReadOnly is set if
+	// the log accepts no more appends.
 	Healed uint64
 	Frozen bool
-	// Leads says that this broker is the active controller, Led that it knows one: of cell 0 too.
+	// IsController is set on the active controller; HasController is set if this broker knows of one.
 	Leads, Led bool
-	// Image is what this broker knows of its cluster, for who has the time to go through it; nil while it knows nothing, and but in cell 0.
+	// Image is the current immutable metadata image, or nil early in startup.
 	Image *metadata.Image
 }
 
-// Stats are the cell's numbers now. It belongs to the cell's thread, like every method; it walks over nothing and changes nothing.
+// Stats returns the worker's statistics without scanning or modifying any state. Call it on the worker's thread.
 func (c *Worker) Stats() Stats {
 	s := Stats{Shard: c.shard.Stats()}
 	if c.home != nil {
@@ -33,10 +34,10 @@ func (c *Worker) Stats() Stats {
 	return s
 }
 
-// Wounds grows whenever Wounded changes.
+// DamageVersion returns a counter that increases whenever the result of Worker.Damaged changes.
 func (s *Stats) Wounds() uint64 { return s.Shard.Store.Wounds + s.Metadata.Wounds }
 
-// Wounded lists what is damaged in the cell's shard, and in the metadata log: see shard.Wounded.
+// Damaged lists the damaged ranges in the worker's shard and, for worker 0, in the metadata log.
 func (c *Worker) Wounded() []shard.Wounded {
 	list := c.shard.Wounded()
 	if c.home != nil && c.home.log != nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// voters are the directories that vote by the log of w, by node.
+// voters returns each voter's directory ID according to w's log.
 func (c *cluster) voters(w *world) map[event.NodeID]event.UUID {
 	c.t.Helper()
 	found := map[event.NodeID]event.UUID{}
@@ -21,7 +21,7 @@ func (c *cluster) voters(w *world) map[event.NodeID]event.UUID {
 	return found
 }
 
-// allVote reports whether everybody is a voter by the log of everybody who is up, with the directory that it has now.
+// allVote reports whether every running broker sees every broker's current directory as a voter.
 func (c *cluster) allVote() bool {
 	for _, w := range c.all {
 		if w.down || w.broker.home.log == nil {
@@ -37,7 +37,7 @@ func (c *cluster) allVote() bool {
 	return true
 }
 
-// Each in turn loses its disk. It comes back without a vote, gets one, and then any other one may go.
+// Each broker in turn loses its disk and becomes a voter again, after which the cluster tolerates another failure.
 func TestCluster_AWipedBrokerVotesAgain(t *testing.T) {
 	c := newCluster(t, 3)
 	c.start()
@@ -49,13 +49,14 @@ func TestCluster_AWipedBrokerVotesAgain(t *testing.T) {
 		c.run(func() bool { return c.ready() && c.allVote() })
 		other := c.at(1 + victim.broker.home.node%3)
 		c.kill(other, false)
-		c.create(victim, fmt.Sprint("with", round), 1) // a majority only with the new directory
+		c.create(victim, fmt.Sprint("with", round), 1) // needs the new directory's vote
 		other.boot()
 		c.run(c.ready)
 	}
 }
 
-// The old directory is removed, and everybody loses power before the new one is added: whoever leads next goes on, from the log or from a snapshot.
+// All brokers crash between the removal of the old voter and the addition of the new one. The next leader resumes
+// from the log or a snapshot.
 func TestCluster_AReplacementGoesOnBehindAnOutage(t *testing.T) {
 	for _, snapshots := range []int64{1 << 20, 1} {
 		c := newCluster(t, 3)
@@ -77,18 +78,18 @@ func TestCluster_AReplacementGoesOnBehindAnOutage(t *testing.T) {
 		c.start()
 		c.run(c.allVote)
 		if lead := c.controller(); lead != nil && len(lead.broker.home.log.Awaited()) > 0 {
-			t.Errorf("nodes are awaited that are there: %v", lead.broker.home.log.Awaited())
+			t.Errorf("replacements still pending: %v", lead.broker.home.log.Awaited())
 		}
 	}
 }
 
-// decided asks w for something that the active controller decides about the cluster.
+// admin sends a cluster administration request through w.
 func (c *cluster) decided(w *world, body event.Body) event.Decided {
 	c.t.Helper()
 	return *ask[*event.Decided](w, body)
 }
 
-// member is what the quorum has of a node, as told by any broker.
+// member looks up node n with a DescribeQuorum request through w.
 func (c *cluster) member(w *world, n event.NodeID) event.VoterID {
 	c.t.Helper()
 	r := ask[*event.DescribeQuorumReply](w, &event.DescribeQuorum{})
@@ -97,11 +98,12 @@ func (c *cluster) member(w *world, n event.NodeID) event.VoterID {
 			return m.VoterID
 		}
 	}
-	c.t.Fatalf("node %d is no member: %+v", n, r)
+	c.t.Fatalf("node %d is not in the quorum: %+v", n, r)
 	return event.VoterID{}
 }
 
-// Operators change the voters through any broker, one at a time; what would leave no majority is refused, with a sentence.
+// Voter changes work through any broker, one at a time. A change that would lose the majority is rejected with a
+// reason.
 func TestCluster_OperatorsChangeTheVoters(t *testing.T) {
 	c := newCluster(t, 3)
 	c.start()
@@ -120,18 +122,18 @@ func TestCluster_OperatorsChangeTheVoters(t *testing.T) {
 	}
 	for _, v := range quorum.Voters {
 		if v.Caught < 0 || v.End < 0 || v.Address == "" || v.Directory.IsZero() {
-			t.Errorf("the leader knows too little: %+v", v)
+			t.Errorf("incomplete voter description: %+v", v)
 		}
 	}
 	id := c.member(third, third.broker.home.node)
 	remove, add := &event.RemoveVoter{Voter: id}, &event.AddVoter{TimeoutMs: 20_000, Voter: event.Voter{VoterID: id}}
-	must("another cluster", c.decided(other, &event.RemoveVoter{Cluster: "x", Voter: id}), event.CodeInconsistentClusterID, "not x")
-	must("a voter twice", c.decided(other, add), event.CodeDuplicateVoter, "already")
+	must("wrong cluster ID", c.decided(other, &event.RemoveVoter{Cluster: "x", Voter: id}), event.CodeInconsistentClusterID, "not x")
+	must("duplicate voter", c.decided(other, add), event.CodeDuplicateVoter, "already")
 	must("without a directory", c.decided(other, &event.RemoveVoter{Voter: event.VoterID{Node: id.Node}}), event.CodeVoterNotFound, "no voter")
-	must("who was never here", c.decided(other, &event.AddVoter{TimeoutMs: 20_000, Voter: event.Voter{
+	must("unknown node", c.decided(other, &event.AddVoter{TimeoutMs: 20_000, Voter: event.Voter{
 		VoterID: event.VoterID{Node: 9, Directory: event.UUID{9}}, Address: "h:9",
 	}}), event.CodeRequestTimedOut, "not fetched")
-	must("nobody knows where", c.decided(other, &event.AddVoter{TimeoutMs: 20_000, Voter: event.Voter{
+	must("unknown address", c.decided(other, &event.AddVoter{TimeoutMs: 20_000, Voter: event.Voter{
 		VoterID: event.VoterID{Node: 9, Directory: event.UUID{9}},
 	}}), event.CodeInvalidRequest, "name the address")
 
@@ -142,19 +144,19 @@ func TestCluster_OperatorsChangeTheVoters(t *testing.T) {
 		t.Errorf("voters: %v", c.voters(lead))
 	}
 	c.run(func() bool { return c.ready() })
-	for range 5 { // who was removed stays so, however long it follows
+	for range 5 { // a removed voter is not added back automatically
 		c.create(third, fmt.Sprint("t", third.seq), 1)
 	}
 	if len(c.voters(lead)) != 2 {
 		t.Errorf("a voter that was removed came back: %v", c.voters(lead))
 	}
-	must("back again", c.decided(third, add), event.CodeNone, "")
+	must("add the removed voter", c.decided(third, add), event.CodeNone, "")
 
 	c.kill(third, false)
 	c.run(func() bool { return lead.broker.home.image.Broker(id.Node).Fenced })
-	must("most of the others are dead", c.decided(other, &event.RemoveVoter{Voter: c.member(other, other.broker.home.node)}), event.CodeRequestTimedOut, "too few")
-	must("a dead one", c.decided(other, remove), event.CodeNone, "")
-	must("unregistered", c.decided(other, &event.UnregisterBroker{Broker: id.Node}), event.CodeInvalidRequest, "alone has") // its topics
+	must("removal that loses the majority", c.decided(other, &event.RemoveVoter{Voter: c.member(other, other.broker.home.node)}), event.CodeRequestTimedOut, "too few")
+	must("remove a dead voter", c.decided(other, remove), event.CodeNone, "")
+	must("unregistered", c.decided(other, &event.UnregisterBroker{Broker: id.Node}), event.CodeInvalidRequest, "alone has") // it has sole replicas
 	third.boot()
 	c.run(c.ready)
 	c.run(func() bool { return c.decided(other, add).Code == event.CodeNone })
@@ -165,7 +167,7 @@ func TestCluster_OperatorsChangeTheVoters(t *testing.T) {
 	c.create(lead, "without-its-vote", 1)
 }
 
-// Without a leader, a broker says so soon, and tells which voters it knows.
+// Without a leader, DescribeQuorum fails promptly and lists the locally known voters.
 func TestCluster_AQuorumWithoutALeaderIsDescribed(t *testing.T) {
 	c := newCluster(t, 3)
 	c.start()
@@ -182,7 +184,7 @@ func TestCluster_AQuorumWithoutALeaderIsDescribed(t *testing.T) {
 	}
 }
 
-// A broker that was forgotten while it was cut off ends when it hears of that, and registers like a new one when it is started again.
+// A broker that was unregistered while isolated halts when it finds out, and registers again after a restart.
 func TestCluster_AForgottenBrokerEndsAndMayComeBack(t *testing.T) {
 	c := newCluster(t, 3)
 	c.start()
@@ -190,7 +192,7 @@ func TestCluster_AForgottenBrokerEndsAndMayComeBack(t *testing.T) {
 	lost := c.at(1 + lead.broker.home.node%3)
 	id := lost.broker.home.node
 	if r := c.decided(lead, &event.UnregisterBroker{Broker: id}); r.Code != event.CodeInvalidRequest || !strings.Contains(r.Reason, "is up") {
-		t.Errorf("a broker that is up: %+v", r)
+		t.Errorf("unregistering a live broker: got %+v, want INVALID_REQUEST", r)
 	}
 	c.cut[id] = true
 	c.run(func() bool { return lead.broker.home.image.Broker(id).Fenced })
@@ -200,7 +202,7 @@ func TestCluster_AForgottenBrokerEndsAndMayComeBack(t *testing.T) {
 	c.cut[id] = false
 	c.run(func() bool { return lost.halted != nil })
 	if lost.halted.Halt != event.HaltRefused || !strings.Contains(lost.halted.Text, "was unregistered") {
-		t.Errorf("it ends with %+v", lost.halted)
+		t.Errorf("got halt %+v, want a refusal because it was unregistered", lost.halted)
 	}
 	lost.boot()
 	c.run(func() bool { return c.ready() && lead.broker.home.image.Broker(id) != nil })

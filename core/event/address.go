@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Address joins a host and a port. A host with colons gets brackets, if it has none.
+// Address returns "host:port", bracketing an IPv6 host unless it is bracketed already.
 func Address(host string, port uint16) string {
 	if strings.Contains(host, ":") && host[0] != '[' {
 		host = "[" + host + "]"
@@ -13,7 +13,8 @@ func Address(host string, port uint16) string {
 	return host + ":" + strconv.Itoa(int(port))
 }
 
-// HostPort parts an address into its host, without brackets, and its port. One without a port is all host.
+// HostPort splits an address into its host, without brackets, and its port. If there is no valid port, it returns the
+// whole address and 0.
 func HostPort(address string) (host string, port uint16) {
 	i := strings.LastIndexByte(address, ':')
 	if i < 0 {

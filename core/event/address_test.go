@@ -8,16 +8,16 @@ func TestAddress(t *testing.T) {
 		port          uint16
 	}{{"broker-1:9192", "broker-1", 9192}, {"[::1]:9192", "::1", 9192}} {
 		if host, port := HostPort(c.address); host != c.host || port != c.port {
-			t.Errorf("%s: %q and %d", c.address, host, port)
+			t.Errorf("HostPort(%q) = %q, %d", c.address, host, port)
 		}
 		if got := Address(c.host, c.port); got != c.address {
-			t.Errorf("%s and %d: %s", c.host, c.port, got)
+			t.Errorf("Address(%q, %d) = %s", c.host, c.port, got)
 		}
 	}
 	if host, port := HostPort("broker-1"); host != "broker-1" || port != 0 {
-		t.Errorf("without a port: %q and %d", host, port)
+		t.Errorf("address without a port: got %q, %d; want broker-1, 0", host, port)
 	}
-	if got := Address("[::1]", 9192); got != "[::1]:9192" { // as metadata logs of before have it
-		t.Errorf("in brackets already: %s", got)
+	if got := Address("[::1]", 9192); got != "[::1]:9192" { // the form stored in older metadata logs
+		t.Errorf("bracketed host: got %s, want [::1]:9192", got)
 	}
 }

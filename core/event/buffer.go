@@ -1,36 +1,36 @@
 package event
 
-// Buffer is memory of the shell that one machine works with: aligned, and not the garbage collector's. The machine asks for one
-// (its configuration has the Alloc), counts who uses it, and orders Release when the last user has gone. From then on the
-// bytes are somebody else's.
+// Buffer is aligned, reference-counted memory that the I/O layer lends to one state machine. The state machine
+// obtains it from the Alloc function in its configuration and emits OpRelease when the last reference is dropped.
+// After that the I/O layer may reuse the bytes.
 //
-//	machine --Alloc--> Buffer, 1 user --Retain--> 2 --Drop--> 1 --Drop--> 0: OpRelease --> shell
-//	                                     \                    ^
-//	                                      reply that shows its bytes, through a front, to the socket:
-//	                                      GiveBack to Owner when they are sent, or never will be
+//	Alloc --> 1 reference --Retain--> 2 --Drop--> 1 --Drop--> 0: OpRelease --> I/O layer
+//	                          \             ^
+//	                           a response that points into the buffer goes through a router to the socket;
+//	                           ReturnBuffers reaches Owner once the response is sent or discarded
 //
-// Only the machine that owns a buffer counts its users. A nil *Buffer stands for memory of the collector, which nobody needs to
-// give back: counting its users does nothing.
+// Only the owner may change the reference count. A nil *Buffer stands for garbage-collected memory; retaining or
+// dropping it does nothing.
 type Buffer struct {
-	Bytes []byte  // its content is arbitrary when it is handed out
-	Owner Machine // who counts
-	Shown int     // answers on their way to clients that lie in it
+	Bytes []byte  // not zeroed on allocation
+	Owner Machine // the state machine that maintains the reference count
+	Shown int     // number of in-flight client responses that point into Bytes
 	users int
 }
 
-// NewBuffer is a buffer over bytes with one user, the machine owner: what an Alloc hands out.
+// NewBuffer wraps bytes in a Buffer with one reference, held by owner.
 func NewBuffer(bytes []byte, owner Machine) *Buffer {
 	return &Buffer{Bytes: bytes, Owner: owner, users: 1}
 }
 
-// Retain counts one more user.
+// Retain adds a reference.
 func (b *Buffer) Retain() {
 	if b != nil {
 		b.users++
 	}
 }
 
-// Users is how many use b; 0 for memory of the collector.
+// Users returns the reference count, or 0 for a nil Buffer.
 func (b *Buffer) Users() int {
 	if b == nil {
 		return 0
@@ -38,20 +38,20 @@ func (b *Buffer) Users() int {
 	return b.users
 }
 
-// Drop counts one user of m less, and orders its Release with the last one.
+// Drop removes a reference to m and emits OpRelease if it was the last.
 func (b *Buf) Drop(m *Buffer) {
 	if m == nil {
 		return
 	}
 	if m.users <= 0 {
-		panic("V-6: a buffer that was released is given back") //pure:ok a broken law; this package imports none of its own
+		panic("V-6: buffer dropped after release") //pure:ok a broken law; this package imports none of its own
 	}
 	if m.users--; m.users == 0 {
 		b.effects = append(b.effects, Effect{Op: OpRelease, Memory: m})
 	}
 }
 
-// HeldBy is the memory that the bytes of a reply lie in.
+// HeldBy returns the buffers that reply's records point into.
 func HeldBy(reply Body) []*Buffer {
 	switch r := reply.(type) {
 	case *FetchReply:
@@ -66,7 +66,7 @@ func HeldBy(reply Body) []*Buffer {
 	return nil
 }
 
-// Return tells push the messages that give held back, one to each owner in a row.
+// Return calls push with the ReturnBuffers messages for held, one for each run of buffers with the same owner.
 func Return(held []*Buffer, push func(Event)) {
 	for len(held) > 0 {
 		n := 1

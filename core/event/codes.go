@@ -1,9 +1,9 @@
 package event
 
-// Code is a Kafka protocol error code: an answer, not a Go error. Numbers are Kafka's.
+// Code is a Kafka protocol error code. It is data in a response, not a Go error.
 type Code int16
 
-// The codes that the core answers with.
+// The error codes that the core returns.
 const (
 	CodeUnknownServer               Code = -1
 	CodeNone                        Code = 0
@@ -71,5 +71,6 @@ const (
 	CodeBrokerIDNotRegistered       Code = 102
 )
 
-// WrongLeader reports whether c tells a client that it asked the wrong broker: the only answers that carry a hint at the right one (KIP-951).
+// WrongLeader reports whether c means that the client's view of the leader is stale. Only such errors carry a leader
+// hint (KIP-951).
 func (c Code) WrongLeader() bool { return c == CodeNotLeaderOrFollower || c == CodeFencedLeaderEpoch }

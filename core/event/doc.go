@@ -1,31 +1,30 @@
-// Package event is the vocabulary of the core: the facts that go in, the orders that come out, and the names both use.
+// Package event defines the inputs and outputs of the core's state machines, and the identifiers they share.
 //
-//	       facts                                   orders
-//	requests, disk completions,            disk operations, replies,
-//	ticks, machine messages                machine messages, halt
+//	       events                                  effects
+//	requests, disk completions,            disk operations, responses,
+//	ticks, internal messages               internal messages, halt
 //	         |                                      ^
 //	         v                                      |
-//	      Event ----> machine.Step(ev, out) ----> Buf of Effect
+//	      Event --------> Step(ev, out) --------> Buf of Effect
 //
-// An Event is a fact, named by a noun or a past participle (Produce, IODone, Tick), and carries the time at which the
-// shell saw it. An Effect is an order, named by a verb (WriteFile, Reply). Effects are built only through the methods of
-// Buf, in the order in which they were decided; that list is at once the work of the shell and the trace of the run.
+// An Event reports something that happened and carries the time at which the I/O layer (the server or the simulator)
+// observed it. An Effect is an action for the I/O layer to perform. State machines emit effects only through the
+// methods of Buf, which keeps them in order; the same list serves as the trace of a run.
 //
-// Laws of the exchange:
+// Invariants:
 //
-//	V-1  Every disk effect has its own IOID and completes by exactly one IODone event that carries it.
-//	V-2  The shell promises no order between effects. A machine never has two overlapping or order-dependent
-//	     operations of one file outstanding.
-//	V-3  Bytes of an Event are borrowed for the Step, unless its documentation says that they are handed over.
+//	V-1  Every disk effect has a unique IOID and is completed by exactly one KindIODone event with that ID.
+//	V-2  The I/O layer may execute effects in any order. A state machine never has two overlapping or
+//	     order-dependent operations in flight on one file.
+//	V-3  The bytes of an Event are valid only during the Step, unless the field documents a transfer of ownership.
 //	     (by construction)
-//	V-4  Bytes of an Effect do not change until the completion (disk), or until the reply is sent: for ever, unless they lie in
-//	     a buffer that is given back then.
-//	V-5  A Reply answers a Ticket exactly once.
-//	V-6  A buffer has users until its one Release: afterwards nobody looks at its bytes, and nobody gives it back.
-//	V-7  Messages from one cell to another arrive in the order in which they were sent, each once; between different pairs
-//	     of cells there is no order. (by construction)
+//	V-4  The bytes of a disk effect do not change until it completes. The bytes of a response never change, unless
+//	     they are in a Buffer, which may be reused after the response is sent.
+//	V-5  Each RequestID gets exactly one response.
+//	V-6  A Buffer is released once, with its last reference. It is neither accessed nor dropped after that.
+//	V-7  Messages from one worker to another are delivered in order, exactly once. There is no ordering between
+//	     different pairs of workers. (by construction)
 //
-// Nothing else knows how effects are stored. The package imports nothing but the standard library's pure part.
-//
-// Start reading at event.go, then effect.go, then file.go; requests.go, messages.go, peers.go and quorum.go are the bodies.
+// Start reading at event.go, effect.go and file.go. descriptor.go and the api_*.go files define client requests;
+// messages.go defines messages within a broker; peers.go, replicas.go and quorum.go define requests between brokers.
 package event

@@ -1,70 +1,72 @@
 package event
 
-// Op is the verb of an effect.
+// Op is the type of an effect.
 type Op uint8
 
-// Orders to the shell. Each disk verb completes by one IODone event with its IO; the others complete by nothing.
+// Effect types. Each disk operation is completed by one KindIODone event with the same IO.
 const (
 	OpNone Op = iota
-	// CreateFile makes File with size 0 if it does not exist, and its missing parent directories. Durable after
-	// SyncFile and SyncDir(File.Dir()).
+	// OpCreateFile creates File, empty, and any missing parent directories, unless it exists. The file is durable
+	// after OpSyncFile and an OpSyncDir of File.Dir().
 	OpCreateFile
-	// AllocateFile writes zeros from the file's end up to Length bytes, so that later writes meet written extents. Of a segment it
-	// only reserves them, and reads and writes may go on meanwhile: these would have to make it longer one at a time.
+	// OpAllocateFile extends File with zeros to Length bytes, so that later writes hit written extents. For a segment
+	// it only reserves the space, which spares each write from extending the file, and may run concurrently with
+	// reads and writes.
 	OpAllocateFile
-	// WriteFile writes Data at Offset, both multiples of BlockSize. Durable: the completion means that the bytes
-	// survive a power cut, and with them a size of the file that reaches them (its existence must have been made durable
-	// before). IODone.N = len(Data).
+	// OpWriteFile writes Data at Offset; the offset and length are multiples of BlockSize. With Durable set,
+	// completion means that the bytes, and a file size that covers them, survive power loss, provided that the file's
+	// creation is durable. The completion's N is len(Data).
 	OpWriteFile
-	// ReadFile reads Length bytes at Offset, both multiples of BlockSize: into Data where it is given, else into memory
-	// of the collector. At the end of the file: StatusShort with the bytes that exist.
+	// OpReadFile reads Length bytes at Offset, both multiples of BlockSize, into Data, or into garbage-collected
+	// memory if Data is nil. A read past the end of the file returns StatusShort and the bytes that exist.
 	OpReadFile
-	// TruncateFile sets the size of File to Length bytes (any length). Durable after SyncFile.
+	// OpTruncateFile sets the size of File to Length bytes, which need not be aligned. It is durable after
+	// OpSyncFile.
 	OpTruncateFile
-	// RenameFile moves File to To, replacing it. Durable after SyncDir of both directories.
+	// OpRenameFile renames File to RenameTo, replacing the target. It is durable after OpSyncDir of both directories.
 	OpRenameFile
-	// RemoveFile removes File; a directory is removed with everything in it. StatusOK if it was not there.
+	// OpRemoveFile removes File, recursively for a directory. It succeeds if File does not exist.
 	OpRemoveFile
-	// ListDir lists the directory File into IODone.Files. StatusNotFound if it does not exist.
+	// OpListDir returns the entries of the directory File in Event.Files, or StatusNotFound.
 	OpListDir
-	// StatFile tells the size of File in IODone.N.
+	// OpStatFile returns the size of File in Event.N.
 	OpStatFile
-	// SyncFile makes the content and the size of File durable.
+	// OpSyncFile makes the contents and size of File durable.
 	OpSyncFile
-	// SyncDir makes the entries of the directory File, and of its parents up to the data directory, durable.
+	// OpSyncDir makes the entries of the directory File durable, and those of its parents up to the data directory.
 	OpSyncDir
-	// SyncFs makes everything written to any file of the data directory before it was submitted durable: content,
-	// sizes and directory entries.
+	// OpSyncFs makes all earlier changes in the data directory durable: contents, sizes and directory entries.
 	OpSyncFs
 
-	// SendMachine hands Body from the machine From to Machine, which is of another cell: the shell carries it, as one
-	// KindMessage event. First in, first out between two cells; no order between pairs of cells.
+	// OpSendMachine sends Body from the state machine From to Machine on another worker. The I/O layer delivers it as
+	// a KindMessage event (V-7).
 	OpSendMachine
-	// Reply answers Ticket with Body.
+	// OpReply sends Body as the response to RequestID.
 	OpReply
-	// Ask sends Body, a question, to the broker Peer, whose listener for brokers is at Text, "host:port". It completes by one KindAnswered with
-	// the same Ticket, whose Conn is 0 and whose Seq is the asker's own.
+	// OpSendRequest sends the request Body to the broker Peer, whose inter-broker listener is at Text ("host:port").
+	// It is completed by one KindResponse event with the same RequestID, in which Conn is 0 and Seq is chosen by the
+	// sender.
 	OpSendRequest
-	// CloseConn closes Ticket.Conn without an answer, because Text.
+	// OpCloseConn closes RequestID.Conn without a response. Text is the reason.
 	OpCloseConn
-	// Halt ends the broker: Halt says in which way, Text why and what to do.
+	// OpHalt terminates the broker. Halt classifies the exit; Text gives the cause and the remedy.
 	OpHalt
-	// Release gives Memory back to the shell: nobody looks at its bytes any more.
+	// OpRelease returns Memory to the I/O layer for reuse.
 	OpRelease
 )
 
-// HaltCode says in which way a broker ends.
+// HaltCode classifies why a broker terminates.
 type HaltCode uint8
 
-// Ways to end.
+// Halt codes.
 const (
-	HaltClean   HaltCode = iota + 1 // asked to stop, everything durable and checkpointed
-	HaltRefused                     // the data directory must not be used as it is: Text says what to do; nothing was changed
-	HaltDisk                        // a write or flush failed: nothing after it was acknowledged (DISK6)
-	HaltLost                        // acknowledged data is missing or rotten beyond what can be named per partition
+	HaltClean   HaltCode = iota + 1 // requested shutdown; all data is durable and checkpointed
+	HaltRefused                     // the data directory is unusable and was left unchanged
+	HaltDisk                        // a write or flush failed; nothing later was acknowledged (DISK6)
+	HaltLost                        // acknowledged data is lost, and the loss is not confined to known partitions
 )
 
-// Effect is one order. Which fields are set is said at its Op.
+// Effect is one action for the I/O layer. Each Op documents the fields it uses.
 type Effect struct {
 	Op        Op
 	Durable   bool
@@ -77,20 +79,19 @@ type Effect struct {
 	Memory    *Buffer
 	RenameTo  *File
 	Machine   Machine
-	From      Machine // OpSendMachine between cells: who says it; filled in by composition
+	From      Machine // sender of an OpSendMachine; set by TakeMessages
 	RequestID RequestID
 	Peer      NodeID
 	Body      Body
 	Text      string
 }
 
-// Buf collects effects in the order in which they were decided. It is reused: Reset keeps the memory. Beside effects it
-// carries the reach probes of the step, and what the step cost.
+// Buf collects the effects of a step in order, with the probes it hit and its cost. Call Reset to reuse it.
 type Buf struct {
 	effects []Effect
 	probes  []string
 	touched int
-	// Probing turns the recording of probes on; the simulator does, the server does not.
+	// Probing enables probe recording. Only the simulator sets it.
 	Probing bool
 }
 
@@ -102,28 +103,28 @@ func (b *Buf) Reset() {
 	b.touched = 0
 }
 
-// Effects are the orders so far. The slice is valid until Reset.
+// Effects returns the effects emitted so far. The slice is valid until Reset.
 func (b *Buf) Effects() []Effect { return b.effects }
 
-// Len counts the orders so far.
+// Len returns the number of effects emitted so far.
 func (b *Buf) Len() int { return len(b.effects) }
 
-// Probes are the names of the rare branches that this step reached.
+// Probes returns the names passed to Hit since the last Reset.
 func (b *Buf) Probes() []string { return b.probes }
 
-// Hit records that the rare branch called name was reached. Names read "package/what-happened".
+// Hit records a probe: a named rare branch that simulation is expected to reach. Names have the form
+// "component/what-happened".
 func (b *Buf) Hit(name string) {
 	if b.Probing {
 		b.probes = append(b.probes, name)
 	}
 }
 
-// Touch counts n things that the step went through beside its orders: partitions, records, messages. It is how a step tells
-// that it was long, without a clock.
+// Touch adds n processed items, such as partitions, records or messages, to the step's cost.
 func (b *Buf) Touch(n int) { b.touched += n }
 
-// Cost is how much work the step was: its orders, a unit more for each block that they carry, and what was touched. It is
-// a function of the events alone, so that a long step is found by any run that has it.
+// Cost estimates the work done by the step: one unit per effect, per block of effect data and per touched item. It is
+// deterministic, so the simulator can detect long steps without a clock.
 func (b *Buf) Cost() int {
 	cost := len(b.effects) + b.touched
 	for i := range b.effects {
@@ -132,111 +133,111 @@ func (b *Buf) Cost() int {
 	return cost
 }
 
-// Forward orders what another machine has ordered in a buffer of its own.
+// Forward emits an effect taken from another Buf.
 func (b *Buf) Forward(e Effect) { b.effects = append(b.effects, e) }
 
-// CreateFile orders OpCreateFile.
+// CreateFile emits OpCreateFile.
 func (b *Buf) CreateFile(io IOID, f File) {
 	b.effects = append(b.effects, Effect{Op: OpCreateFile, IO: io, File: f})
 }
 
-// AllocateFile orders OpAllocateFile up to size bytes.
+// AllocateFile emits OpAllocateFile to extend f to size bytes.
 func (b *Buf) AllocateFile(io IOID, f File, size int64) {
 	b.effects = append(b.effects, Effect{Op: OpAllocateFile, IO: io, File: f, Length: size})
 }
 
-// WriteFile orders OpWriteFile. data must stay as it is until the completion.
+// WriteFile emits OpWriteFile. The caller must not modify data until the write completes.
 func (b *Buf) WriteFile(io IOID, f File, offset int64, data []byte, durable bool) {
 	b.effects = append(b.effects, Effect{
 		Op: OpWriteFile, IO: io, File: f, Offset: offset, Length: int64(len(data)), Data: data, Durable: durable,
 	})
 }
 
-// ReadFile orders OpReadFile.
+// ReadFile emits OpReadFile.
 func (b *Buf) ReadFile(io IOID, f File, offset, length int64) {
 	b.effects = append(b.effects, Effect{Op: OpReadFile, IO: io, File: f, Offset: offset, Length: length})
 }
 
-// ReadInto orders OpReadFile into dst, which nobody else looks at until the completion.
+// ReadInto emits OpReadFile into dst, which must not be accessed until the read completes.
 func (b *Buf) ReadInto(io IOID, f File, offset int64, dst []byte) {
 	b.effects = append(b.effects, Effect{Op: OpReadFile, IO: io, File: f, Offset: offset, Length: int64(len(dst)), Data: dst})
 }
 
-// TruncateFile orders OpTruncateFile.
+// TruncateFile emits OpTruncateFile.
 func (b *Buf) TruncateFile(io IOID, f File, size int64) {
 	b.effects = append(b.effects, Effect{Op: OpTruncateFile, IO: io, File: f, Length: size})
 }
 
-// RenameFile orders OpRenameFile.
+// RenameFile emits OpRenameFile.
 func (b *Buf) RenameFile(io IOID, f, to File) {
 	b.effects = append(b.effects, Effect{Op: OpRenameFile, IO: io, File: f, RenameTo: &to})
 }
 
-// RemoveFile orders OpRemoveFile.
+// RemoveFile emits OpRemoveFile.
 func (b *Buf) RemoveFile(io IOID, f File) {
 	b.effects = append(b.effects, Effect{Op: OpRemoveFile, IO: io, File: f})
 }
 
-// ListDir orders OpListDir.
+// ListDir emits OpListDir.
 func (b *Buf) ListDir(io IOID, f File) {
 	b.effects = append(b.effects, Effect{Op: OpListDir, IO: io, File: f})
 }
 
-// StatFile orders OpStatFile.
+// StatFile emits OpStatFile.
 func (b *Buf) StatFile(io IOID, f File) {
 	b.effects = append(b.effects, Effect{Op: OpStatFile, IO: io, File: f})
 }
 
-// SyncFile orders OpSyncFile.
+// SyncFile emits OpSyncFile.
 func (b *Buf) SyncFile(io IOID, f File) {
 	b.effects = append(b.effects, Effect{Op: OpSyncFile, IO: io, File: f})
 }
 
-// SyncDir orders OpSyncDir.
+// SyncDir emits OpSyncDir.
 func (b *Buf) SyncDir(io IOID, f File) {
 	b.effects = append(b.effects, Effect{Op: OpSyncDir, IO: io, File: f})
 }
 
-// SyncFs orders OpSyncFs.
+// SyncFs emits OpSyncFs.
 func (b *Buf) SyncFs(io IOID) {
 	b.effects = append(b.effects, Effect{Op: OpSyncFs, IO: io})
 }
 
-// SendMachine hands body to machine to, on behalf of the request t (zero for none).
+// SendMachine sends body to another state machine of this broker, on behalf of request t (zero for none).
 func (b *Buf) SendMachine(to Machine, t RequestID, body Body) {
 	b.effects = append(b.effects, Effect{Op: OpSendMachine, Machine: to, RequestID: t, Body: body})
 }
 
-// Reply answers the request t.
+// Reply sends the response to request t.
 func (b *Buf) Reply(t RequestID, body Body) {
 	b.effects = append(b.effects, Effect{Op: OpReply, RequestID: t, Body: body})
 }
 
-// Ask sends the question seq to another broker.
+// SendRequest sends a request to another broker. The response event carries seq.
 func (b *Buf) SendRequest(peer NodeID, address string, seq uint64, body Body) {
 	b.effects = append(b.effects, Effect{Op: OpSendRequest, Peer: peer, Text: address, RequestID: RequestID{Seq: seq}, Body: body})
 }
 
-// CloseConn closes a connection without an answer.
+// CloseConn closes a connection without a response.
 func (b *Buf) CloseConn(c ConnID, reason string) {
 	b.effects = append(b.effects, Effect{Op: OpCloseConn, RequestID: RequestID{Conn: c}, Text: reason})
 }
 
-// Halt ends the broker.
+// Halt terminates the broker.
 func (b *Buf) Halt(code HaltCode, text string) {
 	b.effects = append(b.effects, Effect{Op: OpHalt, Halt: code, Text: text})
 }
 
-// Message is what an OpSendMachine says, and who says it: an order names only its receiver.
+// Message is the content of an OpSendMachine effect, with its sender.
 type Message struct {
 	From, To  Machine
 	RequestID RequestID
 	Body      Body
 }
 
-// TakeMessages moves the SendMachine orders from place from on whose receiver is local to dst, in their order, and closes
-// the gaps: composition delivers them within the step, and the shell does not see them. The others stay, signed by sender:
-// the shell carries them.
+// TakeMessages removes the OpSendMachine effects at index from or later that have a local receiver, and appends them
+// to dst in order, for the worker to deliver within the step. The other messages stay in b for the I/O layer, with
+// From set to sender.
 func (b *Buf) TakeMessages(from int, sender Machine, local func(Machine) bool, dst []Message) []Message {
 	kept := from
 	for i := from; i < len(b.effects); i++ {

@@ -1,78 +1,79 @@
 package event
 
-// Kind says what happened. The comment of each kind names the fields that are set beside Kind, Now, Wall and To.
+// Kind is the type of an event. Each kind documents the fields it sets besides Kind, Now, Wall and To.
 type Kind uint8
 
-// Facts that the shell tells a broker.
+// Event types.
 const (
 	KindNone Kind = iota
-	// Start is the first event of an incarnation, sent to every machine. No fields.
+	// KindStart is the first event that each state machine receives after the process starts.
 	KindStart
-	// Tick says that a deadline may have passed. Early and repeated ticks are harmless. No fields.
+	// KindTick reports that a deadline may have passed. Early and repeated ticks are harmless.
 	KindTick
-	// Stop asks for a clean stop: everything written behind, segments cut to their exact length, a last checkpoint,
-	// then Halt(HaltClean). No fields.
+	// KindStop requests a clean shutdown: the broker writes all data to segments, truncates them to their exact
+	// length, takes a final checkpoint and halts with HaltClean.
 	KindStop
-	// IODone completes a disk effect: IO, Status, and by operation N, Data or Files (see the Op).
+	// KindIODone completes a disk effect. It sets IO, Status and, depending on the Op, N, Data or Files.
 	KindIODone
-	// ConnClosed says that a client connection ended: Ticket.Conn. Parked requests of it are dropped.
+	// KindConnClosed reports that the connection RequestID.Conn has closed. Its waiting requests are dropped.
 	KindConnClosed
-	// Request is one decoded client request: Ticket, Body (one of requests.go).
+	// KindRequest is a decoded request. It sets RequestID and Body.
 	KindRequest
-	// Message is a message between machines of one broker: From, Ticket where it serves a request, Body (messages.go).
+	// KindMessage is a message between state machines of one broker. It sets From, Body and, if it serves a request,
+	// RequestID.
 	KindMessage
-	// Answered completes an Ask: Peer, Ticket as asked, Body (peers.go). Without one the question has no answer: Status is StatusNotFound if it never
-	// left, because nobody listens there, and StatusIOError if it may have arrived. Data is the memory of a ReplicaFetched, if the shell uses it again
-	// when the step is over: what its records show is to be copied.
+	// KindResponse completes an OpSendRequest. It sets Peer, RequestID and Body. A nil Body means failure: Status is
+	// StatusNotFound if the request was never sent because the peer is not listening, and StatusIOError if it may
+	// have arrived. If Data is set, it backs the records of a ReplicaFetched and is reused after the step, so the
+	// receiver must copy them.
 	KindResponse
 )
 
-// Event is one fact. The zero value of a field that a kind does not name means nothing.
+// Event is one input to a state machine. Fields that its Kind does not use are ignored.
 type Event struct {
 	Kind Kind
-	// More says that the shell has further events of this turn at hand: a flush group need not be closed yet. The
-	// last event of a turn has it false, and a machine closes its group then.
+	// More is true if further events follow in this turn (one event-loop iteration). A state machine submits its
+	// group commit after the turn's last event, which has More false.
 	More bool
 	To   Machine
 	From Machine
-	// Now is the monotonic clock of the node, read once per turn. Wall is milliseconds since 1970 on its wall clock:
-	// data for record timestamps and retention, never for safety (REPL12).
+	// Now is the node's monotonic clock, read once per turn. Wall is Unix time in milliseconds; it is used for record
+	// timestamps and retention, never for safety (REPL12).
 	Now       Time
 	Wall      int64
 	RequestID RequestID
 
 	IO     IOID
 	Status Status
-	N      int64      // ReadFile, WriteFile: bytes moved; StatFile: size in bytes
-	Data   []byte     // ReadFile: the bytes, handed over to the machine and immutable from then on (a part of the order's Data, where it had some)
-	Files  []FileInfo // ListDir: the entries in name order
+	N      int64      // bytes read or written; for OpStatFile, the file size
+	Data   []byte     // bytes read, within Effect.Data if that was set; immutable, and owned by the receiver
+	Files  []FileInfo // OpListDir: the entries, sorted by name
 
 	Peer NodeID
 	Body Body
 }
 
-// Body is the typed content of a request, of its reply, or of a machine message: always a pointer to one of the structs
-// in requests.go and messages.go.
+// Body is the payload of a request, response or internal message. It is always a pointer to a struct of this package.
 type Body interface{ body() }
 
-// Status is how a disk operation ended.
+// Status is the result of a disk operation.
 type Status uint8
 
-// Outcomes of disk operations. Anything but StatusOK leaves the state of the touched range unknown (DISK6), except StatusNotFound, and
-// StatusNoSpace of anything but a sync: the same order may be given again, and counts when it succeeds (DISK7).
+// Disk operation results. An error leaves the affected range in an unknown state (DISK6). The exceptions are
+// StatusNotFound, and StatusNoSpace from anything but a sync: those operations can be retried safely (DISK7).
 const (
 	StatusOK Status = iota
 	// StatusNotFound: no such file or directory.
 	StatusNotFound
-	// StatusIOError: the device reported an error (EIO and everything without a name of its own).
+	// StatusIOError: EIO, or any error without its own status.
 	StatusIOError
 	// StatusNoSpace: ENOSPC or EDQUOT.
 	StatusNoSpace
-	// StatusShort: a read met the end of the file; N and Data hold what there was.
+	// StatusShort: a read reached the end of the file; N and Data describe the bytes read.
 	StatusShort
 )
 
-// String names a status in traces and messages.
+// String returns the name used in traces and messages.
 func (s Status) String() string {
 	switch s {
 	case StatusOK:

@@ -5,35 +5,35 @@ import (
 	"strconv"
 )
 
-// BlockSize is the unit of alignment of every file write and read, in bytes (except the exact length at which a
-// segment is cut by TruncateFile). SectorSize is what a disk writes atomically, at best.
+// BlockSize is the alignment of every file read and write, in bytes. SectorSize is the most that a disk may be
+// assumed to write atomically.
 const (
 	BlockSize  = 4096
 	SectorSize = 512
 )
 
-// FileKind says what a file holds.
+// FileKind is the type of a file or directory.
 type FileKind uint8
 
-// The kinds of files and directories below a data directory. Path gives each its place.
+// The kinds of files and directories in a data directory. See File.Path for the layout.
 const (
 	FileNone       FileKind = iota
-	FileHardState           // two slots of one block: superblock, term and vote (WAL7)
+	FileHardState           // superblock, term and vote, in two one-block slots (WAL7)
 	FileChunk               // one chunk of a journal ring (Base = chunk number)
 	FileCheckpoint          // one of two alternating checkpoint copies (Base = 0 or 1)
-	FileSidecar             // identity and generation beside the segments (WAL8), two slots
-	FileSegment             // record batches from offset Base on, nothing else
-	FileIndex               // sparse offset and time index of the segment Base
-	FileReserve             // room on the file system, and nothing else (DISK7)
-	DirPartition            // the folder of a partition's segments
-	DirTombstone            // a partition's folder after its deletion was made durable (DISK10)
-	DirStore                // the folder of a store: hard state and checkpoints
-	DirJournal              // the folder of a store's chunks
-	DirTopics               // the folder that holds every partition folder
+	FileSidecar             // store identity and generation, kept with the segments (WAL8); two slots
+	FileSegment             // record batches starting at offset Base
+	FileIndex               // sparse offset and time index of the segment at Base
+	FileReserve             // space set aside for when the file system fills up (DISK7)
+	DirPartition            // a partition's segments
+	DirTombstone            // a partition directory whose deletion is durable (DISK10)
+	DirStore                // a store's root: hard state and checkpoints
+	DirJournal              // a store's journal chunks
+	DirTopics               // parent of a store's partition directories
 )
 
-// File names a file or directory below a data directory without spelling its path. Fields that a kind does not use are
-// zero. Store is the machine whose files they are: home's metadata store or one shard's.
+// File identifies a file or directory in a data directory. Store is its owner: the metadata manager or a shard.
+// Fields that Kind does not use are zero.
 type File struct {
 	Kind      FileKind
 	Store     Machine
@@ -42,14 +42,13 @@ type File struct {
 	Base      int64
 }
 
-// TP is the partition that a segment, an index or a partition folder belongs to.
+// TP returns the partition of a segment, index or partition directory.
 func (f File) TP() TP { return TP{Topic: f.Topic, Partition: f.Partition} }
 
 // IsDir reports whether f names a directory.
 func (f File) IsDir() bool { return f.Kind >= DirPartition }
 
-// Dir is the directory that holds f's entry: what SyncDir must be asked for to make a create, rename or remove of f
-// durable. The shell creates missing parents with a file, and SyncDir covers the parents up to the data directory.
+// Dir returns f's parent directory, which must be synced to make a creation, rename or removal of f durable.
 func (f File) Dir() File {
 	switch f.Kind {
 	case FileHardState, FileCheckpoint, FileReserve, DirJournal, DirTopics:
@@ -64,12 +63,12 @@ func (f File) Dir() File {
 	return File{}
 }
 
-// Path renders f relative to the data directory, with forward slashes:
+// Path returns f's slash-separated path relative to the data directory:
 //
 //	shard-0/hard-state            shard-0/checkpoint-0        shard-0/journal/00000003
 //	shard-0/topics/identity       shard-0/topics/<topic id>-<partition>/00000000000000000042.log  (.index)
 //
-// and home/... for the metadata store.
+// The metadata store has the same layout under home/.
 func (f File) Path() string {
 	root := "home"
 	if f.Store.Role == RoleShard {
@@ -104,8 +103,8 @@ func (f File) Path() string {
 	return ""
 }
 
-// FileInfo is one entry of a listed directory. Entries whose names no Path yields are reported with Kind FileNone and
-// their count, never touched.
+// FileInfo is one directory entry. Entries with unrecognized names have Kind FileNone; they are counted but never
+// modified.
 type FileInfo struct {
 	File File
 	Size int64 // bytes; 0 for directories

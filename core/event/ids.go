@@ -2,7 +2,8 @@ package event
 
 import "encoding/hex"
 
-// Time is a node's monotonic clock in nanoseconds. It never goes back within an incarnation, and means nothing outside it.
+// Time is a duration or a reading of a node's monotonic clock, in nanoseconds. Readings are comparable only within
+// one incarnation (one run of the process).
 type Time int64
 
 // Durations in units of Time.
@@ -10,23 +11,23 @@ const (
 	Microsecond Time = 1000
 	Millisecond      = 1000 * Microsecond
 	Second           = 1000 * Millisecond
-	// Never is the deadline of a machine that waits for nothing.
+	// Never means that there is no deadline.
 	Never Time = 1<<63 - 1
 )
 
-// NodeID is a broker's number, at least 0.
+// NodeID is a broker ID. Valid IDs are non-negative.
 type NodeID int32
 
-// ConnID is a client connection, unique within an incarnation.
+// ConnID identifies an inbound connection within an incarnation.
 type ConnID uint64
 
 // UUID is a topic id, a directory id or a cluster id. The zero value means "none".
 type UUID [16]byte
 
-// IsZero reports whether u names nothing.
+// IsZero reports whether u is unset.
 func (u UUID) IsZero() bool { return u == UUID{} }
 
-// String renders u as 32 lower-case hex digits: the form that file names and traces use.
+// String returns u as 32 lower-case hex digits, as used in file names and traces.
 func (u UUID) String() string { return hex.EncodeToString(u[:]) }
 
 // Compare orders UUIDs by their bytes.
@@ -39,7 +40,7 @@ func (u UUID) Compare(v UUID) int {
 	return 0
 }
 
-// TP is one partition of a topic, by the topic's id: names are labels (REPL14).
+// TP identifies a partition by topic ID, because topic names can be reused (REPL14).
 type TP struct {
 	Topic     UUID
 	Partition int32
@@ -53,49 +54,51 @@ func (t TP) Compare(u TP) int {
 	return int(t.Partition) - int(u.Partition)
 }
 
-// Role is a kind of machine inside a broker.
+// Role is the type of a state machine within a broker.
 type Role uint8
 
-// The machines of a broker. Home is one machine: metadata log, controller and lifecycle.
+// Roles. A broker has one metadata manager, and one request router and one shard per worker.
 const (
 	RoleMetadata Role = iota
 	RoleRouter
 	RoleShard
 )
 
-// Machine is the address of one machine of a broker.
+// Machine is the address of a state machine within a broker.
 type Machine struct {
 	Role  Role
 	Index uint8
 }
 
-// The machines that a broker always has.
+// The state machines that every broker has.
 var (
 	MetadataManager = Machine{Role: RoleMetadata} //pure:ok constant address; Go has no constant structs
 	Router0         = Machine{Role: RoleRouter}   //pure:ok constant address; Go has no constant structs
 	Shard0          = Machine{Role: RoleShard}    //pure:ok constant address; Go has no constant structs
 )
 
-// IOID names one disk operation of one incarnation of a broker: the machine in the upper 16 bits, its counter below.
+// IOID identifies a disk operation within an incarnation. The upper 16 bits hold the issuing state machine, the rest
+// its operation counter.
 type IOID uint64
 
-// NewIOID packs a machine and its operation counter.
+// NewIOID returns the ID of m's operation number n.
 func NewIOID(m Machine, n uint64) IOID {
 	return IOID(m.Role)<<56 | IOID(m.Index)<<48 | IOID(n&(1<<48-1))
 }
 
-// Machine tells who ordered the operation, and so whom its completion goes to.
+// Machine returns the state machine that issued the operation and receives its completion.
 func (id IOID) Machine() Machine { return Machine{Role: Role(id >> 56), Index: uint8(id >> 48)} }
 
-// Ordinal is the operation's number within its machine.
+// Ordinal returns the operation counter.
 func (id IOID) Ordinal() uint64 { return uint64(id) & (1<<48 - 1) }
 
-// Ticket names one client request: the connection it came on and its ordinal there, from 0. Replies leave a connection
-// in ordinal order. Seq of a ticket that no client holds (work of the broker itself) has its top bit set.
+// RequestID identifies a request by its connection and its zero-based sequence number on that connection. Responses
+// are sent in sequence order. Requests that a router originates have the top bit of Seq set.
 type RequestID struct {
 	Conn ConnID
 	Seq  uint64
 }
 
-// Asker is the machine that asked another broker under the ticket t: it numbers its questions like its disk operations.
+// Sender returns the state machine that sent the inter-broker request t. The Seq of such a request has the layout of
+// an IOID.
 func (t RequestID) Asker() Machine { return IOID(t.Seq).Machine() }

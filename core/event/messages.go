@@ -1,69 +1,68 @@
 package event
 
-// Bodies of the messages between the machines of one broker.
+// This file defines the messages between the state machines of one broker.
 //
-//	front                           shard                          home
-//	  | --ShardProduce---------------> |                              |
-//	  | <--------------ShardProduced-- |                              |
-//	  | --ShardWatch-----------------> |                              |   a fetch arrives: what is there?
-//	  | <-----------------ShardState-- |                              |   now, and again while watched
-//	  | --ShardRead------------------> |                              |   enough, or the wait is over: bytes granted
-//	  | <------------------ShardData-- |                              |
-//	  | --GiveBack, or the shell's---> |                              |   the bytes are sent: their memory is free
-//	  | --ShardUnwatch, Forget-------> |                              |   the client has gone
-//	  | --ShardListOffsets-----------> |                              |
-//	  | <-----------ShardListedOffsets |                              |
-//	  | --ShardFindEpochEnds---------> |                              |
-//	  | <----------ShardFoundEpochEnds |                              |
-//	  | --ShardDeleteRecords---------> |                              |
-//	  | <----------ShardDeletedRecords |                              |
-//	  | --CreateTopics, DeleteTopics, CreatePartitions, AlterConfigs->|
-//	  | --PIDRequest, AutoCreate, and what cluster.go has-----------> |
-//	  | <--------------------------------PIDBlock, AutoCreated, ...---|
-//	  | --Forget----------------------------------------------------> |   the client has gone
-//	  |                                | <----------------ShardAssign-|   which partitions it leads, under which epoch
-//	  |                                | --ShardAssigned------------> |   that is so from now on
-//	  | <---------------------------------------------ImageUpdate-----|   once every shard has said so
-//	  | --ImageAdopted----------------------------------------------> |   and only then requests are answered (K-3)
-//	  |                                | --ShardReady---------------> |   recovery is done: who was found
-//	  |                                | <------------------ShardStop-|   others lead what it led
-//	  |                                | --ShardStopped-------------> |   everything is written behind
+//	router                           shard                  metadata manager
+//	  | --ShardProduce---------------> |                         |
+//	  | <--------------ShardProduced-- |                         |
+//	  | --ShardWatch-----------------> |                         |   a fetch arrives
+//	  | <-----------------ShardState-- |                         |   readable bytes, now and on each change
+//	  | --ShardRead------------------> |                         |   min_bytes or max_wait is reached
+//	  | <------------------ShardData-- |                         |
+//	  | --ReturnBuffers--------------> |                         |   the response was sent or discarded
+//	  | --ShardUnwatch, CancelRequest> |                         |   the client disconnected
+//	  | --ShardListOffsets-----------> |                         |
+//	  | <-----------ShardListedOffsets |                         |
+//	  | --ShardFindEpochEnds---------> |                         |
+//	  | <----------ShardFoundEpochEnds |                         |
+//	  | --ShardDeleteRecords---------> |                         |
+//	  | <----------ShardDeletedRecords |                         |
+//	  | --any Request with RouteController---------------------> |
+//	  | <-----------------------------------its ControllerReply--|
+//	  | --CancelRequest----------------------------------------> |   the client disconnected
+//	  |                                | <-----------ShardAssign-|   partitions, leaders and epochs
+//	  |                                | --ShardAssigned-------> |
+//	  | <-------------------------------------------ImageUpdate--|   after all shards have acknowledged
+//	  | --ImageAdopted-----------------------------------------> |   responses wait for this (K-3)
+//	  |                                | --ShardReady----------> |   recovery is complete
+//	  |                                | <-------------ShardStop-|   leadership has moved away
+//	  |                                | --ShardStopped--------> |   all data is in segments
 //
-// Between two shards there is one: CheckpointBegun.
+// The only message between shards is CheckpointBegun.
 //
-// A machine drops a message about a ticket that it no longer knows: the client has gone, or the wait was over.
+// A state machine drops messages about requests that were cancelled or have timed out.
 
-// ShardProduce carries the batches of one request that concern one shard.
+// ShardProduce carries one shard's batches of a Produce request.
 type ShardProduce struct {
 	Acks     int16
 	Deadline Time // when an acks=all wait ends with CodeRequestTimedOut
-	Wait     Time // from the request's arrival to Deadline
+	Wait     Time // the request's timeout, as a duration
 	Items    []ShardProduceItem
 }
 
-// ShardProduceItem is one batch: Index is its place in the client's request.
+// ShardProduceItem is one batch. Index is its position in the client's request.
 type ShardProduceItem struct {
 	Index    int
 	TP       TP
 	Batch    []byte
-	Earliest int64 // ProducePartition's
+	Earliest int64 // see ProducePartition.Earliest
 }
 
-// ShardProduced answers ShardProduce, in its order, once every item has its outcome.
+// ShardProduced is the response to ShardProduce, with one result per item.
 type ShardProduced struct {
 	Items   []ShardProduceItem
 	Results []ProducePartitionReply
 }
 
-// ShardWatch asks what is readable for a fetch, and to be told again while the ticket is watched. Each change that could
-// end the wait is told by one ShardState, until ShardRead, ShardUnwatch or the connection's end.
+// ShardWatch subscribes a fetch to the state of its partitions. The shard sends a ShardState immediately, and again
+// on each change that could complete the fetch, until ShardRead or ShardUnwatch.
 type ShardWatch struct {
 	Items []ShardFetchItem
-	// MinBytes is how much over all items ends the wait.
+	// MinBytes is the total over all items that completes the fetch.
 	MinBytes int64
 }
 
-// ShardFetchItem is one partition of a fetch: Index is its place in the client's request.
+// ShardFetchItem is one partition of a fetch. Index is its position in the client's request.
 type ShardFetchItem struct {
 	Index            int
 	TP               TP
@@ -71,20 +70,20 @@ type ShardFetchItem struct {
 	LastFetchedEpoch int32
 	Offset           int64
 	MaxBytes         int32
-	// Near says that the consumer stands near this broker: it is served by a follower, too (KIP-392). Where this broker leads and does not stand
-	// near it, Nearer are those that do.
+	// AllowFollower is set if this broker is a follower in the consumer's rack and may serve it (KIP-392). If this
+	// broker is the leader in another rack, RackReplicas lists the in-sync replicas in the consumer's rack.
 	Near   bool
 	Nearer []NodeID
 }
 
-// ShardState answers ShardWatch: Bytes readable from each item's offset (an estimate from below that is positive
-// whenever anything is readable), and its code. An error ends the wait at once. The first one holds every item, later
-// ones those that changed since.
+// ShardState is the response to ShardWatch. The first one covers every item; later ones cover the items that changed.
+// An error completes the fetch immediately.
 type ShardState struct {
 	Items []ShardFetchState
 }
 
-// ShardFetchState is one partition's state.
+// ShardFetchState is the state of one watched partition. Bytes is a lower bound on the bytes readable from the fetch
+// offset, and is positive if any are.
 type ShardFetchState struct {
 	Index         int
 	Code          Code
@@ -92,179 +91,185 @@ type ShardFetchState struct {
 	HighWatermark int64
 	LogStart      int64
 	Leader        Leader
-	// Where the logs part, as in FetchPartitionReply: the wait ends at once.
+	// Log divergence, as in FetchPartitionReply. It completes the fetch immediately.
 	Diverging      bool
 	DivergingEpoch int32
 	DivergingEnd   int64
-	// Another replica is to be read from, as in FetchPartitionReply. The wait ends if it is the leader that says so.
+	// Preferred read replica, as in FetchPartitionReply. When the leader sets it, the fetch completes immediately.
 	Elsewhere bool
 	Preferred NodeID
 }
 
-// ShardRead grants bytes to a fetch and ends its watch. Items may be fewer than were watched.
+// ShardRead ends a watch and reads some or all of the watched partitions.
 type ShardRead struct {
 	Items []ShardGrant
 }
 
-// ShardGrant lets one item take up to Bytes. Whole says that its first batch is returned even where it is larger
-// (KIP-74: the first of the response that has data).
+// ShardGrant is the byte budget of one partition. If Whole is set, the first batch is returned even if it exceeds
+// Bytes (KIP-74).
 type ShardGrant struct {
 	Item  ShardFetchItem
 	Bytes int64
 	Whole bool
 }
 
-// ShardData answers ShardRead, in its order. Held are the buffers that the records of Results lie in: whoever takes them
-// last gives them back.
+// ShardData is the response to ShardRead, in item order. The records point into Held, which the last user must return
+// with ReturnBuffers.
 type ShardData struct {
 	Index   []int
 	Results []FetchPartitionReply
 	Held    []*Buffer
 }
 
-// GiveBack returns buffers to the shard that owns them: a reply that showed their bytes was sent, or never will be. It comes
-// from a front, or from the shell.
+// ReturnBuffers returns buffers to their owner after the response that used them was sent or discarded. A router or
+// the I/O layer sends it.
 type ReturnBuffers struct{ Held []*Buffer }
 
 // ShardUnwatch ends a watch without a read.
 type ShardUnwatch struct{}
 
-// Forget says that the client of a request has gone: what still waits, for room at a shard or for a controller at home, is not done any more. What was
-// appended is appended, and what a controller was asked for may be decided.
+// CancelRequest reports that a request's client has disconnected. Work that is still waiting for journal space or for
+// a controller is dropped. Appended batches stay, and a request already sent to the controller may still be
+// committed.
 type Forget struct{}
 
-// ShardListOffsets carries the lookups of one request that concern one shard.
+// ShardListOffsets carries one shard's part of a ListOffsets request.
 type ShardListOffsets struct {
 	Index     []int
 	TP        []TP
 	Items     []ListOffsetsPartition
-	OfReplica bool // ListOffsets'
+	OfReplica bool // see ListOffsets
 }
 
-// ShardListedOffsets answers ShardListOffsets, in its order.
+// ShardListedOffsets is the response to ShardListOffsets, in item order.
 type ShardListedOffsets struct {
 	Index   []int
 	Results []ListOffsetsPartitionReply
 }
 
-// ShardFindEpochEnds carries the questions of one request for ends of epochs that concern one shard.
+// ShardFindEpochEnds carries one shard's part of an OffsetForLeaderEpoch request.
 type ShardFindEpochEnds struct {
 	Index []int
 	TP    []TP
 	Items []EpochPartition
 }
 
-// ShardFoundEpochEnds answers ShardFindEpochEnds, in its order.
+// ShardFoundEpochEnds is the response to ShardFindEpochEnds, in item order.
 type ShardFoundEpochEnds struct {
 	Index   []int
 	Results []EpochEnd
 }
 
-// ShardDeleteRecords carries the new log starts of one request that concern one shard.
+// ShardDeleteRecords carries one shard's part of a DeleteRecords request.
 type ShardDeleteRecords struct {
-	Deadline Time // when a wait for the journal ends with CodeRequestTimedOut
+	Deadline Time // when unfinished items fail with CodeRequestTimedOut
 	Index    []int
 	TP       []TP
 	Items    []DeleteRecordsPartition
 }
 
-// ShardDeletedRecords answers ShardDeleteRecords, in its order, once every item has its outcome.
+// ShardDeletedRecords is the response to ShardDeleteRecords, in item order.
 type ShardDeletedRecords struct {
 	Index   []int
 	Results []DeleteRecordsPartitionReply
 }
 
-// ShardAssign tells a shard which partitions it holds. Full: the list is complete and caught up with everything
-// committed, so partitions that are not on it are strays. Otherwise it is a change. Removed partitions were deleted by
-// a committed record.
+// ShardAssign updates the partitions that a shard hosts. If Full is set, Assign is complete and up to date, so any
+// other partition on the shard is a stray; otherwise it is a delta. Removed lists partitions whose deletion is
+// committed.
 type ShardAssign struct {
 	Full    bool
 	Assign  []Assignment
 	Removed []TP
-	// BrokerEpoch is this broker's registration.
+	// BrokerEpoch is the epoch of this broker's registration.
 	BrokerEpoch int64
 }
 
-// ShardAssigned answers ShardAssign: what it said holds in every later step of the shard.
+// ShardAssigned acknowledges that the shard has applied a ShardAssign.
 type ShardAssigned struct{}
 
-// Assignment is one partition as the committed metadata has it.
+// Assignment is the committed metadata of one partition.
 type Assignment struct {
 	TP             TP
-	Name           string // of the topic, for messages to people
+	Name           string // topic name, for logs and error messages
 	Leader         NodeID
 	LeaderEpoch    int32
 	PartitionEpoch int32
 	Replicas       []NodeID
 	ISR            []NodeID
-	ELR            []NodeID // not in sync, and may lead all the same (KIP-966)
-	// Recovering: an operator had a replica lead that may lack what was committed, and not all others have followed it since (REPL8, KIP-704).
+	ELR            []NodeID // eligible leader replicas (KIP-966)
+	// Recovering is set from an unclean leader election until all replicas have followed the new leader (REPL8,
+	// KIP-704).
 	Recovering bool
 	Limits     TopicLimits
-	// LeaderBrokerEpoch is the registration of the leader to which LeaderEpoch was granted. A later incarnation of
-	// the same broker does not lead under it (REPL16).
+	// LeaderBrokerEpoch is the broker epoch to which LeaderEpoch was granted. A restarted broker must not lead in the
+	// same leader epoch (REPL16).
 	LeaderBrokerEpoch int64
-	// LeaderAddress is the leader's listener for brokers, "" where there is nobody to follow; LeaderShard is the shard there that has the partition.
+	// LeaderAddress is the leader's inter-broker listener, or "" if there is no remote leader. LeaderShard is the
+	// shard that hosts the partition there.
 	LeaderAddress string
 	LeaderShard   uint8
 }
 
-// TopicLimits are the configurations of a topic that a shard decides by.
+// TopicLimits holds the topic configuration that shards enforce.
 type TopicLimits struct {
 	MaxMessageBytes   int32
 	SegmentBytes      int64
 	SegmentMs         int64 // 0 for no limit
 	MinInsyncReplicas int32
 	LogAppendTime     bool // message.timestamp.type=LogAppendTime
-	// TimestampBefore and TimestampAfter are how far a record's own timestamp may lie behind and ahead of the broker's
-	// clock, in milliseconds.
+	// TimestampBefore and TimestampAfter limit how much earlier or later than the broker's clock a record's timestamp
+	// may be, in milliseconds.
 	TimestampBefore, TimestampAfter int64
 	Compacted                       bool
-	// Deleted: cleanup.policy lets old segments go, by the two below; negative for no limit.
+	// Deleted is set if cleanup.policy includes "delete". A negative retention limit means no limit.
 	Deleted        bool
 	RetentionBytes int64
 	RetentionMs    int64
 }
 
-// ShardReady says that a shard's recovery is done, in which directory, and which logs it found.
+// ShardReady reports that a shard has finished recovery, with its directory ID and the logs it found.
 type ShardReady struct {
 	Directory   UUID
-	Incarnation uint64 // the incarnation of its store that has begun
+	Incarnation uint64 // the store's new incarnation number
 	Found       []FoundLog
 }
 
-// FoundLog is what home has to know of a log before it registers this broker.
+// FoundLog describes a recovered log, so that the metadata manager can validate it before registering.
 type FoundLog struct {
 	TP    TP
-	Epoch int32 // the latest leader epoch that anything was appended under, -1 for none
+	Epoch int32 // latest leader epoch in the log; -1 for none
 }
 
-// ShardStop has a shard end for a clean stop: nobody counts on it any more.
+// ShardStop requests a clean shutdown of a shard.
 type ShardStop struct{}
 
-// ShardStopped answers ShardStop: the shard's store was written behind, cut to its exact lengths and checkpointed for a clean stop.
+// ShardStopped reports that the shard has written all data to segments, truncated them to their exact length and
+// taken its final checkpoint.
 type ShardStopped struct{}
 
-// ImageUpdate publishes a new metadata image (a *metadata.Image; this package knows no other). Immutable.
+// ImageUpdate publishes an immutable *metadata.Image to a router. The field is untyped to avoid an import cycle.
 type ImageUpdate struct{ Image any }
 
-// ImageAdopted answers ImageUpdate: every later answer of the front is from it, or from a newer one.
+// ImageAdopted acknowledges an ImageUpdate. The router's later responses use that image or a newer one.
 type ImageAdopted struct{}
 
-// CheckpointBegun tells the other shards that one begins a checkpoint. A flush of the file system is for all of them:
-// whoever has something worth it had better begin now too.
+// CheckpointBegun notifies the other shards that a checkpoint is starting. They may start their own to share the cost
+// of the file system sync.
 type CheckpointBegun struct{}
 
-// AutoCreate asks home to create topics that a client's Metadata request named.
+// AutoCreate creates the unknown topics of a Metadata request.
 type AutoCreate struct{ Names []string }
 
-// AutoCreated answers AutoCreate, aligned: the image that holds the created ones was sent before it.
+// AutoCreated is the response to AutoCreate, with one code per name. The router receives the image with the new
+// topics first.
 type AutoCreated struct{ Codes []Code }
 
-// PIDRequest asks home for a block of producer ids.
+// PIDRequest requests a block of producer IDs.
 type PIDRequest struct{}
 
-// PIDBlock grants the producer ids First .. First+Count-1, durably allocated. Count 0: not now.
+// PIDBlock grants Count durably allocated producer IDs starting at First. A Count of 0 means that the request failed
+// and may be retried.
 type PIDBlock struct {
 	First int64
 	Count int32

@@ -1,42 +1,42 @@
 package event
 
-// Bodies of what brokers say to each other: questions go out by Buf.Ask and come in as requests, on a listener of their own; answers go out by
-// Buf.Reply and come in as KindAnswered. Packet is one more of them.
+// This file defines the inter-broker requests for cluster membership and forwarding. A request leaves through
+// Buf.SendRequest and arrives on the inter-broker listener as KindRequest; its response leaves through Buf.Reply and
+// arrives as KindResponse.
 //
-//	a broker's home                                       the active controller's home
-//	  | --RegisterBroker----------------------------------------> |   this incarnation is there
-//	  | <---------------------------------RegisterBrokerReply---- |   committed: its epoch
-//	  | --BrokerHeartbeat---------------------------------------> |   it lives, and knows the metadata up to here
-//	  | <--------------------------------BrokerHeartbeatReply---- |   fenced or not
-//	  | --Forward{CreateTopics, AlterConfigs, PIDRequest, ...}--> |   what a client asked of it
-//	  | <---------------------------------------------Forwarded-- |   committed: answered when this broker has applied it too
+//	broker                                      active controller
+//	  | --RegisterBroker--------------------------> |
+//	  | <---------------------RegisterBrokerReply-- |   committed; carries the broker epoch
+//	  | --BrokerHeartbeat-------------------------> |
+//	  | <--------------------BrokerHeartbeatReply-- |   fenced or not
+//	  | --Forward{CreateTopics, PIDRequest, ...}--> |
+//	  | <-------------------------------Forwarded-- |   committed; relayed once applied locally
 
+// Before registering, a broker with an empty directory discovers or bootstraps its cluster:
 //
-// Before that, a broker with a new directory has to find its cluster, or to found one with the others that have new directories too:
-//
-//	  | --Introduce-----------------------------------> each member that it was told of
-//	  | <------------------------------------Introduced ---- |   new as well, or of a cluster, with its first voters
+//	  | --Introduce-------------------------------> each configured voter
+//	  | <------------------------------Introduced-- |   also empty, or the cluster ID and bootstrap voters
 
-// Voter is one member of the metadata quorum, and where other brokers reach it.
+// Voter is a member of the metadata quorum with its inter-broker address.
 type Voter struct {
 	VoterID
 	Address string // host:port
 }
 
-// Introduce asks a broker which cluster it is of, and says the same of the asker.
+// Introduce identifies the sender and requests the receiver's identity and cluster ID.
 type Introduce struct {
 	Self    Voter
-	Cluster UUID // zero: its directory is new
+	Cluster UUID // zero if the sender has not joined a cluster
 }
 
-// Introduced answers Introduce.
+// Introduced is the response to Introduce.
 type Introduced struct {
 	Self    Voter
-	Cluster UUID    // zero: its directory is new
-	First   []Voter // those that founded the cluster, the same at every member for ever; none without a cluster
+	Cluster UUID    // zero if the responder has not joined a cluster
+	First   []Voter // the cluster's initial voters; without a cluster, the configured ones
 }
 
-// Endpoint is one listener of a broker, as others reach it.
+// Endpoint is an advertised listener of a broker.
 type Endpoint struct {
 	Name     string
 	Host     string
@@ -59,43 +59,42 @@ type RegisterBroker struct {
 	Features    []Feature
 	Rack        string // "" for none
 	Directories []UUID
-	Previous    int64 // epoch of the newest registration of this broker that it has heard of; 0 for none
+	Previous    int64 // the latest epoch of this broker in its own metadata; 0 for none
 }
 
-// RegisterBrokerReply answers RegisterBroker when the registration is committed.
+// RegisterBrokerReply is the response to RegisterBroker, sent once the registration is committed.
 type RegisterBrokerReply struct {
 	Code   Code
 	Reason string
-	Epoch  int64 // of the registration, -1 for none
-	Offset int64 // of the last metadata record that belongs to it: who has applied it, may serve
+	Epoch  int64 // broker epoch; -1 on error
+	Offset int64 // metadata offset that the broker must apply before serving
 }
 
-// BrokerHeartbeat says that a registered incarnation lives.
+// BrokerHeartbeat keeps a registered broker from being fenced.
 type BrokerHeartbeat struct {
 	Broker   NodeID
 	Epoch    int64
-	Offset   int64 // of the last metadata record that it has applied
-	WantStop bool  // it is asked to stop: it should lead nothing any more
+	Offset   int64 // last applied metadata offset
+	WantStop bool  // requests controlled shutdown
 }
 
-// BrokerHeartbeatReply answers BrokerHeartbeat.
+// BrokerHeartbeatReply is the response to BrokerHeartbeat.
 type BrokerHeartbeatReply struct {
-	Code    Code // CodeStaleBrokerEpoch: another incarnation was registered since
+	Code    Code // CodeStaleBrokerEpoch if a newer incarnation has registered
 	Fenced  bool
-	MayStop bool // it leads nothing any more
+	MayStop bool // the broker no longer leads any partition
 }
 
-// Forward hands on what a client asked of a broker that is not the active controller (KIP-590): CreateTopics, DeleteTopics, CreatePartitions,
-// AlterConfigs, AutoCreate, PIDRequest or one of the requests in cluster.go.
+// Forward carries a request with RouteController to the active controller (KIP-590).
 type Forward struct {
-	Broker  NodeID // who hands it on
+	Broker  NodeID // the forwarding broker
 	Request Body
 }
 
-// Forwarded answers Forward when what Reply says is committed.
+// Forwarded is the response to Forward, sent once the result is committed.
 type Forwarded struct {
-	Code   Code  // CodeNotController: nothing was decided. CodeNone: Reply says it
-	Offset int64 // of the last metadata record that Reply speaks of: who has applied it, may answer
+	Code   Code  // CodeNone if Reply is set; CodeNotController if the request was not processed
+	Offset int64 // metadata offset that the forwarding broker must apply before relaying Reply
 	Reply  Body
 }
 

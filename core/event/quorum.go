@@ -1,101 +1,104 @@
 package event
 
-// Messages between the members of the metadata quorum. Names of fields are those of Kafka's schemas (Vote, BeginQuorumEpoch, EndQuorumEpoch,
-// Fetch, FetchSnapshot), but that there the ends are spread over each message.
+// This file defines the Raft messages of the metadata quorum. Field names follow Kafka's schemas (Vote,
+// BeginQuorumEpoch, EndQuorumEpoch, Fetch, FetchSnapshot), except that sender and receiver are factored out into
+// Packet.
 
-// NoNode is the NodeID of nobody.
+// NoNode is the NodeID that means "no broker".
 const NoNode NodeID = -1
 
-// VoterID names one voter: a node, and the data directory that keeps its log and its promises. A node that comes back with
-// another directory is another voter, which remembers nothing of what the first one promised (KIP-853).
+// VoterID identifies a voter by its node and by the directory that stores its log and votes. A node that returns with
+// a new directory is a different voter, because it has lost that state (KIP-853).
 type VoterID struct {
 	Node      NodeID // ReplicaId, CandidateId, VoterId
-	Directory UUID   // ReplicaDirectoryId and its like; zero where it is not known
+	Directory UUID   // ReplicaDirectoryId and similar; zero if unknown
 }
 
-// Nobody reports whether v names no voter.
+// IsZero reports whether v lacks a directory and so identifies no voter.
 func (v VoterID) Nobody() bool { return v.Directory.IsZero() }
 
-// Packet is one message and its two ends.
+// Packet is a quorum message with its sender and receiver.
 type Packet struct {
 	Cluster   UUID      // ClusterId
-	From      VoterID   // without a directory in a fetch of one who has no say
-	To        VoterID   // without a directory where the sender does not know it
-	RequestID RequestID // of the question, as the shell gave it; an answer has that of its question
+	From      VoterID   // no directory in a fetch that must not count toward the quorum
+	To        VoterID   // no directory if the sender does not know it
+	RequestID RequestID // assigned to a request by the I/O layer and echoed in the response
 	Message   QuorumMessage
 }
 
-// QuorumMessage is one of the structs below, by value. An answer has the epoch of its question: Kafka tells by a connection's
-// correlation id which question that was, here the answer repeats it.
+// QuorumMessage is one of the structs below, by value. A response repeats its request's epoch, which on the wire is
+// implied by the correlation ID.
 type QuorumMessage interface{ quorumMessage() }
 
-// Vote asks for the vote of ReplicaEpoch; with PreVote, whether it would be given in the next one.
+// Vote requests a vote in ReplicaEpoch. With PreVote it only asks whether a vote would be granted in the next epoch
+// (KIP-996).
 type Vote struct {
 	ReplicaEpoch    int32
-	LastOffsetEpoch int32 // of the candidate's last record, -1 without one
+	LastOffsetEpoch int32 // epoch of the candidate's last record; -1 for none
 	LastOffset      int64 // the candidate's log end
 	PreVote         bool
 }
 
-// VoteReply answers Vote.
+// VoteReply is the response to Vote.
 type VoteReply struct {
 	ErrorCode    Code
-	ReplicaEpoch int32 // as asked
-	PreVote      bool  // as asked
+	ReplicaEpoch int32 // from the request
+	PreVote      bool  // from the request
 	VoteGranted  bool
-	Leader       // of the epoch that who answers is in: so in every answer
+	Leader       // the responder's current epoch and leader, as in every response
 }
 
-// BeginQuorumEpoch says that its sender leads LeaderEpoch.
+// BeginQuorumEpoch announces that the sender is the leader of LeaderEpoch.
 type BeginQuorumEpoch struct{ LeaderEpoch int32 }
 
-// EndQuorumEpoch says that its sender leads LeaderEpoch no more, and who should stand first: those with the longest logs.
+// EndQuorumEpoch announces that the leader of LeaderEpoch has resigned. PreferredSuccessors, the voters with the
+// longest logs, should campaign first.
 type EndQuorumEpoch struct {
 	LeaderEpoch         int32
 	PreferredSuccessors []NodeID
 }
 
-// QuorumEpochReply answers BeginQuorumEpoch and EndQuorumEpoch, whose answers are the same in Kafka's schemas.
+// QuorumEpochReply is the response to BeginQuorumEpoch and EndQuorumEpoch.
 type QuorumEpochReply struct {
 	ErrorCode  Code
-	AskedEpoch int32 // LeaderEpoch as asked
+	AskedEpoch int32 // the request's LeaderEpoch
 	Leader
 }
 
-// QuorumFetch asks the leader for what follows the asker's log. It is also the acknowledgement of everything below FetchOffset:
-// a replica asks when all that it has is flushed.
+// QuorumFetch requests metadata records from FetchOffset on. It also acknowledges all earlier records, because a
+// replica fetches only when its whole log is flushed.
 type QuorumFetch struct {
 	CurrentLeaderEpoch int32
-	FetchOffset        int64 // log end, and flushed end
-	LastFetchedEpoch   int32 // of the last record, -1 without one
-	HighWatermark      int64 // that the asker knows: an answer is due when there is a later one (KIP-1166)
+	FetchOffset        int64 // the sender's log end offset
+	LastFetchedEpoch   int32 // epoch of the sender's last record; -1 for none
+	HighWatermark      int64 // as known to the sender; a newer one completes the fetch (KIP-1166)
 }
 
-// QuorumFetchReply is what the leader knows about a QuorumFetch. Where ErrorCode is CodeNone, Diverging is false and Snapshot is none,
-// Records are those from FetchOffset on: flushed or not. Otherwise there are none.
+// QuorumFetchReply is the response to QuorumFetch. Records start at FetchOffset and may not be flushed on the leader
+// yet. There are none if ErrorCode, Diverging or Snapshot is set.
 type QuorumFetchReply struct {
 	ErrorCode        Code
-	AskedEpoch       int32      // CurrentLeaderEpoch as asked
-	FetchOffset      int64      // as asked
-	LastFetchedEpoch int32      // as asked
-	Diverging        bool       // the asker's log is no prefix of the leader's
-	DivergingEpoch   int32      // the largest epoch of the leader's log up to LastFetchedEpoch, -1 for none
-	DivergingEnd     int64      // offset behind its last record; 0 for none
-	Snapshot         SnapshotID // what to fetch first, where the leader's log begins behind FetchOffset
+	AskedEpoch       int32      // the request's CurrentLeaderEpoch
+	FetchOffset      int64      // from the request
+	LastFetchedEpoch int32      // from the request
+	Diverging        bool       // the follower's log is not a prefix of the leader's
+	DivergingEpoch   int32      // largest epoch in the leader's log <= LastFetchedEpoch; -1 for none
+	DivergingEnd     int64      // end offset of that epoch; 0 for none
+	Snapshot         SnapshotID // snapshot to fetch first, if the leader's log starts after FetchOffset
 	HighWatermark    int64
-	Records          [][]byte // whole batches, possibly several to a piece
+	Records          [][]byte // each slice holds one or more whole batches
 	Held             []*Buffer
 	Leader
 }
 
-// SnapshotID names a snapshot of the metadata log by what it stands for: everything below End, the last record of which was of Epoch.
-// The zero value is none.
+// SnapshotID identifies a snapshot of the metadata log. It covers the records below End, the last of which is from
+// Epoch. The zero value means no snapshot.
 type SnapshotID struct {
 	End   int64
 	Epoch int32
 }
 
-// FetchSnapshot asks for a piece of a snapshot.
+// FetchSnapshot requests a byte range of a snapshot.
 type FetchSnapshot struct {
 	CurrentLeaderEpoch int32
 	Snapshot           SnapshotID
@@ -103,12 +106,12 @@ type FetchSnapshot struct {
 	MaxBytes           int32
 }
 
-// FetchSnapshotReply answers FetchSnapshot.
+// FetchSnapshotReply is the response to FetchSnapshot.
 type FetchSnapshotReply struct {
 	ErrorCode  Code
 	AskedEpoch int32
 	Snapshot   SnapshotID
-	Size       int64 // of the whole snapshot, in bytes
+	Size       int64 // total snapshot size in bytes
 	Position   int64
 	Bytes      []byte
 	Leader
@@ -124,7 +127,8 @@ func (QuorumFetchReply) quorumMessage()   {}
 func (FetchSnapshot) quorumMessage()      {}
 func (FetchSnapshotReply) quorumMessage() {}
 
-// Hint is what an answer tells besides: the epoch of who answers, and who leads it, NoNode where that is not known.
+// Hint returns l. It lets callers read the responder's epoch and leader (NoNode if unknown) from any response that
+// embeds Leader.
 func (l Leader) Hint() Leader { return l }
 
 func (*Packet) body() {}

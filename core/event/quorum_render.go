@@ -2,12 +2,12 @@ package event
 
 import "fmt"
 
-// String renders a message with its ends: 1>2 Vote e5 log (4, 17).
+// String formats p as "sender>receiver message".
 func (p Packet) String() string {
 	return fmt.Sprintf("%d>%d %v", p.From.Node, p.To.Node, p.Message)
 }
 
-// String renders what an answer knows about the epoch of its sender.
+// String formats l as a suffix for a response's trace line.
 func (l Leader) String() string {
 	if l.Node == NoNode {
 		return fmt.Sprintf(" in epoch %d", l.Epoch)
@@ -34,7 +34,7 @@ func (m EndQuorumEpoch) String() string {
 }
 
 func (m QuorumEpochReply) String() string {
-	return fmt.Sprintf("heard of epoch %d%s%s", m.AskedEpoch, failure(m.ErrorCode), m.Leader)
+	return fmt.Sprintf("QuorumEpochReply %d%s%s", m.AskedEpoch, failure(m.ErrorCode), m.Leader)
 }
 
 func (m QuorumFetch) String() string {

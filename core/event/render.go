@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// One-line renderings, for traces and messages to people. Payload shows as its length, never as bytes: they may be large,
-// secret, or already somebody else's. Nothing is allocated until String is called.
+// This file formats events and effects on one line, for traces and logs. Payloads appear only as lengths, because
+// their bytes may be large, secret or already reused.
 
-// String names a role in traces and messages.
+// String returns the role's name.
 func (r Role) String() string {
 	switch r {
 	case RoleMetadata:
@@ -22,7 +22,8 @@ func (r Role) String() string {
 	return "role" + strconv.Itoa(int(r))
 }
 
-// String renders m as home, front-0, shard-3.
+// String returns m's name in operator-facing text. For a state machine with a store, this is the name of the store's
+// directory: "shard-3", or "home" for the metadata manager.
 func (m Machine) String() string {
 	if m.Role == RoleMetadata {
 		return m.Role.String()
@@ -30,20 +31,20 @@ func (m Machine) String() string {
 	return m.Role.String() + "-" + strconv.Itoa(int(m.Index))
 }
 
-// String renders id as the machine that ordered the operation and its number there: shard-0#42.
+// String formats id as issuer and counter: shard-0#42.
 func (id IOID) String() string {
 	return id.Machine().String() + "#" + strconv.FormatUint(id.Ordinal(), 10)
 }
 
-// String renders t as connection and ordinal: c7/3.
+// String formats t as connection and sequence number: conn7/3.
 func (t RequestID) String() string {
 	return "conn" + strconv.FormatUint(uint64(t.Conn), 10) + "/" + strconv.FormatUint(t.Seq, 10)
 }
 
-// String renders t as topic id and partition, as directory names do.
+// String formats t as topic ID and partition, as in directory names.
 func (t TP) String() string { return t.Topic.String() + "-" + strconv.Itoa(int(t.Partition)) }
 
-// String renders t in seconds with six digits: the resolution that a person follows a trace by.
+// String formats t in seconds with microsecond precision.
 func (t Time) String() string {
 	if t == Never {
 		return "never"
@@ -51,7 +52,7 @@ func (t Time) String() string {
 	return fmt.Sprintf("%d.%06ds", t/Second, t%Second/Microsecond)
 }
 
-// String names a kind in traces and messages.
+// String returns the name used in traces.
 func (k Kind) String() string {
 	switch k {
 	case KindStart:
@@ -74,7 +75,7 @@ func (k Kind) String() string {
 	return "kind" + strconv.Itoa(int(k))
 }
 
-// String names a verb in traces and messages.
+// String returns the name used in traces. Simulation plans also select disk operations by these names.
 func (o Op) String() string {
 	switch o {
 	case OpCreateFile:
@@ -117,7 +118,7 @@ func (o Op) String() string {
 	return "op" + strconv.Itoa(int(o))
 }
 
-// String names a way to end.
+// String returns the halt code's name.
 func (h HaltCode) String() string {
 	switch h {
 	case HaltClean:
@@ -132,7 +133,7 @@ func (h HaltCode) String() string {
 	return "halt" + strconv.Itoa(int(h))
 }
 
-// String renders f as its path below the data directory; the data directory itself is ".".
+// String returns f's path, or "." for the data directory itself.
 func (f File) String() string {
 	if p := f.Path(); p != "" {
 		return p
@@ -180,7 +181,7 @@ func (e *Effect) String() string {
 	case OpReply:
 		return fmt.Sprintf("reply %s%s", e.RequestID, bodyName(e.Body))
 	case OpSendRequest:
-		return fmt.Sprintf("ask peer=%d %s%s", e.Peer, e.RequestID, bodyName(e.Body))
+		return fmt.Sprintf("send-request peer=%d %s%s", e.Peer, e.RequestID, bodyName(e.Body))
 	case OpCloseConn:
 		return fmt.Sprintf("close-conn conn%d %q", e.RequestID.Conn, e.Text)
 	case OpHalt:
@@ -206,7 +207,7 @@ func (e *Effect) String() string {
 	return b.String()
 }
 
-// bodyName is the type of b without its package, behind a space: Produce, ShardState. Empty without a body.
+// bodyName returns a space and the unqualified type name of b, or "" if b is nil.
 func bodyName(b Body) string {
 	if b == nil {
 		return ""

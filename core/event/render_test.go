@@ -63,12 +63,12 @@ func TestEffect_RendersOnOneLine(t *testing.T) {
 	}
 }
 
-// Every name is its own: a trace in which two verbs look alike tells nothing.
+// Traces would be ambiguous if two values shared a name.
 func TestNames_AreUnlike(t *testing.T) {
 	seen := make(map[string]bool)
 	add := func(name string) {
 		if seen[name] {
-			t.Errorf("%q names two things", name)
+			t.Errorf("duplicate name %q", name)
 		}
 		seen[name] = true
 	}

@@ -1,87 +1,90 @@
 package event
 
-// Bodies of what brokers say to each other about the partitions that both have.
+// This file defines the inter-broker requests for partition replication.
 //
-//	follower's shard                                leader's broker: home, and its shard
-//	  | --ReplicaFetch------------------------------------> |   what I have, what of it is on my disk; what comes next?
-//	  | <---------------------------------ReplicaFetched--- |   batches, or where the logs part; what is committed
+//	follower shard                           leader shard
+//	  | --ReplicaFetch----------------------> |   log end and flushed offsets
+//	  | <--------------------ReplicaFetched-- |   batches or the divergence point; high watermark
 //
-//	leader's shard, through its home                          the active controller's home
-//	  | --Forward{AlterPartition}-------------------------> |   who is in sync with me
-//	  | <--------------------Forwarded{AlterPartitionReply} |   committed, or why not
+//	leader shard                             active controller
+//	  | --Forward{AlterPartition}-----------> |   proposed ISR, sent through the metadata manager
+//	  | <----Forwarded{AlterPartitionReply}-- |   committed or rejected
 //
-// One ReplicaFetch is under way for each pair of shards, two at times: the next one says that the last answer is on the disk.
+// Each pair of shards has one ReplicaFetch in flight, occasionally two. The next fetch acknowledges that the previous
+// response is durable.
 //
-// They form a session (KIP-227): a question names the partitions whose log has changed since they were named last, and the leader remembers the
-// others. It answers each once, when there is news of it, and does not speak of it again until it is named anew. So a quiet partition costs nothing.
+// Fetches form an incremental session (KIP-227). A request lists only the partitions whose state changed, and the
+// leader remembers the rest. The leader responds for a partition once, when it has an update, and not again until the
+// follower lists it again. Idle partitions therefore cost nothing.
 
-// ReplicaFetch says how far a follower has come, and asks for what follows. The leader holds its answer back until there is news for one of the
-// partitions of the session, or MaxWait is over.
+// ReplicaFetch reports a follower's progress and requests more records. The leader delays its response until a
+// partition in the session has an update or MaxWait expires.
 type ReplicaFetch struct {
-	Node        NodeID // who asks
-	BrokerEpoch int64  // of its registration
-	From        uint8  // its shard
-	To          uint8  // the shard of the broker that is asked
-	Bulk        bool   // of partitions that have much to copy: they have a session of their own
-	Session     int32  // above 0, and another one for each session of who asks
-	Epoch       int32  // questions of the session before this one. The first one begins it, and ends the one before
+	Node        NodeID // the follower
+	BrokerEpoch int64  // the follower's broker epoch
+	From        uint8  // the follower's shard
+	To          uint8  // the leader's shard
+	Bulk        bool   // marks the separate session for partitions that lag far behind
+	Session     int32  // positive, and unique among the follower's sessions
+	Epoch       int32  // sequence number in the session; 0 starts it and replaces the previous one
 	MaxWait     Time   // in whole milliseconds
-	MaxBytes    int32  // of records in the answer; the first batch comes whole, however large
+	MaxBytes    int32  // limit on record bytes; the first batch is returned even if it is larger
 	Partitions  []ReplicaState
-	Ranges      []RangeSum // of logs that the session follows; the leader compares them with its own
+	Ranges      []RangeSum // for the leader to compare with its own logs
 }
 
-// RangeSum is the running sum of the batches of [From, To), that one segment begins with (record.RunningSum).
+// RangeChecksum is the running checksum of the batches in the offset range [From, To), where From is the base offset
+// of a segment.
 type RangeSum struct {
 	TP       TP
 	From, To int64
 	Sum      uint64
 }
 
-// ReplicaState is a follower's log of one partition.
+// ReplicaState is the state of a follower's log of one partition.
 type ReplicaState struct {
 	TP            TP
-	LeaderEpoch   int32 // the epoch that it follows
-	Offset        int64 // its log end: what it asks for
+	LeaderEpoch   int32 // current leader epoch known to the follower
+	Offset        int64 // fetch offset: the follower's log end offset
 	LastEpoch     int32 // leader epoch of its last record, -1 for an empty log
 	LogStart      int64
-	Flushed       int64 // what is durable there: at most Offset
-	HighWatermark int64 // that it knows
+	Flushed       int64 // end of the durable records; at most Offset
+	HighWatermark int64 // as known to the follower
 }
 
-// ReplicaFetched answers ReplicaFetch: of the partitions of the session, those that there is news of.
+// ReplicaFetched is the response to ReplicaFetch. It lists only partitions with updates.
 type ReplicaFetched struct {
-	Code        Code  // CodeFetchSessionIDNotFound: who answers does not know the session, or has missed a question of it. Nothing was counted
-	BrokerEpoch int64 // of the registration of who answers (REPL16)
+	Code        Code  // CodeFetchSessionIDNotFound: unknown session or sequence gap; request ignored
+	BrokerEpoch int64 // the leader's broker epoch (REPL16)
 	Partitions  []ReplicaResponse
-	Held        []*Buffer // that Records lie in: see FetchReply
+	Held        []*Buffer // buffers that back the records; see FetchReply
 }
 
-// ReplicaAnswer is the leader's answer to one ReplicaState. A diverging one says where to cut and nothing else: its other fields are not to be
-// believed yet, its high watermark least of all.
+// ReplicaResponse is the leader's response for one partition. If Diverging is set, the follower must only truncate;
+// it must not use the other fields, above all HighWatermark.
 type ReplicaResponse struct {
 	TP             TP
 	Code           Code
-	LeaderEpoch    int32 // that who answers is in
-	Offset         int64 // as asked: the log that this is an answer to
-	LastEpoch      int32 // as asked
+	LeaderEpoch    int32 // the responder's current leader epoch
+	Offset         int64 // from the request, to detect stale responses
+	LastEpoch      int32 // from the request
 	Diverging      bool
 	DivergingEpoch int32 // the largest epoch of the leader's log that is <= the follower's last epoch; -1 for none
-	DivergingEnd   int64 // the offset behind its last record; the leader's log start where the epoch is -1
+	DivergingEnd   int64 // end offset of that epoch; the leader's log start offset if it is -1
 	LogStart       int64
 	HighWatermark  int64
-	Producers      []byte   // for who begins anew at LogStart: what idempotent producers have written below LogStart (producer.Table.Below); nil for nothing
-	Records        [][]byte // whole batches from Offset on, possibly several to a piece; they may not be durable at the leader yet
+	Producers      []byte   // encoded producer state below LogStart, for a follower that resets its log; or nil
+	Records        [][]byte // whole batches from Offset on, possibly not yet durable on the leader
 }
 
-// AlterPartition asks the active controller to commit other in-sync sets, on behalf of who leads the partitions (KIP-497, KIP-903).
+// AlterPartition is a leader's request to the active controller to change ISRs (KIP-497, KIP-903).
 type AlterPartition struct {
 	Broker     NodeID
-	Epoch      int64 // of its registration
+	Epoch      int64 // broker epoch
 	Partitions []ISRProposal
 }
 
-// ISRProposal is the in-sync set that a leader proposes for one partition. It is accepted only while both epochs are current.
+// ISRProposal is the proposed ISR of one partition. It is accepted only if both epochs are current.
 type ISRProposal struct {
 	TP             TP
 	LeaderEpoch    int32
@@ -89,15 +92,16 @@ type ISRProposal struct {
 	ISR            []ISRMember // in node order
 }
 
-// ISRMember is one member of a proposed set, with the registration under which the leader saw it in sync; -1 for one that was a member before
-// and has not been seen in this epoch. One that restarted since is not the one that was meant.
+// ISRMember is a member of a proposed ISR. BrokerEpoch is the epoch in which the leader saw it in sync, so that a
+// broker that has since restarted is rejected. It is -1 for an existing member that has not fetched in this leader
+// epoch.
 type ISRMember struct {
 	Node        NodeID
 	BrokerEpoch int64
 }
 
-// AlterPartitionReply answers AlterPartition: a code for all, or one for each partition, in their order. What was committed reaches the leader as
-// its next Assignment.
+// AlterPartitionReply holds either a top-level error or one code per partition, in request order. The leader learns
+// the committed ISR from its next Assignment.
 type AlterPartitionReply struct {
 	Code  Code
 	Codes []Code

@@ -1,13 +1,8 @@
 package event
 
-// Bodies of client requests and of their replies, in the core's words: no API version, no wire detail. server/api turns
-// wire bytes into these and back. Topics come by name or by id, whichever the client used: exactly one is set.
-//
-// A reply's slices are aligned with the request's: answer i belongs to item i.
-
 // Produce appends one record batch to each of its partitions.
 type Produce struct {
-	Acks       int16 // -1 all, 1 leader, 0 no answer
+	Acks       int16 // -1 all, 1 leader, 0 no response
 	TimeoutMs  int32
 	Partitions []ProducePartition
 }
@@ -17,123 +12,123 @@ type ProducePartition struct {
 	Name      string
 	ID        UUID
 	Partition int32
-	// Batch is one whole v2 record batch, its CRC and structure verified by the edge. Borrowed for the Step that
-	// appends it: the connection keeps it until the reply.
+	// Batch is one v2 record batch whose CRC and structure the protocol layer has verified. It points into the
+	// connection's buffer and is valid until the response is sent.
 	Batch []byte
-	// Earliest is the smallest timestamp of a record, in milliseconds; -1 if none has one. A fact that the edge found
-	// by walking the records, like the batch's largest: whether it may be so is the core's to say, by the configuration
-	// that holds when the batch is appended (docs/internals/adr/0012).
+	// Earliest is the smallest record timestamp in milliseconds, or -1 if there is none. The protocol layer computes
+	// it; the shard checks it against the topic configuration at append time (docs/internals/adr/0012).
 	Earliest int64
-	// Refused is set by the edge when the batch is unfit under every configuration: the core answers it and appends
-	// nothing.
+	// Rejected is set by the protocol layer if the batch is invalid under every topic configuration. The core returns
+	// it without appending.
 	Refused Code
 	Reason  string
 }
 
-// ProduceReply answers Produce.
+// ProduceReply is the response to Produce.
 type ProduceReply struct {
 	Partitions []ProducePartitionReply
-	Leaders    []Broker // that Partitions hint at, as clients reach them (KIP-951)
+	Leaders    []Broker // endpoints for the leader hints in Partitions (KIP-951)
 }
 
 // ProducePartitionReply is the outcome for one partition.
 type ProducePartitionReply struct {
 	Code          Code
 	BaseOffset    int64 // -1 unless Code is CodeNone
-	LogAppendTime int64 // milliseconds; -1 unless the topic stamps it
+	LogAppendTime int64 // milliseconds; -1 unless the topic uses LogAppendTime
 	LogStart      int64 // -1 if unknown
 	Reason        string
-	Leader        Leader // hint where Code.WrongLeader
+	Leader        Leader // leader hint, if Code.WrongLeader()
 }
 
-// Leader is a leadership hint: Node -1 where none is known.
+// Leader is a leader and its epoch. Node is NoNode if the leader is unknown.
 type Leader struct {
 	Node  NodeID
 	Epoch int32
 }
 
-// Fetch reads from its partitions, in request order, until the byte budgets end.
+// Fetch reads partitions in request order, up to the byte limits.
 type Fetch struct {
 	ReplicaID  NodeID // -1 for consumers
 	MaxWaitMs  int32
 	MinBytes   int32
 	MaxBytes   int32
 	Partitions []FetchPartition
-	// Session is the step of a fetch session that the request is (KIP-227). In SessionNext, Partitions are those that were
-	// added or changed, and Forgotten those that are no longer wanted.
+	// Session is the request's fetch session state (KIP-227). With SessionNext, Partitions lists only added or
+	// changed partitions, and Forgotten lists removed ones.
 	Session   FetchSession
 	Forgotten []FetchForgotten
-	ByID      bool   // topics are named by id in this version
-	Rack      string // in which the consumer stands; "" for none told
+	ByID      bool   // this API version identifies topics by ID
+	Rack      string // the consumer's rack; "" if unspecified
 }
 
-// FetchForgotten are partitions of one topic that a session no longer wants.
+// FetchForgotten lists partitions of one topic to remove from a fetch session.
 type FetchForgotten struct {
 	Name       string
 	ID         UUID
 	Partitions []int32
 }
 
-// FetchSession is one step of a fetch session.
+// FetchSession holds the session fields of a Fetch request.
 type FetchSession struct {
 	Step  SessionStep
-	ID    int32 // of the session that goes on, or ends: 0 for none
-	Epoch int32 // of SessionNext: how far it has come
+	ID    int32 // session to continue or close; 0 for none
+	Epoch int32 // session epoch, for SessionNext
 }
 
-// SessionStep says what a fetch does with its session.
+// SessionStep is the session operation of a Fetch request.
 type SessionStep uint8
 
-// Steps of a session. The first two end the session ID, if there is one.
+// Session operations. SessionNone and SessionNew also close the session named by ID, if any.
 const (
-	SessionNone SessionStep = iota // the request stands alone
-	SessionNew                     // and a session of what it names begins
-	SessionNext                    // the session ID goes on
+	SessionNone SessionStep = iota // full fetch without a session
+	SessionNew                     // full fetch that creates a session
+	SessionNext                    // incremental fetch
 )
 
-// FetchPartition asks for the batches from Offset on.
+// FetchPartition requests the batches starting at Offset.
 type FetchPartition struct {
 	Name             string
 	ID               UUID
 	Partition        int32
-	CurrentEpoch     int32 // the leader epoch that the client believes in; -1 for no check
-	LastFetchedEpoch int32 // leader epoch of the last record that the client has, -1 for no comparison
+	CurrentEpoch     int32 // leader epoch known to the client; -1 skips the check
+	LastFetchedEpoch int32 // epoch of the client's last record; -1 skips the divergence check
 	Offset           int64
 	MaxBytes         int32
 }
 
-// FetchReply answers Fetch.
+// FetchReply is the response to Fetch.
 type FetchReply struct {
 	Code       Code
-	Session    int32 // the session that holds what was asked for; 0 for none
+	Session    int32 // session ID; 0 for none
 	Partitions []FetchPartitionReply
-	// Held are the buffers that Records lie in: the shell gives them back to their owners when the reply is sent, or
-	// when it never will be.
+	// Held lists the buffers that back the records. The I/O layer returns them to their owners once the response is
+	// sent or discarded.
 	Held []*Buffer
-	// Named says which partition each answer is about, where that is not what the request names in its order: in a
-	// session only partitions with news are answered for. Answers of one topic may stand apart.
+	// Named identifies each entry of Partitions in an incremental response, which includes only partitions with
+	// updates. Entries of one topic need not be adjacent. It is nil if Partitions matches the request.
 	Named   []FetchPartition
-	Leaders []Broker // that Partitions hint at, as clients reach them (KIP-951)
+	Leaders []Broker // endpoints for the leader hints in Partitions (KIP-951)
 }
 
-// FetchPartitionReply is what one partition gave. A diverging one gave no records: what the client has read is not what is here.
+// FetchPartitionReply is the result for one partition. If Diverging is set, the client has read records that are not
+// in this log, and none are returned.
 type FetchPartitionReply struct {
 	Code           Code
 	HighWatermark  int64
 	LastStable     int64
 	LogStart       int64
 	Diverging      bool
-	DivergingEpoch int32 // the largest epoch here that is <= the client's last one
-	DivergingEnd   int64 // the offset behind its last record
-	// Records are whole record batches in offset order, possibly in several pieces; each piece is immutable.
+	DivergingEpoch int32 // largest epoch in the log <= the client's last fetched epoch
+	DivergingEnd   int64 // end offset of that epoch
+	// Records holds whole batches in offset order, in one or more immutable slices.
 	Records [][]byte
 	Leader  Leader
-	// Elsewhere sends a consumer on to the replica on node Preferred (KIP-392): one near it, or the leader.
+	// HasPreferred redirects the consumer to Preferred, which is a replica in its rack or the leader (KIP-392).
 	Elsewhere bool
 	Preferred NodeID
 }
 
-// Bytes is the size of the records, in bytes.
+// Bytes returns the total size of Records.
 func (p *FetchPartitionReply) Bytes() int {
 	n := 0
 	for _, r := range p.Records {
@@ -152,14 +147,14 @@ const (
 	TimestampPendingUpload = -6
 )
 
-// ListOffsets looks offsets up by timestamp. OfReplica asks for the log of the broker itself, whoever leads: where it begins, and where it ends,
-// committed or not. Only these two can be asked for so.
+// ListOffsets looks up offsets by timestamp. With DebugReplica it queries the local replica, leader or not, and
+// includes uncommitted records; only the earliest and latest offsets are then supported.
 type ListOffsets struct {
 	Partitions []ListOffsetsPartition
 	OfReplica  bool
 }
 
-// ListOffsetsPartition is one lookup: Timestamp in milliseconds, or one of the special ones.
+// ListOffsetsPartition is one lookup. Timestamp is in milliseconds, or one of the Timestamp constants.
 type ListOffsetsPartition struct {
 	Name         string
 	ID           UUID
@@ -168,14 +163,16 @@ type ListOffsetsPartition struct {
 	Timestamp    int64
 }
 
-// ListOffsetsReply answers ListOffsets.
+// ListOffsetsReply is the response to ListOffsets.
 type ListOffsetsReply struct{ Partitions []ListOffsetsPartitionReply }
 
-// ListOffsetsPartitionReply is one answer. Where a batch holds the record sought, Batch is that batch and the edge picks
-// the record (the core does not decompress): the first record with a timestamp of at least Timestamp, or, for
-// TimestampMax, the first that holds the batch's maximum. Offset is then the least that may be answered, the log start
-// where it lies inside the batch, or -1: then Next is the batch to look into where the records of Batch that are left do
-// not match, or match worse. Without a Batch, Offset and Timestamp are final (-1 for no match).
+// ListOffsetsPartitionReply is the result of one lookup. If Batch is nil, Offset and Timestamp are final (-1 for no
+// match).
+//
+// Otherwise the protocol layer finds the record within Batch, because the core does not decompress: the first record
+// at or after the requested time or, for TimestampMax, the first with the largest timestamp. Offset is then the log
+// start offset if that falls inside Batch, and -1 if not. Records below it must be skipped, and Next is the batch to
+// try if the remaining records have no match or a worse one.
 type ListOffsetsPartitionReply struct {
 	Code      Code
 	Offset    int64
@@ -185,21 +182,21 @@ type ListOffsetsPartitionReply struct {
 	Next      []byte
 }
 
-// OffsetForLeaderEpoch asks where leader epochs end: who has read in one of them learns whether that is still there (KIP-320).
+// OffsetForLeaderEpoch requests the end offsets of leader epochs, which consumers use to detect truncation (KIP-320).
 type OffsetForLeaderEpoch struct{ Partitions []EpochPartition }
 
-// EpochPartition asks for the end of Epoch.
+// EpochPartition requests the end offset of Epoch in one partition.
 type EpochPartition struct {
 	Name         string
 	Partition    int32
-	CurrentEpoch int32 // the leader epoch that the client believes in; -1 for no check
+	CurrentEpoch int32 // leader epoch known to the client; -1 skips the check
 	Epoch        int32
 }
 
-// OffsetForLeaderEpochReply answers OffsetForLeaderEpoch.
+// OffsetForLeaderEpochReply is the response to OffsetForLeaderEpoch.
 type OffsetForLeaderEpochReply struct{ Partitions []EpochEnd }
 
-// EpochEnd is the largest epoch of a log that is <= the one that was asked for, and the offset behind its last record: both -1 where none is known.
+// EpochEnd is the largest epoch in the log that is <= the requested one, and its end offset. Both are -1 if unknown.
 type EpochEnd struct {
 	Code  Code
 	Epoch int32
@@ -213,13 +210,13 @@ type Metadata struct {
 	AllowAutoCreate bool
 }
 
-// MetadataTopic asks for one topic.
+// MetadataTopic identifies a topic by name or ID.
 type MetadataTopic struct {
 	Name string
 	ID   UUID
 }
 
-// MetadataReply answers Metadata. Topics are aligned with the request, or every topic in name order.
+// MetadataReply is the response to Metadata. Topics is in request order, or sorted by name for a request with All.
 type MetadataReply struct {
 	ClusterID  string
 	Controller NodeID
@@ -227,7 +224,7 @@ type MetadataReply struct {
 	Topics     []MetadataTopicReply
 }
 
-// Broker is one broker as clients reach it.
+// Broker is a broker's advertised client endpoint.
 type Broker struct {
 	Node   NodeID
 	Host   string
@@ -245,7 +242,7 @@ type MetadataTopicReply struct {
 	Partitions []MetadataPartition
 }
 
-// MetadataPartition is one partition's place.
+// MetadataPartition describes the leader and replicas of one partition.
 type MetadataPartition struct {
 	Code      Code
 	Partition int32
@@ -253,28 +250,28 @@ type MetadataPartition struct {
 	Replicas  []NodeID
 	ISR       []NodeID
 	Offline   []NodeID
-	ELR       []NodeID // may lead although they are not in sync (KIP-966)
-	LastELR   []NodeID // were eligible until they ended uncleanly, if that counts
-	// Recovering: an operator gave records up, and not all replicas have followed the leader since.
+	ELR       []NodeID // eligible leader replicas (KIP-966)
+	LastELR   []NodeID // last known ELR: replicas that lost eligibility in an unclean shutdown
+	// Recovering is set from an unclean leader election until all replicas have followed the new leader.
 	Recovering bool
 }
 
 // DescribeTopicPartitions describes topics a page at a time (KIP-966).
 type DescribeTopicPartitions struct {
 	All   bool
-	Names []string // in order, each once; where not All
+	Names []string // sorted and unique; empty with All
 	From  TopicCursor
-	Limit int32 // partitions in the answer
+	Limit int32 // maximum number of partitions in the response
 }
 
-// TopicCursor is where a page begins: at a partition of the topic of that name, or at the next topic if there is none. The zero value is the
-// beginning of everything.
+// TopicCursor is the first partition of a page. If the topic does not exist, the page starts at the next topic by
+// name. The zero value selects the first page.
 type TopicCursor struct {
 	Name      string
 	Partition int32
 }
 
-// DescribeTopicPartitionsReply answers DescribeTopicPartitions. Next is where the next page begins, nil for none.
+// DescribeTopicPartitionsReply is one page. Next is nil on the last page.
 type DescribeTopicPartitionsReply struct {
 	Topics []MetadataTopicReply
 	Next   *TopicCursor
@@ -286,14 +283,14 @@ type ConfigEntry struct {
 	Null       bool
 }
 
-// CreateTopics makes topics.
+// CreateTopics creates topics.
 type CreateTopics struct {
 	Topics       []CreateTopic
 	TimeoutMs    int32
 	ValidateOnly bool
 }
 
-// CreateTopic is one topic to make; -1 partitions or replicas mean the broker's default.
+// CreateTopic is one topic to create. A Partitions or Replicas of -1 selects the broker's default.
 type CreateTopic struct {
 	Name       string
 	Partitions int32
@@ -302,13 +299,13 @@ type CreateTopic struct {
 	Configs    []ConfigEntry
 }
 
-// PartitionAssignment places one partition.
+// PartitionAssignment lists the replicas of one new partition.
 type PartitionAssignment struct {
 	Partition int32
 	Replicas  []NodeID
 }
 
-// CreateTopicsReply answers CreateTopics.
+// CreateTopicsReply is the response to CreateTopics.
 type CreateTopicsReply struct{ Topics []CreateTopicReply }
 
 // CreateTopicReply is the outcome for one topic.
@@ -328,7 +325,7 @@ type DeleteTopics struct {
 	TimeoutMs int32
 }
 
-// DeleteTopicsReply answers DeleteTopics.
+// DeleteTopicsReply is the response to DeleteTopics.
 type DeleteTopicsReply struct{ Topics []DeleteTopicReply }
 
 // DeleteTopicReply is the outcome for one topic.
@@ -339,51 +336,52 @@ type DeleteTopicReply struct {
 	ID     UUID
 }
 
-// CreatePartitions gives topics more partitions.
+// CreatePartitions adds partitions to topics.
 type CreatePartitions struct {
 	Topics       []GrowTopic
 	TimeoutMs    int32
 	ValidateOnly bool
 }
 
-// GrowTopic is one topic that shall have Count partitions, those that it has included. Assignment places the new ones in
-// their order; nil leaves that to the controller.
+// CreatePartitionsTopic raises a topic's total partition count to Count. Assignment lists the replicas of each new
+// partition; if it is nil, the controller chooses them.
 type GrowTopic struct {
 	Name       string
 	Count      int32
 	Assignment [][]NodeID
 }
 
-// CreatePartitionsReply answers CreatePartitions.
+// CreatePartitionsReply is the response to CreatePartitions.
 type CreatePartitionsReply struct{ Topics []GrowTopicReply }
 
-// GrowTopicReply is the outcome for one topic.
+// CreatePartitionsResult is the outcome for one topic.
 type GrowTopicReply struct {
 	Code   Code
 	Reason string
 	Name   string
 }
 
-// HighWatermark is the offset of DeleteRecords that means the end of everything committed.
+// HighWatermark is the DeleteRecords offset that deletes all committed records.
 const HighWatermark = -1
 
-// DeleteRecords lets each of its partitions begin at a later offset.
+// DeleteRecords advances the log start offset of each partition.
 type DeleteRecords struct {
 	Partitions []DeleteRecordsPartition
 	TimeoutMs  int32
 }
 
-// DeleteRecordsPartition asks that the log begin at Offset, or at the high watermark.
+// DeleteRecordsPartition gives a partition's new log start offset, or HighWatermark.
 type DeleteRecordsPartition struct {
 	Name      string
 	Partition int32
 	Offset    int64
 }
 
-// DeleteRecordsReply answers DeleteRecords.
+// DeleteRecordsReply is the response to DeleteRecords.
 type DeleteRecordsReply struct{ Partitions []DeleteRecordsPartitionReply }
 
-// DeleteRecordsPartitionReply is the outcome for one partition: LowWatermark is where its log durably begins, -1 on error.
+// DeleteRecordsPartitionReply is the outcome for one partition. LowWatermark is the durable log start offset, or -1
+// on error.
 type DeleteRecordsPartitionReply struct {
 	Code         Code
 	LowWatermark int64
@@ -396,23 +394,23 @@ const (
 	ResourceBrokerLogger int8 = 8
 )
 
-// AlterConfigs changes configurations that were set, each resource wholly or not at all. With Replace the values given
-// are all that are set afterwards, and every Op is ConfigSet.
+// AlterConfigs changes dynamic configuration, atomically per resource. With Replace, every Op is ConfigSet and keys
+// that are not listed are removed.
 type AlterConfigs struct {
 	Resources    []ConfigAlteration
 	Replace      bool
 	ValidateOnly bool
 }
 
-// ConfigAlteration is what is changed of one resource: a topic by its name, a broker by its number, or, with an empty
-// name, all brokers.
+// ConfigAlteration holds the changes to one resource. Name is a topic name, a broker ID, or "" for the cluster-wide
+// broker defaults.
 type ConfigAlteration struct {
 	Type int8
 	Name string
 	Ops  []ConfigOp
 }
 
-// ConfigOp is one change of one key. Null: the value is null, as only ConfigDelete allows.
+// ConfigOp changes one key. A null value is valid only with ConfigDelete.
 type ConfigOp struct {
 	Op         int8
 	Key, Value string
@@ -427,7 +425,7 @@ const (
 	ConfigSubtract int8 = 3
 )
 
-// AlterConfigsReply answers AlterConfigs.
+// AlterConfigsReply is the response to AlterConfigs.
 type AlterConfigsReply struct{ Resources []ConfigAlterationReply }
 
 // ConfigAlterationReply is the outcome for one resource.
@@ -438,7 +436,7 @@ type ConfigAlterationReply struct {
 	Name   string
 }
 
-// Sources of a configuration value (Kafka's DescribeConfigsResponse.ConfigSource).
+// Sources and types of configuration values, as in Kafka's DescribeConfigsResponse.
 const (
 	SourceTopic         int8 = 1
 	SourceBroker        int8 = 2
@@ -457,7 +455,7 @@ const (
 	ConfigSourceUnknown int8 = 0
 )
 
-// Config is one configuration value with where it comes from.
+// Config is a configuration value and its source.
 type Config struct {
 	Key, Value string
 	Source     int8
@@ -467,7 +465,7 @@ type Config struct {
 	Synonyms   []ConfigSynonym
 }
 
-// ConfigSynonym is one place a value could come from, nearest first.
+// ConfigSynonym is one source of a value. Synonyms are listed in order of precedence.
 type ConfigSynonym struct {
 	Key, Value string
 	Source     int8
@@ -476,7 +474,7 @@ type ConfigSynonym struct {
 // DescribeConfigs reads configurations.
 type DescribeConfigs struct{ Resources []ConfigResource }
 
-// ConfigResource asks for one resource's values; nil Keys means all.
+// ConfigResource selects the keys of one resource; nil Keys means all.
 type ConfigResource struct {
 	Type int8
 	Name string
@@ -484,7 +482,7 @@ type ConfigResource struct {
 	All  bool
 }
 
-// DescribeConfigsReply answers DescribeConfigs.
+// DescribeConfigsReply is the response to DescribeConfigs.
 type DescribeConfigsReply struct{ Resources []ConfigResourceReply }
 
 // ConfigResourceReply is one resource's values, in key order.
@@ -499,20 +497,21 @@ type ConfigResourceReply struct {
 // DescribeCluster describes the brokers and the controller.
 type DescribeCluster struct{ IncludeFenced bool }
 
-// DescribeClusterReply answers DescribeCluster.
+// DescribeClusterReply is the response to DescribeCluster.
 type DescribeClusterReply struct {
 	ClusterID  string
 	Controller NodeID
 	Brokers    []Broker
 }
 
-// FindCoordinator asks who coordinates each of Keys; Type 0 is a group, 1 a transaction, 2 a share group.
+// FindCoordinator looks up the coordinator of each key. Type is 0 for groups, 1 for transactions and 2 for share
+// groups.
 type FindCoordinator struct {
 	Type int8
 	Keys []string
 }
 
-// FindCoordinatorReply answers FindCoordinator.
+// FindCoordinatorReply is the response to FindCoordinator.
 type FindCoordinatorReply struct{ Coordinators []CoordinatorReply }
 
 // CoordinatorReply is one coordinator; Node is -1 where there is none.
@@ -525,7 +524,7 @@ type CoordinatorReply struct {
 	Port   int32
 }
 
-// InitProducerID asks for a producer id.
+// InitProducerID requests a producer ID.
 type InitProducerID struct {
 	Transactional   bool
 	TransactionalID string
@@ -534,7 +533,7 @@ type InitProducerID struct {
 	ProducerEpoch   int16 // -1 for none
 }
 
-// InitProducerIDReply answers InitProducerID.
+// InitProducerIDReply is the response to InitProducerID.
 type InitProducerIDReply struct {
 	Code          Code
 	ProducerID    int64 // -1 on error

@@ -6,7 +6,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// Home decides; an answer that comes too late finds nobody, and what the client was told leaves the outcome open.
+// The router relays the controller's response, or times out and drops the late response.
 func TestAlter_HomeAnswersOrTheOutcomeIsOpen(t *testing.T) {
 	s := ready(t)
 	grow := s.request(&event.CreatePartitions{TimeoutMs: 100, Topics: []event.GrowTopic{{Name: "a", Count: 9}}})
@@ -22,7 +22,7 @@ func TestAlter_HomeAnswersOrTheOutcomeIsOpen(t *testing.T) {
 	altered := &event.AlterConfigsReply{Resources: make([]event.ConfigAlterationReply, 1)}
 	s.from(event.MetadataManager, alter, altered)
 	if s.reply[grow] != grown || s.reply[alter] != altered {
-		t.Errorf("answers %+v, %+v", s.reply[grow], s.reply[alter])
+		t.Errorf("got responses %+v, %+v; want the controller's", s.reply[grow], s.reply[alter])
 	}
 
 	grow = s.request(&event.CreatePartitions{TimeoutMs: 100, Topics: []event.GrowTopic{{Name: "a", Count: 9}}})
@@ -33,7 +33,7 @@ func TestAlter_HomeAnswersOrTheOutcomeIsOpen(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	if s.reply[alter] != nil {
-		t.Error("an alteration gives up before a client would")
+		t.Error("AlterConfigs timed out before the default timeout")
 	}
 	s.later(alterTime)
 	if r := s.reply[alter].(*event.AlterConfigsReply).Resources; len(r) != 1 || r[0].Name != "a" ||

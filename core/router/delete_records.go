@@ -5,7 +5,7 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-// deleteRecordsWait is a DeleteRecords request at its shards. Each of them keeps the request's deadline, and answers every item.
+// deleteRecordsWait is a DeleteRecords request waiting for its shards, which enforce the timeout.
 type deleteRecordsWait struct {
 	gather
 	deleted []event.DeleteRecordsPartitionReply
@@ -20,7 +20,7 @@ func newDeleteRecordsReply(n int) *event.DeleteRecordsReply {
 	return reply
 }
 
-// deleteRecords judges each partition as far as the image goes and hands the rest to the shards.
+// deleteRecords validates each partition against the image and sends the valid ones to their shards.
 func (f *Router) deleteRecords(now event.Time, t event.RequestID, req *event.DeleteRecords, out *event.Buf) {
 	reply, asked := newDeleteRecordsReply(len(req.Partitions)), make([]bool, f.cfg.Shards)
 	parts := make([]*event.ShardDeleteRecords, f.cfg.Shards)
@@ -50,7 +50,7 @@ func (w *deleteRecordsWait) onDeleted(f *Router, _ *event.Event, m *event.ShardD
 	gathered(f, &w.gather, w.deleted, m.Index, m.Results, out)
 }
 
-// cancel tells the shards that nobody waits any more. What is staged will come about; their answer will be late.
+// cancel notifies the shards. Deletions already in the journal still take effect.
 func (w *deleteRecordsWait) cancel(f *Router, out *event.Buf) {
 	for s, asked := range w.asked {
 		if asked {

@@ -8,7 +8,6 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-// describeCluster lists the brokers.
 func (f *Router) describeCluster(req *event.DescribeCluster) *event.DescribeClusterReply {
 	return &event.DescribeClusterReply{
 		ClusterID:  f.image.ClusterID(),
@@ -42,7 +41,7 @@ func (f *Router) describeResource(r event.ConfigResource) event.ConfigResourceRe
 		out.Configs = settings.DescribeTopic(f.image.Configs(event.ResourceTopic, r.Name), r.Keys, all)
 	case event.ResourceBroker:
 		switch r.Name {
-		case "": // what is set for all brokers
+		case "": // cluster-wide defaults
 			out.Configs = settings.DescribeAllBrokers(r.Keys, all)
 		case strconv.Itoa(int(f.cfg.Node)):
 			out.Configs = settings.DescribeBroker(r.Keys, all)

@@ -1,40 +1,29 @@
-// Package router owns the requests of a group of connections, from their arrival to their reply.
+// Package router handles the client requests of one worker's connections, from arrival to response. Each request's
+// event.Descriptor selects its route:
 //
-//	 request            +--------------------------------------+
-//	---------> dispatch | answered from the image: Metadata,   | --> Reply
-//	           (by body)|   DescribeConfigs, DescribeCluster,  |
-//	                    |   DescribeTopicPartitions,           |
-//	                    |   ListPartitionReassignments         |
-//	                    | asked of shards, fan-out and fan-in: | --> ShardProduce, ShardListOffsets
-//	                    |   Produce, ListOffsets, Fetch,       | --> ShardWatch, ShardState, ShardRead, ShardData
-//	                    |   OffsetForLeaderEpoch,              | --> ShardFindEpochEnds
-//	                    |   DeleteRecords                      | --> ShardDeleteRecords
-//	                    | asked of home: CreateTopics,         | --> CreateTopics, DeleteTopics, AutoCreate, ...
-//	                    |   DeleteTopics, CreatePartitions,    |
-//	                    |   AlterConfigs, unknown names, ids,  |
-//	                    |   and what cluster.go, reassign.go   |
-//	                    |   have                               |
-//	                    +--------------------------------------+
+//	RouteLocal       served by the router, mostly from the metadata image: Metadata, DescribeConfigs, ...
+//	RouteShards      split by partition, sent to the shards and reassembled: Produce, Fetch, ListOffsets, ...
+//	RouteController  passed to the metadata manager for the active controller: CreateTopics, AlterConfigs, ...
 //
-// Life of one fetch: its partitions are resolved and watched at their shards; each shard says what is there. When that
-// is enough, or an error is among it, or the wait is over, the bytes are granted in the order of the request, the
-// shards read, and the reply is put together in the order of the request. A message about a request that is no longer
-// here is dropped: the client has gone, or the wait was over.
+// A fetch has two phases. First the router watches the partitions, and their shards report the readable bytes. When
+// min_bytes is reached, a partition fails or max_wait expires, the router divides the byte budget in request order,
+// the shards read, and the router assembles the response. Messages about requests that were cancelled or have timed
+// out are dropped.
 //
-// Laws:
+// Invariants:
 //
-//	F-0  Only the events, requests and messages that the package serves reach a front.
-//	F-1  A request is answered exactly once, or its connection is closed.
-//	F-2  A fetch answers with no more bytes than it asked for, except that its first batch comes whole (KIP-74).
-//	F-3  Answer i of a reply belongs to item i of its request, and every item has an answer; or, in a fetch session, to the
-//	     partition that is named with it.
-//	F-4  Nothing is answered from an image before the broker is ready: earlier requests are parked, a bounded
-//	     number of them, for a bounded time.
-//	F-5  A fetch session is told everything of a partition once, and then whatever is new of it: records, a watermark or a
-//	     log start that moved, an error and its end. Its client names only what changes (KIP-227).
+//	F-0  A router receives only the events, requests and messages that it handles.
+//	F-1  Each request gets exactly one response, or its connection is closed.
+//	F-2  A fetch response does not exceed the requested size, except that its first batch is always whole (KIP-74).
+//	F-3  A response has one result per request item, in request order. An incremental fetch response names the
+//	     partition of each result instead.
+//	F-4  No request is served from an image before the broker is ready. Earlier requests wait in a queue that is
+//	     bounded in length and time.
+//	F-5  A fetch session reports each partition in full once, and then only when it has records, a new high watermark
+//	     or log start offset, an error, or the end of an error. The client sends only changes (KIP-227).
 //
-// What it does not do: it keeps no partition, orders no replies within a connection (net/conn does), and knows no wire
-// format. Quotas and groups join it later.
+// The router holds no partition state, does not order responses within a connection (net/conn does), and knows no
+// wire format.
 //
-// Start reading at front.go, then gather.go, fetch.go, grant.go and session.go.
+// Start reading at router.go, then gather.go, fetch.go, fetch_budget.go and fetch_session.go.
 package router

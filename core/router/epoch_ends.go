@@ -2,7 +2,7 @@ package router
 
 import "github.com/highwater-log/highwater/core/event"
 
-// epochEndsWait is a question for the ends of epochs at its shards, which answer at once.
+// epochEndsWait is an OffsetForLeaderEpoch request waiting for its shards.
 type epochEndsWait struct {
 	gather
 	ends []event.EpochEnd
@@ -16,7 +16,7 @@ func newEpochEnds(n int) *event.OffsetForLeaderEpochReply {
 	return reply
 }
 
-// findEpochEnds hands each question to the shard that holds the partition.
+// findEpochEnds sends each lookup to the shard that hosts the partition.
 func (f *Router) findEpochEnds(t event.RequestID, req *event.OffsetForLeaderEpoch, out *event.Buf) {
 	out.Touch(len(req.Partitions))
 	reply := newEpochEnds(len(req.Partitions))

@@ -29,7 +29,7 @@ func TestEpochEnds_FanOut(t *testing.T) {
 	}
 }
 
-// A broker tells of each log that it has, if it is asked as a replica; of others it names the leader.
+// A follower serves ListOffsets only to the debugging replica ID.
 func TestListOffsets_OfReplicas(t *testing.T) {
 	s := ready(t)
 	ask := func(ofReplica bool, partition int32) event.RequestID {
@@ -51,7 +51,7 @@ func TestListOffsets_OfReplicas(t *testing.T) {
 	}
 }
 
-// A client that has read what is not here learns so at once, and again as long as it asks.
+// Divergence completes a fetch immediately and is repeated in each incremental response.
 func TestFetch_PartedLogsEndTheWait(t *testing.T) {
 	s := ready(t)
 	ask := func(session event.FetchSession) *event.FetchReply {

@@ -10,7 +10,6 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-// orders gives every order of n things.
 func orders(n int) [][]int {
 	if n == 0 {
 		return [][]int{{}}
@@ -24,9 +23,9 @@ func orders(n int) [][]int {
 	return all
 }
 
-const four = 4 // shards
+const four = 4
 
-// wide is a stage over four shards, on which request names the eight partitions of "a" in an order of its own.
+// newFanInFixture returns a fixture with four shards, and the partitions of topic "a" in shuffled order.
 func wide(t *testing.T) (s *stage, request []int32) {
 	s = newStageOf(t, four)
 	s.from(event.MetadataManager, event.RequestID{}, &event.ImageUpdate{Image: s.im})
@@ -37,7 +36,7 @@ func onFour(p int32) event.Machine {
 	return event.Machine{Role: event.RoleShard, Index: metadata.ShardOf(event.TP{Topic: topicA, Partition: p}, four)}
 }
 
-// askedOf are the messages that the front sent, one to each of the four shards, in an order of theirs.
+// takePerShard returns the message sent to each shard, in the given shard order.
 func askedOf[M event.Body](s *stage, order []int) (out []M, from []event.Machine) {
 	s.t.Helper()
 	to := make([]event.Machine, four)
@@ -49,14 +48,14 @@ func askedOf[M event.Body](s *stage, order []int) (out []M, from []event.Machine
 	s.quiet()
 	for _, shard := range order {
 		if to[shard].Role != event.RoleShard {
-			s.t.Fatalf("shard %d was not asked", shard)
+			s.t.Fatalf("shard %d received no message", shard)
 		}
 		out, from = append(out, messages[shard]), append(from, to[shard])
 	}
 	return out, from
 }
 
-// F-3: answer i belongs to item i, in whatever order four shards answer.
+// F-3: results are in request order regardless of the order in which shards respond.
 func TestFanIn_ProduceInEveryOrderOfAnswers(t *testing.T) {
 	for _, order := range orders(four) {
 		s, partitions := wide(t)
@@ -68,12 +67,12 @@ func TestFanIn_ProduceInEveryOrderOfAnswers(t *testing.T) {
 		messages, from := askedOf[*event.ShardProduce](s, order)
 		for i, m := range messages {
 			if s.reply[requestID] != nil {
-				t.Fatalf("order %v: answered after %d of four shards", order, i)
+				t.Fatalf("order %v: got a response after %d of 4 shards", order, i)
 			}
 			answer := &event.ShardProduced{Items: m.Items}
 			for _, item := range m.Items {
 				if onFour(item.TP.Partition) != from[i] || partitions[item.Index] != item.TP.Partition {
-					t.Fatalf("item %+v is asked of %s", item, from[i])
+					t.Fatalf("item %+v was misrouted to %s", item, from[i])
 				}
 				answer.Results = append(answer.Results, event.ProducePartitionReply{BaseOffset: 100 + int64(item.TP.Partition)})
 			}
@@ -81,14 +80,13 @@ func TestFanIn_ProduceInEveryOrderOfAnswers(t *testing.T) {
 		}
 		for i, p := range s.reply[requestID].(*event.ProduceReply).Partitions {
 			if p.BaseOffset != 100+int64(partitions[i]) {
-				t.Errorf("order %v: answer %d is that of partition %d", order, i, p.BaseOffset-100)
+				t.Errorf("order %v: result %d belongs to partition %d", order, i, p.BaseOffset-100)
 			}
 		}
 	}
 }
 
-// F-2, F-3: the bytes are given out in the order of the request, and the answer is the same in whatever order the shards
-// say what they have, and read.
+// F-2, F-3: the budget is divided in request order regardless of the order in which shards respond.
 func TestFanIn_FetchInEveryOrderOfAnswers(t *testing.T) {
 	want := "5:300w 0:300 3:200 6:0 1:0 7:0 2:0 4:0"
 	for _, order := range orders(four) {
@@ -140,7 +138,7 @@ func TestFanIn_FetchInEveryOrderOfAnswers(t *testing.T) {
 			}
 			answer := &event.ShardData{}
 			for _, g := range m.Items {
-				// Each shard found more than it had said, up to its grant: the answer must still keep to its budget.
+				// Each shard reads more than it reported. The response must still fit the budget.
 				n := min(350, int(g.Bytes))
 				answer.Index = append(answer.Index, g.Item.Index)
 				answer.Results = append(answer.Results, event.FetchPartitionReply{
@@ -154,12 +152,12 @@ func TestFanIn_FetchInEveryOrderOfAnswers(t *testing.T) {
 		for i := range reply.Partitions {
 			p := &reply.Partitions[i]
 			if p.HighWatermark != int64(partitions[i]) {
-				t.Errorf("order %v: answer %d is that of partition %d, want %d", order, i, p.HighWatermark, partitions[i])
+				t.Errorf("order %v: result %d belongs to partition %d, want %d", order, i, p.HighWatermark, partitions[i])
 			}
 			total += p.Bytes()
 		}
 		if total > 800 || reply.Partitions[0].Bytes() != 350 || reply.Partitions[1].Bytes() != 350 || reply.Partitions[2].Bytes() != 0 {
-			t.Errorf("order %v: %d bytes of 800", order, total)
+			t.Errorf("order %v: got %d bytes, want 350 from each of the first two partitions", order, total)
 		}
 	}
 }

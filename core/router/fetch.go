@@ -4,32 +4,32 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// fetchWait is a fetch: first watched at its shards, then read.
+// fetchWait is a fetch in progress. It first watches its partitions, then reads them.
 type fetchWait struct {
 	requestID event.RequestID
 	session   *session // nil for none
-	full      bool     // the request names everything that is fetched
+	full      bool     // not an incremental fetch
 	parts     []event.FetchPartition
-	items     []fetchItem // aligned with parts
+	items     []fetchItem // parallel to parts
 	reply     *event.FetchReply
-	min       int64   // bytes that end the wait
-	max       int64   // bytes that the reply may have
+	min       int64   // readable bytes that complete the wait
+	max       int64   // response size limit in bytes
 	shards    []watch // by shard
-	unheard   int     // shards that have not said yet what is there
-	reading   int     // shards that have not sent their bytes yet; 0 while watching
-	over      bool    // the wait ends as soon as every shard was heard
-	waited    bool    // for as long as the client wants to
-	order     []int   // items that were granted bytes: kept for a canary only
+	unheard   int     // shards that have not sent their first ShardState
+	reading   int     // shards that have not sent their ShardData; 0 while watching
+	over      bool    // read as soon as every shard has reported
+	waited    bool    // max_wait has elapsed
+	order     []int   // items with a budget; used only by a mutant
 }
 
-// watch is how far the fetch has come with one shard.
+// watchState is a fetch's progress on one shard.
 type watch uint8
 
 const (
-	unwatched watch = iota // none of the partitions is there
-	asked                  // watched, nothing heard yet
-	heard                  // watched, and it said what is there
-	granted                // told to read
+	unwatched watch = iota // not involved, or finished
+	asked                  // ShardWatch sent
+	heard                  // ShardState received
+	granted                // ShardRead sent
 )
 
 // fetchItem is one partition of a fetch.
@@ -48,8 +48,8 @@ func newFetchReply(n int) *event.FetchReply {
 	return reply
 }
 
-// fetch asks the shards what is there. A partition that cannot be read ends the wait at once, but not the fetch: the
-// others still answer with what they have.
+// fetch starts watching the requested partitions. An error on one partition ends the wait, but the others still
+// return the data they have.
 func (f *Router) fetch(now event.Time, t event.RequestID, req *event.Fetch, out *event.Buf) {
 	s, asks, ok := f.openFetch(now, t, req, out)
 	if !ok {
@@ -92,14 +92,14 @@ func (f *Router) fetch(now event.Time, t event.RequestID, req *event.Fetch, out 
 		out.Reply(t, w.answer(f))
 		return
 	}
-	deadline := event.Never // nothing to wait for but the shards' first words
+	deadline := event.Never // without a long poll, wait only for the shards' first reports
 	if !w.over {
 		deadline = now + event.Time(req.MaxWaitMs)*event.Millisecond
 	}
 	f.room.Park(t, deadline, w)
 }
 
-// answer is the reply, as its session wants it, with the leaders that it hints at.
+// buildReply applies the session's filter to the response and adds the endpoints for leader hints.
 func (w *fetchWait) answer(f *Router) *event.FetchReply {
 	if w.session != nil {
 		w.session.news(w.parts, w.full, w.reply)
@@ -111,7 +111,7 @@ func (w *fetchWait) answer(f *Router) *event.FetchReply {
 	return w.reply
 }
 
-// onState hears what a shard has, for the first time or again.
+// onState handles a shard's first or updated report.
 func (w *fetchWait) onState(f *Router, ev *event.Event, m *event.ShardState, out *event.Buf) {
 	s := ev.From.Index
 	if w.reading > 0 || w.shards[s] == unwatched {
@@ -128,7 +128,8 @@ func (w *fetchWait) onState(f *Router, ev *event.Event, m *event.ShardState, out
 	w.consider(f, out)
 }
 
-// consider ends the wait if there is enough, if something is wrong with a partition, or if it is over anyway.
+// maybeRead starts the reads once min_bytes is available, a partition needs an immediate response, or the wait has
+// expired.
 func (w *fetchWait) consider(f *Router, out *event.Buf) {
 	if w.unheard > 0 {
 		return
@@ -145,15 +146,14 @@ func (w *fetchWait) consider(f *Router, out *event.Buf) {
 	}
 }
 
-// expire answers with what is there: the fetch goes back into the room until that is read.
+// expire reads whatever is available. The fetch is parked again until the reads complete.
 func (w *fetchWait) expire(f *Router, out *event.Buf) {
 	f.room.Park(w.requestID, event.Never, w)
 	w.over, w.waited = true, true
 	w.consider(f, out)
 }
 
-// cancel tells the shards that nobody waits any more, and gives back what has come already. Bytes that are on their way will
-// come late.
+// cancel ends the watches and returns the buffers received so far. Buffers still in flight are returned on arrival.
 func (w *fetchWait) cancel(f *Router, out *event.Buf) {
 	for s, at := range w.shards {
 		if at == asked || at == heard {

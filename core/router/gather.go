@@ -5,15 +5,16 @@ import (
 	"github.com/highwater-log/highwater/core/invariant"
 )
 
-// gather is a request that waits for one answer of each shard that has some of its items. It has no deadline here: shards answer at once, or keep the
-// request's own.
+// gather is a request waiting for one response from each involved shard. It has no deadline in the router: shards
+// either respond promptly or enforce the request's timeout.
 type gather struct {
 	requestID event.RequestID
 	reply     event.Body
-	shards    int // that have not answered yet
+	shards    int // outstanding responses
 }
 
-// ask hands each shard its part, nil for none, and has w wait, which is or has g. Without any part the reply is complete.
+// scatter sends each non-nil part to its shard and parks w, which embeds g. If there are no parts it responds
+// immediately.
 func ask[M interface {
 	comparable
 	event.Body
@@ -32,10 +33,10 @@ func ask[M interface {
 	f.room.Park(g.requestID, event.Never, w)
 }
 
-// gathered puts the results of one shard where they belong among all of the reply. With those of the last shard that is complete.
+// collect copies one shard's results to their positions in all, and responds after the last shard.
 func gathered[R any](f *Router, g *gather, all []R, index []int, results []R, out *event.Buf) {
 	if len(index) != len(results) {
-		invariant.Violated("F-3: a shard answers %d items with %d results", len(index), len(results))
+		invariant.Violated("F-3: shard response has %d items but %d results", len(index), len(results))
 	}
 	for i, at := range index {
 		all[at] = results[i]
@@ -46,7 +47,7 @@ func gathered[R any](f *Router, g *gather, all []R, index []int, results []R, ou
 }
 
 func (g *gather) expire(*Router, *event.Buf) {
-	invariant.Violated("F-1: a %T has no deadline at its front", g.reply)
+	invariant.Violated("F-1: the wait for a %T expired, but it has no deadline", g.reply)
 }
 
 func (g *gather) cancel(*Router, *event.Buf) {}

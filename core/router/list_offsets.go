@@ -2,7 +2,7 @@ package router
 
 import "github.com/highwater-log/highwater/core/event"
 
-// listOffsetsWait is a lookup of offsets at its shards, which answer in bounded time.
+// listOffsetsWait is a ListOffsets request waiting for its shards.
 type listOffsetsWait struct {
 	gather
 	offsets []event.ListOffsetsPartitionReply
@@ -16,7 +16,7 @@ func newListOffsetsReply(n int) *event.ListOffsetsReply {
 	return reply
 }
 
-// listOffsets hands each lookup to the shard that holds the partition.
+// listOffsets sends each lookup to the shard that hosts the partition.
 func (f *Router) listOffsets(t event.RequestID, req *event.ListOffsets, out *event.Buf) {
 	out.Touch(len(req.Partitions))
 	reply := newListOffsetsReply(len(req.Partitions))

@@ -6,14 +6,14 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-// metadataWait is a Metadata request whose unknown topics are being made.
+// metadataWait is a Metadata request waiting for topics to be auto-created.
 type metadataWait struct {
 	requestID event.RequestID
 	req       *event.Metadata
 	making    []string
 }
 
-// metadata answers from the image, unless topics are to be made first.
+// metadata responds from the image, after auto-creating topics if needed.
 func (f *Router) metadata(now event.Time, t event.RequestID, req *event.Metadata, out *event.Buf) {
 	making := f.toMake(req)
 	if len(making) == 0 {
@@ -25,13 +25,13 @@ func (f *Router) metadata(now event.Time, t event.RequestID, req *event.Metadata
 	out.SendMachine(event.MetadataManager, t, &event.AutoCreate{Names: making})
 }
 
-// toMake lists the names that no topic has and that may be made on the way, once each.
+// topicsToCreate returns the distinct unknown topic names that may be auto-created.
 func (f *Router) toMake(req *event.Metadata) []string {
 	if req.All || !req.AllowAutoCreate || !f.cfg.Settings.Bool("auto.create.topics.enable") {
 		return nil
 	}
 	var names []string
-	named := make(map[string]bool) // only looked up
+	named := make(map[string]bool)
 	for _, t := range req.Topics {
 		if !t.ID.IsZero() || f.image.TopicNamed(t.Name) != nil || metadata.BadTopicName(t.Name) != "" {
 			continue
@@ -44,15 +44,15 @@ func (f *Router) toMake(req *event.Metadata) []string {
 	return names
 }
 
-// onCreated answers with the new topics: the image that holds them came before.
+// onCreated sends the response. The image with the new topics has already arrived (K-3).
 func (w *metadataWait) onCreated(f *Router, _ *event.Event, m *event.AutoCreated, out *event.Buf) {
 	if len(m.Codes) != len(w.making) {
-		invariant.Violated("F-3: %d topics were to be made, %d codes came back", len(w.making), len(m.Codes))
+		invariant.Violated("F-3: auto-creation of %d topics returned %d codes", len(w.making), len(m.Codes))
 	}
 	f.finish(w.requestID, f.metadataReply(w.req, w.making, m.Codes), out)
 }
 
-// expire answers that the topics have no leader yet: the client asks again.
+// expire responds with LEADER_NOT_AVAILABLE, which clients retry.
 func (w *metadataWait) expire(f *Router, out *event.Buf) {
 	out.Hit("front/auto-create-slow")
 	codes := make([]event.Code, len(w.making))
@@ -62,11 +62,11 @@ func (w *metadataWait) expire(f *Router, out *event.Buf) {
 	out.Reply(w.requestID, f.metadataReply(w.req, w.making, codes))
 }
 
-// cancel leaves home alone: a topic that was asked for is made.
+// cancel does nothing: auto-creation continues without the client.
 func (w *metadataWait) cancel(*Router, *event.Buf) {}
 
-// metadataReply describes the cluster and the topics asked for. tried are the names that were to be made, and codes how
-// that went, for those that the image does not hold.
+// metadataReply builds the response. tried and codes are the auto-creation attempts and their results, which are
+// reported for topics missing from the image.
 func (f *Router) metadataReply(req *event.Metadata, tried []string, codes []event.Code) *event.MetadataReply {
 	reply := &event.MetadataReply{
 		ClusterID:  f.image.ClusterID(),
@@ -81,7 +81,7 @@ func (f *Router) metadataReply(req *event.Metadata, tried []string, codes []even
 		return reply
 	}
 	reply.Topics = make([]event.MetadataTopicReply, 0, len(req.Topics))
-	outcome := make(map[string]event.Code, len(tried)) // only looked up
+	outcome := make(map[string]event.Code, len(tried))
 	for i, name := range tried {
 		outcome[name] = codes[i]
 	}
@@ -91,7 +91,7 @@ func (f *Router) metadataReply(req *event.Metadata, tried []string, codes []even
 	return reply
 }
 
-// metadataTopic describes one topic. tried says how it went with those that were to be made.
+// metadataTopic describes one requested topic. tried holds the auto-creation results by name.
 func (f *Router) metadataTopic(want event.MetadataTopic, tried map[string]event.Code) event.MetadataTopicReply {
 	t, code := f.topic(want.Name, want.ID)
 	if code == event.CodeNone {
@@ -106,7 +106,6 @@ func (f *Router) metadataTopic(want event.MetadataTopic, tried map[string]event.
 	return event.MetadataTopicReply{Code: code, Name: want.Name, ID: want.ID}
 }
 
-// describeTopic is one topic of the image.
 func describeTopic(im *metadata.Image, t *metadata.Topic) event.MetadataTopicReply {
 	r := event.MetadataTopicReply{
 		Name: t.Name, ID: t.ID, Internal: metadata.InternalTopic(t.Name),
@@ -118,7 +117,6 @@ func describeTopic(im *metadata.Image, t *metadata.Topic) event.MetadataTopicRep
 	return r
 }
 
-// describePartition is one partition of the image.
 func describePartition(im *metadata.Image, p *metadata.Partition) event.MetadataPartition {
 	r := event.MetadataPartition{
 		Partition: p.Number, Leader: event.Leader{Node: p.Leader, Epoch: p.LeaderEpoch}, Replicas: p.Replicas, ISR: p.ISR, ELR: p.ELR, LastELR: p.LastELR,
@@ -135,7 +133,7 @@ func describePartition(im *metadata.Image, p *metadata.Partition) event.Metadata
 	return r
 }
 
-// brokers lists the brokers as clients reach them, by id.
+// brokers returns the brokers' client endpoints, sorted by ID. Fenced brokers are included only on request.
 func (f *Router) brokers(fenced bool) []event.Broker {
 	out := make([]event.Broker, 0, f.image.BrokerCount())
 	for b := range f.image.Brokers() {

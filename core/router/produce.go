@@ -5,16 +5,15 @@ import (
 	"github.com/highwater-log/highwater/core/invariant"
 )
 
-// produceWait is a produce request at its shards. It has no deadline of its own: each shard keeps the request's, and
-// answers every item.
+// produceWait is a Produce request waiting for its shards, which enforce the timeout.
 type produceWait struct {
 	requestID event.RequestID
 	reply     *event.ProduceReply
-	at        shardSet // that have not answered yet
+	at        shardSet // shards that have not responded
 }
 
-// loneProduce is everything that a request for one partition needs: small batches come by the hundred thousand a second,
-// each as a request of its own.
+// singleProduce holds all state of a single-partition Produce request in one allocation. Such requests can arrive at
+// hundreds of thousands per second.
 type loneProduce struct {
 	wait   produceWait
 	reply  event.ProduceReply
@@ -24,13 +23,13 @@ type loneProduce struct {
 }
 
 const (
-	// lonesAtOnce is how many requests for one partition share an allocation.
+	// singlesPerSlab is the number of singleProduce values allocated together.
 	lonesAtOnce = 32
-	// smallBatch is the largest batch of one that does, in bytes: none keeps a large batch of a neighbour in memory.
+	// smallBatch is the size limit in bytes for using a slab, so that a slab never keeps a large batch alive.
 	smallBatch = 4 << 10
 )
 
-// newLone is a request with a batch of so many bytes.
+// newSingle allocates the state for a batch of the given size in bytes.
 func (f *Router) newLone(batch int) *loneProduce {
 	if batch > smallBatch {
 		return new(loneProduce)
@@ -55,7 +54,7 @@ func unanswered(list []event.ProducePartitionReply) {
 	}
 }
 
-// produce judges each batch as far as the image goes and hands the rest to the shards.
+// produce validates each batch against the image and sends the valid ones to their shards.
 func (f *Router) produce(now event.Time, t event.RequestID, req *event.Produce, out *event.Buf) {
 	out.Touch(len(req.Partitions))
 	wait := event.Time(max(req.TimeoutMs, 0)) * event.Millisecond
@@ -87,7 +86,7 @@ func (f *Router) produce(now event.Time, t event.RequestID, req *event.Produce, 
 	f.room.Park(t, event.Never, w)
 }
 
-// produceOne is produce for one partition.
+// produceOne is the fast path for a single partition.
 func (f *Router) produceOne(t event.RequestID, req *event.Produce, order event.ShardProduce, out *event.Buf) {
 	l := f.newLone(len(req.Partitions[0].Batch))
 	unanswered(l.result[:])
@@ -106,7 +105,7 @@ func (f *Router) produceOne(t event.RequestID, req *event.Produce, order event.S
 	f.room.Park(t, event.Never, &l.wait)
 }
 
-// judge says which shard batch i of a request goes to; ok is false where the image, or the edge, has answered it.
+// routeBatch returns the shard for batch i. If the batch is rejected, it sets the error in r and returns false.
 func (f *Router) judge(req *event.Produce, i int, r *event.ProducePartitionReply) (item event.ShardProduceItem, shard int, ok bool) {
 	p := &req.Partitions[i]
 	if req.Acks < -1 || req.Acks > 1 {
@@ -127,7 +126,7 @@ func (f *Router) judge(req *event.Produce, i int, r *event.ProducePartitionReply
 
 func (w *produceWait) onProduced(f *Router, ev *event.Event, m *event.ShardProduced, out *event.Buf) {
 	if len(m.Items) != len(m.Results) {
-		invariant.Violated("F-3: a shard answers %d items with %d results", len(m.Items), len(m.Results))
+		invariant.Violated("F-3: shard response has %d items but %d results", len(m.Items), len(m.Results))
 	}
 	for i, item := range m.Items {
 		w.reply.Partitions[item.Index] = m.Results[i]
@@ -138,7 +137,7 @@ func (w *produceWait) onProduced(f *Router, ev *event.Event, m *event.ShardProdu
 	}
 }
 
-// hinted is the reply with the leaders that it hints at.
+// withLeaderEndpoints adds the endpoints for reply's leader hints.
 func (f *Router) hinted(reply *event.ProduceReply) *event.ProduceReply {
 	for i := range reply.Partitions {
 		r := &reply.Partitions[i]
@@ -148,10 +147,10 @@ func (f *Router) hinted(reply *event.ProduceReply) *event.ProduceReply {
 }
 
 func (w *produceWait) expire(*Router, *event.Buf) {
-	invariant.Violated("F-1: a produce request has no deadline at its front")
+	invariant.Violated("F-1: a produce wait expired, but it has no deadline")
 }
 
-// cancel tells the shards that nobody waits any more. What was appended is appended: their answers will be late.
+// cancel notifies the shards. Batches already appended stay in the log.
 func (w *produceWait) cancel(f *Router, out *event.Buf) {
 	for s := range f.cfg.Shards {
 		if w.at.has(s) {

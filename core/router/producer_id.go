@@ -6,16 +6,16 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// producerIDs are the ids that this front may still give out, from a block that home granted durably: an id is never
-// given twice, not even across restarts, because a block that was begun is never used again.
+// producerIDs is the unused part of this router's block of producer IDs. Blocks are allocated durably and abandoned
+// on restart, so no ID is issued twice.
 type producerIDs struct {
 	next    int64
 	left    int32
-	asked   bool // home was asked for a block and has not answered
+	asked   bool // a block request is in flight
 	waiting []event.RequestID
 }
 
-// idWait is a producer that waits for its id.
+// idWait is an InitProducerID request waiting for a block.
 type idWait struct {
 	requestID event.RequestID
 }
@@ -24,8 +24,8 @@ func noProducerID(code event.Code) *event.InitProducerIDReply {
 	return &event.InitProducerIDReply{Code: code, ProducerID: -1, ProducerEpoch: -1}
 }
 
-// initProducerID gives an idempotent producer an id of its own. A transactional one is refused with an error that no
-// client retries: transactions are not served, and waiting would not change that.
+// initProducerID assigns an ID to an idempotent producer. Transactions are not supported, so a transactional producer
+// gets a non-retriable error.
 func (f *Router) initProducerID(now event.Time, t event.RequestID, req *event.InitProducerID, out *event.Buf) {
 	if req.Transactional {
 		out.Reply(t, noProducerID(event.CodeUnsupportedVersion))
@@ -47,7 +47,7 @@ func (ids *producerIDs) take() *event.InitProducerIDReply {
 	return &event.InitProducerIDReply{ProducerID: id}
 }
 
-// askForIDs asks home for a block, unless that is under way.
+// requestIDBlock requests a block unless a request is already in flight.
 func (f *Router) askForIDs(out *event.Buf) {
 	if f.ids.asked {
 		return
@@ -67,7 +67,7 @@ func (f *Router) onPIDBlock(m *event.PIDBlock, out *event.Buf) {
 		switch {
 		case f.ids.left > 0:
 			reply = f.ids.take()
-		case m.Count > 0: // the block is used up: the rest waits for the next
+		case m.Count > 0: // block exhausted; the remaining requests wait for the next
 			f.ids.waiting = slices.Delete(f.ids.waiting, 0, served)
 			f.askForIDs(out)
 			return

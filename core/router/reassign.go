@@ -63,7 +63,7 @@ func (w *electWait) expire(_ *Router, out *event.Buf) {
 	out.Reply(w.requestID, reply)
 }
 
-// listReassignments lists the partitions that are on their way to other replicas. One that nobody knows is on no way.
+// listReassignments lists ongoing reassignments. Unknown partitions are omitted.
 func (f *Router) listReassignments(req *event.ListPartitionReassignments) *event.ListPartitionReassignmentsReply {
 	reply := &event.ListPartitionReassignmentsReply{}
 	add := func(topic string, p *metadata.Partition) {

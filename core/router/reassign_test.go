@@ -28,7 +28,7 @@ func TestReassign_HomeAnswersOrTheTimeIsOver(t *testing.T) {
 		}
 		s.from(event.MetadataManager, in, c.answer)
 		if s.reply[in] != c.answer {
-			t.Errorf("%T: home's answer is not the reply", c.asked)
+			t.Errorf("%T: the controller's response was not relayed", c.asked)
 		}
 		late := s.request(c.asked)
 		s.later(100 * event.Millisecond)

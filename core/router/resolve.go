@@ -10,7 +10,7 @@ import (
 // nobody is the leader hint that names none: zero would name broker 0 (KIP-951).
 func nobody() event.Leader { return event.Leader{Node: metadata.NoLeader, Epoch: -1} }
 
-// reach is a broker as clients reach it; ok is false for one that they cannot.
+// clientEndpoint returns b's advertised endpoint. ok is false if b is nil or has none.
 func reach(b *metadata.Broker) (_ event.Broker, ok bool) {
 	if b == nil || len(b.Endpoints) == 0 {
 		return event.Broker{}, false
@@ -19,8 +19,8 @@ func reach(b *metadata.Broker) (_ event.Broker, ok bool) {
 	return event.Broker{Node: b.Node, Host: e.Host, Port: int32(e.Port), Rack: b.Rack, Fenced: b.Fenced}, true
 }
 
-// hint adds to the leaders of an answer the one that it hints at with code, if it does (KIP-951): its client asks there next, and
-// needs nobody's metadata first.
+// addLeaderEndpoint adds the hinted leader's endpoint to leaders if code carries a hint, which saves the client a
+// Metadata request (KIP-951).
 func (f *Router) hint(leaders []event.Broker, code event.Code, to event.Leader) []event.Broker {
 	if !code.WrongLeader() || slices.ContainsFunc(leaders, func(b event.Broker) bool { return b.Node == to.Node }) {
 		return leaders
@@ -31,7 +31,7 @@ func (f *Router) hint(leaders []event.Broker, code event.Code, to event.Leader) 
 	return leaders
 }
 
-// topic finds what a client names, by name or by id.
+// topic looks up a topic by ID or, if id is zero, by name.
 func (f *Router) topic(name string, id event.UUID) (*metadata.Topic, event.Code) {
 	if !id.IsZero() {
 		if t := f.image.Topic(id); t != nil {
@@ -45,19 +45,19 @@ func (f *Router) topic(name string, id event.UUID) (*metadata.Topic, event.Code)
 	return nil, event.CodeUnknownTopicOrPartition
 }
 
-// place says which partition a client means, which shard holds it, or why none can answer for it.
+// location is a resolved partition and its shard, or the error to return for it.
 type place struct {
 	tp     event.TP
 	shard  int
 	code   event.Code
 	leader event.Leader
-	// Of a consumer that says where it stands (KIP-392): follows tells that this broker, which is near it, only follows; nearer are those that are
-	// nearer than this broker, which leads.
+	// For a consumer with a rack (KIP-392): follower is set if this broker is a follower in that rack. If this broker
+	// is the leader in another rack, rackReplicas lists the in-sync replicas in the consumer's.
 	follows bool
 	nearer  []event.NodeID
 }
 
-// readable finds a partition that a consumer may read here, or that others near it have.
+// locateForFetch resolves a partition for a consumer in the given rack.
 func (f *Router) readable(p *event.FetchPartition, rack string) place {
 	at := f.locate(p.Name, p.ID, p.Partition)
 	if rack == "" || at.code != event.CodeNone && at.code != event.CodeNotLeaderOrFollower {
@@ -70,7 +70,7 @@ func (f *Router) readable(p *event.FetchPartition, rack string) place {
 		at.follows = at.code == event.CodeNone
 	case at.code == event.CodeNone && !here:
 		_, part := f.image.Partition(at.tp)
-		for i := range part.ISR { // of several, each is the first one for some partitions
+		for i := range part.ISR { // rotate by partition number to spread the load
 			if n := part.ISR[(i+int(part.Number))%len(part.ISR)]; f.stands(n, rack) {
 				at.nearer = append(at.nearer, n)
 			}
@@ -79,13 +79,13 @@ func (f *Router) readable(p *event.FetchPartition, rack string) place {
 	return at
 }
 
-// stands reports whether a broker is up, and in a rack.
+// inRack reports whether node is unfenced and in rack.
 func (f *Router) stands(node event.NodeID, rack string) bool {
 	b := f.image.Broker(node)
 	return b != nil && b.Rack == rack && !b.Fenced
 }
 
-// hold finds a partition that this broker has a replica of, whoever leads.
+// locateReplica resolves a partition of which this broker has a replica, leader or not.
 func (f *Router) hold(name string, id event.UUID, partition int32) place {
 	at := f.locate(name, id, partition)
 	if at.code != event.CodeNotLeaderOrFollower {
@@ -97,7 +97,7 @@ func (f *Router) hold(name string, id event.UUID, partition int32) place {
 	return place{tp: at.tp, shard: int(metadata.ShardOf(at.tp, f.cfg.Shards)), leader: at.leader}
 }
 
-// locate finds a partition that this broker leads.
+// locate resolves a partition that this broker leads.
 func (f *Router) locate(name string, id event.UUID, partition int32) place {
 	t, code := f.topic(name, id)
 	if code != event.CodeNone {

@@ -9,49 +9,50 @@ import (
 	"github.com/highwater-log/highwater/core/wait"
 )
 
-// Config is what a front is told about its world.
+// Config configures a Router.
 type Config struct {
-	Machine  event.Machine // this front
+	Machine  event.Machine // this router's address
 	Node     event.NodeID
-	Shards   int // machines RoleShard 0 .. Shards-1
+	Shards   int // number of shards in the broker
 	Settings *metadata.Settings
-	// StartWait is how long a request waits for the broker to be ready, and MaxParked how many do.
+	// StartWait is how long a request may wait for the broker to become ready. MaxParked limits the number of
+	// requests that wait for an image.
 	StartWait event.Time
 	MaxParked int
-	// CreateWait is how long a Metadata request waits for the topics that it makes.
+	// CreateWait is how long a Metadata request waits for topic auto-creation.
 	CreateWait event.Time
-	// IDWait is how long a producer waits for its id.
+	// IDWait is how long an InitProducerID request waits for a block of IDs.
 	IDWait event.Time
-	// MaxSessions and MaxSessionPartitions bound the fetch sessions; Dice draw their numbers.
+	// MaxSessions and MaxSessionPartitions limit the fetch session cache. Rand generates session IDs.
 	MaxSessions, MaxSessionPartitions int
 	Rand                              Rand
-	// SessionIdle is how long a session must have been idle to make room for a new one.
+	// SessionIdle is how long a session must be idle before it can be evicted.
 	SessionIdle event.Time
 }
 
-// Front is one front machine.
+// Router is the state machine that handles the client requests of one worker.
 type Router struct {
 	cfg   Config
 	image *metadata.Image // nil until the broker is ready (F-4)
 	early earlyQueue
-	ahead earlyQueue        // requests of clients that know more than the image
-	room  wait.Room[waiter] // requests that are not answered yet
+	ahead earlyQueue        // requests with a newer leader epoch than the image
+	room  wait.Room[waiter] // requests in progress
 	ids   producerIDs
-	lones []loneProduce // room for those that come
+	lones []loneProduce // unused part of the current slab
 
 	sessions sessions
-	jumps    jumps // kept for a canary only
+	jumps    jumps // used only by a mutant
 }
 
-// waiter is a parked request of one kind.
+// waiter is a request in the purgatory.
 type waiter interface {
-	// expire ends the wait: the deadline has passed, and the request has left the room.
+	// expire is called after the request is removed because its deadline passed.
 	expire(f *Router, out *event.Buf)
-	// cancel drops the request: its connection has gone, and the request has left the room.
+	// cancel is called after the request is removed because its connection closed.
 	cancel(f *Router, out *event.Buf)
 }
 
-// New makes a front. It serves nothing before its first ImageUpdate.
+// New returns a router, which starts serving at its first ImageUpdate.
 func New(cfg Config) *Router {
 	return &Router{cfg: cfg}
 }
@@ -70,12 +71,12 @@ func (f *Router) Step(ev *event.Event, out *event.Buf) {
 		f.onConnClosed(ev.RequestID.Conn, out)
 	case event.KindStart, event.KindTick:
 	default:
-		invariant.Violated("F-0: a front was sent an event of kind %d", ev.Kind)
+		invariant.Violated("F-0: router got unexpected event kind %d", ev.Kind)
 	}
 	f.expire(ev.Now+f.jumps.since(ev), out)
 }
 
-// NextDeadline tells when the next Tick is due.
+// NextDeadline returns when the next KindTick is due.
 func (f *Router) NextDeadline() event.Time {
 	return min(f.room.NextDeadline(), f.early.next(), f.ahead.next())
 }
@@ -94,7 +95,7 @@ func (f *Router) expire(now event.Time, out *event.Buf) {
 	}
 }
 
-// onRequest dispatches a client's request, or parks it until the broker is ready.
+// onRequest serves a client request, or queues it until the image is recent enough.
 func (f *Router) onRequest(ev *event.Event, out *event.Buf) {
 	if f.image == nil {
 		f.early.park(f, ev.Now, ev.RequestID, ev.Body, out)
@@ -152,7 +153,7 @@ func (f *Router) serve(now event.Time, t event.RequestID, body event.Body, out *
 	}
 }
 
-// onMessage takes a message of another machine.
+// onMessage handles a message from a shard or the metadata manager.
 func (f *Router) onMessage(ev *event.Event, out *event.Buf) {
 	switch m := ev.Body.(type) {
 	case *event.ImageUpdate:
@@ -191,11 +192,11 @@ func (f *Router) onMessage(ev *event.Event, out *event.Buf) {
 	case *event.DescribeQuorumReply:
 		answer(f, ev, out, (*clusterWait).onQuorum, m)
 	default:
-		invariant.Violated("F-0: a front was sent a message of type %T", ev.Body)
+		invariant.Violated("F-0: router got unexpected message %T", ev.Body)
 	}
 }
 
-// answer hands a message to the waiter of its ticket, if that still waits for such a message.
+// deliver passes m to its request's waiter. If the request is gone, it drops m and returns any buffers.
 func answer[W waiter, M event.Body](f *Router, ev *event.Event, out *event.Buf,
 	on func(W, *Router, *event.Event, M, *event.Buf), m M) {
 	parked, _ := f.room.Payload(ev.RequestID)
@@ -210,17 +211,17 @@ func answer[W waiter, M event.Body](f *Router, ev *event.Event, out *event.Buf,
 	on(w, f, ev, m, out)
 }
 
-// onImage adopts a newer image; the first one makes the broker ready.
+// onImage adopts a new image. The first one makes the router ready.
 func (f *Router) onImage(now event.Time, im *metadata.Image, out *event.Buf) {
 	if f.image != nil && im.Offset() < f.image.Offset() {
-		invariant.Violated("F-4: image goes back from offset %d to %d", f.image.Offset(), im.Offset())
+		invariant.Violated("F-4: image offset decreased from %d to %d", f.image.Offset(), im.Offset())
 	}
 	f.image = im
 	f.early.serve(f, now, out)
 	f.serveCaughtUp(now, out)
 }
 
-// onConnClosed drops everything that the connection waits for.
+// onConnClosed drops the requests and fetch sessions of connection c.
 func (f *Router) onConnClosed(c event.ConnID, out *event.Buf) {
 	f.early.drop(c)
 	f.ahead.drop(c)
@@ -231,15 +232,15 @@ func (f *Router) onConnClosed(c event.ConnID, out *event.Buf) {
 	}
 }
 
-// finish answers a parked request.
+// finish removes a request from the purgatory and sends its response.
 func (f *Router) finish(t event.RequestID, body event.Body, out *event.Buf) {
 	if _, parked := f.room.Take(t); !parked {
-		invariant.Violated("F-1: request %d of connection %d is answered twice", t.Seq, t.Conn)
+		invariant.Violated("F-1: second response to request %d of connection %d", t.Seq, t.Conn)
 	}
 	out.Reply(t, body)
 }
 
-// shard is the machine that holds a partition.
+// shard returns the address of shard i.
 func (f *Router) shard(i int) event.Machine {
 	return event.Machine{Role: event.RoleShard, Index: uint8(i)}
 }

@@ -11,14 +11,15 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-// stage is a front between scripted shards and a scripted home. Its topic "a" has 8 partitions, spread over two shards.
+// fixture runs a router while the test plays the shards and the metadata manager. Topic "a" has 8 partitions, on two
+// shards by default.
 type stage struct {
 	t     *testing.T
 	front *Router
 	im    *metadata.Image
 	now   event.Time
 	out   event.Buf
-	sent  []event.Message // to other machines, not yet looked at
+	sent  []event.Message // messages that the test has not consumed yet
 	reply map[event.RequestID]event.Body
 	seq   uint64
 }
@@ -78,7 +79,7 @@ func newStageOf(t *testing.T, shards int) *stage {
 	}
 }
 
-// ready is a stage whose broker is ready.
+// ready returns a fixture that has received its first image.
 func ready(t *testing.T) *stage {
 	t.Helper()
 	s := newStage(t)
@@ -95,7 +96,7 @@ func (s *stage) step(ev event.Event) {
 	for _, e := range s.out.Effects() {
 		switch {
 		case e.Op == event.OpReply && s.reply[e.RequestID] != nil:
-			s.t.Fatalf("F-1: ticket %v is answered twice", e.RequestID)
+			s.t.Fatalf("F-1: request %v got two responses", e.RequestID)
 		case e.Op == event.OpReply:
 			s.reply[e.RequestID] = e.Body
 		case e.Op == event.OpCloseConn:
@@ -117,7 +118,7 @@ func (s *stage) from(m event.Machine, t event.RequestID, body event.Body) {
 		}
 	}
 	if said < 0 || s.sent[said].To != m {
-		s.t.Fatal("K-3: a front does not say that it has adopted an image")
+		s.t.Fatal("K-3: the router did not acknowledge the image")
 	}
 	s.sent = slices.Delete(s.sent, said, said+1)
 }
@@ -136,17 +137,17 @@ func (s *stage) later(d event.Time) {
 	s.step(event.Event{Kind: event.KindTick})
 }
 
-// take gives the next message that the front sent, which must be of type M.
+// take returns the router's next message, which must have type M.
 func take[M event.Body](s *stage) (M, event.Message) {
 	s.t.Helper()
 	if len(s.sent) == 0 {
-		s.t.Fatal("the front said nothing")
+		s.t.Fatal("the router sent no message")
 	}
 	e := s.sent[0]
 	s.sent = s.sent[1:]
 	m, ok := e.Body.(M)
 	if !ok {
-		s.t.Fatalf("the front sent a %T", e.Body)
+		s.t.Fatalf("got a message of unexpected type %T", e.Body)
 	}
 	return m, e
 }
@@ -154,7 +155,7 @@ func take[M event.Body](s *stage) (M, event.Message) {
 func (s *stage) quiet() {
 	s.t.Helper()
 	if len(s.sent) > 0 {
-		s.t.Fatalf("the front also sent a %T", s.sent[0].Body)
+		s.t.Fatalf("got an extra message of type %T", s.sent[0].Body)
 	}
 }
 
@@ -162,7 +163,7 @@ func shardOf(p int32) event.Machine {
 	return event.Machine{Role: event.RoleShard, Index: metadata.ShardOf(event.TP{Topic: topicA, Partition: p}, 2)}
 }
 
-// apart gives a partition of "a" on each of the two shards.
+// partitionPerShard returns one partition of "a" on each of the two shards.
 func apart(t *testing.T) (zero, one int32) {
 	t.Helper()
 	zero, one = -1, -1
@@ -211,7 +212,7 @@ func TestProduce_AnswersAreAlignedWhateverTheOrderOfTheShards(t *testing.T) {
 	}
 	answer(shardOf(one), 0, 100)
 	if s.reply[requestID] != nil {
-		t.Fatal("answered before the second shard")
+		t.Fatal("got a response before the second shard responded")
 	}
 	answer(shardOf(zero), 2, 200)
 	reply := s.reply[requestID].(*event.ProduceReply)
@@ -226,7 +227,7 @@ func TestProduce_AnswersAreAlignedWhateverTheOrderOfTheShards(t *testing.T) {
 			t.Errorf("partition %d: code %d, want %d", i, p.Code, want[i])
 		}
 		if p.Code != event.CodeNone && (p.BaseOffset != -1 || p.LogAppendTime != -1 || p.LogStart != -1) {
-			t.Errorf("partition %d has an offset beside its error: %+v", i, p)
+			t.Errorf("partition %d has both an error and an offset: %+v", i, p)
 		}
 	}
 	if got[0].BaseOffset != 100 || got[2].BaseOffset != 200 || got[5].Reason != "rotten" {
@@ -236,7 +237,7 @@ func TestProduce_AnswersAreAlignedWhateverTheOrderOfTheShards(t *testing.T) {
 		t.Errorf("leader hints %+v and %+v", got[6].Leader, got[1].Leader)
 	}
 	if len(reply.Leaders) != 1 || reply.Leaders[0].Node != 2 || reply.Leaders[0].Host != "two" || reply.Leaders[0].Port != 9093 {
-		t.Errorf("the leader is at %+v", reply.Leaders)
+		t.Errorf("got leader endpoints %+v, want broker 2 at two:9093", reply.Leaders)
 	}
 	answer(shardOf(zero), 2, 300) // late: dropped
 }
@@ -255,7 +256,7 @@ func TestProduce_InvalidAcksReachNoShard(t *testing.T) {
 	s.quiet()
 }
 
-// fetching is a fetch of partitions zero and one, which lie on different shards.
+// startFetch fetches two partitions on different shards.
 func (s *stage) fetching(maxWait, minBytes, maxBytes, partitionMax int32) (event.RequestID, []event.Machine) {
 	s.t.Helper()
 	zero, one := apart(s.t)
@@ -315,11 +316,11 @@ func TestFetch_WaitsForMinBytesOverAllShardsThenReads(t *testing.T) {
 		}
 	}
 	s.quiet()
-	s.state(m[1], requestID, 1, 0, 50) // late: the reading has begun
+	s.state(m[1], requestID, 1, 0, 50) // ignored: the reads have started
 	s.data(m[1], requestID, 1, 100)
-	s.later(event.Second) // the wait's end is none of the reading's business
+	s.later(event.Second) // max_wait does not apply to the reads
 	if s.reply[requestID] != nil {
-		t.Fatal("answered before the second shard")
+		t.Fatal("got a response before the second shard responded")
 	}
 	s.data(m[0], requestID, 0, 500)
 	got := s.reply[requestID].(*event.FetchReply).Partitions
@@ -327,7 +328,7 @@ func TestFetch_WaitsForMinBytesOverAllShardsThenReads(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	if s.front.NextDeadline() != event.Never {
-		t.Error("a deadline is left")
+		t.Error("a deadline remains after the response")
 	}
 }
 
@@ -342,7 +343,7 @@ func TestFetch_AnswersEmptyWhenTheWaitIsOver(t *testing.T) {
 	}
 	s.later(499 * event.Millisecond)
 	if s.reply[requestID] != nil {
-		t.Fatal("answered too early")
+		t.Fatal("got a response before max_wait")
 	}
 	s.later(event.Millisecond)
 	for range 2 {
@@ -418,7 +419,7 @@ func TestFetch_UnknownPartitionsDoNotDelayTheOthers(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	if r := s.request(&event.Fetch{MaxWaitMs: 500, MinBytes: 1}); s.reply[r] == nil {
-		t.Error("a fetch of nothing waits")
+		t.Error("an empty fetch got no immediate response")
 	}
 }
 
@@ -428,7 +429,7 @@ func TestFetch_Budgets(t *testing.T) {
 		max, partitionMax int32
 		there             [2]int64 // what the shards report
 		grants            [2]int64 // -1 for none
-		found             [2][]int // the pieces that they read
+		found             [2][]int // sizes of the slices that they read
 		got               [2]int
 	}{
 		"both fit": {1000, 600, [2]int64{100, 100}, [2]int64{600, 600},
@@ -471,7 +472,7 @@ func TestFetch_Budgets(t *testing.T) {
 		}
 		reply := s.reply[requestID].(*event.FetchReply).Partitions
 		if got := [2]int{reply[0].Bytes(), reply[1].Bytes()}; got != c.got {
-			t.Errorf("%s: answered %v bytes, want %v", name, got, c.got)
+			t.Errorf("%s: got %v bytes, want %v", name, got, c.got)
 		}
 	}
 }
@@ -498,7 +499,7 @@ func TestConnClosed_DropsWhatItWaitedFor(t *testing.T) {
 		told[e.RequestID] = e.To
 	}
 	if told[produce] != shardOf(zero) || told[create] != event.MetadataManager || len(told) != 2 {
-		t.Errorf("told to forget: %v", told)
+		t.Errorf("got cancellations %v, want one for the produce and one for the create", told)
 	}
 	s.quiet()
 	s.state(m[1], fetch, 1, 0, 900)
@@ -509,11 +510,11 @@ func TestConnClosed_DropsWhatItWaitedFor(t *testing.T) {
 	s.later(event.Second)
 	for _, requestID := range []event.RequestID{fetch, produce, create, id} {
 		if s.reply[requestID] != nil {
-			t.Errorf("%v of a closed connection is answered", requestID)
+			t.Errorf("request %v got a response on a closed connection", requestID)
 		}
 	}
 	if s.front.room.Len() != 0 || s.front.NextDeadline() != event.Never {
-		t.Error("something is left of a closed connection")
+		t.Error("state remains for a closed connection")
 	}
 }
 
@@ -613,7 +614,7 @@ func TestMetadata_AutoCreateParksUntilHomeAnswersOrTheTimeIsOver(t *testing.T) {
 	s.im = image(t, "n1")
 	s.from(event.MetadataManager, event.RequestID{}, &event.ImageUpdate{Image: s.im})
 	if s.reply[requestID] != nil {
-		t.Fatal("answered before home")
+		t.Fatal("got a response before auto-creation finished")
 	}
 	s.from(event.MetadataManager, requestID, &event.AutoCreated{Codes: []event.Code{0, event.CodePolicyViolation}})
 	var codes []event.Code
@@ -674,7 +675,7 @@ func TestAdmin_HomeAnswersOrTheTimeIsOver(t *testing.T) {
 	want := &event.CreateTopicsReply{}
 	s.from(event.MetadataManager, create, want)
 	if s.reply[create] != want {
-		t.Error("home's answer is not the reply")
+		t.Error("the controller's response was not relayed")
 	}
 	remove := s.request(&event.DeleteTopics{TimeoutMs: 100, Topics: []event.MetadataTopic{{Name: "x"}}})
 	create = s.request(&event.CreateTopics{TimeoutMs: 100, Topics: []event.CreateTopic{{Name: "x"}}})
@@ -698,7 +699,7 @@ func TestDescribeConfigs(t *testing.T) {
 		{Type: event.ResourceBroker, Name: "1", Keys: []string{"num.partitions"}}, {Type: event.ResourceBroker,
 			Name: "2", All: true},
 		{Type: event.ResourceBroker, Name: "", All: true}, {Type: 9, Name: "x", All: true},
-		{Type: event.ResourceBroker, Name: "01", All: true}, // a broker has one name
+		{Type: event.ResourceBroker, Name: "01", All: true}, // only the canonical ID is accepted
 	}})
 	r := s.reply[requestID].(*event.DescribeConfigsReply).Resources
 	codes := []event.Code{0, 0, event.CodeUnknownTopicOrPartition, event.CodeInvalidTopic, 0, event.CodeInvalidRequest,
@@ -743,19 +744,19 @@ func TestEarly_RequestsWaitAreServedInOrderOrTurnedAway(t *testing.T) {
 	full := s.request(&event.Produce{Partitions: make([]event.ProducePartition, 2)})
 	if r := s.reply[full].(*event.ProduceReply); len(r.Partitions) != 2 ||
 		r.Partitions[1].Code != event.CodeNotLeaderOrFollower || r.Partitions[1].BaseOffset != -1 {
-		t.Errorf("turned away with %+v", r)
+		t.Errorf("full queue: got %+v, want NOT_LEADER_OR_FOLLOWER", r)
 	}
 	s.step(event.Event{Kind: event.KindConnClosed, RequestID: event.RequestID{Conn: 4}})
 	s.later(event.Second)
 	if s.reply[a] != nil || s.reply[b] != nil || s.front.Ready() {
-		t.Fatal("answered before the broker is ready")
+		t.Fatal("got a response before the broker was ready")
 	}
 	s.from(event.MetadataManager, event.RequestID{}, &event.ImageUpdate{Image: s.im})
 	if s.reply[a] == nil || s.reply[b] == nil || !s.front.Ready() || s.front.NextDeadline() != event.Never {
-		t.Fatal("not answered when the broker was ready")
+		t.Fatal("queued requests were not served once the broker was ready")
 	}
 	if _, answered := s.reply[event.RequestID{Conn: 4}]; answered {
-		t.Error("a request of a closed connection is answered")
+		t.Error("got a response on a closed connection")
 	}
 }
 

@@ -18,36 +18,34 @@ import (
 //	v7   zstd allowed (KIP-110)
 //	v8   record_errors and error_message in the reply (KIP-467)
 //	v9   flexible
-//	v10  leader hint in the reply, and how to reach who leads (KIP-951)
+//	v10  leader hint and endpoint in the reply (KIP-951)
 //	v11  no change in layout
 //	v12  partitions join transactions implicitly (KIP-890)
 //	v13  topics by id (KIP-516)
 //
-// acks=0 gets no reply at all; a failure then ends the connection. Transactional batches are refused: transactions are
-// not served.
+// With acks=0 there is no response, and a failure closes the connection. Transactional batches are rejected.
 //
-// Small requests come by the hundred thousand a second. So these are decoded and answered by code of their own in
-// net/kafka, without a message in between, and one allocation holds several of them.
+// This is a hot path, so it uses a dedicated codec in net/kafka instead of kmsg, and small requests share allocations.
 func produce() handler {
 	return handler{key: kafka.KeyProduce, direct: decodeProduce, encode: encodeProduce}
 }
 
-// produceCall is one Produce request: what the core gets, and what its answer needs.
+// produceCall holds a decoded Produce request and the state needed to encode its response.
 type produceCall struct {
 	Pending
 	request kafka.ProduceRequest
-	// faults are record numbers to report, by place in the core's request.
+	// faults lists the invalid records to report as record_errors.
 	faults []kafka.RecordFault
 }
 
 const (
-	// callsAtOnce is how many small calls share one allocation.
+	// callsPerSlab is the number of produceCall values allocated together.
 	callsAtOnce = 16
-	// smallFrame is the largest request that shares one, in bytes: none keeps a large frame of a neighbour in memory.
+	// smallFrame is the size limit in bytes for using a slab, so that a slab never keeps a large request alive.
 	smallFrame = 4 << 10
 )
 
-// newCall is room for a request of so many bytes.
+// newCall allocates the state for a request of the given size in bytes.
 func (a *API) newCall(frame int) *produceCall {
 	if frame > smallFrame {
 		return new(produceCall)
@@ -77,8 +75,8 @@ func decodeProduce(a *API, t event.RequestID, h kafka.Header, body []byte) Outco
 	return Outcome{Body: &c.request.Produce, Pending: &c.Pending}
 }
 
-// judge says of each partition whether it is fit for the log. Once the batches have decompressed to inflated bytes, the others are
-// to be sent again: an honest client gets through in pieces.
+// validateProduce marks the invalid batches of a request. inflated is the decompression budget in bytes. Once it is
+// spent, the remaining batches get a retriable error, so a legitimate client still makes progress.
 func (a *API) judge(c *produceCall, inflated int) {
 	list := c.request.Partitions
 	var again []bool
@@ -112,7 +110,6 @@ func comparePartitions(a, b *event.ProducePartition) int {
 	return cmp.Or(cmp.Compare(a.Partition, b.Partition), a.ID.Compare(b.ID), strings.Compare(a.Name, b.Name))
 }
 
-// judgeBatch says whether the data of one partition is fit for the log.
 func (a *API) judgeBatch(acks, version int16, batch []byte) kafka.Verdict {
 	if acks < -1 || acks > 1 {
 		return kafka.Verdict{
@@ -139,7 +136,7 @@ func encodeProduce(a *API, p *Pending, reply event.Body) (bufs [][]byte, closing
 	return a.produced(c, r), false
 }
 
-// produced is the whole reply to c.
+// produceResponse encodes the complete response to c.
 func (a *API) produced(c *produceCall, r *event.ProduceReply) [][]byte {
 	room := a.replies.room(kafka.ProducedSize(&c.request, r, c.faults))
 	return a.replies.take(kafka.AppendProduced(room, c.header, &c.request, r, c.faults))

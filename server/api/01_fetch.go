@@ -17,16 +17,16 @@ import (
 //	v9   current leader epoch (KIP-320)
 //	v10  zstd allowed (KIP-110)
 //	v11  rack of the client, preferred replica (KIP-392)
-//	v12  flexible; last fetched epoch, and where the logs part; leader hint (KIP-595)
+//	v12  flexible; last fetched epoch and diverging epoch; leader hint (KIP-595)
 //	v13  topics by id (KIP-516)
 //	v14  no change in layout
 //	v15  replica id becomes a tagged field (KIP-903)
 //	v16  node endpoints in the reply (KIP-951)
 //	v17, v18  fields that only replicas set
 //
-// Sessions are the core's: a request of one names what changed, and its reply what is new. Whatever a client says of being a replica, it
-// is a consumer here; but who tells the epoch of its last record learns whether that is still there. Without transactions every record below
-// the high watermark is stable.
+// The core manages fetch sessions. Every client is treated as a consumer regardless of its replica ID, but one that
+// sends a last fetched epoch gets the divergence check. Without transactions, the last stable offset is the high
+// watermark.
 func fetch() handler {
 	return handler{
 		key:     kafka.KeyFetch,
@@ -79,7 +79,7 @@ func decodeFetch(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	return body, nil
 }
 
-// fetchSession is the step of a session that a request is. Kafka's epoch -1 ends one, 0 begins one, and others go on.
+// fetchSession maps the session epoch to an operation: -1 closes, 0 creates, and a positive epoch continues.
 func fetchSession(version int16, req *kmsg.FetchRequest) event.FetchSession {
 	s := event.FetchSession{ID: req.SessionID}
 	switch {

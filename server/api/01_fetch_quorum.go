@@ -8,13 +8,13 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// Fetch (key 1), version 18, between brokers: of the metadata log.
+// Fetch (key 1), version 18, between brokers, for the metadata log.
 //
 //	v12  epoch of the last record, diverging epoch, snapshot to fetch first (KIP-595, KIP-630)
 //	v17  directory of the replica (KIP-853)
 //	v18  the high watermark that the replica knows (KIP-1166)
 //
-// How long an answer may be held back, and how large it is, is the leader's to say.
+// The leader chooses the maximum wait and the response size.
 func quorumFetch() handler {
 	return handler{
 		key:     kafka.KeyFetch,
@@ -110,7 +110,7 @@ func quorumFetchAnswer(asked event.Body, answer kmsg.Response) event.Body {
 	return quorumReply(&resp.UnknownTags, reply)
 }
 
-// wholeBatches reports whether p is a row of sound batches: what a log may be made of.
+// validBatches reports whether p consists of complete batches with valid checksums.
 func wholeBatches(p []byte) bool {
 	for len(p) > 0 {
 		batch, rest, err := record.Parse(p)

@@ -5,15 +5,15 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// Fetch (key 1), version 18, between brokers: of partitions, by who follows them. Who asks for the topic of the metadata log means that log, and
-// nothing else (01_fetch_quorum.go).
+// Fetch (key 1), version 18, between brokers, for partition replication. A fetch of the metadata topic is handled by
+// 01_fetch_quorum.go instead.
 //
 //	v12  epoch of the last record, diverging epoch (KIP-595)
-//	v15  epoch of the follower's registration (KIP-903)
+//	v15  the follower's broker epoch (KIP-903)
 //	v18  the high watermark that the replica knows (KIP-1166)
 //
-// Two shards that share partitions ask and answer thousands of times a second. So net/kafka decodes and encodes that by itself, without a message in
-// between. Which partitions may be answered is told by the session that the two have, and kept by the core.
+// Each pair of shards exchanges thousands of these per second, so they use a dedicated codec in net/kafka instead of
+// kmsg. The core manages the session that determines which partitions a response may include.
 func brokerFetch() handler {
 	h := quorumFetch()
 	h.direct, h.encode = decodeBrokerFetch, encodeBrokerFetch

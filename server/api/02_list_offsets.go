@@ -24,9 +24,9 @@ import (
 //	v10  timeout
 //	v11  timestamp -6: the earliest record whose upload is pending (KIP-1023)
 //
-// A lookup by time is answered per record: the core finds the batch, the record in it is picked here, since the core
-// does not decompress. No match is offset -1 with timestamp -1 and no error. Without transactions the isolation level
-// changes nothing.
+// For a lookup by time, the core finds the batch and this package finds the record, because the core does not
+// decompress. If nothing matches, the offset and timestamp are -1 with no error. Without transactions the isolation
+// level has no effect.
 func listOffsets() handler {
 	return handler{
 		key:     kafka.KeyListOffsets,
@@ -36,8 +36,8 @@ func listOffsets() handler {
 	}
 }
 
-// sinceVersion is the version from which a special timestamp is known; 0 for the others, an impossible one for negative
-// timestamps that mean nothing.
+// sinceVersion returns the first API version that supports timestamp, or the maximum int16 for an undefined negative
+// value.
 func sinceVersion(timestamp int64) int16 {
 	switch {
 	case timestamp >= event.TimestampEarliest:
@@ -54,8 +54,8 @@ func sinceVersion(timestamp int64) int16 {
 	return 1<<15 - 1
 }
 
-// debugging is the replica id of who wants to know how long the log of the broker is that it asks, leader or not, and not what consumers may read
-// (Kafka's DEBUGGING_REPLICA_ID).
+// debuggingReplicaID is Kafka's DEBUGGING_REPLICA_ID. It queries the local log, leader or not, including uncommitted
+// records.
 const debugging = -2
 
 func decodeListOffsets(_ *API, p *Pending) (event.Body, kmsg.Response) {
@@ -115,8 +115,7 @@ func listedPartition(number int32, r event.ListOffsetsPartitionReply) kmsg.ListO
 	return to
 }
 
-// pickBetter looks into the batch that the log start lies in, and into the next one where that does not hold what is
-// sought, or less of it.
+// resolveOffset searches r.Batch, and also r.Next if the log start offset may have hidden the best match in r.Batch.
 func (a *API) pickBetter(r event.ListOffsetsPartitionReply, timestamp int64) event.ListOffsetsPartitionReply {
 	first := a.pickRecord(r, timestamp)
 	if r.Code != event.CodeNone || r.Next == nil || first.Code != event.CodeNone ||
@@ -131,8 +130,8 @@ func (a *API) pickBetter(r event.ListOffsetsPartitionReply, timestamp int64) eve
 	return next
 }
 
-// pickRecord finds the record within the batch that the core found, never below the offset that comes with it. A batch
-// that cannot be read was damaged on its way back from the disk.
+// pickRecord finds the matching record in r.Batch at or after r.Offset. Batches are validated on produce, so a
+// decoding failure here is a storage error.
 func (a *API) pickRecord(r event.ListOffsetsPartitionReply, timestamp int64) event.ListOffsetsPartitionReply {
 	if r.Code != event.CodeNone || r.Batch == nil {
 		return r

@@ -27,8 +27,8 @@ import (
 //	v12  topics by id
 //	v13  top-level error (KIP-1102)
 //
-// Authorized operations are answered as not asked for: nothing is authorized or forbidden here. Fenced brokers are not
-// told to clients. A topic that is asked for twice is described once, as Kafka does.
+// Authorized operations are always reported as not requested, because there are no ACLs. Fenced brokers are omitted.
+// Duplicate topics are described once, as in Kafka.
 func metadata() handler {
 	return handler{
 		key:     kafka.KeyMetadata,
@@ -54,7 +54,7 @@ func decodeMetadata(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	return body, nil
 }
 
-// nameOrID names a topic by its id where there is one, else by its name.
+// nameOrID identifies a topic by ID if one is set, and by name otherwise.
 func nameOrID(name *string, id event.UUID) event.MetadataTopic {
 	if !id.IsZero() {
 		return event.MetadataTopic{ID: id}
@@ -87,7 +87,7 @@ func describedTopic(t *event.MetadataTopicReply) kmsg.MetadataResponseTopic {
 	to := kmsg.NewMetadataResponseTopic()
 	to.ErrorCode, to.Topic, to.TopicID, to.IsInternal = int16(t.Code), &t.Name, t.ID, t.Internal
 	if t.Name == "" && !t.ID.IsZero() {
-		to.Topic = nil // asked by an id that names nothing
+		to.Topic = nil // unknown topic ID
 	}
 	to.Partitions = make([]kmsg.MetadataResponseTopicPartition, len(t.Partitions))
 	for i := range t.Partitions {
@@ -100,7 +100,7 @@ func describedTopic(t *event.MetadataTopicReply) kmsg.MetadataResponseTopic {
 	return to
 }
 
-// nodes are node ids as kmsg has them.
+// nodes converts node IDs to their wire type.
 func nodes(ids []event.NodeID) []int32 {
 	out := make([]int32, len(ids))
 	for i, id := range ids {

@@ -15,11 +15,11 @@ import (
 //	v1   key type: 0 group, 1 transaction; error message, throttle time
 //	v2   no change in layout
 //	v3   flexible
-//	v4   several keys at once, answers in a list; the single fields are gone (KIP-699)
+//	v4   several keys at once, results in a list; the single fields are gone (KIP-699)
 //	v5   no change in layout
 //	v6   key type 2, share groups (KIP-932)
 //
-// A key that is there twice has one answer.
+// Duplicate keys get one result.
 func findCoordinator() handler {
 	return handler{
 		key:     kafka.KeyFindCoordinator,
@@ -29,7 +29,7 @@ func findCoordinator() handler {
 	}
 }
 
-// batchedVersion is the first with several keys.
+// batchedVersion is the first version that accepts several keys.
 const batchedVersion = 4
 
 func decodeFindCoordinator(_ *API, p *Pending) (event.Body, kmsg.Response) {

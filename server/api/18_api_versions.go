@@ -10,22 +10,22 @@ import (
 
 // ApiVersions (key 18), versions 0 to 4.
 //
-//	v0   the table
+//	v0   supported version ranges
 //	v1   throttle time
 //	v2   no change in layout
 //	v3   flexible; name and version of the client's software (KIP-511); features (KIP-584)
 //	v4   features may begin at version 0
 //
-// Answered here, without the core. A version above these gets the answer of version 0 with UNSUPPORTED_VERSION and the
-// range of this API, so that the client can ask again (KIP-511). The response header is version 0 always. No features
-// are told, since none is there: a client that sees transaction.version would speak its protocol.
+// The core is not involved. A newer version gets a version 0 response with UNSUPPORTED_VERSION and the supported range,
+// so that the client can retry (KIP-511). The response header is always version 0. No features are advertised: a client
+// that saw transaction.version would try to use it.
 func apiVersions() handler {
 	return handler{
 		key:     kafka.KeyAPIVersions,
 		request: func() kmsg.Request { return kmsg.NewPtrApiVersionsRequest() },
 		decode:  decodeAPIVersions,
 		encode: func(_ *API, p *Pending, reply event.Body) ([][]byte, bool) {
-			invariant.Violated("A-2: a %T answers an ApiVersions request, which never left the edge", reply)
+			invariant.Violated("A-2: got a %T for ApiVersions, which is never sent to the core", reply)
 			return nil, false
 		},
 	}
@@ -45,7 +45,7 @@ func decodeAPIVersions(a *API, p *Pending) (event.Body, kmsg.Response) {
 	return nil, resp
 }
 
-// downgrade answers a version that is not served.
+// downgrade encodes the response to an unsupported ApiVersions version.
 func (a *API) downgrade(h kafka.Header) []byte {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	resp.ErrorCode = int16(event.CodeUnsupportedVersion)

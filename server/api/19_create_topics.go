@@ -19,7 +19,7 @@ import (
 //	v6   no change in layout
 //	v7   topic id in the reply
 //
-// A name that is in the request twice is refused each time: which of them was meant cannot be known.
+// Every occurrence of a duplicate topic name is rejected, because the request is ambiguous.
 func createTopics() handler {
 	return handler{
 		key:     kafka.KeyCreateTopics,
@@ -165,7 +165,7 @@ func numbers(nodes []event.NodeID) []int32 {
 	return list
 }
 
-// nullable is s, or null.
+// nullable returns nil if null is set, and &s otherwise.
 func nullable(s string, null bool) *string {
 	if null {
 		return nil

@@ -8,14 +8,14 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// Introduce (key 20000), version 0, between brokers: it is ours, and Kafka has none (docs/internals/protocol/brokers.md).
+// Introduce (key 20000), version 0, between brokers; a Highwater extension (docs/internals/protocol/brokers.md).
 //
 //	request  => node directory address cluster
-//	response => node directory address cluster [first]
-//	  first  => node directory address
+//	response => node directory address cluster [voter]
+//	  voter  => node directory address
 //	    node: int32, directory and cluster: uuid, address: compact string
 //
-// Each struct has tagged fields behind it, none so far.
+// Each struct ends with a tagged field section, currently empty.
 func introduce() handler {
 	return handler{
 		key:     kafka.KeyIntroduce,
@@ -38,7 +38,7 @@ func askIntroduce() asking {
 	}
 }
 
-// ours is what messages of ours have in common with those of kmsg: one key, one version.
+// introduceMessage implements the kmsg methods shared by the request and the response.
 type ours struct{}
 
 func (ours) Key() int16        { return int16(kafka.KeyIntroduce) }
@@ -95,7 +95,7 @@ func (m *introduceResponse) AppendTo(dst []byte) []byte {
 	return w.Bytes()
 }
 
-// leastVoter is the fewest bytes that a voter takes in a list.
+// minVoterSize is the minimum encoded size of a voter in a list, in bytes.
 const leastVoter = 4 + 16 + 1 + 1
 
 // ReadFrom implements kmsg.Response.

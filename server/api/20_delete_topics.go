@@ -19,7 +19,7 @@ import (
 //	v5   error message in the reply (KIP-599)
 //	v6   topics by name or by id (KIP-516)
 //
-// A topic that is in the request twice, or that has both a name and an id, or neither, is refused.
+// A topic is rejected if it is a duplicate or does not have exactly one of name and ID.
 func deleteTopics() handler {
 	return handler{
 		key:     kafka.KeyDeleteTopics,
@@ -29,7 +29,7 @@ func deleteTopics() handler {
 	}
 }
 
-// deletions counts the topics of the request, deletion is one of them: versions before 6 have names only.
+// deletionCount returns the number of topics in req. Versions before 6 use a different field.
 func deletions(req *kmsg.DeleteTopicsRequest) int {
 	if req.Version >= 6 {
 		return len(req.Topics)

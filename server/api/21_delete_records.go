@@ -15,7 +15,7 @@ import (
 //	v1   no change in layout
 //	v2   flexible
 //
-// The low watermark of the answer is where the log begins from now on, also after a crash; -1 with an error.
+// The low watermark in the response is the durable log start offset, or -1 on error.
 func deleteRecords() handler {
 	return handler{
 		key:     kafka.KeyDeleteRecords,

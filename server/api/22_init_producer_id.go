@@ -12,11 +12,11 @@ import (
 //	v0   transactional id and timeout
 //	v1   no change in layout
 //	v2   flexible
-//	v3   producer id and epoch of before, to be bumped (KIP-360)
+//	v3   previous producer id and epoch, to be bumped (KIP-360)
 //	v4   no change in layout
 //	v5   no change in layout (KIP-890)
 //
-// The empty transactional id is refused, as is an id without its epoch or the other way round.
+// An empty transactional ID is rejected, as is a producer ID without an epoch or vice versa.
 func initProducerID() handler {
 	return handler{
 		key:     kafka.KeyInitProducerID,

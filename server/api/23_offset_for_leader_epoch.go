@@ -11,12 +11,12 @@ import (
 
 // OffsetForLeaderEpoch (key 23), versions 2 to 4.
 //
-//	v2   leader epoch that the client believes in (KIP-320)
+//	v2   current leader epoch (KIP-320)
 //	v3   replica id (KIP-392)
 //	v4   flexible
 //
-// Consumers ask when the leader has changed: if the epoch of their last record ends before their position, what they have read is not there. Whatever
-// a client says of being a replica, it is a consumer here. Replicas learn it from their fetches.
+// Consumers use it after a leader change to detect truncation. Every client is treated as a consumer; followers detect
+// divergence through Fetch instead.
 func offsetForLeaderEpoch() handler {
 	return handler{
 		key:     kafka.KeyOffsetForLeaderEpoch,

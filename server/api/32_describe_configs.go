@@ -18,8 +18,8 @@ import (
 //	v3   type and documentation of each key (KIP-569)
 //	v4   flexible
 //
-// Null keys mean all of a resource, an empty list none. Values of passwords are never told. A question that is there twice
-// has one answer.
+// Null keys select all keys of a resource; an empty list selects none. Password values are never returned. Duplicate
+// resources get one result.
 func describeConfigs() handler {
 	return handler{
 		key:     kafka.KeyDescribeConfigs,
@@ -42,7 +42,7 @@ func decodeDescribeConfigs(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	return body, nil
 }
 
-// compareDescriptions orders questions; null keys, which ask for all, are not an empty list.
+// compareResources orders resources for deduplication. Null keys (all) differ from an empty list (none).
 func compareDescriptions(a, b *kmsg.DescribeConfigsRequestResource) int {
 	switch all := a.ConfigNames == nil; {
 	case all && b.ConfigNames != nil:
@@ -97,7 +97,7 @@ func describedConfig(req *kmsg.DescribeConfigsRequest, c *event.Config) kmsg.Des
 	return to
 }
 
-// openValue is the value as it may be told, and whether it is a secret.
+// redactedValue returns c's value, or nil and true if it is sensitive.
 func openValue(c *event.Config) (value *string, sensitive bool) {
 	if c.Type == event.ConfigTypePassword {
 		return nil, true

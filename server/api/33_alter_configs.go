@@ -16,8 +16,8 @@ import (
 //	v0, v1  no change in layout
 //	v2      flexible
 //
-// What a resource is given replaces everything that was set for it. A resource that is in the request twice is refused
-// each time.
+// The given values replace the resource's whole dynamic configuration. Every occurrence of a duplicate resource is
+// rejected.
 func alterConfigs() handler {
 	return handler{
 		key:     kafka.KeyAlterConfigs,
@@ -72,7 +72,7 @@ func alteredConfigs(p *Pending, answers []event.ConfigAlterationReply) kmsg.Resp
 	return resp
 }
 
-// placeResources settles which of n resources go to the core: those that are there once. resource names one.
+// indexResources is indexItems for n configuration resources; it rejects duplicates.
 func (p *Pending) placeResources(n int, resource func(i int) (kmsg.ConfigResourceType, string)) int {
 	_, shared := duplicates(n, func(i, j int) int {
 		a, left := resource(i)
@@ -82,7 +82,7 @@ func (p *Pending) placeResources(n int, resource func(i int) (kmsg.ConfigResourc
 	return p.placeItems(n, func(i int) bool { return marked(shared, i) })
 }
 
-// alteration is the outcome for resource i of the request.
+// resourceResult returns the outcome for resource i of the wire request.
 func (p *Pending) alteration(i int, answers []event.ConfigAlterationReply) (code int16, reason *string) {
 	place := p.place(i)
 	if place < 0 {

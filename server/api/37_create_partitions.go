@@ -15,9 +15,9 @@ import (
 //	v0   validate only, explicit assignment of the new partitions
 //	v1   no change in layout
 //	v2   flexible
-//	v3   may answer THROTTLING_QUOTA_EXCEEDED (KIP-599): never does
+//	v3   allows THROTTLING_QUOTA_EXCEEDED (KIP-599), which is never returned
 //
-// A topic that is in the request twice is refused each time: which count was meant cannot be known.
+// Every occurrence of a duplicate topic is rejected, because the request is ambiguous.
 func createPartitions() handler {
 	return handler{
 		key:     kafka.KeyCreatePartitions,

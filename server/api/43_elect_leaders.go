@@ -11,11 +11,11 @@ import (
 
 // ElectLeaders (key 43), versions 0 to 2 (KIP-183).
 //
-//	v0   preferred leaders, of some partitions or of all
-//	v1   or leaders who may lack records (KIP-460); a code for all
+//	v0   preferred leader election for some or all partitions
+//	v1   unclean election (KIP-460); top-level error
 //	v2   flexible
 //
-// A tagged field of ours names who shall lead although it may lack records: nobody else is taken for that.
+// An unclean election must name the new leader in a custom tagged field; the controller never chooses one itself.
 func electLeaders() handler {
 	return handler{
 		key:     kafka.KeyElectLeaders,
@@ -25,7 +25,7 @@ func electLeaders() handler {
 	}
 }
 
-// Kinds of elections.
+// Election types.
 const (
 	electPreferred int8 = iota
 	electUnclean
@@ -50,7 +50,6 @@ func decodeElectLeaders(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	return body, nil
 }
 
-// named adds partitions of one topic to a list.
 func named(list []event.PartitionNamed, topic string, partitions []int32) []event.PartitionNamed {
 	list = slices.Grow(list, len(partitions))
 	for _, n := range partitions {
@@ -59,7 +58,7 @@ func named(list []event.PartitionNamed, topic string, partitions []int32) []even
 	return list
 }
 
-// ElectUnclean has a request name the broker that shall lead whatever it lacks.
+// ElectUnclean turns req into an unclean election of node, even if that replica lacks committed records.
 func ElectUnclean(req *kmsg.ElectLeadersRequest, node int32) {
 	req.ElectionType = electUnclean
 	setInt64(&req.UnknownTags, tagUnclean, int64(node))

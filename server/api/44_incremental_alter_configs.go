@@ -14,7 +14,7 @@ import (
 //	v0  set, delete, append to a list, subtract from a list
 //	v1  flexible
 //
-// What is not named stays. A resource that is in the request twice is refused each time.
+// Unlisted keys are unchanged. Every occurrence of a duplicate resource is rejected.
 func incrementalAlterConfigs() handler {
 	return handler{
 		key:     kafka.KeyIncrementalAlterConfigs,

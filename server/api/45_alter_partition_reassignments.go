@@ -9,10 +9,10 @@ import (
 
 // AlterPartitionReassignments (key 45), versions 0 and 1, both flexible (KIP-455).
 //
-//	v0   replicas for each partition, or null: its move is given up
-//	v1   the number of replicas may have to stay as it is (KIP-860)
+//	v0   replicas for each partition, or null to cancel
+//	v1   option to forbid replication factor changes (KIP-860)
 //
-// There is an answer for each partition, and none for all of them: code and message of the whole are those of a success.
+// Errors are reported per partition; the top-level error is never set.
 func alterPartitionReassignments() handler {
 	return handler{
 		key:     kafka.KeyAlterReassignments,

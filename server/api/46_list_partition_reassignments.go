@@ -7,7 +7,7 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// ListPartitionReassignments (key 46), version 0, flexible (KIP-455). Its answer names only partitions that are on their way.
+// ListPartitionReassignments (key 46), version 0, flexible (KIP-455). The response lists only ongoing reassignments.
 func listPartitionReassignments() handler {
 	return handler{
 		key:     kafka.KeyListReassignments,

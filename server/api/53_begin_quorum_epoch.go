@@ -7,7 +7,7 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// BeginQuorumEpoch (key 53), version 1, between brokers. The directory of the leader is a tagged field of ours.
+// BeginQuorumEpoch (key 53), version 1, between brokers. A custom tagged field carries the leader's directory ID.
 func beginQuorumEpoch() handler {
 	return handler{
 		key:     kafka.KeyBeginQuorumEpoch,

@@ -7,8 +7,8 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// EndQuorumEpoch (key 54), version 1, between brokers. The directory of who led, and whom the message is for, are tagged fields of ours. Those
-// who should stand first go by their node: their directories are left empty.
+// EndQuorumEpoch (key 54), version 1, between brokers. Custom tagged fields carry the leader's directory ID and the
+// receiver. Preferred successors are identified by node ID only.
 func endQuorumEpoch() handler {
 	return handler{
 		key:     kafka.KeyEndQuorumEpoch,

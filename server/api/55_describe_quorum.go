@@ -10,10 +10,11 @@ import (
 // DescribeQuorum (key 55), versions 0 to 2, all flexible (KIP-595).
 //
 //	v0   voters and observers of partition 0 of __cluster_metadata, with their log ends
-//	v1   when each fetched, and when it had everything (KIP-836)
-//	v2   directories, where members listen for each other, and messages with errors (KIP-853)
+//	v1   last fetch and last caught-up timestamps (KIP-836)
+//	v2   directory IDs, listeners and error messages (KIP-853)
 //
-// Other topics are unknown, as a whole. Without a leader the answer has an error, and the voters that the broker knows of.
+// Any other topic yields a top-level UNKNOWN_TOPIC_OR_PARTITION. Without a leader, the response has an error and the
+// locally known voters.
 func describeQuorum() handler {
 	return handler{
 		key:     kafka.KeyDescribeQuorum,

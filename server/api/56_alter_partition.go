@@ -7,13 +7,13 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// AlterPartition (key 56), version 3, between brokers (KIP-497): an AlterPartition that is handed on.
+// AlterPartition (key 56), version 3, between brokers (KIP-497).
 //
 //	v2  topics by id (KIP-516)
-//	v3  members of the in-sync set with the epochs of their registrations (KIP-903)
+//	v3  ISR members with their broker epochs (KIP-903)
 //
-// The answer tells codes alone: what was committed reaches the leader by the metadata log. Up to which record, is a tagged field of ours, and so is
-// whether a code for all is a decision, or says that there was none.
+// The response carries only error codes; the leader learns the committed ISR from the metadata log. Custom tagged
+// fields give the metadata offset of the result, and mark a top-level error that means the request was not processed.
 func alterPartition() handler {
 	return handler{
 		key:     kafka.KeyAlterPartition,
@@ -90,7 +90,7 @@ func encodeAlterPartition(_ *API, p *Pending, reply event.Body) (bufs [][]byte, 
 	return p.reply(resp, items)
 }
 
-// altered gives each partition of the request its code.
+// alterPartitionTopics pairs each requested partition with its code.
 func altered(p *Pending, codes []event.Code) []kmsg.AlterPartitionResponseTopic {
 	req := p.request.(*kmsg.AlterPartitionRequest)
 	topics, n := make([]kmsg.AlterPartitionResponseTopic, len(req.Topics)), 0
@@ -131,7 +131,7 @@ func alterPartitionAnswer(asked event.Body, answer kmsg.Response) event.Body {
 	return r
 }
 
-// alterations are the codes for what was asked. ok is false for an answer about anything else.
+// alterPartitionCodes extracts the codes from a response. ok is false if its partitions differ from the request's.
 func alterations(asked []event.ISRProposal, topics []kmsg.AlterPartitionResponseTopic) (codes []event.Code, ok bool) {
 	for i := range topics {
 		for j := range topics[i].Partitions {

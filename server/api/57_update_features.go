@@ -9,11 +9,11 @@ import (
 
 // UpdateFeatures (key 57), versions 0 to 2, all flexible (KIP-584).
 //
-//	v0   levels of features, each of which may be allowed to go down
-//	v1   three kinds of update, and a trial without a change (KIP-778)
-//	v2   one answer for all: no results of single features
+//	v0   feature levels, each with an allow-downgrade flag
+//	v1   upgrade type; validate only (KIP-778)
+//	v2   top-level error only
 //
-// All updates are made or none; so in the older versions each result says the same.
+// Updates are atomic, so in older versions every feature has the same result.
 func updateFeatures() handler {
 	return handler{
 		key:     kafka.KeyUpdateFeatures,

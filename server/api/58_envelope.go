@@ -8,11 +8,11 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// Envelope (key 58), version 0, between brokers (KIP-590): what a client asked of a broker that does not decide it, as a whole request of its own
-// with its header, and the whole answer to it.
+// Envelope (key 58), version 0, between brokers (KIP-590). It wraps a complete client request, including its header,
+// for the active controller, and the complete response.
 //
-// Tagged fields of ours say who hands it on, and, in the answer, of which metadata record it speaks last. Topics that a client's Metadata request
-// named come as CreateTopics with a tagged field that says so. There are no principals: they are left empty.
+// Custom tagged fields carry the forwarding broker's ID and, in the response, the metadata offset of the result.
+// Auto-creation is sent as CreateTopics with a marker tag. The principal is left empty.
 func envelope() handler {
 	return handler{
 		key:     kafka.KeyEnvelope,
@@ -105,7 +105,7 @@ func decodeEnvelope(a *API, p *Pending) (event.Body, kmsg.Response) {
 	return f, nil
 }
 
-// automatic reports whether the topics in the envelope were named by a Metadata request.
+// isAutoCreate reports whether the envelope's CreateTopics request stands for auto-creation.
 func (p *Pending) automatic() bool {
 	_, auto := tagged(&p.request.(*kmsg.EnvelopeRequest).UnknownTags, tagAutoCreate, 0)
 	return auto
@@ -124,7 +124,7 @@ func encodeEnvelope(a *API, p *Pending, reply event.Body) (bufs [][]byte, closin
 	return p.reply(enveloped(p, r, answer), 1+size(answer)/replyItem)
 }
 
-// enveloped is the response around the answer to what was in the envelope.
+// envelopeResponse wraps the encoded inner response.
 func enveloped(p *Pending, r *event.Forwarded, answer [][]byte) kmsg.Response {
 	resp := response(p, kmsg.NewPtrEnvelopeResponse)
 	resp.ErrorCode = int16(r.Code)
@@ -132,7 +132,7 @@ func enveloped(p *Pending, r *event.Forwarded, answer [][]byte) kmsg.Response {
 		resp.ResponseData = append(resp.ResponseData, part...)
 	}
 	if len(answer) > 0 {
-		resp.ResponseData = resp.ResponseData[4:] // an envelope knows its length
+		resp.ResponseData = resp.ResponseData[4:] // strip the length prefix
 	}
 	setInt64(&resp.UnknownTags, tagOffset, r.Offset)
 	return resp
@@ -167,7 +167,8 @@ func size(bufs [][]byte) (n int) {
 	return n
 }
 
-// asTopics is what is handed on as the request of a client that it could be, and whether that is CreateTopics instead of AutoCreate.
+// toClientRequest converts AutoCreate to CreateTopics and reports whether it did. Other requests are returned
+// unchanged.
 func asTopics(body event.Body) (request event.Body, auto bool) {
 	b, auto := body.(*event.AutoCreate)
 	if !auto {
@@ -180,7 +181,7 @@ func asTopics(body event.Body) (request event.Body, auto bool) {
 	return &event.CreateTopics{Topics: topics}, true
 }
 
-// asNames is the way back.
+// toAutoCreate reverses toClientRequest.
 func asNames(b *event.CreateTopics) *event.AutoCreate {
 	names := make([]string, len(b.Topics))
 	for i := range b.Topics {

@@ -7,7 +7,7 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// FetchSnapshot (key 59), version 1, between brokers (KIP-630). Whom it is for is a tagged field of ours.
+// FetchSnapshot (key 59), version 1, between brokers (KIP-630). A custom tagged field identifies the receiver.
 func fetchSnapshot() handler {
 	return handler{
 		key:     kafka.KeyFetchSnapshot,

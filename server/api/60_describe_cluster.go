@@ -11,9 +11,9 @@ import (
 //
 //	v0   cluster id, controller, brokers (KIP-700)
 //	v1   endpoint type: 1 brokers, 2 controllers (KIP-919)
-//	v2   fenced brokers, where asked for (KIP-1073)
+//	v2   fenced brokers, on request (KIP-1073)
 //
-// This is a listener of brokers: controllers are not described here.
+// Only the broker endpoint type is supported.
 func describeCluster() handler {
 	return handler{
 		key:     kafka.KeyDescribeCluster,

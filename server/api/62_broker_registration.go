@@ -7,8 +7,8 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// BrokerRegistration (key 62), version 4, between brokers (KIP-631). Why it was refused, and up to which metadata record it
-// reaches, are tagged fields of ours.
+// BrokerRegistration (key 62), version 4, between brokers (KIP-631). Custom tagged fields in the response carry the
+// error message and the metadata offset of the registration.
 func brokerRegistration() handler {
 	return handler{
 		key:     kafka.KeyBrokerRegistration,

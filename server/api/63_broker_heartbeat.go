@@ -7,8 +7,8 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// BrokerHeartbeat (key 63), version 1, between brokers (KIP-631). No broker asks to be fenced, or has directories
-// that are offline by themselves; who is not fenced has caught up.
+// BrokerHeartbeat (key 63), version 1, between brokers (KIP-631). WantFence and OfflineLogDirs are unused. An
+// unfenced broker is reported as caught up.
 func brokerHeartbeat() handler {
 	return handler{
 		key:     kafka.KeyBrokerHeartbeat,

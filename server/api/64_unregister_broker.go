@@ -7,7 +7,7 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// UnregisterBroker (key 64), version 0, flexible (KIP-631): a broker that will not come back is forgotten.
+// UnregisterBroker (key 64), version 0, flexible (KIP-631). It removes a decommissioned broker.
 func unregisterBroker() handler {
 	return handler{
 		key:     kafka.KeyUnregisterBroker,

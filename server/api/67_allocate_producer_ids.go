@@ -7,8 +7,8 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// AllocateProducerIds (key 67), version 0, between brokers (KIP-730): a PIDRequest that is handed on. The offset of its record is a tagged field
-// of ours.
+// AllocateProducerIds (key 67), version 0, between brokers (KIP-730). It carries a forwarded PIDRequest. A custom
+// tagged field in the response holds the metadata offset of the allocation.
 func allocateProducerIDs() handler {
 	return handler{
 		key:     kafka.KeyAllocateProducerIDs,

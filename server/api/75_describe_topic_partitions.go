@@ -11,10 +11,10 @@ import (
 
 // DescribeTopicPartitions (key 75), version 0, flexible (KIP-966).
 //
-//	v0   topics in the order of their names, a page at a time, with the replicas that are eligible to lead
+//	v0   paginated in topic name order; includes eligible leader replicas
 //
-// A tagged field of ours is on partitions of which records were given up, and which not all replicas have followed since.
-// No topics in the request mean all. The answer says where the next page begins: that topic has to be in the next request, too.
+// An empty topic list selects all topics; otherwise the list must include the cursor's topic. A custom tagged field
+// marks partitions that are recovering from an unclean leader election.
 func describeTopicPartitions() handler {
 	return handler{
 		key:     kafka.KeyDescribeTopicPartitions,
@@ -24,7 +24,7 @@ func describeTopicPartitions() handler {
 	}
 }
 
-// longestPage is how many partitions an answer has at most, whatever was asked for: Kafka's max.request.partition.size.limit.
+// maxPagePartitions limits the partitions per response, like Kafka's max.request.partition.size.limit.
 const longestPage = 2000
 
 func decodeDescribeTopicPartitions(_ *API, p *Pending) (event.Body, kmsg.Response) {
@@ -44,7 +44,7 @@ func decodeDescribeTopicPartitions(_ *API, p *Pending) (event.Body, kmsg.Respons
 	return body, nil
 }
 
-// refusedPage says of each topic that the request is none. There is no other place for an error.
+// invalidCursorResponse sets INVALID_REQUEST on every topic, because the response has no top-level error.
 func refusedPage(p *Pending, names []string) kmsg.Response {
 	resp := response(p, kmsg.NewPtrDescribeTopicPartitionsResponse)
 	for i := range names {
@@ -89,7 +89,7 @@ func pagedPartition(from *event.MetadataPartition) kmsg.DescribeTopicPartitionsR
 	return to
 }
 
-// Recovering reports whether records of a partition were given up, and not all replicas have followed the leader since.
+// Recovering reports whether p had an unclean leader election and not all replicas have followed the new leader yet.
 func Recovering(p *kmsg.DescribeTopicPartitionsResponseTopicPartition) bool {
 	_, is := tagged(&p.UnknownTags, tagRecovering, 0)
 	return is

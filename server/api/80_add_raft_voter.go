@@ -7,11 +7,11 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// AddRaftVoter (key 80), versions 0 and 1, both flexible (KIP-853): an observer of the metadata quorum gets a vote.
+// AddRaftVoter (key 80), versions 0 and 1, both flexible (KIP-853): an observer of the metadata quorum becomes a voter.
 //
-//	v1   may be answered before the change is committed; here it never is
+//	v1   allows a response before the commit; this broker always waits
 //
-// Of several listeners the one named CONTROLLER counts, or else the first.
+// The listener named CONTROLLER is used if present, and otherwise the first.
 func addRaftVoter() handler {
 	return handler{
 		key:     kafka.KeyAddRaftVoter,

@@ -9,7 +9,7 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// TestAlteredTwice: a resource that is there twice is refused each time, and the others reach the core.
+// Every occurrence of a duplicate resource is rejected; the other resources reach the core.
 func TestAlteredTwice(t *testing.T) {
 	a := New(Config{})
 	old := example(kafka.KeyAlterConfigs, 1).(*kmsg.AlterConfigsRequest)
@@ -19,7 +19,7 @@ func TestAlteredTwice(t *testing.T) {
 		t.Fatalf("%+v", body)
 	}
 	if op := body.Resources[0].Ops[0]; !op.Null || op.Op != event.ConfigSet {
-		t.Errorf("a null value is %+v", op)
+		t.Errorf("got %+v, want a ConfigSet with a null value", op)
 	}
 	reply := &event.AlterConfigsReply{Resources: []event.ConfigAlterationReply{{Type: event.ResourceBroker}}}
 	for i, r := range encoded[*kmsg.AlterConfigsResponse](t, a, old, p, reply).Resources {
@@ -29,7 +29,7 @@ func TestAlteredTwice(t *testing.T) {
 	}
 	req := example(kafka.KeyIncrementalAlterConfigs, 1).(*kmsg.IncrementalAlterConfigsRequest)
 	other := req.Resources[0]
-	other.ResourceType = kmsg.ConfigResourceTypeBrokerLogger // the same name is another resource
+	other.ResourceType = kmsg.ConfigResourceTypeBrokerLogger // same name, different resource
 	req.Resources = append(req.Resources, req.Resources[0], other)
 	body, p = decoded[*event.AlterConfigs](t, a, req)
 	if len(body.Resources) != 2 || body.Resources[1].Type != event.ResourceBrokerLogger || body.Replace {
@@ -43,7 +43,7 @@ func TestAlteredTwice(t *testing.T) {
 	}
 }
 
-// TestGrownTwice: and of an assignment, null is none, while an empty one is one of nothing.
+// Duplicate topics are rejected, and a null assignment stays distinct from an empty one.
 func TestGrownTwice(t *testing.T) {
 	a := New(Config{})
 	for v := int16(0); v <= 3; v++ {
@@ -64,7 +64,7 @@ func TestGrownTwice(t *testing.T) {
 	}
 }
 
-// TestNothingToAlter: requests whose every item is refused here, and empty ones, are answered at once.
+// A request with no valid items gets its response without reaching the core.
 func TestNothingToAlter(t *testing.T) {
 	a := New(Config{})
 	req := example(kafka.KeyCreatePartitions, 3).(*kmsg.CreatePartitionsRequest)

@@ -12,36 +12,36 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// Config is what an API needs to know. The zero value is fit for use.
+// Config configures an API. The zero value is valid.
 type Config struct {
 	// Codec bounds the decompression of batches.
 	Codec kafka.Limits
 }
 
-// API decodes requests and encodes replies. Not safe for concurrent use.
+// API decodes requests and encodes responses for one listener. It is not safe for concurrent use.
 type API struct {
 	codec     *kafka.Codec
 	limits    kafka.Limits
 	table     kafka.Table
 	handlers  []handler
-	forwarded *API // of brokers: decodes what clients asked of others
+	forwarded *API // inter-broker listener only: decodes the requests inside envelopes
 
 	names   kafka.Names
-	calls   []produceCall // room for those that come
+	calls   []produceCall // unused part of the current slab
 	replies arena
 }
 
-// handler is one API: its request and the two directions.
+// handler declares all wire handling of one API.
 type handler struct {
 	key kafka.Key
-	// direct decodes the body of a request by itself, bounds included; nil where kmsg does, by way of request and decode.
+	// direct, if set, decodes and bounds-checks the request body without kmsg, in place of request and decode.
 	direct func(a *API, t event.RequestID, h kafka.Header, body []byte) Outcome
-	// request makes an empty request.
+	// request returns an empty kmsg request.
 	request func() kmsg.Request
-	// decode turns the request in p into the core's words, or answers it at once: one result is not nil. Both are where brokers ask what they
-	// never ask.
+	// decode returns either the core's form of p's request or an immediate response. It returns neither for an
+	// invalid inter-broker request, which closes the connection.
 	decode func(a *API, p *Pending) (event.Body, kmsg.Response)
-	// encode turns the core's reply into the whole reply on the wire. It may close the connection instead.
+	// encode encodes the core's response, or asks for the connection to be closed.
 	encode func(a *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool)
 }
 
@@ -103,41 +103,43 @@ func (a *API) handler(key kafka.Key) *handler {
 	return &a.handlers[i]
 }
 
-// Outcome is what a frame came to: exactly one of Body, Answer and Close (law A-1).
+// Outcome is the result of decoding a frame. Exactly one of Body, Response and Close is set.
 type Outcome struct {
-	// Body is the request for the core. Byte slices in it are views into the frame, valid until its reply is encoded.
+	// Body is the request for the core. Its byte slices point into the frame and are valid until the response is
+	// encoded.
 	Body event.Body
-	// Pending is what Encode needs beside the reply; set with Body.
+	// Pending is set with Body and must be passed to Encode.
 	Pending *Pending
-	// Answer is the whole reply where the core is not needed: not nil, but empty where the request gets no reply.
+	// Response is the encoded response to a request that does not need the core. It is empty but non-nil if the
+	// client expects no response.
 	Response [][]byte
-	// Close says that the connection must end, because Why.
+	// Close means that the connection must be closed, for the given Reason.
 	Close  bool
 	Reason string
 }
 
-// Pending is a request that waits for its reply.
+// Pending is a decoded request awaiting its response.
 type Pending struct {
-	// Ticket is the request's.
+	// RequestID is the ID passed to Decode.
 	RequestID event.RequestID
 
 	header  kafka.Header
-	request kmsg.Request // nil where the API decodes by itself
-	produce *produceCall // of Produce
-	replica bool         // of Fetch between brokers: of who follows partitions
-	inner   *Pending     // of Envelope: what lies in it
-	// places says for each item of the request where in the core's it is, -1 for those refused here. Only for APIs
-	// whose items are refused by leaving them out.
+	request kmsg.Request // nil if decoded by handler.direct
+	produce *produceCall // Produce only
+	replica bool         // inter-broker Fetch only: a replica fetch rather than a quorum fetch
+	inner   *Pending     // Envelope only: the wrapped request
+	// coreIndexes maps each item of the wire request to its index in the core's request, or to -1 if it was rejected
+	// here. Only APIs that filter their items set it.
 	places []int32
 }
 
-// Key tells which API was asked.
+// Key returns the request's API key.
 func (p *Pending) Key() kafka.Key { return p.header.Key }
 
-// Version tells in which version.
+// Version returns the request's API version.
 func (p *Pending) Version() int16 { return p.header.Version }
 
-// Decode says what to do about a frame, length prefix excluded. The frame must not change until the reply is encoded.
+// Decode decodes a request frame without its length prefix. The frame must not change until the response is encoded.
 func (a *API) Decode(t event.RequestID, frame []byte) Outcome {
 	header, body, err := a.table.ReadHeader(frame)
 	switch {
@@ -153,7 +155,7 @@ func (a *API) Decode(t event.RequestID, frame []byte) Outcome {
 	return a.decodeMessage(t, header, body)
 }
 
-// decodeMessage decodes the body of a request by way of kmsg.
+// decodeMessage decodes a request body with kmsg.
 func (a *API) decodeMessage(t event.RequestID, header kafka.Header, body []byte) Outcome {
 	h := a.handler(header.Key)
 	if err := kafka.Check(header, body); err != nil {
@@ -175,31 +177,30 @@ func (a *API) decodeMessage(t event.RequestID, header kafka.Header, body []byte)
 	return refused(header, errNotAsked)
 }
 
-// errNotAsked is what a broker never asks another.
-var errNotAsked = errors.New("no broker asks that")
+var errNotAsked = errors.New("invalid inter-broker request")
 
-// refused ends a connection whose request cannot be read.
+// malformed returns the outcome that closes the connection of an undecodable request.
 func refused(h kafka.Header, err error) Outcome {
 	return Outcome{Close: true, Reason: fmt.Sprintf("key %d version %d: %v", h.Key, h.Version, err)}
 }
 
-// Encode gives the reply to p as buffers to be sent in order: none where the client wants none. closing says that the
-// connection must end instead, which is how a client that wants no reply learns of a failure.
+// Encode returns the response to p as buffers to send in order, or none for acks=0. If closing is true, the caller
+// must close the connection instead; that is how an acks=0 producer learns of a failure.
 func (a *API) Encode(p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
 	return a.handler(p.header.Key).encode(a, p, reply)
 }
 
-// response is an empty response in the version of the request, with Kafka's defaults.
+// response returns an empty response in the request's version, with Kafka's defaults.
 func response[R kmsg.Response](p *Pending, fresh func() R) R {
 	r := fresh()
 	r.SetVersion(p.header.Version)
 	return r
 }
 
-// replyItem is about what one item of a reply takes, in bytes.
+// replyItem is the estimated size of one response item, in bytes.
 const replyItem = 64
 
-// reply is the whole reply to p, with about so many items.
+// reply encodes r with its header. items is a hint for the buffer size.
 func (p *Pending) reply(r kmsg.Response, items int) (bufs [][]byte, closing bool) {
 	frame := kafka.Encode(p.header, r, replyItem*(items+1))
 	if frame == nil {
@@ -208,7 +209,7 @@ func (p *Pending) reply(r kmsg.Response, items int) (bufs [][]byte, closing bool
 	return [][]byte{frame}, false
 }
 
-// as is the core's reply, which must be of the kind that the request asked for (law A-2).
+// as asserts that the core's response has type B.
 func as[B event.Body](p *Pending, reply event.Body) B {
 	b, ok := reply.(B)
 	if !ok {
@@ -218,18 +219,17 @@ func as[B event.Body](p *Pending, reply event.Body) B {
 }
 
 func wrongKind(p *Pending, reply any) {
-	invariant.Violated("A-2: a %T answers key %d of connection %d", reply, p.header.Key, p.RequestID.Conn)
+	invariant.Violated("A-2: unexpected response type %T for key %d on connection %d", reply, p.header.Key, p.RequestID.Conn)
 }
 
-// aligned checks that n answers came for want items (law A-2).
+// checkCount asserts that the core returned one result per item.
 func (p *Pending) aligned(n, want int) {
 	if n != want {
-		invariant.Violated("A-2: %d answers to the %d items of key %d", n, want, p.header.Key)
+		invariant.Violated("A-2: got %d results for %d items of key %d", n, want, p.header.Key)
 	}
 }
 
-// placeItems settles where each of n items goes: refused ones nowhere, the others one after the other. It returns how
-// many go to the core.
+// indexItems fills coreIndexes for n items and returns the number that were not rejected.
 func (p *Pending) placeItems(n int, refused func(i int) bool) int {
 	p.places = make([]int32, n)
 	next := int32(0)
@@ -244,7 +244,7 @@ func (p *Pending) placeItems(n int, refused func(i int) bool) int {
 	return int(next)
 }
 
-// alignedPlaces checks that the core answered every item that was not refused here (law A-2).
+// checkAcceptedCount asserts that the core returned one result per item that was not rejected here.
 func (p *Pending) alignedPlaces(n int) {
 	want := 0
 	for _, place := range p.places {
@@ -255,10 +255,11 @@ func (p *Pending) alignedPlaces(n int) {
 	p.aligned(n, want)
 }
 
-// place is where item i of the request is in the core's; -1 if it was refused here.
+// coreIndex returns the index of item i in the core's request, or -1 if it was rejected here.
 func (p *Pending) place(i int) int { return int(p.places[i]) }
 
-// text is a nullable string for people: null for the empty one. It may quote what a client sent, and is cut where that makes it too long.
+// text converts s to a nullable string, with null for "". It truncates s to the protocol's limit, because error
+// messages may quote client input.
 func text(s string) *string {
 	if s == "" {
 		return nil
@@ -269,7 +270,7 @@ func text(s string) *string {
 	return &s
 }
 
-// value is what a nullable string holds, "" for null.
+// value returns *s, or "" for null.
 func value(s *string) string {
 	if s == nil {
 		return ""

@@ -13,7 +13,7 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// decoded is the core's request of kind B that req becomes.
+// decoded decodes req and expects a core request of type B.
 func decoded[B event.Body](t *testing.T, a *API, req kmsg.Request) (B, *Pending) {
 	t.Helper()
 	out := a.Decode(requestID, frameOf(req))
@@ -24,7 +24,7 @@ func decoded[B event.Body](t *testing.T, a *API, req kmsg.Request) (B, *Pending)
 	return body, out.Pending
 }
 
-// answered is the response that req gets without the core.
+// immediateResponse decodes req and expects a response that does not involve the core.
 func answered[R kmsg.Response](t *testing.T, a *API, req kmsg.Request) R {
 	t.Helper()
 	out := a.Decode(requestID, frameOf(req))
@@ -34,7 +34,7 @@ func answered[R kmsg.Response](t *testing.T, a *API, req kmsg.Request) R {
 	return clientReads(t, req, bytes.Join(out.Response, nil)).(R)
 }
 
-// encoded is the response that the core's reply becomes.
+// encoded encodes reply and parses it as a client would.
 func encoded[R kmsg.Response](t *testing.T, a *API, req kmsg.Request, p *Pending, reply event.Body) R {
 	t.Helper()
 	bufs, closing := a.Encode(p, reply)
@@ -44,7 +44,7 @@ func encoded[R kmsg.Response](t *testing.T, a *API, req kmsg.Request, p *Pending
 	return clientReads(t, req, bytes.Join(bufs, nil)).(R)
 }
 
-// ranges are the rows of an ApiVersions response: key, lowest and highest version.
+// ranges returns the key, minimum and maximum version of each API in r.
 func ranges(r *kmsg.ApiVersionsResponse) (rows [][3]int16) {
 	for _, k := range r.ApiKeys {
 		rows = append(rows, [3]int16{k.ApiKey, k.MinVersion, k.MaxVersion})
@@ -60,7 +60,7 @@ func TestAPIVersions(t *testing.T) {
 			t.Errorf("v%d: %+v", v, r)
 		}
 		if len(r.SupportedFeatures)+len(r.FinalizedFeatures) > 0 || r.FinalizedFeaturesEpoch != -1 {
-			t.Errorf("v%d tells features that are not there: %+v", v, r)
+			t.Errorf("v%d: got %+v, want no features", v, r)
 		}
 	}
 }
@@ -103,7 +103,7 @@ func TestUnservedVersions(t *testing.T) {
 	}
 	for v := byte(0); v < 3; v++ {
 		if out := a.Decode(requestID, []byte{0, 0, 0, v, 1, 2, 3, 4, 0xff, 0xff}); !out.Close {
-			t.Errorf("Produce v%d is advertised for its name only: %+v", v, out)
+			t.Errorf("Produce v%d is advertised but unsupported: got %+v, want Close", v, out)
 		}
 	}
 }
@@ -162,7 +162,7 @@ func TestProduceRefusals(t *testing.T) {
 				t.Errorf("%s v%d: %+v", test.name, v, got)
 			}
 			if others := body.Partitions[0].Refused; others != event.CodeNone && test.code != event.CodeInvalidRequiredAcks {
-				t.Errorf("%s v%d: a sound partition is refused: %v", test.name, v, others)
+				t.Errorf("%s v%d: a valid partition was rejected: %v", test.name, v, others)
 			}
 			r := encoded[*kmsg.ProduceResponse](t, a, req, p, newDice(1).answer(body)).Topics[0].Partitions[2]
 			want := test.records
@@ -190,11 +190,11 @@ func TestProduceWithoutReply(t *testing.T) {
 	}
 	req.Topics = nil
 	if out := a.Decode(requestID, frameOf(req)); out.Response == nil || len(out.Response) != 0 {
-		t.Errorf("nothing to nobody: %+v", out)
+		t.Errorf("empty request with acks=0: got %+v, want an empty Response", out)
 	}
 	req.Acks = 1
 	if r := answered[*kmsg.ProduceResponse](t, a, req); len(r.Topics) != 0 {
-		t.Errorf("nothing: %+v", r)
+		t.Errorf("empty request: got %+v, want no topics", r)
 	}
 }
 
@@ -227,12 +227,12 @@ func TestFetchRequests(t *testing.T) {
 	old := example(kafka.KeyFetch, 8)
 	body, _ = decoded[*event.Fetch](t, a, old)
 	if body.Partitions[0].CurrentEpoch != -1 {
-		t.Errorf("v8 knows no leader epoch: %+v", body.Partitions[0])
+		t.Errorf("v8: got %+v, want CurrentEpoch -1", body.Partitions[0])
 	}
 	old = example(kafka.KeyFetch, 11)
 	old.(*kmsg.FetchRequest).Topics[0].Partitions[0].LastFetchedEpoch = 4
 	if body, _ = decoded[*event.Fetch](t, a, old); body.Partitions[0].LastFetchedEpoch != -1 {
-		t.Errorf("v11 knows no epoch of the last record: %+v", body.Partitions[0])
+		t.Errorf("v11: got %+v, want LastFetchedEpoch -1", body.Partitions[0])
 	}
 	empty := kmsg.NewPtrFetchRequest()
 	empty.Version = 12
@@ -256,8 +256,8 @@ func TestListOffsetsByTime(t *testing.T) {
 		epoch      int32
 		code       event.Code
 	}{
-		{"first late enough", 1002, event.ListOffsetsPartitionReply{Batch: found, Epoch: 3}, 52, 1002, 3, 0},
-		{"first of all", 0, event.ListOffsetsPartitionReply{Batch: found, Epoch: 3}, 50, 1000, 3, 0},
+		{"first record at the timestamp", 1002, event.ListOffsetsPartitionReply{Batch: found, Epoch: 3}, 52, 1002, 3, 0},
+		{"first record of the batch", 0, event.ListOffsetsPartitionReply{Batch: found, Epoch: 3}, 50, 1000, 3, 0},
 		{"above the log start", 0, event.ListOffsetsPartitionReply{Batch: found, Epoch: 3, Offset: 53}, 53, 1003, 3, 0},
 		{"largest", event.TimestampMax, event.ListOffsetsPartitionReply{Batch: found, Epoch: 3}, 54, 1004, 3, 0},
 		{"none in the batch", 1005, event.ListOffsetsPartitionReply{Batch: found, Epoch: 3}, -1, -1, -1, 0},
@@ -310,7 +310,7 @@ func TestListOffsetsSpecialTimestamps(t *testing.T) {
 	}
 }
 
-// Who asks as a debugging replica is told of the log that is there, and not of what consumers may read.
+// Only replica ID -2 selects the local log.
 func TestListOffsetsOfReplicas(t *testing.T) {
 	for id, want := range map[int32]bool{-1: false, 0: false, 3: false, -2: true} {
 		req := example(kafka.KeyListOffsets, 7).(*kmsg.ListOffsetsRequest)
@@ -329,15 +329,15 @@ func TestDescribeTopicPartitionsPages(t *testing.T) {
 		topics []string
 		limit  int32
 		cursor *kmsg.DescribeTopicPartitionsRequestCursor
-		want   *event.DescribeTopicPartitions // nil where the request is refused
+		want   *event.DescribeTopicPartitions // nil if the request is rejected
 	}{
-		"all":                      {want: &event.DescribeTopicPartitions{All: true, Limit: 1}},
-		"too many":                 {limit: 1 << 30, want: &event.DescribeTopicPartitions{All: true, Limit: longestPage}},
-		"in order, each once":      {[]string{"b", "a", "b"}, 7, nil, &event.DescribeTopicPartitions{Names: []string{"a", "b"}, Limit: 7}},
-		"goes on":                  {[]string{"b", "a"}, 7, cursor("b", 3), &event.DescribeTopicPartitions{Names: []string{"a", "b"}, Limit: 7, From: event.TopicCursor{Name: "b", Partition: 3}}},
-		"goes on in all":           {nil, 7, cursor("b", 3), &event.DescribeTopicPartitions{All: true, Limit: 7, From: event.TopicCursor{Name: "b", Partition: 3}}},
-		"goes on at another topic": {[]string{"b", "a"}, 7, cursor("c", 0), nil},
-		"goes on at no partition":  {[]string{"b", "a"}, 7, cursor("b", -1), nil},
+		"all":                         {want: &event.DescribeTopicPartitions{All: true, Limit: 1}},
+		"too many":                    {limit: 1 << 30, want: &event.DescribeTopicPartitions{All: true, Limit: longestPage}},
+		"sorted and deduplicated":     {[]string{"b", "a", "b"}, 7, nil, &event.DescribeTopicPartitions{Names: []string{"a", "b"}, Limit: 7}},
+		"cursor":                      {[]string{"b", "a"}, 7, cursor("b", 3), &event.DescribeTopicPartitions{Names: []string{"a", "b"}, Limit: 7, From: event.TopicCursor{Name: "b", Partition: 3}}},
+		"cursor with all topics":      {nil, 7, cursor("b", 3), &event.DescribeTopicPartitions{All: true, Limit: 7, From: event.TopicCursor{Name: "b", Partition: 3}}},
+		"cursor on an unlisted topic": {[]string{"b", "a"}, 7, cursor("c", 0), nil},
+		"negative cursor partition":   {[]string{"b", "a"}, 7, cursor("b", -1), nil},
 	} {
 		req := kmsg.NewPtrDescribeTopicPartitionsRequest()
 		req.ResponsePartitionLimit, req.Cursor = test.limit, test.cursor
@@ -520,7 +520,7 @@ func TestDescribeConfigsKeys(t *testing.T) {
 	reply.Resources[0].Configs = []event.Config{{Key: "k", Doc: "doc", Synonyms: []event.ConfigSynonym{{Key: "s"}}}}
 	c := encoded[*kmsg.DescribeConfigsResponse](t, a, req, p, reply).Resources[0].Configs[0]
 	if c.Documentation != nil || len(c.ConfigSynonyms) > 0 {
-		t.Errorf("told without being asked: %+v", c)
+		t.Errorf("got unrequested documentation or synonyms: %+v", c)
 	}
 }
 
@@ -545,7 +545,6 @@ func TestDescribeClusterEndpoints(t *testing.T) {
 	}
 }
 
-// TestCoresFaults is law A-2: a reply that does not fit its request is nobody's fault but the core's.
 func TestDescribeQuorumOfOthers(t *testing.T) {
 	for name, change := range map[string]func(r *kmsg.DescribeQuorumRequest){
 		"nothing":           func(r *kmsg.DescribeQuorumRequest) { r.Topics = nil },
@@ -570,7 +569,7 @@ func TestCoresFaults(t *testing.T) {
 		for _, reply := range []event.Body{&event.PIDRequest{}, nil} {
 			out := a.Decode(requestID, frameOf(example(row.Key, v)))
 			if !violates(func() { a.Encode(out.Pending, reply) }) {
-				t.Errorf("%s v%d takes a %T for its answer", row.Name, v, reply)
+				t.Errorf("A-2: %s v%d accepted a %T as its response", row.Name, v, reply)
 			}
 		}
 	})
@@ -588,7 +587,7 @@ func TestCoresFaults(t *testing.T) {
 		row, _ := kafka.Lookup(key)
 		out := a.Decode(requestID, frameOf(example(key, row.Max)))
 		if !violates(func() { a.Encode(out.Pending, short) }) {
-			t.Errorf("%s takes an answer of the wrong length", row.Name)
+			t.Errorf("A-2: %s accepted a response with the wrong item count", row.Name)
 		}
 	}
 }

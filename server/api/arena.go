@@ -1,21 +1,20 @@
 package api
 
 const (
-	// arenaBytes is how much memory small replies are cut from at a time: some dozens of them.
+	// arenaBytes is the size of one block, which holds a few dozen small responses.
 	arenaBytes = 4 << 10
-	// arenaPieces is how many replies of one buffer share the memory of their lists.
+	// arenaPieces is the number of single-buffer lists allocated together.
 	arenaPieces = 64
 )
 
-// arena is memory that small replies are cut from, one behind the other, so that a reply costs no allocation of its own.
-// Replies that are encoded in a row mostly lie next to each other, which makes one buffer of them for whoever sends
-// them. Nothing is used twice: what nobody refers to any more is the collector's.
+// arena is a bump allocator for small responses. Consecutive responses are usually adjacent in memory, so the sender
+// can merge them into one buffer. Blocks are never reused; the garbage collector frees them.
 type arena struct {
 	free   []byte
 	pieces [][]byte
 }
 
-// room is an empty slice for at most size bytes to be appended to. take says what became of it.
+// reserve returns an empty slice with capacity for size bytes. Append to it and pass the result to commit.
 func (a *arena) room(size int) []byte {
 	if size > arenaBytes/4 {
 		return make([]byte, 0, size)
@@ -26,7 +25,7 @@ func (a *arena) room(size int) []byte {
 	return a.free
 }
 
-// take gives reply, which was appended to what room gave last, as a list of one buffer.
+// commit marks reply, built on the latest reserve, as used and returns it as a list of one buffer.
 func (a *arena) take(reply []byte) [][]byte {
 	if len(reply) > 0 && cap(a.free) > 0 && &reply[0] == &a.free[:1][0] {
 		a.free = reply[len(reply):]

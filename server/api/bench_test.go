@@ -12,8 +12,7 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// BenchmarkProduce decodes a request of one batch of about a mebibyte, checksum and records included, and encodes its
-// reply.
+// BenchmarkProduce decodes and validates a request with one 1 MiB batch, and encodes the response.
 func BenchmarkProduce(b *testing.B) {
 	w := record.NewBuilder()
 	for range 1000 {
@@ -33,8 +32,8 @@ func BenchmarkProduce(b *testing.B) {
 	}
 }
 
-// BenchmarkReplicaFetch has a follower ask for partitions of ten topics, and the leader answer that one of them has a batch, and that the high
-// watermark of each tenth one moved: what two shards do many times a second.
+// BenchmarkReplicaFetch measures a replica fetch round trip over ten topics, in which one partition returns a batch
+// and every tenth has a new high watermark.
 func BenchmarkReplicaFetch(b *testing.B) {
 	for _, partitions := range []int{1, 1000} {
 		b.Run(fmt.Sprint(partitions), func(b *testing.B) {

@@ -17,7 +17,7 @@ import (
 	"github.com/highwater-log/highwater/net/conn"
 )
 
-// tiny is the least that a client takes for a broker: one topic of one partition, in memory.
+// fakeBroker is a minimal in-memory broker with one single-partition topic.
 type tiny struct {
 	requests chan tinyRequest
 	batches  []record.Batch
@@ -117,7 +117,7 @@ func (c *tiny) lookup(ts int64) event.ListOffsetsPartitionReply {
 	return event.ListOffsetsPartitionReply{Offset: -1, Timestamp: -1}
 }
 
-// serveConn is what a server does for one connection.
+// serveConn serves one connection, as the server would.
 func (c *tiny) serveConn(ctx context.Context, socket net.Conn) {
 	defer socket.Close()
 	edge, a := conn.New(1, conn.Limits{}), New(Config{})
@@ -158,7 +158,7 @@ func (c *tiny) serveConn(ctx context.Context, socket net.Conn) {
 	}
 }
 
-// client is an unmodified franz-go client whose connections end in c.
+// client returns an unmodified franz-go client connected to c.
 func (c *tiny) client(t *testing.T, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
 	dial := func(context.Context, string, string) (net.Conn, error) {
@@ -175,7 +175,7 @@ func (c *tiny) client(t *testing.T, opts ...kgo.Opt) *kgo.Client {
 	return cl
 }
 
-// TestClientRoundTrip lets a real client produce with every codec, with and without acknowledgements, and read it back.
+// A real client produces with every codec and with acks=0, then reads the records back.
 func TestClientRoundTrip(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()

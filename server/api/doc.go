@@ -1,39 +1,49 @@
-// Package api turns wire requests into the core's words and the core's replies into wire bytes. One file per API, named
-// by its key: whoever knows the protocol finds any of it at once.
+// Package api is the protocol layer: it converts Kafka requests to the core's version-independent bodies, and the
+// core's responses to wire bytes. Each API has one file, named after its key.
 //
-//	frame --Decode--> Outcome --+-- Body: an event.Body for the core, with the Pending that its reply needs
-//	                            +-- Answer: answered here (ApiVersions, and what needs no decision)
-//	                            +-- Close: no answer is possible
+//	frame --Decode--> Outcome --+-- Body: a request for the core, with the Pending that Encode needs
+//	                            +-- Response: handled here (ApiVersions, invalid or empty requests)
+//	                            +-- Close: no response is possible
 //
-//	event.Body of the reply + Pending --Encode--> buffers to send, or nothing, or the end of the connection
+//	response body + Pending --Encode--> buffers to send, nothing, or a request to close the connection
 //
-// The life of a Produce: net/conn cuts a frame; Decode reads its header, has net/kafka judge its bounds and
-// decode it, validates every batch to its last record and hands out an event.Produce whose batches are views into the frame. The
-// core answers each partition; Encode writes these answers in the layout of the version that asked, and the frame is
-// given up.
+// For a Produce request, Decode checks the bounds, validates every record and returns an event.Produce whose batches
+// point into the frame. The frame can be reused after Encode.
 //
-// Laws:
+// Brokers use a separate listener with its own set of APIs; see NewForBrokers and docs/internals/protocol/brokers.md.
+// The sending side is also here, and does no I/O either:
 //
-//	A-1  Any frame gets an Outcome: exactly one of Body, Answer and Close. Nothing a client sends can break a law.
-//	A-2  A reply answers item i of its request with item i of its own. A reply of the wrong kind or length is the core's
-//	     fault, and a violation.
-//	A-3  Every version of every API in the version table decodes, and encodes what kmsg decodes without loss.
-//	A-4  Answers say only what is so: no feature, session, leader or authorization is told that is not there.
+//	request body --NewPeerRequest--> PeerRequest --Frame--> bytes ... response frame --Response--> response body
+//
+// The same frame always yields the same Outcome. An API value belongs to one goroutine, whose connections should
+// share it because a zstd decoder may retain 8 MiB. Topic existence, leadership and timeouts are left to the core.
+//
+// Invariants:
+//
+//	A-1  Every frame yields exactly one of Body, Response and Close. No client input can violate an invariant.
+//	A-2  Item i of a response belongs to item i of its request. A response of the wrong type or length from the core
+//	     is a violation.
+//	A-3  Every version of every API in the version table can be decoded, and kmsg decodes its response without loss.
+//	A-4  Responses never advertise a feature, session, leader or authorization that does not exist.
 //	     (by construction)
-//	A-5  What is refused here is refused under every configuration of a topic; what depends on one is told as a fact
-//	     beside the batch, and judged where it is appended. (by construction)
-//	A-6  Between brokers a question arrives as it was asked, and its answer as it was given. Nobody asks what is not in
-//	     core/event/peers.go or replicas.go.
+//	A-5  This package rejects only batches that are invalid under every topic configuration. Checks that depend on
+//	     the configuration run at append time. (by construction)
+//	A-6  Inter-broker requests and responses survive encoding and decoding unchanged. Brokers send only requests
+//	     that a handler declares.
 //
-// Brokers ask each other on a listener of their own, whose API NewForBrokers makes; none of the two listeners answers what the other does
-// (docs/internals/protocol/brokers.md). The asking side is here too, and as pure:
+// # Adding an API
 //
-//	event.Body of the question --Ask--> Question --Frame(correlation id)--> bytes ... frame of the answer --Answer--> event.Body
+//  1. net/kafka: add the key, its version row and its request schema. A controller request also needs a response
+//     schema.
+//  2. core/event/api_*.go: define the request and its response. The request's Descriptor method declares its route
+//     and timeout, and ErrorReply its error response. The response to a controller request implements Fail.
+//  3. This package: write the handler in NN_name.go and list it in clientHandlers. A controller request also sets
+//     senders, which enables Envelope forwarding on both sides.
+//  4. Implement the request and add one case to its route's dispatcher: Router.serveLocal, Router.serveFromShards
+//     or Controller.Decide. A controller request needs no code in core/router or core/broker.
+//  5. Add a sample request to exampleOf. The tests in descriptor_test.go then fail until steps 1 to 4 are complete.
+//  6. server/metrics: count the error codes of a new response type.
 //
-// An API value keeps nothing between calls but decoders for reuse: the same frame gives the same Outcome, always. It
-// belongs to one goroutine; connections that one goroutine serves share it, since a zstd decoder may keep 8 MiB.
-//
-// What is not decided here: whether topics exist, who leads, who may do what, how long anyone waits.
-//
-// Start reading at api.go, then 18_api_versions.go, then 00_produce.go; for brokers ask.go, then 52_vote.go.
+// Start reading at api.go, 18_api_versions.go and 00_produce.go; for inter-broker APIs, at peer_request.go and
+// 52_vote.go.
 package api

@@ -2,10 +2,9 @@ package api
 
 import "slices"
 
-// duplicates finds the items of a request that are there more than once: which is compare's to say. It tells for each
-// of n items whether an equal one came before it (again), and whether any equal one is there (shared). Nil, nil for
-// none. It sorts places instead of keeping a map, since a place takes four bytes and a request may have very many small
-// items.
+// duplicates finds equal items among n. again[i] is set if an equal item precedes item i, and shared[i] if any other
+// item equals it. Both are nil if all items are distinct. It sorts 4-byte indexes rather than building a map, to
+// bound memory for requests with many small items.
 func duplicates(n int, compare func(i, j int) int) (again, shared []bool) {
 	if n < 2 {
 		return nil, nil
@@ -33,11 +32,11 @@ func duplicates(n int, compare func(i, j int) int) (again, shared []bool) {
 	return again, shared
 }
 
-// marked reports whether item i is marked.
+// marked returns marks[i], or false if marks is nil.
 func marked(marks []bool, i int) bool { return marks != nil && marks[i] }
 
-// questions is list without the items that are there again: what is asked twice is answered once. An item takes a few bytes, and
-// its answer may take many kilobytes.
+// deduplicate removes repeated items in place. This prevents amplification: an item of a few bytes can produce
+// kilobytes of response.
 func questions[T any](list []T, compare func(a, b *T) int) []T {
 	again, _ := duplicates(len(list), func(i, j int) int { return compare(&list[i], &list[j]) })
 	if again == nil {

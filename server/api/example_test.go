@@ -9,9 +9,9 @@ import (
 	"github.com/highwater-log/highwater/server/api"
 )
 
-// Two brokers without a socket between them: what a simulator does.
+// This example exchanges a heartbeat between two brokers without sockets, as the simulator does.
 func Example_brokers() {
-	// Broker 1 executes an OpAsk.
+	// Broker 1 executes an OpSendRequest effect.
 	order := event.Effect{
 		Op: event.OpSendRequest, Peer: 2, Text: "two:9093", RequestID: event.RequestID{Seq: 7}, Body: &event.BrokerHeartbeat{Broker: 1, Epoch: 3},
 	}
@@ -23,15 +23,15 @@ func Example_brokers() {
 	}
 	wire := line.Wants().Send
 
-	// Broker 2 has a connection on its listener for brokers.
+	// Broker 2 receives it on its inter-broker listener.
 	edge, a := conn.New(4, conn.Limits{}), api.NewForBrokers(api.Config{})
 	if err := edge.Feed(wire); err != nil {
 		fmt.Println(err)
 	}
 	seq, frame, _ := edge.Next()
 	request := a.Decode(event.RequestID{Conn: edge.ID(), Seq: seq}, frame)
-	fmt.Printf("cell 0 of broker 2 gets a KindRequest: %+v\n", request.Body)
-	answer, _ := a.Encode(request.Pending, &event.BrokerHeartbeatReply{Fenced: true}) // what its Reply says
+	fmt.Printf("broker 2 receives a request: %T\n", request.Body)
+	answer, _ := a.Encode(request.Pending, &event.BrokerHeartbeatReply{Fenced: true}) // the core's response
 	edge.Response(seq, answer, nil)
 
 	// Back at broker 1.
@@ -39,9 +39,9 @@ func Example_brokers() {
 		line.Received(now, piece)
 	}
 	for _, ev := range line.Answered() {
-		fmt.Printf("cell 0 of broker 1 gets %s from broker %d: %+v\n", ev.Kind, ev.Peer, ev.Body)
+		fmt.Printf("broker 1 receives a %s from broker %d: %T\n", ev.Kind, ev.Peer, ev.Body)
 	}
 	// Output:
-	// cell 0 of broker 2 gets a KindRequest: &{Broker:1 Epoch:3 Offset:0 WantStop:false}
-	// cell 0 of broker 1 gets answered from broker 2: &{Code:0 Fenced:true MayStop:false}
+	// broker 2 receives a request: *event.BrokerHeartbeat
+	// broker 1 receives a response from broker 2: *event.BrokerHeartbeatReply
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// One target for each API: a body in any version that is served goes the way that a client's does, and what comes back is
-// read by a client.
+// Each target decodes arbitrary request bodies of one API, in every supported version, and checks that a client can
+// parse the response.
 
 func FuzzProduce(f *testing.F)                 { feed(f, kafka.KeyProduce) }
 func FuzzFetch(f *testing.F)                   { feed(f, kafka.KeyFetch) }
@@ -39,10 +39,10 @@ func FuzzUpdateFeatures(f *testing.F)          { feed(f, kafka.KeyUpdateFeatures
 func FuzzDescribeTopicPartitions(f *testing.F) { feed(f, kafka.KeyDescribeTopicPartitions) }
 func FuzzAddRaftVoter(f *testing.F)            { feed(f, kafka.KeyAddRaftVoter) }
 
-// fuzzCodec keeps bombs small, and with them what decompression may take: net/kafka has a target for each codec.
+// fuzzCodec keeps decompression cheap. net/kafka fuzzes the codecs themselves.
 var fuzzCodec = kafka.Limits{Floor: 1 << 20, Inflated: 4 << 20, Window: 1 << 20}
 
-// feed feeds bodies of one API, in the version that the first byte picks.
+// fuzzAPI fuzzes one API. The first argument selects the version.
 func feed(f *testing.F, key kafka.Key) {
 	row, _ := kafka.Lookup(key)
 	for v := row.Served; v <= row.Max; v++ {
@@ -51,7 +51,7 @@ func feed(f *testing.F, key kafka.Key) {
 	a := New(Config{Codec: fuzzCodec})
 	memory := fuzz.Memory{}
 	if key == kafka.KeyProduce {
-		memory.Floor = 16 << 20 // of decompression
+		memory.Floor = 16 << 20 // for decompression
 	}
 	f.Fuzz(func(t *testing.T, version uint8, body []byte) {
 		req := kmsg.RequestForKey(int16(key))
@@ -66,10 +66,10 @@ func feed(f *testing.F, key kafka.Key) {
 			return
 		}
 		if err := req.ReadFrom(body); err != nil {
-			t.Fatalf("v%d: %x is served, and kmsg cannot read it: %v", req.GetVersion(), body, err)
+			t.Fatalf("v%d: %x was accepted, but kmsg cannot decode it: %v", req.GetVersion(), body, err)
 		}
 		if again := a.Decode(requestID, requestOf(req, req.AppendTo(nil))); !reflect.DeepEqual(out.Body, again.Body) {
-			t.Fatalf("v%d: %x is %+v, and %+v once it was encoded again", req.GetVersion(), body, out.Body, again.Body)
+			t.Fatalf("v%d: %x decodes to %+v, but to %+v after re-encoding", req.GetVersion(), body, out.Body, again.Body)
 		}
 		reply := out.Response
 		if out.Body != nil {
@@ -78,13 +78,13 @@ func feed(f *testing.F, key kafka.Key) {
 				return
 			}
 		}
-		if len(reply) > 0 { // acks of 0 get none
+		if len(reply) > 0 { // acks=0 has no response
 			clientReads(t, req, bytes.Join(reply, nil))
 		}
 	})
 }
 
-// requestOf is a frame of req's key and version with that body.
+// requestOf returns a frame with req's key and version and the given body.
 func requestOf(req kmsg.Request, body []byte) []byte {
 	frame := binary.BigEndian.AppendUint16(nil, uint16(req.Key()))
 	frame = binary.BigEndian.AppendUint16(frame, uint16(req.GetVersion()))
@@ -96,7 +96,7 @@ func requestOf(req kmsg.Request, body []byte) []byte {
 	return append(frame, body...)
 }
 
-// FuzzFrame feeds whole frames of any key and version: an outcome, and the same again.
+// FuzzFrame checks that any frame yields a valid, deterministic outcome.
 func FuzzFrame(f *testing.F) {
 	f.Add([]byte{})
 	f.Add([]byte{0, 18, 0x7f, 0xff, 1, 2, 3, 4})
@@ -111,7 +111,7 @@ func FuzzFrame(f *testing.F) {
 			t.Fatalf("%+v, then %+v", first, second)
 		}
 		if len(first.Response) == 1 && int(binary.BigEndian.Uint32(first.Response[0])) != len(first.Response[0])-4 {
-			t.Fatalf("answer %x", first.Response)
+			t.Fatalf("wrong length prefix in response %x", first.Response)
 		}
 	})
 }

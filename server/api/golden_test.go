@@ -14,8 +14,8 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// TestGoldenFrames keeps the bytes of one request and one reply of each API, in the first version, the first flexible
-// one and the last: what a client on the other side of the world sees must not change by accident.
+// TestGoldenFrames pins the bytes of one request and response per API, in the first, first flexible and last version.
+// To regenerate:
 //
 //	go test ./server/api -run Golden -update
 func TestGoldenFrames(t *testing.T) {
@@ -33,8 +33,8 @@ func TestGoldenFrames(t *testing.T) {
 	}
 }
 
-// TestGoldenFrames_BetweenBrokers keeps the bytes of one question and one answer of each API that brokers ask each other: brokers of two versions
-// meet in every upgrade.
+// TestGoldenFrames_BetweenBrokers pins the bytes of each inter-broker API, which must stay compatible for rolling
+// upgrades.
 func TestGoldenFrames_BetweenBrokers(t *testing.T) {
 	a := NewForBrokers(Config{})
 	var out strings.Builder
@@ -42,22 +42,22 @@ func TestGoldenFrames_BetweenBrokers(t *testing.T) {
 		d := newDice(7)
 		question := row.draw(d)
 		frame := Ask(asked, question).Frame(correlation)
-		fmt.Fprintf(&out, "=== %s v%d\n--- question %s\n%s", row.Name, row.Max, spelled(question), hex.Dump(frame))
+		fmt.Fprintf(&out, "=== %s v%d\n--- request %s\n%s", row.Name, row.Max, spelled(question), hex.Dump(frame))
 		o := a.Decode(requestID, frame[4:])
 		answer := d.answerTo(o.Body)
 		bufs, _ := a.Encode(o.Pending, answer)
-		fmt.Fprintf(&out, "--- answer %s\n%s", spelled(answer), hex.Dump(bytes.Join(bufs, nil)))
+		fmt.Fprintf(&out, "--- response %s\n%s", spelled(answer), hex.Dump(bytes.Join(bufs, nil)))
 	})
 	golden.File(t, filepath.Join("testdata", "between_brokers.txt"), out.String())
 }
 
-// frames writes request, what the core sees of it, and reply.
+// dumpExchange writes a request, its decoded body and the response.
 func frames(out *strings.Builder, a *API, key kafka.Key, v int16) {
 	frame := frameOf(example(key, v))
 	fmt.Fprintf(out, "--- request\n%s", hex.Dump(frame))
 	o := a.Decode(requestID, frame)
 	if o.Body == nil {
-		fmt.Fprintf(out, "--- answer\n%s", hex.Dump(bytes.Join(o.Response, nil)))
+		fmt.Fprintf(out, "--- response\n%s", hex.Dump(bytes.Join(o.Response, nil)))
 		return
 	}
 	fmt.Fprintf(out, "--- body\n%s\n", seen(o.Body))
@@ -65,7 +65,7 @@ func frames(out *strings.Builder, a *API, key kafka.Key, v int16) {
 	fmt.Fprintf(out, "--- reply\n%s", hex.Dump(bytes.Join(bufs, nil)))
 }
 
-// seen renders what the core is asked, an item a line, batches by their size.
+// formatRequest formats body with one item per line, showing batches by size.
 func seen(body event.Body) string {
 	if p, ok := body.(*event.Produce); ok {
 		short := *p
@@ -78,7 +78,7 @@ func seen(body event.Body) string {
 	return strings.ReplaceAll(strings.TrimPrefix(fmt.Sprintf("%+v", body), "&"), "} {", "}\n{")
 }
 
-// goldenReply answers body with one success and, where there are more items, failures.
+// goldenReply returns a fixed response that mixes successes and errors.
 func goldenReply(body event.Body) event.Body {
 	id := event.UUID{0xaa, 15: 0xbb}
 	where := []event.Broker{{Node: 2, Host: "two.example", Port: 9092, Rack: "b"}}
@@ -211,7 +211,7 @@ func goldenReply(body event.Body) event.Body {
 	return nil
 }
 
-// settled answers the first of some partitions with a success, and the others with a refusal.
+// partitionResults returns success for the first partition and an error for the others.
 func settled(names []event.PartitionNamed) (list []event.PartitionDecided) {
 	for i, q := range names {
 		d := event.PartitionDecided{PartitionNamed: q}

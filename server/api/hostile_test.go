@@ -20,14 +20,13 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// memoryPerByte is the most memory that decoding may take for each byte of a frame, and memoryFloor what it may take
-// for any frame.
+// Decoding may allocate memoryFloor bytes plus memoryPerByte for each byte of the frame.
 const (
 	memoryPerByte = 64
 	memoryFloor   = 16 << 10
 )
 
-// taken is how many bytes of memory f allocates.
+// allocatedBy returns the number of bytes that f allocates.
 func taken(f func()) uint64 {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
@@ -36,7 +35,7 @@ func taken(f func()) uint64 {
 	return after.TotalAlloc - before.TotalAlloc
 }
 
-// one says whether exactly one of the three outcomes is there (law A-1).
+// validOutcome reports whether exactly one of the three outcomes is set.
 func one(o Outcome) bool {
 	n := 0
 	for _, is := range []bool{o.Body != nil, o.Response != nil, o.Close} {
@@ -47,7 +46,7 @@ func one(o Outcome) bool {
 	return n == 1 && (o.Pending != nil) == (o.Body != nil) && o.Close == (o.Reason != "")
 }
 
-// serve decodes a frame and answers it as a core might.
+// serve decodes a frame and encodes a random response to it.
 func serve(t failer, a *API, frame []byte) Outcome {
 	t.Helper()
 	out := a.Decode(requestID, frame)
@@ -66,16 +65,16 @@ func TestTruncatedRequests(t *testing.T) {
 		frame := frameOf(example(row.Key, v))
 		for n := range frame {
 			if out := serve(t, a, frame[:n:n]); !out.Close {
-				t.Fatalf("%s v%d: %d of %d bytes pass: %+v", row.Name, v, n, len(frame), out)
+				t.Fatalf("%s v%d: accepted a request truncated to %d of %d bytes: %+v", row.Name, v, n, len(frame), out)
 			}
 		}
 		if out := serve(t, a, append(bytes.Clone(frame), 1, 2, 3)); out.Close {
-			t.Fatalf("%s v%d: bytes behind the request: %s", row.Name, v, out.Reason)
+			t.Fatalf("%s v%d: rejected trailing bytes: %s", row.Name, v, out.Reason)
 		}
 	})
 }
 
-// TestMutatedRequests: whatever the bytes, an outcome and bounded memory.
+// A corrupted request still yields a valid outcome.
 func TestMutatedRequests(t *testing.T) {
 	a := New(Config{})
 	eachVersion(func(row kafka.API, v int16) {
@@ -91,7 +90,7 @@ func TestMutatedRequests(t *testing.T) {
 	})
 }
 
-// TestLyingCounts puts the largest and the smallest counts and lengths at every place of every request.
+// Extreme counts and lengths at any position of any request do not cause large allocations.
 func TestLyingCounts(t *testing.T) {
 	a := New(Config{})
 	serve(t, a, frameOf(example(kafka.KeyProduce, 9)))
@@ -110,14 +109,13 @@ func TestLyingCounts(t *testing.T) {
 				}
 			})
 			if allowed := memoryPerByte*uint64(len(sound)) + memoryFloor; took > uint64(len(lies))*allowed {
-				t.Fatalf("%s v%d: %d bytes taken for lies at %d of %d", row.Name, v, took, at, len(sound))
+				t.Fatalf("%s v%d: allocated %d bytes for forged counts at byte %d of %d", row.Name, v, took, at, len(sound))
 			}
 		}
 	})
 }
 
-// TestMemoryPerByte measures what decoding takes for requests that are nothing but the smallest elements, in each of
-// their arrays: the most that a client gets out of a byte it sends.
+// TestMemoryPerByte measures worst-case memory amplification by filling each array with minimal elements.
 func TestMemoryPerByte(t *testing.T) {
 	a := New(Config{})
 	worst, where := 0.0, ""
@@ -145,7 +143,7 @@ func TestMemoryPerByte(t *testing.T) {
 	}
 }
 
-// arraysOf names the arrays of a request: "Topics", "Topics.Partitions", ...
+// arraysOf returns the paths of a request's arrays: "Topics", "Topics.Partitions", ...
 func arraysOf(typ reflect.Type) map[string]bool {
 	paths := map[string]bool{}
 	for i := range typ.NumField() {
@@ -163,7 +161,7 @@ func arraysOf(typ reflect.Type) map[string]bool {
 	return paths
 }
 
-// crowd puts n empty elements into the array at path, and one into those on the way.
+// fillArray puts n empty elements in the array at path, and one in each enclosing array.
 func crowd(v reflect.Value, path string, n int) {
 	name, inner, nested := path, "", false
 	for i := range len(path) {
@@ -181,7 +179,7 @@ func crowd(v reflect.Value, path string, n int) {
 	f.Set(reflect.MakeSlice(f.Type(), n, n))
 }
 
-// TestLargeHonestRequests: the budget is no limit to requests whose names are names.
+// The memory budget admits large requests with realistic names.
 func TestLargeHonestRequests(t *testing.T) {
 	a := New(Config{})
 	eachVersion(func(row kafka.API, v int16) {
@@ -196,7 +194,7 @@ func TestLargeHonestRequests(t *testing.T) {
 	})
 }
 
-// christen gives every string of a request a short name of its own.
+// fillStrings sets every string in a request to a short unique value.
 func christen(v reflect.Value, count *int) {
 	switch v.Kind() {
 	case reflect.Struct:
@@ -220,7 +218,7 @@ func christen(v reflect.Value, count *int) {
 	}
 }
 
-// TestUnknownTagsAreSkipped: a client from the future may tag what it likes, within reason.
+// Unknown tagged fields are ignored, in bounded memory.
 func TestUnknownTagsAreSkipped(t *testing.T) {
 	a := New(Config{})
 	req := example(kafka.KeyMetadata, 12).(*kmsg.MetadataRequest)
@@ -241,13 +239,13 @@ func TestUnknownTagsAreSkipped(t *testing.T) {
 	}
 }
 
-// TestRefusedPartitionsStayCheap: the answer to a flood of bad partitions grows with it, not faster.
+// The response to many invalid partitions is linear in the size of the request.
 func TestRefusedPartitionsStayCheap(t *testing.T) {
 	a := New(Config{})
 	req := example(kafka.KeyProduce, 9).(*kmsg.ProduceRequest)
 	req.Topics[0].Partitions = make([]kmsg.ProduceRequestTopicPartition, 50_000)
 	bad := batch(1)
-	bad[len(bad)-1] = 1 // one header that is not there
+	bad[len(bad)-1] = 1 // declare a header that is missing
 	sealed(bad)
 	for i := range req.Topics[0].Partitions {
 		req.Topics[0].Partitions[i].Partition = int32(i)
@@ -274,7 +272,7 @@ func TestRefusedPartitionsStayCheap(t *testing.T) {
 	}
 }
 
-// TestManyBombs: each batch may decompress to a lot, and all batches of a request not to that many times as much.
+// The decompression limit applies to the whole request, not only to each batch.
 func TestManyBombs(t *testing.T) {
 	limits := kafka.Limits{Floor: 1 << 20, Inflated: 2 << 20, Ratio: 1}
 	a := New(Config{Codec: limits})
@@ -305,11 +303,11 @@ func TestManyBombs(t *testing.T) {
 		}
 	}
 	if taken < 2 || taken > 4 || taken+later != 100 {
-		t.Errorf("%d batches are taken and %d are to come again, of 100 that decompress to %d bytes each", taken, later, 1<<20)
+		t.Errorf("accepted %d and deferred %d of 100 batches that decompress to %d bytes each, want 2 to 4 accepted", taken, later, 1<<20)
 	}
 }
 
-// TestRepeatedQuestions: a name takes a few bytes, and the answer to it many kilobytes. Who asks over and over is answered once.
+// Repeated items are deduplicated, so a small request cannot produce a huge response.
 func TestRepeatedQuestions(t *testing.T) {
 	a := New(Config{})
 	topics := example(kafka.KeyMetadata, 9).(*kmsg.MetadataRequest)
@@ -336,8 +334,8 @@ func TestRepeatedQuestions(t *testing.T) {
 	}
 }
 
-// A string is as long as readers take it, also where a flexible version could declare more: longer ones are refused, and an answer that quotes the
-// longest can be read.
+// Strings are limited to kafka.MaxString even in flexible versions, and a response that quotes the longest string is
+// still decodable.
 func TestStrings_AreAsLongAsReadersTake(t *testing.T) {
 	a := New(Config{})
 	req := kmsg.NewPtrCreateTopicsRequest()
@@ -348,7 +346,7 @@ func TestStrings_AreAsLongAsReadersTake(t *testing.T) {
 	longest := frameOf(req)
 	longer := bytes.Replace(longest, []byte("\x80\x80\x02x"), []byte("\x81\x80\x02xx"), 1)
 	if out := a.Decode(requestID, longer); !out.Close || !strings.Contains(out.Reason, "string") {
-		t.Fatalf("a name that is too long: %q", out.Reason)
+		t.Fatalf("oversized name: got reason %q, want a string length error", out.Reason)
 	}
 	out := a.Decode(requestID, longest)
 	name := out.Body.(*event.CreateTopics).Topics[0].Name
@@ -365,6 +363,6 @@ func TestStrings_AreAsLongAsReadersTake(t *testing.T) {
 	}
 	got := resp.Topics[0]
 	if got.Topic != name || len(*got.ErrorMessage) > kafka.MaxString || !utf8.ValidString(*got.ErrorMessage) {
-		t.Errorf("%d bytes of a name, %d of a message", len(got.Topic), len(*got.ErrorMessage))
+		t.Errorf("got a %d-byte name and a %d-byte message, want the full name and a valid truncated message", len(got.Topic), len(*got.ErrorMessage))
 	}
 }

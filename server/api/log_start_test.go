@@ -9,7 +9,7 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// stampedBatch has one record per timestamp, from offset base on, of leader epoch.
+// stampedBatch returns a batch with the given base offset and leader epoch, and one record per timestamp.
 func stampedBatch(base int64, epoch int32, timestamps ...int64) record.Batch {
 	b := record.NewBuilder()
 	for _, ts := range timestamps {
@@ -20,24 +20,23 @@ func stampedBatch(base int64, epoch int32, timestamps ...int64) record.Batch {
 	return batch
 }
 
-// The log start may lie inside the batch that the core found: what is below it is never answered, and where nothing
-// that is left of the batch matches, the next one is looked into.
+// If the log start offset is inside a batch, the lookup skips the deleted records and falls back to the next batch.
 func TestListOffsets_NeverBelowTheLogStart(t *testing.T) {
 	a := New(Config{})
 	for _, c := range []struct {
 		name       string
-		first      []int64 // timestamps of offsets 0 to 2; the log begins at 2
+		first      []int64 // timestamps of offsets 0 to 2; the log starts at 2
 		sought     int64
 		next       bool
 		offset, ts int64
 		epoch      int32
 	}{
-		{"what is left matches", []int64{10, 40, 30}, 25, true, 2, 30, 1},
-		{"only what is gone matches", []int64{10, 40, 5}, 25, true, 4, 50, 2},
+		{"a retained record matches", []int64{10, 40, 30}, 25, true, 2, 30, 1},
+		{"only a deleted record matches", []int64{10, 40, 5}, 25, true, 4, 50, 2},
 		{"nothing matches", []int64{10, 40, 5}, 25, false, -1, -1, -1},
-		{"the largest is left", []int64{10, 40, 90}, event.TimestampMax, true, 2, 90, 1},
-		{"the largest is gone", []int64{10, 99, 5}, event.TimestampMax, true, 4, 50, 2},
-		{"equals: the first one", []int64{10, 99, 50}, event.TimestampMax, true, 2, 50, 1},
+		{"maximum is retained", []int64{10, 40, 90}, event.TimestampMax, true, 2, 90, 1},
+		{"maximum is deleted", []int64{10, 99, 5}, event.TimestampMax, true, 4, 50, 2},
+		{"tie picks the first", []int64{10, 99, 50}, event.TimestampMax, true, 2, 50, 1},
 		{"no other batch", []int64{10, 99, 5}, event.TimestampMax, false, 2, 5, 1},
 	} {
 		req := kmsg.NewPtrListOffsetsRequest()

@@ -10,7 +10,7 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// One target for each API that only brokers are served, and for what they answer: bodies of questions and frames of answers that no broker means.
+// Each target fuzzes the requests and responses of one inter-broker API.
 
 func FuzzQuorumFetch(f *testing.F)         { feedPeer(f, kafka.KeyFetch) }
 func FuzzReplicaFetch(f *testing.F)        { feedWord(f, kafka.KeyFetch, dice.replicaFetch) }
@@ -25,15 +25,15 @@ func FuzzBrokerHeartbeat(f *testing.F)     { feedPeer(f, kafka.KeyBrokerHeartbea
 func FuzzAllocateProducerIDs(f *testing.F) { feedPeer(f, kafka.KeyAllocateProducerIDs) }
 func FuzzIntroduce(f *testing.F)           { feedPeer(f, kafka.KeyIntroduce) }
 
-// seeds is how many questions and answers of each kind a target begins with.
+// seeds is the number of seed inputs per target.
 const seeds = 8
 
-// feedPeer feeds one API that one kind of question comes to.
+// fuzzPeerAPI fuzzes the default request type of an API.
 func feedPeer(f *testing.F, key kafka.Key) {
 	feedWord(f, key, func(d dice) event.Body { return d.questionOf(key) })
 }
 
-// feedWord feeds frames to one API, and answers to the questions that draw gives. The frame's key and version are put right.
+// fuzzPeerRequest fuzzes request frames, with the key and version fixed, and responses to the requests from draw.
 func feedWord(f *testing.F, key kafka.Key, draw func(d dice) event.Body) {
 	a := NewForBrokers(Config{Codec: fuzzCodec})
 	for seed := range uint64(seeds) {
@@ -57,14 +57,14 @@ func feedWord(f *testing.F, key kafka.Key, draw func(d dice) event.Body) {
 		if out.Body != nil {
 			again := a.Decode(requestID, Ask(asked, out.Body).Frame(correlation)[4:])
 			if !alike(reflect.ValueOf(again.Body), reflect.ValueOf(out.Body)) {
-				t.Fatalf("%x is %s, and %s once it was asked again", frame, spelled(out.Body), spelled(again.Body))
+				t.Fatalf("%x decodes to %s, but to %s after re-encoding", frame, spelled(out.Body), spelled(again.Body))
 			}
 		}
 		feedAnswer(t, Ask(asked, draw(newDice(seed))), answer)
 	})
 }
 
-// feedAnswer has an answer read, and what came of it encoded and read again.
+// checkResponseRoundTrip checks that a response that decodes is unchanged by re-encoding.
 func feedAnswer(t *testing.T, q *Question, frame []byte) {
 	t.Helper()
 	a := NewForBrokers(Config{Codec: fuzzCodec})
@@ -72,7 +72,7 @@ func feedAnswer(t *testing.T, q *Question, frame []byte) {
 	var err error
 	fuzz.Memory{}.Judge(t, len(frame), func() { body, err = q.Response(frame) })
 	if (body == nil) == (err == nil) {
-		t.Fatalf("%x is %v, and an error: %v", frame, body, err)
+		t.Fatalf("%x: got body %v and error %v, want exactly one", frame, body, err)
 	}
 	if err != nil {
 		return
@@ -80,6 +80,6 @@ func feedAnswer(t *testing.T, q *Question, frame []byte) {
 	bufs, _ := a.Encode(a.Decode(requestID, q.Frame(correlation)[4:]).Pending, body)
 	again, err := q.Response(bytes.Join(bufs, nil)[4:])
 	if err != nil || !alike(reflect.ValueOf(again), reflect.ValueOf(body)) {
-		t.Fatalf("%x is %s, and %s once it was encoded again: %v", frame, spelled(body), spelled(again), err)
+		t.Fatalf("%x decodes to %s, but to %s after re-encoding: %v", frame, spelled(body), spelled(again), err)
 	}
 }

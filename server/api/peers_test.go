@@ -12,7 +12,7 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// asked is the ticket under which tests ask, ticket the one under which they are asked.
+// senderID is a request's ID on the sending broker; requestID is its ID on the receiver.
 var asked = event.RequestID{Seq: 77}
 
 func (d dice) voter() event.VoterID {
@@ -21,7 +21,7 @@ func (d dice) voter() event.VoterID {
 
 func (d dice) member() event.Voter { return event.Voter{VoterID: d.voter(), Address: d.text()} }
 
-// questionOf draws one that comes to the API key.
+// peerRequest returns a random request for an inter-broker API.
 func (d dice) questionOf(key kafka.Key) event.Body {
 	switch key {
 	case kafka.KeyIntroduce:
@@ -60,7 +60,7 @@ func (d dice) questionOf(key kafka.Key) event.Body {
 	return p
 }
 
-// replicaFetch draws what a follower asks. It comes to the API Fetch, as what is asked of the metadata log.
+// replicaFetch returns a random follower fetch, which shares its API key with quorum fetches.
 func (d dice) replicaFetch() event.Body {
 	b := &event.ReplicaFetch{
 		Node: event.NodeID(d.IntN(9)), BrokerEpoch: d.Int64N(99) - 1, From: uint8(d.IntN(256)), To: uint8(d.IntN(256)),
@@ -83,7 +83,7 @@ func (d dice) replicaFetch() event.Body {
 	return b
 }
 
-// partitions draws some of two topics, each once.
+// partitions returns distinct partitions of two topics.
 func (d dice) partitions() (list []event.TP) {
 	topics := []event.UUID{d.id(), d.id()}
 	for p := range d.IntN(6) {
@@ -104,7 +104,7 @@ func (d dice) proposals() *event.AlterPartition {
 	return b
 }
 
-// address draws where a broker listens, or that nobody knows.
+// address returns a listener address, possibly empty.
 func (d dice) address() string {
 	return []string{"", "localhost:9192", "[::1]:1", "10.0.0.1:65535"}[d.IntN(4)]
 }
@@ -116,7 +116,7 @@ func (d dice) snapshot() event.SnapshotID {
 	return event.SnapshotID{End: 1 + d.Int64N(99), Epoch: int32(d.IntN(9))}
 }
 
-// handedOn draws what a client asked of another broker.
+// controllerRequest returns a random request that is forwarded in an Envelope.
 func (d dice) handedOn() event.Body {
 	names := []string{"orders", "users", "events"}[:1+d.IntN(3)]
 	wait, only := int32(d.IntN(9000)), d.IntN(2) == 0
@@ -198,7 +198,7 @@ func (d dice) handedOn() event.Body {
 	return b
 }
 
-// answerTo draws what a broker may answer another.
+// peerResponse returns a random response to an inter-broker request.
 func (d dice) answerTo(question event.Body) event.Body {
 	switch b := question.(type) {
 	case *event.Introduce:
@@ -250,7 +250,7 @@ func (d dice) answerTo(question event.Body) event.Body {
 	return r
 }
 
-// fetched draws an answer about some of the partitions that were asked for.
+// replicaFetched returns a response for a random subset of b's partitions.
 func (d dice) fetched(b *event.ReplicaFetch) event.Body {
 	r := &event.ReplicaFetched{BrokerEpoch: d.Int64N(99)}
 	for i := range b.Partitions {
@@ -273,7 +273,7 @@ func (d dice) fetched(b *event.ReplicaFetch) event.Body {
 	return r
 }
 
-// decided draws what was decided about a request that was handed on, as far as its client hears of it.
+// controllerReply returns a random response to a forwarded request, using only fields that the wire format carries.
 func (d dice) decided(request event.Body) event.Body {
 	switch b := request.(type) {
 	case *event.PIDRequest:
@@ -332,7 +332,7 @@ func (d dice) decided(request event.Body) event.Body {
 	return d.answer(request)
 }
 
-// alike compares bodies: a list of none is like no list, and records may lie in other pieces.
+// equivalent is like reflect.DeepEqual, but equates nil and empty slices and ignores how records are split.
 func alike(a, b reflect.Value) bool {
 	if a.Kind() != b.Kind() || a.Kind() != reflect.Invalid && a.Type() != b.Type() {
 		return false
@@ -364,7 +364,7 @@ func alike(a, b reflect.Value) bool {
 	return a.Kind() == reflect.Invalid || reflect.DeepEqual(a.Interface(), b.Interface())
 }
 
-// ticketed is body as it is known under t at its other end.
+// withRequestID returns body with its request ID, if it has one, set to t.
 func ticketed(body event.Body, t event.RequestID) event.Body {
 	if p, ok := body.(*event.Packet); ok {
 		other := *p
@@ -374,7 +374,6 @@ func ticketed(body event.Body, t event.RequestID) event.Body {
 	return body
 }
 
-// mustBeAlike fails t with both bodies spelled out.
 func mustBeAlike(t failer, what string, got, want event.Body) {
 	t.Helper()
 	if !alike(reflect.ValueOf(got), reflect.ValueOf(want)) {
@@ -384,7 +383,7 @@ func mustBeAlike(t failer, what string, got, want event.Body) {
 
 func spelled(body event.Body) string {
 	if f, ok := body.(*event.Forward); ok {
-		return fmt.Sprintf("%d hands on %T %+v", f.Broker, f.Request, f.Request)
+		return fmt.Sprintf("%d forwards %T %+v", f.Broker, f.Request, f.Request)
 	}
 	if f, ok := body.(*event.Forwarded); ok {
 		return fmt.Sprintf("code %d, offset %d, %T %+v", f.Code, f.Offset, f.Reply, f.Reply)
@@ -392,13 +391,13 @@ func spelled(body event.Body) string {
 	return fmt.Sprintf("%+v", body)
 }
 
-// word is one kind of question, and the API that it comes to.
+// peerCase is one type of inter-broker request and its API.
 type word struct {
 	kafka.API
 	draw func(d dice) event.Body
 }
 
-// eachWord runs f for what brokers ask each other by words of the core: one for each API, and two for Fetch.
+// eachPeerCase calls f for each inter-broker request type: one per API, and two for Fetch.
 func eachWord(f func(w word)) {
 	for _, row := range kafka.BrokerAPIs() {
 		if row.Key != kafka.KeyAPIVersions {
@@ -411,7 +410,7 @@ func eachWord(f func(w word)) {
 	}
 }
 
-// TestBrokersUnderstandEachOther is law A-6: a question arrives as it was asked, and its answer as it was given.
+// requests and responses survive encoding and decoding unchanged.
 func TestBrokersUnderstandEachOther(t *testing.T) {
 	a := NewForBrokers(Config{})
 	eachWord(func(row word) {
@@ -422,24 +421,24 @@ func TestBrokersUnderstandEachOther(t *testing.T) {
 			frame := q.Frame(correlation)
 			out := a.Decode(requestID, frame[4:])
 			if out.Body == nil || out.Pending.Key() != row.Key {
-				t.Fatalf("%s: %s is %+v", row.Name, spelled(body), out)
+				t.Fatalf("%s: %s decoded to %+v", row.Name, spelled(body), out)
 			}
-			mustBeAlike(t, row.Name+" asks", out.Body, ticketed(body, requestID))
+			mustBeAlike(t, row.Name+" request", out.Body, ticketed(body, requestID))
 			answer := d.answerTo(out.Body)
 			bufs, closing := a.Encode(out.Pending, answer)
 			if closing {
-				t.Fatalf("%s: closes", row.Name)
+				t.Fatalf("%s: Encode closed the connection", row.Name)
 			}
 			got, err := q.Response(bytes.Join(bufs, nil)[4:])
 			if err != nil {
 				t.Fatalf("%s: %s cannot be read: %v", row.Name, spelled(answer), err)
 			}
-			mustBeAlike(t, row.Name+" answers", got, ticketed(answer, asked))
+			mustBeAlike(t, row.Name+" response", got, ticketed(answer, asked))
 		})
 	})
 }
 
-// TestListenersAreApart: what brokers ask each other ends the connection of a client, and what clients ask that of a broker.
+// Each listener closes connections that use the other listener's APIs.
 func TestListenersAreApart(t *testing.T) {
 	clients, brokers := New(Config{}), NewForBrokers(Config{})
 	eachWord(func(row word) {
@@ -447,7 +446,7 @@ func TestListenersAreApart(t *testing.T) {
 		if out := clients.Decode(requestID, frame); row.Key != kafka.KeyFetch && !out.Close {
 			t.Errorf("%s is served to clients", row.Name)
 		} else if b, consumer := out.Body.(*event.Fetch); row.Key == kafka.KeyFetch && (!consumer || b.ReplicaID != -1) {
-			t.Errorf("a client's %s is more than that of a consumer: %+v", row.Name, out.Body)
+			t.Errorf("%s on the client listener: got %+v, want a consumer fetch", row.Name, out.Body)
 		}
 	})
 	eachVersion(func(row kafka.API, v int16) {
@@ -457,7 +456,7 @@ func TestListenersAreApart(t *testing.T) {
 	})
 }
 
-// TestAnswersOfBrokers_AreNotBelieved: records that are no whole, sound batches, answers to something else, and frames that were cut.
+// Truncated responses and truncated or corrupt batches are rejected.
 func TestAnswersOfBrokers_AreNotBelieved(t *testing.T) {
 	a := NewForBrokers(Config{})
 	fetch := Ask(asked, newDice(1).questionOf(kafka.KeyFetch))
@@ -471,19 +470,18 @@ func TestAnswersOfBrokers_AreNotBelieved(t *testing.T) {
 	rotten := bytes.Clone(sound)
 	rotten[len(rotten)-1] ^= 1
 	if _, err := fetch.Response(answer(sound)); err != nil {
-		t.Fatalf("a sound batch is refused: %v", err)
+		t.Fatalf("a valid batch was rejected: %v", err)
 	}
 	for name, frame := range map[string][]byte{
-		"half a batch": answer(sound[:len(sound)-1]), "a rotten batch": answer(rotten), "half an answer": answer(sound)[:30], "nothing": nil,
+		"truncated batch": answer(sound[:len(sound)-1]), "corrupt batch": answer(rotten), "truncated response": answer(sound)[:30], "nothing": nil,
 	} {
 		if body, err := fetch.Response(frame); err == nil {
-			t.Errorf("%s is believed: %+v", name, body)
+			t.Errorf("%s: got %+v, want an error", name, body)
 		}
 	}
 }
 
-// TestReplicaFetch_AnswersAreNotBelieved: records that are no whole, sound batches, of any partition. A diverging log without a record in common is
-// told as it is.
+// A truncated or corrupt batch in any partition is rejected. Divergence with no common epoch is preserved.
 func TestReplicaFetch_AnswersAreNotBelieved(t *testing.T) {
 	a, tp := NewForBrokers(Config{}), event.TP{Topic: event.UUID{7}, Partition: 3}
 	q := Ask(asked, &event.ReplicaFetch{Session: 1, Partitions: []event.ReplicaState{{TP: tp}, {TP: event.TP{Topic: event.UUID{8}}}}})
@@ -500,19 +498,19 @@ func TestReplicaFetch_AnswersAreNotBelieved(t *testing.T) {
 	rotten[len(rotten)-1] ^= 1
 	body, err := q.Response(answer(sound))
 	if err != nil {
-		t.Fatalf("a sound batch is refused: %v", err)
+		t.Fatalf("a valid batch was rejected: %v", err)
 	}
 	if first := body.(*event.ReplicaFetched).Partitions[0]; !first.Diverging || first.DivergingEpoch != -1 || first.DivergingEnd != 0 {
 		t.Errorf("%+v", first)
 	}
-	for name, frame := range map[string][]byte{"half a batch": answer(sound[:len(sound)-1]), "a rotten batch": answer(rotten)} {
+	for name, frame := range map[string][]byte{"truncated batch": answer(sound[:len(sound)-1]), "corrupt batch": answer(rotten)} {
 		if body, err := q.Response(frame); err == nil {
-			t.Errorf("%s is believed: %+v", name, body)
+			t.Errorf("%s: got %+v, want an error", name, body)
 		}
 	}
 }
 
-// TestAlterPartition_NamesWhatWasAsked: codes are told by partition, and one for another is no answer.
+// A response must list exactly the requested partitions, in order.
 func TestAlterPartition_NamesWhatWasAsked(t *testing.T) {
 	a := NewForBrokers(Config{})
 	ask := func(numbers ...int32) *Question {
@@ -531,12 +529,12 @@ func TestAlterPartition_NamesWhatWasAsked(t *testing.T) {
 	if _, err := ask(1, 2).Response(frame); err != nil {
 		t.Fatal(err)
 	}
-	for name, other := range map[string]*Question{"others": ask(1, 3), "less": ask(1), "more": ask(1, 2, 3), "the same in another order": ask(2, 1)} {
+	for name, other := range map[string]*Question{"others": ask(1, 3), "less": ask(1), "more": ask(1, 2, 3), "reordered": ask(2, 1)} {
 		if body, err := other.Response(frame); err == nil {
-			t.Errorf("an answer is believed by who asked for %s: %s", name, spelled(body))
+			t.Errorf("%s: got %s, want an error", name, spelled(body))
 		}
 	}
 	if !violates(func() { answer(ask(1, 2), event.CodeNone) }) {
-		t.Error("one code for two partitions passes")
+		t.Error("one code for two partitions was accepted")
 	}
 }

@@ -6,16 +6,16 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// Messages of the quorum are about one partition, that of the metadata log, by its name or by its id.
+// quorumTopic is the topic of the metadata log. Quorum messages address its partition 0.
 const quorumTopic = "__cluster_metadata"
 
-// quorumListener is the name under which brokers listen for each other: that of Kafka's examples.
+// quorumListener is the name of the inter-broker listener, following Kafka's convention.
 const quorumListener = "CONTROLLER"
 
-// quorumTopicID is the id that Kafka gives it.
+// quorumTopicID returns Kafka's fixed ID for quorumTopic.
 func quorumTopicID() [16]byte { return [16]byte{15: 1} }
 
-// only is the one element of a list; ok is false where there are others, or none.
+// only returns the sole element of list. ok is false unless there is exactly one.
 func only[T any](list []T) (one *T, ok bool) {
 	if len(list) != 1 {
 		return nil, false
@@ -23,8 +23,8 @@ func only[T any](list []T) (one *T, ok bool) {
 	return &list[0], true
 }
 
-// quorumReply is the answer of another voter, or who stands for one. An answer names its sender and its cluster in tagged fields; whom it is for
-// and which question it answers is the connection's to know.
+// quorumReply wraps m in a Packet with the sender and cluster from tags, or returns nil if they are missing.
+// PeerRequest.Response fills in the receiver and request ID.
 func quorumReply(tags *kmsg.Tags, m event.QuorumMessage) event.Body {
 	cluster, known := taggedUUID(tags, tagCluster)
 	sender, named := taggedVoter(tags, tagSender)
@@ -34,13 +34,13 @@ func quorumReply(tags *kmsg.Tags, m event.QuorumMessage) event.Body {
 	return &event.Packet{Cluster: cluster, From: sender, Message: m}
 }
 
-// signed names the sender of an answer and its cluster.
+// setSenderTags adds the sender and cluster ID to a response.
 func signed(tags *kmsg.Tags, answer *event.Packet) {
 	setUUID(tags, tagCluster, answer.Cluster)
 	setVoter(tags, tagSender, answer.From)
 }
 
-// message is what the core answers, which must be of the kind that was asked for (law A-2).
+// asQuorumMessage asserts that the core's response is a Packet with a message of type M.
 func message[M event.QuorumMessage](p *Pending, reply event.Body) (*event.Packet, M) {
 	packet := as[*event.Packet](p, reply)
 	m, ok := packet.Message.(M)

@@ -15,13 +15,12 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// TestEveryVersionSaysWhatTheCoreSaid is law A-3: for each API and version, any reply of the core reaches a client that
-// decodes it with kmsg, with all that the version has words for.
+// in every API version, a kmsg client decodes all fields of the core's response that the version supports.
 func TestEveryVersionSaysWhatTheCoreSaid(t *testing.T) {
 	a := New(Config{})
 	eachVersion(func(row kafka.API, v int16) {
 		if row.Key == kafka.KeyAPIVersions {
-			return // never asks the core
+			return // never reaches the core
 		}
 		rapid.Check(t, func(rt *rapid.T) {
 			req := example(row.Key, v)
@@ -35,7 +34,7 @@ func TestEveryVersionSaysWhatTheCoreSaid(t *testing.T) {
 			reply := newDice(rapid.Uint64().Draw(rt, "seed")).answer(out.Body)
 			bufs, closing := a.Encode(out.Pending, reply)
 			if closing {
-				t.Fatalf("%s v%d: closes", row.Name, v)
+				t.Fatalf("%s v%d: Encode closed the connection", row.Name, v)
 			}
 			resp := clientReads(rt, req, bytes.Join(bufs, nil))
 			got, want := told(v, resp), expected(v, req, reply)
@@ -46,13 +45,13 @@ func TestEveryVersionSaysWhatTheCoreSaid(t *testing.T) {
 	})
 }
 
-// line is one thing that a reply says: where, and what.
+// line is one item of a flattened response: its key and its values.
 type line struct {
 	at   []any
 	says []any
 }
 
-// since is x where the version has it, else def, as a client of an older version sees it.
+// since returns x from version first on, and def for older versions.
 func since[T any](v, first int16, x, def T) T {
 	if v >= first {
 		return x
@@ -60,7 +59,7 @@ func since[T any](v, first int16, x, def T) T {
 	return def
 }
 
-// told is what a client reads out of a response, in lines.
+// flatten returns the lines of a decoded response.
 func told(_ int16, resp kmsg.Response) (lines []line) {
 	add := func(at []any, says ...any) { lines = append(lines, line{at, says}) }
 	switch r := resp.(type) {
@@ -220,7 +219,7 @@ func told(_ int16, resp kmsg.Response) (lines []line) {
 	return lines
 }
 
-// expected is what the client should read, out of the core's reply and the rules of the versions.
+// expected returns the lines that a client of version v should see for reply.
 func expected(v int16, request kmsg.Request, reply event.Body) (lines []line) {
 	add := func(at []any, says ...any) { lines = append(lines, line{at, says}) }
 	named := func(first int16, name string, id [16]byte) []any {
@@ -425,7 +424,7 @@ func expected(v int16, request kmsg.Request, reply event.Body) (lines []line) {
 	return lines
 }
 
-// hinted is the leader that the reply should hint at: none unless the client asked the wrong one.
+// expectedHint returns the leader hint that a response should carry.
 func hinted(v, first int16, code event.Code, leader event.Leader) event.Leader {
 	wrong := code == event.CodeNotLeaderOrFollower || code == event.CodeFencedLeaderEpoch
 	if v < first || !wrong || leader.Node < 0 {

@@ -10,15 +10,15 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// correlation is the correlation id of every request that tests make.
+// correlation is the correlation ID of every test request.
 const correlation = 0x01020304
 
-// frameOf is a request as it comes out of net/conn, from a client named "test".
+// frameOf encodes req without its length prefix, with client ID "test".
 func frameOf(req kmsg.Request) []byte {
 	return kmsg.NewRequestFormatter(kmsg.FormatterClientID("test")).AppendRequest(nil, req, correlation)[4:]
 }
 
-// batch is a sound batch of n records of ten bytes.
+// batch returns a valid batch of n ten-byte records.
 func batch(n int) []byte {
 	w := record.NewBuilder()
 	for i := range n {
@@ -27,7 +27,7 @@ func batch(n int) []byte {
 	return w.Build()
 }
 
-// example is a request of key in version v with two of everything that it may have several of, and nothing to refuse.
+// example returns a valid request for key in version v, with two elements in most arrays.
 func example(key kafka.Key, v int16) kmsg.Request {
 	req := exampleOf(key)
 	req.SetVersion(v)
@@ -287,7 +287,7 @@ func eachVersion(f func(row kafka.API, v int16)) {
 	}
 }
 
-// ticket is what tests decode under.
+// requestID is the ID that tests pass to Decode.
 var requestID = event.RequestID{Conn: 1, Seq: 2}
 
 // failer is what *testing.T and *rapid.T have in common.
@@ -296,7 +296,7 @@ type failer interface {
 	Fatalf(format string, args ...any)
 }
 
-// clientReads decodes a whole reply as a client does, to its last byte.
+// clientReads decodes a response as a client would, and checks that it re-encodes to the same bytes.
 func clientReads(t failer, req kmsg.Request, raw []byte) kmsg.Response {
 	t.Helper()
 	if len(raw) < 8 || int(binary.BigEndian.Uint32(raw)) != len(raw)-4 {
@@ -323,7 +323,7 @@ func clientReads(t failer, req kmsg.Request, raw []byte) kmsg.Response {
 	return resp
 }
 
-// sealed sets length and checksum of a batch that a test changed.
+// sealed recomputes the length and checksum of a modified batch.
 func sealed(b record.Batch) record.Batch {
 	b.Seal()
 	return b

@@ -9,24 +9,24 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// Tagged fields of ours, behind those of a whole message: facts that Kafka's schemas have no field for. Their numbers are far from where Kafka's
-// grow, and who does not know them passes over them (docs/internals/protocol/brokers.md).
+// Custom tagged fields, for data that Kafka's schemas lack. Their numbers are far above Kafka's, and other
+// implementations ignore them (docs/internals/protocol/brokers.md).
 const (
-	tagCluster    = 10_000 // uuid: of who answers
-	tagSender     = 10_001 // node and directory: of who answers
-	tagDirectory  = 10_002 // uuid: of who asks
-	tagReceiver   = 10_003 // node and directory: whom a question is for
-	tagBroker     = 10_004 // int64: node that hands a request on
-	tagAutoCreate = 10_005 // nothing: a client named the topics in a Metadata request
-	tagOffset     = 10_006 // int64: of the last metadata record that an answer speaks of
-	tagWhy        = 10_007 // text: why something was refused
-	// 10_008 to 10_010 are those of fetches between replicas: net/kafka writes and reads these by itself.
-	tagUndecided  = 10_011 // nothing: the code says why nothing was decided, and is no decision itself
-	tagUnclean    = 10_015 // int64: the node that an operator wants to lead, whatever it lacks
-	tagRecovering = 10_016 // nothing, of a partition: it was led by one since, and not all others follow it yet
+	tagCluster    = 10_000 // uuid: the responder's cluster ID
+	tagSender     = 10_001 // node and directory ID of the responder
+	tagDirectory  = 10_002 // uuid: the requester's directory ID
+	tagReceiver   = 10_003 // node and directory ID of the intended receiver
+	tagBroker     = 10_004 // int64: the forwarding broker
+	tagAutoCreate = 10_005 // empty: the CreateTopics request is an auto-creation
+	tagOffset     = 10_006 // int64: offset of the result's last metadata record
+	tagWhy        = 10_007 // string: error message
+	// 10_008 to 10_010 belong to replica fetches and are defined in net/kafka.
+	tagUndecided  = 10_011 // empty: the error code means that the request was not processed
+	tagUnclean    = 10_015 // int64: the node to elect in an unclean election
+	tagRecovering = 10_016 // empty, per partition: recovering from an unclean election
 )
 
-// tagged finds a field of n bytes; ok is false if there is none.
+// tagged returns the field with the given number if it has exactly n bytes.
 func tagged(tags *kmsg.Tags, number uint32, n int) (field []byte, ok bool) {
 	tags.Each(func(key uint32, value []byte) {
 		if key == number && len(value) == n {
@@ -69,7 +69,7 @@ func taggedInt64(tags *kmsg.Tags, number uint32) (n int64, ok bool) {
 	return n, ok
 }
 
-// clusterText is a cluster's id as Kafka writes it, "" for none: 22 characters of URL-safe base64.
+// formatClusterID returns id in Kafka's format, 22 characters of URL-safe base64, or "" if it is zero.
 func clusterText(id event.UUID) string {
 	if id.IsZero() {
 		return ""
@@ -77,7 +77,7 @@ func clusterText(id event.UUID) string {
 	return base64.RawURLEncoding.EncodeToString(id[:])
 }
 
-// clusterOf reads what clusterText wrote.
+// parseClusterID reverses formatClusterID.
 func clusterOf(text string) (id event.UUID, ok bool) {
 	if text == "" {
 		return id, true

@@ -1,0 +1,288 @@
+package broker
+
+import (
+	"slices"
+
+	"github.com/highwater-log/highwater/core/controller"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/record"
+)
+
+// activeController is the state that a broker keeps while it leads the metadata quorum. It decides requests in
+// rounds, one round at a time, and starts a round only when the whole log is committed and applied.
+//
+//	requests --> queue --> round: decided on a draft image --> appended --> committed, applied --> responses
+type desk struct {
+	controller *controller.Controller
+	queue      []request
+	round      round
+	epoch      int32          // quorum epoch that this state belongs to; -1 if not the leader
+	seen       []sighted      // sorted by node ID
+	next       event.Time     // earliest session expiry; 0 before the first check
+	comeback   bool           // a heartbeat came from a broker whose directory is not a voter
+	before     event.NodeID   // the previous active controller, if known
+	leavers    []event.NodeID // brokers whose controlled shutdown starts in the next round
+	tending    tending
+}
+
+func (d *desk) due() event.Time {
+	if d.next == 0 {
+		return event.Never
+	}
+	if d.round.open {
+		return d.next
+	}
+	return min(d.next, d.tending.next)
+}
+
+// request is a request queued at the active controller.
+type request struct {
+	from      event.NodeID    // the requesting broker
+	requestID event.RequestID // ID of the inter-broker request, or of the local request
+	front     event.Machine
+	body      event.Body
+}
+
+// round is a group of decisions that are committed together. At most one round is open, so no decision depends on an
+// earlier round that might fail to commit.
+type round struct {
+	open    bool
+	revotes bool           // the round consists of a single voter change
+	waiting []record.Batch // batches not yet appended
+	end     int64          // log end offset after the last appended batch
+	answers []answer
+}
+
+// response is held until its round is committed.
+type answer struct {
+	request
+	says event.Body
+}
+
+// roundSize limits the requests per round, to keep steps short.
+const roundSize = 64
+
+// runController starts or advances a round if this broker is the active controller. It reports whether it made
+// progress.
+func (h *home) decide(out *event.Buf) bool {
+	d := &h.desk
+	epoch, leads := h.log.Leads()
+	if !leads {
+		epoch = -1
+	}
+	if leads && mutant.Enabled(mutant.StaleController) {
+		d.epoch = epoch
+	}
+	if epoch != d.epoch && !mutant.Enabled(mutant.StaleController) {
+		h.handOver(epoch, event.CodeRequestTimedOut, "the active controller changed before this was committed: it may have been done, or not", out)
+	}
+	if !leads {
+		return false
+	}
+	if d.round.open {
+		return h.commit(out)
+	}
+	if h.image.Offset()+1 != h.log.End() || h.image.Epoch() != epoch {
+		return false
+	}
+	draft, r := h.image, round{open: true, end: h.log.End()}
+	note := func(records []metadata.Record) {
+		draft = controller.Draft(draft, records)
+		r.waiting = append(r.waiting, h.batches(records)...)
+	}
+	for _, change := range h.watch(out) {
+		note(d.controller.Fence(draft, change.node, change.fence))
+	}
+	for _, n := range d.leavers {
+		note(d.controller.Dismiss(draft, n))
+	}
+	d.leavers = nil
+	if records := h.tend(draft, out); len(records) > 0 {
+		note(records)
+	}
+	if len(r.waiting) == 0 && h.revote(out) {
+		return true
+	}
+	n := min(len(d.queue), roundSize)
+	if i := slices.IndexFunc(d.queue[:n], func(q request) bool { return changesVoters(q.body) }); i >= 0 {
+		n = i
+	}
+	for _, q := range d.queue[:n] {
+		records, says := h.decideOne(draft, &q, out)
+		note(records)
+		r.answers = append(r.answers, answer{q, says})
+	}
+	if n == 0 && len(r.waiting) == 0 {
+		return false
+	}
+	if len(r.waiting) == 0 && len(h.quorum) > 1 {
+		out.Hit("broker/refusals-committed")
+		note([]metadata.Record{&metadata.NoOpRecord{}})
+	}
+	d.queue = slices.Delete(d.queue, 0, n)
+	d.round = r
+	return true
+}
+
+// resetController discards the state of the previous epoch. Requests in the open round fail with code, because their
+// outcome is unknown, unless the round is already committed, as when a leader resigns after removing itself from the
+// voters.
+func (h *home) handOver(epoch int32, code event.Code, reason string, out *event.Buf) {
+	d := &h.desk
+	done := d.round.open && len(d.round.waiting) == 0 && h.log.Committed(d.epoch, d.round.end)
+	for _, a := range d.round.answers {
+		if done {
+			h.tell(&a, d.round.end-1, out)
+			continue
+		}
+		undo(a.says, code, reason)
+		h.tell(&a, -1, out)
+	}
+	for _, q := range d.queue {
+		h.decline(&q, out)
+	}
+	d.queue, d.round, d.seen, d.epoch, d.next, d.comeback = nil, round{}, nil, epoch, 0, false
+	d.leavers, d.tending = nil, tending{}
+	if h.phase == registering && !h.registrar.told {
+		h.registrar.next = h.now
+	}
+}
+
+// decideOne decides one request against im. It returns the records to append and the response to send once they are
+// committed.
+func (h *home) decideOne(im *metadata.Image, q *request, out *event.Buf) ([]metadata.Record, event.Body) {
+	c := h.desk.controller
+	if h.store.Full() {
+		if refusal := noRoomFor(q.body); refusal != nil {
+			out.Hit("broker/creation-refused-full")
+			return nil, refusal
+		}
+	}
+	switch req := q.body.(type) {
+	case *event.CreateTopics:
+		return c.CreateTopics(im, req)
+	case *event.DeleteTopics:
+		return c.DeleteTopics(im, req)
+	case *event.CreatePartitions:
+		return c.CreatePartitions(im, req)
+	case *event.AlterConfigs:
+		return c.AlterConfigs(im, req)
+	case *event.AutoCreate:
+		return c.AutoCreate(im, req.Names)
+	case *event.PIDRequest:
+		records, block := c.ProducerIDs(im, q.from)
+		return records, &block
+	case *event.RegisterBroker:
+		records, reply := c.Register(im, req)
+		switch s := h.desk.sight(req.Broker, h.now); {
+		case reply.Code == event.CodeNone:
+			s.at, s.here, s.gone = h.now, true, false
+		case reply.Code == event.CodeDuplicateBrokerRegistration && !h.rivals(s, req.Incarnation):
+			reply.Code = event.CodeBrokerIDNotRegistered
+		}
+		return records, reply
+	case *event.AlterPartition:
+		return c.AlterPartition(im, req)
+	case *event.AlterPartitionReassignments:
+		return c.AlterPartitionReassignments(im, req)
+	case *event.ElectLeaders:
+		return c.ElectLeaders(im, req)
+	case *event.UpdateFeatures:
+		return c.UpdateFeatures(im, req)
+	case *event.UnregisterBroker:
+		return c.UnregisterBroker(im, req)
+	case *event.AddVoter, *event.RemoveVoter: // applied by startVoterChange
+		return nil, &event.Decided{}
+	case *event.DescribeQuorum:
+		return nil, h.describeQuorum()
+	}
+	invariant.Violated("K-3: no controller handler for %T", q.body)
+	return nil, nil
+}
+
+// commitRound appends the open round's remaining batches, and sends its responses once the image includes them all.
+func (h *home) commit(out *event.Buf) bool {
+	r := &h.desk.round
+	for len(r.waiting) > 0 {
+		if !h.log.Append(r.waiting[0], out) {
+			out.Hit("broker/metadata-no-room")
+			return false
+		}
+		r.waiting, r.end = r.waiting[1:], h.log.End()
+	}
+	if h.image.Offset()+1 < r.end {
+		return false
+	}
+	done := *r
+	*r = round{}
+	for i := range done.answers {
+		h.tell(&done.answers[i], done.end-1, out)
+	}
+	return true
+}
+
+// respond sends the response to a request whose last record is at offset (-1 if none or unknown). A remote broker
+// gets it immediately; a local router gets it once that offset is published.
+func (h *home) tell(a *answer, offset int64, out *event.Buf) {
+	switch {
+	case a.from == h.node && a.front == event.MetadataManager: // this broker's own registration
+		h.onRegistered(registeredUpTo(a.says, offset), out)
+	case a.from == h.node:
+		h.owed = append(h.owed, owed{job: job{from: a.front, requestID: a.requestID}, says: a.says, offset: offset})
+	default:
+		if r := registeredUpTo(a.says, offset); r != nil {
+			out.Reply(a.requestID, r)
+			return
+		}
+		out.Reply(a.requestID, &event.Forwarded{Offset: offset, Reply: a.says})
+	}
+}
+
+// asRegistrationReply returns reply with its Offset set if it is a registration response, and nil otherwise.
+func registeredUpTo(says event.Body, offset int64) *event.RegisterBrokerReply {
+	r, ok := says.(*event.RegisterBrokerReply)
+	if ok {
+		r.Offset = offset
+	}
+	return r
+}
+
+// rejectNotController handles a request that was not processed because this broker is not the active controller.
+// Local requests are queued for retry; remote ones get NOT_CONTROLLER.
+func (h *home) decline(q *request, out *event.Buf) {
+	if q.from == h.node {
+		if q.front != event.MetadataManager { // registration has its own retry
+			h.jobs = append(h.jobs, job{from: q.front, requestID: q.requestID, body: q.body, until: h.now + patience(q.body)})
+		}
+		return
+	}
+	if _, ok := q.body.(*event.RegisterBroker); ok {
+		out.Reply(q.requestID, &event.RegisterBrokerReply{Code: event.CodeNotController, Epoch: -1})
+		return
+	}
+	out.Reply(q.requestID, &event.Forwarded{Code: event.CodeNotController, Offset: -1})
+}
+
+// buildBatches packs records into as few batches as possible. The records of one request always fit in one batch and
+// so commit atomically; only a registration may need more.
+func (h *home) batches(records []metadata.Record) []record.Batch {
+	var out []record.Batch
+	w := record.NewBuilder()
+	for _, r := range records {
+		value := metadata.Append(nil, r)
+		if w.Count() > 0 && w.Size()+len(value)+recordOverhead > h.maxBatch {
+			out = append(out, w.Build())
+		}
+		w.Add(h.wall, nil, value)
+	}
+	if w.Count() > 0 {
+		out = append(out, w.Build())
+	}
+	return out
+}
+
+// recordOverhead is the maximum encoded size of a record excluding its value, in bytes.
+const recordOverhead = 16

@@ -1,0 +1,52 @@
+package broker
+
+import (
+	"iter"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/shard"
+)
+
+// Image returns the current immutable metadata image, or nil early in startup. Call it on worker 0's thread.
+func (b *Broker) Image() *metadata.Image { return b.home.image }
+
+// Leads returns the quorum epoch and whether this broker is the active controller. Call it on worker 0's thread.
+func (b *Broker) Leads() (epoch int32, yes bool) {
+	if b.home.log == nil {
+		return -1, false
+	}
+	return b.home.log.Leads()
+}
+
+// Replicas iterates over the broker's replicas, shard by shard. Call it only if all workers run on one thread.
+func (b *Broker) Replicas() iter.Seq[shard.Held] {
+	return func(yield func(shard.Held) bool) {
+		for _, c := range b.workers {
+			for held := range c.shard.Replicas() {
+				if !yield(held) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// Mismatches lists the ranges in which a follower's records differ from this leader's. Call it only if all workers
+// run on one thread.
+func (b *Broker) Unlike() (list []shard.Unlike) {
+	for _, c := range b.workers {
+		list = append(list, c.shard.Unlike()...)
+	}
+	return list
+}
+
+// Replica returns the broker's replica of tp. Call it only if all workers run on one thread.
+func (b *Broker) Replica(tp event.TP) (held shard.Held, ok bool) {
+	for _, c := range b.workers {
+		if held, ok = c.shard.Replica(tp); ok {
+			break
+		}
+	}
+	return held, ok
+}

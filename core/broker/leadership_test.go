@@ -1,0 +1,242 @@
+package broker
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+)
+
+// partition returns partition 0 of topic from the newest image of any running broker.
+func (c *cluster) partition(topic string) *metadata.Partition {
+	newest := metadata.New(event.UUID{})
+	for _, w := range c.all {
+		if im := w.broker.home.image; !w.down && im != nil && im.Offset() > newest.Offset() {
+			newest = im
+		}
+	}
+	if t := newest.TopicNamed(topic); t != nil {
+		return t.Partition(0)
+	}
+	return &metadata.Partition{Leader: metadata.NoLeader} // no running broker has the topic yet
+}
+
+// createOn creates a single-partition topic on the given replicas.
+func (c *cluster) place(name string, replicas ...event.NodeID) event.TP {
+	c.t.Helper()
+	r := ask[*event.CreateTopicsReply](c.at(1), &event.CreateTopics{TimeoutMs: 20_000, Topics: []event.CreateTopic{{
+		Name: name, Partitions: -1, Replicas: -1, Assignment: []event.PartitionAssignment{{Replicas: replicas}},
+		Configs: []event.ConfigEntry{{Key: "min.insync.replicas", Value: "2"}},
+	}}}).Topics[0]
+	if r.Code != event.CodeNone {
+		c.t.Fatalf("%+v", r)
+	}
+	return event.TP{Topic: r.ID}
+}
+
+// reassign reassigns partition 0 of topic and waits for completion.
+func (c *cluster) move(through *world, topic string, replicas ...event.NodeID) {
+	c.t.Helper()
+	named := event.PartitionNamed{Name: topic}
+	r := ask[*event.AlterPartitionReassignmentsReply](through, &event.AlterPartitionReassignments{
+		TimeoutMs: 20_000, Partitions: []event.Reassignment{{PartitionNamed: named, Replicas: replicas}},
+	}).Partitions[0]
+	if r.Code != event.CodeNone {
+		c.t.Fatalf("%+v", r)
+	}
+	c.run(func() bool {
+		list := ask[*event.ListPartitionReassignmentsReply](through, &event.ListPartitionReassignments{Partitions: []event.PartitionNamed{named}})
+		return len(list.Partitions) == 0
+	})
+	if p := through.broker.home.image.TopicNamed(topic).Partition(0); !slices.Equal(p.Replicas, replicas) {
+		c.t.Fatalf("%+v", p)
+	}
+}
+
+// write produces each value to the current leader, retrying until it succeeds.
+func (c *cluster) write(topic string, values ...string) {
+	c.t.Helper()
+	for _, v := range values {
+		c.run(func() bool {
+			return c.partition(topic).Leader != event.NoNode && c.at(c.partition(topic).Leader).produce(topic, 0, v).Code == event.CodeNone
+		})
+	}
+}
+
+// Reassignment copies all records and deletes the removed replicas. A broker that regains a replica starts from an
+// empty log.
+func TestCluster_MovesAPartition(t *testing.T) {
+	c := newCluster(t, 4)
+	c.start()
+	tp := c.place("a", 1, 2, 3)
+	var want []string
+	for round, to := range [][]event.NodeID{{4, 2, 3}, {4, 1, 2}, {3, 1, 4}, {2, 4}, {1, 2, 3}} {
+		for i := range 10 {
+			want = append(want, fmt.Sprint(round, ".", i))
+		}
+		c.write("a", want[10*round:]...)
+		before := c.partition("a").Replicas
+		c.run(func() bool {
+			return !slices.ContainsFunc(before, func(n event.NodeID) bool { return !c.at(n).disk.Holds(tp.Topic) })
+		})
+		c.move(c.at(1+event.NodeID(round)%4), "a", to...)
+		gone := func(n event.NodeID) bool { _, held := c.at(n).broker.Replica(tp); return !held }
+		for _, n := range before {
+			if !slices.Contains(to, n) {
+				c.run(func() bool { return gone(n) && !c.at(n).disk.Holds(tp.Topic) })
+			}
+		}
+		leader := c.partition("a").Leader
+		c.run(func() bool { return c.at(leader).broker.home.publishing.stage == published })
+		if got := c.at(leader).fetch("a", 0, 0); !slices.Equal(got, want) {
+			t.Fatalf("after reassignment to %v: got %q, want %q", to, got, want)
+		}
+		for _, n := range to {
+			if held, _ := c.at(n).broker.Replica(tp); held.Log.End() != int64(len(want)) {
+				t.Errorf("after reassignment to %v: broker %d has %d records, want %d", to, n, held.Log.End(), len(want))
+			}
+		}
+	}
+}
+
+// K-9: a leader or controller hands over promptly before it stops, and no acknowledged record is lost.
+func TestCluster_AStopHandsOver(t *testing.T) {
+	c := newCluster(t, 3)
+	c.start()
+	tp := c.place("a", 1, 2, 3)
+	var want []string
+	for round := range 6 {
+		leaver := c.at(c.partition("a").Leader)
+		if round%2 == 1 {
+			leaver = c.controller()
+		}
+		n := leaver.broker.home.node
+		want = append(want, fmt.Sprint(round))
+		c.write("a", want[round])
+		asked := leaver.now
+		leaver.step(event.Event{Kind: event.KindStop})
+		c.run(func() bool { return leaver.halted != nil })
+		if leaver.halted.Halt != event.HaltClean || leaver.now > asked+event.Second {
+			t.Fatalf("round %d: broker %d stopped after %s with %+v, want a clean halt within 1s", round, n, leaver.now-asked, leaver.halted)
+		}
+		leaver.down = true
+		if p := c.partition("a"); p.Leader == n || p.Leader == event.NoNode || slices.Contains(p.ISR, n) {
+			t.Errorf("round %d: broker %d stopped without handing over: %+v", round, n, p)
+		}
+		leader := c.at(c.partition("a").Leader)
+		c.run(func() bool {
+			held, _ := leader.broker.Replica(tp)
+			return held.Replica.HighWatermark() == held.Log.End()
+		})
+		if got := leader.fetch("a", 0, 0); !slices.Equal(got, want) {
+			t.Errorf("round %d: %q, want %q", round, got, want)
+		}
+		leaver.boot()
+		c.run(c.ready)
+		c.run(func() bool { return len(c.partition("a").ISR) == 3 })
+	}
+}
+
+// A waiting client gets a leader hint before its connection closes.
+func TestCluster_AStopTellsClientsWhoLeads(t *testing.T) {
+	c := newCluster(t, 3)
+	c.start()
+	c.place("a", 1, 2, 3)
+	w := c.at(1)
+	wait := w.send(&event.Fetch{ReplicaID: -1, MaxWaitMs: 60_000, MinBytes: 1, MaxBytes: 1000, Partitions: []event.FetchPartition{
+		{Name: "a", CurrentEpoch: -1, LastFetchedEpoch: -1, MaxBytes: 1000},
+	}})
+	w.step(event.Event{Kind: event.KindStop})
+	c.run(func() bool { return w.halted != nil })
+	r, ok := w.replies[wait].(*event.FetchReply)
+	if !ok || r.Partitions[0].Code != event.CodeNotLeaderOrFollower || r.Partitions[0].Leader.Node != c.partition("a").Leader {
+		t.Errorf("%+v; the partition is %+v", r, c.partition("a"))
+	}
+}
+
+// Shutdown is prompt even if the other brokers are down or shutting down too.
+func TestCluster_StopsInAnyCompany(t *testing.T) {
+	for _, gone := range []int{0, 1, 2} {
+		c := newCluster(t, 3)
+		c.start()
+		c.place("a", 1, 2, 3)
+		for _, w := range c.all[:gone] {
+			c.kill(w, false)
+		}
+		asked := c.all[0].now
+		for _, w := range c.all[gone:] {
+			w.step(event.Event{Kind: event.KindStop})
+		}
+		c.run(func() bool { return !slices.ContainsFunc(c.all[gone:], func(w *world) bool { return w.halted == nil }) })
+		t.Logf("%d of 3 stopped within %s", 3-gone, c.all[0].now-asked)
+		for _, w := range c.all[gone:] {
+			if w.halted.Halt != event.HaltClean || w.now > asked+event.Second {
+				t.Errorf("%d brokers down: got %+v after %s, want a clean halt within 1s", gone, w.halted, w.now-asked)
+			}
+		}
+	}
+}
+
+// A preferred leader regains leadership after it has been back in the ISR for a while.
+func TestCluster_PreferredLeadersReturn(t *testing.T) {
+	c := newCluster(t, 3)
+	c.start()
+	c.place("a", 1, 2, 3)
+	c.kill(c.at(1), false)
+	c.run(func() bool { return c.partition("a").Leader == 2 })
+	c.at(1).boot()
+	c.run(c.ready)
+	back := c.at(1).now
+	c.run(func() bool { return c.partition("a").Leader == 1 })
+	if took := c.at(1).now - back; took < 3*event.Second || took > 15*event.Second {
+		t.Errorf("regained leadership after %s, want 3s to 15s", took)
+	}
+}
+
+// REPL8: an operator can elect a replica that lacks committed records. Returning replicas truncate to match it.
+func TestCluster_AnOperatorGivesRecordsUp(t *testing.T) {
+	c := newCluster(t, 5)
+	c.start()
+	tp := c.place("a", 3, 4, 5)
+	c.write("a", "0", "1", "2")
+	c.run(func() bool { held, _ := c.at(3).broker.Replica(tp); return held.Log.Flushed() == 3 })
+	c.kill(c.at(3), false)
+	c.run(func() bool { return len(c.partition("a").ISR) == 2 })
+	c.write("a", "3", "4")
+	c.kill(c.at(4), false)
+	c.kill(c.at(5), false)
+	c.at(3).boot()
+	c.run(func() bool { return c.ready() && c.partition("a").Leader == event.NoNode })
+	order := func(leader event.NodeID) event.Code {
+		return ask[*event.ElectLeadersReply](c.at(1), &event.ElectLeaders{
+			TimeoutMs: 20_000, Unclean: true, Leader: leader, Partitions: []event.PartitionNamed{{Name: "a"}},
+		}).Partitions[0].Code
+	}
+	if code := order(event.NoNode); code != event.CodeEligibleLeadersNotAvailable {
+		t.Fatalf("election without a named leader: got code %d, want ELIGIBLE_LEADERS_NOT_AVAILABLE", code)
+	}
+	if code := order(3); code != event.CodeNone {
+		t.Fatalf("code %d", code)
+	}
+	if p := c.partition("a"); p.Leader != 3 || len(p.ISR) != 1 || !p.Recovering {
+		t.Fatalf("%+v", p)
+	}
+	c.at(4).boot()
+	c.at(5).boot()
+	c.run(func() bool { return c.ready() && len(c.partition("a").ISR) == 3 })
+	if c.partition("a").Recovering {
+		t.Error("the partition is still recovering with a full ISR")
+	}
+	c.write("a", "5")
+	for n := event.NodeID(3); n <= 5; n++ {
+		c.run(func() bool { held, _ := c.at(n).broker.Replica(tp); return held.Replica.HighWatermark() == 4 })
+		if gaveUp := len(c.at(n).broker.Workers()[0].Stats().Shard.GivenUp); (gaveUp > 0) != (n > 3) {
+			t.Errorf("broker %d dropped records %d times", n, gaveUp)
+		}
+	}
+	if got := c.at(3).fetch("a", 0, 0); !slices.Equal(got, []string{"0", "1", "2", "5"}) {
+		t.Errorf("got %q, want 0, 1, 2, 5", got)
+	}
+}

@@ -1,0 +1,89 @@
+package broker
+
+import (
+	"fmt"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/store"
+)
+
+// readBytes limits the metadata log bytes read and applied in one step.
+const readBytes = 64 << 10
+
+// applyCommitted applies up to readBytes of committed records to the image (K-2).
+func (h *home) apply(out *event.Buf) bool {
+	if h.log.Skipped(h.image.Offset() + 1) {
+		return h.restore(out)
+	}
+	done, now := h.log.Read(h.image.Offset()+1, readBytes, out)
+	if !now {
+		return false
+	}
+	h.applyRead(&done, out)
+	h.eager = h.image.Offset()+1 < h.log.HighWatermark() // continue in the next step
+	return !h.eager
+}
+
+func (h *home) applyRead(done *store.ReadDone, out *event.Buf) {
+	edit := h.image.Edit()
+	if !h.each(done, func(b record.Batch) error { return ApplyBatch(edit, b) }, out) {
+		return
+	}
+	h.publishing.note(edit)
+	h.image = edit.Image()
+	switch me := h.image.Broker(h.node); {
+	case h.phase != serving:
+	case me == nil:
+		h.halt(event.HaltRefused, fmt.Sprintf("broker %d was unregistered while it was fenced. Restart it to register again", h.node), out)
+	case me.Incarnation != h.incarnation:
+		h.halt(event.HaltRefused, fmt.Sprintf("another process has registered as broker %d. Give each broker a unique node.id", h.node), out)
+	}
+}
+
+// forEachBatch calls apply for each batch of a completed read. On any error it halts the broker and returns false.
+func (h *home) each(done *store.ReadDone, apply func(record.Batch) error, out *event.Buf) bool {
+	defer done.Drop(out)
+	if done.Code != event.CodeNone || len(done.Batches) == 0 {
+		h.halt(event.HaltLost, fmt.Sprintf("cannot read the metadata log at offset %d (error %d). Restore the data directory from a backup", done.From, done.Code), out)
+		return false
+	}
+	for _, piece := range done.Batches {
+		for len(piece) > 0 {
+			b, rest, err := record.Parse(piece)
+			if err == nil {
+				out.Touch(int(b.Count()))
+				err = apply(b)
+			}
+			if err != nil {
+				h.unfit(err, out)
+				return false
+			}
+			piece = rest
+		}
+	}
+	return true
+}
+
+// ApplyBatch applies the records of one metadata batch to edit, in order (K-2). A control batch only advances the
+// offset.
+func ApplyBatch(edit *metadata.Edit, b record.Batch) error {
+	if b.Control() {
+		edit.Advance(b.NextOffset()-1, b.LeaderEpoch())
+		return nil
+	}
+	return record.Walk(b.Records(), b.Count(), func(r *record.Record) error {
+		rec, err := metadata.Decode(r.Value)
+		if err != nil {
+			return err
+		}
+		return edit.Apply(b.BaseOffset()+int64(r.Index), b.LeaderEpoch(), rec)
+	})
+}
+
+// haltOnBadRecord halts the broker because a committed record cannot be applied. Skipping the record would make this
+// broker's metadata diverge (M-3).
+func (h *home) unfit(err error, out *event.Buf) {
+	h.halt(event.HaltRefused, fmt.Sprintf("this version cannot apply a record in the metadata log: %v. Start the version that wrote it", err), out)
+}

@@ -1,0 +1,196 @@
+package broker
+
+import (
+	"fmt"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/store"
+)
+
+// Reshard changes the shard count of a data directory before the broker starts. It runs on one thread and ends by
+// halting, with HaltClean on success.
+//
+//	broker with n shards:  start -> recover -> register -> stop     drains the journals into final checkpoints
+//	core/store:            stage -> record -> move -> record        resumes after a crash once first recorded
+//	broker with m shards:  started by the caller afterwards         registers the new directories
+//
+// The first stage performs all the usual startup checks, but accepts no connections.
+type Move struct {
+	from, to int
+	old      *Broker // nil once it has stopped
+	moving   *store.Move
+	workers  event.Buf // effects of the worker that was just stepped
+	said     []event.Effect
+	told     bool // the old broker was sent KindStop
+	halt     event.Effect
+	halting  bool
+}
+
+// NeedsReshard reports whether a data directory must be resharded before use with the given shard count. hard is the
+// hard state of its metadata store.
+func MoveDue(hard store.Hard, shards int) bool {
+	return !hard.Cluster.IsZero() && (hard.Moving != 0 || max(1, int(hard.Shards)) != shards)
+}
+
+// NewReshard prepares to reshard a directory to cfg's shard count; hard is the hard state of its metadata store. An
+// interrupted reshard is finished with its recorded count instead, so check NeedsReshard again afterwards. It returns
+// an error for a cluster member, which cannot start without its peers.
+func NewMove(cfg Config, hard store.Hard) (*Move, error) {
+	if len(hard.First) > 1 && hard.Moving == 0 {
+		return nil, fmt.Errorf("the data directory has %d shards, and a cluster member cannot be resharded: start it with num.shards=%d", hard.Shards, hard.Shards)
+	}
+	m := &Move{from: max(1, int(hard.Shards)), to: len(cfg.Shards)}
+	if hard.Moving != 0 {
+		m.to = int(hard.Moving)
+	}
+	cfg.Metadata.Machine = event.MetadataManager
+	all := cfg
+	all.SetShards(max(m.from, m.to), cfg.Rand)
+	if err := all.check(); err != nil {
+		return nil, fmt.Errorf("broker configuration: %w", err)
+	}
+	m.moving = store.NewMove(store.MoveConfig{
+		Home: cfg.Metadata, Shards: all.Shards, To: m.to, Set: uuid(cfg.Rand),
+		Place: func(tp event.TP, shards int) int { return int(metadata.ShardOf(tp, shards)) },
+	})
+	if hard.Moving != 0 || mutant.Enabled(mutant.ShardsUndrained) {
+		return m, nil
+	}
+	was := cfg
+	was.Shards = all.Shards[:m.from:m.from]
+	var err error
+	m.old, err = New(was)
+	return m, err
+}
+
+// Shards returns the old and new shard counts.
+func (m *Move) Shards() (from, to int) { return m.from, m.to }
+
+// Progress returns the number of partitions moved and the total to move. Both are 0 until the total is known.
+func (m *Move) Progress() (moved, total int) { return m.moving.Progress() }
+
+// Step applies one event.
+func (m *Move) Step(ev *event.Event, out *event.Buf) {
+	if m.halting {
+		return
+	}
+	m.workers.Probing = out.Probing
+	switch {
+	case ev.Kind == event.KindStop && (m.old == nil || m.told):
+		m.end(event.HaltClean, "", out) // the next start resumes the work
+	case m.old == nil:
+		m.stepMove(ev, out)
+	case ev.Kind == event.KindIODone:
+		m.stepCell(WorkerOf(ev.IO.Machine()), ev, out)
+	case ev.Kind == event.KindMessage:
+		m.stepCell(WorkerOf(ev.To), ev, out)
+	default:
+		m.stepAll(ev, out)
+	}
+	m.follow(ev, out)
+}
+
+// advance moves to the next stage if the current one is complete.
+func (m *Move) follow(ev *event.Event, out *event.Buf) {
+	if m.old != nil && !m.told && m.halt.Op == event.OpNone && m.old.Ready() {
+		m.told = true
+		stop := *ev
+		stop.Kind = event.KindStop
+		m.stepAll(&stop, out)
+	}
+	switch {
+	case m.halting || m.halt.Op == event.OpNone:
+	case m.halt.Halt != event.HaltClean || !m.told:
+		m.end(m.halt.Halt, m.halt.Text, out)
+	case m.old != nil:
+		m.old = nil
+		out.Hit("broker/old-shards-drained")
+		start := *ev
+		start.Kind = event.KindStart
+		m.stepMove(&start, out)
+	}
+	if r := m.moving.Refusal(); r != nil {
+		m.end(r.Code, r.Text, out)
+	} else if m.moving.Done() {
+		m.end(event.HaltClean, "", out)
+	}
+}
+
+func (m *Move) end(code event.HaltCode, text string, out *event.Buf) {
+	if !m.halting {
+		m.halting = true
+		out.Halt(code, text)
+	}
+}
+
+// stepStores passes ev to the second stage.
+func (m *Move) stepMove(ev *event.Event, out *event.Buf) {
+	switch ev.Kind {
+	case event.KindStart:
+		m.moving.Start(ev.Now, out)
+	case event.KindIODone:
+		m.moving.OnIO(ev, out)
+	case event.KindTick:
+		m.moving.OnTick(ev.Now, out)
+	}
+}
+
+// stepAll passes ev to every worker of the old broker.
+func (m *Move) stepAll(ev *event.Event, out *event.Buf) {
+	for i := range m.old.Workers() {
+		m.stepCell(i, ev, out)
+	}
+}
+
+// stepWorker steps one worker of the old broker and delivers the resulting messages.
+func (m *Move) stepCell(i int, ev *event.Event, out *event.Buf) {
+	m.stepOne(i, ev, out)
+	for len(m.said) > 0 {
+		e := m.said[0]
+		m.said = append(m.said[:0], m.said[1:]...)
+		m.stepOne(WorkerOf(e.Machine), &event.Event{
+			Kind: event.KindMessage, To: e.Machine, From: e.From, Now: ev.Now, Wall: ev.Wall, RequestID: e.RequestID, Body: e.Body,
+		}, out)
+	}
+}
+
+func (m *Move) stepOne(i int, ev *event.Event, out *event.Buf) {
+	step := *ev
+	step.More = false
+	m.workers.Reset()
+	m.old.Workers()[i].Step(&step, &m.workers)
+	for _, probe := range m.workers.Probes() {
+		out.Hit(probe)
+	}
+	out.Touch(m.workers.Cost() - m.workers.Len())
+	for _, e := range m.workers.Effects() {
+		switch {
+		case e.Op == event.OpSendMachine:
+			m.said = append(m.said, e)
+		case e.Op != event.OpHalt:
+			out.Forward(e)
+		case m.halt.Op == event.OpNone:
+			m.halt = e
+		}
+	}
+}
+
+// NextDeadline returns when the next KindTick is due.
+func (m *Move) NextDeadline() event.Time {
+	next := event.Never
+	switch {
+	case m.halting:
+	case m.old == nil:
+		next = m.moving.NextDeadline()
+	default:
+		for _, c := range m.old.Workers() {
+			next = min(next, c.NextDeadline())
+		}
+	}
+	return next
+}
+
+// Ready always returns false. It lets the I/O layer drive a Reshard like a Worker.
+func (m *Move) Ready() bool { return false }

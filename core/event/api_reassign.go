@@ -1,0 +1,75 @@
+package event
+
+// This file defines the requests for partition reassignment and leader election.
+
+// AlterPartitionReassignments starts or cancels reassignments (KIP-455). The response is sent once they have started;
+// ListPartitionReassignments shows their progress.
+type AlterPartitionReassignments struct {
+	TimeoutMs  int32
+	KeepFactor bool // reject changes of the replication factor (KIP-860)
+	Partitions []Reassignment
+}
+
+// Reassignment is the target replica set of one partition.
+type Reassignment struct {
+	PartitionNamed
+	Cancel   bool     // cancel the ongoing reassignment; Replicas is empty
+	Replicas []NodeID // in order of preference
+}
+
+// PartitionNamed identifies a partition by topic name.
+type PartitionNamed struct {
+	Name      string // topic name
+	Partition int32
+}
+
+// AlterPartitionReassignmentsReply is the response to AlterPartitionReassignments.
+type AlterPartitionReassignmentsReply struct{ Partitions []PartitionDecided }
+
+// PartitionResult is the controller's result for one partition.
+type PartitionDecided struct {
+	PartitionNamed
+	Code   Code
+	Reason string
+}
+
+// ElectLeaders requests preferred (KIP-183) or unclean (KIP-460) leader elections.
+type ElectLeaders struct {
+	TimeoutMs  int32
+	Unclean    bool
+	Leader     NodeID // the replica to elect in an unclean election; NoNode if unspecified
+	All        bool   // every partition; Partitions is ignored
+	Partitions []PartitionNamed
+}
+
+// ElectLeadersReply is the response to ElectLeaders. For a request with All, it lists only the partitions that needed
+// an election. Code is the top-level error.
+type ElectLeadersReply struct {
+	Code       Code
+	Partitions []PartitionDecided
+}
+
+// ListPartitionReassignments requests the ongoing reassignments of the given partitions.
+type ListPartitionReassignments struct {
+	All        bool // every partition; Partitions is ignored
+	Partitions []PartitionNamed
+}
+
+// ListPartitionReassignmentsReply lists the ongoing reassignments in request order, or by topic name for a request
+// with All.
+type ListPartitionReassignmentsReply struct{ Partitions []MovingPartition }
+
+// OngoingReassignment is a partition being reassigned. Replicas includes Adding and Removing.
+type MovingPartition struct {
+	PartitionNamed
+	Replicas []NodeID
+	Adding   []NodeID
+	Removing []NodeID
+}
+
+func (*AlterPartitionReassignments) body()      {}
+func (*AlterPartitionReassignmentsReply) body() {}
+func (*ElectLeaders) body()                     {}
+func (*ElectLeadersReply) body()                {}
+func (*ListPartitionReassignments) body()       {}
+func (*ListPartitionReassignmentsReply) body()  {}

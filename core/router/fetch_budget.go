@@ -1,0 +1,114 @@
+package router
+
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
+)
+
+// startReads divides the fetch's byte budget in request order and reads from the shards that got a share. The first
+// partition with data returns at least one whole batch (KIP-74).
+func (w *fetchWait) grant(f *Router, out *event.Buf) {
+	grants := make([][]event.ShardGrant, f.cfg.Shards)
+	left, first := w.max, true
+	for i := range w.items {
+		item, r := &w.items[i], &w.reply.Partitions[i]
+		if item.at.code != event.CodeNone {
+			continue
+		}
+		s := &item.state
+		r.Code, r.Leader = s.Code, s.Leader
+		r.HighWatermark, r.LastStable, r.LogStart = s.HighWatermark, s.HighWatermark, s.LogStart
+		r.Diverging, r.DivergingEpoch, r.DivergingEnd = s.Diverging, s.DivergingEpoch, s.DivergingEnd
+		switch r.Elsewhere, r.Preferred = s.Elsewhere, s.Preferred; {
+		case s.Elsewhere:
+			out.Hit("front/sent-elsewhere")
+		case item.at.follows && w.waited && s.Code == event.CodeNone && item.want.Offset > s.HighWatermark:
+			out.Hit("front/offset-not-available")
+			r.Code = event.CodeOffsetNotAvailable // this follower's high watermark lags
+		}
+		bytes := min(int64(item.want.MaxBytes), left)
+		if s.Code != event.CodeNone || s.Bytes <= 0 || bytes <= 0 && !first {
+			continue
+		}
+		if mutant.Enabled(mutant.BudgetPerShard) && grants[item.at.shard] == nil {
+			bytes = min(int64(item.want.MaxBytes), w.max)
+		}
+		if mutant.Enabled(mutant.ReplyByArrival) {
+			w.order = append(w.order, i)
+		}
+		grants[item.at.shard] = append(grants[item.at.shard],
+			event.ShardGrant{Item: item.want, Bytes: bytes, Whole: first})
+		// s.Bytes is a lower bound, so enforceBudget checks the total again after the reads.
+		left -= min(bytes, s.Bytes)
+		first = false
+	}
+	for s, items := range grants {
+		switch {
+		case len(items) > 0:
+			w.shards[s] = granted
+			w.reading++
+			out.SendMachine(f.shard(s), w.requestID, &event.ShardRead{Items: items})
+		case w.shards[s] == heard:
+			out.SendMachine(f.shard(s), w.requestID, &event.ShardUnwatch{})
+		}
+	}
+	if w.reading == 0 {
+		f.finish(w.requestID, w.answer(f), out)
+		return
+	}
+	f.room.Take(w.requestID) // reads have no deadline
+	f.room.Park(w.requestID, event.Never, w)
+}
+
+// onData stores one shard's records and responds after the last shard.
+func (w *fetchWait) onData(f *Router, ev *event.Event, m *event.ShardData, out *event.Buf) {
+	if len(m.Index) != len(m.Results) {
+		invariant.Violated("F-3: shard response has %d items but %d results", len(m.Index), len(m.Results))
+	}
+	if w.shards[ev.From.Index] != granted {
+		invariant.Violated("F-3: shard %d returned data that was not requested", ev.From.Index)
+	}
+	w.shards[ev.From.Index] = unwatched
+	w.reply.Held = append(w.reply.Held, m.Held...)
+	for i, at := range m.Index {
+		if mutant.Enabled(mutant.ReplyByArrival) {
+			at, w.order = w.order[0], w.order[1:]
+		}
+		w.reply.Partitions[at] = m.Results[i]
+	}
+	w.reading--
+	if w.reading > 0 {
+		return
+	}
+	w.cut(out)
+	f.finish(w.requestID, w.answer(f), out)
+}
+
+// enforceBudget drops records that exceed the response limit, in request order. Shards read in parallel and together
+// may return more than they reported.
+func (w *fetchWait) cut(out *event.Buf) {
+	if mutant.Enabled(mutant.BudgetPerShard) {
+		return
+	}
+	left, first := w.max, true
+	for i := range w.reply.Partitions {
+		r := &w.reply.Partitions[i]
+		if len(r.Records) == 0 {
+			continue
+		}
+		if first { // within its grant, or a single oversized batch
+			left -= int64(r.Bytes())
+			first = false
+			continue
+		}
+		for n, piece := range r.Records {
+			if int64(len(piece)) > left {
+				out.Hit("front/fetch-cut")
+				r.Records = r.Records[:n]
+				break
+			}
+			left -= int64(len(piece))
+		}
+	}
+}

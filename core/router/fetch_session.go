@@ -1,0 +1,274 @@
+package router
+
+import (
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
+// Rand generates fetch session IDs. They are random so that an ID from before a restart does not match a new session.
+type Rand interface{ Uint64() uint64 }
+
+// session is an incremental fetch session (KIP-227): a client's partitions and the state last reported for each. It
+// is tied to one connection; a client that reconnects starts a new session.
+type session struct {
+	id    int32
+	epoch int32 // expected in the next request
+	conn  event.ConnID
+	byID  bool
+	used  event.Time
+	parts []*sessionPart // in budget order; partitions that returned data move to the end
+	byKey map[partKey]*sessionPart
+	older *session // LRU list
+	newer *session
+	ended bool
+}
+
+// partKey identifies a partition by topic name or ID, whichever the client uses.
+type partKey struct {
+	name      string
+	id        event.UUID
+	partition int32
+}
+
+func keyOf(p *event.FetchPartition) partKey { return partKey{p.Name, p.ID, p.Partition} }
+
+// sessionPart is a partition in a session, with its last reported state.
+type sessionPart struct {
+	want          event.FetchPartition
+	told          bool
+	highWatermark int64
+	logStart      int64
+	gone          bool
+}
+
+// sessions is a router's bounded cache of fetch sessions.
+type sessions struct {
+	byID   map[int32]*session
+	oldest *session // LRU list
+	newest *session
+	parts  int // total partitions in all sessions
+}
+
+// openFetch applies req's session operation and returns the session, if any, and the partitions to fetch. If ok is
+// false, it has sent an error response.
+func (f *Router) openFetch(now event.Time, t event.RequestID, req *event.Fetch, out *event.Buf) (
+	s *session, parts []event.FetchPartition, ok bool,
+) {
+	s = f.sessions.byID[req.Session.ID]
+	if s != nil && s.conn != t.Conn {
+		s = nil
+	}
+	if req.Session.Step != event.SessionNext {
+		if s != nil {
+			f.sessions.end(s)
+		}
+		if req.Session.Step == event.SessionNew {
+			s = f.newSession(now, t.Conn, req, out)
+		} else {
+			s = nil
+		}
+		return s, req.Partitions, true
+	}
+	code := event.CodeNone
+	switch {
+	case s == nil:
+		code = event.CodeFetchSessionIDNotFound
+	case s.epoch != req.Session.Epoch:
+		code = event.CodeInvalidFetchSessionEpoch
+	case s.byID != req.ByID:
+		code = event.CodeFetchSessionTopicID
+	case !f.sessions.fits(req, f.cfg.MaxSessionPartitions):
+		f.sessions.end(s) // the client falls back to a full fetch
+		code = event.CodeFetchSessionIDNotFound
+	}
+	if code != event.CodeNone {
+		out.Hit("front/session-refused")
+		out.Reply(t, &event.FetchReply{Code: code, Named: []event.FetchPartition{}})
+		return nil, nil, false
+	}
+	f.sessions.use(s, now)
+	if f.sessions.change(s, req); len(s.parts) == 0 {
+		f.sessions.end(s)
+	}
+	parts = make([]event.FetchPartition, len(s.parts))
+	for i, p := range s.parts {
+		parts[i] = p.want
+	}
+	return s, parts, true
+}
+
+// newSession creates a session for req, evicting idle ones if needed. It returns nil if the session does not fit.
+func (f *Router) newSession(now event.Time, c event.ConnID, req *event.Fetch, out *event.Buf) *session {
+	ss := &f.sessions
+	for len(ss.byID) > 0 && (len(ss.byID) >= f.cfg.MaxSessions || ss.parts+len(req.Partitions) > f.cfg.MaxSessionPartitions) {
+		if now < ss.oldest.used+f.cfg.SessionIdle {
+			out.Hit("front/session-cache-full")
+			return nil
+		}
+		out.Hit("front/session-evicted")
+		ss.end(ss.oldest)
+	}
+	if len(req.Partitions) == 0 || !ss.fits(req, f.cfg.MaxSessionPartitions) {
+		return nil
+	}
+	if ss.byID == nil {
+		ss.byID = map[int32]*session{}
+	}
+	s := &session{conn: c, byID: req.ByID, epoch: 1, used: now, byKey: map[partKey]*sessionPart{}}
+	for s.id == 0 || ss.byID[s.id] != nil {
+		s.id = int32(f.cfg.Rand.Uint64() & (1<<31 - 1))
+	}
+	ss.byID[s.id] = s
+	ss.link(s)
+	ss.change(s, req)
+	return s
+}
+
+// maxTopicName is the length of the longest valid topic name. Sessions do not cache longer names.
+const nameBytes = 249
+
+// fits reports whether req's partitions can be added to the cache.
+func (ss *sessions) fits(req *event.Fetch, most int) bool {
+	return ss.parts+len(req.Partitions) <= most &&
+		!slices.ContainsFunc(req.Partitions, func(p event.FetchPartition) bool { return len(p.Name) > nameBytes })
+}
+
+// update applies req's added, changed and forgotten partitions to s.
+func (ss *sessions) change(s *session, req *event.Fetch) {
+	for i := range req.Partitions {
+		want := &req.Partitions[i]
+		if p := s.byKey[keyOf(want)]; p != nil {
+			p.want = *want
+			continue
+		}
+		p := &sessionPart{want: *want}
+		s.byKey[keyOf(want)] = p
+		s.parts = append(s.parts, p)
+		ss.parts++
+	}
+	if len(req.Forgotten) == 0 {
+		return
+	}
+	for i := range req.Forgotten {
+		for _, partition := range req.Forgotten[i].Partitions {
+			key := partKey{req.Forgotten[i].Name, req.Forgotten[i].ID, partition}
+			if p := s.byKey[key]; p != nil {
+				p.gone = true
+				delete(s.byKey, key)
+				ss.parts--
+			}
+		}
+	}
+	s.parts = slices.DeleteFunc(s.parts, func(p *sessionPart) bool { return p.gone })
+}
+
+// touch advances the session's epoch and marks it most recently used.
+func (ss *sessions) use(s *session, now event.Time) {
+	s.used = now
+	if s.epoch++; s.epoch < 0 { // wrapped around
+		s.epoch = 1
+	}
+	ss.unlink(s)
+	ss.link(s)
+}
+
+func (ss *sessions) link(s *session) {
+	s.older, s.newer = ss.newest, nil
+	if ss.newest != nil {
+		ss.newest.newer = s
+	} else {
+		ss.oldest = s
+	}
+	ss.newest = s
+}
+
+func (ss *sessions) unlink(s *session) {
+	if s.older != nil {
+		s.older.newer = s.newer
+	} else {
+		ss.oldest = s.newer
+	}
+	if s.newer != nil {
+		s.newer.older = s.older
+	} else {
+		ss.newest = s.older
+	}
+}
+
+// end removes a session. A fetch in progress still gets its response.
+func (ss *sessions) end(s *session) {
+	if s.ended {
+		return
+	}
+	s.ended = true
+	ss.unlink(s)
+	ss.parts -= len(s.parts)
+	delete(ss.byID, s.id)
+}
+
+// drop ends the sessions of a connection.
+func (ss *sessions) drop(c event.ConnID) {
+	for s := ss.oldest; s != nil; {
+		next := s.newer
+		if s.conn == c {
+			ss.end(s)
+		}
+		s = next
+	}
+}
+
+// filterReply records the state being reported and, unless all is set, removes unchanged partitions from reply.
+func (s *session) news(parts []event.FetchPartition, all bool, reply *event.FetchReply) {
+	if !s.ended {
+		reply.Session = s.id
+	}
+	var served []*sessionPart
+	kept := reply.Partitions[:0]
+	named := make([]event.FetchPartition, 0, len(parts))
+	for i := range parts {
+		r := &reply.Partitions[i]
+		p := s.byKey[keyOf(&parts[i])]
+		if p == nil { // removed while the fetch was waiting
+			p = &sessionPart{}
+		}
+		tell := all || len(r.Records) > 0 || r.Code != event.CodeNone || r.Diverging || r.Elsewhere || !p.told ||
+			r.HighWatermark != p.highWatermark || r.LogStart != p.logStart
+		p.told = r.Code == event.CodeNone // the first success after an error must be reported too
+		p.highWatermark, p.logStart = r.HighWatermark, r.LogStart
+		if len(r.Records) > 0 {
+			served = append(served, p)
+		}
+		if tell {
+			kept, named = append(kept, *r), append(named, parts[i])
+		}
+	}
+	reply.Partitions = kept
+	if !all {
+		reply.Named = named
+	}
+	s.rotate(served)
+}
+
+// rotate moves the partitions that returned data to the end, so that busy partitions cannot starve the others.
+func (s *session) rotate(served []*sessionPart) {
+	if len(served) == 0 || len(served) == len(s.parts) {
+		return
+	}
+	for _, p := range served {
+		p.gone = true
+	}
+	var last []*sessionPart
+	first := s.parts[:0]
+	for _, p := range s.parts {
+		if p.gone {
+			last = append(last, p)
+		} else {
+			first = append(first, p)
+		}
+	}
+	s.parts = append(first, last...)
+	for _, p := range served {
+		p.gone = false
+	}
+}

@@ -1,0 +1,200 @@
+package router
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
+// counter is a Rand that returns 1, 2, 3, ...
+type counter uint64
+
+func (c *counter) Uint64() uint64 { *c++; return uint64(*c) }
+
+// sessionFixture is a ready fixture with one fake shard that serves fetches from logs.
+type sessionStage struct {
+	*stage
+	logs map[int32]*struct{ hw, bytes int64 }
+}
+
+func newSessionStage(t *testing.T, most, parts int) *sessionStage {
+	s := &sessionStage{stage: newStageOf(t, 1), logs: map[int32]*struct{ hw, bytes int64 }{}}
+	s.front.cfg.MaxSessions, s.front.cfg.MaxSessionPartitions, s.front.cfg.Rand = most, parts, new(counter)
+	s.front.cfg.SessionIdle = 120 * event.Second
+	s.from(event.MetadataManager, event.RequestID{}, &event.ImageUpdate{Image: s.im})
+	for p := range int32(8) {
+		s.logs[p] = &struct{ hw, bytes int64 }{}
+	}
+	return s
+}
+
+// want returns fetch entries for partitions of "a" at offset 0.
+func want(partitions ...int32) (out []event.FetchPartition) {
+	for _, p := range partitions {
+		out = append(out, event.FetchPartition{Name: "a", Partition: p, CurrentEpoch: -1, MaxBytes: 1000})
+	}
+	return out
+}
+
+// fetch runs one fetch and formats the response as session ID, error code and partition:watermark/bytes entries.
+func (s *sessionStage) fetch(conn event.ConnID, step event.FetchSession, parts []event.FetchPartition, forget ...int32) string {
+	s.t.Helper()
+	req := &event.Fetch{ReplicaID: -1, MaxBytes: 1000, Partitions: parts, Session: step}
+	if len(forget) > 0 {
+		req.Forgotten = []event.FetchForgotten{{Name: "a", Partitions: forget}}
+	}
+	s.seq++
+	requestID := event.RequestID{Conn: conn, Seq: s.seq}
+	s.step(event.Event{Kind: event.KindRequest, RequestID: requestID, Body: req})
+	for len(s.sent) > 0 {
+		e := s.sent[0]
+		s.sent = s.sent[1:]
+		s.serve(e)
+	}
+	r, ok := s.reply[requestID].(*event.FetchReply)
+	if !ok {
+		s.t.Fatalf("no response to %+v", req)
+	}
+	var b strings.Builder
+	fmt.Fprintf(&b, "%d", r.Session)
+	if r.Code != event.CodeNone {
+		fmt.Fprintf(&b, " code %d", r.Code)
+	}
+	names := r.Named
+	if names == nil {
+		names = parts
+	}
+	if len(names) != len(r.Partitions) {
+		s.t.Fatalf("F-3: got %d results for %d partitions", len(r.Partitions), len(names))
+	}
+	for i, p := range r.Partitions {
+		fmt.Fprintf(&b, " %d:%d/%d", names[i].Partition, p.HighWatermark, p.Bytes())
+		if p.Code != event.CodeNone {
+			fmt.Fprintf(&b, "!%d", p.Code)
+		}
+	}
+	return b.String()
+}
+
+// serve plays the shard.
+func (s *sessionStage) serve(e event.Message) {
+	switch m := e.Body.(type) {
+	case *event.ShardWatch:
+		said := &event.ShardState{}
+		for _, item := range m.Items {
+			log := s.logs[item.TP.Partition]
+			said.Items = append(said.Items, event.ShardFetchState{Index: item.Index, Bytes: log.bytes, HighWatermark: log.hw, Leader: nobody()})
+		}
+		s.from(e.To, e.RequestID, said)
+	case *event.ShardRead:
+		data := &event.ShardData{}
+		for _, g := range m.Items {
+			log := s.logs[g.Item.TP.Partition]
+			data.Index = append(data.Index, g.Item.Index)
+			data.Results = append(data.Results, event.FetchPartitionReply{
+				HighWatermark: log.hw, Records: [][]byte{make([]byte, min(log.bytes, g.Bytes))},
+			})
+		}
+		s.from(e.To, e.RequestID, data)
+	}
+}
+
+func next(id, epoch int32) event.FetchSession {
+	return event.FetchSession{Step: event.SessionNext, ID: id, Epoch: epoch}
+}
+
+var fresh = event.FetchSession{Step: event.SessionNew}
+
+func expect(t *testing.T, got, want string) {
+	t.Helper()
+	if got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// F-5: the first response is complete, and later ones contain only changes.
+func TestSession_TellsWhatIsNew(t *testing.T) {
+	s := newSessionStage(t, 10, 100)
+	expect(t, s.fetch(3, fresh, want(0, 1, 2)), "1 0:0/0 1:0/0 2:0/0")
+	expect(t, s.fetch(3, next(1, 1), nil), "1")
+	s.logs[1].hw = 5 // a new high watermark is reported even without records
+	expect(t, s.fetch(3, next(1, 2), nil), "1 1:5/0")
+	expect(t, s.fetch(3, next(1, 3), nil), "1")
+	s.logs[0].bytes, s.logs[0].hw = 40, 9
+	expect(t, s.fetch(3, next(1, 4), nil), "1 0:9/40")
+	expect(t, s.fetch(3, next(1, 5), nil), "1 0:9/40") // the fetch offset has not advanced
+	s.logs[0].bytes = 0
+	expect(t, s.fetch(3, next(1, 6), want(4)), "1 4:0/0") // added
+	s.logs[2].hw, s.logs[4].hw = 7, 8
+	expect(t, s.fetch(3, next(1, 7), nil, 2), "1 4:8/0") // forgotten partitions are omitted
+	expect(t, s.fetch(3, next(1, 8), append(want(6), event.FetchPartition{Name: "none", Partition: 3})), "1 6:0/0 3:-1/0!3")
+	expect(t, s.fetch(3, next(1, 9), nil), "1 3:-1/0!3") // an error is repeated while it lasts
+	expect(t, s.fetch(3, next(1, 10), nil, 0, 1, 4, 6), "1 3:-1/0!3")
+}
+
+// Partitions that returned data move to the end, so a small budget is shared round-robin.
+func TestSession_GivesBytesInTurn(t *testing.T) {
+	s := newSessionStage(t, 10, 100)
+	for p := range int32(3) {
+		s.logs[p].bytes, s.logs[p].hw = 600, 1
+	}
+	expect(t, s.fetch(3, fresh, want(0, 1, 2)), "1 0:1/600 1:1/400 2:1/0")
+	expect(t, s.fetch(3, next(1, 1), nil), "1 2:1/600 0:1/400")
+	expect(t, s.fetch(3, next(1, 2), nil), "1 1:1/600 2:1/400")
+}
+
+func TestSession_RefusesWhatItDoesNotKnow(t *testing.T) {
+	s := newSessionStage(t, 10, 100)
+	expect(t, s.fetch(3, next(1, 1), nil), "0 code 70")
+	expect(t, s.fetch(3, fresh, want(0)), "1 0:0/0")
+	expect(t, s.fetch(3, next(1, 2), nil), "0 code 71")                  // skipped epoch
+	expect(t, s.fetch(4, next(1, 1), nil), "0 code 70")                  // another connection
+	expect(t, s.fetch(3, next(1, 1), nil), "1")                          // the errors did not affect the session
+	expect(t, s.fetch(3, next(1, 1), nil), "0 code 71")                  // repeated
+	expect(t, s.fetch(3, event.FetchSession{ID: 1}, want(5)), "0 5:0/0") // closed by the client
+	expect(t, s.fetch(3, next(1, 2), nil), "0 code 70")
+	expect(t, s.fetch(3, fresh, want(0)), "2 0:0/0")
+	expect(t, s.fetch(3, event.FetchSession{Step: event.SessionNew, ID: 2}, want(1)), "3 1:0/0")
+	expect(t, s.fetch(3, next(2, 1), nil), "0 code 70")
+	s.step(event.Event{Kind: event.KindConnClosed, RequestID: event.RequestID{Conn: 3}})
+	expect(t, s.fetch(3, next(3, 1), nil), "0 code 70")
+	expect(t, s.fetch(3, fresh, want(0)), "4 0:0/0")
+	expect(t, s.fetch(3, next(4, 1), nil, 0), "0") // an empty session is closed
+	expect(t, s.fetch(3, next(4, 2), want(0)), "0 code 70")
+	if s.front.sessions.parts != 0 || len(s.front.sessions.byID) != 0 || s.front.sessions.oldest != nil {
+		t.Errorf("got %+v, want an empty session cache", s.front.sessions)
+	}
+}
+
+// The cache limits sessions and partitions, and evicts only idle sessions.
+func TestSession_Bounds(t *testing.T) {
+	s := newSessionStage(t, 2, 6)
+	expect(t, s.fetch(1, fresh, want(0)), "1 0:0/0")
+	s.now += event.Second
+	expect(t, s.fetch(2, fresh, want(1)), "2 1:0/0")
+	expect(t, s.fetch(3, fresh, want(2)), "0 2:0/0") // cache full: served without a session
+	s.now += 60 * event.Second
+	expect(t, s.fetch(1, next(1, 1), nil), "1")
+	s.now += 60 * event.Second
+	expect(t, s.fetch(3, fresh, want(2, 3)), "3 2:0/0 3:0/0") // evicts idle session 2
+	expect(t, s.fetch(2, next(2, 1), nil), "0 code 70")
+	expect(t, s.fetch(1, next(1, 2), nil), "1")
+	expect(t, s.fetch(1, next(1, 3), want(1, 2, 3, 4)), "0 code 70") // too many partitions
+	expect(t, s.fetch(1, fresh, want(0, 1, 2, 3, 4)), "0 0:0/0 1:0/0 2:0/0 3:0/0 4:0/0")
+	long := []event.FetchPartition{{Name: strings.Repeat("x", 250), Partition: 9}}
+	expect(t, s.fetch(1, fresh, long), "0 9:-1/0!3")
+}
+
+// A session cannot switch between topic names and IDs, because its partitions are keyed by one of them.
+func TestSession_NamesOrIDs(t *testing.T) {
+	s := newSessionStage(t, 2, 6)
+	expect(t, s.fetch(1, fresh, want(0)), "1 0:0/0")
+	s.seq++
+	requestID := event.RequestID{Conn: 1, Seq: s.seq}
+	s.step(event.Event{Kind: event.KindRequest, RequestID: requestID, Body: &event.Fetch{Session: next(1, 1), ByID: true}})
+	if r := s.reply[requestID].(*event.FetchReply); r.Code != event.CodeFetchSessionTopicID {
+		t.Errorf("%+v", r)
+	}
+}

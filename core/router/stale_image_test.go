@@ -1,0 +1,57 @@
+package router
+
+import (
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+)
+
+// A request with a newer leader epoch than the image waits briefly instead of failing.
+func TestBehind_WaitsForWhatTheClientKnows(t *testing.T) {
+	ask := func(epoch int32) event.Body {
+		return &event.OffsetForLeaderEpoch{Partitions: []event.EpochPartition{{Name: "elsewhere", CurrentEpoch: epoch}}}
+	}
+	elect := func(s *stage) { // bumps the leader epoch
+		e := s.im.Edit()
+		if err := e.Apply(s.im.Offset()+1, 1, &metadata.PartitionChangeRecord{
+			Topic: event.UUID{0xb}, ISR: []event.NodeID{1, 2}, Leader: 1, Recovering: metadata.RecoveringUnchanged,
+		}); err != nil {
+			t.Fatal(err)
+		}
+		s.im = e.Image()
+		s.from(event.MetadataManager, event.RequestID{}, &event.ImageUpdate{Image: s.im})
+	}
+	t.Run("image catches up", func(t *testing.T) {
+		s := ready(t)
+		s.request(ask(2))
+		s.quiet()
+		elect(s)
+		s.quiet()
+		elect(s)
+		take[*event.ShardFindEpochEnds](s)
+	})
+	t.Run("wait expires", func(t *testing.T) {
+		s := ready(t)
+		requestID := s.request(ask(1))
+		s.later(s.front.NextDeadline() - s.now)
+		if got := s.reply[requestID].(*event.OffsetForLeaderEpochReply).Partitions[0]; got.Code != event.CodeNotLeaderOrFollower {
+			t.Errorf("%+v", got)
+		}
+	})
+	t.Run("client disconnects", func(t *testing.T) {
+		s := ready(t)
+		requestID := s.request(ask(1))
+		s.step(event.Event{Kind: event.KindConnClosed, RequestID: requestID})
+		elect(s)
+		s.quiet()
+	})
+	t.Run("epoch is not newer", func(t *testing.T) {
+		s := ready(t)
+		for _, epoch := range []int32{-1, 0} {
+			if s.reply[s.request(ask(epoch))] == nil {
+				t.Errorf("epoch %d: got no immediate response", epoch)
+			}
+		}
+	})
+}

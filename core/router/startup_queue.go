@@ -1,0 +1,111 @@
+package router
+
+import "github.com/highwater-log/highwater/core/event"
+
+// requestQueue holds requests that wait for the first image (F-4) or for a newer one, in arrival order.
+type earlyQueue struct{ parked []earlyRequest }
+
+type earlyRequest struct {
+	requestID event.RequestID
+	body      event.Body
+	deadline  event.Time
+}
+
+// next returns the earliest deadline.
+func (q *earlyQueue) next() event.Time {
+	if len(q.parked) == 0 {
+		return event.Never
+	}
+	return q.parked[0].deadline
+}
+
+// park queues a request until the broker is ready, or rejects it if the queue is full.
+func (q *earlyQueue) park(f *Router, now event.Time, t event.RequestID, body event.Body, out *event.Buf) {
+	if len(q.parked) >= f.cfg.MaxParked {
+		out.Hit("front/too-early-full")
+		turnAway(t, body, out)
+		return
+	}
+	out.Hit("front/too-early")
+	q.parked = append(q.parked, earlyRequest{t, body, now + f.cfg.StartWait})
+}
+
+// serve serves all queued requests.
+func (q *earlyQueue) serve(f *Router, now event.Time, out *event.Buf) {
+	parked := q.parked
+	q.parked = nil
+	for _, r := range parked {
+		f.serve(now, r.requestID, r.body, out)
+	}
+}
+
+// expire rejects the requests whose deadline has passed.
+func (q *earlyQueue) expire(now event.Time, out *event.Buf) {
+	for len(q.parked) > 0 && q.parked[0].deadline <= now {
+		r := q.parked[0]
+		q.parked = q.parked[1:]
+		out.Hit("front/start-too-long")
+		turnAway(r.requestID, r.body, out)
+	}
+}
+
+// drop removes the requests of connection c.
+func (q *earlyQueue) drop(c event.ConnID) {
+	kept := q.parked[:0]
+	for _, r := range q.parked {
+		if r.requestID.Conn != c {
+			kept = append(kept, r)
+		}
+	}
+	clear(q.parked[len(kept):])
+	q.parked = kept
+}
+
+// turnAway answers a request that cannot be served yet with an error that its client retries. Where a reply has no
+// place for one, the connection is closed: clients connect again, after a pause.
+func turnAway(t event.RequestID, body event.Body, out *event.Buf) {
+	switch req := body.(type) {
+	case *event.Produce:
+		reply := newProduceReply(len(req.Partitions))
+		for i := range reply.Partitions {
+			reply.Partitions[i].Code = event.CodeNotLeaderOrFollower
+		}
+		out.Reply(t, reply)
+	case *event.Fetch:
+		if req.Session.Step == event.SessionNext {
+			out.Reply(t, &event.FetchReply{Code: event.CodeFetchSessionIDNotFound, Named: []event.FetchPartition{}})
+			return
+		}
+		reply := newFetchReply(len(req.Partitions))
+		for i := range reply.Partitions {
+			reply.Partitions[i].Code = event.CodeNotLeaderOrFollower
+		}
+		out.Reply(t, reply)
+	case *event.ListOffsets:
+		reply := newListOffsetsReply(len(req.Partitions))
+		for i := range reply.Partitions {
+			reply.Partitions[i].Code = event.CodeNotLeaderOrFollower
+		}
+		out.Reply(t, reply)
+	case *event.OffsetForLeaderEpoch:
+		reply := newEpochEnds(len(req.Partitions))
+		for i := range reply.Partitions {
+			reply.Partitions[i].Code = event.CodeNotLeaderOrFollower
+		}
+		out.Reply(t, reply)
+	case *event.DeleteRecords:
+		reply := newDeleteRecordsReply(len(req.Partitions))
+		for i := range reply.Partitions {
+			reply.Partitions[i].Code = event.CodeNotLeaderOrFollower
+		}
+		out.Reply(t, reply)
+	case *event.FindCoordinator:
+		out.Reply(t, findCoordinator(req))
+	case *event.InitProducerID:
+		out.Reply(t, noProducerID(event.CodeCoordinatorLoadInProgress))
+	case *event.AddVoter, *event.RemoveVoter, *event.UpdateFeatures, *event.UnregisterBroker:
+		out.Reply(t, &event.Decided{Code: event.CodeNotController, Reason: "This broker is still starting."})
+	default:
+		out.CloseConn(t.Conn, "the broker is still starting")
+	}
+}

@@ -1,0 +1,143 @@
+package api
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/net/kafka"
+)
+
+// PeerRequest is an outgoing request to another broker. It encodes the request and decodes the response.
+type Question struct {
+	// RequestID is chosen by the core and echoed in the response event.
+	RequestID event.RequestID
+	Body      event.Body
+
+	asking asking
+}
+
+// sender is the client side of an API: it encodes one type of core request and decodes its response.
+type asking struct {
+	key     kafka.Key
+	request func(asked event.Body) kmsg.Request
+	// parse converts the response, or returns nil if it does not match the request. Results are matched by position,
+	// so parse must check that each names the requested item.
+	answer func(asked event.Body, resp kmsg.Response) event.Body
+	// encode and decode replace request and parse on hot paths, bypassing kmsg. encode returns the whole frame;
+	// decode must bounds-check the response body.
+	encode func(h kafka.Header, asked event.Body) []byte
+	decode func(h kafka.Header, body []byte) (event.Body, error)
+}
+
+var errNoAnswer = errors.New("response does not match the request")
+
+// NewPeerRequest prepares the body of an OpSendRequest effect for sending. It panics if no inter-broker API carries
+// that body.
+func Ask(t event.RequestID, body event.Body) *Question {
+	return &Question{RequestID: t, Body: body, asking: askingOf(body)}
+}
+
+func askingOf(body event.Body) asking {
+	switch b := body.(type) {
+	case *event.Packet:
+		return askingOfQuorum(b.Message)
+	case *event.Introduce:
+		return askIntroduce()
+	case *event.RegisterBroker:
+		return askBrokerRegistration()
+	case *event.BrokerHeartbeat:
+		return askBrokerHeartbeat()
+	case *event.ReplicaFetch:
+		return askReplicaFetch()
+	case *event.Forward:
+		switch b.Request.(type) {
+		case *event.PIDRequest:
+			return askAllocateProducerIDs()
+		case *event.AlterPartition:
+			return askAlterPartition()
+		}
+		return askEnvelope()
+	}
+	invariant.Violated("A-6: no broker asks another one a %T", body)
+	return asking{}
+}
+
+func askingOfQuorum(m event.QuorumMessage) asking {
+	switch m.(type) {
+	case event.Vote:
+		return askVote()
+	case event.BeginQuorumEpoch:
+		return askBeginQuorumEpoch()
+	case event.EndQuorumEpoch:
+		return askEndQuorumEpoch()
+	case event.QuorumFetch:
+		return askQuorumFetch()
+	case event.FetchSnapshot:
+		return askFetchSnapshot()
+	}
+	invariant.Violated("A-6: %T is no question", m)
+	return asking{}
+}
+
+// Frame encodes the request, including its length prefix.
+func (q *Question) Frame(correlation int32) []byte {
+	return q.asking.frame(kafka.BrokerAPIs(), correlation, q.Body)
+}
+
+// Response decodes a response frame without its length prefix. The result points into frame, which must not change
+// afterwards. On error the caller must close the connection.
+func (q *Question) Response(frame []byte) (event.Body, error) {
+	body, err := q.asking.read(kafka.BrokerAPIs(), frame, q.Body)
+	if p, ok := body.(*event.Packet); ok {
+		p.To, p.RequestID = q.Body.(*event.Packet).From, q.RequestID
+	}
+	return body, err
+}
+
+// header returns a request header for the highest version in table.
+func (a *asking) header(table kafka.Table, correlation int32) kafka.Header {
+	row, _ := table.Lookup(a.key)
+	return kafka.Header{Key: a.key, Version: row.Max, Correlation: correlation, Flexible: true}
+}
+
+func (a *asking) frame(table kafka.Table, correlation int32, asked event.Body) []byte {
+	h := a.header(table, correlation)
+	if a.encode != nil {
+		return a.encode(h, asked)
+	}
+	req := a.request(asked)
+	req.SetVersion(h.Version)
+	return kafka.EncodeRequest(h, req)
+}
+
+func (a *asking) read(table kafka.Table, frame []byte, asked event.Body) (event.Body, error) {
+	h := a.header(table, 0)
+	fail := func(err error) (event.Body, error) { return nil, fmt.Errorf("key %d: %w", a.key, err) }
+	body, err := kafka.ReadResponse(h, frame)
+	if err != nil {
+		return fail(err)
+	}
+	if a.decode != nil {
+		answer, err := a.decode(h, body)
+		if err != nil {
+			return fail(err)
+		}
+		return answer, nil
+	}
+	if err := kafka.CheckResponse(h, body); err != nil {
+		return fail(err)
+	}
+	resp := a.request(asked).ResponseKind()
+	resp.SetVersion(h.Version)
+	if err := resp.ReadFrom(body); err != nil {
+		return fail(err)
+	}
+	if answer := a.answer(asked, resp); answer != nil {
+		return answer, nil
+	}
+	return fail(errNoAnswer)
+}
