@@ -59,7 +59,7 @@ type round struct {
 // response is held until its round is committed.
 type answer struct {
 	request
-	says event.Body
+	says event.ControllerReply
 }
 
 // roundSize limits the requests per round, to keep steps short.
@@ -73,10 +73,14 @@ func (h *home) decide(out *event.Buf) bool {
 	if !leads {
 		epoch = -1
 	}
-	if leads && mutant.Enabled(mutant.StaleController) {
-		d.epoch = epoch
+	epochChanged := epoch != d.epoch
+	if mutant.Enabled(mutant.StaleController) {
+		epochChanged = false
+		if leads {
+			d.epoch = epoch
+		}
 	}
-	if epoch != d.epoch && !mutant.Enabled(mutant.StaleController) {
+	if epochChanged {
 		h.handOver(epoch, event.CodeRequestTimedOut, "the active controller changed before this was committed: it may have been done, or not", out)
 	}
 	if !leads {
@@ -119,6 +123,7 @@ func (h *home) decide(out *event.Buf) bool {
 		return false
 	}
 	if len(r.waiting) == 0 && len(h.quorum) > 1 {
+		// A deposed leader could reject requests based on a stale image. Committing a no-op proves leadership.
 		out.Hit("broker/refusals-committed")
 		note([]metadata.Record{&metadata.NoOpRecord{}})
 	}
@@ -138,7 +143,7 @@ func (h *home) handOver(epoch int32, code event.Code, reason string, out *event.
 			h.tell(&a, d.round.end-1, out)
 			continue
 		}
-		undo(a.says, code, reason)
+		a.says.Fail(event.Failure{Code: code, Reason: reason})
 		h.tell(&a, -1, out)
 	}
 	for _, q := range d.queue {
@@ -153,28 +158,17 @@ func (h *home) handOver(epoch int32, code event.Code, reason string, out *event.
 
 // decideOne decides one request against im. It returns the records to append and the response to send once they are
 // committed.
-func (h *home) decideOne(im *metadata.Image, q *request, out *event.Buf) ([]metadata.Record, event.Body) {
+func (h *home) decideOne(im *metadata.Image, q *request, out *event.Buf) ([]metadata.Record, event.ControllerReply) {
 	c := h.desk.controller
-	if h.store.Full() {
-		if refusal := noRoomFor(q.body); refusal != nil {
-			out.Hit("broker/creation-refused-full")
-			return nil, refusal
-		}
+	if req, ok := q.body.(event.Rejectable); ok && req.Descriptor().NeedsSpace && h.store.Full() {
+		out.Hit("broker/creation-refused-full")
+		return nil, req.ErrorReply(event.Failure{
+			Code:   event.CodeKafkaStorageError, // retriable (DISK7)
+			Reason: "the file system of the data directory is full; nothing was created",
+		}).(event.ControllerReply)
 	}
+	// These requests need the state of the quorum or of broker sessions. All others depend only on the image.
 	switch req := q.body.(type) {
-	case *event.CreateTopics:
-		return c.CreateTopics(im, req)
-	case *event.DeleteTopics:
-		return c.DeleteTopics(im, req)
-	case *event.CreatePartitions:
-		return c.CreatePartitions(im, req)
-	case *event.AlterConfigs:
-		return c.AlterConfigs(im, req)
-	case *event.AutoCreate:
-		return c.AutoCreate(im, req.Names)
-	case *event.PIDRequest:
-		records, block := c.ProducerIDs(im, q.from)
-		return records, &block
 	case *event.RegisterBroker:
 		records, reply := c.Register(im, req)
 		switch s := h.desk.sight(req.Broker, h.now); {
@@ -184,23 +178,16 @@ func (h *home) decideOne(im *metadata.Image, q *request, out *event.Buf) ([]meta
 			reply.Code = event.CodeBrokerIDNotRegistered
 		}
 		return records, reply
-	case *event.AlterPartition:
-		return c.AlterPartition(im, req)
-	case *event.AlterPartitionReassignments:
-		return c.AlterPartitionReassignments(im, req)
-	case *event.ElectLeaders:
-		return c.ElectLeaders(im, req)
-	case *event.UpdateFeatures:
-		return c.UpdateFeatures(im, req)
-	case *event.UnregisterBroker:
-		return c.UnregisterBroker(im, req)
 	case *event.AddVoter, *event.RemoveVoter: // applied by startVoterChange
 		return nil, &event.Decided{}
 	case *event.DescribeQuorum:
 		return nil, h.describeQuorum()
 	}
-	invariant.Violated("K-3: no controller handler for %T", q.body)
-	return nil, nil
+	records, reply := c.Decide(im, q.from, q.body)
+	if reply == nil {
+		invariant.Violated("K-3: no controller handler for %T", q.body)
+	}
+	return records, reply
 }
 
 // commitRound appends the open round's remaining batches, and sends its responses once the image includes them all.
@@ -255,7 +242,7 @@ func registeredUpTo(says event.Body, offset int64) *event.RegisterBrokerReply {
 func (h *home) decline(q *request, out *event.Buf) {
 	if q.from == h.node {
 		if q.front != event.MetadataManager { // registration has its own retry
-			h.jobs = append(h.jobs, job{from: q.front, requestID: q.requestID, body: q.body, until: h.now + patience(q.body)})
+			h.submit(q.front, q.requestID, q.body.(event.Request))
 		}
 		return
 	}

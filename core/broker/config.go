@@ -102,48 +102,6 @@ func LargestBatch() int64 {
 	return maxBatch(&s)
 }
 
-// Tiny is a broker of small, drawn sizes for simulations: rings go round, segments roll and checkpoints follow each
-// other within a few hundred batches.
-func Tiny(source *rand.Source) Config {
-	one := func(s *rand.Source) store.Config {
-		return store.Config{
-			ChunkSize:     64 << 10 << s.IntN(2),
-			MaxChunks:     4 + s.IntN(4),
-			MaxFrame:      32 << 10 << s.IntN(2),
-			InFlight:      1 + s.IntN(4),
-			Writing:       1,
-			Reserve:       16 << 10,
-			SealAfter:     event.Time(1+s.IntN(5)) * event.Millisecond,
-			WriteBehind:   4 << 10 << s.IntN(4),
-			CheckpointAge: event.Time(20+s.IntN(480)) * event.Millisecond,
-			CheckpointAt:  25 + s.IntN(50),
-			TailBytes:     16 << 10 << s.IntN(4),
-			SegmentBytes:  16 << 10 << s.IntN(5),
-			IndexInterval: 256 << s.IntN(5),
-			MaxReadBytes:  16 << 10 << s.IntN(3),
-			ImageStep:     s.IntN(4),
-			Alloc:         alloc,
-		}
-	}
-	shard := one(source.Split("shard"))
-	c := Config{
-		Rand: source.Split("dice"), Metadata: one(source.Split("home")), Shards: []store.Config{shard},
-		Lag: 2 * event.Second, StartWait: 10 * event.Second, CreateWait: event.Second, IDWait: 5 * event.Second,
-		MaxParked: 1 + source.Split("parked").IntN(64), MaxPartitions: 100, MaxTopics: 20, MaxSessions: 1 + source.Split("sessions").IntN(8),
-		SessionIdle:          120 * event.Second,
-		MaxSessionPartitions: 50, SnapshotBytes: 1 << 10 << source.Split("snapshot").IntN(8),
-	}
-	if s := source.Split("lent"); s.IntN(8) == 0 {
-		c.Lent = 1 << 10 << s.IntN(8)
-	}
-	if s := source.Split("bulk"); s.IntN(4) > 0 {
-		c.Bulk = 8 << 10 << s.IntN(4)
-		c.BulkRate = []int64{0, 500_000, 4_000_000}[s.IntN(3)]
-	}
-	c.draw(source.Split("identity"))
-	return c
-}
-
 // alloc is the default allocator, backed by the Go heap.
 func alloc(size int) *event.Buffer { return event.NewBuffer(make([]byte, size), event.Machine{}) }
 

@@ -48,6 +48,21 @@ func (h *home) depart(out *event.Buf) bool {
 	return false
 }
 
+// announceShutdown sends a final heartbeat and resigns quorum leadership, so that neither fencing nor the election
+// has to wait for a timeout.
+func (h *home) leave(out *event.Buf) {
+	if len(h.quorum) <= 1 {
+		return
+	}
+	_, leads := h.log.Leads()
+	if leader := h.log.Leader().Node; h.phase == serving && !leads && leader != event.NoNode {
+		b := h.heartbeat()
+		b.WantStop = true
+		h.log.Ask(leader, b, out)
+	}
+	h.log.Resign(h.now, out)
+}
+
 // trackReachability updates the list of unreachable peers from the result of a request.
 func (h *home) reach(ev *event.Event) {
 	i := slices.Index(h.absent, ev.Peer)

@@ -55,21 +55,6 @@ func (h *home) heartbeat() *event.BrokerHeartbeat {
 	return &event.BrokerHeartbeat{Broker: h.node, Epoch: h.image.Broker(h.node).Epoch, Offset: h.image.Offset()}
 }
 
-// announceShutdown sends a final heartbeat and resigns quorum leadership, so that neither fencing nor the election
-// has to wait for a timeout.
-func (h *home) leave(out *event.Buf) {
-	if len(h.quorum) <= 1 {
-		return
-	}
-	_, leads := h.log.Leads()
-	if leader := h.log.Leader().Node; h.phase == serving && !leads && leader != event.NoNode {
-		b := h.heartbeat()
-		b.WantStop = true
-		h.log.Ask(leader, b, out)
-	}
-	h.log.Resign(h.now, out)
-}
-
 // renewSession records a broker's heartbeat.
 func (h *home) onHeartbeat(from event.ConnID, b *event.BrokerHeartbeat) *event.BrokerHeartbeatReply {
 	if _, leads := h.log.Leads(); !leads {

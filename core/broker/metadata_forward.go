@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -31,42 +32,13 @@ type owed struct {
 	offset int64
 }
 
-// patience is how long a front's request may wait for an active controller.
-func patience(body event.Body) event.Time {
-	const longest = 30 * event.Second
-	ms := int32(0)
-	switch req := body.(type) {
-	case *event.CreateTopics:
-		ms = req.TimeoutMs
-	case *event.DeleteTopics:
-		ms = req.TimeoutMs
-	case *event.CreatePartitions:
-		ms = req.TimeoutMs
-	case *event.AddVoter:
-		ms = req.TimeoutMs
-	case *event.UpdateFeatures:
-		ms = req.TimeoutMs
-	case *event.AlterPartitionReassignments:
-		ms = req.TimeoutMs
-	case *event.ElectLeaders:
-		ms = req.TimeoutMs
-	case *event.DescribeQuorum:
-		ms = describePatience
-	case *event.AlterPartition:
-		ms = alterPatience
-	}
-	if ms <= 0 {
-		return longest
-	}
-	return min(longest, event.Time(ms)*event.Millisecond)
+// submit queues a local request for the active controller. A request with a zero timeout is still attempted, although
+// the router responds to it immediately.
+func (h *home) submit(from event.Machine, t event.RequestID, req event.Request) {
+	d := req.Descriptor()
+	timeout := min(cmp.Or(d.ControllerTimeout, d.Timeout, event.DefaultTimeout), event.DefaultTimeout)
+	h.jobs = append(h.jobs, job{from: from, requestID: t, body: req, until: h.now + timeout})
 }
-
-// describePatience is how long who asks for the quorum waits for a leader, in milliseconds: longer than most elections take. That there is none
-// is worth knowing.
-const describePatience = 3000
-
-// alterPatience is how long a leader's proposal waits for a controller, in milliseconds: it is made anew then, as things are.
-const alterPatience = 2000
 
 // forwardPending passes each pending request that is due to the local or remote active controller, and fails those
 // that have timed out.
@@ -125,7 +97,7 @@ const unanswered = "the active controller did not answer: it may have been done,
 func (h *home) giveUp(j job, code event.Code, reason string, out *event.Buf) {
 	out.Hit("broker/decision-refused")
 	_, says := h.decideOne(h.image, &request{from: h.node, body: j.body}, out)
-	undo(says, code, reason)
+	says.Fail(event.Failure{Code: code, Reason: reason})
 	out.SendMachine(j.from, j.requestID, says)
 }
 
@@ -210,8 +182,13 @@ func (h *home) onAnswer(ev *event.Event, out *event.Buf) {
 	e := h.errands[i]
 	h.errands = slices.Delete(h.errands, i, i+1)
 	f, ok := ev.Body.(*event.Forwarded)
+	// Retry only if the controller certainly did not process the request.
+	neverSent := !ok && ev.Status == event.StatusNotFound
+	if mutant.Enabled(mutant.ForwardTwice) {
+		neverSent = !ok
+	}
 	switch {
-	case !ok && (ev.Status == event.StatusNotFound || mutant.Enabled(mutant.ForwardTwice)) || ok && f.Code == event.CodeNotController:
+	case neverSent || ok && f.Code == event.CodeNotController:
 		e.next = h.now + h.times.retry/4
 		h.jobs = append(h.jobs, e.job)
 	case !ok:

@@ -134,19 +134,17 @@ func (h *home) onMessage(ev *event.Event, out *event.Buf) {
 		h.stopped[ev.From.Index] = true
 	case *event.ShardAssigned, *event.ImageAdopted:
 		h.publishing.heard(ev.From)
-	case *event.CreateTopics, *event.DeleteTopics, *event.CreatePartitions, *event.AlterConfigs, *event.AutoCreate, *event.PIDRequest,
-		*event.DescribeQuorum, *event.AddVoter, *event.RemoveVoter, *event.UpdateFeatures, *event.UnregisterBroker,
-		*event.AlterPartitionReassignments, *event.ElectLeaders:
-		h.jobs = append(h.jobs, job{from: ev.From, requestID: ev.RequestID, body: m, until: h.now + patience(m)})
 	case *event.AlterPartition:
 		if me := h.image.Broker(h.node); me != nil {
 			m.Broker, m.Epoch = h.node, me.Epoch
 		}
-		h.jobs = append(h.jobs, job{from: ev.From, requestID: ev.RequestID, body: m, until: h.now + patience(m)})
+		h.submit(ev.From, ev.RequestID, m)
 	case *event.Forget:
 		h.forget(ev.From, ev.RequestID, out)
 	case *event.ReplicaFetched: // inter-broker connections belong to worker 0
 		out.Reply(ev.RequestID, m)
+	case event.Request:
+		h.submit(ev.From, ev.RequestID, m)
 	default:
 		invariant.Violated("K-4: metadata manager got unexpected message %T", ev.Body)
 	}

@@ -58,6 +58,10 @@ func (p *publishing) heard(m event.Machine) {
 // it made progress.
 func (h *home) publish(out *event.Buf) bool {
 	p := &h.publishing
+	awaitingAcks := len(p.waiting) > 0
+	if mutant.Enabled(mutant.ImageBeforeShards) {
+		awaitingAcks = false
+	}
 	switch {
 	case p.stage == published && h.image == p.image:
 		return h.settle(out)
@@ -65,7 +69,7 @@ func (h *home) publish(out *event.Buf) bool {
 		h.publishAll(out)
 	case p.stage == published:
 		h.assign(false, distinct(p.touched), distinct(p.removed), out)
-	case len(p.waiting) > 0 && !mutant.Enabled(mutant.ImageBeforeShards):
+	case awaitingAcks:
 		return false
 	case p.stage == toShards:
 		p.stage = toFronts

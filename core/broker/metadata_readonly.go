@@ -40,55 +40,12 @@ func (h *home) freeze(refusal store.Refusal, reason string, out *event.Buf) {
 	}
 	h.jobs, h.errands = nil, nil
 	for _, o := range h.owed {
-		undo(o.says, event.CodeKafkaStorageError, reason)
+		if reply, ok := o.says.(event.ControllerReply); ok {
+			reply.Fail(event.Failure{Code: event.CodeKafkaStorageError, Reason: reason})
+		}
 		out.SendMachine(o.from, o.requestID, o.says)
 	}
 	h.owed = nil
-}
-
-// undo makes an answer say that nobody knows, and why: what it speaks of may come about, or not.
-func undo(body event.Body, code event.Code, reason string) {
-	switch r := body.(type) {
-	case *event.CreateTopicsReply:
-		for i := range r.Topics {
-			r.Topics[i] = event.CreateTopicReply{Code: code, Reason: reason, Name: r.Topics[i].Name, Partitions: -1, Replicas: -1}
-		}
-	case *event.DeleteTopicsReply:
-		for i := range r.Topics {
-			r.Topics[i].Code, r.Topics[i].Reason = code, reason
-		}
-	case *event.CreatePartitionsReply:
-		for i := range r.Topics {
-			r.Topics[i].Code, r.Topics[i].Reason = code, reason
-		}
-	case *event.AlterConfigsReply:
-		for i := range r.Resources {
-			r.Resources[i].Code, r.Resources[i].Reason = code, reason
-		}
-	case *event.AlterPartitionReassignmentsReply:
-		for i := range r.Partitions {
-			r.Partitions[i].Code, r.Partitions[i].Reason = code, reason
-		}
-	case *event.ElectLeadersReply:
-		for i := range r.Partitions {
-			r.Partitions[i].Code, r.Partitions[i].Reason = code, reason
-		}
-		r.Code = code
-	case *event.RegisterBrokerReply:
-		*r = event.RegisterBrokerReply{Code: event.CodeNotController, Reason: reason, Epoch: -1} // it is asked for again, whatever became of it
-	case *event.AutoCreated:
-		for i := range r.Codes {
-			r.Codes[i] = event.CodeLeaderNotAvailable
-		}
-	case *event.PIDBlock:
-		*r = event.PIDBlock{}
-	case *event.Decided:
-		*r = event.Decided{Code: code, Reason: reason}
-	case *event.DescribeQuorumReply:
-		r.Code, r.Reason = code, reason
-	case *event.AlterPartitionReply:
-		*r = event.AlterPartitionReply{Code: code}
-	}
 }
 
 // failMetadataLog handles metadata log corruption that no snapshot can repair. A standalone broker keeps serving,

@@ -55,7 +55,10 @@ func NewMove(cfg Config, hard store.Hard) (*Move, error) {
 		Home: cfg.Metadata, Shards: all.Shards, To: m.to, Set: uuid(cfg.Rand),
 		Place: func(tp event.TP, shards int) int { return int(metadata.ShardOf(tp, shards)) },
 	})
-	if hard.Moving != 0 || mutant.Enabled(mutant.ShardsUndrained) {
+	if hard.Moving != 0 {
+		return m, nil
+	}
+	if mutant.Enabled(mutant.ShardsUndrained) {
 		return m, nil
 	}
 	was := cfg

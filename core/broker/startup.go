@@ -107,7 +107,11 @@ func damagedLog(reason string) store.Refusal {
 // caughtUp reports whether the image includes everything that an earlier incarnation could have seen, and every shard
 // has recovered. Both must hold before registering, which asserts that no data was lost.
 func (h *home) caughtUp() bool {
-	return (h.log.Current(h.image.Offset()+1, h.image.Epoch()) || mutant.Enabled(mutant.ServeBehind)) && !slices.Contains(h.ready, nil)
+	current := h.log.Current(h.image.Offset()+1, h.image.Epoch())
+	if mutant.Enabled(mutant.ServeBehind) {
+		current = true
+	}
+	return current && !slices.Contains(h.ready, nil)
 }
 
 // saveIncarnations validates the stores and records each shard's incarnation in the metadata store. The shards have

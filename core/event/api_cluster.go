@@ -6,6 +6,22 @@ package event
 // DescribeQuorum requests the members of the metadata quorum and their replication progress.
 type DescribeQuorum struct{}
 
+// Descriptor implements Request. The controller timeout outlasts most elections, but still tells an operator promptly
+// that there is no leader.
+func (*DescribeQuorum) Descriptor() Descriptor {
+	return Descriptor{
+		Route:             RouteController,
+		Timeout:           DefaultTimeout,
+		TimeoutReason:     "The active controller did not answer.",
+		ControllerTimeout: 3 * Second,
+	}
+}
+
+// ErrorReply implements Rejectable.
+func (*DescribeQuorum) ErrorReply(f Failure) Body {
+	return failed(&DescribeQuorumReply{Leader: UnknownLeader(), HighWatermark: -1}, f)
+}
+
 // DescribeQuorumReply is the response to DescribeQuorum. With an error code it holds at most the receiving broker's
 // own view: the voters in its log, without their progress.
 type DescribeQuorumReply struct {
@@ -15,6 +31,11 @@ type DescribeQuorumReply struct {
 	HighWatermark int64
 	Voters        []QuorumMember
 	Observers     []QuorumMember
+}
+
+// Fail implements ControllerReply.
+func (r *DescribeQuorumReply) Fail(f Failure) {
+	r.Code, r.Reason = f.Code, f.Reason
 }
 
 // QuorumMember is the quorum leader's view of one voter or observer.
@@ -32,10 +53,30 @@ type AddVoter struct {
 	Voter     Voter // an empty Address selects the node's known address
 }
 
+// Descriptor implements Request.
+func (r *AddVoter) Descriptor() Descriptor {
+	return adminDescriptor(millis(r.TimeoutMs))
+}
+
+// ErrorReply implements Rejectable.
+func (*AddVoter) ErrorReply(f Failure) Body {
+	return failed(&Decided{}, f)
+}
+
 // RemoveVoter demotes a voter to an observer (KIP-853).
 type RemoveVoter struct {
 	Cluster string // expected cluster ID; "" skips the check
 	Voter   VoterID
+}
+
+// Descriptor implements Request.
+func (*RemoveVoter) Descriptor() Descriptor {
+	return adminDescriptor(DefaultTimeout)
+}
+
+// ErrorReply implements Rejectable.
+func (*RemoveVoter) ErrorReply(f Failure) Body {
+	return failed(&Decided{}, f)
 }
 
 // UpdateFeatures finalizes feature levels atomically (KIP-584).
@@ -43,6 +84,16 @@ type UpdateFeatures struct {
 	Updates      []FeatureUpdate
 	TimeoutMs    int32
 	ValidateOnly bool
+}
+
+// Descriptor implements Request.
+func (r *UpdateFeatures) Descriptor() Descriptor {
+	return adminDescriptor(millis(r.TimeoutMs))
+}
+
+// ErrorReply implements Rejectable.
+func (*UpdateFeatures) ErrorReply(f Failure) Body {
+	return failed(&Decided{}, f)
 }
 
 // FeatureUpdate sets the level of one feature. Level 0 disables it.
@@ -62,10 +113,35 @@ const (
 // UnregisterBroker removes the registration of a decommissioned broker.
 type UnregisterBroker struct{ Broker NodeID }
 
+// Descriptor implements Request.
+func (*UnregisterBroker) Descriptor() Descriptor {
+	return adminDescriptor(DefaultTimeout)
+}
+
+// ErrorReply implements Rejectable.
+func (*UnregisterBroker) ErrorReply(f Failure) Body {
+	return failed(&Decided{}, f)
+}
+
 // AdminReply is the response to AddVoter, RemoveVoter, UpdateFeatures and UnregisterBroker.
 type Decided struct {
 	Code   Code
 	Reason string
+}
+
+// Fail implements ControllerReply.
+func (r *Decided) Fail(f Failure) {
+	r.Code, r.Reason = f.Code, f.Reason
+}
+
+// adminDescriptor describes the requests whose response is an AdminReply.
+func adminDescriptor(timeout Time) Descriptor {
+	return Descriptor{
+		Route:         RouteController,
+		Timeout:       timeout,
+		TimeoutReason: reasonOutcomeUnknown,
+		NotReady:      Failure{Code: CodeNotController, Reason: reasonStarting},
+	}
 }
 
 func (*DescribeQuorum) body()      {}

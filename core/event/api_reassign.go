@@ -10,6 +10,24 @@ type AlterPartitionReassignments struct {
 	Partitions []Reassignment
 }
 
+// Descriptor implements Request.
+func (r *AlterPartitionReassignments) Descriptor() Descriptor {
+	return Descriptor{
+		Route:         RouteController,
+		Timeout:       millis(r.TimeoutMs),
+		TimeoutReason: reasonOutcomeUnknown,
+	}
+}
+
+// ErrorReply implements Rejectable.
+func (r *AlterPartitionReassignments) ErrorReply(f Failure) Body {
+	reply := &AlterPartitionReassignmentsReply{}
+	for _, item := range r.Partitions {
+		reply.Partitions = append(reply.Partitions, PartitionDecided{PartitionNamed: item.PartitionNamed})
+	}
+	return failed(reply, f)
+}
+
 // Reassignment is the target replica set of one partition.
 type Reassignment struct {
 	PartitionNamed
@@ -25,6 +43,13 @@ type PartitionNamed struct {
 
 // AlterPartitionReassignmentsReply is the response to AlterPartitionReassignments.
 type AlterPartitionReassignmentsReply struct{ Partitions []PartitionDecided }
+
+// Fail implements ControllerReply.
+func (r *AlterPartitionReassignmentsReply) Fail(f Failure) {
+	for i := range r.Partitions {
+		r.Partitions[i].Code, r.Partitions[i].Reason = f.Code, f.Reason
+	}
+}
 
 // PartitionResult is the controller's result for one partition.
 type PartitionDecided struct {
@@ -42,6 +67,28 @@ type ElectLeaders struct {
 	Partitions []PartitionNamed
 }
 
+// Descriptor implements Request.
+func (r *ElectLeaders) Descriptor() Descriptor {
+	return Descriptor{
+		Route:         RouteController,
+		Timeout:       millis(r.TimeoutMs),
+		TimeoutReason: reasonOutcomeUnknown,
+	}
+}
+
+// ErrorReply implements Rejectable.
+func (r *ElectLeaders) ErrorReply(f Failure) Body {
+	reply := &ElectLeadersReply{}
+	for _, item := range r.Partitions {
+		reply.Partitions = append(reply.Partitions, PartitionDecided{PartitionNamed: item})
+	}
+	reply.Fail(f)
+	if !r.All {
+		reply.Code = CodeNone // the partitions carry the error
+	}
+	return reply
+}
+
 // ElectLeadersReply is the response to ElectLeaders. For a request with All, it lists only the partitions that needed
 // an election. Code is the top-level error.
 type ElectLeadersReply struct {
@@ -49,10 +96,23 @@ type ElectLeadersReply struct {
 	Partitions []PartitionDecided
 }
 
+// Fail implements ControllerReply.
+func (r *ElectLeadersReply) Fail(f Failure) {
+	r.Code = f.Code
+	for i := range r.Partitions {
+		r.Partitions[i].Code, r.Partitions[i].Reason = f.Code, f.Reason
+	}
+}
+
 // ListPartitionReassignments requests the ongoing reassignments of the given partitions.
 type ListPartitionReassignments struct {
 	All        bool // every partition; Partitions is ignored
 	Partitions []PartitionNamed
+}
+
+// Descriptor implements Request.
+func (*ListPartitionReassignments) Descriptor() Descriptor {
+	return Descriptor{Route: RouteLocal}
 }
 
 // ListPartitionReassignmentsReply lists the ongoing reassignments in request order, or by topic name for a request

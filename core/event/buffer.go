@@ -44,7 +44,7 @@ func (b *Buf) Drop(m *Buffer) {
 		return
 	}
 	if m.users <= 0 {
-		panic("V-6: buffer dropped after release") //pure:ok a broken law; this package imports none of its own
+		panic("V-6: buffer dropped after release") //pure:ok invariant violation; no imports here
 	}
 	if m.users--; m.users == 0 {
 		b.effects = append(b.effects, Effect{Op: OpRelease, Memory: m})

@@ -12,6 +12,9 @@ const (
 	SectorSize = 512
 )
 
+// metadataDir is the directory of the metadata store. The name is part of the on-disk format.
+const metadataDir = "home"
+
 // FileKind is the type of a file or directory.
 type FileKind uint8
 
@@ -70,7 +73,7 @@ func (f File) Dir() File {
 //
 // The metadata store has the same layout under home/.
 func (f File) Path() string {
-	root := "home"
+	root := metadataDir
 	if f.Store.Role == RoleShard {
 		root = "shard-" + strconv.Itoa(int(f.Store.Index))
 	}

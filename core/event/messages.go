@@ -261,18 +261,45 @@ type CheckpointBegun struct{}
 // AutoCreate creates the unknown topics of a Metadata request.
 type AutoCreate struct{ Names []string }
 
+// Descriptor implements Request.
+func (*AutoCreate) Descriptor() Descriptor {
+	return Descriptor{Route: RouteController, Timeout: DefaultTimeout, NeedsSpace: true}
+}
+
+// ErrorReply implements Rejectable.
+func (r *AutoCreate) ErrorReply(f Failure) Body {
+	return failed(&AutoCreated{Codes: make([]Code, len(r.Names))}, f)
+}
+
 // AutoCreated is the response to AutoCreate, with one code per name. The router receives the image with the new
 // topics first.
 type AutoCreated struct{ Codes []Code }
 
+// Fail implements ControllerReply. It always reports LEADER_NOT_AVAILABLE, which every client retries.
+func (r *AutoCreated) Fail(Failure) {
+	for i := range r.Codes {
+		r.Codes[i] = CodeLeaderNotAvailable
+	}
+}
+
 // PIDRequest requests a block of producer IDs.
 type PIDRequest struct{}
+
+// Descriptor implements Request.
+func (*PIDRequest) Descriptor() Descriptor {
+	return Descriptor{Route: RouteController, Timeout: DefaultTimeout}
+}
 
 // PIDBlock grants Count durably allocated producer IDs starting at First. A Count of 0 means that the request failed
 // and may be retried.
 type PIDBlock struct {
 	First int64
 	Count int32
+}
+
+// Fail implements ControllerReply.
+func (r *PIDBlock) Fail(Failure) {
+	*r = PIDBlock{}
 }
 
 func (*ShardProduce) body()        {}

@@ -70,6 +70,12 @@ type RegisterBrokerReply struct {
 	Offset int64 // metadata offset that the broker must apply before serving
 }
 
+// Fail implements ControllerReply. It always reports NOT_CONTROLLER, so that the broker retries; registration is
+// idempotent.
+func (r *RegisterBrokerReply) Fail(f Failure) {
+	*r = RegisterBrokerReply{Code: CodeNotController, Reason: f.Reason, Epoch: -1}
+}
+
 // BrokerHeartbeat keeps a registered broker from being fenced.
 type BrokerHeartbeat struct {
 	Broker   NodeID

@@ -20,7 +20,7 @@ func (m Vote) String() string {
 }
 
 func (m VoteReply) String() string {
-	verdict := "refused"
+	verdict := "rejected"
 	if m.VoteGranted {
 		verdict = "granted"
 	}

@@ -13,9 +13,9 @@ import (
 func (r Role) String() string {
 	switch r {
 	case RoleMetadata:
-		return "home"
+		return "metadata"
 	case RoleRouter:
-		return "front"
+		return "router"
 	case RoleShard:
 		return "shard"
 	}
@@ -26,6 +26,14 @@ func (r Role) String() string {
 // directory: "shard-3", or "home" for the metadata manager.
 func (m Machine) String() string {
 	if m.Role == RoleMetadata {
+		return metadataDir
+	}
+	return m.traceName()
+}
+
+// traceName returns m's name in traces: metadata, router-0, shard-3.
+func (m Machine) traceName() string {
+	if m.Role == RoleMetadata {
 		return m.Role.String()
 	}
 	return m.Role.String() + "-" + strconv.Itoa(int(m.Index))
@@ -33,7 +41,7 @@ func (m Machine) String() string {
 
 // String formats id as issuer and counter: shard-0#42.
 func (id IOID) String() string {
-	return id.Machine().String() + "#" + strconv.FormatUint(id.Ordinal(), 10)
+	return id.Machine().traceName() + "#" + strconv.FormatUint(id.Ordinal(), 10)
 }
 
 // String formats t as connection and sequence number: conn7/3.
@@ -70,7 +78,7 @@ func (k Kind) String() string {
 	case KindMessage:
 		return "message"
 	case KindResponse:
-		return "answered"
+		return "response"
 	}
 	return "kind" + strconv.Itoa(int(k))
 }
@@ -107,7 +115,7 @@ func (o Op) String() string {
 	case OpReply:
 		return "reply"
 	case OpSendRequest:
-		return "ask"
+		return "send-request"
 	case OpCloseConn:
 		return "close-conn"
 	case OpHalt:
@@ -147,9 +155,9 @@ func (e *Event) String() string {
 	to := "broker"
 	switch e.Kind {
 	case KindIODone:
-		to = e.IO.Machine().String()
+		to = e.IO.Machine().traceName()
 	case KindMessage:
-		to = e.To.String()
+		to = e.To.traceName()
 	}
 	fmt.Fprintf(&b, "%s %s %s", e.Now, to, e.Kind)
 	switch e.Kind {
@@ -163,7 +171,7 @@ func (e *Event) String() string {
 	case KindRequest:
 		fmt.Fprintf(&b, " %s%s", e.RequestID, bodyName(e.Body))
 	case KindMessage:
-		fmt.Fprintf(&b, " from=%s %s%s", e.From, e.RequestID, bodyName(e.Body))
+		fmt.Fprintf(&b, " from=%s %s%s", e.From.traceName(), e.RequestID, bodyName(e.Body))
 	case KindResponse:
 		fmt.Fprintf(&b, " peer=%d %s%s", e.Peer, e.RequestID, bodyName(e.Body))
 	}
@@ -177,7 +185,7 @@ func (e *Event) String() string {
 func (e *Effect) String() string {
 	switch e.Op {
 	case OpSendMachine:
-		return fmt.Sprintf("send to=%s %s%s", e.Machine, e.RequestID, bodyName(e.Body))
+		return fmt.Sprintf("send to=%s %s%s", e.Machine.traceName(), e.RequestID, bodyName(e.Body))
 	case OpReply:
 		return fmt.Sprintf("reply %s%s", e.RequestID, bodyName(e.Body))
 	case OpSendRequest:

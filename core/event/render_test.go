@@ -16,7 +16,7 @@ func TestEvent_RendersOnOneLine(t *testing.T) {
 			"0.000000s shard-2 io-done shard-2#41 ok n=0 files=3"},
 		{Event{Kind: KindConnClosed, To: Router0, RequestID: RequestID{Conn: 7}}, "0.000000s broker conn-closed conn7"},
 		{Event{Kind: KindRequest, To: Router0, RequestID: RequestID{7, 3}, Body: &Produce{}}, "0.000000s broker request conn7/3 Produce"},
-		{Event{Kind: KindMessage, To: MetadataManager, From: Shard0, Body: &ShardReady{}}, "0.000000s home message from=shard-0 conn0/0 ShardReady"},
+		{Event{Kind: KindMessage, To: MetadataManager, From: Shard0, Body: &ShardReady{}}, "0.000000s metadata message from=shard-0 conn0/0 ShardReady"},
 	} {
 		if got := c.event.String(); got != c.want {
 			t.Errorf("got  %s\nwant %s", got, c.want)
@@ -44,14 +44,14 @@ func TestEffect_RendersOnOneLine(t *testing.T) {
 	b.Halt(HaltRefused, "foreign directory")
 	const id = "01000000000000000000000000000000-9"
 	want := []string{
-		"create home#5 shard-0/journal/00000003",
-		"allocate home#5 shard-0/journal/00000003 size=4096",
-		"write home#5 shard-0/journal/00000003 at=8192 len=4096 durable",
-		"read home#5 shard-0/journal/00000003 at=0 len=4096",
-		"rename home#5 shard-0/topics/" + id + " to=shard-0/topics/" + id + ".deleted",
-		"sync-dir home#5 .",
-		"sync-fs home#5 .",
-		"send to=front-0 conn1/2 ShardUnwatch",
+		"create metadata#5 shard-0/journal/00000003",
+		"allocate metadata#5 shard-0/journal/00000003 size=4096",
+		"write metadata#5 shard-0/journal/00000003 at=8192 len=4096 durable",
+		"read metadata#5 shard-0/journal/00000003 at=0 len=4096",
+		"rename metadata#5 shard-0/topics/" + id + " to=shard-0/topics/" + id + ".deleted",
+		"sync-dir metadata#5 .",
+		"sync-fs metadata#5 .",
+		"send to=router-0 conn1/2 ShardUnwatch",
 		"reply conn1/2 FetchReply",
 		`close-conn conn4 "rude"`,
 		`halt refused "foreign directory"`,

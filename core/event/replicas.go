@@ -84,6 +84,11 @@ type AlterPartition struct {
 	Partitions []ISRProposal
 }
 
+// Descriptor implements Request. The timeout is short so that the leader soon retries with an up-to-date proposal.
+func (*AlterPartition) Descriptor() Descriptor {
+	return Descriptor{Route: RouteController, Timeout: 2 * Second}
+}
+
 // ISRProposal is the proposed ISR of one partition. It is accepted only if both epochs are current.
 type ISRProposal struct {
 	TP             TP
@@ -105,6 +110,11 @@ type ISRMember struct {
 type AlterPartitionReply struct {
 	Code  Code
 	Codes []Code
+}
+
+// Fail implements ControllerReply.
+func (r *AlterPartitionReply) Fail(f Failure) {
+	*r = AlterPartitionReply{Code: f.Code}
 }
 
 func (*ReplicaFetch) body()        {}

@@ -35,7 +35,7 @@ func TestAlter_HomeAnswersOrTheOutcomeIsOpen(t *testing.T) {
 	if s.reply[alter] != nil {
 		t.Error("AlterConfigs timed out before the default timeout")
 	}
-	s.later(alterTime)
+	s.later(event.DefaultTimeout)
 	if r := s.reply[alter].(*event.AlterConfigsReply).Resources; len(r) != 1 || r[0].Name != "a" ||
 		r[0].Code != event.CodeRequestTimedOut {
 		t.Errorf("%+v", r)

@@ -12,19 +12,11 @@ type deleteRecordsWait struct {
 	asked   []bool // by shard
 }
 
-func newDeleteRecordsReply(n int) *event.DeleteRecordsReply {
-	reply := &event.DeleteRecordsReply{Partitions: make([]event.DeleteRecordsPartitionReply, n)}
-	for i := range reply.Partitions {
-		reply.Partitions[i].LowWatermark = -1
-	}
-	return reply
-}
-
 // deleteRecords validates each partition against the image and sends the valid ones to their shards.
 func (f *Router) deleteRecords(now event.Time, t event.RequestID, req *event.DeleteRecords, out *event.Buf) {
-	reply, asked := newDeleteRecordsReply(len(req.Partitions)), make([]bool, f.cfg.Shards)
+	reply, asked := event.NewDeleteRecordsReply(len(req.Partitions), event.CodeNone), make([]bool, f.cfg.Shards)
 	parts := make([]*event.ShardDeleteRecords, f.cfg.Shards)
-	deadline := now + event.Time(max(req.TimeoutMs, 0))*event.Millisecond
+	deadline := now + req.Descriptor().Timeout
 	for i, p := range req.Partitions {
 		if metadata.InternalTopic(p.Name) {
 			reply.Partitions[i].Code = event.CodeInvalidTopic

@@ -56,14 +56,27 @@ func (f *Router) describeResource(r event.ConfigResource) event.ConfigResourceRe
 	return out
 }
 
-// findCoordinator says for each key that there is none: groups and transactions are not served, and clients ask again
-// rather than give up.
-func findCoordinator(req *event.FindCoordinator) *event.FindCoordinatorReply {
-	reply := &event.FindCoordinatorReply{Coordinators: make([]event.CoordinatorReply, len(req.Keys))}
-	for i, key := range req.Keys {
-		reply.Coordinators[i] = event.CoordinatorReply{
-			Code: event.CodeCoordinatorNotAvailable, Reason: "This broker coordinates no groups and no transactions yet.",
-			Key: key, Node: metadata.NoLeader, Port: -1,
+// listReassignments lists ongoing reassignments. Unknown partitions are omitted.
+func (f *Router) listReassignments(req *event.ListPartitionReassignments) *event.ListPartitionReassignmentsReply {
+	reply := &event.ListPartitionReassignmentsReply{}
+	add := func(topic string, p *metadata.Partition) {
+		if p != nil && p.Reassigned() {
+			reply.Partitions = append(reply.Partitions, event.MovingPartition{
+				PartitionNamed: event.PartitionNamed{Name: topic, Partition: p.Number}, Replicas: p.Replicas, Adding: p.Adding, Removing: p.Removing,
+			})
+		}
+	}
+	if req.All {
+		for t := range f.image.Topics() {
+			for p := range t.Partitions() {
+				add(t.Name, p)
+			}
+		}
+		return reply
+	}
+	for _, q := range req.Partitions {
+		if t := f.image.TopicNamed(q.Name); t != nil {
+			add(t.Name, t.Partition(q.Partition))
 		}
 	}
 	return reply

@@ -8,18 +8,10 @@ type epochEndsWait struct {
 	ends []event.EpochEnd
 }
 
-func newEpochEnds(n int) *event.OffsetForLeaderEpochReply {
-	reply := &event.OffsetForLeaderEpochReply{Partitions: make([]event.EpochEnd, n)}
-	for i := range reply.Partitions {
-		reply.Partitions[i] = event.EpochEnd{Epoch: -1, End: -1}
-	}
-	return reply
-}
-
 // findEpochEnds sends each lookup to the shard that hosts the partition.
 func (f *Router) findEpochEnds(t event.RequestID, req *event.OffsetForLeaderEpoch, out *event.Buf) {
 	out.Touch(len(req.Partitions))
-	reply := newEpochEnds(len(req.Partitions))
+	reply := event.NewOffsetForLeaderEpochReply(len(req.Partitions), event.CodeNone)
 	parts := make([]*event.ShardFindEpochEnds, f.cfg.Shards)
 	for i, p := range req.Partitions {
 		at := f.locate(p.Name, event.UUID{}, p.Partition)

@@ -63,7 +63,7 @@ func TestFetch_PartedLogsEndTheWait(t *testing.T) {
 			t.Fatalf("%+v", m)
 		}
 		s.from(e.To, requestID, &event.ShardState{Items: []event.ShardFetchState{
-			{HighWatermark: 77, LogStart: 7, Leader: nobody(), Diverging: true, DivergingEpoch: 2, DivergingEnd: 8},
+			{HighWatermark: 77, LogStart: 7, Leader: event.UnknownLeader(), Diverging: true, DivergingEpoch: 2, DivergingEnd: 8},
 		}})
 		take[*event.ShardUnwatch](s)
 		return s.reply[requestID].(*event.FetchReply)

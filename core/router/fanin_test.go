@@ -101,7 +101,7 @@ func TestFanIn_FetchInEveryOrderOfAnswers(t *testing.T) {
 			said := &event.ShardState{}
 			for _, item := range m.Items {
 				said.Items = append(said.Items, event.ShardFetchState{
-					Index: item.Index, Bytes: 300, HighWatermark: int64(item.TP.Partition), Leader: nobody(),
+					Index: item.Index, Bytes: 300, HighWatermark: int64(item.TP.Partition), Leader: event.UnknownLeader(),
 				})
 			}
 			s.from(from[i], requestID, said)

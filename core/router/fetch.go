@@ -39,15 +39,6 @@ type fetchItem struct {
 	state event.ShardFetchState
 }
 
-func newFetchReply(n int) *event.FetchReply {
-	reply := &event.FetchReply{Partitions: make([]event.FetchPartitionReply, n)}
-	for i := range reply.Partitions {
-		reply.Partitions[i] = event.FetchPartitionReply{HighWatermark: -1, LastStable: -1, LogStart: -1,
-			Leader: nobody()}
-	}
-	return reply
-}
-
 // fetch starts watching the requested partitions. An error on one partition ends the wait, but the others still
 // return the data they have.
 func (f *Router) fetch(now event.Time, t event.RequestID, req *event.Fetch, out *event.Buf) {
@@ -59,7 +50,7 @@ func (f *Router) fetch(now event.Time, t event.RequestID, req *event.Fetch, out 
 	w := &fetchWait{
 		requestID: t, session: s, full: req.Session.Step != event.SessionNext, parts: asks,
 		items:  make([]fetchItem, len(asks)),
-		reply:  newFetchReply(len(asks)),
+		reply:  event.NewFetchReply(len(asks), event.CodeNone),
 		max:    min(int64(max(req.MaxBytes, 0)), f.cfg.Settings.Int64("fetch.max.bytes")),
 		shards: make([]watch, f.cfg.Shards),
 		over:   req.MaxWaitMs <= 0 || req.MinBytes <= 0,
@@ -94,7 +85,7 @@ func (f *Router) fetch(now event.Time, t event.RequestID, req *event.Fetch, out 
 	}
 	deadline := event.Never // without a long poll, wait only for the shards' first reports
 	if !w.over {
-		deadline = now + event.Time(req.MaxWaitMs)*event.Millisecond
+		deadline = now + req.Descriptor().Timeout
 	}
 	f.room.Park(t, deadline, w)
 }

@@ -31,8 +31,10 @@ func (w *fetchWait) grant(f *Router, out *event.Buf) {
 		if s.Code != event.CodeNone || s.Bytes <= 0 || bytes <= 0 && !first {
 			continue
 		}
-		if mutant.Enabled(mutant.BudgetPerShard) && grants[item.at.shard] == nil {
-			bytes = min(int64(item.want.MaxBytes), w.max)
+		if mutant.Enabled(mutant.BudgetPerShard) {
+			if grants[item.at.shard] == nil {
+				bytes = min(int64(item.want.MaxBytes), w.max)
+			}
 		}
 		if mutant.Enabled(mutant.ReplyByArrival) {
 			w.order = append(w.order, i)

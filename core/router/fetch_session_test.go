@@ -85,7 +85,7 @@ func (s *sessionStage) serve(e event.Message) {
 		said := &event.ShardState{}
 		for _, item := range m.Items {
 			log := s.logs[item.TP.Partition]
-			said.Items = append(said.Items, event.ShardFetchState{Index: item.Index, Bytes: log.bytes, HighWatermark: log.hw, Leader: nobody()})
+			said.Items = append(said.Items, event.ShardFetchState{Index: item.Index, Bytes: log.bytes, HighWatermark: log.hw, Leader: event.UnknownLeader()})
 		}
 		s.from(e.To, e.RequestID, said)
 	case *event.ShardRead:

@@ -8,18 +8,10 @@ type listOffsetsWait struct {
 	offsets []event.ListOffsetsPartitionReply
 }
 
-func newListOffsetsReply(n int) *event.ListOffsetsReply {
-	reply := &event.ListOffsetsReply{Partitions: make([]event.ListOffsetsPartitionReply, n)}
-	for i := range reply.Partitions {
-		reply.Partitions[i] = event.ListOffsetsPartitionReply{Offset: -1, Timestamp: -1, Epoch: -1}
-	}
-	return reply
-}
-
 // listOffsets sends each lookup to the shard that hosts the partition.
 func (f *Router) listOffsets(t event.RequestID, req *event.ListOffsets, out *event.Buf) {
 	out.Touch(len(req.Partitions))
-	reply := newListOffsetsReply(len(req.Partitions))
+	reply := event.NewListOffsetsReply(len(req.Partitions), event.CodeNone)
 	parts := make([]*event.ShardListOffsets, f.cfg.Shards)
 	for i, p := range req.Partitions {
 		at := f.locate(p.Name, p.ID, p.Partition)

@@ -2,7 +2,6 @@ package router
 
 import (
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // wallClockJumps implements mutant.WaitByWall, which counts wall clock jumps as elapsed time.
@@ -13,9 +12,6 @@ type jumps struct {
 
 // since returns how much further the wall clock has advanced than the monotonic clock since the last event.
 func (j *jumps) since(ev *event.Event) event.Time {
-	if !mutant.Enabled(mutant.WaitByWall) {
-		return 0
-	}
 	last := *j
 	*j = jumps{ev.Now, ev.Wall}
 	ahead := event.Time(ev.Wall-last.wall)*event.Millisecond - (ev.Now - last.now)

@@ -42,28 +42,16 @@ func (f *Router) newLone(batch int) *loneProduce {
 	return l
 }
 
-func newProduceReply(n int) *event.ProduceReply {
-	reply := &event.ProduceReply{Partitions: make([]event.ProducePartitionReply, n)}
-	unanswered(reply.Partitions)
-	return reply
-}
-
-func unanswered(list []event.ProducePartitionReply) {
-	for i := range list {
-		list[i] = event.ProducePartitionReply{BaseOffset: -1, LogAppendTime: -1, LogStart: -1, Leader: nobody()}
-	}
-}
-
 // produce validates each batch against the image and sends the valid ones to their shards.
 func (f *Router) produce(now event.Time, t event.RequestID, req *event.Produce, out *event.Buf) {
 	out.Touch(len(req.Partitions))
-	wait := event.Time(max(req.TimeoutMs, 0)) * event.Millisecond
+	wait := req.Descriptor().Timeout
 	order := event.ShardProduce{Acks: req.Acks, Deadline: now + wait, Wait: wait}
 	if len(req.Partitions) == 1 {
 		f.produceOne(t, req, order, out)
 		return
 	}
-	reply := newProduceReply(len(req.Partitions))
+	reply := event.NewProduceReply(len(req.Partitions), event.CodeNone)
 	parts := make([][]event.ShardProduceItem, f.cfg.Shards)
 	for i := range req.Partitions {
 		if item, shard, ok := f.judge(req, i, &reply.Partitions[i]); ok {
@@ -89,7 +77,7 @@ func (f *Router) produce(now event.Time, t event.RequestID, req *event.Produce, 
 // produceOne is the fast path for a single partition.
 func (f *Router) produceOne(t event.RequestID, req *event.Produce, order event.ShardProduce, out *event.Buf) {
 	l := f.newLone(len(req.Partitions[0].Batch))
-	unanswered(l.result[:])
+	l.result[0] = event.ProduceResult(event.CodeNone)
 	l.reply.Partitions = l.result[:]
 	item, shard, ok := f.judge(req, 0, &l.result[0])
 	if !ok {

@@ -20,15 +20,11 @@ type idWait struct {
 	requestID event.RequestID
 }
 
-func noProducerID(code event.Code) *event.InitProducerIDReply {
-	return &event.InitProducerIDReply{Code: code, ProducerID: -1, ProducerEpoch: -1}
-}
-
 // initProducerID assigns an ID to an idempotent producer. Transactions are not supported, so a transactional producer
 // gets a non-retriable error.
 func (f *Router) initProducerID(now event.Time, t event.RequestID, req *event.InitProducerID, out *event.Buf) {
 	if req.Transactional {
-		out.Reply(t, noProducerID(event.CodeUnsupportedVersion))
+		out.Reply(t, event.NoProducerID(event.CodeUnsupportedVersion))
 		return
 	}
 	if len(f.ids.waiting) == 0 && f.ids.left > 0 {
@@ -63,7 +59,7 @@ func (f *Router) onPIDBlock(m *event.PIDBlock, out *event.Buf) {
 	}
 	served := 0
 	for _, t := range f.ids.waiting {
-		reply := noProducerID(event.CodeCoordinatorLoadInProgress)
+		reply := event.NoProducerID(event.CodeCoordinatorLoadInProgress)
 		switch {
 		case f.ids.left > 0:
 			reply = f.ids.take()
@@ -80,7 +76,7 @@ func (f *Router) onPIDBlock(m *event.PIDBlock, out *event.Buf) {
 
 func (w *idWait) expire(f *Router, out *event.Buf) {
 	w.cancel(f, out)
-	out.Reply(w.requestID, noProducerID(event.CodeCoordinatorLoadInProgress))
+	out.Reply(w.requestID, event.NoProducerID(event.CodeCoordinatorLoadInProgress))
 }
 
 func (w *idWait) cancel(f *Router, _ *event.Buf) {

@@ -7,9 +7,6 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-// nobody is the leader hint that names none: zero would name broker 0 (KIP-951).
-func nobody() event.Leader { return event.Leader{Node: metadata.NoLeader, Epoch: -1} }
-
 // clientEndpoint returns b's advertised endpoint. ok is false if b is nil or has none.
 func reach(b *metadata.Broker) (_ event.Broker, ok bool) {
 	if b == nil || len(b.Endpoints) == 0 {
@@ -101,16 +98,16 @@ func (f *Router) hold(name string, id event.UUID, partition int32) place {
 func (f *Router) locate(name string, id event.UUID, partition int32) place {
 	t, code := f.topic(name, id)
 	if code != event.CodeNone {
-		return place{code: code, leader: nobody()}
+		return place{code: code, leader: event.UnknownLeader()}
 	}
 	p := t.Partition(partition)
 	if p == nil {
-		return place{code: event.CodeUnknownTopicOrPartition, leader: nobody()}
+		return place{code: event.CodeUnknownTopicOrPartition, leader: event.UnknownLeader()}
 	}
 	tp := event.TP{Topic: t.ID, Partition: partition}
 	if p.Leader != f.cfg.Node {
 		return place{tp: tp, code: event.CodeNotLeaderOrFollower,
 			leader: event.Leader{Node: p.Leader, Epoch: p.LeaderEpoch}}
 	}
-	return place{tp: tp, shard: int(metadata.ShardOf(tp, f.cfg.Shards)), leader: nobody()}
+	return place{tp: tp, shard: int(metadata.ShardOf(tp, f.cfg.Shards)), leader: event.UnknownLeader()}
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/wait"
 )
 
@@ -73,7 +74,11 @@ func (f *Router) Step(ev *event.Event, out *event.Buf) {
 	default:
 		invariant.Violated("F-0: router got unexpected event kind %d", ev.Kind)
 	}
-	f.expire(ev.Now+f.jumps.since(ev), out)
+	now := ev.Now
+	if mutant.Enabled(mutant.WaitByWall) {
+		now += f.jumps.since(ev)
+	}
+	f.expire(now, out)
 }
 
 // NextDeadline returns when the next KindTick is due.
@@ -97,19 +102,58 @@ func (f *Router) expire(now event.Time, out *event.Buf) {
 
 // onRequest serves a client request, or queues it until the image is recent enough.
 func (f *Router) onRequest(ev *event.Event, out *event.Buf) {
+	req, ok := ev.Body.(event.Request)
+	if !ok {
+		invariant.Violated("F-0: %T is not a request", ev.Body)
+	}
 	if f.image == nil {
-		f.early.park(f, ev.Now, ev.RequestID, ev.Body, out)
+		f.early.park(f, ev.Now, ev.RequestID, req, out)
 		return
 	}
-	if len(f.ahead.parked) < f.cfg.MaxParked && f.behind(ev.Body) {
-		f.ahead.parked = append(f.ahead.parked, earlyRequest{ev.RequestID, ev.Body, ev.Now + catchUp})
+	if len(f.ahead.parked) < f.cfg.MaxParked && f.behind(req) {
+		f.ahead.parked = append(f.ahead.parked, earlyRequest{ev.RequestID, req, ev.Now + catchUp})
 		return
 	}
-	f.serve(ev.Now, ev.RequestID, ev.Body, out)
+	f.serve(ev.Now, ev.RequestID, req, out)
 }
 
-func (f *Router) serve(now event.Time, t event.RequestID, body event.Body, out *event.Buf) {
-	switch req := body.(type) {
+// serve dispatches a request along its declared route.
+func (f *Router) serve(now event.Time, t event.RequestID, req event.Request, out *event.Buf) {
+	switch req.Descriptor().Route {
+	case event.RouteLocal:
+		f.serveLocal(now, t, req, out)
+	case event.RouteShards:
+		f.serveFromShards(now, t, req, out)
+	case event.RouteController:
+		f.sendToController(now, t, req, out)
+	default:
+		invariant.Violated("F-0: %T declares no route", req)
+	}
+}
+
+func (f *Router) serveLocal(now event.Time, t event.RequestID, req event.Request, out *event.Buf) {
+	switch req := req.(type) {
+	case *event.Metadata:
+		f.metadata(now, t, req, out)
+	case *event.DescribeTopicPartitions:
+		out.Reply(t, f.describeTopicPartitions(req, out))
+	case *event.DescribeConfigs:
+		out.Reply(t, f.describeConfigs(req))
+	case *event.DescribeCluster:
+		out.Reply(t, f.describeCluster(req))
+	case *event.ListPartitionReassignments:
+		out.Reply(t, f.listReassignments(req))
+	case *event.FindCoordinator: // no coordinators are implemented, so none is ever ready
+		turnAway(t, req, out)
+	case *event.InitProducerID:
+		f.initProducerID(now, t, req, out)
+	default:
+		invariant.Violated("F-0: no local handler for %T", req)
+	}
+}
+
+func (f *Router) serveFromShards(now event.Time, t event.RequestID, req event.Request, out *event.Buf) {
+	switch req := req.(type) {
 	case *event.Produce:
 		f.produce(now, t, req, out)
 	case *event.Fetch:
@@ -118,38 +162,10 @@ func (f *Router) serve(now event.Time, t event.RequestID, body event.Body, out *
 		f.listOffsets(t, req, out)
 	case *event.OffsetForLeaderEpoch:
 		f.findEpochEnds(t, req, out)
-	case *event.Metadata:
-		f.metadata(now, t, req, out)
-	case *event.CreateTopics:
-		f.createTopics(now, t, req, out)
-	case *event.DeleteTopics:
-		f.deleteTopics(now, t, req, out)
-	case *event.CreatePartitions:
-		f.createPartitions(now, t, req, out)
-	case *event.AlterConfigs:
-		f.alterConfigs(now, t, req, out)
 	case *event.DeleteRecords:
 		f.deleteRecords(now, t, req, out)
-	case *event.DescribeTopicPartitions:
-		out.Reply(t, f.describeTopicPartitions(req, out))
-	case *event.DescribeConfigs:
-		out.Reply(t, f.describeConfigs(req))
-	case *event.DescribeCluster:
-		out.Reply(t, f.describeCluster(req))
-	case *event.FindCoordinator:
-		out.Reply(t, findCoordinator(req))
-	case *event.InitProducerID:
-		f.initProducerID(now, t, req, out)
-	case *event.DescribeQuorum, *event.AddVoter, *event.RemoveVoter, *event.UpdateFeatures, *event.UnregisterBroker:
-		f.askCluster(now, t, req, out)
-	case *event.AlterPartitionReassignments:
-		f.reassign(now, t, req, out)
-	case *event.ElectLeaders:
-		f.electLeaders(now, t, req, out)
-	case *event.ListPartitionReassignments:
-		out.Reply(t, f.listReassignments(req))
 	default:
-		invariant.Violated("F-0: no request of type %T is served", body)
+		invariant.Violated("F-0: no shard handler for %T", req)
 	}
 }
 
@@ -175,22 +191,8 @@ func (f *Router) onMessage(ev *event.Event, out *event.Buf) {
 		answer(f, ev, out, (*fetchWait).onData, m)
 	case *event.AutoCreated:
 		answer(f, ev, out, (*metadataWait).onCreated, m)
-	case *event.CreateTopicsReply:
-		answer(f, ev, out, (*createWait).onReply, m)
-	case *event.DeleteTopicsReply:
-		answer(f, ev, out, (*deleteWait).onReply, m)
-	case *event.CreatePartitionsReply:
-		answer(f, ev, out, (*growWait).onReply, m)
-	case *event.AlterConfigsReply:
-		answer(f, ev, out, (*alterWait).onReply, m)
-	case *event.AlterPartitionReassignmentsReply:
-		answer(f, ev, out, (*reassignWait).onReply, m)
-	case *event.ElectLeadersReply:
-		answer(f, ev, out, (*electWait).onReply, m)
-	case *event.Decided:
-		answer(f, ev, out, (*clusterWait).onDecided, m)
-	case *event.DescribeQuorumReply:
-		answer(f, ev, out, (*clusterWait).onQuorum, m)
+	case event.ControllerReply:
+		answer(f, ev, out, (*controllerWait).onReply, m)
 	default:
 		invariant.Violated("F-0: router got unexpected message %T", ev.Body)
 	}

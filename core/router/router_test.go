@@ -189,7 +189,7 @@ func TestProduce_AnswersAreAlignedWhateverTheOrderOfTheShards(t *testing.T) {
 		{ID: topicA, Partition: zero, Batch: []byte("0")},
 		{ID: event.UUID{0xff}, Batch: []byte("x")},
 		{Name: "a", Partition: 8, Batch: []byte("x")},
-		{Name: "a", Partition: zero, Refused: event.CodeCorruptMessage, Reason: "rotten"},
+		{Name: "a", Partition: zero, Refused: event.CodeCorruptMessage, Reason: "corrupt"},
 		{Name: "elsewhere", Batch: []byte("x")},
 	}
 	requestID := s.request(&event.Produce{Acks: -1, TimeoutMs: 30, Partitions: parts})
@@ -230,10 +230,10 @@ func TestProduce_AnswersAreAlignedWhateverTheOrderOfTheShards(t *testing.T) {
 			t.Errorf("partition %d has both an error and an offset: %+v", i, p)
 		}
 	}
-	if got[0].BaseOffset != 100 || got[2].BaseOffset != 200 || got[5].Reason != "rotten" {
+	if got[0].BaseOffset != 100 || got[2].BaseOffset != 200 || got[5].Reason != "corrupt" {
 		t.Errorf("%+v", got)
 	}
-	if got[6].Leader != (event.Leader{Node: 2}) || got[1].Leader != nobody() {
+	if got[6].Leader != (event.Leader{Node: 2}) || got[1].Leader != event.UnknownLeader() {
 		t.Errorf("leader hints %+v and %+v", got[6].Leader, got[1].Leader)
 	}
 	if len(reply.Leaders) != 1 || reply.Leaders[0].Node != 2 || reply.Leaders[0].Host != "two" || reply.Leaders[0].Port != 9093 {
@@ -279,7 +279,7 @@ func (s *stage) watched(n int) {
 func (s *stage) state(m event.Machine, t event.RequestID, index int, code event.Code, bytes int64) {
 	s.t.Helper()
 	s.from(m, t, &event.ShardState{Items: []event.ShardFetchState{
-		{Index: index, Code: code, Bytes: bytes, HighWatermark: 77, LogStart: 7, Leader: nobody()},
+		{Index: index, Code: code, Bytes: bytes, HighWatermark: 77, LogStart: 7, Leader: event.UnknownLeader()},
 	}})
 }
 

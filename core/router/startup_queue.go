@@ -7,7 +7,7 @@ type earlyQueue struct{ parked []earlyRequest }
 
 type earlyRequest struct {
 	requestID event.RequestID
-	body      event.Body
+	body      event.Request
 	deadline  event.Time
 }
 
@@ -20,7 +20,7 @@ func (q *earlyQueue) next() event.Time {
 }
 
 // park queues a request until the broker is ready, or rejects it if the queue is full.
-func (q *earlyQueue) park(f *Router, now event.Time, t event.RequestID, body event.Body, out *event.Buf) {
+func (q *earlyQueue) park(f *Router, now event.Time, t event.RequestID, body event.Request, out *event.Buf) {
 	if len(q.parked) >= f.cfg.MaxParked {
 		out.Hit("front/too-early-full")
 		turnAway(t, body, out)
@@ -61,51 +61,12 @@ func (q *earlyQueue) drop(c event.ConnID) {
 	q.parked = kept
 }
 
-// turnAway answers a request that cannot be served yet with an error that its client retries. Where a reply has no
-// place for one, the connection is closed: clients connect again, after a pause.
-func turnAway(t event.RequestID, body event.Body, out *event.Buf) {
-	switch req := body.(type) {
-	case *event.Produce:
-		reply := newProduceReply(len(req.Partitions))
-		for i := range reply.Partitions {
-			reply.Partitions[i].Code = event.CodeNotLeaderOrFollower
-		}
-		out.Reply(t, reply)
-	case *event.Fetch:
-		if req.Session.Step == event.SessionNext {
-			out.Reply(t, &event.FetchReply{Code: event.CodeFetchSessionIDNotFound, Named: []event.FetchPartition{}})
-			return
-		}
-		reply := newFetchReply(len(req.Partitions))
-		for i := range reply.Partitions {
-			reply.Partitions[i].Code = event.CodeNotLeaderOrFollower
-		}
-		out.Reply(t, reply)
-	case *event.ListOffsets:
-		reply := newListOffsetsReply(len(req.Partitions))
-		for i := range reply.Partitions {
-			reply.Partitions[i].Code = event.CodeNotLeaderOrFollower
-		}
-		out.Reply(t, reply)
-	case *event.OffsetForLeaderEpoch:
-		reply := newEpochEnds(len(req.Partitions))
-		for i := range reply.Partitions {
-			reply.Partitions[i].Code = event.CodeNotLeaderOrFollower
-		}
-		out.Reply(t, reply)
-	case *event.DeleteRecords:
-		reply := newDeleteRecordsReply(len(req.Partitions))
-		for i := range reply.Partitions {
-			reply.Partitions[i].Code = event.CodeNotLeaderOrFollower
-		}
-		out.Reply(t, reply)
-	case *event.FindCoordinator:
-		out.Reply(t, findCoordinator(req))
-	case *event.InitProducerID:
-		out.Reply(t, noProducerID(event.CodeCoordinatorLoadInProgress))
-	case *event.AddVoter, *event.RemoveVoter, *event.UpdateFeatures, *event.UnregisterBroker:
-		out.Reply(t, &event.Decided{Code: event.CodeNotController, Reason: "This broker is still starting."})
-	default:
+// rejectNotReady responds with the request's NotReady error, or closes the connection if it declares none.
+func turnAway(t event.RequestID, req event.Request, out *event.Buf) {
+	failure := req.Descriptor().NotReady
+	if failure.Code == event.CodeNone {
 		out.CloseConn(t.Conn, "the broker is still starting")
+		return
 	}
+	out.Reply(t, req.(event.Rejectable).ErrorReply(failure))
 }

@@ -21,11 +21,12 @@ func quorumFetch() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrFetchRequest() },
 		decode:  decodeQuorumFetch,
 		encode:  encodeQuorumFetch,
+		senders: []asking{{
+			accepts: isQuorum[event.QuorumFetch],
+			request: quorumFetchRequest,
+			answer:  quorumFetchAnswer,
+		}},
 	}
-}
-
-func askQuorumFetch() asking {
-	return asking{key: kafka.KeyFetch, request: quorumFetchRequest, answer: quorumFetchAnswer}
 }
 
 func quorumFetchRequest(asked event.Body) kmsg.Request {

@@ -17,11 +17,12 @@ import (
 func brokerFetch() handler {
 	h := quorumFetch()
 	h.direct, h.encode = decodeBrokerFetch, encodeBrokerFetch
+	h.senders = append(h.senders, asking{
+		accepts: isType[*event.ReplicaFetch],
+		encode:  replicaFetchRequest,
+		decode:  replicaFetchAnswer,
+	})
 	return h
-}
-
-func askReplicaFetch() asking {
-	return asking{key: kafka.KeyFetch, encode: replicaFetchRequest, decode: replicaFetchAnswer}
 }
 
 func decodeBrokerFetch(a *API, t event.RequestID, h kafka.Header, body []byte) Outcome {

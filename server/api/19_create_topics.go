@@ -26,6 +26,11 @@ func createTopics() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrCreateTopicsRequest() },
 		decode:  decodeCreateTopics,
 		encode:  encodeCreateTopics,
+		senders: []asking{{
+			accepts: isType[*event.CreateTopics],
+			request: createTopicsRequest,
+			answer:  createTopicsAnswer,
+		}},
 	}
 }
 
@@ -104,11 +109,6 @@ func createdTopic(r *event.CreateTopicReply) kmsg.CreateTopicsResponseTopic {
 	return to
 }
 
-// askCreateTopics hands a client's request on.
-func askCreateTopics() asking {
-	return asking{key: kafka.KeyCreateTopics, request: createTopicsRequest, answer: createTopicsAnswer}
-}
-
 func createTopicsRequest(asked event.Body) kmsg.Request {
 	b, req := asked.(*event.CreateTopics), kmsg.NewPtrCreateTopicsRequest()
 	req.TimeoutMillis, req.ValidateOnly = b.TimeoutMs, b.ValidateOnly
@@ -117,7 +117,7 @@ func createTopicsRequest(asked event.Body) kmsg.Request {
 		t.Topic, t.NumPartitions, t.ReplicationFactor = from.Name, from.Partitions, from.Replicas
 		for _, placed := range from.Assignment {
 			a := kmsg.NewCreateTopicsRequestTopicReplicaAssignment()
-			a.Partition, a.Replicas = placed.Partition, numbers(placed.Replicas)
+			a.Partition, a.Replicas = placed.Partition, nodes(placed.Replicas)
 			t.ReplicaAssignment = append(t.ReplicaAssignment, a)
 		}
 		for _, entry := range from.Configs {
@@ -154,15 +154,6 @@ func createTopicsAnswer(asked event.Body, answer kmsg.Response) event.Body {
 		}
 	}
 	return r
-}
-
-// numbers are the ids of nodes on the wire.
-func numbers(nodes []event.NodeID) []int32 {
-	list := make([]int32, len(nodes))
-	for i, n := range nodes {
-		list[i] = int32(n)
-	}
-	return list
 }
 
 // nullable returns nil if null is set, and &s otherwise.

@@ -27,14 +27,11 @@ func introduce() handler {
 			r := &introduceResponse{Introduced: *as[*event.Introduced](p, reply)}
 			return p.reply(r, len(r.First))
 		},
-	}
-}
-
-func askIntroduce() asking {
-	return asking{
-		key:     kafka.KeyIntroduce,
-		request: func(asked event.Body) kmsg.Request { return &introduceRequest{Introduce: *asked.(*event.Introduce)} },
-		answer:  func(_ event.Body, resp kmsg.Response) event.Body { return &resp.(*introduceResponse).Introduced },
+		senders: []asking{{
+			accepts: isType[*event.Introduce],
+			request: func(asked event.Body) kmsg.Request { return &introduceRequest{Introduce: *asked.(*event.Introduce)} },
+			answer:  func(_ event.Body, resp kmsg.Response) event.Body { return &resp.(*introduceResponse).Introduced },
+		}},
 	}
 }
 

@@ -26,6 +26,11 @@ func deleteTopics() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrDeleteTopicsRequest() },
 		decode:  decodeDeleteTopics,
 		encode:  encodeDeleteTopics,
+		senders: []asking{{
+			accepts: isType[*event.DeleteTopics],
+			request: deleteTopicsRequest,
+			answer:  deleteTopicsAnswer,
+		}},
 	}
 }
 
@@ -95,11 +100,6 @@ func deletedTopics(p *Pending, answers []event.DeleteTopicReply) kmsg.Response {
 		resp.Topics[i] = to
 	}
 	return resp
-}
-
-// askDeleteTopics hands a client's request on.
-func askDeleteTopics() asking {
-	return asking{key: kafka.KeyDeleteTopics, request: deleteTopicsRequest, answer: deleteTopicsAnswer}
 }
 
 func deleteTopicsRequest(asked event.Body) kmsg.Request {

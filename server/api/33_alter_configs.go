@@ -24,6 +24,14 @@ func alterConfigs() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrAlterConfigsRequest() },
 		decode:  decodeAlterConfigs,
 		encode:  encodeAlterConfigs,
+		senders: []asking{{
+			accepts: func(body event.Body) bool {
+				b, ok := body.(*event.AlterConfigs)
+				return ok && b.Replace
+			},
+			request: alterConfigsRequest,
+			answer:  alterConfigsAnswer,
+		}},
 	}
 }
 
@@ -89,11 +97,6 @@ func (p *Pending) alteration(i int, answers []event.ConfigAlterationReply) (code
 		return int16(event.CodeInvalidRequest), text("each resource must appear at most once")
 	}
 	return int16(answers[place].Code), text(answers[place].Reason)
-}
-
-// askAlterConfigs hands a client's request on.
-func askAlterConfigs() asking {
-	return asking{key: kafka.KeyAlterConfigs, request: alterConfigsRequest, answer: alterConfigsAnswer}
 }
 
 func alterConfigsRequest(asked event.Body) kmsg.Request {

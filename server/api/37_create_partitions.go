@@ -24,6 +24,11 @@ func createPartitions() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrCreatePartitionsRequest() },
 		decode:  decodeCreatePartitions,
 		encode:  encodeCreatePartitions,
+		senders: []asking{{
+			accepts: isType[*event.CreatePartitions],
+			request: createPartitionsRequest,
+			answer:  createPartitionsAnswer,
+		}},
 	}
 }
 
@@ -83,11 +88,6 @@ func createdPartitions(p *Pending, answers []event.GrowTopicReply) kmsg.Response
 	return resp
 }
 
-// askCreatePartitions hands a client's request on.
-func askCreatePartitions() asking {
-	return asking{key: kafka.KeyCreatePartitions, request: createPartitionsRequest, answer: createPartitionsAnswer}
-}
-
 func createPartitionsRequest(asked event.Body) kmsg.Request {
 	b, req := asked.(*event.CreatePartitions), kmsg.NewPtrCreatePartitionsRequest()
 	req.TimeoutMillis, req.ValidateOnly = b.TimeoutMs, b.ValidateOnly
@@ -97,7 +97,7 @@ func createPartitionsRequest(asked event.Body) kmsg.Request {
 		if from.Assignment != nil {
 			t.Assignment = make([]kmsg.CreatePartitionsRequestTopicAssignment, len(from.Assignment))
 			for j, replicas := range from.Assignment {
-				t.Assignment[j].Replicas = numbers(replicas)
+				t.Assignment[j].Replicas = nodes(replicas)
 			}
 		}
 		req.Topics = append(req.Topics, t)

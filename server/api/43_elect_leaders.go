@@ -22,6 +22,11 @@ func electLeaders() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrElectLeadersRequest() },
 		decode:  decodeElectLeaders,
 		encode:  encodeElectLeaders,
+		senders: []asking{{
+			accepts: isType[*event.ElectLeaders],
+			request: electLeadersRequest,
+			answer:  electLeadersAnswer,
+		}},
 	}
 }
 
@@ -87,11 +92,6 @@ func encodeElectLeaders(_ *API, p *Pending, reply event.Body) (bufs [][]byte, cl
 		resp.Topics[n].Partitions = append(resp.Topics[n].Partitions, part)
 	}
 	return p.reply(resp, len(r.Partitions))
-}
-
-// askElectLeaders hands a client's request on.
-func askElectLeaders() asking {
-	return asking{key: kafka.KeyElectLeaders, request: electLeadersRequest, answer: electLeadersAnswer}
 }
 
 func electLeadersRequest(asked event.Body) kmsg.Request {

@@ -21,6 +21,14 @@ func incrementalAlterConfigs() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrIncrementalAlterConfigsRequest() },
 		decode:  decodeIncrementalAlterConfigs,
 		encode:  encodeIncrementalAlterConfigs,
+		senders: []asking{{
+			accepts: func(body event.Body) bool {
+				b, ok := body.(*event.AlterConfigs)
+				return ok && !b.Replace
+			},
+			request: incrementalAlterConfigsRequest,
+			answer:  incrementalAlterConfigsAnswer,
+		}},
 	}
 }
 
@@ -65,13 +73,6 @@ func incrementallyAltered(p *Pending, answers []event.ConfigAlterationReply) kms
 		resp.Resources[i] = to
 	}
 	return resp
-}
-
-// askIncrementalAlterConfigs hands a client's request on.
-func askIncrementalAlterConfigs() asking {
-	return asking{
-		key: kafka.KeyIncrementalAlterConfigs, request: incrementalAlterConfigsRequest, answer: incrementalAlterConfigsAnswer,
-	}
 }
 
 func incrementalAlterConfigsRequest(asked event.Body) kmsg.Request {

@@ -19,6 +19,11 @@ func alterPartitionReassignments() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrAlterPartitionAssignmentsRequest() },
 		decode:  decodeReassignments,
 		encode:  encodeReassignments,
+		senders: []asking{{
+			accepts: isType[*event.AlterPartitionReassignments],
+			request: reassignmentsRequest,
+			answer:  reassignmentsAnswer,
+		}},
 	}
 }
 
@@ -61,11 +66,6 @@ func encodeReassignments(_ *API, p *Pending, reply event.Body) (bufs [][]byte, c
 	return p.reply(resp, n)
 }
 
-// askAlterPartitionReassignments hands a client's request on.
-func askAlterPartitionReassignments() asking {
-	return asking{key: kafka.KeyAlterReassignments, request: reassignmentsRequest, answer: reassignmentsAnswer}
-}
-
 func reassignmentsRequest(asked event.Body) kmsg.Request {
 	b, req := asked.(*event.AlterPartitionReassignments), kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	req.TimeoutMillis, req.AllowReplicationFactorChange = b.TimeoutMs, !b.KeepFactor
@@ -79,7 +79,7 @@ func reassignmentsRequest(asked event.Body) kmsg.Request {
 		}
 		part := kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
 		if part.Partition = from.Partition; !from.Cancel {
-			part.Replicas = numbers(from.Replicas)
+			part.Replicas = nodes(from.Replicas)
 		}
 		req.Topics[n].Partitions = append(req.Topics[n].Partitions, part)
 	}

@@ -35,8 +35,8 @@ func encodeListReassignments(_ *API, p *Pending, reply event.Body) (bufs [][]byt
 			n++
 		}
 		part := kmsg.NewListPartitionReassignmentsResponseTopicPartition()
-		part.Partition, part.Replicas = from.Partition, numbers(from.Replicas)
-		part.AddingReplicas, part.RemovingReplicas = numbers(from.Adding), numbers(from.Removing)
+		part.Partition, part.Replicas = from.Partition, nodes(from.Replicas)
+		part.AddingReplicas, part.RemovingReplicas = nodes(from.Adding), nodes(from.Removing)
 		resp.Topics[n].Partitions = append(resp.Topics[n].Partitions, part)
 	}
 	return p.reply(resp, len(moving))

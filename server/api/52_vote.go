@@ -17,10 +17,13 @@ func vote() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrVoteRequest() },
 		decode:  decodeVote,
 		encode:  encodeVote,
+		senders: []asking{{
+			accepts: isQuorum[event.Vote],
+			request: voteRequest,
+			answer:  voteAnswer,
+		}},
 	}
 }
-
-func askVote() asking { return asking{key: kafka.KeyVote, request: voteRequest, answer: voteAnswer} }
 
 func voteRequest(asked event.Body) kmsg.Request {
 	p := asked.(*event.Packet)

@@ -14,11 +14,12 @@ func beginQuorumEpoch() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrBeginQuorumEpochRequest() },
 		decode:  decodeBeginQuorumEpoch,
 		encode:  encodeBeginQuorumEpoch,
+		senders: []asking{{
+			accepts: isQuorum[event.BeginQuorumEpoch],
+			request: beginQuorumEpochRequest,
+			answer:  beginQuorumEpochAnswer,
+		}},
 	}
-}
-
-func askBeginQuorumEpoch() asking {
-	return asking{key: kafka.KeyBeginQuorumEpoch, request: beginQuorumEpochRequest, answer: beginQuorumEpochAnswer}
 }
 
 func beginQuorumEpochRequest(asked event.Body) kmsg.Request {

@@ -15,11 +15,12 @@ func endQuorumEpoch() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrEndQuorumEpochRequest() },
 		decode:  decodeEndQuorumEpoch,
 		encode:  encodeEndQuorumEpoch,
+		senders: []asking{{
+			accepts: isQuorum[event.EndQuorumEpoch],
+			request: endQuorumEpochRequest,
+			answer:  endQuorumEpochAnswer,
+		}},
 	}
-}
-
-func askEndQuorumEpoch() asking {
-	return asking{key: kafka.KeyEndQuorumEpoch, request: endQuorumEpochRequest, answer: endQuorumEpochAnswer}
 }
 
 func endQuorumEpochRequest(asked event.Body) kmsg.Request {

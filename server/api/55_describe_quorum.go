@@ -21,6 +21,11 @@ func describeQuorum() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrDescribeQuorumRequest() },
 		decode:  decodeDescribeQuorum,
 		encode:  encodeDescribeQuorum,
+		senders: []asking{{
+			accepts: isType[*event.DescribeQuorum],
+			request: describeQuorumRequest,
+			answer:  describeQuorumAnswer,
+		}},
 	}
 }
 
@@ -65,11 +70,6 @@ func encodeDescribeQuorum(_ *API, p *Pending, reply event.Body) (bufs [][]byte, 
 	t.Topic, t.Partitions = quorumTopic, append(t.Partitions, part)
 	resp.Topics = append(resp.Topics, t)
 	return p.reply(resp, 2*(len(r.Voters)+len(r.Observers)))
-}
-
-// askDescribeQuorum hands a client's request on.
-func askDescribeQuorum() asking {
-	return asking{key: kafka.KeyDescribeQuorum, request: describeQuorumRequest, answer: describeQuorumAnswer}
 }
 
 func describeQuorumRequest(event.Body) kmsg.Request {

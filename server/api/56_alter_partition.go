@@ -20,11 +20,12 @@ func alterPartition() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrAlterPartitionRequest() },
 		decode:  decodeAlterPartition,
 		encode:  encodeAlterPartition,
+		senders: []asking{{
+			accepts: isForward[*event.AlterPartition],
+			request: alterPartitionRequest,
+			answer:  alterPartitionAnswer,
+		}},
 	}
-}
-
-func askAlterPartition() asking {
-	return asking{key: kafka.KeyAlterPartition, request: alterPartitionRequest, answer: alterPartitionAnswer}
 }
 
 func alterPartitionRequest(asked event.Body) kmsg.Request {

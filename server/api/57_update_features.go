@@ -20,6 +20,14 @@ func updateFeatures() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrUpdateFeaturesRequest() },
 		decode:  decodeUpdateFeatures,
 		encode:  encodeUpdateFeatures,
+		senders: []asking{{
+			accepts: isType[*event.UpdateFeatures],
+			request: updateFeaturesRequest,
+			answer: func(_ event.Body, answer kmsg.Response) event.Body {
+				resp := answer.(*kmsg.UpdateFeaturesResponse)
+				return &event.Decided{Code: event.Code(resp.ErrorCode), Reason: value(resp.ErrorMessage)}
+			},
+		}},
 	}
 }
 
@@ -51,14 +59,6 @@ func encodeUpdateFeatures(_ *API, p *Pending, reply event.Body) (bufs [][]byte, 
 		resp.Results = append(resp.Results, one)
 	}
 	return p.reply(resp, len(resp.Results))
-}
-
-// askUpdateFeatures hands a client's request on.
-func askUpdateFeatures() asking {
-	return asking{key: kafka.KeyUpdateFeatures, request: updateFeaturesRequest, answer: func(_ event.Body, answer kmsg.Response) event.Body {
-		resp := answer.(*kmsg.UpdateFeaturesResponse)
-		return &event.Decided{Code: event.Code(resp.ErrorCode), Reason: value(resp.ErrorMessage)}
-	}}
 }
 
 func updateFeaturesRequest(asked event.Body) kmsg.Request {

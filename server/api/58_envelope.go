@@ -4,7 +4,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
@@ -19,62 +18,35 @@ func envelope() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrEnvelopeRequest() },
 		decode:  decodeEnvelope,
 		encode:  encodeEnvelope,
+		senders: []asking{{
+			accepts: needsEnvelope,
+			request: envelopeRequest,
+			answer:  envelopeAnswer,
+		}},
 	}
 }
 
-func askEnvelope() asking {
-	return asking{key: kafka.KeyEnvelope, request: envelopeRequest, answer: envelopeAnswer}
+// needsEnvelope accepts a Forward of a request that a client API can carry.
+func needsEnvelope(body event.Body) bool {
+	f, ok := body.(*event.Forward)
+	if ok {
+		inner, _ := asTopics(f.Request)
+		_, ok = clientHandlers.senderFor(inner)
+	}
+	return ok
 }
 
-// askingForClient is how a request of a client is handed on.
-func askingForClient(body event.Body) asking {
-	switch b := body.(type) {
-	case *event.CreateTopics:
-		return askCreateTopics()
-	case *event.DeleteTopics:
-		return askDeleteTopics()
-	case *event.CreatePartitions:
-		return askCreatePartitions()
-	case *event.AlterConfigs:
-		if b.Replace {
-			return askAlterConfigs()
-		}
-		return askIncrementalAlterConfigs()
-	case *event.ElectLeaders:
-		return askElectLeaders()
-	case *event.AlterPartitionReassignments:
-		return askAlterPartitionReassignments()
-	case *event.DescribeQuorum:
-		return askDescribeQuorum()
-	case *event.UpdateFeatures:
-		return askUpdateFeatures()
-	case *event.UnregisterBroker:
-		return askUnregisterBroker()
-	case *event.AddVoter:
-		return askAddRaftVoter()
-	case *event.RemoveVoter:
-		return askRemoveRaftVoter()
-	}
-	invariant.Violated("A-6: a %T is handed on to another broker", body)
-	return asking{}
-}
-
-// forwards reports whether clients' requests of key are handed on.
-func forwards(key kafka.Key) bool {
-	switch key {
-	case kafka.KeyCreateTopics, kafka.KeyDeleteTopics, kafka.KeyCreatePartitions, kafka.KeyAlterConfigs, kafka.KeyIncrementalAlterConfigs,
-		kafka.KeyElectLeaders, kafka.KeyAlterReassignments, kafka.KeyDescribeQuorum, kafka.KeyUpdateFeatures, kafka.KeyUnregisterBroker,
-		kafka.KeyAddRaftVoter, kafka.KeyRemoveRaftVoter:
-		return true
-	}
-	return false
+// forwardable reports whether requests with key are accepted inside an Envelope.
+func forwardable(key kafka.Key) bool {
+	h := clientHandlers.lookup(key)
+	return h != nil && len(h.senders) > 0
 }
 
 func envelopeRequest(asked event.Body) kmsg.Request {
 	f := asked.(*event.Forward)
 	req := kmsg.NewPtrEnvelopeRequest()
 	body, auto := asTopics(f.Request)
-	inner := askingForClient(body)
+	inner := clientHandlers.mustSenderFor(body)
 	req.RequestData = inner.frame(kafka.APIs(), 0, body)[4:]
 	setInt64(&req.UnknownTags, tagBroker, int64(f.Broker))
 	if auto {
@@ -87,7 +59,7 @@ func decodeEnvelope(a *API, p *Pending) (event.Body, kmsg.Response) {
 	req := p.request.(*kmsg.EnvelopeRequest)
 	broker, named := taggedInt64(&req.UnknownTags, tagBroker)
 	header, _, err := kafka.ReadHeader(req.RequestData)
-	if err != nil || !named || !forwards(header.Key) {
+	if err != nil || !named || !forwardable(header.Key) {
 		return nil, nil
 	}
 	out := a.forwarded.Decode(p.RequestID, req.RequestData)
@@ -149,7 +121,7 @@ func envelopeAnswer(asked event.Body, answer kmsg.Response) event.Body {
 		return r
 	}
 	body, auto := asTopics(asked.(*event.Forward).Request)
-	inner := askingForClient(body)
+	inner := clientHandlers.mustSenderFor(body)
 	reply, err := inner.read(kafka.APIs(), resp.ResponseData, body)
 	if err != nil {
 		return nil

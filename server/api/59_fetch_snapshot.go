@@ -14,11 +14,12 @@ func fetchSnapshot() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrFetchSnapshotRequest() },
 		decode:  decodeFetchSnapshot,
 		encode:  encodeFetchSnapshot,
+		senders: []asking{{
+			accepts: isQuorum[event.FetchSnapshot],
+			request: fetchSnapshotRequest,
+			answer:  fetchSnapshotAnswer,
+		}},
 	}
-}
-
-func askFetchSnapshot() asking {
-	return asking{key: kafka.KeyFetchSnapshot, request: fetchSnapshotRequest, answer: fetchSnapshotAnswer}
 }
 
 func fetchSnapshotRequest(asked event.Body) kmsg.Request {

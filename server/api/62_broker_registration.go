@@ -15,11 +15,12 @@ func brokerRegistration() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrBrokerRegistrationRequest() },
 		decode:  decodeBrokerRegistration,
 		encode:  encodeBrokerRegistration,
+		senders: []asking{{
+			accepts: isType[*event.RegisterBroker],
+			request: brokerRegistrationRequest,
+			answer:  brokerRegistrationAnswer,
+		}},
 	}
-}
-
-func askBrokerRegistration() asking {
-	return asking{key: kafka.KeyBrokerRegistration, request: brokerRegistrationRequest, answer: brokerRegistrationAnswer}
 }
 
 func brokerRegistrationRequest(asked event.Body) kmsg.Request {

@@ -15,11 +15,12 @@ func brokerHeartbeat() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrBrokerHeartbeatRequest() },
 		decode:  decodeBrokerHeartbeat,
 		encode:  encodeBrokerHeartbeat,
+		senders: []asking{{
+			accepts: isType[*event.BrokerHeartbeat],
+			request: brokerHeartbeatRequest,
+			answer:  brokerHeartbeatAnswer,
+		}},
 	}
-}
-
-func askBrokerHeartbeat() asking {
-	return asking{key: kafka.KeyBrokerHeartbeat, request: brokerHeartbeatRequest, answer: brokerHeartbeatAnswer}
 }
 
 func brokerHeartbeatRequest(asked event.Body) kmsg.Request {

@@ -20,21 +20,17 @@ func unregisterBroker() handler {
 			resp.ErrorCode, resp.ErrorMessage = int16(r.Code), text(r.Reason)
 			return p.reply(resp, 0)
 		},
-	}
-}
-
-// askUnregisterBroker hands a client's request on.
-func askUnregisterBroker() asking {
-	return asking{
-		key: kafka.KeyUnregisterBroker,
-		request: func(asked event.Body) kmsg.Request {
-			req := kmsg.NewPtrUnregisterBrokerRequest()
-			req.BrokerID = int32(asked.(*event.UnregisterBroker).Broker)
-			return req
-		},
-		answer: func(_ event.Body, answer kmsg.Response) event.Body {
-			resp := answer.(*kmsg.UnregisterBrokerResponse)
-			return &event.Decided{Code: event.Code(resp.ErrorCode), Reason: value(resp.ErrorMessage)}
-		},
+		senders: []asking{{
+			accepts: isType[*event.UnregisterBroker],
+			request: func(asked event.Body) kmsg.Request {
+				req := kmsg.NewPtrUnregisterBrokerRequest()
+				req.BrokerID = int32(asked.(*event.UnregisterBroker).Broker)
+				return req
+			},
+			answer: func(_ event.Body, answer kmsg.Response) event.Body {
+				resp := answer.(*kmsg.UnregisterBrokerResponse)
+				return &event.Decided{Code: event.Code(resp.ErrorCode), Reason: value(resp.ErrorMessage)}
+			},
+		}},
 	}
 }

@@ -15,11 +15,12 @@ func allocateProducerIDs() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrAllocateProducerIDsRequest() },
 		decode:  decodeAllocateProducerIDs,
 		encode:  encodeAllocateProducerIDs,
+		senders: []asking{{
+			accepts: isForward[*event.PIDRequest],
+			request: allocateProducerIDsRequest,
+			answer:  allocateProducerIDsAnswer,
+		}},
 	}
-}
-
-func askAllocateProducerIDs() asking {
-	return asking{key: kafka.KeyAllocateProducerIDs, request: allocateProducerIDsRequest, answer: allocateProducerIDsAnswer}
 }
 
 func allocateProducerIDsRequest(asked event.Body) kmsg.Request {

@@ -22,6 +22,14 @@ func addRaftVoter() handler {
 			resp.ErrorCode, resp.ErrorMessage = int16(r.Code), text(r.Reason)
 			return p.reply(resp, 0)
 		},
+		senders: []asking{{
+			accepts: isType[*event.AddVoter],
+			request: addRaftVoterRequest,
+			answer: func(_ event.Body, answer kmsg.Response) event.Body {
+				resp := answer.(*kmsg.AddRaftVoterResponse)
+				return &event.Decided{Code: event.Code(resp.ErrorCode), Reason: value(resp.ErrorMessage)}
+			},
+		}},
 	}
 }
 
@@ -35,14 +43,6 @@ func decodeAddRaftVoter(_ *API, p *Pending) (event.Body, kmsg.Response) {
 		}
 	}
 	return body, nil
-}
-
-// askAddRaftVoter hands a client's request on.
-func askAddRaftVoter() asking {
-	return asking{key: kafka.KeyAddRaftVoter, request: addRaftVoterRequest, answer: func(_ event.Body, answer kmsg.Response) event.Body {
-		resp := answer.(*kmsg.AddRaftVoterResponse)
-		return &event.Decided{Code: event.Code(resp.ErrorCode), Reason: value(resp.ErrorMessage)}
-	}}
 }
 
 func addRaftVoterRequest(asked event.Body) kmsg.Request {

@@ -23,21 +23,17 @@ func removeRaftVoter() handler {
 			resp.ErrorCode, resp.ErrorMessage = int16(r.Code), text(r.Reason)
 			return p.reply(resp, 0)
 		},
-	}
-}
-
-// askRemoveRaftVoter hands a client's request on.
-func askRemoveRaftVoter() asking {
-	return asking{
-		key: kafka.KeyRemoveRaftVoter,
-		request: func(asked event.Body) kmsg.Request {
-			b, req := asked.(*event.RemoveVoter), kmsg.NewPtrRemoveRaftVoterRequest()
-			req.ClusterID, req.VoterID, req.VoterDirectoryID = text(b.Cluster), int32(b.Voter.Node), b.Voter.Directory
-			return req
-		},
-		answer: func(_ event.Body, answer kmsg.Response) event.Body {
-			resp := answer.(*kmsg.RemoveRaftVoterResponse)
-			return &event.Decided{Code: event.Code(resp.ErrorCode), Reason: value(resp.ErrorMessage)}
-		},
+		senders: []asking{{
+			accepts: isType[*event.RemoveVoter],
+			request: func(asked event.Body) kmsg.Request {
+				b, req := asked.(*event.RemoveVoter), kmsg.NewPtrRemoveRaftVoterRequest()
+				req.ClusterID, req.VoterID, req.VoterDirectoryID = text(b.Cluster), int32(b.Voter.Node), b.Voter.Directory
+				return req
+			},
+			answer: func(_ event.Body, answer kmsg.Response) event.Body {
+				resp := answer.(*kmsg.RemoveRaftVoterResponse)
+				return &event.Decided{Code: event.Code(resp.ErrorCode), Reason: value(resp.ErrorMessage)}
+			},
+		}},
 	}
 }

@@ -23,7 +23,7 @@ type API struct {
 	codec     *kafka.Codec
 	limits    kafka.Limits
 	table     kafka.Table
-	handlers  []handler
+	handlers  handlerTable
 	forwarded *API // inter-broker listener only: decodes the requests inside envelopes
 
 	names   kafka.Names
@@ -43,64 +43,100 @@ type handler struct {
 	decode func(a *API, p *Pending) (event.Body, kmsg.Response)
 	// encode encodes the core's response, or asks for the connection to be closed.
 	encode func(a *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool)
+	// senders send this API to another broker, one per type of core request. A client API that has a sender is
+	// forwarded to the active controller in an Envelope, and only such APIs are accepted inside one.
+	senders []asking
 }
 
-// New makes the API of the listeners for clients.
+// clientHandlers lists the APIs of the client listeners, in key order. It is never modified.
+var clientHandlers = handlerTable{
+	produce(),
+	fetch(),
+	listOffsets(),
+	metadata(),
+	findCoordinator(),
+	apiVersions(),
+	createTopics(),
+	deleteTopics(),
+	deleteRecords(),
+	initProducerID(),
+	offsetForLeaderEpoch(),
+	describeConfigs(),
+	alterConfigs(),
+	createPartitions(),
+	electLeaders(),
+	incrementalAlterConfigs(),
+	alterPartitionReassignments(),
+	listPartitionReassignments(),
+	describeQuorum(),
+	updateFeatures(),
+	describeCluster(),
+	unregisterBroker(),
+	describeTopicPartitions(),
+	addRaftVoter(),
+	removeRaftVoter(),
+}
+
+// brokerHandlers lists the APIs of the inter-broker listener, in key order. It is never modified.
+var brokerHandlers = handlerTable{
+	brokerFetch(),
+	apiVersions(),
+	vote(),
+	beginQuorumEpoch(),
+	endQuorumEpoch(),
+	alterPartition(),
+	envelope(),
+	fetchSnapshot(),
+	brokerRegistration(),
+	brokerHeartbeat(),
+	allocateProducerIDs(),
+	introduce(),
+}
+
+// New returns an API for a client listener.
 func New(config Config) *API {
-	return &API{codec: kafka.NewCodec(config.Codec), limits: config.Codec, table: kafka.APIs(), handlers: []handler{
-		produce(),
-		fetch(),
-		listOffsets(),
-		metadata(),
-		findCoordinator(),
-		apiVersions(),
-		createTopics(),
-		deleteTopics(),
-		deleteRecords(),
-		initProducerID(),
-		offsetForLeaderEpoch(),
-		describeConfigs(),
-		alterConfigs(),
-		createPartitions(),
-		electLeaders(),
-		incrementalAlterConfigs(),
-		alterPartitionReassignments(),
-		listPartitionReassignments(),
-		describeQuorum(),
-		updateFeatures(),
-		describeCluster(),
-		unregisterBroker(),
-		describeTopicPartitions(),
-		addRaftVoter(),
-		removeRaftVoter(),
-	}}
-}
-
-// NewForBrokers makes the API of the listener for brokers.
-func NewForBrokers(config Config) *API {
-	return &API{table: kafka.BrokerAPIs(), forwarded: New(config), handlers: []handler{
-		brokerFetch(),
-		apiVersions(),
-		vote(),
-		beginQuorumEpoch(),
-		endQuorumEpoch(),
-		alterPartition(),
-		envelope(),
-		fetchSnapshot(),
-		brokerRegistration(),
-		brokerHeartbeat(),
-		allocateProducerIDs(),
-		introduce(),
-	}}
-}
-
-// handler is the one of key, which is in the table.
-func (a *API) handler(key kafka.Key) *handler {
-	i := 0
-	for a.handlers[i].key != key {
-		i++
+	return &API{
+		codec: kafka.NewCodec(config.Codec), limits: config.Codec, table: kafka.APIs(), handlers: clientHandlers,
 	}
-	return &a.handlers[i]
+}
+
+// NewForBrokers returns an API for the inter-broker listener.
+func NewForBrokers(config Config) *API {
+	return &API{table: kafka.BrokerAPIs(), forwarded: New(config), handlers: brokerHandlers}
+}
+
+type handlerTable []handler
+
+// lookup returns the handler for key, or nil.
+func (t handlerTable) lookup(key kafka.Key) *handler {
+	for i := range t {
+		if t[i].key == key {
+			return &t[i]
+		}
+	}
+	return nil
+}
+
+// senderFor returns the sender that accepts body.
+func (t handlerTable) senderFor(body event.Body) (s asking, ok bool) {
+	for i := range t {
+		for _, s := range t[i].senders {
+			if s.accepts(body) {
+				s.key = t[i].key
+				return s, true
+			}
+		}
+	}
+	return asking{}, false
+}
+
+// mustSenderFor is senderFor for a body that the core has asked to send.
+func (t handlerTable) mustSenderFor(body event.Body) asking {
+	s, ok := t.senderFor(body)
+	if !ok {
+		invariant.Violated("A-6: no API can send %T to another broker", body)
+	}
+	return s
 }
 
 // Outcome is the result of decoding a frame. Exactly one of Body, Response and Close is set.
@@ -149,7 +185,7 @@ func (a *API) Decode(t event.RequestID, frame []byte) Outcome {
 		return Outcome{Close: true, Reason: err.Error()}
 	}
 	header.ClientID = nil
-	if h := a.handler(header.Key); h.direct != nil {
+	if h := a.handlers.lookup(header.Key); h.direct != nil {
 		return h.direct(a, t, header, body)
 	}
 	return a.decodeMessage(t, header, body)
@@ -157,7 +193,7 @@ func (a *API) Decode(t event.RequestID, frame []byte) Outcome {
 
 // decodeMessage decodes a request body with kmsg.
 func (a *API) decodeMessage(t event.RequestID, header kafka.Header, body []byte) Outcome {
-	h := a.handler(header.Key)
+	h := a.handlers.lookup(header.Key)
 	if err := kafka.Check(header, body); err != nil {
 		return refused(header, err)
 	}
@@ -187,7 +223,7 @@ func refused(h kafka.Header, err error) Outcome {
 // Encode returns the response to p as buffers to send in order, or none for acks=0. If closing is true, the caller
 // must close the connection instead; that is how an acks=0 producer learns of a failure.
 func (a *API) Encode(p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
-	return a.handler(p.header.Key).encode(a, p, reply)
+	return a.handlers.lookup(p.header.Key).encode(a, p, reply)
 }
 
 // response returns an empty response in the request's version, with Kafka's defaults.

@@ -39,7 +39,7 @@ func encoded[R kmsg.Response](t *testing.T, a *API, req kmsg.Request, p *Pending
 	t.Helper()
 	bufs, closing := a.Encode(p, reply)
 	if closing {
-		t.Fatal("closes")
+		t.Fatal("Encode closed the connection")
 	}
 	return clientReads(t, req, bytes.Join(bufs, nil)).(R)
 }
@@ -125,7 +125,7 @@ func TestProduceRefusals(t *testing.T) {
 		code    event.Code
 		records int // record_errors
 	}{
-		{"sound", func(*kmsg.ProduceRequest, *kmsg.ProduceRequestTopicPartition) {}, event.CodeNone, 0},
+		{"valid", func(*kmsg.ProduceRequest, *kmsg.ProduceRequestTopicPartition) {}, event.CodeNone, 0},
 		{"null", func(_ *kmsg.ProduceRequest, p *kmsg.ProduceRequestTopicPartition) { p.Records = nil },
 			event.CodeInvalidRecord, 0},
 		{"empty", func(_ *kmsg.ProduceRequest, p *kmsg.ProduceRequestTopicPartition) { p.Records = []byte{} },
@@ -560,6 +560,7 @@ func TestDescribeQuorumOfOthers(t *testing.T) {
 	}
 }
 
+// a response of the wrong type or length is an invariant violation.
 func TestCoresFaults(t *testing.T) {
 	a := New(Config{})
 	eachVersion(func(row kafka.API, v int16) {

@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
@@ -22,7 +21,10 @@ type Question struct {
 
 // sender is the client side of an API: it encodes one type of core request and decodes its response.
 type asking struct {
-	key     kafka.Key
+	key kafka.Key // set by senderFor
+	// accepts reports whether this sender handles body.
+	accepts func(body event.Body) bool
+	// request converts the body to its kmsg form.
 	request func(asked event.Body) kmsg.Request
 	// parse converts the response, or returns nil if it does not match the request. Results are matched by position,
 	// so parse must check that each names the requested item.
@@ -38,49 +40,28 @@ var errNoAnswer = errors.New("response does not match the request")
 // NewPeerRequest prepares the body of an OpSendRequest effect for sending. It panics if no inter-broker API carries
 // that body.
 func Ask(t event.RequestID, body event.Body) *Question {
-	return &Question{RequestID: t, Body: body, asking: askingOf(body)}
+	return &Question{RequestID: t, Body: body, asking: brokerHandlers.mustSenderFor(body)}
 }
 
-func askingOf(body event.Body) asking {
-	switch b := body.(type) {
-	case *event.Packet:
-		return askingOfQuorum(b.Message)
-	case *event.Introduce:
-		return askIntroduce()
-	case *event.RegisterBroker:
-		return askBrokerRegistration()
-	case *event.BrokerHeartbeat:
-		return askBrokerHeartbeat()
-	case *event.ReplicaFetch:
-		return askReplicaFetch()
-	case *event.Forward:
-		switch b.Request.(type) {
-		case *event.PIDRequest:
-			return askAllocateProducerIDs()
-		case *event.AlterPartition:
-			return askAlterPartition()
-		}
-		return askEnvelope()
-	}
-	invariant.Violated("A-6: no broker asks another one a %T", body)
-	return asking{}
+// isType accepts bodies of type B.
+func isType[B event.Body](body event.Body) bool {
+	_, ok := body.(B)
+	return ok
 }
 
-func askingOfQuorum(m event.QuorumMessage) asking {
-	switch m.(type) {
-	case event.Vote:
-		return askVote()
-	case event.BeginQuorumEpoch:
-		return askBeginQuorumEpoch()
-	case event.EndQuorumEpoch:
-		return askEndQuorumEpoch()
-	case event.QuorumFetch:
-		return askQuorumFetch()
-	case event.FetchSnapshot:
-		return askFetchSnapshot()
+// isForward accepts a Forward of a request of type B.
+func isForward[B event.Body](body event.Body) bool {
+	f, ok := body.(*event.Forward)
+	return ok && isType[B](f.Request)
+}
+
+// isQuorum accepts a Packet with a message of type M.
+func isQuorum[M event.QuorumMessage](body event.Body) bool {
+	p, ok := body.(*event.Packet)
+	if ok {
+		_, ok = p.Message.(M)
 	}
-	invariant.Violated("A-6: %T is no question", m)
-	return asking{}
+	return ok
 }
 
 // Frame encodes the request, including its length prefix.

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/highwater-log/highwater/core/broker"
+	"github.com/highwater-log/highwater/core/coretest/brokertest"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/core/store"
@@ -125,7 +126,7 @@ func (n *node) start() {
 // config is the broker's configuration: the plan's sizes, identities drawn anew for each life. looks: it looks for what may
 // go, and for rot, if the plan says so.
 func (n *node) config(seed uint64, looks bool) broker.Config {
-	c := broker.Tiny(rand.New(seed))
+	c := brokertest.Tiny(rand.New(seed))
 	c.Node, c.Rack = event.NodeID(n.id), n.w.plan.Header.RackOf(n.id)
 	c.Endpoints = []event.Endpoint{{Name: "PLAINTEXT", Host: fmt.Sprintf("node-%d", n.id), Port: 9092}}
 	if n.w.quorum != nil {

@@ -1,0 +1,39 @@
+package controller
+
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+)
+
+// Decide dispatches a request with event.RouteController from broker from. It returns the records to append and the
+// response to send once they are committed. The response is nil if req is not decided from the image alone.
+func (c *Controller) Decide(
+	im *metadata.Image, from event.NodeID, req event.Body,
+) ([]metadata.Record, event.ControllerReply) {
+	switch req := req.(type) {
+	case *event.CreateTopics:
+		return c.CreateTopics(im, req)
+	case *event.DeleteTopics:
+		return c.DeleteTopics(im, req)
+	case *event.CreatePartitions:
+		return c.CreatePartitions(im, req)
+	case *event.AlterConfigs:
+		return c.AlterConfigs(im, req)
+	case *event.AlterPartition:
+		return c.AlterPartition(im, req)
+	case *event.AlterPartitionReassignments:
+		return c.AlterPartitionReassignments(im, req)
+	case *event.ElectLeaders:
+		return c.ElectLeaders(im, req)
+	case *event.UpdateFeatures:
+		return c.UpdateFeatures(im, req)
+	case *event.UnregisterBroker:
+		return c.UnregisterBroker(im, req)
+	case *event.AutoCreate:
+		return c.AutoCreate(im, req.Names)
+	case *event.PIDRequest:
+		records, block := c.ProducerIDs(im, from)
+		return records, &block
+	}
+	return nil, nil
+}

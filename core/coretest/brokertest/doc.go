@@ -1,0 +1,2 @@
+// Package brokertest provides broker configurations for tests and the simulator.
+package brokertest

@@ -1,0 +1,149 @@
+package event
+
+// ConfigEntry is one key and value; a null value is the empty string with Null set.
+type ConfigEntry struct {
+	Key, Value string
+	Null       bool
+}
+
+// Kinds of configuration resources (Kafka's ConfigResource.Type).
+const (
+	ResourceTopic        int8 = 2
+	ResourceBroker       int8 = 4
+	ResourceBrokerLogger int8 = 8
+)
+
+// AlterConfigs changes dynamic configuration, atomically per resource. With Replace, every Op is ConfigSet and keys
+// that are not listed are removed.
+type AlterConfigs struct {
+	Resources    []ConfigAlteration
+	Replace      bool
+	ValidateOnly bool
+}
+
+// Descriptor implements Request.
+func (*AlterConfigs) Descriptor() Descriptor {
+	return Descriptor{
+		Route:         RouteController,
+		Timeout:       DefaultTimeout,
+		TimeoutReason: "The configuration may still be changed.",
+	}
+}
+
+// ErrorReply implements Rejectable.
+func (r *AlterConfigs) ErrorReply(f Failure) Body {
+	reply := &AlterConfigsReply{}
+	for _, item := range r.Resources {
+		reply.Resources = append(reply.Resources, ConfigAlterationReply{Type: item.Type, Name: item.Name})
+	}
+	return failed(reply, f)
+}
+
+// ConfigAlteration holds the changes to one resource. Name is a topic name, a broker ID, or "" for the cluster-wide
+// broker defaults.
+type ConfigAlteration struct {
+	Type int8
+	Name string
+	Ops  []ConfigOp
+}
+
+// ConfigOp changes one key. A null value is valid only with ConfigDelete.
+type ConfigOp struct {
+	Op         int8
+	Key, Value string
+	Null       bool
+}
+
+// Operations on a configuration (KIP-339). The last two are for lists.
+const (
+	ConfigSet      int8 = 0
+	ConfigDelete   int8 = 1
+	ConfigAppend   int8 = 2
+	ConfigSubtract int8 = 3
+)
+
+// AlterConfigsReply is the response to AlterConfigs.
+type AlterConfigsReply struct{ Resources []ConfigAlterationReply }
+
+// Fail implements ControllerReply.
+func (r *AlterConfigsReply) Fail(f Failure) {
+	for i := range r.Resources {
+		r.Resources[i].Code, r.Resources[i].Reason = f.Code, f.Reason
+	}
+}
+
+// ConfigAlterationReply is the outcome for one resource.
+type ConfigAlterationReply struct {
+	Code   Code
+	Reason string
+	Type   int8
+	Name   string
+}
+
+// Sources and types of configuration values, as in Kafka's DescribeConfigsResponse.
+const (
+	SourceTopic         int8 = 1
+	SourceBroker        int8 = 2
+	SourceAllBrokers    int8 = 3 // DYNAMIC_DEFAULT_BROKER_CONFIG
+	SourceStaticBroker  int8 = 4
+	SourceDefault       int8 = 5
+	ConfigTypeBoolean   int8 = 1
+	ConfigTypeString    int8 = 2
+	ConfigTypeInt       int8 = 3
+	ConfigTypeShort     int8 = 4
+	ConfigTypeLong      int8 = 5
+	ConfigTypeDouble    int8 = 6
+	ConfigTypeList      int8 = 7
+	ConfigTypeClass     int8 = 8
+	ConfigTypePassword  int8 = 9
+	ConfigSourceUnknown int8 = 0
+)
+
+// Config is a configuration value and its source.
+type Config struct {
+	Key, Value string
+	Source     int8
+	Type       int8
+	ReadOnly   bool
+	Doc        string
+	Synonyms   []ConfigSynonym
+}
+
+// ConfigSynonym is one source of a value. Synonyms are listed in order of precedence.
+type ConfigSynonym struct {
+	Key, Value string
+	Source     int8
+}
+
+// DescribeConfigs reads configurations.
+type DescribeConfigs struct{ Resources []ConfigResource }
+
+// Descriptor implements Request.
+func (*DescribeConfigs) Descriptor() Descriptor {
+	return Descriptor{Route: RouteLocal}
+}
+
+// ConfigResource selects the keys of one resource; nil Keys means all.
+type ConfigResource struct {
+	Type int8
+	Name string
+	Keys []string
+	All  bool
+}
+
+// DescribeConfigsReply is the response to DescribeConfigs.
+type DescribeConfigsReply struct{ Resources []ConfigResourceReply }
+
+// ConfigResourceReply is one resource's values, in key order.
+type ConfigResourceReply struct {
+	Code    Code
+	Reason  string
+	Type    int8
+	Name    string
+	Configs []Config
+}
+
+func (*AlterConfigs) body()         {}
+func (*AlterConfigsReply) body()    {}
+func (*DescribeConfigs) body()      {}
+func (*DescribeConfigsReply) body() {}

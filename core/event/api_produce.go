@@ -1,0 +1,102 @@
+package event
+
+// Produce appends one record batch to each of its partitions.
+type Produce struct {
+	Acks       int16 // -1 all, 1 leader, 0 no response
+	TimeoutMs  int32
+	Partitions []ProducePartition
+}
+
+// Descriptor implements Request.
+func (r *Produce) Descriptor() Descriptor {
+	return Descriptor{
+		Route:    RouteShards,
+		Timeout:  millis(r.TimeoutMs),
+		NotReady: Failure{Code: CodeNotLeaderOrFollower},
+	}
+}
+
+// ErrorReply implements Rejectable.
+func (r *Produce) ErrorReply(f Failure) Body {
+	return NewProduceReply(len(r.Partitions), f.Code)
+}
+
+// ProducePartition is one batch for one partition.
+type ProducePartition struct {
+	Name      string
+	ID        UUID
+	Partition int32
+	// Batch is one v2 record batch whose CRC and structure the protocol layer has verified. It points into the
+	// connection's buffer and is valid until the response is sent.
+	Batch []byte
+	// Earliest is the smallest record timestamp in milliseconds, or -1 if there is none. The protocol layer computes
+	// it; the shard checks it against the topic configuration at append time (docs/internals/adr/0012).
+	Earliest int64
+	// Rejected is set by the protocol layer if the batch is invalid under every topic configuration. The core returns
+	// it without appending.
+	Refused Code
+	Reason  string
+}
+
+// ProduceReply is the response to Produce.
+type ProduceReply struct {
+	Partitions []ProducePartitionReply
+	Leaders    []Broker // endpoints for the leader hints in Partitions (KIP-951)
+}
+
+// NewProduceReply returns a response for n partitions, each with code and no offsets.
+func NewProduceReply(n int, code Code) *ProduceReply {
+	item := ProduceResult(code)
+	return &ProduceReply{Partitions: repeat(item, n)}
+}
+
+// ProducePartitionReply is the outcome for one partition.
+type ProducePartitionReply struct {
+	Code          Code
+	BaseOffset    int64 // -1 unless Code is CodeNone
+	LogAppendTime int64 // milliseconds; -1 unless the topic uses LogAppendTime
+	LogStart      int64 // -1 if unknown
+	Reason        string
+	Leader        Leader // leader hint, if Code.WrongLeader()
+}
+
+// ProduceResult returns a partition result with code and no offsets.
+func ProduceResult(code Code) ProducePartitionReply {
+	return ProducePartitionReply{Code: code, BaseOffset: -1, LogAppendTime: -1, LogStart: -1, Leader: UnknownLeader()}
+}
+
+// InitProducerID requests a producer ID.
+type InitProducerID struct {
+	Transactional   bool
+	TransactionalID string
+	TimeoutMs       int32
+	ProducerID      int64 // -1 for none
+	ProducerEpoch   int16 // -1 for none
+}
+
+// Descriptor implements Request.
+func (*InitProducerID) Descriptor() Descriptor {
+	return Descriptor{Route: RouteLocal, NotReady: Failure{Code: CodeCoordinatorLoadInProgress}}
+}
+
+// ErrorReply implements Rejectable.
+func (*InitProducerID) ErrorReply(f Failure) Body {
+	return NoProducerID(f.Code)
+}
+
+// InitProducerIDReply is the response to InitProducerID.
+type InitProducerIDReply struct {
+	Code          Code
+	ProducerID    int64 // -1 on error
+	ProducerEpoch int16 // -1 on error
+}
+
+// NoProducerID returns an error response to InitProducerID.
+func NoProducerID(code Code) *InitProducerIDReply {
+	return &InitProducerIDReply{Code: code, ProducerID: -1, ProducerEpoch: -1}
+}
+
+func (*Produce) body()             {}
+func (*ProduceReply) body()        {}
+func (*InitProducerID) body()      {}
+func (*InitProducerIDReply) body() {}

@@ -1,0 +1,91 @@
+package event
+
+// Request is a request that a router or the active controller serves. Requests and their responses are independent of
+// API versions; server/api converts them to and from the wire format, and its documentation explains how to add one.
+//
+// Where a topic has both a name and an ID field, exactly one is set. Unless documented otherwise, item i of a response
+// belongs to item i of the request.
+type Request interface {
+	Body
+	Descriptor() Descriptor
+}
+
+// Descriptor declares how the broker handles a request.
+type Descriptor struct {
+	Route Route
+	// Timeout is how long the client is willing to wait for the shards or the controller. It is unused for requests
+	// that never wait.
+	Timeout Time
+	// NotReady is the retriable error to return if the broker is still starting. If it is zero, the connection is
+	// closed instead, which makes the client back off and reconnect.
+	NotReady Failure
+
+	// The remaining fields apply to RouteController only.
+
+	// TimeoutReason is the error message returned when Timeout expires.
+	TimeoutReason string
+	// ControllerTimeout, if set, replaces Timeout as the limit on waiting for the active controller.
+	ControllerTimeout Time
+	// NeedsSpace makes the controller reject the request while its file system is full (DISK7).
+	NeedsSpace bool
+}
+
+// Route selects the component that serves a request.
+type Route uint8
+
+// Routes.
+const (
+	RouteLocal      Route = iota + 1 // the router, mostly from its metadata image
+	RouteShards                      // the shards that host the request's partitions
+	RouteController                  // the active controller, on this broker or another
+)
+
+// Failure is an error code and a message for the client.
+type Failure struct {
+	Code   Code
+	Reason string
+}
+
+// Rejectable is a Request that can fail as a whole. A request must implement it if its Descriptor sets NotReady,
+// TimeoutReason or NeedsSpace.
+type Rejectable interface {
+	Request
+	// ErrorReply returns a response that reports f for every item of the request.
+	ErrorReply(f Failure) Body
+}
+
+// ControllerReply is a response from the active controller.
+type ControllerReply interface {
+	Body
+	// Fail replaces every result with an error. The broker calls it when it cannot confirm that a decision was
+	// committed.
+	Fail(f Failure)
+}
+
+// DefaultTimeout applies to controller requests without a timeout field. It matches the default request.timeout.ms of
+// Kafka's clients.
+const DefaultTimeout = 30 * Second
+
+// Error messages shared by several descriptors.
+const (
+	reasonStarting       = "This broker is still starting."
+	reasonOutcomeUnknown = "It may still be done."
+)
+
+// millis converts a request's timeout field. Negative values mean 0.
+func millis(ms int32) Time { return Time(max(ms, 0)) * Millisecond }
+
+// failed calls Fail on reply and returns it.
+func failed(reply ControllerReply, f Failure) Body {
+	reply.Fail(f)
+	return reply
+}
+
+// repeat returns n copies of item.
+func repeat[T any](item T, n int) []T {
+	list := make([]T, n)
+	for i := range list {
+		list[i] = item
+	}
+	return list
+}

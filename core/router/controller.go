@@ -1,0 +1,31 @@
+package router
+
+import "github.com/highwater-log/highwater/core/event"
+
+// controllerWait is a request waiting for the active controller.
+type controllerWait struct {
+	requestID event.RequestID
+	req       event.Rejectable
+}
+
+// sendToController passes req to the metadata manager, which responds once the result is committed and visible
+// throughout this broker (K-3).
+func (f *Router) sendToController(now event.Time, t event.RequestID, req event.Request, out *event.Buf) {
+	f.room.Park(t, now+req.Descriptor().Timeout, &controllerWait{requestID: t, req: req.(event.Rejectable)})
+	out.SendMachine(event.MetadataManager, t, req)
+}
+
+func (w *controllerWait) onReply(f *Router, _ *event.Event, m event.ControllerReply, out *event.Buf) {
+	f.finish(w.requestID, m, out)
+}
+
+// expire responds with REQUEST_TIMED_OUT. The request may still be committed.
+func (w *controllerWait) expire(_ *Router, out *event.Buf) {
+	timeout := event.Failure{Code: event.CodeRequestTimedOut, Reason: w.req.Descriptor().TimeoutReason}
+	out.Reply(w.requestID, w.req.ErrorReply(timeout))
+}
+
+// cancel withdraws the request, so that it cannot overwrite a change that the client makes after reconnecting.
+func (w *controllerWait) cancel(_ *Router, out *event.Buf) {
+	out.SendMachine(event.MetadataManager, w.requestID, &event.Forget{})
+}
