@@ -15,51 +15,51 @@ import (
 // rounds, one round at a time, and starts a round only when the whole log is committed and applied.
 //
 //	requests --> queue --> round: decided on a draft image --> appended --> committed, applied --> responses
-type desk struct {
-	controller *controller.Controller
-	queue      []request
-	round      round
-	epoch      int32          // quorum epoch that this state belongs to; -1 if not the leader
-	seen       []sighted      // sorted by node ID
-	next       event.Time     // earliest session expiry; 0 before the first check
-	comeback   bool           // a heartbeat came from a broker whose directory is not a voter
-	before     event.NodeID   // the previous active controller, if known
-	leavers    []event.NodeID // brokers whose controlled shutdown starts in the next round
-	tending    tending
+type activeController struct {
+	controller  *controller.Controller
+	queue       []request
+	round       round
+	epoch       int32           // quorum epoch that this state belongs to; -1 if not the leader
+	sessions    []brokerSession // sorted by node ID
+	nextExpiry  event.Time      // earliest session expiry; 0 before the first check
+	checkVoters bool            // a heartbeat came from a broker whose directory is not a voter
+	previous    event.NodeID    // the previous active controller, if known
+	shutdowns   []event.NodeID  // brokers whose controlled shutdown starts in the next round
+	rebalancer  rebalancer
 }
 
-func (d *desk) due() event.Time {
-	if d.next == 0 {
+func (ac *activeController) nextDeadline() event.Time {
+	if ac.nextExpiry == 0 {
 		return event.Never
 	}
-	if d.round.open {
-		return d.next
+	if ac.round.open {
+		return ac.nextExpiry
 	}
-	return min(d.next, d.tending.next)
+	return min(ac.nextExpiry, ac.rebalancer.next)
 }
 
 // request is a request queued at the active controller.
 type request struct {
 	from      event.NodeID    // the requesting broker
 	requestID event.RequestID // ID of the inter-broker request, or of the local request
-	front     event.Machine
+	origin    event.Machine
 	body      event.Body
 }
 
 // round is a group of decisions that are committed together. At most one round is open, so no decision depends on an
 // earlier round that might fail to commit.
 type round struct {
-	open    bool
-	revotes bool           // the round consists of a single voter change
-	waiting []record.Batch // batches not yet appended
-	end     int64          // log end offset after the last appended batch
-	answers []answer
+	open        bool
+	voterChange bool           // the round consists of a single voter change
+	waiting     []record.Batch // batches not yet appended
+	end         int64          // log end offset after the last appended batch
+	responses   []response
 }
 
 // response is held until its round is committed.
-type answer struct {
+type response struct {
 	request
-	says event.ControllerReply
+	reply event.ControllerReply
 }
 
 // roundSize limits the requests per round, to keep steps short.
@@ -67,9 +67,9 @@ const roundSize = 64
 
 // runController starts or advances a round if this broker is the active controller. It reports whether it made
 // progress.
-func (h *home) decide(out *event.Buf) bool {
-	d := &h.desk
-	epoch, leads := h.log.Leads()
+func (mm *metadataManager) runController(out *event.Buf) bool {
+	d := &mm.active
+	epoch, leads := mm.log.Leads()
 	if !leads {
 		epoch = -1
 	}
@@ -81,33 +81,34 @@ func (h *home) decide(out *event.Buf) bool {
 		}
 	}
 	if epochChanged {
-		h.handOver(epoch, event.CodeRequestTimedOut, "the active controller changed before this was committed: it may have been done, or not", out)
+		mm.resetController(epoch, event.CodeRequestTimedOut,
+			"the active controller changed before this was committed: it may have been done, or not", out)
 	}
 	if !leads {
 		return false
 	}
 	if d.round.open {
-		return h.commit(out)
+		return mm.commitRound(out)
 	}
-	if h.image.Offset()+1 != h.log.End() || h.image.Epoch() != epoch {
+	if mm.image.Offset()+1 != mm.log.End() || mm.image.Epoch() != epoch {
 		return false
 	}
-	draft, r := h.image, round{open: true, end: h.log.End()}
-	note := func(records []metadata.Record) {
+	draft, r := mm.image, round{open: true, end: mm.log.End()}
+	stage := func(records []metadata.Record) {
 		draft = controller.Draft(draft, records)
-		r.waiting = append(r.waiting, h.batches(records)...)
+		r.waiting = append(r.waiting, mm.buildBatches(records)...)
 	}
-	for _, change := range h.watch(out) {
-		note(d.controller.Fence(draft, change.node, change.fence))
+	for _, change := range mm.checkSessions(out) {
+		stage(d.controller.Fence(draft, change.node, change.fence))
 	}
-	for _, n := range d.leavers {
-		note(d.controller.Dismiss(draft, n))
+	for _, n := range d.shutdowns {
+		stage(d.controller.Dismiss(draft, n))
 	}
-	d.leavers = nil
-	if records := h.tend(draft, out); len(records) > 0 {
-		note(records)
+	d.shutdowns = nil
+	if records := mm.rebalanceLeaders(draft, out); len(records) > 0 {
+		stage(records)
 	}
-	if len(r.waiting) == 0 && h.revote(out) {
+	if len(r.waiting) == 0 && mm.startVoterChange(out) {
 		return true
 	}
 	n := min(len(d.queue), roundSize)
@@ -115,17 +116,17 @@ func (h *home) decide(out *event.Buf) bool {
 		n = i
 	}
 	for _, q := range d.queue[:n] {
-		records, says := h.decideOne(draft, &q, out)
-		note(records)
-		r.answers = append(r.answers, answer{q, says})
+		records, reply := mm.decideOne(draft, &q, out)
+		stage(records)
+		r.responses = append(r.responses, response{q, reply})
 	}
 	if n == 0 && len(r.waiting) == 0 {
 		return false
 	}
-	if len(r.waiting) == 0 && len(h.quorum) > 1 {
+	if len(r.waiting) == 0 && len(mm.quorum) > 1 {
 		// A deposed leader could reject requests based on a stale image. Committing a no-op proves leadership.
 		out.Hit("broker/refusals-committed")
-		note([]metadata.Record{&metadata.NoOpRecord{}})
+		stage([]metadata.Record{&metadata.NoOpRecord{}})
 	}
 	d.queue = slices.Delete(d.queue, 0, n)
 	d.round = r
@@ -135,32 +136,34 @@ func (h *home) decide(out *event.Buf) bool {
 // resetController discards the state of the previous epoch. Requests in the open round fail with code, because their
 // outcome is unknown, unless the round is already committed, as when a leader resigns after removing itself from the
 // voters.
-func (h *home) handOver(epoch int32, code event.Code, reason string, out *event.Buf) {
-	d := &h.desk
-	done := d.round.open && len(d.round.waiting) == 0 && h.log.Committed(d.epoch, d.round.end)
-	for _, a := range d.round.answers {
+func (mm *metadataManager) resetController(epoch int32, code event.Code, reason string, out *event.Buf) {
+	d := &mm.active
+	done := d.round.open && len(d.round.waiting) == 0 && mm.log.Committed(d.epoch, d.round.end)
+	for _, a := range d.round.responses {
 		if done {
-			h.tell(&a, d.round.end-1, out)
+			mm.respond(&a, d.round.end-1, out)
 			continue
 		}
-		a.says.Fail(event.Failure{Code: code, Reason: reason})
-		h.tell(&a, -1, out)
+		a.reply.Fail(event.Failure{Code: code, Reason: reason})
+		mm.respond(&a, -1, out)
 	}
 	for _, q := range d.queue {
-		h.decline(&q, out)
+		mm.rejectNotController(&q, out)
 	}
-	d.queue, d.round, d.seen, d.epoch, d.next, d.comeback = nil, round{}, nil, epoch, 0, false
-	d.leavers, d.tending = nil, tending{}
-	if h.phase == registering && !h.registrar.told {
-		h.registrar.next = h.now
+	d.queue, d.round, d.sessions, d.epoch, d.nextExpiry, d.checkVoters = nil, round{}, nil, epoch, 0, false
+	d.shutdowns, d.rebalancer = nil, rebalancer{}
+	if mm.phase == registering && !mm.registration.committed {
+		mm.registration.next = mm.now
 	}
 }
 
 // decideOne decides one request against im. It returns the records to append and the response to send once they are
 // committed.
-func (h *home) decideOne(im *metadata.Image, q *request, out *event.Buf) ([]metadata.Record, event.ControllerReply) {
-	c := h.desk.controller
-	if req, ok := q.body.(event.Rejectable); ok && req.Descriptor().NeedsSpace && h.store.Full() {
+func (mm *metadataManager) decideOne(
+	im *metadata.Image, q *request, out *event.Buf,
+) ([]metadata.Record, event.ControllerReply) {
+	c := mm.active.controller
+	if req, ok := q.body.(event.Rejectable); ok && req.Descriptor().NeedsSpace && mm.store.Full() {
 		out.Hit("broker/creation-refused-full")
 		return nil, req.ErrorReply(event.Failure{
 			Code:   event.CodeKafkaStorageError, // retriable (DISK7)
@@ -171,17 +174,17 @@ func (h *home) decideOne(im *metadata.Image, q *request, out *event.Buf) ([]meta
 	switch req := q.body.(type) {
 	case *event.RegisterBroker:
 		records, reply := c.Register(im, req)
-		switch s := h.desk.sight(req.Broker, h.now); {
+		switch s := mm.active.session(req.Broker, mm.now); {
 		case reply.Code == event.CodeNone:
-			s.at, s.here, s.gone = h.now, true, false
-		case reply.Code == event.CodeDuplicateBrokerRegistration && !h.rivals(s, req.Incarnation):
+			s.lastSeen, s.contacted, s.gone = mm.now, true, false
+		case reply.Code == event.CodeDuplicateBrokerRegistration && !mm.confirmDuplicate(s, req.Incarnation):
 			reply.Code = event.CodeBrokerIDNotRegistered
 		}
 		return records, reply
 	case *event.AddVoter, *event.RemoveVoter: // applied by startVoterChange
 		return nil, &event.Decided{}
 	case *event.DescribeQuorum:
-		return nil, h.describeQuorum()
+		return nil, mm.describeQuorum()
 	}
 	records, reply := c.Decide(im, q.from, q.body)
 	if reply == nil {
@@ -191,46 +194,48 @@ func (h *home) decideOne(im *metadata.Image, q *request, out *event.Buf) ([]meta
 }
 
 // commitRound appends the open round's remaining batches, and sends its responses once the image includes them all.
-func (h *home) commit(out *event.Buf) bool {
-	r := &h.desk.round
+func (mm *metadataManager) commitRound(out *event.Buf) bool {
+	r := &mm.active.round
 	for len(r.waiting) > 0 {
-		if !h.log.Append(r.waiting[0], out) {
+		if !mm.log.Append(r.waiting[0], out) {
 			out.Hit("broker/metadata-no-room")
 			return false
 		}
-		r.waiting, r.end = r.waiting[1:], h.log.End()
+		r.waiting, r.end = r.waiting[1:], mm.log.End()
 	}
-	if h.image.Offset()+1 < r.end {
+	if mm.image.Offset()+1 < r.end {
 		return false
 	}
 	done := *r
 	*r = round{}
-	for i := range done.answers {
-		h.tell(&done.answers[i], done.end-1, out)
+	for i := range done.responses {
+		mm.respond(&done.responses[i], done.end-1, out)
 	}
 	return true
 }
 
 // respond sends the response to a request whose last record is at offset (-1 if none or unknown). A remote broker
 // gets it immediately; a local router gets it once that offset is published.
-func (h *home) tell(a *answer, offset int64, out *event.Buf) {
+func (mm *metadataManager) respond(a *response, offset int64, out *event.Buf) {
 	switch {
-	case a.from == h.node && a.front == event.MetadataManager: // this broker's own registration
-		h.onRegistered(registeredUpTo(a.says, offset), out)
-	case a.from == h.node:
-		h.owed = append(h.owed, owed{job: job{from: a.front, requestID: a.requestID}, says: a.says, offset: offset})
+	case a.from == mm.node && a.origin == event.MetadataManager: // this broker's own registration
+		mm.onRegistered(asRegistrationReply(a.reply, offset), out)
+	case a.from == mm.node:
+		mm.held = append(mm.held, heldResponse{
+			localRequest: localRequest{from: a.origin, requestID: a.requestID}, reply: a.reply, offset: offset,
+		})
 	default:
-		if r := registeredUpTo(a.says, offset); r != nil {
+		if r := asRegistrationReply(a.reply, offset); r != nil {
 			out.Reply(a.requestID, r)
 			return
 		}
-		out.Reply(a.requestID, &event.Forwarded{Offset: offset, Reply: a.says})
+		out.Reply(a.requestID, &event.Forwarded{Offset: offset, Reply: a.reply})
 	}
 }
 
 // asRegistrationReply returns reply with its Offset set if it is a registration response, and nil otherwise.
-func registeredUpTo(says event.Body, offset int64) *event.RegisterBrokerReply {
-	r, ok := says.(*event.RegisterBrokerReply)
+func asRegistrationReply(reply event.Body, offset int64) *event.RegisterBrokerReply {
+	r, ok := reply.(*event.RegisterBrokerReply)
 	if ok {
 		r.Offset = offset
 	}
@@ -239,10 +244,10 @@ func registeredUpTo(says event.Body, offset int64) *event.RegisterBrokerReply {
 
 // rejectNotController handles a request that was not processed because this broker is not the active controller.
 // Local requests are queued for retry; remote ones get NOT_CONTROLLER.
-func (h *home) decline(q *request, out *event.Buf) {
-	if q.from == h.node {
-		if q.front != event.MetadataManager { // registration has its own retry
-			h.submit(q.front, q.requestID, q.body.(event.Request))
+func (mm *metadataManager) rejectNotController(q *request, out *event.Buf) {
+	if q.from == mm.node {
+		if q.origin != event.MetadataManager { // registration has its own retry
+			mm.submit(q.origin, q.requestID, q.body.(event.Request))
 		}
 		return
 	}
@@ -255,15 +260,15 @@ func (h *home) decline(q *request, out *event.Buf) {
 
 // buildBatches packs records into as few batches as possible. The records of one request always fit in one batch and
 // so commit atomically; only a registration may need more.
-func (h *home) batches(records []metadata.Record) []record.Batch {
+func (mm *metadataManager) buildBatches(records []metadata.Record) []record.Batch {
 	var out []record.Batch
 	w := record.NewBuilder()
 	for _, r := range records {
 		value := metadata.Append(nil, r)
-		if w.Count() > 0 && w.Size()+len(value)+recordOverhead > h.maxBatch {
+		if w.Count() > 0 && w.Size()+len(value)+recordOverhead > mm.maxBatch {
 			out = append(out, w.Build())
 		}
-		w.Add(h.wall, nil, value)
+		w.Add(mm.wall, nil, value)
 	}
 	if w.Count() > 0 {
 		out = append(out, w.Build())

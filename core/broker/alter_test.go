@@ -17,20 +17,20 @@ func (w *world) alter(name, key, value string) event.ConfigAlterationReply {
 	if value == "" {
 		r.Ops[0].Op = event.ConfigDelete
 	}
-	return ask[*event.AlterConfigsReply](w, &event.AlterConfigs{Resources: []event.ConfigAlteration{r}}).Resources[0]
+	return call[*event.AlterConfigsReply](w, &event.AlterConfigs{Resources: []event.ConfigAlteration{r}}).Resources[0]
 }
 
-func (w *world) grow(name string, count int32) event.GrowTopicReply {
+func (w *world) createPartitions(name string, count int32) event.GrowTopicReply {
 	w.t.Helper()
-	return ask[*event.CreatePartitionsReply](w, &event.CreatePartitions{
+	return call[*event.CreatePartitionsReply](w, &event.CreatePartitions{
 		TimeoutMs: 1000, Topics: []event.GrowTopic{{Name: name, Count: count}},
 	}).Topics[0]
 }
 
 // describeConfig returns the value and source of a topic configuration key.
-func (w *world) described(topic, key string) (string, int8) {
+func (w *world) describeConfig(topic, key string) (string, int8) {
 	w.t.Helper()
-	r := ask[*event.DescribeConfigsReply](w, &event.DescribeConfigs{Resources: []event.ConfigResource{
+	r := call[*event.DescribeConfigsReply](w, &event.DescribeConfigs{Resources: []event.ConfigResource{
 		{Type: event.ResourceTopic, Name: topic, Keys: []string{key}},
 	}}).Resources[0]
 	if r.Code != event.CodeNone || len(r.Configs) != 1 {
@@ -40,7 +40,7 @@ func (w *world) described(topic, key string) (string, int8) {
 }
 
 // K-3: an acknowledged change takes effect immediately and survives a crash.
-func TestBroker_AnAcknowledgedChangeHoldsAtOnceAndForEver(t *testing.T) {
+func TestBroker_AcknowledgedChangeIsImmediateAndDurable(t *testing.T) {
 	for _, n := range []int{1, 3} {
 		w := newWorld(t)
 		w.change = shards(n)
@@ -50,7 +50,7 @@ func TestBroker_AnAcknowledgedChangeHoldsAtOnceAndForEver(t *testing.T) {
 		if r := w.produce("a", 0, large); r.Code != event.CodeNone {
 			t.Fatalf("%+v", r)
 		}
-		if r := w.grow("a", 7); r.Code != event.CodeNone {
+		if r := w.createPartitions("a", 7); r.Code != event.CodeNone {
 			t.Fatalf("%+v", r)
 		}
 		for p := range int32(7) {
@@ -74,7 +74,8 @@ func TestBroker_AnAcknowledgedChangeHoldsAtOnceAndForEver(t *testing.T) {
 		limits("", "message.max.bytes", "1000", false) // the topic's override wins
 		limits("a", "max.message.bytes", "", true)
 		w.start() // crash and restart
-		if value, source := w.described("a", "max.message.bytes"); value != "1000" || source != event.SourceAllBrokers {
+		if value, source := w.describeConfig("a", "max.message.bytes"); value != "1000" ||
+			source != event.SourceAllBrokers {
 			t.Errorf("after restart: got %s from source %d, want 1000 from the cluster default", value, source)
 		}
 		if s := w.broker.Status(); s.Partitions != 7 {
@@ -92,7 +93,7 @@ func TestBroker_AnAcknowledgedChangeHoldsAtOnceAndForEver(t *testing.T) {
 }
 
 // While the disk is stalled, uncommitted changes are not acknowledged, visible or enforced.
-func TestBroker_AChangeThatIsNotCommittedIsNone(t *testing.T) {
+func TestBroker_UncommittedChangeHasNoEffect(t *testing.T) {
 	w := newWorld(t)
 	w.start()
 	w.create("a", 1)
@@ -105,7 +106,9 @@ func TestBroker_AChangeThatIsNotCommittedIsNone(t *testing.T) {
 	if n := len(w.replies[seen].(*event.MetadataReply).Topics[0].Partitions); n != 1 {
 		t.Errorf("got %d partitions before the change is durable, want 1", n)
 	}
-	produced := w.send(&event.Produce{Acks: -1, TimeoutMs: 1000, Partitions: []event.ProducePartition{{Name: "a", Batch: batch("x")}}})
+	produced := w.send(&event.Produce{
+		Acks: -1, TimeoutMs: 1000, Partitions: []event.ProducePartition{{Name: "a", Batch: batch("x")}},
+	})
 	if w.replies[grow] != nil || w.replies[alter] != nil || w.replies[produced] != nil {
 		t.Error("got a response before its request was durable")
 	}

@@ -22,105 +22,109 @@ import (
 //	  | -- c, 1, 2, 3 -----> saves the same        |
 //
 // A broker that later returns with a new directory is not among the bootstrap voters and starts as an observer.
-type join struct {
-	next event.Time // next polling round; 0 if discovery is not running
-	met  []met
+type discovery struct {
+	next  event.Time // next polling round; 0 if discovery is not running
+	peers []discoveryPeer
 }
 
 // discoveryPeer tracks one configured voter. Its response may take longer than a polling round.
-type met struct {
+type discoveryPeer struct {
 	event.Voter
-	asks uint64            // sequence number of the request in flight; 0 for none
-	says *event.Introduced // latest response; nil if the latest request failed
+	seq   uint64            // sequence number of the request in flight; 0 for none
+	reply *event.Introduced // latest response; nil if the latest request failed
 }
 
-const seekEvery = 100 * event.Millisecond
+const discoveryInterval = 100 * event.Millisecond
 
-func (j *join) due() event.Time {
-	if j.next == 0 {
+func (d *discovery) nextDeadline() event.Time {
+	if d.next == 0 {
 		return event.Never
 	}
-	return j.next
+	return d.next
 }
 
 // discoverCluster polls the configured voters until this broker can join or bootstrap a cluster.
-func (h *home) seek(out *event.Buf) bool {
-	self := event.Voter{VoterID: event.VoterID{Node: h.node, Directory: h.store.Hard().Directory}}
-	if len(h.quorum) <= 1 {
-		h.join.next = 0
-		h.found(h.cluster, nil, out)
+func (mm *metadataManager) discoverCluster(out *event.Buf) bool {
+	self := event.Voter{VoterID: event.VoterID{Node: mm.node, Directory: mm.store.Hard().Directory}}
+	if len(mm.quorum) <= 1 {
+		mm.discovery.next = 0
+		mm.saveIdentity(mm.cluster, nil, out)
 		return true
 	}
-	if first := h.founders(self.VoterID); first != nil {
+	if first := mm.bootstrapVoters(self.VoterID); first != nil {
 		out.Hit("broker/cluster-founded")
-		h.join = join{}
-		h.found(h.cluster, first, out)
+		mm.discovery = discovery{}
+		mm.saveIdentity(mm.cluster, first, out)
 		return true
 	}
-	if h.now < h.join.next {
+	if mm.now < mm.discovery.next {
 		return false
 	}
-	h.join.next = h.now + seekEvery
-	for _, v := range h.quorum {
+	mm.discovery.next = mm.now + discoveryInterval
+	for _, v := range mm.quorum {
 		switch {
-		case v.Node == h.node:
+		case v.Node == mm.node:
 			self.Address = v.Address
-		case len(h.join.met) < len(h.quorum)-1:
-			h.join.met = append(h.join.met, met{Voter: v})
+		case len(mm.discovery.peers) < len(mm.quorum)-1:
+			mm.discovery.peers = append(mm.discovery.peers, discoveryPeer{Voter: v})
 		}
 	}
-	for i := range h.join.met {
-		if m := &h.join.met[i]; m.asks == 0 {
-			h.asked++
-			m.asks = h.asked
-			out.SendRequest(m.Node, m.Address, m.asks, &event.Introduce{Self: self})
+	for i := range mm.discovery.peers {
+		if m := &mm.discovery.peers[i]; m.seq == 0 {
+			mm.requestSeq++
+			m.seq = mm.requestSeq
+			out.SendRequest(m.Node, m.Address, m.seq, &event.Introduce{Self: self})
 		}
 	}
 	return false
 }
 
 // bootstrapVoters returns the initial voters if this broker should bootstrap the cluster now, and nil otherwise.
-func (h *home) founders(self event.VoterID) []event.Voter {
-	if len(h.join.met) == 0 {
+func (mm *metadataManager) bootstrapVoters(self event.VoterID) []event.Voter {
+	if len(mm.discovery.peers) == 0 {
 		return nil
 	}
 	var first []event.Voter
-	for _, v := range h.quorum {
-		if v.Node == h.node {
+	for _, v := range mm.quorum {
+		if v.Node == mm.node {
 			first = append(first, event.Voter{VoterID: self, Address: v.Address})
 			continue
 		}
-		i := slices.IndexFunc(h.join.met, func(m met) bool { return m.Node == v.Node })
-		says := h.join.met[i].says
-		if says == nil || !says.Cluster.IsZero() || v.Node < h.node || says.Self.Node != v.Node || !sameNodes(says.First, h.quorum) {
+		i := slices.IndexFunc(mm.discovery.peers, func(m discoveryPeer) bool { return m.Node == v.Node })
+		reply := mm.discovery.peers[i].reply
+		if reply == nil || !reply.Cluster.IsZero() || v.Node < mm.node || reply.Self.Node != v.Node ||
+			!sameNodes(reply.BootstrapVoters, mm.quorum) {
 			return nil
 		}
-		first = append(first, event.Voter{VoterID: says.Self.VoterID, Address: v.Address})
+		first = append(first, event.Voter{VoterID: reply.Self.VoterID, Address: v.Address})
 	}
 	return first
 }
 
 // onIntroduced handles a discovery response. m is nil if the request failed.
-func (h *home) onIntroduced(seq uint64, m *event.Introduced, out *event.Buf) {
-	i := slices.IndexFunc(h.join.met, func(m met) bool { return m.asks == seq })
-	if h.phase != joining || i < 0 {
+func (mm *metadataManager) onIntroduced(seq uint64, m *event.Introduced, out *event.Buf) {
+	i := slices.IndexFunc(mm.discovery.peers, func(m discoveryPeer) bool { return m.seq == seq })
+	if mm.phase != discovering || i < 0 {
 		return
 	}
-	h.join.met[i].asks, h.join.met[i].says = 0, m
+	mm.discovery.peers[i].seq, mm.discovery.peers[i].reply = 0, m
 	if m == nil || m.Cluster.IsZero() {
 		return
 	}
 	out.Hit("broker/cluster-joined")
-	h.join = join{}
-	h.found(m.Cluster, m.First, out)
+	mm.discovery = discovery{}
+	mm.saveIdentity(m.Cluster, m.BootstrapVoters, out)
 }
 
 // introduce builds the response to Introduce from the durable hard state.
-func (h *home) introduce() *event.Introduced {
-	hard := h.store.Hard()
-	m := &event.Introduced{Self: event.Voter{VoterID: event.VoterID{Node: h.node, Directory: hard.Directory}}, Cluster: hard.Cluster, First: hard.First}
+func (mm *metadataManager) introduce() *event.Introduced {
+	hard := mm.store.Hard()
+	m := &event.Introduced{
+		Self: event.Voter{VoterID: event.VoterID{Node: mm.node, Directory: hard.Directory}}, Cluster: hard.Cluster,
+		BootstrapVoters: hard.First,
+	}
 	if m.Cluster.IsZero() {
-		m.First = h.quorum
+		m.BootstrapVoters = mm.quorum
 	}
 	return m
 }
@@ -136,7 +140,7 @@ func sameNodes(a, b []event.Voter) bool {
 }
 
 // formatVoters formats voters in the syntax of controller.quorum.voters.
-func listed(voters []event.Voter) string {
+func formatVoters(voters []event.Voter) string {
 	var s []string
 	for _, v := range voters {
 		s = append(s, fmt.Sprintf("%d@%s", v.Node, v.Address))

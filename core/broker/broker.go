@@ -11,27 +11,27 @@ import (
 // Broker is the set of workers of one broker. They share no mutable state, so each can run on its own thread.
 type Broker struct {
 	workers []*Worker
-	home    *home
+	manager *metadataManager
 }
 
 // New validates cfg and creates a broker. It performs no I/O; send KindStart to each worker to start it.
 func New(cfg Config) (*Broker, error) {
-	if err := cfg.check(); err != nil {
+	if err := cfg.validate(); err != nil {
 		return nil, fmt.Errorf("broker configuration: %w", err)
 	}
 	settings, err := cfg.settings()
 	if err != nil {
 		return nil, fmt.Errorf("broker configuration: %w", err)
 	}
-	b := &Broker{home: newHome(&cfg, settings)}
+	b := &Broker{manager: newMetadataManager(&cfg, settings)}
 	for i, s := range cfg.Shards {
 		s.Machine = event.Machine{Role: event.RoleShard, Index: uint8(i)}
-		b.workers = append(b.workers, newCell(i, router.New(cfg.front(i, settings)), shard.New(shard.Config{
+		b.workers = append(b.workers, newWorker(i, router.New(cfg.routerConfig(i, settings)), shard.New(shard.Config{
 			Node: cfg.Node, Lag: cfg.Lag, Shards: len(cfg.Shards), Store: s, RetentionCheck: retentionCheck(settings),
 			Lent: cfg.Lent / int64(len(cfg.Shards)), Bulk: cfg.Bulk, BulkRate: cfg.BulkRate / int64(len(cfg.Shards)),
 		})))
 	}
-	b.workers[0].home = b.home
+	b.workers[0].manager = b.manager
 	return b, nil
 }
 
@@ -52,21 +52,22 @@ func (b *Broker) Ready() bool {
 
 // Status is a summary of a broker's state for operators.
 type Status struct {
-	State      string // name of the lifecycle.State
-	Sentence   string // State as a sentence
-	Reason     string // why the broker stopped
-	Cluster    string // cluster ID; "" until known
-	Epoch      int64  // broker epoch; -1 until registered
-	Term       int32  // metadata leader epoch; -1 until known
-	Offset     int64  // last applied metadata offset; -1 for none
-	Topics     int
-	Partitions int
+	State       string // name of the lifecycle.State
+	Description string // State as a sentence
+	Reason      string // why the broker stopped
+	Cluster     string // cluster ID; "" until known
+	Epoch       int64  // broker epoch; -1 until registered
+	Term        int32  // metadata leader epoch; -1 until known
+	Offset      int64  // last applied metadata offset; -1 for none
+	Topics      int
+	Partitions  int
 }
 
 // Status returns the current status. Call it on worker 0's thread.
 func (b *Broker) Status() Status {
-	h := b.home
-	s := Status{State: h.life.State().String(), Sentence: h.life.State().Sentence(), Reason: h.life.Reason(), Epoch: -1,
+	h := b.manager
+	s := Status{State: h.lifecycle.State().String(), Description: h.lifecycle.State().Sentence(),
+		Reason: h.lifecycle.Reason(), Epoch: -1,
 		Term: -1, Offset: -1}
 	if h.image == nil {
 		return s

@@ -16,25 +16,25 @@ import (
 
 // world runs one broker with an in-memory disk and a fake clock.
 type world struct {
-	t       *testing.T
-	seed    uint64
-	disk    *memdisk.Disk
-	broker  *Broker
-	now     event.Time
-	out     event.Buf
-	todo    []event.Event // undelivered disk completions
-	replies map[event.RequestID]event.Body
-	seq     uint64
-	halted  *event.Effect
-	conn    event.ConnID  // connection for subsequent requests
-	hold    bool          // withhold disk completions
-	under   []event.Event // undelivered messages between workers, in send order
-	order   *rand.Source  // picks the delivery order
-	slow    bool          // the test delivers the messages itself
-	change  func(*Config)
-	down    bool
-	peers   *cluster          // nil for a standalone broker
-	asked   map[uint64]letter // pending inter-broker requests, by sequence number
+	t            *testing.T
+	seed         uint64
+	disk         *memdisk.Disk
+	broker       *Broker
+	now          event.Time
+	out          event.Buf
+	completions  []event.Event // undelivered disk completions
+	replies      map[event.RequestID]event.Body
+	seq          uint64
+	halted       *event.Effect
+	conn         event.ConnID  // connection for subsequent requests
+	hold         bool          // withhold disk completions
+	messages     []event.Event // undelivered messages between workers, in send order
+	order        *rand.Source  // picks the delivery order
+	manual       bool          // the test delivers the messages itself
+	change       func(*Config)
+	down         bool
+	peers        *cluster          // nil for a standalone broker
+	peerRequests map[uint64]packet // pending inter-broker requests, by sequence number
 }
 
 func newWorld(t *testing.T) *world {
@@ -63,8 +63,8 @@ func (w *world) boot() {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	w.broker, w.todo, w.under, w.replies, w.halted = b, nil, nil, map[event.RequestID]event.Body{}, nil
-	w.down, w.asked = false, map[uint64]letter{}
+	w.broker, w.completions, w.messages, w.replies, w.halted = b, nil, nil, map[event.RequestID]event.Body{}, nil
+	w.down, w.peerRequests = false, map[uint64]packet{}
 	w.step(event.Event{Kind: event.KindStart})
 }
 
@@ -75,16 +75,16 @@ func (w *world) step(ev event.Event) {
 	switch ev.Kind {
 	case event.KindStart, event.KindStop, event.KindTick:
 		for i := range n {
-			w.stepCell(i, ev)
+			w.stepWorker(i, ev)
 		}
 	case event.KindIODone:
-		w.stepCell(WorkerOf(ev.IO.Machine()), ev)
+		w.stepWorker(WorkerOf(ev.IO.Machine()), ev)
 	case event.KindMessage:
-		w.stepCell(WorkerOf(ev.To), ev)
+		w.stepWorker(WorkerOf(ev.To), ev)
 	default:
-		w.stepCell(int(ev.RequestID.Conn)%n, ev)
+		w.stepWorker(int(ev.RequestID.Conn)%n, ev)
 	}
-	for !w.slow && len(w.under) > 0 {
+	for !w.manual && len(w.messages) > 0 {
 		w.deliver()
 	}
 }
@@ -92,19 +92,20 @@ func (w *world) step(ev event.Event) {
 // deliver delivers a random message, preserving order within each pair of workers.
 func (w *world) deliver() {
 	w.t.Helper()
-	at := w.order.IntN(len(w.under))
-	for i := range w.under[:at] {
-		if WorkerOf(w.under[i].From) == WorkerOf(w.under[at].From) && WorkerOf(w.under[i].To) == WorkerOf(w.under[at].To) {
+	at := w.order.IntN(len(w.messages))
+	for i := range w.messages[:at] {
+		if WorkerOf(w.messages[i].From) == WorkerOf(w.messages[at].From) &&
+			WorkerOf(w.messages[i].To) == WorkerOf(w.messages[at].To) {
 			at = i
 			break
 		}
 	}
-	ev := w.under[at]
-	w.under = slices.Delete(w.under, at, at+1)
-	w.stepCell(WorkerOf(ev.To), ev)
+	ev := w.messages[at]
+	w.messages = slices.Delete(w.messages, at, at+1)
+	w.stepWorker(WorkerOf(ev.To), ev)
 }
 
-func (w *world) stepCell(worker int, ev event.Event) {
+func (w *world) stepWorker(worker int, ev event.Event) {
 	w.t.Helper()
 	if w.halted != nil {
 		return // a halt of any worker ends the process
@@ -118,15 +119,19 @@ func (w *world) stepCell(worker int, ev event.Event) {
 			if WorkerOf(e.From) != worker || WorkerOf(e.Machine) == worker {
 				w.t.Fatalf("worker %d emitted a misrouted message from %s to %s", worker, e.From, e.Machine)
 			}
-			w.under = append(w.under, event.Event{
+			w.messages = append(w.messages, event.Event{
 				Kind: event.KindMessage, From: e.From, To: e.Machine, RequestID: e.RequestID, Body: e.Body,
 			})
 		case event.OpSendRequest:
-			w.peers.mail = append(w.peers.mail, letter{from: w.broker.home.node, to: e.Peer, question: true, requestID: e.RequestID, body: e.Body})
+			w.peers.packets = append(w.peers.packets, packet{
+				from: w.broker.manager.node, to: e.Peer, isRequest: true, requestID: e.RequestID, body: e.Body,
+			})
 		case event.OpReply:
-			if l, ok := w.asked[e.RequestID.Seq]; ok {
-				delete(w.asked, e.RequestID.Seq)
-				w.peers.mail = append(w.peers.mail, letter{from: l.to, to: l.from, requestID: l.requestID, body: e.Body})
+			if l, ok := w.peerRequests[e.RequestID.Seq]; ok {
+				delete(w.peerRequests, e.RequestID.Seq)
+				w.peers.packets = append(w.peers.packets, packet{
+					from: l.to, to: l.from, requestID: l.requestID, body: e.Body,
+				})
 				break
 			}
 			if w.replies[e.RequestID] != nil {
@@ -139,10 +144,10 @@ func (w *world) stepCell(worker int, ev event.Event) {
 			}
 			w.halted = &event.Effect{Halt: e.Halt, Text: e.Text}
 		case event.OpCloseConn:
-			for seq, l := range w.asked {
+			for seq, l := range w.peerRequests {
 				if peerConn(l.from) == e.RequestID.Conn {
-					delete(w.asked, seq)
-					w.peers.mail = append(w.peers.mail, letter{from: l.to, to: l.from, requestID: l.requestID})
+					delete(w.peerRequests, seq)
+					w.peers.packets = append(w.peers.packets, packet{from: l.to, to: l.from, requestID: l.requestID})
 				}
 			}
 		case event.OpRelease:
@@ -150,7 +155,7 @@ func (w *world) stepCell(worker int, ev event.Event) {
 				e.Memory.Bytes[i] = 0xdb // poison, to expose use after release
 			}
 		default:
-			w.todo = append(w.todo, w.disk.Do(&w.out.Effects()[i]))
+			w.completions = append(w.completions, w.disk.Do(&w.out.Effects()[i]))
 		}
 	}
 }
@@ -171,9 +176,9 @@ func (w *world) run(done func() bool) {
 		return
 	}
 	for end := w.now + 60*event.Second; !done(); {
-		if len(w.todo) > 0 && !w.hold {
-			ev := w.todo[0]
-			w.todo = w.todo[1:]
+		if len(w.completions) > 0 && !w.hold {
+			ev := w.completions[0]
+			w.completions = w.completions[1:]
 			w.now += 20 * event.Microsecond
 			w.step(ev)
 			continue
@@ -188,7 +193,7 @@ func (w *world) run(done func() bool) {
 }
 
 // call sends a request and waits for its response.
-func ask[R event.Body](w *world, body event.Body) R {
+func call[R event.Body](w *world, body event.Body) R {
 	w.t.Helper()
 	t := w.send(body)
 	w.run(func() bool { return w.replies[t] != nil })
@@ -209,7 +214,7 @@ func (w *world) send(body event.Body) event.RequestID {
 
 func (w *world) create(name string, partitions int32) *event.CreateTopicsReply {
 	w.t.Helper()
-	return ask[*event.CreateTopicsReply](w, &event.CreateTopics{
+	return call[*event.CreateTopicsReply](w, &event.CreateTopics{
 		TimeoutMs: 1000, Topics: []event.CreateTopic{{Name: name, Partitions: partitions, Replicas: -1}},
 	})
 }
@@ -224,7 +229,7 @@ func batch(values ...string) []byte {
 
 func (w *world) produce(topic string, partition int32, values ...string) event.ProducePartitionReply {
 	w.t.Helper()
-	r := ask[*event.ProduceReply](w, &event.Produce{Acks: -1, TimeoutMs: 1000, Partitions: []event.ProducePartition{
+	r := call[*event.ProduceReply](w, &event.Produce{Acks: -1, TimeoutMs: 1000, Partitions: []event.ProducePartition{
 		{Name: topic, Partition: partition, Batch: batch(values...)},
 	}})
 	return r.Partitions[0]
@@ -233,7 +238,7 @@ func (w *world) produce(topic string, partition int32, values ...string) event.P
 // fetch returns the record values starting at offset.
 func (w *world) fetch(topic string, partition int32, offset int64) []string {
 	w.t.Helper()
-	r := ask[*event.FetchReply](w, &event.Fetch{ReplicaID: -1, MaxWaitMs: 100, MinBytes: 1, MaxBytes: 1 << 20,
+	r := call[*event.FetchReply](w, &event.Fetch{ReplicaID: -1, MaxWaitMs: 100, MinBytes: 1, MaxBytes: 1 << 20,
 		Partitions: []event.FetchPartition{
 			{
 				Name: topic, Partition: partition, Offset: offset, MaxBytes: 1 << 20,
@@ -330,7 +335,7 @@ func TestBroker_ARestartRaisesEveryLeaderEpoch(t *testing.T) {
 	w.start()
 	w.create("a", 2)
 	epochs := func() (out []int32) {
-		r := ask[*event.MetadataReply](w, &event.Metadata{All: true})
+		r := call[*event.MetadataReply](w, &event.Metadata{All: true})
 		for _, p := range r.Topics[0].Partitions {
 			out = append(out, p.Leader.Epoch)
 		}
@@ -366,7 +371,7 @@ func TestBroker_AutoCreate(t *testing.T) {
 		for _, n := range names {
 			req.Topics = append(req.Topics, event.MetadataTopic{Name: n})
 		}
-		return ask[*event.MetadataReply](w, req).Topics
+		return call[*event.MetadataReply](w, req).Topics
 	}
 	if r := ask(false, "a"); r[0].Code != event.CodeUnknownTopicOrPartition {
 		t.Errorf("not allowed: %+v", r[0])
@@ -381,7 +386,7 @@ func TestBroker_AutoCreate(t *testing.T) {
 	}
 }
 
-func TestBroker_DeletedTopicsAreGoneAndTheirNamesComeBackUnderANewID(t *testing.T) {
+func TestBroker_RecreatedTopicGetsNewID(t *testing.T) {
 	w := newWorld(t)
 	w.start()
 	id := w.create("a", 1).Topics[0].ID
@@ -390,7 +395,7 @@ func TestBroker_DeletedTopicsAreGoneAndTheirNamesComeBackUnderANewID(t *testing.
 	if !w.disk.Holds(id) {
 		t.Fatal("test setup: the topic has no files on disk")
 	}
-	if r := ask[*event.DeleteTopicsReply](w, &event.DeleteTopics{TimeoutMs: 1000,
+	if r := call[*event.DeleteTopicsReply](w, &event.DeleteTopics{TimeoutMs: 1000,
 		Topics: []event.MetadataTopic{{Name: "a"}}}); r.Topics[0].Code != event.CodeNone {
 		t.Fatalf("delete: %+v", r.Topics[0])
 	}
@@ -409,7 +414,7 @@ func TestBroker_DeletedTopicsAreGoneAndTheirNamesComeBackUnderANewID(t *testing.
 	if got := w.fetch("a", 0, 0); !slices.Equal(got, []string{"new"}) {
 		t.Errorf("after a restart: %v", got)
 	}
-	if r := ask[*event.FetchReply](w, &event.Fetch{MaxBytes: 100,
+	if r := call[*event.FetchReply](w, &event.Fetch{MaxBytes: 100,
 		Partitions: []event.FetchPartition{{ID: id, MaxBytes: 100,
 			CurrentEpoch: -1}}}); r.Partitions[0].Code != event.CodeUnknownTopicID {
 		t.Errorf("fetch by the old id: code %d", r.Partitions[0].Code)
@@ -422,7 +427,7 @@ func TestBroker_ProducerIDsAreNeverGivenTwice(t *testing.T) {
 	for range 3 {
 		w.start()
 		for range 5 {
-			r := ask[*event.InitProducerIDReply](w, &event.InitProducerID{ProducerID: -1, ProducerEpoch: -1})
+			r := call[*event.InitProducerIDReply](w, &event.InitProducerID{ProducerID: -1, ProducerEpoch: -1})
 			if r.Code != event.CodeNone || seen[r.ProducerID] {
 				t.Fatalf("producer id %d, code %d; seen %v", r.ProducerID, r.Code, seen)
 			}
@@ -432,13 +437,13 @@ func TestBroker_ProducerIDsAreNeverGivenTwice(t *testing.T) {
 }
 
 // K-3: no request is acknowledged before it is durable.
-func TestBroker_NothingIsAnsweredWhileTheDiskStands(t *testing.T) {
+func TestBroker_NoAckWhileDiskIsStalled(t *testing.T) {
 	w := newWorld(t)
 	w.start()
 	w.create("a", 1)
-	w.run(func() bool { return len(w.todo) == 0 })
+	w.run(func() bool { return len(w.completions) == 0 })
 	w.hold = true
-	made := w.send(&event.CreateTopics{TimeoutMs: 60_000, Topics: []event.CreateTopic{{Name: "b", Partitions: 1,
+	create := w.send(&event.CreateTopics{TimeoutMs: 60_000, Topics: []event.CreateTopic{{Name: "b", Partitions: 1,
 		Replicas: 1}}})
 	sent := w.send(&event.Produce{Acks: 1, TimeoutMs: 60_000,
 		Partitions: []event.ProducePartition{{Name: "a", Batch: batch("x")}}})
@@ -446,14 +451,14 @@ func TestBroker_NothingIsAnsweredWhileTheDiskStands(t *testing.T) {
 		w.now += event.Millisecond
 		w.step(event.Event{Kind: event.KindTick})
 	}
-	if w.replies[made] != nil || w.replies[sent] != nil {
+	if w.replies[create] != nil || w.replies[sent] != nil {
 		t.Fatal("got a response while the disk was stalled")
 	}
-	if r := ask[*event.MetadataReply](w, &event.Metadata{All: true}); len(r.Topics) != 1 {
+	if r := call[*event.MetadataReply](w, &event.Metadata{All: true}); len(r.Topics) != 1 {
 		t.Fatal("an uncommitted topic is visible")
 	}
 	w.hold = false
-	w.run(func() bool { return w.replies[made] != nil && w.replies[sent] != nil })
+	w.run(func() bool { return w.replies[create] != nil && w.replies[sent] != nil })
 }
 
 func TestBroker_RequestsBeforeReadinessWait(t *testing.T) {
@@ -565,7 +570,7 @@ func TestBroker_RefusesAMissingStore(t *testing.T) {
 
 // K-7: a stale metadata store lacks recent leader epochs and topics. Every start must fail, without raising the
 // epochs, and restoring the current store must recover all data.
-func TestBroker_RefusesAnOlderHome(t *testing.T) {
+func TestBroker_RefusesStaleMetadata(t *testing.T) {
 	w := newWorld(t)
 	w.change = shards(2)
 	w.start()
@@ -586,14 +591,15 @@ func TestBroker_RefusesAnOlderHome(t *testing.T) {
 	}
 	w.disk.Swap(event.MetadataManager, right)
 	w.start()
-	if a, b := w.fetch("a", 1, 0), w.fetch("b", 0, 0); !slices.Equal(a, []string{"x"}) || !slices.Equal(b, []string{"y"}) {
+	if a, b := w.fetch("a", 1, 0), w.fetch("b", 0, 0); !slices.Equal(a, []string{"x"}) ||
+		!slices.Equal(b, []string{"y"}) {
 		t.Fatalf("with current metadata: got %v, %v; want [x], [y]", a, b)
 	}
 }
 
 // K-8: a stale copy of a shard is detected before it is opened, and a crash at any point of startup is not mistaken
 // for one.
-func TestBroker_KnowsAnOlderShard(t *testing.T) {
+func TestBroker_DetectsStaleShard(t *testing.T) {
 	w := newWorld(t)
 	w.change = shards(2)
 	w.start()
@@ -601,8 +607,8 @@ func TestBroker_KnowsAnOlderShard(t *testing.T) {
 	older := w.disk.Clone()
 	second := event.Machine{Role: event.RoleShard, Index: 1}
 	reason := func() string {
-		home, its := w.hard(), w.hardOf(second)
-		return OlderShard(&home, &its, 1)
+		meta, shardHard := w.hard(), w.hardOf(second)
+		return OlderShard(&meta, &shardHard, 1)
 	}
 	w.boot()
 	w.run(func() bool {
@@ -626,9 +632,9 @@ func TestBroker_ReplaysALongMetadataLog(t *testing.T) {
 			t.Fatalf("create %d: %+v", i, r.Topics[0])
 		}
 	}
-	before := ask[*event.MetadataReply](w, &event.Metadata{All: true})
+	before := call[*event.MetadataReply](w, &event.Metadata{All: true})
 	w.start()
-	after := ask[*event.MetadataReply](w, &event.Metadata{All: true})
+	after := call[*event.MetadataReply](w, &event.Metadata{All: true})
 	for i := range before.Topics {
 		for p := range before.Topics[i].Partitions {
 			before.Topics[i].Partitions[p].Leader.Epoch++ // the one thing that a restart changes
@@ -645,12 +651,12 @@ func TestBroker_StopsTheShardsFirst(t *testing.T) {
 	w.start()
 	w.create("a", 1)
 	w.produce("a", 0, "x")
-	w.run(func() bool { return len(w.todo) == 0 })
+	w.run(func() bool { return len(w.completions) == 0 })
 	w.step(event.Event{Kind: event.KindStop})
-	isHome := func(ev event.Event) bool { return ev.IO.Machine() == event.MetadataManager }
-	for i := slices.IndexFunc(w.todo, isHome); i >= 0; i = slices.IndexFunc(w.todo, isHome) {
-		ev := w.todo[i]
-		w.todo = slices.Delete(w.todo, i, i+1)
+	isMetadata := func(ev event.Event) bool { return ev.IO.Machine() == event.MetadataManager }
+	for i := slices.IndexFunc(w.completions, isMetadata); i >= 0; i = slices.IndexFunc(w.completions, isMetadata) {
+		ev := w.completions[i]
+		w.completions = slices.Delete(w.completions, i, i+1)
 		w.step(ev)
 	}
 	if w.halted != nil {
@@ -667,7 +673,7 @@ func TestBroker_OneTurnIsOneFlush(t *testing.T) {
 	w := newWorld(t)
 	w.start()
 	w.create("a", 4)
-	w.run(func() bool { return len(w.todo) == 0 })
+	w.run(func() bool { return len(w.completions) == 0 })
 	flushes := 0
 	for i := range 8 {
 		body := &event.Produce{Acks: 1, TimeoutMs: 1000, Partitions: []event.ProducePartition{{Name: "a",
@@ -698,9 +704,9 @@ func TestBroker_StopsCleanlyAtAnyMomentOfItsStart(t *testing.T) {
 		w.produce("a", 0, "x")
 		w.boot()
 		for range n {
-			if len(w.todo) > 0 {
-				ev := w.todo[0]
-				w.todo = w.todo[1:]
+			if len(w.completions) > 0 {
+				ev := w.completions[0]
+				w.completions = w.completions[1:]
 				w.step(ev)
 			}
 		}
@@ -726,7 +732,7 @@ func TestBroker_KilledAtAnyMoment(t *testing.T) {
 		w.boot()
 		created, produced := w.killedAfter(n)
 		w.start()
-		topics := ask[*event.MetadataReply](w, &event.Metadata{All: true}).Topics
+		topics := call[*event.MetadataReply](w, &event.Metadata{All: true}).Topics
 		if len(topics) > 1 || created && len(topics) == 0 || len(topics) == 1 && len(topics[0].Partitions) != 5 {
 			t.Fatalf("killed after %d events, created %v: %+v", n, created, topics)
 		}
@@ -743,27 +749,27 @@ func TestBroker_KilledAtAnyMoment(t *testing.T) {
 // killedAfter runs n events of a create-then-produce workload and reports what was acknowledged.
 func (w *world) killedAfter(n int) (created, produced bool) {
 	w.t.Helper()
-	var made, sent event.RequestID
+	var create, sent event.RequestID
 	for range n {
 		switch {
-		case w.broker.Ready() && made.Conn == 0:
-			made = w.send(&event.CreateTopics{
+		case w.broker.Ready() && create.Conn == 0:
+			create = w.send(&event.CreateTopics{
 				TimeoutMs: 60_000, Topics: []event.CreateTopic{{Name: "a", Partitions: 5, Replicas: 1}},
 			})
-		case w.replies[made] != nil && sent.Conn == 0:
+		case w.replies[create] != nil && sent.Conn == 0:
 			sent = w.send(&event.Produce{
 				Acks: -1, TimeoutMs: 60_000, Partitions: []event.ProducePartition{{Name: "a", Batch: batch("x")}},
 			})
-		case len(w.todo) > 0:
-			ev := w.todo[0]
-			w.todo = w.todo[1:]
+		case len(w.completions) > 0:
+			ev := w.completions[0]
+			w.completions = w.completions[1:]
 			w.step(ev)
 		default:
 			w.now = max(w.now+1, min(w.nextDeadline(), w.now+event.Second))
 			w.step(event.Event{Kind: event.KindTick})
 		}
 	}
-	return w.replies[made] != nil, w.replies[sent] != nil
+	return w.replies[create] != nil, w.replies[sent] != nil
 }
 
 // The same events give the same effects.
@@ -787,7 +793,7 @@ func TestBroker_IsDeterministic(t *testing.T) {
 	}
 }
 
-func TestNew_RefusesWhatCannotWork(t *testing.T) {
+func TestNew_RejectsInvalidConfig(t *testing.T) {
 	for name, change := range map[string]func(*Config){
 		"negative node":   func(c *Config) { c.Node = -1 },
 		"no listener":     func(c *Config) { c.Endpoints = nil },
@@ -810,7 +816,7 @@ func TestNew_RefusesWhatCannotWork(t *testing.T) {
 }
 
 // log.segment.bytes defaults to the store's segment size.
-func TestConfig_TopicsRollWhereTheStoreDoes(t *testing.T) {
+func TestConfig_SegmentBytesDefaultsToStore(t *testing.T) {
 	cfg := Tiny(rand.New(1))
 	cfg.Shards[0].SegmentBytes = 5000
 	set := func() int64 {

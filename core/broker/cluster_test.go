@@ -14,29 +14,31 @@ import (
 
 // cluster runs several brokers over a fake network.
 type cluster struct {
-	t     *testing.T
-	all   []*world // indexed by node ID minus 1
-	mail  []letter
-	cut   map[event.NodeID]bool // nodes that can neither send nor receive
-	stale map[event.NodeID]bool // the next request to these nodes hits a broken connection
-	hung  event.NodeID          // node that accepts data but never reads it
-	order *rand.Source
+	t        *testing.T
+	all      []*world // indexed by node ID minus 1
+	packets  []packet
+	isolated map[event.NodeID]bool // nodes that can neither send nor receive
+	stale    map[event.NodeID]bool // the next request to these nodes hits a broken connection
+	hung     event.NodeID          // node that accepts data but never reads it
+	order    *rand.Source
 }
 
 // packet is an in-flight request or response.
-type letter struct {
+type packet struct {
 	from, to  event.NodeID
-	question  bool
+	isRequest bool
 	requestID event.RequestID // assigned by the requester
 	body      event.Body      // nil if the request failed
 	status    event.Status    // the kind of failure
 }
 
 func newCluster(t *testing.T, n int) *cluster {
-	c := &cluster{t: t, cut: map[event.NodeID]bool{}, stale: map[event.NodeID]bool{}, order: rand.New(1)}
+	c := &cluster{t: t, isolated: map[event.NodeID]bool{}, stale: map[event.NodeID]bool{}, order: rand.New(1)}
 	var quorum []event.Voter
 	for i := 1; i <= n; i++ {
-		quorum = append(quorum, event.Voter{VoterID: event.VoterID{Node: event.NodeID(i)}, Address: fmt.Sprint("h:", i)})
+		quorum = append(quorum, event.Voter{
+			VoterID: event.VoterID{Node: event.NodeID(i)}, Address: fmt.Sprint("h:", i),
+		})
 	}
 	for i := 1; i <= n; i++ {
 		w := newWorld(t)
@@ -70,7 +72,7 @@ func (c *cluster) at(n event.NodeID) *world { return c.all[n-1] }
 // controller returns the active controller, or nil.
 func (c *cluster) controller() *world {
 	for _, w := range c.all {
-		if h := w.broker.home; !w.down && h.log != nil {
+		if h := w.broker.manager; !w.down && h.log != nil {
 			if _, leads := h.log.Leads(); leads && h.image.Epoch() == h.log.Leader().Epoch {
 				return w
 			}
@@ -93,7 +95,8 @@ func (c *cluster) run(done func() bool) {
 	for end := c.all[0].now + 60*event.Second; !done(); {
 		if !c.step(end) {
 			for _, w := range c.all {
-				c.t.Logf("broker %d: %+v, leader %+v", w.broker.home.node, w.broker.Status(), w.broker.home.log.Leader())
+				c.t.Logf("broker %d: %+v, leader %+v",
+					w.broker.manager.node, w.broker.Status(), w.broker.manager.log.Leader())
 			}
 			c.t.Fatal("cluster made no progress")
 		}
@@ -102,25 +105,25 @@ func (c *cluster) run(done func() bool) {
 
 // step delivers a packet, completes a disk operation or advances the clock.
 func (c *cluster) step(end event.Time) bool {
-	if len(c.mail) > 0 && c.order.IntN(2) == 0 {
-		l := c.mail[0]
-		c.mail = c.mail[1:]
-		c.pass(c.all[0].now + 100*event.Microsecond)
+	if len(c.packets) > 0 && c.order.IntN(2) == 0 {
+		l := c.packets[0]
+		c.packets = c.packets[1:]
+		c.setClock(c.all[0].now + 100*event.Microsecond)
 		c.deliver(l)
 		return true
 	}
-	if w := c.all[c.order.IntN(len(c.all))]; !w.down && len(w.todo) > 0 && !w.hold {
-		ev := w.todo[0]
-		w.todo = w.todo[1:]
-		c.pass(c.all[0].now + 20*event.Microsecond)
+	if w := c.all[c.order.IntN(len(c.all))]; !w.down && len(w.completions) > 0 && !w.hold {
+		ev := w.completions[0]
+		w.completions = w.completions[1:]
+		c.setClock(c.all[0].now + 20*event.Microsecond)
 		w.step(ev)
 		return true
 	}
-	busy := len(c.mail) > 0
+	busy := len(c.packets) > 0
 	next := event.Never
 	for _, w := range c.all {
 		if !w.down {
-			busy = busy || len(w.todo) > 0 && !w.hold
+			busy = busy || len(w.completions) > 0 && !w.hold
 			next = min(next, w.nextDeadline())
 		}
 	}
@@ -130,7 +133,7 @@ func (c *cluster) step(end event.Time) bool {
 	if next == event.Never || next > end {
 		return false
 	}
-	c.pass(max(next, c.all[0].now+1))
+	c.setClock(max(next, c.all[0].now+1))
 	for _, w := range c.all {
 		if !w.down && w.nextDeadline() <= w.now {
 			w.step(event.Event{Kind: event.KindTick})
@@ -139,7 +142,7 @@ func (c *cluster) step(end event.Time) bool {
 	return true
 }
 
-func (c *cluster) pass(now event.Time) {
+func (c *cluster) setClock(now event.Time) {
 	for _, w := range c.all {
 		w.now = now
 	}
@@ -148,19 +151,19 @@ func (c *cluster) pass(now event.Time) {
 // peerConn returns the connection on which other brokers receive broker n's requests.
 func peerConn(n event.NodeID) event.ConnID { return 1000 + event.ConnID(n) }
 
-func (c *cluster) deliver(l letter) {
+func (c *cluster) deliver(l packet) {
 	w := c.at(l.to)
 	if l.to == c.hung {
 		return
 	}
-	if w.down || c.cut[l.from] || c.cut[l.to] {
-		if l.question {
+	if w.down || c.isolated[l.from] || c.isolated[l.to] {
+		if l.isRequest {
 			status := event.StatusNotFound
 			if c.stale[l.to] {
 				status = event.StatusIOError
 			}
 			delete(c.stale, l.to)
-			c.mail = append(c.mail, letter{from: l.to, to: l.from, requestID: l.requestID, status: status})
+			c.packets = append(c.packets, packet{from: l.to, to: l.from, requestID: l.requestID, status: status})
 		} else if !w.down {
 			if l.status == event.StatusOK {
 				l.status = event.StatusIOError
@@ -169,10 +172,12 @@ func (c *cluster) deliver(l letter) {
 		}
 		return
 	}
-	if l.question {
-		w.asked[w.seq] = l
+	if l.isRequest {
+		w.peerRequests[w.seq] = l
 		w.seq++
-		w.step(event.Event{Kind: event.KindRequest, RequestID: event.RequestID{Conn: peerConn(l.from), Seq: w.seq - 1}, Body: l.body})
+		w.step(event.Event{
+			Kind: event.KindRequest, RequestID: event.RequestID{Conn: peerConn(l.from), Seq: w.seq - 1}, Body: l.body,
+		})
 		return
 	}
 	w.step(event.Event{Kind: event.KindResponse, Peer: l.from, RequestID: l.requestID, Body: l.body, Status: l.status})
@@ -181,11 +186,11 @@ func (c *cluster) deliver(l letter) {
 // create creates a topic through broker w.
 func (c *cluster) create(w *world, name string, partitions int32) {
 	c.t.Helper()
-	r := ask[*event.CreateTopicsReply](w, &event.CreateTopics{
+	r := call[*event.CreateTopicsReply](w, &event.CreateTopics{
 		TimeoutMs: 20_000, Topics: []event.CreateTopic{{Name: name, Partitions: partitions, Replicas: -1}},
 	}).Topics[0]
 	if r.Code != event.CodeNone {
-		c.t.Fatalf("%s through broker %d: %+v", name, w.broker.home.node, r)
+		c.t.Fatalf("%s through broker %d: %+v", name, w.broker.manager.node, r)
 	}
 }
 
@@ -203,7 +208,7 @@ func TestCluster_OneQuorum(t *testing.T) {
 		name := fmt.Sprint("t", i)
 		c.create(w, name, 6)
 		leaders := map[event.NodeID]int{}
-		for _, p := range ask[*event.MetadataReply](w, &event.Metadata{All: true}).Topics[0].Partitions {
+		for _, p := range call[*event.MetadataReply](w, &event.Metadata{All: true}).Topics[0].Partitions {
 			leaders[p.Leader.Node]++
 		}
 		if len(leaders) != 3 {
@@ -213,22 +218,22 @@ func TestCluster_OneQuorum(t *testing.T) {
 }
 
 // The cluster survives the loss of any one broker. That broker is fenced, and regains its partitions when it returns.
-func TestCluster_GoesOnWithoutAnyOne(t *testing.T) {
+func TestCluster_SurvivesSingleFailure(t *testing.T) {
 	c := newCluster(t, 3)
 	c.start()
 	c.create(c.at(1), "before", 6)
 	for round := range 4 {
 		victim := c.controller()
 		if round%2 == 1 {
-			victim = c.at(1 + victim.broker.home.node%3)
+			victim = c.at(1 + victim.broker.manager.node%3)
 		}
-		gone := victim.broker.home.node
+		gone := victim.broker.manager.node
 		other := c.at(1 + gone%3)
 		c.kill(victim, false)
 		name := fmt.Sprint("without", round)
 		c.create(other, name, 4)
-		c.run(func() bool { return other.broker.home.image.Broker(gone).Fenced })
-		for topic := range other.broker.home.image.Topics() {
+		c.run(func() bool { return other.broker.manager.image.Broker(gone).Fenced })
+		for topic := range other.broker.manager.image.Topics() {
 			for p := range topic.Partitions() {
 				if p.Leader == gone {
 					t.Errorf("broker %d is fenced and leads %s-%d", gone, topic.Name, p.Number)
@@ -237,21 +242,21 @@ func TestCluster_GoesOnWithoutAnyOne(t *testing.T) {
 		}
 		victim.boot()
 		c.run(c.ready)
-		for topic := range victim.broker.home.image.Topics() {
+		for topic := range victim.broker.manager.image.Topics() {
 			for p := range topic.Partitions() {
 				if p.Leader != p.Replicas[0] {
 					t.Errorf("%s-%d is led by %d, its replica is %d", topic.Name, p.Number, p.Leader, p.Replicas[0])
 				}
 			}
 		}
-		if victim.broker.home.image.TopicNamed(name) == nil {
+		if victim.broker.manager.image.TopicNamed(name) == nil {
 			t.Errorf("broker %d lacks the topic created while it was down", gone)
 		}
 	}
 }
 
 // Metadata survives a simultaneous crash of all brokers.
-func TestCluster_AllStartAgain(t *testing.T) {
+func TestCluster_FullRestart(t *testing.T) {
 	c := newCluster(t, 3)
 	c.start()
 	c.create(c.at(2), "a", 3)
@@ -261,26 +266,30 @@ func TestCluster_AllStartAgain(t *testing.T) {
 		}
 		c.start()
 		for _, w := range c.all {
-			if w.broker.home.image.TopicNamed("a") == nil {
-				t.Fatalf("broker %d has lost a topic", w.broker.home.node)
+			if w.broker.manager.image.TopicNamed("a") == nil {
+				t.Fatalf("broker %d has lost a topic", w.broker.manager.node)
 			}
 		}
 	}
 }
 
 // An isolated controller acknowledges nothing that the majority has not committed.
-func TestCluster_CutOffControllerDecidesNothing(t *testing.T) {
+func TestCluster_IsolatedControllerCommitsNothing(t *testing.T) {
 	c := newCluster(t, 3)
 	c.start()
 	old := c.controller()
-	c.cut[old.broker.home.node] = true
-	alone := old.send(&event.CreateTopics{TimeoutMs: 20_000, Topics: []event.CreateTopic{{Name: "alone", Partitions: 1, Replicas: -1}}})
-	other := c.at(1 + old.broker.home.node%3)
+	c.isolated[old.broker.manager.node] = true
+	alone := old.send(&event.CreateTopics{
+		TimeoutMs: 20_000, Topics: []event.CreateTopic{{Name: "alone", Partitions: 1, Replicas: -1}},
+	})
+	other := c.at(1 + old.broker.manager.node%3)
 	c.create(other, "together", 1)
-	c.cut[old.broker.home.node] = false
-	c.run(func() bool { return old.replies[alone] != nil && old.broker.home.image.TopicNamed("together") != nil })
-	made := other.broker.home.image.TopicNamed("alone") != nil
-	if r := old.replies[alone].(*event.CreateTopicsReply).Topics[0]; r.Code == event.CodeNone && !made {
+	c.isolated[old.broker.manager.node] = false
+	c.run(func() bool {
+		return old.replies[alone] != nil && old.broker.manager.image.TopicNamed("together") != nil
+	})
+	create := other.broker.manager.image.TopicNamed("alone") != nil
+	if r := old.replies[alone].(*event.CreateTopicsReply).Topics[0]; r.Code == event.CodeNone && !create {
 		t.Errorf("an uncommitted topic was acknowledged: %+v", r)
 	}
 }
@@ -290,33 +299,40 @@ func TestCluster_AHungControllerIsNotWaitedFor(t *testing.T) {
 	c := newCluster(t, 3)
 	c.start()
 	old := c.controller()
-	other := c.at(1 + old.broker.home.node%3)
-	c.hung = old.broker.home.node
+	other := c.at(1 + old.broker.manager.node%3)
+	c.hung = old.broker.manager.node
 	end := other.now + event.Second
-	asked := other.send(&event.CreateTopics{TimeoutMs: 500, Topics: []event.CreateTopic{{Name: "a", Partitions: 1, Replicas: -1}}})
+	asked := other.send(&event.CreateTopics{
+		TimeoutMs: 500, Topics: []event.CreateTopic{{Name: "a", Partitions: 1, Replicas: -1}},
+	})
 	c.run(func() bool { return other.now >= end })
-	if r, ok := other.replies[asked].(*event.CreateTopicsReply); !ok || r.Topics[0].Code != event.CodeRequestTimedOut || len(other.broker.home.errands) > 0 {
-		t.Errorf("after 1s: got %+v with %d forwarded requests pending, want a timeout and 0", r, len(other.broker.home.errands))
+	if r, ok := other.replies[asked].(*event.CreateTopicsReply); !ok || r.Topics[0].Code != event.CodeRequestTimedOut ||
+		len(other.broker.manager.forwarded) > 0 {
+		t.Errorf("after 1s: got %+v with %d forwarded requests pending, want a timeout and 0",
+			r, len(other.broker.manager.forwarded))
 	}
 }
 
 // An isolated controller must not reject a request based on its stale image either.
-func TestCluster_CutOffControllerRefusesNothing(t *testing.T) {
+func TestCluster_IsolatedControllerRejectsNothing(t *testing.T) {
 	c := newCluster(t, 3)
 	c.start()
 	c.create(c.at(1), "a", 1)
 	old := c.controller()
-	c.run(func() bool { return old.broker.home.image.TopicNamed("a") != nil })
-	c.cut[old.broker.home.node] = true
-	other := c.at(1 + old.broker.home.node%3)
-	if r := ask[*event.DeleteTopicsReply](other, &event.DeleteTopics{TimeoutMs: 20_000, Topics: []event.MetadataTopic{{Name: "a"}}}); r.Topics[0].Code != event.CodeNone {
+	c.run(func() bool { return old.broker.manager.image.TopicNamed("a") != nil })
+	c.isolated[old.broker.manager.node] = true
+	other := c.at(1 + old.broker.manager.node%3)
+	if r := call[*event.DeleteTopicsReply](other, &event.DeleteTopics{TimeoutMs: 20_000,
+		Topics: []event.MetadataTopic{{Name: "a"}}}); r.Topics[0].Code != event.CodeNone {
 		t.Fatalf("%+v", r)
 	}
-	again := old.send(&event.CreateTopics{TimeoutMs: 20_000, Topics: []event.CreateTopic{{Name: "a", Partitions: 1, Replicas: -1}}})
+	again := old.send(&event.CreateTopics{
+		TimeoutMs: 20_000, Topics: []event.CreateTopic{{Name: "a", Partitions: 1, Replicas: -1}},
+	})
 	c.run(func() bool {
 		return old.replies[again] != nil || old.now > other.now+event.Second || c.controller() == other
 	})
-	c.cut[old.broker.home.node] = false
+	c.isolated[old.broker.manager.node] = false
 	c.run(func() bool { return old.replies[again] != nil })
 	if r := old.replies[again].(*event.CreateTopicsReply).Topics[0]; r.Code == event.CodeTopicAlreadyExists {
 		t.Errorf("a deleted topic is reported to exist: %+v", r)
@@ -331,17 +347,20 @@ func TestCluster_AWipedDirectoryHasNoVote(t *testing.T) {
 	c.kill(c.at(2), false)
 	c.kill(c.at(3), true)
 	c.at(3).boot()
-	stuck := c.at(1).send(&event.CreateTopics{TimeoutMs: 10_000, Topics: []event.CreateTopic{{Name: "b", Partitions: 1, Replicas: -1}}})
+	stuck := c.at(1).send(&event.CreateTopics{
+		TimeoutMs: 10_000, Topics: []event.CreateTopic{{Name: "b", Partitions: 1, Replicas: -1}},
+	})
 	c.run(func() bool { return c.at(1).replies[stuck] != nil })
-	if r := c.at(1).replies[stuck].(*event.CreateTopicsReply).Topics[0]; r.Code == event.CodeNone || c.at(3).broker.home.log == nil {
+	if r := c.at(1).replies[stuck].(*event.CreateTopicsReply).Topics[0]; r.Code == event.CodeNone ||
+		c.at(3).broker.manager.log == nil {
 		t.Errorf("one voter and a wiped broker committed a topic: %+v", r)
 	}
 	c.at(2).boot()
 	c.run(c.ready)
-	if c.at(3).broker.home.image.TopicNamed("a") == nil {
+	if c.at(3).broker.manager.image.TopicNamed("a") == nil {
 		t.Error("the log was not fetched again")
 	}
-	for p := range c.at(1).broker.home.image.TopicNamed("a").Partitions() {
+	for p := range c.at(1).broker.manager.image.TopicNamed("a").Partitions() {
 		if lost := p.Replicas[0] == 3; lost != (p.Leader == event.NoNode) || lost != (len(p.ISR) == 0) {
 			t.Errorf("got %+v, want no leader and an empty ISR exactly if the only replica was wiped", p)
 		}
@@ -349,7 +368,7 @@ func TestCluster_AWipedDirectoryHasNoVote(t *testing.T) {
 }
 
 // A broker whose log ends before the leader's log start catches up from a snapshot, with or without its old disk.
-func TestCluster_ASnapshotBringsBackWhoWasAway(t *testing.T) {
+func TestCluster_CatchesUpFromSnapshot(t *testing.T) {
 	for _, wiped := range []bool{false, true} {
 		c := newCluster(t, 3)
 		for _, w := range c.all {
@@ -357,16 +376,16 @@ func TestCluster_ASnapshotBringsBackWhoWasAway(t *testing.T) {
 			w.change = func(cfg *Config) { change(cfg); cfg.SnapshotBytes = 2 << 10 }
 		}
 		c.start()
-		away := c.at(1 + c.controller().broker.home.node%3)
+		away := c.at(1 + c.controller().broker.manager.node%3)
 		c.kill(away, wiped)
-		at := c.at(1 + away.broker.home.node%3)
+		at := c.at(1 + away.broker.manager.node%3)
 		for i := range 30 {
 			c.create(at, fmt.Sprint("t", i), 4)
 		}
-		c.run(func() bool { return at.broker.home.log.Base().End > away.broker.home.log.End() })
+		c.run(func() bool { return at.broker.manager.log.Base().End > away.broker.manager.log.End() })
 		away.boot()
 		c.run(c.ready)
-		known := away.broker.home.image
+		known := away.broker.manager.image
 		if known.TopicCount() != 30 || known.Broker(2) == nil {
 			t.Fatalf("wiped %v: %d topics", wiped, known.TopicCount())
 		}
@@ -375,14 +394,14 @@ func TestCluster_ASnapshotBringsBackWhoWasAway(t *testing.T) {
 			c.kill(w, false)
 		}
 		c.start()
-		if n := away.broker.home.image.TopicCount(); n != 31 {
+		if n := away.broker.manager.image.TopicCount(); n != 31 {
 			t.Errorf("wiped %v: got %d topics after a full restart, want 31", wiped, n)
 		}
 	}
 }
 
 // Resharding starts the broker offline with its old shard count, which a cluster member cannot do.
-func TestCluster_KeepsItsShards(t *testing.T) {
+func TestCluster_RejectsResharding(t *testing.T) {
 	c := newCluster(t, 3)
 	c.start()
 	w := c.at(2)

@@ -65,19 +65,20 @@ const productionSegment = 1 << 30
 
 // Production returns the default configuration: one shard with a 256 MiB journal, and a 32 MiB metadata journal. IDs
 // and secrets come from rng; an existing data directory keeps its own.
-func Production(dice controller.Rand) Config {
+func Production(rng controller.Rand) Config {
 	shard := productionShard()
-	home := shard
-	home.ChunkSize, home.MaxChunks, home.Reserve, home.TailBytes = 4<<20, 8, 2<<20, 4<<20
-	home.SegmentBytes = 64 << 20
-	home.DirectBytes, home.DiskReserve = 0, homeReserve(DiskReserve)
+	meta := shard
+	meta.ChunkSize, meta.MaxChunks, meta.Reserve, meta.TailBytes = 4<<20, 8, 2<<20, 4<<20
+	meta.SegmentBytes = 64 << 20
+	meta.DirectBytes, meta.DiskReserve = 0, metadataReserve(DiskReserve)
 	c := Config{
-		Rand: dice, Metadata: home, Shards: []store.Config{shard},
+		Rand: rng, Metadata: meta, Shards: []store.Config{shard},
 		Lag: 2 * event.Second, StartWait: 10 * event.Second, CreateWait: event.Second, IDWait: 5 * event.Second,
-		MaxParked: 4096, MaxPartitions: 10_000, MaxTopics: 1000, MaxSessions: 1000, MaxSessionPartitions: 100_000, SessionIdle: 120 * event.Second,
-		Lent: 512 << 20, SnapshotBytes: 8 << 20, Bulk: 1 << 20,
+		MaxParked: 4096, MaxPartitions: 10_000, MaxTopics: 1000, MaxSessions: 1000, MaxSessionPartitions: 100_000,
+		SessionIdle: 120 * event.Second,
+		Lent:        512 << 20, SnapshotBytes: 8 << 20, Bulk: 1 << 20,
 	}
-	c.draw(dice)
+	c.generateIDs(rng)
 	return c
 }
 
@@ -86,13 +87,15 @@ func Production(dice controller.Rand) Config {
 const DiskReserve = 32 << 20
 
 // metadataReserve returns the metadata store's reserve for a shard reserve of n bytes. Its writes are much smaller.
-func homeReserve(n int64) int64 { return n / 8 &^ (event.BlockSize - 1) }
+func metadataReserve(n int64) int64 { return n / 8 &^ (event.BlockSize - 1) }
 
 func productionShard() store.Config {
 	return store.Config{
 		ChunkSize: 16 << 20, MaxChunks: 16, MaxFrame: 4 << 20, InFlight: 4, Writing: 1, Reserve: 8 << 20,
-		DiskReserve: DiskReserve, SealAfter: event.Millisecond, DirectBytes: 64 << 10, DirectWrites: 16, WriteBehind: 1 << 20, CheckpointAge: 10 * event.Second, CheckpointAt: 50,
-		TailBytes: 64 << 20, SegmentBytes: productionSegment, IndexInterval: 4096, MaxReadBytes: 1 << 20, ImageStep: 128, Alloc: alloc,
+		DiskReserve: DiskReserve, SealAfter: event.Millisecond, DirectBytes: 64 << 10, DirectWrites: 16,
+		WriteBehind: 1 << 20, CheckpointAge: 10 * event.Second, CheckpointAt: 50,
+		TailBytes: 64 << 20, SegmentBytes: productionSegment, IndexInterval: 4096, MaxReadBytes: 1 << 20,
+		ImageStep: 128, Alloc: alloc,
 	}
 }
 
@@ -106,18 +109,18 @@ func LargestBatch() int64 {
 func alloc(size int) *event.Buffer { return event.NewBuffer(make([]byte, size), event.Machine{}) }
 
 // generateIDs assigns random IDs to the broker and its stores, and random secrets to the stores.
-func (c *Config) draw(dice controller.Rand) {
-	c.Cluster, c.Incarnation = uuid(dice), uuid(dice)
-	c.Metadata.Directory, c.Metadata.Secret = uuid(dice), uuid(dice)
+func (c *Config) generateIDs(rng controller.Rand) {
+	c.Cluster, c.Incarnation = uuid(rng), uuid(rng)
+	c.Metadata.Directory, c.Metadata.Secret = uuid(rng), uuid(rng)
 	for i := range c.Shards {
-		c.Shards[i].Directory, c.Shards[i].Secret = uuid(dice), uuid(dice)
+		c.Shards[i].Directory, c.Shards[i].Secret = uuid(rng), uuid(rng)
 	}
 }
 
 // uuid returns a random version 4 UUID (RFC 9562).
-func uuid(dice controller.Rand) (id event.UUID) {
+func uuid(rng controller.Rand) (id event.UUID) {
 	for half := range 2 {
-		bits := dice.Uint64()
+		bits := rng.Uint64()
 		for i := range 8 {
 			id[half*8+i] = byte(bits >> (8 * i))
 		}
@@ -154,16 +157,16 @@ func (c *Config) SetDiskReserve(n int64) {
 	for i := range c.Shards {
 		c.Shards[i].DiskReserve = n
 	}
-	c.Metadata.DiskReserve = homeReserve(n)
+	c.Metadata.DiskReserve = metadataReserve(n)
 }
 
 // SetScrub makes every store check its segments for corruption once per period, reading at most n bytes per second in
 // total, of which the metadata store gets 1/32. A period of 0 disables scrubbing. Call it after SetShards.
 func (c *Config) SetScrub(period event.Time, n int64) {
-	home := n / 32
-	c.Metadata.ScrubPeriod, c.Metadata.ScrubRate = period, max(home, 1)
+	meta := n / 32
+	c.Metadata.ScrubPeriod, c.Metadata.ScrubRate = period, max(meta, 1)
 	for i := range c.Shards {
-		c.Shards[i].ScrubPeriod, c.Shards[i].ScrubRate = period, max((n-home)/int64(len(c.Shards)), 1)
+		c.Shards[i].ScrubPeriod, c.Shards[i].ScrubRate = period, max((n-meta)/int64(len(c.Shards)), 1)
 	}
 }
 
@@ -173,13 +176,16 @@ type quorumTimes struct {
 	election, fetch, retry event.Time // see raft.Config
 	heartbeat              event.Time // interval between broker heartbeats
 	session                event.Time // time without a heartbeat after which a broker is fenced
-	leave                  event.Time // limit on controlled shutdown
-	tend                   event.Time // interval between leader rebalance checks
+	shutdown               event.Time // limit on controlled shutdown
+	rebalance              event.Time // interval between leader rebalance checks
 }
 
 func (c *Config) quorumTimes() quorumTimes {
 	const ms = event.Millisecond
-	return quorumTimes{election: 1000 * ms, fetch: 1000 * ms, retry: 400 * ms, heartbeat: 500 * ms, session: 1500 * ms, leave: 3000 * ms, tend: 5000 * ms}
+	return quorumTimes{
+		election: 1000 * ms, fetch: 1000 * ms, retry: 400 * ms, heartbeat: 500 * ms, session: 1500 * ms,
+		shutdown: 3000 * ms, rebalance: 5000 * ms,
+	}
 }
 
 // MaxShards is the maximum shard count. Shard indexes are one byte.
@@ -187,16 +193,16 @@ const MaxShards = 255
 
 // SetShards sets the number of shards, and thus workers, to n. New shards copy the first one's settings, with IDs and
 // secrets from rng.
-func (c *Config) SetShards(n int, dice controller.Rand) {
+func (c *Config) SetShards(n int, rng controller.Rand) {
 	for len(c.Shards) < n {
 		s := c.Shards[0]
-		s.Directory, s.Secret = uuid(dice), uuid(dice)
+		s.Directory, s.Secret = uuid(rng), uuid(rng)
 		c.Shards = append(c.Shards, s)
 	}
 	c.Shards = c.Shards[:n]
 }
 
-func (c *Config) check() error {
+func (c *Config) validate() error {
 	if c.Node < 0 {
 		return fmt.Errorf("node ID is %d, must be at least 0", c.Node)
 	}
@@ -218,13 +224,14 @@ func (c *Config) check() error {
 }
 
 func checkStore(s *store.Config) error {
-	j := ring(s)
+	j := journalConfig(s)
 	return j.Check()
 }
 
-func ring(s *store.Config) journal.Config {
+func journalConfig(s *store.Config) journal.Config {
 	return journal.Config{
-		ChunkSize: s.ChunkSize, MaxChunks: s.MaxChunks, MaxFrame: s.MaxFrame, InFlight: s.InFlight, Writing: s.Writing, Reserve: s.Reserve,
+		ChunkSize: s.ChunkSize, MaxChunks: s.MaxChunks, MaxFrame: s.MaxFrame, InFlight: s.InFlight, Writing: s.Writing,
+		Reserve:   s.Reserve,
 		SealAfter: s.SealAfter,
 	}
 }
@@ -232,7 +239,7 @@ func ring(s *store.Config) journal.Config {
 // maxBatch returns the size in bytes of the largest batch that a store accepts: the maximum journal frame payload,
 // less space for the data that may accompany the batch.
 func maxBatch(s *store.Config) int64 {
-	j := ring(s)
+	j := journalConfig(s)
 	return int64(j.MaxPayload()) - 2*event.BlockSize
 }
 
@@ -265,11 +272,14 @@ func retentionCheck(s *metadata.Settings) event.Time {
 	return event.Time(ms) * event.Millisecond
 }
 
-func (c *Config) front(i int, s *metadata.Settings) router.Config {
+func (c *Config) routerConfig(i int, s *metadata.Settings) router.Config {
 	return router.Config{
-		Machine: event.Machine{Role: event.RoleRouter, Index: uint8(i)}, Node: c.Node, Shards: len(c.Shards), Settings: s,
+		Machine: event.Machine{Role: event.RoleRouter, Index: uint8(i)}, Node: c.Node, Shards: len(c.Shards),
+		Settings:  s,
 		StartWait: c.StartWait, MaxParked: c.MaxParked, CreateWait: c.CreateWait, IDWait: c.IDWait,
-		MaxSessions: max(1, c.MaxSessions/len(c.Shards)), MaxSessionPartitions: c.MaxSessionPartitions, SessionIdle: c.SessionIdle,
-		Rand: rand.New(rand.Mix3(binary.LittleEndian.Uint64(c.Incarnation[:8]), binary.LittleEndian.Uint64(c.Incarnation[8:]), uint64(i))),
+		MaxSessions: max(1, c.MaxSessions/len(c.Shards)), MaxSessionPartitions: c.MaxSessionPartitions,
+		SessionIdle: c.SessionIdle,
+		Rand: rand.New(rand.Mix3(binary.LittleEndian.Uint64(c.Incarnation[:8]),
+			binary.LittleEndian.Uint64(c.Incarnation[8:]), uint64(i))),
 	}
 }

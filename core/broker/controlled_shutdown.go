@@ -23,116 +23,116 @@ import (
 
 // advanceControlledShutdown requests the leadership transfer and stops the shards once it is done or cannot be done
 // (K-9). It reports whether it made progress.
-func (h *home) depart(out *event.Buf) bool {
-	if late := h.now >= h.leaving || h.deserted(); late || h.dismissed() {
+func (mm *metadataManager) advanceControlledShutdown(out *event.Buf) bool {
+	if late := mm.now >= mm.shutdownDeadline || mm.quorumUnreachable(); late || mm.handoverComplete() {
 		if late {
 			out.Hit("broker/left-unheard")
 		}
-		h.quit(out)
+		mm.stopShards(out)
 		return true
 	}
-	if h.now < h.pulse.next {
+	if mm.now < mm.heartbeats.next {
 		return false
 	}
-	h.pulse.next = h.now + h.times.heartbeat/5
-	_, leads := h.log.Leads()
-	switch leader := h.log.Leader().Node; {
-	case leads && !departs(h.image.Broker(h.node)):
-		h.desk.leaves(h.node)
+	mm.heartbeats.next = mm.now + mm.times.heartbeat/5
+	_, leads := mm.log.Leads()
+	switch leader := mm.log.Leader().Node; {
+	case leads && !isInactive(mm.image.Broker(mm.node)):
+		mm.active.queueShutdown(mm.node)
 		return true
 	case !leads && leader != event.NoNode:
-		b := h.heartbeat()
-		b.WantStop = !departs(h.image.Broker(h.node)) // announceShutdown sends the second request
-		h.log.Ask(leader, b, out)
+		b := mm.newHeartbeat()
+		b.WantShutdown = !isInactive(mm.image.Broker(mm.node)) // announceShutdown sends the second request
+		mm.log.Ask(leader, b, out)
 	}
 	return false
 }
 
 // announceShutdown sends a final heartbeat and resigns quorum leadership, so that neither fencing nor the election
 // has to wait for a timeout.
-func (h *home) leave(out *event.Buf) {
-	if len(h.quorum) <= 1 {
+func (mm *metadataManager) announceShutdown(out *event.Buf) {
+	if len(mm.quorum) <= 1 {
 		return
 	}
-	_, leads := h.log.Leads()
-	if leader := h.log.Leader().Node; h.phase == serving && !leads && leader != event.NoNode {
-		b := h.heartbeat()
-		b.WantStop = true
-		h.log.Ask(leader, b, out)
+	_, leads := mm.log.Leads()
+	if leader := mm.log.Leader().Node; mm.phase == serving && !leads && leader != event.NoNode {
+		b := mm.newHeartbeat()
+		b.WantShutdown = true
+		mm.log.Ask(leader, b, out)
 	}
-	h.log.Resign(h.now, out)
+	mm.log.Resign(mm.now, out)
 }
 
 // trackReachability updates the list of unreachable peers from the result of a request.
-func (h *home) reach(ev *event.Event) {
-	i := slices.Index(h.absent, ev.Peer)
+func (mm *metadataManager) trackReachability(ev *event.Event) {
+	i := slices.Index(mm.unreachable, ev.Peer)
 	switch gone := ev.Body == nil && ev.Status == event.StatusNotFound; {
 	case gone && i < 0:
-		h.absent = append(h.absent, ev.Peer)
+		mm.unreachable = append(mm.unreachable, ev.Peer)
 	case ev.Body != nil && i >= 0:
-		h.absent = slices.Delete(h.absent, i, i+1)
+		mm.unreachable = slices.Delete(mm.unreachable, i, i+1)
 	}
 }
 
 // quorumUnreachable reports whether fewer than a majority of the voters are reachable.
-func (h *home) deserted() bool {
-	there, voters := 0, h.log.Voters()
+func (mm *metadataManager) quorumUnreachable() bool {
+	reachable, voters := 0, mm.log.Voters()
 	for _, v := range voters {
-		if !slices.Contains(h.absent, v.Node) {
-			there++
+		if !slices.Contains(mm.unreachable, v.Node) {
+			reachable++
 		}
 	}
-	return there < quorum.Majority(len(voters))
+	return reachable < quorum.Majority(len(voters))
 }
 
 // isInactive reports whether b is fenced or in controlled shutdown.
-func departs(b *metadata.Broker) bool { return b.ControlledStop || b.Fenced }
+func isInactive(b *metadata.Broker) bool { return b.ControlledStop || b.Fenced }
 
 // handoverComplete reports whether all local state machines know the new leaders. The active controller also waits
 // for other brokers' controlled shutdowns.
-func (h *home) dismissed() bool {
-	p := &h.publishing
-	if p.stage != published || p.image != h.image || !departs(p.image.Broker(h.node)) {
+func (mm *metadataManager) handoverComplete() bool {
+	p := &mm.publisher
+	if p.stage != published || p.image != mm.image || !isInactive(p.image.Broker(mm.node)) {
 		return false
 	}
-	if _, leads := h.log.Leads(); !leads {
+	if _, leads := mm.log.Leads(); !leads {
 		return true
 	}
 	for b := range p.image.Brokers() {
-		if b.Node != h.node && b.ControlledStop && !b.Fenced && !h.desk.sight(b.Node, h.now).gone {
+		if b.Node != mm.node && b.ControlledStop && !b.Fenced && !mm.active.session(b.Node, mm.now).gone {
 			return false
 		}
 	}
-	return !h.desk.round.open && len(h.desk.leavers) == 0
+	return !mm.active.round.open && len(mm.active.shutdowns) == 0
 }
 
 // nextShutdownDeadline returns when controlled shutdown times out, or Never if it is not in progress.
-func (h *home) leaveDue() event.Time {
-	if h.leaving == 0 || h.phase != serving {
+func (mm *metadataManager) nextShutdownDeadline() event.Time {
+	if mm.shutdownDeadline == 0 || mm.phase != serving {
 		return event.Never
 	}
-	return h.leaving
+	return mm.shutdownDeadline
 }
 
 // onHeartbeat handles a heartbeat on the controller. WantShutdown from an active broker starts its controlled
 // shutdown; from an inactive one it means that the broker is exiting.
-func (h *home) hear(from event.ConnID, b *event.BrokerHeartbeat) *event.BrokerHeartbeatReply {
-	known := h.image.Broker(b.Broker)
-	if _, leads := h.log.Leads(); !leads || !b.WantStop || known == nil || known.Epoch != b.Epoch {
-		return h.onHeartbeat(from, b)
+func (mm *metadataManager) onHeartbeat(from event.ConnID, b *event.BrokerHeartbeat) *event.BrokerHeartbeatReply {
+	known := mm.image.Broker(b.Broker)
+	if _, leads := mm.log.Leads(); !leads || !b.WantShutdown || known == nil || known.Epoch != b.Epoch {
+		return mm.renewSession(from, b)
 	}
-	says := *b
-	if says.WantStop = departs(known); !says.WantStop {
-		h.desk.leaves(b.Broker)
+	heartbeat := *b
+	if heartbeat.WantShutdown = isInactive(known); !heartbeat.WantShutdown {
+		mm.active.queueShutdown(b.Broker)
 	}
-	reply := h.onHeartbeat(from, &says)
-	reply.MayStop = departs(known)
+	reply := mm.renewSession(from, &heartbeat)
+	reply.ShouldShutdown = isInactive(known)
 	return reply
 }
 
 // queueShutdown schedules broker n's controlled shutdown for the next round.
-func (d *desk) leaves(n event.NodeID) {
-	if !slices.Contains(d.leavers, n) {
-		d.leavers = append(d.leavers, n)
+func (ac *activeController) queueShutdown(n event.NodeID) {
+	if !slices.Contains(ac.shutdowns, n) {
+		ac.shutdowns = append(ac.shutdowns, n)
 	}
 }

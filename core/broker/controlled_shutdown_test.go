@@ -9,24 +9,25 @@ import (
 )
 
 // K-9: a leader or controller hands over promptly before it stops, and no acknowledged record is lost.
-func TestCluster_AStopHandsOver(t *testing.T) {
+func TestControlledShutdown_MovesLeadership(t *testing.T) {
 	c := newCluster(t, 3)
 	c.start()
-	tp := c.place("a", 1, 2, 3)
+	tp := c.createOn("a", 1, 2, 3)
 	var want []string
 	for round := range 6 {
 		leaver := c.at(c.partition("a").Leader)
 		if round%2 == 1 {
 			leaver = c.controller()
 		}
-		n := leaver.broker.home.node
+		n := leaver.broker.manager.node
 		want = append(want, fmt.Sprint(round))
 		c.write("a", want[round])
 		asked := leaver.now
 		leaver.step(event.Event{Kind: event.KindStop})
 		c.run(func() bool { return leaver.halted != nil })
 		if leaver.halted.Halt != event.HaltClean || leaver.now > asked+event.Second {
-			t.Fatalf("round %d: broker %d stopped after %s with %+v, want a clean halt within 1s", round, n, leaver.now-asked, leaver.halted)
+			t.Fatalf("round %d: broker %d stopped after %s with %+v, want a clean halt within 1s",
+				round, n, leaver.now-asked, leaver.halted)
 		}
 		leaver.down = true
 		if p := c.partition("a"); p.Leader == n || p.Leader == event.NoNode || slices.Contains(p.ISR, n) {
@@ -47,28 +48,30 @@ func TestCluster_AStopHandsOver(t *testing.T) {
 }
 
 // A waiting client gets a leader hint before its connection closes.
-func TestCluster_AStopTellsClientsWhoLeads(t *testing.T) {
+func TestControlledShutdown_RedirectsClients(t *testing.T) {
 	c := newCluster(t, 3)
 	c.start()
-	c.place("a", 1, 2, 3)
+	c.createOn("a", 1, 2, 3)
 	w := c.at(1)
-	wait := w.send(&event.Fetch{ReplicaID: -1, MaxWaitMs: 60_000, MinBytes: 1, MaxBytes: 1000, Partitions: []event.FetchPartition{
-		{Name: "a", CurrentEpoch: -1, LastFetchedEpoch: -1, MaxBytes: 1000},
-	}})
+	wait := w.send(&event.Fetch{ReplicaID: -1, MaxWaitMs: 60_000, MinBytes: 1, MaxBytes: 1000,
+		Partitions: []event.FetchPartition{
+			{Name: "a", CurrentEpoch: -1, LastFetchedEpoch: -1, MaxBytes: 1000},
+		}})
 	w.step(event.Event{Kind: event.KindStop})
 	c.run(func() bool { return w.halted != nil })
 	r, ok := w.replies[wait].(*event.FetchReply)
-	if !ok || r.Partitions[0].Code != event.CodeNotLeaderOrFollower || r.Partitions[0].Leader.Node != c.partition("a").Leader {
+	if !ok || r.Partitions[0].Code != event.CodeNotLeaderOrFollower ||
+		r.Partitions[0].Leader.Node != c.partition("a").Leader {
 		t.Errorf("%+v; the partition is %+v", r, c.partition("a"))
 	}
 }
 
 // Shutdown is prompt even if the other brokers are down or shutting down too.
-func TestCluster_StopsInAnyCompany(t *testing.T) {
+func TestControlledShutdown_FinishesWithoutPeers(t *testing.T) {
 	for _, gone := range []int{0, 1, 2} {
 		c := newCluster(t, 3)
 		c.start()
-		c.place("a", 1, 2, 3)
+		c.createOn("a", 1, 2, 3)
 		for _, w := range c.all[:gone] {
 			c.kill(w, false)
 		}

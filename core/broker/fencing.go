@@ -8,7 +8,7 @@ import (
 )
 
 // heartbeatTimer schedules this broker's heartbeats to the active controller.
-type pulse struct {
+type heartbeatTimer struct {
 	next event.Time // Never before the broker is registered
 }
 
@@ -18,93 +18,95 @@ type pulse struct {
 // process's sockets. So when a broker's connection closes, and after a controller failover, the controller sends it
 // an Introduce request as a ping. If the connection is refused and no heartbeat arrives meanwhile, the broker is
 // fenced immediately.
-type sighted struct {
-	node  event.NodeID
-	at    event.Time   // last heartbeat, or when this controller took over
-	here  bool         // the broker has contacted this controller
-	gone  bool         // it announced its shutdown or is not listening
-	conn  event.ConnID // connection of the last heartbeat
-	doubt bool
-	asks  uint64 // sequence number of the ping in flight; 0 for none
-	since event.Time
+type brokerSession struct {
+	node       event.NodeID
+	lastSeen   event.Time   // last heartbeat, or when this controller took over
+	contacted  bool         // the broker has contacted this controller
+	gone       bool         // it announced its shutdown or is not listening
+	conn       event.ConnID // connection of the last heartbeat
+	needsPing  bool
+	pingSeq    uint64 // sequence number of the ping in flight; 0 for none
+	pingSentAt event.Time
 
-	rival event.UUID // another incarnation that is trying to register with this ID
-	came  event.Time // its first attempt
+	duplicate      event.UUID // another incarnation that is trying to register with this ID
+	duplicateSince event.Time // its first attempt
 }
 
 // maybeHeartbeat sends a heartbeat if one is due. The active controller sends none.
-func (h *home) beat(out *event.Buf) {
-	p := &h.pulse
-	if len(h.quorum) <= 1 {
+func (mm *metadataManager) maybeHeartbeat(out *event.Buf) {
+	p := &mm.heartbeats
+	if len(mm.quorum) <= 1 {
 		p.next = event.Never
 		return
 	}
-	if h.now < p.next {
+	if mm.now < p.next {
 		return
 	}
-	p.next = h.now + h.times.heartbeat
-	_, leads := h.log.Leads()
-	if leader := h.log.Leader().Node; !leads && leader != event.NoNode {
-		h.desk.before = leader
-		h.log.Ask(leader, h.heartbeat(), out)
+	p.next = mm.now + mm.times.heartbeat
+	_, leads := mm.log.Leads()
+	if leader := mm.log.Leader().Node; !leads && leader != event.NoNode {
+		mm.active.previous = leader
+		mm.log.Ask(leader, mm.newHeartbeat(), out)
 	}
 }
 
 // newHeartbeat builds a heartbeat. The broker must be registered.
-func (h *home) heartbeat() *event.BrokerHeartbeat {
-	return &event.BrokerHeartbeat{Broker: h.node, Epoch: h.image.Broker(h.node).Epoch, Offset: h.image.Offset()}
+func (mm *metadataManager) newHeartbeat() *event.BrokerHeartbeat {
+	return &event.BrokerHeartbeat{Broker: mm.node, Epoch: mm.image.Broker(mm.node).Epoch, Offset: mm.image.Offset()}
 }
 
 // renewSession records a broker's heartbeat.
-func (h *home) onHeartbeat(from event.ConnID, b *event.BrokerHeartbeat) *event.BrokerHeartbeatReply {
-	if _, leads := h.log.Leads(); !leads {
+func (mm *metadataManager) renewSession(from event.ConnID, b *event.BrokerHeartbeat) *event.BrokerHeartbeatReply {
+	if _, leads := mm.log.Leads(); !leads {
 		return &event.BrokerHeartbeatReply{Code: event.CodeNotController}
 	}
-	known := h.image.Broker(b.Broker)
+	known := mm.image.Broker(b.Broker)
 	if known == nil || known.Epoch != b.Epoch {
 		return &event.BrokerHeartbeatReply{Code: event.CodeStaleBrokerEpoch, Fenced: true}
 	}
-	s := h.desk.sight(b.Broker, h.now)
-	s.at, s.here, s.gone, s.conn = h.now, true, b.WantStop, from
-	h.desk.comeback = h.desk.comeback || !votes(h.log, known)
-	return &event.BrokerHeartbeatReply{Fenced: known.Fenced, MayStop: known.Fenced}
+	s := mm.active.session(b.Broker, mm.now)
+	s.lastSeen, s.contacted, s.gone, s.conn = mm.now, true, b.WantShutdown, from
+	mm.active.checkVoters = mm.active.checkVoters || !isVoter(mm.log, known)
+	return &event.BrokerHeartbeatReply{Fenced: known.Fenced, ShouldShutdown: known.Fenced}
 }
 
 // onConnClosed schedules a ping of the broker whose heartbeat connection has closed.
-func (d *desk) missConnection(c event.ConnID) {
-	for i := range d.seen {
-		if s := &d.seen[i]; s.conn == c && s.here {
-			s.doubt = true
+func (ac *activeController) onConnClosed(c event.ConnID) {
+	for i := range ac.sessions {
+		if s := &ac.sessions[i]; s.conn == c && s.contacted {
+			s.needsPing = true
 		}
 	}
 }
 
 // maybePing sends a scheduled ping unless one is in flight.
-func (h *home) askWho(s *sighted, out *event.Buf) {
-	if !s.doubt || s.asks != 0 {
+func (mm *metadataManager) maybePing(s *brokerSession, out *event.Buf) {
+	if !s.needsPing || s.pingSeq != 0 {
 		return
 	}
-	self := event.Voter{VoterID: event.VoterID{Node: h.node, Directory: h.store.Hard().Directory}, Address: h.log.Address(h.node)}
-	s.doubt, s.since = false, h.now
-	s.asks = h.log.Ask(s.node, &event.Introduce{Self: self, Cluster: h.cluster}, out)
+	self := event.Voter{
+		VoterID: event.VoterID{Node: mm.node, Directory: mm.store.Hard().Directory}, Address: mm.log.Address(mm.node),
+	}
+	s.needsPing, s.pingSentAt = false, mm.now
+	s.pingSeq = mm.log.Ask(s.node, &event.Introduce{Self: self, Cluster: mm.cluster}, out)
 }
 
 // onPingResponse handles the result of a ping and reports whether ev was one. A lost ping is retried, because it may
 // have used a connection that was already broken; only a refused connection proves that the broker is down.
-func (h *home) onWho(ev *event.Event, out *event.Buf) bool {
+func (mm *metadataManager) onPingResponse(ev *event.Event, out *event.Buf) bool {
 	seq := ev.RequestID.Seq
-	i := slices.IndexFunc(h.desk.seen, func(s sighted) bool { return s.asks == seq })
+	i := slices.IndexFunc(mm.active.sessions, func(s brokerSession) bool { return s.pingSeq == seq })
 	if i < 0 || seq == 0 {
 		return false
 	}
-	s := &h.desk.seen[i]
-	s.asks = 0
+	s := &mm.active.sessions[i]
+	s.pingSeq = 0
 	switch {
 	case ev.Body != nil:
 	case ev.Status != event.StatusNotFound:
 		out.Hit("broker/who-unanswered")
-		s.doubt = true
-	case s.at <= s.since:
+		s.needsPing = true
+	case s.lastSeen <= s.pingSentAt:
 		out.Hit("broker/found-dead")
 		s.gone = true
 	}
@@ -113,57 +115,59 @@ func (h *home) onWho(ev *event.Event, out *event.Buf) bool {
 
 // session returns a broker's session, creating it if needed. A new session gets the full timeout, because a new
 // controller knows nothing of earlier heartbeats.
-func (d *desk) sight(n event.NodeID, now event.Time) *sighted {
-	i, found := slices.BinarySearchFunc(d.seen, n, func(s sighted, n event.NodeID) int { return cmp.Compare(s.node, n) })
+func (ac *activeController) session(n event.NodeID, now event.Time) *brokerSession {
+	i, found := slices.BinarySearchFunc(ac.sessions, n, func(s brokerSession, n event.NodeID) int {
+		return cmp.Compare(s.node, n)
+	})
 	if !found {
-		d.seen = slices.Insert(d.seen, i, sighted{node: n, at: now, doubt: true})
+		ac.sessions = slices.Insert(ac.sessions, i, brokerSession{node: n, lastSeen: now, needsPing: true})
 	}
-	return &d.seen[i]
+	return &ac.sessions[i]
 }
 
 // confirmDuplicate reports whether the registered broker has stayed alive for a full session timeout since another
 // incarnation first claimed its ID. The wait is needed because heartbeats from a killed process may still be in
 // flight. Only the controller's clock is used.
-func (h *home) rivals(s *sighted, other event.UUID) bool {
-	if s.rival != other {
-		s.rival, s.came = other, h.now
+func (mm *metadataManager) confirmDuplicate(s *brokerSession, other event.UUID) bool {
+	if s.duplicate != other {
+		s.duplicate, s.duplicateSince = other, mm.now
 	}
-	if s.node == h.node {
-		s.at = h.now
+	if s.node == mm.node {
+		s.lastSeen = mm.now
 	}
-	return s.at >= s.came+h.times.session
+	return s.lastSeen >= s.duplicateSince+mm.times.session
 }
 
 // fencingChange fences or unfences one broker.
-type fencing struct {
+type fencingChange struct {
 	node  event.NodeID
 	fence bool
 }
 
 // checkSessions returns the brokers to fence because they are silent or gone, and those to unfence.
-func (h *home) watch(out *event.Buf) (changes []fencing) {
-	if len(h.quorum) <= 1 {
+func (mm *metadataManager) checkSessions(out *event.Buf) (changes []fencingChange) {
+	if len(mm.quorum) <= 1 {
 		return nil
 	}
-	d := &h.desk
-	d.next = event.Never
-	for b := range h.image.Brokers() {
-		s := d.sight(b.Node, h.now)
-		end := s.at + h.times.session
-		if b.Node == d.before && !s.here { // the old controller was already silent for a fetch timeout
-			end -= h.times.fetch
+	d := &mm.active
+	d.nextExpiry = event.Never
+	for b := range mm.image.Brokers() {
+		s := d.session(b.Node, mm.now)
+		end := s.lastSeen + mm.times.session
+		if b.Node == d.previous && !s.contacted { // the old controller was already silent for a fetch timeout
+			end -= mm.times.fetch
 		}
-		if b.Node == h.node {
-			s.here, end = h.phase == serving, event.Never
+		if b.Node == mm.node {
+			s.contacted, end = mm.phase == serving, event.Never
 		} else if !b.Fenced {
-			h.askWho(s, out)
+			mm.maybePing(s, out)
 		}
-		missing := h.now >= end || s.gone
+		missing := mm.now >= end || s.gone
 		switch {
-		case missing && !b.Fenced || !missing && b.Fenced && s.here:
-			changes = append(changes, fencing{node: b.Node, fence: missing})
+		case missing && !b.Fenced || !missing && b.Fenced && s.contacted:
+			changes = append(changes, fencingChange{node: b.Node, fence: missing})
 		case !missing:
-			d.next = min(d.next, end)
+			d.nextExpiry = min(d.nextExpiry, end)
 		}
 	}
 	return changes

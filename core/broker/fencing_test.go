@@ -10,7 +10,9 @@ import (
 func (c *cluster) hangUp(w *world) {
 	for _, other := range c.all {
 		if other != w && !other.down {
-			other.step(event.Event{Kind: event.KindConnClosed, RequestID: event.RequestID{Conn: peerConn(w.broker.home.node)}})
+			other.step(event.Event{
+				Kind: event.KindConnClosed, RequestID: event.RequestID{Conn: peerConn(w.broker.manager.node)},
+			})
 		}
 	}
 }
@@ -22,18 +24,19 @@ func TestCluster_ADeadBrokerIsFencedAtOnce(t *testing.T) {
 		c := newCluster(t, 3)
 		c.start()
 		lead := c.controller()
-		victim := c.at(1 + lead.broker.home.node%3)
-		id := victim.broker.home.node
-		c.run(func() bool { return lead.broker.home.desk.sight(id, lead.now).here })
+		victim := c.at(1 + lead.broker.manager.node%3)
+		id := victim.broker.manager.node
+		c.run(func() bool { return lead.broker.manager.active.session(id, lead.now).contacted })
 		begun := lead.now
 		if dies {
 			c.kill(victim, false)
 			c.stale[id] = true
 		}
 		c.hangUp(victim)
-		c.run(func() bool { return lead.broker.home.image.Broker(id).Fenced || lead.now > begun+5*event.Second })
+		c.run(func() bool { return lead.broker.manager.image.Broker(id).Fenced || lead.now > begun+5*event.Second })
 		if took := lead.now - begun; dies != (took < 100*event.Millisecond) {
-			t.Errorf("crashed=%v: after %s fenced=%v; want fencing within 100ms only after a crash", dies, took, lead.broker.home.image.Broker(id).Fenced)
+			t.Errorf("crashed=%v: after %s fenced=%v; want fencing within 100ms only after a crash",
+				dies, took, lead.broker.manager.image.Broker(id).Fenced)
 		}
 	}
 }

@@ -9,18 +9,18 @@ import (
 
 // A follower retries a metadata fetch whose response is late. It must then return to one fetch in flight, which is
 // five per second when idle.
-func TestCluster_ALateAnswerMakesNoMoreQuestions(t *testing.T) {
+func TestCluster_LateResponseDoesNotMultiplyFetches(t *testing.T) {
 	c := newCluster(t, 3)
 	c.start()
-	begun, asked, late := c.at(1).now, map[[2]uint64]bool{}, []letter(nil)
+	begun, asked, late := c.at(1).now, map[[2]uint64]bool{}, []packet(nil)
 	c.run(func() bool {
 		took := c.at(1).now - begun
-		c.mail = slices.DeleteFunc(c.mail, func(l letter) bool {
+		c.packets = slices.DeleteFunc(c.packets, func(l packet) bool {
 			p, ok := l.body.(*event.Packet)
 			if !ok {
 				return false
 			}
-			if _, fetches := p.Message.(event.QuorumFetch); fetches && l.question && took > 2*event.Second {
+			if _, fetches := p.Message.(event.QuorumFetch); fetches && l.isRequest && took > 2*event.Second {
 				asked[[2]uint64{uint64(l.from), l.requestID.Seq}] = true
 			}
 			_, answers := p.Message.(event.QuorumFetchReply)
@@ -31,7 +31,7 @@ func TestCluster_ALateAnswerMakesNoMoreQuestions(t *testing.T) {
 			return holds
 		})
 		if took >= 700*event.Millisecond {
-			c.mail, late = append(late, c.mail...), nil
+			c.packets, late = append(late, c.packets...), nil
 		}
 		return took > 12*event.Second
 	})

@@ -9,14 +9,14 @@ import (
 )
 
 // Image returns the current immutable metadata image, or nil early in startup. Call it on worker 0's thread.
-func (b *Broker) Image() *metadata.Image { return b.home.image }
+func (b *Broker) Image() *metadata.Image { return b.manager.image }
 
 // Leads returns the quorum epoch and whether this broker is the active controller. Call it on worker 0's thread.
 func (b *Broker) Leads() (epoch int32, yes bool) {
-	if b.home.log == nil {
+	if b.manager.log == nil {
 		return -1, false
 	}
-	return b.home.log.Leads()
+	return b.manager.log.Leads()
 }
 
 // Replicas iterates over the broker's replicas, shard by shard. Call it only if all workers run on one thread.

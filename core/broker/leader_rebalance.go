@@ -7,32 +7,32 @@ import (
 )
 
 // rebalancer is the state of the active controller's periodic leader rebalance.
-type tending struct {
-	next event.Time
-	seen *metadata.Image // image at the previous check; nil before the first
+type rebalancer struct {
+	next      event.Time
+	lastImage *metadata.Image // image at the previous check; nil before the first
 }
 
 // maxRebalancePartitions limits the leader changes per check, because each briefly interrupts its partition.
-const returnedAtOnce = 256
+const maxRebalancePartitions = 256
 
 // rebalanceLeaders periodically restores preferred leaders, and completes reassignments that no other event would
 // complete.
-func (h *home) tend(im *metadata.Image, out *event.Buf) []metadata.Record {
-	t, c := &h.desk.tending, h.desk.controller
-	if h.now < t.next {
+func (mm *metadataManager) rebalanceLeaders(im *metadata.Image, out *event.Buf) []metadata.Record {
+	t, c := &mm.active.rebalancer, mm.active.controller
+	if mm.now < t.next {
 		return nil
 	}
-	if len(h.quorum) <= 1 {
+	if len(mm.quorum) <= 1 {
 		t.next = event.Never
 		return nil
 	}
-	before := t.seen
-	t.next, t.seen = h.now+h.times.tend, h.image
+	before := t.lastImage
+	t.next, t.lastImage = mm.now+mm.times.rebalance, mm.image
 	records := c.Arrivals(im)
-	if before == nil || !h.settings.At(im, h.node).Bool("auto.leader.rebalance.enable") {
+	if before == nil || !mm.settings.At(im, mm.node).Bool("auto.leader.rebalance.enable") {
 		return records
 	}
-	returned := c.Rebalance(controller.Draft(im, records), before, returnedAtOnce)
+	returned := c.Rebalance(controller.Draft(im, records), before, maxRebalancePartitions)
 	if len(returned) > 0 {
 		out.Hit("broker/leaders-returned")
 	}

@@ -13,7 +13,7 @@ import (
 func (c *cluster) partition(topic string) *metadata.Partition {
 	newest := metadata.New(event.UUID{})
 	for _, w := range c.all {
-		if im := w.broker.home.image; !w.down && im != nil && im.Offset() > newest.Offset() {
+		if im := w.broker.manager.image; !w.down && im != nil && im.Offset() > newest.Offset() {
 			newest = im
 		}
 	}
@@ -24,9 +24,9 @@ func (c *cluster) partition(topic string) *metadata.Partition {
 }
 
 // createOn creates a single-partition topic on the given replicas.
-func (c *cluster) place(name string, replicas ...event.NodeID) event.TP {
+func (c *cluster) createOn(name string, replicas ...event.NodeID) event.TP {
 	c.t.Helper()
-	r := ask[*event.CreateTopicsReply](c.at(1), &event.CreateTopics{TimeoutMs: 20_000, Topics: []event.CreateTopic{{
+	r := call[*event.CreateTopicsReply](c.at(1), &event.CreateTopics{TimeoutMs: 20_000, Topics: []event.CreateTopic{{
 		Name: name, Partitions: -1, Replicas: -1, Assignment: []event.PartitionAssignment{{Replicas: replicas}},
 		Configs: []event.ConfigEntry{{Key: "min.insync.replicas", Value: "2"}},
 	}}}).Topics[0]
@@ -37,20 +37,22 @@ func (c *cluster) place(name string, replicas ...event.NodeID) event.TP {
 }
 
 // reassign reassigns partition 0 of topic and waits for completion.
-func (c *cluster) move(through *world, topic string, replicas ...event.NodeID) {
+func (c *cluster) reassign(through *world, topic string, replicas ...event.NodeID) {
 	c.t.Helper()
 	named := event.PartitionNamed{Name: topic}
-	r := ask[*event.AlterPartitionReassignmentsReply](through, &event.AlterPartitionReassignments{
+	r := call[*event.AlterPartitionReassignmentsReply](through, &event.AlterPartitionReassignments{
 		TimeoutMs: 20_000, Partitions: []event.Reassignment{{PartitionNamed: named, Replicas: replicas}},
 	}).Partitions[0]
 	if r.Code != event.CodeNone {
 		c.t.Fatalf("%+v", r)
 	}
 	c.run(func() bool {
-		list := ask[*event.ListPartitionReassignmentsReply](through, &event.ListPartitionReassignments{Partitions: []event.PartitionNamed{named}})
+		list := call[*event.ListPartitionReassignmentsReply](through, &event.ListPartitionReassignments{
+			Partitions: []event.PartitionNamed{named},
+		})
 		return len(list.Partitions) == 0
 	})
-	if p := through.broker.home.image.TopicNamed(topic).Partition(0); !slices.Equal(p.Replicas, replicas) {
+	if p := through.broker.manager.image.TopicNamed(topic).Partition(0); !slices.Equal(p.Replicas, replicas) {
 		c.t.Fatalf("%+v", p)
 	}
 }
@@ -60,17 +62,18 @@ func (c *cluster) write(topic string, values ...string) {
 	c.t.Helper()
 	for _, v := range values {
 		c.run(func() bool {
-			return c.partition(topic).Leader != event.NoNode && c.at(c.partition(topic).Leader).produce(topic, 0, v).Code == event.CodeNone
+			return c.partition(topic).Leader != event.NoNode &&
+				c.at(c.partition(topic).Leader).produce(topic, 0, v).Code == event.CodeNone
 		})
 	}
 }
 
 // Reassignment copies all records and deletes the removed replicas. A broker that regains a replica starts from an
 // empty log.
-func TestCluster_MovesAPartition(t *testing.T) {
+func TestCluster_ReassignsPartition(t *testing.T) {
 	c := newCluster(t, 4)
 	c.start()
-	tp := c.place("a", 1, 2, 3)
+	tp := c.createOn("a", 1, 2, 3)
 	var want []string
 	for round, to := range [][]event.NodeID{{4, 2, 3}, {4, 1, 2}, {3, 1, 4}, {2, 4}, {1, 2, 3}} {
 		for i := range 10 {
@@ -81,7 +84,7 @@ func TestCluster_MovesAPartition(t *testing.T) {
 		c.run(func() bool {
 			return !slices.ContainsFunc(before, func(n event.NodeID) bool { return !c.at(n).disk.Holds(tp.Topic) })
 		})
-		c.move(c.at(1+event.NodeID(round)%4), "a", to...)
+		c.reassign(c.at(1+event.NodeID(round)%4), "a", to...)
 		gone := func(n event.NodeID) bool { _, held := c.at(n).broker.Replica(tp); return !held }
 		for _, n := range before {
 			if !slices.Contains(to, n) {
@@ -89,13 +92,14 @@ func TestCluster_MovesAPartition(t *testing.T) {
 			}
 		}
 		leader := c.partition("a").Leader
-		c.run(func() bool { return c.at(leader).broker.home.publishing.stage == published })
+		c.run(func() bool { return c.at(leader).broker.manager.publisher.stage == published })
 		if got := c.at(leader).fetch("a", 0, 0); !slices.Equal(got, want) {
 			t.Fatalf("after reassignment to %v: got %q, want %q", to, got, want)
 		}
 		for _, n := range to {
 			if held, _ := c.at(n).broker.Replica(tp); held.Log.End() != int64(len(want)) {
-				t.Errorf("after reassignment to %v: broker %d has %d records, want %d", to, n, held.Log.End(), len(want))
+				t.Errorf("after reassignment to %v: broker %d has %d records, want %d",
+					to, n, held.Log.End(), len(want))
 			}
 		}
 	}
@@ -105,7 +109,7 @@ func TestCluster_MovesAPartition(t *testing.T) {
 func TestCluster_PreferredLeadersReturn(t *testing.T) {
 	c := newCluster(t, 3)
 	c.start()
-	c.place("a", 1, 2, 3)
+	c.createOn("a", 1, 2, 3)
 	c.kill(c.at(1), false)
 	c.run(func() bool { return c.partition("a").Leader == 2 })
 	c.at(1).boot()
@@ -118,10 +122,10 @@ func TestCluster_PreferredLeadersReturn(t *testing.T) {
 }
 
 // REPL8: an operator can elect a replica that lacks committed records. Returning replicas truncate to match it.
-func TestCluster_AnOperatorGivesRecordsUp(t *testing.T) {
+func TestCluster_UncleanLeaderElection(t *testing.T) {
 	c := newCluster(t, 5)
 	c.start()
-	tp := c.place("a", 3, 4, 5)
+	tp := c.createOn("a", 3, 4, 5)
 	c.write("a", "0", "1", "2")
 	c.run(func() bool { held, _ := c.at(3).broker.Replica(tp); return held.Log.Flushed() == 3 })
 	c.kill(c.at(3), false)
@@ -132,7 +136,7 @@ func TestCluster_AnOperatorGivesRecordsUp(t *testing.T) {
 	c.at(3).boot()
 	c.run(func() bool { return c.ready() && c.partition("a").Leader == event.NoNode })
 	order := func(leader event.NodeID) event.Code {
-		return ask[*event.ElectLeadersReply](c.at(1), &event.ElectLeaders{
+		return call[*event.ElectLeadersReply](c.at(1), &event.ElectLeaders{
 			TimeoutMs: 20_000, Unclean: true, Leader: leader, Partitions: []event.PartitionNamed{{Name: "a"}},
 		}).Partitions[0].Code
 	}

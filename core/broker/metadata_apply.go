@@ -13,40 +13,45 @@ import (
 const readBytes = 64 << 10
 
 // applyCommitted applies up to readBytes of committed records to the image (K-2).
-func (h *home) apply(out *event.Buf) bool {
-	if h.log.Skipped(h.image.Offset() + 1) {
-		return h.restore(out)
+func (mm *metadataManager) applyCommitted(out *event.Buf) bool {
+	if mm.log.Skipped(mm.image.Offset() + 1) {
+		return mm.loadSnapshot(out)
 	}
-	done, now := h.log.Read(h.image.Offset()+1, readBytes, out)
+	done, now := mm.log.Read(mm.image.Offset()+1, readBytes, out)
 	if !now {
 		return false
 	}
-	h.applyRead(&done, out)
-	h.eager = h.image.Offset()+1 < h.log.HighWatermark() // continue in the next step
-	return !h.eager
+	mm.applyRead(&done, out)
+	mm.moreWork = mm.image.Offset()+1 < mm.log.HighWatermark() // continue in the next step
+	return !mm.moreWork
 }
 
-func (h *home) applyRead(done *store.ReadDone, out *event.Buf) {
-	edit := h.image.Edit()
-	if !h.each(done, func(b record.Batch) error { return ApplyBatch(edit, b) }, out) {
+func (mm *metadataManager) applyRead(done *store.ReadDone, out *event.Buf) {
+	edit := mm.image.Edit()
+	if !mm.forEachBatch(done, func(b record.Batch) error { return ApplyBatch(edit, b) }, out) {
 		return
 	}
-	h.publishing.note(edit)
-	h.image = edit.Image()
-	switch me := h.image.Broker(h.node); {
-	case h.phase != serving:
+	mm.publisher.recordChanges(edit)
+	mm.image = edit.Image()
+	switch me := mm.image.Broker(mm.node); {
+	case mm.phase != serving:
 	case me == nil:
-		h.halt(event.HaltRefused, fmt.Sprintf("broker %d was unregistered while it was fenced. Restart it to register again", h.node), out)
-	case me.Incarnation != h.incarnation:
-		h.halt(event.HaltRefused, fmt.Sprintf("another process has registered as broker %d. Give each broker a unique node.id", h.node), out)
+		mm.halt(event.HaltRefused,
+			fmt.Sprintf("broker %d was unregistered while it was fenced. Restart it to register again", mm.node), out)
+	case me.Incarnation != mm.incarnation:
+		mm.halt(event.HaltRefused,
+			fmt.Sprintf("another process has registered as broker %d. Give each broker a unique node.id", mm.node), out)
 	}
 }
 
 // forEachBatch calls apply for each batch of a completed read. On any error it halts the broker and returns false.
-func (h *home) each(done *store.ReadDone, apply func(record.Batch) error, out *event.Buf) bool {
+func (mm *metadataManager) forEachBatch(done *store.ReadDone, apply func(record.Batch) error, out *event.Buf) bool {
 	defer done.Drop(out)
 	if done.Code != event.CodeNone || len(done.Batches) == 0 {
-		h.halt(event.HaltLost, fmt.Sprintf("cannot read the metadata log at offset %d (error %d). Restore the data directory from a backup", done.From, done.Code), out)
+		mm.halt(event.HaltLost,
+			fmt.Sprintf(
+				"cannot read the metadata log at offset %d (error %d). Restore the data directory from a backup",
+				done.From, done.Code), out)
 		return false
 	}
 	for _, piece := range done.Batches {
@@ -57,7 +62,7 @@ func (h *home) each(done *store.ReadDone, apply func(record.Batch) error, out *e
 				err = apply(b)
 			}
 			if err != nil {
-				h.unfit(err, out)
+				mm.haltOnBadRecord(err, out)
 				return false
 			}
 			piece = rest
@@ -84,6 +89,7 @@ func ApplyBatch(edit *metadata.Edit, b record.Batch) error {
 
 // haltOnBadRecord halts the broker because a committed record cannot be applied. Skipping the record would make this
 // broker's metadata diverge (M-3).
-func (h *home) unfit(err error, out *event.Buf) {
-	h.halt(event.HaltRefused, fmt.Sprintf("this version cannot apply a record in the metadata log: %v. Start the version that wrote it", err), out)
+func (mm *metadataManager) haltOnBadRecord(err error, out *event.Buf) {
+	mm.halt(event.HaltRefused, fmt.Sprintf(
+		"this version cannot apply a record in the metadata log: %v. Start the version that wrote it", err), out)
 }

@@ -16,79 +16,81 @@ import (
 type phase uint8
 
 const (
-	opening     phase = iota // opening the metadata store
-	joining                  // discovering or bootstrapping the cluster
-	claiming                 // persisting the cluster and node IDs
-	catching                 // catching up on the metadata log while the shards recover
-	remembering              // persisting the shards' incarnations (K-8)
-	registering              // registering with the active controller
-	serving                  // serving requests
-	ending                   // stopping the shards, then the metadata store
+	opening            phase = iota // opening the metadata store
+	discovering                     // discovering or bootstrapping the cluster
+	savingIdentity                  // persisting the cluster and node IDs
+	catchingUp                      // catching up on the metadata log while the shards recover
+	savingIncarnations              // persisting the shards' incarnations (K-8)
+	registering                     // registering with the active controller
+	serving                         // serving requests
+	stopping                        // stopping the shards, then the metadata store
 )
 
 // metadataManager is the state machine that owns this broker's replica of the metadata log, its metadata image and
 // its registration. While it leads the quorum it also acts as the active controller.
-type home struct {
+type metadataManager struct {
 	node        event.NodeID
 	incarnation event.UUID
 	cluster     event.UUID // the proposed ID until the directory has one
 	quorum      []event.Voter
 	times       quorumTimes
-	dice        *rand.Source
+	rng         *rand.Source
 	settings    *metadata.Settings
 	maxBatch    int // maximum size of a metadata batch in bytes
 	shards      int
 	// snapshotBytes is Config.SnapshotBytes.
 	snapshotBytes int64
 
-	life  *lifecycle.Lifecycle
-	store *store.Store
-	now   event.Time
-	wall  int64
+	lifecycle *lifecycle.Lifecycle
+	store     *store.Store
+	now       event.Time
+	wall      int64
 
-	phase     phase
-	saves     uint64 // the hard state save that the current phase waits for
-	join      join
-	log       *metalog.Log
-	asked     uint64 // sequence number of the last request to another broker
-	image     *metadata.Image
-	restoring restoring
-	snapshot  snapshot
-	eager     bool   // work remains; request an immediate tick
-	frozen    bool   // the metadata log accepts no more appends
-	hurt      bool   // the log had corrupt ranges at the last check
-	healed    uint64 // number of times that corruption was repaired
+	phase       phase
+	awaitedSave uint64 // the hard state save that the current phase waits for
+	discovery   discovery
+	log         *metalog.Log
+	requestSeq  uint64 // sequence number of the last request to another broker
+	image       *metadata.Image
+	loader      snapshotLoader
+	snapshot    snapshotWriter
+	moreWork    bool   // work remains; request an immediate tick
+	readOnly    bool   // the metadata log accepts no more appends
+	damaged     bool   // the log had corrupt ranges at the last check
+	repairs     uint64 // number of times that corruption was repaired
 
-	ready      []*event.ShardReady // by shard; nil until recovered
-	stopped    []bool              // by shard
-	registrar  registrar
-	pulse      pulse
-	leaving    event.Time     // end of controlled shutdown; 0 until it starts
-	absent     []event.NodeID // peers found not listening during controlled shutdown
-	jobs       []job          // local requests waiting for a controller
-	errands    []errand       // local requests sent to a remote controller
-	desk       desk           // used only while this broker leads the quorum
-	owed       []owed         // responses waiting for their records to be published
-	publishing publishing
+	ready            []*event.ShardReady // by shard; nil until recovered
+	stopped          []bool              // by shard
+	registration     registration
+	heartbeats       heartbeatTimer
+	shutdownDeadline event.Time         // end of controlled shutdown; 0 until it starts
+	unreachable      []event.NodeID     // peers found not listening during controlled shutdown
+	pending          []localRequest     // local requests waiting for a controller
+	forwarded        []forwardedRequest // local requests sent to a remote controller
+	active           activeController   // used only while this broker leads the quorum
+	held             []heldResponse     // responses waiting for their records to be published
+	publisher        publisher
 }
 
-func newHome(cfg *Config, settings *metadata.Settings) *home {
+func newMetadataManager(cfg *Config, settings *metadata.Settings) *metadataManager {
 	s := cfg.Metadata
 	s.Machine, s.NewDerived = event.MetadataManager, metalog.NewMarks
 	limit := int(maxBatch(&s))
-	return &home{
-		node: cfg.Node, incarnation: cfg.Incarnation, cluster: cfg.Cluster, quorum: cfg.Quorum, times: cfg.quorumTimes(),
-		dice: rand.New(cfg.Rand.Uint64()), settings: settings, maxBatch: limit, shards: len(cfg.Shards),
+	return &metadataManager{
+		node: cfg.Node, incarnation: cfg.Incarnation, cluster: cfg.Cluster, quorum: cfg.Quorum,
+		times: cfg.quorumTimes(),
+		rng:   rand.New(cfg.Rand.Uint64()), settings: settings, maxBatch: limit, shards: len(cfg.Shards),
 		snapshotBytes: cfg.SnapshotBytes,
-		life: lifecycle.New(lifecycle.Identity{
+		lifecycle: lifecycle.New(lifecycle.Identity{
 			Node: cfg.Node, Incarnation: cfg.Incarnation, Endpoints: cfg.Endpoints, Rack: cfg.Rack,
 			Shards: len(cfg.Shards),
 		}),
-		desk: desk{before: event.NoNode, controller: controller.New(controller.Config{
-			Node: cfg.Node, Settings: settings, Rand: cfg.Rand, MaxBytes: limit - record.HeaderSize, MaxPartitions: cfg.MaxPartitions,
-			MaxTopics: cfg.MaxTopics, MinISR: cfg.minISR(),
+		active: activeController{previous: event.NoNode, controller: controller.New(controller.Config{
+			Node: cfg.Node, Settings: settings, Rand: cfg.Rand, MaxBytes: limit - record.HeaderSize,
+			MaxPartitions: cfg.MaxPartitions,
+			MaxTopics:     cfg.MaxTopics, MinISR: cfg.minISR(),
 		})},
-		registrar: registrar{next: event.Never}, pulse: pulse{next: event.Never},
+		registration: registration{next: event.Never}, heartbeats: heartbeatTimer{next: event.Never},
 		store:   store.New(s),
 		ready:   make([]*event.ShardReady, len(cfg.Shards)),
 		stopped: make([]bool, len(cfg.Shards)),
@@ -96,155 +98,158 @@ func newHome(cfg *Config, settings *metadata.Settings) *home {
 }
 
 // Step applies one event.
-func (h *home) Step(ev *event.Event, out *event.Buf) {
-	h.now, h.wall = ev.Now, ev.Wall
+func (mm *metadataManager) Step(ev *event.Event, out *event.Buf) {
+	mm.now, mm.wall = ev.Now, ev.Wall
 	switch ev.Kind {
 	case event.KindStart:
-		h.store.Open(ev.Now, out)
+		mm.store.Open(ev.Now, out)
 	case event.KindTick:
-		h.store.OnTick(ev.Now, out)
+		mm.store.OnTick(ev.Now, out)
 	case event.KindIODone:
-		h.store.OnIO(ev, out)
+		mm.store.OnIO(ev, out)
 	case event.KindStop:
-		h.stop(out)
+		mm.beginShutdown(out)
 	case event.KindMessage:
-		h.onMessage(ev, out)
+		mm.onMessage(ev, out)
 	case event.KindRequest:
-		h.onQuestion(ev, out)
+		mm.onPeerRequest(ev, out)
 	case event.KindResponse:
-		h.onAnswer(ev, out)
+		mm.onPeerResponse(ev, out)
 	case event.KindConnClosed:
-		h.onClosed(ev.RequestID.Conn)
+		mm.onConnClosed(ev.RequestID.Conn)
 	default:
 		invariant.Violated("K-4: metadata manager got unexpected event kind %d", ev.Kind)
 	}
-	h.follow(out)
+	mm.poll(out)
 	if !ev.More {
-		h.store.EndTurn(ev.Now, out)
-		h.follow(out)
+		mm.store.EndTurn(ev.Now, out)
+		mm.poll(out)
 	}
 }
 
 // onMessage handles a message from a local router or shard.
-func (h *home) onMessage(ev *event.Event, out *event.Buf) {
+func (mm *metadataManager) onMessage(ev *event.Event, out *event.Buf) {
 	switch m := ev.Body.(type) {
 	case *event.ShardReady:
-		h.ready[ev.From.Index] = m
+		mm.ready[ev.From.Index] = m
 	case *event.ShardStopped:
-		h.stopped[ev.From.Index] = true
+		mm.stopped[ev.From.Index] = true
 	case *event.ShardAssigned, *event.ImageAdopted:
-		h.publishing.heard(ev.From)
+		mm.publisher.onAck(ev.From)
 	case *event.AlterPartition:
-		if me := h.image.Broker(h.node); me != nil {
-			m.Broker, m.Epoch = h.node, me.Epoch
+		if me := mm.image.Broker(mm.node); me != nil {
+			m.Broker, m.Epoch = mm.node, me.Epoch
 		}
-		h.submit(ev.From, ev.RequestID, m)
+		mm.submit(ev.From, ev.RequestID, m)
 	case *event.Forget:
-		h.forget(ev.From, ev.RequestID, out)
+		mm.cancelRequest(ev.From, ev.RequestID, out)
 	case *event.ReplicaFetched: // inter-broker connections belong to worker 0
 		out.Reply(ev.RequestID, m)
 	case event.Request:
-		h.submit(ev.From, ev.RequestID, m)
+		mm.submit(ev.From, ev.RequestID, m)
 	default:
 		invariant.Violated("K-4: metadata manager got unexpected message %T", ev.Body)
 	}
 }
 
 // NextDeadline returns when the next KindTick is due.
-func (h *home) NextDeadline() event.Time {
-	if h.eager {
-		return h.now
+func (mm *metadataManager) NextDeadline() event.Time {
+	if mm.moreWork {
+		return mm.now
 	}
-	next := min(h.store.NextDeadline(), h.join.due())
-	if h.log == nil || h.frozen || h.store.State() != store.Ready {
+	next := min(mm.store.NextDeadline(), mm.discovery.nextDeadline())
+	if mm.log == nil || mm.readOnly || mm.store.State() != store.Ready {
 		return next
 	}
-	for i := range h.jobs {
-		j := &h.jobs[i]
-		if next = min(next, j.until); j.next > h.now {
-			next = min(next, j.next)
+	for i := range mm.pending {
+		j := &mm.pending[i]
+		if next = min(next, j.deadline); j.retryAt > mm.now {
+			next = min(next, j.retryAt)
 		}
 	}
-	for i := range h.errands {
-		next = min(next, h.errands[i].until)
+	for i := range mm.forwarded {
+		next = min(next, mm.forwarded[i].deadline)
 	}
-	return min(next, h.log.NextDeadline(), h.registrar.next, h.pulse.next, h.desk.due(), h.leaveDue())
+	return min(next, mm.log.NextDeadline(), mm.registration.next, mm.heartbeats.next, mm.active.nextDeadline(),
+		mm.nextShutdownDeadline())
 }
 
 // poll reacts to the state of the store and the log, then does all work that is ready.
-func (h *home) follow(out *event.Buf) {
-	h.eager = false
-	switch h.store.State() {
+func (mm *metadataManager) poll(out *event.Buf) {
+	mm.moreWork = false
+	switch mm.store.State() {
 	case store.ReadOnly:
-		h.freeze(h.store.Refusal(), "the disk of the metadata log failed; restart the broker when it is repaired", out)
+		mm.runReadOnly(mm.store.Refusal(),
+			"the disk of the metadata log failed; restart the broker when it is repaired", out)
 		return
 	case store.Refused, store.Failed:
-		h.halt(h.store.Refusal().Code, h.store.Refusal().Text, out)
+		mm.halt(mm.store.Refusal().Code, mm.store.Refusal().Text, out)
 		return
 	case store.Stopped:
-		h.halt(event.HaltClean, "", out)
+		mm.halt(event.HaltClean, "", out)
 		return
 	case store.Stopping: // the store cannot stop until completed reads are collected; discard them
-		for _, done := range h.store.TakeReads() {
+		for _, done := range mm.store.TakeReads() {
 			done.Drop(out)
 		}
 		return
 	}
-	if h.log != nil {
-		h.log.Follow(h.now, h.wall, out)
-		if reason := h.log.Halted(); reason != "" {
-			h.halt(event.HaltLost, "the local metadata log conflicts with the quorum's: "+reason, out)
+	if mm.log != nil {
+		mm.log.Follow(mm.now, mm.wall, out)
+		if reason := mm.log.Halted(); reason != "" {
+			mm.halt(event.HaltLost, "the local metadata log conflicts with the quorum's: "+reason, out)
 			return
 		}
-		if code, reason := h.log.Partition().Offline(); code != event.CodeNone && h.phase < ending && !h.heals() {
-			h.giveUpLog(damagedLog(reason), out)
+		if code, reason := mm.log.Partition().Offline(); code != event.CodeNone && mm.phase < stopping &&
+			!mm.snapshotCanRepair() {
+			mm.failMetadataLog(damagedLog(reason), out)
 			return
 		}
 	}
-	for h.advance(out) {
+	for mm.advance(out) {
 	}
 }
 
 // advance does one unit of work in the current phase and reports whether it should be called again.
-func (h *home) advance(out *event.Buf) bool {
-	switch h.phase {
+func (mm *metadataManager) advance(out *event.Buf) bool {
+	switch mm.phase {
 	case opening:
-		return h.store.State() == store.Ready && h.claim(out)
-	case joining:
-		return h.seek(out)
-	case claiming:
-		return h.store.HardSaves() >= h.saves && h.begin(out)
-	case ending:
-		h.end(out)
+		return mm.store.State() == store.Ready && mm.checkDirectory(out)
+	case discovering:
+		return mm.discoverCluster(out)
+	case savingIdentity:
+		return mm.store.HardSaves() >= mm.awaitedSave && mm.joinQuorum(out)
+	case stopping:
+		mm.stopStore(out)
 		return false
 	}
-	if h.apply(out) || h.decide(out) {
+	if mm.applyCommitted(out) || mm.runController(out) {
 		return true
 	}
-	h.note(out)
-	switch h.phase {
-	case catching:
-		return h.caughtUp() && h.remember(out)
-	case remembering:
-		return h.store.HardSaves() >= h.saves && h.register()
+	mm.maybeSnapshot(out)
+	switch mm.phase {
+	case catchingUp:
+		return mm.caughtUp() && mm.saveIncarnations(out)
+	case savingIncarnations:
+		return mm.store.HardSaves() >= mm.awaitedSave && mm.beginRegistration()
 	case registering:
-		return h.registered(out)
+		return mm.advanceRegistration(out)
 	}
 	switch {
-	case h.leaving == 0:
-		h.beat(out)
-	case h.phase == serving && h.depart(out):
+	case mm.shutdownDeadline == 0:
+		mm.maybeHeartbeat(out)
+	case mm.phase == serving && mm.advanceControlledShutdown(out):
 		return true
 	}
-	return h.publish(out) || h.forward(out)
+	return mm.publish(out) || mm.forwardPending(out)
 }
 
 // halt terminates the broker.
-func (h *home) halt(code event.HaltCode, text string, out *event.Buf) {
-	if h.life.State() == lifecycle.Stopped {
+func (mm *metadataManager) halt(code event.HaltCode, text string, out *event.Buf) {
+	if mm.lifecycle.State() == lifecycle.Stopped {
 		return
 	}
-	h.phase = ending
-	h.life.Stop(h.now, text)
+	mm.phase = stopping
+	mm.lifecycle.Stop(mm.now, text)
 	out.Halt(code, text)
 }

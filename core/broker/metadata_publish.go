@@ -16,7 +16,7 @@ import (
 //	ShardAssign to affected shards --> all ShardAssigned --> ImageUpdate to routers --> all ImageAdopted --> responses
 //
 // At most one image is in flight. Records applied meanwhile are published with the next one.
-type publishing struct {
+type publisher struct {
 	stage   publishStage
 	waiting []event.Machine // recipients that have not acknowledged yet
 	image   *metadata.Image // the image in flight, or the last one published
@@ -30,23 +30,23 @@ type publishStage uint8
 const (
 	published publishStage = iota // no image is in flight
 	toShards
-	toFronts
+	toRouters
 )
 
 // recordChanges saves the partitions affected by edit for the next publication.
-func (p *publishing) note(edit *metadata.Edit) {
+func (p *publisher) recordChanges(edit *metadata.Edit) {
 	if p.image != nil { // the first publication is a full one anyway
 		p.touched, p.removed = append(p.touched, edit.Touched()...), append(p.removed, edit.Removed()...)
 	}
 }
 
 // send sends an update that m must acknowledge.
-func (p *publishing) tellTo(m event.Machine, body event.Body, out *event.Buf) {
+func (p *publisher) send(m event.Machine, body event.Body, out *event.Buf) {
 	p.waiting = append(p.waiting, m)
 	out.SendMachine(m, event.RequestID{}, body)
 }
 
-func (p *publishing) heard(m event.Machine) {
+func (p *publisher) onAck(m event.Machine) {
 	i := slices.Index(p.waiting, m)
 	if i < 0 {
 		invariant.Violated("K-3: unexpected acknowledgement from %s", m)
@@ -56,42 +56,42 @@ func (p *publishing) heard(m event.Machine) {
 
 // publish advances the current publication if its stage is acknowledged, or starts the next one. It reports whether
 // it made progress.
-func (h *home) publish(out *event.Buf) bool {
-	p := &h.publishing
+func (mm *metadataManager) publish(out *event.Buf) bool {
+	p := &mm.publisher
 	awaitingAcks := len(p.waiting) > 0
 	if mutant.Enabled(mutant.ImageBeforeShards) {
 		awaitingAcks = false
 	}
 	switch {
-	case p.stage == published && h.image == p.image:
-		return h.settle(out)
+	case p.stage == published && mm.image == p.image:
+		return mm.releaseResponses(out)
 	case p.stage == published && p.all:
-		h.publishAll(out)
+		mm.publishAll(out)
 	case p.stage == published:
-		h.assign(false, distinct(p.touched), distinct(p.removed), out)
+		mm.sendAssignments(false, distinct(p.touched), distinct(p.removed), out)
 	case awaitingAcks:
 		return false
 	case p.stage == toShards:
-		p.stage = toFronts
-		for i := range h.shards {
-			p.tellTo(event.Machine{Role: event.RoleRouter, Index: uint8(i)}, &event.ImageUpdate{Image: p.image}, out)
+		p.stage = toRouters
+		for i := range mm.shards {
+			p.send(event.Machine{Role: event.RoleRouter, Index: uint8(i)}, &event.ImageUpdate{Image: p.image}, out)
 		}
 	default:
 		p.stage = published
-		h.settle(out)
+		mm.releaseResponses(out)
 	}
 	return true
 }
 
 // publishAll starts a publication that sends every shard its full assignment.
-func (h *home) publishAll(out *event.Buf) {
+func (mm *metadataManager) publishAll(out *event.Buf) {
 	var all []event.TP
-	for t := range h.image.Topics() {
+	for t := range mm.image.Topics() {
 		for p := range t.Partitions() {
 			all = append(all, event.TP{Topic: t.ID, Partition: p.Number})
 		}
 	}
-	h.assign(true, all, nil, out)
+	mm.sendAssignments(true, all, nil, out)
 }
 
 // distinct sorts tps and removes duplicates, in place.
@@ -103,39 +103,40 @@ func distinct(tps []event.TP) []event.TP {
 // releaseResponses sends the held responses whose records every router has seen (K-3). Responses to shards do not
 // wait for their offset: shards get the committed state as an assignment, which never arrives if the metadata disk
 // hangs.
-func (h *home) settle(out *event.Buf) bool {
-	n := len(h.owed)
-	h.owed = slices.DeleteFunc(h.owed, func(o owed) bool {
-		if o.offset > h.publishing.image.Offset() && o.from.Role != event.RoleShard {
+func (mm *metadataManager) releaseResponses(out *event.Buf) bool {
+	n := len(mm.held)
+	mm.held = slices.DeleteFunc(mm.held, func(o heldResponse) bool {
+		if o.offset > mm.publisher.image.Offset() && o.from.Role != event.RoleShard {
 			return false
 		}
-		out.SendMachine(o.from, o.requestID, o.says)
+		out.SendMachine(o.from, o.requestID, o.reply)
 		return true
 	})
-	return len(h.owed) < n
+	return len(mm.held) < n
 }
 
 // sendAssignments sends each shard its changed and removed partitions. A full assignment goes to every shard, even if
 // empty; a delta goes only to affected shards. A delta also includes partitions that were just reassigned away from
 // this broker.
-func (h *home) assign(full bool, here, removed []event.TP, out *event.Buf) {
-	told := h.publishing.image
-	h.publishing.stage, h.publishing.image = toShards, h.image
-	h.publishing.touched, h.publishing.removed, h.publishing.all = nil, nil, false
-	parts, settings := make([]*event.ShardAssign, h.shards), h.settings.At(h.image, h.node)
+func (mm *metadataManager) sendAssignments(full bool, changed, removed []event.TP, out *event.Buf) {
+	previous := mm.publisher.image
+	mm.publisher.stage, mm.publisher.image = toShards, mm.image
+	mm.publisher.touched, mm.publisher.removed, mm.publisher.all = nil, nil, false
+	parts, settings := make([]*event.ShardAssign, mm.shards), mm.settings.At(mm.image, mm.node)
 	at := func(tp event.TP) *event.ShardAssign {
-		s := metadata.ShardOf(tp, h.shards)
+		s := metadata.ShardOf(tp, mm.shards)
 		if parts[s] == nil {
 			parts[s] = &event.ShardAssign{}
 		}
 		return parts[s]
 	}
-	out.Touch(len(here) + len(removed))
-	for _, tp := range here {
-		a, ok := h.image.Assignment(tp, settings)
-		if ok && (slices.Contains(a.Replicas, h.node) || !full && holds(told, tp, h.node)) {
-			if leader := h.image.Broker(a.Leader); leader != nil && a.Leader != h.node {
-				a.LeaderAddress, a.LeaderShard = h.log.Address(a.Leader), metadata.ShardOf(tp, lifecycle.Shards(leader))
+	out.Touch(len(changed) + len(removed))
+	for _, tp := range changed {
+		a, ok := mm.image.Assignment(tp, settings)
+		if ok && (slices.Contains(a.Replicas, mm.node) || !full && hasReplica(previous, tp, mm.node)) {
+			if leader := mm.image.Broker(a.Leader); leader != nil && a.Leader != mm.node {
+				a.LeaderAddress, a.LeaderShard = mm.log.Address(a.Leader),
+					metadata.ShardOf(tp, lifecycle.Shards(leader))
 			}
 			m := at(tp)
 			m.Assign = append(m.Assign, a)
@@ -152,13 +153,13 @@ func (h *home) assign(full bool, here, removed []event.TP, out *event.Buf) {
 		if m == nil {
 			continue
 		}
-		m.Full, m.BrokerEpoch = full, h.image.Broker(h.node).Epoch
-		h.publishing.tellTo(event.Machine{Role: event.RoleShard, Index: uint8(s)}, m, out)
+		m.Full, m.BrokerEpoch = full, mm.image.Broker(mm.node).Epoch
+		mm.publisher.send(event.Machine{Role: event.RoleShard, Index: uint8(s)}, m, out)
 	}
 }
 
 // hasReplica reports whether broker n has a replica of tp in im.
-func holds(im *metadata.Image, tp event.TP, n event.NodeID) bool {
+func hasReplica(im *metadata.Image, tp event.TP, n event.NodeID) bool {
 	_, p := im.Partition(tp)
 	return p != nil && slices.Contains(p.Replicas, n)
 }

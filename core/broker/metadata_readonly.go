@@ -10,52 +10,52 @@ import (
 // runReadOnly handles a metadata log that accepts no more appends after a disk failure (DISK6) or corruption (DISK8).
 // Committed records are still published and the shards keep serving, but controller requests fail with reason. During
 // startup, and at the end of shutdown, the broker halts with refusal instead, so the directory is not marked clean.
-func (h *home) freeze(refusal store.Refusal, reason string, out *event.Buf) {
-	if h.phase < serving || h.phase == ending && !slices.Contains(h.stopped, false) {
-		h.halt(refusal.Code, refusal.Text, out)
+func (mm *metadataManager) runReadOnly(refusal store.Refusal, reason string, out *event.Buf) {
+	if mm.phase < serving || mm.phase == stopping && !slices.Contains(mm.stopped, false) {
+		mm.halt(refusal.Code, refusal.Text, out)
 		return
 	}
-	if h.phase != serving {
+	if mm.phase != serving {
 		return
 	}
-	if h.leaving != 0 { // controlled shutdown cannot finish without metadata updates
-		h.quit(out)
+	if mm.shutdownDeadline != 0 { // controlled shutdown cannot finish without metadata updates
+		mm.stopShards(out)
 		return
 	}
-	if !h.frozen {
-		h.frozen = true
-		h.log.Resign(h.now, out) // let a voter with a healthy disk lead
+	if !mm.readOnly {
+		mm.readOnly = true
+		mm.log.Resign(mm.now, out) // let a voter with a healthy disk lead
 	}
-	for h.apply(out) || h.publish(out) {
+	for mm.applyCommitted(out) || mm.publish(out) {
 	}
-	if h.publishing.stage != published {
+	if mm.publisher.stage != published {
 		return
 	}
-	h.handOver(h.desk.epoch, event.CodeKafkaStorageError, reason, out)
-	for _, e := range h.errands {
-		h.jobs = append(h.jobs, e.job)
+	mm.resetController(mm.active.epoch, event.CodeKafkaStorageError, reason, out)
+	for _, e := range mm.forwarded {
+		mm.pending = append(mm.pending, e.localRequest)
 	}
-	for _, j := range h.jobs {
-		h.giveUp(j, event.CodeKafkaStorageError, reason, out)
+	for _, j := range mm.pending {
+		mm.failRequest(j, event.CodeKafkaStorageError, reason, out)
 	}
-	h.jobs, h.errands = nil, nil
-	for _, o := range h.owed {
-		if reply, ok := o.says.(event.ControllerReply); ok {
+	mm.pending, mm.forwarded = nil, nil
+	for _, o := range mm.held {
+		if reply, ok := o.reply.(event.ControllerReply); ok {
 			reply.Fail(event.Failure{Code: event.CodeKafkaStorageError, Reason: reason})
 		}
-		out.SendMachine(o.from, o.requestID, o.says)
+		out.SendMachine(o.from, o.requestID, o.reply)
 	}
-	h.owed = nil
+	mm.held = nil
 }
 
 // failMetadataLog handles metadata log corruption that no snapshot can repair. A standalone broker keeps serving,
 // because it has the only copy of its records. A cluster member halts, because it would otherwise direct clients to
 // stale leaders forever.
-func (h *home) giveUpLog(refusal store.Refusal, out *event.Buf) {
-	if len(h.quorum) > 1 {
+func (mm *metadataManager) failMetadataLog(refusal store.Refusal, out *event.Buf) {
+	if len(mm.quorum) > 1 {
 		out.Hit("broker/metadata-given-up")
-		h.halt(refusal.Code, refusal.Text, out)
+		mm.halt(refusal.Code, refusal.Text, out)
 		return
 	}
-	h.freeze(refusal, "the metadata log is damaged; the log of the broker says what to do", out)
+	mm.runReadOnly(refusal, "the metadata log is damaged; the log of the broker says what to do", out)
 }

@@ -9,33 +9,34 @@ import (
 
 // The scrubber finds corruption in the metadata log while the broker is serving, and a snapshot repairs it before the
 // next start needs the log.
-func TestBroker_HealsTheMetadataLogWhileItServes(t *testing.T) {
+func TestBroker_RepairsMetadataLogOnline(t *testing.T) {
 	w := newWorld(t)
 	w.change = func(c *Config) { c.SetScrub(100*event.Millisecond, 32<<20); c.SnapshotBytes = 1 << 30 }
 	w.start()
 	for i := range 20 {
 		w.create(fmt.Sprint("t", i), 10)
 	}
-	home, first := w.broker.Workers()[0], event.File{}
+	meta, first := w.broker.Workers()[0], event.File{}
 	w.run(func() bool {
 		for f, content := range w.disk.Files {
-			if f.Kind == event.FileSegment && f.Store == event.MetadataManager && f.Base == 0 && len(content) > 2*event.BlockSize {
+			if f.Kind == event.FileSegment && f.Store == event.MetadataManager && f.Base == 0 &&
+				len(content) > 2*event.BlockSize {
 				first = f
-				return home.Stats().Metadata.Scrub.Segments > 0
+				return meta.Stats().Metadata.Scrub.Segments > 0
 			}
 		}
 		return false
 	})
-	if home.Wounded() != nil {
-		t.Fatalf("got damage %+v in an intact log", home.Wounded())
+	if meta.Wounded() != nil {
+		t.Fatalf("got damage %+v in an intact log", meta.Wounded())
 	}
 	w.disk.Files[first][event.BlockSize] ^= 1
-	known := home.Stats()
-	w.run(func() bool { return len(home.Wounded()) > 0 })
-	if now := home.Stats(); now.Wounds() == known.Wounds() || !w.broker.Ready() {
-		t.Fatalf("%+v", home.Wounded())
+	known := meta.Stats()
+	w.run(func() bool { return len(meta.Wounded()) > 0 })
+	if now := meta.Stats(); now.Wounds() == known.Wounds() || !w.broker.Ready() {
+		t.Fatalf("%+v", meta.Wounded())
 	}
-	w.run(func() bool { return len(home.Wounded()) == 0 })
+	w.run(func() bool { return len(meta.Wounded()) == 0 })
 	if r := w.create("late", 1).Topics[0]; r.Code != event.CodeNone {
 		t.Errorf("create after the repair: got %+v, want success", r)
 	}

@@ -9,34 +9,34 @@ import (
 
 // snapshotLoader rebuilds the image from a snapshot, at startup or after this broker fell behind the leader's log
 // start offset.
-type restoring struct {
+type snapshotLoader struct {
 	edit *metadata.Edit // nil if idle
-	of   event.SnapshotID
+	id   event.SnapshotID
 	next int64 // next offset to read in the snapshot
 }
 
 // loadSnapshot reads the next part of the snapshot that precedes the log.
-func (h *home) restore(out *event.Buf) bool {
-	r := &h.restoring
-	if base := h.log.Base(); r.edit == nil || r.of != base {
+func (mm *metadataManager) loadSnapshot(out *event.Buf) bool {
+	r := &mm.loader
+	if base := mm.log.Base(); r.edit == nil || r.id != base {
 		out.Hit("broker/image-restored")
-		*r = restoring{edit: metadata.New(h.cluster).Edit(), of: base, next: base.End}
+		*r = snapshotLoader{edit: metadata.New(mm.cluster).Edit(), id: base, next: base.End}
 	}
-	done, now, ended := h.log.ReadBase(r.next, readBytes, out)
+	done, now, ended := mm.log.ReadBase(r.next, readBytes, out)
 	switch {
 	case ended:
-		last := r.of.End - 1
+		last := r.id.End - 1
 		if mutant.Enabled(mutant.SnapshotSkips) {
 			last++
 		}
-		r.edit.Advance(last, r.of.Epoch)
-		h.image, h.publishing.all = r.edit.Image(), true
-		*r = restoring{}
+		r.edit.Advance(last, r.id.Epoch)
+		mm.image, mm.publisher.all = r.edit.Image(), true
+		*r = snapshotLoader{}
 		return true
 	case !now:
 		return false
 	}
-	h.each(&done, func(b record.Batch) error {
+	mm.forEachBatch(&done, func(b record.Batch) error {
 		r.next = b.NextOffset()
 		if b.Control() {
 			return nil
@@ -49,12 +49,12 @@ func (h *home) restore(out *event.Buf) bool {
 			return r.edit.Lay(rec)
 		})
 	}, out)
-	h.eager = true // continue in the next step
+	mm.moreWork = true // continue in the next step
 	return false
 }
 
 // snapshotWriter writes an image to a snapshot over several steps.
-type snapshot struct {
+type snapshotWriter struct {
 	image   *metadata.Image // nil if idle
 	next    metadata.Place
 	batches []record.Batch // encoded but not yet written
@@ -65,50 +65,51 @@ const snapshotRecords = 128
 
 // maybeSnapshot starts or continues a snapshot if the log is large or corrupt, so that the log's prefix can be
 // deleted.
-func (h *home) note(out *event.Buf) {
-	s, hurt := &h.snapshot, h.log.Hurt()
-	if h.hurt && !hurt {
+func (mm *metadataManager) maybeSnapshot(out *event.Buf) {
+	s, damaged := &mm.snapshot, mm.log.Hurt()
+	if mm.damaged && !damaged {
 		out.Hit("broker/metadata-healed")
-		h.healed++
+		mm.repairs++
 	}
-	h.hurt = hurt
+	mm.damaged = damaged
 	if s.image == nil {
-		if !hurt && !h.grown() || h.store.Full() || !h.log.BeginSnapshot(event.SnapshotID{End: h.image.Offset() + 1, Epoch: h.image.Epoch()}, out) {
+		if !damaged && !mm.snapshotDue() || mm.store.Full() ||
+			!mm.log.BeginSnapshot(event.SnapshotID{End: mm.image.Offset() + 1, Epoch: mm.image.Epoch()}, out) {
 			return
 		}
-		s.image, s.next = h.image, metadata.Place{}
+		s.image, s.next = mm.image, metadata.Place{}
 	}
-	if !h.log.Drafting() { // superseded by a snapshot from the leader
-		*s = snapshot{}
+	if !mm.log.Drafting() { // superseded by a snapshot from the leader
+		*s = snapshotWriter{}
 		return
 	}
 	if len(s.batches) == 0 {
 		var records []metadata.Record
 		if records, s.next = s.image.Records(s.next, snapshotRecords); len(records) == 0 {
-			if h.log.EndSnapshot(out) {
-				*s = snapshot{}
+			if mm.log.EndSnapshot(out) {
+				*s = snapshotWriter{}
 			}
 			return
 		}
-		s.batches = h.batches(records)
+		s.batches = mm.buildBatches(records)
 	}
-	if h.log.PutSnapshot(s.batches[0], out) {
+	if mm.log.PutSnapshot(s.batches[0], out) {
 		s.batches = s.batches[1:]
-		h.eager = true
+		mm.moreWork = true
 	}
 }
 
 // snapshotDue reports whether the log is large enough, relative to the last snapshot, to justify writing another.
-func (h *home) grown() bool {
-	log, before := h.log.Sizes()
-	return log >= max(h.snapshotBytes, 2*before)
+func (mm *metadataManager) snapshotDue() bool {
+	log, before := mm.log.Sizes()
+	return log >= max(mm.snapshotBytes, 2*before)
 }
 
 // snapshotCanRepair reports whether every corrupt range of the log has already been applied, so that a snapshot can
 // replace it without loss. The log accepts no appends until then.
-func (h *home) heals() bool {
-	for _, d := range h.log.Partition().Damaged() {
-		if h.phase < serving || d.To > h.image.Offset()+1 {
+func (mm *metadataManager) snapshotCanRepair() bool {
+	for _, d := range mm.log.Partition().Damaged() {
+		if mm.phase < serving || d.To > mm.image.Offset()+1 {
 			return false
 		}
 	}

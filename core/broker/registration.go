@@ -8,50 +8,52 @@ import (
 )
 
 // registration tracks the attempts to register this incarnation with the active controller.
-type registrar struct {
-	next event.Time // next attempt; Never once registered
-	told bool
-	upTo int64 // offset of the registration's last record, if committed
+type registration struct {
+	next      event.Time // next attempt; Never once registered
+	committed bool
+	upTo      int64 // offset of the registration's last record, if committed
 }
 
-const askAgain = 500 * event.Millisecond
+const registrationRetry = 500 * event.Millisecond
 
-func (h *home) register() bool {
-	h.life.Become(h.now, lifecycle.Registering)
-	h.phase = registering
-	h.registrar = registrar{next: h.now}
+func (mm *metadataManager) beginRegistration() bool {
+	mm.lifecycle.Become(mm.now, lifecycle.Registering)
+	mm.phase = registering
+	mm.registration = registration{next: mm.now}
 	return true
 }
 
 // advanceRegistration sends or retries the registration, and starts serving once all its records are applied. It
 // reports whether it made progress.
-func (h *home) registered(out *event.Buf) bool {
-	r := &h.registrar
-	if r.told && h.image.Offset() >= r.upTo {
-		h.registrar = registrar{next: event.Never}
-		h.phase = serving
-		h.life.Become(h.now, lifecycle.Running)
-		h.pulse.next = h.now
-		h.publishAll(out)
+func (mm *metadataManager) advanceRegistration(out *event.Buf) bool {
+	r := &mm.registration
+	if r.committed && mm.image.Offset() >= r.upTo {
+		mm.registration = registration{next: event.Never}
+		mm.phase = serving
+		mm.lifecycle.Become(mm.now, lifecycle.Running)
+		mm.heartbeats.next = mm.now
+		mm.publishAll(out)
 		return true
 	}
-	if r.told || h.now < r.next {
+	if r.committed || mm.now < r.next {
 		return false
 	}
-	r.next = h.now + askAgain
-	q := h.life.Registration(h.cluster, h.directories())
-	if me := h.image.Broker(h.node); me != nil {
+	r.next = mm.now + registrationRetry
+	q := mm.lifecycle.Registration(mm.cluster, mm.directories())
+	if me := mm.image.Broker(mm.node); me != nil {
 		q.Previous = me.Epoch
 	}
-	_, leads := h.log.Leads()
-	leader := h.log.Leader().Node
+	_, leads := mm.log.Leads()
+	leader := mm.log.Leader().Node
 	switch {
 	case leads:
-		h.asked++
-		h.desk.queue = append(h.desk.queue, request{from: h.node, front: event.MetadataManager, requestID: event.RequestID{Seq: h.asked}, body: q})
+		mm.requestSeq++
+		mm.active.queue = append(mm.active.queue, request{
+			from: mm.node, origin: event.MetadataManager, requestID: event.RequestID{Seq: mm.requestSeq}, body: q,
+		})
 		r.next = event.Never // the local queue is lost only on an epoch change, which reschedules this
 	case leader != event.NoNode:
-		h.log.Ask(leader, q, out)
+		mm.log.Ask(leader, q, out)
 	default:
 		return false
 	}
@@ -59,17 +61,18 @@ func (h *home) registered(out *event.Buf) bool {
 }
 
 // onRegistered handles a registration response, which may belong to a much earlier attempt.
-func (h *home) onRegistered(a *event.RegisterBrokerReply, out *event.Buf) {
-	r := &h.registrar
+func (mm *metadataManager) onRegistered(a *event.RegisterBrokerReply, out *event.Buf) {
+	r := &mm.registration
 	switch {
-	case h.phase != registering || a.Code == event.CodeNotController:
+	case mm.phase != registering || a.Code == event.CodeNotController:
 	case a.Code == event.CodeBrokerIDNotRegistered: // the ID's previous holder has not timed out yet
-		r.next = h.now + askAgain
+		r.next = mm.now + registrationRetry
 	case a.Code == event.CodeStaleBrokerEpoch: // an earlier incarnation registered late; catch up and retry
-		r.next = h.now + askAgain
+		r.next = mm.now + registrationRetry
 	case a.Code != event.CodeNone:
-		h.halt(event.HaltRefused, fmt.Sprintf("the active controller rejected this broker's registration (error %d): %s", a.Code, a.Reason), out)
+		mm.halt(event.HaltRefused, fmt.Sprintf(
+			"the active controller rejected this broker's registration (error %d): %s", a.Code, a.Reason), out)
 	default:
-		r.told, r.upTo = true, a.Offset
+		r.committed, r.upTo = true, a.Offset
 	}
 }

@@ -9,17 +9,17 @@ import (
 
 // A broker with a new disk is rejected while its previous incarnation may be alive. A delayed rejection must not halt
 // it.
-func TestCluster_ALateRefusalEndsNobody(t *testing.T) {
+func TestCluster_LateRejectionDoesNotHalt(t *testing.T) {
 	c := newCluster(t, 3)
 	c.start()
-	victim := c.at(1 + c.controller().broker.home.node%3)
+	victim := c.at(1 + c.controller().broker.manager.node%3)
 	c.kill(victim, true)
 	victim.boot()
 	var first event.Body // the first registration response; later ones are delayed
-	var late []letter
+	var late []packet
 	begun := victim.now
 	c.run(func() bool {
-		c.mail = slices.DeleteFunc(c.mail, func(l letter) bool {
+		c.packets = slices.DeleteFunc(c.packets, func(l packet) bool {
 			r, ok := l.body.(*event.RegisterBrokerReply)
 			if ok && first == nil {
 				first = r
@@ -37,7 +37,7 @@ func TestCluster_ALateRefusalEndsNobody(t *testing.T) {
 	if len(late) == 0 {
 		t.Fatal("test setup: no rejection was delayed")
 	}
-	c.mail = append(late, c.mail...)
+	c.packets = append(late, c.packets...)
 	c.run(func() bool { return c.ready() || victim.halted != nil })
 	if victim.halted != nil {
 		t.Errorf("broker halted: %s", victim.halted.Text)
@@ -49,23 +49,23 @@ func TestCluster_TwoProcessesWithOneID(t *testing.T) {
 	for _, dead := range []bool{false, true} {
 		c := newCluster(t, 3)
 		c.start()
-		boss := c.controller()
-		first := c.at(1 + boss.broker.home.node%3)
-		home := first.broker.home
-		second := home.life.Registration(home.cluster, []event.UUID{{1, 2, 3}})
-		second.Incarnation, second.Previous = event.UUID{4, 5, 6}, home.image.Broker(home.node).Epoch
+		controller := c.controller()
+		first := c.at(1 + controller.broker.manager.node%3)
+		meta := first.broker.manager
+		second := meta.lifecycle.Registration(meta.cluster, []event.UUID{{1, 2, 3}})
+		second.Incarnation, second.Previous = event.UUID{4, 5, 6}, meta.image.Broker(meta.node).Epoch
 		if dead {
 			c.kill(first, false)
-			c.stale[home.node] = true // prevent immediate crash detection
+			c.stale[meta.node] = true // prevent immediate crash detection
 		}
 		var codes []event.Code
-		for begun := boss.now; len(codes) == 0 || codes[len(codes)-1] == event.CodeBrokerIDNotRegistered; {
-			codes = append(codes, ask[*event.RegisterBrokerReply](boss, second).Code)
-			if waited := boss.now - begun; waited > 3*home.times.session {
+		for begun := controller.now; len(codes) == 0 || codes[len(codes)-1] == event.CodeBrokerIDNotRegistered; {
+			codes = append(codes, call[*event.RegisterBrokerReply](controller, second).Code)
+			if waited := controller.now - begun; waited > 3*meta.times.session {
 				t.Fatalf("dead: %v, undecided after %v", dead, waited)
 			}
-			next := boss.now + 100*event.Millisecond
-			c.run(func() bool { return boss.now >= next })
+			next := controller.now + 100*event.Millisecond
+			c.run(func() bool { return controller.now >= next })
 		}
 		want := event.CodeDuplicateBrokerRegistration
 		if dead {

@@ -20,10 +20,10 @@ import (
 type Move struct {
 	from, to int
 	old      *Broker // nil once it has stopped
-	moving   *store.Move
-	workers  event.Buf // effects of the worker that was just stepped
-	said     []event.Effect
-	told     bool // the old broker was sent KindStop
+	stores   *store.Move
+	scratch  event.Buf // effects of the worker that was just stepped
+	messages []event.Effect
+	stopSent bool // the old broker was sent KindStop
 	halt     event.Effect
 	halting  bool
 }
@@ -39,7 +39,9 @@ func MoveDue(hard store.Hard, shards int) bool {
 // an error for a cluster member, which cannot start without its peers.
 func NewMove(cfg Config, hard store.Hard) (*Move, error) {
 	if len(hard.First) > 1 && hard.Moving == 0 {
-		return nil, fmt.Errorf("the data directory has %d shards, and a cluster member cannot be resharded: start it with num.shards=%d", hard.Shards, hard.Shards)
+		return nil,
+			fmt.Errorf("the data directory has %d shards, and a cluster member cannot be resharded: start it with "+
+				"num.shards=%d", hard.Shards, hard.Shards)
 	}
 	m := &Move{from: max(1, int(hard.Shards)), to: len(cfg.Shards)}
 	if hard.Moving != 0 {
@@ -48,10 +50,10 @@ func NewMove(cfg Config, hard store.Hard) (*Move, error) {
 	cfg.Metadata.Machine = event.MetadataManager
 	all := cfg
 	all.SetShards(max(m.from, m.to), cfg.Rand)
-	if err := all.check(); err != nil {
+	if err := all.validate(); err != nil {
 		return nil, fmt.Errorf("broker configuration: %w", err)
 	}
-	m.moving = store.NewMove(store.MoveConfig{
+	m.stores = store.NewMove(store.MoveConfig{
 		Home: cfg.Metadata, Shards: all.Shards, To: m.to, Set: uuid(cfg.Rand),
 		Place: func(tp event.TP, shards int) int { return int(metadata.ShardOf(tp, shards)) },
 	})
@@ -72,51 +74,51 @@ func NewMove(cfg Config, hard store.Hard) (*Move, error) {
 func (m *Move) Shards() (from, to int) { return m.from, m.to }
 
 // Progress returns the number of partitions moved and the total to move. Both are 0 until the total is known.
-func (m *Move) Progress() (moved, total int) { return m.moving.Progress() }
+func (m *Move) Progress() (moved, total int) { return m.stores.Progress() }
 
 // Step applies one event.
 func (m *Move) Step(ev *event.Event, out *event.Buf) {
 	if m.halting {
 		return
 	}
-	m.workers.Probing = out.Probing
+	m.scratch.Probing = out.Probing
 	switch {
-	case ev.Kind == event.KindStop && (m.old == nil || m.told):
+	case ev.Kind == event.KindStop && (m.old == nil || m.stopSent):
 		m.end(event.HaltClean, "", out) // the next start resumes the work
 	case m.old == nil:
-		m.stepMove(ev, out)
+		m.stepStores(ev, out)
 	case ev.Kind == event.KindIODone:
-		m.stepCell(WorkerOf(ev.IO.Machine()), ev, out)
+		m.stepWorker(WorkerOf(ev.IO.Machine()), ev, out)
 	case ev.Kind == event.KindMessage:
-		m.stepCell(WorkerOf(ev.To), ev, out)
+		m.stepWorker(WorkerOf(ev.To), ev, out)
 	default:
 		m.stepAll(ev, out)
 	}
-	m.follow(ev, out)
+	m.advance(ev, out)
 }
 
 // advance moves to the next stage if the current one is complete.
-func (m *Move) follow(ev *event.Event, out *event.Buf) {
-	if m.old != nil && !m.told && m.halt.Op == event.OpNone && m.old.Ready() {
-		m.told = true
+func (m *Move) advance(ev *event.Event, out *event.Buf) {
+	if m.old != nil && !m.stopSent && m.halt.Op == event.OpNone && m.old.Ready() {
+		m.stopSent = true
 		stop := *ev
 		stop.Kind = event.KindStop
 		m.stepAll(&stop, out)
 	}
 	switch {
 	case m.halting || m.halt.Op == event.OpNone:
-	case m.halt.Halt != event.HaltClean || !m.told:
+	case m.halt.Halt != event.HaltClean || !m.stopSent:
 		m.end(m.halt.Halt, m.halt.Text, out)
 	case m.old != nil:
 		m.old = nil
 		out.Hit("broker/old-shards-drained")
 		start := *ev
 		start.Kind = event.KindStart
-		m.stepMove(&start, out)
+		m.stepStores(&start, out)
 	}
-	if r := m.moving.Refusal(); r != nil {
+	if r := m.stores.Refusal(); r != nil {
 		m.end(r.Code, r.Text, out)
-	} else if m.moving.Done() {
+	} else if m.stores.Done() {
 		m.end(event.HaltClean, "", out)
 	}
 }
@@ -129,32 +131,33 @@ func (m *Move) end(code event.HaltCode, text string, out *event.Buf) {
 }
 
 // stepStores passes ev to the second stage.
-func (m *Move) stepMove(ev *event.Event, out *event.Buf) {
+func (m *Move) stepStores(ev *event.Event, out *event.Buf) {
 	switch ev.Kind {
 	case event.KindStart:
-		m.moving.Start(ev.Now, out)
+		m.stores.Start(ev.Now, out)
 	case event.KindIODone:
-		m.moving.OnIO(ev, out)
+		m.stores.OnIO(ev, out)
 	case event.KindTick:
-		m.moving.OnTick(ev.Now, out)
+		m.stores.OnTick(ev.Now, out)
 	}
 }
 
 // stepAll passes ev to every worker of the old broker.
 func (m *Move) stepAll(ev *event.Event, out *event.Buf) {
 	for i := range m.old.Workers() {
-		m.stepCell(i, ev, out)
+		m.stepWorker(i, ev, out)
 	}
 }
 
 // stepWorker steps one worker of the old broker and delivers the resulting messages.
-func (m *Move) stepCell(i int, ev *event.Event, out *event.Buf) {
+func (m *Move) stepWorker(i int, ev *event.Event, out *event.Buf) {
 	m.stepOne(i, ev, out)
-	for len(m.said) > 0 {
-		e := m.said[0]
-		m.said = append(m.said[:0], m.said[1:]...)
+	for len(m.messages) > 0 {
+		e := m.messages[0]
+		m.messages = append(m.messages[:0], m.messages[1:]...)
 		m.stepOne(WorkerOf(e.Machine), &event.Event{
-			Kind: event.KindMessage, To: e.Machine, From: e.From, Now: ev.Now, Wall: ev.Wall, RequestID: e.RequestID, Body: e.Body,
+			Kind: event.KindMessage, To: e.Machine, From: e.From, Now: ev.Now, Wall: ev.Wall, RequestID: e.RequestID,
+			Body: e.Body,
 		}, out)
 	}
 }
@@ -162,16 +165,16 @@ func (m *Move) stepCell(i int, ev *event.Event, out *event.Buf) {
 func (m *Move) stepOne(i int, ev *event.Event, out *event.Buf) {
 	step := *ev
 	step.More = false
-	m.workers.Reset()
-	m.old.Workers()[i].Step(&step, &m.workers)
-	for _, probe := range m.workers.Probes() {
+	m.scratch.Reset()
+	m.old.Workers()[i].Step(&step, &m.scratch)
+	for _, probe := range m.scratch.Probes() {
 		out.Hit(probe)
 	}
-	out.Touch(m.workers.Cost() - m.workers.Len())
-	for _, e := range m.workers.Effects() {
+	out.Touch(m.scratch.Cost() - m.scratch.Len())
+	for _, e := range m.scratch.Effects() {
 		switch {
 		case e.Op == event.OpSendMachine:
-			m.said = append(m.said, e)
+			m.messages = append(m.messages, e)
 		case e.Op != event.OpHalt:
 			out.Forward(e)
 		case m.halt.Op == event.OpNone:
@@ -186,7 +189,7 @@ func (m *Move) NextDeadline() event.Time {
 	switch {
 	case m.halting:
 	case m.old == nil:
-		next = m.moving.NextDeadline()
+		next = m.stores.NextDeadline()
 	default:
 		for _, c := range m.old.Workers() {
 			next = min(next, c.NextDeadline())

@@ -47,7 +47,7 @@ func (w *world) config(shards int) Config {
 
 // reshard runs a Reshard for at most the given number of events. It returns the halt effect, or nil if it was
 // interrupted.
-func (w *world) move(shards, events int) *event.Effect {
+func (w *world) reshard(shards, events int) *event.Effect {
 	w.t.Helper()
 	m, err := NewMove(w.config(shards), w.hard())
 	if err != nil {
@@ -88,17 +88,17 @@ func (w *world) move(shards, events int) *event.Effect {
 }
 
 // reshardFully reshards until the directory has the given shard count.
-func (w *world) moveWhole(shards int) {
+func (w *world) reshardFully(shards int) {
 	w.t.Helper()
 	for MoveDue(w.hard(), shards) {
-		if h := w.move(shards, 1<<20); h == nil || h.Halt != event.HaltClean {
+		if h := w.reshard(shards, 1<<20); h == nil || h.Halt != event.HaltClean {
 			w.t.Fatalf("resharding to %d shards halted with %d: %s", shards, h.Halt, h.Text)
 		}
 	}
 }
 
 // Every partition stays readable and writable through a series of reshards, each interrupted by many crashes.
-func TestMove_EveryPartitionIsThereUnderEveryNumber(t *testing.T) {
+func TestReshard_PreservesPartitionsAcrossCrashes(t *testing.T) {
 	const partitions = 8
 	w := newWorld(t)
 	w.change = func(c *Config) { c.SetShards(1, c.Rand) }
@@ -109,7 +109,7 @@ func TestMove_EveryPartitionIsThereUnderEveryNumber(t *testing.T) {
 	for round, shards := range []int{1, 3, 2, 5, 1, 4} {
 		if round > 0 {
 			for k := 1; ; k += 1 + k/40 {
-				if h := w.move(shards, k); h != nil {
+				if h := w.reshard(shards, k); h != nil {
 					if h.Halt != event.HaltClean {
 						t.Fatalf("resharding to %d shards halted with %d: %s", shards, h.Halt, h.Text)
 					}
@@ -141,14 +141,14 @@ func TestMove_EveryPartitionIsThereUnderEveryNumber(t *testing.T) {
 }
 
 // An interrupted reshard is finished before one to a different count starts.
-func TestMove_AnotherNumberWhileOneIsUnderWay(t *testing.T) {
+func TestReshard_FinishesInterruptedRunFirst(t *testing.T) {
 	w := newWorld(t)
 	w.start()
 	w.create("a", 5)
 	w.produce("a", 3, "x")
 	w.stop()
 	for k := 1; w.hard().Moving == 0; k++ {
-		if w.move(4, k) != nil {
+		if w.reshard(4, k) != nil {
 			t.Fatal("resharding finished without being recorded")
 		}
 	}
@@ -161,7 +161,7 @@ func TestMove_AnotherNumberWhileOneIsUnderWay(t *testing.T) {
 	if w.halted.Halt != event.HaltRefused || !strings.Contains(w.halted.Text, "is being resharded from 1 to 4 shards") {
 		t.Fatalf("start on a partly resharded directory: got %+v, want a refusal", w.halted)
 	}
-	w.moveWhole(2)
+	w.reshardFully(2)
 	w.change = func(c *Config) { c.SetShards(2, c.Rand) }
 	w.start()
 	if got := w.fetch("a", 3, 0); !slices.Equal(got, []string{"x"}) {
@@ -170,7 +170,7 @@ func TestMove_AnotherNumberWhileOneIsUnderWay(t *testing.T) {
 }
 
 // WAL8: resharding runs the startup checks, so a lost store is not mistaken for an empty one.
-func TestMove_RefusesALostShard(t *testing.T) {
+func TestReshard_RefusesLostShard(t *testing.T) {
 	for _, before := range []int{2, 3} { // original shards, and shards created by resharding
 		w := newWorld(t)
 		w.change = func(c *Config) { c.SetShards(2, c.Rand) }
@@ -178,9 +178,9 @@ func TestMove_RefusesALostShard(t *testing.T) {
 		w.create("a", 4)
 		w.produce("a", 0, "x")
 		w.stop()
-		w.moveWhole(before)
+		w.reshardFully(before)
 		w.disk.Remove(event.File{Kind: event.DirStore, Store: event.Machine{Role: event.RoleShard, Index: 1}})
-		h := w.move(1, 1<<20)
+		h := w.reshard(1, 1<<20)
 		if h == nil || h.Halt != event.HaltRefused || !strings.Contains(h.Text, "shard-1 is missing") {
 			t.Fatalf("%+v", h)
 		}

@@ -12,9 +12,9 @@ import (
 
 // directories returns the directory IDs of the metadata store and of each shard, in that order. They are part of the
 // registration and are checked at the next start.
-func (h *home) directories() []event.UUID {
-	ids := []event.UUID{h.store.Hard().Directory}
-	for _, ready := range h.ready {
+func (mm *metadataManager) directories() []event.UUID {
+	ids := []event.UUID{mm.store.Hard().Directory}
+	for _, ready := range mm.ready {
 		ids = append(ids, ready.Directory)
 	}
 	return ids
@@ -23,24 +23,26 @@ func (h *home) directories() []event.UUID {
 // storeMismatch returns why the stores do not belong together, or "" (WAL8). A lost store is recreated empty with a
 // new ID. Accepting an empty shard would silently lose its records, and accepting an empty metadata store would
 // delete every partition as a stray.
-func (h *home) stranger() string {
-	me := h.image.Broker(h.node)
+func (mm *metadataManager) storeMismatch() string {
+	me := mm.image.Broker(mm.node)
 	if me == nil {
-		for i, ready := range h.ready {
+		for i, ready := range mm.ready {
 			if len(ready.Found) > 0 {
-				return fmt.Sprintf("shard-%d holds %d partitions that are not in the metadata: the metadata directory home is missing or belongs to another broker. Restore the home directory of this data directory", i, len(ready.Found))
+				return fmt.Sprintf("shard-%d holds %d partitions that are not in the metadata: the metadata "+
+					"directory home is missing or belongs to another broker. Restore the home directory of this "+
+					"data directory", i, len(ready.Found))
 			}
 		}
 		return ""
 	}
-	if h.wiped(me) {
+	if mm.isWiped(me) {
 		return ""
 	}
-	set := h.store.Hard().Set // after resharding, shard IDs derive from this and may not be registered yet
-	if n := lifecycle.Shards(me); set.IsZero() && n != h.shards {
-		return otherShards(n, h.shards)
+	set := mm.store.Hard().Set // after resharding, shard IDs derive from this and may not be registered yet
+	if n := lifecycle.Shards(me); set.IsZero() && n != mm.shards {
+		return shardCountMismatch(n, mm.shards)
 	}
-	for i, id := range h.directories() {
+	for i, id := range mm.directories() {
 		if i > 0 && !set.IsZero() {
 			if id == store.SetDirectory(set, i-1) {
 				continue
@@ -49,19 +51,21 @@ func (h *home) stranger() string {
 			continue
 		}
 		if i == 0 {
-			return "the metadata directory home is not the one this broker registered with. Restore the home directory of this data directory"
+			return "the metadata directory home is not the one this broker registered with. Restore the home " +
+				"directory of this data directory"
 		}
-		return fmt.Sprintf("shard-%d is missing or belongs to another data directory, so it lacks acknowledged records. Restore the shard-%d directory of this data directory", i-1, i-1)
+		return fmt.Sprintf("shard-%d is missing or belongs to another data directory, so it lacks acknowledged "+
+			"records. Restore the shard-%d directory of this data directory", i-1, i-1)
 	}
-	return h.outdated()
+	return mm.checkLogEpochs()
 }
 
 // isWiped reports whether the metadata store and all shards are new although the broker was registered before. That
 // is allowed: the controller treats it as a broker that lost all its replicas. A wiped standalone broker has no
 // registration and never gets here.
-func (h *home) wiped(me *metadata.Broker) bool {
-	for i, id := range h.directories() {
-		if slices.Contains(me.Directories, id) || i > 0 && len(h.ready[i-1].Found) > 0 {
+func (mm *metadataManager) isWiped(me *metadata.Broker) bool {
+	for i, id := range mm.directories() {
+		if slices.Contains(me.Directories, id) || i > 0 && len(mm.ready[i-1].Found) > 0 {
 			return false
 		}
 	}
@@ -71,19 +75,21 @@ func (h *home) wiped(me *metadata.Broker) bool {
 // CheckStaleShard compares the hard states of the metadata store and of shard i. It returns an error message if the
 // shard is a stale copy, and "" otherwise (K-8). Call it before opening the shard: each open increments the
 // incarnation, so repeated starts would hide the gap.
-func OlderShard(home, its *store.Hard, i int) string {
-	if i >= len(home.Lives) || its.Super.Incarnation >= home.Lives[i] {
+func OlderShard(meta, shardHard *store.Hard, i int) string {
+	if i >= len(meta.Lives) || shardHard.Super.Incarnation >= meta.Lives[i] {
 		return ""
 	}
-	return fmt.Sprintf("shard-%d is stale: found incarnation %d, expected at least %d. Restore the current shard-%d directory", i, its.Super.Incarnation, home.Lives[i], i)
+	return fmt.Sprintf(
+		"shard-%d is stale: found incarnation %d, expected at least %d. Restore the current shard-%d directory",
+		i, shardHard.Super.Incarnation, meta.Lives[i], i)
 }
 
 // checkLogEpochs applies CheckStaleMetadata to every recovered log (K-7). It must run before registration: each
 // registration raises the leader epochs, so repeated starts would hide the gap.
-func (h *home) outdated() string {
-	for i, ready := range h.ready {
+func (mm *metadataManager) checkLogEpochs() string {
+	for i, ready := range mm.ready {
 		for _, found := range ready.Found {
-			if reason := OlderHome(h.image, i, found); reason != "" {
+			if reason := OlderHome(mm.image, i, found); reason != "" {
 				return reason
 			}
 		}
@@ -98,10 +104,13 @@ func OlderHome(im *metadata.Image, i int, found event.FoundLog) string {
 	if p == nil || found.Epoch <= p.LeaderEpoch {
 		return ""
 	}
-	return fmt.Sprintf("the metadata directory home is stale: in shard-%d, partition %d of topic %s has leader epoch %d, but the latest in the metadata is %d. Restore the current home directory", i, found.TP.Partition, t.Name, found.Epoch, p.LeaderEpoch)
+	return fmt.Sprintf("the metadata directory home is stale: in shard-%d, partition %d of topic %s has leader "+
+		"epoch %d, but the latest in the metadata is %d. Restore the current home directory",
+		i, found.TP.Partition, t.Name, found.Epoch, p.LeaderEpoch)
 }
 
 // shardCountMismatch returns the error message for a directory with a different shard count (K-6).
-func otherShards(was, is int) string {
-	return fmt.Sprintf("the data directory was used with %d shards, but this broker has %d. Start with num.shards=%d", was, is, was)
+func shardCountMismatch(was, is int) string {
+	return fmt.Sprintf("the data directory was used with %d shards, but this broker has %d. Start with num.shards=%d",
+		was, is, was)
 }

@@ -22,11 +22,12 @@ type Stats struct {
 }
 
 // Stats returns the worker's statistics without scanning or modifying any state. Call it on the worker's thread.
-func (c *Worker) Stats() Stats {
-	s := Stats{Shard: c.shard.Stats()}
-	if c.home != nil {
-		s.Metadata, s.Healed, s.Frozen, s.Image = c.home.store.Stats(), c.home.healed, c.home.frozen, c.home.image
-		if l := c.home.log; l != nil {
+func (w *Worker) Stats() Stats {
+	s := Stats{Shard: w.shard.Stats()}
+	if w.manager != nil {
+		s.Metadata, s.Healed, s.Frozen, s.Image = w.manager.store.Stats(), w.manager.repairs, w.manager.readOnly,
+			w.manager.image
+		if l := w.manager.log; l != nil {
 			_, s.Leads = l.Leads()
 			s.Led = l.Leader().Node != event.NoNode
 		}
@@ -38,10 +39,10 @@ func (c *Worker) Stats() Stats {
 func (s *Stats) Wounds() uint64 { return s.Shard.Store.Wounds + s.Metadata.Wounds }
 
 // Damaged lists the damaged ranges in the worker's shard and, for worker 0, in the metadata log.
-func (c *Worker) Wounded() []shard.Wounded {
-	list := c.shard.Wounded()
-	if c.home != nil && c.home.log != nil {
-		for _, d := range c.home.log.Partition().Damaged() {
+func (w *Worker) Wounded() []shard.Wounded {
+	list := w.shard.Wounded()
+	if w.manager != nil && w.manager.log != nil {
+		for _, d := range w.manager.log.Partition().Damaged() {
 			list = append(list, shard.Wounded{Name: metadata.LogName, TP: metadata.LogTP(), Damage: d})
 		}
 	}

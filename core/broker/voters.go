@@ -31,12 +31,13 @@ func changesVoters(body event.Body) bool {
 }
 
 // enqueueRequest queues a request for the next round. It rejects a voter change while another is in progress.
-func (h *home) ask(q request, out *event.Buf) {
-	d := &h.desk
-	busy := d.round.revotes || slices.ContainsFunc(d.queue, func(q request) bool { return changesVoters(q.body) })
+func (mm *metadataManager) enqueueRequest(q request, out *event.Buf) {
+	d := &mm.active
+	busy := d.round.voterChange || slices.ContainsFunc(d.queue, func(q request) bool { return changesVoters(q.body) })
 	if changesVoters(q.body) && busy {
-		h.tell(&answer{q, &event.Decided{
-			Code: event.CodeRequestTimedOut, Reason: "another change of the voters is under way: try again when it is committed",
+		mm.respond(&response{q, &event.Decided{
+			Code:   event.CodeRequestTimedOut,
+			Reason: "another change of the voters is under way: try again when it is committed",
 		}}, -1, out)
 		return
 	}
@@ -45,76 +46,79 @@ func (h *home) ask(q request, out *event.Buf) {
 
 // startVoterChange opens a round for the voter change at the head of the queue, or for an automatic replacement. It
 // reports whether it did.
-func (h *home) revote(out *event.Buf) bool {
-	d := &h.desk
+func (mm *metadataManager) startVoterChange(out *event.Buf) bool {
+	d := &mm.active
 	if len(d.queue) > 0 && changesVoters(d.queue[0].body) {
 		q := d.queue[0]
 		d.queue = slices.Delete(d.queue, 0, 1)
-		says := h.changeVoters(q.body, out)
-		d.round = round{open: true, revotes: true, end: h.log.End(), answers: []answer{{q, says}}}
+		reply := mm.changeVoters(q.body, out)
+		d.round = round{open: true, voterChange: true, end: mm.log.End(), responses: []response{{q, reply}}}
 		return true
 	}
-	if !d.comeback {
+	if !d.checkVoters {
 		return false
 	}
-	d.comeback = false
-	id, add, due := comeback(h.image, h.log.Replicas(), h.log.Awaited(), h.now-h.times.fetch)
+	d.checkVoters = false
+	id, add, due := nextVoterReplacement(mm.image, mm.log.Replicas(), mm.log.Awaited(), mm.now-mm.times.fetch)
 	if !due {
 		return false
 	}
-	end := h.log.End()
+	end := mm.log.End()
 	if add {
 		out.Hit("broker/voter-back")
-		h.log.AddVoter(event.Voter{VoterID: id, Address: h.log.Address(id.Node)}, out)
+		mm.log.AddVoter(event.Voter{VoterID: id, Address: mm.log.Address(id.Node)}, out)
 	} else {
 		out.Hit("broker/voter-replaced")
-		h.log.RemoveVoter(id, true, out)
+		mm.log.RemoveVoter(id, true, out)
 	}
-	if h.log.End() == end {
+	if mm.log.End() == end {
 		return false // retried on the broker's next heartbeat
 	}
-	d.round = round{open: true, revotes: true, end: h.log.End()}
+	d.round = round{open: true, voterChange: true, end: mm.log.End()}
 	return true
 }
 
 // changeVoters validates and applies an operator's AddVoter or RemoveVoter request.
-func (h *home) changeVoters(body event.Body, out *event.Buf) *event.Decided {
-	says, cluster := &event.Decided{}, h.image.ClusterID()
+func (mm *metadataManager) changeVoters(body event.Body, out *event.Buf) *event.Decided {
+	reply, cluster := &event.Decided{}, mm.image.ClusterID()
 	switch req := body.(type) {
 	case *event.AddVoter:
 		v := req.Voter
 		if v.Address == "" {
-			v.Address = h.log.Address(v.Node)
+			v.Address = mm.log.Address(v.Node)
 		}
 		switch {
 		case req.Cluster != "" && req.Cluster != cluster:
-			says.Code, says.Reason = otherCluster(cluster, req.Cluster)
+			reply.Code, reply.Reason = clusterIDMismatch(cluster, req.Cluster)
 		case v.Address == "":
-			says.Code, says.Reason = event.CodeInvalidRequest, fmt.Sprintf("it is not known where node %d listens for other brokers: name the address too", v.Node)
+			reply.Code, reply.Reason = event.CodeInvalidRequest,
+				fmt.Sprintf("it is not known where node %d listens for other brokers: name the address too", v.Node)
 		default:
-			says.Code, says.Reason = h.log.AddVoter(v, out)
+			reply.Code, reply.Reason = mm.log.AddVoter(v, out)
 		}
 	case *event.RemoveVoter:
 		if req.Cluster != "" && req.Cluster != cluster {
-			says.Code, says.Reason = otherCluster(cluster, req.Cluster)
+			reply.Code, reply.Reason = clusterIDMismatch(cluster, req.Cluster)
 			break
 		}
-		says.Code, says.Reason = h.log.RemoveVoter(req.Voter, false, out)
+		reply.Code, reply.Reason = mm.log.RemoveVoter(req.Voter, false, out)
 	}
-	return says
+	return reply
 }
 
-func otherCluster(is, asked string) (event.Code, string) {
+func clusterIDMismatch(is, asked string) (event.Code, string) {
 	return event.CodeInconsistentClusterID, fmt.Sprintf("this is cluster %s, not %s", is, asked)
 }
 
 // nextVoterReplacement returns the next step in replacing a voter whose broker has a new directory. The broker must
 // be unfenced and registered with that directory, and must have been caught up after since. The old voter must not
 // have fetched after since.
-func comeback(im *metadata.Image, members []raft.Replica, awaited []event.NodeID, since event.Time) (id event.VoterID, add, due bool) {
+func nextVoterReplacement(
+	im *metadata.Image, members []raft.Replica, awaited []event.NodeID, since event.Time,
+) (id event.VoterID, add, due bool) {
 	for _, m := range members {
 		b := im.Broker(m.ID.Node)
-		if m.Votes || m.Caught < max(since, 0) || b == nil || b.Fenced || !keeps(b, m.ID) {
+		if m.Votes || m.Caught < max(since, 0) || b == nil || b.Fenced || !hasDirectory(b, m.ID) {
 			continue
 		}
 		if slices.Contains(awaited, m.ID.Node) {
@@ -130,21 +134,24 @@ func comeback(im *metadata.Image, members []raft.Replica, awaited []event.NodeID
 }
 
 // hasDirectory reports whether b is registered with id's metadata directory.
-func keeps(b *metadata.Broker, id event.VoterID) bool {
+func hasDirectory(b *metadata.Broker, id event.VoterID) bool {
 	return len(b.Directories) > 0 && b.Directories[0] == id.Directory
 }
 
 // isVoter reports whether b's registered metadata directory is a voter.
-func votes(l *metalog.Log, b *metadata.Broker) bool {
-	return slices.ContainsFunc(l.Voters(), func(v event.Voter) bool { return v.Node == b.Node && keeps(b, v.VoterID) })
+func isVoter(l *metalog.Log, b *metadata.Broker) bool {
+	return slices.ContainsFunc(l.Voters(), func(v event.Voter) bool {
+		return v.Node == b.Node && hasDirectory(b, v.VoterID)
+	})
 }
 
 // describeQuorum returns this broker's view of the quorum, which is complete only on the leader.
-func (h *home) describeQuorum() *event.DescribeQuorumReply {
-	r := &event.DescribeQuorumReply{Leader: h.log.Leader(), HighWatermark: h.log.HighWatermark()}
-	for _, m := range h.log.Replicas() {
+func (mm *metadataManager) describeQuorum() *event.DescribeQuorumReply {
+	r := &event.DescribeQuorumReply{Leader: mm.log.Leader(), HighWatermark: mm.log.HighWatermark()}
+	for _, m := range mm.log.Replicas() {
 		to := event.QuorumMember{
-			Voter: event.Voter{VoterID: m.ID, Address: h.log.Address(m.ID.Node)}, End: m.End, Fetched: h.millis(m.Fetched), Caught: h.millis(m.Caught),
+			Voter: event.Voter{VoterID: m.ID, Address: mm.log.Address(m.ID.Node)}, End: m.End,
+			LastFetchMs: mm.wallMillis(m.Fetched), LastCaughtUpMs: mm.wallMillis(m.Caught),
 		}
 		if m.Votes {
 			r.Voters = append(r.Voters, to)
@@ -156,9 +163,9 @@ func (h *home) describeQuorum() *event.DescribeQuorumReply {
 }
 
 // wallMillis converts a monotonic time to Unix milliseconds. A negative time means never and yields -1.
-func (h *home) millis(at event.Time) int64 {
+func (mm *metadataManager) wallMillis(at event.Time) int64 {
 	if at < 0 {
 		return -1
 	}
-	return h.wall - int64((h.now-at)/event.Millisecond)
+	return mm.wall - int64((mm.now-at)/event.Millisecond)
 }

@@ -12,7 +12,7 @@ import (
 func (c *cluster) voters(w *world) map[event.NodeID]event.UUID {
 	c.t.Helper()
 	found := map[event.NodeID]event.UUID{}
-	for _, v := range w.broker.home.log.Voters() {
+	for _, v := range w.broker.manager.log.Voters() {
 		if other, twice := found[v.Node]; twice {
 			c.t.Fatalf("node %d votes with %v and with %v", v.Node, other, v.Directory)
 		}
@@ -24,12 +24,12 @@ func (c *cluster) voters(w *world) map[event.NodeID]event.UUID {
 // allVote reports whether every running broker sees every broker's current directory as a voter.
 func (c *cluster) allVote() bool {
 	for _, w := range c.all {
-		if w.down || w.broker.home.log == nil {
+		if w.down || w.broker.manager.log == nil {
 			continue
 		}
 		known := c.voters(w)
 		for _, other := range c.all {
-			if h := other.broker.home; known[h.node] != h.store.Hard().Directory {
+			if h := other.broker.manager; known[h.node] != h.store.Hard().Directory {
 				return false
 			}
 		}
@@ -44,10 +44,10 @@ func TestCluster_AWipedBrokerVotesAgain(t *testing.T) {
 	for round := range 6 {
 		victim := c.at(event.NodeID(1 + round%3))
 		c.kill(victim, true)
-		c.create(c.at(1+victim.broker.home.node%3), fmt.Sprint("without", round), 1)
+		c.create(c.at(1+victim.broker.manager.node%3), fmt.Sprint("without", round), 1)
 		victim.boot()
 		c.run(func() bool { return c.ready() && c.allVote() })
-		other := c.at(1 + victim.broker.home.node%3)
+		other := c.at(1 + victim.broker.manager.node%3)
 		c.kill(other, false)
 		c.create(victim, fmt.Sprint("with", round), 1) // needs the new directory's vote
 		other.boot()
@@ -57,7 +57,7 @@ func TestCluster_AWipedBrokerVotesAgain(t *testing.T) {
 
 // All brokers crash between the removal of the old voter and the addition of the new one. The next leader resumes
 // from the log or a snapshot.
-func TestCluster_AReplacementGoesOnBehindAnOutage(t *testing.T) {
+func TestCluster_VoterReplacementResumesAfterOutage(t *testing.T) {
 	for _, snapshots := range []int64{1 << 20, 1} {
 		c := newCluster(t, 3)
 		for _, w := range c.all {
@@ -65,34 +65,35 @@ func TestCluster_AReplacementGoesOnBehindAnOutage(t *testing.T) {
 			w.change = func(cfg *Config) { change(cfg); cfg.SnapshotBytes = snapshots }
 		}
 		c.start()
-		victim := c.at(1 + c.controller().broker.home.node%3)
+		victim := c.at(1 + c.controller().broker.manager.node%3)
 		c.kill(victim, true)
 		victim.boot()
 		c.run(func() bool {
 			lead := c.controller()
-			return lead != nil && len(lead.broker.home.log.Awaited()) > 0 && lead.broker.home.log.HighWatermark() == lead.broker.home.log.End()
+			return lead != nil && len(lead.broker.manager.log.Awaited()) > 0 &&
+				lead.broker.manager.log.HighWatermark() == lead.broker.manager.log.End()
 		})
 		for _, w := range c.all {
 			c.kill(w, false)
 		}
 		c.start()
 		c.run(c.allVote)
-		if lead := c.controller(); lead != nil && len(lead.broker.home.log.Awaited()) > 0 {
-			t.Errorf("replacements still pending: %v", lead.broker.home.log.Awaited())
+		if lead := c.controller(); lead != nil && len(lead.broker.manager.log.Awaited()) > 0 {
+			t.Errorf("replacements still pending: %v", lead.broker.manager.log.Awaited())
 		}
 	}
 }
 
 // admin sends a cluster administration request through w.
-func (c *cluster) decided(w *world, body event.Body) event.Decided {
+func (c *cluster) admin(w *world, body event.Body) event.Decided {
 	c.t.Helper()
-	return *ask[*event.Decided](w, body)
+	return *call[*event.Decided](w, body)
 }
 
 // member looks up node n with a DescribeQuorum request through w.
 func (c *cluster) member(w *world, n event.NodeID) event.VoterID {
 	c.t.Helper()
-	r := ask[*event.DescribeQuorumReply](w, &event.DescribeQuorum{})
+	r := call[*event.DescribeQuorumReply](w, &event.DescribeQuorum{})
 	for _, m := range append(r.Voters, r.Observers...) {
 		if m.Node == n {
 			return m.VoterID
@@ -114,30 +115,33 @@ func TestCluster_OperatorsChangeTheVoters(t *testing.T) {
 		}
 	}
 	lead := c.controller()
-	other := c.at(1 + lead.broker.home.node%3)
-	third := c.at(1 + other.broker.home.node%3)
-	quorum := ask[*event.DescribeQuorumReply](other, &event.DescribeQuorum{})
-	if quorum.Code != event.CodeNone || quorum.Leader.Node != lead.broker.home.node || len(quorum.Voters) != 3 || len(quorum.Observers) != 0 {
+	other := c.at(1 + lead.broker.manager.node%3)
+	third := c.at(1 + other.broker.manager.node%3)
+	quorum := call[*event.DescribeQuorumReply](other, &event.DescribeQuorum{})
+	if quorum.Code != event.CodeNone || quorum.Leader.Node != lead.broker.manager.node || len(quorum.Voters) != 3 ||
+		len(quorum.Observers) != 0 {
 		t.Fatalf("%+v", quorum)
 	}
 	for _, v := range quorum.Voters {
-		if v.Caught < 0 || v.End < 0 || v.Address == "" || v.Directory.IsZero() {
+		if v.LastCaughtUpMs < 0 || v.End < 0 || v.Address == "" || v.Directory.IsZero() {
 			t.Errorf("incomplete voter description: %+v", v)
 		}
 	}
-	id := c.member(third, third.broker.home.node)
+	id := c.member(third, third.broker.manager.node)
 	remove, add := &event.RemoveVoter{Voter: id}, &event.AddVoter{TimeoutMs: 20_000, Voter: event.Voter{VoterID: id}}
-	must("wrong cluster ID", c.decided(other, &event.RemoveVoter{Cluster: "x", Voter: id}), event.CodeInconsistentClusterID, "not x")
-	must("duplicate voter", c.decided(other, add), event.CodeDuplicateVoter, "already")
-	must("without a directory", c.decided(other, &event.RemoveVoter{Voter: event.VoterID{Node: id.Node}}), event.CodeVoterNotFound, "no voter")
-	must("unknown node", c.decided(other, &event.AddVoter{TimeoutMs: 20_000, Voter: event.Voter{
+	must("wrong cluster ID", c.admin(other, &event.RemoveVoter{Cluster: "x", Voter: id}),
+		event.CodeInconsistentClusterID, "not x")
+	must("duplicate voter", c.admin(other, add), event.CodeDuplicateVoter, "already")
+	must("without a directory", c.admin(other, &event.RemoveVoter{Voter: event.VoterID{Node: id.Node}}),
+		event.CodeVoterNotFound, "no voter")
+	must("unknown node", c.admin(other, &event.AddVoter{TimeoutMs: 20_000, Voter: event.Voter{
 		VoterID: event.VoterID{Node: 9, Directory: event.UUID{9}}, Address: "h:9",
 	}}), event.CodeRequestTimedOut, "not fetched")
-	must("unknown address", c.decided(other, &event.AddVoter{TimeoutMs: 20_000, Voter: event.Voter{
+	must("unknown address", c.admin(other, &event.AddVoter{TimeoutMs: 20_000, Voter: event.Voter{
 		VoterID: event.VoterID{Node: 9, Directory: event.UUID{9}},
 	}}), event.CodeInvalidRequest, "name the address")
 
-	first, second := lead.send(remove), lead.send(&event.RemoveVoter{Voter: c.member(lead, other.broker.home.node)})
+	first, second := lead.send(remove), lead.send(&event.RemoveVoter{Voter: c.member(lead, other.broker.manager.node)})
 	c.run(func() bool { return lead.replies[first] != nil && lead.replies[second] != nil })
 	must("one change", *lead.replies[first].(*event.Decided), event.CodeNone, "")
 	if len(c.voters(lead)) != 2 {
@@ -150,19 +154,23 @@ func TestCluster_OperatorsChangeTheVoters(t *testing.T) {
 	if len(c.voters(lead)) != 2 {
 		t.Errorf("a voter that was removed came back: %v", c.voters(lead))
 	}
-	must("add the removed voter", c.decided(third, add), event.CodeNone, "")
+	must("add the removed voter", c.admin(third, add), event.CodeNone, "")
 
 	c.kill(third, false)
-	c.run(func() bool { return lead.broker.home.image.Broker(id.Node).Fenced })
-	must("removal that loses the majority", c.decided(other, &event.RemoveVoter{Voter: c.member(other, other.broker.home.node)}), event.CodeRequestTimedOut, "too few")
-	must("remove a dead voter", c.decided(other, remove), event.CodeNone, "")
-	must("unregistered", c.decided(other, &event.UnregisterBroker{Broker: id.Node}), event.CodeInvalidRequest, "alone has") // it has sole replicas
+	c.run(func() bool { return lead.broker.manager.image.Broker(id.Node).Fenced })
+	must("removal that loses the majority", c.admin(other,
+		&event.RemoveVoter{Voter: c.member(other, other.broker.manager.node)}), event.CodeRequestTimedOut, "too few")
+	must("remove a dead voter", c.admin(other, remove), event.CodeNone, "")
+	// it has sole replicas
+	must("unregistered", c.admin(other, &event.UnregisterBroker{Broker: id.Node}), event.CodeInvalidRequest,
+		"alone has")
 	third.boot()
 	c.run(c.ready)
-	c.run(func() bool { return c.decided(other, add).Code == event.CodeNone })
+	c.run(func() bool { return c.admin(other, add).Code == event.CodeNone })
 
 	lead = c.controller()
-	must("the leader itself", c.decided(lead, &event.RemoveVoter{Voter: c.member(lead, lead.broker.home.node)}), event.CodeNone, "")
+	must("the leader itself", c.admin(lead, &event.RemoveVoter{Voter: c.member(lead, lead.broker.manager.node)}),
+		event.CodeNone, "")
 	c.run(func() bool { now := c.controller(); return now != nil && now != lead })
 	c.create(lead, "without-its-vote", 1)
 }
@@ -174,37 +182,40 @@ func TestCluster_AQuorumWithoutALeaderIsDescribed(t *testing.T) {
 	c.kill(c.at(2), false)
 	c.kill(c.at(3), false)
 	c.run(func() bool {
-		_, leads := c.at(1).broker.home.log.Leads()
-		return !leads && c.at(1).broker.home.log.Leader().Node == event.NoNode
+		_, leads := c.at(1).broker.manager.log.Leads()
+		return !leads && c.at(1).broker.manager.log.Leader().Node == event.NoNode
 	})
 	begun := c.at(1).now
-	r := ask[*event.DescribeQuorumReply](c.at(1), &event.DescribeQuorum{})
-	if r.Code == event.CodeNone || r.Reason == "" || r.Leader.Node != event.NoNode || len(r.Voters) != 3 || c.at(1).now-begun > 5*event.Second {
+	r := call[*event.DescribeQuorumReply](c.at(1), &event.DescribeQuorum{})
+	if r.Code == event.CodeNone || r.Reason == "" || r.Leader.Node != event.NoNode || len(r.Voters) != 3 ||
+		c.at(1).now-begun > 5*event.Second {
 		t.Errorf("after %v: %+v", c.at(1).now-begun, r)
 	}
 }
 
 // A broker that was unregistered while isolated halts when it finds out, and registers again after a restart.
-func TestCluster_AForgottenBrokerEndsAndMayComeBack(t *testing.T) {
+func TestCluster_UnregisteredBrokerHaltsAndRejoins(t *testing.T) {
 	c := newCluster(t, 3)
 	c.start()
 	lead := c.controller()
-	lost := c.at(1 + lead.broker.home.node%3)
-	id := lost.broker.home.node
-	if r := c.decided(lead, &event.UnregisterBroker{Broker: id}); r.Code != event.CodeInvalidRequest || !strings.Contains(r.Reason, "is up") {
+	lost := c.at(1 + lead.broker.manager.node%3)
+	id := lost.broker.manager.node
+	if r := c.admin(lead, &event.UnregisterBroker{Broker: id}); r.Code != event.CodeInvalidRequest ||
+		!strings.Contains(r.Reason, "is up") {
 		t.Errorf("unregistering a live broker: got %+v, want INVALID_REQUEST", r)
 	}
-	c.cut[id] = true
-	c.run(func() bool { return lead.broker.home.image.Broker(id).Fenced })
-	if r := c.decided(lead, &event.UnregisterBroker{Broker: id}); r.Code != event.CodeNone || lead.broker.home.image.Broker(id) != nil {
+	c.isolated[id] = true
+	c.run(func() bool { return lead.broker.manager.image.Broker(id).Fenced })
+	if r := c.admin(lead, &event.UnregisterBroker{Broker: id}); r.Code != event.CodeNone ||
+		lead.broker.manager.image.Broker(id) != nil {
 		t.Fatalf("%+v", r)
 	}
-	c.cut[id] = false
+	c.isolated[id] = false
 	c.run(func() bool { return lost.halted != nil })
 	if lost.halted.Halt != event.HaltRefused || !strings.Contains(lost.halted.Text, "was unregistered") {
 		t.Errorf("got halt %+v, want a refusal because it was unregistered", lost.halted)
 	}
 	lost.boot()
-	c.run(func() bool { return c.ready() && lead.broker.home.image.Broker(id) != nil })
+	c.run(func() bool { return c.ready() && lead.broker.manager.image.Broker(id) != nil })
 	c.create(lost, "back", 3)
 }

@@ -11,13 +11,13 @@ import (
 // It delivers messages between them within a step and emits messages to other workers as effects.
 type Worker struct {
 	index   int
-	home    *home // nil except in worker 0
-	front   *router.Router
+	manager *metadataManager // nil except in worker 0
+	router  *router.Router
 	shard   *shard.Shard
 	local   func(event.Machine) bool
 	queue   []event.Message // undelivered local messages
 	event   event.Event     // scratch event passed to the state machines
-	open    [2]bool         // whether the shard and the metadata manager were stepped in this turn
+	stepped [2]bool         // whether the shard and the metadata manager were stepped in this turn
 	halting bool
 }
 
@@ -29,154 +29,156 @@ func WorkerOf(m event.Machine) int {
 	return int(m.Index)
 }
 
-func newCell(i int, f *router.Router, s *shard.Shard) *Worker {
-	c := &Worker{index: i, front: f, shard: s}
+func newWorker(i int, f *router.Router, s *shard.Shard) *Worker {
+	c := &Worker{index: i, router: f, shard: s}
 	c.local = func(m event.Machine) bool { return WorkerOf(m) == i }
 	return c
 }
 
-func (c *Worker) frontAt() event.Machine {
-	return event.Machine{Role: event.RoleRouter, Index: uint8(c.index)}
+func (w *Worker) routerAddr() event.Machine {
+	return event.Machine{Role: event.RoleRouter, Index: uint8(w.index)}
 }
 
-func (c *Worker) shardAt() event.Machine {
-	return event.Machine{Role: event.RoleShard, Index: uint8(c.index)}
+func (w *Worker) shardAddr() event.Machine {
+	return event.Machine{Role: event.RoleShard, Index: uint8(w.index)}
 }
 
 // Step applies one event and delivers all local messages that result from it.
-func (c *Worker) Step(ev *event.Event, out *event.Buf) {
-	if c.halting {
+func (w *Worker) Step(ev *event.Event, out *event.Buf) {
+	if w.halting {
 		return
 	}
 	now, wall := ev.Now, ev.Wall
 	switch ev.Kind {
 	case event.KindStart, event.KindTick:
-		c.toAll(ev, out)
+		w.broadcast(ev, out)
 	case event.KindStop: // the metadata manager stops the shards when it is safe
-		if c.home != nil {
-			c.to(event.MetadataManager, ev, out)
+		if w.manager != nil {
+			w.dispatch(event.MetadataManager, ev, out)
 		}
 	case event.KindIODone:
-		c.to(ev.IO.Machine(), ev, out)
+		w.dispatch(ev.IO.Machine(), ev, out)
 	case event.KindRequest:
-		if ofBrokers(ev.Body) {
-			c.to(event.MetadataManager, ev, out)
+		if isPeerRequest(ev.Body) {
+			w.dispatch(event.MetadataManager, ev, out)
 		} else {
-			c.to(c.frontAt(), ev, out)
+			w.dispatch(w.routerAddr(), ev, out)
 		}
 	case event.KindConnClosed:
-		c.to(c.frontAt(), ev, out)
-		if c.home != nil {
-			c.to(event.MetadataManager, ev, out)
+		w.dispatch(w.routerAddr(), ev, out)
+		if w.manager != nil {
+			w.dispatch(event.MetadataManager, ev, out)
 		}
 	case event.KindResponse:
-		c.to(ev.RequestID.Asker(), ev, out)
+		w.dispatch(ev.RequestID.Asker(), ev, out)
 	case event.KindMessage:
-		c.to(ev.To, ev, out)
+		w.dispatch(ev.To, ev, out)
 	default:
 		invariant.Violated("K-5: unexpected event kind %d from the I/O layer", ev.Kind)
 	}
-	c.deliver(now, wall, out)
-	for !ev.More && !c.halting && c.endTurn(now, wall, out) {
-		c.deliver(now, wall, out)
+	w.deliver(now, wall, out)
+	for !ev.More && !w.halting && w.endTurn(now, wall, out) {
+		w.deliver(now, wall, out)
 	}
 }
 
 // isPeerRequest reports whether b is an inter-broker request. The I/O layer accepts these only on the inter-broker
 // listener and delivers them to worker 0.
-func ofBrokers(b event.Body) bool {
+func isPeerRequest(b event.Body) bool {
 	switch b.(type) {
-	case *event.Packet, *event.Introduce, *event.RegisterBroker, *event.BrokerHeartbeat, *event.Forward, *event.ReplicaFetch:
+	case *event.Packet, *event.Introduce, *event.RegisterBroker, *event.BrokerHeartbeat, *event.Forward,
+		*event.ReplicaFetch:
 		return true
 	}
 	return false
 }
 
 // broadcast passes ev to each of the worker's state machines.
-func (c *Worker) toAll(ev *event.Event, out *event.Buf) {
-	c.to(c.frontAt(), ev, out)
-	c.to(c.shardAt(), ev, out)
-	if c.home != nil {
-		c.to(event.MetadataManager, ev, out)
+func (w *Worker) broadcast(ev *event.Event, out *event.Buf) {
+	w.dispatch(w.routerAddr(), ev, out)
+	w.dispatch(w.shardAddr(), ev, out)
+	if w.manager != nil {
+		w.dispatch(event.MetadataManager, ev, out)
 	}
 }
 
 // dispatch passes ev to m without ending the turn.
-func (c *Worker) to(m event.Machine, ev *event.Event, out *event.Buf) {
-	c.event = *ev
-	c.event.To, c.event.More = m, true
-	c.step(m, out)
+func (w *Worker) dispatch(m event.Machine, ev *event.Event, out *event.Buf) {
+	w.event = *ev
+	w.event.To, w.event.More = m, true
+	w.step(m, out)
 }
 
 // step applies the scratch event to m and queues the local messages it emits.
-func (c *Worker) step(m event.Machine, out *event.Buf) {
-	if c.halting {
+func (w *Worker) step(m event.Machine, out *event.Buf) {
+	if w.halting {
 		return
 	}
-	ev, from := &c.event, out.Len()
+	ev, from := &w.event, out.Len()
 	switch {
-	case m == event.MetadataManager && c.home != nil:
-		c.open[1] = ev.More
-		c.home.Step(ev, out)
-	case m == c.shardAt():
-		c.open[0] = ev.More
-		c.shard.Step(ev, out)
-	case m == c.frontAt():
-		c.front.Step(ev, out)
+	case m == event.MetadataManager && w.manager != nil:
+		w.stepped[1] = ev.More
+		w.manager.Step(ev, out)
+	case m == w.shardAddr():
+		w.stepped[0] = ev.More
+		w.shard.Step(ev, out)
+	case m == w.routerAddr():
+		w.router.Step(ev, out)
 	default:
-		invariant.Violated("K-5: worker %d has no state machine %s", c.index, m)
+		invariant.Violated("K-5: worker %d has no state machine %s", w.index, m)
 	}
 	out.Touch(1)
-	c.queue = out.TakeMessages(from, m, c.local, c.queue)
-	orders := out.Effects()[from:]
-	for i := range orders {
-		if e := &orders[i]; e.Op == event.OpHalt {
-			c.halting = true
-			if c.home != nil {
-				c.home.life.Stop(ev.Now, e.Text)
+	w.queue = out.TakeMessages(from, m, w.local, w.queue)
+	effects := out.Effects()[from:]
+	for i := range effects {
+		if e := &effects[i]; e.Op == event.OpHalt {
+			w.halting = true
+			if w.manager != nil {
+				w.manager.lifecycle.Stop(ev.Now, e.Text)
 			}
 		}
 	}
 }
 
 // deliver drains the local message queue.
-func (c *Worker) deliver(now event.Time, wall int64, out *event.Buf) {
-	for at := 0; at < len(c.queue); at++ {
-		m := &c.queue[at]
-		c.event = event.Event{
-			Kind: event.KindMessage, To: m.To, From: m.From, Now: now, Wall: wall, More: true, RequestID: m.RequestID, Body: m.Body,
+func (w *Worker) deliver(now event.Time, wall int64, out *event.Buf) {
+	for at := 0; at < len(w.queue); at++ {
+		m := &w.queue[at]
+		w.event = event.Event{
+			Kind: event.KindMessage, To: m.To, From: m.From, Now: now, Wall: wall, More: true, RequestID: m.RequestID,
+			Body: m.Body,
 		}
-		c.step(m.To, out)
+		w.step(m.To, out)
 	}
-	clear(c.queue)
-	c.queue = c.queue[:0]
+	clear(w.queue)
+	w.queue = w.queue[:0]
 }
 
 // endTurn signals the end of the turn to the shard and the metadata manager if they were stepped in it, so that they
 // submit their group commits (K-5). It reports whether it signalled either.
-func (c *Worker) endTurn(now event.Time, wall int64, out *event.Buf) bool {
-	any := false
-	for i, m := range [...]event.Machine{c.shardAt(), event.MetadataManager} {
-		if c.open[i] {
-			any = true
-			c.event = event.Event{Kind: event.KindTick, To: m, Now: now, Wall: wall}
-			c.step(m, out)
+func (w *Worker) endTurn(now event.Time, wall int64, out *event.Buf) bool {
+	signalled := false
+	for i, m := range [...]event.Machine{w.shardAddr(), event.MetadataManager} {
+		if w.stepped[i] {
+			signalled = true
+			w.event = event.Event{Kind: event.KindTick, To: m, Now: now, Wall: wall}
+			w.step(m, out)
 		}
 	}
-	return any
+	return signalled
 }
 
 // NextDeadline returns when the next KindTick is due.
-func (c *Worker) NextDeadline() event.Time {
-	if c.halting {
+func (w *Worker) NextDeadline() event.Time {
+	if w.halting {
 		return event.Never
 	}
-	next := min(c.front.NextDeadline(), c.shard.NextDeadline())
-	if c.home != nil {
-		next = min(next, c.home.NextDeadline())
+	next := min(w.router.NextDeadline(), w.shard.NextDeadline())
+	if w.manager != nil {
+		next = min(next, w.manager.NextDeadline())
 	}
 	return next
 }
 
 // Ready reports whether the worker is serving requests.
-func (c *Worker) Ready() bool { return !c.halting && c.front.Ready() }
+func (w *Worker) Ready() bool { return !w.halting && w.router.Ready() }

@@ -8,7 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/rand"
 )
 
-func manyCells(t *testing.T, n int, seed uint64) *world {
+func newWorldWithWorkers(t *testing.T, n int, seed uint64) *world {
 	w := newWorld(t)
 	w.order = rand.New(seed)
 	w.change = func(c *Config) { c.SetShards(n, rand.New(uint64(n))) }
@@ -16,22 +16,22 @@ func manyCells(t *testing.T, n int, seed uint64) *world {
 }
 
 // A single worker delivers all messages itself. stepWorker checks the routing between several workers.
-func TestCells_OneCellHasNoMessagesForTheShell(t *testing.T) {
-	w := manyCells(t, 1, 1)
-	w.slow = true
+func TestWorkers_SingleWorkerEmitsNoMessages(t *testing.T) {
+	w := newWorldWithWorkers(t, 1, 1)
+	w.manual = true
 	w.start()
 	w.create("a", 4)
 	w.produce("a", 0, "x")
 	w.stop()
-	if len(w.under) > 0 {
-		t.Fatalf("got %d cross-worker messages, want 0", len(w.under))
+	if len(w.messages) > 0 {
+		t.Fatalf("got %d cross-worker messages, want 0", len(w.messages))
 	}
 }
 
 // Every connection can reach every partition, in any message order and across a restart.
-func TestCells_ServeThroughEveryConnection(t *testing.T) {
+func TestWorkers_ServeEveryConnection(t *testing.T) {
 	for seed := range uint64(20) {
-		w := manyCells(t, 4, seed)
+		w := newWorldWithWorkers(t, 4, seed)
 		w.start()
 		for conn := range event.ConnID(8) {
 			w.conn = conn
@@ -61,50 +61,50 @@ func TestCells_ServeThroughEveryConnection(t *testing.T) {
 
 // K-3: CreateTopics is acknowledged only after every shard has applied its assignment and every router has adopted
 // the image.
-func TestCells_NothingIsAnsweredBeforeEveryMachineHasHeard(t *testing.T) {
+func TestWorkers_ResponseWaitsForPublication(t *testing.T) {
 	for held := range 8 {
-		w := manyCells(t, 4, uint64(held))
+		w := newWorldWithWorkers(t, 4, uint64(held))
 		w.start()
 		w.conn = 1
-		w.slow = true
-		made := w.send(&event.CreateTopics{TimeoutMs: 60_000, Topics: []event.CreateTopic{{
+		w.manual = true
+		create := w.send(&event.CreateTopics{TimeoutMs: 60_000, Topics: []event.CreateTopic{{
 			Name: "a", Partitions: 16, Replicas: 1,
 		}}})
 		// Withhold one update to another worker, or its acknowledgement.
 		var kept *event.Event
 		for range 500 {
 			switch {
-			case len(w.under) == 0 && len(w.todo) > 0:
-				ev := w.todo[0]
-				w.todo = w.todo[1:]
+			case len(w.messages) == 0 && len(w.completions) > 0:
+				ev := w.completions[0]
+				w.completions = w.completions[1:]
 				w.step(ev)
-			case len(w.under) == 0:
+			case len(w.messages) == 0:
 				w.now += event.Millisecond
 				w.step(event.Event{Kind: event.KindTick})
 			default:
-				ev := w.under[0]
-				w.under = w.under[1:]
-				if kept == nil && isWord(&ev, held) {
+				ev := w.messages[0]
+				w.messages = w.messages[1:]
+				if kept == nil && isPublishMessage(&ev, held) {
 					kept = &ev
 					continue
 				}
-				w.stepCell(WorkerOf(ev.To), ev)
+				w.stepWorker(WorkerOf(ev.To), ev)
 			}
 		}
 		if kept == nil {
 			t.Fatalf("message %d was never sent", held)
 		}
-		if w.replies[made] != nil {
+		if w.replies[create] != nil {
 			t.Errorf("got a response while %T from %s to %s was in flight", kept.Body, kept.From, kept.To)
 		}
-		w.under = append(w.under, *kept)
-		w.slow = false
-		w.run(func() bool { return w.replies[made] != nil })
+		w.messages = append(w.messages, *kept)
+		w.manual = false
+		w.run(func() bool { return w.replies[create] != nil })
 	}
 }
 
 // isPublishMessage reports whether ev is the n-th of the eight publication messages to and from workers 1 and 2.
-func isWord(ev *event.Event, n int) bool {
+func isPublishMessage(ev *event.Event, n int) bool {
 	worker := uint8(1 + n/4)
 	switch ev.Body.(type) {
 	case *event.ShardAssign:
@@ -120,16 +120,17 @@ func isWord(ev *event.Event, n int) bool {
 }
 
 // Each router allocates producer IDs from its own block.
-func TestCells_ProducerIDsAreNeverGivenTwice(t *testing.T) {
-	w := manyCells(t, 3, 1)
+func TestWorkers_ProducerIDsAreUnique(t *testing.T) {
+	w := newWorldWithWorkers(t, 3, 1)
 	seen := map[int64]event.ConnID{}
 	for range 2 {
 		w.start()
 		for conn := range event.ConnID(9) {
 			w.conn = conn
-			r := ask[*event.InitProducerIDReply](w, &event.InitProducerID{ProducerID: -1, ProducerEpoch: -1})
+			r := call[*event.InitProducerIDReply](w, &event.InitProducerID{ProducerID: -1, ProducerEpoch: -1})
 			if at, twice := seen[r.ProducerID]; twice || r.Code != event.CodeNone {
-				t.Fatalf("connection %d: got ID %d, code %d; already issued to connection %d", conn, r.ProducerID, r.Code, at)
+				t.Fatalf("connection %d: got ID %d, code %d; already issued to connection %d",
+					conn, r.ProducerID, r.Code, at)
 			}
 			seen[r.ProducerID] = conn
 		}
@@ -137,14 +138,16 @@ func TestCells_ProducerIDsAreNeverGivenTwice(t *testing.T) {
 }
 
 // Closing a connection cancels its requests on the shards of all workers.
-func TestCells_AClosedConnectionIsForgottenEverywhere(t *testing.T) {
-	w := manyCells(t, 4, 1)
+func TestWorkers_DisconnectCancelsOnAllShards(t *testing.T) {
+	w := newWorldWithWorkers(t, 4, 1)
 	w.start()
 	w.create("a", 16)
 	w.conn = 2
 	parts := make([]event.FetchPartition, 16)
 	for p := range parts {
-		parts[p] = event.FetchPartition{Name: "a", Partition: int32(p), CurrentEpoch: -1, LastFetchedEpoch: -1, MaxBytes: 1000}
+		parts[p] = event.FetchPartition{
+			Name: "a", Partition: int32(p), CurrentEpoch: -1, LastFetchedEpoch: -1, MaxBytes: 1000,
+		}
 	}
 	fetch := w.send(&event.Fetch{ReplicaID: -1, MaxWaitMs: 60_000, MinBytes: 1, MaxBytes: 1000, Partitions: parts})
 	w.step(event.Event{Kind: event.KindConnClosed, RequestID: event.RequestID{Conn: 2}})
@@ -159,8 +162,8 @@ func TestCells_AClosedConnectionIsForgottenEverywhere(t *testing.T) {
 
 // A failed write only makes the shard read-only. The next shutdown halts its worker, which then ignores all events
 // (K-4).
-func TestCells_AHaltedCellDoesNothingMore(t *testing.T) {
-	w := manyCells(t, 2, 1)
+func TestWorkers_HaltedWorkerIgnoresEvents(t *testing.T) {
+	w := newWorldWithWorkers(t, 2, 1)
 	w.start()
 	w.create("a", 16)
 	w.hold = true
@@ -169,8 +172,8 @@ func TestCells_AHaltedCellDoesNothingMore(t *testing.T) {
 			Partitions: []event.ProducePartition{{Name: "a", Partition: p, Batch: batch("x")}}})
 	}
 	one := event.Machine{Role: event.RoleShard, Index: 1}
-	for i := range w.todo {
-		if ev := w.todo[i]; ev.IO.Machine() == one && !w.broker.Workers()[1].Stats().Shard.Store.ReadOnly {
+	for i := range w.completions {
+		if ev := w.completions[i]; ev.IO.Machine() == one && !w.broker.Workers()[1].Stats().Shard.Store.ReadOnly {
 			ev.Status = event.StatusIOError
 			w.step(ev)
 		}
@@ -180,7 +183,9 @@ func TestCells_AHaltedCellDoesNothingMore(t *testing.T) {
 	if w.halted != nil || !c.Stats().Shard.Store.ReadOnly || !w.broker.Ready() {
 		t.Fatalf("after a failed write: halt is %+v, want a running broker with shard 1 read-only", w.halted)
 	}
-	c.Step(&event.Event{Kind: event.KindMessage, From: event.MetadataManager, To: one, Now: w.now, Body: &event.ShardStop{}}, &out)
+	c.Step(&event.Event{
+		Kind: event.KindMessage, From: event.MetadataManager, To: one, Now: w.now, Body: &event.ShardStop{},
+	}, &out)
 	if n := out.Len(); n == 0 || out.Effects()[n-1].Halt != event.HaltDisk {
 		t.Fatalf("shutdown emitted %d effects, want the last to be HaltDisk", n)
 	}

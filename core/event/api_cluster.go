@@ -40,10 +40,10 @@ func (r *DescribeQuorumReply) Fail(f Failure) {
 
 // QuorumMember is the quorum leader's view of one voter or observer.
 type QuorumMember struct {
-	Voter         // Address is empty if unknown
-	End     int64 // log end offset; -1 if unknown
-	Fetched int64 // Unix milliseconds on the leader's clock; -1 for never
-	Caught  int64 // when it last had the whole log, in the same units
+	Voter                // Address is empty if unknown
+	End            int64 // log end offset; -1 if unknown
+	LastFetchMs    int64 // Unix milliseconds on the leader's clock; -1 for never
+	LastCaughtUpMs int64 // when it last had the whole log, in the same units
 }
 
 // AddVoter promotes an observer to a voter (KIP-853). The observer must be caught up.

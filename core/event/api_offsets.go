@@ -13,8 +13,8 @@ const (
 // ListOffsets looks up offsets by timestamp. With DebugReplica it queries the local replica, leader or not, and
 // includes uncommitted records; only the earliest and latest offsets are then supported.
 type ListOffsets struct {
-	Partitions []ListOffsetsPartition
-	OfReplica  bool
+	Partitions   []ListOffsetsPartition
+	DebugReplica bool
 }
 
 // Descriptor implements Request.

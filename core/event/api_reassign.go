@@ -117,10 +117,10 @@ func (*ListPartitionReassignments) Descriptor() Descriptor {
 
 // ListPartitionReassignmentsReply lists the ongoing reassignments in request order, or by topic name for a request
 // with All.
-type ListPartitionReassignmentsReply struct{ Partitions []MovingPartition }
+type ListPartitionReassignmentsReply struct{ Partitions []OngoingReassignment }
 
 // OngoingReassignment is a partition being reassigned. Replicas includes Adding and Removing.
-type MovingPartition struct {
+type OngoingReassignment struct {
 	PartitionNamed
 	Replicas []NodeID
 	Adding   []NodeID

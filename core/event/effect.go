@@ -160,7 +160,9 @@ func (b *Buf) ReadFile(io IOID, f File, offset, length int64) {
 
 // ReadInto emits OpReadFile into dst, which must not be accessed until the read completes.
 func (b *Buf) ReadInto(io IOID, f File, offset int64, dst []byte) {
-	b.effects = append(b.effects, Effect{Op: OpReadFile, IO: io, File: f, Offset: offset, Length: int64(len(dst)), Data: dst})
+	b.effects = append(b.effects, Effect{
+		Op: OpReadFile, IO: io, File: f, Offset: offset, Length: int64(len(dst)), Data: dst,
+	})
 }
 
 // TruncateFile emits OpTruncateFile.
@@ -215,7 +217,9 @@ func (b *Buf) Reply(t RequestID, body Body) {
 
 // SendRequest sends a request to another broker. The response event carries seq.
 func (b *Buf) SendRequest(peer NodeID, address string, seq uint64, body Body) {
-	b.effects = append(b.effects, Effect{Op: OpSendRequest, Peer: peer, Text: address, RequestID: RequestID{Seq: seq}, Body: body})
+	b.effects = append(b.effects, Effect{
+		Op: OpSendRequest, Peer: peer, Text: address, RequestID: RequestID{Seq: seq}, Body: body,
+	})
 }
 
 // CloseConn closes a connection without a response.

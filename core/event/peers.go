@@ -31,9 +31,9 @@ type Introduce struct {
 
 // Introduced is the response to Introduce.
 type Introduced struct {
-	Self    Voter
-	Cluster UUID    // zero if the responder has not joined a cluster
-	First   []Voter // the cluster's initial voters; without a cluster, the configured ones
+	Self            Voter
+	Cluster         UUID    // zero if the responder has not joined a cluster
+	BootstrapVoters []Voter // the cluster's initial voters; without a cluster, the configured ones
 }
 
 // Endpoint is an advertised listener of a broker.
@@ -78,17 +78,17 @@ func (r *RegisterBrokerReply) Fail(f Failure) {
 
 // BrokerHeartbeat keeps a registered broker from being fenced.
 type BrokerHeartbeat struct {
-	Broker   NodeID
-	Epoch    int64
-	Offset   int64 // last applied metadata offset
-	WantStop bool  // requests controlled shutdown
+	Broker       NodeID
+	Epoch        int64
+	Offset       int64 // last applied metadata offset
+	WantShutdown bool  // requests controlled shutdown
 }
 
 // BrokerHeartbeatReply is the response to BrokerHeartbeat.
 type BrokerHeartbeatReply struct {
-	Code    Code // CodeStaleBrokerEpoch if a newer incarnation has registered
-	Fenced  bool
-	MayStop bool // the broker no longer leads any partition
+	Code           Code // CodeStaleBrokerEpoch if a newer incarnation has registered
+	Fenced         bool
+	ShouldShutdown bool // the broker no longer leads any partition
 }
 
 // Forward carries a request with RouteController to the active controller (KIP-590).

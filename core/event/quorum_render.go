@@ -16,7 +16,8 @@ func (l Leader) String() string {
 }
 
 func (m Vote) String() string {
-	return fmt.Sprintf("%s of epoch %d, log ends at (%d, %d)", name(m.PreVote), m.ReplicaEpoch, m.LastOffsetEpoch, m.LastOffset)
+	return fmt.Sprintf("%s of epoch %d, log ends at (%d, %d)",
+		voteName(m.PreVote), m.ReplicaEpoch, m.LastOffsetEpoch, m.LastOffset)
 }
 
 func (m VoteReply) String() string {
@@ -24,7 +25,8 @@ func (m VoteReply) String() string {
 	if m.VoteGranted {
 		verdict = "granted"
 	}
-	return fmt.Sprintf("%s of epoch %d %s%s%s", name(m.PreVote), m.ReplicaEpoch, verdict, failure(m.ErrorCode), m.Leader)
+	return fmt.Sprintf("%s of epoch %d %s%s%s", voteName(m.PreVote), m.ReplicaEpoch, verdict, errorSuffix(m.ErrorCode),
+		m.Leader)
 }
 
 func (m BeginQuorumEpoch) String() string { return fmt.Sprintf("BeginQuorumEpoch %d", m.LeaderEpoch) }
@@ -34,7 +36,7 @@ func (m EndQuorumEpoch) String() string {
 }
 
 func (m QuorumEpochReply) String() string {
-	return fmt.Sprintf("QuorumEpochReply %d%s%s", m.AskedEpoch, failure(m.ErrorCode), m.Leader)
+	return fmt.Sprintf("QuorumEpochReply %d%s%s", m.AskedEpoch, errorSuffix(m.ErrorCode), m.Leader)
 }
 
 func (m QuorumFetch) String() string {
@@ -42,7 +44,8 @@ func (m QuorumFetch) String() string {
 }
 
 func (m QuorumFetchReply) String() string {
-	s := fmt.Sprintf("fetched in epoch %d from (%d, %d)%s", m.AskedEpoch, m.LastFetchedEpoch, m.FetchOffset, failure(m.ErrorCode))
+	s := fmt.Sprintf("fetched in epoch %d from (%d, %d)%s",
+		m.AskedEpoch, m.LastFetchedEpoch, m.FetchOffset, errorSuffix(m.ErrorCode))
 	if m.Diverging {
 		s += fmt.Sprintf(" diverging at (%d, %d)", m.DivergingEpoch, m.DivergingEnd)
 	}
@@ -53,21 +56,23 @@ func (m QuorumFetchReply) String() string {
 }
 
 func (m FetchSnapshot) String() string {
-	return fmt.Sprintf("FetchSnapshot in epoch %d of (%d, %d) from byte %d", m.CurrentLeaderEpoch, m.Snapshot.Epoch, m.Snapshot.End, m.Position)
+	return fmt.Sprintf("FetchSnapshot in epoch %d of (%d, %d) from byte %d",
+		m.CurrentLeaderEpoch, m.Snapshot.Epoch, m.Snapshot.End, m.Position)
 }
 
 func (m FetchSnapshotReply) String() string {
-	return fmt.Sprintf("snapshot (%d, %d) from byte %d of %d%s%s", m.Snapshot.Epoch, m.Snapshot.End, m.Position, m.Size, failure(m.ErrorCode), m.Leader)
+	return fmt.Sprintf("snapshot (%d, %d) from byte %d of %d%s%s",
+		m.Snapshot.Epoch, m.Snapshot.End, m.Position, m.Size, errorSuffix(m.ErrorCode), m.Leader)
 }
 
-func name(pre bool) string {
+func voteName(pre bool) string {
 	if pre {
 		return "PreVote"
 	}
 	return "Vote"
 }
 
-func failure(code Code) string {
+func errorSuffix(code Code) string {
 	if code == CodeNone {
 		return ""
 	}

@@ -15,8 +15,10 @@ func TestEvent_RendersOnOneLine(t *testing.T) {
 		{Event{Kind: KindIODone, IO: io, To: io.Machine(), Files: make([]FileInfo, 3)},
 			"0.000000s shard-2 io-done shard-2#41 ok n=0 files=3"},
 		{Event{Kind: KindConnClosed, To: Router0, RequestID: RequestID{Conn: 7}}, "0.000000s broker conn-closed conn7"},
-		{Event{Kind: KindRequest, To: Router0, RequestID: RequestID{7, 3}, Body: &Produce{}}, "0.000000s broker request conn7/3 Produce"},
-		{Event{Kind: KindMessage, To: MetadataManager, From: Shard0, Body: &ShardReady{}}, "0.000000s metadata message from=shard-0 conn0/0 ShardReady"},
+		{Event{Kind: KindRequest, To: Router0, RequestID: RequestID{7, 3}, Body: &Produce{}},
+			"0.000000s broker request conn7/3 Produce"},
+		{Event{Kind: KindMessage, To: MetadataManager, From: Shard0, Body: &ShardReady{}},
+			"0.000000s metadata message from=shard-0 conn0/0 ShardReady"},
 	} {
 		if got := c.event.String(); got != c.want {
 			t.Errorf("got  %s\nwant %s", got, c.want)
@@ -27,15 +29,15 @@ func TestEvent_RendersOnOneLine(t *testing.T) {
 func TestEffect_RendersOnOneLine(t *testing.T) {
 	io := NewIOID(MetadataManager, 5)
 	chunk := File{Kind: FileChunk, Store: Shard0, Base: 3}
-	folder := File{Kind: DirPartition, Store: Shard0, Topic: UUID{1}, Partition: 9}
-	grave := folder
-	grave.Kind = DirTombstone
+	dir := File{Kind: DirPartition, Store: Shard0, Topic: UUID{1}, Partition: 9}
+	tombstone := dir
+	tombstone.Kind = DirTombstone
 	var b Buf
 	b.CreateFile(io, chunk)
 	b.AllocateFile(io, chunk, 4096)
 	b.WriteFile(io, chunk, 8192, make([]byte, 4096), true)
 	b.ReadFile(io, chunk, 0, 4096)
-	b.RenameFile(io, folder, grave)
+	b.RenameFile(io, dir, tombstone)
 	b.SyncDir(io, File{})
 	b.SyncFs(io)
 	b.SendMachine(Router0, RequestID{1, 2}, &ShardUnwatch{})
@@ -64,7 +66,7 @@ func TestEffect_RendersOnOneLine(t *testing.T) {
 }
 
 // Traces would be ambiguous if two values shared a name.
-func TestNames_AreUnlike(t *testing.T) {
+func TestNames_AreUnique(t *testing.T) {
 	seen := make(map[string]bool)
 	add := func(name string) {
 		if seen[name] {

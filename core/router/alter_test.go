@@ -7,10 +7,11 @@ import (
 )
 
 // The router relays the controller's response, or times out and drops the late response.
-func TestAlter_HomeAnswersOrTheOutcomeIsOpen(t *testing.T) {
+func TestAlter_RelaysResponseOrTimesOut(t *testing.T) {
 	s := ready(t)
 	grow := s.request(&event.CreatePartitions{TimeoutMs: 100, Topics: []event.GrowTopic{{Name: "a", Count: 9}}})
-	if m, e := take[*event.CreatePartitions](s); m.Topics[0].Count != 9 || e.To != event.MetadataManager || e.RequestID != grow {
+	if m, e := take[*event.CreatePartitions](s); m.Topics[0].Count != 9 || e.To != event.MetadataManager ||
+		e.RequestID != grow {
 		t.Errorf("%+v to %v", m, e.To)
 	}
 	grown := &event.CreatePartitionsReply{Topics: make([]event.GrowTopicReply, 1)}
@@ -27,7 +28,7 @@ func TestAlter_HomeAnswersOrTheOutcomeIsOpen(t *testing.T) {
 
 	grow = s.request(&event.CreatePartitions{TimeoutMs: 100, Topics: []event.GrowTopic{{Name: "a", Count: 9}}})
 	alter = s.request(&event.AlterConfigs{Resources: []event.ConfigAlteration{{Type: event.ResourceTopic, Name: "a"}}})
-	s.later(100 * event.Millisecond)
+	s.advance(100 * event.Millisecond)
 	if r := s.reply[grow].(*event.CreatePartitionsReply).Topics; len(r) != 1 || r[0].Name != "a" ||
 		r[0].Code != event.CodeRequestTimedOut {
 		t.Errorf("%+v", r)
@@ -35,7 +36,7 @@ func TestAlter_HomeAnswersOrTheOutcomeIsOpen(t *testing.T) {
 	if s.reply[alter] != nil {
 		t.Error("AlterConfigs timed out before the default timeout")
 	}
-	s.later(event.DefaultTimeout)
+	s.advance(event.DefaultTimeout)
 	if r := s.reply[alter].(*event.AlterConfigsReply).Resources; len(r) != 1 || r[0].Name != "a" ||
 		r[0].Code != event.CodeRequestTimedOut {
 		t.Errorf("%+v", r)

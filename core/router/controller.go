@@ -10,13 +10,13 @@ type controllerWait struct {
 
 // sendToController passes req to the metadata manager, which responds once the result is committed and visible
 // throughout this broker (K-3).
-func (f *Router) sendToController(now event.Time, t event.RequestID, req event.Request, out *event.Buf) {
-	f.room.Park(t, now+req.Descriptor().Timeout, &controllerWait{requestID: t, req: req.(event.Rejectable)})
+func (rt *Router) sendToController(now event.Time, t event.RequestID, req event.Request, out *event.Buf) {
+	rt.purgatory.Park(t, now+req.Descriptor().Timeout, &controllerWait{requestID: t, req: req.(event.Rejectable)})
 	out.SendMachine(event.MetadataManager, t, req)
 }
 
-func (w *controllerWait) onReply(f *Router, _ *event.Event, m event.ControllerReply, out *event.Buf) {
-	f.finish(w.requestID, m, out)
+func (w *controllerWait) onReply(rt *Router, _ *event.Event, m event.ControllerReply, out *event.Buf) {
+	rt.finish(w.requestID, m, out)
 }
 
 // expire responds with REQUEST_TIMED_OUT. The request may still be committed.

@@ -9,20 +9,20 @@ import (
 type deleteRecordsWait struct {
 	gather
 	deleted []event.DeleteRecordsPartitionReply
-	asked   []bool // by shard
+	sentTo  []bool // by shard
 }
 
 // deleteRecords validates each partition against the image and sends the valid ones to their shards.
-func (f *Router) deleteRecords(now event.Time, t event.RequestID, req *event.DeleteRecords, out *event.Buf) {
-	reply, asked := event.NewDeleteRecordsReply(len(req.Partitions), event.CodeNone), make([]bool, f.cfg.Shards)
-	parts := make([]*event.ShardDeleteRecords, f.cfg.Shards)
+func (rt *Router) deleteRecords(now event.Time, t event.RequestID, req *event.DeleteRecords, out *event.Buf) {
+	reply, asked := event.NewDeleteRecordsReply(len(req.Partitions), event.CodeNone), make([]bool, rt.cfg.Shards)
+	parts := make([]*event.ShardDeleteRecords, rt.cfg.Shards)
 	deadline := now + req.Descriptor().Timeout
 	for i, p := range req.Partitions {
 		if metadata.InternalTopic(p.Name) {
 			reply.Partitions[i].Code = event.CodeInvalidTopic
 			continue
 		}
-		at := f.locate(p.Name, event.UUID{}, p.Partition)
+		at := rt.locate(p.Name, event.UUID{}, p.Partition)
 		if at.code != event.CodeNone {
 			reply.Partitions[i].Code = at.code
 			continue
@@ -35,18 +35,18 @@ func (f *Router) deleteRecords(now event.Time, t event.RequestID, req *event.Del
 		m.Index, m.TP, m.Items = append(m.Index, i), append(m.TP, at.tp), append(m.Items, p)
 	}
 	w := &deleteRecordsWait{gather{requestID: t, reply: reply}, reply.Partitions, asked}
-	ask(f, w, &w.gather, parts, out)
+	scatter(rt, w, &w.gather, parts, out)
 }
 
-func (w *deleteRecordsWait) onDeleted(f *Router, _ *event.Event, m *event.ShardDeletedRecords, out *event.Buf) {
-	gathered(f, &w.gather, w.deleted, m.Index, m.Results, out)
+func (w *deleteRecordsWait) onDeleted(rt *Router, _ *event.Event, m *event.ShardDeletedRecords, out *event.Buf) {
+	collect(rt, &w.gather, w.deleted, m.Index, m.Results, out)
 }
 
 // cancel notifies the shards. Deletions already in the journal still take effect.
-func (w *deleteRecordsWait) cancel(f *Router, out *event.Buf) {
-	for s, asked := range w.asked {
+func (w *deleteRecordsWait) cancel(rt *Router, out *event.Buf) {
+	for s, asked := range w.sentTo {
 		if asked {
-			out.SendMachine(f.shard(s), w.requestID, &event.Forget{})
+			out.SendMachine(rt.shard(s), w.requestID, &event.Forget{})
 		}
 	}
 }

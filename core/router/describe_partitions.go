@@ -7,17 +7,19 @@ import (
 
 // page builds one DescribeTopicPartitions response, in topic name order.
 type page struct {
-	reply *event.DescribeTopicPartitionsReply
-	from  event.TopicCursor
-	room  int32 // partitions that still fit
+	reply     *event.DescribeTopicPartitionsReply
+	from      event.TopicCursor
+	remaining int32 // partitions that still fit
 }
 
 // describeTopicPartitions describes up to req.Limit partitions, starting at the cursor.
-func (f *Router) describeTopicPartitions(req *event.DescribeTopicPartitions, out *event.Buf) *event.DescribeTopicPartitionsReply {
-	p := &page{reply: &event.DescribeTopicPartitionsReply{}, from: req.From, room: max(req.Limit, 1)}
+func (rt *Router) describeTopicPartitions(
+	req *event.DescribeTopicPartitions, out *event.Buf,
+) *event.DescribeTopicPartitionsReply {
+	p := &page{reply: &event.DescribeTopicPartitionsReply{}, from: req.From, remaining: max(req.Limit, 1)}
 	if req.All {
-		for t := range f.image.Topics() {
-			if t.Name >= p.from.Name && !p.add(f.image, t) {
+		for t := range rt.image.Topics() {
+			if t.Name >= p.from.Name && !p.add(rt.image, t) {
 				break
 			}
 		}
@@ -26,15 +28,15 @@ func (f *Router) describeTopicPartitions(req *event.DescribeTopicPartitions, out
 		if name < p.from.Name {
 			continue
 		}
-		if t, code := f.topic(name, event.UUID{}); code == event.CodeNone {
-			if !p.add(f.image, t) {
+		if t, code := rt.topic(name, event.UUID{}); code == event.CodeNone {
+			if !p.add(rt.image, t) {
 				break
 			}
-		} else if !p.refuse(name, code) {
+		} else if !p.addError(name, code) {
 			break
 		}
 	}
-	out.Touch(int(max(req.Limit, 1) - p.room))
+	out.Touch(int(max(req.Limit, 1) - p.remaining))
 	return p.reply
 }
 
@@ -47,24 +49,25 @@ func (p *page) add(im *metadata.Image, t *metadata.Topic) bool {
 	if t.Name == p.from.Name {
 		first = min(p.from.Partition, t.Count())
 	}
-	behind := first + min(t.Count()-first, p.room)
+	end := first + min(t.Count()-first, p.remaining)
 	r := event.MetadataTopicReply{
-		Name: t.Name, ID: t.ID, Internal: metadata.InternalTopic(t.Name), Partitions: make([]event.MetadataPartition, 0, behind-first),
+		Name: t.Name, ID: t.ID, Internal: metadata.InternalTopic(t.Name),
+		Partitions: make([]event.MetadataPartition, 0, end-first),
 	}
-	for n := first; n < behind; n++ {
+	for n := first; n < end; n++ {
 		r.Partitions = append(r.Partitions, describePartition(im, t.Partition(n)))
 	}
 	p.reply.Topics = append(p.reply.Topics, r)
-	p.room -= behind - first
-	if behind < t.Count() {
-		p.reply.Next = &event.TopicCursor{Name: t.Name, Partition: behind}
+	p.remaining -= end - first
+	if end < t.Count() {
+		p.reply.Next = &event.TopicCursor{Name: t.Name, Partition: end}
 		return false
 	}
 	return true
 }
 
 // addError adds an entry for an unknown topic and reports whether it fit.
-func (p *page) refuse(name string, code event.Code) bool {
+func (p *page) addError(name string, code event.Code) bool {
 	if p.full(name) {
 		return false
 	}
@@ -77,8 +80,8 @@ func (p *page) refuse(name string, code event.Code) bool {
 
 // full reports whether the page is full and, if so, points the next cursor at the named topic.
 func (p *page) full(name string) bool {
-	if p.room == 0 {
+	if p.remaining == 0 {
 		p.reply.Next = &event.TopicCursor{Name: name}
 	}
-	return p.room == 0
+	return p.remaining == 0
 }

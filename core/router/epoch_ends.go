@@ -9,12 +9,12 @@ type epochEndsWait struct {
 }
 
 // findEpochEnds sends each lookup to the shard that hosts the partition.
-func (f *Router) findEpochEnds(t event.RequestID, req *event.OffsetForLeaderEpoch, out *event.Buf) {
+func (rt *Router) findEpochEnds(t event.RequestID, req *event.OffsetForLeaderEpoch, out *event.Buf) {
 	out.Touch(len(req.Partitions))
 	reply := event.NewOffsetForLeaderEpochReply(len(req.Partitions), event.CodeNone)
-	parts := make([]*event.ShardFindEpochEnds, f.cfg.Shards)
+	parts := make([]*event.ShardFindEpochEnds, rt.cfg.Shards)
 	for i, p := range req.Partitions {
-		at := f.locate(p.Name, event.UUID{}, p.Partition)
+		at := rt.locate(p.Name, event.UUID{}, p.Partition)
 		if at.code != event.CodeNone {
 			reply.Partitions[i].Code = at.code
 			continue
@@ -26,9 +26,9 @@ func (f *Router) findEpochEnds(t event.RequestID, req *event.OffsetForLeaderEpoc
 		m.Index, m.TP, m.Items = append(m.Index, i), append(m.TP, at.tp), append(m.Items, p)
 	}
 	w := &epochEndsWait{gather{requestID: t, reply: reply}, reply.Partitions}
-	ask(f, w, &w.gather, parts, out)
+	scatter(rt, w, &w.gather, parts, out)
 }
 
-func (w *epochEndsWait) onFound(f *Router, _ *event.Event, m *event.ShardFoundEpochEnds, out *event.Buf) {
-	gathered(f, &w.gather, w.ends, m.Index, m.Results, out)
+func (w *epochEndsWait) onFound(rt *Router, _ *event.Event, m *event.ShardFoundEpochEnds, out *event.Buf) {
+	collect(rt, &w.gather, w.ends, m.Index, m.Results, out)
 }

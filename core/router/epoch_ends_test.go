@@ -9,16 +9,19 @@ import (
 
 func TestEpochEnds_FanOut(t *testing.T) {
 	s := ready(t)
-	zero, one := apart(t)
+	zero, one := partitionPerShard(t)
 	requestID := s.request(&event.OffsetForLeaderEpoch{Partitions: []event.EpochPartition{
-		{Name: "a", Partition: one, Epoch: 4}, {Name: "absent"}, {Name: "a", Partition: zero, Epoch: 2}, {Name: "elsewhere"},
+		{Name: "a", Partition: one, Epoch: 4}, {Name: "absent"}, {Name: "a", Partition: zero, Epoch: 2},
+		{Name: "elsewhere"},
 	}})
 	for range 2 {
 		m, e := take[*event.ShardFindEpochEnds](s)
 		if len(m.Index) != 1 || len(m.Items) != 1 || e.To != shardOf(m.TP[0].Partition) {
 			t.Fatalf("%+v", m)
 		}
-		s.from(e.To, requestID, &event.ShardFoundEpochEnds{Index: m.Index, Results: []event.EpochEnd{{Epoch: m.Items[0].Epoch, End: 7}}})
+		s.from(e.To, requestID, &event.ShardFoundEpochEnds{
+			Index: m.Index, Results: []event.EpochEnd{{Epoch: m.Items[0].Epoch, End: 7}},
+		})
 	}
 	want := []event.EpochEnd{
 		{Epoch: 4, End: 7}, {Code: event.CodeUnknownTopicOrPartition, Epoch: -1, End: -1}, {Epoch: 2, End: 7},
@@ -33,9 +36,13 @@ func TestEpochEnds_FanOut(t *testing.T) {
 func TestListOffsets_OfReplicas(t *testing.T) {
 	s := ready(t)
 	ask := func(ofReplica bool, partition int32) event.RequestID {
-		return s.request(&event.ListOffsets{OfReplica: ofReplica, Partitions: []event.ListOffsetsPartition{{Name: "elsewhere", Partition: partition}}})
+		return s.request(&event.ListOffsets{
+			DebugReplica: ofReplica,
+			Partitions:   []event.ListOffsetsPartition{{Name: "elsewhere", Partition: partition}},
+		})
 	}
-	if got := s.reply[ask(false, 0)].(*event.ListOffsetsReply).Partitions[0]; got.Code != event.CodeNotLeaderOrFollower {
+	if got := s.reply[ask(false, 0)].(*event.ListOffsetsReply).Partitions[0]; got.Code !=
+		event.CodeNotLeaderOrFollower {
 		t.Errorf("%+v", got)
 	}
 	for partition := range int32(2) { // the second one has no leader
@@ -44,7 +51,9 @@ func TestListOffsets_OfReplicas(t *testing.T) {
 		if !m.OfReplica {
 			t.Fatalf("%+v", m)
 		}
-		s.from(e.To, requestID, &event.ShardListedOffsets{Index: m.Index, Results: []event.ListOffsetsPartitionReply{{Offset: 9}}})
+		s.from(e.To, requestID, &event.ShardListedOffsets{
+			Index: m.Index, Results: []event.ListOffsetsPartitionReply{{Offset: 9}},
+		})
 		if got := s.reply[requestID].(*event.ListOffsetsReply).Partitions[0]; got.Offset != 9 {
 			t.Errorf("%+v", got)
 		}
@@ -52,27 +61,32 @@ func TestListOffsets_OfReplicas(t *testing.T) {
 }
 
 // Divergence completes a fetch immediately and is repeated in each incremental response.
-func TestFetch_PartedLogsEndTheWait(t *testing.T) {
+func TestFetch_DivergenceEndsWait(t *testing.T) {
 	s := ready(t)
 	ask := func(session event.FetchSession) *event.FetchReply {
-		requestID := s.request(&event.Fetch{MaxWaitMs: 500, MinBytes: 1, MaxBytes: 100, Session: session, Partitions: []event.FetchPartition{
-			{Name: "a", Offset: 10, CurrentEpoch: -1, LastFetchedEpoch: 3, MaxBytes: 100},
-		}})
+		requestID := s.request(&event.Fetch{MaxWaitMs: 500, MinBytes: 1, MaxBytes: 100, Session: session,
+			Partitions: []event.FetchPartition{
+				{Name: "a", Offset: 10, CurrentEpoch: -1, LastFetchedEpoch: 3, MaxBytes: 100},
+			}})
 		m, e := take[*event.ShardWatch](s)
 		if m.Items[0].LastFetchedEpoch != 3 {
 			t.Fatalf("%+v", m)
 		}
 		s.from(e.To, requestID, &event.ShardState{Items: []event.ShardFetchState{
-			{HighWatermark: 77, LogStart: 7, Leader: event.UnknownLeader(), Diverging: true, DivergingEpoch: 2, DivergingEnd: 8},
+			{
+				HighWatermark: 77, LogStart: 7, Leader: event.UnknownLeader(), Diverging: true, DivergingEpoch: 2,
+				DivergingEnd: 8,
+			},
 		}})
 		take[*event.ShardUnwatch](s)
 		return s.reply[requestID].(*event.FetchReply)
 	}
-	s.front.cfg.MaxSessions, s.front.cfg.MaxSessionPartitions, s.front.cfg.Rand = 1, 10, new(counter)
+	s.router.cfg.MaxSessions, s.router.cfg.MaxSessionPartitions, s.router.cfg.Rand = 1, 10, new(counter)
 	first := ask(event.FetchSession{Step: event.SessionNew})
 	again := ask(event.FetchSession{Step: event.SessionNext, ID: first.Session, Epoch: 1})
 	for _, r := range []*event.FetchReply{first, again} {
-		if len(r.Partitions) != 1 || !r.Partitions[0].Diverging || r.Partitions[0].DivergingEpoch != 2 || r.Partitions[0].DivergingEnd != 8 ||
+		if len(r.Partitions) != 1 || !r.Partitions[0].Diverging || r.Partitions[0].DivergingEpoch != 2 ||
+			r.Partitions[0].DivergingEnd != 8 ||
 			r.Partitions[0].Code != event.CodeNone || r.Session == 0 {
 			t.Errorf("%+v", r)
 		}

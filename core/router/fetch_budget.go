@@ -8,8 +8,8 @@ import (
 
 // startReads divides the fetch's byte budget in request order and reads from the shards that got a share. The first
 // partition with data returns at least one whole batch (KIP-74).
-func (w *fetchWait) grant(f *Router, out *event.Buf) {
-	grants := make([][]event.ShardGrant, f.cfg.Shards)
+func (w *fetchWait) startReads(rt *Router, out *event.Buf) {
+	grants := make([][]event.ShardGrant, rt.cfg.Shards)
 	left, first := w.max, true
 	for i := range w.items {
 		item, r := &w.items[i], &w.reply.Partitions[i]
@@ -23,7 +23,7 @@ func (w *fetchWait) grant(f *Router, out *event.Buf) {
 		switch r.Elsewhere, r.Preferred = s.Elsewhere, s.Preferred; {
 		case s.Elsewhere:
 			out.Hit("front/sent-elsewhere")
-		case item.at.follows && w.waited && s.Code == event.CodeNone && item.want.Offset > s.HighWatermark:
+		case item.at.follower && w.expired && s.Code == event.CodeNone && item.want.Offset > s.HighWatermark:
 			out.Hit("front/offset-not-available")
 			r.Code = event.CodeOffsetNotAvailable // this follower's high watermark lags
 		}
@@ -48,27 +48,27 @@ func (w *fetchWait) grant(f *Router, out *event.Buf) {
 	for s, items := range grants {
 		switch {
 		case len(items) > 0:
-			w.shards[s] = granted
+			w.shards[s] = readSent
 			w.reading++
-			out.SendMachine(f.shard(s), w.requestID, &event.ShardRead{Items: items})
-		case w.shards[s] == heard:
-			out.SendMachine(f.shard(s), w.requestID, &event.ShardUnwatch{})
+			out.SendMachine(rt.shard(s), w.requestID, &event.ShardRead{Items: items})
+		case w.shards[s] == reported:
+			out.SendMachine(rt.shard(s), w.requestID, &event.ShardUnwatch{})
 		}
 	}
 	if w.reading == 0 {
-		f.finish(w.requestID, w.answer(f), out)
+		rt.finish(w.requestID, w.buildReply(rt), out)
 		return
 	}
-	f.room.Take(w.requestID) // reads have no deadline
-	f.room.Park(w.requestID, event.Never, w)
+	rt.purgatory.Take(w.requestID) // reads have no deadline
+	rt.purgatory.Park(w.requestID, event.Never, w)
 }
 
 // onData stores one shard's records and responds after the last shard.
-func (w *fetchWait) onData(f *Router, ev *event.Event, m *event.ShardData, out *event.Buf) {
+func (w *fetchWait) onData(rt *Router, ev *event.Event, m *event.ShardData, out *event.Buf) {
 	if len(m.Index) != len(m.Results) {
 		invariant.Violated("F-3: shard response has %d items but %d results", len(m.Index), len(m.Results))
 	}
-	if w.shards[ev.From.Index] != granted {
+	if w.shards[ev.From.Index] != readSent {
 		invariant.Violated("F-3: shard %d returned data that was not requested", ev.From.Index)
 	}
 	w.shards[ev.From.Index] = unwatched
@@ -83,13 +83,13 @@ func (w *fetchWait) onData(f *Router, ev *event.Event, m *event.ShardData, out *
 	if w.reading > 0 {
 		return
 	}
-	w.cut(out)
-	f.finish(w.requestID, w.answer(f), out)
+	w.enforceBudget(out)
+	rt.finish(w.requestID, w.buildReply(rt), out)
 }
 
 // enforceBudget drops records that exceed the response limit, in request order. Shards read in parallel and together
 // may return more than they reported.
-func (w *fetchWait) cut(out *event.Buf) {
+func (w *fetchWait) enforceBudget(out *event.Buf) {
 	if mutant.Enabled(mutant.BudgetPerShard) {
 		return
 	}

@@ -36,7 +36,7 @@ func keyOf(p *event.FetchPartition) partKey { return partKey{p.Name, p.ID, p.Par
 // sessionPart is a partition in a session, with its last reported state.
 type sessionPart struct {
 	want          event.FetchPartition
-	told          bool
+	reported      bool
 	highWatermark int64
 	logStart      int64
 	gone          bool
@@ -52,19 +52,19 @@ type sessions struct {
 
 // openFetch applies req's session operation and returns the session, if any, and the partitions to fetch. If ok is
 // false, it has sent an error response.
-func (f *Router) openFetch(now event.Time, t event.RequestID, req *event.Fetch, out *event.Buf) (
+func (rt *Router) openFetch(now event.Time, t event.RequestID, req *event.Fetch, out *event.Buf) (
 	s *session, parts []event.FetchPartition, ok bool,
 ) {
-	s = f.sessions.byID[req.Session.ID]
+	s = rt.sessions.byID[req.Session.ID]
 	if s != nil && s.conn != t.Conn {
 		s = nil
 	}
 	if req.Session.Step != event.SessionNext {
 		if s != nil {
-			f.sessions.end(s)
+			rt.sessions.end(s)
 		}
 		if req.Session.Step == event.SessionNew {
-			s = f.newSession(now, t.Conn, req, out)
+			s = rt.newSession(now, t.Conn, req, out)
 		} else {
 			s = nil
 		}
@@ -78,8 +78,8 @@ func (f *Router) openFetch(now event.Time, t event.RequestID, req *event.Fetch, 
 		code = event.CodeInvalidFetchSessionEpoch
 	case s.byID != req.ByID:
 		code = event.CodeFetchSessionTopicID
-	case !f.sessions.fits(req, f.cfg.MaxSessionPartitions):
-		f.sessions.end(s) // the client falls back to a full fetch
+	case !rt.sessions.fits(req, rt.cfg.MaxSessionPartitions):
+		rt.sessions.end(s) // the client falls back to a full fetch
 		code = event.CodeFetchSessionIDNotFound
 	}
 	if code != event.CodeNone {
@@ -87,9 +87,9 @@ func (f *Router) openFetch(now event.Time, t event.RequestID, req *event.Fetch, 
 		out.Reply(t, &event.FetchReply{Code: code, Named: []event.FetchPartition{}})
 		return nil, nil, false
 	}
-	f.sessions.use(s, now)
-	if f.sessions.change(s, req); len(s.parts) == 0 {
-		f.sessions.end(s)
+	rt.sessions.touch(s, now)
+	if rt.sessions.update(s, req); len(s.parts) == 0 {
+		rt.sessions.end(s)
 	}
 	parts = make([]event.FetchPartition, len(s.parts))
 	for i, p := range s.parts {
@@ -99,17 +99,18 @@ func (f *Router) openFetch(now event.Time, t event.RequestID, req *event.Fetch, 
 }
 
 // newSession creates a session for req, evicting idle ones if needed. It returns nil if the session does not fit.
-func (f *Router) newSession(now event.Time, c event.ConnID, req *event.Fetch, out *event.Buf) *session {
-	ss := &f.sessions
-	for len(ss.byID) > 0 && (len(ss.byID) >= f.cfg.MaxSessions || ss.parts+len(req.Partitions) > f.cfg.MaxSessionPartitions) {
-		if now < ss.oldest.used+f.cfg.SessionIdle {
+func (rt *Router) newSession(now event.Time, c event.ConnID, req *event.Fetch, out *event.Buf) *session {
+	ss := &rt.sessions
+	for len(ss.byID) > 0 &&
+		(len(ss.byID) >= rt.cfg.MaxSessions || ss.parts+len(req.Partitions) > rt.cfg.MaxSessionPartitions) {
+		if now < ss.oldest.used+rt.cfg.SessionIdle {
 			out.Hit("front/session-cache-full")
 			return nil
 		}
 		out.Hit("front/session-evicted")
 		ss.end(ss.oldest)
 	}
-	if len(req.Partitions) == 0 || !ss.fits(req, f.cfg.MaxSessionPartitions) {
+	if len(req.Partitions) == 0 || !ss.fits(req, rt.cfg.MaxSessionPartitions) {
 		return nil
 	}
 	if ss.byID == nil {
@@ -117,25 +118,25 @@ func (f *Router) newSession(now event.Time, c event.ConnID, req *event.Fetch, ou
 	}
 	s := &session{conn: c, byID: req.ByID, epoch: 1, used: now, byKey: map[partKey]*sessionPart{}}
 	for s.id == 0 || ss.byID[s.id] != nil {
-		s.id = int32(f.cfg.Rand.Uint64() & (1<<31 - 1))
+		s.id = int32(rt.cfg.Rand.Uint64() & (1<<31 - 1))
 	}
 	ss.byID[s.id] = s
 	ss.link(s)
-	ss.change(s, req)
+	ss.update(s, req)
 	return s
 }
 
 // maxTopicName is the length of the longest valid topic name. Sessions do not cache longer names.
-const nameBytes = 249
+const maxTopicName = 249
 
 // fits reports whether req's partitions can be added to the cache.
-func (ss *sessions) fits(req *event.Fetch, most int) bool {
-	return ss.parts+len(req.Partitions) <= most &&
-		!slices.ContainsFunc(req.Partitions, func(p event.FetchPartition) bool { return len(p.Name) > nameBytes })
+func (ss *sessions) fits(req *event.Fetch, limit int) bool {
+	return ss.parts+len(req.Partitions) <= limit &&
+		!slices.ContainsFunc(req.Partitions, func(p event.FetchPartition) bool { return len(p.Name) > maxTopicName })
 }
 
 // update applies req's added, changed and forgotten partitions to s.
-func (ss *sessions) change(s *session, req *event.Fetch) {
+func (ss *sessions) update(s *session, req *event.Fetch) {
 	for i := range req.Partitions {
 		want := &req.Partitions[i]
 		if p := s.byKey[keyOf(want)]; p != nil {
@@ -164,7 +165,7 @@ func (ss *sessions) change(s *session, req *event.Fetch) {
 }
 
 // touch advances the session's epoch and marks it most recently used.
-func (ss *sessions) use(s *session, now event.Time) {
+func (ss *sessions) touch(s *session, now event.Time) {
 	s.used = now
 	if s.epoch++; s.epoch < 0 { // wrapped around
 		s.epoch = 1
@@ -219,7 +220,7 @@ func (ss *sessions) drop(c event.ConnID) {
 }
 
 // filterReply records the state being reported and, unless all is set, removes unchanged partitions from reply.
-func (s *session) news(parts []event.FetchPartition, all bool, reply *event.FetchReply) {
+func (s *session) filterReply(parts []event.FetchPartition, all bool, reply *event.FetchReply) {
 	if !s.ended {
 		reply.Session = s.id
 	}
@@ -232,14 +233,14 @@ func (s *session) news(parts []event.FetchPartition, all bool, reply *event.Fetc
 		if p == nil { // removed while the fetch was waiting
 			p = &sessionPart{}
 		}
-		tell := all || len(r.Records) > 0 || r.Code != event.CodeNone || r.Diverging || r.Elsewhere || !p.told ||
+		include := all || len(r.Records) > 0 || r.Code != event.CodeNone || r.Diverging || r.Elsewhere || !p.reported ||
 			r.HighWatermark != p.highWatermark || r.LogStart != p.logStart
-		p.told = r.Code == event.CodeNone // the first success after an error must be reported too
+		p.reported = r.Code == event.CodeNone // the first success after an error must be reported too
 		p.highWatermark, p.logStart = r.HighWatermark, r.LogStart
 		if len(r.Records) > 0 {
 			served = append(served, p)
 		}
-		if tell {
+		if include {
 			kept, named = append(kept, *r), append(named, parts[i])
 		}
 	}

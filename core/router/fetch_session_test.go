@@ -14,15 +14,15 @@ type counter uint64
 func (c *counter) Uint64() uint64 { *c++; return uint64(*c) }
 
 // sessionFixture is a ready fixture with one fake shard that serves fetches from logs.
-type sessionStage struct {
-	*stage
+type sessionFixture struct {
+	*fixture
 	logs map[int32]*struct{ hw, bytes int64 }
 }
 
-func newSessionStage(t *testing.T, most, parts int) *sessionStage {
-	s := &sessionStage{stage: newStageOf(t, 1), logs: map[int32]*struct{ hw, bytes int64 }{}}
-	s.front.cfg.MaxSessions, s.front.cfg.MaxSessionPartitions, s.front.cfg.Rand = most, parts, new(counter)
-	s.front.cfg.SessionIdle = 120 * event.Second
+func newSessionFixture(t *testing.T, limit, parts int) *sessionFixture {
+	s := &sessionFixture{fixture: newFixtureWithShards(t, 1), logs: map[int32]*struct{ hw, bytes int64 }{}}
+	s.router.cfg.MaxSessions, s.router.cfg.MaxSessionPartitions, s.router.cfg.Rand = limit, parts, new(counter)
+	s.router.cfg.SessionIdle = 120 * event.Second
 	s.from(event.MetadataManager, event.RequestID{}, &event.ImageUpdate{Image: s.im})
 	for p := range int32(8) {
 		s.logs[p] = &struct{ hw, bytes int64 }{}
@@ -39,7 +39,9 @@ func want(partitions ...int32) (out []event.FetchPartition) {
 }
 
 // fetch runs one fetch and formats the response as session ID, error code and partition:watermark/bytes entries.
-func (s *sessionStage) fetch(conn event.ConnID, step event.FetchSession, parts []event.FetchPartition, forget ...int32) string {
+func (s *sessionFixture) fetch(
+	conn event.ConnID, step event.FetchSession, parts []event.FetchPartition, forget ...int32,
+) string {
 	s.t.Helper()
 	req := &event.Fetch{ReplicaID: -1, MaxBytes: 1000, Partitions: parts, Session: step}
 	if len(forget) > 0 {
@@ -79,15 +81,17 @@ func (s *sessionStage) fetch(conn event.ConnID, step event.FetchSession, parts [
 }
 
 // serve plays the shard.
-func (s *sessionStage) serve(e event.Message) {
+func (s *sessionFixture) serve(e event.Message) {
 	switch m := e.Body.(type) {
 	case *event.ShardWatch:
-		said := &event.ShardState{}
+		state := &event.ShardState{}
 		for _, item := range m.Items {
 			log := s.logs[item.TP.Partition]
-			said.Items = append(said.Items, event.ShardFetchState{Index: item.Index, Bytes: log.bytes, HighWatermark: log.hw, Leader: event.UnknownLeader()})
+			state.Items = append(state.Items, event.ShardFetchState{
+				Index: item.Index, Bytes: log.bytes, HighWatermark: log.hw, Leader: event.UnknownLeader(),
+			})
 		}
-		s.from(e.To, e.RequestID, said)
+		s.from(e.To, e.RequestID, state)
 	case *event.ShardRead:
 		data := &event.ShardData{}
 		for _, g := range m.Items {
@@ -115,8 +119,8 @@ func expect(t *testing.T, got, want string) {
 }
 
 // F-5: the first response is complete, and later ones contain only changes.
-func TestSession_TellsWhatIsNew(t *testing.T) {
-	s := newSessionStage(t, 10, 100)
+func TestSession_ReportsOnlyChanges(t *testing.T) {
+	s := newSessionFixture(t, 10, 100)
 	expect(t, s.fetch(3, fresh, want(0, 1, 2)), "1 0:0/0 1:0/0 2:0/0")
 	expect(t, s.fetch(3, next(1, 1), nil), "1")
 	s.logs[1].hw = 5 // a new high watermark is reported even without records
@@ -129,14 +133,15 @@ func TestSession_TellsWhatIsNew(t *testing.T) {
 	expect(t, s.fetch(3, next(1, 6), want(4)), "1 4:0/0") // added
 	s.logs[2].hw, s.logs[4].hw = 7, 8
 	expect(t, s.fetch(3, next(1, 7), nil, 2), "1 4:8/0") // forgotten partitions are omitted
-	expect(t, s.fetch(3, next(1, 8), append(want(6), event.FetchPartition{Name: "none", Partition: 3})), "1 6:0/0 3:-1/0!3")
+	expect(t, s.fetch(3, next(1, 8), append(want(6), event.FetchPartition{Name: "none", Partition: 3})),
+		"1 6:0/0 3:-1/0!3")
 	expect(t, s.fetch(3, next(1, 9), nil), "1 3:-1/0!3") // an error is repeated while it lasts
 	expect(t, s.fetch(3, next(1, 10), nil, 0, 1, 4, 6), "1 3:-1/0!3")
 }
 
 // Partitions that returned data move to the end, so a small budget is shared round-robin.
-func TestSession_GivesBytesInTurn(t *testing.T) {
-	s := newSessionStage(t, 10, 100)
+func TestSession_RotatesBudget(t *testing.T) {
+	s := newSessionFixture(t, 10, 100)
 	for p := range int32(3) {
 		s.logs[p].bytes, s.logs[p].hw = 600, 1
 	}
@@ -145,8 +150,8 @@ func TestSession_GivesBytesInTurn(t *testing.T) {
 	expect(t, s.fetch(3, next(1, 2), nil), "1 1:1/600 2:1/400")
 }
 
-func TestSession_RefusesWhatItDoesNotKnow(t *testing.T) {
-	s := newSessionStage(t, 10, 100)
+func TestSession_RejectsUnknownIDOrEpoch(t *testing.T) {
+	s := newSessionFixture(t, 10, 100)
 	expect(t, s.fetch(3, next(1, 1), nil), "0 code 70")
 	expect(t, s.fetch(3, fresh, want(0)), "1 0:0/0")
 	expect(t, s.fetch(3, next(1, 2), nil), "0 code 71")                  // skipped epoch
@@ -163,14 +168,14 @@ func TestSession_RefusesWhatItDoesNotKnow(t *testing.T) {
 	expect(t, s.fetch(3, fresh, want(0)), "4 0:0/0")
 	expect(t, s.fetch(3, next(4, 1), nil, 0), "0") // an empty session is closed
 	expect(t, s.fetch(3, next(4, 2), want(0)), "0 code 70")
-	if s.front.sessions.parts != 0 || len(s.front.sessions.byID) != 0 || s.front.sessions.oldest != nil {
-		t.Errorf("got %+v, want an empty session cache", s.front.sessions)
+	if s.router.sessions.parts != 0 || len(s.router.sessions.byID) != 0 || s.router.sessions.oldest != nil {
+		t.Errorf("got %+v, want an empty session cache", s.router.sessions)
 	}
 }
 
 // The cache limits sessions and partitions, and evicts only idle sessions.
 func TestSession_Bounds(t *testing.T) {
-	s := newSessionStage(t, 2, 6)
+	s := newSessionFixture(t, 2, 6)
 	expect(t, s.fetch(1, fresh, want(0)), "1 0:0/0")
 	s.now += event.Second
 	expect(t, s.fetch(2, fresh, want(1)), "2 1:0/0")
@@ -189,11 +194,13 @@ func TestSession_Bounds(t *testing.T) {
 
 // A session cannot switch between topic names and IDs, because its partitions are keyed by one of them.
 func TestSession_NamesOrIDs(t *testing.T) {
-	s := newSessionStage(t, 2, 6)
+	s := newSessionFixture(t, 2, 6)
 	expect(t, s.fetch(1, fresh, want(0)), "1 0:0/0")
 	s.seq++
 	requestID := event.RequestID{Conn: 1, Seq: s.seq}
-	s.step(event.Event{Kind: event.KindRequest, RequestID: requestID, Body: &event.Fetch{Session: next(1, 1), ByID: true}})
+	s.step(event.Event{
+		Kind: event.KindRequest, RequestID: requestID, Body: &event.Fetch{Session: next(1, 1), ByID: true},
+	})
 	if r := s.reply[requestID].(*event.FetchReply); r.Code != event.CodeFetchSessionTopicID {
 		t.Errorf("%+v", r)
 	}

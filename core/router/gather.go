@@ -15,14 +15,14 @@ type gather struct {
 
 // scatter sends each non-nil part to its shard and parks w, which embeds g. If there are no parts it responds
 // immediately.
-func ask[M interface {
+func scatter[M interface {
 	comparable
 	event.Body
-}](f *Router, w waiter, g *gather, parts []M, out *event.Buf) {
+}](rt *Router, w waiter, g *gather, parts []M, out *event.Buf) {
 	var none M
 	for s, m := range parts {
 		if m != none {
-			out.SendMachine(f.shard(s), g.requestID, m)
+			out.SendMachine(rt.shard(s), g.requestID, m)
 			g.shards++
 		}
 	}
@@ -30,11 +30,11 @@ func ask[M interface {
 		out.Reply(g.requestID, g.reply)
 		return
 	}
-	f.room.Park(g.requestID, event.Never, w)
+	rt.purgatory.Park(g.requestID, event.Never, w)
 }
 
 // collect copies one shard's results to their positions in all, and responds after the last shard.
-func gathered[R any](f *Router, g *gather, all []R, index []int, results []R, out *event.Buf) {
+func collect[R any](rt *Router, g *gather, all []R, index []int, results []R, out *event.Buf) {
 	if len(index) != len(results) {
 		invariant.Violated("F-3: shard response has %d items but %d results", len(index), len(results))
 	}
@@ -42,7 +42,7 @@ func gathered[R any](f *Router, g *gather, all []R, index []int, results []R, ou
 		all[at] = results[i]
 	}
 	if g.shards--; g.shards == 0 {
-		f.finish(g.requestID, g.reply, out)
+		rt.finish(g.requestID, g.reply, out)
 	}
 }
 

@@ -10,30 +10,30 @@ import (
 type metadataWait struct {
 	requestID event.RequestID
 	req       *event.Metadata
-	making    []string
+	creating  []string
 }
 
 // metadata responds from the image, after auto-creating topics if needed.
-func (f *Router) metadata(now event.Time, t event.RequestID, req *event.Metadata, out *event.Buf) {
-	making := f.toMake(req)
-	if len(making) == 0 {
-		out.Reply(t, f.metadataReply(req, nil, nil))
+func (rt *Router) metadata(now event.Time, t event.RequestID, req *event.Metadata, out *event.Buf) {
+	creating := rt.topicsToCreate(req)
+	if len(creating) == 0 {
+		out.Reply(t, rt.metadataReply(req, nil, nil))
 		return
 	}
-	w := &metadataWait{requestID: t, req: req, making: making}
-	f.room.Park(t, now+f.cfg.CreateWait, w)
-	out.SendMachine(event.MetadataManager, t, &event.AutoCreate{Names: making})
+	w := &metadataWait{requestID: t, req: req, creating: creating}
+	rt.purgatory.Park(t, now+rt.cfg.CreateWait, w)
+	out.SendMachine(event.MetadataManager, t, &event.AutoCreate{Names: creating})
 }
 
 // topicsToCreate returns the distinct unknown topic names that may be auto-created.
-func (f *Router) toMake(req *event.Metadata) []string {
-	if req.All || !req.AllowAutoCreate || !f.cfg.Settings.Bool("auto.create.topics.enable") {
+func (rt *Router) topicsToCreate(req *event.Metadata) []string {
+	if req.All || !req.AllowAutoCreate || !rt.cfg.Settings.Bool("auto.create.topics.enable") {
 		return nil
 	}
 	var names []string
 	named := make(map[string]bool)
 	for _, t := range req.Topics {
-		if !t.ID.IsZero() || f.image.TopicNamed(t.Name) != nil || metadata.BadTopicName(t.Name) != "" {
+		if !t.ID.IsZero() || rt.image.TopicNamed(t.Name) != nil || metadata.BadTopicName(t.Name) != "" {
 			continue
 		}
 		if !named[t.Name] {
@@ -45,21 +45,21 @@ func (f *Router) toMake(req *event.Metadata) []string {
 }
 
 // onCreated sends the response. The image with the new topics has already arrived (K-3).
-func (w *metadataWait) onCreated(f *Router, _ *event.Event, m *event.AutoCreated, out *event.Buf) {
-	if len(m.Codes) != len(w.making) {
-		invariant.Violated("F-3: auto-creation of %d topics returned %d codes", len(w.making), len(m.Codes))
+func (w *metadataWait) onCreated(rt *Router, _ *event.Event, m *event.AutoCreated, out *event.Buf) {
+	if len(m.Codes) != len(w.creating) {
+		invariant.Violated("F-3: auto-creation of %d topics returned %d codes", len(w.creating), len(m.Codes))
 	}
-	f.finish(w.requestID, f.metadataReply(w.req, w.making, m.Codes), out)
+	rt.finish(w.requestID, rt.metadataReply(w.req, w.creating, m.Codes), out)
 }
 
 // expire responds with LEADER_NOT_AVAILABLE, which clients retry.
-func (w *metadataWait) expire(f *Router, out *event.Buf) {
+func (w *metadataWait) expire(rt *Router, out *event.Buf) {
 	out.Hit("front/auto-create-slow")
-	codes := make([]event.Code, len(w.making))
+	codes := make([]event.Code, len(w.creating))
 	for i := range codes {
 		codes[i] = event.CodeLeaderNotAvailable
 	}
-	out.Reply(w.requestID, f.metadataReply(w.req, w.making, codes))
+	out.Reply(w.requestID, rt.metadataReply(w.req, w.creating, codes))
 }
 
 // cancel does nothing: auto-creation continues without the client.
@@ -67,16 +67,16 @@ func (w *metadataWait) cancel(*Router, *event.Buf) {}
 
 // metadataReply builds the response. tried and codes are the auto-creation attempts and their results, which are
 // reported for topics missing from the image.
-func (f *Router) metadataReply(req *event.Metadata, tried []string, codes []event.Code) *event.MetadataReply {
+func (rt *Router) metadataReply(req *event.Metadata, tried []string, codes []event.Code) *event.MetadataReply {
 	reply := &event.MetadataReply{
-		ClusterID:  f.image.ClusterID(),
-		Controller: f.cfg.Node,
-		Brokers:    f.brokers(false),
+		ClusterID:  rt.image.ClusterID(),
+		Controller: rt.cfg.Node,
+		Brokers:    rt.brokers(false),
 	}
 	if req.All {
-		reply.Topics = make([]event.MetadataTopicReply, 0, f.image.TopicCount())
-		for t := range f.image.Topics() {
-			reply.Topics = append(reply.Topics, describeTopic(f.image, t))
+		reply.Topics = make([]event.MetadataTopicReply, 0, rt.image.TopicCount())
+		for t := range rt.image.Topics() {
+			reply.Topics = append(reply.Topics, describeTopic(rt.image, t))
 		}
 		return reply
 	}
@@ -86,16 +86,16 @@ func (f *Router) metadataReply(req *event.Metadata, tried []string, codes []even
 		outcome[name] = codes[i]
 	}
 	for _, want := range req.Topics {
-		reply.Topics = append(reply.Topics, f.metadataTopic(want, outcome))
+		reply.Topics = append(reply.Topics, rt.metadataTopic(want, outcome))
 	}
 	return reply
 }
 
 // metadataTopic describes one requested topic. tried holds the auto-creation results by name.
-func (f *Router) metadataTopic(want event.MetadataTopic, tried map[string]event.Code) event.MetadataTopicReply {
-	t, code := f.topic(want.Name, want.ID)
+func (rt *Router) metadataTopic(want event.MetadataTopic, tried map[string]event.Code) event.MetadataTopicReply {
+	t, code := rt.topic(want.Name, want.ID)
 	if code == event.CodeNone {
-		return describeTopic(f.image, t)
+		return describeTopic(rt.image, t)
 	}
 	if reason := tried[want.Name]; want.ID.IsZero() && reason != event.CodeNone {
 		code = reason
@@ -119,7 +119,8 @@ func describeTopic(im *metadata.Image, t *metadata.Topic) event.MetadataTopicRep
 
 func describePartition(im *metadata.Image, p *metadata.Partition) event.MetadataPartition {
 	r := event.MetadataPartition{
-		Partition: p.Number, Leader: event.Leader{Node: p.Leader, Epoch: p.LeaderEpoch}, Replicas: p.Replicas, ISR: p.ISR, ELR: p.ELR, LastELR: p.LastELR,
+		Partition: p.Number, Leader: event.Leader{Node: p.Leader, Epoch: p.LeaderEpoch}, Replicas: p.Replicas,
+		ISR: p.ISR, ELR: p.ELR, LastELR: p.LastELR,
 		Recovering: p.Recovering,
 	}
 	for _, node := range p.Replicas {
@@ -134,10 +135,10 @@ func describePartition(im *metadata.Image, p *metadata.Partition) event.Metadata
 }
 
 // brokers returns the brokers' client endpoints, sorted by ID. Fenced brokers are included only on request.
-func (f *Router) brokers(fenced bool) []event.Broker {
-	out := make([]event.Broker, 0, f.image.BrokerCount())
-	for b := range f.image.Brokers() {
-		if one, ok := reach(b); ok && (!b.Fenced || fenced) {
+func (rt *Router) brokers(fenced bool) []event.Broker {
+	out := make([]event.Broker, 0, rt.image.BrokerCount())
+	for b := range rt.image.Brokers() {
+		if one, ok := clientEndpoint(b); ok && (!b.Fenced || fenced) {
 			out = append(out, one)
 		}
 	}

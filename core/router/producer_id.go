@@ -9,10 +9,10 @@ import (
 // producerIDs is the unused part of this router's block of producer IDs. Blocks are allocated durably and abandoned
 // on restart, so no ID is issued twice.
 type producerIDs struct {
-	next    int64
-	left    int32
-	asked   bool // a block request is in flight
-	waiting []event.RequestID
+	next      int64
+	left      int32
+	requested bool // a block request is in flight
+	waiting   []event.RequestID
 }
 
 // idWait is an InitProducerID request waiting for a block.
@@ -22,18 +22,18 @@ type idWait struct {
 
 // initProducerID assigns an ID to an idempotent producer. Transactions are not supported, so a transactional producer
 // gets a non-retriable error.
-func (f *Router) initProducerID(now event.Time, t event.RequestID, req *event.InitProducerID, out *event.Buf) {
+func (rt *Router) initProducerID(now event.Time, t event.RequestID, req *event.InitProducerID, out *event.Buf) {
 	if req.Transactional {
 		out.Reply(t, event.NoProducerID(event.CodeUnsupportedVersion))
 		return
 	}
-	if len(f.ids.waiting) == 0 && f.ids.left > 0 {
-		out.Reply(t, f.ids.take())
+	if len(rt.ids.waiting) == 0 && rt.ids.left > 0 {
+		out.Reply(t, rt.ids.take())
 		return
 	}
-	f.room.Park(t, now+f.cfg.IDWait, &idWait{requestID: t})
-	f.ids.waiting = append(f.ids.waiting, t)
-	f.askForIDs(out)
+	rt.purgatory.Park(t, now+rt.cfg.IDWait, &idWait{requestID: t})
+	rt.ids.waiting = append(rt.ids.waiting, t)
+	rt.requestIDBlock(out)
 }
 
 func (ids *producerIDs) take() *event.InitProducerIDReply {
@@ -44,43 +44,43 @@ func (ids *producerIDs) take() *event.InitProducerIDReply {
 }
 
 // requestIDBlock requests a block unless a request is already in flight.
-func (f *Router) askForIDs(out *event.Buf) {
-	if f.ids.asked {
+func (rt *Router) requestIDBlock(out *event.Buf) {
+	if rt.ids.requested {
 		return
 	}
-	f.ids.asked = true
+	rt.ids.requested = true
 	out.SendMachine(event.MetadataManager, event.RequestID{Seq: 1 << 63}, &event.PIDRequest{})
 }
 
-func (f *Router) onPIDBlock(m *event.PIDBlock, out *event.Buf) {
-	f.ids.asked = false
+func (rt *Router) onPIDBlock(m *event.PIDBlock, out *event.Buf) {
+	rt.ids.requested = false
 	if m.Count > 0 {
-		f.ids.next, f.ids.left = m.First, m.Count
+		rt.ids.next, rt.ids.left = m.First, m.Count
 	}
 	served := 0
-	for _, t := range f.ids.waiting {
+	for _, t := range rt.ids.waiting {
 		reply := event.NoProducerID(event.CodeCoordinatorLoadInProgress)
 		switch {
-		case f.ids.left > 0:
-			reply = f.ids.take()
+		case rt.ids.left > 0:
+			reply = rt.ids.take()
 		case m.Count > 0: // block exhausted; the remaining requests wait for the next
-			f.ids.waiting = slices.Delete(f.ids.waiting, 0, served)
-			f.askForIDs(out)
+			rt.ids.waiting = slices.Delete(rt.ids.waiting, 0, served)
+			rt.requestIDBlock(out)
 			return
 		}
 		served++
-		f.finish(t, reply, out)
+		rt.finish(t, reply, out)
 	}
-	f.ids.waiting = f.ids.waiting[:0]
+	rt.ids.waiting = rt.ids.waiting[:0]
 }
 
-func (w *idWait) expire(f *Router, out *event.Buf) {
-	w.cancel(f, out)
+func (w *idWait) expire(rt *Router, out *event.Buf) {
+	w.cancel(rt, out)
 	out.Reply(w.requestID, event.NoProducerID(event.CodeCoordinatorLoadInProgress))
 }
 
-func (w *idWait) cancel(f *Router, _ *event.Buf) {
-	if i := slices.Index(f.ids.waiting, w.requestID); i >= 0 {
-		f.ids.waiting = slices.Delete(f.ids.waiting, i, i+1)
+func (w *idWait) cancel(rt *Router, _ *event.Buf) {
+	if i := slices.Index(rt.ids.waiting, w.requestID); i >= 0 {
+		rt.ids.waiting = slices.Delete(rt.ids.waiting, i, i+1)
 	}
 }

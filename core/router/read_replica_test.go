@@ -10,7 +10,7 @@ import (
 
 // newRackFixture returns a router on broker 1 (rack r) with a topic whose partition n is led by leads[n]. Brokers 3
 // and 4 are in rack b; broker 5 is in rack c.
-func near(t *testing.T, leads ...event.NodeID) *stage {
+func newRackFixture(t *testing.T, leads ...event.NodeID) *fixture {
 	t.Helper()
 	s := ready(t)
 	e := s.im.Edit()
@@ -22,12 +22,17 @@ func near(t *testing.T, leads ...event.NodeID) *stage {
 		}
 	}
 	for n, rack := range map[event.NodeID]string{3: "b", 4: "b", 5: "c"} {
-		apply(&metadata.RegisterBrokerRecord{Broker: n, Rack: rack, Endpoints: []event.Endpoint{{Host: "there", Port: 9092}}})
+		apply(&metadata.RegisterBrokerRecord{
+			Broker: n, Rack: rack, Endpoints: []event.Endpoint{{Host: "there", Port: 9092}},
+		})
 	}
 	id := event.UUID{0xd}
 	apply(&metadata.TopicRecord{Name: "near", ID: id})
 	for p, leader := range leads {
-		apply(&metadata.PartitionRecord{Partition: int32(p), Topic: id, Replicas: []event.NodeID{1, 3, 4, 5}, ISR: []event.NodeID{1, 3, 4}, Leader: leader})
+		apply(&metadata.PartitionRecord{
+			Partition: int32(p), Topic: id, Replicas: []event.NodeID{1, 3, 4, 5}, ISR: []event.NodeID{1, 3, 4},
+			Leader: leader,
+		})
 	}
 	s.im = e.Image()
 	s.from(event.MetadataManager, event.RequestID{}, &event.ImageUpdate{Image: s.im})
@@ -52,12 +57,14 @@ func TestFetch_FindsReplicasNearTheConsumer(t *testing.T) {
 		{"follower in another rack", "b", 3, false, nil, event.CodeNotLeaderOrFollower},
 		{"follower without a consumer rack", "", 3, false, nil, event.CodeNotLeaderOrFollower},
 	} {
-		s := near(t, c.leader)
-		requestID := s.request(&event.Fetch{MaxWaitMs: 500, MinBytes: 1, MaxBytes: 100, Rack: c.rack, Partitions: []event.FetchPartition{
-			{Name: "near", Offset: 10, CurrentEpoch: -1, LastFetchedEpoch: -1, MaxBytes: 100},
-		}})
+		s := newRackFixture(t, c.leader)
+		requestID := s.request(&event.Fetch{MaxWaitMs: 500, MinBytes: 1, MaxBytes: 100, Rack: c.rack,
+			Partitions: []event.FetchPartition{
+				{Name: "near", Offset: 10, CurrentEpoch: -1, LastFetchedEpoch: -1, MaxBytes: 100},
+			}})
 		if c.code != event.CodeNone {
-			if got := s.reply[requestID].(*event.FetchReply).Partitions[0]; got.Code != c.code || got.Leader.Node != c.leader {
+			if got := s.reply[requestID].(*event.FetchReply).Partitions[0]; got.Code != c.code ||
+				got.Leader.Node != c.leader {
 				t.Errorf("%s: %+v", c.name, got)
 			}
 			continue
@@ -70,7 +77,7 @@ func TestFetch_FindsReplicasNearTheConsumer(t *testing.T) {
 }
 
 // A leader redirects a consumer immediately; a follower does so only after max_wait.
-func TestFetch_IsSentElsewhere(t *testing.T) {
+func TestFetch_RedirectsToPreferredReplica(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		leader event.NodeID
@@ -78,22 +85,26 @@ func TestFetch_IsSentElsewhere(t *testing.T) {
 		waits  bool
 		code   event.Code
 	}{
-		{"by the leader", 1, event.ShardFetchState{HighWatermark: 77, Elsewhere: true, Preferred: 3}, false, event.CodeNone},
-		{"by a follower", 3, event.ShardFetchState{HighWatermark: 77, Elsewhere: true, Preferred: 3}, true, event.CodeNone},
-		{"not yet committed at a follower", 3, event.ShardFetchState{HighWatermark: 5}, true, event.CodeOffsetNotAvailable},
+		{"by the leader", 1, event.ShardFetchState{HighWatermark: 77, Elsewhere: true, Preferred: 3}, false,
+			event.CodeNone},
+		{"by a follower", 3, event.ShardFetchState{HighWatermark: 77, Elsewhere: true, Preferred: 3}, true,
+			event.CodeNone},
+		{"not yet committed at a follower", 3, event.ShardFetchState{HighWatermark: 5}, true,
+			event.CodeOffsetNotAvailable},
 		{"not yet committed at a leader", 1, event.ShardFetchState{HighWatermark: 5}, true, event.CodeNone},
 	} {
-		s := near(t, c.leader)
+		s := newRackFixture(t, c.leader)
 		rack := map[event.NodeID]string{1: "b", 3: "r"}[c.leader]
-		requestID := s.request(&event.Fetch{MaxWaitMs: 500, MinBytes: 1, MaxBytes: 100, Rack: rack, Partitions: []event.FetchPartition{
-			{Name: "near", Offset: 10, CurrentEpoch: -1, LastFetchedEpoch: -1, MaxBytes: 100},
-		}})
+		requestID := s.request(&event.Fetch{MaxWaitMs: 500, MinBytes: 1, MaxBytes: 100, Rack: rack,
+			Partitions: []event.FetchPartition{
+				{Name: "near", Offset: 10, CurrentEpoch: -1, LastFetchedEpoch: -1, MaxBytes: 100},
+			}})
 		_, e := take[*event.ShardWatch](s)
 		s.from(e.To, requestID, &event.ShardState{Items: []event.ShardFetchState{c.state}})
 		if waits := s.reply[requestID] == nil; waits != c.waits {
 			t.Errorf("%s: waits: %v", c.name, waits)
 		}
-		s.later(event.Second)
+		s.advance(event.Second)
 		got := s.reply[requestID].(*event.FetchReply).Partitions[0]
 		if got.Code != c.code || got.Elsewhere != c.state.Elsewhere || got.Preferred != c.state.Preferred {
 			t.Errorf("%s: %+v", c.name, got)

@@ -8,7 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-func TestReassign_HomeAnswersOrTheTimeIsOver(t *testing.T) {
+func TestReassign_RelaysResponseOrTimesOut(t *testing.T) {
 	a := event.PartitionNamed{Name: "a", Partition: 3}
 	for _, c := range []struct {
 		asked, answer event.Body
@@ -18,7 +18,8 @@ func TestReassign_HomeAnswersOrTheTimeIsOver(t *testing.T) {
 			&event.AlterPartitionReassignments{TimeoutMs: 100, Partitions: []event.Reassignment{{PartitionNamed: a}}},
 			&event.AlterPartitionReassignmentsReply{}, "&{[{{a 3} 7 It may still be done.}]}",
 		},
-		{&event.ElectLeaders{TimeoutMs: 100, Partitions: []event.PartitionNamed{a}}, &event.ElectLeadersReply{}, "&{0 [{{a 3} 7 It may still be done.}]}"},
+		{&event.ElectLeaders{TimeoutMs: 100, Partitions: []event.PartitionNamed{a}}, &event.ElectLeadersReply{},
+			"&{0 [{{a 3} 7 It may still be done.}]}"},
 		{&event.ElectLeaders{TimeoutMs: 100, All: true}, &event.ElectLeadersReply{}, "&{7 []}"},
 	} {
 		s := ready(t)
@@ -31,7 +32,7 @@ func TestReassign_HomeAnswersOrTheTimeIsOver(t *testing.T) {
 			t.Errorf("%T: the controller's response was not relayed", c.asked)
 		}
 		late := s.request(c.asked)
-		s.later(100 * event.Millisecond)
+		s.advance(100 * event.Millisecond)
 		if got := fmt.Sprint(s.reply[late]); got != c.late {
 			t.Errorf("%T: %s, want %s", c.asked, got, c.late)
 		}
@@ -55,7 +56,8 @@ func TestListReassignments(t *testing.T) {
 	for got, want := range map[string]string{
 		list():   "&{[{{a 3} [3 1 2] [3] [2]}]}",
 		list(on): "&{[{{a 3} [3 1 2] [3] [2]}]}",
-		list(event.PartitionNamed{Name: "a", Partition: 2}, event.PartitionNamed{Name: "a", Partition: 99}, event.PartitionNamed{Name: "x"}): "&{[]}",
+		list(event.PartitionNamed{Name: "a", Partition: 2}, event.PartitionNamed{Name: "a", Partition: 99},
+			event.PartitionNamed{Name: "x"}): "&{[]}",
 	} {
 		if got != want {
 			t.Errorf("%s, want %s", got, want)

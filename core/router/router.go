@@ -33,24 +33,24 @@ type Config struct {
 
 // Router is the state machine that handles the client requests of one worker.
 type Router struct {
-	cfg   Config
-	image *metadata.Image // nil until the broker is ready (F-4)
-	early earlyQueue
-	ahead earlyQueue        // requests with a newer leader epoch than the image
-	room  wait.Room[waiter] // requests in progress
-	ids   producerIDs
-	lones []loneProduce // unused part of the current slab
+	cfg       Config
+	image     *metadata.Image // nil until the broker is ready (F-4)
+	startup   requestQueue
+	ahead     requestQueue      // requests with a newer leader epoch than the image
+	purgatory wait.Room[waiter] // requests in progress
+	ids       producerIDs
+	singles   []singleProduce // unused part of the current slab
 
 	sessions sessions
-	jumps    jumps // used only by a mutant
+	jumps    wallClockJumps // used only by a mutant
 }
 
 // waiter is a request in the purgatory.
 type waiter interface {
 	// expire is called after the request is removed because its deadline passed.
-	expire(f *Router, out *event.Buf)
+	expire(rt *Router, out *event.Buf)
 	// cancel is called after the request is removed because its connection closed.
-	cancel(f *Router, out *event.Buf)
+	cancel(rt *Router, out *event.Buf)
 }
 
 // New returns a router, which starts serving at its first ImageUpdate.
@@ -59,149 +59,149 @@ func New(cfg Config) *Router {
 }
 
 // Ready reports whether requests are served.
-func (f *Router) Ready() bool { return f.image != nil }
+func (rt *Router) Ready() bool { return rt.image != nil }
 
 // Step applies one event.
-func (f *Router) Step(ev *event.Event, out *event.Buf) {
+func (rt *Router) Step(ev *event.Event, out *event.Buf) {
 	switch ev.Kind {
 	case event.KindRequest:
-		f.onRequest(ev, out)
+		rt.onRequest(ev, out)
 	case event.KindMessage:
-		f.onMessage(ev, out)
+		rt.onMessage(ev, out)
 	case event.KindConnClosed:
-		f.onConnClosed(ev.RequestID.Conn, out)
+		rt.onConnClosed(ev.RequestID.Conn, out)
 	case event.KindStart, event.KindTick:
 	default:
 		invariant.Violated("F-0: router got unexpected event kind %d", ev.Kind)
 	}
 	now := ev.Now
 	if mutant.Enabled(mutant.WaitByWall) {
-		now += f.jumps.since(ev)
+		now += rt.jumps.since(ev)
 	}
-	f.expire(now, out)
+	rt.expire(now, out)
 }
 
 // NextDeadline returns when the next KindTick is due.
-func (f *Router) NextDeadline() event.Time {
-	return min(f.room.NextDeadline(), f.early.next(), f.ahead.next())
+func (rt *Router) NextDeadline() event.Time {
+	return min(rt.purgatory.NextDeadline(), rt.startup.next(), rt.ahead.next())
 }
 
 // expire ends every wait whose deadline has passed.
-func (f *Router) expire(now event.Time, out *event.Buf) {
-	f.early.expire(now, out)
-	if f.ahead.next() <= now {
-		f.serveCaughtUp(now, out)
+func (rt *Router) expire(now event.Time, out *event.Buf) {
+	rt.startup.expire(now, out)
+	if rt.ahead.next() <= now {
+		rt.serveCaughtUp(now, out)
 	}
-	if f.room.NextDeadline() > now {
+	if rt.purgatory.NextDeadline() > now {
 		return
 	}
-	for _, left := range slices.Clone(f.room.Expire(now)) {
-		left.Payload.expire(f, out)
+	for _, left := range slices.Clone(rt.purgatory.Expire(now)) {
+		left.Payload.expire(rt, out)
 	}
 }
 
 // onRequest serves a client request, or queues it until the image is recent enough.
-func (f *Router) onRequest(ev *event.Event, out *event.Buf) {
+func (rt *Router) onRequest(ev *event.Event, out *event.Buf) {
 	req, ok := ev.Body.(event.Request)
 	if !ok {
 		invariant.Violated("F-0: %T is not a request", ev.Body)
 	}
-	if f.image == nil {
-		f.early.park(f, ev.Now, ev.RequestID, req, out)
+	if rt.image == nil {
+		rt.startup.park(rt, ev.Now, ev.RequestID, req, out)
 		return
 	}
-	if len(f.ahead.parked) < f.cfg.MaxParked && f.behind(req) {
-		f.ahead.parked = append(f.ahead.parked, earlyRequest{ev.RequestID, req, ev.Now + catchUp})
+	if len(rt.ahead.parked) < rt.cfg.MaxParked && rt.imageIsStale(req) {
+		rt.ahead.parked = append(rt.ahead.parked, queuedRequest{ev.RequestID, req, ev.Now + staleImageWait})
 		return
 	}
-	f.serve(ev.Now, ev.RequestID, req, out)
+	rt.serve(ev.Now, ev.RequestID, req, out)
 }
 
 // serve dispatches a request along its declared route.
-func (f *Router) serve(now event.Time, t event.RequestID, req event.Request, out *event.Buf) {
+func (rt *Router) serve(now event.Time, t event.RequestID, req event.Request, out *event.Buf) {
 	switch req.Descriptor().Route {
 	case event.RouteLocal:
-		f.serveLocal(now, t, req, out)
+		rt.serveLocal(now, t, req, out)
 	case event.RouteShards:
-		f.serveFromShards(now, t, req, out)
+		rt.serveFromShards(now, t, req, out)
 	case event.RouteController:
-		f.sendToController(now, t, req, out)
+		rt.sendToController(now, t, req, out)
 	default:
 		invariant.Violated("F-0: %T declares no route", req)
 	}
 }
 
-func (f *Router) serveLocal(now event.Time, t event.RequestID, req event.Request, out *event.Buf) {
+func (rt *Router) serveLocal(now event.Time, t event.RequestID, req event.Request, out *event.Buf) {
 	switch req := req.(type) {
 	case *event.Metadata:
-		f.metadata(now, t, req, out)
+		rt.metadata(now, t, req, out)
 	case *event.DescribeTopicPartitions:
-		out.Reply(t, f.describeTopicPartitions(req, out))
+		out.Reply(t, rt.describeTopicPartitions(req, out))
 	case *event.DescribeConfigs:
-		out.Reply(t, f.describeConfigs(req))
+		out.Reply(t, rt.describeConfigs(req))
 	case *event.DescribeCluster:
-		out.Reply(t, f.describeCluster(req))
+		out.Reply(t, rt.describeCluster(req))
 	case *event.ListPartitionReassignments:
-		out.Reply(t, f.listReassignments(req))
+		out.Reply(t, rt.listReassignments(req))
 	case *event.FindCoordinator: // no coordinators are implemented, so none is ever ready
-		turnAway(t, req, out)
+		rejectNotReady(t, req, out)
 	case *event.InitProducerID:
-		f.initProducerID(now, t, req, out)
+		rt.initProducerID(now, t, req, out)
 	default:
 		invariant.Violated("F-0: no local handler for %T", req)
 	}
 }
 
-func (f *Router) serveFromShards(now event.Time, t event.RequestID, req event.Request, out *event.Buf) {
+func (rt *Router) serveFromShards(now event.Time, t event.RequestID, req event.Request, out *event.Buf) {
 	switch req := req.(type) {
 	case *event.Produce:
-		f.produce(now, t, req, out)
+		rt.produce(now, t, req, out)
 	case *event.Fetch:
-		f.fetch(now, t, req, out)
+		rt.fetch(now, t, req, out)
 	case *event.ListOffsets:
-		f.listOffsets(t, req, out)
+		rt.listOffsets(t, req, out)
 	case *event.OffsetForLeaderEpoch:
-		f.findEpochEnds(t, req, out)
+		rt.findEpochEnds(t, req, out)
 	case *event.DeleteRecords:
-		f.deleteRecords(now, t, req, out)
+		rt.deleteRecords(now, t, req, out)
 	default:
 		invariant.Violated("F-0: no shard handler for %T", req)
 	}
 }
 
 // onMessage handles a message from a shard or the metadata manager.
-func (f *Router) onMessage(ev *event.Event, out *event.Buf) {
+func (rt *Router) onMessage(ev *event.Event, out *event.Buf) {
 	switch m := ev.Body.(type) {
 	case *event.ImageUpdate:
-		f.onImage(ev.Now, m.Image.(*metadata.Image), out)
+		rt.onImage(ev.Now, m.Image.(*metadata.Image), out)
 		out.SendMachine(ev.From, event.RequestID{}, &event.ImageAdopted{})
 	case *event.PIDBlock:
-		f.onPIDBlock(m, out)
+		rt.onPIDBlock(m, out)
 	case *event.ShardProduced:
-		answer(f, ev, out, (*produceWait).onProduced, m)
+		deliver(rt, ev, out, (*produceWait).onProduced, m)
 	case *event.ShardListedOffsets:
-		answer(f, ev, out, (*listOffsetsWait).onListed, m)
+		deliver(rt, ev, out, (*listOffsetsWait).onListed, m)
 	case *event.ShardFoundEpochEnds:
-		answer(f, ev, out, (*epochEndsWait).onFound, m)
+		deliver(rt, ev, out, (*epochEndsWait).onFound, m)
 	case *event.ShardDeletedRecords:
-		answer(f, ev, out, (*deleteRecordsWait).onDeleted, m)
+		deliver(rt, ev, out, (*deleteRecordsWait).onDeleted, m)
 	case *event.ShardState:
-		answer(f, ev, out, (*fetchWait).onState, m)
+		deliver(rt, ev, out, (*fetchWait).onState, m)
 	case *event.ShardData:
-		answer(f, ev, out, (*fetchWait).onData, m)
+		deliver(rt, ev, out, (*fetchWait).onData, m)
 	case *event.AutoCreated:
-		answer(f, ev, out, (*metadataWait).onCreated, m)
+		deliver(rt, ev, out, (*metadataWait).onCreated, m)
 	case event.ControllerReply:
-		answer(f, ev, out, (*controllerWait).onReply, m)
+		deliver(rt, ev, out, (*controllerWait).onReply, m)
 	default:
 		invariant.Violated("F-0: router got unexpected message %T", ev.Body)
 	}
 }
 
 // deliver passes m to its request's waiter. If the request is gone, it drops m and returns any buffers.
-func answer[W waiter, M event.Body](f *Router, ev *event.Event, out *event.Buf,
+func deliver[W waiter, M event.Body](rt *Router, ev *event.Event, out *event.Buf,
 	on func(W, *Router, *event.Event, M, *event.Buf), m M) {
-	parked, _ := f.room.Payload(ev.RequestID)
+	parked, _ := rt.purgatory.Payload(ev.RequestID)
 	w, ok := parked.(W)
 	if !ok {
 		out.Hit("front/late-message")
@@ -210,39 +210,39 @@ func answer[W waiter, M event.Body](f *Router, ev *event.Event, out *event.Buf,
 		}
 		return
 	}
-	on(w, f, ev, m, out)
+	on(w, rt, ev, m, out)
 }
 
 // onImage adopts a new image. The first one makes the router ready.
-func (f *Router) onImage(now event.Time, im *metadata.Image, out *event.Buf) {
-	if f.image != nil && im.Offset() < f.image.Offset() {
-		invariant.Violated("F-4: image offset decreased from %d to %d", f.image.Offset(), im.Offset())
+func (rt *Router) onImage(now event.Time, im *metadata.Image, out *event.Buf) {
+	if rt.image != nil && im.Offset() < rt.image.Offset() {
+		invariant.Violated("F-4: image offset decreased from %d to %d", rt.image.Offset(), im.Offset())
 	}
-	f.image = im
-	f.early.serve(f, now, out)
-	f.serveCaughtUp(now, out)
+	rt.image = im
+	rt.startup.serve(rt, now, out)
+	rt.serveCaughtUp(now, out)
 }
 
 // onConnClosed drops the requests and fetch sessions of connection c.
-func (f *Router) onConnClosed(c event.ConnID, out *event.Buf) {
-	f.early.drop(c)
-	f.ahead.drop(c)
-	f.sessions.drop(c)
-	for _, left := range slices.Clone(f.room.Drop(c)) {
+func (rt *Router) onConnClosed(c event.ConnID, out *event.Buf) {
+	rt.startup.drop(c)
+	rt.ahead.drop(c)
+	rt.sessions.drop(c)
+	for _, left := range slices.Clone(rt.purgatory.Drop(c)) {
 		out.Hit("front/cancelled")
-		left.Payload.cancel(f, out)
+		left.Payload.cancel(rt, out)
 	}
 }
 
 // finish removes a request from the purgatory and sends its response.
-func (f *Router) finish(t event.RequestID, body event.Body, out *event.Buf) {
-	if _, parked := f.room.Take(t); !parked {
+func (rt *Router) finish(t event.RequestID, body event.Body, out *event.Buf) {
+	if _, parked := rt.purgatory.Take(t); !parked {
 		invariant.Violated("F-1: second response to request %d of connection %d", t.Seq, t.Conn)
 	}
 	out.Reply(t, body)
 }
 
 // shard returns the address of shard i.
-func (f *Router) shard(i int) event.Machine {
+func (rt *Router) shard(i int) event.Machine {
 	return event.Machine{Role: event.RoleShard, Index: uint8(i)}
 }

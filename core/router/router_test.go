@@ -13,15 +13,15 @@ import (
 
 // fixture runs a router while the test plays the shards and the metadata manager. Topic "a" has 8 partitions, on two
 // shards by default.
-type stage struct {
-	t     *testing.T
-	front *Router
-	im    *metadata.Image
-	now   event.Time
-	out   event.Buf
-	sent  []event.Message // messages that the test has not consumed yet
-	reply map[event.RequestID]event.Body
-	seq   uint64
+type fixture struct {
+	t      *testing.T
+	router *Router
+	im     *metadata.Image
+	now    event.Time
+	out    event.Buf
+	sent   []event.Message // messages that the test has not consumed yet
+	reply  map[event.RequestID]event.Body
+	seq    uint64
 }
 
 var topicA = event.UUID{0xa}
@@ -59,20 +59,20 @@ func partition(topic event.UUID, p int32, leader event.NodeID) *metadata.Partiti
 		ISR: []event.NodeID{1}, Leader: leader}
 }
 
-func newStage(t *testing.T) *stage {
+func newFixture(t *testing.T) *fixture {
 	t.Helper()
-	return newStageOf(t, 2)
+	return newFixtureWithShards(t, 2)
 }
 
-func newStageOf(t *testing.T, shards int) *stage {
+func newFixtureWithShards(t *testing.T, shards int) *fixture {
 	t.Helper()
 	s, err := metadata.NewSettings([]event.ConfigEntry{{Key: "fetch.max.bytes", Value: "5000"}}, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &stage{
+	return &fixture{
 		t: t, now: event.Second, reply: map[event.RequestID]event.Body{}, im: image(t),
-		front: New(Config{
+		router: New(Config{
 			Machine: event.Router0, Node: 1, Shards: shards, Settings: s, StartWait: 10 * event.Second, MaxParked: 3,
 			CreateWait: event.Second, IDWait: 5 * event.Second,
 		}),
@@ -80,18 +80,18 @@ func newStageOf(t *testing.T, shards int) *stage {
 }
 
 // ready returns a fixture that has received its first image.
-func ready(t *testing.T) *stage {
+func ready(t *testing.T) *fixture {
 	t.Helper()
-	s := newStage(t)
+	s := newFixture(t)
 	s.from(event.MetadataManager, event.RequestID{}, &event.ImageUpdate{Image: s.im})
 	return s
 }
 
-func (s *stage) step(ev event.Event) {
+func (s *fixture) step(ev event.Event) {
 	s.t.Helper()
 	ev.Now = s.now
 	s.out.Reset()
-	s.front.Step(&ev, &s.out)
+	s.router.Step(&ev, &s.out)
 	s.sent = s.out.TakeMessages(0, event.Router0, func(event.Machine) bool { return true }, s.sent)
 	for _, e := range s.out.Effects() {
 		switch {
@@ -105,25 +105,25 @@ func (s *stage) step(ev event.Event) {
 	}
 }
 
-func (s *stage) from(m event.Machine, t event.RequestID, body event.Body) {
+func (s *fixture) from(m event.Machine, t event.RequestID, body event.Body) {
 	s.t.Helper()
 	s.step(event.Event{Kind: event.KindMessage, From: m, RequestID: t, Body: body})
 	if _, update := body.(*event.ImageUpdate); !update {
 		return
 	}
-	said := len(s.sent) - 1
-	for ; said >= 0; said-- {
-		if _, adopted := s.sent[said].Body.(*event.ImageAdopted); adopted {
+	ack := len(s.sent) - 1
+	for ; ack >= 0; ack-- {
+		if _, adopted := s.sent[ack].Body.(*event.ImageAdopted); adopted {
 			break
 		}
 	}
-	if said < 0 || s.sent[said].To != m {
+	if ack < 0 || s.sent[ack].To != m {
 		s.t.Fatal("K-3: the router did not acknowledge the image")
 	}
-	s.sent = slices.Delete(s.sent, said, said+1)
+	s.sent = slices.Delete(s.sent, ack, ack+1)
 }
 
-func (s *stage) request(body event.Body) event.RequestID {
+func (s *fixture) request(body event.Body) event.RequestID {
 	s.t.Helper()
 	t := event.RequestID{Conn: 3, Seq: s.seq}
 	s.seq++
@@ -131,14 +131,14 @@ func (s *stage) request(body event.Body) event.RequestID {
 	return t
 }
 
-func (s *stage) later(d event.Time) {
+func (s *fixture) advance(d event.Time) {
 	s.t.Helper()
 	s.now += d
 	s.step(event.Event{Kind: event.KindTick})
 }
 
 // take returns the router's next message, which must have type M.
-func take[M event.Body](s *stage) (M, event.Message) {
+func take[M event.Body](s *fixture) (M, event.Message) {
 	s.t.Helper()
 	if len(s.sent) == 0 {
 		s.t.Fatal("the router sent no message")
@@ -152,7 +152,7 @@ func take[M event.Body](s *stage) (M, event.Message) {
 	return m, e
 }
 
-func (s *stage) quiet() {
+func (s *fixture) expectNoMessages() {
 	s.t.Helper()
 	if len(s.sent) > 0 {
 		s.t.Fatalf("got an extra message of type %T", s.sent[0].Body)
@@ -164,7 +164,7 @@ func shardOf(p int32) event.Machine {
 }
 
 // partitionPerShard returns one partition of "a" on each of the two shards.
-func apart(t *testing.T) (zero, one int32) {
+func partitionPerShard(t *testing.T) (zero, one int32) {
 	t.Helper()
 	zero, one = -1, -1
 	for p := range int32(8) {
@@ -180,9 +180,9 @@ func apart(t *testing.T) (zero, one int32) {
 	return zero, one
 }
 
-func TestProduce_AnswersAreAlignedWhateverTheOrderOfTheShards(t *testing.T) {
+func TestProduce_ResultsAreInRequestOrder(t *testing.T) {
 	s := ready(t)
-	zero, one := apart(t)
+	zero, one := partitionPerShard(t)
 	parts := []event.ProducePartition{
 		{Name: "a", Partition: one, Batch: []byte("1")},
 		{Name: "absent", Batch: []byte("x")},
@@ -203,18 +203,18 @@ func TestProduce_AnswersAreAlignedWhateverTheOrderOfTheShards(t *testing.T) {
 			t.Fatalf("%+v went to %+v", m.Items[0], e.To)
 		}
 	}
-	s.quiet()
-	answer := func(m event.Machine, index int, base int64) {
+	s.expectNoMessages()
+	result := func(m event.Machine, index int, base int64) {
 		s.from(m, requestID, &event.ShardProduced{
 			Items: []event.ShardProduceItem{{Index: index}}, Results: []event.ProducePartitionReply{{BaseOffset: base,
 				LogStart: 5}},
 		})
 	}
-	answer(shardOf(one), 0, 100)
+	result(shardOf(one), 0, 100)
 	if s.reply[requestID] != nil {
 		t.Fatal("got a response before the second shard responded")
 	}
-	answer(shardOf(zero), 2, 200)
+	result(shardOf(zero), 2, 200)
 	reply := s.reply[requestID].(*event.ProduceReply)
 	got := reply.Partitions
 	want := []event.Code{
@@ -236,10 +236,11 @@ func TestProduce_AnswersAreAlignedWhateverTheOrderOfTheShards(t *testing.T) {
 	if got[6].Leader != (event.Leader{Node: 2}) || got[1].Leader != event.UnknownLeader() {
 		t.Errorf("leader hints %+v and %+v", got[6].Leader, got[1].Leader)
 	}
-	if len(reply.Leaders) != 1 || reply.Leaders[0].Node != 2 || reply.Leaders[0].Host != "two" || reply.Leaders[0].Port != 9093 {
+	if len(reply.Leaders) != 1 || reply.Leaders[0].Node != 2 || reply.Leaders[0].Host != "two" ||
+		reply.Leaders[0].Port != 9093 {
 		t.Errorf("got leader endpoints %+v, want broker 2 at two:9093", reply.Leaders)
 	}
-	answer(shardOf(zero), 2, 300) // late: dropped
+	result(shardOf(zero), 2, 300) // late: dropped
 }
 
 func TestProduce_InvalidAcksReachNoShard(t *testing.T) {
@@ -253,13 +254,13 @@ func TestProduce_InvalidAcksReachNoShard(t *testing.T) {
 			}
 		}
 	}
-	s.quiet()
+	s.expectNoMessages()
 }
 
 // startFetch fetches two partitions on different shards.
-func (s *stage) fetching(maxWait, minBytes, maxBytes, partitionMax int32) (event.RequestID, []event.Machine) {
+func (s *fixture) startFetch(maxWait, minBytes, maxBytes, partitionMax int32) (event.RequestID, []event.Machine) {
 	s.t.Helper()
-	zero, one := apart(s.t)
+	zero, one := partitionPerShard(s.t)
 	requestID := s.request(&event.Fetch{ReplicaID: -1, MaxWaitMs: maxWait, MinBytes: minBytes, MaxBytes: maxBytes,
 		Partitions: []event.FetchPartition{
 			{Name: "a", Partition: one, Offset: 10, CurrentEpoch: -1, MaxBytes: partitionMax},
@@ -268,22 +269,22 @@ func (s *stage) fetching(maxWait, minBytes, maxBytes, partitionMax int32) (event
 	return requestID, []event.Machine{shardOf(one), shardOf(zero)}
 }
 
-func (s *stage) watched(n int) {
+func (s *fixture) watched(n int) {
 	s.t.Helper()
 	for range n {
 		take[*event.ShardWatch](s)
 	}
-	s.quiet()
+	s.expectNoMessages()
 }
 
-func (s *stage) state(m event.Machine, t event.RequestID, index int, code event.Code, bytes int64) {
+func (s *fixture) state(m event.Machine, t event.RequestID, index int, code event.Code, bytes int64) {
 	s.t.Helper()
 	s.from(m, t, &event.ShardState{Items: []event.ShardFetchState{
 		{Index: index, Code: code, Bytes: bytes, HighWatermark: 77, LogStart: 7, Leader: event.UnknownLeader()},
 	}})
 }
 
-func (s *stage) data(m event.Machine, t event.RequestID, index int, pieces ...int) {
+func (s *fixture) data(m event.Machine, t event.RequestID, index int, pieces ...int) {
 	s.t.Helper()
 	r := event.FetchPartitionReply{HighWatermark: 88, LastStable: 88, LogStart: 8}
 	for _, n := range pieces {
@@ -294,12 +295,12 @@ func (s *stage) data(m event.Machine, t event.RequestID, index int, pieces ...in
 
 func TestFetch_WaitsForMinBytesOverAllShardsThenReads(t *testing.T) {
 	s := ready(t)
-	requestID, m := s.fetching(500, 100, 1000, 600)
+	requestID, m := s.startFetch(500, 100, 1000, 600)
 	s.watched(2)
 	s.state(m[0], requestID, 0, 0, 40)
 	s.state(m[1], requestID, 1, 0, 0)
 	s.state(m[0], requestID, 0, 0, 99)
-	s.quiet()
+	s.expectNoMessages()
 	s.state(m[1], requestID, 1, 0, 1)
 	for range 2 {
 		r, e := take[*event.ShardRead](s)
@@ -315,10 +316,10 @@ func TestFetch_WaitsForMinBytesOverAllShardsThenReads(t *testing.T) {
 			}
 		}
 	}
-	s.quiet()
+	s.expectNoMessages()
 	s.state(m[1], requestID, 1, 0, 50) // ignored: the reads have started
 	s.data(m[1], requestID, 1, 100)
-	s.later(event.Second) // max_wait does not apply to the reads
+	s.advance(event.Second) // max_wait does not apply to the reads
 	if s.reply[requestID] != nil {
 		t.Fatal("got a response before the second shard responded")
 	}
@@ -327,25 +328,25 @@ func TestFetch_WaitsForMinBytesOverAllShardsThenReads(t *testing.T) {
 	if got[0].Bytes() != 500 || got[1].Bytes() != 100 || got[0].HighWatermark != 88 {
 		t.Errorf("%+v", got)
 	}
-	if s.front.NextDeadline() != event.Never {
+	if s.router.NextDeadline() != event.Never {
 		t.Error("a deadline remains after the response")
 	}
 }
 
-func TestFetch_AnswersEmptyWhenTheWaitIsOver(t *testing.T) {
+func TestFetch_ReturnsEmptyAfterMaxWait(t *testing.T) {
 	s := ready(t)
-	requestID, m := s.fetching(500, 1, 1000, 600)
+	requestID, m := s.startFetch(500, 1, 1000, 600)
 	s.watched(2)
 	s.state(m[0], requestID, 0, 0, 0)
 	s.state(m[1], requestID, 1, 0, 0)
-	if s.front.NextDeadline() != s.now+500*event.Millisecond {
-		t.Fatalf("next deadline %d", s.front.NextDeadline())
+	if s.router.NextDeadline() != s.now+500*event.Millisecond {
+		t.Fatalf("next deadline %d", s.router.NextDeadline())
 	}
-	s.later(499 * event.Millisecond)
+	s.advance(499 * event.Millisecond)
 	if s.reply[requestID] != nil {
 		t.Fatal("got a response before max_wait")
 	}
-	s.later(event.Millisecond)
+	s.advance(event.Millisecond)
 	for range 2 {
 		take[*event.ShardUnwatch](s)
 	}
@@ -356,9 +357,9 @@ func TestFetch_AnswersEmptyWhenTheWaitIsOver(t *testing.T) {
 	}
 }
 
-func TestFetch_AnErrorEndsTheWaitAtOnceAndTheOthersStillAnswer(t *testing.T) {
+func TestFetch_ErrorEndsWaitButOthersAreRead(t *testing.T) {
 	s := ready(t)
-	requestID, m := s.fetching(500, 1000, 1000, 600)
+	requestID, m := s.startFetch(500, 1000, 1000, 600)
 	s.watched(2)
 	s.state(m[0], requestID, 0, 0, 40)
 	s.state(m[1], requestID, 1, event.CodeOffsetOutOfRange, 0)
@@ -387,7 +388,7 @@ func TestFetch_AnErrorEndsTheWaitAtOnceAndTheOthersStillAnswer(t *testing.T) {
 
 func TestFetch_AnErrorThatComesWhileItWaitsEndsTheWait(t *testing.T) {
 	s := ready(t)
-	requestID, m := s.fetching(500, 1, 1000, 600)
+	requestID, m := s.startFetch(500, 1, 1000, 600)
 	s.watched(2)
 	s.state(m[0], requestID, 0, 0, 0)
 	s.state(m[1], requestID, 1, 0, 0)
@@ -400,7 +401,7 @@ func TestFetch_AnErrorThatComesWhileItWaitsEndsTheWait(t *testing.T) {
 
 func TestFetch_UnknownPartitionsDoNotDelayTheOthers(t *testing.T) {
 	s := ready(t)
-	zero, _ := apart(t)
+	zero, _ := partitionPerShard(t)
 	requestID := s.request(&event.Fetch{MaxWaitMs: 500, MinBytes: 1, MaxBytes: 1000, Partitions: []event.FetchPartition{
 		{Name: "absent", MaxBytes: 10}, {ID: event.UUID{0xff}, MaxBytes: 10}, {Name: "a", Partition: zero,
 			MaxBytes: 10}, {Name: "elsewhere", MaxBytes: 10},
@@ -450,7 +451,7 @@ func TestFetch_Budgets(t *testing.T) {
 			[2]int{300, 0}},
 	} {
 		s := ready(t)
-		requestID, m := s.fetching(0, 1, c.max, c.partitionMax)
+		requestID, m := s.startFetch(0, 1, c.max, c.partitionMax)
 		s.watched(2)
 		s.state(m[0], requestID, 0, 0, c.there[0])
 		s.state(m[1], requestID, 1, 0, c.there[1])
@@ -479,10 +480,10 @@ func TestFetch_Budgets(t *testing.T) {
 
 func TestConnClosed_DropsWhatItWaitedFor(t *testing.T) {
 	s := ready(t)
-	fetch, m := s.fetching(500, 1, 1000, 600)
+	fetch, m := s.startFetch(500, 1, 1000, 600)
 	s.watched(2)
 	s.state(m[0], fetch, 0, 0, 0)
-	zero, _ := apart(t)
+	zero, _ := partitionPerShard(t)
 	produce := s.request(&event.Produce{Acks: 1, Partitions: []event.ProducePartition{{Name: "a", Partition: zero}}})
 	take[*event.ShardProduce](s)
 	create := s.request(&event.CreateTopics{TimeoutMs: 100})
@@ -493,34 +494,34 @@ func TestConnClosed_DropsWhatItWaitedFor(t *testing.T) {
 	for range 2 {
 		take[*event.ShardUnwatch](s)
 	}
-	told := map[event.RequestID]event.Machine{}
+	cancelled := map[event.RequestID]event.Machine{}
 	for range 2 {
 		_, e := take[*event.Forget](s)
-		told[e.RequestID] = e.To
+		cancelled[e.RequestID] = e.To
 	}
-	if told[produce] != shardOf(zero) || told[create] != event.MetadataManager || len(told) != 2 {
-		t.Errorf("got cancellations %v, want one for the produce and one for the create", told)
+	if cancelled[produce] != shardOf(zero) || cancelled[create] != event.MetadataManager || len(cancelled) != 2 {
+		t.Errorf("got cancellations %v, want one for the produce and one for the create", cancelled)
 	}
-	s.quiet()
+	s.expectNoMessages()
 	s.state(m[1], fetch, 1, 0, 900)
 	s.from(shardOf(zero), produce, &event.ShardProduced{Items: make([]event.ShardProduceItem, 1),
 		Results: make([]event.ProducePartitionReply, 1)})
 	s.from(event.MetadataManager, create, &event.CreateTopicsReply{})
 	s.from(event.MetadataManager, event.RequestID{Seq: 1 << 63}, &event.PIDBlock{First: 0, Count: 10})
-	s.later(event.Second)
+	s.advance(event.Second)
 	for _, requestID := range []event.RequestID{fetch, produce, create, id} {
 		if s.reply[requestID] != nil {
 			t.Errorf("request %v got a response on a closed connection", requestID)
 		}
 	}
-	if s.front.room.Len() != 0 || s.front.NextDeadline() != event.Never {
+	if s.router.purgatory.Len() != 0 || s.router.NextDeadline() != event.Never {
 		t.Error("state remains for a closed connection")
 	}
 }
 
 func TestListOffsets_FansOut(t *testing.T) {
 	s := ready(t)
-	zero, one := apart(t)
+	zero, one := partitionPerShard(t)
 	requestID := s.request(&event.ListOffsets{Partitions: []event.ListOffsetsPartition{
 		{Name: "a", Partition: one, Timestamp: -1}, {Name: "absent"}, {Name: "a", Partition: zero, Timestamp: -2},
 	}})
@@ -541,9 +542,11 @@ func TestListOffsets_FansOut(t *testing.T) {
 
 func TestDeleteRecords_FansOut(t *testing.T) {
 	s := ready(t)
-	zero, one := apart(t)
+	zero, one := partitionPerShard(t)
 	requestID := s.request(&event.DeleteRecords{TimeoutMs: 30, Partitions: []event.DeleteRecordsPartition{
-		{Name: "a", Partition: one, Offset: 4}, {Name: "absent"}, {Name: "a", Partition: zero, Offset: event.HighWatermark},
+		{Name: "a", Partition: one, Offset: 4}, {Name: "absent"}, {
+			Name: "a", Partition: zero, Offset: event.HighWatermark,
+		},
 		{Name: "elsewhere"}, {Name: "__consumer_offsets"}, {Name: "a", Partition: 99},
 	}})
 	for range 2 {
@@ -599,10 +602,10 @@ func TestMetadata_ByNameByIDAndAll(t *testing.T) {
 	if none := ask(&event.Metadata{}); len(none.Topics) != 0 || len(none.Brokers) != 1 {
 		t.Errorf("%+v", none)
 	}
-	s.quiet()
+	s.expectNoMessages()
 }
 
-func TestMetadata_AutoCreateParksUntilHomeAnswersOrTheTimeIsOver(t *testing.T) {
+func TestMetadata_WaitsForAutoCreate(t *testing.T) {
 	s := ready(t)
 	req := &event.Metadata{AllowAutoCreate: true, Topics: []event.MetadataTopic{{Name: "n1"}, {Name: "a"},
 		{Name: "b d"}, {Name: "n2"}, {Name: "n1"}, {ID: event.UUID{0xff}}}}
@@ -626,7 +629,7 @@ func TestMetadata_AutoCreateParksUntilHomeAnswersOrTheTimeIsOver(t *testing.T) {
 		t.Errorf("%v, want %v", codes, want)
 	}
 	slow := s.request(&event.Metadata{AllowAutoCreate: true, Topics: []event.MetadataTopic{{Name: "n3"}}})
-	s.later(event.Second)
+	s.advance(event.Second)
 	if r := s.reply[slow].(*event.MetadataReply); r.Topics[0].Code != event.CodeLeaderNotAvailable {
 		t.Errorf("%+v", r.Topics)
 	}
@@ -638,7 +641,7 @@ func TestInitProducerID_GivesEachIDOnce(t *testing.T) {
 	first, second := s.request(&event.InitProducerID{}), s.request(&event.InitProducerID{})
 	third := s.request(&event.InitProducerID{})
 	_, e := take[*event.PIDRequest](s)
-	s.quiet() // one block at a time
+	s.expectNoMessages() // one block at a time
 	s.from(event.MetadataManager, e.RequestID, &event.PIDBlock{First: 1000, Count: 2})
 	id := func(t event.RequestID) int64 { return s.reply[t].(*event.InitProducerIDReply).ProducerID }
 	if id(first) != 1000 || id(second) != 1001 || s.reply[third] != nil {
@@ -657,7 +660,7 @@ func TestInitProducerID_GivesEachIDOnce(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	slow := s.request(&event.InitProducerID{})
-	s.later(5 * event.Second)
+	s.advance(5 * event.Second)
 	if r := s.reply[slow].(*event.InitProducerIDReply); r.Code != event.CodeCoordinatorLoadInProgress {
 		t.Errorf("%+v", r)
 	}
@@ -668,7 +671,7 @@ func TestInitProducerID_GivesEachIDOnce(t *testing.T) {
 	}
 }
 
-func TestAdmin_HomeAnswersOrTheTimeIsOver(t *testing.T) {
+func TestAdmin_RelaysResponseOrTimesOut(t *testing.T) {
 	s := ready(t)
 	create := s.request(&event.CreateTopics{TimeoutMs: 100, Topics: []event.CreateTopic{{Name: "x"}}})
 	take[*event.CreateTopics](s)
@@ -679,7 +682,7 @@ func TestAdmin_HomeAnswersOrTheTimeIsOver(t *testing.T) {
 	}
 	remove := s.request(&event.DeleteTopics{TimeoutMs: 100, Topics: []event.MetadataTopic{{Name: "x"}}})
 	create = s.request(&event.CreateTopics{TimeoutMs: 100, Topics: []event.CreateTopic{{Name: "x"}}})
-	s.later(100 * event.Millisecond)
+	s.advance(100 * event.Millisecond)
 	if r := s.reply[remove].(*event.DeleteTopicsReply); len(r.Topics) != 1 ||
 		r.Topics[0].Code != event.CodeRequestTimedOut || r.Topics[0].Name != "x" {
 		t.Errorf("%+v", r)
@@ -737,8 +740,8 @@ func TestDescribeClusterAndFindCoordinator(t *testing.T) {
 }
 
 // F-4.
-func TestEarly_RequestsWaitAreServedInOrderOrTurnedAway(t *testing.T) {
-	s := newStage(t)
+func TestStartup_QueuesOrRejectsRequests(t *testing.T) {
+	s := newFixture(t)
 	a, b := s.request(&event.Metadata{All: true}), s.request(&event.DescribeCluster{})
 	s.step(event.Event{Kind: event.KindRequest, RequestID: event.RequestID{Conn: 4}, Body: &event.Metadata{}})
 	full := s.request(&event.Produce{Partitions: make([]event.ProducePartition, 2)})
@@ -747,12 +750,12 @@ func TestEarly_RequestsWaitAreServedInOrderOrTurnedAway(t *testing.T) {
 		t.Errorf("full queue: got %+v, want NOT_LEADER_OR_FOLLOWER", r)
 	}
 	s.step(event.Event{Kind: event.KindConnClosed, RequestID: event.RequestID{Conn: 4}})
-	s.later(event.Second)
-	if s.reply[a] != nil || s.reply[b] != nil || s.front.Ready() {
+	s.advance(event.Second)
+	if s.reply[a] != nil || s.reply[b] != nil || s.router.Ready() {
 		t.Fatal("got a response before the broker was ready")
 	}
 	s.from(event.MetadataManager, event.RequestID{}, &event.ImageUpdate{Image: s.im})
-	if s.reply[a] == nil || s.reply[b] == nil || !s.front.Ready() || s.front.NextDeadline() != event.Never {
+	if s.reply[a] == nil || s.reply[b] == nil || !s.router.Ready() || s.router.NextDeadline() != event.Never {
 		t.Fatal("queued requests were not served once the broker was ready")
 	}
 	if _, answered := s.reply[event.RequestID{Conn: 4}]; answered {
@@ -760,7 +763,7 @@ func TestEarly_RequestsWaitAreServedInOrderOrTurnedAway(t *testing.T) {
 	}
 }
 
-func TestEarly_EveryKindIsTurnedAwayInTime(t *testing.T) {
+func TestStartup_QueuedRequestsTimeOut(t *testing.T) {
 	for _, body := range []event.Body{
 		&event.Produce{Partitions: make([]event.ProducePartition,
 			1)}, &event.Fetch{Partitions: make([]event.FetchPartition, 1)},
@@ -768,14 +771,16 @@ func TestEarly_EveryKindIsTurnedAwayInTime(t *testing.T) {
 			1)}, &event.FindCoordinator{Keys: []string{"x"}}, &event.InitProducerID{},
 		&event.Metadata{}, &event.CreateTopics{}, &event.DeleteTopics{}, &event.DescribeConfigs{},
 		&event.DescribeCluster{}, &event.DeleteRecords{Partitions: make([]event.DeleteRecordsPartition, 1)},
-		&event.OffsetForLeaderEpoch{Partitions: make([]event.EpochPartition, 1)}, &event.DescribeTopicPartitions{All: true},
+		&event.OffsetForLeaderEpoch{Partitions: make([]event.EpochPartition, 1)}, &event.DescribeTopicPartitions{
+			All: true,
+		},
 	} {
-		s := newStage(t)
+		s := newFixture(t)
 		s.request(body)
-		if s.front.NextDeadline() != s.now+10*event.Second {
-			t.Fatalf("%T: next deadline %d", body, s.front.NextDeadline())
+		if s.router.NextDeadline() != s.now+10*event.Second {
+			t.Fatalf("%T: next deadline %d", body, s.router.NextDeadline())
 		}
-		s.later(10 * event.Second)
+		s.advance(10 * event.Second)
 		effects := s.out.Effects()
 		if len(effects) != 1 || effects[0].Op != event.OpReply && effects[0].Op != event.OpCloseConn {
 			t.Errorf("%T: %+v", body, effects)
@@ -783,22 +788,22 @@ func TestEarly_EveryKindIsTurnedAwayInTime(t *testing.T) {
 	}
 }
 
-func TestFront_BrokenLawsAreNamed(t *testing.T) {
-	for law, do := range map[string]func(*stage){
-		"F-4": func(s *stage) {
+func TestRouter_ViolationsNameTheInvariant(t *testing.T) {
+	for id, do := range map[string]func(*fixture){
+		"F-4": func(s *fixture) {
 			s.from(event.MetadataManager, event.RequestID{}, &event.ImageUpdate{Image: metadata.New(event.UUID{})})
 		},
-		"F-0": func(s *stage) { s.request(&event.ShardState{}) },
-		"F-3": func(s *stage) {
-			_, m := s.fetching(500, 1, 10, 10)
+		"F-0": func(s *fixture) { s.request(&event.ShardState{}) },
+		"F-3": func(s *fixture) {
+			_, m := s.startFetch(500, 1, 10, 10)
 			s.state(m[0], event.RequestID{Conn: 3}, 0, 0, 0)
 			s.data(m[0], event.RequestID{Conn: 3}, 0)
 		},
 	} {
 		func() {
 			defer func() {
-				if v, broken := recover().(invariant.Violation); !broken || !strings.HasPrefix(v.Text, law) {
-					t.Errorf("%s: %v", law, v)
+				if v, broken := recover().(invariant.Violation); !broken || !strings.HasPrefix(v.Text, id) {
+					t.Errorf("%s: %v", id, v)
 				}
 			}()
 			do(ready(t))

@@ -8,11 +8,11 @@ import (
 )
 
 // A request with a newer leader epoch than the image waits briefly instead of failing.
-func TestBehind_WaitsForWhatTheClientKnows(t *testing.T) {
+func TestStaleImage_WaitsForClientEpoch(t *testing.T) {
 	ask := func(epoch int32) event.Body {
 		return &event.OffsetForLeaderEpoch{Partitions: []event.EpochPartition{{Name: "elsewhere", CurrentEpoch: epoch}}}
 	}
-	elect := func(s *stage) { // bumps the leader epoch
+	elect := func(s *fixture) { // bumps the leader epoch
 		e := s.im.Edit()
 		if err := e.Apply(s.im.Offset()+1, 1, &metadata.PartitionChangeRecord{
 			Topic: event.UUID{0xb}, ISR: []event.NodeID{1, 2}, Leader: 1, Recovering: metadata.RecoveringUnchanged,
@@ -25,17 +25,18 @@ func TestBehind_WaitsForWhatTheClientKnows(t *testing.T) {
 	t.Run("image catches up", func(t *testing.T) {
 		s := ready(t)
 		s.request(ask(2))
-		s.quiet()
+		s.expectNoMessages()
 		elect(s)
-		s.quiet()
+		s.expectNoMessages()
 		elect(s)
 		take[*event.ShardFindEpochEnds](s)
 	})
 	t.Run("wait expires", func(t *testing.T) {
 		s := ready(t)
 		requestID := s.request(ask(1))
-		s.later(s.front.NextDeadline() - s.now)
-		if got := s.reply[requestID].(*event.OffsetForLeaderEpochReply).Partitions[0]; got.Code != event.CodeNotLeaderOrFollower {
+		s.advance(s.router.NextDeadline() - s.now)
+		if got := s.reply[requestID].(*event.OffsetForLeaderEpochReply).Partitions[0]; got.Code !=
+			event.CodeNotLeaderOrFollower {
 			t.Errorf("%+v", got)
 		}
 	})
@@ -44,7 +45,7 @@ func TestBehind_WaitsForWhatTheClientKnows(t *testing.T) {
 		requestID := s.request(ask(1))
 		s.step(event.Event{Kind: event.KindConnClosed, RequestID: requestID})
 		elect(s)
-		s.quiet()
+		s.expectNoMessages()
 	})
 	t.Run("epoch is not newer", func(t *testing.T) {
 		s := ready(t)

@@ -3,16 +3,16 @@ package router
 import "github.com/highwater-log/highwater/core/event"
 
 // requestQueue holds requests that wait for the first image (F-4) or for a newer one, in arrival order.
-type earlyQueue struct{ parked []earlyRequest }
+type requestQueue struct{ parked []queuedRequest }
 
-type earlyRequest struct {
+type queuedRequest struct {
 	requestID event.RequestID
 	body      event.Request
 	deadline  event.Time
 }
 
 // next returns the earliest deadline.
-func (q *earlyQueue) next() event.Time {
+func (q *requestQueue) next() event.Time {
 	if len(q.parked) == 0 {
 		return event.Never
 	}
@@ -20,37 +20,37 @@ func (q *earlyQueue) next() event.Time {
 }
 
 // park queues a request until the broker is ready, or rejects it if the queue is full.
-func (q *earlyQueue) park(f *Router, now event.Time, t event.RequestID, body event.Request, out *event.Buf) {
-	if len(q.parked) >= f.cfg.MaxParked {
+func (q *requestQueue) park(rt *Router, now event.Time, t event.RequestID, body event.Request, out *event.Buf) {
+	if len(q.parked) >= rt.cfg.MaxParked {
 		out.Hit("front/too-early-full")
-		turnAway(t, body, out)
+		rejectNotReady(t, body, out)
 		return
 	}
 	out.Hit("front/too-early")
-	q.parked = append(q.parked, earlyRequest{t, body, now + f.cfg.StartWait})
+	q.parked = append(q.parked, queuedRequest{t, body, now + rt.cfg.StartWait})
 }
 
 // serve serves all queued requests.
-func (q *earlyQueue) serve(f *Router, now event.Time, out *event.Buf) {
+func (q *requestQueue) serve(rt *Router, now event.Time, out *event.Buf) {
 	parked := q.parked
 	q.parked = nil
 	for _, r := range parked {
-		f.serve(now, r.requestID, r.body, out)
+		rt.serve(now, r.requestID, r.body, out)
 	}
 }
 
 // expire rejects the requests whose deadline has passed.
-func (q *earlyQueue) expire(now event.Time, out *event.Buf) {
+func (q *requestQueue) expire(now event.Time, out *event.Buf) {
 	for len(q.parked) > 0 && q.parked[0].deadline <= now {
 		r := q.parked[0]
 		q.parked = q.parked[1:]
 		out.Hit("front/start-too-long")
-		turnAway(r.requestID, r.body, out)
+		rejectNotReady(r.requestID, r.body, out)
 	}
 }
 
 // drop removes the requests of connection c.
-func (q *earlyQueue) drop(c event.ConnID) {
+func (q *requestQueue) drop(c event.ConnID) {
 	kept := q.parked[:0]
 	for _, r := range q.parked {
 		if r.requestID.Conn != c {
@@ -62,7 +62,7 @@ func (q *earlyQueue) drop(c event.ConnID) {
 }
 
 // rejectNotReady responds with the request's NotReady error, or closes the connection if it declares none.
-func turnAway(t event.RequestID, req event.Request, out *event.Buf) {
+func rejectNotReady(t event.RequestID, req event.Request, out *event.Buf) {
 	failure := req.Descriptor().NotReady
 	if failure.Code == event.CodeNone {
 		out.CloseConn(t.Conn, "the broker is still starting")

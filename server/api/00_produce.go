@@ -40,7 +40,7 @@ type produceCall struct {
 
 const (
 	// callsPerSlab is the number of produceCall values allocated together.
-	callsAtOnce = 16
+	callsPerSlab = 16
 	// smallFrame is the size limit in bytes for using a slab, so that a slab never keeps a large request alive.
 	smallFrame = 4 << 10
 )
@@ -51,7 +51,7 @@ func (a *API) newCall(frame int) *produceCall {
 		return new(produceCall)
 	}
 	if len(a.calls) == 0 {
-		a.calls = make([]produceCall, callsAtOnce)
+		a.calls = make([]produceCall, callsPerSlab)
 	}
 	c := &a.calls[0]
 	a.calls = a.calls[1:]
@@ -61,7 +61,7 @@ func (a *API) newCall(frame int) *produceCall {
 func decodeProduce(a *API, t event.RequestID, h kafka.Header, body []byte) Outcome {
 	c := a.newCall(len(body))
 	if err := c.request.Decode(h, body, &a.names); err != nil {
-		return refused(h, err)
+		return malformed(h, err)
 	}
 	c.RequestID, c.header, c.produce = t, h, c
 	if len(c.request.Partitions) == 0 {
@@ -69,15 +69,15 @@ func decodeProduce(a *API, t event.RequestID, h kafka.Header, body []byte) Outco
 			return Outcome{Response: [][]byte{}}
 		}
 		c.request.Topics = nil
-		return Outcome{Response: a.produced(c, &event.ProduceReply{})}
+		return Outcome{Response: a.produceResponse(c, &event.ProduceReply{})}
 	}
-	a.judge(c, a.limits.Together(len(body)))
+	a.validateProduce(c, a.limits.Together(len(body)))
 	return Outcome{Body: &c.request.Produce, Pending: &c.Pending}
 }
 
 // validateProduce marks the invalid batches of a request. inflated is the decompression budget in bytes. Once it is
 // spent, the remaining batches get a retriable error, so a legitimate client still makes progress.
-func (a *API) judge(c *produceCall, inflated int) {
+func (a *API) validateProduce(c *produceCall, inflated int) {
 	list := c.request.Partitions
 	var again []bool
 	if len(list) > 1 {
@@ -90,10 +90,11 @@ func (a *API) judge(c *produceCall, inflated int) {
 			continue
 		}
 		if inflated < 0 {
-			item.Refused, item.Reason = event.CodeRequestTimedOut, "the batches before it decompress to as much as one request may: send it again"
+			item.Refused, item.Reason = event.CodeRequestTimedOut,
+				"the batches before it decompress to as much as one request may: send it again"
 			continue
 		}
-		v := a.judgeBatch(c.request.Acks, c.header.Version, item.Batch)
+		v := a.validateBatch(c.request.Acks, c.header.Version, item.Batch)
 		inflated -= v.Inflated
 		if v.OK() {
 			item.Earliest = v.Earliest
@@ -110,7 +111,7 @@ func comparePartitions(a, b *event.ProducePartition) int {
 	return cmp.Or(cmp.Compare(a.Partition, b.Partition), a.ID.Compare(b.ID), strings.Compare(a.Name, b.Name))
 }
 
-func (a *API) judgeBatch(acks, version int16, batch []byte) kafka.Verdict {
+func (a *API) validateBatch(acks, version int16, batch []byte) kafka.Verdict {
 	if acks < -1 || acks > 1 {
 		return kafka.Verdict{
 			Code: event.CodeInvalidRequiredAcks, Record: -1, Reason: "acks must be -1 (all), 1 (leader) or 0 (none)",
@@ -132,12 +133,12 @@ func encodeProduce(a *API, p *Pending, reply event.Body) (bufs [][]byte, closing
 		}
 		return nil, closing
 	}
-	p.aligned(len(r.Partitions), len(c.request.Partitions))
-	return a.produced(c, r), false
+	p.checkCount(len(r.Partitions), len(c.request.Partitions))
+	return a.produceResponse(c, r), false
 }
 
 // produceResponse encodes the complete response to c.
-func (a *API) produced(c *produceCall, r *event.ProduceReply) [][]byte {
-	room := a.replies.room(kafka.ProducedSize(&c.request, r, c.faults))
-	return a.replies.take(kafka.AppendProduced(room, c.header, &c.request, r, c.faults))
+func (a *API) produceResponse(c *produceCall, r *event.ProduceReply) [][]byte {
+	buf := a.replies.reserve(kafka.ProducedSize(&c.request, r, c.faults))
+	return a.replies.commit(kafka.AppendProduced(buf, c.header, &c.request, r, c.faults))
 }

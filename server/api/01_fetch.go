@@ -102,6 +102,6 @@ func encodeFetch(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing b
 			n += len(req.Topics[i].Partitions)
 		}
 	}
-	p.aligned(len(r.Partitions), n)
+	p.checkCount(len(r.Partitions), n)
 	return kafka.EncodeFetch(p.header, req, r), false
 }

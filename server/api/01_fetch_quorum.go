@@ -21,31 +21,33 @@ func quorumFetch() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrFetchRequest() },
 		decode:  decodeQuorumFetch,
 		encode:  encodeQuorumFetch,
-		senders: []asking{{
+		senders: []sender{{
 			accepts: isQuorum[event.QuorumFetch],
 			request: quorumFetchRequest,
-			answer:  quorumFetchAnswer,
+			parse:   parseQuorumFetchResponse,
 		}},
 	}
 }
 
-func quorumFetchRequest(asked event.Body) kmsg.Request {
-	p := asked.(*event.Packet)
+func quorumFetchRequest(sent event.Body) kmsg.Request {
+	p := sent.(*event.Packet)
 	m := p.Message.(event.QuorumFetch)
 	part := kmsg.NewFetchRequestTopicPartition()
-	part.CurrentLeaderEpoch, part.FetchOffset, part.LastFetchedEpoch = m.CurrentLeaderEpoch, m.FetchOffset, m.LastFetchedEpoch
+	part.CurrentLeaderEpoch, part.FetchOffset, part.LastFetchedEpoch = m.CurrentLeaderEpoch, m.FetchOffset,
+		m.LastFetchedEpoch
 	part.ReplicaDirectoryID, part.HighWatermark = p.From.Directory, m.HighWatermark
 	topic := kmsg.NewFetchRequestTopic()
 	topic.TopicID, topic.Partitions = quorumTopicID(), append(topic.Partitions, part)
 	req := kmsg.NewPtrFetchRequest()
-	req.ClusterID, req.ReplicaState.ID, req.Topics = text(clusterText(p.Cluster)), int32(p.From.Node), append(req.Topics, topic)
+	req.ClusterID, req.ReplicaState.ID, req.Topics = text(formatClusterID(p.Cluster)), int32(p.From.Node),
+		append(req.Topics, topic)
 	setVoter(&req.UnknownTags, tagReceiver, p.To)
 	return req
 }
 
 func decodeQuorumFetch(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	req := p.request.(*kmsg.FetchRequest)
-	cluster, ok := clusterOf(value(req.ClusterID))
+	cluster, ok := parseClusterID(value(req.ClusterID))
 	receiver, named := taggedVoter(&req.UnknownTags, tagReceiver)
 	topic, one := only(req.Topics)
 	if !ok || !named || !one || topic.TopicID != quorumTopicID() {
@@ -59,14 +61,15 @@ func decodeQuorumFetch(_ *API, p *Pending) (event.Body, kmsg.Response) {
 		Cluster: cluster, RequestID: p.RequestID, To: receiver,
 		From: event.VoterID{Node: event.NodeID(req.ReplicaState.ID), Directory: part.ReplicaDirectoryID},
 		Message: event.QuorumFetch{
-			CurrentLeaderEpoch: part.CurrentLeaderEpoch, FetchOffset: part.FetchOffset, LastFetchedEpoch: part.LastFetchedEpoch,
-			HighWatermark: part.HighWatermark,
+			CurrentLeaderEpoch: part.CurrentLeaderEpoch, FetchOffset: part.FetchOffset,
+			LastFetchedEpoch: part.LastFetchedEpoch,
+			HighWatermark:    part.HighWatermark,
 		},
 	}, nil
 }
 
 func encodeQuorumFetch(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
-	packet, m := message[event.QuorumFetchReply](p, reply)
+	packet, m := asQuorumMessage[event.QuorumFetchReply](p, reply)
 	part := kmsg.NewFetchResponseTopicPartition()
 	part.ErrorCode, part.HighWatermark, part.RecordBatches = int16(m.ErrorCode), m.HighWatermark, []byte{}
 	part.CurrentLeader.LeaderID, part.CurrentLeader.LeaderEpoch = int32(m.Node), m.Epoch
@@ -80,24 +83,27 @@ func encodeQuorumFetch(_ *API, p *Pending, reply event.Body) (bufs [][]byte, clo
 	topic.TopicID, topic.Partitions = quorumTopicID(), append(topic.Partitions, part)
 	resp := response(p, kmsg.NewPtrFetchResponse)
 	resp.Topics = append(resp.Topics, topic)
-	signed(&resp.UnknownTags, packet)
+	setSenderTags(&resp.UnknownTags, packet)
 	return kafka.EncodeQuorumFetch(p.header, resp, m.Records), false
 }
 
-func quorumFetchAnswer(asked event.Body, answer kmsg.Response) event.Body {
-	resp, m := answer.(*kmsg.FetchResponse), asked.(*event.Packet).Message.(event.QuorumFetch)
+func parseQuorumFetchResponse(sent event.Body, result kmsg.Response) event.Body {
+	resp, m := result.(*kmsg.FetchResponse), sent.(*event.Packet).Message.(event.QuorumFetch)
 	topic, one := only(resp.Topics)
 	if !one {
 		return nil
 	}
 	part, one := only(topic.Partitions)
-	if !one || !wholeBatches(part.RecordBatches) {
+	if !one || !validBatches(part.RecordBatches) {
 		return nil
 	}
 	reply := event.QuorumFetchReply{
-		ErrorCode: event.Code(part.ErrorCode), AskedEpoch: m.CurrentLeaderEpoch, FetchOffset: m.FetchOffset, LastFetchedEpoch: m.LastFetchedEpoch,
-		HighWatermark: part.HighWatermark,
-		Leader:        event.Leader{Node: event.NodeID(part.CurrentLeader.LeaderID), Epoch: part.CurrentLeader.LeaderEpoch},
+		ErrorCode: event.Code(part.ErrorCode), AskedEpoch: m.CurrentLeaderEpoch, FetchOffset: m.FetchOffset,
+		LastFetchedEpoch: m.LastFetchedEpoch,
+		HighWatermark:    part.HighWatermark,
+		Leader: event.Leader{
+			Node: event.NodeID(part.CurrentLeader.LeaderID), Epoch: part.CurrentLeader.LeaderEpoch,
+		},
 	}
 	if d := &part.DivergingEpoch; d.EndOffset >= 0 {
 		reply.Diverging, reply.DivergingEpoch, reply.DivergingEnd = true, d.Epoch, d.EndOffset
@@ -112,7 +118,7 @@ func quorumFetchAnswer(asked event.Body, answer kmsg.Response) event.Body {
 }
 
 // validBatches reports whether p consists of complete batches with valid checksums.
-func wholeBatches(p []byte) bool {
+func validBatches(p []byte) bool {
 	for len(p) > 0 {
 		batch, rest, err := record.Parse(p)
 		if err != nil || record.Verify(batch) != nil {

@@ -17,10 +17,10 @@ import (
 func brokerFetch() handler {
 	h := quorumFetch()
 	h.direct, h.encode = decodeBrokerFetch, encodeBrokerFetch
-	h.senders = append(h.senders, asking{
+	h.senders = append(h.senders, sender{
 		accepts: isType[*event.ReplicaFetch],
 		encode:  replicaFetchRequest,
-		decode:  replicaFetchAnswer,
+		decode:  parseReplicaFetchResponse,
 	})
 	return h
 }
@@ -34,7 +34,7 @@ func decodeBrokerFetch(a *API, t event.RequestID, h kafka.Header, body []byte) O
 		asked event.ReplicaFetch
 	})
 	if err := kafka.DecodeReplicaFetch(h, body, &call.asked); err != nil {
-		return refused(h, err)
+		return malformed(h, err)
 	}
 	call.RequestID, call.header, call.replica = t, h, true
 	return Outcome{Body: &call.asked, Pending: &call.Pending}
@@ -47,19 +47,19 @@ func encodeBrokerFetch(a *API, p *Pending, reply event.Body) (bufs [][]byte, clo
 	return kafka.EncodeReplicaFetched(p.header, as[*event.ReplicaFetched](p, reply)), false
 }
 
-func replicaFetchRequest(h kafka.Header, asked event.Body) []byte {
-	return kafka.EncodeReplicaFetch(h, asked.(*event.ReplicaFetch))
+func replicaFetchRequest(h kafka.Header, sent event.Body) []byte {
+	return kafka.EncodeReplicaFetch(h, sent.(*event.ReplicaFetch))
 }
 
-func replicaFetchAnswer(h kafka.Header, body []byte) (event.Body, error) {
+func parseReplicaFetchResponse(h kafka.Header, body []byte) (event.Body, error) {
 	r, err := kafka.DecodeReplicaFetched(h, body)
 	if err != nil {
 		return nil, err
 	}
 	for i := range r.Partitions {
 		for _, records := range r.Partitions[i].Records {
-			if !wholeBatches(records) {
-				return nil, errNoAnswer
+			if !validBatches(records) {
+				return nil, errResponseMismatch
 			}
 		}
 	}

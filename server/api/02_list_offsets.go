@@ -56,7 +56,7 @@ func sinceVersion(timestamp int64) int16 {
 
 // debuggingReplicaID is Kafka's DEBUGGING_REPLICA_ID. It queries the local log, leader or not, including uncommitted
 // records.
-const debugging = -2
+const debuggingReplicaID = -2
 
 func decodeListOffsets(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	req := p.request.(*kmsg.ListOffsetsRequest)
@@ -73,19 +73,21 @@ func decodeListOffsets(_ *API, p *Pending) (event.Body, kmsg.Response) {
 		}
 	}
 	unknown := func(item event.ListOffsetsPartition) bool { return sinceVersion(item.Timestamp) > req.Version }
-	if p.placeItems(len(items), func(i int) bool { return unknown(items[i]) }) == 0 {
-		return nil, listedOffsets(nil, p, nil)
+	if p.indexItems(len(items), func(i int) bool { return unknown(items[i]) }) == 0 {
+		return nil, listOffsetsResponse(nil, p, nil)
 	}
-	return &event.ListOffsets{Partitions: slices.DeleteFunc(items, unknown), OfReplica: req.ReplicaID == debugging}, nil
+	return &event.ListOffsets{
+		Partitions: slices.DeleteFunc(items, unknown), DebugReplica: req.ReplicaID == debuggingReplicaID,
+	}, nil
 }
 
 func encodeListOffsets(a *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
-	return p.reply(listedOffsets(a, p, as[*event.ListOffsetsReply](p, reply).Partitions), len(p.places))
+	return p.reply(listOffsetsResponse(a, p, as[*event.ListOffsetsReply](p, reply).Partitions), len(p.coreIndexes))
 }
 
-func listedOffsets(a *API, p *Pending, answers []event.ListOffsetsPartitionReply) kmsg.Response {
+func listOffsetsResponse(a *API, p *Pending, results []event.ListOffsetsPartitionReply) kmsg.Response {
 	req := p.request.(*kmsg.ListOffsetsRequest)
-	p.alignedPlaces(len(answers))
+	p.checkAcceptedCount(len(results))
 	resp := response(p, kmsg.NewPtrListOffsetsResponse)
 	resp.Topics = make([]kmsg.ListOffsetsResponseTopic, len(req.Topics))
 	item := 0
@@ -94,11 +96,11 @@ func listedOffsets(a *API, p *Pending, answers []event.ListOffsetsPartitionReply
 		to.Topic = from.Topic
 		to.Partitions = make([]kmsg.ListOffsetsResponseTopicPartition, len(from.Partitions))
 		for j := range from.Partitions {
-			answer := event.ListOffsetsPartitionReply{Code: event.CodeUnsupportedVersion}
-			if place := p.place(item); place >= 0 {
-				answer = a.pickBetter(answers[place], from.Partitions[j].Timestamp)
+			result := event.ListOffsetsPartitionReply{Code: event.CodeUnsupportedVersion}
+			if index := p.coreIndex(item); index >= 0 {
+				result = a.resolveOffset(results[index], from.Partitions[j].Timestamp)
 			}
-			to.Partitions[j] = listedPartition(from.Partitions[j].Partition, answer)
+			to.Partitions[j] = listedPartition(from.Partitions[j].Partition, result)
 			item++
 		}
 	}
@@ -116,7 +118,7 @@ func listedPartition(number int32, r event.ListOffsetsPartitionReply) kmsg.ListO
 }
 
 // resolveOffset searches r.Batch, and also r.Next if the log start offset may have hidden the best match in r.Batch.
-func (a *API) pickBetter(r event.ListOffsetsPartitionReply, timestamp int64) event.ListOffsetsPartitionReply {
+func (a *API) resolveOffset(r event.ListOffsetsPartitionReply, timestamp int64) event.ListOffsetsPartitionReply {
 	first := a.pickRecord(r, timestamp)
 	if r.Code != event.CodeNone || r.Next == nil || first.Code != event.CodeNone ||
 		timestamp != event.TimestampMax && first.Offset >= 0 {

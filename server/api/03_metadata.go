@@ -48,7 +48,7 @@ func decodeMetadata(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	for i := range req.Topics {
 		body.Topics[i] = nameOrID(req.Topics[i].Topic, req.Topics[i].TopicID)
 	}
-	body.Topics = questions(body.Topics, func(a, b *event.MetadataTopic) int {
+	body.Topics = deduplicate(body.Topics, func(a, b *event.MetadataTopic) int {
 		return cmp.Or(strings.Compare(a.Name, b.Name), a.ID.Compare(b.ID))
 	})
 	return body, nil

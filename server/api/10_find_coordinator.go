@@ -34,19 +34,20 @@ const batchedVersion = 4
 
 func decodeFindCoordinator(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	req := p.request.(*kmsg.FindCoordinatorRequest)
-	req.CoordinatorKeys = questions(req.CoordinatorKeys, func(a, b *string) int { return strings.Compare(*a, *b) })
+	req.CoordinatorKeys = deduplicate(req.CoordinatorKeys, func(a, b *string) int { return strings.Compare(*a, *b) })
 	body := &event.FindCoordinator{Type: req.CoordinatorType, Keys: coordinatorKeys(req)}
 	if req.CoordinatorType < 0 || req.CoordinatorType > 2 || req.CoordinatorType == 2 && req.Version < 6 {
-		answers := make([]event.CoordinatorReply, len(body.Keys))
+		results := make([]event.CoordinatorReply, len(body.Keys))
 		for i, key := range body.Keys {
-			answers[i] = event.CoordinatorReply{
-				Code: event.CodeInvalidRequest, Reason: "there is no such type of coordinator", Key: key, Node: -1, Port: -1,
+			results[i] = event.CoordinatorReply{
+				Code: event.CodeInvalidRequest, Reason: "there is no such type of coordinator", Key: key, Node: -1,
+				Port: -1,
 			}
 		}
-		return nil, foundCoordinators(p, answers)
+		return nil, findCoordinatorResponse(p, results)
 	}
 	if len(body.Keys) == 0 {
-		return nil, foundCoordinators(p, nil)
+		return nil, findCoordinatorResponse(p, nil)
 	}
 	return body, nil
 }
@@ -59,23 +60,23 @@ func coordinatorKeys(req *kmsg.FindCoordinatorRequest) []string {
 }
 
 func encodeFindCoordinator(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
-	answers := as[*event.FindCoordinatorReply](p, reply).Coordinators
-	return p.reply(foundCoordinators(p, answers), len(answers))
+	results := as[*event.FindCoordinatorReply](p, reply).Coordinators
+	return p.reply(findCoordinatorResponse(p, results), len(results))
 }
 
-func foundCoordinators(p *Pending, answers []event.CoordinatorReply) kmsg.Response {
+func findCoordinatorResponse(p *Pending, results []event.CoordinatorReply) kmsg.Response {
 	req := p.request.(*kmsg.FindCoordinatorRequest)
-	p.aligned(len(answers), len(coordinatorKeys(req)))
+	p.checkCount(len(results), len(coordinatorKeys(req)))
 	resp := response(p, kmsg.NewPtrFindCoordinatorResponse)
 	if req.Version < batchedVersion {
-		r := &answers[0]
+		r := &results[0]
 		resp.ErrorCode, resp.ErrorMessage = int16(r.Code), text(r.Reason)
 		resp.NodeID, resp.Host, resp.Port = int32(r.Node), r.Host, r.Port
 		return resp
 	}
-	resp.Coordinators = make([]kmsg.FindCoordinatorResponseCoordinator, len(answers))
-	for i := range answers {
-		r, to := &answers[i], kmsg.NewFindCoordinatorResponseCoordinator()
+	resp.Coordinators = make([]kmsg.FindCoordinatorResponseCoordinator, len(results))
+	for i := range results {
+		r, to := &results[i], kmsg.NewFindCoordinatorResponseCoordinator()
 		to.Key, to.ErrorCode, to.ErrorMessage = r.Key, int16(r.Code), text(r.Reason)
 		to.NodeID, to.Host, to.Port = int32(r.Node), r.Host, r.Port
 		resp.Coordinators[i] = to

@@ -34,7 +34,8 @@ func apiVersions() handler {
 func decodeAPIVersions(a *API, p *Pending) (event.Body, kmsg.Response) {
 	req := p.request.(*kmsg.ApiVersionsRequest)
 	resp := response(p, kmsg.NewPtrApiVersionsResponse)
-	if req.Version >= 3 && (!softwareName(req.ClientSoftwareName) || !softwareName(req.ClientSoftwareVersion)) {
+	if req.Version >= 3 &&
+		(!validSoftwareName(req.ClientSoftwareName) || !validSoftwareName(req.ClientSoftwareVersion)) {
 		resp.ErrorCode = int16(event.CodeInvalidRequest)
 		return nil, resp
 	}
@@ -62,7 +63,7 @@ func versionRange(row kafka.API) kmsg.ApiVersionsResponseApiKey {
 }
 
 // softwareName reports whether s is letters, digits, dots and dashes, and begins and ends with a letter or digit.
-func softwareName(s string) bool {
+func validSoftwareName(s string) bool {
 	for i := range len(s) {
 		inner := s[i] == '.' || s[i] == '-'
 		if !alphanumeric(s[i]) && (!inner || i == 0 || i == len(s)-1) {

@@ -26,10 +26,10 @@ func createTopics() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrCreateTopicsRequest() },
 		decode:  decodeCreateTopics,
 		encode:  encodeCreateTopics,
-		senders: []asking{{
+		senders: []sender{{
 			accepts: isType[*event.CreateTopics],
 			request: createTopicsRequest,
-			answer:  createTopicsAnswer,
+			parse:   parseCreateTopicsResponse,
 		}},
 	}
 }
@@ -40,13 +40,13 @@ func decodeCreateTopics(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	_, shared := duplicates(len(req.Topics), func(i, j int) int {
 		return strings.Compare(req.Topics[i].Topic, req.Topics[j].Topic)
 	})
-	n := p.placeItems(len(req.Topics), func(i int) bool { return marked(shared, i) })
+	n := p.indexItems(len(req.Topics), func(i int) bool { return marked(shared, i) })
 	if n == 0 {
-		return nil, createdTopics(p, nil)
+		return nil, createTopicsResponse(p, nil)
 	}
 	body.Topics = make([]event.CreateTopic, 0, n)
 	for i := range req.Topics {
-		if p.place(i) >= 0 {
+		if p.coreIndex(i) >= 0 {
 			body.Topics = append(body.Topics, createTopic(&req.Topics[i]))
 		}
 	}
@@ -73,21 +73,21 @@ func createTopic(t *kmsg.CreateTopicsRequestTopic) event.CreateTopic {
 }
 
 func encodeCreateTopics(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
-	return p.reply(createdTopics(p, as[*event.CreateTopicsReply](p, reply).Topics), len(p.places))
+	return p.reply(createTopicsResponse(p, as[*event.CreateTopicsReply](p, reply).Topics), len(p.coreIndexes))
 }
 
-func createdTopics(p *Pending, answers []event.CreateTopicReply) kmsg.Response {
+func createTopicsResponse(p *Pending, results []event.CreateTopicReply) kmsg.Response {
 	req := p.request.(*kmsg.CreateTopicsRequest)
-	p.alignedPlaces(len(answers))
+	p.checkAcceptedCount(len(results))
 	resp := response(p, kmsg.NewPtrCreateTopicsResponse)
 	resp.Topics = make([]kmsg.CreateTopicsResponseTopic, len(req.Topics))
 	for i := range req.Topics {
-		answer := event.CreateTopicReply{Code: event.CodeInvalidRequest, Reason: "named more than once"}
-		if place := p.place(i); place >= 0 {
-			answer = answers[place]
+		result := event.CreateTopicReply{Code: event.CodeInvalidRequest, Reason: "named more than once"}
+		if index := p.coreIndex(i); index >= 0 {
+			result = results[index]
 		}
-		answer.Name = req.Topics[i].Topic
-		resp.Topics[i] = createdTopic(&answer)
+		result.Name = req.Topics[i].Topic
+		resp.Topics[i] = createdTopic(&result)
 	}
 	return resp
 }
@@ -103,14 +103,14 @@ func createdTopic(r *event.CreateTopicReply) kmsg.CreateTopicsResponseTopic {
 	for i := range r.Configs {
 		from, c := &r.Configs[i], kmsg.NewCreateTopicsResponseTopicConfig()
 		c.Name, c.ReadOnly, c.Source = from.Key, from.ReadOnly, from.Source
-		c.Value, c.IsSensitive = openValue(from)
+		c.Value, c.IsSensitive = redactedValue(from)
 		to.Configs = append(to.Configs, c)
 	}
 	return to
 }
 
-func createTopicsRequest(asked event.Body) kmsg.Request {
-	b, req := asked.(*event.CreateTopics), kmsg.NewPtrCreateTopicsRequest()
+func createTopicsRequest(sent event.Body) kmsg.Request {
+	b, req := sent.(*event.CreateTopics), kmsg.NewPtrCreateTopicsRequest()
 	req.TimeoutMillis, req.ValidateOnly = b.TimeoutMs, b.ValidateOnly
 	for i := range b.Topics {
 		from, t := &b.Topics[i], kmsg.NewCreateTopicsRequestTopic()
@@ -130,10 +130,10 @@ func createTopicsRequest(asked event.Body) kmsg.Request {
 	return req
 }
 
-func createTopicsAnswer(asked event.Body, answer kmsg.Response) event.Body {
-	resp := answer.(*kmsg.CreateTopicsResponse)
+func parseCreateTopicsResponse(sent event.Body, result kmsg.Response) event.Body {
+	resp := result.(*kmsg.CreateTopicsResponse)
 	named := func(t event.CreateTopic, r kmsg.CreateTopicsResponseTopic) bool { return t.Name == r.Topic }
-	if !slices.EqualFunc(asked.(*event.CreateTopics).Topics, resp.Topics, named) {
+	if !slices.EqualFunc(sent.(*event.CreateTopics).Topics, resp.Topics, named) {
 		return nil
 	}
 	r := &event.CreateTopicsReply{Topics: make([]event.CreateTopicReply, len(resp.Topics))}

@@ -25,27 +25,29 @@ func introduce() handler {
 		},
 		encode: func(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
 			r := &introduceResponse{Introduced: *as[*event.Introduced](p, reply)}
-			return p.reply(r, len(r.First))
+			return p.reply(r, len(r.BootstrapVoters))
 		},
-		senders: []asking{{
+		senders: []sender{{
 			accepts: isType[*event.Introduce],
-			request: func(asked event.Body) kmsg.Request { return &introduceRequest{Introduce: *asked.(*event.Introduce)} },
-			answer:  func(_ event.Body, resp kmsg.Response) event.Body { return &resp.(*introduceResponse).Introduced },
+			request: func(sent event.Body) kmsg.Request {
+				return &introduceRequest{Introduce: *sent.(*event.Introduce)}
+			},
+			parse: func(_ event.Body, resp kmsg.Response) event.Body { return &resp.(*introduceResponse).Introduced },
 		}},
 	}
 }
 
 // introduceMessage implements the kmsg methods shared by the request and the response.
-type ours struct{}
+type introduceMessage struct{}
 
-func (ours) Key() int16        { return int16(kafka.KeyIntroduce) }
-func (ours) MaxVersion() int16 { return 0 }
-func (ours) GetVersion() int16 { return 0 }
-func (ours) SetVersion(int16)  {}
-func (ours) IsFlexible() bool  { return true }
+func (introduceMessage) Key() int16        { return int16(kafka.KeyIntroduce) }
+func (introduceMessage) MaxVersion() int16 { return 0 }
+func (introduceMessage) GetVersion() int16 { return 0 }
+func (introduceMessage) SetVersion(int16)  {}
+func (introduceMessage) IsFlexible() bool  { return true }
 
 type introduceRequest struct {
-	ours
+	introduceMessage
 	event.Introduce
 }
 
@@ -71,7 +73,7 @@ func (m *introduceRequest) ReadFrom(p []byte) error {
 }
 
 type introduceResponse struct {
-	ours
+	introduceMessage
 	event.Introduced
 }
 
@@ -83,9 +85,9 @@ func (m *introduceResponse) AppendTo(dst []byte) []byte {
 	w := wire.NewWriter(dst)
 	writeVoter(w, &m.Self)
 	w.UUID(m.Cluster)
-	w.CompactArray(len(m.First))
-	for i := range m.First {
-		writeVoter(w, &m.First[i])
+	w.CompactArray(len(m.BootstrapVoters))
+	for i := range m.BootstrapVoters {
+		writeVoter(w, &m.BootstrapVoters[i])
 		w.Tags()
 	}
 	w.Tags()
@@ -93,18 +95,18 @@ func (m *introduceResponse) AppendTo(dst []byte) []byte {
 }
 
 // minVoterSize is the minimum encoded size of a voter in a list, in bytes.
-const leastVoter = 4 + 16 + 1 + 1
+const minVoterSize = 4 + 16 + 1 + 1
 
 // ReadFrom implements kmsg.Response.
 func (m *introduceResponse) ReadFrom(p []byte) error {
 	r := wire.NewReader(p)
 	m.Self = readVoter(r)
 	m.Cluster = r.UUID()
-	if n := r.CompactArray(leastVoter); n > 0 {
-		m.First = make([]event.Voter, n)
+	if n := r.CompactArray(minVoterSize); n > 0 {
+		m.BootstrapVoters = make([]event.Voter, n)
 	}
-	for i := range m.First {
-		m.First[i] = readVoter(r)
+	for i := range m.BootstrapVoters {
+		m.BootstrapVoters[i] = readVoter(r)
 		r.SkipTags()
 	}
 	r.SkipTags()
@@ -118,5 +120,7 @@ func writeVoter(w *wire.Writer, v *event.Voter) {
 }
 
 func readVoter(r *wire.Reader) event.Voter {
-	return event.Voter{VoterID: event.VoterID{Node: event.NodeID(r.Int32()), Directory: r.UUID()}, Address: r.CompactString()}
+	return event.Voter{
+		VoterID: event.VoterID{Node: event.NodeID(r.Int32()), Directory: r.UUID()}, Address: r.CompactString(),
+	}
 }

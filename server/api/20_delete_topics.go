@@ -26,16 +26,16 @@ func deleteTopics() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrDeleteTopicsRequest() },
 		decode:  decodeDeleteTopics,
 		encode:  encodeDeleteTopics,
-		senders: []asking{{
+		senders: []sender{{
 			accepts: isType[*event.DeleteTopics],
 			request: deleteTopicsRequest,
-			answer:  deleteTopicsAnswer,
+			parse:   parseDeleteTopicsResponse,
 		}},
 	}
 }
 
 // deletionCount returns the number of topics in req. Versions before 6 use a different field.
-func deletions(req *kmsg.DeleteTopicsRequest) int {
+func deletionCount(req *kmsg.DeleteTopicsRequest) int {
 	if req.Version >= 6 {
 		return len(req.Topics)
 	}
@@ -52,20 +52,20 @@ func deletion(req *kmsg.DeleteTopicsRequest, i int) (name *string, id event.UUID
 func decodeDeleteTopics(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	req := p.request.(*kmsg.DeleteTopicsRequest)
 	topic := func(i int) event.MetadataTopic { return nameOrID(deletion(req, i)) }
-	_, shared := duplicates(deletions(req), func(i, j int) int {
+	_, shared := duplicates(deletionCount(req), func(i, j int) int {
 		a, b := topic(i), topic(j)
 		return cmp.Or(a.ID.Compare(b.ID), strings.Compare(a.Name, b.Name))
 	})
-	n := p.placeItems(deletions(req), func(i int) bool {
+	n := p.indexItems(deletionCount(req), func(i int) bool {
 		name, id := deletion(req, i)
 		return marked(shared, i) || (name != nil) == !id.IsZero()
 	})
 	if n == 0 {
-		return nil, deletedTopics(p, nil)
+		return nil, deleteTopicsResponse(p, nil)
 	}
 	body := &event.DeleteTopics{TimeoutMs: max(req.TimeoutMillis, 0), Topics: make([]event.MetadataTopic, 0, n)}
-	for i := range p.places {
-		if p.place(i) >= 0 {
+	for i := range p.coreIndexes {
+		if p.coreIndex(i) >= 0 {
 			body.Topics = append(body.Topics, topic(i))
 		}
 	}
@@ -73,22 +73,22 @@ func decodeDeleteTopics(_ *API, p *Pending) (event.Body, kmsg.Response) {
 }
 
 func encodeDeleteTopics(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
-	return p.reply(deletedTopics(p, as[*event.DeleteTopicsReply](p, reply).Topics), len(p.places))
+	return p.reply(deleteTopicsResponse(p, as[*event.DeleteTopicsReply](p, reply).Topics), len(p.coreIndexes))
 }
 
-func deletedTopics(p *Pending, answers []event.DeleteTopicReply) kmsg.Response {
+func deleteTopicsResponse(p *Pending, results []event.DeleteTopicReply) kmsg.Response {
 	req := p.request.(*kmsg.DeleteTopicsRequest)
-	p.alignedPlaces(len(answers))
+	p.checkAcceptedCount(len(results))
 	resp := response(p, kmsg.NewPtrDeleteTopicsResponse)
-	resp.Topics = make([]kmsg.DeleteTopicsResponseTopic, deletions(req))
-	refusal := text("named more than once, or not by either name or id")
+	resp.Topics = make([]kmsg.DeleteTopicsResponseTopic, deletionCount(req))
+	rejection := text("named more than once, or not by either name or id")
 	for i := range resp.Topics {
 		to := kmsg.NewDeleteTopicsResponseTopic()
 		to.Topic, to.TopicID = deletion(req, i)
-		if place := p.place(i); place < 0 {
-			to.ErrorCode, to.ErrorMessage = int16(event.CodeInvalidRequest), refusal
+		if index := p.coreIndex(i); index < 0 {
+			to.ErrorCode, to.ErrorMessage = int16(event.CodeInvalidRequest), rejection
 		} else {
-			r := &answers[place]
+			r := &results[index]
 			to.ErrorCode, to.ErrorMessage = int16(r.Code), text(r.Reason)
 			if r.Name != "" {
 				to.Topic = &r.Name
@@ -102,8 +102,8 @@ func deletedTopics(p *Pending, answers []event.DeleteTopicReply) kmsg.Response {
 	return resp
 }
 
-func deleteTopicsRequest(asked event.Body) kmsg.Request {
-	b, req := asked.(*event.DeleteTopics), kmsg.NewPtrDeleteTopicsRequest()
+func deleteTopicsRequest(sent event.Body) kmsg.Request {
+	b, req := sent.(*event.DeleteTopics), kmsg.NewPtrDeleteTopicsRequest()
 	req.TimeoutMillis = b.TimeoutMs
 	for _, from := range b.Topics {
 		t := kmsg.NewDeleteTopicsRequestTopic()
@@ -113,22 +113,23 @@ func deleteTopicsRequest(asked event.Body) kmsg.Request {
 	return req
 }
 
-func deleteTopicsAnswer(asked event.Body, answer kmsg.Response) event.Body {
-	resp := answer.(*kmsg.DeleteTopicsResponse)
+func parseDeleteTopicsResponse(sent event.Body, result kmsg.Response) event.Body {
+	resp := result.(*kmsg.DeleteTopicsResponse)
 	named := func(t event.MetadataTopic, r kmsg.DeleteTopicsResponseTopic) bool {
 		if t.ID.IsZero() {
 			return t.Name == value(r.Topic)
 		}
 		return t.ID == r.TopicID
 	}
-	if !slices.EqualFunc(asked.(*event.DeleteTopics).Topics, resp.Topics, named) {
+	if !slices.EqualFunc(sent.(*event.DeleteTopics).Topics, resp.Topics, named) {
 		return nil
 	}
 	r := &event.DeleteTopicsReply{Topics: make([]event.DeleteTopicReply, len(resp.Topics))}
 	for i := range resp.Topics {
 		from := &resp.Topics[i]
 		r.Topics[i] = event.DeleteTopicReply{
-			Code: event.Code(from.ErrorCode), Reason: value(from.ErrorMessage), Name: value(from.Topic), ID: from.TopicID,
+			Code: event.Code(from.ErrorCode), Reason: value(from.ErrorMessage), Name: value(from.Topic),
+			ID: from.TopicID,
 		}
 	}
 	return r

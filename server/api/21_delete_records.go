@@ -42,23 +42,24 @@ func decodeDeleteRecords(_ *API, p *Pending) (event.Body, kmsg.Response) {
 
 func encodeDeleteRecords(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
 	req := p.request.(*kmsg.DeleteRecordsRequest)
-	answers := as[*event.DeleteRecordsReply](p, reply).Partitions
+	results := as[*event.DeleteRecordsReply](p, reply).Partitions
 	resp := response(p, kmsg.NewPtrDeleteRecordsResponse)
 	resp.Topics = make([]kmsg.DeleteRecordsResponseTopic, len(req.Topics))
 	items := 0
 	for i := range req.Topics {
 		items += len(req.Topics[i].Partitions)
 	}
-	p.aligned(len(answers), items)
+	p.checkCount(len(results), items)
 	for i := range req.Topics {
 		from, to := &req.Topics[i], &resp.Topics[i]
 		to.Topic = from.Topic
 		to.Partitions = make([]kmsg.DeleteRecordsResponseTopicPartition, len(from.Partitions))
 		for j := range from.Partitions {
-			r := &answers[0]
-			answers = answers[1:]
+			r := &results[0]
+			results = results[1:]
 			part := kmsg.NewDeleteRecordsResponseTopicPartition()
-			part.Partition, part.ErrorCode, part.LowWatermark = from.Partitions[j].Partition, int16(r.Code), r.LowWatermark
+			part.Partition, part.ErrorCode, part.LowWatermark = from.Partitions[j].Partition, int16(r.Code),
+				r.LowWatermark
 			if r.Code != event.CodeNone {
 				part.LowWatermark = -1
 			}

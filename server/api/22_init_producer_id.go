@@ -30,7 +30,7 @@ func decodeInitProducerID(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	req := p.request.(*kmsg.InitProducerIDRequest)
 	emptyID := req.TransactionalID != nil && *req.TransactionalID == ""
 	if emptyID || (req.ProducerID < 0) != (req.ProducerEpoch < 0) {
-		return nil, producerID(p, &event.InitProducerIDReply{Code: event.CodeInvalidRequest})
+		return nil, initProducerIDResponse(p, &event.InitProducerIDReply{Code: event.CodeInvalidRequest})
 	}
 	return &event.InitProducerID{
 		Transactional:   req.TransactionalID != nil,
@@ -42,10 +42,10 @@ func decodeInitProducerID(_ *API, p *Pending) (event.Body, kmsg.Response) {
 }
 
 func encodeInitProducerID(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
-	return p.reply(producerID(p, as[*event.InitProducerIDReply](p, reply)), 0)
+	return p.reply(initProducerIDResponse(p, as[*event.InitProducerIDReply](p, reply)), 0)
 }
 
-func producerID(p *Pending, r *event.InitProducerIDReply) kmsg.Response {
+func initProducerIDResponse(p *Pending, r *event.InitProducerIDReply) kmsg.Response {
 	resp := response(p, kmsg.NewPtrInitProducerIDResponse)
 	resp.ErrorCode, resp.ProducerID, resp.ProducerEpoch = int16(r.Code), r.ProducerID, r.ProducerEpoch
 	if r.Code != event.CodeNone {

@@ -35,7 +35,8 @@ func decodeOffsetForLeaderEpoch(_ *API, p *Pending) (event.Body, kmsg.Response) 
 		for j := range topic.Partitions {
 			from := &topic.Partitions[j]
 			body.Partitions = append(body.Partitions, event.EpochPartition{
-				Name: topic.Topic, Partition: from.Partition, CurrentEpoch: from.CurrentLeaderEpoch, Epoch: from.LeaderEpoch,
+				Name: topic.Topic, Partition: from.Partition, CurrentEpoch: from.CurrentLeaderEpoch,
+				Epoch: from.LeaderEpoch,
 			})
 		}
 	}
@@ -44,12 +45,12 @@ func decodeOffsetForLeaderEpoch(_ *API, p *Pending) (event.Body, kmsg.Response) 
 
 func encodeOffsetForLeaderEpoch(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
 	req := p.request.(*kmsg.OffsetForLeaderEpochRequest)
-	answers := as[*event.OffsetForLeaderEpochReply](p, reply).Partitions
+	results := as[*event.OffsetForLeaderEpochReply](p, reply).Partitions
 	items := 0
 	for i := range req.Topics {
 		items += len(req.Topics[i].Partitions)
 	}
-	p.aligned(len(answers), items)
+	p.checkCount(len(results), items)
 	resp := response(p, kmsg.NewPtrOffsetForLeaderEpochResponse)
 	resp.Topics = make([]kmsg.OffsetForLeaderEpochResponseTopic, len(req.Topics))
 	for i := range req.Topics {
@@ -57,8 +58,8 @@ func encodeOffsetForLeaderEpoch(_ *API, p *Pending, reply event.Body) (bufs [][]
 		to.Topic = from.Topic
 		to.Partitions = make([]kmsg.OffsetForLeaderEpochResponseTopicPartition, len(from.Partitions))
 		for j := range from.Partitions {
-			r, part := &answers[0], kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
-			answers = answers[1:]
+			r, part := &results[0], kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
+			results = results[1:]
 			part.Partition, part.ErrorCode = from.Partitions[j].Partition, int16(r.Code)
 			if r.Code == event.CodeNone {
 				part.LeaderEpoch, part.EndOffset = r.Epoch, r.End

@@ -31,19 +31,20 @@ func describeConfigs() handler {
 
 func decodeDescribeConfigs(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	req := p.request.(*kmsg.DescribeConfigsRequest)
-	req.Resources = questions(req.Resources, compareDescriptions)
+	req.Resources = deduplicate(req.Resources, compareResources)
 	body := &event.DescribeConfigs{Resources: make([]event.ConfigResource, len(req.Resources))}
 	for i := range req.Resources {
 		from := &req.Resources[i]
 		body.Resources[i] = event.ConfigResource{
-			Type: int8(from.ResourceType), Name: from.ResourceName, Keys: from.ConfigNames, All: from.ConfigNames == nil,
+			Type: int8(from.ResourceType), Name: from.ResourceName, Keys: from.ConfigNames,
+			All: from.ConfigNames == nil,
 		}
 	}
 	return body, nil
 }
 
 // compareResources orders resources for deduplication. Null keys (all) differ from an empty list (none).
-func compareDescriptions(a, b *kmsg.DescribeConfigsRequestResource) int {
+func compareResources(a, b *kmsg.DescribeConfigsRequestResource) int {
 	switch all := a.ConfigNames == nil; {
 	case all && b.ConfigNames != nil:
 		return -1
@@ -56,13 +57,13 @@ func compareDescriptions(a, b *kmsg.DescribeConfigsRequestResource) int {
 
 func encodeDescribeConfigs(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
 	req := p.request.(*kmsg.DescribeConfigsRequest)
-	answers := as[*event.DescribeConfigsReply](p, reply).Resources
-	p.aligned(len(answers), len(req.Resources))
+	results := as[*event.DescribeConfigsReply](p, reply).Resources
+	p.checkCount(len(results), len(req.Resources))
 	resp := response(p, kmsg.NewPtrDescribeConfigsResponse)
-	resp.Resources = make([]kmsg.DescribeConfigsResponseResource, len(answers))
-	items := len(answers)
-	for i := range answers {
-		from, to := &answers[i], kmsg.NewDescribeConfigsResponseResource()
+	resp.Resources = make([]kmsg.DescribeConfigsResponseResource, len(results))
+	items := len(results)
+	for i := range results {
+		from, to := &results[i], kmsg.NewDescribeConfigsResponseResource()
 		to.ErrorCode, to.ErrorMessage = int16(from.Code), text(from.Reason)
 		to.ResourceType, to.ResourceName = req.Resources[i].ResourceType, req.Resources[i].ResourceName
 		to.Configs = make([]kmsg.DescribeConfigsResponseResourceConfig, len(from.Configs))
@@ -79,7 +80,7 @@ func describedConfig(req *kmsg.DescribeConfigsRequest, c *event.Config) kmsg.Des
 	to := kmsg.NewDescribeConfigsResponseResourceConfig()
 	to.Name, to.ReadOnly = c.Key, c.ReadOnly
 	to.Source, to.ConfigType = kmsg.ConfigSource(c.Source), kmsg.ConfigType(c.Type)
-	to.Value, to.IsSensitive = openValue(c)
+	to.Value, to.IsSensitive = redactedValue(c)
 	if req.IncludeDocumentation {
 		to.Documentation = text(c.Doc)
 	}
@@ -98,7 +99,7 @@ func describedConfig(req *kmsg.DescribeConfigsRequest, c *event.Config) kmsg.Des
 }
 
 // redactedValue returns c's value, or nil and true if it is sensitive.
-func openValue(c *event.Config) (value *string, sensitive bool) {
+func redactedValue(c *event.Config) (value *string, sensitive bool) {
 	if c.Type == event.ConfigTypePassword {
 		return nil, true
 	}

@@ -24,30 +24,30 @@ func alterConfigs() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrAlterConfigsRequest() },
 		decode:  decodeAlterConfigs,
 		encode:  encodeAlterConfigs,
-		senders: []asking{{
+		senders: []sender{{
 			accepts: func(body event.Body) bool {
 				b, ok := body.(*event.AlterConfigs)
 				return ok && b.Replace
 			},
 			request: alterConfigsRequest,
-			answer:  alterConfigsAnswer,
+			parse:   parseAlterConfigsResponse,
 		}},
 	}
 }
 
 func decodeAlterConfigs(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	req := p.request.(*kmsg.AlterConfigsRequest)
-	n := p.placeResources(len(req.Resources), func(i int) (kmsg.ConfigResourceType, string) {
+	n := p.indexResources(len(req.Resources), func(i int) (kmsg.ConfigResourceType, string) {
 		return req.Resources[i].ResourceType, req.Resources[i].ResourceName
 	})
 	if n == 0 {
-		return nil, alteredConfigs(p, nil)
+		return nil, alterConfigsResponse(p, nil)
 	}
 	body := &event.AlterConfigs{
 		Replace: true, ValidateOnly: req.ValidateOnly, Resources: make([]event.ConfigAlteration, 0, n),
 	}
 	for i := range req.Resources {
-		if p.place(i) < 0 {
+		if p.coreIndex(i) < 0 {
 			continue
 		}
 		r := &req.Resources[i]
@@ -55,7 +55,9 @@ func decodeAlterConfigs(_ *API, p *Pending) (event.Body, kmsg.Response) {
 			Type: int8(r.ResourceType), Name: r.ResourceName, Ops: make([]event.ConfigOp, 0, len(r.Configs)),
 		}
 		for _, c := range r.Configs {
-			to.Ops = append(to.Ops, event.ConfigOp{Op: event.ConfigSet, Key: c.Name, Value: value(c.Value), Null: c.Value == nil})
+			to.Ops = append(to.Ops, event.ConfigOp{
+				Op: event.ConfigSet, Key: c.Name, Value: value(c.Value), Null: c.Value == nil,
+			})
 		}
 		body.Resources = append(body.Resources, to)
 	}
@@ -63,44 +65,44 @@ func decodeAlterConfigs(_ *API, p *Pending) (event.Body, kmsg.Response) {
 }
 
 func encodeAlterConfigs(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
-	return p.reply(alteredConfigs(p, as[*event.AlterConfigsReply](p, reply).Resources), len(p.places))
+	return p.reply(alterConfigsResponse(p, as[*event.AlterConfigsReply](p, reply).Resources), len(p.coreIndexes))
 }
 
-func alteredConfigs(p *Pending, answers []event.ConfigAlterationReply) kmsg.Response {
+func alterConfigsResponse(p *Pending, results []event.ConfigAlterationReply) kmsg.Response {
 	req := p.request.(*kmsg.AlterConfigsRequest)
-	p.alignedPlaces(len(answers))
+	p.checkAcceptedCount(len(results))
 	resp := response(p, kmsg.NewPtrAlterConfigsResponse)
 	resp.Resources = make([]kmsg.AlterConfigsResponseResource, len(req.Resources))
 	for i := range req.Resources {
 		to := kmsg.NewAlterConfigsResponseResource()
 		to.ResourceType, to.ResourceName = req.Resources[i].ResourceType, req.Resources[i].ResourceName
-		to.ErrorCode, to.ErrorMessage = p.alteration(i, answers)
+		to.ErrorCode, to.ErrorMessage = p.resourceResult(i, results)
 		resp.Resources[i] = to
 	}
 	return resp
 }
 
 // indexResources is indexItems for n configuration resources; it rejects duplicates.
-func (p *Pending) placeResources(n int, resource func(i int) (kmsg.ConfigResourceType, string)) int {
+func (p *Pending) indexResources(n int, resource func(i int) (kmsg.ConfigResourceType, string)) int {
 	_, shared := duplicates(n, func(i, j int) int {
 		a, left := resource(i)
 		b, right := resource(j)
 		return cmp.Or(cmp.Compare(a, b), strings.Compare(left, right))
 	})
-	return p.placeItems(n, func(i int) bool { return marked(shared, i) })
+	return p.indexItems(n, func(i int) bool { return marked(shared, i) })
 }
 
 // resourceResult returns the outcome for resource i of the wire request.
-func (p *Pending) alteration(i int, answers []event.ConfigAlterationReply) (code int16, reason *string) {
-	place := p.place(i)
-	if place < 0 {
+func (p *Pending) resourceResult(i int, results []event.ConfigAlterationReply) (code int16, reason *string) {
+	index := p.coreIndex(i)
+	if index < 0 {
 		return int16(event.CodeInvalidRequest), text("each resource must appear at most once")
 	}
-	return int16(answers[place].Code), text(answers[place].Reason)
+	return int16(results[index].Code), text(results[index].Reason)
 }
 
-func alterConfigsRequest(asked event.Body) kmsg.Request {
-	b, req := asked.(*event.AlterConfigs), kmsg.NewPtrAlterConfigsRequest()
+func alterConfigsRequest(sent event.Body) kmsg.Request {
+	b, req := sent.(*event.AlterConfigs), kmsg.NewPtrAlterConfigsRequest()
 	req.ValidateOnly = b.ValidateOnly
 	for i := range b.Resources {
 		from, r := &b.Resources[i], kmsg.NewAlterConfigsRequestResource()
@@ -115,19 +117,20 @@ func alterConfigsRequest(asked event.Body) kmsg.Request {
 	return req
 }
 
-func alterConfigsAnswer(asked event.Body, answer kmsg.Response) event.Body {
-	resp := answer.(*kmsg.AlterConfigsResponse)
+func parseAlterConfigsResponse(sent event.Body, result kmsg.Response) event.Body {
+	resp := result.(*kmsg.AlterConfigsResponse)
 	named := func(c event.ConfigAlteration, r kmsg.AlterConfigsResponseResource) bool {
 		return c.Type == int8(r.ResourceType) && c.Name == r.ResourceName
 	}
-	if !slices.EqualFunc(asked.(*event.AlterConfigs).Resources, resp.Resources, named) {
+	if !slices.EqualFunc(sent.(*event.AlterConfigs).Resources, resp.Resources, named) {
 		return nil
 	}
 	r := &event.AlterConfigsReply{Resources: make([]event.ConfigAlterationReply, len(resp.Resources))}
 	for i := range resp.Resources {
 		from := &resp.Resources[i]
 		r.Resources[i] = event.ConfigAlterationReply{
-			Code: event.Code(from.ErrorCode), Reason: value(from.ErrorMessage), Type: int8(from.ResourceType), Name: from.ResourceName,
+			Code: event.Code(from.ErrorCode), Reason: value(from.ErrorMessage), Type: int8(from.ResourceType),
+			Name: from.ResourceName,
 		}
 	}
 	return r

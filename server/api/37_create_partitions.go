@@ -24,10 +24,10 @@ func createPartitions() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrCreatePartitionsRequest() },
 		decode:  decodeCreatePartitions,
 		encode:  encodeCreatePartitions,
-		senders: []asking{{
+		senders: []sender{{
 			accepts: isType[*event.CreatePartitions],
 			request: createPartitionsRequest,
-			answer:  createPartitionsAnswer,
+			parse:   parseCreatePartitionsResponse,
 		}},
 	}
 }
@@ -37,22 +37,22 @@ func decodeCreatePartitions(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	_, shared := duplicates(len(req.Topics), func(i, j int) int {
 		return strings.Compare(req.Topics[i].Topic, req.Topics[j].Topic)
 	})
-	n := p.placeItems(len(req.Topics), func(i int) bool { return marked(shared, i) })
+	n := p.indexItems(len(req.Topics), func(i int) bool { return marked(shared, i) })
 	if n == 0 {
-		return nil, createdPartitions(p, nil)
+		return nil, createPartitionsResponse(p, nil)
 	}
 	body := &event.CreatePartitions{
 		TimeoutMs: max(req.TimeoutMillis, 0), ValidateOnly: req.ValidateOnly, Topics: make([]event.GrowTopic, 0, n),
 	}
 	for i := range req.Topics {
-		if p.place(i) >= 0 {
-			body.Topics = append(body.Topics, growTopic(&req.Topics[i]))
+		if p.coreIndex(i) >= 0 {
+			body.Topics = append(body.Topics, createPartitionsTopic(&req.Topics[i]))
 		}
 	}
 	return body, nil
 }
 
-func growTopic(t *kmsg.CreatePartitionsRequestTopic) event.GrowTopic {
+func createPartitionsTopic(t *kmsg.CreatePartitionsRequestTopic) event.GrowTopic {
 	to := event.GrowTopic{Name: t.Topic, Count: t.Count}
 	if t.Assignment == nil {
 		return to
@@ -68,28 +68,28 @@ func growTopic(t *kmsg.CreatePartitionsRequestTopic) event.GrowTopic {
 }
 
 func encodeCreatePartitions(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
-	return p.reply(createdPartitions(p, as[*event.CreatePartitionsReply](p, reply).Topics), len(p.places))
+	return p.reply(createPartitionsResponse(p, as[*event.CreatePartitionsReply](p, reply).Topics), len(p.coreIndexes))
 }
 
-func createdPartitions(p *Pending, answers []event.GrowTopicReply) kmsg.Response {
+func createPartitionsResponse(p *Pending, results []event.GrowTopicReply) kmsg.Response {
 	req := p.request.(*kmsg.CreatePartitionsRequest)
-	p.alignedPlaces(len(answers))
+	p.checkAcceptedCount(len(results))
 	resp := response(p, kmsg.NewPtrCreatePartitionsResponse)
 	resp.Topics = make([]kmsg.CreatePartitionsResponseTopic, len(req.Topics))
 	for i := range req.Topics {
-		answer := event.GrowTopicReply{Code: event.CodeInvalidRequest, Reason: "named more than once"}
-		if place := p.place(i); place >= 0 {
-			answer = answers[place]
+		result := event.GrowTopicReply{Code: event.CodeInvalidRequest, Reason: "named more than once"}
+		if index := p.coreIndex(i); index >= 0 {
+			result = results[index]
 		}
 		to := kmsg.NewCreatePartitionsResponseTopic()
-		to.Topic, to.ErrorCode, to.ErrorMessage = req.Topics[i].Topic, int16(answer.Code), text(answer.Reason)
+		to.Topic, to.ErrorCode, to.ErrorMessage = req.Topics[i].Topic, int16(result.Code), text(result.Reason)
 		resp.Topics[i] = to
 	}
 	return resp
 }
 
-func createPartitionsRequest(asked event.Body) kmsg.Request {
-	b, req := asked.(*event.CreatePartitions), kmsg.NewPtrCreatePartitionsRequest()
+func createPartitionsRequest(sent event.Body) kmsg.Request {
+	b, req := sent.(*event.CreatePartitions), kmsg.NewPtrCreatePartitionsRequest()
 	req.TimeoutMillis, req.ValidateOnly = b.TimeoutMs, b.ValidateOnly
 	for i := range b.Topics {
 		from, t := &b.Topics[i], kmsg.NewCreatePartitionsRequestTopic()
@@ -105,16 +105,18 @@ func createPartitionsRequest(asked event.Body) kmsg.Request {
 	return req
 }
 
-func createPartitionsAnswer(asked event.Body, answer kmsg.Response) event.Body {
-	resp := answer.(*kmsg.CreatePartitionsResponse)
+func parseCreatePartitionsResponse(sent event.Body, result kmsg.Response) event.Body {
+	resp := result.(*kmsg.CreatePartitionsResponse)
 	named := func(t event.GrowTopic, r kmsg.CreatePartitionsResponseTopic) bool { return t.Name == r.Topic }
-	if !slices.EqualFunc(asked.(*event.CreatePartitions).Topics, resp.Topics, named) {
+	if !slices.EqualFunc(sent.(*event.CreatePartitions).Topics, resp.Topics, named) {
 		return nil
 	}
 	r := &event.CreatePartitionsReply{Topics: make([]event.GrowTopicReply, len(resp.Topics))}
 	for i := range resp.Topics {
 		from := &resp.Topics[i]
-		r.Topics[i] = event.GrowTopicReply{Code: event.Code(from.ErrorCode), Reason: value(from.ErrorMessage), Name: from.Topic}
+		r.Topics[i] = event.GrowTopicReply{
+			Code: event.Code(from.ErrorCode), Reason: value(from.ErrorMessage), Name: from.Topic,
+		}
 	}
 	return r
 }

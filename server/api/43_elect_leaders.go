@@ -22,10 +22,10 @@ func electLeaders() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrElectLeadersRequest() },
 		decode:  decodeElectLeaders,
 		encode:  encodeElectLeaders,
-		senders: []asking{{
+		senders: []sender{{
 			accepts: isType[*event.ElectLeaders],
 			request: electLeadersRequest,
-			answer:  electLeadersAnswer,
+			parse:   parseElectLeadersResponse,
 		}},
 	}
 }
@@ -44,18 +44,19 @@ func decodeElectLeaders(_ *API, p *Pending) (event.Body, kmsg.Response) {
 		return nil, resp
 	}
 	body := &event.ElectLeaders{
-		TimeoutMs: max(req.TimeoutMillis, 0), Unclean: req.ElectionType == electUnclean, Leader: event.NoNode, All: req.Topics == nil,
+		TimeoutMs: max(req.TimeoutMillis, 0), Unclean: req.ElectionType == electUnclean, Leader: event.NoNode,
+		All: req.Topics == nil,
 	}
 	if n, named := taggedInt64(&req.UnknownTags, tagUnclean); named && n == int64(int32(n)) {
 		body.Leader = event.NodeID(n)
 	}
 	for i := range req.Topics {
-		body.Partitions = named(body.Partitions, req.Topics[i].Topic, req.Topics[i].Partitions)
+		body.Partitions = appendPartitions(body.Partitions, req.Topics[i].Topic, req.Topics[i].Partitions)
 	}
 	return body, nil
 }
 
-func named(list []event.PartitionNamed, topic string, partitions []int32) []event.PartitionNamed {
+func appendPartitions(list []event.PartitionNamed, topic string, partitions []int32) []event.PartitionNamed {
 	list = slices.Grow(list, len(partitions))
 	for _, n := range partitions {
 		list = append(list, event.PartitionNamed{Name: topic, Partition: n})
@@ -76,7 +77,7 @@ func encodeElectLeaders(_ *API, p *Pending, reply event.Body) (bufs [][]byte, cl
 		for i := range req.Topics {
 			items += len(req.Topics[i].Partitions)
 		}
-		p.aligned(len(r.Partitions), items)
+		p.checkCount(len(r.Partitions), items)
 	}
 	resp.ErrorCode = int16(r.Code)
 	for _, d := range r.Partitions {
@@ -94,8 +95,8 @@ func encodeElectLeaders(_ *API, p *Pending, reply event.Body) (bufs [][]byte, cl
 	return p.reply(resp, len(r.Partitions))
 }
 
-func electLeadersRequest(asked event.Body) kmsg.Request {
-	b, req := asked.(*event.ElectLeaders), kmsg.NewPtrElectLeadersRequest()
+func electLeadersRequest(sent event.Body) kmsg.Request {
+	b, req := sent.(*event.ElectLeaders), kmsg.NewPtrElectLeadersRequest()
 	switch req.TimeoutMillis = b.TimeoutMs; {
 	case b.Unclean && b.Leader != event.NoNode:
 		ElectUnclean(req, int32(b.Leader))
@@ -119,8 +120,8 @@ func electLeadersRequest(asked event.Body) kmsg.Request {
 	return req
 }
 
-func electLeadersAnswer(asked event.Body, answer kmsg.Response) event.Body {
-	resp := answer.(*kmsg.ElectLeadersResponse)
+func parseElectLeadersResponse(sent event.Body, result kmsg.Response) event.Body {
+	resp := result.(*kmsg.ElectLeadersResponse)
 	r := &event.ElectLeadersReply{Code: event.Code(resp.ErrorCode)}
 	for i := range resp.Topics {
 		for _, part := range resp.Topics[i].Partitions {
@@ -131,7 +132,7 @@ func electLeadersAnswer(asked event.Body, answer kmsg.Response) event.Body {
 		}
 	}
 	same := func(q event.PartitionNamed, d event.PartitionDecided) bool { return q == d.PartitionNamed }
-	if b := asked.(*event.ElectLeaders); !b.All && !slices.EqualFunc(b.Partitions, r.Partitions, same) {
+	if b := sent.(*event.ElectLeaders); !b.All && !slices.EqualFunc(b.Partitions, r.Partitions, same) {
 		return nil
 	}
 	return r

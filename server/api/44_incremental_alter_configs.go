@@ -21,28 +21,28 @@ func incrementalAlterConfigs() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrIncrementalAlterConfigsRequest() },
 		decode:  decodeIncrementalAlterConfigs,
 		encode:  encodeIncrementalAlterConfigs,
-		senders: []asking{{
+		senders: []sender{{
 			accepts: func(body event.Body) bool {
 				b, ok := body.(*event.AlterConfigs)
 				return ok && !b.Replace
 			},
 			request: incrementalAlterConfigsRequest,
-			answer:  incrementalAlterConfigsAnswer,
+			parse:   parseIncrementalAlterConfigsResponse,
 		}},
 	}
 }
 
 func decodeIncrementalAlterConfigs(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	req := p.request.(*kmsg.IncrementalAlterConfigsRequest)
-	n := p.placeResources(len(req.Resources), func(i int) (kmsg.ConfigResourceType, string) {
+	n := p.indexResources(len(req.Resources), func(i int) (kmsg.ConfigResourceType, string) {
 		return req.Resources[i].ResourceType, req.Resources[i].ResourceName
 	})
 	if n == 0 {
-		return nil, incrementallyAltered(p, nil)
+		return nil, incrementalAlterConfigsResponse(p, nil)
 	}
 	body := &event.AlterConfigs{ValidateOnly: req.ValidateOnly, Resources: make([]event.ConfigAlteration, 0, n)}
 	for i := range req.Resources {
-		if p.place(i) < 0 {
+		if p.coreIndex(i) < 0 {
 			continue
 		}
 		r := &req.Resources[i]
@@ -50,7 +50,9 @@ func decodeIncrementalAlterConfigs(_ *API, p *Pending) (event.Body, kmsg.Respons
 			Type: int8(r.ResourceType), Name: r.ResourceName, Ops: make([]event.ConfigOp, 0, len(r.Configs)),
 		}
 		for _, c := range r.Configs {
-			to.Ops = append(to.Ops, event.ConfigOp{Op: int8(c.Op), Key: c.Name, Value: value(c.Value), Null: c.Value == nil})
+			to.Ops = append(to.Ops, event.ConfigOp{
+				Op: int8(c.Op), Key: c.Name, Value: value(c.Value), Null: c.Value == nil,
+			})
 		}
 		body.Resources = append(body.Resources, to)
 	}
@@ -58,25 +60,26 @@ func decodeIncrementalAlterConfigs(_ *API, p *Pending) (event.Body, kmsg.Respons
 }
 
 func encodeIncrementalAlterConfigs(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
-	return p.reply(incrementallyAltered(p, as[*event.AlterConfigsReply](p, reply).Resources), len(p.places))
+	return p.reply(incrementalAlterConfigsResponse(p, as[*event.AlterConfigsReply](p, reply).Resources),
+		len(p.coreIndexes))
 }
 
-func incrementallyAltered(p *Pending, answers []event.ConfigAlterationReply) kmsg.Response {
+func incrementalAlterConfigsResponse(p *Pending, results []event.ConfigAlterationReply) kmsg.Response {
 	req := p.request.(*kmsg.IncrementalAlterConfigsRequest)
-	p.alignedPlaces(len(answers))
+	p.checkAcceptedCount(len(results))
 	resp := response(p, kmsg.NewPtrIncrementalAlterConfigsResponse)
 	resp.Resources = make([]kmsg.IncrementalAlterConfigsResponseResource, len(req.Resources))
 	for i := range req.Resources {
 		to := kmsg.NewIncrementalAlterConfigsResponseResource()
 		to.ResourceType, to.ResourceName = req.Resources[i].ResourceType, req.Resources[i].ResourceName
-		to.ErrorCode, to.ErrorMessage = p.alteration(i, answers)
+		to.ErrorCode, to.ErrorMessage = p.resourceResult(i, results)
 		resp.Resources[i] = to
 	}
 	return resp
 }
 
-func incrementalAlterConfigsRequest(asked event.Body) kmsg.Request {
-	b, req := asked.(*event.AlterConfigs), kmsg.NewPtrIncrementalAlterConfigsRequest()
+func incrementalAlterConfigsRequest(sent event.Body) kmsg.Request {
+	b, req := sent.(*event.AlterConfigs), kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.ValidateOnly = b.ValidateOnly
 	for i := range b.Resources {
 		from, r := &b.Resources[i], kmsg.NewIncrementalAlterConfigsRequestResource()
@@ -91,19 +94,20 @@ func incrementalAlterConfigsRequest(asked event.Body) kmsg.Request {
 	return req
 }
 
-func incrementalAlterConfigsAnswer(asked event.Body, answer kmsg.Response) event.Body {
-	resp := answer.(*kmsg.IncrementalAlterConfigsResponse)
+func parseIncrementalAlterConfigsResponse(sent event.Body, result kmsg.Response) event.Body {
+	resp := result.(*kmsg.IncrementalAlterConfigsResponse)
 	named := func(c event.ConfigAlteration, r kmsg.IncrementalAlterConfigsResponseResource) bool {
 		return c.Type == int8(r.ResourceType) && c.Name == r.ResourceName
 	}
-	if !slices.EqualFunc(asked.(*event.AlterConfigs).Resources, resp.Resources, named) {
+	if !slices.EqualFunc(sent.(*event.AlterConfigs).Resources, resp.Resources, named) {
 		return nil
 	}
 	r := &event.AlterConfigsReply{Resources: make([]event.ConfigAlterationReply, len(resp.Resources))}
 	for i := range resp.Resources {
 		from := &resp.Resources[i]
 		r.Resources[i] = event.ConfigAlterationReply{
-			Code: event.Code(from.ErrorCode), Reason: value(from.ErrorMessage), Type: int8(from.ResourceType), Name: from.ResourceName,
+			Code: event.Code(from.ErrorCode), Reason: value(from.ErrorMessage), Type: int8(from.ResourceType),
+			Name: from.ResourceName,
 		}
 	}
 	return r

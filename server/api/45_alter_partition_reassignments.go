@@ -19,10 +19,10 @@ func alterPartitionReassignments() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrAlterPartitionAssignmentsRequest() },
 		decode:  decodeReassignments,
 		encode:  encodeReassignments,
-		senders: []asking{{
+		senders: []sender{{
 			accepts: isType[*event.AlterPartitionReassignments],
 			request: reassignmentsRequest,
-			answer:  reassignmentsAnswer,
+			parse:   parseReassignmentsResponse,
 		}},
 	}
 }
@@ -46,28 +46,30 @@ func decodeReassignments(_ *API, p *Pending) (event.Body, kmsg.Response) {
 }
 
 func encodeReassignments(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
-	req, answers := p.request.(*kmsg.AlterPartitionAssignmentsRequest), as[*event.AlterPartitionReassignmentsReply](p, reply).Partitions
+	req, results := p.request.(*kmsg.AlterPartitionAssignmentsRequest),
+		as[*event.AlterPartitionReassignmentsReply](p, reply).Partitions
 	resp, n := response(p, kmsg.NewPtrAlterPartitionAssignmentsResponse), 0
 	resp.AllowReplicationFactorChange = req.AllowReplicationFactorChange
 	for i := range req.Topics {
 		n += len(req.Topics[i].Partitions)
 	}
-	p.aligned(len(answers), n)
+	p.checkCount(len(results), n)
 	for i := range req.Topics {
 		t := kmsg.NewAlterPartitionAssignmentsResponseTopic()
 		t.Topic = req.Topics[i].Topic
 		for range req.Topics[i].Partitions {
 			part := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
-			part.Partition, part.ErrorCode, part.ErrorMessage = answers[0].Partition, int16(answers[0].Code), text(answers[0].Reason)
-			t.Partitions, answers = append(t.Partitions, part), answers[1:]
+			part.Partition, part.ErrorCode, part.ErrorMessage = results[0].Partition, int16(results[0].Code),
+				text(results[0].Reason)
+			t.Partitions, results = append(t.Partitions, part), results[1:]
 		}
 		resp.Topics = append(resp.Topics, t)
 	}
 	return p.reply(resp, n)
 }
 
-func reassignmentsRequest(asked event.Body) kmsg.Request {
-	b, req := asked.(*event.AlterPartitionReassignments), kmsg.NewPtrAlterPartitionAssignmentsRequest()
+func reassignmentsRequest(sent event.Body) kmsg.Request {
+	b, req := sent.(*event.AlterPartitionReassignments), kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	req.TimeoutMillis, req.AllowReplicationFactorChange = b.TimeoutMs, !b.KeepFactor
 	for i := range b.Partitions {
 		from, n := &b.Partitions[i], len(req.Topics)-1
@@ -86,8 +88,8 @@ func reassignmentsRequest(asked event.Body) kmsg.Request {
 	return req
 }
 
-func reassignmentsAnswer(asked event.Body, answer kmsg.Response) event.Body {
-	b, resp := asked.(*event.AlterPartitionReassignments), answer.(*kmsg.AlterPartitionAssignmentsResponse)
+func parseReassignmentsResponse(sent event.Body, result kmsg.Response) event.Body {
+	b, resp := sent.(*event.AlterPartitionReassignments), result.(*kmsg.AlterPartitionAssignmentsResponse)
 	r := &event.AlterPartitionReassignmentsReply{}
 	for i := range resp.Topics {
 		for _, part := range resp.Topics[i].Partitions {

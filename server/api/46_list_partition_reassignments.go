@@ -16,7 +16,7 @@ func listPartitionReassignments() handler {
 			req := p.request.(*kmsg.ListPartitionReassignmentsRequest)
 			body := &event.ListPartitionReassignments{All: req.Topics == nil}
 			for i := range req.Topics {
-				body.Partitions = named(body.Partitions, req.Topics[i].Topic, req.Topics[i].Partitions)
+				body.Partitions = appendPartitions(body.Partitions, req.Topics[i].Topic, req.Topics[i].Partitions)
 			}
 			return body, nil
 		},
@@ -25,7 +25,8 @@ func listPartitionReassignments() handler {
 }
 
 func encodeListReassignments(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
-	moving, resp := as[*event.ListPartitionReassignmentsReply](p, reply).Partitions, response(p, kmsg.NewPtrListPartitionReassignmentsResponse)
+	moving, resp := as[*event.ListPartitionReassignmentsReply](p, reply).Partitions,
+		response(p, kmsg.NewPtrListPartitionReassignmentsResponse)
 	for i := range moving {
 		from, n := &moving[i], len(resp.Topics)-1
 		if n < 0 || resp.Topics[n].Topic != from.Name {

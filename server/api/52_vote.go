@@ -17,16 +17,16 @@ func vote() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrVoteRequest() },
 		decode:  decodeVote,
 		encode:  encodeVote,
-		senders: []asking{{
+		senders: []sender{{
 			accepts: isQuorum[event.Vote],
 			request: voteRequest,
-			answer:  voteAnswer,
+			parse:   parseVoteResponse,
 		}},
 	}
 }
 
-func voteRequest(asked event.Body) kmsg.Request {
-	p := asked.(*event.Packet)
+func voteRequest(sent event.Body) kmsg.Request {
+	p := sent.(*event.Packet)
 	m := p.Message.(event.Vote)
 	part := kmsg.NewVoteRequestTopicPartition()
 	part.CandidateID, part.CandidateDirectoryID = int32(p.From.Node), p.From.Directory
@@ -36,13 +36,14 @@ func voteRequest(asked event.Body) kmsg.Request {
 	topic := kmsg.NewVoteRequestTopic()
 	topic.Topic, topic.Partitions = quorumTopic, append(topic.Partitions, part)
 	req := kmsg.NewPtrVoteRequest()
-	req.ClusterID, req.VoterID, req.Topics = text(clusterText(p.Cluster)), int32(p.To.Node), append(req.Topics, topic)
+	req.ClusterID, req.VoterID, req.Topics = text(formatClusterID(p.Cluster)), int32(p.To.Node),
+		append(req.Topics, topic)
 	return req
 }
 
 func decodeVote(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	req := p.request.(*kmsg.VoteRequest)
-	cluster, ok := clusterOf(value(req.ClusterID))
+	cluster, ok := parseClusterID(value(req.ClusterID))
 	topic, one := only(req.Topics)
 	if !ok || !one || topic.Topic != quorumTopic {
 		return nil, nil
@@ -56,13 +57,14 @@ func decodeVote(_ *API, p *Pending) (event.Body, kmsg.Response) {
 		From: event.VoterID{Node: event.NodeID(part.CandidateID), Directory: part.CandidateDirectoryID},
 		To:   event.VoterID{Node: event.NodeID(req.VoterID), Directory: part.VoterDirectoryID},
 		Message: event.Vote{
-			ReplicaEpoch: part.CandidateEpoch, LastOffsetEpoch: part.LastOffsetEpoch, LastOffset: part.LastOffset, PreVote: part.PreVote,
+			ReplicaEpoch: part.CandidateEpoch, LastOffsetEpoch: part.LastOffsetEpoch, LastOffset: part.LastOffset,
+			PreVote: part.PreVote,
 		},
 	}, nil
 }
 
 func encodeVote(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
-	packet, m := message[event.VoteReply](p, reply)
+	packet, m := asQuorumMessage[event.VoteReply](p, reply)
 	part := kmsg.NewVoteResponseTopicPartition()
 	part.ErrorCode, part.VoteGranted = int16(m.ErrorCode), m.VoteGranted
 	part.LeaderID, part.LeaderEpoch = int32(m.Node), m.Epoch
@@ -70,12 +72,12 @@ func encodeVote(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bo
 	topic.Topic, topic.Partitions = quorumTopic, append(topic.Partitions, part)
 	resp := response(p, kmsg.NewPtrVoteResponse)
 	resp.Topics = append(resp.Topics, topic)
-	signed(&resp.UnknownTags, packet)
+	setSenderTags(&resp.UnknownTags, packet)
 	return p.reply(resp, 1)
 }
 
-func voteAnswer(asked event.Body, answer kmsg.Response) event.Body {
-	resp, m := answer.(*kmsg.VoteResponse), asked.(*event.Packet).Message.(event.Vote)
+func parseVoteResponse(sent event.Body, result kmsg.Response) event.Body {
+	resp, m := result.(*kmsg.VoteResponse), sent.(*event.Packet).Message.(event.Vote)
 	topic, one := only(resp.Topics)
 	if !one {
 		return nil
@@ -85,7 +87,8 @@ func voteAnswer(asked event.Body, answer kmsg.Response) event.Body {
 		return nil
 	}
 	return quorumReply(&resp.UnknownTags, event.VoteReply{
-		ErrorCode: event.Code(part.ErrorCode), ReplicaEpoch: m.ReplicaEpoch, PreVote: m.PreVote, VoteGranted: part.VoteGranted,
-		Leader: event.Leader{Node: event.NodeID(part.LeaderID), Epoch: part.LeaderEpoch},
+		ErrorCode: event.Code(part.ErrorCode), ReplicaEpoch: m.ReplicaEpoch, PreVote: m.PreVote,
+		VoteGranted: part.VoteGranted,
+		Leader:      event.Leader{Node: event.NodeID(part.LeaderID), Epoch: part.LeaderEpoch},
 	})
 }

@@ -14,30 +14,31 @@ func beginQuorumEpoch() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrBeginQuorumEpochRequest() },
 		decode:  decodeBeginQuorumEpoch,
 		encode:  encodeBeginQuorumEpoch,
-		senders: []asking{{
+		senders: []sender{{
 			accepts: isQuorum[event.BeginQuorumEpoch],
 			request: beginQuorumEpochRequest,
-			answer:  beginQuorumEpochAnswer,
+			parse:   parseBeginQuorumEpochResponse,
 		}},
 	}
 }
 
-func beginQuorumEpochRequest(asked event.Body) kmsg.Request {
-	p := asked.(*event.Packet)
+func beginQuorumEpochRequest(sent event.Body) kmsg.Request {
+	p := sent.(*event.Packet)
 	part := kmsg.NewBeginQuorumEpochRequestTopicPartition()
 	part.VoterDirectoryID, part.LeaderID = p.To.Directory, int32(p.From.Node)
 	part.LeaderEpoch = p.Message.(event.BeginQuorumEpoch).LeaderEpoch
 	topic := kmsg.NewBeginQuorumEpochRequestTopic()
 	topic.Topic, topic.Partitions = quorumTopic, append(topic.Partitions, part)
 	req := kmsg.NewPtrBeginQuorumEpochRequest()
-	req.ClusterID, req.VoterID, req.Topics = text(clusterText(p.Cluster)), int32(p.To.Node), append(req.Topics, topic)
+	req.ClusterID, req.VoterID, req.Topics = text(formatClusterID(p.Cluster)), int32(p.To.Node),
+		append(req.Topics, topic)
 	setUUID(&req.UnknownTags, tagDirectory, p.From.Directory)
 	return req
 }
 
 func decodeBeginQuorumEpoch(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	req := p.request.(*kmsg.BeginQuorumEpochRequest)
-	cluster, ok := clusterOf(value(req.ClusterID))
+	cluster, ok := parseClusterID(value(req.ClusterID))
 	directory, known := taggedUUID(&req.UnknownTags, tagDirectory)
 	topic, one := only(req.Topics)
 	if !ok || !known || !one || topic.Topic != quorumTopic {
@@ -56,19 +57,19 @@ func decodeBeginQuorumEpoch(_ *API, p *Pending) (event.Body, kmsg.Response) {
 }
 
 func encodeBeginQuorumEpoch(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
-	packet, m := message[event.QuorumEpochReply](p, reply)
+	packet, m := asQuorumMessage[event.QuorumEpochReply](p, reply)
 	part := kmsg.NewBeginQuorumEpochResponseTopicPartition()
 	part.ErrorCode, part.LeaderID, part.LeaderEpoch = int16(m.ErrorCode), int32(m.Node), m.Epoch
 	topic := kmsg.NewBeginQuorumEpochResponseTopic()
 	topic.Topic, topic.Partitions = quorumTopic, append(topic.Partitions, part)
 	resp := response(p, kmsg.NewPtrBeginQuorumEpochResponse)
 	resp.Topics = append(resp.Topics, topic)
-	signed(&resp.UnknownTags, packet)
+	setSenderTags(&resp.UnknownTags, packet)
 	return p.reply(resp, 1)
 }
 
-func beginQuorumEpochAnswer(asked event.Body, answer kmsg.Response) event.Body {
-	resp := answer.(*kmsg.BeginQuorumEpochResponse)
+func parseBeginQuorumEpochResponse(sent event.Body, result kmsg.Response) event.Body {
+	resp := result.(*kmsg.BeginQuorumEpochResponse)
 	topic, one := only(resp.Topics)
 	if !one {
 		return nil
@@ -78,7 +79,8 @@ func beginQuorumEpochAnswer(asked event.Body, answer kmsg.Response) event.Body {
 		return nil
 	}
 	return quorumReply(&resp.UnknownTags, event.QuorumEpochReply{
-		ErrorCode: event.Code(part.ErrorCode), AskedEpoch: asked.(*event.Packet).Message.(event.BeginQuorumEpoch).LeaderEpoch,
-		Leader: event.Leader{Node: event.NodeID(part.LeaderID), Epoch: part.LeaderEpoch},
+		ErrorCode:  event.Code(part.ErrorCode),
+		AskedEpoch: sent.(*event.Packet).Message.(event.BeginQuorumEpoch).LeaderEpoch,
+		Leader:     event.Leader{Node: event.NodeID(part.LeaderID), Epoch: part.LeaderEpoch},
 	})
 }

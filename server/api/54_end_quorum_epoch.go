@@ -15,16 +15,16 @@ func endQuorumEpoch() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrEndQuorumEpochRequest() },
 		decode:  decodeEndQuorumEpoch,
 		encode:  encodeEndQuorumEpoch,
-		senders: []asking{{
+		senders: []sender{{
 			accepts: isQuorum[event.EndQuorumEpoch],
 			request: endQuorumEpochRequest,
-			answer:  endQuorumEpochAnswer,
+			parse:   parseEndQuorumEpochResponse,
 		}},
 	}
 }
 
-func endQuorumEpochRequest(asked event.Body) kmsg.Request {
-	p := asked.(*event.Packet)
+func endQuorumEpochRequest(sent event.Body) kmsg.Request {
+	p := sent.(*event.Packet)
 	m := p.Message.(event.EndQuorumEpoch)
 	part := kmsg.NewEndQuorumEpochRequestTopicPartition()
 	part.LeaderID, part.LeaderEpoch = int32(p.From.Node), m.LeaderEpoch
@@ -36,7 +36,7 @@ func endQuorumEpochRequest(asked event.Body) kmsg.Request {
 	topic := kmsg.NewEndQuorumEpochRequestTopic()
 	topic.Topic, topic.Partitions = quorumTopic, append(topic.Partitions, part)
 	req := kmsg.NewPtrEndQuorumEpochRequest()
-	req.ClusterID, req.Topics = text(clusterText(p.Cluster)), append(req.Topics, topic)
+	req.ClusterID, req.Topics = text(formatClusterID(p.Cluster)), append(req.Topics, topic)
 	setUUID(&req.UnknownTags, tagDirectory, p.From.Directory)
 	setVoter(&req.UnknownTags, tagReceiver, p.To)
 	return req
@@ -44,7 +44,7 @@ func endQuorumEpochRequest(asked event.Body) kmsg.Request {
 
 func decodeEndQuorumEpoch(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	req := p.request.(*kmsg.EndQuorumEpochRequest)
-	cluster, ok := clusterOf(value(req.ClusterID))
+	cluster, ok := parseClusterID(value(req.ClusterID))
 	directory, known := taggedUUID(&req.UnknownTags, tagDirectory)
 	receiver, named := taggedVoter(&req.UnknownTags, tagReceiver)
 	topic, one := only(req.Topics)
@@ -66,19 +66,19 @@ func decodeEndQuorumEpoch(_ *API, p *Pending) (event.Body, kmsg.Response) {
 }
 
 func encodeEndQuorumEpoch(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
-	packet, m := message[event.QuorumEpochReply](p, reply)
+	packet, m := asQuorumMessage[event.QuorumEpochReply](p, reply)
 	part := kmsg.NewEndQuorumEpochResponseTopicPartition()
 	part.ErrorCode, part.LeaderID, part.LeaderEpoch = int16(m.ErrorCode), int32(m.Node), m.Epoch
 	topic := kmsg.NewEndQuorumEpochResponseTopic()
 	topic.Topic, topic.Partitions = quorumTopic, append(topic.Partitions, part)
 	resp := response(p, kmsg.NewPtrEndQuorumEpochResponse)
 	resp.Topics = append(resp.Topics, topic)
-	signed(&resp.UnknownTags, packet)
+	setSenderTags(&resp.UnknownTags, packet)
 	return p.reply(resp, 1)
 }
 
-func endQuorumEpochAnswer(asked event.Body, answer kmsg.Response) event.Body {
-	resp := answer.(*kmsg.EndQuorumEpochResponse)
+func parseEndQuorumEpochResponse(sent event.Body, result kmsg.Response) event.Body {
+	resp := result.(*kmsg.EndQuorumEpochResponse)
 	topic, one := only(resp.Topics)
 	if !one {
 		return nil
@@ -88,7 +88,8 @@ func endQuorumEpochAnswer(asked event.Body, answer kmsg.Response) event.Body {
 		return nil
 	}
 	return quorumReply(&resp.UnknownTags, event.QuorumEpochReply{
-		ErrorCode: event.Code(part.ErrorCode), AskedEpoch: asked.(*event.Packet).Message.(event.EndQuorumEpoch).LeaderEpoch,
-		Leader: event.Leader{Node: event.NodeID(part.LeaderID), Epoch: part.LeaderEpoch},
+		ErrorCode:  event.Code(part.ErrorCode),
+		AskedEpoch: sent.(*event.Packet).Message.(event.EndQuorumEpoch).LeaderEpoch,
+		Leader:     event.Leader{Node: event.NodeID(part.LeaderID), Epoch: part.LeaderEpoch},
 	})
 }

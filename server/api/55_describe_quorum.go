@@ -21,10 +21,10 @@ func describeQuorum() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrDescribeQuorumRequest() },
 		decode:  decodeDescribeQuorum,
 		encode:  encodeDescribeQuorum,
-		senders: []asking{{
+		senders: []sender{{
 			accepts: isType[*event.DescribeQuorum],
 			request: describeQuorumRequest,
-			answer:  describeQuorumAnswer,
+			parse:   parseDescribeQuorumResponse,
 		}},
 	}
 }
@@ -53,7 +53,7 @@ func encodeDescribeQuorum(_ *API, p *Pending, reply event.Body) (bufs [][]byte, 
 		for i := range from {
 			m, s := &from[i], kmsg.NewDescribeQuorumResponseTopicPartitionReplicaState()
 			s.ReplicaID, s.ReplicaDirectoryID, s.LogEndOffset = int32(m.Node), m.Directory, m.End
-			s.LastFetchTimestamp, s.LastCaughtUpTimestamp = m.Fetched, m.Caught
+			s.LastFetchTimestamp, s.LastCaughtUpTimestamp = m.LastFetchMs, m.LastCaughtUpMs
 			to = append(to, s)
 			if m.Address != "" {
 				n, l := kmsg.NewDescribeQuorumResponseNode(), kmsg.NewDescribeQuorumResponseNodeListener()
@@ -79,8 +79,8 @@ func describeQuorumRequest(event.Body) kmsg.Request {
 	return req
 }
 
-func describeQuorumAnswer(_ event.Body, answer kmsg.Response) event.Body {
-	resp := answer.(*kmsg.DescribeQuorumResponse)
+func parseDescribeQuorumResponse(_ event.Body, result kmsg.Response) event.Body {
+	resp := result.(*kmsg.DescribeQuorumResponse)
 	t, ok := only(resp.Topics)
 	if !ok {
 		return nil
@@ -93,7 +93,7 @@ func describeQuorumAnswer(_ event.Body, answer kmsg.Response) event.Body {
 		for i := range from {
 			s, m := &from[i], event.QuorumMember{}
 			m.Node, m.Directory, m.End = event.NodeID(s.ReplicaID), s.ReplicaDirectoryID, s.LogEndOffset
-			m.Fetched, m.Caught = s.LastFetchTimestamp, s.LastCaughtUpTimestamp
+			m.LastFetchMs, m.LastCaughtUpMs = s.LastFetchTimestamp, s.LastCaughtUpTimestamp
 			for _, n := range resp.Nodes {
 				if n.NodeID == s.ReplicaID && len(n.Listeners) > 0 {
 					m.Address = event.Address(n.Listeners[0].Host, n.Listeners[0].Port)
@@ -104,7 +104,8 @@ func describeQuorumAnswer(_ event.Body, answer kmsg.Response) event.Body {
 		return to
 	}
 	return &event.DescribeQuorumReply{
-		Code: event.Code(resp.ErrorCode), Reason: value(resp.ErrorMessage), Leader: event.Leader{Node: event.NodeID(part.LeaderID), Epoch: part.LeaderEpoch},
+		Code: event.Code(resp.ErrorCode), Reason: value(resp.ErrorMessage),
+		Leader:        event.Leader{Node: event.NodeID(part.LeaderID), Epoch: part.LeaderEpoch},
 		HighWatermark: part.HighWatermark, Voters: members(part.CurrentVoters), Observers: members(part.Observers),
 	}
 }

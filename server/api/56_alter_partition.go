@@ -20,16 +20,16 @@ func alterPartition() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrAlterPartitionRequest() },
 		decode:  decodeAlterPartition,
 		encode:  encodeAlterPartition,
-		senders: []asking{{
+		senders: []sender{{
 			accepts: isForward[*event.AlterPartition],
 			request: alterPartitionRequest,
-			answer:  alterPartitionAnswer,
+			parse:   parseAlterPartitionResponse,
 		}},
 	}
 }
 
-func alterPartitionRequest(asked event.Body) kmsg.Request {
-	b := asked.(*event.Forward).Request.(*event.AlterPartition)
+func alterPartitionRequest(sent event.Body) kmsg.Request {
+	b := sent.(*event.Forward).Request.(*event.AlterPartition)
 	req := kmsg.NewPtrAlterPartitionRequest()
 	req.BrokerID, req.BrokerEpoch = int32(b.Broker), b.Epoch
 	for i := range b.Partitions {
@@ -84,7 +84,7 @@ func encodeAlterPartition(_ *API, p *Pending, reply event.Body) (bufs [][]byte, 
 		decided := as[*event.AlterPartitionReply](p, r.Reply)
 		if resp.ErrorCode = int16(decided.Code); decided.Code == event.CodeNone {
 			items = len(decided.Codes)
-			resp.Topics = altered(p, decided.Codes)
+			resp.Topics = alterPartitionTopics(p, decided.Codes)
 		}
 	}
 	setInt64(&resp.UnknownTags, tagOffset, r.Offset)
@@ -92,7 +92,7 @@ func encodeAlterPartition(_ *API, p *Pending, reply event.Body) (bufs [][]byte, 
 }
 
 // alterPartitionTopics pairs each requested partition with its code.
-func altered(p *Pending, codes []event.Code) []kmsg.AlterPartitionResponseTopic {
+func alterPartitionTopics(p *Pending, codes []event.Code) []kmsg.AlterPartitionResponseTopic {
 	req := p.request.(*kmsg.AlterPartitionRequest)
 	topics, n := make([]kmsg.AlterPartitionResponseTopic, len(req.Topics)), 0
 	for i := range req.Topics {
@@ -107,12 +107,12 @@ func altered(p *Pending, codes []event.Code) []kmsg.AlterPartitionResponseTopic 
 			n++
 		}
 	}
-	p.aligned(len(codes), n)
+	p.checkCount(len(codes), n)
 	return topics
 }
 
-func alterPartitionAnswer(asked event.Body, answer kmsg.Response) event.Body {
-	resp := answer.(*kmsg.AlterPartitionResponse)
+func parseAlterPartitionResponse(sent event.Body, result kmsg.Response) event.Body {
+	resp := result.(*kmsg.AlterPartitionResponse)
 	offset, ok := taggedInt64(&resp.UnknownTags, tagOffset)
 	if !ok {
 		return nil
@@ -124,7 +124,8 @@ func alterPartitionAnswer(asked event.Body, answer kmsg.Response) event.Body {
 	}
 	decided := &event.AlterPartitionReply{Code: code}
 	if code == event.CodeNone {
-		if decided.Codes, ok = alterations(asked.(*event.Forward).Request.(*event.AlterPartition).Partitions, resp.Topics); !ok {
+		if decided.Codes, ok = alterPartitionCodes(sent.(*event.Forward).Request.(*event.AlterPartition).Partitions,
+			resp.Topics); !ok {
 			return nil
 		}
 	}
@@ -133,16 +134,18 @@ func alterPartitionAnswer(asked event.Body, answer kmsg.Response) event.Body {
 }
 
 // alterPartitionCodes extracts the codes from a response. ok is false if its partitions differ from the request's.
-func alterations(asked []event.ISRProposal, topics []kmsg.AlterPartitionResponseTopic) (codes []event.Code, ok bool) {
+func alterPartitionCodes(
+	sent []event.ISRProposal, topics []kmsg.AlterPartitionResponseTopic,
+) (codes []event.Code, ok bool) {
 	for i := range topics {
 		for j := range topics[i].Partitions {
 			part := &topics[i].Partitions[j]
 			n := len(codes)
-			if n == len(asked) || asked[n].TP != (event.TP{Topic: topics[i].TopidID, Partition: part.Partition}) {
+			if n == len(sent) || sent[n].TP != (event.TP{Topic: topics[i].TopidID, Partition: part.Partition}) {
 				return nil, false
 			}
 			codes = append(codes, event.Code(part.ErrorCode))
 		}
 	}
-	return codes, len(codes) == len(asked)
+	return codes, len(codes) == len(sent)
 }

@@ -20,11 +20,11 @@ func updateFeatures() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrUpdateFeaturesRequest() },
 		decode:  decodeUpdateFeatures,
 		encode:  encodeUpdateFeatures,
-		senders: []asking{{
+		senders: []sender{{
 			accepts: isType[*event.UpdateFeatures],
 			request: updateFeaturesRequest,
-			answer: func(_ event.Body, answer kmsg.Response) event.Body {
-				resp := answer.(*kmsg.UpdateFeaturesResponse)
+			parse: func(_ event.Body, result kmsg.Response) event.Body {
+				resp := result.(*kmsg.UpdateFeaturesResponse)
 				return &event.Decided{Code: event.Code(resp.ErrorCode), Reason: value(resp.ErrorMessage)}
 			},
 		}},
@@ -61,8 +61,8 @@ func encodeUpdateFeatures(_ *API, p *Pending, reply event.Body) (bufs [][]byte, 
 	return p.reply(resp, len(resp.Results))
 }
 
-func updateFeaturesRequest(asked event.Body) kmsg.Request {
-	b, req := asked.(*event.UpdateFeatures), kmsg.NewPtrUpdateFeaturesRequest()
+func updateFeaturesRequest(sent event.Body) kmsg.Request {
+	b, req := sent.(*event.UpdateFeatures), kmsg.NewPtrUpdateFeaturesRequest()
 	req.TimeoutMillis, req.ValidateOnly = b.TimeoutMs, b.ValidateOnly
 	for _, u := range b.Updates {
 		to := kmsg.NewUpdateFeaturesRequestFeatureUpdate()

@@ -18,10 +18,10 @@ func envelope() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrEnvelopeRequest() },
 		decode:  decodeEnvelope,
 		encode:  encodeEnvelope,
-		senders: []asking{{
+		senders: []sender{{
 			accepts: needsEnvelope,
 			request: envelopeRequest,
-			answer:  envelopeAnswer,
+			parse:   parseEnvelopeResponse,
 		}},
 	}
 }
@@ -30,7 +30,7 @@ func envelope() handler {
 func needsEnvelope(body event.Body) bool {
 	f, ok := body.(*event.Forward)
 	if ok {
-		inner, _ := asTopics(f.Request)
+		inner, _ := toClientRequest(f.Request)
 		_, ok = clientHandlers.senderFor(inner)
 	}
 	return ok
@@ -42,10 +42,10 @@ func forwardable(key kafka.Key) bool {
 	return h != nil && len(h.senders) > 0
 }
 
-func envelopeRequest(asked event.Body) kmsg.Request {
-	f := asked.(*event.Forward)
+func envelopeRequest(sent event.Body) kmsg.Request {
+	f := sent.(*event.Forward)
 	req := kmsg.NewPtrEnvelopeRequest()
-	body, auto := asTopics(f.Request)
+	body, auto := toClientRequest(f.Request)
 	inner := clientHandlers.mustSenderFor(body)
 	req.RequestData = inner.frame(kafka.APIs(), 0, body)[4:]
 	setInt64(&req.UnknownTags, tagBroker, int64(f.Broker))
@@ -67,51 +67,51 @@ func decodeEnvelope(a *API, p *Pending) (event.Body, kmsg.Response) {
 		return nil, nil
 	}
 	if out.Body == nil {
-		return nil, enveloped(p, &event.Forwarded{Offset: -1}, out.Response)
+		return nil, envelopeResponse(p, &event.Forwarded{Offset: -1}, out.Response)
 	}
 	p.inner = out.Pending
 	f := &event.Forward{Broker: event.NodeID(broker), Request: out.Body}
-	if topics, ok := out.Body.(*event.CreateTopics); ok && p.automatic() {
-		f.Request = asNames(topics)
+	if topics, ok := out.Body.(*event.CreateTopics); ok && p.isAutoCreate() {
+		f.Request = toAutoCreate(topics)
 	}
 	return f, nil
 }
 
 // isAutoCreate reports whether the envelope's CreateTopics request stands for auto-creation.
-func (p *Pending) automatic() bool {
+func (p *Pending) isAutoCreate() bool {
 	_, auto := tagged(&p.request.(*kmsg.EnvelopeRequest).UnknownTags, tagAutoCreate, 0)
 	return auto
 }
 
 func encodeEnvelope(a *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
 	r := as[*event.Forwarded](p, reply)
-	var answer [][]byte
+	var result [][]byte
 	if r.Code == event.CodeNone {
 		inner := r.Reply
 		if created, ok := inner.(*event.AutoCreated); ok {
-			inner = asCreated(created)
+			inner = toCreateTopicsReply(created)
 		}
-		answer, _ = a.forwarded.Encode(p.inner, inner)
+		result, _ = a.forwarded.Encode(p.inner, inner)
 	}
-	return p.reply(enveloped(p, r, answer), 1+size(answer)/replyItem)
+	return p.reply(envelopeResponse(p, r, result), 1+size(result)/replyItem)
 }
 
 // envelopeResponse wraps the encoded inner response.
-func enveloped(p *Pending, r *event.Forwarded, answer [][]byte) kmsg.Response {
+func envelopeResponse(p *Pending, r *event.Forwarded, result [][]byte) kmsg.Response {
 	resp := response(p, kmsg.NewPtrEnvelopeResponse)
 	resp.ErrorCode = int16(r.Code)
-	for _, part := range answer {
+	for _, part := range result {
 		resp.ResponseData = append(resp.ResponseData, part...)
 	}
-	if len(answer) > 0 {
+	if len(result) > 0 {
 		resp.ResponseData = resp.ResponseData[4:] // strip the length prefix
 	}
 	setInt64(&resp.UnknownTags, tagOffset, r.Offset)
 	return resp
 }
 
-func envelopeAnswer(asked event.Body, answer kmsg.Response) event.Body {
-	resp := answer.(*kmsg.EnvelopeResponse)
+func parseEnvelopeResponse(sent event.Body, result kmsg.Response) event.Body {
+	resp := result.(*kmsg.EnvelopeResponse)
 	offset, ok := taggedInt64(&resp.UnknownTags, tagOffset)
 	if !ok {
 		return nil
@@ -120,14 +120,14 @@ func envelopeAnswer(asked event.Body, answer kmsg.Response) event.Body {
 	if r.Code != event.CodeNone {
 		return r
 	}
-	body, auto := asTopics(asked.(*event.Forward).Request)
+	body, auto := toClientRequest(sent.(*event.Forward).Request)
 	inner := clientHandlers.mustSenderFor(body)
 	reply, err := inner.read(kafka.APIs(), resp.ResponseData, body)
 	if err != nil {
 		return nil
 	}
 	if r.Reply = reply; auto {
-		r.Reply = asCodes(reply.(*event.CreateTopicsReply))
+		r.Reply = toAutoCreated(reply.(*event.CreateTopicsReply))
 	}
 	return r
 }
@@ -141,7 +141,7 @@ func size(bufs [][]byte) (n int) {
 
 // toClientRequest converts AutoCreate to CreateTopics and reports whether it did. Other requests are returned
 // unchanged.
-func asTopics(body event.Body) (request event.Body, auto bool) {
+func toClientRequest(body event.Body) (request event.Body, auto bool) {
 	b, auto := body.(*event.AutoCreate)
 	if !auto {
 		return body, false
@@ -154,7 +154,7 @@ func asTopics(body event.Body) (request event.Body, auto bool) {
 }
 
 // toAutoCreate reverses toClientRequest.
-func asNames(b *event.CreateTopics) *event.AutoCreate {
+func toAutoCreate(b *event.CreateTopics) *event.AutoCreate {
 	names := make([]string, len(b.Topics))
 	for i := range b.Topics {
 		names[i] = b.Topics[i].Name
@@ -162,7 +162,7 @@ func asNames(b *event.CreateTopics) *event.AutoCreate {
 	return &event.AutoCreate{Names: names}
 }
 
-func asCreated(b *event.AutoCreated) *event.CreateTopicsReply {
+func toCreateTopicsReply(b *event.AutoCreated) *event.CreateTopicsReply {
 	topics := make([]event.CreateTopicReply, len(b.Codes))
 	for i, code := range b.Codes {
 		topics[i].Code = code
@@ -170,7 +170,7 @@ func asCreated(b *event.AutoCreated) *event.CreateTopicsReply {
 	return &event.CreateTopicsReply{Topics: topics}
 }
 
-func asCodes(b *event.CreateTopicsReply) *event.AutoCreated {
+func toAutoCreated(b *event.CreateTopicsReply) *event.AutoCreated {
 	codes := make([]event.Code, len(b.Topics))
 	for i := range b.Topics {
 		codes[i] = b.Topics[i].Code

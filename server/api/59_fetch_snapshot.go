@@ -14,16 +14,16 @@ func fetchSnapshot() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrFetchSnapshotRequest() },
 		decode:  decodeFetchSnapshot,
 		encode:  encodeFetchSnapshot,
-		senders: []asking{{
+		senders: []sender{{
 			accepts: isQuorum[event.FetchSnapshot],
 			request: fetchSnapshotRequest,
-			answer:  fetchSnapshotAnswer,
+			parse:   parseFetchSnapshotResponse,
 		}},
 	}
 }
 
-func fetchSnapshotRequest(asked event.Body) kmsg.Request {
-	p := asked.(*event.Packet)
+func fetchSnapshotRequest(sent event.Body) kmsg.Request {
+	p := sent.(*event.Packet)
 	m := p.Message.(event.FetchSnapshot)
 	part := kmsg.NewFetchSnapshotRequestTopicPartition()
 	part.CurrentLeaderEpoch, part.Position, part.ReplicaDirectoryID = m.CurrentLeaderEpoch, m.Position, p.From.Directory
@@ -31,7 +31,7 @@ func fetchSnapshotRequest(asked event.Body) kmsg.Request {
 	topic := kmsg.NewFetchSnapshotRequestTopic()
 	topic.Topic, topic.Partitions = quorumTopic, append(topic.Partitions, part)
 	req := kmsg.NewPtrFetchSnapshotRequest()
-	req.ClusterID, req.ReplicaID, req.MaxBytes = text(clusterText(p.Cluster)), int32(p.From.Node), m.MaxBytes
+	req.ClusterID, req.ReplicaID, req.MaxBytes = text(formatClusterID(p.Cluster)), int32(p.From.Node), m.MaxBytes
 	req.Topics = append(req.Topics, topic)
 	setVoter(&req.UnknownTags, tagReceiver, p.To)
 	return req
@@ -39,7 +39,7 @@ func fetchSnapshotRequest(asked event.Body) kmsg.Request {
 
 func decodeFetchSnapshot(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	req := p.request.(*kmsg.FetchSnapshotRequest)
-	cluster, ok := clusterOf(value(req.ClusterID))
+	cluster, ok := parseClusterID(value(req.ClusterID))
 	receiver, named := taggedVoter(&req.UnknownTags, tagReceiver)
 	topic, one := only(req.Topics)
 	if !ok || !named || !one || topic.Topic != quorumTopic {
@@ -60,7 +60,7 @@ func decodeFetchSnapshot(_ *API, p *Pending) (event.Body, kmsg.Response) {
 }
 
 func encodeFetchSnapshot(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
-	packet, m := message[event.FetchSnapshotReply](p, reply)
+	packet, m := asQuorumMessage[event.FetchSnapshotReply](p, reply)
 	part := kmsg.NewFetchSnapshotResponseTopicPartition()
 	part.ErrorCode, part.Size, part.Position, part.Bytes = int16(m.ErrorCode), m.Size, m.Position, m.Bytes
 	part.SnapshotID.EndOffset, part.SnapshotID.Epoch = m.Snapshot.End, m.Snapshot.Epoch
@@ -69,12 +69,12 @@ func encodeFetchSnapshot(_ *API, p *Pending, reply event.Body) (bufs [][]byte, c
 	topic.Topic, topic.Partitions = quorumTopic, append(topic.Partitions, part)
 	resp := response(p, kmsg.NewPtrFetchSnapshotResponse)
 	resp.Topics = append(resp.Topics, topic)
-	signed(&resp.UnknownTags, packet)
+	setSenderTags(&resp.UnknownTags, packet)
 	return p.reply(resp, 1+len(m.Bytes)/replyItem)
 }
 
-func fetchSnapshotAnswer(asked event.Body, answer kmsg.Response) event.Body {
-	resp := answer.(*kmsg.FetchSnapshotResponse)
+func parseFetchSnapshotResponse(sent event.Body, result kmsg.Response) event.Body {
+	resp := result.(*kmsg.FetchSnapshotResponse)
 	topic, one := only(resp.Topics)
 	if !one {
 		return nil
@@ -84,9 +84,10 @@ func fetchSnapshotAnswer(asked event.Body, answer kmsg.Response) event.Body {
 		return nil
 	}
 	return quorumReply(&resp.UnknownTags, event.FetchSnapshotReply{
-		ErrorCode: event.Code(part.ErrorCode), AskedEpoch: asked.(*event.Packet).Message.(event.FetchSnapshot).CurrentLeaderEpoch,
-		Snapshot: event.SnapshotID{End: part.SnapshotID.EndOffset, Epoch: part.SnapshotID.Epoch},
-		Size:     part.Size, Position: part.Position, Bytes: part.Bytes,
+		ErrorCode:  event.Code(part.ErrorCode),
+		AskedEpoch: sent.(*event.Packet).Message.(event.FetchSnapshot).CurrentLeaderEpoch,
+		Snapshot:   event.SnapshotID{End: part.SnapshotID.EndOffset, Epoch: part.SnapshotID.Epoch},
+		Size:       part.Size, Position: part.Position, Bytes: part.Bytes,
 		Leader: event.Leader{Node: event.NodeID(part.CurrentLeader.LeaderID), Epoch: part.CurrentLeader.LeaderEpoch},
 	})
 }

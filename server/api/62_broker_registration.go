@@ -15,18 +15,19 @@ func brokerRegistration() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrBrokerRegistrationRequest() },
 		decode:  decodeBrokerRegistration,
 		encode:  encodeBrokerRegistration,
-		senders: []asking{{
+		senders: []sender{{
 			accepts: isType[*event.RegisterBroker],
 			request: brokerRegistrationRequest,
-			answer:  brokerRegistrationAnswer,
+			parse:   parseBrokerRegistrationResponse,
 		}},
 	}
 }
 
-func brokerRegistrationRequest(asked event.Body) kmsg.Request {
-	b := asked.(*event.RegisterBroker)
+func brokerRegistrationRequest(sent event.Body) kmsg.Request {
+	b := sent.(*event.RegisterBroker)
 	req := kmsg.NewPtrBrokerRegistrationRequest()
-	req.BrokerID, req.ClusterID, req.IncarnationID, req.Rack = int32(b.Broker), clusterText(b.Cluster), b.Incarnation, text(b.Rack)
+	req.BrokerID, req.ClusterID, req.IncarnationID, req.Rack = int32(b.Broker), formatClusterID(b.Cluster),
+		b.Incarnation, text(b.Rack)
 	if b.Previous > 0 {
 		req.PreviousBrokerEpoch = b.Previous
 	}
@@ -48,7 +49,7 @@ func brokerRegistrationRequest(asked event.Body) kmsg.Request {
 
 func decodeBrokerRegistration(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	req := p.request.(*kmsg.BrokerRegistrationRequest)
-	cluster, ok := clusterOf(req.ClusterID)
+	cluster, ok := parseClusterID(req.ClusterID)
 	if !ok {
 		return nil, nil
 	}
@@ -58,11 +59,15 @@ func decodeBrokerRegistration(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	}
 	for i := range req.Listeners {
 		l := &req.Listeners[i]
-		b.Endpoints = append(b.Endpoints, event.Endpoint{Name: l.Name, Host: l.Host, Port: l.Port, Security: l.SecurityProtocol})
+		b.Endpoints = append(b.Endpoints, event.Endpoint{
+			Name: l.Name, Host: l.Host, Port: l.Port, Security: l.SecurityProtocol,
+		})
 	}
 	for i := range req.Features {
 		f := &req.Features[i]
-		b.Features = append(b.Features, event.Feature{Name: f.Name, Min: f.MinSupportedVersion, Max: f.MaxSupportedVersion})
+		b.Features = append(b.Features, event.Feature{
+			Name: f.Name, Min: f.MinSupportedVersion, Max: f.MaxSupportedVersion,
+		})
 	}
 	for _, id := range req.LogDirs {
 		b.Directories = append(b.Directories, id)
@@ -75,20 +80,20 @@ func encodeBrokerRegistration(_ *API, p *Pending, reply event.Body) (bufs [][]by
 	resp.ErrorCode, resp.BrokerEpoch = int16(r.Code), r.Epoch
 	setInt64(&resp.UnknownTags, tagOffset, r.Offset)
 	if r.Reason != "" {
-		resp.UnknownTags.Set(tagWhy, []byte(r.Reason))
+		resp.UnknownTags.Set(tagReason, []byte(r.Reason))
 	}
 	return p.reply(resp, 1+len(r.Reason)/replyItem)
 }
 
-func brokerRegistrationAnswer(_ event.Body, answer kmsg.Response) event.Body {
-	resp := answer.(*kmsg.BrokerRegistrationResponse)
+func parseBrokerRegistrationResponse(_ event.Body, result kmsg.Response) event.Body {
+	resp := result.(*kmsg.BrokerRegistrationResponse)
 	offset, ok := taggedInt64(&resp.UnknownTags, tagOffset)
 	if !ok {
 		return nil
 	}
 	r := &event.RegisterBrokerReply{Code: event.Code(resp.ErrorCode), Epoch: resp.BrokerEpoch, Offset: offset}
 	resp.UnknownTags.Each(func(key uint32, value []byte) {
-		if key == tagWhy {
+		if key == tagReason {
 			r.Reason = string(value)
 		}
 	})

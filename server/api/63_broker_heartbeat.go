@@ -15,34 +15,39 @@ func brokerHeartbeat() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrBrokerHeartbeatRequest() },
 		decode:  decodeBrokerHeartbeat,
 		encode:  encodeBrokerHeartbeat,
-		senders: []asking{{
+		senders: []sender{{
 			accepts: isType[*event.BrokerHeartbeat],
 			request: brokerHeartbeatRequest,
-			answer:  brokerHeartbeatAnswer,
+			parse:   parseBrokerHeartbeatResponse,
 		}},
 	}
 }
 
-func brokerHeartbeatRequest(asked event.Body) kmsg.Request {
-	b, req := asked.(*event.BrokerHeartbeat), kmsg.NewPtrBrokerHeartbeatRequest()
-	req.BrokerID, req.BrokerEpoch, req.CurrentMetadataOffset, req.WantShutdown = int32(b.Broker), b.Epoch, b.Offset, b.WantStop
+func brokerHeartbeatRequest(sent event.Body) kmsg.Request {
+	b, req := sent.(*event.BrokerHeartbeat), kmsg.NewPtrBrokerHeartbeatRequest()
+	req.BrokerID, req.BrokerEpoch, req.CurrentMetadataOffset, req.WantShutdown = int32(b.Broker), b.Epoch, b.Offset,
+		b.WantShutdown
 	return req
 }
 
 func decodeBrokerHeartbeat(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	req := p.request.(*kmsg.BrokerHeartbeatRequest)
 	return &event.BrokerHeartbeat{
-		Broker: event.NodeID(req.BrokerID), Epoch: req.BrokerEpoch, Offset: req.CurrentMetadataOffset, WantStop: req.WantShutdown,
+		Broker: event.NodeID(req.BrokerID), Epoch: req.BrokerEpoch, Offset: req.CurrentMetadataOffset,
+		WantShutdown: req.WantShutdown,
 	}, nil
 }
 
 func encodeBrokerHeartbeat(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
 	r, resp := as[*event.BrokerHeartbeatReply](p, reply), response(p, kmsg.NewPtrBrokerHeartbeatResponse)
-	resp.ErrorCode, resp.IsCaughtUp, resp.IsFenced, resp.ShouldShutdown = int16(r.Code), !r.Fenced, r.Fenced, r.MayStop
+	resp.ErrorCode, resp.IsCaughtUp, resp.IsFenced, resp.ShouldShutdown = int16(r.Code), !r.Fenced, r.Fenced,
+		r.ShouldShutdown
 	return p.reply(resp, 0)
 }
 
-func brokerHeartbeatAnswer(_ event.Body, answer kmsg.Response) event.Body {
-	resp := answer.(*kmsg.BrokerHeartbeatResponse)
-	return &event.BrokerHeartbeatReply{Code: event.Code(resp.ErrorCode), Fenced: resp.IsFenced, MayStop: resp.ShouldShutdown}
+func parseBrokerHeartbeatResponse(_ event.Body, result kmsg.Response) event.Body {
+	resp := result.(*kmsg.BrokerHeartbeatResponse)
+	return &event.BrokerHeartbeatReply{
+		Code: event.Code(resp.ErrorCode), Fenced: resp.IsFenced, ShouldShutdown: resp.ShouldShutdown,
+	}
 }

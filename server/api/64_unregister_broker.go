@@ -13,22 +13,24 @@ func unregisterBroker() handler {
 		key:     kafka.KeyUnregisterBroker,
 		request: func() kmsg.Request { return kmsg.NewPtrUnregisterBrokerRequest() },
 		decode: func(_ *API, p *Pending) (event.Body, kmsg.Response) {
-			return &event.UnregisterBroker{Broker: event.NodeID(p.request.(*kmsg.UnregisterBrokerRequest).BrokerID)}, nil
+			return &event.UnregisterBroker{
+				Broker: event.NodeID(p.request.(*kmsg.UnregisterBrokerRequest).BrokerID),
+			}, nil
 		},
 		encode: func(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
 			r, resp := as[*event.Decided](p, reply), response(p, kmsg.NewPtrUnregisterBrokerResponse)
 			resp.ErrorCode, resp.ErrorMessage = int16(r.Code), text(r.Reason)
 			return p.reply(resp, 0)
 		},
-		senders: []asking{{
+		senders: []sender{{
 			accepts: isType[*event.UnregisterBroker],
-			request: func(asked event.Body) kmsg.Request {
+			request: func(sent event.Body) kmsg.Request {
 				req := kmsg.NewPtrUnregisterBrokerRequest()
-				req.BrokerID = int32(asked.(*event.UnregisterBroker).Broker)
+				req.BrokerID = int32(sent.(*event.UnregisterBroker).Broker)
 				return req
 			},
-			answer: func(_ event.Body, answer kmsg.Response) event.Body {
-				resp := answer.(*kmsg.UnregisterBrokerResponse)
+			parse: func(_ event.Body, result kmsg.Response) event.Body {
+				resp := result.(*kmsg.UnregisterBrokerResponse)
 				return &event.Decided{Code: event.Code(resp.ErrorCode), Reason: value(resp.ErrorMessage)}
 			},
 		}},

@@ -15,17 +15,17 @@ func allocateProducerIDs() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrAllocateProducerIDsRequest() },
 		decode:  decodeAllocateProducerIDs,
 		encode:  encodeAllocateProducerIDs,
-		senders: []asking{{
+		senders: []sender{{
 			accepts: isForward[*event.PIDRequest],
 			request: allocateProducerIDsRequest,
-			answer:  allocateProducerIDsAnswer,
+			parse:   parseAllocateProducerIDsResponse,
 		}},
 	}
 }
 
-func allocateProducerIDsRequest(asked event.Body) kmsg.Request {
+func allocateProducerIDsRequest(sent event.Body) kmsg.Request {
 	req := kmsg.NewPtrAllocateProducerIDsRequest()
-	req.BrokerID = int32(asked.(*event.Forward).Broker)
+	req.BrokerID = int32(sent.(*event.Forward).Broker)
 	return req
 }
 
@@ -45,8 +45,8 @@ func encodeAllocateProducerIDs(_ *API, p *Pending, reply event.Body) (bufs [][]b
 	return p.reply(resp, 0)
 }
 
-func allocateProducerIDsAnswer(_ event.Body, answer kmsg.Response) event.Body {
-	resp := answer.(*kmsg.AllocateProducerIDsResponse)
+func parseAllocateProducerIDsResponse(_ event.Body, result kmsg.Response) event.Body {
+	resp := result.(*kmsg.AllocateProducerIDsResponse)
 	offset, ok := taggedInt64(&resp.UnknownTags, tagOffset)
 	if !ok {
 		return nil

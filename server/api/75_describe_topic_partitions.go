@@ -25,11 +25,13 @@ func describeTopicPartitions() handler {
 }
 
 // maxPagePartitions limits the partitions per response, like Kafka's max.request.partition.size.limit.
-const longestPage = 2000
+const maxPagePartitions = 2000
 
 func decodeDescribeTopicPartitions(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	req := p.request.(*kmsg.DescribeTopicPartitionsRequest)
-	body := &event.DescribeTopicPartitions{All: len(req.Topics) == 0, Limit: min(max(req.ResponsePartitionLimit, 1), longestPage)}
+	body := &event.DescribeTopicPartitions{
+		All: len(req.Topics) == 0, Limit: min(max(req.ResponsePartitionLimit, 1), maxPagePartitions),
+	}
 	for i := range req.Topics {
 		body.Names = append(body.Names, req.Topics[i].Topic)
 	}
@@ -37,7 +39,7 @@ func decodeDescribeTopicPartitions(_ *API, p *Pending) (event.Body, kmsg.Respons
 	body.Names = slices.Compact(body.Names)
 	if c := req.Cursor; c != nil {
 		if _, named := slices.BinarySearch(body.Names, c.Topic); c.Partition < 0 || !body.All && !named {
-			return nil, refusedPage(p, body.Names)
+			return nil, invalidCursorResponse(p, body.Names)
 		}
 		body.From = event.TopicCursor{Name: c.Topic, Partition: c.Partition}
 	}
@@ -45,7 +47,7 @@ func decodeDescribeTopicPartitions(_ *API, p *Pending) (event.Body, kmsg.Respons
 }
 
 // invalidCursorResponse sets INVALID_REQUEST on every topic, because the response has no top-level error.
-func refusedPage(p *Pending, names []string) kmsg.Response {
+func invalidCursorResponse(p *Pending, names []string) kmsg.Response {
 	resp := response(p, kmsg.NewPtrDescribeTopicPartitionsResponse)
 	for i := range names {
 		t := kmsg.NewDescribeTopicPartitionsResponseTopic()

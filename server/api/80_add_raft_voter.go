@@ -22,11 +22,11 @@ func addRaftVoter() handler {
 			resp.ErrorCode, resp.ErrorMessage = int16(r.Code), text(r.Reason)
 			return p.reply(resp, 0)
 		},
-		senders: []asking{{
+		senders: []sender{{
 			accepts: isType[*event.AddVoter],
 			request: addRaftVoterRequest,
-			answer: func(_ event.Body, answer kmsg.Response) event.Body {
-				resp := answer.(*kmsg.AddRaftVoterResponse)
+			parse: func(_ event.Body, result kmsg.Response) event.Body {
+				resp := result.(*kmsg.AddRaftVoterResponse)
 				return &event.Decided{Code: event.Code(resp.ErrorCode), Reason: value(resp.ErrorMessage)}
 			},
 		}},
@@ -45,8 +45,8 @@ func decodeAddRaftVoter(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	return body, nil
 }
 
-func addRaftVoterRequest(asked event.Body) kmsg.Request {
-	b, req := asked.(*event.AddVoter), kmsg.NewPtrAddRaftVoterRequest()
+func addRaftVoterRequest(sent event.Body) kmsg.Request {
+	b, req := sent.(*event.AddVoter), kmsg.NewPtrAddRaftVoterRequest()
 	req.ClusterID, req.TimeoutMillis = text(b.Cluster), b.TimeoutMs
 	req.VoterID, req.VoterDirectoryID = int32(b.Voter.Node), b.Voter.Directory
 	if b.Voter.Address != "" {

@@ -15,7 +15,8 @@ func removeRaftVoter() handler {
 		decode: func(_ *API, p *Pending) (event.Body, kmsg.Response) {
 			req := p.request.(*kmsg.RemoveRaftVoterRequest)
 			return &event.RemoveVoter{
-				Cluster: value(req.ClusterID), Voter: event.VoterID{Node: event.NodeID(req.VoterID), Directory: req.VoterDirectoryID},
+				Cluster: value(req.ClusterID),
+				Voter:   event.VoterID{Node: event.NodeID(req.VoterID), Directory: req.VoterDirectoryID},
 			}, nil
 		},
 		encode: func(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
@@ -23,15 +24,16 @@ func removeRaftVoter() handler {
 			resp.ErrorCode, resp.ErrorMessage = int16(r.Code), text(r.Reason)
 			return p.reply(resp, 0)
 		},
-		senders: []asking{{
+		senders: []sender{{
 			accepts: isType[*event.RemoveVoter],
-			request: func(asked event.Body) kmsg.Request {
-				b, req := asked.(*event.RemoveVoter), kmsg.NewPtrRemoveRaftVoterRequest()
-				req.ClusterID, req.VoterID, req.VoterDirectoryID = text(b.Cluster), int32(b.Voter.Node), b.Voter.Directory
+			request: func(sent event.Body) kmsg.Request {
+				b, req := sent.(*event.RemoveVoter), kmsg.NewPtrRemoveRaftVoterRequest()
+				req.ClusterID, req.VoterID, req.VoterDirectoryID = text(b.Cluster), int32(b.Voter.Node),
+					b.Voter.Directory
 				return req
 			},
-			answer: func(_ event.Body, answer kmsg.Response) event.Body {
-				resp := answer.(*kmsg.RemoveRaftVoterResponse)
+			parse: func(_ event.Body, result kmsg.Response) event.Body {
+				resp := result.(*kmsg.RemoveRaftVoterResponse)
 				return &event.Decided{Code: event.Code(resp.ErrorCode), Reason: value(resp.ErrorMessage)}
 			},
 		}},

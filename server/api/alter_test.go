@@ -10,7 +10,7 @@ import (
 )
 
 // Every occurrence of a duplicate resource is rejected; the other resources reach the core.
-func TestAlteredTwice(t *testing.T) {
+func TestAlterConfigsDuplicates(t *testing.T) {
 	a := New(Config{})
 	old := example(kafka.KeyAlterConfigs, 1).(*kmsg.AlterConfigsRequest)
 	old.Resources = append(old.Resources, old.Resources[0])
@@ -44,7 +44,7 @@ func TestAlteredTwice(t *testing.T) {
 }
 
 // Duplicate topics are rejected, and a null assignment stays distinct from an empty one.
-func TestGrownTwice(t *testing.T) {
+func TestCreatePartitionsDuplicates(t *testing.T) {
 	a := New(Config{})
 	for v := int16(0); v <= 3; v++ {
 		req := example(kafka.KeyCreatePartitions, v).(*kmsg.CreatePartitionsRequest)
@@ -73,7 +73,8 @@ func TestNothingToAlter(t *testing.T) {
 		t.Errorf("%+v", out)
 	}
 	for _, req := range []kmsg.Request{
-		kmsg.NewPtrCreatePartitionsRequest(), kmsg.NewPtrAlterConfigsRequest(), kmsg.NewPtrIncrementalAlterConfigsRequest(),
+		kmsg.NewPtrCreatePartitionsRequest(), kmsg.NewPtrAlterConfigsRequest(),
+		kmsg.NewPtrIncrementalAlterConfigsRequest(),
 	} {
 		if out := a.Decode(requestID, frameOf(req)); len(out.Response) != 1 {
 			t.Errorf("%T: %+v", req, out)

@@ -45,7 +45,7 @@ type handler struct {
 	encode func(a *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool)
 	// senders send this API to another broker, one per type of core request. A client API that has a sender is
 	// forwarded to the active controller in an Envelope, and only such APIs are accepted inside one.
-	senders []asking
+	senders []sender
 }
 
 // clientHandlers lists the APIs of the client listeners, in key order. It is never modified.
@@ -118,7 +118,7 @@ func (t handlerTable) lookup(key kafka.Key) *handler {
 }
 
 // senderFor returns the sender that accepts body.
-func (t handlerTable) senderFor(body event.Body) (s asking, ok bool) {
+func (t handlerTable) senderFor(body event.Body) (s sender, ok bool) {
 	for i := range t {
 		for _, s := range t[i].senders {
 			if s.accepts(body) {
@@ -127,11 +127,11 @@ func (t handlerTable) senderFor(body event.Body) (s asking, ok bool) {
 			}
 		}
 	}
-	return asking{}, false
+	return sender{}, false
 }
 
 // mustSenderFor is senderFor for a body that the core has asked to send.
-func (t handlerTable) mustSenderFor(body event.Body) asking {
+func (t handlerTable) mustSenderFor(body event.Body) sender {
 	s, ok := t.senderFor(body)
 	if !ok {
 		invariant.Violated("A-6: no API can send %T to another broker", body)
@@ -166,7 +166,7 @@ type Pending struct {
 	inner   *Pending     // Envelope only: the wrapped request
 	// coreIndexes maps each item of the wire request to its index in the core's request, or to -1 if it was rejected
 	// here. Only APIs that filter their items set it.
-	places []int32
+	coreIndexes []int32
 }
 
 // Key returns the request's API key.
@@ -195,28 +195,28 @@ func (a *API) Decode(t event.RequestID, frame []byte) Outcome {
 func (a *API) decodeMessage(t event.RequestID, header kafka.Header, body []byte) Outcome {
 	h := a.handlers.lookup(header.Key)
 	if err := kafka.Check(header, body); err != nil {
-		return refused(header, err)
+		return malformed(header, err)
 	}
 	p := &Pending{RequestID: t, header: header, request: h.request()}
 	p.request.SetVersion(header.Version)
 	if err := p.request.ReadFrom(body); err != nil {
-		return refused(header, err)
+		return malformed(header, err)
 	}
-	switch request, answer := h.decode(a, p); {
+	switch request, result := h.decode(a, p); {
 	case request != nil:
 		return Outcome{Body: request, Pending: p}
-	case answer != nil:
-		if bufs, closing := p.reply(answer, len(p.places)); !closing {
+	case result != nil:
+		if bufs, closing := p.reply(result, len(p.coreIndexes)); !closing {
 			return Outcome{Response: bufs}
 		}
 	}
-	return refused(header, errNotAsked)
+	return malformed(header, errInvalidPeerRequest)
 }
 
-var errNotAsked = errors.New("invalid inter-broker request")
+var errInvalidPeerRequest = errors.New("invalid inter-broker request")
 
 // malformed returns the outcome that closes the connection of an undecodable request.
-func refused(h kafka.Header, err error) Outcome {
+func malformed(h kafka.Header, err error) Outcome {
 	return Outcome{Close: true, Reason: fmt.Sprintf("key %d version %d: %v", h.Key, h.Version, err)}
 }
 
@@ -255,25 +255,26 @@ func as[B event.Body](p *Pending, reply event.Body) B {
 }
 
 func wrongKind(p *Pending, reply any) {
-	invariant.Violated("A-2: unexpected response type %T for key %d on connection %d", reply, p.header.Key, p.RequestID.Conn)
+	invariant.Violated("A-2: unexpected response type %T for key %d on connection %d",
+		reply, p.header.Key, p.RequestID.Conn)
 }
 
 // checkCount asserts that the core returned one result per item.
-func (p *Pending) aligned(n, want int) {
+func (p *Pending) checkCount(n, want int) {
 	if n != want {
 		invariant.Violated("A-2: got %d results for %d items of key %d", n, want, p.header.Key)
 	}
 }
 
 // indexItems fills coreIndexes for n items and returns the number that were not rejected.
-func (p *Pending) placeItems(n int, refused func(i int) bool) int {
-	p.places = make([]int32, n)
+func (p *Pending) indexItems(n int, rejected func(i int) bool) int {
+	p.coreIndexes = make([]int32, n)
 	next := int32(0)
-	for i := range p.places {
-		if refused(i) {
-			p.places[i] = -1
+	for i := range p.coreIndexes {
+		if rejected(i) {
+			p.coreIndexes[i] = -1
 		} else {
-			p.places[i] = next
+			p.coreIndexes[i] = next
 			next++
 		}
 	}
@@ -281,18 +282,18 @@ func (p *Pending) placeItems(n int, refused func(i int) bool) int {
 }
 
 // checkAcceptedCount asserts that the core returned one result per item that was not rejected here.
-func (p *Pending) alignedPlaces(n int) {
+func (p *Pending) checkAcceptedCount(n int) {
 	want := 0
-	for _, place := range p.places {
-		if place >= 0 {
+	for _, index := range p.coreIndexes {
+		if index >= 0 {
 			want++
 		}
 	}
-	p.aligned(n, want)
+	p.checkCount(n, want)
 }
 
 // coreIndex returns the index of item i in the core's request, or -1 if it was rejected here.
-func (p *Pending) place(i int) int { return int(p.places[i]) }
+func (p *Pending) coreIndex(i int) int { return int(p.coreIndexes[i]) }
 
 // text converts s to a nullable string, with null for "". It truncates s to the protocol's limit, because error
 // messages may quote client input.

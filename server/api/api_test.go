@@ -25,7 +25,7 @@ func decoded[B event.Body](t *testing.T, a *API, req kmsg.Request) (B, *Pending)
 }
 
 // immediateResponse decodes req and expects a response that does not involve the core.
-func answered[R kmsg.Response](t *testing.T, a *API, req kmsg.Request) R {
+func immediateResponse[R kmsg.Response](t *testing.T, a *API, req kmsg.Request) R {
 	t.Helper()
 	out := a.Decode(requestID, frameOf(req))
 	if out.Response == nil {
@@ -55,7 +55,7 @@ func ranges(r *kmsg.ApiVersionsResponse) (rows [][3]int16) {
 func TestAPIVersions(t *testing.T) {
 	a := New(Config{})
 	for v := int16(0); v <= 4; v++ {
-		r := answered[*kmsg.ApiVersionsResponse](t, a, example(kafka.KeyAPIVersions, v))
+		r := immediateResponse[*kmsg.ApiVersionsResponse](t, a, example(kafka.KeyAPIVersions, v))
 		if r.ErrorCode != 0 || len(r.ApiKeys) != len(kafka.APIs()) || ranges(r)[0] != [3]int16{0, 0, 13} {
 			t.Errorf("v%d: %+v", v, r)
 		}
@@ -67,7 +67,7 @@ func TestAPIVersions(t *testing.T) {
 
 func TestAPIVersionsSoftware(t *testing.T) {
 	a := New(Config{})
-	for name, fit := range map[string]bool{
+	for name, valid := range map[string]bool{
 		"librdkafka": true, "a": true, "apache-kafka-java": true, "v1.0": true, "": false, "-a": false, "a-": false,
 		".": false, "a b": false, "a_b": false, "ä": false, "a--.b": true,
 	} {
@@ -75,8 +75,8 @@ func TestAPIVersionsSoftware(t *testing.T) {
 			for i := range 2 {
 				req := example(kafka.KeyAPIVersions, v).(*kmsg.ApiVersionsRequest)
 				*[]*string{&req.ClientSoftwareName, &req.ClientSoftwareVersion}[i] = name
-				r := answered[*kmsg.ApiVersionsResponse](t, a, req)
-				if refused := r.ErrorCode == int16(event.CodeInvalidRequest); refused == (fit || v < 3) {
+				r := immediateResponse[*kmsg.ApiVersionsResponse](t, a, req)
+				if rejected := r.ErrorCode == int16(event.CodeInvalidRequest); rejected == (valid || v < 3) {
 					t.Errorf("v%d %q: %+v", v, name, r)
 				}
 			}
@@ -96,7 +96,8 @@ func TestUnservedVersions(t *testing.T) {
 	}
 	for _, key := range []byte{0, 1, 2, 3, 4, 10, 19, 20, 21, 22, 32, 60, 61, 255} {
 		for _, v := range []byte{19, 255} {
-			if out := a.Decode(requestID, []byte{0, key, v, v, 1, 2, 3, 4, 0xff, 0xff}); !out.Close || out.Reason == "" {
+			if out := a.Decode(requestID, []byte{0, key, v, v, 1, 2, 3, 4, 0xff, 0xff}); !out.Close ||
+				out.Reason == "" {
 				t.Errorf("key %d v%d: %+v", key, v, out)
 			}
 		}
@@ -108,7 +109,7 @@ func TestUnservedVersions(t *testing.T) {
 	}
 }
 
-func TestProduceRefusals(t *testing.T) {
+func TestProduceRejections(t *testing.T) {
 	a := New(Config{})
 	control := record.Batch(batch(1))
 	control[22] |= 0x20
@@ -140,7 +141,9 @@ func TestProduceRefusals(t *testing.T) {
 		{"transactional", func(_ *kmsg.ProduceRequest, p *kmsg.ProduceRequestTopicPartition) {
 			p.Records = sealed(transactional)
 		}, event.CodeInvalidTxnState, 0},
-		{"bad record", func(_ *kmsg.ProduceRequest, p *kmsg.ProduceRequestTopicPartition) { p.Records = sealed(wrongLast) },
+		{"bad record", func(_ *kmsg.ProduceRequest, p *kmsg.ProduceRequestTopicPartition) {
+			p.Records = sealed(wrongLast)
+		},
 			event.CodeInvalidRecord, 1},
 		{"twice", func(req *kmsg.ProduceRequest, p *kmsg.ProduceRequestTopicPartition) {
 			*p = req.Topics[0].Partitions[1]
@@ -161,10 +164,11 @@ func TestProduceRefusals(t *testing.T) {
 			if got.Refused != test.code || (got.Reason != "") != (test.code != event.CodeNone) {
 				t.Errorf("%s v%d: %+v", test.name, v, got)
 			}
-			if others := body.Partitions[0].Refused; others != event.CodeNone && test.code != event.CodeInvalidRequiredAcks {
+			if others := body.Partitions[0].Refused; others != event.CodeNone &&
+				test.code != event.CodeInvalidRequiredAcks {
 				t.Errorf("%s v%d: a valid partition was rejected: %v", test.name, v, others)
 			}
-			r := encoded[*kmsg.ProduceResponse](t, a, req, p, newDice(1).answer(body)).Topics[0].Partitions[2]
+			r := encoded[*kmsg.ProduceResponse](t, a, req, p, newGenerator(1).reply(body)).Topics[0].Partitions[2]
 			want := test.records
 			if v < 8 {
 				want = 0
@@ -193,7 +197,7 @@ func TestProduceWithoutReply(t *testing.T) {
 		t.Errorf("empty request with acks=0: got %+v, want an empty Response", out)
 	}
 	req.Acks = 1
-	if r := answered[*kmsg.ProduceResponse](t, a, req); len(r.Topics) != 0 {
+	if r := immediateResponse[*kmsg.ProduceResponse](t, a, req); len(r.Topics) != 0 {
 		t.Errorf("empty request: got %+v, want no topics", r)
 	}
 }
@@ -205,7 +209,8 @@ func TestFetchRequests(t *testing.T) {
 	req.Topics[0].Partitions[0].LastFetchedEpoch = 4
 	body, _ := decoded[*event.Fetch](t, a, req)
 	if body.ReplicaID != -1 || body.MinBytes != 0 || body.MaxWaitMs != 0 || body.MaxBytes != 0 ||
-		body.Partitions[0].LastFetchedEpoch != 4 || body.Partitions[1].LastFetchedEpoch != -1 || body.Partitions[0].CurrentEpoch != 7 {
+		body.Partitions[0].LastFetchedEpoch != 4 || body.Partitions[1].LastFetchedEpoch != -1 ||
+		body.Partitions[0].CurrentEpoch != 7 {
 		t.Errorf("%+v", body)
 	}
 	for _, test := range []struct {
@@ -236,7 +241,7 @@ func TestFetchRequests(t *testing.T) {
 	}
 	empty := kmsg.NewPtrFetchRequest()
 	empty.Version = 12
-	if r := answered[*kmsg.FetchResponse](t, a, empty); r.ErrorCode != 0 {
+	if r := immediateResponse[*kmsg.FetchResponse](t, a, empty); r.ErrorCode != 0 {
 		t.Errorf("%+v", r)
 	}
 }
@@ -256,13 +261,15 @@ func TestListOffsetsByTime(t *testing.T) {
 		epoch      int32
 		code       event.Code
 	}{
-		{"first record at the timestamp", 1002, event.ListOffsetsPartitionReply{Batch: found, Epoch: 3}, 52, 1002, 3, 0},
+		{"first record at the timestamp", 1002, event.ListOffsetsPartitionReply{Batch: found, Epoch: 3}, 52, 1002, 3,
+			0},
 		{"first record of the batch", 0, event.ListOffsetsPartitionReply{Batch: found, Epoch: 3}, 50, 1000, 3, 0},
 		{"above the log start", 0, event.ListOffsetsPartitionReply{Batch: found, Epoch: 3, Offset: 53}, 53, 1003, 3, 0},
 		{"largest", event.TimestampMax, event.ListOffsetsPartitionReply{Batch: found, Epoch: 3}, 54, 1004, 3, 0},
 		{"none in the batch", 1005, event.ListOffsetsPartitionReply{Batch: found, Epoch: 3}, -1, -1, -1, 0},
 		{"none at all", 9999, event.ListOffsetsPartitionReply{Offset: -1, Timestamp: 77, Epoch: 3}, -1, -1, -1, 0},
-		{"end", event.TimestampLatest, event.ListOffsetsPartitionReply{Offset: 99, Timestamp: -1, Epoch: 3}, 99, -1, 3, 0},
+		{"end", event.TimestampLatest, event.ListOffsetsPartitionReply{Offset: 99, Timestamp: -1, Epoch: 3}, 99, -1, 3,
+			0},
 		{"error", 5, event.ListOffsetsPartitionReply{Code: event.CodeNotLeaderOrFollower, Offset: 1}, -1, -1, -1, 6},
 		{"damaged", 5, event.ListOffsetsPartitionReply{Batch: damaged}, -1, -1, -1, event.CodeKafkaStorageError},
 	}
@@ -315,7 +322,7 @@ func TestListOffsetsOfReplicas(t *testing.T) {
 	for id, want := range map[int32]bool{-1: false, 0: false, 3: false, -2: true} {
 		req := example(kafka.KeyListOffsets, 7).(*kmsg.ListOffsetsRequest)
 		req.ReplicaID = id
-		if body, _ := decoded[*event.ListOffsets](t, New(Config{}), req); body.OfReplica != want {
+		if body, _ := decoded[*event.ListOffsets](t, New(Config{}), req); body.DebugReplica != want {
 			t.Errorf("replica %d: %+v", id, body)
 		}
 	}
@@ -331,11 +338,19 @@ func TestDescribeTopicPartitionsPages(t *testing.T) {
 		cursor *kmsg.DescribeTopicPartitionsRequestCursor
 		want   *event.DescribeTopicPartitions // nil if the request is rejected
 	}{
-		"all":                         {want: &event.DescribeTopicPartitions{All: true, Limit: 1}},
-		"too many":                    {limit: 1 << 30, want: &event.DescribeTopicPartitions{All: true, Limit: longestPage}},
-		"sorted and deduplicated":     {[]string{"b", "a", "b"}, 7, nil, &event.DescribeTopicPartitions{Names: []string{"a", "b"}, Limit: 7}},
-		"cursor":                      {[]string{"b", "a"}, 7, cursor("b", 3), &event.DescribeTopicPartitions{Names: []string{"a", "b"}, Limit: 7, From: event.TopicCursor{Name: "b", Partition: 3}}},
-		"cursor with all topics":      {nil, 7, cursor("b", 3), &event.DescribeTopicPartitions{All: true, Limit: 7, From: event.TopicCursor{Name: "b", Partition: 3}}},
+		"all": {want: &event.DescribeTopicPartitions{All: true, Limit: 1}},
+		"too many": {
+			limit: 1 << 30, want: &event.DescribeTopicPartitions{All: true, Limit: maxPagePartitions},
+		},
+		"sorted and deduplicated": {[]string{"b", "a", "b"}, 7, nil, &event.DescribeTopicPartitions{
+			Names: []string{"a", "b"}, Limit: 7,
+		}},
+		"cursor": {[]string{"b", "a"}, 7, cursor("b", 3), &event.DescribeTopicPartitions{
+			Names: []string{"a", "b"}, Limit: 7, From: event.TopicCursor{Name: "b", Partition: 3},
+		}},
+		"cursor with all topics": {nil, 7, cursor("b", 3), &event.DescribeTopicPartitions{
+			All: true, Limit: 7, From: event.TopicCursor{Name: "b", Partition: 3},
+		}},
 		"cursor on an unlisted topic": {[]string{"b", "a"}, 7, cursor("c", 0), nil},
 		"negative cursor partition":   {[]string{"b", "a"}, 7, cursor("b", -1), nil},
 	} {
@@ -345,8 +360,9 @@ func TestDescribeTopicPartitionsPages(t *testing.T) {
 			req.Topics = append(req.Topics, kmsg.DescribeTopicPartitionsRequestTopic{Topic: topic})
 		}
 		if test.want == nil {
-			r := answered[*kmsg.DescribeTopicPartitionsResponse](t, a, req)
-			if len(r.Topics) != 2 || r.Topics[0].ErrorCode != int16(event.CodeInvalidRequest) || value(r.Topics[1].Topic) != "b" {
+			r := immediateResponse[*kmsg.DescribeTopicPartitionsResponse](t, a, req)
+			if len(r.Topics) != 2 || r.Topics[0].ErrorCode != int16(event.CodeInvalidRequest) ||
+				value(r.Topics[1].Topic) != "b" {
 				t.Errorf("%s: %+v", name, r)
 			}
 			continue
@@ -401,7 +417,8 @@ func TestFindCoordinatorTypes(t *testing.T) {
 		kind int8
 		fit  bool
 	}{
-		{0, 9, true}, {1, 1, true}, {3, 2, false}, {4, 1, true}, {5, 2, false}, {6, 2, true}, {6, 3, false}, {6, -1, false},
+		{0, 9, true}, {1, 1, true}, {3, 2, false}, {4, 1, true}, {5, 2, false}, {6, 2, true}, {6, 3, false},
+		{6, -1, false},
 	} {
 		req := example(kafka.KeyFindCoordinator, test.v).(*kmsg.FindCoordinatorRequest)
 		req.CoordinatorType = test.kind
@@ -409,7 +426,7 @@ func TestFindCoordinatorTypes(t *testing.T) {
 			decoded[*event.FindCoordinator](t, a, req)
 			continue
 		}
-		r := answered[*kmsg.FindCoordinatorResponse](t, a, req)
+		r := immediateResponse[*kmsg.FindCoordinatorResponse](t, a, req)
 		code := r.ErrorCode
 		if test.v >= 4 {
 			code = r.Coordinators[1].ErrorCode
@@ -440,7 +457,8 @@ func TestTopicsNamedTwice(t *testing.T) {
 	}
 	req.Topics = req.Topics[:1]
 	req.Topics = append(req.Topics, req.Topics[0])
-	if r := answered[*kmsg.CreateTopicsResponse](t, a, req); r.Topics[1].ErrorCode != 42 || r.Topics[1].Topic != "orders" {
+	if r := immediateResponse[*kmsg.CreateTopicsResponse](t, a, req); r.Topics[1].ErrorCode != 42 ||
+		r.Topics[1].Topic != "orders" {
 		t.Errorf("%+v", r.Topics)
 	}
 }
@@ -468,7 +486,7 @@ func TestDeleteTopicsNames(t *testing.T) {
 	}
 }
 
-func TestInitProducerIDRefusals(t *testing.T) {
+func TestInitProducerIDRejections(t *testing.T) {
 	a := New(Config{})
 	for _, test := range []struct {
 		id    *string
@@ -482,7 +500,7 @@ func TestInitProducerIDRefusals(t *testing.T) {
 		req := example(kafka.KeyInitProducerID, 4).(*kmsg.InitProducerIDRequest)
 		req.TransactionalID, req.ProducerID, req.ProducerEpoch = test.id, test.pid, test.epoch
 		if !test.fit {
-			r := answered[*kmsg.InitProducerIDResponse](t, a, req)
+			r := immediateResponse[*kmsg.InitProducerIDResponse](t, a, req)
 			if r.ErrorCode != 42 || r.ProducerID != -1 || r.ProducerEpoch != -1 {
 				t.Errorf("%+v: %+v", test, r)
 			}
@@ -531,7 +549,7 @@ func TestDescribeClusterEndpoints(t *testing.T) {
 	} {
 		req := example(kafka.KeyDescribeCluster, 1).(*kmsg.DescribeClusterRequest)
 		req.EndpointType = kind
-		if r := answered[*kmsg.DescribeClusterResponse](t, a, req); r.ErrorCode != int16(code) {
+		if r := immediateResponse[*kmsg.DescribeClusterResponse](t, a, req); r.ErrorCode != int16(code) {
 			t.Errorf("type %d: %+v", kind, r)
 		}
 	}
@@ -545,7 +563,7 @@ func TestDescribeClusterEndpoints(t *testing.T) {
 	}
 }
 
-func TestDescribeQuorumOfOthers(t *testing.T) {
+func TestDescribeQuorumUnknownPartitions(t *testing.T) {
 	for name, change := range map[string]func(r *kmsg.DescribeQuorumRequest){
 		"nothing":           func(r *kmsg.DescribeQuorumRequest) { r.Topics = nil },
 		"another topic":     func(r *kmsg.DescribeQuorumRequest) { r.Topics[0].Topic = "orders" },
@@ -554,14 +572,15 @@ func TestDescribeQuorumOfOthers(t *testing.T) {
 	} {
 		req := example(kafka.KeyDescribeQuorum, 2).(*kmsg.DescribeQuorumRequest)
 		change(req)
-		if r := answered[*kmsg.DescribeQuorumResponse](t, New(Config{}), req); r.ErrorCode != int16(event.CodeUnknownTopicOrPartition) || value(r.ErrorMessage) == "" {
+		if r := immediateResponse[*kmsg.DescribeQuorumResponse](t, New(Config{}), req); r.ErrorCode != int16(
+			event.CodeUnknownTopicOrPartition) || value(r.ErrorMessage) == "" {
 			t.Errorf("%s: %+v", name, r)
 		}
 	}
 }
 
 // a response of the wrong type or length is an invariant violation.
-func TestCoresFaults(t *testing.T) {
+func TestMismatchedCoreResponses(t *testing.T) {
 	a := New(Config{})
 	eachVersion(func(row kafka.API, v int16) {
 		if row.Key == kafka.KeyAPIVersions {

@@ -15,7 +15,7 @@ type arena struct {
 }
 
 // reserve returns an empty slice with capacity for size bytes. Append to it and pass the result to commit.
-func (a *arena) room(size int) []byte {
+func (a *arena) reserve(size int) []byte {
 	if size > arenaBytes/4 {
 		return make([]byte, 0, size)
 	}
@@ -26,7 +26,7 @@ func (a *arena) room(size int) []byte {
 }
 
 // commit marks reply, built on the latest reserve, as used and returns it as a list of one buffer.
-func (a *arena) take(reply []byte) [][]byte {
+func (a *arena) commit(reply []byte) [][]byte {
 	if len(reply) > 0 && cap(a.free) > 0 && &reply[0] == &a.free[:1][0] {
 		a.free = reply[len(reply):]
 	}

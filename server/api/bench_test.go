@@ -37,10 +37,14 @@ func BenchmarkProduce(b *testing.B) {
 func BenchmarkReplicaFetch(b *testing.B) {
 	for _, partitions := range []int{1, 1000} {
 		b.Run(fmt.Sprint(partitions), func(b *testing.B) {
-			fetch, reply := &event.ReplicaFetch{Node: 2, BrokerEpoch: 9, Session: 1}, &event.ReplicaFetched{BrokerEpoch: 8}
+			fetch, reply := &event.ReplicaFetch{Node: 2, BrokerEpoch: 9, Session: 1}, &event.ReplicaFetched{
+				BrokerEpoch: 8,
+			}
 			for i := range partitions {
 				tp := event.TP{Topic: event.UUID{byte(10 * i / partitions)}, Partition: int32(i)}
-				fetch.Partitions = append(fetch.Partitions, event.ReplicaState{TP: tp, Offset: 40, Flushed: 30, HighWatermark: 30})
+				fetch.Partitions = append(fetch.Partitions, event.ReplicaState{
+					TP: tp, Offset: 40, Flushed: 30, HighWatermark: 30,
+				})
 				if i%10 == 0 {
 					reply.Partitions = append(reply.Partitions, event.ReplicaResponse{TP: tp, HighWatermark: 40})
 				}
@@ -49,7 +53,7 @@ func BenchmarkReplicaFetch(b *testing.B) {
 			a := NewForBrokers(Config{})
 			b.ReportAllocs()
 			for b.Loop() {
-				q := Ask(asked, fetch)
+				q := Ask(senderID, fetch)
 				out := a.Decode(requestID, q.Frame(correlation)[4:])
 				bufs, _ := a.Encode(out.Pending, reply)
 				if _, err := q.Response(bytes.Join(bufs, nil)[4:]); err != nil {

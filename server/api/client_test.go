@@ -18,28 +18,28 @@ import (
 )
 
 // fakeBroker is a minimal in-memory broker with one single-partition topic.
-type tiny struct {
-	requests chan tinyRequest
+type fakeBroker struct {
+	requests chan fakeRequest
 	batches  []record.Batch
 }
 
-type tinyRequest struct {
+type fakeRequest struct {
 	body  event.Body
 	reply chan event.Body
 }
 
-const tinyTopic = "orders"
+const fakeTopic = "orders"
 
-var tinyID = event.UUID{1, 15: 9}
+var fakeTopicID = event.UUID{1, 15: 9}
 
-func newTiny(t *testing.T) *tiny {
-	c := &tiny{requests: make(chan tinyRequest)}
+func newFakeBroker(t *testing.T) *fakeBroker {
+	c := &fakeBroker{requests: make(chan fakeRequest)}
 	ctx := t.Context()
 	go func() {
 		for {
 			select {
 			case r := <-c.requests:
-				r.reply <- c.answer(r.body)
+				r.reply <- c.handle(r.body)
 			case <-ctx.Done():
 				return
 			}
@@ -48,21 +48,22 @@ func newTiny(t *testing.T) *tiny {
 	return c
 }
 
-func (c *tiny) end() int64 {
+func (c *fakeBroker) end() int64 {
 	if len(c.batches) == 0 {
 		return 0
 	}
 	return c.batches[len(c.batches)-1].NextOffset()
 }
 
-func (c *tiny) answer(body event.Body) event.Body {
+func (c *fakeBroker) handle(body event.Body) event.Body {
 	broker := event.Broker{Node: 1, Host: "tiny", Port: 9092}
 	switch b := body.(type) {
 	case *event.Metadata:
 		return &event.MetadataReply{ClusterID: "tiny", Controller: 1, Brokers: []event.Broker{broker},
-			Topics: []event.MetadataTopicReply{{Name: tinyTopic, ID: tinyID, Partitions: []event.MetadataPartition{{
-				Leader: event.Leader{Node: 1}, Replicas: []event.NodeID{1}, ISR: []event.NodeID{1},
-			}}}}}
+			Topics: []event.MetadataTopicReply{{Name: fakeTopic, ID: fakeTopicID,
+				Partitions: []event.MetadataPartition{{
+					Leader: event.Leader{Node: 1}, Replicas: []event.NodeID{1}, ISR: []event.NodeID{1},
+				}}}}}
 	case *event.InitProducerID:
 		return &event.InitProducerIDReply{ProducerID: 7}
 	case *event.Produce:
@@ -75,7 +76,9 @@ func (c *tiny) answer(body event.Body) event.Body {
 			stamped := record.Batch(bytes.Clone(p.Batch))
 			stamped.Stamp(c.end(), 0)
 			c.batches = append(c.batches, stamped)
-			r.Partitions = append(r.Partitions, event.ProducePartitionReply{BaseOffset: stamped.BaseOffset(), LogAppendTime: -1})
+			r.Partitions = append(r.Partitions, event.ProducePartitionReply{
+				BaseOffset: stamped.BaseOffset(), LogAppendTime: -1,
+			})
 		}
 		return r
 	case *event.Fetch:
@@ -102,7 +105,7 @@ func (c *tiny) answer(body event.Body) event.Body {
 	return nil
 }
 
-func (c *tiny) lookup(ts int64) event.ListOffsetsPartitionReply {
+func (c *fakeBroker) lookup(ts int64) event.ListOffsetsPartitionReply {
 	switch ts {
 	case event.TimestampLatest:
 		return event.ListOffsetsPartitionReply{Offset: c.end(), Timestamp: -1}
@@ -118,29 +121,29 @@ func (c *tiny) lookup(ts int64) event.ListOffsetsPartitionReply {
 }
 
 // serveConn serves one connection, as the server would.
-func (c *tiny) serveConn(ctx context.Context, socket net.Conn) {
+func (c *fakeBroker) serveConn(ctx context.Context, socket net.Conn) {
 	defer socket.Close()
-	edge, a := conn.New(1, conn.Limits{}), New(Config{})
+	framer, a := conn.New(1, conn.Limits{}), New(Config{})
 	for {
-		n, err := socket.Read(edge.Space())
-		if err != nil || edge.Filled(n) != nil {
+		n, err := socket.Read(framer.Space())
+		if err != nil || framer.Filled(n) != nil {
 			return
 		}
 		for {
-			seq, frame, ok := edge.Next()
+			seq, frame, ok := framer.Next()
 			if !ok {
 				break
 			}
-			out := a.Decode(event.RequestID{Conn: edge.ID(), Seq: seq}, frame)
+			out := a.Decode(event.RequestID{Conn: framer.ID(), Seq: seq}, frame)
 			switch {
 			case out.Close:
 				return
 			case out.Response != nil:
-				edge.Response(seq, out.Response, nil)
+				framer.Response(seq, out.Response, nil)
 			default:
 				reply := make(chan event.Body, 1)
 				select {
-				case c.requests <- tinyRequest{out.Body, reply}:
+				case c.requests <- fakeRequest{out.Body, reply}:
 				case <-ctx.Done():
 					return
 				}
@@ -148,9 +151,9 @@ func (c *tiny) serveConn(ctx context.Context, socket net.Conn) {
 				if closing {
 					return
 				}
-				edge.Response(seq, bufs, nil)
+				framer.Response(seq, bufs, nil)
 			}
-			replies := net.Buffers(slices.Clone(edge.Output()))
+			replies := net.Buffers(slices.Clone(framer.Output()))
 			if _, err := replies.WriteTo(socket); err != nil {
 				return
 			}
@@ -159,14 +162,14 @@ func (c *tiny) serveConn(ctx context.Context, socket net.Conn) {
 }
 
 // client returns an unmodified franz-go client connected to c.
-func (c *tiny) client(t *testing.T, opts ...kgo.Opt) *kgo.Client {
+func (c *fakeBroker) client(t *testing.T, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
 	dial := func(context.Context, string, string) (net.Conn, error) {
 		near, far := net.Pipe()
 		go c.serveConn(t.Context(), far)
 		return near, nil
 	}
-	opts = append(opts, kgo.SeedBrokers("tiny:9092"), kgo.Dialer(dial), kgo.DefaultProduceTopic(tinyTopic))
+	opts = append(opts, kgo.SeedBrokers("tiny:9092"), kgo.Dialer(dial), kgo.DefaultProduceTopic(fakeTopic))
 	cl, err := kgo.NewClient(opts...)
 	if err != nil {
 		t.Fatal(err)
@@ -179,7 +182,7 @@ func (c *tiny) client(t *testing.T, opts ...kgo.Opt) *kgo.Client {
 func TestClientRoundTrip(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	c := newTiny(t)
+	c := newFakeBroker(t)
 	var want []string
 	send := func(name string, cl *kgo.Client) {
 		for i := range 3 {
@@ -199,7 +202,7 @@ func TestClientRoundTrip(t *testing.T) {
 	}
 	send("acks of 0", c.client(t, kgo.RequiredAcks(kgo.NoAck()), kgo.DisableIdempotentWrite()))
 
-	start := map[string]map[int32]kgo.Offset{tinyTopic: {0: kgo.NewOffset().AtStart()}}
+	start := map[string]map[int32]kgo.Offset{fakeTopic: {0: kgo.NewOffset().AtStart()}}
 	reader := c.client(t, kgo.ConsumePartitions(start))
 	var got []string
 	for len(got) < len(want) {
@@ -216,11 +219,11 @@ func TestClientRoundTrip(t *testing.T) {
 	}
 
 	admin := kadm.NewClient(reader)
-	offsets, err := admin.ListOffsetsAfterMilli(ctx, 4500, tinyTopic)
-	if o, _ := offsets.Lookup(tinyTopic, 0); err != nil || o.Offset != 4 || o.Timestamp != 5000 {
+	offsets, err := admin.ListOffsetsAfterMilli(ctx, 4500, fakeTopic)
+	if o, _ := offsets.Lookup(fakeTopic, 0); err != nil || o.Offset != 4 || o.Timestamp != 5000 {
 		t.Errorf("first after 4500: %+v, %v", o, err)
 	}
-	if o, err := admin.ListEndOffsets(ctx, tinyTopic); err != nil || o[tinyTopic][0].Offset != int64(len(want)) {
+	if o, err := admin.ListEndOffsets(ctx, fakeTopic); err != nil || o[fakeTopic][0].Offset != int64(len(want)) {
 		t.Errorf("end: %+v, %v", o, err)
 	}
 }

@@ -26,7 +26,7 @@ func TestHandlers_MatchVersionTables(t *testing.T) {
 				continue
 			}
 			for _, s := range h.senders {
-				if s.accepts == nil || (s.request == nil || s.answer == nil) && (s.encode == nil || s.decode == nil) {
+				if s.accepts == nil || (s.request == nil || s.parse == nil) && (s.encode == nil || s.decode == nil) {
 					t.Errorf("%s: sender is incomplete", row.Name)
 				}
 			}
@@ -102,13 +102,13 @@ func TestDescriptors_AreComplete(t *testing.T) {
 func checkForwarding(t *testing.T, req, reply event.Body) {
 	t.Helper()
 	a, forward := NewForBrokers(Config{}), &event.Forward{Broker: 2, Request: req}
-	q := Ask(asked, forward)
+	q := Ask(senderID, forward)
 	out := a.Decode(requestID, q.Frame(correlation)[4:])
-	mustBeAlike(t, "forwarded request", out.Body, forward)
+	mustBeEquivalent(t, "forwarded request", out.Body, forward)
 	bufs, _ := a.Encode(out.Pending, &event.Forwarded{Reply: reply})
 	got, err := q.Response(bytes.Join(bufs, nil)[4:])
 	if err != nil || reflect.TypeOf(got.(*event.Forwarded).Reply) != reflect.TypeOf(reply) {
-		t.Fatalf("forwarded response: got %s, error %v; want a %T", spelled(got), err, reply)
+		t.Fatalf("forwarded response: got %s, error %v; want a %T", formatBody(got), err, reply)
 	}
 }
 

@@ -37,7 +37,7 @@ func marked(marks []bool, i int) bool { return marks != nil && marks[i] }
 
 // deduplicate removes repeated items in place. This prevents amplification: an item of a few bytes can produce
 // kilobytes of response.
-func questions[T any](list []T, compare func(a, b *T) int) []T {
+func deduplicate[T any](list []T, compare func(a, b *T) int) []T {
 	again, _ := duplicates(len(list), func(i, j int) int { return compare(&list[i], &list[j]) })
 	if again == nil {
 		return list

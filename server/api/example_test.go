@@ -13,7 +13,8 @@ import (
 func Example_brokers() {
 	// Broker 1 executes an OpSendRequest effect.
 	order := event.Effect{
-		Op: event.OpSendRequest, Peer: 2, Text: "two:9093", RequestID: event.RequestID{Seq: 7}, Body: &event.BrokerHeartbeat{Broker: 1, Epoch: 3},
+		Op: event.OpSendRequest, Peer: 2, Text: "two:9093", RequestID: event.RequestID{Seq: 7},
+		Body: &event.BrokerHeartbeat{Broker: 1, Epoch: 3},
 	}
 	now := event.Time(0)
 	line := peer.New(order.Peer, peer.Limits{Timeout: peer.LaneOf(order.Body).Timeout()}) // one for each peer and lane
@@ -24,18 +25,18 @@ func Example_brokers() {
 	wire := line.Wants().Send
 
 	// Broker 2 receives it on its inter-broker listener.
-	edge, a := conn.New(4, conn.Limits{}), api.NewForBrokers(api.Config{})
-	if err := edge.Feed(wire); err != nil {
+	framer, a := conn.New(4, conn.Limits{}), api.NewForBrokers(api.Config{})
+	if err := framer.Feed(wire); err != nil {
 		fmt.Println(err)
 	}
-	seq, frame, _ := edge.Next()
-	request := a.Decode(event.RequestID{Conn: edge.ID(), Seq: seq}, frame)
+	seq, frame, _ := framer.Next()
+	request := a.Decode(event.RequestID{Conn: framer.ID(), Seq: seq}, frame)
 	fmt.Printf("broker 2 receives a request: %T\n", request.Body)
-	answer, _ := a.Encode(request.Pending, &event.BrokerHeartbeatReply{Fenced: true}) // the core's response
-	edge.Response(seq, answer, nil)
+	result, _ := a.Encode(request.Pending, &event.BrokerHeartbeatReply{Fenced: true}) // the core's response
+	framer.Response(seq, result, nil)
 
 	// Back at broker 1.
-	for _, piece := range edge.Output() {
+	for _, piece := range framer.Output() {
 		line.Received(now, piece)
 	}
 	for _, ev := range line.Answered() {

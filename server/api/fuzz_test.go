@@ -15,35 +15,35 @@ import (
 // Each target decodes arbitrary request bodies of one API, in every supported version, and checks that a client can
 // parse the response.
 
-func FuzzProduce(f *testing.F)                 { feed(f, kafka.KeyProduce) }
-func FuzzFetch(f *testing.F)                   { feed(f, kafka.KeyFetch) }
-func FuzzListOffsets(f *testing.F)             { feed(f, kafka.KeyListOffsets) }
-func FuzzMetadata(f *testing.F)                { feed(f, kafka.KeyMetadata) }
-func FuzzFindCoordinator(f *testing.F)         { feed(f, kafka.KeyFindCoordinator) }
-func FuzzAPIVersions(f *testing.F)             { feed(f, kafka.KeyAPIVersions) }
-func FuzzCreateTopics(f *testing.F)            { feed(f, kafka.KeyCreateTopics) }
-func FuzzDeleteTopics(f *testing.F)            { feed(f, kafka.KeyDeleteTopics) }
-func FuzzDeleteRecords(f *testing.F)           { feed(f, kafka.KeyDeleteRecords) }
-func FuzzInitProducerID(f *testing.F)          { feed(f, kafka.KeyInitProducerID) }
-func FuzzOffsetForLeaderEpoch(f *testing.F)    { feed(f, kafka.KeyOffsetForLeaderEpoch) }
-func FuzzDescribeConfigs(f *testing.F)         { feed(f, kafka.KeyDescribeConfigs) }
-func FuzzAlterConfigs(f *testing.F)            { feed(f, kafka.KeyAlterConfigs) }
-func FuzzCreatePartitions(f *testing.F)        { feed(f, kafka.KeyCreatePartitions) }
-func FuzzIncrementalAlterConfigs(f *testing.F) { feed(f, kafka.KeyIncrementalAlterConfigs) }
-func FuzzElectLeaders(f *testing.F)            { feed(f, kafka.KeyElectLeaders) }
-func FuzzAlterReassignments(f *testing.F)      { feed(f, kafka.KeyAlterReassignments) }
-func FuzzListReassignments(f *testing.F)       { feed(f, kafka.KeyListReassignments) }
-func FuzzDescribeCluster(f *testing.F)         { feed(f, kafka.KeyDescribeCluster) }
-func FuzzDescribeQuorum(f *testing.F)          { feed(f, kafka.KeyDescribeQuorum) }
-func FuzzUpdateFeatures(f *testing.F)          { feed(f, kafka.KeyUpdateFeatures) }
-func FuzzDescribeTopicPartitions(f *testing.F) { feed(f, kafka.KeyDescribeTopicPartitions) }
-func FuzzAddRaftVoter(f *testing.F)            { feed(f, kafka.KeyAddRaftVoter) }
+func FuzzProduce(f *testing.F)                 { fuzzAPI(f, kafka.KeyProduce) }
+func FuzzFetch(f *testing.F)                   { fuzzAPI(f, kafka.KeyFetch) }
+func FuzzListOffsets(f *testing.F)             { fuzzAPI(f, kafka.KeyListOffsets) }
+func FuzzMetadata(f *testing.F)                { fuzzAPI(f, kafka.KeyMetadata) }
+func FuzzFindCoordinator(f *testing.F)         { fuzzAPI(f, kafka.KeyFindCoordinator) }
+func FuzzAPIVersions(f *testing.F)             { fuzzAPI(f, kafka.KeyAPIVersions) }
+func FuzzCreateTopics(f *testing.F)            { fuzzAPI(f, kafka.KeyCreateTopics) }
+func FuzzDeleteTopics(f *testing.F)            { fuzzAPI(f, kafka.KeyDeleteTopics) }
+func FuzzDeleteRecords(f *testing.F)           { fuzzAPI(f, kafka.KeyDeleteRecords) }
+func FuzzInitProducerID(f *testing.F)          { fuzzAPI(f, kafka.KeyInitProducerID) }
+func FuzzOffsetForLeaderEpoch(f *testing.F)    { fuzzAPI(f, kafka.KeyOffsetForLeaderEpoch) }
+func FuzzDescribeConfigs(f *testing.F)         { fuzzAPI(f, kafka.KeyDescribeConfigs) }
+func FuzzAlterConfigs(f *testing.F)            { fuzzAPI(f, kafka.KeyAlterConfigs) }
+func FuzzCreatePartitions(f *testing.F)        { fuzzAPI(f, kafka.KeyCreatePartitions) }
+func FuzzIncrementalAlterConfigs(f *testing.F) { fuzzAPI(f, kafka.KeyIncrementalAlterConfigs) }
+func FuzzElectLeaders(f *testing.F)            { fuzzAPI(f, kafka.KeyElectLeaders) }
+func FuzzAlterReassignments(f *testing.F)      { fuzzAPI(f, kafka.KeyAlterReassignments) }
+func FuzzListReassignments(f *testing.F)       { fuzzAPI(f, kafka.KeyListReassignments) }
+func FuzzDescribeCluster(f *testing.F)         { fuzzAPI(f, kafka.KeyDescribeCluster) }
+func FuzzDescribeQuorum(f *testing.F)          { fuzzAPI(f, kafka.KeyDescribeQuorum) }
+func FuzzUpdateFeatures(f *testing.F)          { fuzzAPI(f, kafka.KeyUpdateFeatures) }
+func FuzzDescribeTopicPartitions(f *testing.F) { fuzzAPI(f, kafka.KeyDescribeTopicPartitions) }
+func FuzzAddRaftVoter(f *testing.F)            { fuzzAPI(f, kafka.KeyAddRaftVoter) }
 
 // fuzzCodec keeps decompression cheap. net/kafka fuzzes the codecs themselves.
 var fuzzCodec = kafka.Limits{Floor: 1 << 20, Inflated: 4 << 20, Window: 1 << 20}
 
 // fuzzAPI fuzzes one API. The first argument selects the version.
-func feed(f *testing.F, key kafka.Key) {
+func fuzzAPI(f *testing.F, key kafka.Key) {
 	row, _ := kafka.Lookup(key)
 	for v := row.Served; v <= row.Max; v++ {
 		f.Add(uint8(v-row.Served), example(key, v).AppendTo(nil))
@@ -59,7 +59,7 @@ func feed(f *testing.F, key kafka.Key) {
 		frame := requestOf(req, body)
 		var out Outcome
 		memory.Judge(t, len(frame), func() { out = a.Decode(requestID, frame) })
-		if !one(out) {
+		if !validOutcome(out) {
 			t.Fatalf("outcome %+v of %x", out, frame)
 		}
 		if out.Close {
@@ -69,12 +69,13 @@ func feed(f *testing.F, key kafka.Key) {
 			t.Fatalf("v%d: %x was accepted, but kmsg cannot decode it: %v", req.GetVersion(), body, err)
 		}
 		if again := a.Decode(requestID, requestOf(req, req.AppendTo(nil))); !reflect.DeepEqual(out.Body, again.Body) {
-			t.Fatalf("v%d: %x decodes to %+v, but to %+v after re-encoding", req.GetVersion(), body, out.Body, again.Body)
+			t.Fatalf("v%d: %x decodes to %+v, but to %+v after re-encoding",
+				req.GetVersion(), body, out.Body, again.Body)
 		}
 		reply := out.Response
 		if out.Body != nil {
 			var closing bool
-			if reply, closing = a.Encode(out.Pending, newDice(uint64(len(frame))).answer(out.Body)); closing {
+			if reply, closing = a.Encode(out.Pending, newGenerator(uint64(len(frame))).reply(out.Body)); closing {
 				return
 			}
 		}
@@ -107,7 +108,8 @@ func FuzzFrame(f *testing.F) {
 	f.Fuzz(func(t *testing.T, frame []byte) {
 		first := serve(t, a, bytes.Clone(frame))
 		second := serve(t, New(Config{Codec: fuzzCodec}), bytes.Clone(frame))
-		if !reflect.DeepEqual(first.Body, second.Body) || !reflect.DeepEqual(first.Response, second.Response) || first.Reason != second.Reason {
+		if !reflect.DeepEqual(first.Body, second.Body) || !reflect.DeepEqual(first.Response, second.Response) ||
+			first.Reason != second.Reason {
 			t.Fatalf("%+v, then %+v", first, second)
 		}
 		if len(first.Response) == 1 && int(binary.BigEndian.Uint32(first.Response[0])) != len(first.Response[0])-4 {

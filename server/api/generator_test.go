@@ -8,38 +8,38 @@ import (
 )
 
 // generator produces random bodies, including some that the core would never return.
-type dice struct{ *rand.Rand }
+type generator struct{ *rand.Rand }
 
-func newDice(seed uint64) dice { return dice{rand.New(rand.NewPCG(seed, 1))} }
+func newGenerator(seed uint64) generator { return generator{rand.New(rand.NewPCG(seed, 1))} }
 
-func (d dice) text() string { return strings.Repeat("x", d.IntN(12)) }
+func (d generator) text() string { return strings.Repeat("x", d.IntN(12)) }
 
-func (d dice) id() (id event.UUID) {
+func (d generator) id() (id event.UUID) {
 	for i := range id {
 		id[i] = byte(d.IntN(256))
 	}
 	return id
 }
 
-func (d dice) code() event.Code {
+func (d generator) code() event.Code {
 	return []event.Code{
 		event.CodeNone, event.CodeNone, event.CodeNone, event.CodeUnknownTopicOrPartition,
 		event.CodeNotLeaderOrFollower, event.CodeInvalidRequest, event.CodeFencedLeaderEpoch,
 	}[d.IntN(7)]
 }
 
-func (d dice) leader() event.Leader {
+func (d generator) leader() event.Leader {
 	return event.Leader{Node: event.NodeID(d.IntN(4) - 1), Epoch: int32(d.IntN(9))}
 }
 
-func (d dice) nodes() (ids []event.NodeID) {
+func (d generator) nodes() (ids []event.NodeID) {
 	for range d.IntN(4) {
 		ids = append(ids, event.NodeID(d.IntN(9)))
 	}
 	return ids
 }
 
-func (d dice) brokers() (list []event.Broker) {
+func (d generator) brokers() (list []event.Broker) {
 	for i := range d.IntN(4) {
 		list = append(list, event.Broker{
 			Node: event.NodeID(i), Host: d.text(), Port: int32(d.IntN(1 << 16)), Rack: d.text(), Fenced: d.IntN(3) == 0,
@@ -48,14 +48,16 @@ func (d dice) brokers() (list []event.Broker) {
 	return list
 }
 
-func (d dice) configs() (list []event.Config) {
+func (d generator) configs() (list []event.Config) {
 	for range d.IntN(3) {
 		c := event.Config{
 			Key: d.text(), Value: d.text(), Source: event.SourceTopic, Type: int8(d.IntN(10)),
 			ReadOnly: d.IntN(2) == 0, Doc: d.text(),
 		}
 		for range d.IntN(3) {
-			c.Synonyms = append(c.Synonyms, event.ConfigSynonym{Key: d.text(), Value: d.text(), Source: event.SourceDefault})
+			c.Synonyms = append(c.Synonyms, event.ConfigSynonym{
+				Key: d.text(), Value: d.text(), Source: event.SourceDefault,
+			})
 		}
 		list = append(list, c)
 	}
@@ -63,7 +65,7 @@ func (d dice) configs() (list []event.Config) {
 }
 
 // reply returns a random response with one result per item of body.
-func (d dice) answer(body event.Body) event.Body {
+func (d generator) reply(body event.Body) event.Body {
 	switch b := body.(type) {
 	case *event.Produce:
 		r := &event.ProduceReply{Leaders: d.brokers()}
@@ -72,8 +74,8 @@ func (d dice) answer(body event.Body) event.Body {
 				Code: d.code(), BaseOffset: d.Int64N(100), LogAppendTime: d.Int64N(100), LogStart: d.Int64N(100),
 				Reason: d.text(), Leader: d.leader(),
 			}
-			if refused := b.Partitions[i].Refused; refused != event.CodeNone {
-				p.Code, p.Reason = refused, b.Partitions[i].Reason
+			if rejected := b.Partitions[i].Refused; rejected != event.CodeNone {
+				p.Code, p.Reason = rejected, b.Partitions[i].Reason
 			}
 			r.Partitions = append(r.Partitions, p)
 		}
@@ -106,7 +108,9 @@ func (d dice) answer(body event.Body) event.Body {
 	case *event.OffsetForLeaderEpoch:
 		r := &event.OffsetForLeaderEpochReply{}
 		for range b.Partitions {
-			r.Partitions = append(r.Partitions, event.EpochEnd{Code: d.code(), Epoch: int32(d.IntN(9)) - 1, End: d.Int64N(100) - 1})
+			r.Partitions = append(r.Partitions, event.EpochEnd{
+				Code: d.code(), Epoch: int32(d.IntN(9)) - 1, End: d.Int64N(100) - 1,
+			})
 		}
 		return r
 	case *event.DescribeTopicPartitions:
@@ -124,7 +128,8 @@ func (d dice) answer(body event.Body) event.Body {
 		r := &event.FindCoordinatorReply{}
 		for _, key := range b.Keys {
 			r.Coordinators = append(r.Coordinators, event.CoordinatorReply{
-				Code: d.code(), Reason: d.text(), Key: key, Node: event.NodeID(d.IntN(9)), Host: d.text(), Port: int32(d.IntN(9)),
+				Code: d.code(), Reason: d.text(), Key: key, Node: event.NodeID(d.IntN(9)), Host: d.text(),
+				Port: int32(d.IntN(9)),
 			})
 		}
 		return r
@@ -148,7 +153,9 @@ func (d dice) answer(body event.Body) event.Body {
 	case *event.DeleteRecords:
 		r := &event.DeleteRecordsReply{}
 		for range b.Partitions {
-			r.Partitions = append(r.Partitions, event.DeleteRecordsPartitionReply{Code: d.code(), LowWatermark: d.Int64N(100)})
+			r.Partitions = append(r.Partitions, event.DeleteRecordsPartitionReply{
+				Code: d.code(), LowWatermark: d.Int64N(100),
+			})
 		}
 		return r
 	case *event.InitProducerID:
@@ -157,7 +164,8 @@ func (d dice) answer(body event.Body) event.Body {
 		r := &event.DescribeConfigsReply{}
 		for i := range b.Resources {
 			r.Resources = append(r.Resources, event.ConfigResourceReply{
-				Code: d.code(), Reason: d.text(), Type: b.Resources[i].Type, Name: b.Resources[i].Name, Configs: d.configs(),
+				Code: d.code(), Reason: d.text(), Type: b.Resources[i].Type, Name: b.Resources[i].Name,
+				Configs: d.configs(),
 			})
 		}
 		return r
@@ -176,11 +184,17 @@ func (d dice) answer(body event.Body) event.Body {
 		}
 		return r
 	case *event.DescribeCluster:
-		return &event.DescribeClusterReply{ClusterID: d.text(), Controller: event.NodeID(d.IntN(4)), Brokers: d.brokers()}
+		return &event.DescribeClusterReply{
+			ClusterID: d.text(), Controller: event.NodeID(d.IntN(4)), Brokers: d.brokers(),
+		}
 	case *event.DescribeQuorum:
-		r := &event.DescribeQuorumReply{Code: d.code(), Reason: d.text(), Leader: d.leader(), HighWatermark: d.Int64N(99) - 1}
+		r := &event.DescribeQuorumReply{
+			Code: d.code(), Reason: d.text(), Leader: d.leader(), HighWatermark: d.Int64N(99) - 1,
+		}
 		for node := range event.NodeID(d.IntN(6)) {
-			m := event.QuorumMember{End: d.Int64N(99) - 1, Fetched: d.Int64N(99) - 1, Caught: d.Int64N(99) - 1}
+			m := event.QuorumMember{
+				End: d.Int64N(99) - 1, LastFetchMs: d.Int64N(99) - 1, LastCaughtUpMs: d.Int64N(99) - 1,
+			}
 			if m.Node, m.Directory, m.Address = node, d.id(), d.address(); d.IntN(3) > 0 {
 				r.Voters = append(r.Voters, m)
 			} else {
@@ -190,25 +204,32 @@ func (d dice) answer(body event.Body) event.Body {
 		return r
 	case *event.ElectLeaders:
 		r := &event.ElectLeadersReply{Code: d.code()}
-		asked := b.Partitions
+		sent := b.Partitions
 		if b.All {
-			asked = []event.PartitionNamed{{Name: "orders", Partition: 3}, {Name: "orders", Partition: 4}, {Name: "users"}}[:d.IntN(4)]
+			sent = []event.PartitionNamed{{Name: "orders", Partition: 3}, {Name: "orders", Partition: 4},
+				{Name: "users"}}[:d.IntN(4)]
 		}
-		for _, q := range asked {
-			r.Partitions = append(r.Partitions, event.PartitionDecided{PartitionNamed: q, Code: d.code(), Reason: d.text()})
+		for _, q := range sent {
+			r.Partitions = append(r.Partitions, event.PartitionDecided{
+				PartitionNamed: q, Code: d.code(), Reason: d.text(),
+			})
 		}
 		return r
 	case *event.AlterPartitionReassignments:
 		r := &event.AlterPartitionReassignmentsReply{}
 		for i := range b.Partitions {
-			r.Partitions = append(r.Partitions, event.PartitionDecided{PartitionNamed: b.Partitions[i].PartitionNamed, Code: d.code(), Reason: d.text()})
+			r.Partitions = append(r.Partitions, event.PartitionDecided{
+				PartitionNamed: b.Partitions[i].PartitionNamed, Code: d.code(), Reason: d.text(),
+			})
 		}
 		return r
 	case *event.ListPartitionReassignments:
 		r := &event.ListPartitionReassignmentsReply{}
 		for _, q := range b.Partitions {
 			if d.IntN(2) == 0 {
-				r.Partitions = append(r.Partitions, event.MovingPartition{PartitionNamed: q, Replicas: d.nodes(), Adding: d.nodes(), Removing: d.nodes()})
+				r.Partitions = append(r.Partitions, event.OngoingReassignment{
+					PartitionNamed: q, Replicas: d.nodes(), Adding: d.nodes(), Removing: d.nodes(),
+				})
 			}
 		}
 		return r
@@ -218,7 +239,7 @@ func (d dice) answer(body event.Body) event.Body {
 	return nil
 }
 
-func (d dice) metadata(b *event.Metadata) event.Body {
+func (d generator) metadata(b *event.Metadata) event.Body {
 	r := &event.MetadataReply{ClusterID: d.text(), Controller: event.NodeID(d.IntN(4)), Brokers: d.brokers()}
 	for i := range b.Topics {
 		r.Topics = append(r.Topics, d.topic(b.Topics[i].Name, b.Topics[i].ID))
@@ -226,11 +247,12 @@ func (d dice) metadata(b *event.Metadata) event.Body {
 	return r
 }
 
-func (d dice) topic(name string, id event.UUID) event.MetadataTopicReply {
+func (d generator) topic(name string, id event.UUID) event.MetadataTopicReply {
 	t := event.MetadataTopicReply{Code: d.code(), Name: name, ID: id, Internal: d.IntN(2) == 0}
 	for n := range d.IntN(3) {
 		t.Partitions = append(t.Partitions, event.MetadataPartition{
-			Code: d.code(), Partition: int32(n), Leader: d.leader(), Replicas: d.nodes(), ISR: d.nodes(), Offline: d.nodes(), ELR: d.nodes(), LastELR: d.nodes(), Recovering: d.IntN(3) == 0,
+			Code: d.code(), Partition: int32(n), Leader: d.leader(), Replicas: d.nodes(), ISR: d.nodes(),
+			Offline: d.nodes(), ELR: d.nodes(), LastELR: d.nodes(), Recovering: d.IntN(3) == 0,
 		})
 	}
 	return t

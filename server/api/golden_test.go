@@ -27,9 +27,10 @@ func TestGoldenFrames(t *testing.T) {
 				continue
 			}
 			fmt.Fprintf(&out, "=== %s v%d\n", row.Name, v)
-			frames(&out, a, row.Key, v)
+			dumpExchange(&out, a, row.Key, v)
 		}
-		golden.File(t, filepath.Join("testdata", fmt.Sprintf("%02d_%s.txt", row.Key, strings.ToLower(row.Name))), out.String())
+		golden.File(t, filepath.Join("testdata", fmt.Sprintf("%02d_%s.txt", row.Key, strings.ToLower(row.Name))),
+			out.String())
 	}
 }
 
@@ -38,21 +39,21 @@ func TestGoldenFrames(t *testing.T) {
 func TestGoldenFrames_BetweenBrokers(t *testing.T) {
 	a := NewForBrokers(Config{})
 	var out strings.Builder
-	eachWord(func(row word) {
-		d := newDice(7)
-		question := row.draw(d)
-		frame := Ask(asked, question).Frame(correlation)
-		fmt.Fprintf(&out, "=== %s v%d\n--- request %s\n%s", row.Name, row.Max, spelled(question), hex.Dump(frame))
+	eachPeerCase(func(row peerCase) {
+		d := newGenerator(7)
+		request := row.draw(d)
+		frame := Ask(senderID, request).Frame(correlation)
+		fmt.Fprintf(&out, "=== %s v%d\n--- request %s\n%s", row.Name, row.Max, formatBody(request), hex.Dump(frame))
 		o := a.Decode(requestID, frame[4:])
-		answer := d.answerTo(o.Body)
-		bufs, _ := a.Encode(o.Pending, answer)
-		fmt.Fprintf(&out, "--- response %s\n%s", spelled(answer), hex.Dump(bytes.Join(bufs, nil)))
+		result := d.peerResponse(o.Body)
+		bufs, _ := a.Encode(o.Pending, result)
+		fmt.Fprintf(&out, "--- response %s\n%s", formatBody(result), hex.Dump(bytes.Join(bufs, nil)))
 	})
 	golden.File(t, filepath.Join("testdata", "between_brokers.txt"), out.String())
 }
 
 // dumpExchange writes a request, its decoded body and the response.
-func frames(out *strings.Builder, a *API, key kafka.Key, v int16) {
+func dumpExchange(out *strings.Builder, a *API, key kafka.Key, v int16) {
 	frame := frameOf(example(key, v))
 	fmt.Fprintf(out, "--- request\n%s", hex.Dump(frame))
 	o := a.Decode(requestID, frame)
@@ -60,13 +61,13 @@ func frames(out *strings.Builder, a *API, key kafka.Key, v int16) {
 		fmt.Fprintf(out, "--- response\n%s", hex.Dump(bytes.Join(o.Response, nil)))
 		return
 	}
-	fmt.Fprintf(out, "--- body\n%s\n", seen(o.Body))
+	fmt.Fprintf(out, "--- body\n%s\n", formatRequest(o.Body))
 	bufs, _ := a.Encode(o.Pending, goldenReply(o.Body))
 	fmt.Fprintf(out, "--- reply\n%s", hex.Dump(bytes.Join(bufs, nil)))
 }
 
 // formatRequest formats body with one item per line, showing batches by size.
-func seen(body event.Body) string {
+func formatRequest(body event.Body) string {
 	if p, ok := body.(*event.Produce); ok {
 		short := *p
 		short.Partitions = slices.Clone(p.Partitions)
@@ -105,18 +106,22 @@ func goldenReply(body event.Body) event.Body {
 		}}
 	case *event.ListOffsets:
 		return &event.ListOffsetsReply{Partitions: []event.ListOffsetsPartitionReply{
-			{Offset: 99, Timestamp: -1, Epoch: 3}, {Batch: batch(2), Epoch: 3}, {Code: event.CodeUnknownTopicOrPartition},
+			{Offset: 99, Timestamp: -1, Epoch: 3}, {Batch: batch(2), Epoch: 3}, {
+				Code: event.CodeUnknownTopicOrPartition,
+			},
 			{Offset: -1, Timestamp: -1, Epoch: -1},
 		}}
 	case *event.OffsetForLeaderEpoch:
 		return &event.OffsetForLeaderEpochReply{Partitions: []event.EpochEnd{
-			{Epoch: 5, End: 99}, {Epoch: 4, End: 60}, {Code: event.CodeFencedLeaderEpoch, Epoch: -1, End: -1}, {Epoch: -1, End: -1},
+			{Epoch: 5, End: 99}, {Epoch: 4, End: 60}, {Code: event.CodeFencedLeaderEpoch, Epoch: -1, End: -1},
+			{Epoch: -1, End: -1},
 		}}
 	case *event.DescribeTopicPartitions:
 		return &event.DescribeTopicPartitionsReply{
 			Topics: []event.MetadataTopicReply{
 				{Name: b.Names[0], ID: id, Partitions: []event.MetadataPartition{{
-					Partition: 1, Leader: event.Leader{Node: 1, Epoch: 3}, Replicas: []event.NodeID{1, 2, 3}, ISR: []event.NodeID{1}, ELR: []event.NodeID{2},
+					Partition: 1, Leader: event.Leader{Node: 1, Epoch: 3}, Replicas: []event.NodeID{1, 2, 3},
+					ISR: []event.NodeID{1}, ELR: []event.NodeID{2},
 					Offline: []event.NodeID{2, 3},
 				}}},
 				{Code: event.CodeUnknownTopicOrPartition, Name: b.Names[1]},
@@ -126,7 +131,9 @@ func goldenReply(body event.Body) event.Body {
 	case *event.Metadata:
 		return &event.MetadataReply{
 			ClusterID: "highwater", Controller: 1,
-			Brokers: []event.Broker{{Node: 1, Host: "localhost", Port: 9092}, {Node: 2, Host: "::1", Port: 9093, Rack: "r1"}},
+			Brokers: []event.Broker{{Node: 1, Host: "localhost", Port: 9092}, {
+				Node: 2, Host: "::1", Port: 9093, Rack: "r1",
+			}},
 			Topics: []event.MetadataTopicReply{
 				{Name: b.Topics[0].Name, ID: id, Partitions: []event.MetadataPartition{{
 					Leader: event.Leader{Node: 1, Epoch: 3}, Replicas: []event.NodeID{1, 2}, ISR: []event.NodeID{1},
@@ -138,7 +145,10 @@ func goldenReply(body event.Body) event.Body {
 	case *event.FindCoordinator:
 		r := &event.FindCoordinatorReply{Coordinators: []event.CoordinatorReply{
 			{Key: b.Keys[0], Node: 1, Host: "localhost", Port: 9092},
-			{Code: event.CodeCoordinatorNotAvailable, Reason: "no groups yet", Key: b.Keys[len(b.Keys)-1], Node: -1, Port: -1},
+			{
+				Code: event.CodeCoordinatorNotAvailable, Reason: "no groups yet", Key: b.Keys[len(b.Keys)-1], Node: -1,
+				Port: -1,
+			},
 		}}
 		r.Coordinators = r.Coordinators[:len(b.Keys)]
 		return r
@@ -164,8 +174,11 @@ func goldenReply(body event.Body) event.Body {
 	case *event.DescribeConfigs:
 		return &event.DescribeConfigsReply{Resources: []event.ConfigResourceReply{
 			{Type: 2, Name: "orders", Configs: []event.Config{{
-				Key: "retention.ms", Value: "1000", Source: event.SourceTopic, Type: event.ConfigTypeLong, Doc: "how long",
-				Synonyms: []event.ConfigSynonym{{Key: "log.retention.ms", Value: "604800000", Source: event.SourceDefault}},
+				Key: "retention.ms", Value: "1000", Source: event.SourceTopic, Type: event.ConfigTypeLong,
+				Doc: "how long",
+				Synonyms: []event.ConfigSynonym{{
+					Key: "log.retention.ms", Value: "604800000", Source: event.SourceDefault,
+				}},
 			}}},
 			{Code: event.CodeInvalidRequest, Reason: "no such broker", Type: 4, Name: "1"},
 		}}
@@ -179,29 +192,33 @@ func goldenReply(body event.Body) event.Body {
 		}}
 	case *event.DescribeCluster:
 		return &event.DescribeClusterReply{
-			ClusterID: "highwater", Controller: 1, Brokers: []event.Broker{{Node: 1, Host: "localhost", Port: 9092, Rack: "r1"}},
+			ClusterID: "highwater", Controller: 1,
+			Brokers: []event.Broker{{Node: 1, Host: "localhost", Port: 9092, Rack: "r1"}},
 		}
 	case *event.DescribeQuorum:
 		member := func(n event.NodeID, address string) event.QuorumMember {
 			return event.QuorumMember{
-				Voter: event.Voter{VoterID: event.VoterID{Node: n, Directory: id}, Address: address}, End: 40, Fetched: 1700000000000, Caught: -1,
+				Voter: event.Voter{VoterID: event.VoterID{Node: n, Directory: id}, Address: address}, End: 40,
+				LastFetchMs: 1700000000000, LastCaughtUpMs: -1,
 			}
 		}
 		return &event.DescribeQuorumReply{
-			Leader: event.Leader{Node: 1, Epoch: 4}, HighWatermark: 41, Voters: []event.QuorumMember{member(1, "localhost:9192"), member(2, "[::1]:9193")},
+			Leader: event.Leader{Node: 1, Epoch: 4}, HighWatermark: 41,
+			Voters:    []event.QuorumMember{member(1, "localhost:9192"), member(2, "[::1]:9193")},
 			Observers: []event.QuorumMember{member(3, "")},
 		}
 	case *event.ElectLeaders:
-		return &event.ElectLeadersReply{Partitions: settled(b.Partitions)}
+		return &event.ElectLeadersReply{Partitions: partitionResults(b.Partitions)}
 	case *event.AlterPartitionReassignments:
 		var names []event.PartitionNamed
 		for i := range b.Partitions {
 			names = append(names, b.Partitions[i].PartitionNamed)
 		}
-		return &event.AlterPartitionReassignmentsReply{Partitions: settled(names)}
+		return &event.AlterPartitionReassignmentsReply{Partitions: partitionResults(names)}
 	case *event.ListPartitionReassignments:
-		return &event.ListPartitionReassignmentsReply{Partitions: []event.MovingPartition{{
-			PartitionNamed: b.Partitions[1], Replicas: []event.NodeID{4, 1, 2, 3}, Adding: []event.NodeID{4}, Removing: []event.NodeID{3},
+		return &event.ListPartitionReassignmentsReply{Partitions: []event.OngoingReassignment{{
+			PartitionNamed: b.Partitions[1], Replicas: []event.NodeID{4, 1, 2, 3}, Adding: []event.NodeID{4},
+			Removing: []event.NodeID{3},
 		}}}
 	case *event.UpdateFeatures:
 		return &event.Decided{Code: event.CodeInvalidUpdateVersion, Reason: "no such level"}
@@ -212,7 +229,7 @@ func goldenReply(body event.Body) event.Body {
 }
 
 // partitionResults returns success for the first partition and an error for the others.
-func settled(names []event.PartitionNamed) (list []event.PartitionDecided) {
+func partitionResults(names []event.PartitionNamed) (list []event.PartitionDecided) {
 	for i, q := range names {
 		d := event.PartitionDecided{PartitionNamed: q}
 		if i > 0 {

@@ -27,7 +27,7 @@ const (
 )
 
 // allocatedBy returns the number of bytes that f allocates.
-func taken(f func()) uint64 {
+func allocatedBy(f func()) uint64 {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	f()
@@ -36,7 +36,7 @@ func taken(f func()) uint64 {
 }
 
 // validOutcome reports whether exactly one of the three outcomes is set.
-func one(o Outcome) bool {
+func validOutcome(o Outcome) bool {
 	n := 0
 	for _, is := range []bool{o.Body != nil, o.Response != nil, o.Close} {
 		if is {
@@ -50,11 +50,11 @@ func one(o Outcome) bool {
 func serve(t failer, a *API, frame []byte) Outcome {
 	t.Helper()
 	out := a.Decode(requestID, frame)
-	if !one(out) {
+	if !validOutcome(out) {
 		t.Fatalf("outcome %+v of %x", out, frame)
 	}
 	if out.Body != nil {
-		a.Encode(out.Pending, newDice(uint64(len(frame))).answer(out.Body))
+		a.Encode(out.Pending, newGenerator(uint64(len(frame))).reply(out.Body))
 	}
 	return out
 }
@@ -78,9 +78,9 @@ func TestTruncatedRequests(t *testing.T) {
 func TestMutatedRequests(t *testing.T) {
 	a := New(Config{})
 	eachVersion(func(row kafka.API, v int16) {
-		sound := frameOf(example(row.Key, v))
+		valid := frameOf(example(row.Key, v))
 		rapid.Check(t, func(t *rapid.T) {
-			frame := bytes.Clone(sound)
+			frame := bytes.Clone(valid)
 			for range rapid.IntRange(1, 3).Draw(t, "changes") {
 				at := rapid.IntRange(4, len(frame)-1).Draw(t, "at")
 				frame[at] = rapid.SampledFrom([]byte{0, 1, 2, 0x7f, 0x80, 0xfe, 0xff}).Draw(t, "byte")
@@ -91,25 +91,27 @@ func TestMutatedRequests(t *testing.T) {
 }
 
 // Extreme counts and lengths at any position of any request do not cause large allocations.
-func TestLyingCounts(t *testing.T) {
+func TestForgedCounts(t *testing.T) {
 	a := New(Config{})
 	serve(t, a, frameOf(example(kafka.KeyProduce, 9)))
-	lies := [][]byte{
-		{0x7f, 0xff, 0xff, 0xff}, {0x80, 0, 0, 0}, {0xff, 0xff, 0xff, 0xfe}, {0x00, 0x10, 0, 0}, {0x7f, 0xff}, {0x80, 0x00},
+	forgeries := [][]byte{
+		{0x7f, 0xff, 0xff, 0xff}, {0x80, 0, 0, 0}, {0xff, 0xff, 0xff, 0xfe}, {0x00, 0x10, 0, 0}, {0x7f, 0xff},
+		{0x80, 0x00},
 		{0xff, 0xff, 0xff, 0xff, 0x0f}, {0xff, 0xff, 0xff, 0xff, 0x07}, {0x80, 0x80, 0x80, 0x01}, {0xff, 0x7f},
 	}
 	eachVersion(func(row kafka.API, v int16) {
-		sound := frameOf(example(row.Key, v))
-		for at := 8; at < len(sound); at++ {
-			took := taken(func() {
-				for _, lie := range lies {
-					frame := bytes.Clone(sound)
-					copy(frame[at:], lie)
+		valid := frameOf(example(row.Key, v))
+		for at := 8; at < len(valid); at++ {
+			took := allocatedBy(func() {
+				for _, forged := range forgeries {
+					frame := bytes.Clone(valid)
+					copy(frame[at:], forged)
 					a.Decode(requestID, frame)
 				}
 			})
-			if allowed := memoryPerByte*uint64(len(sound)) + memoryFloor; took > uint64(len(lies))*allowed {
-				t.Fatalf("%s v%d: allocated %d bytes for forged counts at byte %d of %d", row.Name, v, took, at, len(sound))
+			if allowed := memoryPerByte*uint64(len(valid)) + memoryFloor; took > uint64(len(forgeries))*allowed {
+				t.Fatalf("%s v%d: allocated %d bytes for forged counts at byte %d of %d",
+					row.Name, v, took, at, len(valid))
 			}
 		}
 	})
@@ -122,13 +124,13 @@ func TestMemoryPerByte(t *testing.T) {
 	eachVersion(func(row kafka.API, v int16) {
 		for path := range arraysOf(reflect.TypeOf(example(row.Key, v)).Elem()) {
 			req := example(row.Key, v)
-			crowd(reflect.ValueOf(req).Elem(), path, 20_000)
+			fillArray(reflect.ValueOf(req).Elem(), path, 20_000)
 			frame := frameOf(req)
 			if len(frame) < 10_000 {
 				continue // the version has no such array
 			}
 			var out Outcome
-			took := taken(func() { out = a.Decode(requestID, frame) })
+			took := allocatedBy(func() { out = a.Decode(requestID, frame) })
 			if out.Close && !strings.Contains(out.Reason, "too much memory") {
 				t.Fatalf("%s v%d %s: %s", row.Name, v, path, out.Reason)
 			}
@@ -162,7 +164,7 @@ func arraysOf(typ reflect.Type) map[string]bool {
 }
 
 // fillArray puts n empty elements in the array at path, and one in each enclosing array.
-func crowd(v reflect.Value, path string, n int) {
+func fillArray(v reflect.Value, path string, n int) {
 	name, inner, nested := path, "", false
 	for i := range len(path) {
 		if path[i] == '.' {
@@ -173,20 +175,20 @@ func crowd(v reflect.Value, path string, n int) {
 	f := v.FieldByName(name)
 	if nested {
 		f.Set(reflect.MakeSlice(f.Type(), 1, 1))
-		crowd(f.Index(0), inner, n)
+		fillArray(f.Index(0), inner, n)
 		return
 	}
 	f.Set(reflect.MakeSlice(f.Type(), n, n))
 }
 
 // The memory budget admits large requests with realistic names.
-func TestLargeHonestRequests(t *testing.T) {
+func TestLargeValidRequests(t *testing.T) {
 	a := New(Config{})
 	eachVersion(func(row kafka.API, v int16) {
 		for path := range arraysOf(reflect.TypeOf(example(row.Key, v)).Elem()) {
 			req := example(row.Key, v)
-			crowd(reflect.ValueOf(req).Elem(), path, 3000)
-			christen(reflect.ValueOf(req).Elem(), new(int))
+			fillArray(reflect.ValueOf(req).Elem(), path, 3000)
+			fillStrings(reflect.ValueOf(req).Elem(), new(int))
 			if out := a.Decode(requestID, frameOf(req)); out.Close {
 				t.Errorf("%s v%d %s: %s", row.Name, v, path, out.Reason)
 			}
@@ -195,22 +197,22 @@ func TestLargeHonestRequests(t *testing.T) {
 }
 
 // fillStrings sets every string in a request to a short unique value.
-func christen(v reflect.Value, count *int) {
+func fillStrings(v reflect.Value, count *int) {
 	switch v.Kind() {
 	case reflect.Struct:
 		for i := range v.NumField() {
 			if v.Type().Field(i).Name != "UnknownTags" {
-				christen(v.Field(i), count)
+				fillStrings(v.Field(i), count)
 			}
 		}
 	case reflect.Slice:
 		for i := range v.Len() {
-			christen(v.Index(i), count)
+			fillStrings(v.Index(i), count)
 		}
 	case reflect.Pointer:
 		if v.Type().Elem().Kind() == reflect.String {
 			v.Set(reflect.New(v.Type().Elem()))
-			christen(v.Elem(), count)
+			fillStrings(v.Elem(), count)
 		}
 	case reflect.String:
 		*count++
@@ -233,14 +235,14 @@ func TestUnknownTagsAreSkipped(t *testing.T) {
 		req.Topics = append(req.Topics, topic)
 	}
 	frame := frameOf(req)
-	took := taken(func() { a.Decode(requestID, frame) })
+	took := allocatedBy(func() { a.Decode(requestID, frame) })
 	if per := took / uint64(len(frame)); per > memoryPerByte {
 		t.Errorf("%d bytes of memory per byte of tags", per)
 	}
 }
 
 // The response to many invalid partitions is linear in the size of the request.
-func TestRefusedPartitionsStayCheap(t *testing.T) {
+func TestRejectedPartitionsStayCheap(t *testing.T) {
 	a := New(Config{})
 	req := example(kafka.KeyProduce, 9).(*kmsg.ProduceRequest)
 	req.Topics[0].Partitions = make([]kmsg.ProduceRequestTopicPartition, 50_000)
@@ -273,7 +275,7 @@ func TestRefusedPartitionsStayCheap(t *testing.T) {
 }
 
 // The decompression limit applies to the whole request, not only to each batch.
-func TestManyBombs(t *testing.T) {
+func TestDecompressionBombs(t *testing.T) {
 	limits := kafka.Limits{Floor: 1 << 20, Inflated: 2 << 20, Ratio: 1}
 	a := New(Config{Codec: limits})
 	w := record.NewBuilder()
@@ -303,17 +305,18 @@ func TestManyBombs(t *testing.T) {
 		}
 	}
 	if taken < 2 || taken > 4 || taken+later != 100 {
-		t.Errorf("accepted %d and deferred %d of 100 batches that decompress to %d bytes each, want 2 to 4 accepted", taken, later, 1<<20)
+		t.Errorf("accepted %d and deferred %d of 100 batches that decompress to %d bytes each, want 2 to 4 accepted",
+			taken, later, 1<<20)
 	}
 }
 
 // Repeated items are deduplicated, so a small request cannot produce a huge response.
-func TestRepeatedQuestions(t *testing.T) {
+func TestRepeatedItems(t *testing.T) {
 	a := New(Config{})
 	topics := example(kafka.KeyMetadata, 9).(*kmsg.MetadataRequest)
 	topics.Topics = slices.Repeat(topics.Topics, 1000)
-	asked, _ := decoded[*event.Metadata](t, a, topics)
-	if got := asked.Topics; len(got) != 2 || got[0].Name != "orders" || got[1].Name != "users" {
+	sent, _ := decoded[*event.Metadata](t, a, topics)
+	if got := sent.Topics; len(got) != 2 || got[0].Name != "orders" || got[1].Name != "users" {
 		t.Errorf("topics %+v", got)
 	}
 	groups := example(kafka.KeyFindCoordinator, 4).(*kmsg.FindCoordinatorRequest)
@@ -336,7 +339,7 @@ func TestRepeatedQuestions(t *testing.T) {
 
 // Strings are limited to kafka.MaxString even in flexible versions, and a response that quotes the longest string is
 // still decodable.
-func TestStrings_AreAsLongAsReadersTake(t *testing.T) {
+func TestStringLengthLimit(t *testing.T) {
 	a := New(Config{})
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.Version = 7
@@ -363,6 +366,7 @@ func TestStrings_AreAsLongAsReadersTake(t *testing.T) {
 	}
 	got := resp.Topics[0]
 	if got.Topic != name || len(*got.ErrorMessage) > kafka.MaxString || !utf8.ValidString(*got.ErrorMessage) {
-		t.Errorf("got a %d-byte name and a %d-byte message, want the full name and a valid truncated message", len(got.Topic), len(*got.ErrorMessage))
+		t.Errorf("got a %d-byte name and a %d-byte message, want the full name and a valid truncated message",
+			len(got.Topic), len(*got.ErrorMessage))
 	}
 }

@@ -43,14 +43,18 @@ func TestListOffsets_NeverBelowTheLogStart(t *testing.T) {
 		req.Version = 11
 		p := kmsg.NewListOffsetsRequestTopicPartition()
 		p.Timestamp = c.sought
-		req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: "t", Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}}}
+		req.Topics = []kmsg.ListOffsetsRequestTopic{{
+			Topic: "t", Partitions: []kmsg.ListOffsetsRequestTopicPartition{p},
+		}}
 		_, pending := decoded[*event.ListOffsets](t, a, req)
-		answer := event.ListOffsetsPartitionReply{Offset: 2, Timestamp: -1, Epoch: 1, Batch: stampedBatch(0, 1, c.first...)}
+		result := event.ListOffsetsPartitionReply{
+			Offset: 2, Timestamp: -1, Epoch: 1, Batch: stampedBatch(0, 1, c.first...),
+		}
 		if c.next {
-			answer.Next = stampedBatch(3, 2, 1, 50)
+			result.Next = stampedBatch(3, 2, 1, 50)
 		}
 		resp := encoded[*kmsg.ListOffsetsResponse](t, a, req, pending, &event.ListOffsetsReply{
-			Partitions: []event.ListOffsetsPartitionReply{answer},
+			Partitions: []event.ListOffsetsPartitionReply{result},
 		})
 		got := resp.Topics[0].Partitions[0]
 		if got.Offset != c.offset || got.Timestamp != c.ts || got.LeaderEpoch != c.epoch || got.ErrorCode != 0 {

@@ -16,31 +16,31 @@ type Question struct {
 	RequestID event.RequestID
 	Body      event.Body
 
-	asking asking
+	sender sender
 }
 
 // sender is the client side of an API: it encodes one type of core request and decodes its response.
-type asking struct {
+type sender struct {
 	key kafka.Key // set by senderFor
 	// accepts reports whether this sender handles body.
 	accepts func(body event.Body) bool
 	// request converts the body to its kmsg form.
-	request func(asked event.Body) kmsg.Request
+	request func(sent event.Body) kmsg.Request
 	// parse converts the response, or returns nil if it does not match the request. Results are matched by position,
 	// so parse must check that each names the requested item.
-	answer func(asked event.Body, resp kmsg.Response) event.Body
+	parse func(sent event.Body, resp kmsg.Response) event.Body
 	// encode and decode replace request and parse on hot paths, bypassing kmsg. encode returns the whole frame;
 	// decode must bounds-check the response body.
-	encode func(h kafka.Header, asked event.Body) []byte
+	encode func(h kafka.Header, sent event.Body) []byte
 	decode func(h kafka.Header, body []byte) (event.Body, error)
 }
 
-var errNoAnswer = errors.New("response does not match the request")
+var errResponseMismatch = errors.New("response does not match the request")
 
 // NewPeerRequest prepares the body of an OpSendRequest effect for sending. It panics if no inter-broker API carries
 // that body.
 func Ask(t event.RequestID, body event.Body) *Question {
-	return &Question{RequestID: t, Body: body, asking: brokerHandlers.mustSenderFor(body)}
+	return &Question{RequestID: t, Body: body, sender: brokerHandlers.mustSenderFor(body)}
 }
 
 // isType accepts bodies of type B.
@@ -66,13 +66,13 @@ func isQuorum[M event.QuorumMessage](body event.Body) bool {
 
 // Frame encodes the request, including its length prefix.
 func (q *Question) Frame(correlation int32) []byte {
-	return q.asking.frame(kafka.BrokerAPIs(), correlation, q.Body)
+	return q.sender.frame(kafka.BrokerAPIs(), correlation, q.Body)
 }
 
 // Response decodes a response frame without its length prefix. The result points into frame, which must not change
 // afterwards. On error the caller must close the connection.
 func (q *Question) Response(frame []byte) (event.Body, error) {
-	body, err := q.asking.read(kafka.BrokerAPIs(), frame, q.Body)
+	body, err := q.sender.read(kafka.BrokerAPIs(), frame, q.Body)
 	if p, ok := body.(*event.Packet); ok {
 		p.To, p.RequestID = q.Body.(*event.Packet).From, q.RequestID
 	}
@@ -80,45 +80,45 @@ func (q *Question) Response(frame []byte) (event.Body, error) {
 }
 
 // header returns a request header for the highest version in table.
-func (a *asking) header(table kafka.Table, correlation int32) kafka.Header {
-	row, _ := table.Lookup(a.key)
-	return kafka.Header{Key: a.key, Version: row.Max, Correlation: correlation, Flexible: true}
+func (s *sender) header(table kafka.Table, correlation int32) kafka.Header {
+	row, _ := table.Lookup(s.key)
+	return kafka.Header{Key: s.key, Version: row.Max, Correlation: correlation, Flexible: true}
 }
 
-func (a *asking) frame(table kafka.Table, correlation int32, asked event.Body) []byte {
-	h := a.header(table, correlation)
-	if a.encode != nil {
-		return a.encode(h, asked)
+func (s *sender) frame(table kafka.Table, correlation int32, sent event.Body) []byte {
+	h := s.header(table, correlation)
+	if s.encode != nil {
+		return s.encode(h, sent)
 	}
-	req := a.request(asked)
+	req := s.request(sent)
 	req.SetVersion(h.Version)
 	return kafka.EncodeRequest(h, req)
 }
 
-func (a *asking) read(table kafka.Table, frame []byte, asked event.Body) (event.Body, error) {
-	h := a.header(table, 0)
-	fail := func(err error) (event.Body, error) { return nil, fmt.Errorf("key %d: %w", a.key, err) }
+func (s *sender) read(table kafka.Table, frame []byte, sent event.Body) (event.Body, error) {
+	h := s.header(table, 0)
+	fail := func(err error) (event.Body, error) { return nil, fmt.Errorf("key %d: %w", s.key, err) }
 	body, err := kafka.ReadResponse(h, frame)
 	if err != nil {
 		return fail(err)
 	}
-	if a.decode != nil {
-		answer, err := a.decode(h, body)
+	if s.decode != nil {
+		result, err := s.decode(h, body)
 		if err != nil {
 			return fail(err)
 		}
-		return answer, nil
+		return result, nil
 	}
 	if err := kafka.CheckResponse(h, body); err != nil {
 		return fail(err)
 	}
-	resp := a.request(asked).ResponseKind()
+	resp := s.request(sent).ResponseKind()
 	resp.SetVersion(h.Version)
 	if err := resp.ReadFrom(body); err != nil {
 		return fail(err)
 	}
-	if answer := a.answer(asked, resp); answer != nil {
-		return answer, nil
+	if result := s.parse(sent, resp); result != nil {
+		return result, nil
 	}
-	return fail(errNoAnswer)
+	return fail(errResponseMismatch)
 }

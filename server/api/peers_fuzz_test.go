@@ -12,60 +12,61 @@ import (
 
 // Each target fuzzes the requests and responses of one inter-broker API.
 
-func FuzzQuorumFetch(f *testing.F)         { feedPeer(f, kafka.KeyFetch) }
-func FuzzReplicaFetch(f *testing.F)        { feedWord(f, kafka.KeyFetch, dice.replicaFetch) }
-func FuzzVote(f *testing.F)                { feedPeer(f, kafka.KeyVote) }
-func FuzzBeginQuorumEpoch(f *testing.F)    { feedPeer(f, kafka.KeyBeginQuorumEpoch) }
-func FuzzEndQuorumEpoch(f *testing.F)      { feedPeer(f, kafka.KeyEndQuorumEpoch) }
-func FuzzAlterPartition(f *testing.F)      { feedPeer(f, kafka.KeyAlterPartition) }
-func FuzzEnvelope(f *testing.F)            { feedPeer(f, kafka.KeyEnvelope) }
-func FuzzFetchSnapshot(f *testing.F)       { feedPeer(f, kafka.KeyFetchSnapshot) }
-func FuzzBrokerRegistration(f *testing.F)  { feedPeer(f, kafka.KeyBrokerRegistration) }
-func FuzzBrokerHeartbeat(f *testing.F)     { feedPeer(f, kafka.KeyBrokerHeartbeat) }
-func FuzzAllocateProducerIDs(f *testing.F) { feedPeer(f, kafka.KeyAllocateProducerIDs) }
-func FuzzIntroduce(f *testing.F)           { feedPeer(f, kafka.KeyIntroduce) }
+func FuzzQuorumFetch(f *testing.F)         { fuzzPeerAPI(f, kafka.KeyFetch) }
+func FuzzReplicaFetch(f *testing.F)        { fuzzPeerRequest(f, kafka.KeyFetch, generator.replicaFetch) }
+func FuzzVote(f *testing.F)                { fuzzPeerAPI(f, kafka.KeyVote) }
+func FuzzBeginQuorumEpoch(f *testing.F)    { fuzzPeerAPI(f, kafka.KeyBeginQuorumEpoch) }
+func FuzzEndQuorumEpoch(f *testing.F)      { fuzzPeerAPI(f, kafka.KeyEndQuorumEpoch) }
+func FuzzAlterPartition(f *testing.F)      { fuzzPeerAPI(f, kafka.KeyAlterPartition) }
+func FuzzEnvelope(f *testing.F)            { fuzzPeerAPI(f, kafka.KeyEnvelope) }
+func FuzzFetchSnapshot(f *testing.F)       { fuzzPeerAPI(f, kafka.KeyFetchSnapshot) }
+func FuzzBrokerRegistration(f *testing.F)  { fuzzPeerAPI(f, kafka.KeyBrokerRegistration) }
+func FuzzBrokerHeartbeat(f *testing.F)     { fuzzPeerAPI(f, kafka.KeyBrokerHeartbeat) }
+func FuzzAllocateProducerIDs(f *testing.F) { fuzzPeerAPI(f, kafka.KeyAllocateProducerIDs) }
+func FuzzIntroduce(f *testing.F)           { fuzzPeerAPI(f, kafka.KeyIntroduce) }
 
 // seeds is the number of seed inputs per target.
 const seeds = 8
 
 // fuzzPeerAPI fuzzes the default request type of an API.
-func feedPeer(f *testing.F, key kafka.Key) {
-	feedWord(f, key, func(d dice) event.Body { return d.questionOf(key) })
+func fuzzPeerAPI(f *testing.F, key kafka.Key) {
+	fuzzPeerRequest(f, key, func(d generator) event.Body { return d.peerRequest(key) })
 }
 
 // fuzzPeerRequest fuzzes request frames, with the key and version fixed, and responses to the requests from draw.
-func feedWord(f *testing.F, key kafka.Key, draw func(d dice) event.Body) {
+func fuzzPeerRequest(f *testing.F, key kafka.Key, draw func(d generator) event.Body) {
 	a := NewForBrokers(Config{Codec: fuzzCodec})
 	for seed := range uint64(seeds) {
-		d := newDice(seed)
-		frame := Ask(asked, draw(d)).Frame(correlation)[4:]
+		d := newGenerator(seed)
+		frame := Ask(senderID, draw(d)).Frame(correlation)[4:]
 		out := a.Decode(requestID, frame)
-		bufs, _ := a.Encode(out.Pending, d.answerTo(out.Body))
+		bufs, _ := a.Encode(out.Pending, d.peerResponse(out.Body))
 		f.Add(seed, frame, bytes.Join(bufs, nil)[4:])
 	}
 	row, _ := kafka.BrokerAPIs().Lookup(key)
-	f.Fuzz(func(t *testing.T, seed uint64, frame, answer []byte) {
+	f.Fuzz(func(t *testing.T, seed uint64, frame, result []byte) {
 		if len(frame) < 4 {
 			return
 		}
 		copy(frame, []byte{byte(row.Key >> 8), byte(row.Key), byte(row.Max >> 8), byte(row.Max)})
 		var out Outcome
 		fuzz.Memory{}.Judge(t, len(frame), func() { out = a.Decode(requestID, frame) })
-		if !one(out) {
+		if !validOutcome(out) {
 			t.Fatalf("outcome %+v of %x", out, frame)
 		}
 		if out.Body != nil {
-			again := a.Decode(requestID, Ask(asked, out.Body).Frame(correlation)[4:])
-			if !alike(reflect.ValueOf(again.Body), reflect.ValueOf(out.Body)) {
-				t.Fatalf("%x decodes to %s, but to %s after re-encoding", frame, spelled(out.Body), spelled(again.Body))
+			again := a.Decode(requestID, Ask(senderID, out.Body).Frame(correlation)[4:])
+			if !equivalent(reflect.ValueOf(again.Body), reflect.ValueOf(out.Body)) {
+				t.Fatalf("%x decodes to %s, but to %s after re-encoding",
+					frame, formatBody(out.Body), formatBody(again.Body))
 			}
 		}
-		feedAnswer(t, Ask(asked, draw(newDice(seed))), answer)
+		checkResponseRoundTrip(t, Ask(senderID, draw(newGenerator(seed))), result)
 	})
 }
 
 // checkResponseRoundTrip checks that a response that decodes is unchanged by re-encoding.
-func feedAnswer(t *testing.T, q *Question, frame []byte) {
+func checkResponseRoundTrip(t *testing.T, q *Question, frame []byte) {
 	t.Helper()
 	a := NewForBrokers(Config{Codec: fuzzCodec})
 	var body event.Body
@@ -79,7 +80,7 @@ func feedAnswer(t *testing.T, q *Question, frame []byte) {
 	}
 	bufs, _ := a.Encode(a.Decode(requestID, q.Frame(correlation)[4:]).Pending, body)
 	again, err := q.Response(bytes.Join(bufs, nil)[4:])
-	if err != nil || !alike(reflect.ValueOf(again), reflect.ValueOf(body)) {
-		t.Fatalf("%x decodes to %s, but to %s after re-encoding: %v", frame, spelled(body), spelled(again), err)
+	if err != nil || !equivalent(reflect.ValueOf(again), reflect.ValueOf(body)) {
+		t.Fatalf("%x decodes to %s, but to %s after re-encoding: %v", frame, formatBody(body), formatBody(again), err)
 	}
 }

@@ -13,55 +13,70 @@ import (
 )
 
 // senderID is a request's ID on the sending broker; requestID is its ID on the receiver.
-var asked = event.RequestID{Seq: 77}
+var senderID = event.RequestID{Seq: 77}
 
-func (d dice) voter() event.VoterID {
+func (d generator) voter() event.VoterID {
 	return event.VoterID{Node: event.NodeID(d.IntN(9) - 1), Directory: d.id()}
 }
 
-func (d dice) member() event.Voter { return event.Voter{VoterID: d.voter(), Address: d.text()} }
+func (d generator) member() event.Voter { return event.Voter{VoterID: d.voter(), Address: d.text()} }
 
 // peerRequest returns a random request for an inter-broker API.
-func (d dice) questionOf(key kafka.Key) event.Body {
+func (d generator) peerRequest(key kafka.Key) event.Body {
 	switch key {
 	case kafka.KeyIntroduce:
 		return &event.Introduce{Self: d.member(), Cluster: d.id()}
 	case kafka.KeyBrokerRegistration:
-		b := &event.RegisterBroker{Cluster: d.id(), Broker: event.NodeID(d.IntN(9)), Incarnation: d.id(), Rack: d.text(), Previous: 7}
+		b := &event.RegisterBroker{
+			Cluster: d.id(), Broker: event.NodeID(d.IntN(9)), Incarnation: d.id(), Rack: d.text(), Previous: 7,
+		}
 		for range d.IntN(3) {
-			b.Endpoints = append(b.Endpoints, event.Endpoint{Name: d.text(), Host: d.text(), Port: uint16(d.IntN(1 << 16)), Security: int16(d.IntN(4))})
+			b.Endpoints = append(b.Endpoints, event.Endpoint{
+				Name: d.text(), Host: d.text(), Port: uint16(d.IntN(1 << 16)), Security: int16(d.IntN(4)),
+			})
 			b.Features = append(b.Features, event.Feature{Name: d.text(), Min: 1, Max: int16(d.IntN(9))})
 			b.Directories = append(b.Directories, d.id())
 		}
 		return b
 	case kafka.KeyBrokerHeartbeat:
-		return &event.BrokerHeartbeat{Broker: event.NodeID(d.IntN(9)), Epoch: d.Int64N(99), Offset: d.Int64N(99) - 1, WantStop: d.IntN(2) == 0}
+		return &event.BrokerHeartbeat{
+			Broker: event.NodeID(d.IntN(9)), Epoch: d.Int64N(99), Offset: d.Int64N(99) - 1,
+			WantShutdown: d.IntN(2) == 0,
+		}
 	case kafka.KeyAllocateProducerIDs:
 		return &event.Forward{Broker: event.NodeID(d.IntN(9)), Request: &event.PIDRequest{}}
 	case kafka.KeyAlterPartition:
 		b := d.proposals()
 		return &event.Forward{Broker: b.Broker, Request: b}
 	case kafka.KeyEnvelope:
-		return &event.Forward{Broker: event.NodeID(d.IntN(9)), Request: d.handedOn()}
+		return &event.Forward{Broker: event.NodeID(d.IntN(9)), Request: d.controllerRequest()}
 	}
 	p := &event.Packet{Cluster: d.id(), From: d.voter(), To: d.voter()}
 	switch epoch := int32(d.IntN(9)); key {
 	case kafka.KeyVote:
-		p.Message = event.Vote{ReplicaEpoch: epoch, LastOffsetEpoch: int32(d.IntN(9) - 1), LastOffset: d.Int64N(99), PreVote: d.IntN(2) == 0}
+		p.Message = event.Vote{
+			ReplicaEpoch: epoch, LastOffsetEpoch: int32(d.IntN(9) - 1), LastOffset: d.Int64N(99),
+			PreVote: d.IntN(2) == 0,
+		}
 	case kafka.KeyBeginQuorumEpoch:
 		p.Message = event.BeginQuorumEpoch{LeaderEpoch: epoch}
 	case kafka.KeyEndQuorumEpoch:
 		p.Message = event.EndQuorumEpoch{LeaderEpoch: epoch, PreferredSuccessors: d.nodes()}
 	case kafka.KeyFetch:
-		p.Message = event.QuorumFetch{CurrentLeaderEpoch: epoch, FetchOffset: d.Int64N(99), LastFetchedEpoch: int32(d.IntN(9) - 1), HighWatermark: d.Int64N(99) - 1}
+		p.Message = event.QuorumFetch{
+			CurrentLeaderEpoch: epoch, FetchOffset: d.Int64N(99), LastFetchedEpoch: int32(d.IntN(9) - 1),
+			HighWatermark: d.Int64N(99) - 1,
+		}
 	case kafka.KeyFetchSnapshot:
-		p.Message = event.FetchSnapshot{CurrentLeaderEpoch: epoch, Snapshot: d.snapshot(), Position: d.Int64N(99), MaxBytes: int32(d.IntN(99))}
+		p.Message = event.FetchSnapshot{
+			CurrentLeaderEpoch: epoch, Snapshot: d.snapshot(), Position: d.Int64N(99), MaxBytes: int32(d.IntN(99)),
+		}
 	}
 	return p
 }
 
 // replicaFetch returns a random follower fetch, which shares its API key with quorum fetches.
-func (d dice) replicaFetch() event.Body {
+func (d generator) replicaFetch() event.Body {
 	b := &event.ReplicaFetch{
 		Node: event.NodeID(d.IntN(9)), BrokerEpoch: d.Int64N(99) - 1, From: uint8(d.IntN(256)), To: uint8(d.IntN(256)),
 		Session: int32(1 + d.IntN(99)), Epoch: int32(d.IntN(99)),
@@ -69,7 +84,8 @@ func (d dice) replicaFetch() event.Body {
 	}
 	for _, tp := range d.partitions() {
 		s := event.ReplicaState{
-			TP: tp, LeaderEpoch: int32(d.IntN(9)), Offset: d.Int64N(99), LastEpoch: int32(d.IntN(9) - 1), LogStart: d.Int64N(99),
+			TP: tp, LeaderEpoch: int32(d.IntN(9)), Offset: d.Int64N(99), LastEpoch: int32(d.IntN(9) - 1),
+			LogStart:      d.Int64N(99),
 			HighWatermark: d.Int64N(99) - 1,
 		}
 		if s.Flushed = s.Offset; d.IntN(2) == 0 {
@@ -77,14 +93,16 @@ func (d dice) replicaFetch() event.Body {
 		}
 		b.Partitions = append(b.Partitions, s)
 		if d.IntN(4) == 0 {
-			b.Ranges = append(b.Ranges, event.RangeSum{TP: tp, From: d.Int64N(50), To: 50 + d.Int64N(50), Sum: d.Uint64()})
+			b.Ranges = append(b.Ranges, event.RangeSum{
+				TP: tp, From: d.Int64N(50), To: 50 + d.Int64N(50), Sum: d.Uint64(),
+			})
 		}
 	}
 	return b
 }
 
 // partitions returns distinct partitions of two topics.
-func (d dice) partitions() (list []event.TP) {
+func (d generator) partitions() (list []event.TP) {
 	topics := []event.UUID{d.id(), d.id()}
 	for p := range d.IntN(6) {
 		list = append(list, event.TP{Topic: topics[d.IntN(2)], Partition: int32(p)})
@@ -92,7 +110,7 @@ func (d dice) partitions() (list []event.TP) {
 	return list
 }
 
-func (d dice) proposals() *event.AlterPartition {
+func (d generator) proposals() *event.AlterPartition {
 	b := &event.AlterPartition{Broker: event.NodeID(d.IntN(9)), Epoch: d.Int64N(99)}
 	for _, tp := range d.partitions() {
 		p := event.ISRProposal{TP: tp, LeaderEpoch: int32(d.IntN(9)), PartitionEpoch: int32(d.IntN(9))}
@@ -105,11 +123,11 @@ func (d dice) proposals() *event.AlterPartition {
 }
 
 // address returns a listener address, possibly empty.
-func (d dice) address() string {
+func (d generator) address() string {
 	return []string{"", "localhost:9192", "[::1]:1", "10.0.0.1:65535"}[d.IntN(4)]
 }
 
-func (d dice) snapshot() event.SnapshotID {
+func (d generator) snapshot() event.SnapshotID {
 	if d.IntN(2) == 0 {
 		return event.SnapshotID{}
 	}
@@ -117,7 +135,7 @@ func (d dice) snapshot() event.SnapshotID {
 }
 
 // controllerRequest returns a random request that is forwarded in an Envelope.
-func (d dice) handedOn() event.Body {
+func (d generator) controllerRequest() event.Body {
 	names := []string{"orders", "users", "events"}[:1+d.IntN(3)]
 	wait, only := int32(d.IntN(9000)), d.IntN(2) == 0
 	switch d.IntN(12) {
@@ -128,14 +146,17 @@ func (d dice) handedOn() event.Body {
 				b.Leader = event.NodeID(d.IntN(9))
 			}
 			for _, name := range names {
-				b.Partitions = append(b.Partitions, event.PartitionNamed{Name: name, Partition: int32(d.IntN(9))}, event.PartitionNamed{Name: name})
+				b.Partitions = append(b.Partitions, event.PartitionNamed{Name: name, Partition: int32(d.IntN(9))},
+					event.PartitionNamed{Name: name})
 			}
 		}
 		return b
 	case 11:
 		b := &event.AlterPartitionReassignments{TimeoutMs: wait, KeepFactor: only}
 		for _, name := range names {
-			b.Partitions = append(b.Partitions, event.Reassignment{PartitionNamed: event.PartitionNamed{Name: name}, Replicas: d.nodes()},
+			b.Partitions = append(b.Partitions, event.Reassignment{
+				PartitionNamed: event.PartitionNamed{Name: name}, Replicas: d.nodes(),
+			},
 				event.Reassignment{PartitionNamed: event.PartitionNamed{Name: name, Partition: 1}, Cancel: true})
 		}
 		return b
@@ -144,13 +165,17 @@ func (d dice) handedOn() event.Body {
 	case 6:
 		b := &event.UpdateFeatures{TimeoutMs: wait, ValidateOnly: only}
 		for _, name := range names {
-			b.Updates = append(b.Updates, event.FeatureUpdate{Name: name, Level: int16(d.IntN(30)), Mode: int8(1 + d.IntN(3))})
+			b.Updates = append(b.Updates, event.FeatureUpdate{
+				Name: name, Level: int16(d.IntN(30)), Mode: int8(1 + d.IntN(3)),
+			})
 		}
 		return b
 	case 7:
 		return &event.UnregisterBroker{Broker: event.NodeID(d.IntN(9))}
 	case 8:
-		return &event.AddVoter{Cluster: d.text(), TimeoutMs: wait, Voter: event.Voter{VoterID: d.voter(), Address: d.address()}}
+		return &event.AddVoter{
+			Cluster: d.text(), TimeoutMs: wait, Voter: event.Voter{VoterID: d.voter(), Address: d.address()},
+		}
 	case 9:
 		return &event.RemoveVoter{Cluster: d.text(), Voter: d.voter()}
 	case 0:
@@ -161,7 +186,9 @@ func (d dice) handedOn() event.Body {
 			t := event.CreateTopic{Name: name, Partitions: int32(d.IntN(9) - 1), Replicas: int16(d.IntN(4) - 1)}
 			for p := range d.IntN(3) {
 				t.Assignment = append(t.Assignment, event.PartitionAssignment{Partition: int32(p), Replicas: d.nodes()})
-				t.Configs = append(t.Configs, event.ConfigEntry{Key: d.text(), Value: "1"}, event.ConfigEntry{Key: d.text(), Null: true})
+				t.Configs = append(t.Configs, event.ConfigEntry{Key: d.text(), Value: "1"}, event.ConfigEntry{
+					Key: d.text(), Null: true,
+				})
 			}
 			b.Topics = append(b.Topics, t)
 		}
@@ -199,40 +226,46 @@ func (d dice) handedOn() event.Body {
 }
 
 // peerResponse returns a random response to an inter-broker request.
-func (d dice) answerTo(question event.Body) event.Body {
-	switch b := question.(type) {
+func (d generator) peerResponse(request event.Body) event.Body {
+	switch b := request.(type) {
 	case *event.Introduce:
 		r := &event.Introduced{Self: d.member(), Cluster: d.id()}
 		for range d.IntN(4) {
-			r.First = append(r.First, d.member())
+			r.BootstrapVoters = append(r.BootstrapVoters, d.member())
 		}
 		return r
 	case *event.RegisterBroker:
-		return &event.RegisterBrokerReply{Code: d.code(), Reason: d.text(), Epoch: d.Int64N(99) - 1, Offset: d.Int64N(99)}
+		return &event.RegisterBrokerReply{
+			Code: d.code(), Reason: d.text(), Epoch: d.Int64N(99) - 1, Offset: d.Int64N(99),
+		}
 	case *event.BrokerHeartbeat:
-		return &event.BrokerHeartbeatReply{Code: d.code(), Fenced: d.IntN(2) == 0, MayStop: d.IntN(2) == 0}
+		return &event.BrokerHeartbeatReply{Code: d.code(), Fenced: d.IntN(2) == 0, ShouldShutdown: d.IntN(2) == 0}
 	case *event.Forward:
 		r := &event.Forwarded{Code: d.code(), Offset: d.Int64N(99) - 1}
 		if r.Code == event.CodeNone {
-			r.Reply = d.decided(b.Request)
+			r.Reply = d.controllerReply(b.Request)
 		}
 		return r
 	case *event.ReplicaFetch:
-		return d.fetched(b)
+		return d.replicaFetched(b)
 	}
-	p := question.(*event.Packet)
+	p := request.(*event.Packet)
 	r := &event.Packet{Cluster: d.id(), From: d.voter(), To: p.From, RequestID: p.RequestID}
 	switch m := p.Message.(type) {
 	case event.Vote:
-		r.Message = event.VoteReply{ErrorCode: d.code(), ReplicaEpoch: m.ReplicaEpoch, PreVote: m.PreVote, VoteGranted: d.IntN(2) == 0, Leader: d.leader()}
+		r.Message = event.VoteReply{
+			ErrorCode: d.code(), ReplicaEpoch: m.ReplicaEpoch, PreVote: m.PreVote, VoteGranted: d.IntN(2) == 0,
+			Leader: d.leader(),
+		}
 	case event.BeginQuorumEpoch:
 		r.Message = event.QuorumEpochReply{ErrorCode: d.code(), AskedEpoch: m.LeaderEpoch, Leader: d.leader()}
 	case event.EndQuorumEpoch:
 		r.Message = event.QuorumEpochReply{ErrorCode: d.code(), AskedEpoch: m.LeaderEpoch, Leader: d.leader()}
 	case event.QuorumFetch:
 		a := event.QuorumFetchReply{
-			ErrorCode: d.code(), AskedEpoch: m.CurrentLeaderEpoch, FetchOffset: m.FetchOffset, LastFetchedEpoch: m.LastFetchedEpoch,
-			HighWatermark: d.Int64N(99) - 1, Snapshot: d.snapshot(), Leader: d.leader(),
+			ErrorCode: d.code(), AskedEpoch: m.CurrentLeaderEpoch, FetchOffset: m.FetchOffset,
+			LastFetchedEpoch: m.LastFetchedEpoch,
+			HighWatermark:    d.Int64N(99) - 1, Snapshot: d.snapshot(), Leader: d.leader(),
 		}
 		if a.Diverging = d.IntN(2) == 0; a.Diverging {
 			a.DivergingEpoch, a.DivergingEnd = int32(d.IntN(9)-1), d.Int64N(99)
@@ -243,15 +276,16 @@ func (d dice) answerTo(question event.Body) event.Body {
 		r.Message = a
 	case event.FetchSnapshot:
 		r.Message = event.FetchSnapshotReply{
-			ErrorCode: d.code(), AskedEpoch: m.CurrentLeaderEpoch, Snapshot: d.snapshot(), Size: d.Int64N(99), Position: d.Int64N(99),
-			Bytes: []byte(d.text()), Leader: d.leader(),
+			ErrorCode: d.code(), AskedEpoch: m.CurrentLeaderEpoch, Snapshot: d.snapshot(), Size: d.Int64N(99),
+			Position: d.Int64N(99),
+			Bytes:    []byte(d.text()), Leader: d.leader(),
 		}
 	}
 	return r
 }
 
 // replicaFetched returns a response for a random subset of b's partitions.
-func (d dice) fetched(b *event.ReplicaFetch) event.Body {
+func (d generator) replicaFetched(b *event.ReplicaFetch) event.Body {
 	r := &event.ReplicaFetched{BrokerEpoch: d.Int64N(99)}
 	for i := range b.Partitions {
 		if d.IntN(3) == 0 {
@@ -259,7 +293,8 @@ func (d dice) fetched(b *event.ReplicaFetch) event.Body {
 		}
 		s := &b.Partitions[i]
 		a := event.ReplicaResponse{
-			TP: s.TP, Code: d.code(), LeaderEpoch: int32(d.IntN(9) - 1), Offset: s.Offset, LastEpoch: s.LastEpoch, LogStart: d.Int64N(99),
+			TP: s.TP, Code: d.code(), LeaderEpoch: int32(d.IntN(9) - 1), Offset: s.Offset, LastEpoch: s.LastEpoch,
+			LogStart:      d.Int64N(99),
 			HighWatermark: d.Int64N(99) - 1,
 		}
 		if a.Diverging = d.IntN(3) == 0; a.Diverging {
@@ -274,7 +309,7 @@ func (d dice) fetched(b *event.ReplicaFetch) event.Body {
 }
 
 // controllerReply returns a random response to a forwarded request, using only fields that the wire format carries.
-func (d dice) decided(request event.Body) event.Body {
+func (d generator) controllerReply(request event.Body) event.Body {
 	switch b := request.(type) {
 	case *event.PIDRequest:
 		return &event.PIDBlock{First: d.Int64N(9000), Count: int32(d.IntN(1000))}
@@ -325,24 +360,26 @@ func (d dice) decided(request event.Body) event.Body {
 	case *event.AlterConfigs:
 		r := &event.AlterConfigsReply{}
 		for i := range b.Resources {
-			r.Resources = append(r.Resources, event.ConfigAlterationReply{Code: d.code(), Reason: d.text(), Type: b.Resources[i].Type, Name: b.Resources[i].Name})
+			r.Resources = append(r.Resources, event.ConfigAlterationReply{
+				Code: d.code(), Reason: d.text(), Type: b.Resources[i].Type, Name: b.Resources[i].Name,
+			})
 		}
 		return r
 	}
-	return d.answer(request)
+	return d.reply(request)
 }
 
 // equivalent is like reflect.DeepEqual, but equates nil and empty slices and ignores how records are split.
-func alike(a, b reflect.Value) bool {
+func equivalent(a, b reflect.Value) bool {
 	if a.Kind() != b.Kind() || a.Kind() != reflect.Invalid && a.Type() != b.Type() {
 		return false
 	}
 	switch a.Kind() {
 	case reflect.Pointer, reflect.Interface:
-		return a.IsNil() == b.IsNil() && (a.IsNil() || alike(a.Elem(), b.Elem()))
+		return a.IsNil() == b.IsNil() && (a.IsNil() || equivalent(a.Elem(), b.Elem()))
 	case reflect.Struct:
 		for i := range a.NumField() {
-			if !alike(a.Field(i), b.Field(i)) {
+			if !equivalent(a.Field(i), b.Field(i)) {
 				return false
 			}
 		}
@@ -355,7 +392,7 @@ func alike(a, b reflect.Value) bool {
 			return false
 		}
 		for i := range a.Len() {
-			if !alike(a.Index(i), b.Index(i)) {
+			if !equivalent(a.Index(i), b.Index(i)) {
 				return false
 			}
 		}
@@ -365,7 +402,7 @@ func alike(a, b reflect.Value) bool {
 }
 
 // withRequestID returns body with its request ID, if it has one, set to t.
-func ticketed(body event.Body, t event.RequestID) event.Body {
+func withRequestID(body event.Body, t event.RequestID) event.Body {
 	if p, ok := body.(*event.Packet); ok {
 		other := *p
 		other.RequestID = t
@@ -374,14 +411,14 @@ func ticketed(body event.Body, t event.RequestID) event.Body {
 	return body
 }
 
-func mustBeAlike(t failer, what string, got, want event.Body) {
+func mustBeEquivalent(t failer, what string, got, want event.Body) {
 	t.Helper()
-	if !alike(reflect.ValueOf(got), reflect.ValueOf(want)) {
-		t.Fatalf("%s:\ngot  %s\nwant %s", what, spelled(got), spelled(want))
+	if !equivalent(reflect.ValueOf(got), reflect.ValueOf(want)) {
+		t.Fatalf("%s:\ngot  %s\nwant %s", what, formatBody(got), formatBody(want))
 	}
 }
 
-func spelled(body event.Body) string {
+func formatBody(body event.Body) string {
 	if f, ok := body.(*event.Forward); ok {
 		return fmt.Sprintf("%d forwards %T %+v", f.Broker, f.Request, f.Request)
 	}
@@ -392,88 +429,91 @@ func spelled(body event.Body) string {
 }
 
 // peerCase is one type of inter-broker request and its API.
-type word struct {
+type peerCase struct {
 	kafka.API
-	draw func(d dice) event.Body
+	draw func(d generator) event.Body
 }
 
 // eachPeerCase calls f for each inter-broker request type: one per API, and two for Fetch.
-func eachWord(f func(w word)) {
+func eachPeerCase(f func(w peerCase)) {
 	for _, row := range kafka.BrokerAPIs() {
 		if row.Key != kafka.KeyAPIVersions {
-			f(word{row, func(d dice) event.Body { return d.questionOf(row.Key) }})
+			f(peerCase{row, func(d generator) event.Body { return d.peerRequest(row.Key) }})
 		}
 		if row.Key == kafka.KeyFetch {
 			row.Name = "Fetch of replicas"
-			f(word{row, dice.replicaFetch})
+			f(peerCase{row, generator.replicaFetch})
 		}
 	}
 }
 
 // requests and responses survive encoding and decoding unchanged.
-func TestBrokersUnderstandEachOther(t *testing.T) {
+func TestPeerRoundTrip(t *testing.T) {
 	a := NewForBrokers(Config{})
-	eachWord(func(row word) {
+	eachPeerCase(func(row peerCase) {
 		rapid.Check(t, func(t *rapid.T) {
-			d := newDice(rapid.Uint64().Draw(t, "seed"))
+			d := newGenerator(rapid.Uint64().Draw(t, "seed"))
 			body := row.draw(d)
-			q := Ask(asked, body)
+			q := Ask(senderID, body)
 			frame := q.Frame(correlation)
 			out := a.Decode(requestID, frame[4:])
 			if out.Body == nil || out.Pending.Key() != row.Key {
-				t.Fatalf("%s: %s decoded to %+v", row.Name, spelled(body), out)
+				t.Fatalf("%s: %s decoded to %+v", row.Name, formatBody(body), out)
 			}
-			mustBeAlike(t, row.Name+" request", out.Body, ticketed(body, requestID))
-			answer := d.answerTo(out.Body)
-			bufs, closing := a.Encode(out.Pending, answer)
+			mustBeEquivalent(t, row.Name+" request", out.Body, withRequestID(body, requestID))
+			result := d.peerResponse(out.Body)
+			bufs, closing := a.Encode(out.Pending, result)
 			if closing {
 				t.Fatalf("%s: Encode closed the connection", row.Name)
 			}
 			got, err := q.Response(bytes.Join(bufs, nil)[4:])
 			if err != nil {
-				t.Fatalf("%s: %s cannot be read: %v", row.Name, spelled(answer), err)
+				t.Fatalf("%s: %s cannot be read: %v", row.Name, formatBody(result), err)
 			}
-			mustBeAlike(t, row.Name+" response", got, ticketed(answer, asked))
+			mustBeEquivalent(t, row.Name+" response", got, withRequestID(result, senderID))
 		})
 	})
 }
 
 // Each listener closes connections that use the other listener's APIs.
-func TestListenersAreApart(t *testing.T) {
+func TestListenersAreIsolated(t *testing.T) {
 	clients, brokers := New(Config{}), NewForBrokers(Config{})
-	eachWord(func(row word) {
-		frame := Ask(asked, row.draw(newDice(1))).Frame(correlation)[4:]
+	eachPeerCase(func(row peerCase) {
+		frame := Ask(senderID, row.draw(newGenerator(1))).Frame(correlation)[4:]
 		if out := clients.Decode(requestID, frame); row.Key != kafka.KeyFetch && !out.Close {
 			t.Errorf("%s is served to clients", row.Name)
-		} else if b, consumer := out.Body.(*event.Fetch); row.Key == kafka.KeyFetch && (!consumer || b.ReplicaID != -1) {
+		} else if b, consumer := out.Body.(*event.Fetch); row.Key == kafka.KeyFetch &&
+			(!consumer || b.ReplicaID != -1) {
 			t.Errorf("%s on the client listener: got %+v, want a consumer fetch", row.Name, out.Body)
 		}
 	})
 	eachVersion(func(row kafka.API, v int16) {
-		if out := brokers.Decode(requestID, frameOf(example(row.Key, v))); row.Key != kafka.KeyAPIVersions && !out.Close {
+		if out := brokers.Decode(requestID, frameOf(example(row.Key, v))); row.Key != kafka.KeyAPIVersions &&
+			!out.Close {
 			t.Errorf("%s v%d is served to brokers: %+v", row.Name, v, out)
 		}
 	})
 }
 
 // Truncated responses and truncated or corrupt batches are rejected.
-func TestAnswersOfBrokers_AreNotBelieved(t *testing.T) {
+func TestQuorumFetch_ValidatesResponses(t *testing.T) {
 	a := NewForBrokers(Config{})
-	fetch := Ask(asked, newDice(1).questionOf(kafka.KeyFetch))
+	fetch := Ask(senderID, newGenerator(1).peerRequest(kafka.KeyFetch))
 	out := a.Decode(requestID, fetch.Frame(correlation)[4:])
-	answer := func(records []byte) []byte {
+	result := func(records []byte) []byte {
 		m := event.QuorumFetchReply{Records: [][]byte{records}}
 		bufs, _ := a.Encode(out.Pending, &event.Packet{Message: m})
 		return bytes.Join(bufs, nil)[4:]
 	}
-	sound := batch(2)
-	rotten := bytes.Clone(sound)
-	rotten[len(rotten)-1] ^= 1
-	if _, err := fetch.Response(answer(sound)); err != nil {
+	valid := batch(2)
+	corrupt := bytes.Clone(valid)
+	corrupt[len(corrupt)-1] ^= 1
+	if _, err := fetch.Response(result(valid)); err != nil {
 		t.Fatalf("a valid batch was rejected: %v", err)
 	}
 	for name, frame := range map[string][]byte{
-		"truncated batch": answer(sound[:len(sound)-1]), "corrupt batch": answer(rotten), "truncated response": answer(sound)[:30], "nothing": nil,
+		"truncated batch": result(valid[:len(valid)-1]), "corrupt batch": result(corrupt),
+		"truncated response": result(valid)[:30], "nothing": nil,
 	} {
 		if body, err := fetch.Response(frame); err == nil {
 			t.Errorf("%s: got %+v, want an error", name, body)
@@ -482,28 +522,34 @@ func TestAnswersOfBrokers_AreNotBelieved(t *testing.T) {
 }
 
 // A truncated or corrupt batch in any partition is rejected. Divergence with no common epoch is preserved.
-func TestReplicaFetch_AnswersAreNotBelieved(t *testing.T) {
+func TestReplicaFetch_ValidatesResponses(t *testing.T) {
 	a, tp := NewForBrokers(Config{}), event.TP{Topic: event.UUID{7}, Partition: 3}
-	q := Ask(asked, &event.ReplicaFetch{Session: 1, Partitions: []event.ReplicaState{{TP: tp}, {TP: event.TP{Topic: event.UUID{8}}}}})
+	q := Ask(senderID, &event.ReplicaFetch{
+		Session: 1, Partitions: []event.ReplicaState{{TP: tp}, {TP: event.TP{Topic: event.UUID{8}}}},
+	})
 	out := a.Decode(requestID, q.Frame(correlation)[4:])
-	answer := func(records []byte) []byte {
+	result := func(records []byte) []byte {
 		r := &event.ReplicaFetched{Partitions: []event.ReplicaResponse{
-			{TP: tp, Diverging: true, DivergingEpoch: -1}, {TP: event.TP{Topic: event.UUID{8}}, Records: [][]byte{batch(1), records}},
+			{TP: tp, Diverging: true, DivergingEpoch: -1}, {
+				TP: event.TP{Topic: event.UUID{8}}, Records: [][]byte{batch(1), records},
+			},
 		}}
 		bufs, _ := a.Encode(out.Pending, r)
 		return bytes.Join(bufs, nil)[4:]
 	}
-	sound := batch(2)
-	rotten := bytes.Clone(sound)
-	rotten[len(rotten)-1] ^= 1
-	body, err := q.Response(answer(sound))
+	valid := batch(2)
+	corrupt := bytes.Clone(valid)
+	corrupt[len(corrupt)-1] ^= 1
+	body, err := q.Response(result(valid))
 	if err != nil {
 		t.Fatalf("a valid batch was rejected: %v", err)
 	}
-	if first := body.(*event.ReplicaFetched).Partitions[0]; !first.Diverging || first.DivergingEpoch != -1 || first.DivergingEnd != 0 {
+	if first := body.(*event.ReplicaFetched).Partitions[0]; !first.Diverging || first.DivergingEpoch != -1 ||
+		first.DivergingEnd != 0 {
 		t.Errorf("%+v", first)
 	}
-	for name, frame := range map[string][]byte{"truncated batch": answer(sound[:len(sound)-1]), "corrupt batch": answer(rotten)} {
+	for name, frame := range map[string][]byte{"truncated batch": result(valid[:len(valid)-1]),
+		"corrupt batch": result(corrupt)} {
 		if body, err := q.Response(frame); err == nil {
 			t.Errorf("%s: got %+v, want an error", name, body)
 		}
@@ -511,30 +557,31 @@ func TestReplicaFetch_AnswersAreNotBelieved(t *testing.T) {
 }
 
 // A response must list exactly the requested partitions, in order.
-func TestAlterPartition_NamesWhatWasAsked(t *testing.T) {
+func TestAlterPartition_ResponseMustMatchRequest(t *testing.T) {
 	a := NewForBrokers(Config{})
 	ask := func(numbers ...int32) *Question {
 		b := &event.AlterPartition{Broker: 2, Epoch: 5}
 		for _, n := range numbers {
 			b.Partitions = append(b.Partitions, event.ISRProposal{TP: event.TP{Topic: event.UUID{7}, Partition: n}})
 		}
-		return Ask(asked, &event.Forward{Broker: 2, Request: b})
+		return Ask(senderID, &event.Forward{Broker: 2, Request: b})
 	}
-	answer := func(q *Question, codes ...event.Code) []byte {
+	result := func(q *Question, codes ...event.Code) []byte {
 		out := a.Decode(requestID, q.Frame(correlation)[4:])
 		bufs, _ := a.Encode(out.Pending, &event.Forwarded{Reply: &event.AlterPartitionReply{Codes: codes}})
 		return bytes.Join(bufs, nil)[4:]
 	}
-	frame := answer(ask(1, 2), event.CodeNone, event.CodeIneligibleReplica)
+	frame := result(ask(1, 2), event.CodeNone, event.CodeIneligibleReplica)
 	if _, err := ask(1, 2).Response(frame); err != nil {
 		t.Fatal(err)
 	}
-	for name, other := range map[string]*Question{"others": ask(1, 3), "less": ask(1), "more": ask(1, 2, 3), "reordered": ask(2, 1)} {
+	for name, other := range map[string]*Question{"others": ask(1, 3), "less": ask(1), "more": ask(1, 2, 3),
+		"reordered": ask(2, 1)} {
 		if body, err := other.Response(frame); err == nil {
-			t.Errorf("%s: got %s, want an error", name, spelled(body))
+			t.Errorf("%s: got %s, want an error", name, formatBody(body))
 		}
 	}
-	if !violates(func() { answer(ask(1, 2), event.CodeNone) }) {
+	if !violates(func() { result(ask(1, 2), event.CodeNone) }) {
 		t.Error("one code for two partitions was accepted")
 	}
 }

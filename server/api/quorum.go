@@ -35,13 +35,13 @@ func quorumReply(tags *kmsg.Tags, m event.QuorumMessage) event.Body {
 }
 
 // setSenderTags adds the sender and cluster ID to a response.
-func signed(tags *kmsg.Tags, answer *event.Packet) {
-	setUUID(tags, tagCluster, answer.Cluster)
-	setVoter(tags, tagSender, answer.From)
+func setSenderTags(tags *kmsg.Tags, result *event.Packet) {
+	setUUID(tags, tagCluster, result.Cluster)
+	setVoter(tags, tagSender, result.From)
 }
 
 // asQuorumMessage asserts that the core's response is a Packet with a message of type M.
-func message[M event.QuorumMessage](p *Pending, reply event.Body) (*event.Packet, M) {
+func asQuorumMessage[M event.QuorumMessage](p *Pending, reply event.Body) (*event.Packet, M) {
 	packet := as[*event.Packet](p, reply)
 	m, ok := packet.Message.(M)
 	if !ok {

@@ -16,7 +16,7 @@ import (
 )
 
 // in every API version, a kmsg client decodes all fields of the core's response that the version supports.
-func TestEveryVersionSaysWhatTheCoreSaid(t *testing.T) {
+func TestResponsesRoundTripInEveryVersion(t *testing.T) {
 	a := New(Config{})
 	eachVersion(func(row kafka.API, v int16) {
 		if row.Key == kafka.KeyAPIVersions {
@@ -31,13 +31,13 @@ func TestEveryVersionSaysWhatTheCoreSaid(t *testing.T) {
 			if out.Pending.Key() != row.Key || out.Pending.Version() != v || out.Pending.RequestID != requestID {
 				t.Fatalf("%s v%d: pending %+v", row.Name, v, out.Pending)
 			}
-			reply := newDice(rapid.Uint64().Draw(rt, "seed")).answer(out.Body)
+			reply := newGenerator(rapid.Uint64().Draw(rt, "seed")).reply(out.Body)
 			bufs, closing := a.Encode(out.Pending, reply)
 			if closing {
 				t.Fatalf("%s v%d: Encode closed the connection", row.Name, v)
 			}
 			resp := clientReads(rt, req, bytes.Join(bufs, nil))
-			got, want := told(v, resp), expected(v, req, reply)
+			got, want := flatten(v, resp), expected(v, req, reply)
 			if !reflect.DeepEqual(got, want) {
 				rt.Fatalf("%s v%d:\ngot  %+v\nwant %+v", row.Name, v, got, want)
 			}
@@ -47,8 +47,8 @@ func TestEveryVersionSaysWhatTheCoreSaid(t *testing.T) {
 
 // line is one item of a flattened response: its key and its values.
 type line struct {
-	at   []any
-	says []any
+	at     []any
+	values []any
 }
 
 // since returns x from version first on, and def for older versions.
@@ -60,8 +60,8 @@ func since[T any](v, first int16, x, def T) T {
 }
 
 // flatten returns the lines of a decoded response.
-func told(_ int16, resp kmsg.Response) (lines []line) {
-	add := func(at []any, says ...any) { lines = append(lines, line{at, says}) }
+func flatten(_ int16, resp kmsg.Response) (lines []line) {
+	add := func(at []any, values ...any) { lines = append(lines, line{at, values}) }
 	switch r := resp.(type) {
 	case *kmsg.ProduceResponse:
 		for _, b := range r.Brokers {
@@ -69,7 +69,8 @@ func told(_ int16, resp kmsg.Response) (lines []line) {
 		}
 		for _, t := range r.Topics {
 			for _, p := range t.Partitions {
-				add([]any{t.Topic, t.TopicID, p.Partition}, p.ErrorCode, p.BaseOffset, p.LogAppendTime, p.LogStartOffset,
+				add([]any{t.Topic, t.TopicID, p.Partition}, p.ErrorCode, p.BaseOffset, p.LogAppendTime,
+					p.LogStartOffset,
 					value(p.ErrorMessage), len(p.ErrorRecords), p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch)
 			}
 		}
@@ -82,7 +83,8 @@ func told(_ int16, resp kmsg.Response) (lines []line) {
 			for _, p := range t.Partitions {
 				add([]any{t.Topic, t.TopicID, p.Partition}, p.ErrorCode, p.HighWatermark, p.LastStableOffset,
 					p.LogStartOffset, string(p.RecordBatches), p.RecordBatches == nil, p.PreferredReadReplica,
-					len(p.AbortedTransactions), p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch, p.DivergingEpoch.Epoch, p.DivergingEpoch.EndOffset)
+					len(p.AbortedTransactions), p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch,
+					p.DivergingEpoch.Epoch, p.DivergingEpoch.EndOffset)
 			}
 		}
 	case *kmsg.ListOffsetsResponse:
@@ -101,8 +103,10 @@ func told(_ int16, resp kmsg.Response) (lines []line) {
 		for _, t := range r.Topics {
 			add([]any{value(t.Topic), t.TopicID}, t.ErrorCode, t.IsInternal, t.AuthorizedOperations)
 			for _, p := range t.Partitions {
-				add([]any{value(t.Topic), p.Partition}, p.ErrorCode, p.LeaderID, p.LeaderEpoch, p.EligibleLeaderReplicas == nil, p.LastKnownELR == nil,
-					fmt.Sprint(p.Replicas, p.ISR, p.EligibleLeaderReplicas, p.LastKnownELR, p.OfflineReplicas, p.UnknownTags.Len() > 0))
+				add([]any{value(t.Topic), p.Partition}, p.ErrorCode, p.LeaderID, p.LeaderEpoch,
+					p.EligibleLeaderReplicas == nil, p.LastKnownELR == nil,
+					fmt.Sprint(p.Replicas, p.ISR, p.EligibleLeaderReplicas, p.LastKnownELR, p.OfflineReplicas,
+						p.UnknownTags.Len() > 0))
 			}
 		}
 		if r.NextCursor != nil {
@@ -176,9 +180,11 @@ func told(_ int16, resp kmsg.Response) (lines []line) {
 		}
 	case *kmsg.DescribeQuorumResponse:
 		p := r.Topics[0].Partitions[0]
-		add([]any{r.Topics[0].Topic, p.Partition}, r.ErrorCode, value(r.ErrorMessage), p.ErrorCode, value(p.ErrorMessage), p.LeaderID, p.LeaderEpoch, p.HighWatermark)
+		add([]any{r.Topics[0].Topic, p.Partition}, r.ErrorCode, value(r.ErrorMessage), p.ErrorCode,
+			value(p.ErrorMessage), p.LeaderID, p.LeaderEpoch, p.HighWatermark)
 		for i, s := range slices.Concat(p.CurrentVoters, p.Observers) {
-			add([]any{i < len(p.CurrentVoters), s.ReplicaID}, s.ReplicaDirectoryID, s.LogEndOffset, s.LastFetchTimestamp, s.LastCaughtUpTimestamp)
+			add([]any{i < len(p.CurrentVoters), s.ReplicaID}, s.ReplicaDirectoryID, s.LogEndOffset,
+				s.LastFetchTimestamp, s.LastCaughtUpTimestamp)
 		}
 		for _, n := range r.Nodes {
 			add([]any{"listener", n.NodeID}, event.Address(n.Listeners[0].Host, n.Listeners[0].Port))
@@ -221,7 +227,7 @@ func told(_ int16, resp kmsg.Response) (lines []line) {
 
 // expected returns the lines that a client of version v should see for reply.
 func expected(v int16, request kmsg.Request, reply event.Body) (lines []line) {
-	add := func(at []any, says ...any) { lines = append(lines, line{at, says}) }
+	add := func(at []any, values ...any) { lines = append(lines, line{at, values}) }
 	named := func(first int16, name string, id [16]byte) []any {
 		if v >= first {
 			return []any{"", id}
@@ -242,8 +248,9 @@ func expected(v int16, request kmsg.Request, reply event.Body) (lines []line) {
 				if a.Code == event.CodeNone {
 					reason, base, at = "", a.BaseOffset, a.LogAppendTime
 				}
-				hint := hinted(v, 10, a.Code, a.Leader)
-				add(append(named(13, t.Topic, t.TopicID), p.Partition), int16(a.Code), base, at, since(v, 5, a.LogStart, -1),
+				hint := expectedHint(v, 10, a.Code, a.Leader)
+				add(append(named(13, t.Topic, t.TopicID), p.Partition), int16(a.Code), base, at,
+					since(v, 5, a.LogStart, -1),
 					since(v, 8, reason, ""), 0, int32(hint.Node), hint.Epoch)
 			}
 		}
@@ -257,16 +264,17 @@ func expected(v int16, request kmsg.Request, reply event.Body) (lines []line) {
 			for _, p := range t.Partitions {
 				a := r.Partitions[i]
 				i++
-				hint, parted, preferred := hinted(v, 12, a.Code, a.Leader), event.EpochEnd{Epoch: -1, End: -1}, int32(-1)
+				hint, diverging, preferred := expectedHint(v, 12, a.Code, a.Leader), event.EpochEnd{Epoch: -1, End: -1},
+					int32(-1)
 				if v >= 11 && a.Elsewhere {
 					preferred = int32(a.Preferred)
 				}
 				if v >= 12 && a.Diverging {
-					parted = event.EpochEnd{Epoch: a.DivergingEpoch, End: a.DivergingEnd}
+					diverging = event.EpochEnd{Epoch: a.DivergingEpoch, End: a.DivergingEnd}
 				}
 				add(append(named(13, t.Topic, t.TopicID), p.Partition), int16(a.Code), a.HighWatermark, a.LastStable,
 					since(v, 5, a.LogStart, -1), string(bytes.Join(a.Records, nil)), false, preferred,
-					0, int32(hint.Node), hint.Epoch, parted.Epoch, parted.End)
+					0, int32(hint.Node), hint.Epoch, diverging.Epoch, diverging.End)
 			}
 		}
 	case *event.ListOffsetsReply:
@@ -329,7 +337,8 @@ func expected(v int16, request kmsg.Request, reply event.Body) (lines []line) {
 			if t.Code != event.CodeNone {
 				t.ID, t.Partitions, t.Replicas, t.Configs = event.UUID{}, -1, -1, nil
 			}
-			add([]any{t.Name, since(v, 7, [16]byte(t.ID), [16]byte{})}, int16(t.Code), t.Reason, since(v, 5, t.Partitions, -1),
+			add([]any{t.Name, since(v, 7, [16]byte(t.ID), [16]byte{})}, int16(t.Code), t.Reason,
+				since(v, 5, t.Partitions, -1),
 				since(v, 5, t.Replicas, -1))
 			for _, c := range t.Configs {
 				if secret := c.Type == event.ConfigTypePassword; v >= 5 {
@@ -387,11 +396,13 @@ func expected(v int16, request kmsg.Request, reply event.Body) (lines []line) {
 			}
 		}
 	case *event.DescribeQuorumReply:
-		add([]any{"__cluster_metadata", int32(0)}, int16(r.Code), since(v, 2, r.Reason, ""), int16(r.Code), since(v, 2, r.Reason, ""), int32(r.Leader.Node),
+		add([]any{"__cluster_metadata", int32(0)}, int16(r.Code), since(v, 2, r.Reason, ""), int16(r.Code),
+			since(v, 2, r.Reason, ""), int32(r.Leader.Node),
 			r.Leader.Epoch, r.HighWatermark)
 		members := slices.Concat(r.Voters, r.Observers)
 		for i, m := range members {
-			add([]any{i < len(r.Voters), int32(m.Node)}, since(v, 2, [16]byte(m.Directory), [16]byte{}), m.End, since(v, 1, m.Fetched, -1), since(v, 1, m.Caught, -1))
+			add([]any{i < len(r.Voters), int32(m.Node)}, since(v, 2, [16]byte(m.Directory), [16]byte{}), m.End,
+				since(v, 1, m.LastFetchMs, -1), since(v, 1, m.LastCaughtUpMs, -1))
 		}
 		for _, m := range members {
 			if v >= 2 && m.Address != "" {
@@ -425,7 +436,7 @@ func expected(v int16, request kmsg.Request, reply event.Body) (lines []line) {
 }
 
 // expectedHint returns the leader hint that a response should carry.
-func hinted(v, first int16, code event.Code, leader event.Leader) event.Leader {
+func expectedHint(v, first int16, code event.Code, leader event.Leader) event.Leader {
 	wrong := code == event.CodeNotLeaderOrFollower || code == event.CodeFencedLeaderEpoch
 	if v < first || !wrong || leader.Node < 0 {
 		return event.Leader{Node: -1, Epoch: -1}

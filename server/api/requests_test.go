@@ -225,7 +225,8 @@ func exampleOf(key kafka.Key) kmsg.Request {
 		for i, name := range topics {
 			t := kmsg.NewAlterPartitionAssignmentsRequestTopic()
 			t.Topic = name
-			moved, back := kmsg.NewAlterPartitionAssignmentsRequestTopicPartition(), kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
+			moved, back := kmsg.NewAlterPartitionAssignmentsRequestTopicPartition(),
+				kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
 			moved.Partition, moved.Replicas, back.Partition = int32(i), []int32{3, 1, 2}, int32(7+i)
 			t.Partitions = append(t.Partitions, moved, back)
 			req.Topics = append(req.Topics, t)
@@ -259,7 +260,9 @@ func exampleOf(key kafka.Key) kmsg.Request {
 			t.Topic = name
 			req.Topics = append(req.Topics, t)
 		}
-		req.ResponsePartitionLimit, req.Cursor = 3, &kmsg.DescribeTopicPartitionsRequestCursor{Topic: topics[0], Partition: 1}
+		req.ResponsePartitionLimit, req.Cursor = 3, &kmsg.DescribeTopicPartitionsRequestCursor{
+			Topic: topics[0], Partition: 1,
+		}
 		return req
 	case kafka.KeyAddRaftVoter:
 		req := kmsg.NewPtrAddRaftVoterRequest()

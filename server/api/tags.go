@@ -19,7 +19,7 @@ const (
 	tagBroker     = 10_004 // int64: the forwarding broker
 	tagAutoCreate = 10_005 // empty: the CreateTopics request is an auto-creation
 	tagOffset     = 10_006 // int64: offset of the result's last metadata record
-	tagWhy        = 10_007 // string: error message
+	tagReason     = 10_007 // string: error message
 	// 10_008 to 10_010 belong to replica fetches and are defined in net/kafka.
 	tagUndecided  = 10_011 // empty: the error code means that the request was not processed
 	tagUnclean    = 10_015 // int64: the node to elect in an unclean election
@@ -70,7 +70,7 @@ func taggedInt64(tags *kmsg.Tags, number uint32) (n int64, ok bool) {
 }
 
 // formatClusterID returns id in Kafka's format, 22 characters of URL-safe base64, or "" if it is zero.
-func clusterText(id event.UUID) string {
+func formatClusterID(id event.UUID) string {
 	if id.IsZero() {
 		return ""
 	}
@@ -78,7 +78,7 @@ func clusterText(id event.UUID) string {
 }
 
 // parseClusterID reverses formatClusterID.
-func clusterOf(text string) (id event.UUID, ok bool) {
+func parseClusterID(text string) (id event.UUID, ok bool) {
 	if text == "" {
 		return id, true
 	}
