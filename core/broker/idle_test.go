@@ -23,8 +23,8 @@ func TestCluster_LateResponseDoesNotMultiplyFetches(t *testing.T) {
 			if _, fetches := p.Message.(event.QuorumFetch); fetches && l.isRequest && took > 2*event.Second {
 				asked[[2]uint64{uint64(l.from), l.requestID.Seq}] = true
 			}
-			_, answers := p.Message.(event.QuorumFetchReply)
-			holds := answers && took < 700*event.Millisecond
+			_, isReply := p.Message.(event.QuorumFetchReply)
+			holds := isReply && took < 700*event.Millisecond
 			if holds {
 				late = append(late, l)
 			}

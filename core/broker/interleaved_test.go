@@ -113,7 +113,7 @@ func TestWorkers_MatchSingleWorker(t *testing.T) {
 		}
 		seed := rapid.Uint64().Draw(rt, "order")
 		one := runRounds(t, 1, rand.New(seed), rounds)
-		workers := rapid.IntRange(2, 5).Draw(rt, "cells")
+		workers := rapid.IntRange(2, 5).Draw(rt, "workers")
 		for i, got := range runRounds(t, workers, rand.New(seed), rounds) {
 			if got != one[i] {
 				rt.Fatalf("response %d with %d workers:\n%s\nwith one worker:\n%s", i, workers, got, one[i])

@@ -11,8 +11,8 @@ import (
 func TestReassign_RelaysResponseOrTimesOut(t *testing.T) {
 	a := event.PartitionNamed{Name: "a", Partition: 3}
 	for _, c := range []struct {
-		asked, answer event.Body
-		late          string
+		req, reply event.Body
+		late       string
 	}{
 		{
 			&event.AlterPartitionReassignments{TimeoutMs: 100, Partitions: []event.Reassignment{{PartitionNamed: a}}},
@@ -23,18 +23,18 @@ func TestReassign_RelaysResponseOrTimesOut(t *testing.T) {
 		{&event.ElectLeaders{TimeoutMs: 100, All: true}, &event.ElectLeadersReply{}, "&{7 []}"},
 	} {
 		s := ready(t)
-		in := s.request(c.asked)
-		if len(s.sent) != 1 || s.sent[0].To != event.MetadataManager || s.sent[0].Body != c.asked {
-			t.Fatalf("%T: %+v", c.asked, s.sent)
+		in := s.request(c.req)
+		if len(s.sent) != 1 || s.sent[0].To != event.MetadataManager || s.sent[0].Body != c.req {
+			t.Fatalf("%T: %+v", c.req, s.sent)
 		}
-		s.from(event.MetadataManager, in, c.answer)
-		if s.reply[in] != c.answer {
-			t.Errorf("%T: the controller's response was not relayed", c.asked)
+		s.from(event.MetadataManager, in, c.reply)
+		if s.reply[in] != c.reply {
+			t.Errorf("%T: the controller's response was not relayed", c.req)
 		}
-		late := s.request(c.asked)
+		late := s.request(c.req)
 		s.advance(100 * event.Millisecond)
 		if got := fmt.Sprint(s.reply[late]); got != c.late {
-			t.Errorf("%T: %s, want %s", c.asked, got, c.late)
+			t.Errorf("%T: %s, want %s", c.req, got, c.late)
 		}
 	}
 }

@@ -62,7 +62,7 @@ func versionRange(row kafka.API) kmsg.ApiVersionsResponseApiKey {
 	return k
 }
 
-// softwareName reports whether s is letters, digits, dots and dashes, and begins and ends with a letter or digit.
+// validSoftwareName reports whether s is letters, digits, dots and dashes, and begins and ends with a letter or digit.
 func validSoftwareName(s string) bool {
 	for i := range len(s) {
 		inner := s[i] == '.' || s[i] == '-'

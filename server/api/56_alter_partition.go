@@ -99,7 +99,8 @@ func alterPartitionTopics(p *Pending, codes []event.Code) []kmsg.AlterPartitionR
 		topics[i].TopidID = req.Topics[i].TopicID
 		for j := range req.Topics[i].Partitions {
 			part := kmsg.NewAlterPartitionResponseTopicPartition()
-			part.Partition, part.LeaderID, part.LeaderEpoch, part.PartitionEpoch = req.Topics[i].Partitions[j].Partition, -1, -1, -1
+			part.Partition = req.Topics[i].Partitions[j].Partition
+			part.LeaderID, part.LeaderEpoch, part.PartitionEpoch = -1, -1, -1
 			if n < len(codes) {
 				part.ErrorCode = int16(codes[n])
 			}
