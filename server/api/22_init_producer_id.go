@@ -12,11 +12,11 @@ import (
 //	v0   transactional id and timeout
 //	v1   no change in layout
 //	v2   flexible
-//	v3   producer id and epoch of before, to be bumped (KIP-360)
+//	v3   previous producer id and epoch, to be bumped (KIP-360)
 //	v4   no change in layout
 //	v5   no change in layout (KIP-890)
 //
-// The empty transactional id is refused, as is an id without its epoch or the other way round.
+// An empty transactional ID is rejected, as is a producer ID without an epoch or vice versa.
 func initProducerID() handler {
 	return handler{
 		key:     kafka.KeyInitProducerID,
@@ -30,7 +30,7 @@ func decodeInitProducerID(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	req := p.request.(*kmsg.InitProducerIDRequest)
 	emptyID := req.TransactionalID != nil && *req.TransactionalID == ""
 	if emptyID || (req.ProducerID < 0) != (req.ProducerEpoch < 0) {
-		return nil, producerID(p, &event.InitProducerIDReply{Code: event.CodeInvalidRequest})
+		return nil, initProducerIDResponse(p, &event.InitProducerIDReply{Code: event.CodeInvalidRequest})
 	}
 	return &event.InitProducerID{
 		Transactional:   req.TransactionalID != nil,
@@ -42,10 +42,10 @@ func decodeInitProducerID(_ *API, p *Pending) (event.Body, kmsg.Response) {
 }
 
 func encodeInitProducerID(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
-	return p.reply(producerID(p, as[*event.InitProducerIDReply](p, reply)), 0)
+	return p.reply(initProducerIDResponse(p, as[*event.InitProducerIDReply](p, reply)), 0)
 }
 
-func producerID(p *Pending, r *event.InitProducerIDReply) kmsg.Response {
+func initProducerIDResponse(p *Pending, r *event.InitProducerIDReply) kmsg.Response {
 	resp := response(p, kmsg.NewPtrInitProducerIDResponse)
 	resp.ErrorCode, resp.ProducerID, resp.ProducerEpoch = int16(r.Code), r.ProducerID, r.ProducerEpoch
 	if r.Code != event.CodeNone {

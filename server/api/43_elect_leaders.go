@@ -11,21 +11,26 @@ import (
 
 // ElectLeaders (key 43), versions 0 to 2 (KIP-183).
 //
-//	v0   preferred leaders, of some partitions or of all
-//	v1   or leaders who may lack records (KIP-460); a code for all
+//	v0   preferred leader election for some or all partitions
+//	v1   unclean election (KIP-460); top-level error
 //	v2   flexible
 //
-// A tagged field of ours names who shall lead although it may lack records: nobody else is taken for that.
+// An unclean election must name the new leader in a custom tagged field; the controller never chooses one itself.
 func electLeaders() handler {
 	return handler{
 		key:     kafka.KeyElectLeaders,
 		request: func() kmsg.Request { return kmsg.NewPtrElectLeadersRequest() },
 		decode:  decodeElectLeaders,
 		encode:  encodeElectLeaders,
+		senders: []sender{{
+			accepts: isType[*event.ElectLeaders],
+			request: electLeadersRequest,
+			parse:   parseElectLeadersResponse,
+		}},
 	}
 }
 
-// Kinds of elections.
+// Election types.
 const (
 	electPreferred int8 = iota
 	electUnclean
@@ -39,19 +44,19 @@ func decodeElectLeaders(_ *API, p *Pending) (event.Body, kmsg.Response) {
 		return nil, resp
 	}
 	body := &event.ElectLeaders{
-		TimeoutMs: max(req.TimeoutMillis, 0), Unclean: req.ElectionType == electUnclean, Leader: event.NoNode, All: req.Topics == nil,
+		TimeoutMs: max(req.TimeoutMillis, 0), Unclean: req.ElectionType == electUnclean, Leader: event.NoNode,
+		All: req.Topics == nil,
 	}
 	if n, named := taggedInt64(&req.UnknownTags, tagUnclean); named && n == int64(int32(n)) {
 		body.Leader = event.NodeID(n)
 	}
 	for i := range req.Topics {
-		body.Partitions = named(body.Partitions, req.Topics[i].Topic, req.Topics[i].Partitions)
+		body.Partitions = appendPartitions(body.Partitions, req.Topics[i].Topic, req.Topics[i].Partitions)
 	}
 	return body, nil
 }
 
-// named adds partitions of one topic to a list.
-func named(list []event.PartitionNamed, topic string, partitions []int32) []event.PartitionNamed {
+func appendPartitions(list []event.PartitionNamed, topic string, partitions []int32) []event.PartitionNamed {
 	list = slices.Grow(list, len(partitions))
 	for _, n := range partitions {
 		list = append(list, event.PartitionNamed{Name: topic, Partition: n})
@@ -59,7 +64,7 @@ func named(list []event.PartitionNamed, topic string, partitions []int32) []even
 	return list
 }
 
-// ElectUnclean has a request name the broker that shall lead whatever it lacks.
+// ElectUnclean turns req into an unclean election of node, even if that replica lacks committed records.
 func ElectUnclean(req *kmsg.ElectLeadersRequest, node int32) {
 	req.ElectionType = electUnclean
 	setInt64(&req.UnknownTags, tagUnclean, int64(node))
@@ -72,7 +77,7 @@ func encodeElectLeaders(_ *API, p *Pending, reply event.Body) (bufs [][]byte, cl
 		for i := range req.Topics {
 			items += len(req.Topics[i].Partitions)
 		}
-		p.aligned(len(r.Partitions), items)
+		p.checkCount(len(r.Partitions), items)
 	}
 	resp.ErrorCode = int16(r.Code)
 	for _, d := range r.Partitions {
@@ -90,13 +95,8 @@ func encodeElectLeaders(_ *API, p *Pending, reply event.Body) (bufs [][]byte, cl
 	return p.reply(resp, len(r.Partitions))
 }
 
-// askElectLeaders hands a client's request on.
-func askElectLeaders() asking {
-	return asking{key: kafka.KeyElectLeaders, request: electLeadersRequest, answer: electLeadersAnswer}
-}
-
-func electLeadersRequest(asked event.Body) kmsg.Request {
-	b, req := asked.(*event.ElectLeaders), kmsg.NewPtrElectLeadersRequest()
+func electLeadersRequest(sent event.Body) kmsg.Request {
+	b, req := sent.(*event.ElectLeaders), kmsg.NewPtrElectLeadersRequest()
 	switch req.TimeoutMillis = b.TimeoutMs; {
 	case b.Unclean && b.Leader != event.NoNode:
 		ElectUnclean(req, int32(b.Leader))
@@ -120,8 +120,8 @@ func electLeadersRequest(asked event.Body) kmsg.Request {
 	return req
 }
 
-func electLeadersAnswer(asked event.Body, answer kmsg.Response) event.Body {
-	resp := answer.(*kmsg.ElectLeadersResponse)
+func parseElectLeadersResponse(sent event.Body, result kmsg.Response) event.Body {
+	resp := result.(*kmsg.ElectLeadersResponse)
 	r := &event.ElectLeadersReply{Code: event.Code(resp.ErrorCode)}
 	for i := range resp.Topics {
 		for _, part := range resp.Topics[i].Partitions {
@@ -132,7 +132,7 @@ func electLeadersAnswer(asked event.Body, answer kmsg.Response) event.Body {
 		}
 	}
 	same := func(q event.PartitionNamed, d event.PartitionDecided) bool { return q == d.PartitionNamed }
-	if b := asked.(*event.ElectLeaders); !b.All && !slices.EqualFunc(b.Partitions, r.Partitions, same) {
+	if b := sent.(*event.ElectLeaders); !b.All && !slices.EqualFunc(b.Partitions, r.Partitions, same) {
 		return nil
 	}
 	return r

@@ -9,16 +9,21 @@ import (
 
 // AlterPartitionReassignments (key 45), versions 0 and 1, both flexible (KIP-455).
 //
-//	v0   replicas for each partition, or null: its move is given up
-//	v1   the number of replicas may have to stay as it is (KIP-860)
+//	v0   replicas for each partition, or null to cancel
+//	v1   option to forbid replication factor changes (KIP-860)
 //
-// There is an answer for each partition, and none for all of them: code and message of the whole are those of a success.
+// Errors are reported per partition; the top-level error is never set.
 func alterPartitionReassignments() handler {
 	return handler{
 		key:     kafka.KeyAlterReassignments,
 		request: func() kmsg.Request { return kmsg.NewPtrAlterPartitionAssignmentsRequest() },
 		decode:  decodeReassignments,
 		encode:  encodeReassignments,
+		senders: []sender{{
+			accepts: isType[*event.AlterPartitionReassignments],
+			request: reassignmentsRequest,
+			parse:   parseReassignmentsResponse,
+		}},
 	}
 }
 
@@ -41,33 +46,30 @@ func decodeReassignments(_ *API, p *Pending) (event.Body, kmsg.Response) {
 }
 
 func encodeReassignments(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
-	req, answers := p.request.(*kmsg.AlterPartitionAssignmentsRequest), as[*event.AlterPartitionReassignmentsReply](p, reply).Partitions
+	req, results := p.request.(*kmsg.AlterPartitionAssignmentsRequest),
+		as[*event.AlterPartitionReassignmentsReply](p, reply).Partitions
 	resp, n := response(p, kmsg.NewPtrAlterPartitionAssignmentsResponse), 0
 	resp.AllowReplicationFactorChange = req.AllowReplicationFactorChange
 	for i := range req.Topics {
 		n += len(req.Topics[i].Partitions)
 	}
-	p.aligned(len(answers), n)
+	p.checkCount(len(results), n)
 	for i := range req.Topics {
 		t := kmsg.NewAlterPartitionAssignmentsResponseTopic()
 		t.Topic = req.Topics[i].Topic
 		for range req.Topics[i].Partitions {
 			part := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
-			part.Partition, part.ErrorCode, part.ErrorMessage = answers[0].Partition, int16(answers[0].Code), text(answers[0].Reason)
-			t.Partitions, answers = append(t.Partitions, part), answers[1:]
+			part.Partition, part.ErrorCode, part.ErrorMessage = results[0].Partition, int16(results[0].Code),
+				text(results[0].Reason)
+			t.Partitions, results = append(t.Partitions, part), results[1:]
 		}
 		resp.Topics = append(resp.Topics, t)
 	}
 	return p.reply(resp, n)
 }
 
-// askAlterPartitionReassignments hands a client's request on.
-func askAlterPartitionReassignments() asking {
-	return asking{key: kafka.KeyAlterReassignments, request: reassignmentsRequest, answer: reassignmentsAnswer}
-}
-
-func reassignmentsRequest(asked event.Body) kmsg.Request {
-	b, req := asked.(*event.AlterPartitionReassignments), kmsg.NewPtrAlterPartitionAssignmentsRequest()
+func reassignmentsRequest(sent event.Body) kmsg.Request {
+	b, req := sent.(*event.AlterPartitionReassignments), kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	req.TimeoutMillis, req.AllowReplicationFactorChange = b.TimeoutMs, !b.KeepFactor
 	for i := range b.Partitions {
 		from, n := &b.Partitions[i], len(req.Topics)-1
@@ -79,15 +81,15 @@ func reassignmentsRequest(asked event.Body) kmsg.Request {
 		}
 		part := kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
 		if part.Partition = from.Partition; !from.Cancel {
-			part.Replicas = numbers(from.Replicas)
+			part.Replicas = nodes(from.Replicas)
 		}
 		req.Topics[n].Partitions = append(req.Topics[n].Partitions, part)
 	}
 	return req
 }
 
-func reassignmentsAnswer(asked event.Body, answer kmsg.Response) event.Body {
-	b, resp := asked.(*event.AlterPartitionReassignments), answer.(*kmsg.AlterPartitionAssignmentsResponse)
+func parseReassignmentsResponse(sent event.Body, result kmsg.Response) event.Body {
+	b, resp := sent.(*event.AlterPartitionReassignments), result.(*kmsg.AlterPartitionAssignmentsResponse)
 	r := &event.AlterPartitionReassignmentsReply{}
 	for i := range resp.Topics {
 		for _, part := range resp.Topics[i].Partitions {

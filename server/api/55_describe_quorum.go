@@ -10,16 +10,22 @@ import (
 // DescribeQuorum (key 55), versions 0 to 2, all flexible (KIP-595).
 //
 //	v0   voters and observers of partition 0 of __cluster_metadata, with their log ends
-//	v1   when each fetched, and when it had everything (KIP-836)
-//	v2   directories, where members listen for each other, and messages with errors (KIP-853)
+//	v1   last fetch and last caught-up timestamps (KIP-836)
+//	v2   directory IDs, listeners and error messages (KIP-853)
 //
-// Other topics are unknown, as a whole. Without a leader the answer has an error, and the voters that the broker knows of.
+// Any other topic yields a top-level UNKNOWN_TOPIC_OR_PARTITION. Without a leader, the response has an error and the
+// locally known voters.
 func describeQuorum() handler {
 	return handler{
 		key:     kafka.KeyDescribeQuorum,
 		request: func() kmsg.Request { return kmsg.NewPtrDescribeQuorumRequest() },
 		decode:  decodeDescribeQuorum,
 		encode:  encodeDescribeQuorum,
+		senders: []sender{{
+			accepts: isType[*event.DescribeQuorum],
+			request: describeQuorumRequest,
+			parse:   parseDescribeQuorumResponse,
+		}},
 	}
 }
 
@@ -47,7 +53,7 @@ func encodeDescribeQuorum(_ *API, p *Pending, reply event.Body) (bufs [][]byte, 
 		for i := range from {
 			m, s := &from[i], kmsg.NewDescribeQuorumResponseTopicPartitionReplicaState()
 			s.ReplicaID, s.ReplicaDirectoryID, s.LogEndOffset = int32(m.Node), m.Directory, m.End
-			s.LastFetchTimestamp, s.LastCaughtUpTimestamp = m.Fetched, m.Caught
+			s.LastFetchTimestamp, s.LastCaughtUpTimestamp = m.LastFetchMs, m.LastCaughtUpMs
 			to = append(to, s)
 			if m.Address != "" {
 				n, l := kmsg.NewDescribeQuorumResponseNode(), kmsg.NewDescribeQuorumResponseNodeListener()
@@ -66,11 +72,6 @@ func encodeDescribeQuorum(_ *API, p *Pending, reply event.Body) (bufs [][]byte, 
 	return p.reply(resp, 2*(len(r.Voters)+len(r.Observers)))
 }
 
-// askDescribeQuorum hands a client's request on.
-func askDescribeQuorum() asking {
-	return asking{key: kafka.KeyDescribeQuorum, request: describeQuorumRequest, answer: describeQuorumAnswer}
-}
-
 func describeQuorumRequest(event.Body) kmsg.Request {
 	req, t := kmsg.NewPtrDescribeQuorumRequest(), kmsg.NewDescribeQuorumRequestTopic()
 	t.Topic, t.Partitions = quorumTopic, append(t.Partitions, kmsg.NewDescribeQuorumRequestTopicPartition())
@@ -78,8 +79,8 @@ func describeQuorumRequest(event.Body) kmsg.Request {
 	return req
 }
 
-func describeQuorumAnswer(_ event.Body, answer kmsg.Response) event.Body {
-	resp := answer.(*kmsg.DescribeQuorumResponse)
+func parseDescribeQuorumResponse(_ event.Body, result kmsg.Response) event.Body {
+	resp := result.(*kmsg.DescribeQuorumResponse)
 	t, ok := only(resp.Topics)
 	if !ok {
 		return nil
@@ -92,7 +93,7 @@ func describeQuorumAnswer(_ event.Body, answer kmsg.Response) event.Body {
 		for i := range from {
 			s, m := &from[i], event.QuorumMember{}
 			m.Node, m.Directory, m.End = event.NodeID(s.ReplicaID), s.ReplicaDirectoryID, s.LogEndOffset
-			m.Fetched, m.Caught = s.LastFetchTimestamp, s.LastCaughtUpTimestamp
+			m.LastFetchMs, m.LastCaughtUpMs = s.LastFetchTimestamp, s.LastCaughtUpTimestamp
 			for _, n := range resp.Nodes {
 				if n.NodeID == s.ReplicaID && len(n.Listeners) > 0 {
 					m.Address = event.Address(n.Listeners[0].Host, n.Listeners[0].Port)
@@ -103,7 +104,8 @@ func describeQuorumAnswer(_ event.Body, answer kmsg.Response) event.Body {
 		return to
 	}
 	return &event.DescribeQuorumReply{
-		Code: event.Code(resp.ErrorCode), Reason: value(resp.ErrorMessage), Leader: event.Leader{Node: event.NodeID(part.LeaderID), Epoch: part.LeaderEpoch},
+		Code: event.Code(resp.ErrorCode), Reason: value(resp.ErrorMessage),
+		Leader:        event.Leader{Node: event.NodeID(part.LeaderID), Epoch: part.LeaderEpoch},
 		HighWatermark: part.HighWatermark, Voters: members(part.CurrentVoters), Observers: members(part.Observers),
 	}
 }

@@ -7,28 +7,29 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// AlterPartition (key 56), version 3, between brokers (KIP-497): an AlterPartition that is handed on.
+// AlterPartition (key 56), version 3, between brokers (KIP-497).
 //
 //	v2  topics by id (KIP-516)
-//	v3  members of the in-sync set with the epochs of their registrations (KIP-903)
+//	v3  ISR members with their broker epochs (KIP-903)
 //
-// The answer tells codes alone: what was committed reaches the leader by the metadata log. Up to which record, is a tagged field of ours, and so is
-// whether a code for all is a decision, or says that there was none.
+// The response carries only error codes; the leader learns the committed ISR from the metadata log. Custom tagged
+// fields give the metadata offset of the result, and mark a top-level error that means the request was not processed.
 func alterPartition() handler {
 	return handler{
 		key:     kafka.KeyAlterPartition,
 		request: func() kmsg.Request { return kmsg.NewPtrAlterPartitionRequest() },
 		decode:  decodeAlterPartition,
 		encode:  encodeAlterPartition,
+		senders: []sender{{
+			accepts: isForward[*event.AlterPartition],
+			request: alterPartitionRequest,
+			parse:   parseAlterPartitionResponse,
+		}},
 	}
 }
 
-func askAlterPartition() asking {
-	return asking{key: kafka.KeyAlterPartition, request: alterPartitionRequest, answer: alterPartitionAnswer}
-}
-
-func alterPartitionRequest(asked event.Body) kmsg.Request {
-	b := asked.(*event.Forward).Request.(*event.AlterPartition)
+func alterPartitionRequest(sent event.Body) kmsg.Request {
+	b := sent.(*event.Forward).Request.(*event.AlterPartition)
 	req := kmsg.NewPtrAlterPartitionRequest()
 	req.BrokerID, req.BrokerEpoch = int32(b.Broker), b.Epoch
 	for i := range b.Partitions {
@@ -83,22 +84,23 @@ func encodeAlterPartition(_ *API, p *Pending, reply event.Body) (bufs [][]byte, 
 		decided := as[*event.AlterPartitionReply](p, r.Reply)
 		if resp.ErrorCode = int16(decided.Code); decided.Code == event.CodeNone {
 			items = len(decided.Codes)
-			resp.Topics = altered(p, decided.Codes)
+			resp.Topics = alterPartitionTopics(p, decided.Codes)
 		}
 	}
 	setInt64(&resp.UnknownTags, tagOffset, r.Offset)
 	return p.reply(resp, items)
 }
 
-// altered gives each partition of the request its code.
-func altered(p *Pending, codes []event.Code) []kmsg.AlterPartitionResponseTopic {
+// alterPartitionTopics pairs each requested partition with its code.
+func alterPartitionTopics(p *Pending, codes []event.Code) []kmsg.AlterPartitionResponseTopic {
 	req := p.request.(*kmsg.AlterPartitionRequest)
 	topics, n := make([]kmsg.AlterPartitionResponseTopic, len(req.Topics)), 0
 	for i := range req.Topics {
 		topics[i].TopidID = req.Topics[i].TopicID
 		for j := range req.Topics[i].Partitions {
 			part := kmsg.NewAlterPartitionResponseTopicPartition()
-			part.Partition, part.LeaderID, part.LeaderEpoch, part.PartitionEpoch = req.Topics[i].Partitions[j].Partition, -1, -1, -1
+			part.Partition = req.Topics[i].Partitions[j].Partition
+			part.LeaderID, part.LeaderEpoch, part.PartitionEpoch = -1, -1, -1
 			if n < len(codes) {
 				part.ErrorCode = int16(codes[n])
 			}
@@ -106,12 +108,12 @@ func altered(p *Pending, codes []event.Code) []kmsg.AlterPartitionResponseTopic 
 			n++
 		}
 	}
-	p.aligned(len(codes), n)
+	p.checkCount(len(codes), n)
 	return topics
 }
 
-func alterPartitionAnswer(asked event.Body, answer kmsg.Response) event.Body {
-	resp := answer.(*kmsg.AlterPartitionResponse)
+func parseAlterPartitionResponse(sent event.Body, result kmsg.Response) event.Body {
+	resp := result.(*kmsg.AlterPartitionResponse)
 	offset, ok := taggedInt64(&resp.UnknownTags, tagOffset)
 	if !ok {
 		return nil
@@ -123,7 +125,8 @@ func alterPartitionAnswer(asked event.Body, answer kmsg.Response) event.Body {
 	}
 	decided := &event.AlterPartitionReply{Code: code}
 	if code == event.CodeNone {
-		if decided.Codes, ok = alterations(asked.(*event.Forward).Request.(*event.AlterPartition).Partitions, resp.Topics); !ok {
+		if decided.Codes, ok = alterPartitionCodes(sent.(*event.Forward).Request.(*event.AlterPartition).Partitions,
+			resp.Topics); !ok {
 			return nil
 		}
 	}
@@ -131,17 +134,19 @@ func alterPartitionAnswer(asked event.Body, answer kmsg.Response) event.Body {
 	return r
 }
 
-// alterations are the codes for what was asked. ok is false for an answer about anything else.
-func alterations(asked []event.ISRProposal, topics []kmsg.AlterPartitionResponseTopic) (codes []event.Code, ok bool) {
+// alterPartitionCodes extracts the codes from a response. ok is false if its partitions differ from the request's.
+func alterPartitionCodes(
+	sent []event.ISRProposal, topics []kmsg.AlterPartitionResponseTopic,
+) (codes []event.Code, ok bool) {
 	for i := range topics {
 		for j := range topics[i].Partitions {
 			part := &topics[i].Partitions[j]
 			n := len(codes)
-			if n == len(asked) || asked[n].TP != (event.TP{Topic: topics[i].TopidID, Partition: part.Partition}) {
+			if n == len(sent) || sent[n].TP != (event.TP{Topic: topics[i].TopidID, Partition: part.Partition}) {
 				return nil, false
 			}
 			codes = append(codes, event.Code(part.ErrorCode))
 		}
 	}
-	return codes, len(codes) == len(asked)
+	return codes, len(codes) == len(sent)
 }

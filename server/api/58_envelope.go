@@ -4,77 +4,49 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// Envelope (key 58), version 0, between brokers (KIP-590): what a client asked of a broker that does not decide it, as a whole request of its own
-// with its header, and the whole answer to it.
+// Envelope (key 58), version 0, between brokers (KIP-590). It wraps a complete client request, including its header,
+// for the active controller, and the complete response.
 //
-// Tagged fields of ours say who hands it on, and, in the answer, of which metadata record it speaks last. Topics that a client's Metadata request
-// named come as CreateTopics with a tagged field that says so. There are no principals: they are left empty.
+// Custom tagged fields carry the forwarding broker's ID and, in the response, the metadata offset of the result.
+// Auto-creation is sent as CreateTopics with a marker tag. The principal is left empty.
 func envelope() handler {
 	return handler{
 		key:     kafka.KeyEnvelope,
 		request: func() kmsg.Request { return kmsg.NewPtrEnvelopeRequest() },
 		decode:  decodeEnvelope,
 		encode:  encodeEnvelope,
+		senders: []sender{{
+			accepts: needsEnvelope,
+			request: envelopeRequest,
+			parse:   parseEnvelopeResponse,
+		}},
 	}
 }
 
-func askEnvelope() asking {
-	return asking{key: kafka.KeyEnvelope, request: envelopeRequest, answer: envelopeAnswer}
-}
-
-// askingForClient is how a request of a client is handed on.
-func askingForClient(body event.Body) asking {
-	switch b := body.(type) {
-	case *event.CreateTopics:
-		return askCreateTopics()
-	case *event.DeleteTopics:
-		return askDeleteTopics()
-	case *event.CreatePartitions:
-		return askCreatePartitions()
-	case *event.AlterConfigs:
-		if b.Replace {
-			return askAlterConfigs()
-		}
-		return askIncrementalAlterConfigs()
-	case *event.ElectLeaders:
-		return askElectLeaders()
-	case *event.AlterPartitionReassignments:
-		return askAlterPartitionReassignments()
-	case *event.DescribeQuorum:
-		return askDescribeQuorum()
-	case *event.UpdateFeatures:
-		return askUpdateFeatures()
-	case *event.UnregisterBroker:
-		return askUnregisterBroker()
-	case *event.AddVoter:
-		return askAddRaftVoter()
-	case *event.RemoveVoter:
-		return askRemoveRaftVoter()
+// needsEnvelope accepts a Forward of a request that a client API can carry.
+func needsEnvelope(body event.Body) bool {
+	f, ok := body.(*event.Forward)
+	if ok {
+		inner, _ := toClientRequest(f.Request)
+		_, ok = clientHandlers.senderFor(inner)
 	}
-	invariant.Violated("A-6: a %T is handed on to another broker", body)
-	return asking{}
+	return ok
 }
 
-// forwards reports whether clients' requests of key are handed on.
-func forwards(key kafka.Key) bool {
-	switch key {
-	case kafka.KeyCreateTopics, kafka.KeyDeleteTopics, kafka.KeyCreatePartitions, kafka.KeyAlterConfigs, kafka.KeyIncrementalAlterConfigs,
-		kafka.KeyElectLeaders, kafka.KeyAlterReassignments, kafka.KeyDescribeQuorum, kafka.KeyUpdateFeatures, kafka.KeyUnregisterBroker,
-		kafka.KeyAddRaftVoter, kafka.KeyRemoveRaftVoter:
-		return true
-	}
-	return false
+// forwardable reports whether requests with key are accepted inside an Envelope.
+func forwardable(key kafka.Key) bool {
+	h := clientHandlers.lookup(key)
+	return h != nil && len(h.senders) > 0
 }
 
-func envelopeRequest(asked event.Body) kmsg.Request {
-	f := asked.(*event.Forward)
+func envelopeRequest(sent event.Body) kmsg.Request {
+	f := sent.(*event.Forward)
 	req := kmsg.NewPtrEnvelopeRequest()
-	body, auto := asTopics(f.Request)
-	inner := askingForClient(body)
+	body, auto := toClientRequest(f.Request)
+	inner := clientHandlers.mustSenderFor(body)
 	req.RequestData = inner.frame(kafka.APIs(), 0, body)[4:]
 	setInt64(&req.UnknownTags, tagBroker, int64(f.Broker))
 	if auto {
@@ -87,7 +59,7 @@ func decodeEnvelope(a *API, p *Pending) (event.Body, kmsg.Response) {
 	req := p.request.(*kmsg.EnvelopeRequest)
 	broker, named := taggedInt64(&req.UnknownTags, tagBroker)
 	header, _, err := kafka.ReadHeader(req.RequestData)
-	if err != nil || !named || !forwards(header.Key) {
+	if err != nil || !named || !forwardable(header.Key) {
 		return nil, nil
 	}
 	out := a.forwarded.Decode(p.RequestID, req.RequestData)
@@ -95,51 +67,51 @@ func decodeEnvelope(a *API, p *Pending) (event.Body, kmsg.Response) {
 		return nil, nil
 	}
 	if out.Body == nil {
-		return nil, enveloped(p, &event.Forwarded{Offset: -1}, out.Response)
+		return nil, envelopeResponse(p, &event.Forwarded{Offset: -1}, out.Response)
 	}
 	p.inner = out.Pending
 	f := &event.Forward{Broker: event.NodeID(broker), Request: out.Body}
-	if topics, ok := out.Body.(*event.CreateTopics); ok && p.automatic() {
-		f.Request = asNames(topics)
+	if topics, ok := out.Body.(*event.CreateTopics); ok && p.isAutoCreate() {
+		f.Request = toAutoCreate(topics)
 	}
 	return f, nil
 }
 
-// automatic reports whether the topics in the envelope were named by a Metadata request.
-func (p *Pending) automatic() bool {
+// isAutoCreate reports whether the envelope's CreateTopics request stands for auto-creation.
+func (p *Pending) isAutoCreate() bool {
 	_, auto := tagged(&p.request.(*kmsg.EnvelopeRequest).UnknownTags, tagAutoCreate, 0)
 	return auto
 }
 
 func encodeEnvelope(a *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
 	r := as[*event.Forwarded](p, reply)
-	var answer [][]byte
+	var result [][]byte
 	if r.Code == event.CodeNone {
 		inner := r.Reply
 		if created, ok := inner.(*event.AutoCreated); ok {
-			inner = asCreated(created)
+			inner = toCreateTopicsReply(created)
 		}
-		answer, _ = a.forwarded.Encode(p.inner, inner)
+		result, _ = a.forwarded.Encode(p.inner, inner)
 	}
-	return p.reply(enveloped(p, r, answer), 1+size(answer)/replyItem)
+	return p.reply(envelopeResponse(p, r, result), 1+size(result)/replyItem)
 }
 
-// enveloped is the response around the answer to what was in the envelope.
-func enveloped(p *Pending, r *event.Forwarded, answer [][]byte) kmsg.Response {
+// envelopeResponse wraps the encoded inner response.
+func envelopeResponse(p *Pending, r *event.Forwarded, result [][]byte) kmsg.Response {
 	resp := response(p, kmsg.NewPtrEnvelopeResponse)
 	resp.ErrorCode = int16(r.Code)
-	for _, part := range answer {
+	for _, part := range result {
 		resp.ResponseData = append(resp.ResponseData, part...)
 	}
-	if len(answer) > 0 {
-		resp.ResponseData = resp.ResponseData[4:] // an envelope knows its length
+	if len(result) > 0 {
+		resp.ResponseData = resp.ResponseData[4:] // strip the length prefix
 	}
 	setInt64(&resp.UnknownTags, tagOffset, r.Offset)
 	return resp
 }
 
-func envelopeAnswer(asked event.Body, answer kmsg.Response) event.Body {
-	resp := answer.(*kmsg.EnvelopeResponse)
+func parseEnvelopeResponse(sent event.Body, result kmsg.Response) event.Body {
+	resp := result.(*kmsg.EnvelopeResponse)
 	offset, ok := taggedInt64(&resp.UnknownTags, tagOffset)
 	if !ok {
 		return nil
@@ -148,14 +120,14 @@ func envelopeAnswer(asked event.Body, answer kmsg.Response) event.Body {
 	if r.Code != event.CodeNone {
 		return r
 	}
-	body, auto := asTopics(asked.(*event.Forward).Request)
-	inner := askingForClient(body)
+	body, auto := toClientRequest(sent.(*event.Forward).Request)
+	inner := clientHandlers.mustSenderFor(body)
 	reply, err := inner.read(kafka.APIs(), resp.ResponseData, body)
 	if err != nil {
 		return nil
 	}
 	if r.Reply = reply; auto {
-		r.Reply = asCodes(reply.(*event.CreateTopicsReply))
+		r.Reply = toAutoCreated(reply.(*event.CreateTopicsReply))
 	}
 	return r
 }
@@ -167,8 +139,9 @@ func size(bufs [][]byte) (n int) {
 	return n
 }
 
-// asTopics is what is handed on as the request of a client that it could be, and whether that is CreateTopics instead of AutoCreate.
-func asTopics(body event.Body) (request event.Body, auto bool) {
+// toClientRequest converts AutoCreate to CreateTopics and reports whether it did. Other requests are returned
+// unchanged.
+func toClientRequest(body event.Body) (request event.Body, auto bool) {
 	b, auto := body.(*event.AutoCreate)
 	if !auto {
 		return body, false
@@ -180,8 +153,8 @@ func asTopics(body event.Body) (request event.Body, auto bool) {
 	return &event.CreateTopics{Topics: topics}, true
 }
 
-// asNames is the way back.
-func asNames(b *event.CreateTopics) *event.AutoCreate {
+// toAutoCreate reverses toClientRequest.
+func toAutoCreate(b *event.CreateTopics) *event.AutoCreate {
 	names := make([]string, len(b.Topics))
 	for i := range b.Topics {
 		names[i] = b.Topics[i].Name
@@ -189,7 +162,7 @@ func asNames(b *event.CreateTopics) *event.AutoCreate {
 	return &event.AutoCreate{Names: names}
 }
 
-func asCreated(b *event.AutoCreated) *event.CreateTopicsReply {
+func toCreateTopicsReply(b *event.AutoCreated) *event.CreateTopicsReply {
 	topics := make([]event.CreateTopicReply, len(b.Codes))
 	for i, code := range b.Codes {
 		topics[i].Code = code
@@ -197,7 +170,7 @@ func asCreated(b *event.AutoCreated) *event.CreateTopicsReply {
 	return &event.CreateTopicsReply{Topics: topics}
 }
 
-func asCodes(b *event.CreateTopicsReply) *event.AutoCreated {
+func toAutoCreated(b *event.CreateTopicsReply) *event.AutoCreated {
 	codes := make([]event.Code, len(b.Topics))
 	for i := range b.Topics {
 		codes[i] = b.Topics[i].Code

@@ -20,15 +20,14 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// memoryPerByte is the most memory that decoding may take for each byte of a frame, and memoryFloor what it may take
-// for any frame.
+// Decoding may allocate memoryFloor bytes plus memoryPerByte for each byte of the frame.
 const (
 	memoryPerByte = 64
 	memoryFloor   = 16 << 10
 )
 
-// taken is how many bytes of memory f allocates.
-func taken(f func()) uint64 {
+// allocatedBy returns the number of bytes that f allocates.
+func allocatedBy(f func()) uint64 {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	f()
@@ -36,8 +35,8 @@ func taken(f func()) uint64 {
 	return after.TotalAlloc - before.TotalAlloc
 }
 
-// one says whether exactly one of the three outcomes is there (law A-1).
-func one(o Outcome) bool {
+// validOutcome reports whether exactly one of the three outcomes is set.
+func validOutcome(o Outcome) bool {
 	n := 0
 	for _, is := range []bool{o.Body != nil, o.Response != nil, o.Close} {
 		if is {
@@ -47,15 +46,15 @@ func one(o Outcome) bool {
 	return n == 1 && (o.Pending != nil) == (o.Body != nil) && o.Close == (o.Reason != "")
 }
 
-// serve decodes a frame and answers it as a core might.
+// serve decodes a frame and encodes a random response to it.
 func serve(t failer, a *API, frame []byte) Outcome {
 	t.Helper()
 	out := a.Decode(requestID, frame)
-	if !one(out) {
+	if !validOutcome(out) {
 		t.Fatalf("outcome %+v of %x", out, frame)
 	}
 	if out.Body != nil {
-		a.Encode(out.Pending, newDice(uint64(len(frame))).answer(out.Body))
+		a.Encode(out.Pending, newGenerator(uint64(len(frame))).reply(out.Body))
 	}
 	return out
 }
@@ -66,22 +65,22 @@ func TestTruncatedRequests(t *testing.T) {
 		frame := frameOf(example(row.Key, v))
 		for n := range frame {
 			if out := serve(t, a, frame[:n:n]); !out.Close {
-				t.Fatalf("%s v%d: %d of %d bytes pass: %+v", row.Name, v, n, len(frame), out)
+				t.Fatalf("%s v%d: accepted a request truncated to %d of %d bytes: %+v", row.Name, v, n, len(frame), out)
 			}
 		}
 		if out := serve(t, a, append(bytes.Clone(frame), 1, 2, 3)); out.Close {
-			t.Fatalf("%s v%d: bytes behind the request: %s", row.Name, v, out.Reason)
+			t.Fatalf("%s v%d: rejected trailing bytes: %s", row.Name, v, out.Reason)
 		}
 	})
 }
 
-// TestMutatedRequests: whatever the bytes, an outcome and bounded memory.
+// A corrupted request still yields a valid outcome.
 func TestMutatedRequests(t *testing.T) {
 	a := New(Config{})
 	eachVersion(func(row kafka.API, v int16) {
-		sound := frameOf(example(row.Key, v))
+		valid := frameOf(example(row.Key, v))
 		rapid.Check(t, func(t *rapid.T) {
-			frame := bytes.Clone(sound)
+			frame := bytes.Clone(valid)
 			for range rapid.IntRange(1, 3).Draw(t, "changes") {
 				at := rapid.IntRange(4, len(frame)-1).Draw(t, "at")
 				frame[at] = rapid.SampledFrom([]byte{0, 1, 2, 0x7f, 0x80, 0xfe, 0xff}).Draw(t, "byte")
@@ -91,46 +90,47 @@ func TestMutatedRequests(t *testing.T) {
 	})
 }
 
-// TestLyingCounts puts the largest and the smallest counts and lengths at every place of every request.
-func TestLyingCounts(t *testing.T) {
+// Extreme counts and lengths at any position of any request do not cause large allocations.
+func TestForgedCounts(t *testing.T) {
 	a := New(Config{})
 	serve(t, a, frameOf(example(kafka.KeyProduce, 9)))
-	lies := [][]byte{
-		{0x7f, 0xff, 0xff, 0xff}, {0x80, 0, 0, 0}, {0xff, 0xff, 0xff, 0xfe}, {0x00, 0x10, 0, 0}, {0x7f, 0xff}, {0x80, 0x00},
+	forgeries := [][]byte{
+		{0x7f, 0xff, 0xff, 0xff}, {0x80, 0, 0, 0}, {0xff, 0xff, 0xff, 0xfe}, {0x00, 0x10, 0, 0}, {0x7f, 0xff},
+		{0x80, 0x00},
 		{0xff, 0xff, 0xff, 0xff, 0x0f}, {0xff, 0xff, 0xff, 0xff, 0x07}, {0x80, 0x80, 0x80, 0x01}, {0xff, 0x7f},
 	}
 	eachVersion(func(row kafka.API, v int16) {
-		sound := frameOf(example(row.Key, v))
-		for at := 8; at < len(sound); at++ {
-			took := taken(func() {
-				for _, lie := range lies {
-					frame := bytes.Clone(sound)
-					copy(frame[at:], lie)
+		valid := frameOf(example(row.Key, v))
+		for at := 8; at < len(valid); at++ {
+			took := allocatedBy(func() {
+				for _, forged := range forgeries {
+					frame := bytes.Clone(valid)
+					copy(frame[at:], forged)
 					a.Decode(requestID, frame)
 				}
 			})
-			if allowed := memoryPerByte*uint64(len(sound)) + memoryFloor; took > uint64(len(lies))*allowed {
-				t.Fatalf("%s v%d: %d bytes taken for lies at %d of %d", row.Name, v, took, at, len(sound))
+			if allowed := memoryPerByte*uint64(len(valid)) + memoryFloor; took > uint64(len(forgeries))*allowed {
+				t.Fatalf("%s v%d: allocated %d bytes for forged counts at byte %d of %d",
+					row.Name, v, took, at, len(valid))
 			}
 		}
 	})
 }
 
-// TestMemoryPerByte measures what decoding takes for requests that are nothing but the smallest elements, in each of
-// their arrays: the most that a client gets out of a byte it sends.
+// TestMemoryPerByte measures worst-case memory amplification by filling each array with minimal elements.
 func TestMemoryPerByte(t *testing.T) {
 	a := New(Config{})
 	worst, where := 0.0, ""
 	eachVersion(func(row kafka.API, v int16) {
 		for path := range arraysOf(reflect.TypeOf(example(row.Key, v)).Elem()) {
 			req := example(row.Key, v)
-			crowd(reflect.ValueOf(req).Elem(), path, 20_000)
+			fillArray(reflect.ValueOf(req).Elem(), path, 20_000)
 			frame := frameOf(req)
 			if len(frame) < 10_000 {
 				continue // the version has no such array
 			}
 			var out Outcome
-			took := taken(func() { out = a.Decode(requestID, frame) })
+			took := allocatedBy(func() { out = a.Decode(requestID, frame) })
 			if out.Close && !strings.Contains(out.Reason, "too much memory") {
 				t.Fatalf("%s v%d %s: %s", row.Name, v, path, out.Reason)
 			}
@@ -145,7 +145,7 @@ func TestMemoryPerByte(t *testing.T) {
 	}
 }
 
-// arraysOf names the arrays of a request: "Topics", "Topics.Partitions", ...
+// arraysOf returns the paths of a request's arrays: "Topics", "Topics.Partitions", ...
 func arraysOf(typ reflect.Type) map[string]bool {
 	paths := map[string]bool{}
 	for i := range typ.NumField() {
@@ -163,8 +163,8 @@ func arraysOf(typ reflect.Type) map[string]bool {
 	return paths
 }
 
-// crowd puts n empty elements into the array at path, and one into those on the way.
-func crowd(v reflect.Value, path string, n int) {
+// fillArray puts n empty elements in the array at path, and one in each enclosing array.
+func fillArray(v reflect.Value, path string, n int) {
 	name, inner, nested := path, "", false
 	for i := range len(path) {
 		if path[i] == '.' {
@@ -175,20 +175,20 @@ func crowd(v reflect.Value, path string, n int) {
 	f := v.FieldByName(name)
 	if nested {
 		f.Set(reflect.MakeSlice(f.Type(), 1, 1))
-		crowd(f.Index(0), inner, n)
+		fillArray(f.Index(0), inner, n)
 		return
 	}
 	f.Set(reflect.MakeSlice(f.Type(), n, n))
 }
 
-// TestLargeHonestRequests: the budget is no limit to requests whose names are names.
-func TestLargeHonestRequests(t *testing.T) {
+// The memory budget admits large requests with realistic names.
+func TestLargeValidRequests(t *testing.T) {
 	a := New(Config{})
 	eachVersion(func(row kafka.API, v int16) {
 		for path := range arraysOf(reflect.TypeOf(example(row.Key, v)).Elem()) {
 			req := example(row.Key, v)
-			crowd(reflect.ValueOf(req).Elem(), path, 3000)
-			christen(reflect.ValueOf(req).Elem(), new(int))
+			fillArray(reflect.ValueOf(req).Elem(), path, 3000)
+			fillStrings(reflect.ValueOf(req).Elem(), new(int))
 			if out := a.Decode(requestID, frameOf(req)); out.Close {
 				t.Errorf("%s v%d %s: %s", row.Name, v, path, out.Reason)
 			}
@@ -196,23 +196,23 @@ func TestLargeHonestRequests(t *testing.T) {
 	})
 }
 
-// christen gives every string of a request a short name of its own.
-func christen(v reflect.Value, count *int) {
+// fillStrings sets every string in a request to a short unique value.
+func fillStrings(v reflect.Value, count *int) {
 	switch v.Kind() {
 	case reflect.Struct:
 		for i := range v.NumField() {
 			if v.Type().Field(i).Name != "UnknownTags" {
-				christen(v.Field(i), count)
+				fillStrings(v.Field(i), count)
 			}
 		}
 	case reflect.Slice:
 		for i := range v.Len() {
-			christen(v.Index(i), count)
+			fillStrings(v.Index(i), count)
 		}
 	case reflect.Pointer:
 		if v.Type().Elem().Kind() == reflect.String {
 			v.Set(reflect.New(v.Type().Elem()))
-			christen(v.Elem(), count)
+			fillStrings(v.Elem(), count)
 		}
 	case reflect.String:
 		*count++
@@ -220,7 +220,7 @@ func christen(v reflect.Value, count *int) {
 	}
 }
 
-// TestUnknownTagsAreSkipped: a client from the future may tag what it likes, within reason.
+// Unknown tagged fields are ignored, in bounded memory.
 func TestUnknownTagsAreSkipped(t *testing.T) {
 	a := New(Config{})
 	req := example(kafka.KeyMetadata, 12).(*kmsg.MetadataRequest)
@@ -235,19 +235,19 @@ func TestUnknownTagsAreSkipped(t *testing.T) {
 		req.Topics = append(req.Topics, topic)
 	}
 	frame := frameOf(req)
-	took := taken(func() { a.Decode(requestID, frame) })
+	took := allocatedBy(func() { a.Decode(requestID, frame) })
 	if per := took / uint64(len(frame)); per > memoryPerByte {
 		t.Errorf("%d bytes of memory per byte of tags", per)
 	}
 }
 
-// TestRefusedPartitionsStayCheap: the answer to a flood of bad partitions grows with it, not faster.
-func TestRefusedPartitionsStayCheap(t *testing.T) {
+// The response to many invalid partitions is linear in the size of the request.
+func TestRejectedPartitionsStayCheap(t *testing.T) {
 	a := New(Config{})
 	req := example(kafka.KeyProduce, 9).(*kmsg.ProduceRequest)
 	req.Topics[0].Partitions = make([]kmsg.ProduceRequestTopicPartition, 50_000)
 	bad := batch(1)
-	bad[len(bad)-1] = 1 // one header that is not there
+	bad[len(bad)-1] = 1 // declare a header that is missing
 	sealed(bad)
 	for i := range req.Topics[0].Partitions {
 		req.Topics[0].Partitions[i].Partition = int32(i)
@@ -274,8 +274,8 @@ func TestRefusedPartitionsStayCheap(t *testing.T) {
 	}
 }
 
-// TestManyBombs: each batch may decompress to a lot, and all batches of a request not to that many times as much.
-func TestManyBombs(t *testing.T) {
+// The decompression limit applies to the whole request, not only to each batch.
+func TestDecompressionBombs(t *testing.T) {
 	limits := kafka.Limits{Floor: 1 << 20, Inflated: 2 << 20, Ratio: 1}
 	a := New(Config{Codec: limits})
 	w := record.NewBuilder()
@@ -305,17 +305,18 @@ func TestManyBombs(t *testing.T) {
 		}
 	}
 	if taken < 2 || taken > 4 || taken+later != 100 {
-		t.Errorf("%d batches are taken and %d are to come again, of 100 that decompress to %d bytes each", taken, later, 1<<20)
+		t.Errorf("accepted %d and deferred %d of 100 batches that decompress to %d bytes each, want 2 to 4 accepted",
+			taken, later, 1<<20)
 	}
 }
 
-// TestRepeatedQuestions: a name takes a few bytes, and the answer to it many kilobytes. Who asks over and over is answered once.
-func TestRepeatedQuestions(t *testing.T) {
+// Repeated items are deduplicated, so a small request cannot produce a huge response.
+func TestRepeatedItems(t *testing.T) {
 	a := New(Config{})
 	topics := example(kafka.KeyMetadata, 9).(*kmsg.MetadataRequest)
 	topics.Topics = slices.Repeat(topics.Topics, 1000)
-	asked, _ := decoded[*event.Metadata](t, a, topics)
-	if got := asked.Topics; len(got) != 2 || got[0].Name != "orders" || got[1].Name != "users" {
+	sent, _ := decoded[*event.Metadata](t, a, topics)
+	if got := sent.Topics; len(got) != 2 || got[0].Name != "orders" || got[1].Name != "users" {
 		t.Errorf("topics %+v", got)
 	}
 	groups := example(kafka.KeyFindCoordinator, 4).(*kmsg.FindCoordinatorRequest)
@@ -336,9 +337,9 @@ func TestRepeatedQuestions(t *testing.T) {
 	}
 }
 
-// A string is as long as readers take it, also where a flexible version could declare more: longer ones are refused, and an answer that quotes the
-// longest can be read.
-func TestStrings_AreAsLongAsReadersTake(t *testing.T) {
+// Strings are limited to kafka.MaxString even in flexible versions, and a response that quotes the longest string is
+// still decodable.
+func TestStringLengthLimit(t *testing.T) {
 	a := New(Config{})
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.Version = 7
@@ -348,7 +349,7 @@ func TestStrings_AreAsLongAsReadersTake(t *testing.T) {
 	longest := frameOf(req)
 	longer := bytes.Replace(longest, []byte("\x80\x80\x02x"), []byte("\x81\x80\x02xx"), 1)
 	if out := a.Decode(requestID, longer); !out.Close || !strings.Contains(out.Reason, "string") {
-		t.Fatalf("a name that is too long: %q", out.Reason)
+		t.Fatalf("oversized name: got reason %q, want a string length error", out.Reason)
 	}
 	out := a.Decode(requestID, longest)
 	name := out.Body.(*event.CreateTopics).Topics[0].Name
@@ -365,6 +366,7 @@ func TestStrings_AreAsLongAsReadersTake(t *testing.T) {
 	}
 	got := resp.Topics[0]
 	if got.Topic != name || len(*got.ErrorMessage) > kafka.MaxString || !utf8.ValidString(*got.ErrorMessage) {
-		t.Errorf("%d bytes of a name, %d of a message", len(got.Topic), len(*got.ErrorMessage))
+		t.Errorf("got a %d-byte name and a %d-byte message, want the full name and a valid truncated message",
+			len(got.Topic), len(*got.ErrorMessage))
 	}
 }

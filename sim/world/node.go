@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/highwater-log/highwater/core/broker"
+	"github.com/highwater-log/highwater/core/coretest/brokertest"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/core/store"
@@ -129,7 +130,7 @@ func (n *node) start() {
 // config returns the broker's configuration, with the plan's sizes and IDs derived from seed. If background is set,
 // retention and scrubbing run as the plan specifies; otherwise they are off.
 func (n *node) config(seed uint64, background bool) broker.Config {
-	c := broker.Tiny(rand.New(seed))
+	c := brokertest.Tiny(rand.New(seed))
 	c.Node, c.Rack = event.NodeID(n.id), n.w.plan.Header.RackOf(n.id)
 	c.Endpoints = []event.Endpoint{{Name: "PLAINTEXT", Host: fmt.Sprintf("node-%d", n.id), Port: 9092}}
 	if n.w.quorum != nil {

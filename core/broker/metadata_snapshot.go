@@ -1,0 +1,117 @@
+package broker
+
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/record"
+)
+
+// snapshotLoader rebuilds the image from a snapshot, at startup or after this broker fell behind the leader's log
+// start offset.
+type snapshotLoader struct {
+	edit *metadata.Edit // nil if idle
+	id   event.SnapshotID
+	next int64 // next offset to read in the snapshot
+}
+
+// loadSnapshot reads the next part of the snapshot that precedes the log.
+func (mm *metadataManager) loadSnapshot(out *event.Buf) bool {
+	r := &mm.loader
+	if base := mm.log.Base(); r.edit == nil || r.id != base {
+		out.Hit("broker/image-restored")
+		*r = snapshotLoader{edit: metadata.New(mm.cluster).Edit(), id: base, next: base.End}
+	}
+	done, now, ended := mm.log.ReadBase(r.next, readBytes, out)
+	switch {
+	case ended:
+		last := r.id.End - 1
+		if mutant.Enabled(mutant.SnapshotSkips) {
+			last++
+		}
+		r.edit.Advance(last, r.id.Epoch)
+		mm.image, mm.publisher.all = r.edit.Image(), true
+		*r = snapshotLoader{}
+		return true
+	case !now:
+		return false
+	}
+	mm.forEachBatch(&done, func(b record.Batch) error {
+		r.next = b.NextOffset()
+		if b.Control() {
+			return nil
+		}
+		return record.Walk(b.Records(), b.Count(), func(x *record.Record) error {
+			rec, err := metadata.Decode(x.Value)
+			if err != nil {
+				return err
+			}
+			return r.edit.Lay(rec)
+		})
+	}, out)
+	mm.moreWork = true // continue in the next step
+	return false
+}
+
+// snapshotWriter writes an image to a snapshot over several steps.
+type snapshotWriter struct {
+	image   *metadata.Image // nil if idle
+	next    metadata.Place
+	batches []record.Batch // encoded but not yet written
+}
+
+// snapshotRecords limits the snapshot records encoded in one step.
+const snapshotRecords = 128
+
+// maybeSnapshot starts or continues a snapshot if the log is large or corrupt, so that the log's prefix can be
+// deleted.
+func (mm *metadataManager) maybeSnapshot(out *event.Buf) {
+	s, damaged := &mm.snapshot, mm.log.Hurt()
+	if mm.damaged && !damaged {
+		out.Hit("broker/metadata-healed")
+		mm.repairs++
+	}
+	mm.damaged = damaged
+	if s.image == nil {
+		if !damaged && !mm.snapshotDue() || mm.store.Full() ||
+			!mm.log.BeginSnapshot(event.SnapshotID{End: mm.image.Offset() + 1, Epoch: mm.image.Epoch()}, out) {
+			return
+		}
+		s.image, s.next = mm.image, metadata.Place{}
+	}
+	if !mm.log.Drafting() { // superseded by a snapshot from the leader
+		*s = snapshotWriter{}
+		return
+	}
+	if len(s.batches) == 0 {
+		var records []metadata.Record
+		if records, s.next = s.image.Records(s.next, snapshotRecords); len(records) == 0 {
+			if mm.log.EndSnapshot(out) {
+				*s = snapshotWriter{}
+			}
+			return
+		}
+		s.batches = mm.buildBatches(records)
+	}
+	if mm.log.PutSnapshot(s.batches[0], out) {
+		s.batches = s.batches[1:]
+		mm.moreWork = true
+	}
+}
+
+// snapshotDue reports whether the log is large enough, relative to the last snapshot, to justify writing another.
+func (mm *metadataManager) snapshotDue() bool {
+	log, before := mm.log.Sizes()
+	return log >= max(mm.snapshotBytes, 2*before)
+}
+
+// snapshotCanRepair reports whether every corrupt range of the log has already been applied, so that a snapshot can
+// replace it without loss. The log accepts no appends until then.
+func (mm *metadataManager) snapshotCanRepair() bool {
+	for _, d := range mm.log.Partition().Damaged() {
+		if mm.phase < serving || d.To > mm.image.Offset()+1 {
+			return false
+		}
+	}
+	return true
+}
