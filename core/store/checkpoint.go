@@ -53,7 +53,10 @@ func (s *Store) maybeCheckpoint(out *event.Buf) {
 	if !full && s.state == Stopping {
 		return // the last one covers it all
 	}
-	old := s.ckpt.again || s.now >= s.dirtySince+s.cfg.CheckpointAge || mutant.Enabled(mutant.VariantCheckpointOften)
+	old := s.ckpt.again || s.now >= s.dirtySince+s.cfg.CheckpointAge
+	if mutant.Enabled(mutant.VariantCheckpointOften) {
+		old = true
+	}
 	if !full && !old || s.unsettled() {
 		return
 	}
@@ -177,10 +180,17 @@ func (s *Store) advanceCheckpoint(out *event.Buf) {
 		return
 	}
 	c.phase, c.counted = checkpointSyncing, nil
-	if s.state == Opening && mutant.Enabled(mutant.CountVolatile) ||
-		s.state != Opening && mutant.Enabled(mutant.CheckpointUnsynced) {
-		s.saveImage(out)
-		return
+	if mutant.Enabled(mutant.CountVolatile) {
+		if s.state == Opening {
+			s.saveImage(out)
+			return
+		}
+	}
+	if mutant.Enabled(mutant.CheckpointUnsynced) {
+		if s.state != Opening {
+			s.saveImage(out)
+			return
+		}
 	}
 	s.syncFs(s.saveImage, out)
 }
@@ -189,8 +199,10 @@ func (s *Store) advanceCheckpoint(out *event.Buf) {
 func (s *Store) saveImage(out *event.Buf) {
 	c := &s.ckpt
 	c.phase = checkpointSaving
-	if mutant.Enabled(mutant.ReuseEarly) && s.state != Opening {
-		s.reuse(out)
+	if mutant.Enabled(mutant.ReuseEarly) {
+		if s.state != Opening {
+			s.reuse(out)
+		}
 	}
 	image, change := c.image, s.checkpointed
 	if c.image = nil; s.state == Opening {
@@ -249,7 +261,11 @@ func (s *Store) endCheckpoint(out *event.Buf) {
 
 // reuse frees the frames that the checkpoint covers (WAL6).
 func (s *Store) reuse(out *event.Buf) {
-	if s.ckpt.phase != checkpointIdle && !mutant.Enabled(mutant.ReuseEarly) {
+	durable := s.ckpt.phase == checkpointIdle
+	if mutant.Enabled(mutant.ReuseEarly) {
+		durable = true
+	}
+	if !durable {
 		invariant.Violated("S-5: frames below %d are freed by a checkpoint that is not durable", s.ckpt.seq)
 	}
 	s.reused = s.ckpt.seq

@@ -45,7 +45,10 @@ type directWrite struct {
 // later ones wait for the frame, and the record of a deletion may be among them.
 func (s *Store) plan(p *Partition, pos, size int64, out *event.Buf) (d descriptor, ok bool) {
 	f := p.active()
-	if s.cfg.DirectBytes == 0 || size < int64(s.cfg.DirectBytes) || mutant.Enabled(mutant.VariantInline) {
+	if s.cfg.DirectBytes == 0 || size < int64(s.cfg.DirectBytes) {
+		return d, false
+	}
+	if mutant.Enabled(mutant.VariantInline) {
 		return d, false
 	}
 	if !f.rooted {
@@ -56,8 +59,11 @@ func (s *Store) plan(p *Partition, pos, size int64, out *event.Buf) (d descripto
 		return d, false
 	}
 	d = descriptor{segment: f.base, pos: pos, length: size}
-	if f.submitted > floorBlock(pos) && !mutant.Enabled(mutant.DirectRewrites) {
+	if f.submitted > floorBlock(pos) {
 		d.head = ceilBlock(pos) - pos
+	}
+	if mutant.Enabled(mutant.DirectRewrites) {
+		d.head = 0
 	}
 	if d.to() > f.length && (s.Full() || s.now < f.reserveAt || !s.coversDirect(size)) {
 		out.Hit("store/direct-unreserved")

@@ -33,9 +33,13 @@ func (s *Store) must(what string, file event.File, again, then func(*event.Buf))
 // ended takes the end of the operation x.
 func (s *Store) ended(what string, ev *event.Event, x roomless, out *event.Buf) {
 	s.room.answered(ev)
+	succeeded := ev.Status == event.StatusOK
+	if mutant.Enabled(mutant.ErrorIgnored) {
+		succeeded = succeeded || ev.Status == event.StatusIOError
+	}
 	switch {
 	case s.state == ReadOnly: // whatever it did, nothing follows from it
-	case ev.Status == event.StatusOK || ev.Status == event.StatusIOError && mutant.Enabled(mutant.ErrorIgnored):
+	case succeeded:
 		x.then(out)
 	case ev.Status == event.StatusNoSpace && x.again != nil:
 		s.wait(x, out)

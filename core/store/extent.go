@@ -21,7 +21,11 @@ type extent struct {
 
 // claim puts an extent behind the others, for a write that is to begin.
 func (f *segfile) claim(from, to int64) *extent {
-	if (from < f.submitted || from >= to) && !mutant.Enabled(mutant.DirectRewrites) {
+	valid := f.submitted <= from && from < to
+	if mutant.Enabled(mutant.DirectRewrites) {
+		valid = true
+	}
+	if !valid {
 		invariant.Violated("S-14: a direct write of [%d, %d) in segment %d, where bytes below %d were submitted",
 			from, to, f.base, f.submitted)
 	}

@@ -70,7 +70,10 @@ func (s *Store) takeParts(n int) {
 // keepImage is called before anything of p changes that an image speaks of.
 func (s *Store) keepImage(p *Partition) {
 	m := &s.ckpt.imaging
-	if !m.open || mutant.Enabled(mutant.ImageOfLater) {
+	if !m.open {
+		return
+	}
+	if mutant.Enabled(mutant.ImageOfLater) {
 		return
 	}
 	if i, found := searchParts(m.parts, p.tp); found && m.parts[i] == p { // another one of that name is younger than the image

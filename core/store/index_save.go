@@ -30,7 +30,8 @@ const indexShare = 8
 
 // outdate says that an index file which is there, or on its way, does not speak of what will be in the segment.
 func (f *segfile) outdate() {
-	if f.due, f.unindexed = false, false; mutant.Enabled(mutant.IndexOutlivesCut) {
+	f.due, f.unindexed = false, false
+	if mutant.Enabled(mutant.IndexOutlivesCut) {
 		return
 	}
 	f.staleIndex = f.staleIndex || f.indexed || f.saving
@@ -40,7 +41,10 @@ func (f *segfile) outdate() {
 // speaks reports whether an index file that recovery finds speaks of the bytes of f: they were there at the checkpoint, and no
 // frame behind it has taken any of them back.
 func (f *segfile) speaks() bool {
-	return f.adopted && (f.cutSeq == 0 || mutant.Enabled(mutant.IndexOutlivesCut))
+	if mutant.Enabled(mutant.IndexOutlivesCut) {
+		return f.adopted
+	}
+	return f.adopted && f.cutSeq == 0
 }
 
 // wantsIndex reports whether the index file is to be written.
@@ -121,7 +125,11 @@ func (s *Store) saveIndex(p *Partition, f *segfile, out *event.Buf) {
 	if f.indexed && part.Size <= f.covers || part.Size == 0 {
 		return
 	}
-	if part.Size > f.durable && !mutant.Enabled(mutant.IndexOfUnflushed) {
+	durable := part.Size <= f.durable
+	if mutant.Enabled(mutant.IndexOfUnflushed) {
+		durable = true
+	}
+	if !durable {
 		invariant.Violated("S-18: the index file of segment %d of %s-%d speaks of %d bytes, durable are %d",
 			f.base, p.tp.Topic, p.tp.Partition, part.Size, f.durable)
 	}

@@ -48,12 +48,16 @@ func (m *Move) dealOut(i int, s *Store) string {
 	o := s.opening
 	v := judge(&o.evidence)
 	folder := o.evidence.dir
+	clean := v.hard.Clean
+	if mutant.Enabled(mutant.ShardsUndrained) {
+		clean = true
+	}
 	switch {
 	case v.refusal != nil:
 		return v.refusal.Text
 	case v.format || v.image == nil:
 		return folder + " is missing, or holds no store"
-	case !v.hard.Clean && !mutant.Enabled(mutant.ShardsUndrained) || v.older || v.image.generation != v.hard.Generation:
+	case !clean || v.older || v.image.generation != v.hard.Generation:
 		return folder + " was not stopped cleanly"
 	case i >= m.cfg.To && o.foreign:
 		return folder + " would be removed, and holds files that no broker has made"

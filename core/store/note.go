@@ -1,8 +1,6 @@
 package store
 
-import (
-	"github.com/highwater-log/highwater/core/event"
-)
+import "github.com/highwater-log/highwater/core/event"
 
 // hole is damage of a partition whose only witness is the length of a segment's file.
 type hole struct {

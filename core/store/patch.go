@@ -139,7 +139,10 @@ func (s *Store) PatchWith(p *Partition, batches []record.Batch, out *event.Buf) 
 		x.got, x.sum, x.next = append(x.got, b...), b.RunningSum(x.sum), b.NextOffset()
 	}
 	if x.next == x.to.Offset {
-		proven := x.sum == x.to.Sum || mutant.Enabled(mutant.PatchUnproven)
+		proven := x.sum == x.to.Sum
+		if mutant.Enabled(mutant.PatchUnproven) {
+			proven = true
+		}
 		x.hopeless = !proven || int64(len(x.got)) < x.to.Pos-x.from.Pos
 	}
 	if x.hopeless {

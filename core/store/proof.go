@@ -29,7 +29,10 @@ func (s *Store) proven(seq uint64) bool {
 func (s *Store) proveRecovered(out *event.Buf) {
 	o := s.opening
 	frames := o.recovery.Frames
-	if !o.refers || len(frames) == 0 || mutant.Enabled(mutant.CutBeforeProven) {
+	if !o.refers || len(frames) == 0 {
+		return
+	}
+	if mutant.Enabled(mutant.CutBeforeProven) {
 		return
 	}
 	end := frames[len(frames)-1].Seq + 1
@@ -47,8 +50,10 @@ func (s *Store) proveRecovered(out *event.Buf) {
 // proveNow has the hard state say so, for those who cannot wait for a seal: the checkpoint that frees the ring waits for them,
 // and a seal needs room in it.
 func (s *Store) proveNow(seq uint64, out *event.Buf) {
-	if s.proven(seq) || seq >= s.journal.Durable() || seq < s.hard.wanted.Super.Durable ||
-		mutant.Enabled(mutant.CutBeforeProven) {
+	if s.proven(seq) || seq >= s.journal.Durable() || seq < s.hard.wanted.Super.Durable {
+		return
+	}
+	if mutant.Enabled(mutant.CutBeforeProven) {
 		return
 	}
 	out.Hit("store/proven-apart")

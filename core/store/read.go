@@ -108,8 +108,10 @@ func (x *reader) visit(b record.Batch, memory *event.Buffer) (more bool) {
 	}
 	x.bytes += int64(len(b))
 	x.answer.Batches = join(x.answer.Batches, b)
-	if n := len(x.answer.Held); memory != nil && (n == 0 || x.answer.Held[n-1] != memory) &&
-		!mutant.Enabled(mutant.ReadReleased) {
+	if mutant.Enabled(mutant.ReadReleased) {
+		memory = nil
+	}
+	if n := len(x.answer.Held); memory != nil && (n == 0 || x.answer.Held[n-1] != memory) {
 		memory.Retain()
 		x.answer.Held = append(x.answer.Held, memory)
 	}

@@ -128,9 +128,11 @@ func (s *Store) settle(p *Partition, files []event.FileInfo, out *event.Buf) {
 		switch {
 		case info.File.Kind == event.FileSegment && f != nil:
 			f.exists, f.rooted, f.length = true, true, info.Size // its entry is synced before anything is written
-			if mutant.Enabled(mutant.LengthBelieved) && !f.unresolved {
-				f.written, f.submitted = max(f.written, min(f.length, f.size)), max(f.submitted, min(f.length, f.size))
-				f.head, f.vouched, f.suspect = nil, false, false
+			if mutant.Enabled(mutant.LengthBelieved) {
+				if !f.unresolved {
+					f.written, f.submitted = max(f.written, min(f.length, f.size)), max(f.submitted, min(f.length, f.size))
+					f.head, f.vouched, f.suspect = nil, false, false
+				}
 			}
 		case info.File.Kind == event.FileIndex && f != nil:
 			f.indexed = f.speaks()
@@ -294,12 +296,13 @@ func (s *Store) mended(out *event.Buf) {
 // the old incarnation's frames are dead from here on, those behind a cut too.
 func (s *Store) freshIncarnation(h *Hard) {
 	next := s.lastSeq + 1
-	rec := s.opening.recovery
 	h.Clean = false
-	if mutant.Enabled(mutant.TornFrameReturns) && len(rec.Frames) > 0 {
-		h.Super.Durable = rec.Durable
-		h.Super.First = rec.Frames[len(rec.Frames)-1].Seq + 1
-		return
+	if mutant.Enabled(mutant.TornFrameReturns) {
+		if rec := s.opening.recovery; len(rec.Frames) > 0 {
+			h.Super.Durable = rec.Durable
+			h.Super.First = rec.Frames[len(rec.Frames)-1].Seq + 1
+			return
+		}
 	}
 	h.Super.Incarnation++
 	h.Super.First, h.Super.Durable = next, next

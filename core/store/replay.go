@@ -118,8 +118,10 @@ func (s *Store) replayEntry(seq uint64, e *journal.Entry, payload []byte, out *e
 
 // covers reports whether the checkpoint's image of p has entry number n of frame seq.
 func (p *Partition) covers(seq uint64, n int32) bool {
-	if mutant.Enabled(mutant.ReplayTwice) && seq == p.cover.Seq {
-		return n < p.cover.Count
+	if mutant.Enabled(mutant.ReplayTwice) {
+		if seq == p.cover.Seq {
+			return n < p.cover.Count
+		}
 	}
 	return seq < p.cover.Seq || seq == p.cover.Seq && n <= p.cover.Count
 }
@@ -165,8 +167,10 @@ func (s *Store) replayAppend(p *Partition, seq uint64, e *journal.Entry, payload
 			s.retake(p, b)
 		case b.BaseOffset() == p.log.End():
 			s.retake(p, b)
-		case mutant.Enabled(mutant.ReplayTwice):
-			p.takeTwice(b)
+		default: // already in the log
+			if mutant.Enabled(mutant.ReplayTwice) {
+				p.takeTwice(b)
+			}
 		}
 	}
 }
@@ -178,7 +182,8 @@ func holdsBatches(kind journal.EntryKind) bool {
 
 // retake is take for a batch whose frame was recovered.
 func (s *Store) retake(p *Partition, b record.Batch) {
-	if known := p.derived; mutant.Enabled(mutant.ProducersForgotten) {
+	if mutant.Enabled(mutant.ProducersForgotten) {
+		known := p.derived
 		p.derived = nil
 		defer func() { p.derived = known }()
 	}

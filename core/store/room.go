@@ -64,7 +64,11 @@ func (s *Store) hurry(seq uint64, out *event.Buf) {
 func (s *Store) wait(x roomless, out *event.Buf) {
 	r := &s.room
 	out.Hit("store/no-room")
-	if !x.bound && (s.unwanted(x.file) || s.rolledPast(x.file)) {
+	skip := !x.bound && s.unwanted(x.file)
+	if mutant.Enabled(mutant.LostAtRoll) {
+		skip = skip || !x.bound && s.rolledPast(x.file)
+	}
+	if skip {
 		x.then(out)
 		return
 	}
@@ -138,7 +142,7 @@ func (s *Store) unwanted(f event.File) bool {
 
 // rolledPast is the planted bug: whose segment takes no appends any more is taken for somebody whom nobody waits for.
 func (s *Store) rolledPast(f event.File) bool {
-	if !mutant.Enabled(mutant.LostAtRoll) || f.Kind != event.FileSegment || s.state == Opening {
+	if f.Kind != event.FileSegment || s.state == Opening {
 		return false
 	}
 	segment := s.Get(f.TP()).file(f.Base)

@@ -1,8 +1,6 @@
 package store
 
-import (
-	"github.com/highwater-log/highwater/core/event"
-)
+import "github.com/highwater-log/highwater/core/event"
 
 // segfile is the file of one segment: how far its bytes have come on their way to the disk. One operation of it is under
 // way at a time, so no two writes can touch one block (S-2).

@@ -51,7 +51,10 @@ func (s *Store) newWalk(p *Partition, base, pos int64) *walk {
 
 // outdated reports whether the log was truncated since the walk began: what it knows of places is no truth any more.
 func (w *walk) outdated() bool {
-	return w.p.log.Generation() != w.generation && !mutant.Enabled(mutant.OldGeneration)
+	if mutant.Enabled(mutant.OldGeneration) {
+		return false
+	}
+	return w.p.log.Generation() != w.generation
 }
 
 // run goes on until the walk is done or waits for the disk.
