@@ -67,7 +67,7 @@ type Hard struct {
 	Vote       event.NodeID
 	Super      journal.Superblock
 	Generation uint64     // of the last checkpoint that was durable when this was written (WAL8)
-	Ring       bool       // the journal's first chunk is durable: from now on, a store without chunks has lost them
+	HasJournal bool       // the journal's first chunk is durable: from now on, a store without chunks has lost them
 	Clean      bool       // the last incarnation stopped cleanly
 	Shards     int32      // of the broker, so that a start knows before it opens anything; home only, 0 where it was never said
 	Set        event.UUID // of a change of Shards, the last one that was begun: it names the directories (SetDirectory); home only

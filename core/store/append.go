@@ -10,21 +10,43 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
+// logWriter stages journal entries, applies them to the in-memory log state, and tracks them until they are
+// durable. Journal replay uses the same apply methods.
+type logWriter struct {
+	*env
+	journal  *journal.Journal
+	disk     *diskIO
+	parts    *partitionSet
+	hard     *hardStateWriter
+	cache    *tailCache
+	direct   *directWriter
+	segments *segmentWriter
+	ckpt     *checkpointer
+	reader   *logReader
+
+	lastSeq      uint64          // frame of the last staged entry
+	staged       bool            // an entry was staged since the last EndTurn
+	inFlight     []inFlightWrite // appends that are not durable yet, in journal order
+	unproven     []frameWaiter   // partitions whose files may change once a frame is proven
+	trims        []frameWaiter   // trims whose frames are not proven yet
+	flushed      []*Partition    // for the next TakeFlushed
+	flushedSpare []*Partition    // result of the previous TakeFlushed, reused as a buffer
+	hwDirty      []*Partition    // partitions whose high watermark is not journaled yet
+}
+
 // stage puts an entry of p into the open flush group.
-func (s *Store) stage(p *Partition, e journal.Entry, payload ...[]byte) (seq uint64, stored []byte, memory *event.Buffer) {
-	p.closed(e.Kind)
-	if s.state != Ready {
-		invariant.Violated("S-7: %v of partition %s-%d in a store that is %v", e.Kind, p.tp.Topic, p.tp.Partition, s.state)
+func (lw *logWriter) stage(p *Partition, e journal.Entry, payload ...[]byte) (seq uint64, stored []byte, memory *event.Buffer) {
+	p.checkNoOpenRun(e.Kind)
+	if lw.state != Ready {
+		invariant.Violated("S-7: %v of partition %s-%d in a store that is %v", e.Kind, p.tp.Topic, p.tp.Partition, lw.state)
 	}
-	s.keepImage(p)
+	lw.ckpt.captureBeforeChange(p)
 	e.TP = p.tp
-	seq, stored, memory = s.journal.Stage(e, payload...)
-	p.cover.take(seq)
-	s.lastSeq = seq
-	s.staged = true
-	if s.dirtySince == event.Never {
-		s.dirtySince = s.now
-	}
+	seq, stored, memory = lw.journal.Stage(e, payload...)
+	p.applied.advance(seq)
+	lw.lastSeq = seq
+	lw.staged = true
+	lw.ckpt.markDirty()
 	return seq, stored, memory
 }
 
@@ -39,28 +61,28 @@ func (s *Store) Append(p *Partition, batch record.Batch, out *event.Buf) {
 		invariant.Violated("S-15: append of [%d, %d) to %s-%d, whose checksum nobody has verified",
 			batch.BaseOffset(), batch.NextOffset(), p.tp.Topic, p.tp.Partition)
 	}
-	s.keepImage(p) // the block that is partial now may lose its prefix, and a run is staged later
+	s.ckpt.captureBeforeChange(p) // the block that is partial now may lose its prefix, and a run is staged later
 	if p.log.NeedsRoll(int64(len(batch)), batch.MaxTimestamp()) {
-		s.roll(p, out)
+		s.writer.roll(p, out)
 	}
 	size := int64(len(batch))
-	if s.gathers(p, size) {
-		s.join(p, batch, out)
+	if s.direct.shouldCoalesce(p, size) {
+		s.direct.appendToRun(p, batch, out)
 		return
 	}
-	s.closeRun(p, out)
-	if d, ok := s.plan(p, p.active().size, size, out); ok {
-		s.appendDirect(p, batch, &d, out)
+	s.direct.closeRun(p, out)
+	if d, ok := s.direct.planWrite(p, p.active().size, size, out); ok {
+		s.direct.appendBatch(p, batch, &d, out)
 	} else {
-		s.brisk(p, size)
-		s.appendInline(p, batch, out)
+		s.direct.noteInlineAppend(p, size)
+		s.writer.appendInline(p, batch, out)
 	}
 }
 
 // appendInline puts the whole batch into the journal.
-func (s *Store) appendInline(p *Partition, batch record.Batch, out *event.Buf) {
+func (lw *logWriter) appendInline(p *Partition, batch record.Batch, out *event.Buf) {
 	if p.needPrefix {
-		s.stagePrefix(p, p.active().size, out)
+		lw.stagePrefix(p, p.active().size, out)
 	}
 	e := journal.Entry{
 		Kind: journal.EntryAppend, Epoch: batch.LeaderEpoch(), Base: batch.BaseOffset(), End: batch.NextOffset(),
@@ -68,53 +90,53 @@ func (s *Store) appendInline(p *Partition, batch record.Batch, out *event.Buf) {
 	if len(batch) >= event.BlockSize {
 		e.CRC = batch.Sum() // below that, a pass over the bytes costs less
 	}
-	seq, stored, memory := s.stage(p, e, batch)
-	s.take(p, stored, memory)
-	s.unwritten += int64(len(batch))
-	s.depart(p, seq, batch.BaseOffset())
+	seq, stored, memory := lw.stage(p, e, batch)
+	lw.applyAppend(p, stored, memory)
+	lw.parts.unwritten += int64(len(batch))
+	lw.trackInFlight(p, seq, batch.BaseOffset())
 }
 
 // depart notes that the frame seq, which is not durable, has the log of p from base up to its end.
-func (s *Store) depart(p *Partition, seq uint64, base int64) {
+func (lw *logWriter) trackInFlight(p *Partition, seq uint64, base int64) {
 	f := p.active()
-	s.flights = append(s.flights, flight{seq: seq, p: p, f: f, end: f.size, base: base, next: p.log.End()})
+	lw.inFlight = append(lw.inFlight, inFlightWrite{seq: seq, p: p, f: f, end: f.size, base: base, next: p.log.End()})
 }
 
 // take moves the log's end over a batch that the journal has, or will have, and keeps its memory for readers.
-func (s *Store) take(p *Partition, b record.Batch, memory *event.Buffer) {
+func (lw *logWriter) applyAppend(p *Partition, b record.Batch, memory *event.Buffer) {
 	f := p.active()
 	x := tailBatch{
-		base: b.BaseOffset(), next: b.NextOffset(), file: f, pos: f.size, sum: p.log.Active().Sum, batch: b, memory: memory, age: s.age(),
+		base: b.BaseOffset(), next: b.NextOffset(), file: f, pos: f.size, checksum: p.log.Active().Sum, batch: b, memory: memory, age: lw.cache.currentAge(),
 	}
 	p.log.Append(b)
 	p.tail.push(x)
-	s.warmth.appended += int64(len(b))
+	lw.cache.noteAppend(int64(len(b)))
 	f.size += int64(len(b))
-	if p.derived != nil && !p.stale {
+	if p.derived != nil && !p.derivedStale {
 		p.derived.Apply(b)
 	}
 }
 
 // roll seals the active segment and begins the next at the log's end. The record is durable before the file is made,
 // because the file is made for bytes that come behind it.
-func (s *Store) roll(p *Partition, out *event.Buf) {
+func (lw *logWriter) roll(p *Partition, out *event.Buf) {
 	out.Hit("store/roll")
-	s.closeRun(p, out)
-	seq, _, _ := s.stage(p, journal.Entry{Kind: journal.EntryRoll, Base: p.log.End()})
-	s.applyRoll(p, seq, out)
-	s.enqueue(p)
+	lw.direct.closeRun(p, out)
+	seq, _, _ := lw.stage(p, journal.Entry{Kind: journal.EntryRoll, Base: p.log.End()})
+	lw.applyRoll(p, seq, out)
+	lw.segments.enqueue(p)
 }
 
 // applyRoll is a roll's effect on the books. A segment that only stayed because it was the active one goes now.
-func (s *Store) applyRoll(p *Partition, seq uint64, out *event.Buf) {
+func (lw *logWriter) applyRoll(p *Partition, seq uint64, out *event.Buf) {
 	p.log.Roll()
-	p.open(p.log.End()).madeSeq = seq
-	s.shed(p, p.log.Shed(), seq, out)
+	p.openSegment(p.log.End()).createSeq = seq
+	lw.dropSegments(p, p.log.Shed(), seq, out)
 }
 
 // stagePrefix journals the bytes of the partial block that an append at byte at goes on in (WAL4): the block will be rewritten,
 // a torn rewrite takes all of it, and the checkpoint may have let the journal forget what is in it.
-func (s *Store) stagePrefix(p *Partition, at int64, out *event.Buf) {
+func (lw *logWriter) stagePrefix(p *Partition, at int64, out *event.Buf) {
 	p.needPrefix = false
 	f := p.active()
 	from := floorBlock(at)
@@ -126,18 +148,18 @@ func (s *Store) stagePrefix(p *Partition, at int64, out *event.Buf) {
 		return
 	}
 	out.Hit("store/prefix-journalled")
-	f.prefixSeq, _, _ = s.stage(p, journal.Entry{Kind: journal.EntryPrefix, Base: f.base, Pos: from}, f.bytes(&p.tail, from, at))
+	f.prefixSeq, _, _ = lw.stage(p, journal.Entry{Kind: journal.EntryPrefix, Base: f.base, Pos: from}, f.bytes(&p.tail, from, at))
 }
 
 // bytes collects the bytes [from, to) of the file from memory; from is at or behind the block that is partially written.
-func (f *segfile) bytes(t *tail, from, to int64) []byte {
+func (f *segmentFile) bytes(t *tail, from, to int64) []byte {
 	p := make([]byte, to-from)
-	f.gather(p, t, from)
+	f.copyBytes(p, t, from)
 	return p
 }
 
 // gather fills dst with the bytes of the file from from on: the head of the partial block, then the tail.
-func (f *segfile) gather(dst []byte, t *tail, from int64) {
+func (f *segmentFile) copyBytes(dst []byte, t *tail, from int64) {
 	n := 0
 	if from < f.written {
 		n = copy(dst, f.head[from-floorBlock(f.written):])
@@ -152,8 +174,8 @@ func (f *segfile) gather(dst []byte, t *tail, from int64) {
 
 // EpochStart records that epoch begins at start (REPL3). No append of the epoch is before it in the journal.
 func (s *Store) EpochStart(p *Partition, epoch int32, start int64, out *event.Buf) {
-	s.closeRun(p, out)
-	s.stage(p, journal.Entry{Kind: journal.EntryEpochStart, Epoch: epoch, Base: start})
+	s.direct.closeRun(p, out)
+	s.writer.stage(p, journal.Entry{Kind: journal.EntryEpochStart, Epoch: epoch, Base: start})
 	p.log.Assign(epoch, start)
 }
 
@@ -162,25 +184,31 @@ func (s *Store) HighWater(p *Partition, hw int64, out *event.Buf) {
 	if hw <= p.hw {
 		return
 	}
-	s.keepImage(p)
+	s.ckpt.captureBeforeChange(p)
 	p.hw = hw
 	if !p.hwQueued {
 		p.hwQueued = true
-		s.hwDirty = append(s.hwDirty, p)
+		s.writer.hwDirty = append(s.writer.hwDirty, p)
 	}
 }
 
 // stageHighWaters lets the known high watermarks ride in a group that is written anyway, as many as there is room for.
-func (s *Store) stageHighWaters() {
+func (lw *logWriter) stageHighWatermarks() {
 	n := 0
-	for n < len(s.hwDirty) && s.Room() > 0 {
-		p := s.hwDirty[n]
+	for n < len(lw.hwDirty) && lw.capacity() > 0 {
+		p := lw.hwDirty[n]
 		n++
 		p.hwQueued = false
-		if !p.dead && p.hw > p.hwSaid {
-			s.stage(p, journal.Entry{Kind: journal.EntryHighWater, Base: p.hw})
-			p.hwSaid = p.hw
+		if !p.deleted && p.hw > p.hwRecorded {
+			lw.stage(p, journal.Entry{Kind: journal.EntryHighWater, Base: p.hw})
+			p.hwRecorded = p.hw
 		}
 	}
-	s.hwDirty = slices.Delete(s.hwDirty, 0, n)
+	lw.hwDirty = slices.Delete(lw.hwDirty, 0, n)
 }
+
+// lastStaged returns the frame of the last staged entry.
+func (lw *logWriter) lastStaged() uint64 { return lw.lastSeq }
+
+// resumeAt records that recovery has applied every frame below seq.
+func (lw *logWriter) resumeAt(seq uint64) { lw.lastSeq = seq - 1 }

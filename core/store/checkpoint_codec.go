@@ -18,7 +18,7 @@ type image struct {
 	generation uint64
 	seq        uint64
 	parts      []imagePartition
-	gone       []imageGrave
+	deleted    []imageDeletion
 	payload    []byte // that it was read from
 }
 
@@ -32,15 +32,15 @@ type imagePartition struct {
 	damage  []Damage
 }
 
-type imageGrave struct {
+type imageDeletion struct {
 	tp    event.TP
 	count int32
-	empty bool // nothing of it is on the disk; only frame seq may still speak of it
+	done  bool // nothing of it is on the disk; only frame seq may still speak of it
 }
 
 const (
 	imagePartitionSize = 60 // at least, in bytes
-	imageGraveSize     = 28
+	imageDeletionSize  = 28
 	damageSize         = 20
 )
 
@@ -49,58 +49,58 @@ func (m *image) encode() []byte {
 	for i := range m.parts {
 		parts[i] = m.parts[i].appendTo(nil)
 	}
-	return slices.Concat(m.around(parts)...)
+	return slices.Concat(m.encodeWith(parts)...)
 }
 
 // around is the image in pieces, whose partitions are encoded already.
-func (m *image) around(parts [][]byte) [][]byte {
-	head := put64(slices.Clone(m.directory[:]), int64(m.generation), int64(m.seq))
-	head = put32(head, uint32(len(parts)))
-	gone := put32(nil, uint32(len(m.gone)))
-	for _, g := range m.gone {
-		gone = putBool(put32(putTP(gone, g.tp), uint32(g.count)), g.empty)
+func (m *image) encodeWith(parts [][]byte) [][]byte {
+	head := AppendInt64(slices.Clone(m.directory[:]), int64(m.generation), int64(m.seq))
+	head = AppendUint32(head, uint32(len(parts)))
+	gone := AppendUint32(nil, uint32(len(m.deleted)))
+	for _, g := range m.deleted {
+		gone = AppendBool(AppendUint32(AppendTP(gone, g.tp), uint32(g.count)), g.done)
 	}
 	return slices.Concat([][]byte{head}, parts, [][]byte{gone})
 }
 
 func (m *imagePartition) appendTo(p []byte) []byte {
-	p = put32(putTP(p, m.tp), uint32(m.count))
-	p = put64(p, m.hw)
-	p = putBytes(p, m.log.AppendTo(nil))
-	p = putBytes(p, m.derived)
-	p = put32(p, m.headCRC)
-	p = put32(p, uint32(len(m.damage)))
+	p = AppendUint32(AppendTP(p, m.tp), uint32(m.count))
+	p = AppendInt64(p, m.hw)
+	p = AppendBytes(p, m.log.AppendTo(nil))
+	p = AppendBytes(p, m.derived)
+	p = AppendUint32(p, m.headCRC)
+	p = AppendUint32(p, uint32(len(m.damage)))
 	for _, d := range m.damage {
-		p = put64(p, d.From, d.To)
-		p = putBytes(p, []byte(d.Reason))
+		p = AppendInt64(p, d.From, d.To)
+		p = AppendBytes(p, []byte(d.Reason))
 	}
 	return p
 }
 
 // directoryOf is the directory of the image in a payload.
 func directoryOf(payload []byte) event.UUID {
-	f := fields{p: payload}
-	return f.uuid()
+	f := Decoder{Rest: payload}
+	return f.UUID()
 }
 
 // edition tells the images of a directory apart. Two may have one generation: one that a power cut took before anybody was told of it, and the one that ended
 // the recovery, which covers more frames.
-type edition struct{ generation, seq uint64 }
+type imageVersion struct{ generation, seq uint64 }
 
 // editionOf is that of the image in a payload.
-func editionOf(payload []byte) edition {
-	f := fields{p: payload}
-	f.uuid()
-	return edition{f.uint64(), f.uint64()}
+func imageVersionOf(payload []byte) imageVersion {
+	f := Decoder{Rest: payload}
+	f.UUID()
+	return imageVersion{f.Uint64(), f.Uint64()}
 }
 
-func (e edition) newer(than edition) bool {
+func (e imageVersion) isNewer(than imageVersion) bool {
 	return e.generation > than.generation || e.generation == than.generation && e.seq > than.seq
 }
 
 // decodeImage reads an image in its envelope.
 func decodeImage(settings log.Settings, envelope []byte) (*image, error) {
-	p, err := unwrap(magicCheckpoint, envelope)
+	p, err := Unwrap(MagicCheckpoint, envelope)
 	if err != nil {
 		return nil, err
 	}
@@ -108,9 +108,9 @@ func decodeImage(settings log.Settings, envelope []byte) (*image, error) {
 }
 
 func decodePayload(settings log.Settings, p []byte) (m *image, err error) {
-	f := fields{p: p}
-	m = &image{directory: f.uuid(), generation: f.uint64(), seq: f.uint64(), payload: p}
-	for n := f.count(imagePartitionSize); n > 0; n-- {
+	f := Decoder{Rest: p}
+	m = &image{directory: f.UUID(), generation: f.Uint64(), seq: f.Uint64(), payload: p}
+	for n := f.Count(imagePartitionSize); n > 0; n-- {
 		part, err := f.imagePartition(settings)
 		if err != nil {
 			return nil, err
@@ -120,21 +120,21 @@ func decodePayload(settings log.Settings, p []byte) (m *image, err error) {
 		}
 		m.parts = append(m.parts, part)
 	}
-	for n := f.count(imageGraveSize); n > 0; n-- {
-		m.gone = append(m.gone, imageGrave{tp: f.tp(), count: f.int32(), empty: f.bool()})
+	for n := f.Count(imageDeletionSize); n > 0; n-- {
+		m.deleted = append(m.deleted, imageDeletion{tp: f.TP(), count: f.Int32(), done: f.Bool()})
 	}
-	return m, f.err
+	return m, f.Err
 }
 
-func (f *fields) imagePartition(settings log.Settings) (m imagePartition, err error) {
-	m = imagePartition{tp: f.tp(), count: f.int32(), hw: f.int64()}
-	encoded := f.bytes()
-	m.derived, m.headCRC = f.bytes(), f.uint32()
-	for n := f.count(damageSize); n > 0; n-- {
-		m.damage = append(m.damage, Damage{From: f.int64(), To: f.int64(), Reason: string(f.bytes()), Kept: true})
+func (f *Decoder) imagePartition(settings log.Settings) (m imagePartition, err error) {
+	m = imagePartition{tp: f.TP(), count: f.Int32(), hw: f.Int64()}
+	encoded := f.Bytes()
+	m.derived, m.headCRC = f.Bytes(), f.Uint32()
+	for n := f.Count(damageSize); n > 0; n-- {
+		m.damage = append(m.damage, Damage{From: f.Int64(), To: f.Int64(), Reason: string(f.Bytes()), Kept: true})
 	}
-	if f.err != nil {
-		return m, f.err
+	if f.Err != nil {
+		return m, f.Err
 	}
 	m.log, encoded, err = log.Decode(settings, encoded)
 	if err == nil && len(encoded) > 0 {
@@ -147,8 +147,8 @@ func (f *fields) imagePartition(settings log.Settings) (m imagePartition, err er
 }
 
 // booked is the log of p as the records staged so far will leave it.
-func (p *Partition) booked() *log.Log {
-	start := p.begins()
+func (p *Partition) stagedLog() *log.Log {
+	start := p.stagedStart()
 	if start == p.log.Start() {
 		return p.log
 	}
@@ -163,17 +163,17 @@ func (p *Partition) booked() *log.Log {
 
 // image is p as it is now, in an image that covers the frames below seq.
 func (p *Partition) image(seq uint64) imagePartition {
-	m := imagePartition{tp: p.tp, hw: p.hw, log: p.booked()}
-	if p.cover.Seq == seq {
-		m.count = p.cover.Count
+	m := imagePartition{tp: p.tp, hw: p.hw, log: p.stagedLog()}
+	if p.applied.Seq == seq {
+		m.count = p.applied.Count
 	}
-	if p.derived != nil && !p.short {
+	if p.derived != nil && !p.derivedPartial {
 		m.derived = p.derived.AppendTo(nil)
 	}
 	if f := p.active(); f.size%event.BlockSize != 0 {
 		m.headCRC = record.Checksum(f.bytes(&p.tail, floorBlock(f.size), f.size))
 	}
-	for _, d := range above(p.damage, p.begins()) {
+	for _, d := range damageFrom(p.damage, p.stagedStart()) {
 		if d.Kept {
 			m.damage = append(m.damage, d)
 		}
@@ -182,14 +182,14 @@ func (p *Partition) image(seq uint64) imagePartition {
 }
 
 // imageRest is what the next checkpoint's image says of the store as it is now, beside its partitions.
-func (s *Store) imageRest() image {
-	m := image{directory: s.hard.wanted.Directory, generation: s.ckpt.generation + 1, seq: s.ckpt.seq}
-	for _, g := range s.gone {
+func (c *checkpointer) imageHeader() image {
+	m := image{directory: c.hard.wanted.Directory, generation: c.generation + 1, seq: c.seq}
+	for _, g := range c.parts.deleted {
 		count := int32(0)
-		if g.cover.Seq == m.seq {
-			count = g.cover.Count
+		if g.applied.Seq == m.seq {
+			count = g.applied.Count
 		}
-		m.gone = append(m.gone, imageGrave{tp: g.p.tp, count: count, empty: g.step == graveEmpty})
+		m.deleted = append(m.deleted, imageDeletion{tp: g.p.tp, count: count, done: g.step == deletionDone})
 	}
 	return m
 }

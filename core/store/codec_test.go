@@ -14,64 +14,66 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
-func someHard() Hard {
+func sampleHardState() Hard {
 	return Hard{
 		Directory: event.UUID{1}, Cluster: event.UUID{2}, Node: 3, Term: 4, Vote: -1,
 		Super:      journal.Superblock{Secret: [16]byte{5}, Incarnation: 6, First: 7, Durable: 8, ChunkSize: 10, Chunks: 12},
-		Generation: 9, Ring: true, Clean: true, Lives: []uint64{13, 14},
+		Generation: 9, HasJournal: true, Clean: true, Lives: []uint64{13, 14},
 	}
 }
 
 func TestHard_RoundTrips(t *testing.T) {
-	want := someHard()
-	got, save, err := decodeHard(wrap(magicHard, encodeHard(&want, 11)))
+	want := sampleHardState()
+	got, save, err := decodeHard(Wrap(MagicHardState, encodeHard(&want, 11)))
 	if err != nil || save != 11 || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, save %d, %v", got, save, err)
 	}
 }
 
-func TestEnvelope_NoFlippedByteIsBelieved(t *testing.T) {
-	hard := someHard()
-	whole := wrap(magicHard, encodeHard(&hard, 1))
+func TestEnvelope_RejectsEveryFlippedByte(t *testing.T) {
+	hard := sampleHardState()
+	whole := Wrap(MagicHardState, encodeHard(&hard, 1))
 	for i := range whole {
 		p := bytes.Clone(whole)
 		p[i] ^= 0x40
-		if _, err := unwrap(magicHard, p); err == nil {
+		if _, err := Unwrap(MagicHardState, p); err == nil {
 			t.Errorf("byte %d flipped: believed", i)
 		}
 	}
 	for n := range whole {
-		if _, err := unwrap(magicHard, whole[:n]); err == nil {
+		if _, err := Unwrap(MagicHardState, whole[:n]); err == nil {
 			t.Errorf("cut to %d bytes: believed", n)
 		}
 	}
-	if _, err := unwrap(magicHard, make([]byte, 4096)); !errors.Is(err, errNothing) {
+	if _, err := Unwrap(MagicHardState, make([]byte, 4096)); !errors.Is(err, ErrEmpty) {
 		t.Errorf("zeros: %v", err)
 	}
-	if _, err := unwrap(magicSidecar, whole); err == nil {
+	if _, err := Unwrap(MagicSidecar, whole); err == nil {
 		t.Error("hard state passes for a sidecar")
 	}
 }
 
 // newer is an envelope of the next format version.
-func newer(magic uint32, payload []byte) []byte { return as(FormatVersion+1, wrap(magic, payload)) }
+func wrapNewerVersion(magic uint32, payload []byte) []byte {
+	return withVersion(FormatVersion+1, Wrap(magic, payload))
+}
 
 // as makes an envelope one of another format version.
-func as(version byte, p []byte) []byte {
+func withVersion(version byte, p []byte) []byte {
 	p[4] = version
 	clear(p[16:20])
 	sum := record.Checksum(p)
 	return append(p[:16:16], append([]byte{byte(sum), byte(sum >> 8), byte(sum >> 16), byte(sum >> 24)}, p[20:]...)...)
 }
 
-func TestEnvelope_NewerVersionIsTold(t *testing.T) {
-	if _, err := unwrap(magicHard, newer(magicHard, []byte("whatever it holds"))); !errors.Is(err, errNewer) {
+func TestEnvelope_ReportsNewerVersion(t *testing.T) {
+	if _, err := Unwrap(MagicHardState, wrapNewerVersion(MagicHardState, []byte("whatever it holds"))); !errors.Is(err, ErrNewerVersion) {
 		t.Errorf("got %v", err)
 	}
 }
 
 // someBatch is a batch of n records from base on.
-func someBatch(base int64, n int, epoch int32) record.Batch {
+func sampleBatch(base int64, n int, epoch int32) record.Batch {
 	w := record.NewBuilder()
 	w.BaseOffset, w.LeaderEpoch = base, epoch
 	for range n {
@@ -80,30 +82,30 @@ func someBatch(base int64, n int, epoch int32) record.Batch {
 	return w.Build()
 }
 
-func someImage() *image {
+func sampleImage() *image {
 	l := log.New(log.Settings{SegmentBytes: 100, IndexInterval: 10}, 5)
-	l.Append(someBatch(5, 3, 2))
+	l.Append(sampleBatch(5, 3, 2))
 	l.Roll()
-	l.Append(someBatch(8, 1, 3))
+	l.Append(sampleBatch(8, 1, 3))
 	return &image{directory: event.UUID{1}, generation: 4, seq: 99,
 		parts: []imagePartition{
 			{tp: testTP(1), count: 2, hw: 7, log: l, derived: []byte("state"), headCRC: 5,
 				damage: []Damage{{From: 8, To: 9, Reason: "rot", Kept: true}}},
 			{tp: testTP(2), hw: -1, log: log.New(log.Settings{}, 0)},
 		},
-		gone: []imageGrave{{tp: testTP(3), count: 1, empty: true}}}
+		deleted: []imageDeletion{{tp: testTP(3), count: 1, done: true}}}
 }
 
 func TestImage_RoundTrips(t *testing.T) {
-	want := someImage().encode()
-	m, err := decodeImage(log.Settings{}, wrap(magicCheckpoint, want))
+	want := sampleImage().encode()
+	m, err := decodeImage(log.Settings{}, Wrap(MagicCheckpoint, want))
 	if err != nil {
 		t.Fatal(err)
 	}
 	if got := m.encode(); !bytes.Equal(got, want) {
 		t.Errorf("%x becomes %x", want, got)
 	}
-	if !reflect.DeepEqual(m.gone, someImage().gone) || !reflect.DeepEqual(m.parts[0].damage, someImage().parts[0].damage) {
+	if !reflect.DeepEqual(m.deleted, sampleImage().deleted) || !reflect.DeepEqual(m.parts[0].damage, sampleImage().parts[0].damage) {
 		t.Errorf("got %+v", m)
 	}
 }
@@ -112,17 +114,17 @@ func TestTail_EqualsAList(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var x tail
 		var list []tailBatch
-		files := []*segfile{{base: 0}}
+		files := []*segmentFile{{base: 0}}
 		next, pos := int64(0), int64(0)
 		for range rapid.IntRange(0, 200).Draw(t, "steps") {
 			switch rapid.IntRange(0, 9).Draw(t, "what") {
 			case 0:
 				if pos > 0 {
-					files, pos = append(files, &segfile{base: next}), 0
+					files, pos = append(files, &segmentFile{base: next}), 0
 				}
 			case 1:
 				to := rapid.Int64Range(0, next).Draw(t, "drop")
-				x.drop(to, &event.Buf{})
+				x.dropBelow(to, &event.Buf{})
 				for len(list) > 0 && list[0].next <= to {
 					list = list[1:]
 				}
@@ -142,7 +144,7 @@ func TestTail_EqualsAList(t *testing.T) {
 			if got := x.at(b.file.base, at); got == nil || got.base != b.base {
 				t.Fatalf("byte %d of %d is not found in [%d, %d)", at, b.file.base, b.base, b.next)
 			}
-			if got := x.holding(b.next - 1); got == nil || got.base != b.base {
+			if got := x.containing(b.next - 1); got == nil || got.base != b.base {
 				t.Fatalf("offset %d is not found", b.next-1)
 			}
 			part := make([]byte, b.end()-at)

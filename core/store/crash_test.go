@@ -14,7 +14,7 @@ import (
 const partitions = 4
 
 // act does one thing that an owner might do.
-func (w *world) act() {
+func (w *world) randomOp() {
 	tp := testTP(w.rng.Intn(partitions))
 	m := w.model()
 	l := m[tp]
@@ -34,7 +34,7 @@ func (w *world) act() {
 		}
 	case k < 74:
 		w.do(op{kind: "epoch", tp: tp, to: l.end(), epoch: p.Log().LastEpoch() + 1})
-	case k < 77 && !w.calm:
+	case k < 77 && !w.noTruncation:
 		to := l.end()
 		if n := len(l.batches); n > 0 {
 			to = l.batches[n-1-w.rng.Intn(min(n, 40))].BaseOffset()
@@ -43,9 +43,9 @@ func (w *world) act() {
 			to = l.end()
 		}
 		w.do(op{kind: "truncate", tp: tp, to: to, epoch: p.Log().LastEpoch()})
-	case k < 78 && !w.calm && (w.churn || w.rng.Intn(4) == 0):
+	case k < 78 && !w.noTruncation && (w.churn || w.rng.Intn(4) == 0):
 		w.do(op{kind: "delete", tp: tp})
-		w.reads = drop(w.reads, tp)
+		w.reads = ignoreReads(w.reads, tp)
 	case k < 80:
 		w.trim(tp, p, l)
 	case k < 82:
@@ -110,7 +110,7 @@ func (w *world) lookup(tp event.TP, p *Partition) {
 	// The model's note of a lookup keeps the timestamp where a read keeps its bytes.
 	w.reads[w.cookie] = Read{TP: tp, From: -1, To: p.Log().End(), Bytes: lookupKey(ts), Cookie: w.cookie}
 	if len(p.trims) > 0 {
-		w.reads = drop(w.reads, tp)
+		w.reads = ignoreReads(w.reads, tp)
 	}
 	w.store.FindTimestamp(tp, ts, p.Log().End(), w.cookie, &w.out)
 }
@@ -126,10 +126,10 @@ func lookupKey(ts int64) int64 {
 const maxKey = 1 << 40
 
 // live runs turns of several actions with some disk progress in between.
-func (w *world) live(turns int) {
+func (w *world) runTurns(turns int) {
 	for range turns {
 		for range w.rng.Intn(4) {
-			w.act()
+			w.randomOp()
 		}
 		if w.cfg.DirectBytes > 0 && w.rng.Intn(6) == 0 {
 			w.burst()
@@ -145,13 +145,13 @@ func (w *world) live(turns int) {
 func (w *world) crash(power bool) {
 	w.disk.kill()
 	if power {
-		w.disk.cut([]float64{0, 0.5, 1}[w.rng.Intn(3)])
+		w.disk.losePower([]float64{0, 0.5, 1}[w.rng.Intn(3)])
 	}
 	w.reads = map[uint64]Read{}
 }
 
 // revive opens the store, with crashes in between, until it is ready.
-func (w *world) revive() {
+func (w *world) recoverWithCrashes() {
 	for {
 		w.start()
 		for range w.rng.Intn(60) {
@@ -166,41 +166,41 @@ func (w *world) revive() {
 			w.checkHalves()
 			continue
 		}
-		if state := w.until(Ready, Refused, Failed); state != Ready {
+		if state := w.runUntil(Ready, Refused, Failed); state != Ready {
 			w.fatal("the store is %v: %s", state, w.store.Refusal().Text)
 		}
 		return
 	}
 }
 
-func crashOnce(t testing.TB, seed int64, rounds int) map[string]int {
+func runCrashSeed(t testing.TB, seed int64, rounds int) map[string]int {
 	w := newWorld(t, seed)
-	w.calm = seed%2 == 0
-	w.disk.lazy = seed%4 == 0
+	w.noTruncation = seed%2 == 0
+	w.disk.slow = seed%4 == 0
 	w.large = seed%8 == 0
 	w.churn = seed%16 == 5
-	w.shape()
-	w.direct()
-	w.revive()
+	w.randomizeConfig()
+	w.randomizeDirect()
+	w.recoverWithCrashes()
 	for range rounds {
-		w.live(w.rng.Intn(120))
+		w.runTurns(w.rng.Intn(120))
 		w.checkIndexes()
 		switch w.rng.Intn(8) {
 		case 0:
 			w.stop()
 		case 1:
-			w.halfStop()
+			w.crashDuringStop()
 		default:
 			w.crash(w.rng.Intn(2) == 0)
 		}
-		if w.unhurt = seed/2%2 == 0; w.unhurt {
+		if w.checkpointsIntact = seed/2%2 == 0; w.checkpointsIntact {
 			w.checkHalves()
 		} else if w.rng.Intn(2) == 0 {
-			w.harmHalf()
+			w.corruptHalf()
 		} else {
-			w.harmSlot()
+			w.corruptSlot()
 		}
-		w.revive()
+		w.recoverWithCrashes()
 		w.checkIndexes()
 		w.verify()
 		w.checkIndexes()
@@ -218,19 +218,19 @@ func (w *world) stop() {
 func (w *world) stopOnly() {
 	w.store.Stop(w.now, &w.out)
 	w.disk.submit(&w.out)
-	w.until(Stopped)
-	if n := len(w.disk.flying); n > 0 {
-		w.fatal("stopped, and %d operations are under way: %v of %s", n, w.disk.flying[0].effect.Op, w.disk.flying[0].effect.File.Path())
+	w.runUntil(Stopped)
+	if n := len(w.disk.inFlight); n > 0 {
+		w.fatal("stopped, and %d operations are under way: %v of %s", n, w.disk.inFlight[0].effect.Op, w.disk.inFlight[0].effect.File.Path())
 	}
 	if !w.store.Hard().Clean {
 		w.fatal("stopped, and not clean")
 	}
-	w.certain = len(w.ops)
+	w.durableOps = len(w.ops)
 	for f, data := range w.disk.volatile {
 		if f.Kind != event.FileSegment && f.Kind != event.FileIndex {
 			continue
 		}
-		if p := w.store.parts; !slices.ContainsFunc(p, func(p *Partition) bool { return p.tp == f.TP() && p.file(f.Base) != nil }) {
+		if p := w.store.parts.live; !slices.ContainsFunc(p, func(p *Partition) bool { return p.tp == f.TP() && p.file(f.Base) != nil }) {
 			w.fatal("%s is left behind by a clean stop", f.Path())
 		}
 		if f.Kind == event.FileIndex {
@@ -248,7 +248,7 @@ func (w *world) stopOnly() {
 }
 
 // shape draws sizes other than the usual ones for half of the worlds: rings in which everything is scarce.
-func (w *world) shape() {
+func (w *world) randomizeConfig() {
 	w.cfg.ImageStep = int(w.seed/2) % 3
 	if w.seed%2 == 0 {
 		return
@@ -262,12 +262,12 @@ func (w *world) shape() {
 	w.cfg.SegmentBytes = 12 << 10 << w.rng.Intn(4)
 	w.cfg.MaxReadBytes = 4 << 10 << w.rng.Intn(3)
 	w.cfg.TailBytes = 1 << 10 << w.rng.Intn(5)
-	w.disk.lazy = w.rng.Intn(2) == 0
+	w.disk.slow = w.rng.Intn(2) == 0
 	w.large = w.rng.Intn(2) == 0
 }
 
 // direct lets large batches go straight to their segments in three of four worlds: most with segments that several fit into.
-func (w *world) direct() {
+func (w *world) randomizeDirect() {
 	w.cfg.DirectBytes = []int{0, event.BlockSize, 2 * event.BlockSize, 6000}[w.rng.Intn(4)]
 	w.cfg.DirectWrites = 1 + w.rng.Intn(4)
 	if w.cfg.DirectBytes > 0 && w.rng.Intn(4) > 0 {
@@ -277,7 +277,7 @@ func (w *world) direct() {
 }
 
 // halfStop begins a clean end, and crashes somewhere in it.
-func (w *world) halfStop() {
+func (w *world) crashDuringStop() {
 	w.store.Stop(w.now, &w.out)
 	w.disk.submit(&w.out)
 	for range w.rng.Intn(150) {
@@ -303,7 +303,7 @@ func TestStore_EverythingFlushedSurvivesCrashes(t *testing.T) {
 		}
 	}
 	for seed := first; seed < seeds; seed++ {
-		for name, n := range crashOnce(t, seed, 8) {
+		for name, n := range runCrashSeed(t, seed, 8) {
 			probes[name] += n
 		}
 	}

@@ -13,10 +13,10 @@ import (
 )
 
 // filled is a ready store with one partition of n batches of size bytes, all flushed.
-func filled(t *testing.T, n, size int) *world {
+func newFilledWorld(t *testing.T, n, size int) *world {
 	w := newWorld(t, 3)
 	w.cfg.CheckpointAge = event.Second * 1000
-	w.revive()
+	w.recoverWithCrashes()
 	tp := testTP(0)
 	w.do(op{kind: "create", tp: tp})
 	for range n {
@@ -37,7 +37,7 @@ func filled(t *testing.T, n, size int) *world {
 func (w *world) flip(kind event.FileKind, text []byte, at int) bool {
 	for f, data := range w.disk.volatile {
 		if i := bytes.Index(data, text); f.Kind == kind && i >= 0 {
-			w.touch(f, rot(i+at, i+at+1))
+			w.modifyFile(f, corrupt(i+at, i+at+1))
 			return true
 		}
 	}
@@ -62,16 +62,16 @@ func (w *world) readNow(r Read) ReadDone {
 	return d
 }
 
-func TestDamage_RottenJournalBatchIsNamedAndKept(t *testing.T) {
-	w := filled(t, 12, 200)
+func TestDamage_CorruptJournalBatchIsReportedAndPersisted(t *testing.T) {
+	w := newFilledWorld(t, 12, 200)
 	tp := testTP(0)
 	batches := w.model()[tp].batches
 	for range 50 { // the seal carries the durable bound over the last batch
 		w.step()
 	}
 	w.crash(false)
-	rotten := batches[5]
-	if !w.flip(event.FileChunk, rotten, 100) {
+	corrupted := batches[5]
+	if !w.flip(event.FileChunk, corrupted, 100) {
 		t.Fatal("the batch is not in the journal")
 	}
 	for round := range 3 {
@@ -80,7 +80,7 @@ func TestDamage_RottenJournalBatchIsNamedAndKept(t *testing.T) {
 		}
 		p := w.store.Get(tp)
 		code, reason := p.Offline()
-		if code != event.CodeKafkaStorageError || p.Damaged()[0].From != rotten.BaseOffset() || p.Damaged()[0].To != rotten.NextOffset() {
+		if code != event.CodeKafkaStorageError || p.Damaged()[0].From != corrupted.BaseOffset() || p.Damaged()[0].To != corrupted.NextOffset() {
 			t.Fatalf("round %d: offline %d: %s, %+v", round, code, reason, p.Damaged())
 		}
 		if w.store.Stats().Wounds == 0 {
@@ -93,10 +93,10 @@ func TestDamage_RottenJournalBatchIsNamedAndKept(t *testing.T) {
 		if got := bytes.Join(d.Batches, nil); d.Code != event.CodeNone || !bytes.Equal(got, bytes.Join(raw(batches[:5]), nil)) {
 			t.Errorf("round %d: below the damage: code %d, %d bytes", round, d.Code, len(got))
 		}
-		if d := w.readNow(Read{TP: tp, From: rotten.BaseOffset(), To: p.Log().End(), Bytes: 1 << 20}); d.Code != event.CodeKafkaStorageError {
+		if d := w.readNow(Read{TP: tp, From: corrupted.BaseOffset(), To: p.Log().End(), Bytes: 1 << 20}); d.Code != event.CodeKafkaStorageError {
 			t.Errorf("round %d: at the damage: code %d", round, d.Code)
 		}
-		d = w.readNow(Read{TP: tp, From: rotten.NextOffset(), To: p.Log().End(), Bytes: 1 << 20, Beyond: true})
+		d = w.readNow(Read{TP: tp, From: corrupted.NextOffset(), To: p.Log().End(), Bytes: 1 << 20, Beyond: true})
 		if got := bytes.Join(d.Batches, nil); d.Code != event.CodeNone || !bytes.Equal(got, bytes.Join(raw(batches[6:]), nil)) {
 			t.Errorf("round %d: behind the damage, for who has the rest: code %d, %d bytes", round, d.Code, len(got))
 		}
@@ -106,7 +106,7 @@ func TestDamage_RottenJournalBatchIsNamedAndKept(t *testing.T) {
 
 // Whoever sees that Wounds has grown asks once what is damaged: there must be an answer then.
 func TestDamage_IsCountedWhenItCanBeListed(t *testing.T) {
-	w := filled(t, 12, 200)
+	w := newFilledWorld(t, 12, 200)
 	for range 50 {
 		w.step()
 	}
@@ -134,14 +134,14 @@ func raw(list []record.Batch) (out [][]byte) {
 }
 
 func TestDamage_LostFramesHalt(t *testing.T) {
-	w := filled(t, 12, 200)
+	w := newFilledWorld(t, 12, 200)
 	for range 50 {
 		w.step()
 	}
 	w.crash(false)
 	for f := range w.disk.volatile {
 		if f.Kind == event.FileChunk {
-			w.touch(f, func(p []byte) []byte {
+			w.modifyFile(f, func(p []byte) []byte {
 				for at := 0; at < len(p); at += event.BlockSize {
 					if at > 0 && at < 9*event.BlockSize {
 						clear(p[at : at+64]) // headers of several frames in a row
@@ -156,8 +156,8 @@ func TestDamage_LostFramesHalt(t *testing.T) {
 	}
 }
 
-func TestDamage_MissingSegmentIsNamed(t *testing.T) {
-	w := filled(t, 60, 3000)
+func TestDamage_MissingSegmentIsReported(t *testing.T) {
+	w := newFilledWorld(t, 60, 3000)
 	w.stop()
 	for f := range w.disk.volatile {
 		if f.Kind == event.FileSegment && f.Base > 0 {
@@ -176,21 +176,21 @@ func TestDamage_MissingSegmentIsNamed(t *testing.T) {
 	t.Fatal("no second segment")
 }
 
-func TestRead_RottenSegmentTakesThePartitionOffline(t *testing.T) {
-	w := filled(t, 60, 3000)
+func TestRead_CorruptSegmentTakesPartitionOffline(t *testing.T) {
+	w := newFilledWorld(t, 60, 3000)
 	w.stop()
 	w.reopen()
 	tp := testTP(0)
 	batches := w.model()[tp].batches
-	rotten := batches[10]
-	if !w.flip(event.FileSegment, rotten, 2000) {
+	corrupted := batches[10]
+	if !w.flip(event.FileSegment, corrupted, 2000) {
 		t.Fatal("the batch is in no segment")
 	}
-	d := w.readNow(Read{TP: tp, From: rotten.BaseOffset(), To: batches[59].NextOffset(), Bytes: 1 << 20, Whole: true})
+	d := w.readNow(Read{TP: tp, From: corrupted.BaseOffset(), To: batches[59].NextOffset(), Bytes: 1 << 20, Whole: true})
 	if d.Code != event.CodeKafkaStorageError || len(d.Batches) > 0 {
 		t.Errorf("code %d, %d pieces", d.Code, len(d.Batches))
 	}
-	if w.disk.probes["store/read-retry"] < readTries-1 {
+	if w.disk.probes["store/read-retry"] < maxReadAttempts-1 {
 		t.Error("one bad read is believed")
 	}
 	if d := w.readNow(Read{TP: tp, From: 0, To: batches[59].NextOffset(), Bytes: 1 << 20, Whole: true}); d.Code != event.CodeNone {
@@ -199,16 +199,16 @@ func TestRead_RottenSegmentTakesThePartitionOffline(t *testing.T) {
 	if code, reason := w.store.Get(tp).Offline(); code == 0 || !strings.Contains(reason, "checksum") {
 		t.Errorf("offline %d: %s", code, reason)
 	}
-	if s := w.store.Stats(); s.BadReads < readTries || s.Wounds != 1 {
+	if s := w.store.Stats(); s.BadReads < maxReadAttempts || s.Wounds != 1 {
 		t.Errorf("%d bad reads, %d changes of what is damaged", s.BadReads, s.Wounds)
 	}
 }
 
 func TestRead_OneBadReadIsTriedAgain(t *testing.T) {
-	w := filled(t, 60, 3000)
+	w := newFilledWorld(t, 60, 3000)
 	w.stop()
 	w.reopen()
-	for range readTries - 1 {
+	for range maxReadAttempts - 1 {
 		w.disk.failNext = event.OpReadFile
 	}
 	batches := w.model()[testTP(0)].batches
@@ -219,7 +219,7 @@ func TestRead_OneBadReadIsTriedAgain(t *testing.T) {
 }
 
 func TestRead_OfABatchLargerThanAReadIsWholeOrNothing(t *testing.T) {
-	w := filled(t, 3, 15000)
+	w := newFilledWorld(t, 3, 15000)
 	w.stop()
 	w.reopen()
 	first := w.model()[testTP(0)].batches[0]
@@ -234,7 +234,7 @@ func TestRead_OfABatchLargerThanAReadIsWholeOrNothing(t *testing.T) {
 }
 
 func TestRead_NeverPassesTo(t *testing.T) {
-	w := filled(t, 5, 200)
+	w := newFilledWorld(t, 5, 200)
 	batches := w.model()[testTP(0)].batches
 	d := w.readNow(Read{TP: testTP(0), From: 0, To: batches[2].NextOffset() - 1, Bytes: 1 << 20, Whole: true})
 	if want := len(batches[0]) + len(batches[1]); batches[2].LastOffsetDelta() > 0 && len(bytes.Join(d.Batches, nil)) != want {
@@ -253,16 +253,16 @@ func TestRead_NeverPassesTo(t *testing.T) {
 func TestFailure_OfAWriteIsLatched(t *testing.T) {
 	for _, verb := range []event.Op{event.OpWriteFile, event.OpCreateFile, event.OpSyncFs, event.OpSyncFile} {
 		w := newWorld(t, 8)
-		w.calm = true
-		w.revive()
-		w.live(30)
+		w.noTruncation = true
+		w.recoverWithCrashes()
+		w.runTurns(30)
 		w.disk.failNext = verb
 		for range 5000 {
 			if w.store.State() == ReadOnly {
 				break
 			}
 			if w.store.State() == Ready {
-				w.act()
+				w.randomOp()
 			}
 			w.step()
 		}
@@ -270,13 +270,13 @@ func TestFailure_OfAWriteIsLatched(t *testing.T) {
 			t.Errorf("operation %d failed, the store is %v", verb, w.store.State())
 			continue
 		}
-		flushed := w.certain
+		flushed := w.durableOps
 		w.disk.watch = func(e *event.Effect) {
 			if e.Op != event.OpReadFile {
 				t.Errorf("operation %d failed, and %s is ordered", verb, e)
 			}
 		}
-		for len(w.disk.flying) > 0 {
+		for len(w.disk.inFlight) > 0 {
 			w.step()
 		}
 		for _, p := range w.store.Partitions() {
@@ -287,17 +287,17 @@ func TestFailure_OfAWriteIsLatched(t *testing.T) {
 			}
 		}
 		w.disk.watch = nil
-		if w.store.State() != ReadOnly || w.certain != flushed || w.store.Room() != 0 {
+		if w.store.State() != ReadOnly || w.durableOps != flushed || w.store.Room() != 0 {
 			t.Errorf("operation %d failed, and things go on", verb)
 		}
 		w.crash(true)
-		w.revive()
+		w.recoverWithCrashes()
 		w.verify()
 	}
 }
 
 func TestHighWater_IsKnownAfterRestart(t *testing.T) {
-	w := filled(t, 5, 200)
+	w := newFilledWorld(t, 5, 200)
 	w.store.HighWater(w.store.Get(testTP(0)), 4, &w.out)
 	w.do(op{kind: "append", tp: testTP(0), batch: w.batch(w.model()[testTP(0)], 100)})
 	w.turn()
@@ -305,7 +305,7 @@ func TestHighWater_IsKnownAfterRestart(t *testing.T) {
 		w.step()
 	}
 	w.crash(true)
-	w.revive()
+	w.recoverWithCrashes()
 	if hw := w.store.Get(testTP(0)).HighWater(); hw != 4 {
 		t.Errorf("high watermark %d", hw)
 	}
@@ -313,24 +313,24 @@ func TestHighWater_IsKnownAfterRestart(t *testing.T) {
 
 // What a power cut may tear as it is written, while a twin serves, is no damage; the copy that the hard state counts on is.
 func TestInspect_ATornCopyIsNoDamage(t *testing.T) {
-	spoil := func(p []byte) []byte {
+	damage := func(p []byte) []byte {
 		p = bytes.Clone(p)
 		p[len(p)/2] ^= 1
 		p[40] ^= 1
 		return p
 	}
-	w := lived(t, 150)
+	w := newUsedWorld(t, 150)
 	w.checkpoint()
-	newest := judge(w.files().evidence(&Store{cfg: Config{Machine: event.Shard0, SegmentBytes: 1 << 62, IndexInterval: 4096}})).copy
+	newest := validateDir(w.files().decodeContents(newOffline(Config{Machine: event.Shard0, SegmentBytes: 1 << 62, IndexInterval: 4096}))).copy
 	for name, tc := range map[string]struct {
 		change func(f *Files)
 		damage bool
 	}{
-		"the older copy":            {func(f *Files) { f.Checkpoints[1-newest] = spoil(f.Checkpoints[1-newest]) }, false},
-		"the newest copy":           {func(f *Files) { f.Checkpoints[newest] = spoil(f.Checkpoints[newest]) }, true},
-		"a slot of the hard state":  {func(f *Files) { f.Hard = append(spoil(f.Hard[:slotSize]), f.Hard[slotSize:]...) }, false},
-		"both of the hard state":    {func(f *Files) { f.Hard = append(spoil(f.Hard[:slotSize]), spoil(f.Hard[slotSize:])...) }, true},
-		"the newest and the oldest": {func(f *Files) { f.Checkpoints = [2][]byte{spoil(f.Checkpoints[0]), spoil(f.Checkpoints[1])} }, true},
+		"the older copy":            {func(f *Files) { f.Checkpoints[1-newest] = damage(f.Checkpoints[1-newest]) }, false},
+		"the newest copy":           {func(f *Files) { f.Checkpoints[newest] = damage(f.Checkpoints[newest]) }, true},
+		"a slot of the hard state":  {func(f *Files) { f.Hard = append(damage(f.Hard[:slotSize]), f.Hard[slotSize:]...) }, false},
+		"both of the hard state":    {func(f *Files) { f.Hard = append(damage(f.Hard[:slotSize]), damage(f.Hard[slotSize:])...) }, true},
+		"the newest and the oldest": {func(f *Files) { f.Checkpoints = [2][]byte{damage(f.Checkpoints[0]), damage(f.Checkpoints[1])} }, true},
 	} {
 		f := w.files()
 		tc.change(f)
@@ -342,7 +342,7 @@ func TestInspect_ATornCopyIsNoDamage(t *testing.T) {
 }
 
 func TestInspect_SeesWhatARecoverySees(t *testing.T) {
-	w := lived(t, 150)
+	w := newUsedWorld(t, 150)
 	in := Inspect(w.files())
 	if len(in.Findings) > 0 {
 		t.Fatalf("findings: %+v", in.Findings)
@@ -383,9 +383,9 @@ func TestInspect_SeesWhatARecoverySees(t *testing.T) {
 
 // A seal says nothing but how far the journal is durable. Where the checkpoint has everything before it, its loss costs
 // nothing: the store must not refuse to start for it.
-func TestDamage_RottenSealBehindTheCheckpointCostsNothing(t *testing.T) {
+func TestDamage_CorruptSealAfterCheckpointIsTolerated(t *testing.T) {
 	for _, end := range []string{"clean stop", "power cut"} {
-		w := filled(t, 12, 200)
+		w := newFilledWorld(t, 12, 200)
 		w.now += event.Second
 		for range 50 {
 			w.step()
@@ -397,17 +397,17 @@ func TestDamage_RottenSealBehindTheCheckpointCostsNothing(t *testing.T) {
 			w.stop()
 		} else {
 			w.checkpoint()
-			w.certain = len(w.ops)
+			w.durableOps = len(w.ops)
 			w.crash(true)
 		}
-		rotted := false
+		corrupted := false
 		for _, f := range journal.Scan(w.cfg.Secret, w.chunks()) {
 			if len(f.Entries) == 1 && f.Entries[0].Kind == journal.EntrySeal {
-				w.touch(event.File{Kind: event.FileChunk, Store: w.cfg.Machine, Base: f.Chunk}, rot(int(f.Offset), int(f.Offset)+64))
-				rotted = true
+				w.modifyFile(event.File{Kind: event.FileChunk, Store: w.cfg.Machine, Base: f.Chunk}, corrupt(int(f.Offset), int(f.Offset)+64))
+				corrupted = true
 			}
 		}
-		if !rotted {
+		if !corrupted {
 			t.Fatal("there is no seal")
 		}
 		if state := w.reopen(); state != Ready {
@@ -423,7 +423,7 @@ func (w *world) checkpoint() {
 	for w.store.ckpt.phase != checkpointIdle {
 		w.step() // one of the store's own speaks of a moment before
 	}
-	w.store.beginCheckpoint(&w.out)
+	w.store.ckpt.begin(&w.out)
 	for w.turn(); w.store.ckpt.phase != checkpointIdle; {
 		w.step()
 	}
@@ -460,7 +460,7 @@ func (w *world) chunks() (list []journal.ChunkImage) {
 
 // A journal that is wiped, or put back as it was before something that the hard state knows of, has lost what was
 // acknowledged since: that the checkpoint needs none of its frames, or that there was none yet, does not make it whole (WAL8).
-func TestDamage_AnOlderJournalIsLost(t *testing.T) {
+func TestDamage_StaleJournalIsDataLoss(t *testing.T) {
 	more := func(w *world) {
 		for range 6 {
 			w.do(op{kind: "append", tp: testTP(0), batch: w.batch(w.model()[testTP(0)], 100)})
@@ -474,7 +474,7 @@ func TestDamage_AnOlderJournalIsLost(t *testing.T) {
 	restart := func(w *world) { w.crash(false); w.reopen(); more(w) }
 	bound := func(w *world) {
 		more(w)
-		for w.now = w.store.boundAt; w.store.Hard().Super.Durable+1 < w.store.journal.Durable(); {
+		for w.now = w.store.hard.boundAt; w.store.Hard().Super.Durable+1 < w.store.journal.Durable(); {
 			w.step()
 		}
 	}
@@ -490,7 +490,7 @@ func TestDamage_AnOlderJournalIsLost(t *testing.T) {
 		{"wiped behind a saved bound", bound, true},
 		{"older than a saved bound", bound, false},
 	} {
-		w := filled(t, 12, 200)
+		w := newFilledWorld(t, 12, 200)
 		before := map[event.File][]byte{}
 		for f, data := range w.disk.volatile {
 			before[f] = bytes.Clone(data)
@@ -501,7 +501,7 @@ func TestDamage_AnOlderJournalIsLost(t *testing.T) {
 			if f.Kind != event.FileChunk {
 				continue
 			}
-			w.touch(f, func(p []byte) []byte {
+			w.modifyFile(f, func(p []byte) []byte {
 				if x.wiped {
 					clear(p)
 					return p
@@ -516,12 +516,12 @@ func TestDamage_AnOlderJournalIsLost(t *testing.T) {
 }
 
 // Each of the two frames that an incarnation begins with may rot, and nothing is lost: they hold nothing.
-func TestDamage_ARottenProofCostsNothing(t *testing.T) {
-	for i := range proofs {
+func TestDamage_CorruptInitialFrameIsTolerated(t *testing.T) {
+	for i := range initialFrames {
 		w := newWorld(t, 3)
-		w.revive()
+		w.recoverWithCrashes()
 		w.crash(false)
-		w.touch(event.File{Kind: event.FileChunk, Store: event.Shard0}, rot(i*event.BlockSize, i*event.BlockSize+64))
+		w.modifyFile(event.File{Kind: event.FileChunk, Store: event.Shard0}, corrupt(i*event.BlockSize, i*event.BlockSize+64))
 		if state := w.reopen(); state != Ready {
 			t.Errorf("proof %d: the store is %v: %s", i, state, w.store.Refusal().Text)
 		}
@@ -530,14 +530,14 @@ func TestDamage_ARottenProofCostsNothing(t *testing.T) {
 
 // A block of the ring that cannot be read costs nothing where no frame could be: not at the start that meets it, nor at the next
 // one, when it may lie right behind the first frames of the new incarnation.
-func TestDamage_AnUnreadableBlockOfTheRingCostsOneStartAtMost(t *testing.T) {
+func TestDamage_UnreadableJournalBlockIsRewritten(t *testing.T) {
 	rewritten := 0
 	for chunk := range int64(2) {
 		for off := int64(0); off < smallConfig().ChunkSize; off += event.BlockSize {
-			w := filled(t, 12, 200)
+			w := newFilledWorld(t, 12, 200)
 			w.crash(false)
 			file := event.File{Kind: event.FileChunk, Store: event.Shard0, Base: chunk}
-			w.disk.unread = map[spot]bool{{file, off}: true}
+			w.disk.unreadable = map[blockAddr]bool{{file, off}: true}
 			if w.reopen() != Ready {
 				continue // a frame could have been there
 			}
@@ -545,7 +545,7 @@ func TestDamage_AnUnreadableBlockOfTheRingCostsOneStartAtMost(t *testing.T) {
 			if state := w.reopen(); state != Ready {
 				t.Errorf("chunk %d at %d: the second start is %v: %s", chunk, off, state, w.store.Refusal().Text)
 			}
-			if len(w.disk.unread) == 0 {
+			if len(w.disk.unreadable) == 0 {
 				rewritten++
 			}
 		}
@@ -557,17 +557,17 @@ func TestDamage_AnUnreadableBlockOfTheRingCostsOneStartAtMost(t *testing.T) {
 
 // A block that cannot be read behind the last frame may have held an acknowledged one: the store is refused, and says what gives that up.
 // Who does what it says has everything that was sealed.
-func TestDamage_AnUnreadableEndOfTheJournalIsPutRightAsTheRefusalSays(t *testing.T) {
+func TestDamage_RemedyForUnreadableJournalEndWorks(t *testing.T) {
 	followed := 0
 	for off := int64(0); off < smallConfig().ChunkSize; off += event.BlockSize {
-		w := filled(t, 3, 200)
+		w := newFilledWorld(t, 3, 200)
 		for !w.store.journal.Idle() {
 			w.step()
 		}
 		want := w.store.Get(testTP(0)).Log().End()
 		w.crash(false)
 		file := event.File{Kind: event.FileChunk, Store: event.Shard0}
-		w.disk.unread = map[spot]bool{{file, off}: true}
+		w.disk.unreadable = map[blockAddr]bool{{file, off}: true}
 		if w.reopen() == Ready {
 			continue
 		}
@@ -575,11 +575,11 @@ func TestDamage_AnUnreadableEndOfTheJournalIsPutRightAsTheRefusalSays(t *testing
 		if !found {
 			continue // what was there is known to have been acknowledged
 		}
-		if said := fmt.Sprintf(" bs=%d seek=%d count=1 conv=notrunc. Nothing in it was changed", event.BlockSize, off/event.BlockSize); command != said {
-			t.Fatalf("%q, not %q", command, said)
+		if wantText := fmt.Sprintf(" bs=%d seek=%d count=1 conv=notrunc. Nothing in it was changed", event.BlockSize, off/event.BlockSize); command != wantText {
+			t.Fatalf("%q, not %q", command, wantText)
 		}
-		w.disk.unread = nil
-		w.touch(file, func(p []byte) []byte { clear(p[off : off+event.BlockSize]); return p })
+		w.disk.unreadable = nil
+		w.modifyFile(file, func(p []byte) []byte { clear(p[off : off+event.BlockSize]); return p })
 		if state := w.reopen(); state != Ready {
 			t.Fatalf("block %d: %v: %s", off/event.BlockSize, state, w.store.Refusal().Text)
 		}
@@ -595,8 +595,8 @@ func TestDamage_AnUnreadableEndOfTheJournalIsPutRightAsTheRefusalSays(t *testing
 
 // The partial last block is the one that is written again. Where the file has other bytes than the checkpoint saw, and the
 // journal has none, the log is not continued on them.
-func TestDamage_RottenPartialBlockIsNotContinued(t *testing.T) {
-	w := filled(t, 3, 200)
+func TestDamage_CorruptPartialBlockTakesPartitionOffline(t *testing.T) {
+	w := newFilledWorld(t, 3, 200)
 	last := w.model()[testTP(0)].batches[2]
 	w.stop()
 	if !w.flip(event.FileSegment, last, 100) {
@@ -612,9 +612,9 @@ func TestDamage_RottenPartialBlockIsNotContinued(t *testing.T) {
 
 // A deletion whose record never became durable has not happened: whatever checkpoint was under way, and whatever was ordered
 // meanwhile, the partition is whole.
-func TestDelete_ThatIsNotRecordedLeavesThePartitionWhole(t *testing.T) {
+func TestDelete_HasNoEffectUntilDurable(t *testing.T) {
 	for seed := range int64(20) {
-		w := filled(t, 12, 200)
+		w := newFilledWorld(t, 12, 200)
 		w.disk.rng.Seed(seed)
 		for !w.store.journal.Idle() {
 			w.step()
@@ -622,26 +622,26 @@ func TestDelete_ThatIsNotRecordedLeavesThePartitionWhole(t *testing.T) {
 		if seed%2 == 0 {
 			w.checkpoint() // the partition's only copy is in its files
 		}
-		w.store.beginCheckpoint(&w.out)
+		w.store.ckpt.begin(&w.out)
 		w.turn()
-		w.certain = len(w.ops)
+		w.durableOps = len(w.ops)
 		w.do(op{kind: "delete", tp: testTP(0)})
 		w.turn()
-		var record flyingOp
-		for i, x := range w.disk.flying {
+		var record inFlightOp
+		for i, x := range w.disk.inFlight {
 			if x.effect.File.Kind == event.FileChunk {
 				record = x
-				w.disk.flying = slices.Delete(w.disk.flying, i, i+1)
+				w.disk.inFlight = slices.Delete(w.disk.inFlight, i, i+1)
 				break
 			}
 		}
 		if record.effect.Data == nil {
 			t.Fatal("the record of the deletion is not under way")
 		}
-		for len(w.disk.flying) > 0 {
+		for len(w.disk.inFlight) > 0 {
 			w.step()
 		}
-		w.disk.flying = nil
+		w.disk.inFlight = nil
 		w.crash(true)
 		if state := w.reopen(); state != Ready {
 			t.Fatalf("seed %d: the store is %v: %s", seed, state, w.store.Refusal().Text)
@@ -651,8 +651,8 @@ func TestDelete_ThatIsNotRecordedLeavesThePartitionWhole(t *testing.T) {
 }
 
 // A truncation says how many bytes stay of its segment. Behind a batch that is gone the segments of a replay are others.
-func TestDamage_TruncationBehindARottenBatch(t *testing.T) {
-	w := filled(t, 12, 200)
+func TestDamage_TruncationAfterCorruptBatch(t *testing.T) {
+	w := newFilledWorld(t, 12, 200)
 	tp := testTP(0)
 	batches := w.model()[tp].batches
 	w.do(op{kind: "truncate", tp: tp, to: batches[9].BaseOffset()})
@@ -680,8 +680,8 @@ func TestDamage_TruncationBehindARottenBatch(t *testing.T) {
 }
 
 // An epoch begins at the log's end. If the batch before it is gone, the log ends there all the same.
-func TestDamage_EpochBehindARottenBatch(t *testing.T) {
-	w := filled(t, 4, 200)
+func TestDamage_EpochAfterCorruptBatch(t *testing.T) {
+	w := newFilledWorld(t, 4, 200)
 	tp := testTP(0)
 	last := w.model()[tp].batches[3]
 	w.do(op{kind: "epoch", tp: tp, epoch: last.LeaderEpoch() + 1, to: last.NextOffset()})
@@ -710,9 +710,9 @@ func TestDamage_EpochBehindARottenBatch(t *testing.T) {
 
 // A log of which the end is lost ends where it did, in the epoch that it had: what its leader says of other replicas' logs stays true, and they keep
 // what is lost here.
-func TestDamage_TakesNoOffsetsAndNoEpochs(t *testing.T) {
+func TestDamage_PreservesOffsetsAndEpochs(t *testing.T) {
 	for _, kept := range []int{0, 1} { // batches behind the lost one
-		w := filled(t, 8, 200)
+		w := newFilledWorld(t, 8, 200)
 		tp := testTP(0)
 		before := w.store.Get(tp).Log().LastEpoch()
 		var list []record.Batch
@@ -750,8 +750,8 @@ func TestDamage_TakesNoOffsetsAndNoEpochs(t *testing.T) {
 }
 
 // What was cut off is nobody's loss.
-func TestDamage_ThatWasCutIsNone(t *testing.T) {
-	w := filled(t, 8, 200)
+func TestDamage_InTruncatedBatchIsIgnored(t *testing.T) {
+	w := newFilledWorld(t, 8, 200)
 	tp := testTP(0)
 	cut := w.model()[tp].batches[7]
 	w.do(op{kind: "truncate", tp: tp, to: cut.BaseOffset(), epoch: cut.LeaderEpoch()})

@@ -11,26 +11,26 @@ import (
 )
 
 // asked is one direct entry of a recovered frame, and what its segment answered.
-type asked struct {
+type directEntry struct {
 	frame, entry int // indexes in the recovery
-	d            descriptor
+	d            Descriptor
 	head, tail   []byte
 	middle       []byte
 	reason       string // why there is no middle, or the entry makes no sense
-	unread       bool   // the disk refused to give it
+	unreadable   bool   // the disk refused to give it
 	missing      bool   // there is no such file: it was durable before the write began, so no torn write leaves that
 	torn         bool
 }
 
 // askDirect lists the direct entries that the checkpoint does not cover.
-func (s *Store) askDirect(rec *journal.Recovery) (list []asked) {
+func (r *recovery) listDirectEntries(rec *journal.Recovery) (list []directEntry) {
 	for i := range rec.Frames {
 		f := &rec.Frames[i]
 		for k := range f.Entries {
-			if e := &f.Entries[k]; e.Kind == journal.EntryDirect && !s.covered(rec, i, k) {
-				a := asked{frame: i, entry: k}
+			if e := &f.Entries[k]; e.Kind == journal.EntryDirect && !r.isCheckpointed(rec, i, k) {
+				a := directEntry{frame: i, entry: k}
 				var err error
-				if a.d, a.head, a.tail, err = readDescriptor(e.Pos, f.Payload[k]); err != nil {
+				if a.d, a.head, a.tail, err = ReadDescriptor(e.Pos, f.Payload[k]); err != nil {
 					a.reason = err.Error()
 				}
 				list = append(list, a)
@@ -42,16 +42,16 @@ func (s *Store) askDirect(rec *journal.Recovery) (list []asked) {
 
 // covered reports whether the checkpoint's image has entry k of frame i: it has all of earlier frames, and of its own frame as
 // many entries of each partition as it says. Entries that are gone count as well.
-func (s *Store) covered(rec *journal.Recovery, i, k int) bool {
+func (r *recovery) isCheckpointed(rec *journal.Recovery, i, k int) bool {
 	f := &rec.Frames[i]
 	e := &f.Entries[k]
-	have := cover{}
-	if n, found := s.search(e.TP); found {
-		have = s.parts[n].cover
+	have := journalPosition{}
+	if n, found := r.parts.search(e.TP); found {
+		have = r.parts.live[n].applied
 	}
-	for _, g := range s.gone {
-		if g.p.tp == e.TP && (g.cover.Seq > have.Seq || g.cover.Seq == have.Seq && g.cover.Count > have.Count) {
-			have = g.cover
+	for _, g := range r.parts.deleted {
+		if g.p.tp == e.TP && (g.applied.Seq > have.Seq || g.applied.Seq == have.Seq && g.applied.Count > have.Count) {
+			have = g.applied
 		}
 	}
 	if f.Seq != have.Seq {
@@ -64,7 +64,7 @@ func (s *Store) covered(rec *journal.Recovery, i, k int) bool {
 		}
 	}
 	for x := range rec.Damage {
-		if d := &rec.Damage[x]; d.Seq == f.Seq && s.before(&d.Entry, e) {
+		if d := &rec.Damage[x]; d.Seq == f.Seq && entryPrecedes(&d.Entry, e) {
 			n++
 		}
 	}
@@ -72,47 +72,46 @@ func (s *Store) covered(rec *journal.Recovery, i, k int) bool {
 }
 
 // fetchDirect reads what the journal's direct entries refer to. It is bounded as the ring is (WAL6).
-func (s *Store) fetchDirect(rec *journal.Recovery, out *event.Buf) {
-	o := s.opening
-	o.asked = s.askDirect(rec)
-	o.refers = len(o.asked) > 0
-	for i := range o.asked {
-		if a := &o.asked[i]; a.reason == "" {
+func (r *recovery) readDirectEntries(rec *journal.Recovery, out *event.Buf) {
+	r.directEntries = r.listDirectEntries(rec)
+	r.hasDirect = len(r.directEntries) > 0
+	for i := range r.directEntries {
+		if a := &r.directEntries[i]; a.reason == "" {
 			out.Hit("store/direct-fetched")
-			o.waiting++
-			s.fetchMiddle(a, rec.Frames[a.frame].Entries[a.entry].TP, 1, out)
+			r.waiting++
+			r.readDirectBlocks(a, rec.Frames[a.frame].Entries[a.entry].TP, 1, out)
 		}
 	}
 }
 
-func (s *Store) fetchMiddle(a *asked, tp event.TP, try int, out *event.Buf) {
-	file := a.d.file(s.cfg.Machine, tp)
-	id := s.await(func(ev *event.Event, out *event.Buf) {
+func (r *recovery) readDirectBlocks(a *directEntry, tp event.TP, try int, out *event.Buf) {
+	file := a.d.File(r.cfg.Machine, tp)
+	id := r.disk.register(func(ev *event.Event, out *event.Buf) {
 		switch {
 		case ev.Status == event.StatusOK || ev.Status == event.StatusShort:
 			a.middle = ev.Data
-			if _, ok := a.d.assemble(a.head, a.middle, a.tail); !ok && try < readTries {
+			if _, ok := a.d.Assemble(a.head, a.middle, a.tail); !ok && try < maxReadAttempts {
 				out.Hit("store/read-retry")
-				s.fetchMiddle(a, tp, try+1, out)
+				r.readDirectBlocks(a, tp, try+1, out)
 				return
 			}
 		case ev.Status == event.StatusNotFound:
 			a.reason, a.missing = "its segment is missing", true
-		case try < readTries:
+		case try < maxReadAttempts:
 			out.Hit("store/read-retry")
-			s.fetchMiddle(a, tp, try+1, out)
+			r.readDirectBlocks(a, tp, try+1, out)
 			return
 		default:
-			a.reason, a.unread = fmt.Sprintf("read %s at %d: %s", file.Path(), a.d.from(), ev.Status), true
+			a.reason, a.unreadable = fmt.Sprintf("read %s at %d: %s", file.Path(), a.d.From(), ev.Status), true
 		}
-		s.opening.waiting--
+		r.waiting--
 	})
-	out.ReadFile(id, file, a.d.from(), a.d.to()-a.d.from())
+	out.ReadFile(id, file, a.d.From(), a.d.To()-a.d.From())
 }
 
 // file is the segment that the bytes are in.
-func (d *descriptor) file(m event.Machine, tp event.TP) event.File {
-	return event.File{Kind: event.FileSegment, Store: m, Topic: tp.Topic, Partition: tp.Partition, Base: d.segment}
+func (d *Descriptor) File(m event.Machine, tp event.TP) event.File {
+	return event.File{Kind: event.FileSegment, Store: m, Topic: tp.Topic, Partition: tp.Partition, Base: d.Segment}
 }
 
 // judgeDirect takes the verdict over direct entries to its end. Their frames are whole, so the line is drawn as for payloads in
@@ -125,23 +124,23 @@ func (d *descriptor) file(m event.Machine, tp event.TP) event.File {
 //	partition, cuts them away, or moves the        replayed with its headers alone, and goes with what follows
 //	log start beyond it
 //	not, below D otherwise                         damage, by name
-func (s *Store) judgeDirect(rec *journal.Recovery, list []asked, out *event.Buf) {
+func (r *recovery) validateDirectEntries(rec *journal.Recovery, list []directEntry, out *event.Buf) {
 	bad := list[:0:0]
 	for i := range list {
 		a := &list[i]
 		f := &rec.Frames[a.frame]
 		var batches []byte
 		if ok := false; a.reason == "" {
-			if batches, ok = a.d.assemble(a.head, a.middle, a.tail); !ok {
+			if batches, ok = a.d.Assemble(a.head, a.middle, a.tail); !ok {
 				a.reason = "its bytes in the segment do not match their checksum"
 			}
 		}
 		if a.reason != "" {
-			a.torn = f.Seq >= rec.Durable && !a.unread && !a.missing
+			a.torn = f.Seq >= rec.Durable && !a.unreadable && !a.missing
 			bad = append(bad, *a)
 			continue
 		}
-		f.Payload[a.entry] = append(slices.Clip(f.Payload[a.entry][:a.d.size()]), batches...)
+		f.Payload[a.entry] = append(slices.Clip(f.Payload[a.entry][:a.d.Size()]), batches...)
 	}
 	for i := len(bad) - 1; i >= 0; i-- {
 		a := &bad[i]
@@ -151,9 +150,9 @@ func (s *Store) judgeDirect(rec *journal.Recovery, list []asked, out *event.Buf)
 			rec.Withdraw(a.frame, a.entry)
 			continue
 		}
-		if batches, ok := a.salvage(&f.Entries[a.entry], excused(rec, a)); ok {
+		if batches, ok := a.salvage(&f.Entries[a.entry], removedFrom(rec, a)); ok {
 			out.Hit("store/direct-excused")
-			f.Payload[a.entry] = append(slices.Clip(f.Payload[a.entry][:a.d.size()]), batches...)
+			f.Payload[a.entry] = append(slices.Clip(f.Payload[a.entry][:a.d.Size()]), batches...)
 			continue
 		}
 		out.Hit("store/direct-damaged")
@@ -162,7 +161,7 @@ func (s *Store) judgeDirect(rec *journal.Recovery, list []asked, out *event.Buf)
 }
 
 // excused is the offset from which on what a lacks was taken away on purpose: a later frame says so.
-func excused(rec *journal.Recovery, a *asked) int64 {
+func removedFrom(rec *journal.Recovery, a *directEntry) int64 {
 	e := &rec.Frames[a.frame].Entries[a.entry]
 	from := e.End
 	for i := a.frame; i < len(rec.Frames); i++ {
@@ -187,37 +186,37 @@ func excused(rec *journal.Recovery, a *asked) int64 {
 }
 
 // header is the header of batch i.
-func (d *descriptor) header(i int) record.Batch {
-	return d.headers[i*record.HeaderSize:][:record.HeaderSize]
+func (d *Descriptor) Header(i int) record.Batch {
+	return d.Headers[i*record.HeaderSize:][:record.HeaderSize]
 }
 
 // describes reports whether d's headers are those of e's batches, without a gap.
-func (d *descriptor) describes(e *journal.Entry) bool {
+func (d *Descriptor) Matches(e *journal.Entry) bool {
 	next, length := e.Base, int64(0)
-	for i := range len(d.headers) / record.HeaderSize {
-		b := d.header(i)
+	for i := range len(d.Headers) / record.HeaderSize {
+		b := d.Header(i)
 		if b.Size() < record.HeaderSize || b.BaseOffset() != next || b.LeaderEpoch() != e.Epoch {
 			return false
 		}
 		next, length = b.NextOffset(), length+int64(b.Size())
 	}
-	return next == e.End && length == d.length
+	return next == e.End && length == d.Length
 }
 
 // salvage is the batches of an entry that is excused from an offset on: those below it as they were written, of the others the headers
 // that were written, and no records. It reports false where one below it is not there, or nothing is excused.
-func (a *asked) salvage(e *journal.Entry, from int64) ([]byte, bool) {
-	if from >= e.End || !a.d.describes(e) {
+func (a *directEntry) salvage(e *journal.Entry, from int64) ([]byte, bool) {
+	if from >= e.End || !a.d.Matches(e) {
 		return nil, false
 	}
-	found := a.found()
-	p := make([]byte, a.d.length)
+	found := a.availableBytes()
+	p := make([]byte, a.d.Length)
 	at := 0
-	for i := range len(a.d.headers) / record.HeaderSize {
-		header := a.d.header(i)
+	for i := range len(a.d.Headers) / record.HeaderSize {
+		header := a.d.Header(i)
 		to := at + header.Size()
 		if header.BaseOffset() < from {
-			if b := record.Batch(found[min(at, len(found)):min(to, len(found))]); !headed(b, header) {
+			if b := record.Batch(found[min(at, len(found)):min(to, len(found))]); !matchesHeader(b, header) {
 				return nil, false
 			}
 			copy(p[at:to], found[at:])
@@ -229,47 +228,47 @@ func (a *asked) salvage(e *journal.Entry, from int64) ([]byte, bool) {
 }
 
 // found is what there is of the batches, from the first byte on.
-func (a *asked) found() []byte {
-	seam := int(a.d.seamSize())
-	if len(a.middle) < seam || record.Checksum(a.middle[:seam]) != a.d.seam {
+func (a *directEntry) availableBytes() []byte {
+	prefix := int(a.d.PrefixSize())
+	if len(a.middle) < prefix || record.Checksum(a.middle[:prefix]) != a.d.PrefixCRC {
 		return nil
 	}
-	found := slices.Concat(a.head, a.middle[seam:])
-	if len(a.middle) == int(a.d.to()-a.d.from()) {
+	found := slices.Concat(a.head, a.middle[prefix:])
+	if len(a.middle) == int(a.d.To()-a.d.From()) {
 		found = append(found, a.tail...)
 	}
 	return found
 }
 
 // headed reports whether b is the whole batch with that header.
-func headed(b, header record.Batch) bool {
+func matchesHeader(b, header record.Batch) bool {
 	return len(b) == header.Size() && bytes.Equal(b[:record.HeaderSize], header) && b.ComputeCRC() == b.CRC()
 }
 
 // replayDirect takes direct batches behind the log's end. What the segment has of it is marked, so that nobody writes it again:
 // until the checkpoint of this recovery is durable, a torn rewrite would take what the entry refers to.
-func (s *Store) replayDirect(p *Partition, seq uint64, e *journal.Entry, payload []byte, out *event.Buf) {
-	for _, g := range s.gone {
+func (r *recovery) replayDirect(p *Partition, seq uint64, e *journal.Entry, payload []byte, out *event.Buf) {
+	for _, g := range r.parts.deleted {
 		if g.p.tp == p.tp {
-			g.step = graveEmpty // its folder went before this one's first file was made: what is there now is wanted
+			g.step = deletionDone // its folder went before this one's first file was made: what is there now is wanted
 		}
 	}
-	var d descriptor
-	d.take(e.Pos, &fields{p: payload})
+	var d Descriptor
+	d.Decode(e.Pos, &Decoder{Rest: payload})
 	end := p.log.End()
-	s.replayAppend(p, seq, e, payload[d.size():], out)
+	r.replayAppend(p, seq, e, payload[d.Size():], out)
 	if p.log.End() == end || p.log.End() != e.End {
 		return
 	}
 	f := p.active()
-	if f.base == d.segment && f.size == d.pos+d.length {
-		f.direct = append(f.direct, &extent{from: d.from(), to: d.to(), done: true})
-		f.submitted, f.durable = max(f.submitted, d.to()), f.size
-		s.pass(p, f, out)
+	if f.base == d.Segment && f.size == d.Pos+d.Length {
+		f.direct = append(f.direct, &extent{from: d.From(), to: d.To(), done: true})
+		f.submitted, f.durable = max(f.submitted, d.To()), f.size
+		r.segments.advanceOverExtents(p, f, out)
 		return
 	}
 	out.Hit("store/direct-moved")
-	if old := p.file(d.segment); old != nil {
+	if old := p.file(d.Segment); old != nil {
 		old.exact = false // behind damage they moved to a segment of their own; until that is safe, its bytes stay where they are
 	}
 }

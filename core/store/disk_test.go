@@ -12,35 +12,35 @@ import (
 // disk executes effects. It keeps two images: what the running system sees (volatile), and what a power cut leaves
 // (durable), with the operations in between that no sync has covered yet. It checks the rules that the core has promised:
 // no overlapping operations of a file, and durable writes only inside durable sizes.
-type disk struct {
-	rng       *rand.Rand
-	volatile  map[event.File][]byte
-	durable   map[event.File][]byte
-	pending   []pendingOp
-	flying    []flyingOp
-	serial    int
-	fatal     func(format string, args ...any)
-	failNext  event.Op           // the next operation of this kind fails
-	failReads map[event.File]int // so many reads of a file fail
-	lies      map[event.File]int // so many reads of a file give wrong bytes
-	unread    map[spot]bool      // blocks that cannot be read until they are written
-	probes    map[string]int
-	watch     func(*event.Effect) // sees what is submitted
-	limit     int64               // bytes of all files at most; 0 for no limit
-	released  func(*event.Buffer) // sees memory that is given back
-	refused   int                 // operations that found no room
-	lazy      bool                // everything but the journal is slow: the ring fills up while a checkpoint is under way
+type fakeDisk struct {
+	rng           *rand.Rand
+	volatile      map[event.File][]byte
+	durable       map[event.File][]byte
+	pending       []pendingOp
+	inFlight      []inFlightOp
+	serial        int
+	fatal         func(format string, args ...any)
+	failNext      event.Op           // the next operation of this kind fails
+	failReads     map[event.File]int // so many reads of a file fail
+	corruptReads  map[event.File]int // so many reads of a file give wrong bytes
+	unreadable    map[blockAddr]bool // blocks that cannot be read until they are written
+	probes        map[string]int
+	watch         func(*event.Effect) // sees what is submitted
+	limit         int64               // bytes of all files at most; 0 for no limit
+	released      func(*event.Buffer) // sees memory that is given back
+	noSpaceErrors int                 // operations that found no room
+	slow          bool                // everything but the journal is slow: the ring fills up while a checkpoint is under way
 }
 
 // spot is a block of a file.
-type spot struct {
+type blockAddr struct {
 	file event.File
 	off  int64
 }
 
 // meets reports whether e touches a block that cannot be read, and calls do with each.
-func (d *disk) meets(e *event.Effect, do func(spot)) (met bool) {
-	for at := range d.unread {
+func (d *fakeDisk) touchesUnreadable(e *event.Effect, do func(blockAddr)) (met bool) {
+	for at := range d.unreadable {
 		if at.file == e.File && e.Offset < at.off+event.BlockSize && at.off < e.Offset+e.Length {
 			met = true
 			do(at)
@@ -54,31 +54,31 @@ type pendingOp struct {
 	serial int
 }
 
-type flyingOp struct {
+type inFlightOp struct {
 	effect event.Effect
 	mark   int // operations with a lower serial were complete when it was submitted
 }
 
-func newDisk(rng *rand.Rand, fatal func(string, ...any)) *disk {
-	return &disk{
+func newDisk(rng *rand.Rand, fatal func(string, ...any)) *fakeDisk {
+	return &fakeDisk{
 		rng: rng, volatile: map[event.File][]byte{}, durable: map[event.File][]byte{}, fatal: fatal, probes: map[string]int{},
 	}
 }
 
 // submit takes the effects of a step.
-func (d *disk) submit(out *event.Buf) {
+func (d *fakeDisk) submit(out *event.Buf) {
 	for _, name := range out.Probes() {
 		d.probes[name]++
 	}
 	for _, e := range out.Effects() {
 		if e.Op == event.OpRelease {
-			spoil(e.Memory)
+			poisonBuffer(e.Memory)
 			if d.released != nil {
 				d.released(e.Memory)
 			}
 			continue
 		}
-		for _, x := range d.flying {
+		for _, x := range d.inFlight {
 			if conflict(&x.effect, &e) {
 				d.fatal("operation %d of %s overlaps operation %d", e.Op, e.File.Path(), x.effect.Op)
 			}
@@ -86,13 +86,13 @@ func (d *disk) submit(out *event.Buf) {
 		if d.watch != nil {
 			d.watch(&e)
 		}
-		d.flying = append(d.flying, flyingOp{effect: e, mark: d.serial})
+		d.inFlight = append(d.inFlight, inFlightOp{effect: e, mark: d.serial})
 	}
 	out.Reset()
 }
 
 // spoil makes noise of released memory.
-func spoil(m *event.Buffer) {
+func poisonBuffer(m *event.Buffer) {
 	for i := range m.Bytes {
 		m.Bytes[i] = 0xdb
 	}
@@ -129,13 +129,13 @@ func conflict(a, b *event.Effect) bool {
 }
 
 // complete finishes one operation, chosen by chance, and returns its event.
-func (d *disk) complete(now event.Time) *event.Event {
-	i := d.rng.Intn(len(d.flying))
-	for k := 0; k < 8 && d.lazy && d.flying[i].effect.File.Kind != event.FileChunk; k++ {
-		i = d.rng.Intn(len(d.flying))
+func (d *fakeDisk) complete(now event.Time) *event.Event {
+	i := d.rng.Intn(len(d.inFlight))
+	for k := 0; k < 8 && d.slow && d.inFlight[i].effect.File.Kind != event.FileChunk; k++ {
+		i = d.rng.Intn(len(d.inFlight))
 	}
-	x := d.flying[i]
-	d.flying = slices.Delete(d.flying, i, i+1)
+	x := d.inFlight[i]
+	d.inFlight = slices.Delete(d.inFlight, i, i+1)
 	e := &x.effect
 	ev := &event.Event{Kind: event.KindIODone, Now: now, IO: e.IO}
 	if d.failReads[e.File] > 0 && e.Op == event.OpReadFile {
@@ -143,7 +143,7 @@ func (d *disk) complete(now event.Time) *event.Event {
 		ev.Status = event.StatusIOError
 		return ev
 	}
-	if e.Op == event.OpReadFile && d.meets(e, func(spot) {}) {
+	if e.Op == event.OpReadFile && d.touchesUnreadable(e, func(blockAddr) {}) {
 		ev.Status = event.StatusIOError
 		return ev
 	}
@@ -167,8 +167,8 @@ func (d *disk) complete(now event.Time) *event.Event {
 		}
 		from, to := min(e.Offset, int64(len(data))), min(e.Offset+e.Length, int64(len(data)))
 		ev.Data = append(e.Data[:0], data[from:to]...)
-		if d.lies[e.File] > 0 && len(ev.Data) > 0 {
-			d.lies[e.File]--
+		if d.corruptReads[e.File] > 0 && len(ev.Data) > 0 {
+			d.corruptReads[e.File]--
 			for i := 0; i < len(ev.Data); i += 100 {
 				ev.Data[i] ^= 0x40
 			}
@@ -201,7 +201,7 @@ func (d *disk) complete(now event.Time) *event.Event {
 }
 
 // full reports whether there is no room for e. Of a write, the bytes that took no new blocks are there all the same.
-func (d *disk) full(e *event.Effect) bool {
+func (d *fakeDisk) full(e *event.Effect) bool {
 	if d.limit == 0 || e.Op != event.OpCreateFile && e.Op != event.OpAllocateFile && e.Op != event.OpWriteFile {
 		return false
 	}
@@ -219,13 +219,13 @@ func (d *disk) full(e *event.Effect) bool {
 	if part := size - e.Offset; e.Op == event.OpWriteFile && part > 0 {
 		written := *e
 		written.Data, written.Length = e.Data[:part], part
-		d.landWhole(&written)
+		d.applyUnsynced(&written)
 	}
-	d.refused++
+	d.noSpaceErrors++
 	return true
 }
 
-func (d *disk) used() (n int64) {
+func (d *fakeDisk) used() (n int64) {
 	for _, data := range d.volatile {
 		n += ceilBlock(int64(len(data)) + 1)
 	}
@@ -233,10 +233,10 @@ func (d *disk) used() (n int64) {
 }
 
 // change applies an operation to the volatile image, and to the durable one if it says so itself.
-func (d *disk) change(e *event.Effect) {
+func (d *fakeDisk) change(e *event.Effect) {
 	apply(d.volatile, e, nil)
 	if e.Op == event.OpWriteFile {
-		d.meets(e, func(at spot) { delete(d.unread, at) })
+		d.touchesUnreadable(e, func(at blockAddr) { delete(d.unreadable, at) })
 	}
 	if e.Op == event.OpWriteFile && e.Durable && e.File.Kind == event.FileSegment {
 		d.changeDurably(e)
@@ -259,7 +259,7 @@ func (d *disk) change(e *event.Effect) {
 // changeDurably is a durable write that may make its file longer: its range is durable from now on, and so is a size that
 // reaches it, with whatever cuts the file has seen. The file's entry is not: it must have been durable before. Other writes
 // of the file are as volatile as they were.
-func (d *disk) changeDurably(e *event.Effect) {
+func (d *fakeDisk) changeDurably(e *event.Effect) {
 	if _, ok := d.durable[e.File]; !ok {
 		d.fatal("durable write of %s, whose entry is not durable", e.File.Path())
 	}
@@ -274,7 +274,7 @@ func (d *disk) changeDurably(e *event.Effect) {
 }
 
 // sync makes the pending operations that match and were complete before mark durable, in their order.
-func (d *disk) sync(mark int, match func(*event.Effect) bool) {
+func (d *fakeDisk) sync(mark int, match func(*event.Effect) bool) {
 	d.pending = slices.DeleteFunc(d.pending, func(p pendingOp) bool {
 		if p.serial >= mark || !match(&p.effect) {
 			return false
@@ -285,26 +285,26 @@ func (d *disk) sync(mark int, match func(*event.Effect) bool) {
 }
 
 // kill loses the process: operations under way happen or not, or tear.
-func (d *disk) kill() {
-	for i := range d.flying {
-		e := &d.flying[i].effect
+func (d *fakeDisk) kill() {
+	for i := range d.inFlight {
+		e := &d.inFlight[i].effect
 		switch d.rng.Intn(3) {
 		case 0:
 		case 1:
 			if e.Op < event.OpSyncFile && e.Op != event.OpReadFile && e.Op != event.OpListDir {
-				d.land(e, nil)
+				d.applyInFlight(e, nil)
 			}
 		case 2:
 			if e.Op == event.OpWriteFile {
-				d.land(e, d.rng)
+				d.applyInFlight(e, d.rng)
 			}
 		}
 	}
-	d.flying = nil
+	d.inFlight = nil
 }
 
 // land lets an operation that was under way reach the volatile image, whole or some sectors of it.
-func (d *disk) land(e *event.Effect, tear *rand.Rand) {
+func (d *fakeDisk) applyInFlight(e *event.Effect, tear *rand.Rand) {
 	if _, ok := d.volatile[e.File]; !ok && (e.Op == event.OpWriteFile || e.Op == event.OpTruncateFile) {
 		return
 	}
@@ -313,26 +313,26 @@ func (d *disk) land(e *event.Effect, tear *rand.Rand) {
 			if tear.Intn(2) == 0 {
 				part := *e
 				part.Offset, part.Length, part.Data = e.Offset+at, event.SectorSize, e.Data[at:at+event.SectorSize]
-				d.landWhole(&part)
+				d.applyUnsynced(&part)
 			} else if tear.Intn(8) == 0 {
 				part := *e
 				part.Offset, part.Length, part.Data = e.Offset+at, event.SectorSize, d.garbage()
-				d.landWhole(&part)
+				d.applyUnsynced(&part)
 			}
 		}
 		return
 	}
-	d.landWhole(e)
+	d.applyUnsynced(e)
 }
 
 // garbage is a sector that was being written when the power went.
-func (d *disk) garbage() []byte {
+func (d *fakeDisk) garbage() []byte {
 	p := make([]byte, event.SectorSize)
 	d.rng.Read(p)
 	return p
 }
 
-func (d *disk) landWhole(e *event.Effect) {
+func (d *fakeDisk) applyUnsynced(e *event.Effect) {
 	part := *e
 	part.Data = slices.Clone(e.Data)
 	apply(d.volatile, &part, nil)
@@ -341,7 +341,7 @@ func (d *disk) landWhole(e *event.Effect) {
 }
 
 // cut loses the power: of what no sync has covered, each operation stays with probability keep, writes by sectors.
-func (d *disk) cut(keep float64) {
+func (d *fakeDisk) losePower(keep float64) {
 	for i := range d.pending {
 		e := &d.pending[i].effect
 		if e.Op == event.OpWriteFile {
@@ -350,7 +350,7 @@ func (d *disk) cut(keep float64) {
 			}
 			continue
 		}
-		d.shear(e, keep)
+		d.tearTruncate(e, keep)
 		if d.rng.Float64() < keep {
 			apply(d.durable, e, nil)
 		}
@@ -363,7 +363,7 @@ func (d *disk) cut(keep float64) {
 }
 
 // torn is e, perhaps with one sector of garbage, if the power went while it was on its way.
-func (d *disk) torn(e *event.Effect, keep float64) *event.Effect {
+func (d *fakeDisk) torn(e *event.Effect, keep float64) *event.Effect {
 	if keep == 0 || keep == 1 || d.rng.Intn(3) > 0 {
 		return e
 	}
@@ -374,12 +374,12 @@ func (d *disk) torn(e *event.Effect, keep float64) *event.Effect {
 }
 
 // shear spoils the sector in which the cut e ends, if its rest had to be written anew with other bytes, and the power went in the middle of that.
-func (d *disk) shear(e *event.Effect, keep float64) {
+func (d *fakeDisk) tearTruncate(e *event.Effect, keep float64) {
 	data, at := d.durable[e.File], e.Length/event.SectorSize*event.SectorSize
 	if e.Op != event.OpTruncateFile || e.Length >= int64(len(data)) || at == e.Length || keep == 0 || keep == 1 || d.rng.Intn(3) > 0 {
 		return
 	}
-	if end := min(at+event.SectorSize, int64(len(data))); !blank(data[e.Length:end]) {
+	if end := min(at+event.SectorSize, int64(len(data))); !AllZero(data[e.Length:end]) {
 		d.probes["test/sheared-by-a-cut"]++
 		copy(data[at:end], d.garbage())
 	}
@@ -465,7 +465,7 @@ func within(f, dir event.File) bool {
 	return f.Kind == event.FileSegment || f.Kind == event.FileIndex
 }
 
-func (d *disk) inside(image map[event.File][]byte, dir event.File) (list []event.File) {
+func (d *fakeDisk) inside(image map[event.File][]byte, dir event.File) (list []event.File) {
 	for f := range image {
 		if within(f, dir) {
 			list = append(list, f)
@@ -475,7 +475,7 @@ func (d *disk) inside(image map[event.File][]byte, dir event.File) (list []event
 }
 
 // list is the directory's entries in name order.
-func (d *disk) list(dir event.File) (list []event.FileInfo) {
+func (d *fakeDisk) list(dir event.File) (list []event.FileInfo) {
 	seen := map[event.File]bool{}
 	add := func(f event.File, size int64) {
 		if !seen[f] {
@@ -502,6 +502,6 @@ func (d *disk) list(dir event.File) (list []event.FileInfo) {
 	return list
 }
 
-func (d *disk) String() string {
-	return fmt.Sprintf("%d files, %d operations not synced, %d under way", len(d.volatile), len(d.pending), len(d.flying))
+func (d *fakeDisk) String() string {
+	return fmt.Sprintf("%d files, %d operations not synced, %d under way", len(d.volatile), len(d.pending), len(d.inFlight))
 }

@@ -20,7 +20,7 @@ type extent struct {
 }
 
 // claim puts an extent behind the others, for a write that is to begin.
-func (f *segfile) claim(from, to int64) *extent {
+func (f *segmentFile) addExtent(from, to int64) *extent {
 	valid := f.submitted <= from && from < to
 	if mutant.Enabled(mutant.DirectRewrites) {
 		valid = true
@@ -36,7 +36,7 @@ func (f *segfile) claim(from, to int64) *extent {
 }
 
 // barrier is the byte at which write-behind stops, if there is an extent that is not passed yet.
-func (f *segfile) barrier() (at int64, ok bool) {
+func (f *segmentFile) nextExtent() (at int64, ok bool) {
 	if len(f.direct) == 0 {
 		return 0, false
 	}
@@ -45,7 +45,7 @@ func (f *segfile) barrier() (at int64, ok bool) {
 
 // pass moves written over the extents that it touches and that are in the file, as far as their bytes count: below upTo. It
 // reports whether it moved. What is then in the file of a partial block, behind a cut, is kept as ever.
-func (f *segfile) pass(t *tail, upTo int64) (moved bool) {
+func (f *segmentFile) advanceOverExtents(t *tail, upTo int64) (moved bool) {
 	for len(f.direct) > 0 {
 		x := f.direct[0]
 		to := min(x.to, f.size)
@@ -54,7 +54,7 @@ func (f *segfile) pass(t *tail, upTo int64) (moved bool) {
 		}
 		if to > f.written {
 			f.head = f.bytes(t, floorBlock(to), to)
-			f.written, f.vouched, f.suspect = to, false, false
+			f.written, f.hasHeadCRC, f.headSuspect = to, false, false
 			moved = true
 		}
 		f.direct = slices.Delete(f.direct, 0, 1)
@@ -63,6 +63,6 @@ func (f *segfile) pass(t *tail, upTo int64) (moved bool) {
 }
 
 // forgo drops the extents that lie behind size: what the file has there is no truth any more.
-func (f *segfile) forgo(size int64) {
+func (f *segmentFile) dropExtentsFrom(size int64) {
 	f.direct = slices.DeleteFunc(f.direct, func(x *extent) bool { return x.from >= size })
 }

@@ -3,59 +3,59 @@ package store
 import "github.com/highwater-log/highwater/core/event"
 
 // flight is what one entry has of a log, a batch or several, and the journal has not made durable yet.
-type flight struct {
+type inFlightWrite struct {
 	seq  uint64
 	p    *Partition // nil once all of it was cut away or its partition deleted
-	f    *segfile
+	f    *segmentFile
 	end  int64 // of it in its segment, in bytes
 	base int64 // its first offset
 	next int64 // offset behind it
 }
 
 // cutting is a partition whose files are cut or removed once frame seq is durable.
-type cutting struct {
+type frameWaiter struct {
 	seq uint64
 	p   *Partition
 }
 
 // land moves flushed ends over what the journal has made durable: a contiguous prefix of the frames (S-6).
-func (s *Store) land(out *event.Buf) {
-	durable := s.journal.Durable()
-	for len(s.cuts) > 0 && s.proven(s.cuts[0].seq) {
-		s.enqueue(s.cuts[0].p)
-		s.cuts = s.cuts[1:]
+func (lw *logWriter) advanceFlushed(out *event.Buf) {
+	durable := lw.journal.Durable()
+	for len(lw.unproven) > 0 && lw.hard.isProven(lw.unproven[0].seq) {
+		lw.segments.enqueue(lw.unproven[0].p)
+		lw.unproven = lw.unproven[1:]
 	}
 	n := 0
-	for n < len(s.flights) && s.flights[n].seq < durable {
-		x := &s.flights[n]
+	for n < len(lw.inFlight) && lw.inFlight[n].seq < durable {
+		x := &lw.inFlight[n]
 		n++
 		if x.p == nil {
 			continue
 		}
 		x.f.durable = max(x.f.durable, x.end)
 		x.p.log.Flush(x.next)
-		s.pass(x.p, x.f, out)
-		if !x.p.listed {
-			x.p.listed = true
-			s.flushed = append(s.flushed, x.p)
+		lw.segments.advanceOverExtents(x.p, x.f, out)
+		if !x.p.flushQueued {
+			x.p.flushQueued = true
+			lw.flushed = append(lw.flushed, x.p)
 		}
-		if x.f.hasWork(int64(s.cfg.WriteBehind)) || s.reservesMore(x.f) {
-			s.enqueue(x.p)
+		if x.f.hasWork(int64(lw.cfg.WriteBehind)) || lw.segments.needsPreallocation(x.f) {
+			lw.segments.enqueue(x.p)
 		}
 	}
 	if n == 0 {
 		return
 	}
-	left := copy(s.flights, s.flights[n:])
-	clear(s.flights[left:])
-	s.flights = s.flights[:left]
+	left := copy(lw.inFlight, lw.inFlight[n:])
+	clear(lw.inFlight[left:])
+	lw.inFlight = lw.inFlight[:left]
 }
 
 // ground takes what reaches beyond offset to, byte size of its segment, out of the flights of p. What is in flight is in memory, so
 // size is known where a flight is cut in two.
-func (s *Store) ground(p *Partition, to, size int64) {
-	for i := range s.flights {
-		switch x := &s.flights[i]; {
+func (lw *logWriter) truncateInFlight(p *Partition, to, size int64) {
+	for i := range lw.inFlight {
+		switch x := &lw.inFlight[i]; {
 		case x.p != p || x.next <= to:
 		case x.base < to:
 			x.next, x.end = to, size
@@ -67,10 +67,10 @@ func (s *Store) ground(p *Partition, to, size int64) {
 
 // TakeFlushed lists the partitions whose flushed end or log start has moved since the last call. The slice is the caller's until then.
 func (s *Store) TakeFlushed() []*Partition {
-	list := s.flushed
-	s.flushed, s.taken = s.taken[:0], list
+	list := s.writer.flushed
+	s.writer.flushed, s.writer.flushedSpare = s.writer.flushedSpare[:0], list
 	for _, p := range list {
-		p.listed = false
+		p.flushQueued = false
 	}
 	return list
 }

@@ -13,12 +13,12 @@ func TestStore_ControlEntriesNeverFillTheRing(t *testing.T) {
 	for seed := range seeds {
 		w := newWorld(t, seed)
 		w.cfg.Reserve, w.cfg.InFlight, w.cfg.Writing = 16<<10, int(seed)%4+1, 1
-		w.disk.lazy, w.large, w.calm = true, true, true
+		w.disk.slow, w.large, w.noTruncation = true, true, true
 		first, next := 10, 10
-		w.revive()
+		w.recoverWithCrashes()
 		for range 300 {
 			for range w.rng.Intn(6) {
-				w.act()
+				w.randomOp()
 			}
 			switch k := w.rng.Intn(3); {
 			case k == 0:
@@ -33,15 +33,15 @@ func TestStore_ControlEntriesNeverFillTheRing(t *testing.T) {
 				w.step()
 			}
 		}
-		for n := 0; len(w.store.flights) > 0 || !w.store.journal.Idle(); n++ {
+		for n := 0; len(w.store.writer.inFlight) > 0 || !w.store.journal.Idle(); n++ {
 			if w.step(); n > 5000 {
 				w.fatal("what was staged does not become durable: checkpoint %d waits for %d files and for frame %d, durable are those below %d",
-					w.store.ckpt.phase, w.store.ckpt.waits, w.store.ckpt.last, w.store.journal.Durable())
+					w.store.ckpt.phase, w.store.ckpt.pendingFiles, w.store.ckpt.last, w.store.journal.Durable())
 			}
 		}
 		throttled += w.disk.probes["store/throttled"]
 		w.crash(true)
-		w.revive()
+		w.recoverWithCrashes()
 		w.verify()
 	}
 	if throttled == 0 {

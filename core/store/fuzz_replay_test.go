@@ -97,19 +97,19 @@ func FuzzReplay(f *testing.F) {
 	}
 	f.Add(replayInput(cut...))
 	f.Add(replayInput(append(cut, [replayLine]int8{0, 0, 1, 4, 5, 0, 2}, [replayLine]int8{epoch, 0, 2, 5})...))
-	decoder := checkpoints()
+	decoder := checkpointDecoder()
 	f.Fuzz(func(t *testing.T, p []byte) {
-		s := &Store{cfg: smallConfig()}
-		if s.replay(replayFrames(p[:min(len(p), 64*replayLine)]), &event.Buf{}) != "" {
+		s := newOffline(smallConfig())
+		if s.recovery.replay(replayFrames(p[:min(len(p), 64*replayLine)]), &event.Buf{}) != "" {
 			return
 		}
-		for _, part := range s.parts {
+		for _, part := range s.parts.live {
 			part.log.Flush(part.log.End())
 		}
-		s.check()
+		s.parts.checkInvariants()
 		s.ckpt.seq = 1
-		s.beginImage()
-		image, err := unwrap(magicCheckpoint, s.ckpt.image)
+		s.ckpt.beginCapture()
+		image, err := Unwrap(MagicCheckpoint, s.ckpt.image)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -17,34 +17,34 @@ import (
 
 // FuzzEnvelope feeds what stands around the payload of every small file, with the checksum put right.
 func FuzzEnvelope(f *testing.F) {
-	f.Add(wrap(magicSidecar, []byte("payload")))
-	f.Add(make([]byte, envelopeSize))
+	f.Add(Wrap(MagicSidecar, []byte("payload")))
+	f.Add(make([]byte, EnvelopeSize))
 	envelope := fuzz.Decoder[[]byte]{
-		Decode: func(p []byte) ([]byte, error) { return unwrap(magicSidecar, sealed(p)) },
-		Encode: func(payload []byte) []byte { return wrap(magicSidecar, payload) },
+		Decode: func(p []byte) ([]byte, error) { return Unwrap(MagicSidecar, withValidChecksum(p)) },
+		Encode: func(payload []byte) []byte { return Wrap(MagicSidecar, payload) },
 		Same:   bytes.Equal,
 	}
 	f.Fuzz(func(t *testing.T, p []byte) { envelope.Judge(t, p) })
 }
 
 // sealed is a copy of the envelope p whose checksum is right, if its length is.
-func sealed(p []byte) []byte {
+func withValidChecksum(p []byte) []byte {
 	p = bytes.Clone(p)
-	if len(p) < envelopeSize {
+	if len(p) < EnvelopeSize {
 		return p
 	}
 	n := binary.LittleEndian.Uint64(p[8:])
-	if n > uint64(len(p)-envelopeSize) {
+	if n > uint64(len(p)-EnvelopeSize) {
 		return p
 	}
 	clear(p[16:20])
-	binary.LittleEndian.PutUint32(p[16:], record.Checksum(p[:envelopeSize+int(n)]))
+	binary.LittleEndian.PutUint32(p[16:], record.Checksum(p[:EnvelopeSize+int(n)]))
 	return p
 }
 
 // FuzzHardState feeds the hard state, the journal's superblock in it.
 func FuzzHardState(f *testing.F) {
-	hard := someHard()
+	hard := sampleHardState()
 	for _, size := range []int{0, 36, 56, 60} { // of what earlier versions did not write
 		p := encodeHard(&hard, 11)
 		f.Add(p[:len(p)-size])
@@ -55,7 +55,7 @@ func FuzzHardState(f *testing.F) {
 	}
 	state := fuzz.Decoder[slot]{
 		Decode: func(p []byte) (slot, error) {
-			h, save, err := decodeHard(wrap(magicHard, p))
+			h, save, err := decodeHard(Wrap(MagicHardState, p))
 			return slot{h, save}, err
 		},
 		Encode: func(s slot) []byte { return encodeHard(&s.hard, s.save) },
@@ -68,7 +68,7 @@ func FuzzHardState(f *testing.F) {
 func FuzzSidecar(f *testing.F) {
 	f.Add(encodeSidecar(sidecar{directory: event.UUID{1}, generation: 5}))
 	identity := fuzz.Decoder[sidecar]{
-		Decode: func(p []byte) (sidecar, error) { return decodeSidecar(wrap(magicSidecar, p)) },
+		Decode: func(p []byte) (sidecar, error) { return decodeSidecar(Wrap(MagicSidecar, p)) },
 		Encode: encodeSidecar,
 		Same:   func(c, again sidecar) bool { return c == again },
 	}
@@ -76,9 +76,9 @@ func FuzzSidecar(f *testing.F) {
 }
 
 // checkpoints is the decoder of a checkpoint's payload.
-func checkpoints() fuzz.Decoder[*image] {
+func checkpointDecoder() fuzz.Decoder[*image] {
 	return fuzz.Decoder[*image]{
-		Decode: func(p []byte) (*image, error) { return decodeImage(log.Settings{}, wrap(magicCheckpoint, p)) },
+		Decode: func(p []byte) (*image, error) { return decodeImage(log.Settings{}, Wrap(MagicCheckpoint, p)) },
 		Encode: (*image).encode,
 		Same: func(m, again *image) bool {
 			m.payload, again.payload = nil, nil
@@ -89,12 +89,12 @@ func checkpoints() fuzz.Decoder[*image] {
 
 // FuzzCheckpoint feeds a checkpoint, and loads what was believed into a store.
 func FuzzCheckpoint(f *testing.F) {
-	f.Add(someImage().encode())
+	f.Add(sampleImage().encode())
 	f.Add((&image{seq: 1}).encode())
-	decoder := checkpoints()
+	decoder := checkpointDecoder()
 	f.Fuzz(func(t *testing.T, p []byte) {
 		if m, ok := decoder.Judge(t, p); ok {
-			(&Store{cfg: smallConfig()}).load(m)
+			newOffline(smallConfig()).recovery.loadImage(m)
 		}
 	})
 }
@@ -102,17 +102,17 @@ func FuzzCheckpoint(f *testing.F) {
 // FuzzHalves feeds both halves of a checkpoint's file, each in a sound envelope. Where each has an image, the newest one is taken that is of
 // the directory.
 func FuzzHalves(f *testing.F) {
-	older, newer, strange := someImage(), someImage(), someImage()
+	older, newer, foreign := sampleImage(), sampleImage(), sampleImage()
 	newer.generation++
-	strange.directory = event.UUID{99}
-	for _, other := range []*image{older, newer, strange} {
+	foreign.directory = event.UUID{99}
+	for _, other := range []*image{older, newer, foreign} {
 		f.Add(older.encode(), other.encode())
 		f.Add(other.encode(), []byte{})
 	}
 	f.Fuzz(func(t *testing.T, first, second []byte) {
-		halves := [2]half{{data: wrap(magicCheckpoint, first)}, {data: wrap(magicCheckpoint, second)}}
-		var c copyOf
-		fuzz.Memory{}.Judge(t, len(first)+len(second), func() { c = imageOf(log.Settings{}, halves) })
+		halves := [2]half{{data: Wrap(MagicCheckpoint, first)}, {data: Wrap(MagicCheckpoint, second)}}
+		var c checkpointCopy
+		fuzz.Memory{}.Judge(t, len(first)+len(second), func() { c = decodeMirrored(log.Settings{}, halves) })
 		if (c.err == nil) == (c.image == nil) {
 			t.Fatalf("image %+v, error %v", c.image, c.err)
 		}
@@ -125,7 +125,7 @@ func FuzzHalves(f *testing.F) {
 		if a.directory == b.directory {
 			want = max(want, b.generation)
 		}
-		if c.settle(a.directory); c.image.directory != a.directory || c.image.generation != want {
+		if c.selectDirectory(a.directory); c.image.directory != a.directory || c.image.generation != want {
 			t.Fatalf("generation %d of %s is taken, want %d of %s", c.image.generation, c.image.directory, want, a.directory)
 		}
 	})
@@ -140,11 +140,11 @@ func FuzzIndex(f *testing.F) {
 	f.Add(encodeIndex(testTP(0), &part))
 	index := fuzz.Decoder[log.Segment]{
 		Decode: func(p []byte) (log.Segment, error) {
-			x, size, err := decodeIndex(wrap(magicIndex, p), testTP(0), g)
+			x, size, err := decodeIndex(Wrap(MagicIndex, p), testTP(0), g)
 			if err != nil {
 				return *g, err
 			}
-			return log.Segment{Base: g.Base, End: (&fields{p: p[28:]}).int64(), Size: size, Sum: x.Sum, Index: x}, nil
+			return log.Segment{Base: g.Base, End: (&Decoder{Rest: p[28:]}).Int64(), Size: size, Sum: x.Sum, Index: x}, nil
 		},
 		Encode: func(part log.Segment) []byte { return encodeIndex(testTP(0), &part) },
 		Same:   func(part, again log.Segment) bool { return reflect.DeepEqual(part, again) },
@@ -159,29 +159,29 @@ func FuzzIndex(f *testing.F) {
 // FuzzDescriptor feeds what the journal says of batches that went to their segment directly, and puts them together.
 func FuzzDescriptor(f *testing.F) {
 	batch := record.Batch(make([]byte, 3*event.BlockSize))
-	d := descriptor{segment: 7, pos: 100, length: int64(len(batch)), headers: batch[:record.HeaderSize], head: event.BlockSize - 100}
-	payload := append(d.appendTo(nil), d.headers...)
-	payload = append(append(payload, batch[:d.head]...), batch[d.to()-d.pos:]...)
+	d := Descriptor{Segment: 7, Pos: 100, Length: int64(len(batch)), Headers: batch[:record.HeaderSize], InlineHead: event.BlockSize - 100}
+	payload := append(d.AppendTo(nil), d.Headers...)
+	payload = append(append(payload, batch[:d.InlineHead]...), batch[d.To()-d.Pos:]...)
 	f.Add(int64(100), payload)
-	if _, _, _, err := readDescriptor(100, payload); err != nil {
+	if _, _, _, err := ReadDescriptor(100, payload); err != nil {
 		f.Fatal(err)
 	}
 	f.Fuzz(func(t *testing.T, pos int64, payload []byte) {
-		direct := fuzz.Decoder[descriptor]{
-			Decode: func(p []byte) (descriptor, error) { d, _, _, err := readDescriptor(pos, p); return d, err },
+		direct := fuzz.Decoder[Descriptor]{
+			Decode: func(p []byte) (Descriptor, error) { d, _, _, err := ReadDescriptor(pos, p); return d, err },
 		}
 		d, ok := direct.Judge(t, payload)
 		if !ok {
 			return
 		}
-		_, head, tail, _ := readDescriptor(pos, payload)
-		if int64(len(head)+len(tail))+d.to()-max(d.from(), d.pos) != d.length {
+		_, head, tail, _ := ReadDescriptor(pos, payload)
+		if int64(len(head)+len(tail))+d.To()-max(d.From(), d.Pos) != d.Length {
 			t.Fatalf("%+v: %d and %d bytes are inline", d, len(head), len(tail))
 		}
-		if d.to()-d.from() > 1<<20 {
+		if d.To()-d.From() > 1<<20 {
 			return // nothing but a disk that holds so much makes one of it
 		}
-		if b, ok := d.assemble(head, make([]byte, d.to()-d.from()), tail); ok && int64(len(b)) != d.length {
+		if b, ok := d.Assemble(head, make([]byte, d.To()-d.From()), tail); ok && int64(len(b)) != d.Length {
 			t.Fatalf("%+v: %d bytes", d, len(b))
 		}
 	})

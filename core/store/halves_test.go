@@ -14,7 +14,7 @@ import (
 // bothHalves does the same to both halves of a checkpoint's file.
 func bothHalves(change func([]byte) []byte) func([]byte) []byte {
 	return func(p []byte) []byte {
-		size := halfOf(int64(len(p)))
+		size := halfSize(int64(len(p)))
 		return append(change(slices.Clone(halfAt(p, 0, size))), change(slices.Clone(halfAt(p, 1, size)))...)
 	}
 }
@@ -22,7 +22,7 @@ func bothHalves(change func([]byte) []byte) func([]byte) []byte {
 // oneHalf does it to half i.
 func oneHalf(i int, change func([]byte) []byte) func([]byte) []byte {
 	return func(p []byte) []byte {
-		size := halfOf(int64(len(p)))
+		size := halfSize(int64(len(p)))
 		copy(halfAt(p, i, size), change(slices.Clone(halfAt(p, i, size))))
 		return p
 	}
@@ -34,37 +34,37 @@ func zeros(p []byte) []byte { return make([]byte, len(p)) }
 func TestOpen_OneHalfOfTheNewestCheckpointIsEnough(t *testing.T) {
 	older := map[event.File][]byte{}
 	for _, c := range []struct {
-		name string
-		harm func(w *world, f event.File, i int)
+		name   string
+		damage func(w *world, f event.File, i int)
 	}{
-		{"rot", func(w *world, f event.File, i int) { w.touch(f, oneHalf(i, rot(30, 31))) }},
-		{"zeros", func(w *world, f event.File, i int) { w.touch(f, oneHalf(i, zeros)) }},
+		{"rot", func(w *world, f event.File, i int) { w.modifyFile(f, oneHalf(i, corrupt(30, 31))) }},
+		{"zeros", func(w *world, f event.File, i int) { w.modifyFile(f, oneHalf(i, zeros)) }},
 		{"as it was before", func(w *world, f event.File, i int) {
-			w.touch(f, oneHalf(i, func([]byte) []byte { return halfAt(older[f], i, halfOf(int64(len(older[f])))) }))
+			w.modifyFile(f, oneHalf(i, func([]byte) []byte { return halfAt(older[f], i, halfSize(int64(len(older[f])))) }))
 		}},
 		{"that of a neighbour", func(w *world, f event.File, i int) {
 			m := image{directory: event.UUID{99}, generation: 1 << 20}
-			w.touch(f, oneHalf(i, func([]byte) []byte { return wrap(magicCheckpoint, m.encode()) }))
+			w.modifyFile(f, oneHalf(i, func([]byte) []byte { return Wrap(MagicCheckpoint, m.encode()) }))
 		}},
 		{"unreadable", func(w *world, f event.File, i int) {
-			w.disk.unread = map[spot]bool{{f, int64(i) * halfOf(int64(len(w.disk.volatile[f])))}: true}
+			w.disk.unreadable = map[blockAddr]bool{{f, int64(i) * halfSize(int64(len(w.disk.volatile[f])))}: true}
 		}},
 	} {
 		for i := range 2 {
 			cfg := smallConfig()
 			cfg.CheckpointAge = 1000 * event.Second // by occupancy only: the ring goes round between two of them
-			w := livedAs(t, cfg, 300)
+			w := newUsedWorldWith(t, cfg, 300)
 			for f, data := range w.disk.volatile {
 				older[f] = slices.Clone(data)
 			}
-			w.revive()
-			w.live(400)
-			w.settleDown()
-			newest := checkpointFile(int64(1 - w.store.ckpt.copy))
-			if image := w.disk.volatile[newest]; bytes.Equal(image, older[newest]) || len(image) != 2*len(halfAt(image, 0, halfOf(int64(len(image))))) {
+			w.recoverWithCrashes()
+			w.runTurns(400)
+			w.drainAndKill()
+			newest := checkpointFile(int64(1 - w.store.ckpt.nextCopy))
+			if image := w.disk.volatile[newest]; bytes.Equal(image, older[newest]) || len(image) != 2*len(halfAt(image, 0, halfSize(int64(len(image))))) {
 				t.Fatalf("%d bytes of a checkpoint, which are those of before: %v", len(image), bytes.Equal(image, older[newest]))
 			}
-			c.harm(w, newest, i)
+			c.damage(w, newest, i)
 			if in := Inspect(w.files()); c.name != "unreadable" && (len(in.Findings) > 0 || len(in.Notes) != 1 || in.Notes[0].File != newest) {
 				t.Errorf("half %d, %s: findings %+v, notes %+v", i, c.name, in.Findings, in.Notes)
 			}
@@ -77,26 +77,26 @@ func TestOpen_OneHalfOfTheNewestCheckpointIsEnough(t *testing.T) {
 			}
 			w.verify()
 			w.checkpoint() // the next one but for that of the start: the file's own turn
-			if a, b := halves(w.disk.volatile[newest]); !bytes.Equal(a, b) || blank(a) {
+			if a, b := splitHalves(w.disk.volatile[newest]); !bytes.Equal(a, b) || AllZero(a) {
 				t.Errorf("half %d, %s: it was not written anew", i, c.name)
 			}
 		}
 	}
 }
 
-func halves(file []byte) (a, b []byte) {
-	size := halfOf(int64(len(file)))
+func splitHalves(file []byte) (a, b []byte) {
+	size := halfSize(int64(len(file)))
 	return halfAt(file, 0, size), halfAt(file, 1, size)
 }
 
 // What a file says, whoever wrote it and however far.
-func TestImageOf_WhatCrashesAndEarlierBuildsLeave(t *testing.T) {
+func TestDecodeMirrored_TornAndLegacyFiles(t *testing.T) {
 	build := func(version byte, generation uint64, parts int) []byte {
 		m := image{directory: event.UUID{1}, generation: generation}
 		for i := range parts {
 			m.parts = append(m.parts, imagePartition{tp: testTP(i), log: log.New(log.Settings{}, 0)})
 		}
-		return as(version, wrap(magicCheckpoint, m.encode()))
+		return withVersion(version, Wrap(MagicCheckpoint, m.encode()))
 	}
 	envelope := func(generation uint64, parts int) []byte { return build(FormatVersion, generation, parts) }
 	padded := func(p []byte) []byte {
@@ -106,12 +106,12 @@ func TestImageOf_WhatCrashesAndEarlierBuildsLeave(t *testing.T) {
 	if len(small) != event.BlockSize || len(large) != 2*event.BlockSize {
 		t.Fatalf("images of %d and %d bytes", len(small), len(large))
 	}
-	bad := func(p []byte) []byte { return rot(30, 31)(slices.Clone(p)) }
+	bad := func(p []byte) []byte { return corrupt(30, 31)(slices.Clone(p)) }
 	for _, c := range []struct {
-		name  string
-		file  []byte
-		want  uint64 // generation
-		alone bool
+		name       string
+		file       []byte
+		want       uint64 // generation
+		unmirrored bool
 	}{
 		{"both halves", slices.Concat(large, large), 7, false},
 		{"the first is bad", slices.Concat(bad(large), large), 7, true},
@@ -133,38 +133,38 @@ func TestImageOf_WhatCrashesAndEarlierBuildsLeave(t *testing.T) {
 	} {
 		f := &Files{}
 		f.Checkpoints[0] = c.file
-		got := f.copyOf(&Store{}, 0)
+		got := f.decodeCheckpoint(newOffline(Config{}), 0)
 		generation := uint64(0)
 		if got.image != nil {
 			generation = got.image.generation
 		}
-		if generation != c.want || got.alone() != c.alone || (got.err == nil) != (c.want > 0) {
-			t.Errorf("%s: generation %d, alone %v, %v; want %d, %v", c.name, generation, got.alone(), got.err, c.want, c.alone)
+		if generation != c.want || got.isUnmirrored() != c.unmirrored || (got.err == nil) != (c.want > 0) {
+			t.Errorf("%s: generation %d, alone %v, %v; want %d, %v", c.name, generation, got.isUnmirrored(), got.err, c.want, c.unmirrored)
 		}
-		if nothing := c.name == "nothing"; errors.Is(got.err, errNothing) != nothing {
+		if nothing := c.name == "nothing"; errors.Is(got.err, ErrEmpty) != nothing {
 			t.Errorf("%s: %v", c.name, got.err)
 		}
 	}
 }
 
 // An image that nobody was told of counts if both halves have it: a torn write is no news, and the file that it did not touch serves.
-func TestJudge_HalfAnImageThatNobodyWasToldOf(t *testing.T) {
+func TestValidateDir_UnpublishedImageNeedsBothHalves(t *testing.T) {
 	directory := event.UUID{1}
 	for _, c := range []struct {
-		side, use uint64
-		alone     bool
+		side, use  uint64
+		unmirrored bool
 	}{{4, 5, false}, {4, 4, true}, {5, 5, true}} {
-		e := &evidence{chunks: 1}
+		e := &dirContents{chunks: 1}
 		for i := range 2 {
 			e.hard[i].value = Hard{Directory: directory, Generation: 4}
-			e.side[i].save = c.side - uint64(i)*(c.side-4)
-			e.side[i].value = sidecar{directory: directory, generation: e.side[i].save}
+			e.sidecar[i].save = c.side - uint64(i)*(c.side-4)
+			e.sidecar[i].value = sidecar{directory: directory, generation: e.sidecar[i].save}
 			e.images[i].image = &image{directory: directory, generation: 4 + uint64(i)}
 		}
-		if c.alone {
-			e.images[1].lacks[0] = errNothing
+		if c.unmirrored {
+			e.images[1].halfErrs[0] = ErrEmpty
 		}
-		if v := judge(e); v.refusal != nil || v.image.generation != c.use || v.older {
+		if v := validateDir(e); v.refusal != nil || v.image.generation != c.use || v.older {
 			t.Errorf("%+v: %+v", c, v)
 		}
 	}
@@ -172,33 +172,33 @@ func TestJudge_HalfAnImageThatNobodyWasToldOf(t *testing.T) {
 
 // checkHalves holds the file that counts to S-22.
 func (w *world) checkHalves() {
-	if !w.unhurt {
+	if !w.checkpointsIntact {
 		return
 	}
 	f := &Files{Machine: event.Shard0, Hard: w.disk.volatile[hardFile], Sidecar: w.disk.volatile[sidecarFile], Chunks: w.chunks(), Partitions: 1}
 	for i := range f.Checkpoints {
 		f.Checkpoints[i] = w.disk.volatile[checkpointFile(int64(i))]
 	}
-	e := f.evidence(&Store{cfg: w.cfg})
-	if v := judge(e); v.image != nil && e.images[v.copy].alone() {
-		w.fatal("S-22: of checkpoint %d only one half is left: %v", v.image.generation, e.images[v.copy].lacks)
+	e := f.decodeContents(newOffline(w.cfg))
+	if v := validateDir(e); v.image != nil && e.images[v.copy].isUnmirrored() {
+		w.fatal("S-22: of checkpoint %d only one half is left: %v", v.image.generation, e.images[v.copy].halfErrs)
 	}
 }
 
 // harmHalf spoils one half of a checkpoint, whichever: behind any crash, the other one or the other file has what is needed.
-func (w *world) harmHalf() {
+func (w *world) corruptHalf() {
 	f := checkpointFile(int64(w.rng.Intn(2)))
-	harm := zeros
+	damage := zeros
 	if w.rng.Intn(2) == 0 {
-		harm = rot(record.HeaderSize, record.HeaderSize+1)
+		damage = corrupt(record.HeaderSize, record.HeaderSize+1)
 	}
 	if len(w.disk.volatile[f]) > 0 {
-		w.touch(f, oneHalf(w.rng.Intn(2), harm))
+		w.modifyFile(f, oneHalf(w.rng.Intn(2), damage))
 	}
 }
 
 // harmSlot spoils one slot of the hard state or of the sidecar, whichever. Where a crash tore the other one, this one is all there is.
-func (w *world) harmSlot() {
+func (w *world) corruptSlot() {
 	f, decodes := hardFile, func(slot []byte) bool { _, _, err := decodeHard(slot); return err == nil }
 	if w.rng.Intn(2) == 0 {
 		f, decodes = sidecarFile, func(slot []byte) bool { _, err := decodeSidecar(slot); return err == nil }
@@ -211,5 +211,5 @@ func (w *world) harmSlot() {
 		w.disk.probes["test/slots-apart"]++
 	}
 	slot := w.rng.Intn(2) * slotSize
-	w.touch(f, rot(slot, slot+64))
+	w.modifyFile(f, corrupt(slot, slot+64))
 }

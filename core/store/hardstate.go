@@ -23,80 +23,87 @@ const voterSize = 24
 
 // encodeHard renders h as the payload of its slot. save orders the slots.
 func encodeHard(h *Hard, save uint64) []byte {
-	p := put64(make([]byte, 0, 512), int64(save))
+	p := AppendInt64(make([]byte, 0, 512), int64(save))
 	p = append(p, h.Directory[:]...)
 	p = append(p, h.Cluster[:]...)
-	p = put32(p, uint32(h.Node))
-	p = put32(p, uint32(h.Term))
-	p = put32(p, uint32(h.Vote))
+	p = AppendUint32(p, uint32(h.Node))
+	p = AppendUint32(p, uint32(h.Term))
+	p = AppendUint32(p, uint32(h.Vote))
 	p = append(p, h.Super.Secret[:]...)
-	p = put64(p, int64(h.Super.Incarnation), int64(h.Super.First), int64(h.Super.Durable), int64(h.Generation))
-	p = putBool(p, h.Ring)
-	p = putBool(p, h.Clean)
-	p = put32(p, uint32(h.Shards))
-	p = put32(append(p, h.Set[:]...), uint32(h.Moving))
-	p = put32(put64(p, h.Super.ChunkSize, h.Super.Chunks), uint32(len(h.Lives)))
-	for _, life := range h.Lives {
-		p = put64(p, int64(life))
+	p = AppendInt64(p, int64(h.Super.Incarnation), int64(h.Super.First), int64(h.Super.Durable), int64(h.Generation))
+	p = AppendBool(p, h.HasJournal)
+	p = AppendBool(p, h.Clean)
+	p = AppendUint32(p, uint32(h.Shards))
+	p = AppendUint32(append(p, h.Set[:]...), uint32(h.Moving))
+	p = AppendUint32(AppendInt64(p, h.Super.ChunkSize, h.Super.Chunks), uint32(len(h.Lives)))
+	for _, incarnation := range h.Lives {
+		p = AppendInt64(p, int64(incarnation))
 	}
-	p = putBool(append(p, h.VoteDirectory[:]...), h.Amnesiac)
-	p = put32(p, uint32(len(h.First)))
+	p = AppendBool(append(p, h.VoteDirectory[:]...), h.Amnesiac)
+	p = AppendUint32(p, uint32(len(h.First)))
 	for _, v := range h.First {
-		p = putBytes(append(put32(p, uint32(v.Node)), v.Directory[:]...), []byte(v.Address))
+		p = AppendBytes(append(AppendUint32(p, uint32(v.Node)), v.Directory[:]...), []byte(v.Address))
 	}
 	return p
 }
 
 // decodeHard reads one slot.
 func decodeHard(slot []byte) (h Hard, save uint64, err error) {
-	p, err := unwrap(magicHard, slot)
+	p, err := Unwrap(MagicHardState, slot)
 	if err != nil {
 		return h, 0, err
 	}
-	f := fields{p: p}
-	save = f.uint64()
-	h.Directory, h.Cluster = f.uuid(), f.uuid()
-	h.Node, h.Term, h.Vote = event.NodeID(f.int32()), f.int32(), event.NodeID(f.int32())
-	copy(h.Super.Secret[:], f.take(len(h.Super.Secret)))
+	f := Decoder{Rest: p}
+	save = f.Uint64()
+	h.Directory, h.Cluster = f.UUID(), f.UUID()
+	h.Node, h.Term, h.Vote = event.NodeID(f.Int32()), f.Int32(), event.NodeID(f.Int32())
+	copy(h.Super.Secret[:], f.Take(len(h.Super.Secret)))
 	h.Super = journal.Superblock{
-		Secret: h.Super.Secret, Incarnation: f.uint64(), First: f.uint64(), Durable: f.uint64(),
+		Secret: h.Super.Secret, Incarnation: f.Uint64(), First: f.Uint64(), Durable: f.Uint64(),
 	}
-	h.Generation = f.uint64()
-	h.Ring, h.Clean = f.bool(), f.bool()
-	if len(f.p) > 0 { // the first directories did not say it
-		h.Shards = f.int32()
+	h.Generation = f.Uint64()
+	h.HasJournal, h.Clean = f.Bool(), f.Bool()
+	if len(f.Rest) > 0 { // the first directories did not say it
+		h.Shards = f.Int32()
 	}
-	if len(f.p) > 0 { // nor did the next ones say these
-		h.Set, h.Moving = f.uuid(), f.int32()
+	if len(f.Rest) > 0 { // nor did the next ones say these
+		h.Set, h.Moving = f.UUID(), f.Int32()
 	}
-	if len(f.p) > 0 { // nor these
-		h.Super.ChunkSize, h.Super.Chunks = f.int64(), f.int64()
-		for range f.count(8) {
-			h.Lives = append(h.Lives, f.uint64())
+	if len(f.Rest) > 0 { // nor these
+		h.Super.ChunkSize, h.Super.Chunks = f.Int64(), f.Int64()
+		for range f.Count(8) {
+			h.Lives = append(h.Lives, f.Uint64())
 		}
 	}
-	if len(f.p) > 0 { // nor these
-		h.VoteDirectory, h.Amnesiac = f.uuid(), f.bool()
-		for range f.count(voterSize) {
+	if len(f.Rest) > 0 { // nor these
+		h.VoteDirectory, h.Amnesiac = f.UUID(), f.Bool()
+		for range f.Count(voterSize) {
 			h.First = append(h.First, event.Voter{
-				VoterID: event.VoterID{Node: event.NodeID(f.int32()), Directory: f.uuid()}, Address: string(f.bytes()),
+				VoterID: event.VoterID{Node: event.NodeID(f.Int32()), Directory: f.UUID()}, Address: string(f.Bytes()),
 			})
 		}
 	}
-	return h, save, f.err
+	return h, save, f.Err
 }
 
 // keeper saves the hard state: changes made while a save is under way ride together in the next one.
-type keeper struct {
-	durable Hard   // what the disk is known to hold
-	wanted  Hard   // with every change asked for
-	number  uint64 // of the last save, which orders the slots
-	first   int    // the slot that a save writes first
-	busy    bool
-	stale   bool   // wanted has changed since the last save began
-	asked   uint64 // calls of SaveHard
-	done    uint64 // of these, calls whose change is durable
-	waiting []func(*event.Buf)
+type hardStateWriter struct {
+	*env
+	journal *journal.Journal
+	disk    *diskIO
+
+	durable   Hard   // what the disk is known to hold
+	wanted    Hard   // with every change asked for
+	saveSeq   uint64 // of the last save, which orders the slots
+	firstSlot int    // the slot that a save writes first
+	busy      bool
+	dirty     bool   // wanted has changed since the last save began
+	requested uint64 // calls of SaveHard
+	done      uint64 // of these, calls whose change is durable
+	waiting   []func(*event.Buf)
+
+	sidecar sidecarState
+	boundAt event.Time // when to save the durable bound; Never if it is up to date
 }
 
 // Hard is the hard state that is known to be durable.
@@ -107,56 +114,69 @@ func (s *Store) HardSaves() uint64 { return s.hard.done }
 
 // SaveHard changes the hard state, and returns the number of the call. The change counts once HardSaves has come to it.
 func (s *Store) SaveHard(change func(*Hard), out *event.Buf) (number uint64) {
-	s.hard.asked++
-	number = s.hard.asked
-	s.saveHard(change, nil, out)
+	s.hard.requested++
+	number = s.hard.requested
+	s.hard.save(change, nil, out)
 	return number
 }
 
 // saveHard changes the hard state and calls then, if any, once the change is durable.
-func (s *Store) saveHard(change func(*Hard), then func(*event.Buf), out *event.Buf) {
-	change(&s.hard.wanted)
-	s.hard.stale = true
+func (hs *hardStateWriter) save(change func(*Hard), then func(*event.Buf), out *event.Buf) {
+	change(&hs.wanted)
+	hs.dirty = true
 	if then != nil {
-		s.hard.waiting = append(s.hard.waiting, then)
+		hs.waiting = append(hs.waiting, then)
 	}
-	s.writeHard(out)
+	hs.startWrite(out)
 }
 
-func (s *Store) writeHard(out *event.Buf) {
-	k := &s.hard
-	if k.busy || s.state == Failed || s.state == ReadOnly {
+func (hs *hardStateWriter) startWrite(out *event.Buf) {
+	if hs.busy || hs.state == Failed || hs.state == ReadOnly {
 		return
 	}
-	k.busy, k.stale = true, false
-	k.number++
-	k.wanted.Super.Chunks = max(k.wanted.Super.Chunks, s.journal.Chunks())
-	want, asked, waiting := k.wanted, k.asked, k.waiting
-	k.waiting = nil
-	payload := encodeHard(&want, k.number)
-	s.writeSlots(event.File{Kind: event.FileHardState, Store: s.cfg.Machine}, magicHard, k.first, payload, func(out *event.Buf) {
-		k.busy = false
-		k.durable, k.done = want, asked
-		s.journal.Count(want.Super.Chunks)
+	hs.busy, hs.dirty = true, false
+	hs.saveSeq++
+	hs.wanted.Super.Chunks = max(hs.wanted.Super.Chunks, hs.journal.Chunks())
+	want, requested, waiting := hs.wanted, hs.requested, hs.waiting
+	hs.waiting = nil
+	payload := encodeHard(&want, hs.saveSeq)
+	hs.disk.writeSlots(event.File{Kind: event.FileHardState, Store: hs.cfg.Machine}, MagicHardState, hs.firstSlot, payload, func(out *event.Buf) {
+		hs.busy = false
+		hs.durable, hs.done = want, requested
+		hs.journal.Count(want.Super.Chunks)
 		for _, then := range waiting {
 			then(out)
 		}
-		if k.stale {
-			s.writeHard(out)
+		if hs.dirty {
+			hs.startWrite(out)
 		}
 	}, out)
 }
 
 // writeSlots writes payload durably to both slots of file, one after the other.
-func (s *Store) writeSlots(
+func (d *diskIO) writeSlots(
 	file event.File, magic uint32, first int, payload []byte, then func(*event.Buf), out *event.Buf,
 ) {
-	slot := wrap(magic, payload)
+	slot := Wrap(magic, payload)
 	if mutant.Enabled(mutant.OneSlot) {
-		s.writePadded(file, 0, slot, true, then, out)
+		d.writePadded(file, 0, slot, true, then, out)
 		return
 	}
-	s.writePadded(file, int64(first)*slotSize, slot, true, func(out *event.Buf) {
-		s.writePadded(file, int64(1-first)*slotSize, slot, true, then, out)
+	d.writePadded(file, int64(first)*slotSize, slot, true, func(out *event.Buf) {
+		d.writePadded(file, int64(1-first)*slotSize, slot, true, then, out)
 	}, out)
+}
+
+// restore adopts the hard state and sidecar that recovery found on disk.
+func (hs *hardStateWriter) restore(v *validation) {
+	hs.durable, hs.wanted, hs.saveSeq = v.hard, v.hard, v.save
+	hs.firstSlot, hs.sidecar = v.hardFirst, v.sidecar
+}
+
+// initialize sets the hard state of a newly formatted store, without saving it.
+func (hs *hardStateWriter) initialize() {
+	hs.wanted = Hard{
+		Directory: hs.cfg.Directory, Node: -1, Vote: -1,
+		Super: journal.Superblock{Secret: hs.cfg.Secret, Incarnation: 1, First: 1, Durable: 1},
+	}
 }

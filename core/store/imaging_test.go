@@ -10,19 +10,19 @@ import (
 
 // many is a ready store with n partitions, whose bytes are all in their segments. It takes the image of one partition in a step,
 // and begins no checkpoint by itself.
-func many(t *testing.T, n int) *world {
+func newMultiPartitionWorld(t *testing.T, n int) *world {
 	w := newWorld(t, 5)
 	w.cfg.ImageStep, w.cfg.CheckpointAge, w.cfg.CheckpointAt = 1, 1000*event.Second, 100
-	w.revive()
+	w.recoverWithCrashes()
 	for i := range n {
 		w.do(op{kind: "create", tp: testTP(i)})
 		for range 4 {
-			w.small(i)
+			w.appendSmall(i)
 		}
 		w.turn()
 	}
 	w.flush()
-	w.store.beginCheckpoint(&w.out)
+	w.store.ckpt.begin(&w.out)
 	for w.turn(); w.store.ckpt.phase != checkpointIdle; {
 		w.step()
 	}
@@ -30,34 +30,34 @@ func many(t *testing.T, n int) *world {
 }
 
 // small appends a small batch to partition i.
-func (w *world) small(i int) {
+func (w *world) appendSmall(i int) {
 	w.do(op{kind: "append", tp: testTP(i), batch: w.batch(w.model()[testTP(i)], 200)})
 }
 
 // flush waits until everything that was staged is durable.
 func (w *world) flush() {
-	for w.store.journal.Durable() <= w.store.lastSeq {
+	for w.store.journal.Durable() <= w.store.writer.lastSeq {
 		w.step()
 	}
 }
 
 // whole is the image that would be taken at once.
-func (w *world) whole() []byte {
-	m := w.store.imageRest()
-	for _, p := range w.store.parts {
+func (w *world) captureAtOnce() []byte {
+	m := w.store.ckpt.imageHeader()
+	for _, p := range w.store.parts.live {
 		m.parts = append(m.parts, p.image(m.seq))
 	}
-	return wrap(magicCheckpoint, m.encode())
+	return Wrap(MagicCheckpoint, m.encode())
 }
 
 // An image that is taken in many steps says what one would have said that was taken in the first, whatever happens meanwhile.
-func TestImage_SpeaksOfTheMomentInWhichItWasBegun(t *testing.T) {
+func TestImage_CaptureIsPointInTime(t *testing.T) {
 	const partitions = 32
-	w := many(t, partitions)
+	w := newMultiPartitionWorld(t, partitions)
 	second := func(i int) int64 { return w.model()[testTP(i)].batches[1].BaseOffset() }
 	changes := []func(i int){
 		func(i int) {
-			w.small(i)
+			w.appendSmall(i)
 			if at := w.store.Get(testTP(i)).active().prefixSeq; at < w.store.ckpt.seq {
 				t.Errorf("the prefix of a block is in frame %d, and the checkpoint covers those below %d", at, w.store.ckpt.seq)
 			}
@@ -74,34 +74,34 @@ func TestImage_SpeaksOfTheMomentInWhichItWasBegun(t *testing.T) {
 		func(i int) {
 			w.do(op{kind: "delete", tp: testTP(i)})
 			w.do(op{kind: "create", tp: testTP(i), to: 7})
-			w.small(i)
+			w.appendSmall(i)
 		},
 		func(int) { w.do(op{kind: "create", tp: testTP(partitions)}) },
 	}
-	w.small(partitions - 3)
+	w.appendSmall(partitions - 3)
 	w.flush()
-	landing := testTP(partitions - 1) // its start is on its way when the image is begun, and moves before its turn
+	trimmed := testTP(partitions - 1) // its start is on its way when the image is begun, and moves before its turn
 	start := second(partitions - 1)
-	w.do(op{kind: "trim", tp: landing, to: start})
-	w.small(partitions - 2) // staged in the frame that the image has a part of
-	w.store.beginCheckpoint(&w.out)
-	want := w.whole()
+	w.do(op{kind: "trim", tp: trimmed, to: start})
+	w.appendSmall(partitions - 2) // staged in the frame that the image has a part of
+	w.store.ckpt.begin(&w.out)
+	want := w.captureAtOnce()
 	moved := false
-	for n := 0; w.store.ckpt.imaging.open; n++ {
+	for n := 0; w.store.ckpt.capture.active; n++ {
 		if n < len(changes) {
 			changes[n](partitions - 3 - n)
 		}
-		for w.turn(); len(w.disk.flying) > 0; w.turn() {
+		for w.turn(); len(w.disk.inFlight) > 0; w.turn() {
 			w.store.OnIO(w.disk.complete(w.now), &w.out)
 		}
-		moved = moved || w.store.Get(landing).Log().Start() == start
-		before := w.store.ckpt.imaging.next
+		moved = moved || w.store.Get(trimmed).Log().Start() == start
+		before := w.store.ckpt.capture.next
 		w.now += event.Millisecond
 		w.store.OnTick(w.now, &w.out)
-		if next := w.store.ckpt.imaging.next; next > before+1 {
+		if next := w.store.ckpt.capture.next; next > before+1 {
 			t.Fatalf("one step went from partition %d to %d", before, next)
 		}
-		if n == len(changes) && !w.store.ckpt.imaging.open {
+		if n == len(changes) && !w.store.ckpt.capture.active {
 			t.Fatal("the image was whole before everything had changed")
 		}
 	}
@@ -115,32 +115,32 @@ func TestImage_SpeaksOfTheMomentInWhichItWasBegun(t *testing.T) {
 		w.step()
 	}
 	w.flush()
-	w.certain = len(w.ops)
+	w.durableOps = len(w.ops)
 	w.crash(true)
-	w.revive()
+	w.recoverWithCrashes()
 	w.verify()
 }
 
 // What a deletion takes the bytes of is given up half way, and another image is begun.
-func TestImage_GivenUpHalfWay(t *testing.T) {
-	w := many(t, 8)
-	w.small(6)
+func TestImage_DeletionRestartsCapture(t *testing.T) {
+	w := newMultiPartitionWorld(t, 8)
+	w.appendSmall(6)
 	w.flush()
-	w.store.beginCheckpoint(&w.out)
+	w.store.ckpt.begin(&w.out)
 	w.do(op{kind: "delete", tp: testTP(6)})
-	if c := &w.store.ckpt; c.imaging.open || c.phase != checkpointIdle || !c.again {
-		t.Fatalf("the checkpoint is %d, open %t, again %t", c.phase, c.imaging.open, c.again)
+	if c := &w.store.ckpt; c.capture.active || c.phase != checkpointIdle || !c.restart {
+		t.Fatalf("the checkpoint is %d, open %t, again %t", c.phase, c.capture.active, c.restart)
 	}
 	generation := w.store.ckpt.generation
 	for w.turn(); w.store.ckpt.generation == generation; {
 		w.step()
 	}
-	if slices.ContainsFunc(w.store.parts, func(p *Partition) bool { return p.tp == testTP(6) }) {
+	if slices.ContainsFunc(w.store.parts.live, func(p *Partition) bool { return p.tp == testTP(6) }) {
 		t.Error("the partition is still there")
 	}
 	w.flush()
-	w.certain = len(w.ops)
+	w.durableOps = len(w.ops)
 	w.crash(true)
-	w.revive()
+	w.recoverWithCrashes()
 	w.verify()
 }

@@ -26,45 +26,45 @@ import (
 
 // indexShare is the part of Config.SegmentBytes by which a segment may outgrow its index file: an eighth. Seven times in
 // its life it is written too early then, which costs three times its final size.
-const indexShare = 8
+const indexSavesPerSegment = 8
 
 // outdate says that an index file which is there, or on its way, does not speak of what will be in the segment.
-func (f *segfile) outdate() {
-	f.due, f.unindexed = false, false
+func (f *segmentFile) invalidateIndex() {
+	f.indexDue, f.unindexed = false, false
 	if mutant.Enabled(mutant.IndexOutlivesCut) {
 		return
 	}
-	f.staleIndex = f.staleIndex || f.indexed || f.saving
-	f.indexed, f.covers = false, 0
+	f.staleIndex = f.staleIndex || f.indexed || f.savingIndex
+	f.indexed, f.indexedBytes = false, 0
 }
 
 // speaks reports whether an index file that recovery finds speaks of the bytes of f: they were there at the checkpoint, and no
 // frame behind it has taken any of them back.
-func (f *segfile) speaks() bool {
+func (f *segmentFile) canTrustIndex() bool {
 	if mutant.Enabled(mutant.IndexOutlivesCut) {
-		return f.adopted
+		return f.checkpointed
 	}
-	return f.adopted && f.cutSeq == 0
+	return f.checkpointed && f.guardSeq == 0
 }
 
 // wantsIndex reports whether the index file is to be written.
-func (f *segfile) wantsIndex() bool {
+func (f *segmentFile) wantsIndex() bool {
 	if f.unindexed || f.size == 0 || f.written < f.size && f.sealed {
 		return false
 	}
-	return f.due || f.sealed && (!f.indexed || f.covers < f.size)
+	return f.indexDue || f.sealed && (!f.indexed || f.indexedBytes < f.size)
 }
 
 // indexWorth is how much of a segment, in Config.IndexInterval, a stop does not leave without: what is less, a read finds.
-const indexWorth = 16
+const minUnindexedIntervals = 16
 
 // outgrown reports whether so much of f is behind its index file that another one is worth its bytes.
-func (s *Store) outgrown(f *segfile) bool {
-	share := indexWorth * s.cfg.IndexInterval
-	if !s.ckpt.final {
-		share = max(share, s.cfg.SegmentBytes/indexShare)
+func (ix *indexer) isOutgrown(f *segmentFile) bool {
+	share := minUnindexedIntervals * ix.cfg.IndexInterval
+	if !ix.ckpt.isFinal() {
+		share = max(share, ix.cfg.SegmentBytes/indexSavesPerSegment)
 	}
-	covers := f.covers
+	covers := f.indexedBytes
 	if !f.indexed {
 		covers = 0
 	}
@@ -72,57 +72,57 @@ func (s *Store) outgrown(f *segfile) bool {
 }
 
 // aimIndex has the index file of an active segment written along with a checkpoint, if something was learned since a start.
-func (s *Store) aimIndex(p *Partition, f *segfile) {
-	if !f.sealed && s.state != Opening && s.outgrown(f) && p.segment(f).Index.From < f.size {
-		f.due = true
-		s.enqueue(p)
+func (ix *indexer) scheduleSave(p *Partition, f *segmentFile) {
+	if !f.sealed && ix.state != Opening && ix.isOutgrown(f) && p.segment(f).Index.From < f.size {
+		f.indexDue = true
+		ix.segments.enqueue(p)
 	}
 }
 
 // driveIndex orders what the index file of f needs.
-func (s *Store) driveIndex(p *Partition, f *segfile, out *event.Buf) {
-	if !f.wantsIndex() || !f.reached() || f.saving || f.indexing || f.unresolved || !s.proven(f.cutSeq) {
+func (ix *indexer) advance(p *Partition, f *segmentFile, out *event.Buf) {
+	if !f.wantsIndex() || !f.reachedTarget() || f.savingIndex || f.indexing || f.unresolved || !ix.hard.isProven(f.guardSeq) {
 		return
 	}
 	if p.segment(f).Index.From == 0 {
-		s.saveIndex(p, f, out)
+		ix.save(p, f, out)
 		return
 	}
-	s.learnIndex(p, f, out)
+	ix.load(p, f, out)
 }
 
 // missIndex decides what becomes of an index that its file does not know, but for x. Without anybody who waits, a sealed segment
 // waits for one; an active one is walked while that is cheap, so that what a restart has to walk does not grow with each.
-func (s *Store) missIndex(p *Partition, f *segfile, x log.Index, out *event.Buf) {
-	if len(f.waiting) > 0 {
-		s.scanIndex(p, f, x, out)
+func (ix *indexer) handleIncomplete(p *Partition, f *segmentFile, x log.Index, out *event.Buf) {
+	if len(f.indexWaiters) > 0 {
+		ix.rebuild(p, f, x, out)
 		return
 	}
 	known := int64(0)
 	if f.indexed {
-		known = f.covers
+		known = f.indexedBytes
 	}
-	cheap := p.segment(f).Index.From-known <= 2*s.cfg.SegmentBytes/indexShare
+	cheap := p.segment(f).Index.From-known <= 2*ix.cfg.SegmentBytes/indexSavesPerSegment
 	switch {
-	case !f.sealed && !s.outgrown(f): // the file had more than was known of it
-		f.due = false
-	case !f.sealed && cheap && s.state == Ready:
-		s.scanIndex(p, f, x, out)
+	case !f.sealed && !ix.isOutgrown(f): // the file had more than was known of it
+		f.indexDue = false
+	case !f.sealed && cheap && ix.state == Ready:
+		ix.rebuild(p, f, x, out)
 		return
 	default:
-		f.due, f.unindexed = false, true
+		f.indexDue, f.unindexed = false, true
 	}
-	s.indexKnown(p, f, walkEnded, out)
+	ix.finishLoad(p, f, cursorDone, out)
 }
 
 // saveIndex writes the index file of what is in f's segment.
-func (s *Store) saveIndex(p *Partition, f *segfile, out *event.Buf) {
-	f.due = false
+func (ix *indexer) save(p *Partition, f *segmentFile, out *event.Buf) {
+	f.indexDue = false
 	part := p.segment(f).Below(f.written)
 	if mutant.Enabled(mutant.IndexOfUnflushed) {
 		part = *p.segment(f)
 	}
-	if f.indexed && part.Size <= f.covers || part.Size == 0 {
+	if f.indexed && part.Size <= f.indexedBytes || part.Size == 0 {
 		return
 	}
 	durable := part.Size <= f.durable
@@ -136,33 +136,33 @@ func (s *Store) saveIndex(p *Partition, f *segfile, out *event.Buf) {
 	if !f.sealed {
 		out.Hit("store/index-early")
 	}
-	file := s.path(p, event.FileIndex, f.base)
-	content := wrap(magicIndex, encodeIndex(p.tp, &part))
-	f.saving = true
-	s.writes++
+	file := ix.path(p, event.FileIndex, f.base)
+	content := Wrap(MagicIndex, encodeIndex(p.tp, &part))
+	f.savingIndex = true
+	ix.segments.addInFlight(1)
 	saved := func(covers int64, out *event.Buf) {
-		f.saving = false
-		s.writes--
+		f.savingIndex = false
+		ix.segments.addInFlight(-1)
 		if !f.staleIndex { // a truncation came meanwhile
-			f.indexed, f.covers = true, covers
+			f.indexed, f.indexedBytes = true, covers
 		}
-		s.enqueue(p)
+		ix.segments.enqueue(p)
 	}
-	s.create(file, func(out *event.Buf) {
-		if s.unwanted(file) { // it found no room, and may not be there
+	ix.disk.create(file, func(out *event.Buf) {
+		if ix.parts.isObsolete(file) { // it found no room, and may not be there
 			saved(0, out)
 			return
 		}
-		s.writePadded(file, 0, content, false, func(out *event.Buf) { saved(part.Size, out) }, out)
+		ix.disk.writePadded(file, 0, content, false, func(out *event.Buf) { saved(part.Size, out) }, out)
 	}, out)
 }
 
 // dropIndex removes an index file that a truncation has made wrong.
-func (s *Store) dropIndex(p *Partition, f *segfile, out *event.Buf) {
-	end := s.begin(p, f)
-	s.remove(s.path(p, event.FileIndex, f.base), func(out *event.Buf) {
+func (ix *indexer) removeStale(p *Partition, f *segmentFile, out *event.Buf) {
+	end := ix.segments.beginOp(p, f)
+	ix.disk.remove(ix.path(p, event.FileIndex, f.base), func(out *event.Buf) {
 		f.staleIndex = false
 		end(out)
-		s.countDone(p, f)
+		ix.ckpt.noteFileProgress(p, f)
 	}, out)
 }

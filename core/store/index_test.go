@@ -44,7 +44,7 @@ func (w *world) checkIndexes() {
 }
 
 // bytesOf are the bytes of f's segment: those in the file, and those in memory.
-func (w *world) bytesOf(p *Partition, f *segfile) []byte {
+func (w *world) bytesOf(p *Partition, f *segmentFile) []byte {
 	data := make([]byte, f.size)
 	copy(data[:f.written], w.disk.volatile[w.store.path(p, event.FileSegment, f.base)])
 	copy(data[floorBlock(f.written):], f.head)
@@ -53,7 +53,7 @@ func (w *world) bytesOf(p *Partition, f *segfile) []byte {
 }
 
 // A file is believed where it speaks of the segment's first bytes, or of all, and of nothing else.
-func TestDecodeIndex_SpeaksOfAPrefix(t *testing.T) {
+func TestDecodeIndex_AcceptsOnlyPrefixes(t *testing.T) {
 	entries := []log.IndexEntry{{Offset: 9, Pos: 1000, MaxTimestamp: 4}, {Offset: 20, Pos: 2500, MaxTimestamp: 4}}
 	g := &log.Segment{Base: 5, End: 50, Size: 4000}
 	for _, c := range []struct {
@@ -77,7 +77,7 @@ func TestDecodeIndex_SpeaksOfAPrefix(t *testing.T) {
 		{"an entry at its end", 5, 30, 2500, 2, false},
 		{"an entry with its end", 5, 20, 3000, 2, false},
 	} {
-		file := wrap(magicIndex, encodeIndex(testTP(0), &log.Segment{
+		file := Wrap(MagicIndex, encodeIndex(testTP(0), &log.Segment{
 			Base: c.base, End: c.end, Size: c.size, Index: log.Index{Entries: entries[:c.entries]},
 		}))
 		x, size, err := decodeIndex(file, testTP(0), g)
@@ -88,13 +88,13 @@ func TestDecodeIndex_SpeaksOfAPrefix(t *testing.T) {
 }
 
 // indexed is a store whose one segment has an index file.
-func indexed(t testing.TB, n, size int) *world {
+func newIndexedWorld(t testing.TB, n, size int) *world {
 	w := newWorld(t, 3)
 	w.cfg.CheckpointAge, w.cfg.SegmentBytes, w.cfg.TailBytes = event.Second*1000, 1<<20, 1<<10
-	w.revive()
+	w.recoverWithCrashes()
 	w.do(op{kind: "create", tp: testTP(0)})
 	for range n {
-		w.put(size)
+		w.appendAndFlush(size)
 	}
 	return w
 }
@@ -121,7 +121,7 @@ func (w *world) consume() (segments, indexes int64) {
 		if d.Code != event.CodeNone || len(d.Batches) == 0 {
 			w.fatal("code %d at %d", d.Code, at)
 		}
-		for _, b := range parsed(w.t, d.Batches) {
+		for _, b := range parseBatches(w.t, d.Batches) {
 			at = b.NextOffset()
 		}
 		d.Drop(&w.out)
@@ -149,24 +149,24 @@ func (w *world) checkLookups() {
 // is little after a clean stop, and a share of a segment after a crash.
 func TestIndex_ARestartScansNothing(t *testing.T) {
 	for _, end := range []string{"stop", "crash", "stop after stop", "crash after crash"} {
-		w := indexed(t, 300, 1500)
+		w := newIndexedWorld(t, 300, 1500)
 		w.checkpoint()
 		if end != "stop" {
 			for range 40 {
-				w.put(1500)
+				w.appendAndFlush(1500)
 			}
 			w.checkpoint() // this one is too early for another file
 		}
 		again := func() {
 			for range 20 {
-				w.put(1500)
+				w.appendAndFlush(1500)
 			}
 		}
 		once := func() {
 			if end[0] == 's' {
 				w.stopOnly()
 			} else {
-				w.settleDown()
+				w.drainAndKill()
 			}
 			if w.reopen() != Ready {
 				t.Fatal(w.store.Refusal().Text)
@@ -182,12 +182,12 @@ func TestIndex_ARestartScansNothing(t *testing.T) {
 		walked, indexes := w.consume()
 		segments, more := w.consume() // knows the index, and little is in memory
 		walked -= segments
-		least, most := int64(0), 3*indexWorth*w.cfg.IndexInterval // reads are small here, and each has a batch of the next
+		lower, upper := int64(0), 3*minUnindexedIntervals*w.cfg.IndexInterval // reads are small here, and each has a batch of the next
 		if end[0] == 'c' {
-			least, most = 40*1500, 2*w.cfg.SegmentBytes/indexShare
+			lower, upper = 40*1500, 2*w.cfg.SegmentBytes/indexSavesPerSegment
 		}
 		t.Logf("%s: %d bytes: the first reader reads %d of the segment and %d of the index beside them", end, size, walked, indexes)
-		if walked < least || walked > most+2*event.BlockSize || indexes == 0 || indexes > size/20 || more > 0 {
+		if walked < lower || walked > upper+2*event.BlockSize || indexes == 0 || indexes > size/20 || more > 0 {
 			t.Errorf("%s: %d bytes of the segment, %d of the index, then %d", end, walked, indexes, more)
 		}
 		w.checkLookups()
@@ -197,25 +197,25 @@ func TestIndex_ARestartScansNothing(t *testing.T) {
 // Whatever becomes of the file, lookups find what is there.
 func TestIndex_IsAHint(t *testing.T) {
 	for name, change := range map[string]func(file []byte) []byte{
-		"torn":  func(file []byte) []byte { return rot(2000, 2512)(file) },
+		"torn":  func(file []byte) []byte { return corrupt(2000, 2512)(file) },
 		"cut":   func(file []byte) []byte { return file[:block] },
 		"empty": func(file []byte) []byte { return nil },
 		"zeros": func(file []byte) []byte { return make([]byte, len(file)) },
 		"foreign": func(file []byte) []byte {
-			return wrap(magicIndex, encodeIndex(testTP(0), &log.Segment{Base: 1, End: 9, Size: 4000}))
+			return Wrap(MagicIndex, encodeIndex(testTP(0), &log.Segment{Base: 1, End: 9, Size: 4000}))
 		},
 		"more than there is": func(file []byte) []byte {
-			return wrap(magicIndex, encodeIndex(testTP(0), &log.Segment{End: 1 << 30, Size: 1 << 40}))
+			return Wrap(MagicIndex, encodeIndex(testTP(0), &log.Segment{End: 1 << 30, Size: 1 << 40}))
 		},
 		"of other batches": func(file []byte) []byte {
-			return wrap(magicIndex, encodeIndex(testTP(0), &log.Segment{End: 30, Size: 20000, Index: log.Index{Entries: []log.IndexEntry{
+			return Wrap(MagicIndex, encodeIndex(testTP(0), &log.Segment{End: 30, Size: 20000, Index: log.Index{Entries: []log.IndexEntry{
 				{Offset: 2, Pos: 1111, MaxTimestamp: 0}, {Offset: 7, Pos: 5555, MaxTimestamp: 10},
 			}}}))
 		},
 	} {
-		w := indexed(t, 200, 1500)
+		w := newIndexedWorld(t, 200, 1500)
 		w.stop()
-		w.touch(indexOf(0), change)
+		w.modifyFile(indexOf(0), change)
 		if w.reopen() != Ready {
 			t.Fatal(w.store.Refusal().Text)
 		}
@@ -223,7 +223,7 @@ func TestIndex_IsAHint(t *testing.T) {
 		if w.disk.probes["store/index-rebuilt"] == 0 {
 			t.Errorf("%s: believed", name)
 		}
-		w.certain = len(w.ops)
+		w.durableOps = len(w.ops)
 		w.verify()
 		w.checkLookups()
 	}
@@ -231,20 +231,20 @@ func TestIndex_IsAHint(t *testing.T) {
 
 // A segment that a restart found half full has a whole index once it is sealed.
 func TestIndex_OfASegmentThatIsSealedAfterARestart(t *testing.T) {
-	w := indexed(t, 300, 1500)
+	w := newIndexedWorld(t, 300, 1500)
 	w.stop()
 	w.reopen()
 	p := w.store.Get(testTP(0))
 	for len(p.files) < 2 {
-		w.put(1500)
+		w.appendAndFlush(1500)
 	}
 	w.checkpoint()
 	for range 100 {
 		w.step()
 	}
 	f, g := p.files[0], &p.log.Segments()[0]
-	if !f.settled() || !f.indexed || f.covers != g.Size || len(g.Index.Entries) < int(g.Size/3000) {
-		t.Errorf("settled %t, indexed %t, %d bytes of %d, %d entries", f.settled(), f.indexed, f.covers, g.Size, len(g.Index.Entries))
+	if !f.isSettled() || !f.indexed || f.indexedBytes != g.Size || len(g.Index.Entries) < int(g.Size/3000) {
+		t.Errorf("settled %t, indexed %t, %d bytes of %d, %d entries", f.isSettled(), f.indexed, f.indexedBytes, g.Size, len(g.Index.Entries))
 	}
 	if w.disk.probes["store/index-rebuilt"] > 0 {
 		t.Error("it was walked for that")
@@ -253,7 +253,7 @@ func TestIndex_OfASegmentThatIsSealedAfterARestart(t *testing.T) {
 }
 
 // cutAndGoOn takes an indexed segment back to its beginning and fills it with other batches, so many steps of it.
-func cutAndGoOn(w *world, steps int) (over bool) {
+func truncateAndRefill(w *world, steps int) (over bool) {
 	tp := testTP(0)
 	left := func() bool { steps--; return steps >= 0 }
 	w.do(op{kind: "truncate", tp: tp, to: 0, epoch: w.store.Get(tp).Log().LastEpoch()})
@@ -271,7 +271,7 @@ func cutAndGoOn(w *world, steps int) (over bool) {
 		w.turn()
 		w.step()
 		if w.store.ckpt.phase == checkpointIdle && w.rng.Intn(6) == 0 {
-			w.store.beginCheckpoint(&w.out)
+			w.store.ckpt.begin(&w.out)
 		}
 		w.checkIndexes()
 	}
@@ -281,15 +281,15 @@ func cutAndGoOn(w *world, steps int) (over bool) {
 // However far the bytes of a segment have been replaced when the process or the power goes: an index file from before is not
 // believed any more, at once or when the segment has grown beyond what that speaks of.
 func crashWhileReplaced(t testing.TB, steps int, power bool) (over bool) {
-	w := indexed(t, 30, 900)
+	w := newIndexedWorld(t, 30, 900)
 	w.stopOnly()
 	w.reopen()
 	if !w.store.Get(testTP(0)).files[0].indexed {
 		t.Fatal("no index file is there")
 	}
-	over = cutAndGoOn(w, steps)
+	over = truncateAndRefill(w, steps)
 	w.crash(power)
-	w.revive()
+	w.recoverWithCrashes()
 	w.verify()
 	w.checkIndexes()
 	tp := testTP(0)
@@ -297,14 +297,14 @@ func crashWhileReplaced(t testing.TB, steps int, power bool) (over bool) {
 		return over // the truncation was lost
 	}
 	for range 60 {
-		w.put(800)
+		w.appendAndFlush(800)
 		w.checkIndexes()
 	}
 	w.checkLookups()
 	return over
 }
 
-func TestIndex_OfReplacedBytesIsNeverBelieved(t *testing.T) {
+func TestIndex_IsNotTrustedAfterTruncation(t *testing.T) {
 	for _, power := range []bool{false, true} {
 		steps := 0
 		for !crashWhileReplaced(t, steps, power) {
@@ -318,9 +318,9 @@ func TestIndex_OfReplacedBytesIsNeverBelieved(t *testing.T) {
 
 // A segment of an earlier build has marks of which no running sum is known, and so nothing tells whether one is true before a reader comes
 // there. One that leads to no batch costs a walk from the beginning.
-func TestIndex_MarksWithoutSumsMayMislead(t *testing.T) {
+func TestIndex_WrongLegacyEntriesFallBackToScan(t *testing.T) {
 	for _, shift := range []int64{0, 7, 1500} {
-		w := indexed(t, 100, 1500)
+		w := newIndexedWorld(t, 100, 1500)
 		w.stopOnly()
 		w.reopen()
 		w.consume() // the index is known from here on
@@ -333,11 +333,11 @@ func TestIndex_MarksWithoutSumsMayMislead(t *testing.T) {
 		}
 		from := g.Index.Entries[len(g.Index.Entries)/2].Offset
 		d := w.readNow(Read{TP: p.tp, From: from, To: p.Log().End(), Bytes: 2000})
-		if batches := parsed(t, d.Batches); d.Code != event.CodeNone || len(batches) == 0 || batches[0].BaseOffset() > from || batches[0].NextOffset() <= from {
+		if batches := parseBatches(t, d.Batches); d.Code != event.CodeNone || len(batches) == 0 || batches[0].BaseOffset() > from || batches[0].NextOffset() <= from {
 			t.Errorf("marks %d bytes off: code %d, %d batches", shift, d.Code, len(batches))
 		}
-		if misled := w.disk.probes["store/index-misled"] > 0; misled != (shift > 0) {
-			t.Errorf("marks %d bytes off: misled %t", shift, misled)
+		if badHint := w.disk.probes["store/index-misled"] > 0; badHint != (shift > 0) {
+			t.Errorf("marks %d bytes off: misled %t", shift, badHint)
 		}
 		if code, reason := p.Offline(); code != event.CodeNone {
 			t.Errorf("marks %d bytes off: %s", shift, reason)

@@ -86,46 +86,46 @@ type Finding struct {
 // Inspect judges and replays the files like a store that opens them.
 func Inspect(f *Files) *Inspection {
 	in := &Inspection{}
-	s := &Store{cfg: Config{Machine: f.Machine, SegmentBytes: 1 << 62, TailBytes: 1 << 62, IndexInterval: 4096}}
-	e := f.evidence(s)
-	v := judge(e)
-	in.small(f, s, e, &v)
+	s := newOffline(Config{Machine: f.Machine, SegmentBytes: 1 << 62, TailBytes: 1 << 62, IndexInterval: 4096})
+	e := f.decodeContents(s)
+	v := validateDir(e)
+	in.reportControlFiles(f, s, e, &v)
 	if v.refusal != nil {
-		in.find(s.dir(event.DirStore), 0, v.refusal.Text)
+		in.addFinding(s.dir(event.DirStore), 0, v.refusal.Text)
 		return in
 	}
 	in.Hard = v.hard
-	if v.format {
+	if v.needsFormat {
 		return in
 	}
 	if v.image != nil {
 		in.Checkpoint, in.From = v.image.generation, v.image.seq
-		s.load(v.image)
+		s.recovery.loadImage(v.image)
 	}
-	written := in.written(s)
+	written := in.listCheckpointed(s)
 	rec := journal.Judge(v.hard.Super, in.From, f.Chunks)
-	f.direct(s, rec)
+	f.validateDirect(s, rec)
 	in.Frames, in.Torn = len(rec.Frames), rec.Torn
 	if rec.Lost != "" {
-		in.find(s.dir(event.DirJournal), 0, s.lost(rec))
+		in.addFinding(s.dir(event.DirJournal), 0, s.describeJournalLoss(rec))
 	}
 	for _, d := range rec.Damage {
-		file, pos := f.place(v.hard.Super, &d)
-		in.find(file, pos, fmt.Sprintf("frame %d: %v of %s-%d [%d, %d): %s",
+		file, pos := f.locateDamage(v.hard.Super, &d)
+		in.addFinding(file, pos, fmt.Sprintf("frame %d: %v of %s-%d [%d, %d): %s",
 			d.Seq, d.Entry.Kind, d.Entry.TP.Topic, d.Entry.TP.Partition, d.Entry.Base, d.Entry.End, d.Reason))
 	}
-	if reason := s.replay(rec, &event.Buf{}); reason != "" {
-		in.find(s.dir(event.DirJournal), 0, reason)
+	if reason := s.recovery.replay(rec, &event.Buf{}); reason != "" {
+		in.addFinding(s.dir(event.DirJournal), 0, reason)
 	}
-	frames := places(rec)
-	for _, p := range s.parts {
-		in.Partitions = append(in.Partitions, s.inspect(p, frames, written))
+	frames := locateEntries(rec)
+	for _, p := range s.parts.live {
+		in.Partitions = append(in.Partitions, inspectPartition(s, p, frames, written))
 	}
 	return in
 }
 
 // place is where the journal has, or had, the entry d: its payload, or the frame whose header is gone.
-func (f *Files) place(super journal.Superblock, d *journal.Damage) (file event.File, pos int64) {
+func (f *Files) locateDamage(super journal.Superblock, d *journal.Damage) (file event.File, pos int64) {
 	file = event.File{Kind: event.FileChunk, Store: f.Machine}
 	for _, x := range journal.Scan(super.Secret, f.Chunks) {
 		if x.Incarnation != super.Incarnation || x.Seq+1 != d.Seq && x.Seq != d.Seq {
@@ -144,61 +144,61 @@ func (f *Files) place(super journal.Superblock, d *journal.Damage) (file event.F
 }
 
 // direct takes the verdict over direct entries to its end, like a recovery.
-func (f *Files) direct(s *Store, rec *journal.Recovery) {
-	list := s.askDirect(rec)
+func (f *Files) validateDirect(s *Store, rec *journal.Recovery) {
+	list := s.recovery.listDirectEntries(rec)
 	for i := range list {
 		a := &list[i]
 		if a.reason != "" {
 			continue
 		}
-		file := a.d.file(f.Machine, rec.Frames[a.frame].Entries[a.entry].TP)
-		data, err := f.Segment(file, a.d.from(), a.d.to()-a.d.from())
+		file := a.d.File(f.Machine, rec.Frames[a.frame].Entries[a.entry].TP)
+		data, err := f.Segment(file, a.d.From(), a.d.To()-a.d.From())
 		if a.middle = data; err != nil {
-			a.reason, a.unread = fmt.Sprintf("read %s at %d: %v", file.Path(), a.d.from(), err), true
+			a.reason, a.unreadable = fmt.Sprintf("read %s at %d: %v", file.Path(), a.d.From(), err), true
 		}
 	}
-	s.judgeDirect(rec, list, &event.Buf{})
+	s.recovery.validateDirectEntries(rec, list, &event.Buf{})
 }
 
 // evidence decodes the small files.
-func (f *Files) evidence(s *Store) *evidence {
-	e := &evidence{dir: s.dir(event.DirStore).Path(), chunks: len(f.Chunks), partitions: f.Partitions, foreignHere: f.Foreign}
+func (f *Files) decodeContents(s *Store) *dirContents {
+	e := &dirContents{dir: s.dir(event.DirStore).Path(), chunks: len(f.Chunks), partitions: f.Partitions, hasForeign: f.Foreign}
 	for i := range 2 {
-		h, c := &e.hard[i], &e.side[i]
+		h, c := &e.hard[i], &e.sidecar[i]
 		h.value, h.save, h.err = decodeHard(halfAt(f.Hard, i, slotSize))
 		c.value, c.err = decodeSidecar(halfAt(f.Sidecar, i, slotSize))
 		c.save = c.value.generation
-		e.images[i] = f.copyOf(s, i)
+		e.images[i] = f.decodeCheckpoint(s, i)
 	}
 	for _, u := range f.Unread { // as lookAt has it: what the disk does not give has a twin that may serve
 		switch err := readError(u.Text); u.File.Kind {
 		case event.FileHardState:
 			e.hard[u.Pos/slotSize&1].err = err
 		case event.FileSidecar:
-			e.side[u.Pos/slotSize&1].err = err
+			e.sidecar[u.Pos/slotSize&1].err = err
 		}
 	}
 	return e
 }
 
 // copyOf is what checkpoint file i has.
-func (f *Files) copyOf(s *Store, i int) copyOf {
+func (f *Files) decodeCheckpoint(s *Store, i int) checkpointCopy {
 	data := f.Checkpoints[i]
-	size := halfOf(int64(len(data)))
+	size := halfSize(int64(len(data)))
 	halves := [2]half{{data: halfAt(data, 0, size)}, {data: halfAt(data, 1, size)}}
 	for _, u := range f.Unread {
 		if u.File.Kind == event.FileCheckpoint && u.File.Base == int64(i) && u.Pos < int64(len(data)) {
 			halves[u.Pos/size] = half{err: readError(u.Text)}
 		}
 	}
-	return imageOf(s.settings(), halves)
+	return decodeMirrored(s.settings(), halves)
 }
 
 // small tells what is wrong with the small files. A slot is written while its twin serves, and a checkpoint copy while the
 // hard state counts on the other one: in a directory that is not refused, a bad slot, or a bad copy that nothing counts on, is
 // what a torn write leaves. So is a half whose twin is whole.
-func (in *Inspection) small(f *Files, s *Store, e *evidence, v *verdict) {
-	tell := func(torn bool, file event.File, pos int64, err error) {
+func (in *Inspection) reportControlFiles(f *Files, s *Store, e *dirContents, v *validation) {
+	report := func(torn bool, file event.File, pos int64, err error) {
 		found := Finding{File: file, Pos: pos}
 		switch {
 		case err == nil:
@@ -210,56 +210,56 @@ func (in *Inspection) small(f *Files, s *Store, e *evidence, v *verdict) {
 			in.Findings = append(in.Findings, found)
 		}
 	}
-	served := v.refusal == nil && !v.format
+	served := v.refusal == nil && !v.needsFormat
 	for i := range 2 {
-		tell(served, s.dir(event.FileHardState), int64(i)*slotSize, e.hard[i].err)
-		tell(served, s.dir(event.FileSidecar), int64(i)*slotSize, e.side[i].err)
+		report(served, s.dir(event.FileHardState), int64(i)*slotSize, e.hard[i].err)
+		report(served, s.dir(event.FileSidecar), int64(i)*slotSize, e.sidecar[i].err)
 		file := s.dir(event.FileCheckpoint)
 		file.Base = int64(i)
-		if err := e.images[i].err; !errors.Is(err, errNothing) {
-			tell(served && !v.older, file, 0, err)
+		if err := e.images[i].err; !errors.Is(err, ErrEmpty) {
+			report(served && !v.older, file, 0, err)
 		}
-		for k, err := range e.images[i].lacks {
-			tell(true, file, int64(k)*halfOf(int64(len(f.Checkpoints[i]))), err)
+		for k, err := range e.images[i].halfErrs {
+			report(true, file, int64(k)*halfSize(int64(len(f.Checkpoints[i]))), err)
 		}
 	}
 }
 
-func (in *Inspection) find(file event.File, pos int64, text string) {
+func (in *Inspection) addFinding(file event.File, pos int64, text string) {
 	in.Findings = append(in.Findings, Finding{File: file, Pos: pos, Text: text})
 }
 
 // vouched is how much of a segment the checkpoint vouches for.
-type vouched struct {
+type checkpointedSegment struct {
 	tp    event.TP
 	base  int64
 	bytes int64
 	sum   uint64
 }
 
-func (v vouched) compare(w vouched) int {
+func (v checkpointedSegment) compare(w checkpointedSegment) int {
 	return cmp.Or(v.tp.Compare(w.tp), cmp.Compare(v.base, w.base))
 }
 
 // written lists what the checkpoint vouches for, sorted.
-func (in *Inspection) written(s *Store) (list []vouched) {
-	for _, p := range s.parts {
+func (in *Inspection) listCheckpointed(s *Store) (list []checkpointedSegment) {
+	for _, p := range s.parts.live {
 		for _, f := range p.files {
-			list = append(list, vouched{p.tp, f.base, f.written, p.segment(f).Sum})
+			list = append(list, checkpointedSegment{p.tp, f.base, f.written, p.segment(f).Sum})
 		}
 	}
 	return list
 }
 
 // inspect describes p after the replay.
-func (s *Store) inspect(p *Partition, frames []placed, written []vouched) PartitionInspection {
+func inspectPartition(s *Store, p *Partition, frames []entryLocation, written []checkpointedSegment) PartitionInspection {
 	x := PartitionInspection{
 		TP: p.tp, Start: p.log.Start(), End: p.log.End(), HighWater: p.hw, Epochs: p.log.Epochs(), Damage: p.damage,
 	}
 	for i, f := range p.files {
 		g := p.log.Segments()[i]
-		n, found := slices.BinarySearchFunc(written, vouched{tp: p.tp, base: f.base}, vouched.compare)
-		seg := SegmentInspection{File: s.path(p, event.FileSegment, f.base), Base: g.Base, End: g.End, Size: g.Size, Index: f.speaks()}
+		n, found := slices.BinarySearchFunc(written, checkpointedSegment{tp: p.tp, base: f.base}, checkpointedSegment.compare)
+		seg := SegmentInspection{File: s.path(p, event.FileSegment, f.base), Base: g.Base, End: g.End, Size: g.Size, Index: f.canTrustIndex()}
 		if found {
 			if seg.Written = min(written[n].bytes, g.Size); seg.Written == written[n].bytes {
 				seg.Sum = written[n].sum
@@ -268,7 +268,7 @@ func (s *Store) inspect(p *Partition, frames []placed, written []vouched) Partit
 		x.Segments = append(x.Segments, seg)
 	}
 	for _, b := range p.tail.live() {
-		y := describe(b.batch)
+		y := describeBatch(b.batch)
 		y.Segment, y.Pos, y.Seq, y.Batch = b.file.base, b.pos, frameOf(frames, p.tp, b.base), b.batch
 		x.Journal = append(x.Journal, y)
 	}
@@ -276,30 +276,30 @@ func (s *Store) inspect(p *Partition, frames []placed, written []vouched) Partit
 }
 
 // placed is a batch's, or a run of batches', frame.
-type placed struct {
+type entryLocation struct {
 	tp        event.TP
 	base, end int64
 	seq       uint64
 }
 
 // places lists what the frames hold, sorted by partition and offset, later frames first.
-func places(rec *journal.Recovery) (list []placed) {
+func locateEntries(rec *journal.Recovery) (list []entryLocation) {
 	for i := range rec.Frames {
 		for _, e := range rec.Frames[i].Entries {
 			if holdsBatches(e.Kind) {
-				list = append(list, placed{e.TP, e.Base, e.End, rec.Frames[i].Seq})
+				list = append(list, entryLocation{e.TP, e.Base, e.End, rec.Frames[i].Seq})
 			}
 		}
 	}
-	slices.SortFunc(list, func(a, b placed) int {
+	slices.SortFunc(list, func(a, b entryLocation) int {
 		return cmp.Or(a.tp.Compare(b.tp), cmp.Compare(a.base, b.base), cmp.Compare(b.seq, a.seq))
 	})
 	return list
 }
 
 // frameOf is the frame that has the batch at base: the last one, where a truncation took an earlier one back.
-func frameOf(list []placed, tp event.TP, base int64) uint64 {
-	n, found := slices.BinarySearchFunc(list, base, func(x placed, base int64) int {
+func frameOf(list []entryLocation, tp event.TP, base int64) uint64 {
+	n, found := slices.BinarySearchFunc(list, base, func(x entryLocation, base int64) int {
 		return cmp.Or(x.tp.Compare(tp), cmp.Compare(x.base, base))
 	})
 	if !found {
@@ -308,7 +308,7 @@ func frameOf(list []placed, tp event.TP, base int64) uint64 {
 	return list[n].seq
 }
 
-func describe(b record.Batch) BatchInspection {
+func describeBatch(b record.Batch) BatchInspection {
 	return BatchInspection{
 		Base: b.BaseOffset(), Next: b.NextOffset(), Epoch: b.LeaderEpoch(), Records: b.Count(), Bytes: len(b),
 	}
@@ -334,7 +334,7 @@ func InspectSegment(seg *SegmentInspection, data []byte) (batches []BatchInspect
 		if err != nil {
 			return batches, append(findings, Finding{seg.File, pos, err.Error()})
 		}
-		y := describe(b)
+		y := describeBatch(b)
 		y.Segment, y.Pos = seg.Base, pos
 		batches = append(batches, y)
 		pos, next, data = pos+int64(len(b)), b.NextOffset(), rest

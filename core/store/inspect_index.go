@@ -41,7 +41,7 @@ func InspectIndex(seg *SegmentInspection, file []byte) (*IndexInspection, error)
 
 // Batch takes the next batch of the segment, from its first one on, and says what is wrong about it, or its index.
 func (x *IndexInspection) Batch(b record.Batch, pos int64) error {
-	if err := x.batch(b, pos); err != nil {
+	if err := x.checkEntry(b, pos); err != nil {
 		return err
 	}
 	if pos+int64(len(b)) == x.end && x.sum != 0 && x.sum != x.endSum {
@@ -50,7 +50,7 @@ func (x *IndexInspection) Batch(b record.Batch, pos int64) error {
 	return nil
 }
 
-func (x *IndexInspection) batch(b record.Batch, pos int64) error {
+func (x *IndexInspection) checkEntry(b record.Batch, pos int64) error {
 	before, sum, base := x.max, x.sum, b.BaseOffset()
 	x.max, x.sum = max(x.max, b.MaxTimestamp()), b.RunningSum(x.sum)
 	if len(x.entries) == 0 || x.entries[0].Pos > pos {

@@ -16,52 +16,52 @@ import (
 //	prefix journalled, cut    [ . . . . . . . | . . . ]           a recovery writes the block again, if it must
 
 // tidy has the journal keep what stays of the last block of f.
-func (s *Store) tidy(p *Partition, f *segfile, out *event.Buf) {
+func (sw *segmentWriter) prepareExactTruncate(p *Partition, f *segmentFile, out *event.Buf) {
 	size, from := f.size, floorBlock(f.size)
 	if int64(len(f.head)) == size-from {
 		out.Hit("store/leftover-journalled")
-		s.journalHead(p, f, out)
-		f.leftover = false
+		sw.writer.stagePartialBlock(p, f, out)
+		f.trailingGarbage = false
 		return
 	}
-	lap, end := f.laps, s.begin(p, f)
-	s.fetch(s.path(p, event.FileSegment, f.base), from, size, func(data []byte, _ string, out *event.Buf) {
+	resets, end := f.resets, sw.beginOp(p, f)
+	sw.disk.read(sw.path(p, event.FileSegment, f.base), from, size, func(data []byte, _ string, out *event.Buf) {
 		switch {
-		case f.laps != lap || f.size != size:
+		case f.resets != resets || f.size != size:
 		case int64(len(data)) == size-from:
 			f.head = slices.Clone(data)
 		default:
-			f.leftover, f.exact = false, false // who reads it will say what is wrong with it
+			f.trailingGarbage, f.exact = false, false // who reads it will say what is wrong with it
 		}
 		end(out)
 	}, out)
 }
 
 // journalHead puts the last block of f into the journal, and has f looked at again when that is known to be durable.
-func (s *Store) journalHead(p *Partition, f *segfile, out *event.Buf) {
-	s.closeRun(p, out)
-	seq, _, _ := s.stage(p, journal.Entry{Kind: journal.EntryPrefix, Base: f.base, Pos: floorBlock(f.size)}, f.head)
-	f.prefixSeq, f.cutSeq = seq, seq
-	s.cuts = append(s.cuts, cutting{seq: seq, p: p})
+func (lw *logWriter) stagePartialBlock(p *Partition, f *segmentFile, out *event.Buf) {
+	lw.direct.closeRun(p, out)
+	seq, _, _ := lw.stage(p, journal.Entry{Kind: journal.EntryPrefix, Base: f.base, Pos: floorBlock(f.size)}, f.head)
+	f.prefixSeq, f.guardSeq = seq, seq
+	lw.unproven = append(lw.unproven, frameWaiter{seq: seq, p: p})
 }
 
 // untidy reports whether f should be cut in the middle of a block that has something else behind it, as soon as it is written to its end.
-func (s *Store) untidy(f *segfile) bool {
-	return f.leftover && (f.exact || s.stopAsked) && f.exists
+func (sw *segmentWriter) needsExactTruncate(f *segmentFile) bool {
+	return f.trailingGarbage && (f.exact || sw.stopRequested) && f.exists
 }
 
 // tidied reports whether a store that is asked to stop may, and has what is in the way seen to: its files shall hold batches only. On a full file
 // system they keep what they have.
-func (s *Store) tidied() bool {
+func (sw *segmentWriter) prepareStop() bool {
 	tidy := true
-	for _, p := range s.parts {
+	for _, p := range sw.parts.live {
 		for _, f := range p.busy {
-			if s.untidy(f) {
+			if sw.needsExactTruncate(f) {
 				f.target = max(f.target, f.size)
-				s.enqueue(p)
+				sw.enqueue(p)
 			}
-			tidy = tidy && !s.untidy(f) && !f.unresolved
+			tidy = tidy && !sw.needsExactTruncate(f) && !f.unresolved
 		}
 	}
-	return tidy || s.Full()
+	return tidy || sw.disk.isFull()
 }

@@ -12,62 +12,66 @@ import (
 //
 //	at or after ts   segments in offset order whose bound is at least ts: the first batch with such a timestamp
 //	maximum          segments in falling order of their bounds: the first batch with the largest, until no bound is above
-type lookup struct {
-	s      *Store
-	p      *Partition
-	answer ReadDone
-	ts     int64
-	to     int64
-	max    bool
-	todo   []int64 // bases of candidates
-	best   int64   // largest timestamp found so far, for max
-	found  record.Batch
-	edge   record.Batch // that the log start lies in, if it is a candidate: which of its records are left, its header does not say
-	floor  bool         // the candidate is walked from its floor, not from its beginning
+type timestampLookup struct {
+	reader     *logReader
+	p          *Partition
+	result     ReadDone
+	ts         int64
+	to         int64
+	max        bool
+	candidates []int64 // bases of candidates
+	best       int64   // largest timestamp found so far, for max
+	found      record.Batch
+	startBatch record.Batch // that the log start lies in, if it is a candidate: which of its records are left, its header does not say
+	usedIndex  bool         // the candidate is walked from its floor, not from its beginning
 }
 
 // FindTimestamp looks for the first batch below the offset to with a record at or after ts; for event.TimestampMax, the
 // first that holds the largest timestamp. The answer comes through TakeReads: that batch, or none. Where it is the one that
 // the log start lies in, the record sought may be gone: then the next candidate follows it.
 func (s *Store) FindTimestamp(tp event.TP, ts, to int64, cookie uint64, out *event.Buf) {
-	p := s.Get(tp)
-	l := &lookup{s: s, p: p, ts: ts, max: ts == event.TimestampMax, best: -1}
-	l.answer.Read = Read{TP: tp, From: -1, To: to, Cookie: cookie}
+	s.reader.findTimestamp(tp, ts, to, cookie, out)
+}
+
+func (lr *logReader) findTimestamp(tp event.TP, ts, to int64, cookie uint64, out *event.Buf) {
+	p := lr.parts.get(tp)
+	l := &timestampLookup{reader: lr, p: p, ts: ts, max: ts == event.TimestampMax, best: -1}
+	l.result.Read = Read{TP: tp, From: -1, To: to, Cookie: cookie}
 	if p == nil {
 		l.finish(event.CodeUnknownTopicOrPartition)
 		return
 	}
-	if p.unresolved() {
+	if p.hasUnresolvedTruncation() {
 		l.finish(event.CodeNotLeaderOrFollower)
 		return
 	}
 	l.to = min(to, p.log.End())
-	if whole := p.intact(); whole < l.to {
+	if whole := p.intactEnd(); whole < l.to {
 		l.to = whole
 	}
 	segments := p.log.Segments()
 	for i := range segments {
 		if g := &segments[i]; g.Base < l.to && g.MaxTimestamp >= 0 && (l.max || g.MaxTimestamp >= ts) {
-			l.todo = append(l.todo, g.Base)
+			l.candidates = append(l.candidates, g.Base)
 		}
 	}
 	if l.max {
-		slices.SortStableFunc(l.todo, func(a, b int64) int {
+		slices.SortStableFunc(l.candidates, func(a, b int64) int {
 			x, y := segments[p.log.Find(a)].MaxTimestamp, segments[p.log.Find(b)].MaxTimestamp
 			return int(max(min(y-x, 1), -1))
 		})
 	}
-	l.next(out)
+	l.searchNext(out)
 }
 
 // next asks the next candidate.
-func (l *lookup) next(out *event.Buf) {
-	if len(l.todo) == 0 {
+func (l *timestampLookup) searchNext(out *event.Buf) {
+	if len(l.candidates) == 0 {
 		l.finish(event.CodeNone)
 		return
 	}
-	base := l.todo[0]
-	l.todo = l.todo[1:]
+	base := l.candidates[0]
+	l.candidates = l.candidates[1:]
 	f := l.p.file(base)
 	if f == nil {
 		l.finish(event.CodeNotLeaderOrFollower)
@@ -77,41 +81,41 @@ func (l *lookup) next(out *event.Buf) {
 	want := l.ts
 	if l.max {
 		if want = g.MaxTimestamp; !l.beatsBest(want, base) {
-			l.next(out)
+			l.searchNext(out)
 			return
 		}
 	}
-	if g.Index.From <= l.s.cfg.IndexInterval {
-		l.walk(f, want, out)
+	if g.Index.From <= l.reader.cfg.IndexInterval {
+		l.searchSegment(f, want, out)
 		return
 	}
 	generation := l.p.log.Generation()
-	l.s.needIndex(l.p, f, func(reason string, out *event.Buf) {
-		if l.p.dead || l.p.log.Generation() != generation {
+	l.reader.indexes.require(l.p, f, func(reason string, out *event.Buf) {
+		if l.p.deleted || l.p.log.Generation() != generation {
 			l.finish(event.CodeNotLeaderOrFollower)
 			return
 		}
-		l.walk(f, want, out)
+		l.searchSegment(f, want, out)
 	}, out)
 }
 
 // beatsBest reports whether timestamp ts at offset is a better maximum than the best so far. Ties go to the lower
 // offset. A batch without a timestamp (-1) never wins.
-func (l *lookup) beatsBest(ts, offset int64) bool {
+func (l *timestampLookup) beatsBest(ts, offset int64) bool {
 	return ts > l.best || ts == l.best && l.found != nil && offset <= l.found.BaseOffset()
 }
 
 // walk looks for want in the segment of f, from the floor that its time index gives.
-func (l *lookup) walk(f *segfile, want int64, out *event.Buf) {
+func (l *timestampLookup) searchSegment(f *segmentFile, want int64, out *event.Buf) {
 	pos := l.p.log.LocateTime(l.p.log.Find(f.base), want)
-	l.floor = pos > 0
-	l.from(f.base, pos, want, out)
+	l.usedIndex = pos > 0
+	l.searchFrom(f.base, pos, want, out)
 }
 
-func (l *lookup) from(base, pos, want int64, out *event.Buf) {
+func (l *timestampLookup) searchFrom(base, pos, want int64, out *event.Buf) {
 	hit := false
-	w := l.s.newWalk(l.p, base, pos)
-	w.only = true
+	w := l.reader.newCursor(l.p, base, pos)
+	w.singleSegment = true
 	w.visit = func(b record.Batch, _, _ int64) bool {
 		if b.NextOffset() > l.to {
 			return false
@@ -120,7 +124,7 @@ func (l *lookup) from(base, pos, want int64, out *event.Buf) {
 			return true
 		} else if b.BaseOffset() < start {
 			if l.max || b.MaxTimestamp() >= want {
-				l.edge = slices.Clone(b)
+				l.startBatch = slices.Clone(b)
 			}
 			return true
 		}
@@ -130,37 +134,37 @@ func (l *lookup) from(base, pos, want int64, out *event.Buf) {
 		}
 		return !hit
 	}
-	w.done = func(w *walk, reason string, out *event.Buf) {
+	w.done = func(w *cursor, reason string, out *event.Buf) {
 		switch {
-		case reason == walkMoved:
+		case reason == cursorInvalidated:
 			l.finish(event.CodeNotLeaderOrFollower)
-		case reason != walkEnded:
+		case reason != cursorDone:
 			l.finish(event.CodeKafkaStorageError)
 		case hit && !l.max:
 			l.finish(event.CodeNone)
-		case !hit && l.max && l.floor:
-			l.floor = false
+		case !hit && l.max && l.usedIndex:
+			l.usedIndex = false
 			out.Hit("store/timestamp-bound-loose")
-			l.from(base, 0, want, out)
+			l.searchFrom(base, 0, want, out)
 		default:
-			l.next(out)
+			l.searchNext(out)
 		}
 	}
 	w.run(out)
 }
 
-func (l *lookup) finish(code event.Code) {
-	l.answer.Code = code
+func (l *timestampLookup) finish(code event.Code) {
+	l.result.Code = code
 	if code == event.CodeNone {
-		if l.edge != nil && (!l.max || l.edge.MaxTimestamp() >= l.best) {
-			l.answer.Batches = append(l.answer.Batches, l.edge)
+		if l.startBatch != nil && (!l.max || l.startBatch.MaxTimestamp() >= l.best) {
+			l.result.Batches = append(l.result.Batches, l.startBatch)
 		}
 		if l.found != nil {
-			l.answer.Batches = append(l.answer.Batches, l.found)
+			l.result.Batches = append(l.result.Batches, l.found)
 		}
-		if len(l.answer.Batches) > 0 {
-			l.answer.From = record.Batch(l.answer.Batches[0]).BaseOffset()
+		if len(l.result.Batches) > 0 {
+			l.result.From = record.Batch(l.result.Batches[0]).BaseOffset()
 		}
 	}
-	l.s.reads = append(l.s.reads, l.answer)
+	l.reader.completed = append(l.reader.completed, l.result)
 }

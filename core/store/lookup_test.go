@@ -22,7 +22,7 @@ func TestFindTimestamp_MaxSkipsBatchesWithoutTimestamp(t *testing.T) {
 		{[]int64{-1, -1}, -1},
 	} {
 		t.Run(fmt.Sprint(tc.timestamps), func(t *testing.T) {
-			w, tp := filled(t, 0, 0), testTP(0)
+			w, tp := newFilledWorld(t, 0, 0), testTP(0)
 			want := int64(-1)
 			for i, ts := range tc.timestamps {
 				b := w.batch(w.model()[tp], 10)

@@ -32,18 +32,18 @@ import (
 // change writes over it. From the record on, the staged images are all that counts: each step is a function of them and of the
 // record, so it is done again from the beginning after a crash. A rename is in one of two places; a small file is written anew.
 type Move struct {
-	cfg     MoveConfig
-	home    *Store
-	shards  []*Store // by number: they order operations, and are never opened
-	step    moveStep
-	waiting int // operations under way
-	refusal Refusal
-	images  []*image // by new shard, from moveLooking or moveReading on
-	carry   []carriage
-	next    int // of carry
-	total   int
-	from    int
-	set     event.UUID
+	cfg      MoveConfig
+	metadata *Store
+	shards   []*Store // by number: they order operations, and are never opened
+	step     reshardStep
+	waiting  int // operations under way
+	refusal  Refusal
+	images   []*image // by new shard, from moveLooking or moveReading on
+	moves    []partitionMove
+	next     int // of carry
+	total    int
+	from     int
+	set      event.UUID
 }
 
 // MoveConfig is what a Move is told.
@@ -55,28 +55,28 @@ type MoveConfig struct {
 	Place  func(tp event.TP, shards int) int
 }
 
-type moveStep uint8
+type reshardStep uint8
 
 const (
-	moveOpening moveStep = iota // of home
-	moveLooking
-	moveStaging
-	moveRecording
-	moveReading
-	moveMaking
-	moveCarrying
-	moveSettling
-	moveClearing
-	moveSwitching
-	moveSweeping
-	moveEnding
-	moveStopping // of home
-	moveDone
-	moveRefused
+	reshardOpening reshardStep = iota // of home
+	reshardScanning
+	reshardStaging
+	reshardCommitting
+	reshardReading
+	reshardCreating
+	reshardRenaming
+	reshardSyncing
+	reshardRemoving
+	reshardSwitching
+	reshardCleaning
+	reshardFinishing
+	reshardStopping // of home
+	reshardDone
+	reshardRefused
 )
 
 // carriage is a partition's folder that has to be in the store of another shard.
-type carriage struct {
+type partitionMove struct {
 	tp       event.TP
 	from, to int
 }
@@ -95,7 +95,7 @@ func SetDirectory(set event.UUID, i int) event.UUID {
 
 // NewMove is a Move that has not looked at anything yet.
 func NewMove(cfg MoveConfig) *Move {
-	m := &Move{cfg: cfg, home: New(cfg.Home)}
+	m := &Move{cfg: cfg, metadata: New(cfg.Home)}
 	for i, c := range cfg.Shards {
 		c.Machine = event.Machine{Role: event.RoleShard, Index: uint8(i)}
 		m.shards = append(m.shards, New(c))
@@ -104,30 +104,29 @@ func NewMove(cfg MoveConfig) *Move {
 }
 
 // Start opens home.
-func (m *Move) Start(now event.Time, out *event.Buf) { m.home.Open(now, out) }
+func (m *Move) Start(now event.Time, out *event.Buf) { m.metadata.Open(now, out) }
 
 // Done reports whether the directory has the new number of shards, and home has stopped.
-func (m *Move) Done() bool { return m.step == moveDone }
+func (m *Move) Done() bool { return m.step == reshardDone }
 
 // Refusal says why the Move has ended without that, nil while it has not.
 func (m *Move) Refusal() *Refusal {
-	if m.step != moveRefused {
+	if m.step != reshardRefused {
 		return nil
 	}
 	return &m.refusal
 }
 
 // Progress tells how many partition folders are where they belong, of how many that have to be moved.
-func (m *Move) Progress() (moved, total int) { return m.total - len(m.carry) + m.next, m.total }
+func (m *Move) Progress() (moved, total int) { return m.total - len(m.moves) + m.next, m.total }
 
 // OnIO takes the completion of an operation.
 func (m *Move) OnIO(ev *event.Event, out *event.Buf) {
 	at := ev.IO.Machine()
 	if at.Role == event.RoleMetadata {
-		m.home.OnIO(ev, out)
-	} else if s := m.shards[at.Index]; m.step != moveRefused {
-		then := s.pending[ev.IO]
-		delete(s.pending, ev.IO)
+		m.metadata.OnIO(ev, out)
+	} else if s := m.shards[at.Index]; m.step != reshardRefused {
+		then, _ := s.disk.takeCompletion(ev.IO)
 		if s.state == Opening {
 			then(ev, out)
 		}
@@ -137,31 +136,31 @@ func (m *Move) OnIO(ev *event.Event, out *event.Buf) {
 
 // OnTick lets time pass.
 func (m *Move) OnTick(now event.Time, out *event.Buf) {
-	m.home.OnTick(now, out)
-	m.home.EndTurn(now, out)
+	m.metadata.OnTick(now, out)
+	m.metadata.EndTurn(now, out)
 	for _, s := range m.shards {
 		s.now = now
-		s.knockAgain(out)
+		s.disk.retryAfterNoSpace(out)
 	}
 	m.advance(now, out)
 }
 
 // NextDeadline is when OnTick is due next.
 func (m *Move) NextDeadline() event.Time {
-	if m.step >= moveDone {
+	if m.step >= reshardDone {
 		return event.Never
 	}
-	next := m.home.NextDeadline()
+	next := m.metadata.NextDeadline()
 	for _, s := range m.shards {
-		next = min(next, s.dueRoom())
+		next = min(next, s.disk.nextRetry())
 	}
 	return next
 }
 
 // advance does what has become possible.
 func (m *Move) advance(now event.Time, out *event.Buf) {
-	for m.failed() || m.step < moveDone && m.forward(now, out) {
-		if m.step == moveRefused {
+	for m.failed() || m.step < reshardDone && m.nextStep(now, out) {
+		if m.step == reshardRefused {
 			return
 		}
 	}
@@ -169,12 +168,12 @@ func (m *Move) advance(now event.Time, out *event.Buf) {
 
 // failed takes over the end of a store.
 func (m *Move) failed() bool {
-	if m.step >= moveDone {
+	if m.step >= reshardDone {
 		return false
 	}
-	for _, s := range append(m.shards[:len(m.shards):len(m.shards)], m.home) {
+	for _, s := range append(m.shards[:len(m.shards):len(m.shards)], m.metadata) {
 		if s.state == Refused || s.state == Failed || s.state == ReadOnly {
-			m.step, m.refusal = moveRefused, s.refusal
+			m.step, m.refusal = reshardRefused, s.refusal
 			return true
 		}
 	}
@@ -183,69 +182,69 @@ func (m *Move) failed() bool {
 
 // refuse ends the Move.
 func (m *Move) refuse(code event.HaltCode, format string, args ...any) {
-	m.step = moveRefused
+	m.step = reshardRefused
 	m.refusal = Refusal{Code: code, Text: fmt.Sprintf(format, args...)}
 }
 
 // forward goes to the next step when everything of this one is done.
-func (m *Move) forward(now event.Time, out *event.Buf) bool {
+func (m *Move) nextStep(now event.Time, out *event.Buf) bool {
 	if m.waiting > 0 {
 		return false
 	}
 	switch m.step {
-	case moveOpening:
-		if m.home.State() != Ready {
+	case reshardOpening:
+		if m.metadata.State() != Ready {
 			return false
 		}
 		m.begin(out)
-	case moveLooking:
-		if m.looking() {
+	case reshardScanning:
+		if m.isScanning() {
 			return false
 		}
-		m.deal(out)
-	case moveStaging:
-		m.step = moveRecording
+		m.redistribute(out)
+	case reshardStaging:
+		m.step = reshardCommitting
 		set, to := m.set, int32(m.cfg.To)
-		m.sync(func(out *event.Buf) { m.record(func(h *Hard) { h.Set, h.Moving, h.Lives = set, to, nil }, out) }, out)
-	case moveRecording:
-		m.read(out)
-	case moveReading:
-		m.make(out)
-	case moveMaking:
-		m.step = moveCarrying
-		m.fill(out)
-	case moveCarrying:
-		if m.next < len(m.carry) {
+		m.sync(func(out *event.Buf) { m.saveHardState(func(h *Hard) { h.Set, h.Moving, h.Lives = set, to, nil }, out) }, out)
+	case reshardCommitting:
+		m.readStaged(out)
+	case reshardReading:
+		m.createStores(out)
+	case reshardCreating:
+		m.step = reshardRenaming
+		m.submitRenames(out)
+	case reshardRenaming:
+		if m.next < len(m.moves) {
 			return false
 		}
-		m.step = moveSettling
+		m.step = reshardSyncing
 		m.sync(func(*event.Buf) {}, out)
-	case moveSettling:
-		m.clear(out)
-	case moveClearing:
-		m.step = moveSwitching
+	case reshardSyncing:
+		m.removeOldStores(out)
+	case reshardRemoving:
+		m.step = reshardSwitching
 		to := int32(m.cfg.To)
-		m.sync(func(out *event.Buf) { m.record(func(h *Hard) { h.Shards = to }, out) }, out)
-	case moveSwitching:
-		m.sweep(out)
-	case moveSweeping:
-		m.step = moveEnding
-		m.sync(func(out *event.Buf) { m.record(func(h *Hard) { h.Moving = 0 }, out) }, out)
-	case moveEnding:
-		m.step = moveStopping
-		m.home.Stop(now, out)
-	case moveStopping:
-		if m.home.State() != Stopped {
+		m.sync(func(out *event.Buf) { m.saveHardState(func(h *Hard) { h.Shards = to }, out) }, out)
+	case reshardSwitching:
+		m.removeStaged(out)
+	case reshardCleaning:
+		m.step = reshardFinishing
+		m.sync(func(out *event.Buf) { m.saveHardState(func(h *Hard) { h.Moving = 0 }, out) }, out)
+	case reshardFinishing:
+		m.step = reshardStopping
+		m.metadata.Stop(now, out)
+	case reshardStopping:
+		if m.metadata.State() != Stopped {
 			return false
 		}
-		m.step = moveDone
+		m.step = reshardDone
 	}
 	return true
 }
 
 // begin finds out what home says.
 func (m *Move) begin(out *event.Buf) {
-	hard := m.home.Hard()
+	hard := m.metadata.Hard()
 	m.from, m.set = max(1, int(hard.Shards)), hard.Set
 	switch {
 	case max(m.from, int(hard.Moving), m.cfg.To) > len(m.shards):
@@ -255,47 +254,47 @@ func (m *Move) begin(out *event.Buf) {
 		out.Hit("store/move-resumed")
 		m.cfg.To = int(hard.Moving)
 		if m.from == m.cfg.To {
-			m.sweep(out)
+			m.removeStaged(out)
 			return
 		}
-		m.read(out)
+		m.readStaged(out)
 	case m.from == m.cfg.To:
-		m.step = moveEnding
+		m.step = reshardFinishing
 	default:
 		m.set = SetDirectory(m.cfg.Set, 0)
-		m.look(out)
+		m.scanOldStores(out)
 	}
 }
 
 // sync makes everything that was written durable, whichever store it is of.
 func (m *Move) sync(then func(*event.Buf), out *event.Buf) {
 	m.waiting++
-	m.home.syncFs(func(out *event.Buf) {
+	m.metadata.disk.syncFs(func(out *event.Buf) {
 		m.waiting--
 		then(out)
 	}, out)
 }
 
 // record makes a change of home's hard state durable. The first one is the point of no return.
-func (m *Move) record(change func(*Hard), out *event.Buf) {
+func (m *Move) saveHardState(change func(*Hard), out *event.Buf) {
 	m.waiting++
-	m.home.saveHard(change, func(*event.Buf) { m.waiting-- }, out)
+	m.metadata.hard.save(change, func(*event.Buf) { m.waiting-- }, out)
 }
 
 // sweep takes away what the new set was made from.
-func (m *Move) sweep(out *event.Buf) {
-	m.step = moveSweeping
+func (m *Move) removeStaged(out *event.Buf) {
+	m.step = reshardCleaning
 	for _, s := range m.shards[:m.cfg.To] {
 		for k := range stagedCopies {
 			m.waiting++
-			s.remove(s.stagedFile(k), func(*event.Buf) { m.waiting-- }, out)
+			s.disk.remove(s.stagedFile(k), func(*event.Buf) { m.waiting-- }, out)
 		}
 	}
 }
 
 // stagedFile names copy k of a staged image.
-func (s *Store) stagedFile(k int) event.File {
-	f := s.dir(event.FileCheckpoint)
+func (e *env) stagedFile(k int) event.File {
+	f := e.dir(event.FileCheckpoint)
 	f.Base = int64(stagedFirst + k)
 	return f
 }

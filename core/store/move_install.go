@@ -6,12 +6,12 @@ import (
 )
 
 // read reads the staged images back: from here on they are all that counts.
-func (m *Move) read(out *event.Buf) {
-	m.step = moveReading
+func (m *Move) readStaged(out *event.Buf) {
+	m.step = reshardReading
 	m.images = make([]*image, m.cfg.To)
 	for i, s := range m.shards[:m.cfg.To] {
 		m.waiting++
-		s.list(s.dir(event.DirStore), func(files []event.FileInfo, out *event.Buf) {
+		s.disk.list(s.dir(event.DirStore), func(files []event.FileInfo, out *event.Buf) {
 			m.waiting--
 			for _, f := range files {
 				if f.File.Kind == event.FileCheckpoint && f.File.Base >= stagedFirst && f.Size > 0 {
@@ -25,7 +25,7 @@ func (m *Move) read(out *event.Buf) {
 func (m *Move) readCopy(i int, f event.FileInfo, out *event.Buf) {
 	s := m.shards[i]
 	m.waiting++
-	s.fetchSound(f.File, 0, f.Size, enveloped(magicCheckpoint), func(data []byte, reason string, out *event.Buf) {
+	s.disk.readVerified(f.File, 0, f.Size, IntactFunc(MagicCheckpoint), func(data []byte, reason string, out *event.Buf) {
 		m.waiting--
 		img, err := decodeImage(s.settings(), data)
 		switch {
@@ -39,9 +39,9 @@ func (m *Move) readCopy(i int, f event.FileInfo, out *event.Buf) {
 
 // make gives each new store its folder and small files, as empty ones, and plans what is to be carried. The journal goes: its
 // frames are in the images.
-func (m *Move) make(out *event.Buf) {
-	m.step = moveMaking
-	m.carry, m.next, m.total = nil, 0, 0
+func (m *Move) createStores(out *event.Buf) {
+	m.step = reshardCreating
+	m.moves, m.next, m.total = nil, 0, 0
 	for i, s := range m.shards[:m.cfg.To] {
 		if m.images[i] == nil {
 			m.refuse(event.HaltLost, "the change from %d to %d shards cannot be finished: neither %s nor %s is whole. "+
@@ -50,20 +50,20 @@ func (m *Move) make(out *event.Buf) {
 		}
 		for _, p := range m.images[i].parts {
 			if from := m.cfg.Place(p.tp, m.from); from != i {
-				m.carry = append(m.carry, carriage{p.tp, from, i})
+				m.moves = append(m.moves, partitionMove{p.tp, from, i})
 			}
 		}
 		m.waiting++
-		s.remove(s.dir(event.DirJournal), func(out *event.Buf) {
+		s.disk.remove(s.dir(event.DirJournal), func(out *event.Buf) {
 			m.waiting--
-			m.makeFiles(i, out)
+			m.writeControlFiles(i, out)
 		}, out)
 	}
-	m.total = len(m.carry)
+	m.total = len(m.moves)
 }
 
 // makeFiles writes the small files of the new shard i: those of a store that stopped cleanly behind its first checkpoint.
-func (m *Move) makeFiles(i int, out *event.Buf) {
+func (m *Move) writeControlFiles(i int, out *event.Buf) {
 	s := m.shards[i]
 	directory := SetDirectory(m.set, i)
 	hard := Hard{
@@ -75,14 +75,16 @@ func (m *Move) makeFiles(i int, out *event.Buf) {
 	other.Base = 1
 	m.waiting += 4
 	done := func(*event.Buf) { m.waiting-- }
-	s.rewrite(s.dir(event.FileHardState), twice(wrap(magicHard, encodeHard(&hard, 1))), done, out)
-	s.rewrite(s.dir(event.FileSidecar), twice(wrap(magicSidecar, encodeSidecar(sidecar{directory, 1}))), done, out)
-	s.create(image, func(out *event.Buf) { s.writeHalves(image, wrap(magicCheckpoint, m.images[i].encode()), done, out) }, out)
-	s.create(other, func(out *event.Buf) { s.truncate(other, 0, done, out) }, out)
+	s.disk.overwrite(s.dir(event.FileHardState), fillBothSlots(Wrap(MagicHardState, encodeHard(&hard, 1))), done, out)
+	s.disk.overwrite(s.dir(event.FileSidecar), fillBothSlots(Wrap(MagicSidecar, encodeSidecar(sidecar{directory, 1}))), done, out)
+	s.disk.create(image, func(out *event.Buf) {
+		s.disk.writeMirrored(image, Wrap(MagicCheckpoint, m.images[i].encode()), done, out)
+	}, out)
+	s.disk.create(other, func(out *event.Buf) { s.disk.truncate(other, 0, done, out) }, out)
 }
 
 // twice is a file of two slots that say the same.
-func twice(slot []byte) []byte {
+func fillBothSlots(slot []byte) []byte {
 	p := make([]byte, slotsSize)
 	copy(p, slot)
 	copy(p[slotSize:], slot)
@@ -90,31 +92,31 @@ func twice(slot []byte) []byte {
 }
 
 // carryAtOnce bounds the renames under way.
-const carryAtOnce = 32
+const maxConcurrentRenames = 32
 
 // fill begins renames until enough are under way. The folders of the new stores are there: so a folder that is not found is one
 // that was moved before a crash, or of a partition that has no files yet.
-func (m *Move) fill(out *event.Buf) {
-	for m.waiting < carryAtOnce && m.next < len(m.carry) && m.step == moveCarrying {
-		c := m.carry[m.next]
+func (m *Move) submitRenames(out *event.Buf) {
+	for m.waiting < maxConcurrentRenames && m.next < len(m.moves) && m.step == reshardRenaming {
+		c := m.moves[m.next]
 		m.next++
 		m.waiting++
 		s := m.shards[c.from]
 		from := event.File{Kind: event.DirPartition, Store: s.cfg.Machine, Topic: c.tp.Topic, Partition: c.tp.Partition}
 		to := from
 		to.Store = m.shards[c.to].cfg.Machine
-		s.rename(from, to, func(out *event.Buf) {
+		s.disk.rename(from, to, func(out *event.Buf) {
 			m.waiting--
-			m.fill(out)
+			m.submitRenames(out)
 		}, out)
 	}
 }
 
 // clear removes the folders of shards that there are no more. What was carried out of them is durable (S-17).
-func (m *Move) clear(out *event.Buf) {
-	m.step = moveClearing
+func (m *Move) removeOldStores(out *event.Buf) {
+	m.step = reshardRemoving
 	for i := m.cfg.To; i < m.from; i++ {
 		m.waiting++
-		m.shards[i].remove(m.shards[i].dir(event.DirStore), func(*event.Buf) { m.waiting-- }, out)
+		m.shards[i].disk.remove(m.shards[i].dir(event.DirStore), func(*event.Buf) { m.waiting-- }, out)
 	}
 }

@@ -12,22 +12,22 @@ import (
 )
 
 // place spreads the partitions of a test over shards.
-func place(tp event.TP, shards int) int { return (int(tp.Partition) + int(tp.Topic[0])) % shards }
+func shardOf(tp event.TP, shards int) int { return (int(tp.Partition) + int(tp.Topic[0])) % shards }
 
 // fleet is a data directory with home and some shards, and a model of what they hold together.
-type fleet struct {
+type reshardFixture struct {
 	t      testing.TB
 	seed   int64
 	rng    *rand.Rand
-	disk   *disk
+	disk   *fakeDisk
 	shards int
 	models []model // by shard
-	drawn  byte
+	lastID byte
 	now    event.Time
 }
 
-func newFleet(t testing.TB, seed int64, shards int) *fleet {
-	f := &fleet{t: t, seed: seed, rng: rand.New(rand.NewSource(seed)), shards: shards, models: make([]model, shards), now: 1}
+func newReshardFixture(t testing.TB, seed int64, shards int) *reshardFixture {
+	f := &reshardFixture{t: t, seed: seed, rng: rand.New(rand.NewSource(seed)), shards: shards, models: make([]model, shards), now: 1}
 	f.disk = newDisk(f.rng, func(format string, args ...any) {
 		t.Helper()
 		t.Fatalf("seed %d: "+format, append([]any{seed}, args...)...)
@@ -35,58 +35,58 @@ func newFleet(t testing.TB, seed int64, shards int) *fleet {
 	for i := range f.models {
 		f.models[i] = model{}
 	}
-	home := f.world(event.MetadataManager)
-	home.start()
-	home.until(Ready)
-	home.store.SaveHard(func(h *Hard) { h.Cluster, h.Node, h.Shards = event.UUID{3}, 1, int32(shards) }, &home.out)
-	f.stop(home)
+	metadata := f.world(event.MetadataManager)
+	metadata.start()
+	metadata.runUntil(Ready)
+	metadata.store.SaveHard(func(h *Hard) { h.Cluster, h.Node, h.Shards = event.UUID{3}, 1, int32(shards) }, &metadata.out)
+	f.stop(metadata)
 	return f
 }
 
 // config is that of the store of machine m, with identities drawn anew each time: a found directory keeps its own.
-func (f *fleet) config(m event.Machine) Config {
+func (f *reshardFixture) config(m event.Machine) Config {
 	c := smallConfig()
-	f.drawn++
-	c.Machine, c.Directory, c.Secret = m, event.UUID{0xd1, f.drawn}, [16]byte{0x5e, f.drawn}
+	f.lastID++
+	c.Machine, c.Directory, c.Secret = m, event.UUID{0xd1, f.lastID}, [16]byte{0x5e, f.lastID}
 	return c
 }
 
 // world is one store on the disk of all.
-func (f *fleet) world(m event.Machine) *world {
+func (f *reshardFixture) world(m event.Machine) *world {
 	w := &world{seed: f.seed, t: f.t, rng: f.rng, cfg: f.config(m), base: model{}, reads: map[uint64]Read{}, now: f.now, disk: f.disk}
 	w.out.Probing = true
 	return w
 }
 
-func (f *fleet) shard(i int) *world {
+func (f *reshardFixture) shard(i int) *world {
 	w := f.world(event.Machine{Role: event.RoleShard, Index: uint8(i)})
 	w.base = f.models[i]
 	return w
 }
 
 // stop ends a store cleanly.
-func (f *fleet) stop(w *world) {
+func (f *reshardFixture) stop(w *world) {
 	w.store.Stop(w.now, &w.out)
 	w.disk.submit(&w.out)
-	w.until(Stopped)
-	for _, x := range f.disk.flying {
+	w.runUntil(Stopped)
+	for _, x := range f.disk.inFlight {
 		w.fatal("%v is under way although %s has stopped", &x.effect, w.store.dir(event.DirStore).Path())
 	}
 	f.now = w.now
 }
 
 // open opens the store of shard i, compares it with its model, and has it live for some turns.
-func (f *fleet) open(i, turns int) {
+func (f *reshardFixture) open(i, turns int) {
 	f.t.Helper()
 	w := f.shard(i)
 	w.start()
-	if s := w.until(Ready, Refused, Failed); s != Ready {
+	if s := w.runUntil(Ready, Refused, Failed); s != Ready {
 		w.fatal("shard %d of %d is %v: %s", i, f.shards, s, w.store.Refusal().Text)
 	}
 	w.verify()
 	for range turns {
 		for range f.rng.Intn(4) {
-			f.act(w, i)
+			f.randomOp(w, i)
 		}
 		w.turn()
 		for range f.rng.Intn(3) {
@@ -98,9 +98,9 @@ func (f *fleet) open(i, turns int) {
 }
 
 // act does something to a partition that is shard i's.
-func (f *fleet) act(w *world, i int) {
+func (f *reshardFixture) randomOp(w *world, i int) {
 	tp := event.TP{Topic: event.UUID{byte(f.rng.Intn(3))}, Partition: int32(f.rng.Intn(4))}
-	if place(tp, f.shards) != i {
+	if shardOf(tp, f.shards) != i {
 		return
 	}
 	l := w.model()[tp]
@@ -127,10 +127,10 @@ func (f *fleet) act(w *world, i int) {
 }
 
 // begin is a Move to so many shards.
-func (f *fleet) begin(to int) (*Move, *event.Buf) {
-	cfg := MoveConfig{Home: f.config(event.MetadataManager), To: to, Place: place}
-	f.drawn++
-	cfg.Set = event.UUID{0xe7, f.drawn}
+func (f *reshardFixture) begin(to int) (*Move, *event.Buf) {
+	cfg := MoveConfig{Home: f.config(event.MetadataManager), To: to, Place: shardOf}
+	f.lastID++
+	cfg.Set = event.UUID{0xe7, f.lastID}
 	for i := range max(f.shards, to, 4) {
 		cfg.Shards = append(cfg.Shards, f.config(event.Machine{Role: event.RoleShard, Index: uint8(i)}))
 	}
@@ -141,7 +141,7 @@ func (f *fleet) begin(to int) (*Move, *event.Buf) {
 }
 
 // run lets a Move go on for so many operations, or to its end; it reports whether that was reached.
-func (f *fleet) run(m *Move, out *event.Buf, operations int) bool {
+func (f *reshardFixture) run(m *Move, out *event.Buf, operations int) bool {
 	f.t.Helper()
 	for range operations {
 		if r := m.Refusal(); r != nil {
@@ -151,7 +151,7 @@ func (f *fleet) run(m *Move, out *event.Buf, operations int) bool {
 			return true
 		}
 		f.now += event.Microsecond
-		if len(f.disk.flying) > 0 {
+		if len(f.disk.inFlight) > 0 {
 			m.OnIO(f.disk.complete(f.now), out)
 		} else {
 			f.now = max(f.now, min(m.NextDeadline(), f.now+event.Second))
@@ -163,25 +163,25 @@ func (f *fleet) run(m *Move, out *event.Buf, operations int) bool {
 }
 
 // moved deals the models out anew.
-func (f *fleet) moved(to int) {
+func (f *reshardFixture) redistributeModels(to int) {
 	models := make([]model, to)
 	for i := range models {
 		models[i] = model{}
 	}
 	for _, old := range f.models {
 		for tp, l := range old {
-			models[place(tp, to)][tp] = l
+			models[shardOf(tp, to)][tp] = l
 		}
 	}
 	f.models, f.shards = models, to
 }
 
 // snapshot copies what the disk and the fleet know, between operations.
-func (f *fleet) snapshot(seed int64) *fleet {
+func (f *reshardFixture) snapshot(seed int64) *reshardFixture {
 	c := *f
 	c.rng = rand.New(rand.NewSource(seed))
 	d := *f.disk
-	d.rng, d.flying, d.pending = c.rng, nil, nil
+	d.rng, d.inFlight, d.pending = c.rng, nil, nil
 	d.volatile, d.durable = map[event.File][]byte{}, map[event.File][]byte{}
 	for file, data := range f.disk.volatile {
 		d.volatile[file] = slices.Clone(data)
@@ -197,15 +197,15 @@ func (f *fleet) snapshot(seed int64) *fleet {
 	return &c
 }
 
-func (f *fleet) crash() {
+func (f *reshardFixture) crash() {
 	f.disk.kill()
 	if f.rng.Intn(3) > 0 {
-		f.disk.cut([]float64{0, 0.5, 1}[f.rng.Intn(3)])
+		f.disk.losePower([]float64{0, 0.5, 1}[f.rng.Intn(3)])
 	}
 }
 
 // hard is what home says on the disk.
-func (f *fleet) hard() Hard {
+func (f *reshardFixture) hard() Hard {
 	h, save, err := decodeHard(halfAt(f.disk.volatile[event.File{Kind: event.FileHardState}], 0, slotSize))
 	if other, save2, err2 := decodeHard(halfAt(f.disk.volatile[event.File{Kind: event.FileHardState}], 1, slotSize)); err != nil ||
 		err2 == nil && save2 > save {
@@ -218,7 +218,7 @@ func (f *fleet) hard() Hard {
 }
 
 // check opens the set of to shards and compares everything.
-func (f *fleet) check(to int) {
+func (f *reshardFixture) check(to int) {
 	f.t.Helper()
 	if h := f.hard(); int(h.Shards) != to || h.Moving != 0 {
 		f.t.Fatalf("seed %d: home says %d shards, moving to %d; want %d", f.seed, h.Shards, h.Moving, to)
@@ -229,7 +229,7 @@ func (f *fleet) check(to int) {
 		}
 	}
 	if to != f.shards {
-		f.moved(to)
+		f.redistributeModels(to)
 	}
 	for i := range to {
 		f.open(i, 0)
@@ -239,14 +239,14 @@ func (f *fleet) check(to int) {
 // TestMove_LosesNothingAtAnyCrash lives with one shard, changes to three, and back to one, and lets the process or the machine die
 // behind every single operation of each change; then the change is finished by the next start, or given up where it was not
 // recorded, and every partition has what it had (S-17).
-func TestMove_LosesNothingAtAnyCrash(t *testing.T) {
+func TestReshard_SurvivesCrashAtEveryStep(t *testing.T) {
 	seeds := int64(4)
 	if testing.Short() {
 		seeds = 1
 	}
 	probes, crashes := map[string]int{}, 0
 	for seed := range seeds {
-		f := newFleet(t, seed, 1)
+		f := newReshardFixture(t, seed, 1)
 		for _, to := range []int{3, 1, 2, 3} {
 			for i := range f.shards {
 				f.open(i, 40+f.rng.Intn(80))
@@ -259,7 +259,7 @@ func TestMove_LosesNothingAtAnyCrash(t *testing.T) {
 				}
 				crashes++
 				c.crash()
-				c.again(to)
+				c.resumeAfterCrash(to)
 			}
 			m, out := f.begin(to)
 			f.run(m, out, 1<<20)
@@ -276,8 +276,8 @@ func TestMove_LosesNothingAtAnyCrash(t *testing.T) {
 }
 
 // Of what a change writes down twice before it begins, one copy is enough, whenever the other one rots.
-func TestMove_OneStagedCopyIsEnough(t *testing.T) {
-	f, rotten := newFleet(t, 1, 1), 0
+func TestReshard_OneStagedCopyIsEnough(t *testing.T) {
+	f, corrupted := newReshardFixture(t, 1, 1), 0
 	f.open(0, 60)
 	for k := 1; ; k += 3 {
 		c := f.snapshot(int64(k))
@@ -294,16 +294,16 @@ func TestMove_OneStagedCopyIsEnough(t *testing.T) {
 		m, out = c.begin(3)
 		c.run(m, out, 1<<20)
 		c.check(3)
-		rotten += c.disk.probes["store/staged-copy-rotten"]
+		corrupted += c.disk.probes["store/staged-copy-rotten"]
 	}
-	if rotten == 0 {
+	if corrupted == 0 {
 		t.Error("no copy was rotten when it was read")
 	}
 }
 
 // again goes on after a crash: a change that was recorded is finished, with more crashes; one that was not may be given up, or begun
 // again.
-func (f *fleet) again(to int) {
+func (f *reshardFixture) resumeAfterCrash(to int) {
 	f.t.Helper()
 	given := f.rng.Intn(2) * f.rng.Intn(20) // turns of the old set, where it is used once more
 	f.drain(given)
@@ -320,7 +320,7 @@ func (f *fleet) again(to int) {
 }
 
 // ended runs a Move until it is refused.
-func (f *fleet) ended(to int) Refusal {
+func (f *reshardFixture) runUntilRefused(to int) Refusal {
 	f.t.Helper()
 	m, out := f.begin(to)
 	for range 1 << 16 {
@@ -328,11 +328,11 @@ func (f *fleet) ended(to int) Refusal {
 			if r == nil {
 				f.t.Fatalf("seed %d: a change to %d shards was not refused", f.seed, to)
 			}
-			f.disk.flying = nil
+			f.disk.inFlight = nil
 			return *r
 		}
 		f.now += event.Microsecond
-		if len(f.disk.flying) > 0 {
+		if len(f.disk.inFlight) > 0 {
 			m.OnIO(f.disk.complete(f.now), out)
 		} else {
 			m.OnTick(f.now, out)
@@ -345,25 +345,25 @@ func (f *fleet) ended(to int) Refusal {
 
 // TestMove_RefusesASetThatIsNotWhole: a Move begins with stores that stopped cleanly and hold what belongs to them, or not at all
 // (S-16). A refusal leaves the old set as it was.
-func TestMove_RefusesASetThatIsNotWhole(t *testing.T) {
+func TestReshard_RejectsInconsistentStores(t *testing.T) {
 	second := event.Machine{Role: event.RoleShard, Index: 1}
 	for _, c := range []struct {
-		name string
-		harm func(f *fleet)
-		want string
-		heal func(f *fleet, before map[event.File][]byte)
+		name   string
+		damage func(f *reshardFixture)
+		want   string
+		repair func(f *reshardFixture, before map[event.File][]byte)
 	}{
-		{"not stopped", func(f *fleet) {
+		{"not stopped", func(f *reshardFixture) {
 			w := f.shard(1)
 			w.start()
-			w.until(Ready)
+			w.runUntil(Ready)
 			f.now = w.now
 			f.disk.kill()
-		}, "shard-1 was not stopped cleanly", func(*fleet, map[event.File][]byte) {}},
-		{"missing", func(f *fleet) {
+		}, "shard-1 was not stopped cleanly", func(*reshardFixture, map[event.File][]byte) {}},
+		{"missing", func(f *reshardFixture) {
 			maps.DeleteFunc(f.disk.volatile, func(file event.File, _ []byte) bool { return file.Store == second })
 		}, "shard-1 is missing, or holds no store", restore},
-		{"rotten", func(f *fleet) {
+		{"rotten", func(f *reshardFixture) {
 			for file, data := range f.disk.volatile {
 				if file.Store == second && file.Kind == event.FileCheckpoint {
 					f.disk.volatile[file] = slices.Clone(data)
@@ -373,7 +373,7 @@ func TestMove_RefusesASetThatIsNotWhole(t *testing.T) {
 				}
 			}
 		}, "the data in shard-1 cannot be used", restore},
-		{"swapped", func(f *fleet) {
+		{"swapped", func(f *reshardFixture) {
 			swapped := map[event.File][]byte{}
 			for file, data := range f.disk.volatile {
 				if file.Store.Role == event.RoleShard {
@@ -383,21 +383,21 @@ func TestMove_RefusesASetThatIsNotWhole(t *testing.T) {
 			}
 			f.disk.volatile = swapped
 		}, "which belongs to shard-", restore},
-		{"strangers", func(f *fleet) {
+		{"strangers", func(f *reshardFixture) {
 			f.disk.volatile[event.File{Kind: event.FileSegment, Store: second, Topic: event.UUID{99}}] = []byte{1}
 		}, "of which its checkpoint does not know", restore},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			f := newFleet(t, 1, 2)
+			f := newReshardFixture(t, 1, 2)
 			for i := range f.shards {
 				f.open(i, 60)
 			}
 			before := maps.Clone(f.disk.volatile)
-			c.harm(f)
-			if r := f.ended(1); !strings.Contains(r.Text, c.want) || !strings.Contains(r.Text, "Nothing") || r.Code != event.HaltRefused {
+			c.damage(f)
+			if r := f.runUntilRefused(1); !strings.Contains(r.Text, c.want) || !strings.Contains(r.Text, "Nothing") || r.Code != event.HaltRefused {
 				t.Fatalf("refused with %q, want %q", r.Text, c.want)
 			}
-			c.heal(f, before)
+			c.repair(f, before)
 			f.drain(0)
 			m, out := f.begin(1)
 			f.run(m, out, 1<<20)
@@ -407,7 +407,7 @@ func TestMove_RefusesASetThatIsNotWhole(t *testing.T) {
 }
 
 // restore puts back the shards' files.
-func restore(f *fleet, before map[event.File][]byte) {
+func restore(f *reshardFixture, before map[event.File][]byte) {
 	maps.DeleteFunc(f.disk.volatile, func(file event.File, _ []byte) bool { return file.Store.Role == event.RoleShard })
 	for file, data := range before {
 		if file.Store.Role == event.RoleShard {
@@ -417,7 +417,7 @@ func restore(f *fleet, before map[event.File][]byte) {
 }
 
 // drain opens and stops the old set, as a start does before it begins a change.
-func (f *fleet) drain(turns int) {
+func (f *reshardFixture) drain(turns int) {
 	f.t.Helper()
 	if h := f.hard(); h.Moving != 0 || int(h.Shards) != f.shards {
 		return

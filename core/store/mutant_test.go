@@ -12,25 +12,25 @@ import (
 )
 
 // quitter turns the end of a test into a panic that the caller takes.
-type quitter struct{ testing.TB }
+type panicTB struct{ testing.TB }
 
-type quit string
+type fatalPanic string
 
-func (q quitter) Fatalf(format string, args ...any) { panic(quit(fmt.Sprintf(format, args...))) }
-func (q quitter) Helper()                           {}
-func (q quitter) Logf(string, ...any)               {}
+func (q panicTB) Fatalf(format string, args ...any) { panic(fatalPanic(fmt.Sprintf(format, args...))) }
+func (q panicTB) Helper()                           {}
+func (q panicTB) Logf(string, ...any)               {}
 
 // killed runs one seed and reports how it failed.
-func killed(t *testing.T, seed int64) string {
-	return failure(func() { crashOnce(quitter{t}, seed, 8) })
+func seedFailure(t *testing.T, seed int64) string {
+	return captureFailure(func() { runCrashSeed(panicTB{t}, seed, 8) })
 }
 
 // failure runs a test and reports how it failed.
-func failure(test func()) (reason string) {
+func captureFailure(test func()) (reason string) {
 	defer func() {
 		switch r := recover().(type) {
 		case nil:
-		case quit:
+		case fatalPanic:
 			reason = string(r)
 		case invariant.Violation:
 			reason = r.Text
@@ -56,7 +56,7 @@ func TestMutants_AreFoundByCrashes(t *testing.T) {
 		mutant.Enable(c)
 		seed, reason := int64(0), ""
 		for ; seed < 400 && reason == ""; seed++ {
-			reason = killed(t, seed)
+			reason = seedFailure(t, seed)
 		}
 		if reason == "" {
 			t.Errorf("%v: not found in %d seeds", c, seed)
@@ -67,14 +67,14 @@ func TestMutants_AreFoundByCrashes(t *testing.T) {
 }
 
 // Whoever destroys bytes before the proof is found by the walks that crash at each step of it; by chance, too seldom.
-func TestMutant_CutBeforeProvenIsFoundByWalks(t *testing.T) {
+func TestMutant_CutBeforeProvenIsKilled(t *testing.T) {
 	defer mutant.Enable(mutant.None)
 	mutant.Enable(mutant.CutBeforeProven)
 	for _, recovering := range []bool{false, true} {
 		reason := ""
-		for _, behind := range taken() {
+		for _, behind := range removalScenarios() {
 			for steps := 0; steps < 60 && reason == ""; steps++ {
-				reason = failure(func() { crashWhileTaken(quitter{t}, behind, steps, recovering) })
+				reason = captureFailure(func() { crashDuringRemoval(panicTB{t}, behind, steps, recovering) })
 			}
 		}
 		if reason == "" {
@@ -85,13 +85,13 @@ func TestMutant_CutBeforeProvenIsFoundByWalks(t *testing.T) {
 }
 
 // An index file from before a truncation is found by the walk that replaces the batches it speaks of.
-func TestMutant_IndexOutlivesCutIsFoundByWalks(t *testing.T) {
+func TestMutant_IndexOutlivesCutIsKilled(t *testing.T) {
 	defer mutant.Enable(mutant.None)
 	mutant.Enable(mutant.IndexOutlivesCut)
 	for _, power := range []bool{false, true} {
 		reason, steps := "", 0
 		for ; steps < 200 && reason == ""; steps++ {
-			reason = failure(func() { crashWhileReplaced(quitter{t}, steps, power) })
+			reason = captureFailure(func() { crashWhileReplaced(panicTB{t}, steps, power) })
 		}
 		if reason == "" {
 			t.Errorf("power cut %t: not found", power)
@@ -103,9 +103,9 @@ func TestMutant_IndexOutlivesCutIsFoundByWalks(t *testing.T) {
 func TestMutant_PatchUnprovenIsFoundByAnotherLog(t *testing.T) {
 	defer mutant.Enable(mutant.None)
 	mutant.Enable(mutant.PatchUnproven)
-	if reason := failure(func() {
-		if err := patchOfAnother(scrubbed(quitter{t}, harms()["zeros"])); err != nil {
-			panic(quit(err.Error()))
+	if reason := captureFailure(func() {
+		if err := patchFromOtherLog(newScrubWorld(panicTB{t}, segmentFaults()["zeros"])); err != nil {
+			panic(fatalPanic(err.Error()))
 		}
 	}); reason == "" {
 		t.Error("not found")

@@ -15,25 +15,24 @@ type hole struct {
 //
 // A crash behind that, and ahead of recovery's own checkpoint, would leave nobody who knows. So the image that was found is saved anew, with
 // the damage in it. It covers no frame more than before, and the journal keeps them all.
-func (s *Store) noteHoles(out *event.Buf) {
-	o := s.opening
-	if len(o.holes) == 0 {
+func (r *recovery) persistHoles(out *event.Buf) {
+	if len(r.holes) == 0 {
 		return
 	}
-	m, err := decodePayload(s.settings(), o.verdict.image.payload) // replay has changed the logs of the one that was loaded
+	m, err := decodePayload(r.settings(), r.validated.image.payload) // replay has changed the logs of the one that was loaded
 	if err != nil {
-		s.refuse(event.HaltLost, "its checkpoint has changed in memory: "+err.Error(), out)
+		r.owner.refuse(event.HaltLost, "its checkpoint has changed in memory: "+err.Error(), out)
 		return
 	}
 	out.Hit("store/holes-noted")
-	for _, h := range o.holes {
+	for _, h := range r.holes {
 		for i := range m.parts {
 			if m.parts[i].tp == h.tp {
 				m.parts[i].damage = append(m.parts[i].damage, h.damage)
 			}
 		}
 	}
-	m.generation = s.ckpt.generation + 1
-	o.waiting++
-	s.publish(wrap(magicCheckpoint, m.encode()), func(*Hard) {}, func(*event.Buf) { o.waiting-- }, out)
+	m.generation = r.ckpt.generation + 1
+	r.waiting++
+	r.ckpt.publish(Wrap(MagicCheckpoint, m.encode()), func(*Hard) {}, func(*event.Buf) { r.waiting-- }, out)
 }

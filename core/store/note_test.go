@@ -8,10 +8,10 @@ import (
 
 // A segment's file lost its end, and the journal still has what lay behind the hole. However far a recovery comes before it is killed, the next
 // one knows of the hole, although the file may have its length again.
-func TestNoteHoles_AreKnownHoweverOftenRecoveryEnds(t *testing.T) {
+func TestPersistHoles_SurvivesCrashDuringRecovery(t *testing.T) {
 	noted := false
 	for steps := 0; ; steps++ {
-		w := filled(t, 20, 400)
+		w := newFilledWorld(t, 20, 400)
 		w.checkpoint()
 		for range 20 {
 			w.do(op{kind: "append", tp: testTP(0), batch: w.batch(w.model()[testTP(0)], 400)})
@@ -23,7 +23,7 @@ func TestNoteHoles_AreKnownHoweverOftenRecoveryEnds(t *testing.T) {
 		w.crash(true) // nothing that was under way comes behind the cut
 		for f := range w.disk.volatile {
 			if f.Kind == event.FileSegment {
-				w.touch(f, func(p []byte) []byte { return p[:event.BlockSize] })
+				w.modifyFile(f, func(p []byte) []byte { return p[:event.BlockSize] })
 			}
 		}
 		w.start()

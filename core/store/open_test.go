@@ -20,39 +20,39 @@ func checkpointFile(i int64) event.File {
 }
 
 // lived is a world whose store holds some data, was killed, and lies still. Everything is durable.
-func lived(t *testing.T, turns int) *world { return livedAs(t, smallConfig(), turns) }
+func newUsedWorld(t *testing.T, turns int) *world { return newUsedWorldWith(t, smallConfig(), turns) }
 
-func livedAs(t *testing.T, cfg Config, turns int) *world {
+func newUsedWorldWith(t *testing.T, cfg Config, turns int) *world {
 	w := newWorld(t, 42)
-	w.cfg, w.calm = cfg, true
-	w.revive()
-	w.live(turns)
-	w.until(Ready)
-	for w.store.journal.Durable() <= w.store.lastSeq || w.store.ckpt.phase != checkpointIdle {
+	w.cfg, w.noTruncation = cfg, true
+	w.recoverWithCrashes()
+	w.runTurns(turns)
+	w.runUntil(Ready)
+	for w.store.journal.Durable() <= w.store.writer.lastSeq || w.store.ckpt.phase != checkpointIdle {
 		w.step()
 	}
-	w.settleDown()
+	w.drainAndKill()
 	return w
 }
 
 // settleDown lets everything under way end, kills the store and keeps all of the disk.
-func (w *world) settleDown() {
+func (w *world) drainAndKill() {
 	for range 200 {
 		w.step()
 	}
-	w.certain = len(w.ops)
+	w.durableOps = len(w.ops)
 	w.crash(false)
-	w.disk.cut(1)
+	w.disk.losePower(1)
 }
 
 // reopen opens the store and returns the state that it comes to.
 func (w *world) reopen() State {
 	w.start()
-	return w.until(Ready, Refused, Failed)
+	return w.runUntil(Ready, Refused, Failed)
 }
 
 // touch changes a file in both images.
-func (w *world) touch(f event.File, change func([]byte) []byte) {
+func (w *world) modifyFile(f event.File, change func([]byte) []byte) {
 	for _, image := range []map[event.File][]byte{w.disk.volatile, w.disk.durable} {
 		if data, ok := image[f]; ok {
 			image[f] = change(slices.Clone(data))
@@ -61,7 +61,7 @@ func (w *world) touch(f event.File, change func([]byte) []byte) {
 }
 
 // lose removes every file of a kind.
-func (w *world) lose(kinds ...event.FileKind) {
+func (w *world) removeFiles(kinds ...event.FileKind) {
 	for _, image := range []map[event.File][]byte{w.disk.volatile, w.disk.durable} {
 		for f := range image {
 			if slices.Contains(kinds, f.Kind) {
@@ -71,7 +71,7 @@ func (w *world) lose(kinds ...event.FileKind) {
 	}
 }
 
-func rot(from, to int) func([]byte) []byte {
+func corrupt(from, to int) func([]byte) []byte {
 	return func(p []byte) []byte {
 		for i := from; i < min(to, len(p)); i++ {
 			p[i] ^= 0x5a
@@ -80,47 +80,47 @@ func rot(from, to int) func([]byte) []byte {
 	}
 }
 
-func TestOpen_RefusesWhatCannotBeBelieved(t *testing.T) {
+func TestOpen_RefusesInvalidDirectory(t *testing.T) {
 	cases := []struct {
-		name string
-		hurt func(w *world)
-		code event.HaltCode
-		say  string
+		name   string
+		damage func(w *world)
+		code   event.HaltCode
+		want   string
 	}{
-		{"both slots of the hard state rotten", func(w *world) { w.touch(hardFile, rot(0, 8192)) }, event.HaltRefused, "hard state is not readable"},
-		{"hard state gone", func(w *world) { w.lose(event.FileHardState) }, event.HaltRefused, "hard state is not readable"},
-		{"sidecar gone", func(w *world) { w.lose(event.FileSidecar) }, event.HaltRefused, "identity"},
-		{"journal gone", func(w *world) { w.lose(event.FileChunk) }, event.HaltRefused, "journal is missing"},
+		{"both slots of the hard state rotten", func(w *world) { w.modifyFile(hardFile, corrupt(0, 8192)) }, event.HaltRefused, "hard state is not readable"},
+		{"hard state gone", func(w *world) { w.removeFiles(event.FileHardState) }, event.HaltRefused, "hard state is not readable"},
+		{"sidecar gone", func(w *world) { w.removeFiles(event.FileSidecar) }, event.HaltRefused, "identity"},
+		{"journal gone", func(w *world) { w.removeFiles(event.FileChunk) }, event.HaltRefused, "journal is missing"},
 		{"both checkpoints rotten", func(w *world) {
-			w.touch(checkpointFile(0), bothHalves(rot(0, 64)))
-			w.touch(checkpointFile(1), bothHalves(rot(0, 64)))
+			w.modifyFile(checkpointFile(0), bothHalves(corrupt(0, 64)))
+			w.modifyFile(checkpointFile(1), bothHalves(corrupt(0, 64)))
 		}, event.HaltLost, "both checkpoint copies"},
-		{"both checkpoints gone", func(w *world) { w.lose(event.FileCheckpoint) }, event.HaltLost, "both checkpoint copies"},
+		{"both checkpoints gone", func(w *world) { w.removeFiles(event.FileCheckpoint) }, event.HaltLost, "both checkpoint copies"},
 		{"segments of another directory", func(w *world) {
-			w.touch(sidecarFile, func(p []byte) []byte {
+			w.modifyFile(sidecarFile, func(p []byte) []byte {
 				c := encodeSidecar(sidecar{directory: event.UUID{66}, generation: w.store.hard.durable.Generation})
-				copy(p, wrap(magicSidecar, c))
-				copy(p[slotSize:], wrap(magicSidecar, c))
+				copy(p, Wrap(MagicSidecar, c))
+				copy(p[slotSize:], Wrap(MagicSidecar, c))
 				return p
 			})
 		}, event.HaltRefused, "belong to directory"},
 		{"a newer hard state", func(w *world) {
-			w.touch(hardFile, func(p []byte) []byte { return append(newer(magicHard, []byte("x")), p...)[:len(p)] })
+			w.modifyFile(hardFile, func(p []byte) []byte { return append(wrapNewerVersion(MagicHardState, []byte("x")), p...)[:len(p)] })
 		}, event.HaltRefused, "newer version"},
 		{"a newer checkpoint", func(w *world) {
-			w.touch(checkpointFile(0), func([]byte) []byte { return newer(magicCheckpoint, []byte("x")) })
+			w.modifyFile(checkpointFile(0), func([]byte) []byte { return wrapNewerVersion(MagicCheckpoint, []byte("x")) })
 		}, event.HaltRefused, "newer version"},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
-			w := lived(t, 120)
-			c.hurt(w)
+			w := newUsedWorld(t, 120)
+			c.damage(w)
 			before := snapshot(w.disk.volatile)
 			if state := w.reopen(); state != Refused {
 				t.Fatalf("the store is %v", state)
 			}
 			r := w.store.Refusal()
-			if r.Code != c.code || !strings.Contains(r.Text, c.say) {
+			if r.Code != c.code || !strings.Contains(r.Text, c.want) {
 				t.Errorf("refused with %d: %s", r.Code, r.Text)
 			}
 			if !bytes.Equal(before, snapshot(w.disk.volatile)) {
@@ -145,23 +145,23 @@ func snapshot(image map[event.File][]byte) (all []byte) {
 	return all
 }
 
-func TestOpen_OlderHalvesAreRefused(t *testing.T) {
+func TestOpen_RefusesStaleJournalOrSegments(t *testing.T) {
 	for name, kinds := range map[string][]event.FileKind{
 		"older journal and checkpoints": {event.FileHardState, event.FileCheckpoint, event.FileChunk},
 		"older segments":                {event.FileSidecar, event.FileSegment, event.FileIndex},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := lived(t, 60)
+			w := newUsedWorld(t, 60)
 			old := map[event.File][]byte{}
 			for f, data := range w.disk.durable {
 				old[f] = slices.Clone(data)
 			}
 			for range 3 {
-				w.revive()
-				w.live(80)
-				w.settleDown()
+				w.recoverWithCrashes()
+				w.runTurns(80)
+				w.drainAndKill()
 			}
-			w.lose(kinds...)
+			w.removeFiles(kinds...)
 			for f, data := range old {
 				if slices.Contains(kinds, f.Kind) {
 					w.disk.durable[f], w.disk.volatile[f] = data, slices.Clone(data)
@@ -174,11 +174,11 @@ func TestOpen_OlderHalvesAreRefused(t *testing.T) {
 	}
 }
 
-func TestOpen_OneRottenSlotCostsNothing(t *testing.T) {
+func TestOpen_ToleratesOneCorruptSlot(t *testing.T) {
 	for _, f := range []event.File{hardFile, sidecarFile} {
 		for slot := range 2 {
-			w := lived(t, 60)
-			w.touch(f, rot(slot*slotSize, slot*slotSize+64))
+			w := newUsedWorld(t, 60)
+			w.modifyFile(f, corrupt(slot*slotSize, slot*slotSize+64))
 			if state := w.reopen(); state != Ready {
 				t.Fatalf("%s, slot %d: the store is %v: %s", f.Path(), slot, state, w.store.Refusal().Text)
 			}
@@ -188,18 +188,18 @@ func TestOpen_OneRottenSlotCostsNothing(t *testing.T) {
 }
 
 // Nor does a slot of a neighbour, which a misdirected write has left, whichever of the two is newer.
-func TestOpen_ASlotOfAnotherDirectoryCostsNothing(t *testing.T) {
+func TestOpen_ToleratesOneForeignSlot(t *testing.T) {
 	for _, save := range []uint64{1, 1 << 20} {
 		for slot := range 2 {
 			for _, c := range []struct {
 				file  event.File
 				other []byte
 			}{
-				{hardFile, wrap(magicHard, encodeHard(&Hard{Directory: event.UUID{99}, Generation: save}, save))},
-				{sidecarFile, wrap(magicSidecar, encodeSidecar(sidecar{event.UUID{99}, save}))},
+				{hardFile, Wrap(MagicHardState, encodeHard(&Hard{Directory: event.UUID{99}, Generation: save}, save))},
+				{sidecarFile, Wrap(MagicSidecar, encodeSidecar(sidecar{event.UUID{99}, save}))},
 			} {
-				w := lived(t, 60)
-				w.touch(c.file, func(p []byte) []byte {
+				w := newUsedWorld(t, 60)
+				w.modifyFile(c.file, func(p []byte) []byte {
 					clear(p[slot*slotSize : (slot+1)*slotSize])
 					copy(p[slot*slotSize:], c.other)
 					return p
@@ -214,16 +214,16 @@ func TestOpen_ASlotOfAnotherDirectoryCostsNothing(t *testing.T) {
 }
 
 // A rotten newest checkpoint is either bridged by the journal or named: never is anything missing from a store that starts.
-func TestOpen_RottenCheckpointIsBridgedOrNamed(t *testing.T) {
+func TestOpen_CorruptCheckpointFallsBackOrRefuses(t *testing.T) {
 	states := map[State]int{}
 	for turns := 1; turns < 800; turns += 37 {
 		cfg := smallConfig()
 		if turns%2 == 0 {
 			cfg.CheckpointAge = 1000 * event.Second // by occupancy only: the ring goes round between two of them
 		}
-		w := livedAs(t, cfg, turns)
-		newest := 1 - w.store.ckpt.copy
-		w.touch(checkpointFile(int64(newest)), bothHalves(rot(0, 64)))
+		w := newUsedWorldWith(t, cfg, turns)
+		newest := 1 - w.store.ckpt.nextCopy
+		w.modifyFile(checkpointFile(int64(newest)), bothHalves(corrupt(0, 64)))
 		state := w.reopen()
 		states[state]++
 		if state == Ready {
@@ -238,7 +238,7 @@ func TestOpen_RottenCheckpointIsBridgedOrNamed(t *testing.T) {
 }
 
 func TestOpen_IsIdempotent(t *testing.T) {
-	w := lived(t, 150)
+	w := newUsedWorld(t, 150)
 	w.reopen()
 	w.verify()
 	var generations []uint64
@@ -253,10 +253,10 @@ func TestOpen_IsIdempotent(t *testing.T) {
 	}
 }
 
-func TestOpen_CleanIsTakenBackBeforeTheFirstFrame(t *testing.T) {
+func TestOpen_ClearsCleanFlag(t *testing.T) {
 	w := newWorld(t, 1)
-	w.revive()
-	w.live(50)
+	w.recoverWithCrashes()
+	w.runTurns(50)
 	w.stop()
 	w.reopen()
 	if w.store.Hard().Clean {
@@ -267,7 +267,7 @@ func TestOpen_CleanIsTakenBackBeforeTheFirstFrame(t *testing.T) {
 
 func TestSaveHard_CountsWhatIsDurable(t *testing.T) {
 	w := newWorld(t, 5)
-	w.revive()
+	w.recoverWithCrashes()
 	for i := range int32(3) {
 		w.store.SaveHard(func(h *Hard) { h.Term = i + 1 }, &w.out)
 	}
@@ -291,11 +291,11 @@ func TestSaveHard_CountsWhatIsDurable(t *testing.T) {
 // What comes while a save is under way is saved behind it, whether or not anybody waits for it.
 func TestSaveHard_ForgetsNoChange(t *testing.T) {
 	w := newWorld(t, 6)
-	w.revive()
+	w.recoverWithCrashes()
 	for i := range int32(2) {
-		w.store.saveHard(func(h *Hard) { h.Term = i + 1 }, nil, &w.out)
+		w.store.hard.save(func(h *Hard) { h.Term = i + 1 }, nil, &w.out)
 	}
-	for w.disk.submit(&w.out); len(w.disk.flying) > 0; {
+	for w.disk.submit(&w.out); len(w.disk.inFlight) > 0; {
 		w.step()
 	}
 	if term := w.store.Hard().Term; term != 2 {
@@ -303,7 +303,7 @@ func TestSaveHard_ForgetsNoChange(t *testing.T) {
 	}
 }
 
-func TestJudge_CrashesBetweenTheGenerations(t *testing.T) {
+func TestValidateDir_GenerationCombinations(t *testing.T) {
 	for _, c := range []struct {
 		copies [2]uint64 // 0: none
 		side   uint64    // of the newer slot
@@ -332,21 +332,21 @@ func TestJudge_CrashesBetweenTheGenerations(t *testing.T) {
 		{copies: [2]uint64{2, 0}, side: 4, hard: 4, refuse: event.HaltLost},
 		{copies: [2]uint64{0, 0}, side: 1, hard: 1, refuse: event.HaltLost},
 	} {
-		e := &evidence{chunks: 1}
-		h := Hard{Directory: event.UUID{1}, Generation: c.hard, Super: journal.Superblock{Incarnation: 2}, Ring: true}
+		e := &dirContents{chunks: 1}
+		h := Hard{Directory: event.UUID{1}, Generation: c.hard, Super: journal.Superblock{Incarnation: 2}, HasJournal: true}
 		for i := range 2 {
 			e.hard[i].value = h
-			e.side[i].save = c.side
+			e.sidecar[i].save = c.side
 			if c.begun && i == 1 {
-				e.side[i].save--
+				e.sidecar[i].save--
 			}
-			e.side[i].value = sidecar{directory: h.Directory, generation: e.side[i].save}
-			e.images[i].err = errNothing
+			e.sidecar[i].value = sidecar{directory: h.Directory, generation: e.sidecar[i].save}
+			e.images[i].err = ErrEmpty
 			if g := c.copies[i]; g > 0 {
-				e.images[i] = copyOf{image: &image{directory: h.Directory, generation: g}}
+				e.images[i] = checkpointCopy{image: &image{directory: h.Directory, generation: g}}
 			}
 		}
-		v := judge(e)
+		v := validateDir(e)
 		switch {
 		case c.refuse != 0:
 			if v.refusal == nil || v.refusal.Code != c.refuse {
@@ -360,15 +360,15 @@ func TestJudge_CrashesBetweenTheGenerations(t *testing.T) {
 
 // A crash inside a save leaves one slot behind the other, or torn. The next save must begin with that one: beginning with the
 // other, a second crash at the same place would leave none.
-func TestOpen_ASaveBeginsWithTheSlotThatIsNotBelieved(t *testing.T) {
+func TestOpen_SaveWritesBadSlotFirst(t *testing.T) {
 	for _, f := range []event.File{hardFile, sidecarFile} {
 		for slot := range 2 {
-			w := lived(t, 60)
-			w.touch(f, rot(slot*slotSize, slot*slotSize+64))
+			w := newUsedWorld(t, 60)
+			w.modifyFile(f, corrupt(slot*slotSize, slot*slotSize+64))
 			w.start()
 			first := int64(-1)
 			for w.store.State() == Opening {
-				for _, x := range w.disk.flying {
+				for _, x := range w.disk.inFlight {
 					if first < 0 && x.effect.Op == event.OpWriteFile && x.effect.File == f {
 						first = x.effect.Offset
 					}

@@ -20,24 +20,24 @@ import (
 // makes an index anew is held to the mark at its end, and what it has learned is one from then on.
 
 // known is what a walk knows of the place that it has come to.
-type known struct {
-	sum     uint64 // running sum of the segment's batches before pos, 0 if nobody knows it
-	until   int64  // below it, the headers of what was read are those that were written
-	stop    int64  // end of the read under way
-	stopSum uint64 // and the sum there
-	scans   bool   // it is held to no mark, but makes them
-	skims   bool   // and looks at headers alone: the sum at the end will tell
+type verifyState struct {
+	checksum        uint64 // running sum of the segment's batches before pos, 0 if nobody knows it
+	verifiedTo      int64  // below it, the headers of what was read are those that were written
+	readEnd         int64  // end of the read under way
+	readEndChecksum uint64 // and the sum there
+	ignoreMarks     bool   // it is held to no mark, but makes them
+	headersOnly     bool   // and looks at headers alone: the sum at the end will tell
 }
 
 // enter is what is known of byte pos of the segment base, where a batch begins: the sum before it, and the offset of the batch. hinted: only
 // that it comes behind that offset.
-func (p *Partition) enter(base, pos int64) (sum uint64, offset int64, hinted bool) {
+func (p *Partition) cursorStart(base, pos int64) (sum uint64, offset int64, hinted bool) {
 	f := p.file(base)
 	if f == nil || pos == 0 {
 		return record.FirstSum, base, false
 	}
 	if b := p.tail.at(base, pos); b != nil && b.file == f && b.pos == pos {
-		return b.sum, b.base, false
+		return b.checksum, b.base, false
 	}
 	if e := p.segment(f).Index.At(pos); e != nil && e.Sum != 0 {
 		return e.Sum, e.Offset, false
@@ -46,21 +46,21 @@ func (p *Partition) enter(base, pos int64) (sum uint64, offset int64, hinted boo
 }
 
 // sumAt is the running sum at byte pos of f's segment, 0 where it is not known.
-func (p *Partition) sumAt(f *segfile, pos int64) uint64 {
+func (p *Partition) checksumAt(f *segmentFile, pos int64) uint64 {
 	if b := p.tail.at(f.base, pos); b != nil && b.file == f && b.pos == pos {
-		return b.sum
+		return b.checksum
 	}
 	return p.segment(f).SumAt(pos)
 }
 
 // learns has the marks of f fetched that the walk needs next, and goes on when they are there; false: it needs none.
-func (w *walk) learns(f *segfile, out *event.Buf) bool {
-	near := w.s.cfg.IndexInterval
-	if g := w.p.segment(f); w.scans || g.Index.Sum == 0 || !g.Unmarked(w.pos, near) {
+func (w *cursor) awaitIndex(f *segmentFile, out *event.Buf) bool {
+	near := w.reader.cfg.IndexInterval
+	if g := w.p.segment(f); w.ignoreMarks || g.Index.Sum == 0 || !g.Unmarked(w.pos, near) {
 		return false
 	}
-	w.s.needIndex(w.p, f, func(reason string, out *event.Buf) {
-		if reason != walkEnded && reason != walkMoved && w.p.segment(f).Unmarked(w.pos, near) {
+	w.reader.indexes.require(w.p, f, func(reason string, out *event.Buf) {
+		if reason != cursorDone && reason != cursorInvalidated && w.p.segment(f).Unmarked(w.pos, near) {
 			w.done(w, reason, out)
 			return
 		}
@@ -70,48 +70,48 @@ func (w *walk) learns(f *segfile, out *event.Buf) bool {
 }
 
 // reach is up to where f is read: to a mark, the first one that gives all that is wanted, if that is no more than one read.
-func (w *walk) reach(f *segfile) int64 {
-	limit := w.disk
+func (w *cursor) planRead(f *segmentFile) int64 {
+	limit := w.diskEnd
 	if limit == 0 {
-		limit = w.p.tail.begins(f, f.size)
+		limit = w.p.tail.firstPos(f, f.size)
 	}
 	end := min(limit, w.pos+max(w.want, record.HeaderSize))
-	w.until, w.stopSum = w.pos, 0
-	if !w.scans {
+	w.verifiedTo, w.readEndChecksum = w.pos, 0
+	if !w.ignoreMarks {
 		g := w.p.segment(f)
 		at, sum := g.NextMark(end - 1)
-		if low := g.LastMark(end); at-w.pos > w.s.cfg.MaxReadBytes && low > w.pos {
+		if low := g.LastMark(end); at-w.pos > w.reader.cfg.MaxReadBytes && low > w.pos {
 			at, sum = low, g.SumAt(low)
 		}
 		if sum != 0 {
 			end = min(at, limit)
 		}
-		w.stopSum = w.p.sumAt(f, end)
+		w.readEndChecksum = w.p.checksumAt(f, end)
 	}
-	w.stop = end
+	w.readEnd = end
 	return end
 }
 
 // stretch is how many bytes the next read fetches at least: all up to the next mark.
-func (w *walk) stretch() int64 {
+func (w *cursor) bytesToNextMark() int64 {
 	at, _ := w.p.segment(w.p.file(w.base)).NextMark(w.pos)
 	return at - w.pos
 }
 
 // place holds the headers in data, from pos on up to the next mark, to what was written there. It says what is wrong.
-func (w *walk) place(data []byte, f *segfile) (reason string) {
+func (w *cursor) verifyToNextMark(data []byte, f *segmentFile) (reason string) {
 	g := w.p.segment(f)
 	at, want := g.NextMark(w.pos)
-	if w.stop > w.pos && w.stop <= at {
-		at, want = w.stop, w.stopSum
+	if w.readEnd > w.pos && w.readEnd <= at {
+		at, want = w.readEnd, w.readEndChecksum
 	}
-	if w.sum == 0 {
-		w.sum = w.p.sumAt(f, w.pos)
+	if w.checksum == 0 {
+		w.checksum = w.p.checksumAt(f, w.pos)
 	}
-	if w.until = at; w.scans || want == 0 || w.sum == 0 {
+	if w.verifiedTo = at; w.ignoreMarks || want == 0 || w.checksum == 0 {
 		return ""
 	}
-	sum, rest := w.sum, data[:min(at-w.pos, int64(len(data)))]
+	sum, rest := w.checksum, data[:min(at-w.pos, int64(len(data)))]
 	for len(rest) >= record.HeaderSize {
 		b := record.Batch(rest)
 		n := b.Size()
@@ -123,9 +123,9 @@ func (w *walk) place(data []byte, f *segfile) (reason string) {
 	if sum == want && len(rest) == 0 {
 		return ""
 	}
-	return misplaced(at)
+	return mismatchReason(at)
 }
 
-func misplaced(to int64) string {
+func mismatchReason(to int64) string {
 	return fmt.Sprintf("the batches up to byte %d are not those that were written there", to)
 }

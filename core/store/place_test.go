@@ -12,10 +12,10 @@ import (
 
 // twins is a stopped store with two partitions whose batches differ in their records alone: any block of the one fits the other. Its
 // segments have indexes.
-func twins(t testing.TB, n, size int) *world {
+func newTwinWorld(t testing.TB, n, size int) *world {
 	w := newWorld(t, 3)
 	w.cfg.CheckpointAge, w.cfg.SegmentBytes, w.cfg.TailBytes = event.Second*1000, 1<<20, 1<<10
-	w.revive()
+	w.recoverWithCrashes()
 	for i := range 2 {
 		w.do(op{kind: "create", tp: testTP(i)})
 	}
@@ -40,14 +40,14 @@ func twins(t testing.TB, n, size int) *world {
 // misdirect puts a block of partition 1 to its place in partition 0.
 func (w *world) misdirect(at int64) {
 	from := w.disk.volatile[event.File{Kind: event.FileSegment, Store: event.Shard0, Topic: testTP(1).Topic, Partition: 1}]
-	w.touch(segmentOf(0), func(p []byte) []byte {
+	w.modifyFile(segmentOf(0), func(p []byte) []byte {
 		copy(p[at:at+event.BlockSize], from[at:])
 		return p
 	})
 }
 
 // exact is the size of a record's value that makes its batch a divisor of a block: so a block has whole batches only.
-func exact(size int) int {
+func valueSizeFor(size int) int {
 	for n := size; ; n-- {
 		b := record.NewBuilder()
 		b.Add(0, nil, make([]byte, n))
@@ -58,12 +58,12 @@ func exact(size int) int {
 }
 
 // Rot in the records of one batch costs no batch before it, whether or not an index is there: the headers lead on.
-func TestPlace_RotInRecordsIsNamedExactly(t *testing.T) {
+func TestVerify_LocatesCorruptRecords(t *testing.T) {
 	for _, index := range []bool{true, false} {
-		w := twins(t, 300, exact(512))
-		w.touch(segmentOf(0), rot(100*512+200, 100*512+201))
+		w := newTwinWorld(t, 300, valueSizeFor(512))
+		w.modifyFile(segmentOf(0), corrupt(100*512+200, 100*512+201))
 		if !index {
-			w.touch(indexOf(0), func([]byte) []byte { return nil })
+			w.modifyFile(indexOf(0), func([]byte) []byte { return nil })
 		}
 		w.reopen()
 		p := w.store.Get(testTP(0))
@@ -72,7 +72,7 @@ func TestPlace_RotInRecordsIsNamedExactly(t *testing.T) {
 			if d.Code != event.CodeNone {
 				break
 			}
-			for _, b := range parsed(t, d.Batches) {
+			for _, b := range parseBatches(t, d.Batches) {
 				from = b.NextOffset()
 			}
 		}
@@ -83,12 +83,12 @@ func TestPlace_RotInRecordsIsNamedExactly(t *testing.T) {
 }
 
 // Rot in the first offset of a segment is no reason to look for its index over and over.
-func TestPlace_RotInTheFirstOffsetIsNamed(t *testing.T) {
+func TestVerify_ReportsCorruptFirstOffset(t *testing.T) {
 	for _, index := range []bool{true, false} {
-		w := twins(t, 300, exact(512))
-		w.touch(segmentOf(0), rot(7, 8))
+		w := newTwinWorld(t, 300, valueSizeFor(512))
+		w.modifyFile(segmentOf(0), corrupt(7, 8))
 		if !index {
-			w.touch(indexOf(0), func([]byte) []byte { return nil })
+			w.modifyFile(indexOf(0), func([]byte) []byte { return nil })
 		}
 		w.reopen()
 		p := w.store.Get(testTP(0))
@@ -106,16 +106,16 @@ func TestPlace_RotInTheFirstOffsetIsNamed(t *testing.T) {
 
 // A block of another log, at the place where it lay there, has batches that are whole and fit. They are not served, whether or not the
 // index is there, and what lies before the mark below them is.
-func TestPlace_ABlockOfAnotherLogIsNamed(t *testing.T) {
+func TestVerify_ReportsMisdirectedBlock(t *testing.T) {
 	for _, index := range []bool{true, false} {
 		for _, size := range []int{512, event.BlockSize} {
 			for _, first := range []int64{0, 1, 20} {
 				t.Run(fmt.Sprint(size, " index=", index, " from=", first), func(t *testing.T) {
-					w := twins(t, 40*event.BlockSize/size, exact(size))
+					w := newTwinWorld(t, 40*event.BlockSize/size, valueSizeFor(size))
 					at := int64(20 * event.BlockSize)
 					w.misdirect(at)
 					if !index {
-						w.touch(indexOf(0), func([]byte) []byte { return nil })
+						w.modifyFile(indexOf(0), func([]byte) []byte { return nil })
 					}
 					if state := w.reopen(); state != Ready {
 						t.Fatal(w.store.Refusal().Text)
@@ -127,7 +127,7 @@ func TestPlace_ABlockOfAnotherLogIsNamed(t *testing.T) {
 						if d.Code != event.CodeNone {
 							break
 						}
-						for _, b := range parsed(t, d.Batches) {
+						for _, b := range parseBatches(t, d.Batches) {
 							if !bytes.Equal(b, good[b.BaseOffset()]) {
 								t.Fatalf("offset %d is another's", b.BaseOffset())
 							}
@@ -152,19 +152,19 @@ func TestPlace_ABlockOfAnotherLogIsNamed(t *testing.T) {
 }
 
 // Rot below the start of a log takes nothing from anybody, although a reader at the start comes over it.
-func TestPlace_RotBelowTheStartCostsNothing(t *testing.T) {
+func TestVerify_IgnoresCorruptionBelowLogStart(t *testing.T) {
 	for start := int64(100); start < 104; start++ {
-		w := twins(t, 200, exact(512))
+		w := newTwinWorld(t, 200, valueSizeFor(512))
 		if w.reopen() != Ready {
 			t.Fatal(w.store.Refusal().Text)
 		}
 		w.trimTo(start)
 		w.stop()
-		w.touch(segmentOf(0), rot(int(start-1)*512+200, int(start-1)*512+201))
+		w.modifyFile(segmentOf(0), corrupt(int(start-1)*512+200, int(start-1)*512+201))
 		w.reopen()
 		p := w.store.Get(testTP(0))
 		d := w.readNow(Read{TP: p.tp, From: start, To: p.Log().End(), Bytes: 9000, Whole: true})
-		if code, reason := p.Offline(); code != event.CodeNone || d.Code != event.CodeNone || parsed(t, d.Batches)[0].BaseOffset() != start {
+		if code, reason := p.Offline(); code != event.CodeNone || d.Code != event.CodeNone || parseBatches(t, d.Batches)[0].BaseOffset() != start {
 			t.Errorf("start %d: code %d, offline: %s", start, d.Code, reason)
 		}
 	}
@@ -173,7 +173,7 @@ func TestPlace_RotBelowTheStartCostsNothing(t *testing.T) {
 // An offline reader finds a block of another log too: by the index, and without one by the checkpoint.
 func TestInspect_ABlockOfAnotherLogIsFound(t *testing.T) {
 	for _, index := range []bool{true, false} {
-		w := twins(t, 300, exact(512))
+		w := newTwinWorld(t, 300, valueSizeFor(512))
 		w.misdirect(20 * event.BlockSize)
 		seg := &Inspect(w.files()).Partitions[0].Segments[0]
 		held := Unindexed(seg)
@@ -202,15 +202,15 @@ func TestInspect_ABlockOfAnotherLogIsFound(t *testing.T) {
 }
 
 // Damage of the journal has a file and a byte, whether a payload or a whole frame is gone.
-func TestInspect_JournalDamageHasAPlace(t *testing.T) {
+func TestInspect_LocatesJournalDamage(t *testing.T) {
 	for _, what := range []string{"payload", "header"} {
-		w := filled(t, 12, 200)
+		w := newFilledWorld(t, 12, 200)
 		batch := w.model()[testTP(0)].batches[5]
 		for range 50 {
 			w.step()
 		}
 		w.crash(false)
-		w.disk.cut(1)
+		w.disk.losePower(1)
 		for f, data := range w.disk.durable {
 			at := bytes.Index(data, batch)
 			if f.Kind != event.FileChunk || at < 0 {
@@ -219,9 +219,9 @@ func TestInspect_JournalDamageHasAPlace(t *testing.T) {
 			want := int64(at)
 			if what == "header" {
 				want = floorBlock(want) - event.BlockSize
-				w.touch(f, rot(int(want), int(want)+64))
+				w.modifyFile(f, corrupt(int(want), int(want)+64))
 			} else {
-				w.touch(f, rot(at+100, at+101))
+				w.modifyFile(f, corrupt(at+100, at+101))
 			}
 			found := Inspect(w.files()).Findings
 			if len(found) == 0 || found[0].File != f || found[0].Pos != want {

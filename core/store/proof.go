@@ -20,42 +20,41 @@ import (
 // one rot before the next is written, the store is refused, and not cut without a word.
 
 // proven reports whether a recovery is sure to know that frame seq was durable.
-func (s *Store) proven(seq uint64) bool {
-	return s.state == Opening || seq < max(s.journal.Proven(), s.hard.durable.Super.Durable)
+func (hs *hardStateWriter) isProven(seq uint64) bool {
+	return hs.state == Opening || seq < max(hs.journal.Proven(), hs.durable.Super.Durable)
 }
 
 // proveRecovered has the hard state say that what was recovered is durable, before recovery changes any segment: its own crash
 // must not turn a direct entry, whose bytes a recovered truncation takes away, into a torn tail.
-func (s *Store) proveRecovered(out *event.Buf) {
-	o := s.opening
-	frames := o.recovery.Frames
-	if !o.refers || len(frames) == 0 {
+func (r *recovery) proveRecovered(out *event.Buf) {
+	frames := r.recovered.Frames
+	if !r.hasDirect || len(frames) == 0 {
 		return
 	}
 	if mutant.Enabled(mutant.CutBeforeProven) {
 		return
 	}
 	end := frames[len(frames)-1].Seq + 1
-	if torn := o.recovery.Withdrawn; torn != 0 {
+	if torn := r.recovered.Withdrawn; torn != 0 {
 		end = min(end, torn) // what was torn must not look like damage to the next recovery
 	}
-	if end <= s.hard.durable.Super.Durable {
+	if end <= r.hard.durable.Super.Durable {
 		return
 	}
 	out.Hit("store/recovered-proven")
-	o.waiting++
-	s.saveHard(func(h *Hard) { h.Super.Durable = end }, func(*event.Buf) { o.waiting-- }, out)
+	r.waiting++
+	r.hard.save(func(h *Hard) { h.Super.Durable = end }, func(*event.Buf) { r.waiting-- }, out)
 }
 
 // proveNow has the hard state say so, for those who cannot wait for a seal: the checkpoint that frees the ring waits for them,
 // and a seal needs room in it.
-func (s *Store) proveNow(seq uint64, out *event.Buf) {
-	if s.proven(seq) || seq >= s.journal.Durable() || seq < s.hard.wanted.Super.Durable {
+func (hs *hardStateWriter) proveNow(seq uint64, out *event.Buf) {
+	if hs.isProven(seq) || seq >= hs.journal.Durable() || seq < hs.wanted.Super.Durable {
 		return
 	}
 	if mutant.Enabled(mutant.CutBeforeProven) {
 		return
 	}
 	out.Hit("store/proven-apart")
-	s.saveHard(func(h *Hard) { h.Super.Durable = seq + 1 }, nil, out)
+	hs.save(func(h *Hard) { h.Super.Durable = seq + 1 }, nil, out)
 }

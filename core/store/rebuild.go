@@ -10,15 +10,15 @@ import (
 
 // rebuildDerived builds the state of p that is a function of its log anew, from the log's start. Batches that are appended
 // meanwhile are met by the walk, because it ends where the log does.
-func (s *Store) rebuildDerived(p *Partition, out *event.Buf) {
-	if !p.stale || p.rebuild != nil || p.unresolved() {
+func (lr *logReader) rebuildDerived(p *Partition, out *event.Buf) {
+	if !p.derivedStale || p.rebuild != nil || p.hasUnresolvedTruncation() {
 		return
 	}
 	out.Hit("store/derived-rebuilt")
 	start := p.log.Start() // of now: one that moves on meanwhile would leave a hole behind what was met already
 	p.derived.Keep(start)
-	p.short = false
-	w := s.newWalk(p, p.files[0].base, 0)
+	p.derivedPartial = false
+	w := lr.newCursor(p, p.files[0].base, 0)
 	p.rebuild = w
 	w.visit = func(b record.Batch, _, _ int64) bool {
 		if b.NextOffset() > start {
@@ -26,38 +26,38 @@ func (s *Store) rebuildDerived(p *Partition, out *event.Buf) {
 		}
 		return true
 	}
-	w.done = func(w *walk, reason string, out *event.Buf) {
+	w.done = func(w *cursor, reason string, out *event.Buf) {
 		if p.rebuild != w {
 			return // a later truncation has begun another
 		}
 		p.rebuild = nil
-		if reason == walkMoved && !p.dead {
-			s.rebuildDerived(p, out)
+		if reason == cursorInvalidated && !p.deleted {
+			lr.rebuildDerived(p, out)
 			return
 		}
-		p.stale, p.short = false, reason != walkEnded // where it met damage, the partition is offline and asks nobody
+		p.derivedStale, p.derivedPartial = false, reason != cursorDone // where it met damage, the partition is offline and asks nobody
 	}
 	w.run(out)
 }
 
 // resolve finds the exact size of the segment of f, whose cut lies somewhere behind its size.
-func (s *Store) resolve(p *Partition, f *segfile, out *event.Buf) {
+func (lr *logReader) resolveTruncation(p *Partition, f *segmentFile, out *event.Buf) {
 	if f.indexing || f.busy {
 		return
 	}
 	f.indexing = true
 	out.Hit("store/cut-looked-up")
-	r := &resolver{s: s, p: p, f: f, generation: p.log.Generation(), scan: log.NewScanner(s.cfg.IndexInterval), max: -1}
+	r := &truncationResolver{reader: lr, p: p, f: f, generation: p.log.Generation(), scan: log.NewScanner(lr.cfg.IndexInterval), max: -1}
 	r.to = p.segment(f).End
-	r.fetch(s.cfg.MaxReadBytes, out)
+	r.readNext(lr.cfg.MaxReadBytes, out)
 }
 
 // resolver walks a segment from its beginning to the batch at which it was cut. It reads what the file has, not what the
 // books say of it: these are what it looks for.
-type resolver struct {
-	s          *Store
+type truncationResolver struct {
+	reader     *logReader
 	p          *Partition
-	f          *segfile
+	f          *segmentFile
 	generation int64
 	to         int64 // the offset of the cut
 	pos        int64
@@ -66,7 +66,7 @@ type resolver struct {
 	scan       *log.Scanner
 }
 
-func (r *resolver) fetch(want int64, out *event.Buf) {
+func (r *truncationResolver) readNext(want int64, out *event.Buf) {
 	end := min(r.pos+want, r.f.written)
 	var head []byte
 	if at := floorBlock(r.f.written); len(r.f.head) > 0 && end > at {
@@ -75,36 +75,36 @@ func (r *resolver) fetch(want int64, out *event.Buf) {
 		end = max(at, r.pos)
 	}
 	if end == r.pos {
-		r.take(head, "", out)
+		r.consume(head, "", out)
 		return
 	}
-	r.s.hold(r.f)
-	r.s.fetch(r.s.path(r.p, event.FileSegment, r.f.base), r.pos, end, func(data []byte, reason string, out *event.Buf) {
-		r.s.letGo(r.p, r.f)
-		if r.overtaken() {
+	r.reader.pin(r.f)
+	r.reader.disk.read(r.reader.path(r.p, event.FileSegment, r.f.base), r.pos, end, func(data []byte, reason string, out *event.Buf) {
+		r.reader.unpin(r.p, r.f)
+		if r.isOutdated() {
 			r.f.indexing = false
 			return
 		}
-		r.take(append(data[:len(data):len(data)], head...), reason, out)
+		r.consume(append(data[:len(data):len(data)], head...), reason, out)
 	}, out)
 }
 
 // overtaken reports whether what is looked for does not matter any more.
-func (r *resolver) overtaken() bool {
-	return r.p.dead || r.p.log.Generation() != r.generation || r.p.file(r.f.base) != r.f
+func (r *truncationResolver) isOutdated() bool {
+	return r.p.deleted || r.p.log.Generation() != r.generation || r.p.file(r.f.base) != r.f
 }
 
-func (r *resolver) take(data []byte, reason string, out *event.Buf) {
+func (r *truncationResolver) consume(data []byte, reason string, out *event.Buf) {
 	progress := false
 	for reason == "" {
 		b, rest, err := record.Parse(data)
 		if errors.Is(err, record.ErrShort) &&
 			(progress || len(data) >= record.HeaderSize && r.pos+int64(record.Batch(data).Size()) <= r.f.written) {
-			want := r.s.cfg.MaxReadBytes
+			want := r.reader.cfg.MaxReadBytes
 			if !progress {
 				want = int64(record.Batch(data).Size())
 			}
-			r.fetch(want, out)
+			r.readNext(want, out)
 			return
 		}
 		if err == nil {
@@ -115,7 +115,7 @@ func (r *resolver) take(data []byte, reason string, out *event.Buf) {
 			break
 		}
 		if b.NextOffset() > r.to {
-			r.found(out)
+			r.readLastBlock(out)
 			return
 		}
 		r.scan.Batch(b, r.pos)
@@ -123,60 +123,60 @@ func (r *resolver) take(data []byte, reason string, out *event.Buf) {
 		r.pos += int64(len(b))
 		data, progress, r.tries = rest, true, 0
 		if b.NextOffset() == r.to {
-			r.found(out)
+			r.readLastBlock(out)
 			return
 		}
 	}
-	if r.tries++; r.tries < readTries {
-		r.fetch(r.s.cfg.MaxReadBytes, out)
+	if r.tries++; r.tries < maxReadAttempts {
+		r.readNext(r.reader.cfg.MaxReadBytes, out)
 		return
 	}
 	out.Hit("store/read-damaged")
-	r.p.hurt(Damage{From: r.p.segment(r.f).Base, To: r.to, Kept: true, Reason: "cannot be cut: " + reason})
-	r.found(out)
+	r.p.markDamaged(Damage{From: r.p.segment(r.f).Base, To: r.to, Kept: true, Reason: "cannot be cut: " + reason})
+	r.readLastBlock(out)
 }
 
 // found fetches the partial block at the cut, whose bytes are kept in memory like those of any partial block.
-func (r *resolver) found(out *event.Buf) {
+func (r *truncationResolver) readLastBlock(out *event.Buf) {
 	from := floorBlock(r.pos)
 	if from == r.pos {
-		r.book(nil, out)
+		r.applySize(nil, out)
 		return
 	}
 	if int64(len(r.f.head)) >= r.pos-from && from == floorBlock(r.f.written) {
-		r.book(r.f.head[:r.pos-from], out)
+		r.applySize(r.f.head[:r.pos-from], out)
 		return
 	}
-	r.s.hold(r.f)
-	r.s.fetch(r.s.path(r.p, event.FileSegment, r.f.base), from, r.pos, func(data []byte, reason string, out *event.Buf) {
-		r.s.letGo(r.p, r.f)
-		if r.overtaken() {
+	r.reader.pin(r.f)
+	r.reader.disk.read(r.reader.path(r.p, event.FileSegment, r.f.base), from, r.pos, func(data []byte, reason string, out *event.Buf) {
+		r.reader.unpin(r.p, r.f)
+		if r.isOutdated() {
 			r.f.indexing = false
 			return
 		}
 		head := make([]byte, r.pos-from)
 		if copy(head, data) < len(head) {
-			r.p.hurt(Damage{From: r.p.segment(r.f).Base, To: r.to, Kept: true, Reason: "cannot be cut: " + reason})
+			r.p.markDamaged(Damage{From: r.p.segment(r.f).Base, To: r.to, Kept: true, Reason: "cannot be cut: " + reason})
 		}
-		r.book(head, out)
+		r.applySize(head, out)
 	}, out)
 }
 
 // book enters the exact size.
-func (r *resolver) book(head []byte, out *event.Buf) {
+func (r *truncationResolver) applySize(head []byte, out *event.Buf) {
 	f := r.f
 	was := f.written
 	f.indexing, f.unresolved = false, false
-	f.leftover = r.pos%event.BlockSize != 0
+	f.trailingGarbage = r.pos%event.BlockSize != 0
 	f.size, f.durable, f.written, f.target = r.pos, r.pos, r.pos, r.pos
-	f.head, f.suspect = head, f.suspect && floorBlock(r.pos) == floorBlock(was) && len(head) > 0
+	f.head, f.headSuspect = head, f.headSuspect && floorBlock(r.pos) == floorBlock(was) && len(head) > 0
 	r.p.log.Resolve(f.base, r.pos, r.max, r.scan.Index)
-	r.s.enqueue(r.p)
-	r.s.rebuildDerived(r.p, out)
+	r.reader.segments.enqueue(r.p)
+	r.reader.rebuildDerived(r.p, out)
 }
 
 // unresolved reports whether a cut of p is not known in bytes yet.
-func (p *Partition) unresolved() bool {
+func (p *Partition) hasUnresolvedTruncation() bool {
 	for _, f := range p.busy {
 		if f.unresolved {
 			return true

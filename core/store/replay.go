@@ -12,7 +12,7 @@ import (
 
 // replay applies the journal's frames to the checkpoint's state: a pure function of both, whatever the segments hold.
 // It returns why the journal cannot be believed, or "".
-func (s *Store) replay(rec *journal.Recovery, out *event.Buf) (reason string) {
+func (r *recovery) replay(rec *journal.Recovery, out *event.Buf) (reason string) {
 	damage := rec.Damage
 	for i := range rec.Frames {
 		f := &rec.Frames[i]
@@ -20,43 +20,43 @@ func (s *Store) replay(rec *journal.Recovery, out *event.Buf) (reason string) {
 		for n < len(damage) && damage[n].Seq <= f.Seq {
 			n++
 		}
-		if reason := s.replayFrame(f, damage[:n], out); reason != "" {
+		if reason := r.replayFrame(f, damage[:n], out); reason != "" {
 			return fmt.Sprintf("frame %d: %s", f.Seq, reason)
 		}
 		damage = damage[n:]
 	}
 	for _, d := range damage {
-		s.replayDamage(d, out)
+		r.replayDamage(d, out)
 	}
 	return ""
 }
 
 // replayFrame applies one frame. damage are its entries that are gone, and those of frames missing before it.
-func (s *Store) replayFrame(f *journal.Frame, damage []journal.Damage, out *event.Buf) (reason string) {
+func (r *recovery) replayFrame(f *journal.Frame, damage []journal.Damage, out *event.Buf) (reason string) {
 	for _, d := range damage {
 		if d.Seq < f.Seq {
-			s.replayDamage(d, out)
+			r.replayDamage(d, out)
 		}
 	}
 	out.Touch(len(f.Entries))
 	for i := range f.Entries {
 		e := &f.Entries[i]
-		for len(damage) > 0 && (damage[0].Seq < f.Seq || s.before(&damage[0].Entry, e)) {
+		for len(damage) > 0 && (damage[0].Seq < f.Seq || entryPrecedes(&damage[0].Entry, e)) {
 			if damage[0].Seq == f.Seq {
-				s.replayDamage(damage[0], out)
+				r.replayDamage(damage[0], out)
 			}
 			damage = damage[1:]
 		}
 		if e.Kind == journal.EntrySeal {
 			continue
 		}
-		if reason := s.replayEntry(f.Seq, e, f.Payload[i], out); reason != "" {
+		if reason := r.replayEntry(f.Seq, e, f.Payload[i], out); reason != "" {
 			return reason
 		}
 	}
 	for _, d := range damage {
 		if d.Seq == f.Seq {
-			s.replayDamage(d, out)
+			r.replayDamage(d, out)
 		}
 	}
 	return ""
@@ -64,112 +64,112 @@ func (s *Store) replayFrame(f *journal.Frame, damage []journal.Damage, out *even
 
 // before reports whether the damaged entry d stood before e in their frame, as far as that matters: of one partition,
 // with lower offsets.
-func (s *Store) before(d, e *journal.Entry) bool { return d.TP == e.TP && d.Base <= e.Base }
+func entryPrecedes(d, e *journal.Entry) bool { return d.TP == e.TP && d.Base <= e.Base }
 
 // replayEntry applies one entry, unless the checkpoint covers it (WAL9).
-func (s *Store) replayEntry(seq uint64, e *journal.Entry, payload []byte, out *event.Buf) (reason string) {
+func (r *recovery) replayEntry(seq uint64, e *journal.Entry, payload []byte, out *event.Buf) (reason string) {
 	if e.Base < 0 || e.Base > record.MaxOffset {
 		return fmt.Sprintf("%v of partition %s-%d at offset %d", e.Kind, e.TP.Topic, e.TP.Partition, e.Base)
 	}
-	i, found := s.search(e.TP)
+	i, found := r.parts.search(e.TP)
 	if !found {
-		return s.replayUnknown(seq, e)
+		return r.replayUnknown(seq, e)
 	}
-	p := s.parts[i]
-	p.replayed.take(seq)
-	if p.covers(seq, p.replayed.Count) {
+	p := r.parts.live[i]
+	p.replayed.advance(seq)
+	if p.isCheckpointed(seq, p.replayed.Count) {
 		return ""
 	}
 	switch e.Kind {
 	case journal.EntryAppend:
-		s.replayAppend(p, seq, e, payload, out)
+		r.replayAppend(p, seq, e, payload, out)
 	case journal.EntryDirect:
-		s.replayDirect(p, seq, e, payload, out)
+		r.replayDirect(p, seq, e, payload, out)
 	case journal.EntryPrefix:
 		p.replayPrefix(seq, e, payload)
 	case journal.EntryCreate:
 		return fmt.Sprintf("partition %s-%d is created twice", e.TP.Topic, e.TP.Partition)
 	case journal.EntryEpochStart:
 		if e.Base > p.log.End() { // an epoch begins at the log's end: what lay before it is lost
-			s.replayMissing(p, e.Base, seq, out)
+			r.replayMissing(p, e.Base, seq, out)
 		}
 		if e.Epoch > p.log.LastEpoch() {
 			p.log.Assign(e.Epoch, e.Base)
 		}
 	case journal.EntryTruncate:
-		return s.replayTruncate(p, seq, e, out)
+		return r.replayTruncate(p, seq, e, out)
 	case journal.EntryLogStart:
-		s.applyTrim(p, e.Base, seq, out)
+		r.writer.applyTrim(p, e.Base, seq, out)
 	case journal.EntryHighWater:
 		p.hw = max(p.hw, e.Base)
-		p.hwSaid = p.hw
+		p.hwRecorded = p.hw
 	case journal.EntryRoll:
 		if e.Base == p.log.End() && p.log.Active().Base < e.Base {
-			s.applyRoll(p, seq, out)
+			r.writer.applyRoll(p, seq, out)
 		}
 	case journal.EntryKnown:
-		p.stale = p.derived != nil && p.derived.Load(payload) != nil
+		p.derivedStale = p.derived != nil && p.derived.Load(payload) != nil
 	case journal.EntryDelete:
-		p.cover = p.replayed
-		s.bereave(p, out)
+		p.applied = p.replayed
+		r.writer.markDeleted(p, out)
 	}
 	return ""
 }
 
 // covers reports whether the checkpoint's image of p has entry number n of frame seq.
-func (p *Partition) covers(seq uint64, n int32) bool {
+func (p *Partition) isCheckpointed(seq uint64, n int32) bool {
 	if mutant.Enabled(mutant.ReplayTwice) {
-		if seq == p.cover.Seq {
-			return n < p.cover.Count
+		if seq == p.applied.Seq {
+			return n < p.applied.Count
 		}
 	}
-	return seq < p.cover.Seq || seq == p.cover.Seq && n <= p.cover.Count
+	return seq < p.applied.Seq || seq == p.applied.Seq && n <= p.applied.Count
 }
 
 // replayUnknown applies an entry of a partition that is not there: its creation, or what came before its deletion.
-func (s *Store) replayUnknown(seq uint64, e *journal.Entry) (reason string) {
-	for _, g := range s.gone {
+func (r *recovery) replayUnknown(seq uint64, e *journal.Entry) (reason string) {
+	for _, g := range r.parts.deleted {
 		if g.p.tp != e.TP {
 			continue
 		}
-		g.p.replayed.take(seq)
-		if seq < g.cover.Seq || seq == g.cover.Seq && g.p.replayed.Count <= g.cover.Count {
+		g.p.replayed.advance(seq)
+		if seq < g.applied.Seq || seq == g.applied.Seq && g.p.replayed.Count <= g.applied.Count {
 			return ""
 		}
 	}
 	if e.Kind != journal.EntryCreate {
 		return fmt.Sprintf("%v of partition %s-%d, which no checkpoint and no frame knows", e.Kind, e.TP.Topic, e.TP.Partition)
 	}
-	p := s.newPartition(e.TP, e.Base)
-	for _, g := range s.gone {
+	p := r.parts.newPartition(e.TP, e.Base)
+	for _, g := range r.parts.deleted {
 		if g.p.tp == e.TP {
 			p.replayed = g.p.replayed
 		}
 	}
-	s.insert(p)
+	r.parts.insert(p)
 	return ""
 }
 
 // replayAppend takes the batches of one entry behind the log's end. What lies below it is there already.
-func (s *Store) replayAppend(p *Partition, seq uint64, e *journal.Entry, payload []byte, out *event.Buf) {
+func (r *recovery) replayAppend(p *Partition, seq uint64, e *journal.Entry, payload []byte, out *event.Buf) {
 	for len(payload) > 0 {
-		b, ok := parse(payload)
+		b, ok := parseBatch(payload)
 		if !ok || b.BaseOffset() < e.Base || b.NextOffset() > e.End || b.LeaderEpoch() < p.log.LastEpoch() {
 			if e.End > p.log.End() {
-				s.replayGap(p, e.End, seq, fmt.Sprintf("are not whole batches in journal frame %d", seq), out)
+				r.replayGap(p, e.End, seq, fmt.Sprintf("are not whole batches in journal frame %d", seq), out)
 			}
 			return
 		}
 		payload = payload[len(b):]
 		switch {
 		case b.BaseOffset() > p.log.End():
-			s.replayMissing(p, b.BaseOffset(), seq, out)
-			s.retake(p, b)
+			r.replayMissing(p, b.BaseOffset(), seq, out)
+			r.replayBatch(p, b)
 		case b.BaseOffset() == p.log.End():
-			s.retake(p, b)
+			r.replayBatch(p, b)
 		default: // already in the log
 			if mutant.Enabled(mutant.ReplayTwice) {
-				p.takeTwice(b)
+				p.appendDuplicate(b)
 			}
 		}
 	}
@@ -181,74 +181,74 @@ func holdsBatches(kind journal.EntryKind) bool {
 }
 
 // retake is take for a batch whose frame was recovered.
-func (s *Store) retake(p *Partition, b record.Batch) {
+func (r *recovery) replayBatch(p *Partition, b record.Batch) {
 	if mutant.Enabled(mutant.ProducersForgotten) {
 		known := p.derived
 		p.derived = nil
 		defer func() { p.derived = known }()
 	}
-	s.take(p, b, nil)
-	s.unwritten += int64(len(b))
+	r.writer.applyAppend(p, b, nil)
+	r.parts.unwritten += int64(len(b))
 }
 
 // takeTwice is the planted bug: the batch is put into the segment again, behind the log's end.
-func (p *Partition) takeTwice(b record.Batch) {
+func (p *Partition) appendDuplicate(b record.Batch) {
 	f := p.active()
 	p.tail.push(tailBatch{base: b.BaseOffset(), next: b.NextOffset(), file: f, pos: f.size, batch: b})
 	f.size += int64(len(b))
 	p.log.Active().Size += int64(len(b))
-	if p.derived != nil && !p.stale {
+	if p.derived != nil && !p.derivedStale {
 		p.derived.Apply(b)
 	}
 }
 
 // replayTruncate cuts the log as the record says. How many bytes stay of a segment memory knows better, where it has them: behind
 // lost batches the segments are not those of which the record speaks.
-func (s *Store) replayTruncate(p *Partition, seq uint64, e *journal.Entry, out *event.Buf) (reason string) {
+func (r *recovery) replayTruncate(p *Partition, seq uint64, e *journal.Entry, out *event.Buf) (reason string) {
 	if e.Base < p.log.Start() {
 		return fmt.Sprintf("partition %s-%d is cut to %d, below its start", e.TP.Topic, e.TP.Partition, e.Base)
 	}
-	if b := p.tail.holding(e.Base); b != nil && b.base != e.Base {
+	if b := p.tail.containing(e.Base); b != nil && b.base != e.Base {
 		return fmt.Sprintf("partition %s-%d is cut to %d, inside the batch [%d, %d)", e.TP.Topic, e.TP.Partition, e.Base, b.base, b.next)
 	}
 	size := p.sizeAt(e.Base)
 	if size == unknownSize && e.End > 0 && e.End < p.log.Segments()[p.log.Find(e.Base)].Size {
 		size = e.End
 	}
-	s.applyTruncate(p, e.Base, size, seq, out)
+	r.writer.applyTruncate(p, e.Base, size, seq, out)
 	return ""
 }
 
 // replayMissing goes on at base: who wrote frame seq had what lies below it.
-func (s *Store) replayMissing(p *Partition, base int64, seq uint64, out *event.Buf) {
-	s.replayGap(p, base, seq, fmt.Sprintf("are missing before journal frame %d", seq), out)
+func (r *recovery) replayMissing(p *Partition, base int64, seq uint64, out *event.Buf) {
+	r.replayGap(p, base, seq, fmt.Sprintf("are missing before journal frame %d", seq), out)
 }
 
 // replayGap begins a segment at base behind lost offsets. What follows them is kept, and the log ends where it did: what its end says of other
 // replicas' logs stays true.
-func (s *Store) replayGap(p *Partition, base int64, seq uint64, reason string, out *event.Buf) {
+func (r *recovery) replayGap(p *Partition, base int64, seq uint64, reason string, out *event.Buf) {
 	out.Hit("store/gap")
-	p.hurt(Damage{From: p.log.End(), To: base, Kept: true, Reason: reason})
-	s.gap(p, base, seq)
-	s.shed(p, p.log.Shed(), seq, out)
+	p.markDamaged(Damage{From: p.log.End(), To: base, Kept: true, Reason: reason})
+	r.writer.skipToOffset(p, base, seq)
+	r.writer.dropSegments(p, p.log.Shed(), seq, out)
 }
 
 // replayDamage marks what a rotten journal entry held, unless the checkpoint has it.
-func (s *Store) replayDamage(d journal.Damage, out *event.Buf) {
-	i, found := s.search(d.Entry.TP)
+func (r *recovery) replayDamage(d journal.Damage, out *event.Buf) {
+	i, found := r.parts.search(d.Entry.TP)
 	if !found {
 		return
 	}
-	p := s.parts[i]
-	p.replayed.take(d.Seq)
-	if p.covers(d.Seq, p.replayed.Count) || !holdsBatches(d.Entry.Kind) || d.Entry.End <= p.log.End() {
+	p := r.parts.live[i]
+	p.replayed.advance(d.Seq)
+	if p.isCheckpointed(d.Seq, p.replayed.Count) || !holdsBatches(d.Entry.Kind) || d.Entry.End <= p.log.End() {
 		return
 	}
 	out.Hit("store/damaged")
 	if d.Entry.Epoch > p.log.LastEpoch() {
 		p.log.Assign(d.Entry.Epoch, max(d.Entry.Base, p.log.End()))
 	}
-	s.replayGap(p, d.Entry.End, d.Seq, fmt.Sprintf("were acknowledged and are gone: journal frame %d: %s", d.Seq, d.Reason), out)
+	r.replayGap(p, d.Entry.End, d.Seq, fmt.Sprintf("were acknowledged and are gone: journal frame %d: %s", d.Seq, d.Reason), out)
 }
 
 // replayPrefix keeps the bytes of a partial block, in case the block in the segment was torn while it was rewritten.
@@ -264,13 +264,13 @@ func (p *Partition) replayPrefix(seq uint64, e *journal.Entry, payload []byte) {
 	}
 	if floorBlock(f.written) == e.Pos && e.Pos+int64(len(payload)) >= f.written {
 		f.head = slices.Clone(payload[:f.written-e.Pos])
-		f.suspect = len(f.head) > 0
+		f.headSuspect = len(f.head) > 0
 	}
 }
 
 // parse is the batch at the front of p, if one is framed there that can be booked. Its checksum is not looked at: the
 // journal's own has vouched for the bytes.
-func parse(p []byte) (record.Batch, bool) {
+func parseBatch(p []byte) (record.Batch, bool) {
 	b, _, err := record.Parse(p)
 	return b, err == nil && b.Magic() == 2 && b.LastOffsetDelta() >= 0 && b.BaseOffset() >= 0 && b.BaseOffset() <= record.MaxOffset
 }

@@ -21,32 +21,36 @@ import (
 // A sync that finds no room is none of these: what it covered may be gone, and no second one would say so (DISK6).
 
 // room is the books of the orders that found none.
-type room struct {
-	waiting []roomless // oldest first
-	knock   event.IOID // the one that was given anew and has not ended; 0 for none
-	at      event.Time // when the next one knocks
-	pause   event.Time // between two of them
-	forgone bool       // a segment or a partition was given up since the last look
+type retryQueue struct {
+	waiting      []retryableOp // oldest first
+	inFlight     event.IOID    // the one that was given anew and has not ended; 0 for none
+	retryAt      event.Time    // when the next one knocks
+	backoff      event.Time    // between two of them
+	filesDropped bool          // a segment or a partition was given up since the last look
 }
 
 // roomless is an order that found no room.
-type roomless struct {
-	file  event.File
-	again func(*event.Buf) // gives the order anew
-	then  func(*event.Buf) // what follows it
-	bound bool             // a frame of the journal refers to what it writes: it has to come about, whoever wants it
+type retryableOp struct {
+	file     event.File
+	retry    func(*event.Buf) // gives the order anew
+	then     func(*event.Buf) // what follows it
+	required bool             // a frame of the journal refers to what it writes: it has to come about, whoever wants it
 }
 
 // Pauses between two knocks. They double: whoever frees room by hand waits for a second at most, and a disk that stays full for a
 // day is asked once in that.
 const (
-	shortestPause = 10 * event.Millisecond
-	longestPause  = event.Second
+	minRetryBackoff = 10 * event.Millisecond
+	maxRetryBackoff = event.Second
 )
 
 // Full reports whether something waits for room on the file system. What would need more of it is better refused.
 func (s *Store) Full() bool {
-	return len(s.room.waiting) > 0 || s.room.knock != 0 || s.reserve.missed || s.journal.Starved()
+	return s.disk.isFull()
+}
+
+func (d *diskIO) isFull() bool {
+	return len(d.retries.waiting) > 0 || d.retries.inFlight != 0 || d.reserve.released || d.journal.Starved()
 }
 
 // MayFree reports whether a log start may be staged. On a full file system always: the checkpoint that would free the ring may be what
@@ -54,76 +58,76 @@ func (s *Store) Full() bool {
 func (s *Store) MayFree() bool { return s.Room() > 0 || s.state == Ready && s.Full() }
 
 // hurry has the record of what frees room written, on a full file system from the ring's reserve.
-func (s *Store) hurry(seq uint64, out *event.Buf) {
-	if s.Full() {
-		s.journal.Demand(seq, s.now, out)
+func (lw *logWriter) expediteIfFull(seq uint64, out *event.Buf) {
+	if lw.disk.isFull() {
+		lw.journal.Demand(seq, lw.now, out)
 	}
 }
 
 // wait keeps an order that found no room.
-func (s *Store) wait(x roomless, out *event.Buf) {
-	r := &s.room
+func (d *diskIO) queueRetry(x retryableOp, out *event.Buf) {
+	r := &d.retries
 	out.Hit("store/no-room")
-	skip := !x.bound && s.unwanted(x.file)
+	skip := !x.required && d.parts.isObsolete(x.file)
 	if mutant.Enabled(mutant.LostAtRoll) {
-		skip = skip || !x.bound && s.rolledPast(x.file)
+		skip = skip || !x.required && d.parts.isSealedSegment(x.file)
 	}
 	if skip {
 		x.then(out)
 		return
 	}
 	if len(r.waiting) == 0 {
-		r.pause = max(r.pause, shortestPause)
-		r.at = s.now + r.pause
+		r.backoff = max(r.backoff, minRetryBackoff)
+		r.retryAt = d.now + r.backoff
 	}
 	r.waiting = append(r.waiting, x)
-	s.giveUpReserve(out)
-	if s.stopAsked && r.pause == longestPause {
-		s.giveUpStop(x.file)
+	d.releaseReserve(out)
+	if d.stopRequested && r.backoff == maxRetryBackoff {
+		d.owner.abortStop(x.file)
 	}
 }
 
 // answered takes the end of any order that changes the disk: one that had knocked says whether there is room.
-func (r *room) answered(ev *event.Event) {
-	if ev.IO != r.knock {
+func (r *retryQueue) noteResult(ev *event.Event) {
+	if ev.IO != r.inFlight {
 		return
 	}
-	r.knock = 0
+	r.inFlight = 0
 	if ev.Status == event.StatusNoSpace {
-		r.pause = min(2*r.pause, longestPause)
-		r.at = ev.Now + r.pause
+		r.backoff = min(2*r.backoff, maxRetryBackoff)
+		r.retryAt = ev.Now + r.backoff
 	} else {
-		r.pause, r.at = 0, ev.Now
+		r.backoff, r.retryAt = 0, ev.Now
 	}
 }
 
 // knockAgain gives the oldest order anew when it is time to, after those were let go that nobody waits for any more.
-func (s *Store) knockAgain(out *event.Buf) {
-	r := &s.room
-	s.journal.Leave(s.state != Opening && (len(r.waiting) > 0 || r.knock != 0))
+func (d *diskIO) retryAfterNoSpace(out *event.Buf) {
+	r := &d.retries
+	d.journal.Leave(d.state != Opening && (len(r.waiting) > 0 || r.inFlight != 0))
 	if len(r.waiting) == 0 {
 		return
 	}
-	if r.forgone {
-		r.forgone = false
-		s.forgoOrders(out)
+	if r.filesDropped {
+		r.filesDropped = false
+		d.skipObsoleteRetries(out)
 	}
-	if r.knock != 0 || s.now < r.at || len(r.waiting) == 0 {
+	if r.inFlight != 0 || d.now < r.retryAt || len(r.waiting) == 0 {
 		return
 	}
 	x := r.waiting[0]
 	r.waiting = slices.Delete(r.waiting, 0, 1)
-	x.again(out)
-	r.knock = event.NewIOID(s.cfg.Machine, s.io)
+	x.retry(out)
+	r.inFlight = event.NewIOID(d.cfg.Machine, d.lastID)
 }
 
 // forgoOrders lets orders count as done whose files are to be removed: that is what will make room.
-func (s *Store) forgoOrders(out *event.Buf) {
-	waiting := s.room.waiting
-	s.room.waiting = nil
+func (d *diskIO) skipObsoleteRetries(out *event.Buf) {
+	waiting := d.retries.waiting
+	d.retries.waiting = nil
 	for _, x := range waiting {
-		if x.bound || !s.unwanted(x.file) {
-			s.room.waiting = append(s.room.waiting, x)
+		if x.required || !d.parts.isObsolete(x.file) {
+			d.retries.waiting = append(d.retries.waiting, x)
 			continue
 		}
 		out.Hit("store/no-room-needed")
@@ -132,35 +136,51 @@ func (s *Store) forgoOrders(out *event.Buf) {
 }
 
 // unwanted reports whether a file belongs to a segment that its log has given up, or to a deleted partition.
-func (s *Store) unwanted(f event.File) bool {
-	if f.Kind != event.FileSegment && f.Kind != event.FileIndex || s.state == Opening {
+func (ps *partitionSet) isObsolete(f event.File) bool {
+	if f.Kind != event.FileSegment && f.Kind != event.FileIndex || ps.state == Opening {
 		return false
 	}
-	p := s.Get(f.TP())
-	return p == nil || p.file(f.Base) == nil || s.replaces(f.TP())
+	p := ps.get(f.TP())
+	return p == nil || p.file(f.Base) == nil || ps.hasPendingDeletion(f.TP())
 }
 
 // rolledPast is the planted bug: whose segment takes no appends any more is taken for somebody whom nobody waits for.
-func (s *Store) rolledPast(f event.File) bool {
-	if f.Kind != event.FileSegment || s.state == Opening {
+func (ps *partitionSet) isSealedSegment(f event.File) bool {
+	if f.Kind != event.FileSegment || ps.state == Opening {
 		return false
 	}
-	segment := s.Get(f.TP()).file(f.Base)
+	segment := ps.get(f.TP()).file(f.Base)
 	return segment.sealed && segment.exists
 }
 
 // dueRoom is when the next order knocks.
-func (s *Store) dueRoom() event.Time {
-	if len(s.room.waiting) == 0 || s.room.knock != 0 || s.state == Failed || s.state == Refused || s.state == ReadOnly {
+func (d *diskIO) nextRetry() event.Time {
+	if len(d.retries.waiting) == 0 || d.retries.inFlight != 0 || d.state == Failed || d.state == Refused || d.state == ReadOnly {
 		return event.Never
 	}
-	return s.room.at
+	return d.retries.retryAt
 }
 
 // giveUpStop ends a stop that finds no room for its last checkpoint: to wait for somebody who makes some would keep the process for
 // ever, and nothing needs it.
-func (s *Store) giveUpStop(file event.File) {
+func (s *Store) abortStop(file event.File) {
 	s.state = Failed
 	s.refusal = Refusal{Code: event.HaltDisk, Text: "the file system is full: " + file.Path() + " could not be written for a clean stop. " +
 		"Nothing that was acknowledged is lost: the journal has it. Make room, and start again"}
 }
+
+// nextDeadline returns when the next retry, or the next attempt to create the reserve file, is due.
+func (d *diskIO) nextDeadline() event.Time {
+	if d.needsReserve() {
+		return min(d.nextRetry(), d.reserve.retryAt)
+	}
+	return d.nextRetry()
+}
+
+// noteObsoleteFiles records that a segment or partition was dropped, so some retries may no longer be needed.
+func (d *diskIO) noteObsoleteFiles() { d.retries.filesDropped = true }
+
+// queuedRetries returns the number of operations waiting for free space.
+func (d *diskIO) queuedRetries() int { return len(d.retries.waiting) }
+
+func (d *diskIO) cancelRetries() { d.retries = retryQueue{} }

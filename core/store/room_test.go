@@ -8,9 +8,9 @@ import (
 )
 
 // rest lets everything that is under way or due in the next so much time happen.
-func (w *world) rest(long event.Time) {
+func (w *world) runFor(long event.Time) {
 	for end := w.now + long; w.now < end; {
-		if len(w.disk.flying) == 0 && w.store.NextDeadline() > end {
+		if len(w.disk.inFlight) == 0 && w.store.NextDeadline() > end {
 			w.now = end
 		}
 		w.step()
@@ -18,20 +18,20 @@ func (w *world) rest(long event.Time) {
 }
 
 // fill has the logs grow until something found no room.
-func (w *world) fill(room int64) {
+func (w *world) fill(capacity int64) {
 	w.disk.limit = 0
-	for w.rest(event.Second); w.store.Full() || w.cfg.DiskReserve > 0 && !w.store.reserve.there; {
+	for w.runFor(event.Second); w.store.Full() || w.cfg.DiskReserve > 0 && !w.store.disk.reserve.exists; {
 		w.step()
 	}
-	w.disk.limit = w.disk.used() + room
+	w.disk.limit = w.disk.used() + capacity
 	for n := 0; !w.store.Full(); n++ {
-		w.act()
+		w.randomOp()
 		w.turn()
-		if len(w.store.flights) > 0 {
+		if len(w.store.writer.inFlight) > 0 {
 			w.step()
 		}
 		if w.step(); n > 100_000 {
-			w.fatal("%d bytes are never used up", room)
+			w.fatal("%d bytes are never used up", capacity)
 		}
 	}
 }
@@ -41,8 +41,8 @@ func (w *world) free() {
 	for _, p := range slices.Clone(w.store.Partitions()) {
 		if w.rng.Intn(3) == 0 {
 			w.do(op{kind: "delete", tp: p.TP()})
-			w.reads = drop(w.reads, p.TP())
-		} else if to := p.Log().Flushed(); to > p.begins() && w.store.MayFree() {
+			w.reads = ignoreReads(w.reads, p.TP())
+		} else if to := p.Log().Flushed(); to > p.stagedStart() && w.store.MayFree() {
 			w.do(op{kind: "trim", tp: p.TP(), to: to})
 		}
 	}
@@ -59,35 +59,35 @@ func TestStore_FullAndFreedAgain(t *testing.T) {
 	probes := map[string]int{}
 	for seed := range seeds {
 		w := newWorld(t, seed)
-		w.calm, w.large = true, seed%2 == 0
+		w.noTruncation, w.large = true, seed%2 == 0
 		if seed%3 > 0 {
 			w.cfg.DiskReserve = 128 << 10
 		}
 		if seed%3 == 1 {
 			w.cfg.DirectBytes, w.cfg.DirectWrites = 4096, 4
 		}
-		w.revive()
+		w.recoverWithCrashes()
 		for range 2 {
 			w.fill(int64(w.rng.Intn(48 << 10)))
 			if w.rng.Intn(3) == 0 {
 				w.crash(w.rng.Intn(2) == 0)
 				w.disk.limit += 256 << 10 // a start may need some
-				w.revive()
+				w.recoverWithCrashes()
 				w.verify()
 			}
-			for n := 0; len(w.store.room.waiting) > 0 || w.store.room.knock != 0 || len(w.store.flights) > 0; n++ {
+			for n := 0; len(w.store.disk.retries.waiting) > 0 || w.store.disk.retries.inFlight != 0 || len(w.store.writer.inFlight) > 0; n++ {
 				if n%100 == 0 {
 					w.free()
 				}
 				if w.step(); n > 100_000 {
-					w.fatal("what was freed is of no use: %d of %d bytes are used, %d orders wait", w.disk.used(), w.disk.limit, len(w.store.room.waiting))
+					w.fatal("what was freed is of no use: %d of %d bytes are used, %d orders wait", w.disk.used(), w.disk.limit, len(w.store.disk.retries.waiting))
 				}
 			}
 		}
-		w.rest(3 * event.Second) // the reserve is tried again
+		w.runFor(3 * event.Second) // the reserve is tried again
 		w.disk.limit = 0
 		w.stop()
-		w.revive()
+		w.recoverWithCrashes()
 		w.verify()
 		for name, n := range w.disk.probes {
 			probes[name] += n
@@ -101,38 +101,38 @@ func TestStore_FullAndFreedAgain(t *testing.T) {
 }
 
 // A disk that stays full is asked once a second, not all the time.
-func TestStore_KnocksSeldom(t *testing.T) {
+func TestStore_BacksOffOnFullDisk(t *testing.T) {
 	w := newWorld(t, 1)
-	w.calm, w.large = true, true
-	w.revive()
+	w.noTruncation, w.large = true, true
+	w.recoverWithCrashes()
 	w.fill(0)
-	w.rest(10 * event.Second)
-	before := w.disk.refused
-	w.rest(100 * event.Second)
-	if asked := w.disk.refused - before; asked < 90 || asked > 220 {
-		t.Errorf("%d orders in 100 s, want one a second, and one of the journal", asked)
+	w.runFor(10 * event.Second)
+	before := w.disk.noSpaceErrors
+	w.runFor(100 * event.Second)
+	if requested := w.disk.noSpaceErrors - before; requested < 90 || requested > 220 {
+		t.Errorf("%d orders in 100 s, want one a second, and one of the journal", requested)
 	}
 }
 
 // A stop does not wait for somebody to make room for its checkpoint.
 func TestStore_StopsOnAFullDisk(t *testing.T) {
 	w := newWorld(t, 2)
-	w.calm, w.large = true, true
-	w.revive()
+	w.noTruncation, w.large = true, true
+	w.recoverWithCrashes()
 	w.fill(0)
 	w.store.Stop(w.now, &w.out)
 	w.disk.submit(&w.out)
-	if w.until(Failed, Stopped) == Failed {
+	if w.runUntil(Failed, Stopped) == Failed {
 		w.disk.limit = 0
 		w.crash(false)
-		w.revive()
+		w.recoverWithCrashes()
 		w.verify()
 	}
 }
 
 // A log that is made anew has room for a batch beside what is known of its producers, in the same step.
-func TestRoom_BesideABatchIsForWhatIsKnown(t *testing.T) {
-	w := filled(t, 12, 3000)
+func TestInheritCapacity_LeavesSpaceForBatch(t *testing.T) {
+	w := newFilledWorld(t, 12, 3000)
 	tp := testTP(0)
 	for w.store.RoomAnew() >= 4000 { // until it is scarce
 		w.do(op{kind: "append", tp: tp, batch: w.batch(w.model()[tp], 1000)})

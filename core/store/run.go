@@ -24,19 +24,19 @@ import (
 
 // run is the batches of one partition that gather; none while memory is nil.
 type run struct {
-	memory *event.Buffer
-	room   int64 // bytes of memory that may be used, from the block on that the first batch begins in
-	pos    int64 // byte of the segment at which the first batch begins
-	length int64 // bytes of batches so far
-	count  int   // of them
-	base   int64 // offset of the first
-	epoch  int32 // of all
-	sum    uint32
-	full   bool
+	memory   *event.Buffer
+	capacity int64 // bytes of memory that may be used, from the block on that the first batch begins in
+	pos      int64 // byte of the segment at which the first batch begins
+	length   int64 // bytes of batches so far
+	count    int   // of them
+	base     int64 // offset of the first
+	epoch    int32 // of all
+	crc      uint32
+	full     bool
 }
 
 // runs is the books of all runs of a store.
-type runs struct {
+type runSet struct {
 	open    []*Partition
 	bytes   int64  // of batches in them
 	scratch []byte // of the payload of a direct entry: its descriptor with the headers
@@ -44,9 +44,9 @@ type runs struct {
 
 // Sizes of a run's memory: in multiples of Config.DirectBytes, and what it has at least, in bytes.
 const (
-	leastRun  = 2
-	mostRun   = 8
-	leastRoom = 4 * event.BlockSize
+	minRunFactor = 2
+	maxRunFactor = 8
+	minRunBytes  = 4 * event.BlockSize
 )
 
 // at is where byte pos of the segment lies in the run's memory.
@@ -58,127 +58,127 @@ func (r *run) batches() []byte {
 }
 
 // fits reports whether n bytes more find room.
-func (r *run) fits(n int64) bool { return r.at(r.pos+r.length)+n <= r.room }
+func (r *run) fits(n int64) bool { return r.at(r.pos+r.length)+n <= r.capacity }
 
 // brisk notes that a batch of so many bytes is staged singly into the open group: with DirectBytes of them in one group, those that
 // follow gather.
-func (s *Store) brisk(p *Partition, size int64) {
-	if seq := s.journal.Open(); p.pace.seq != seq {
-		p.pace.seq, p.pace.bytes = seq, 0
+func (dw *directWriter) noteInlineAppend(p *Partition, size int64) {
+	if seq := dw.journal.Open(); p.rate.seq != seq {
+		p.rate.seq, p.rate.bytes = seq, 0
 	}
-	p.pace.bytes += size
-	p.pace.brisk = s.cfg.DirectBytes > 0 && p.pace.bytes >= int64(s.cfg.DirectBytes)
+	p.rate.bytes += size
+	p.rate.coalescing = dw.cfg.DirectBytes > 0 && p.rate.bytes >= int64(dw.cfg.DirectBytes)
 }
 
 // pace is how fast batches come to a partition.
-type pace struct {
-	seq   uint64 // the group that bytes are of
-	bytes int64  // staged singly
-	brisk bool   // the next batches gather
-	usual int64  // bytes of a run, of late
+type appendRate struct {
+	seq        uint64 // the group that bytes are of
+	bytes      int64  // staged singly
+	coalescing bool   // the next batches gather
+	typicalRun int64  // bytes of a run, of late
 }
 
 // gathers reports whether a batch of size bytes joins, or begins, the run of p.
-func (s *Store) gathers(p *Partition, size int64) bool {
-	if !p.pace.brisk || size >= int64(s.cfg.DirectBytes) {
+func (dw *directWriter) shouldCoalesce(p *Partition, size int64) bool {
+	if !p.rate.coalescing || size >= int64(dw.cfg.DirectBytes) {
 		return false
 	}
 	f := p.active()
-	f.wanted = true
-	return f.rooted && event.BlockSize+size <= s.runRoom(p)
+	f.wantsDirect = true
+	return f.dirSynced && event.BlockSize+size <= dw.runCapacity(p)
 }
 
 // runRoom is how much memory the next run of p gets: about as much as the last ones used, and never more than a frame can take.
-func (s *Store) runRoom(p *Partition) int64 {
-	room, most := max(leastRun*int64(s.cfg.DirectBytes), leastRoom), max(mostRun*int64(s.cfg.DirectBytes), leastRoom)
-	for room < min(p.pace.usual, most) {
-		room *= 2
+func (dw *directWriter) runCapacity(p *Partition) int64 {
+	capacity, upper := max(minRunFactor*int64(dw.cfg.DirectBytes), minRunBytes), max(maxRunFactor*int64(dw.cfg.DirectBytes), minRunBytes)
+	for capacity < min(p.rate.typicalRun, upper) {
+		capacity *= 2
 	}
-	return floorBlock(min(room, most, s.MaxBatch()))
+	return floorBlock(min(capacity, upper, dw.writer.maxBatch()))
 }
 
 // join is Append for a batch that gathers.
-func (s *Store) join(p *Partition, batch record.Batch, out *event.Buf) {
+func (dw *directWriter) appendToRun(p *Partition, batch record.Batch, out *event.Buf) {
 	r := &p.run
 	if r.memory != nil && (r.epoch != batch.LeaderEpoch() || !r.fits(int64(len(batch)))) {
 		r.full = r.epoch == batch.LeaderEpoch()
-		s.closeRun(p, out)
+		dw.closeRun(p, out)
 	}
 	if r.memory == nil {
-		s.openRun(p, batch)
+		dw.openRun(p, batch)
 	}
 	from := r.at(r.pos + r.length)
 	stored := r.memory.Bytes[from : from+int64(len(batch)) : from+int64(len(batch))]
 	copy(stored, batch)
-	r.sum = batch.SumBehind(r.sum)
+	r.crc = batch.SumBehind(r.crc)
 	r.length += int64(len(batch))
 	r.count++
-	s.runs.bytes += int64(len(batch))
-	s.unwritten += int64(len(batch))
-	s.take(p, stored, r.memory)
-	if s.runs.bytes > s.MaxBatch()/2 {
-		s.closeRuns(out)
+	dw.runs.bytes += int64(len(batch))
+	dw.parts.unwritten += int64(len(batch))
+	dw.writer.applyAppend(p, stored, r.memory)
+	if dw.runs.bytes > dw.writer.maxBatch()/2 {
+		dw.closeRuns(out)
 	}
 }
 
-func (s *Store) openRun(p *Partition, first record.Batch) {
-	room := s.runRoom(p)
+func (dw *directWriter) openRun(p *Partition, first record.Batch) {
+	capacity := dw.runCapacity(p)
 	p.run = run{
-		memory: s.cfg.Alloc(int(room)), room: room, pos: p.active().size, base: first.BaseOffset(), epoch: first.LeaderEpoch(),
+		memory: dw.cfg.Alloc(int(capacity)), capacity: capacity, pos: p.active().size, base: first.BaseOffset(), epoch: first.LeaderEpoch(),
 	}
-	s.runs.open = append(s.runs.open, p)
+	dw.runs.open = append(dw.runs.open, p)
 }
 
 // closeRuns closes all of them, in the order in which they were opened.
-func (s *Store) closeRuns(out *event.Buf) {
-	for i, p := range s.runs.open {
-		s.endRun(p, out)
-		s.runs.open[i] = nil
+func (dw *directWriter) closeRuns(out *event.Buf) {
+	for i, p := range dw.runs.open {
+		dw.flushRun(p, out)
+		dw.runs.open[i] = nil
 	}
-	s.runs.open = s.runs.open[:0]
+	dw.runs.open = dw.runs.open[:0]
 }
 
 // closeRun closes the run of p, if there is one.
-func (s *Store) closeRun(p *Partition, out *event.Buf) {
+func (dw *directWriter) closeRun(p *Partition, out *event.Buf) {
 	if p.run.memory != nil {
-		s.runs.open = slices.DeleteFunc(s.runs.open, func(q *Partition) bool { return q == p })
-		s.endRun(p, out)
+		dw.runs.open = slices.DeleteFunc(dw.runs.open, func(q *Partition) bool { return q == p })
+		dw.flushRun(p, out)
 	}
 }
 
 // endRun gives the run of p the way that its size asks for.
-func (s *Store) endRun(p *Partition, out *event.Buf) {
+func (dw *directWriter) flushRun(p *Partition, out *event.Buf) {
 	r := p.run
 	p.run = run{}
-	s.runs.bytes -= r.length
-	p.pace.usual = max(r.length, p.pace.usual/2)
+	dw.runs.bytes -= r.length
+	p.rate.typicalRun = max(r.length, p.rate.typicalRun/2)
 	if r.full {
-		p.pace.usual = 2 * r.room
+		p.rate.typicalRun = 2 * r.capacity
 	}
-	if d, ok := s.plan(p, r.pos, r.length, out); ok && r.count*record.HeaderSize*4 <= int(r.length) {
+	if d, ok := dw.planWrite(p, r.pos, r.length, out); ok && r.count*record.HeaderSize*4 <= int(r.length) {
 		out.Hit("store/run-direct")
-		s.sendDirect(p, &r, &d, out)
+		dw.stageAndWrite(p, &r, &d, out)
 	} else {
 		out.Hit("store/run-inline")
-		p.pace.brisk = r.length >= int64(s.cfg.DirectBytes)/2
-		s.stageRun(p, &r, out)
+		p.rate.coalescing = r.length >= int64(dw.cfg.DirectBytes)/2
+		dw.stageRunInline(p, &r, out)
 	}
 	out.Drop(r.memory)
 }
 
 // stageRun puts the whole run into the journal.
-func (s *Store) stageRun(p *Partition, r *run, out *event.Buf) {
+func (dw *directWriter) stageRunInline(p *Partition, r *run, out *event.Buf) {
 	if p.needPrefix {
-		s.stagePrefix(p, r.pos, out)
+		dw.writer.stagePrefix(p, r.pos, out)
 	}
-	seq, _, _ := s.stage(p, journal.Entry{
-		Kind: journal.EntryAppend, Epoch: r.epoch, Base: r.base, End: p.log.End(), CRC: r.sum,
+	seq, _, _ := dw.writer.stage(p, journal.Entry{
+		Kind: journal.EntryAppend, Epoch: r.epoch, Base: r.base, End: p.log.End(), CRC: r.crc,
 	}, r.batches())
-	s.depart(p, seq, r.base)
+	dw.writer.trackInFlight(p, seq, r.base)
 }
 
 // closed checks S-19.
-func (p *Partition) closed(what any) {
+func (p *Partition) checkNoOpenRun(what any) {
 	if p.run.memory != nil {
 		invariant.Violated("S-19: %v of partition %s-%d, whose batches from %d on are in no frame", what, p.tp.Topic, p.tp.Partition, p.run.base)
 	}

@@ -26,56 +26,71 @@ import (
 // Where a round has come to is known to this process only. So that a store which is often opened anew reads more than its first segments, each
 // incarnation begins elsewhere: see scrubShare.
 type scrubber struct {
-	at     event.Time // when the next step is due
-	begun  event.Time // the round under way, or the next one
-	first  scrubPlace // where the rounds of this process begin, and end
-	next   scrubPlace
-	around bool  // the round has gone on from the last partition to the first one
-	walk   *walk // over the segment at hand, nil for none
-	flying bool  // a read of it is under way
-	sound  []Scrubbed
-	count  ScrubStats
+	*env
+	disk   *diskIO
+	parts  *partitionSet
+	writer interface {
+		capacity() int64
+		stagePartialBlock(p *Partition, f *segmentFile, out *event.Buf)
+	}
+	segments interface {
+		beginOp(p *Partition, f *segmentFile) (end func(*event.Buf))
+	}
+	reader interface {
+		isBusy() bool
+		locate(p *Partition, offset int64, then func(base, pos int64, reason string, out *event.Buf), out *event.Buf)
+		newCursor(p *Partition, base, pos int64) *cursor
+	}
+
+	dueAt      event.Time    // when the next step is due
+	roundStart event.Time    // the round under way, or the next one
+	first      scrubPosition // where the rounds of this process begin, and end
+	next       scrubPosition
+	wrapped    bool    // the round has gone on from the last partition to the first one
+	cursor     *cursor // over the segment at hand, nil for none
+	reading    bool    // a read of it is under way
+	verified   []Scrubbed
+	stats      ScrubStats
 }
 
 // scrubPlace is the first segment of the partition, or a later one, whose base is at least from.
-type scrubPlace struct {
+type scrubPosition struct {
 	tp   event.TP
 	from int64
 }
 
 // scrubPatience is how long a read waits for others at most: somebody always reads from a busy disk, and its rot has to be found too.
-const scrubPatience = 100 * event.Millisecond
+const scrubMaxYield = 100 * event.Millisecond
 
 // scrubLeast is what a read counts for at least, in bytes: a thousand small segments are a thousand ways for a disk.
-const scrubLeast = 64 << 10
+const scrubMinReadCost = 64 << 10
 
 // scrubRest is the part of a period for which a start is left alone: ten minutes of seven days.
-const scrubRest = 1000
+const scrubStartDelayDivisor = 1000
 
 // scrubTold is how many sound segments are remembered until somebody takes them: of the metadata log, nobody does.
-const scrubTold = 64
+const maxScrubResults = 64
 
 // scrubFrom begins the first round of this process.
-func (s *Store) scrubFrom(now event.Time, out *event.Buf) {
-	if s.cfg.ScrubPeriod == 0 {
+func (sc *scrubber) start(now event.Time, incarnation uint64, out *event.Buf) {
+	if sc.cfg.ScrubPeriod == 0 {
 		return
 	}
-	x := &s.scrub
-	x.count.Ended, x.at = now, now+s.cfg.ScrubPeriod/scrubRest
-	x.begun = x.at
+	sc.stats.Ended, sc.dueAt = now, now+sc.cfg.ScrubPeriod/scrubStartDelayDivisor
+	sc.roundStart = sc.dueAt
 	all := int64(0)
-	for _, p := range s.parts {
+	for _, p := range sc.parts.live {
 		out.Touch(1)
 		for _, f := range p.files {
 			all += f.size
 		}
 	}
-	before := scrubShare(s.hard.durable.Super.Incarnation, all)
-	for _, p := range s.parts {
+	before := scrubStartByte(incarnation, all)
+	for _, p := range sc.parts.live {
 		for _, f := range p.files {
 			if before -= f.size; before < 0 {
-				x.first = scrubPlace{p.tp, f.base}
-				x.next = x.first
+				sc.first = scrubPosition{p.tp, f.base}
+				sc.next = sc.first
 				return
 			}
 		}
@@ -86,140 +101,136 @@ func (s *Store) scrubFrom(now event.Time, out *event.Buf) {
 // fraction. Incarnations that follow each other halve the largest gap again and again (van der Corput): of 2^k, from a multiple of 2^k on, each
 // begins in another 2^k-th. So if each of them reads a 2^k-th of all bytes and a segment more, they have read everything together. That
 // holds for numbers without a gap, and bytes that stay where they are; and one that ends before its first segment is read has read nothing.
-func scrubShare(incarnation uint64, all int64) int64 {
+func scrubStartByte(incarnation uint64, all int64) int64 {
 	share, _ := bits.Mul64(bits.Reverse64(incarnation), uint64(max(all, 0)))
 	return int64(share)
 }
 
 // scrubDue is when the next step is due. On a full file system none is: a removal would wait for its read.
-func (s *Store) scrubDue() event.Time {
-	x := &s.scrub
+func (sc *scrubber) nextDeadline() event.Time {
 	switch {
-	case s.cfg.ScrubPeriod == 0 || s.state != Ready || x.flying || s.Full():
+	case sc.cfg.ScrubPeriod == 0 || sc.state != Ready || sc.reading || sc.disk.isFull():
 		return event.Never
-	case s.reading > 0:
-		return x.at + scrubPatience
+	case sc.reader.isBusy():
+		return sc.dueAt + scrubMaxYield
 	}
-	return x.at
+	return sc.dueAt
 }
 
 // scrubOn takes the next step, if it is due: it looks at one segment, or orders one read.
-func (s *Store) scrubOn(out *event.Buf) {
-	x := &s.scrub
-	if s.now < s.scrubDue() {
+func (sc *scrubber) advance(out *event.Buf) {
+	if sc.now < sc.nextDeadline() {
 		return
 	}
-	if x.walk == nil {
-		if p, f := s.scrubNext(out); f != nil && f.inFile() && p.segment(f).End <= p.intact() {
-			s.scrubSegment(p, f, 0, false)
+	if sc.cursor == nil {
+		if p, f := sc.nextSegment(out); f != nil && f.isFullyWritten() && p.segment(f).End <= p.intactEnd() {
+			sc.scrubSegment(p, f, 0, false)
 		}
 		return
 	}
-	x.flying, x.at = true, s.now
-	x.walk.run(out)
+	sc.reading, sc.dueAt = true, sc.now
+	sc.cursor.run(out)
 }
 
 // inFile reports whether the file has every byte of the segment, and none is being written.
-func (f *segfile) inFile() bool {
-	return f.size > 0 && f.exists && f.written == f.size && !f.busy && !f.suspect && !f.unresolved
+func (f *segmentFile) isFullyWritten() bool {
+	return f.size > 0 && f.exists && f.written == f.size && !f.busy && !f.headSuspect && !f.unresolved
 }
 
 // scrubNext is the next segment of the round; nil where it ends.
-func (s *Store) scrubNext(out *event.Buf) (*Partition, *segfile) {
-	x := &s.scrub
-	p, f := s.scrubAhead()
-	if f == nil && !x.around {
-		x.around, x.next = true, scrubPlace{}
-		p, f = s.scrubAhead()
+func (sc *scrubber) nextSegment(out *event.Buf) (*Partition, *segmentFile) {
+	p, f := sc.peekSegment()
+	if f == nil && !sc.wrapped {
+		sc.wrapped, sc.next = true, scrubPosition{}
+		p, f = sc.peekSegment()
 	}
-	if f == nil || x.around && cmp.Or(p.tp.Compare(x.first.tp), cmp.Compare(f.base, x.first.from)) >= 0 {
+	if f == nil || sc.wrapped && cmp.Or(p.tp.Compare(sc.first.tp), cmp.Compare(f.base, sc.first.from)) >= 0 {
 		out.Hit("store/scrub-ended-a-round")
-		x.around, x.next, x.count.Ended = false, x.first, s.now
-		x.at = max(s.now, x.begun+s.cfg.ScrubPeriod)
-		x.begun = x.at
+		sc.wrapped, sc.next, sc.stats.Ended = false, sc.first, sc.now
+		sc.dueAt = max(sc.now, sc.roundStart+sc.cfg.ScrubPeriod)
+		sc.roundStart = sc.dueAt
 		return nil, nil
 	}
-	x.next = scrubPlace{p.tp, f.base + 1}
+	sc.next = scrubPosition{p.tp, f.base + 1}
 	return p, f
 }
 
 // scrubAhead is the first segment that is not before the next place, nil for none.
-func (s *Store) scrubAhead() (*Partition, *segfile) {
-	next := s.scrub.next
-	i, found := s.search(next.tp)
+func (sc *scrubber) peekSegment() (*Partition, *segmentFile) {
+	next := sc.next
+	i, found := sc.parts.search(next.tp)
 	if found {
-		p := s.parts[i]
+		p := sc.parts.live[i]
 		if n := sort.Search(len(p.files), func(i int) bool { return p.files[i].base >= next.from }); n < len(p.files) {
 			return p, p.files[n]
 		}
 		i++
 	}
-	if i == len(s.parts) {
+	if i == len(sc.parts.live) {
 		return nil, nil
 	}
-	return s.parts[i], s.parts[i].files[0]
+	return sc.parts.live[i], sc.parts.live[i].files[0]
 }
 
 // scrubSegment begins a walk over the segment of f, as it is now, from byte pos on. judges: from mark to mark, because something was wrong, or because
 // nobody knows the sum.
-func (s *Store) scrubSegment(p *Partition, f *segfile, pos int64, judges bool) {
-	x := &s.scrub
-	w := s.newWalk(p, f.base, pos)
-	end, sum, sound := f.size, p.segment(f).SumAt(f.size), true
+func (sc *scrubber) scrubSegment(p *Partition, f *segmentFile, pos int64, precise bool) {
+	w := sc.reader.newCursor(p, f.base, pos)
+	end, sum, valid := f.size, p.segment(f).SumAt(f.size), true
 	to := p.segment(f).End
-	judges = judges || sum == 0
-	w.only, w.disk, w.scans, w.skims = true, end, !judges, !judges
+	precise = precise || sum == 0
+	w.singleSegment, w.diskEnd, w.ignoreMarks, w.headersOnly = true, end, !precise, !precise
 	w.visit = func(b record.Batch, _, _ int64) bool {
-		sound = judges || b.NextOffset() <= p.log.Start() || record.Verify(b) == nil
-		return sound
+		valid = precise || b.NextOffset() <= p.log.Start() || record.Verify(b) == nil
+		return valid
 	}
-	w.room = func(next int64) int64 {
+	w.nextReadSize = func(next int64) int64 {
 		w.want = max(w.want, next)
 		return 0 // the next read is another step
 	}
-	w.done = func(_ *walk, reason string, out *event.Buf) {
-		x.flying = false
-		x.at += event.Time(max(w.pos-pos, scrubLeast)) * event.Second / event.Time(max(s.cfg.ScrubRate, 1))
-		x.count.Bytes += uint64(w.pos - pos)
+	w.done = func(_ *cursor, reason string, out *event.Buf) {
+		sc.reading = false
+		sc.dueAt += event.Time(max(w.pos-pos, scrubMinReadCost)) * event.Second / event.Time(max(sc.cfg.ScrubRate, 1))
+		sc.stats.Bytes += uint64(w.pos - pos)
 		pos = w.pos
 		switch {
-		case reason == walkMoved:
-			x.walk = nil
-		case reason == walkEnded && sound && pos < end:
-		case reason == walkEnded && sound && (judges || w.sum == sum):
-			x.walk = nil
-			x.count.Segments++
-			if len(x.sound) < scrubTold {
-				x.sound = append(x.sound, Scrubbed{p.tp, f.base, to})
+		case reason == cursorInvalidated:
+			sc.cursor = nil
+		case reason == cursorDone && valid && pos < end:
+		case reason == cursorDone && valid && (precise || w.checksum == sum):
+			sc.cursor = nil
+			sc.stats.Segments++
+			if len(sc.verified) < maxScrubResults {
+				sc.verified = append(sc.verified, Scrubbed{p.tp, f.base, to})
 			}
-			s.scrubHead(p, f, out)
-		case !judges:
+			sc.scrubPartialBlock(p, f, out)
+		case !precise:
 			out.Hit("store/scrub-doubted")
-			s.scrubAgain(p, f, out)
+			sc.recheckSegment(p, f, out)
 		default:
 			out.Hit("store/scrub-found")
-			x.walk = nil
-			x.count.Found++
+			sc.cursor = nil
+			sc.stats.Found++
 		}
 	}
-	x.walk = w
+	sc.cursor = w
 }
 
 // scrubAgain has a segment judged that was doubted, from where a reader would begin: what has become of deleted records before that is nobody's damage.
-func (s *Store) scrubAgain(p *Partition, f *segfile, out *event.Buf) {
-	x, start := &s.scrub, p.log.Start()
+func (sc *scrubber) recheckSegment(p *Partition, f *segmentFile, out *event.Buf) {
+	start := p.log.Start()
 	if start <= f.base {
-		s.scrubSegment(p, f, 0, true)
+		sc.scrubSegment(p, f, 0, true)
 		return
 	}
-	if x.walk = nil; start >= p.log.End() {
+	if sc.cursor = nil; start >= p.log.End() {
 		return
 	}
 	out.Hit("store/scrub-skipped-deleted")
-	x.flying = true
-	s.locate(p, start, func(base, pos int64, reason string, _ *event.Buf) {
-		if x.flying = false; reason == walkEnded && p.file(base) == f && f.inFile() {
-			s.scrubSegment(p, f, pos, true)
+	sc.reading = true
+	sc.reader.locate(p, start, func(base, pos int64, reason string, _ *event.Buf) {
+		if sc.reading = false; reason == cursorDone && p.file(base) == f && f.isFullyWritten() {
+			sc.scrubSegment(p, f, pos, true)
 		}
 	}, out)
 }
@@ -232,8 +243,8 @@ type Scrubbed struct {
 
 // TakeScrubbed lists what was found sound since the last call, or the first of it.
 func (s *Store) TakeScrubbed() []Scrubbed {
-	list := s.scrub.sound
-	s.scrub.sound = nil
+	list := s.scrub.verified
+	s.scrub.verified = nil
 	return list
 }
 

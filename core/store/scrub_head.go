@@ -13,25 +13,25 @@ import (
 //	head                     [ . . . ] --> journal (WAL4) --> file
 
 // scrubHead reads the last block of f, if a walk has not.
-func (s *Store) scrubHead(p *Partition, f *segfile, out *event.Buf) {
+func (sc *scrubber) scrubPartialBlock(p *Partition, f *segmentFile, out *event.Buf) {
 	size, head, generation := f.size, f.head, p.log.Generation()
-	rests := func() bool {
-		return s.state == Ready && !p.dead && p.log.Generation() == generation && p.active() == f && f.size == size && f.inFile()
+	unchanged := func() bool {
+		return sc.state == Ready && !p.deleted && p.log.Generation() == generation && p.active() == f && f.size == size && f.isFullyWritten()
 	}
-	if s.cfg.ScrubSparesHeads || !rests() || f.readable() == size || int64(len(head)) != size-floorBlock(size) {
+	if sc.cfg.ScrubSparesHeads || !unchanged() || f.readableEnd() == size || int64(len(head)) != size-floorBlock(size) {
 		return
 	}
-	s.scrub.flying = true
-	end := s.begin(p, f)
-	sound := func(block []byte) bool { return bytes.Equal(block, head) }
-	s.fetchSound(s.path(p, event.FileSegment, f.base), floorBlock(size), size, sound, func(block []byte, _ string, out *event.Buf) {
-		s.scrub.flying = false
-		if end(out); sound(block) || !rests() || s.Room() <= 0 { // an append writes the block anyway
+	sc.reading = true
+	end := sc.segments.beginOp(p, f)
+	valid := func(block []byte) bool { return bytes.Equal(block, head) }
+	sc.disk.readVerified(sc.path(p, event.FileSegment, f.base), floorBlock(size), size, valid, func(block []byte, _ string, out *event.Buf) {
+		sc.reading = false
+		if end(out); valid(block) || !unchanged() || sc.writer.capacity() <= 0 { // an append writes the block anyway
 			return
 		}
 		out.Hit("store/head-rewritten")
-		s.scrub.count.Found++
-		s.journalHead(p, f, out)
-		f.suspect = true
+		sc.stats.Found++
+		sc.writer.stagePartialBlock(p, f, out)
+		f.headSuspect = true
 	}, out)
 }

@@ -10,7 +10,7 @@ import "github.com/highwater-log/highwater/core/event"
 //	  full blocks, done     head        in memory,     in memory,
 //	                        (done,      journal has    journal has
 //	                        partial)    it durably     it in flight
-type segfile struct {
+type segmentFile struct {
 	base      int64
 	size      int64 // bytes of batches: what the log says
 	durable   int64 // below it, the journal has every byte durably: these may be written
@@ -21,59 +21,59 @@ type segfile struct {
 	// head are the bytes [floor(written), written): the part of a partial block that is in the file already.
 	head []byte
 	// headCRC is what the checkpoint says of head, while vouched; used in recovery only.
-	headCRC uint32
-	vouched bool
+	headCRC    uint32
+	hasHeadCRC bool
 	// suspect: a crash may have torn the block of head in the file, or it has rotted, so it is written again from memory.
-	suspect bool
+	headSuspect bool
 	// prefixSeq is the frame that holds the bytes of the last block up to where an append went on (WAL4).
 	prefixSeq uint64
 	// leftover: behind size, the last block of the file may have other bytes than zeros (leftover.go).
-	leftover bool
+	trailingGarbage bool
 	// cutSeq is the frame that must be durable before the file is cut, removed or mended from head: the truncation, the prefix, or 0.
-	cutSeq uint64
+	guardSeq uint64
 	// direct are the ranges behind written that do not take the way of write-behind, in order.
 	direct []*extent
 	// laps counts reuses of the file from byte 0. A completion of an earlier lap says nothing about this one.
-	laps int
+	resets int
 	// reserveAt is when more of the file may be reserved: there was no room.
-	reserveAt event.Time
+	preallocateAt event.Time
 
-	madeSeq    uint64 // the frame that must be durable before the file is made: its creation or roll
-	wanted     bool   // large batches come: it is to exist before write-behind needs it
-	rooted     bool   // its entry in the directory is durable
-	exists     bool   // on the disk, as far as this store ordered it
-	busy       bool   // an operation is under way
-	patching   bool   // and writes over blocks that readers could want
-	sealed     bool   // takes no appends any more
-	exact      bool   // is to be cut to size: sealed, or the store stops
-	unresolved bool   // size is a floor: the exact one is being looked up
-	adopted    bool   // a checkpoint has it; used in recovery only
-	indexed    bool   // an index file of its bytes is there
-	covers     int64  // bytes that it speaks of, while indexed; 0 where nobody has looked yet
-	due        bool   // not sealed, and the index file is to be written all the same
-	saving     bool   // the index file is being written
-	unindexed  bool   // its index is not wholly known: there is nothing to write
-	staleIndex bool   // an index file from before a truncation may be there, and has to go
-	counted    bool   // the checkpoint under way waits for it
-	indexing   bool   // its index is being looked up
-	readers    int    // reads under way
-	waiting    []func(reason string, out *event.Buf)
-	parked     []*walk // wait for the end of the operation under way
+	createSeq    uint64 // the frame that must be durable before the file is made: its creation or roll
+	wantsDirect  bool   // large batches come: it is to exist before write-behind needs it
+	dirSynced    bool   // its entry in the directory is durable
+	exists       bool   // on the disk, as far as this store ordered it
+	busy         bool   // an operation is under way
+	patching     bool   // and writes over blocks that readers could want
+	sealed       bool   // takes no appends any more
+	exact        bool   // is to be cut to size: sealed, or the store stops
+	unresolved   bool   // size is a floor: the exact one is being looked up
+	checkpointed bool   // a checkpoint has it; used in recovery only
+	indexed      bool   // an index file of its bytes is there
+	indexedBytes int64  // bytes that it speaks of, while indexed; 0 where nobody has looked yet
+	indexDue     bool   // not sealed, and the index file is to be written all the same
+	savingIndex  bool   // the index file is being written
+	unindexed    bool   // its index is not wholly known: there is nothing to write
+	staleIndex   bool   // an index file from before a truncation may be there, and has to go
+	awaited      bool   // the checkpoint under way waits for it
+	indexing     bool   // its index is being looked up
+	readers      int    // reads under way
+	indexWaiters []func(reason string, out *event.Buf)
+	parked       []*cursor // wait for the end of the operation under way
 }
 
 // settled reports whether the file needs nothing any more, until the log changes.
-func (f *segfile) settled() bool {
-	return !f.busy && !f.saving && !f.unresolved && !f.leftover && f.reached() && (!f.sealed || !f.wantsIndex())
+func (f *segmentFile) isSettled() bool {
+	return !f.busy && !f.savingIndex && !f.unresolved && !f.trailingGarbage && f.reachedTarget() && (!f.sealed || !f.wantsIndex())
 }
 
 // reached reports whether everything that was asked of the file's bytes is done.
-func (f *segfile) reached() bool {
-	return f.written >= f.target && !f.suspect && !f.staleIndex && (!f.exact || !f.exists || f.length == f.goal())
+func (f *segmentFile) reachedTarget() bool {
+	return f.written >= f.target && !f.headSuspect && !f.staleIndex && (!f.exact || !f.exists || f.length == f.finalLength())
 }
 
 // goal is how long the file is to be in the end.
-func (f *segfile) goal() int64 {
-	if f.leftover {
+func (f *segmentFile) finalLength() int64 {
+	if f.trailingGarbage {
 		return max(f.size, min(f.length, ceilBlock(f.size)))
 	}
 	return f.size
@@ -81,40 +81,40 @@ func (f *segfile) goal() int64 {
 
 // readable is the byte below which the file may be read: full blocks, and the last one too where it will never be written
 // again and is not being cut now. What is behind is in memory, or will be readable when the operation under way ends.
-func (f *segfile) readable() int64 {
-	if f.written == f.size && !f.busy && !f.suspect && (f.sealed || f.exact && f.length == f.goal()) {
+func (f *segmentFile) readableEnd() int64 {
+	if f.written == f.size && !f.busy && !f.headSuspect && (f.sealed || f.exact && f.length == f.finalLength()) {
 		return f.size
 	}
 	return floorBlock(f.written)
 }
 
 // hold keeps the file from being cut, emptied or removed while it is read.
-func (s *Store) hold(f *segfile) {
+func (lr *logReader) pin(f *segmentFile) {
 	f.readers++
-	s.reading++
+	lr.inFlight++
 }
 
 // letGo ends a hold.
-func (s *Store) letGo(p *Partition, f *segfile) {
-	s.reading--
+func (lr *logReader) unpin(p *Partition, f *segmentFile) {
+	lr.inFlight--
 	if f.readers--; f.readers == 0 {
-		s.enqueue(p)
+		lr.segments.enqueue(p)
 	}
 }
 
 // restart empties the file for another use: its bytes on the disk are no truth any more.
-func (f *segfile) restart() {
-	f.laps++
+func (f *segmentFile) reset() {
+	f.resets++
 	f.direct = nil
 	f.size, f.durable, f.written, f.submitted, f.target = 0, 0, 0, 0, 0
-	f.head, f.prefixSeq, f.vouched, f.suspect = nil, 0, false, false
-	f.outdate()
-	f.sealed, f.exact, f.unresolved, f.leftover = false, false, false, false
+	f.head, f.prefixSeq, f.hasHeadCRC, f.headSuspect = nil, 0, false, false
+	f.invalidateIndex()
+	f.sealed, f.exact, f.unresolved, f.trailingGarbage = false, false, false, false
 }
 
 // nextWrite is the range of bytes to be written now: whole blocks if there are enough of them, and the partial last one
 // if the target wants it, up to where a direct write went. from is a block boundary.
-func (f *segfile) nextWrite(threshold int64) (from, to int64, ok bool) {
+func (f *segmentFile) nextWrite(threshold int64) (from, to int64, ok bool) {
 	from = floorBlock(f.written)
 	full := floorBlock(f.durable)
 	switch {
@@ -126,24 +126,24 @@ func (f *segfile) nextWrite(threshold int64) (from, to int64, ok bool) {
 	case f.written < f.target, full-from >= threshold:
 		to = full
 	}
-	if f.suspect {
+	if f.headSuspect {
 		to = max(to, f.written)
 	}
-	if at, ok := f.barrier(); ok && full >= at {
+	if at, ok := f.nextExtent(); ok && full >= at {
 		to = at // no more comes before it
 	} else if ok {
 		to = min(to, at)
 	}
-	to = min(to, from+maxWrite)
-	return from, to, to > f.written || f.suspect
+	to = min(to, from+maxWriteBytes)
+	return from, to, to > f.written || f.headSuspect
 }
 
 // hasWork reports whether bytes that have just become durable in the journal give the file something to do: to be written; to be made, for direct writes;
 // or, where direct writes had brought everything there before, to be cut to size, for which a checkpoint may wait.
-func (f *segfile) hasWork(threshold int64) bool {
+func (f *segmentFile) hasWork(threshold int64) bool {
 	from, to, ok := f.nextWrite(threshold)
-	return ok && to > from || f.wanted && !f.rooted || f.exact && !f.settled()
+	return ok && to > from || f.wantsDirect && !f.dirSynced || f.exact && !f.isSettled()
 }
 
 // maxWrite is the size of one write-behind write, in bytes.
-const maxWrite = 1 << 20
+const maxWriteBytes = 1 << 20

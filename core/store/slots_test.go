@@ -7,12 +7,12 @@ import (
 )
 
 // A slot that cannot be read costs as little as one that is rotten: its twin serves.
-func TestOpen_OneSlotThatCannotBeReadHasATwin(t *testing.T) {
+func TestOpen_ToleratesOneUnreadableSlot(t *testing.T) {
 	for _, kind := range []event.FileKind{event.FileHardState, event.FileSidecar} {
 		for slot := range int64(2) {
-			w := filled(t, 20, 500)
-			w.settleDown()
-			w.disk.unread = map[spot]bool{{event.File{Kind: kind, Store: w.cfg.Machine}, slot * slotSize}: true}
+			w := newFilledWorld(t, 20, 500)
+			w.drainAndKill()
+			w.disk.unreadable = map[blockAddr]bool{{event.File{Kind: kind, Store: w.cfg.Machine}, slot * slotSize}: true}
 			if got := w.reopen(); got != Ready {
 				t.Errorf("slot %d of kind %d: %v: %s", slot, kind, got, w.store.Refusal().Text)
 			}
@@ -26,19 +26,19 @@ func TestExamine_BlocksThatCannotBeRead(t *testing.T) {
 	for _, kind := range []event.FileKind{event.FileHardState, event.FileSidecar, event.FileCheckpoint} {
 		for both := range 2 {
 			for i := range int64(2) {
-				w := filled(t, 20, 500)
+				w := newFilledWorld(t, 20, 500)
 				w.checkpoint()
 				w.crash(true)
 				f := w.files()
-				w.disk.unread = map[spot]bool{}
+				w.disk.unreadable = map[blockAddr]bool{}
 				for _, n := range []int64{i, 1 - i}[:1+both] {
-					spots := []spot{{event.File{Kind: kind, Store: w.cfg.Machine}, n * slotSize}}
+					spots := []blockAddr{{event.File{Kind: kind, Store: w.cfg.Machine}, n * slotSize}}
 					if kind == event.FileCheckpoint {
 						file := checkpointFile(n)
-						spots = []spot{{file, 0}, {file, halfOf(int64(len(w.disk.volatile[file])))}}
+						spots = []blockAddr{{file, 0}, {file, halfSize(int64(len(w.disk.volatile[file])))}}
 					}
 					for _, at := range spots {
-						w.disk.unread[at] = true
+						w.disk.unreadable[at] = true
 						f.Unread = append(f.Unread, Finding{File: at.file, Pos: at.off, Text: "no"})
 					}
 				}

@@ -12,18 +12,18 @@ func TestStore_ASlowDiskBoundsMemory(t *testing.T) {
 	throttled, peak := 0, 0
 	for seed := range int64(4) {
 		w := newWorld(t, seed)
-		held, most := 0, 0
+		held, upper := 0, 0
 		alloc := w.cfg.Alloc
 		w.cfg.Alloc = func(n int) *event.Buffer {
 			held += n
 			return alloc(n)
 		}
 		w.disk.released = func(m *event.Buffer) { held -= len(m.Bytes) }
-		w.disk.lazy, w.large, w.calm = true, true, true
+		w.disk.slow, w.large, w.noTruncation = true, true, true
 		if seed%2 == 0 {
 			w.cfg.DirectBytes, w.cfg.DirectWrites = 4096, 4
 		}
-		w.revive()
+		w.recoverWithCrashes()
 		for i := range partitions {
 			w.store.Create(testTP(i), 0, &w.out)
 		}
@@ -40,12 +40,12 @@ func TestStore_ASlowDiskBoundsMemory(t *testing.T) {
 			if w.rng.Intn(4) == 0 {
 				w.step()
 			}
-			if w.store.unwritten > ring {
-				w.fatal("%d bytes are not written, the ring has %d", w.store.unwritten, ring)
+			if w.store.parts.unwritten > ring {
+				w.fatal("%d bytes are not written, the ring has %d", w.store.parts.unwritten, ring)
 			}
-			most = max(most, held)
+			upper = max(upper, held)
 		}
-		peak = max(peak, most*100/int(ring))
+		peak = max(peak, upper*100/int(ring))
 		throttled += w.disk.probes["store/throttled"]
 	}
 	t.Logf("at most %d %% of the ring's size in memory, %d turns with appends held back", peak, throttled)

@@ -19,8 +19,8 @@ type Stats struct {
 // Stats are the store's numbers now.
 func (s *Store) Stats() Stats {
 	return Stats{
-		Occupied: s.journal.Occupied(), Capacity: s.journal.Capacity(), Referred: s.direct.refers, Flying: s.journal.Flying(),
-		Unwritten: s.unwritten, Warm: s.warmth.bytes, Partitions: len(s.Partitions()), BadReads: s.badReads, Full: s.state != ReadOnly && s.Full(), ReadOnly: s.state == ReadOnly, Wounds: s.Wounds(), Scrub: s.scrub.count,
+		Occupied: s.journal.Occupied(), Capacity: s.journal.Capacity(), Referred: s.direct.referenced, Flying: s.journal.Flying(),
+		Unwritten: s.parts.unwritten, Warm: s.cache.bytes, Partitions: len(s.Partitions()), BadReads: s.reader.badReads, Full: s.state != ReadOnly && s.Full(), ReadOnly: s.state == ReadOnly, Wounds: s.Wounds(), Scrub: s.scrub.stats,
 	}
 }
 
@@ -30,5 +30,5 @@ func (s *Store) Wounds() uint64 {
 	if s.state == Opening {
 		return 0
 	}
-	return s.wounds
+	return s.parts.damageChanges
 }

@@ -18,9 +18,9 @@ type tail struct {
 // tailBatch is one batch and its place: byte pos of file.
 type tailBatch struct {
 	base, next int64
-	file       *segfile
+	file       *segmentFile
 	pos        int64
-	sum        uint64 // running sum of the segment's batches before it
+	checksum   uint64 // running sum of the segment's batches before it
 	batch      record.Batch
 	memory     *event.Buffer // that batch lies in; nil for the collector's
 	age        int32         // when it came, among those of the store: see warmth
@@ -49,7 +49,7 @@ func (t *tail) at(base, pos int64) *tailBatch {
 }
 
 // offset is the batch that begins at offset, or nil.
-func (t *tail) offset(offset int64) *tailBatch {
+func (t *tail) startingAt(offset int64) *tailBatch {
 	l := t.live()
 	n := sort.Search(len(l), func(i int) bool { return l[i].base >= offset })
 	if n == len(l) || l[n].base != offset {
@@ -59,7 +59,7 @@ func (t *tail) offset(offset int64) *tailBatch {
 }
 
 // holding is the batch that contains offset, or nil.
-func (t *tail) holding(offset int64) *tailBatch {
+func (t *tail) containing(offset int64) *tailBatch {
 	l := t.live()
 	n := sort.Search(len(l), func(i int) bool { return l[i].next > offset })
 	if n == len(l) || l[n].base > offset {
@@ -69,7 +69,7 @@ func (t *tail) holding(offset int64) *tailBatch {
 }
 
 // begins is the first byte of file that is in memory, at most size: batches of later files count as behind it.
-func (t *tail) begins(f *segfile, size int64) int64 {
+func (t *tail) firstPos(f *segmentFile, size int64) int64 {
 	l := t.live()
 	if len(l) == 0 || l[0].file.base > f.base {
 		return size
@@ -81,7 +81,7 @@ func (t *tail) begins(f *segfile, size int64) int64 {
 }
 
 // drop forgets the batches below offset and returns their bytes.
-func (t *tail) drop(offset int64, out *event.Buf) (bytes int64) {
+func (t *tail) dropBelow(offset int64, out *event.Buf) (bytes int64) {
 	for t.head < len(t.list) && t.list[t.head].next <= offset {
 		bytes += int64(len(t.list[t.head].batch))
 		out.Drop(t.list[t.head].memory)
@@ -97,7 +97,7 @@ func (t *tail) drop(offset int64, out *event.Buf) (bytes int64) {
 }
 
 // cut forgets the batches that reach beyond offset.
-func (t *tail) cut(offset int64, out *event.Buf) {
+func (t *tail) truncate(offset int64, out *event.Buf) {
 	n := len(t.list)
 	for n > t.head && t.list[n-1].next > offset {
 		n--
@@ -108,7 +108,7 @@ func (t *tail) cut(offset int64, out *event.Buf) {
 }
 
 // copyTo fills dst with the bytes of f from pos on.
-func (t *tail) copyTo(dst []byte, f *segfile, pos int64) (n int) {
+func (t *tail) copyTo(dst []byte, f *segmentFile, pos int64) (n int) {
 	l := t.live()
 	i := sort.Search(len(l), func(i int) bool {
 		return l[i].file.base > f.base || l[i].file.base == f.base && l[i].end() > pos

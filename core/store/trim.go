@@ -21,7 +21,7 @@ import (
 // covered by it; it becomes a checkpoint only behind the record.
 
 // trim is a log start on its way.
-type trim struct {
+type pendingTrim struct {
 	seq   uint64 // the frame of its record
 	start int64
 }
@@ -30,42 +30,42 @@ type trim struct {
 // start that is no news is none here either. Where nothing is left, the active segment is rolled, so that its file goes too.
 // The caller has asked MayFree.
 func (s *Store) Trim(p *Partition, start int64, out *event.Buf) {
-	if start <= p.begins() {
+	if start <= p.stagedStart() {
 		return
 	}
 	if end := p.log.Flushed(); start > end {
 		invariant.Violated("S-13: log start of %s-%d to %d, durable is %d", p.tp.Topic, p.tp.Partition, start, end)
 	}
 	out.Hit("store/trim")
-	s.closeRun(p, out)
+	s.direct.closeRun(p, out)
 	s.journal.Together(2, 0)
 	if start == p.log.End() && p.active().size > 0 {
 		out.Hit("store/trim-all")
-		s.roll(p, out)
+		s.writer.roll(p, out)
 	}
-	seq, _, _ := s.stage(p, journal.Entry{Kind: journal.EntryLogStart, Base: start})
-	p.trims = append(p.trims, trim{seq, start})
-	s.trims = append(s.trims, cutting{seq, p})
-	s.hurry(seq, out)
+	seq, _, _ := s.writer.stage(p, journal.Entry{Kind: journal.EntryLogStart, Base: start})
+	p.trims = append(p.trims, pendingTrim{seq, start})
+	s.writer.trims = append(s.writer.trims, frameWaiter{seq, p})
+	s.writer.expediteIfFull(seq, out)
 	if mutant.Enabled(mutant.TrimEarly) {
-		s.applyTrim(p, start, 0, out)
+		s.writer.applyTrim(p, start, 0, out)
 	}
 	if mutant.Enabled(mutant.FilesFirst) {
-		s.removeFirst(p, start, out)
+		s.segments.removeSegmentsEarly(p, start, out)
 	}
 }
 
 // removeFirst is the planted bug: files go that the log has until the record is durable.
-func (s *Store) removeFirst(p *Partition, start int64, out *event.Buf) {
+func (sw *segmentWriter) removeSegmentsEarly(p *Partition, start int64, out *event.Buf) {
 	for _, f := range p.files {
-		if p.segment(f).End <= start && f.exists && f.sealed && f.settled() && f.readers == 0 {
-			s.remove(s.path(p, event.FileSegment, f.base), s.begin(p, f), out)
+		if p.segment(f).End <= start && f.exists && f.sealed && f.isSettled() && f.readers == 0 {
+			sw.disk.remove(sw.path(p, event.FileSegment, f.base), sw.beginOp(p, f), out)
 		}
 	}
 }
 
 // begins is where the log will begin when every record on its way is durable.
-func (p *Partition) begins() int64 {
+func (p *Partition) stagedStart() int64 {
 	if n := len(p.trims); n > 0 {
 		return p.trims[n-1].start
 	}
@@ -77,103 +77,100 @@ func (p *Partition) Settled() bool { return p.log.Flushed() == p.log.End() && le
 
 // landTrims moves the starts whose records are durable, in the order of the records. Their partitions count as flushed. Who is told a
 // start must never see it go back: so a recovery has to be sure to know of the record, whichever frame may rot.
-func (s *Store) landTrims(out *event.Buf) {
-	if len(s.trims) > 0 && s.Room() <= 0 {
-		s.proveNow(s.trims[0].seq, out) // no other frame may come before what this one frees
+func (lw *logWriter) advanceTrims(out *event.Buf) {
+	if len(lw.trims) > 0 && lw.capacity() <= 0 {
+		lw.hard.proveNow(lw.trims[0].seq, out) // no other frame may come before what this one frees
 	}
-	for len(s.trims) > 0 && s.proven(s.trims[0].seq) && s.trims[0].seq < s.journal.Durable() {
-		x := s.trims[0]
-		s.trims = s.trims[1:]
-		if x.p.dead {
+	for len(lw.trims) > 0 && lw.hard.isProven(lw.trims[0].seq) && lw.trims[0].seq < lw.journal.Durable() {
+		x := lw.trims[0]
+		lw.trims = lw.trims[1:]
+		if x.p.deleted {
 			continue
 		}
-		hurt := len(x.p.damage) > 0
-		s.applyTrims(x.p, x.seq, out)
-		if hurt && len(x.p.damage) == 0 {
+		damaged := len(x.p.damage) > 0
+		lw.applyTrims(x.p, x.seq, out)
+		if damaged && len(x.p.damage) == 0 {
 			out.Hit("store/healed")
 		}
-		s.enqueue(x.p)
-		s.rebuildDerived(x.p, out)
-		if !x.p.listed {
-			x.p.listed = true
-			s.flushed = append(s.flushed, x.p)
+		lw.segments.enqueue(x.p)
+		lw.reader.rebuildDerived(x.p, out)
+		if !x.p.flushQueued {
+			x.p.flushQueued = true
+			lw.flushed = append(lw.flushed, x.p)
 		}
 	}
 }
 
 // applyTrims moves the start of p by the records up to frame seq.
-func (s *Store) applyTrims(p *Partition, seq uint64, out *event.Buf) {
-	s.keepImage(p) // derived state of what heals is built anew
+func (lw *logWriter) applyTrims(p *Partition, seq uint64, out *event.Buf) {
+	lw.ckpt.captureBeforeChange(p) // derived state of what heals is built anew
 	for len(p.trims) > 0 && p.trims[0].seq <= seq {
 		x := p.trims[0]
 		p.trims = p.trims[1:]
-		s.applyTrim(p, x.start, x.seq, out)
+		lw.applyTrim(p, x.start, x.seq, out)
 	}
 }
 
 // applyTrim is a record's effect on the books, the same when it is durable and when it is replayed.
-func (s *Store) applyTrim(p *Partition, start int64, seq uint64, out *event.Buf) {
-	s.room.forgone = true
+func (lw *logWriter) applyTrim(p *Partition, start int64, seq uint64, out *event.Buf) {
+	lw.disk.noteObsoleteFiles()
 	if start > p.log.End() {
-		s.gap(p, start, seq) // the record is of an earlier build, whose logs ended before what was lost
+		lw.skipToOffset(p, start, seq) // the record is of an earlier build, whose logs ended before what was lost
 	}
 	if p.log.Flushed() < start {
 		p.log.Flush(start) // a replay makes durable what it read, before anybody sees it
 	}
-	s.shed(p, p.log.Advance(start), seq, out)
-	p.heal(start)
+	lw.dropSegments(p, p.log.Advance(start), seq, out)
+	p.dropDamageBelow(start)
 }
 
 // gap begins a segment at base, above the end of the log.
-func (s *Store) gap(p *Partition, base int64, seq uint64) {
+func (lw *logWriter) skipToOffset(p *Partition, base int64, seq uint64) {
 	if p.active().size == 0 {
-		p.doom(p.active().base, seq)
-		if !s.proven(seq) {
-			s.cuts = append(s.cuts, cutting{seq, p})
+		p.markObsolete(p.active().base, seq)
+		if !lw.hard.isProven(seq) {
+			lw.unproven = append(lw.unproven, frameWaiter{seq, p})
 		}
 	}
 	p.log.Gap(base)
-	p.open(base)
+	p.openSegment(base)
 }
 
 // shed dooms the files of segments that the log gave up, and forgets what memory has of them. A checkpoint under way does
 // not wait for their bytes any more: whoever recovers its image has the record, or an image that speaks of it.
-func (s *Store) shed(p *Partition, gone []int64, seq uint64, out *event.Buf) {
+func (lw *logWriter) dropSegments(p *Partition, gone []int64, seq uint64, out *event.Buf) {
 	for _, base := range gone {
 		f := p.file(base)
-		s.unwritten -= f.size - f.written
+		lw.parts.unwritten -= f.size - f.written
 		f.size = f.written
-		if f.counted {
-			f.counted = false
-			s.ckpt.waits--
-		}
-		p.doom(base, seq)
+		lw.ckpt.stopWaitingFor(f)
+		p.markObsolete(base, seq)
 	}
 	if len(gone) == 0 {
 		return
 	}
 	out.Hit("store/shed")
-	p.tail.drop(p.files[0].base, out)
-	s.enqueue(p)
-	if !s.proven(seq) {
-		s.cuts = append(s.cuts, cutting{seq, p})
+	p.tail.dropBelow(p.files[0].base, out)
+	lw.segments.enqueue(p)
+	if !lw.hard.isProven(seq) {
+		lw.unproven = append(lw.unproven, frameWaiter{seq, p})
 	}
 }
 
 // heal forgets damage below start: nobody is served from there any more, so it takes nothing from anybody. Derived state
 // that had ended at the damage is built anew.
-func (p *Partition) heal(start int64) {
+func (p *Partition) dropDamageBelow(start int64) {
 	if len(p.damage) > 0 {
-		p.damage = above(p.damage, start)
-		p.changed()
+		p.damage = damageFrom(p.damage, start)
+		p.noteDamageChange()
 	}
-	if len(p.damage) == 0 && p.short {
-		p.short, p.stale, p.rebuild = false, true, nil
+	if len(p.damage) == 0 && p.derivedPartial {
+		p.derivedPartial, p.derivedStale, p.rebuild = false, true, nil
 	}
 }
 
 // forget drops damage from the offset to on: it is the log's no more.
-func (p *Partition) forget(to int64) {
+func (p *Partition) dropDamageFrom(to int64) {
 	if n := len(p.damage); n == 0 || p.damage[n-1].To <= to {
 		return
 	}
@@ -184,11 +181,11 @@ func (p *Partition) forget(to int64) {
 		}
 	}
 	p.damage = left
-	p.changed()
+	p.noteDamageChange()
 }
 
 // above is what of the damage lies at or above start.
-func above(damage []Damage, start int64) (left []Damage) {
+func damageFrom(damage []Damage, start int64) (left []Damage) {
 	for _, d := range damage {
 		if d.To > start {
 			d.From = max(d.From, start)

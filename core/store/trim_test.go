@@ -9,10 +9,10 @@ import (
 )
 
 // trimming is a store whose log has several segments on the disk, and is to begin in the last but one.
-func trimming(t *testing.T) (w *world, to int64) {
-	w = filled(t, 40, 3000)
-	w.settleDown()
-	w.revive()
+func newTrimWorld(t *testing.T) (w *world, to int64) {
+	w = newFilledWorld(t, 40, 3000)
+	w.drainAndKill()
+	w.recoverWithCrashes()
 	w.verify()
 	segments := w.store.Get(testTP(0)).Log().Segments()
 	if len(segments) < 5 {
@@ -22,7 +22,7 @@ func trimming(t *testing.T) (w *world, to int64) {
 }
 
 // left counts the files of segments that begin below base and that end below to: those that have to go.
-func (w *world) left(to int64) (n int) {
+func (w *world) countFilesBelow(to int64) (n int) {
 	for f := range w.disk.volatile {
 		if (f.Kind == event.FileSegment || f.Kind == event.FileIndex) && f.Base < to-1 {
 			n++
@@ -38,23 +38,23 @@ func TestTrim_CrashAtEveryStep(t *testing.T) {
 	for round := range int64(6) {
 		power := round%2 == 1
 		for step := 0; ; step++ {
-			w, to := trimming(t)
+			w, to := newTrimWorld(t)
 			w.rng.Seed(round)
 			w.do(op{kind: "trim", tp: testTP(0), to: to})
 			w.turn()
 			for range step {
 				w.step()
 			}
-			told := w.store.Get(testTP(0)).Log().Start()
-			if told == 0 && w.left(to) < 4 {
+			acked := w.store.Get(testTP(0)).Log().Start()
+			if acked == 0 && w.countFilesBelow(to) < 4 {
 				t.Fatalf("after %d steps, files are gone and the log begins at 0", step)
 			}
-			over := told == to && w.left(to) == 0
+			over := acked == to && w.countFilesBelow(to) == 0
 			w.crash(power)
-			w.revive()
+			w.recoverWithCrashes()
 			start := w.store.Get(testTP(0)).Log().Start()
-			if start < told {
-				t.Fatalf("after %d steps the start %d was told, and is %d after the crash", step, told, start)
+			if start < acked {
+				t.Fatalf("after %d steps the start %d was told, and is %d after the crash", step, acked, start)
 			}
 			w.verify()
 			if moved++; start == 0 {
@@ -63,7 +63,7 @@ func TestTrim_CrashAtEveryStep(t *testing.T) {
 			for range 300 {
 				w.step()
 			}
-			if n := w.left(to); start == to && n > 0 {
+			if n := w.countFilesBelow(to); start == to && n > 0 {
 				t.Fatalf("crash after %d steps: %d files stay", step, n)
 			}
 			if over {
@@ -78,9 +78,9 @@ func TestTrim_CrashAtEveryStep(t *testing.T) {
 
 // A checkpoint that is taken while the record is on its way covers it: it must speak of the log as it will be.
 func TestTrim_IsInTheCheckpointThatCoversIt(t *testing.T) {
-	w, to := trimming(t)
+	w, to := newTrimWorld(t)
 	w.do(op{kind: "trim", tp: testTP(0), to: to})
-	w.store.beginCheckpoint(&w.out)
+	w.store.ckpt.begin(&w.out)
 	if w.store.ckpt.phase != checkpointWriting {
 		t.Fatal("no checkpoint began")
 	}
@@ -95,7 +95,7 @@ func TestTrim_IsInTheCheckpointThatCoversIt(t *testing.T) {
 	if start := w.store.Get(testTP(0)).Log().Start(); start != to {
 		t.Errorf("after the crash, the log begins at %d, want %d", start, to)
 	}
-	w.certain = len(w.ops)
+	w.durableOps = len(w.ops)
 	w.verify()
 }
 
@@ -122,8 +122,8 @@ func (w *world) appendOne() record.Batch {
 	return b
 }
 
-func TestTrim_BehindTheDamageHealsThePartition(t *testing.T) {
-	w := filled(t, 60, 3000)
+func TestTrim_PastDamageBringsPartitionOnline(t *testing.T) {
+	w := newFilledWorld(t, 60, 3000)
 	w.stop()
 	lost := w.store.Get(testTP(0)).Log().Segments()[1]
 	name := event.File{Kind: event.FileSegment, Store: event.Shard0, Topic: testTP(0).Topic, Base: lost.Base}
@@ -157,9 +157,9 @@ func TestTrim_BehindTheDamageHealsThePartition(t *testing.T) {
 
 // What was lost at the end of a log was promised: no start moves over it unless somebody asks for that, and then the log
 // goes on behind it, so that no offset is given twice.
-func TestTrim_GivesUpALostEnd(t *testing.T) {
+func TestTrim_DiscardsLostTail(t *testing.T) {
 	for _, crash := range []string{"at once", "after an append"} {
-		w := filled(t, 12, 200)
+		w := newFilledWorld(t, 12, 200)
 		batches := w.model()[testTP(0)].batches
 		for range 50 {
 			w.step()

@@ -23,30 +23,30 @@ const unknownSize = -1
 // Epochs that begin there or later go too, even where no record does. Reads under way end with an error. Derived state is
 // built anew from the log.
 func (s *Store) Truncate(p *Partition, to int64, epoch int32, out *event.Buf) {
-	if to < p.begins() {
-		invariant.Violated("S-10: truncation of %s-%d to %d, below its start %d", p.tp.Topic, p.tp.Partition, to, p.begins())
+	if to < p.stagedStart() {
+		invariant.Violated("S-10: truncation of %s-%d to %d, below its start %d", p.tp.Topic, p.tp.Partition, to, p.stagedStart())
 	}
-	s.closeRun(p, out)
-	s.applyTrims(p, ^uint64(0), out) // in the order of the records, as a replay does
+	s.direct.closeRun(p, out)
+	s.writer.applyTrims(p, ^uint64(0), out) // in the order of the records, as a replay does
 	size := p.sizeAt(to)
 	s.journal.Together(2, 0)
-	seq, _, _ := s.stage(p, journal.Entry{
+	seq, _, _ := s.writer.stage(p, journal.Entry{
 		Kind: journal.EntryTruncate, Epoch: epoch, Base: to, End: size, Pos: p.log.Generation() + 1,
 	})
 	if to >= p.log.End() {
-		s.applyTruncate(p, to, size, seq, out)
+		s.writer.applyTruncate(p, to, size, seq, out)
 		return
 	}
-	s.cuts = append(s.cuts, cutting{seq: seq, p: p})
-	s.spoil(p, out)
-	s.ground(p, to, size)
-	s.applyTruncate(p, to, size, seq, out)
+	s.writer.unproven = append(s.writer.unproven, frameWaiter{seq: seq, p: p})
+	s.ckpt.abortIfWaitingFor(p, out)
+	s.writer.truncateInFlight(p, to, size)
+	s.writer.applyTruncate(p, to, size, seq, out)
 	if f := p.active(); f.size > 0 && (f.unresolved || f.size < f.submitted || to == p.log.Start()) || f.unresolved {
-		roll, _, _ := s.stage(p, journal.Entry{Kind: journal.EntryRoll, Base: p.log.End()})
-		s.applyRoll(p, roll, out)
+		roll, _, _ := s.writer.stage(p, journal.Entry{Kind: journal.EntryRoll, Base: p.log.End()})
+		s.writer.applyRoll(p, roll, out)
 	}
-	s.enqueue(p)
-	s.rebuildDerived(p, out)
+	s.segments.enqueue(p)
+	s.reader.rebuildDerived(p, out)
 }
 
 // sizeAt is the size of the segment that holds the offset to, once it is cut there; unknownSize if that is not in memory.
@@ -58,7 +58,7 @@ func (p *Partition) sizeAt(to int64) int64 {
 	if to <= g.Base {
 		return 0
 	}
-	if b := p.tail.offset(to); b != nil {
+	if b := p.tail.startingAt(to); b != nil {
 		return b.pos
 	}
 	i, pos := p.log.Locate(to)
@@ -73,13 +73,13 @@ func (p *Partition) sizeAt(to int64) int64 {
 }
 
 // applyTruncate is a truncation's effect on the books, the same when it happens and when it is replayed: seq is its frame.
-func (s *Store) applyTruncate(p *Partition, to, size int64, seq uint64, out *event.Buf) {
+func (lw *logWriter) applyTruncate(p *Partition, to, size int64, seq uint64, out *event.Buf) {
 	if to >= p.log.End() {
 		p.log.Truncate(to, size, 0)
 		return
 	}
 	out.Hit("store/truncated")
-	s.room.forgone = true
+	lw.disk.noteObsoleteFiles()
 	if size == unknownSize {
 		size = p.sizeAt(to) // a replay has more in memory than those had who wrote the record
 	}
@@ -88,55 +88,55 @@ func (s *Store) applyTruncate(p *Partition, to, size int64, seq uint64, out *eve
 		_, size = p.log.Locate(to)
 	}
 	cut := p.files[p.log.Find(to)]
-	for _, base := range p.log.Truncate(to, size, p.sumAt(cut, size)) {
+	for _, base := range p.log.Truncate(to, size, p.checksumAt(cut, size)) {
 		f := p.file(base)
-		s.unwritten -= f.size - f.written
+		lw.parts.unwritten -= f.size - f.written
 		f.size = f.written
-		p.doom(base, seq)
+		p.markObsolete(base, seq)
 	}
 	if len(p.files) == 0 { // the cut lies before them all, among offsets that were lost
-		p.open(to)
+		p.openSegment(to)
 	}
 	f := p.active()
 	unwritten := f.size - f.written
-	p.tail.cut(to, out)
-	p.forget(to)
-	p.warmEnd = min(p.warmEnd, to)
-	f.cutSeq = seq
-	f.outdate()
+	p.tail.truncate(to, out)
+	p.dropDamageFrom(to)
+	p.cachedEnd = min(p.cachedEnd, to)
+	f.guardSeq = seq
+	f.invalidateIndex()
 	f.sealed, f.exact = false, false
-	p.keepBusy(f)
+	p.markBusy(f)
 	if f.unresolved = unresolved; unresolved {
 		f.size = f.written // the cut lies in what is written: the rest is in memory, and would have told
-		f.forgo(f.size)
+		f.dropExtentsFrom(f.size)
 		f.durable, f.target = min(f.durable, f.size), min(f.target, f.size)
 	} else {
 		f.shrink(size)
 	}
-	s.unwritten -= unwritten - (f.size - f.written)
+	lw.parts.unwritten -= unwritten - (f.size - f.written)
 	p.needPrefix = true
-	p.stale, p.rebuild = p.derived != nil, nil
+	p.derivedStale, p.rebuild = p.derived != nil, nil
 	if to > p.log.End() { // the cut lies among offsets that were lost
-		s.gap(p, to, seq)
+		lw.skipToOffset(p, to, seq)
 	}
 }
 
 // shrink takes the bytes from size on out of the file's books. What the file has of them is no truth any more.
-func (f *segfile) shrink(size int64) {
+func (f *segmentFile) shrink(size int64) {
 	if size == 0 {
-		f.restart()
+		f.reset()
 		return
 	}
 	f.size = size
-	f.leftover = size%event.BlockSize != 0
-	f.forgo(size)
+	f.trailingGarbage = size%event.BlockSize != 0
+	f.dropExtentsFrom(size)
 	f.durable, f.target = min(f.durable, size), min(f.target, size)
 	if size < f.written {
 		if from := floorBlock(size); from == floorBlock(f.written) && int64(len(f.head)) >= size-from {
 			f.head = f.head[:size-from]
 		} else {
-			f.head, f.suspect = nil, false
+			f.head, f.headSuspect = nil, false
 		}
-		f.written, f.vouched = size, false
+		f.written, f.hasHeadCRC = size, false
 	}
 }

@@ -15,42 +15,42 @@ import (
 // index scans and rebuilds have in common. A truncation or deletion ends it (the generation changes).
 //
 //	from disk, verified:   [0 .. readable)      the partial block behind: head      the rest: tail
-type walk struct {
-	s          *Store
-	p          *Partition
-	generation int64
-	base       int64         // segment that is being walked
-	pos        int64         // byte of the next batch in it
-	offset     int64         // the next batch begins here, or behind it where hinted
-	hinted     bool          // pos is what an index says, and no batch was found there yet
-	deleted    int64         // records below the log start are given too, from this offset on; math.MaxInt64 for none
-	want       int64         // bytes of the next read
-	only       bool          // end with this segment
-	disk       int64         // the file is read up to here, whatever memory has of it; 0 for what is not in memory
-	tries      int           // of the read under way
-	narrow     bool          // it reads from mark to mark: a longer read has failed
-	memory     *event.Buffer // that the batch being shown lies in; nil for the collector's
-	visit      func(b record.Batch, base, pos int64) (more bool)
-	known                             // of where the batches belong
-	room       func(next int64) int64 // bytes to read where a batch of at least next bytes comes, 0 to end; nil for all there is
-	done       func(w *walk, reason string, out *event.Buf)
+type cursor struct {
+	reader        *logReader
+	p             *Partition
+	generation    int64
+	base          int64         // segment that is being walked
+	pos           int64         // byte of the next batch in it
+	offset        int64         // the next batch begins here, or behind it where hinted
+	hinted        bool          // pos is what an index says, and no batch was found there yet
+	deletedFrom   int64         // records below the log start are given too, from this offset on; math.MaxInt64 for none
+	want          int64         // bytes of the next read
+	singleSegment bool          // end with this segment
+	diskEnd       int64         // the file is read up to here, whatever memory has of it; 0 for what is not in memory
+	tries         int           // of the read under way
+	narrow        bool          // it reads from mark to mark: a longer read has failed
+	memory        *event.Buffer // that the batch being shown lies in; nil for the collector's
+	visit         func(b record.Batch, base, pos int64) (more bool)
+	verifyState                          // of where the batches belong
+	nextReadSize  func(next int64) int64 // bytes to read where a batch of at least next bytes comes, 0 to end; nil for all there is
+	done          func(w *cursor, reason string, out *event.Buf)
 }
 
 // Reasons for which a walk ends early, beside damage.
 const (
-	walkEnded = ""
-	walkMoved = "the log was truncated, trimmed or deleted"
+	cursorDone        = ""
+	cursorInvalidated = "the log was truncated, trimmed or deleted"
 )
 
 // newWalk begins at byte pos of the segment base, where a batch begins.
-func (s *Store) newWalk(p *Partition, base, pos int64) *walk {
-	w := &walk{s: s, p: p, generation: p.log.Generation(), base: base, pos: pos, deleted: math.MaxInt64, want: s.cfg.MaxReadBytes}
-	w.sum, w.offset, w.hinted = p.enter(base, pos)
+func (lr *logReader) newCursor(p *Partition, base, pos int64) *cursor {
+	w := &cursor{reader: lr, p: p, generation: p.log.Generation(), base: base, pos: pos, deletedFrom: math.MaxInt64, want: lr.cfg.MaxReadBytes}
+	w.checksum, w.offset, w.hinted = p.cursorStart(base, pos)
 	return w
 }
 
 // outdated reports whether the log was truncated since the walk began: what it knows of places is no truth any more.
-func (w *walk) outdated() bool {
+func (w *cursor) isOutdated() bool {
 	if mutant.Enabled(mutant.OldGeneration) {
 		return false
 	}
@@ -58,28 +58,28 @@ func (w *walk) outdated() bool {
 }
 
 // run goes on until the walk is done or waits for the disk.
-func (w *walk) run(out *event.Buf) {
+func (w *cursor) run(out *event.Buf) {
 	for {
-		if w.p.dead || w.outdated() {
-			w.done(w, walkMoved, out)
+		if w.p.deleted || w.isOutdated() {
+			w.done(w, cursorInvalidated, out)
 			return
 		}
 		f := w.p.file(w.base)
 		if f == nil || f.unresolved {
-			w.done(w, walkMoved, out)
+			w.done(w, cursorInvalidated, out)
 			return
 		}
 		if w.pos >= f.size {
-			if !w.next() {
-				w.done(w, walkEnded, out)
+			if !w.nextSegment() {
+				w.done(w, cursorDone, out)
 				return
 			}
 			continue
 		}
-		if b := w.p.tail.at(w.base, w.pos); w.disk == 0 && b != nil && b.file == f && b.pos == w.pos {
+		if b := w.p.tail.at(w.base, w.pos); w.diskEnd == 0 && b != nil && b.file == f && b.pos == w.pos {
 			w.memory = b.memory
-			if !w.show(b.batch) {
-				w.done(w, walkEnded, out)
+			if !w.deliver(b.batch) {
+				w.done(w, cursorDone, out)
 				return
 			}
 			continue
@@ -90,36 +90,36 @@ func (w *walk) run(out *event.Buf) {
 }
 
 // next goes to the next segment, if there is one.
-func (w *walk) next() bool {
-	if w.only {
+func (w *cursor) nextSegment() bool {
+	if w.singleSegment {
 		return false
 	}
-	i := slices.IndexFunc(w.p.files, func(f *segfile) bool { return f.base > w.base })
+	i := slices.IndexFunc(w.p.files, func(f *segmentFile) bool { return f.base > w.base })
 	if i < 0 {
 		return false
 	}
 	w.base, w.pos = w.p.files[i].base, 0
-	w.offset, w.sum = w.base, record.FirstSum
+	w.offset, w.checksum = w.base, record.FirstSum
 	return true
 }
 
 // show passes the batch at pos on.
-func (w *walk) show(b record.Batch) (more bool) {
+func (w *cursor) deliver(b record.Batch) (more bool) {
 	pos := w.pos
 	w.pos += int64(len(b))
-	w.sum = b.RunningSum(w.sum)
+	w.checksum = b.RunningSum(w.checksum)
 	w.offset, w.hinted = b.NextOffset(), false
 	return w.visit(b, w.base, pos)
 }
 
 // read fetches what the disk has from pos on; the bytes of the partial last block are taken from memory as they are now.
-func (w *walk) read(f *segfile, out *event.Buf) {
-	if w.learns(f, out) {
+func (w *cursor) read(f *segmentFile, out *event.Buf) {
+	if w.awaitIndex(f, out) {
 		return
 	}
-	s := w.s
-	end := w.reach(f)
-	disk := max(min(end, f.readable()), w.pos)
+	s := w.reader
+	end := w.planRead(f)
+	disk := max(min(end, f.readableEnd()), w.pos)
 	var head []byte
 	if low := max(disk, floorBlock(f.written)); end > disk && len(f.head) > 0 {
 		head = slices.Clone(f.head[low-floorBlock(f.written) : min(end-floorBlock(f.written), int64(len(f.head)))])
@@ -134,47 +134,47 @@ func (w *walk) read(f *segfile, out *event.Buf) {
 	}
 	if disk == w.pos {
 		w.memory = nil
-		w.take(head, f, out)
+		w.consume(head, f, out)
 		return
 	}
 	out.Hit("store/read-disk")
-	s.hold(f)
+	s.pin(f)
 	low := floorBlock(w.pos)
 	memory := s.cfg.Alloc(int(max(ceilBlock(disk), disk+int64(len(head))) - low))
-	s.fetchInto(memory.Bytes, s.path(w.p, event.FileSegment, f.base), w.pos, disk, func(data []byte, reason string, out *event.Buf) {
+	s.disk.readInto(memory.Bytes, s.path(w.p, event.FileSegment, f.base), w.pos, disk, func(data []byte, reason string, out *event.Buf) {
 		defer out.Drop(memory)
-		s.letGo(w.p, f)
-		if w.p.dead || w.outdated() || w.p.file(f.base) != f {
-			w.done(w, walkMoved, out)
+		s.unpin(w.p, f)
+		if w.p.deleted || w.isOutdated() || w.p.file(f.base) != f {
+			w.done(w, cursorInvalidated, out)
 			return
 		}
 		if reason == "" && int64(len(data)) < disk-w.pos {
 			reason = fmt.Sprintf("%d of %d bytes", len(data), disk-w.pos)
 		}
-		if reason != "" && !w.narrow && !w.skims { // a block that the disk does not give must not hide the batches before it
+		if reason != "" && !w.narrow && !w.headersOnly { // a block that the disk does not give must not hide the batches before it
 			out.Hit("store/read-narrowed")
 			w.narrow, w.want = true, record.HeaderSize
 			w.run(out)
 			return
 		}
 		if reason != "" {
-			w.bad(reason, out)
+			w.handleBadRead(reason, out)
 			return
 		}
 		w.memory = memory
 		data = memory.Bytes[w.pos-low : disk-low+int64(copy(memory.Bytes[disk-low:], head))]
-		w.take(data, f, out)
+		w.consume(data, f, out)
 	}, out)
 }
 
 // take shows the whole batches of what was read. The partial one at its end is read again, with more behind it.
-func (w *walk) take(data []byte, f *segfile, out *event.Buf) {
+func (w *cursor) consume(data []byte, f *segmentFile, out *event.Buf) {
 	progress := false
 	for len(data) > 0 {
-		if w.pos >= w.until {
-			if reason := w.place(data, f); reason != "" {
+		if w.pos >= w.verifiedTo {
+			if reason := w.verifyToNextMark(data, f); reason != "" {
 				out.Hit("store/misplaced")
-				w.bad(reason, out)
+				w.handleBadRead(reason, out)
 				return
 			}
 		}
@@ -182,20 +182,20 @@ func (w *walk) take(data []byte, f *segfile, out *event.Buf) {
 		if errors.Is(err, record.ErrShort) {
 			break
 		}
-		if err == nil && !w.skims && b.NextOffset() > min(w.deleted, w.p.log.Start()) { // nobody is given what lies below that
+		if err == nil && !w.headersOnly && b.NextOffset() > min(w.deletedFrom, w.p.log.Start()) { // nobody is given what lies below that
 			err = record.Verify(b)
 		}
-		if err == nil && !w.skims && (b.BaseOffset() < w.offset || b.BaseOffset() > w.offset && !w.hinted || b.NextOffset() > w.p.segment(f).End) {
+		if err == nil && !w.headersOnly && (b.BaseOffset() < w.offset || b.BaseOffset() > w.offset && !w.hinted || b.NextOffset() > w.p.segment(f).End) {
 			err = fmt.Errorf("offsets [%d, %d) where %d is next", b.BaseOffset(), b.NextOffset(), w.offset)
 		}
 		if err != nil {
-			w.bad(err.Error(), out)
+			w.handleBadRead(err.Error(), out)
 			return
 		}
 		w.tries, progress = 0, true
 		data = data[len(b):]
-		if !w.show(b) {
-			w.done(w, walkEnded, out)
+		if !w.deliver(b) {
+			w.done(w, cursorDone, out)
 			return
 		}
 	}
@@ -204,11 +204,11 @@ func (w *walk) take(data []byte, f *segfile, out *event.Buf) {
 		need = int64(record.Batch(data).Size())
 	}
 	if progress {
-		w.goOn(need, out)
+		w.continueRead(need, out)
 		return
 	}
 	if need <= int64(len(data)) || need > f.size-w.pos || need <= w.want && int64(len(data)) < w.want {
-		w.bad(fmt.Sprintf("a batch of %d bytes has %d", need, len(data)), out)
+		w.handleBadRead(fmt.Sprintf("a batch of %d bytes has %d", need, len(data)), out)
 		return
 	}
 	w.want = need
@@ -216,38 +216,38 @@ func (w *walk) take(data []byte, f *segfile, out *event.Buf) {
 }
 
 // goOn reads more, where a batch of at least next bytes comes.
-func (w *walk) goOn(next int64, out *event.Buf) {
-	w.want = w.s.cfg.MaxReadBytes
+func (w *cursor) continueRead(next int64, out *event.Buf) {
+	w.want = w.reader.cfg.MaxReadBytes
 	if w.narrow {
 		w.want = max(next, ceilBlock(w.pos+1)-w.pos)
 	}
-	if w.room != nil {
-		room := w.room(next)
-		if room == 0 {
-			w.done(w, walkEnded, out)
+	if w.nextReadSize != nil {
+		capacity := w.nextReadSize(next)
+		if capacity == 0 {
+			w.done(w, cursorDone, out)
 			return
 		}
-		w.want = min(w.want, max(room, next))
+		w.want = min(w.want, max(capacity, next))
 	}
 	w.run(out)
 }
 
 // bad tries the read again, and marks the offsets from here on as damaged when that did not help.
-func (w *walk) bad(reason string, out *event.Buf) {
+func (w *cursor) handleBadRead(reason string, out *event.Buf) {
 	w.tries++
-	w.s.badReads++
-	if w.tries < readTries {
+	w.reader.badReads++
+	if w.tries < maxReadAttempts {
 		out.Hit("store/read-retry")
 		w.run(out)
 		return
 	}
-	if w.skims || max(w.offset, w.deleted) < w.p.log.Start() { // the log has lost nothing with what was deleted
+	if w.headersOnly || max(w.offset, w.deletedFrom) < w.p.log.Start() { // the log has lost nothing with what was deleted
 		w.done(w, reason, out)
 		return
 	}
 	if w.hinted {
 		out.Hit("store/index-misled")
-		w.pos, w.offset, w.hinted, w.tries, w.want, w.sum = 0, w.base, false, 0, w.s.cfg.MaxReadBytes, record.FirstSum
+		w.pos, w.offset, w.hinted, w.tries, w.want, w.checksum = 0, w.base, false, 0, w.reader.cfg.MaxReadBytes, record.FirstSum
 		w.run(out)
 		return
 	}
@@ -257,7 +257,7 @@ func (w *walk) bad(reason string, out *event.Buf) {
 	if n := w.p.file(w.base); n != nil {
 		to = max(w.p.segment(n).End, to)
 	}
-	w.p.hurt(Damage{From: at, To: to, Reason: fmt.Sprintf("cannot be read: %s at byte %d: %s",
-		w.s.path(w.p, event.FileSegment, w.base).Path(), w.pos, reason)})
+	w.p.markDamaged(Damage{From: at, To: to, Reason: fmt.Sprintf("cannot be read: %s at byte %d: %s",
+		w.reader.path(w.p, event.FileSegment, w.base).Path(), w.pos, reason)})
 	w.done(w, reason, out)
 }

@@ -20,23 +20,23 @@ type world struct {
 	seed  int64
 	t     testing.TB
 	rng   *rand.Rand
-	disk  *disk
+	disk  *fakeDisk
 	store *Store
 	out   event.Buf
 	now   event.Time
 	cfg   Config
 	// ops is everything that was asked since the last recovery, in order, on top of base; certain says how many of them
 	// are known to be durable.
-	base    model
-	ops     []op
-	certain int
-	cookie  uint64
-	reads   map[uint64]Read
-	large   bool // batches that fill the ring
-	calm    bool // no truncations and deletions: checkpoints come to their end
-	churn   bool // many deletions
-	torn    int  // direct writes, of which verify knows
-	unhurt  bool // nobody has harmed a checkpoint
+	base              model
+	ops               []op
+	durableOps        int
+	cookie            uint64
+	reads             map[uint64]Read
+	large             bool // batches that fill the ring
+	noTruncation      bool // no truncations and deletions: checkpoints come to their end
+	churn             bool // many deletions
+	torn              int  // direct writes, of which verify knows
+	checkpointsIntact bool // nobody has harmed a checkpoint
 }
 
 // op is one change, as the model applies it.
@@ -132,18 +132,20 @@ func (m model) after(ops []op) model {
 }
 
 // chain is derived state in its plainest form: a checksum over the order and the bytes of all batches.
-type chain struct{ sum, count uint64 }
+type hashChain struct{ sum, count uint64 }
 
-func (c *chain) Apply(b record.Batch) {
+func (c *hashChain) Apply(b record.Batch) {
 	c.sum = c.sum*1099511628211 + uint64(crc32.ChecksumIEEE(b[:record.HeaderSize]))
 	c.count++
 }
-func (c *chain) AppendTo(dst []byte) []byte { return put64(dst, int64(c.sum), int64(c.count)) }
-func (c *chain) Keep(int64)                 { *c = chain{} }
-func (c *chain) Load(p []byte) error {
-	f := fields{p: p}
-	c.sum, c.count = f.uint64(), f.uint64()
-	return f.err
+func (c *hashChain) AppendTo(dst []byte) []byte {
+	return AppendInt64(dst, int64(c.sum), int64(c.count))
+}
+func (c *hashChain) Keep(int64) { *c = hashChain{} }
+func (c *hashChain) Load(p []byte) error {
+	f := Decoder{Rest: p}
+	c.sum, c.count = f.Uint64(), f.Uint64()
+	return f.Err
 }
 
 func smallConfig() Config {
@@ -153,7 +155,7 @@ func smallConfig() Config {
 		WriteBehind: 8 << 10, CheckpointAge: 50 * event.Millisecond, CheckpointAt: 60, TailBytes: 12 << 10,
 		SegmentBytes: 24 << 10, IndexInterval: 1 << 10, MaxReadBytes: 6 << 10,
 		Alloc:      func(n int) *event.Buffer { return event.NewBuffer(make([]byte, n), event.Machine{}) },
-		NewDerived: func(event.TP) Derived { return &chain{} },
+		NewDerived: func(event.TP) Derived { return &hashChain{} },
 	}
 }
 
@@ -183,7 +185,7 @@ func (w *world) start() {
 // step completes one disk operation, or lets time pass, and ends the turn.
 func (w *world) step() {
 	w.now += event.Time(w.rng.Intn(200)) * event.Microsecond
-	if len(w.disk.flying) > 0 {
+	if len(w.disk.inFlight) > 0 {
 		w.store.OnIO(w.disk.complete(w.now), &w.out)
 	} else {
 		w.now = max(w.now, min(w.store.NextDeadline(), w.now+event.Second))
@@ -195,11 +197,11 @@ func (w *world) step() {
 func (w *world) turn() {
 	w.store.EndTurn(w.now, &w.out)
 	w.disk.submit(&w.out)
-	w.learn()
+	w.collectResults()
 }
 
 // until steps until the store is in one of the states.
-func (w *world) until(states ...State) State {
+func (w *world) runUntil(states ...State) State {
 	for range 200000 {
 		if slices.Contains(states, w.store.State()) {
 			return w.store.State()
@@ -208,18 +210,18 @@ func (w *world) until(states ...State) State {
 	}
 	s := w.store
 	w.fatal("the store stays %v: checkpoint %d waits %d, %d flights, %d graves, last %d durable %d, writes %d, %v, ring %d of %d, oldest %d",
-		s.State(), s.ckpt.phase, s.ckpt.waits, len(s.flights), len(s.gone), s.lastSeq, s.journal.Durable(), s.writes, w.disk, s.journal.Occupied(), s.journal.Capacity(), s.journal.Oldest())
+		s.State(), s.ckpt.phase, s.ckpt.pendingFiles, len(s.writer.inFlight), len(s.parts.deleted), s.writer.lastSeq, s.journal.Durable(), s.segments.inFlight, w.disk, s.journal.Occupied(), s.journal.Capacity(), s.journal.Oldest())
 	return 0
 }
 
 // learn takes what the store says is durable, and the answers of reads.
-func (w *world) learn() {
+func (w *world) collectResults() {
 	for _, p := range w.store.TakeFlushed() {
-		for i := len(w.ops) - 1; i >= w.certain; i-- {
+		for i := len(w.ops) - 1; i >= w.durableOps; i-- {
 			o := &w.ops[i]
 			if o.tp == p.TP() && (o.kind == "append" && o.batch.NextOffset() <= p.Log().Flushed() ||
 				o.kind == "trim" && o.seq < w.store.journal.Durable()) {
-				w.certain = i + 1
+				w.durableOps = i + 1
 				break
 			}
 		}
@@ -248,7 +250,7 @@ func (w *world) do(o op) {
 		w.store.Truncate(p, o.to, o.epoch, &w.out)
 	case "trim":
 		w.store.Trim(p, o.to, &w.out)
-		o.seq = w.store.lastSeq
+		o.seq = w.store.writer.lastSeq
 		for c, r := range w.reads {
 			if r.TP == o.tp && r.From < 0 { // which batches a lookup meets is not known any more
 				r.Bytes = -1
@@ -260,12 +262,12 @@ func (w *world) do(o op) {
 	}
 	w.ops = append(w.ops, o)
 	if o.kind == "truncate" {
-		w.reads = drop(w.reads, o.tp)
+		w.reads = ignoreReads(w.reads, o.tp)
 	}
 }
 
 // drop lets reads of tp be answered by anything but wrong bytes.
-func drop(reads map[uint64]Read, tp event.TP) map[uint64]Read {
+func ignoreReads(reads map[uint64]Read, tp event.TP) map[uint64]Read {
 	for c, r := range reads {
 		if r.TP == tp {
 			r.Bytes = -1
@@ -404,7 +406,7 @@ func (w *world) content(tp event.TP) []byte {
 			_, reason := p.Offline()
 			w.fatal("content of %d at %d of %d: code %d, %d pieces: %s", tp.Partition, at, p.Log().End(), d.Code, len(d.Batches), reason)
 		}
-		for _, b := range parsed(w.t, d.Batches) {
+		for _, b := range parseBatches(w.t, d.Batches) {
 			all, at = append(all, b...), b.NextOffset()
 		}
 	}
@@ -412,7 +414,7 @@ func (w *world) content(tp event.TP) []byte {
 }
 
 // parsed are the batches of an answer.
-func parsed(t testing.TB, pieces [][]byte) (list []record.Batch) {
+func parseBatches(t testing.TB, pieces [][]byte) (list []record.Batch) {
 	t.Helper()
 	for _, piece := range pieces {
 		for len(piece) > 0 {
@@ -437,14 +439,14 @@ func (w *world) verify() {
 		got[p.TP()] = w.content(p.TP())
 	}
 	var reason string
-	for n := len(w.ops); n >= w.certain; n-- {
+	for n := len(w.ops); n >= w.durableOps; n-- {
 		m := w.base.after(w.ops[:n])
 		if reason = w.differs(m, got); reason == "" {
-			w.base, w.ops, w.certain, w.reads = m, nil, 0, map[uint64]Read{}
+			w.base, w.ops, w.durableOps, w.reads = m, nil, 0, map[uint64]Read{}
 			return
 		}
 	}
-	if w.disk.probes["store/direct-torn"] > w.torn && w.verifyApart(got) {
+	if w.disk.probes["store/direct-torn"] > w.torn && w.verifyPerPartition(got) {
 		w.torn = w.disk.probes["store/direct-torn"]
 		return
 	}
@@ -454,12 +456,12 @@ func (w *world) verify() {
 			w.t.Logf("partition %d: model [%d, %d), store [%d, %d)", tp.Partition, l.start, l.end(), p.Log().Start(), p.Log().End())
 		}
 	}
-	w.fatal("what was recovered is no prefix of the %d operations that has the %d certain ones: %s", len(w.ops), w.certain, reason)
+	w.fatal("what was recovered is no prefix of the %d operations that has the %d certain ones: %s", len(w.ops), w.durableOps, reason)
 }
 
 // verifyApart is verify where a direct write was torn: that ends the log of its partition alone, so each has a prefix of its own. What was
 // said of a log's start behind it still counts.
-func (w *world) verifyApart(got map[event.TP][]byte) bool {
+func (w *world) verifyPerPartition(got map[event.TP][]byte) bool {
 	found := model{}
 	for i := range partitions {
 		tp := testTP(i)
@@ -468,7 +470,7 @@ func (w *world) verifyApart(got map[event.TP][]byte) bool {
 			have[tp] = data
 		}
 		fits := false
-		for n := len(w.ops); n >= w.certain && !fits; n-- {
+		for n := len(w.ops); n >= w.durableOps && !fits; n-- {
 			ops := slices.Clip(w.ops[:n])
 			for _, o := range w.ops[n:] {
 				if p := w.store.Get(tp); o.kind == "trim" && o.tp == tp && p != nil && o.to <= p.Log().Start() {
@@ -487,7 +489,7 @@ func (w *world) verifyApart(got map[event.TP][]byte) bool {
 			return false
 		}
 	}
-	w.base, w.ops, w.certain, w.reads = found, nil, 0, map[uint64]Read{}
+	w.base, w.ops, w.durableOps, w.reads = found, nil, 0, map[uint64]Read{}
 	return true
 }
 
@@ -506,13 +508,13 @@ func (w *world) differs(m model, got map[event.TP][]byte) string {
 			want = append(want, b...)
 		}
 		// What is derived outlives the records, unless a truncation had it built anew from those that were left.
-		kept := int(p.Derived().(*chain).count)
+		kept := int(p.Derived().(*hashChain).count)
 		first := len(l.batches) - kept
-		if first < 0 || first > live || w.calm && first > 0 {
+		if first < 0 || first > live || w.noTruncation && first > 0 {
 			return fmt.Sprintf("partition %d: derived state of %d batches, of %d and %d live ones", tp.Partition, kept,
 				len(l.batches), len(l.batches)-live)
 		}
-		c := chain{}
+		c := hashChain{}
 		for _, b := range l.batches[first:] {
 			c.Apply(b)
 		}
@@ -525,8 +527,8 @@ func (w *world) differs(m model, got map[event.TP][]byte) string {
 			return fmt.Sprintf("partition %d: other bytes", tp.Partition)
 		case !slices.Equal(p.Log().Epochs(), l.epochs):
 			return fmt.Sprintf("partition %d: epochs %v, want %v", tp.Partition, p.Log().Epochs(), l.epochs)
-		case *p.Derived().(*chain) != c:
-			return fmt.Sprintf("partition %d: derived state of %d batches, want %d", tp.Partition, p.Derived().(*chain).count, c.count)
+		case *p.Derived().(*hashChain) != c:
+			return fmt.Sprintf("partition %d: derived state of %d batches, want %d", tp.Partition, p.Derived().(*hashChain).count, c.count)
 		}
 	}
 	return ""

@@ -1,0 +1,59 @@
+package store
+
+import "github.com/highwater-log/highwater/core/event"
+
+// wire gives each component its dependencies. The components point into s, so a Store must not be copied.
+func (s *Store) wire() {
+	s.disk = diskIO{
+		env: &s.env, journal: s.journal, parts: &s.parts, owner: s, pending: map[event.IOID]completion{},
+	}
+	s.parts = partitionSet{env: &s.env}
+	s.hard = hardStateWriter{env: &s.env, journal: s.journal, disk: &s.disk, boundAt: event.Never}
+	s.cache = tailCache{env: &s.env}
+	s.writer = logWriter{
+		env: &s.env, journal: s.journal, disk: &s.disk, parts: &s.parts, hard: &s.hard,
+		cache: &s.cache, direct: &s.direct, segments: &s.segments, ckpt: &s.ckpt, reader: &s.reader,
+	}
+	s.direct = directWriter{
+		env: &s.env, journal: s.journal, disk: &s.disk, parts: &s.parts, hard: &s.hard,
+		writer: &s.writer, segments: &s.segments,
+	}
+	s.segments = segmentWriter{
+		env: &s.env, journal: s.journal, disk: &s.disk, parts: &s.parts, hard: &s.hard,
+		cache: &s.cache, writer: &s.writer, indexes: &s.indexes, ckpt: &s.ckpt, reader: &s.reader,
+	}
+	s.indexes = indexer{
+		env: &s.env, disk: &s.disk, parts: &s.parts, hard: &s.hard, segments: &s.segments,
+		ckpt: &s.ckpt, reader: &s.reader,
+	}
+	s.ckpt = checkpointer{
+		env: &s.env, journal: s.journal, disk: &s.disk, parts: &s.parts, hard: &s.hard,
+		writer: &s.writer, direct: &s.direct, segments: &s.segments, indexes: &s.indexes, dirtySince: event.Never,
+	}
+	s.reader = logReader{
+		env: &s.env, disk: &s.disk, parts: &s.parts, segments: &s.segments, indexes: &s.indexes,
+	}
+	s.scrub = scrubber{
+		env: &s.env, disk: &s.disk, parts: &s.parts, writer: &s.writer, segments: &s.segments,
+		reader: &s.reader,
+	}
+	s.patcher = patcher{
+		env: &s.env, disk: &s.disk, segments: &s.segments, ckpt: &s.ckpt, reader: &s.reader,
+	}
+}
+
+func (s *Store) newRecovery() *recovery {
+	return &recovery{
+		env: &s.env, journal: s.journal, disk: &s.disk, parts: &s.parts, hard: &s.hard,
+		writer: &s.writer, segments: &s.segments, ckpt: &s.ckpt, reader: &s.reader, owner: s,
+		contents: dirContents{dir: s.dir(event.DirStore).Path()},
+	}
+}
+
+// newOffline returns a store without a journal. It can load a checkpoint and replay frames, but must not be opened.
+func newOffline(cfg Config) *Store {
+	s := &Store{env: env{cfg: cfg}}
+	s.wire()
+	s.recovery = s.newRecovery()
+	return s
+}
