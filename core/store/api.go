@@ -4,105 +4,108 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/store/internal/format"
 )
 
-// Config is what a store is told about its world. The simulator draws small numbers, the server uses the defaults.
+// Config configures a Store. The simulator draws small values; the server uses the defaults. ChunkSize, MaxChunks,
+// MaxFrame, InFlight, Writing, Reserve and SealAfter are passed to journal.Config.
 type Config struct {
-	Machine       event.Machine // whose files these are: home or a shard
-	Directory     event.UUID    // identity for a directory that is formatted now; a found one keeps its own
-	Secret        [16]byte      // the same for the journal's key
+	Machine       event.Machine // owner of the files: the metadata manager or a shard
+	Directory     event.UUID    // directory ID, used only when formatting a new store
+	Secret        [16]byte      // journal key, used only when formatting a new store
 	ChunkSize     int64
 	MaxChunks     int
 	MaxFrame      int
 	InFlight      int
 	Writing       int
 	Reserve       int64
-	DiskReserve   int64 // bytes of a file that is given up on a full file system, so that what is under way can end; 0 for none
+	DiskReserve   int64 // size in bytes of a file that is deleted to free space when the disk fills; 0 for none
 	SealAfter     event.Time
-	DirectBytes   int        // batches of so many bytes and more go straight to their segment; 0: none
-	DirectWrites  int        // how many of their writes are under way at a time; one counts anew for each 512 KiB
-	WriteBehind   int        // bytes per partition after which full blocks are written to its segment
-	CheckpointAge event.Time // a checkpoint is begun this long after the first frame that it would free
-	CheckpointAt  int        // percent of the ring's bytes occupied at which a checkpoint is begun
-	TailBytes     int64      // memory for batches that are already in their segment, kept for readers
-	SegmentBytes  int64      // size at which a segment is rolled, unless Partition.SetSegments says otherwise
+	DirectBytes   int        // minimum size in bytes of a direct write; 0 disables direct writes
+	DirectWrites  int        // maximum direct writes in flight; a write counts once per 512 KiB
+	WriteBehind   int        // unwritten bytes per partition that trigger a segment write
+	CheckpointAge event.Time // age of the oldest uncovered entry that triggers a checkpoint
+	CheckpointAt  int        // journal occupancy, in percent, that triggers a checkpoint
+	TailBytes     int64      // size of the cache of batches already written to their segments
+	SegmentBytes  int64      // size at which a segment rolls, unless overridden by Partition.SetSegments
 	IndexInterval int64
-	MaxReadBytes  int64      // bytes of one segment read
-	ImageStep     int        // partitions of which a checkpoint takes its image in one step; 0 for all
-	ScrubPeriod   event.Time // everything is read once in it, to find rot; 0 for never
-	ScrubRate     int64      // bytes of that per second, at most
-	// ScrubSparesHeads leaves out the last block of each active segment (scrub_head.go). Kept plans of the simulator were recorded so.
+	MaxReadBytes  int64      // size of one segment read
+	ImageStep     int        // partitions that a checkpoint captures per tick; 0 for all at once
+	ScrubPeriod   event.Time // interval between full scrubs; 0 disables scrubbing
+	ScrubRate     int64      // maximum scrub read rate, in bytes per second
+	// ScrubSparesHeads makes the scrubber skip the partial last block of active segments. Saved simulator plans were
+	// recorded that way.
 	ScrubSparesHeads bool
-	Alloc            func(size int) *event.Buffer // aligned memory of at least size bytes, whatever is in it
-	NewDerived       func(event.TP) Derived       // state kept along with a partition's log; nil for none
+	Alloc            func(size int) *event.Buffer // returns aligned, uninitialized memory of at least size bytes
+	NewDerived       func(event.TP) Derived       // creates a partition's derived state; may be nil
 }
 
-// Derived is state that is a pure function of a partition's log, such as the producer table. The store tells it of every
-// batch in log order, keeps it in checkpoints, and after a truncation tells it again of those that the log still has.
+// Derived is state computed from a partition's log, such as the producer table. The store applies every batch to it
+// in log order, saves it in checkpoints, and rebuilds it from the remaining batches after a truncation.
 type Derived interface {
-	// Apply takes the next batch of the log.
+	// Apply updates the state with the next batch of the log.
 	Apply(b record.Batch)
 	// AppendTo appends an encoding of the state to dst.
 	AppendTo(dst []byte) []byte
-	// Load replaces the state by what AppendTo wrote. On an error the store builds it anew.
+	// Load replaces the state with an encoding from AppendTo. On error, the store rebuilds the state from the log.
 	Load(p []byte) error
-	// Keep forgets what batches that reach beyond an offset have said, where the log begins: they are told again. What lay below it
-	// nobody can tell again, so it may stay.
+	// Keep prepares a rebuild from the given log start offset. It discards the effect of batches that extend past the
+	// offset, since they will be applied again. State from earlier batches cannot be rebuilt, and may stay.
 	Keep(below int64)
 }
 
-// FormatVersion is the version of everything a store writes. A directory of a newer one is refused.
-// Version 2 has direct entries in its journal, 3 those of several batches; 4 running sums in checkpoints and
-// indexes; 5 each checkpoint twice in its file, and in home's store the founders of a quorum; 6 in its journal what is known of
-// records that a log never had; older ones are read.
-const FormatVersion = 6
+// FormatVersion is the on-disk format version that a store writes. It reads older versions and refuses to open newer
+// ones.
+const FormatVersion = format.Version
 
-// Hard is the state that must be known before anything else is believed (WAL7): two slots, each in a block of its own. A
-// save writes one durably, then the other, never both at once: a torn write leaves the other, a rotten one has a twin.
+// HardState is the small record against which recovery validates everything else (WAL7). It is stored in two slots,
+// in separate blocks, which are written one after the other. It therefore survives a torn write or the corruption of
+// one slot.
 type Hard struct {
 	Directory  event.UUID
 	Cluster    event.UUID
 	Node       event.NodeID
-	Term       int32 // of the metadata quorum; home only
+	Term       int32 // term of the metadata quorum; metadata store only
 	Vote       event.NodeID
 	Super      journal.Superblock
-	Generation uint64     // of the last checkpoint that was durable when this was written (WAL8)
-	HasJournal bool       // the journal's first chunk is durable: from now on, a store without chunks has lost them
+	Generation uint64     // generation of the last durable checkpoint (WAL8)
+	HasJournal bool       // the first journal chunk is durable, so a missing journal means data loss
 	Clean      bool       // the last incarnation stopped cleanly
-	Shards     int32      // of the broker, so that a start knows before it opens anything; home only, 0 where it was never said
-	Set        event.UUID // of a change of Shards, the last one that was begun: it names the directories (SetDirectory); home only
-	Moving     int32      // how many shards there will be: a Move is under way, and nobody else may open the shards; 0 for none
-	Lives      []uint64   // by shard: the incarnation that the broker last served with; home only, immutable
-	// VoteDirectory is the directory of the node that has the vote (KIP-853); Amnesiac says that what this voter promised before Term is lost.
+	Shards     int32      // the broker's shard count, or 0 if never recorded; metadata store only
+	Set        event.UUID // ID of the latest reshard, see SetDirectory; metadata store only
+	Moving     int32      // target shard count of an unfinished reshard, or 0; if set, shards must not be opened
+	Lives      []uint64   // last incarnation served by each shard; metadata store only, immutable
+	// VoteDirectory is the directory ID of the node voted for (KIP-853). LostHardState means that this voter has lost
+	// the record of its votes before Term.
 	VoteDirectory event.UUID
 	Amnesiac      bool
-	First         []event.Voter // that founded the cluster, the same at every member for ever; none where the broker is alone. Immutable
+	First         []event.Voter // the cluster's initial voters; empty for a standalone broker; immutable
 }
 
-// Refusal says why a data directory cannot be used, and what to do about it.
+// Refusal explains why a data directory cannot be used, and gives the remedy.
 type Refusal struct {
 	Code event.HaltCode
 	Text string
 }
 
-// Read is one ordered read of a partition, answered by ReadDone when its bytes are not in memory.
+// Read is a request to read batches from a partition.
 type Read struct {
 	TP     event.TP
-	From   int64  // the batch that contains this offset is the first
-	To     int64  // no batch that reaches beyond this offset is returned (the high watermark)
-	Bytes  int64  // stop before exceeding this many
-	Whole  bool   // the first batch is returned even if it is larger than Bytes
-	Beyond bool   // whoever reads has everything before From: what lies behind damage is returned, too, and what was deleted, if it is still there
-	Cookie uint64 // the reader's, returned with the answer
+	From   int64  // start with the batch that contains this offset
+	To     int64  // return no batch that extends past this offset, usually the high watermark
+	Bytes  int64  // maximum total size
+	Whole  bool   // return the first batch even if it is larger than Bytes
+	Beyond bool   // for replicas: allow reading past damage, and trimmed records that are still on disk
+	Cookie uint64 // opaque to the store; returned with the result
 }
 
-// ReadDone answers a Read.
+// ReadDone is the result of a Read.
 type ReadDone struct {
 	Read
-	// Code is CodeNone, CodeOffsetOutOfRange, CodeKafkaStorageError for what is damaged, CodeUnknownTopicOrPartition, or
-	// CodeNotLeaderOrFollower where a truncation overtook the read: ask again.
+	// Code is CodeNone, CodeOffsetOutOfRange, CodeUnknownTopicOrPartition, CodeKafkaStorageError for damaged offsets,
+	// or CodeNotLeaderOrFollower if a truncation interrupted the read and the caller should retry.
 	Code    event.Code
-	Batches [][]byte // whole batches, possibly several to a piece, in order; immutable while Held is
-	// Held are the buffers that Batches lie in. The reader counts as a user of each, until it drops them.
+	Batches [][]byte // whole batches in order, possibly several per slice; read-only, valid until Drop
+	// Held lists the buffers that back Batches. The caller owns one reference to each, and releases them with Drop.
 	Held []*event.Buffer
 }

@@ -34,11 +34,15 @@ type logWriter struct {
 	hwDirty      []*Partition    // partitions whose high watermark is not journaled yet
 }
 
-// stage puts an entry of p into the open flush group.
-func (lw *logWriter) stage(p *Partition, e journal.Entry, payload ...[]byte) (seq uint64, stored []byte, memory *event.Buffer) {
+// stage adds an entry for p to the journal's open frame. It returns the frame's sequence number, the journal's copy
+// of the payload, and the buffer that holds the copy.
+func (lw *logWriter) stage(
+	p *Partition, e journal.Entry, payload ...[]byte,
+) (seq uint64, stored []byte, memory *event.Buffer) {
 	p.checkNoOpenRun(e.Kind)
 	if lw.state != Ready {
-		invariant.Violated("S-7: %v of partition %s-%d in a store that is %v", e.Kind, p.tp.Topic, p.tp.Partition, lw.state)
+		invariant.Violated("S-7: %v entry staged for partition %s-%d while the store is %v",
+			e.Kind, p.tp.Topic, p.tp.Partition, lw.state)
 	}
 	lw.ckpt.captureBeforeChange(p)
 	e.TP = p.tp
@@ -50,18 +54,17 @@ func (lw *logWriter) stage(p *Partition, e journal.Entry, payload ...[]byte) (se
 	return seq, stored, memory
 }
 
-// Append takes batch, stamped with the log's end and its leader's epoch, to the end of p. It is copied once, into its
-// journal frame or into memory that goes to its segment. It counts once Log().Flushed() has passed it. The caller has seen room for
-// it, and p is not offline.
+// Append copies batch to the end of p. The batch is durable once Log().Flushed() has passed it. The caller must have
+// stamped it with the log end offset and leader epoch, and checked AppendCapacity and that p is not offline.
 func (s *Store) Append(p *Partition, batch record.Batch, out *event.Buf) {
 	if len(p.damage) > 0 {
-		invariant.Violated("S-8: append to partition %s-%d, which is offline", p.tp.Topic, p.tp.Partition)
+		invariant.Violated("S-8: append to offline partition %s-%d", p.tp.Topic, p.tp.Partition)
 	}
 	if invariant.Expensive && batch.ComputeCRC() != batch.CRC() {
-		invariant.Violated("S-15: append of [%d, %d) to %s-%d, whose checksum nobody has verified",
+		invariant.Violated("S-15: batch [%d, %d) appended to %s-%d has an invalid checksum",
 			batch.BaseOffset(), batch.NextOffset(), p.tp.Topic, p.tp.Partition)
 	}
-	s.ckpt.captureBeforeChange(p) // the block that is partial now may lose its prefix, and a run is staged later
+	s.ckpt.captureBeforeChange(p) // needed before staging: capturing sets needPrefix, and a run is staged only later
 	if p.log.NeedsRoll(int64(len(batch)), batch.MaxTimestamp()) {
 		s.writer.roll(p, out)
 	}
@@ -79,7 +82,7 @@ func (s *Store) Append(p *Partition, batch record.Batch, out *event.Buf) {
 	}
 }
 
-// appendInline puts the whole batch into the journal.
+// appendInline writes the whole batch through the journal.
 func (lw *logWriter) appendInline(p *Partition, batch record.Batch, out *event.Buf) {
 	if p.needPrefix {
 		lw.stagePrefix(p, p.active().size, out)
@@ -88,7 +91,7 @@ func (lw *logWriter) appendInline(p *Partition, batch record.Batch, out *event.B
 		Kind: journal.EntryAppend, Epoch: batch.LeaderEpoch(), Base: batch.BaseOffset(), End: batch.NextOffset(),
 	}
 	if len(batch) >= event.BlockSize {
-		e.CRC = batch.Sum() // below that, a pass over the bytes costs less
+		e.CRC = batch.Sum() // for smaller batches, checksumming the bytes again is cheaper
 	}
 	seq, stored, memory := lw.stage(p, e, batch)
 	lw.applyAppend(p, stored, memory)
@@ -96,17 +99,18 @@ func (lw *logWriter) appendInline(p *Partition, batch record.Batch, out *event.B
 	lw.trackInFlight(p, seq, batch.BaseOffset())
 }
 
-// depart notes that the frame seq, which is not durable, has the log of p from base up to its end.
+// trackInFlight records that the offsets of p from base to the log end become durable with frame seq.
 func (lw *logWriter) trackInFlight(p *Partition, seq uint64, base int64) {
 	f := p.active()
 	lw.inFlight = append(lw.inFlight, inFlightWrite{seq: seq, p: p, f: f, end: f.size, base: base, next: p.log.End()})
 }
 
-// take moves the log's end over a batch that the journal has, or will have, and keeps its memory for readers.
+// applyAppend adds b to the log state, the in-memory tail and the derived state of p.
 func (lw *logWriter) applyAppend(p *Partition, b record.Batch, memory *event.Buffer) {
 	f := p.active()
 	x := tailBatch{
-		base: b.BaseOffset(), next: b.NextOffset(), file: f, pos: f.size, checksum: p.log.Active().Sum, batch: b, memory: memory, age: lw.cache.currentAge(),
+		base: b.BaseOffset(), next: b.NextOffset(), file: f, pos: f.size, checksum: p.log.Active().Sum, batch: b,
+		memory: memory, age: lw.cache.currentAge(),
 	}
 	p.log.Append(b)
 	p.tail.push(x)
@@ -117,8 +121,8 @@ func (lw *logWriter) applyAppend(p *Partition, b record.Batch, memory *event.Buf
 	}
 }
 
-// roll seals the active segment and begins the next at the log's end. The record is durable before the file is made,
-// because the file is made for bytes that come behind it.
+// roll seals the active segment and starts a new one at the log end. The roll entry is durable before the new file is
+// created, because the file is only created for batches journaled after it.
 func (lw *logWriter) roll(p *Partition, out *event.Buf) {
 	out.Hit("store/roll")
 	lw.direct.closeRun(p, out)
@@ -127,15 +131,17 @@ func (lw *logWriter) roll(p *Partition, out *event.Buf) {
 	lw.segments.enqueue(p)
 }
 
-// applyRoll is a roll's effect on the books. A segment that only stayed because it was the active one goes now.
+// applyRoll applies a roll to the log state. If the old active segment is entirely below the log start offset, it is
+// dropped.
 func (lw *logWriter) applyRoll(p *Partition, seq uint64, out *event.Buf) {
 	p.log.Roll()
 	p.openSegment(p.log.End()).createSeq = seq
 	lw.dropSegments(p, p.log.Shed(), seq, out)
 }
 
-// stagePrefix journals the bytes of the partial block that an append at byte at goes on in (WAL4): the block will be rewritten,
-// a torn rewrite takes all of it, and the checkpoint may have let the journal forget what is in it.
+// stagePrefix journals the existing bytes of the partial block in which an append continues at byte at (WAL4). The
+// block will be rewritten, a torn write can destroy all of it, and a checkpoint may already have released the frames
+// that held those bytes.
 func (lw *logWriter) stagePrefix(p *Partition, at int64, out *event.Buf) {
 	p.needPrefix = false
 	f := p.active()
@@ -148,38 +154,19 @@ func (lw *logWriter) stagePrefix(p *Partition, at int64, out *event.Buf) {
 		return
 	}
 	out.Hit("store/prefix-journalled")
-	f.prefixSeq, _, _ = lw.stage(p, journal.Entry{Kind: journal.EntryPrefix, Base: f.base, Pos: from}, f.bytes(&p.tail, from, at))
+	f.prefixSeq, _, _ = lw.stage(p, journal.Entry{Kind: journal.EntryPrefix, Base: f.base, Pos: from},
+		f.bytes(&p.tail, from, at))
 }
 
-// bytes collects the bytes [from, to) of the file from memory; from is at or behind the block that is partially written.
-func (f *segmentFile) bytes(t *tail, from, to int64) []byte {
-	p := make([]byte, to-from)
-	f.copyBytes(p, t, from)
-	return p
-}
-
-// gather fills dst with the bytes of the file from from on: the head of the partial block, then the tail.
-func (f *segmentFile) copyBytes(dst []byte, t *tail, from int64) {
-	n := 0
-	if from < f.written {
-		n = copy(dst, f.head[from-floorBlock(f.written):])
-	}
-	if n < len(dst) {
-		n += t.copyTo(dst[n:], f, from+int64(n))
-	}
-	if n != len(dst) {
-		invariant.Violated("S-1: segment %d: bytes [%d, %d) are not all in memory", f.base, from, from+int64(len(dst)))
-	}
-}
-
-// EpochStart records that epoch begins at start (REPL3). No append of the epoch is before it in the journal.
+// EpochStart records that a leader epoch begins at offset start (REPL3). It must precede all appends of that epoch.
 func (s *Store) EpochStart(p *Partition, epoch int32, start int64, out *event.Buf) {
 	s.direct.closeRun(p, out)
 	s.writer.stage(p, journal.Entry{Kind: journal.EntryEpochStart, Epoch: epoch, Base: start})
 	p.log.Assign(epoch, start)
 }
 
-// HighWater notes that the high watermark hw is known. It is journalled with the next flush group that there is.
+// HighWater records the high watermark of p. It causes no write of its own: the value is journaled with the next
+// frame.
 func (s *Store) HighWater(p *Partition, hw int64, out *event.Buf) {
 	if hw <= p.hw {
 		return
@@ -192,7 +179,7 @@ func (s *Store) HighWater(p *Partition, hw int64, out *event.Buf) {
 	}
 }
 
-// stageHighWaters lets the known high watermarks ride in a group that is written anyway, as many as there is room for.
+// stageHighWatermarks adds as many pending high watermarks as fit to a frame that is being written anyway.
 func (lw *logWriter) stageHighWatermarks() {
 	n := 0
 	for n < len(lw.hwDirty) && lw.capacity() > 0 {
@@ -212,3 +199,22 @@ func (lw *logWriter) lastStaged() uint64 { return lw.lastSeq }
 
 // resumeAt records that recovery has applied every frame below seq.
 func (lw *logWriter) resumeAt(seq uint64) { lw.lastSeq = seq - 1 }
+
+func (lw *logWriter) capacity() int64 { return lw.capacityAfter(0) }
+
+// capacityAfter returns the append capacity that remains after staging the given number of control entries.
+func (lw *logWriter) capacityAfter(entries int) int64 {
+	if lw.state != Ready {
+		return 0
+	}
+	memory := lw.cfg.ChunkSize*int64(lw.cfg.MaxChunks) - lw.parts.unwritten
+	ring := lw.journal.Capacity() - lw.cfg.Reserve - lw.journal.Occupied() - lw.direct.referenced - lw.direct.runs.bytes
+	if lw.direct.referenced+lw.direct.runs.bytes == 0 {
+		ring = memory
+	}
+	// any run may end up inline
+	coalesced := lw.direct.runs.bytes + int64(len(lw.direct.runs.open))*(appendOverhead+journal.EntryOverhead)
+	return min(lw.journal.RoomBehind(entries)-appendOverhead-coalesced, memory, ring)
+}
+
+func (lw *logWriter) maxBatch() int64 { return int64(lw.journal.MaxPayload()) - appendOverhead }

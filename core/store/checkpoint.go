@@ -9,13 +9,12 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// checkpointPhase is how far the checkpoint under way has come. Each step waits for the one before it:
+// checkpointPhase is the progress of the current checkpoint. The phases are strictly sequential:
 //
-//	writing   the image is taken (imaging.go), and every byte that it speaks of is being written to its segment, partial
-//	          blocks included
-//	syncing   SyncFs makes these bytes, and the files and cuts of before, durable
-//	saving    the image goes to the older copy, and is synced; sidecar and hard state learn its generation
-//	          then the journal may reuse what the image covers (S-5)
+//	writing   capture the image, and write all bytes that it covers to their segments, including partial blocks
+//	syncing   SyncFs makes those bytes durable, along with earlier file creations and truncations
+//	saving    write and sync the image over the older copy, then record its generation in the sidecar and
+//	          the hard state; only then may the journal reuse the covered frames (S-5)
 type checkpointPhase uint8
 
 const (
@@ -25,8 +24,9 @@ const (
 	checkpointSaving
 )
 
-// checkpoint is the one under way. Its image speaks of the moment when it begins, so a load that never pauses cannot delay its end:
-// only the bytes of then are waited for.
+// checkpointer periodically saves an image of all partitions' log state, so that the journal can reuse its space. The
+// image describes the moment at which the checkpoint began, and only the bytes appended by then are awaited.
+// Continuous load therefore cannot keep a checkpoint from finishing.
 type checkpointer struct {
 	*env
 	journal *journal.Journal
@@ -49,34 +49,34 @@ type checkpointer struct {
 	}
 
 	phase        checkpointPhase
-	nextCopy     int    // the copy that the next image goes to: never the one that is relied on
-	generation   uint64 // of the last durable one
-	seq          uint64 // the image covers every frame below it, and of it what count says
-	last         uint64 // the last frame that the image has anything of
+	nextCopy     int    // file to write next; never the one that recovery relies on
+	generation   uint64 // generation of the last durable checkpoint
+	seq          uint64 // the image covers all frames below seq, and part of frame seq
+	last         uint64 // last frame from which the image includes any entry
 	capture      imageCapture
-	image        []byte // in its envelope, once it is whole
-	directBytes  int64  // bytes that direct entries in the image refer to
-	pendingFiles int    // files with bytes that are not written
+	image        []byte // encoded image, once the capture is complete
+	directBytes  int64  // bytes of direct writes that the image covers
+	pendingFiles int    // awaited files that have not reached their target
 	awaited      []*segmentFile
-	restart      bool // a truncation or deletion spoilt the image: begin anew
-	final        bool // of a store that stops
-	finalDone    bool // and it is durable
-	begun        bool // one was begun, and nobody was told yet
+	restart      bool // a truncation or deletion aborted the checkpoint
+	final        bool // this is the last checkpoint of a clean stop
+	finalDone    bool // the final checkpoint is durable
+	begun        bool // for TakeCheckpointBegun
 
 	dirtySince  event.Time    // time of the oldest entry that no checkpoint covers; Never if none
 	releasedSeq uint64        // the journal may overwrite frames below this
 	recovery    recoveryHooks // set only during the checkpoint that ends recovery
 }
 
-// maybeCheckpoint begins a checkpoint when the journal is full enough, or its oldest news old enough.
+// maybeBegin begins a checkpoint if the journal is full enough or its oldest uncovered entry is old enough.
 func (c *checkpointer) maybeBegin(out *event.Buf) {
 	if c.final || c.phase != checkpointIdle || c.dirtySince == event.Never && !c.restart {
 		return
 	}
-	used, all := c.journal.Occupied()+c.direct.referencedBytes(), c.journal.Capacity()
-	full := used*100 >= all*int64(c.cfg.CheckpointAt) || all-used <= c.cfg.Reserve+2*int64(c.cfg.MaxFrame)
+	used, capacity := c.journal.Occupied()+c.direct.referencedBytes(), c.journal.Capacity()
+	full := used*100 >= capacity*int64(c.cfg.CheckpointAt) || capacity-used <= c.cfg.Reserve+2*int64(c.cfg.MaxFrame)
 	if !full && c.state == Stopping {
-		return // the last one covers it all
+		return // the final checkpoint will cover everything
 	}
 	old := c.restart || c.now >= c.dirtySince+c.cfg.CheckpointAge
 	if mutant.Enabled(mutant.VariantCheckpointOften) {
@@ -94,15 +94,15 @@ func (c *checkpointer) maybeBegin(out *event.Buf) {
 	c.begun = c.phase != checkpointIdle
 }
 
-// TakeCheckpointBegun reports whether the store has begun a checkpoint by its own decision since the last call. It will have
-// the file system flushed, which costs about as much for many stores as for one.
+// TakeCheckpointBegun reports whether the store has begun a checkpoint on its own since the last call. A checkpoint
+// syncs the whole file system, so other stores can share the cost through JoinCheckpoint.
 func (s *Store) TakeCheckpointBegun() bool {
 	begun := s.ckpt.begun
 	s.ckpt.begun = false
 	return begun
 }
 
-// Join begins a checkpoint along with that of another store, if it is at least half due.
+// JoinCheckpoint begins a checkpoint alongside another store's, if one is at least half due.
 func (s *Store) Join(now event.Time, out *event.Buf) {
 	s.now = now
 	if s.state != Ready || !s.ckpt.isHalfDue() {
@@ -113,18 +113,8 @@ func (s *Store) Join(now event.Time, out *event.Buf) {
 	s.advance(out)
 }
 
-// unsettled reports whether the state is on its way between two truths, so that no image of it can be taken.
-func (ps *partitionSet) blocksCheckpoint() bool {
-	for _, p := range ps.live {
-		if p.derivedStale || p.hasUnresolvedTruncation() || ps.hasPendingDeletion(p.tp) {
-			return true
-		}
-	}
-	return false
-}
-
-// beginCheckpoint begins the image. The last frame with an entry may still be open: then it is covered by count, and
-// those below it whole.
+// begin starts a checkpoint. The last frame with an entry may still be open, so the image records how many of that
+// frame's entries it covers for each partition.
 func (c *checkpointer) begin(out *event.Buf) {
 	if c.parts.blocksCheckpoint() {
 		return
@@ -134,14 +124,15 @@ func (c *checkpointer) begin(out *event.Buf) {
 	if c.state == Opening {
 		c.seq++
 	} else if durable := c.journal.Durable(); c.seq < durable {
-		c.seq = durable // what lies between are the journal's own seals
+		c.seq = durable // the frames in between are only seals
 	}
 	c.directBytes = c.direct.referencedBytes()
 	c.dirtySince = event.Never
 	c.beginCapture()
 }
 
-// aim has everything of p written, and remembers that the journal may lose the prefix of its partial block.
+// scheduleWrites makes the checkpoint wait until all current bytes of p are written. The checkpoint will release the
+// frames that hold the partial last block, so the next append must journal that block again.
 func (c *checkpointer) scheduleWrites(p *Partition) {
 	p.hwRecorded = p.hw
 	for _, f := range p.busy {
@@ -161,7 +152,7 @@ func (c *checkpointer) scheduleWrites(p *Partition) {
 	p.needPrefix = p.active().size%event.BlockSize != 0
 }
 
-// countDone is told of every operation of a segment's file that ended well.
+// noteFileProgress is called after a successful operation on f.
 func (c *checkpointer) noteFileProgress(p *Partition, f *segmentFile) {
 	if f.awaited && f.reachedTarget() {
 		f.awaited = false
@@ -169,8 +160,8 @@ func (c *checkpointer) noteFileProgress(p *Partition, f *segmentFile) {
 	}
 }
 
-// spoil gives up a checkpoint whose image speaks of bytes of p that will never be written. One that does not wait for p
-// any more goes on: whatever happens to p now is in a frame behind the image.
+// abortIfWaitingFor aborts the checkpoint if it waits for bytes of p, which a truncation or deletion is about to
+// discard. Otherwise the checkpoint stays valid, because the change is journaled after its image.
 func (c *checkpointer) abortIfWaitingFor(p *Partition, out *event.Buf) {
 	if c.phase != checkpointWriting || !slices.ContainsFunc(p.files, func(f *segmentFile) bool { return f.awaited }) {
 		return
@@ -183,8 +174,8 @@ func (c *checkpointer) abortIfWaitingFor(p *Partition, out *event.Buf) {
 	c.capture, c.image = imageCapture{}, nil
 }
 
-// advanceCheckpoint goes on from writing to syncing once the image is whole, all its bytes are written and all its frames durable:
-// it must not say more than the journal does.
+// advance moves from writing to syncing once the image is captured, its bytes are written and its frames are durable.
+// A checkpoint must not contain anything that the journal could still lose.
 func (c *checkpointer) advance(out *event.Buf) {
 	if c.phase != checkpointWriting || c.capture.active || c.pendingFiles > 0 {
 		return
@@ -192,7 +183,8 @@ func (c *checkpointer) advance(out *event.Buf) {
 	if c.state != Opening && c.last >= c.journal.Durable() {
 		c.journal.Demand(c.last, c.now, out)
 		if c.journal.Stuck(c.last) {
-			invariant.Violated("S-12: the checkpoint that would free the ring waits for frame %d, which has no place in it",
+			invariant.Violated(
+				"S-12: deadlock: the checkpoint waits for frame %d, which does not fit in the full journal",
 				c.last)
 		}
 		return
@@ -213,7 +205,7 @@ func (c *checkpointer) advance(out *event.Buf) {
 	c.disk.syncFs(c.saveImage, out)
 }
 
-// saveImage makes the image the newest one.
+// saveImage enters the saving phase.
 func (c *checkpointer) saveImage(out *event.Buf) {
 	c.phase = checkpointSaving
 	if mutant.Enabled(mutant.ReuseEarly) {
@@ -228,15 +220,15 @@ func (c *checkpointer) saveImage(out *event.Buf) {
 	c.publish(image, change, c.finish, out)
 }
 
-// checkpointed is the change of the hard state that comes with a checkpoint.
+// updateHardState is the hard state change that accompanies a checkpoint.
 func (c *checkpointer) updateHardState(h *Hard) {
 	h.Super.Durable = c.hard.durableBound()
 	h.Clean = c.final
 }
 
-// publish writes an image over the older copy, into both halves of it (halves.go): first the copy, then one slot of the
-// sidecar, then the hard state, then the sidecar's other slot, each durable before the next. A crash in between leaves them one
-// generation apart in exactly this order, which judge knows.
+// publish makes image the current checkpoint. It writes the older checkpoint file, one sidecar slot, the hard state,
+// and the other sidecar slot, each durably before the next. validateDir relies on this order to tell a crash from a
+// stale file.
 func (c *checkpointer) publish(image []byte, change func(*Hard), then func(*event.Buf), out *event.Buf) {
 	generation := c.generation + 1
 	file := event.File{Kind: event.FileCheckpoint, Store: c.cfg.Machine, Base: int64(c.nextCopy)}
@@ -261,7 +253,7 @@ func (c *checkpointer) publish(image []byte, change func(*Hard), then func(*even
 	}, out)
 }
 
-// endCheckpoint lets go of what the checkpoint covers.
+// finish runs once the checkpoint is published.
 func (c *checkpointer) finish(out *event.Buf) {
 	c.phase = checkpointIdle
 	switch {
@@ -274,14 +266,14 @@ func (c *checkpointer) finish(out *event.Buf) {
 	}
 }
 
-// reuse frees the frames that the checkpoint covers (WAL6).
+// releaseFrames lets the journal reuse the frames that the checkpoint covers (WAL6).
 func (c *checkpointer) releaseFrames(out *event.Buf) {
 	durable := c.phase == checkpointIdle
 	if mutant.Enabled(mutant.ReuseEarly) {
 		durable = true
 	}
 	if !durable {
-		invariant.Violated("S-5: frames below %d are freed by a checkpoint that is not durable", c.seq)
+		invariant.Violated("S-5: frames below %d released before their checkpoint is durable", c.seq)
 	}
 	c.releasedSeq = c.seq
 	c.direct.releaseReferenced(c.directBytes)
@@ -323,8 +315,8 @@ func (c *checkpointer) isHalfDue() bool {
 	if c.phase != checkpointIdle || c.dirtySince == event.Never {
 		return false
 	}
-	used, all := c.journal.Occupied(), c.journal.Capacity()
-	return c.now >= c.dirtySince+c.cfg.CheckpointAge/2 || used*200 >= all*int64(c.cfg.CheckpointAt)
+	used, capacity := c.journal.Occupied(), c.journal.Capacity()
+	return c.now >= c.dirtySince+c.cfg.CheckpointAge/2 || used*200 >= capacity*int64(c.cfg.CheckpointAt)
 }
 
 // nextDeadline returns when the next checkpoint is due by age.

@@ -7,24 +7,26 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/store/internal/format"
 )
 
-// A checkpoint's payload, little-endian: directory id, generation, Seq; number of partitions and each of them; number of
-// deleted partitions that frame Seq may speak of or whose removal is not done, and each with its cover. A partition is its TP, cover, known high
-// watermark, log (length and bytes, see core/log), derived state (length and bytes), CRC of the partial last block, and
-// its kept damage. Frames below Seq are covered for every partition.
+// image is the content of a checkpoint. It covers all frames below seq. The little-endian encoding is:
+//   - directory ID, generation and seq;
+//   - the live partitions, each with its TP, covered entry count, high watermark, log state (see core/log), derived
+//     state, CRC of the partial last block, and persistent damage;
+//   - the deleted partitions that frame seq may mention or whose files are not yet removed.
 type image struct {
 	directory  event.UUID
 	generation uint64
 	seq        uint64
 	parts      []imagePartition
 	deleted    []imageDeletion
-	payload    []byte // that it was read from
+	payload    []byte // the bytes that the image was decoded from
 }
 
 type imagePartition struct {
 	tp      event.TP
-	count   int32 // entries of frame seq that are covered
+	count   int32 // number of this partition's entries in frame seq that are covered
 	hw      int64
 	log     *log.Log
 	derived []byte
@@ -35,11 +37,11 @@ type imagePartition struct {
 type imageDeletion struct {
 	tp    event.TP
 	count int32
-	done  bool // nothing of it is on the disk; only frame seq may still speak of it
+	done  bool // its files are removed, but frame seq may still mention it
 }
 
 const (
-	imagePartitionSize = 60 // at least, in bytes
+	imagePartitionSize = 60 // minimum encoded size, in bytes
 	imageDeletionSize  = 28
 	damageSize         = 20
 )
@@ -52,44 +54,43 @@ func (m *image) encode() []byte {
 	return slices.Concat(m.encodeWith(parts)...)
 }
 
-// around is the image in pieces, whose partitions are encoded already.
+// encodeWith returns the encoded image in pieces, given its already encoded partitions.
 func (m *image) encodeWith(parts [][]byte) [][]byte {
-	head := AppendInt64(slices.Clone(m.directory[:]), int64(m.generation), int64(m.seq))
-	head = AppendUint32(head, uint32(len(parts)))
-	gone := AppendUint32(nil, uint32(len(m.deleted)))
+	head := format.AppendInt64(slices.Clone(m.directory[:]), int64(m.generation), int64(m.seq))
+	head = format.AppendUint32(head, uint32(len(parts)))
+	gone := format.AppendUint32(nil, uint32(len(m.deleted)))
 	for _, g := range m.deleted {
-		gone = AppendBool(AppendUint32(AppendTP(gone, g.tp), uint32(g.count)), g.done)
+		gone = format.AppendBool(format.AppendUint32(format.AppendTP(gone, g.tp), uint32(g.count)), g.done)
 	}
 	return slices.Concat([][]byte{head}, parts, [][]byte{gone})
 }
 
 func (m *imagePartition) appendTo(p []byte) []byte {
-	p = AppendUint32(AppendTP(p, m.tp), uint32(m.count))
-	p = AppendInt64(p, m.hw)
-	p = AppendBytes(p, m.log.AppendTo(nil))
-	p = AppendBytes(p, m.derived)
-	p = AppendUint32(p, m.headCRC)
-	p = AppendUint32(p, uint32(len(m.damage)))
+	p = format.AppendUint32(format.AppendTP(p, m.tp), uint32(m.count))
+	p = format.AppendInt64(p, m.hw)
+	p = format.AppendBytes(p, m.log.AppendTo(nil))
+	p = format.AppendBytes(p, m.derived)
+	p = format.AppendUint32(p, m.headCRC)
+	p = format.AppendUint32(p, uint32(len(m.damage)))
 	for _, d := range m.damage {
-		p = AppendInt64(p, d.From, d.To)
-		p = AppendBytes(p, []byte(d.Reason))
+		p = format.AppendInt64(p, d.From, d.To)
+		p = format.AppendBytes(p, []byte(d.Reason))
 	}
 	return p
 }
 
-// directoryOf is the directory of the image in a payload.
+// directoryOf returns the directory ID of an encoded image.
 func directoryOf(payload []byte) event.UUID {
-	f := Decoder{Rest: payload}
+	f := format.Decoder{Rest: payload}
 	return f.UUID()
 }
 
-// edition tells the images of a directory apart. Two may have one generation: one that a power cut took before anybody was told of it, and the one that ended
-// the recovery, which covers more frames.
+// imageVersion orders the images of one directory. Two can share a generation: one that a power loss left
+// unpublished, and the one written by the following recovery, which covers more frames.
 type imageVersion struct{ generation, seq uint64 }
 
-// editionOf is that of the image in a payload.
 func imageVersionOf(payload []byte) imageVersion {
-	f := Decoder{Rest: payload}
+	f := format.Decoder{Rest: payload}
 	f.UUID()
 	return imageVersion{f.Uint64(), f.Uint64()}
 }
@@ -98,9 +99,9 @@ func (e imageVersion) isNewer(than imageVersion) bool {
 	return e.generation > than.generation || e.generation == than.generation && e.seq > than.seq
 }
 
-// decodeImage reads an image in its envelope.
+// decodeImage decodes an image from its envelope.
 func decodeImage(settings log.Settings, envelope []byte) (*image, error) {
-	p, err := Unwrap(MagicCheckpoint, envelope)
+	p, err := format.Unwrap(format.MagicCheckpoint, envelope)
 	if err != nil {
 		return nil, err
 	}
@@ -108,10 +109,10 @@ func decodeImage(settings log.Settings, envelope []byte) (*image, error) {
 }
 
 func decodePayload(settings log.Settings, p []byte) (m *image, err error) {
-	f := Decoder{Rest: p}
+	f := format.Decoder{Rest: p}
 	m = &image{directory: f.UUID(), generation: f.Uint64(), seq: f.Uint64(), payload: p}
 	for n := f.Count(imagePartitionSize); n > 0; n-- {
-		part, err := f.imagePartition(settings)
+		part, err := decodeImagePartition(&f, settings)
 		if err != nil {
 			return nil, err
 		}
@@ -126,7 +127,7 @@ func decodePayload(settings log.Settings, p []byte) (m *image, err error) {
 	return m, f.Err
 }
 
-func (f *Decoder) imagePartition(settings log.Settings) (m imagePartition, err error) {
+func decodeImagePartition(f *format.Decoder, settings log.Settings) (m imagePartition, err error) {
 	m = imagePartition{tp: f.TP(), count: f.Int32(), hw: f.Int64()}
 	encoded := f.Bytes()
 	m.derived, m.headCRC = f.Bytes(), f.Uint32()
@@ -146,7 +147,7 @@ func (f *Decoder) imagePartition(settings log.Settings) (m imagePartition, err e
 	return m, nil
 }
 
-// booked is the log of p as the records staged so far will leave it.
+// stagedLog returns the log state of p with its pending trims applied.
 func (p *Partition) stagedLog() *log.Log {
 	start := p.stagedStart()
 	if start == p.log.Start() {
@@ -161,7 +162,7 @@ func (p *Partition) stagedLog() *log.Log {
 	return l
 }
 
-// image is p as it is now, in an image that covers the frames below seq.
+// image captures p for a checkpoint that covers the frames below seq.
 func (p *Partition) image(seq uint64) imagePartition {
 	m := imagePartition{tp: p.tp, hw: p.hw, log: p.stagedLog()}
 	if p.applied.Seq == seq {
@@ -181,7 +182,7 @@ func (p *Partition) image(seq uint64) imagePartition {
 	return m
 }
 
-// imageRest is what the next checkpoint's image says of the store as it is now, beside its partitions.
+// imageHeader returns the next checkpoint's image without its live partitions.
 func (c *checkpointer) imageHeader() image {
 	m := image{directory: c.hard.wanted.Directory, generation: c.generation + 1, seq: c.seq}
 	for _, g := range c.parts.deleted {

@@ -12,19 +12,22 @@ import (
 	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/store/internal/format"
 )
 
 func sampleHardState() Hard {
 	return Hard{
 		Directory: event.UUID{1}, Cluster: event.UUID{2}, Node: 3, Term: 4, Vote: -1,
-		Super:      journal.Superblock{Secret: [16]byte{5}, Incarnation: 6, First: 7, Durable: 8, ChunkSize: 10, Chunks: 12},
+		Super: journal.Superblock{
+			Secret: [16]byte{5}, Incarnation: 6, First: 7, Durable: 8, ChunkSize: 10, Chunks: 12,
+		},
 		Generation: 9, HasJournal: true, Clean: true, Lives: []uint64{13, 14},
 	}
 }
 
 func TestHard_RoundTrips(t *testing.T) {
 	want := sampleHardState()
-	got, save, err := decodeHard(Wrap(MagicHardState, encodeHard(&want, 11)))
+	got, save, err := decodeHard(format.Wrap(format.MagicHardState, encodeHard(&want, 11)))
 	if err != nil || save != 11 || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, save %d, %v", got, save, err)
 	}
@@ -32,33 +35,33 @@ func TestHard_RoundTrips(t *testing.T) {
 
 func TestEnvelope_RejectsEveryFlippedByte(t *testing.T) {
 	hard := sampleHardState()
-	whole := Wrap(MagicHardState, encodeHard(&hard, 1))
+	whole := format.Wrap(format.MagicHardState, encodeHard(&hard, 1))
 	for i := range whole {
 		p := bytes.Clone(whole)
 		p[i] ^= 0x40
-		if _, err := Unwrap(MagicHardState, p); err == nil {
-			t.Errorf("byte %d flipped: believed", i)
+		if _, err := format.Unwrap(format.MagicHardState, p); err == nil {
+			t.Errorf("byte %d flipped: got no error", i)
 		}
 	}
 	for n := range whole {
-		if _, err := Unwrap(MagicHardState, whole[:n]); err == nil {
-			t.Errorf("cut to %d bytes: believed", n)
+		if _, err := format.Unwrap(format.MagicHardState, whole[:n]); err == nil {
+			t.Errorf("truncated to %d bytes: got no error", n)
 		}
 	}
-	if _, err := Unwrap(MagicHardState, make([]byte, 4096)); !errors.Is(err, ErrEmpty) {
-		t.Errorf("zeros: %v", err)
+	if _, err := format.Unwrap(format.MagicHardState, make([]byte, 4096)); !errors.Is(err, format.ErrEmpty) {
+		t.Errorf("all zeros: got %v, want ErrEmpty", err)
 	}
-	if _, err := Unwrap(MagicSidecar, whole); err == nil {
-		t.Error("hard state passes for a sidecar")
+	if _, err := format.Unwrap(format.MagicSidecar, whole); err == nil {
+		t.Error("hard state was accepted as a sidecar")
 	}
 }
 
-// newer is an envelope of the next format version.
+// wrapNewerVersion returns an envelope of the next format version.
 func wrapNewerVersion(magic uint32, payload []byte) []byte {
-	return withVersion(FormatVersion+1, Wrap(magic, payload))
+	return withVersion(FormatVersion+1, format.Wrap(magic, payload))
 }
 
-// as makes an envelope one of another format version.
+// withVersion changes the version of an envelope and fixes its checksum.
 func withVersion(version byte, p []byte) []byte {
 	p[4] = version
 	clear(p[16:20])
@@ -67,12 +70,13 @@ func withVersion(version byte, p []byte) []byte {
 }
 
 func TestEnvelope_ReportsNewerVersion(t *testing.T) {
-	if _, err := Unwrap(MagicHardState, wrapNewerVersion(MagicHardState, []byte("whatever it holds"))); !errors.Is(err, ErrNewerVersion) {
-		t.Errorf("got %v", err)
+	if _, err := format.Unwrap(format.MagicHardState,
+		wrapNewerVersion(format.MagicHardState, []byte("any payload"))); !errors.Is(err, format.ErrNewerVersion) {
+		t.Errorf("got %v, want ErrNewerVersion", err)
 	}
 }
 
-// someBatch is a batch of n records from base on.
+// sampleBatch returns a batch of n records starting at offset base.
 func sampleBatch(base int64, n int, epoch int32) record.Batch {
 	w := record.NewBuilder()
 	w.BaseOffset, w.LeaderEpoch = base, epoch
@@ -90,7 +94,7 @@ func sampleImage() *image {
 	return &image{directory: event.UUID{1}, generation: 4, seq: 99,
 		parts: []imagePartition{
 			{tp: testTP(1), count: 2, hw: 7, log: l, derived: []byte("state"), headCRC: 5,
-				damage: []Damage{{From: 8, To: 9, Reason: "rot", Kept: true}}},
+				damage: []Damage{{From: 8, To: 9, Reason: "corrupt", Kept: true}}},
 			{tp: testTP(2), hw: -1, log: log.New(log.Settings{}, 0)},
 		},
 		deleted: []imageDeletion{{tp: testTP(3), count: 1, done: true}}}
@@ -98,14 +102,15 @@ func sampleImage() *image {
 
 func TestImage_RoundTrips(t *testing.T) {
 	want := sampleImage().encode()
-	m, err := decodeImage(log.Settings{}, Wrap(MagicCheckpoint, want))
+	m, err := decodeImage(log.Settings{}, format.Wrap(format.MagicCheckpoint, want))
 	if err != nil {
 		t.Fatal(err)
 	}
 	if got := m.encode(); !bytes.Equal(got, want) {
-		t.Errorf("%x becomes %x", want, got)
+		t.Errorf("round trip changed %x to %x", want, got)
 	}
-	if !reflect.DeepEqual(m.deleted, sampleImage().deleted) || !reflect.DeepEqual(m.parts[0].damage, sampleImage().parts[0].damage) {
+	if !reflect.DeepEqual(m.deleted, sampleImage().deleted) ||
+		!reflect.DeepEqual(m.parts[0].damage, sampleImage().parts[0].damage) {
 		t.Errorf("got %+v", m)
 	}
 }
@@ -129,7 +134,8 @@ func TestTail_EqualsAList(t *testing.T) {
 					list = list[1:]
 				}
 			default:
-				b := tailBatch{base: next, next: next + rapid.Int64Range(1, 3).Draw(t, "n"), file: files[len(files)-1], pos: pos,
+				b := tailBatch{base: next, next: next + rapid.Int64Range(1, 3).Draw(t, "n"), file: files[len(files)-1],
+					pos:   pos,
 					batch: bytes.Repeat([]byte{byte(next)}, rapid.IntRange(1, 9).Draw(t, "size"))}
 				x.push(b)
 				list = append(list, b)
@@ -142,14 +148,14 @@ func TestTail_EqualsAList(t *testing.T) {
 		for _, b := range list {
 			at := rapid.Int64Range(b.pos, b.end()-1).Draw(t, "at")
 			if got := x.at(b.file.base, at); got == nil || got.base != b.base {
-				t.Fatalf("byte %d of %d is not found in [%d, %d)", at, b.file.base, b.base, b.next)
+				t.Fatalf("byte %d of segment %d: did not find batch [%d, %d)", at, b.file.base, b.base, b.next)
 			}
 			if got := x.containing(b.next - 1); got == nil || got.base != b.base {
 				t.Fatalf("offset %d is not found", b.next-1)
 			}
 			part := make([]byte, b.end()-at)
 			if n := x.copyTo(part, b.file, at); n != len(part) || !bytes.Equal(part, b.batch[at-b.pos:]) {
-				t.Fatalf("bytes [%d, %d) are %x", at, b.end(), part[:n])
+				t.Fatalf("wrong bytes in [%d, %d): %x", at, b.end(), part[:n])
 			}
 		}
 	})

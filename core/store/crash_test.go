@@ -13,7 +13,7 @@ import (
 
 const partitions = 4
 
-// act does one thing that an owner might do.
+// randomOp performs one random operation on the store.
 func (w *world) randomOp() {
 	tp := testTP(w.rng.Intn(partitions))
 	m := w.model()
@@ -57,7 +57,7 @@ func (w *world) randomOp() {
 	}
 }
 
-// burst appends many small batches to one log, so that they gather.
+// burst appends many small batches to one partition, so that they are coalesced.
 func (w *world) burst() {
 	tp := testTP(w.rng.Intn(partitions))
 	for range w.rng.Intn(24) {
@@ -69,14 +69,14 @@ func (w *world) burst() {
 		if w.store.Room() > int64(size+record.HeaderSize) && !p.Rebuilding() {
 			b := w.batch(l, size)
 			if n := len(l.epochs); n > 0 {
-				b.Stamp(b.BaseOffset(), l.epochs[n-1].Epoch) // another one would end the run
+				b.Stamp(b.BaseOffset(), l.epochs[n-1].Epoch) // a new epoch would close the run
 			}
 			w.do(op{kind: "append", tp: tp, batch: b})
 		}
 	}
 }
 
-// trim moves the start of a log somewhere into what is durable, now and then to its end.
+// trim advances the log start to a random flushed offset, sometimes the last.
 func (w *world) trim(tp event.TP, p *Partition, l *modelLog) {
 	flushed := p.Log().Flushed()
 	if flushed <= l.start || w.store.Room() <= 0 {
@@ -107,7 +107,7 @@ func (w *world) lookup(tp event.TP, p *Partition) {
 	if w.rng.Intn(3) == 0 {
 		ts = event.TimestampMax
 	}
-	// The model's note of a lookup keeps the timestamp where a read keeps its bytes.
+	// A lookup is recorded as a Read with the timestamp in Bytes.
 	w.reads[w.cookie] = Read{TP: tp, From: -1, To: p.Log().End(), Bytes: lookupKey(ts), Cookie: w.cookie}
 	if len(p.trims) > 0 {
 		w.reads = ignoreReads(w.reads, tp)
@@ -115,7 +115,7 @@ func (w *world) lookup(tp event.TP, p *Partition) {
 	w.store.FindTimestamp(tp, ts, p.Log().End(), w.cookie, &w.out)
 }
 
-// lookupKey keeps timestamps apart from the mark of a read that nobody judges.
+// lookupKey maps TimestampMax to a positive value, because a negative Bytes marks an ignored read.
 func lookupKey(ts int64) int64 {
 	if ts == event.TimestampMax {
 		return maxKey
@@ -125,7 +125,7 @@ func lookupKey(ts int64) int64 {
 
 const maxKey = 1 << 40
 
-// live runs turns of several actions with some disk progress in between.
+// runTurns runs turns of random operations, with some I/O completions in between.
 func (w *world) runTurns(turns int) {
 	for range turns {
 		for range w.rng.Intn(4) {
@@ -141,7 +141,7 @@ func (w *world) runTurns(turns int) {
 	}
 }
 
-// crash ends the store at this very instant.
+// crash kills the store and, if power is set, simulates a power loss.
 func (w *world) crash(power bool) {
 	w.disk.kill()
 	if power {
@@ -150,7 +150,7 @@ func (w *world) crash(power bool) {
 	w.reads = map[uint64]Read{}
 }
 
-// revive opens the store, with crashes in between, until it is ready.
+// recoverWithCrashes reopens the store until it is Ready, sometimes crashing during recovery.
 func (w *world) recoverWithCrashes() {
 	for {
 		w.start()
@@ -208,30 +208,33 @@ func runCrashSeed(t testing.TB, seed int64, rounds int) map[string]int {
 	return w.disk.probes
 }
 
-// stop ends the store cleanly, and perhaps the machine behind it: everything asked for is there afterwards.
+// stop stops the store cleanly, and may then lose power. Every operation must survive.
 func (w *world) stop() {
 	w.stopOnly()
 	w.crash(w.rng.Intn(2) == 0)
 }
 
-// stopOnly leaves the machine on: the indexes are there, which nobody syncs.
+// stopOnly stops the store without a power loss, so that unsynced index files survive.
 func (w *world) stopOnly() {
 	w.store.Stop(w.now, &w.out)
 	w.disk.submit(&w.out)
 	w.runUntil(Stopped)
 	if n := len(w.disk.inFlight); n > 0 {
-		w.fatal("stopped, and %d operations are under way: %v of %s", n, w.disk.inFlight[0].effect.Op, w.disk.inFlight[0].effect.File.Path())
+		w.fatal("stopped with %d operations in flight, first %v of %s",
+			n, w.disk.inFlight[0].effect.Op, w.disk.inFlight[0].effect.File.Path())
 	}
 	if !w.store.Hard().Clean {
-		w.fatal("stopped, and not clean")
+		w.fatal("stopped, but the hard state is not marked clean")
 	}
 	w.durableOps = len(w.ops)
 	for f, data := range w.disk.volatile {
 		if f.Kind != event.FileSegment && f.Kind != event.FileIndex {
 			continue
 		}
-		if p := w.store.parts.live; !slices.ContainsFunc(p, func(p *Partition) bool { return p.tp == f.TP() && p.file(f.Base) != nil }) {
-			w.fatal("%s is left behind by a clean stop", f.Path())
+		if p := w.store.parts.live; !slices.ContainsFunc(p, func(p *Partition) bool {
+			return p.tp == f.TP() && p.file(f.Base) != nil
+		}) {
+			w.fatal("obsolete file %s remains after a clean stop", f.Path())
 		}
 		if f.Kind == event.FileIndex {
 			continue
@@ -239,7 +242,7 @@ func (w *world) stopOnly() {
 		for len(data) > 0 {
 			b, rest, err := record.Parse(data)
 			if err != nil || record.Verify(b) != nil {
-				w.fatal("%s holds more than batches after a clean stop", f.Path())
+				w.fatal("%s has trailing garbage after a clean stop", f.Path())
 			}
 			data = rest
 		}
@@ -247,7 +250,7 @@ func (w *world) stopOnly() {
 	w.reads = map[uint64]Read{}
 }
 
-// shape draws sizes other than the usual ones for half of the worlds: rings in which everything is scarce.
+// randomizeConfig draws tight journal and memory limits for half of the seeds.
 func (w *world) randomizeConfig() {
 	w.cfg.ImageStep = int(w.seed/2) % 3
 	if w.seed%2 == 0 {
@@ -266,17 +269,17 @@ func (w *world) randomizeConfig() {
 	w.large = w.rng.Intn(2) == 0
 }
 
-// direct lets large batches go straight to their segments in three of four worlds: most with segments that several fit into.
+// randomizeDirect enables direct writes in three of four worlds, mostly with segments large enough for several.
 func (w *world) randomizeDirect() {
 	w.cfg.DirectBytes = []int{0, event.BlockSize, 2 * event.BlockSize, 6000}[w.rng.Intn(4)]
 	w.cfg.DirectWrites = 1 + w.rng.Intn(4)
 	if w.cfg.DirectBytes > 0 && w.rng.Intn(4) > 0 {
 		w.cfg.SegmentBytes = 24 << 10 << w.rng.Intn(4)
-		w.cfg.MaxFrame = 32 << 10 << w.rng.Intn(2) // so that runs get long
+		w.cfg.MaxFrame = 32 << 10 << w.rng.Intn(2) // allows long runs
 	}
 }
 
-// halfStop begins a clean end, and crashes somewhere in it.
+// crashDuringStop crashes at a random point of a clean stop.
 func (w *world) crashDuringStop() {
 	w.store.Stop(w.now, &w.out)
 	w.disk.submit(&w.out)

@@ -12,7 +12,7 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// filled is a ready store with one partition of n batches of size bytes, all flushed.
+// newFilledWorld returns a Ready store with one partition of n flushed batches of the given size.
 func newFilledWorld(t *testing.T, n, size int) *world {
 	w := newWorld(t, 3)
 	w.cfg.CheckpointAge = event.Second * 1000
@@ -33,7 +33,7 @@ func newFilledWorld(t *testing.T, n, size int) *world {
 	return w
 }
 
-// flip inverts one byte of the first place of text in any file of a kind, in both images.
+// flip finds text in a file of the given kind and corrupts its byte at. It reports whether text was found.
 func (w *world) flip(kind event.FileKind, text []byte, at int) bool {
 	for f, data := range w.disk.volatile {
 		if i := bytes.Index(data, text); f.Kind == kind && i >= 0 {
@@ -66,7 +66,7 @@ func TestDamage_CorruptJournalBatchIsReportedAndPersisted(t *testing.T) {
 	w := newFilledWorld(t, 12, 200)
 	tp := testTP(0)
 	batches := w.model()[tp].batches
-	for range 50 { // the seal carries the durable bound over the last batch
+	for range 50 { // let a seal prove the last batch
 		w.step()
 	}
 	w.crash(false)
@@ -80,31 +80,35 @@ func TestDamage_CorruptJournalBatchIsReportedAndPersisted(t *testing.T) {
 		}
 		p := w.store.Get(tp)
 		code, reason := p.Offline()
-		if code != event.CodeKafkaStorageError || p.Damaged()[0].From != corrupted.BaseOffset() || p.Damaged()[0].To != corrupted.NextOffset() {
+		if code != event.CodeKafkaStorageError || p.Damaged()[0].From != corrupted.BaseOffset() ||
+			p.Damaged()[0].To != corrupted.NextOffset() {
 			t.Fatalf("round %d: offline %d: %s, %+v", round, code, reason, p.Damaged())
 		}
 		if w.store.Stats().Wounds == 0 {
-			t.Errorf("round %d: damage that was recovered counts as no change", round)
+			t.Errorf("round %d: recovered damage was not counted as a change", round)
 		}
 		if p.Log().End() != batches[11].NextOffset() {
-			t.Errorf("round %d: what follows the damage is not kept: the log ends at %d", round, p.Log().End())
+			t.Errorf("round %d: batches after the damage were dropped: log end offset %d", round, p.Log().End())
 		}
 		d := w.readNow(Read{TP: tp, From: 0, To: p.Log().End(), Bytes: 1 << 20, Whole: true})
-		if got := bytes.Join(d.Batches, nil); d.Code != event.CodeNone || !bytes.Equal(got, bytes.Join(raw(batches[:5]), nil)) {
+		if got := bytes.Join(d.Batches, nil); d.Code != event.CodeNone ||
+			!bytes.Equal(got, bytes.Join(raw(batches[:5]), nil)) {
 			t.Errorf("round %d: below the damage: code %d, %d bytes", round, d.Code, len(got))
 		}
-		if d := w.readNow(Read{TP: tp, From: corrupted.BaseOffset(), To: p.Log().End(), Bytes: 1 << 20}); d.Code != event.CodeKafkaStorageError {
+		if d := w.readNow(Read{TP: tp, From: corrupted.BaseOffset(), To: p.Log().End(), Bytes: 1 << 20}); d.Code !=
+			event.CodeKafkaStorageError {
 			t.Errorf("round %d: at the damage: code %d", round, d.Code)
 		}
 		d = w.readNow(Read{TP: tp, From: corrupted.NextOffset(), To: p.Log().End(), Bytes: 1 << 20, Beyond: true})
-		if got := bytes.Join(d.Batches, nil); d.Code != event.CodeNone || !bytes.Equal(got, bytes.Join(raw(batches[6:]), nil)) {
-			t.Errorf("round %d: behind the damage, for who has the rest: code %d, %d bytes", round, d.Code, len(got))
+		if got := bytes.Join(d.Batches, nil); d.Code != event.CodeNone ||
+			!bytes.Equal(got, bytes.Join(raw(batches[6:]), nil)) {
+			t.Errorf("round %d: read with Beyond after the damage: code %d, %d bytes", round, d.Code, len(got))
 		}
 		w.crash(round == 1)
 	}
 }
 
-// Whoever sees that Wounds has grown asks once what is damaged: there must be an answer then.
+// A caller lists the damage once when DamageChanges grows, so the partitions must be visible by then.
 func TestDamage_IsCountedWhenItCanBeListed(t *testing.T) {
 	w := newFilledWorld(t, 12, 200)
 	for range 50 {
@@ -117,12 +121,12 @@ func TestDamage_IsCountedWhenItCanBeListed(t *testing.T) {
 	w.start()
 	for w.store.State() == Opening {
 		if n := w.store.Stats().Wounds; n > 0 {
-			t.Fatalf("%d changes are told, and no partition is shown", n)
+			t.Fatalf("got %d damage changes while opening, want 0", n)
 		}
 		w.step()
 	}
 	if w.store.Stats().Wounds == 0 || len(w.store.Get(testTP(0)).Damaged()) == 0 {
-		t.Error("the damage is not told")
+		t.Error("damage was not reported")
 	}
 }
 
@@ -167,7 +171,8 @@ func TestDamage_MissingSegmentIsReported(t *testing.T) {
 				t.Fatalf("%v: %s", state, w.store.Refusal().Text)
 			}
 			_, reason := w.store.Get(testTP(0)).Offline()
-			if from := w.store.Get(testTP(0)).Damaged()[0].From; from != f.Base || !strings.Contains(reason, "not in their segment") {
+			if from := w.store.Get(testTP(0)).Damaged()[0].From; from != f.Base ||
+				!strings.Contains(reason, "not in their segment") {
 				t.Errorf("damage from %d, lost segment %d: %s", from, f.Base, reason)
 			}
 			return
@@ -184,23 +189,26 @@ func TestRead_CorruptSegmentTakesPartitionOffline(t *testing.T) {
 	batches := w.model()[tp].batches
 	corrupted := batches[10]
 	if !w.flip(event.FileSegment, corrupted, 2000) {
-		t.Fatal("the batch is in no segment")
+		t.Fatal("batch not found in any segment")
 	}
-	d := w.readNow(Read{TP: tp, From: corrupted.BaseOffset(), To: batches[59].NextOffset(), Bytes: 1 << 20, Whole: true})
+	d := w.readNow(Read{
+		TP: tp, From: corrupted.BaseOffset(), To: batches[59].NextOffset(), Bytes: 1 << 20, Whole: true,
+	})
 	if d.Code != event.CodeKafkaStorageError || len(d.Batches) > 0 {
 		t.Errorf("code %d, %d pieces", d.Code, len(d.Batches))
 	}
 	if w.disk.probes["store/read-retry"] < maxReadAttempts-1 {
-		t.Error("one bad read is believed")
+		t.Error("the bad read was not retried")
 	}
-	if d := w.readNow(Read{TP: tp, From: 0, To: batches[59].NextOffset(), Bytes: 1 << 20, Whole: true}); d.Code != event.CodeNone {
+	if d := w.readNow(Read{TP: tp, From: 0, To: batches[59].NextOffset(), Bytes: 1 << 20, Whole: true}); d.Code !=
+		event.CodeNone {
 		t.Errorf("below the damage: code %d", d.Code)
 	}
 	if code, reason := w.store.Get(tp).Offline(); code == 0 || !strings.Contains(reason, "checksum") {
 		t.Errorf("offline %d: %s", code, reason)
 	}
 	if s := w.store.Stats(); s.BadReads < maxReadAttempts || s.Wounds != 1 {
-		t.Errorf("%d bad reads, %d changes of what is damaged", s.BadReads, s.Wounds)
+		t.Errorf("got %d bad reads and %d damage changes, want one per attempt and 1", s.BadReads, s.Wounds)
 	}
 }
 
@@ -225,11 +233,11 @@ func TestRead_OfABatchLargerThanAReadIsWholeOrNothing(t *testing.T) {
 	first := w.model()[testTP(0)].batches[0]
 	r := Read{TP: testTP(0), From: 0, To: first.NextOffset(), Bytes: 100}
 	if d := w.readNow(r); d.Code != event.CodeNone || len(d.Batches) != 0 {
-		t.Errorf("not whole: code %d, %d pieces", d.Code, len(d.Batches))
+		t.Errorf("without Whole: got code %d, %d pieces, want an empty result", d.Code, len(d.Batches))
 	}
 	r.Whole = true
 	if d := w.readNow(r); !bytes.Equal(bytes.Join(d.Batches, nil), first) {
-		t.Errorf("whole: code %d, %d pieces", d.Code, len(d.Batches))
+		t.Errorf("with Whole: got code %d, %d pieces, want the first batch", d.Code, len(d.Batches))
 	}
 }
 
@@ -237,10 +245,12 @@ func TestRead_NeverPassesTo(t *testing.T) {
 	w := newFilledWorld(t, 5, 200)
 	batches := w.model()[testTP(0)].batches
 	d := w.readNow(Read{TP: testTP(0), From: 0, To: batches[2].NextOffset() - 1, Bytes: 1 << 20, Whole: true})
-	if want := len(batches[0]) + len(batches[1]); batches[2].LastOffsetDelta() > 0 && len(bytes.Join(d.Batches, nil)) != want {
+	if want := len(batches[0]) + len(batches[1]); batches[2].LastOffsetDelta() > 0 &&
+		len(bytes.Join(d.Batches, nil)) != want {
 		t.Errorf("%d bytes, want %d", len(bytes.Join(d.Batches, nil)), want)
 	}
-	for from, want := range map[int64]event.Code{-1: event.CodeOffsetOutOfRange, batches[4].NextOffset() + 1: event.CodeOffsetOutOfRange} {
+	for from, want := range map[int64]event.Code{-1: event.CodeOffsetOutOfRange,
+		batches[4].NextOffset() + 1: event.CodeOffsetOutOfRange} {
 		if d := w.readNow(Read{TP: testTP(0), From: from, To: 1 << 40, Bytes: 10}); d.Code != want {
 			t.Errorf("from %d: code %d", from, d.Code)
 		}
@@ -267,13 +277,13 @@ func TestFailure_OfAWriteIsLatched(t *testing.T) {
 			w.step()
 		}
 		if w.store.State() != ReadOnly || w.store.Refusal().Code != event.HaltDisk {
-			t.Errorf("operation %d failed, the store is %v", verb, w.store.State())
+			t.Errorf("operation %d failed: store is %v, want read-only", verb, w.store.State())
 			continue
 		}
 		flushed := w.durableOps
 		w.disk.watch = func(e *event.Effect) {
 			if e.Op != event.OpReadFile {
-				t.Errorf("operation %d failed, and %s is ordered", verb, e)
+				t.Errorf("operation %d failed, but the store emitted %s", verb, e)
 			}
 		}
 		for len(w.disk.inFlight) > 0 {
@@ -283,12 +293,13 @@ func TestFailure_OfAWriteIsLatched(t *testing.T) {
 			l := p.Log()
 			d := w.readNow(Read{TP: p.TP(), From: l.Start(), To: l.Flushed(), Bytes: 1, Whole: true})
 			if l.Start() < l.Flushed() && (d.Code != event.CodeNone || len(d.Batches) == 0) {
-				t.Errorf("operation %d failed, and partition %d is not read: code %d", verb, p.TP().Partition, d.Code)
+				t.Errorf("operation %d failed: reading partition %d returned no data, code %d",
+					verb, p.TP().Partition, d.Code)
 			}
 		}
 		w.disk.watch = nil
 		if w.store.State() != ReadOnly || w.durableOps != flushed || w.store.Room() != 0 {
-			t.Errorf("operation %d failed, and things go on", verb)
+			t.Errorf("operation %d failed, but the store still accepts or flushes writes", verb)
 		}
 		w.crash(true)
 		w.recoverWithCrashes()
@@ -307,11 +318,11 @@ func TestHighWater_IsKnownAfterRestart(t *testing.T) {
 	w.crash(true)
 	w.recoverWithCrashes()
 	if hw := w.store.Get(testTP(0)).HighWater(); hw != 4 {
-		t.Errorf("high watermark %d", hw)
+		t.Errorf("got high watermark %d, want 4", hw)
 	}
 }
 
-// What a power cut may tear as it is written, while a twin serves, is no damage; the copy that the hard state counts on is.
+// A bad copy that a torn write can explain is only a note. A bad copy that the hard state relies on is a finding.
 func TestInspect_ATornCopyIsNoDamage(t *testing.T) {
 	damage := func(p []byte) []byte {
 		p = bytes.Clone(p)
@@ -321,16 +332,24 @@ func TestInspect_ATornCopyIsNoDamage(t *testing.T) {
 	}
 	w := newUsedWorld(t, 150)
 	w.checkpoint()
-	newest := validateDir(w.files().decodeContents(newOffline(Config{Machine: event.Shard0, SegmentBytes: 1 << 62, IndexInterval: 4096}))).copy
+	newest := validateDir(w.files().decodeContents(newOffline(Config{
+		Machine: event.Shard0, SegmentBytes: 1 << 62, IndexInterval: 4096,
+	}))).copy
 	for name, tc := range map[string]struct {
 		change func(f *Files)
 		damage bool
 	}{
-		"the older copy":            {func(f *Files) { f.Checkpoints[1-newest] = damage(f.Checkpoints[1-newest]) }, false},
-		"the newest copy":           {func(f *Files) { f.Checkpoints[newest] = damage(f.Checkpoints[newest]) }, true},
-		"a slot of the hard state":  {func(f *Files) { f.Hard = append(damage(f.Hard[:slotSize]), f.Hard[slotSize:]...) }, false},
-		"both of the hard state":    {func(f *Files) { f.Hard = append(damage(f.Hard[:slotSize]), damage(f.Hard[slotSize:])...) }, true},
-		"the newest and the oldest": {func(f *Files) { f.Checkpoints = [2][]byte{damage(f.Checkpoints[0]), damage(f.Checkpoints[1])} }, true},
+		"the older copy":  {func(f *Files) { f.Checkpoints[1-newest] = damage(f.Checkpoints[1-newest]) }, false},
+		"the newest copy": {func(f *Files) { f.Checkpoints[newest] = damage(f.Checkpoints[newest]) }, true},
+		"one hard state slot": {func(f *Files) {
+			f.Hard = append(damage(f.Hard[:slotSize]), f.Hard[slotSize:]...)
+		}, false},
+		"both hard state slots": {func(f *Files) {
+			f.Hard = append(damage(f.Hard[:slotSize]), damage(f.Hard[slotSize:])...)
+		}, true},
+		"both checkpoint copies": {func(f *Files) {
+			f.Checkpoints = [2][]byte{damage(f.Checkpoints[0]), damage(f.Checkpoints[1])}
+		}, true},
 	} {
 		f := w.files()
 		tc.change(f)
@@ -366,7 +385,8 @@ func TestInspect_SeesWhatARecoverySees(t *testing.T) {
 			want = want[1:]
 		}
 		if len(got) != len(want) || p.End != m[p.TP].end() || p.Start != m[p.TP].start {
-			t.Fatalf("partition %d: %d batches, end %d, want %d, end %d", p.TP.Partition, len(got), p.End, len(want), m[p.TP].end())
+			t.Fatalf("partition %d: %d batches, end %d, want %d, end %d",
+				p.TP.Partition, len(got), p.End, len(want), m[p.TP].end())
 		}
 		for i, b := range got {
 			if b.Base != want[i].BaseOffset() || b.Bytes != len(want[i]) {
@@ -375,16 +395,16 @@ func TestInspect_SeesWhatARecoverySees(t *testing.T) {
 		}
 		for _, b := range p.Journal {
 			if b.Seq == 0 {
-				t.Errorf("partition %d: [%d, %d) is in no frame", p.TP.Partition, b.Base, b.Next)
+				t.Errorf("partition %d: batch [%d, %d) has no frame number", p.TP.Partition, b.Base, b.Next)
 			}
 		}
 	}
 }
 
-// A seal says nothing but how far the journal is durable. Where the checkpoint has everything before it, its loss costs
-// nothing: the store must not refuse to start for it.
+// A seal only records the durable bound. If the checkpoint covers everything before it, losing it must not prevent
+// startup.
 func TestDamage_CorruptSealAfterCheckpointIsTolerated(t *testing.T) {
-	for _, end := range []string{"clean stop", "power cut"} {
+	for _, end := range []string{"clean stop", "power loss"} {
 		w := newFilledWorld(t, 12, 200)
 		w.now += event.Second
 		for range 50 {
@@ -403,12 +423,13 @@ func TestDamage_CorruptSealAfterCheckpointIsTolerated(t *testing.T) {
 		corrupted := false
 		for _, f := range journal.Scan(w.cfg.Secret, w.chunks()) {
 			if len(f.Entries) == 1 && f.Entries[0].Kind == journal.EntrySeal {
-				w.modifyFile(event.File{Kind: event.FileChunk, Store: w.cfg.Machine, Base: f.Chunk}, corrupt(int(f.Offset), int(f.Offset)+64))
+				w.modifyFile(event.File{Kind: event.FileChunk, Store: w.cfg.Machine, Base: f.Chunk},
+					corrupt(int(f.Offset), int(f.Offset)+64))
 				corrupted = true
 			}
 		}
 		if !corrupted {
-			t.Fatal("there is no seal")
+			t.Fatal("no seal found in the journal")
 		}
 		if state := w.reopen(); state != Ready {
 			t.Errorf("%s: the store is %v: %s", end, state, w.store.Refusal().Text)
@@ -418,10 +439,10 @@ func TestDamage_CorruptSealAfterCheckpointIsTolerated(t *testing.T) {
 	}
 }
 
-// checkpoint makes one now, and waits for its end.
+// checkpoint takes a checkpoint and waits for it.
 func (w *world) checkpoint() {
 	for w.store.ckpt.phase != checkpointIdle {
-		w.step() // one of the store's own speaks of a moment before
+		w.step() // a checkpoint already in progress has an older image
 	}
 	w.store.ckpt.begin(&w.out)
 	for w.turn(); w.store.ckpt.phase != checkpointIdle; {
@@ -429,7 +450,7 @@ func (w *world) checkpoint() {
 	}
 }
 
-// files are what an offline reader finds on the disk.
+// files returns the durable files as an offline tool would read them.
 func (w *world) files() *Files {
 	f := &Files{Machine: event.Shard0, Hard: w.disk.durable[hardFile], Sidecar: w.disk.durable[sidecarFile]}
 	for i := range 2 {
@@ -448,7 +469,7 @@ func (w *world) files() *Files {
 	return f
 }
 
-// chunks are the images of the journal's files.
+// chunks returns the contents of the journal files.
 func (w *world) chunks() (list []journal.ChunkImage) {
 	for f, data := range w.disk.volatile {
 		if f.Kind == event.FileChunk {
@@ -458,8 +479,8 @@ func (w *world) chunks() (list []journal.ChunkImage) {
 	return list
 }
 
-// A journal that is wiped, or put back as it was before something that the hard state knows of, has lost what was
-// acknowledged since: that the checkpoint needs none of its frames, or that there was none yet, does not make it whole (WAL8).
+// A journal that is wiped, or older than the hard state's bound, has lost acknowledged data. That holds even if the
+// checkpoint needs none of its frames (WAL8).
 func TestDamage_StaleJournalIsDataLoss(t *testing.T) {
 	more := func(w *world) {
 		for range 6 {
@@ -483,11 +504,11 @@ func TestDamage_StaleJournalIsDataLoss(t *testing.T) {
 		since func(*world)
 		wiped bool
 	}{
-		{"wiped behind a checkpoint", checkpoint, true},
+		{"wiped after a checkpoint", checkpoint, true},
 		{"older than a checkpoint", checkpoint, false},
-		{"wiped behind a start", restart, true},
-		{"older than a start", restart, false},
-		{"wiped behind a saved bound", bound, true},
+		{"wiped after a restart", restart, true},
+		{"older than a restart", restart, false},
+		{"wiped after a saved bound", bound, true},
 		{"older than a saved bound", bound, false},
 	} {
 		w := newFilledWorld(t, 12, 200)
@@ -515,21 +536,22 @@ func TestDamage_StaleJournalIsDataLoss(t *testing.T) {
 	}
 }
 
-// Each of the two frames that an incarnation begins with may rot, and nothing is lost: they hold nothing.
+// The initial frames of an incarnation are empty, so corrupting either one loses nothing.
 func TestDamage_CorruptInitialFrameIsTolerated(t *testing.T) {
 	for i := range initialFrames {
 		w := newWorld(t, 3)
 		w.recoverWithCrashes()
 		w.crash(false)
-		w.modifyFile(event.File{Kind: event.FileChunk, Store: event.Shard0}, corrupt(i*event.BlockSize, i*event.BlockSize+64))
+		w.modifyFile(event.File{Kind: event.FileChunk, Store: event.Shard0},
+			corrupt(i*event.BlockSize, i*event.BlockSize+64))
 		if state := w.reopen(); state != Ready {
-			t.Errorf("proof %d: the store is %v: %s", i, state, w.store.Refusal().Text)
+			t.Errorf("initial frame %d: store is %v, want ready: %s", i, state, w.store.Refusal().Text)
 		}
 	}
 }
 
-// A block of the ring that cannot be read costs nothing where no frame could be: not at the start that meets it, nor at the next
-// one, when it may lie right behind the first frames of the new incarnation.
+// An unreadable journal block that cannot have held a frame must not prevent this startup or the next, when it may
+// directly follow the new incarnation's frames.
 func TestDamage_UnreadableJournalBlockIsRewritten(t *testing.T) {
 	rewritten := 0
 	for chunk := range int64(2) {
@@ -539,11 +561,12 @@ func TestDamage_UnreadableJournalBlockIsRewritten(t *testing.T) {
 			file := event.File{Kind: event.FileChunk, Store: event.Shard0, Base: chunk}
 			w.disk.unreadable = map[blockAddr]bool{{file, off}: true}
 			if w.reopen() != Ready {
-				continue // a frame could have been there
+				continue // the block could have held a frame
 			}
 			w.crash(false)
 			if state := w.reopen(); state != Ready {
-				t.Errorf("chunk %d at %d: the second start is %v: %s", chunk, off, state, w.store.Refusal().Text)
+				t.Errorf("chunk %d, byte %d: store is %v after the second restart: %s",
+					chunk, off, state, w.store.Refusal().Text)
 			}
 			if len(w.disk.unreadable) == 0 {
 				rewritten++
@@ -551,12 +574,12 @@ func TestDamage_UnreadableJournalBlockIsRewritten(t *testing.T) {
 		}
 	}
 	if rewritten == 0 {
-		t.Error("no such block was written")
+		t.Error("no unreadable block was rewritten")
 	}
 }
 
-// A block that cannot be read behind the last frame may have held an acknowledged one: the store is refused, and says what gives that up.
-// Who does what it says has everything that was sealed.
+// An unreadable block after the last frame may have held acknowledged data, so the store refuses to open and prints a
+// command. Running it must recover everything that was sealed.
 func TestDamage_RemedyForUnreadableJournalEndWorks(t *testing.T) {
 	followed := 0
 	for off := int64(0); off < smallConfig().ChunkSize; off += event.BlockSize {
@@ -573,28 +596,31 @@ func TestDamage_RemedyForUnreadableJournalEndWorks(t *testing.T) {
 		}
 		_, command, found := strings.Cut(w.store.Refusal().Text, "dd if=/dev/zero of="+file.Path())
 		if !found {
-			continue // what was there is known to have been acknowledged
+			continue // the block is known to have held acknowledged data
 		}
-		if wantText := fmt.Sprintf(" bs=%d seek=%d count=1 conv=notrunc. Nothing in it was changed", event.BlockSize, off/event.BlockSize); command != wantText {
-			t.Fatalf("%q, not %q", command, wantText)
+		if wantText := fmt.Sprintf(" bs=%d seek=%d count=1 conv=notrunc. Nothing in it was changed",
+			event.BlockSize, off/event.BlockSize); command != wantText {
+			t.Fatalf("got %q, want %q", command, wantText)
 		}
 		w.disk.unreadable = nil
 		w.modifyFile(file, func(p []byte) []byte { clear(p[off : off+event.BlockSize]); return p })
 		if state := w.reopen(); state != Ready {
 			t.Fatalf("block %d: %v: %s", off/event.BlockSize, state, w.store.Refusal().Text)
 		}
-		if code, reason := w.store.Get(testTP(0)).Offline(); code != event.CodeNone || w.store.Get(testTP(0)).Log().End() != want {
-			t.Errorf("block %d: the log ends at %d, not at %d. %s", off/event.BlockSize, w.store.Get(testTP(0)).Log().End(), want, reason)
+		if code, reason := w.store.Get(testTP(0)).Offline(); code != event.CodeNone ||
+			w.store.Get(testTP(0)).Log().End() != want {
+			t.Errorf("block %d: got log end offset %d, want %d. %s",
+				off/event.BlockSize, w.store.Get(testTP(0)).Log().End(), want, reason)
 		}
 		followed++
 	}
 	if followed == 0 {
-		t.Error("no start says it")
+		t.Error("no refusal suggested the dd command")
 	}
 }
 
-// The partial last block is the one that is written again. Where the file has other bytes than the checkpoint saw, and the
-// journal has none, the log is not continued on them.
+// Appends rewrite the partial last block. If it fails the checkpoint's CRC and the journal has no copy, the partition
+// must not accept appends.
 func TestDamage_CorruptPartialBlockTakesPartitionOffline(t *testing.T) {
 	w := newFilledWorld(t, 3, 200)
 	last := w.model()[testTP(0)].batches[2]
@@ -610,8 +636,8 @@ func TestDamage_CorruptPartialBlockTakesPartitionOffline(t *testing.T) {
 	}
 }
 
-// A deletion whose record never became durable has not happened: whatever checkpoint was under way, and whatever was ordered
-// meanwhile, the partition is whole.
+// If the delete entry never becomes durable, the partition must be intact after a crash, even with a checkpoint in
+// progress.
 func TestDelete_HasNoEffectUntilDurable(t *testing.T) {
 	for seed := range int64(20) {
 		w := newFilledWorld(t, 12, 200)
@@ -636,7 +662,7 @@ func TestDelete_HasNoEffectUntilDurable(t *testing.T) {
 			}
 		}
 		if record.effect.Data == nil {
-			t.Fatal("the record of the deletion is not under way")
+			t.Fatal("the delete entry is not in flight")
 		}
 		for len(w.disk.inFlight) > 0 {
 			w.step()
@@ -650,14 +676,14 @@ func TestDelete_HasNoEffectUntilDurable(t *testing.T) {
 	}
 }
 
-// A truncation says how many bytes stay of its segment. Behind a batch that is gone the segments of a replay are others.
+// A truncate entry records a segment size, but a lost batch changes the segment boundaries during replay.
 func TestDamage_TruncationAfterCorruptBatch(t *testing.T) {
 	w := newFilledWorld(t, 12, 200)
 	tp := testTP(0)
 	batches := w.model()[tp].batches
 	w.do(op{kind: "truncate", tp: tp, to: batches[9].BaseOffset()})
 	w.turn()
-	for range 50 { // the seal carries the durable bound over the truncation
+	for range 50 { // let a seal prove the truncation
 		w.step()
 	}
 	w.crash(false)
@@ -673,13 +699,13 @@ func TestDamage_TruncationAfterCorruptBatch(t *testing.T) {
 			t.Fatalf("round %d: damage %+v", round, d)
 		}
 		if p.Log().End() != batches[9].BaseOffset() {
-			t.Fatalf("round %d: the log ends at %d, it was cut to %d", round, p.Log().End(), batches[9].BaseOffset())
+			t.Fatalf("round %d: got log end offset %d, want %d", round, p.Log().End(), batches[9].BaseOffset())
 		}
 		w.crash(round == 1)
 	}
 }
 
-// An epoch begins at the log's end. If the batch before it is gone, the log ends there all the same.
+// An epoch starts at the log end offset, which must be preserved even if the preceding batch is lost.
 func TestDamage_EpochAfterCorruptBatch(t *testing.T) {
 	w := newFilledWorld(t, 4, 200)
 	tp := testTP(0)
@@ -708,10 +734,10 @@ func TestDamage_EpochAfterCorruptBatch(t *testing.T) {
 	}
 }
 
-// A log of which the end is lost ends where it did, in the epoch that it had: what its leader says of other replicas' logs stays true, and they keep
-// what is lost here.
+// A log that loses its last batches keeps its end offset and epochs. Otherwise, as leader, it would make followers
+// truncate the only remaining copies.
 func TestDamage_PreservesOffsetsAndEpochs(t *testing.T) {
-	for _, kept := range []int{0, 1} { // batches behind the lost one
+	for _, kept := range []int{0, 1} { // batches after the lost one
 		w := newFilledWorld(t, 8, 200)
 		tp := testTP(0)
 		before := w.store.Get(tp).Log().LastEpoch()
@@ -726,7 +752,7 @@ func TestDamage_PreservesOffsetsAndEpochs(t *testing.T) {
 			}
 			list = append(list, b)
 		}
-		for range 50 { // a seal vouches for the last frame
+		for range 50 { // let a seal prove the last frame
 			w.step()
 		}
 		w.crash(false)
@@ -739,17 +765,16 @@ func TestDamage_PreservesOffsetsAndEpochs(t *testing.T) {
 		}
 		p := w.store.Get(tp)
 		if d := p.Damaged(); len(d) == 0 || d[0].From != lost.BaseOffset() || d[len(d)-1].To != lost.NextOffset() {
-			t.Errorf("lost is [%d, %d), found %+v", lost.BaseOffset(), lost.NextOffset(), d)
+			t.Errorf("want damage [%d, %d), got %+v", lost.BaseOffset(), lost.NextOffset(), d)
 		}
 		epoch, to := p.Log().EndOffsetFor(before + 1)
 		if p.Log().End() != end || p.Log().LastEpoch() != before+2 || epoch != before || to != lost.BaseOffset() {
-			t.Errorf("the log ends at %d in epoch %d, epoch %d at %d; it ended at %d in %d, and %d at %d",
+			t.Errorf("got log end %d in epoch %d, and epoch %d ending at %d; want %d in %d, and %d ending at %d",
 				p.Log().End(), p.Log().LastEpoch(), epoch, to, end, before+2, before, lost.BaseOffset())
 		}
 	}
 }
 
-// What was cut off is nobody's loss.
 func TestDamage_InTruncatedBatchIsIgnored(t *testing.T) {
 	w := newFilledWorld(t, 8, 200)
 	tp := testTP(0)

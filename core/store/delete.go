@@ -7,9 +7,9 @@ import (
 	"github.com/highwater-log/highwater/core/journal"
 )
 
-// grave is a deleted partition on its way out (DISK10): the record is durable, its folder is renamed to a tombstone, the
-// rename is durable, the tombstone is removed. A grave without a folder is kept until a checkpoint no longer covers
-// the deletion's frame by count.
+// pendingDeletion is a deleted partition whose files are being removed (DISK10). Once the delete entry is proven, the
+// directory is renamed to a tombstone, the rename is synced, and the tombstone is removed. The record is kept until a
+// checkpoint covers the whole frame of the delete entry.
 type pendingDeletion struct {
 	p       *Partition
 	applied journalPosition
@@ -19,12 +19,12 @@ type pendingDeletion struct {
 type deletionStep uint8
 
 const (
-	deletionStaged   deletionStep = iota // the record of it is on its way
-	deletionRemoving                     // rename, sync and removal are under way
-	deletionDone                         // nothing is left on the disk
+	deletionStaged   deletionStep = iota // waiting for the delete entry to be proven
+	deletionRemoving                     // rename, sync or removal in flight
+	deletionDone                         // nothing is left on disk
 )
 
-// Delete takes the partition tp out of the store. Its files go once the record of it is durable.
+// Delete removes partition tp from the store. Its files are removed after the deletion is durable.
 func (s *Store) Delete(tp event.TP, out *event.Buf) {
 	p := s.Get(tp)
 	if p == nil {
@@ -38,7 +38,7 @@ func (s *Store) Delete(tp event.TP, out *event.Buf) {
 	s.writer.expediteIfFull(seq, out)
 }
 
-// bereave moves p from the partitions to the graves.
+// markDeleted removes p from the live partitions and queues its files for deletion.
 func (lw *logWriter) markDeleted(p *Partition, out *event.Buf) {
 	p.deleted = true
 	lw.disk.noteObsoleteFiles()
@@ -55,14 +55,14 @@ func (lw *logWriter) markDeleted(p *Partition, out *event.Buf) {
 	lw.parts.deleted = append(lw.parts.deleted, &pendingDeletion{p: p, applied: p.applied})
 }
 
-// bury moves the graves on, each when nothing of its partition is in flight any more, and no earlier one of its name is
-// still open.
+// advanceDeletions starts removing each deleted partition whose delete entry is proven, that has no I/O in flight,
+// and that does not follow an unfinished deletion of the same name.
 func (sw *segmentWriter) advanceDeletions(out *event.Buf) {
 	for i, g := range sw.parts.deleted {
 		recorded := sw.hard.isProven(g.applied.Seq)
 		open := func(o *pendingDeletion) bool { return o.p.tp == g.p.tp && o.step != deletionDone }
-		if _, waited := sw.parts.search(g.p.tp); waited && g.step == deletionStaged {
-			sw.hard.proveNow(g.applied.Seq, out) // no checkpoint before the new one of that name has files
+		if _, recreated := sw.parts.search(g.p.tp); recreated && g.step == deletionStaged {
+			sw.hard.proveNow(g.applied.Seq, out) // a recreated partition blocks checkpoints until this is done
 		}
 		if g.step == deletionStaged && recorded && g.p.isIdle() && !slices.ContainsFunc(sw.parts.deleted[:i], open) {
 			sw.removeDir(g, out)
@@ -70,7 +70,7 @@ func (sw *segmentWriter) advanceDeletions(out *event.Buf) {
 	}
 }
 
-// quiet reports whether no operation of the partition's files is under way.
+// isIdle reports whether no operation on the partition's files is in flight.
 func (p *Partition) isIdle() bool {
 	quiet := func(f *segmentFile) bool { return !f.busy && !f.savingIndex && f.readers == 0 }
 	for _, f := range p.files {
@@ -86,10 +86,11 @@ func (p *Partition) isIdle() bool {
 	return true
 }
 
-// entomb renames the folder, makes that durable, and removes it. A tombstone that a crash left behind goes first.
+// removeDir renames the partition directory to a tombstone, syncs the rename, and removes the tombstone. It first
+// removes any tombstone left by a crash.
 func (sw *segmentWriter) removeDir(g *pendingDeletion, out *event.Buf) {
 	g.step = deletionRemoving
-	dir, tomb := sw.path(g.p, event.DirPartition, 0), sw.path(g.p, event.DirTombstone, 0)
+	dir, tombstone := sw.path(g.p, event.DirPartition, 0), sw.path(g.p, event.DirTombstone, 0)
 	done := func(out *event.Buf) {
 		g.step = deletionDone
 		if i, found := sw.parts.search(g.p.tp); found {
@@ -100,24 +101,9 @@ func (sw *segmentWriter) removeDir(g *pendingDeletion, out *event.Buf) {
 		done(out)
 		return
 	}
-	sw.disk.remove(tomb, func(out *event.Buf) {
-		sw.disk.rename(dir, tomb, func(out *event.Buf) {
-			sw.disk.syncDir(tomb.Dir(), func(out *event.Buf) { sw.disk.remove(tomb, done, out) }, out)
+	sw.disk.remove(tombstone, func(out *event.Buf) {
+		sw.disk.rename(dir, tombstone, func(out *event.Buf) {
+			sw.disk.syncDir(tombstone.Dir(), func(out *event.Buf) { sw.disk.remove(tombstone, done, out) }, out)
 		}, out)
 	}, out)
-}
-
-// replaces reports whether a partition tp waits for the removal of a deleted one of the same name.
-func (ps *partitionSet) hasPendingDeletion(tp event.TP) bool {
-	for _, g := range ps.deleted {
-		if g.p.tp == tp && g.step != deletionDone {
-			return true
-		}
-	}
-	return false
-}
-
-// forgetGraves drops the graves that are empty and that no frame from seq on speaks of.
-func (ps *partitionSet) pruneDeletions(seq uint64) {
-	ps.deleted = slices.DeleteFunc(ps.deleted, func(g *pendingDeletion) bool { return g.step == deletionDone && g.applied.Seq < seq })
 }

@@ -5,20 +5,21 @@ import (
 	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/store/internal/format"
 )
 
-// A large batch, or a run of small ones (run.go), goes direct: its whole blocks to its segment, at once and durably, in parallel with a
-// small entry in the journal that has its ends and says where the rest lies. It is written once instead of twice.
+// A direct write avoids writing a large batch, or a run of small ones, twice. Its whole blocks are written durably to
+// the segment, in parallel with a small journal entry that holds a descriptor and the unaligned ends.
 //
-//	Append --+-- copied once, aligned as in the file --> direct write --> extent done ----+
-//	         |      (the same memory is the tail's)                                       +--> the frame counts
-//	         +-- descriptor, ends --> frame, which holds --> written ---------------------+
+//	Append --+-- copy, aligned as in the file --> direct write completes --+
+//	         |   (the tail shares this buffer)                             +--> the frame counts as durable
+//	         +-- descriptor and ends -----------> frame write completes ---+
 //
-// Until a checkpoint covers the entry, its bytes in the segment are as precious as a frame: nobody writes their blocks again, and
-// whoever takes them away (a cut, a removal, another lap of the file) waits until the record of that is proven (proof.go).
-// They count like bytes of the ring: for the next checkpoint, and for Room.
+// Until a checkpoint covers the entry, those blocks are logically part of the journal. They are never rewritten. They
+// are truncated, removed or reused only after the entry that discards them is proven (hardstate_proof.go). They also
+// count toward journal occupancy, for both checkpoints and backpressure.
 
-// direct is the books of a store's direct writes.
+// directWriter decides which appends bypass the journal, coalesces small batches, and submits the writes.
 type directWriter struct {
 	*env
 	journal  *journal.Journal
@@ -28,31 +29,33 @@ type directWriter struct {
 	writer   *logWriter
 	segments *segmentWriter
 
-	slotsInUse   int           // places taken, at most Config.DirectWrites where more than one write is under way
-	pendingBytes int64         // bytes of those that are ordered, or wait for that
-	queue        []directWrite // for their turn, so that reads get theirs
-	referenced   int64         // bytes that entries refer to which no checkpoint covers
+	slotsInUse   int           // at most Config.DirectWrites, unless a single write needs more
+	pendingBytes int64         // bytes queued or in flight
+	queue        []directWrite // waiting for a slot; the limit keeps reads from starving
+	referenced   int64         // bytes of direct entries that no checkpoint covers
 	runs         runSet
 }
 
-// directPlace is how many bytes of a write take one of Config.DirectWrites: a large write keeps the disk as busy as several.
+// directSlotBytes is the size that counts as one of Config.DirectWrites. A large write loads the disk like several
+// small ones.
 const directSlotBytes = 512 << 10
 
-// directWrite is one of them.
 type directWrite struct {
 	p      *Partition
 	f      *segmentFile
 	resets int
 	extent *extent
-	seq    uint64 // the frame that waits for it
+	seq    uint64 // journal frame that waits for this write
 	data   []byte
 	memory *event.Buffer
 }
 
-// plan says how size bytes of batches from byte pos on, the last of p's active segment, go there directly; not ok: they have to go
-// through the journal. On a full file system that is so where their blocks are not reserved: the frame waits for a direct write, all
-// later ones wait for the frame, and the record of a deletion may be among them.
-func (dw *directWriter) planWrite(p *Partition, pos, size int64, out *event.Buf) (d Descriptor, ok bool) {
+// planWrite plans a direct write of the last size bytes of the active segment, which start at pos. If ok is false,
+// they must go through the journal.
+//
+// On a full file system only preallocated blocks are written directly. A stalled direct write would block its frame
+// and all later ones, including a deletion that could free space.
+func (dw *directWriter) planWrite(p *Partition, pos, size int64, out *event.Buf) (d format.Descriptor, ok bool) {
 	f := p.active()
 	if dw.cfg.DirectBytes == 0 || size < int64(dw.cfg.DirectBytes) {
 		return d, false
@@ -64,10 +67,11 @@ func (dw *directWriter) planWrite(p *Partition, pos, size int64, out *event.Buf)
 		f.wantsDirect = true
 		return d, false
 	}
-	if f.resets > 0 && (f.busy || f.readers > 0) || !dw.hard.isProven(f.guardSeq) || f.unresolved || f.headSuspect || f.staleIndex {
+	if f.resets > 0 && (f.busy || f.readers > 0) || !dw.hard.isProven(f.guardSeq) || f.unresolved || f.headSuspect ||
+		f.staleIndex {
 		return d, false
 	}
-	d = Descriptor{Segment: f.base, Pos: pos, Length: size}
+	d = format.Descriptor{Segment: f.base, Pos: pos, Length: size}
 	if f.submitted > floorBlock(pos) {
 		d.InlineHead = ceilBlock(pos) - pos
 	}
@@ -81,14 +85,14 @@ func (dw *directWriter) planWrite(p *Partition, pos, size int64, out *event.Buf)
 	return d, d.To() >= d.From()+event.BlockSize
 }
 
-// coversDirect reports whether half of the reserve has room for a direct write of size bytes and those under way. The other half is
-// write-behind's.
+// fitsDiskReserve reports whether the pending direct writes plus size bytes fit in half of the disk reserve. The
+// other half is for write-behind.
 func (dw *directWriter) fitsDiskReserve(size int64) bool {
 	return dw.cfg.DiskReserve == 0 || dw.pendingBytes+size <= dw.cfg.DiskReserve/2
 }
 
-// appendDirect is Append for a batch with a plan.
-func (dw *directWriter) appendBatch(p *Partition, batch record.Batch, d *Descriptor, out *event.Buf) {
+// appendBatch appends one batch as planned by d.
+func (dw *directWriter) appendBatch(p *Partition, batch record.Batch, d *format.Descriptor, out *event.Buf) {
 	out.Hit("store/direct")
 	capacity := ceilBlock(d.Pos+d.Length) - floorBlock(d.Pos)
 	r := run{
@@ -103,8 +107,8 @@ func (dw *directWriter) appendBatch(p *Partition, batch record.Batch, d *Descrip
 	out.Drop(r.memory)
 }
 
-// sendDirect stages the entry of r, the last batches of p, according to the plan d, and orders the write of what is not in it.
-func (dw *directWriter) stageAndWrite(p *Partition, r *run, d *Descriptor, out *event.Buf) {
+// stageAndWrite stages the direct entry for r, the last batches of p, and queues the write planned by d.
+func (dw *directWriter) stageAndWrite(p *Partition, r *run, d *format.Descriptor, out *event.Buf) {
 	f := p.active()
 	low, stored := floorBlock(r.pos), r.batches()
 	if n := d.PrefixSize(); n > 0 {
@@ -125,7 +129,8 @@ func (dw *directWriter) stageAndWrite(p *Partition, r *run, d *Descriptor, out *
 	dw.referenced += d.To() - d.From()
 	r.memory.Retain()
 	w := directWrite{
-		p: p, f: f, resets: f.resets, extent: f.addExtent(d.From(), d.To()), seq: seq, data: r.memory.Bytes[d.From()-low : d.To()-low], memory: r.memory,
+		p: p, f: f, resets: f.resets, extent: f.addExtent(d.From(), d.To()), seq: seq,
+		data: r.memory.Bytes[d.From()-low : d.To()-low], memory: r.memory,
 	}
 	if dw.segments.needsPreallocation(f) {
 		dw.segments.enqueue(p)
@@ -138,13 +143,13 @@ func (dw *directWriter) stageAndWrite(p *Partition, r *run, d *Descriptor, out *
 	}
 }
 
-// describe is the descriptor d of the batches of r, with their headers, until the next call.
-func (dw *directWriter) encodeDescriptor(d *Descriptor, r *run) []byte {
+// encodeDescriptor encodes d with the batch headers of r. The result is valid until the next call.
+func (dw *directWriter) encodeDescriptor(d *format.Descriptor, r *run) []byte {
 	p := dw.runs.scratch[:0]
-	if cap(p) < DescriptorSize+r.count*record.HeaderSize {
-		p = make([]byte, 0, DescriptorSize+r.count*record.HeaderSize)
+	if cap(p) < format.DescriptorSize+r.count*record.HeaderSize {
+		p = make([]byte, 0, format.DescriptorSize+r.count*record.HeaderSize)
 	}
-	d.Headers = p[DescriptorSize : DescriptorSize+r.count*record.HeaderSize]
+	d.Headers = p[format.DescriptorSize : format.DescriptorSize+r.count*record.HeaderSize]
 	p = d.AppendTo(p)
 	for rest := record.Batch(r.batches()); len(rest) > 0; rest = rest[rest.Size():] {
 		p = append(p, rest[:record.HeaderSize]...)
@@ -153,19 +158,19 @@ func (dw *directWriter) encodeDescriptor(d *Descriptor, r *run) []byte {
 	return p
 }
 
-// orderDirect orders the writes that wait, as many as find a place.
+// submitQueued submits queued writes while slots are free.
 func (dw *directWriter) submitQueued(out *event.Buf) {
 	for len(dw.queue) > 0 {
 		w := dw.queue[0]
-		places := (len(w.data) + directSlotBytes - 1) / directSlotBytes
-		if dw.slotsInUse > 0 && dw.slotsInUse+places > dw.cfg.DirectWrites {
+		slots := (len(w.data) + directSlotBytes - 1) / directSlotBytes
+		if dw.slotsInUse > 0 && dw.slotsInUse+slots > dw.cfg.DirectWrites {
 			return
 		}
 		dw.queue[0] = directWrite{}
 		dw.queue = dw.queue[1:]
-		dw.slotsInUse += places
+		dw.slotsInUse += slots
 		dw.disk.write(dw.path(w.p, event.FileSegment, w.f.base), w.extent.from, w.data, true, func(out *event.Buf) {
-			dw.slotsInUse -= places
+			dw.slotsInUse -= slots
 			dw.pendingBytes -= int64(len(w.data))
 			dw.submitQueued(out)
 			dw.completeWrite(&w, out)
@@ -173,8 +178,8 @@ func (dw *directWriter) submitQueued(out *event.Buf) {
 	}
 }
 
-// directDone takes the completion of a direct write. The log may have given the bytes up meanwhile; the file has not lost them yet,
-// because that waits for a proof, which waits for this frame.
+// completeWrite handles a finished direct write. The log may have discarded the bytes meanwhile, but the file still
+// exists: removing it needs a proven entry, which in turn needs this write's frame.
 func (dw *directWriter) completeWrite(w *directWrite, out *event.Buf) {
 	f := w.f
 	f.length = max(f.length, w.extent.to)
@@ -185,20 +190,9 @@ func (dw *directWriter) completeWrite(w *directWrite, out *event.Buf) {
 	out.Drop(w.memory)
 	dw.journal.Unhold(w.seq, dw.now, out)
 	if w.p.file(f.base) == f {
-		w.p.markBusy(f) // it may be longer now than a cut has left it
+		w.p.markBusy(f) // the write may have extended the file past a truncation
 	}
 	dw.segments.enqueue(w.p)
-}
-
-// pass moves written over what is in the file and counts.
-func (sw *segmentWriter) advanceOverExtents(p *Partition, f *segmentFile, out *event.Buf) {
-	before := f.written
-	if p.deleted || !f.advanceOverExtents(&p.tail, f.durable) {
-		return
-	}
-	sw.parts.unwritten -= f.written - before
-	sw.cache.admit(p, out)
-	sw.ckpt.noteFileProgress(p, f)
 }
 
 // referencedBytes returns the size of the direct writes that no checkpoint covers yet.

@@ -6,6 +6,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/store/internal/format"
 )
 
 // diskIO emits file operations and runs a callback when each completes. It retries failed reads, and writes that
@@ -29,7 +30,7 @@ type diskIO struct {
 	reserve reserveState
 }
 
-// completion is what follows a disk operation.
+// completion is the callback of a disk operation.
 type completion func(ev *event.Event, out *event.Buf)
 
 func (d *diskIO) nextID() event.IOID {
@@ -37,22 +38,22 @@ func (d *diskIO) nextID() event.IOID {
 	return event.NewIOID(d.cfg.Machine, d.lastID)
 }
 
-// await names an operation and says what follows it.
+// register allocates an operation ID and stores its callback.
 func (d *diskIO) register(then completion) event.IOID {
 	id := d.nextID()
 	d.pending[id] = then
 	return id
 }
 
-// must is the completion of an operation that changes the disk. A failure is latched (DISK6), and then never runs; one that found no
-// room is given anew by again, if there is one, when there may be some (room.go).
-func (d *diskIO) requireSuccess(what string, file event.File, again, then func(*event.Buf)) completion {
+// requireSuccess returns the completion of an operation that modifies the disk. On success it calls then. If the disk
+// is full and retry is not nil, retry is called later to retry. Any other error fails the store (DISK6).
+func (d *diskIO) requireSuccess(what string, file event.File, retry, then func(*event.Buf)) completion {
 	return func(ev *event.Event, out *event.Buf) {
-		d.handleResult(what, ev, retryableOp{file: file, retry: again, then: then}, out)
+		d.handleResult(what, ev, retryableOp{file: file, retry: retry, then: then}, out)
 	}
 }
 
-// ended takes the end of the operation x.
+// handleResult continues, queues a retry or fails the store, depending on the result of x.
 func (d *diskIO) handleResult(what string, ev *event.Event, x retryableOp, out *event.Buf) {
 	d.retries.noteResult(ev)
 	succeeded := ev.Status == event.StatusOK
@@ -60,47 +61,13 @@ func (d *diskIO) handleResult(what string, ev *event.Event, x retryableOp, out *
 		succeeded = succeeded || ev.Status == event.StatusIOError
 	}
 	switch {
-	case d.state == ReadOnly: // whatever it did, nothing follows from it
+	case d.state == ReadOnly: // ignore all results after a failure
 	case succeeded:
 		x.then(out)
 	case ev.Status == event.StatusNoSpace && x.retry != nil:
 		d.queueRetry(x, out)
 	default:
 		d.owner.fail(fmt.Sprintf("%s %s: %s", what, x.file.Path(), ev.Status), out)
-	}
-}
-
-// fail latches the store: from now on it writes nothing and acknowledges nothing. No flush is tried again: the kernel may have dropped
-// what it could not write, and would say that all is well. What readers can verify is served for as long as the process runs.
-func (s *Store) fail(text string, out *event.Buf) {
-	if s.state == Failed || s.state == Refused || s.state == ReadOnly {
-		return
-	}
-	if s.state == Ready && !s.stopRequested {
-		out.Hit("store/read-only")
-		s.state = ReadOnly
-		s.disk.cancelRetries()
-		s.ckpt.cancelCapture()
-		s.journal.Fail(text)
-		s.reader.resumeParked(out)
-	} else {
-		s.state = Failed
-	}
-	s.refusal = Refusal{Code: event.HaltDisk, Text: text + "; nothing after this was acknowledged. " +
-		"Replace or repair the disk and start again: what was acknowledged is recovered then"}
-	out.Hit("store/failed")
-}
-
-// park ends the reads that wait for the end of a write: it will not be told.
-func (lr *logReader) resumeParked(out *event.Buf) {
-	for _, p := range lr.parts.live {
-		for _, f := range p.busy {
-			parked := f.parked
-			f.parked = nil
-			for _, w := range parked {
-				w.run(out)
-			}
-		}
 	}
 }
 
@@ -111,13 +78,15 @@ func (d *diskIO) write(file event.File, at int64, data []byte, durable bool, the
 			return
 		}
 		d.handleResult("write", ev, retryableOp{
-			file: file, then: then, required: durable, retry: func(out *event.Buf) { d.write(file, at, data, durable, then, out) },
+			file: file, then: then, required: durable, retry: func(out *event.Buf) {
+				d.write(file, at, data, durable, then, out)
+			},
 		}, out)
 	})
 	out.WriteFile(id, file, at, data, durable)
 }
 
-// writePadded writes content at a block boundary, with zeros up to the next one.
+// writePadded writes content at a block boundary, padded with zeros to whole blocks.
 func (d *diskIO) writePadded(
 	file event.File, at int64, content []byte, durable bool, then func(*event.Buf), out *event.Buf,
 ) {
@@ -131,19 +100,19 @@ func (d *diskIO) writePadded(
 }
 
 func (d *diskIO) create(file event.File, then func(*event.Buf), out *event.Buf) {
-	again := func(out *event.Buf) { d.create(file, then, out) }
-	out.CreateFile(d.register(d.requireSuccess("create", file, again, then)), file)
+	retry := func(out *event.Buf) { d.create(file, then, out) }
+	out.CreateFile(d.register(d.requireSuccess("create", file, retry, then)), file)
 }
 
 func (d *diskIO) truncate(file event.File, size int64, then func(*event.Buf), out *event.Buf) {
-	again := func(out *event.Buf) { d.truncate(file, size, then, out) }
-	out.TruncateFile(d.register(d.requireSuccess("truncate", file, again, then)), file, size)
+	retry := func(out *event.Buf) { d.truncate(file, size, then, out) }
+	out.TruncateFile(d.register(d.requireSuccess("truncate", file, retry, then)), file, size)
 }
 
-// rename gives a folder another name. There is none if a crash came behind an earlier rename, or if it never had a file.
+// rename renames a directory. A missing source is not an error: it was renamed before a crash, or never had a file.
 func (d *diskIO) rename(from, to event.File, then func(*event.Buf), out *event.Buf) {
-	again := func(out *event.Buf) { d.rename(from, to, then, out) }
-	end := d.requireSuccess("rename", from, again, then)
+	retry := func(out *event.Buf) { d.rename(from, to, then, out) }
+	end := d.requireSuccess("rename", from, retry, then)
 	id := d.register(func(ev *event.Event, out *event.Buf) {
 		ended := *ev
 		if ended.Status == event.StatusNotFound {
@@ -156,8 +125,8 @@ func (d *diskIO) rename(from, to event.File, then func(*event.Buf), out *event.B
 }
 
 func (d *diskIO) remove(file event.File, then func(*event.Buf), out *event.Buf) {
-	again := func(out *event.Buf) { d.remove(file, then, out) }
-	out.RemoveFile(d.register(d.requireSuccess("remove", file, again, then)), file)
+	retry := func(out *event.Buf) { d.remove(file, then, out) }
+	out.RemoveFile(d.register(d.requireSuccess("remove", file, retry, then)), file)
 }
 
 func (d *diskIO) syncFile(file event.File, then func(*event.Buf), out *event.Buf) {
@@ -169,10 +138,11 @@ func (d *diskIO) syncDir(dir event.File, then func(*event.Buf), out *event.Buf) 
 }
 
 func (d *diskIO) syncFs(then func(*event.Buf), out *event.Buf) {
-	out.SyncFs(d.register(d.requireSuccess("sync the file system of", event.File{Kind: event.DirStore, Store: d.cfg.Machine}, nil, then)))
+	out.SyncFs(d.register(d.requireSuccess("sync the file system of",
+		event.File{Kind: event.DirStore, Store: d.cfg.Machine}, nil, then)))
 }
 
-// list lists dir; a directory that does not exist is an empty one.
+// list lists dir. A missing directory is treated as empty.
 func (d *diskIO) list(dir event.File, then func([]event.FileInfo, *event.Buf), out *event.Buf) {
 	id := d.register(func(ev *event.Event, out *event.Buf) {
 		if ev.Status != event.StatusOK && ev.Status != event.StatusNotFound {
@@ -184,16 +154,18 @@ func (d *diskIO) list(dir event.File, then func([]event.FileInfo, *event.Buf), o
 	out.ListDir(id, dir)
 }
 
-// readTries is how often a read is tried before its error is believed.
+// maxReadAttempts is how many times a read is tried before an error or a mismatch is treated as permanent.
 const maxReadAttempts = 3
 
-// fetch reads the bytes [from, to) of file and hands over those that exist, in memory of the collector; err says why there
-// are none, after readTries errors.
-func (d *diskIO) read(file event.File, from, to int64, then func(data []byte, err string, out *event.Buf), out *event.Buf) {
+// read passes the existing bytes in [from, to) of file to then, in garbage-collected memory. err is set if every
+// attempt failed.
+func (d *diskIO) read(
+	file event.File, from, to int64, then func(data []byte, err string, out *event.Buf), out *event.Buf,
+) {
 	d.readInto(nil, file, from, to, then, out)
 }
 
-// fetchInto is fetch into dst, which has room for all blocks of [from, to).
+// readInto is like read but uses dst, which must be large enough for all blocks that overlap [from, to).
 func (d *diskIO) readInto(
 	dst []byte, file event.File, from, to int64, then func(data []byte, err string, out *event.Buf), out *event.Buf,
 ) {
@@ -201,7 +173,8 @@ func (d *diskIO) readInto(
 }
 
 func (d *diskIO) readAttempt(
-	dst []byte, file event.File, from, to int64, try int, then func(data []byte, err string, out *event.Buf), out *event.Buf,
+	dst []byte, file event.File, from, to int64, try int, then func(data []byte, err string, out *event.Buf),
+	out *event.Buf,
 ) {
 	low := floorBlock(from)
 	id := d.register(func(ev *event.Event, out *event.Buf) {
@@ -223,10 +196,11 @@ func (d *diskIO) readAttempt(
 	}
 }
 
-// fetchSound is fetch for bytes that are judged: one read may give what is not on the disk, so what is not sound is read again before it
-// is believed.
+// readVerified is like read, but also retries if valid rejects the data, since corruption in the read path can be
+// transient. The last attempt is passed to then even if it is invalid.
 func (d *diskIO) readVerified(
-	file event.File, from, to int64, valid func([]byte) bool, then func(data []byte, err string, out *event.Buf), out *event.Buf,
+	file event.File, from, to int64, valid func([]byte) bool, then func(data []byte, err string, out *event.Buf),
+	out *event.Buf,
 ) {
 	try := 1
 	var verify func(data []byte, err string, out *event.Buf)
@@ -243,8 +217,8 @@ func (d *diskIO) readVerified(
 }
 
 // floorBlock and ceilBlock round a byte position to block boundaries.
-func floorBlock(n int64) int64 { return n &^ (event.BlockSize - 1) }
-func ceilBlock(n int64) int64  { return floorBlock(n + event.BlockSize - 1) }
+func floorBlock(n int64) int64 { return format.FloorBlock(n) }
+func ceilBlock(n int64) int64  { return format.CeilBlock(n) }
 
 // takeCompletion removes and returns the callback of an operation. Journal operations have none.
 func (d *diskIO) takeCompletion(id event.IOID) (completion, bool) {
@@ -255,3 +229,12 @@ func (d *diskIO) takeCompletion(id event.IOID) (completion, bool) {
 
 // isIdle reports whether no operation is in flight or waiting for free space.
 func (d *diskIO) isIdle() bool { return len(d.pending) == 0 && len(d.retries.waiting) == 0 }
+
+// overwrite creates file or replaces its content. The caller must sync it.
+func (d *diskIO) overwrite(file event.File, content []byte, then func(*event.Buf), out *event.Buf) {
+	d.create(file, func(out *event.Buf) {
+		d.truncate(file, 0, func(out *event.Buf) {
+			d.writePadded(file, 0, content, false, then, out)
+		}, out)
+	}, out)
+}

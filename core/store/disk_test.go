@@ -7,11 +7,12 @@ import (
 	"sort"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/store/internal/format"
 )
 
-// disk executes effects. It keeps two images: what the running system sees (volatile), and what a power cut leaves
-// (durable), with the operations in between that no sync has covered yet. It checks the rules that the core has promised:
-// no overlapping operations of a file, and durable writes only inside durable sizes.
+// fakeDisk executes file effects. It keeps what a running process sees (volatile), what survives a power loss
+// (durable), and the unsynced operations between the two. It fails the test if operations on a file overlap, or if a
+// durable write depends on a file size or directory entry that is not durable.
 type fakeDisk struct {
 	rng           *rand.Rand
 	volatile      map[event.File][]byte
@@ -21,24 +22,23 @@ type fakeDisk struct {
 	serial        int
 	fatal         func(format string, args ...any)
 	failNext      event.Op           // the next operation of this kind fails
-	failReads     map[event.File]int // so many reads of a file fail
-	corruptReads  map[event.File]int // so many reads of a file give wrong bytes
+	failReads     map[event.File]int // number of upcoming reads that fail
+	corruptReads  map[event.File]int // number of upcoming reads that return corrupt data
 	unreadable    map[blockAddr]bool // blocks that cannot be read until they are written
 	probes        map[string]int
-	watch         func(*event.Effect) // sees what is submitted
-	limit         int64               // bytes of all files at most; 0 for no limit
-	released      func(*event.Buffer) // sees memory that is given back
-	noSpaceErrors int                 // operations that found no room
-	slow          bool                // everything but the journal is slow: the ring fills up while a checkpoint is under way
+	watch         func(*event.Effect) // called for each submitted operation
+	limit         int64               // capacity in bytes; 0 for unlimited
+	released      func(*event.Buffer) // called for each released buffer
+	noSpaceErrors int
+	slow          bool // favor journal I/O, so that the journal fills during checkpoints
 }
 
-// spot is a block of a file.
 type blockAddr struct {
 	file event.File
 	off  int64
 }
 
-// meets reports whether e touches a block that cannot be read, and calls do with each.
+// touchesUnreadable calls do for each unreadable block that e touches, and reports whether there was one.
 func (d *fakeDisk) touchesUnreadable(e *event.Effect, do func(blockAddr)) (met bool) {
 	for at := range d.unreadable {
 		if at.file == e.File && e.Offset < at.off+event.BlockSize && at.off < e.Offset+e.Length {
@@ -61,11 +61,12 @@ type inFlightOp struct {
 
 func newDisk(rng *rand.Rand, fatal func(string, ...any)) *fakeDisk {
 	return &fakeDisk{
-		rng: rng, volatile: map[event.File][]byte{}, durable: map[event.File][]byte{}, fatal: fatal, probes: map[string]int{},
+		rng: rng, volatile: map[event.File][]byte{}, durable: map[event.File][]byte{}, fatal: fatal,
+		probes: map[string]int{},
 	}
 }
 
-// submit takes the effects of a step.
+// submit consumes the effects in out.
 func (d *fakeDisk) submit(out *event.Buf) {
 	for _, name := range out.Probes() {
 		d.probes[name]++
@@ -91,7 +92,7 @@ func (d *fakeDisk) submit(out *event.Buf) {
 	out.Reset()
 }
 
-// spoil makes noise of released memory.
+// poisonBuffer overwrites a released buffer, to expose use after release.
 func poisonBuffer(m *event.Buffer) {
 	for i := range m.Bytes {
 		m.Bytes[i] = 0xdb
@@ -104,17 +105,18 @@ func conflict(a, b *event.Effect) bool {
 		return false
 	}
 	if a.Op == event.OpAllocateFile || b.Op == event.OpAllocateFile {
-		return a.Op != event.OpReadFile && a.Op != event.OpWriteFile && b.Op != event.OpReadFile && b.Op != event.OpWriteFile ||
+		return a.Op != event.OpReadFile && a.Op != event.OpWriteFile && b.Op != event.OpReadFile &&
+			b.Op != event.OpWriteFile ||
 			a.File.Kind != event.FileSegment
 	}
-	// A cut touches what lies behind its size.
-	behind := func(cut, e *event.Effect) bool {
+	// A truncation affects only the bytes after the new size.
+	before := func(cut, e *event.Effect) bool {
 		return cut.Op == event.OpTruncateFile && e.Offset+e.Length <= cut.Length
 	}
-	if ranged := b.Op == event.OpReadFile || b.Op == event.OpWriteFile; ranged && behind(a, b) {
+	if ranged := b.Op == event.OpReadFile || b.Op == event.OpWriteFile; ranged && before(a, b) {
 		return false
 	}
-	if ranged := a.Op == event.OpReadFile || a.Op == event.OpWriteFile; ranged && behind(b, a) {
+	if ranged := a.Op == event.OpReadFile || a.Op == event.OpWriteFile; ranged && before(b, a) {
 		return false
 	}
 	read := func(e *event.Effect) bool { return e.Op == event.OpReadFile }
@@ -128,7 +130,7 @@ func conflict(a, b *event.Effect) bool {
 	return true
 }
 
-// complete finishes one operation, chosen by chance, and returns its event.
+// complete finishes a random in-flight operation and returns its event.
 func (d *fakeDisk) complete(now event.Time) *event.Event {
 	i := d.rng.Intn(len(d.inFlight))
 	for k := 0; k < 8 && d.slow && d.inFlight[i].effect.File.Kind != event.FileChunk; k++ {
@@ -200,7 +202,7 @@ func (d *fakeDisk) complete(now event.Time) *event.Event {
 	return ev
 }
 
-// full reports whether there is no room for e. Of a write, the bytes that took no new blocks are there all the same.
+// full reports whether e fails with ENOSPC. The part of a write that needs no new blocks is still applied.
 func (d *fakeDisk) full(e *event.Effect) bool {
 	if d.limit == 0 || e.Op != event.OpCreateFile && e.Op != event.OpAllocateFile && e.Op != event.OpWriteFile {
 		return false
@@ -232,7 +234,7 @@ func (d *fakeDisk) used() (n int64) {
 	return n
 }
 
-// change applies an operation to the volatile image, and to the durable one if it says so itself.
+// change applies e to the volatile image and, if it is a durable write, to the durable image.
 func (d *fakeDisk) change(e *event.Effect) {
 	apply(d.volatile, e, nil)
 	if e.Op == event.OpWriteFile {
@@ -244,24 +246,24 @@ func (d *fakeDisk) change(e *event.Effect) {
 	}
 	if e.Op == event.OpWriteFile && e.Durable {
 		if int64(len(d.durable[e.File])) < e.Offset+e.Length {
-			d.fatal("durable write of %s up to %d, its durable size is %d", e.File.Path(), e.Offset+e.Length, len(d.durable[e.File]))
+			d.fatal("durable write of %s up to %d, its durable size is %d",
+				e.File.Path(), e.Offset+e.Length, len(d.durable[e.File]))
 		}
 		d.sync(d.serial, func(p *event.Effect) bool { return p.File == e.File && p.Op == event.OpWriteFile })
 		apply(d.durable, e, nil)
 		return
 	}
 	kept := *e
-	kept.Data = slices.Clone(e.Data) // the original is somebody else's after the completion
+	kept.Data = slices.Clone(e.Data) // the buffer is reused after completion
 	d.pending = append(d.pending, pendingOp{kept, d.serial})
 	d.serial++
 }
 
-// changeDurably is a durable write that may make its file longer: its range is durable from now on, and so is a size that
-// reaches it, with whatever cuts the file has seen. The file's entry is not: it must have been durable before. Other writes
-// of the file are as volatile as they were.
+// changeDurably applies a durable segment write, which may extend the file. Its range, the file size and earlier
+// truncations become durable; unrelated writes need not. The directory entry must already be durable.
 func (d *fakeDisk) changeDurably(e *event.Effect) {
 	if _, ok := d.durable[e.File]; !ok {
-		d.fatal("durable write of %s, whose entry is not durable", e.File.Path())
+		d.fatal("durable write to %s, whose directory entry is not durable", e.File.Path())
 	}
 	last := -1
 	for i := range d.pending {
@@ -284,7 +286,7 @@ func (d *fakeDisk) sync(mark int, match func(*event.Effect) bool) {
 	})
 }
 
-// kill loses the process: operations under way happen or not, or tear.
+// kill simulates a process crash: each in-flight operation is dropped, applied or torn.
 func (d *fakeDisk) kill() {
 	for i := range d.inFlight {
 		e := &d.inFlight[i].effect
@@ -303,7 +305,8 @@ func (d *fakeDisk) kill() {
 	d.inFlight = nil
 }
 
-// land lets an operation that was under way reach the volatile image, whole or some sectors of it.
+// applyInFlight applies an interrupted operation to the volatile image. If tear is set, only some sectors are
+// written.
 func (d *fakeDisk) applyInFlight(e *event.Effect, tear *rand.Rand) {
 	if _, ok := d.volatile[e.File]; !ok && (e.Op == event.OpWriteFile || e.Op == event.OpTruncateFile) {
 		return
@@ -325,7 +328,7 @@ func (d *fakeDisk) applyInFlight(e *event.Effect, tear *rand.Rand) {
 	d.applyUnsynced(e)
 }
 
-// garbage is a sector that was being written when the power went.
+// garbage returns the random content of a torn sector.
 func (d *fakeDisk) garbage() []byte {
 	p := make([]byte, event.SectorSize)
 	d.rng.Read(p)
@@ -340,7 +343,7 @@ func (d *fakeDisk) applyUnsynced(e *event.Effect) {
 	d.serial++
 }
 
-// cut loses the power: of what no sync has covered, each operation stays with probability keep, writes by sectors.
+// losePower keeps each unsynced operation, or each sector of an unsynced write, with probability keep.
 func (d *fakeDisk) losePower(keep float64) {
 	for i := range d.pending {
 		e := &d.pending[i].effect
@@ -362,7 +365,7 @@ func (d *fakeDisk) losePower(keep float64) {
 	}
 }
 
-// torn is e, perhaps with one sector of garbage, if the power went while it was on its way.
+// torn returns e, sometimes with one sector replaced by garbage.
 func (d *fakeDisk) torn(e *event.Effect, keep float64) *event.Effect {
 	if keep == 0 || keep == 1 || d.rng.Intn(3) > 0 {
 		return e
@@ -373,19 +376,21 @@ func (d *fakeDisk) torn(e *event.Effect, keep float64) *event.Effect {
 	return &t
 }
 
-// shear spoils the sector in which the cut e ends, if its rest had to be written anew with other bytes, and the power went in the middle of that.
+// tearTruncate sometimes corrupts the sector in which the truncation e ends, if the file system had to rewrite it to
+// zero the rest.
 func (d *fakeDisk) tearTruncate(e *event.Effect, keep float64) {
 	data, at := d.durable[e.File], e.Length/event.SectorSize*event.SectorSize
-	if e.Op != event.OpTruncateFile || e.Length >= int64(len(data)) || at == e.Length || keep == 0 || keep == 1 || d.rng.Intn(3) > 0 {
+	if e.Op != event.OpTruncateFile || e.Length >= int64(len(data)) || at == e.Length || keep == 0 || keep == 1 ||
+		d.rng.Intn(3) > 0 {
 		return
 	}
-	if end := min(at+event.SectorSize, int64(len(data))); !AllZero(data[e.Length:end]) {
+	if end := min(at+event.SectorSize, int64(len(data))); !format.AllZero(data[e.Length:end]) {
 		d.probes["test/sheared-by-a-cut"]++
 		copy(data[at:end], d.garbage())
 	}
 }
 
-// apply changes an image. sector, if given, says of each sector of a write whether it arrives.
+// apply applies e to image. If sector is not nil, it decides for each sector whether it is written.
 func apply(image map[event.File][]byte, e *event.Effect, sector func() bool) {
 	switch e.Op {
 	case event.OpCreateFile:
@@ -447,8 +452,8 @@ func apply(image map[event.File][]byte, e *event.Effect, sector func() bool) {
 	}
 }
 
-// within reports whether f lies in the partition folder or tombstone dir. A file in a tombstone is kept under the
-// tombstone's own kind, its name packed into Base.
+// within reports whether f is inside dir. A file in a tombstone is keyed by DirTombstone, with its name packed into
+// Base.
 func within(f, dir event.File) bool {
 	switch dir.Kind {
 	case event.DirStore:
@@ -474,7 +479,7 @@ func (d *fakeDisk) inside(image map[event.File][]byte, dir event.File) (list []e
 	return list
 }
 
-// list is the directory's entries in name order.
+// list returns the entries of dir, sorted by name.
 func (d *fakeDisk) list(dir event.File) (list []event.FileInfo) {
 	seen := map[event.File]bool{}
 	add := func(f event.File, size int64) {
@@ -487,13 +492,13 @@ func (d *fakeDisk) list(dir event.File) (list []event.FileInfo) {
 		if f.Store != dir.Store {
 			continue
 		}
-		folder := event.File{Kind: event.DirPartition, Store: f.Store, Topic: f.Topic, Partition: f.Partition}
+		partDir := event.File{Kind: event.DirPartition, Store: f.Store, Topic: f.Topic, Partition: f.Partition}
 		switch {
 		case dir.Kind == event.DirTopics && (f.Kind == event.FileSegment || f.Kind == event.FileIndex):
-			add(folder, 0)
+			add(partDir, 0)
 		case dir.Kind == event.DirTopics && f.Kind == event.DirTombstone:
-			folder.Kind = event.DirTombstone
-			add(folder, 0)
+			partDir.Kind = event.DirTombstone
+			add(partDir, 0)
 		case f.Kind != event.DirTombstone && f.Dir() == dir:
 			add(f, int64(len(data)))
 		}
@@ -503,5 +508,6 @@ func (d *fakeDisk) list(dir event.File) (list []event.FileInfo) {
 }
 
 func (d *fakeDisk) String() string {
-	return fmt.Sprintf("%d files, %d operations not synced, %d under way", len(d.volatile), len(d.pending), len(d.inFlight))
+	return fmt.Sprintf("%d files, %d unsynced operations, %d in flight",
+		len(d.volatile), len(d.pending), len(d.inFlight))
 }

@@ -1,94 +1,102 @@
-// Package store is one machine's data directory as a machine of file effects: a journal that makes things durable, the
-// segments that keep them, two checkpoints that say how far, and the hard state. It decides every file operation and
-// executes none, so a simulator can crash the real recovery code at every one of them.
+// Package store implements the storage engine of one shard, or of the metadata log: a write-ahead journal shared by
+// all partitions, their segment files, two alternating checkpoints, and the hard state. It emits file operations as
+// effects and performs none itself, so the simulator can crash the real code at any of them.
 //
 //	Append, EpochStart, Truncate, ...        Read, FindTimestamp
 //	        |                                     ^
 //	        v            durable                  |
-//	  journal frame ---- prefix ----> flushed     +--- tail (memory): all that is not in a segment, and some more
+//	  journal frame ---- prefix ----> flushed     +--- tail (memory): unwritten and recently written batches
 //	        |                            |        |
-//	        |  copied once: the frame's  |        +--- segments: verified batch by batch
-//	        |  bytes are the tail        v
-//	        |                      write-behind: full blocks, large chunks, one operation of a file at a time
+//	        |  the tail shares           |        +--- segments: verified batch by batch
+//	        |  the frame's memory        v
+//	        |                      write-behind: whole blocks, one operation per file at a time
 //	        |                            |
-//	        |     checkpoint: partial blocks too -> SyncFs -> copy -> sidecar -> hard state
-//	        +<--------- Reuse ---------------------------------------------+
+//	        |     checkpoint: partial blocks -> SyncFs -> image -> sidecar -> hard state
+//	        +<--------- release frames ---------------------------------------+
 //
-// Life of a batch: Append copies it into the open flush group and books it; EndTurn submits the group; its completion
-// moves the flushed end (flush.go); write-behind brings it to its segment (writebehind.go); a checkpoint covers it, and the
-// journal forgets it (checkpoint.go). A reader gets it from memory, or from the segment with its checksum verified.
+// # Components
 //
-// Life of a directory (open.go): list and read the small files; judge them (refuse.go): format, refuse, or go on; let the
-// journal judge its ring; replay its frames over the checkpoint (replay.go); compare the folders with the books and make
-// all that was read durable (recover.go), because a kill leaves what a power cut would take; write everything behind,
-// checkpoint it, and only then begin a fresh incarnation of the journal: the old frames are dead from there on, and two new
-// ones prove to the next start that this ring is the right one (bound.go). Nothing counts before. A crash anywhere in
-// between begins again, from the same frames.
+// Store is the API and runs the components in a fixed order (Store.advance). Each component owns its state and
+// declares its dependencies as fields; wiring.go connects them.
 //
-// What is promised of checkpoints: the image of generation g covers frames up to its point, and the journal reuses them
-// as soon as it is durable. So a torn write of a copy costs nothing: the older one is still continued by the journal. Each copy has
-// its image twice (halves.go): if one half rots later, the other one serves. If both do, the older copy is used where the journal
-// happens to have every frame from its point on; otherwise the store halts and says so, and never starts from less.
+//	logWriter        append, flush, trim, truncate   stages journal entries and applies them to the log state
+//	directWriter     direct*                         writes large batches straight to their segments
+//	segmentWriter    segment_writer, delete          write-behind; creates, truncates and removes files
+//	indexer          index_*                         loads, rebuilds and saves segment indexes
+//	checkpointer     checkpoint*                     saves the log state and releases journal space
+//	logReader        read*, segment_verify           reads by offset or timestamp, and verifies batches
+//	scrubber         scrub*                          reads everything periodically to find corruption
+//	patcher          segment_repair                  repairs segments from another replica
+//	recovery         recovery*                       opens the directory; discarded once the store is Ready
+//	hardStateWriter  hardstate*                      saves the hard state and the sidecar
+//	tailCache        tail_cache                      evicts written batches from memory
+//	diskIO           disk*                           emits file operations; retries them on a full disk
+//	partitionSet     partition*                      the partitions that all of the above work on
 //
-// A partial block: segments are written in blocks of 4 KiB. The last, partial one goes to the file, padded, when a
-// checkpoint wants it. The next append to it first journals the bytes that are in it (EntryPrefix), because the block will
-// be rewritten and a torn rewrite takes all of it. After a crash it is written again from memory.
+// Reshard (reshard*.go) changes the shard count of a stopped broker. Inspect and Examine check a directory offline.
 //
-// A large batch, or a run of small ones that come fast (run.go), takes another way (direct.go): its whole blocks go straight to its segment, durably, while its ends and a
-// descriptor go through the journal; the frame counts when both are there. It is written once, not twice. Until a checkpoint covers the
-// entry, these blocks are written by nobody else (extent.go), and taken away only when a recovery is sure to know that they may be
-// (proof.go); recovery reads them before it replays (direct_recover.go).
+// # Writing
 //
-// Whose batches they are: a segment says nothing of it, and a block of another log may have whole batches that fit. So what is read is held
-// to the running sum of what was written, from one mark to the next (place.go).
+// Append copies a batch into the open journal frame, and EndTurn submits the frame (group commit). Its completion
+// advances the flushed offset. Write-behind later copies the batch to its segment, and a checkpoint then lets the
+// journal reuse the frame. Large batches take a shortcut, described in direct.go.
 //
-// Damage: what the journal lost below its durable bound, what a segment lacks, or what cannot be read after three tries is
-// a range of offsets with a reason. The partition is served below it, and takes no appends.
+// Segments are written in 4 KiB blocks. A partial last block is written, padded, when a checkpoint needs it. The next
+// append will rewrite that block, and a torn write could destroy all of it, so the append first journals the block's
+// existing bytes (EntryPrefix).
 //
-// Rot that nobody reads: everything is read once in a period, and what is wrong is found as by a reader (scrub.go).
+// Trims, truncations and deletions are journaled first. Files change only once the entry is proven, meaning that any
+// future recovery will know that it was durable (hardstate_proof.go).
 //
-// A full file system: what found no room waits and is ordered anew (room.go).
+// # Recovery
 //
-// Many partitions: a checkpoint takes its image of a few of them in each step, and first of those that are about to change (imaging.go).
+// Open validates the control files (hard state, sidecar and checkpoints), replays the journal over the checkpoint,
+// and reconciles the result with the segment files. It syncs what it has read, since after a process crash that may
+// only be in the page cache. It then writes everything to the segments, takes a checkpoint, and starts a new journal
+// incarnation, which invalidates the old frames. A crash before that repeats recovery from the same frames.
 //
-// Laws (invariant.Violated):
+// A torn checkpoint loses nothing, because the journal still continues the older one. Each checkpoint file holds its
+// image twice. If both halves of the newest become corrupt, the older checkpoint is used only if the journal still
+// has every frame after it. Otherwise the store refuses to open.
 //
-//	S-1   Bytes of a log that are not in its segment are in memory.
-//	S-2   Beside direct writes, which touch no block that anything else touches, one operation of a segment's file is under way
-//	      at a time; cuts and removals wait for all; reads keep clear of the blocks that are written. (judged in simulation)
-//	S-3   A block that is partially in its file is rewritten only while the journal holds its prefix (WAL4).
+// # Damage
+//
+// Durable records that are missing or fail three reads are reported as Damage: an offset range and a reason. The
+// partition serves reads below it and rejects appends, until it is repaired or the range leaves the log.
+//
+// # Invariants
+//
+// These are checked with invariant.Violated. Bad data on disk never triggers them; it results in an error code, a
+// Damage or a Refusal.
+//
+//	S-1   Log bytes that are not in their segment are in memory.
+//	S-2   A segment file has one operation in flight at a time, apart from direct writes, which share no block
+//	      with any other. Truncation and removal wait for all operations, and reads avoid blocks that are being
+//	      written. (checked in simulation)
+//	S-3   A partially written block is rewritten only while the journal holds its prefix (WAL4).
 //	S-4   written <= durable <= size, for each segment (expensive).
-//	S-5   Frames are freed only by a checkpoint that is durable (WAL6).
-//	S-6   Flushed ends move by contiguous prefix of the journal only. (judged in simulation)
-//	S-7   Nothing is staged before the store is Ready, or after it stops.
-//	S-8   A damaged partition takes no appends.
+//	S-5   Only a durable checkpoint releases journal frames (WAL6).
+//	S-6   Flushed offsets advance only over a contiguous prefix of the journal. (checked in simulation)
+//	S-7   Entries are staged only while the store is Ready.
+//	S-8   A damaged partition accepts no appends.
 //	S-9   Every completion belongs to an operation of this store.
-//	S-10  A truncation does not cut below the log start.
-//	S-11  The sum of unwritten bytes, by which produce is held back, is right (expensive).
-//	S-12  The frame that a checkpoint waits for has room in the ring: control entries that nobody waits for leave it.
-//	S-13  A log start moves at most to the end of what was durable.
-//	S-14  A direct write begins behind every byte that was submitted to its file.
-//	S-15  Batches are appended whose own checksum is right: the one of their entry is made from it (expensive).
-//	S-16  A set of shards is moved only from stores that stopped cleanly, and whose partitions lay where they belong.
-//	S-17  Nothing of the old set is changed before the record of the move is durable, and no folder of it is removed before
-//	      what was carried out of it is.
-//	S-18  An index file speaks of durable bytes only.
-//	S-19  Nothing is staged for a partition, and no image is taken of it, while batches of it gather that are in no frame.
-//	S-20  An image has each partition as it was when the image was begun (expensive).
-//	S-21  The search for rot changes nothing but what is known of damage, and a last block that is not what memory has of it.
-//	S-22  The file of the newest checkpoint that was told of has the image twice, whatever a crash leaves.
-//	S-23  What is lost lies below the log's end: nobody is told that a log ends before something that was acknowledged (expensive).
+//	S-10  A log is never truncated below its start offset.
+//	S-11  The count of unwritten bytes, which drives backpressure, is exact (expensive).
+//	S-12  A frame that a checkpoint waits for fits in the journal; other control entries leave space for it.
+//	S-13  The log start offset never passes the flushed offset.
+//	S-14  A direct write starts after every byte already submitted to its file.
+//	S-15  An appended batch has a valid checksum, from which its entry's checksum is derived (expensive).
+//	S-16  A reshard starts only from cleanly stopped stores whose partitions are on the right shards.
+//	S-17  A reshard changes no old store before its commit record is durable, and removes none before the
+//	      renames out of it are durable.
+//	S-18  An index file covers only durable bytes.
+//	S-19  While a partition has an open run of coalesced batches, nothing else is staged for it and no
+//	      checkpoint captures it.
+//	S-20  A checkpoint image holds each partition as it was when the checkpoint began (expensive).
+//	S-21  Scrubbing only records damage and rewrites a partial last block that differs from memory.
+//	S-22  After any crash, the newest published checkpoint file holds its image twice.
+//	S-23  Damage lies below the log end offset, so losing acknowledged records never shortens a log (expensive).
 //
-// What the disk says never trips them: it is an answer, a Damage or a Refusal.
-//
-// The beginning of a log (trim.go): an entry says where it is; once that is durable the books follow, and then the files
-// below it go, index first. Damage below the beginning is forgotten.
-//
-// Another number of shards (move.go): a Move deals the final checkpoints of one set of stores out to another, and carries the
-// folders of partitions over. Home's hard state says which set counts.
-//
-// What it does not do: it knows no leader, no high watermark beyond what it is told, and no records inside a batch; it
-// does not decide what goes, nor compact or repair; it does not halt the broker, its owner does that when State is Refused or Failed.
-//
-// Start reading at api.go, then store.go, append.go, run.go, writebehind.go, checkpoint.go, trim.go; open.go and recover.go are the way back.
+// The store knows nothing of leadership or of the records inside a batch, and decides neither the high watermark nor
+// retention. Its owner halts the broker when State is Refused or Failed.
 package store

@@ -2,23 +2,23 @@ package store
 
 import "github.com/highwater-log/highwater/core/event"
 
-// flight is what one entry has of a log, a batch or several, and the journal has not made durable yet.
+// inFlightWrite is an append entry, of one or more batches, whose journal frame is not durable yet.
 type inFlightWrite struct {
 	seq  uint64
-	p    *Partition // nil once all of it was cut away or its partition deleted
+	p    *Partition // nil if the batches were truncated or the partition deleted
 	f    *segmentFile
-	end  int64 // of it in its segment, in bytes
-	base int64 // its first offset
-	next int64 // offset behind it
+	end  int64 // end position in the segment, in bytes
+	base int64 // first offset
+	next int64 // offset after the last record
 }
 
-// cutting is a partition whose files are cut or removed once frame seq is durable.
+// frameWaiter is a partition that has work to do once frame seq is proven.
 type frameWaiter struct {
 	seq uint64
 	p   *Partition
 }
 
-// land moves flushed ends over what the journal has made durable: a contiguous prefix of the frames (S-6).
+// advanceFlushed advances flushed offsets over the durable prefix of the journal (S-6).
 func (lw *logWriter) advanceFlushed(out *event.Buf) {
 	durable := lw.journal.Durable()
 	for len(lw.unproven) > 0 && lw.hard.isProven(lw.unproven[0].seq) {
@@ -51,8 +51,8 @@ func (lw *logWriter) advanceFlushed(out *event.Buf) {
 	lw.inFlight = lw.inFlight[:left]
 }
 
-// ground takes what reaches beyond offset to, byte size of its segment, out of the flights of p. What is in flight is in memory, so
-// size is known where a flight is cut in two.
+// truncateInFlight truncates the in-flight writes of p at offset to, which is byte size of its segment. In-flight
+// batches are in memory, so size is always known when a write has to be split.
 func (lw *logWriter) truncateInFlight(p *Partition, to, size int64) {
 	for i := range lw.inFlight {
 		switch x := &lw.inFlight[i]; {
@@ -65,7 +65,8 @@ func (lw *logWriter) truncateInFlight(p *Partition, to, size int64) {
 	}
 }
 
-// TakeFlushed lists the partitions whose flushed end or log start has moved since the last call. The slice is the caller's until then.
+// TakeFlushed returns the partitions whose flushed offset or log start offset has advanced since the last call. The
+// slice is valid until the next call.
 func (s *Store) TakeFlushed() []*Partition {
 	list := s.writer.flushed
 	s.writer.flushed, s.writer.flushedSpare = s.writer.flushedSpare[:0], list

@@ -4,12 +4,12 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/store/internal/format"
 )
 
-// Two files consist of two slots of one block each: hard state and sidecar. Both slots hold the same; a save writes the
-// one, waits, and writes the other. The first one is the slot that was not believed when the store was opened: a save that a
-// crash has interrupted may have left it torn, and the other is all there is. So there is a whole slot at every instant, and
-// rot in one costs nothing.
+// The hard state and the sidecar each consist of two one-block slots with the same content. A save writes one slot
+// durably, then the other. It starts with the slot that recovery did not use, since that one may be torn and the
+// other may be the only good copy. One slot is therefore intact at all times.
 //
 //	hard-state         | slot 0: envelope, zeros | slot 1: envelope, zeros |
 //	topics/identity    | slot 0: envelope, zeros | slot 1: envelope, zeros |
@@ -18,42 +18,43 @@ const (
 	slotsSize = 2 * slotSize
 )
 
-// voterSize is what a voter takes in a hard state, at least, in bytes.
+// voterSize is the minimum encoded size of a voter, in bytes.
 const voterSize = 24
 
-// encodeHard renders h as the payload of its slot. save orders the slots.
+// encodeHard encodes the payload of a slot. The slot with the higher save number is the newer one.
 func encodeHard(h *Hard, save uint64) []byte {
-	p := AppendInt64(make([]byte, 0, 512), int64(save))
+	p := format.AppendInt64(make([]byte, 0, 512), int64(save))
 	p = append(p, h.Directory[:]...)
 	p = append(p, h.Cluster[:]...)
-	p = AppendUint32(p, uint32(h.Node))
-	p = AppendUint32(p, uint32(h.Term))
-	p = AppendUint32(p, uint32(h.Vote))
+	p = format.AppendUint32(p, uint32(h.Node))
+	p = format.AppendUint32(p, uint32(h.Term))
+	p = format.AppendUint32(p, uint32(h.Vote))
 	p = append(p, h.Super.Secret[:]...)
-	p = AppendInt64(p, int64(h.Super.Incarnation), int64(h.Super.First), int64(h.Super.Durable), int64(h.Generation))
-	p = AppendBool(p, h.HasJournal)
-	p = AppendBool(p, h.Clean)
-	p = AppendUint32(p, uint32(h.Shards))
-	p = AppendUint32(append(p, h.Set[:]...), uint32(h.Moving))
-	p = AppendUint32(AppendInt64(p, h.Super.ChunkSize, h.Super.Chunks), uint32(len(h.Lives)))
+	p = format.AppendInt64(p, int64(h.Super.Incarnation), int64(h.Super.First), int64(h.Super.Durable),
+		int64(h.Generation))
+	p = format.AppendBool(p, h.HasJournal)
+	p = format.AppendBool(p, h.Clean)
+	p = format.AppendUint32(p, uint32(h.Shards))
+	p = format.AppendUint32(append(p, h.Set[:]...), uint32(h.Moving))
+	p = format.AppendUint32(format.AppendInt64(p, h.Super.ChunkSize, h.Super.Chunks), uint32(len(h.Lives)))
 	for _, incarnation := range h.Lives {
-		p = AppendInt64(p, int64(incarnation))
+		p = format.AppendInt64(p, int64(incarnation))
 	}
-	p = AppendBool(append(p, h.VoteDirectory[:]...), h.Amnesiac)
-	p = AppendUint32(p, uint32(len(h.First)))
+	p = format.AppendBool(append(p, h.VoteDirectory[:]...), h.Amnesiac)
+	p = format.AppendUint32(p, uint32(len(h.First)))
 	for _, v := range h.First {
-		p = AppendBytes(append(AppendUint32(p, uint32(v.Node)), v.Directory[:]...), []byte(v.Address))
+		p = format.AppendBytes(append(format.AppendUint32(p, uint32(v.Node)), v.Directory[:]...), []byte(v.Address))
 	}
 	return p
 }
 
-// decodeHard reads one slot.
+// decodeHard decodes one slot.
 func decodeHard(slot []byte) (h Hard, save uint64, err error) {
-	p, err := Unwrap(MagicHardState, slot)
+	p, err := format.Unwrap(format.MagicHardState, slot)
 	if err != nil {
 		return h, 0, err
 	}
-	f := Decoder{Rest: p}
+	f := format.Decoder{Rest: p}
 	save = f.Uint64()
 	h.Directory, h.Cluster = f.UUID(), f.UUID()
 	h.Node, h.Term, h.Vote = event.NodeID(f.Int32()), f.Int32(), event.NodeID(f.Int32())
@@ -63,19 +64,19 @@ func decodeHard(slot []byte) (h Hard, save uint64, err error) {
 	}
 	h.Generation = f.Uint64()
 	h.HasJournal, h.Clean = f.Bool(), f.Bool()
-	if len(f.Rest) > 0 { // the first directories did not say it
+	if len(f.Rest) > 0 { // older versions end before this or one of the following groups
 		h.Shards = f.Int32()
 	}
-	if len(f.Rest) > 0 { // nor did the next ones say these
+	if len(f.Rest) > 0 {
 		h.Set, h.Moving = f.UUID(), f.Int32()
 	}
-	if len(f.Rest) > 0 { // nor these
+	if len(f.Rest) > 0 {
 		h.Super.ChunkSize, h.Super.Chunks = f.Int64(), f.Int64()
 		for range f.Count(8) {
 			h.Lives = append(h.Lives, f.Uint64())
 		}
 	}
-	if len(f.Rest) > 0 { // nor these
+	if len(f.Rest) > 0 {
 		h.VoteDirectory, h.Amnesiac = f.UUID(), f.Bool()
 		for range f.Count(voterSize) {
 			h.First = append(h.First, event.Voter{
@@ -86,33 +87,34 @@ func decodeHard(slot []byte) (h Hard, save uint64, err error) {
 	return h, save, f.Err
 }
 
-// keeper saves the hard state: changes made while a save is under way ride together in the next one.
+// hardStateWriter saves the hard state and the sidecar. Changes made during a save are batched into the next one.
 type hardStateWriter struct {
 	*env
 	journal *journal.Journal
 	disk    *diskIO
 
-	durable   Hard   // what the disk is known to hold
-	wanted    Hard   // with every change asked for
-	saveSeq   uint64 // of the last save, which orders the slots
-	firstSlot int    // the slot that a save writes first
+	durable   Hard   // last value saved
+	wanted    Hard   // includes all requested changes
+	saveSeq   uint64 // number of the last save
+	firstSlot int    // slot that a save writes first
 	busy      bool
 	dirty     bool   // wanted has changed since the last save began
-	requested uint64 // calls of SaveHard
-	done      uint64 // of these, calls whose change is durable
+	requested uint64 // number of SaveHard calls
+	done      uint64 // number of those calls whose change is durable
 	waiting   []func(*event.Buf)
 
 	sidecar sidecarState
 	boundAt event.Time // when to save the durable bound; Never if it is up to date
 }
 
-// Hard is the hard state that is known to be durable.
+// Hard returns the last durable hard state.
 func (s *Store) Hard() Hard { return s.hard.durable }
 
-// HardSaves counts the calls of SaveHard whose change is durable, in the order of the calls.
+// HardSaves returns the number of SaveHard calls whose changes are durable. They become durable in call order.
 func (s *Store) HardSaves() uint64 { return s.hard.done }
 
-// SaveHard changes the hard state, and returns the number of the call. The change counts once HardSaves has come to it.
+// SaveHard applies change to the hard state and saves it. The change is durable once HardSaves reaches the returned
+// number.
 func (s *Store) SaveHard(change func(*Hard), out *event.Buf) (number uint64) {
 	s.hard.requested++
 	number = s.hard.requested
@@ -120,7 +122,7 @@ func (s *Store) SaveHard(change func(*Hard), out *event.Buf) (number uint64) {
 	return number
 }
 
-// saveHard changes the hard state and calls then, if any, once the change is durable.
+// save applies change and, once it is durable, calls then unless it is nil.
 func (hs *hardStateWriter) save(change func(*Hard), then func(*event.Buf), out *event.Buf) {
 	change(&hs.wanted)
 	hs.dirty = true
@@ -140,24 +142,25 @@ func (hs *hardStateWriter) startWrite(out *event.Buf) {
 	want, requested, waiting := hs.wanted, hs.requested, hs.waiting
 	hs.waiting = nil
 	payload := encodeHard(&want, hs.saveSeq)
-	hs.disk.writeSlots(event.File{Kind: event.FileHardState, Store: hs.cfg.Machine}, MagicHardState, hs.firstSlot, payload, func(out *event.Buf) {
-		hs.busy = false
-		hs.durable, hs.done = want, requested
-		hs.journal.Count(want.Super.Chunks)
-		for _, then := range waiting {
-			then(out)
-		}
-		if hs.dirty {
-			hs.startWrite(out)
-		}
-	}, out)
+	hs.disk.writeSlots(event.File{Kind: event.FileHardState, Store: hs.cfg.Machine}, format.MagicHardState,
+		hs.firstSlot, payload, func(out *event.Buf) {
+			hs.busy = false
+			hs.durable, hs.done = want, requested
+			hs.journal.Count(want.Super.Chunks)
+			for _, then := range waiting {
+				then(out)
+			}
+			if hs.dirty {
+				hs.startWrite(out)
+			}
+		}, out)
 }
 
 // writeSlots writes payload durably to both slots of file, one after the other.
 func (d *diskIO) writeSlots(
 	file event.File, magic uint32, first int, payload []byte, then func(*event.Buf), out *event.Buf,
 ) {
-	slot := Wrap(magic, payload)
+	slot := format.Wrap(magic, payload)
 	if mutant.Enabled(mutant.OneSlot) {
 		d.writePadded(file, 0, slot, true, then, out)
 		return

@@ -5,30 +5,30 @@ import (
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/store/internal/format"
 )
 
-// When an index file is written: whole, once its segment is sealed and in its file; before that, of what is in the file, with a
-// checkpoint behind which the segment has grown by a share of its size, and when the store stops. So a restart finds all of
-// the index but the end, and the first who needs that walks over a share at most.
+// A complete index file is written once its segment is sealed and fully written. For an active segment, a partial
+// index is written at a checkpoint if the segment has grown enough, and on a clean stop. After a restart, only the
+// end of the segment has to be scanned.
 //
 //	segment  [ 0 ............................ written ....... size )
-//	file     [ 0 ............. covers )                              in place, again and again
-//	                                  |<--- a share --->|            due
+//	index    [ 0 ....... indexedBytes )                              overwritten in place
+//	                                  |<-- threshold -->|            next save is due
 //
-// Beside a segment's own operations, because nobody waits for it but the end of a clean stop. It is never synced for its own
-// sake: torn, its checksum fails.
+// Index writes run concurrently with segment operations, and only a clean stop waits for them. They are not synced; a
+// torn file fails its checksum.
 //
-// Why it never speaks of other batches than those that are there, although the numbers in it are those of a segment that has
-// grown since: it speaks of bytes that the journal had durably, which nothing but a truncation takes back. A truncation
-// has it removed before the segment goes on. Until a checkpoint makes that durable, and speaks of the truncation, the journal
-// has the record (WAL5), and a recovery that replays it believes no index file of that segment; nor one of a segment that its
-// checkpoint does not know.
+// A partial index stays correct as the segment grows, because it covers only durable bytes, which only a truncation
+// can replace. A truncation removes the index file before the segment is written again. Until a checkpoint makes the
+// removal durable, the truncate entry remains in the journal (WAL5), and a recovery that replays it ignores the
+// segment's index file. It also ignores those of segments that are not in the checkpoint.
 
-// indexShare is the part of Config.SegmentBytes by which a segment may outgrow its index file: an eighth. Seven times in
-// its life it is written too early then, which costs three times its final size.
+// indexSavesPerSegment sets the growth threshold to an eighth of Config.SegmentBytes. The seven partial saves
+// together write about three times the size of the final index.
 const indexSavesPerSegment = 8
 
-// outdate says that an index file which is there, or on its way, does not speak of what will be in the segment.
+// invalidateIndex marks any existing or in-flight index file as stale.
 func (f *segmentFile) invalidateIndex() {
 	f.indexDue, f.unindexed = false, false
 	if mutant.Enabled(mutant.IndexOutlivesCut) {
@@ -38,8 +38,8 @@ func (f *segmentFile) invalidateIndex() {
 	f.indexed, f.indexedBytes = false, 0
 }
 
-// speaks reports whether an index file that recovery finds speaks of the bytes of f: they were there at the checkpoint, and no
-// frame behind it has taken any of them back.
+// canTrustIndex reports whether recovery may use the index file of f: the segment is in the checkpoint and has not
+// been truncated since.
 func (f *segmentFile) canTrustIndex() bool {
 	if mutant.Enabled(mutant.IndexOutlivesCut) {
 		return f.checkpointed
@@ -47,7 +47,7 @@ func (f *segmentFile) canTrustIndex() bool {
 	return f.checkpointed && f.guardSeq == 0
 }
 
-// wantsIndex reports whether the index file is to be written.
+// wantsIndex reports whether the index file needs to be written.
 func (f *segmentFile) wantsIndex() bool {
 	if f.unindexed || f.size == 0 || f.written < f.size && f.sealed {
 		return false
@@ -55,10 +55,11 @@ func (f *segmentFile) wantsIndex() bool {
 	return f.indexDue || f.sealed && (!f.indexed || f.indexedBytes < f.size)
 }
 
-// indexWorth is how much of a segment, in Config.IndexInterval, a stop does not leave without: what is less, a read finds.
+// minUnindexedIntervals is the smallest growth, in units of Config.IndexInterval, that justifies saving an index.
+// Less than that is cheap to scan.
 const minUnindexedIntervals = 16
 
-// outgrown reports whether so much of f is behind its index file that another one is worth its bytes.
+// isOutgrown reports whether f has grown enough since its index was saved to justify saving it again.
 func (ix *indexer) isOutgrown(f *segmentFile) bool {
 	share := minUnindexedIntervals * ix.cfg.IndexInterval
 	if !ix.ckpt.isFinal() {
@@ -71,7 +72,8 @@ func (ix *indexer) isOutgrown(f *segmentFile) bool {
 	return f.size-covers > share
 }
 
-// aimIndex has the index file of an active segment written along with a checkpoint, if something was learned since a start.
+// scheduleSave schedules an index save along with a checkpoint, if f is active, has outgrown its index file, and has
+// index data in memory.
 func (ix *indexer) scheduleSave(p *Partition, f *segmentFile) {
 	if !f.sealed && ix.state != Opening && ix.isOutgrown(f) && p.segment(f).Index.From < f.size {
 		f.indexDue = true
@@ -79,9 +81,10 @@ func (ix *indexer) scheduleSave(p *Partition, f *segmentFile) {
 	}
 }
 
-// driveIndex orders what the index file of f needs.
+// advance saves the index of f if that is due, first loading any part that is not in memory.
 func (ix *indexer) advance(p *Partition, f *segmentFile, out *event.Buf) {
-	if !f.wantsIndex() || !f.reachedTarget() || f.savingIndex || f.indexing || f.unresolved || !ix.hard.isProven(f.guardSeq) {
+	if !f.wantsIndex() || !f.reachedTarget() || f.savingIndex || f.indexing || f.unresolved ||
+		!ix.hard.isProven(f.guardSeq) {
 		return
 	}
 	if p.segment(f).Index.From == 0 {
@@ -91,8 +94,9 @@ func (ix *indexer) advance(p *Partition, f *segmentFile, out *event.Buf) {
 	ix.load(p, f, out)
 }
 
-// missIndex decides what becomes of an index that its file does not know, but for x. Without anybody who waits, a sealed segment
-// waits for one; an active one is walked while that is cheap, so that what a restart has to walk does not grow with each.
+// handleIncomplete decides whether to scan f when its index file provided only x. It always scans for a waiting
+// reader. Otherwise it scans only an active segment, and only if that is cheap, so that the unindexed part does not
+// grow with each restart.
 func (ix *indexer) handleIncomplete(p *Partition, f *segmentFile, x log.Index, out *event.Buf) {
 	if len(f.indexWaiters) > 0 {
 		ix.rebuild(p, f, x, out)
@@ -104,7 +108,7 @@ func (ix *indexer) handleIncomplete(p *Partition, f *segmentFile, x log.Index, o
 	}
 	cheap := p.segment(f).Index.From-known <= 2*ix.cfg.SegmentBytes/indexSavesPerSegment
 	switch {
-	case !f.sealed && !ix.isOutgrown(f): // the file had more than was known of it
+	case !f.sealed && !ix.isOutgrown(f): // the index file covers more than was assumed
 		f.indexDue = false
 	case !f.sealed && cheap && ix.state == Ready:
 		ix.rebuild(p, f, x, out)
@@ -115,7 +119,7 @@ func (ix *indexer) handleIncomplete(p *Partition, f *segmentFile, x log.Index, o
 	ix.finishLoad(p, f, cursorDone, out)
 }
 
-// saveIndex writes the index file of what is in f's segment.
+// save writes an index file for the written part of f.
 func (ix *indexer) save(p *Partition, f *segmentFile, out *event.Buf) {
 	f.indexDue = false
 	part := p.segment(f).Below(f.written)
@@ -130,26 +134,26 @@ func (ix *indexer) save(p *Partition, f *segmentFile, out *event.Buf) {
 		durable = true
 	}
 	if !durable {
-		invariant.Violated("S-18: the index file of segment %d of %s-%d speaks of %d bytes, durable are %d",
+		invariant.Violated("S-18: index of segment %d of %s-%d covers %d bytes, but only %d are durable",
 			f.base, p.tp.Topic, p.tp.Partition, part.Size, f.durable)
 	}
 	if !f.sealed {
 		out.Hit("store/index-early")
 	}
 	file := ix.path(p, event.FileIndex, f.base)
-	content := Wrap(MagicIndex, encodeIndex(p.tp, &part))
+	content := format.Wrap(format.MagicIndex, encodeIndex(p.tp, &part))
 	f.savingIndex = true
 	ix.segments.addInFlight(1)
 	saved := func(covers int64, out *event.Buf) {
 		f.savingIndex = false
 		ix.segments.addInFlight(-1)
-		if !f.staleIndex { // a truncation came meanwhile
+		if !f.staleIndex { // unless a truncation has invalidated it meanwhile
 			f.indexed, f.indexedBytes = true, covers
 		}
 		ix.segments.enqueue(p)
 	}
 	ix.disk.create(file, func(out *event.Buf) {
-		if ix.parts.isObsolete(file) { // it found no room, and may not be there
+		if ix.parts.isObsolete(file) { // the create may have been skipped on a full disk
 			saved(0, out)
 			return
 		}
@@ -157,7 +161,7 @@ func (ix *indexer) save(p *Partition, f *segmentFile, out *event.Buf) {
 	}, out)
 }
 
-// dropIndex removes an index file that a truncation has made wrong.
+// removeStale removes an index file that a truncation has invalidated.
 func (ix *indexer) removeStale(p *Partition, f *segmentFile, out *event.Buf) {
 	end := ix.segments.beginOp(p, f)
 	ix.disk.remove(ix.path(p, event.FileIndex, f.base), func(out *event.Buf) {

@@ -7,9 +7,10 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/store/internal/format"
 )
 
-// checkIndexes holds every index file that a reader would believe to the batches that the log has.
+// checkIndexes verifies every index file that the store would trust against the log.
 func (w *world) checkIndexes() {
 	w.t.Helper()
 	for _, p := range w.store.Partitions() {
@@ -19,7 +20,9 @@ func (w *world) checkIndexes() {
 			if !f.indexed || file == nil || f.unresolved {
 				continue
 			}
-			x, err := InspectIndex(&SegmentInspection{File: w.store.path(p, event.FileSegment, f.base), Base: g.Base, End: g.End, Size: g.Size}, file)
+			x, err := InspectIndex(&SegmentInspection{
+				File: w.store.path(p, event.FileSegment, f.base), Base: g.Base, End: g.End, Size: g.Size,
+			}, file)
 			if err != nil {
 				w.disk.probes["test/index-refused"]++
 				continue
@@ -35,7 +38,8 @@ func (w *world) checkIndexes() {
 					err = x.Batch(b, pos)
 				}
 				if err != nil {
-					w.fatal("segment %d of partition %d, at byte %d of %d: %v", g.Base, p.tp.Partition, pos, g.Size, err)
+					w.fatal("segment %d of partition %d, at byte %d of %d: %v",
+						g.Base, p.tp.Partition, pos, g.Size, err)
 				}
 				pos, data = pos+int64(len(b)), rest
 			}
@@ -43,7 +47,7 @@ func (w *world) checkIndexes() {
 	}
 }
 
-// bytesOf are the bytes of f's segment: those in the file, and those in memory.
+// bytesOf returns the whole segment, combined from the file and memory.
 func (w *world) bytesOf(p *Partition, f *segmentFile) []byte {
 	data := make([]byte, f.size)
 	copy(data[:f.written], w.disk.volatile[w.store.path(p, event.FileSegment, f.base)])
@@ -52,7 +56,7 @@ func (w *world) bytesOf(p *Partition, f *segmentFile) []byte {
 	return data
 }
 
-// A file is believed where it speaks of the segment's first bytes, or of all, and of nothing else.
+// An index file is accepted only if it covers the segment or a prefix of it.
 func TestDecodeIndex_AcceptsOnlyPrefixes(t *testing.T) {
 	entries := []log.IndexEntry{{Offset: 9, Pos: 1000, MaxTimestamp: 4}, {Offset: 20, Pos: 2500, MaxTimestamp: 4}}
 	g := &log.Segment{Base: 5, End: 50, Size: 4000}
@@ -62,9 +66,9 @@ func TestDecodeIndex_AcceptsOnlyPrefixes(t *testing.T) {
 		entries         int
 		good            bool
 	}{
-		{"the whole", 5, 50, 4000, 2, true},
-		{"its beginning", 5, 30, 3000, 2, true},
-		{"less of it", 5, 20, 2500, 1, true},
+		{"whole segment", 5, 50, 4000, 2, true},
+		{"prefix", 5, 30, 3000, 2, true},
+		{"shorter prefix", 5, 20, 2500, 1, true},
 		{"one batch", 5, 9, 1000, 0, true},
 		{"nothing", 5, 5, 0, 0, false},
 		{"no offsets", 5, 5, 1000, 0, false},
@@ -74,10 +78,10 @@ func TestDecodeIndex_AcceptsOnlyPrefixes(t *testing.T) {
 		{"more bytes", 5, 30, 4001, 2, false},
 		{"all offsets in some bytes", 5, 50, 3000, 2, false},
 		{"some offsets in all bytes", 5, 30, 4000, 2, false},
-		{"an entry at its end", 5, 30, 2500, 2, false},
-		{"an entry with its end", 5, 20, 3000, 2, false},
+		{"entry at the end position", 5, 30, 2500, 2, false},
+		{"entry at the end offset", 5, 20, 3000, 2, false},
 	} {
-		file := Wrap(MagicIndex, encodeIndex(testTP(0), &log.Segment{
+		file := format.Wrap(format.MagicIndex, encodeIndex(testTP(0), &log.Segment{
 			Base: c.base, End: c.end, Size: c.size, Index: log.Index{Entries: entries[:c.entries]},
 		}))
 		x, size, err := decodeIndex(file, testTP(0), g)
@@ -87,7 +91,7 @@ func TestDecodeIndex_AcceptsOnlyPrefixes(t *testing.T) {
 	}
 }
 
-// indexed is a store whose one segment has an index file.
+// newIndexedWorld returns a store with n batches in one large segment and a tiny cache.
 func newIndexedWorld(t testing.TB, n, size int) *world {
 	w := newWorld(t, 3)
 	w.cfg.CheckpointAge, w.cfg.SegmentBytes, w.cfg.TailBytes = event.Second*1000, 1<<20, 1<<10
@@ -105,7 +109,7 @@ func indexOf(base int64) event.File {
 	return f
 }
 
-// consume reads everything and returns how many bytes of segments and of index files that took.
+// consume reads the whole log and returns the bytes read from segment and index files.
 func (w *world) consume() (segments, indexes int64) {
 	w.disk.watch = func(e *event.Effect) {
 		if e.Op == event.OpReadFile && e.File.Kind == event.FileSegment {
@@ -129,7 +133,7 @@ func (w *world) consume() (segments, indexes int64) {
 	return segments, indexes
 }
 
-// checkLookups asks for every timestamp that there is.
+// checkLookups checks lookups across the whole timestamp range.
 func (w *world) checkLookups() {
 	w.t.Helper()
 	tp := testTP(0)
@@ -145,8 +149,8 @@ func (w *world) checkLookups() {
 	w.checkIndexes()
 }
 
-// The first reader after a restart fetches what it gives, and the index file; it walks over what came behind the file, which
-// is little after a clean stop, and a share of a segment after a crash.
+// After a restart, the first reader scans only what the index file does not cover: very little after a clean stop,
+// and a fraction of a segment after a crash.
 func TestIndex_ARestartScansNothing(t *testing.T) {
 	for _, end := range []string{"stop", "crash", "stop after stop", "crash after crash"} {
 		w := newIndexedWorld(t, 300, 1500)
@@ -155,9 +159,9 @@ func TestIndex_ARestartScansNothing(t *testing.T) {
 			for range 40 {
 				w.appendAndFlush(1500)
 			}
-			w.checkpoint() // this one is too early for another file
+			w.checkpoint() // too little growth to save the index again
 		}
-		again := func() {
+		appendMore := func() {
 			for range 20 {
 				w.appendAndFlush(1500)
 			}
@@ -174,43 +178,46 @@ func TestIndex_ARestartScansNothing(t *testing.T) {
 		}
 		once()
 		if len(end) > 5 {
-			again() // nobody has read anything
+			appendMore() // the index has not been loaded
 			w.checkpoint()
 			once()
 		}
 		size := w.store.Get(testTP(0)).Log().Active().Size
 		walked, indexes := w.consume()
-		segments, more := w.consume() // knows the index, and little is in memory
+		segments, more := w.consume() // baseline, with the index loaded
 		walked -= segments
-		lower, upper := int64(0), 3*minUnindexedIntervals*w.cfg.IndexInterval // reads are small here, and each has a batch of the next
+		lower, upper := int64(0), 3*minUnindexedIntervals*w.cfg.IndexInterval // these small reads overlap by one batch
 		if end[0] == 'c' {
 			lower, upper = 40*1500, 2*w.cfg.SegmentBytes/indexSavesPerSegment
 		}
-		t.Logf("%s: %d bytes: the first reader reads %d of the segment and %d of the index beside them", end, size, walked, indexes)
+		t.Logf("%s: log of %d bytes: the first reader read %d extra segment bytes and %d index bytes",
+			end, size, walked, indexes)
 		if walked < lower || walked > upper+2*event.BlockSize || indexes == 0 || indexes > size/20 || more > 0 {
-			t.Errorf("%s: %d bytes of the segment, %d of the index, then %d", end, walked, indexes, more)
+			t.Errorf("%s: scanned %d segment bytes; read %d index bytes, and %d on the second pass",
+				end, walked, indexes, more)
 		}
 		w.checkLookups()
 	}
 }
 
-// Whatever becomes of the file, lookups find what is there.
+// Lookups are correct whatever happens to the index file.
 func TestIndex_IsAHint(t *testing.T) {
 	for name, change := range map[string]func(file []byte) []byte{
-		"torn":  func(file []byte) []byte { return corrupt(2000, 2512)(file) },
-		"cut":   func(file []byte) []byte { return file[:block] },
-		"empty": func(file []byte) []byte { return nil },
-		"zeros": func(file []byte) []byte { return make([]byte, len(file)) },
+		"torn":      func(file []byte) []byte { return corrupt(2000, 2512)(file) },
+		"truncated": func(file []byte) []byte { return file[:block] },
+		"empty":     func(file []byte) []byte { return nil },
+		"zeros":     func(file []byte) []byte { return make([]byte, len(file)) },
 		"foreign": func(file []byte) []byte {
-			return Wrap(MagicIndex, encodeIndex(testTP(0), &log.Segment{Base: 1, End: 9, Size: 4000}))
+			return format.Wrap(format.MagicIndex, encodeIndex(testTP(0), &log.Segment{Base: 1, End: 9, Size: 4000}))
 		},
-		"more than there is": func(file []byte) []byte {
-			return Wrap(MagicIndex, encodeIndex(testTP(0), &log.Segment{End: 1 << 30, Size: 1 << 40}))
+		"larger than the segment": func(file []byte) []byte {
+			return format.Wrap(format.MagicIndex, encodeIndex(testTP(0), &log.Segment{End: 1 << 30, Size: 1 << 40}))
 		},
-		"of other batches": func(file []byte) []byte {
-			return Wrap(MagicIndex, encodeIndex(testTP(0), &log.Segment{End: 30, Size: 20000, Index: log.Index{Entries: []log.IndexEntry{
-				{Offset: 2, Pos: 1111, MaxTimestamp: 0}, {Offset: 7, Pos: 5555, MaxTimestamp: 10},
-			}}}))
+		"wrong entries": func(file []byte) []byte {
+			return format.Wrap(format.MagicIndex,
+				encodeIndex(testTP(0), &log.Segment{End: 30, Size: 20000, Index: log.Index{Entries: []log.IndexEntry{
+					{Offset: 2, Pos: 1111, MaxTimestamp: 0}, {Offset: 7, Pos: 5555, MaxTimestamp: 10},
+				}}}))
 		},
 	} {
 		w := newIndexedWorld(t, 200, 1500)
@@ -221,7 +228,7 @@ func TestIndex_IsAHint(t *testing.T) {
 		}
 		w.consume()
 		if w.disk.probes["store/index-rebuilt"] == 0 {
-			t.Errorf("%s: believed", name)
+			t.Errorf("%s: the index was not rebuilt", name)
 		}
 		w.durableOps = len(w.ops)
 		w.verify()
@@ -229,7 +236,7 @@ func TestIndex_IsAHint(t *testing.T) {
 	}
 }
 
-// A segment that a restart found half full has a whole index once it is sealed.
+// A segment that was active across a restart gets a complete index when it is sealed.
 func TestIndex_OfASegmentThatIsSealedAfterARestart(t *testing.T) {
 	w := newIndexedWorld(t, 300, 1500)
 	w.stop()
@@ -244,16 +251,18 @@ func TestIndex_OfASegmentThatIsSealedAfterARestart(t *testing.T) {
 	}
 	f, g := p.files[0], &p.log.Segments()[0]
 	if !f.isSettled() || !f.indexed || f.indexedBytes != g.Size || len(g.Index.Entries) < int(g.Size/3000) {
-		t.Errorf("settled %t, indexed %t, %d bytes of %d, %d entries", f.isSettled(), f.indexed, f.indexedBytes, g.Size, len(g.Index.Entries))
+		t.Errorf("settled %t, indexed %t, %d bytes of %d, %d entries",
+			f.isSettled(), f.indexed, f.indexedBytes, g.Size, len(g.Index.Entries))
 	}
 	if w.disk.probes["store/index-rebuilt"] > 0 {
-		t.Error("it was walked for that")
+		t.Error("the segment was scanned, want the partial index reused")
 	}
 	w.checkIndexes()
 }
 
-// cutAndGoOn takes an indexed segment back to its beginning and fills it with other batches, so many steps of it.
-func truncateAndRefill(w *world, steps int) (over bool) {
+// truncateAndRefill truncates the log to zero and appends different batches. It reports whether it finished within
+// steps.
+func truncateAndRefill(w *world, steps int) (finished bool) {
 	tp := testTP(0)
 	left := func() bool { steps--; return steps >= 0 }
 	w.do(op{kind: "truncate", tp: tp, to: 0, epoch: w.store.Get(tp).Log().LastEpoch()})
@@ -278,30 +287,30 @@ func truncateAndRefill(w *world, steps int) (over bool) {
 	return true
 }
 
-// However far the bytes of a segment have been replaced when the process or the power goes: an index file from before is not
-// believed any more, at once or when the segment has grown beyond what that speaks of.
-func crashWhileReplaced(t testing.TB, steps int, power bool) (over bool) {
+// crashWhileReplaced crashes partway through truncateAndRefill. The old index file must not be trusted afterwards,
+// even once the segment has grown past the size that it covers.
+func crashWhileReplaced(t testing.TB, steps int, power bool) (finished bool) {
 	w := newIndexedWorld(t, 30, 900)
 	w.stopOnly()
 	w.reopen()
 	if !w.store.Get(testTP(0)).files[0].indexed {
-		t.Fatal("no index file is there")
+		t.Fatal("bad setup: no index file")
 	}
-	over = truncateAndRefill(w, steps)
+	finished = truncateAndRefill(w, steps)
 	w.crash(power)
 	w.recoverWithCrashes()
 	w.verify()
 	w.checkIndexes()
 	tp := testTP(0)
 	if w.store.Get(tp).Log().End() > 60 {
-		return over // the truncation was lost
+		return finished // the truncation was lost
 	}
 	for range 60 {
 		w.appendAndFlush(800)
 		w.checkIndexes()
 	}
 	w.checkLookups()
-	return over
+	return finished
 }
 
 func TestIndex_IsNotTrustedAfterTruncation(t *testing.T) {
@@ -316,14 +325,14 @@ func TestIndex_IsNotTrustedAfterTruncation(t *testing.T) {
 	}
 }
 
-// A segment of an earlier build has marks of which no running sum is known, and so nothing tells whether one is true before a reader comes
-// there. One that leads to no batch costs a walk from the beginning.
+// Index entries of older formats have no running checksum and cannot be validated in advance. One that does not point
+// at a batch causes a scan from the start of the segment.
 func TestIndex_WrongLegacyEntriesFallBackToScan(t *testing.T) {
 	for _, shift := range []int64{0, 7, 1500} {
 		w := newIndexedWorld(t, 100, 1500)
 		w.stopOnly()
 		w.reopen()
-		w.consume() // the index is known from here on
+		w.consume() // loads the index
 		p := w.store.Get(testTP(0))
 		g := p.segment(p.files[0])
 		g.Sum, g.Index.Sum = 0, 0
@@ -333,11 +342,12 @@ func TestIndex_WrongLegacyEntriesFallBackToScan(t *testing.T) {
 		}
 		from := g.Index.Entries[len(g.Index.Entries)/2].Offset
 		d := w.readNow(Read{TP: p.tp, From: from, To: p.Log().End(), Bytes: 2000})
-		if batches := parseBatches(t, d.Batches); d.Code != event.CodeNone || len(batches) == 0 || batches[0].BaseOffset() > from || batches[0].NextOffset() <= from {
+		if batches := parseBatches(t, d.Batches); d.Code != event.CodeNone || len(batches) == 0 ||
+			batches[0].BaseOffset() > from || batches[0].NextOffset() <= from {
 			t.Errorf("marks %d bytes off: code %d, %d batches", shift, d.Code, len(batches))
 		}
 		if badHint := w.disk.probes["store/index-misled"] > 0; badHint != (shift > 0) {
-			t.Errorf("marks %d bytes off: misled %t", shift, badHint)
+			t.Errorf("entries off by %d bytes: fell back to a scan: %t", shift, badHint)
 		}
 		if code, reason := p.Offline(); code != event.CodeNone {
 			t.Errorf("marks %d bytes off: %s", shift, reason)

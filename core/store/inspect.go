@@ -10,35 +10,35 @@ import (
 	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/store/internal/format"
 )
 
-// Files are the bytes of a store's small files and journal, as an offline reader found them. Whoever reads a directory
-// without a broker hands them in; nothing here touches a file.
+// Files holds the contents of a store's control files and journal, as read by an offline tool.
 type Files struct {
 	Machine     event.Machine
 	Hard        []byte
 	Sidecar     []byte
 	Checkpoints [2][]byte
 	Chunks      []journal.ChunkImage
-	Partitions  int  // folders in topics
-	Foreign     bool // the store's own folder has entries that no store makes
-	// Unread are blocks of the small files that the disk did not give: their bytes are zeros here. The chunks tell their own.
+	Partitions  int  // number of directories under topics/
+	Foreign     bool // the store directory contains unrecognized entries
+	// Unread lists unreadable blocks of the control files, which are zeroed above. Chunks list their own.
 	Unread []Finding
-	// Segment reads n bytes of a segment's file, as many as there are: what direct entries of the journal refer to.
+	// Segment reads up to n bytes of a segment file. It is used to validate direct entries.
 	Segment func(file event.File, at, n int64) ([]byte, error)
 }
 
-// Inspection is what a store would recover from its files, before it has looked into any segment.
+// Inspection is the state that a store would recover, before comparing it with the segment files.
 type Inspection struct {
 	Hard       Hard
 	Checkpoint uint64 // generation of the checkpoint used, 0 for none
 	From       uint64 // first frame that the checkpoint does not cover
-	Frames     int    // journal frames behind it
+	Frames     int    // journal frames after the checkpoint
 	Torn       bool
 	Partitions []PartitionInspection
 	Findings   []Finding
-	// Notes are slots and copies that a power cut may have torn while they were written: their twins serve. Rot of a slot looks
-	// the same.
+	// Notes lists invalid slots and checkpoint copies for which an intact copy exists. A power loss during a write
+	// can cause these; corruption looks the same.
 	Notes []Finding
 }
 
@@ -50,21 +50,21 @@ type PartitionInspection struct {
 	HighWater int64
 	Epochs    []log.EpochEntry
 	Segments  []SegmentInspection
-	Journal   []BatchInspection // batches that only the journal vouches for, in offset order
+	Journal   []BatchInspection // batches appended after the checkpoint, in offset order
 	Damage    []Damage
 }
 
-// SegmentInspection is one segment: its first Written bytes are vouched for by the checkpoint and must be in File.
+// SegmentInspection describes one segment. The checkpoint covers its first Written bytes, which must be in File.
 type SegmentInspection struct {
 	File      event.File
 	Base, End int64
 	Size      int64
 	Written   int64
-	Sum       uint64 // running sum of them, 0 if it is not known
-	Index     bool   // an index file is one of this segment; otherwise a start removes it
+	Sum       uint64 // running checksum of the first Written bytes; 0 if unknown
+	Index     bool   // recovery would keep the index file, if there is one
 }
 
-// BatchInspection is one batch and where it lies: in the journal frame Seq, or at byte Pos of its segment's file.
+// BatchInspection describes a batch and its location: journal frame Seq, or byte Pos of its segment.
 type BatchInspection struct {
 	Base, Next int64
 	Epoch      int32
@@ -73,17 +73,17 @@ type BatchInspection struct {
 	Segment    int64
 	Pos        int64
 	Seq        uint64
-	Batch      record.Batch // the batch itself, where it is the journal's
+	Batch      record.Batch // set only for batches recovered from the journal
 }
 
-// Finding is something wrong, and where.
+// Finding is a problem at byte Pos of File.
 type Finding struct {
 	File event.File
 	Pos  int64
 	Text string
 }
 
-// Inspect judges and replays the files like a store that opens them.
+// Inspect validates and replays the files as Open would, without changing anything on disk.
 func Inspect(f *Files) *Inspection {
 	in := &Inspection{}
 	s := newOffline(Config{Machine: f.Machine, SegmentBytes: 1 << 62, TailBytes: 1 << 62, IndexInterval: 4096})
@@ -124,14 +124,14 @@ func Inspect(f *Files) *Inspection {
 	return in
 }
 
-// place is where the journal has, or had, the entry d: its payload, or the frame whose header is gone.
+// locateDamage returns the position of a damaged entry's payload, or of its frame if the frame header is lost.
 func (f *Files) locateDamage(super journal.Superblock, d *journal.Damage) (file event.File, pos int64) {
 	file = event.File{Kind: event.FileChunk, Store: f.Machine}
 	for _, x := range journal.Scan(super.Secret, f.Chunks) {
 		if x.Incarnation != super.Incarnation || x.Seq+1 != d.Seq && x.Seq != d.Seq {
 			continue
 		}
-		file.Base, pos = x.Chunk, x.Offset+int64(x.Size()) // behind the frame before it
+		file.Base, pos = x.Chunk, x.Offset+int64(x.Size()) // right after the previous frame
 		if x.Seq == d.Seq {
 			pos = x.Offset + int64(x.HeaderLen)
 			for i := 0; i < len(x.Entries) && x.Entries[i] != d.Entry; i++ {
@@ -143,7 +143,7 @@ func (f *Files) locateDamage(super journal.Superblock, d *journal.Damage) (file 
 	return file, pos
 }
 
-// direct takes the verdict over direct entries to its end, like a recovery.
+// validateDirect reads and validates the direct entries of rec, as recovery does.
 func (f *Files) validateDirect(s *Store, rec *journal.Recovery) {
 	list := s.recovery.listDirectEntries(rec)
 	for i := range list {
@@ -160,9 +160,11 @@ func (f *Files) validateDirect(s *Store, rec *journal.Recovery) {
 	s.recovery.validateDirectEntries(rec, list, &event.Buf{})
 }
 
-// evidence decodes the small files.
+// decodeContents decodes the control files.
 func (f *Files) decodeContents(s *Store) *dirContents {
-	e := &dirContents{dir: s.dir(event.DirStore).Path(), chunks: len(f.Chunks), partitions: f.Partitions, hasForeign: f.Foreign}
+	e := &dirContents{
+		dir: s.dir(event.DirStore).Path(), chunks: len(f.Chunks), partitions: f.Partitions, hasForeign: f.Foreign,
+	}
 	for i := range 2 {
 		h, c := &e.hard[i], &e.sidecar[i]
 		h.value, h.save, h.err = decodeHard(halfAt(f.Hard, i, slotSize))
@@ -170,7 +172,7 @@ func (f *Files) decodeContents(s *Store) *dirContents {
 		c.save = c.value.generation
 		e.images[i] = f.decodeCheckpoint(s, i)
 	}
-	for _, u := range f.Unread { // as lookAt has it: what the disk does not give has a twin that may serve
+	for _, u := range f.Unread { // as in readControlFile, a read error affects only one slot
 		switch err := readError(u.Text); u.File.Kind {
 		case event.FileHardState:
 			e.hard[u.Pos/slotSize&1].err = err
@@ -181,7 +183,7 @@ func (f *Files) decodeContents(s *Store) *dirContents {
 	return e
 }
 
-// copyOf is what checkpoint file i has.
+// decodeCheckpoint decodes checkpoint file i.
 func (f *Files) decodeCheckpoint(s *Store, i int) checkpointCopy {
 	data := f.Checkpoints[i]
 	size := halfSize(int64(len(data)))
@@ -194,9 +196,8 @@ func (f *Files) decodeCheckpoint(s *Store, i int) checkpointCopy {
 	return decodeMirrored(s.settings(), halves)
 }
 
-// small tells what is wrong with the small files. A slot is written while its twin serves, and a checkpoint copy while the
-// hard state counts on the other one: in a directory that is not refused, a bad slot, or a bad copy that nothing counts on, is
-// what a torn write leaves. So is a half whose twin is whole.
+// reportControlFiles reports problems in the control files. A torn write can explain one bad slot, one bad half, or a
+// bad checkpoint file that the hard state does not rely on. Those are Notes; the rest are Findings.
 func (in *Inspection) reportControlFiles(f *Files, s *Store, e *dirContents, v *validation) {
 	report := func(torn bool, file event.File, pos int64, err error) {
 		found := Finding{File: file, Pos: pos}
@@ -210,14 +211,14 @@ func (in *Inspection) reportControlFiles(f *Files, s *Store, e *dirContents, v *
 			in.Findings = append(in.Findings, found)
 		}
 	}
-	served := v.refusal == nil && !v.needsFormat
+	usable := v.refusal == nil && !v.needsFormat
 	for i := range 2 {
-		report(served, s.dir(event.FileHardState), int64(i)*slotSize, e.hard[i].err)
-		report(served, s.dir(event.FileSidecar), int64(i)*slotSize, e.sidecar[i].err)
+		report(usable, s.dir(event.FileHardState), int64(i)*slotSize, e.hard[i].err)
+		report(usable, s.dir(event.FileSidecar), int64(i)*slotSize, e.sidecar[i].err)
 		file := s.dir(event.FileCheckpoint)
 		file.Base = int64(i)
-		if err := e.images[i].err; !errors.Is(err, ErrEmpty) {
-			report(served && !v.older, file, 0, err)
+		if err := e.images[i].err; !errors.Is(err, format.ErrEmpty) {
+			report(usable && !v.older, file, 0, err)
 		}
 		for k, err := range e.images[i].halfErrs {
 			report(true, file, int64(k)*halfSize(int64(len(f.Checkpoints[i]))), err)
@@ -229,7 +230,7 @@ func (in *Inspection) addFinding(file event.File, pos int64, text string) {
 	in.Findings = append(in.Findings, Finding{File: file, Pos: pos, Text: text})
 }
 
-// vouched is how much of a segment the checkpoint vouches for.
+// checkpointedSegment is the part of a segment that the checkpoint covers.
 type checkpointedSegment struct {
 	tp    event.TP
 	base  int64
@@ -241,7 +242,7 @@ func (v checkpointedSegment) compare(w checkpointedSegment) int {
 	return cmp.Or(v.tp.Compare(w.tp), cmp.Compare(v.base, w.base))
 }
 
-// written lists what the checkpoint vouches for, sorted.
+// listCheckpointed returns the checkpointed segments in sorted order. It must be called before replay.
 func (in *Inspection) listCheckpointed(s *Store) (list []checkpointedSegment) {
 	for _, p := range s.parts.live {
 		for _, f := range p.files {
@@ -251,15 +252,21 @@ func (in *Inspection) listCheckpointed(s *Store) (list []checkpointedSegment) {
 	return list
 }
 
-// inspect describes p after the replay.
-func inspectPartition(s *Store, p *Partition, frames []entryLocation, written []checkpointedSegment) PartitionInspection {
+// inspectPartition describes p after replay.
+func inspectPartition(
+	s *Store, p *Partition, frames []entryLocation, written []checkpointedSegment,
+) PartitionInspection {
 	x := PartitionInspection{
 		TP: p.tp, Start: p.log.Start(), End: p.log.End(), HighWater: p.hw, Epochs: p.log.Epochs(), Damage: p.damage,
 	}
 	for i, f := range p.files {
 		g := p.log.Segments()[i]
-		n, found := slices.BinarySearchFunc(written, checkpointedSegment{tp: p.tp, base: f.base}, checkpointedSegment.compare)
-		seg := SegmentInspection{File: s.path(p, event.FileSegment, f.base), Base: g.Base, End: g.End, Size: g.Size, Index: f.canTrustIndex()}
+		n, found := slices.BinarySearchFunc(written, checkpointedSegment{tp: p.tp, base: f.base},
+			checkpointedSegment.compare)
+		seg := SegmentInspection{
+			File: s.path(p, event.FileSegment, f.base), Base: g.Base, End: g.End, Size: g.Size,
+			Index: f.canTrustIndex(),
+		}
 		if found {
 			if seg.Written = min(written[n].bytes, g.Size); seg.Written == written[n].bytes {
 				seg.Sum = written[n].sum
@@ -275,14 +282,14 @@ func inspectPartition(s *Store, p *Partition, frames []entryLocation, written []
 	return x
 }
 
-// placed is a batch's, or a run of batches', frame.
+// entryLocation maps the offsets of an append entry to its frame.
 type entryLocation struct {
 	tp        event.TP
 	base, end int64
 	seq       uint64
 }
 
-// places lists what the frames hold, sorted by partition and offset, later frames first.
+// locateEntries lists all append entries, sorted by partition, then offset, then newest frame first.
 func locateEntries(rec *journal.Recovery) (list []entryLocation) {
 	for i := range rec.Frames {
 		for _, e := range rec.Frames[i].Entries {
@@ -297,7 +304,7 @@ func locateEntries(rec *journal.Recovery) (list []entryLocation) {
 	return list
 }
 
-// frameOf is the frame that has the batch at base: the last one, where a truncation took an earlier one back.
+// frameOf returns the newest frame with an entry that starts at offset base, or 0. A truncation can leave several.
 func frameOf(list []entryLocation, tp event.TP, base int64) uint64 {
 	n, found := slices.BinarySearchFunc(list, base, func(x entryLocation, base int64) int {
 		return cmp.Or(x.tp.Compare(tp), cmp.Compare(x.base, base))
@@ -314,12 +321,12 @@ func describeBatch(b record.Batch) BatchInspection {
 	}
 }
 
-// InspectSegment walks the bytes that the checkpoint vouches for, at most seg.Written, verifies each batch and says where
-// the first one is that is not as it should be. data are the file's bytes from its beginning. A batch that goes on behind
-// seg.Written is the journal's to finish.
+// InspectSegment verifies the batches in the first seg.Written bytes of data, the segment file's contents, and stops
+// at the first invalid one. Later bytes are recovered from the journal and are not checked.
 func InspectSegment(seg *SegmentInspection, data []byte) (batches []BatchInspection, findings []Finding) {
 	if int64(len(data)) < seg.Written {
-		findings = append(findings, Finding{seg.File, int64(len(data)), fmt.Sprintf("the file ends, %d bytes are missing", seg.Written-int64(len(data)))})
+		findings = append(findings, Finding{seg.File, int64(len(data)),
+			fmt.Sprintf("the file ends, %d bytes are missing", seg.Written-int64(len(data)))})
 	}
 	data = data[:min(int64(len(data)), seg.Written)]
 	pos, next := int64(0), seg.Base

@@ -8,17 +8,17 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// IndexInspection holds an index file to the batches of its segment.
+// IndexInspection checks the batches of a segment against its index file and the checkpoint.
 type IndexInspection struct {
-	Covers  int64            // bytes of the segment that it speaks of
-	entries []log.IndexEntry // that are to come
+	Covers  int64            // bytes of the segment that the index covers
+	entries []log.IndexEntry // not yet checked
 	max     int64            // largest timestamp so far
-	sum     uint64           // running sum so far, 0 if it is not looked at
-	end     int64            // byte at which it has to be endSum, as the checkpoint says; 0 for none
+	sum     uint64           // running checksum so far; 0 if not tracked
+	end     int64            // position at which the checkpoint expects endSum; 0 for none
 	endSum  uint64
 }
 
-// Unindexed holds the batches of a segment without an index file to what the checkpoint says of them.
+// Unindexed returns an IndexInspection that checks a segment against the checkpoint only.
 func Unindexed(seg *SegmentInspection) *IndexInspection {
 	x := &IndexInspection{max: -1, sum: record.FirstSum}
 	if seg.Sum != 0 {
@@ -27,8 +27,8 @@ func Unindexed(seg *SegmentInspection) *IndexInspection {
 	return x
 }
 
-// InspectIndex reads an index file. One that a power cut has torn, or that is damaged, is an error: it is a hint, and a start goes
-// without.
+// InspectIndex decodes an index file. It returns an error if the file is torn or corrupt. That does not prevent a
+// broker from starting, since indexes can be rebuilt.
 func InspectIndex(seg *SegmentInspection, file []byte) (*IndexInspection, error) {
 	x, covers, err := decodeIndex(file, seg.File.TP(), &log.Segment{Base: seg.Base, End: seg.End, Size: seg.Size})
 	if err != nil {
@@ -39,13 +39,14 @@ func InspectIndex(seg *SegmentInspection, file []byte) (*IndexInspection, error)
 	return held, nil
 }
 
-// Batch takes the next batch of the segment, from its first one on, and says what is wrong about it, or its index.
+// Batch checks the batch at byte pos. It must be called for every batch of the segment, in order.
 func (x *IndexInspection) Batch(b record.Batch, pos int64) error {
 	if err := x.checkEntry(b, pos); err != nil {
 		return err
 	}
 	if pos+int64(len(b)) == x.end && x.sum != 0 && x.sum != x.endSum {
-		return errors.New("the batches up to its end are not all those that were written there: the checkpoint has another sum")
+		return errors.New(
+			"the batches up to its end are not all those that were written there: the checkpoint has another sum")
 	}
 	return nil
 }
@@ -62,9 +63,10 @@ func (x *IndexInspection) checkEntry(b record.Batch, pos int64) error {
 	case e.Pos != pos || e.Offset != base:
 		return fmt.Errorf("its index has offset %d at byte %d: offset %d is at %d", e.Offset, e.Pos, base, pos)
 	case e.MaxTimestamp < before:
-		return fmt.Errorf("its index has no timestamp above %d before byte %d: one is %d", e.MaxTimestamp, e.Pos, before)
+		return fmt.Errorf("its index has no timestamp above %d before byte %d: one is %d",
+			e.MaxTimestamp, e.Pos, before)
 	case e.Sum != sum && e.Sum != 0 && sum != 0:
-		x.sum = b.RunningSum(e.Sum) // to find what comes behind it, too
+		x.sum = b.RunningSum(e.Sum) // resynchronize, to find later mismatches too
 		return fmt.Errorf("the batches before it are not all those that were written there: its index has another sum")
 	}
 	return nil

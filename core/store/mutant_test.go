@@ -11,7 +11,7 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// quitter turns the end of a test into a panic that the caller takes.
+// panicTB turns Fatalf into a panic that captureFailure recovers.
 type panicTB struct{ testing.TB }
 
 type fatalPanic string
@@ -20,12 +20,12 @@ func (q panicTB) Fatalf(format string, args ...any) { panic(fatalPanic(fmt.Sprin
 func (q panicTB) Helper()                           {}
 func (q panicTB) Logf(string, ...any)               {}
 
-// killed runs one seed and reports how it failed.
+// seedFailure runs one crash test seed and returns its failure, or "".
 func seedFailure(t *testing.T, seed int64) string {
 	return captureFailure(func() { runCrashSeed(panicTB{t}, seed, 8) })
 }
 
-// failure runs a test and reports how it failed.
+// captureFailure runs test and returns its failure, or "".
 func captureFailure(test func()) (reason string) {
 	defer func() {
 		switch r := recover().(type) {
@@ -34,7 +34,7 @@ func captureFailure(test func()) (reason string) {
 			reason = string(r)
 		case invariant.Violation:
 			reason = r.Text
-		case runtime.Error: // the bug has led it where nobody else comes to
+		case runtime.Error: // a mutant can reach otherwise impossible states
 			reason = r.Error()
 		default:
 			panic(r)
@@ -59,32 +59,32 @@ func TestMutants_AreFoundByCrashes(t *testing.T) {
 			reason = seedFailure(t, seed)
 		}
 		if reason == "" {
-			t.Errorf("%v: not found in %d seeds", c, seed)
+			t.Errorf("%v survived %d seeds", c, seed)
 			continue
 		}
 		t.Logf("%v: seed %d: %.200s", c, seed-1, reason)
 	}
 }
 
-// Whoever destroys bytes before the proof is found by the walks that crash at each step of it; by chance, too seldom.
+// Random crashes rarely hit the window before a proof, so this test crashes at every step.
 func TestMutant_CutBeforeProvenIsKilled(t *testing.T) {
 	defer mutant.Enable(mutant.None)
 	mutant.Enable(mutant.CutBeforeProven)
 	for _, recovering := range []bool{false, true} {
 		reason := ""
-		for _, behind := range removalScenarios() {
+		for _, removal := range removalScenarios() {
 			for steps := 0; steps < 60 && reason == ""; steps++ {
-				reason = captureFailure(func() { crashDuringRemoval(panicTB{t}, behind, steps, recovering) })
+				reason = captureFailure(func() { crashDuringRemoval(panicTB{t}, removal, steps, recovering) })
 			}
 		}
 		if reason == "" {
-			t.Errorf("recovering %t: not found", recovering)
+			t.Errorf("recovering %t: the mutant survived", recovering)
 		}
 		t.Logf("recovering %t: %.200s", recovering, reason)
 	}
 }
 
-// An index file from before a truncation is found by the walk that replaces the batches it speaks of.
+// A stale index file is detected once the batches that it covers have been replaced.
 func TestMutant_IndexOutlivesCutIsKilled(t *testing.T) {
 	defer mutant.Enable(mutant.None)
 	mutant.Enable(mutant.IndexOutlivesCut)
@@ -94,9 +94,9 @@ func TestMutant_IndexOutlivesCutIsKilled(t *testing.T) {
 			reason = captureFailure(func() { crashWhileReplaced(panicTB{t}, steps, power) })
 		}
 		if reason == "" {
-			t.Errorf("power cut %t: not found", power)
+			t.Errorf("power loss %t: the mutant survived", power)
 		}
-		t.Logf("power cut %t, %d steps: %.200s", power, steps-1, reason)
+		t.Logf("power loss %t, %d steps: %.200s", power, steps-1, reason)
 	}
 }
 
@@ -108,6 +108,6 @@ func TestMutant_PatchUnprovenIsFoundByAnotherLog(t *testing.T) {
 			panic(fatalPanic(err.Error()))
 		}
 	}); reason == "" {
-		t.Error("not found")
+		t.Error("the mutant survived")
 	}
 }

@@ -10,48 +10,48 @@ import (
 	"github.com/highwater-log/highwater/core/log"
 )
 
-// Partition is one partition's log as its store keeps it.
+// Partition is the log of one partition in a Store.
 type Partition struct {
 	tp             event.TP
 	log            *log.Log
-	files          []*segmentFile // one for each of the log's segments, in their order
-	obsolete       []*segmentFile // cut away or trimmed: to be removed
-	busy           []*segmentFile // of files, those that are not settled
+	files          []*segmentFile // parallel to log.Segments()
+	obsolete       []*segmentFile // truncated or trimmed away, awaiting removal
+	busy           []*segmentFile // files that are active or may still need I/O
 	tail           tail
 	run            run
 	rate           appendRate
-	cachedEnd      int64 // below it, batches in memory are in their segments and may be given up
+	cachedEnd      int64 // tail batches below this offset are written and may be evicted
 	derived        Derived
-	derivedStale   bool    // derived does not speak for the log: it has to be built anew
-	derivedPartial bool    // it ends where it met damage
-	rebuild        *cursor // builds it
+	derivedStale   bool    // derived must be rebuilt from the log
+	derivedPartial bool    // the last rebuild stopped at damage
+	rebuild        *cursor // rebuild in progress, or nil
 	hw             int64   // the largest known high watermark
-	hwRecorded     int64   // the largest that the journal or the checkpoint has
+	hwRecorded     int64   // the largest high watermark in the journal or a checkpoint
 	damage         []Damage
-	patch          *patchJob // of the first damage; nil while nobody has tried
-	damageChanges  *uint64   // the store's: how often the damage of any of its partitions has changed
+	patch          *patchJob // latest repair attempt, or nil
+	damageChanges  *uint64   // points to partitionSet.damageChanges
 	applied        journalPosition
-	trims          []pendingTrim // log starts on their way, lowest first
-	// needPrefix: the journal may lose the bytes of the active segment's partial block, so the next append to it
-	// journals them again (WAL4).
+	trims          []pendingTrim // staged but not yet applied, lowest first
+	// needPrefix means that the journal may release the bytes of the active segment's partial block, so the next
+	// append must journal them again (WAL4).
 	needPrefix  bool
-	queued      bool // in the work queue
-	flushQueued bool // in the list of flushed partitions
-	hwQueued    bool // in the list of partitions whose high watermark is not journalled
-	deleted     bool // deleted
+	queued      bool // in segmentWriter.queue
+	flushQueued bool // in logWriter.flushed
+	hwQueued    bool // in logWriter.hwDirty
+	deleted     bool
 	hasDir      bool // its directory may exist
-	// replayed counts the entries of one frame while it is replayed.
+	// replayed is the position of the last entry that replay has seen for this partition.
 	replayed journalPosition
 }
 
-// cover says how far a partition's state goes in the journal: everything of frames below Seq, and the first Count of its
-// entries in frame Seq.
+// journalPosition identifies a prefix of one partition's journal entries: all those in frames below Seq, and the
+// first Count in frame Seq.
 type journalPosition struct {
 	Seq   uint64
 	Count int32
 }
 
-// take counts an entry of frame seq.
+// advance moves past one entry in frame seq.
 func (c *journalPosition) advance(seq uint64) {
 	if c.Seq != seq {
 		c.Seq, c.Count = seq, 0
@@ -59,33 +59,35 @@ func (c *journalPosition) advance(seq uint64) {
 	c.Count++
 }
 
-// Damage is a range of offsets whose bytes are lost or rotten. What lies below From is served.
+// Damage is an offset range [From, To) whose records are missing or corrupt. Offsets below From are still served.
 type Damage struct {
 	From, To int64
 	Reason   string
-	// Kept damage is part of every checkpoint. The other kind was met by a reader and is found again by the next.
+	// Kept means that the damage is saved in checkpoints. Other damage was found by a read, and after a restart the
+	// next read finds it again.
 	Kept bool
 }
 
-// TP names the partition.
+// TP returns the topic ID and partition index.
 func (p *Partition) TP() event.TP { return p.tp }
 
-// Log is the log's bookkeeping: to be read, not to be changed.
+// Log returns the partition's log state. The caller must not modify it.
 func (p *Partition) Log() *log.Log { return p.log }
 
-// HighWater is the largest high watermark that this store was told of, this time or before (REPL7).
+// HighWater returns the largest high watermark that was set or recovered (REPL7).
 func (p *Partition) HighWater() int64 { return p.hw }
 
-// Derived is the state that is kept along with the log, nil if the configuration has none.
+// Derived returns the partition's derived state, or nil if Config.NewDerived is nil.
 func (p *Partition) Derived() Derived { return p.derived }
 
-// Rebuilding reports whether Derived is being built anew after a truncation, and so does not speak for the whole log.
+// Rebuilding reports whether Derived is incomplete because it is being rebuilt, as after a truncation.
 func (p *Partition) Rebuilding() bool { return p.derivedStale }
 
 // SetSegments changes the size in bytes and the age in milliseconds at which the partition's segments are rolled.
 func (p *Partition) SetSegments(size, age int64) { p.log.SetSegments(size, age) }
 
-// Offline says why the partition takes no appends: CodeKafkaStorageError and the damaged range, or CodeNone.
+// Offline returns CodeKafkaStorageError and a description of the first damage if the partition cannot accept appends,
+// and CodeNone otherwise.
 func (p *Partition) Offline() (event.Code, string) {
 	if len(p.damage) == 0 {
 		return event.CodeNone, ""
@@ -98,7 +100,7 @@ func (p *Partition) Offline() (event.Code, string) {
 // Damaged lists the damaged ranges, lowest first.
 func (p *Partition) Damaged() []Damage { return p.damage }
 
-// intact is the offset below which the log is served.
+// intactEnd returns the first damaged offset, or the log end offset.
 func (p *Partition) intactEnd() int64 {
 	if len(p.damage) == 0 {
 		return p.log.End()
@@ -106,7 +108,7 @@ func (p *Partition) intactEnd() int64 {
 	return min(p.damage[0].From, p.log.End())
 }
 
-// hurt marks a range as damaged, as far as it is not below the log start.
+// markDamaged records the part of d that is at or above the log start offset.
 func (p *Partition) markDamaged(d Damage) {
 	if d.From = max(d.From, p.log.Start()); d.To <= d.From {
 		return
@@ -123,17 +125,16 @@ func (p *Partition) markDamaged(d Damage) {
 	slices.SortFunc(p.damage, func(a, b Damage) int { return int(max(min(a.From-b.From, 1), -1)) })
 }
 
-// changed counts a change of the damage.
 func (p *Partition) noteDamageChange() {
 	if p.damageChanges != nil {
 		*p.damageChanges++
 	}
 }
 
-// active is the file of the active segment.
+// active returns the file of the active segment.
 func (p *Partition) active() *segmentFile { return p.files[len(p.files)-1] }
 
-// file is the file of the segment base, or nil.
+// file returns the file of the segment with the given base offset, or nil.
 func (p *Partition) file(base int64) *segmentFile {
 	i := sort.Search(len(p.files), func(i int) bool { return p.files[i].base >= base })
 	if i == len(p.files) || p.files[i].base != base {
@@ -142,12 +143,12 @@ func (p *Partition) file(base int64) *segmentFile {
 	return p.files[i]
 }
 
-// segment is the log's segment whose file is f.
+// segment returns the log segment stored in f.
 func (p *Partition) segment(f *segmentFile) *log.Segment {
 	return &p.log.Segments()[p.log.Find(f.base)]
 }
 
-// open begins the file of the segment base behind the others: a new one, or one of that name that was to be removed.
+// openSegment seals the last file and adds one for the segment at base. An obsolete file of the same name is reused.
 func (p *Partition) openSegment(base int64) *segmentFile {
 	f := &segmentFile{base: base}
 	for i, d := range p.obsolete {
@@ -168,14 +169,14 @@ func (p *Partition) openSegment(base int64) *segmentFile {
 	return f
 }
 
-// keepBusy has f visited until it is settled.
+// markBusy makes the segment writer visit f until it is settled.
 func (p *Partition) markBusy(f *segmentFile) {
 	if !slices.Contains(p.busy, f) {
 		p.busy = append(p.busy, f)
 	}
 }
 
-// doom takes the file of the segment base out of the log, to be removed once frame seq is durable.
+// markObsolete queues the file of the segment at base for removal once frame seq is proven.
 func (p *Partition) markObsolete(base int64, seq uint64) {
 	for i, f := range p.files {
 		if f.base == base {
@@ -188,46 +189,8 @@ func (p *Partition) markObsolete(base int64, seq uint64) {
 	}
 }
 
-// path names a file of p.
-func (e *env) path(p *Partition, kind event.FileKind, base int64) event.File {
-	return event.File{Kind: kind, Store: e.cfg.Machine, Topic: p.tp.Topic, Partition: p.tp.Partition, Base: base}
-}
-
-// newPartition is an empty partition whose first offset is base.
-func (ps *partitionSet) newPartition(tp event.TP, base int64) *Partition {
-	p := &Partition{tp: tp, hw: -1, hwRecorded: -1, damageChanges: &ps.damageChanges}
-	p.log = log.New(ps.settings(), base)
-	p.openSegment(base)
-	if ps.cfg.NewDerived != nil {
-		p.derived = ps.cfg.NewDerived(tp)
-	}
-	return p
-}
-
-func (e *env) settings() log.Settings {
-	return log.Settings{SegmentBytes: e.cfg.SegmentBytes, IndexInterval: e.cfg.IndexInterval}
-}
-
-// insert puts p among the partitions.
-func (ps *partitionSet) insert(p *Partition) {
-	i, found := ps.search(p.tp)
-	if found {
-		ps.live[i] = p
-		return
-	}
-	ps.live = slices.Insert(ps.live, i, p)
-}
-
-func (ps *partitionSet) search(tp event.TP) (int, bool) {
-	return searchParts(ps.live, tp)
-}
-
-// searchParts finds tp in a list that is sorted by TP.
-func searchParts(list []*Partition, tp event.TP) (int, bool) {
-	return slices.BinarySearchFunc(list, tp, func(p *Partition, tp event.TP) int { return p.tp.Compare(tp) })
-}
-
-// Partitions are the store's partitions, sorted by TP. The slice is the store's own, valid until the next change.
+// Partitions returns the partitions sorted by TP, or nil while the store is Opening. The slice belongs to the store
+// and is valid until a partition is created or deleted.
 func (s *Store) Partitions() []*Partition {
 	if s.state == Opening {
 		return nil
@@ -235,21 +198,13 @@ func (s *Store) Partitions() []*Partition {
 	return s.parts.live
 }
 
-// Get is the partition tp, or nil.
+// Get returns partition tp, or nil if it does not exist or the store is Opening.
 func (s *Store) Get(tp event.TP) *Partition {
 	return s.parts.get(tp)
 }
 
-func (ps *partitionSet) get(tp event.TP) *Partition {
-	i, found := ps.search(tp)
-	if !found || ps.state == Opening {
-		return nil
-	}
-	return ps.live[i]
-}
-
-// Create makes the partition tp, whose first offset is base. The record of it is in the turn's flush group; its files
-// come into being when there is something to write.
+// Create creates partition tp, starting at offset base, and stages its journal entry. Files are created on the first
+// write.
 func (s *Store) Create(tp event.TP, base int64, out *event.Buf) *Partition {
 	p := s.parts.newPartition(tp, base)
 	s.parts.insert(p)
@@ -261,8 +216,8 @@ func (s *Store) Create(tp event.TP, base int64, out *event.Buf) *Partition {
 	return p
 }
 
-// Inherit is Create for a log whose beginning others have deleted: known is what their Derived says of the records below base, nil for
-// nothing. It has a place in the turn's frame: the caller has seen room for it.
+// Inherit is like Create, for a replica whose leader has deleted the records below base. known is the encoded Derived
+// state of those records, or nil. The caller must have checked that it fits; see InheritCapacity.
 func (s *Store) Inherit(tp event.TP, base int64, known []byte, out *event.Buf) *Partition {
 	s.journal.Together(2, len(known))
 	p := s.Create(tp, base, out)
@@ -273,5 +228,5 @@ func (s *Store) Inherit(tp event.TP, base int64, known []byte, out *event.Buf) *
 	return p
 }
 
-// Made reports whether the record that made p, or its active segment, is durable.
+// IsCreateDurable reports whether the entry that created p, or its active segment, is durable.
 func (s *Store) Made(p *Partition) bool { return p.active().createSeq < s.journal.Durable() }

@@ -1,5 +1,13 @@
 package store
 
+import (
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/log"
+)
+
 // partitionSet holds the partitions of a store. It is the data that all components work on, and does no I/O.
 type partitionSet struct {
 	*env
@@ -8,4 +16,111 @@ type partitionSet struct {
 	deleted       []*pendingDeletion // oldest first
 	unwritten     int64              // bytes of batches that are not yet in their segment files
 	damageChanges uint64             // incremented whenever the damage of a partition changes
+}
+
+// blocksCheckpoint reports whether some partition cannot be captured yet: it is rebuilding derived state, resolving a
+// truncation, or waiting for the removal of a deleted partition with the same name.
+func (ps *partitionSet) blocksCheckpoint() bool {
+	for _, p := range ps.live {
+		if p.derivedStale || p.hasUnresolvedTruncation() || ps.hasPendingDeletion(p.tp) {
+			return true
+		}
+	}
+	return false
+}
+
+// hasPendingDeletion reports whether the files of a deleted partition named tp still have to be removed.
+func (ps *partitionSet) hasPendingDeletion(tp event.TP) bool {
+	for _, g := range ps.deleted {
+		if g.p.tp == tp && g.step != deletionDone {
+			return true
+		}
+	}
+	return false
+}
+
+// pruneDeletions forgets finished deletions whose entries are in frames below seq.
+func (ps *partitionSet) pruneDeletions(seq uint64) {
+	ps.deleted = slices.DeleteFunc(ps.deleted, func(g *pendingDeletion) bool {
+		return g.step == deletionDone && g.applied.Seq < seq
+	})
+}
+
+// isObsolete reports whether f belongs to a dropped segment or a deleted partition.
+func (ps *partitionSet) isObsolete(f event.File) bool {
+	if f.Kind != event.FileSegment && f.Kind != event.FileIndex || ps.state == Opening {
+		return false
+	}
+	p := ps.get(f.TP())
+	return p == nil || p.file(f.Base) == nil || ps.hasPendingDeletion(f.TP())
+}
+
+// isSealedSegment is used by the LostAtRoll mutant, which treats sealed segments as obsolete.
+func (ps *partitionSet) isSealedSegment(f event.File) bool {
+	if f.Kind != event.FileSegment || ps.state == Opening {
+		return false
+	}
+	segment := ps.get(f.TP()).file(f.Base)
+	return segment.sealed && segment.exists
+}
+
+// newPartition returns an empty partition that starts at offset base. It does not insert it.
+func (ps *partitionSet) newPartition(tp event.TP, base int64) *Partition {
+	p := &Partition{tp: tp, hw: -1, hwRecorded: -1, damageChanges: &ps.damageChanges}
+	p.log = log.New(ps.settings(), base)
+	p.openSegment(base)
+	if ps.cfg.NewDerived != nil {
+		p.derived = ps.cfg.NewDerived(tp)
+	}
+	return p
+}
+
+// insert adds p, replacing any partition with the same TP.
+func (ps *partitionSet) insert(p *Partition) {
+	i, found := ps.search(p.tp)
+	if found {
+		ps.live[i] = p
+		return
+	}
+	ps.live = slices.Insert(ps.live, i, p)
+}
+
+func (ps *partitionSet) search(tp event.TP) (int, bool) {
+	return searchParts(ps.live, tp)
+}
+
+func (ps *partitionSet) get(tp event.TP) *Partition {
+	i, found := ps.search(tp)
+	if !found || ps.state == Opening {
+		return nil
+	}
+	return ps.live[i]
+}
+
+// checkInvariants checks S-4, S-11 and S-23.
+func (ps *partitionSet) checkInvariants() {
+	unwritten := int64(0)
+	for _, p := range ps.live {
+		for _, d := range p.damage {
+			if d.To > p.log.End() {
+				invariant.Violated("S-23: damage [%d, %d) of %s-%d extends past the log end offset %d",
+					d.From, d.To, p.tp.Topic, p.tp.Partition, p.log.End())
+			}
+		}
+		for _, f := range p.files {
+			unwritten += f.size - f.written
+			if f.written > f.size || f.durable > f.size || ps.state == Ready && f.written > f.durable {
+				invariant.Violated("S-4: segment %d of %s-%d: written %d, durable %d, size %d",
+					f.base, p.tp.Topic, p.tp.Partition, f.written, f.durable, f.size)
+			}
+		}
+	}
+	if unwritten != ps.unwritten {
+		invariant.Violated("S-11: segments have %d unwritten bytes, but the counter is %d", unwritten, ps.unwritten)
+	}
+}
+
+// searchParts finds tp in a list that is sorted by TP.
+func searchParts(list []*Partition, tp event.TP) (int, bool) {
+	return slices.BinarySearchFunc(list, tp, func(p *Partition, tp event.TP) int { return p.tp.Compare(tp) })
 }

@@ -24,9 +24,9 @@ type logReader struct {
 	badReads  uint64     // read attempts that failed or did not verify
 }
 
-// Read returns the batches from the one that holds r.From on, whole ones only, up to r.Bytes and never beyond r.To. now
-// is true where memory had the answer; otherwise it is among TakeReads later. A read that a truncation or deletion
-// overtakes ends with an error, so do reads at or behind a damaged range.
+// Read reads whole batches as specified by r. If no disk access is needed, it returns the result with now set;
+// otherwise TakeReads returns it later. The read fails if it starts in or after a damaged range (but see
+// Read.Beyond), or if a truncation or deletion interrupts it.
 func (s *Store) Read(r Read, out *event.Buf) (done ReadDone, now bool) {
 	return s.reader.read(r, out)
 }
@@ -47,7 +47,7 @@ func (lr *logReader) read(r Read, out *event.Buf) (done ReadDone, now bool) {
 	return x.result, x.finished
 }
 
-// readable checks r against the log, and bounds it by what is intact.
+// validateRead checks r against the log, and lowers r.To to the end of the intact range.
 func (lr *logReader) validateRead(p *Partition, r *Read) event.Code {
 	switch {
 	case p == nil:
@@ -58,7 +58,7 @@ func (lr *logReader) validateRead(p *Partition, r *Read) event.Code {
 	r.To = min(r.To, p.log.End())
 	for _, d := range p.damage {
 		if r.Beyond && (d.To <= r.From || d.From < r.From && !d.Kept) {
-			continue // what lies behind the first batch that cannot be read may be whole: the walk will tell
+			continue // only the first batch of this range is known to be bad
 		}
 		if r.From >= d.From {
 			return event.CodeKafkaStorageError
@@ -68,7 +68,7 @@ func (lr *logReader) validateRead(p *Partition, r *Read) event.Code {
 	return event.CodeNone
 }
 
-// lowest is the first offset that r may ask for.
+// lowestReadable returns the lowest valid value of r.From.
 func (p *Partition) lowestReadable(r *Read) int64 {
 	if r.Beyond {
 		return min(p.log.Start(), p.log.Segments()[0].Base)
@@ -76,20 +76,20 @@ func (p *Partition) lowestReadable(r *Read) int64 {
 	return p.log.Start()
 }
 
-// TakeReads are the answers that have arrived since the last call.
+// TakeReads returns the reads and timestamp lookups completed since the last call.
 func (s *Store) TakeReads() []ReadDone {
 	list := s.reader.completed
 	s.reader.completed = nil
 	return list
 }
 
-// reader is one Read on its way.
+// readOp is a Read in progress.
 type readOp struct {
 	request  Read
 	result   ReadDone
 	bytes    int64
 	finished bool
-	async    bool // the caller has gone: the answer goes to TakeReads
+	async    bool // Store.Read has returned, so the result goes to TakeReads
 }
 
 func (x *readOp) begin(s *logReader, p *Partition, base, pos int64, reason string, out *event.Buf) {
@@ -108,18 +108,18 @@ func (x *readOp) begin(s *logReader, p *Partition, base, pos int64, reason strin
 	w.visit = func(b record.Batch, _, _ int64) bool { return x.visit(b, w.memory) }
 	w.nextReadSize = func(next int64) int64 {
 		if w.offset < x.request.From {
-			return max(x.request.Bytes, next) // it may be one to be passed over, however large
+			return max(x.request.Bytes, next) // the next batch may have to be skipped, however large
 		}
 		if capacity := x.remaining(next); x.bytes == 0 || w.bytesToNextMark() <= capacity {
 			return capacity
 		}
-		return 0 // what lies before the next mark is read whole or not at all
+		return 0 // a read must extend to the next mark to be verifiable
 	}
 	w.done = func(_ *cursor, reason string, out *event.Buf) { x.finish(s, p, reason, out) }
 	w.run(out)
 }
 
-// visit takes b if it is wanted and fits, and keeps its memory.
+// visit adds b to the result if it is in range and fits, and retains its buffer.
 func (x *readOp) visit(b record.Batch, memory *event.Buffer) (more bool) {
 	r := &x.request
 	switch {
@@ -140,7 +140,7 @@ func (x *readOp) visit(b record.Batch, memory *event.Buffer) (more bool) {
 	return x.bytes < r.Bytes && b.NextOffset() < r.To
 }
 
-// room is how many bytes more are wanted: 0 if a batch of so many does not fit.
+// remaining returns how many more bytes to read, or 0 if a batch of next bytes does not fit.
 func (x *readOp) remaining(next int64) int64 {
 	left := x.request.Bytes - x.bytes
 	if next > left && (x.bytes > 0 || !x.request.Whole) {
@@ -149,7 +149,7 @@ func (x *readOp) remaining(next int64) int64 {
 	return max(left, next)
 }
 
-// Drop lets go of the answer's bytes.
+// Drop releases the result's buffers.
 func (d *ReadDone) Drop(out *event.Buf) {
 	for _, memory := range d.Held {
 		out.Drop(memory)
@@ -157,7 +157,7 @@ func (d *ReadDone) Drop(out *event.Buf) {
 	d.Batches, d.Held = nil, nil
 }
 
-// join adds b to the pieces: to the last one if it lies right behind it in memory.
+// appendContiguous appends b to pieces, extending the last piece if b directly follows it in memory.
 func appendContiguous(pieces [][]byte, b record.Batch) [][]byte {
 	if n := len(pieces); n > 0 {
 		last := pieces[n-1]
@@ -196,3 +196,59 @@ func (lr *logReader) noteBadRead() { lr.badReads++ }
 
 // isBusy reports whether a read of a segment or index file is in flight.
 func (lr *logReader) isBusy() bool { return lr.inFlight > 0 }
+
+// resumeParked resumes reads that wait for a write, whose completion a failed store will ignore.
+func (lr *logReader) resumeParked(out *event.Buf) {
+	for _, p := range lr.parts.live {
+		for _, f := range p.busy {
+			parked := f.parked
+			f.parked = nil
+			for _, w := range parked {
+				w.run(out)
+			}
+		}
+	}
+}
+
+// locate finds the segment and position from which to scan for offset, loading the index if necessary.
+func (lr *logReader) locate(
+	p *Partition, offset int64, then func(base, pos int64, reason string, out *event.Buf), out *event.Buf,
+) {
+	if b := p.tail.containing(offset); b != nil {
+		then(b.file.base, b.pos, cursorDone, out)
+		return
+	}
+	segment, pos := p.log.Locate(offset)
+	g := &p.log.Segments()[segment]
+	f := p.files[segment]
+	if offset <= g.Base || !g.Unmarked(pos, lr.cfg.IndexInterval) {
+		then(g.Base, pos, cursorDone, out)
+		return
+	}
+	generation := p.log.Generation()
+	lr.indexes.require(p, f, func(reason string, out *event.Buf) {
+		if p.deleted || p.log.Generation() != generation {
+			then(0, 0, cursorInvalidated, out)
+			return
+		}
+		if reason != cursorDone && p.intactEnd() <= offset {
+			then(0, 0, reason, out)
+			return
+		}
+		segment, pos := p.log.Locate(offset)
+		then(p.log.Segments()[segment].Base, pos, cursorDone, out)
+	}, out)
+}
+
+// pin keeps f from being truncated, reused or removed during a read.
+func (lr *logReader) pin(f *segmentFile) {
+	f.readers++
+	lr.inFlight++
+}
+
+func (lr *logReader) unpin(p *Partition, f *segmentFile) {
+	lr.inFlight--
+	if f.readers--; f.readers == 0 {
+		lr.segments.enqueue(p)
+	}
+}

@@ -8,8 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// TestRead_FetchesLittleMoreThanItIsAskedFor catches up over a log that lies on the disk. Reading on where the next batch finds no
-// room would cost each byte twice.
+// A consumer catches up from disk. Reading ahead when the next batch does not fit would read every byte twice.
 func TestRead_FetchesLittleMoreThanItIsAskedFor(t *testing.T) {
 	t.Run("many batches at a time", func(t *testing.T) {
 		w := newFilledWorld(t, 120, 1500)
@@ -23,8 +22,8 @@ func TestRead_FetchesLittleMoreThanItIsAskedFor(t *testing.T) {
 	})
 }
 
-// catchUp reads partition 0 after a restart, asked bytes at a time, in at least so many reads.
-func (w *world) catchUp(requested, lower int64) {
+// catchUp restarts the store and reads partition 0, requested bytes at a time. It expects at least minReads reads.
+func (w *world) catchUp(requested, minReads int64) {
 	w.t.Helper()
 	w.reopen()
 	fetched := int64(0)
@@ -44,13 +43,14 @@ func (w *world) catchUp(requested, lower int64) {
 		}
 		d.Drop(&w.out)
 	}
-	// The floor of the index, the header of the batch that finds no room, and blocks at both ends.
-	if upper := reads * (requested + w.cfg.IndexInterval + record.HeaderSize + 2*event.BlockSize); reads < lower || fetched > upper {
+	// Allow for one index interval, the header of the batch that does not fit, and alignment at both ends.
+	if upper := reads * (requested + w.cfg.IndexInterval + record.HeaderSize + 2*event.BlockSize); reads < minReads ||
+		fetched > upper {
 		w.t.Errorf("%d reads of %d bytes fetched %d, more than %d", reads, requested, fetched, upper)
 	}
 }
 
-// A long read fails for one block that the disk does not give. The batches before it are served all the same.
+// One unreadable block fails a large read, but the batches before it must still be served.
 func TestRead_ServesBatchesBeforeUnreadableBlock(t *testing.T) {
 	w := newTwinWorld(t, 400, valueSizeFor(512))
 	w.cfg.MaxReadBytes = 1 << 20
@@ -62,15 +62,15 @@ func TestRead_ServesBatchesBeforeUnreadableBlock(t *testing.T) {
 	p := w.store.Get(testTP(0))
 	d := w.readNow(Read{TP: p.tp, To: p.Log().End(), Bytes: 1 << 20, Whole: true})
 	if n, lower := int64(len(parseBatches(t, d.Batches))), bad-1-w.cfg.IndexInterval/512; n < lower || n > bad {
-		t.Errorf("%d batches are read, %d lie before the block", n, bad)
+		t.Errorf("got %d batches, want nearly all %d before the bad block", n, bad)
 	}
 	if from := p.Damaged()[0].From; from != int64(len(parseBatches(t, d.Batches))) {
-		t.Errorf("damage is named from %d on", from)
+		t.Errorf("damage starts at offset %d, want the first offset not served", from)
 	}
 }
 
-// A read that may not exceed its bytes passes over a batch that is larger than them, if that lies before what it wants. Between
-// what was indexed before a restart and after it, the floor of a read may lie so far back that it meets one unfinished.
+// A read must skip a batch larger than its byte limit that precedes the requested offset. This happens around a
+// restart, where the nearest index entry can be far back.
 func TestRead_SkipsLargeBatch(t *testing.T) {
 	w := newFilledWorld(t, 1, 1100)
 	w.cfg.TailBytes = 0
@@ -85,14 +85,15 @@ func TestRead_SkipsLargeBatch(t *testing.T) {
 	for _, b := range w.model()[tp].batches {
 		d := w.readNow(Read{TP: tp, From: b.BaseOffset(), To: w.store.Get(tp).Log().End(), Bytes: 100})
 		if got := len(d.Batches); d.Code != event.CodeNone || (got > 0) != (len(b) <= 100) {
-			t.Errorf("from %d, where a batch of %d bytes is: code %d, %d pieces", b.BaseOffset(), len(b), d.Code, got)
+			t.Errorf("read at offset %d, a batch of %d bytes: got code %d, %d pieces",
+				b.BaseOffset(), len(b), d.Code, got)
 		}
 		d.Drop(&w.out)
 	}
 }
 
-// Who mends the blocks around its damage may ask for deleted records. Where these rot, it is told that they are gone: it must not get them, and the log
-// has lost nothing with them.
+// A replica under repair may request trimmed records. If those are corrupt, it gets CodeOffsetOutOfRange and no
+// damage is recorded.
 func TestRead_CorruptDeletedRecordsAreNotDamage(t *testing.T) {
 	w := newFilledWorld(t, 12, 3000)
 	tp := testTP(0)
@@ -103,11 +104,11 @@ func TestRead_CorruptDeletedRecordsAreNotDamage(t *testing.T) {
 	w.crash(true)
 	w.reopen()
 	for _, c := range []struct {
-		at   int // of the byte that rots
+		at   int // byte to corrupt
 		gets int
 	}{{2000, 2}, {20, 2}} {
 		if !w.flip(event.FileSegment, batches[2], c.at) {
-			t.Fatal("the batch is in no segment")
+			t.Fatal("batch not found in any segment")
 		}
 		p := w.store.Get(tp)
 		read := Read{TP: tp, From: 0, To: p.Log().End(), Bytes: 1 << 20, Whole: true, Beyond: true}

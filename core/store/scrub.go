@@ -9,22 +9,21 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// Rot that nobody reads is found when the records are needed, and that is too late. So the store reads everything itself, once in
-// Config.ScrubPeriod (DISK8): one segment after the other, a read at a time, while nobody else reads.
+// scrubber reads every segment once per Config.ScrubPeriod, to find corruption before the records are needed (DISK8).
+// It issues one read at a time and yields to other reads.
 //
-//	round    [ p0: 0, 40, 90 ][ p1: 0 ][ p2: 0, 70 ] . . . . rest . . . . [ p0: ...
+//	round    [ p0: 0, 40, 90 ][ p1: 0 ][ p2: 0, 70 ] . . . . idle . . . . [ p0: ...
 //	         |<------------------------ Config.ScrubPeriod ------------->|
-//	segment  [ read ][ read ][ read ]   each batch has its checksum, and all together the running sum that was written
-//	            \ not so: the whole segment again, from mark to mark as a reader goes. Its verdict counts, and no other
 //
-// Why not from mark to mark at once: marks are in the index, 8 MiB of it for a segment of 1 GiB, and what is known of an index stays in
-// memory. Of a sound segment the sum at its end says as much.
+// A fast pass checks each batch's CRC and the running checksum at the end of the segment. This avoids loading the
+// index, which takes 8 MiB per GiB and would stay in memory. If the fast pass fails, a precise pass reads the segment
+// from mark to mark like an ordinary read. Only the precise pass records damage.
 //
-// A segment has its turn as soon as its file has all of it, sealed or not. What memory keeps for readers is read all the same: it says nothing
-// of the file. What lies behind damage is left out, as readers are not given it.
+// Any fully written segment is scrubbed, even if it is active or cached. Segments after known damage are skipped,
+// since they are not served.
 //
-// Where a round has come to is known to this process only. So that a store which is often opened anew reads more than its first segments, each
-// incarnation begins elsewhere: see scrubShare.
+// Progress is not persisted. Each incarnation starts at a different place, so that frequent restarts still cover
+// everything; see scrubStartByte.
 type scrubber struct {
 	*env
 	disk   *diskIO
@@ -43,35 +42,38 @@ type scrubber struct {
 	}
 
 	dueAt      event.Time    // when the next step is due
-	roundStart event.Time    // the round under way, or the next one
-	first      scrubPosition // where the rounds of this process begin, and end
+	roundStart event.Time    // start of the current or next round
+	first      scrubPosition // where this incarnation's rounds start and end
 	next       scrubPosition
-	wrapped    bool    // the round has gone on from the last partition to the first one
-	cursor     *cursor // over the segment at hand, nil for none
-	reading    bool    // a read of it is under way
+	wrapped    bool    // the round has wrapped from the last partition to the first
+	cursor     *cursor // over the current segment, or nil
+	reading    bool    // a read is in flight
 	verified   []Scrubbed
 	stats      ScrubStats
 }
 
-// scrubPlace is the first segment of the partition, or a later one, whose base is at least from.
+// scrubPosition selects the first segment of tp whose base offset is at least from, or else the next partition's
+// first.
 type scrubPosition struct {
 	tp   event.TP
 	from int64
 }
 
-// scrubPatience is how long a read waits for others at most: somebody always reads from a busy disk, and its rot has to be found too.
+// scrubMaxYield is the longest that a scrub read waits for other reads. A disk that is always busy must be scrubbed
+// too.
 const scrubMaxYield = 100 * event.Millisecond
 
-// scrubLeast is what a read counts for at least, in bytes: a thousand small segments are a thousand ways for a disk.
+// scrubMinReadCost is the minimum number of bytes charged to the rate limit per read, since small reads still cost a
+// seek.
 const scrubMinReadCost = 64 << 10
 
-// scrubRest is the part of a period for which a start is left alone: ten minutes of seven days.
+// scrubStartDelayDivisor delays the first round by this fraction of the period: ten minutes for seven days.
 const scrubStartDelayDivisor = 1000
 
-// scrubTold is how many sound segments are remembered until somebody takes them: of the metadata log, nobody does.
+// maxScrubResults bounds the results kept for TakeScrubbed, which is never called on the metadata store.
 const maxScrubResults = 64
 
-// scrubFrom begins the first round of this process.
+// start schedules the first round and chooses where it begins.
 func (sc *scrubber) start(now event.Time, incarnation uint64, out *event.Buf) {
 	if sc.cfg.ScrubPeriod == 0 {
 		return
@@ -97,16 +99,17 @@ func (sc *scrubber) start(now event.Time, incarnation uint64, out *event.Buf) {
 	}
 }
 
-// scrubShare is how many bytes of all lie before the place where an incarnation begins to read: its number with the bits in reverse, as a
-// fraction. Incarnations that follow each other halve the largest gap again and again (van der Corput): of 2^k, from a multiple of 2^k on, each
-// begins in another 2^k-th. So if each of them reads a 2^k-th of all bytes and a segment more, they have read everything together. That
-// holds for numbers without a gap, and bytes that stay where they are; and one that ends before its first segment is read has read nothing.
+// scrubStartByte returns the byte, out of all, at which an incarnation starts scrubbing. It uses the bit-reversed
+// incarnation number as a fraction (the van der Corput sequence), so an aligned group of 2^k consecutive incarnations
+// starts once in each 1/2^k of the data. If each scrubs that share plus one segment, together they cover everything.
+// This assumes that no incarnation is skipped and the data does not shift.
 func scrubStartByte(incarnation uint64, all int64) int64 {
 	share, _ := bits.Mul64(bits.Reverse64(incarnation), uint64(max(all, 0)))
 	return int64(share)
 }
 
-// scrubDue is when the next step is due. On a full file system none is: a removal would wait for its read.
+// nextDeadline returns when the next step is due. Scrubbing pauses on a full disk, where its read could delay a
+// removal.
 func (sc *scrubber) nextDeadline() event.Time {
 	switch {
 	case sc.cfg.ScrubPeriod == 0 || sc.state != Ready || sc.reading || sc.disk.isFull():
@@ -117,7 +120,7 @@ func (sc *scrubber) nextDeadline() event.Time {
 	return sc.dueAt
 }
 
-// scrubOn takes the next step, if it is due: it looks at one segment, or orders one read.
+// advance selects one segment or emits one read, if a step is due.
 func (sc *scrubber) advance(out *event.Buf) {
 	if sc.now < sc.nextDeadline() {
 		return
@@ -132,12 +135,7 @@ func (sc *scrubber) advance(out *event.Buf) {
 	sc.cursor.run(out)
 }
 
-// inFile reports whether the file has every byte of the segment, and none is being written.
-func (f *segmentFile) isFullyWritten() bool {
-	return f.size > 0 && f.exists && f.written == f.size && !f.busy && !f.headSuspect && !f.unresolved
-}
-
-// scrubNext is the next segment of the round; nil where it ends.
+// nextSegment moves to the next segment. At the end of a round it schedules the next round and returns nil.
 func (sc *scrubber) nextSegment(out *event.Buf) (*Partition, *segmentFile) {
 	p, f := sc.peekSegment()
 	if f == nil && !sc.wrapped {
@@ -155,7 +153,7 @@ func (sc *scrubber) nextSegment(out *event.Buf) (*Partition, *segmentFile) {
 	return p, f
 }
 
-// scrubAhead is the first segment that is not before the next place, nil for none.
+// peekSegment returns the first segment at or after sc.next, or nil.
 func (sc *scrubber) peekSegment() (*Partition, *segmentFile) {
 	next := sc.next
 	i, found := sc.parts.search(next.tp)
@@ -172,8 +170,8 @@ func (sc *scrubber) peekSegment() (*Partition, *segmentFile) {
 	return sc.parts.live[i], sc.parts.live[i].files[0]
 }
 
-// scrubSegment begins a walk over the segment of f, as it is now, from byte pos on. judges: from mark to mark, because something was wrong, or because
-// nobody knows the sum.
+// scrubSegment sets up a cursor from byte pos to the current end of f. It makes a precise pass if asked to, or if the
+// final checksum is unknown.
 func (sc *scrubber) scrubSegment(p *Partition, f *segmentFile, pos int64, precise bool) {
 	w := sc.reader.newCursor(p, f.base, pos)
 	end, sum, valid := f.size, p.segment(f).SumAt(f.size), true
@@ -186,7 +184,7 @@ func (sc *scrubber) scrubSegment(p *Partition, f *segmentFile, pos int64, precis
 	}
 	w.nextReadSize = func(next int64) int64 {
 		w.want = max(w.want, next)
-		return 0 // the next read is another step
+		return 0 // one read per step
 	}
 	w.done = func(_ *cursor, reason string, out *event.Buf) {
 		sc.reading = false
@@ -216,7 +214,8 @@ func (sc *scrubber) scrubSegment(p *Partition, f *segmentFile, pos int64, precis
 	sc.cursor = w
 }
 
-// scrubAgain has a segment judged that was doubted, from where a reader would begin: what has become of deleted records before that is nobody's damage.
+// recheckSegment starts the precise pass. It begins where a read of the log start offset would, because corruption in
+// trimmed records is not damage.
 func (sc *scrubber) recheckSegment(p *Partition, f *segmentFile, out *event.Buf) {
 	start := p.log.Start()
 	if start <= f.base {
@@ -235,23 +234,23 @@ func (sc *scrubber) recheckSegment(p *Partition, f *segmentFile, out *event.Buf)
 	}, out)
 }
 
-// Scrubbed is what a segment began with when all of that was found to be on the disk as it was written.
+// Scrubbed is the offset range [From, To) of a segment that the scrubber found intact.
 type Scrubbed struct {
 	TP       event.TP
 	From, To int64
 }
 
-// TakeScrubbed lists what was found sound since the last call, or the first of it.
+// TakeScrubbed returns the segments found intact since the last call, up to the first 64.
 func (s *Store) TakeScrubbed() []Scrubbed {
 	list := s.scrub.verified
 	s.scrub.verified = nil
 	return list
 }
 
-// ScrubStats are what a store has read to find rot, since its start.
+// ScrubStats counts the scrubber's work since the store was opened.
 type ScrubStats struct {
 	Bytes    uint64
-	Segments uint64     // that were sound
-	Found    uint64     // that were not
-	Ended    event.Time // the last whole round; before that, the start. 0 where there are none
+	Segments uint64     // segments found intact
+	Found    uint64     // segments found corrupt
+	Ended    event.Time // end of the last round, or startup time; 0 if scrubbing is disabled
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// scrubbed is a store that was stopped, harmed, and opened again with a scrubber.
+// newScrubWorld stops a store, applies damage if it is not nil, and reopens the store with scrubbing enabled.
 func newScrubWorld(t testing.TB, damage func(w *world)) *world {
 	w := newTwinWorld(t, 300, valueSizeFor(512))
 	if damage != nil {
@@ -21,33 +21,36 @@ func newScrubWorld(t testing.TB, damage func(w *world)) *world {
 	return w
 }
 
-// round steps until the scrubber has ended another round.
+// runScrubRound steps until a scrub round ends.
 func (w *world) runScrubRound() {
 	for before := w.disk.probes["store/scrub-ended-a-round"]; w.disk.probes["store/scrub-ended-a-round"] == before; {
 		w.step()
 	}
 }
 
-// harms are what a disk may do to a segment that has a batch in each 512 bytes.
+// segmentFaults lists faults for a segment of 512-byte batches.
 func segmentFaults() map[string]func(w *world) {
 	damage := func(change func([]byte) []byte) func(w *world) {
 		return func(w *world) { w.modifyFile(segmentOf(0), change) }
 	}
 	return map[string]func(w *world){
-		"rot in records":  damage(corrupt(100*512+200, 100*512+201)),
-		"rot in a length": damage(corrupt(100*512+10, 100*512+11)),
-		"rot in an epoch": damage(corrupt(100*512+15, 100*512+16)),
+		"corrupt records": damage(corrupt(100*512+200, 100*512+201)),
+		"corrupt length":  damage(corrupt(100*512+10, 100*512+11)),
+		"corrupt epoch":   damage(corrupt(100*512+15, 100*512+16)),
 		"zeros":           damage(func(p []byte) []byte { clear(p[100*512 : 108*512]); return p }),
-		"a cut":           damage(func(p []byte) []byte { return p[:100*512] }),
-		"a block that is not": func(w *world) {
+		"short file":      damage(func(p []byte) []byte { return p[:100*512] }),
+		"unreadable block": func(w *world) {
 			w.disk.unreadable = map[blockAddr]bool{{segmentOf(0), 100 * 512 &^ (event.BlockSize - 1)}: true}
 		},
-		"a block of another":    func(w *world) { w.misdirect(100 * 512 &^ (event.BlockSize - 1)) },
-		"a segment that is not": func(w *world) { delete(w.disk.volatile, segmentOf(0)); delete(w.disk.durable, segmentOf(0)) },
+		"misdirected block": func(w *world) { w.misdirect(100 * 512 &^ (event.BlockSize - 1)) },
+		"missing segment": func(w *world) {
+			delete(w.disk.volatile, segmentOf(0))
+			delete(w.disk.durable, segmentOf(0))
+		},
 	}
 }
 
-// Nobody reads, and the damage is named all the same: the one that a reader would have met, and no second one in later rounds.
+// The scrubber reports the same damage as a read would, and only once.
 func TestScrub_FindsSameDamageAsReader(t *testing.T) {
 	for name, damage := range segmentFaults() {
 		w := newScrubWorld(t, damage)
@@ -71,15 +74,15 @@ func TestScrub_FindsSameDamageAsReader(t *testing.T) {
 			}
 		}
 		if met := other.store.Get(p.tp).Damaged(); !reflect.DeepEqual(met, found) {
-			t.Errorf("%s: a reader meets %+v, the scrubber %+v", name, met, found)
+			t.Errorf("%s: a read found %+v, but the scrubber found %+v", name, met, found)
 		}
 		if code, reason := w.store.Get(testTP(1)).Offline(); code != event.CodeNone {
-			t.Errorf("%s: the neighbour: %s", name, reason)
+			t.Errorf("%s: the other partition is offline: %s", name, reason)
 		}
 	}
 }
 
-// S-21: where nothing is wrong, rounds order reads only, one at a time, of every byte once, and leave the books as they were.
+// S-21: on intact data, a round reads every byte once, one read at a time, and changes no state.
 func TestScrub_ChangesNothing(t *testing.T) {
 	w := newScrubWorld(t, nil)
 	w.runScrubRound()
@@ -91,16 +94,18 @@ func TestScrub_ChangesNothing(t *testing.T) {
 	}
 	w.disk.watch = func(e *event.Effect) {
 		if read += e.Length; e.Op != event.OpReadFile || len(w.disk.inFlight) > 0 {
-			t.Errorf("%v of %s, beside %d others", e.Op, e.File.Path(), len(w.disk.inFlight))
+			t.Errorf("got %v of %s with %d others in flight, want a single read",
+				e.Op, e.File.Path(), len(w.disk.inFlight))
 		}
 	}
 	w.runScrubRound()
 	now := w.store.Stats()
-	if n := int64(now.Scrub.Bytes - stats.Scrub.Bytes); n != size || now.Scrub.Segments != stats.Scrub.Segments+2 || now.Scrub.Found != 0 {
+	if n := int64(now.Scrub.Bytes - stats.Scrub.Bytes); n != size || now.Scrub.Segments != stats.Scrub.Segments+2 ||
+		now.Scrub.Found != 0 {
 		t.Errorf("%d bytes of %d: %+v, then %+v", n, size, stats.Scrub, now.Scrub)
 	}
 	if upper := size + 2*event.BlockSize*(size/w.cfg.MaxReadBytes+2); read > upper {
-		t.Errorf("%d bytes were read for %d", read, size)
+		t.Errorf("read %d bytes to scrub %d", read, size)
 	}
 	if now.Scrub.Ended <= stats.Scrub.Ended || now.Scrub.Ended-stats.Scrub.Ended > 2*w.cfg.ScrubPeriod {
 		t.Errorf("rounds ended at %d and %d", stats.Scrub.Ended, now.Scrub.Ended)
@@ -108,23 +113,27 @@ func TestScrub_ChangesNothing(t *testing.T) {
 	stats.Scrub, now.Scrub = ScrubStats{}, ScrubStats{}
 	if n := len(w.store.Get(testTP(0)).log.Segments()[0].Index.Entries); n != entries || now != stats ||
 		!maps.EqualFunc(before, w.disk.volatile, func(a, b []byte) bool { return string(a) == string(b) }) {
-		t.Errorf("%d entries of an index were known, now %d; %+v was %+v", entries, n, now, stats)
+		t.Errorf("scrubbing changed state: index entries went from %d to %d; got stats %+v, want %+v",
+			entries, n, now, stats)
 	}
 }
 
-// One read that lies, or fails, is no verdict.
+// A transient read error or corruption is not damage.
 func TestScrub_RetriesBadReads(t *testing.T) {
 	for lies := range maxReadAttempts {
 		w := newScrubWorld(t, nil)
-		w.disk.corruptReads, w.disk.failReads = map[event.File]int{segmentOf(0): lies}, map[event.File]int{segmentOf(0): lies}
+		w.disk.corruptReads, w.disk.failReads = map[event.File]int{segmentOf(0): lies}, map[event.File]int{
+			segmentOf(0): lies,
+		}
 		w.runScrubRound()
-		if code, reason := w.store.Get(testTP(0)).Offline(); code != event.CodeNone || w.store.Stats().Scrub.Segments != 2 {
-			t.Errorf("after %d reads that lie: %s, %+v", lies, reason, w.store.Stats().Scrub)
+		if code, reason := w.store.Get(testTP(0)).Offline(); code != event.CodeNone ||
+			w.store.Stats().Scrub.Segments != 2 {
+			t.Errorf("after %d bad reads: %s, %+v", lies, reason, w.store.Stats().Scrub)
 		}
 	}
 }
 
-// A store that is opened anew again and again, each time long before the end of a round, has read every segment all the same.
+// Every segment gets scrubbed even if the store always restarts long before a round ends.
 func TestScrub_CoversAllSegmentsAcrossRestarts(t *testing.T) {
 	w := newFilledWorld(t, 300, 3000)
 	w.stop()
@@ -145,41 +154,41 @@ func TestScrub_CoversAllSegmentsAcrossRestarts(t *testing.T) {
 		w.disk.watch = nil
 		w.stop()
 		if all := len(p.files); incarnation == 0 && (all < 2*incarnations || len(read) > all/2) {
-			t.Fatalf("one life has read %d segments of %d", len(read), all)
+			t.Fatalf("bad setup: one incarnation read %d of %d segments", len(read), all)
 		} else if incarnation == 2*incarnations-1 && len(read) < all {
-			t.Errorf("%d lives have read %d segments of %d", 2*incarnations, len(read), all)
+			t.Errorf("%d incarnations read %d segments, want %d", 2*incarnations, len(read), all)
 		}
 	}
 }
 
-// Of 2^k incarnations each begins in another 2^k-th, and none behind the end.
+// 2^k consecutive incarnations each start in a different 1/2^k of the data.
 func TestScrubStartByte(t *testing.T) {
 	for _, all := range []int64{0, 1, 64, 1 << 40, 1<<63 - 1} {
 		seen := map[int64]bool{}
 		for n := range uint64(64) {
 			share := scrubStartByte(640+n, all)
 			if share < 0 || share >= max(all, 1) {
-				t.Fatalf("%d of %d", share, all)
+				t.Fatalf("got start %d, want below %d", share, all)
 			}
 			seen[share/max(all/64, 1)] = true
 		}
 		if all >= 64 && len(seen) < 64 {
-			t.Errorf("of %d, %d parts have a beginning", all, len(seen))
+			t.Errorf("%d bytes: got starts in %d parts, want 64", all, len(seen))
 		}
 	}
 }
 
-// A reader goes first; but one who always reads does not keep the scrubber from its work.
+// Client reads have priority, but cannot starve the scrubber.
 func TestScrub_LetsReadersGoFirst(t *testing.T) {
 	w := newScrubWorld(t, nil)
 	for w.runScrubRound(); len(w.disk.inFlight) > 0; {
 		w.step()
 	}
-	w.store.OnTick(w.store.scrub.dueAt, &w.out) // finds a segment, and reads in the next step
+	w.store.OnTick(w.store.scrub.dueAt, &w.out) // selects a segment; the next step reads it
 	w.disk.submit(&w.out)
 	r := Read{TP: testTP(1), From: 0, To: 9, Bytes: 100, Whole: true}
 	if _, now := w.store.Read(r, &w.out); now || len(w.disk.inFlight) != 0 {
-		t.Fatalf("%d operations are under way, the answer is there: %v", len(w.disk.inFlight), now)
+		t.Fatalf("bad setup: %d operations in flight, read completed immediately: %v", len(w.disk.inFlight), now)
 	}
 	w.disk.submit(&w.out)
 	at := w.store.scrub.dueAt
@@ -189,17 +198,17 @@ func TestScrub_LetsReadersGoFirst(t *testing.T) {
 		return len(w.disk.inFlight)
 	}
 	if n := tick(at + scrubMaxYield - 1); n != 1 {
-		t.Errorf("%d reads are under way, the client's is one", n)
+		t.Errorf("got %d reads in flight, want only the client's", n)
 	}
 	if due := w.store.scrub.nextDeadline(); due != at+scrubMaxYield {
-		t.Errorf("due at %d, not at %d", due, at+scrubMaxYield)
+		t.Errorf("got deadline %d, want %d", due, at+scrubMaxYield)
 	}
 	if n := tick(at + scrubMaxYield); n != 2 {
-		t.Errorf("%d reads are under way after all patience", n)
+		t.Errorf("got %d reads in flight after scrubMaxYield, want 2", n)
 	}
 }
 
-// It reads so much in a second at most, and goes on at once where a round takes longer than the period.
+// The rate limit holds even when rounds take longer than the period and run back to back.
 func TestScrub_KeepsToItsRate(t *testing.T) {
 	w := newScrubWorld(t, nil)
 	w.store.cfg.ScrubPeriod, w.store.cfg.ScrubRate = event.Millisecond, 100<<10
@@ -214,8 +223,8 @@ func TestScrub_KeepsToItsRate(t *testing.T) {
 	}
 }
 
-// Whatever comes between two reads, a truncation, a trim, a deletion, a stop or a crash: nothing is lost by it, no damage is made up, and
-// no read meets a write.
+// Truncations, trims, deletions, stops and crashes during a scrub must cause no data loss, false damage or
+// overlapping I/O.
 func TestScrub_ConcurrentWithOtherOperations(t *testing.T) {
 	probes := map[string]int{}
 	for seed := range int64(24) {
@@ -239,12 +248,14 @@ func TestScrub_ConcurrentWithOtherOperations(t *testing.T) {
 			probes[name] += n
 		}
 	}
-	if probes["store/scrub-ended-a-round"] == 0 || probes["store/scrub-found"] > 0 || probes["store/scrub-doubted"] > 0 {
-		t.Errorf("%d rounds, %d doubts, %d finds", probes["store/scrub-ended-a-round"], probes["store/scrub-doubted"], probes["store/scrub-found"])
+	if probes["store/scrub-ended-a-round"] == 0 || probes["store/scrub-found"] > 0 ||
+		probes["store/scrub-doubted"] > 0 {
+		t.Errorf("got %d rounds, %d rechecks, %d corrupt segments; want some, 0, 0",
+			probes["store/scrub-ended-a-round"], probes["store/scrub-doubted"], probes["store/scrub-found"])
 	}
 }
 
-// The last batches of a quiet log are in a segment that is not sealed, and in memory: their file is read all the same.
+// The active segment of an idle log is scrubbed on disk even though its batches are cached.
 func TestScrub_ReadsCachedBatchesFromDisk(t *testing.T) {
 	w := newFilledWorld(t, 4, 3000)
 	w.store.cfg.ScrubPeriod, w.store.cfg.ScrubRate = event.Second, 1<<30
@@ -255,17 +266,18 @@ func TestScrub_ReadsCachedBatchesFromDisk(t *testing.T) {
 	}
 	corrupted := w.model()[testTP(0)].batches[1]
 	if !w.flip(event.FileSegment, corrupted, 2000) {
-		t.Fatal("the batch is in no segment")
+		t.Fatal("batch not found in any segment")
 	}
 	w.runScrubRound()
 	if d := w.store.Get(testTP(0)).Damaged(); len(d) != 1 || d[0].From != corrupted.BaseOffset() {
-		t.Errorf("%+v, batch %d is rotten", d, corrupted.BaseOffset())
+		t.Errorf("got damage %+v, want damage from offset %d", d, corrupted.BaseOffset())
 	}
 }
 
-// The newest records of a quiet log lie in a block that readers get from memory. Its rot is mended before a start has to believe the file.
+// Reads take the partial last block from memory. The scrubber must repair the copy on disk before a restart depends
+// on it.
 func TestScrub_RepairsLastBlockFromMemory(t *testing.T) {
-	for steps := range 30 { // between the find and a power cut, once the journal has the block
+	for steps := range 30 { // steps between journaling the block and a power loss
 		w := newFilledWorld(t, 3, 3000)
 		w.checkpoint()
 		w.checkpoint()
@@ -288,7 +300,8 @@ func TestScrub_RepairsLastBlockFromMemory(t *testing.T) {
 	}
 }
 
-// Zeros among deleted records hide where the next batch begins. No reader comes that way: the log is whole, and rot in what it has is still found.
+// Zeroed trimmed records break a scan from byte 0, but no read starts there. They are not damage, and later
+// corruption must still be found.
 func TestScrub_BeginsWhereReadersDo(t *testing.T) {
 	w := newScrubWorld(t, segmentFaults()["zeros"])
 	w.store.cfg.ScrubPeriod = 0
@@ -302,6 +315,6 @@ func TestScrub_BeginsWhereReadersDo(t *testing.T) {
 	}
 	w.modifyFile(segmentOf(0), corrupt(250*512+200, 250*512+201))
 	if w.runScrubRound(); len(p.Damaged()) != 1 || p.Damaged()[0].From != batches[250].BaseOffset() {
-		t.Errorf("%+v, batch %d is rotten", p.Damaged(), batches[250].BaseOffset())
+		t.Errorf("got damage %+v, want damage from offset %d", p.Damaged(), batches[250].BaseOffset())
 	}
 }

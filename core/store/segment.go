@@ -1,77 +1,83 @@
 package store
 
-import "github.com/highwater-log/highwater/core/event"
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
+)
 
-// segfile is the file of one segment: how far its bytes have come on their way to the disk. One operation of it is under
-// way at a time, so no two writes can touch one block (S-2).
+// segmentFile tracks how much of a segment has reached its file. Apart from direct writes, one operation modifies the
+// file at a time, so no two writes touch the same block (S-2).
 //
 //	0             floor(written)   written        durable        size
 //	|---------------------|-----------|--------------|-------------|
-//	  full blocks, done     head        in memory,     in memory,
-//	                        (done,      journal has    journal has
-//	                        partial)    it durably     it in flight
+//	  whole blocks          head: in    in memory,     in memory,
+//	  in the file           file and    durable in     journal write
+//	                        memory      the journal    in flight
 type segmentFile struct {
 	base      int64
-	size      int64 // bytes of batches: what the log says
-	durable   int64 // below it, the journal has every byte durably: these may be written
-	written   int64 // below it, every byte was written (durable only after the next SyncFs)
-	submitted int64 // below it, bytes were handed to a write, done or under way
-	target    int64 // to be written up to here, a partial last block included
-	length    int64 // size of the file as it is known
-	// head are the bytes [floor(written), written): the part of a partial block that is in the file already.
+	size      int64 // logical size: all appended batches
+	durable   int64 // bytes below this are durable in the journal, and may be written
+	written   int64 // bytes below this are in the file, though durable only after the next SyncFs
+	submitted int64 // end of all writes, completed or in flight
+	target    int64 // write at least up to here, even if that ends in a partial block
+	length    int64 // physical size of the file
+	// head is a copy of the partial last block in the file: the bytes [floor(written), written).
 	head []byte
-	// headCRC is what the checkpoint says of head, while vouched; used in recovery only.
+	// headCRC is the checksum of head from the checkpoint. It is used only during recovery.
 	headCRC    uint32
 	hasHeadCRC bool
-	// suspect: a crash may have torn the block of head in the file, or it has rotted, so it is written again from memory.
+	// headSuspect means that the last block on disk may be torn or corrupt, and must be rewritten from head.
 	headSuspect bool
-	// prefixSeq is the frame that holds the bytes of the last block up to where an append went on (WAL4).
+	// prefixSeq is the frame that holds the journaled prefix of the last block (WAL4).
 	prefixSeq uint64
-	// leftover: behind size, the last block of the file may have other bytes than zeros (leftover.go).
+	// trailingGarbage means that the last block may have nonzero bytes after size (segment_truncate.go).
 	trailingGarbage bool
-	// cutSeq is the frame that must be durable before the file is cut, removed or mended from head: the truncation, the prefix, or 0.
+	// guardSeq is the frame that must be proven before the file is truncated, removed or rewritten from head; 0 for
+	// none.
 	guardSeq uint64
-	// direct are the ranges behind written that do not take the way of write-behind, in order.
+	// direct lists, in order, the direct writes that written has not yet passed.
 	direct []*extent
-	// laps counts reuses of the file from byte 0. A completion of an earlier lap says nothing about this one.
+	// resets counts how often the file was reused from byte 0. It identifies completions from an earlier use.
 	resets int
-	// reserveAt is when more of the file may be reserved: there was no room.
+	// preallocateAt is when to try preallocating again after ENOSPC.
 	preallocateAt event.Time
 
-	createSeq    uint64 // the frame that must be durable before the file is made: its creation or roll
-	wantsDirect  bool   // large batches come: it is to exist before write-behind needs it
-	dirSynced    bool   // its entry in the directory is durable
-	exists       bool   // on the disk, as far as this store ordered it
-	busy         bool   // an operation is under way
-	patching     bool   // and writes over blocks that readers could want
-	sealed       bool   // takes no appends any more
-	exact        bool   // is to be cut to size: sealed, or the store stops
-	unresolved   bool   // size is a floor: the exact one is being looked up
-	checkpointed bool   // a checkpoint has it; used in recovery only
-	indexed      bool   // an index file of its bytes is there
-	indexedBytes int64  // bytes that it speaks of, while indexed; 0 where nobody has looked yet
-	indexDue     bool   // not sealed, and the index file is to be written all the same
-	savingIndex  bool   // the index file is being written
-	unindexed    bool   // its index is not wholly known: there is nothing to write
-	staleIndex   bool   // an index file from before a truncation may be there, and has to go
-	awaited      bool   // the checkpoint under way waits for it
-	indexing     bool   // its index is being looked up
-	readers      int    // reads under way
+	createSeq    uint64 // frame of the create or roll entry; must be durable before the file is created
+	wantsDirect  bool   // create the file early, for direct writes
+	dirSynced    bool   // the directory entry is durable
+	exists       bool
+	busy         bool  // an operation is in flight
+	patching     bool  // that operation is a repair, which overwrites readable blocks
+	sealed       bool  // accepts no more appends
+	exact        bool  // truncate the file to size: it is sealed, or the store is stopping
+	unresolved   bool  // truncated at a byte position that is not yet known
+	checkpointed bool  // loaded from a checkpoint; used only during recovery
+	indexed      bool  // an index file exists
+	indexedBytes int64 // bytes that the index file covers; 0 if not yet read
+	indexDue     bool  // save the index even though the segment is not sealed
+	savingIndex  bool
+	unindexed    bool // the index is incomplete and cannot be saved
+	staleIndex   bool // an index file from before a truncation must be removed
+	awaited      bool // the current checkpoint waits for this file
+	indexing     bool // the index is being loaded or rebuilt
+	readers      int  // reads in flight
 	indexWaiters []func(reason string, out *event.Buf)
-	parked       []*cursor // wait for the end of the operation under way
+	parked       []*cursor // waiting for the operation in flight
 }
 
-// settled reports whether the file needs nothing any more, until the log changes.
+// isSettled reports whether the file needs no more I/O until the log changes.
 func (f *segmentFile) isSettled() bool {
-	return !f.busy && !f.savingIndex && !f.unresolved && !f.trailingGarbage && f.reachedTarget() && (!f.sealed || !f.wantsIndex())
+	return !f.busy && !f.savingIndex && !f.unresolved && !f.trailingGarbage && f.reachedTarget() &&
+		(!f.sealed || !f.wantsIndex())
 }
 
-// reached reports whether everything that was asked of the file's bytes is done.
+// reachedTarget reports whether all requested writes, truncations and stale index removals are done.
 func (f *segmentFile) reachedTarget() bool {
-	return f.written >= f.target && !f.headSuspect && !f.staleIndex && (!f.exact || !f.exists || f.length == f.finalLength())
+	return f.written >= f.target && !f.headSuspect && !f.staleIndex &&
+		(!f.exact || !f.exists || f.length == f.finalLength())
 }
 
-// goal is how long the file is to be in the end.
+// finalLength returns the length to which the file can safely be truncated.
 func (f *segmentFile) finalLength() int64 {
 	if f.trailingGarbage {
 		return max(f.size, min(f.length, ceilBlock(f.size)))
@@ -79,8 +85,9 @@ func (f *segmentFile) finalLength() int64 {
 	return f.size
 }
 
-// readable is the byte below which the file may be read: full blocks, and the last one too where it will never be written
-// again and is not being cut now. What is behind is in memory, or will be readable when the operation under way ends.
+// readableEnd returns the position below which the file may be read. A partial last block is included only if it will
+// not be rewritten and is not being truncated. Later bytes are in memory, or become readable when the operation in
+// flight ends.
 func (f *segmentFile) readableEnd() int64 {
 	if f.written == f.size && !f.busy && !f.headSuspect && (f.sealed || f.exact && f.length == f.finalLength()) {
 		return f.size
@@ -88,21 +95,7 @@ func (f *segmentFile) readableEnd() int64 {
 	return floorBlock(f.written)
 }
 
-// hold keeps the file from being cut, emptied or removed while it is read.
-func (lr *logReader) pin(f *segmentFile) {
-	f.readers++
-	lr.inFlight++
-}
-
-// letGo ends a hold.
-func (lr *logReader) unpin(p *Partition, f *segmentFile) {
-	lr.inFlight--
-	if f.readers--; f.readers == 0 {
-		lr.segments.enqueue(p)
-	}
-}
-
-// restart empties the file for another use: its bytes on the disk are no truth any more.
+// reset prepares the file for reuse from byte 0. Its content on disk becomes garbage.
 func (f *segmentFile) reset() {
 	f.resets++
 	f.direct = nil
@@ -112,8 +105,8 @@ func (f *segmentFile) reset() {
 	f.sealed, f.exact, f.unresolved, f.trailingGarbage = false, false, false, false
 }
 
-// nextWrite is the range of bytes to be written now: whole blocks if there are enough of them, and the partial last one
-// if the target wants it, up to where a direct write went. from is a block boundary.
+// nextWrite returns the next write-behind range, which starts at a block boundary and stops at the next direct write.
+// It covers whole blocks once threshold bytes are ready, and the partial last block only if target requires it.
 func (f *segmentFile) nextWrite(threshold int64) (from, to int64, ok bool) {
 	from = floorBlock(f.written)
 	full := floorBlock(f.durable)
@@ -130,7 +123,7 @@ func (f *segmentFile) nextWrite(threshold int64) (from, to int64, ok bool) {
 		to = max(to, f.written)
 	}
 	if at, ok := f.nextExtent(); ok && full >= at {
-		to = at // no more comes before it
+		to = at // the gap before the extent is complete, so ignore the threshold
 	} else if ok {
 		to = min(to, at)
 	}
@@ -138,12 +131,38 @@ func (f *segmentFile) nextWrite(threshold int64) (from, to int64, ok bool) {
 	return from, to, to > f.written || f.headSuspect
 }
 
-// hasWork reports whether bytes that have just become durable in the journal give the file something to do: to be written; to be made, for direct writes;
-// or, where direct writes had brought everything there before, to be cut to size, for which a checkpoint may wait.
+// hasWork reports whether f needs the segment writer now that more of it is durable: to write it, to create it for
+// direct writes, or to truncate it after direct writes filled it. A checkpoint may be waiting for that truncation.
 func (f *segmentFile) hasWork(threshold int64) bool {
 	from, to, ok := f.nextWrite(threshold)
 	return ok && to > from || f.wantsDirect && !f.dirSynced || f.exact && !f.isSettled()
 }
 
-// maxWrite is the size of one write-behind write, in bytes.
+// maxWriteBytes is the maximum size of one write-behind write.
 const maxWriteBytes = 1 << 20
+
+// bytes returns a copy of the file range [from, to) from memory. from must be at least floorBlock(f.written).
+func (f *segmentFile) bytes(t *tail, from, to int64) []byte {
+	p := make([]byte, to-from)
+	f.copyBytes(p, t, from)
+	return p
+}
+
+// copyBytes fills dst with the segment's bytes starting at from, taken from f.head and then from the tail.
+func (f *segmentFile) copyBytes(dst []byte, t *tail, from int64) {
+	n := 0
+	if from < f.written {
+		n = copy(dst, f.head[from-floorBlock(f.written):])
+	}
+	if n < len(dst) {
+		n += t.copyTo(dst[n:], f, from+int64(n))
+	}
+	if n != len(dst) {
+		invariant.Violated("S-1: segment %d: bytes [%d, %d) are not all in memory", f.base, from, from+int64(len(dst)))
+	}
+}
+
+// isFullyWritten reports whether the file holds the whole segment and is not being modified.
+func (f *segmentFile) isFullyWritten() bool {
+	return f.size > 0 && f.exists && f.written == f.size && !f.busy && !f.headSuspect && !f.unresolved
+}

@@ -1,20 +1,22 @@
 package store
 
-// State is where a store is in its life.
+import "github.com/highwater-log/highwater/core/event"
+
+// State is the lifecycle state of a Store.
 type State uint8
 
-// States of a store. It goes from Opening to Ready to Stopping to Stopped; Refused, Failed and ReadOnly are for good.
+// A store normally goes through Opening, Ready, Stopping and Stopped. Refused, Failed and ReadOnly are terminal.
 const (
-	Opening  State = iota // reading, judging and repairing what the directory holds; no partition is visible
-	Ready                 // appends and reads are served
-	Refused               // the directory must not be used: Refusal says why; nothing was changed
-	Failed                // a write or flush failed before it was Ready, or while it stopped: Refusal says which
-	ReadOnly              // one failed while it was Ready: nothing is written or acknowledged any more, and reads are served (DISK6)
-	Stopping              // writing everything behind
-	Stopped               // all is durable, and the directory says that it is clean
+	Opening  State = iota // recovering; partitions are not visible yet
+	Ready                 // serving appends and reads
+	Refused               // the directory is unusable and was not changed; see Refusal
+	Failed                // a write or flush failed while opening or stopping; see Refusal
+	ReadOnly              // a write or flush failed while Ready; only reads are served (DISK6)
+	Stopping              // writing the remaining data and the final checkpoint
+	Stopped               // everything is durable and the hard state is marked clean
 )
 
-// String names a state in messages.
+// String returns the state's name.
 func (s State) String() string {
 	switch s {
 	case Opening:
@@ -33,4 +35,45 @@ func (s State) String() string {
 		return "stopped"
 	}
 	return "state?"
+}
+
+// fail permanently stops all writes and acknowledgements. A failed flush is never retried, because the kernel may
+// have dropped the dirty pages and would then report success. A store that was Ready keeps serving verified reads.
+func (s *Store) fail(text string, out *event.Buf) {
+	if s.state == Failed || s.state == Refused || s.state == ReadOnly {
+		return
+	}
+	if s.state == Ready && !s.stopRequested {
+		out.Hit("store/read-only")
+		s.state = ReadOnly
+		s.disk.cancelRetries()
+		s.ckpt.cancelCapture()
+		s.journal.Fail(text)
+		s.reader.resumeParked(out)
+	} else {
+		s.state = Failed
+	}
+	s.refusal = Refusal{Code: event.HaltDisk, Text: text + "; nothing after this was acknowledged. " +
+		"Replace or repair the disk and start again: what was acknowledged is recovered then"}
+	out.Hit("store/failed")
+}
+
+// becomeReady ends recovery and starts the scrubber.
+func (s *Store) becomeReady(out *event.Buf) {
+	s.recovery = nil
+	s.state = Ready
+	s.scrub.start(s.now, s.hard.durable.Super.Incarnation, out)
+}
+
+// refuse ends recovery in the Refused state.
+func (s *Store) refuse(code event.HaltCode, reason string, out *event.Buf) {
+	dir := event.File{Kind: event.DirStore, Store: s.cfg.Machine}.Path()
+	s.refuseWith(*newRefusal(code, dir, reason), out)
+}
+
+func (s *Store) refuseWith(r Refusal, out *event.Buf) {
+	if s.state == Opening {
+		s.state, s.refusal, s.recovery = Refused, r, nil
+		out.Hit("store/refused")
+	}
 }

@@ -1,31 +1,41 @@
 package store
 
-// Stats are the numbers of a store at one moment. Filling them walks over nothing, so that a shell may ask often.
+// Stats is a snapshot of a store's gauges and counters.
 type Stats struct {
-	Occupied   int64  // bytes of the journal ring that frames keep from being written again
-	Capacity   int64  // bytes of the whole ring
-	Referred   int64  // bytes of segments that direct entries of the ring refer to: they count like the ring's (WAL6)
-	Flying     int    // frames on their way to the disk
-	Unwritten  int64  // bytes of batches that are in memory and not in their segments
-	Warm       int64  // bytes of batches that are in their segments, and kept in memory for readers
-	Partitions int    // that are held
-	Full       bool   // something waits for room on the file system: see Full
-	ReadOnly   bool   // a write or flush failed: nothing is written any more
-	BadReads   uint64 // reads that failed, or whose bytes did not verify: every try counts
-	Wounds     uint64 // grows whenever Damaged of some partition changes
+	Occupied   int64 // journal bytes that cannot be reused yet
+	Capacity   int64 // journal size in bytes
+	Referred   int64 // bytes of direct writes that count toward journal occupancy (WAL6)
+	Flying     int   // journal frames in flight
+	Unwritten  int64 // bytes of batches not yet written to their segments
+	Warm       int64 // bytes of written batches kept in memory for readers
+	Partitions int
+	Full       bool   // see Store.Full
+	ReadOnly   bool   // a write or flush has failed
+	BadReads   uint64 // read attempts that failed or did not verify
+	Wounds     uint64 // see Store.DamageChanges
 	Scrub      ScrubStats
 }
 
-// Stats are the store's numbers now.
+// Stats returns the current statistics in constant time.
 func (s *Store) Stats() Stats {
 	return Stats{
-		Occupied: s.journal.Occupied(), Capacity: s.journal.Capacity(), Referred: s.direct.referenced, Flying: s.journal.Flying(),
-		Unwritten: s.parts.unwritten, Warm: s.cache.bytes, Partitions: len(s.Partitions()), BadReads: s.reader.badReads, Full: s.state != ReadOnly && s.Full(), ReadOnly: s.state == ReadOnly, Wounds: s.Wounds(), Scrub: s.scrub.stats,
+		Occupied:   s.journal.Occupied(),
+		Capacity:   s.journal.Capacity(),
+		Referred:   s.direct.referenced,
+		Flying:     s.journal.Flying(),
+		Unwritten:  s.parts.unwritten,
+		Warm:       s.cache.bytes,
+		Partitions: len(s.Partitions()),
+		BadReads:   s.reader.badReads,
+		Full:       s.state != ReadOnly && s.Full(),
+		ReadOnly:   s.state == ReadOnly,
+		Wounds:     s.Wounds(),
+		Scrub:      s.scrub.stats,
 	}
 }
 
-// Wounds counts the changes of what is damaged. While the store opens there are none: whoever asked which partitions they are of would be shown
-// none yet, and not ask again.
+// DamageChanges returns a counter that grows whenever the damage of any partition changes. It is 0 while the store is
+// Opening, because a caller that reacted then would see no partitions and would not check again.
 func (s *Store) Wounds() uint64 {
 	if s.state == Opening {
 		return 0

@@ -2,8 +2,9 @@ package store
 
 import "github.com/highwater-log/highwater/core/event"
 
-// Stop asks for a clean end: what is staged becomes durable, everything is written behind, the active segments are cut
-// to their exact size, a last checkpoint is made, and the hard state says Clean. Then the state is Stopped.
+// Stop begins a clean shutdown. The store flushes the journal, writes all batches to their segments, truncates the
+// active segments to their exact size, takes a final checkpoint and marks the hard state clean. State is then
+// Stopped.
 func (s *Store) Stop(now event.Time, out *event.Buf) {
 	s.now = now
 	s.stopRequested = true
@@ -14,7 +15,7 @@ func (s *Store) Stop(now event.Time, out *event.Buf) {
 	s.advance(out)
 }
 
-// endReady ends the service once nothing is left that the journal has to know first.
+// maybeBeginStopping leaves the Ready state once no more entries need to be staged.
 func (s *Store) maybeBeginStopping(out *event.Buf) {
 	if s.segments.prepareStop() {
 		s.direct.closeRuns(out)
@@ -22,8 +23,8 @@ func (s *Store) maybeBeginStopping(out *event.Buf) {
 	}
 }
 
-// maybeStop begins the last checkpoint once the journal is idle and nothing else is under way. From then on the journal writes
-// nothing more, seals included: what it held is in the checkpoint.
+// advanceStop begins the final checkpoint once the journal is idle and all removals are done. After that the journal
+// writes nothing, not even seals.
 func (s *Store) advanceStop(out *event.Buf) {
 	if s.state == Ready && s.stopRequested {
 		s.maybeBeginStopping(out)
@@ -34,7 +35,8 @@ func (s *Store) advanceStop(out *event.Buf) {
 	if s.state == Stopping {
 		s.journal.Demand(s.writer.lastSeq, s.now, out)
 	}
-	if s.state != Stopping || s.ckpt.phase != checkpointIdle || len(s.writer.inFlight) > 0 || s.writer.lastSeq >= s.journal.Durable() ||
+	if s.state != Stopping || s.ckpt.phase != checkpointIdle || len(s.writer.inFlight) > 0 ||
+		s.writer.lastSeq >= s.journal.Durable() ||
 		s.journal.Flying() > 0 || len(s.writer.unproven)+len(s.writer.trims) > 0 || s.parts.blocksCheckpoint() {
 		return
 	}
@@ -52,15 +54,25 @@ func (s *Store) advanceStop(out *event.Buf) {
 	s.ckpt.beginFinal(out)
 }
 
-// maybeEnd ends the store once the last checkpoint is durable, no operation is under way, an index or a read for somebody, and all
-// reads were told. It is asked last, because a store that has stopped orders nothing: a change of the number of shards moves its
-// folders. What memory kept for readers goes.
+// maybeFinishStop enters Stopped and releases cached batches once the final checkpoint is durable, no I/O is in
+// flight, and all read results are taken. It runs last in advance, because a stopped store must emit no I/O: a
+// reshard may be moving its directories.
 func (s *Store) maybeFinishStop(out *event.Buf) {
-	if !s.ckpt.finalDone || s.state != Stopping || !s.disk.isIdle() || len(s.reader.completed) > 0 || !s.journal.Quiet() {
+	if !s.ckpt.finalDone || s.state != Stopping || !s.disk.isIdle() || len(s.reader.completed) > 0 ||
+		!s.journal.Quiet() {
 		return
 	}
 	s.state = Stopped
 	for _, p := range s.parts.live {
 		p.tail.truncate(-1, out)
 	}
+}
+
+// abortStop abandons a clean stop that has run out of disk space. Waiting could keep the process alive forever, and
+// the journal already holds all acknowledged data.
+func (s *Store) abortStop(file event.File) {
+	s.state = Failed
+	s.refusal = Refusal{Code: event.HaltDisk,
+		Text: "the file system is full: " + file.Path() + " could not be written for a clean stop. " +
+			"Nothing that was acknowledged is lost: the journal has it. Make room, and start again"}
 }

@@ -7,28 +7,28 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// tail is the end of a partition's log in memory: every batch that is not in its segment yet (S-1), and as many written
-// ones before it as the store's memory allows. Batches are views of journal frames, in offset order, without gaps. Each counts
-// as a user of its frame's memory.
+// tail is the in-memory end of a partition's log: every batch not yet written to its segment (S-1), preceded by as
+// many written ones as the cache allows. The batches are contiguous and in offset order. Each holds a reference to
+// the journal frame or direct write buffer that contains it.
 type tail struct {
 	list []tailBatch
-	head int // entries before it are gone
+	head int // list[:head] has been evicted
 }
 
-// tailBatch is one batch and its place: byte pos of file.
+// tailBatch is a batch that belongs at byte pos of file.
 type tailBatch struct {
 	base, next int64
 	file       *segmentFile
 	pos        int64
-	checksum   uint64 // running sum of the segment's batches before it
+	checksum   uint64 // running checksum of the segment before this batch
 	batch      record.Batch
-	memory     *event.Buffer // that batch lies in; nil for the collector's
-	age        int32         // when it came, among those of the store: see warmth
+	memory     *event.Buffer // backs batch; nil if garbage collected
+	age        int32         // eviction order; see tailCache
 }
 
 func (b *tailBatch) end() int64 { return b.pos + int64(len(b.batch)) }
 
-// live are the batches in memory, oldest first.
+// live returns the batches, oldest first.
 func (t *tail) live() []tailBatch { return t.list[t.head:] }
 
 func (t *tail) push(b tailBatch) {
@@ -36,7 +36,7 @@ func (t *tail) push(b tailBatch) {
 	t.list = append(t.list, b)
 }
 
-// at is the batch at byte pos of the file with that base, or the first one behind it; nil if there is none.
+// at returns the batch that contains byte pos of segment base, or else the next batch, or nil.
 func (t *tail) at(base, pos int64) *tailBatch {
 	l := t.live()
 	n := sort.Search(len(l), func(i int) bool {
@@ -48,7 +48,7 @@ func (t *tail) at(base, pos int64) *tailBatch {
 	return &l[n]
 }
 
-// offset is the batch that begins at offset, or nil.
+// startingAt returns the batch with the given base offset, or nil.
 func (t *tail) startingAt(offset int64) *tailBatch {
 	l := t.live()
 	n := sort.Search(len(l), func(i int) bool { return l[i].base >= offset })
@@ -58,7 +58,7 @@ func (t *tail) startingAt(offset int64) *tailBatch {
 	return &l[n]
 }
 
-// holding is the batch that contains offset, or nil.
+// containing returns the batch that contains offset, or nil.
 func (t *tail) containing(offset int64) *tailBatch {
 	l := t.live()
 	n := sort.Search(len(l), func(i int) bool { return l[i].next > offset })
@@ -68,7 +68,7 @@ func (t *tail) containing(offset int64) *tailBatch {
 	return &l[n]
 }
 
-// begins is the first byte of file that is in memory, at most size: batches of later files count as behind it.
+// firstPos returns the first byte of f that is in the tail, or size if there is none.
 func (t *tail) firstPos(f *segmentFile, size int64) int64 {
 	l := t.live()
 	if len(l) == 0 || l[0].file.base > f.base {
@@ -80,7 +80,7 @@ func (t *tail) firstPos(f *segmentFile, size int64) int64 {
 	return 0
 }
 
-// drop forgets the batches below offset and returns their bytes.
+// dropBelow releases the batches below offset and returns their total size.
 func (t *tail) dropBelow(offset int64, out *event.Buf) (bytes int64) {
 	for t.head < len(t.list) && t.list[t.head].next <= offset {
 		bytes += int64(len(t.list[t.head].batch))
@@ -96,7 +96,7 @@ func (t *tail) dropBelow(offset int64, out *event.Buf) (bytes int64) {
 	return bytes
 }
 
-// cut forgets the batches that reach beyond offset.
+// truncate releases the batches that extend past offset.
 func (t *tail) truncate(offset int64, out *event.Buf) {
 	n := len(t.list)
 	for n > t.head && t.list[n-1].next > offset {

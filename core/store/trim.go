@@ -7,34 +7,33 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// A log's beginning moves in three steps, each behind the one before it: its record is staged, the record is durable, the
-// files go. The books follow the second step. So whoever is told a start keeps it over every crash, what is read below a
-// start to come is still there, and no file goes that a recovery could miss.
+// A trim advances the log start offset in three steps: stage a journal entry, update the log state once the entry is
+// proven, and remove the files. A reported start offset thus survives any crash, and no file that recovery needs is
+// removed.
 //
-//	start 0   [ 0 .... 40 )[ 40 .... 90 )[ 90 .... 120 )     Trim to 100: the record is on its way, all is served
-//	start 100               ............ [ 90 .... 120 )     it is durable: two segments leave the books, their files
-//	                                                         are doomed; a read below 100 is out of range
-//	                                     [ 90 .... 120 )     index and segment are removed, one after the other
+//	start 0   [ 0 .... 40 )[ 40 .... 90 )[ 90 .... 120 )     trim to 100 staged; everything is still served
+//	start 100               ............ [ 90 .... 120 )     proven; reads below 100 are out of range
+//	                                     [ 90 .... 120 )     index files, then segment files, are removed
 //
-// A file that a crash leaves behind is in no book any more: recovery takes it away like any stray (settle). An image
-// that is taken while a record is on its way speaks of the log as the record will leave it, because the record may be
-// covered by it; it becomes a checkpoint only behind the record.
+// Recovery removes any files that a crash leaves. A checkpoint captured during a trim may cover its entry, so it
+// records the new start offset; it is published only after the entry is durable.
 
-// trim is a log start on its way.
+// pendingTrim is a trim that is staged but not yet applied.
 type pendingTrim struct {
-	seq   uint64 // the frame of its record
+	seq   uint64 // frame of its entry
 	start int64
 }
 
-// Trim lets the log of p begin at start, at most Promised, once the record of it is durable; Log().Start() tells when. A
-// start that is no news is none here either. Where nothing is left, the active segment is rolled, so that its file goes too.
-// The caller has asked MayFree.
+// Trim advances the log start offset of p to start, which must not exceed the flushed offset. Log().Start() changes
+// once the trim is durable. A start that would not advance it is ignored. Trimming the whole log rolls the active
+// segment, so that its file can be removed too. The caller must have checked CanTrim.
 func (s *Store) Trim(p *Partition, start int64, out *event.Buf) {
 	if start <= p.stagedStart() {
 		return
 	}
 	if end := p.log.Flushed(); start > end {
-		invariant.Violated("S-13: log start of %s-%d to %d, durable is %d", p.tp.Topic, p.tp.Partition, start, end)
+		invariant.Violated("S-13: trim of %s-%d to offset %d, past the flushed offset %d",
+			p.tp.Topic, p.tp.Partition, start, end)
 	}
 	out.Hit("store/trim")
 	s.direct.closeRun(p, out)
@@ -55,7 +54,7 @@ func (s *Store) Trim(p *Partition, start int64, out *event.Buf) {
 	}
 }
 
-// removeFirst is the planted bug: files go that the log has until the record is durable.
+// removeSegmentsEarly implements the FilesFirst mutant: it removes files before the trim is durable.
 func (sw *segmentWriter) removeSegmentsEarly(p *Partition, start int64, out *event.Buf) {
 	for _, f := range p.files {
 		if p.segment(f).End <= start && f.exists && f.sealed && f.isSettled() && f.readers == 0 {
@@ -64,7 +63,7 @@ func (sw *segmentWriter) removeSegmentsEarly(p *Partition, start int64, out *eve
 	}
 }
 
-// begins is where the log will begin when every record on its way is durable.
+// stagedStart returns the log start offset after all pending trims.
 func (p *Partition) stagedStart() int64 {
 	if n := len(p.trims); n > 0 {
 		return p.trims[n-1].start
@@ -72,14 +71,14 @@ func (p *Partition) stagedStart() int64 {
 	return p.log.Start()
 }
 
-// Settled reports whether everything that was ordered of p's log is durable, its beginning included.
+// Settled reports whether all appends and trims of p are durable.
 func (p *Partition) Settled() bool { return p.log.Flushed() == p.log.End() && len(p.trims) == 0 }
 
-// landTrims moves the starts whose records are durable, in the order of the records. Their partitions count as flushed. Who is told a
-// start must never see it go back: so a recovery has to be sure to know of the record, whichever frame may rot.
+// advanceTrims applies proven trims in journal order, and reports their partitions through TakeFlushed. Being durable
+// is not enough: a reported start offset must not regress even if one frame is later corrupted.
 func (lw *logWriter) advanceTrims(out *event.Buf) {
 	if len(lw.trims) > 0 && lw.capacity() <= 0 {
-		lw.hard.proveNow(lw.trims[0].seq, out) // no other frame may come before what this one frees
+		lw.hard.proveNow(lw.trims[0].seq, out) // a full journal may have no space for a proving frame
 	}
 	for len(lw.trims) > 0 && lw.hard.isProven(lw.trims[0].seq) && lw.trims[0].seq < lw.journal.Durable() {
 		x := lw.trims[0]
@@ -101,9 +100,9 @@ func (lw *logWriter) advanceTrims(out *event.Buf) {
 	}
 }
 
-// applyTrims moves the start of p by the records up to frame seq.
+// applyTrims applies the pending trims of p up to frame seq.
 func (lw *logWriter) applyTrims(p *Partition, seq uint64, out *event.Buf) {
-	lw.ckpt.captureBeforeChange(p) // derived state of what heals is built anew
+	lw.ckpt.captureBeforeChange(p) // dropping damage can make derived state stale
 	for len(p.trims) > 0 && p.trims[0].seq <= seq {
 		x := p.trims[0]
 		p.trims = p.trims[1:]
@@ -111,20 +110,20 @@ func (lw *logWriter) applyTrims(p *Partition, seq uint64, out *event.Buf) {
 	}
 }
 
-// applyTrim is a record's effect on the books, the same when it is durable and when it is replayed.
+// applyTrim applies a trim to the log state, both at run time and in replay.
 func (lw *logWriter) applyTrim(p *Partition, start int64, seq uint64, out *event.Buf) {
 	lw.disk.noteObsoleteFiles()
 	if start > p.log.End() {
-		lw.skipToOffset(p, start, seq) // the record is of an earlier build, whose logs ended before what was lost
+		lw.skipToOffset(p, start, seq) // written by an older build, which ended logs at the damage
 	}
 	if p.log.Flushed() < start {
-		p.log.Flush(start) // a replay makes durable what it read, before anybody sees it
+		p.log.Flush(start) // replay: recovery syncs before anything is visible
 	}
 	lw.dropSegments(p, p.log.Advance(start), seq, out)
 	p.dropDamageBelow(start)
 }
 
-// gap begins a segment at base, above the end of the log.
+// skipToOffset starts a new segment at base, above the log end offset.
 func (lw *logWriter) skipToOffset(p *Partition, base int64, seq uint64) {
 	if p.active().size == 0 {
 		p.markObsolete(p.active().base, seq)
@@ -136,8 +135,8 @@ func (lw *logWriter) skipToOffset(p *Partition, base int64, seq uint64) {
 	p.openSegment(base)
 }
 
-// shed dooms the files of segments that the log gave up, and forgets what memory has of them. A checkpoint under way does
-// not wait for their bytes any more: whoever recovers its image has the record, or an image that speaks of it.
+// dropSegments marks the files of trimmed segments as obsolete and releases their batches. The current checkpoint
+// stops waiting for them, since a recovery from it will find the trim in the image or in the journal.
 func (lw *logWriter) dropSegments(p *Partition, gone []int64, seq uint64, out *event.Buf) {
 	for _, base := range gone {
 		f := p.file(base)
@@ -157,8 +156,8 @@ func (lw *logWriter) dropSegments(p *Partition, gone []int64, seq uint64, out *e
 	}
 }
 
-// heal forgets damage below start: nobody is served from there any more, so it takes nothing from anybody. Derived state
-// that had ended at the damage is built anew.
+// dropDamageBelow forgets damage below the log start offset. If none remains, derived state that had stopped at the
+// damage is marked for a rebuild.
 func (p *Partition) dropDamageBelow(start int64) {
 	if len(p.damage) > 0 {
 		p.damage = damageFrom(p.damage, start)
@@ -169,7 +168,7 @@ func (p *Partition) dropDamageBelow(start int64) {
 	}
 }
 
-// forget drops damage from the offset to on: it is the log's no more.
+// dropDamageFrom forgets damage at or above the truncation offset to.
 func (p *Partition) dropDamageFrom(to int64) {
 	if n := len(p.damage); n == 0 || p.damage[n-1].To <= to {
 		return
@@ -184,7 +183,7 @@ func (p *Partition) dropDamageFrom(to int64) {
 	p.noteDamageChange()
 }
 
-// above is what of the damage lies at or above start.
+// damageFrom returns the parts of damage at or above start.
 func damageFrom(damage []Damage, start int64) (left []Damage) {
 	for _, d := range damage {
 		if d.To > start {

@@ -8,7 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// trimming is a store whose log has several segments on the disk, and is to begin in the last but one.
+// newTrimWorld returns a store with several segments on disk, and an offset in the second to last.
 func newTrimWorld(t *testing.T) (w *world, to int64) {
 	w = newFilledWorld(t, 40, 3000)
 	w.drainAndKill()
@@ -21,7 +21,7 @@ func newTrimWorld(t *testing.T) (w *world, to int64) {
 	return w, segments[len(segments)-2].Base + 1
 }
 
-// left counts the files of segments that begin below base and that end below to: those that have to go.
+// countFilesBelow counts the segment and index files that a trim to newTrimWorld's offset must remove.
 func (w *world) countFilesBelow(to int64) (n int) {
 	for f := range w.disk.volatile {
 		if (f.Kind == event.FileSegment || f.Kind == event.FileIndex) && f.Base < to-1 {
@@ -31,8 +31,8 @@ func (w *world) countFilesBelow(to int64) (n int) {
 	return n
 }
 
-// However many steps were made when a process or the power goes: the start is the old one or the new one, the new one
-// once it was told, no record at or above it is missing, and in the end the files below it are gone.
+// After a crash at any step of a trim, the log start offset is the old or the new one, and the new one if it was
+// visible. No record above it is lost, and the files below it are eventually removed.
 func TestTrim_CrashAtEveryStep(t *testing.T) {
 	moved, kept := 0, 0
 	for round := range int64(6) {
@@ -47,14 +47,14 @@ func TestTrim_CrashAtEveryStep(t *testing.T) {
 			}
 			acked := w.store.Get(testTP(0)).Log().Start()
 			if acked == 0 && w.countFilesBelow(to) < 4 {
-				t.Fatalf("after %d steps, files are gone and the log begins at 0", step)
+				t.Fatalf("after %d steps, files were removed while the log start offset is still 0", step)
 			}
-			over := acked == to && w.countFilesBelow(to) == 0
+			finished := acked == to && w.countFilesBelow(to) == 0
 			w.crash(power)
 			w.recoverWithCrashes()
 			start := w.store.Get(testTP(0)).Log().Start()
 			if start < acked {
-				t.Fatalf("after %d steps the start %d was told, and is %d after the crash", step, acked, start)
+				t.Fatalf("crash after %d steps: log start offset regressed from %d to %d", step, acked, start)
 			}
 			w.verify()
 			if moved++; start == 0 {
@@ -64,19 +64,19 @@ func TestTrim_CrashAtEveryStep(t *testing.T) {
 				w.step()
 			}
 			if n := w.countFilesBelow(to); start == to && n > 0 {
-				t.Fatalf("crash after %d steps: %d files stay", step, n)
+				t.Fatalf("crash after %d steps: %d trimmed files remain", step, n)
 			}
-			if over {
+			if finished {
 				break
 			}
 		}
 	}
 	if moved < 4 || kept < 1 {
-		t.Errorf("%d crashes behind the record, %d before it: that proves little", moved, kept)
+		t.Errorf("too little coverage: %d crashes after the trim was durable, %d before", moved, kept)
 	}
 }
 
-// A checkpoint that is taken while the record is on its way covers it: it must speak of the log as it will be.
+// A checkpoint captured while a trim is pending covers its entry, so it must record the new start offset.
 func TestTrim_IsInTheCheckpointThatCoversIt(t *testing.T) {
 	w, to := newTrimWorld(t)
 	w.do(op{kind: "trim", tp: testTP(0), to: to})
@@ -88,7 +88,7 @@ func TestTrim_IsInTheCheckpointThatCoversIt(t *testing.T) {
 	for w.store.ckpt.phase != checkpointIdle {
 		w.step()
 	}
-	w.crash(true) // nobody was told yet: that waits until no rot of one frame can take it back
+	w.crash(true) // the trim is not visible yet, as it is not proven
 	if state := w.reopen(); state != Ready {
 		t.Fatal(w.store.Refusal().Text)
 	}
@@ -99,7 +99,7 @@ func TestTrim_IsInTheCheckpointThatCoversIt(t *testing.T) {
 	w.verify()
 }
 
-// trimTo moves the start and waits until it is told.
+// trimTo trims partition 0 and waits until the new start offset is visible.
 func (w *world) trimTo(to int64) {
 	p := w.store.Get(testTP(0))
 	w.store.Trim(p, to, &w.out)
@@ -109,7 +109,7 @@ func (w *world) trimTo(to int64) {
 	}
 }
 
-// appendOne appends a batch behind the log's end, and waits for it.
+// appendOne appends a batch, bypassing the model, and waits until it is durable.
 func (w *world) appendOne() record.Batch {
 	p := w.store.Get(testTP(0))
 	b := w.batch(&modelLog{base: p.Log().End()}, 100)
@@ -135,7 +135,7 @@ func TestTrim_PastDamageBringsPartitionOnline(t *testing.T) {
 	p := w.store.Get(testTP(0))
 	w.trimTo(lost.End - 1)
 	if d := p.Damaged(); len(d) != 1 || d[0].From != lost.End-1 || d[0].To != lost.End {
-		t.Fatalf("damage after a start inside it: %+v", d)
+		t.Fatalf("wrong damage after trimming into it: %+v", d)
 	}
 	w.trimTo(lost.End)
 	if code, reason := p.Offline(); code != event.CodeNone {
@@ -151,12 +151,12 @@ func TestTrim_PastDamageBringsPartitionOnline(t *testing.T) {
 	}
 	d := w.readNow(Read{TP: testTP(0), From: b.BaseOffset(), To: b.NextOffset(), Bytes: 1 << 20, Whole: true})
 	if !bytes.Equal(bytes.Join(d.Batches, nil), b) {
-		t.Errorf("the batch behind the damage: code %d, %d bytes", d.Code, len(d.Batches))
+		t.Errorf("read after the damage: got code %d, %d pieces", d.Code, len(d.Batches))
 	}
 }
 
-// What was lost at the end of a log was promised: no start moves over it unless somebody asks for that, and then the log
-// goes on behind it, so that no offset is given twice.
+// Acknowledged records lost at the end of a log remain damage until they are trimmed explicitly. The log then
+// continues after them, so that no offset is reused.
 func TestTrim_DiscardsLostTail(t *testing.T) {
 	for _, crash := range []string{"at once", "after an append"} {
 		w := newFilledWorld(t, 12, 200)
@@ -190,7 +190,8 @@ func TestTrim_DiscardsLostTail(t *testing.T) {
 				t.Fatal(w.store.Refusal().Text)
 			}
 			p = w.store.Get(testTP(0))
-			if code, reason := p.Offline(); code != event.CodeNone || p.Log().Start() != last.NextOffset() || p.Log().End() != end {
+			if code, reason := p.Offline(); code != event.CodeNone || p.Log().Start() != last.NextOffset() ||
+				p.Log().End() != end {
 				t.Fatalf("%s, round %d: the log is [%d, %d): %s", crash, round, p.Log().Start(), p.Log().End(), reason)
 			}
 		}

@@ -6,28 +6,29 @@ import (
 	"github.com/highwater-log/highwater/core/journal"
 )
 
-// A truncation is a journal record first (WAL5). Bytes that are only in memory are simply forgotten. Where it cuts into
-// bytes that went to a segment, nothing is rewritten: the segment is sealed at the cut, and the next one begins there.
+// A truncation is journaled before any file changes (WAL5). Bytes that are only in memory are dropped. If it reaches
+// into written bytes, the segment is sealed at that offset and a new one starts there, so that nothing is rewritten.
 //
-//	before   [ 0 .................. 90 )                         in memory: [ 70, 90 )
-//	to 80    [ 0 ............ 80 )                               the tail forgets [80, 90)
-//	to 40    [ 0 .... 40 )[ 40 )                                 sealed at 40, cut to its exact size; the next begins
+//	before   [ 0 .................. 90 )          only in memory: [70, 90)
+//	to 80    [ 0 ............ 80 )                the tail drops [80, 90)
+//	to 40    [ 0 .... 40 )[ 40 )                  sealed at 40 and truncated to its exact size
 //
-// Where the cut lies in bytes is only known at once if the batch is in memory or has an index entry; otherwise the record
-// says so, and the sealed segment is walked.
+// The byte position is known immediately if the batch is in memory or has an index entry. Otherwise the truncation is
+// unresolved until the segment has been scanned.
 
-// unknownSize is the size in a truncation's record where the segment has to be walked for it.
+// unknownSize is the segment size in the journal entry of an unresolved truncation.
 const unknownSize = -1
 
-// Truncate cuts the log of p to the offset to, a batch boundary at or above the log start, on behalf of a leader of epoch.
-// Epochs that begin there or later go too, even where no record does. Reads under way end with an error. Derived state is
-// built anew from the log.
+// Truncate truncates p to offset to, as instructed by the leader of epoch. The offset must be a batch boundary at or
+// above the log start offset. Leader epochs that start at or after it are removed, even if no records are. Reads in
+// flight fail, and derived state is rebuilt.
 func (s *Store) Truncate(p *Partition, to int64, epoch int32, out *event.Buf) {
 	if to < p.stagedStart() {
-		invariant.Violated("S-10: truncation of %s-%d to %d, below its start %d", p.tp.Topic, p.tp.Partition, to, p.stagedStart())
+		invariant.Violated("S-10: truncation of %s-%d to offset %d, below the log start offset %d",
+			p.tp.Topic, p.tp.Partition, to, p.stagedStart())
 	}
 	s.direct.closeRun(p, out)
-	s.writer.applyTrims(p, ^uint64(0), out) // in the order of the records, as a replay does
+	s.writer.applyTrims(p, ^uint64(0), out) // keep journal order, as replay does
 	size := p.sizeAt(to)
 	s.journal.Together(2, 0)
 	seq, _, _ := s.writer.stage(p, journal.Entry{
@@ -49,7 +50,7 @@ func (s *Store) Truncate(p *Partition, to int64, epoch int32, out *event.Buf) {
 	s.reader.rebuildDerived(p, out)
 }
 
-// sizeAt is the size of the segment that holds the offset to, once it is cut there; unknownSize if that is not in memory.
+// sizeAt returns the byte position of offset to in its segment, or unknownSize if finding it needs a read.
 func (p *Partition) sizeAt(to int64) int64 {
 	g := &p.log.Segments()[p.log.Find(to)]
 	if to >= p.log.End() || to >= g.End {
@@ -72,7 +73,7 @@ func (p *Partition) sizeAt(to int64) int64 {
 	return unknownSize
 }
 
-// applyTruncate is a truncation's effect on the books, the same when it happens and when it is replayed: seq is its frame.
+// applyTruncate applies the truncation in frame seq to the log state, both at run time and in replay.
 func (lw *logWriter) applyTruncate(p *Partition, to, size int64, seq uint64, out *event.Buf) {
 	if to >= p.log.End() {
 		p.log.Truncate(to, size, 0)
@@ -81,7 +82,7 @@ func (lw *logWriter) applyTruncate(p *Partition, to, size int64, seq uint64, out
 	out.Hit("store/truncated")
 	lw.disk.noteObsoleteFiles()
 	if size == unknownSize {
-		size = p.sizeAt(to) // a replay has more in memory than those had who wrote the record
+		size = p.sizeAt(to) // replay may have more in memory than the original writer had
 	}
 	unresolved := size == unknownSize
 	if unresolved {
@@ -94,7 +95,7 @@ func (lw *logWriter) applyTruncate(p *Partition, to, size int64, seq uint64, out
 		f.size = f.written
 		p.markObsolete(base, seq)
 	}
-	if len(p.files) == 0 { // the cut lies before them all, among offsets that were lost
+	if len(p.files) == 0 { // the offset is in a lost range before the first segment
 		p.openSegment(to)
 	}
 	f := p.active()
@@ -107,7 +108,7 @@ func (lw *logWriter) applyTruncate(p *Partition, to, size int64, seq uint64, out
 	f.sealed, f.exact = false, false
 	p.markBusy(f)
 	if f.unresolved = unresolved; unresolved {
-		f.size = f.written // the cut lies in what is written: the rest is in memory, and would have told
+		f.size = f.written // an upper bound: a position in the unwritten part would be known
 		f.dropExtentsFrom(f.size)
 		f.durable, f.target = min(f.durable, f.size), min(f.target, f.size)
 	} else {
@@ -116,12 +117,12 @@ func (lw *logWriter) applyTruncate(p *Partition, to, size int64, seq uint64, out
 	lw.parts.unwritten -= unwritten - (f.size - f.written)
 	p.needPrefix = true
 	p.derivedStale, p.rebuild = p.derived != nil, nil
-	if to > p.log.End() { // the cut lies among offsets that were lost
+	if to > p.log.End() { // the offset is in a lost range
 		lw.skipToOffset(p, to, seq)
 	}
 }
 
-// shrink takes the bytes from size on out of the file's books. What the file has of them is no truth any more.
+// shrink reduces the logical size of f. Bytes on disk after size become garbage.
 func (f *segmentFile) shrink(size int64) {
 	if size == 0 {
 		f.reset()

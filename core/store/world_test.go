@@ -13,6 +13,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/store/internal/format"
 )
 
 // world is a store, its disk, and a model of what the store must hold.
@@ -25,18 +26,18 @@ type world struct {
 	out   event.Buf
 	now   event.Time
 	cfg   Config
-	// ops is everything that was asked since the last recovery, in order, on top of base; certain says how many of them
-	// are known to be durable.
+	// ops lists the operations applied on top of base since the last recovery. The first durableOps are known to be
+	// durable.
 	base              model
 	ops               []op
 	durableOps        int
 	cookie            uint64
 	reads             map[uint64]Read
-	large             bool // batches that fill the ring
-	noTruncation      bool // no truncations and deletions: checkpoints come to their end
+	large             bool // use batches that fill the journal quickly
+	noTruncation      bool // no truncations or deletions, so checkpoints are never aborted
 	churn             bool // many deletions
-	torn              int  // direct writes, of which verify knows
-	checkpointsIntact bool // nobody has harmed a checkpoint
+	torn              int  // torn direct writes that verify has accounted for
+	checkpointsIntact bool // the test has not corrupted a checkpoint
 }
 
 // op is one change, as the model applies it.
@@ -46,7 +47,7 @@ type op struct {
 	batch record.Batch
 	to    int64
 	epoch int32
-	seq   uint64 // of a trim's frame
+	seq   uint64 // frame of a trim
 }
 
 // model is the content of all partitions.
@@ -54,7 +55,7 @@ type model map[event.TP]*modelLog
 
 type modelLog struct {
 	base    int64
-	start   int64 // batches below it are kept here, for reads that a trim overtakes
+	start   int64 // trimmed batches stay in the model, for reads concurrent with a trim
 	batches []record.Batch
 	epochs  []log.EpochEntry
 }
@@ -75,7 +76,7 @@ func (m *modelLog) assign(epoch int32, start int64) {
 	}
 }
 
-// trim moves the start, and lets the epoch that holds it begin there.
+// trim advances the log start offset and the first epoch's start.
 func (m *modelLog) trim(to int64) {
 	m.start = to
 	for len(m.epochs) > 1 && m.epochs[1].Start <= to {
@@ -87,7 +88,7 @@ func (m *modelLog) trim(to int64) {
 	}
 }
 
-// live is the number of the first batch that is still there.
+// live returns the index of the first batch that is not trimmed.
 func (m *modelLog) live() int {
 	n := 0
 	for n < len(m.batches) && m.batches[n].NextOffset() <= m.start {
@@ -96,7 +97,7 @@ func (m *modelLog) live() int {
 	return n
 }
 
-// after is m with the first n of ops applied.
+// after returns a copy of m with ops applied.
 func (m model) after(ops []op) model {
 	r := model{}
 	for tp, l := range m {
@@ -131,7 +132,7 @@ func (m model) after(ops []op) model {
 	return r
 }
 
-// chain is derived state in its plainest form: a checksum over the order and the bytes of all batches.
+// hashChain is a minimal Derived: an order-dependent hash of all batch headers.
 type hashChain struct{ sum, count uint64 }
 
 func (c *hashChain) Apply(b record.Batch) {
@@ -139,11 +140,11 @@ func (c *hashChain) Apply(b record.Batch) {
 	c.count++
 }
 func (c *hashChain) AppendTo(dst []byte) []byte {
-	return AppendInt64(dst, int64(c.sum), int64(c.count))
+	return format.AppendInt64(dst, int64(c.sum), int64(c.count))
 }
 func (c *hashChain) Keep(int64) { *c = hashChain{} }
 func (c *hashChain) Load(p []byte) error {
-	f := Decoder{Rest: p}
+	f := format.Decoder{Rest: p}
 	c.sum, c.count = f.Uint64(), f.Uint64()
 	return f.Err
 }
@@ -151,7 +152,8 @@ func (c *hashChain) Load(p []byte) error {
 func smallConfig() Config {
 	return Config{
 		Machine: event.Shard0, Directory: event.UUID{7}, Secret: [16]byte{9},
-		ChunkSize: 64 << 10, MaxChunks: 6, MaxFrame: 32 << 10, InFlight: 2, Writing: 2, Reserve: 96 << 10, SealAfter: event.Millisecond,
+		ChunkSize: 64 << 10, MaxChunks: 6, MaxFrame: 32 << 10, InFlight: 2, Writing: 2, Reserve: 96 << 10,
+		SealAfter:   event.Millisecond,
 		WriteBehind: 8 << 10, CheckpointAge: 50 * event.Millisecond, CheckpointAt: 60, TailBytes: 12 << 10,
 		SegmentBytes: 24 << 10, IndexInterval: 1 << 10, MaxReadBytes: 6 << 10,
 		Alloc:      func(n int) *event.Buffer { return event.NewBuffer(make([]byte, n), event.Machine{}) },
@@ -175,7 +177,7 @@ func (w *world) fatal(format string, args ...any) {
 	w.t.Fatalf("seed %d: "+format, append([]any{w.seed}, args...)...)
 }
 
-// start opens the store without finishing that.
+// start calls Open on a new store, without waiting for recovery.
 func (w *world) start() {
 	w.store = New(w.cfg)
 	w.store.Open(w.now, &w.out)
@@ -200,7 +202,7 @@ func (w *world) turn() {
 	w.collectResults()
 }
 
-// until steps until the store is in one of the states.
+// runUntil steps until the store is in one of the states.
 func (w *world) runUntil(states ...State) State {
 	for range 200000 {
 		if slices.Contains(states, w.store.State()) {
@@ -209,12 +211,15 @@ func (w *world) runUntil(states ...State) State {
 		w.step()
 	}
 	s := w.store
-	w.fatal("the store stays %v: checkpoint %d waits %d, %d flights, %d graves, last %d durable %d, writes %d, %v, ring %d of %d, oldest %d",
-		s.State(), s.ckpt.phase, s.ckpt.pendingFiles, len(s.writer.inFlight), len(s.parts.deleted), s.writer.lastSeq, s.journal.Durable(), s.segments.inFlight, w.disk, s.journal.Occupied(), s.journal.Capacity(), s.journal.Oldest())
+	w.fatal("store is stuck in %v: checkpoint phase %d awaits %d files, %d appends in flight, %d deletions, last "+
+		"frame %d, durable %d, writes %d, %v, journal %d of %d, oldest %d",
+		s.State(), s.ckpt.phase, s.ckpt.pendingFiles, len(s.writer.inFlight), len(s.parts.deleted), s.writer.lastSeq,
+		s.journal.Durable(), s.segments.inFlight, w.disk, s.journal.Occupied(), s.journal.Capacity(),
+		s.journal.Oldest())
 	return 0
 }
 
-// learn takes what the store says is durable, and the answers of reads.
+// collectResults updates durableOps and checks completed reads.
 func (w *world) collectResults() {
 	for _, p := range w.store.TakeFlushed() {
 		for i := len(w.ops) - 1; i >= w.durableOps; i-- {
@@ -229,14 +234,14 @@ func (w *world) collectResults() {
 	for _, d := range w.store.TakeReads() {
 		r, ok := w.reads[d.Cookie]
 		if !ok {
-			w.fatal("answer to the unknown read %d", d.Cookie)
+			w.fatal("result for unknown read %d", d.Cookie)
 		}
 		delete(w.reads, d.Cookie)
 		w.checkRead(r, d)
 	}
 }
 
-// do asks the store for o and notes it.
+// do applies o to the store and records it in the model.
 func (w *world) do(o op) {
 	p := w.store.Get(o.tp)
 	switch o.kind {
@@ -252,7 +257,7 @@ func (w *world) do(o op) {
 		w.store.Trim(p, o.to, &w.out)
 		o.seq = w.store.writer.lastSeq
 		for c, r := range w.reads {
-			if r.TP == o.tp && r.From < 0 { // which batches a lookup meets is not known any more
+			if r.TP == o.tp && r.From < 0 { // the result of a concurrent lookup is unpredictable
 				r.Bytes = -1
 				w.reads[c] = r
 			}
@@ -266,7 +271,7 @@ func (w *world) do(o op) {
 	}
 }
 
-// drop lets reads of tp be answered by anything but wrong bytes.
+// ignoreReads disables checking for the pending reads of tp.
 func ignoreReads(reads map[uint64]Read, tp event.TP) map[uint64]Read {
 	for c, r := range reads {
 		if r.TP == tp {
@@ -279,7 +284,7 @@ func ignoreReads(reads map[uint64]Read, tp event.TP) map[uint64]Read {
 
 func (w *world) model() model { return w.base.after(w.ops) }
 
-// batch makes a batch of about size bytes for tp's end.
+// batch returns a random batch of about size bytes that continues l.
 func (w *world) batch(l *modelLog, size int) record.Batch {
 	b := record.Batch(make([]byte, record.HeaderSize+size))
 	w.rng.Read(b[record.HeaderSize:])
@@ -306,11 +311,11 @@ func (w *world) batch(l *modelLog, size int) record.Batch {
 
 func testTP(i int) event.TP { return event.TP{Topic: event.UUID{1}, Partition: int32(i)} }
 
-// checkRead compares an answer with the model: a run of whole batches from the one that holds r.From.
+// checkRead compares a result with the model: consecutive whole batches, starting with the one that contains r.From.
 func (w *world) checkRead(r Read, d ReadDone) {
 	w.t.Helper()
 	if r.Bytes < 0 {
-		return // a truncation or deletion came between
+		return // see ignoreReads
 	}
 	l := w.model()[r.TP]
 	if l == nil {
@@ -349,7 +354,7 @@ func (w *world) checkRead(r Read, d ReadDone) {
 	}
 }
 
-// checkFound compares the answer of a lookup by timestamp with a walk over the model.
+// checkFound compares the result of a timestamp lookup with a linear search of the model.
 func (w *world) checkFound(r Read, d ReadDone, l *modelLog) {
 	var want, edge record.Batch
 	for _, b := range l.batches {
@@ -382,7 +387,7 @@ func (w *world) checkFound(r Read, d ReadDone, l *modelLog) {
 	}
 }
 
-// content reads a partition whole.
+// content reads an entire partition.
 func (w *world) content(tp event.TP) []byte {
 	var all []byte
 	p := w.store.Get(tp)
@@ -404,7 +409,8 @@ func (w *world) content(tp event.TP) []byte {
 		}
 		if d.Code != event.CodeNone || len(d.Batches) == 0 {
 			_, reason := p.Offline()
-			w.fatal("content of %d at %d of %d: code %d, %d pieces: %s", tp.Partition, at, p.Log().End(), d.Code, len(d.Batches), reason)
+			w.fatal("content of %d at %d of %d: code %d, %d pieces: %s",
+				tp.Partition, at, p.Log().End(), d.Code, len(d.Batches), reason)
 		}
 		for _, b := range parseBatches(w.t, d.Batches) {
 			all, at = append(all, b...), b.NextOffset()
@@ -413,14 +419,13 @@ func (w *world) content(tp event.TP) []byte {
 	return all
 }
 
-// parsed are the batches of an answer.
 func parseBatches(t testing.TB, pieces [][]byte) (list []record.Batch) {
 	t.Helper()
 	for _, piece := range pieces {
 		for len(piece) > 0 {
 			b, rest, err := record.Parse(piece)
 			if err != nil {
-				t.Fatalf("batch number %d of an answer: %v", len(list), err)
+				t.Fatalf("batch %d of the result: %v", len(list), err)
 			}
 			list, piece = append(list, b), rest
 		}
@@ -428,7 +433,7 @@ func parseBatches(t testing.TB, pieces [][]byte) (list []record.Batch) {
 	return list
 }
 
-// verify finds the prefix of ops whose result is what the store holds now, at least the certain one, and goes on from it.
+// verify checks that the store matches a prefix of ops that includes all durable ones, and makes that the new base.
 func (w *world) verify() {
 	w.t.Helper()
 	got := map[event.TP][]byte{}
@@ -453,14 +458,16 @@ func (w *world) verify() {
 	for tp, l := range w.base.after(w.ops) {
 		p := w.store.Get(tp)
 		if p != nil {
-			w.t.Logf("partition %d: model [%d, %d), store [%d, %d)", tp.Partition, l.start, l.end(), p.Log().Start(), p.Log().End())
+			w.t.Logf("partition %d: model [%d, %d), store [%d, %d)",
+				tp.Partition, l.start, l.end(), p.Log().Start(), p.Log().End())
 		}
 	}
-	w.fatal("what was recovered is no prefix of the %d operations that has the %d certain ones: %s", len(w.ops), w.durableOps, reason)
+	w.fatal("recovered state matches no prefix of the %d operations that includes the %d durable ones: %s",
+		len(w.ops), w.durableOps, reason)
 }
 
-// verifyApart is verify where a direct write was torn: that ends the log of its partition alone, so each has a prefix of its own. What was
-// said of a log's start behind it still counts.
+// verifyPerPartition is verify after a torn direct write. That shortens only one log, so each partition may match a
+// different prefix. Later trims still apply.
 func (w *world) verifyPerPartition(got map[event.TP][]byte) bool {
 	found := model{}
 	for i := range partitions {
@@ -507,11 +514,12 @@ func (w *world) differs(m model, got map[event.TP][]byte) string {
 		for _, b := range l.batches[live:] {
 			want = append(want, b...)
 		}
-		// What is derived outlives the records, unless a truncation had it built anew from those that were left.
+		// Derived state includes trimmed batches, unless a truncation caused a rebuild.
 		kept := int(p.Derived().(*hashChain).count)
 		first := len(l.batches) - kept
 		if first < 0 || first > live || w.noTruncation && first > 0 {
-			return fmt.Sprintf("partition %d: derived state of %d batches, of %d and %d live ones", tp.Partition, kept,
+			return fmt.Sprintf("partition %d: derived state covers %d batches; the model has %d, of which %d are live",
+				tp.Partition, kept,
 				len(l.batches), len(l.batches)-live)
 		}
 		c := hashChain{}
@@ -522,13 +530,15 @@ func (w *world) differs(m model, got map[event.TP][]byte) string {
 		case p.Log().Start() != l.start:
 			return fmt.Sprintf("partition %d: start %d, want %d", tp.Partition, p.Log().Start(), l.start)
 		case p.Log().End() != l.end() || p.Log().Flushed() != l.end():
-			return fmt.Sprintf("partition %d: end %d, flushed %d, want %d", tp.Partition, p.Log().End(), p.Log().Flushed(), l.end())
+			return fmt.Sprintf("partition %d: end %d, flushed %d, want %d",
+				tp.Partition, p.Log().End(), p.Log().Flushed(), l.end())
 		case !bytes.Equal(want, got[tp]):
-			return fmt.Sprintf("partition %d: other bytes", tp.Partition)
+			return fmt.Sprintf("partition %d: content differs from the model", tp.Partition)
 		case !slices.Equal(p.Log().Epochs(), l.epochs):
 			return fmt.Sprintf("partition %d: epochs %v, want %v", tp.Partition, p.Log().Epochs(), l.epochs)
 		case *p.Derived().(*hashChain) != c:
-			return fmt.Sprintf("partition %d: derived state of %d batches, want %d", tp.Partition, p.Derived().(*hashChain).count, c.count)
+			return fmt.Sprintf("partition %d: derived state of %d batches, want %d",
+				tp.Partition, p.Derived().(*hashChain).count, c.count)
 		}
 	}
 	return ""

@@ -1,0 +1,226 @@
+package store
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/log"
+	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/store/internal/format"
+)
+
+// bothHalves applies change to each half of a checkpoint file.
+func bothHalves(change func([]byte) []byte) func([]byte) []byte {
+	return func(p []byte) []byte {
+		size := halfSize(int64(len(p)))
+		return append(change(slices.Clone(halfAt(p, 0, size))), change(slices.Clone(halfAt(p, 1, size)))...)
+	}
+}
+
+// oneHalf applies change to half i.
+func oneHalf(i int, change func([]byte) []byte) func([]byte) []byte {
+	return func(p []byte) []byte {
+		size := halfSize(int64(len(p)))
+		copy(halfAt(p, i, size), change(slices.Clone(halfAt(p, i, size))))
+		return p
+	}
+}
+
+func zeros(p []byte) []byte { return make([]byte, len(p)) }
+
+// Losing one half of the newest checkpoint is tolerated, even when the journal no longer continues the older
+// checkpoint.
+func TestOpen_OneHalfOfTheNewestCheckpointIsEnough(t *testing.T) {
+	older := map[event.File][]byte{}
+	for _, c := range []struct {
+		name   string
+		damage func(w *world, f event.File, i int)
+	}{
+		{"corrupt", func(w *world, f event.File, i int) { w.modifyFile(f, oneHalf(i, corrupt(30, 31))) }},
+		{"zeros", func(w *world, f event.File, i int) { w.modifyFile(f, oneHalf(i, zeros)) }},
+		{"stale", func(w *world, f event.File, i int) {
+			w.modifyFile(f, oneHalf(i, func([]byte) []byte {
+				return halfAt(older[f], i, halfSize(int64(len(older[f]))))
+			}))
+		}},
+		{"from another store", func(w *world, f event.File, i int) {
+			m := image{directory: event.UUID{99}, generation: 1 << 20}
+			w.modifyFile(f, oneHalf(i, func([]byte) []byte { return format.Wrap(format.MagicCheckpoint, m.encode()) }))
+		}},
+		{"unreadable", func(w *world, f event.File, i int) {
+			w.disk.unreadable = map[blockAddr]bool{{f, int64(i) * halfSize(int64(len(w.disk.volatile[f])))}: true}
+		}},
+	} {
+		for i := range 2 {
+			cfg := smallConfig()
+			cfg.CheckpointAge = 1000 * event.Second // so that the journal wraps between checkpoints
+			w := newUsedWorldWith(t, cfg, 300)
+			for f, data := range w.disk.volatile {
+				older[f] = slices.Clone(data)
+			}
+			w.recoverWithCrashes()
+			w.runTurns(400)
+			w.drainAndKill()
+			newest := checkpointFile(int64(1 - w.store.ckpt.nextCopy))
+			if image := w.disk.volatile[newest]; bytes.Equal(image, older[newest]) ||
+				len(image) != 2*len(halfAt(image, 0, halfSize(int64(len(image))))) {
+				t.Fatalf("bad setup: checkpoint of %d bytes, unchanged: %v",
+					len(image), bytes.Equal(image, older[newest]))
+			}
+			c.damage(w, newest, i)
+			if in := Inspect(w.files()); c.name != "unreadable" &&
+				(len(in.Findings) > 0 || len(in.Notes) != 1 || in.Notes[0].File != newest) {
+				t.Errorf("half %d, %s: findings %+v, notes %+v", i, c.name, in.Findings, in.Notes)
+			}
+			if state := w.reopen(); state != Ready {
+				t.Errorf("half %d, %s: the store is %v: %s", i, c.name, state, w.store.Refusal().Text)
+				continue
+			}
+			if w.disk.probes["store/half-rotten"] == 0 || w.disk.probes["store/older-checkpoint"] > 0 {
+				t.Errorf("half %d, %s: the other half was not used", i, c.name)
+			}
+			w.verify()
+			w.checkpoint() // recovery wrote the other file, so this overwrites the damaged one
+			if a, b := splitHalves(w.disk.volatile[newest]); !bytes.Equal(a, b) || format.AllZero(a) {
+				t.Errorf("half %d, %s: it was not rewritten", i, c.name)
+			}
+		}
+	}
+}
+
+func splitHalves(file []byte) (a, b []byte) {
+	size := halfSize(int64(len(file)))
+	return halfAt(file, 0, size), halfAt(file, 1, size)
+}
+
+func TestDecodeMirrored_TornAndLegacyFiles(t *testing.T) {
+	build := func(version byte, generation uint64, parts int) []byte {
+		m := image{directory: event.UUID{1}, generation: generation}
+		for i := range parts {
+			m.parts = append(m.parts, imagePartition{tp: testTP(i), log: log.New(log.Settings{}, 0)})
+		}
+		return withVersion(version, format.Wrap(format.MagicCheckpoint, m.encode()))
+	}
+	envelope := func(generation uint64, parts int) []byte { return build(FormatVersion, generation, parts) }
+	padded := func(p []byte) []byte {
+		return append(slices.Clone(p), make([]byte, ceilBlock(int64(len(p)))-int64(len(p)))...)
+	}
+	small, large, old := padded(envelope(7, 1)), padded(envelope(7, 40)), padded(envelope(5, 1))
+	if len(small) != event.BlockSize || len(large) != 2*event.BlockSize {
+		t.Fatalf("images of %d and %d bytes", len(small), len(large))
+	}
+	bad := func(p []byte) []byte { return corrupt(30, 31)(slices.Clone(p)) }
+	for _, c := range []struct {
+		name       string
+		file       []byte
+		want       uint64 // generation
+		unmirrored bool
+	}{
+		{"both halves", slices.Concat(large, large), 7, false},
+		{"the first is bad", slices.Concat(bad(large), large), 7, true},
+		{"the second is bad", slices.Concat(large, bad(large)), 7, true},
+		{"both are bad", slices.Concat(bad(large), bad(large)), 0, false},
+		{"the second is older", slices.Concat(small, old), 7, true},
+		{"the first is older", slices.Concat(old, small), 7, true},
+		{"same generation, different content", slices.Concat(small, padded(envelope(7, 2))), 7, true},
+		{"not truncated after a shorter image", slices.Concat(small, small, old, old), 7, true},
+		{"not truncated, first half corrupt", slices.Concat(bad(small), small, old, old), 5, true},
+		{"the first half, one block", small, 7, true},
+		{"the first half, two blocks", large, 7, true},
+		{"old format, one block", padded(build(4, 7, 1)), 7, false},
+		{"old format, spanning both halves", padded(build(4, 7, 40)), 7, false},
+		{"old format, stale trailing blocks", slices.Concat(small, large[event.BlockSize:], large[event.BlockSize:]), 7,
+			true},
+		{"old format, odd block count", padded(build(4, 7, 60)), 7, false},
+		{"old format, corrupt", bad(large), 0, false},
+		{"nothing", make([]byte, 2*event.BlockSize), 0, false},
+	} {
+		f := &Files{}
+		f.Checkpoints[0] = c.file
+		got := f.decodeCheckpoint(newOffline(Config{}), 0)
+		generation := uint64(0)
+		if got.image != nil {
+			generation = got.image.generation
+		}
+		if generation != c.want || got.isUnmirrored() != c.unmirrored || (got.err == nil) != (c.want > 0) {
+			t.Errorf("%s: got generation %d, unmirrored %v, error %v; want %d, %v",
+				c.name, generation, got.isUnmirrored(), got.err, c.want, c.unmirrored)
+		}
+		if nothing := c.name == "nothing"; errors.Is(got.err, format.ErrEmpty) != nothing {
+			t.Errorf("%s: %v", c.name, got.err)
+		}
+	}
+}
+
+// An unpublished image in only one half is a torn write, so the other checkpoint file is used.
+func TestValidateDir_UnpublishedImageNeedsBothHalves(t *testing.T) {
+	directory := event.UUID{1}
+	for _, c := range []struct {
+		side, use  uint64
+		unmirrored bool
+	}{{4, 5, false}, {4, 4, true}, {5, 5, true}} {
+		e := &dirContents{chunks: 1}
+		for i := range 2 {
+			e.hard[i].value = Hard{Directory: directory, Generation: 4}
+			e.sidecar[i].save = c.side - uint64(i)*(c.side-4)
+			e.sidecar[i].value = sidecar{directory: directory, generation: e.sidecar[i].save}
+			e.images[i].image = &image{directory: directory, generation: 4 + uint64(i)}
+		}
+		if c.unmirrored {
+			e.images[1].halfErrs[0] = format.ErrEmpty
+		}
+		if v := validateDir(e); v.refusal != nil || v.image.generation != c.use || v.older {
+			t.Errorf("%+v: %+v", c, v)
+		}
+	}
+}
+
+// checkHalves checks S-22 on the checkpoint that recovery would use.
+func (w *world) checkHalves() {
+	if !w.checkpointsIntact {
+		return
+	}
+	f := &Files{
+		Machine: event.Shard0, Hard: w.disk.volatile[hardFile], Sidecar: w.disk.volatile[sidecarFile],
+		Chunks: w.chunks(), Partitions: 1,
+	}
+	for i := range f.Checkpoints {
+		f.Checkpoints[i] = w.disk.volatile[checkpointFile(int64(i))]
+	}
+	e := f.decodeContents(newOffline(w.cfg))
+	if v := validateDir(e); v.image != nil && e.images[v.copy].isUnmirrored() {
+		w.fatal("S-22: checkpoint %d has only one intact half: %v", v.image.generation, e.images[v.copy].halfErrs)
+	}
+}
+
+// corruptHalf corrupts a random checkpoint half. Recovery must tolerate that after any crash.
+func (w *world) corruptHalf() {
+	f := checkpointFile(int64(w.rng.Intn(2)))
+	damage := zeros
+	if w.rng.Intn(2) == 0 {
+		damage = corrupt(record.HeaderSize, record.HeaderSize+1)
+	}
+	if len(w.disk.volatile[f]) > 0 {
+		w.modifyFile(f, oneHalf(w.rng.Intn(2), damage))
+	}
+}
+
+// corruptSlot corrupts a random hard state or sidecar slot, unless a crash has already torn one.
+func (w *world) corruptSlot() {
+	f, decodes := hardFile, func(slot []byte) bool { _, _, err := decodeHard(slot); return err == nil }
+	if w.rng.Intn(2) == 0 {
+		f, decodes = sidecarFile, func(slot []byte) bool { _, err := decodeSidecar(slot); return err == nil }
+	}
+	p := w.disk.volatile[f]
+	if len(p) < slotsSize || !decodes(p[:slotSize]) || !decodes(p[slotSize:]) {
+		return
+	}
+	if !bytes.Equal(p[:slotSize], p[slotSize:]) {
+		w.disk.probes["test/slots-apart"]++
+	}
+	slot := w.rng.Intn(2) * slotSize
+	w.modifyFile(f, corrupt(slot, slot+64))
+}

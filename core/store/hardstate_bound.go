@@ -1,0 +1,50 @@
+package store
+
+import "github.com/highwater-log/highwater/core/event"
+
+// initialFrames is the number of empty frames that start each journal incarnation.
+//
+// A journal that was wiped or restored from an old copy is self-consistent: it looks as if it ended in a torn tail
+// that was never acknowledged. To detect this, the hard state records a lower bound on the durable frames (WAL7,
+// WAL8):
+//
+//	frames    [empty][empty][ 12 ][ 13 ][ 14 ][ 15 ]
+//	           \__________/              \__ the bound, saved some time after the frames become durable
+//	            durable, and recorded in the hard state, before the store is Ready
+//
+// Recovery therefore reports data loss if the journal has no frame of the current incarnation, or ends below the
+// saved bound.
+const initialFrames = 2
+
+// durableBound returns the bound to save. It excludes the newest durable frame, whose entry list is not yet
+// duplicated in a later frame. This way the corruption of a single frame is never mistaken for a stale journal.
+func (hs *hardStateWriter) durableBound() uint64 {
+	return max(hs.wanted.Super.Durable, hs.journal.Durable()-1)
+}
+
+// maybeSaveChunkCount records a new journal chunk in the hard state before acknowledged frames can depend on it.
+// Otherwise recovery could not notice that the chunk is missing or truncated. Every save includes the count, so an
+// extra save is only needed when the journal asks for it.
+func (hs *hardStateWriter) maybeSaveChunkCount(out *event.Buf) {
+	if chunks := hs.journal.Chunks(); hs.journal.WantsCount() && chunks > hs.wanted.Super.Chunks {
+		out.Hit("store/chunk-counted")
+		hs.save(func(h *Hard) { h.Super.Chunks = chunks }, nil, out)
+	}
+}
+
+// maxBoundLag is how long the saved bound may lag the journal.
+func (hs *hardStateWriter) maxBoundLag() event.Time { return hs.cfg.CheckpointAge / 8 }
+
+// maybeSaveBound saves the durable bound maxBoundLag after it has advanced.
+func (hs *hardStateWriter) maybeSaveBound(out *event.Buf) {
+	switch bound := hs.durableBound(); {
+	case bound == hs.wanted.Super.Durable:
+		hs.boundAt = event.Never
+	case hs.boundAt == event.Never:
+		hs.boundAt = hs.now + hs.maxBoundLag()
+	case hs.now >= hs.boundAt:
+		hs.boundAt = event.Never
+		out.Hit("store/bound-learned")
+		hs.save(func(h *Hard) { h.Super.Durable = bound }, nil, out)
+	}
+}

@@ -1,0 +1,100 @@
+package format
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"github.com/highwater-log/highwater/core/record"
+)
+
+// Control files and index files are wrapped in a little-endian envelope, whose layout is fixed for all versions:
+//
+//	0       4         8               16       20
+//	+-------+---------+---------------+--------+---------- - - ----+----------+
+//	| magic | version | payload length| CRC    | payload           | ^magic   |
+//	+-------+---------+---------------+--------+---------- - - ----+----------+
+//
+// The CRC-32C covers the whole envelope with the CRC field zeroed. Bytes after the envelope are ignored.
+const (
+	envelopeHeaderSize = 20
+	EnvelopeSize       = envelopeHeaderSize + 4
+
+	MagicHardState  = 0x48575348 // "HSWH"
+	MagicSidecar    = 0x49575348 // "HSWI"
+	MagicCheckpoint = 0x43575348 // "HSWC"
+	MagicIndex      = 0x58575348 // "HSWX"
+)
+
+// Errors returned by Unwrap.
+var (
+	ErrNewerVersion = errors.New("written by a newer version") //pure:ok sentinel error, never reassigned
+	ErrEmpty        = errors.New("nothing was written here")   //pure:ok sentinel error, never reassigned
+)
+
+// Wrap returns a new envelope that holds the concatenation of payload.
+func Wrap(magic uint32, payload ...[]byte) []byte {
+	le := binary.LittleEndian
+	size := 0
+	for _, piece := range payload {
+		size += len(piece)
+	}
+	p := make([]byte, envelopeHeaderSize, EnvelopeSize+size)
+	le.PutUint32(p, magic)
+	le.PutUint32(p[4:], Version)
+	le.PutUint64(p[8:], uint64(size))
+	for _, piece := range payload {
+		p = append(p, piece...)
+	}
+	p = le.AppendUint32(p, ^magic)
+	le.PutUint32(p[16:], record.Checksum(p))
+	return p
+}
+
+// Unwrap returns the payload of the envelope at the start of p, without copying it. It returns ErrEmpty if p is all
+// zeros, ErrNewerVersion for an intact envelope of a newer format, and another error for corruption.
+func Unwrap(magic uint32, p []byte) ([]byte, error) {
+	le := binary.LittleEndian
+	if AllZero(p) {
+		return nil, ErrEmpty
+	}
+	if len(p) < EnvelopeSize || le.Uint32(p) != magic {
+		return nil, fmt.Errorf("no magic %08x", magic)
+	}
+	n := le.Uint64(p[8:])
+	if n > uint64(len(p)-EnvelopeSize) {
+		return nil, fmt.Errorf("%d bytes of payload do not fit %d bytes", n, len(p))
+	}
+	p = p[:EnvelopeSize+int(n)]
+	var zero [4]byte
+	sum := record.ChecksumUpdate(record.Checksum(p[:16]), zero[:])
+	sum = record.ChecksumUpdate(sum, p[envelopeHeaderSize:])
+	if sum != le.Uint32(p[16:]) || le.Uint32(p[len(p)-4:]) != ^magic {
+		return nil, errors.New("its checksum or end mark is wrong")
+	}
+	if v := le.Uint32(p[4:]); v > Version {
+		return nil, fmt.Errorf("%w: format %d, this build knows up to %d", ErrNewerVersion, v, Version)
+	}
+	return p[envelopeHeaderSize : len(p)-4], nil
+}
+
+// IntactFunc returns a function that reports whether its input is all zeros or an intact envelope of any version.
+func IntactFunc(magic uint32) func([]byte) bool {
+	return func(p []byte) bool {
+		_, err := Unwrap(magic, p)
+		return err == nil || errors.Is(err, ErrNewerVersion) || errors.Is(err, ErrEmpty)
+	}
+}
+
+// VersionOf returns the format version of an envelope that Unwrap has accepted.
+func VersionOf(p []byte) uint32 { return binary.LittleEndian.Uint32(p[4:]) }
+
+// AllZero reports whether p holds only zeros.
+func AllZero(p []byte) bool {
+	for _, b := range p {
+		if b != 0 {
+			return false
+		}
+	}
+	return true
+}

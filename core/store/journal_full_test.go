@@ -1,0 +1,50 @@
+package store
+
+import "testing"
+
+// Control entries must never use the journal space that a checkpoint needs to finish. The test combines a four-block
+// reserve, slow segment I/O, and constant creation and deletion of partitions.
+func TestStore_ControlEntriesNeverFillTheRing(t *testing.T) {
+	seeds := int64(40)
+	if testing.Short() {
+		seeds = 20
+	}
+	throttled := 0
+	for seed := range seeds {
+		w := newWorld(t, seed)
+		w.cfg.Reserve, w.cfg.InFlight, w.cfg.Writing = 16<<10, int(seed)%4+1, 1
+		w.disk.slow, w.large, w.noTruncation = true, true, true
+		first, next := 10, 10
+		w.recoverWithCrashes()
+		for range 300 {
+			for range w.rng.Intn(6) {
+				w.randomOp()
+			}
+			switch k := w.rng.Intn(3); {
+			case k == 0:
+				w.do(op{kind: "create", tp: testTP(next)})
+				next++
+			case k == 1 && next > first:
+				w.do(op{kind: "delete", tp: testTP(first)})
+				first++
+			}
+			w.turn()
+			for range w.rng.Intn(2) {
+				w.step()
+			}
+		}
+		for n := 0; len(w.store.writer.inFlight) > 0 || !w.store.journal.Idle(); n++ {
+			if w.step(); n > 5000 {
+				w.fatal("journal stalled: checkpoint in phase %d waits for %d files and frame %d; durable bound is %d",
+					w.store.ckpt.phase, w.store.ckpt.pendingFiles, w.store.ckpt.last, w.store.journal.Durable())
+			}
+		}
+		throttled += w.disk.probes["store/throttled"]
+		w.crash(true)
+		w.recoverWithCrashes()
+		w.verify()
+	}
+	if throttled == 0 {
+		t.Error("the journal never filled up")
+	}
+}

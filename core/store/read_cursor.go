@@ -1,0 +1,271 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/record"
+)
+
+// cursor iterates over a partition's batches in order and passes each to visit. Reads, timestamp lookups, scrubbing
+// and rebuilds all use it. A truncation or deletion invalidates it.
+//
+//	[0, readableEnd): from disk, verified      partial last block: from head      the rest: from the tail
+type cursor struct {
+	reader        *logReader
+	p             *Partition
+	generation    int64
+	base          int64         // base offset of the current segment
+	pos           int64         // position of the next batch in it
+	offset        int64         // expected offset of the next batch; a lower bound if hinted
+	hinted        bool          // pos comes from an index entry that is not yet confirmed
+	deletedFrom   int64         // first trimmed offset that the caller wants; math.MaxInt64 for none
+	want          int64         // size of the next read
+	singleSegment bool          // stop at the end of the segment
+	diskEnd       int64         // if not 0, bypass the tail and read the file up to here
+	tries         int           // failed attempts of the current read
+	narrow        bool          // a large read failed, so read from one mark to the next
+	memory        *event.Buffer // backs the batch being visited; nil if garbage collected
+	visit         func(b record.Batch, base, pos int64) (more bool)
+	verifyState
+	nextReadSize func(next int64) int64 // optional; gets the next batch's minimum size, returns 0 to stop
+	done         func(c *cursor, reason string, out *event.Buf)
+}
+
+// Reasons passed to cursor.done. Any other reason describes a read failure.
+const (
+	cursorDone        = ""
+	cursorInvalidated = "the log was truncated, trimmed or deleted"
+)
+
+// newCursor returns a cursor at byte pos of segment base, which must be a batch boundary.
+func (lr *logReader) newCursor(p *Partition, base, pos int64) *cursor {
+	w := &cursor{
+		reader: lr, p: p, generation: p.log.Generation(), base: base, pos: pos, deletedFrom: math.MaxInt64,
+		want: lr.cfg.MaxReadBytes,
+	}
+	w.checksum, w.offset, w.hinted = p.cursorStart(base, pos)
+	return w
+}
+
+// isOutdated reports whether a truncation has invalidated the cursor's position.
+func (c *cursor) isOutdated() bool {
+	if mutant.Enabled(mutant.OldGeneration) {
+		return false
+	}
+	return c.p.log.Generation() != c.generation
+}
+
+// run advances until the cursor is done or has to wait for the disk.
+func (c *cursor) run(out *event.Buf) {
+	for {
+		if c.p.deleted || c.isOutdated() {
+			c.done(c, cursorInvalidated, out)
+			return
+		}
+		f := c.p.file(c.base)
+		if f == nil || f.unresolved {
+			c.done(c, cursorInvalidated, out)
+			return
+		}
+		if c.pos >= f.size {
+			if !c.nextSegment() {
+				c.done(c, cursorDone, out)
+				return
+			}
+			continue
+		}
+		if b := c.p.tail.at(c.base, c.pos); c.diskEnd == 0 && b != nil && b.file == f && b.pos == c.pos {
+			c.memory = b.memory
+			if !c.deliver(b.batch) {
+				c.done(c, cursorDone, out)
+				return
+			}
+			continue
+		}
+		c.read(f, out)
+		return
+	}
+}
+
+// nextSegment moves to the next segment and reports whether there is one.
+func (c *cursor) nextSegment() bool {
+	if c.singleSegment {
+		return false
+	}
+	i := slices.IndexFunc(c.p.files, func(f *segmentFile) bool { return f.base > c.base })
+	if i < 0 {
+		return false
+	}
+	c.base, c.pos = c.p.files[i].base, 0
+	c.offset, c.checksum = c.base, record.FirstSum
+	return true
+}
+
+// deliver advances past b and passes it to visit.
+func (c *cursor) deliver(b record.Batch) (more bool) {
+	pos := c.pos
+	c.pos += int64(len(b))
+	c.checksum = b.RunningSum(c.checksum)
+	c.offset, c.hinted = b.NextOffset(), false
+	return c.visit(b, c.base, pos)
+}
+
+// read reads from the file at pos. It copies the partial last block from memory now, since that may change during the
+// read.
+func (c *cursor) read(f *segmentFile, out *event.Buf) {
+	if c.awaitIndex(f, out) {
+		return
+	}
+	s := c.reader
+	end := c.planRead(f)
+	disk := max(min(end, f.readableEnd()), c.pos)
+	var head []byte
+	if low := max(disk, floorBlock(f.written)); end > disk && len(f.head) > 0 {
+		head = slices.Clone(f.head[low-floorBlock(f.written) : min(end-floorBlock(f.written), int64(len(f.head)))])
+	}
+	if f.patching || disk+int64(len(head)) < end && f.busy {
+		if s.state == ReadOnly {
+			c.done(c, "it was being written when the disk failed", out)
+			return
+		}
+		f.parked = append(f.parked, c)
+		return
+	}
+	if disk == c.pos {
+		c.memory = nil
+		c.consume(head, f, out)
+		return
+	}
+	out.Hit("store/read-disk")
+	s.pin(f)
+	low := floorBlock(c.pos)
+	memory := s.cfg.Alloc(int(max(ceilBlock(disk), disk+int64(len(head))) - low))
+	s.disk.readInto(memory.Bytes, s.path(c.p, event.FileSegment, f.base), c.pos, disk,
+		func(data []byte, reason string, out *event.Buf) {
+			defer out.Drop(memory)
+			s.unpin(c.p, f)
+			if c.p.deleted || c.isOutdated() || c.p.file(f.base) != f {
+				c.done(c, cursorInvalidated, out)
+				return
+			}
+			if reason == "" && int64(len(data)) < disk-c.pos {
+				reason = fmt.Sprintf("%d of %d bytes", len(data), disk-c.pos)
+			}
+			if reason != "" && !c.narrow && !c.headersOnly { // still serve the batches before an unreadable block
+				out.Hit("store/read-narrowed")
+				c.narrow, c.want = true, record.HeaderSize
+				c.run(out)
+				return
+			}
+			if reason != "" {
+				c.handleBadRead(reason, out)
+				return
+			}
+			c.memory = memory
+			data = memory.Bytes[c.pos-low : disk-low+int64(copy(memory.Bytes[disk-low:], head))]
+			c.consume(data, f, out)
+		}, out)
+}
+
+// consume verifies and delivers the complete batches in data. An incomplete last batch is fetched by the next read.
+func (c *cursor) consume(data []byte, f *segmentFile, out *event.Buf) {
+	progress := false
+	for len(data) > 0 {
+		if c.pos >= c.verifiedTo {
+			if reason := c.verifyToNextMark(data, f); reason != "" {
+				out.Hit("store/misplaced")
+				c.handleBadRead(reason, out)
+				return
+			}
+		}
+		b, _, err := record.Parse(data)
+		if errors.Is(err, record.ErrShort) {
+			break
+		}
+		// others are never served
+		if err == nil && !c.headersOnly && b.NextOffset() > min(c.deletedFrom, c.p.log.Start()) {
+			err = record.Verify(b)
+		}
+		if err == nil && !c.headersOnly && (b.BaseOffset() < c.offset || b.BaseOffset() > c.offset && !c.hinted ||
+			b.NextOffset() > c.p.segment(f).End) {
+			err = fmt.Errorf("offsets [%d, %d) where %d is next", b.BaseOffset(), b.NextOffset(), c.offset)
+		}
+		if err != nil {
+			c.handleBadRead(err.Error(), out)
+			return
+		}
+		c.tries, progress = 0, true
+		data = data[len(b):]
+		if !c.deliver(b) {
+			c.done(c, cursorDone, out)
+			return
+		}
+	}
+	need := int64(record.HeaderSize)
+	if len(data) >= record.HeaderSize {
+		need = int64(record.Batch(data).Size())
+	}
+	if progress {
+		c.continueRead(need, out)
+		return
+	}
+	if need <= int64(len(data)) || need > f.size-c.pos || need <= c.want && int64(len(data)) < c.want {
+		c.handleBadRead(fmt.Sprintf("a batch of %d bytes has %d", need, len(data)), out)
+		return
+	}
+	c.want = need
+	c.run(out)
+}
+
+// continueRead sizes and starts the next read. The next batch has at least next bytes.
+func (c *cursor) continueRead(next int64, out *event.Buf) {
+	c.want = c.reader.cfg.MaxReadBytes
+	if c.narrow {
+		c.want = max(next, ceilBlock(c.pos+1)-c.pos)
+	}
+	if c.nextReadSize != nil {
+		capacity := c.nextReadSize(next)
+		if capacity == 0 {
+			c.done(c, cursorDone, out)
+			return
+		}
+		c.want = min(c.want, max(capacity, next))
+	}
+	c.run(out)
+}
+
+// handleBadRead retries a failed read. After maxReadAttempts it marks the rest of the segment as damaged.
+func (c *cursor) handleBadRead(reason string, out *event.Buf) {
+	c.tries++
+	c.reader.badReads++
+	if c.tries < maxReadAttempts {
+		out.Hit("store/read-retry")
+		c.run(out)
+		return
+	}
+	if c.headersOnly || max(c.offset, c.deletedFrom) < c.p.log.Start() { // corrupt trimmed records are not damage
+		c.done(c, reason, out)
+		return
+	}
+	if c.hinted {
+		out.Hit("store/index-misled")
+		c.pos, c.offset, c.hinted, c.tries, c.want, c.checksum = 0, c.base, false, 0, c.reader.cfg.MaxReadBytes,
+			record.FirstSum
+		c.run(out)
+		return
+	}
+	out.Hit("store/read-damaged")
+	at := max(c.offset, c.p.log.Start())
+	to := min(at+1, c.p.log.End())
+	if n := c.p.file(c.base); n != nil {
+		to = max(c.p.segment(n).End, to)
+	}
+	c.p.markDamaged(Damage{From: at, To: to, Reason: fmt.Sprintf("cannot be read: %s at byte %d: %s",
+		c.reader.path(c.p, event.FileSegment, c.base).Path(), c.pos, reason)})
+	c.done(c, reason, out)
+}

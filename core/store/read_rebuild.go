@@ -1,0 +1,192 @@
+package store
+
+import (
+	"errors"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/log"
+	"github.com/highwater-log/highwater/core/record"
+)
+
+// rebuildDerived rebuilds stale derived state by reading the log from its start. The cursor runs to the current log
+// end, so it also sees batches appended in the meantime.
+func (lr *logReader) rebuildDerived(p *Partition, out *event.Buf) {
+	if !p.derivedStale || p.rebuild != nil || p.hasUnresolvedTruncation() {
+		return
+	}
+	out.Hit("store/derived-rebuilt")
+	start := p.log.Start() // fixed now: following a concurrent trim would skip batches in the middle
+	p.derived.Keep(start)
+	p.derivedPartial = false
+	w := lr.newCursor(p, p.files[0].base, 0)
+	p.rebuild = w
+	w.visit = func(b record.Batch, _, _ int64) bool {
+		if b.NextOffset() > start {
+			p.derived.Apply(b)
+		}
+		return true
+	}
+	w.done = func(w *cursor, reason string, out *event.Buf) {
+		if p.rebuild != w {
+			return // superseded by a later truncation
+		}
+		p.rebuild = nil
+		if reason == cursorInvalidated && !p.deleted {
+			lr.rebuildDerived(p, out)
+			return
+		}
+		p.derivedStale, p.derivedPartial = false, reason != cursorDone // damage takes the partition offline
+	}
+	w.run(out)
+}
+
+// resolveTruncation finds the byte position of a truncation of f that is known only by offset.
+func (lr *logReader) resolveTruncation(p *Partition, f *segmentFile, out *event.Buf) {
+	if f.indexing || f.busy {
+		return
+	}
+	f.indexing = true
+	out.Hit("store/cut-looked-up")
+	r := &truncationResolver{
+		reader: lr, p: p, f: f, generation: p.log.Generation(), scan: log.NewScanner(lr.cfg.IndexInterval), max: -1,
+	}
+	r.to = p.segment(f).End
+	r.readNext(lr.cfg.MaxReadBytes, out)
+}
+
+// truncationResolver scans a segment from its start to the truncation offset. It cannot use a cursor, which needs the
+// segment size that is being determined.
+type truncationResolver struct {
+	reader     *logReader
+	p          *Partition
+	f          *segmentFile
+	generation int64
+	to         int64 // truncation offset
+	pos        int64
+	max        int64 // largest timestamp before pos
+	tries      int
+	scan       *log.Scanner
+}
+
+func (r *truncationResolver) readNext(want int64, out *event.Buf) {
+	end := min(r.pos+want, r.f.written)
+	var head []byte
+	if at := floorBlock(r.f.written); len(r.f.head) > 0 && end > at {
+		// Prefer the in-memory copy of the last block: a crash may have torn the one on disk.
+		head = r.f.head[max(r.pos-at, 0) : end-at]
+		end = max(at, r.pos)
+	}
+	if end == r.pos {
+		r.consume(head, "", out)
+		return
+	}
+	r.reader.pin(r.f)
+	r.reader.disk.read(r.reader.path(r.p, event.FileSegment, r.f.base), r.pos, end,
+		func(data []byte, reason string, out *event.Buf) {
+			r.reader.unpin(r.p, r.f)
+			if r.isOutdated() {
+				r.f.indexing = false
+				return
+			}
+			r.consume(append(data[:len(data):len(data)], head...), reason, out)
+		}, out)
+}
+
+// isOutdated reports whether a later truncation, trim or deletion has made the scan pointless.
+func (r *truncationResolver) isOutdated() bool {
+	return r.p.deleted || r.p.log.Generation() != r.generation || r.p.file(r.f.base) != r.f
+}
+
+func (r *truncationResolver) consume(data []byte, reason string, out *event.Buf) {
+	progress := false
+	for reason == "" {
+		b, rest, err := record.Parse(data)
+		if errors.Is(err, record.ErrShort) &&
+			(progress || len(data) >= record.HeaderSize && r.pos+int64(record.Batch(data).Size()) <= r.f.written) {
+			want := r.reader.cfg.MaxReadBytes
+			if !progress {
+				want = int64(record.Batch(data).Size())
+			}
+			r.readNext(want, out)
+			return
+		}
+		if err == nil {
+			err = record.Verify(b)
+		}
+		if err != nil {
+			reason = err.Error()
+			break
+		}
+		if b.NextOffset() > r.to {
+			r.readLastBlock(out)
+			return
+		}
+		r.scan.Batch(b, r.pos)
+		r.max = max(r.max, b.MaxTimestamp())
+		r.pos += int64(len(b))
+		data, progress, r.tries = rest, true, 0
+		if b.NextOffset() == r.to {
+			r.readLastBlock(out)
+			return
+		}
+	}
+	if r.tries++; r.tries < maxReadAttempts {
+		r.readNext(r.reader.cfg.MaxReadBytes, out)
+		return
+	}
+	out.Hit("store/read-damaged")
+	r.p.markDamaged(Damage{From: r.p.segment(r.f).Base, To: r.to, Kept: true, Reason: "cannot be cut: " + reason})
+	r.readLastBlock(out)
+}
+
+// readLastBlock loads the partial block at the truncation point, which becomes the file's head.
+func (r *truncationResolver) readLastBlock(out *event.Buf) {
+	from := floorBlock(r.pos)
+	if from == r.pos {
+		r.applySize(nil, out)
+		return
+	}
+	if int64(len(r.f.head)) >= r.pos-from && from == floorBlock(r.f.written) {
+		r.applySize(r.f.head[:r.pos-from], out)
+		return
+	}
+	r.reader.pin(r.f)
+	r.reader.disk.read(r.reader.path(r.p, event.FileSegment, r.f.base), from, r.pos,
+		func(data []byte, reason string, out *event.Buf) {
+			r.reader.unpin(r.p, r.f)
+			if r.isOutdated() {
+				r.f.indexing = false
+				return
+			}
+			head := make([]byte, r.pos-from)
+			if copy(head, data) < len(head) {
+				r.p.markDamaged(Damage{
+					From: r.p.segment(r.f).Base, To: r.to, Kept: true, Reason: "cannot be cut: " + reason,
+				})
+			}
+			r.applySize(head, out)
+		}, out)
+}
+
+// applySize records the exact size of the segment.
+func (r *truncationResolver) applySize(head []byte, out *event.Buf) {
+	f := r.f
+	was := f.written
+	f.indexing, f.unresolved = false, false
+	f.trailingGarbage = r.pos%event.BlockSize != 0
+	f.size, f.durable, f.written, f.target = r.pos, r.pos, r.pos, r.pos
+	f.head, f.headSuspect = head, f.headSuspect && floorBlock(r.pos) == floorBlock(was) && len(head) > 0
+	r.p.log.Resolve(f.base, r.pos, r.max, r.scan.Index)
+	r.reader.segments.enqueue(r.p)
+	r.reader.rebuildDerived(r.p, out)
+}
+
+// hasUnresolvedTruncation reports whether the byte position of a truncation is still unknown.
+func (p *Partition) hasUnresolvedTruncation() bool {
+	for _, f := range p.busy {
+		if f.unresolved {
+			return true
+		}
+	}
+	return false
+}

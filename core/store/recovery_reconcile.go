@@ -1,0 +1,379 @@
+package store
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/journal"
+	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/store/internal/format"
+)
+
+// validateJournal checks that the recovered journal continues the checkpoint. No existing data has been modified yet.
+func (r *recovery) validateJournal(rec *journal.Recovery, out *event.Buf) {
+	r.recovered = rec
+	if rec.Lost != "" {
+		r.owner.refuse(event.HaltLost, r.describeJournalLoss(rec), out)
+		return
+	}
+	if m := r.validated.image; r.validated.older && isOverwritten(rec, m.seq) {
+		r.owner.refuse(event.HaltLost,
+			fmt.Sprintf("checkpoint %d is damaged, and the journal no longer has frame %d, from which "+
+				"checkpoint %d could be continued. Restore the directory, or give the broker an empty one",
+				r.hard.durable.Generation, m.seq, m.generation), out)
+		return
+	}
+	// Recovery reuses the generation of a checkpoint lost to a power loss, so a stale copy can have the right
+	// generation. Only its frame number reveals it.
+	if m, first := r.validated.image, r.validated.hard.Super.First; m != nil && m.seq < first {
+		r.owner.refuse(event.HaltRefused, fmt.Sprintf("its checkpoint ends before frame %d, and its journal begins "+
+			"with frame %d: the checkpoint is an older copy. "+
+			"Put back the one that belongs to this journal", m.seq, first), out)
+		return
+	}
+	if r.validated.older {
+		out.Hit("store/older-checkpoint")
+	}
+	r.step = recoveryReadingDirect
+	r.readDirectEntries(rec, out)
+}
+
+// isOverwritten reports whether the journal has reused frame seq, which a fallback to the older checkpoint needs. The
+// next frame may still list its entries, but they must not be treated as damage: the segments hold that data, and
+// replay would discard it.
+func isOverwritten(rec *journal.Recovery, seq uint64) bool {
+	switch {
+	case rec.Next <= seq:
+		return false
+	case len(rec.Frames) == 0 || rec.Frames[0].Seq > seq:
+		return true
+	}
+	return len(rec.Damage) > 0 && rec.Damage[0].Seq == seq && rec.Damage[0].Reason == journal.ReasonHeader
+}
+
+// describeJournalLoss describes data lost from the journal, and the remedy. An unreadable block after the last frame
+// may or may not have held an acknowledged frame, for any partition. Only the operator can decide to give it up.
+func (e *env) describeJournalLoss(rec *journal.Recovery) string {
+	if !rec.Doubt || len(rec.Unread) != 1 {
+		return "acknowledged data is missing from its journal: " + rec.Lost +
+			". Restore the directory, or give the broker an empty one"
+	}
+	hole := rec.Unread[0]
+	file := event.File{Kind: event.FileChunk, Store: e.cfg.Machine, Base: hole.Chunk}.Path()
+	return fmt.Sprintf("%s cannot be read at byte %d, behind the last frame of the journal. Records that were "+
+		"acknowledged in the last "+
+		"moment before the broker ended may lie there, or nothing. Restore the directory; or give such records up, "+
+		"if there are any, by "+
+		"writing zeros there: in the data directory, dd if=/dev/zero of=%s bs=%d seek=%d count=%d conv=notrunc",
+		file, hole.From, file, event.BlockSize, hole.From/event.BlockSize, (hole.To-hole.From)/event.BlockSize)
+}
+
+// replayJournal validates the direct entries and replays the journal.
+func (r *recovery) replayJournal(out *event.Buf) {
+	rec := r.recovered
+	r.validateDirectEntries(rec, r.directEntries, out)
+	r.directEntries = nil
+	if rec.Torn {
+		out.Hit("store/torn-recovered")
+	}
+	if reason := r.replay(rec, out); reason != "" {
+		r.owner.refuse(event.HaltLost, "its journal contradicts its checkpoint: "+reason, out)
+		return
+	}
+	if reason := r.checkTerm(); reason != "" {
+		r.owner.refuse(event.HaltLost, reason, out)
+		return
+	}
+	r.step = recoveryReconciling
+	r.reconcileDirs(out)
+}
+
+// checkTerm detects a hard state that is older than the metadata log: a term is always saved before records of that
+// term are appended. It returns the reason, or "". It runs before any write, so the operator can still restore the
+// right file.
+func (r *recovery) checkTerm() string {
+	if r.cfg.Machine != event.MetadataManager {
+		return ""
+	}
+	for _, p := range r.parts.live {
+		if epoch := p.log.LastEpoch(); epoch > r.hard.durable.Term {
+			return fmt.Sprintf(
+				"its hard state has term %d, and its log was led in term %d: an older hard state was put back. "+
+					"Restore the data directory from one moment", r.hard.durable.Term, epoch)
+		}
+	}
+	return ""
+}
+
+// reconcileDirs lists each partition directory and compares it with the log state.
+func (r *recovery) reconcileDirs(out *event.Buf) {
+	for _, g := range r.parts.deleted {
+		g.p.hasDir = r.hasDir(event.DirPartition, g.p.tp)
+	}
+	for _, p := range r.parts.live {
+		if r.parts.hasPendingDeletion(p.tp) || !r.hasDir(event.DirPartition, p.tp) {
+			r.reconcileFiles(p, nil, out)
+			continue
+		}
+		p.hasDir = true
+		r.waiting++
+		r.disk.list(r.path(p, event.DirPartition, 0), func(files []event.FileInfo, out *event.Buf) {
+			r.waiting--
+			r.reconcileFiles(p, files, out)
+		}, out)
+	}
+}
+
+// reconcileFiles compares the files of p with its log state. Unknown segments are queued for removal. A segment that
+// is missing, or shorter than the checkpoint recorded, is marked as damaged.
+func (r *recovery) reconcileFiles(p *Partition, files []event.FileInfo, out *event.Buf) {
+	for _, info := range files {
+		f := p.file(info.File.Base)
+		switch {
+		case info.File.Kind == event.FileSegment && f != nil:
+			f.exists, f.dirSynced, f.length = true, true, info.Size // recovery syncs before it writes
+			if mutant.Enabled(mutant.LengthBelieved) {
+				if !f.unresolved {
+					f.written, f.submitted = max(f.written, min(f.length, f.size)),
+						max(f.submitted, min(f.length, f.size))
+					f.head, f.hasHeadCRC, f.headSuspect = nil, false, false
+				}
+			}
+		case info.File.Kind == event.FileIndex && f != nil:
+			f.indexed = f.canTrustIndex()
+			f.staleIndex = !f.indexed
+		case info.File.Kind == event.FileSegment || info.File.Kind == event.FileIndex:
+			p.markOrphan(info.File.Base)
+		}
+	}
+	for i, f := range p.files {
+		g := p.log.Segments()[i]
+		if f.unresolved && f.length > 0 && f.length < f.written {
+			// The file was already truncated before the crash, so the truncation point is at or before its end.
+			f.shrink(f.length)
+			f.unresolved = true
+		}
+		if f.written > 0 && (!f.exists || f.length < f.written) {
+			out.Hit("store/segment-missing")
+			missing := Damage{From: g.Base, To: max(g.End, g.Base+1), Kept: true, Reason: fmt.Sprintf(
+				"are not in their segment: %s has %d of %d bytes",
+				r.path(p, event.FileSegment, f.base).Path(), f.length, f.written)}
+			p.markDamaged(missing)
+			r.holes = append(r.holes, hole{tp: p.tp, damage: missing})
+			f.head = make([]byte, f.written-floorBlock(f.written))
+		}
+		p.markBusy(f)
+	}
+}
+
+// finishInterruptedCheckpoint brings the sidecar and hard state up to a checkpoint whose publication a crash
+// interrupted. Otherwise repeated crashes could leave them more than one generation apart.
+func (r *recovery) finishInterruptedCheckpoint(out *event.Buf) {
+	generation := r.ckpt.generation
+	done := func(*event.Buf) { r.waiting-- }
+	if generation == r.hard.durable.Generation {
+		done(out)
+		return
+	}
+	out.Hit("store/recovery-interrupted")
+	r.hard.prepareSidecar(generation, func(out *event.Buf) {
+		r.hard.save(func(h *Hard) {
+			h.Generation = generation
+		}, func(out *event.Buf) { r.hard.commitSidecar(done, out) }, out)
+	}, out)
+}
+
+// markOrphan queues the files of a segment that is not in the log for removal. It assumes that an index file exists,
+// so that it is treated as stale if a new segment reuses the name first.
+func (p *Partition) markOrphan(base int64) {
+	for _, d := range p.obsolete {
+		if d.base == base {
+			d.exists, d.indexed = true, true
+			return
+		}
+	}
+	p.obsolete = append(p.obsolete, &segmentFile{base: base, exists: true, indexed: true})
+}
+
+// beginRebuild resumes interrupted deletions and loads the partial last blocks of segments.
+func (r *recovery) beginRebuild(out *event.Buf) {
+	for _, g := range r.parts.deleted {
+		if g.step == deletionStaged && g.p.hasDir {
+			out.Hit("store/tombstone-resumed")
+		}
+	}
+	r.segments.advanceDeletions(out)
+	for _, info := range r.dirs {
+		if info.File.Kind == event.DirTombstone && !r.parts.hasPendingDeletion(info.File.TP()) {
+			r.waiting++
+			out.Hit("store/tombstone-resumed")
+			r.disk.remove(info.File, func(*event.Buf) { r.waiting-- }, out)
+		}
+	}
+	for _, p := range r.parts.live {
+		for _, f := range slices.Clone(p.busy) {
+			r.loadPartialBlock(p, f, out)
+		}
+	}
+}
+
+// startSegmentScans starts resolving truncations and rebuilding derived state.
+func (r *recovery) startSegmentScans(out *event.Buf) {
+	for _, p := range r.parts.live {
+		for _, f := range p.busy {
+			if f.unresolved {
+				r.reader.resolveTruncation(p, f, out)
+			}
+		}
+		r.reader.rebuildDerived(p, out)
+	}
+}
+
+// loadPartialBlock reads f.head from the file and verifies it against the checkpoint. A copy from the journal takes
+// precedence, since a rewrite may have torn the block.
+func (r *recovery) loadPartialBlock(p *Partition, f *segmentFile, out *event.Buf) {
+	n := f.written - floorBlock(f.written)
+	if n == 0 || int64(len(f.head)) == n || f.written == f.size && f.length == f.size && f.sealed {
+		return
+	}
+	r.waiting++
+	validPart := func(block []byte) []byte { return block[:min(n, int64(len(block)))] }
+	valid := func(block []byte) bool {
+		return int64(len(block)) >= n && (!f.hasHeadCRC || f.headCRC == record.Checksum(validPart(block)))
+	}
+	r.disk.readVerified(r.path(p, event.FileSegment, f.base), floorBlock(f.written), ceilBlock(f.written), valid,
+		func(block []byte, reason string, out *event.Buf) {
+			r.waiting--
+			data := validPart(block)
+			f.trailingGarbage = !format.AllZero(block[len(data):])
+			if reason == "" && int64(len(data)) != n {
+				reason = "the file is too short"
+			}
+			if reason == "" && !valid(data) {
+				reason = "the last block is not what was written"
+			}
+			f.head = slices.Clone(data)
+			if reason == "" {
+				return
+			}
+			out.Hit("store/head-lost")
+			f.head = make([]byte, n)
+			// Mark only the last offset. Earlier blocks are intact, and a read will find the exact range.
+			end := p.segment(f).End
+			p.markDamaged(Damage{From: end - 1, To: end, Kept: true, Reason: "cannot be continued: " + reason})
+		}, out)
+}
+
+// maybeCheckpoint enables write-behind and begins recovery's checkpoint, once all deletions and scans are done.
+func (r *recovery) maybeCheckpoint(out *event.Buf) {
+	if r.step != recoveryRebuilding {
+		return
+	}
+	r.segments.advanceDeletions(out)
+	for _, g := range r.parts.deleted {
+		if g.step != deletionDone {
+			return
+		}
+	}
+	r.startSegmentScans(out)
+	if r.parts.blocksCheckpoint() || r.state != Opening {
+		return
+	}
+	r.step = recoveryCheckpointing
+	r.segments.enable()
+	seq := r.recovered.Next
+	if m := r.validated.image; m != nil {
+		seq = max(seq, m.seq)
+	}
+	r.writer.resumeAt(max(seq, 1))
+	for _, p := range r.parts.live {
+		p.log.Flush(p.log.End())
+		for _, f := range p.files {
+			f.durable = f.size
+		}
+		p.applied = journalPosition{}
+		r.segments.enqueue(p)
+	}
+	r.parts.deleted = nil
+	r.ckpt.beginForRecovery(r, out)
+}
+
+// recordNewIncarnation is the hard state change that commits recovery. All recovered data is durable in the segments,
+// so it invalidates every old frame, including any after a torn tail.
+func (r *recovery) recordNewIncarnation(h *Hard) {
+	next := r.writer.lastStaged() + 1
+	h.Clean = false
+	if mutant.Enabled(mutant.TornFrameReturns) {
+		if rec := r.recovered; len(rec.Frames) > 0 {
+			h.Super.Durable = rec.Durable
+			h.Super.First = rec.Frames[len(rec.Frames)-1].Seq + 1
+			return
+		}
+	}
+	h.Super.Incarnation++
+	h.Super.First, h.Super.Durable = next, next
+	h.Super.ChunkSize, h.Super.Chunks = r.cfg.ChunkSize, 0
+}
+
+// beginIncarnation starts the now empty journal. It first overwrites unreadable journal blocks, one at a time, to
+// make them readable again.
+func (r *recovery) beginIncarnation(out *event.Buf) {
+	r.recovered.Frames = nil
+	if holes := r.recovered.Unread; len(holes) > 0 {
+		out.Hit("store/ring-rewritten")
+		at := holes[0]
+		n := min(at.To-at.From, event.BlockSize)
+		if holes[0].From += n; holes[0].From >= at.To {
+			r.recovered.Unread = holes[1:]
+		}
+		file := event.File{Kind: event.FileChunk, Store: r.cfg.Machine, Base: at.Chunk}
+		r.disk.writePadded(file, at.From, make([]byte, n), true, r.beginIncarnation, out)
+		return
+	}
+	r.step = recoveryStartingJournal
+	super := r.hard.durable.Super
+	r.writer.resumeAt(super.First)
+	r.ckpt.endRecovery(super.First)
+	r.journal.Begin(r.now, super, out)
+}
+
+// writeInitialFrames writes the empty frames that start an incarnation, one per call. Once they are durable, it
+// records them and the existence of the journal in the hard state.
+func (r *recovery) writeInitialFrames(out *event.Buf) {
+	if durable := r.journal.Durable(); durable < r.hard.durable.Super.First+initialFrames {
+		if r.journal.Open() == durable {
+			r.journal.Stage(journal.Entry{Kind: journal.EntrySeal})
+			r.journal.EndTurn(r.now, out)
+		}
+		return
+	}
+	r.step = recoveryFinishing
+	r.waiting++
+	bound := r.hard.durableBound()
+	r.hard.save(func(h *Hard) { h.HasJournal, h.Super.Durable = true, bound }, func(*event.Buf) { r.waiting-- }, out)
+}
+
+// proveRecovered records in the hard state that the recovered frames are durable, before recovery changes any
+// segment. Otherwise, after another crash, a direct entry whose blocks a replayed truncation removed would look like
+// a torn tail.
+func (r *recovery) proveRecovered(out *event.Buf) {
+	frames := r.recovered.Frames
+	if !r.hasDirect || len(frames) == 0 {
+		return
+	}
+	if mutant.Enabled(mutant.CutBeforeProven) {
+		return
+	}
+	end := frames[len(frames)-1].Seq + 1
+	if torn := r.recovered.Withdrawn; torn != 0 {
+		end = min(end, torn) // a torn write must not look like damage to the next recovery
+	}
+	if end <= r.hard.durable.Super.Durable {
+		return
+	}
+	out.Hit("store/recovered-proven")
+	r.waiting++
+	r.hard.save(func(h *Hard) { h.Super.Durable = end }, func(*event.Buf) { r.waiting-- }, out)
+}

@@ -1,0 +1,214 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/store/internal/format"
+)
+
+// dirContents is the decoded but not yet validated content of a store directory.
+type dirContents struct {
+	dir        string // path, for messages
+	hard       [2]slot[Hard]
+	sidecar    [2]slot[sidecar]
+	images     [2]checkpointCopy
+	chunks     int
+	partitions int  // partition directories, including tombstones
+	hasForeign bool // the top-level directory has unrecognized entries
+}
+
+// slot is the decoded value, or the error, of one slot of a mirrored file.
+type slot[T any] struct {
+	value T
+	save  uint64
+	err   error
+}
+
+// validation is the result of validateDir.
+type validation struct {
+	refusal     *Refusal
+	needsFormat bool // the directory is empty, or formatting was interrupted
+	hard        Hard
+	save        uint64
+	image       *image // nil if no checkpoint was ever taken
+	copy        int    // checkpoint file that holds image
+	older       bool   // the newest checkpoint is unusable; the journal must still continue this one
+	slotCorrupt bool   // one slot was unusable and the other was used
+	hardFirst   int    // the unused hard state slot, which the next save writes first
+	sidecar     sidecarState
+}
+
+// validateDir decides whether a directory can be used (WAL7, WAL8). A checkpoint durably advances the generation in
+// this order: checkpoint file (C), one sidecar slot (S), hard state (H), other sidecar slot. A crash can only leave:
+//
+//	C     S       H
+//	g     g|g     g     no checkpoint in progress, or a torn write of the older file
+//	g+1   g|g     g     crash after the checkpoint file
+//	g+1   g|g+1   g     crash after the first sidecar slot
+//	g     g-1|g   g     crash after the hard state
+//
+// Anything else means a foreign, stale or corrupt file. In particular, "g+1 g+1|g+1 g" means that an old hard state
+// was restored, and a journal restored with it would lack acknowledged records.
+//
+// If the newest checkpoint is corrupt, C = g-1 is accepted here, and validateJournal checks that the journal still
+// continues it.
+func validateDir(e *dirContents) validation {
+	if v, done := validateUnformatted(e); done {
+		return v
+	}
+	v := validation{}
+	e.rejectForeignSlots()
+	hard := pickSlot(e.hard)
+	if err := hard.err; errors.Is(err, format.ErrNewerVersion) {
+		return refuseDir(e, "its hard state is %v. Start the newer version", err)
+	} else if err != nil {
+		return refuseDir(e, "its hard state is not readable (%v), so nobody knows what this broker has promised. "+
+			"Restore %s/hard-state from the same moment, or give the broker an empty directory and a new node id",
+			err, e.dir)
+	}
+	side := pickSlot(e.sidecar)
+	if err := side.err; errors.Is(err, format.ErrNewerVersion) {
+		return refuseDir(e, "the identity of its segments is %v. Start the newer version", err)
+	} else if err != nil {
+		return refuseDir(e, "its segments carry no readable identity (%v): topics/identity is missing or damaged. "+
+			"Mount the volume that belongs to %s/topics", err, e.dir)
+	}
+	if side.value.directory != hard.value.Directory {
+		return refuseDir(e, "its segments belong to directory %s, its journal to directory %s. "+
+			"Put back the halves that belong together", side.value.directory, hard.value.Directory)
+	}
+	v.hard, v.save, v.slotCorrupt = hard.value, hard.save, hard.otherCorrupt || side.otherCorrupt
+	v.hardFirst, v.sidecar = 1-hard.index, sidecarState{generation: side.value.generation, other: 1 - side.index}
+	for i := range e.images {
+		c := &e.images[i]
+		c.selectDirectory(hard.value.Directory)
+		if errors.Is(c.err, format.ErrNewerVersion) {
+			return refuseDir(e, "a checkpoint is %v. Start the newer version", c.err)
+		}
+		if c.image == nil || c.image.directory != hard.value.Directory {
+			continue
+		}
+		published := c.image.generation <= max(hard.value.Generation, side.value.generation)
+		if (published || !c.isUnmirrored()) && (v.image == nil || c.image.generation > v.image.generation) {
+			v.image, v.copy = c.image, i
+		}
+	}
+	settled := e.sidecar[0].err == nil && e.sidecar[1].err == nil && e.sidecar[0].save == e.sidecar[1].save
+	sidecarGeneration := side.value.generation
+	if side.otherCorrupt && sidecarGeneration+1 == hard.value.Generation {
+		sidecarGeneration++ // a crash after the hard state, and the newer sidecar slot is unreadable
+	}
+	return validateGenerations(e, v, sidecarGeneration, settled)
+}
+
+// rejectForeignSlots invalidates a slot whose directory ID differs from that of the other three. It came from a
+// misdirected write, and could otherwise be picked as the newer slot.
+func (e *dirContents) rejectForeignSlots() {
+	h, s := &e.hard, &e.sidecar
+	if h[0].err == nil && h[1].err == nil && h[0].value.Directory != h[1].value.Directory {
+		for i := range h {
+			if d := h[1-i].value.Directory; s[0].err == nil && s[1].err == nil && s[0].value.directory == d &&
+				s[1].value.directory == d {
+				h[i].err = fmt.Errorf("it is of directory %s", h[i].value.Directory)
+			}
+		}
+	}
+	if s[0].err == nil && s[1].err == nil && s[0].value.directory != s[1].value.directory {
+		for i := range s {
+			if d := s[1-i].value.directory; h[0].err == nil && h[1].err == nil && h[0].value.Directory == d &&
+				h[1].value.Directory == d {
+				s[i].err = fmt.Errorf("it is of directory %s", s[i].value.directory)
+			}
+		}
+	}
+}
+
+// validateUnformatted handles a directory that holds no store, and reports whether this is one. A store that was ever
+// Ready has a checkpoint and a journal. Without those and without a valid hard state, nothing was ever acknowledged.
+func validateUnformatted(e *dirContents) (validation, bool) {
+	err := pickSlot(e.hard).err
+	stored := e.chunks > 0 || e.partitions > 0 || e.images[0].image != nil || e.images[1].image != nil
+	switch {
+	case err == nil || stored || errors.Is(err, format.ErrNewerVersion):
+		return validation{}, false
+	case e.hasForeign:
+		return refuseDir(e, "it is not empty and holds no store. Choose an empty directory"), true
+	}
+	return validation{needsFormat: true}, true
+}
+
+// validateGenerations compares C, S and H (see validateDir) and checks that the journal exists. settled means that
+// both sidecar slots agree.
+func validateGenerations(e *dirContents, v validation, side uint64, settled bool) validation {
+	have := uint64(0)
+	if v.image != nil {
+		have = v.image.generation
+	}
+	h := v.hard.Generation
+	switch {
+	case side < h:
+		return refuseDir(e,
+			"its segments are of generation %d, its journal of generation %d: the segments are an older copy. "+
+				"Put back the segments that belong to this journal", side, h)
+	case side > h+1 || side > h && (settled || have < side):
+		return refuseDir(e,
+			"its segments are of generation %d, its journal of generation %d: the journal is an older copy. "+
+				"Put back the journal that belongs to these segments", side, h)
+	case have > h+1:
+		return refuseDir(e,
+			"its checkpoint is of generation %d, its hard state of generation %d: the hard state is an older "+
+				"copy. Put back the one that belongs to this checkpoint", have, h)
+	case have == 0 && h > 0 || have+1 < h:
+		return refuseDataLoss(e,
+			"both checkpoint copies are missing or damaged (%v; %v), so nobody knows which offsets are whole. "+
+				"Restore the directory, or give the broker an empty one", e.images[0].err, e.images[1].err)
+	case v.hard.HasJournal && e.chunks == 0 && !v.hard.Clean:
+		return refuseDir(e, "its journal is missing: there is no file in %s/journal. Mount the volume that holds it",
+			e.dir)
+	}
+	v.older = have < h
+	return v
+}
+
+// slotChoice is the newer intact slot of a mirrored file.
+type slotChoice[T any] struct {
+	value        T
+	save         uint64
+	index        int
+	otherCorrupt bool
+	err          error
+}
+
+// pickSlot returns the newer intact slot. A slot in a newer format is an error even if the other is usable.
+func pickSlot[T any](slots [2]slot[T]) slotChoice[T] {
+	a, b := slots[0], slots[1]
+	use := func(i int, other error) slotChoice[T] {
+		return slotChoice[T]{value: slots[i].value, save: slots[i].save, index: i, otherCorrupt: other != nil}
+	}
+	switch {
+	case errors.Is(a.err, format.ErrNewerVersion),
+		a.err != nil && b.err != nil && !errors.Is(b.err, format.ErrNewerVersion):
+		return slotChoice[T]{err: a.err}
+	case errors.Is(b.err, format.ErrNewerVersion):
+		return slotChoice[T]{err: b.err}
+	case a.err != nil || b.err == nil && b.save > a.save:
+		return use(1, a.err)
+	}
+	return use(0, b.err)
+}
+
+func refuseDir(e *dirContents, format string, args ...any) validation {
+	return validation{refusal: newRefusal(event.HaltRefused, e.dir, fmt.Sprintf(format, args...))}
+}
+
+func refuseDataLoss(e *dirContents, format string, args ...any) validation {
+	return validation{refusal: newRefusal(event.HaltLost, e.dir, fmt.Sprintf(format, args...))}
+}
+
+func newRefusal(code event.HaltCode, dir, reason string) *Refusal {
+	return &Refusal{
+		Code: code, Text: fmt.Sprintf("the data in %s cannot be used: %s. Nothing in it was changed", dir, reason),
+	}
+}

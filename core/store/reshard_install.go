@@ -1,0 +1,125 @@
+package store
+
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/journal"
+	"github.com/highwater-log/highwater/core/store/internal/format"
+)
+
+// readStaged reads the staged images, which are the only source of truth after the commit point.
+func (m *Move) readStaged(out *event.Buf) {
+	m.step = reshardReading
+	m.images = make([]*image, m.cfg.To)
+	for i, s := range m.shards[:m.cfg.To] {
+		m.waiting++
+		s.disk.list(s.dir(event.DirStore), func(files []event.FileInfo, out *event.Buf) {
+			m.waiting--
+			for _, f := range files {
+				if f.File.Kind == event.FileCheckpoint && f.File.Base >= stagedFirst && f.Size > 0 {
+					m.readCopy(i, f, out)
+				}
+			}
+		}, out)
+	}
+}
+
+func (m *Move) readCopy(i int, f event.FileInfo, out *event.Buf) {
+	s := m.shards[i]
+	m.waiting++
+	s.disk.readVerified(f.File, 0, f.Size, format.IntactFunc(format.MagicCheckpoint),
+		func(data []byte, reason string, out *event.Buf) {
+			m.waiting--
+			img, err := decodeImage(s.settings(), data)
+			switch {
+			case reason != "" || err != nil:
+				out.Hit("store/staged-copy-rotten")
+			case img.directory == SetDirectory(m.set, i):
+				m.images[i] = img
+			}
+		}, out)
+}
+
+// createStores writes each new store's control files and lists the partitions to move. It removes the old journals,
+// which the images fully cover.
+func (m *Move) createStores(out *event.Buf) {
+	m.step = reshardCreating
+	m.moves, m.next, m.total = nil, 0, 0
+	for i, s := range m.shards[:m.cfg.To] {
+		if m.images[i] == nil {
+			m.refuse(event.HaltLost, "the change from %d to %d shards cannot be finished: neither %s nor %s is whole. "+
+				"Restore the data directory from a copy",
+				m.from, m.cfg.To, s.stagedFile(0).Path(), s.stagedFile(1).Path())
+			return
+		}
+		for _, p := range m.images[i].parts {
+			if from := m.cfg.Place(p.tp, m.from); from != i {
+				m.moves = append(m.moves, partitionMove{p.tp, from, i})
+			}
+		}
+		m.waiting++
+		s.disk.remove(s.dir(event.DirJournal), func(out *event.Buf) {
+			m.waiting--
+			m.writeControlFiles(i, out)
+		}, out)
+	}
+	m.total = len(m.moves)
+}
+
+// writeControlFiles makes shard i look like a store that stopped cleanly after its first checkpoint.
+func (m *Move) writeControlFiles(i int, out *event.Buf) {
+	s := m.shards[i]
+	directory := SetDirectory(m.set, i)
+	hard := Hard{
+		Directory: directory, Node: -1, Vote: -1, Generation: 1, Clean: true,
+		Super: journal.Superblock{Secret: s.cfg.Secret, Incarnation: 1, First: 1, Durable: 1},
+	}
+	image := s.dir(event.FileCheckpoint)
+	other := image
+	other.Base = 1
+	m.waiting += 4
+	done := func(*event.Buf) { m.waiting-- }
+	s.disk.overwrite(s.dir(event.FileHardState),
+		fillBothSlots(format.Wrap(format.MagicHardState, encodeHard(&hard, 1))), done, out)
+	s.disk.overwrite(s.dir(event.FileSidecar),
+		fillBothSlots(format.Wrap(format.MagicSidecar, encodeSidecar(sidecar{directory, 1}))), done, out)
+	s.disk.create(image, func(out *event.Buf) {
+		s.disk.writeMirrored(image, format.Wrap(format.MagicCheckpoint, m.images[i].encode()), done, out)
+	}, out)
+	s.disk.create(other, func(out *event.Buf) { s.disk.truncate(other, 0, done, out) }, out)
+}
+
+func fillBothSlots(slot []byte) []byte {
+	p := make([]byte, slotsSize)
+	copy(p, slot)
+	copy(p[slotSize:], slot)
+	return p
+}
+
+const maxConcurrentRenames = 32
+
+// submitRenames keeps up to maxConcurrentRenames in flight. The destination stores exist by now, so "not found" can
+// only mean that the partition was moved before a crash or has no files.
+func (m *Move) submitRenames(out *event.Buf) {
+	for m.waiting < maxConcurrentRenames && m.next < len(m.moves) && m.step == reshardRenaming {
+		c := m.moves[m.next]
+		m.next++
+		m.waiting++
+		s := m.shards[c.from]
+		from := event.File{Kind: event.DirPartition, Store: s.cfg.Machine, Topic: c.tp.Topic, Partition: c.tp.Partition}
+		to := from
+		to.Store = m.shards[c.to].cfg.Machine
+		s.disk.rename(from, to, func(out *event.Buf) {
+			m.waiting--
+			m.submitRenames(out)
+		}, out)
+	}
+}
+
+// removeOldStores removes the shards beyond the new count. The renames out of them are durable by now (S-17).
+func (m *Move) removeOldStores(out *event.Buf) {
+	m.step = reshardRemoving
+	for i := m.cfg.To; i < m.from; i++ {
+		m.waiting++
+		m.shards[i].disk.remove(m.shards[i].dir(event.DirStore), func(*event.Buf) { m.waiting-- }, out)
+	}
+}

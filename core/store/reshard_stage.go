@@ -1,0 +1,97 @@
+package store
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/store/internal/format"
+)
+
+// scanOldStores reads the control files of the old shards.
+func (m *Move) scanOldStores(out *event.Buf) {
+	m.step = reshardScanning
+	for _, s := range m.shards[:m.from] {
+		s.recovery = s.newRecovery()
+		s.recovery.scanDirectory(out)
+	}
+}
+
+func (m *Move) isScanning() bool {
+	return slices.ContainsFunc(m.shards[:m.from], func(s *Store) bool { return s.recovery.waiting > 0 })
+}
+
+// redistribute builds the new shards' images from the old checkpoints, and stages them.
+func (m *Move) redistribute(out *event.Buf) {
+	m.images = make([]*image, m.cfg.To)
+	for i := range m.images {
+		m.images[i] = &image{directory: SetDirectory(m.set, i), generation: 1, seq: 1}
+	}
+	for i, s := range m.shards[:m.from] {
+		if reason := m.redistributeShard(i, s); reason != "" {
+			m.refuse(event.HaltRefused,
+				"the number of shards cannot be changed from %d to %d: %s. Nothing was changed; start with "+
+					"%d shards, or put this right first", m.from, m.cfg.To, reason, m.from)
+			return
+		}
+		s.recovery = nil
+	}
+	for _, img := range m.images {
+		slices.SortFunc(img.parts, func(a, b imagePartition) int { return a.tp.Compare(b.tp) })
+	}
+	m.writeStaged(out)
+}
+
+// redistributeShard adds the partitions of old shard i to the new images. It returns why it cannot, or "".
+func (m *Move) redistributeShard(i int, s *Store) string {
+	o := s.recovery
+	v := validateDir(&o.contents)
+	dir := o.contents.dir
+	clean := v.hard.Clean
+	if mutant.Enabled(mutant.ShardsUndrained) {
+		clean = true
+	}
+	switch {
+	case v.refusal != nil:
+		return v.refusal.Text
+	case v.needsFormat || v.image == nil:
+		return dir + " is missing, or holds no store"
+	case !clean || v.older || v.image.generation != v.hard.Generation:
+		return dir + " was not stopped cleanly"
+	case i >= m.cfg.To && o.foreign:
+		return dir + " would be removed, and holds files that no broker has made"
+	}
+	for k := range v.image.parts {
+		p := v.image.parts[k]
+		if at := m.cfg.Place(p.tp, m.from); at != i {
+			return fmt.Sprintf("%s holds partition %s-%d, which belongs to shard-%d",
+				dir, p.tp.Topic, p.tp.Partition, at)
+		}
+		p.count = 0
+		img := m.images[m.cfg.Place(p.tp, m.cfg.To)]
+		img.parts = append(img.parts, p)
+	}
+	for _, f := range o.dirs {
+		known := func(p imagePartition) bool { return p.tp == f.File.TP() }
+		if i >= m.cfg.To && !slices.ContainsFunc(v.image.parts, known) {
+			return fmt.Sprintf("%s would be removed, and holds the folder %s, of which its checkpoint does not know",
+				dir, f.File.Path())
+		}
+	}
+	return ""
+}
+
+// writeStaged writes two copies of each new image, under names that Open ignores.
+func (m *Move) writeStaged(out *event.Buf) {
+	m.step = reshardStaging
+	for i, img := range m.images {
+		s := m.shards[i]
+		data := format.Wrap(format.MagicCheckpoint, img.encode())
+		for k := range stagedCopies {
+			m.waiting++
+			s.disk.overwrite(s.stagedFile(k), data, func(*event.Buf) { m.waiting-- }, out)
+		}
+	}
+	m.images = nil
+}

@@ -1,0 +1,41 @@
+package store
+
+import (
+	"bytes"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
+// Cursors read the partial last block of an active segment from memory. In an idle log, the copy on disk could go
+// unchecked for months, yet a restart depends on it. The scrubber therefore compares the two and rewrites the block
+// if they differ:
+//
+//	file     [ . . . . . . . | . x . ]
+//	head                     [ . . . ] --> journal (WAL4) --> file
+
+// scrubPartialBlock checks the last block of f, unless the cursor has read it from disk.
+func (sc *scrubber) scrubPartialBlock(p *Partition, f *segmentFile, out *event.Buf) {
+	size, head, generation := f.size, f.head, p.log.Generation()
+	unchanged := func() bool {
+		return sc.state == Ready && !p.deleted && p.log.Generation() == generation && p.active() == f &&
+			f.size == size && f.isFullyWritten()
+	}
+	if sc.cfg.ScrubSparesHeads || !unchanged() || f.readableEnd() == size || int64(len(head)) != size-floorBlock(size) {
+		return
+	}
+	sc.reading = true
+	end := sc.segments.beginOp(p, f)
+	valid := func(block []byte) bool { return bytes.Equal(block, head) }
+	sc.disk.readVerified(sc.path(p, event.FileSegment, f.base), floorBlock(size), size, valid,
+		func(block []byte, _ string, out *event.Buf) {
+			sc.reading = false
+			// an append rewrites the block anyway
+			if end(out); valid(block) || !unchanged() || sc.writer.capacity() <= 0 {
+				return
+			}
+			out.Hit("store/head-rewritten")
+			sc.stats.Found++
+			sc.writer.stagePartialBlock(p, f, out)
+			f.headSuspect = true
+		}, out)
+}

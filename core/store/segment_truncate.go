@@ -1,0 +1,67 @@
+package store
+
+import (
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/journal"
+)
+
+// The last block of a segment may end in garbage: truncated batches, or a write interrupted by a crash. Truncating
+// the file inside that block rewrites it, and a power loss could then destroy the whole block. The file is therefore
+// first truncated at the block boundary, and to its exact size only once the journal holds the valid bytes (WAL4):
+//
+//	truncated at the block boundary   [ . . . . . . . | . . . x x x ]     no block is rewritten
+//	prefix journaled, exact size      [ . . . . . . . | . . . ]           recovery can restore the block
+
+// prepareExactTruncate journals the valid bytes of the last block of f. If they are not in memory, it reads them for
+// the next call.
+func (sw *segmentWriter) prepareExactTruncate(p *Partition, f *segmentFile, out *event.Buf) {
+	size, from := f.size, floorBlock(f.size)
+	if int64(len(f.head)) == size-from {
+		out.Hit("store/leftover-journalled")
+		sw.writer.stagePartialBlock(p, f, out)
+		f.trailingGarbage = false
+		return
+	}
+	resets, end := f.resets, sw.beginOp(p, f)
+	sw.disk.read(sw.path(p, event.FileSegment, f.base), from, size, func(data []byte, _ string, out *event.Buf) {
+		switch {
+		case f.resets != resets || f.size != size:
+		case int64(len(data)) == size-from:
+			f.head = slices.Clone(data)
+		default:
+			f.trailingGarbage, f.exact = false, false // a later read will report the damage
+		}
+		end(out)
+	}, out)
+}
+
+// stagePartialBlock journals f.head, and has the segment writer revisit f once the entry is proven.
+func (lw *logWriter) stagePartialBlock(p *Partition, f *segmentFile, out *event.Buf) {
+	lw.direct.closeRun(p, out)
+	seq, _, _ := lw.stage(p, journal.Entry{Kind: journal.EntryPrefix, Base: f.base, Pos: floorBlock(f.size)}, f.head)
+	f.prefixSeq, f.guardSeq = seq, seq
+	lw.unproven = append(lw.unproven, frameWaiter{seq: seq, p: p})
+}
+
+// needsExactTruncate reports whether f has trailing garbage to remove once it is fully written.
+func (sw *segmentWriter) needsExactTruncate(f *segmentFile) bool {
+	return f.trailingGarbage && (f.exact || sw.stopRequested) && f.exists
+}
+
+// prepareStop schedules the removal of trailing garbage, so that a clean stop leaves only batches in segment files.
+// It reports whether the stop may proceed. On a full file system it does not wait.
+func (sw *segmentWriter) prepareStop() bool {
+	ready := true
+	for _, p := range sw.parts.live {
+		for _, f := range p.busy {
+			if sw.needsExactTruncate(f) {
+				f.target = max(f.target, f.size)
+				sw.enqueue(p)
+			}
+			ready = ready && !sw.needsExactTruncate(f) && !f.unresolved
+		}
+	}
+	return ready || sw.disk.isFull()
+}

@@ -1,0 +1,134 @@
+package store
+
+import (
+	"fmt"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/record"
+)
+
+// A valid CRC and the expected offset do not prove that a batch belongs where it was read. It could come from another
+// log through a misdirected write, or predate a truncation. Each segment therefore has a running checksum over its
+// batch headers, which is known at certain batch boundaries, called marks (see core/log). A cursor delivers a batch
+// only after the headers up to the next mark have produced the expected checksum:
+//
+//	marks    a                          b                         c
+//	file     [ batch ][ batch ][ batch ][ batch of another log    ][ batch ]
+//	          \_______ verified _______/ \________ damage _______/
+//
+// Marks come from appends, from the index file, and from the checkpoint, which has one for the end of each segment.
+// An index rebuild is verified against the mark at its end, after which its entries are marks too.
+
+// verifyState is the running checksum state of a cursor.
+type verifyState struct {
+	checksum        uint64 // running checksum of the batches before pos; 0 if unknown
+	verifiedTo      int64  // headers below this position are verified
+	readEnd         int64  // end of the current read
+	readEndChecksum uint64 // expected checksum at readEnd
+	ignoreMarks     bool   // do not compare with marks, as when rebuilding them
+	headersOnly     bool   // do not verify batches; the caller checks the final checksum
+}
+
+// cursorStart returns the running checksum and the offset at the batch boundary pos of segment base. If hinted is
+// true, offset is only a lower bound.
+func (p *Partition) cursorStart(base, pos int64) (sum uint64, offset int64, hinted bool) {
+	f := p.file(base)
+	if f == nil || pos == 0 {
+		return record.FirstSum, base, false
+	}
+	if b := p.tail.at(base, pos); b != nil && b.file == f && b.pos == pos {
+		return b.checksum, b.base, false
+	}
+	if e := p.segment(f).Index.At(pos); e != nil && e.Sum != 0 {
+		return e.Sum, e.Offset, false
+	}
+	return 0, base, true
+}
+
+// checksumAt returns the running checksum at byte pos of f, or 0 if it is unknown.
+func (p *Partition) checksumAt(f *segmentFile, pos int64) uint64 {
+	if b := p.tail.at(f.base, pos); b != nil && b.file == f && b.pos == pos {
+		return b.checksum
+	}
+	return p.segment(f).SumAt(pos)
+}
+
+// awaitIndex reports whether the cursor lacks marks near its position. If so, it loads the index and then resumes the
+// cursor.
+func (c *cursor) awaitIndex(f *segmentFile, out *event.Buf) bool {
+	near := c.reader.cfg.IndexInterval
+	if g := c.p.segment(f); c.ignoreMarks || g.Index.Sum == 0 || !g.Unmarked(c.pos, near) {
+		return false
+	}
+	c.reader.indexes.require(c.p, f, func(reason string, out *event.Buf) {
+		if reason != cursorDone && reason != cursorInvalidated && c.p.segment(f).Unmarked(c.pos, near) {
+			c.done(c, reason, out)
+			return
+		}
+		c.run(out)
+	}, out)
+	return true
+}
+
+// planRead returns the end of the next read: the first mark that covers the wanted bytes, or the previous mark if
+// that would exceed Config.MaxReadBytes.
+func (c *cursor) planRead(f *segmentFile) int64 {
+	limit := c.diskEnd
+	if limit == 0 {
+		limit = c.p.tail.firstPos(f, f.size)
+	}
+	end := min(limit, c.pos+max(c.want, record.HeaderSize))
+	c.verifiedTo, c.readEndChecksum = c.pos, 0
+	if !c.ignoreMarks {
+		g := c.p.segment(f)
+		at, sum := g.NextMark(end - 1)
+		if low := g.LastMark(end); at-c.pos > c.reader.cfg.MaxReadBytes && low > c.pos {
+			at, sum = low, g.SumAt(low)
+		}
+		if sum != 0 {
+			end = min(at, limit)
+		}
+		c.readEndChecksum = c.p.checksumAt(f, end)
+	}
+	c.readEnd = end
+	return end
+}
+
+// bytesToNextMark returns the minimum size of the next read.
+func (c *cursor) bytesToNextMark() int64 {
+	at, _ := c.p.segment(c.p.file(c.base)).NextMark(c.pos)
+	return at - c.pos
+}
+
+// verifyToNextMark checks the headers in data, which starts at pos, against the next mark. It returns the reason for
+// a mismatch, or "".
+func (c *cursor) verifyToNextMark(data []byte, f *segmentFile) (reason string) {
+	g := c.p.segment(f)
+	at, want := g.NextMark(c.pos)
+	if c.readEnd > c.pos && c.readEnd <= at {
+		at, want = c.readEnd, c.readEndChecksum
+	}
+	if c.checksum == 0 {
+		c.checksum = c.p.checksumAt(f, c.pos)
+	}
+	if c.verifiedTo = at; c.ignoreMarks || want == 0 || c.checksum == 0 {
+		return ""
+	}
+	sum, rest := c.checksum, data[:min(at-c.pos, int64(len(data)))]
+	for len(rest) >= record.HeaderSize {
+		b := record.Batch(rest)
+		n := b.Size()
+		if n < record.HeaderSize || n > len(rest) {
+			break
+		}
+		sum, rest = b.RunningSum(sum), rest[n:]
+	}
+	if sum == want && len(rest) == 0 {
+		return ""
+	}
+	return mismatchReason(at)
+}
+
+func mismatchReason(to int64) string {
+	return fmt.Sprintf("the batches up to byte %d are not those that were written there", to)
+}

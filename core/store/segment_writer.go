@@ -1,0 +1,303 @@
+package store
+
+import (
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/journal"
+	"github.com/highwater-log/highwater/core/mutant"
+)
+
+// segmentWriter brings segment files in line with the in-memory log state. It copies batches to them once they are
+// durable in the journal (write-behind), and creates, preallocates, truncates and removes the files.
+type segmentWriter struct {
+	*env
+	journal *journal.Journal
+	disk    *diskIO
+	parts   *partitionSet
+	hard    *hardStateWriter
+	cache   *tailCache
+	writer  interface {
+		capacity() int64
+		stagePartialBlock(p *Partition, f *segmentFile, out *event.Buf)
+	}
+	indexes interface {
+		advance(p *Partition, f *segmentFile, out *event.Buf)
+		removeStale(p *Partition, f *segmentFile, out *event.Buf)
+	}
+	ckpt interface {
+		firstRetainedSeq() uint64
+		noteFileProgress(p *Partition, f *segmentFile)
+	}
+	reader interface {
+		resolveTruncation(p *Partition, f *segmentFile, out *event.Buf)
+	}
+
+	enabled  bool
+	queue    []*Partition // partitions whose files may need work
+	inFlight int          // operations on segment and index files
+}
+
+// maxSegmentOps limits the segment file operations in flight. Together with maxWriteBytes, it bounds the memory used
+// by write buffers.
+const maxSegmentOps = 16
+
+// enqueue schedules a check of the files of p for work.
+func (sw *segmentWriter) enqueue(p *Partition) {
+	if !p.queued && !p.deleted {
+		p.queued = true
+		sw.queue = append(sw.queue, p)
+	}
+}
+
+// advance serves queued partitions up to the limit on operations. Those waiting for disk space do not count, so that
+// they cannot block the removals that would free it.
+func (sw *segmentWriter) advance(out *event.Buf) {
+	for len(sw.queue) > 0 && sw.inFlight < maxSegmentOps+sw.disk.queuedRetries() && sw.state != Failed && sw.enabled {
+		p := sw.queue[0]
+		sw.queue = sw.queue[1:]
+		p.queued = false
+		if p.deleted || sw.parts.hasPendingDeletion(p.tp) {
+			continue
+		}
+		sw.advancePartition(p, out)
+	}
+}
+
+func (sw *segmentWriter) advancePartition(p *Partition, out *event.Buf) {
+	for _, f := range slices.Clone(p.obsolete) {
+		sw.removeObsolete(p, f, out)
+	}
+	for _, f := range slices.Clone(p.busy) {
+		sw.advanceFile(p, f, out)
+	}
+	p.busy = slices.DeleteFunc(p.busy, func(f *segmentFile) bool { return f.sealed && f.isSettled() })
+}
+
+// beginOp marks f as busy. The returned function ends the operation, requeues p and resumes parked cursors.
+func (sw *segmentWriter) beginOp(p *Partition, f *segmentFile) (end func(*event.Buf)) {
+	f.busy = true
+	sw.inFlight++
+	return func(out *event.Buf) {
+		f.busy = false
+		sw.inFlight--
+		sw.enqueue(p)
+		parked := f.parked
+		f.parked = nil
+		for _, w := range parked {
+			w.run(out)
+		}
+	}
+}
+
+// advanceFile emits the next operation that f needs, unless one is in flight.
+func (sw *segmentWriter) advanceFile(p *Partition, f *segmentFile, out *event.Buf) {
+	sw.advanceOverExtents(p, f, out)
+	sw.indexes.advance(p, f, out)
+	if f.busy || f.savingIndex && f.staleIndex || f.readers > 0 && (f.resets > 0 || f.staleIndex) {
+		return
+	}
+	if f.unresolved {
+		sw.reader.resolveTruncation(p, f, out)
+		return
+	}
+	proven := sw.hard.isProven(f.guardSeq)
+	if !proven && f.awaited {
+		sw.journal.Demand(f.guardSeq, sw.now, out)
+		sw.hard.proveNow(f.guardSeq, out)
+	}
+	from, to, ok := f.nextWrite(int64(sw.cfg.WriteBehind))
+	switch {
+	case f.resets > 0 && !proven: // the old content may still be needed, or still be in flight
+	case f.headSuspect && !proven: // wait until the journal has the last block
+	case f.staleIndex:
+		if proven {
+			sw.indexes.removeStale(p, f, out)
+		}
+	case ok && !f.exists:
+		sw.createSegment(p, f, out)
+	case f.wantsDirect && !f.dirSynced && f.createSeq < sw.journal.Durable():
+		sw.createDurably(p, f, out)
+	case sw.needsPreallocation(f):
+		sw.preallocate(p, f, out)
+	case ok:
+		sw.writeSegment(p, f, from, to, out)
+	case proven && sw.state == Ready && sw.needsExactTruncate(f) && f.written == f.size && sw.writer.capacity() > 0:
+		sw.prepareExactTruncate(p, f, out)
+	case f.exact && f.exists && f.written >= f.size && f.length != f.finalLength():
+		if f.readers == 0 && proven {
+			sw.truncateSegment(p, f, out)
+		}
+	}
+}
+
+func (sw *segmentWriter) createSegment(p *Partition, f *segmentFile, out *event.Buf) {
+	end := sw.beginOp(p, f)
+	p.hasDir = true
+	sw.disk.create(sw.path(p, event.FileSegment, f.base), func(out *event.Buf) {
+		f.exists, f.length = true, 0
+		end(out)
+	}, out)
+}
+
+// createDurably creates the file and syncs its directory, which direct writes require.
+func (sw *segmentWriter) createDurably(p *Partition, f *segmentFile, out *event.Buf) {
+	end := sw.beginOp(p, f)
+	sync := func(out *event.Buf) {
+		if mutant.Enabled(mutant.DirUnsynced) {
+			f.dirSynced = true
+			end(out)
+			return
+		}
+		// the create may have been skipped on a full disk
+		if sw.parts.isObsolete(sw.path(p, event.FileSegment, f.base)) {
+			end(out)
+			return
+		}
+		sw.disk.syncDir(sw.path(p, event.DirPartition, 0), func(out *event.Buf) {
+			f.dirSynced = true
+			end(out)
+		}, out)
+	}
+	if f.exists {
+		sync(out)
+		return
+	}
+	p.hasDir = true
+	sw.disk.create(sw.path(p, event.FileSegment, f.base), func(out *event.Buf) {
+		f.exists, f.length = true, 0
+		sync(out)
+	}, out)
+}
+
+// maxPreallocation limits how many bytes are allocated beyond the submitted writes.
+const maxPreallocation = 32 << 20
+
+// preallocationSize returns how far ahead to allocate: the current size of f, within limits.
+func (sw *segmentWriter) preallocationSize(f *segmentFile) int64 {
+	return ceilBlock(min(max(f.size, 8*int64(sw.cfg.DirectBytes)), maxPreallocation))
+}
+
+// needsPreallocation reports whether direct writes would soon have to extend the file.
+func (sw *segmentWriter) needsPreallocation(f *segmentFile) bool {
+	return f.wantsDirect && f.dirSynced && !f.sealed && !f.exact && sw.now >= f.preallocateAt && sw.state == Ready &&
+		f.length-f.submitted < sw.preallocationSize(f)/2
+}
+
+// preallocate extends the file ahead of direct writes. The excess is truncated when the segment is sealed or the
+// store stops. On a full disk it is retried later, and batches go through the journal meanwhile.
+func (sw *segmentWriter) preallocate(p *Partition, f *segmentFile, out *event.Buf) {
+	out.Hit("store/segment-reserved")
+	end := sw.beginOp(p, f)
+	size := ceilBlock(f.submitted) + sw.preallocationSize(f)
+	file := sw.path(p, event.FileSegment, f.base)
+	id := sw.disk.register(func(ev *event.Event, out *event.Buf) {
+		if ev.Status == event.StatusNoSpace {
+			f.preallocateAt = sw.now + maxRetryBackoff
+			end(out)
+			return
+		}
+		sw.disk.requireSuccess("reserve", file, nil, func(out *event.Buf) {
+			f.length = max(f.length, size)
+			end(out)
+		})(ev, out)
+	})
+	out.AllocateFile(id, file, size)
+}
+
+// writeSegment writes the bytes [from, to) of a segment, padded with zeros to whole blocks.
+func (sw *segmentWriter) writeSegment(p *Partition, f *segmentFile, from, to int64, out *event.Buf) {
+	sw.checkRewrite(p, f, out)
+	memory := sw.cfg.Alloc(int(ceilBlock(to) - from))
+	data := memory.Bytes[:ceilBlock(to)-from]
+	f.copyBytes(data[:to-from], &p.tail, from)
+	clear(data[to-from:])
+	resets := f.resets
+	f.submitted = max(f.submitted, to)
+	end := sw.beginOp(p, f)
+	sw.disk.write(sw.path(p, event.FileSegment, f.base), from, data, false, func(out *event.Buf) {
+		f.length = max(f.length, from+int64(len(data)))
+		if f.resets == resets {
+			sw.completeWrite(p, f, from, to, data, out)
+		}
+		out.Drop(memory)
+		end(out)
+	}, out)
+}
+
+// checkRewrite checks S-3: a partially written block is rewritten only while the journal holds its prefix (WAL4).
+func (sw *segmentWriter) checkRewrite(p *Partition, f *segmentFile, out *event.Buf) {
+	if f.written%event.BlockSize == 0 {
+		return
+	}
+	if f.prefixSeq < sw.ckpt.firstRetainedSeq() && sw.state != Opening {
+		invariant.Violated("S-3: segment %d of %s-%d: rewriting the block at byte %d, but the journal starts at "+
+			"frame %d and its prefix is in frame %d",
+			f.base, p.tp.Topic, p.tp.Partition, floorBlock(f.written), sw.ckpt.firstRetainedSeq(), f.prefixSeq)
+	}
+	out.Hit("store/partial-rewritten")
+}
+
+// completeWrite advances f.written after data was written to [from, to). The log may have been truncated meanwhile.
+func (sw *segmentWriter) completeWrite(p *Partition, f *segmentFile, from, to int64, data []byte, out *event.Buf) {
+	padded := to == f.size // the rest of the last block was zeroed
+	to = min(to, f.size)
+	if to < f.written || to == f.written && !f.headSuspect || p.deleted {
+		return
+	}
+	f.headSuspect = false
+	f.trailingGarbage = f.trailingGarbage && (!padded || from > floorBlock(to))
+	sw.parts.unwritten -= to - f.written
+	f.written = to
+	f.head = slices.Clone(data[floorBlock(to)-from : to-from])
+	sw.cache.admit(p, out)
+	sw.ckpt.noteFileProgress(p, f)
+	sw.advanceOverExtents(p, f, out)
+}
+
+func (sw *segmentWriter) truncateSegment(p *Partition, f *segmentFile, out *event.Buf) {
+	end := sw.beginOp(p, f)
+	size := f.finalLength()
+	sw.disk.truncate(sw.path(p, event.FileSegment, f.base), size, func(out *event.Buf) {
+		f.length = size
+		end(out)
+		sw.ckpt.noteFileProgress(p, f)
+	}, out)
+}
+
+// removeObsolete removes the index and then the segment file of f, once the entry that dropped it is proven.
+func (sw *segmentWriter) removeObsolete(p *Partition, f *segmentFile, out *event.Buf) {
+	if f.busy || f.savingIndex || f.readers > 0 || !sw.hard.isProven(f.guardSeq) {
+		return
+	}
+	if !f.exists {
+		p.obsolete = slices.DeleteFunc(p.obsolete, func(d *segmentFile) bool { return d == f })
+		return
+	}
+	f.dirSynced = false
+	end := sw.beginOp(p, f)
+	sw.disk.remove(sw.path(p, event.FileIndex, f.base), func(out *event.Buf) {
+		sw.disk.remove(sw.path(p, event.FileSegment, f.base), func(out *event.Buf) {
+			f.exists, f.length = false, 0
+			end(out)
+		}, out)
+	}, out)
+}
+
+// enable allows writes to segments. Recovery calls it once everything it has read is durable.
+func (sw *segmentWriter) enable() { sw.enabled = true }
+
+// addInFlight counts index file writes against the limit on concurrent operations.
+func (sw *segmentWriter) addInFlight(delta int) { sw.inFlight += delta }
+
+// advanceOverExtents advances f.written over direct writes that are complete and whose frames are durable.
+func (sw *segmentWriter) advanceOverExtents(p *Partition, f *segmentFile, out *event.Buf) {
+	before := f.written
+	if p.deleted || !f.advanceOverExtents(&p.tail, f.durable) {
+		return
+	}
+	sw.parts.unwritten -= f.written - before
+	sw.cache.admit(p, out)
+	sw.ckpt.noteFileProgress(p, f)
+}
