@@ -89,8 +89,8 @@ func (dw *directWriter) shouldCoalesce(p *Partition, size int64) bool {
 // runCapacity returns the buffer size for the next run of p: about the size of recent runs, and at most what fits in
 // a frame.
 func (dw *directWriter) runCapacity(p *Partition) int64 {
-	capacity, upper := max(minRunFactor*int64(dw.cfg.DirectBytes), minRunBytes),
-		max(maxRunFactor*int64(dw.cfg.DirectBytes), minRunBytes)
+	capacity := max(minRunFactor*int64(dw.cfg.DirectBytes), minRunBytes)
+	upper := max(maxRunFactor*int64(dw.cfg.DirectBytes), minRunBytes)
 	for capacity < min(p.rate.typicalRun, upper) {
 		capacity *= 2
 	}

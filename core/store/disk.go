@@ -138,8 +138,7 @@ func (d *diskIO) syncDir(dir event.File, then func(*event.Buf), out *event.Buf) 
 }
 
 func (d *diskIO) syncFs(then func(*event.Buf), out *event.Buf) {
-	out.SyncFs(d.register(d.requireSuccess("sync the file system of",
-		event.File{Kind: event.DirStore, Store: d.cfg.Machine}, nil, then)))
+	out.SyncFs(d.register(d.requireSuccess("sync the file system of", d.dir(event.DirStore), nil, then)))
 }
 
 // list lists dir. A missing directory is treated as empty.

@@ -14,7 +14,7 @@ type Standing struct {
 // Opening modifies a store; a broker therefore examines all its stores first, so that a refusal to start leaves every
 // one unchanged.
 func Examine(f *Files) Standing {
-	v := validateDir(
-		f.decodeContents(newOffline(Config{Machine: f.Machine, SegmentBytes: 1 << 62, IndexInterval: 4096})))
+	s := newOffline(Config{Machine: f.Machine, SegmentBytes: 1 << 62, IndexInterval: 4096})
+	v := validateDir(f.decodeContents(s))
 	return Standing{Refusal: v.refusal, Empty: v.needsFormat, Hard: v.hard}
 }

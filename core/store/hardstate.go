@@ -142,18 +142,18 @@ func (hs *hardStateWriter) startWrite(out *event.Buf) {
 	want, requested, waiting := hs.wanted, hs.requested, hs.waiting
 	hs.waiting = nil
 	payload := encodeHard(&want, hs.saveSeq)
-	hs.disk.writeSlots(event.File{Kind: event.FileHardState, Store: hs.cfg.Machine}, format.MagicHardState,
-		hs.firstSlot, payload, func(out *event.Buf) {
-			hs.busy = false
-			hs.durable, hs.done = want, requested
-			hs.journal.Count(want.Super.Chunks)
-			for _, then := range waiting {
-				then(out)
-			}
-			if hs.dirty {
-				hs.startWrite(out)
-			}
-		}, out)
+	file := hs.dir(event.FileHardState)
+	hs.disk.writeSlots(file, format.MagicHardState, hs.firstSlot, payload, func(out *event.Buf) {
+		hs.busy = false
+		hs.durable, hs.done = want, requested
+		hs.journal.Count(want.Super.Chunks)
+		for _, then := range waiting {
+			then(out)
+		}
+		if hs.dirty {
+			hs.startWrite(out)
+		}
+	}, out)
 }
 
 // writeSlots writes payload durably to both slots of file, one after the other.

@@ -148,8 +148,8 @@ func (ix *indexer) scan(p *Partition, f *segmentFile, x log.Index, try int, out 
 	scan, offset, pos := log.Resume(ix.cfg.IndexInterval, f.base, x)
 	badHint := false
 	w := ix.reader.newCursor(p, f.base, pos)
-	w.singleSegment, w.ignoreMarks, w.headersOnly, w.offset, w.hinted, w.want = true, true, want != 0, offset, pos > 0,
-		min(from-pos, w.want)
+	w.singleSegment, w.ignoreMarks, w.headersOnly = true, true, want != 0
+	w.offset, w.hinted, w.want = offset, pos > 0, min(from-pos, w.want)
 	w.nextReadSize = func(int64) int64 { return max(from-w.pos, 0) }
 	w.visit = func(b record.Batch, _, at int64) bool {
 		switch {

@@ -145,31 +145,31 @@ func (c *cursor) read(f *segmentFile, out *event.Buf) {
 	s.pin(f)
 	low := floorBlock(c.pos)
 	memory := s.cfg.Alloc(int(max(ceilBlock(disk), disk+int64(len(head))) - low))
-	s.disk.readInto(memory.Bytes, s.path(c.p, event.FileSegment, f.base), c.pos, disk,
-		func(data []byte, reason string, out *event.Buf) {
-			defer out.Drop(memory)
-			s.unpin(c.p, f)
-			if c.p.deleted || c.isOutdated() || c.p.file(f.base) != f {
-				c.done(c, cursorInvalidated, out)
-				return
-			}
-			if reason == "" && int64(len(data)) < disk-c.pos {
-				reason = fmt.Sprintf("%d of %d bytes", len(data), disk-c.pos)
-			}
-			if reason != "" && !c.narrow && !c.headersOnly { // still serve the batches before an unreadable block
-				out.Hit("store/read-narrowed")
-				c.narrow, c.want = true, record.HeaderSize
-				c.run(out)
-				return
-			}
-			if reason != "" {
-				c.handleBadRead(reason, out)
-				return
-			}
-			c.memory = memory
-			data = memory.Bytes[c.pos-low : disk-low+int64(copy(memory.Bytes[disk-low:], head))]
-			c.consume(data, f, out)
-		}, out)
+	file := s.path(c.p, event.FileSegment, f.base)
+	s.disk.readInto(memory.Bytes, file, c.pos, disk, func(data []byte, reason string, out *event.Buf) {
+		defer out.Drop(memory)
+		s.unpin(c.p, f)
+		if c.p.deleted || c.isOutdated() || c.p.file(f.base) != f {
+			c.done(c, cursorInvalidated, out)
+			return
+		}
+		if reason == "" && int64(len(data)) < disk-c.pos {
+			reason = fmt.Sprintf("%d of %d bytes", len(data), disk-c.pos)
+		}
+		if reason != "" && !c.narrow && !c.headersOnly { // still serve the batches before an unreadable block
+			out.Hit("store/read-narrowed")
+			c.narrow, c.want = true, record.HeaderSize
+			c.run(out)
+			return
+		}
+		if reason != "" {
+			c.handleBadRead(reason, out)
+			return
+		}
+		c.memory = memory
+		data = memory.Bytes[c.pos-low : disk-low+int64(copy(memory.Bytes[disk-low:], head))]
+		c.consume(data, f, out)
+	}, out)
 }
 
 // consume verifies and delivers the complete batches in data. An incomplete last batch is fetched by the next read.
@@ -187,7 +187,7 @@ func (c *cursor) consume(data []byte, f *segmentFile, out *event.Buf) {
 		if errors.Is(err, record.ErrShort) {
 			break
 		}
-		// others are never served
+		// Trimmed batches are not verified unless the caller asked for them.
 		if err == nil && !c.headersOnly && b.NextOffset() > min(c.deletedFrom, c.p.log.Start()) {
 			err = record.Verify(b)
 		}
@@ -254,8 +254,8 @@ func (c *cursor) handleBadRead(reason string, out *event.Buf) {
 	}
 	if c.hinted {
 		out.Hit("store/index-misled")
-		c.pos, c.offset, c.hinted, c.tries, c.want, c.checksum = 0, c.base, false, 0, c.reader.cfg.MaxReadBytes,
-			record.FirstSum
+		c.pos, c.offset, c.hinted, c.checksum = 0, c.base, false, record.FirstSum
+		c.tries, c.want = 0, c.reader.cfg.MaxReadBytes
 		c.run(out)
 		return
 	}

@@ -81,15 +81,15 @@ func (r *truncationResolver) readNext(want int64, out *event.Buf) {
 		return
 	}
 	r.reader.pin(r.f)
-	r.reader.disk.read(r.reader.path(r.p, event.FileSegment, r.f.base), r.pos, end,
-		func(data []byte, reason string, out *event.Buf) {
-			r.reader.unpin(r.p, r.f)
-			if r.isOutdated() {
-				r.f.indexing = false
-				return
-			}
-			r.consume(append(data[:len(data):len(data)], head...), reason, out)
-		}, out)
+	file := r.reader.path(r.p, event.FileSegment, r.f.base)
+	r.reader.disk.read(file, r.pos, end, func(data []byte, reason string, out *event.Buf) {
+		r.reader.unpin(r.p, r.f)
+		if r.isOutdated() {
+			r.f.indexing = false
+			return
+		}
+		r.consume(append(data[:len(data):len(data)], head...), reason, out)
+	}, out)
 }
 
 // isOutdated reports whether a later truncation, trim or deletion has made the scan pointless.
@@ -151,21 +151,21 @@ func (r *truncationResolver) readLastBlock(out *event.Buf) {
 		return
 	}
 	r.reader.pin(r.f)
-	r.reader.disk.read(r.reader.path(r.p, event.FileSegment, r.f.base), from, r.pos,
-		func(data []byte, reason string, out *event.Buf) {
-			r.reader.unpin(r.p, r.f)
-			if r.isOutdated() {
-				r.f.indexing = false
-				return
-			}
-			head := make([]byte, r.pos-from)
-			if copy(head, data) < len(head) {
-				r.p.markDamaged(Damage{
-					From: r.p.segment(r.f).Base, To: r.to, Kept: true, Reason: "cannot be cut: " + reason,
-				})
-			}
-			r.applySize(head, out)
-		}, out)
+	file := r.reader.path(r.p, event.FileSegment, r.f.base)
+	r.reader.disk.read(file, from, r.pos, func(data []byte, reason string, out *event.Buf) {
+		r.reader.unpin(r.p, r.f)
+		if r.isOutdated() {
+			r.f.indexing = false
+			return
+		}
+		head := make([]byte, r.pos-from)
+		if copy(head, data) < len(head) {
+			r.p.markDamaged(Damage{
+				From: r.p.segment(r.f).Base, To: r.to, Kept: true, Reason: "cannot be cut: " + reason,
+			})
+		}
+		r.applySize(head, out)
+	}, out)
 }
 
 // applySize records the exact size of the segment.

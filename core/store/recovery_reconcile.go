@@ -136,8 +136,8 @@ func (r *recovery) reconcileFiles(p *Partition, files []event.FileInfo, out *eve
 			f.exists, f.dirSynced, f.length = true, true, info.Size // recovery syncs before it writes
 			if mutant.Enabled(mutant.LengthBelieved) {
 				if !f.unresolved {
-					f.written, f.submitted = max(f.written, min(f.length, f.size)),
-						max(f.submitted, min(f.length, f.size))
+					f.written = max(f.written, min(f.length, f.size))
+					f.submitted = max(f.submitted, min(f.length, f.size))
 					f.head, f.hasHeadCRC, f.headSuspect = nil, false, false
 				}
 			}
@@ -179,9 +179,8 @@ func (r *recovery) finishInterruptedCheckpoint(out *event.Buf) {
 	}
 	out.Hit("store/recovery-interrupted")
 	r.hard.prepareSidecar(generation, func(out *event.Buf) {
-		r.hard.save(func(h *Hard) {
-			h.Generation = generation
-		}, func(out *event.Buf) { r.hard.commitSidecar(done, out) }, out)
+		commit := func(out *event.Buf) { r.hard.commitSidecar(done, out) }
+		r.hard.save(func(h *Hard) { h.Generation = generation }, commit, out)
 	}, out)
 }
 

@@ -26,16 +26,16 @@ func (sc *scrubber) scrubPartialBlock(p *Partition, f *segmentFile, out *event.B
 	sc.reading = true
 	end := sc.segments.beginOp(p, f)
 	valid := func(block []byte) bool { return bytes.Equal(block, head) }
-	sc.disk.readVerified(sc.path(p, event.FileSegment, f.base), floorBlock(size), size, valid,
-		func(block []byte, _ string, out *event.Buf) {
-			sc.reading = false
-			// an append rewrites the block anyway
-			if end(out); valid(block) || !unchanged() || sc.writer.capacity() <= 0 {
-				return
-			}
-			out.Hit("store/head-rewritten")
-			sc.stats.Found++
-			sc.writer.stagePartialBlock(p, f, out)
-			f.headSuspect = true
-		}, out)
+	file := sc.path(p, event.FileSegment, f.base)
+	sc.disk.readVerified(file, floorBlock(size), size, valid, func(block []byte, _ string, out *event.Buf) {
+		sc.reading = false
+		// If the segment has changed, the append rewrites the block anyway.
+		if end(out); valid(block) || !unchanged() || sc.writer.capacity() <= 0 {
+			return
+		}
+		out.Hit("store/head-rewritten")
+		sc.stats.Found++
+		sc.writer.stagePartialBlock(p, f, out)
+		f.headSuspect = true
+	}, out)
 }
