@@ -10,35 +10,35 @@ import (
 	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/store/internal/format"
 )
 
-// Files are the bytes of a store's small files and journal, as an offline reader found them. Whoever reads a directory
-// without a broker hands them in; nothing here touches a file.
+// Files holds the contents of a store's control files and journal, as read by an offline tool.
 type Files struct {
 	Machine     event.Machine
 	Hard        []byte
 	Sidecar     []byte
 	Checkpoints [2][]byte
 	Chunks      []journal.ChunkImage
-	Partitions  int  // folders in topics
-	Foreign     bool // the store's own folder has entries that no store makes
-	// Unread are blocks of the small files that the disk did not give: their bytes are zeros here. The chunks tell their own.
+	Partitions  int  // number of directories under topics/
+	Foreign     bool // the store directory contains unrecognized entries
+	// Unread lists unreadable blocks of the control files, which are zeroed above. Chunks list their own.
 	Unread []Finding
-	// Segment reads n bytes of a segment's file, as many as there are: what direct entries of the journal refer to.
+	// Segment reads up to n bytes of a segment file. It is used to validate direct entries.
 	Segment func(file event.File, at, n int64) ([]byte, error)
 }
 
-// Inspection is what a store would recover from its files, before it has looked into any segment.
+// Inspection is the state that a store would recover, before comparing it with the segment files.
 type Inspection struct {
 	Hard       Hard
 	Checkpoint uint64 // generation of the checkpoint used, 0 for none
 	From       uint64 // first frame that the checkpoint does not cover
-	Frames     int    // journal frames behind it
+	Frames     int    // journal frames after the checkpoint
 	Torn       bool
 	Partitions []PartitionInspection
 	Findings   []Finding
-	// Notes are slots and copies that a power cut may have torn while they were written: their twins serve. Rot of a slot looks
-	// the same.
+	// Notes lists invalid slots and checkpoint copies for which an intact copy exists. A power loss during a write
+	// can cause these; corruption looks the same.
 	Notes []Finding
 }
 
@@ -50,21 +50,21 @@ type PartitionInspection struct {
 	HighWater int64
 	Epochs    []log.EpochEntry
 	Segments  []SegmentInspection
-	Journal   []BatchInspection // batches that only the journal vouches for, in offset order
+	Journal   []BatchInspection // batches appended after the checkpoint, in offset order
 	Damage    []Damage
 }
 
-// SegmentInspection is one segment: its first Written bytes are vouched for by the checkpoint and must be in File.
+// SegmentInspection describes one segment. The checkpoint covers its first Written bytes, which must be in File.
 type SegmentInspection struct {
 	File      event.File
 	Base, End int64
 	Size      int64
 	Written   int64
-	Sum       uint64 // running sum of them, 0 if it is not known
-	Index     bool   // an index file is one of this segment; otherwise a start removes it
+	Sum       uint64 // running checksum of the first Written bytes; 0 if unknown
+	Index     bool   // recovery would keep the index file, if there is one
 }
 
-// BatchInspection is one batch and where it lies: in the journal frame Seq, or at byte Pos of its segment's file.
+// BatchInspection describes a batch and its location: journal frame Seq, or byte Pos of its segment.
 type BatchInspection struct {
 	Base, Next int64
 	Epoch      int32
@@ -73,65 +73,65 @@ type BatchInspection struct {
 	Segment    int64
 	Pos        int64
 	Seq        uint64
-	Batch      record.Batch // the batch itself, where it is the journal's
+	Batch      record.Batch // set only for batches recovered from the journal
 }
 
-// Finding is something wrong, and where.
+// Finding is a problem at byte Pos of File.
 type Finding struct {
 	File event.File
 	Pos  int64
 	Text string
 }
 
-// Inspect judges and replays the files like a store that opens them.
+// Inspect validates and replays the files as Open would, without changing anything on disk.
 func Inspect(f *Files) *Inspection {
 	in := &Inspection{}
-	s := &Store{cfg: Config{Machine: f.Machine, SegmentBytes: 1 << 62, TailBytes: 1 << 62, IndexInterval: 4096}}
-	e := f.evidence(s)
-	v := judge(e)
-	in.small(f, s, e, &v)
+	s := newOffline(Config{Machine: f.Machine, SegmentBytes: 1 << 62, TailBytes: 1 << 62, IndexInterval: 4096})
+	e := f.decodeContents(s)
+	v := validateDir(e)
+	in.reportControlFiles(f, s, e, &v)
 	if v.refusal != nil {
-		in.find(s.dir(event.DirStore), 0, v.refusal.Text)
+		in.addFinding(s.dir(event.DirStore), 0, v.refusal.Text)
 		return in
 	}
 	in.Hard = v.hard
-	if v.format {
+	if v.needsFormat {
 		return in
 	}
 	if v.image != nil {
 		in.Checkpoint, in.From = v.image.generation, v.image.seq
-		s.load(v.image)
+		s.recovery.loadImage(v.image)
 	}
-	written := in.written(s)
+	written := in.listCheckpointed(s)
 	rec := journal.Judge(v.hard.Super, in.From, f.Chunks)
-	f.direct(s, rec)
+	f.validateDirect(s, rec)
 	in.Frames, in.Torn = len(rec.Frames), rec.Torn
 	if rec.Lost != "" {
-		in.find(s.dir(event.DirJournal), 0, s.lost(rec))
+		in.addFinding(s.dir(event.DirJournal), 0, s.describeJournalLoss(rec))
 	}
 	for _, d := range rec.Damage {
-		file, pos := f.place(v.hard.Super, &d)
-		in.find(file, pos, fmt.Sprintf("frame %d: %v of %s-%d [%d, %d): %s",
+		file, pos := f.locateDamage(v.hard.Super, &d)
+		in.addFinding(file, pos, fmt.Sprintf("frame %d: %v of %s-%d [%d, %d): %s",
 			d.Seq, d.Entry.Kind, d.Entry.TP.Topic, d.Entry.TP.Partition, d.Entry.Base, d.Entry.End, d.Reason))
 	}
-	if reason := s.replay(rec, &event.Buf{}); reason != "" {
-		in.find(s.dir(event.DirJournal), 0, reason)
+	if reason := s.recovery.replay(rec, &event.Buf{}); reason != "" {
+		in.addFinding(s.dir(event.DirJournal), 0, reason)
 	}
-	frames := places(rec)
-	for _, p := range s.parts {
-		in.Partitions = append(in.Partitions, s.inspect(p, frames, written))
+	frames := locateEntries(rec)
+	for _, p := range s.parts.live {
+		in.Partitions = append(in.Partitions, inspectPartition(s, p, frames, written))
 	}
 	return in
 }
 
-// place is where the journal has, or had, the entry d: its payload, or the frame whose header is gone.
-func (f *Files) place(super journal.Superblock, d *journal.Damage) (file event.File, pos int64) {
+// locateDamage returns the position of a damaged entry's payload, or of its frame if the frame header is lost.
+func (f *Files) locateDamage(super journal.Superblock, d *journal.Damage) (file event.File, pos int64) {
 	file = event.File{Kind: event.FileChunk, Store: f.Machine}
 	for _, x := range journal.Scan(super.Secret, f.Chunks) {
 		if x.Incarnation != super.Incarnation || x.Seq+1 != d.Seq && x.Seq != d.Seq {
 			continue
 		}
-		file.Base, pos = x.Chunk, x.Offset+int64(x.Size()) // behind the frame before it
+		file.Base, pos = x.Chunk, x.Offset+int64(x.Size()) // right after the previous frame
 		if x.Seq == d.Seq {
 			pos = x.Offset + int64(x.HeaderLen)
 			for i := 0; i < len(x.Entries) && x.Entries[i] != d.Entry; i++ {
@@ -143,62 +143,63 @@ func (f *Files) place(super journal.Superblock, d *journal.Damage) (file event.F
 	return file, pos
 }
 
-// direct takes the verdict over direct entries to its end, like a recovery.
-func (f *Files) direct(s *Store, rec *journal.Recovery) {
-	list := s.askDirect(rec)
+// validateDirect reads and validates the direct entries of rec, as recovery does.
+func (f *Files) validateDirect(s *Store, rec *journal.Recovery) {
+	list := s.recovery.listDirectEntries(rec)
 	for i := range list {
 		a := &list[i]
 		if a.reason != "" {
 			continue
 		}
-		file := a.d.file(f.Machine, rec.Frames[a.frame].Entries[a.entry].TP)
-		data, err := f.Segment(file, a.d.from(), a.d.to()-a.d.from())
+		file := a.d.File(f.Machine, rec.Frames[a.frame].Entries[a.entry].TP)
+		data, err := f.Segment(file, a.d.From(), a.d.To()-a.d.From())
 		if a.middle = data; err != nil {
-			a.reason, a.unread = fmt.Sprintf("read %s at %d: %v", file.Path(), a.d.from(), err), true
+			a.reason, a.unreadable = fmt.Sprintf("read %s at %d: %v", file.Path(), a.d.From(), err), true
 		}
 	}
-	s.judgeDirect(rec, list, &event.Buf{})
+	s.recovery.validateDirectEntries(rec, list, &event.Buf{})
 }
 
-// evidence decodes the small files.
-func (f *Files) evidence(s *Store) *evidence {
-	e := &evidence{dir: s.dir(event.DirStore).Path(), chunks: len(f.Chunks), partitions: f.Partitions, foreignHere: f.Foreign}
+// decodeContents decodes the control files.
+func (f *Files) decodeContents(s *Store) *dirContents {
+	e := &dirContents{
+		dir: s.dir(event.DirStore).Path(), chunks: len(f.Chunks), partitions: f.Partitions, hasForeign: f.Foreign,
+	}
 	for i := range 2 {
-		h, c := &e.hard[i], &e.side[i]
+		h, c := &e.hard[i], &e.sidecar[i]
 		h.value, h.save, h.err = decodeHard(halfAt(f.Hard, i, slotSize))
 		c.value, c.err = decodeSidecar(halfAt(f.Sidecar, i, slotSize))
 		c.save = c.value.generation
-		e.images[i] = f.copyOf(s, i)
+		e.images[i] = f.decodeCheckpoint(s, i)
 	}
-	for _, u := range f.Unread { // as lookAt has it: what the disk does not give has a twin that may serve
+	for _, u := range f.Unread { // as in readControlFile, a read error affects only one slot
 		switch err := readError(u.Text); u.File.Kind {
 		case event.FileHardState:
 			e.hard[u.Pos/slotSize&1].err = err
 		case event.FileSidecar:
-			e.side[u.Pos/slotSize&1].err = err
+			e.sidecar[u.Pos/slotSize&1].err = err
 		}
 	}
 	return e
 }
 
-// copyOf is what checkpoint file i has.
-func (f *Files) copyOf(s *Store, i int) copyOf {
+// decodeCheckpoint decodes checkpoint file i.
+func (f *Files) decodeCheckpoint(s *Store, i int) checkpointCopy {
 	data := f.Checkpoints[i]
-	size := halfOf(int64(len(data)))
+	size := halfSize(int64(len(data)))
 	halves := [2]half{{data: halfAt(data, 0, size)}, {data: halfAt(data, 1, size)}}
 	for _, u := range f.Unread {
 		if u.File.Kind == event.FileCheckpoint && u.File.Base == int64(i) && u.Pos < int64(len(data)) {
 			halves[u.Pos/size] = half{err: readError(u.Text)}
 		}
 	}
-	return imageOf(s.settings(), halves)
+	return decodeMirrored(s.settings(), halves)
 }
 
-// small tells what is wrong with the small files. A slot is written while its twin serves, and a checkpoint copy while the
-// hard state counts on the other one: in a directory that is not refused, a bad slot, or a bad copy that nothing counts on, is
-// what a torn write leaves. So is a half whose twin is whole.
-func (in *Inspection) small(f *Files, s *Store, e *evidence, v *verdict) {
-	tell := func(torn bool, file event.File, pos int64, err error) {
+// reportControlFiles reports problems in the control files. A torn write can explain one bad slot, one bad half, or a
+// bad checkpoint file that the hard state does not rely on. Those are Notes; the rest are Findings.
+func (in *Inspection) reportControlFiles(f *Files, s *Store, e *dirContents, v *validation) {
+	report := func(torn bool, file event.File, pos int64, err error) {
 		found := Finding{File: file, Pos: pos}
 		switch {
 		case err == nil:
@@ -210,56 +211,62 @@ func (in *Inspection) small(f *Files, s *Store, e *evidence, v *verdict) {
 			in.Findings = append(in.Findings, found)
 		}
 	}
-	served := v.refusal == nil && !v.format
+	usable := v.refusal == nil && !v.needsFormat
 	for i := range 2 {
-		tell(served, s.dir(event.FileHardState), int64(i)*slotSize, e.hard[i].err)
-		tell(served, s.dir(event.FileSidecar), int64(i)*slotSize, e.side[i].err)
+		report(usable, s.dir(event.FileHardState), int64(i)*slotSize, e.hard[i].err)
+		report(usable, s.dir(event.FileSidecar), int64(i)*slotSize, e.sidecar[i].err)
 		file := s.dir(event.FileCheckpoint)
 		file.Base = int64(i)
-		if err := e.images[i].err; !errors.Is(err, errNothing) {
-			tell(served && !v.older, file, 0, err)
+		if err := e.images[i].err; !errors.Is(err, format.ErrEmpty) {
+			report(usable && !v.older, file, 0, err)
 		}
-		for k, err := range e.images[i].lacks {
-			tell(true, file, int64(k)*halfOf(int64(len(f.Checkpoints[i]))), err)
+		for k, err := range e.images[i].halfErrs {
+			report(true, file, int64(k)*halfSize(int64(len(f.Checkpoints[i]))), err)
 		}
 	}
 }
 
-func (in *Inspection) find(file event.File, pos int64, text string) {
+func (in *Inspection) addFinding(file event.File, pos int64, text string) {
 	in.Findings = append(in.Findings, Finding{File: file, Pos: pos, Text: text})
 }
 
-// vouched is how much of a segment the checkpoint vouches for.
-type vouched struct {
+// checkpointedSegment is the part of a segment that the checkpoint covers.
+type checkpointedSegment struct {
 	tp    event.TP
 	base  int64
 	bytes int64
 	sum   uint64
 }
 
-func (v vouched) compare(w vouched) int {
+func (v checkpointedSegment) compare(w checkpointedSegment) int {
 	return cmp.Or(v.tp.Compare(w.tp), cmp.Compare(v.base, w.base))
 }
 
-// written lists what the checkpoint vouches for, sorted.
-func (in *Inspection) written(s *Store) (list []vouched) {
-	for _, p := range s.parts {
+// listCheckpointed returns the checkpointed segments in sorted order. It must be called before replay.
+func (in *Inspection) listCheckpointed(s *Store) (list []checkpointedSegment) {
+	for _, p := range s.parts.live {
 		for _, f := range p.files {
-			list = append(list, vouched{p.tp, f.base, f.written, p.segment(f).Sum})
+			list = append(list, checkpointedSegment{p.tp, f.base, f.written, p.segment(f).Sum})
 		}
 	}
 	return list
 }
 
-// inspect describes p after the replay.
-func (s *Store) inspect(p *Partition, frames []placed, written []vouched) PartitionInspection {
+// inspectPartition describes p after replay.
+func inspectPartition(
+	s *Store, p *Partition, frames []entryLocation, written []checkpointedSegment,
+) PartitionInspection {
 	x := PartitionInspection{
 		TP: p.tp, Start: p.log.Start(), End: p.log.End(), HighWater: p.hw, Epochs: p.log.Epochs(), Damage: p.damage,
 	}
 	for i, f := range p.files {
 		g := p.log.Segments()[i]
-		n, found := slices.BinarySearchFunc(written, vouched{tp: p.tp, base: f.base}, vouched.compare)
-		seg := SegmentInspection{File: s.path(p, event.FileSegment, f.base), Base: g.Base, End: g.End, Size: g.Size, Index: f.speaks()}
+		n, found := slices.BinarySearchFunc(written, checkpointedSegment{tp: p.tp, base: f.base},
+			checkpointedSegment.compare)
+		seg := SegmentInspection{
+			File: s.path(p, event.FileSegment, f.base), Base: g.Base, End: g.End, Size: g.Size,
+			Index: f.canTrustIndex(),
+		}
 		if found {
 			if seg.Written = min(written[n].bytes, g.Size); seg.Written == written[n].bytes {
 				seg.Sum = written[n].sum
@@ -268,38 +275,38 @@ func (s *Store) inspect(p *Partition, frames []placed, written []vouched) Partit
 		x.Segments = append(x.Segments, seg)
 	}
 	for _, b := range p.tail.live() {
-		y := describe(b.batch)
+		y := describeBatch(b.batch)
 		y.Segment, y.Pos, y.Seq, y.Batch = b.file.base, b.pos, frameOf(frames, p.tp, b.base), b.batch
 		x.Journal = append(x.Journal, y)
 	}
 	return x
 }
 
-// placed is a batch's, or a run of batches', frame.
-type placed struct {
+// entryLocation maps the offsets of an append entry to its frame.
+type entryLocation struct {
 	tp        event.TP
 	base, end int64
 	seq       uint64
 }
 
-// places lists what the frames hold, sorted by partition and offset, later frames first.
-func places(rec *journal.Recovery) (list []placed) {
+// locateEntries lists all append entries, sorted by partition, then offset, then newest frame first.
+func locateEntries(rec *journal.Recovery) (list []entryLocation) {
 	for i := range rec.Frames {
 		for _, e := range rec.Frames[i].Entries {
 			if holdsBatches(e.Kind) {
-				list = append(list, placed{e.TP, e.Base, e.End, rec.Frames[i].Seq})
+				list = append(list, entryLocation{e.TP, e.Base, e.End, rec.Frames[i].Seq})
 			}
 		}
 	}
-	slices.SortFunc(list, func(a, b placed) int {
+	slices.SortFunc(list, func(a, b entryLocation) int {
 		return cmp.Or(a.tp.Compare(b.tp), cmp.Compare(a.base, b.base), cmp.Compare(b.seq, a.seq))
 	})
 	return list
 }
 
-// frameOf is the frame that has the batch at base: the last one, where a truncation took an earlier one back.
-func frameOf(list []placed, tp event.TP, base int64) uint64 {
-	n, found := slices.BinarySearchFunc(list, base, func(x placed, base int64) int {
+// frameOf returns the newest frame with an entry that starts at offset base, or 0. A truncation can leave several.
+func frameOf(list []entryLocation, tp event.TP, base int64) uint64 {
+	n, found := slices.BinarySearchFunc(list, base, func(x entryLocation, base int64) int {
 		return cmp.Or(x.tp.Compare(tp), cmp.Compare(x.base, base))
 	})
 	if !found {
@@ -308,18 +315,18 @@ func frameOf(list []placed, tp event.TP, base int64) uint64 {
 	return list[n].seq
 }
 
-func describe(b record.Batch) BatchInspection {
+func describeBatch(b record.Batch) BatchInspection {
 	return BatchInspection{
 		Base: b.BaseOffset(), Next: b.NextOffset(), Epoch: b.LeaderEpoch(), Records: b.Count(), Bytes: len(b),
 	}
 }
 
-// InspectSegment walks the bytes that the checkpoint vouches for, at most seg.Written, verifies each batch and says where
-// the first one is that is not as it should be. data are the file's bytes from its beginning. A batch that goes on behind
-// seg.Written is the journal's to finish.
+// InspectSegment verifies the batches in the first seg.Written bytes of data, the segment file's contents, and stops
+// at the first invalid one. Later bytes are recovered from the journal and are not checked.
 func InspectSegment(seg *SegmentInspection, data []byte) (batches []BatchInspection, findings []Finding) {
 	if int64(len(data)) < seg.Written {
-		findings = append(findings, Finding{seg.File, int64(len(data)), fmt.Sprintf("the file ends, %d bytes are missing", seg.Written-int64(len(data)))})
+		findings = append(findings, Finding{seg.File, int64(len(data)),
+			fmt.Sprintf("the file ends, %d bytes are missing", seg.Written-int64(len(data)))})
 	}
 	data = data[:min(int64(len(data)), seg.Written)]
 	pos, next := int64(0), seg.Base
@@ -334,7 +341,7 @@ func InspectSegment(seg *SegmentInspection, data []byte) (batches []BatchInspect
 		if err != nil {
 			return batches, append(findings, Finding{seg.File, pos, err.Error()})
 		}
-		y := describe(b)
+		y := describeBatch(b)
 		y.Segment, y.Pos = seg.Base, pos
 		batches = append(batches, y)
 		pos, next, data = pos+int64(len(b)), b.NextOffset(), rest

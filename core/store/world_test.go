@@ -13,6 +13,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/store/internal/format"
 )
 
 // world is a store, its disk, and a model of what the store must hold.
@@ -20,23 +21,23 @@ type world struct {
 	seed  int64
 	t     testing.TB
 	rng   *rand.Rand
-	disk  *disk
+	disk  *fakeDisk
 	store *Store
 	out   event.Buf
 	now   event.Time
 	cfg   Config
-	// ops is everything that was asked since the last recovery, in order, on top of base; certain says how many of them
-	// are known to be durable.
-	base    model
-	ops     []op
-	certain int
-	cookie  uint64
-	reads   map[uint64]Read
-	large   bool // batches that fill the ring
-	calm    bool // no truncations and deletions: checkpoints come to their end
-	churn   bool // many deletions
-	torn    int  // direct writes, of which verify knows
-	unhurt  bool // nobody has harmed a checkpoint
+	// ops lists the operations applied on top of base since the last recovery. The first durableOps are known to be
+	// durable.
+	base              model
+	ops               []op
+	durableOps        int
+	cookie            uint64
+	reads             map[uint64]Read
+	large             bool // use batches that fill the journal quickly
+	noTruncation      bool // no truncations or deletions, so checkpoints are never aborted
+	churn             bool // many deletions
+	torn              int  // torn direct writes that verify has accounted for
+	checkpointsIntact bool // the test has not corrupted a checkpoint
 }
 
 // op is one change, as the model applies it.
@@ -46,7 +47,7 @@ type op struct {
 	batch record.Batch
 	to    int64
 	epoch int32
-	seq   uint64 // of a trim's frame
+	seq   uint64 // frame of a trim
 }
 
 // model is the content of all partitions.
@@ -54,7 +55,7 @@ type model map[event.TP]*modelLog
 
 type modelLog struct {
 	base    int64
-	start   int64 // batches below it are kept here, for reads that a trim overtakes
+	start   int64 // trimmed batches stay in the model, for reads concurrent with a trim
 	batches []record.Batch
 	epochs  []log.EpochEntry
 }
@@ -75,7 +76,7 @@ func (m *modelLog) assign(epoch int32, start int64) {
 	}
 }
 
-// trim moves the start, and lets the epoch that holds it begin there.
+// trim advances the log start offset and the first epoch's start.
 func (m *modelLog) trim(to int64) {
 	m.start = to
 	for len(m.epochs) > 1 && m.epochs[1].Start <= to {
@@ -87,7 +88,7 @@ func (m *modelLog) trim(to int64) {
 	}
 }
 
-// live is the number of the first batch that is still there.
+// live returns the index of the first batch that is not trimmed.
 func (m *modelLog) live() int {
 	n := 0
 	for n < len(m.batches) && m.batches[n].NextOffset() <= m.start {
@@ -96,7 +97,7 @@ func (m *modelLog) live() int {
 	return n
 }
 
-// after is m with the first n of ops applied.
+// after returns a copy of m with ops applied.
 func (m model) after(ops []op) model {
 	r := model{}
 	for tp, l := range m {
@@ -131,29 +132,32 @@ func (m model) after(ops []op) model {
 	return r
 }
 
-// chain is derived state in its plainest form: a checksum over the order and the bytes of all batches.
-type chain struct{ sum, count uint64 }
+// hashChain is a minimal Derived: an order-dependent hash of all batch headers.
+type hashChain struct{ sum, count uint64 }
 
-func (c *chain) Apply(b record.Batch) {
+func (c *hashChain) Apply(b record.Batch) {
 	c.sum = c.sum*1099511628211 + uint64(crc32.ChecksumIEEE(b[:record.HeaderSize]))
 	c.count++
 }
-func (c *chain) AppendTo(dst []byte) []byte { return put64(dst, int64(c.sum), int64(c.count)) }
-func (c *chain) Keep(int64)                 { *c = chain{} }
-func (c *chain) Load(p []byte) error {
-	f := fields{p: p}
-	c.sum, c.count = f.uint64(), f.uint64()
-	return f.err
+func (c *hashChain) AppendTo(dst []byte) []byte {
+	return format.AppendInt64(dst, int64(c.sum), int64(c.count))
+}
+func (c *hashChain) Keep(int64) { *c = hashChain{} }
+func (c *hashChain) Load(p []byte) error {
+	f := format.Decoder{Rest: p}
+	c.sum, c.count = f.Uint64(), f.Uint64()
+	return f.Err
 }
 
 func smallConfig() Config {
 	return Config{
 		Machine: event.Shard0, Directory: event.UUID{7}, Secret: [16]byte{9},
-		ChunkSize: 64 << 10, MaxChunks: 6, MaxFrame: 32 << 10, InFlight: 2, Writing: 2, Reserve: 96 << 10, SealAfter: event.Millisecond,
+		ChunkSize: 64 << 10, MaxChunks: 6, MaxFrame: 32 << 10, InFlight: 2, Writing: 2, Reserve: 96 << 10,
+		SealAfter:   event.Millisecond,
 		WriteBehind: 8 << 10, CheckpointAge: 50 * event.Millisecond, CheckpointAt: 60, TailBytes: 12 << 10,
 		SegmentBytes: 24 << 10, IndexInterval: 1 << 10, MaxReadBytes: 6 << 10,
 		Alloc:      func(n int) *event.Buffer { return event.NewBuffer(make([]byte, n), event.Machine{}) },
-		NewDerived: func(event.TP) Derived { return &chain{} },
+		NewDerived: func(event.TP) Derived { return &hashChain{} },
 	}
 }
 
@@ -173,7 +177,7 @@ func (w *world) fatal(format string, args ...any) {
 	w.t.Fatalf("seed %d: "+format, append([]any{w.seed}, args...)...)
 }
 
-// start opens the store without finishing that.
+// start calls Open on a new store, without waiting for recovery.
 func (w *world) start() {
 	w.store = New(w.cfg)
 	w.store.Open(w.now, &w.out)
@@ -183,7 +187,7 @@ func (w *world) start() {
 // step completes one disk operation, or lets time pass, and ends the turn.
 func (w *world) step() {
 	w.now += event.Time(w.rng.Intn(200)) * event.Microsecond
-	if len(w.disk.flying) > 0 {
+	if len(w.disk.inFlight) > 0 {
 		w.store.OnIO(w.disk.complete(w.now), &w.out)
 	} else {
 		w.now = max(w.now, min(w.store.NextDeadline(), w.now+event.Second))
@@ -195,11 +199,11 @@ func (w *world) step() {
 func (w *world) turn() {
 	w.store.EndTurn(w.now, &w.out)
 	w.disk.submit(&w.out)
-	w.learn()
+	w.collectResults()
 }
 
-// until steps until the store is in one of the states.
-func (w *world) until(states ...State) State {
+// runUntil steps until the store is in one of the states.
+func (w *world) runUntil(states ...State) State {
 	for range 200000 {
 		if slices.Contains(states, w.store.State()) {
 			return w.store.State()
@@ -207,19 +211,22 @@ func (w *world) until(states ...State) State {
 		w.step()
 	}
 	s := w.store
-	w.fatal("the store stays %v: checkpoint %d waits %d, %d flights, %d graves, last %d durable %d, writes %d, %v, ring %d of %d, oldest %d",
-		s.State(), s.ckpt.phase, s.ckpt.waits, len(s.flights), len(s.gone), s.lastSeq, s.journal.Durable(), s.writes, w.disk, s.journal.Occupied(), s.journal.Capacity(), s.journal.Oldest())
+	w.fatal("store is stuck in %v: checkpoint phase %d awaits %d files, %d appends in flight, %d deletions, last "+
+		"frame %d, durable %d, writes %d, %v, journal %d of %d, oldest %d",
+		s.State(), s.ckpt.phase, s.ckpt.pendingFiles, len(s.writer.inFlight), len(s.parts.deleted), s.writer.lastSeq,
+		s.journal.Durable(), s.segments.inFlight, w.disk, s.journal.Occupied(), s.journal.Capacity(),
+		s.journal.Oldest())
 	return 0
 }
 
-// learn takes what the store says is durable, and the answers of reads.
-func (w *world) learn() {
+// collectResults updates durableOps and checks completed reads.
+func (w *world) collectResults() {
 	for _, p := range w.store.TakeFlushed() {
-		for i := len(w.ops) - 1; i >= w.certain; i-- {
+		for i := len(w.ops) - 1; i >= w.durableOps; i-- {
 			o := &w.ops[i]
 			if o.tp == p.TP() && (o.kind == "append" && o.batch.NextOffset() <= p.Log().Flushed() ||
 				o.kind == "trim" && o.seq < w.store.journal.Durable()) {
-				w.certain = i + 1
+				w.durableOps = i + 1
 				break
 			}
 		}
@@ -227,14 +234,14 @@ func (w *world) learn() {
 	for _, d := range w.store.TakeReads() {
 		r, ok := w.reads[d.Cookie]
 		if !ok {
-			w.fatal("answer to the unknown read %d", d.Cookie)
+			w.fatal("result for unknown read %d", d.Cookie)
 		}
 		delete(w.reads, d.Cookie)
 		w.checkRead(r, d)
 	}
 }
 
-// do asks the store for o and notes it.
+// do applies o to the store and records it in the model.
 func (w *world) do(o op) {
 	p := w.store.Get(o.tp)
 	switch o.kind {
@@ -248,9 +255,9 @@ func (w *world) do(o op) {
 		w.store.Truncate(p, o.to, o.epoch, &w.out)
 	case "trim":
 		w.store.Trim(p, o.to, &w.out)
-		o.seq = w.store.lastSeq
+		o.seq = w.store.writer.lastSeq
 		for c, r := range w.reads {
-			if r.TP == o.tp && r.From < 0 { // which batches a lookup meets is not known any more
+			if r.TP == o.tp && r.From < 0 { // the result of a concurrent lookup is unpredictable
 				r.Bytes = -1
 				w.reads[c] = r
 			}
@@ -260,12 +267,12 @@ func (w *world) do(o op) {
 	}
 	w.ops = append(w.ops, o)
 	if o.kind == "truncate" {
-		w.reads = drop(w.reads, o.tp)
+		w.reads = ignoreReads(w.reads, o.tp)
 	}
 }
 
-// drop lets reads of tp be answered by anything but wrong bytes.
-func drop(reads map[uint64]Read, tp event.TP) map[uint64]Read {
+// ignoreReads disables checking for the pending reads of tp.
+func ignoreReads(reads map[uint64]Read, tp event.TP) map[uint64]Read {
 	for c, r := range reads {
 		if r.TP == tp {
 			r.Bytes = -1
@@ -277,7 +284,7 @@ func drop(reads map[uint64]Read, tp event.TP) map[uint64]Read {
 
 func (w *world) model() model { return w.base.after(w.ops) }
 
-// batch makes a batch of about size bytes for tp's end.
+// batch returns a random batch of about size bytes that continues l.
 func (w *world) batch(l *modelLog, size int) record.Batch {
 	b := record.Batch(make([]byte, record.HeaderSize+size))
 	w.rng.Read(b[record.HeaderSize:])
@@ -304,11 +311,11 @@ func (w *world) batch(l *modelLog, size int) record.Batch {
 
 func testTP(i int) event.TP { return event.TP{Topic: event.UUID{1}, Partition: int32(i)} }
 
-// checkRead compares an answer with the model: a run of whole batches from the one that holds r.From.
+// checkRead compares a result with the model: consecutive whole batches, starting with the one that contains r.From.
 func (w *world) checkRead(r Read, d ReadDone) {
 	w.t.Helper()
 	if r.Bytes < 0 {
-		return // a truncation or deletion came between
+		return // see ignoreReads
 	}
 	l := w.model()[r.TP]
 	if l == nil {
@@ -347,7 +354,7 @@ func (w *world) checkRead(r Read, d ReadDone) {
 	}
 }
 
-// checkFound compares the answer of a lookup by timestamp with a walk over the model.
+// checkFound compares the result of a timestamp lookup with a linear search of the model.
 func (w *world) checkFound(r Read, d ReadDone, l *modelLog) {
 	var want, edge record.Batch
 	for _, b := range l.batches {
@@ -380,7 +387,7 @@ func (w *world) checkFound(r Read, d ReadDone, l *modelLog) {
 	}
 }
 
-// content reads a partition whole.
+// content reads an entire partition.
 func (w *world) content(tp event.TP) []byte {
 	var all []byte
 	p := w.store.Get(tp)
@@ -402,23 +409,23 @@ func (w *world) content(tp event.TP) []byte {
 		}
 		if d.Code != event.CodeNone || len(d.Batches) == 0 {
 			_, reason := p.Offline()
-			w.fatal("content of %d at %d of %d: code %d, %d pieces: %s", tp.Partition, at, p.Log().End(), d.Code, len(d.Batches), reason)
+			w.fatal("content of %d at %d of %d: code %d, %d pieces: %s",
+				tp.Partition, at, p.Log().End(), d.Code, len(d.Batches), reason)
 		}
-		for _, b := range parsed(w.t, d.Batches) {
+		for _, b := range parseBatches(w.t, d.Batches) {
 			all, at = append(all, b...), b.NextOffset()
 		}
 	}
 	return all
 }
 
-// parsed are the batches of an answer.
-func parsed(t testing.TB, pieces [][]byte) (list []record.Batch) {
+func parseBatches(t testing.TB, pieces [][]byte) (list []record.Batch) {
 	t.Helper()
 	for _, piece := range pieces {
 		for len(piece) > 0 {
 			b, rest, err := record.Parse(piece)
 			if err != nil {
-				t.Fatalf("batch number %d of an answer: %v", len(list), err)
+				t.Fatalf("batch %d of the result: %v", len(list), err)
 			}
 			list, piece = append(list, b), rest
 		}
@@ -426,7 +433,7 @@ func parsed(t testing.TB, pieces [][]byte) (list []record.Batch) {
 	return list
 }
 
-// verify finds the prefix of ops whose result is what the store holds now, at least the certain one, and goes on from it.
+// verify checks that the store matches a prefix of ops that includes all durable ones, and makes that the new base.
 func (w *world) verify() {
 	w.t.Helper()
 	got := map[event.TP][]byte{}
@@ -437,29 +444,31 @@ func (w *world) verify() {
 		got[p.TP()] = w.content(p.TP())
 	}
 	var reason string
-	for n := len(w.ops); n >= w.certain; n-- {
+	for n := len(w.ops); n >= w.durableOps; n-- {
 		m := w.base.after(w.ops[:n])
 		if reason = w.differs(m, got); reason == "" {
-			w.base, w.ops, w.certain, w.reads = m, nil, 0, map[uint64]Read{}
+			w.base, w.ops, w.durableOps, w.reads = m, nil, 0, map[uint64]Read{}
 			return
 		}
 	}
-	if w.disk.probes["store/direct-torn"] > w.torn && w.verifyApart(got) {
+	if w.disk.probes["store/direct-torn"] > w.torn && w.verifyPerPartition(got) {
 		w.torn = w.disk.probes["store/direct-torn"]
 		return
 	}
 	for tp, l := range w.base.after(w.ops) {
 		p := w.store.Get(tp)
 		if p != nil {
-			w.t.Logf("partition %d: model [%d, %d), store [%d, %d)", tp.Partition, l.start, l.end(), p.Log().Start(), p.Log().End())
+			w.t.Logf("partition %d: model [%d, %d), store [%d, %d)",
+				tp.Partition, l.start, l.end(), p.Log().Start(), p.Log().End())
 		}
 	}
-	w.fatal("what was recovered is no prefix of the %d operations that has the %d certain ones: %s", len(w.ops), w.certain, reason)
+	w.fatal("recovered state matches no prefix of the %d operations that includes the %d durable ones: %s",
+		len(w.ops), w.durableOps, reason)
 }
 
-// verifyApart is verify where a direct write was torn: that ends the log of its partition alone, so each has a prefix of its own. What was
-// said of a log's start behind it still counts.
-func (w *world) verifyApart(got map[event.TP][]byte) bool {
+// verifyPerPartition is verify after a torn direct write. That shortens only one log, so each partition may match a
+// different prefix. Later trims still apply.
+func (w *world) verifyPerPartition(got map[event.TP][]byte) bool {
 	found := model{}
 	for i := range partitions {
 		tp := testTP(i)
@@ -468,7 +477,7 @@ func (w *world) verifyApart(got map[event.TP][]byte) bool {
 			have[tp] = data
 		}
 		fits := false
-		for n := len(w.ops); n >= w.certain && !fits; n-- {
+		for n := len(w.ops); n >= w.durableOps && !fits; n-- {
 			ops := slices.Clip(w.ops[:n])
 			for _, o := range w.ops[n:] {
 				if p := w.store.Get(tp); o.kind == "trim" && o.tp == tp && p != nil && o.to <= p.Log().Start() {
@@ -487,7 +496,7 @@ func (w *world) verifyApart(got map[event.TP][]byte) bool {
 			return false
 		}
 	}
-	w.base, w.ops, w.certain, w.reads = found, nil, 0, map[uint64]Read{}
+	w.base, w.ops, w.durableOps, w.reads = found, nil, 0, map[uint64]Read{}
 	return true
 }
 
@@ -505,14 +514,15 @@ func (w *world) differs(m model, got map[event.TP][]byte) string {
 		for _, b := range l.batches[live:] {
 			want = append(want, b...)
 		}
-		// What is derived outlives the records, unless a truncation had it built anew from those that were left.
-		kept := int(p.Derived().(*chain).count)
+		// Derived state includes trimmed batches, unless a truncation caused a rebuild.
+		kept := int(p.Derived().(*hashChain).count)
 		first := len(l.batches) - kept
-		if first < 0 || first > live || w.calm && first > 0 {
-			return fmt.Sprintf("partition %d: derived state of %d batches, of %d and %d live ones", tp.Partition, kept,
+		if first < 0 || first > live || w.noTruncation && first > 0 {
+			return fmt.Sprintf("partition %d: derived state covers %d batches; the model has %d, of which %d are live",
+				tp.Partition, kept,
 				len(l.batches), len(l.batches)-live)
 		}
-		c := chain{}
+		c := hashChain{}
 		for _, b := range l.batches[first:] {
 			c.Apply(b)
 		}
@@ -520,13 +530,15 @@ func (w *world) differs(m model, got map[event.TP][]byte) string {
 		case p.Log().Start() != l.start:
 			return fmt.Sprintf("partition %d: start %d, want %d", tp.Partition, p.Log().Start(), l.start)
 		case p.Log().End() != l.end() || p.Log().Flushed() != l.end():
-			return fmt.Sprintf("partition %d: end %d, flushed %d, want %d", tp.Partition, p.Log().End(), p.Log().Flushed(), l.end())
+			return fmt.Sprintf("partition %d: end %d, flushed %d, want %d",
+				tp.Partition, p.Log().End(), p.Log().Flushed(), l.end())
 		case !bytes.Equal(want, got[tp]):
-			return fmt.Sprintf("partition %d: other bytes", tp.Partition)
+			return fmt.Sprintf("partition %d: content differs from the model", tp.Partition)
 		case !slices.Equal(p.Log().Epochs(), l.epochs):
 			return fmt.Sprintf("partition %d: epochs %v, want %v", tp.Partition, p.Log().Epochs(), l.epochs)
-		case *p.Derived().(*chain) != c:
-			return fmt.Sprintf("partition %d: derived state of %d batches, want %d", tp.Partition, p.Derived().(*chain).count, c.count)
+		case *p.Derived().(*hashChain) != c:
+			return fmt.Sprintf("partition %d: derived state of %d batches, want %d",
+				tp.Partition, p.Derived().(*hashChain).count, c.count)
 		}
 	}
 	return ""
