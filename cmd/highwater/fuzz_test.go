@@ -33,7 +33,7 @@ func FuzzArguments(f *testing.F) {
 		for name, parse := range parsers {
 			var valid bool
 			var err error
-			fuzz.Memory{}.Judge(t, len(text), func() { valid, err = parse(text) })
+			fuzz.Memory{}.Check(t, len(text), func() { valid, err = parse(text) })
 			var coded *cli.CodedError
 			if err != nil && (!errors.As(err, &coded) || coded.Code != cli.ExitUsage) {
 				t.Fatalf("%q as %s: got %v, want a usage error", text, name, err)

@@ -102,7 +102,7 @@ func (mm *metadataManager) runController(out *event.Buf) bool {
 		stage(d.controller.Fence(draft, change.node, change.fence))
 	}
 	for _, n := range d.shutdowns {
-		stage(d.controller.Dismiss(draft, n))
+		stage(d.controller.BeginControlledShutdown(draft, n))
 	}
 	d.shutdowns = nil
 	if records := mm.rebalanceLeaders(draft, out); len(records) > 0 {
@@ -182,7 +182,7 @@ func (mm *metadataManager) decideOne(
 		}
 		return records, reply
 	case *event.AddVoter, *event.RemoveVoter: // applied by startVoterChange
-		return nil, &event.Decided{}
+		return nil, &event.AdminReply{}
 	case *event.DescribeQuorum:
 		return nil, mm.describeQuorum()
 	}

@@ -20,10 +20,10 @@ func (w *world) alter(name, key, value string) event.ConfigAlterationReply {
 	return call[*event.AlterConfigsReply](w, &event.AlterConfigs{Resources: []event.ConfigAlteration{r}}).Resources[0]
 }
 
-func (w *world) createPartitions(name string, count int32) event.GrowTopicReply {
+func (w *world) createPartitions(name string, count int32) event.CreatePartitionsResult {
 	w.t.Helper()
 	return call[*event.CreatePartitionsReply](w, &event.CreatePartitions{
-		TimeoutMs: 1000, Topics: []event.GrowTopic{{Name: name, Count: count}},
+		TimeoutMs: 1000, Topics: []event.CreatePartitionsTopic{{Name: name, Count: count}},
 	}).Topics[0]
 }
 
@@ -98,7 +98,7 @@ func TestBroker_UncommittedChangeHasNoEffect(t *testing.T) {
 	w.start()
 	w.create("a", 1)
 	w.hold = true
-	grow := w.send(&event.CreatePartitions{TimeoutMs: 60_000, Topics: []event.GrowTopic{{Name: "a", Count: 2}}})
+	grow := w.send(&event.CreatePartitions{TimeoutMs: 60_000, Topics: []event.CreatePartitionsTopic{{Name: "a", Count: 2}}})
 	alter := w.send(&event.AlterConfigs{Resources: []event.ConfigAlteration{{
 		Type: event.ResourceTopic, Name: "a", Ops: []event.ConfigOp{{Key: "max.message.bytes", Value: "0"}},
 	}}})

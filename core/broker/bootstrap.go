@@ -121,7 +121,7 @@ func (mm *metadataManager) introduce() *event.Introduced {
 	hard := mm.store.Hard()
 	m := &event.Introduced{
 		Self: event.Voter{VoterID: event.VoterID{Node: mm.node, Directory: hard.Directory}}, Cluster: hard.Cluster,
-		BootstrapVoters: hard.First,
+		BootstrapVoters: hard.BootstrapVoters,
 	}
 	if m.Cluster.IsZero() {
 		m.BootstrapVoters = mm.quorum

@@ -28,7 +28,7 @@ func New(cfg Config) (*Broker, error) {
 		s.Machine = event.Machine{Role: event.RoleShard, Index: uint8(i)}
 		b.workers = append(b.workers, newWorker(i, router.New(cfg.routerConfig(i, settings)), shard.New(shard.Config{
 			Node: cfg.Node, Lag: cfg.Lag, Shards: len(cfg.Shards), Store: s, RetentionCheck: retentionCheck(settings),
-			Lent: cfg.Lent / int64(len(cfg.Shards)), Bulk: cfg.Bulk, BulkRate: cfg.BulkRate / int64(len(cfg.Shards)),
+			MaxResponseMemory: cfg.MaxResponseBytes / int64(len(cfg.Shards)), Bulk: cfg.CatchUpBytes, BulkRate: cfg.CatchUpRate / int64(len(cfg.Shards)),
 		})))
 	}
 	b.workers[0].manager = b.manager
@@ -66,7 +66,7 @@ type Status struct {
 // Status returns the current status. Call it on worker 0's thread.
 func (b *Broker) Status() Status {
 	h := b.manager
-	s := Status{State: h.lifecycle.State().String(), Description: h.lifecycle.State().Sentence(),
+	s := Status{State: h.lifecycle.State().String(), Description: h.lifecycle.State().Description(),
 		Reason: h.lifecycle.Reason(), Epoch: -1,
 		Term: -1, Offset: -1}
 	if h.image == nil {

@@ -392,7 +392,7 @@ func TestBroker_RecreatedTopicGetsNewID(t *testing.T) {
 	id := w.create("a", 1).Topics[0].ID
 	w.produce("a", 0, "old")
 	w.start() // recovery writes the segment
-	if !w.disk.Holds(id) {
+	if !w.disk.HasTopic(id) {
 		t.Fatal("test setup: the topic has no files on disk")
 	}
 	if r := call[*event.DeleteTopicsReply](w, &event.DeleteTopics{TimeoutMs: 1000,
@@ -409,7 +409,7 @@ func TestBroker_RecreatedTopicGetsNewID(t *testing.T) {
 	if r := w.produce("a", 0, "new"); r.BaseOffset != 0 {
 		t.Errorf("recreated topic: got base offset %d, want 0", r.BaseOffset)
 	}
-	w.run(func() bool { return !w.disk.Holds(id) })
+	w.run(func() bool { return !w.disk.HasTopic(id) })
 	w.start()
 	if got := w.fetch("a", 0, 0); !slices.Equal(got, []string{"new"}) {
 		t.Errorf("after a restart: %v", got)
@@ -608,7 +608,7 @@ func TestBroker_DetectsStaleShard(t *testing.T) {
 	second := event.Machine{Role: event.RoleShard, Index: 1}
 	reason := func() string {
 		meta, shardHard := w.hard(), w.hardOf(second)
-		return OlderShard(&meta, &shardHard, 1)
+		return CheckStaleShard(&meta, &shardHard, 1)
 	}
 	w.boot()
 	w.run(func() bool {

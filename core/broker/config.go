@@ -43,14 +43,14 @@ type Config struct {
 	Lag event.Time
 	// CatchUpBytes is the fetch size for replicas that lag far behind. CatchUpRate limits their total throughput over
 	// all shards, in bytes per second; 0 means no limit.
-	Bulk, BulkRate int64
+	CatchUpBytes, CatchUpRate int64
 	// StartWait, CreateWait, IDWait and MaxParked are described in router.Config.
 	StartWait, CreateWait, IDWait event.Time
 	MaxParked                     int
 	// SnapshotBytes is the minimum size of the metadata log at which a snapshot is taken.
 	SnapshotBytes int64
 	// MaxResponseBytes limits the memory held by in-flight client responses over all shards; 0 means no limit.
-	Lent int64
+	MaxResponseBytes int64
 	// MaxPartitions and MaxTopics limit the size of one CreateTopics request.
 	MaxPartitions, MaxTopics int
 	// MaxSessions limits the fetch sessions of the broker; MaxSessionPartitions limits the session partitions of each
@@ -75,8 +75,8 @@ func Production(rng controller.Rand) Config {
 		Rand: rng, Metadata: meta, Shards: []store.Config{shard},
 		Lag: 2 * event.Second, StartWait: 10 * event.Second, CreateWait: event.Second, IDWait: 5 * event.Second,
 		MaxParked: 4096, MaxPartitions: 10_000, MaxTopics: 1000, MaxSessions: 1000, MaxSessionPartitions: 100_000,
-		SessionIdle: 120 * event.Second,
-		Lent:        512 << 20, SnapshotBytes: 8 << 20, Bulk: 1 << 20,
+		SessionIdle:      120 * event.Second,
+		MaxResponseBytes: 512 << 20, SnapshotBytes: 8 << 20, CatchUpBytes: 1 << 20,
 	}
 	c.generateIDs(rng)
 	return c

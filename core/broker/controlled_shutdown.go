@@ -43,7 +43,7 @@ func (mm *metadataManager) advanceControlledShutdown(out *event.Buf) bool {
 	case !leads && leader != event.NoNode:
 		b := mm.newHeartbeat()
 		b.WantShutdown = !isInactive(mm.image.Broker(mm.node)) // announceShutdown sends the second request
-		mm.log.Ask(leader, b, out)
+		mm.log.SendRequest(leader, b, out)
 	}
 	return false
 }
@@ -58,7 +58,7 @@ func (mm *metadataManager) announceShutdown(out *event.Buf) {
 	if leader := mm.log.Leader().Node; mm.phase == serving && !leads && leader != event.NoNode {
 		b := mm.newHeartbeat()
 		b.WantShutdown = true
-		mm.log.Ask(leader, b, out)
+		mm.log.SendRequest(leader, b, out)
 	}
 	mm.log.Resign(mm.now, out)
 }
@@ -86,7 +86,7 @@ func (mm *metadataManager) quorumUnreachable() bool {
 }
 
 // isInactive reports whether b is fenced or in controlled shutdown.
-func isInactive(b *metadata.Broker) bool { return b.ControlledStop || b.Fenced }
+func isInactive(b *metadata.Broker) bool { return b.InControlledShutdown || b.Fenced }
 
 // handoverComplete reports whether all local state machines know the new leaders. The active controller also waits
 // for other brokers' controlled shutdowns.
@@ -99,7 +99,7 @@ func (mm *metadataManager) handoverComplete() bool {
 		return true
 	}
 	for b := range p.image.Brokers() {
-		if b.Node != mm.node && b.ControlledStop && !b.Fenced && !mm.active.session(b.Node, mm.now).gone {
+		if b.Node != mm.node && b.InControlledShutdown && !b.Fenced && !mm.active.session(b.Node, mm.now).gone {
 			return false
 		}
 	}

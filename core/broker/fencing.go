@@ -46,7 +46,7 @@ func (mm *metadataManager) maybeHeartbeat(out *event.Buf) {
 	_, leads := mm.log.Leads()
 	if leader := mm.log.Leader().Node; !leads && leader != event.NoNode {
 		mm.active.previous = leader
-		mm.log.Ask(leader, mm.newHeartbeat(), out)
+		mm.log.SendRequest(leader, mm.newHeartbeat(), out)
 	}
 }
 
@@ -88,7 +88,7 @@ func (mm *metadataManager) maybePing(s *brokerSession, out *event.Buf) {
 		VoterID: event.VoterID{Node: mm.node, Directory: mm.store.Hard().Directory}, Address: mm.log.Address(mm.node),
 	}
 	s.needsPing, s.pingSentAt = false, mm.now
-	s.pingSeq = mm.log.Ask(s.node, &event.Introduce{Self: self, Cluster: mm.cluster}, out)
+	s.pingSeq = mm.log.SendRequest(s.node, &event.Introduce{Self: self, Cluster: mm.cluster}, out)
 }
 
 // onPingResponse handles the result of a ping and reports whether ev was one. A lost ping is retried, because it may

@@ -20,8 +20,8 @@ func (b *Broker) Leads() (epoch int32, yes bool) {
 }
 
 // Replicas iterates over the broker's replicas, shard by shard. Call it only if all workers run on one thread.
-func (b *Broker) Replicas() iter.Seq[shard.Held] {
-	return func(yield func(shard.Held) bool) {
+func (b *Broker) Replicas() iter.Seq[shard.ReplicaView] {
+	return func(yield func(shard.ReplicaView) bool) {
 		for _, c := range b.workers {
 			for held := range c.shard.Replicas() {
 				if !yield(held) {
@@ -34,15 +34,15 @@ func (b *Broker) Replicas() iter.Seq[shard.Held] {
 
 // Mismatches lists the ranges in which a follower's records differ from this leader's. Call it only if all workers
 // run on one thread.
-func (b *Broker) Unlike() (list []shard.Unlike) {
+func (b *Broker) Mismatches() (list []shard.Mismatch) {
 	for _, c := range b.workers {
-		list = append(list, c.shard.Unlike()...)
+		list = append(list, c.shard.Mismatches()...)
 	}
 	return list
 }
 
 // Replica returns the broker's replica of tp. Call it only if all workers run on one thread.
-func (b *Broker) Replica(tp event.TP) (held shard.Held, ok bool) {
+func (b *Broker) Replica(tp event.TP) (held shard.ReplicaView, ok bool) {
 	for _, c := range b.workers {
 		if held, ok = c.shard.Replica(tp); ok {
 			break

@@ -82,13 +82,13 @@ func TestCluster_ReassignsPartition(t *testing.T) {
 		c.write("a", want[10*round:]...)
 		before := c.partition("a").Replicas
 		c.run(func() bool {
-			return !slices.ContainsFunc(before, func(n event.NodeID) bool { return !c.at(n).disk.Holds(tp.Topic) })
+			return !slices.ContainsFunc(before, func(n event.NodeID) bool { return !c.at(n).disk.HasTopic(tp.Topic) })
 		})
 		c.reassign(c.at(1+event.NodeID(round)%4), "a", to...)
 		gone := func(n event.NodeID) bool { _, held := c.at(n).broker.Replica(tp); return !held }
 		for _, n := range before {
 			if !slices.Contains(to, n) {
-				c.run(func() bool { return gone(n) && !c.at(n).disk.Holds(tp.Topic) })
+				c.run(func() bool { return gone(n) && !c.at(n).disk.HasTopic(tp.Topic) })
 			}
 		}
 		leader := c.partition("a").Leader
@@ -158,7 +158,7 @@ func TestCluster_UncleanLeaderElection(t *testing.T) {
 	c.write("a", "5")
 	for n := event.NodeID(3); n <= 5; n++ {
 		c.run(func() bool { held, _ := c.at(n).broker.Replica(tp); return held.Replica.HighWatermark() == 4 })
-		if gaveUp := len(c.at(n).broker.Workers()[0].Stats().Shard.GivenUp); (gaveUp > 0) != (n > 3) {
+		if gaveUp := len(c.at(n).broker.Workers()[0].Stats().Shard.UncleanTruncations); (gaveUp > 0) != (n > 3) {
 			t.Errorf("broker %d dropped records %d times", n, gaveUp)
 		}
 	}

@@ -14,7 +14,7 @@ const readBytes = 64 << 10
 
 // applyCommitted applies up to readBytes of committed records to the image (K-2).
 func (mm *metadataManager) applyCommitted(out *event.Buf) bool {
-	if mm.log.Skipped(mm.image.Offset() + 1) {
+	if mm.log.IsTrimmed(mm.image.Offset() + 1) {
 		return mm.loadSnapshot(out)
 	}
 	done, now := mm.log.Read(mm.image.Offset()+1, readBytes, out)

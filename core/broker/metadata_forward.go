@@ -59,7 +59,7 @@ func (mm *metadataManager) forwardPending(out *event.Buf) bool {
 		default:
 			out.Hit("broker/forwarded")
 			mm.forwarded = append(mm.forwarded, forwardedRequest{
-				localRequest: j, seq: mm.log.Ask(leader, &event.Forward{Broker: mm.node, Request: j.body}, out),
+				localRequest: j, seq: mm.log.SendRequest(leader, &event.Forward{Broker: mm.node, Request: j.body}, out),
 			})
 		}
 		return true
@@ -126,7 +126,7 @@ func (mm *metadataManager) onPeerRequest(ev *event.Event, out *event.Buf) {
 	case *event.Packet:
 		p := *q
 		p.RequestID = ev.RequestID
-		mm.log.Question(mm.now, p, out)
+		mm.log.HandleRequest(mm.now, p, out)
 	case *event.RegisterBroker:
 		mm.onControllerRequest(request{from: q.Broker, requestID: ev.RequestID, body: q}, out)
 	case *event.Forward:
@@ -168,7 +168,7 @@ func (mm *metadataManager) onPeerResponse(ev *event.Event, out *event.Buf) {
 		return
 	case *event.Packet:
 		if mm.log != nil && !mm.readOnly && mm.store.State() == store.Ready {
-			mm.log.Response(mm.now, ev.RequestID.Seq, *a, out)
+			mm.log.HandleResponse(mm.now, ev.RequestID.Seq, *a, out)
 		}
 		return
 	case *event.RegisterBrokerReply:
@@ -180,7 +180,7 @@ func (mm *metadataManager) onPeerResponse(ev *event.Event, out *event.Buf) {
 	i := slices.IndexFunc(mm.forwarded, func(e forwardedRequest) bool { return e.seq == ev.RequestID.Seq })
 	if i < 0 {
 		if ev.Body == nil && mm.log != nil && !mm.readOnly && mm.store.State() == store.Ready {
-			mm.log.Lost(mm.now, ev.RequestID.Seq, ev.Status == event.StatusNotFound, out)
+			mm.log.RequestFailed(mm.now, ev.RequestID.Seq, ev.Status == event.StatusNotFound, out)
 		}
 		return
 	}
@@ -206,7 +206,7 @@ func (mm *metadataManager) onPeerResponse(ev *event.Event, out *event.Buf) {
 // onConnClosed drops the quorum requests of a closed connection and schedules a liveness check of its broker.
 func (mm *metadataManager) onConnClosed(c event.ConnID) {
 	if mm.log != nil {
-		mm.log.Forget(c)
+		mm.log.DropConnection(c)
 	}
 	mm.active.onConnClosed(c)
 }

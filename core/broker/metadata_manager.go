@@ -74,7 +74,7 @@ type metadataManager struct {
 
 func newMetadataManager(cfg *Config, settings *metadata.Settings) *metadataManager {
 	s := cfg.Metadata
-	s.Machine, s.NewDerived = event.MetadataManager, metalog.NewMarks
+	s.Machine, s.NewDerived = event.MetadataManager, metalog.NewControlState
 	limit := int(maxBatch(&s))
 	return &metadataManager{
 		node: cfg.Node, incarnation: cfg.Incarnation, cluster: cfg.Cluster, quorum: cfg.Quorum,
@@ -141,7 +141,7 @@ func (mm *metadataManager) onMessage(ev *event.Event, out *event.Buf) {
 			m.Broker, m.Epoch = mm.node, me.Epoch
 		}
 		mm.submit(ev.From, ev.RequestID, m)
-	case *event.Forget:
+	case *event.CancelRequest:
 		mm.cancelRequest(ev.From, ev.RequestID, out)
 	case *event.ReplicaFetched: // inter-broker connections belong to worker 0
 		out.Reply(ev.RequestID, m)
@@ -195,7 +195,7 @@ func (mm *metadataManager) poll(out *event.Buf) {
 		return
 	}
 	if mm.log != nil {
-		mm.log.Follow(mm.now, mm.wall, out)
+		mm.log.Poll(mm.now, mm.wall, out)
 		if reason := mm.log.Halted(); reason != "" {
 			mm.halt(event.HaltLost, "the local metadata log conflicts with the quorum's: "+reason, out)
 			return

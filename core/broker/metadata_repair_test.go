@@ -27,16 +27,16 @@ func TestBroker_RepairsMetadataLogOnline(t *testing.T) {
 		}
 		return false
 	})
-	if meta.Wounded() != nil {
-		t.Fatalf("got damage %+v in an intact log", meta.Wounded())
+	if meta.Damaged() != nil {
+		t.Fatalf("got damage %+v in an intact log", meta.Damaged())
 	}
 	w.disk.Files[first][event.BlockSize] ^= 1
 	known := meta.Stats()
-	w.run(func() bool { return len(meta.Wounded()) > 0 })
-	if now := meta.Stats(); now.Wounds() == known.Wounds() || !w.broker.Ready() {
-		t.Fatalf("%+v", meta.Wounded())
+	w.run(func() bool { return len(meta.Damaged()) > 0 })
+	if now := meta.Stats(); now.DamageVersion() == known.DamageVersion() || !w.broker.Ready() {
+		t.Fatalf("%+v", meta.Damaged())
 	}
-	w.run(func() bool { return len(meta.Wounded()) == 0 })
+	w.run(func() bool { return len(meta.Damaged()) == 0 })
 	if r := w.create("late", 1).Topics[0]; r.Code != event.CodeNone {
 		t.Errorf("create after the repair: got %+v, want success", r)
 	}

@@ -46,7 +46,7 @@ func (mm *metadataManager) loadSnapshot(out *event.Buf) bool {
 			if err != nil {
 				return err
 			}
-			return r.edit.Lay(rec)
+			return r.edit.ApplySnapshotRecord(rec)
 		})
 	}, out)
 	mm.moreWork = true // continue in the next step
@@ -56,7 +56,7 @@ func (mm *metadataManager) loadSnapshot(out *event.Buf) bool {
 // snapshotWriter writes an image to a snapshot over several steps.
 type snapshotWriter struct {
 	image   *metadata.Image // nil if idle
-	next    metadata.Place
+	next    metadata.SnapshotCursor
 	batches []record.Batch // encoded but not yet written
 }
 
@@ -66,7 +66,7 @@ const snapshotRecords = 128
 // maybeSnapshot starts or continues a snapshot if the log is large or corrupt, so that the log's prefix can be
 // deleted.
 func (mm *metadataManager) maybeSnapshot(out *event.Buf) {
-	s, damaged := &mm.snapshot, mm.log.Hurt()
+	s, damaged := &mm.snapshot, mm.log.Damaged()
 	if mm.damaged && !damaged {
 		out.Hit("broker/metadata-healed")
 		mm.repairs++
@@ -77,9 +77,9 @@ func (mm *metadataManager) maybeSnapshot(out *event.Buf) {
 			!mm.log.BeginSnapshot(event.SnapshotID{End: mm.image.Offset() + 1, Epoch: mm.image.Epoch()}, out) {
 			return
 		}
-		s.image, s.next = mm.image, metadata.Place{}
+		s.image, s.next = mm.image, metadata.SnapshotCursor{}
 	}
-	if !mm.log.Drafting() { // superseded by a snapshot from the leader
+	if !mm.log.WritingSnapshot() { // superseded by a snapshot from the leader
 		*s = snapshotWriter{}
 		return
 	}

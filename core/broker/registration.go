@@ -17,7 +17,7 @@ type registration struct {
 const registrationRetry = 500 * event.Millisecond
 
 func (mm *metadataManager) beginRegistration() bool {
-	mm.lifecycle.Become(mm.now, lifecycle.Registering)
+	mm.lifecycle.TransitionTo(mm.now, lifecycle.Registering)
 	mm.phase = registering
 	mm.registration = registration{next: mm.now}
 	return true
@@ -30,7 +30,7 @@ func (mm *metadataManager) advanceRegistration(out *event.Buf) bool {
 	if r.committed && mm.image.Offset() >= r.upTo {
 		mm.registration = registration{next: event.Never}
 		mm.phase = serving
-		mm.lifecycle.Become(mm.now, lifecycle.Running)
+		mm.lifecycle.TransitionTo(mm.now, lifecycle.Running)
 		mm.heartbeats.next = mm.now
 		mm.publishAll(out)
 		return true
@@ -53,7 +53,7 @@ func (mm *metadataManager) advanceRegistration(out *event.Buf) bool {
 		})
 		r.next = event.Never // the local queue is lost only on an epoch change, which reschedules this
 	case leader != event.NoNode:
-		mm.log.Ask(leader, q, out)
+		mm.log.SendRequest(leader, q, out)
 	default:
 		return false
 	}

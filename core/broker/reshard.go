@@ -17,10 +17,10 @@ import (
 //	broker with m shards:  started by the caller afterwards         registers the new directories
 //
 // The first stage performs all the usual startup checks, but accepts no connections.
-type Move struct {
+type Reshard struct {
 	from, to int
 	old      *Broker // nil once it has stopped
-	stores   *store.Move
+	stores   *store.Reshard
 	scratch  event.Buf // effects of the worker that was just stepped
 	messages []event.Effect
 	stopSent bool // the old broker was sent KindStop
@@ -30,22 +30,22 @@ type Move struct {
 
 // NeedsReshard reports whether a data directory must be resharded before use with the given shard count. hard is the
 // hard state of its metadata store.
-func MoveDue(hard store.Hard, shards int) bool {
-	return !hard.Cluster.IsZero() && (hard.Moving != 0 || max(1, int(hard.Shards)) != shards)
+func NeedsReshard(hard store.HardState, shards int) bool {
+	return !hard.Cluster.IsZero() && (hard.ReshardTo != 0 || max(1, int(hard.Shards)) != shards)
 }
 
 // NewReshard prepares to reshard a directory to cfg's shard count; hard is the hard state of its metadata store. An
 // interrupted reshard is finished with its recorded count instead, so check NeedsReshard again afterwards. It returns
 // an error for a cluster member, which cannot start without its peers.
-func NewMove(cfg Config, hard store.Hard) (*Move, error) {
-	if len(hard.First) > 1 && hard.Moving == 0 {
+func NewReshard(cfg Config, hard store.HardState) (*Reshard, error) {
+	if len(hard.BootstrapVoters) > 1 && hard.ReshardTo == 0 {
 		return nil,
 			fmt.Errorf("the data directory has %d shards, and a cluster member cannot be resharded: start it with "+
 				"num.shards=%d", hard.Shards, hard.Shards)
 	}
-	m := &Move{from: max(1, int(hard.Shards)), to: len(cfg.Shards)}
-	if hard.Moving != 0 {
-		m.to = int(hard.Moving)
+	m := &Reshard{from: max(1, int(hard.Shards)), to: len(cfg.Shards)}
+	if hard.ReshardTo != 0 {
+		m.to = int(hard.ReshardTo)
 	}
 	cfg.Metadata.Machine = event.MetadataManager
 	all := cfg
@@ -53,11 +53,11 @@ func NewMove(cfg Config, hard store.Hard) (*Move, error) {
 	if err := all.validate(); err != nil {
 		return nil, fmt.Errorf("broker configuration: %w", err)
 	}
-	m.stores = store.NewMove(store.MoveConfig{
+	m.stores = store.NewReshard(store.ReshardConfig{
 		Home: cfg.Metadata, Shards: all.Shards, To: m.to, Set: uuid(cfg.Rand),
 		Place: func(tp event.TP, shards int) int { return int(metadata.ShardOf(tp, shards)) },
 	})
-	if hard.Moving != 0 {
+	if hard.ReshardTo != 0 {
 		return m, nil
 	}
 	if mutant.Enabled(mutant.ShardsUndrained) {
@@ -71,13 +71,13 @@ func NewMove(cfg Config, hard store.Hard) (*Move, error) {
 }
 
 // Shards returns the old and new shard counts.
-func (m *Move) Shards() (from, to int) { return m.from, m.to }
+func (m *Reshard) Shards() (from, to int) { return m.from, m.to }
 
 // Progress returns the number of partitions moved and the total to move. Both are 0 until the total is known.
-func (m *Move) Progress() (moved, total int) { return m.stores.Progress() }
+func (m *Reshard) Progress() (moved, total int) { return m.stores.Progress() }
 
 // Step applies one event.
-func (m *Move) Step(ev *event.Event, out *event.Buf) {
+func (m *Reshard) Step(ev *event.Event, out *event.Buf) {
 	if m.halting {
 		return
 	}
@@ -98,7 +98,7 @@ func (m *Move) Step(ev *event.Event, out *event.Buf) {
 }
 
 // advance moves to the next stage if the current one is complete.
-func (m *Move) advance(ev *event.Event, out *event.Buf) {
+func (m *Reshard) advance(ev *event.Event, out *event.Buf) {
 	if m.old != nil && !m.stopSent && m.halt.Op == event.OpNone && m.old.Ready() {
 		m.stopSent = true
 		stop := *ev
@@ -123,7 +123,7 @@ func (m *Move) advance(ev *event.Event, out *event.Buf) {
 	}
 }
 
-func (m *Move) end(code event.HaltCode, text string, out *event.Buf) {
+func (m *Reshard) end(code event.HaltCode, text string, out *event.Buf) {
 	if !m.halting {
 		m.halting = true
 		out.Halt(code, text)
@@ -131,7 +131,7 @@ func (m *Move) end(code event.HaltCode, text string, out *event.Buf) {
 }
 
 // stepStores passes ev to the second stage.
-func (m *Move) stepStores(ev *event.Event, out *event.Buf) {
+func (m *Reshard) stepStores(ev *event.Event, out *event.Buf) {
 	switch ev.Kind {
 	case event.KindStart:
 		m.stores.Start(ev.Now, out)
@@ -143,14 +143,14 @@ func (m *Move) stepStores(ev *event.Event, out *event.Buf) {
 }
 
 // stepAll passes ev to every worker of the old broker.
-func (m *Move) stepAll(ev *event.Event, out *event.Buf) {
+func (m *Reshard) stepAll(ev *event.Event, out *event.Buf) {
 	for i := range m.old.Workers() {
 		m.stepWorker(i, ev, out)
 	}
 }
 
 // stepWorker steps one worker of the old broker and delivers the resulting messages.
-func (m *Move) stepWorker(i int, ev *event.Event, out *event.Buf) {
+func (m *Reshard) stepWorker(i int, ev *event.Event, out *event.Buf) {
 	m.stepOne(i, ev, out)
 	for len(m.messages) > 0 {
 		e := m.messages[0]
@@ -162,7 +162,7 @@ func (m *Move) stepWorker(i int, ev *event.Event, out *event.Buf) {
 	}
 }
 
-func (m *Move) stepOne(i int, ev *event.Event, out *event.Buf) {
+func (m *Reshard) stepOne(i int, ev *event.Event, out *event.Buf) {
 	step := *ev
 	step.More = false
 	m.scratch.Reset()
@@ -184,7 +184,7 @@ func (m *Move) stepOne(i int, ev *event.Event, out *event.Buf) {
 }
 
 // NextDeadline returns when the next KindTick is due.
-func (m *Move) NextDeadline() event.Time {
+func (m *Reshard) NextDeadline() event.Time {
 	next := event.Never
 	switch {
 	case m.halting:
@@ -199,4 +199,4 @@ func (m *Move) NextDeadline() event.Time {
 }
 
 // Ready always returns false. It lets the I/O layer drive a Reshard like a Worker.
-func (m *Move) Ready() bool { return false }
+func (m *Reshard) Ready() bool { return false }

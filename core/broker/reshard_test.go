@@ -13,9 +13,9 @@ import (
 )
 
 // hard reads the metadata store's hard state from disk.
-func (w *world) hard() store.Hard { return w.hardOf(event.MetadataManager) }
+func (w *world) hard() store.HardState { return w.hardOf(event.MetadataManager) }
 
-func (w *world) hardOf(m event.Machine) store.Hard {
+func (w *world) hardOf(m event.Machine) store.HardState {
 	w.t.Helper()
 	small := &store.Files{
 		Machine: m,
@@ -49,7 +49,7 @@ func (w *world) config(shards int) Config {
 // interrupted.
 func (w *world) reshard(shards, events int) *event.Effect {
 	w.t.Helper()
-	m, err := NewMove(w.config(shards), w.hard())
+	m, err := NewReshard(w.config(shards), w.hard())
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -90,7 +90,7 @@ func (w *world) reshard(shards, events int) *event.Effect {
 // reshardFully reshards until the directory has the given shard count.
 func (w *world) reshardFully(shards int) {
 	w.t.Helper()
-	for MoveDue(w.hard(), shards) {
+	for NeedsReshard(w.hard(), shards) {
 		if h := w.reshard(shards, 1<<20); h == nil || h.Halt != event.HaltClean {
 			w.t.Fatalf("resharding to %d shards halted with %d: %s", shards, h.Halt, h.Text)
 		}
@@ -117,7 +117,7 @@ func TestReshard_PreservesPartitionsAcrossCrashes(t *testing.T) {
 				}
 				kills++
 			}
-			if MoveDue(w.hard(), shards) {
+			if NeedsReshard(w.hard(), shards) {
 				t.Fatalf("resharding to %d shards is incomplete: %+v", shards, w.hard())
 			}
 		}
@@ -147,7 +147,7 @@ func TestReshard_FinishesInterruptedRunFirst(t *testing.T) {
 	w.create("a", 5)
 	w.produce("a", 3, "x")
 	w.stop()
-	for k := 1; w.hard().Moving == 0; k++ {
+	for k := 1; w.hard().ReshardTo == 0; k++ {
 		if w.reshard(4, k) != nil {
 			t.Fatal("resharding finished without being recorded")
 		}

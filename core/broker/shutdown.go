@@ -25,7 +25,7 @@ func (mm *metadataManager) stopShards(out *event.Buf) {
 	}
 	mm.phase = stopping
 	mm.pending, mm.forwarded, mm.held = nil, nil, nil
-	mm.lifecycle.Become(mm.now, lifecycle.Stopping)
+	mm.lifecycle.TransitionTo(mm.now, lifecycle.Stopping)
 	for i := range mm.shards {
 		out.SendMachine(event.Machine{Role: event.RoleShard, Index: uint8(i)}, event.RequestID{}, &event.ShardStop{})
 	}
@@ -37,7 +37,7 @@ func (mm *metadataManager) stopStore(out *event.Buf) {
 		return
 	}
 	if mm.log != nil {
-		mm.log.Forgo(out)
+		mm.log.DiscardRead(out)
 	}
 	for _, stopped := range mm.stopped {
 		if !stopped {

@@ -30,22 +30,22 @@ func (mm *metadataManager) checkDirectory(out *event.Buf) bool {
 }
 
 // identityMismatch returns why a formatted directory does not match this broker's configuration, or "".
-func (mm *metadataManager) identityMismatch(hard *store.Hard) string {
+func (mm *metadataManager) identityMismatch(hard *store.HardState) string {
 	switch n := int(hard.Shards); {
 	case hard.Node != mm.node:
 		return fmt.Sprintf("the data directory belongs to broker %d, but this is broker %d. Start with node.id=%d, "+
 			"or choose another directory",
 			hard.Node, mm.node, hard.Node)
-	case hard.Moving != 0:
+	case hard.ReshardTo != 0:
 		return fmt.Sprintf("the data directory is being resharded from %d to %d shards; resharding must finish "+
-			"before the broker starts", hard.Shards, hard.Moving)
+			"before the broker starts", hard.Shards, hard.ReshardTo)
 	case n != 0 && n != mm.shards:
 		return shardCountMismatch(n, mm.shards)
-	case len(hard.First) > 1 && len(mm.quorum) == 0:
+	case len(hard.BootstrapVoters) > 1 && len(mm.quorum) == 0:
 		return fmt.Sprintf("the data directory belongs to a cluster member, but controller.quorum.voters is not "+
 			"set. Set it as before (%s)",
-			formatVoters(hard.First))
-	case len(hard.First) <= 1 && len(mm.quorum) > 1:
+			formatVoters(hard.BootstrapVoters))
+	case len(hard.BootstrapVoters) <= 1 && len(mm.quorum) > 1:
 		return "the data directory belongs to a standalone broker and cannot join a cluster. Start without " +
 			"controller.quorum.voters, or choose an empty directory"
 	}
@@ -54,22 +54,22 @@ func (mm *metadataManager) identityMismatch(hard *store.Hard) string {
 
 // saveIdentity persists the cluster ID, node ID, shard count and bootstrap voters.
 func (mm *metadataManager) saveIdentity(cluster event.UUID, first []event.Voter, out *event.Buf) {
-	mm.awaitedSave = mm.store.SaveHard(func(hard *store.Hard) {
-		hard.Cluster, hard.Node, hard.Shards, hard.First = cluster, mm.node, int32(mm.shards), first
+	mm.awaitedSave = mm.store.SaveHard(func(hard *store.HardState) {
+		hard.Cluster, hard.Node, hard.Shards, hard.BootstrapVoters = cluster, mm.node, int32(mm.shards), first
 	}, out)
 	mm.phase = savingIdentity
 }
 
 // joinQuorum opens the metadata log and starts taking part in the quorum.
 func (mm *metadataManager) joinQuorum(out *event.Buf) bool {
-	if !metalog.Settled(mm.store, metadata.LogTP()) {
+	if !metalog.StoreReady(mm.store, metadata.LogTP()) {
 		return false
 	}
 	hard := mm.store.Hard()
-	mm.lifecycle.Become(mm.now, lifecycle.Recovering)
+	mm.lifecycle.TransitionTo(mm.now, lifecycle.Recovering)
 	mm.cluster = hard.Cluster
 	self := event.VoterID{Node: mm.node, Directory: hard.Directory}
-	first := slices.Clone(hard.First)
+	first := slices.Clone(hard.BootstrapVoters)
 	if len(first) == 0 {
 		first = []event.Voter{{VoterID: self}}
 	}
@@ -83,8 +83,8 @@ func (mm *metadataManager) joinQuorum(out *event.Buf) bool {
 	mm.image = metadata.New(mm.cluster)
 	var err error
 	mm.log, err = metalog.New(mm.now, mm.wall, metalog.Config{
-		TP: metadata.LogTP(), Cluster: mm.cluster, Self: self, First: first, Rand: mm.rng.Split("raft"),
-		Asked:           &mm.requestSeq,
+		TP: metadata.LogTP(), Cluster: mm.cluster, Self: self, BootstrapVoters: first, Rand: mm.rng.Split("raft"),
+		RequestCounter:  &mm.requestSeq,
 		ElectionTimeout: mm.times.election, FetchTimeout: mm.times.fetch, Retry: mm.times.retry,
 		SnapshotPiece: snapshotFetchBytes,
 	}, mm.store, out)
@@ -116,7 +116,7 @@ func damagedLog(reason string) store.Refusal {
 // caughtUp reports whether the image includes everything that an earlier incarnation could have seen, and every shard
 // has recovered. Both must hold before registering, which asserts that no data was lost.
 func (mm *metadataManager) caughtUp() bool {
-	current := mm.log.Current(mm.image.Offset()+1, mm.image.Epoch())
+	current := mm.log.IsCaughtUp(mm.image.Offset()+1, mm.image.Epoch())
 	if mutant.Enabled(mutant.ServeBehind) {
 		current = true
 	}
@@ -134,7 +134,7 @@ func (mm *metadataManager) saveIncarnations(out *event.Buf) bool {
 	for i, ready := range mm.ready {
 		incarnations[i] = ready.Incarnation
 	}
-	mm.awaitedSave = mm.store.SaveHard(func(hard *store.Hard) { hard.Lives = incarnations }, out)
+	mm.awaitedSave = mm.store.SaveHard(func(hard *store.HardState) { hard.ShardIncarnations = incarnations }, out)
 	mm.phase = savingIncarnations
 	return true
 }

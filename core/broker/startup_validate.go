@@ -75,13 +75,13 @@ func (mm *metadataManager) isWiped(me *metadata.Broker) bool {
 // CheckStaleShard compares the hard states of the metadata store and of shard i. It returns an error message if the
 // shard is a stale copy, and "" otherwise (K-8). Call it before opening the shard: each open increments the
 // incarnation, so repeated starts would hide the gap.
-func OlderShard(meta, shardHard *store.Hard, i int) string {
-	if i >= len(meta.Lives) || shardHard.Super.Incarnation >= meta.Lives[i] {
+func CheckStaleShard(meta, shardHard *store.HardState, i int) string {
+	if i >= len(meta.ShardIncarnations) || shardHard.Super.Incarnation >= meta.ShardIncarnations[i] {
 		return ""
 	}
 	return fmt.Sprintf(
 		"shard-%d is stale: found incarnation %d, expected at least %d. Restore the current shard-%d directory",
-		i, shardHard.Super.Incarnation, meta.Lives[i], i)
+		i, shardHard.Super.Incarnation, meta.ShardIncarnations[i], i)
 }
 
 // checkLogEpochs applies CheckStaleMetadata to every recovered log (K-7). It must run before registration: each
@@ -89,7 +89,7 @@ func OlderShard(meta, shardHard *store.Hard, i int) string {
 func (mm *metadataManager) checkLogEpochs() string {
 	for i, ready := range mm.ready {
 		for _, found := range ready.Found {
-			if reason := OlderHome(mm.image, i, found); reason != "" {
+			if reason := CheckStaleMetadata(mm.image, i, found); reason != "" {
 				return reason
 			}
 		}
@@ -99,7 +99,7 @@ func (mm *metadataManager) checkLogEpochs() string {
 
 // CheckStaleMetadata returns an error message if a log found in shard i has a later leader epoch than im, and ""
 // otherwise (K-7). Stale metadata would reuse leader epochs and delete all topics created since.
-func OlderHome(im *metadata.Image, i int, found event.FoundLog) string {
+func CheckStaleMetadata(im *metadata.Image, i int, found event.FoundLog) string {
 	t, p := im.Partition(found.TP)
 	if p == nil || found.Epoch <= p.LeaderEpoch {
 		return ""

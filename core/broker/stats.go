@@ -13,10 +13,10 @@ type Stats struct {
 	Metadata store.Stats
 	// MetadataRepairs counts the times that a snapshot repaired metadata log corruption. MetadataReadOnly is set if
 	// the log accepts no more appends.
-	Healed uint64
-	Frozen bool
+	MetadataRepairs  uint64
+	MetadataReadOnly bool
 	// IsController is set on the active controller; HasController is set if this broker knows of one.
-	Leads, Led bool
+	IsController, HasController bool
 	// Image is the current immutable metadata image, or nil early in startup.
 	Image *metadata.Image
 }
@@ -25,25 +25,25 @@ type Stats struct {
 func (w *Worker) Stats() Stats {
 	s := Stats{Shard: w.shard.Stats()}
 	if w.manager != nil {
-		s.Metadata, s.Healed, s.Frozen, s.Image = w.manager.store.Stats(), w.manager.repairs, w.manager.readOnly,
+		s.Metadata, s.MetadataRepairs, s.MetadataReadOnly, s.Image = w.manager.store.Stats(), w.manager.repairs, w.manager.readOnly,
 			w.manager.image
 		if l := w.manager.log; l != nil {
-			_, s.Leads = l.Leads()
-			s.Led = l.Leader().Node != event.NoNode
+			_, s.IsController = l.Leads()
+			s.HasController = l.Leader().Node != event.NoNode
 		}
 	}
 	return s
 }
 
 // DamageVersion returns a counter that increases whenever the result of Worker.Damaged changes.
-func (s *Stats) Wounds() uint64 { return s.Shard.Store.Wounds + s.Metadata.Wounds }
+func (s *Stats) DamageVersion() uint64 { return s.Shard.Store.DamageChanges + s.Metadata.DamageChanges }
 
 // Damaged lists the damaged ranges in the worker's shard and, for worker 0, in the metadata log.
-func (w *Worker) Wounded() []shard.Wounded {
-	list := w.shard.Wounded()
+func (w *Worker) Damaged() []shard.DamagedRange {
+	list := w.shard.DamagedRanges()
 	if w.manager != nil && w.manager.log != nil {
 		for _, d := range w.manager.log.Partition().Damaged() {
-			list = append(list, shard.Wounded{Name: metadata.LogName, TP: metadata.LogTP(), Damage: d})
+			list = append(list, shard.DamagedRange{Name: metadata.LogName, TP: metadata.LogTP(), Damage: d})
 		}
 	}
 	return list

@@ -35,7 +35,7 @@ func (mm *metadataManager) enqueueRequest(q request, out *event.Buf) {
 	d := &mm.active
 	busy := d.round.voterChange || slices.ContainsFunc(d.queue, func(q request) bool { return changesVoters(q.body) })
 	if changesVoters(q.body) && busy {
-		mm.respond(&response{q, &event.Decided{
+		mm.respond(&response{q, &event.AdminReply{
 			Code:   event.CodeRequestTimedOut,
 			Reason: "another change of the voters is under way: try again when it is committed",
 		}}, -1, out)
@@ -59,7 +59,7 @@ func (mm *metadataManager) startVoterChange(out *event.Buf) bool {
 		return false
 	}
 	d.checkVoters = false
-	id, add, due := nextVoterReplacement(mm.image, mm.log.Replicas(), mm.log.Awaited(), mm.now-mm.times.fetch)
+	id, add, due := nextVoterReplacement(mm.image, mm.log.Replicas(), mm.log.RejoiningVoters(), mm.now-mm.times.fetch)
 	if !due {
 		return false
 	}
@@ -79,8 +79,8 @@ func (mm *metadataManager) startVoterChange(out *event.Buf) bool {
 }
 
 // changeVoters validates and applies an operator's AddVoter or RemoveVoter request.
-func (mm *metadataManager) changeVoters(body event.Body, out *event.Buf) *event.Decided {
-	reply, cluster := &event.Decided{}, mm.image.ClusterID()
+func (mm *metadataManager) changeVoters(body event.Body, out *event.Buf) *event.AdminReply {
+	reply, cluster := &event.AdminReply{}, mm.image.ClusterID()
 	switch req := body.(type) {
 	case *event.AddVoter:
 		v := req.Voter
@@ -118,14 +118,14 @@ func nextVoterReplacement(
 ) (id event.VoterID, add, due bool) {
 	for _, m := range members {
 		b := im.Broker(m.ID.Node)
-		if m.Votes || m.Caught < max(since, 0) || b == nil || b.Fenced || !hasDirectory(b, m.ID) {
+		if m.IsVoter || m.LastCaughtUp < max(since, 0) || b == nil || b.Fenced || !hasDirectory(b, m.ID) {
 			continue
 		}
 		if slices.Contains(awaited, m.ID.Node) {
 			return m.ID, true, true // finish this replacement before starting another
 		}
 		for _, old := range members {
-			if old.Votes && old.ID.Node == m.ID.Node && old.Fetched < max(since, 0) {
+			if old.IsVoter && old.ID.Node == m.ID.Node && old.LastFetch < max(since, 0) {
 				id, due = old.ID, true
 			}
 		}
@@ -151,9 +151,9 @@ func (mm *metadataManager) describeQuorum() *event.DescribeQuorumReply {
 	for _, m := range mm.log.Replicas() {
 		to := event.QuorumMember{
 			Voter: event.Voter{VoterID: m.ID, Address: mm.log.Address(m.ID.Node)}, End: m.End,
-			LastFetchMs: mm.wallMillis(m.Fetched), LastCaughtUpMs: mm.wallMillis(m.Caught),
+			LastFetchMs: mm.wallMillis(m.LastFetch), LastCaughtUpMs: mm.wallMillis(m.LastCaughtUp),
 		}
-		if m.Votes {
+		if m.IsVoter {
 			r.Voters = append(r.Voters, to)
 		} else {
 			r.Observers = append(r.Observers, to)

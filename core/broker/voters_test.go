@@ -70,7 +70,7 @@ func TestCluster_VoterReplacementResumesAfterOutage(t *testing.T) {
 		victim.boot()
 		c.run(func() bool {
 			lead := c.controller()
-			return lead != nil && len(lead.broker.manager.log.Awaited()) > 0 &&
+			return lead != nil && len(lead.broker.manager.log.RejoiningVoters()) > 0 &&
 				lead.broker.manager.log.HighWatermark() == lead.broker.manager.log.End()
 		})
 		for _, w := range c.all {
@@ -78,16 +78,16 @@ func TestCluster_VoterReplacementResumesAfterOutage(t *testing.T) {
 		}
 		c.start()
 		c.run(c.allVote)
-		if lead := c.controller(); lead != nil && len(lead.broker.manager.log.Awaited()) > 0 {
-			t.Errorf("replacements still pending: %v", lead.broker.manager.log.Awaited())
+		if lead := c.controller(); lead != nil && len(lead.broker.manager.log.RejoiningVoters()) > 0 {
+			t.Errorf("replacements still pending: %v", lead.broker.manager.log.RejoiningVoters())
 		}
 	}
 }
 
 // admin sends a cluster administration request through w.
-func (c *cluster) admin(w *world, body event.Body) event.Decided {
+func (c *cluster) admin(w *world, body event.Body) event.AdminReply {
 	c.t.Helper()
-	return *call[*event.Decided](w, body)
+	return *call[*event.AdminReply](w, body)
 }
 
 // member looks up node n with a DescribeQuorum request through w.
@@ -108,7 +108,7 @@ func (c *cluster) member(w *world, n event.NodeID) event.VoterID {
 func TestCluster_OperatorsChangeTheVoters(t *testing.T) {
 	c := newCluster(t, 3)
 	c.start()
-	must := func(what string, got event.Decided, code event.Code, reason string) {
+	must := func(what string, got event.AdminReply, code event.Code, reason string) {
 		t.Helper()
 		if got.Code != code || !strings.Contains(got.Reason, reason) {
 			t.Errorf("%s: %+v", what, got)
@@ -143,7 +143,7 @@ func TestCluster_OperatorsChangeTheVoters(t *testing.T) {
 
 	first, second := lead.send(remove), lead.send(&event.RemoveVoter{Voter: c.member(lead, other.broker.manager.node)})
 	c.run(func() bool { return lead.replies[first] != nil && lead.replies[second] != nil })
-	must("one change", *lead.replies[first].(*event.Decided), event.CodeNone, "")
+	must("one change", *lead.replies[first].(*event.AdminReply), event.CodeNone, "")
 	if len(c.voters(lead)) != 2 {
 		t.Errorf("voters: %v", c.voters(lead))
 	}

@@ -70,7 +70,7 @@ func (w *Worker) Step(ev *event.Event, out *event.Buf) {
 			w.dispatch(event.MetadataManager, ev, out)
 		}
 	case event.KindResponse:
-		w.dispatch(ev.RequestID.Asker(), ev, out)
+		w.dispatch(ev.RequestID.Sender(), ev, out)
 	case event.KindMessage:
 		w.dispatch(ev.To, ev, out)
 	default:

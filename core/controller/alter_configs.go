@@ -28,7 +28,7 @@ func (c *Controller) AlterConfigs(im *metadata.Image, req *event.AlterConfigs) (
 		changes, rej := c.alterResource(draft, r, req.Replace)
 		if len(changes) > 0 {
 			elrChanges := clearStaleELRs(Draft(draft, changes), r)
-			if mutant.Enabled(mutant.StandingKeptByConfig) {
+			if mutant.Enabled(mutant.ControllerELRKeptByConfig) {
 				elrChanges = nil
 			}
 			changes = append(changes, elrChanges...)

@@ -72,7 +72,7 @@ func validateProposal(im *metadata.Image, req *event.AlterPartition, q *event.IS
 		return event.CodeFencedLeaderEpoch
 	}
 	stale := q.PartitionEpoch < p.PartitionEpoch
-	if mutant.Enabled(mutant.StandingStaleProposal) {
+	if mutant.Enabled(mutant.ControllerStaleProposal) {
 		stale = false
 	}
 	if stale {
@@ -110,7 +110,7 @@ func validateISR(im *metadata.Image, p *metadata.Partition, isr []event.ISRMembe
 	for _, m := range isr {
 		b := im.Broker(m.Node)
 		sameIncarnation := isActive(b) && b.Epoch == m.BrokerEpoch
-		if mutant.Enabled(mutant.StandingOldMember) {
+		if mutant.Enabled(mutant.ControllerStaleMember) {
 			sameIncarnation = isActive(b)
 		}
 		stays := isActive(b) && m.BrokerEpoch == -1 && slices.Contains(p.ISR, m.Node)

@@ -8,7 +8,7 @@ import (
 // BeginControlledShutdown starts a controlled shutdown. Like Fence, it removes the broker from ISRs and moves its
 // leaderships, but the broker stays unfenced until it exits, and can redirect its clients. It returns no records if
 // the broker is already inactive.
-func (c *Controller) Dismiss(im *metadata.Image, node event.NodeID) []metadata.Record {
+func (c *Controller) BeginControlledShutdown(im *metadata.Image, node event.NodeID) []metadata.Record {
 	b := im.Broker(node)
 	if b == nil || !isActive(b) {
 		return nil

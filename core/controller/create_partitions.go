@@ -13,7 +13,7 @@ import (
 func (c *Controller) CreatePartitions(im *metadata.Image, req *event.CreatePartitions) ([]metadata.Record,
 	*event.CreatePartitionsReply) {
 	draft, records := im, []metadata.Record(nil)
-	reply := &event.CreatePartitionsReply{Topics: make([]event.GrowTopicReply, len(req.Topics))}
+	reply := &event.CreatePartitionsReply{Topics: make([]event.CreatePartitionsResult, len(req.Topics))}
 	budget, bytes := c.cfg.MaxPartitions, c.cfg.MaxBytes
 	for i := range req.Topics {
 		t, out := &req.Topics[i], &reply.Topics[i]
@@ -44,7 +44,7 @@ func (c *Controller) CreatePartitions(im *metadata.Image, req *event.CreateParti
 	return records, reply
 }
 
-func isDuplicateTopic(topics []event.GrowTopic, name string) bool {
+func isDuplicateTopic(topics []event.CreatePartitionsTopic, name string) bool {
 	n := 0
 	for i := range topics {
 		if topics[i].Name == name {
@@ -55,7 +55,7 @@ func isDuplicateTopic(topics []event.GrowTopic, name string) bool {
 }
 
 // addPartitions validates one topic and returns the records of its new partitions, at the same replication factor.
-func (c *Controller) addPartitions(im *metadata.Image, t *event.GrowTopic, budget int) ([]metadata.Record, *rejection) {
+func (c *Controller) addPartitions(im *metadata.Image, t *event.CreatePartitionsTopic, budget int) ([]metadata.Record, *rejection) {
 	topic := im.TopicNamed(t.Name)
 	if topic == nil {
 		return nil, reject(event.CodeUnknownTopicOrPartition, "Topic %q does not exist.", t.Name)
@@ -92,7 +92,7 @@ func (c *Controller) addPartitions(im *metadata.Image, t *event.GrowTopic, budge
 
 // placeNewPartitions returns the replicas of each new partition.
 func (c *Controller) placeNewPartitions(
-	im *metadata.Image, t *event.GrowTopic, topic *metadata.Topic,
+	im *metadata.Image, t *event.CreatePartitionsTopic, topic *metadata.Topic,
 ) ([][]event.NodeID, *rejection) {
 	more, replicas := int(t.Count-topic.Count()), int(topic.ReplicationFactor())
 	if t.Assignment == nil {

@@ -12,21 +12,21 @@ import (
 )
 
 func TestCreatePartitions_Responses(t *testing.T) {
-	to := func(count int32, replicas ...[]event.NodeID) event.GrowTopic {
-		return event.GrowTopic{Name: "taken.1", Count: count, Assignment: replicas}
+	to := func(count int32, replicas ...[]event.NodeID) event.CreatePartitionsTopic {
+		return event.CreatePartitionsTopic{Name: "taken.1", Count: count, Assignment: replicas}
 	}
 	node := func(ids ...event.NodeID) []event.NodeID { return ids }
 	for name, c := range map[string]struct {
-		topic  event.GrowTopic
+		topic  event.CreatePartitionsTopic
 		code   event.Code
 		reason string
 		parts  int32 // afterwards
 	}{
 		"plain":    {to(5), event.CodeNone, "", 5},
 		"assigned": {to(4, node(2), node(1)), event.CodeNone, "", 4},
-		"absent": {event.GrowTopic{Name: "absent", Count: 3}, event.CodeUnknownTopicOrPartition,
+		"absent": {event.CreatePartitionsTopic{Name: "absent", Count: 3}, event.CodeUnknownTopicOrPartition,
 			"does not exist", 2},
-		"no name":      {event.GrowTopic{Count: 3}, event.CodeUnknownTopicOrPartition, "does not exist", 2},
+		"no name":      {event.CreatePartitionsTopic{Count: 3}, event.CodeUnknownTopicOrPartition, "does not exist", 2},
 		"the same":     {to(2), event.CodeInvalidPartitions, "already has 2", 2},
 		"fewer":        {to(1), event.CodeInvalidPartitions, "would not be an increase", 2},
 		"negative":     {to(-1 << 31), event.CodeInvalidPartitions, "would not be an increase", 2},
@@ -35,7 +35,7 @@ func TestCreatePartitions_Responses(t *testing.T) {
 		"2^31":         {to(1<<31 - 1), event.CodePolicyViolation, "100 partitions", 2},
 		"assigned too few": {to(4, node(1)), event.CodeInvalidReplicaAssignment, "2 partition(s) would be added, and 1",
 			2},
-		"assigned none": {event.GrowTopic{Name: "taken.1", Count: 3, Assignment: [][]event.NodeID{}},
+		"assigned none": {event.CreatePartitionsTopic{Name: "taken.1", Count: 3, Assignment: [][]event.NodeID{}},
 			event.CodeInvalidReplicaAssignment, "and 0 are assigned", 2},
 		"empty replica list":  {to(3, node()), event.CodeInvalidReplicaAssignment, "no replicas", 2},
 		"unregistered broker": {to(3, node(9)), event.CodeInvalidReplicaAssignment, "Partition 2 names broker 9", 2},
@@ -45,7 +45,7 @@ func TestCreatePartitions_Responses(t *testing.T) {
 		for _, validateOnly := range []bool{false, true} {
 			im := cluster(3)
 			records, reply := controller().CreatePartitions(im, &event.CreatePartitions{
-				Topics: []event.GrowTopic{c.topic}, ValidateOnly: validateOnly,
+				Topics: []event.CreatePartitionsTopic{c.topic}, ValidateOnly: validateOnly,
 			})
 			r := reply.Topics[0]
 			if r.Code != c.code || !strings.Contains(r.Reason, c.reason) ||
@@ -82,7 +82,7 @@ func TestCreatePartitions_WaitsForAReassignment(t *testing.T) {
 		Adding: []event.NodeID{3 - p.Leader}, Directories: make([]event.UUID, 2),
 		Recovering: metadata.RecoveringUnchanged,
 	}})
-	req := &event.CreatePartitions{Topics: []event.GrowTopic{{Name: "taken.1", Count: 3}}}
+	req := &event.CreatePartitions{Topics: []event.CreatePartitionsTopic{{Name: "taken.1", Count: 3}}}
 	records, reply := controller().CreatePartitions(im, req)
 	if len(records) != 0 || reply.Topics[0].Code != event.CodeReassignmentInProgress {
 		t.Errorf("%+v", reply)
@@ -96,7 +96,7 @@ func TestCreatePartitions_WithFencedBroker(t *testing.T) {
 		Name: "wide", Partitions: -1, Replicas: -1, Assignment: assignment([]event.NodeID{1, 2, 3}),
 	}}})
 	im = Draft(im, records)
-	req := &event.CreatePartitions{Topics: []event.GrowTopic{{Name: "wide", Count: 2}}}
+	req := &event.CreatePartitions{Topics: []event.CreatePartitionsTopic{{Name: "wide", Count: 2}}}
 	records, reply := controller().CreatePartitions(im, req)
 	if len(records) != 1 || reply.Topics[0].Code != event.CodeNone {
 		t.Fatalf("%d records, %+v", len(records), reply)
@@ -121,7 +121,7 @@ func TestCreatePartitions_RecordsFitAndNothingShrinks(t *testing.T) {
 		im = Draft(im, records)
 		req := &event.CreatePartitions{}
 		for range rapid.IntRange(0, 11).Draw(t, "topics") {
-			req.Topics = append(req.Topics, event.GrowTopic{
+			req.Topics = append(req.Topics, event.CreatePartitionsTopic{
 				Name:  rapid.SampledFrom([]string{"b", "taken.1", "absent"}).Draw(t, "name"),
 				Count: rapid.Int32Range(-2, 90).Draw(t, "count"),
 			})

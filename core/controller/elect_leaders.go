@@ -119,7 +119,7 @@ func (c *Controller) Rebalance(im, before *metadata.Image, limit int) (records [
 			if len(records) == limit {
 				return records
 			}
-			if p.Reassigned() || !canElectPreferred(im, p) {
+			if p.IsReassigning() || !canElectPreferred(im, p) {
 				continue
 			}
 			n := preferredLeader(p)
@@ -135,11 +135,11 @@ func (c *Controller) Rebalance(im, before *metadata.Image, limit int) (records [
 
 // CompleteReassignments completes reassignments whose last target replica entered the ISR through an election. No
 // AlterPartition request follows in that case to complete them.
-func (c *Controller) Arrivals(im *metadata.Image) (records []metadata.Record) {
+func (c *Controller) CompleteReassignments(im *metadata.Image) (records []metadata.Record) {
 	minISR := im.MinISR()
 	for t := range im.Topics() {
 		for p := range t.Partitions() {
-			if p.Reassigned() {
+			if p.IsReassigning() {
 				s := newPartitionChange(minISR, t, p)
 				s.maybeCompleteReassignment(im)
 				records = s.appendIfChanged(records)

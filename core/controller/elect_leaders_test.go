@@ -24,7 +24,7 @@ func TestElectLeaders_Responses(t *testing.T) {
 			event.CodePreferredLeaderNotAvailable, "away", ""},
 		"preferred lagging": {applyEvents(t, replicatedCluster(t, "2"), "-1 +1"), 0,
 			event.CodePreferredLeaderNotAvailable, "caught up", ""},
-		"preferred shutting down": {Draft(back, controller().Dismiss(back, 1)), 0,
+		"preferred shutting down": {Draft(back, controller().BeginControlledShutdown(back, 1)), 0,
 			event.CodePreferredLeaderNotAvailable, "away", ""},
 		"unclean, not needed": {back, event.NoNode, event.CodeElectionNotNeeded, "has all that is committed", ""},
 		"unclean, no broker": {gone, event.NoNode, event.CodeEligibleLeadersNotAvailable,
@@ -134,11 +134,11 @@ func TestRebalance_RequiresStablePreferredLeader(t *testing.T) {
 // A broker in controlled shutdown loses its leaderships and ISR memberships, but is not fenced yet.
 func TestBeginControlledShutdown(t *testing.T) {
 	c, im := controller(), replicatedCluster(t, "2")
-	after := Draft(im, c.Dismiss(im, 1))
-	if b := after.Broker(1); formatLeadership(after) != "2 [2 3] []" || b.Fenced || !b.ControlledStop {
+	after := Draft(im, c.BeginControlledShutdown(im, 1))
+	if b := after.Broker(1); formatLeadership(after) != "2 [2 3] []" || b.Fenced || !b.InControlledShutdown {
 		t.Errorf("%s, %+v", formatLeadership(after), b)
 	}
-	if records := c.Dismiss(after, 1); len(records) != 0 {
+	if records := c.BeginControlledShutdown(after, 1); len(records) != 0 {
 		t.Errorf("repeated request: got %d records, want 0", len(records))
 	}
 	gone := Draft(after, c.Fence(after, 1, true))

@@ -7,7 +7,7 @@ import (
 
 // UpdateFeatures finalizes feature levels atomically (KIP-584). The only feature is metadata.version, of which this
 // release supports one level.
-func (c *Controller) UpdateFeatures(im *metadata.Image, req *event.UpdateFeatures) ([]metadata.Record, *event.Decided) {
+func (c *Controller) UpdateFeatures(im *metadata.Image, req *event.UpdateFeatures) ([]metadata.Record, *event.AdminReply) {
 	var records []metadata.Record
 	for i, u := range req.Updates {
 		rej := checkFeature(im, &u)
@@ -17,19 +17,19 @@ func (c *Controller) UpdateFeatures(im *metadata.Image, req *event.UpdateFeature
 			}
 		}
 		if rej != nil {
-			return nil, &event.Decided{Code: rej.code, Reason: rej.reason}
+			return nil, &event.AdminReply{Code: rej.code, Reason: rej.reason}
 		}
 		if im.FeatureLevel(u.Name) != u.Level {
 			records = append(records, &metadata.FeatureLevelRecord{Name: u.Name, Level: u.Level})
 		}
 	}
 	if len(req.Updates) == 0 {
-		return nil, &event.Decided{Code: event.CodeInvalidRequest, Reason: "No feature is named."}
+		return nil, &event.AdminReply{Code: event.CodeInvalidRequest, Reason: "No feature is named."}
 	}
 	if req.ValidateOnly {
 		records = nil
 	}
-	return records, &event.Decided{}
+	return records, &event.AdminReply{}
 }
 
 func checkFeature(im *metadata.Image, u *event.FeatureUpdate) *rejection {

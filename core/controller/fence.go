@@ -36,7 +36,7 @@ func deactivateBroker(im *metadata.Image, n event.NodeID, change metadata.Record
 			s := newPartitionChange(minISR, t, p)
 			s.shrinkISR(n)
 			needsLeader := p.Leader == n
-			if mutant.Enabled(mutant.StandingFencedLeads) {
+			if mutant.Enabled(mutant.ControllerFencedLeads) {
 				needsLeader = false
 			}
 			if needsLeader {

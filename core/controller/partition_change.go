@@ -53,7 +53,7 @@ func initialPartitionState(
 // setISR replaces the ISR. If it is below minISR, the other former ISR and ELR members form the new ELR.
 func (s *partitionChange) setISR(isr []event.NodeID) {
 	underMinISR := len(isr) < s.minISR
-	if mutant.Enabled(mutant.StandingKept) {
+	if mutant.Enabled(mutant.ControllerELRKept) {
 		underMinISR = true
 	}
 	elr := []event.NodeID{}
@@ -81,7 +81,7 @@ func (s *partitionChange) shrinkISR(n event.NodeID) {
 // member takes its place.
 func (s *partitionChange) removeLostReplica(n event.NodeID) {
 	isr, elr := without(s.isr, n), without(s.elr, n)
-	if mutant.Enabled(mutant.StandingWiped) {
+	if mutant.Enabled(mutant.ControllerWipedEligible) {
 		elr = s.elr
 	}
 	s.isr, s.elr = isr, elr
@@ -110,7 +110,7 @@ func (s *partitionChange) electLeader(im *metadata.Image, candidates []event.Nod
 	for _, set := range [2][]event.NodeID{s.isr, s.elr} {
 		for _, n := range candidates {
 			eligible := slices.Contains(set, n)
-			if mutant.Enabled(mutant.StandingOutsider) {
+			if mutant.Enabled(mutant.ControllerElectsAny) {
 				eligible = true
 			}
 			if eligible && isActive(im.Broker(n)) {

@@ -56,7 +56,7 @@ func applyEvents(t testing.TB, im *metadata.Image, line string) *metadata.Image 
 			}
 			records, _ = c.Register(im, r)
 		case '~':
-			var resp *event.Decided
+			var resp *event.AdminReply
 			if records, resp = c.UnregisterBroker(im, &event.UnregisterBroker{Broker: n}); resp.Code != event.CodeNone {
 				t.Logf("%s: %s", word, resp.Reason)
 			}

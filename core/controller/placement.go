@@ -63,7 +63,7 @@ func (c *Controller) placeReplicas(
 }
 
 // isActive reports whether b may become leader or join an ISR.
-func isActive(b *metadata.Broker) bool { return b != nil && !b.Fenced && !b.ControlledStop }
+func isActive(b *metadata.Broker) bool { return b != nil && !b.Fenced && !b.InControlledShutdown }
 
 func activeBrokers(im *metadata.Image) (brokers []*metadata.Broker) {
 	for b := range im.Brokers() {

@@ -149,11 +149,11 @@ func (w *walk) step() {
 		w.reassign()
 	case 10:
 		if n := w.drawBroker("shutting down", isActive); n != 0 {
-			w.commitPrefix(w.c.Dismiss(w.im, n))
+			w.commitPrefix(w.c.BeginControlledShutdown(w.im, n))
 		}
 	case 11:
 		records, _ := w.c.ElectLeaders(w.im, &event.ElectLeaders{All: true})
-		w.commit(append(records, w.c.Arrivals(Draft(w.im, records))...))
+		w.commit(append(records, w.c.CompleteReassignments(Draft(w.im, records))...))
 	case 12:
 		w.leaveISR()
 	default:
@@ -369,7 +369,7 @@ func TestRandomWalk_LeadersHaveAllCommittedRecords(t *testing.T) {
 		w.check(old)
 		for topic := range w.im.Topics() {
 			for p := range topic.Partitions() {
-				if p.Reassigned() && p.Leader != metadata.NoLeader {
+				if p.IsReassigning() && p.Leader != metadata.NoLeader {
 					t.Fatalf("all brokers are active, but %s-%d is still being reassigned: %+v",
 						topic.Name, p.Number, *p)
 				}

@@ -30,9 +30,9 @@ func (c *Controller) AlterPartitionReassignments(
 // and duplicate partitions, and changes that do not fit in the batch.
 func (c *Controller) decideEachPartition(im *metadata.Image, names []event.PartitionNamed,
 	check func(int, *metadata.Topic, *metadata.Partition) ([]metadata.Record, *rejection)) (
-	records []metadata.Record, results []event.PartitionDecided) {
+	records []metadata.Record, results []event.PartitionResult) {
 	budget, sorted := c.cfg.MaxBytes, slices.SortedFunc(slices.Values(names), compareNames)
-	results = make([]event.PartitionDecided, len(names))
+	results = make([]event.PartitionResult, len(names))
 	for i, q := range names {
 		var changes []metadata.Record
 		t, p, rej := partitionNamed(im, q)
@@ -60,8 +60,8 @@ func compareNames(a, b event.PartitionNamed) int {
 }
 
 // partitionResult builds the response entry for one partition. rej is nil on success.
-func partitionResult(q event.PartitionNamed, rej *rejection) event.PartitionDecided {
-	d := event.PartitionDecided{PartitionNamed: q}
+func partitionResult(q event.PartitionNamed, rej *rejection) event.PartitionResult {
+	d := event.PartitionResult{PartitionNamed: q}
 	if rej != nil {
 		d.Code, d.Reason = rej.code, rej.reason
 	}
@@ -87,7 +87,7 @@ func reassign(
 ) ([]metadata.Record, *rejection) {
 	to := slices.Clone(r.Replicas)
 	if r.Cancel {
-		if to = originalReplicas(s.old); !s.old.Reassigned() {
+		if to = originalReplicas(s.old); !s.old.IsReassigning() {
 			return nil, reject(event.CodeNoReassignmentInProgress, "Partition %d of topic %q is not being reassigned.",
 				r.Partition, r.Name)
 		}

@@ -66,7 +66,7 @@ func TestReassign_StartsAndCompletes(t *testing.T) {
 		return func(im image) image { return proposeISR(t, im, n...) }
 	}
 	on := func(line string) func(image) image { return func(im image) image { return applyEvents(t, im, line) } }
-	complete := func(im image) image { return Draft(im, controller().Arrivals(im)) }
+	complete := func(im image) image { return Draft(im, controller().CompleteReassignments(im)) }
 	for _, c := range []struct {
 		name string
 		do   steps
@@ -187,7 +187,7 @@ func TestReassign_MinISRIgnoresAddingReplicas(t *testing.T) {
 // Reassignments that do not fit in the batch are rejected, and the others succeed.
 func TestReassign_FitsOneBatch(t *testing.T) {
 	c, im := controller(), replicatedCluster(t, "2")
-	grown, _ := c.CreatePartitions(im, &event.CreatePartitions{Topics: []event.GrowTopic{{
+	grown, _ := c.CreatePartitions(im, &event.CreatePartitions{Topics: []event.CreatePartitionsTopic{{
 		Name: "t", Count: 3, Assignment: [][]event.NodeID{{1, 2, 3}, {1, 2, 3}},
 	}}})
 	im = Draft(im, grown)

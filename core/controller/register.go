@@ -78,7 +78,7 @@ func activateBroker(im *metadata.Image, n event.NodeID) (records []metadata.Reco
 				s.electLeader(im, candidates)
 				records = s.appendIfChanged(records)
 			case p.Leader == n && p.LeaderBrokerEpoch != b.Epoch:
-				if mutant.Enabled(mutant.StandingEpochKept) {
+				if mutant.Enabled(mutant.ControllerEpochKept) {
 					continue
 				}
 				s := newPartitionChange(minISR, t, p)

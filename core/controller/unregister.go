@@ -11,7 +11,7 @@ import (
 // and it must not hold the only complete replica of any partition.
 func (c *Controller) UnregisterBroker(
 	im *metadata.Image, req *event.UnregisterBroker,
-) ([]metadata.Record, *event.Decided) {
+) ([]metadata.Record, *event.AdminReply) {
 	b := im.Broker(req.Broker)
 	var rej *rejection
 	switch {
@@ -23,17 +23,17 @@ func (c *Controller) UnregisterBroker(
 		rej = checkNotSoleReplica(im, req.Broker)
 	}
 	if rej != nil {
-		return nil, &event.Decided{Code: rej.code, Reason: rej.reason}
+		return nil, &event.AdminReply{Code: rej.code, Reason: rej.reason}
 	}
 	records := removeFromISRAndELR(im, req.Broker) // other replicas have all its data
 	records = append(records, &metadata.UnregisterBrokerRecord{Broker: req.Broker, Epoch: b.Epoch})
 	if encodedSize(records) > c.cfg.MaxBytes {
-		return nil, &event.Decided{
+		return nil, &event.AdminReply{
 			Code:   event.CodePolicyViolation,
 			Reason: "The broker has too many partitions for one change: reassign or delete some first.",
 		}
 	}
-	return records, &event.Decided{}
+	return records, &event.AdminReply{}
 }
 
 // checkNotSoleReplica rejects the request if n hosts a partition that has no other ISR or ELR member.

@@ -60,7 +60,7 @@ func (r *AddVoter) Descriptor() Descriptor {
 
 // ErrorReply implements Rejectable.
 func (*AddVoter) ErrorReply(f Failure) Body {
-	return failed(&Decided{}, f)
+	return failed(&AdminReply{}, f)
 }
 
 // RemoveVoter demotes a voter to an observer (KIP-853).
@@ -76,7 +76,7 @@ func (*RemoveVoter) Descriptor() Descriptor {
 
 // ErrorReply implements Rejectable.
 func (*RemoveVoter) ErrorReply(f Failure) Body {
-	return failed(&Decided{}, f)
+	return failed(&AdminReply{}, f)
 }
 
 // UpdateFeatures finalizes feature levels atomically (KIP-584).
@@ -93,7 +93,7 @@ func (r *UpdateFeatures) Descriptor() Descriptor {
 
 // ErrorReply implements Rejectable.
 func (*UpdateFeatures) ErrorReply(f Failure) Body {
-	return failed(&Decided{}, f)
+	return failed(&AdminReply{}, f)
 }
 
 // FeatureUpdate sets the level of one feature. Level 0 disables it.
@@ -120,17 +120,17 @@ func (*UnregisterBroker) Descriptor() Descriptor {
 
 // ErrorReply implements Rejectable.
 func (*UnregisterBroker) ErrorReply(f Failure) Body {
-	return failed(&Decided{}, f)
+	return failed(&AdminReply{}, f)
 }
 
 // AdminReply is the response to AddVoter, RemoveVoter, UpdateFeatures and UnregisterBroker.
-type Decided struct {
+type AdminReply struct {
 	Code   Code
 	Reason string
 }
 
 // Fail implements ControllerReply.
-func (r *Decided) Fail(f Failure) {
+func (r *AdminReply) Fail(f Failure) {
 	r.Code, r.Reason = f.Code, f.Reason
 }
 
@@ -150,4 +150,4 @@ func (*AddVoter) body()            {}
 func (*RemoveVoter) body()         {}
 func (*UpdateFeatures) body()      {}
 func (*UnregisterBroker) body()    {}
-func (*Decided) body()             {}
+func (*AdminReply) body()          {}

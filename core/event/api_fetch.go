@@ -102,8 +102,8 @@ type FetchPartitionReply struct {
 	Records [][]byte
 	Leader  Leader
 	// HasPreferred redirects the consumer to Preferred, which is a replica in its rack or the leader (KIP-392).
-	Elsewhere bool
-	Preferred NodeID
+	HasPreferred bool
+	Preferred    NodeID
 }
 
 // Bytes returns the total size of Records.

@@ -34,8 +34,8 @@ type ProducePartition struct {
 	Earliest int64
 	// Rejected is set by the protocol layer if the batch is invalid under every topic configuration. The core returns
 	// it without appending.
-	Refused Code
-	Reason  string
+	Rejected Code
+	Reason   string
 }
 
 // ProduceReply is the response to Produce.

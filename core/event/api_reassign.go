@@ -23,7 +23,7 @@ func (r *AlterPartitionReassignments) Descriptor() Descriptor {
 func (r *AlterPartitionReassignments) ErrorReply(f Failure) Body {
 	reply := &AlterPartitionReassignmentsReply{}
 	for _, item := range r.Partitions {
-		reply.Partitions = append(reply.Partitions, PartitionDecided{PartitionNamed: item.PartitionNamed})
+		reply.Partitions = append(reply.Partitions, PartitionResult{PartitionNamed: item.PartitionNamed})
 	}
 	return failed(reply, f)
 }
@@ -42,7 +42,7 @@ type PartitionNamed struct {
 }
 
 // AlterPartitionReassignmentsReply is the response to AlterPartitionReassignments.
-type AlterPartitionReassignmentsReply struct{ Partitions []PartitionDecided }
+type AlterPartitionReassignmentsReply struct{ Partitions []PartitionResult }
 
 // Fail implements ControllerReply.
 func (r *AlterPartitionReassignmentsReply) Fail(f Failure) {
@@ -52,7 +52,7 @@ func (r *AlterPartitionReassignmentsReply) Fail(f Failure) {
 }
 
 // PartitionResult is the controller's result for one partition.
-type PartitionDecided struct {
+type PartitionResult struct {
 	PartitionNamed
 	Code   Code
 	Reason string
@@ -80,7 +80,7 @@ func (r *ElectLeaders) Descriptor() Descriptor {
 func (r *ElectLeaders) ErrorReply(f Failure) Body {
 	reply := &ElectLeadersReply{}
 	for _, item := range r.Partitions {
-		reply.Partitions = append(reply.Partitions, PartitionDecided{PartitionNamed: item})
+		reply.Partitions = append(reply.Partitions, PartitionResult{PartitionNamed: item})
 	}
 	reply.Fail(f)
 	if !r.All {
@@ -93,7 +93,7 @@ func (r *ElectLeaders) ErrorReply(f Failure) Body {
 // an election. Code is the top-level error.
 type ElectLeadersReply struct {
 	Code       Code
-	Partitions []PartitionDecided
+	Partitions []PartitionResult
 }
 
 // Fail implements ControllerReply.

@@ -107,7 +107,7 @@ type DeleteTopicReply struct {
 
 // CreatePartitions adds partitions to topics.
 type CreatePartitions struct {
-	Topics       []GrowTopic
+	Topics       []CreatePartitionsTopic
 	TimeoutMs    int32
 	ValidateOnly bool
 }
@@ -126,21 +126,21 @@ func (r *CreatePartitions) Descriptor() Descriptor {
 func (r *CreatePartitions) ErrorReply(f Failure) Body {
 	reply := &CreatePartitionsReply{}
 	for _, item := range r.Topics {
-		reply.Topics = append(reply.Topics, GrowTopicReply{Name: item.Name})
+		reply.Topics = append(reply.Topics, CreatePartitionsResult{Name: item.Name})
 	}
 	return failed(reply, f)
 }
 
 // CreatePartitionsTopic raises a topic's total partition count to Count. Assignment lists the replicas of each new
 // partition; if it is nil, the controller chooses them.
-type GrowTopic struct {
+type CreatePartitionsTopic struct {
 	Name       string
 	Count      int32
 	Assignment [][]NodeID
 }
 
 // CreatePartitionsReply is the response to CreatePartitions.
-type CreatePartitionsReply struct{ Topics []GrowTopicReply }
+type CreatePartitionsReply struct{ Topics []CreatePartitionsResult }
 
 // Fail implements ControllerReply.
 func (r *CreatePartitionsReply) Fail(f Failure) {
@@ -150,7 +150,7 @@ func (r *CreatePartitionsReply) Fail(f Failure) {
 }
 
 // CreatePartitionsResult is the outcome for one topic.
-type GrowTopicReply struct {
+type CreatePartitionsResult struct {
 	Code   Code
 	Reason string
 	Name   string

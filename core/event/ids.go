@@ -101,4 +101,4 @@ type RequestID struct {
 
 // Sender returns the state machine that sent the inter-broker request t. The Seq of such a request has the layout of
 // an IOID.
-func (t RequestID) Asker() Machine { return IOID(t.Seq).Machine() }
+func (t RequestID) Sender() Machine { return IOID(t.Seq).Machine() }

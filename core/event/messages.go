@@ -72,8 +72,8 @@ type ShardFetchItem struct {
 	MaxBytes         int32
 	// AllowFollower is set if this broker is a follower in the consumer's rack and may serve it (KIP-392). If this
 	// broker is the leader in another rack, RackReplicas lists the in-sync replicas in the consumer's rack.
-	Near   bool
-	Nearer []NodeID
+	AllowFollower bool
+	RackReplicas  []NodeID
 }
 
 // ShardState is the response to ShardWatch. The first one covers every item; later ones cover the items that changed.
@@ -96,8 +96,8 @@ type ShardFetchState struct {
 	DivergingEpoch int32
 	DivergingEnd   int64
 	// Preferred read replica, as in FetchPartitionReply. When the leader sets it, the fetch completes immediately.
-	Elsewhere bool
-	Preferred NodeID
+	HasPreferred bool
+	Preferred    NodeID
 }
 
 // ShardRead ends a watch and reads some or all of the watched partitions.
@@ -131,14 +131,14 @@ type ShardUnwatch struct{}
 // CancelRequest reports that a request's client has disconnected. Work that is still waiting for journal space or for
 // a controller is dropped. Appended batches stay, and a request already sent to the controller may still be
 // committed.
-type Forget struct{}
+type CancelRequest struct{}
 
 // ShardListOffsets carries one shard's part of a ListOffsets request.
 type ShardListOffsets struct {
-	Index     []int
-	TP        []TP
-	Items     []ListOffsetsPartition
-	OfReplica bool // see ListOffsets
+	Index        []int
+	TP           []TP
+	Items        []ListOffsetsPartition
+	DebugReplica bool // see ListOffsets
 }
 
 // ShardListedOffsets is the response to ShardListOffsets, in item order.
@@ -325,7 +325,7 @@ func (*AutoCreate) body()          {}
 func (*AutoCreated) body()         {}
 func (*PIDRequest) body()          {}
 func (*PIDBlock) body()            {}
-func (*Forget) body()              {}
+func (*CancelRequest) body()       {}
 func (*ShardAssigned) body()       {}
 func (*ImageAdopted) body()        {}
 func (*CheckpointBegun) body()     {}

@@ -15,7 +15,7 @@ type VoterID struct {
 }
 
 // IsZero reports whether v lacks a directory and so identifies no voter.
-func (v VoterID) Nobody() bool { return v.Directory.IsZero() }
+func (v VoterID) IsZero() bool { return v.Directory.IsZero() }
 
 // Packet is a quorum message with its sender and receiver.
 type Packet struct {
@@ -60,8 +60,8 @@ type EndQuorumEpoch struct {
 
 // QuorumEpochReply is the response to BeginQuorumEpoch and EndQuorumEpoch.
 type QuorumEpochReply struct {
-	ErrorCode  Code
-	AskedEpoch int32 // the request's LeaderEpoch
+	ErrorCode    Code
+	RequestEpoch int32 // the request's LeaderEpoch
 	Leader
 }
 
@@ -78,7 +78,7 @@ type QuorumFetch struct {
 // yet. There are none if ErrorCode, Diverging or Snapshot is set.
 type QuorumFetchReply struct {
 	ErrorCode        Code
-	AskedEpoch       int32      // the request's CurrentLeaderEpoch
+	RequestEpoch     int32      // the request's CurrentLeaderEpoch
 	FetchOffset      int64      // from the request
 	LastFetchedEpoch int32      // from the request
 	Diverging        bool       // the follower's log is not a prefix of the leader's
@@ -108,12 +108,12 @@ type FetchSnapshot struct {
 
 // FetchSnapshotReply is the response to FetchSnapshot.
 type FetchSnapshotReply struct {
-	ErrorCode  Code
-	AskedEpoch int32
-	Snapshot   SnapshotID
-	Size       int64 // total snapshot size in bytes
-	Position   int64
-	Bytes      []byte
+	ErrorCode    Code
+	RequestEpoch int32
+	Snapshot     SnapshotID
+	Size         int64 // total snapshot size in bytes
+	Position     int64
+	Bytes        []byte
 	Leader
 }
 

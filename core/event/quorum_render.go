@@ -36,7 +36,7 @@ func (m EndQuorumEpoch) String() string {
 }
 
 func (m QuorumEpochReply) String() string {
-	return fmt.Sprintf("QuorumEpochReply %d%s%s", m.AskedEpoch, errorSuffix(m.ErrorCode), m.Leader)
+	return fmt.Sprintf("QuorumEpochReply %d%s%s", m.RequestEpoch, errorSuffix(m.ErrorCode), m.Leader)
 }
 
 func (m QuorumFetch) String() string {
@@ -45,7 +45,7 @@ func (m QuorumFetch) String() string {
 
 func (m QuorumFetchReply) String() string {
 	s := fmt.Sprintf("fetched in epoch %d from (%d, %d)%s",
-		m.AskedEpoch, m.LastFetchedEpoch, m.FetchOffset, errorSuffix(m.ErrorCode))
+		m.RequestEpoch, m.LastFetchedEpoch, m.FetchOffset, errorSuffix(m.ErrorCode))
 	if m.Diverging {
 		s += fmt.Sprintf(" diverging at (%d, %d)", m.DivergingEpoch, m.DivergingEnd)
 	}

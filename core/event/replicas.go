@@ -24,21 +24,21 @@ type ReplicaFetch struct {
 	BrokerEpoch int64  // the follower's broker epoch
 	From        uint8  // the follower's shard
 	To          uint8  // the leader's shard
-	Bulk        bool   // marks the separate session for partitions that lag far behind
+	CatchUp     bool   // marks the separate session for partitions that lag far behind
 	Session     int32  // positive, and unique among the follower's sessions
 	Epoch       int32  // sequence number in the session; 0 starts it and replaces the previous one
 	MaxWait     Time   // in whole milliseconds
 	MaxBytes    int32  // limit on record bytes; the first batch is returned even if it is larger
 	Partitions  []ReplicaState
-	Ranges      []RangeSum // for the leader to compare with its own logs
+	Ranges      []RangeChecksum // for the leader to compare with its own logs
 }
 
 // RangeChecksum is the running checksum of the batches in the offset range [From, To), where From is the base offset
 // of a segment.
-type RangeSum struct {
+type RangeChecksum struct {
 	TP       TP
 	From, To int64
-	Sum      uint64
+	Checksum uint64
 }
 
 // ReplicaState is the state of a follower's log of one partition.

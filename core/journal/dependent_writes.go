@@ -16,7 +16,7 @@ import (
 // Until then it counts against Config.InFlight, so at most W frames are ever above D (WAL1).
 
 // AddDependentWrite makes frame seq wait for one more write. Call it right after staging the direct entry.
-func (j *Journal) Hold(seq uint64) {
+func (j *Journal) AddDependentWrite(seq uint64) {
 	if seq != j.open.seq || len(j.open.entries) == 0 {
 		invariant.Violated("J-9: dependent write added to frame %d, but the open frame is %d with %d entries",
 			seq, j.open.seq, len(j.open.entries))
@@ -25,7 +25,7 @@ func (j *Journal) Hold(seq uint64) {
 }
 
 // CompleteDependentWrite records that one dependent write of frame seq has completed.
-func (j *Journal) Unhold(seq uint64, now event.Time, out *event.Buf) {
+func (j *Journal) CompleteDependentWrite(seq uint64, now event.Time, out *event.Buf) {
 	dependents := j.dependentsOf(seq)
 	if dependents == nil || *dependents == 0 {
 		if mutant.Enabled(mutant.AckBeforeDirect) {
@@ -68,7 +68,7 @@ func (f *inFlightFrame) complete() bool {
 // later durable frame records it. Destroying data that a frame between Proven and Durable refers to could make that
 // frame look torn, and recovery would then discard acknowledged data.
 func (j *Journal) Proven() uint64 {
-	if mutant.Enabled(mutant.CutBeforeProven) {
+	if mutant.Enabled(mutant.TruncateBeforeProven) {
 		return j.Durable()
 	}
 	return j.proven

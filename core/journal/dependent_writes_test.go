@@ -11,14 +11,14 @@ import (
 func (b *fixture) stageDirect(n int) (seq uint64) {
 	for range n {
 		seq, _, _ = b.j.Stage(Entry{Kind: EntryDirect}, []byte("descriptor"))
-		b.j.Hold(seq)
+		b.j.AddDependentWrite(seq)
 	}
 	b.endTurn()
 	return seq
 }
 
 func (b *fixture) completeDependent(seq uint64) {
-	b.j.Unhold(seq, 0, &b.out)
+	b.j.CompleteDependentWrite(seq, 0, &b.out)
 	b.disk.take(&b.out)
 }
 
@@ -100,7 +100,7 @@ func TestProven_MatchesRecovery(t *testing.T) {
 		b.j.Stage(Entry{Kind: EntryAppend}, []byte("x"))
 		b.endTurn()
 		b.finishAll()
-		r := Judge(testSuper, 0, []ChunkImage{{Number: 0, Data: b.disk.files[0].data}})
+		r := Validate(testSuper, 0, []ChunkImage{{Number: 0, Data: b.disk.files[0].data}})
 		if r.Durable != b.j.Proven() {
 			t.Errorf("recovery found D = %d, want Proven = %d", r.Durable, b.j.Proven())
 		}
@@ -109,10 +109,10 @@ func TestProven_MatchesRecovery(t *testing.T) {
 
 func TestDependentWrites_Invariants(t *testing.T) {
 	for name, work := range map[string]func(b *fixture, seq uint64){
-		"frame has none":          func(b *fixture, _ uint64) { b.j.Unhold(1, 0, &b.out) },
+		"frame has none":          func(b *fixture, _ uint64) { b.j.CompleteDependentWrite(1, 0, &b.out) },
 		"completed twice":         func(b *fixture, seq uint64) { b.completeDependent(seq); b.completeDependent(seq) },
-		"nothing staged":          func(b *fixture, _ uint64) { b.j.Hold(b.j.Open()) },
-		"added to a closed frame": func(b *fixture, seq uint64) { b.j.Hold(seq) },
+		"nothing staged":          func(b *fixture, _ uint64) { b.j.AddDependentWrite(b.j.Open()) },
+		"added to a closed frame": func(b *fixture, seq uint64) { b.j.AddDependentWrite(seq) },
 	} {
 		b := newFixture(t, smallConfig())
 		b.finishAll()
@@ -137,7 +137,7 @@ func TestRecovery_MarkDamaged(t *testing.T) {
 		}
 	}
 	r := recovery()
-	r.Lose(0, 1, "why")
+	r.MarkDamaged(0, 1, "why")
 	if d := r.Damage[2]; len(r.Damage) != 4 || d.Seq != 5 || d.Entry.Base != 9 || d.Reason != "why" {
 		t.Errorf("damage %+v", r.Damage)
 	}
@@ -175,7 +175,7 @@ func TestRecovery_DiscardTornAffectsOnePartition(t *testing.T) {
 				Entries: []Entry{e, entry(EntryAppend, b, 20, 30)}, Payload: make([][]byte, 2),
 			})
 		}
-		r.Withdraw(0, 1)
+		r.DiscardTorn(0, 1)
 		kept, others := -1, 0
 		for _, f := range r.Frames {
 			if len(f.Entries) != len(f.Payload) {

@@ -10,7 +10,7 @@ import (
 // HasPayload reports whether entries of this kind have data in the frame body. The others are control entries, which
 // can be recovered from either copy of the directory.
 func (k EntryKind) HasPayload() bool {
-	return k == EntryAppend || k == EntryPrefix || k == EntryDirect || k == EntryKnown
+	return k == EntryAppend || k == EntryPrefix || k == EntryDirect || k == EntryProducerSnapshot
 }
 
 // String returns the name used in dumps and messages.
@@ -38,7 +38,7 @@ func (k EntryKind) String() string {
 		return "seal"
 	case EntryDirect:
 		return "direct"
-	case EntryKnown:
+	case EntryProducerSnapshot:
 		return "known"
 	}
 	return "kind-" + strconv.Itoa(int(k))
@@ -73,7 +73,7 @@ func decodeEntry(p []byte) (e Entry, ok bool) {
 		CRC:   be.Uint32(p[56:]),
 	}
 	switch {
-	case e.Kind < EntryAppend || e.Kind > EntryKnown:
+	case e.Kind < EntryAppend || e.Kind > EntryProducerSnapshot:
 		return e, false
 	case e.Kind.HasPayload():
 		return e, e.Len >= 0

@@ -39,7 +39,7 @@ func FuzzFrame(f *testing.F) {
 			return reflect.DeepEqual(h, again)
 		},
 	}
-	f.Fuzz(func(t *testing.T, p []byte) { header.Judge(t, p) })
+	f.Fuzz(func(t *testing.T, p []byte) { header.Check(t, p) })
 }
 
 // FuzzValidate mixes a valid frame with arbitrary headers that have a valid CRC and position. Validate must terminate
@@ -68,15 +68,15 @@ func FuzzValidate(f *testing.F) {
 		}
 		for i := range int64(6) {
 			if at := i * event.BlockSize; unread&(1<<i) != 0 {
-				chunks[i%2].Unread = append(chunks[i%2].Unread, Span{at, at + event.BlockSize})
+				chunks[i%2].Unreadable = append(chunks[i%2].Unreadable, Span{at, at + event.BlockSize})
 			}
 		}
 		var r *Recovery
-		fuzz.Memory{}.Judge(t, size, func() { r = Judge(super, from, chunks) })
+		fuzz.Memory{}.Check(t, size, func() { r = Validate(super, from, chunks) })
 		if r.Next < r.Durable && r.Lost == "" {
 			t.Fatalf("next %d below D %d", r.Next, r.Durable)
 		}
-		if again := Judge(super, from, []ChunkImage{chunks[1], chunks[0]}); !reflect.DeepEqual(r, again) {
+		if again := Validate(super, from, []ChunkImage{chunks[1], chunks[0]}); !reflect.DeepEqual(r, again) {
 			t.Fatalf("got %+v, but %+v with the chunks reversed", r, again)
 		}
 	})

@@ -104,7 +104,7 @@ func (j *Journal) Chunks() int64 {
 }
 
 // RegisterChunks makes the given number of chunks usable. Call it once the durable superblock records them (J-10).
-func (j *Journal) Count(chunks int64) {
+func (j *Journal) RegisterChunks(chunks int64) {
 	for len(j.unregistered) > 0 && j.unregistered[0].number < chunks {
 		j.ring.free = append(j.ring.free, j.unregistered[0])
 		j.unregistered = slices.Delete(j.unregistered, 0, 1)
@@ -149,7 +149,7 @@ func (j *Journal) Idle() bool {
 }
 
 // InFlight returns the number of frames submitted but not yet durable.
-func (j *Journal) Flying() int { return len(j.inFlight) }
+func (j *Journal) InFlight() int { return len(j.inFlight) }
 
 // staged reports whether any entries are waiting to be submitted.
 func (j *Journal) staged() bool { return len(j.closed) > 0 || len(j.open.entries) > 0 }
@@ -167,7 +167,7 @@ func (j *Journal) Stage(e Entry, payload ...[]byte) (seq uint64, stored []byte, 
 	if !j.ready || n > j.cfg.MaxPayload() || (n > 0 && !e.Kind.HasPayload()) {
 		invariant.Violated("J-7: invalid Stage call: kind %v, %d payload bytes, ready %t", e.Kind, n, j.ready)
 	}
-	j.Together(1, n)
+	j.KeepTogether(1, n)
 	g := &j.open
 	if g.buf == nil {
 		j.initGroup(n)
@@ -178,7 +178,7 @@ func (j *Journal) Stage(e Entry, payload ...[]byte) (seq uint64, stored []byte, 
 
 // KeepTogether ensures that the next entries, with the given total payload bytes, go into the same frame. They must
 // fit in an empty frame.
-func (j *Journal) Together(entries, bytes int) {
+func (j *Journal) KeepTogether(entries, bytes int) {
 	if g := &j.open; len(g.entries)+entries > j.cfg.maxEntries() || g.body+bytes > j.cfg.MaxPayload() {
 		if len(g.entries) == 0 {
 			invariant.Violated("J-3: %d entries with %d payload bytes exceed the frame size of %d",

@@ -52,7 +52,7 @@ func (b *fixture) finish(i int, s event.Status) []string {
 		ev.Status, ev.N = s, 0
 	}
 	b.j.OnIO(ev, &b.out)
-	b.j.Count(b.j.Chunks())
+	b.j.RegisterChunks(b.j.Chunks())
 	probes := slices.Clone(b.out.Probes())
 	b.disk.take(&b.out)
 	return probes
@@ -235,7 +235,7 @@ func TestJournal_SealsOnceWhenIdle(t *testing.T) {
 	if !b.j.Idle() || b.j.NextDeadline() != event.Never {
 		t.Fatal("journal is not idle after the seal")
 	}
-	r := Judge(testSuper, 0, []ChunkImage{{Number: 0, Data: b.disk.files[0].data}})
+	r := Validate(testSuper, 0, []ChunkImage{{Number: 0, Data: b.disk.files[0].data}})
 	if r.Durable != 2 || len(r.Frames) != 2 || r.Next != 3 {
 		t.Fatalf("got D %d, %d frames, next %d; want 2, 2, 3", r.Durable, len(r.Frames), r.Next)
 	}
@@ -275,7 +275,7 @@ func TestJournal_TogetherKeepsEntriesInOneFrame(t *testing.T) {
 	b.finishAll()
 	big := make([]byte, b.j.MaxPayload()-100)
 	first, _, _ := b.j.Stage(Entry{Kind: EntryAppend}, big)
-	b.j.Together(2, 60+60)
+	b.j.KeepTogether(2, 60+60)
 	prefix, _, _ := b.j.Stage(Entry{Kind: EntryPrefix}, big[:60])
 	batch, _, _ := b.j.Stage(Entry{Kind: EntryAppend}, big[:60])
 	if prefix != first+1 || batch != prefix {
@@ -299,7 +299,7 @@ func TestJournal_FullRing(t *testing.T) {
 	text := violated(func() {
 		for !b.j.staged() {
 			seq, _, _ := b.j.Stage(Entry{Kind: EntryHighWater})
-			b.j.Demand(seq, 0, &b.out)
+			b.j.ForceSubmit(seq, 0, &b.out)
 			b.endTurn()
 			b.finishAll()
 			frames++
@@ -338,7 +338,7 @@ func TestJournal_ControlEntriesSpendTheReserveOnDemand(t *testing.T) {
 	if b.j.Submitted() != held || b.j.Stuck(held) {
 		t.Fatalf("got submitted bound %d, want frame %d deferred", b.j.Submitted(), held)
 	}
-	b.j.Demand(held, 0, &b.out)
+	b.j.ForceSubmit(held, 0, &b.out)
 	b.endTurn()
 	b.finishAll()
 	if b.j.Durable() != held+1 {
@@ -382,7 +382,7 @@ func TestJournal_SealsDoNotSpendTheReserve(t *testing.T) {
 	if b.j.content > b.j.claimed {
 		t.Errorf("frames below %d have content, but only those below %d are sealed", b.j.content, b.j.claimed)
 	}
-	b.j.Demand(last, 0, &b.out)
+	b.j.ForceSubmit(last, 0, &b.out)
 	b.endTurn()
 	if b.finishAll(); b.j.Durable() <= last {
 		t.Errorf("forced frame %d, but the durable bound is %d", last, b.j.Durable())
@@ -417,7 +417,7 @@ func TestJournal_Invariants(t *testing.T) {
 		{"J-7", func(b *fixture) { b.j.Begin(0, testSuper, &b.out) }},
 		{"J-7", func(b *fixture) { newFixture(b.T, smallConfig()).j.Stage(Entry{Kind: EntryRoll}) }},
 		{"J-7", func(*fixture) { New(Config{}) }},
-		{"J-3", func(b *fixture) { b.j.Together(1000, 0) }},
+		{"J-3", func(b *fixture) { b.j.KeepTogether(1000, 0) }},
 		{"J-8", func(b *fixture) {
 			j := New(smallConfig())
 			j.Recover(testSuper, 0, &b.out)
@@ -450,8 +450,8 @@ func TestRecover_ReadErrors(t *testing.T) {
 	if reads[2] != readTries || reads[3] != 1 {
 		t.Fatalf("reads of single blocks: %v", reads)
 	}
-	if want := []Span{{2 * event.BlockSize, 3 * event.BlockSize}}; !slices.Equal(b.j.reader.images[0].Unread, want) {
-		t.Fatalf("got unreadable ranges %v, want block 2", b.j.reader.images[0].Unread)
+	if want := []Span{{2 * event.BlockSize, 3 * event.BlockSize}}; !slices.Equal(b.j.reader.images[0].Unreadable, want) {
+		t.Fatalf("got unreadable ranges %v, want block 2", b.j.reader.images[0].Unreadable)
 	}
 }
 
@@ -500,7 +500,7 @@ func BenchmarkJournal_Turn(b *testing.B) {
 				continue
 			}
 			j.OnIO(&event.Event{IO: e.IO, N: int64(len(e.Data))}, &out)
-			j.Count(j.Chunks())
+			j.RegisterChunks(j.Chunks())
 		}
 	}
 	complete()

@@ -27,7 +27,7 @@ func twoFrames(t *testing.T, done ...int) *fixture {
 func (b *fixture) corruptAndValidate(frame int, super Superblock) *Recovery {
 	data := b.disk.files[0].data
 	data[(2*frame-1)*event.BlockSize] ^= 1
-	return Judge(super, 0, []ChunkImage{{Number: 0, Data: data}})
+	return Validate(super, 0, []ChunkImage{{Number: 0, Data: data}})
 }
 
 // Each property holds normally, and fails in a minimal scenario when its mutant is enabled.
@@ -43,7 +43,7 @@ func TestMutants_BreakTheirProperties(t *testing.T) {
 		{mutant.TornTailAccepted, func() bool {
 			return len(twoFrames(t, 0, 0).corruptAndValidate(2, testSuper).Frames) == 1
 		}},
-		{mutant.CutBelowDurable, func() bool {
+		{mutant.DiscardBelowDurable, func() bool {
 			r := twoFrames(t, 0, 0).corruptAndValidate(1, sealed)
 			return len(r.Frames) == 2 && len(r.Damage) == 1
 		}},

@@ -55,7 +55,7 @@ func (r *recoveryReader) list(cfg *Config, out *event.Buf) {
 // next emits the next read, or validates the chunks when all are read.
 func (r *recoveryReader) next(cfg *Config, out *event.Buf) {
 	if len(r.todo) == 0 {
-		v := Judge(r.super, r.from, r.images)
+		v := Validate(r.super, r.from, r.images)
 		if r.rereads+1 < readTries && (v.Lost != "" || len(v.Damage) > 0) {
 			out.Hit("journal/read-again")
 			r.rereads++
@@ -145,7 +145,7 @@ func (r *recoveryReader) onRead(ev *event.Event, cfg *Config, out *event.Buf) {
 	default:
 		out.Hit("journal/unreadable")
 		image.ensureData(size)
-		image.Unread = append(image.Unread, Span{From: s.from, To: s.to})
+		image.Unreadable = append(image.Unreadable, Span{From: s.from, To: s.to})
 	}
 	r.tries = 0
 	r.todo = r.todo[:len(r.todo)-1]

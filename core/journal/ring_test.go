@@ -117,7 +117,7 @@ func (w *world) complete() {
 // registerChunks records every prepared chunk in the superblock.
 func (w *world) registerChunks() {
 	w.super.Chunks = w.j.Chunks()
-	w.j.Count(w.super.Chunks)
+	w.j.RegisterChunks(w.super.Chunks)
 }
 
 func (w *world) endTurn() { w.j.EndTurn(w.now, &w.out); w.disk.take(&w.out) }
@@ -273,7 +273,7 @@ func TestJournal_RecoversEveryAckedFrameAfterAnyCrash(t *testing.T) {
 			}
 			images := w.images()
 			slices.Reverse(images)
-			if again := Judge(w.super, w.from, images); !reflect.DeepEqual(r, again) {
+			if again := Validate(w.super, w.from, images); !reflect.DeepEqual(r, again) {
 				t.Fatalf("chunk order changes the result from %+v to %+v", r, again)
 			}
 			w.restart(r)

@@ -10,9 +10,9 @@ import (
 
 // ChunkImage holds the contents of one chunk file.
 type ChunkImage struct {
-	Number int64
-	Data   []byte // a trailing partial block is ignored
-	Unread []Span // ranges of Data that could not be read, ascending
+	Number     int64
+	Data       []byte // a trailing partial block is ignored
+	Unreadable []Span // ranges of Data that could not be read, ascending
 }
 
 // Span is the byte range [From, To) of a chunk.
@@ -20,7 +20,7 @@ type Span struct{ From, To int64 }
 
 // isUnreadable reports whether any byte in [from, to) could not be read.
 func (c *ChunkImage) isUnreadable(from, to int64) bool {
-	for _, s := range c.Unread {
+	for _, s := range c.Unreadable {
 		if s.From < to && from < s.To {
 			return true
 		}

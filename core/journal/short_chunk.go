@@ -54,5 +54,5 @@ func (c *ChunkImage) pad(size int64) {
 	end := int64(len(c.Data)) &^ (event.BlockSize - 1)
 	data := make([]byte, size)
 	copy(data, c.Data[:end])
-	c.Data, c.Unread = data, append(slices.Clone(c.Unread), Span{From: end, To: size})
+	c.Data, c.Unreadable = data, append(slices.Clone(c.Unreadable), Span{From: end, To: size})
 }

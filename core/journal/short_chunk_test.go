@@ -44,17 +44,17 @@ func TestRegisterChunks_PrecedesFirstFrame(t *testing.T) {
 		}
 	}
 	finish()
-	b.j.Count(1)
+	b.j.RegisterChunks(1)
 	for range 3 { // two frames fill a chunk
 		b.j.Stage(Entry{Kind: EntryAppend}, make([]byte, b.j.MaxPayload()))
 		b.endTurn()
 		finish()
 	}
-	if b.j.Durable() != 3 || !b.j.WantsCount() || b.j.Chunks() < 2 {
+	if b.j.Durable() != 3 || !b.j.NeedsRegistration() || b.j.Chunks() < 2 {
 		t.Fatalf("got durable bound %d, %d chunks, needs registration %t; want 3, at least 2, true",
-			b.j.Durable(), b.j.Chunks(), b.j.WantsCount())
+			b.j.Durable(), b.j.Chunks(), b.j.NeedsRegistration())
 	}
-	b.j.Count(b.j.Chunks())
+	b.j.RegisterChunks(b.j.Chunks())
 	b.endTurn()
 	finish()
 	if b.j.Durable() != 4 {
@@ -89,9 +89,9 @@ func TestValidate_TruncatedChunks(t *testing.T) {
 	} {
 		super := testSuper
 		super.ChunkSize = tt.chunkSize
-		r := Judge(super, 0, []ChunkImage{{Data: data[:tt.blocks*event.BlockSize]}})
+		r := Validate(super, 0, []ChunkImage{{Data: data[:tt.blocks*event.BlockSize]}})
 		if len(r.Damage) != tt.damage || !strings.HasPrefix(r.Lost, tt.lost) || (r.Lost == "") != (tt.lost == "") ||
-			r.Torn != tt.torn || len(r.Unread) > 0 {
+			r.Torn != tt.torn || len(r.Unreadable) > 0 {
 			t.Errorf("%s: %+v", tt.name, r)
 		}
 	}

@@ -13,10 +13,10 @@ const EntryOverhead = 2 * entrySize
 // Available returns the largest payload, in bytes, that can be staged as one more entry without using the reserve
 // (WAL6) or queueing a second frame (REPL15). If it is 0 or less, the caller must delay appends until a completion,
 // checkpoint or new chunk frees space. To stage several entries after one call, add EntryOverhead for each.
-func (j *Journal) Available() int64 { return j.RoomBehind(0) }
+func (j *Journal) Available() int64 { return j.AvailableAfter(0) }
 
 // AvailableAfter is like Available, but assumes that the given number of control entries are staged first.
-func (j *Journal) RoomBehind(entries int) int64 {
+func (j *Journal) AvailableAfter(entries int) int64 {
 	entries += len(j.open.entries)
 	if !j.ready || j.failure != "" || len(j.closed) > 0 || entries >= j.cfg.maxEntries() {
 		return 0
@@ -39,7 +39,7 @@ func (j *Journal) deferring() bool {
 
 // ForceSubmit lets the frames up to and including seq use the reserve. The store calls it when a checkpoint or
 // shutdown is waiting for them.
-func (j *Journal) Demand(seq uint64, now event.Time, out *event.Buf) {
+func (j *Journal) ForceSubmit(seq uint64, now event.Time, out *event.Buf) {
 	held := j.deferring()
 	if j.forced = max(j.forced, seq+1); held {
 		out.Hit("journal/reserve-spent")
@@ -97,7 +97,9 @@ func (j *Journal) prepareChunks(now event.Time, out *event.Buf) {
 func (j *Journal) headroom() int64 { return j.cfg.ChunkSize + int64(j.cfg.MaxFrame) + j.cfg.Reserve }
 
 // NeedsRegistration reports whether a prepared chunk will be needed soon but is not yet recorded in the superblock.
-func (j *Journal) WantsCount() bool { return len(j.unregistered) > 0 && j.ring.space() < j.headroom() }
+func (j *Journal) NeedsRegistration() bool {
+	return len(j.unregistered) > 0 && j.ring.space() < j.headroom()
+}
 
 // preparing reports whether a chunk is being prepared or awaits registration.
 func (j *Journal) preparing() bool { return len(j.prepare.jobs)+len(j.unregistered) > 0 }
@@ -107,7 +109,7 @@ func (j *Journal) Starved() bool { return j.failure == "" && j.prepare.retryAt !
 
 // PauseGrowth stops or resumes the allocation of new chunks. The store pauses it on a full file system, to leave the
 // remaining space for the work that will free more.
-func (j *Journal) Leave(paused bool) { j.prepare.paused = paused }
+func (j *Journal) PauseGrowth(paused bool) { j.prepare.paused = paused }
 
 // onPrepared handles the completion of a chunk preparation step.
 func (j *Journal) onPrepared(ev *event.Event, out *event.Buf) {
@@ -120,8 +122,8 @@ func (j *Journal) onPrepared(ev *event.Event, out *event.Buf) {
 	if ready {
 		j.unregistered = append(j.unregistered, freeChunk{number: number})
 		j.ready = true
-		if mutant.Enabled(mutant.ChunkUncounted) {
-			j.Count(number + 1)
+		if mutant.Enabled(mutant.ChunkUnregistered) {
+			j.RegisterChunks(number + 1)
 		}
 	}
 	j.prepareChunks(ev.Now, out)

@@ -11,7 +11,7 @@ import (
 
 // CanSubmit reports whether another frame may be submitted under the Config.InFlight and Config.Writing limits. A
 // frame that waits only for dependent writes does not count against Writing.
-func (j *Journal) Accepts() bool {
+func (j *Journal) CanSubmit() bool {
 	if j.failure != "" || len(j.inFlight) >= j.cfg.InFlight {
 		return false
 	}
@@ -27,7 +27,7 @@ func (j *Journal) Accepts() bool {
 // EndTurn submits the staged entries if CanSubmit allows. Otherwise the open group keeps growing until a write
 // completes, which is how group commit arises.
 func (j *Journal) EndTurn(now event.Time, out *event.Buf) {
-	for j.staged() && j.Accepts() && !j.deferring() {
+	for j.staged() && j.CanSubmit() && !j.deferring() {
 		if len(j.closed) == 0 {
 			j.closeGroup()
 		}

@@ -35,16 +35,16 @@ type validator struct {
 
 // Validate returns the frames of super's incarnation starting at sequence number from, and classifies any damage
 // (WAL1). It is pure, does not depend on the order of chunks, and accepts arbitrary chunk contents.
-func Judge(super Superblock, from uint64, chunks []ChunkImage) *Recovery {
+func Validate(super Superblock, from uint64, chunks []ChunkImage) *Recovery {
 	v := validator{super: super, seq: max(super.First, from)}
 	v.out.Next = max(v.seq, super.Durable)
 	v.out.Durable = super.Durable
 	for i := range chunks {
-		for _, span := range chunks[i].Unread {
-			v.out.Unread = append(v.out.Unread, Hole{chunks[i].Number, span})
+		for _, span := range chunks[i].Unreadable {
+			v.out.Unreadable = append(v.out.Unreadable, Hole{chunks[i].Number, span})
 		}
 	}
-	slices.SortStableFunc(v.out.Unread, func(a, b Hole) int { return cmp.Compare(a.Chunk, b.Chunk) })
+	slices.SortStableFunc(v.out.Unreadable, func(a, b Hole) int { return cmp.Compare(a.Chunk, b.Chunk) })
 	shortReason := ""
 	v.chunks, shortReason = padShortChunks(&super, chunks)
 	v.checkMissingChunks(from)
@@ -53,7 +53,7 @@ func Judge(super Superblock, from uint64, chunks []ChunkImage) *Recovery {
 	for v.step() {
 	}
 	if shortReason != "" && v.out.Lost != "" {
-		v.out.Lost, v.out.Doubt = shortReason+": "+v.out.Lost, false
+		v.out.Lost, v.out.LossUncertain = shortReason+": "+v.out.Lost, false
 	}
 	return &v.out
 }
@@ -130,7 +130,7 @@ func (v *validator) chainsToPrevious(f *ScannedFrame) bool {
 // isTornTail reports whether the bad frame seq is a torn tail rather than corruption (WAL1). An unreadable block is
 // never a torn write.
 func (v *validator) isTornTail(unread bool) bool {
-	if mutant.Enabled(mutant.CutBelowDurable) {
+	if mutant.Enabled(mutant.DiscardBelowDurable) {
 		return true
 	}
 	return v.seq >= v.out.Durable && !unread
@@ -187,7 +187,7 @@ func (v *validator) handleMissing() bool {
 	end := max(v.out.Durable, v.seq+1) // the first frame that need not exist
 	if len(v.frames) == 0 || v.frames[0].Seq > end {
 		above := v.seq >= v.out.Durable
-		v.out.Doubt = above && v.out.Lost == "" && len(v.frames) == 0
+		v.out.LossUncertain = above && v.out.Lost == "" && len(v.frames) == 0
 		v.reportLostFrames(v.seq, end)
 		v.seq, v.prev = end, nil
 		v.out.Torn = above && len(v.frames) > 0
@@ -226,7 +226,7 @@ func (v *validator) mayBeUnreadable() bool {
 	first := v.seq == v.super.First
 	for i := range v.chunks {
 		c := &v.chunks[i]
-		if len(c.Unread) == 0 {
+		if len(c.Unreadable) == 0 {
 			continue
 		}
 		if c.isHeaderUnreadable(0) || (v.prev == nil && !first) {
@@ -281,11 +281,11 @@ func (v *validator) reportLoss(format string, args ...any) {
 // DiscardTorn removes entry k of r.Frames[i], whose direct write turned out to be incomplete, and the later entries
 // of the same partition that depend on it. Other partitions keep their entries: these were never acknowledged, but
 // keeping them is safe.
-func (r *Recovery) Withdraw(i, k int) {
+func (r *Recovery) DiscardTorn(i, k int) {
 	e := r.Frames[i].Entries[k]
 	r.Torn = true
-	if seq := r.Frames[i].Seq; r.Withdrawn == 0 || seq < r.Withdrawn {
-		r.Withdrawn = seq
+	if seq := r.Frames[i].Seq; r.FirstDiscarded == 0 || seq < r.FirstDiscarded {
+		r.FirstDiscarded = seq
 	}
 	for superseded := false; i < len(r.Frames); i, k = i+1, 0 {
 		f := &r.Frames[i]
@@ -320,7 +320,7 @@ func (e *Entry) supersedes(torn *Entry) bool {
 }
 
 // MarkDamaged moves entry k of r.Frames[i] to r.Damage, keeping that list in order.
-func (r *Recovery) Lose(i, k int, reason string) {
+func (r *Recovery) MarkDamaged(i, k int, reason string) {
 	f := &r.Frames[i]
 	d := Damage{Seq: f.Seq, Entry: f.Entries[k], Reason: reason}
 	at := slices.IndexFunc(r.Damage, func(o Damage) bool {

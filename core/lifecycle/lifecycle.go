@@ -37,7 +37,7 @@ func (s State) String() string {
 }
 
 // Description explains the state to an operator in one sentence.
-func (s State) Sentence() string {
+func (s State) Description() string {
 	switch s {
 	case Starting:
 		return "The data directory is being opened."
@@ -86,7 +86,7 @@ func (l *Lifecycle) Reason() string { return l.reason }
 func (l *Lifecycle) Ready() bool { return l.state == Running }
 
 // TransitionTo enters s, which must be the next state or a later Stopping or Stopped (Y-1).
-func (l *Lifecycle) Become(now event.Time, s State) {
+func (l *Lifecycle) TransitionTo(now event.Time, s State) {
 	if s <= l.state || s < Stopping && s != l.state+1 {
 		invariant.Violated("Y-1: invalid transition from %s to %s", l.state, s)
 	}

@@ -10,8 +10,8 @@ import (
 func TestLifecycle_StatesFollowEachOther(t *testing.T) {
 	l := New(Identity{Node: 1})
 	for i, s := range []State{Recovering, Registering, Running, Stopping} {
-		l.Become(event.Time(i), s)
-		if l.State() != s || l.Since() != event.Time(i) || l.Ready() != (s == Running) || s.Sentence() == "" {
+		l.TransitionTo(event.Time(i), s)
+		if l.State() != s || l.Since() != event.Time(i) || l.Ready() != (s == Running) || s.Description() == "" {
 			t.Errorf("%s since %d, ready %v", l.State(), l.Since(), l.Ready())
 		}
 	}
@@ -26,9 +26,9 @@ func TestLifecycle_MayStopFromAnywhere(t *testing.T) {
 	for _, upTo := range []State{Starting, Recovering, Registering, Running} {
 		l := New(Identity{})
 		for s := Recovering; s <= upTo; s++ {
-			l.Become(0, s)
+			l.TransitionTo(0, s)
 		}
-		l.Become(0, Stopping)
+		l.TransitionTo(0, Stopping)
 	}
 }
 
@@ -40,7 +40,7 @@ func TestLifecycle_NoStateIsSkippedOrEnteredAgain(t *testing.T) {
 					t.Errorf("transition from starting to %s did not violate Y-1", bad)
 				}
 			}()
-			New(Identity{}).Become(0, bad)
+			New(Identity{}).TransitionTo(0, bad)
 		}()
 	}
 }

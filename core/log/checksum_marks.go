@@ -17,9 +17,9 @@ import (
 // segments from older formats until their index is rebuilt.
 
 // ChecksumAt returns the running checksum at byte pos, or 0 if none is recorded there.
-func (s *Segment) SumAt(pos int64) uint64 {
+func (s *Segment) ChecksumAt(pos int64) uint64 {
 	if pos == 0 {
-		return record.FirstSum
+		return record.InitialChecksum
 	}
 	if at, sum := s.NextMark(pos - 1); at == pos {
 		return sum

@@ -9,14 +9,14 @@ import (
 // Each mark has the checksum of the preceding batches, also after a checkpoint, an index rebuild or a truncation.
 func TestSegment_MarksHoldRunningChecksums(t *testing.T) {
 	l, x := New(settings, 0), NewScanner(settings.IndexInterval)
-	sums := map[int64]uint64{0: record.FirstSum}
+	sums := map[int64]uint64{0: record.InitialChecksum}
 	add := func(n int64) {
 		for range n {
 			b := header(l.End(), l.End()+1, 61+l.End(), 0, -1)
 			x.Batch(b, l.Active().Size)
 			before := sums[l.Active().Size]
 			l.Append(b)
-			sums[l.Active().Size] = b.RunningSum(before)
+			sums[l.Active().Size] = b.RunningChecksum(before)
 		}
 	}
 	check := func(when string, maxGap int64) {
@@ -24,7 +24,7 @@ func TestSegment_MarksHoldRunningChecksums(t *testing.T) {
 		g := l.Active()
 		for pos := int64(0); pos < g.Size; {
 			at, sum := g.NextMark(pos)
-			if at <= pos || at-pos > maxGap || sum != sums[at] || g.SumAt(at) != sum {
+			if at <= pos || at-pos > maxGap || sum != sums[at] || g.ChecksumAt(at) != sum {
 				t.Fatalf("%s: NextMark(%d) = %d, checksum %x; want checksum %x", when, pos, at, sum, sums[at])
 			}
 			pos = at
@@ -42,10 +42,10 @@ func TestSegment_MarksHoldRunningChecksums(t *testing.T) {
 	check("from a checkpoint", known)
 	add(20)
 	check("appended after a checkpoint", known)
-	l.KnowIndex(0, index)
+	l.CompleteIndex(0, index)
 	check("with its index", near)
 	to := l.Active().Index.Entries[3]
-	l.Truncate(to.Offset, to.Pos, l.Active().SumAt(to.Pos))
+	l.Truncate(to.Offset, to.Pos, l.Active().ChecksumAt(to.Pos))
 	check("truncated", near)
 	add(3)
 	check("appended after a truncation", near)
@@ -65,7 +65,7 @@ func TestCompleteIndex_SetsMissingChecksum(t *testing.T) {
 	if at, sum := a.NextMark(0); at != a.Size || sum != 0 {
 		t.Errorf("unexpected mark or checksum at byte %d", at)
 	}
-	l.KnowIndex(0, x.Index)
+	l.CompleteIndex(0, x.Index)
 	if a.Sum != want || a.Sum == 0 {
 		t.Errorf("got checksum %x, want %x", a.Sum, want)
 	}
@@ -73,7 +73,7 @@ func TestCompleteIndex_SetsMissingChecksum(t *testing.T) {
 
 // A range's checksum depends only on the batches in it.
 func TestLog_RangeChecksum(t *testing.T) {
-	sum := uint64(record.FirstSum)
+	sum := uint64(record.InitialChecksum)
 	far := settings
 	far.IndexInterval = 200 // some batches have no mark
 	l := New(far, 0)
@@ -81,10 +81,10 @@ func TestLog_RangeChecksum(t *testing.T) {
 		b := header(i, i+1, 61, 0, -1)
 		if i == 20 {
 			l.Roll()
-			sum = record.FirstSum
+			sum = record.InitialChecksum
 		}
 		l.Append(b)
-		sum = b.RunningSum(sum)
+		sum = b.RunningChecksum(sum)
 	}
 	first := l.Segments()[0]
 	entry := first.Index.Entries[1]

@@ -76,7 +76,7 @@ func Decode(settings Settings, p []byte) (l *Log, rest []byte, err error) {
 			s.idleAt = s.End
 		}
 		if s.Size == 0 {
-			s.Sum = record.FirstSum
+			s.Sum = record.InitialChecksum
 		}
 		s.Index.From, s.Index.Sum = s.Size, s.Sum
 		l.segments = append(l.segments, s)

@@ -14,14 +14,14 @@ func FuzzDecode(f *testing.F) {
 	l.Roll()
 	l.Append(header(5, 9, 300, 4, 8))
 	l.Flush(l.End())
-	l.Advance(4)
+	l.AdvanceStart(4)
 	f.Add(l.AppendTo(nil))
 	state := fuzz.Decoder[*Log]{
 		Decode: func(p []byte) (*Log, error) { l, _, err := Decode(settings, p); return l, err },
 		Encode: func(l *Log) []byte { return l.AppendTo(nil) },
 	}
 	f.Fuzz(func(t *testing.T, p []byte) {
-		l, ok := state.Judge(t, p)
+		l, ok := state.Check(t, p)
 		if !ok {
 			return
 		}
@@ -32,6 +32,6 @@ func FuzzDecode(f *testing.F) {
 			t.Fatalf("last epoch %d ends at %d, want %d", epoch, end, l.End())
 		}
 		l.NeedsRoll(1, 1)
-		l.Advance(l.End())
+		l.AdvanceStart(l.End())
 	})
 }

@@ -73,7 +73,7 @@ func (x *Index) ceiling(offset int64) int64 {
 
 // Prefix returns the longest prefix of s that ends at or before byte pos, either at an index entry or at the end of
 // s.
-func (s *Segment) Below(pos int64) Segment {
+func (s *Segment) Prefix(pos int64) Segment {
 	part := *s
 	if pos >= s.Size {
 		return part
@@ -96,7 +96,7 @@ type Scanner struct {
 
 // NewScanner returns a scanner at the start of a segment. interval is the index interval in bytes.
 func NewScanner(interval int64) *Scanner {
-	return &Scanner{Index: Index{Sum: record.FirstSum}, interval: interval, max: -1}
+	return &Scanner{Index: Index{Sum: record.InitialChecksum}, interval: interval, max: -1}
 }
 
 // Resume returns a scanner that extends the index prefix x of the segment with the given base offset. The caller must
@@ -116,5 +116,5 @@ func Resume(interval, base int64, x Index) (s *Scanner, offset, pos int64) {
 func (s *Scanner) Batch(b record.Batch, pos int64) {
 	s.Index.add(b.BaseOffset(), pos, s.max, s.Index.Sum, s.interval)
 	s.max = max(s.max, b.MaxTimestamp())
-	s.Index.Sum = b.RunningSum(s.Index.Sum)
+	s.Index.Sum = b.RunningChecksum(s.Index.Sum)
 }

@@ -31,8 +31,8 @@ func New(settings Settings, base int64) *Log {
 
 func emptySegment(base int64) Segment {
 	return Segment{
-		Base: base, End: base, MaxTimestamp: -1, First: -1, Idle: -1, idleAt: -1, Sum: record.FirstSum,
-		Index: Index{Sum: record.FirstSum},
+		Base: base, End: base, MaxTimestamp: -1, First: -1, Idle: -1, idleAt: -1, Sum: record.InitialChecksum,
+		Index: Index{Sum: record.InitialChecksum},
 	}
 }
 
@@ -86,7 +86,7 @@ func (l *Log) Roll() {
 
 // SkipTo starts a new segment at base, which must be above the log end offset, leaving a gap. Recovery uses it to
 // keep the records that follow a damaged range.
-func (l *Log) Gap(base int64) {
+func (l *Log) SkipTo(base int64) {
 	if base <= l.end {
 		invariant.Violated("L-6: skipping to offset %d, which is not above log end offset %d", base, l.end)
 	}
@@ -106,7 +106,7 @@ func (l *Log) Append(b record.Batch) {
 	l.Assign(b.LeaderEpoch(), base)
 	a := l.Active()
 	a.Index.add(base, a.Size, a.MaxTimestamp, a.Sum, l.settings.IndexInterval)
-	a.Sum = b.RunningSum(a.Sum)
+	a.Sum = b.RunningChecksum(a.Sum)
 	if a.Size == 0 {
 		a.First = maxTimestamp
 	}
@@ -182,7 +182,7 @@ func (l *Log) Truncate(to, size int64, sum uint64) (removed []int64) {
 	}
 	l.generation++
 	epochsEnd := to
-	if mutant.Enabled(mutant.EpochsOutliveCut) {
+	if mutant.Enabled(mutant.EpochsSurviveTruncation) {
 		epochsEnd = math.MaxInt64
 	}
 	l.truncateEpochs(epochsEnd)
@@ -201,7 +201,7 @@ func (l *Log) Truncate(to, size int64, sum uint64) (removed []int64) {
 	s.End, s.Size, s.Sum = min(to, s.End), size, sum
 	s.Index.truncate(size, sum)
 	if s.End == s.Base {
-		s.MaxTimestamp, s.First, s.Sum = -1, -1, record.FirstSum
+		s.MaxTimestamp, s.First, s.Sum = -1, -1, record.InitialChecksum
 	}
 	l.end = s.End // less than to if to lies in a gap
 	l.flushed = min(l.flushed, l.end)
@@ -219,7 +219,7 @@ func (l *Log) Resolve(base, size, maxTimestamp int64, x Index) {
 
 // CompleteIndex supplies the missing index prefix of segment base. x and x.Sum must cover everything below the
 // segment's Index.From. A segment from a format without running checksums adopts x.Sum.
-func (l *Log) KnowIndex(base int64, x Index) {
+func (l *Log) CompleteIndex(base int64, x Index) {
 	n := l.Find(base)
 	s := &l.segments[n]
 	if s.Base != base || s.Index.From == 0 {
@@ -229,11 +229,11 @@ func (l *Log) KnowIndex(base int64, x Index) {
 		s.Sum = x.Sum
 	}
 	s.merge(x)
-	s.Index.From, s.Index.Sum = 0, record.FirstSum
+	s.Index.From, s.Index.Sum = 0, record.InitialChecksum
 }
 
 // AddIndexPrefix is like CompleteIndex when only the first part of the missing entries is available.
-func (l *Log) KnowPart(base int64, x Index) {
+func (l *Log) AddIndexPrefix(base int64, x Index) {
 	if s := &l.segments[l.Find(base)]; s.Base == base && s.Index.From > 0 {
 		s.merge(x)
 	}

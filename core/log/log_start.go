@@ -8,7 +8,7 @@ import (
 
 // AdvanceStart raises the log start offset to start and returns the base offsets of the removed segments. A lower
 // start is ignored.
-func (l *Log) Advance(start int64) (removed []int64) {
+func (l *Log) AdvanceStart(start int64) (removed []int64) {
 	if start <= l.start {
 		return nil
 	}
@@ -17,11 +17,11 @@ func (l *Log) Advance(start int64) (removed []int64) {
 	}
 	l.start = start
 	l.advanceEpochs(start)
-	return l.Shed()
+	return l.RemoveBelowStart()
 }
 
 // RemoveBelowStart removes the sealed segments entirely below the log start offset and returns their base offsets.
-func (l *Log) Shed() (removed []int64) {
+func (l *Log) RemoveBelowStart() (removed []int64) {
 	n := 0
 	for n < len(l.segments)-1 && l.segments[n].End <= l.start {
 		removed = append(removed, l.segments[n].Base)

@@ -89,7 +89,7 @@ func TestLog_MatchesModel(t *testing.T) {
 				}
 				b.next = b.base + rapid.Int64Range(1, 3).Draw(t, "count")
 				b.segment, b.pos = l.Active().Base, l.Active().Size
-				l.Shed()
+				l.RemoveBelowStart()
 				l.Append(header(b.base, b.next, b.size, b.epoch, b.ts))
 				n.assign(b.epoch, b.base)
 				n.batches = append(n.batches, b)
@@ -103,7 +103,7 @@ func TestLog_MatchesModel(t *testing.T) {
 				truncate(t, l, n)
 			case k == 8 && rapid.Bool().Draw(t, "advance"):
 				to := rapid.Int64Range(l.Start(), l.Flushed()).Draw(t, "start")
-				l.Advance(to)
+				l.AdvanceStart(to)
 				n.advance(to)
 			case k == 8:
 				l.Flush(rapid.Int64Range(l.Flushed(), l.End()).Draw(t, "flushed"))
@@ -124,7 +124,7 @@ func truncate(t *rapid.T, l *Log, n *naive) {
 		}
 	}
 	generation := l.Generation()
-	l.Truncate(to, size, l.Segments()[l.Find(to)].SumAt(size))
+	l.Truncate(to, size, l.Segments()[l.Find(to)].ChecksumAt(size))
 	if l.Generation() != generation+1 {
 		t.Fatalf("truncation did not increment generation %d", generation)
 	}
@@ -207,7 +207,7 @@ func TestLog_TruncationAtTheEndTrimsEpochs(t *testing.T) {
 
 func TestLog_TruncationBeforeTheFirstSegment(t *testing.T) {
 	l := New(settings, 0)
-	l.Gap(6)
+	l.SkipTo(6)
 	l.Append(header(6, 9, 100, 1, 7))
 	if removed := l.Truncate(4, 0, 0); !slices.Equal(removed, []int64{6}) || l.End() != 4 || l.Active().Base != 4 ||
 		l.Active().Size != 0 {
@@ -221,7 +221,7 @@ func TestLog_TruncationBeforeTheFirstSegment(t *testing.T) {
 func TestLog_KeepsBatchesAfterGap(t *testing.T) {
 	l := New(settings, 0)
 	l.Append(header(0, 5, 100, 0, 7))
-	l.Gap(9)
+	l.SkipTo(9)
 	l.Append(header(9, 12, 80, 1, 8))
 	l, _, err := Decode(settings, l.AppendTo(nil))
 	if err != nil {
@@ -239,13 +239,13 @@ func TestLog_AdvanceDropsWholeSegmentsOnly(t *testing.T) {
 		l.Roll()
 	}
 	l.Flush(30)
-	if removed := l.Advance(15); !slices.Equal(removed, []int64{0}) || l.Start() != 15 {
+	if removed := l.AdvanceStart(15); !slices.Equal(removed, []int64{0}) || l.Start() != 15 {
 		t.Errorf("removed %v, start %d; want [0], 15", removed, l.Start())
 	}
 	if want := []EpochEntry{{1, 15}, {2, 20}}; !slices.Equal(l.Epochs(), want) {
 		t.Errorf("epochs %v, want %v", l.Epochs(), want)
 	}
-	if removed := l.Advance(12); removed != nil || l.Start() != 15 {
+	if removed := l.AdvanceStart(12); removed != nil || l.Start() != 15 {
 		t.Errorf("log start moved to %d, want 15", l.Start())
 	}
 }
@@ -261,7 +261,7 @@ func TestScanner_BuildsTheIndexThatAppendsBuild(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.KnowIndex(0, x.Index)
+	r.CompleteIndex(0, x.Index)
 	if got := r.Active().Index; got.From != 0 || !slices.Equal(got.Entries, want) {
 		t.Errorf("scanned %v, want %v", got.Entries, want)
 	}
@@ -281,7 +281,7 @@ func TestScanner_ResumesFromPrefix(t *testing.T) {
 	}
 	g := l.Active()
 	for at := int64(0); at <= g.Size; at++ {
-		part := g.Below(at)
+		part := g.Prefix(at)
 		if part.Size > at || part.Size < at-2*settings.IndexInterval-200 || part.Base != 5 {
 			t.Fatalf("prefix up to byte %d has unexpected size %d", at, part.Size)
 		}

@@ -20,10 +20,10 @@ type Mark struct {
 //
 // With these batches the caller can rewrite those blocks without reading them. The range extends at least reach bytes
 // past the start of the interval, or to the end of the segment.
-func (s *Segment) Stretch(offset, block, reach int64) (from, to Mark) {
+func (s *Segment) RepairRange(offset, block, reach int64) (from, to Mark) {
 	entries := s.Index.Entries
 	next := sort.Search(len(entries), func(i int) bool { return entries[i].Offset > offset })
-	from, to = Mark{Offset: s.Base, Sum: record.FirstSum}, Mark{Offset: s.End, Pos: s.Size, Sum: s.Sum}
+	from, to = Mark{Offset: s.Base, Sum: record.InitialChecksum}, Mark{Offset: s.End, Pos: s.Size, Sum: s.Sum}
 	around := int64(0)
 	if next > 0 {
 		around = entries[next-1].Pos

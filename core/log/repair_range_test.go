@@ -16,7 +16,7 @@ func TestSegment_RepairRange(t *testing.T) {
 		{65, 0, 400, 1000},  // to the end
 		{10, 5000, 0, 1000}, // clamped to the end
 	} {
-		from, to := s.Stretch(c.offset, 100, c.reach)
+		from, to := s.RepairRange(c.offset, 100, c.reach)
 		if from.Pos != c.from || to.Pos != c.to {
 			t.Errorf("offset %d, reach %d: got [%d, %d), want [%d, %d)",
 				c.offset, c.reach, from.Pos, to.Pos, c.from, c.to)

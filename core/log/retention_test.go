@@ -124,7 +124,7 @@ func TestRetentionStart_MatchesModel(t *testing.T) {
 			t.Fatalf("got start %d, more %v; want start %d", start, more, n)
 		}
 		l.Flush(l.End())
-		if removed := l.Advance(start); len(removed) != min(int(start), len(timestamps)-1) {
+		if removed := l.AdvanceStart(start); len(removed) != min(int(start), len(timestamps)-1) {
 			t.Fatalf("wrong number of segments removed (%d) for start %d", len(removed), start)
 		}
 	})

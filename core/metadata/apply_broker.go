@@ -14,15 +14,15 @@ func (e *Edit) registerBroker(r *RegisterBrokerRecord) error {
 		return fmt.Errorf("broker %d registers with epoch %d after epoch %d", r.Broker, r.Epoch, old.Epoch)
 	}
 	e.im.brokers.put(e.token, r.Broker, &Broker{
-		Node:           r.Broker,
-		Epoch:          r.Epoch,
-		Incarnation:    r.Incarnation,
-		Endpoints:      r.Endpoints,
-		Features:       r.Features,
-		Rack:           r.Rack,
-		Fenced:         r.Fenced,
-		ControlledStop: r.InControlledShutdown,
-		Directories:    r.Directories,
+		Node:                 r.Broker,
+		Epoch:                r.Epoch,
+		Incarnation:          r.Incarnation,
+		Endpoints:            r.Endpoints,
+		Features:             r.Features,
+		Rack:                 r.Rack,
+		Fenced:               r.Fenced,
+		InControlledShutdown: r.InControlledShutdown,
+		Directories:          r.Directories,
 	})
 	return nil
 }
@@ -56,7 +56,7 @@ func (e *Edit) changeBroker(r *BrokerRegistrationChangeRecord) error {
 	if b.Fenced, err = changeFlag(b.Fenced, r.Fenced); err != nil {
 		return err
 	}
-	if b.ControlledStop, err = changeFlag(b.ControlledStop, r.InControlledShutdown); err != nil {
+	if b.InControlledShutdown, err = changeFlag(b.InControlledShutdown, r.InControlledShutdown); err != nil {
 		return err
 	}
 	if r.Directories != nil {

@@ -36,7 +36,7 @@ func FuzzRecord(f *testing.F) {
 		Encode: func(r Record) []byte { return Append(nil, r) },
 		Same:   func(r, again Record) bool { return fmt.Sprintf("%+v", r) == fmt.Sprintf("%+v", again) },
 	}
-	f.Fuzz(func(t *testing.T, p []byte) { record.Judge(t, p) })
+	f.Fuzz(func(t *testing.T, p []byte) { record.Check(t, p) })
 }
 
 // FuzzLog replays length-prefixed records and queries the image as a broker would. Accepted records must not violate

@@ -34,15 +34,15 @@ func compareResources(a, b resource) int {
 
 // Broker is one registered broker.
 type Broker struct {
-	Node           event.NodeID
-	Epoch          int64 // offset of the registration record
-	Incarnation    event.UUID
-	Endpoints      []event.Endpoint
-	Features       []event.Feature
-	Rack           string
-	Fenced         bool
-	ControlledStop bool
-	Directories    []event.UUID
+	Node                 event.NodeID
+	Epoch                int64 // offset of the registration record
+	Incarnation          event.UUID
+	Endpoints            []event.Endpoint
+	Features             []event.Feature
+	Rack                 string
+	Fenced               bool
+	InControlledShutdown bool
+	Directories          []event.UUID
 }
 
 // Topic is one topic. Its partitions are numbered from 0 without a gap (M-5).
@@ -71,7 +71,7 @@ type Partition struct {
 }
 
 // IsReassigning reports whether a reassignment is in progress.
-func (p *Partition) Reassigned() bool { return len(p.Adding)+len(p.Removing) > 0 }
+func (p *Partition) IsReassigning() bool { return len(p.Adding)+len(p.Removing) > 0 }
 
 // replicationFactor returns the number of replicas, excluding those being added.
 func (p *Partition) replicationFactor() int { return len(p.Replicas) - len(p.Adding) }

@@ -7,7 +7,7 @@ import (
 )
 
 // SnapshotCursor is a position in the sequence returned by Image.Records. The zero value is the start.
-type Place struct {
+type SnapshotCursor struct {
 	part      int   // partFeatures to partPIDs
 	item      entry // position within the part
 	partition entry // position within a topic, once its TopicRecord was returned
@@ -32,11 +32,11 @@ func (s *sorted[K, V]) entry(e entry) (k K, v V, next entry, ok bool) {
 // Records returns about n snapshot records starting at from, and the cursor for the next call; it returns none at the
 // end. Applying all of them to an empty image with Edit.ApplySnapshotRecord rebuilds im. The image is immutable, so
 // the calls may be spread over time.
-func (im *Image) Records(from Place, n int) (records []Record, next Place) {
+func (im *Image) Records(from SnapshotCursor, n int) (records []Record, next SnapshotCursor) {
 	for next = from; len(records) < n && next.part <= partPIDs; {
 		r, after, ok := im.recordsAt(next)
 		if !ok {
-			next = Place{part: next.part + 1}
+			next = SnapshotCursor{part: next.part + 1}
 			continue
 		}
 		records, next = append(records, r...), after
@@ -54,7 +54,7 @@ const (
 )
 
 // recordsAt returns the records of the item at the cursor. ok is false at the end of the part.
-func (im *Image) recordsAt(at Place) (records []Record, next Place, ok bool) {
+func (im *Image) recordsAt(at SnapshotCursor) (records []Record, next SnapshotCursor, ok bool) {
 	next = at
 	switch at.part {
 	case partFeatures:
@@ -79,7 +79,7 @@ func (im *Image) recordsAt(at Place) (records []Record, next Place, ok bool) {
 		}
 		_, p, more, ok := t.partitions.entry(at.partition)
 		if !ok {
-			return nil, Place{part: at.part, item: after}, true
+			return nil, SnapshotCursor{part: at.part, item: after}, true
 		}
 		next.partition = more
 		return []Record{im.partitionRecord(t, p)}, next, true
@@ -99,7 +99,7 @@ func (im *Image) recordsAt(at Place) (records []Record, next Place, ok bool) {
 func (b *Broker) record() Record {
 	return &RegisterBrokerRecord{
 		Broker: b.Node, Epoch: b.Epoch, Incarnation: b.Incarnation, Endpoints: b.Endpoints, Features: b.Features,
-		Rack: b.Rack, Fenced: b.Fenced, InControlledShutdown: b.ControlledStop, Directories: b.Directories,
+		Rack: b.Rack, Fenced: b.Fenced, InControlledShutdown: b.InControlledShutdown, Directories: b.Directories,
 	}
 }
 
@@ -120,7 +120,7 @@ func (im *Image) partitionRecord(t *Topic, p *Partition) Record {
 
 // ApplySnapshotRecord applies a record without moving the offset. After the last one, call Advance with the last
 // offset that the snapshot covers.
-func (e *Edit) Lay(r Record) error {
+func (e *Edit) ApplySnapshotRecord(r Record) error {
 	if err := e.apply(r); err != nil {
 		return fmt.Errorf("cannot apply snapshot record: %w", err)
 	}

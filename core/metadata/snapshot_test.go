@@ -26,11 +26,11 @@ func TestRecords_RebuildTheImage(t *testing.T) {
 // checkRecords rebuilds im from its snapshot records, step at a time, and compares the result.
 func checkRecords(t interface{ Fatalf(string, ...any) }, im *Image, step int) {
 	edit := New(event.UUID{1}).Edit()
-	for records, next := im.Records(Place{}, step); len(records) > 0; records, next = im.Records(next, step) {
+	for records, next := im.Records(SnapshotCursor{}, step); len(records) > 0; records, next = im.Records(next, step) {
 		for _, r := range records {
 			decoded, err := Decode(Append(nil, r))
 			if err == nil {
-				err = edit.Lay(decoded)
+				err = edit.ApplySnapshotRecord(decoded)
 			}
 			if err != nil {
 				t.Fatalf("%+v: %v; image:\n%s", r, err, dump(im))

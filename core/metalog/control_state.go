@@ -23,7 +23,7 @@ type voterSet struct {
 }
 
 // NewControlState is the store.Config.NewDerived function for a store that holds the metadata log.
-func NewMarks(event.TP) store.Derived { return &controlState{} }
+func NewControlState(event.TP) store.Derived { return &controlState{} }
 
 // Apply updates the state from a control batch, and ignores other batches.
 func (m *controlState) Apply(b record.Batch) {

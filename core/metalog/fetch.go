@@ -124,7 +124,7 @@ func (l *Log) Read(from, bytes int64, out *event.Buf) (done store.ReadDone, now 
 }
 
 // IsTrimmed reports whether offset is below the log start offset, and so covered only by the snapshot.
-func (l *Log) Skipped(offset int64) bool { return offset < l.part.Log().Start() }
+func (l *Log) IsTrimmed(offset int64) bool { return offset < l.part.Log().Start() }
 
 // Base returns the snapshot that precedes the log.
 func (l *Log) Base() event.SnapshotID { return l.base }
@@ -144,7 +144,7 @@ func (l *Log) ReadBase(from, bytes int64, out *event.Buf) (done store.ReadDone, 
 }
 
 // DiscardRead releases a completed read that the caller will not collect.
-func (l *Log) Forgo(out *event.Buf) {
+func (l *Log) DiscardRead(out *event.Buf) {
 	for i := range l.read {
 		l.read[i].Drop(out)
 	}

@@ -33,7 +33,7 @@ func FuzzVoters(f *testing.F) {
 			return slices.Equal(e.voters, again.voters) && slices.Equal(e.rejoining, again.rejoining)
 		},
 	}
-	f.Fuzz(func(t *testing.T, p []byte) { voters.Judge(t, p) })
+	f.Fuzz(func(t *testing.T, p []byte) { voters.Check(t, p) })
 }
 
 // FuzzControlState fuzzes the decoder for checkpointed control state.
@@ -47,7 +47,7 @@ func FuzzControlState(f *testing.F) {
 		Encode: func(m *controlState) []byte { return m.AppendTo(nil) },
 		Same:   func(m, again *controlState) bool { return fmt.Sprintf("%+v", m) == fmt.Sprintf("%+v", again) },
 	}
-	f.Fuzz(func(t *testing.T, p []byte) { kept.Judge(t, p) })
+	f.Fuzz(func(t *testing.T, p []byte) { kept.Check(t, p) })
 }
 
 // FuzzRecords fuzzes fetched records and snapshots, which must never cause an invariant violation. Offsets and
@@ -61,7 +61,7 @@ func FuzzRecords(f *testing.F) {
 	f.Fuzz(func(t *testing.T, p []byte, snapshot bool) {
 		m := newMember(t)
 		m.receiveRequest(packet(2, 0, event.BeginQuorumEpoch{LeaderEpoch: 3}))
-		resp := event.QuorumFetchReply{AskedEpoch: 3, LastFetchedEpoch: -1, Leader: event.Leader{Node: 2, Epoch: 3}}
+		resp := event.QuorumFetchReply{RequestEpoch: 3, LastFetchedEpoch: -1, Leader: event.Leader{Node: 2, Epoch: 3}}
 		if !snapshot {
 			resp.Records = [][]byte{restampBatches(0, p)}
 			m.receiveResponse(packet(2, 0, resp))
@@ -73,7 +73,7 @@ func FuzzRecords(f *testing.F) {
 		half := len(p) / 2
 		for _, piece := range [][2]int{{0, half}, {half, len(p)}} {
 			m.receiveResponse(packet(2, 0, event.FetchSnapshotReply{
-				AskedEpoch: 3, Snapshot: resp.Snapshot, Size: int64(len(p)), Position: int64(piece[0]),
+				RequestEpoch: 3, Snapshot: resp.Snapshot, Size: int64(len(p)), Position: int64(piece[0]),
 				Bytes: p[piece[0]:piece[1]], Leader: resp.Leader,
 			}))
 		}

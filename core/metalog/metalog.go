@@ -11,16 +11,16 @@ import (
 
 // Config is the fixed configuration of a Log.
 type Config struct {
-	TP      event.TP // the log's partition in the store
-	Cluster event.UUID
-	Self    event.VoterID
-	First   []event.Voter // the one with the lowest ID runs for election first
+	TP              event.TP // the log's partition in the store
+	Cluster         event.UUID
+	Self            event.VoterID
+	BootstrapVoters []event.Voter // the one with the lowest ID runs for election first
 	// ElectionTimeout, FetchTimeout and Retry are passed to raft.Config.
 	ElectionTimeout, FetchTimeout, Retry event.Time
 	SnapshotPiece                        int32
 	Rand                                 *rand.Source
 	// RequestCounter numbers outgoing requests. It is shared with the broker's other senders to keep numbers unique.
-	Asked *uint64
+	RequestCounter *uint64
 }
 
 // Log is one node's copy of the metadata log.
@@ -73,8 +73,8 @@ func New(now event.Time, wall int64, cfg Config, s *store.Store, out *event.Buf)
 	if err := l.recoverSnapshots(out); err != nil {
 		return nil, err
 	}
-	ids := make([]event.VoterID, len(cfg.First))
-	for i, v := range cfg.First {
+	ids := make([]event.VoterID, len(cfg.BootstrapVoters))
+	for i, v := range cfg.BootstrapVoters {
 		ids[i] = v.VoterID
 	}
 	h := s.Hard()
@@ -83,7 +83,7 @@ func New(now event.Time, wall int64, cfg Config, s *store.Store, out *event.Buf)
 		FetchTimeout: cfg.FetchTimeout, Retry: cfg.Retry, SnapshotPiece: cfg.SnapshotPiece, Rand: cfg.Rand,
 		BootstrapLeader: !slices.ContainsFunc(ids, func(v event.VoterID) bool { return v.Node < cfg.Self.Node }),
 	}, raft.HardState{
-		Epoch: h.Term, Vote: event.VoterID{Node: h.Vote, Directory: h.VoteDirectory}, Lost: h.Amnesiac,
+		Epoch: h.Term, Vote: event.VoterID{Node: h.Vote, Directory: h.VoteDirectory}, Lost: h.LostHardState,
 	}, raftLog{l}, l.part.HighWater())
 	l.votersChanged = len(l.control.sets) > 0
 	l.applyOutputs(nil, out)
@@ -92,7 +92,7 @@ func New(now event.Time, wall int64, cfg Config, s *store.Store, out *event.Buf)
 }
 
 // Poll processes completed store operations and expired timers. Call it after every event.
-func (l *Log) Follow(now event.Time, wall int64, out *event.Buf) {
+func (l *Log) Poll(now event.Time, wall int64, out *event.Buf) {
 	l.now, l.wall = now, wall
 	for len(l.saves) > 0 && l.store.HardSaves() >= l.saves[0].number {
 		generation := l.saves[0].generation
@@ -102,7 +102,7 @@ func (l *Log) Follow(now event.Time, wall int64, out *event.Buf) {
 	if len(l.store.TakeFlushed()) > 0 {
 		l.logChanged = true
 	}
-	if l.resetPending && l.store.Made(l.part) {
+	if l.resetPending && l.store.IsCreateDurable(l.part) {
 		l.resetPending, l.logChanged = false, true
 	}
 	for _, done := range l.store.TakeReads() {
@@ -118,7 +118,7 @@ func (l *Log) Follow(now event.Time, wall int64, out *event.Buf) {
 }
 
 // HandleRequest handles a request from another node. The response is a Reply effect for p.RequestID, now or later.
-func (l *Log) Question(now event.Time, p event.Packet, out *event.Buf) {
+func (l *Log) HandleRequest(now event.Time, p event.Packet, out *event.Buf) {
 	l.now = now
 	if f, ok := p.Message.(event.QuorumFetch); ok {
 		l.fetches = append(l.fetches, pendingFetch{packet: p, request: f, deadline: l.now + l.fetchMaxWait()})
@@ -128,12 +128,12 @@ func (l *Log) Question(now event.Time, p event.Packet, out *event.Buf) {
 }
 
 // HandleResponse handles the response to the outgoing request with the given number.
-func (l *Log) Response(now event.Time, number uint64, p event.Packet, out *event.Buf) {
+func (l *Log) HandleResponse(now event.Time, number uint64, p event.Packet, out *event.Buf) {
 	l.now, l.staleResponse = now, number != l.lastFetchID
 	if m, ok := p.Message.(event.QuorumFetchReply); ok {
 		l.fetchedRecords = m.Records
 		if m.ErrorCode == event.CodeNone {
-			l.leaderHW, l.leaderHWEpoch = m.HighWatermark, m.AskedEpoch
+			l.leaderHW, l.leaderHWEpoch = m.HighWatermark, m.RequestEpoch
 		}
 	}
 	if m, ok := p.Message.(event.FetchSnapshotReply); ok {
@@ -147,7 +147,7 @@ func (l *Log) Response(now event.Time, number uint64, p event.Packet, out *event
 
 // RequestFailed reports that an outgoing request will get no response. connRefused means that nothing is listening at
 // the destination.
-func (l *Log) Lost(now event.Time, number uint64, connRefused bool, out *event.Buf) {
+func (l *Log) RequestFailed(now event.Time, number uint64, connRefused bool, out *event.Buf) {
 	if l.now = now; number != l.lastFetchID {
 		return // the retry timer resends other requests
 	}
@@ -158,7 +158,7 @@ func (l *Log) Lost(now event.Time, number uint64, connRefused bool, out *event.B
 }
 
 // DropConnection discards the pending fetches of a closed connection.
-func (l *Log) Forget(c event.ConnID) {
+func (l *Log) DropConnection(c event.ConnID) {
 	l.fetches = slices.DeleteFunc(l.fetches, func(f pendingFetch) bool { return f.packet.RequestID.Conn == c })
 }
 
@@ -200,7 +200,7 @@ func (l *Log) Leader() event.Leader { return l.raft.Leader() }
 // IsCaughtUp reports whether a reader that has applied all records below next, the last one in epoch, has reached the
 // current epoch and the high watermark last reported by the leader. It then has all metadata that any earlier
 // incarnation could have seen.
-func (l *Log) Current(next int64, epoch int32) bool {
+func (l *Log) IsCaughtUp(next int64, epoch int32) bool {
 	now, leads := l.raft.Leads()
 	if epoch != now {
 		return false
@@ -213,11 +213,11 @@ func (l *Log) Voters() []event.Voter {
 	if n := len(l.control.sets); n > 0 {
 		return l.control.sets[n-1].voters
 	}
-	return l.cfg.First
+	return l.cfg.BootstrapVoters
 }
 
 // RejoiningVoters returns the nodes that should be added as voters again with a new directory.
-func (l *Log) Awaited() []event.NodeID {
+func (l *Log) RejoiningVoters() []event.NodeID {
 	if n := len(l.control.sets); n > 0 {
 		return l.control.sets[n-1].rejoining
 	}
@@ -235,7 +235,7 @@ func (l *Log) Committed(epoch int32, end int64) bool {
 
 // Address returns a voter's inter-broker address, or "" if it is unknown.
 func (l *Log) Address(n event.NodeID) string {
-	for _, v := range slices.Concat(l.cfg.First, l.Voters()) {
+	for _, v := range slices.Concat(l.cfg.BootstrapVoters, l.Voters()) {
 		if v.Node == n && v.Address != "" {
 			return v.Address
 		}
@@ -244,8 +244,8 @@ func (l *Log) Address(n event.NodeID) string {
 }
 
 // SendRequest sends any request to a voter and returns the request number.
-func (l *Log) Ask(to event.NodeID, body event.Body, out *event.Buf) uint64 {
-	*l.cfg.Asked++
-	out.SendRequest(to, l.Address(to), *l.cfg.Asked, body)
-	return *l.cfg.Asked
+func (l *Log) SendRequest(to event.NodeID, body event.Body, out *event.Buf) uint64 {
+	*l.cfg.RequestCounter++
+	out.SendRequest(to, l.Address(to), *l.cfg.RequestCounter, body)
+	return *l.cfg.RequestCounter
 }

@@ -41,7 +41,7 @@ func newMember(t *testing.T) *member {
 		MaxFrame: 32 << 10, InFlight: 1, Writing: 1,
 		Reserve: 16 << 10, SealAfter: event.Millisecond, WriteBehind: 4 << 10, CheckpointAge: event.Second,
 		CheckpointAt: 50, TailBytes: 64 << 10,
-		NewDerived: NewMarks, SegmentBytes: 1 << 20, IndexInterval: 1024, MaxReadBytes: 64 << 10,
+		NewDerived: NewControlState, SegmentBytes: 1 << 20, IndexInterval: 1024, MaxReadBytes: 64 << 10,
 		Alloc: func(n int) *event.Buffer { return event.NewBuffer(make([]byte, n), event.Machine{}) },
 	})
 	m.do(func(out *event.Buf) { m.store.Open(m.now, out) })
@@ -56,9 +56,9 @@ func (m *member) openLog() {
 		var err error
 		m.log, err = New(m.now, 0, Config{
 			TP: event.TP{Topic: event.UUID{1}}, Cluster: event.UUID{9}, Self: voter(1).VoterID,
-			First:           []event.Voter{voter(1), voter(2), voter(3)},
+			BootstrapVoters: []event.Voter{voter(1), voter(2), voter(3)},
 			ElectionTimeout: event.Second, FetchTimeout: event.Second, Retry: 200 * event.Millisecond,
-			Rand: rand.New(1), Asked: &m.requestCounter, SnapshotPiece: 1000,
+			Rand: rand.New(1), RequestCounter: &m.requestCounter, SnapshotPiece: 1000,
 		}, m.store, out)
 		if err != nil {
 			m.t.Fatal(err)
@@ -75,7 +75,7 @@ func (m *member) do(what func(out *event.Buf)) {
 		todo[0](&out)
 		todo = todo[1:]
 		if m.log != nil {
-			m.log.Follow(m.now, 0, &out)
+			m.log.Poll(m.now, 0, &out)
 		}
 		m.store.EndTurn(m.now, &out)
 		for _, e := range out.Effects() {
@@ -95,11 +95,11 @@ func (m *member) do(what func(out *event.Buf)) {
 }
 
 func (m *member) receiveRequest(p event.Packet) {
-	m.do(func(out *event.Buf) { m.log.Question(m.now, p, out) })
+	m.do(func(out *event.Buf) { m.log.HandleRequest(m.now, p, out) })
 }
 
 func (m *member) receiveResponse(p event.Packet) {
-	m.do(func(out *event.Buf) { m.log.Response(m.now, m.log.lastFetchID, p, out) })
+	m.do(func(out *event.Buf) { m.log.HandleResponse(m.now, m.log.lastFetchID, p, out) })
 }
 
 func (m *member) wait(d event.Time) {
@@ -228,7 +228,7 @@ func TestLog_AppendsOnlyValidContiguousBatches(t *testing.T) {
 		m := newMember(t)
 		m.receiveRequest(packet(2, 0, event.BeginQuorumEpoch{LeaderEpoch: 3}))
 		m.receiveResponse(packet(2, 0, event.QuorumFetchReply{
-			AskedEpoch: 3, LastFetchedEpoch: -1, HighWatermark: 2, Records: [][]byte{c.records},
+			RequestEpoch: 3, LastFetchedEpoch: -1, HighWatermark: 2, Records: [][]byte{c.records},
 			Leader: event.Leader{Node: 2, Epoch: 3},
 		}))
 		if m.log.End() != c.end || m.log.HighWatermark() != c.end {

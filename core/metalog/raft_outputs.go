@@ -34,8 +34,8 @@ func (l *Log) applyOutput(o *raft.Output, out *event.Buf) {
 	switch o.Kind {
 	case raft.Persist:
 		h := o.Hard
-		number := l.store.SaveHard(func(hard *store.Hard) {
-			hard.Term, hard.Vote, hard.VoteDirectory, hard.Amnesiac = h.Epoch, h.Vote.Node, h.Vote.Directory, h.Lost
+		number := l.store.SaveHard(func(hard *store.HardState) {
+			hard.Term, hard.Vote, hard.VoteDirectory, hard.LostHardState = h.Epoch, h.Vote.Node, h.Vote.Directory, h.Lost
 		}, out)
 		l.saves = append(l.saves, pendingSave{number: number, generation: o.Generation})
 	case raft.Send:
@@ -111,7 +111,7 @@ func (l *Log) buildVotersRecord(ids []event.VoterID) votersRecord {
 			next.voters[i].Address = known[k].Address
 		}
 	}
-	for _, n := range slices.Concat(l.Awaited(), l.replacing) {
+	for _, n := range slices.Concat(l.RejoiningVoters(), l.replacing) {
 		if !slices.ContainsFunc(ids, func(id event.VoterID) bool { return id.Node == n }) {
 			next.rejoining = append(next.rejoining, n)
 		}
@@ -144,7 +144,7 @@ func (l *Log) RemoveVoter(id event.VoterID, rejoining bool, out *event.Buf) (cod
 // Append stamps b with the next offset and the leader's epoch, and appends it. It returns false if the log is damaged
 // or the store is full.
 func (l *Log) Append(b record.Batch, out *event.Buf) bool {
-	if l.logDamaged() || l.store.Room() < int64(len(b)) {
+	if l.logDamaged() || l.store.AppendCapacity() < int64(len(b)) {
 		out.Hit("metalog/no-room")
 		return false
 	}
@@ -168,7 +168,7 @@ func (l *Log) appendFetched(epoch int32, out *event.Buf) {
 			out.Hit("metalog/unfit-records")
 			return
 		}
-		if l.logDamaged() || l.store.Room() < int64(len(b)) {
+		if l.logDamaged() || l.store.AppendCapacity() < int64(len(b)) {
 			out.Hit("metalog/no-room")
 			return
 		}
@@ -181,9 +181,9 @@ func (l *Log) appendFetched(epoch int32, out *event.Buf) {
 func (l *Log) send(p event.Packet, out *event.Buf) {
 	switch m := p.Message.(type) {
 	case event.Vote, event.BeginQuorumEpoch, event.EndQuorumEpoch:
-		l.Ask(p.To.Node, &p, out)
+		l.SendRequest(p.To.Node, &p, out)
 	case event.QuorumFetch, event.FetchSnapshot:
-		l.lastFetchID = l.Ask(p.To.Node, &p, out)
+		l.lastFetchID = l.SendRequest(p.To.Node, &p, out)
 	case event.QuorumFetchReply:
 		l.serveFetch(p, m, out)
 	case event.FetchSnapshotReply:

@@ -54,7 +54,7 @@ func (l *Log) slot(n int32) event.TP {
 }
 
 // StoreReady reports whether New may be called. After some recoveries the store must first rebuild the control state.
-func Settled(s *store.Store, tp event.TP) bool {
+func StoreReady(s *store.Store, tp event.TP) bool {
 	return !slices.ContainsFunc(s.Partitions(), func(p *store.Partition) bool {
 		return p.TP().Topic == tp.Topic && p.Rebuilding()
 	})
@@ -137,7 +137,7 @@ func (l *Log) BeginSnapshot(id event.SnapshotID, out *event.Buf) bool {
 	if voters := l.control.votersAt(id.End); voters.voters != nil {
 		first = append(first, votersBatch(0, 0, l.wall, voters)...)
 	}
-	if l.store.RoomFor(2) < int64(len(first)) { // check first: failed attempts would also fill the journal
+	if l.store.AppendCapacityFor(2) < int64(len(first)) { // check first: failed attempts would also fill the journal
 		return false
 	}
 	out.Hit("metalog/snapshot-begun")
@@ -180,7 +180,7 @@ func (l *Log) Sizes() (logBytes, snapshotBytes int64) {
 }
 
 // Damaged reports whether the log or the latest snapshot is corrupt. A new snapshot should then replace both.
-func (l *Log) Hurt() bool {
+func (l *Log) Damaged() bool {
 	return l.logDamaged() || l.latest.part != nil && len(l.latest.part.Damaged()) > 0
 }
 
@@ -188,11 +188,11 @@ func (l *Log) Hurt() bool {
 func (l *Log) logDamaged() bool { return len(l.part.Damaged()) > 0 }
 
 // WritingSnapshot reports whether a snapshot started by BeginSnapshot still accepts records.
-func (l *Log) Drafting() bool { return l.draft != nil && l.draft.local && !l.draft.ended }
+func (l *Log) WritingSnapshot() bool { return l.draft != nil && l.draft.local && !l.draft.ended }
 
 // PutSnapshot appends a batch to the snapshot being written. It returns false if the store is full.
 func (l *Log) PutSnapshot(b record.Batch, out *event.Buf) bool {
-	if l.store.Room() < int64(len(b)) {
+	if l.store.AppendCapacity() < int64(len(b)) {
 		return false
 	}
 	l.appendToDraft(b, out)
@@ -230,7 +230,7 @@ func (l *Log) advanceSnapshot(out *event.Buf) {
 		l.base = l.latest.id
 		l.control.trim(l.base.End)
 		l.deleteUnusedSnapshots(out)
-	case l.trimming != l.latest.id.End && l.part.Log().Flushed() >= l.latest.id.End && l.store.MayFree():
+	case l.trimming != l.latest.id.End && l.part.Log().Flushed() >= l.latest.id.End && l.store.CanTrim():
 		l.trimming = l.latest.id.End
 		l.store.Trim(l.part, l.trimming, out)
 	}
@@ -239,7 +239,7 @@ func (l *Log) advanceSnapshot(out *event.Buf) {
 // storePiece buffers a snapshot piece from the leader, creating the draft if necessary.
 func (l *Log) storePiece(id event.SnapshotID, position int64, out *event.Buf) {
 	if position == 0 || l.draft == nil || l.draft.id != id || l.draft.local {
-		if l.store.Room() <= 0 { // the reserve is only for operations that free space
+		if l.store.AppendCapacity() <= 0 { // the reserve is only for operations that free space
 			out.Hit("metalog/snapshot-comes-too-early")
 			l.deferred = deferredPiece{id, position, l.piece}
 			l.deferred.piece.Bytes = slices.Clone(l.piece.Bytes)
@@ -263,7 +263,7 @@ type deferredPiece struct {
 
 // storeDeferredPiece retries the deferred piece once space is available.
 func (l *Log) storeDeferredPiece(out *event.Buf) {
-	if e := l.deferred; len(e.piece.Bytes) > 0 && l.store.Room() > 0 {
+	if e := l.deferred; len(e.piece.Bytes) > 0 && l.store.AppendCapacity() > 0 {
 		l.piece = e.piece
 		l.storePiece(e.id, e.position, out)
 		l.piece = event.FetchSnapshotReply{}
@@ -287,7 +287,7 @@ func (l *Log) appendDownloaded(out *event.Buf) {
 			l.reportPieceStored(0, out)
 			return
 		}
-		if l.store.Room() < int64(len(b)) {
+		if l.store.AppendCapacity() < int64(len(b)) {
 			return
 		}
 		l.store.Append(d.part, slices.Clone(b), out)

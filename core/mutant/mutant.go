@@ -16,47 +16,47 @@ type ID uint8
 // Mutants. The simulator must detect those before Count; package tests detect the rest. D is the journal's durable
 // bound.
 const (
-	None               ID = iota
-	AckBeforeFlush        // a produce is acknowledged when its journal frame is submitted
-	AckOutOfOrder         // frame N+1 counts as durable while frame N is in flight
-	ReuseEarly            // journal space is reused before the checkpoint that frees it is durable
-	TornTailAccepted      // recovery accepts a frame at or above D with a bad payload checksum
-	CutBelowDurable       // a corrupt frame below D is discarded as a torn tail
-	TornFrameReturns      // recovery reuses the incarnation, so discarded frames can reappear
-	CountVolatile         // recovered data counts as durable before it is synced (WAL10)
-	RewriteUnjournaled    // a partial segment block is rewritten without a journaled copy (WAL4)
-	DedupWindow           // the idempotence window remembers four batches, not five
-	ReplayTwice           // recovery replays a frame that the checkpoint covers (WAL9)
-	DuplicateEarly        // a duplicate is acknowledged before the original is durable
-	ReadUncommitted       // a fetch returns records above the high watermark
-	ReadReleased          // a buffer is released while a response references it
-	MetadataEarly         // metadata changes are acknowledged before they commit
-	StaleLimits           // a leader ignores topic config changes until its next epoch
-	TrimEarly             // a new log start offset takes effect before it is durable (WAL8)
-	ReplyByArrival        // a fetch response lists partitions in completion order, not request order
-	BudgetPerShard        // each shard gets the whole byte limit of a fetch
-	ImageBeforeShards     // routers get a new metadata image before the shards do
-	AckBeforeDirect       // a frame counts as durable while a dependent write is in flight
-	DirectRewrites        // a direct write overwrites a partial block without journaling it
-	ShardsUndrained       // resharding uses the old checkpoints and ignores the old journals
-	NoSeal                // an idle journal writes no seal, so its last frames stay above D (WAL2)
-	LengthBelieved        // recovery trusts a segment's length as proof of its contents (WAL5)
-	OneSlot               // the hard state is always written to the same slot (WAL7)
-	CheckpointUnsynced    // a checkpoint is written before the data it covers is synced (WAL6)
-	ImageUnsynced         // the checkpoint file is not synced
-	DirUnsynced           // a segment's directory entry is not synced
-	ErrorIgnored          // the store treats a failed disk operation as successful
-	FrameErrorIgnored     // a frame counts as durable although its write failed
-	CompletionByOrder     // a completion is credited to the oldest frame in flight
-	StateBeforeAppend     // producer state includes a batch that is still waiting for journal space
-	ProducersForgotten    // recovery does not apply replayed batches to producer state
-	ConfigReset           // changing one topic config resets the others
-	CopyIgnored           // recovery ignores the directory copy of a corrupt frame (WAL3)
-	LostAtRoll            // a segment write that hit a full disk is dropped when the log rolls
-	WaitByWall            // request timeouts use the wall clock, which may jump
-	FilesFirst            // segments are deleted before the new log start offset is durable (WAL8)
-	ChunkUncounted        // a journal chunk is used before the hard state records it
-	HalfUnwritten         // the mirror copy in a checkpoint file is not written
+	None                ID = iota
+	AckBeforeFlush         // a produce is acknowledged when its journal frame is submitted
+	AckOutOfOrder          // frame N+1 counts as durable while frame N is in flight
+	ReuseEarly             // journal space is reused before the checkpoint that frees it is durable
+	TornTailAccepted       // recovery accepts a frame at or above D with a bad payload checksum
+	DiscardBelowDurable    // a corrupt frame below D is discarded as a torn tail
+	TornFrameReturns       // recovery reuses the incarnation, so discarded frames can reappear
+	CountVolatile          // recovered data counts as durable before it is synced (WAL10)
+	RewriteUnjournaled     // a partial segment block is rewritten without a journaled copy (WAL4)
+	DedupWindow            // the idempotence window remembers four batches, not five
+	ReplayTwice            // recovery replays a frame that the checkpoint covers (WAL9)
+	DuplicateEarly         // a duplicate is acknowledged before the original is durable
+	ReadUncommitted        // a fetch returns records above the high watermark
+	ReadReleased           // a buffer is released while a response references it
+	MetadataEarly          // metadata changes are acknowledged before they commit
+	StaleLimits            // a leader ignores topic config changes until its next epoch
+	TrimEarly              // a new log start offset takes effect before it is durable (WAL8)
+	ReplyByArrival         // a fetch response lists partitions in completion order, not request order
+	BudgetPerShard         // each shard gets the whole byte limit of a fetch
+	ImageBeforeShards      // routers get a new metadata image before the shards do
+	AckBeforeDirect        // a frame counts as durable while a dependent write is in flight
+	DirectRewrites         // a direct write overwrites a partial block without journaling it
+	ShardsUndrained        // resharding uses the old checkpoints and ignores the old journals
+	NoSeal                 // an idle journal writes no seal, so its last frames stay above D (WAL2)
+	LengthTrusted          // recovery trusts a segment's length as proof of its contents (WAL5)
+	OneSlot                // the hard state is always written to the same slot (WAL7)
+	CheckpointUnsynced     // a checkpoint is written before the data it covers is synced (WAL6)
+	ImageUnsynced          // the checkpoint file is not synced
+	DirUnsynced            // a segment's directory entry is not synced
+	ErrorIgnored           // the store treats a failed disk operation as successful
+	FrameErrorIgnored      // a frame counts as durable although its write failed
+	CompletionByOrder      // a completion is credited to the oldest frame in flight
+	StateBeforeAppend      // producer state includes a batch that is still waiting for journal space
+	ProducersForgotten     // recovery does not apply replayed batches to producer state
+	ConfigReset            // changing one topic config resets the others
+	CopyIgnored            // recovery ignores the directory copy of a corrupt frame (WAL3)
+	LostAtRoll             // a segment write that hit a full disk is dropped when the log rolls
+	WaitByWall             // request timeouts use the wall clock, which may jump
+	FilesFirst             // segments are deleted before the new log start offset is durable (WAL8)
+	ChunkUnregistered      // a journal chunk is used before the hard state records it
+	MirrorUnwritten        // the mirror copy in a checkpoint file is not written
 
 	// Cluster mutants, detected by the "quorum" profile.
 	StaleController // a re-elected controller treats its old, overwritten records as committed
@@ -66,25 +66,25 @@ const (
 	ServeBehind     // a restarted broker serves before it has caught up on metadata
 
 	// Replication mutants, detected by the "replicas" profile. More are listed below for core/replica.
-	ProducersUncopied   // a follower keeps no producer state
-	AckAtHandover       // pending produces are acknowledged on a leader change
-	TrimUnfollowed      // DeleteRecords is acknowledged before followers have the new log start
-	FollowerUncommitted // a follower serves consumers records above its high watermark
-	EpochsOutliveCut    // truncation keeps the leader epochs of the removed records
+	ProducersUncopied       // a follower keeps no producer state
+	AckAtHandover           // pending produces are acknowledged on a leader change
+	TrimUnfollowed          // DeleteRecords is acknowledged before followers have the new log start
+	FollowerUncommitted     // a follower serves consumers records above its high watermark
+	EpochsSurviveTruncation // truncation keeps the leader epochs of the removed records
 
 	Count
 
 	// The store destroys directly written data before a later journal frame records it as durable. This and the next
 	// five mutants are detected by the tests in core/store, because simulated runs reach them too rarely.
-	CutBeforeProven
+	TruncateBeforeProven
 	// Truncation keeps a stale index file for a segment that then receives other batches.
-	IndexOutlivesCut
+	IndexSurvivesTruncation
 	// An index file covers unflushed batches, which may be lost and replaced after a power loss.
 	IndexOfUnflushed
 	// A read that was in flight during a truncation returns its stale data.
 	OldGeneration
 	// A checkpoint captures each partition when it is visited, not as of the start of the checkpoint.
-	ImageOfLater
+	CheckpointCapturedLate
 	// A segment is repaired with batches that differ from the originals.
 	PatchUnproven
 
@@ -93,16 +93,16 @@ const (
 	ResetReportedEarly
 
 	// Raft mutants, detected by the randomized tests in core/raft, and some also by the "quorum" profile.
-	RaftVoteEarly      // a vote response is sent before the vote is durable
-	RaftEpochInMemory  // a candidate does not persist its epoch or its own vote
-	RaftLongerLogWins  // voters compare log length before last epoch
-	RaftOlderEpoch     // records of older epochs are committed by counting replicas (Raft, figure 8)
-	RaftUnflushed      // the leader counts its own unflushed records
-	RaftAmnesiaAsZero  // an unreadable hard state is treated as that of a new voter
-	RaftPreVoteWaits   // a pre-vote request delays the receiver's election timer
-	RaftStaleVote      // a vote from an older epoch is counted
-	RaftAmnesiacCounts // a voter that lost its hard state counts for the high watermark
-	RaftFetchUnflushed // a follower fetches, and so acknowledges, before flushing
+	RaftVoteEarly       // a vote response is sent before the vote is durable
+	RaftEpochInMemory   // a candidate does not persist its epoch or its own vote
+	RaftLongerLogWins   // voters compare log length before last epoch
+	RaftOlderEpoch      // records of older epochs are committed by counting replicas (Raft, figure 8)
+	RaftUnflushed       // the leader counts its own unflushed records
+	RaftLostStateAsZero // an unreadable hard state is treated as that of a new voter
+	RaftPreVoteWaits    // a pre-vote request delays the receiver's election timer
+	RaftStaleVote       // a vote from an older epoch is counted
+	RaftLostStateCounts // a voter that lost its hard state counts for the high watermark
+	RaftFetchUnflushed  // a follower fetches, and so acknowledges, before flushing
 
 	RaftVotersOnCommit    // a voter change takes effect on commit instead of on append
 	RaftTwoChanges        // a voter change starts before the previous one commits
@@ -112,35 +112,35 @@ const (
 	RaftSnapshotOffByOne  // a follower one record short of the leader's log gets no snapshot
 
 	// Replica mutants, detected by the randomized tests in core/replica, which use the real controller.
-	ReplicaUnflushed        // the leader counts a follower's unflushed records
-	ReplicaLeaderUnflushed  // the leader counts its own unflushed records
-	ReplicaJoiningUncounted // the high watermark ignores a replica with a pending ISR addition
-	ReplicaLeavingUncounted // the high watermark ignores a replica with a pending ISR removal
-	ReplicaNoMinimum        // records commit with an ISR below min.insync.replicas
-	ReplicaOldReports       // follower positions carry over to the next leader epoch
-	ReplicaOldIncarnation   // a follower's position carries over its restart
-	ReplicaDivergingCounts  // the position of a diverged follower is counted
-	ReplicaDivergingTells   // a follower accepts the high watermark in a diverging response
-	ReplicaCutToWatermark   // a follower truncates to its high watermark (KIP-101)
-	ReplicaCutTooFar        // a follower truncates one record too many
-	ReplicaCutByOffset      // a follower truncates to the end of an epoch that it lacks (KIP-279)
-	ReplicaLateResponse     // a stale fetch response is accepted if the offset matches
-	ReplicaAppendsGap       // a follower appends batches that do not start at its log end
-	ReplicaJoinsEarly       // a replica joins the ISR without all records of earlier epochs
-	ReplicaOldGrant         // a restarted broker keeps leading in its old epoch
-	ReplicaLatestEarly      // a new leader reports the latest offset too early (KIP-207)
-	ReplicaRefusalSettles   // a leader drops a rejected ISR proposal without a committed rejection
-	ReplicaResponseSettles  // a leader applies an ISR change on the response, not on the commit
+	ReplicaUnflushed           // the leader counts a follower's unflushed records
+	ReplicaLeaderUnflushed     // the leader counts its own unflushed records
+	ReplicaJoiningUncounted    // the high watermark ignores a replica with a pending ISR addition
+	ReplicaLeavingUncounted    // the high watermark ignores a replica with a pending ISR removal
+	ReplicaNoMinimum           // records commit with an ISR below min.insync.replicas
+	ReplicaOldReports          // follower positions carry over to the next leader epoch
+	ReplicaOldIncarnation      // a follower's position carries over its restart
+	ReplicaDivergingCounts     // the position of a diverged follower is counted
+	ReplicaDivergingWatermark  // a follower accepts the high watermark in a diverging response
+	ReplicaTruncateToWatermark // a follower truncates to its high watermark (KIP-101)
+	ReplicaTruncateTooFar      // a follower truncates one record too many
+	ReplicaTruncateByOffset    // a follower truncates to the end of an epoch that it lacks (KIP-279)
+	ReplicaLateResponse        // a stale fetch response is accepted if the offset matches
+	ReplicaAppendsGap          // a follower appends batches that do not start at its log end
+	ReplicaJoinsEarly          // a replica joins the ISR without all records of earlier epochs
+	ReplicaOldGrant            // a restarted broker keeps leading in its old epoch
+	ReplicaLatestEarly         // a new leader reports the latest offset too early (KIP-207)
+	ReplicaRefusalSettles      // a leader drops a rejected ISR proposal without a committed rejection
+	ReplicaResponseSettles     // a leader applies an ISR change on the response, not on the commit
 
 	// Controller mutants, detected by the same tests. ELR is the set of eligible leader replicas.
-	StandingKept          // the ELR is kept after the ISR is large enough again
-	StandingKeptByConfig  // the ELR is kept after lowering min.insync.replicas makes the ISR sufficient
-	StandingWiped         // a replica that lost its disk stays in the ELR
-	StandingOutsider      // any live replica can be elected
-	StandingFencedLeads   // a fenced broker remains leader
-	StandingEpochKept     // a restarted leader gets no new leader epoch
-	StandingOldMember     // a replica joins the ISR with a stale broker epoch (KIP-903)
-	StandingStaleProposal // an ISR proposal with a stale partition epoch is accepted
+	ControllerELRKept         // the ELR is kept after the ISR is large enough again
+	ControllerELRKeptByConfig // the ELR is kept after lowering min.insync.replicas makes the ISR sufficient
+	ControllerWipedEligible   // a replica that lost its disk stays in the ELR
+	ControllerElectsAny       // any live replica can be elected
+	ControllerFencedLeads     // a fenced broker remains leader
+	ControllerEpochKept       // a restarted leader gets no new leader epoch
+	ControllerStaleMember     // a replica joins the ISR with a stale broker epoch (KIP-903)
+	ControllerStaleProposal   // an ISR proposal with a stale partition epoch is accepted
 )
 
 // Variants are correct alternative behaviors. A checker that fails under one has a false positive.
@@ -157,78 +157,78 @@ const (
 )
 
 // IsVariant reports whether c is a correct variant rather than a bug.
-func (c ID) Right() bool { return c >= VariantInline && c < VariantEnd }
+func (c ID) IsVariant() bool { return c >= VariantInline && c < VariantEnd }
 
 // String returns the name that selects c on the command line. Names are stored in plans and must not change.
 func (c ID) String() string {
 	names := [...]string{
-		None:                "none",
-		AckBeforeFlush:      "ack-before-flush",
-		AckOutOfOrder:       "ack-out-of-order",
-		ReuseEarly:          "reuse-before-checkpoint",
-		TornTailAccepted:    "torn-tail-accepted",
-		CutBelowDurable:     "cut-below-durable",
-		TornFrameReturns:    "torn-frame-returns",
-		CountVolatile:       "count-volatile",
-		RewriteUnjournaled:  "rewrite-unjournaled",
-		DedupWindow:         "dedup-window",
-		ReplayTwice:         "replay-twice",
-		DuplicateEarly:      "duplicate-acked-early",
-		ReadUncommitted:     "read-uncommitted",
-		ReadReleased:        "read-after-release",
-		MetadataEarly:       "metadata-acked-early",
-		StaleLimits:         "stale-limits",
-		TrimEarly:           "trim-before-durable",
-		ReplyByArrival:      "reply-by-arrival",
-		BudgetPerShard:      "budget-per-shard",
-		ImageBeforeShards:   "image-before-shards",
-		AckBeforeDirect:     "ack-before-direct",
-		DirectRewrites:      "direct-rewrites-block",
-		ShardsUndrained:     "shards-undrained",
-		NoSeal:              "no-seal",
-		LengthBelieved:      "length-believed",
-		OneSlot:             "one-slot",
-		CheckpointUnsynced:  "checkpoint-unsynced",
-		ImageUnsynced:       "image-unsynced",
-		DirUnsynced:         "folder-unsynced",
-		ErrorIgnored:        "disk-error-ignored",
-		FrameErrorIgnored:   "frame-error-ignored",
-		CompletionByOrder:   "completion-by-order",
-		StateBeforeAppend:   "state-before-append",
-		ProducersForgotten:  "producers-forgotten",
-		ConfigReset:         "config-reset",
-		CopyIgnored:         "copy-ignored",
-		LostAtRoll:          "lost-at-roll",
-		WaitByWall:          "wait-by-wall-clock",
-		FilesFirst:          "files-before-record",
-		ChunkUncounted:      "chunk-uncounted",
-		StaleController:     "stale-controller",
-		ForwardTwice:        "forward-twice",
-		WipedLeads:          "wiped-leads",
-		SnapshotSkips:       "snapshot-skips",
-		ServeBehind:         "serve-behind",
-		ProducersUncopied:   "producers-uncopied",
-		AckAtHandover:       "ack-at-handover",
-		TrimUnfollowed:      "trim-unfollowed",
-		FollowerUncommitted: "follower-uncommitted",
-		ResetReportedEarly:  "copy-unmade",
-		EpochsOutliveCut:    "epochs-outlive-cut",
-		HalfUnwritten:       "half-unwritten",
-		PatchUnproven:       "patch-unproven",
-		CutBeforeProven:     "cut-before-proven",
-		IndexOutlivesCut:    "index-outlives-cut",
-		IndexOfUnflushed:    "index-of-unflushed",
-		OldGeneration:       "old-generation",
-		ImageOfLater:        "image-of-later",
-		RaftVoteEarly:       "raft-vote-early",
-		RaftEpochInMemory:   "raft-epoch-in-memory",
-		RaftLongerLogWins:   "raft-longer-log-wins",
-		RaftOlderEpoch:      "raft-older-epoch",
-		RaftUnflushed:       "raft-unflushed",
-		RaftAmnesiaAsZero:   "raft-amnesia-as-zero",
-		RaftPreVoteWaits:    "raft-pre-vote-waits",
-		RaftStaleVote:       "raft-stale-vote",
-		RaftAmnesiacCounts:  "raft-amnesiac-counts",
+		None:                    "none",
+		AckBeforeFlush:          "ack-before-flush",
+		AckOutOfOrder:           "ack-out-of-order",
+		ReuseEarly:              "reuse-before-checkpoint",
+		TornTailAccepted:        "torn-tail-accepted",
+		DiscardBelowDurable:     "cut-below-durable",
+		TornFrameReturns:        "torn-frame-returns",
+		CountVolatile:           "count-volatile",
+		RewriteUnjournaled:      "rewrite-unjournaled",
+		DedupWindow:             "dedup-window",
+		ReplayTwice:             "replay-twice",
+		DuplicateEarly:          "duplicate-acked-early",
+		ReadUncommitted:         "read-uncommitted",
+		ReadReleased:            "read-after-release",
+		MetadataEarly:           "metadata-acked-early",
+		StaleLimits:             "stale-limits",
+		TrimEarly:               "trim-before-durable",
+		ReplyByArrival:          "reply-by-arrival",
+		BudgetPerShard:          "budget-per-shard",
+		ImageBeforeShards:       "image-before-shards",
+		AckBeforeDirect:         "ack-before-direct",
+		DirectRewrites:          "direct-rewrites-block",
+		ShardsUndrained:         "shards-undrained",
+		NoSeal:                  "no-seal",
+		LengthTrusted:           "length-believed",
+		OneSlot:                 "one-slot",
+		CheckpointUnsynced:      "checkpoint-unsynced",
+		ImageUnsynced:           "image-unsynced",
+		DirUnsynced:             "folder-unsynced",
+		ErrorIgnored:            "disk-error-ignored",
+		FrameErrorIgnored:       "frame-error-ignored",
+		CompletionByOrder:       "completion-by-order",
+		StateBeforeAppend:       "state-before-append",
+		ProducersForgotten:      "producers-forgotten",
+		ConfigReset:             "config-reset",
+		CopyIgnored:             "copy-ignored",
+		LostAtRoll:              "lost-at-roll",
+		WaitByWall:              "wait-by-wall-clock",
+		FilesFirst:              "files-before-record",
+		ChunkUnregistered:       "chunk-uncounted",
+		StaleController:         "stale-controller",
+		ForwardTwice:            "forward-twice",
+		WipedLeads:              "wiped-leads",
+		SnapshotSkips:           "snapshot-skips",
+		ServeBehind:             "serve-behind",
+		ProducersUncopied:       "producers-uncopied",
+		AckAtHandover:           "ack-at-handover",
+		TrimUnfollowed:          "trim-unfollowed",
+		FollowerUncommitted:     "follower-uncommitted",
+		ResetReportedEarly:      "copy-unmade",
+		EpochsSurviveTruncation: "epochs-outlive-cut",
+		MirrorUnwritten:         "half-unwritten",
+		PatchUnproven:           "patch-unproven",
+		TruncateBeforeProven:    "cut-before-proven",
+		IndexSurvivesTruncation: "index-outlives-cut",
+		IndexOfUnflushed:        "index-of-unflushed",
+		OldGeneration:           "old-generation",
+		CheckpointCapturedLate:  "image-of-later",
+		RaftVoteEarly:           "raft-vote-early",
+		RaftEpochInMemory:       "raft-epoch-in-memory",
+		RaftLongerLogWins:       "raft-longer-log-wins",
+		RaftOlderEpoch:          "raft-older-epoch",
+		RaftUnflushed:           "raft-unflushed",
+		RaftLostStateAsZero:     "raft-amnesia-as-zero",
+		RaftPreVoteWaits:        "raft-pre-vote-waits",
+		RaftStaleVote:           "raft-stale-vote",
+		RaftLostStateCounts:     "raft-amnesiac-counts",
 
 		RaftVotersOnCommit:    "raft-voters-on-commit",
 		RaftTwoChanges:        "raft-two-changes",
@@ -238,34 +238,34 @@ func (c ID) String() string {
 		RaftFetchUnflushed:    "raft-fetch-unflushed",
 		RaftSnapshotOffByOne:  "raft-snapshot-off-by-one",
 
-		ReplicaUnflushed:        "replica-unflushed",
-		ReplicaLeaderUnflushed:  "replica-leader-unflushed",
-		ReplicaJoiningUncounted: "replica-joining-uncounted",
-		ReplicaLeavingUncounted: "replica-leaving-uncounted",
-		ReplicaNoMinimum:        "replica-no-minimum",
-		ReplicaOldReports:       "replica-old-reports",
-		ReplicaOldIncarnation:   "replica-old-life",
-		ReplicaDivergingCounts:  "replica-diverging-counts",
-		ReplicaDivergingTells:   "replica-diverging-tells",
-		ReplicaCutToWatermark:   "replica-cut-to-watermark",
-		ReplicaCutTooFar:        "replica-cut-too-far",
-		ReplicaCutByOffset:      "replica-cut-by-offset",
-		ReplicaLateResponse:     "replica-late-answer",
-		ReplicaAppendsGap:       "replica-appends-gap",
-		ReplicaJoinsEarly:       "replica-joins-early",
-		ReplicaOldGrant:         "replica-old-grant",
-		ReplicaLatestEarly:      "replica-latest-early",
-		ReplicaRefusalSettles:   "replica-refusal-settles",
-		ReplicaResponseSettles:  "replica-answer-settles",
+		ReplicaUnflushed:           "replica-unflushed",
+		ReplicaLeaderUnflushed:     "replica-leader-unflushed",
+		ReplicaJoiningUncounted:    "replica-joining-uncounted",
+		ReplicaLeavingUncounted:    "replica-leaving-uncounted",
+		ReplicaNoMinimum:           "replica-no-minimum",
+		ReplicaOldReports:          "replica-old-reports",
+		ReplicaOldIncarnation:      "replica-old-life",
+		ReplicaDivergingCounts:     "replica-diverging-counts",
+		ReplicaDivergingWatermark:  "replica-diverging-tells",
+		ReplicaTruncateToWatermark: "replica-cut-to-watermark",
+		ReplicaTruncateTooFar:      "replica-cut-too-far",
+		ReplicaTruncateByOffset:    "replica-cut-by-offset",
+		ReplicaLateResponse:        "replica-late-answer",
+		ReplicaAppendsGap:          "replica-appends-gap",
+		ReplicaJoinsEarly:          "replica-joins-early",
+		ReplicaOldGrant:            "replica-old-grant",
+		ReplicaLatestEarly:         "replica-latest-early",
+		ReplicaRefusalSettles:      "replica-refusal-settles",
+		ReplicaResponseSettles:     "replica-answer-settles",
 
-		StandingKept:          "standing-kept",
-		StandingKeptByConfig:  "standing-kept-by-config",
-		StandingWiped:         "standing-wiped",
-		StandingOutsider:      "standing-outsider",
-		StandingFencedLeads:   "standing-fenced-leads",
-		StandingEpochKept:     "standing-epoch-kept",
-		StandingOldMember:     "standing-old-member",
-		StandingStaleProposal: "standing-stale-proposal",
+		ControllerELRKept:         "standing-kept",
+		ControllerELRKeptByConfig: "standing-kept-by-config",
+		ControllerWipedEligible:   "standing-wiped",
+		ControllerElectsAny:       "standing-outsider",
+		ControllerFencedLeads:     "standing-fenced-leads",
+		ControllerEpochKept:       "standing-epoch-kept",
+		ControllerStaleMember:     "standing-old-member",
+		ControllerStaleProposal:   "standing-stale-proposal",
 
 		VariantInline:          "inline-only",
 		VariantSmallGroups:     "small-groups",

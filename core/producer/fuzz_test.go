@@ -17,7 +17,7 @@ func FuzzLoad(f *testing.F) {
 		Errors: []error{ErrState},
 	}
 	f.Fuzz(func(t *testing.T, p []byte) {
-		table, ok := state.Judge(t, p)
+		table, ok := state.Check(t, p)
 		if !ok {
 			return
 		}

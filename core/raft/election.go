@@ -11,7 +11,7 @@ import (
 // at least as up to date as its own.
 func (r *Raft) handleVote(p *event.Packet) {
 	v := p.Message.(event.Vote)
-	notVoted := r.hard.Vote.Nobody()
+	notVoted := r.hard.Vote.IsZero()
 	switch {
 	case !notVoted && r.hard.Vote != p.From:
 		r.reject(p, event.CodeNone, "already voted for another candidate")

@@ -23,7 +23,7 @@ func (r *Raft) sendFetch() {
 	if r.hard.Lost {
 		self.Directory = event.UUID{} // fetch as an observer, so as not to count toward the majority (E-6)
 	}
-	if mutant.Enabled(mutant.RaftAmnesiacCounts) {
+	if mutant.Enabled(mutant.RaftLostStateCounts) {
 		self = r.cfg.Self
 	}
 	if to == event.NoNode {

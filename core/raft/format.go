@@ -47,7 +47,7 @@ func formatVoters(voters []event.VoterID) string {
 // String formats the hard state for traces.
 func (h HardState) String() string {
 	s := fmt.Sprintf("epoch %d", h.Epoch)
-	if !h.Vote.Nobody() {
+	if !h.Vote.IsZero() {
 		s += fmt.Sprintf(", vote for %d", h.Vote.Node)
 	}
 	if h.Lost {

@@ -72,7 +72,7 @@ func (r *Raft) trackReplica(id event.VoterID) *peer {
 // newFetchReply fills in the fields common to all fetch responses.
 func (r *Raft) newFetchReply(f event.QuorumFetch) event.QuorumFetchReply {
 	return event.QuorumFetchReply{
-		AskedEpoch: f.CurrentLeaderEpoch, FetchOffset: f.FetchOffset, LastFetchedEpoch: f.LastFetchedEpoch,
+		RequestEpoch: f.CurrentLeaderEpoch, FetchOffset: f.FetchOffset, LastFetchedEpoch: f.LastFetchedEpoch,
 		HighWatermark: r.hw, Leader: r.leaderHint(),
 	}
 }

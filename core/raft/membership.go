@@ -73,7 +73,7 @@ func (r *Raft) AddVoter(now event.Time, id event.VoterID) (outputs []Output, cod
 	other, o := r.voterByNode(id.Node), findPeer(r.observers, id)
 	switch {
 	case r.role != Leader:
-	case id.Nobody():
+	case id.IsZero():
 		return r.finish(), event.CodeInvalidVoterKey,
 			"name the directory of the new voter too: DescribeQuorum lists it among the observers"
 	case other != nil && other.id == id:

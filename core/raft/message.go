@@ -23,15 +23,15 @@ func classifyMessage(m event.QuorumMessage) (in Input, epoch int32) {
 	case event.EndQuorumEpoch:
 		return OnEndQuorumEpoch, m.LeaderEpoch
 	case event.QuorumEpochReply:
-		return OnQuorumEpochResponse, m.AskedEpoch
+		return OnQuorumEpochResponse, m.RequestEpoch
 	case event.QuorumFetch:
 		return OnFetch, m.CurrentLeaderEpoch
 	case event.QuorumFetchReply:
-		return OnFetchResponse, m.AskedEpoch
+		return OnFetchResponse, m.RequestEpoch
 	case event.FetchSnapshot:
 		return OnFetchSnapshot, m.CurrentLeaderEpoch
 	case event.FetchSnapshotReply:
-		return OnSnapshotResponse, m.AskedEpoch
+		return OnSnapshotResponse, m.RequestEpoch
 	}
 	invariant.Violated("E-10: no rule for message type %T", m)
 	return 0, 0

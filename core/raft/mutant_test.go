@@ -35,7 +35,7 @@ func runSeed(seed uint64) string {
 func TestMutants_AreFoundByWalks(t *testing.T) {
 	defer mutant.Enable(mutant.None)
 	for c := mutant.RaftVoteEarly; c <= mutant.RaftSnapshotOffByOne; c++ {
-		if c == mutant.RaftStaleVote || c == mutant.RaftAmnesiacCounts || c == mutant.RaftVotersBeforeEpoch {
+		if c == mutant.RaftStaleVote || c == mutant.RaftLostStateCounts || c == mutant.RaftVotersBeforeEpoch {
 			continue
 		}
 		mutant.Enable(c)
@@ -85,7 +85,7 @@ func TestMutants_AreFoundByScripts(t *testing.T) {
 		id     mutant.ID
 		script string
 	}{
-		{mutant.RaftAmnesiacCounts, "voter_loses_hard_state"},
+		{mutant.RaftLostStateCounts, "voter_loses_hard_state"},
 		{mutant.RaftVotersBeforeEpoch, "voters_change_too_early"},
 		{mutant.RaftRemovedCounts, "leader_removes_itself"},
 		{mutant.RaftWipedVotes, "voter_gets_a_new_disk"},

@@ -81,7 +81,7 @@ type Raft struct {
 // New returns a state machine with no known leader. The log and the hard state must be durable (WAL10). hw is the
 // last persisted high watermark. Call Tick immediately to collect the first outputs.
 func New(now event.Time, cfg Config, hard HardState, l Log, hw int64) *Raft {
-	if mutant.Enabled(mutant.RaftAmnesiaAsZero) {
+	if mutant.Enabled(mutant.RaftLostStateAsZero) {
 		if hard.Lost {
 			hard = HardState{Epoch: max(0, l.LastEpoch())}
 		}
@@ -98,7 +98,7 @@ func New(now event.Time, cfg Config, hard HardState, l Log, hw int64) *Raft {
 		// or a truncation would make the hard state look valid again.
 		r.saveHardState(HardState{Epoch: last, Lost: true})
 	}
-	if r.hard.Vote.Nobody() {
+	if r.hard.Vote.IsZero() {
 		r.transitionTo(Unattached, event.NoNode)
 	} else {
 		r.transitionTo(Voted, event.NoNode) // a former leader may have lost records and must not resume

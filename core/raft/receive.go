@@ -46,7 +46,7 @@ func (r *Raft) validatePacket(p *event.Packet, in Input) (code event.Code, reaso
 	switch {
 	case p.Cluster != r.cfg.Cluster:
 		return event.CodeInconsistentClusterID, "wrong cluster ID"
-	case p.To.Node != r.cfg.Self.Node || !p.To.Nobody() && !sameVoter(p.To, r.cfg.Self):
+	case p.To.Node != r.cfg.Self.Node || !p.To.IsZero() && !sameVoter(p.To, r.cfg.Self):
 		return event.CodeInvalidVoterKey, "wrong recipient node or directory"
 	case r.voterByID(p.From) == nil && !r.acceptsFromNonVoter(in, p.From):
 		return event.CodeInconsistentVoterSet, "sender is not a voter"
@@ -64,9 +64,9 @@ func (r *Raft) acceptsFromNonVoter(in Input, from event.VoterID) bool {
 	case OnVoteResponse, OnPreVoteResponse, OnQuorumEpochResponse:
 		return false // the sender was removed after the request was sent
 	case OnVote:
-		return !from.Nobody() && r.role != Leader && !r.heardFromLeader
+		return !from.IsZero() && r.role != Leader && !r.heardFromLeader
 	}
-	return !from.Nobody()
+	return !from.IsZero()
 }
 
 // applyLeaderHint adopts the epoch and leader reported in a response.

@@ -71,13 +71,13 @@ func sampleMessage(r *Raft, in Input) event.QuorumMessage {
 			ReplicaEpoch: 5, PreVote: true, VoteGranted: true, Leader: event.Leader{Node: event.NoNode, Epoch: 5},
 		},
 		OnQuorumEpochResponse: event.QuorumEpochReply{
-			AskedEpoch: 5, Leader: event.Leader{Node: event.NoNode, Epoch: 5},
+			RequestEpoch: 5, Leader: event.Leader{Node: event.NoNode, Epoch: 5},
 		},
 		OnFetchResponse: event.QuorumFetchReply{
-			AskedEpoch: 5, FetchOffset: end, LastFetchedEpoch: last, Leader: event.Leader{Node: event.NoNode, Epoch: 5},
+			RequestEpoch: 5, FetchOffset: end, LastFetchedEpoch: last, Leader: event.Leader{Node: event.NoNode, Epoch: 5},
 		},
 		OnSnapshotResponse: event.FetchSnapshotReply{
-			AskedEpoch: 5, Snapshot: piece, Size: 2, Bytes: []byte{1},
+			RequestEpoch: 5, Snapshot: piece, Size: 2, Bytes: []byte{1},
 			Leader: event.Leader{Node: event.NoNode, Epoch: 5},
 		},
 	}[in]

@@ -31,7 +31,7 @@ func (r *Raft) reject(p *event.Packet, code event.Code, reason string) {
 		r.sendEpochReply(p, code)
 	case event.FetchSnapshot:
 		r.reply(p, event.FetchSnapshotReply{
-			ErrorCode: code, AskedEpoch: m.CurrentLeaderEpoch, Snapshot: m.Snapshot, Position: m.Position,
+			ErrorCode: code, RequestEpoch: m.CurrentLeaderEpoch, Snapshot: m.Snapshot, Position: m.Position,
 			Leader: r.leaderHint(),
 		})
 	case event.QuorumFetch:
@@ -44,7 +44,7 @@ func (r *Raft) reject(p *event.Packet, code event.Code, reason string) {
 // sendEpochReply responds to BeginQuorumEpoch or EndQuorumEpoch.
 func (r *Raft) sendEpochReply(p *event.Packet, code event.Code) {
 	_, epoch := classifyMessage(p.Message)
-	r.reply(p, event.QuorumEpochReply{ErrorCode: code, AskedEpoch: epoch, Leader: r.leaderHint()})
+	r.reply(p, event.QuorumEpochReply{ErrorCode: code, RequestEpoch: epoch, Leader: r.leaderHint()})
 }
 
 // leaderHint returns the epoch and leader that every response carries.

@@ -55,7 +55,7 @@ func (r *Raft) handleFetchSnapshot(p *event.Packet) {
 	v.fetched = true
 	r.recordContact(v)
 	r.reply(p, event.FetchSnapshotReply{
-		AskedEpoch: f.CurrentLeaderEpoch, Snapshot: f.Snapshot, Position: f.Position, Leader: r.leaderHint(),
+		RequestEpoch: f.CurrentLeaderEpoch, Snapshot: f.Snapshot, Position: f.Position, Leader: r.leaderHint(),
 	})
 }
 

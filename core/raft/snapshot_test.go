@@ -21,14 +21,14 @@ func newDownloadingFollower(t *testing.T, id event.SnapshotID, epochs ...int32) 
 
 func offerSnapshot(r *Raft, id event.SnapshotID) []Output {
 	return receiveFrom(r, 2, event.QuorumFetchReply{
-		AskedEpoch: 4, FetchOffset: r.log.End(), LastFetchedEpoch: r.lastEpoch(), Snapshot: id, HighWatermark: 99,
+		RequestEpoch: 4, FetchOffset: r.log.End(), LastFetchedEpoch: r.lastEpoch(), Snapshot: id, HighWatermark: 99,
 		Leader: event.Leader{Node: 2, Epoch: 4},
 	})
 }
 
 func receivePiece(r *Raft, id event.SnapshotID, at, size int64, bytes string) []Output {
 	return receiveFrom(r, 2, event.FetchSnapshotReply{
-		AskedEpoch: 4, Snapshot: id, Position: at, Size: size, Bytes: []byte(bytes),
+		RequestEpoch: 4, Snapshot: id, Position: at, Size: size, Bytes: []byte(bytes),
 		Leader: event.Leader{Node: 2, Epoch: 4},
 	})
 }
@@ -102,7 +102,7 @@ func TestKIP630_DownloadRestarts(t *testing.T) {
 		t.Errorf("corrupt snapshot: got %v, want FetchSnapshot at byte 0", got)
 	}
 	receiveFrom(r, 2, event.FetchSnapshotReply{
-		ErrorCode: event.CodeSnapshotNotFound, AskedEpoch: 4, Snapshot: snap, Leader: event.Leader{Node: 2, Epoch: 4},
+		ErrorCode: event.CodeSnapshotNotFound, RequestEpoch: 4, Snapshot: snap, Leader: event.Leader{Node: 2, Epoch: 4},
 	})
 	if got := sent(r.Tick(r.timers.At(retryTimer))); len(got) != 1 || got[0].(event.QuorumFetch).FetchOffset != 0 {
 		t.Errorf("snapshot not found: got %v, want a fetch from offset 0", got)
@@ -144,7 +144,7 @@ func TestKIP630_HaltsOnSnapshotBelowHighWatermark(t *testing.T) {
 	r, b := newTestRaft(3, HardState{Epoch: 4}, 4, 4)
 	receiveFrom(r, 2, event.BeginQuorumEpoch{LeaderEpoch: 4})
 	receiveFrom(r, 2, event.QuorumFetchReply{
-		AskedEpoch: 4, FetchOffset: 2, LastFetchedEpoch: 4, HighWatermark: 2, Leader: event.Leader{Node: 2, Epoch: 4},
+		RequestEpoch: 4, FetchOffset: 2, LastFetchedEpoch: 4, HighWatermark: 2, Leader: event.Leader{Node: 2, Epoch: 4},
 	})
 	if o := firstOutput(offerSnapshot(r, event.SnapshotID{End: 1, Epoch: 4}), Halt); o == nil || b.End() != 2 {
 		t.Error("accepted a snapshot below the high watermark")

@@ -78,7 +78,7 @@ func TestSection5_1_LargerEpochsEndRoles(t *testing.T) {
 	r, b := newTestRaft(3, HardState{Epoch: 4}, 4)
 	elect(t, r, b)
 	outputs := receiveFrom(r, 2, event.QuorumEpochReply{
-		AskedEpoch: 5, Leader: event.Leader{Node: event.NoNode, Epoch: 7},
+		RequestEpoch: 5, Leader: event.Leader{Node: event.NoNode, Epoch: 7},
 	})
 	if r.role != Unattached || r.hard.Epoch != 7 || len(outputs) != 1 || outputs[0].Kind != Persist {
 		t.Errorf("got %v in epoch %d with %v, want Unattached in epoch 7 with one Persist",
@@ -174,7 +174,7 @@ func TestSection5_3_LogsAreMadeToMatch(t *testing.T) {
 		r, b := newTestRaft(3, HardState{Epoch: 4}, c.epochs...)
 		receiveFrom(r, 2, event.BeginQuorumEpoch{LeaderEpoch: 4})
 		outputs := receiveFrom(r, 2, event.QuorumFetchReply{
-			AskedEpoch: 4, FetchOffset: b.End(), LastFetchedEpoch: b.LastEpoch(), Diverging: true,
+			RequestEpoch: 4, FetchOffset: b.End(), LastFetchedEpoch: b.LastEpoch(), Diverging: true,
 			DivergingEpoch: c.epoch,
 			DivergingEnd:   c.end, HighWatermark: 9, Leader: event.Leader{Node: 2, Epoch: 4},
 		})
@@ -287,9 +287,9 @@ func TestThesis3_10_AResignedLeaderStaysResigned(t *testing.T) {
 	receiveFrom(r, 2, event.BeginQuorumEpoch{LeaderEpoch: 4})
 	receiveFrom(r, 2, event.EndQuorumEpoch{LeaderEpoch: 4, PreferredSuccessors: []event.NodeID{3, 1}})
 	receiveFrom(r, 2, event.QuorumFetchReply{
-		AskedEpoch: 4, LastFetchedEpoch: -1, Leader: event.Leader{Node: 2, Epoch: 4},
+		RequestEpoch: 4, LastFetchedEpoch: -1, Leader: event.Leader{Node: 2, Epoch: 4},
 	})
-	receiveFrom(r, 3, event.QuorumEpochReply{AskedEpoch: 4, Leader: event.Leader{Node: 2, Epoch: 4}})
+	receiveFrom(r, 3, event.QuorumEpochReply{RequestEpoch: 4, Leader: event.Leader{Node: 2, Epoch: 4}})
 	if receiveFrom(r, 2, event.BeginQuorumEpoch{LeaderEpoch: 4}); r.role != Unattached {
 		t.Errorf("got role %v, want Unattached", r.role)
 	}
@@ -345,7 +345,7 @@ func TestKIP595_NeverTruncatesCommittedRecords(t *testing.T) {
 	r, b := newTestRaft(3, HardState{Epoch: 4}, 4, 4)
 	receiveFrom(r, 2, event.BeginQuorumEpoch{LeaderEpoch: 4})
 	a := event.QuorumFetchReply{
-		AskedEpoch: 4, FetchOffset: 2, LastFetchedEpoch: 4, HighWatermark: 2, Leader: event.Leader{Node: 2, Epoch: 4},
+		RequestEpoch: 4, FetchOffset: 2, LastFetchedEpoch: 4, HighWatermark: 2, Leader: event.Leader{Node: 2, Epoch: 4},
 	}
 	receiveFrom(r, 2, a)
 	a.Diverging, a.DivergingEpoch, a.DivergingEnd = true, 4, 1
@@ -448,7 +448,7 @@ func TestAppend_IsNeverHeldBack(t *testing.T) {
 	r.Tick(r.timers.At(fetchTimer))
 	receiveFrom(r, 3, event.Vote{ReplicaEpoch: 4, LastOffsetEpoch: -1})
 	receiveFrom(r, 2, event.BeginQuorumEpoch{LeaderEpoch: 4})
-	outputs := append(receiveFrom(r, 2, event.QuorumFetchReply{AskedEpoch: 4, LastFetchedEpoch: -1,
+	outputs := append(receiveFrom(r, 2, event.QuorumFetchReply{RequestEpoch: 4, LastFetchedEpoch: -1,
 		Leader: event.Leader{Node: 2, Epoch: 4}}), sync(r)...)
 	if r.role != Follower || slices.ContainsFunc(outputs, func(o Output) bool { return o.Kind == Append }) {
 		t.Errorf("got %v with %v, want Follower without Append", r.role, outputs)

@@ -9,11 +9,11 @@ import (
 // saveHardState updates the epoch and vote and emits a Persist output.
 func (r *Raft) saveHardState(h HardState) {
 	old := r.hard
-	if h.Epoch < old.Epoch || h.Epoch == old.Epoch && !old.Vote.Nobody() && h.Vote != old.Vote {
+	if h.Epoch < old.Epoch || h.Epoch == old.Epoch && !old.Vote.IsZero() && h.Vote != old.Vote {
 		invariant.Violated("E-1: vote for node %d in epoch %d, after one for node %d in epoch %d",
 			h.Vote.Node, h.Epoch, old.Vote.Node, old.Epoch)
 	}
-	if old.Lost && (!h.Lost || !h.Vote.Nobody()) {
+	if old.Lost && (!h.Lost || !h.Vote.IsZero()) {
 		invariant.Violated("E-6: vote for node %d in epoch %d by a voter that lost its hard state",
 			h.Vote.Node, h.Epoch)
 	}
@@ -79,7 +79,7 @@ func (r *Raft) reconcileObserverRole() {
 	switch {
 	case r.leader != event.NoNode:
 		role = Follower
-	case !r.hard.Vote.Nobody():
+	case !r.hard.Vote.IsZero():
 		role = Voted
 	}
 	r.transitionTo(role, r.leader)

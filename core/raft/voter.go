@@ -100,11 +100,11 @@ func (r *Raft) trackObserver(id event.VoterID) *peer {
 
 // Replica is the replication progress of a voter or observer, as reported by DescribeQuorum.
 type Replica struct {
-	ID      event.VoterID // the directory is zero if the node lost its hard state
-	Votes   bool
-	End     int64      // flushed log end offset; -1 if unknown
-	Fetched event.Time // -1 if it never fetched
-	Caught  event.Time // latest time whose leader log end it has reached; -1 for never
+	ID           event.VoterID // the directory is zero if the node lost its hard state
+	IsVoter      bool
+	End          int64      // flushed log end offset; -1 if unknown
+	LastFetch    event.Time // -1 if it never fetched
+	LastCaughtUp event.Time // latest time whose leader log end it has reached; -1 for never
 }
 
 // Replicas lists the voters, then the observers. Only the leader knows the progress of other nodes.
@@ -112,11 +112,11 @@ func (r *Raft) Replicas() []Replica {
 	all := make([]Replica, 0, len(r.voters)+len(r.observers))
 	for _, p := range slices.Concat(r.voters, r.observers) {
 		all = append(all, Replica{
-			ID: p.id, Votes: len(all) < len(r.voters), End: p.end, Fetched: p.lastFetch, Caught: p.lastCaughtUp,
+			ID: p.id, IsVoter: len(all) < len(r.voters), End: p.end, LastFetch: p.lastFetch, LastCaughtUp: p.lastCaughtUp,
 		})
 		if p.id == r.cfg.Self {
 			me := &all[len(all)-1]
-			me.End, me.Fetched, me.Caught = r.log.Flushed(), r.now, r.now
+			me.End, me.LastFetch, me.LastCaughtUp = r.log.Flushed(), r.now, r.now
 		}
 	}
 	return all

@@ -32,7 +32,7 @@ func product(a, b uint32) (p uint32) {
 
 // ExtendChecksum returns ChecksumUpdate(before, b). For a large batch it reuses the stored CRC, which must already
 // have been verified.
-func (b Batch) SumBehind(before uint32) uint32 {
+func (b Batch) ExtendChecksum(before uint32) uint32 {
 	if len(b) < combineFrom {
 		return ChecksumUpdate(before, b)
 	}
@@ -44,6 +44,6 @@ const combineFrom = 4096
 
 // Checksum returns the CRC-32C of the entire batch, including offset and leader epoch. It reuses the stored CRC,
 // which must already have been verified.
-func (b Batch) Sum() uint32 {
+func (b Batch) Checksum() uint32 {
 	return Combine(Checksum(b[:crcFrom]), b.CRC(), int64(len(b)-crcFrom))
 }

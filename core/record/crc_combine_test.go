@@ -27,7 +27,7 @@ func TestBatch_ChecksumCoversAllBytes(t *testing.T) {
 		}
 		b.Seal()
 		b.Stamp(1<<40+3, 7)
-		if got, want := b.Sum(), Checksum(b); got != want {
+		if got, want := b.Checksum(), Checksum(b); got != want {
 			t.Errorf("%d bytes: %08x, want %08x", len(b), got, want)
 		}
 	}

@@ -20,7 +20,7 @@ func FuzzParse(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, p []byte) {
 		for {
-			b, ok := framing.Judge(t, p)
+			b, ok := framing.Check(t, p)
 			if !ok {
 				return
 			}
@@ -31,7 +31,7 @@ func FuzzParse(f *testing.F) {
 			if code == event.CodeNone && Verify(b) != nil && b.BaseOffset() >= 0 && b.BaseOffset() <= MaxOffset {
 				t.Fatal("batch passes Validate but fails Verify")
 			}
-			if Verify(b) == nil && b.SumBehind(7) != ChecksumUpdate(7, b) {
+			if Verify(b) == nil && b.ExtendChecksum(7) != ChecksumUpdate(7, b) {
 				t.Fatal("checksum derived from the stored CRC differs from the computed one")
 			}
 			p = p[len(b):]
@@ -46,7 +46,7 @@ func FuzzWalk(f *testing.F) {
 	f.Fuzz(func(t *testing.T, p []byte, count int32) {
 		seen := int32(0)
 		var err error
-		fuzz.Memory{}.Judge(t, len(p), func() {
+		fuzz.Memory{}.Check(t, len(p), func() {
 			seen = 0
 			err = Walk(p, count, func(r *Record) error {
 				size := len(r.Key) + len(r.Value)

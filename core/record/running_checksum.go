@@ -3,7 +3,7 @@ package record
 import "encoding/binary"
 
 // InitialChecksum is the running checksum of zero batches.
-const FirstSum = 1
+const InitialChecksum = 1
 
 // RunningChecksum extends the running checksum before with b. The result identifies a sequence of batches, wherever
 // they are stored. It is cheap because it hashes only the base offset, length, leader epoch and CRC, and the CRC
@@ -11,7 +11,7 @@ const FirstSum = 1
 //
 // Each mixing step is a bijection, so sequences that differ in one field get different checksums, and others collide
 // with probability 2^-64. 0 means unknown, and extending 0 gives 0.
-func (b Batch) RunningSum(before uint64) uint64 {
+func (b Batch) RunningChecksum(before uint64) uint64 {
 	if before == 0 {
 		return 0
 	}
@@ -19,7 +19,7 @@ func (b Batch) RunningSum(before uint64) uint64 {
 	sum := fmix64(before ^ be.Uint64(b))
 	sum = fmix64(sum ^ be.Uint64(b[8:]))
 	sum = fmix64(sum ^ uint64(be.Uint32(b[17:])))
-	return max(sum, FirstSum)
+	return max(sum, InitialChecksum)
 }
 
 // fmix64 is the 64-bit finalizer of MurmurHash3.

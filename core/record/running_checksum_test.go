@@ -4,9 +4,9 @@ import "testing"
 
 func TestBatch_RunningChecksumDistinguishesSequences(t *testing.T) {
 	run := func(list ...Batch) uint64 {
-		sum := uint64(FirstSum)
+		sum := uint64(InitialChecksum)
 		for _, b := range list {
-			sum = b.RunningSum(sum)
+			sum = b.RunningChecksum(sum)
 		}
 		return sum
 	}
@@ -30,7 +30,7 @@ func TestBatch_RunningChecksumDistinguishesSequences(t *testing.T) {
 		}
 		seen[sum] = name
 	}
-	if a.RunningSum(0) != 0 {
+	if a.RunningChecksum(0) != 0 {
 		t.Error("extending an unknown checksum did not return 0")
 	}
 }

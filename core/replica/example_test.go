@@ -112,7 +112,7 @@ func (p *partition) fetch(b *broker) (reason string) {
 	switch decision := b.OnFetchResponse(0, resp, batches); decision.Action {
 	case replica.Append:
 		b.log = append(b.log, entries...)
-		b.Learn(decision.HighWatermark)
+		b.UpdateHighWatermark(decision.HighWatermark)
 	case replica.Truncate:
 		b.log = b.log[:decision.To]
 		b.flushed = min(b.flushed, decision.To)

@@ -15,7 +15,7 @@ func TestMutants_AreFoundByFailover(t *testing.T) {
 	defer mutant.Enable(mutant.None)
 	for _, bug := range []mutant.ID{
 		mutant.ReplicaUnflushed, mutant.ReplicaLeaderUnflushed, mutant.ReplicaDivergingCounts,
-		mutant.ReplicaCutToWatermark, mutant.ReplicaCutTooFar,
+		mutant.ReplicaTruncateToWatermark, mutant.ReplicaTruncateTooFar,
 	} {
 		mutant.Enable(bug)
 		var reason any

@@ -77,8 +77,8 @@ func (r *Replica) OnFetchResponse(now event.Time, resp FetchResponse, batches []
 			"leader restarted within epoch %d: its broker epoch changed from %d to %d",
 			r.assignment.LeaderEpoch, r.leaderBrokerEpoch, resp.LeaderBrokerEpoch)}
 	}
-	if mutant.Enabled(mutant.ReplicaDivergingTells) {
-		r.Learn(resp.HighWatermark)
+	if mutant.Enabled(mutant.ReplicaDivergingWatermark) {
+		r.UpdateHighWatermark(resp.HighWatermark)
 	}
 	switch {
 	case resp.Code == event.CodeOffsetOutOfRange && (resp.LogStart >= r.log.End() || r.mayDiscardCommitted()):
@@ -125,7 +125,7 @@ func (r *Replica) matchesLogEnd(resp FetchResponse) bool {
 
 // UpdateHighWatermark adopts the leader's high watermark, capped at the local log end. Call it after appending the
 // batches of the same response.
-func (r *Replica) Learn(leaderHW int64) {
+func (r *Replica) UpdateHighWatermark(leaderHW int64) {
 	if r.role != Follower {
 		return
 	}

@@ -11,13 +11,13 @@ import (
 // truncates below its high watermark: it goes offline instead or, after an unclean election, resets its log.
 func (r *Replica) decideTruncation(now event.Time, resp FetchResponse) FetchDecision {
 	to := r.truncationOffset(resp)
-	if mutant.Enabled(mutant.ReplicaCutToWatermark) {
+	if mutant.Enabled(mutant.ReplicaTruncateToWatermark) {
 		to = r.hw
 	}
-	if mutant.Enabled(mutant.ReplicaCutByOffset) {
+	if mutant.Enabled(mutant.ReplicaTruncateByOffset) {
 		to = min(r.log.End(), resp.DivergingEnd)
 	}
-	if mutant.Enabled(mutant.ReplicaCutTooFar) {
+	if mutant.Enabled(mutant.ReplicaTruncateTooFar) {
 		to = max(r.hw, to-1)
 	}
 	if to >= r.hw {

@@ -60,7 +60,7 @@ func (r *Replica) advanceHW() {
 
 // LowWatermark returns the minimum log start offset in the maximal ISR, below which no future leader serves records.
 // It returns 0 if a member's offset is unknown, or if the ISR is below MinISR and an ELR member could be elected.
-func (r *Replica) Begun() int64 {
+func (r *Replica) LowWatermark() int64 {
 	if !r.EnoughReplicas() {
 		return 0
 	}

@@ -35,7 +35,7 @@ func (c *isrChange) has(n event.NodeID) bool {
 //   - ISR expand: a follower that satisfies canExpandISR is added (REPL4).
 //   - A leader that is unfit, or whose own flushes lag, removes itself if another replica can take over, because it
 //     would otherwise block all commits.
-func (r *Replica) Propose(now event.Time) (event.ISRProposal, bool) {
+func (r *Replica) ProposeISRChange(now event.Time) (event.ISRProposal, bool) {
 	if r.role != Leader || r.pendingISR.inFlight {
 		return event.ISRProposal{}, false
 	}
@@ -71,12 +71,12 @@ func (r *Replica) Propose(now event.Time) (event.ISRProposal, bool) {
 		return event.ISRProposal{}, false
 	}
 	r.pendingISR.inFlight = true
-	return r.Proposal()
+	return r.PendingProposal()
 }
 
 // FullyReplicated reports whether every replica is in the ISR and has flushed the whole log. It is a fast path for
 // the common case in which there is nothing to propose.
-func (r *Replica) Calm() bool {
+func (r *Replica) FullyReplicated() bool {
 	if r.unfit || r.pendingISR.inFlight || len(r.assignment.ISR) < len(r.assignment.Replicas) ||
 		r.log.Flushed() < r.log.End() {
 		return false
@@ -91,12 +91,12 @@ func (r *Replica) Calm() bool {
 
 // SetUnfitToLead records whether this replica has a failed disk or has lost part of its log. An unfit leader proposes
 // an ISR without itself, so that the controller elects another ISR or ELR member.
-func (r *Replica) Unfit(yes bool) { r.unfit = yes }
+func (r *Replica) SetUnfitToLead(yes bool) { r.unfit = yes }
 
 // ProposeLeavingISR returns the proposal with which a follower that lost records leaves the ISR and ELR, and whether
 // to send it. The controller also bumps the leader epoch, so the leader discards this follower's progress. reported
 // indicates that the leader may have recorded such progress.
-func (r *Replica) Resign(reported bool) (event.ISRProposal, bool) {
+func (r *Replica) ProposeLeavingISR(reported bool) (event.ISRProposal, bool) {
 	p := event.ISRProposal{
 		TP: r.assignment.TP, LeaderEpoch: r.assignment.LeaderEpoch, PartitionEpoch: r.assignment.PartitionEpoch,
 	}
@@ -110,7 +110,7 @@ func (r *Replica) Resign(reported bool) (event.ISRProposal, bool) {
 
 // IsNonElectableFollower reports whether this replica follows a leader and is in neither the ISR nor the ELR, so that
 // no guarantee depends on its log.
-func (r *Replica) Spare() bool {
+func (r *Replica) IsNonElectableFollower() bool {
 	return r.role == Follower && r.assignment.Leader >= 0 && !r.inISROrELR()
 }
 
@@ -119,7 +119,7 @@ func (r *Replica) inISROrELR() bool {
 }
 
 // PendingProposal returns a copy of the proposal in flight, if any. Resending it is safe.
-func (r *Replica) Proposal() (event.ISRProposal, bool) {
+func (r *Replica) PendingProposal() (event.ISRProposal, bool) {
 	if !r.pendingISR.inFlight {
 		return event.ISRProposal{}, false
 	}

@@ -102,14 +102,14 @@ func (r *Replica) recordProgress(p *peer, f FetchState) {
 
 // FollowerMatches reports whether the log below offset to is committed, and follower n has reported it as flushed
 // under brokerEpoch.
-func (r *Replica) Matches(n event.NodeID, brokerEpoch, to int64) bool {
+func (r *Replica) FollowerMatches(n event.NodeID, brokerEpoch, to int64) bool {
 	p := r.peer(n)
 	return r.role == Leader && p != nil && p.matched && p.brokerEpoch == brokerEpoch && to <= min(p.flushed, r.hw)
 }
 
 // MaxFollowerLag returns the number of records that the slowest follower has not flushed. It ignores followers whose
 // log has not matched in this epoch.
-func (r *Replica) Behind() (records int64) {
+func (r *Replica) MaxFollowerLag() (records int64) {
 	for i := range r.peers {
 		if p := &r.peers[i]; p.matched {
 			records = max(records, r.log.End()-max(p.flushed, r.log.Start()))

@@ -12,7 +12,7 @@ func TestReplica_ReadReplicaMustBeInSync(t *testing.T) {
 	r.Assign(0, assignment(1, 1, 1), 7)
 	check := func(when string, now event.Time, n event.NodeID, offset int64, want bool) {
 		t.Helper()
-		if got := r.Holds(now, n, offset); got != want {
+		if got := r.IsReadReplica(now, n, offset); got != want {
 			t.Errorf("%s: node %d is a read replica at offset %d: got %v, want the opposite", when, n, offset, got)
 		}
 	}
@@ -29,7 +29,7 @@ func TestReplica_ReadReplicaMustBeInSync(t *testing.T) {
 	check("2 is slow", event.Second, 2, 3, true)
 	check("2 is out of sync", 3*event.Second, 2, 0, false)
 	check("3 is in sync", 3*event.Second, 3, 0, true)
-	if p, ok := r.Propose(2 * event.Second); !ok || len(p.ISR) != 2 {
+	if p, ok := r.ProposeISRChange(2 * event.Second); !ok || len(p.ISR) != 2 {
 		t.Fatalf("%+v", p)
 	}
 	r.OnFollowerFetch(fetchAt(2, 1, 1, 5))

@@ -134,7 +134,7 @@ func (r *Replica) CheckEpoch(current int32) event.Code {
 
 // LatestOffset returns the high watermark for ListOffsets. Until that reaches the start of the leader's epoch, it
 // could be lower than an earlier leader reported, so the result is CodeOffsetNotAvailable (KIP-207).
-func (r *Replica) Latest() (int64, event.Code) {
+func (r *Replica) LatestOffset() (int64, event.Code) {
 	if mutant.Enabled(mutant.ReplicaLatestEarly) {
 		return r.hw, event.CodeNone
 	}

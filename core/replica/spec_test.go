@@ -119,12 +119,12 @@ func TestReplica_EpochStartIsKnownBeforeTheFirstAppend(t *testing.T) {
 func TestReplica_LatestWaitsForTheEpochStart(t *testing.T) {
 	r, _ := newTestReplica(0, 0, 0)
 	r.Assign(0, assignment(1, 1, 1), 7)
-	if _, code := r.Latest(); code != event.CodeOffsetNotAvailable {
+	if _, code := r.LatestOffset(); code != event.CodeOffsetNotAvailable {
 		t.Fatalf("got code %d, want OFFSET_NOT_AVAILABLE", code)
 	}
 	r.OnFollowerFetch(fetchAt(2, 1, 0, 3))
 	r.OnFollowerFetch(fetchAt(3, 1, 0, 3))
-	if at, code := r.Latest(); at != 3 || code != event.CodeNone {
+	if at, code := r.LatestOffset(); at != 3 || code != event.CodeNone {
 		t.Fatalf("got latest offset %d, code %d, want 3 and no error", at, code)
 	}
 }
@@ -184,7 +184,7 @@ func TestReplica_DropsStaleResponses(t *testing.T) {
 func TestReplica_NeverTruncatesCommittedRecords(t *testing.T) {
 	f, _ := newTestReplica(0, 0, 0)
 	f.Assign(0, assignment(2, 1, 1), 7)
-	f.Learn(3)
+	f.UpdateHighWatermark(3)
 	o := f.OnFetchResponse(0,
 		responseFrom(9, event.ReplicaResponse{LeaderEpoch: 1, Offset: 3, Diverging: true, DivergingEnd: 2}), nil)
 	if o.Action != Stop || f.Role() != Offline {
@@ -268,15 +268,15 @@ func TestReplica_ExpandISRRequiresEpochStart(t *testing.T) {
 	a.ISR = []event.NodeID{1, 2}
 	r.Assign(0, a, 7)
 	r.OnFollowerFetch(fetchAt(3, 1, 0, 2))
-	if p, ok := r.Propose(1); ok {
+	if p, ok := r.ProposeISRChange(1); ok {
 		t.Fatalf("got proposal %v, want none", p.ISR)
 	}
 	r.OnFollowerFetch(fetchAt(3, 1, 0, 3))
-	p, ok := r.Propose(2)
+	p, ok := r.ProposeISRChange(2)
 	if !ok || !slices.Equal(p.ISR, members(1, 7, 2, -1, 3, 13)) {
 		t.Fatalf("got proposal %v, %v, want ISR {1, 2, 3}", p.ISR, ok)
 	}
-	if _, ok := r.Propose(3); ok {
+	if _, ok := r.ProposeISRChange(3); ok {
 		t.Fatal("two changes in flight")
 	}
 }
@@ -288,7 +288,7 @@ func TestReplica_UsesMaximalISRUntilCommit(t *testing.T) {
 	a.ISR = []event.NodeID{1, 2}
 	r.Assign(0, a, 7)
 	r.OnFollowerFetch(fetchAt(3, 1, -1, 0))
-	p, ok := r.Propose(1)
+	p, ok := r.ProposeISRChange(1)
 	if !ok {
 		t.Fatal("no proposal")
 	}
@@ -301,7 +301,7 @@ func TestReplica_UsesMaximalISRUntilCommit(t *testing.T) {
 		{LeaderEpoch: 1, PartitionEpoch: 1, Code: event.CodeRequestTimedOut},
 	} {
 		r.OnProposalResponse(2, resp)
-		if again, ok := r.Proposal(); r.HighWatermark() != 0 || !ok || !slices.Equal(again.ISR, p.ISR) {
+		if again, ok := r.PendingProposal(); r.HighWatermark() != 0 || !ok || !slices.Equal(again.ISR, p.ISR) {
 			t.Fatalf("after %+v: high watermark %d, proposal %v", resp, r.HighWatermark(), ok)
 		}
 	}
@@ -315,10 +315,10 @@ func TestReplica_UsesMaximalISRUntilCommit(t *testing.T) {
 		t.Fatalf("committed rejection: got high watermark %d, want 2", r.HighWatermark())
 	}
 	r.OnFollowerFetch(fetchAt(3, 1, 1, 2))
-	if _, ok := r.Propose(4); ok {
+	if _, ok := r.ProposeISRChange(4); ok {
 		t.Fatal("the rejected follower was proposed again immediately")
 	}
-	if _, ok := r.Propose(3 + event.Second); !ok {
+	if _, ok := r.ProposeISRChange(3 + event.Second); !ok {
 		t.Fatal("the rejected follower was not proposed again after the backoff")
 	}
 }
@@ -331,8 +331,8 @@ func TestReplica_StepsDownOnProposalResponse(t *testing.T) {
 	r.Assign(0, a, 7)
 	appendAndFlush(r, b, 1, 2)
 	r.OnFollowerFetch(fetchAt(2, 1, 1, 2))
-	r.Unfit(true)
-	if p, ok := r.Propose(1); !ok || slices.ContainsFunc(p.ISR, func(m event.ISRMember) bool { return m.Node == 1 }) {
+	r.SetUnfitToLead(true)
+	if p, ok := r.ProposeISRChange(1); !ok || slices.ContainsFunc(p.ISR, func(m event.ISRMember) bool { return m.Node == 1 }) {
 		t.Fatalf("got proposal %+v, %v, want an ISR without node 1", p, ok)
 	}
 	r.OnProposalResponse(2, ProposalResponse{LeaderEpoch: 1, PartitionEpoch: 1, Code: event.CodeRequestTimedOut})
@@ -434,7 +434,7 @@ func TestReplica_ShrinkISRAfterLagWindow(t *testing.T) {
 		if i >= 2 {
 			r.OnFollowerFetch(fetchAt(3, 1, 1, int64(i-1)))
 		}
-		p, ok := r.Propose(now)
+		p, ok := r.ProposeISRChange(now)
 		if late := now >= start+event.Second; ok != late {
 			t.Fatalf("at %d ms: proposal %v %v", (now-start)/event.Millisecond, p, ok)
 		}

@@ -235,9 +235,9 @@ func (w *world) round(id event.NodeID) {
 // propose lets a leader send the ISR change that is due, or the one in flight again.
 func (w *world) propose(id event.NodeID) (event.ISRProposal, bool) {
 	n := w.node(id)
-	p, ok := n.r.Proposal()
+	p, ok := n.r.PendingProposal()
 	if !ok {
-		p, ok = n.r.Propose(w.now)
+		p, ok = n.r.ProposeISRChange(w.now)
 	}
 	if ok {
 		w.packets = append(w.packets, packet{from: id, brokerEpoch: n.brokerEpoch, proposal: &p})
@@ -291,7 +291,7 @@ func (w *world) onFetchResponse(n *node, p packet) string {
 		for i, b := range p.batches {
 			n.log.recs = append(n.log.recs, rec{b.LeaderEpoch(), p.values[i]})
 		}
-		n.r.Learn(o.HighWatermark)
+		n.r.UpdateHighWatermark(o.HighWatermark)
 		if n.r.mayDiscardCommitted() {
 			w.lastHW[n.id] = min(w.lastHW[n.id], n.r.HighWatermark())
 		}
@@ -395,7 +395,7 @@ func (w *world) checkInvariants() error {
 		if slices.Contains(w.elr, n.id) && !hasPrefix(n.log.disk, w.committed) {
 			return fmt.Errorf("ELR member %d lacks committed records on disk", n.id)
 		}
-		if end, code := n.r.Latest(); code == event.CodeNone && n.up && n.r.Role() == Leader &&
+		if end, code := n.r.LatestOffset(); code == event.CodeNone && n.up && n.r.Role() == Leader &&
 			n.r.Epoch() == w.a.LeaderEpoch &&
 			end < int64(len(w.committed)) {
 			return fmt.Errorf("leader %d reports latest offset %d, but the committed log is %v", n.id, end, w.committed)

@@ -27,5 +27,5 @@ func (w *controllerWait) expire(_ *Router, out *event.Buf) {
 
 // cancel withdraws the request, so that it cannot overwrite a change that the client makes after reconnecting.
 func (w *controllerWait) cancel(_ *Router, out *event.Buf) {
-	out.SendMachine(event.MetadataManager, w.requestID, &event.Forget{})
+	out.SendMachine(event.MetadataManager, w.requestID, &event.CancelRequest{})
 }

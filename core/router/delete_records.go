@@ -46,7 +46,7 @@ func (w *deleteRecordsWait) onDeleted(rt *Router, _ *event.Event, m *event.Shard
 func (w *deleteRecordsWait) cancel(rt *Router, out *event.Buf) {
 	for s, asked := range w.sentTo {
 		if asked {
-			out.SendMachine(rt.shard(s), w.requestID, &event.Forget{})
+			out.SendMachine(rt.shard(s), w.requestID, &event.CancelRequest{})
 		}
 	}
 }

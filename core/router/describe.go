@@ -61,7 +61,7 @@ func (rt *Router) describeResource(r event.ConfigResource) event.ConfigResourceR
 func (rt *Router) listReassignments(req *event.ListPartitionReassignments) *event.ListPartitionReassignmentsReply {
 	reply := &event.ListPartitionReassignmentsReply{}
 	add := func(topic string, p *metadata.Partition) {
-		if p != nil && p.Reassigned() {
+		if p != nil && p.IsReassigning() {
 			reply.Partitions = append(reply.Partitions, event.OngoingReassignment{
 				PartitionNamed: event.PartitionNamed{Name: topic, Partition: p.Number}, Replicas: p.Replicas,
 				Adding: p.Adding, Removing: p.Removing,

@@ -48,7 +48,7 @@ func TestListOffsets_OfReplicas(t *testing.T) {
 	for partition := range int32(2) { // the second one has no leader
 		requestID := ask(true, partition)
 		m, e := take[*event.ShardListOffsets](s)
-		if !m.OfReplica {
+		if !m.DebugReplica {
 			t.Fatalf("%+v", m)
 		}
 		s.from(e.To, requestID, &event.ShardListedOffsets{

@@ -68,7 +68,7 @@ func (rt *Router) fetch(now event.Time, t event.RequestID, req *event.Fetch, out
 		}
 		w.items[i].want = event.ShardFetchItem{
 			Index: i, TP: at.tp, CurrentEpoch: p.CurrentEpoch, LastFetchedEpoch: p.LastFetchedEpoch,
-			Offset: p.Offset, MaxBytes: max(p.MaxBytes, 0), Near: at.follower, Nearer: at.rackReplicas,
+			Offset: p.Offset, MaxBytes: max(p.MaxBytes, 0), AllowFollower: at.follower, RackReplicas: at.rackReplicas,
 		}
 		parts[at.shard] = append(parts[at.shard], w.items[i].want)
 	}
@@ -127,7 +127,7 @@ func (w *fetchWait) maybeRead(rt *Router, out *event.Buf) {
 	}
 	available := int64(0)
 	for i := range w.items {
-		if s := &w.items[i].state; s.Code != event.CodeNone || s.Diverging || s.Elsewhere && !w.items[i].at.follower {
+		if s := &w.items[i].state; s.Code != event.CodeNone || s.Diverging || s.HasPreferred && !w.items[i].at.follower {
 			w.waitDone = true
 		}
 		available += min(w.items[i].state.Bytes, int64(w.items[i].want.MaxBytes))

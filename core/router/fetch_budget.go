@@ -20,8 +20,8 @@ func (w *fetchWait) startReads(rt *Router, out *event.Buf) {
 		r.Code, r.Leader = s.Code, s.Leader
 		r.HighWatermark, r.LastStable, r.LogStart = s.HighWatermark, s.HighWatermark, s.LogStart
 		r.Diverging, r.DivergingEpoch, r.DivergingEnd = s.Diverging, s.DivergingEpoch, s.DivergingEnd
-		switch r.Elsewhere, r.Preferred = s.Elsewhere, s.Preferred; {
-		case s.Elsewhere:
+		switch r.HasPreferred, r.Preferred = s.HasPreferred, s.Preferred; {
+		case s.HasPreferred:
 			out.Hit("front/sent-elsewhere")
 		case item.at.follower && w.expired && s.Code == event.CodeNone && item.want.Offset > s.HighWatermark:
 			out.Hit("front/offset-not-available")

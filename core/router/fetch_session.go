@@ -233,7 +233,7 @@ func (s *session) filterReply(parts []event.FetchPartition, all bool, reply *eve
 		if p == nil { // removed while the fetch was waiting
 			p = &sessionPart{}
 		}
-		include := all || len(r.Records) > 0 || r.Code != event.CodeNone || r.Diverging || r.Elsewhere || !p.reported ||
+		include := all || len(r.Records) > 0 || r.Code != event.CodeNone || r.Diverging || r.HasPreferred || !p.reported ||
 			r.HighWatermark != p.highWatermark || r.LogStart != p.logStart
 		p.reported = r.Code == event.CodeNone // the first success after an error must be reported too
 		p.highWatermark, p.logStart = r.HighWatermark, r.LogStart

@@ -102,8 +102,8 @@ func (rt *Router) routeBatch(
 		r.Code = event.CodeInvalidRequiredAcks
 		return item, 0, false
 	}
-	if p.Refused != event.CodeNone {
-		r.Code, r.Reason = p.Refused, p.Reason
+	if p.Rejected != event.CodeNone {
+		r.Code, r.Reason = p.Rejected, p.Reason
 		return item, 0, false
 	}
 	at := rt.locate(p.Name, p.ID, p.Partition)
@@ -144,7 +144,7 @@ func (w *produceWait) expire(*Router, *event.Buf) {
 func (w *produceWait) cancel(rt *Router, out *event.Buf) {
 	for s := range rt.cfg.Shards {
 		if w.pending.has(s) {
-			out.SendMachine(rt.shard(s), w.requestID, &event.Forget{})
+			out.SendMachine(rt.shard(s), w.requestID, &event.CancelRequest{})
 		}
 	}
 }

@@ -70,8 +70,8 @@ func TestFetch_FindsReplicasNearTheConsumer(t *testing.T) {
 			continue
 		}
 		m, _ := take[*event.ShardWatch](s)
-		if got := m.Items[0]; got.Near != c.near || !slices.Equal(got.Nearer, c.nearer) {
-			t.Errorf("%s: got AllowFollower %v, RackReplicas %v", c.name, got.Near, got.Nearer)
+		if got := m.Items[0]; got.AllowFollower != c.near || !slices.Equal(got.RackReplicas, c.nearer) {
+			t.Errorf("%s: got AllowFollower %v, RackReplicas %v", c.name, got.AllowFollower, got.RackReplicas)
 		}
 	}
 }
@@ -85,9 +85,9 @@ func TestFetch_RedirectsToPreferredReplica(t *testing.T) {
 		waits  bool
 		code   event.Code
 	}{
-		{"by the leader", 1, event.ShardFetchState{HighWatermark: 77, Elsewhere: true, Preferred: 3}, false,
+		{"by the leader", 1, event.ShardFetchState{HighWatermark: 77, HasPreferred: true, Preferred: 3}, false,
 			event.CodeNone},
-		{"by a follower", 3, event.ShardFetchState{HighWatermark: 77, Elsewhere: true, Preferred: 3}, true,
+		{"by a follower", 3, event.ShardFetchState{HighWatermark: 77, HasPreferred: true, Preferred: 3}, true,
 			event.CodeNone},
 		{"not yet committed at a follower", 3, event.ShardFetchState{HighWatermark: 5}, true,
 			event.CodeOffsetNotAvailable},
@@ -106,7 +106,7 @@ func TestFetch_RedirectsToPreferredReplica(t *testing.T) {
 		}
 		s.advance(event.Second)
 		got := s.reply[requestID].(*event.FetchReply).Partitions[0]
-		if got.Code != c.code || got.Elsewhere != c.state.Elsewhere || got.Preferred != c.state.Preferred {
+		if got.Code != c.code || got.HasPreferred != c.state.HasPreferred || got.Preferred != c.state.Preferred {
 			t.Errorf("%s: %+v", c.name, got)
 		}
 	}

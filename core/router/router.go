@@ -36,8 +36,8 @@ type Router struct {
 	cfg       Config
 	image     *metadata.Image // nil until the broker is ready (F-4)
 	startup   requestQueue
-	ahead     requestQueue      // requests with a newer leader epoch than the image
-	purgatory wait.Room[waiter] // requests in progress
+	ahead     requestQueue           // requests with a newer leader epoch than the image
+	purgatory wait.Purgatory[waiter] // requests in progress
 	ids       producerIDs
 	singles   []singleProduce // unused part of the current slab
 

@@ -189,7 +189,7 @@ func TestProduce_ResultsAreInRequestOrder(t *testing.T) {
 		{ID: topicA, Partition: zero, Batch: []byte("0")},
 		{ID: event.UUID{0xff}, Batch: []byte("x")},
 		{Name: "a", Partition: 8, Batch: []byte("x")},
-		{Name: "a", Partition: zero, Refused: event.CodeCorruptMessage, Reason: "corrupt"},
+		{Name: "a", Partition: zero, Rejected: event.CodeCorruptMessage, Reason: "corrupt"},
 		{Name: "elsewhere", Batch: []byte("x")},
 	}
 	requestID := s.request(&event.Produce{Acks: -1, TimeoutMs: 30, Partitions: parts})
@@ -496,7 +496,7 @@ func TestConnClosed_DropsWhatItWaitedFor(t *testing.T) {
 	}
 	cancelled := map[event.RequestID]event.Machine{}
 	for range 2 {
-		_, e := take[*event.Forget](s)
+		_, e := take[*event.CancelRequest](s)
 		cancelled[e.RequestID] = e.To
 	}
 	if cancelled[produce] != shardOf(zero) || cancelled[create] != event.MetadataManager || len(cancelled) != 2 {

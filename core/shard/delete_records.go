@@ -84,13 +84,13 @@ func (s *Shard) trimItem(w *pendingTrim, i int, out *event.Buf) bool {
 		return true
 	case start <= p.log.Log().Start():
 		// Readers already see the current start, so report no less, once every possible next leader has it.
-		if start = p.log.Log().Start(); start <= p.replica.Begun() {
+		if start = p.log.Log().Start(); start <= p.replica.LowWatermark() {
 			s.completeTrimItem(w, i, event.CodeNone, start, out)
 		} else {
 			p.trims = append(p.trims, trimAck{w, i, start})
 		}
 		return true
-	case !s.store.MayFree():
+	case !s.store.CanTrim():
 		return false
 	}
 	s.advanceLogStart(p, start, out)
@@ -132,7 +132,7 @@ func (s *Shard) resolveTrimOffset(p *partition, offset int64) (int64, event.Code
 
 // releaseTrims completes the DeleteRecords items whose offset the replicated log start of p has reached.
 func (s *Shard) releaseTrims(p *partition, out *event.Buf) {
-	start := p.replica.Begun()
+	start := p.replica.LowWatermark()
 	kept := p.trims[:0]
 	for _, x := range p.trims {
 		if x.start > start {

@@ -200,7 +200,7 @@ func (s *Shard) sendFetch(f *fetcher, out *event.Buf) {
 	s.fetchSeq++
 	seq := uint64(event.NewIOID(s.cfg.Store.Machine, s.fetchSeq))
 	out.SendRequest(f.leader, f.address, seq, &event.ReplicaFetch{
-		Node: s.cfg.Node, BrokerEpoch: s.brokerEpoch, From: s.cfg.Store.Machine.Index, To: f.shard, Bulk: f.bulk,
+		Node: s.cfg.Node, BrokerEpoch: s.brokerEpoch, From: s.cfg.Store.Machine.Index, To: f.shard, CatchUp: f.bulk,
 		Session: f.session, Epoch: f.epoch, MaxWait: fetchMaxWait, MaxBytes: int32(size), Partitions: positions,
 		Ranges: s.takeRangeChecksums(f),
 	})
@@ -249,7 +249,7 @@ func (s *Shard) logCreationDurable(p *partition) bool {
 	if mutant.Enabled(mutant.ResetReportedEarly) {
 		return true
 	}
-	return s.store.Made(p.log)
+	return s.store.IsCreateDurable(p.log)
 }
 
 // onFetchResponse handles the response to a fetcher's request, or the failure of that request.

@@ -17,7 +17,7 @@ func (s *Shard) applyFetchResponse(p *partition, leaderBrokerEpoch int64, resp *
 	switch decision.Action {
 	case replica.Append:
 		s.appendFetched(p, batches, out)
-		p.replica.Learn(decision.HighWatermark)
+		p.replica.UpdateHighWatermark(decision.HighWatermark)
 		s.followLogStart(p, resp.LogStart, out)
 		s.notifyProgress(p, out)
 		s.chooseFetcher(p, batches, out)
@@ -27,22 +27,22 @@ func (s *Shard) applyFetchResponse(p *partition, leaderBrokerEpoch int64, resp *
 	case replica.Reset:
 		if s.resetLog(p, decision.To, resp.Producers, out) && decision.Reason != "" {
 			out.Hit("shard/records-given-up")
-			s.uncleanTruncations = append(s.uncleanTruncations, Parted{Name: p.name, TP: p.tp, Reason: decision.Reason})
+			s.uncleanTruncations = append(s.uncleanTruncations, Diverged{Name: p.name, TP: p.tp, Reason: decision.Reason})
 		}
 	case replica.Stop:
 		out.Hit("shard/replica-stopped")
-		s.stopped, s.isr.led = append(s.stopped, Parted{Name: p.name, TP: p.tp, Reason: decision.Reason}), nil
+		s.stopped, s.isr.led = append(s.stopped, Diverged{Name: p.name, TP: p.tp, Reason: decision.Reason}), nil
 		s.removeFromFetcher(p)
 	case replica.Drop:
 		log := p.log.Log()
 		startsInsideBatch := log.Start() == log.End() && len(batches) > 0 &&
 			batches[0].BaseOffset() < log.End() && log.End() < batches[0].NextOffset()
-		if startsInsideBatch && !s.store.Full() && s.store.RoomAnew() >= int64(len(batches[0])) {
+		if startsInsideBatch && !s.store.Full() && s.store.AppendCapacityAfterReset() >= int64(len(batches[0])) {
 			// The leader's log starts inside this batch. Copy the whole batch, then advance the log start offset.
 			out.Hit("shard/replica-begins-inside-a-batch")
 			whole := *resp
 			whole.Offset = batches[0].BaseOffset()
-			s.resetLog(p, whole.Offset, p.producerSnapshot(whole.Offset, s.store.RoomBeside(len(batches[0]))), out)
+			s.resetLog(p, whole.Offset, p.producerSnapshot(whole.Offset, s.store.InheritCapacity(len(batches[0]))), out)
 			s.applyFetchResponse(p, leaderBrokerEpoch, &whole, out)
 			return
 		}
@@ -73,7 +73,7 @@ func (s *Shard) parseBatches(pieces [][]byte) []record.Batch {
 func (s *Shard) appendFetched(p *partition, batches []record.Batch, out *event.Buf) {
 	log := p.log.Log()
 	for _, b := range batches {
-		if s.store.Full() || s.store.Room() < int64(len(b)) {
+		if s.store.Full() || s.store.AppendCapacity() < int64(len(b)) {
 			out.Hit("shard/follower-throttled")
 			if p.fetcher.unflushed == 0 && p.log.Settled() { // otherwise the next fetch already waits for a flush
 				p.retryAt = s.now + fetchBackoff/4
@@ -97,7 +97,7 @@ func (s *Shard) followLogStart(p *partition, start int64, out *event.Buf) {
 	start = min(start, p.replica.HighWatermark(), p.log.Log().Flushed())
 	switch {
 	case start <= p.log.Log().Start():
-	case s.store.MayFree():
+	case s.store.CanTrim():
 		s.advanceLogStart(p, start, out)
 	default:
 		p.retryAt = s.now + fetchBackoff

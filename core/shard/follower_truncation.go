@@ -22,7 +22,7 @@ func (s *Shard) truncateFollower(p *partition, to int64, out *event.Buf) {
 // canResetLog reports whether the journal has space for a log reset with the given producer snapshot. If the file
 // system is full, the snapshot is omitted and needs no space.
 func (s *Shard) canResetLog(snapshot []byte) bool {
-	return s.store.MayFree() && (s.store.Full() || s.store.RoomAnew() >= int64(len(snapshot)))
+	return s.store.CanTrim() && (s.store.Full() || s.store.AppendCapacityAfterReset() >= int64(len(snapshot)))
 }
 
 // resetLog discards the log of follower p and restarts it, empty, at start. snapshot is the producer state below

@@ -151,7 +151,7 @@ func (r *harness) close(conn event.ConnID) {
 	for _, t := range slices.Clone(r.requestIDs) {
 		if t.Conn == conn {
 			r.message(conn, t.Seq, &event.ShardUnwatch{})
-			r.message(conn, t.Seq, &event.Forget{})
+			r.message(conn, t.Seq, &event.CancelRequest{})
 		}
 	}
 }
@@ -255,14 +255,14 @@ func render(e *event.Effect) string {
 			}
 			fmt.Fprintf(&s, " %d:%s%s%s%s", p.Index, outcome(p.Code, p.HighWatermark), more,
 				renderDivergence(p.Diverging, p.DivergingEpoch, p.DivergingEnd),
-				renderRedirect(p.Elsewhere, p.Preferred))
+				renderRedirect(p.HasPreferred, p.Preferred))
 		}
 	case *event.ShardData:
 		s.WriteString("data")
 		for i, p := range m.Results {
 			fmt.Fprintf(&s, " %d:%s%s%s%s", m.Index[i], outcome(p.Code, p.HighWatermark), renderBatches(p.Records),
 				renderDivergence(p.Diverging, p.DivergingEpoch, p.DivergingEnd),
-				renderRedirect(p.Elsewhere, p.Preferred))
+				renderRedirect(p.HasPreferred, p.Preferred))
 		}
 	case *event.ShardListedOffsets:
 		s.WriteString("listed")

@@ -42,18 +42,18 @@ func (s *Shard) shrinkOrExpandISRs(out *event.Buf) {
 	if s.now < s.isrCheckDeadline() {
 		return
 	}
-	s.replication.Thin, s.replication.Short, s.replication.Lag = 0, 0, 0
+	s.replication.UnderReplicated, s.replication.UnderMinISR, s.replication.Lag = 0, 0, 0
 	s.isr.nextCheck = s.now + max(s.cfg.Lag/isrChecksPerLag, event.Millisecond)
 	out.Touch(len(s.isr.led))
 	proposals := s.startRepairs(out)
 	for _, p := range s.isr.led {
-		if p.replica.Calm() {
+		if p.replica.FullyReplicated() {
 			continue
 		}
 		s.replication.add(p.replica)
-		x, due := p.replica.Proposal() // resend an unresolved proposal, which may have been lost
+		x, due := p.replica.PendingProposal() // resend an unresolved proposal, which may have been lost
 		if !due {
-			x, due = p.replica.Propose(s.now)
+			x, due = p.replica.ProposeISRChange(s.now)
 		}
 		if due {
 			proposals = append(proposals, x)

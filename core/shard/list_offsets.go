@@ -21,7 +21,7 @@ type pendingLookup struct {
 func (s *Shard) onListOffsets(ev *event.Event, m *event.ShardListOffsets, out *event.Buf) {
 	n := len(m.Items)
 	w := &pendingLookup{
-		from: ev.From, requestID: ev.RequestID, tps: m.TP, items: m.Items, ofReplica: m.OfReplica,
+		from: ev.From, requestID: ev.RequestID, tps: m.TP, items: m.Items, ofReplica: m.DebugReplica,
 		contexts: make([]readContext, n), remaining: n + 1,
 		response: event.ShardListedOffsets{Index: m.Index, Results: make([]event.ListOffsetsPartitionReply, n)},
 	}
@@ -92,7 +92,7 @@ func latestOffset(p *partition) (int64, event.Code) {
 	if len(p.log.Damaged()) > 0 {
 		return -1, event.CodeKafkaStorageError
 	}
-	return p.replica.Latest()
+	return p.replica.LatestOffset()
 }
 
 // onRead completes item i with the batch found. An empty result is valid only once all records from earlier leader

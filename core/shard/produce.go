@@ -152,7 +152,7 @@ func (s *Shard) produceItem(w *pendingProduce, i int, out *event.Buf) bool {
 			"the file system of the data directory is full; nothing was appended"), out)
 		return true
 	}
-	if s.store.Room() < int64(len(batch)) {
+	if s.store.AppendCapacity() < int64(len(batch)) {
 		if mutant.Enabled(mutant.StateBeforeAppend) {
 			p.producers().Apply(batch)
 		}

@@ -78,7 +78,7 @@ func (s *Shard) beginRead(w *pendingRead, i int, out *event.Buf) {
 	w.data.Results[i] = event.FetchPartitionReply{
 		Code: st.Code, HighWatermark: st.HighWatermark, LastStable: st.HighWatermark,
 		LogStart: st.LogStart, Leader: st.Leader, Diverging: st.Diverging, DivergingEpoch: st.DivergingEpoch,
-		DivergingEnd: st.DivergingEnd, Elsewhere: st.Elsewhere, Preferred: st.Preferred,
+		DivergingEnd: st.DivergingEnd, HasPreferred: st.HasPreferred, Preferred: st.Preferred,
 	}
 	if st.Code != event.CodeNone || st.Bytes == 0 || g.Bytes <= 0 && !g.Whole {
 		w.finish(s, out)
@@ -146,7 +146,7 @@ func (w *pendingRead) finish(s *Shard, out *event.Buf) {
 	}
 	for i := range w.contexts {
 		item := &w.grants[i].Item
-		if code, hint := s.revalidateRead(w.contexts[i], item.TP, item.CurrentEpoch, item.Near); code !=
+		if code, hint := s.revalidateRead(w.contexts[i], item.TP, item.CurrentEpoch, item.AllowFollower); code !=
 			event.CodeNone {
 			out.Hit("shard/read-outlived-its-epoch")
 			w.data.Results[i] = event.FetchPartitionReply{

@@ -23,8 +23,8 @@ func checkReadable(p *partition, current int32, near bool) event.Code {
 
 // preferredReadReplica finds a replica in the consumer's rack that has the requested offset.
 func (s *Shard) preferredReadReplica(p *partition, item *event.ShardFetchItem) (event.NodeID, bool) {
-	for _, n := range item.Nearer {
-		if p.replica.Holds(s.now, n, item.Offset) {
+	for _, n := range item.RackReplicas {
+		if p.replica.IsReadReplica(s.now, n, item.Offset) {
 			return n, true
 		}
 	}
@@ -45,7 +45,7 @@ func (s *Shard) followerFetchState(p *partition, item *event.ShardFetchItem, st 
 		st.Bytes = log.BytesBetween(item.Offset, st.HighWatermark)
 	}
 	if leader := p.replica.LeaderHint().Node; leader >= 0 && st.Bytes == 0 && (!inRange || !s.isCaughtUp(p)) {
-		st.Elsewhere, st.Preferred = true, leader
+		st.HasPreferred, st.Preferred = true, leader
 	}
 }
 

@@ -24,9 +24,9 @@ type damageState struct {
 
 // refreshDamaged rebuilds the list of damaged partitions if it may be stale.
 func (s *Shard) refreshDamaged() {
-	if n := s.store.Wounds(); !s.damage.valid || n != s.damage.count || s.readOnly != s.damage.readOnly {
+	if n := s.store.DamageChanges(); !s.damage.valid || n != s.damage.count || s.readOnly != s.damage.readOnly {
 		for _, p := range s.damage.parts {
-			p.replica.Unfit(false) // startRepairs sets it again if p is still damaged
+			p.replica.SetUnfitToLead(false) // startRepairs sets it again if p is still damaged
 		}
 		s.damage = damageState{valid: true, count: n, readOnly: s.readOnly}
 		for _, sp := range s.store.Partitions() {
@@ -43,11 +43,11 @@ func (s *Shard) refreshDamaged() {
 func (s *Shard) startRepairs(out *event.Buf) (proposals []event.ISRProposal) {
 	for _, p := range s.damage.parts {
 		damaged := len(p.log.Damaged()) > 0
-		p.replica.Unfit(s.readOnly || damaged)
+		p.replica.SetUnfitToLead(s.readOnly || damaged)
 		if !damaged || s.store.State() != store.Ready || s.partitions[p.tp] != p {
 			continue
 		}
-		if x, due := p.replica.Resign(p.hasReportedData()); due {
+		if x, due := p.replica.ProposeLeavingISR(p.hasReportedData()); due {
 			out.Hit("shard/damaged-follower-resigns")
 			proposals = append(proposals, x)
 		}
@@ -64,7 +64,9 @@ func (p *partition) hasReportedData() bool {
 }
 
 // safeToRepair reports whether no commit depends on this replica's data, or can come to depend on it.
-func (s *Shard) safeToRepair(p *partition) bool { return p.replica.Spare() && !p.hasReportedData() }
+func (s *Shard) safeToRepair(p *partition) bool {
+	return p.replica.IsNonElectableFollower() && !p.hasReportedData()
+}
 
 // isPatchRequest reports whether st requests batches from st.Offset for a repair, rather than reporting a position.
 func isPatchRequest(st *event.ReplicaState) bool { return st.LogStart < 0 && st.Offset >= 0 }
@@ -76,10 +78,10 @@ func (s *Shard) buildRepairRequest(
 ) (want event.ReplicaState, wait bool) {
 	want = fullCopyRequest(st)
 	next, stage := s.store.Patch(p.log, out)
-	if stage == store.PatchAsks {
+	if stage == store.PatchNeedsBatches {
 		want.Offset = next
 	}
-	return want, stage == store.PatchWaits
+	return want, stage == store.PatchPending
 }
 
 // fullCopyRequest returns the fetch position that requests the whole log: it has no records and no log start offset.
@@ -96,7 +98,7 @@ func (s *Shard) applyRepairResponse(p *partition, resp *event.ReplicaResponse, o
 		s.store.PatchWith(p.log, s.parseBatches(resp.Records), out)
 		return
 	case isPatchRequest(&p.reported) && resp.Code == event.CodeOffsetOutOfRange:
-		p.log.GiveUp()
+		p.log.AbandonPatch()
 		return
 	}
 	if resp.Offset >= 0 || resp.Code != event.CodeOffsetOutOfRange || resp.LeaderEpoch != p.replica.Epoch() ||
@@ -107,7 +109,7 @@ func (s *Shard) applyRepairResponse(p *partition, resp *event.ReplicaResponse, o
 	}
 	out.Hit("shard/damage-copied-anew")
 	s.repaired = append(s.repaired, Repaired{
-		Wounded: Wounded{Name: p.name, TP: p.tp, Damage: p.log.Damaged()[0]}, Anew: true,
+		DamagedRange: DamagedRange{Name: p.name, TP: p.tp, Damage: p.log.Damaged()[0]}, FullCopy: true,
 	})
 	s.resetLog(p, resp.LogStart, resp.Producers, out)
 }
@@ -116,7 +118,7 @@ func (s *Shard) applyRepairResponse(p *partition, resp *event.ReplicaResponse, o
 func (s *Shard) recordPatches() {
 	for _, x := range s.store.TakePatched() {
 		if p := s.partitions[x.TP]; p != nil {
-			s.repaired = append(s.repaired, Repaired{Wounded: Wounded{Name: p.name, TP: x.TP, Damage: x.Damage}})
+			s.repaired = append(s.repaired, Repaired{DamagedRange: DamagedRange{Name: p.name, TP: x.TP, Damage: x.Damage}})
 		}
 	}
 }

@@ -16,7 +16,7 @@ import (
 // offset can be compared. Replicas roll segments by the same rules, so most qualify.
 
 // Mismatch is an offset range [From, To) in which a follower's records differ from this leader's.
-type Unlike struct {
+type Mismatch struct {
 	Name     string // topic name
 	TP       event.TP
 	Node     event.NodeID // the follower
@@ -24,7 +24,7 @@ type Unlike struct {
 }
 
 // Mismatches returns the mismatches found since startup. The caller must not modify the slice.
-func (s *Shard) Unlike() []Unlike { return s.mismatches }
+func (s *Shard) Mismatches() []Mismatch { return s.mismatches }
 
 // maxCompareRanges limits the ranges in one fetch request. The rest wait for the next scrub round.
 const maxCompareRanges = 64
@@ -41,14 +41,14 @@ func (s *Shard) queueScrubbedRanges() {
 
 // takeRangeChecksums drains the fetcher's queued ranges. It uses the current checksums, because a log may have been
 // truncated since it was scrubbed.
-func (s *Shard) takeRangeChecksums(f *fetcher) (list []event.RangeSum) {
+func (s *Shard) takeRangeChecksums(f *fetcher) (list []event.RangeChecksum) {
 	for _, x := range f.scrubbed {
 		p := s.partitions[x.TP]
 		if p == nil || p.fetcher != f {
 			continue
 		}
 		if sum := p.rangeChecksum(x.From, x.To); sum != 0 {
-			list = append(list, event.RangeSum{TP: x.TP, From: x.From, To: x.To, Sum: sum})
+			list = append(list, event.RangeChecksum{TP: x.TP, From: x.From, To: x.To, Checksum: sum})
 		}
 	}
 	f.scrubbed = nil
@@ -65,22 +65,22 @@ func (p *partition) rangeChecksum(from, to int64) uint64 {
 }
 
 // compareRanges checks a follower's checksums against this leader's and records any mismatch.
-func (s *Shard) compareRanges(f *session, ranges []event.RangeSum, out *event.Buf) {
+func (s *Shard) compareRanges(f *session, ranges []event.RangeChecksum, out *event.Buf) {
 	out.Touch(len(ranges))
 	for i := range ranges {
 		x := &ranges[i]
 		p := s.partitions[x.TP]
-		if p == nil || !p.replica.Matches(f.node, f.brokerEpoch, x.To) {
+		if p == nil || !p.replica.FollowerMatches(f.node, f.brokerEpoch, x.To) {
 			continue
 		}
 		switch sum := p.rangeChecksum(x.From, x.To); sum {
 		case 0:
 			out.Hit("shard/range-not-comparable")
-		case x.Sum:
+		case x.Checksum:
 			out.Hit("shard/range-compared")
 		default:
 			out.Hit("shard/range-unlike")
-			s.mismatches = append(s.mismatches, Unlike{Name: p.name, TP: p.tp, Node: f.node, From: x.From, To: x.To})
+			s.mismatches = append(s.mismatches, Mismatch{Name: p.name, TP: p.tp, Node: f.node, From: x.From, To: x.To})
 		}
 	}
 }

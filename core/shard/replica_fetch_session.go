@@ -73,7 +73,7 @@ func (s *Shard) onReplicaFetch(ev *event.Event, m *event.ReplicaFetch, out *even
 // the session's previous request, if that is still waiting.
 func (s *Shard) resolveSession(m *event.ReplicaFetch, out *event.Buf) (f *session) {
 	i := slices.IndexFunc(s.followerSessions, func(f *session) bool {
-		return f.node == m.Node && f.shard == m.From && f.bulk == m.Bulk
+		return f.node == m.Node && f.shard == m.From && f.bulk == m.CatchUp
 	})
 	if i >= 0 {
 		f = s.followerSessions[i]
@@ -88,7 +88,7 @@ func (s *Shard) resolveSession(m *event.ReplicaFetch, out *event.Buf) (f *sessio
 	if !begins {
 		return f
 	}
-	f = &session{node: m.Node, shard: m.From, bulk: m.Bulk, brokerEpoch: m.BrokerEpoch, id: m.Session}
+	f = &session{node: m.Node, shard: m.From, bulk: m.CatchUp, brokerEpoch: m.BrokerEpoch, id: m.Session}
 	if i < 0 {
 		s.followerSessions = append(s.followerSessions, f)
 	} else {

@@ -11,20 +11,20 @@ import (
 
 // ReplicaView exposes one replica's replication state and log state. The shard owns both: they are read-only, and
 // valid until its next Step.
-type Held struct {
-	TP      event.TP
-	Replica *replica.Replica
-	Log     *log.Log
-	Cut     bool           // the log was truncated and its derived state is still being rebuilt
-	Damage  []store.Damage // damaged ranges, lowest offset first
+type ReplicaView struct {
+	TP         event.TP
+	Replica    *replica.Replica
+	Log        *log.Log
+	Rebuilding bool           // the log was truncated and its derived state is still being rebuilt
+	Damage     []store.Damage // damaged ranges, lowest offset first
 }
 
 // Replicas yields the replicas assigned to the shard, in partition order.
-func (s *Shard) Replicas() iter.Seq[Held] {
-	return func(yield func(Held) bool) {
+func (s *Shard) Replicas() iter.Seq[ReplicaView] {
+	return func(yield func(ReplicaView) bool) {
 		for _, sp := range s.store.Partitions() {
 			if p := s.partitions[sp.TP()]; p != nil &&
-				!yield(Held{p.tp, p.replica, sp.Log(), sp.Rebuilding(), sp.Damaged()}) {
+				!yield(ReplicaView{p.tp, p.replica, sp.Log(), sp.Rebuilding(), sp.Damaged()}) {
 				return
 			}
 		}
@@ -32,10 +32,10 @@ func (s *Shard) Replicas() iter.Seq[Held] {
 }
 
 // Replica returns the shard's replica of tp, if it has one.
-func (s *Shard) Replica(tp event.TP) (Held, bool) {
+func (s *Shard) Replica(tp event.TP) (ReplicaView, bool) {
 	p := s.partitions[tp]
 	if p == nil {
-		return Held{}, false
+		return ReplicaView{}, false
 	}
-	return Held{tp, p.replica, p.log.Log(), p.log.Rebuilding(), p.log.Damaged()}, true
+	return ReplicaView{tp, p.replica, p.log.Log(), p.log.Rebuilding(), p.log.Damaged()}, true
 }

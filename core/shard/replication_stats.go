@@ -8,17 +8,17 @@ import (
 )
 
 // ReplicationStats summarizes a shard's partitions as of its last ISR check.
-type Survey struct {
-	Led, Followed int
-	Thin          int   // led partitions whose ISR is smaller than the replica set
-	Short         int   // led partitions whose ISR is too small to commit
-	Lag           int64 // records that the slowest follower has not flushed
+type ReplicationStats struct {
+	Led, Followed   int
+	UnderReplicated int   // led partitions whose ISR is smaller than the replica set
+	UnderMinISR     int   // led partitions whose ISR is too small to commit
+	Lag             int64 // records that the slowest follower has not flushed
 	// ISR changes of led partitions since startup.
 	Shrinks, Expansions uint64
 }
 
 // Diverged describes a follower whose committed records differ from its leader's log.
-type Parted struct {
+type Diverged struct {
 	Name   string // topic name
 	TP     event.TP
 	Reason string
@@ -27,7 +27,7 @@ type Parted struct {
 // countRoles recomputes the partition counts after a role change.
 func (s *Shard) countRoles() {
 	s.replication.Led, s.replication.Followed = 0, 0
-	s.replication.Thin, s.replication.Short, s.replication.Lag = 0, 0, 0
+	s.replication.UnderReplicated, s.replication.UnderMinISR, s.replication.Lag = 0, 0, 0
 	for _, sp := range s.store.Partitions() {
 		p := s.partitions[sp.TP()]
 		switch {
@@ -42,14 +42,14 @@ func (s *Shard) countRoles() {
 }
 
 // add counts one led partition.
-func (v *Survey) add(r *replica.Replica) {
+func (v *ReplicationStats) add(r *replica.Replica) {
 	if a := r.Assignment(); len(a.ISR) < len(a.Replicas) {
-		v.Thin++
+		v.UnderReplicated++
 	}
 	if !r.EnoughReplicas() {
-		v.Short++
+		v.UnderMinISR++
 	}
-	v.Lag = max(v.Lag, r.Behind())
+	v.Lag = max(v.Lag, r.MaxFollowerLag())
 }
 
 // countISRChange counts an ISR shrink or expansion of a led partition.

@@ -37,25 +37,25 @@ func TestReplicationStats_TrackISRAndLag(t *testing.T) {
 		})
 		r.drainIO()
 	}
-	expect := func(when string, want Survey) {
+	expect := func(when string, want ReplicationStats) {
 		t.Helper()
 		r.wait(r.s.cfg.Lag / isrChecksPerLag)
-		if got := r.s.Stats(); got.Survey != want || len(got.Stopped) > 0 {
-			t.Errorf("%s: %+v", when, got.Survey)
+		if got := r.s.Stats(); got.Replication != want || len(got.Stopped) > 0 {
+			t.Errorf("%s: %+v", when, got.Replication)
 		}
 	}
-	expect("before any fetch", Survey{Led: 2})
+	expect("before any fetch", ReplicationStats{Led: 2})
 	fetch(2, 0)
 	fetch(3, 3)
-	expect("follower 2 is empty", Survey{Led: 2, Lag: 3})
+	expect("follower 2 is empty", ReplicationStats{Led: 2, Lag: 3})
 	r.setISR(1, 1, 3)
-	expect("follower 2 left the ISR", Survey{Led: 2, Thin: 1, Lag: 3, Shrinks: 1})
+	expect("follower 2 left the ISR", ReplicationStats{Led: 2, UnderReplicated: 1, Lag: 3, Shrinks: 1})
 	r.setISR(1, 1)
-	expect("follower 3 left the ISR", Survey{Led: 2, Thin: 1, Short: 1, Lag: 3, Shrinks: 2})
+	expect("follower 3 left the ISR", ReplicationStats{Led: 2, UnderReplicated: 1, UnderMinISR: 1, Lag: 3, Shrinks: 2})
 	fetch(2, 3)
 	r.setISR(1, 1, 2)
-	expect("follower 2 rejoined", Survey{Led: 2, Thin: 1, Shrinks: 2, Expansions: 1})
+	expect("follower 2 rejoined", ReplicationStats{Led: 2, UnderReplicated: 1, Shrinks: 2, Expansions: 1})
 	r.epoch++
 	r.setISR(2, 1, 2)
-	expect("node 2 became leader", Survey{Led: 1, Followed: 1, Shrinks: 2, Expansions: 1})
+	expect("node 2 became leader", ReplicationStats{Led: 1, Followed: 1, Shrinks: 2, Expansions: 1})
 }

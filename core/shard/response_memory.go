@@ -25,7 +25,7 @@ func (m *responseMemory) available(bytes int64) int64 {
 // pin records that a response references the buffers.
 func (m *responseMemory) pin(held []*event.Buffer) {
 	for _, b := range held {
-		if b.Shown++; b.Shown == 1 {
+		if b.Responses++; b.Responses == 1 {
 			m.pinned += int64(len(b.Bytes))
 		}
 	}
@@ -34,10 +34,10 @@ func (m *responseMemory) pin(held []*event.Buffer) {
 // unpin records that a response no longer references the buffers.
 func (m *responseMemory) unpin(held []*event.Buffer) {
 	for _, b := range held {
-		if b.Shown--; b.Shown == 0 {
+		if b.Responses--; b.Responses == 0 {
 			m.pinned -= int64(len(b.Bytes))
 		}
-		if b.Shown < 0 || m.pinned < 0 {
+		if b.Responses < 0 || m.pinned < 0 {
 			invariant.Violated("H-10: returned buffer is not referenced by any response; %d bytes pinned", m.pinned)
 		}
 	}

@@ -76,7 +76,7 @@ func (s *Shard) applyRetention(p *partition, out *event.Buf) (all bool) {
 	if start <= p.log.Log().Start() {
 		return true
 	}
-	if !s.store.MayFree() {
+	if !s.store.CanTrim() {
 		out.Hit("shard/retention-held")
 		return false
 	}

@@ -185,7 +185,7 @@ func (r *harness) runOffsetCommand(verb string, words []string) {
 		}
 		r.message(conn, seq, m)
 	case "list", "replica":
-		m := &event.ShardListOffsets{OfReplica: verb == "replica"}
+		m := &event.ShardListOffsets{DebugReplica: verb == "replica"}
 		for i, w := range words[1:] {
 			n, ts := pair(w, "@")
 			m.Index = append(m.Index, i)
@@ -203,9 +203,9 @@ func (r *harness) fetchItems(words []string) []event.ShardFetchItem {
 	items := parsePositions(words)
 	for i := range items {
 		items[i].LastFetchedEpoch = r.lastFetchedEpoch
-		items[i].Near = slices.Contains(r.near, r.node)
-		if !items[i].Near {
-			items[i].Nearer = r.near
+		items[i].AllowFollower = slices.Contains(r.near, r.node)
+		if !items[i].AllowFollower {
+			items[i].RackReplicas = r.near
 		}
 	}
 	return items

@@ -23,8 +23,8 @@ type Config struct {
 	// means unlimited.
 	Bulk, BulkRate int64
 	// MaxResponseMemory limits the bytes held by in-flight responses. 0 means unlimited.
-	Lent  int64
-	Store store.Config // New overrides Store.NewDerived
+	MaxResponseMemory int64
+	Store             store.Config // New overrides Store.NewDerived
 }
 
 // Shard is the state machine for one shard of a broker. It is not safe for concurrent use.
@@ -55,11 +55,11 @@ type Shard struct {
 	cookie             uint64
 	singles            []singleProduce // preallocated requests
 	count              counters
-	replication        Survey
-	stopped            []Parted   // append-only
-	uncleanTruncations []Parted   // append-only
+	replication        ReplicationStats
+	stopped            []Diverged // append-only
+	uncleanTruncations []Diverged // append-only
 	repaired           []Repaired // append-only
-	mismatches         []Unlike   // append-only
+	mismatches         []Mismatch // append-only
 
 	fetchers         []*fetcher // follower side
 	throttledUntil   event.Time // no catch-up fetcher sends before this time
@@ -99,7 +99,7 @@ func New(cfg Config) *Shard {
 		produces:       timer.Lanes[*pendingProduce]{Pending: func(w *pendingProduce) bool { return !w.closed }},
 		trims:          map[uint64]*pendingTrim{},
 		retention:      retention{period: cfg.RetentionCheck},
-		responseMemory: responseMemory{limit: cfg.Lent},
+		responseMemory: responseMemory{limit: cfg.MaxResponseMemory},
 		watches:        map[event.RequestID]*watch{},
 		reads:          map[uint64]readTarget{},
 	}
@@ -156,10 +156,10 @@ func (s *Shard) onMessage(ev *event.Event, out *event.Buf) {
 		s.onWatch(ev, m, out)
 	case *event.ShardUnwatch:
 		s.unwatch(ev.RequestID)
-	case *event.Forget:
+	case *event.CancelRequest:
 		s.cancelBlocked(ev.RequestID, out)
 	case *event.CheckpointBegun:
-		s.store.Join(ev.Now, out)
+		s.store.JoinCheckpoint(ev.Now, out)
 	case *event.ShardRead:
 		s.onRead(ev, m, out)
 	case *event.ShardListOffsets:

@@ -8,20 +8,20 @@ import (
 // Stats is a snapshot of a shard's metrics. Its slices list events since startup, oldest first, and must not be
 // modified.
 type Stats struct {
-	Survey   Survey
-	Stopped  []Parted   // followers that stopped fetching because committed records diverged
-	GivenUp  []Parted   // followers that discarded records after an unclean leader election (REPL8)
-	Repaired []Repaired // damage repaired from other replicas
-	Unlike   []Unlike   // ranges in which a follower differs from this leader
+	Replication        ReplicationStats
+	Stopped            []Diverged // followers that stopped fetching because committed records diverged
+	UncleanTruncations []Diverged // followers that discarded records after an unclean leader election (REPL8)
+	Repaired           []Repaired // damage repaired from other replicas
+	Mismatches         []Mismatch // ranges in which a follower differs from this leader
 
-	Store store.Stats
-	Held  int   // produce requests waiting for journal space or a producer state rebuild
-	Lent  int64 // bytes held by in-flight responses
+	Store          store.Stats
+	Blocked        int   // produce requests waiting for journal space or a producer state rebuild
+	ResponseMemory int64 // bytes held by in-flight responses
 	// Totals since startup: produce requests that were blocked, and data appended as leader.
-	EverHeld       uint64
-	Batches        uint64
-	Records, Bytes uint64
-	Copied         uint64 // bytes appended as follower
+	TotalBlocked    uint64
+	Batches         uint64
+	Records, Bytes  uint64
+	ReplicatedBytes uint64 // bytes appended as follower
 }
 
 // counters holds the running totals for Stats.
@@ -30,24 +30,24 @@ type counters struct{ blocked, batches, records, bytes, copied uint64 }
 // Stats returns the current metrics in constant time.
 func (s *Shard) Stats() Stats {
 	return Stats{
-		Survey:   s.replication,
-		Stopped:  s.stopped,
-		GivenUp:  s.uncleanTruncations,
-		Repaired: s.repaired,
-		Unlike:   s.mismatches,
-		Store:    s.store.Stats(),
-		Held:     len(s.blocked),
-		Lent:     s.responseMemory.pinned,
-		EverHeld: s.count.blocked,
-		Batches:  s.count.batches,
-		Records:  s.count.records,
-		Bytes:    s.count.bytes,
-		Copied:   s.count.copied,
+		Replication:        s.replication,
+		Stopped:            s.stopped,
+		UncleanTruncations: s.uncleanTruncations,
+		Repaired:           s.repaired,
+		Mismatches:         s.mismatches,
+		Store:              s.store.Stats(),
+		Blocked:            len(s.blocked),
+		ResponseMemory:     s.responseMemory.pinned,
+		TotalBlocked:       s.count.blocked,
+		Batches:            s.count.batches,
+		Records:            s.count.records,
+		Bytes:              s.count.bytes,
+		ReplicatedBytes:    s.count.copied,
 	}
 }
 
 // DamagedRange is a lost or corrupt offset range of a partition.
-type Wounded struct {
+type DamagedRange struct {
 	Name   string // topic name; empty until the partition is assigned
 	TP     event.TP
 	Damage store.Damage
@@ -55,16 +55,16 @@ type Wounded struct {
 
 // Repaired is a damaged range that was restored from another replica.
 type Repaired struct {
-	Wounded
-	Anew bool // the whole log was copied, rather than the range patched in place
+	DamagedRange
+	FullCopy bool // the whole log was copied, rather than the range patched in place
 }
 
 // DamagedRanges lists all damage, in partition order. It visits every partition, so call it only when the damage
 // counter in Stats.Store has increased.
-func (s *Shard) Wounded() (list []Wounded) {
+func (s *Shard) DamagedRanges() (list []DamagedRange) {
 	for _, sp := range s.store.Partitions() {
 		for _, d := range sp.Damaged() {
-			w := Wounded{TP: sp.TP(), Damage: d}
+			w := DamagedRange{TP: sp.TP(), Damage: d}
 			if p := s.partitions[sp.TP()]; p != nil {
 				w.Name = p.name
 			}

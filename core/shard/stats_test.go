@@ -15,7 +15,7 @@ func TestStats_CountAppendsAndBlockedRequests(t *testing.T) {
 	r.produce(1, 3, -1, batch(1, 40_000, -1, 0), 1) // too large
 	r.drainIO()
 	s := r.s.Stats()
-	if s.Batches != 1 || s.Records != 3 || s.Bytes != uint64(len(once)) || s.Store.Partitions != 2 || s.EverHeld != 0 {
+	if s.Batches != 1 || s.Records != 3 || s.Bytes != uint64(len(once)) || s.Store.Partitions != 2 || s.TotalBlocked != 0 {
 		t.Errorf("after one batch: %+v", s)
 	}
 	large := batch(1, 20_000, -1, 0)
@@ -24,13 +24,13 @@ func TestStats_CountAppendsAndBlockedRequests(t *testing.T) {
 		r.produce(2, uint64(i), -1, large, 2)
 	}
 	s = r.s.Stats()
-	if s.Held == 0 || s.EverHeld != uint64(s.Held) || s.Store.Flying == 0 || s.Store.Occupied == 0 ||
+	if s.Blocked == 0 || s.TotalBlocked != uint64(s.Blocked) || s.Store.InFlight == 0 || s.Store.Occupied == 0 ||
 		s.Store.Unwritten < int64(len(large)) {
 		t.Errorf("with writes in flight: %+v", s)
 	}
 	r.drainIO()
-	if s = r.s.Stats(); s.Held != 0 || s.EverHeld == 0 || s.Batches != 1+many || s.Records != 3+many ||
-		s.Store.Flying != 0 {
+	if s = r.s.Stats(); s.Blocked != 0 || s.TotalBlocked == 0 || s.Batches != 1+many || s.Records != 3+many ||
+		s.Store.InFlight != 0 {
 		t.Errorf("after writes completed: %+v", s)
 	}
 	if n := testing.AllocsPerRun(10, func() { s = r.s.Stats() }); n != 0 {

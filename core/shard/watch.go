@@ -66,7 +66,7 @@ func (s *Shard) fetchState(p *partition, item *event.ShardFetchItem) event.Shard
 	if mutant.Enabled(mutant.ReadUncommitted) {
 		st.HighWatermark = log.End()
 	}
-	switch st.Code = checkReadable(p, item.CurrentEpoch, item.Near); {
+	switch st.Code = checkReadable(p, item.CurrentEpoch, item.AllowFollower); {
 	case st.Code != event.CodeNone:
 		st.Leader = p.replica.LeaderHint()
 	case p.replica.Role() == replica.Follower:
@@ -84,7 +84,7 @@ func (s *Shard) fetchState(p *partition, item *event.ShardFetchItem) event.Shard
 	case item.Offset > log.End():
 		st.Code = event.CodeOffsetOutOfRange
 	default:
-		if st.Preferred, st.Elsewhere = s.preferredReadReplica(p, item); !st.Elsewhere {
+		if st.Preferred, st.HasPreferred = s.preferredReadReplica(p, item); !st.HasPreferred {
 			st.Bytes = log.BytesBetween(item.Offset, st.HighWatermark)
 		}
 	}

@@ -61,25 +61,25 @@ const FormatVersion = format.Version
 // HardState is the small record against which recovery validates everything else (WAL7). It is stored in two slots,
 // in separate blocks, which are written one after the other. It therefore survives a torn write or the corruption of
 // one slot.
-type Hard struct {
-	Directory  event.UUID
-	Cluster    event.UUID
-	Node       event.NodeID
-	Term       int32 // term of the metadata quorum; metadata store only
-	Vote       event.NodeID
-	Super      journal.Superblock
-	Generation uint64     // generation of the last durable checkpoint (WAL8)
-	HasJournal bool       // the first journal chunk is durable, so a missing journal means data loss
-	Clean      bool       // the last incarnation stopped cleanly
-	Shards     int32      // the broker's shard count, or 0 if never recorded; metadata store only
-	Set        event.UUID // ID of the latest reshard, see SetDirectory; metadata store only
-	Moving     int32      // target shard count of an unfinished reshard, or 0; if set, shards must not be opened
-	Lives      []uint64   // last incarnation served by each shard; metadata store only, immutable
+type HardState struct {
+	Directory         event.UUID
+	Cluster           event.UUID
+	Node              event.NodeID
+	Term              int32 // term of the metadata quorum; metadata store only
+	Vote              event.NodeID
+	Super             journal.Superblock
+	Generation        uint64     // generation of the last durable checkpoint (WAL8)
+	HasJournal        bool       // the first journal chunk is durable, so a missing journal means data loss
+	Clean             bool       // the last incarnation stopped cleanly
+	Shards            int32      // the broker's shard count, or 0 if never recorded; metadata store only
+	Set               event.UUID // ID of the latest reshard, see SetDirectory; metadata store only
+	ReshardTo         int32      // target shard count of an unfinished reshard, or 0; if set, shards must not be opened
+	ShardIncarnations []uint64   // last incarnation served by each shard; metadata store only, immutable
 	// VoteDirectory is the directory ID of the node voted for (KIP-853). LostHardState means that this voter has lost
 	// the record of its votes before Term.
-	VoteDirectory event.UUID
-	Amnesiac      bool
-	First         []event.Voter // the cluster's initial voters; empty for a standalone broker; immutable
+	VoteDirectory   event.UUID
+	LostHardState   bool
+	BootstrapVoters []event.Voter // the cluster's initial voters; empty for a standalone broker; immutable
 }
 
 // Refusal explains why a data directory cannot be used, and gives the remedy.

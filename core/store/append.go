@@ -91,7 +91,7 @@ func (lw *logWriter) appendInline(p *Partition, batch record.Batch, out *event.B
 		Kind: journal.EntryAppend, Epoch: batch.LeaderEpoch(), Base: batch.BaseOffset(), End: batch.NextOffset(),
 	}
 	if len(batch) >= event.BlockSize {
-		e.CRC = batch.Sum() // for smaller batches, checksumming the bytes again is cheaper
+		e.CRC = batch.Checksum() // for smaller batches, checksumming the bytes again is cheaper
 	}
 	seq, stored, memory := lw.stage(p, e, batch)
 	lw.applyAppend(p, stored, memory)
@@ -136,7 +136,7 @@ func (lw *logWriter) roll(p *Partition, out *event.Buf) {
 func (lw *logWriter) applyRoll(p *Partition, seq uint64, out *event.Buf) {
 	p.log.Roll()
 	p.openSegment(p.log.End()).createSeq = seq
-	lw.dropSegments(p, p.log.Shed(), seq, out)
+	lw.dropSegments(p, p.log.RemoveBelowStart(), seq, out)
 }
 
 // stagePrefix journals the existing bytes of the partial block in which an append continues at byte at (WAL4). The
@@ -214,7 +214,7 @@ func (lw *logWriter) capacityAfter(entries int) int64 {
 	}
 	// any run may end up inline
 	coalesced := lw.direct.runs.bytes + int64(len(lw.direct.runs.open))*(appendOverhead+journal.EntryOverhead)
-	return min(lw.journal.RoomBehind(entries)-appendOverhead-coalesced, memory, ring)
+	return min(lw.journal.AvailableAfter(entries)-appendOverhead-coalesced, memory, ring)
 }
 
 func (lw *logWriter) maxBatch() int64 { return int64(lw.journal.MaxPayload()) - appendOverhead }

@@ -32,7 +32,7 @@ func TestStore_ASlowDiskBoundsMemory(t *testing.T) {
 			for range 4 { // producers that never wait
 				p := w.store.Get(testTP(w.rng.Intn(partitions)))
 				b := w.batch(&modelLog{base: p.Log().End(), epochs: p.Log().Epochs()}, w.rng.Intn(9000))
-				if w.store.Room() > int64(len(b)) {
+				if w.store.AppendCapacity() > int64(len(b)) {
 					w.store.Append(p, b, &w.out)
 				}
 			}

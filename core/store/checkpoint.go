@@ -103,7 +103,7 @@ func (s *Store) TakeCheckpointBegun() bool {
 }
 
 // JoinCheckpoint begins a checkpoint alongside another store's, if one is at least half due.
-func (s *Store) Join(now event.Time, out *event.Buf) {
+func (s *Store) JoinCheckpoint(now event.Time, out *event.Buf) {
 	s.now = now
 	if s.state != Ready || !s.ckpt.isHalfDue() {
 		return
@@ -181,7 +181,7 @@ func (c *checkpointer) advance(out *event.Buf) {
 		return
 	}
 	if c.state != Opening && c.last >= c.journal.Durable() {
-		c.journal.Demand(c.last, c.now, out)
+		c.journal.ForceSubmit(c.last, c.now, out)
 		if c.journal.Stuck(c.last) {
 			invariant.Violated(
 				"S-12: deadlock: the checkpoint waits for frame %d, which does not fit in the full journal",
@@ -221,7 +221,7 @@ func (c *checkpointer) saveImage(out *event.Buf) {
 }
 
 // updateHardState is the hard state change that accompanies a checkpoint.
-func (c *checkpointer) updateHardState(h *Hard) {
+func (c *checkpointer) updateHardState(h *HardState) {
 	h.Super.Durable = c.hard.durableBound()
 	h.Clean = c.final
 }
@@ -229,7 +229,7 @@ func (c *checkpointer) updateHardState(h *Hard) {
 // publish makes image the current checkpoint. It writes the older checkpoint file, one sidecar slot, the hard state,
 // and the other sidecar slot, each durably before the next. validateDir relies on this order to tell a crash from a
 // stale file.
-func (c *checkpointer) publish(image []byte, change func(*Hard), then func(*event.Buf), out *event.Buf) {
+func (c *checkpointer) publish(image []byte, change func(*HardState), then func(*event.Buf), out *event.Buf) {
 	generation := c.generation + 1
 	file := event.File{Kind: event.FileCheckpoint, Store: c.cfg.Machine, Base: int64(c.nextCopy)}
 	published := func(out *event.Buf) {
@@ -238,7 +238,7 @@ func (c *checkpointer) publish(image []byte, change func(*Hard), then func(*even
 	}
 	announce := func(out *event.Buf) {
 		c.hard.prepareSidecar(generation, func(out *event.Buf) {
-			c.hard.save(func(h *Hard) {
+			c.hard.save(func(h *HardState) {
 				h.Generation = generation
 				change(h)
 			}, func(out *event.Buf) { c.hard.commitSidecar(published, out) }, out)
@@ -342,8 +342,8 @@ func (c *checkpointer) restore(v *validation) {
 
 // recoveryHooks connects the checkpoint that ends recovery to the start of the next journal incarnation.
 type recoveryHooks interface {
-	recordNewIncarnation(h *Hard)    // applied to the hard state that publishes the checkpoint
-	beginIncarnation(out *event.Buf) // called once the checkpoint is durable
+	recordNewIncarnation(h *HardState) // applied to the hard state that publishes the checkpoint
+	beginIncarnation(out *event.Buf)   // called once the checkpoint is durable
 }
 
 // beginForRecovery begins the checkpoint that ends recovery.

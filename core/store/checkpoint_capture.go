@@ -81,7 +81,7 @@ func (c *checkpointer) captureBeforeChange(p *Partition) {
 	if !m.active {
 		return
 	}
-	if mutant.Enabled(mutant.ImageOfLater) {
+	if mutant.Enabled(mutant.CheckpointCapturedLate) {
 		return
 	}
 	if i, found := searchParts(m.parts, p.tp); found && m.parts[i] == p { // skip a partition recreated since

@@ -155,10 +155,10 @@ func (p *Partition) stagedLog() *log.Log {
 	}
 	l := p.log.Clone()
 	if start > l.End() {
-		l.Gap(start)
+		l.SkipTo(start)
 		l.Flush(start)
 	}
-	l.Advance(start)
+	l.AdvanceStart(start)
 	return l
 }
 

@@ -131,7 +131,7 @@ func (d *diskIO) writeMirrored(file event.File, content []byte, then func(*event
 		d.truncate(file, 2*size, then, out)
 	}
 	d.write(file, 0, memory.Bytes[:size], false, written, out)
-	if mutant.Enabled(mutant.HalfUnwritten) {
+	if mutant.Enabled(mutant.MirrorUnwritten) {
 		written(out)
 		return
 	}

@@ -164,7 +164,7 @@ func TestValidateDir_UnpublishedImageNeedsBothHalves(t *testing.T) {
 	}{{4, 5, false}, {4, 4, true}, {5, 5, true}} {
 		e := &dirContents{chunks: 1}
 		for i := range 2 {
-			e.hard[i].value = Hard{Directory: directory, Generation: 4}
+			e.hard[i].value = HardState{Directory: directory, Generation: 4}
 			e.sidecar[i].save = c.side - uint64(i)*(c.side-4)
 			e.sidecar[i].value = sidecar{directory: directory, generation: e.sidecar[i].save}
 			e.images[i].image = &image{directory: directory, generation: 4 + uint64(i)}

@@ -15,13 +15,13 @@ import (
 	"github.com/highwater-log/highwater/core/store/internal/format"
 )
 
-func sampleHardState() Hard {
-	return Hard{
+func sampleHardState() HardState {
+	return HardState{
 		Directory: event.UUID{1}, Cluster: event.UUID{2}, Node: 3, Term: 4, Vote: -1,
 		Super: journal.Superblock{
 			Secret: [16]byte{5}, Incarnation: 6, First: 7, Durable: 8, ChunkSize: 10, Chunks: 12,
 		},
-		Generation: 9, HasJournal: true, Clean: true, Lives: []uint64{13, 14},
+		Generation: 9, HasJournal: true, Clean: true, ShardIncarnations: []uint64{13, 14},
 	}
 }
 

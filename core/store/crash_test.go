@@ -29,7 +29,7 @@ func (w *world) randomOp() {
 		if w.large || w.rng.Intn(6) == 0 || w.cfg.DirectBytes > 0 && w.rng.Intn(3) == 0 {
 			size = w.rng.Intn(9000)
 		}
-		if w.store.Room() > int64(size+record.HeaderSize) && !p.Rebuilding() {
+		if w.store.AppendCapacity() > int64(size+record.HeaderSize) && !p.Rebuilding() {
 			w.do(op{kind: "append", tp: tp, batch: w.batch(l, size)})
 		}
 	case k < 74:
@@ -66,7 +66,7 @@ func (w *world) burst() {
 			return
 		}
 		size := 200 + w.rng.Intn(1500)
-		if w.store.Room() > int64(size+record.HeaderSize) && !p.Rebuilding() {
+		if w.store.AppendCapacity() > int64(size+record.HeaderSize) && !p.Rebuilding() {
 			b := w.batch(l, size)
 			if n := len(l.epochs); n > 0 {
 				b.Stamp(b.BaseOffset(), l.epochs[n-1].Epoch) // a new epoch would close the run
@@ -79,7 +79,7 @@ func (w *world) burst() {
 // trim advances the log start to a random flushed offset, sometimes the last.
 func (w *world) trim(tp event.TP, p *Partition, l *modelLog) {
 	flushed := p.Log().Flushed()
-	if flushed <= l.start || w.store.Room() <= 0 {
+	if flushed <= l.start || w.store.AppendCapacity() <= 0 {
 		return
 	}
 	to := l.start + 1 + w.rng.Int63n(flushed-l.start)

@@ -20,7 +20,7 @@ func newFilledWorld(t *testing.T, n, size int) *world {
 	tp := testTP(0)
 	w.do(op{kind: "create", tp: tp})
 	for range n {
-		for w.store.Room() < int64(size+100) {
+		for w.store.AppendCapacity() < int64(size+100) {
 			w.turn()
 			w.step()
 		}
@@ -84,7 +84,7 @@ func TestDamage_CorruptJournalBatchIsReportedAndPersisted(t *testing.T) {
 			p.Damaged()[0].To != corrupted.NextOffset() {
 			t.Fatalf("round %d: offline %d: %s, %+v", round, code, reason, p.Damaged())
 		}
-		if w.store.Stats().Wounds == 0 {
+		if w.store.Stats().DamageChanges == 0 {
 			t.Errorf("round %d: recovered damage was not counted as a change", round)
 		}
 		if p.Log().End() != batches[11].NextOffset() {
@@ -120,12 +120,12 @@ func TestDamage_IsCountedWhenItCanBeListed(t *testing.T) {
 	}
 	w.start()
 	for w.store.State() == Opening {
-		if n := w.store.Stats().Wounds; n > 0 {
+		if n := w.store.Stats().DamageChanges; n > 0 {
 			t.Fatalf("got %d damage changes while opening, want 0", n)
 		}
 		w.step()
 	}
-	if w.store.Stats().Wounds == 0 || len(w.store.Get(testTP(0)).Damaged()) == 0 {
+	if w.store.Stats().DamageChanges == 0 || len(w.store.Get(testTP(0)).Damaged()) == 0 {
 		t.Error("damage was not reported")
 	}
 }
@@ -207,8 +207,8 @@ func TestRead_CorruptSegmentTakesPartitionOffline(t *testing.T) {
 	if code, reason := w.store.Get(tp).Offline(); code == 0 || !strings.Contains(reason, "checksum") {
 		t.Errorf("offline %d: %s", code, reason)
 	}
-	if s := w.store.Stats(); s.BadReads < maxReadAttempts || s.Wounds != 1 {
-		t.Errorf("got %d bad reads and %d damage changes, want one per attempt and 1", s.BadReads, s.Wounds)
+	if s := w.store.Stats(); s.BadReads < maxReadAttempts || s.DamageChanges != 1 {
+		t.Errorf("got %d bad reads and %d damage changes, want one per attempt and 1", s.BadReads, s.DamageChanges)
 	}
 }
 
@@ -298,7 +298,7 @@ func TestFailure_OfAWriteIsLatched(t *testing.T) {
 			}
 		}
 		w.disk.watch = nil
-		if w.store.State() != ReadOnly || w.durableOps != flushed || w.store.Room() != 0 {
+		if w.store.State() != ReadOnly || w.durableOps != flushed || w.store.AppendCapacity() != 0 {
 			t.Errorf("operation %d failed, but the store still accepts or flushes writes", verb)
 		}
 		w.crash(true)

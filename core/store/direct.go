@@ -97,7 +97,7 @@ func (dw *directWriter) appendBatch(p *Partition, batch record.Batch, d *format.
 	capacity := ceilBlock(d.Pos+d.Length) - floorBlock(d.Pos)
 	r := run{
 		memory: dw.cfg.Alloc(int(capacity)), capacity: capacity, pos: d.Pos, length: d.Length, count: 1,
-		base: batch.BaseOffset(), epoch: batch.LeaderEpoch(), crc: batch.Sum(),
+		base: batch.BaseOffset(), epoch: batch.LeaderEpoch(), crc: batch.Checksum(),
 	}
 	stored := r.batches()
 	copy(stored, batch)
@@ -124,7 +124,7 @@ func (dw *directWriter) stageAndWrite(p *Partition, r *run, d *format.Descriptor
 	seq, _, _ := dw.writer.stage(p, journal.Entry{
 		Kind: journal.EntryDirect, Epoch: r.epoch, Base: r.base, End: p.log.End(), Pos: d.Pos,
 	}, dw.encodeDescriptor(d, r), stored[:d.InlineHead], stored[d.To()-d.Pos:])
-	dw.journal.Hold(seq)
+	dw.journal.AddDependentWrite(seq)
 	dw.writer.trackInFlight(p, seq, r.base)
 	dw.referenced += d.To() - d.From()
 	r.memory.Retain()
@@ -188,7 +188,7 @@ func (dw *directWriter) completeWrite(w *directWrite, out *event.Buf) {
 		dw.segments.advanceOverExtents(w.p, f, out)
 	}
 	out.Drop(w.memory)
-	dw.journal.Unhold(w.seq, dw.now, out)
+	dw.journal.CompleteDependentWrite(w.seq, dw.now, out)
 	if w.p.file(f.base) == f {
 		w.p.markBusy(f) // the write may have extended the file past a truncation
 	}

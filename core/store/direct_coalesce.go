@@ -110,7 +110,7 @@ func (dw *directWriter) appendToRun(p *Partition, batch record.Batch, out *event
 	from := r.at(r.pos + r.length)
 	stored := r.memory.Bytes[from : from+int64(len(batch)) : from+int64(len(batch))]
 	copy(stored, batch)
-	r.crc = batch.SumBehind(r.crc)
+	r.crc = batch.ExtendChecksum(r.crc)
 	r.length += int64(len(batch))
 	r.count++
 	dw.runs.bytes += int64(len(batch))

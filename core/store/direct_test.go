@@ -329,7 +329,7 @@ func TestDirect_RemovedBlocksAreNotDamage(t *testing.T) {
 func TestDirect_CountsTowardJournalOccupancy(t *testing.T) {
 	w := newDirectWorld(t, 1, func(c *Config) { c.CheckpointAt = 100 })
 	for range 60 {
-		for w.store.Room() < 9100 {
+		for w.store.AppendCapacity() < 9100 {
 			w.step()
 		}
 		w.appendAndFlush(9000)
@@ -445,7 +445,7 @@ func newUnprovenWorld(t testing.TB, removal func(w *world)) *world {
 		w.turn()
 	}
 	w.durableOps = len(w.ops)
-	if w.store.journal.Proven() > frame && !mutant.Enabled(mutant.CutBeforeProven) {
+	if w.store.journal.Proven() > frame && !mutant.Enabled(mutant.TruncateBeforeProven) {
 		t.Fatalf("frame %d is already proven: the bound is %d", frame, w.store.journal.Proven())
 	}
 	return w

@@ -54,12 +54,12 @@ func (d *diskIO) isFull() bool {
 // CanTrim reports whether Trim may be called. On a full disk it is allowed even without append capacity, because the
 // checkpoint that would free the journal may itself be waiting for space. The entry then uses the journal's reserve,
 // after the frames that the checkpoint needs.
-func (s *Store) MayFree() bool { return s.Room() > 0 || s.state == Ready && s.Full() }
+func (s *Store) CanTrim() bool { return s.AppendCapacity() > 0 || s.state == Ready && s.Full() }
 
 // expediteIfFull lets frame seq, which will free space, use the journal's reserve if the disk is full.
 func (lw *logWriter) expediteIfFull(seq uint64, out *event.Buf) {
 	if lw.disk.isFull() {
-		lw.journal.Demand(seq, lw.now, out)
+		lw.journal.ForceSubmit(seq, lw.now, out)
 	}
 }
 
@@ -103,7 +103,7 @@ func (r *retryQueue) noteResult(ev *event.Event) {
 // retryAfterNoSpace drops retries that are no longer needed, and emits the oldest remaining one if it is due.
 func (d *diskIO) retryAfterNoSpace(out *event.Buf) {
 	r := &d.retries
-	d.journal.Leave(d.state != Opening && (len(r.waiting) > 0 || r.inFlight != 0))
+	d.journal.PauseGrowth(d.state != Opening && (len(r.waiting) > 0 || r.inFlight != 0))
 	if len(r.waiting) == 0 {
 		return
 	}

@@ -42,7 +42,7 @@ func (w *world) free() {
 		if w.rng.Intn(3) == 0 {
 			w.do(op{kind: "delete", tp: p.TP()})
 			w.reads = ignoreReads(w.reads, p.TP())
-		} else if to := p.Log().Flushed(); to > p.stagedStart() && w.store.MayFree() {
+		} else if to := p.Log().Flushed(); to > p.stagedStart() && w.store.CanTrim() {
 			w.do(op{kind: "trim", tp: p.TP(), to: to})
 		}
 	}
@@ -138,14 +138,14 @@ func TestStore_StopsOnAFullDisk(t *testing.T) {
 func TestInheritCapacity_LeavesSpaceForBatch(t *testing.T) {
 	w := newFilledWorld(t, 12, 3000)
 	tp := testTP(0)
-	for w.store.RoomAnew() >= 4000 { // nearly fill the frame
+	for w.store.AppendCapacityAfterReset() >= 4000 { // nearly fill the frame
 		w.do(op{kind: "append", tp: tp, batch: w.batch(w.model()[tp], 1000)})
 	}
 	b := w.batch(w.model()[tp], 1000)
-	known := make([]byte, max(0, w.store.RoomBeside(len(b))))
+	known := make([]byte, max(0, w.store.InheritCapacity(len(b))))
 	w.store.Delete(tp, &w.out)
 	p := w.store.Inherit(tp, b.BaseOffset(), known, &w.out)
-	if b.Stamp(p.Log().End(), 0); w.store.Room() < int64(len(b)) {
-		t.Errorf("after inheriting %d bytes: got capacity %d, want at least %d", len(known), w.store.Room(), len(b))
+	if b.Stamp(p.Log().End(), 0); w.store.AppendCapacity() < int64(len(b)) {
+		t.Errorf("after inheriting %d bytes: got capacity %d, want at least %d", len(known), w.store.AppendCapacity(), len(b))
 	}
 }

@@ -1,20 +1,20 @@
 package store
 
 // Examination is the result of validating a store's control files without opening it.
-type Standing struct {
+type Examination struct {
 	// Refusal is why Open would reject these files, or nil.
 	Refusal *Refusal
 	// Empty means that the directory holds no store, and Open would format it.
 	Empty bool
 	// Hard is the stored hard state. It is zero if the directory is rejected or empty.
-	Hard Hard
+	Hard HardState
 }
 
 // Examine validates the control files as Open would. It only counts the journal chunks, so their data may be omitted.
 // Opening modifies a store; a broker therefore examines all its stores first, so that a refusal to start leaves every
 // one unchanged.
-func Examine(f *Files) Standing {
+func Examine(f *Files) Examination {
 	s := newOffline(Config{Machine: f.Machine, SegmentBytes: 1 << 62, IndexInterval: 4096})
 	v := validateDir(f.decodeContents(s))
-	return Standing{Refusal: v.refusal, Empty: v.needsFormat, Hard: v.hard}
+	return Examination{Refusal: v.refusal, Empty: v.needsFormat, Hard: v.hard}
 }

@@ -24,7 +24,7 @@ func FuzzEnvelope(f *testing.F) {
 		Encode: func(payload []byte) []byte { return format.Wrap(format.MagicSidecar, payload) },
 		Same:   bytes.Equal,
 	}
-	f.Fuzz(func(t *testing.T, p []byte) { envelope.Judge(t, p) })
+	f.Fuzz(func(t *testing.T, p []byte) { envelope.Check(t, p) })
 }
 
 // withValidChecksum returns a copy of envelope p with a correct checksum, provided that its length field is valid.
@@ -50,7 +50,7 @@ func FuzzHardState(f *testing.F) {
 		f.Add(p[:len(p)-size])
 	}
 	type slot struct {
-		hard Hard
+		hard HardState
 		save uint64
 	}
 	state := fuzz.Decoder[slot]{
@@ -61,7 +61,7 @@ func FuzzHardState(f *testing.F) {
 		Encode: func(s slot) []byte { return encodeHard(&s.hard, s.save) },
 		Same:   func(s, decoded slot) bool { return reflect.DeepEqual(s, decoded) },
 	}
-	f.Fuzz(func(t *testing.T, p []byte) { state.Judge(t, p) })
+	f.Fuzz(func(t *testing.T, p []byte) { state.Check(t, p) })
 }
 
 func FuzzSidecar(f *testing.F) {
@@ -71,7 +71,7 @@ func FuzzSidecar(f *testing.F) {
 		Encode: encodeSidecar,
 		Same:   func(c, decoded sidecar) bool { return c == decoded },
 	}
-	f.Fuzz(func(t *testing.T, p []byte) { identity.Judge(t, p) })
+	f.Fuzz(func(t *testing.T, p []byte) { identity.Check(t, p) })
 }
 
 func checkpointDecoder() fuzz.Decoder[*image] {
@@ -93,7 +93,7 @@ func FuzzCheckpoint(f *testing.F) {
 	f.Add((&image{seq: 1}).encode())
 	decoder := checkpointDecoder()
 	f.Fuzz(func(t *testing.T, p []byte) {
-		if m, ok := decoder.Judge(t, p); ok {
+		if m, ok := decoder.Check(t, p); ok {
 			newOffline(smallConfig()).recovery.loadImage(m)
 		}
 	})
@@ -114,7 +114,7 @@ func FuzzHalves(f *testing.F) {
 			data: format.Wrap(format.MagicCheckpoint, second),
 		}}
 		var c checkpointCopy
-		fuzz.Memory{}.Judge(t, len(first)+len(second), func() { c = decodeMirrored(log.Settings{}, halves) })
+		fuzz.Memory{}.Check(t, len(first)+len(second), func() { c = decodeMirrored(log.Settings{}, halves) })
 		if (c.err == nil) == (c.image == nil) {
 			t.Fatalf("image %+v, error %v", c.image, c.err)
 		}
@@ -140,7 +140,7 @@ func FuzzIndex(f *testing.F) {
 		Offset: 20, Pos: 2500, MaxTimestamp: 4,
 	}}
 	f.Add(encodeIndex(testTP(0), g))
-	part := g.Below(3000)
+	part := g.Prefix(3000)
 	f.Add(encodeIndex(testTP(0), &part))
 	index := fuzz.Decoder[log.Segment]{
 		Decode: func(p []byte) (log.Segment, error) {
@@ -156,7 +156,7 @@ func FuzzIndex(f *testing.F) {
 		Same:   func(part, decoded log.Segment) bool { return reflect.DeepEqual(part, decoded) },
 	}
 	f.Fuzz(func(t *testing.T, p []byte) {
-		if part, ok := index.Judge(t, p); ok && (part.Size > g.Size || part.End > g.End) {
+		if part, ok := index.Check(t, p); ok && (part.Size > g.Size || part.End > g.End) {
 			t.Errorf("accepted an index of [%d, %d) and %d bytes for a segment of %d bytes",
 				part.Base, part.End, part.Size, g.Size)
 		}
@@ -183,7 +183,7 @@ func FuzzDescriptor(f *testing.F) {
 				return d, err
 			},
 		}
-		d, ok := direct.Judge(t, payload)
+		d, ok := direct.Check(t, payload)
 		if !ok {
 			return
 		}

@@ -22,7 +22,7 @@ const (
 const voterSize = 24
 
 // encodeHard encodes the payload of a slot. The slot with the higher save number is the newer one.
-func encodeHard(h *Hard, save uint64) []byte {
+func encodeHard(h *HardState, save uint64) []byte {
 	p := format.AppendInt64(make([]byte, 0, 512), int64(save))
 	p = append(p, h.Directory[:]...)
 	p = append(p, h.Cluster[:]...)
@@ -35,21 +35,21 @@ func encodeHard(h *Hard, save uint64) []byte {
 	p = format.AppendBool(p, h.HasJournal)
 	p = format.AppendBool(p, h.Clean)
 	p = format.AppendUint32(p, uint32(h.Shards))
-	p = format.AppendUint32(append(p, h.Set[:]...), uint32(h.Moving))
-	p = format.AppendUint32(format.AppendInt64(p, h.Super.ChunkSize, h.Super.Chunks), uint32(len(h.Lives)))
-	for _, incarnation := range h.Lives {
+	p = format.AppendUint32(append(p, h.Set[:]...), uint32(h.ReshardTo))
+	p = format.AppendUint32(format.AppendInt64(p, h.Super.ChunkSize, h.Super.Chunks), uint32(len(h.ShardIncarnations)))
+	for _, incarnation := range h.ShardIncarnations {
 		p = format.AppendInt64(p, int64(incarnation))
 	}
-	p = format.AppendBool(append(p, h.VoteDirectory[:]...), h.Amnesiac)
-	p = format.AppendUint32(p, uint32(len(h.First)))
-	for _, v := range h.First {
+	p = format.AppendBool(append(p, h.VoteDirectory[:]...), h.LostHardState)
+	p = format.AppendUint32(p, uint32(len(h.BootstrapVoters)))
+	for _, v := range h.BootstrapVoters {
 		p = format.AppendBytes(append(format.AppendUint32(p, uint32(v.Node)), v.Directory[:]...), []byte(v.Address))
 	}
 	return p
 }
 
 // decodeHard decodes one slot.
-func decodeHard(slot []byte) (h Hard, save uint64, err error) {
+func decodeHard(slot []byte) (h HardState, save uint64, err error) {
 	p, err := format.Unwrap(format.MagicHardState, slot)
 	if err != nil {
 		return h, 0, err
@@ -68,18 +68,18 @@ func decodeHard(slot []byte) (h Hard, save uint64, err error) {
 		h.Shards = f.Int32()
 	}
 	if len(f.Rest) > 0 {
-		h.Set, h.Moving = f.UUID(), f.Int32()
+		h.Set, h.ReshardTo = f.UUID(), f.Int32()
 	}
 	if len(f.Rest) > 0 {
 		h.Super.ChunkSize, h.Super.Chunks = f.Int64(), f.Int64()
 		for range f.Count(8) {
-			h.Lives = append(h.Lives, f.Uint64())
+			h.ShardIncarnations = append(h.ShardIncarnations, f.Uint64())
 		}
 	}
 	if len(f.Rest) > 0 {
-		h.VoteDirectory, h.Amnesiac = f.UUID(), f.Bool()
+		h.VoteDirectory, h.LostHardState = f.UUID(), f.Bool()
 		for range f.Count(voterSize) {
-			h.First = append(h.First, event.Voter{
+			h.BootstrapVoters = append(h.BootstrapVoters, event.Voter{
 				VoterID: event.VoterID{Node: event.NodeID(f.Int32()), Directory: f.UUID()}, Address: string(f.Bytes()),
 			})
 		}
@@ -93,10 +93,10 @@ type hardStateWriter struct {
 	journal *journal.Journal
 	disk    *diskIO
 
-	durable   Hard   // last value saved
-	wanted    Hard   // includes all requested changes
-	saveSeq   uint64 // number of the last save
-	firstSlot int    // slot that a save writes first
+	durable   HardState // last value saved
+	wanted    HardState // includes all requested changes
+	saveSeq   uint64    // number of the last save
+	firstSlot int       // slot that a save writes first
 	busy      bool
 	dirty     bool   // wanted has changed since the last save began
 	requested uint64 // number of SaveHard calls
@@ -108,14 +108,14 @@ type hardStateWriter struct {
 }
 
 // Hard returns the last durable hard state.
-func (s *Store) Hard() Hard { return s.hard.durable }
+func (s *Store) Hard() HardState { return s.hard.durable }
 
 // HardSaves returns the number of SaveHard calls whose changes are durable. They become durable in call order.
 func (s *Store) HardSaves() uint64 { return s.hard.done }
 
 // SaveHard applies change to the hard state and saves it. The change is durable once HardSaves reaches the returned
 // number.
-func (s *Store) SaveHard(change func(*Hard), out *event.Buf) (number uint64) {
+func (s *Store) SaveHard(change func(*HardState), out *event.Buf) (number uint64) {
 	s.hard.requested++
 	number = s.hard.requested
 	s.hard.save(change, nil, out)
@@ -123,7 +123,7 @@ func (s *Store) SaveHard(change func(*Hard), out *event.Buf) (number uint64) {
 }
 
 // save applies change and, once it is durable, calls then unless it is nil.
-func (hs *hardStateWriter) save(change func(*Hard), then func(*event.Buf), out *event.Buf) {
+func (hs *hardStateWriter) save(change func(*HardState), then func(*event.Buf), out *event.Buf) {
 	change(&hs.wanted)
 	hs.dirty = true
 	if then != nil {
@@ -146,7 +146,7 @@ func (hs *hardStateWriter) startWrite(out *event.Buf) {
 	hs.disk.writeSlots(file, format.MagicHardState, hs.firstSlot, payload, func(out *event.Buf) {
 		hs.busy = false
 		hs.durable, hs.done = want, requested
-		hs.journal.Count(want.Super.Chunks)
+		hs.journal.RegisterChunks(want.Super.Chunks)
 		for _, then := range waiting {
 			then(out)
 		}
@@ -178,7 +178,7 @@ func (hs *hardStateWriter) restore(v *validation) {
 
 // initialize sets the hard state of a newly formatted store, without saving it.
 func (hs *hardStateWriter) initialize() {
-	hs.wanted = Hard{
+	hs.wanted = HardState{
 		Directory: hs.cfg.Directory, Node: -1, Vote: -1,
 		Super: journal.Superblock{Secret: hs.cfg.Secret, Incarnation: 1, First: 1, Durable: 1},
 	}

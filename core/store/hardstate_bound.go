@@ -26,9 +26,9 @@ func (hs *hardStateWriter) durableBound() uint64 {
 // Otherwise recovery could not notice that the chunk is missing or truncated. Every save includes the count, so an
 // extra save is only needed when the journal asks for it.
 func (hs *hardStateWriter) maybeSaveChunkCount(out *event.Buf) {
-	if chunks := hs.journal.Chunks(); hs.journal.WantsCount() && chunks > hs.wanted.Super.Chunks {
+	if chunks := hs.journal.Chunks(); hs.journal.NeedsRegistration() && chunks > hs.wanted.Super.Chunks {
 		out.Hit("store/chunk-counted")
-		hs.save(func(h *Hard) { h.Super.Chunks = chunks }, nil, out)
+		hs.save(func(h *HardState) { h.Super.Chunks = chunks }, nil, out)
 	}
 }
 
@@ -45,6 +45,6 @@ func (hs *hardStateWriter) maybeSaveBound(out *event.Buf) {
 	case hs.now >= hs.boundAt:
 		hs.boundAt = event.Never
 		out.Hit("store/bound-learned")
-		hs.save(func(h *Hard) { h.Super.Durable = bound }, nil, out)
+		hs.save(func(h *HardState) { h.Super.Durable = bound }, nil, out)
 	}
 }

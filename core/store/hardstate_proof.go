@@ -31,9 +31,9 @@ func (hs *hardStateWriter) proveNow(seq uint64, out *event.Buf) {
 	if hs.isProven(seq) || seq >= hs.journal.Durable() || seq < hs.wanted.Super.Durable {
 		return
 	}
-	if mutant.Enabled(mutant.CutBeforeProven) {
+	if mutant.Enabled(mutant.TruncateBeforeProven) {
 		return
 	}
 	out.Hit("store/proven-apart")
-	hs.save(func(h *Hard) { h.Super.Durable = seq + 1 }, nil, out)
+	hs.save(func(h *HardState) { h.Super.Durable = seq + 1 }, nil, out)
 }

@@ -128,7 +128,7 @@ func (ix *indexer) load(p *Partition, f *segmentFile, out *event.Buf) {
 		if covers > g.Index.From {
 			x.Sum = 0 // it is not the checksum at Index.From
 		}
-		p.log.KnowIndex(f.base, x)
+		p.log.CompleteIndex(f.base, x)
 		ix.finishLoad(p, f, cursorDone, out)
 	}, out)
 }
@@ -175,7 +175,7 @@ func (ix *indexer) scan(p *Partition, f *segmentFile, x log.Index, try int, out 
 		}
 		switch {
 		case reason == cursorDone:
-			p.log.KnowIndex(f.base, scan.Index)
+			p.log.CompleteIndex(f.base, scan.Index)
 			f.unindexed = false
 		case reason == cursorInvalidated:
 			f.indexDue, f.unindexed = false, false
@@ -201,7 +201,7 @@ func (ix *indexer) markUnverifiable(
 ) {
 	out.Hit("store/misplaced")
 	ix.reader.noteBadRead()
-	p.log.KnowPart(f.base, x)
+	p.log.AddIndexPrefix(f.base, x)
 	p.markDamaged(Damage{From: offset, To: p.segment(f).End,
 		Reason: fmt.Sprintf("cannot be read: %s from byte %d on: %s",
 			ix.path(p, event.FileSegment, f.base).Path(), pos, reason)})

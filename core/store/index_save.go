@@ -31,7 +31,7 @@ const indexSavesPerSegment = 8
 // invalidateIndex marks any existing or in-flight index file as stale.
 func (f *segmentFile) invalidateIndex() {
 	f.indexDue, f.unindexed = false, false
-	if mutant.Enabled(mutant.IndexOutlivesCut) {
+	if mutant.Enabled(mutant.IndexSurvivesTruncation) {
 		return
 	}
 	f.staleIndex = f.staleIndex || f.indexed || f.savingIndex
@@ -41,7 +41,7 @@ func (f *segmentFile) invalidateIndex() {
 // canTrustIndex reports whether recovery may use the index file of f: the segment is in the checkpoint and has not
 // been truncated since.
 func (f *segmentFile) canTrustIndex() bool {
-	if mutant.Enabled(mutant.IndexOutlivesCut) {
+	if mutant.Enabled(mutant.IndexSurvivesTruncation) {
 		return f.checkpointed
 	}
 	return f.checkpointed && f.guardSeq == 0
@@ -122,7 +122,7 @@ func (ix *indexer) handleIncomplete(p *Partition, f *segmentFile, x log.Index, o
 // save writes an index file for the written part of f.
 func (ix *indexer) save(p *Partition, f *segmentFile, out *event.Buf) {
 	f.indexDue = false
-	part := p.segment(f).Below(f.written)
+	part := p.segment(f).Prefix(f.written)
 	if mutant.Enabled(mutant.IndexOfUnflushed) {
 		part = *p.segment(f)
 	}

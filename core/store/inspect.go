@@ -30,7 +30,7 @@ type Files struct {
 
 // Inspection is the state that a store would recover, before comparing it with the segment files.
 type Inspection struct {
-	Hard       Hard
+	Hard       HardState
 	Checkpoint uint64 // generation of the checkpoint used, 0 for none
 	From       uint64 // first frame that the checkpoint does not cover
 	Frames     int    // journal frames after the checkpoint
@@ -103,7 +103,7 @@ func Inspect(f *Files) *Inspection {
 		s.recovery.loadImage(v.image)
 	}
 	written := in.listCheckpointed(s)
-	rec := journal.Judge(v.hard.Super, in.From, f.Chunks)
+	rec := journal.Validate(v.hard.Super, in.From, f.Chunks)
 	f.validateDirect(s, rec)
 	in.Frames, in.Torn = len(rec.Frames), rec.Torn
 	if rec.Lost != "" {

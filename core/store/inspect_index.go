@@ -20,7 +20,7 @@ type IndexInspection struct {
 
 // Unindexed returns an IndexInspection that checks a segment against the checkpoint only.
 func Unindexed(seg *SegmentInspection) *IndexInspection {
-	x := &IndexInspection{max: -1, sum: record.FirstSum}
+	x := &IndexInspection{max: -1, sum: record.InitialChecksum}
 	if seg.Sum != 0 {
 		x.end, x.endSum = seg.Written, seg.Sum
 	}
@@ -53,7 +53,7 @@ func (x *IndexInspection) Batch(b record.Batch, pos int64) error {
 
 func (x *IndexInspection) checkEntry(b record.Batch, pos int64) error {
 	before, sum, base := x.max, x.sum, b.BaseOffset()
-	x.max, x.sum = max(x.max, b.MaxTimestamp()), b.RunningSum(x.sum)
+	x.max, x.sum = max(x.max, b.MaxTimestamp()), b.RunningChecksum(x.sum)
 	if len(x.entries) == 0 || x.entries[0].Pos > pos {
 		return nil
 	}
@@ -66,7 +66,7 @@ func (x *IndexInspection) checkEntry(b record.Batch, pos int64) error {
 		return fmt.Errorf("its index has no timestamp above %d before byte %d: one is %d",
 			e.MaxTimestamp, e.Pos, before)
 	case e.Sum != sum && e.Sum != 0 && sum != 0:
-		x.sum = b.RunningSum(e.Sum) // resynchronize, to find later mismatches too
+		x.sum = b.RunningChecksum(e.Sum) // resynchronize, to find later mismatches too
 		return fmt.Errorf("the batches before it are not all those that were written there: its index has another sum")
 	}
 	return nil

@@ -50,8 +50,8 @@ func TestMutants_AreFoundByCrashes(t *testing.T) {
 		mutant.AckBeforeFlush, mutant.AckOutOfOrder, mutant.ReuseEarly,
 		mutant.TornTailAccepted, mutant.TornFrameReturns, mutant.CountVolatile,
 		mutant.RewriteUnjournaled, mutant.ReplayTwice, mutant.TrimEarly, mutant.AckBeforeDirect,
-		mutant.DirectRewrites, mutant.IndexOutlivesCut, mutant.IndexOfUnflushed,
-		mutant.OldGeneration, mutant.ImageOfLater,
+		mutant.DirectRewrites, mutant.IndexSurvivesTruncation, mutant.IndexOfUnflushed,
+		mutant.OldGeneration, mutant.CheckpointCapturedLate,
 	} {
 		mutant.Enable(c)
 		seed, reason := int64(0), ""
@@ -69,7 +69,7 @@ func TestMutants_AreFoundByCrashes(t *testing.T) {
 // Random crashes rarely hit the window before a proof, so this test crashes at every step.
 func TestMutant_CutBeforeProvenIsKilled(t *testing.T) {
 	defer mutant.Enable(mutant.None)
-	mutant.Enable(mutant.CutBeforeProven)
+	mutant.Enable(mutant.TruncateBeforeProven)
 	for _, recovering := range []bool{false, true} {
 		reason := ""
 		for _, removal := range removalScenarios() {
@@ -87,7 +87,7 @@ func TestMutant_CutBeforeProvenIsKilled(t *testing.T) {
 // A stale index file is detected once the batches that it covers have been replaced.
 func TestMutant_IndexOutlivesCutIsKilled(t *testing.T) {
 	defer mutant.Enable(mutant.None)
-	mutant.Enable(mutant.IndexOutlivesCut)
+	mutant.Enable(mutant.IndexSurvivesTruncation)
 	for _, power := range []bool{false, true} {
 		reason, steps := "", 0
 		for ; steps < 200 && reason == ""; steps++ {

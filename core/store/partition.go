@@ -211,7 +211,7 @@ func (s *Store) Create(tp event.TP, base int64, out *event.Buf) *Partition {
 	seq, _, _ := s.writer.stage(p, journal.Entry{Kind: journal.EntryCreate, Base: base})
 	p.active().createSeq = seq
 	if s.parts.hasPendingDeletion(tp) {
-		s.journal.Demand(seq, s.now, out)
+		s.journal.ForceSubmit(seq, s.now, out)
 	}
 	return p
 }
@@ -219,14 +219,14 @@ func (s *Store) Create(tp event.TP, base int64, out *event.Buf) *Partition {
 // Inherit is like Create, for a replica whose leader has deleted the records below base. known is the encoded Derived
 // state of those records, or nil. The caller must have checked that it fits; see InheritCapacity.
 func (s *Store) Inherit(tp event.TP, base int64, known []byte, out *event.Buf) *Partition {
-	s.journal.Together(2, len(known))
+	s.journal.KeepTogether(2, len(known))
 	p := s.Create(tp, base, out)
 	if len(known) > 0 && p.derived.Load(known) == nil {
 		out.Hit("store/state-inherited")
-		s.writer.stage(p, journal.Entry{Kind: journal.EntryKnown, Base: base}, known)
+		s.writer.stage(p, journal.Entry{Kind: journal.EntryProducerSnapshot, Base: base}, known)
 	}
 	return p
 }
 
 // IsCreateDurable reports whether the entry that created p, or its active segment, is durable.
-func (s *Store) Made(p *Partition) bool { return p.active().createSeq < s.journal.Durable() }
+func (s *Store) IsCreateDurable(p *Partition) bool { return p.active().createSeq < s.journal.Durable() }

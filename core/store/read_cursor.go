@@ -102,7 +102,7 @@ func (c *cursor) nextSegment() bool {
 		return false
 	}
 	c.base, c.pos = c.p.files[i].base, 0
-	c.offset, c.checksum = c.base, record.FirstSum
+	c.offset, c.checksum = c.base, record.InitialChecksum
 	return true
 }
 
@@ -110,7 +110,7 @@ func (c *cursor) nextSegment() bool {
 func (c *cursor) deliver(b record.Batch) (more bool) {
 	pos := c.pos
 	c.pos += int64(len(b))
-	c.checksum = b.RunningSum(c.checksum)
+	c.checksum = b.RunningChecksum(c.checksum)
 	c.offset, c.hinted = b.NextOffset(), false
 	return c.visit(b, c.base, pos)
 }
@@ -254,7 +254,7 @@ func (c *cursor) handleBadRead(reason string, out *event.Buf) {
 	}
 	if c.hinted {
 		out.Hit("store/index-misled")
-		c.pos, c.offset, c.hinted, c.checksum = 0, c.base, false, record.FirstSum
+		c.pos, c.offset, c.hinted, c.checksum = 0, c.base, false, record.InitialChecksum
 		c.tries, c.want = 0, c.reader.cfg.MaxReadBytes
 		c.run(out)
 		return

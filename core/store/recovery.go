@@ -217,7 +217,7 @@ func (r *recovery) advance(out *event.Buf) {
 	case recoveryRebuilding:
 		r.maybeCheckpoint(out)
 	case recoveryStartingJournal:
-		r.journal.Count(r.journal.Chunks()) // the count is saved before any append is acknowledged
+		r.journal.RegisterChunks(r.journal.Chunks()) // the count is saved before any append is acknowledged
 		if r.journal.Ready() {
 			r.writeInitialFrames(out)
 		}
@@ -297,7 +297,7 @@ func (r *recovery) finishFormat(out *event.Buf) {
 	r.waiting++
 	r.disk.syncFs(func(out *event.Buf) {
 		r.hard.writeSidecar(0, func(out *event.Buf) {
-			r.hard.save(func(*Hard) {}, func(out *event.Buf) {
+			r.hard.save(func(*HardState) {}, func(out *event.Buf) {
 				r.hard.commitSidecar(func(out *event.Buf) {
 					r.waiting--
 					r.step = recoveryReadingJournal
@@ -319,7 +319,7 @@ func (r *recovery) loadImage(m *image) {
 		if p.damage = x.damage; len(p.damage) > 0 {
 			p.noteDamageChange()
 			if end := p.damage[len(p.damage)-1].To; end > p.log.End() { // older builds ended the log at the damage
-				p.log.Gap(end)
+				p.log.SkipTo(end)
 			}
 		}
 		p.files, p.busy = nil, nil

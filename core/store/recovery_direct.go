@@ -140,7 +140,7 @@ func (r *recovery) validateDirectEntries(rec *journal.Recovery, list []directEnt
 		f := &rec.Frames[a.frame]
 		if a.torn {
 			out.Hit("store/direct-torn")
-			rec.Withdraw(a.frame, a.entry)
+			rec.DiscardTorn(a.frame, a.entry)
 			continue
 		}
 		if batches, ok := a.salvage(&f.Entries[a.entry], removedFrom(rec, a)); ok {
@@ -149,7 +149,7 @@ func (r *recovery) validateDirectEntries(rec *journal.Recovery, list []directEnt
 			continue
 		}
 		out.Hit("store/direct-damaged")
-		rec.Lose(a.frame, a.entry, a.reason)
+		rec.MarkDamaged(a.frame, a.entry, a.reason)
 	}
 }
 

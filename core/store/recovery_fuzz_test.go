@@ -45,7 +45,7 @@ func replayFrames(p []byte) *journal.Recovery {
 			Base:  far(p[3]), End: far(p[4]), Pos: far(p[5]),
 		}
 		if p[0] == 255 {
-			e.Kind = journal.EntryKnown
+			e.Kind = journal.EntryProducerSnapshot
 		}
 		if p[6]&1 != 0 {
 			rec.Frames = append(rec.Frames, journal.Frame{Seq: uint64(len(rec.Frames) + 1)})
@@ -119,7 +119,7 @@ func FuzzReplay(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, ok := decoder.Judge(t, image); !ok {
+		if _, ok := decoder.Check(t, image); !ok {
 			t.Fatalf("the checkpoint of the replayed state does not decode")
 		}
 	})

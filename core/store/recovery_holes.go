@@ -37,7 +37,7 @@ func (r *recovery) persistHoles(out *event.Buf) {
 	}
 	m.generation = r.ckpt.generation + 1
 	r.waiting++
-	r.ckpt.publish(format.Wrap(format.MagicCheckpoint, m.encode()), func(*Hard) {}, func(*event.Buf) {
+	r.ckpt.publish(format.Wrap(format.MagicCheckpoint, m.encode()), func(*HardState) {}, func(*event.Buf) {
 		r.waiting--
 	}, out)
 }

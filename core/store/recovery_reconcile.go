@@ -56,11 +56,11 @@ func isOverwritten(rec *journal.Recovery, seq uint64) bool {
 // describeJournalLoss describes data lost from the journal, and the remedy. An unreadable block after the last frame
 // may or may not have held an acknowledged frame, for any partition. Only the operator can decide to give it up.
 func (e *env) describeJournalLoss(rec *journal.Recovery) string {
-	if !rec.Doubt || len(rec.Unread) != 1 {
+	if !rec.LossUncertain || len(rec.Unreadable) != 1 {
 		return "acknowledged data is missing from its journal: " + rec.Lost +
 			". Restore the directory, or give the broker an empty one"
 	}
-	hole := rec.Unread[0]
+	hole := rec.Unreadable[0]
 	file := event.File{Kind: event.FileChunk, Store: e.cfg.Machine, Base: hole.Chunk}.Path()
 	return fmt.Sprintf("%s cannot be read at byte %d, behind the last frame of the journal. Records that were "+
 		"acknowledged in the last "+
@@ -134,7 +134,7 @@ func (r *recovery) reconcileFiles(p *Partition, files []event.FileInfo, out *eve
 		switch {
 		case info.File.Kind == event.FileSegment && f != nil:
 			f.exists, f.dirSynced, f.length = true, true, info.Size // recovery syncs before it writes
-			if mutant.Enabled(mutant.LengthBelieved) {
+			if mutant.Enabled(mutant.LengthTrusted) {
 				if !f.unresolved {
 					f.written = max(f.written, min(f.length, f.size))
 					f.submitted = max(f.submitted, min(f.length, f.size))
@@ -180,7 +180,7 @@ func (r *recovery) finishInterruptedCheckpoint(out *event.Buf) {
 	out.Hit("store/recovery-interrupted")
 	r.hard.prepareSidecar(generation, func(out *event.Buf) {
 		commit := func(out *event.Buf) { r.hard.commitSidecar(done, out) }
-		r.hard.save(func(h *Hard) { h.Generation = generation }, commit, out)
+		r.hard.save(func(h *HardState) { h.Generation = generation }, commit, out)
 	}, out)
 }
 
@@ -301,7 +301,7 @@ func (r *recovery) maybeCheckpoint(out *event.Buf) {
 
 // recordNewIncarnation is the hard state change that commits recovery. All recovered data is durable in the segments,
 // so it invalidates every old frame, including any after a torn tail.
-func (r *recovery) recordNewIncarnation(h *Hard) {
+func (r *recovery) recordNewIncarnation(h *HardState) {
 	next := r.writer.lastStaged() + 1
 	h.Clean = false
 	if mutant.Enabled(mutant.TornFrameReturns) {
@@ -320,12 +320,12 @@ func (r *recovery) recordNewIncarnation(h *Hard) {
 // make them readable again.
 func (r *recovery) beginIncarnation(out *event.Buf) {
 	r.recovered.Frames = nil
-	if holes := r.recovered.Unread; len(holes) > 0 {
+	if holes := r.recovered.Unreadable; len(holes) > 0 {
 		out.Hit("store/ring-rewritten")
 		at := holes[0]
 		n := min(at.To-at.From, event.BlockSize)
 		if holes[0].From += n; holes[0].From >= at.To {
-			r.recovered.Unread = holes[1:]
+			r.recovered.Unreadable = holes[1:]
 		}
 		file := event.File{Kind: event.FileChunk, Store: r.cfg.Machine, Base: at.Chunk}
 		r.disk.writePadded(file, at.From, make([]byte, n), true, r.beginIncarnation, out)
@@ -351,7 +351,7 @@ func (r *recovery) writeInitialFrames(out *event.Buf) {
 	r.step = recoveryFinishing
 	r.waiting++
 	bound := r.hard.durableBound()
-	r.hard.save(func(h *Hard) { h.HasJournal, h.Super.Durable = true, bound }, func(*event.Buf) { r.waiting-- }, out)
+	r.hard.save(func(h *HardState) { h.HasJournal, h.Super.Durable = true, bound }, func(*event.Buf) { r.waiting-- }, out)
 }
 
 // proveRecovered records in the hard state that the recovered frames are durable, before recovery changes any
@@ -362,11 +362,11 @@ func (r *recovery) proveRecovered(out *event.Buf) {
 	if !r.hasDirect || len(frames) == 0 {
 		return
 	}
-	if mutant.Enabled(mutant.CutBeforeProven) {
+	if mutant.Enabled(mutant.TruncateBeforeProven) {
 		return
 	}
 	end := frames[len(frames)-1].Seq + 1
-	if torn := r.recovered.Withdrawn; torn != 0 {
+	if torn := r.recovered.FirstDiscarded; torn != 0 {
 		end = min(end, torn) // a torn write must not look like damage to the next recovery
 	}
 	if end <= r.hard.durable.Super.Durable {
@@ -374,5 +374,5 @@ func (r *recovery) proveRecovered(out *event.Buf) {
 	}
 	out.Hit("store/recovered-proven")
 	r.waiting++
-	r.hard.save(func(h *Hard) { h.Super.Durable = end }, func(*event.Buf) { r.waiting-- }, out)
+	r.hard.save(func(h *HardState) { h.Super.Durable = end }, func(*event.Buf) { r.waiting-- }, out)
 }

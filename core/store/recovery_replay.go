@@ -107,7 +107,7 @@ func (r *recovery) replayEntry(seq uint64, e *journal.Entry, payload []byte, out
 		if e.Base == p.log.End() && p.log.Active().Base < e.Base {
 			r.writer.applyRoll(p, seq, out)
 		}
-	case journal.EntryKnown:
+	case journal.EntryProducerSnapshot:
 		p.derivedStale = p.derived != nil && p.derived.Load(payload) != nil
 	case journal.EntryDelete:
 		p.applied = p.replayed
@@ -232,7 +232,7 @@ func (r *recovery) replayGap(p *Partition, base int64, seq uint64, reason string
 	out.Hit("store/gap")
 	p.markDamaged(Damage{From: p.log.End(), To: base, Kept: true, Reason: reason})
 	r.writer.skipToOffset(p, base, seq)
-	r.writer.dropSegments(p, p.log.Shed(), seq, out)
+	r.writer.dropSegments(p, p.log.RemoveBelowStart(), seq, out)
 }
 
 // replayDamage marks the offsets of a corrupt journal entry as damaged, unless the checkpoint covers it.

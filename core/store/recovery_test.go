@@ -207,7 +207,7 @@ func TestOpen_ToleratesOneForeignSlot(t *testing.T) {
 				other []byte
 			}{
 				{hardFile, format.Wrap(format.MagicHardState,
-					encodeHard(&Hard{Directory: event.UUID{99}, Generation: save}, save))},
+					encodeHard(&HardState{Directory: event.UUID{99}, Generation: save}, save))},
 				{sidecarFile, format.Wrap(format.MagicSidecar, encodeSidecar(sidecar{event.UUID{99}, save}))},
 			} {
 				w := newUsedWorld(t, 60)
@@ -282,7 +282,7 @@ func TestSaveHard_CountsWhatIsDurable(t *testing.T) {
 	w := newWorld(t, 5)
 	w.recoverWithCrashes()
 	for i := range int32(3) {
-		w.store.SaveHard(func(h *Hard) { h.Term = i + 1 }, &w.out)
+		w.store.SaveHard(func(h *HardState) { h.Term = i + 1 }, &w.out)
 	}
 	w.disk.submit(&w.out)
 	if w.store.HardSaves() != 0 || w.store.Hard().Term != 0 {
@@ -306,7 +306,7 @@ func TestSaveHard_ForgetsNoChange(t *testing.T) {
 	w := newWorld(t, 6)
 	w.recoverWithCrashes()
 	for i := range int32(2) {
-		w.store.hard.save(func(h *Hard) { h.Term = i + 1 }, nil, &w.out)
+		w.store.hard.save(func(h *HardState) { h.Term = i + 1 }, nil, &w.out)
 	}
 	for w.disk.submit(&w.out); len(w.disk.inFlight) > 0; {
 		w.step()
@@ -346,7 +346,7 @@ func TestValidateDir_GenerationCombinations(t *testing.T) {
 		{copies: [2]uint64{0, 0}, side: 1, hard: 1, refuse: event.HaltLost},
 	} {
 		e := &dirContents{chunks: 1}
-		h := Hard{
+		h := HardState{
 			Directory: event.UUID{1}, Generation: c.hard, Super: journal.Superblock{Incarnation: 2}, HasJournal: true,
 		}
 		for i := range 2 {

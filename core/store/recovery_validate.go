@@ -11,7 +11,7 @@ import (
 // dirContents is the decoded but not yet validated content of a store directory.
 type dirContents struct {
 	dir        string // path, for messages
-	hard       [2]slot[Hard]
+	hard       [2]slot[HardState]
 	sidecar    [2]slot[sidecar]
 	images     [2]checkpointCopy
 	chunks     int
@@ -30,7 +30,7 @@ type slot[T any] struct {
 type validation struct {
 	refusal     *Refusal
 	needsFormat bool // the directory is empty, or formatting was interrupted
-	hard        Hard
+	hard        HardState
 	save        uint64
 	image       *image // nil if no checkpoint was ever taken
 	copy        int    // checkpoint file that holds image

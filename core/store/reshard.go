@@ -24,8 +24,8 @@ import (
 // Before the commit point the old stores remain usable, and a later attempt overwrites any staged images. After it,
 // each step is idempotent and depends only on the staged images and the hard state, so the steps are simply repeated
 // after a crash.
-type Move struct {
-	cfg      MoveConfig
+type Reshard struct {
+	cfg      ReshardConfig
 	metadata *Store
 	shards   []*Store // by shard index; used only for file I/O, never opened
 	step     reshardStep
@@ -40,7 +40,7 @@ type Move struct {
 }
 
 // ReshardConfig configures a Reshard.
-type MoveConfig struct {
+type ReshardConfig struct {
 	Home   Config
 	Shards []Config // by shard index, for the larger of the two counts; supplies the new journal secrets
 	To     int      // target shard count; ignored if an interrupted reshard must be finished
@@ -87,8 +87,8 @@ func SetDirectory(set event.UUID, i int) event.UUID {
 }
 
 // NewReshard returns a Reshard that does nothing until Start.
-func NewMove(cfg MoveConfig) *Move {
-	m := &Move{cfg: cfg, metadata: New(cfg.Home)}
+func NewReshard(cfg ReshardConfig) *Reshard {
+	m := &Reshard{cfg: cfg, metadata: New(cfg.Home)}
 	for i, c := range cfg.Shards {
 		c.Machine = event.Machine{Role: event.RoleShard, Index: uint8(i)}
 		m.shards = append(m.shards, New(c))
@@ -97,13 +97,13 @@ func NewMove(cfg MoveConfig) *Move {
 }
 
 // Start begins the reshard by opening the metadata store.
-func (m *Move) Start(now event.Time, out *event.Buf) { m.metadata.Open(now, out) }
+func (m *Reshard) Start(now event.Time, out *event.Buf) { m.metadata.Open(now, out) }
 
 // Done reports whether the directory has the new shard count and the metadata store has stopped.
-func (m *Move) Done() bool { return m.step == reshardDone }
+func (m *Reshard) Done() bool { return m.step == reshardDone }
 
 // Refusal returns why the reshard failed, or nil.
-func (m *Move) Refusal() *Refusal {
+func (m *Reshard) Refusal() *Refusal {
 	if m.step != reshardRefused {
 		return nil
 	}
@@ -111,10 +111,10 @@ func (m *Move) Refusal() *Refusal {
 }
 
 // Progress returns how many partition directory renames have been submitted, and how many are needed.
-func (m *Move) Progress() (moved, total int) { return m.total - len(m.moves) + m.next, m.total }
+func (m *Reshard) Progress() (moved, total int) { return m.total - len(m.moves) + m.next, m.total }
 
 // OnIO handles the completion of a file operation.
-func (m *Move) OnIO(ev *event.Event, out *event.Buf) {
+func (m *Reshard) OnIO(ev *event.Event, out *event.Buf) {
 	at := ev.IO.Machine()
 	if at.Role == event.RoleMetadata {
 		m.metadata.OnIO(ev, out)
@@ -128,7 +128,7 @@ func (m *Move) OnIO(ev *event.Event, out *event.Buf) {
 }
 
 // OnTick runs the timers that are due at now.
-func (m *Move) OnTick(now event.Time, out *event.Buf) {
+func (m *Reshard) OnTick(now event.Time, out *event.Buf) {
 	m.metadata.OnTick(now, out)
 	m.metadata.EndTurn(now, out)
 	for _, s := range m.shards {
@@ -139,7 +139,7 @@ func (m *Move) OnTick(now event.Time, out *event.Buf) {
 }
 
 // NextDeadline returns when OnTick must next be called.
-func (m *Move) NextDeadline() event.Time {
+func (m *Reshard) NextDeadline() event.Time {
 	if m.step >= reshardDone {
 		return event.Never
 	}
@@ -151,7 +151,7 @@ func (m *Move) NextDeadline() event.Time {
 }
 
 // advance takes steps until one has to wait.
-func (m *Move) advance(now event.Time, out *event.Buf) {
+func (m *Reshard) advance(now event.Time, out *event.Buf) {
 	for m.failed() || m.step < reshardDone && m.nextStep(now, out) {
 		if m.step == reshardRefused {
 			return
@@ -160,7 +160,7 @@ func (m *Move) advance(now event.Time, out *event.Buf) {
 }
 
 // failed ends the reshard if one of its stores has just failed, and reports whether it did.
-func (m *Move) failed() bool {
+func (m *Reshard) failed() bool {
 	if m.step >= reshardDone {
 		return false
 	}
@@ -173,13 +173,13 @@ func (m *Move) failed() bool {
 	return false
 }
 
-func (m *Move) refuse(code event.HaltCode, format string, args ...any) {
+func (m *Reshard) refuse(code event.HaltCode, format string, args ...any) {
 	m.step = reshardRefused
 	m.refusal = Refusal{Code: code, Text: fmt.Sprintf(format, args...)}
 }
 
 // nextStep starts the next step if the current one is complete, and reports whether it did.
-func (m *Move) nextStep(now event.Time, out *event.Buf) bool {
+func (m *Reshard) nextStep(now event.Time, out *event.Buf) bool {
 	if m.waiting > 0 {
 		return false
 	}
@@ -198,7 +198,7 @@ func (m *Move) nextStep(now event.Time, out *event.Buf) bool {
 		m.step = reshardCommitting
 		set, to := m.set, int32(m.cfg.To)
 		m.sync(func(out *event.Buf) {
-			m.saveHardState(func(h *Hard) { h.Set, h.Moving, h.Lives = set, to, nil }, out)
+			m.saveHardState(func(h *HardState) { h.Set, h.ReshardTo, h.ShardIncarnations = set, to, nil }, out)
 		}, out)
 	case reshardCommitting:
 		m.readStaged(out)
@@ -218,12 +218,12 @@ func (m *Move) nextStep(now event.Time, out *event.Buf) bool {
 	case reshardRemoving:
 		m.step = reshardSwitching
 		to := int32(m.cfg.To)
-		m.sync(func(out *event.Buf) { m.saveHardState(func(h *Hard) { h.Shards = to }, out) }, out)
+		m.sync(func(out *event.Buf) { m.saveHardState(func(h *HardState) { h.Shards = to }, out) }, out)
 	case reshardSwitching:
 		m.removeStaged(out)
 	case reshardCleaning:
 		m.step = reshardFinishing
-		m.sync(func(out *event.Buf) { m.saveHardState(func(h *Hard) { h.Moving = 0 }, out) }, out)
+		m.sync(func(out *event.Buf) { m.saveHardState(func(h *HardState) { h.ReshardTo = 0 }, out) }, out)
 	case reshardFinishing:
 		m.step = reshardStopping
 		m.metadata.Stop(now, out)
@@ -237,17 +237,17 @@ func (m *Move) nextStep(now event.Time, out *event.Buf) bool {
 }
 
 // begin uses the metadata store's hard state to decide whether to start, resume or skip the reshard.
-func (m *Move) begin(out *event.Buf) {
+func (m *Reshard) begin(out *event.Buf) {
 	hard := m.metadata.Hard()
 	m.from, m.set = max(1, int(hard.Shards)), hard.Set
 	switch {
-	case max(m.from, int(hard.Moving), m.cfg.To) > len(m.shards):
+	case max(m.from, int(hard.ReshardTo), m.cfg.To) > len(m.shards):
 		m.refuse(event.HaltRefused,
 			"the data directory has %d shards, of which this start was not told. Nothing in it was changed",
-			max(m.from, int(hard.Moving)))
-	case hard.Moving != 0:
+			max(m.from, int(hard.ReshardTo)))
+	case hard.ReshardTo != 0:
 		out.Hit("store/move-resumed")
-		m.cfg.To = int(hard.Moving)
+		m.cfg.To = int(hard.ReshardTo)
 		if m.from == m.cfg.To {
 			m.removeStaged(out)
 			return
@@ -262,7 +262,7 @@ func (m *Move) begin(out *event.Buf) {
 }
 
 // sync makes the completed writes of all stores durable.
-func (m *Move) sync(then func(*event.Buf), out *event.Buf) {
+func (m *Reshard) sync(then func(*event.Buf), out *event.Buf) {
 	m.waiting++
 	m.metadata.disk.syncFs(func(out *event.Buf) {
 		m.waiting--
@@ -271,12 +271,12 @@ func (m *Move) sync(then func(*event.Buf), out *event.Buf) {
 }
 
 // saveHardState saves a change to the metadata store's hard state.
-func (m *Move) saveHardState(change func(*Hard), out *event.Buf) {
+func (m *Reshard) saveHardState(change func(*HardState), out *event.Buf) {
 	m.waiting++
 	m.metadata.hard.save(change, func(*event.Buf) { m.waiting-- }, out)
 }
 
-func (m *Move) removeStaged(out *event.Buf) {
+func (m *Reshard) removeStaged(out *event.Buf) {
 	m.step = reshardCleaning
 	for _, s := range m.shards[:m.cfg.To] {
 		for k := range stagedCopies {

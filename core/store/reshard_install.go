@@ -7,7 +7,7 @@ import (
 )
 
 // readStaged reads the staged images, which are the only source of truth after the commit point.
-func (m *Move) readStaged(out *event.Buf) {
+func (m *Reshard) readStaged(out *event.Buf) {
 	m.step = reshardReading
 	m.images = make([]*image, m.cfg.To)
 	for i, s := range m.shards[:m.cfg.To] {
@@ -23,7 +23,7 @@ func (m *Move) readStaged(out *event.Buf) {
 	}
 }
 
-func (m *Move) readCopy(i int, f event.FileInfo, out *event.Buf) {
+func (m *Reshard) readCopy(i int, f event.FileInfo, out *event.Buf) {
 	s := m.shards[i]
 	m.waiting++
 	s.disk.readVerified(f.File, 0, f.Size, format.IntactFunc(format.MagicCheckpoint),
@@ -41,7 +41,7 @@ func (m *Move) readCopy(i int, f event.FileInfo, out *event.Buf) {
 
 // createStores writes each new store's control files and lists the partitions to move. It removes the old journals,
 // which the images fully cover.
-func (m *Move) createStores(out *event.Buf) {
+func (m *Reshard) createStores(out *event.Buf) {
 	m.step = reshardCreating
 	m.moves, m.next, m.total = nil, 0, 0
 	for i, s := range m.shards[:m.cfg.To] {
@@ -66,10 +66,10 @@ func (m *Move) createStores(out *event.Buf) {
 }
 
 // writeControlFiles makes shard i look like a store that stopped cleanly after its first checkpoint.
-func (m *Move) writeControlFiles(i int, out *event.Buf) {
+func (m *Reshard) writeControlFiles(i int, out *event.Buf) {
 	s := m.shards[i]
 	directory := SetDirectory(m.set, i)
-	hard := Hard{
+	hard := HardState{
 		Directory: directory, Node: -1, Vote: -1, Generation: 1, Clean: true,
 		Super: journal.Superblock{Secret: s.cfg.Secret, Incarnation: 1, First: 1, Durable: 1},
 	}
@@ -99,7 +99,7 @@ const maxConcurrentRenames = 32
 
 // submitRenames keeps up to maxConcurrentRenames in flight. The destination stores exist by now, so "not found" can
 // only mean that the partition was moved before a crash or has no files.
-func (m *Move) submitRenames(out *event.Buf) {
+func (m *Reshard) submitRenames(out *event.Buf) {
 	for m.waiting < maxConcurrentRenames && m.next < len(m.moves) && m.step == reshardRenaming {
 		c := m.moves[m.next]
 		m.next++
@@ -116,7 +116,7 @@ func (m *Move) submitRenames(out *event.Buf) {
 }
 
 // removeOldStores removes the shards beyond the new count. The renames out of them are durable by now (S-17).
-func (m *Move) removeOldStores(out *event.Buf) {
+func (m *Reshard) removeOldStores(out *event.Buf) {
 	m.step = reshardRemoving
 	for i := m.cfg.To; i < m.from; i++ {
 		m.waiting++

@@ -10,7 +10,7 @@ import (
 )
 
 // scanOldStores reads the control files of the old shards.
-func (m *Move) scanOldStores(out *event.Buf) {
+func (m *Reshard) scanOldStores(out *event.Buf) {
 	m.step = reshardScanning
 	for _, s := range m.shards[:m.from] {
 		s.recovery = s.newRecovery()
@@ -18,12 +18,12 @@ func (m *Move) scanOldStores(out *event.Buf) {
 	}
 }
 
-func (m *Move) isScanning() bool {
+func (m *Reshard) isScanning() bool {
 	return slices.ContainsFunc(m.shards[:m.from], func(s *Store) bool { return s.recovery.waiting > 0 })
 }
 
 // redistribute builds the new shards' images from the old checkpoints, and stages them.
-func (m *Move) redistribute(out *event.Buf) {
+func (m *Reshard) redistribute(out *event.Buf) {
 	m.images = make([]*image, m.cfg.To)
 	for i := range m.images {
 		m.images[i] = &image{directory: SetDirectory(m.set, i), generation: 1, seq: 1}
@@ -44,7 +44,7 @@ func (m *Move) redistribute(out *event.Buf) {
 }
 
 // redistributeShard adds the partitions of old shard i to the new images. It returns why it cannot, or "".
-func (m *Move) redistributeShard(i int, s *Store) string {
+func (m *Reshard) redistributeShard(i int, s *Store) string {
 	o := s.recovery
 	v := validateDir(&o.contents)
 	dir := o.contents.dir
@@ -83,7 +83,7 @@ func (m *Move) redistributeShard(i int, s *Store) string {
 }
 
 // writeStaged writes two copies of each new image, under names that Open ignores.
-func (m *Move) writeStaged(out *event.Buf) {
+func (m *Reshard) writeStaged(out *event.Buf) {
 	m.step = reshardStaging
 	for i, img := range m.images {
 		s := m.shards[i]

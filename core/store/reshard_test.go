@@ -40,7 +40,7 @@ func newReshardFixture(t testing.TB, seed int64, shards int) *reshardFixture {
 	metadata := f.world(event.MetadataManager)
 	metadata.start()
 	metadata.runUntil(Ready)
-	metadata.store.SaveHard(func(h *Hard) {
+	metadata.store.SaveHard(func(h *HardState) {
 		h.Cluster, h.Node, h.Shards = event.UUID{3}, 1, int32(shards)
 	}, &metadata.out)
 	f.stop(metadata)
@@ -117,7 +117,7 @@ func (f *reshardFixture) randomOp(w *world, i int) {
 	}
 	p := w.store.Get(tp)
 	switch k := f.rng.Intn(40); {
-	case w.store.Room() < 12<<10 || p.Rebuilding():
+	case w.store.AppendCapacity() < 12<<10 || p.Rebuilding():
 	case k < 30:
 		w.do(op{kind: "append", tp: tp, batch: w.batch(l, f.rng.Intn(4000))})
 	case k < 32:
@@ -134,21 +134,21 @@ func (f *reshardFixture) randomOp(w *world, i int) {
 }
 
 // begin starts a reshard to the given shard count.
-func (f *reshardFixture) begin(to int) (*Move, *event.Buf) {
-	cfg := MoveConfig{Home: f.config(event.MetadataManager), To: to, Place: shardOf}
+func (f *reshardFixture) begin(to int) (*Reshard, *event.Buf) {
+	cfg := ReshardConfig{Home: f.config(event.MetadataManager), To: to, Place: shardOf}
 	f.lastID++
 	cfg.Set = event.UUID{0xe7, f.lastID}
 	for i := range max(f.shards, to, 4) {
 		cfg.Shards = append(cfg.Shards, f.config(event.Machine{Role: event.RoleShard, Index: uint8(i)}))
 	}
-	m, out := NewMove(cfg), &event.Buf{Probing: true}
+	m, out := NewReshard(cfg), &event.Buf{Probing: true}
 	m.Start(f.now, out)
 	f.disk.submit(out)
 	return m, out
 }
 
 // run runs m for at most the given number of operations, and reports whether it finished.
-func (f *reshardFixture) run(m *Move, out *event.Buf, operations int) bool {
+func (f *reshardFixture) run(m *Reshard, out *event.Buf, operations int) bool {
 	f.t.Helper()
 	for range operations {
 		if r := m.Refusal(); r != nil {
@@ -211,7 +211,7 @@ func (f *reshardFixture) crash() {
 }
 
 // hard reads the metadata store's hard state from the disk.
-func (f *reshardFixture) hard() Hard {
+func (f *reshardFixture) hard() HardState {
 	h, save, err := decodeHard(halfAt(f.disk.volatile[event.File{Kind: event.FileHardState}], 0, slotSize))
 	if other, save2, err2 := decodeHard(halfAt(f.disk.volatile[event.File{Kind: event.FileHardState}], 1,
 		slotSize)); err != nil ||
@@ -227,9 +227,9 @@ func (f *reshardFixture) hard() Hard {
 // check verifies that the reshard has finished and that every shard matches its model.
 func (f *reshardFixture) check(to int) {
 	f.t.Helper()
-	if h := f.hard(); int(h.Shards) != to || h.Moving != 0 {
+	if h := f.hard(); int(h.Shards) != to || h.ReshardTo != 0 {
 		f.t.Fatalf("seed %d: got %d shards with reshard target %d, want %d and no target",
-			f.seed, h.Shards, h.Moving, to)
+			f.seed, h.Shards, h.ReshardTo, to)
 	}
 	for file := range f.disk.volatile {
 		if int(file.Store.Index) >= to || file.Kind == event.FileCheckpoint && file.Base >= stagedFirst {
@@ -425,7 +425,7 @@ func restore(f *reshardFixture, before map[event.File][]byte) {
 // drain opens and cleanly stops the old stores, as a broker does before resharding.
 func (f *reshardFixture) drain(turns int) {
 	f.t.Helper()
-	if h := f.hard(); h.Moving != 0 || int(h.Shards) != f.shards {
+	if h := f.hard(); h.ReshardTo != 0 || int(h.Shards) != f.shards {
 		return
 	}
 	f.disk.probes["test/given-up"]++

@@ -174,7 +174,7 @@ func (sc *scrubber) peekSegment() (*Partition, *segmentFile) {
 // final checksum is unknown.
 func (sc *scrubber) scrubSegment(p *Partition, f *segmentFile, pos int64, precise bool) {
 	w := sc.reader.newCursor(p, f.base, pos)
-	end, sum, valid := f.size, p.segment(f).SumAt(f.size), true
+	end, sum, valid := f.size, p.segment(f).ChecksumAt(f.size), true
 	to := p.segment(f).End
 	precise = precise || sum == 0
 	w.singleSegment, w.diskEnd, w.ignoreMarks, w.headersOnly = true, end, !precise, !precise

@@ -56,9 +56,9 @@ func TestScrub_FindsSameDamageAsReader(t *testing.T) {
 		w := newScrubWorld(t, damage)
 		w.runScrubRound()
 		p := w.store.Get(testTP(0))
-		found, changes := p.Damaged(), w.store.Stats().Wounds
+		found, changes := p.Damaged(), w.store.Stats().DamageChanges
 		w.runScrubRound()
-		if len(found) != 1 || w.store.Stats().Wounds != changes {
+		if len(found) != 1 || w.store.Stats().DamageChanges != changes {
 			t.Errorf("%s: found %+v, and then %+v", name, found, p.Damaged())
 			continue
 		}

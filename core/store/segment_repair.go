@@ -47,9 +47,9 @@ type PatchStatus uint8
 
 // Results of Store.Patch.
 const (
-	PatchAsks       PatchStatus = iota // the caller should fetch batches and call PatchWith
-	PatchWaits                         // waiting for the disk; call Patch again later
-	PatchImpossible                    // no repair in place is possible; the whole log must be copied again
+	PatchNeedsBatches PatchStatus = iota // the caller should fetch batches and call PatchWith
+	PatchPending                         // waiting for the disk; call Patch again later
+	PatchImpossible                      // no repair in place is possible; the whole log must be copied again
 )
 
 // maxPatchBytes limits the range repaired at once. Only very large batches exceed it.
@@ -100,13 +100,13 @@ func (pt *patcher) advance(p *Partition, out *event.Buf) (next int64, m PatchSta
 	case x.impossible:
 		return 0, PatchImpossible
 	case x.busy || !x.located || x.next == x.to.Offset:
-		return 0, PatchWaits
+		return 0, PatchPending
 	}
-	return x.next, PatchAsks
+	return x.next, PatchNeedsBatches
 }
 
 // AbandonPatch marks the current repair as impossible, because no replica can supply the batches.
-func (p *Partition) GiveUp() {
+func (p *Partition) AbandonPatch() {
 	if p.patch != nil {
 		p.patch.impossible = true
 	}
@@ -143,7 +143,7 @@ func (pt *patcher) locateRange(p *Partition, x *patchJob, out *event.Buf) {
 			if p.deleted || p.patch != x || p.log.Generation() != x.generation || p.file(f.base) != f {
 				return
 			}
-			x.from, x.to = p.segment(f).Stretch(x.damage.From, event.BlockSize, x.minBytes)
+			x.from, x.to = p.segment(f).RepairRange(x.damage.From, event.BlockSize, x.minBytes)
 			x.located, x.next, x.checksum = true, x.from.Offset, x.from.Sum
 			x.impossible = ev.Status != event.StatusOK || x.from.Sum == 0 || x.to.Sum == 0 ||
 				x.to.Pos-x.from.Pos > maxPatchBytes
@@ -168,7 +168,7 @@ func (s *Store) PatchWith(p *Partition, batches []record.Batch, out *event.Buf) 
 			x.impossible = true
 			break
 		}
-		x.received, x.checksum, x.next = append(x.received, b...), b.RunningSum(x.checksum), b.NextOffset()
+		x.received, x.checksum, x.next = append(x.received, b...), b.RunningChecksum(x.checksum), b.NextOffset()
 	}
 	if x.next == x.to.Offset {
 		proven := x.checksum == x.to.Sum

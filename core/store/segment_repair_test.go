@@ -20,7 +20,7 @@ func (w *world) patch(donor []record.Batch) (requested int, m PatchStatus) {
 		switch next, m = w.store.Patch(p, &w.out); m {
 		case PatchImpossible:
 			return requested, m
-		case PatchAsks:
+		case PatchNeedsBatches:
 			requested++
 			w.store.PatchWith(p, donor[next:min(next+20, int64(len(donor)))], &w.out)
 		}
@@ -118,7 +118,7 @@ func TestPatch_SurvivesCrashes(t *testing.T) {
 			if len(p.Damaged()) == 0 {
 				break
 			}
-			if next, m := w.store.Patch(p, &w.out); m == PatchAsks {
+			if next, m := w.store.Patch(p, &w.out); m == PatchNeedsBatches {
 				w.store.PatchWith(p, batches[next:], &w.out)
 			}
 			w.turn()

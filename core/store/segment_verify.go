@@ -34,7 +34,7 @@ type verifyState struct {
 func (p *Partition) cursorStart(base, pos int64) (sum uint64, offset int64, hinted bool) {
 	f := p.file(base)
 	if f == nil || pos == 0 {
-		return record.FirstSum, base, false
+		return record.InitialChecksum, base, false
 	}
 	if b := p.tail.at(base, pos); b != nil && b.file == f && b.pos == pos {
 		return b.checksum, b.base, false
@@ -50,7 +50,7 @@ func (p *Partition) checksumAt(f *segmentFile, pos int64) uint64 {
 	if b := p.tail.at(f.base, pos); b != nil && b.file == f && b.pos == pos {
 		return b.checksum
 	}
-	return p.segment(f).SumAt(pos)
+	return p.segment(f).ChecksumAt(pos)
 }
 
 // awaitIndex reports whether the cursor lacks marks near its position. If so, it loads the index and then resumes the
@@ -83,7 +83,7 @@ func (c *cursor) planRead(f *segmentFile) int64 {
 		g := c.p.segment(f)
 		at, sum := g.NextMark(end - 1)
 		if low := g.LastMark(end); at-c.pos > c.reader.cfg.MaxReadBytes && low > c.pos {
-			at, sum = low, g.SumAt(low)
+			at, sum = low, g.ChecksumAt(low)
 		}
 		if sum != 0 {
 			end = min(at, limit)
@@ -121,7 +121,7 @@ func (c *cursor) verifyToNextMark(data []byte, f *segmentFile) (reason string) {
 		if n < record.HeaderSize || n > len(rest) {
 			break
 		}
-		sum, rest = b.RunningSum(sum), rest[n:]
+		sum, rest = b.RunningChecksum(sum), rest[n:]
 	}
 	if sum == want && len(rest) == 0 {
 		return ""

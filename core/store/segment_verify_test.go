@@ -21,7 +21,7 @@ func newTwinWorld(t testing.TB, n, size int) *world {
 	}
 	for i := range n {
 		for k := range 2 {
-			for w.store.Room() < int64(size+100) {
+			for w.store.AppendCapacity() < int64(size+100) {
 				w.turn()
 				w.step()
 			}

@@ -104,7 +104,7 @@ func (sw *segmentWriter) advanceFile(p *Partition, f *segmentFile, out *event.Bu
 	}
 	proven := sw.hard.isProven(f.guardSeq)
 	if !proven && f.awaited {
-		sw.journal.Demand(f.guardSeq, sw.now, out)
+		sw.journal.ForceSubmit(f.guardSeq, sw.now, out)
 		sw.hard.proveNow(f.guardSeq, out)
 	}
 	from, to, ok := f.nextWrite(int64(sw.cfg.WriteBehind))

@@ -33,11 +33,11 @@ func (s *Store) advanceStop(out *event.Buf) {
 		return
 	}
 	if s.state == Stopping {
-		s.journal.Demand(s.writer.lastSeq, s.now, out)
+		s.journal.ForceSubmit(s.writer.lastSeq, s.now, out)
 	}
 	if s.state != Stopping || s.ckpt.phase != checkpointIdle || len(s.writer.inFlight) > 0 ||
 		s.writer.lastSeq >= s.journal.Durable() ||
-		s.journal.Flying() > 0 || len(s.writer.unproven)+len(s.writer.trims) > 0 || s.parts.blocksCheckpoint() {
+		s.journal.InFlight() > 0 || len(s.writer.unproven)+len(s.writer.trims) > 0 || s.parts.blocksCheckpoint() {
 		return
 	}
 	for _, g := range s.parts.deleted {

@@ -88,15 +88,15 @@ func (s *Store) isStartingIncarnation() bool {
 func (s *Store) EndTurn(now event.Time, out *event.Buf) {
 	s.now = now
 	if s.state == Ready || s.state == Stopping {
-		if s.journal.Accepts() {
+		if s.journal.CanSubmit() {
 			s.direct.closeRuns(out)
-			if s.writer.staged && s.state == Ready && s.Room() > 0 {
+			if s.writer.staged && s.state == Ready && s.AppendCapacity() > 0 {
 				s.writer.stageHighWatermarks()
 			}
 			s.writer.staged = false
 		}
 		s.journal.EndTurn(now, out)
-		if s.state == Ready && s.Room() <= 0 {
+		if s.state == Ready && s.AppendCapacity() <= 0 {
 			out.Hit("store/throttled")
 		}
 	}
@@ -126,21 +126,21 @@ const appendOverhead = 2 * event.BlockSize
 
 // AppendCapacity returns how many bytes of batches may be appended now. While it is not positive, the caller must
 // delay produce requests.
-func (s *Store) Room() int64 {
+func (s *Store) AppendCapacity() int64 {
 	return s.writer.capacity()
 }
 
 // AppendCapacityAfterReset is AppendCapacity for a batch whose partition is first deleted and recreated in the same
 // step. Any batch up to MaxBatch eventually fits.
-func (s *Store) RoomAnew() int64 { return s.writer.capacityAfter(3) } // delete, create, epoch start
+func (s *Store) AppendCapacityAfterReset() int64 { return s.writer.capacityAfter(3) } // delete, create, epoch start
 
 // InheritCapacity returns how many bytes of derived state fit in one frame with such a reset and a batch of the given
 // size.
-func (s *Store) RoomBeside(batch int) int { return int(s.writer.capacityAfter(4)) - batch }
+func (s *Store) InheritCapacity(batch int) int { return int(s.writer.capacityAfter(4)) - batch }
 
 // AppendCapacityFor is AppendCapacity for the total size of the given number of batches.
-func (s *Store) RoomFor(batches int64) int64 {
-	return s.Room() - (batches-1)*(appendOverhead+journal.EntryOverhead)
+func (s *Store) AppendCapacityFor(batches int64) int64 {
+	return s.AppendCapacity() - (batches-1)*(appendOverhead+journal.EntryOverhead)
 }
 
 // MaxBatch returns the size in bytes of the largest batch that fits in a journal frame. The caller must reject larger

@@ -37,7 +37,7 @@ func (s *Store) Trim(p *Partition, start int64, out *event.Buf) {
 	}
 	out.Hit("store/trim")
 	s.direct.closeRun(p, out)
-	s.journal.Together(2, 0)
+	s.journal.KeepTogether(2, 0)
 	if start == p.log.End() && p.active().size > 0 {
 		out.Hit("store/trim-all")
 		s.writer.roll(p, out)
@@ -119,7 +119,7 @@ func (lw *logWriter) applyTrim(p *Partition, start int64, seq uint64, out *event
 	if p.log.Flushed() < start {
 		p.log.Flush(start) // replay: recovery syncs before anything is visible
 	}
-	lw.dropSegments(p, p.log.Advance(start), seq, out)
+	lw.dropSegments(p, p.log.AdvanceStart(start), seq, out)
 	p.dropDamageBelow(start)
 }
 
@@ -131,7 +131,7 @@ func (lw *logWriter) skipToOffset(p *Partition, base int64, seq uint64) {
 			lw.unproven = append(lw.unproven, frameWaiter{seq, p})
 		}
 	}
-	p.log.Gap(base)
+	p.log.SkipTo(base)
 	p.openSegment(base)
 }
 

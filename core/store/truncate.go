@@ -30,7 +30,7 @@ func (s *Store) Truncate(p *Partition, to int64, epoch int32, out *event.Buf) {
 	s.direct.closeRun(p, out)
 	s.writer.applyTrims(p, ^uint64(0), out) // keep journal order, as replay does
 	size := p.sizeAt(to)
-	s.journal.Together(2, 0)
+	s.journal.KeepTogether(2, 0)
 	seq, _, _ := s.writer.stage(p, journal.Entry{
 		Kind: journal.EntryTruncate, Epoch: epoch, Base: to, End: size, Pos: p.log.Generation() + 1,
 	})

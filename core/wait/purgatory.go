@@ -36,7 +36,7 @@ type Removed[T any] struct {
 // Purgatory holds the parked requests of one state machine, each with a payload of type T. The zero value is empty.
 // Returned slices are valid until the next Reach, Fail, Expire or Drop; calling Park while iterating over one is
 // safe.
-type Room[T any] struct {
+type Purgatory[T any] struct {
 	conns     map[event.ConnID]*connWaiters[T]
 	count     int
 	spare     []*waiter[T]          // free list
@@ -67,15 +67,15 @@ type waiter[T any] struct {
 }
 
 // Len returns the number of parked requests.
-func (r *Room[T]) Len() int { return r.count }
+func (r *Purgatory[T]) Len() int { return r.count }
 
 // NextDeadline returns the earliest deadline of a parked request, or event.Never.
-func (r *Room[T]) NextDeadline() event.Time { return r.deadlines.Next() }
+func (r *Purgatory[T]) NextDeadline() event.Time { return r.deadlines.Next() }
 
 // Park holds request t until its conditions are resolved, its deadline (event.Never for none) passes, or Take or Drop
 // removes it. Only later Reach calls count, so the caller must omit conditions that already hold. t must not already
 // be parked.
-func (r *Room[T]) Park(t event.RequestID, deadline event.Time, payload T, conditions ...Condition) {
+func (r *Purgatory[T]) Park(t event.RequestID, deadline event.Time, payload T, conditions ...Condition) {
 	if r.conns == nil {
 		r.conns = make(map[event.ConnID]*connWaiters[T])
 		r.bySeq = make(map[uint64]*waiter[T])
@@ -112,7 +112,7 @@ func (r *Room[T]) Park(t event.RequestID, deadline event.Time, payload T, condit
 }
 
 // allocWaiter returns a zeroed waiter, from the free list if possible.
-func (r *Room[T]) allocWaiter() *waiter[T] {
+func (r *Purgatory[T]) allocWaiter() *waiter[T] {
 	n := len(r.spare)
 	if n == 0 {
 		return new(waiter[T])
@@ -123,12 +123,12 @@ func (r *Room[T]) allocWaiter() *waiter[T] {
 }
 
 // Parked reports whether request t is parked.
-func (r *Room[T]) Parked(t event.RequestID) bool {
+func (r *Purgatory[T]) Parked(t event.RequestID) bool {
 	return r.find(t) != nil
 }
 
 // Payload returns the payload of request t, if it is parked.
-func (r *Room[T]) Payload(t event.RequestID) (payload T, ok bool) {
+func (r *Purgatory[T]) Payload(t event.RequestID) (payload T, ok bool) {
 	if w := r.find(t); w != nil {
 		return w.payload, true
 	}
@@ -136,10 +136,10 @@ func (r *Room[T]) Payload(t event.RequestID) (payload T, ok bool) {
 }
 
 // Waiting reports whether any request waits for the partition.
-func (r *Room[T]) Waiting(tp event.TP) bool { return r.queues[tp] != nil }
+func (r *Purgatory[T]) Waiting(tp event.TP) bool { return r.queues[tp] != nil }
 
 // Reach records that tp is committed up to offset, and returns the conditions that this meets.
-func (r *Room[T]) Reach(tp event.TP, offset int64) []Resolved[T] {
+func (r *Purgatory[T]) Reach(tp event.TP, offset int64) []Resolved[T] {
 	clear(r.met)
 	r.met = r.met[:0]
 	q := r.queues[tp]
@@ -166,10 +166,10 @@ func (r *Room[T]) Reach(tp event.TP, offset int64) []Resolved[T] {
 }
 
 // Fail resolves every condition on tp regardless of offset, for example after a leader change or storage failure.
-func (r *Room[T]) Fail(tp event.TP) []Resolved[T] { return r.Reach(tp, math.MaxInt64) }
+func (r *Purgatory[T]) Fail(tp event.TP) []Resolved[T] { return r.Reach(tp, math.MaxInt64) }
 
 // Take removes and returns request t, if it is parked.
-func (r *Room[T]) Take(t event.RequestID) (Removed[T], bool) {
+func (r *Purgatory[T]) Take(t event.RequestID) (Removed[T], bool) {
 	w := r.find(t)
 	if w == nil {
 		return Removed[T]{}, false
@@ -180,7 +180,7 @@ func (r *Room[T]) Take(t event.RequestID) (Removed[T], bool) {
 }
 
 // Expire removes and returns the requests that are due at now, ordered by deadline and then parking order.
-func (r *Room[T]) Expire(now event.Time) []Removed[T] {
+func (r *Purgatory[T]) Expire(now event.Time) []Removed[T] {
 	r.resetRemoved()
 	for seq, ok := r.deadlines.Pop(now); ok; seq, ok = r.deadlines.Pop(now) {
 		w := r.bySeq[seq]
@@ -191,7 +191,7 @@ func (r *Room[T]) Expire(now event.Time) []Removed[T] {
 }
 
 // Drop removes the requests of a closed connection, and returns them so that the caller can free their resources.
-func (r *Room[T]) Drop(conn event.ConnID) []Removed[T] {
+func (r *Purgatory[T]) Drop(conn event.ConnID) []Removed[T] {
 	r.resetRemoved()
 	b := r.conns[conn]
 	if b == nil {
@@ -209,7 +209,7 @@ func (r *Room[T]) Drop(conn event.ConnID) []Removed[T] {
 }
 
 // find returns the waiter for request t, or nil.
-func (r *Room[T]) find(t event.RequestID) *waiter[T] {
+func (r *Purgatory[T]) find(t event.RequestID) *waiter[T] {
 	b := r.conns[t.Conn]
 	if b == nil {
 		return nil
@@ -234,7 +234,7 @@ func (b *connWaiters[T]) find(t event.RequestID) (int, bool) {
 }
 
 // remove deletes a waiter from every index and recycles it.
-func (r *Room[T]) remove(w *waiter[T]) {
+func (r *Purgatory[T]) remove(w *waiter[T]) {
 	b := r.conns[w.requestID.Conn]
 	at, found := 0, false
 	if b != nil {
@@ -255,7 +255,7 @@ func (r *Room[T]) remove(w *waiter[T]) {
 }
 
 // dequeue removes a waiter's unresolved conditions from the partition queues.
-func (r *Room[T]) dequeue(w *waiter[T]) {
+func (r *Purgatory[T]) dequeue(w *waiter[T]) {
 	for i, n := range w.conditions {
 		if w.resolved[i] {
 			continue
@@ -269,7 +269,7 @@ func (r *Room[T]) dequeue(w *waiter[T]) {
 }
 
 // resetRemoved clears the buffer that Expire and Drop return.
-func (r *Room[T]) resetRemoved() {
+func (r *Purgatory[T]) resetRemoved() {
 	clear(r.removed)
 	r.removed = r.removed[:0]
 }

@@ -20,7 +20,7 @@ func requestID(conn event.ConnID, seq uint64) event.RequestID {
 func tp(partition int32) event.TP { return event.TP{Partition: partition} }
 
 func TestPurgatory_ProduceWaitsForEveryPartition(t *testing.T) {
-	var p Room[string]
+	var p Purgatory[string]
 	p.Park(requestID(1, 0), 100, "first", Condition{tp(0), 10}, Condition{tp(1), 5})
 	p.Park(requestID(2, 0), 90, "second", Condition{tp(0), 12})
 
@@ -46,7 +46,7 @@ func TestPurgatory_ProduceWaitsForEveryPartition(t *testing.T) {
 }
 
 func TestPurgatory_FailEndsEveryWaitForThePartition(t *testing.T) {
-	var p Room[int]
+	var p Purgatory[int]
 	p.Park(requestID(1, 0), event.Never, 1, Condition{tp(0), math.MaxInt64}, Condition{tp(1), 1})
 	p.Park(requestID(1, 1), event.Never, 2, Condition{tp(0), 3}, Condition{tp(0), 2})
 	met := p.Fail(tp(0))
@@ -58,7 +58,7 @@ func TestPurgatory_FailEndsEveryWaitForThePartition(t *testing.T) {
 }
 
 func TestPurgatory_LongPollEndsWithTake(t *testing.T) {
-	var p Room[string]
+	var p Purgatory[string]
 	p.Park(requestID(1, 4), 50, "poll")
 	if got, ok := p.Payload(requestID(1, 4)); !ok || got != "poll" || !p.Parked(requestID(1, 4)) {
 		t.Error("request is not parked")
@@ -75,7 +75,7 @@ func TestPurgatory_LongPollEndsWithTake(t *testing.T) {
 }
 
 func TestPurgatory_DropTakesOneConnectionInOrderOfParking(t *testing.T) {
-	var p Room[string]
+	var p Purgatory[string]
 	p.Park(requestID(7, 2), 1, "later ID, parked first", Condition{tp(0), 1})
 	p.Park(requestID(8, 0), 1, "other")
 	p.Park(requestID(7, 1), 1, "earlier ID, parked last")
@@ -94,7 +94,7 @@ func TestPurgatory_ParkingTwiceViolatesInvariant(t *testing.T) {
 			t.Error("no W-1 violation")
 		}
 	}()
-	var p Room[int]
+	var p Purgatory[int]
 	p.Park(requestID(1, 0), 1, 1)
 	p.Park(requestID(1, 0), 2, 2)
 }
@@ -153,7 +153,7 @@ func TestPurgatory_MatchesModel(t *testing.T) {
 		return Condition{tp(rapid.Int32Range(0, 2).Draw(t, "partition")), rapid.Int64Range(0, 6).Draw(t, "offset")}
 	})
 	rapid.Check(t, func(t *rapid.T) {
-		var p Room[int]
+		var p Purgatory[int]
 		var model naive
 		compare := func(got []Removed[int], want []*naiveWaiter) {
 			if len(got) != len(want) {
@@ -229,7 +229,7 @@ func TestPurgatory_MatchesModel(t *testing.T) {
 func BenchmarkPurgatory(b *testing.B) {
 	for _, parked := range []int{10, 10000} {
 		b.Run(fmt.Sprint(parked), func(b *testing.B) {
-			var p Room[int]
+			var p Purgatory[int]
 			at := int64(0)
 			park := func() {
 				at++

@@ -13,7 +13,7 @@ func FuzzReader(f *testing.F) {
 	f.Add([]byte{1, 2, 3, 'a', 'b', 1, 0, 1, 7})
 	f.Fuzz(func(t *testing.T, p []byte) {
 		r := new(Reader)
-		fuzz.Memory{}.Judge(t, len(p), func() {
+		fuzz.Memory{}.Check(t, len(p), func() {
 			r = NewReader(p)
 			for r.Len() > 0 && r.Err() == nil {
 				before := r.Len()

@@ -12,28 +12,28 @@ import (
 // Violation describes a violated invariant. Invariant is its ID. Op is the operation that exposes it, or nil if no
 // single operation does.
 type Violation struct {
-	Law  string      `json:"law"`
-	Log  string      `json:"log"` // topic, topic id and partition
-	Op   *history.Op `json:"op,omitempty"`
-	Text string      `json:"text"`
+	Invariant string      `json:"law"`
+	Log       string      `json:"log"` // topic, topic id and partition
+	Op        *history.Op `json:"op,omitempty"`
+	Text      string      `json:"text"`
 }
 
 // String renders v in one line.
-func (v Violation) String() string { return fmt.Sprintf("%s %s: %s", v.Law, v.Log, v.Text) }
+func (v Violation) String() string { return fmt.Sprintf("%s %s: %s", v.Invariant, v.Log, v.Text) }
 
 // Options relaxes the checks for behaviour that is expected in a run.
 type Options struct {
 	// ReportedLoss returns whether the broker reported a partition as damaged, and from which offset. Records from
 	// there on may be missing, which relaxes O1, O24 and the high watermark parts of O2 and O14. Nil means that no
 	// loss was reported.
-	LossNamed func(topicID string, partition int32) (from int64, lossReported bool)
+	ReportedLoss func(topicID string, partition int32) (from int64, lossReported bool)
 	// HasRetention reports whether retention may advance a partition's log start offset without a DeleteRecords
 	// request (O15). Nil means true for all partitions.
-	Forgets func(topicID string, partition int32) bool
+	HasRetention func(topicID string, partition int32) bool
 	// LeaderChanged reports whether a partition had more than one leader. A deposed leader may return a stale high
 	// watermark or log start offset, so O2, O14 and O15 are relaxed, except for final reads. Nil means false for all
 	// partitions.
-	Moved func(topicID string, partition int32) bool
+	LeaderChanged func(topicID string, partition int32) bool
 }
 
 // Result is the outcome of checking a history.
@@ -52,19 +52,19 @@ func Check(ops []*history.Op, opt Options) Result {
 	var res Result
 	for _, group := range byLog(ops) {
 		l := newPartition(group)
-		l.leaderChanged = opt.Moved != nil && opt.Moved(group[0].TopicID, group[0].Partition)
+		l.leaderChanged = opt.LeaderChanged != nil && opt.LeaderChanged(group[0].TopicID, group[0].Partition)
 		res.Logs++
 		l.checkBindings()
 		l.checkValues()
 		intactEnd, lossReported := int64(math.MaxInt64), false // the log must be intact below intactEnd
-		if opt.LossNamed != nil {
-			if from, is := opt.LossNamed(group[0].TopicID, group[0].Partition); is {
+		if opt.ReportedLoss != nil {
+			if from, is := opt.ReportedLoss(group[0].TopicID, group[0].Partition); is {
 				intactEnd, lossReported = from, true
 			}
 		}
 		l.checkOrder(intactEnd)
 		l.checkReads()
-		hasRetention := opt.Forgets == nil || opt.Forgets(group[0].TopicID, group[0].Partition)
+		hasRetention := opt.HasRetention == nil || opt.HasRetention(group[0].TopicID, group[0].Partition)
 		l.checkStart(lossReported, hasRetention)
 		l.checkFinal(intactEnd)
 		res.Acked += l.acked
@@ -103,7 +103,7 @@ func newPartition(ops []*history.Op) *partition {
 
 func (l *partition) violated(id string, op *history.Op, format string, args ...any) {
 	if len(l.violations) < maxViolations {
-		l.violations = append(l.violations, Violation{Law: id, Log: l.name, Op: op, Text: fmt.Sprintf(format, args...)})
+		l.violations = append(l.violations, Violation{Invariant: id, Log: l.name, Op: op, Text: fmt.Sprintf(format, args...)})
 	}
 }
 

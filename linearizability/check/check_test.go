@@ -99,7 +99,7 @@ func TestCheck(t *testing.T) {
 				return
 			}
 			for _, v := range res.Violations {
-				if v.Law == tt.want {
+				if v.Invariant == tt.want {
 					return
 				}
 			}
@@ -112,8 +112,8 @@ func TestCheck_ReportedLossIsAllowed(t *testing.T) {
 	ops := []*history.Op{produce(0, 0, 1, 1, 2, 0), final(fetch(20, 21, 0, 1, history.NewValue(1, 0))),
 		unknown(produce(1, 0, 1, 3, 0, 0))}
 	lossReported := func(string, int32) (int64, bool) { return 1, true }
-	for _, v := range Check(ops, Options{LossNamed: lossReported}).Violations {
-		if strings.HasPrefix(v.Law, "O1 ") || v.Law == "O24" {
+	for _, v := range Check(ops, Options{ReportedLoss: lossReported}).Violations {
+		if strings.HasPrefix(v.Invariant, "O1 ") || v.Invariant == "O24" {
 			t.Errorf("got a violation for a reported loss: %v", v)
 		}
 	}
@@ -174,7 +174,7 @@ func TestCheck_StaleReadsAfterLeaderChange(t *testing.T) {
 		Kind: history.DeleteRecords, Topic: "t", Invoke: 5, Return: 6, Outcome: history.OK, Offset: 1, LogStart: 1,
 	}
 	late := fetch(7, 8, 0, 1, v(0, 0))
-	moved := Options{Moved: func(string, int32) bool { return true }}
+	moved := Options{LeaderChanged: func(string, int32) bool { return true }}
 	ops := []*history.Op{produce(0, 0, 2, 1, 2, 0), fetch(3, 4, 0, 2, v(0, 0), v(0, 1)), trim, late}
 	last := final(fetch(20, 21, 1, 2, v(0, 1)))
 	last.LogStart = 1

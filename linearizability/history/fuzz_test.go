@@ -26,5 +26,5 @@ func FuzzRead(f *testing.F) {
 		Encode: write,
 		Memory: fuzz.Memory{PerByte: 512}, // the two bytes "{}" decode to a large struct
 	}
-	f.Fuzz(func(t *testing.T, p []byte) { histories.Judge(t, p) })
+	f.Fuzz(func(t *testing.T, p []byte) { histories.Check(t, p) })
 }

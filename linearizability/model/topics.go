@@ -24,7 +24,7 @@ const tooFewBrokers = 38
 
 // CheckTopics checks that topic creations and deletions are linearizable across brokers, treating each name as a
 // register. exists reports whether a topic exists at the end of the run. timeout applies per name; 0 means 2 s.
-func Names(ops []*history.Op, exists func(topic string) bool, timeout time.Duration) []TopicResult {
+func CheckTopics(ops []*history.Op, exists func(topic string) bool, timeout time.Duration) []TopicResult {
 	var names []string
 	byName := make(map[string][]*history.Op)
 	for _, op := range ops {

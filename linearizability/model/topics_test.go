@@ -33,7 +33,7 @@ func TestCheckTopics(t *testing.T) {
 		{"rejected for too few brokers but present", true, []*history.Op{rejected}, Illegal},
 		{"reported to exist but never created", false, []*history.Op{op(create, 1, 2, history.Fail)}, Illegal},
 	} {
-		got := Names(tc.ops, func(string) bool { return tc.exists }, 0)
+		got := CheckTopics(tc.ops, func(string) bool { return tc.exists }, 0)
 		if len(got) != 1 || got[0].Verdict != tc.want {
 			t.Errorf("%s: %+v, want %s", tc.name, got, tc.want)
 		}

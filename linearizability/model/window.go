@@ -47,7 +47,7 @@ type Options struct {
 	Windows int           // maximum windows per log, evenly spaced; 1 if 0
 	Timeout time.Duration // per window; 2 s if 0
 	// LeaderChanged omits all reads except the final ones, because a deposed leader may return stale offsets.
-	Moved bool
+	LeaderChanged bool
 }
 
 // Check searches windows of every log that has final reads in ops.
@@ -55,7 +55,7 @@ func Check(ops []*history.Op, opt Options) []Window {
 	opt.MaxOps, opt.Windows = cmp.Or(opt.MaxOps, 200), cmp.Or(opt.Windows, 1)
 	opt.Timeout = cmp.Or(opt.Timeout, 2*time.Second)
 	var out []Window
-	if opt.Moved {
+	if opt.LeaderChanged {
 		ops = slices.DeleteFunc(slices.Clone(ops), func(op *history.Op) bool {
 			return op.Kind != history.Produce && !op.Final
 		})

@@ -135,12 +135,12 @@ func TestCheck_StaleEndAfterLeaderChange(t *testing.T) {
 		}}
 	ops := []*history.Op{produce(1, 0), produce(5, 1), old, read}
 	for moved, want := range map[bool]Verdict{false: Illegal, true: Legal} {
-		if w := Check(ops, Options{Moved: moved}); len(w) != 1 || w[0].Verdict != want {
+		if w := Check(ops, Options{LeaderChanged: moved}); len(w) != 1 || w[0].Verdict != want {
 			t.Errorf("LeaderChanged=%t: got %+v, want %s", moved, w, want)
 		}
 	}
 	ops[1].Offset = 0
-	if w := Check(ops, Options{Moved: true}); w[0].Verdict != Illegal {
+	if w := Check(ops, Options{LeaderChanged: true}); w[0].Verdict != Illegal {
 		t.Errorf("two appends at one offset were not detected: %+v", w)
 	}
 }

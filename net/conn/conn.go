@@ -191,7 +191,7 @@ func (c *Conn) awaitsFirstResponse() bool {
 
 // Respond sets the response to request seq and releases the request's frame. bufs is empty if there is no response
 // (acks=0), and must not change until sent. held lists the reference-counted buffers that back bufs.
-func (c *Conn) Response(seq uint64, bufs [][]byte, held []*event.Buffer) {
+func (c *Conn) Respond(seq uint64, bufs [][]byte, held []*event.Buffer) {
 	i := c.head + int(seq-c.base)
 	if seq < c.base || seq >= c.next || c.window[i].done {
 		invariant.Violated("N-2: connection %d: request %d is not in flight (base %d, next %d)",

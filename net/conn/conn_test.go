@@ -148,7 +148,7 @@ func (w *randomWalk) respond() {
 		w.t.Fatalf("frame %d changed before its response", r.seq)
 	}
 	w.open = append(w.open[:i:i], w.open[i+1:]...)
-	w.c.Response(r.seq, replyTo(r.seq), nil)
+	w.c.Respond(r.seq, replyTo(r.seq), nil)
 }
 
 // replyTo returns the response to request seq. Every third request has none.
@@ -229,7 +229,7 @@ func TestLargeFrameWaitsForFirstResponse(t *testing.T) {
 	if c.WantRead() {
 		t.Fatal("WantRead = true before the first response")
 	}
-	c.Response(seq, nil, nil)
+	c.Respond(seq, nil, nil)
 	if !c.WantRead() {
 		t.Fatal("WantRead = false after the first response")
 	}
@@ -261,9 +261,9 @@ func TestLargeResponsesAreAdmittedOneAtATime(t *testing.T) {
 		}
 	}
 	take(3)
-	c.Response(1, [][]byte{make([]byte, 100)}, nil)
+	c.Respond(1, [][]byte{make([]byte, 100)}, nil)
 	take(0) // the large response is still buffered
-	c.Response(0, nil, nil)
+	c.Respond(0, nil, nil)
 	c.Output()
 	if _, _, ok := c.Next(); !ok {
 		t.Fatal("the second request with a large response was not admitted")
@@ -305,7 +305,7 @@ func TestLiveFramesAreNotOverwritten(t *testing.T) {
 		if !bytes.Equal(f, body(i, size)) {
 			t.Fatalf("frame %d was overwritten", i)
 		}
-		c.Response(uint64(i), nil, nil)
+		c.Respond(uint64(i), nil, nil)
 	}
 }
 
@@ -319,7 +319,7 @@ func TestPingPongDoesNotAllocate(t *testing.T) {
 		if !ok {
 			t.Fatal("no frame")
 		}
-		c.Response(seq, reply, nil)
+		c.Respond(seq, reply, nil)
 		c.Output()
 	}
 	turn()
@@ -332,13 +332,13 @@ func TestRespondTwiceViolatesInvariant(t *testing.T) {
 	c := New(1, Limits{})
 	_ = c.Feed(frame(body(0, 20)))
 	seq, _, _ := c.Next()
-	c.Response(seq, nil, nil)
+	c.Respond(seq, nil, nil)
 	defer func() {
 		if _, ok := recover().(invariant.Violation); !ok {
 			t.Fatal("responding twice did not violate N-2")
 		}
 	}()
-	c.Response(seq, nil, nil)
+	c.Respond(seq, nil, nil)
 }
 
 func BenchmarkFeed(b *testing.B) {
@@ -356,7 +356,7 @@ func BenchmarkFeed(b *testing.B) {
 					p = p[n:]
 				}
 				seq, _, _ := c.Next()
-				c.Response(seq, reply, nil)
+				c.Respond(seq, reply, nil)
 				c.Output()
 			}
 		})

@@ -16,7 +16,7 @@ func FuzzFrames(f *testing.F) {
 	f.Add([]byte{0, 0, 0xff, 0xff, 1, 2, 3, 4, 5, 6, 7, 8, 9}, uint16(4))
 	f.Fuzz(func(t *testing.T, stream []byte, piece uint16) {
 		memory := fuzz.Memory{Floor: 4 * defaultChunk}
-		memory.Judge(t, len(stream), func() {
+		memory.Check(t, len(stream), func() {
 			c := New(1, Limits{})
 			rest, sent := stream, stream
 			for {
@@ -33,11 +33,11 @@ func FuzzFrames(f *testing.F) {
 					t.Fatalf("frame %d = %x, want the first frame of %x", seq, got, sent)
 				}
 				sent = sent[prefix+n:]
-				c.Response(seq, nil, nil)
+				c.Respond(seq, nil, nil)
 				c.Output()
 			}
 			for seq, _, ok := c.Next(); ok; seq, _, ok = c.Next() {
-				c.Response(seq, nil, nil)
+				c.Respond(seq, nil, nil)
 			}
 		})
 	})

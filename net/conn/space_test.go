@@ -20,7 +20,7 @@ func TestRespondDuringRead(t *testing.T) {
 		for rest := second; len(rest) > 0; {
 			n := copy(c.Space(), rest[:min(len(rest), 300)])
 			if seq == uint64(2*i) {
-				c.Response(seq, replyTo(seq), nil)
+				c.Respond(seq, replyTo(seq), nil)
 				c.Output()
 				seq++
 			}
@@ -33,7 +33,7 @@ func TestRespondDuringRead(t *testing.T) {
 		if !ok || !bytes.Equal(got, second[prefix:]) {
 			t.Fatalf("round %d: the frame received during the response is missing or corrupt", i)
 		}
-		c.Response(seq, nil, nil)
+		c.Respond(seq, nil, nil)
 		c.Output()
 	}
 }

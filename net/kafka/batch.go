@@ -10,7 +10,7 @@ import (
 )
 
 // ValidationResult is the result of validating a batch. Code is CodeNone if the batch is valid.
-type Verdict struct {
+type ValidationResult struct {
 	Code event.Code
 	// Record is the index of the invalid record, or -1 if no single record is at fault.
 	Record int32
@@ -23,14 +23,14 @@ type Verdict struct {
 }
 
 // OK reports whether the batch may be appended.
-func (v Verdict) OK() bool { return v.Code == event.CodeNone }
+func (v ValidationResult) OK() bool { return v.Code == event.CodeNone }
 
 // zstdVersion is the first Produce version that allows zstd (KIP-110).
 const zstdVersion = 7
 
 // rejectBatch returns a failure that applies to the whole batch.
-func rejectBatch(code event.Code, reason string) Verdict {
-	return Verdict{Code: code, Record: -1, Reason: reason}
+func rejectBatch(code event.Code, reason string) ValidationResult {
+	return ValidationResult{Code: code, Record: -1, Reason: reason}
 }
 
 // Validate checks every record of one partition's batch in a Produce request of the given version. The error codes
@@ -40,7 +40,7 @@ func rejectBatch(code event.Code, reason string) Verdict {
 //
 // Validate corrects a valid batch's max timestamp in place, because lookups by time depend on it. It ignores the base
 // offset and leader epoch, which the leader overwrites.
-func (c *Codec) Validate(data []byte, version int16) Verdict {
+func (c *Codec) Validate(data []byte, version int16) ValidationResult {
 	b := record.Batch(data)
 	if len(b) == 0 {
 		return rejectBatch(event.CodeInvalidRecord, "no record batch: exactly one is expected for each partition")
@@ -58,7 +58,7 @@ func (c *Codec) Validate(data []byte, version int16) Verdict {
 
 // validateRecords checks that record lengths are consistent, that offset deltas are 0, 1, 2, ..., and that no bytes
 // follow the last record.
-func (c *Codec) validateRecords(b record.Batch) Verdict {
+func (c *Codec) validateRecords(b record.Batch) ValidationResult {
 	r := c.Records(b)
 	earliest, latest := int64(math.MaxInt64), int64(math.MinInt64)
 	for want := int32(0); ; want++ {
@@ -68,7 +68,7 @@ func (c *Codec) validateRecords(b record.Batch) Verdict {
 		}
 		if rec.OffsetDelta != want {
 			reason := fmt.Sprintf("record %d has the offset delta %d", want, rec.OffsetDelta)
-			return Verdict{Code: event.CodeInvalidRecord, Record: want, Reason: reason}
+			return ValidationResult{Code: event.CodeInvalidRecord, Record: want, Reason: reason}
 		}
 		at := timestampOf(b, rec)
 		latest = max(latest, at)
@@ -85,14 +85,14 @@ func (c *Codec) validateRecords(b record.Batch) Verdict {
 	if earliest == math.MaxInt64 {
 		earliest = noTimestamp
 	}
-	return Verdict{Record: -1, Earliest: earliest}
+	return ValidationResult{Record: -1, Earliest: earliest}
 }
 
 // noTimestamp is the timestamp of a record that has none (Kafka's RecordBatch.NO_TIMESTAMP).
 const noTimestamp = -1
 
 // rejectUnreadable converts an iteration error to a result. Decompression errors are not attributed to a record.
-func rejectUnreadable(r *Records, err error) Verdict {
+func rejectUnreadable(r *Records, err error) ValidationResult {
 	v := rejectBatch(event.CodeInvalidRecord, "")
 	var bad *recordError
 	switch {

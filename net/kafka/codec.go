@@ -41,7 +41,7 @@ func (l Limits) withDefaults() Limits {
 // MaxInflatedPerRequest returns the total decompressed bytes allowed for a request of the given size. The per-batch
 // limit is not enough: a request can hold 100,000 tiny batches that each expand to Floor and cost milliseconds of
 // CPU.
-func (l Limits) Together(request int) int {
+func (l Limits) MaxInflatedPerRequest(request int) int {
 	l = l.withDefaults()
 	return l.Inflated + l.Ratio*request
 }

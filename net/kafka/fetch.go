@@ -126,7 +126,7 @@ func (e *fetchEncoder) partition(number int32, p *event.FetchPartitionReply) {
 	e.aborted()
 	if e.version >= 11 {
 		preferred := event.NodeID(-1) // no preferred read replica (KIP-392)
-		if p.Elsewhere {
+		if p.HasPreferred {
 			preferred = p.Preferred
 		}
 		e.int32(int32(preferred))

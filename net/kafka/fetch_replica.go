@@ -82,7 +82,7 @@ func EncodeReplicaFetch(h Header, b *event.ReplicaFetch) []byte {
 	e.int32(int32(b.Node))
 	e.int64(b.BrokerEpoch)
 	e.tagsEnd()
-	if b.Bulk {
+	if b.CatchUp {
 		e.tag(tagFetcher, 3)
 		e.buf = append(e.buf, b.From, b.To, 1)
 	} else {
@@ -96,7 +96,7 @@ func EncodeReplicaFetch(h Header, b *event.ReplicaFetch) []byte {
 	return setFrameLength(e.buf)
 }
 
-func (e *encoder) ranges(list []event.RangeSum) {
+func (e *encoder) ranges(list []event.RangeChecksum) {
 	e.tag(tagRanges, len(list)*rangeSize)
 	for i := range list {
 		x := &list[i]
@@ -104,7 +104,7 @@ func (e *encoder) ranges(list []event.RangeSum) {
 		e.int32(x.TP.Partition)
 		e.int64(x.From)
 		e.int64(x.To)
-		e.int64(int64(x.Sum))
+		e.int64(int64(x.Checksum))
 	}
 }
 
@@ -214,14 +214,14 @@ func (w *scanner) replicaFetchTags(b *event.ReplicaFetch) {
 			hasNode = r.err == nil
 		case tagFetcher:
 			if hasShards = len(value) == 2 || len(value) == 3 && value[2] == 1; hasShards {
-				b.From, b.To, b.Bulk = value[0], value[1], len(value) == 3
+				b.From, b.To, b.CatchUp = value[0], value[1], len(value) == 3
 			}
 		case tagRanges:
 			if len(value)%rangeSize != 0 {
 				w.fail(errRanges)
 				return
 			}
-			b.Ranges = make([]event.RangeSum, len(value)/rangeSize)
+			b.Ranges = make([]event.RangeChecksum, len(value)/rangeSize)
 			for i := range b.Ranges {
 				b.Ranges[i] = r.rangeSum()
 			}
@@ -232,15 +232,15 @@ func (w *scanner) replicaFetchTags(b *event.ReplicaFetch) {
 	}
 }
 
-func (r *reader) rangeSum() (x event.RangeSum) {
+func (r *reader) rangeSum() (x event.RangeChecksum) {
 	copy(x.TP.Topic[:], r.span(len(x.TP.Topic)))
-	x.TP.Partition, x.From, x.To, x.Sum = r.int32(), r.int64(), r.int64(), uint64(r.int64())
+	x.TP.Partition, x.From, x.To, x.Checksum = r.int32(), r.int64(), r.int64(), uint64(r.int64())
 	return x
 }
 
 // FirstFetchTopic returns the first topic ID in an inter-broker Fetch body, or zero if there is none. It
 // distinguishes metadata log fetches from replica fetches.
-func FirstFetched(body []byte) (topic event.UUID) {
+func FirstFetchTopic(body []byte) (topic event.UUID) {
 	r := reader{rest: body}
 	r.span(5*4 + 1)
 	if r.uvarint() > 1 {

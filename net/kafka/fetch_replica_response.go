@@ -36,7 +36,7 @@ var (
 
 // EncodeReplicaFetchResponse encodes a leader's response to a follower, including the length prefix, as buffers to
 // send in order. The buffers alias the record batches in r.
-func EncodeReplicaFetched(h Header, r *event.ReplicaFetched) [][]byte {
+func EncodeReplicaFetchResponse(h Header, r *event.ReplicaFetched) [][]byte {
 	topics, pieces := countTopics(r.Partitions, topicOfResponse), 1
 	for i := range r.Partitions {
 		if n := len(r.Partitions[i].Records); n > 0 {
@@ -98,7 +98,7 @@ func (e *fetchEncoder) replicaResponse(a *event.ReplicaResponse) {
 }
 
 // DecodeReplicaFetchResponse decodes a leader's response. Records and Producers alias body and are not validated.
-func DecodeReplicaFetched(h Header, body []byte) (*event.ReplicaFetched, error) {
+func DecodeReplicaFetchResponse(h Header, body []byte) (*event.ReplicaFetched, error) {
 	w, r := newScanner(h, body), new(event.ReplicaFetched)
 	w.int32() // throttle
 	r.Code = event.Code(w.int16())

@@ -28,7 +28,7 @@ func drawTP(t *rapid.T) event.TP {
 func drawReplicaFetch(t *rapid.T) *event.ReplicaFetch {
 	b := &event.ReplicaFetch{
 		Node: event.NodeID(rapid.Int32Range(0, 9).Draw(t, "node")), BrokerEpoch: rapid.Int64().Draw(t, "broker epoch"),
-		From: rapid.Byte().Draw(t, "from"), To: rapid.Byte().Draw(t, "to"), Bulk: rapid.Bool().Draw(t, "bulk"),
+		From: rapid.Byte().Draw(t, "from"), To: rapid.Byte().Draw(t, "to"), CatchUp: rapid.Bool().Draw(t, "bulk"),
 		Session:  rapid.Int32Range(1, math.MaxInt32).Draw(t, "session"),
 		Epoch:    rapid.Int32Range(0, math.MaxInt32).Draw(t, "session epoch"),
 		MaxWait:  event.Time(rapid.IntRange(0, 500).Draw(t, "wait")) * event.Millisecond,
@@ -51,9 +51,9 @@ func drawReplicaFetch(t *rapid.T) *event.ReplicaFetch {
 		seen[s.TP] = true
 	}
 	for range rapid.IntRange(0, 3).Draw(t, "ranges") {
-		b.Ranges = append(b.Ranges, event.RangeSum{
+		b.Ranges = append(b.Ranges, event.RangeChecksum{
 			TP: drawTP(t), From: rapid.Int64().Draw(t, "from"), To: rapid.Int64().Draw(t, "to"),
-			Sum: rapid.Uint64().Draw(t, "sum"),
+			Checksum: rapid.Uint64().Draw(t, "sum"),
 		})
 	}
 	return b
@@ -72,7 +72,7 @@ func fetchOfKmsg(b *event.ReplicaFetch) *kmsg.FetchRequest {
 	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(b.MaxWait/event.Millisecond), 1, b.MaxBytes
 	req.ReplicaState.ID, req.ReplicaState.Epoch = int32(b.Node), b.BrokerEpoch
 	req.SessionID, req.SessionEpoch = b.Session, b.Epoch
-	if req.UnknownTags.Set(tagFetcher, []byte{b.From, b.To}); b.Bulk {
+	if req.UnknownTags.Set(tagFetcher, []byte{b.From, b.To}); b.CatchUp {
 		req.UnknownTags.Set(tagFetcher, []byte{b.From, b.To, 1})
 	}
 	if len(b.Ranges) > 0 {
@@ -82,7 +82,7 @@ func fetchOfKmsg(b *event.ReplicaFetch) *kmsg.FetchRequest {
 			e.int32(x.TP.Partition)
 			e.int64(x.From)
 			e.int64(x.To)
-			e.int64(int64(x.Sum))
+			e.int64(int64(x.Checksum))
 		}
 		req.UnknownTags.Set(tagRanges, e.buf)
 	}
@@ -294,7 +294,7 @@ func joinRecords(r *event.ReplicaFetched) *event.ReplicaFetched {
 func TestReplicaFetchResponse(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		want := drawReplicaFetchResponse(t)
-		bufs := EncodeReplicaFetched(replicaHeader, want)
+		bufs := EncodeReplicaFetchResponse(replicaHeader, want)
 		frame := bytes.Join(bufs, nil)
 		if byKmsg := Encode(replicaHeader, responseOfKmsg(want), 0); !bytes.Equal(frame, byKmsg) {
 			t.Fatalf("encode %+v:\ngot  %x\nwant %x", want, frame, byKmsg)
@@ -310,7 +310,7 @@ func TestReplicaFetchResponse(t *testing.T) {
 		if err != nil || CheckResponse(replicaHeader, body) != nil {
 			t.Fatalf("%x: %v, %v", frame, err, CheckResponse(replicaHeader, body))
 		}
-		got, err := DecodeReplicaFetched(replicaHeader, body)
+		got, err := DecodeReplicaFetchResponse(replicaHeader, body)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -334,7 +334,7 @@ func containsAlias(bufs [][]byte, piece []byte) bool {
 }
 
 func rejectsResponse(body []byte) bool {
-	_, err := DecodeReplicaFetched(replicaHeader, body)
+	_, err := DecodeReplicaFetchResponse(replicaHeader, body)
 	return err != nil
 }
 
@@ -343,7 +343,7 @@ func TestReplicaFetchResponse_MutatedMatchesKmsg(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		body := responseOfKmsg(drawReplicaFetchResponse(t)).AppendTo(nil)
 		flip(t, body)
-		got, err := DecodeReplicaFetched(replicaHeader, body)
+		got, err := DecodeReplicaFetchResponse(replicaHeader, body)
 		resp := kmsg.NewPtrFetchResponse()
 		resp.Version = replicaHeader.Version
 		if err != nil || CheckResponse(replicaHeader, body) != nil || resp.ReadFrom(body) != nil {
@@ -395,7 +395,7 @@ func TestReplicaFetchResponse_RejectsInvalid(t *testing.T) {
 	} {
 		resp := responseOfKmsg(base)
 		test.change(resp)
-		if _, err := DecodeReplicaFetched(replicaHeader, resp.AppendTo(nil)); !errors.Is(err, test.want) {
+		if _, err := DecodeReplicaFetchResponse(replicaHeader, resp.AppendTo(nil)); !errors.Is(err, test.want) {
 			t.Errorf("%s: %v, want %v", name, err, test.want)
 		}
 	}

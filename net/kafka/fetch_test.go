@@ -50,7 +50,7 @@ func drawPartitionReply(t *rapid.T) event.FetchPartitionReply {
 		r.Diverging, r.DivergingEpoch, r.DivergingEnd = true, rapid.Int32Min(0).Draw(t, "diverging epoch"),
 			rapid.Int64Min(0).Draw(t, "diverging end")
 	}
-	r.Elsewhere, r.Preferred = rapid.Bool().Draw(t, "elsewhere"),
+	r.HasPreferred, r.Preferred = rapid.Bool().Draw(t, "elsewhere"),
 		event.NodeID(rapid.Int32Range(0, 3).Draw(t, "preferred"))
 	for range rapid.IntRange(0, 3).Draw(t, "pieces") {
 		r.Records = append(r.Records, bytes.Repeat([]byte{7}, rapid.IntRange(0, 300).Draw(t, "piece")))
@@ -86,7 +86,7 @@ func fetchByKmsg(version int16, req *kmsg.FetchRequest, reply *event.FetchReply)
 			if a.Code.WrongLeader() && a.Leader.Node >= 0 {
 				to.CurrentLeader.LeaderID, to.CurrentLeader.LeaderEpoch = int32(a.Leader.Node), a.Leader.Epoch
 			}
-			if a.Elsewhere {
+			if a.HasPreferred {
 				to.PreferredReadReplica = int32(a.Preferred)
 			}
 			if a.Diverging {

@@ -45,7 +45,7 @@ func FuzzHeader(f *testing.F) {
 			return append(p, f.body...)
 		},
 	}
-	f.Fuzz(func(t *testing.T, p []byte) { header.Judge(t, p) })
+	f.Fuzz(func(t *testing.T, p []byte) { header.Check(t, p) })
 }
 
 func FuzzProduce(f *testing.F) {
@@ -63,7 +63,7 @@ func FuzzProduce(f *testing.F) {
 	})
 	f.Fuzz(func(t *testing.T, version int16, body []byte) {
 		if api, _ := Lookup(KeyProduce); api.Serves(version) {
-			var names Names
+			var names Interner
 			compareProduce(t, Header{Key: KeyProduce, Version: version, Flexible: api.IsFlexible(version)}, body,
 				&names)
 		}
@@ -115,8 +115,8 @@ func fuzzCodec(f *testing.F, codec int8, memory fuzz.Memory) {
 		binary.BigEndian.PutUint32(b[23:], uint32(count-1))
 		binary.BigEndian.PutUint32(b[57:], uint32(count))
 		fixChecksum(b)
-		var v Verdict
-		memory.Judge(t, len(b), func() { v = reused.Validate(b, newestProduce) })
+		var v ValidationResult
+		memory.Check(t, len(b), func() { v = reused.Validate(b, newestProduce) })
 		if v.OK() == (v.Reason != "") {
 			t.Fatalf("got %+v, want a reason only on failure", v)
 		}

@@ -21,7 +21,7 @@ type Header struct {
 
 // ErrUnsupported is returned by ReadHeader for an unsupported API key or version. The header's Key, Version and
 // Correlation are still set, because ApiVersions must be answered regardless (KIP-511).
-var ErrUnserved = errors.New("not supported")
+var ErrUnsupported = errors.New("not supported")
 
 // fixedHeader is the part of the header that every version has, in bytes.
 const fixedHeader = 8
@@ -40,11 +40,11 @@ func (t Table) ReadHeader(frame []byte) (h Header, body []byte, err error) {
 	h.Correlation = int32(binary.BigEndian.Uint32(frame[4:]))
 	api, ok := t.Lookup(h.Key)
 	if !ok {
-		return h, nil, fmt.Errorf("API key %d: %w", h.Key, ErrUnserved)
+		return h, nil, fmt.Errorf("API key %d: %w", h.Key, ErrUnsupported)
 	}
 	if !api.Serves(h.Version) {
 		return h, nil, fmt.Errorf("%s version %d: %w (use %d to %d)",
-			api.Name, h.Version, ErrUnserved, api.Served, api.Max)
+			api.Name, h.Version, ErrUnsupported, api.Served, api.Max)
 	}
 	h.Flexible = api.IsFlexible(h.Version)
 	r := reader{rest: frame[fixedHeader:]}

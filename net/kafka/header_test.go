@@ -56,7 +56,7 @@ func TestReadHeaderByHand(t *testing.T) {
 	}
 	for _, test := range tests {
 		h, body, err := ReadHeader(unhex(test.frame))
-		if (err != nil) != test.bad || errors.Is(err, ErrUnserved) != test.unserved {
+		if (err != nil) != test.bad || errors.Is(err, ErrUnsupported) != test.unserved {
 			t.Errorf("%s: %v", test.name, err)
 			continue
 		}

@@ -5,7 +5,7 @@ import "hash/maphash"
 // Interner converts topic names to strings, usually without allocating, since clients repeat the same few names. It
 // is a fixed-size, direct-mapped cache, so clients cannot make it grow, and results do not depend on its contents
 // . The zero value is ready to use. It is not safe for concurrent use.
-type Names struct {
+type Interner struct {
 	seed   maphash.Seed
 	cache  [internerSize]string
 	seeded bool
@@ -19,7 +19,7 @@ const (
 )
 
 // Intern returns b as a string.
-func (n *Names) Intern(b []byte) string {
+func (n *Interner) Intern(b []byte) string {
 	if len(b) == 0 {
 		return ""
 	}

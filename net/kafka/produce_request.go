@@ -40,7 +40,7 @@ const topicIDVersion = 13
 // Check and kmsg.
 //
 //	transactional_id acks timeout_ms [topic: name or id [partition: index records]]    plus tags from v9
-func (r *ProduceRequest) Decode(h Header, body []byte, names *Names) error {
+func (r *ProduceRequest) Decode(h Header, body []byte, names *Interner) error {
 	r.Topics, r.Partitions = r.oneTopic[:0], r.onePartition[:0]
 	topics, partitions, err := r.scan(h, body, names)
 	if err == nil && (topics > cap(r.Topics) || partitions > cap(r.Partitions)) {
@@ -56,7 +56,7 @@ func (r *ProduceRequest) Decode(h Header, body []byte, names *Names) error {
 }
 
 // scan reads the body once. It counts all topics and partitions, but stores only those that fit r's capacity.
-func (r *ProduceRequest) scan(h Header, body []byte, names *Names) (topics, partitions int, err error) {
+func (r *ProduceRequest) scan(h Header, body []byte, names *Interner) (topics, partitions int, err error) {
 	w := newScanner(h, body)
 	w.charge(costPointer + len(w.str(true))) // transactional ID: transactions are not supported
 	r.Acks = w.int16()
@@ -70,7 +70,7 @@ func (r *ProduceRequest) scan(h Header, body []byte, names *Names) (topics, part
 }
 
 // readTopic reads one topic and returns its partition count.
-func (r *ProduceRequest) readTopic(w *scanner, names *Names) int {
+func (r *ProduceRequest) readTopic(w *scanner, names *Interner) int {
 	var t ProduceTopic
 	if w.version >= topicIDVersion {
 		copy(t.ID[:], w.span(len(t.ID)))

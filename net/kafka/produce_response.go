@@ -23,13 +23,13 @@ const (
 
 // InvalidRecord identifies the record that caused a batch to be rejected. Item is the index of its partition in the
 // request.
-type RecordFault struct {
+type InvalidRecord struct {
 	Item   int
 	Record int32
 }
 
 // ProduceResponseSize returns an upper bound on the bytes that AppendProduceResponse appends.
-func ProducedSize(req *ProduceRequest, reply *event.ProduceReply, faults []RecordFault) int {
+func ProduceResponseSize(req *ProduceRequest, reply *event.ProduceReply, faults []InvalidRecord) int {
 	results := reply.Partitions
 	size := maxProduceTop + endpointsSize(reply.Leaders) + maxProduceTopic*len(req.Topics) +
 		maxProducePartition*len(results) + maxRecordError*len(faults)
@@ -48,8 +48,8 @@ func ProducedSize(req *ProduceRequest, reply *event.ProduceReply, faults []Recor
 // AppendProduceResponse appends the response to req, including the length prefix. reply must list partitions in
 // request order, and faults must be sorted by Item. The current leader is included only with a wrong-leader error
 // (KIP-951). The output is identical to kmsg's.
-func AppendProduced(
-	dst []byte, h Header, req *ProduceRequest, reply *event.ProduceReply, faults []RecordFault,
+func AppendProduceResponse(
+	dst []byte, h Header, req *ProduceRequest, reply *event.ProduceReply, faults []InvalidRecord,
 ) []byte {
 	at := len(dst)
 	e := produceEncoder{encoder{version: h.Version, flexible: h.Flexible, buf: h.appendHeader(dst)}}
@@ -59,7 +59,7 @@ func AppendProduced(
 		t := &req.Topics[i]
 		e.topic(t)
 		for range t.Partitions {
-			var fault []RecordFault
+			var fault []InvalidRecord
 			if len(faults) > 0 && faults[0].Item == item {
 				fault, faults = faults[:1], faults[1:]
 			}
@@ -111,7 +111,7 @@ func (e *produceEncoder) topic(t *ProduceTopic) {
 }
 
 // partition writes one partition's response, including any record error.
-func (e *produceEncoder) partition(number int32, r *event.ProducePartitionReply, fault []RecordFault) {
+func (e *produceEncoder) partition(number int32, r *event.ProducePartitionReply, fault []InvalidRecord) {
 	e.int32(number)
 	e.int16(int16(r.Code))
 	reason := ""

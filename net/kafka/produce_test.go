@@ -48,7 +48,7 @@ func diffProduce(got *ProduceRequest, want *kmsg.ProduceRequest) string {
 }
 
 // compareProduce checks that both decoders return the same request or the same error.
-func compareProduce(t interface{ Fatalf(string, ...any) }, h Header, body []byte, names *Names) {
+func compareProduce(t interface{ Fatalf(string, ...any) }, h Header, body []byte, names *Interner) {
 	want, wantErr := produceByKmsg(h, body)
 	got := new(ProduceRequest)
 	switch err := got.Decode(h, body, names); {
@@ -102,7 +102,7 @@ func drawProduce(t *rapid.T, version int16) []byte {
 }
 
 func TestProduceDecodesAsKmsgDoes(t *testing.T) {
-	var names Names
+	var names Interner
 	eachProduce(func(h Header) {
 		rapid.Check(t, func(t *rapid.T) {
 			body := drawProduce(t, h.Version)
@@ -116,7 +116,7 @@ func TestProduceDecodesAsKmsgDoes(t *testing.T) {
 }
 
 func TestProduceRejectsAsKmsgDoes(t *testing.T) {
-	var names Names
+	var names Interner
 	eachProduce(func(h Header) {
 		rapid.Check(t, func(t *rapid.T) {
 			body := drawProduce(t, h.Version)
@@ -133,7 +133,7 @@ func TestProduceRejectsAsKmsgDoes(t *testing.T) {
 
 // Extreme counts and lengths are written at every position of a request.
 func TestProduceInvalidLengths(t *testing.T) {
-	var names Names
+	var names Interner
 	badLengths := [][]byte{
 		{0x7f, 0xff, 0xff, 0xff}, {0x80, 0, 0, 0}, {0xff, 0xff, 0xff, 0xff}, {0xff, 0xff, 0xff, 0xfe},
 		{0x00, 0x10, 0, 0},
@@ -166,7 +166,7 @@ func TestProduceInvalidLengths(t *testing.T) {
 
 // The Produce decoder enforces the same memory and element limits as Check.
 func TestProduceBudgets(t *testing.T) {
-	var names Names
+	var names Interner
 	eachProduce(func(h Header) {
 		many := func(topics, partitions, tags int) []byte {
 			req := kmsg.NewPtrProduceRequest()
@@ -192,7 +192,7 @@ func TestProduceBudgets(t *testing.T) {
 }
 
 // produceResponseByKmsg encodes the response with kmsg.
-func produceResponseByKmsg(h Header, req *ProduceRequest, reply *event.ProduceReply, faults []RecordFault) []byte {
+func produceResponseByKmsg(h Header, req *ProduceRequest, reply *event.ProduceReply, faults []InvalidRecord) []byte {
 	text := func(s string) *string {
 		if s == "" {
 			return nil
@@ -255,7 +255,7 @@ func drawLeaders(t *rapid.T) (brokers []event.Broker) {
 	return brokers
 }
 
-func drawProduceResponse(t *rapid.T) (req *ProduceRequest, reply *event.ProduceReply, faults []RecordFault) {
+func drawProduceResponse(t *rapid.T) (req *ProduceRequest, reply *event.ProduceReply, faults []InvalidRecord) {
 	req, reply = new(ProduceRequest), &event.ProduceReply{Leaders: drawLeaders(t)}
 	for range rapid.IntRange(0, 3).Draw(t, "topics") {
 		topic := ProduceTopic{
@@ -264,7 +264,7 @@ func drawProduceResponse(t *rapid.T) (req *ProduceRequest, reply *event.ProduceR
 		}
 		for range topic.Partitions {
 			if rapid.IntRange(0, 2).Draw(t, "fault") == 0 {
-				faults = append(faults, RecordFault{len(reply.Partitions), rapid.Int32().Draw(t, "record")})
+				faults = append(faults, InvalidRecord{len(reply.Partitions), rapid.Int32().Draw(t, "record")})
 			}
 			req.Partitions = append(req.Partitions, event.ProducePartition{
 				Partition: rapid.Int32().Draw(t, "partition"),
@@ -293,9 +293,9 @@ func TestProduceResponseMatchesKmsg(t *testing.T) {
 		rapid.Check(t, func(t *rapid.T) {
 			req, reply, faults := drawProduceResponse(t)
 			want := produceResponseByKmsg(h, req, reply, faults)
-			size := ProducedSize(req, reply, faults)
+			size := ProduceResponseSize(req, reply, faults)
 			before := []byte("before")
-			got := AppendProduced(append(make([]byte, 0, len(before)+size), before...), h, req, reply, faults)
+			got := AppendProduceResponse(append(make([]byte, 0, len(before)+size), before...), h, req, reply, faults)
 			if !bytes.Equal(got, append(before, want...)) {
 				t.Fatalf("v%d:\n%x\n%x", h.Version, got[len(before):], want)
 			}
@@ -317,7 +317,7 @@ func TestProduceResponseMatchesKmsg(t *testing.T) {
 
 // Decoding and answering a single-partition request does not allocate once its topic name is interned.
 func TestOneProduceDoesNotAllocate(t *testing.T) {
-	var names Names
+	var names Interner
 	eachProduce(func(h Header) {
 		req := kmsg.NewPtrProduceRequest()
 		req.Version = h.Version
@@ -332,7 +332,7 @@ func TestOneProduceDoesNotAllocate(t *testing.T) {
 			if err := call.Decode(h, body, &names); err != nil {
 				t.Fatal(err)
 			}
-			AppendProduced(buf, h, call, reply, nil)
+			AppendProduceResponse(buf, h, call, reply, nil)
 		}); n > 0 {
 			t.Errorf("v%d: got %v allocations, want 0", h.Version, n)
 		}
@@ -342,7 +342,7 @@ func TestOneProduceDoesNotAllocate(t *testing.T) {
 // interning does not depend on earlier names, and does not alias its input.
 func TestInterner(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var names Names
+		var names Interner
 		for range rapid.IntRange(1, 200).Draw(t, "names") {
 			b := []byte(rapid.StringN(0, 2, 2*maxTopicName).Draw(t, "name"))
 			if rapid.IntRange(0, 9).Draw(t, "long") == 0 {

@@ -19,8 +19,8 @@ func BenchmarkClient_LargeResponses(b *testing.B) {
 	const size, piece = 4 << 20, 256 << 10
 	l, response := New(3, Limits{}), make([]byte, 4+size)
 	binary.BigEndian.PutUint32(response, size)
-	l.Ask(0, event.RequestID{}, acceptAny{})
-	l.Wants()
+	l.Send(0, event.RequestID{}, acceptAny{})
+	l.TakeActions()
 	l.Connected()
 	b.SetBytes(size)
 	b.ReportAllocs()
@@ -31,10 +31,10 @@ func BenchmarkClient_LargeResponses(b *testing.B) {
 			l.Filled(0, n)
 			rest = rest[n:]
 		}
-		if len(l.Answered()) != 1 {
+		if len(l.TakeCompleted()) != 1 {
 			b.Fatal(l.Reason())
 		}
-		l.Ask(0, event.RequestID{}, acceptAny{})
-		l.Wants()
+		l.Send(0, event.RequestID{}, acceptAny{})
+		l.TakeActions()
 	}
 }

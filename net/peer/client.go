@@ -25,7 +25,7 @@ const (
 )
 
 // Client manages the requests and the connection of one lane to one broker. It is not safe for concurrent use.
-type Line struct {
+type Client struct {
 	peer   event.NodeID
 	limits Limits
 
@@ -56,38 +56,38 @@ type pendingRequest struct {
 
 // Actions is the I/O that the driver must perform, in field order.
 type Actions struct {
-	HangUp bool   // close the connection or cancel the dial
-	Dial   bool   // connect, then call Connected or Disconnected
-	Send   []byte // bytes to write
+	Disconnect bool   // close the connection or cancel the dial
+	Dial       bool   // connect, then call Connected or Disconnected
+	Send       []byte // bytes to write
 }
 
 // New returns a disconnected client for peer.
-func New(peer event.NodeID, limits Limits) *Line {
-	return &Line{peer: peer, limits: limits.withDefaults(), inbox: inbox{memory: limits.Memory}}
+func New(peer event.NodeID, limits Limits) *Client {
+	return &Client{peer: peer, limits: limits.withDefaults(), inbox: inbox{memory: limits.Memory}}
 }
 
 // TakeActions returns and clears the pending actions. The caller owns the bytes to send.
-func (c *Line) Wants() Actions {
+func (c *Client) TakeActions() Actions {
 	w := c.actions
 	c.actions = Actions{}
 	return w
 }
 
 // TakeCompleted returns and clears the events of finished requests, in completion order.
-func (c *Line) Answered() []event.Event {
+func (c *Client) TakeCompleted() []event.Event {
 	done := c.done
 	c.done = nil
 	return done
 }
 
 // Active reports whether the client is connected or dialing.
-func (c *Line) Active() bool { return c.state != down }
+func (c *Client) Active() bool { return c.state != down }
 
 // Reason describes why the last connection or dial failed, for diagnostics.
-func (c *Line) Reason() string { return c.reason }
+func (c *Client) Reason() string { return c.reason }
 
 // Send queues request q under request ID t.
-func (c *Line) Ask(now event.Time, t event.RequestID, q Request) {
+func (c *Client) Send(now event.Time, t event.RequestID, q Request) {
 	if len(c.pending) >= c.limits.MaxPending {
 		c.finishRequest(t, event.StatusNotFound, nil)
 		return
@@ -103,13 +103,13 @@ func (c *Line) Ask(now event.Time, t event.RequestID, q Request) {
 }
 
 // dial requests a connection if one is needed and the backoff has elapsed.
-func (c *Line) dial(now event.Time) {
+func (c *Client) dial(now event.Time) {
 	if c.state == down && len(c.pending) > 0 && now >= c.retryAt {
 		c.state, c.dialDeadline, c.actions.Dial = dialing, now+c.limits.Dial, true
 	}
 }
 
-func (c *Line) encodeRequest(q *pendingRequest) {
+func (c *Client) encodeRequest(q *pendingRequest) {
 	q.sent = true
 	frame := q.Frame(q.correlation)
 	if len(c.actions.Send) > 0 {
@@ -119,7 +119,7 @@ func (c *Line) encodeRequest(q *pendingRequest) {
 }
 
 // Connected records that the dial succeeded and sends the pending requests.
-func (c *Line) Connected() {
+func (c *Client) Connected() {
 	if c.state != dialing {
 		invariant.Violated("NP-2: connected to broker %d without a dial in progress", c.peer)
 	}
@@ -130,14 +130,14 @@ func (c *Line) Connected() {
 }
 
 // Disconnected records that the connection closed or the dial failed, and fails all pending requests.
-func (c *Line) Ended(now event.Time, reason string) {
+func (c *Client) Disconnected(now event.Time, reason string) {
 	if c.state != down {
 		c.failAll(now, reason)
 	}
 }
 
 // failAll marks the connection as down, updates the backoff and fails all pending requests.
-func (c *Line) failAll(now event.Time, reason string) {
+func (c *Client) failAll(now event.Time, reason string) {
 	if c.state != down {
 		c.backoff = min(max(2*c.backoff, c.limits.MinBackoff), c.limits.MaxBackoff)
 		if c.served {
@@ -146,7 +146,7 @@ func (c *Line) failAll(now event.Time, reason string) {
 		c.retryAt = now + c.backoff
 	}
 	c.state, c.served, c.reason = down, false, reason
-	c.actions = Actions{HangUp: c.actions.HangUp}
+	c.actions = Actions{Disconnect: c.actions.Disconnect}
 	// new buffers: a read may still be using the old ones
 	c.progressAt, c.partial, c.inbox = 0, false, inbox{memory: c.limits.Memory}
 	lost := c.pending
@@ -161,13 +161,13 @@ func (c *Line) failAll(now event.Time, reason string) {
 }
 
 // disconnect fails all pending requests and has the driver close the connection.
-func (c *Line) disconnect(now event.Time, reason string) {
-	c.actions.HangUp = c.actions.HangUp || c.state != down
+func (c *Client) disconnect(now event.Time, reason string) {
+	c.actions.Disconnect = c.actions.Disconnect || c.state != down
 	c.failAll(now, reason)
 }
 
 // finishRequest queues a request's only event (NP-1).
-func (c *Line) finishRequest(t event.RequestID, status event.Status, response event.Body) {
+func (c *Client) finishRequest(t event.RequestID, status event.Status, response event.Body) {
 	c.done = append(c.done, event.Event{
 		Kind: event.KindResponse, Peer: c.peer, RequestID: t, Status: status, Body: response,
 	})
@@ -175,10 +175,10 @@ func (c *Line) finishRequest(t event.RequestID, status event.Status, response ev
 
 // Space returns a non-empty buffer to read into, which for large responses avoids the copy that Received makes. The
 // buffer is valid until Filled is called or the connection is lost. Requests may be sent during the read.
-func (c *Line) Space() []byte { return c.inbox.space() }
+func (c *Client) Space() []byte { return c.inbox.space() }
 
 // Filled records that n bytes were read into Space.
-func (c *Line) Filled(now event.Time, n int) {
+func (c *Client) Filled(now event.Time, n int) {
 	if c.state != up {
 		return
 	}
@@ -189,7 +189,7 @@ func (c *Line) Filled(now event.Time, n int) {
 }
 
 // Received copies in bytes read from the connection.
-func (c *Line) Received(now event.Time, p []byte) {
+func (c *Client) Received(now event.Time, p []byte) {
 	for len(p) > 0 && c.state == up {
 		rest, ok := c.inbox.take(p, c.limits.Response)
 		if !ok {
@@ -204,7 +204,7 @@ func (c *Line) Received(now event.Time, p []byte) {
 
 // noteProgress extends the timeout while a response is arriving. Otherwise a large response on a slow link would time
 // out on every retry.
-func (c *Line) noteProgress(now event.Time) {
+func (c *Client) noteProgress(now event.Time) {
 	if c.inbox.known > 0 {
 		c.progressAt, c.partial = now, true
 	}
@@ -212,7 +212,7 @@ func (c *Line) noteProgress(now event.Time) {
 
 // responseDeadline returns when the oldest request times out, counting from Send or from the latest response
 // fragment.
-func (c *Line) responseDeadline() event.Time {
+func (c *Client) responseDeadline() event.Time {
 	if c.progressAt == 0 {
 		return c.pending[0].deadline
 	}
@@ -220,14 +220,14 @@ func (c *Line) responseDeadline() event.Time {
 }
 
 // handleIfComplete processes the current response if all of it has arrived.
-func (c *Line) handleIfComplete(now event.Time) {
+func (c *Client) handleIfComplete(now event.Time) {
 	if response, pooled, ok := c.inbox.takeResponse(); ok {
 		c.handleResponse(now, response, pooled)
 	}
 }
 
 // handleResponse decodes the response to the oldest request.
-func (c *Line) handleResponse(now event.Time, frame, pooled []byte) {
+func (c *Client) handleResponse(now event.Time, frame, pooled []byte) {
 	if len(c.pending) == 0 || int32(binary.BigEndian.Uint32(frame)) != c.pending[0].correlation {
 		c.disconnect(now, "response has an unexpected correlation ID")
 		return
@@ -248,10 +248,10 @@ func (c *Line) handleResponse(now event.Time, frame, pooled []byte) {
 }
 
 // Close disconnects and fails all pending requests. A later Send reconnects.
-func (c *Line) Close(now event.Time) { c.disconnect(now, "closed locally") }
+func (c *Client) Close(now event.Time) { c.disconnect(now, "closed locally") }
 
 // NextDeadline returns when Tick must next be called.
-func (c *Line) NextDeadline() event.Time {
+func (c *Client) NextDeadline() event.Time {
 	if len(c.pending) == 0 {
 		return event.Never
 	}
@@ -267,7 +267,7 @@ func (c *Line) NextDeadline() event.Time {
 
 // Tick handles timeouts and reconnects. Responses arrive in order, so all requests fail when the oldest times out.
 // Tick reports whether that just happened on an established connection (NP-6).
-func (c *Line) Tick(now event.Time) (timedOut bool) {
+func (c *Client) Tick(now event.Time) (timedOut bool) {
 	switch {
 	case len(c.pending) == 0:
 	case c.state == dialing && now >= c.dialDeadline:

@@ -58,7 +58,7 @@ func (f *echoServer) receive(t failer, p []byte) {
 func (f *echoServer) respond(i int) []byte {
 	seq := f.open[i]
 	f.open = slices.Delete(f.open, i, i+1)
-	f.Response(seq, [][]byte{f.responses[seq]}, nil)
+	f.Respond(seq, [][]byte{f.responses[seq]}, nil)
 	return slices.Concat(f.Output()...)
 }
 
@@ -76,8 +76,8 @@ func TestClient_CompletesEveryRequestOnce(t *testing.T) {
 		var attempt bool
 		ends, received := map[uint64]int{}, map[uint64]int{}
 		follow := func() {
-			w := l.Wants()
-			if w.HangUp {
+			w := l.TakeActions()
+			if w.Disconnect {
 				server, attempt = nil, false
 			}
 			if w.Dial {
@@ -95,7 +95,7 @@ func TestClient_CompletesEveryRequestOnce(t *testing.T) {
 					received[binary.BigEndian.Uint64(w.Send[at-4:])]++
 				}
 			}
-			for _, ev := range l.Answered() {
+			for _, ev := range l.TakeCompleted() {
 				if ev.Kind != event.KindResponse || ev.Peer != 3 || ev.To != event.MetadataManager {
 					t.Fatalf("unexpected event %v", &ev)
 				}
@@ -116,7 +116,7 @@ func TestClient_CompletesEveryRequestOnce(t *testing.T) {
 			switch rapid.IntRange(0, 6).Draw(t, "what") {
 			case 0, 1:
 				sent++
-				l.Ask(now, event.RequestID{Seq: sent}, echo(sent))
+				l.Send(now, event.RequestID{Seq: sent}, echo(sent))
 			case 2:
 				if attempt {
 					attempt, server = false, newEchoServer()
@@ -125,7 +125,7 @@ func TestClient_CompletesEveryRequestOnce(t *testing.T) {
 			case 3:
 				if attempt || server != nil {
 					attempt, server = false, nil
-					l.Ended(now, "because")
+					l.Disconnected(now, "because")
 				}
 			case 4, 5:
 				if server != nil && len(server.open) > 0 {
@@ -158,9 +158,9 @@ func TestClient_CompletesEveryRequestOnce(t *testing.T) {
 }
 
 // onlyEvent returns the client's single completed event.
-func onlyEvent(t *testing.T, l *Line) event.Event {
+func onlyEvent(t *testing.T, l *Client) event.Event {
 	t.Helper()
-	done := l.Answered()
+	done := l.TakeCompleted()
 	if len(done) != 1 {
 		t.Fatalf("%d events, want one", len(done))
 	}
@@ -172,16 +172,16 @@ func TestClient_BacksOffAfterDialFailure(t *testing.T) {
 	l, now := New(3, Limits{}), event.Time(0)
 	backoff := event.Time(0)
 	for i := range 8 {
-		l.Ask(now, event.RequestID{Seq: uint64(i)}, echo(i))
-		if waits := l.NextDeadline() - now; backoff > 0 && (l.Wants().Dial || waits != backoff) {
+		l.Send(now, event.RequestID{Seq: uint64(i)}, echo(i))
+		if waits := l.NextDeadline() - now; backoff > 0 && (l.TakeActions().Dial || waits != backoff) {
 			t.Fatalf("attempt %d begins after %s, want %s", i, waits, backoff)
 		}
 		now += backoff
 		l.Tick(now)
-		if !l.Wants().Dial && backoff > 0 {
+		if !l.TakeActions().Dial && backoff > 0 {
 			t.Fatalf("attempt %d did not dial", i)
 		}
-		l.Ended(now, "refused")
+		l.Disconnected(now, "refused")
 		if ev := onlyEvent(t, l); ev.Status != event.StatusNotFound || l.Reason() != "refused" {
 			t.Fatalf("got %v with reason %q, want StatusNotFound and refused", &ev, l.Reason())
 		}
@@ -192,17 +192,17 @@ func TestClient_BacksOffAfterDialFailure(t *testing.T) {
 // A connection that delivered a response is re-established without backoff.
 func TestClient_ReconnectsWithoutBackoff(t *testing.T) {
 	l, now, server := New(3, Limits{}), event.Time(0), newEchoServer()
-	l.Ask(now, event.RequestID{Seq: 1}, echo(1))
-	l.Wants()
+	l.Send(now, event.RequestID{Seq: 1}, echo(1))
+	l.TakeActions()
 	l.Connected()
-	server.receive(t, l.Wants().Send)
+	server.receive(t, l.TakeActions().Send)
 	l.Received(now, server.respond(0))
 	if ev := onlyEvent(t, l); ev.Body == nil {
 		t.Fatal("got no response")
 	}
-	l.Ended(now, "restarted")
-	l.Ask(now, event.RequestID{Seq: 2}, echo(2))
-	if !l.Wants().Dial {
+	l.Disconnected(now, "restarted")
+	l.Send(now, event.RequestID{Seq: 2}, echo(2))
+	if !l.TakeActions().Dial {
 		t.Fatal("the client backed off, want an immediate dial")
 	}
 }
@@ -211,11 +211,11 @@ func TestClient_ReconnectsWithoutBackoff(t *testing.T) {
 func TestClient_SlowResponse(t *testing.T) {
 	for _, filled := range []bool{false, true} {
 		l, f := New(1, Limits{}), newEchoServer()
-		l.Ask(0, event.RequestID{Seq: 1}, echo(7))
-		l.Ask(0, event.RequestID{Seq: 2}, echo(8))
-		l.Wants()
+		l.Send(0, event.RequestID{Seq: 1}, echo(7))
+		l.Send(0, event.RequestID{Seq: 2}, echo(8))
+		l.TakeActions()
 		l.Connected()
-		f.receive(t, l.Wants().Send)
+		f.receive(t, l.TakeActions().Send)
 		now := event.Time(0)
 		for _, b := range append(f.respond(0), f.respond(0)...) {
 			now += event.Second
@@ -229,11 +229,11 @@ func TestClient_SlowResponse(t *testing.T) {
 				l.Received(now, []byte{b})
 			}
 		}
-		if done := l.Answered(); len(done) != 2 || done[1].Status != event.StatusOK {
+		if done := l.TakeCompleted(); len(done) != 2 || done[1].Status != event.StatusOK {
 			t.Errorf("%+v", done)
 		}
-		l.Ask(now, event.RequestID{Seq: 3}, echo(9))
-		f.receive(t, l.Wants().Send)
+		l.Send(now, event.RequestID{Seq: 3}, echo(9))
+		f.receive(t, l.TakeActions().Send)
 		l.Received(now, f.respond(0)[:5])
 		if now += 2 * event.Second; l.NextDeadline() != now || !l.Tick(now) {
 			t.Error("a stalled partial response did not time out")
@@ -244,8 +244,8 @@ func TestClient_SlowResponse(t *testing.T) {
 func TestClient_Timeouts(t *testing.T) {
 	for _, reached := range []bool{false, true} {
 		l := New(3, Limits{Timeout: 2 * event.Second, Dial: event.Second})
-		l.Ask(0, event.RequestID{Seq: 1}, echo(1))
-		l.Wants()
+		l.Send(0, event.RequestID{Seq: 1}, echo(1))
+		l.TakeActions()
 		want := event.Second
 		if reached {
 			l.Connected()
@@ -255,11 +255,11 @@ func TestClient_Timeouts(t *testing.T) {
 			t.Fatalf("deadline %s, want %s", l.NextDeadline(), want)
 		}
 		l.Tick(want - 1)
-		if len(l.Answered()) != 0 {
+		if len(l.TakeCompleted()) != 0 {
 			t.Fatal("the request failed before its deadline")
 		}
 		timedOut := l.Tick(want)
-		if ev := onlyEvent(t, l); ev.Body != nil || !l.Wants().HangUp || timedOut != reached { // NP-6
+		if ev := onlyEvent(t, l); ev.Body != nil || !l.TakeActions().Disconnect || timedOut != reached { // NP-6
 			t.Fatalf("got %v, Tick = %v, want a failure and a disconnect", &ev, timedOut)
 		}
 	}
@@ -273,9 +273,9 @@ func FuzzClient(f *testing.F) {
 	f.Fuzz(func(t *testing.T, p []byte, piece uint8) {
 		l := New(3, Limits{})
 		for i := range uint64(3) {
-			l.Ask(0, event.RequestID{Seq: i + 1}, echo(i+1))
+			l.Send(0, event.RequestID{Seq: i + 1}, echo(i+1))
 		}
-		l.Wants()
+		l.TakeActions()
 		l.Connected()
 		for part := range slices.Chunk(p, int(piece)+1) {
 			if piece%2 == 0 {
@@ -289,7 +289,7 @@ func FuzzClient(f *testing.F) {
 			}
 		}
 		l.Close(0)
-		if n := len(l.Answered()); n != 3 {
+		if n := len(l.TakeCompleted()); n != 3 {
 			t.Fatalf("got %d events after %x, want 3", n, p)
 		}
 	})

@@ -40,7 +40,7 @@ func (m *trackingPool) Give(b []byte) {
 }
 
 // receive passes a random prefix of p to the client, through Received or Space, and returns the rest.
-func receive(t *rapid.T, l *Line, p []byte) []byte {
+func receive(t *rapid.T, l *Client, p []byte) []byte {
 	n := rapid.IntRange(1, len(p)).Draw(t, "piece")
 	if rapid.Bool().Draw(t, "copied") {
 		l.Received(0, p[:n])
@@ -68,9 +68,9 @@ func TestClient_ResponsesOfAnySize(t *testing.T) {
 			want, got = append(want, response), append(got, nil)
 		}
 		for i := range got {
-			l.Ask(0, event.RequestID{}, capture{&got[i]})
+			l.Send(0, event.RequestID{}, capture{&got[i]})
 		}
-		l.Wants()
+		l.TakeActions()
 		l.Connected()
 		for len(stream) > 0 {
 			stream = receive(t, l, stream)
@@ -81,7 +81,7 @@ func TestClient_ResponsesOfAnySize(t *testing.T) {
 					capacity, len(in.response), in.last)
 			}
 		}
-		done := l.Answered()
+		done := l.TakeCompleted()
 		if len(done) != len(want) {
 			t.Fatalf("got %d responses, want %d: %s", len(done), len(want), l.Reason())
 		}
@@ -117,8 +117,8 @@ func TestLane(t *testing.T) {
 		}
 		seen[lane] = body
 		_, isFetch := body.(*event.ReplicaFetch)
-		if isFetch && (!lane.Prompt() || lane.Timeout() != 2*event.Second) {
-			t.Errorf("%s: got DetectsFailure %v, timeout %s, want true, 2s", lane, lane.Prompt(), lane.Timeout())
+		if isFetch && (!lane.DetectsFailure() || lane.Timeout() != 2*event.Second) {
+			t.Errorf("%s: got DetectsFailure %v, timeout %s, want true, 2s", lane, lane.DetectsFailure(), lane.Timeout())
 		}
 	}
 	if got := ReplicaLane(3, 7).String(); got != "replica fetches by shard 3 from shard 7" {

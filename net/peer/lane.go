@@ -37,7 +37,7 @@ func ReplicaLane(from, to uint8) Lane { return replicaBit | Lane(from)<<8 | Lane
 func LaneOf(request event.Body) Lane {
 	switch b := request.(type) {
 	case *event.ReplicaFetch:
-		if b.Bulk {
+		if b.CatchUp {
 			return ReplicaLane(b.From, b.To) | catchUpBit
 		}
 		return ReplicaLane(b.From, b.To)
@@ -53,11 +53,11 @@ func LaneOf(request event.Body) Lane {
 }
 
 // DetectsFailure reports whether a response timeout on the lane means that the peer has failed (NP-6).
-func (l Lane) Prompt() bool { return l != CommitLane }
+func (l Lane) DetectsFailure() bool { return l != CommitLane }
 
 // PoolsResponses reports whether the core consumes the lane's responses in a single step, so that their buffers can
 // be reused. This holds for replica fetches, which carry all produced data.
-func (l Lane) Passing() bool { return l&replicaBit != 0 }
+func (l Lane) PoolsResponses() bool { return l&replicaBit != 0 }
 
 // Timeout returns the lane's response timeout.
 func (l Lane) Timeout() event.Time {

@@ -35,7 +35,7 @@ type produceCall struct {
 	Pending
 	request kafka.ProduceRequest
 	// faults lists the invalid records to report as record_errors.
-	faults []kafka.RecordFault
+	faults []kafka.InvalidRecord
 }
 
 const (
@@ -71,7 +71,7 @@ func decodeProduce(a *API, t event.RequestID, h kafka.Header, body []byte) Outco
 		c.request.Topics = nil
 		return Outcome{Response: a.produceResponse(c, &event.ProduceReply{})}
 	}
-	a.validateProduce(c, a.limits.Together(len(body)))
+	a.validateProduce(c, a.limits.MaxInflatedPerRequest(len(body)))
 	return Outcome{Body: &c.request.Produce, Pending: &c.Pending}
 }
 
@@ -86,11 +86,11 @@ func (a *API) validateProduce(c *produceCall, inflated int) {
 	for i := range list {
 		item := &list[i]
 		if marked(again, i) {
-			item.Refused, item.Reason = event.CodeInvalidRequest, "the partition is in the request twice"
+			item.Rejected, item.Reason = event.CodeInvalidRequest, "the partition is in the request twice"
 			continue
 		}
 		if inflated < 0 {
-			item.Refused, item.Reason = event.CodeRequestTimedOut,
+			item.Rejected, item.Reason = event.CodeRequestTimedOut,
 				"the batches before it decompress to as much as one request may: send it again"
 			continue
 		}
@@ -100,9 +100,9 @@ func (a *API) validateProduce(c *produceCall, inflated int) {
 			item.Earliest = v.Earliest
 			continue
 		}
-		item.Refused, item.Reason = v.Code, v.Reason
+		item.Rejected, item.Reason = v.Code, v.Reason
 		if v.Record >= 0 {
-			c.faults = append(c.faults, kafka.RecordFault{Item: i, Record: v.Record})
+			c.faults = append(c.faults, kafka.InvalidRecord{Item: i, Record: v.Record})
 		}
 	}
 }
@@ -111,9 +111,9 @@ func comparePartitions(a, b *event.ProducePartition) int {
 	return cmp.Or(cmp.Compare(a.Partition, b.Partition), a.ID.Compare(b.ID), strings.Compare(a.Name, b.Name))
 }
 
-func (a *API) validateBatch(acks, version int16, batch []byte) kafka.Verdict {
+func (a *API) validateBatch(acks, version int16, batch []byte) kafka.ValidationResult {
 	if acks < -1 || acks > 1 {
-		return kafka.Verdict{
+		return kafka.ValidationResult{
 			Code: event.CodeInvalidRequiredAcks, Record: -1, Reason: "acks must be -1 (all), 1 (leader) or 0 (none)",
 		}
 	}
@@ -139,6 +139,6 @@ func encodeProduce(a *API, p *Pending, reply event.Body) (bufs [][]byte, closing
 
 // produceResponse encodes the complete response to c.
 func (a *API) produceResponse(c *produceCall, r *event.ProduceReply) [][]byte {
-	buf := a.replies.reserve(kafka.ProducedSize(&c.request, r, c.faults))
-	return a.replies.commit(kafka.AppendProduced(buf, c.header, &c.request, r, c.faults))
+	buf := a.replies.reserve(kafka.ProduceResponseSize(&c.request, r, c.faults))
+	return a.replies.commit(kafka.AppendProduceResponse(buf, c.header, &c.request, r, c.faults))
 }

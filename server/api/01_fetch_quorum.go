@@ -98,7 +98,7 @@ func parseQuorumFetchResponse(sent event.Body, result kmsg.Response) event.Body 
 		return nil
 	}
 	reply := event.QuorumFetchReply{
-		ErrorCode: event.Code(part.ErrorCode), AskedEpoch: m.CurrentLeaderEpoch, FetchOffset: m.FetchOffset,
+		ErrorCode: event.Code(part.ErrorCode), RequestEpoch: m.CurrentLeaderEpoch, FetchOffset: m.FetchOffset,
 		LastFetchedEpoch: m.LastFetchedEpoch,
 		HighWatermark:    part.HighWatermark,
 		Leader: event.Leader{

@@ -26,7 +26,7 @@ func brokerFetch() handler {
 }
 
 func decodeBrokerFetch(a *API, t event.RequestID, h kafka.Header, body []byte) Outcome {
-	if kafka.FirstFetched(body) == quorumTopicID() {
+	if kafka.FirstFetchTopic(body) == quorumTopicID() {
 		return a.decodeMessage(t, h, body)
 	}
 	call := new(struct {
@@ -44,7 +44,7 @@ func encodeBrokerFetch(a *API, p *Pending, reply event.Body) (bufs [][]byte, clo
 	if !p.replica {
 		return encodeQuorumFetch(a, p, reply)
 	}
-	return kafka.EncodeReplicaFetched(p.header, as[*event.ReplicaFetched](p, reply)), false
+	return kafka.EncodeReplicaFetchResponse(p.header, as[*event.ReplicaFetched](p, reply)), false
 }
 
 func replicaFetchRequest(h kafka.Header, sent event.Body) []byte {
@@ -52,7 +52,7 @@ func replicaFetchRequest(h kafka.Header, sent event.Body) []byte {
 }
 
 func parseReplicaFetchResponse(h kafka.Header, body []byte) (event.Body, error) {
-	r, err := kafka.DecodeReplicaFetched(h, body)
+	r, err := kafka.DecodeReplicaFetchResponse(h, body)
 	if err != nil {
 		return nil, err
 	}

@@ -42,7 +42,7 @@ func decodeCreatePartitions(_ *API, p *Pending) (event.Body, kmsg.Response) {
 		return nil, createPartitionsResponse(p, nil)
 	}
 	body := &event.CreatePartitions{
-		TimeoutMs: max(req.TimeoutMillis, 0), ValidateOnly: req.ValidateOnly, Topics: make([]event.GrowTopic, 0, n),
+		TimeoutMs: max(req.TimeoutMillis, 0), ValidateOnly: req.ValidateOnly, Topics: make([]event.CreatePartitionsTopic, 0, n),
 	}
 	for i := range req.Topics {
 		if p.coreIndex(i) >= 0 {
@@ -52,8 +52,8 @@ func decodeCreatePartitions(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	return body, nil
 }
 
-func createPartitionsTopic(t *kmsg.CreatePartitionsRequestTopic) event.GrowTopic {
-	to := event.GrowTopic{Name: t.Topic, Count: t.Count}
+func createPartitionsTopic(t *kmsg.CreatePartitionsRequestTopic) event.CreatePartitionsTopic {
+	to := event.CreatePartitionsTopic{Name: t.Topic, Count: t.Count}
 	if t.Assignment == nil {
 		return to
 	}
@@ -71,13 +71,13 @@ func encodeCreatePartitions(_ *API, p *Pending, reply event.Body) (bufs [][]byte
 	return p.reply(createPartitionsResponse(p, as[*event.CreatePartitionsReply](p, reply).Topics), len(p.coreIndexes))
 }
 
-func createPartitionsResponse(p *Pending, results []event.GrowTopicReply) kmsg.Response {
+func createPartitionsResponse(p *Pending, results []event.CreatePartitionsResult) kmsg.Response {
 	req := p.request.(*kmsg.CreatePartitionsRequest)
 	p.checkAcceptedCount(len(results))
 	resp := response(p, kmsg.NewPtrCreatePartitionsResponse)
 	resp.Topics = make([]kmsg.CreatePartitionsResponseTopic, len(req.Topics))
 	for i := range req.Topics {
-		result := event.GrowTopicReply{Code: event.CodeInvalidRequest, Reason: "named more than once"}
+		result := event.CreatePartitionsResult{Code: event.CodeInvalidRequest, Reason: "named more than once"}
 		if index := p.coreIndex(i); index >= 0 {
 			result = results[index]
 		}
@@ -107,14 +107,16 @@ func createPartitionsRequest(sent event.Body) kmsg.Request {
 
 func parseCreatePartitionsResponse(sent event.Body, result kmsg.Response) event.Body {
 	resp := result.(*kmsg.CreatePartitionsResponse)
-	named := func(t event.GrowTopic, r kmsg.CreatePartitionsResponseTopic) bool { return t.Name == r.Topic }
+	named := func(t event.CreatePartitionsTopic, r kmsg.CreatePartitionsResponseTopic) bool {
+		return t.Name == r.Topic
+	}
 	if !slices.EqualFunc(sent.(*event.CreatePartitions).Topics, resp.Topics, named) {
 		return nil
 	}
-	r := &event.CreatePartitionsReply{Topics: make([]event.GrowTopicReply, len(resp.Topics))}
+	r := &event.CreatePartitionsReply{Topics: make([]event.CreatePartitionsResult, len(resp.Topics))}
 	for i := range resp.Topics {
 		from := &resp.Topics[i]
-		r.Topics[i] = event.GrowTopicReply{
+		r.Topics[i] = event.CreatePartitionsResult{
 			Code: event.Code(from.ErrorCode), Reason: value(from.ErrorMessage), Name: from.Topic,
 		}
 	}

@@ -125,13 +125,13 @@ func parseElectLeadersResponse(sent event.Body, result kmsg.Response) event.Body
 	r := &event.ElectLeadersReply{Code: event.Code(resp.ErrorCode)}
 	for i := range resp.Topics {
 		for _, part := range resp.Topics[i].Partitions {
-			r.Partitions = append(r.Partitions, event.PartitionDecided{
+			r.Partitions = append(r.Partitions, event.PartitionResult{
 				PartitionNamed: event.PartitionNamed{Name: resp.Topics[i].Topic, Partition: part.Partition},
 				Code:           event.Code(part.ErrorCode), Reason: value(part.ErrorMessage),
 			})
 		}
 	}
-	same := func(q event.PartitionNamed, d event.PartitionDecided) bool { return q == d.PartitionNamed }
+	same := func(q event.PartitionNamed, d event.PartitionResult) bool { return q == d.PartitionNamed }
 	if b := sent.(*event.ElectLeaders); !b.All && !slices.EqualFunc(b.Partitions, r.Partitions, same) {
 		return nil
 	}

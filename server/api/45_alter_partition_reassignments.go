@@ -93,7 +93,7 @@ func parseReassignmentsResponse(sent event.Body, result kmsg.Response) event.Bod
 	r := &event.AlterPartitionReassignmentsReply{}
 	for i := range resp.Topics {
 		for _, part := range resp.Topics[i].Partitions {
-			d := event.PartitionDecided{Code: event.Code(part.ErrorCode), Reason: value(part.ErrorMessage)}
+			d := event.PartitionResult{Code: event.Code(part.ErrorCode), Reason: value(part.ErrorMessage)}
 			d.Name, d.Partition = resp.Topics[i].Topic, part.Partition
 			if n := len(r.Partitions); n == len(b.Partitions) || b.Partitions[n].PartitionNamed != d.PartitionNamed {
 				return nil

@@ -79,8 +79,8 @@ func parseBeginQuorumEpochResponse(sent event.Body, result kmsg.Response) event.
 		return nil
 	}
 	return quorumReply(&resp.UnknownTags, event.QuorumEpochReply{
-		ErrorCode:  event.Code(part.ErrorCode),
-		AskedEpoch: sent.(*event.Packet).Message.(event.BeginQuorumEpoch).LeaderEpoch,
-		Leader:     event.Leader{Node: event.NodeID(part.LeaderID), Epoch: part.LeaderEpoch},
+		ErrorCode:    event.Code(part.ErrorCode),
+		RequestEpoch: sent.(*event.Packet).Message.(event.BeginQuorumEpoch).LeaderEpoch,
+		Leader:       event.Leader{Node: event.NodeID(part.LeaderID), Epoch: part.LeaderEpoch},
 	})
 }

@@ -88,8 +88,8 @@ func parseEndQuorumEpochResponse(sent event.Body, result kmsg.Response) event.Bo
 		return nil
 	}
 	return quorumReply(&resp.UnknownTags, event.QuorumEpochReply{
-		ErrorCode:  event.Code(part.ErrorCode),
-		AskedEpoch: sent.(*event.Packet).Message.(event.EndQuorumEpoch).LeaderEpoch,
-		Leader:     event.Leader{Node: event.NodeID(part.LeaderID), Epoch: part.LeaderEpoch},
+		ErrorCode:    event.Code(part.ErrorCode),
+		RequestEpoch: sent.(*event.Packet).Message.(event.EndQuorumEpoch).LeaderEpoch,
+		Leader:       event.Leader{Node: event.NodeID(part.LeaderID), Epoch: part.LeaderEpoch},
 	})
 }

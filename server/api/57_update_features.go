@@ -25,7 +25,7 @@ func updateFeatures() handler {
 			request: updateFeaturesRequest,
 			parse: func(_ event.Body, result kmsg.Response) event.Body {
 				resp := result.(*kmsg.UpdateFeaturesResponse)
-				return &event.Decided{Code: event.Code(resp.ErrorCode), Reason: value(resp.ErrorMessage)}
+				return &event.AdminReply{Code: event.Code(resp.ErrorCode), Reason: value(resp.ErrorMessage)}
 			},
 		}},
 	}
@@ -47,7 +47,7 @@ func decodeUpdateFeatures(_ *API, p *Pending) (event.Body, kmsg.Response) {
 }
 
 func encodeUpdateFeatures(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
-	req, r := p.request.(*kmsg.UpdateFeaturesRequest), as[*event.Decided](p, reply)
+	req, r := p.request.(*kmsg.UpdateFeaturesRequest), as[*event.AdminReply](p, reply)
 	resp := response(p, kmsg.NewPtrUpdateFeaturesResponse)
 	resp.ErrorCode, resp.ErrorMessage = int16(r.Code), text(r.Reason)
 	for _, u := range req.FeatureUpdates {

@@ -84,10 +84,10 @@ func parseFetchSnapshotResponse(sent event.Body, result kmsg.Response) event.Bod
 		return nil
 	}
 	return quorumReply(&resp.UnknownTags, event.FetchSnapshotReply{
-		ErrorCode:  event.Code(part.ErrorCode),
-		AskedEpoch: sent.(*event.Packet).Message.(event.FetchSnapshot).CurrentLeaderEpoch,
-		Snapshot:   event.SnapshotID{End: part.SnapshotID.EndOffset, Epoch: part.SnapshotID.Epoch},
-		Size:       part.Size, Position: part.Position, Bytes: part.Bytes,
+		ErrorCode:    event.Code(part.ErrorCode),
+		RequestEpoch: sent.(*event.Packet).Message.(event.FetchSnapshot).CurrentLeaderEpoch,
+		Snapshot:     event.SnapshotID{End: part.SnapshotID.EndOffset, Epoch: part.SnapshotID.Epoch},
+		Size:         part.Size, Position: part.Position, Bytes: part.Bytes,
 		Leader: event.Leader{Node: event.NodeID(part.CurrentLeader.LeaderID), Epoch: part.CurrentLeader.LeaderEpoch},
 	})
 }

@@ -18,7 +18,7 @@ func unregisterBroker() handler {
 			}, nil
 		},
 		encode: func(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
-			r, resp := as[*event.Decided](p, reply), response(p, kmsg.NewPtrUnregisterBrokerResponse)
+			r, resp := as[*event.AdminReply](p, reply), response(p, kmsg.NewPtrUnregisterBrokerResponse)
 			resp.ErrorCode, resp.ErrorMessage = int16(r.Code), text(r.Reason)
 			return p.reply(resp, 0)
 		},
@@ -31,7 +31,7 @@ func unregisterBroker() handler {
 			},
 			parse: func(_ event.Body, result kmsg.Response) event.Body {
 				resp := result.(*kmsg.UnregisterBrokerResponse)
-				return &event.Decided{Code: event.Code(resp.ErrorCode), Reason: value(resp.ErrorMessage)}
+				return &event.AdminReply{Code: event.Code(resp.ErrorCode), Reason: value(resp.ErrorMessage)}
 			},
 		}},
 	}

@@ -18,7 +18,7 @@ func addRaftVoter() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrAddRaftVoterRequest() },
 		decode:  decodeAddRaftVoter,
 		encode: func(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
-			r, resp := as[*event.Decided](p, reply), response(p, kmsg.NewPtrAddRaftVoterResponse)
+			r, resp := as[*event.AdminReply](p, reply), response(p, kmsg.NewPtrAddRaftVoterResponse)
 			resp.ErrorCode, resp.ErrorMessage = int16(r.Code), text(r.Reason)
 			return p.reply(resp, 0)
 		},
@@ -27,7 +27,7 @@ func addRaftVoter() handler {
 			request: addRaftVoterRequest,
 			parse: func(_ event.Body, result kmsg.Response) event.Body {
 				resp := result.(*kmsg.AddRaftVoterResponse)
-				return &event.Decided{Code: event.Code(resp.ErrorCode), Reason: value(resp.ErrorMessage)}
+				return &event.AdminReply{Code: event.Code(resp.ErrorCode), Reason: value(resp.ErrorMessage)}
 			},
 		}},
 	}

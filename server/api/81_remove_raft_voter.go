@@ -20,7 +20,7 @@ func removeRaftVoter() handler {
 			}, nil
 		},
 		encode: func(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
-			r, resp := as[*event.Decided](p, reply), response(p, kmsg.NewPtrRemoveRaftVoterResponse)
+			r, resp := as[*event.AdminReply](p, reply), response(p, kmsg.NewPtrRemoveRaftVoterResponse)
 			resp.ErrorCode, resp.ErrorMessage = int16(r.Code), text(r.Reason)
 			return p.reply(resp, 0)
 		},
@@ -34,7 +34,7 @@ func removeRaftVoter() handler {
 			},
 			parse: func(_ event.Body, result kmsg.Response) event.Body {
 				resp := result.(*kmsg.RemoveRaftVoterResponse)
-				return &event.Decided{Code: event.Code(resp.ErrorCode), Reason: value(resp.ErrorMessage)}
+				return &event.AdminReply{Code: event.Code(resp.ErrorCode), Reason: value(resp.ErrorMessage)}
 			},
 		}},
 	}

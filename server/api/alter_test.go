@@ -55,7 +55,7 @@ func TestCreatePartitionsDuplicates(t *testing.T) {
 		if len(body.Topics) != 2 || body.Topics[0].Assignment != nil || body.Topics[1].Assignment == nil {
 			t.Fatalf("v%d: %+v", v, body)
 		}
-		reply := &event.CreatePartitionsReply{Topics: make([]event.GrowTopicReply, 2)}
+		reply := &event.CreatePartitionsReply{Topics: make([]event.CreatePartitionsResult, 2)}
 		for i, r := range encoded[*kmsg.CreatePartitionsResponse](t, a, req, p, reply).Topics {
 			if want := []int16{0, 42, 42, 0}[i]; r.ErrorCode != want || r.Topic != req.Topics[i].Topic {
 				t.Errorf("v%d topic %d: %+v", v, i, r)

@@ -26,7 +26,7 @@ type API struct {
 	handlers  handlerTable
 	forwarded *API // inter-broker listener only: decodes the requests inside envelopes
 
-	names   kafka.Names
+	names   kafka.Interner
 	calls   []produceCall // unused part of the current slab
 	replies arena
 }
@@ -179,7 +179,7 @@ func (p *Pending) Version() int16 { return p.header.Version }
 func (a *API) Decode(t event.RequestID, frame []byte) Outcome {
 	header, body, err := a.table.ReadHeader(frame)
 	switch {
-	case errors.Is(err, kafka.ErrUnserved) && header.Key == kafka.KeyAPIVersions:
+	case errors.Is(err, kafka.ErrUnsupported) && header.Key == kafka.KeyAPIVersions:
 		return Outcome{Response: [][]byte{a.downgrade(header)}}
 	case err != nil:
 		return Outcome{Close: true, Reason: err.Error()}

@@ -161,10 +161,10 @@ func TestProduceRejections(t *testing.T) {
 			req.Topics[0].Partitions = append(req.Topics[0].Partitions, extra)
 			body, p := decoded[*event.Produce](t, a, req)
 			got := body.Partitions[2]
-			if got.Refused != test.code || (got.Reason != "") != (test.code != event.CodeNone) {
+			if got.Rejected != test.code || (got.Reason != "") != (test.code != event.CodeNone) {
 				t.Errorf("%s v%d: %+v", test.name, v, got)
 			}
-			if others := body.Partitions[0].Refused; others != event.CodeNone &&
+			if others := body.Partitions[0].Rejected; others != event.CodeNone &&
 				test.code != event.CodeInvalidRequiredAcks {
 				t.Errorf("%s v%d: a valid partition was rejected: %v", test.name, v, others)
 			}

@@ -53,7 +53,7 @@ func BenchmarkReplicaFetch(b *testing.B) {
 			a := NewForBrokers(Config{})
 			b.ReportAllocs()
 			for b.Loop() {
-				q := Ask(senderID, fetch)
+				q := NewPeerRequest(senderID, fetch)
 				out := a.Decode(requestID, q.Frame(correlation)[4:])
 				bufs, _ := a.Encode(out.Pending, reply)
 				if _, err := q.Response(bytes.Join(bufs, nil)[4:]); err != nil {

@@ -69,8 +69,8 @@ func (c *fakeBroker) handle(body event.Body) event.Body {
 	case *event.Produce:
 		r := &event.ProduceReply{}
 		for _, p := range b.Partitions {
-			if p.Refused != event.CodeNone {
-				r.Partitions = append(r.Partitions, event.ProducePartitionReply{Code: p.Refused, Reason: p.Reason})
+			if p.Rejected != event.CodeNone {
+				r.Partitions = append(r.Partitions, event.ProducePartitionReply{Code: p.Rejected, Reason: p.Reason})
 				continue
 			}
 			stamped := record.Batch(bytes.Clone(p.Batch))
@@ -139,7 +139,7 @@ func (c *fakeBroker) serveConn(ctx context.Context, socket net.Conn) {
 			case out.Close:
 				return
 			case out.Response != nil:
-				framer.Response(seq, out.Response, nil)
+				framer.Respond(seq, out.Response, nil)
 			default:
 				reply := make(chan event.Body, 1)
 				select {
@@ -151,7 +151,7 @@ func (c *fakeBroker) serveConn(ctx context.Context, socket net.Conn) {
 				if closing {
 					return
 				}
-				framer.Response(seq, bufs, nil)
+				framer.Respond(seq, bufs, nil)
 			}
 			replies := net.Buffers(slices.Clone(framer.Output()))
 			if _, err := replies.WriteTo(socket); err != nil {

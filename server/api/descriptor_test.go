@@ -102,7 +102,7 @@ func TestDescriptors_AreComplete(t *testing.T) {
 func checkForwarding(t *testing.T, req, reply event.Body) {
 	t.Helper()
 	a, forward := NewForBrokers(Config{}), &event.Forward{Broker: 2, Request: req}
-	q := Ask(senderID, forward)
+	q := NewPeerRequest(senderID, forward)
 	out := a.Decode(requestID, q.Frame(correlation)[4:])
 	mustBeEquivalent(t, "forwarded request", out.Body, forward)
 	bufs, _ := a.Encode(out.Pending, &event.Forwarded{Reply: reply})

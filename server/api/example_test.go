@@ -18,11 +18,11 @@ func Example_brokers() {
 	}
 	now := event.Time(0)
 	line := peer.New(order.Peer, peer.Limits{Timeout: peer.LaneOf(order.Body).Timeout()}) // one for each peer and lane
-	line.Ask(now, order.RequestID, api.Ask(order.RequestID, order.Body))
-	if line.Wants().Dial {
+	line.Send(now, order.RequestID, api.NewPeerRequest(order.RequestID, order.Body))
+	if line.TakeActions().Dial {
 		line.Connected()
 	}
-	wire := line.Wants().Send
+	wire := line.TakeActions().Send
 
 	// Broker 2 receives it on its inter-broker listener.
 	framer, a := conn.New(4, conn.Limits{}), api.NewForBrokers(api.Config{})
@@ -33,13 +33,13 @@ func Example_brokers() {
 	request := a.Decode(event.RequestID{Conn: framer.ID(), Seq: seq}, frame)
 	fmt.Printf("broker 2 receives a request: %T\n", request.Body)
 	result, _ := a.Encode(request.Pending, &event.BrokerHeartbeatReply{Fenced: true}) // the core's response
-	framer.Response(seq, result, nil)
+	framer.Respond(seq, result, nil)
 
 	// Back at broker 1.
 	for _, piece := range framer.Output() {
 		line.Received(now, piece)
 	}
-	for _, ev := range line.Answered() {
+	for _, ev := range line.TakeCompleted() {
 		fmt.Printf("broker 1 receives a %s from broker %d: %T\n", ev.Kind, ev.Peer, ev.Body)
 	}
 	// Output:

@@ -58,7 +58,7 @@ func fuzzAPI(f *testing.F, key kafka.Key) {
 		req.SetVersion(row.Served + int16(version)%(row.Max-row.Served+1))
 		frame := requestOf(req, body)
 		var out Outcome
-		memory.Judge(t, len(frame), func() { out = a.Decode(requestID, frame) })
+		memory.Check(t, len(frame), func() { out = a.Decode(requestID, frame) })
 		if !validOutcome(out) {
 			t.Fatalf("outcome %+v of %x", out, frame)
 		}

@@ -74,7 +74,7 @@ func (d generator) reply(body event.Body) event.Body {
 				Code: d.code(), BaseOffset: d.Int64N(100), LogAppendTime: d.Int64N(100), LogStart: d.Int64N(100),
 				Reason: d.text(), Leader: d.leader(),
 			}
-			if rejected := b.Partitions[i].Refused; rejected != event.CodeNone {
+			if rejected := b.Partitions[i].Rejected; rejected != event.CodeNone {
 				p.Code, p.Reason = rejected, b.Partitions[i].Reason
 			}
 			r.Partitions = append(r.Partitions, p)
@@ -87,7 +87,7 @@ func (d generator) reply(body event.Body) event.Body {
 				Code: d.code(), HighWatermark: d.Int64N(100), LastStable: d.Int64N(100), LogStart: d.Int64N(100),
 				Leader: d.leader(),
 			}
-			p.Elsewhere, p.Preferred = d.IntN(3) == 0, event.NodeID(d.IntN(4))
+			p.HasPreferred, p.Preferred = d.IntN(3) == 0, event.NodeID(d.IntN(4))
 			if d.IntN(3) == 0 {
 				p.Diverging, p.DivergingEpoch, p.DivergingEnd = true, int32(d.IntN(9)), d.Int64N(100)
 			}
@@ -172,7 +172,7 @@ func (d generator) reply(body event.Body) event.Body {
 	case *event.CreatePartitions:
 		r := &event.CreatePartitionsReply{}
 		for i := range b.Topics {
-			r.Topics = append(r.Topics, event.GrowTopicReply{Code: d.code(), Reason: d.text(), Name: b.Topics[i].Name})
+			r.Topics = append(r.Topics, event.CreatePartitionsResult{Code: d.code(), Reason: d.text(), Name: b.Topics[i].Name})
 		}
 		return r
 	case *event.AlterConfigs:
@@ -210,7 +210,7 @@ func (d generator) reply(body event.Body) event.Body {
 				{Name: "users"}}[:d.IntN(4)]
 		}
 		for _, q := range sent {
-			r.Partitions = append(r.Partitions, event.PartitionDecided{
+			r.Partitions = append(r.Partitions, event.PartitionResult{
 				PartitionNamed: q, Code: d.code(), Reason: d.text(),
 			})
 		}
@@ -218,7 +218,7 @@ func (d generator) reply(body event.Body) event.Body {
 	case *event.AlterPartitionReassignments:
 		r := &event.AlterPartitionReassignmentsReply{}
 		for i := range b.Partitions {
-			r.Partitions = append(r.Partitions, event.PartitionDecided{
+			r.Partitions = append(r.Partitions, event.PartitionResult{
 				PartitionNamed: b.Partitions[i].PartitionNamed, Code: d.code(), Reason: d.text(),
 			})
 		}
@@ -234,7 +234,7 @@ func (d generator) reply(body event.Body) event.Body {
 		}
 		return r
 	case *event.UpdateFeatures, *event.UnregisterBroker, *event.AddVoter, *event.RemoveVoter:
-		return &event.Decided{Code: d.code(), Reason: d.text()}
+		return &event.AdminReply{Code: d.code(), Reason: d.text()}
 	}
 	return nil
 }

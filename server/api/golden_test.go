@@ -42,7 +42,7 @@ func TestGoldenFrames_BetweenBrokers(t *testing.T) {
 	eachPeerCase(func(row peerCase) {
 		d := newGenerator(7)
 		request := row.draw(d)
-		frame := Ask(senderID, request).Frame(correlation)
+		frame := NewPeerRequest(senderID, request).Frame(correlation)
 		fmt.Fprintf(&out, "=== %s v%d\n--- request %s\n%s", row.Name, row.Max, formatBody(request), hex.Dump(frame))
 		o := a.Decode(requestID, frame[4:])
 		result := d.peerResponse(o.Body)
@@ -183,7 +183,7 @@ func goldenReply(body event.Body) event.Body {
 			{Code: event.CodeInvalidRequest, Reason: "no such broker", Type: 4, Name: "1"},
 		}}
 	case *event.CreatePartitions:
-		return &event.CreatePartitionsReply{Topics: []event.GrowTopicReply{
+		return &event.CreatePartitionsReply{Topics: []event.CreatePartitionsResult{
 			{Name: "orders"}, {Code: event.CodeInvalidPartitions, Reason: "not an increase", Name: "users"},
 		}}
 	case *event.AlterConfigs:
@@ -221,17 +221,17 @@ func goldenReply(body event.Body) event.Body {
 			Removing: []event.NodeID{3},
 		}}}
 	case *event.UpdateFeatures:
-		return &event.Decided{Code: event.CodeInvalidUpdateVersion, Reason: "no such level"}
+		return &event.AdminReply{Code: event.CodeInvalidUpdateVersion, Reason: "no such level"}
 	case *event.UnregisterBroker, *event.AddVoter, *event.RemoveVoter:
-		return &event.Decided{Code: event.CodeInvalidRequest, Reason: "not now"}
+		return &event.AdminReply{Code: event.CodeInvalidRequest, Reason: "not now"}
 	}
 	return nil
 }
 
 // partitionResults returns success for the first partition and an error for the others.
-func partitionResults(names []event.PartitionNamed) (list []event.PartitionDecided) {
+func partitionResults(names []event.PartitionNamed) (list []event.PartitionResult) {
 	for i, q := range names {
-		d := event.PartitionDecided{PartitionNamed: q}
+		d := event.PartitionResult{PartitionNamed: q}
 		if i > 0 {
 			d.Code, d.Reason = event.CodeNoReassignmentInProgress, "not now"
 		}

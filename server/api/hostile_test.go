@@ -256,12 +256,12 @@ func TestRejectedPartitionsStayCheap(t *testing.T) {
 	frame := frameOf(req)
 	out := a.Decode(requestID, frame)
 	body := out.Body.(*event.Produce)
-	if p := body.Partitions[7]; p.Refused != event.CodeInvalidRecord || len(out.Pending.produce.faults) != 50_000 {
+	if p := body.Partitions[7]; p.Rejected != event.CodeInvalidRecord || len(out.Pending.produce.faults) != 50_000 {
 		t.Fatalf("%+v, %d faults", p, len(out.Pending.produce.faults))
 	}
 	reply := &event.ProduceReply{}
 	for _, p := range body.Partitions {
-		reply.Partitions = append(reply.Partitions, event.ProducePartitionReply{Code: p.Refused, Reason: p.Reason})
+		reply.Partitions = append(reply.Partitions, event.ProducePartitionReply{Code: p.Rejected, Reason: p.Reason})
 	}
 	bufs, _ := a.Encode(out.Pending, reply)
 	for i, p := range clientReads(t, req, bytes.Join(bufs, nil)).(*kmsg.ProduceResponse).Topics[0].Partitions {
@@ -297,7 +297,7 @@ func TestDecompressionBombs(t *testing.T) {
 	}
 	taken, later := 0, 0
 	for _, p := range a.Decode(requestID, frameOf(req)).Body.(*event.Produce).Partitions {
-		switch p.Refused {
+		switch p.Rejected {
 		case event.CodeNone:
 			taken++
 		case event.CodeRequestTimedOut:

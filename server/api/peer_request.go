@@ -11,7 +11,7 @@ import (
 )
 
 // PeerRequest is an outgoing request to another broker. It encodes the request and decodes the response.
-type Question struct {
+type PeerRequest struct {
 	// RequestID is chosen by the core and echoed in the response event.
 	RequestID event.RequestID
 	Body      event.Body
@@ -39,8 +39,8 @@ var errResponseMismatch = errors.New("response does not match the request")
 
 // NewPeerRequest prepares the body of an OpSendRequest effect for sending. It panics if no inter-broker API carries
 // that body.
-func Ask(t event.RequestID, body event.Body) *Question {
-	return &Question{RequestID: t, Body: body, sender: brokerHandlers.mustSenderFor(body)}
+func NewPeerRequest(t event.RequestID, body event.Body) *PeerRequest {
+	return &PeerRequest{RequestID: t, Body: body, sender: brokerHandlers.mustSenderFor(body)}
 }
 
 // isType accepts bodies of type B.
@@ -65,13 +65,13 @@ func isQuorum[M event.QuorumMessage](body event.Body) bool {
 }
 
 // Frame encodes the request, including its length prefix.
-func (q *Question) Frame(correlation int32) []byte {
+func (q *PeerRequest) Frame(correlation int32) []byte {
 	return q.sender.frame(kafka.BrokerAPIs(), correlation, q.Body)
 }
 
 // Response decodes a response frame without its length prefix. The result points into frame, which must not change
 // afterwards. On error the caller must close the connection.
-func (q *Question) Response(frame []byte) (event.Body, error) {
+func (q *PeerRequest) Response(frame []byte) (event.Body, error) {
 	body, err := q.sender.read(kafka.BrokerAPIs(), frame, q.Body)
 	if p, ok := body.(*event.Packet); ok {
 		p.To, p.RequestID = q.Body.(*event.Packet).From, q.RequestID

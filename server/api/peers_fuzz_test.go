@@ -38,7 +38,7 @@ func fuzzPeerRequest(f *testing.F, key kafka.Key, draw func(d generator) event.B
 	a := NewForBrokers(Config{Codec: fuzzCodec})
 	for seed := range uint64(seeds) {
 		d := newGenerator(seed)
-		frame := Ask(senderID, draw(d)).Frame(correlation)[4:]
+		frame := NewPeerRequest(senderID, draw(d)).Frame(correlation)[4:]
 		out := a.Decode(requestID, frame)
 		bufs, _ := a.Encode(out.Pending, d.peerResponse(out.Body))
 		f.Add(seed, frame, bytes.Join(bufs, nil)[4:])
@@ -50,28 +50,28 @@ func fuzzPeerRequest(f *testing.F, key kafka.Key, draw func(d generator) event.B
 		}
 		copy(frame, []byte{byte(row.Key >> 8), byte(row.Key), byte(row.Max >> 8), byte(row.Max)})
 		var out Outcome
-		fuzz.Memory{}.Judge(t, len(frame), func() { out = a.Decode(requestID, frame) })
+		fuzz.Memory{}.Check(t, len(frame), func() { out = a.Decode(requestID, frame) })
 		if !validOutcome(out) {
 			t.Fatalf("outcome %+v of %x", out, frame)
 		}
 		if out.Body != nil {
-			again := a.Decode(requestID, Ask(senderID, out.Body).Frame(correlation)[4:])
+			again := a.Decode(requestID, NewPeerRequest(senderID, out.Body).Frame(correlation)[4:])
 			if !equivalent(reflect.ValueOf(again.Body), reflect.ValueOf(out.Body)) {
 				t.Fatalf("%x decodes to %s, but to %s after re-encoding",
 					frame, formatBody(out.Body), formatBody(again.Body))
 			}
 		}
-		checkResponseRoundTrip(t, Ask(senderID, draw(newGenerator(seed))), result)
+		checkResponseRoundTrip(t, NewPeerRequest(senderID, draw(newGenerator(seed))), result)
 	})
 }
 
 // checkResponseRoundTrip checks that a response that decodes is unchanged by re-encoding.
-func checkResponseRoundTrip(t *testing.T, q *Question, frame []byte) {
+func checkResponseRoundTrip(t *testing.T, q *PeerRequest, frame []byte) {
 	t.Helper()
 	a := NewForBrokers(Config{Codec: fuzzCodec})
 	var body event.Body
 	var err error
-	fuzz.Memory{}.Judge(t, len(frame), func() { body, err = q.Response(frame) })
+	fuzz.Memory{}.Check(t, len(frame), func() { body, err = q.Response(frame) })
 	if (body == nil) == (err == nil) {
 		t.Fatalf("%x: got body %v and error %v, want exactly one", frame, body, err)
 	}

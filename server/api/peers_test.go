@@ -93,8 +93,8 @@ func (d generator) replicaFetch() event.Body {
 		}
 		b.Partitions = append(b.Partitions, s)
 		if d.IntN(4) == 0 {
-			b.Ranges = append(b.Ranges, event.RangeSum{
-				TP: tp, From: d.Int64N(50), To: 50 + d.Int64N(50), Sum: d.Uint64(),
+			b.Ranges = append(b.Ranges, event.RangeChecksum{
+				TP: tp, From: d.Int64N(50), To: 50 + d.Int64N(50), Checksum: d.Uint64(),
 			})
 		}
 	}
@@ -202,7 +202,7 @@ func (d generator) controllerRequest() event.Body {
 	case 3:
 		b := &event.CreatePartitions{TimeoutMs: wait, ValidateOnly: only}
 		for _, name := range names {
-			t := event.GrowTopic{Name: name, Count: int32(d.IntN(99))}
+			t := event.CreatePartitionsTopic{Name: name, Count: int32(d.IntN(99))}
 			for range d.IntN(3) {
 				t.Assignment = append(t.Assignment, d.nodes())
 			}
@@ -258,12 +258,12 @@ func (d generator) peerResponse(request event.Body) event.Body {
 			Leader: d.leader(),
 		}
 	case event.BeginQuorumEpoch:
-		r.Message = event.QuorumEpochReply{ErrorCode: d.code(), AskedEpoch: m.LeaderEpoch, Leader: d.leader()}
+		r.Message = event.QuorumEpochReply{ErrorCode: d.code(), RequestEpoch: m.LeaderEpoch, Leader: d.leader()}
 	case event.EndQuorumEpoch:
-		r.Message = event.QuorumEpochReply{ErrorCode: d.code(), AskedEpoch: m.LeaderEpoch, Leader: d.leader()}
+		r.Message = event.QuorumEpochReply{ErrorCode: d.code(), RequestEpoch: m.LeaderEpoch, Leader: d.leader()}
 	case event.QuorumFetch:
 		a := event.QuorumFetchReply{
-			ErrorCode: d.code(), AskedEpoch: m.CurrentLeaderEpoch, FetchOffset: m.FetchOffset,
+			ErrorCode: d.code(), RequestEpoch: m.CurrentLeaderEpoch, FetchOffset: m.FetchOffset,
 			LastFetchedEpoch: m.LastFetchedEpoch,
 			HighWatermark:    d.Int64N(99) - 1, Snapshot: d.snapshot(), Leader: d.leader(),
 		}
@@ -276,7 +276,7 @@ func (d generator) peerResponse(request event.Body) event.Body {
 		r.Message = a
 	case event.FetchSnapshot:
 		r.Message = event.FetchSnapshotReply{
-			ErrorCode: d.code(), AskedEpoch: m.CurrentLeaderEpoch, Snapshot: d.snapshot(), Size: d.Int64N(99),
+			ErrorCode: d.code(), RequestEpoch: m.CurrentLeaderEpoch, Snapshot: d.snapshot(), Size: d.Int64N(99),
 			Position: d.Int64N(99),
 			Bytes:    []byte(d.text()), Leader: d.leader(),
 		}
@@ -354,7 +354,7 @@ func (d generator) controllerReply(request event.Body) event.Body {
 	case *event.CreatePartitions:
 		r := &event.CreatePartitionsReply{}
 		for i := range b.Topics {
-			r.Topics = append(r.Topics, event.GrowTopicReply{Code: d.code(), Reason: d.text(), Name: b.Topics[i].Name})
+			r.Topics = append(r.Topics, event.CreatePartitionsResult{Code: d.code(), Reason: d.text(), Name: b.Topics[i].Name})
 		}
 		return r
 	case *event.AlterConfigs:
@@ -454,7 +454,7 @@ func TestPeerRoundTrip(t *testing.T) {
 		rapid.Check(t, func(t *rapid.T) {
 			d := newGenerator(rapid.Uint64().Draw(t, "seed"))
 			body := row.draw(d)
-			q := Ask(senderID, body)
+			q := NewPeerRequest(senderID, body)
 			frame := q.Frame(correlation)
 			out := a.Decode(requestID, frame[4:])
 			if out.Body == nil || out.Pending.Key() != row.Key {
@@ -479,7 +479,7 @@ func TestPeerRoundTrip(t *testing.T) {
 func TestListenersAreIsolated(t *testing.T) {
 	clients, brokers := New(Config{}), NewForBrokers(Config{})
 	eachPeerCase(func(row peerCase) {
-		frame := Ask(senderID, row.draw(newGenerator(1))).Frame(correlation)[4:]
+		frame := NewPeerRequest(senderID, row.draw(newGenerator(1))).Frame(correlation)[4:]
 		if out := clients.Decode(requestID, frame); row.Key != kafka.KeyFetch && !out.Close {
 			t.Errorf("%s is served to clients", row.Name)
 		} else if b, consumer := out.Body.(*event.Fetch); row.Key == kafka.KeyFetch &&
@@ -498,7 +498,7 @@ func TestListenersAreIsolated(t *testing.T) {
 // Truncated responses and truncated or corrupt batches are rejected.
 func TestQuorumFetch_ValidatesResponses(t *testing.T) {
 	a := NewForBrokers(Config{})
-	fetch := Ask(senderID, newGenerator(1).peerRequest(kafka.KeyFetch))
+	fetch := NewPeerRequest(senderID, newGenerator(1).peerRequest(kafka.KeyFetch))
 	out := a.Decode(requestID, fetch.Frame(correlation)[4:])
 	result := func(records []byte) []byte {
 		m := event.QuorumFetchReply{Records: [][]byte{records}}
@@ -524,7 +524,7 @@ func TestQuorumFetch_ValidatesResponses(t *testing.T) {
 // A truncated or corrupt batch in any partition is rejected. Divergence with no common epoch is preserved.
 func TestReplicaFetch_ValidatesResponses(t *testing.T) {
 	a, tp := NewForBrokers(Config{}), event.TP{Topic: event.UUID{7}, Partition: 3}
-	q := Ask(senderID, &event.ReplicaFetch{
+	q := NewPeerRequest(senderID, &event.ReplicaFetch{
 		Session: 1, Partitions: []event.ReplicaState{{TP: tp}, {TP: event.TP{Topic: event.UUID{8}}}},
 	})
 	out := a.Decode(requestID, q.Frame(correlation)[4:])
@@ -559,14 +559,14 @@ func TestReplicaFetch_ValidatesResponses(t *testing.T) {
 // A response must list exactly the requested partitions, in order.
 func TestAlterPartition_ResponseMustMatchRequest(t *testing.T) {
 	a := NewForBrokers(Config{})
-	ask := func(numbers ...int32) *Question {
+	ask := func(numbers ...int32) *PeerRequest {
 		b := &event.AlterPartition{Broker: 2, Epoch: 5}
 		for _, n := range numbers {
 			b.Partitions = append(b.Partitions, event.ISRProposal{TP: event.TP{Topic: event.UUID{7}, Partition: n}})
 		}
-		return Ask(senderID, &event.Forward{Broker: 2, Request: b})
+		return NewPeerRequest(senderID, &event.Forward{Broker: 2, Request: b})
 	}
-	result := func(q *Question, codes ...event.Code) []byte {
+	result := func(q *PeerRequest, codes ...event.Code) []byte {
 		out := a.Decode(requestID, q.Frame(correlation)[4:])
 		bufs, _ := a.Encode(out.Pending, &event.Forwarded{Reply: &event.AlterPartitionReply{Codes: codes}})
 		return bytes.Join(bufs, nil)[4:]
@@ -575,7 +575,7 @@ func TestAlterPartition_ResponseMustMatchRequest(t *testing.T) {
 	if _, err := ask(1, 2).Response(frame); err != nil {
 		t.Fatal(err)
 	}
-	for name, other := range map[string]*Question{"others": ask(1, 3), "less": ask(1), "more": ask(1, 2, 3),
+	for name, other := range map[string]*PeerRequest{"others": ask(1, 3), "less": ask(1), "more": ask(1, 2, 3),
 		"reordered": ask(2, 1)} {
 		if body, err := other.Response(frame); err == nil {
 			t.Errorf("%s: got %s, want an error", name, formatBody(body))

@@ -266,7 +266,7 @@ func expected(v int16, request kmsg.Request, reply event.Body) (lines []line) {
 				i++
 				hint, diverging, preferred := expectedHint(v, 12, a.Code, a.Leader), event.EpochEnd{Epoch: -1, End: -1},
 					int32(-1)
-				if v >= 11 && a.Elsewhere {
+				if v >= 11 && a.HasPreferred {
 					preferred = int32(a.Preferred)
 				}
 				if v >= 12 && a.Diverging {
@@ -424,7 +424,7 @@ func expected(v int16, request kmsg.Request, reply event.Body) (lines []line) {
 		for _, p := range r.Partitions {
 			add([]any{p.Name, p.Partition}, fmt.Sprint(p.Replicas, p.Adding, p.Removing))
 		}
-	case *event.Decided:
+	case *event.AdminReply:
 		add(nil, int16(r.Code), r.Reason)
 		if u, ok := request.(*kmsg.UpdateFeaturesRequest); ok && v < 2 {
 			for _, one := range u.FeatureUpdates {

@@ -17,7 +17,7 @@ type Address struct {
 func (a Address) String() string { return net.JoinHostPort(a.Host, strconv.Itoa(int(a.Port))) }
 
 // IsWildcard reports whether a stands for all interfaces, so that clients cannot dial it.
-func (a Address) Everywhere() bool {
+func (a Address) IsWildcard() bool {
 	ip := net.ParseIP(a.Host)
 	return a.Host == "" || (ip != nil && ip.IsUnspecified())
 }

@@ -30,7 +30,7 @@ type Config struct {
 
 	ScrubPeriod time.Duration // time between full scrubs; 0 disables scrubbing
 	ScrubRate   int64         // maximum scrub bytes per second, per broker
-	CopyRate    int64         // maximum catch-up replication bytes per second, per broker
+	CatchUpRate int64         // maximum catch-up replication bytes per second, per broker
 
 	// Default retention time; -1 means unlimited. The finest unit that is set takes precedence.
 	RetentionMs, RetentionMinutes, RetentionHours int64

@@ -38,8 +38,8 @@ func TestLoad_Precedence(t *testing.T) {
 	if c.NodeID != 4 || c.Partitions != 6 || c.JournalBytes != 512<<20 {
 		t.Errorf("merged %+v", c)
 	}
-	if len(c.Listen) != 2 || c.Listen[0].String() != "0.0.0.0:1" || !c.Listen[0].Everywhere() ||
-		c.Listen[1].Everywhere() {
+	if len(c.Listen) != 2 || c.Listen[0].String() != "0.0.0.0:1" || !c.Listen[0].IsWildcard() ||
+		c.Listen[1].IsWildcard() {
 		t.Errorf("listeners %v", c.Listen)
 	}
 }

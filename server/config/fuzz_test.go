@@ -31,7 +31,7 @@ func FuzzProperties(f *testing.F) {
 		},
 		Memory: fuzz.Memory{PerByte: 256}, // a four-byte line costs a slice entry, a map entry and a location
 	}
-	f.Fuzz(func(t *testing.T, p []byte) { file.Judge(t, p) })
+	f.Fuzz(func(t *testing.T, p []byte) { file.Check(t, p) })
 }
 
 // FuzzSetting checks that a value is either applied or rejected with an error that names the key.
@@ -45,7 +45,7 @@ func FuzzSetting(f *testing.F) {
 		k := keys[int(key)%len(keys)]
 		var c Config
 		var err error
-		fuzz.Memory{}.Judge(t, len(value), func() {
+		fuzz.Memory{}.Check(t, len(value), func() {
 			c, err = Load("", nil, []Setting{{Key: k.Name, Value: value, Where: "here"}})
 		})
 		if err != nil && !strings.HasPrefix(err.Error(), "here: "+k.Name) && !strings.HasPrefix(err.Error(), k.Name) {
@@ -68,8 +68,8 @@ func FuzzAddress(f *testing.F) {
 		Same:   func(a, again Address) bool { return a == again },
 	}
 	f.Fuzz(func(t *testing.T, p []byte) {
-		if a, ok := address.Judge(t, p); ok {
-			a.Everywhere()
+		if a, ok := address.Check(t, p); ok {
+			a.IsWildcard()
 		}
 	})
 }

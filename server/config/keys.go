@@ -195,7 +195,7 @@ func Keys() []Key {
 		{Name: CatchUpRate, Type: "bytes", Default: "9223372036854775807", Kafka: CatchUpRate,
 			Doc: "Maximum fetch rate per broker for out-of-sync replicas with a large backlog, in bytes per second. " +
 				"Applies to new or wiped brokers and to reassignments. In-sync replicas are not throttled.",
-			set: func(c *Config, v string) error { return parseBytes(&c.CopyRate, v, 64<<10, math.MaxInt64) }},
+			set: func(c *Config, v string) error { return parseBytes(&c.CatchUpRate, v, 64<<10, math.MaxInt64) }},
 		{Name: DiskLoop, Type: "auto, io_uring or posix", Default: LoopAuto,
 			Doc: "Disk I/O backend: io_uring, or blocking system calls on threads (posix). auto uses io_uring if it " +
 				"works in the data directory, and otherwise logs the reason and uses posix.",

@@ -51,7 +51,7 @@ func parseVoter(text string) (v event.Voter, err error) {
 	if err != nil || p == 0 {
 		return v, fmt.Errorf("%q: invalid port %q: must be 1 to 65535", text, port)
 	}
-	if (Address{Host: host}).Everywhere() {
+	if (Address{Host: host}).IsWildcard() {
 		return v, fmt.Errorf("%q has a wildcard host: use an address that other brokers can reach", text)
 	}
 	v.Node, v.Address = event.NodeID(n), net.JoinHostPort(host, strconv.FormatUint(p, 10))
@@ -59,7 +59,7 @@ func parseVoter(text string) (v event.Voter, err error) {
 }
 
 // LocalVoter returns this broker's quorum entry, which holds its inter-broker address. ok is false if it has none.
-func (c *Config) Own() (v event.Voter, ok bool) {
+func (c *Config) LocalVoter() (v event.Voter, ok bool) {
 	i := slices.IndexFunc(c.Quorum, func(v event.Voter) bool { return v.Node == event.NodeID(c.NodeID) })
 	if i < 0 {
 		return event.Voter{}, false
@@ -69,7 +69,7 @@ func (c *Config) Own() (v event.Voter, ok bool) {
 
 // checkQuorum checks that a configured quorum includes this broker.
 func (c *Config) checkQuorum() error {
-	if _, ok := c.Own(); ok || len(c.Quorum) == 0 {
+	if _, ok := c.LocalVoter(); ok || len(c.Quorum) == 0 {
 		return nil
 	}
 	var ids []string

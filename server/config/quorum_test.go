@@ -21,7 +21,7 @@ func TestParseQuorum(t *testing.T) {
 	if !slices.Equal(c.Quorum, want) {
 		t.Errorf("got %+v", c.Quorum)
 	}
-	if own, ok := c.Own(); !ok || own != want[1] {
+	if own, ok := c.LocalVoter(); !ok || own != want[1] {
 		t.Errorf("got local voter %+v", own)
 	}
 	if alone, err := Load("", nil, nil); err != nil || alone.Quorum != nil {

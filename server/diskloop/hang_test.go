@@ -31,7 +31,7 @@ func TestLoops_DoNotHangWithTheDisk(t *testing.T) {
 			time.Sleep(10 * time.Millisecond) // the next write changes mtime, which the file system journals
 			write()
 			w.await()
-			d.Slow(t, device.Hang)
+			d.SetDelay(t, device.Hang)
 			write()
 			go commit(d.Dir)
 			time.Sleep(200 * time.Millisecond)
@@ -45,7 +45,7 @@ func TestLoops_DoNotHangWithTheDisk(t *testing.T) {
 			case <-time.After(10 * time.Second):
 				t.Error("submitting to a hung disk blocked the caller")
 			}
-			d.Slow(t, 0)
+			d.SetDelay(t, 0)
 			<-begun
 			w.await()
 			w.await()

@@ -78,7 +78,7 @@ func TestOpen_RejectsRegularFile(t *testing.T) {
 
 func TestLock_ExcludesBrokers(t *testing.T) {
 	root := t.TempDir()
-	if _, err := Hold(root); !errors.Is(err, os.ErrNotExist) {
+	if _, err := Lock(root); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("unused directory: got %v, want ErrNotExist", err)
 	}
 	d, err := Open(root)
@@ -86,13 +86,13 @@ func TestLock_ExcludesBrokers(t *testing.T) {
 		t.Fatal(err)
 	}
 	var held *InUse
-	if _, err := Hold(root); !errors.As(err, &held) {
+	if _, err := Lock(root); !errors.As(err, &held) {
 		t.Errorf("locked directory: got %v, want InUse", err)
 	}
 	if err := d.Close(); err != nil {
 		t.Fatal(err)
 	}
-	release, err := Hold(root)
+	release, err := Lock(root)
 	if err != nil {
 		t.Fatal(err)
 	}

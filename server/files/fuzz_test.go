@@ -39,7 +39,7 @@ func FuzzName(f *testing.F) {
 			Encode: func(file event.File) []byte { return []byte(path.Base(file.Path())) },
 			Same:   func(file, again event.File) bool { return file == again },
 		}
-		names.Judge(t, name)
+		names.Check(t, name)
 		if m, ok := ParseStore(string(name)); ok &&
 			(event.File{Kind: event.DirStore, Store: m}).Path() != string(name) {
 			t.Fatalf("ParseStore accepted non-canonical name %q as %v", name, m)

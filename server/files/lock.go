@@ -33,7 +33,7 @@ func (e *InUse) Error() string {
 
 // Lock locks the data directory root for offline inspection, without modifying it. It returns *InUse if the directory
 // is already locked, and fs.ErrNotExist if no broker has ever used it.
-func Hold(root string) (release func() error, err error) {
+func Lock(root string) (release func() error, err error) {
 	lock, err := os.OpenFile(filepath.Join(root, lockName), os.O_RDWR, 0)
 	if err != nil {
 		return nil, err

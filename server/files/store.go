@@ -69,7 +69,7 @@ func (r *storeReader) read(m event.Machine) *store.Files {
 			var unread []int64
 			chunk.Data, unread = r.file(c)
 			for _, at := range unread {
-				chunk.Unread = append(chunk.Unread, journal.Span{From: at, To: at + event.BlockSize})
+				chunk.Unreadable = append(chunk.Unreadable, journal.Span{From: at, To: at + event.BlockSize})
 			}
 		}
 		f.Chunks = append(f.Chunks, chunk)

@@ -29,23 +29,23 @@ func New(workers int) *Broker {
 func (b *Broker) Stripe(id event.ConnID) *Stripe { return &b.stripes[id%numStripes] }
 
 // Gauges holds values that the server tracks itself and samples at each scrape.
-type Facts struct {
-	Connections      int
-	InFlight         int   // requests accepted and awaiting a response
-	RequestBytes     int64 // total size of those requests
-	ConnectionBytes  int64 // buffered requests, including partial ones, and responses
-	BuffersUsed      int64 // bytes of core buffers in use
-	BuffersFree      int64 // bytes of core buffers pooled for reuse
-	DiskFree         int64 // bytes available to this user on the data file system
-	DiskSize         int64
-	DiskAsked        bool // DiskFree and DiskSize are valid
-	Ready            bool
-	RequestBytesMost int64
-	Orphans          int // partitions without a leader; set only on the active controller
+type Gauges struct {
+	Connections       int
+	InFlight          int   // requests accepted and awaiting a response
+	RequestBytes      int64 // total size of those requests
+	ConnectionBytes   int64 // buffered requests, including partial ones, and responses
+	BuffersUsed       int64 // bytes of core buffers in use
+	BuffersFree       int64 // bytes of core buffers pooled for reuse
+	DiskFree          int64 // bytes available to this user on the data file system
+	DiskSize          int64
+	DiskKnown         bool // DiskFree and DiskSize are valid
+	Ready             bool
+	RequestBytesLimit int64
+	Leaderless        int // partitions without a leader; set only on the active controller
 }
 
 // Source supplies a broker's metrics at each scrape.
 type Source interface {
 	Counts() *Broker
-	Facts() Facts
+	Gauges() Gauges
 }

@@ -30,7 +30,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	b.collectRequests(to)
 	b.Connections.collect(to)
 	b.peers.collect(to)
-	c.source.Facts().collect(to)
+	c.source.Gauges().collect(to)
 	for i, worker := range b.Workers {
 		worker.collect(to, i)
 	}
@@ -98,16 +98,16 @@ func (c *Connections) collect(to chan<- prometheus.Metric) {
 	}
 }
 
-func (f Facts) collect(to chan<- prometheus.Metric) {
+func (f Gauges) collect(to chan<- prometheus.Metric) {
 	gauge(to, connections, f.Connections)
-	gauge(to, partitionsLeaderless, f.Orphans)
+	gauge(to, partitionsLeaderless, f.Leaderless)
 	gauge(to, requestsInFlight, f.InFlight)
 	gauge(to, requestBytes, f.RequestBytes)
-	gauge(to, requestBytesLimit, f.RequestBytesMost)
+	gauge(to, requestBytesLimit, f.RequestBytesLimit)
 	gauge(to, connectionBytes, f.ConnectionBytes)
 	gauge(to, bufferBytes, f.BuffersUsed, "used")
 	gauge(to, bufferBytes, f.BuffersFree, "free")
-	if f.DiskAsked {
+	if f.DiskKnown {
 		gauge(to, diskFree, f.DiskFree)
 		gauge(to, diskSize, f.DiskSize)
 	}
@@ -124,14 +124,14 @@ func (w *Worker) collect(to chan<- prometheus.Metric, number int) {
 	counter(to, loopTurns, s.Turns, worker)
 	counter(to, loopEvents, s.Events, worker)
 	gauge(to, partitions, s.Shard.Store.Partitions, worker)
-	gauge(to, produceWaiting, s.Shard.Held, worker)
-	counter(to, produceThrottled, s.Shard.EverHeld, worker)
+	gauge(to, produceWaiting, s.Shard.Blocked, worker)
+	counter(to, produceThrottled, s.Shard.TotalBlocked, worker)
 	counter(to, appendedBatches, s.Shard.Batches, worker)
 	counter(to, appendedRecords, s.Shard.Records, worker)
 	counter(to, appendedBytes, s.Shard.Bytes, worker)
 	collectReplicas(to, &s.Shard, worker)
 	gauge(to, tailBytes, s.Shard.Store.Unwritten, worker, "unwritten")
-	gauge(to, tailBytes, s.Shard.Store.Warm, worker, "cached")
+	gauge(to, tailBytes, s.Shard.Store.Cached, worker, "cached")
 	w.collectScrub(to, s.Shard.Store.Scrub, s.Metadata.Scrub, worker)
 	collectStore(to, &s.Shard.Store, "shard-"+worker)
 	if s.Metadata != (store.Stats{}) {
@@ -141,23 +141,23 @@ func (w *Worker) collect(to chan<- prometheus.Metric, number int) {
 }
 
 func collectQuorum(to chan<- prometheus.Metric, s *broker.Stats) {
-	gauge(to, isController, boolToInt(s.Leads))
-	gauge(to, controllerKnown, boolToInt(s.Led))
+	gauge(to, isController, boolToInt(s.IsController))
+	gauge(to, controllerKnown, boolToInt(s.HasController))
 }
 
 // collectReplicas emits a shard's replication metrics.
 func collectReplicas(to chan<- prometheus.Metric, s *shard.Stats, worker string) {
-	gauge(to, partitionsLed, s.Survey.Led, worker)
-	gauge(to, partitionsFollowed, s.Survey.Followed, worker)
-	gauge(to, underReplicated, s.Survey.Thin, worker)
-	gauge(to, underMinISR, s.Survey.Short, worker)
-	gauge(to, followerLag, s.Survey.Lag, worker)
-	counter(to, isrChanges, s.Survey.Shrinks, worker, "shrink")
-	counter(to, isrChanges, s.Survey.Expansions, worker, "expand")
+	gauge(to, partitionsLed, s.Replication.Led, worker)
+	gauge(to, partitionsFollowed, s.Replication.Followed, worker)
+	gauge(to, underReplicated, s.Replication.UnderReplicated, worker)
+	gauge(to, underMinISR, s.Replication.UnderMinISR, worker)
+	gauge(to, followerLag, s.Replication.Lag, worker)
+	counter(to, isrChanges, s.Replication.Shrinks, worker, "shrink")
+	counter(to, isrChanges, s.Replication.Expansions, worker, "expand")
 	counter(to, replicasStopped, len(s.Stopped), worker)
-	counter(to, uncleanTruncations, len(s.GivenUp), worker)
-	counter(to, replicaMismatches, len(s.Unlike), worker)
-	counter(to, replicatedBytes, s.Copied, worker)
+	counter(to, uncleanTruncations, len(s.UncleanTruncations), worker)
+	counter(to, replicaMismatches, len(s.Mismatches), worker)
+	counter(to, replicatedBytes, s.ReplicatedBytes, worker)
 	counter(to, partitionsRepaired, len(s.Repaired), worker)
 }
 
@@ -173,16 +173,16 @@ func (w *Worker) collectScrub(to chan<- prometheus.Metric, s, meta store.ScrubSt
 	}
 	age := event.Time(0)
 	if ended > 0 {
-		age = max(w.Beat()-ended, 0)
+		age = max(w.LastTurn()-ended, 0)
 	}
 	gauge(to, scrubAge, int64(age/event.Second), worker)
 }
 
 // collectStore emits the metrics common to shard and metadata stores. name is the store's directory.
 func collectStore(to chan<- prometheus.Metric, s *store.Stats, name string) {
-	gauge(to, journalOccupied, s.Occupied+s.Referred, name)
+	gauge(to, journalOccupied, s.Occupied+s.Referenced, name)
 	gauge(to, journalCapacity, s.Capacity, name)
-	gauge(to, journalInFlight, s.Flying, name)
+	gauge(to, journalInFlight, s.InFlight, name)
 	counter(to, readFailures, s.BadReads, name)
 	gauge(to, diskFull, boolToInt(s.Full), name)
 	gauge(to, diskFailed, boolToInt(s.ReadOnly), name)
@@ -196,7 +196,7 @@ func (b *Broker) collectTotals(to chan<- prometheus.Metric) {
 		for t := range numTargets {
 			flushes[t].add(&c.flushes[t])
 		}
-		lost, unreadable := countOffline(c.Read().Wounded)
+		lost, unreadable := countOffline(c.Read().Damaged)
 		atStart, byReader = atStart+lost, byReader+unreadable
 	}
 	for t := range numTargets {
@@ -207,7 +207,7 @@ func (b *Broker) collectTotals(to chan<- prometheus.Metric) {
 }
 
 // countOffline counts damaged partitions by whether their first damage was found by recovery or by a read.
-func countOffline(damaged []shard.Wounded) (recovery, read int) {
+func countOffline(damaged []shard.DamagedRange) (recovery, read int) {
 	for i := range damaged {
 		switch w := &damaged[i]; {
 		case i > 0 && damaged[i-1].TP == w.TP:

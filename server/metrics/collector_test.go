@@ -21,18 +21,18 @@ import (
 // source is a fixed Source.
 type source struct {
 	counts *Broker
-	gauges Facts
+	gauges Gauges
 }
 
 func (s source) Counts() *Broker { return s.counts }
-func (s source) Facts() Facts    { return s.gauges }
+func (s source) Gauges() Gauges  { return s.gauges }
 
 // populatedSource returns a two-worker broker with sample data for every metric.
 func populatedSource() source {
 	b := New(2)
 	b.Connections.Opened()
-	b.Connections.Refused(TooFast)
-	b.Connections.Ended(SlowReader)
+	b.Connections.Rejected(RateLimited)
+	b.Connections.Closed(SlowReader)
 	s := b.Stripe(1)
 	s.Received(100)
 	s.Sent(50)
@@ -45,20 +45,20 @@ func populatedSource() source {
 	b.Stripe(2).Served(kafka.KeyCreateTopics, event.Second, &event.CreateTopicsReply{Topics: []event.CreateTopicReply{
 		{Code: event.CodeTopicAlreadyExists},
 	}})
-	b.Brokers().Served(kafka.KeyVote, event.Second, &event.Packet{})
-	b.QuestionEnded(event.StatusOK)
-	b.QuestionEnded(event.StatusNotFound)
-	b.QuestionEnded(event.StatusIOError)
-	b.Stripe(3).AnsweredAtOnce(kafka.KeyAPIVersions)
-	b.Workers[0].Flushed(Journal, 200*event.Microsecond)
+	b.PeerStripe().Served(kafka.KeyVote, event.Second, &event.Packet{})
+	b.PeerRequestCompleted(event.StatusOK)
+	b.PeerRequestCompleted(event.StatusNotFound)
+	b.PeerRequestCompleted(event.StatusIOError)
+	b.Stripe(3).ServedImmediately(kafka.KeyAPIVersions)
+	b.Workers[0].RecordFlush(Journal, 200*event.Microsecond)
 	tp := event.TP{Partition: 1}
-	n := Snapshot{Turns: 1, Wounded: []shard.Wounded{{TP: tp, Damage: store.Damage{Kept: true}}, {TP: tp}, {}}}
+	n := Snapshot{Turns: 1, Damaged: []shard.DamagedRange{{TP: tp, Damage: store.Damage{Kept: true}}, {TP: tp}, {}}}
 	n.Metadata.Capacity, n.Shard.Records = 1, 7
-	n.Shard.Survey = shard.Survey{Led: 5, Followed: 4, Thin: 3, Short: 2, Lag: 60, Shrinks: 9, Expansions: 8}
-	n.Shard.Copied, n.Shard.Stopped, n.Shard.Repaired = 80, make([]shard.Parted, 1), make([]shard.Repaired, 2)
-	n.Shard.Unlike, n.Shard.GivenUp = make([]shard.Unlike, 3), make([]shard.Parted, 4)
+	n.Shard.Replication = shard.ReplicationStats{Led: 5, Followed: 4, UnderReplicated: 3, UnderMinISR: 2, Lag: 60, Shrinks: 9, Expansions: 8}
+	n.Shard.ReplicatedBytes, n.Shard.Stopped, n.Shard.Repaired = 80, make([]shard.Diverged, 1), make([]shard.Repaired, 2)
+	n.Shard.Mismatches, n.Shard.UncleanTruncations = make([]shard.Mismatch, 3), make([]shard.Diverged, 4)
 	b.Workers[0].Publish(&n)
-	return source{b, Facts{DiskAsked: true, DiskFree: 5, DiskSize: 9, Ready: true, Connections: 1, Orphans: 1}}
+	return source{b, Gauges{DiskKnown: true, DiskFree: 5, DiskSize: 9, Ready: true, Connections: 1, Leaderless: 1}}
 }
 
 func registry(s Source) *prometheus.Registry {

@@ -3,44 +3,44 @@ package metrics
 import "sync/atomic"
 
 // RejectReason is the reason why a new connection was rejected.
-type Refusal uint8
+type RejectReason uint8
 
 // Reasons for rejecting a connection.
 const (
-	TooMany     Refusal = iota // max.connections
-	TooManyOfIP                // max.connections.per.ip
-	TooFast                    // max.connection.rate.per.ip
-	Stopping                   // the broker is shutting down
+	TooMany      RejectReason = iota // max.connections
+	TooManyPerIP                     // max.connections.per.ip
+	RateLimited                      // max.connection.rate.per.ip
+	Stopping                         // the broker is shutting down
 	numRejectReasons
 )
 
 // String returns the label value.
-func (r Refusal) String() string {
+func (r RejectReason) String() string {
 	return [...]string{"max_connections", "max_connections_per_ip", "rate_per_ip", "stopping"}[r]
 }
 
 // CloseReason is the reason why an accepted connection was closed.
-type Ending uint8
+type CloseReason uint8
 
 // Reasons for closing a connection.
 const (
-	ByClient    Ending = iota // the client closed it
-	Idle                      // connections.max.idle.ms
-	NoRequest                 // connections.first.request.ms
-	BadFrame                  // invalid request length
-	BadRequest                // malformed request
-	SlowReader                // the client did not read its responses in time
-	NoResponse                // an acks=0 request failed; closing is the only way to notify the client
-	Broken                    // a socket operation failed
-	ByBroker                  // requested by the core
-	BrokerEnded               // the broker stopped
-	NoRoom                    // queued.max.request.bytes
-	SlowSender                // a large request was not completed in time
+	ByClient          CloseReason = iota // the client closed it
+	Idle                                 // connections.max.idle.ms
+	NoRequest                            // connections.first.request.ms
+	BadFrame                             // invalid request length
+	BadRequest                           // malformed request
+	SlowReader                           // the client did not read its responses in time
+	NoResponse                           // an acks=0 request failed; closing is the only way to notify the client
+	NetworkError                         // a socket operation failed
+	ByBroker                             // requested by the core
+	BrokerStopped                        // the broker stopped
+	RequestMemoryFull                    // queued.max.request.bytes
+	SlowSender                           // a large request was not completed in time
 	numCloseReasons
 )
 
 // String returns the label value.
-func (e Ending) String() string {
+func (e CloseReason) String() string {
 	return [...]string{"client", "idle", "no_first_request", "bad_frame", "bad_request", "slow_reader",
 		"failed_without_response",
 		"network_error", "broker", "stopped", "request_memory_full", "slow_sender"}[e]
@@ -57,7 +57,7 @@ type Connections struct {
 func (c *Connections) Opened() { c.opened.Add(1) }
 
 // Rejected counts a rejected connection.
-func (c *Connections) Refused(reason Refusal) { c.rejected[reason].Add(1) }
+func (c *Connections) Rejected(reason RejectReason) { c.rejected[reason].Add(1) }
 
 // Closed counts the close of an accepted connection.
-func (c *Connections) Ended(reason Ending) { c.closed[reason].Add(1) }
+func (c *Connections) Closed(reason CloseReason) { c.closed[reason].Add(1) }

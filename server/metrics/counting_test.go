@@ -23,8 +23,8 @@ func TestCounting_AllocatesNothing(t *testing.T) {
 		s.Served(kafka.KeyProduce, event.Millisecond, produced)
 		s.Served(kafka.KeyFetch, event.Millisecond, fetched)
 		s.Served(kafka.KeyCreateTopics, event.Millisecond, created)
-		b.Workers[0].Turned(1)
-		b.Workers[0].Flushed(Journal, event.Millisecond)
+		b.Workers[0].RecordTurn(1)
+		b.Workers[0].RecordFlush(Journal, event.Millisecond)
 		b.Workers[0].Publish(&snapshot)
 	}); n != 0 {
 		t.Errorf("got %.0f allocations, want 0", n)

@@ -37,7 +37,7 @@ func (f *errorCounts) countAll(api int, reply event.Body) {
 	case *event.DeleteTopicsReply:
 		countEach(f, api, r.Topics, func(t *event.DeleteTopicReply) event.Code { return t.Code })
 	case *event.CreatePartitionsReply:
-		countEach(f, api, r.Topics, func(t *event.GrowTopicReply) event.Code { return t.Code })
+		countEach(f, api, r.Topics, func(t *event.CreatePartitionsResult) event.Code { return t.Code })
 	case *event.DeleteRecordsReply:
 		countEach(f, api, r.Partitions, func(p *event.DeleteRecordsPartitionReply) event.Code { return p.Code })
 	case *event.AlterConfigsReply:
@@ -45,15 +45,15 @@ func (f *errorCounts) countAll(api int, reply event.Body) {
 	case *event.DescribeConfigsReply:
 		countEach(f, api, r.Resources, func(c *event.ConfigResourceReply) event.Code { return c.Code })
 	case *event.AlterPartitionReassignmentsReply:
-		countEach(f, api, r.Partitions, func(p *event.PartitionDecided) event.Code { return p.Code })
+		countEach(f, api, r.Partitions, func(p *event.PartitionResult) event.Code { return p.Code })
 	case *event.ElectLeadersReply:
 		f.count(api, r.Code)
-		countEach(f, api, r.Partitions, func(p *event.PartitionDecided) event.Code { return p.Code })
+		countEach(f, api, r.Partitions, func(p *event.PartitionResult) event.Code { return p.Code })
 	case *event.FindCoordinatorReply:
 		countEach(f, api, r.Coordinators, func(c *event.CoordinatorReply) event.Code { return c.Code })
 	case *event.InitProducerIDReply:
 		f.count(api, r.Code)
-	case *event.Decided:
+	case *event.AdminReply:
 		f.count(api, r.Code)
 	case *event.DescribeQuorumReply:
 		f.count(api, r.Code)

@@ -20,7 +20,7 @@ var outcomes = [...]string{"ok", "unsent", "lost"}
 
 // PeerRequestCompleted counts a request to another broker. StatusOK means that it got a response, and StatusNotFound
 // that it was never sent. With any other status it may or may not have arrived.
-func (b *Broker) QuestionEnded(status event.Status) {
+func (b *Broker) PeerRequestCompleted(status event.Status) {
 	switch status {
 	case event.StatusOK:
 		b.peers.completed[0].Add(1)
@@ -32,7 +32,7 @@ func (b *Broker) QuestionEnded(status event.Status) {
 }
 
 // PeerStripe returns the counters for connections from other brokers, which are excluded from client metrics.
-func (b *Broker) Brokers() *Stripe { return &b.peers.Stripe }
+func (b *Broker) PeerStripe() *Stripe { return &b.peers.Stripe }
 
 func (p *peers) collect(to chan<- prometheus.Metric) {
 	var t total

@@ -55,7 +55,7 @@ func (s *Stripe) Served(key kafka.Key, took event.Time, reply event.Body) {
 }
 
 // ServedImmediately counts a request that the protocol layer handled without the core.
-func (s *Stripe) AnsweredAtOnce(key kafka.Key) { s.requests[apiIndex(key)].observe(0) }
+func (s *Stripe) ServedImmediately(key kafka.Key) { s.requests[apiIndex(key)].observe(0) }
 
 // apiIndex returns the index of key in kafka.APIs, or the slot for unknown keys.
 func apiIndex(key kafka.Key) int {

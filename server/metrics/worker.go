@@ -49,17 +49,17 @@ type Snapshot struct {
 	Turns, Events uint64
 	Ready         bool
 	// Damaged lists the damaged ranges. The slice is replaced on change, never modified in place.
-	Wounded []shard.Wounded
+	Damaged []shard.DamagedRange
 }
 
 // RecordTurn records the end of an event-loop iteration.
-func (w *Worker) Turned(now event.Time) { w.lastTurn.Store(int64(now)) }
+func (w *Worker) RecordTurn(now event.Time) { w.lastTurn.Store(int64(now)) }
 
 // LastTurn returns the time at which the latest event-loop iteration ended.
-func (w *Worker) Beat() event.Time { return event.Time(w.lastTurn.Load()) }
+func (w *Worker) LastTurn() event.Time { return event.Time(w.lastTurn.Load()) }
 
 // RecordFlush records a durable write's latency, from submission until the event loop saw the completion.
-func (w *Worker) Flushed(t Target, took event.Time) { w.flushes[t].observe(took) }
+func (w *Worker) RecordFlush(t Target, took event.Time) { w.flushes[t].observe(took) }
 
 // Publish replaces the snapshot without blocking. It returns false if a reader holds the lock; the caller should
 // retry in a later turn.

@@ -41,7 +41,7 @@ func (s *Server) brokerConfig(shards int) (broker.Config, error) {
 	}
 	c.Endpoints = []event.Endpoint{{Name: "PLAINTEXT", Host: at.Host, Port: uint16(at.Port)}}
 	c.Configs = coreConfigs(&s.config)
-	own, _ := s.config.Own()
+	own, _ := s.config.LocalVoter()
 	c.Quorum, c.Address = s.config.Quorum, own.Address
 	if len(c.Quorum) >= defaultReplicas {
 		c.Replicas = defaultReplicas
@@ -50,8 +50,8 @@ func (s *Server) brokerConfig(shards int) (broker.Config, error) {
 	c.SetJournalBytes(s.config.JournalBytes)
 	c.SetDiskReserve(s.config.ReserveBytes)
 	c.SetScrub(event.Time(s.config.ScrubPeriod), s.config.ScrubRate)
-	c.BulkRate = s.config.CopyRate
-	c.Lent = s.config.ResponseBytes
+	c.CatchUpRate = s.config.CatchUpRate
+	c.MaxResponseBytes = s.config.ResponseBytes
 	c.Metadata.Alloc = s.buffers.Alloc
 	for i := range c.Shards {
 		c.Shards[i].Alloc = s.buffers.Alloc
@@ -66,14 +66,14 @@ const maxDefaultShards = 16
 // shardCount returns the number of shards to run, given the metadata store's hard state. num.shards takes precedence.
 // Otherwise a new directory gets one shard per CPU, an interrupted resharding keeps its target, and any other
 // directory keeps its count.
-func (s *Server) shardCount(hard store.Hard) int {
+func (s *Server) shardCount(hard store.HardState) int {
 	switch {
 	case s.config.Shards != 0:
 		return s.config.Shards
 	case hard.Cluster.IsZero():
 		return min(runtime.GOMAXPROCS(0), maxDefaultShards)
-	case hard.Moving != 0:
-		return int(hard.Moving)
+	case hard.ReshardTo != 0:
+		return int(hard.ReshardTo)
 	}
 	return recordedShards(hard)
 }
@@ -95,7 +95,7 @@ func (s *Server) advertisedAddress() (config.Address, error) {
 	if at.Port == 0 {
 		at.Port = int32(bound)
 	}
-	if !at.Everywhere() {
+	if !at.IsWildcard() {
 		return at, nil
 	}
 	if at.Host, err = os.Hostname(); err != nil {

@@ -56,7 +56,7 @@ func (cs *clients) workerOf(id event.ConnID) int { return int(id % event.ConnID(
 
 // add assigns c an ID and registers it, or returns the reason for rejecting it. setup runs once c has its ID, before
 // other goroutines can see c.
-func (cs *clients) add(c *connection, setup func()) (reason metrics.Refusal, ok bool) {
+func (cs *clients) add(c *connection, setup func()) (reason metrics.RejectReason, ok bool) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	switch {
@@ -98,7 +98,7 @@ func (cs *clients) remove(c *connection) {
 }
 
 // closeAll closes every connection and rejects new ones.
-func (cs *clients) closeAll(reason metrics.Ending, detail string) {
+func (cs *clients) closeAll(reason metrics.CloseReason, detail string) {
 	cs.mu.Lock()
 	cs.stopped = true
 	cs.mu.Unlock()

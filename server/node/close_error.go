@@ -9,7 +9,7 @@ import (
 
 // closeError closes a connection for a known reason. Any other error counts as a network failure.
 type closeError struct {
-	reason metrics.Ending
+	reason metrics.CloseReason
 	detail string
 }
 
@@ -18,7 +18,7 @@ func (e *closeError) Error() string { return e.detail }
 
 // fail closes the connection because of err.
 func (c *connection) fail(err error) {
-	reason := metrics.Broken
+	reason := metrics.NetworkError
 	if e := (*closeError)(nil); errors.As(err, &e) {
 		reason = e.reason
 	}

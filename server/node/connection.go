@@ -100,7 +100,7 @@ func (c *connection) serve() {
 }
 
 // close closes the connection and drops its pending requests. Any goroutine may call it; the first reason wins.
-func (c *connection) close(reason metrics.Ending, detail string) {
+func (c *connection) close(reason metrics.CloseReason, detail string) {
 	c.mu.Lock()
 	if c.closed {
 		c.mu.Unlock()
@@ -108,7 +108,7 @@ func (c *connection) close(reason metrics.Ending, detail string) {
 	}
 	c.closed, c.reason = true, detail
 	c.pending = pendingRequests{}
-	c.server.counters.Connections.Ended(reason)
+	c.server.counters.Connections.Closed(reason)
 	held := c.held
 	c.held = 0
 	memory := c.frames.Abandon()

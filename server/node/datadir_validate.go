@@ -16,7 +16,7 @@ import (
 type dirState struct {
 	root     string
 	machines []event.Machine // the metadata store, then the shards
-	stores   []store.Standing
+	stores   []store.Examination
 }
 
 // validateDataDir rejects a data directory whose stores are missing, inconsistent, or invalid according to their hard
@@ -48,7 +48,7 @@ func validateDataDir(root string, node event.NodeID, shards int) error {
 // FindStoreMismatch returns why a broker would reject the data directory root even if each store is valid on its own:
 // a store is missing, misplaced or stale. It returns "" if the stores are consistent, or if one is itself invalid,
 // which inspecting that store reports. The directory must not be in use.
-func Apart(root string) (string, error) {
+func FindStoreMismatch(root string) (string, error) {
 	hard, err := readMetadataHardState(root)
 	if err != nil {
 		return "", err
@@ -93,16 +93,16 @@ func (x *dirState) findMismatch() (string, error) {
 
 // readMetadataHardState returns the metadata store's hard state. The result is zero if the directory is new or the
 // hard state is invalid; validateDataDir reports the latter.
-func readMetadataHardState(root string) (store.Hard, error) {
+func readMetadataHardState(root string) (store.HardState, error) {
 	small, err := files.ReadStoreWithoutJournal(root, event.MetadataManager)
 	if err != nil {
-		return store.Hard{}, wrapReadError(err)
+		return store.HardState{}, wrapReadError(err)
 	}
 	return store.Examine(small).Hard, nil
 }
 
 // recordedShards returns the directory's shard count. Directories that predate sharding record 0 and have one shard.
-func recordedShards(hard store.Hard) int { return max(1, int(hard.Shards)) }
+func recordedShards(hard store.HardState) int { return max(1, int(hard.Shards)) }
 
 func wrapReadError(err error) error {
 	if errors.Is(err, syscall.ENOTDIR) {
@@ -164,7 +164,7 @@ func (x *dirState) findMisplacedPartition() (string, error) {
 func (x *dirState) findStaleShard() (string, error) {
 	for i := range x.machines[1:] {
 		if shard := &x.stores[1+i]; !shard.Empty {
-			if reason := broker.OlderShard(&x.stores[0].Hard, &shard.Hard, i); reason != "" {
+			if reason := broker.CheckStaleShard(&x.stores[0].Hard, &shard.Hard, i); reason != "" {
 				return reason, nil
 			}
 		}

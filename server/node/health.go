@@ -19,7 +19,7 @@ func (s *Server) Live() []health.Check {
 	var checks []health.Check
 	for i, c := range s.counters.Workers {
 		name := fmt.Sprintf("shard-%d", i)
-		sinceTurn := now - c.Beat()
+		sinceTurn := now - c.LastTurn()
 		if c.Read().Ready && !s.state.isHalted() && sinceTurn > stallThreshold {
 			checks = append(checks,
 				health.Failed(name, fmt.Sprintf("event loop stalled: no progress for %s. Restart the broker",

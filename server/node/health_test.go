@@ -16,8 +16,8 @@ func TestLive_DetectsStalledLoop(t *testing.T) {
 	for i, c := range s.counters.Workers {
 		c.Publish(&metrics.Snapshot{Ready: i < 2})
 	}
-	s.counters.Workers[0].Turned(now)
-	s.counters.Workers[1].Turned(now - 40*event.Second)
+	s.counters.Workers[0].RecordTurn(now)
+	s.counters.Workers[1].RecordTurn(now - 40*event.Second)
 	checks := s.Live()
 	if len(checks) != 3 || !checks[0].OK || checks[1].OK || !checks[2].OK ||
 		!strings.Contains(checks[1].Reason, "no progress for 40s") {
@@ -64,7 +64,7 @@ func TestLoop_TurnsWhenIdle(t *testing.T) {
 	}()
 	time.Sleep(2500 * time.Millisecond)
 	now, _ := l.clock.read()
-	if beat := l.stats.counters.Beat(); now-beat > 2*idleTurnInterval {
+	if beat := l.stats.counters.LastTurn(); now-beat > 2*idleTurnInterval {
 		t.Errorf("last turn was %s ago, want at most 2s", time.Duration(now-beat))
 	}
 	l.queue.push(event.Event{Kind: event.KindStop})

@@ -27,7 +27,7 @@ func (r *relay) Step(ev *event.Event, out *event.Buf) {
 	other := event.Machine{Role: event.RoleShard, Index: uint8(1 - r.worker)}
 	switch ev.Kind {
 	case event.KindRequest:
-		out.SendMachine(other, ev.RequestID, &event.Forget{})
+		out.SendMachine(other, ev.RequestID, &event.CancelRequest{})
 	case event.KindMessage:
 		if _, back := ev.Body.(*event.ShardUnwatch); back {
 			r.done[ev.RequestID.Conn] <- ev.RequestID.Seq

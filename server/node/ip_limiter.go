@@ -62,16 +62,16 @@ func sourceOf(socket net.Conn) netip.Addr {
 }
 
 // admit counts a new connection from an address, or returns the reason for rejecting it.
-func (s *ipLimiter) admit(from netip.Addr, now event.Time) (reason metrics.Refusal, ok bool) {
+func (s *ipLimiter) admit(from netip.Addr, now event.Time) (reason metrics.RejectReason, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	x := s.find(from, now)
 	if x.open >= s.limit && x != &s.overflow {
-		return metrics.TooManyOfIP, false
+		return metrics.TooManyPerIP, false
 	}
 	if s.interval > 0 && !from.IsLoopback() {
 		if x.usedUntil = max(x.usedUntil, now); x.usedUntil-now > burstWindow-s.interval {
-			return metrics.TooFast, false
+			return metrics.RateLimited, false
 		}
 		x.usedUntil += s.interval
 	}

@@ -23,7 +23,7 @@ func TestIPLimiter_LimitsRate(t *testing.T) {
 	if admitted != 50 { // 5 seconds at 10 per second
 		t.Errorf("admitted a burst of %d, want 50", admitted)
 	}
-	if reason, ok := s.admit(one, 0); ok || reason != metrics.TooFast {
+	if reason, ok := s.admit(one, 0); ok || reason != metrics.RateLimited {
 		t.Errorf("got reason %s, admitted %v, want a rate limit rejection", reason, ok)
 	}
 	if _, ok := s.admit(other, 0); !ok {
@@ -46,7 +46,7 @@ func TestIPLimiter_LimitsOpenConnections(t *testing.T) {
 	s := newIPLimiter(2, 0)
 	one := netip.MustParseAddr("10.0.0.1")
 	for i := range 3 {
-		if reason, ok := s.admit(one, 0); ok != (i < 2) || !ok && reason != metrics.TooManyOfIP {
+		if reason, ok := s.admit(one, 0); ok != (i < 2) || !ok && reason != metrics.TooManyPerIP {
 			t.Errorf("connection %d: admitted %v (%s), want only the first two admitted", i, ok, reason)
 		}
 	}

@@ -36,7 +36,7 @@ func (s *Server) accept(l net.Listener, brokers bool) {
 
 // admit registers socket as a connection unless that would exceed a limit. Brokers are exempt from the client limits,
 // so that clients cannot cut a broker off from its cluster.
-func (s *Server) admit(socket net.Conn, broker bool) (c *connection, reason metrics.Refusal, ok bool) {
+func (s *Server) admit(socket net.Conn, broker bool) (c *connection, reason metrics.RejectReason, ok bool) {
 	c = newConnection(socket, s, broker)
 	if !broker {
 		now, _ := s.clock.read()
@@ -50,7 +50,7 @@ func (s *Server) admit(socket net.Conn, broker bool) (c *connection, reason metr
 		c.worker = s.loops[s.clients.workerOf(c.id)]
 		c.counters = s.counters.Stripe(c.id)
 		if broker {
-			c.counters = s.counters.Brokers()
+			c.counters = s.counters.PeerStripe()
 		}
 	})
 	if !ok && !broker {
@@ -73,8 +73,8 @@ func (s *Server) limitsOf(c *connection) conn.Limits {
 }
 
 // reject closes a socket that was not admitted and logs the reason.
-func (s *Server) reject(socket net.Conn, reason metrics.Refusal, broker bool) {
-	s.counters.Connections.Refused(reason)
+func (s *Server) reject(socket net.Conn, reason metrics.RejectReason, broker bool) {
+	s.counters.Connections.Rejected(reason)
 	client := socket.RemoteAddr().String()
 	_ = socket.Close() // nothing was written to it
 	switch {
@@ -85,10 +85,10 @@ func (s *Server) reject(socket net.Conn, reason metrics.Refusal, broker bool) {
 	case reason == metrics.TooMany:
 		s.warnings.warn("total limit", "connection rejected: max.connections reached", "client", client,
 			"limit", s.clients.limit)
-	case reason == metrics.TooManyOfIP:
+	case reason == metrics.TooManyPerIP:
 		s.warnings.warn("per-IP limit", "connection rejected: max.connections.per.ip reached", "client", client,
 			"limit", s.config.MaxConnectionsPerIP)
-	case reason == metrics.TooFast:
+	case reason == metrics.RateLimited:
 		s.warnings.warn("rate limit", "connection rejected: max.connection.rate.per.ip exceeded", "client", client,
 			"per_second", s.config.MaxConnectionRate)
 	}

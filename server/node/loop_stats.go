@@ -31,7 +31,7 @@ func (p *loopStats) recordTurn(at event.Time, events int) {
 	p.current.Turns++
 	p.current.Events += uint64(events)
 	p.lastTurn, p.stale = at, true
-	p.counters.Turned(at)
+	p.counters.RecordTurn(at)
 	if at-p.publishedAt >= publishInterval {
 		p.publish(at)
 	}
@@ -40,10 +40,10 @@ func (p *loopStats) recordTurn(at event.Time, events int) {
 // publish publishes the current stats, unless a reader holds the previous ones.
 func (p *loopStats) publish(at event.Time) {
 	if p.worker != nil {
-		known := p.current.Wounds()
-		if p.current.Stats = p.worker.Stats(); p.current.Wounds() != known ||
-			slices.ContainsFunc(p.current.Wounded, lacksTopicName) {
-			p.current.Wounded = p.worker.Wounded()
+		known := p.current.DamageVersion()
+		if p.current.Stats = p.worker.Stats(); p.current.DamageVersion() != known ||
+			slices.ContainsFunc(p.current.Damaged, lacksTopicName) {
+			p.current.Damaged = p.worker.Damaged()
 		}
 	}
 	if p.counters.Publish(&p.current) {
@@ -52,7 +52,7 @@ func (p *loopStats) publish(at event.Time) {
 }
 
 // lacksTopicName reports whether damage was found before the shard learned the topic's name.
-func lacksTopicName(w shard.Wounded) bool { return w.Name == "" }
+func lacksTopicName(w shard.DamagedRange) bool { return w.Name == "" }
 
 // nextDeadline returns when an idle loop must turn to publish stats or show that it is alive.
 func (p *loopStats) nextDeadline() event.Time {

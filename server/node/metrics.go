@@ -10,10 +10,10 @@ func (s *Server) Counts() *metrics.Broker { return s.counters }
 
 // Gauges implements metrics.Source. It sums over all connections on each scrape, which keeps shared counters off the
 // request path.
-func (s *Server) Facts() metrics.Facts {
+func (s *Server) Gauges() metrics.Gauges {
 	pool := s.buffers.Stats()
-	f := metrics.Facts{
-		RequestBytes: s.requestBudget.inUse(), RequestBytesMost: requestBytes, BuffersUsed: pool.Used,
+	f := metrics.Gauges{
+		RequestBytes: s.requestBudget.inUse(), RequestBytesLimit: requestBytes, BuffersUsed: pool.Used,
 		BuffersFree: pool.Free,
 		Ready:       s.isServing(),
 	}
@@ -24,9 +24,9 @@ func (s *Server) Facts() metrics.Facts {
 		f.ConnectionBytes += int64(c.frames.Held())
 		c.mu.Unlock()
 	}
-	f.DiskFree, f.DiskSize, f.DiskAsked = s.diskSpace()
-	if meta := s.counters.Workers[0].Read(); meta.Leads && meta.Image != nil {
-		f.Orphans = countLeaderless(meta.Image)
+	f.DiskFree, f.DiskSize, f.DiskKnown = s.diskSpace()
+	if meta := s.counters.Workers[0].Read(); meta.IsController && meta.Image != nil {
+		f.Leaderless = countLeaderless(meta.Image)
 	}
 	return f
 }

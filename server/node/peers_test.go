@@ -95,7 +95,7 @@ func startTestNode(t *testing.T, id int, address string, step func(ev *event.Eve
 		s.peers.Close()
 		_ = s.closeListeners() // may already be closed
 		s.accepting.Wait()
-		s.clients.closeAll(metrics.BrokerEnded, "test finished")
+		s.clients.closeAll(metrics.BrokerStopped, "test finished")
 		s.served.Wait()
 	})
 	return sh
@@ -226,7 +226,7 @@ func TestPeers_UnresponsivePeerTimesOut(t *testing.T) {
 // Each listener closes the connection, without a response, on a request meant for the other.
 func TestListeners_ServeSeparateAPIs(t *testing.T) {
 	s := startTestNode(t, 1, freeAddress(t), nil)
-	vote := api.Ask(event.RequestID{}, &event.Packet{Message: event.Vote{}}).Frame(1)
+	vote := api.NewPeerRequest(event.RequestID{}, &event.Packet{Message: event.Vote{}}).Frame(1)
 	metadata := []byte{0, 0, 0, 14, 0, 3, 0, 1, 0, 0, 0, 1, 0xff, 0xff, 0, 0, 0, 0}
 	for _, c := range []struct {
 		name, address string

@@ -18,7 +18,7 @@ var (
 	errFirstRequestTimeout = &closeError{metrics.NoRequest,
 		"timed out waiting for the first request (connections.first.request.ms)"}
 	errPartialRequestTimeout = &closeError{metrics.SlowSender, "read timeout in the middle of a large request"}
-	errReceiveBudget         = &closeError{metrics.NoRoom,
+	errReceiveBudget         = &closeError{metrics.RequestMemoryFull,
 		"memory for incoming large requests is exhausted (queued.max.request.bytes)"}
 	errNoResponse = &closeError{metrics.NoResponse,
 		"request failed and no response can be sent, as with acks=0"}
@@ -184,7 +184,7 @@ func (c *connection) decode(taken []request) (expected int, decodeErr error) {
 		case out.Close:
 			return expected, &closeError{metrics.BadRequest, "request rejected: " + out.Reason}
 		case out.Body == nil:
-			c.counters.AnsweredAtOnce(kafka.KeyOf(r.frame))
+			c.counters.ServedImmediately(kafka.KeyOf(r.frame))
 			c.localReplies = append(c.localReplies, reply{seq: r.seq, frameSize: len(r.frame), bufs: out.Response})
 		default:
 			r.pending, r.since = out.Pending, now

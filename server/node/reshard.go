@@ -14,12 +14,12 @@ import (
 
 // validateBeforeReshard validates the data directory with its current shard count rather than the target. After an
 // interrupted resharding it can check only the metadata store; resharding validates the rest.
-func (s *Server) validateBeforeReshard(hard store.Hard, node event.NodeID, shards int, needsReshard bool) error {
+func (s *Server) validateBeforeReshard(hard store.HardState, node event.NodeID, shards int, needsReshard bool) error {
 	root := s.dir.Root()
 	switch {
 	case !needsReshard:
 		return validateDataDir(root, node, shards)
-	case hard.Moving != 0:
+	case hard.ReshardTo != 0:
 		return validateDataDir(root, node, 0)
 	}
 	if err := validateDataDir(root, node, recordedShards(hard)); err != nil {
@@ -44,7 +44,7 @@ func (s *Server) reshard(shards int, stop <-chan struct{}) error {
 		if err != nil {
 			return err
 		}
-		if !broker.MoveDue(hard, shards) {
+		if !broker.NeedsReshard(hard, shards) {
 			s.reshardQueue.Store(nil) // no resharding I/O is in flight any more
 			return nil
 		}
@@ -52,12 +52,12 @@ func (s *Server) reshard(shards int, stop <-chan struct{}) error {
 		if err != nil {
 			return err
 		}
-		m, err := broker.NewMove(c, hard)
+		m, err := broker.NewReshard(c, hard)
 		if err != nil {
 			return dataDirError("%v", err)
 		}
 		began := time.Now()
-		halted := s.runReshard(m, hard.Moving != 0, stop)
+		halted := s.runReshard(m, hard.ReshardTo != 0, stop)
 		select {
 		case <-stop:
 			return &Halted{
@@ -76,10 +76,10 @@ func (s *Server) reshard(shards int, stop <-chan struct{}) error {
 }
 
 // runReshard runs m to completion on an event loop without connections.
-func (s *Server) runReshard(m *broker.Move, resumed bool, stop <-chan struct{}) *Halted {
+func (s *Server) runReshard(m *broker.Reshard, resumed bool, stop <-chan struct{}) *Halted {
 	defer s.recoverFatal()
 	from, to := m.Shards()
-	t := &reshardLogger{Move: m, log: s.log.With("from", from, "to", to)}
+	t := &reshardLogger{Reshard: m, log: s.log.With("from", from, "to", to)}
 	t.log.Info("resharding started", "resumed", resumed)
 	q := newQueue()
 	s.reshardQueue.Store(q)
@@ -106,7 +106,7 @@ const progressInterval = 5 * time.Second
 
 // reshardLogger wraps the resharding state machine and logs its progress.
 type reshardLogger struct {
-	*broker.Move
+	*broker.Reshard
 	log      *slog.Logger
 	loggedAt time.Time
 	planned  bool
@@ -114,7 +114,7 @@ type reshardLogger struct {
 
 // Step implements stateMachine.
 func (t *reshardLogger) Step(ev *event.Event, out *event.Buf) {
-	t.Move.Step(ev, out)
+	t.Reshard.Step(ev, out)
 	moved, total := t.Progress()
 	if total > 0 && (!t.planned || time.Since(t.loggedAt) > progressInterval) {
 		t.planned, t.loggedAt = true, time.Now()

@@ -126,8 +126,8 @@ func newServer(c config.Config, o Options) *Server {
 
 // deliverResponse passes the result of an inter-broker request to the worker that sent it.
 func (s *Server) deliverResponse(ev event.Event) {
-	s.counters.QuestionEnded(ev.Status)
-	s.loops[broker.WorkerOf(ev.RequestID.Asker())].deliver(ev)
+	s.counters.PeerRequestCompleted(ev.Status)
+	s.loops[broker.WorkerOf(ev.RequestID.Sender())].deliver(ev)
 }
 
 func (s *Server) acceptAll() {
@@ -147,7 +147,7 @@ func (s *Server) openBroker(stop <-chan struct{}) (*broker.Broker, error) {
 		return nil, err
 	}
 	shards := s.shardCount(hard)
-	needsReshard := broker.MoveDue(hard, shards)
+	needsReshard := broker.NeedsReshard(hard, shards)
 	if err := s.validateBeforeReshard(hard, node, shards, needsReshard); err != nil {
 		return nil, err
 	}
@@ -177,7 +177,7 @@ func (s *Server) listen() error {
 		}
 		s.listeners = append(s.listeners, l)
 	}
-	if own, ok := s.config.Own(); ok {
+	if own, ok := s.config.LocalVoter(); ok {
 		l, err := net.Listen("tcp", own.Address)
 		if err != nil {
 			return fmt.Errorf("listen on the inter-broker address from %s: %w", config.Quorum, err)
@@ -242,7 +242,7 @@ func (s *Server) run() {
 	s.peers.Close()
 	errs := []error{s.closeListeners()}
 	s.accepting.Wait()
-	s.clients.closeAll(metrics.BrokerEnded, "the broker stopped")
+	s.clients.closeAll(metrics.BrokerStopped, "the broker stopped")
 	s.served.Wait()
 	s.disk.Close()
 	s.buffers.Close()

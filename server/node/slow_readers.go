@@ -16,7 +16,7 @@ const slowReaderTimeout = 10 * event.Second
 func (s *Server) closeSlowReaders() {
 	inUse := int64(0)
 	for _, c := range s.counters.Workers {
-		inUse += c.Read().Shard.Lent
+		inUse += c.Read().Shard.ResponseMemory
 	}
 	if inUse <= s.config.ResponseBytes/2 {
 		return

@@ -99,21 +99,21 @@ func (w *statusLogger) poll(now time.Time) {
 
 // logNewDamage logs damage and repairs that have not been logged yet.
 func (c *workerStatus) logNewDamage(server *Server, s *metrics.Snapshot) {
-	if s.Healed > c.metadataRepairs {
-		c.metadataRepairs = s.Healed
+	if s.MetadataRepairs > c.metadataRepairs {
+		c.metadataRepairs = s.MetadataRepairs
 		server.log.Warn("damage found in the metadata log and repaired from in-memory metadata: no data was lost. " +
 			"Check the disk, which returned corrupt data")
 	}
 	for i := range s.Shard.Repaired[c.repaired:] {
 		r, copied := &s.Shard.Repaired[c.repaired+i], "damaged range"
-		if r.Anew {
+		if r.FullCopy {
 			copied = "whole partition"
 		}
-		server.logDamage(slog.LevelWarn, "damage found and repaired from another replica: check the disk", &r.Wounded,
+		server.logDamage(slog.LevelWarn, "damage found and repaired from another replica: check the disk", &r.DamagedRange,
 			"copied", copied)
 	}
 	c.repaired = len(s.Shard.Repaired)
-	if len(c.logged)+len(s.Wounded) == 0 {
+	if len(c.logged)+len(s.Damaged) == 0 {
 		return
 	}
 	known, nameless := make(map[damagedRange]bool, len(c.logged)), false
@@ -121,10 +121,10 @@ func (c *workerStatus) logNewDamage(server *Server, s *metrics.Snapshot) {
 		known[f] = true
 	}
 	c.logged = c.logged[:0]
-	for i := range s.Wounded {
-		d := &s.Wounded[i]
+	for i := range s.Damaged {
+		d := &s.Damaged[i]
 		f := damagedRange{d.TP, d.Damage.From, d.Damage.To}
-		if f.tp == metadata.LogTP() && !s.Frozen {
+		if f.tp == metadata.LogTP() && !s.MetadataReadOnly {
 			continue // repair is in progress
 		}
 		if d.Name == "" && !known[f] && c.namePolls < maxNamePolls {
@@ -145,7 +145,7 @@ func (c *workerStatus) logNewDamage(server *Server, s *metrics.Snapshot) {
 	}
 }
 
-func (s *Server) logDamage(level slog.Level, msg string, w *shard.Wounded, more ...any) {
+func (s *Server) logDamage(level slog.Level, msg string, w *shard.DamagedRange, more ...any) {
 	found := "read"
 	if w.Damage.Kept {
 		found = "recovery"
@@ -163,41 +163,41 @@ func (c *workerStatus) logReplicaProblems(server *Server, s *metrics.Snapshot) {
 			"topic", r.Name, "topic_id", r.TP.Topic.String(), "partition", r.TP.Partition, "reason", r.Reason)
 	}
 	c.stopped = len(s.Shard.Stopped)
-	for _, r := range s.Shard.GivenUp[c.truncated:] {
+	for _, r := range s.Shard.UncleanTruncations[c.truncated:] {
 		server.log.Warn(
 			"unclean leader election: this replica discarded committed records and is copying the new leader's log",
 			"topic", r.Name, "topic_id", r.TP.Topic.String(), "partition", r.TP.Partition, "reason", r.Reason)
 	}
-	c.truncated = len(s.Shard.GivenUp)
-	for _, u := range s.Shard.Unlike[c.mismatches:] {
+	c.truncated = len(s.Shard.UncleanTruncations)
+	for _, u := range s.Shard.Mismatches[c.mismatches:] {
 		server.log.Error("replica mismatch: two replicas hold different committed records, and neither is corrupt. "+
 			"Keep both data directories",
 			"topic", u.Name, "topic_id", u.TP.Topic.String(), "partition", u.TP.Partition, "from", u.From, "to", u.To,
 			"follower", u.Node)
 	}
-	c.mismatches = len(s.Shard.Unlike)
+	c.mismatches = len(s.Shard.Mismatches)
 }
 
 // logThrottling logs when journal back-pressure starts and stops delaying produce requests.
 func (c *workerStatus) logThrottling(server *Server, worker int, s *metrics.Snapshot, now time.Time) {
-	held := s.Shard.Held > 0 || s.Shard.EverHeld > c.throttleCount
+	held := s.Shard.Blocked > 0 || s.Shard.TotalBlocked > c.throttleCount
 	switch {
 	case held && c.throttledSince.IsZero():
 		c.throttledSince, c.throttleBase = now, c.throttleCount
 		j := &s.Shard.Store
 		server.log.Warn("produce throttled: the disk cannot keep up. Reduce the write rate or use a faster disk",
-			"shard", worker, "waiting", s.Shard.Held,
-			"journal_bytes", j.Occupied+j.Referred, "journal_capacity", j.Capacity, "unwritten_bytes", j.Unwritten)
+			"shard", worker, "waiting", s.Shard.Blocked,
+			"journal_bytes", j.Occupied+j.Referenced, "journal_capacity", j.Capacity, "unwritten_bytes", j.Unwritten)
 	case !held && !c.throttledSince.IsZero() && now.Sub(c.lastThrottled) >= throttleQuietPeriod:
 		server.log.Info("produce no longer throttled", "shard", worker, "took",
 			c.lastThrottled.Sub(c.throttledSince).Round(time.Second),
-			"requests", s.Shard.EverHeld-c.throttleBase)
+			"requests", s.Shard.TotalBlocked-c.throttleBase)
 		c.throttledSince = time.Time{}
 	}
 	if held {
 		c.lastThrottled = now
 	}
-	c.throttleCount = s.Shard.EverHeld
+	c.throttleCount = s.Shard.TotalBlocked
 }
 
 // logDiskState logs when the disk fails, fills up, or has free space again.

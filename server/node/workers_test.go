@@ -145,7 +145,7 @@ func TestRunState_FirstHaltStopsAllLoops(t *testing.T) {
 	failing.step = func(ev *event.Event, out *event.Buf) {
 		switch ev.Kind {
 		case event.KindStart:
-			out.SendMachine(event.Machine{Role: event.RoleShard, Index: 1}, event.RequestID{}, &event.Forget{})
+			out.SendMachine(event.Machine{Role: event.RoleShard, Index: 1}, event.RequestID{}, &event.CancelRequest{})
 		case event.KindStop:
 			out.Halt(event.HaltDisk, "broken")
 		}

@@ -43,7 +43,7 @@ func (f *writeTracker) complete(io event.IOID, now event.Time, count *metrics.Wo
 		if f.inFlight[i].io != io {
 			continue
 		}
-		count.Flushed(f.inFlight[i].target, max(now-f.inFlight[i].since, 0))
+		count.RecordFlush(f.inFlight[i].target, max(now-f.inFlight[i].since, 0))
 		last := len(f.inFlight) - 1
 		f.inFlight[i] = f.inFlight[last]
 		f.inFlight = f.inFlight[:last]

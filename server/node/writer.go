@@ -107,7 +107,7 @@ func (c *connection) completeRequests(replies []reply) {
 	bytes := int64(0)
 	for i := range replies {
 		r := &replies[i]
-		c.frames.Response(r.seq, r.bufs, event.HeldBy(r.body))
+		c.frames.Respond(r.seq, r.bufs, event.HeldBy(r.body))
 		bytes += int64(r.frameSize)
 	}
 	released := min(c.held, bytes) // 0 if the connection holds no budget

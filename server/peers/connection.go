@@ -16,7 +16,7 @@ const closeWriteTimeout = 100 * time.Millisecond
 // outgoing is a request and its destination address.
 type outgoing struct {
 	address string
-	request *api.Question
+	request *api.PeerRequest
 }
 
 // connection drives one peer.Client over a succession of sockets. One goroutine dials and writes, and another reads.
@@ -30,7 +30,7 @@ type connection struct {
 	unsent  []byte     // remainder of a partial inline write, sent first; guarded by writeMu
 
 	mu      sync.Mutex
-	client  *peer.Line
+	client  *peer.Client
 	queue   []outgoing
 	closing bool
 	socket  net.Conn // nil while disconnected
@@ -39,7 +39,7 @@ type connection struct {
 
 func newConnection(p *Peers, key connKey) *connection {
 	limits := peer.Limits{Timeout: key.lane.Timeout(), Dial: dialTimeout}
-	if key.lane.Passing() {
+	if key.lane.PoolsResponses() {
 		limits.Memory = p.config.Memory
 	}
 	return &connection{peers: p, key: key, wake: make(chan struct{}, 1), client: peer.New(key.peer, limits)}
@@ -132,13 +132,13 @@ func (c *connection) poll() (actions peer.Actions, wait time.Duration, closing b
 			c.client.Close(now) // the peer's address changed
 			c.address = a.address
 		}
-		c.client.Ask(now, a.request.RequestID, a.request)
+		c.client.Send(now, a.request.RequestID, a.request)
 		c.queue[i] = outgoing{}
 	}
 	c.queue = c.queue[:0]
-	timedOut := c.client.Tick(now) && c.key.lane.Prompt()
-	actions = c.client.Wants()
-	if actions.HangUp {
+	timedOut := c.client.Tick(now) && c.key.lane.DetectsFailure()
+	actions = c.client.TakeActions()
+	if actions.Disconnect {
 		c.closeSocketLocked()
 	}
 	wait = time.Duration(c.key.lane.Timeout()) // a request sent inline cannot time out sooner
@@ -155,7 +155,7 @@ func (c *connection) poll() (actions peer.Actions, wait time.Duration, closing b
 
 // unlockAndDeliver releases mu, then delivers the completed requests to the core.
 func (c *connection) unlockAndDeliver() {
-	done := c.client.Answered()
+	done := c.client.TakeCompleted()
 	c.mu.Unlock()
 	for _, ev := range done {
 		c.peers.config.Deliver(ev)
@@ -263,6 +263,6 @@ func (c *connection) handleError(socket net.Conn, err error) {
 		return
 	}
 	c.socket = nil
-	c.client.Ended(c.peers.config.Now(), err.Error())
+	c.client.Disconnected(c.peers.config.Now(), err.Error())
 	c.unlockAndDeliver()
 }

@@ -20,8 +20,8 @@ func (c *connection) trySendInline(a outgoing) bool {
 		c.mu.Unlock()
 		return false
 	}
-	c.client.Ask(c.peers.config.Now(), a.request.RequestID, a.request)
-	p := c.client.Wants().Send
+	c.client.Send(c.peers.config.Now(), a.request.RequestID, a.request)
+	p := c.client.TakeActions().Send
 	c.unlockAndDeliver()
 	if c.unsent = p[tryWrite(socket, p):]; len(c.unsent) > 0 {
 		c.wakeWriter()

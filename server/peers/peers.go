@@ -54,7 +54,7 @@ func New(c Config) *Peers {
 // Send executes the OpSendRequest effect e without blocking.
 func (p *Peers) Send(e *event.Effect) {
 	if w := p.connectionTo(connKey{e.Peer, peer.LaneOf(e.Body)}); w != nil {
-		w.push(outgoing{e.Text, api.Ask(e.RequestID, e.Body)})
+		w.push(outgoing{e.Text, api.NewPeerRequest(e.RequestID, e.Body)})
 	}
 }
 

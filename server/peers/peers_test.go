@@ -84,7 +84,7 @@ func serveFakeBroker(socket net.Conn) {
 				continue
 			}
 			bufs, _ := a.Encode(out.Pending, reply)
-			frames.Response(seq, bufs, nil)
+			frames.Respond(seq, bufs, nil)
 		}
 		if _, err := socket.Write(bytes.Join(frames.Output(), nil)); err != nil {
 			return
@@ -201,8 +201,8 @@ func TestPeers_TimeoutFailsAllLanes(t *testing.T) {
 // server/api cannot import core/metadata, so it duplicates the metadata log's name and ID. The copies must match.
 func TestMetadataLogIdentityMatchesProtocol(t *testing.T) {
 	id := metadata.LogTP().Topic
-	fetch := api.Ask(event.RequestID{}, &event.Packet{Message: event.QuorumFetch{}}).Frame(1)
-	vote := api.Ask(event.RequestID{}, &event.Packet{Message: event.Vote{}}).Frame(1)
+	fetch := api.NewPeerRequest(event.RequestID{}, &event.Packet{Message: event.QuorumFetch{}}).Frame(1)
+	vote := api.NewPeerRequest(event.RequestID{}, &event.Packet{Message: event.Vote{}}).Frame(1)
 	if !bytes.Contains(fetch, id[:]) || !bytes.Contains(vote, []byte(metadata.LogName)) {
 		t.Errorf("%x, %x", fetch, vote)
 	}
@@ -213,7 +213,7 @@ func TestConnection_ResetWhileDialing(t *testing.T) {
 	p, events := newPeers(t)
 	w := newConnection(p, connKey{2, peer.ControlLane})
 	w.push(outgoing{startFakeBroker(t, "127.0.0.1:0").Addr().String(),
-		api.Ask(event.RequestID{Seq: 1}, &event.BrokerHeartbeat{})})
+		api.NewPeerRequest(event.RequestID{Seq: 1}, &event.BrokerHeartbeat{})})
 	if actions, _, _ := w.poll(); !actions.Dial {
 		t.Fatal("Dial = false, want true")
 	}

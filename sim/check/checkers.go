@@ -126,7 +126,7 @@ func (c *Checkers) onRecovered(*world.World, int) { c.restarts.onRecovered() }
 func (c *Checkers) onEnd(w *world.World, r *world.Result) {
 	checked, outcomes, failure := r, partitionOutcomes{leaderChanged: c.replicas.convergence.leaderChanges(c.plan)},
 		violation{}
-	healed := len(c.nodes) > 1 && r.Ended == ""
+	healed := len(c.nodes) > 1 && r.HaltReason == ""
 	if healed {
 		outcomes.lost, failure = c.quorum.lostPartitions(w)
 		checked = excludeLost(r, outcomes.lost)

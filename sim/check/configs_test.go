@@ -96,7 +96,7 @@ func TestConfigChecker_PartitionCounts(t *testing.T) {
 			Topics: []event.MetadataTopicReply{reply},
 		}).invariant
 	}
-	grow := &event.CreatePartitions{Topics: []event.GrowTopic{{Name: "t", Count: 5}}}
+	grow := &event.CreatePartitions{Topics: []event.CreatePartitionsTopic{{Name: "t", Count: 5}}}
 	s.onRequest(event.RequestID{}, &event.CreateTopics{Topics: []event.CreateTopic{{Name: "t", Partitions: 2}}})
 	for i, step := range []struct {
 		do   func()
@@ -112,11 +112,11 @@ func TestConfigChecker_PartitionCounts(t *testing.T) {
 			grow.Topics[0].Count = 7
 			s.onRequest(event.RequestID{}, grow)
 			s.onReply(event.RequestID{}, grow, &event.CreatePartitionsReply{
-				Topics: []event.GrowTopicReply{{Code: event.CodeRequestTimedOut}},
+				Topics: []event.CreatePartitionsResult{{Code: event.CodeRequestTimedOut}},
 			})
 		}, 5, ""},
 		{func() {
-			s.onReply(event.RequestID{}, grow, &event.CreatePartitionsReply{Topics: make([]event.GrowTopicReply, 1)})
+			s.onReply(event.RequestID{}, grow, &event.CreatePartitionsReply{Topics: make([]event.CreatePartitionsResult, 1)})
 		}, 5, "O30"}, // fewer than acknowledged
 		{nil, 7, ""},
 	} {

@@ -45,20 +45,20 @@ func checkHistory(p *fault.Plan, r *world.Result, outcomes partitionOutcomes) vi
 	if len(damaged) > 0 && !hasCheckableData(p, r) {
 		r.Excuse(world.ExcuseAllDamaged)
 	}
-	res := direct.Check(excludeRecreated(r), direct.Options{LossNamed: func(id string, partition int32) (int64, bool) {
+	res := direct.Check(excludeRecreated(r), direct.Options{ReportedLoss: func(id string, partition int32) (int64, bool) {
 		from, _ := r.Damage.DamagedFrom(id, partition)
 		return from, damaged[partitionKey{ids[id], partition}]
-	}, Forgets: func(id string, _ int32) bool {
+	}, HasRetention: func(id string, _ int32) bool {
 		at := slices.IndexFunc(p.Header.Topics, func(t fault.Topic) bool { return t.Name == ids[id] })
 		return at >= 0 && !p.Header.Topics[at].RetainsAll()
-	}, Moved: func(id string, partition int32) bool {
+	}, LeaderChanged: func(id string, partition int32) bool {
 		return outcomes.leaderChanged[partitionKey{ids[id], partition}]
 	}})
 	if len(res.Violations) > 0 {
 		v := res.Violations[0]
-		return violation{v.Law, v.String()}
+		return violation{v.Invariant, v.String()}
 	}
-	if r.Ended != "" {
+	if r.HaltReason != "" {
 		return violation{}
 	}
 	return checkFinalReads(p, r, damaged)
@@ -109,7 +109,7 @@ func hasCheckableData(p *fault.Plan, r *world.Result) bool {
 			logs += int(t.Partitions)
 		}
 	}
-	return r.Ended == "" && len(reportedDamaged(r)) < logs
+	return r.HaltReason == "" && len(reportedDamaged(r)) < logs
 }
 
 // reportedDamaged returns the partitions for which the final reader got a storage error.

@@ -123,7 +123,7 @@ func TestCheckHistory(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			p := &fault.Plan{Header: fault.Header{Label: tt.label, Topics: []fault.Topic{{Name: "t", Partitions: 1}}}}
-			r := &world.Result{History: tt.ops, Ended: tt.ended}
+			r := &world.Result{History: tt.ops, HaltReason: tt.ended}
 			if tt.label == detect {
 				r.Damage = world.LogDamage("id", tt.partition, tt.from)
 			}

@@ -42,7 +42,7 @@ type ackedBatch struct {
 // producerOf returns the producer and batch of p. ok is false if the batch is not idempotent or the protocol layer
 // rejected it.
 func producerOf(p *event.ProducePartition) (key producerKey, b record.Batch, ok bool) {
-	if p.Refused != event.CodeNone || len(p.Batch) < record.HeaderSize {
+	if p.Rejected != event.CodeNone || len(p.Batch) < record.HeaderSize {
 		return key, nil, false
 	}
 	b = record.Batch(p.Batch)

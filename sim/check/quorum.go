@@ -76,7 +76,7 @@ func (im *image) digest() uint64 {
 		return im.checksum
 	}
 	var bytes []byte
-	for at, more := (metadata.Place{}), true; more; {
+	for at, more := (metadata.SnapshotCursor{}), true; more; {
 		var records []metadata.Record
 		records, at = im.Records(at, 64)
 		for _, r := range records {
@@ -171,7 +171,7 @@ func excludeLost(r *world.Result, lost map[partitionKey]bool) *world.Result {
 // set of topics (O38).
 func (q *quorumChecker) checkTopicOps(w *world.World, r *world.Result) violation {
 	exists := func(name string) bool { return w.Image(0).TopicNamed(name) != nil }
-	for _, n := range model.Names(r.History, exists, 0) {
+	for _, n := range model.CheckTopics(r.History, exists, 0) {
 		switch n.Verdict {
 		case model.Illegal:
 			return violation{"O38", fmt.Sprintf("history is not linearizable: no order of the %d creations and "+

@@ -80,7 +80,7 @@ func (b *recoveryHarness) check() (*content, violation) {
 		return nil, f
 	}
 	powerLost := after.Clone()
-	powerLost.PowerCut(disk.Crash{})
+	powerLost.LosePower(disk.Crash{})
 	for _, again := range []struct {
 		name string
 		disk *disk.Disk
@@ -108,16 +108,16 @@ func (b *recoveryHarness) checkInterrupted(first *content, operations int) viola
 		return f
 	}
 	if draw>>32%2 == 0 {
-		t.disk.Kill(disk.Crash{Seed: draw, Flight: disk.KeepSome})
+		t.disk.Kill(disk.Crash{Seed: draw, InFlight: disk.KeepSome})
 		c, violated := b.recoverDisk(t.disk)
 		what := fmt.Sprintf("kill after %d of %d disk operations of recovery", at, operations)
 		return b.evaluate(what, c, violated, diffContent(first, c))
 	}
 	keep := disk.Keep(draw >> 33 % 2) // KeepNone or KeepSome
-	t.disk.PowerCut(disk.Crash{Seed: draw, Flight: disk.KeepSome, Data: keep, Meta: keep})
+	t.disk.LosePower(disk.Crash{Seed: draw, InFlight: disk.KeepSome, Data: keep, Meta: keep})
 	c, violated := b.recoverDisk(t.disk)
 	d := b.disk.Clone()
-	d.PowerCut(disk.Crash{})
+	d.LosePower(disk.Crash{})
 	lower, failure := b.recoverDisk(d)
 	if f := b.evaluate("power loss before recovery", lower, failure, ""); f != (violation{}) {
 		return f

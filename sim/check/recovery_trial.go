@@ -23,8 +23,8 @@ type trial struct {
 	disk     *disk.Disk
 	cfg      broker.Config
 	broker   *broker.Broker
-	reshard  *broker.Move // runs before the broker if the shard count changed
-	order    uint64       // seed for the completion order; 0 for FIFO
+	reshard  *broker.Reshard // runs before the broker if the shard count changed
+	order    uint64          // seed for the completion order; 0 for FIFO
 	now      event.Time
 	wall     int64
 	out      event.Buf
@@ -56,10 +56,10 @@ func newTrial(d *disk.Disk, cfg broker.Config, wall int64, order uint64) *trial 
 func (t *trial) runReshard(operations int) bool {
 	for t.running() {
 		hard := world.MetadataHardState(t.disk)
-		if !broker.MoveDue(hard, len(t.cfg.Shards)) {
+		if !broker.NeedsReshard(hard, len(t.cfg.Shards)) {
 			return true
 		}
-		m, err := broker.NewMove(t.cfg, hard)
+		m, err := broker.NewReshard(t.cfg, hard)
 		if err != nil {
 			t.halted = err.Error()
 			return false

@@ -122,7 +122,7 @@ func (r *replicaChecker) find(by world.Process, at int, tp event.TP) *view {
 	return &row[at]
 }
 
-func (r *replicaChecker) checkTransition(prev, got *view, held *shard.Held) violation {
+func (r *replicaChecker) checkTransition(prev, got *view, held *shard.ReplicaView) violation {
 	switch {
 	case got.epoch < prev.epoch:
 		return violation{"O7",
@@ -142,14 +142,14 @@ func (r *replicaChecker) checkTransition(prev, got *view, held *shard.Held) viol
 		}
 		r.leaders[at] = got.process
 	}
-	if got.hw > prev.hw && !held.Cut {
+	if got.hw > prev.hw && !held.Rebuilding {
 		return r.checkPassedMarks(got, held, prev.hw)
 	}
 	return violation{}
 }
 
 // checkPassedMarks checks every mark after offset from, up to the new high watermark.
-func (r *replicaChecker) checkPassedMarks(got *view, held *shard.Held, from int64) violation {
+func (r *replicaChecker) checkPassedMarks(got *view, held *shard.ReplicaView, from int64) violation {
 	segments := held.Log.Segments()
 	for i := held.Log.Find(from); i < len(segments) && segments[i].Base < got.hw; i++ {
 		s := &segments[i]

@@ -69,7 +69,7 @@ func TestReplicaChecker(t *testing.T) {
 		}
 		for i, s := range steps {
 			prev := r.find(s.process, 0, event.TP{})
-			if f := r.checkTransition(prev, &s.view, &shard.Held{Log: s.log}); f.invariant != s.want {
+			if f := r.checkTransition(prev, &s.view, &shard.ReplicaView{Log: s.log}); f.invariant != s.want {
 				t.Errorf("%s, step %d: got %+v, want %q", name, i, f, s.want)
 			}
 			*prev = s.view

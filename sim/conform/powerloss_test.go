@@ -26,9 +26,9 @@ func TestPowerLoss_SimulatedDisk(t *testing.T) {
 		d, o := disk.New(), newChecker()
 		s.simulate(t, r, d, o, true)
 		cut := disk.Crash{
-			Seed: r.Uint64(), Flight: disk.Keep(r.IntN(3)), Data: disk.Keep(r.IntN(3)), Meta: disk.Keep(r.IntN(3)),
+			Seed: r.Uint64(), InFlight: disk.Keep(r.IntN(3)), Data: disk.Keep(r.IntN(3)), Meta: disk.Keep(r.IntN(3)),
 		}
-		d.PowerCut(cut)
+		d.LosePower(cut)
 		if reason := o.check(readSimTree(d)); reason != "" {
 			t.Fatalf("seed %d, %+v: %s\n%s", seed, cut, reason, s)
 		}
@@ -49,7 +49,7 @@ func TestPowerLoss_SimulatedDiskReachesAllowedStates(t *testing.T) {
 		pieces += len(want)
 		for n := uint64(0); n < 4000 && len(want) > 0; n++ {
 			c := d.Clone()
-			c.PowerCut(disk.Crash{Seed: n, Data: disk.Keep(n % 3), Meta: disk.Keep(n / 3 % 3)})
+			c.LosePower(disk.Crash{Seed: n, Data: disk.Keep(n % 3), Meta: disk.Keep(n / 3 % 3)})
 			readSimTree(c).removeSeenStates("", want)
 		}
 		for piece := range want {

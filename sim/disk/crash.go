@@ -23,10 +23,10 @@ func (k Keep) String() string { return [...]string{"none", "some", "all"}[k%3] }
 // Crash describes what survives a kill or a power loss. Each random decision is a hash of Seed and the affected
 // location.
 type Crash struct {
-	Seed   uint64
-	Flight Keep // operations in flight
-	Data   Keep // unsynced file contents; power loss only
-	Meta   Keep // unsynced directory entries and file sizes; power loss only
+	Seed     uint64
+	InFlight Keep // operations in flight
+	Data     Keep // unsynced file contents; power loss only
+	Meta     Keep // unsynced directory entries and file sizes; power loss only
 	// Shorn simulates shorn writes, where power fails in the middle of a sector: one in four in-flight or unsynced
 	// blocks gets a sector of garbage. Power loss only.
 	Shorn bool
@@ -38,9 +38,9 @@ func (d *Disk) Kill(c Crash) {
 	k := key(c.Seed)
 	for n, o := range d.pending {
 		if o.Op == event.OpWriteFile {
-			d.tearWrite(o, k.with(uint64(n)), c.Flight)
+			d.tearWrite(o, k.with(uint64(n)), c.InFlight)
 		} else {
-			d.resolveInFlight(o, k.with(uint64(n)), c.Flight)
+			d.resolveInFlight(o, k.with(uint64(n)), c.InFlight)
 		}
 	}
 	d.dropPending()
@@ -49,11 +49,11 @@ func (d *Disk) Kill(c Crash) {
 // LosePower simulates a power loss. Each unsynced sector reverts to any version since its last sync, each directory
 // keeps a prefix of its unsynced changes, and each file keeps one of its sizes. In-flight writes may persist any
 // subset of their sectors, even if earlier writes are lost. The resulting state is durable.
-func (d *Disk) PowerCut(c Crash) {
+func (d *Disk) LosePower(c Crash) {
 	k := key(c.Seed)
 	for n, o := range d.pending {
 		if o.Op != event.OpWriteFile {
-			d.resolveInFlight(o, k.with(uint64(n)), c.Flight)
+			d.resolveInFlight(o, k.with(uint64(n)), c.InFlight)
 		}
 	}
 	if d.hasCrossDirRename {
@@ -64,7 +64,7 @@ func (d *Disk) PowerCut(c Crash) {
 	d.reindex()
 	for n, o := range d.pending {
 		if o.Op == event.OpWriteFile {
-			d.tearWrite(o, k.with(uint64(n)), c.Flight)
+			d.tearWrite(o, k.with(uint64(n)), c.InFlight)
 			if c.Shorn {
 				d.garbleRange(o, k.with(uint64(n)))
 			}

@@ -35,7 +35,7 @@ func (d *Disk) Unreadable(f event.File, off int64) bool {
 }
 
 // PermanentlyUnreadable reports whether reads of the block of f at off fail until it is overwritten.
-func (d *Disk) Dead(f event.File, off int64) bool {
+func (d *Disk) PermanentlyUnreadable(f event.File, off int64) bool {
 	ino := d.index[f]
 	return slices.ContainsFunc(d.latent, func(b badBlock) bool {
 		return b.ino == ino && b.block == off/event.BlockSize && b.left < 0
@@ -43,7 +43,7 @@ func (d *Disk) Dead(f event.File, off int64) bool {
 }
 
 // ClearReadErrors makes all blocks readable again.
-func (d *Disk) HealReads() { d.latent = d.latent[:0] }
+func (d *Disk) ClearReadErrors() { d.latent = d.latent[:0] }
 
 // consumeReadError reports whether a read of n bytes at off fails, and counts one failure against each bad block in
 // the range.
@@ -76,7 +76,7 @@ func (d *Disk) clearBadBlocks(ino *inode, off, n int64) {
 
 // FlipBit flips one bit of the byte of f at off. The damage survives crashes and lasts until the block is
 // overwritten. It reports whether the byte exists.
-func (d *Disk) Rot(f event.File, off int64, bit uint8) bool {
+func (d *Disk) FlipBit(f event.File, off int64, bit uint8) bool {
 	return d.corruptBlock(f, off, func(b *block, p *page) *page {
 		q := new(page)
 		if p != nil {
@@ -94,7 +94,7 @@ func (d *Disk) Zero(f event.File, off int64) bool {
 
 // RevertBlock simulates a lost write by restoring the previous durable contents of the block of f at off. Persistence
 // and result are as for FlipBit.
-func (d *Disk) Stale(f event.File, off int64) bool {
+func (d *Disk) RevertBlock(f event.File, off int64) bool {
 	return d.corruptBlock(f, off, func(b *block, _ *page) *page { return b.previous })
 }
 
@@ -106,7 +106,7 @@ func (d *Disk) Misdirect(f event.File, off int64, g event.File, goff int64) bool
 		return false
 	}
 	p := ino.at(off)
-	return d.corruptBlock(g, goff, func(*block, *page) *page { return p }) && d.Stale(f, off)
+	return d.corruptBlock(g, goff, func(*block, *page) *page { return p }) && d.RevertBlock(f, off)
 }
 
 // Shorten durably truncates f to size bytes. It reports whether f was longer.
@@ -133,7 +133,7 @@ func (d *Disk) Shorten(f event.File, size int64) bool {
 }
 
 // LoseFile durably removes f and reports whether it existed. It does not support files that get renamed.
-func (d *Disk) Lose(f event.File) bool {
+func (d *Disk) LoseFile(f event.File) bool {
 	if ino := d.index[f]; ino == nil || ino.dir {
 		return false
 	}

@@ -57,7 +57,7 @@ func put(d *Disk, block int64, letter byte, durable bool) {
 func TestDamage_Blocks(t *testing.T) {
 	d := newLetterDisk(t, "abc")
 	put(d, 1, 'B', true)
-	if d.Stale(oneChunk, event.BlockSize); letters(d) != "abc" {
+	if d.RevertBlock(oneChunk, event.BlockSize); letters(d) != "abc" {
 		t.Errorf("after a lost write: got %q, want abc", letters(d))
 	}
 	put(d, 1, 'B', true)
@@ -68,7 +68,7 @@ func TestDamage_Blocks(t *testing.T) {
 		t.Errorf("after zeroing block 0: got %q", letters(d))
 	}
 	before := letters(d)
-	if d.PowerCut(Crash{}); letters(d) != before {
+	if d.LosePower(Crash{}); letters(d) != before {
 		t.Errorf("after power loss: got %q, want %q", letters(d), before)
 	}
 }
@@ -96,7 +96,7 @@ func TestFailSync_DropsCoveredWrites(t *testing.T) {
 		}
 		d.Submit(&event.Effect{Op: event.OpSyncFs, IO: event.NewIOID(event.MetadataManager, 901)})
 		d.Complete(event.NewIOID(event.MetadataManager, 901), &ev)
-		if d.PowerCut(Crash{}); ev.Status != event.StatusOK || letters(d) != want {
+		if d.LosePower(Crash{}); ev.Status != event.StatusOK || letters(d) != want {
 			t.Errorf("keep %s: the next sync is %s and leaves %q, want %q", keep, ev.Status, letters(d), want)
 		}
 	}
@@ -109,16 +109,16 @@ func TestSnapshot_Restore(t *testing.T) {
 	old := d.Copy(dir)
 	put(d, 1, 'B', true)
 	digest := d.DigestOf(dir)
-	right := d.Put(dir, old)
-	if d.PowerCut(Crash{}); letters(d) != "abc" || d.DigestOf(dir) == digest {
+	right := d.Restore(dir, old)
+	if d.LosePower(Crash{}); letters(d) != "abc" || d.DigestOf(dir) == digest {
 		t.Errorf("after restoring the old snapshot: got %q, want abc", letters(d))
 	}
 	put(d, 0, 'A', true)
 	if got := old.File(dir, oneChunk); got[0] != 'a' {
 		t.Errorf("a write to the restored file changed the snapshot: got %q", got[0])
 	}
-	d.Put(dir, right)
-	if d.PowerCut(Crash{}); letters(d) != "aBc" || d.DigestOf(dir) != digest {
+	d.Restore(dir, right)
+	if d.LosePower(Crash{}); letters(d) != "aBc" || d.DigestOf(dir) != digest {
 		t.Errorf("after undoing the restore: got %q, want aBc", letters(d))
 	}
 }
@@ -135,16 +135,16 @@ func TestDamage_Files(t *testing.T) {
 		image[2*event.BlockSize+1] != 0 {
 		t.Errorf("after extending again: got %q, %d bytes", letters(d), len(image))
 	}
-	if d.PowerCut(Crash{}); letters(d) != "abc" {
+	if d.LosePower(Crash{}); letters(d) != "abc" {
 		t.Errorf("after power loss: got %q, want abc", letters(d))
 	}
 	if d.Shorten(oneChunk, event.BlockSize*4) {
 		t.Error("Shorten past the end of the file returned true")
 	}
-	if !d.Lose(oneChunk) || d.Lose(oneChunk) {
+	if !d.LoseFile(oneChunk) || d.LoseFile(oneChunk) {
 		t.Error("LoseFile: want true, then false")
 	}
-	if d.PowerCut(Crash{Data: KeepAll, Meta: KeepAll}); letters(d) != "" || d.Used() != 0 {
+	if d.LosePower(Crash{Data: KeepAll, Meta: KeepAll}); letters(d) != "" || d.Used() != 0 {
 		t.Errorf("lost file reappeared with %q", letters(d))
 	}
 }

@@ -79,7 +79,7 @@ func (d *Disk) Submit(e *event.Effect) {
 func (d *Disk) Pending() int { return len(d.pending) }
 
 // PendingReadsWithBuffer returns the number of in-flight reads that have a caller-provided buffer.
-func (d *Disk) PendingInto() (n int) {
+func (d *Disk) PendingReadsWithBuffer() (n int) {
 	for _, o := range d.pending {
 		if o.Op == event.OpReadFile && o.Data != nil {
 			n++

@@ -195,12 +195,12 @@ func TestPowerLoss_KeepsSyncedState(t *testing.T) {
 			tc.do(r)
 			for keep, want := range map[Keep]string{KeepNone: tc.none, KeepAll: tc.all} {
 				d := r.Clone()
-				d.PowerCut(Crash{Seed: 1, Data: keep, Meta: keep})
+				d.LosePower(Crash{Seed: 1, Data: keep, Meta: keep})
 				if got := renderBlocks(d, segment); got != want {
 					t.Errorf("keep %s: got %q, want %q", keep, got, want)
 				}
 				before := d.Digest()
-				d.PowerCut(Crash{Seed: 2, Data: KeepNone, Meta: KeepNone})
+				d.LosePower(Crash{Seed: 2, Data: KeepNone, Meta: KeepNone})
 				if d.Digest() != before {
 					t.Errorf("keep %s: volatile state remains after power loss", keep)
 				}
@@ -216,7 +216,7 @@ func TestSync_CoversOnlyEarlierWrites(t *testing.T) {
 	sync := r.submit()
 	r.write(segment, event.BlockSize, 'y', false)
 	r.complete(sync)
-	r.PowerCut(Crash{})
+	r.LosePower(Crash{})
 	if got := renderBlocks(r.Disk, segment); got != "xb" {
 		t.Fatalf("got %q, want xb", got)
 	}
@@ -229,7 +229,7 @@ func TestKill_KeepsTheVolatileImageVolatile(t *testing.T) {
 	if got := renderBlocks(r.Disk, segment); got != "x" {
 		t.Fatalf("after kill: got %q, want x", got)
 	}
-	r.PowerCut(Crash{})
+	r.LosePower(Crash{})
 	if got := renderBlocks(r.Disk, segment); got != "a" {
 		t.Fatalf("after power loss: got %q, want a", got)
 	}
@@ -242,9 +242,9 @@ func TestCrash_TearsWritesInFlightBySector(t *testing.T) {
 			r := newHarnessWithFile(t, chunk, 'a')
 			r.buf.WriteFile(r.io(), chunk, 0, block1('x'), true)
 			r.submit()
-			c := Crash{Seed: seed, Flight: KeepSome}
+			c := Crash{Seed: seed, InFlight: KeepSome}
 			if cut {
-				r.PowerCut(c)
+				r.LosePower(c)
 			} else {
 				r.Kill(c)
 			}
@@ -317,7 +317,7 @@ func TestFaults(t *testing.T) {
 	if s := readAll(); s != event.StatusOK {
 		t.Fatalf("read after overwrite: got %s, want ok", s)
 	}
-	if !r.Rot(chunk, 5, 0) || r.Rot(chunk, 3*event.BlockSize, 0) {
+	if !r.FlipBit(chunk, 5, 0) || r.FlipBit(chunk, 3*event.BlockSize, 0) {
 		t.Fatal("FlipBit: want true within the file and false past its end")
 	}
 	for range 2 {
@@ -325,7 +325,7 @@ func TestFaults(t *testing.T) {
 		if image[5] != 'a'^1 {
 			t.Fatal("flipped bit did not persist")
 		}
-		r.PowerCut(Crash{})
+		r.LosePower(Crash{})
 	}
 }
 
@@ -495,16 +495,16 @@ func TestHoldsInPieces(t *testing.T) {
 // EverHeld finds data of a removed segment that became durable through a sync rather than a durable write.
 func TestEverHeld_FindsSyncedData(t *testing.T) {
 	r := newHarnessWithFile(t, chunk, 't')
-	r.Remember()
+	r.KeepHistory()
 	r.create(segment)
 	r.write(segment, 0, 'a', false)
 	r.syncFs()
 	r.write(segment, 0, 'v', false)
 	r.buf.RemoveFile(r.io(), segment)
 	r.ok()
-	if !r.HeldOnce([]byte("aaa")) || r.HeldOnce([]byte("vvv")) {
+	if !r.EverHeld([]byte("aaa")) || r.EverHeld([]byte("vvv")) {
 		t.Errorf("EverHeld: synced = %v, unsynced = %v; want true, false",
-			r.HeldOnce([]byte("aaa")), r.HeldOnce([]byte("vvv")))
+			r.EverHeld([]byte("aaa")), r.EverHeld([]byte("vvv")))
 	}
 }
 
@@ -533,7 +533,7 @@ func TestPowerLoss_GarblesOnlyUnsyncedBlocks(t *testing.T) {
 		r.write(segment, event.BlockSize, 'x', false)
 		r.buf.WriteFile(r.io(), segment, 2*event.BlockSize, block1('y'), true)
 		r.submit()
-		r.PowerCut(Crash{Seed: seed, Shorn: true})
+		r.LosePower(Crash{Seed: seed, Shorn: true})
 		image, _ := r.Image(segment)
 		if !bytes.Equal(image[:event.BlockSize], block1('a')) {
 			t.Fatalf("seed %d: a synced block was damaged", seed)

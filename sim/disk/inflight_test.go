@@ -14,7 +14,7 @@ func TestPowerLoss_InFlightWriteTargetsItsInode(t *testing.T) {
 	r.create(hard)
 	r.buf.WriteFile(r.io(), hard, 0, block1('x'), true)
 	r.submit()
-	r.PowerCut(Crash{Flight: KeepAll, Meta: KeepNone})
+	r.LosePower(Crash{InFlight: KeepAll, Meta: KeepNone})
 	if got := renderBlocks(r.Disk, hard); got != "a" {
 		t.Errorf("restored file: got %q, want a", got)
 	}
@@ -28,7 +28,7 @@ func TestPowerLoss_InFlightWriteSurvivesUndoneRename(t *testing.T) {
 	r.rename(segment, to)
 	r.buf.WriteFile(r.io(), to, 0, block1('x'), true)
 	r.submit()
-	r.PowerCut(Crash{Flight: KeepAll, Meta: KeepNone})
+	r.LosePower(Crash{InFlight: KeepAll, Meta: KeepNone})
 	if got := renderBlocks(r.Disk, segment); got != "x" {
 		t.Errorf("got %q, want x", got)
 	}
@@ -42,7 +42,7 @@ func TestSyncFs_CoversConcurrentlyRemovedFile(t *testing.T) {
 	io := r.submit()
 	r.remove(hard)
 	r.complete(io)
-	r.PowerCut(Crash{Data: KeepNone, Meta: KeepNone})
+	r.LosePower(Crash{Data: KeepNone, Meta: KeepNone})
 	if got := renderBlocks(r.Disk, hard); got != "a" {
 		t.Errorf("after power loss: got %q, want a", got)
 	}
@@ -54,7 +54,7 @@ func TestPowerLoss_InFlightWriteExposesDurableData(t *testing.T) {
 	r.write(hard, event.BlockSize, 'b', true)
 	r.buf.WriteFile(r.io(), hard, 2*event.BlockSize, block1('c'), true)
 	r.submit()
-	r.PowerCut(Crash{Flight: KeepAll, Meta: KeepNone})
+	r.LosePower(Crash{InFlight: KeepAll, Meta: KeepNone})
 	if got := renderBlocks(r.Disk, hard); got != ".bc" {
 		t.Errorf("after power loss: got %q, want .bc", got)
 	}
@@ -68,7 +68,7 @@ func TestPowerLoss_SmallerAllocationIsNoOp(t *testing.T) {
 		r.syncFile(hard)
 		r.buf.AllocateFile(r.io(), hard, event.BlockSize)
 		r.submit()
-		r.PowerCut(Crash{Seed: seed, Flight: KeepSome})
+		r.LosePower(Crash{Seed: seed, InFlight: KeepSome})
 		if size, _ := r.Size(hard); size != 5000 {
 			t.Fatalf("seed %d: got %d bytes, want 5000", seed, size)
 		}
@@ -92,7 +92,7 @@ func TestKill_InFlightRemovalIsUnordered(t *testing.T) {
 		}
 		r.buf.RemoveFile(r.io(), segment.Dir())
 		r.submit()
-		r.Kill(Crash{Seed: seed, Flight: KeepSome})
+		r.Kill(Crash{Seed: seed, InFlight: KeepSome})
 		for i, f := range files {
 			if _, ok := r.Size(f); ok {
 				left += string(rune('0' + i))
@@ -114,7 +114,7 @@ func TestPowerLoss_KeepsPartialExtension(t *testing.T) {
 		r := newHarnessWithFile(t, chunk, 'a')
 		r.buf.AllocateFile(r.io(), chunk, 4*event.BlockSize)
 		r.ok()
-		r.PowerCut(Crash{Seed: seed, Meta: KeepSome})
+		r.LosePower(Crash{Seed: seed, Meta: KeepSome})
 		size, _ := r.Size(chunk)
 		seen[size/event.BlockSize] = true
 	}

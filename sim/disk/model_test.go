@@ -117,7 +117,7 @@ func TestPowerLoss_LeavesOnlyAllowedStates(t *testing.T) {
 		first := rapid.Uint64().Draw(t, "seed")
 		for seed := first; seed != first+8; seed++ {
 			d := r.Clone()
-			d.PowerCut(Crash{Seed: seed, Data: Keep(seed % 3), Meta: Keep(seed / 2 % 3)})
+			d.LosePower(Crash{Seed: seed, Data: Keep(seed % 3), Meta: Keep(seed / 2 % 3)})
 			m.check(t, d, other)
 			if after := renderBlocks(d, segment); durable && (after == "" || after[0] != before[0]) {
 				t.Fatalf("durable block changed: %q before power loss, %q after", before, after)
@@ -125,7 +125,7 @@ func TestPowerLoss_LeavesOnlyAllowedStates(t *testing.T) {
 		}
 		if image, _ := r.DurableImage(segment); len(image) > 0 {
 			d := r.Clone()
-			d.PowerCut(Crash{})
+			d.LosePower(Crash{})
 			if left, _ := d.Image(segment); !slices.Equal(image, left) {
 				t.Fatal("DurableImage differs from the contents after a power loss with KeepNone")
 			}
@@ -211,7 +211,7 @@ func TestPowerLoss_ReachesEveryAllowedState(t *testing.T) {
 	r.remove(other)
 	for seed := range uint64(2000) {
 		d := r.Clone()
-		d.PowerCut(Crash{Seed: seed, Data: KeepSome, Meta: KeepSome})
+		d.LosePower(Crash{Seed: seed, Data: KeepSome, Meta: KeepSome})
 		if s := renderBlocks(d, segment); s[0] != '?' && s[1] != '?' {
 			_, ok := d.Size(other)
 			seen[fmt.Sprint(s, ok)] = true

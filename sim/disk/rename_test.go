@@ -58,7 +58,7 @@ func TestRename_AcrossStoresIsAtomic(t *testing.T) {
 		if seed%5 == 0 {
 			d = d.Clone()
 		}
-		d.PowerCut(Crash{Seed: seed, Flight: KeepSome, Data: KeepSome, Meta: Keep(seed % 3)})
+		d.LosePower(Crash{Seed: seed, InFlight: KeepSome, Data: KeepSome, Meta: Keep(seed % 3)})
 		for p := range int32(dirs) {
 			_, before := d.Size(file(event.FileSegment, 0, p))
 			_, after := d.Size(file(event.FileSegment, 1, p))

@@ -104,11 +104,11 @@ func matchSplitAt(needle, image []byte, at int, held func([]byte) bool) bool {
 }
 
 // KeepHistory makes the disk retain every durable write, for EverHeld.
-func (d *Disk) Remember() { d.keepHistory = true }
+func (d *Disk) KeepHistory() { d.keepHistory = true }
 
 // EverHeld reports whether, since KeepHistory, needle occurred in durable writes or in segments at their removal. It
 // may be split into up to three pieces, as by a direct write.
-func (d *Disk) HeldOnce(needle []byte) bool {
+func (d *Disk) EverHeld(needle []byte) bool {
 	held := func(p []byte) bool {
 		return slices.ContainsFunc(d.history, func(write []byte) bool { return contains(write, p) })
 	}

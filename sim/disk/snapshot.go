@@ -6,10 +6,10 @@ import (
 )
 
 // Snapshot is a copy of the visible state of a file or directory tree.
-type Part struct{ ino *inode }
+type Snapshot struct{ ino *inode }
 
 // Copy returns a snapshot of f, or nil if f does not exist.
-func (d *Disk) Copy(f event.File) *Part {
+func (d *Disk) Copy(f event.File) *Snapshot {
 	ino := d.index[f]
 	if ino == nil {
 		return nil
@@ -17,7 +17,7 @@ func (d *Disk) Copy(f event.File) *Part {
 	c := ino.clone(map[*inode]*inode{})
 	c.syncTree(d.seq)
 	c.commitEntries()
-	return &Part{c}
+	return &Snapshot{c}
 }
 
 // commitEntries recursively makes the visible directory entries durable.
@@ -31,7 +31,7 @@ func (ino *inode) commitEntries() {
 
 // Restore replaces f with p and syncs the whole disk, like an operator who restores a backup while the broker is
 // stopped. It returns a snapshot of the replaced state.
-func (d *Disk) Put(f event.File, p *Part) *Part {
+func (d *Disk) Restore(f event.File, p *Snapshot) *Snapshot {
 	was := d.Copy(f)
 	d.root.syncTree(d.seq)
 	dir := d.index[f.Dir()]
@@ -44,7 +44,7 @@ func (d *Disk) Put(f event.File, p *Part) *Part {
 }
 
 // File returns the contents of f in the snapshot, or nil if it is absent. at is the file that was passed to Copy.
-func (p *Part) File(at, f event.File) []byte {
+func (p *Snapshot) File(at, f event.File) []byte {
 	ino := p.find(at, p.ino, f)
 	if ino == nil || ino.dir {
 		return nil
@@ -52,7 +52,7 @@ func (p *Part) File(at, f event.File) []byte {
 	return ino.image()
 }
 
-func (p *Part) find(at event.File, ino *inode, f event.File) *inode {
+func (p *Snapshot) find(at event.File, ino *inode, f event.File) *inode {
 	if at == f {
 		return ino
 	}
@@ -65,7 +65,7 @@ func (p *Part) find(at event.File, ino *inode, f event.File) *inode {
 }
 
 // Children lists the direct children of the copied directory at.
-func (p *Part) Under(at event.File) (out []event.File) {
+func (p *Snapshot) Children(at event.File) (out []event.File) {
 	for _, e := range p.ino.entries {
 		out = append(out, e.fileIn(at))
 	}

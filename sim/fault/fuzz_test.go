@@ -25,5 +25,5 @@ func FuzzPlan(f *testing.F) {
 		Encode: write,
 		Memory: fuzz.Memory{PerByte: 1024}, // each line is decoded three times to detect unknown fields
 	}
-	f.Fuzz(func(t *testing.T, p []byte) { plans.Judge(t, p) })
+	f.Fuzz(func(t *testing.T, p []byte) { plans.Check(t, p) })
 }

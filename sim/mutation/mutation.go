@@ -24,9 +24,9 @@ var blackBox = []string{
 // mutant, so they do not count against the budget.
 func cannotTrigger(c mutant.ID, p *fault.Plan) bool {
 	switch c {
-	case mutant.CutBelowDurable, mutant.CopyIgnored:
+	case mutant.DiscardBelowDurable, mutant.CopyIgnored:
 		return p.Header.Label != fault.LabelDetect
-	case mutant.ChunkUncounted:
+	case mutant.ChunkUnregistered:
 		return !slices.ContainsFunc(p.Faults, func(f fault.Fault) bool {
 			return f.Do == fault.DoDeleteFile && f.Where == fault.InJournal && !f.Metadata
 		})
@@ -42,8 +42,8 @@ func profileOf(c mutant.ID) string {
 	case between(mutant.StaleController, mutant.ServeBehind),
 		between(mutant.RaftVoteEarly, mutant.RaftSnapshotOffByOne):
 		return "quorum"
-	case between(mutant.ProducersUncopied, mutant.EpochsOutliveCut),
-		between(mutant.ReplicaUnflushed, mutant.StandingStaleProposal),
+	case between(mutant.ProducersUncopied, mutant.EpochsSurviveTruncation),
+		between(mutant.ReplicaUnflushed, mutant.ControllerStaleProposal),
 		between(mutant.VariantLastLeads, mutant.VariantRestartUnseen):
 		return "replicas"
 	}
@@ -69,33 +69,33 @@ type Config struct {
 	Jobs    int    // concurrent runs
 	Profile string // "" selects a suitable profile for each mutant
 	Run     sweep.Run
-	Plant   func(mutant.ID)
+	Enable  func(mutant.ID)
 	// Continue, if not nil, is called before each seed. Returning false stops the test.
-	GoOn func() bool
+	Continue func() bool
 }
 
 // Outcome is the result of testing one mutant.
 type Outcome struct {
-	Mutant   mutant.ID
-	Killer   *fault.Plan   // includes the verdict; nil if the mutant survived
-	Seeds    int           // seeds run with the mutant, including the one that killed it
-	Internal string        // first core assertion or white-box checker to fail before the kill
-	Unsound  []*fault.Plan // plans that also fail without the mutant
+	Mutant           mutant.ID
+	Killer           *fault.Plan   // includes the verdict; nil if the mutant survived
+	Seeds            int           // seeds run with the mutant, including the one that killed it
+	Internal         string        // first core assertion or white-box checker to fail before the kill
+	BaselineFailures []*fault.Plan // plans that also fail without the mutant
 }
 
 // Run tests one mutant and disables it before returning. A variant (a correct alternative implementation) must
 // survive, so for variants a failure of any checker counts.
-func For(bug mutant.ID, c Config) (Outcome, error) {
+func Run(bug mutant.ID, c Config) (Outcome, error) {
 	out := Outcome{Mutant: bug}
 	if c.Profile == "" {
-		if c.Profile = profileOf(bug); c.Profile != "" && bug.Right() {
+		if c.Profile = profileOf(bug); c.Profile != "" && bug.IsVariant() {
 			c.Seeds /= clusterCostFactor
 		}
 	}
 	for next := c.From; out.Seeds < c.Seeds; {
-		c.Plant(bug)
+		c.Enable(bug)
 		found, err := out.sweep(&c, next)
-		c.Plant(mutant.None)
+		c.Enable(mutant.None)
 		if err != nil || found == nil {
 			return out, err
 		}
@@ -104,7 +104,7 @@ func For(bug mutant.ID, c Config) (Outcome, error) {
 			out.Killer = found
 			return out, nil
 		}
-		out.Unsound = append(out.Unsound, r.Judged(found))
+		out.BaselineFailures = append(out.BaselineFailures, r.PlanWithVerdict(found))
 		next = found.Header.Seed + 1
 	}
 	return out, nil
@@ -115,8 +115,8 @@ func (o *Outcome) sweep(c *Config, next uint64) (found *fault.Plan, err error) {
 	var done atomic.Bool
 	_, err = sweep.Seeds(sweep.Config{
 		From: next, To: math.MaxUint64, Jobs: c.Jobs, Profile: c.Profile, Run: c.Run,
-		Skip: func(p *fault.Plan) bool { return cannotTrigger(o.Mutant, p) },
-		GoOn: func() bool { return !done.Load() && (c.GoOn == nil || c.GoOn()) },
+		Skip:     func(p *fault.Plan) bool { return cannotTrigger(o.Mutant, p) },
+		Continue: func() bool { return !done.Load() && (c.Continue == nil || c.Continue()) },
 		OnResult: func(p *fault.Plan, r *world.Result) {
 			if done.Load() {
 				return // started before the sweep was stopped
@@ -126,8 +126,8 @@ func (o *Outcome) sweep(c *Config, next uint64) (found *fault.Plan, err error) {
 			}
 			switch {
 			case r.Verdict == world.VerdictOK:
-			case o.Mutant.Right() || slices.Contains(blackBox, r.Checker):
-				found = r.Judged(p)
+			case o.Mutant.IsVariant() || slices.Contains(blackBox, r.Checker):
+				found = r.PlanWithVerdict(p)
 				done.Store(true)
 			case o.Internal == "":
 				o.Internal = r.Checker
@@ -141,9 +141,9 @@ func (o *Outcome) sweep(c *Config, next uint64) (found *fault.Plan, err error) {
 func (o *Outcome) String() string {
 	s := fmt.Sprintf("%-26s SURVIVED       seeds=%d", o.Mutant, o.Seeds)
 	switch {
-	case o.Mutant.Right() && o.Killer == nil:
+	case o.Mutant.IsVariant() && o.Killer == nil:
 		return fmt.Sprintf("%-26s variant passed seeds=%d", o.Mutant, o.Seeds)
-	case o.Mutant.Right():
+	case o.Mutant.IsVariant():
 		return fmt.Sprintf("%-26s FALSE ALARM from %s seed=%d: %s",
 			o.Mutant, o.Killer.Verdict.Checker, o.Killer.Header.Seed, o.Killer.Verdict.Text)
 	case o.Killer != nil:

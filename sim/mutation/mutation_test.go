@@ -28,12 +28,12 @@ func (r *fakeSim) run(p *fault.Plan) *world.Result {
 }
 
 func (r *fakeSim) config(seeds int) Config {
-	return Config{From: 1, Seeds: seeds, Jobs: 4, Run: r.run, Plant: func(c mutant.ID) { r.enabled = c }}
+	return Config{From: 1, Seeds: seeds, Jobs: 4, Run: r.run, Enable: func(c mutant.ID) { r.enabled = c }}
 }
 
 func runMutant(t *testing.T, r *fakeSim, seeds int) Outcome {
 	t.Helper()
-	out, err := For(mutant.AckBeforeFlush, r.config(seeds))
+	out, err := Run(mutant.AckBeforeFlush, r.config(seeds))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,8 +57,8 @@ func TestRun_KillsAtFirstBlackBoxFailure(t *testing.T) {
 func TestRun_ReportsBaselineFailures(t *testing.T) {
 	out := runMutant(t, &fakeSim{always: map[uint64]string{4: "O5"}, withMutant: map[uint64]string{4: "O1", 7: "O1"}},
 		100)
-	if len(out.Unsound) != 1 || out.Unsound[0].Header.Seed != 4 || out.Unsound[0].Verdict.Checker != "O5" {
-		t.Errorf("got baseline failures %+v, want only seed 4 with O5", out.Unsound)
+	if len(out.BaselineFailures) != 1 || out.BaselineFailures[0].Header.Seed != 4 || out.BaselineFailures[0].Verdict.Checker != "O5" {
+		t.Errorf("got baseline failures %+v, want only seed 4 with O5", out.BaselineFailures)
 	}
 	if out.Killer == nil || out.Killer.Header.Seed != 7 || out.Seeds != 7 {
 		t.Error(&out)
@@ -71,7 +71,7 @@ func TestRun_StopsAtSeedBudget(t *testing.T) {
 		{withMutant: map[uint64]string{21: "O1"}},
 		{withMutant: map[uint64]string{21: "O1"}, always: map[uint64]string{4: "O5", 20: "O5"}},
 	} {
-		if out := runMutant(t, r, 20); out.Killer != nil || out.Seeds != 20 || len(out.Unsound) != len(r.always) {
+		if out := runMutant(t, r, 20); out.Killer != nil || out.Seeds != 20 || len(out.BaselineFailures) != len(r.always) {
 			t.Error(&out)
 		}
 	}
@@ -80,11 +80,11 @@ func TestRun_StopsAtSeedBudget(t *testing.T) {
 // A variant is correct, so any failure, even of a core assertion, is a false alarm.
 func TestRun_AnyVariantFailureCounts(t *testing.T) {
 	r := &fakeSim{withMutant: map[uint64]string{3: "J-7"}}
-	out, err := For(mutant.VariantSmallGroups, r.config(100))
+	out, err := Run(mutant.VariantSmallGroups, r.config(100))
 	if err != nil || out.Killer == nil || out.Seeds != 3 {
 		t.Error(&out, err)
 	}
-	if out, err = For(mutant.VariantSmallGroups, r.config(2)); err != nil || out.Killer != nil {
+	if out, err = Run(mutant.VariantSmallGroups, r.config(2)); err != nil || out.Killer != nil {
 		t.Error(&out, err)
 	}
 }
@@ -99,7 +99,7 @@ func TestRun_SkipsSeedsWithoutDamage(t *testing.T) {
 		}
 		return r.run(p)
 	}
-	if out, err := For(mutant.CopyIgnored, c); err != nil || out.Seeds != 5 {
+	if out, err := Run(mutant.CopyIgnored, c); err != nil || out.Seeds != 5 {
 		t.Error(&out, err)
 	}
 }

@@ -29,10 +29,10 @@ const (
 
 // Config describes a simulated network.
 type Config struct {
-	Seed  uint64
-	Delay Delay
-	Room  int // maximum bytes in transit per direction; at least 1
-	Split int // one in Split reads is short; 0 for never
+	Seed   uint64
+	Delay  Delay
+	Window int // maximum bytes in transit per direction; at least 1
+	Split  int // one in Split reads is short; 0 for never
 }
 
 // Conn is a simulated TCP connection.
@@ -112,7 +112,7 @@ func (c *Conn) Reset(now event.Time) {
 }
 
 // Blackhole permanently stops delivery in direction d without notifying either side.
-func (c *Conn) Silence(d Direction) { c.pipes[d].blackholed = true }
+func (c *Conn) Blackhole(d Direction) { c.pipes[d].blackholed = true }
 
 // Clog pauses delivery in direction d until the given time.
 func (c *Conn) Clog(d Direction, until event.Time) {
@@ -181,7 +181,7 @@ func (q *pipe) wire() int { return q.loaded - q.start }
 
 // load moves buffered bytes onto the wire as the window allows, followed by a pending close.
 func (c *Conn) load(q *pipe, now event.Time) {
-	if n := min(q.waiting(), c.cfg.Room-q.wire()); n > 0 {
+	if n := min(q.waiting(), c.cfg.Window-q.wire()); n > 0 {
 		q.loaded += n
 		c.push(q, now, n, Open)
 	}

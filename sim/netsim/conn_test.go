@@ -9,7 +9,7 @@ import (
 )
 
 func config(seed uint64) *Config {
-	return &Config{Seed: seed, Delay: Delay{Min: 100, Tail: 1000}, Room: 64, Split: 3}
+	return &Config{Seed: seed, Delay: Delay{Min: 100, Tail: 1000}, Window: 64, Split: 3}
 }
 
 // All bytes arrive in order, however reads are split, and the bytes in transit never exceed the window.
@@ -33,8 +33,8 @@ func TestConn_CarriesBytesInOrder(t *testing.T) {
 					t.Fatalf("no data at the announced arrival time %d", at)
 				}
 			}
-			if q := &c.pipes[ToNode]; q.wire() > cfg.Room {
-				t.Fatalf("%d bytes in transit, want at most %d", q.wire(), cfg.Room)
+			if q := &c.pipes[ToNode]; q.wire() > cfg.Window {
+				t.Fatalf("%d bytes in transit, want at most %d", q.wire(), cfg.Window)
 			}
 		}
 		c.Close(ToNode, now)
@@ -97,14 +97,14 @@ func TestConn_ResetReachesBothSidesAndDropsTheWire(t *testing.T) {
 
 func TestConn_BlackholeDropsOneDirection(t *testing.T) {
 	c := NewConn(config(1), 1)
-	c.Silence(ToClient)
+	c.Blackhole(ToClient)
 	c.Send(ToClient, 0, []byte("dropped"))
 	c.Close(ToClient, 0)
 	if at := c.NextArrival(ToClient); at != event.Never {
 		t.Fatalf("data arrives at %d, want never", at)
 	}
 	c = NewConn(config(1), 1)
-	c.Silence(ToClient)
+	c.Blackhole(ToClient)
 	c.Send(ToNode, 0, []byte("x"))
 	if c.NextArrival(ToNode) == event.Never {
 		t.Fatal("the other direction is blocked too")

@@ -21,7 +21,7 @@ type Config struct {
 	// Skip, if not nil, reports whether to skip a plan.
 	Skip func(*fault.Plan) bool
 	// Continue, if not nil, is called before each seed. Returning false stops the sweep.
-	GoOn func() bool
+	Continue func() bool
 	// OnResult, if not nil, is called serially with every result, in seed order.
 	OnResult func(*fault.Plan, *world.Result)
 }
@@ -35,13 +35,13 @@ type Stats struct {
 	Faults    int
 	Stale     int
 	Detect    int // runs labeled fault.LabelDetect
-	Ended     int // those of them that ended early because a broker halted
+	Halted    int // those of them that ended early because a broker halted
 	Events    uint64
 	Simulated event.Time
 	Costs     []int          // highest step cost, by event kind
 	Probes    map[string]int // runs that reached each probe
 	Labels    map[string]int // runs by label
-	Struck    map[string]int // faults that fired, by action
+	Injected  map[string]int // faults that fired, by action
 	Excused   map[string]int // tolerated failures, by kind
 }
 
@@ -51,7 +51,7 @@ func Seeds(c Config) (Stats, error) {
 		return Stats{}, err
 	}
 	stats := Stats{
-		Probes: map[string]int{}, Labels: map[string]int{}, Struck: map[string]int{}, Excused: map[string]int{},
+		Probes: map[string]int{}, Labels: map[string]int{}, Injected: map[string]int{}, Excused: map[string]int{},
 	}
 	var (
 		next  atomic.Uint64
@@ -68,7 +68,7 @@ func Seeds(c Config) (Stats, error) {
 	)
 	for range max(1, c.Jobs) {
 		workers.Go(func() {
-			for c.GoOn == nil || c.GoOn() {
+			for c.Continue == nil || c.Continue() {
 				seed := c.From + next.Add(1) - 1
 				if seed > c.To || seed < c.From {
 					return
@@ -102,8 +102,8 @@ func (s *Stats) add(r *world.Result) {
 	s.Simulated += r.Simulated
 	if r.Label == fault.LabelDetect {
 		s.Detect++
-		if r.Ended != "" {
-			s.Ended++
+		if r.HaltReason != "" {
+			s.Halted++
 		}
 	}
 	for kind, cost := range r.Costs {
@@ -116,7 +116,7 @@ func (s *Stats) add(r *world.Result) {
 		s.Probes[p]++
 	}
 	s.Labels[r.Label]++
-	merge(s.Struck, r.Struck)
+	merge(s.Injected, r.Injected)
 	merge(s.Excused, r.Excused)
 }
 

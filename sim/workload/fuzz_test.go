@@ -24,7 +24,7 @@ func FuzzBatches(f *testing.F) {
 			binary.BigEndian.PutUint32(p[17:], b[:b.Size()].ComputeCRC())
 		}
 		var records []history.Record
-		fuzz.Memory{}.Judge(t, len(p), func() { records = parseBatches(nil, p, from) })
+		fuzz.Memory{}.Check(t, len(p), func() { records = parseBatches(nil, p, from) })
 		if len(records) > len(p) {
 			t.Fatalf("parsed %d records from only %d bytes", len(records), len(p))
 		}
@@ -48,6 +48,6 @@ func FuzzResponse(f *testing.F) {
 		}
 		frame = append(frame, body...)
 		// kmsg's structs are large
-		fuzz.Memory{PerByte: 512}.Judge(t, len(frame), func() { _ = readResponse(frame, 7, resp) })
+		fuzz.Memory{PerByte: 512}.Check(t, len(frame), func() { _ = readResponse(frame, 7, resp) })
 	})
 }

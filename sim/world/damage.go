@@ -53,11 +53,11 @@ func (n *node) corruptBlock(f *fault.Fault, at blockRef) bool {
 	before := n.disk.BlockDigest(at.file, at.off)
 	switch f.Do {
 	case fault.DoBitFlip:
-		n.disk.Rot(at.file, at.off+int64(rand.Mix2(f.Seed, 1)%event.BlockSize), uint8(rand.Mix2(f.Seed, 2)))
+		n.disk.FlipBit(at.file, at.off+int64(rand.Mix2(f.Seed, 1)%event.BlockSize), uint8(rand.Mix2(f.Seed, 2)))
 	case fault.DoZero:
 		n.disk.Zero(at.file, at.off)
 	case fault.DoStale:
-		n.disk.Stale(at.file, at.off)
+		n.disk.RevertBlock(at.file, at.off)
 	case fault.DoMisdirect:
 		other, ok := n.pickBlock(f, misdirectDraw)
 		return ok && other != at && n.disk.Misdirect(at.file, at.off, other.file, other.off)
@@ -163,10 +163,10 @@ func (n *node) pickSlot(f *fault.Fault, kind event.FileKind, try uint64) (blockR
 		}
 		survives := store.Examine(readControlFiles(without, file.Store)).Refusal == nil
 		if f.Do == fault.DoStale { // a stale slot may make the whole file look like an old backup
-			without.Stale(at.file, at.off)
+			without.RevertBlock(at.file, at.off)
 			survives = survives && store.Examine(readControlFiles(without, file.Store)).Refusal == nil
 		}
-		if without.PowerCut(disk.Crash{}); survives { // the other slot may not be durable yet
+		if without.LosePower(disk.Crash{}); survives { // the other slot may not be durable yet
 			survives = store.Examine(readControlFiles(without, file.Store)).Refusal == nil
 		}
 		if f.Copies > 1 || survives {
@@ -182,7 +182,7 @@ func readControlFiles(d *disk.Disk, m event.Machine) *store.Files {
 		f := event.File{Kind: kind, Store: m, Base: base}
 		p, _ := d.Image(f)
 		for at := 0; at < len(p); at += event.BlockSize {
-			if d.Dead(f, int64(at)) {
+			if d.PermanentlyUnreadable(f, int64(at)) {
 				clear(p[at:min(at+event.BlockSize, len(p))])
 			}
 		}

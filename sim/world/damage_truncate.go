@@ -28,7 +28,7 @@ func (n *node) truncateFile(f *fault.Fault) {
 	damage := n.w.damage.clone()
 	addDamage(damage, file, size)
 	switch {
-	case f.Do == fault.DoDeleteFile && n.disk.Lose(file):
+	case f.Do == fault.DoDeleteFile && n.disk.LoseFile(file):
 		n.w.hit("world/file-lost")
 	case f.Do == fault.DoTruncate && n.disk.Shorten(file, size):
 		n.w.hit("world/file-cut")

@@ -31,7 +31,7 @@ func (n *node) wipe() {
 	w.hit("world/disk-wiped")
 	n.wiped, n.disk = true, disk.New()
 	if w.deletesData {
-		n.disk.Remember()
+		n.disk.KeepHistory()
 	}
 }
 

@@ -67,7 +67,7 @@ func (w *World) checkDurableCopies(n *node, t event.RequestID, p *event.ProduceP
 
 // isDurable reports whether d durably holds a batch, or may have held it until it was deleted or corrupted.
 func (w *World) isDurable(d *disk.Disk, bytes []byte) bool {
-	return d.HoldsInPieces(bytes, event.FileSegment) || w.deletesData && d.HeldOnce(bytes) || w.anyCorruption()
+	return d.HoldsInPieces(bytes, event.FileSegment) || w.deletesData && d.EverHeld(bytes) || w.anyCorruption()
 }
 
 // countDurableCopies counts, up to enough, the disks that hold a batch acknowledged by n. Wiped and bad disks count,

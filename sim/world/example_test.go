@@ -21,7 +21,7 @@ func Example() {
 		On: fault.Trigger{Role: fault.RoleLeader, Point: fault.AtReplied, Nth: 5}, // after its fifth response
 	})
 	r := world.Run(plan, world.Options{})
-	fmt.Println(r.Verdict, r.Struck, "acknowledged:", r.Acked)
+	fmt.Println(r.Verdict, r.Injected, "acknowledged:", r.Acked)
 	fmt.Println("my invariant:", onceInOrder(r.History))
 
 	// Output:

@@ -48,7 +48,7 @@ func poison(b []byte) {
 
 // leakedBuffers counts the live buffers that no unsent response, in-flight read or undelivered message holds.
 func (n *node) leakedBuffers() int {
-	leaked := n.heap.live - n.disk.PendingInto()
+	leaked := n.heap.live - n.disk.PendingReadsWithBuffer()
 	seen := map[*event.Buffer]bool{} // never iterated
 	count := func(held []*event.Buffer) {
 		for _, b := range held {

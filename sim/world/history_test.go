@@ -61,14 +61,14 @@ func checkHistory(plan *fault.Plan, r *Result) error {
 	}
 	detect := plan.Header.Label == fault.LabelDetect
 	for _, op := range r.History {
-		if detect && (r.Ended != "" || failed[position{op.Topic, op.Partition, 0}]) {
+		if detect && (r.HaltReason != "" || failed[position{op.Topic, op.Partition, 0}]) {
 			continue
 		}
 		// failover may lose acks=1
 		if op.Kind != history.Produce || deleted[op.Topic] || replicated[op.Topic] && op.Acks == 1 {
 			continue
 		}
-		if r.Struck[fault.DoWipe] > 0 && !read[position{op.Topic, op.Partition, 0}] {
+		if r.Injected[fault.DoWipe] > 0 && !read[position{op.Topic, op.Partition, 0}] {
 			continue // lost with a wiped disk
 		}
 		for i, v := range op.Values {

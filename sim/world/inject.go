@@ -94,7 +94,7 @@ func (n *node) crash(f *fault.Fault) {
 	w.result.Crashes++
 	powerLoss := f.Do == fault.DoPowerLoss
 	n.probeCrash(powerLoss)
-	n.terminate(disk.Crash{Seed: f.Seed, Flight: f.InFlight, Data: f.Data, Meta: f.Meta, Shorn: f.Shorn}, powerLoss)
+	n.terminate(disk.Crash{Seed: f.Seed, InFlight: f.InFlight, Data: f.Data, Meta: f.Meta, Shorn: f.Shorn}, powerLoss)
 	if w.hooks.OnCrash != nil {
 		w.hooks.OnCrash(w, n.id, powerLoss)
 	}
@@ -161,7 +161,7 @@ func (w *World) disruptLink(f *fault.Fault, l *link) {
 			l.node.dropLink(l)
 		}
 	case fault.DoSilence:
-		l.wire.Silence(netsim.ToClient)
+		l.wire.Blackhole(netsim.ToClient)
 	case fault.DoClog:
 		l.wire.Clog(netsim.ToNode, w.now+f.For)
 	}

@@ -154,7 +154,7 @@ func (n *node) decodeRequests(l *link) {
 			n.w.Fail("protocol", "the broker rejected a request that should be valid: "+out.Reason)
 			return
 		case out.Response != nil:
-			l.server.Response(seq, out.Response, nil)
+			l.server.Respond(seq, out.Response, nil)
 		default:
 			l.waiting = append(l.waiting, request{seq: seq, pending: out.Pending, body: out.Body})
 			if n.faultPoint(fault.Occurrence{Point: fault.AtRequest, Client: l.caller.callerID()}) {
@@ -189,7 +189,7 @@ func (n *node) reply(t event.RequestID, body event.Body) bool {
 		n.w.checkReply(n, t, r.body, body)
 	}
 	bufs, closing := l.api.Encode(r.pending, body)
-	l.server.Response(t.Seq, bufs, event.HeldBy(body))
+	l.server.Respond(t.Seq, bufs, event.HeldBy(body))
 	n.flush(l)
 	if closing {
 		n.closeLink(l)

@@ -58,7 +58,7 @@ func (w *World) disruptPeers(f *fault.Fault) {
 				link.node.dropLink(link)
 			}
 		case fault.DoSilence:
-			link.wire.Silence(netsim.ToClient)
+			link.wire.Blackhole(netsim.ToClient)
 		case fault.DoClog:
 			link.wire.Clog(netsim.ToNode, w.now+f.For)
 		}

@@ -29,10 +29,10 @@ type node struct {
 	ready            bool
 	halted           event.HaltCode // 0 while running
 	broker           *broker.Broker
-	reshard          *broker.Move // runs before the broker if the shard count changed
-	stages           uint64       // calls of createWorkers in this incarnation
-	api              *api.API     // for clients
-	peerAPI          *api.API     // for other brokers; nil in a single-node run
+	reshard          *broker.Reshard // runs before the broker if the shard count changed
+	stages           uint64          // calls of createWorkers in this incarnation
+	api              *api.API        // for clients
+	peerAPI          *api.API        // for other brokers; nil in a single-node run
 	workers          []*worker
 	accepted         uint64
 	links            []*link
@@ -111,7 +111,7 @@ func (n *node) boot() {
 		return
 	}
 	if w.faults.Fired() > fired { // boot faults logically precede startup, so read the hard state again
-		if now := MetadataHardState(n.disk); (now.Shards != hard.Shards || now.Moving != hard.Moving) &&
+		if now := MetadataHardState(n.disk); (now.Shards != hard.Shards || now.ReshardTo != hard.ReshardTo) &&
 			!n.createWorkers(now) {
 			return
 		}
@@ -235,7 +235,7 @@ func (n *node) completeIO(incarnation uint64, io event.IOID) {
 // terminate ends the process with a kill or power loss. Each connection is closed, reset or silenced accordingly.
 func (n *node) terminate(c disk.Crash, powerLoss bool) {
 	if powerLoss {
-		n.disk.PowerCut(c)
+		n.disk.LosePower(c)
 	} else {
 		n.disk.Kill(c)
 	}
@@ -243,7 +243,7 @@ func (n *node) terminate(c disk.Crash, powerLoss bool) {
 		l.open = false
 		switch by := rand.Mix2(c.Seed, uint64(i)) % 2; {
 		case powerLoss && by == 0:
-			l.wire.Silence(netsim.ToClient)
+			l.wire.Blackhole(netsim.ToClient)
 		case !powerLoss && by == 0:
 			l.wire.Close(netsim.ToClient, n.w.now)
 		default:

@@ -18,7 +18,7 @@ type peerConn struct {
 	to       event.NodeID
 	address  string
 	lane     peer.Lane
-	client   *peer.Line
+	client   *peer.Client
 	link     *link  // nil while disconnected
 	attempt  uint64 // latest connection attempt; earlier ones are ignored
 	dialing  bool
@@ -37,7 +37,7 @@ func (n *node) sendRequest(e *event.Effect) {
 		pc.client.Close(n.now()) // the peer's address changed
 		pc.address = e.Text
 	}
-	pc.client.Ask(n.now(), e.RequestID, api.Ask(e.RequestID, e.Body))
+	pc.client.Send(n.now(), e.RequestID, api.NewPeerRequest(e.RequestID, e.Body))
 	pc.tick()
 }
 
@@ -49,7 +49,7 @@ func (n *node) peerConnTo(to event.NodeID, lane peer.Lane) *peerConn {
 		}
 	}
 	limits := peer.Limits{Timeout: lane.Timeout()}
-	if lane.Passing() {
+	if lane.PoolsResponses() {
 		limits.Memory = poisonPool{}
 	}
 	pc := &peerConn{
@@ -73,7 +73,7 @@ func (poisonPool) Give(b []byte) { poison(b) }
 // it also closes the other connections to that peer.
 func (pc *peerConn) tick() {
 	n := pc.n
-	silent := pc.client.Tick(n.now()) && pc.lane.Prompt()
+	silent := pc.client.Tick(n.now()) && pc.lane.DetectsFailure()
 	pc.performActions()
 	if silent {
 		for _, other := range n.peerConns {
@@ -89,8 +89,8 @@ func (pc *peerConn) tick() {
 // performActions performs pending network actions, delivers completed requests and schedules the next tick.
 func (pc *peerConn) performActions() {
 	n := pc.n
-	actions := pc.client.Wants()
-	if actions.HangUp {
+	actions := pc.client.TakeActions()
+	if actions.Disconnect {
 		pc.disconnect()
 	}
 	if actions.Dial {
@@ -102,8 +102,8 @@ func (pc *peerConn) performActions() {
 		pc.link.wire.Send(netsim.ToNode, n.w.now, actions.Send)
 		n.w.scheduleArrivals(pc.link)
 	}
-	for _, ev := range pc.client.Answered() {
-		n.workers[broker.WorkerOf(ev.RequestID.Asker())].push(ev)
+	for _, ev := range pc.client.TakeCompleted() {
+		n.workers[broker.WorkerOf(ev.RequestID.Sender())].push(ev)
 	}
 	if d := pc.client.NextDeadline(); d != event.Never {
 		if at := max(n.w.now+event.Microsecond, n.clock.worldTime(d)); at < pc.due {
@@ -144,7 +144,7 @@ func (n *node) dispatchPeer(x *item) {
 		pc.onDialDone(x.link)
 	case x.kind == duePeerTimeout && pc.link == x.link && pc.link != nil && pc.unresponsive():
 		pc.disconnect()
-		pc.client.Ended(n.now(), "TCP timeout")
+		pc.client.Disconnected(n.now(), "TCP timeout")
 		pc.tick()
 	}
 }
@@ -178,7 +178,7 @@ func (pc *peerConn) onDialDone(l *link) {
 	}
 	pc.dialing = false
 	if l == nil {
-		pc.client.Ended(pc.n.now(), "refused")
+		pc.client.Disconnected(pc.n.now(), "refused")
 	} else {
 		pc.link = l
 		if pc.client.Connected(); pc.unresponsive() { // the peer became unreachable after accepting
@@ -244,7 +244,7 @@ func (pc *peerConn) receive(_ *link, p []byte, end netsim.End) {
 	}
 	if end != netsim.Open {
 		pc.link = nil
-		pc.client.Ended(pc.n.now(), "closed by the peer")
+		pc.client.Disconnected(pc.n.now(), "closed by the peer")
 	}
 	pc.tick()
 }

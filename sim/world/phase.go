@@ -103,7 +103,7 @@ func (w *World) heal() {
 			w.pausesEnd = max(w.pausesEnd, c.pausedUntil)
 		}
 		w.queue.expedite(dueIO, w.now+n.maxIOLatency())
-		n.disk.HealReads()
+		n.disk.ClearReadErrors()
 	}
 	if len(w.nodes) > 1 {
 		w.healNetwork()

@@ -17,7 +17,7 @@ func (w *World) createNodes() {
 	for id := range h.NodeCount() {
 		n := newNode(w, id)
 		if w.deletesData {
-			n.disk.Remember()
+			n.disk.KeepHistory()
 		}
 		w.nodes = append(w.nodes, n)
 	}
@@ -31,7 +31,7 @@ func (w *World) createNodes() {
 	}
 	w.peerNet = w.net
 	w.peerNet.Delay = netsim.Delay{Min: h.PeerNet.Min, Tail: h.PeerNet.Tail}
-	w.peerNet.Room, w.peerNet.Split = h.PeerNet.Buffer, h.PeerNet.Split
+	w.peerNet.Window, w.peerNet.Split = h.PeerNet.Buffer, h.PeerNet.Split
 }
 
 // nodeAt returns the node with the given inter-broker address, or nil.
@@ -61,17 +61,17 @@ func (w *World) Leads(node int) (epoch int32, yes bool) {
 }
 
 // Replicas iterates over a node's replicas, if it is up. The values are valid until the node's next step.
-func (w *World) Replicas(node int) iter.Seq[shard.Held] {
+func (w *World) Replicas(node int) iter.Seq[shard.ReplicaView] {
 	if n := w.nodes[node]; n.up && n.broker != nil {
 		return n.broker.Replicas()
 	}
-	return func(func(shard.Held) bool) {}
+	return func(func(shard.ReplicaView) bool) {}
 }
 
 // Mismatches returns the ranges in which a node, as leader, found different records on its followers.
-func (w *World) Mismatches(node int) []shard.Unlike {
+func (w *World) Mismatches(node int) []shard.Mismatch {
 	if n := w.nodes[node]; n.up && n.broker != nil {
-		return n.broker.Unlike()
+		return n.broker.Mismatches()
 	}
 	return nil
 }

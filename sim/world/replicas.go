@@ -122,14 +122,14 @@ func (w *World) describeDamagedLag(tp event.TP, p *metadata.Partition) string {
 		return ""
 	}
 	leader, _ := w.Replica(p.Leader, tp)
-	if _, code := leader.Replica.Latest(); code != event.CodeNone {
+	if _, code := leader.Replica.LatestOffset(); code != event.CodeNone {
 		return fmt.Sprintf("has leader %d, which does not know the high watermark yet", p.Leader)
 	}
 	return ""
 }
 
 // Replica returns a node's replica of tp. ok is false if the node is down or has none.
-func (w *World) Replica(n event.NodeID, tp event.TP) (held shard.Held, ok bool) {
+func (w *World) Replica(n event.NodeID, tp event.TP) (held shard.ReplicaView, ok bool) {
 	if at := w.nodes[n]; at.up && at.broker != nil {
 		return at.broker.Replica(tp)
 	}

@@ -13,7 +13,7 @@ import (
 
 // MetadataHardState returns whatever is readable of the metadata store's hard state on d. The server reads it the
 // same way before startup.
-func MetadataHardState(d *disk.Disk) store.Hard {
+func MetadataHardState(d *disk.Disk) store.HardState {
 	return store.Examine(readControlFiles(d, event.MetadataManager)).Hard
 }
 
@@ -25,7 +25,7 @@ func (w *World) Shards(node int) int { return w.nodes[node].shards() }
 
 // createWorkers sets up what the process runs next: resharding if the shard count has changed, otherwise the broker.
 // It fails the run and returns false if the configuration is invalid.
-func (n *node) createWorkers(hard store.Hard) bool {
+func (n *node) createWorkers(hard store.HardState) bool {
 	randKey := rand.Mix2(uint64(n.id), uint64(n.incarnation))
 	draw := n.stages
 	if draw > 0 {
@@ -34,8 +34,8 @@ func (n *node) createWorkers(hard store.Hard) bool {
 	seed := fault.NewRand(n.w.plan.Header.Seed, fault.StreamIdentity, randKey).At(draw)
 	n.stages++
 	n.reshard, n.workers = nil, nil
-	if broker.MoveDue(hard, n.shards()) {
-		m, err := broker.NewMove(n.config(seed, false), hard)
+	if broker.NeedsReshard(hard, n.shards()) {
+		m, err := broker.NewReshard(n.config(seed, false), hard)
 		if err != nil {
 			n.w.Fail("configuration", err.Error())
 			return false
@@ -57,13 +57,13 @@ func (n *node) createWorkers(hard store.Hard) bool {
 }
 
 // checkShardIncarnations runs the server's startup check for stale shards, which no crash may trigger (O33).
-func (n *node) checkShardIncarnations(hard *store.Hard) {
+func (n *node) checkShardIncarnations(hard *store.HardState) {
 	if n.restore != nil || n.badDiskDamaged() || n.w.plan.Header.Label == fault.LabelDetect {
 		return // a fault may have replaced or destroyed a hard state
 	}
 	for i := range n.shards() {
 		shard := store.Examine(readControlFiles(n.disk, event.Machine{Role: event.RoleShard, Index: uint8(i)}))
-		if reason := broker.OlderShard(hard, &shard.Hard, i); reason != "" && shard.Refusal == nil {
+		if reason := broker.CheckStaleShard(hard, &shard.Hard, i); reason != "" && shard.Refusal == nil {
 			n.w.Fail("O33", "a shard looks stale, but no fault replaced its files: "+reason)
 		}
 	}

@@ -30,15 +30,15 @@ type Result struct {
 	Text    string
 	Event   uint64 // event number of the failure
 
-	History []*history.Op  // ordered by client, then by operation number
-	Acked   int            // produce operations acknowledged with acks other than 0
-	Crashes int            // injected kills and power losses
-	Faults  int            // number of faults that fired
-	Stale   []int          // IDs of the faults that never fired
-	Struck  map[string]int // faults that fired, by action
-	Excused map[string]int // tolerated failures, by Excuse constant
-	Damage  *Damage        // unrepairable damage; nil if none
-	Ended   string         // set if the run ended early with a halt that the plan's label allows
+	History    []*history.Op  // ordered by client, then by operation number
+	Acked      int            // produce operations acknowledged with acks other than 0
+	Crashes    int            // injected kills and power losses
+	Faults     int            // number of faults that fired
+	Stale      []int          // IDs of the faults that never fired
+	Injected   map[string]int // faults that fired, by action
+	Excused    map[string]int // tolerated failures, by Excuse constant
+	Damage     *Damage        // unrepairable damage; nil if none
+	HaltReason string         // set if the run ended early with a halt that the plan's label allows
 
 	Costs  []int    // highest step cost, by event kind; see event.Buf.Cost
 	Probes []string // probes reached, in order of first hit
@@ -57,7 +57,7 @@ const (
 	ExcuseRecreated    = "recreated"     // a deleted topic may have been re-created, so results are ambiguous
 )
 
-func (r *Result) countInjected(do string) { count(&r.Struck, do) }
+func (r *Result) countInjected(do string) { count(&r.Injected, do) }
 
 func (r *Result) excuse(kind string) { count(&r.Excused, kind) }
 
@@ -82,7 +82,7 @@ func (r *Result) Line() string {
 }
 
 // PlanWithVerdict returns a shallow copy of p with the verdict of r.
-func (r *Result) Judged(p *fault.Plan) *fault.Plan {
+func (r *Result) PlanWithVerdict(p *fault.Plan) *fault.Plan {
 	q := *p
 	q.Verdict = &fault.Verdict{
 		Verdict: r.Verdict, Checker: r.Checker, Text: r.Text, Event: r.Event, Digest: fmt.Sprintf("%016x", r.Digest),

@@ -19,8 +19,8 @@ import (
 type backup struct {
 	where    string
 	files    []event.File
-	contents []*disk.Part
-	hard     store.Hard // the store's hard state when the copy was taken
+	contents []*disk.Snapshot
+	hard     store.HardState // the store's hard state when the copy was taken
 }
 
 // staleRestore records that a backup has replaced a store's current files.
@@ -68,7 +68,7 @@ func (n *node) restoreBackup(f *fault.Fault) {
 	}
 	p, ok := n.backups[f.On.After]
 	m := n.targetStore(f)
-	if broker.MoveDue(MetadataHardState(n.disk), n.shards()) {
+	if broker.NeedsReshard(MetadataHardState(n.disk), n.shards()) {
 		return // once resharding commits, the replaced stores are never read
 	}
 	if !ok || n.restore != nil || !slices.Equal(p.files, backupFiles(p.where, m)) {
@@ -86,7 +86,7 @@ func (n *node) restoreBackup(f *fault.Fault) {
 	}
 	d := &staleRestore{backup: backup{where: p.where, files: p.files}, mustReject: mustReject, machine: m}
 	for i, file := range p.files {
-		d.contents = append(d.contents, n.disk.Put(file, p.contents[i]))
+		d.contents = append(d.contents, n.disk.Restore(file, p.contents[i]))
 	}
 	d.digest = n.storeDigest(d)
 	n.restore = d
@@ -142,7 +142,7 @@ func slotsEqual(file []byte) bool {
 
 // chunksOf returns the chunk files of a journal backup.
 func chunksOf(p *backup) (out []journal.ChunkImage) {
-	for _, f := range p.contents[0].Under(p.files[0]) {
+	for _, f := range p.contents[0].Children(p.files[0]) {
 		if f.Kind == event.FileChunk {
 			out = append(out, journal.ChunkImage{Number: f.Base, Data: p.contents[0].File(p.files[0], f)})
 		}
@@ -165,7 +165,7 @@ func (n *node) onRestoreRejected(text string) {
 	}
 	n.restart(disk.Crash{}, 50*event.Millisecond)
 	for i, file := range d.files {
-		n.disk.Put(file, d.contents[i])
+		n.disk.Restore(file, d.contents[i])
 	}
 }
 

@@ -151,7 +151,7 @@ func (n *node) halt(e *event.Effect) {
 			return
 		}
 		w.hit("world/move-stopped") // stops immediately; the next boot redoes the unfinished work
-		n.restart(disk.Crash{Seed: w.event, Flight: disk.KeepSome}, n.restartDelay)
+		n.restart(disk.Crash{Seed: w.event, InFlight: disk.KeepSome}, n.restartDelay)
 		return
 	}
 	n.halted = e.Halt
@@ -173,13 +173,13 @@ func (n *node) halt(e *event.Effect) {
 		if len(n.failing) > 0 {
 			w.result.excuse(ExcuseDiskError)
 			w.hit("world/disk-error-halts")
-			n.restart(disk.Crash{Seed: w.event, Flight: disk.KeepSome}, 50*event.Millisecond)
+			n.restart(disk.Crash{Seed: w.event, InFlight: disk.KeepSome}, 50*event.Millisecond)
 			return
 		}
 		if n.noSpace && (n.stopping || n.reshard != nil) { // resharding also shuts down the metadata store
 			w.result.excuse(ExcuseFull)
 			w.hit("world/full-disk-ends-a-stop")
-			n.restart(disk.Crash{Seed: w.event, Flight: disk.KeepSome}, n.restartDelay)
+			n.restart(disk.Crash{Seed: w.event, InFlight: disk.KeepSome}, n.restartDelay)
 			return
 		}
 	case event.HaltRefused, event.HaltLost:
@@ -198,7 +198,7 @@ func (n *node) halt(e *event.Effect) {
 	}
 	if w.Damage().MayHalt() {
 		w.result.excuse(ExcuseHalted)
-		w.result.Ended = e.Halt.String() + ": " + e.Text
+		w.result.HaltReason = e.Halt.String() + ": " + e.Text
 		n.up = false
 		w.enterPhase(phaseEnd)
 		return

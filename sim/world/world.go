@@ -86,7 +86,7 @@ func newWorld(plan *fault.Plan, opt Options) *World {
 		plan: plan, hooks: opt.Hooks, faults: fault.NewScheduler(plan.Faults), probesSeen: map[string]bool{},
 		free: map[int][][]byte{},
 		net: netsim.Config{
-			Seed: h.Seed, Delay: netsim.Delay{Min: h.Net.Min, Tail: h.Net.Tail}, Room: h.Net.Buffer, Split: h.Net.Split,
+			Seed: h.Seed, Delay: netsim.Delay{Min: h.Net.Min, Tail: h.Net.Tail}, Window: h.Net.Buffer, Split: h.Net.Split,
 		},
 		ties: fault.NewRand(h.Seed, fault.StreamTieBreak, 0),
 	}
@@ -292,7 +292,7 @@ func (w *World) hit(name string) {
 }
 
 // SortHistory sorts operations by invocation, the order used in history files.
-func Histories(ops []*history.Op) {
+func SortHistory(ops []*history.Op) {
 	slices.SortStableFunc(ops, func(a, b *history.Op) int {
 		switch {
 		case a.Invoke < b.Invoke:

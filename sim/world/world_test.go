@@ -158,7 +158,7 @@ func TestRun_PanicFailsRun(t *testing.T) {
 
 func TestHistories_AreWellFormed(t *testing.T) {
 	r := Run(plan(t, 5, ""), Options{})
-	Histories(r.History)
+	SortHistory(r.History)
 	finals := 0
 	for i, op := range r.History {
 		if i > 0 && op.Invoke < r.History[i-1].Invoke || op.Return != 0 && op.Return <= op.Invoke ||

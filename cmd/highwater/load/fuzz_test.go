@@ -33,7 +33,7 @@ func FuzzFetched(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body []byte) {
 		p := append(binary.BigEndian.AppendUint32(nil, 7), body...)
 		for _, verifying := range []bool{false, true} {
-			fuzz.Memory{Floor: 16 << 20}.Judge(t, len(p), func() { // allows for decompression windows
+			fuzz.Memory{Floor: 16 << 20}.Check(t, len(p), func() { // allows for decompression windows
 				c := &consumer{
 					correlation: 7, verifying: verifying, verifier: NewVerifier(), codec: codec,
 					cursors: []*cursor{{end: 1 << 40}},

@@ -48,11 +48,11 @@ func Tiny(source *rand.Source) broker.Config {
 		SnapshotBytes:        1 << 10 << source.Split("snapshot").IntN(8),
 	}
 	if s := source.Split("lent"); s.IntN(8) == 0 {
-		c.Lent = 1 << 10 << s.IntN(8)
+		c.MaxResponseBytes = 1 << 10 << s.IntN(8)
 	}
 	if s := source.Split("bulk"); s.IntN(4) > 0 {
-		c.Bulk = 8 << 10 << s.IntN(4)
-		c.BulkRate = []int64{0, 500_000, 4_000_000}[s.IntN(3)]
+		c.CatchUpBytes = 8 << 10 << s.IntN(4)
+		c.CatchUpRate = []int64{0, 500_000, 4_000_000}[s.IntN(3)]
 	}
 	// IDs, secrets and the allocator are the same as in production.
 	base := broker.Production(source.Split("identity"))

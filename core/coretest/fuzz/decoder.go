@@ -27,10 +27,10 @@ type Decoder[V any] struct {
 
 // Check decodes p and fails t if that violates an invariant of this package. It returns the value and whether p was
 // accepted.
-func (d *Decoder[V]) Judge(t T, p []byte) (v V, ok bool) {
+func (d *Decoder[V]) Check(t T, p []byte) (v V, ok bool) {
 	t.Helper()
 	var err error
-	d.Memory.Judge(t, len(p), func() { v, err = d.Decode(p) })
+	d.Memory.Check(t, len(p), func() { v, err = d.Decode(p) })
 	if err != nil {
 		listed := slices.ContainsFunc(d.Errors, func(e error) bool { return errors.Is(err, e) })
 		if err.Error() == "" || len(d.Errors) > 0 && !listed {

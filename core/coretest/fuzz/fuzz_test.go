@@ -48,7 +48,7 @@ func failure(d Decoder[[]uint16], p []byte) (message string) {
 		}
 		message = r.message
 	}()
-	d.Judge(r, p)
+	d.Check(r, p)
 	return ""
 }
 
@@ -96,7 +96,7 @@ func TestCheck_DetectsDecoderBugs(t *testing.T) {
 // One-time and concurrent allocations are not charged to the decoder (Z-2).
 func TestMemory_UsesMinimumOfRuns(t *testing.T) {
 	runs := 0
-	Memory{}.Judge(t, 10, func() {
+	Memory{}.Check(t, 10, func() {
 		if runs++; runs < tries {
 			held = make([]byte, 1<<20)
 		}

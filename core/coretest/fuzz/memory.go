@@ -18,7 +18,7 @@ const (
 
 // Check runs decode, whose input has size bytes, and fails t if it allocates too much. It may run decode several
 // times and use the minimum, which excludes other goroutines and one-time initialization.
-func (m Memory) Judge(t T, size int, decode func()) {
+func (m Memory) Check(t T, size int, decode func()) {
 	t.Helper()
 	allowed := m.limit(size)
 	if approxAllocs(decode) <= allowed {

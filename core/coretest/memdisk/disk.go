@@ -172,7 +172,7 @@ func (d *Disk) list(dir event.File) []event.FileInfo {
 }
 
 // HasTopic reports whether any file or directory of topic exists.
-func (d *Disk) Holds(topic event.UUID) bool {
+func (d *Disk) HasTopic(topic event.UUID) bool {
 	for f := range d.Files { //pure:ok test-only code
 		if f.Topic == topic {
 			return true

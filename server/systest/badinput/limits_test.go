@@ -123,7 +123,7 @@ func TestConnections_Limit(t *testing.T) {
 				w.close()
 			}
 			r.checkHealthy(t)
-			if output := string(r.Said()); !strings.Contains(output, key) ||
+			if output := string(r.OutputTail()); !strings.Contains(output, key) ||
 				strings.Count(output, "connection refused") > 10 {
 				t.Errorf("want a rate-limited log message that names the limit, got %s", output)
 			}
@@ -244,7 +244,7 @@ func TestSlowReaders_AreDisconnected(t *testing.T) {
 		}
 	}
 	const message = "it does not take its answers"
-	for begun := time.Now(); !strings.Contains(string(r.Said()), message); time.Sleep(100 * time.Millisecond) {
+	for begun := time.Now(); !strings.Contains(string(r.OutputTail()), message); time.Sleep(100 * time.Millisecond) {
 		if time.Since(begun) > 20*timeout {
 			t.Fatal("no slow reader was disconnected")
 		}
@@ -277,7 +277,7 @@ func TestDescriptors_ReservedForFiles(t *testing.T) {
 			t.Fatalf("produce to %s: %d", name, p.ErrorCode)
 		}
 	}
-	if output := string(r.Said()); !strings.Contains(output, "ulimit -n") {
+	if output := string(r.OutputTail()); !strings.Contains(output, "ulimit -n") {
 		t.Errorf("log does not explain the reduced connection limit: %s", output)
 	}
 }

@@ -101,8 +101,8 @@ func newHangableDisks(t *testing.T) (data []string, hang, resume func(*process.B
 		data = append(data, filepath.Join(d.Dir, "data"))
 		disks[data[len(data)-1]] = d
 	}
-	hang = func(b *process.Broker) { disks[b.Data].Slow(t, device.Hang) }
-	resume = func(b *process.Broker) { disks[b.Data].Slow(t, 0) }
+	hang = func(b *process.Broker) { disks[b.Data].SetDelay(t, device.Hang) }
+	resume = func(b *process.Broker) { disks[b.Data].SetDelay(t, 0) }
 	return data, hang, resume
 }
 

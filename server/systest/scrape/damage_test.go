@@ -46,7 +46,7 @@ func TestDamage_IsCountedAndLogged(t *testing.T) {
 		t.Error("damage was not logged")
 	}
 	time.Sleep(2500 * time.Millisecond) // two more reporting intervals
-	if count := strings.Count(string(r.Said()), line); count != 1 {
+	if count := strings.Count(string(r.OutputTail()), line); count != 1 {
 		t.Errorf("damage was logged %d times, want 1", count)
 	}
 }

@@ -57,7 +57,7 @@ func TestReadyz_FollowsLifecycle(t *testing.T) {
 	}
 	r.EnsureKilled()
 	want := map[string]int{"starting": 2, "ready": 2, "stopping": 1, "stopped": 1}
-	for line := range strings.Lines(string(r.Said())) {
+	for line := range strings.Lines(string(r.OutputTail())) {
 		var l struct{ Time, Level, Msg string }
 		if !strings.HasPrefix(line, "{") {
 			continue // startup banner

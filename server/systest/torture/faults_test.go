@@ -70,10 +70,10 @@ func faultTypes(disks bool) []faultType {
 	return append(list, []faultType{
 		{"power loss", 4, 0, 0, all, func(r *harness, _ int) { r.cutPower() }, func(*harness, int) {}},
 		{"disk hangs", 2, 500 * ms, 6000 * ms, process, func(r *harness, v int) {
-			r.disks[v].Slow(r.t, device.Hang)
+			r.disks[v].SetDelay(r.t, device.Hang)
 		}, clearDiskDelay},
 		{"disk slow", 2, 500 * ms, 6000 * ms, process, func(r *harness, v int) {
-			r.disks[v].Slow(r.t, r.latency)
+			r.disks[v].SetDelay(r.t, r.latency)
 		}, clearDiskDelay},
 		{"disk full", 2, 500 * ms, 6000 * ms, process, func(r *harness, v int) {
 			r.noError(r.disks[v].Fill(0))
@@ -81,7 +81,7 @@ func faultTypes(disks bool) []faultType {
 	}...)
 }
 
-func clearDiskDelay(r *harness, victim int) { r.disks[victim].Slow(r.t, 0) }
+func clearDiskDelay(r *harness, victim int) { r.disks[victim].SetDelay(r.t, 0) }
 
 // noError fails the test if err is not nil.
 func (h *harness) noError(err error) {

@@ -24,7 +24,7 @@ func (o *offline) checkStaleMetadata() string {
 				continue
 			}
 			found := event.FoundLog{TP: p.TP, Epoch: p.Epochs[len(p.Epochs)-1].Epoch}
-			if reason := broker.OlderHome(im, int(s.machine.Index), found); reason != "" {
+			if reason := broker.CheckStaleMetadata(im, int(s.machine.Index), found); reason != "" {
 				return reason
 			}
 		}

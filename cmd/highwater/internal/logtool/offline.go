@@ -68,7 +68,7 @@ func readOffline(path string) (*offline, error) {
 
 // readDataDir reads the stores of a data directory. It fails if a broker holds the directory lock.
 func readDataDir(root string, entries []os.DirEntry) (*offline, error) {
-	unlock, err := files.Hold(root)
+	unlock, err := files.Lock(root)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("%s is neither a data directory nor a partition directory", root)
 	}
@@ -86,7 +86,7 @@ func readDataDir(root string, entries []os.DirEntry) (*offline, error) {
 			return nil, errors.Join(err, unlock())
 		}
 		s := offlineStore{machine: m, Inspection: store.Inspect(image)}
-		if moving := s.Hard.Moving; moving != 0 {
+		if moving := s.Hard.ReshardTo; moving != 0 {
 			return nil, errors.Join(fmt.Errorf("%s is being resharded from %d to %d shards and cannot be inspected. "+
 				"Start a broker on it to finish resharding", root, s.Hard.Shards, moving), unlock())
 		}
@@ -106,6 +106,6 @@ func readDataDir(root string, entries []os.DirEntry) (*offline, error) {
 			}
 		}
 	}
-	found.mismatch, err = node.Apart(root)
+	found.mismatch, err = node.FindStoreMismatch(root)
 	return found, errors.Join(err, unlock())
 }

@@ -94,10 +94,10 @@ func checkHistory(name string, windows int, moved bool) (*checkReport, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	direct := check.Check(ops, check.Options{Moved: func(string, int32) bool { return moved }})
+	direct := check.Check(ops, check.Options{LeaderChanged: func(string, int32) bool { return moved }})
 	r := &checkReport{
 		History: name, Operations: len(ops), Logs: direct.Logs, Acked: direct.Acked, Read: direct.Read,
-		Violations: direct.Violations, Windows: model.Check(ops, model.Options{Windows: windows, Moved: moved}),
+		Violations: direct.Violations, Windows: model.Check(ops, model.Options{Windows: windows, LeaderChanged: moved}),
 		Verdict: "ok",
 	}
 	for _, w := range r.Windows {

@@ -22,7 +22,7 @@ func FuzzSeeds(f *testing.F) {
 		Same:   func(s, again seeds) bool { return s == again },
 	}
 	f.Fuzz(func(t *testing.T, p []byte) {
-		if s, ok := ranges.Judge(t, p); ok && s.from > s.to {
+		if s, ok := ranges.Check(t, p); ok && s.from > s.to {
 			t.Fatalf("%q parsed as inverted range %+v", p, s)
 		}
 	})

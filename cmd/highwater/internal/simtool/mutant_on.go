@@ -49,7 +49,7 @@ type mutationRun struct {
 
 func newSimMutants() *cobra.Command {
 	var from string
-	h := mutationRun{Config: mutation.Config{Jobs: runtime.GOMAXPROCS(0), Run: check.Sampled, Plant: mutant.Enable}}
+	h := mutationRun{Config: mutation.Config{Jobs: runtime.GOMAXPROCS(0), Run: check.Sampled, Enable: mutant.Enable}}
 	cmd := &cobra.Command{
 		Use:   "mutants",
 		Short: "Check that the simulator detects each mutant (deliberate bug)",
@@ -66,7 +66,7 @@ for new seeds.`,
 			if h.From, err = parseFirstSeed(from); err != nil {
 				return err
 			}
-			h.GoOn = func() bool { return cmd.Context().Err() == nil }
+			h.Continue = func() bool { return cmd.Context().Err() == nil }
 			return h.runAll(cmd)
 		},
 	}
@@ -119,7 +119,7 @@ func (m *mutationRun) runOne(cmd *cobra.Command, bug mutant.ID) error {
 	}
 	m.ran = true
 	cpu := cpuTime()
-	out, err := mutation.For(bug, m.Config)
+	out, err := mutation.Run(bug, m.Config)
 	if err != nil {
 		return cli.Usagef("sim mutants: %w", err)
 	}
@@ -127,15 +127,15 @@ func (m *mutationRun) runOne(cmd *cobra.Command, bug mutant.ID) error {
 	if err := cmd.Context().Err(); err != nil {
 		return err // an interrupted run is inconclusive
 	}
-	for _, p := range out.Unsound {
+	for _, p := range out.BaselineFailures {
 		m.baselineFailures++
 		cli.Linef(cmd.OutOrStdout(), "  seed=%d fails with no mutant enabled: %s: %s",
 			p.Header.Seed, p.Verdict.Checker, p.Verdict.Text)
 	}
 	switch found := out.Killer != nil; {
-	case bug.Right() && found:
+	case bug.IsVariant() && found:
 		m.falseAlarms++
-	case bug.Right():
+	case bug.IsVariant():
 	case found:
 		m.killed++
 	default:

@@ -62,7 +62,7 @@ fails with the same message. A nondeterministic plan is rejected with exit code 
 func shrinkPlan(cmd *cobra.Command, p *fault.Plan, budget time.Duration) (*fault.Plan, shrink.Stats, error) {
 	began := time.Now()
 	return shrink.Shrink(p,
-		func(q *fault.Plan) fault.Verdict { return *runChecked(q, world.Options{}).Judged(q).Verdict },
+		func(q *fault.Plan) fault.Verdict { return *runChecked(q, world.Options{}).PlanWithVerdict(q).Verdict },
 		func() bool { return time.Since(began) < budget && cmd.Context().Err() == nil })
 }
 

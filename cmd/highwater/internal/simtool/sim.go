@@ -67,13 +67,13 @@ func (w *runOptions) run(cmd *cobra.Command, p *fault.Plan) (r *world.Result, wa
 	r = runChecked(p, opt)
 	wall = time.Since(began)
 	if w.history != "" {
-		world.Histories(r.History)
+		world.SortHistory(r.History)
 		if err := writeFile(w.history, func(f *os.File) error { return history.Write(f, r.History) }); err != nil {
 			return nil, 0, err
 		}
 	}
 	if w.plan != "" {
-		if err := writePlan(w.plan, r.Judged(p)); err != nil {
+		if err := writePlan(w.plan, r.PlanWithVerdict(p)); err != nil {
 			return nil, 0, err
 		}
 	}
@@ -183,16 +183,16 @@ func printRun(cmd *cobra.Command, out *cli.Output, r *world.Result, wall time.Du
 		report := runReport{
 			Seed: r.Seed, Digest: formatDigest(r), Events: r.Events, Simulated: simulatedSeconds(r),
 			Wall: wall.Seconds(), Acked: r.Acked,
-			Crashes: r.Crashes, Faults: r.Faults, Stale: r.Stale, Label: r.Label, Ended: r.Ended, Verdict: r.Verdict,
+			Crashes: r.Crashes, Faults: r.Faults, Stale: r.Stale, Label: r.Label, Ended: r.HaltReason, Verdict: r.Verdict,
 			Checker: r.Checker, Text: r.Text, Event: r.Event, Probes: r.Probes, Costs: costReport(r.Costs),
-			FaultsByKind: r.Struck, Exemptions: r.Excused,
+			FaultsByKind: r.Injected, Exemptions: r.Excused,
 		}
 		if err := out.Print(w, report, nil); err != nil {
 			return err
 		}
 	} else {
-		if r.Ended != "" {
-			cli.Linef(w, "ended: %s", r.Ended)
+		if r.HaltReason != "" {
+			cli.Linef(w, "ended: %s", r.HaltReason)
 		}
 		if r.Text != "" {
 			cli.Linef(w, "%s: %s", r.Checker, r.Text)
@@ -200,7 +200,7 @@ func printRun(cmd *cobra.Command, out *cli.Output, r *world.Result, wall time.Du
 		cli.Linef(w, "label=%s acked=%d crashes=%d faults=%d stale=%d probes=%d",
 			r.Label, r.Acked, r.Crashes, r.Faults, len(r.Stale),
 			len(r.Probes))
-		cli.Linef(w, "faults by kind: %s; exemptions: %s", formatCounts(r.Struck), formatCounts(r.Excused))
+		cli.Linef(w, "faults by kind: %s; exemptions: %s", formatCounts(r.Injected), formatCounts(r.Excused))
 		cli.Linef(w, "max step costs: %s", world.CostText(r.Costs))
 		line := fmt.Sprintf("seed=%d digest=%016x events=%d simulated=%.3f wall=%.3f verdict=%s",
 			r.Seed, r.Digest, r.Events,

@@ -72,7 +72,7 @@ func newSimSweep() *cobra.Command {
 			progress := cli.NewProgress(cmd.ErrOrStderr(), to-from+1)
 			stats, err := sweep.Seeds(sweep.Config{
 				From: from, To: to, Jobs: jobs, Profile: profile, Run: check.Sampled,
-				GoOn: func() bool { return (budget == 0 || time.Since(began) < budget) && cmd.Context().Err() == nil },
+				Continue: func() bool { return (budget == 0 || time.Since(began) < budget) && cmd.Context().Err() == nil },
 				OnResult: func(p *fault.Plan, r *world.Result) {
 					if digests {
 						cli.Linef(cmd.OutOrStdout(), "seed=%d digest=%016x", r.Seed, r.Digest)
@@ -94,11 +94,11 @@ func newSimSweep() *cobra.Command {
 			report := sweepReport{
 				Seeds: stats.Seeds, Failed: stats.Failed, Acked: stats.Acked, Crashes: stats.Crashes,
 				Faults: stats.Faults, Stale: stats.Stale,
-				Detect: stats.Detect, Ended: stats.Ended, Events: stats.Events,
+				Detect: stats.Detect, Ended: stats.Halted, Events: stats.Events,
 				Simulated: float64(stats.Simulated) / 1e9,
 				CPU:       (cpuTime() - cpu).Seconds(), Wall: time.Since(began).Seconds(), Failures: failures,
 				Probes: stats.Probes,
-				Costs:  costReport(stats.Costs), Labels: stats.Labels, FaultsByKind: stats.Struck,
+				Costs:  costReport(stats.Costs), Labels: stats.Labels, FaultsByKind: stats.Injected,
 				Exemptions: stats.Excused, Cold: probe.Cold(stats.Probes),
 			}
 			report.EventsPerSec = float64(report.Events) / report.Wall
@@ -186,7 +186,7 @@ func saveFailingPlan(w io.Writer, dir string, p *fault.Plan, r *world.Result) {
 		return
 	}
 	name := fmt.Sprintf("%s/seed-%d.plan", dir, r.Seed)
-	if err := writePlan(name, r.Judged(p)); err != nil {
+	if err := writePlan(name, r.PlanWithVerdict(p)); err != nil {
 		cli.Linef(w, "%v", err)
 		return
 	}

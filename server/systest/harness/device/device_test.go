@@ -114,7 +114,7 @@ func TestMakeUnreadable(t *testing.T) {
 func TestSetDelay(t *testing.T) {
 	d := New(t, "ext4")
 	path := filepath.Join(d.Dir, "f")
-	d.Slow(t, Hang)
+	d.SetDelay(t, Hang)
 	written := make(chan error, 1)
 	go func() {
 		f, err := os.Create(path)
@@ -129,7 +129,7 @@ func TestSetDelay(t *testing.T) {
 		t.Fatalf("write completed on a hung disk: %v", err)
 	case <-time.After(100 * time.Millisecond):
 	}
-	d.Slow(t, time.Millisecond)
+	d.SetDelay(t, time.Millisecond)
 	if err := <-written; err != nil {
 		t.Fatal(err)
 	}

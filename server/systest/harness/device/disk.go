@@ -137,10 +137,10 @@ func (d *Disk) DropFlushes(dropFlushes bool) {
 
 // SetDelay adds latency to every read, write and flush, including those in flight. The delay is reset at the end of
 // the test, before earlier cleanups run, because a process blocked on disk I/O cannot be killed.
-func (d *Disk) Slow(t testing.TB, delay time.Duration) {
+func (d *Disk) SetDelay(t testing.TB, delay time.Duration) {
 	call("SetDelay", DelayArgs{d.device, delay}, &Empty{})
 	if delay > 0 {
-		t.Cleanup(func() { d.Slow(t, 0) })
+		t.Cleanup(func() { d.SetDelay(t, 0) })
 	}
 }
 

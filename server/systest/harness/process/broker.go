@@ -52,7 +52,7 @@ func New(t testing.TB, binary, data string, args ...string) *Broker {
 	t.Cleanup(func() {
 		b.EnsureKilled()
 		if t.Failed() {
-			t.Logf("broker output:\n%s", b.Said())
+			t.Logf("broker output:\n%s", b.OutputTail())
 		}
 		_ = b.log.Close() // no longer needed
 	})
@@ -63,7 +63,7 @@ func New(t testing.TB, binary, data string, args ...string) *Broker {
 func (b *Broker) SetArgs(args ...string) { b.args = args }
 
 // OutputTail returns the last 20,000 bytes of the broker's stdout and stderr, across restarts.
-func (b *Broker) Said() []byte {
+func (b *Broker) OutputTail() []byte {
 	text, err := os.ReadFile(b.log.Name())
 	if err != nil {
 		return []byte(err.Error())
