@@ -67,7 +67,8 @@ func (c *Codec) validateRecords(b record.Batch) Verdict {
 			break
 		}
 		if rec.OffsetDelta != want {
-			reason := fmt.Sprintf("record %d has the offset delta %d", want, rec.OffsetDelta)
+			reason := fmt.Sprintf("record %d has offset delta %d: deltas must be consecutive from 0",
+				want, rec.OffsetDelta)
 			return Verdict{Code: event.CodeInvalidRecord, Record: want, Reason: reason}
 		}
 		at := timestampOf(b, rec)

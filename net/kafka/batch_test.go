@@ -112,7 +112,7 @@ func TestValidateRejects(t *testing.T) {
 			code: event.CodeUnsupportedCompression, record: -1, reason: "zstd"},
 
 		{name: "one record too many", builder: count(2), code: invalid, record: 1, reason: "bytes follow"},
-		{name: "one record too few", builder: count(4), code: invalid, record: 3, reason: "cut off"},
+		{name: "one record too few", builder: count(4), code: invalid, record: 3, reason: "truncated"},
 		{name: "offset twice", builder: one(func(r *kmsg.Record) { r.OffsetDelta = 0 }),
 			code: invalid, record: 1, reason: "delta 0"},
 		{name: "offset gap", builder: one(func(r *kmsg.Record) { r.OffsetDelta = 2 }),
@@ -130,7 +130,7 @@ func TestValidateRejects(t *testing.T) {
 		{name: "null header key", builder: fill([]byte{16, 0, 0, 0, 1, 1, 2, 1, 1}), code: invalid, reason: "headers"},
 
 		{name: "not gzip", builder: claims(record.CodecGzip), code: invalid, record: -1, reason: "gzip"},
-		{name: "not snappy", builder: claims(record.CodecSnappy), code: invalid, record: -1, reason: "snappy"},
+		{name: "invalid snappy data", builder: claims(record.CodecSnappy), code: invalid, record: -1, reason: "snappy"},
 		{name: "not lz4", builder: claims(record.CodecLZ4), code: invalid, record: -1, reason: "LZ4"},
 		{name: "not zstd", builder: claims(record.CodecZstd), code: invalid, record: -1, reason: "magic"},
 		{name: "truncated gzip",

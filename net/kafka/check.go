@@ -32,7 +32,7 @@ var (
 	errCount    = errors.New("array length exceeds the remaining bytes")
 	errString   = errors.New("string exceeds the protocol limit of 32767 bytes")
 	errElements = errors.New("too many elements in one request")
-	errCost     = errors.New("decoding would exceed the memory limit for a message of this size")
+	errCost     = errors.New("decoding needs too much memory for a message of this size")
 )
 
 // Check validates a request body without allocating, so that kmsg can decode it safely. It checks every count and

@@ -70,9 +70,9 @@ func NewCodec(limits Limits) *Codec { return &Codec{limits: limits.withDefaults(
 
 // Decompression errors.
 var (
-	errInflated   = errors.New("decompresses to more than is allowed")
+	errInflated   = errors.New("exceeds the decompressed size limit: send smaller batches")
 	errLZ4Frame   = errors.New("not an LZ4 frame")
-	errZstdWindow = errors.New("zstd window larger than is allowed")
+	errZstdWindow = errors.New("zstd window exceeds the limit: use a lower compression level")
 )
 
 // Inflate returns the uncompressed records of b, whose header must already be validated. The result aliases b if b is
@@ -109,7 +109,7 @@ func (c *Codec) open(codec int8, src []byte, limit int) (io.Reader, error) {
 	case record.CodecZstd:
 		return c.openZstd()
 	}
-	return nil, fmt.Errorf("compression codec %d does not exist", codec)
+	return nil, fmt.Errorf("unknown compression codec %d", codec)
 }
 
 func (c *Codec) openGzip() (io.Reader, error) {

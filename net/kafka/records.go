@@ -42,7 +42,7 @@ func (e *recordError) Error() string { return "a record " + e.reason }
 
 // Errors for malformed records.
 var (
-	errRecordEnd     = &recordError{"is cut off"}
+	errRecordEnd     = &recordError{"is truncated"}
 	errRecordLength  = &recordError{"has a length that does not agree with its fields"}
 	errRecordVarint  = &recordError{"has a malformed integer"}
 	errRecordHeaders = &recordError{"has malformed headers"}

@@ -8,7 +8,7 @@ import (
 	"github.com/klauspost/compress/snappy"
 )
 
-var errSnappy = errors.New("not snappy")
+var errSnappy = errors.New("invalid snappy data")
 
 // xerialMagic starts the snappy-java framing: magic, two version numbers, then length-prefixed blocks. Other clients
 // write a single unframed block. Consumers read both.
