@@ -81,8 +81,8 @@ func TestValidate_TruncatedChunks(t *testing.T) {
 	}{
 		{"whole", 8, size, 0, "", false},
 		{"after an unwritten block", 3, size, 0, "", false},
-		{"right after the frame", 2, size, 0, "journal chunk 0 has 8192 of 32768 bytes: frame 2 is gone", false},
-		{"inside the frame", 1, size, 1, "journal chunk 0 has 4096 of 32768 bytes: frame 2 is gone", false},
+		{"right after the frame", 2, size, 0, "journal chunk 0 has 8192 of 32768 bytes: frame 2 is missing", false},
+		{"inside the frame", 1, size, 1, "journal chunk 0 has 4096 of 32768 bytes: frame 2 is missing", false},
 		{"empty file, possibly never prepared", 0, size, 0, "", false},
 		{"chunk size not recorded", 1, 0, 0, "", false},
 		{"smaller recorded chunk size", 4, size / 2, 0, "", false},

@@ -14,7 +14,7 @@ import (
 const (
 	ReasonPayload    = "payload does not match its checksum"
 	ReasonUnreadable = "payload cannot be read"
-	ReasonHeader     = "frame header is gone, the next frame names what it held"
+	ReasonHeader     = "frame header is missing or corrupt"
 )
 
 // validator holds the state of one Validate call. seq advances from the first required frame to the end:
@@ -64,7 +64,7 @@ func (v *validator) selectFrames(all []ScannedFrame) {
 	for i := range all {
 		f := &all[i]
 		if f.Incarnation > v.super.Incarnation {
-			v.reportLoss("frame %d of incarnation %d: the hard state, of incarnation %d, is older than the journal",
+			v.reportLoss("hard state is stale: journal frame %d has incarnation %d, but the hard state has %d",
 				f.Seq, f.Incarnation, v.super.Incarnation)
 			v.out.Next = max(v.out.Next, f.Seq+1)
 			continue
@@ -90,7 +90,7 @@ func (v *validator) selectFrames(all []ScannedFrame) {
 // corruption.
 func (v *validator) checkStaleJournal() {
 	if v.super.Durable > v.super.First && v.newest+1 < v.super.Durable {
-		v.reportLoss("frames below %d were durable, the newest in it is %d: the journal is an older copy, or wiped",
+		v.reportLoss("frames below %d were durable, but the newest found is %d: the journal is an older copy, or wiped",
 			v.super.Durable, v.newest)
 	}
 }
@@ -106,7 +106,7 @@ func (v *validator) step() bool {
 			v.out.Torn = true
 			return false
 		}
-		v.reportLoss("frame %d does not follow the frame %d that was found", f.Seq, v.prev.Seq)
+		v.reportLoss("frame %d does not match the checksum chain of frame %d", f.Seq, v.prev.Seq)
 	}
 	frame, damage := v.verifyPayloads(f)
 	if len(damage) > 0 && v.isTornTail(slices.ContainsFunc(damage, unreadable)) {
@@ -262,15 +262,15 @@ func (v *validator) checkMissingChunks(from uint64) {
 // reportLostFrames reports that frames [from, to) and the copies of their directories are missing.
 func (v *validator) reportLostFrames(from, to uint64) {
 	if to == from+1 {
-		v.reportLoss("frame %d is gone, and no copy of its directory was found", from)
+		v.reportLoss("frame %d is missing, and its contents are unknown", from)
 	} else {
-		v.reportLoss("frames %d to %d are gone, and no copy of their directories was found", from, to-1)
+		v.reportLoss("frames %d to %d are missing, and their contents are unknown", from, to-1)
 	}
 }
 
 // reportLoss sets Recovery.Lost. It describes the first loss and only mentions that others exist.
 func (v *validator) reportLoss(format string, args ...any) {
-	const more = "; and more"
+	const more = "; further losses omitted"
 	if v.out.Lost == "" {
 		v.out.Lost = fmt.Sprintf(format, args...)
 	} else if len(v.out.Lost) < len(more) || v.out.Lost[len(v.out.Lost)-len(more):] != more {

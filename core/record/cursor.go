@@ -17,7 +17,7 @@ func (c *cursor) fail(field, what string) {
 
 func (c *cursor) int8(field string) int8 {
 	if len(c.p) == 0 {
-		c.fail(field, "is cut off")
+		c.fail(field, "is truncated")
 		return 0
 	}
 	v := int8(c.p[0])
@@ -35,9 +35,9 @@ func (c *cursor) varlong(field string) int64 {
 	v, n := binary.Varint(c.p)
 	if n <= 0 {
 		if n == 0 {
-			c.fail(field, "is cut off")
+			c.fail(field, "is truncated")
 		} else {
-			c.fail(field, "is longer than a varint can be")
+			c.fail(field, "overflows a varint")
 		}
 		return 0
 	}
@@ -50,7 +50,7 @@ func (c *cursor) varint(field string) int {
 	before := len(c.p)
 	v := c.varlong(field)
 	if c.reason == "" && (before-len(c.p) > binary.MaxVarintLen32 || v != int64(int32(v))) {
-		c.fail(field, "is longer than a varint can be")
+		c.fail(field, "overflows a varint")
 		return 0
 	}
 	return int(v)

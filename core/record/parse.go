@@ -7,8 +7,8 @@ import (
 
 // Errors returned by Parse and Verify.
 var (
-	ErrShort  = errors.New("record batch: it ends early")
-	ErrLength = errors.New("record batch: length field below the header's size")
+	ErrShort  = errors.New("record batch: unexpected end of data")
+	ErrLength = errors.New("record batch: length field is smaller than the header")
 	ErrMagic  = errors.New("record batch: magic is not 2")
 	ErrCRC    = errors.New("record batch: checksum does not match")
 	ErrOffset = errors.New("record batch: offsets out of range")

@@ -17,9 +17,9 @@ func Validate(b Batch) (event.Code, string) {
 	case size < HeaderSize:
 		return event.CodeCorruptMessage, "the length field is smaller than the header"
 	case size > int64(len(b)):
-		return event.CodeCorruptMessage, "the batch ends before its length field says so"
+		return event.CodeCorruptMessage, "the batch is shorter than its length field"
 	case size < int64(len(b)):
-		return event.CodeInvalidRecord, "bytes follow the batch: exactly one batch per partition is taken"
+		return event.CodeInvalidRecord, "bytes follow the batch: exactly one batch per partition is allowed"
 	case b.Magic() != 2:
 		return event.CodeInvalidRecord, "the magic byte is not 2"
 	case b.CRC() != b.ComputeCRC():
@@ -51,9 +51,9 @@ func (b Batch) validateAttributes() (event.Code, string) {
 func (b Batch) validateCount() (event.Code, string) {
 	switch count := b.Count(); {
 	case count <= 0:
-		return event.CodeInvalidRecord, "the batch holds no record"
+		return event.CodeInvalidRecord, "the batch has no records"
 	case b.LastOffsetDelta() != count-1:
-		return event.CodeInvalidRecord, "the last offset delta does not fit the number of records"
+		return event.CodeInvalidRecord, "the last offset delta does not match the number of records"
 	case b.Codec() == CodecNone && int64(count)*minRecordSize > int64(len(b)-HeaderSize):
 		return event.CodeInvalidRecord, "the batch is too small for its number of records"
 	}

@@ -199,7 +199,7 @@ func (s *Shard) produceRejection(p *partition, acks int16) (r event.ProduceParti
 	case code != event.CodeNone:
 		return errorReply(code, reason), true
 	case acks == -1 && !p.replica.EnoughReplicas():
-		return errorReply(event.CodeNotEnoughReplicas, fmt.Sprintf("%d in sync, min.insync.replicas asks for %d",
+		return errorReply(event.CodeNotEnoughReplicas, fmt.Sprintf("ISR size %d is below min.insync.replicas (%d)",
 			len(p.replica.Assignment().ISR), p.replica.MinISR())), true
 	}
 	return r, false
@@ -249,11 +249,11 @@ func (s *Shard) expireRequests(out *event.Buf) {
 			if w.response.Results[i].Code != codePending {
 				continue
 			}
-			r := errorReply(event.CodeRequestTimedOut, "not flushed in time")
+			r := errorReply(event.CodeRequestTimedOut, "timed out waiting for flush or replication")
 			if p := s.partitions[w.response.Items[i].TP]; i >= tried {
-				r.Reason = "no room in the journal; nothing was appended"
+				r.Reason = "timed out waiting for journal space; nothing was appended"
 			} else if p != nil && w.acks == -1 && !p.replica.EnoughReplicas() {
-				r = errorReply(event.CodeNotEnoughReplicasAfter, "too few replicas in sync since the append")
+				r = errorReply(event.CodeNotEnoughReplicasAfter, "ISR fell below min.insync.replicas after the append")
 			}
 			s.completeProduceItem(w, i, r, out)
 		}

@@ -14,25 +14,25 @@ func (s *Shard) checkTopicLimits(limits *event.TopicLimits, item *event.ShardPro
 	size := int64(len(item.Batch))
 	switch {
 	case size > int64(limits.MaxMessageBytes):
-		return event.CodeMessageTooLarge, fmt.Sprintf("batch of %d bytes, max.message.bytes is %d",
+		return event.CodeMessageTooLarge, fmt.Sprintf("batch of %d bytes exceeds max.message.bytes (%d)",
 			size, limits.MaxMessageBytes)
 	case size > limits.SegmentBytes:
-		return event.CodeRecordListTooLarge, fmt.Sprintf("batch of %d bytes, segment.bytes is %d",
+		return event.CodeRecordListTooLarge, fmt.Sprintf("batch of %d bytes exceeds segment.bytes (%d)",
 			size, limits.SegmentBytes)
 	case size > s.store.MaxBatch():
-		return event.CodeRecordListTooLarge, fmt.Sprintf("batch of %d bytes, a flush group takes %d",
+		return event.CodeRecordListTooLarge, fmt.Sprintf("batch of %d bytes exceeds the journal limit of %d bytes",
 			size, s.store.MaxBatch())
 	case limits.LogAppendTime || item.Earliest == noTimestamp:
 		return event.CodeNone, ""
 	case limits.TimestampBefore < noBound && item.Earliest < s.wall-limits.TimestampBefore:
 		return event.CodeInvalidTimestamp,
-			fmt.Sprintf("timestamp %d is more than message.timestamp.before.max.ms, %d, behind the "+
-				"broker's clock, %d", item.Earliest, limits.TimestampBefore, s.wall)
+			fmt.Sprintf("timestamp %d is more than message.timestamp.before.max.ms (%d) behind the "+
+				"broker's clock (%d)", item.Earliest, limits.TimestampBefore, s.wall)
 	}
 	if latest := record.Batch(item.Batch).MaxTimestamp(); latest > s.wall && latest-s.wall > limits.TimestampAfter {
 		return event.CodeInvalidTimestamp,
-			fmt.Sprintf("timestamp %d is more than message.timestamp.after.max.ms, %d, ahead of the "+
-				"broker's clock, %d", latest, limits.TimestampAfter, s.wall)
+			fmt.Sprintf("timestamp %d is more than message.timestamp.after.max.ms (%d) ahead of the "+
+				"broker's clock (%d)", latest, limits.TimestampAfter, s.wall)
 	}
 	return event.CodeNone, ""
 }
