@@ -22,7 +22,7 @@ func (c *Controller) AlterConfigs(im *metadata.Image, req *event.AlterConfigs) (
 		out.Type, out.Name = r.Type, r.Name
 		if len(req.Resources) > c.cfg.MaxTopics {
 			out.Code, out.Reason = event.CodePolicyViolation,
-				fmt.Sprintf("One request may change the configurations of %d resources at most.", c.cfg.MaxTopics)
+				fmt.Sprintf("A request may change the configuration of at most %d resources.", c.cfg.MaxTopics)
 			continue
 		}
 		changes, rej := c.alterResource(draft, r, req.Replace)
@@ -38,7 +38,7 @@ func (c *Controller) AlterConfigs(im *metadata.Image, req *event.AlterConfigs) (
 			rej = reject(event.CodeInvalidRequest, "Each resource must appear at most once.")
 		case rej == nil && encodedSize(changes) > bytes:
 			rej = reject(event.CodePolicyViolation,
-				"The changes of this request are too many for one: ask for fewer at a time.")
+				"The changes do not fit in one metadata batch: split them into several requests.")
 		}
 		if rej != nil {
 			out.Code, out.Reason = rej.code, rej.reason
@@ -128,7 +128,7 @@ func checkResource(im *metadata.Image, r *event.ConfigAlteration) *rejection {
 	case event.ResourceTopic:
 		if r.Name == "" {
 			return reject(event.CodeInvalidRequest,
-				"Default topic resources are not allowed: defaults belong to brokers.")
+				"Default topic resources are not allowed: set topic defaults on the broker resource.")
 		}
 		if reason := metadata.BadTopicName(r.Name); reason != "" {
 			return reject(event.CodeInvalidTopic, "Topic %q is illegal: %s.", r.Name, reason)
@@ -143,14 +143,14 @@ func checkResource(im *metadata.Image, r *event.ConfigAlteration) *rejection {
 		id, err := strconv.ParseInt(r.Name, 10, 32)
 		if err != nil || strconv.FormatInt(id, 10) != r.Name || im.Broker(event.NodeID(id)) == nil {
 			return reject(event.CodeInvalidRequest,
-				"No broker %q is registered: brokers are named by number, all of them by \"\".",
+				"No broker %q is registered: use a broker ID, or \"\" for all brokers.",
 				r.Name)
 		}
 	case event.ResourceBrokerLogger:
 		return reject(event.CodeInvalidRequest,
-			"Levels of loggers (BROKER_LOGGER) cannot be changed: this broker has one level.")
+			"Changing logger levels (BROKER_LOGGER) is not supported.")
 	default:
-		return reject(event.CodeInvalidRequest, "Resources of type %d have no configurations here.", r.Type)
+		return reject(event.CodeInvalidRequest, "Resource type %d does not support configuration.", r.Type)
 	}
 	return nil
 }
@@ -175,7 +175,8 @@ func (a *configChange) apply(op event.ConfigOp) *rejection {
 		}
 		now, ok := a.settings.List(a.kind, op.Key, a.set)
 		if !ok {
-			return reject(event.CodeInvalidConfig, "Cannot append to or subtract from configuration %s: it is no list.",
+			return reject(event.CodeInvalidConfig,
+				"Cannot append to or subtract from configuration %s: it is not a list.",
 				op.Key)
 		}
 		value = editList(now, op.Value, op.Op == event.ConfigAppend)

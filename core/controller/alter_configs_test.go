@@ -79,7 +79,7 @@ func TestAlterConfigs_Responses(t *testing.T) {
 		"unknown operation": {topic(event.ConfigOp{Op: 4, Key: "flush.ms"}), event.CodeInvalidRequest,
 			"Unknown operation 4", ""},
 		"append to a number": {topic(event.ConfigOp{Op: 2, Key: "retention.ms", Value: "1"}),
-			event.CodeInvalidConfig, "it is no list", ""},
+			event.CodeInvalidConfig, "it is not a list", ""},
 		"append to unknown": {topic(event.ConfigOp{Op: 2, Key: "x.y.z", Value: "1"}), event.CodeInvalidConfig,
 			"Unknown topic config name", ""},
 		"append oversized value": {topic(event.ConfigOp{

@@ -125,7 +125,7 @@ func TestCreateTopics_Responses(t *testing.T) {
 		"duplicate replica": {event.CreateTopic{Name: "a", Partitions: -1, Replicas: -1,
 			Assignment: assignment(node(1, 1))}, event.CodeInvalidReplicaAssignment, "twice", -1, -1},
 		"only fenced replicas": {event.CreateTopic{Name: "a", Partitions: -1, Replicas: -1,
-			Assignment: assignment(node(3))}, event.CodeInvalidReplicaAssignment, "is up", -1, -1},
+			Assignment: assignment(node(3))}, event.CodeInvalidReplicaAssignment, "fenced or shutting down", -1, -1},
 		"uneven replication factor": {
 			event.CreateTopic{Name: "a", Partitions: -1, Replicas: -1,
 				Assignment: assignment(node(1), node(1,

@@ -19,8 +19,9 @@ func (c *Controller) CreatePartitions(im *metadata.Image, req *event.CreateParti
 		t, out := &req.Topics[i], &reply.Topics[i]
 		out.Name = t.Name
 		if len(req.Topics) > c.cfg.MaxTopics {
-			out.Code, out.Reason = event.CodePolicyViolation, fmt.Sprintf("One request may grow %d topics at most.",
-				c.cfg.MaxTopics)
+			out.Code, out.Reason = event.CodePolicyViolation,
+				fmt.Sprintf("A request may add partitions to at most %d topics.",
+					c.cfg.MaxTopics)
 			continue
 		}
 		created, rej := c.addPartitions(draft, t, budget)
@@ -29,7 +30,7 @@ func (c *Controller) CreatePartitions(im *metadata.Image, req *event.CreateParti
 			rej = reject(event.CodeInvalidRequest, "Topic %q is named more than once in the request.", t.Name)
 		case rej == nil && encodedSize(created) > bytes:
 			rej = reject(event.CodePolicyViolation,
-				"The partitions of this request are too many for one: ask for fewer at a time.")
+				"The partitions do not fit in one metadata batch: create fewer per request.")
 		}
 		if rej != nil {
 			out.Code, out.Reason = rej.code, rej.reason
@@ -66,16 +67,16 @@ func (c *Controller) addPartitions(im *metadata.Image, t *event.GrowTopic, budge
 		return nil, reject(event.CodeInvalidPartitions, "Topic %q already has %d partition(s).", t.Name, now)
 	case t.Count < now:
 		return nil, reject(event.CodeInvalidPartitions,
-			"Topic %q has %d partition(s), %d would not be an increase: partitions are never taken away.",
+			"Topic %q has %d partition(s), %d would not be an increase: partitions cannot be removed.",
 			t.Name, now, t.Count)
 	case int64(t.Count)-int64(now) > int64(budget):
-		return nil, reject(event.CodePolicyViolation, "One request may create %d partitions at most.",
+		return nil, reject(event.CodePolicyViolation, "A request may create at most %d partitions.",
 			c.cfg.MaxPartitions)
 	}
 	for p := range topic.Partitions() {
 		if len(p.Adding)+len(p.Removing) > 0 {
 			return nil, reject(event.CodeReassignmentInProgress,
-				"Partition %d of topic %q is being reassigned: ask again later.",
+				"Partition %d of topic %q is being reassigned: retry when that is complete.",
 				p.Number, t.Name)
 		}
 	}
@@ -99,13 +100,13 @@ func (c *Controller) placeNewPartitions(
 		brokers := activeBrokers(im)
 		if len(brokers) == 0 || replicas > im.BrokerCount() {
 			return nil, reject(event.CodeInvalidReplicationFactor,
-				"Topic %q has %d replicas of each partition, and there are %d broker(s), of which %d are up.",
+				"Topic %q has replication factor %d, but %d broker(s) are registered and %d are active.",
 				t.Name, replicas, im.BrokerCount(), len(brokers))
 		}
 		return c.placeReplicas(im, brokers, more, replicas), nil
 	}
 	if len(t.Assignment) != more {
-		return nil, reject(event.CodeInvalidReplicaAssignment, "%d partition(s) would be added, and %d are assigned.",
+		return nil, reject(event.CodeInvalidReplicaAssignment, "%d partition(s) would be added, but %d are assigned.",
 			more, len(t.Assignment))
 	}
 	plan := make([][]event.NodeID, more)
@@ -116,7 +117,7 @@ func (c *Controller) placeNewPartitions(
 		}
 		if len(nodes) != replicas {
 			return nil, reject(event.CodeInvalidReplicaAssignment,
-				"Partition %d has %d replicas, those of topic %q have %d.",
+				"Partition %d has %d replicas, but topic %q has replication factor %d.",
 				number, len(nodes), t.Name, replicas)
 		}
 		plan[i] = slices.Clone(nodes)

@@ -30,7 +30,7 @@ func (c *Controller) CreateTopics(im *metadata.Image, req *event.CreateTopics) (
 		t, out := &req.Topics[i], &reply.Topics[i]
 		*out = event.CreateTopicReply{Name: t.Name, Partitions: -1, Replicas: -1}
 		if len(req.Topics) > c.cfg.MaxTopics {
-			out.Code, out.Reason = event.CodePolicyViolation, fmt.Sprintf("One request may create %d topics at most.",
+			out.Code, out.Reason = event.CodePolicyViolation, fmt.Sprintf("A request may create at most %d topics.",
 				c.cfg.MaxTopics)
 			continue
 		}
@@ -43,7 +43,7 @@ func (c *Controller) CreateTopics(im *metadata.Image, req *event.CreateTopics) (
 			created = c.topicRecords(draft, t, plan)
 			if encodedSize(created) > bytes {
 				rej = reject(event.CodePolicyViolation,
-					"The topics of this request are too large for one: ask for fewer partitions at a time.")
+					"The topics do not fit in one metadata batch: create fewer partitions per request.")
 			}
 		}
 		if rej != nil {
@@ -96,14 +96,14 @@ func (c *Controller) planTopic(im *metadata.Image, t *event.CreateTopic, budget 
 		return nil, reject(event.CodeInvalidTopic, "Topic %q is illegal: %s.", t.Name, reason)
 	}
 	if t.Name == metadata.LogName {
-		return nil, reject(event.CodeInvalidTopic, "Topic %q is the cluster's own.", t.Name)
+		return nil, reject(event.CodeInvalidTopic, "Topic %q is reserved for the cluster's own metadata log.", t.Name)
 	}
 	if im.TopicNamed(t.Name) != nil {
 		return nil, reject(event.CodeTopicAlreadyExists, "Topic %q already exists.", t.Name)
 	}
 	if other := im.Colliding(t.Name); other != "" {
 		return nil, reject(event.CodeInvalidTopic,
-			"Topic %q collides with topic %q: '.' and '_' are alike in metrics.", t.Name, other)
+			"Topic %q collides with topic %q: metric names do not distinguish '.' from '_'.", t.Name, other)
 	}
 	if rej := c.checkConfigs(t.Configs); rej != nil {
 		return nil, rej

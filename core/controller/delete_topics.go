@@ -19,7 +19,7 @@ func (c *Controller) DeleteTopics(im *metadata.Image, req *event.DeleteTopics) (
 		case rej == nil && draft.Topic(topic.ID) == nil:
 			rej = reject(event.CodeInvalidRequest, "Topic %q is named more than once in the request.", topic.Name)
 		case rej == nil && len(records) >= limit:
-			rej = reject(event.CodePolicyViolation, "One request may delete %d topics at most.", limit)
+			rej = reject(event.CodePolicyViolation, "A request may delete at most %d topics.", limit)
 		}
 		if rej != nil {
 			out.Code, out.Reason = rej.code, rej.reason
@@ -36,7 +36,7 @@ func (c *Controller) DeleteTopics(im *metadata.Image, req *event.DeleteTopics) (
 func lookupTopic(im *metadata.Image, t event.MetadataTopic) (*metadata.Topic, *rejection) {
 	switch {
 	case t.Name != "" && !t.ID.IsZero():
-		return nil, reject(event.CodeInvalidRequest, "A topic is named by its name or by its id, not by both.")
+		return nil, reject(event.CodeInvalidRequest, "Specify either a topic name or a topic ID, not both.")
 	case t.Name != "":
 		if topic := im.TopicNamed(t.Name); topic != nil {
 			return topic, nil
@@ -46,7 +46,7 @@ func lookupTopic(im *metadata.Image, t event.MetadataTopic) (*metadata.Topic, *r
 		if topic := im.Topic(t.ID); topic != nil {
 			return topic, nil
 		}
-		return nil, reject(event.CodeUnknownTopicID, "No topic has the id %s.", metadata.IDString(t.ID))
+		return nil, reject(event.CodeUnknownTopicID, "Topic ID %s does not exist.", metadata.IDString(t.ID))
 	}
-	return nil, reject(event.CodeInvalidRequest, "A topic is named by neither name nor id.")
+	return nil, reject(event.CodeInvalidRequest, "A topic name or topic ID is required.")
 }

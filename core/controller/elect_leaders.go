@@ -57,11 +57,12 @@ func rejectPreferredElection(im *metadata.Image, t *metadata.Topic, p *metadata.
 	case p.Leader == metadata.NoLeader:
 		return checkUncleanElection(im, t, p, event.NoNode)
 	case p.Leader == n:
-		return reject(event.CodeElectionNotNeeded, "Broker %d leads it already.", n)
+		return reject(event.CodeElectionNotNeeded, "Preferred replica %d is already the leader.", n)
 	case !isActive(im.Broker(n)):
-		return reject(event.CodePreferredLeaderNotAvailable, "Broker %d should lead it, and is away.", n)
+		return reject(event.CodePreferredLeaderNotAvailable, "Preferred replica %d is fenced or shutting down.", n)
 	default:
-		return reject(event.CodePreferredLeaderNotAvailable, "Broker %d should lead it, and has not caught up yet.", n)
+		return reject(event.CodePreferredLeaderNotAvailable,
+			"Preferred replica %d is not in the ISR: retry when it has caught up.", n)
 	}
 }
 
@@ -86,21 +87,23 @@ func checkUncleanElection(im *metadata.Image, t *metadata.Topic, p *metadata.Par
 	electable := slices.Concat(p.ISR, p.ELR)
 	switch {
 	case p.Leader != metadata.NoLeader:
-		return reject(event.CodeElectionNotNeeded, "Broker %d leads it, and has all that is committed.", p.Leader)
+		return reject(event.CodeElectionNotNeeded,
+			"No election is needed: broker %d is the leader and has all committed records.", p.Leader)
 	case n != event.NoNode && !slices.Contains(p.Replicas, n):
-		return reject(event.CodeInvalidRequest, "Broker %d has nothing of it: its replicas are %v.", n, p.Replicas)
+		return reject(event.CodeInvalidRequest, "Broker %d is not a replica of the partition: its replicas are %v.",
+			n, p.Replicas)
 	case n != event.NoNode && !isActive(im.Broker(n)):
-		return reject(event.CodeEligibleLeadersNotAvailable, "Broker %d is away.", n)
+		return reject(event.CodeEligibleLeadersNotAvailable, "Broker %d is fenced or shutting down.", n)
 	case n != event.NoNode:
 		return nil
 	case len(electable) == 0:
 		return reject(event.CodeEligibleLeadersNotAvailable,
-			"All who had its records have lost them. To go on with what another replica has: "+
+			"No eligible leader: no replica is known to hold all committed records. To accept data loss, run: "+
 				"highwater cluster elect %s:%d --unclean-leader BROKER.", t.Name, p.Number)
 	}
 	return reject(event.CodeEligibleLeadersNotAvailable,
-		"Start one of brokers %v, who have all its records. If their disks are gone, go on with what another "+
-			"replica has: highwater cluster elect %s:%d --unclean-leader BROKER.", electable, t.Name, p.Number)
+		"Start one of brokers %v, which hold all committed records. If their disks are lost, accept data loss with: "+
+			"highwater cluster elect %s:%d --unclean-leader BROKER.", electable, t.Name, p.Number)
 }
 
 // electPreferred returns the record that moves leadership to the preferred leader.

@@ -21,21 +21,21 @@ func TestElectLeaders_Responses(t *testing.T) {
 		"preferred in sync": {back, 0, event.CodeNone, "", "1 [1 2 3] []"},
 		"already leader":    {replicatedCluster(t, "2"), 0, event.CodeElectionNotNeeded, "already", ""},
 		"preferred fenced": {applyEvents(t, replicatedCluster(t, "2"), "-1"), 0,
-			event.CodePreferredLeaderNotAvailable, "away", ""},
+			event.CodePreferredLeaderNotAvailable, "fenced", ""},
 		"preferred lagging": {applyEvents(t, replicatedCluster(t, "2"), "-1 +1"), 0,
 			event.CodePreferredLeaderNotAvailable, "caught up", ""},
 		"preferred shutting down": {Draft(back, controller().Dismiss(back, 1)), 0,
-			event.CodePreferredLeaderNotAvailable, "away", ""},
-		"unclean, not needed": {back, event.NoNode, event.CodeElectionNotNeeded, "has all that is committed", ""},
+			event.CodePreferredLeaderNotAvailable, "fenced", ""},
+		"unclean, not needed": {back, event.NoNode, event.CodeElectionNotNeeded, "has all committed records", ""},
 		"unclean, no broker": {gone, event.NoNode, event.CodeEligibleLeadersNotAvailable,
-			"Start one of brokers [3 2], who have all its records", ""},
+			"Start one of brokers [3 2], which hold all committed records", ""},
 		"unclean, disks lost": {
 			applyEvents(t, gone, "!3 !2 -3 -2"), event.NoNode, event.CodeEligibleLeadersNotAvailable,
 			"highwater cluster elect t:0 --unclean-leader BROKER", "",
 		},
 		"unclean, not a replica": {gone, 4, event.CodeInvalidRequest, "its replicas are [1 2 3]", ""},
-		"unclean, fenced broker": {gone, 2, event.CodeEligibleLeadersNotAvailable, "Broker 2 is away", ""},
-		"unclean, has leader":    {back, 2, event.CodeElectionNotNeeded, "has all that is committed", ""},
+		"unclean, fenced broker": {gone, 2, event.CodeEligibleLeadersNotAvailable, "Broker 2 is fenced", ""},
+		"unclean, has leader":    {back, 2, event.CodeElectionNotNeeded, "has all committed records", ""},
 	} {
 		for _, all := range []bool{false, true} {
 			if all && c.unclean > 0 {

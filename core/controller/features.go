@@ -24,7 +24,7 @@ func (c *Controller) UpdateFeatures(im *metadata.Image, req *event.UpdateFeature
 		}
 	}
 	if len(req.Updates) == 0 {
-		return nil, &event.Decided{Code: event.CodeInvalidRequest, Reason: "No feature is named."}
+		return nil, &event.Decided{Code: event.CodeInvalidRequest, Reason: "No feature updates were specified."}
 	}
 	if req.ValidateOnly {
 		records = nil
@@ -36,7 +36,7 @@ func checkFeature(im *metadata.Image, u *event.FeatureUpdate) *rejection {
 	current := im.FeatureLevel(u.Name)
 	switch {
 	case u.Name != metadata.VersionFeature:
-		return reject(event.CodeInvalidUpdateVersion, "Feature %q is unknown: there is %s.",
+		return reject(event.CodeInvalidUpdateVersion, "Feature %q is unknown: only %s is supported.",
 			u.Name, metadata.VersionFeature)
 	case u.Mode < event.FeatureUpgrade || u.Mode > event.FeatureUnsafeDowngrade:
 		return reject(event.CodeInvalidRequest, "Upgrade type %d of feature %s is unknown.", u.Mode, u.Name)
@@ -46,9 +46,9 @@ func checkFeature(im *metadata.Image, u *event.FeatureUpdate) *rejection {
 			metadata.MinVersion, metadata.MaxVersion)
 	case u.Level < current && u.Mode == event.FeatureUpgrade:
 		return reject(event.CodeInvalidUpdateVersion,
-			"Feature %s is at level %d: ask for a downgrade if it shall go back to %d.", u.Name, current, u.Level)
+			"Feature %s is at level %d: request a downgrade to lower it to %d.", u.Name, current, u.Level)
 	case u.Level > current && u.Mode != event.FeatureUpgrade:
-		return reject(event.CodeInvalidUpdateVersion, "Feature %s is at level %d: %d is no downgrade.",
+		return reject(event.CodeInvalidUpdateVersion, "Feature %s is at level %d: level %d is not a downgrade.",
 			u.Name, current, u.Level)
 	}
 	for b := range im.Brokers() {

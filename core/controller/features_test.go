@@ -29,7 +29,7 @@ func TestUpdateFeatures(t *testing.T) {
 		"a broker is too old": {narrow, one(name, newest, event.FeatureUpgrade), event.CodeInvalidUpdateVersion,
 			"Broker 7", newest - 1},
 		"up as a downgrade": {older, one(name, newest, event.FeatureSafeDowngrade), event.CodeInvalidUpdateVersion,
-			"no downgrade", newest - 1},
+			"not a downgrade", newest - 1},
 		"level too high": {older, one(name, newest+1, event.FeatureUpgrade), event.CodeInvalidUpdateVersion,
 			"supports", newest - 1},
 		"level too low": {cluster(3), one(name, newest-1, event.FeatureUnsafeDowngrade),
@@ -85,7 +85,7 @@ func TestUnregisterBroker(t *testing.T) {
 	}{
 		"fenced, no replicas": {with(1, 2), 3, event.CodeNone, ""},
 		"fenced, replicated":  {with(3, 1), 3, event.CodeNone, ""},
-		"up":                  {with(1, 2), 2, event.CodeInvalidRequest, "is up"},
+		"up":                  {with(1, 2), 2, event.CodeInvalidRequest, "is still running"},
 		"sole replica":        {with(3), 3, event.CodeInvalidRequest, "a-0"},
 		"unknown broker":      {with(1), 9, event.CodeBrokerIDNotRegistered, "No broker 9"},
 	} {

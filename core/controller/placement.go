@@ -25,13 +25,13 @@ func (c *Controller) placeTopic(im *metadata.Image, t *event.CreateTopic, budget
 		return nil, reject(event.CodeInvalidPartitions,
 			"Number of partitions must be at least 1, or -1 for the default, not %d.", partitions)
 	case int64(partitions) > int64(budget):
-		return nil, reject(event.CodePolicyViolation, "One request may create %d partitions at most.",
+		return nil, reject(event.CodePolicyViolation, "A request may create at most %d partitions.",
 			c.cfg.MaxPartitions)
 	case replicas <= 0:
 		return nil, reject(event.CodeInvalidReplicationFactor,
 			"Replication factor must be at least 1, or -1 for the default, not %d.", replicas)
 	case len(brokers) == 0:
-		return nil, reject(event.CodeInvalidReplicationFactor, "No broker is up.")
+		return nil, reject(event.CodeInvalidReplicationFactor, "All brokers are fenced or shutting down.")
 	case int(replicas) > im.BrokerCount():
 		return nil, reject(event.CodeInvalidReplicationFactor,
 			"Replication factor %d is larger than the number of brokers, %d.", replicas, im.BrokerCount())
@@ -80,7 +80,8 @@ func placeManually(im *metadata.Image, t *event.CreateTopic, budget int) ([][]ev
 			"Topic %q has an explicit assignment: its partition count and replication factor must be -1.", t.Name)
 	}
 	if len(t.Assignment) > budget {
-		return nil, reject(event.CodePolicyViolation, "One request may create fewer partitions than %d.",
+		return nil, reject(event.CodePolicyViolation,
+			"The assignment has %d partitions, which exceeds the limit per request.",
 			len(t.Assignment))
 	}
 	plan := make([][]event.NodeID, len(t.Assignment))
@@ -116,7 +117,8 @@ func checkReplicas(im *metadata.Image, a event.PartitionAssignment) *rejection {
 	}
 	// Without an active replica, the ISR would be empty.
 	if !slices.ContainsFunc(a.Replicas, func(n event.NodeID) bool { return isActive(im.Broker(n)) }) {
-		return reject(event.CodeInvalidReplicaAssignment, "None of the brokers that partition %d names is up.",
+		return reject(event.CodeInvalidReplicaAssignment,
+			"All brokers assigned to partition %d are fenced or shutting down.",
 			a.Partition)
 	}
 	return nil

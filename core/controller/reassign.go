@@ -45,7 +45,7 @@ func (c *Controller) decideEachPartition(im *metadata.Image, names []event.Parti
 		}
 		if rej == nil && encodedSize(changes) > budget {
 			rej = reject(event.CodePolicyViolation,
-				"The changes of this request are too many for one: ask again for the rest.")
+				"The changes do not fit in one metadata batch: retry the remaining partitions.")
 		}
 		if results[i] = partitionResult(q, rej); rej == nil {
 			budget -= encodedSize(changes)
@@ -98,8 +98,8 @@ func reassign(
 	need := minISR.Of(s.topic, &metadata.Partition{Replicas: s.placement.replicas, Adding: s.placement.adding})
 	if lost := except(slices.Concat(s.old.ISR, s.old.ELR), s.placement.replicas); len(lost) > 0 && len(s.isr) < need {
 		return nil, reject(event.CodeInvalidReplicaAssignment,
-			"Partition %d of topic %q would lose its copy at %v, and have %d in sync; it needs %d: wait until "+
-				"more of brokers %v are.", r.Partition, r.Name, lost, len(s.isr), need, s.placement.replicas)
+			"Partition %d of topic %q would lose replicas %v, leaving %d in sync where %d are required: wait until "+
+				"more of brokers %v are in sync.", r.Partition, r.Name, lost, len(s.isr), need, s.placement.replicas)
 	}
 	return s.appendIfChanged(nil), nil
 }
@@ -113,13 +113,15 @@ func checkTargetReplicas(im *metadata.Image, p *metadata.Partition, r *event.Rea
 	for _, n := range r.Replicas {
 		if !isActive(im.Broker(n)) && !slices.Contains(p.Replicas, n) {
 			return reject(event.CodeInvalidReplicaAssignment,
-				"Partition %d of topic %q cannot be moved to broker %d, which is away: start it first.",
+				"Partition %d of topic %q cannot be moved to broker %d, which is fenced or shutting down: start "+
+					"it first.",
 				r.Partition, r.Name, n)
 		}
 	}
 	if has := len(originalReplicas(p)); keepFactor && len(r.Replicas) != has {
 		return reject(event.CodeInvalidReplicationFactor,
-			"Partition %d of topic %q has %d replicas, and would have %d.", r.Partition, r.Name, has, len(r.Replicas))
+			"Partition %d of topic %q has %d replicas and would have %d, but the request does not allow changing "+
+				"the replication factor.", r.Partition, r.Name, has, len(r.Replicas))
 	}
 	return nil
 }

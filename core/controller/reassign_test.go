@@ -127,7 +127,7 @@ func TestReassign_Rejects(t *testing.T) {
 			"twice"},
 		"unknown broker": {im, []event.Reassignment{to(1, 9)}, false, event.CodeInvalidReplicaAssignment,
 			"not registered"},
-		"fenced broker": {im, []event.Reassignment{to(1, 4)}, false, event.CodeInvalidReplicaAssignment, "away"},
+		"fenced broker": {im, []event.Reassignment{to(1, 4)}, false, event.CodeInvalidReplicaAssignment, "fenced"},
 		"nothing to cancel": {im, []event.Reassignment{to()}, false, event.CodeNoReassignmentInProgress,
 			"not being reassigned"},
 		"named twice": {im, []event.Reassignment{to(1), to(2)}, false, event.CodeInvalidRequest,
@@ -135,7 +135,7 @@ func TestReassign_Rejects(t *testing.T) {
 		"factor changes": {im, []event.Reassignment{to(1, 2)}, true, event.CodeInvalidReplicationFactor,
 			"has 3 replicas"},
 		"cancel while 2 and 3 lag": {halfway, []event.Reassignment{to()}, false, event.CodeInvalidReplicaAssignment,
-			"would lose its copy at [4], and have 1 in sync; it needs 2"},
+			"would lose replicas [4], leaving 1 in sync where 2 are required"},
 	} {
 		records, reply := controller().AlterPartitionReassignments(c.im, &event.AlterPartitionReassignments{
 			Partitions: c.ask, KeepFactor: c.keep,

@@ -34,13 +34,14 @@ func (c *Controller) Register(
 	if old != nil && old.Incarnation != r.Incarnation && !old.Fenced && !sameDirectory(old, r) {
 		return nil, &event.RegisterBrokerReply{Code: event.CodeDuplicateBrokerRegistration, Epoch: -1,
 			Reason: fmt.Sprintf(
-				"a broker %d with another data directory is up. Give this one a node.id of its own, or stop the other",
+				"broker %d is already running with another data directory. Give this broker a unique node.id, or "+
+					"stop the other",
 				r.Broker)}
 	}
 	if old != nil && old.Incarnation != r.Incarnation && r.Previous < old.Epoch {
 		// A delayed request from an earlier process must not replace the current registration.
 		return nil, &event.RegisterBrokerReply{Code: event.CodeStaleBrokerEpoch, Epoch: -1, Reason: fmt.Sprintf(
-			"broker %d was registered in epoch %d since", r.Broker, old.Epoch)}
+			"stale registration: broker %d has since registered with epoch %d", r.Broker, old.Epoch)}
 	}
 	var records []metadata.Record
 	if im.FeatureLevel(metadata.VersionFeature) == 0 {

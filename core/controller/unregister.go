@@ -18,7 +18,7 @@ func (c *Controller) UnregisterBroker(
 	case b == nil:
 		rej = reject(event.CodeBrokerIDNotRegistered, "No broker %d is registered.", req.Broker)
 	case !b.Fenced:
-		rej = reject(event.CodeInvalidRequest, "Broker %d is up: stop it first.", req.Broker)
+		rej = reject(event.CodeInvalidRequest, "Broker %d is still running: stop it first.", req.Broker)
 	default:
 		rej = checkNotSoleReplica(im, req.Broker)
 	}
@@ -55,6 +55,7 @@ func checkNotSoleReplica(im *metadata.Image, n event.NodeID) *rejection {
 		return nil
 	}
 	return reject(event.CodeInvalidRequest,
-		"Broker %d alone has %d partition(s), %s-%d among them: start it again, or delete their topics first.",
+		"Broker %d is the only eligible replica of %d partition(s), including %s-%d: restart it, or delete those "+
+			"topics first.",
 		n, alone, name, number)
 }

@@ -7,23 +7,23 @@ import "github.com/highwater-log/highwater/core/event"
 var brokerConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant structs
 	{
 		Name: "advertised.listeners", Type: event.ConfigTypeString,
-		Doc: "The addresses that clients are told to connect to.",
+		Doc: "The addresses advertised to clients.",
 	},
 	{
 		Name: "auto.create.topics.enable", Type: event.ConfigTypeBoolean, Default: "true",
-		Doc: "Whether a topic is made when a client asks for its metadata.",
+		Doc: "Whether a missing topic is created when a client requests its metadata.",
 	},
 	{
 		Name: "auto.leader.rebalance.enable", Type: event.ConfigTypeBoolean, Default: "true",
-		Doc: "Whether the first replica of a partition leads it again when it is up and in sync for a few seconds.",
+		Doc: "Whether leadership returns to the preferred replica once it has been in sync for a few seconds.",
 	},
 	{
 		Name: "broker.rack", Type: event.ConfigTypeString,
-		Doc: "The rack, zone or room in which the broker stands.",
+		Doc: "The broker's rack or availability zone.",
 	},
 	{
 		Name: "default.replication.factor", Type: event.ConfigTypeInt, Default: "1", Rule: between(1, 1<<15-1),
-		Doc: "Replicas of a topic that is made without a number.",
+		Doc: "Default replication factor for new topics.",
 	},
 	{
 		Name: "delete.topic.enable", Type: event.ConfigTypeBoolean, Default: "true",
@@ -32,7 +32,7 @@ var brokerConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant 
 	},
 	{
 		Name: "fetch.max.bytes", Type: event.ConfigTypeInt, Default: "57671680", Rule: atLeast(1024),
-		Doc: "The most bytes that one fetch answers with, whatever it asks for.",
+		Doc: "Maximum size of a fetch response in bytes, regardless of the requested size.",
 	},
 	{
 		Name: "listeners", Type: event.ConfigTypeString,
@@ -40,19 +40,19 @@ var brokerConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant 
 	},
 	{
 		Name: "log.dirs", Type: event.ConfigTypeString,
-		Doc: "The directory that holds everything the broker keeps.",
+		Doc: "The directory that holds all of the broker's data.",
 	},
 	{
 		Name: "log.retention.check.interval.ms", Type: event.ConfigTypeLong, Default: "300000", Rule: atLeast(1),
-		Doc: "How often the broker looks for segments that may go, in milliseconds.",
+		Doc: "How often the broker checks for segments to delete, in milliseconds.",
 	},
 	{
 		Name: "node.id", Type: event.ConfigTypeInt, Default: "1", Rule: atLeast(0),
-		Doc: "The broker's number in the cluster.",
+		Doc: "The broker's unique ID in the cluster.",
 	},
 	{
 		Name: "num.partitions", Type: event.ConfigTypeInt, Default: "1", Rule: atLeast(1),
-		Doc: "Partitions of a topic that is made without a number.",
+		Doc: "Default number of partitions for new topics.",
 	},
 	{
 		Name: "process.roles", Type: event.ConfigTypeList, Default: "broker,controller", Rule: oneOf("broker",
@@ -62,6 +62,6 @@ var brokerConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant 
 	},
 	{
 		Name: "socket.request.max.bytes", Type: event.ConfigTypeInt, Default: "104857600", Rule: atLeast(1),
-		Doc: "The largest request that is read, in bytes.",
+		Doc: "Maximum request size, in bytes.",
 	},
 }

@@ -45,8 +45,9 @@ func (s *Settings) CheckDynamic(key string) (event.Code, string) {
 	case d == nil:
 		return event.CodeInvalidRequest, unknownConfigMessage(s.table, "broker", key)
 	case d.Static:
-		return event.CodeInvalidRequest, fmt.Sprintf("Cannot update configuration %s dynamically: it is read at start.",
-			key)
+		return event.CodeInvalidRequest,
+			fmt.Sprintf("Cannot update configuration %s dynamically: it is only read at startup.",
+				key)
 	}
 	return event.CodeNone, ""
 }

@@ -15,61 +15,62 @@ var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant s
 	{
 		Name: "cleanup.policy", Type: event.ConfigTypeList, Default: "delete", Broker: "log.cleanup.policy",
 		Rule: oneOf("compact", "delete"), Supported: []string{"delete"}, Reason: "logs are not compacted yet",
-		Doc: "What is done with old segments: deleted when retention says so, or compacted by key.",
+		Doc: "Whether old segments are deleted by retention or compacted by key.",
 	},
 	{
 		Name: "compression.gzip.level", Type: event.ConfigTypeInt, Default: "-1", Broker: "compression.gzip.level",
-		Rule: between(-1, 9), Doc: "Level of gzip where compression.type is gzip; -1 is the library's default.",
+		Rule: between(-1, 9), Doc: "Compression level if compression.type is gzip; -1 is the library's default.",
 	},
 	{
 		Name: "compression.lz4.level", Type: event.ConfigTypeInt, Default: "9", Broker: "compression.lz4.level",
-		Rule: between(1, 17), Doc: "Level of lz4 where compression.type is lz4.",
+		Rule: between(1, 17), Doc: "Compression level if compression.type is lz4.",
 	},
 	{
 		Name: "compression.type", Type: event.ConfigTypeString, Default: "producer", Broker: "compression.type",
 		Rule:      oneOf("uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"),
-		Supported: []string{"producer"}, Reason: "batches are kept as their producer compressed them",
-		Doc: "Codec of the topic's batches; producer keeps each batch as it came.",
+		Supported: []string{"producer"}, Reason: "batches are stored with the producer's compression",
+		Doc: "Compression codec for the topic; producer keeps the codec that the producer used.",
 	},
 	{
 		Name: "compression.zstd.level", Type: event.ConfigTypeInt, Default: "3", Broker: "compression.zstd.level",
-		Rule: between(-131072, 22), Doc: "Level of zstd where compression.type is zstd.",
+		Rule: between(-131072, 22), Doc: "Compression level if compression.type is zstd.",
 	},
 	{
 		Name: "delete.retention.ms", Type: event.ConfigTypeLong, Default: "86400000",
 		Broker: "log.cleaner.delete.retention.ms", Rule: atLeast(0),
-		Doc: "How long a compacted topic keeps the markers of deleted keys, in milliseconds.",
+		Doc: "How long a compacted topic retains tombstones, in milliseconds.",
 	},
 	{
 		Name: "file.delete.delay.ms", Type: event.ConfigTypeLong, Default: "60000",
 		Broker: "log.segment.delete.delay.ms",
-		Rule:   atLeast(0), Doc: "How long a file stays after its deletion was decided, in milliseconds.",
+		Rule:   atLeast(0), Doc: "Delay before a deleted segment's files are removed, in milliseconds.",
 	},
 	{
 		Name: "flush.messages", Type: event.ConfigTypeLong, Default: never, Broker: "log.flush.interval.messages",
 		Rule: atLeast(1),
-		Doc:  "Records between two flushes. Whatever this says, a record is acknowledged only after its flush.",
+		Doc:  "Records between flushes. Regardless of this value, records are flushed before they are acknowledged.",
 	},
 	{
 		Name: "flush.ms", Type: event.ConfigTypeLong, Default: never, Broker: "log.flush.interval.ms",
 		Rule: atLeast(0),
-		Doc:  "Milliseconds between two flushes. Whatever this says, a record is acknowledged only after its flush.",
+		Doc: "Milliseconds between flushes. Regardless of this value, records are flushed before they are " +
+			"acknowledged.",
 	},
 	{
 		Name: "follower.replication.throttled.replicas", Type: event.ConfigTypeList,
 		Supported: []string{""},
-		Reason:    "all that have much to copy are: see follower.replication.throttled.rate of the brokers",
-		Doc:       "Replicas whose catching up is throttled on the follower's side.",
+		Reason:    "all replicas far behind are throttled: see the broker's follower.replication.throttled.rate",
+		Doc:       "Replicas whose replication is throttled on the follower.",
 	},
 	{
 		Name: "index.interval.bytes", Type: event.ConfigTypeInt, Default: "4096", Broker: "log.index.interval.bytes",
-		Rule: atLeast(0), Doc: "Bytes of batches between two entries of the offset index.",
+		Rule: atLeast(0), Doc: "Bytes of log data between offset index entries.",
 	},
 	{
 		Name: "leader.replication.throttled.replicas", Type: event.ConfigTypeList,
 		Supported: []string{""},
-		Reason:    "replicas are throttled on the follower's side: see follower.replication.throttled.rate of the brokers",
-		Doc:       "Replicas whose catching up is throttled on the leader's side.",
+		Reason:    "only followers throttle: see the broker setting follower.replication.throttled.rate",
+		Doc:       "Replicas whose replication is throttled on the leader.",
 	},
 	{
 		Name: "local.retention.bytes", Type: event.ConfigTypeLong, Default: "-2", Broker: "log.local.retention.bytes",
@@ -83,45 +84,45 @@ var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant s
 	{
 		Name: "max.compaction.lag.ms", Type: event.ConfigTypeLong, Default: never,
 		Broker: "log.cleaner.max.compaction.lag.ms", Rule: atLeast(1),
-		Doc: "How long a record of a compacted topic stays out of reach of compaction at most, in milliseconds.",
+		Doc: "Maximum time that a record remains ineligible for compaction, in milliseconds.",
 	},
 	{
 		Name: "max.message.bytes", Type: event.ConfigTypeInt, Default: "1048588", Broker: "message.max.bytes",
-		Rule: atLeast(0), Doc: "The largest record batch that is taken, in bytes, as it comes on the wire.",
+		Rule: atLeast(0), Doc: "Maximum record batch size after compression, in bytes.",
 	},
 	{
 		Name: "message.timestamp.after.max.ms", Type: event.ConfigTypeLong, Default: never,
 		Broker: "log.message.timestamp.after.max.ms", Rule: atLeast(0),
-		Doc: "How far a record's timestamp may lie ahead of the broker's clock, in milliseconds.",
+		Doc: "How far a record's timestamp may be ahead of the broker's clock, in milliseconds.",
 	},
 	{
 		Name: "message.timestamp.before.max.ms", Type: event.ConfigTypeLong, Default: never,
 		Broker: "log.message.timestamp.before.max.ms", Rule: atLeast(0),
-		Doc: "How far a record's timestamp may lie behind the broker's clock, in milliseconds.",
+		Doc: "How far a record's timestamp may be behind the broker's clock, in milliseconds.",
 	},
 	{
 		Name: "message.timestamp.type", Type: event.ConfigTypeString, Default: "CreateTime",
 		Broker: "log.message.timestamp.type", Rule: oneOf("CreateTime", "LogAppendTime"),
-		Doc: "Whether a record carries the time at which it was made or at which it was appended.",
+		Doc: "Whether record timestamps are the producer's create time or the log append time.",
 	},
 	{
 		Name: "min.cleanable.dirty.ratio", Type: event.ConfigTypeDouble, Default: "0.5",
 		Broker: "log.cleaner.min.cleanable.ratio",
-		Doc:    "The part of a compacted log that must be dirty before it is compacted.",
+		Doc:    "Minimum fraction of a log that must be dirty before it is compacted.",
 	},
 	{
 		Name: "min.compaction.lag.ms", Type: event.ConfigTypeLong, Default: "0",
 		Broker: "log.cleaner.min.compaction.lag.ms", Rule: atLeast(0),
-		Doc: "How long a record of a compacted topic stays untouched at least, in milliseconds.",
+		Doc: "Minimum time that a record remains uncompacted, in milliseconds.",
 	},
 	{
 		Name: "min.insync.replicas", Type: event.ConfigTypeInt, Default: "1", Broker: "min.insync.replicas",
 		Rule: atLeast(1),
-		Doc:  "In-sync replicas without which nothing is committed; never counted above the number of replicas.",
+		Doc:  "Minimum number of in-sync replicas required to commit records; capped at the replication factor.",
 	},
 	{
 		Name: "preallocate", Type: event.ConfigTypeBoolean, Default: "false", Broker: "log.preallocate",
-		Doc: "Whether segment files get their space before they are written. The journal always does.",
+		Doc: "Whether segment files are preallocated. The journal is always preallocated.",
 	},
 	{
 		Name: "remote.log.copy.disable", Type: event.ConfigTypeBoolean, Default: "false",
@@ -131,7 +132,7 @@ var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant s
 	{
 		Name: "remote.log.delete.on.disable", Type: event.ConfigTypeBoolean, Default: "false",
 		Supported: []string{"false"}, Reason: "there is no tiered storage yet",
-		Doc: "Whether a topic's remote data goes when tiering is turned off.",
+		Doc: "Whether a topic's remote data is deleted when tiered storage is disabled.",
 	},
 	{
 		Name: "remote.storage.enable", Type: event.ConfigTypeBoolean, Default: "false",
@@ -141,13 +142,13 @@ var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant s
 	{
 		Name: "retention.bytes", Type: event.ConfigTypeLong, Default: "-1", Broker: "log.retention.bytes",
 		Rule: atLeast(-1),
-		Doc:  "Bytes of a partition beyond which its oldest segments go; -1 for no limit.",
+		Doc:  "Partition size in bytes above which the oldest segments are deleted; -1 for no limit.",
 	},
 	{
 		Name: "retention.ms", Type: event.ConfigTypeLong, Default: weekMs, Broker: "log.retention.ms",
 		Rule:         atLeast(-1),
 		UnitSynonyms: []UnitSynonym{{"log.retention.minutes", minuteMs}, {"log.retention.hours", hourMs}},
-		Doc:          "Milliseconds after its largest timestamp at which a segment goes; -1 for no limit.",
+		Doc:          "Milliseconds after its largest timestamp at which a segment is deleted; -1 for no limit.",
 	},
 	{
 		Name: "segment.bytes", Type: event.ConfigTypeInt, Default: "1073741824", Broker: "log.segment.bytes",
@@ -155,11 +156,11 @@ var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant s
 	},
 	{
 		Name: "segment.index.bytes", Type: event.ConfigTypeInt, Default: "10485760", Broker: "log.index.size.max.bytes",
-		Rule: atLeast(4), Doc: "Space for the index of one segment. Indexes take what they need, whatever this says.",
+		Rule: atLeast(4), Doc: "Size of a segment's index, in bytes. Ignored: indexes grow as needed.",
 	},
 	{
 		Name: "segment.jitter.ms", Type: event.ConfigTypeLong, Default: "0", Broker: "log.roll.jitter.ms",
-		Rule: atLeast(0), Doc: "The largest random delay taken off segment.ms, in milliseconds.",
+		Rule: atLeast(0), Doc: "Maximum random jitter subtracted from segment.ms, in milliseconds.",
 	},
 	{
 		Name: "segment.ms", Type: event.ConfigTypeLong, Default: weekMs, Broker: "log.roll.ms",
@@ -169,7 +170,7 @@ var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant s
 	{
 		Name: "unclean.leader.election.enable", Type: event.ConfigTypeBoolean, Default: "false",
 		Broker: "unclean.leader.election.enable", Supported: []string{"false"},
-		Reason: "a replica that may lack committed records is never elected on its own",
-		Doc:    "Whether a replica outside the in-sync set may lead as a last resort.",
+		Reason: "a replica that may lack committed records is never elected automatically",
+		Doc:    "Whether a replica outside the ISR may be elected leader as a last resort.",
 	},
 }

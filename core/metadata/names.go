@@ -27,11 +27,11 @@ func BadTopicName(name string) string {
 	case name == "." || name == "..":
 		return `a topic name must not be "." or ".."`
 	case len(name) > MaxTopicName:
-		return "a topic name has at most 249 characters"
+		return "a topic name must have at most 249 characters"
 	}
 	for i := range len(name) {
 		if !topicByte(name[i]) {
-			return "a topic name consists of ASCII letters, digits, '.', '_' and '-'"
+			return "a topic name may only contain ASCII letters, digits, '.', '_' and '-'"
 		}
 	}
 	return ""

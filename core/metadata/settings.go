@@ -93,7 +93,8 @@ func (c *UnitSynonym) def(fine *ConfigDef) ConfigDef {
 	return ConfigDef{
 		Name: c.Name, Type: event.ConfigTypeInt, Default: strconv.FormatInt(n/c.Unit, 10),
 		Rule: between(fine.Rule.Min, maxInt32),
-		Doc:  fmt.Sprintf("%s in units of %d milliseconds; counts where no finer one is set.", fine.Name, c.Unit),
+		Doc: fmt.Sprintf("%s in units of %d milliseconds; used if no finer-grained setting is present.",
+			fine.Name, c.Unit),
 	}
 }
 

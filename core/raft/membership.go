@@ -75,16 +75,16 @@ func (r *Raft) AddVoter(now event.Time, id event.VoterID) (outputs []Output, cod
 	case r.role != Leader:
 	case id.Nobody():
 		return r.finish(), event.CodeInvalidVoterKey,
-			"name the directory of the new voter too: DescribeQuorum lists it among the observers"
+			"the new voter's directory ID is required: DescribeQuorum lists it among the observers"
 	case other != nil && other.id == id:
-		return r.finish(), event.CodeDuplicateVoter, fmt.Sprintf("node %d is a voter already", id.Node)
+		return r.finish(), event.CodeDuplicateVoter, fmt.Sprintf("node %d is already a voter", id.Node)
 	case other != nil:
 		return r.finish(), event.CodeDuplicateVoter, fmt.Sprintf(
-			"node %d is a voter with another directory, %v: remove that voter first", id.Node, other.id.Directory)
+			"node %d is already a voter with directory %v: remove that voter first", id.Node, other.id.Directory)
 	case o == nil || !r.isRecent(o.lastCaughtUp):
 		return r.finish(), event.CodeRequestTimedOut,
-			fmt.Sprintf("node %d has not fetched up to the end of the metadata log lately: "+
-				"start it with this directory, and try again when it has", id.Node)
+			fmt.Sprintf("node %d has not recently caught up with the metadata log: start it with this directory and "+
+				"retry once it has caught up", id.Node)
 	}
 	return r.changeVoters(append(slices.Clone(r.voterIDs), id))
 }
@@ -97,7 +97,7 @@ func (r *Raft) RemoveVoter(now event.Time, id event.VoterID) (outputs []Output, 
 	case r.role != Leader:
 	case r.voterByID(id) == nil:
 		return r.finish(), event.CodeVoterNotFound, fmt.Sprintf(
-			"node %d with directory %v is no voter: DescribeQuorum lists those that are", id.Node, id.Directory)
+			"node %d with directory %v is not a voter: DescribeQuorum lists the current voters", id.Node, id.Directory)
 	case len(r.voters) == 1:
 		return r.finish(), event.CodeInvalidRequest, fmt.Sprintf("node %d is the only voter: add another one first",
 			id.Node)
@@ -127,19 +127,19 @@ func (r *Raft) changeVoters(voters []event.VoterID) (outputs []Output, code even
 	switch {
 	case r.role != Leader:
 		code, reason = event.CodeNotLeaderOrFollower,
-			"this node does not lead the metadata quorum: ask the one that does"
+			"this node is not the metadata quorum leader: send the request to the leader"
 	case r.resigning:
 		code, reason = event.CodeNotLeaderOrFollower,
-			"this node is about to give up its leadership: ask the next leader"
+			"this node is resigning as leader: retry with the next leader"
 	case !committedInEpoch:
-		code, reason = event.CodeNotLeaderOrFollower, "this leader has not committed anything yet: try again"
+		code, reason = event.CodeNotLeaderOrFollower, "the leader has not committed a record in its epoch yet: retry"
 	case changePending:
 		code, reason = event.CodeRequestTimedOut,
-			"the last change of the voters is not committed yet: try again when it is"
+			"the previous voter change is not committed yet: retry later"
 	case reachable < quorum.Majority(len(voters)):
 		code, reason = event.CodeRequestTimedOut,
-			fmt.Sprintf("only %d of the %d voters that would be left are heard of, too few to commit the change: "+
-				"start the others first", reachable, len(voters))
+			fmt.Sprintf("only %d of the %d resulting voters are reachable, too few to commit the change: start the "+
+				"others first", reachable, len(voters))
 	default:
 		r.emit(Output{Kind: AppendVoters, Epoch: r.hard.Epoch, Offset: r.log.End(), Voters: voters})
 	}
