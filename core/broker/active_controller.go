@@ -82,7 +82,7 @@ func (mm *metadataManager) runController(out *event.Buf) bool {
 	}
 	if epochChanged {
 		mm.resetController(epoch, event.CodeRequestTimedOut,
-			"the active controller changed before this was committed: it may have been done, or not", out)
+			"the active controller changed before the request was committed; it may still take effect", out)
 	}
 	if !leads {
 		return false

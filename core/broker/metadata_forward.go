@@ -51,7 +51,7 @@ func (mm *metadataManager) forwardPending(out *event.Buf) bool {
 		switch {
 		case mm.now >= j.deadline:
 			mm.failRequest(j, event.CodeRequestTimedOut,
-				"no controller is active: most of the metadata quorum cannot be reached", out)
+				"no active controller: a majority of the metadata quorum is unreachable", out)
 		case mm.now < j.retryAt || !leads && leader == event.NoNode:
 			return false
 		case leads:
@@ -95,7 +95,7 @@ func (mm *metadataManager) cancelRequest(origin event.Machine, t event.RequestID
 	}
 }
 
-const reasonNoResponse = "the active controller did not answer: it may have been done, or not"
+const reasonNoResponse = "the active controller did not respond; the request may still take effect"
 
 // failRequest sends an error response for a request whose outcome may be unknown. It decides the request locally only
 // to obtain a response with the right items, and discards the records.

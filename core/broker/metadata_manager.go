@@ -180,7 +180,7 @@ func (mm *metadataManager) poll(out *event.Buf) {
 	switch mm.store.State() {
 	case store.ReadOnly:
 		mm.runReadOnly(mm.store.Refusal(),
-			"the disk of the metadata log failed; restart the broker when it is repaired", out)
+			"the metadata disk failed; repair it and restart the broker", out)
 		return
 	case store.Refused, store.Failed:
 		mm.halt(mm.store.Refusal().Code, mm.store.Refusal().Text, out)

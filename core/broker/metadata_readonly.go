@@ -57,5 +57,5 @@ func (mm *metadataManager) failMetadataLog(refusal store.Refusal, out *event.Buf
 		mm.halt(refusal.Code, refusal.Text, out)
 		return
 	}
-	mm.runReadOnly(refusal, "the metadata log is damaged; the log of the broker says what to do", out)
+	mm.runReadOnly(refusal, "the metadata log is damaged; see the broker's log for recovery steps", out)
 }

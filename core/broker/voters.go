@@ -37,7 +37,7 @@ func (mm *metadataManager) enqueueRequest(q request, out *event.Buf) {
 	if changesVoters(q.body) && busy {
 		mm.respond(&response{q, &event.Decided{
 			Code:   event.CodeRequestTimedOut,
-			Reason: "another change of the voters is under way: try again when it is committed",
+			Reason: "another voter change is in progress; retry after it is committed",
 		}}, -1, out)
 		return
 	}
@@ -92,7 +92,7 @@ func (mm *metadataManager) changeVoters(body event.Body, out *event.Buf) *event.
 			reply.Code, reply.Reason = clusterIDMismatch(cluster, req.Cluster)
 		case v.Address == "":
 			reply.Code, reply.Reason = event.CodeInvalidRequest,
-				fmt.Sprintf("it is not known where node %d listens for other brokers: name the address too", v.Node)
+				fmt.Sprintf("the inter-broker listener of node %d is unknown; specify its address", v.Node)
 		default:
 			reply.Code, reply.Reason = mm.log.AddVoter(v, out)
 		}
@@ -107,7 +107,7 @@ func (mm *metadataManager) changeVoters(body event.Body, out *event.Buf) *event.
 }
 
 func clusterIDMismatch(is, asked string) (event.Code, string) {
-	return event.CodeInconsistentClusterID, fmt.Sprintf("this is cluster %s, not %s", is, asked)
+	return event.CodeInconsistentClusterID, fmt.Sprintf("cluster ID mismatch: this is cluster %s, not %s", is, asked)
 }
 
 // nextVoterReplacement returns the next step in replacing a voter whose broker has a new directory. The broker must

@@ -139,7 +139,7 @@ func TestCluster_OperatorsChangeTheVoters(t *testing.T) {
 	}}), event.CodeRequestTimedOut, "not fetched")
 	must("unknown address", c.admin(other, &event.AddVoter{TimeoutMs: 20_000, Voter: event.Voter{
 		VoterID: event.VoterID{Node: 9, Directory: event.UUID{9}},
-	}}), event.CodeInvalidRequest, "name the address")
+	}}), event.CodeInvalidRequest, "specify its address")
 
 	first, second := lead.send(remove), lead.send(&event.RemoveVoter{Voter: c.member(lead, other.broker.manager.node)})
 	c.run(func() bool { return lead.replies[first] != nil && lead.replies[second] != nil })

@@ -12,7 +12,7 @@ func (*DescribeQuorum) Descriptor() Descriptor {
 	return Descriptor{
 		Route:             RouteController,
 		Timeout:           DefaultTimeout,
-		TimeoutReason:     "The active controller did not answer.",
+		TimeoutReason:     "The active controller did not respond.",
 		ControllerTimeout: 3 * Second,
 	}
 }

@@ -26,7 +26,7 @@ func (*AlterConfigs) Descriptor() Descriptor {
 	return Descriptor{
 		Route:         RouteController,
 		Timeout:       DefaultTimeout,
-		TimeoutReason: "The configuration may still be changed.",
+		TimeoutReason: "The request timed out, but the configuration may still be changed.",
 	}
 }
 

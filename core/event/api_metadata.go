@@ -121,7 +121,7 @@ func (*FindCoordinator) Descriptor() Descriptor {
 		Route: RouteLocal,
 		NotReady: Failure{
 			Code:   CodeCoordinatorNotAvailable,
-			Reason: "This broker coordinates no groups and no transactions yet.",
+			Reason: "Consumer groups and transactions are not supported yet.",
 		},
 	}
 }

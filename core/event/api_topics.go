@@ -12,7 +12,7 @@ func (r *CreateTopics) Descriptor() Descriptor {
 	return Descriptor{
 		Route:         RouteController,
 		Timeout:       millis(r.TimeoutMs),
-		TimeoutReason: "The topic may still be created.",
+		TimeoutReason: "The request timed out, but the topic may still be created.",
 		NeedsSpace:    !r.ValidateOnly,
 	}
 }
@@ -74,7 +74,7 @@ func (r *DeleteTopics) Descriptor() Descriptor {
 	return Descriptor{
 		Route:         RouteController,
 		Timeout:       millis(r.TimeoutMs),
-		TimeoutReason: "The topic may still be deleted.",
+		TimeoutReason: "The request timed out, but the topic may still be deleted.",
 	}
 }
 
@@ -117,7 +117,7 @@ func (r *CreatePartitions) Descriptor() Descriptor {
 	return Descriptor{
 		Route:         RouteController,
 		Timeout:       millis(r.TimeoutMs),
-		TimeoutReason: "The partitions may still be created.",
+		TimeoutReason: "The request timed out, but the partitions may still be created.",
 		NeedsSpace:    !r.ValidateOnly,
 	}
 }

@@ -69,7 +69,7 @@ const DefaultTimeout = 30 * Second
 // Error messages shared by several descriptors.
 const (
 	reasonStarting       = "This broker is still starting."
-	reasonOutcomeUnknown = "It may still be done."
+	reasonOutcomeUnknown = "The request timed out but may still take effect."
 )
 
 // millis converts a request's timeout field. Negative values mean 0.

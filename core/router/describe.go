@@ -47,11 +47,12 @@ func (rt *Router) describeResource(r event.ConfigResource) event.ConfigResourceR
 			out.Configs = settings.DescribeBroker(r.Keys, all)
 		default:
 			out.Code = event.CodeInvalidRequest
-			out.Reason = fmt.Sprintf("This is broker %d: ask broker %q for its own configuration.", rt.cfg.Node, r.Name)
+			out.Reason = fmt.Sprintf("This is broker %d; send the request to broker %q to describe its configuration.",
+				rt.cfg.Node, r.Name)
 		}
 	default:
 		out.Code, out.Reason = event.CodeInvalidRequest,
-			fmt.Sprintf("Resources of type %d have no configurations here.",
+			fmt.Sprintf("Resource type %d is not supported.",
 				r.Type)
 	}
 	return out

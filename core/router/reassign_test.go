@@ -16,10 +16,11 @@ func TestReassign_RelaysResponseOrTimesOut(t *testing.T) {
 	}{
 		{
 			&event.AlterPartitionReassignments{TimeoutMs: 100, Partitions: []event.Reassignment{{PartitionNamed: a}}},
-			&event.AlterPartitionReassignmentsReply{}, "&{[{{a 3} 7 It may still be done.}]}",
+			&event.AlterPartitionReassignmentsReply{},
+			"&{[{{a 3} 7 The request timed out but may still take effect.}]}",
 		},
 		{&event.ElectLeaders{TimeoutMs: 100, Partitions: []event.PartitionNamed{a}}, &event.ElectLeadersReply{},
-			"&{0 [{{a 3} 7 It may still be done.}]}"},
+			"&{0 [{{a 3} 7 The request timed out but may still take effect.}]}"},
 		{&event.ElectLeaders{TimeoutMs: 100, All: true}, &event.ElectLeadersReply{}, "&{7 []}"},
 	} {
 		s := ready(t)

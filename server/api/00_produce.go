@@ -86,12 +86,12 @@ func (a *API) validateProduce(c *produceCall, inflated int) {
 	for i := range list {
 		item := &list[i]
 		if marked(again, i) {
-			item.Refused, item.Reason = event.CodeInvalidRequest, "the partition is in the request twice"
+			item.Refused, item.Reason = event.CodeInvalidRequest, "duplicate partition in the request"
 			continue
 		}
 		if inflated < 0 {
 			item.Refused, item.Reason = event.CodeRequestTimedOut,
-				"the batches before it decompress to as much as one request may: send it again"
+				"the request exceeded its decompression limit; retry this batch"
 			continue
 		}
 		v := a.validateBatch(c.request.Acks, c.header.Version, item.Batch)
@@ -119,7 +119,7 @@ func (a *API) validateBatch(acks, version int16, batch []byte) kafka.Verdict {
 	}
 	v := a.codec.Validate(batch, version)
 	if v.OK() && record.Batch(batch).Transactional() {
-		v.Code, v.Reason = event.CodeInvalidTxnState, "transactions are not served by this broker"
+		v.Code, v.Reason = event.CodeInvalidTxnState, "transactions are not supported by this broker"
 	}
 	return v
 }

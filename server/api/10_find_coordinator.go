@@ -40,7 +40,7 @@ func decodeFindCoordinator(_ *API, p *Pending) (event.Body, kmsg.Response) {
 		results := make([]event.CoordinatorReply, len(body.Keys))
 		for i, key := range body.Keys {
 			results[i] = event.CoordinatorReply{
-				Code: event.CodeInvalidRequest, Reason: "there is no such type of coordinator", Key: key, Node: -1,
+				Code: event.CodeInvalidRequest, Reason: "unknown coordinator type", Key: key, Node: -1,
 				Port: -1,
 			}
 		}

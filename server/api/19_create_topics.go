@@ -82,7 +82,7 @@ func createTopicsResponse(p *Pending, results []event.CreateTopicReply) kmsg.Res
 	resp := response(p, kmsg.NewPtrCreateTopicsResponse)
 	resp.Topics = make([]kmsg.CreateTopicsResponseTopic, len(req.Topics))
 	for i := range req.Topics {
-		result := event.CreateTopicReply{Code: event.CodeInvalidRequest, Reason: "named more than once"}
+		result := event.CreateTopicReply{Code: event.CodeInvalidRequest, Reason: "duplicate topic in the request"}
 		if index := p.coreIndex(i); index >= 0 {
 			result = results[index]
 		}

@@ -81,7 +81,7 @@ func deleteTopicsResponse(p *Pending, results []event.DeleteTopicReply) kmsg.Res
 	p.checkAcceptedCount(len(results))
 	resp := response(p, kmsg.NewPtrDeleteTopicsResponse)
 	resp.Topics = make([]kmsg.DeleteTopicsResponseTopic, deletionCount(req))
-	rejection := text("named more than once, or not by either name or id")
+	rejection := text("each topic must appear once, with either a name or an ID")
 	for i := range resp.Topics {
 		to := kmsg.NewDeleteTopicsResponseTopic()
 		to.Topic, to.TopicID = deletion(req, i)

@@ -77,7 +77,7 @@ func createPartitionsResponse(p *Pending, results []event.GrowTopicReply) kmsg.R
 	resp := response(p, kmsg.NewPtrCreatePartitionsResponse)
 	resp.Topics = make([]kmsg.CreatePartitionsResponseTopic, len(req.Topics))
 	for i := range req.Topics {
-		result := event.GrowTopicReply{Code: event.CodeInvalidRequest, Reason: "named more than once"}
+		result := event.GrowTopicReply{Code: event.CodeInvalidRequest, Reason: "duplicate topic in the request"}
 		if index := p.coreIndex(i); index >= 0 {
 			result = results[index]
 		}

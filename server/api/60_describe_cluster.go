@@ -40,7 +40,7 @@ func decodeDescribeCluster(_ *API, p *Pending) (event.Body, kmsg.Response) {
 		resp.ErrorMessage = text("this listener serves brokers, not controllers")
 	default:
 		resp.ErrorCode = int16(event.CodeUnsupportedEndpointType)
-		resp.ErrorMessage = text("there is no such type of endpoint")
+		resp.ErrorMessage = text("unknown endpoint type")
 	}
 	return nil, resp
 }
