@@ -139,7 +139,7 @@ func decodeImagePartition(f *format.Decoder, settings log.Settings) (m imagePart
 	}
 	m.log, encoded, err = log.Decode(settings, encoded)
 	if err == nil && len(encoded) > 0 {
-		err = fmt.Errorf("%d bytes behind the log state", len(encoded))
+		err = fmt.Errorf("%d unexpected bytes after the log state", len(encoded))
 	}
 	if err != nil {
 		return m, fmt.Errorf("partition %s-%d: %w", m.tp.Topic, m.tp.Partition, err)

@@ -56,7 +56,9 @@ func (c *checkpointCopy) selectDirectory(directory event.UUID) {
 	}
 }
 
-func foreignImageError(m *image) error { return fmt.Errorf("it is of directory %s", m.directory) }
+func foreignImageError(m *image) error {
+	return fmt.Errorf("belongs to another directory, %s", m.directory)
+}
 
 // halfSize returns the position of the second half in a checkpoint file of the given size.
 func halfSize(size int64) int64 { return ceilBlock((size + 1) / 2) }
@@ -89,7 +91,8 @@ func decodeMirrored(settings log.Settings, halves [2]half) (c checkpointCopy) {
 	}
 	if other := 1 - newest; a != nil && b != nil && !bytes.Equal(a, b) {
 		old, now := imageVersionOf(payloads[other]), imageVersionOf(payloads[newest])
-		c.halfErrs[other] = fmt.Errorf("it has generation %d at frame %d, and the other half %d at %d",
+		c.halfErrs[other] = fmt.Errorf(
+			"this half has generation %d at frame %d, but the other has generation %d at frame %d",
 			old.generation, old.seq, now.generation, now.seq)
 	} else if len(halves[1].data) == 0 && halves[1].err == nil &&
 		format.VersionOf(halves[0].data) < mirroredSinceVersion {

@@ -74,7 +74,8 @@ func (d *diskIO) handleResult(what string, ev *event.Event, x retryableOp, out *
 func (d *diskIO) write(file event.File, at int64, data []byte, durable bool, then func(*event.Buf), out *event.Buf) {
 	id := d.register(func(ev *event.Event, out *event.Buf) {
 		if ev.Status == event.StatusOK && ev.N != int64(len(data)) {
-			d.owner.fail(fmt.Sprintf("write %s at %d: %d of %d bytes", file.Path(), at, ev.N, len(data)), out)
+			d.owner.fail(fmt.Sprintf("write %s at %d: short write, %d of %d bytes", file.Path(), at, ev.N, len(data)),
+				out)
 			return
 		}
 		d.handleResult("write", ev, retryableOp{

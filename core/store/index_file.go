@@ -64,13 +64,13 @@ func decodeIndex(file []byte, tp event.TP, g *log.Segment) (x log.Index, size in
 		return x, 0, err
 	}
 	if v := format.VersionOf(file); v < minIndexVersion {
-		return x, 0, fmt.Errorf("it is of format %d, which has no sums", v)
+		return x, 0, fmt.Errorf("index format %d has no running checksums", v)
 	}
 	f := format.Decoder{Rest: p}
 	owner, base, end, size, sum := f.TP(), f.Int64(), f.Int64(), f.Int64(), f.Uint64()
 	if owner != tp || size == g.Size && g.Sum != 0 && sum != g.Sum || base != g.Base || end <= base || end > g.End ||
 		size <= 0 || size > g.Size || (end == g.End) != (size == g.Size) {
-		return x, 0, errors.New("it is the index of another segment")
+		return x, 0, errors.New("index belongs to another segment")
 	}
 	x.Sum = sum
 	last := log.IndexEntry{Offset: g.Base, MaxTimestamp: -1}
@@ -78,10 +78,10 @@ func decodeIndex(file []byte, tp event.TP, g *log.Segment) (x log.Index, size in
 		e := log.IndexEntry{Offset: f.Int64(), Pos: f.Int64(), MaxTimestamp: f.Int64(), Sum: f.Uint64()}
 		if e.Offset <= last.Offset || e.Pos <= last.Pos || e.MaxTimestamp < last.MaxTimestamp || e.Offset >= end ||
 			e.Pos >= size {
-			return x, 0, errors.New("its entries are out of order")
+			return x, 0, errors.New("index entries are out of order")
 		}
 		if e.Sum == 0 && g.Sum != 0 {
-			return x, 0, errors.New("it lacks sums that are known")
+			return x, 0, errors.New("index entry has no running checksum")
 		}
 		x.Entries, last = append(x.Entries, e), e
 	}

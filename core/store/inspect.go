@@ -204,7 +204,7 @@ func (in *Inspection) reportControlFiles(f *Files, s *Store, e *dirContents, v *
 		switch {
 		case err == nil:
 		case torn:
-			found.Text = err.Error() + ": torn as it was written, or damaged; the other one serves"
+			found.Text = err.Error() + ": torn as it was written, or damaged; the other copy is used"
 			in.Notes = append(in.Notes, found)
 		default:
 			found.Text = err.Error()
@@ -326,7 +326,7 @@ func describeBatch(b record.Batch) BatchInspection {
 func InspectSegment(seg *SegmentInspection, data []byte) (batches []BatchInspection, findings []Finding) {
 	if int64(len(data)) < seg.Written {
 		findings = append(findings, Finding{seg.File, int64(len(data)),
-			fmt.Sprintf("the file ends, %d bytes are missing", seg.Written-int64(len(data)))})
+			fmt.Sprintf("file is too short: %d bytes are missing", seg.Written-int64(len(data)))})
 	}
 	data = data[:min(int64(len(data)), seg.Written)]
 	pos, next := int64(0), seg.Base
@@ -336,7 +336,7 @@ func InspectSegment(seg *SegmentInspection, data []byte) (batches []BatchInspect
 			err = record.Verify(b)
 		}
 		if err == nil && b.BaseOffset() != next {
-			err = fmt.Errorf("offset %d where %d is next", b.BaseOffset(), next)
+			err = fmt.Errorf("found offset %d, expected %d", b.BaseOffset(), next)
 		}
 		if err != nil {
 			return batches, append(findings, Finding{seg.File, pos, err.Error()})

@@ -46,7 +46,7 @@ func (x *IndexInspection) Batch(b record.Batch, pos int64) error {
 	}
 	if pos+int64(len(b)) == x.end && x.sum != 0 && x.sum != x.endSum {
 		return errors.New(
-			"the batches up to its end are not all those that were written there: the checkpoint has another sum")
+			"running checksum differs from the checkpoint: this or an earlier batch is not the one that was written")
 	}
 	return nil
 }
@@ -61,13 +61,14 @@ func (x *IndexInspection) checkEntry(b record.Batch, pos int64) error {
 	x.entries = x.entries[1:]
 	switch {
 	case e.Pos != pos || e.Offset != base:
-		return fmt.Errorf("its index has offset %d at byte %d: offset %d is at %d", e.Offset, e.Pos, base, pos)
+		return fmt.Errorf("its index has offset %d at byte %d, but the segment has offset %d at byte %d",
+			e.Offset, e.Pos, base, pos)
 	case e.MaxTimestamp < before:
-		return fmt.Errorf("its index has no timestamp above %d before byte %d: one is %d",
+		return fmt.Errorf("its index has maximum timestamp %d before byte %d, but the segment has %d",
 			e.MaxTimestamp, e.Pos, before)
 	case e.Sum != sum && e.Sum != 0 && sum != 0:
 		x.sum = b.RunningSum(e.Sum) // resynchronize, to find later mismatches too
-		return fmt.Errorf("the batches before it are not all those that were written there: its index has another sum")
+		return fmt.Errorf("running checksum differs from the index: an earlier batch is not the one that was written")
 	}
 	return nil
 }

@@ -130,7 +130,7 @@ func (c *cursor) read(f *segmentFile, out *event.Buf) {
 	}
 	if f.patching || disk+int64(len(head)) < end && f.busy {
 		if s.state == ReadOnly {
-			c.done(c, "it was being written when the disk failed", out)
+			c.done(c, "the segment was being written when the disk failed", out)
 			return
 		}
 		f.parked = append(f.parked, c)
@@ -154,7 +154,7 @@ func (c *cursor) read(f *segmentFile, out *event.Buf) {
 			return
 		}
 		if reason == "" && int64(len(data)) < disk-c.pos {
-			reason = fmt.Sprintf("%d of %d bytes", len(data), disk-c.pos)
+			reason = fmt.Sprintf("short read, %d of %d bytes", len(data), disk-c.pos)
 		}
 		if reason != "" && !c.narrow && !c.headersOnly { // still serve the batches before an unreadable block
 			out.Hit("store/read-narrowed")
@@ -193,7 +193,7 @@ func (c *cursor) consume(data []byte, f *segmentFile, out *event.Buf) {
 		}
 		if err == nil && !c.headersOnly && (b.BaseOffset() < c.offset || b.BaseOffset() > c.offset && !c.hinted ||
 			b.NextOffset() > c.p.segment(f).End) {
-			err = fmt.Errorf("offsets [%d, %d) where %d is next", b.BaseOffset(), b.NextOffset(), c.offset)
+			err = fmt.Errorf("found offsets [%d, %d), expected offset %d", b.BaseOffset(), b.NextOffset(), c.offset)
 		}
 		if err != nil {
 			c.handleBadRead(err.Error(), out)
@@ -215,7 +215,7 @@ func (c *cursor) consume(data []byte, f *segmentFile, out *event.Buf) {
 		return
 	}
 	if need <= int64(len(data)) || need > f.size-c.pos || need <= c.want && int64(len(data)) < c.want {
-		c.handleBadRead(fmt.Sprintf("a batch of %d bytes has %d", need, len(data)), out)
+		c.handleBadRead(fmt.Sprintf("incomplete batch: expected %d bytes, found %d", need, len(data)), out)
 		return
 	}
 	c.want = need

@@ -135,7 +135,7 @@ func (r *truncationResolver) consume(data []byte, reason string, out *event.Buf)
 		return
 	}
 	out.Hit("store/read-damaged")
-	r.p.markDamaged(Damage{From: r.p.segment(r.f).Base, To: r.to, Kept: true, Reason: "cannot be cut: " + reason})
+	r.p.markDamaged(Damage{From: r.p.segment(r.f).Base, To: r.to, Kept: true, Reason: "cannot be truncated: " + reason})
 	r.readLastBlock(out)
 }
 
@@ -161,7 +161,7 @@ func (r *truncationResolver) readLastBlock(out *event.Buf) {
 		head := make([]byte, r.pos-from)
 		if copy(head, data) < len(head) {
 			r.p.markDamaged(Damage{
-				From: r.p.segment(r.f).Base, To: r.to, Kept: true, Reason: "cannot be cut: " + reason,
+				From: r.p.segment(r.f).Base, To: r.to, Kept: true, Reason: "cannot be truncated: " + reason,
 			})
 		}
 		r.applySize(head, out)

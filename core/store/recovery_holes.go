@@ -24,7 +24,7 @@ func (r *recovery) persistHoles(out *event.Buf) {
 	}
 	m, err := decodePayload(r.settings(), r.validated.image.payload) // replay has modified the loaded one
 	if err != nil {
-		r.owner.refuse(event.HaltLost, "its checkpoint has changed in memory: "+err.Error(), out)
+		r.owner.refuse(event.HaltLost, "its checkpoint was corrupted in memory: "+err.Error(), out)
 		return
 	}
 	out.Hit("store/holes-noted")

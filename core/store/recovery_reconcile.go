@@ -20,17 +20,17 @@ func (r *recovery) validateJournal(rec *journal.Recovery, out *event.Buf) {
 	}
 	if m := r.validated.image; r.validated.older && isOverwritten(rec, m.seq) {
 		r.owner.refuse(event.HaltLost,
-			fmt.Sprintf("checkpoint %d is damaged, and the journal no longer has frame %d, from which "+
-				"checkpoint %d could be continued. Restore the directory, or give the broker an empty one",
+			fmt.Sprintf("checkpoint %d is damaged, and the journal no longer has frame %d, which is needed to "+
+				"recover from checkpoint %d. Restore the directory, or give the broker an empty one",
 				r.hard.durable.Generation, m.seq, m.generation), out)
 		return
 	}
 	// Recovery reuses the generation of a checkpoint lost to a power loss, so a stale copy can have the right
 	// generation. Only its frame number reveals it.
 	if m, first := r.validated.image, r.validated.hard.Super.First; m != nil && m.seq < first {
-		r.owner.refuse(event.HaltRefused, fmt.Sprintf("its checkpoint ends before frame %d, and its journal begins "+
-			"with frame %d: the checkpoint is an older copy. "+
-			"Put back the one that belongs to this journal", m.seq, first), out)
+		r.owner.refuse(event.HaltRefused, fmt.Sprintf("its checkpoint ends before frame %d, but its journal starts "+
+			"at frame %d: the checkpoint is an older copy. Put back the one that belongs to this journal",
+			m.seq, first), out)
 		return
 	}
 	if r.validated.older {
@@ -62,11 +62,9 @@ func (e *env) describeJournalLoss(rec *journal.Recovery) string {
 	}
 	hole := rec.Unread[0]
 	file := event.File{Kind: event.FileChunk, Store: e.cfg.Machine, Base: hole.Chunk}.Path()
-	return fmt.Sprintf("%s cannot be read at byte %d, behind the last frame of the journal. Records that were "+
-		"acknowledged in the last "+
-		"moment before the broker ended may lie there, or nothing. Restore the directory; or give such records up, "+
-		"if there are any, by "+
-		"writing zeros there: in the data directory, dd if=/dev/zero of=%s bs=%d seek=%d count=%d conv=notrunc",
+	return fmt.Sprintf("%s cannot be read at byte %d, after the last journal frame. It may hold records "+
+		"acknowledged just before the broker stopped. Restore the directory, or discard any such records by running "+
+		"this in the data directory: dd if=/dev/zero of=%s bs=%d seek=%d count=%d conv=notrunc",
 		file, hole.From, file, event.BlockSize, hole.From/event.BlockSize, (hole.To-hole.From)/event.BlockSize)
 }
 
@@ -100,8 +98,8 @@ func (r *recovery) checkTerm() string {
 	for _, p := range r.parts.live {
 		if epoch := p.log.LastEpoch(); epoch > r.hard.durable.Term {
 			return fmt.Sprintf(
-				"its hard state has term %d, and its log was led in term %d: an older hard state was put back. "+
-					"Restore the data directory from one moment", r.hard.durable.Term, epoch)
+				"its hard state has term %d, but its log has records of term %d: the hard state is an older copy. "+
+					"Restore the data directory from a single backup", r.hard.durable.Term, epoch)
 		}
 	}
 	return ""
@@ -251,7 +249,7 @@ func (r *recovery) loadPartialBlock(p *Partition, f *segmentFile, out *event.Buf
 				reason = "the file is too short"
 			}
 			if reason == "" && !valid(data) {
-				reason = "the last block is not what was written"
+				reason = "the last block fails its checksum"
 			}
 			f.head = slices.Clone(data)
 			if reason == "" {
@@ -261,7 +259,7 @@ func (r *recovery) loadPartialBlock(p *Partition, f *segmentFile, out *event.Buf
 			f.head = make([]byte, n)
 			// Mark only the last offset. Earlier blocks are intact, and a read will find the exact range.
 			end := p.segment(f).End
-			p.markDamaged(Damage{From: end - 1, To: end, Kept: true, Reason: "cannot be continued: " + reason})
+			p.markDamaged(Damage{From: end - 1, To: end, Kept: true, Reason: "are in a damaged last block: " + reason})
 		}, out)
 }
 

@@ -69,7 +69,8 @@ func entryPrecedes(d, e *journal.Entry) bool { return d.TP == e.TP && d.Base <= 
 // replayEntry applies one entry, unless the checkpoint covers it (WAL9).
 func (r *recovery) replayEntry(seq uint64, e *journal.Entry, payload []byte, out *event.Buf) (reason string) {
 	if e.Base < 0 || e.Base > record.MaxOffset {
-		return fmt.Sprintf("%v of partition %s-%d at offset %d", e.Kind, e.TP.Topic, e.TP.Partition, e.Base)
+		return fmt.Sprintf("%v entry for partition %s-%d has invalid offset %d",
+			e.Kind, e.TP.Topic, e.TP.Partition, e.Base)
 	}
 	i, found := r.parts.search(e.TP)
 	if !found {
@@ -139,7 +140,7 @@ func (r *recovery) replayUnknown(seq uint64, e *journal.Entry) (reason string) {
 		}
 	}
 	if e.Kind != journal.EntryCreate {
-		return fmt.Sprintf("%v of partition %s-%d, which no checkpoint and no frame knows",
+		return fmt.Sprintf("%v entry for unknown partition %s-%d",
 			e.Kind, e.TP.Topic, e.TP.Partition)
 	}
 	p := r.parts.newPartition(e.TP, e.Base)
@@ -158,7 +159,7 @@ func (r *recovery) replayAppend(p *Partition, seq uint64, e *journal.Entry, payl
 		b, ok := parseBatch(payload)
 		if !ok || b.BaseOffset() < e.Base || b.NextOffset() > e.End || b.LeaderEpoch() < p.log.LastEpoch() {
 			if e.End > p.log.End() {
-				r.replayGap(p, e.End, seq, fmt.Sprintf("are not whole batches in journal frame %d", seq), out)
+				r.replayGap(p, e.End, seq, fmt.Sprintf("have invalid batches in journal frame %d", seq), out)
 			}
 			return
 		}
@@ -207,10 +208,11 @@ func (p *Partition) appendDuplicate(b record.Batch) {
 // because lost batches shift the segment boundaries.
 func (r *recovery) replayTruncate(p *Partition, seq uint64, e *journal.Entry, out *event.Buf) (reason string) {
 	if e.Base < p.log.Start() {
-		return fmt.Sprintf("partition %s-%d is cut to %d, below its start", e.TP.Topic, e.TP.Partition, e.Base)
+		return fmt.Sprintf("partition %s-%d is truncated to offset %d, below its log start offset",
+			e.TP.Topic, e.TP.Partition, e.Base)
 	}
 	if b := p.tail.containing(e.Base); b != nil && b.base != e.Base {
-		return fmt.Sprintf("partition %s-%d is cut to %d, inside the batch [%d, %d)",
+		return fmt.Sprintf("partition %s-%d is truncated to offset %d, inside the batch [%d, %d)",
 			e.TP.Topic, e.TP.Partition, e.Base, b.base, b.next)
 	}
 	size := p.sizeAt(e.Base)
@@ -250,7 +252,7 @@ func (r *recovery) replayDamage(d journal.Damage, out *event.Buf) {
 	if d.Entry.Epoch > p.log.LastEpoch() {
 		p.log.Assign(d.Entry.Epoch, max(d.Entry.Base, p.log.End()))
 	}
-	r.replayGap(p, d.Entry.End, d.Seq, fmt.Sprintf("were acknowledged and are gone: journal frame %d: %s",
+	r.replayGap(p, d.Entry.End, d.Seq, fmt.Sprintf("were acknowledged but are lost: journal frame %d: %s",
 		d.Seq, d.Reason), out)
 }
 

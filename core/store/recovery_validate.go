@@ -62,22 +62,23 @@ func validateDir(e *dirContents) validation {
 	e.rejectForeignSlots()
 	hard := pickSlot(e.hard)
 	if err := hard.err; errors.Is(err, format.ErrNewerVersion) {
-		return refuseDir(e, "its hard state is %v. Start the newer version", err)
+		return refuseDir(e, "its hard state was %v. Start the newer version", err)
 	} else if err != nil {
-		return refuseDir(e, "its hard state is not readable (%v), so nobody knows what this broker has promised. "+
-			"Restore %s/hard-state from the same moment, or give the broker an empty directory and a new node id",
+		return refuseDir(e, "its hard state is not readable (%v), so the broker's identity and votes are unknown. "+
+			"Restore %s/hard-state from the same point in time, or give the broker an empty directory and a new "+
+			"node id",
 			err, e.dir)
 	}
 	side := pickSlot(e.sidecar)
 	if err := side.err; errors.Is(err, format.ErrNewerVersion) {
-		return refuseDir(e, "the identity of its segments is %v. Start the newer version", err)
+		return refuseDir(e, "topics/identity was %v. Start the newer version", err)
 	} else if err != nil {
-		return refuseDir(e, "its segments carry no readable identity (%v): topics/identity is missing or damaged. "+
-			"Mount the volume that belongs to %s/topics", err, e.dir)
+		return refuseDir(e, "its segments cannot be identified (%v): topics/identity is missing or damaged. Mount "+
+			"the volume that belongs at %s/topics", err, e.dir)
 	}
 	if side.value.directory != hard.value.Directory {
-		return refuseDir(e, "its segments belong to directory %s, its journal to directory %s. "+
-			"Put back the halves that belong together", side.value.directory, hard.value.Directory)
+		return refuseDir(e, "its segments belong to directory %s, but its journal belongs to directory %s. Restore "+
+			"segments and journal from the same directory", side.value.directory, hard.value.Directory)
 	}
 	v.hard, v.save, v.slotCorrupt = hard.value, hard.save, hard.otherCorrupt || side.otherCorrupt
 	v.hardFirst, v.sidecar = 1-hard.index, sidecarState{generation: side.value.generation, other: 1 - side.index}
@@ -85,7 +86,7 @@ func validateDir(e *dirContents) validation {
 		c := &e.images[i]
 		c.selectDirectory(hard.value.Directory)
 		if errors.Is(c.err, format.ErrNewerVersion) {
-			return refuseDir(e, "a checkpoint is %v. Start the newer version", c.err)
+			return refuseDir(e, "a checkpoint was %v. Start the newer version", c.err)
 		}
 		if c.image == nil || c.image.directory != hard.value.Directory {
 			continue
@@ -111,7 +112,7 @@ func (e *dirContents) rejectForeignSlots() {
 		for i := range h {
 			if d := h[1-i].value.Directory; s[0].err == nil && s[1].err == nil && s[0].value.directory == d &&
 				s[1].value.directory == d {
-				h[i].err = fmt.Errorf("it is of directory %s", h[i].value.Directory)
+				h[i].err = fmt.Errorf("belongs to another directory, %s", h[i].value.Directory)
 			}
 		}
 	}
@@ -119,7 +120,7 @@ func (e *dirContents) rejectForeignSlots() {
 		for i := range s {
 			if d := s[1-i].value.directory; h[0].err == nil && h[1].err == nil && h[0].value.Directory == d &&
 				h[1].value.Directory == d {
-				s[i].err = fmt.Errorf("it is of directory %s", s[i].value.directory)
+				s[i].err = fmt.Errorf("belongs to another directory, %s", s[i].value.directory)
 			}
 		}
 	}
@@ -150,20 +151,20 @@ func validateGenerations(e *dirContents, v validation, side uint64, settled bool
 	switch {
 	case side < h:
 		return refuseDir(e,
-			"its segments are of generation %d, its journal of generation %d: the segments are an older copy. "+
+			"its segments have generation %d, but its journal has generation %d: the segments are an older copy. "+
 				"Put back the segments that belong to this journal", side, h)
 	case side > h+1 || side > h && (settled || have < side):
 		return refuseDir(e,
-			"its segments are of generation %d, its journal of generation %d: the journal is an older copy. "+
-				"Put back the journal that belongs to these segments", side, h)
+			"its segments have generation %d, but its journal has generation %d: the journal is an older copy. Put "+
+				"back the journal that belongs to these segments", side, h)
 	case have > h+1:
 		return refuseDir(e,
-			"its checkpoint is of generation %d, its hard state of generation %d: the hard state is an older "+
+			"its checkpoint has generation %d, but its hard state has generation %d: the hard state is an older "+
 				"copy. Put back the one that belongs to this checkpoint", have, h)
 	case have == 0 && h > 0 || have+1 < h:
 		return refuseDataLoss(e,
-			"both checkpoint copies are missing or damaged (%v; %v), so nobody knows which offsets are whole. "+
-				"Restore the directory, or give the broker an empty one", e.images[0].err, e.images[1].err)
+			"both checkpoint copies are missing or damaged (%v; %v), so the logs cannot be recovered. Restore the "+
+				"directory, or give the broker an empty one", e.images[0].err, e.images[1].err)
 	case v.hard.HasJournal && e.chunks == 0 && !v.hard.Clean:
 		return refuseDir(e, "its journal is missing: there is no file in %s/journal. Mount the volume that holds it",
 			e.dir)

@@ -243,7 +243,7 @@ func (m *Move) begin(out *event.Buf) {
 	switch {
 	case max(m.from, int(hard.Moving), m.cfg.To) > len(m.shards):
 		m.refuse(event.HaltRefused,
-			"the data directory has %d shards, of which this start was not told. Nothing in it was changed",
+			"the data directory has %d shards, more than the broker prepared for at startup. Nothing in it was changed",
 			max(m.from, int(hard.Moving)))
 	case hard.Moving != 0:
 		out.Hit("store/move-resumed")

@@ -46,8 +46,8 @@ func (m *Move) createStores(out *event.Buf) {
 	m.moves, m.next, m.total = nil, 0, 0
 	for i, s := range m.shards[:m.cfg.To] {
 		if m.images[i] == nil {
-			m.refuse(event.HaltLost, "the change from %d to %d shards cannot be finished: neither %s nor %s is whole. "+
-				"Restore the data directory from a copy",
+			m.refuse(event.HaltLost, "cannot finish the change from %d to %d shards: both %s and %s are missing or "+
+				"corrupt. Restore the data directory from a copy",
 				m.from, m.cfg.To, s.stagedFile(0).Path(), s.stagedFile(1).Path())
 			return
 		}

@@ -31,8 +31,8 @@ func (m *Move) redistribute(out *event.Buf) {
 	for i, s := range m.shards[:m.from] {
 		if reason := m.redistributeShard(i, s); reason != "" {
 			m.refuse(event.HaltRefused,
-				"the number of shards cannot be changed from %d to %d: %s. Nothing was changed; start with "+
-					"%d shards, or put this right first", m.from, m.cfg.To, reason, m.from)
+				"the number of shards cannot be changed from %d to %d: %s. Nothing was changed; start with %d "+
+					"shards, or fix the problem first", m.from, m.cfg.To, reason, m.from)
 			return
 		}
 		s.recovery = nil
@@ -60,7 +60,7 @@ func (m *Move) redistributeShard(i int, s *Store) string {
 	case !clean || v.older || v.image.generation != v.hard.Generation:
 		return dir + " was not stopped cleanly"
 	case i >= m.cfg.To && o.foreign:
-		return dir + " would be removed, and holds files that no broker has made"
+		return dir + " would be removed, but contains files that the broker did not create"
 	}
 	for k := range v.image.parts {
 		p := v.image.parts[k]
@@ -75,7 +75,7 @@ func (m *Move) redistributeShard(i int, s *Store) string {
 	for _, f := range o.dirs {
 		known := func(p imagePartition) bool { return p.tp == f.File.TP() }
 		if i >= m.cfg.To && !slices.ContainsFunc(v.image.parts, known) {
-			return fmt.Sprintf("%s would be removed, and holds the folder %s, of which its checkpoint does not know",
+			return fmt.Sprintf("%s would be removed, but contains the directory %s, which is not in its checkpoint",
 				dir, f.File.Path())
 		}
 	}

@@ -390,7 +390,7 @@ func TestReshard_RejectsInconsistentStores(t *testing.T) {
 		}, "which belongs to shard-", restore},
 		{"unknown partition", func(f *reshardFixture) {
 			f.disk.volatile[event.File{Kind: event.FileSegment, Store: second, Topic: event.UUID{99}}] = []byte{1}
-		}, "of which its checkpoint does not know", restore},
+		}, "which is not in its checkpoint", restore},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			f := newReshardFixture(t, 1, 2)

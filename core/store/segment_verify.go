@@ -130,5 +130,5 @@ func (c *cursor) verifyToNextMark(data []byte, f *segmentFile) (reason string) {
 }
 
 func mismatchReason(to int64) string {
-	return fmt.Sprintf("the batches up to byte %d are not those that were written there", to)
+	return fmt.Sprintf("running checksum mismatch: the batches up to byte %d are not those that were written there", to)
 }

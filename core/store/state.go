@@ -53,8 +53,8 @@ func (s *Store) fail(text string, out *event.Buf) {
 	} else {
 		s.state = Failed
 	}
-	s.refusal = Refusal{Code: event.HaltDisk, Text: text + "; nothing after this was acknowledged. " +
-		"Replace or repair the disk and start again: what was acknowledged is recovered then"}
+	s.refusal = Refusal{Code: event.HaltDisk, Text: text + "; no later write was acknowledged. " +
+		"Repair or replace the disk and restart to recover all acknowledged records"}
 	out.Hit("store/failed")
 }
 

@@ -74,5 +74,5 @@ func (s *Store) abortStop(file event.File) {
 	s.state = Failed
 	s.refusal = Refusal{Code: event.HaltDisk,
 		Text: "the file system is full: " + file.Path() + " could not be written for a clean stop. " +
-			"Nothing that was acknowledged is lost: the journal has it. Make room, and start again"}
+			"All acknowledged records are safe in the journal. Free some disk space and restart"}
 }

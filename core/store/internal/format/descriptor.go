@@ -80,14 +80,15 @@ func ReadDescriptor(pos int64, payload []byte) (d Descriptor, head, tail []byte,
 	d.Decode(pos, &f)
 	inline := d.InlineHead == 0 || d.InlineHead == CeilBlock(pos)-pos
 	if f.Err != nil || pos < 0 || d.Length < int64(len(d.Headers)) || !inline || d.From()+event.BlockSize > d.To() {
-		return d, nil, nil, fmt.Errorf("a descriptor of %d bytes for batches of %d at %d makes no sense",
+		return d, nil, nil, fmt.Errorf("invalid direct entry: %d-byte payload for %d bytes of batches at byte %d",
 			len(payload), d.Length, pos)
 	}
 	head = f.Take(int(d.InlineHead))
 	tail = f.Take(int(d.Pos + d.Length - d.To()))
 	if f.Err != nil || len(f.Rest) > 0 {
-		return d, nil, nil, fmt.Errorf("a descriptor of %d bytes does not hold the ends of batches of %d at %d",
-			len(payload), d.Length, pos)
+		return d, nil, nil,
+			fmt.Errorf("direct entry has the wrong size: %d-byte payload for %d bytes of batches at byte %d",
+				len(payload), d.Length, pos)
 	}
 	return d, head, tail, nil
 }

@@ -29,7 +29,7 @@ const (
 // Errors returned by Unwrap.
 var (
 	ErrNewerVersion = errors.New("written by a newer version") //pure:ok sentinel error, never reassigned
-	ErrEmpty        = errors.New("nothing was written here")   //pure:ok sentinel error, never reassigned
+	ErrEmpty        = errors.New("empty or never written")     //pure:ok sentinel error, never reassigned
 )
 
 // Wrap returns a new envelope that holds the concatenation of payload.
@@ -59,18 +59,18 @@ func Unwrap(magic uint32, p []byte) ([]byte, error) {
 		return nil, ErrEmpty
 	}
 	if len(p) < EnvelopeSize || le.Uint32(p) != magic {
-		return nil, fmt.Errorf("no magic %08x", magic)
+		return nil, fmt.Errorf("magic number %08x not found", magic)
 	}
 	n := le.Uint64(p[8:])
 	if n > uint64(len(p)-EnvelopeSize) {
-		return nil, fmt.Errorf("%d bytes of payload do not fit %d bytes", n, len(p))
+		return nil, fmt.Errorf("payload length %d does not fit in %d bytes", n, len(p))
 	}
 	p = p[:EnvelopeSize+int(n)]
 	var zero [4]byte
 	sum := record.ChecksumUpdate(record.Checksum(p[:16]), zero[:])
 	sum = record.ChecksumUpdate(sum, p[envelopeHeaderSize:])
 	if sum != le.Uint32(p[16:]) || le.Uint32(p[len(p)-4:]) != ^magic {
-		return nil, errors.New("its checksum or end mark is wrong")
+		return nil, errors.New("checksum or end marker mismatch")
 	}
 	if v := le.Uint32(p[4:]); v > Version {
 		return nil, fmt.Errorf("%w: format %d, this build knows up to %d", ErrNewerVersion, v, Version)

@@ -7,7 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-var errShort = errors.New("it ends early") //pure:ok sentinel error, never reassigned
+var errShort = errors.New("unexpected end of data") //pure:ok sentinel error, never reassigned
 
 // Decoder reads fixed-size little-endian fields from Rest. When the input runs out it sets Err and returns zero
 // values, so the caller needs to check only once, at the end.
