@@ -243,9 +243,9 @@ func (m *Reshard) begin(out *event.Buf) {
 	switch {
 	case max(m.from, int(hard.ReshardTo), m.cfg.To) > len(m.shards):
 		m.refuse(event.HaltRefused,
-			"the data directory has %d shards, of which this start was not told. Nothing in it was changed",
-			max(m.from, int(hard.ReshardTo)))
-	case hard.ReshardTo != 0:
+			"the data directory has %d shards, more than the broker prepared for at startup. Nothing in it was changed",
+			max(m.from, int(hard.Moving)))
+	case hard.Moving != 0:
 		out.Hit("store/move-resumed")
 		m.cfg.To = int(hard.ReshardTo)
 		if m.from == m.cfg.To {
