@@ -11,6 +11,7 @@ linters:
     - forbidigo
     - govet
     - ineffassign
+    - lll
     - makezero
     - misspell
     - nolintlint
@@ -43,6 +44,9 @@ linters:
           msg: use slog
     govet:
       enable: [nilness]
+    lll:
+      line-length: 120
+      tab-width: 4
     nolintlint:
       require-explanation: true
       require-specific: true

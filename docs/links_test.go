@@ -23,7 +23,7 @@ var (
 // Every relative link, anchor and repository path in a page must exist.
 func TestLinks(t *testing.T) {
 	pages := []string{"../README.md"}
-	for _, pattern := range []string{"*.md", "adr/*.md", "formats/*.md", "protocol/*.md"} {
+	for _, pattern := range []string{"*.md", "*/*.md", "*/*/*.md"} {
 		found, err := filepath.Glob(pattern)
 		if err != nil {
 			t.Fatal(err)

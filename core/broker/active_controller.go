@@ -198,7 +198,7 @@ func (mm *metadataManager) commitRound(out *event.Buf) bool {
 	r := &mm.active.round
 	for len(r.waiting) > 0 {
 		if !mm.log.Append(r.waiting[0], out) {
-			out.Hit("broker/metadata-no-room")
+			out.Hit("broker/metadata-no-space")
 			return false
 		}
 		r.waiting, r.end = r.waiting[1:], mm.log.End()

@@ -98,7 +98,9 @@ func TestBroker_UncommittedChangeHasNoEffect(t *testing.T) {
 	w.start()
 	w.create("a", 1)
 	w.hold = true
-	grow := w.send(&event.CreatePartitions{TimeoutMs: 60_000, Topics: []event.CreatePartitionsTopic{{Name: "a", Count: 2}}})
+	grow := w.send(&event.CreatePartitions{
+		TimeoutMs: 60_000, Topics: []event.CreatePartitionsTopic{{Name: "a", Count: 2}},
+	})
 	alter := w.send(&event.AlterConfigs{Resources: []event.ConfigAlteration{{
 		Type: event.ResourceTopic, Name: "a", Ops: []event.ConfigOp{{Key: "max.message.bytes", Value: "0"}},
 	}}})

@@ -52,7 +52,7 @@ func (mm *metadataManager) discoverCluster(out *event.Buf) bool {
 		return true
 	}
 	if first := mm.bootstrapVoters(self.VoterID); first != nil {
-		out.Hit("broker/cluster-founded")
+		out.Hit("broker/cluster-bootstrapped")
 		mm.discovery = discovery{}
 		mm.saveIdentity(mm.cluster, first, out)
 		return true

@@ -28,7 +28,8 @@ func New(cfg Config) (*Broker, error) {
 		s.Machine = event.Machine{Role: event.RoleShard, Index: uint8(i)}
 		b.workers = append(b.workers, newWorker(i, router.New(cfg.routerConfig(i, settings)), shard.New(shard.Config{
 			Node: cfg.Node, Lag: cfg.Lag, Shards: len(cfg.Shards), Store: s, RetentionCheck: retentionCheck(settings),
-			MaxResponseMemory: cfg.MaxResponseBytes / int64(len(cfg.Shards)), Bulk: cfg.CatchUpBytes, BulkRate: cfg.CatchUpRate / int64(len(cfg.Shards)),
+			MaxResponseMemory: cfg.MaxResponseBytes / int64(len(cfg.Shards)), CatchUpBytes: cfg.CatchUpBytes,
+			CatchUpRate: cfg.CatchUpRate / int64(len(cfg.Shards)),
 		})))
 	}
 	b.workers[0].manager = b.manager

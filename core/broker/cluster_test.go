@@ -405,7 +405,8 @@ func TestCluster_RejectsResharding(t *testing.T) {
 	c := newCluster(t, 3)
 	c.start()
 	w := c.at(2)
-	if m, err := NewReshard(w.config(2), w.hard()); err == nil || !strings.Contains(err.Error(), "cannot be resharded") {
+	if m, err := NewReshard(w.config(2), w.hard()); err == nil ||
+		!strings.Contains(err.Error(), "cannot be resharded") {
 		t.Fatalf("%v, %v", m, err)
 	}
 }

@@ -26,7 +26,7 @@ import (
 func (mm *metadataManager) advanceControlledShutdown(out *event.Buf) bool {
 	if late := mm.now >= mm.shutdownDeadline || mm.quorumUnreachable(); late || mm.handoverComplete() {
 		if late {
-			out.Hit("broker/left-unheard")
+			out.Hit("broker/shutdown-unconfirmed")
 		}
 		mm.stopShards(out)
 		return true

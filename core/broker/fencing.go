@@ -104,10 +104,10 @@ func (mm *metadataManager) onPingResponse(ev *event.Event, out *event.Buf) bool 
 	switch {
 	case ev.Body != nil:
 	case ev.Status != event.StatusNotFound:
-		out.Hit("broker/who-unanswered")
+		out.Hit("broker/introduce-failed")
 		s.needsPing = true
 	case s.lastSeen <= s.pingSentAt:
-		out.Hit("broker/found-dead")
+		out.Hit("broker/broker-unreachable")
 		s.gone = true
 	}
 	return true

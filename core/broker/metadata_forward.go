@@ -74,7 +74,7 @@ func (mm *metadataManager) expireForwarded(out *event.Buf) {
 		if mm.now < e.deadline {
 			return false
 		}
-		out.Hit("broker/errand-recalled")
+		out.Hit("broker/forward-retried")
 		mm.failRequest(e.localRequest, event.CodeRequestTimedOut, reasonNoResponse, out)
 		return true
 	})
@@ -91,7 +91,7 @@ func (mm *metadataManager) cancelRequest(origin event.Machine, t event.RequestID
 		return q.from == mm.node && q.origin == origin && q.requestID == t
 	})
 	if len(mm.pending)+len(mm.forwarded)+len(mm.active.queue) < n {
-		out.Hit("broker/errand-forgotten")
+		out.Hit("broker/forward-cancelled")
 	}
 }
 

@@ -53,7 +53,7 @@ func (mm *metadataManager) runReadOnly(refusal store.Refusal, reason string, out
 // stale leaders forever.
 func (mm *metadataManager) failMetadataLog(refusal store.Refusal, out *event.Buf) {
 	if len(mm.quorum) > 1 {
-		out.Hit("broker/metadata-given-up")
+		out.Hit("broker/metadata-log-failed")
 		mm.halt(refusal.Code, refusal.Text, out)
 		return
 	}

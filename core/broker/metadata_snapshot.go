@@ -68,7 +68,7 @@ const snapshotRecords = 128
 func (mm *metadataManager) maybeSnapshot(out *event.Buf) {
 	s, damaged := &mm.snapshot, mm.log.Damaged()
 	if mm.damaged && !damaged {
-		out.Hit("broker/metadata-healed")
+		out.Hit("broker/metadata-repaired")
 		mm.repairs++
 	}
 	mm.damaged = damaged

@@ -54,7 +54,7 @@ func NewReshard(cfg Config, hard store.HardState) (*Reshard, error) {
 		return nil, fmt.Errorf("broker configuration: %w", err)
 	}
 	m.stores = store.NewReshard(store.ReshardConfig{
-		Home: cfg.Metadata, Shards: all.Shards, To: m.to, Set: uuid(cfg.Rand),
+		Metadata: cfg.Metadata, Shards: all.Shards, To: m.to, Set: uuid(cfg.Rand),
 		Place: func(tp event.TP, shards int) int { return int(metadata.ShardOf(tp, shards)) },
 	})
 	if hard.ReshardTo != 0 {

@@ -25,7 +25,8 @@ type Stats struct {
 func (w *Worker) Stats() Stats {
 	s := Stats{Shard: w.shard.Stats()}
 	if w.manager != nil {
-		s.Metadata, s.MetadataRepairs, s.MetadataReadOnly, s.Image = w.manager.store.Stats(), w.manager.repairs, w.manager.readOnly,
+		s.Metadata, s.MetadataRepairs, s.MetadataReadOnly, s.Image = w.manager.store.Stats(), w.manager.repairs,
+			w.manager.readOnly,
 			w.manager.image
 		if l := w.manager.log; l != nil {
 			_, s.IsController = l.Leads()

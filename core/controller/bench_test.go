@@ -65,7 +65,8 @@ func BenchmarkImage(b *testing.B) {
 		runtime.ReadMemStats(&before)
 		edit := metadata.New(event.UUID{1}).Edit()
 		size = 0
-		for records, next := im.Records(metadata.SnapshotCursor{}, 128); len(records) > 0; records, next = im.Records(next,
+		for records, next := im.Records(metadata.SnapshotCursor{},
+			128); len(records) > 0; records, next = im.Records(next,
 			128) {
 			for _, r := range records {
 				encoded := metadata.Append(nil, r)

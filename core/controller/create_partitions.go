@@ -56,7 +56,9 @@ func isDuplicateTopic(topics []event.CreatePartitionsTopic, name string) bool {
 }
 
 // addPartitions validates one topic and returns the records of its new partitions, at the same replication factor.
-func (c *Controller) addPartitions(im *metadata.Image, t *event.CreatePartitionsTopic, budget int) ([]metadata.Record, *rejection) {
+func (c *Controller) addPartitions(
+	im *metadata.Image, t *event.CreatePartitionsTopic, budget int,
+) ([]metadata.Record, *rejection) {
 	topic := im.TopicNamed(t.Name)
 	if topic == nil {
 		return nil, reject(event.CodeUnknownTopicOrPartition, "Topic %q does not exist.", t.Name)

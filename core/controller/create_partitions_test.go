@@ -35,7 +35,7 @@ func TestCreatePartitions_Responses(t *testing.T) {
 		"2^31":         {to(1<<31 - 1), event.CodePolicyViolation, "100 partitions", 2},
 		"assigned too few": {to(4, node(1)), event.CodeInvalidReplicaAssignment, "2 partition(s) would be added, but 1",
 			2},
-		"assigned none": {event.GrowTopic{Name: "taken.1", Count: 3, Assignment: [][]event.NodeID{}},
+		"assigned none": {event.CreatePartitionsTopic{Name: "taken.1", Count: 3, Assignment: [][]event.NodeID{}},
 			event.CodeInvalidReplicaAssignment, "but 0 are assigned", 2},
 		"empty replica list":  {to(3, node()), event.CodeInvalidReplicaAssignment, "no replicas", 2},
 		"unregistered broker": {to(3, node(9)), event.CodeInvalidReplicaAssignment, "Partition 2 names broker 9", 2},

@@ -24,7 +24,7 @@ func TestElectLeaders_Responses(t *testing.T) {
 			event.CodePreferredLeaderNotAvailable, "fenced", ""},
 		"preferred lagging": {applyEvents(t, replicatedCluster(t, "2"), "-1 +1"), 0,
 			event.CodePreferredLeaderNotAvailable, "caught up", ""},
-		"preferred shutting down": {Draft(back, controller().Dismiss(back, 1)), 0,
+		"preferred shutting down": {Draft(back, controller().BeginControlledShutdown(back, 1)), 0,
 			event.CodePreferredLeaderNotAvailable, "fenced", ""},
 		"unclean, not needed": {back, event.NoNode, event.CodeElectionNotNeeded, "has all committed records", ""},
 		"unclean, no broker": {gone, event.NoNode, event.CodeEligibleLeadersNotAvailable,

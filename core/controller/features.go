@@ -7,7 +7,9 @@ import (
 
 // UpdateFeatures finalizes feature levels atomically (KIP-584). The only feature is metadata.version, of which this
 // release supports one level.
-func (c *Controller) UpdateFeatures(im *metadata.Image, req *event.UpdateFeatures) ([]metadata.Record, *event.AdminReply) {
+func (c *Controller) UpdateFeatures(
+	im *metadata.Image, req *event.UpdateFeatures,
+) ([]metadata.Record, *event.AdminReply) {
 	var records []metadata.Record
 	for i, u := range req.Updates {
 		rej := checkFeature(im, &u)
@@ -24,7 +26,7 @@ func (c *Controller) UpdateFeatures(im *metadata.Image, req *event.UpdateFeature
 		}
 	}
 	if len(req.Updates) == 0 {
-		return nil, &event.Decided{Code: event.CodeInvalidRequest, Reason: "No feature updates were specified."}
+		return nil, &event.AdminReply{Code: event.CodeInvalidRequest, Reason: "No feature updates were specified."}
 	}
 	if req.ValidateOnly {
 		records = nil

@@ -450,7 +450,8 @@ func TestRecover_ReadErrors(t *testing.T) {
 	if reads[2] != readTries || reads[3] != 1 {
 		t.Fatalf("reads of single blocks: %v", reads)
 	}
-	if want := []Span{{2 * event.BlockSize, 3 * event.BlockSize}}; !slices.Equal(b.j.reader.images[0].Unreadable, want) {
+	if want := []Span{{2 * event.BlockSize, 3 * event.BlockSize}}; !slices.Equal(b.j.reader.images[0].Unreadable,
+		want) {
 		t.Fatalf("got unreadable ranges %v, want block 2", b.j.reader.images[0].Unreadable)
 	}
 }

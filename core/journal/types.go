@@ -32,18 +32,19 @@ type EntryKind uint8
 // Entry kinds. Append, Prefix, Direct and ProducerSnapshot have a payload in the frame body. The others are control
 // entries.
 const (
-	EntryAppend           EntryKind = iota + 1 // batches [Base, End) of Epoch
-	EntryPrefix                                // copy of segment Base from byte Pos, saved before a rewrite (WAL4)
-	EntryCreate                                // the partition was created, starting at offset Base
-	EntryEpochStart                            // leader epoch Epoch starts at Base (REPL3)
-	EntryTruncate                              // truncation to Base in Epoch; Pos is the new log generation (WAL5)
-	EntryLogStart                              // the log start offset is Base
-	EntryHighWater                             // the high watermark reached Base (REPL7)
-	EntryRoll                                  // a new segment starts at Base
-	EntryDelete                                // the partition was deleted (WAL8, DISK10)
-	EntrySeal                                  // no-op, written to record a higher D (WAL2)
-	EntryDirect                                // batches [Base, End) of Epoch, written directly to a segment at byte Pos
-	EntryProducerSnapshot                      // producer state for offsets below Base, which this log does not hold
+	EntryAppend     EntryKind = iota + 1 // batches [Base, End) of Epoch
+	EntryPrefix                          // copy of segment Base from byte Pos, saved before a rewrite (WAL4)
+	EntryCreate                          // the partition was created, starting at offset Base
+	EntryEpochStart                      // leader epoch Epoch starts at Base (REPL3)
+	EntryTruncate                        // truncation to Base in Epoch; Pos is the new log generation (WAL5)
+	EntryLogStart                        // the log start offset is Base
+	EntryHighWater                       // the high watermark reached Base (REPL7)
+	EntryRoll                            // a new segment starts at Base
+	EntryDelete                          // the partition was deleted (WAL8, DISK10)
+	EntrySeal                            // no-op, written to record a higher D (WAL2)
+	// batches [Base, End) of Epoch, written directly to a segment at byte Pos
+	EntryDirect
+	EntryProducerSnapshot // producer state for offsets below Base, which this log does not hold
 )
 
 // Entry is one change to one partition, listed in a frame's directory. The meaning of its fields depends on Kind.

@@ -158,7 +158,10 @@ func findConfig(table []ConfigDef, name string) *ConfigDef {
 func unknownConfigMessage(table []ConfigDef, kind, name string) string {
 	best, distance := "", len(name)/3+2
 	for i := range table {
-		if d := editDistance(name, table[i].Name, distance); d < distance {
+		if len(name) > len(table[i].Name)+distance {
+			continue // the name comes from a client, so its length must not drive the cost
+		}
+		if d := EditDistance(name, table[i].Name); d < distance {
 			best, distance = table[i].Name, d
 		}
 	}
@@ -166,27 +169,4 @@ func unknownConfigMessage(table []ConfigDef, kind, name string) string {
 		return fmt.Sprintf("Unknown %s config name: %s", kind, name)
 	}
 	return fmt.Sprintf("Unknown %s config name: %s (did you mean %s?)", kind, name, best)
-}
-
-// editDistance returns the Levenshtein distance between a and b, capped at limit.
-func editDistance(a, b string, limit int) int {
-	if len(a) > len(b)+limit || len(b) > len(a)+limit {
-		return limit
-	}
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		diagonal := row[0]
-		row[0] = i + 1
-		for j := range len(b) {
-			cost := diagonal
-			if a[i] != b[j] {
-				cost = 1 + min(diagonal, row[j], row[j+1])
-			}
-			diagonal, row[j+1] = row[j+1], cost
-		}
-	}
-	return min(row[len(b)], limit)
 }

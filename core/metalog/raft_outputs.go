@@ -35,7 +35,8 @@ func (l *Log) applyOutput(o *raft.Output, out *event.Buf) {
 	case raft.Persist:
 		h := o.Hard
 		number := l.store.SaveHard(func(hard *store.HardState) {
-			hard.Term, hard.Vote, hard.VoteDirectory, hard.LostHardState = h.Epoch, h.Vote.Node, h.Vote.Directory, h.Lost
+			hard.Term, hard.Vote, hard.VoteDirectory, hard.LostHardState = h.Epoch, h.Vote.Node, h.Vote.Directory,
+				h.Lost
 		}, out)
 		l.saves = append(l.saves, pendingSave{number: number, generation: o.Generation})
 	case raft.Send:
@@ -145,7 +146,7 @@ func (l *Log) RemoveVoter(id event.VoterID, rejoining bool, out *event.Buf) (cod
 // or the store is full.
 func (l *Log) Append(b record.Batch, out *event.Buf) bool {
 	if l.logDamaged() || l.store.AppendCapacity() < int64(len(b)) {
-		out.Hit("metalog/no-room")
+		out.Hit("metalog/no-space")
 		return false
 	}
 	epoch, _ := l.raft.Leads()
@@ -165,11 +166,11 @@ func (l *Log) appendFetched(epoch int32, out *event.Buf) {
 		b, next, err := record.Parse(rest)
 		if err != nil || b.BaseOffset() != l.End() || b.LeaderEpoch() < l.part.Log().LastEpoch() ||
 			b.LeaderEpoch() > epoch || record.Verify(b) != nil {
-			out.Hit("metalog/unfit-records")
+			out.Hit("metalog/records-invalid")
 			return
 		}
 		if l.logDamaged() || l.store.AppendCapacity() < int64(len(b)) {
-			out.Hit("metalog/no-room")
+			out.Hit("metalog/no-space")
 			return
 		}
 		l.append(b, out)

@@ -308,7 +308,7 @@ func (l *Log) reportPieceStored(upTo int64, out *event.Buf) {
 	d := l.draft
 	d.upTo, d.rest = 0, slices.Clone(d.rest)
 	if upTo == 0 {
-		out.Hit("metalog/snapshot-unfit")
+		out.Hit("metalog/snapshot-invalid")
 		l.dropDraft(out)
 	}
 	l.applyOutputs(l.raft.PieceStored(l.now, d.id, upTo), out)

@@ -74,7 +74,8 @@ func sampleMessage(r *Raft, in Input) event.QuorumMessage {
 			RequestEpoch: 5, Leader: event.Leader{Node: event.NoNode, Epoch: 5},
 		},
 		OnFetchResponse: event.QuorumFetchReply{
-			RequestEpoch: 5, FetchOffset: end, LastFetchedEpoch: last, Leader: event.Leader{Node: event.NoNode, Epoch: 5},
+			RequestEpoch: 5, FetchOffset: end, LastFetchedEpoch: last,
+			Leader: event.Leader{Node: event.NoNode, Epoch: 5},
 		},
 		OnSnapshotResponse: event.FetchSnapshotReply{
 			RequestEpoch: 5, Snapshot: piece, Size: 2, Bytes: []byte{1},

@@ -112,7 +112,8 @@ func (r *Raft) Replicas() []Replica {
 	all := make([]Replica, 0, len(r.voters)+len(r.observers))
 	for _, p := range slices.Concat(r.voters, r.observers) {
 		all = append(all, Replica{
-			ID: p.id, IsVoter: len(all) < len(r.voters), End: p.end, LastFetch: p.lastFetch, LastCaughtUp: p.lastCaughtUp,
+			ID: p.id, IsVoter: len(all) < len(r.voters), End: p.end, LastFetch: p.lastFetch,
+			LastCaughtUp: p.lastCaughtUp,
 		})
 		if p.id == r.cfg.Self {
 			me := &all[len(all)-1]

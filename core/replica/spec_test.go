@@ -332,7 +332,9 @@ func TestReplica_StepsDownOnProposalResponse(t *testing.T) {
 	appendAndFlush(r, b, 1, 2)
 	r.OnFollowerFetch(fetchAt(2, 1, 1, 2))
 	r.SetUnfitToLead(true)
-	if p, ok := r.ProposeISRChange(1); !ok || slices.ContainsFunc(p.ISR, func(m event.ISRMember) bool { return m.Node == 1 }) {
+	if p, ok := r.ProposeISRChange(1); !ok || slices.ContainsFunc(p.ISR, func(m event.ISRMember) bool {
+		return m.Node == 1
+	}) {
 		t.Fatalf("got proposal %+v, %v, want an ISR without node 1", p, ok)
 	}
 	r.OnProposalResponse(2, ProposalResponse{LeaderEpoch: 1, PartitionEpoch: 1, Code: event.CodeRequestTimedOut})

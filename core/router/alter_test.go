@@ -9,7 +9,9 @@ import (
 // The router relays the controller's response, or times out and drops the late response.
 func TestAlter_RelaysResponseOrTimesOut(t *testing.T) {
 	s := ready(t)
-	grow := s.request(&event.CreatePartitions{TimeoutMs: 100, Topics: []event.CreatePartitionsTopic{{Name: "a", Count: 9}}})
+	grow := s.request(&event.CreatePartitions{
+		TimeoutMs: 100, Topics: []event.CreatePartitionsTopic{{Name: "a", Count: 9}},
+	})
 	if m, e := take[*event.CreatePartitions](s); m.Topics[0].Count != 9 || e.To != event.MetadataManager ||
 		e.RequestID != grow {
 		t.Errorf("%+v to %v", m, e.To)
@@ -26,7 +28,9 @@ func TestAlter_RelaysResponseOrTimesOut(t *testing.T) {
 		t.Errorf("got responses %+v, %+v; want the controller's", s.reply[grow], s.reply[alter])
 	}
 
-	grow = s.request(&event.CreatePartitions{TimeoutMs: 100, Topics: []event.CreatePartitionsTopic{{Name: "a", Count: 9}}})
+	grow = s.request(&event.CreatePartitions{
+		TimeoutMs: 100, Topics: []event.CreatePartitionsTopic{{Name: "a", Count: 9}},
+	})
 	alter = s.request(&event.AlterConfigs{Resources: []event.ConfigAlteration{{Type: event.ResourceTopic, Name: "a"}}})
 	s.advance(100 * event.Millisecond)
 	if r := s.reply[grow].(*event.CreatePartitionsReply).Topics; len(r) != 1 || r[0].Name != "a" ||

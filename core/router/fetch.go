@@ -106,7 +106,7 @@ func (w *fetchWait) buildReply(rt *Router) *event.FetchReply {
 func (w *fetchWait) onState(rt *Router, ev *event.Event, m *event.ShardState, out *event.Buf) {
 	s := ev.From.Index
 	if w.reading > 0 || w.shards[s] == unwatched {
-		out.Hit("front/late-state")
+		out.Hit("router/late-state")
 		return
 	}
 	for _, state := range m.Items {
@@ -127,7 +127,8 @@ func (w *fetchWait) maybeRead(rt *Router, out *event.Buf) {
 	}
 	available := int64(0)
 	for i := range w.items {
-		if s := &w.items[i].state; s.Code != event.CodeNone || s.Diverging || s.HasPreferred && !w.items[i].at.follower {
+		if s := &w.items[i].state; s.Code != event.CodeNone || s.Diverging ||
+			s.HasPreferred && !w.items[i].at.follower {
 			w.waitDone = true
 		}
 		available += min(w.items[i].state.Bytes, int64(w.items[i].want.MaxBytes))

@@ -22,9 +22,9 @@ func (w *fetchWait) startReads(rt *Router, out *event.Buf) {
 		r.Diverging, r.DivergingEpoch, r.DivergingEnd = s.Diverging, s.DivergingEpoch, s.DivergingEnd
 		switch r.HasPreferred, r.Preferred = s.HasPreferred, s.Preferred; {
 		case s.HasPreferred:
-			out.Hit("front/sent-elsewhere")
+			out.Hit("router/preferred-replica")
 		case item.at.follower && w.expired && s.Code == event.CodeNone && item.want.Offset > s.HighWatermark:
-			out.Hit("front/offset-not-available")
+			out.Hit("router/offset-not-available")
 			r.Code = event.CodeOffsetNotAvailable // this follower's high watermark lags
 		}
 		bytes := min(int64(item.want.MaxBytes), left)
@@ -106,7 +106,7 @@ func (w *fetchWait) enforceBudget(out *event.Buf) {
 		}
 		for n, piece := range r.Records {
 			if int64(len(piece)) > left {
-				out.Hit("front/fetch-cut")
+				out.Hit("router/fetch-cut")
 				r.Records = r.Records[:n]
 				break
 			}

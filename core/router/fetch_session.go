@@ -83,7 +83,7 @@ func (rt *Router) openFetch(now event.Time, t event.RequestID, req *event.Fetch,
 		code = event.CodeFetchSessionIDNotFound
 	}
 	if code != event.CodeNone {
-		out.Hit("front/session-refused")
+		out.Hit("router/session-refused")
 		out.Reply(t, &event.FetchReply{Code: code, Named: []event.FetchPartition{}})
 		return nil, nil, false
 	}
@@ -104,10 +104,10 @@ func (rt *Router) newSession(now event.Time, c event.ConnID, req *event.Fetch, o
 	for len(ss.byID) > 0 &&
 		(len(ss.byID) >= rt.cfg.MaxSessions || ss.parts+len(req.Partitions) > rt.cfg.MaxSessionPartitions) {
 		if now < ss.oldest.used+rt.cfg.SessionIdle {
-			out.Hit("front/session-cache-full")
+			out.Hit("router/session-cache-full")
 			return nil
 		}
-		out.Hit("front/session-evicted")
+		out.Hit("router/session-evicted")
 		ss.end(ss.oldest)
 	}
 	if len(req.Partitions) == 0 || !ss.fits(req, rt.cfg.MaxSessionPartitions) {
@@ -233,7 +233,8 @@ func (s *session) filterReply(parts []event.FetchPartition, all bool, reply *eve
 		if p == nil { // removed while the fetch was waiting
 			p = &sessionPart{}
 		}
-		include := all || len(r.Records) > 0 || r.Code != event.CodeNone || r.Diverging || r.HasPreferred || !p.reported ||
+		include := all || len(r.Records) > 0 || r.Code != event.CodeNone || r.Diverging || r.HasPreferred ||
+			!p.reported ||
 			r.HighWatermark != p.highWatermark || r.LogStart != p.logStart
 		p.reported = r.Code == event.CodeNone // the first success after an error must be reported too
 		p.highWatermark, p.logStart = r.HighWatermark, r.LogStart

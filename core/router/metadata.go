@@ -54,7 +54,7 @@ func (w *metadataWait) onCreated(rt *Router, _ *event.Event, m *event.AutoCreate
 
 // expire responds with LEADER_NOT_AVAILABLE, which clients retry.
 func (w *metadataWait) expire(rt *Router, out *event.Buf) {
-	out.Hit("front/auto-create-slow")
+	out.Hit("router/auto-create-slow")
 	codes := make([]event.Code, len(w.creating))
 	for i := range codes {
 		codes[i] = event.CodeLeaderNotAvailable

@@ -204,7 +204,7 @@ func deliver[W waiter, M event.Body](rt *Router, ev *event.Event, out *event.Buf
 	parked, _ := rt.purgatory.Payload(ev.RequestID)
 	w, ok := parked.(W)
 	if !ok {
-		out.Hit("front/late-message")
+		out.Hit("router/late-message")
 		if late, isData := ev.Body.(*event.ShardData); isData && len(late.Held) > 0 {
 			out.SendMachine(ev.From, ev.RequestID, &event.ReturnBuffers{Held: late.Held})
 		}
@@ -229,7 +229,7 @@ func (rt *Router) onConnClosed(c event.ConnID, out *event.Buf) {
 	rt.ahead.drop(c)
 	rt.sessions.drop(c)
 	for _, left := range slices.Clone(rt.purgatory.Drop(c)) {
-		out.Hit("front/cancelled")
+		out.Hit("router/cancelled")
 		left.Payload.cancel(rt, out)
 	}
 }

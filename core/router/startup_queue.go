@@ -22,11 +22,11 @@ func (q *requestQueue) next() event.Time {
 // park queues a request until the broker is ready, or rejects it if the queue is full.
 func (q *requestQueue) park(rt *Router, now event.Time, t event.RequestID, body event.Request, out *event.Buf) {
 	if len(q.parked) >= rt.cfg.MaxParked {
-		out.Hit("front/too-early-full")
+		out.Hit("router/too-early-full")
 		rejectNotReady(t, body, out)
 		return
 	}
-	out.Hit("front/too-early")
+	out.Hit("router/too-early")
 	q.parked = append(q.parked, queuedRequest{t, body, now + rt.cfg.StartWait})
 }
 
@@ -44,7 +44,7 @@ func (q *requestQueue) expire(now event.Time, out *event.Buf) {
 	for len(q.parked) > 0 && q.parked[0].deadline <= now {
 		r := q.parked[0]
 		q.parked = q.parked[1:]
-		out.Hit("front/start-too-long")
+		out.Hit("router/start-too-long")
 		rejectNotReady(r.requestID, r.body, out)
 	}
 }

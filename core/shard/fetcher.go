@@ -195,7 +195,7 @@ func (s *Shard) sendFetch(f *fetcher, out *event.Buf) {
 	}
 	size := int64(fetchMaxBytes)
 	if f.bulk {
-		size = s.cfg.Bulk
+		size = s.cfg.CatchUpBytes
 	}
 	s.fetchSeq++
 	seq := uint64(event.NewIOID(s.cfg.Store.Machine, s.fetchSeq))

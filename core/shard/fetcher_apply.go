@@ -26,8 +26,10 @@ func (s *Shard) applyFetchResponse(p *partition, leaderBrokerEpoch int64, resp *
 		s.truncateFollower(p, decision.To, out)
 	case replica.Reset:
 		if s.resetLog(p, decision.To, resp.Producers, out) && decision.Reason != "" {
-			out.Hit("shard/records-given-up")
-			s.uncleanTruncations = append(s.uncleanTruncations, Diverged{Name: p.name, TP: p.tp, Reason: decision.Reason})
+			out.Hit("shard/unclean-truncation")
+			s.uncleanTruncations = append(s.uncleanTruncations, Diverged{
+				Name: p.name, TP: p.tp, Reason: decision.Reason,
+			})
 		}
 	case replica.Stop:
 		out.Hit("shard/replica-stopped")

@@ -20,7 +20,7 @@ func (s *Shard) chooseFetcher(p *partition, batches []record.Batch, out *event.B
 	for _, b := range batches {
 		n += int64(len(b))
 	}
-	threshold := s.cfg.Bulk
+	threshold := s.cfg.CatchUpBytes
 	if p.bulk {
 		threshold /= 4
 	}
@@ -35,7 +35,7 @@ func (s *Shard) chooseFetcher(p *partition, batches []record.Batch, out *event.B
 
 // throttleCatchUp pauses every catch-up fetcher for the time that a catch-up response takes at Config.BulkRate.
 func (s *Shard) throttleCatchUp(f *fetcher, partitions []event.ReplicaResponse) {
-	if !f.bulk || s.cfg.BulkRate == 0 {
+	if !f.bulk || s.cfg.CatchUpRate == 0 {
 		return
 	}
 	n := 0
@@ -44,7 +44,7 @@ func (s *Shard) throttleCatchUp(f *fetcher, partitions []event.ReplicaResponse) 
 			n += len(piece)
 		}
 	}
-	s.throttledUntil = max(s.throttledUntil, s.now) + event.Time(n)*event.Second/event.Time(s.cfg.BulkRate)
+	s.throttledUntil = max(s.throttledUntil, s.now) + event.Time(n)*event.Second/event.Time(s.cfg.CatchUpRate)
 	for _, other := range s.fetchers {
 		if other.bulk {
 			other.notBefore = max(other.notBefore, s.throttledUntil)

@@ -32,14 +32,14 @@ func (s *Shard) canResetLog(snapshot []byte) bool {
 // fetch response triggers it again.
 func (s *Shard) resetLog(p *partition, start int64, snapshot []byte, out *event.Buf) (ok bool) {
 	if !s.canResetLog(snapshot) {
-		out.Hit("shard/replica-anew-later")
+		out.Hit("shard/replica-reset-deferred")
 		p.retryAt = s.now + fetchBackoff
 		return false
 	}
 	if s.store.Full() {
 		snapshot = nil // the journal reserve is only for entries that free space
 	}
-	out.Hit("shard/replica-anew")
+	out.Hit("shard/replica-reset")
 	a := *p.replica.Assignment()
 	s.store.Delete(p.tp, out)
 	p.log = s.store.Inherit(p.tp, start, snapshot, out)

@@ -148,7 +148,7 @@ func (w *pendingRead) finish(s *Shard, out *event.Buf) {
 		item := &w.grants[i].Item
 		if code, hint := s.revalidateRead(w.contexts[i], item.TP, item.CurrentEpoch, item.AllowFollower); code !=
 			event.CodeNone {
-			out.Hit("shard/read-outlived-its-epoch")
+			out.Hit("shard/read-stale-epoch")
 			w.data.Results[i] = event.FetchPartitionReply{
 				Code: code, HighWatermark: -1, LastStable: -1, LogStart: -1, Leader: hint,
 			}

@@ -11,7 +11,7 @@ import "github.com/highwater-log/highwater/core/event"
 
 // enterReadOnly fails every request that is waiting for a write.
 func (s *Shard) enterReadOnly(out *event.Buf) {
-	out.Hit("shard/frozen")
+	out.Hit("shard/read-only")
 	s.readOnly = true
 	for _, sp := range s.store.Partitions() {
 		if p := s.partitions[sp.TP()]; p != nil {

@@ -107,7 +107,7 @@ func (s *Shard) applyRepairResponse(p *partition, resp *event.ReplicaResponse, o
 		p.retryAt = s.now + fetchMaxWait
 		return
 	}
-	out.Hit("shard/damage-copied-anew")
+	out.Hit("shard/repair-full-copy")
 	s.repaired = append(s.repaired, Repaired{
 		DamagedRange: DamagedRange{Name: p.name, TP: p.tp, Damage: p.log.Damaged()[0]}, FullCopy: true,
 	})
@@ -118,7 +118,9 @@ func (s *Shard) applyRepairResponse(p *partition, resp *event.ReplicaResponse, o
 func (s *Shard) recordPatches() {
 	for _, x := range s.store.TakePatched() {
 		if p := s.partitions[x.TP]; p != nil {
-			s.repaired = append(s.repaired, Repaired{DamagedRange: DamagedRange{Name: p.name, TP: x.TP, Damage: x.Damage}})
+			s.repaired = append(s.repaired, Repaired{
+				DamagedRange: DamagedRange{Name: p.name, TP: x.TP, Damage: x.Damage},
+			})
 		}
 	}
 }

@@ -79,7 +79,7 @@ func (s *Shard) compareRanges(f *session, ranges []event.RangeChecksum, out *eve
 		case x.Checksum:
 			out.Hit("shard/range-compared")
 		default:
-			out.Hit("shard/range-unlike")
+			out.Hit("shard/range-mismatch")
 			s.mismatches = append(s.mismatches, Mismatch{Name: p.name, TP: p.tp, Node: f.node, From: x.From, To: x.To})
 		}
 	}

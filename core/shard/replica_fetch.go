@@ -126,7 +126,7 @@ func (x *pendingReplicaFetch) finish(s *Shard, out *event.Buf) {
 	for i, rc := range x.contexts {
 		if a := &x.reply.Partitions[i]; rc.p != nil &&
 			(s.partitions[a.TP] != rc.p || rc.p.replica.Role() != replica.Leader || rc.p.replica.Epoch() != rc.epoch) {
-			out.Hit("shard/answer-outlived-its-epoch")
+			out.Hit("shard/response-stale-epoch")
 			a.Code, a.Records = event.CodeNotLeaderOrFollower, nil
 		}
 	}

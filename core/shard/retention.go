@@ -80,7 +80,7 @@ func (s *Shard) applyRetention(p *partition, out *event.Buf) (all bool) {
 		out.Hit("shard/retention-held")
 		return false
 	}
-	out.Hit("shard/retired")
+	out.Hit("shard/retention-deleted")
 	s.advanceLogStart(p, start, out)
 	return !more
 }

@@ -21,7 +21,7 @@ type Config struct {
 	// Bulk is the size in bytes of a catch-up fetch, and the response size at which a partition moves to the catch-up
 	// fetcher; 0 disables catch-up fetchers. BulkRate limits all catch-up fetchers together, in bytes per second; 0
 	// means unlimited.
-	Bulk, BulkRate int64
+	CatchUpBytes, CatchUpRate int64
 	// MaxResponseMemory limits the bytes held by in-flight responses. 0 means unlimited.
 	MaxResponseMemory int64
 	Store             store.Config // New overrides Store.NewDerived

@@ -15,7 +15,8 @@ func TestStats_CountAppendsAndBlockedRequests(t *testing.T) {
 	r.produce(1, 3, -1, batch(1, 40_000, -1, 0), 1) // too large
 	r.drainIO()
 	s := r.s.Stats()
-	if s.Batches != 1 || s.Records != 3 || s.Bytes != uint64(len(once)) || s.Store.Partitions != 2 || s.TotalBlocked != 0 {
+	if s.Batches != 1 || s.Records != 3 || s.Bytes != uint64(len(once)) || s.Store.Partitions != 2 ||
+		s.TotalBlocked != 0 {
 		t.Errorf("after one batch: %+v", s)
 	}
 	large := batch(1, 20_000, -1, 0)

@@ -29,15 +29,12 @@ type Config struct {
 	TailBytes     int64      // size of the cache of batches already written to their segments
 	SegmentBytes  int64      // size at which a segment rolls, unless overridden by Partition.SetSegments
 	IndexInterval int64
-	MaxReadBytes  int64      // size of one segment read
-	ImageStep     int        // partitions that a checkpoint captures per tick; 0 for all at once
-	ScrubPeriod   event.Time // interval between full scrubs; 0 disables scrubbing
-	ScrubRate     int64      // maximum scrub read rate, in bytes per second
-	// ScrubSparesHeads makes the scrubber skip the partial last block of active segments. Saved simulator plans were
-	// recorded that way.
-	ScrubSparesHeads bool
-	Alloc            func(size int) *event.Buffer // returns aligned, uninitialized memory of at least size bytes
-	NewDerived       func(event.TP) Derived       // creates a partition's derived state; may be nil
+	MaxReadBytes  int64                        // size of one segment read
+	ImageStep     int                          // partitions that a checkpoint captures per tick; 0 for all at once
+	ScrubPeriod   event.Time                   // interval between full scrubs; 0 disables scrubbing
+	ScrubRate     int64                        // maximum scrub read rate, in bytes per second
+	Alloc         func(size int) *event.Buffer // returns aligned, uninitialized memory of at least size bytes
+	NewDerived    func(event.TP) Derived       // creates a partition's derived state; may be nil
 }
 
 // Derived is state computed from a partition's log, such as the producer table. The store applies every batch to it

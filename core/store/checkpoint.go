@@ -166,7 +166,7 @@ func (c *checkpointer) abortIfWaitingFor(p *Partition, out *event.Buf) {
 	if c.phase != checkpointWriting || !slices.ContainsFunc(p.files, func(f *segmentFile) bool { return f.awaited }) {
 		return
 	}
-	out.Hit("store/checkpoint-spoilt")
+	out.Hit("store/checkpoint-invalidated")
 	for _, f := range c.awaited {
 		f.awaited = false
 	}

@@ -79,7 +79,7 @@ func TestOpen_OneHalfOfTheNewestCheckpointIsEnough(t *testing.T) {
 				t.Errorf("half %d, %s: the store is %v: %s", i, c.name, state, w.store.Refusal().Text)
 				continue
 			}
-			if w.disk.probes["store/half-rotten"] == 0 || w.disk.probes["store/older-checkpoint"] > 0 {
+			if w.disk.probes["store/checkpoint-mirror-corrupt"] == 0 || w.disk.probes["store/older-checkpoint"] > 0 {
 				t.Errorf("half %d, %s: the other half was not used", i, c.name)
 			}
 			w.verify()

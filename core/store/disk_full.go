@@ -66,7 +66,7 @@ func (lw *logWriter) expediteIfFull(seq uint64, out *event.Buf) {
 // queueRetry queues an operation that failed with ENOSPC, unless its file is obsolete.
 func (d *diskIO) queueRetry(x retryableOp, out *event.Buf) {
 	r := &d.retries
-	out.Hit("store/no-room")
+	out.Hit("store/no-space")
 	skip := !x.required && d.parts.isObsolete(x.file)
 	if mutant.Enabled(mutant.LostAtRoll) {
 		skip = skip || !x.required && d.parts.isSealedSegment(x.file)
@@ -129,7 +129,7 @@ func (d *diskIO) skipObsoleteRetries(out *event.Buf) {
 			d.retries.waiting = append(d.retries.waiting, x)
 			continue
 		}
-		out.Hit("store/no-room-needed")
+		out.Hit("store/no-space-ignored")
 		x.then(out)
 	}
 }

@@ -95,7 +95,7 @@ func TestStore_FullAndFreedAgain(t *testing.T) {
 			probes[name] += n
 		}
 	}
-	for _, name := range []string{"store/no-room", "store/no-room-needed", "store/reserve-given-up",
+	for _, name := range []string{"store/no-space", "store/no-space-ignored", "store/reserve-given-up",
 		"store/reserve-missed", "store/direct"} {
 		if probes[name] == 0 {
 			t.Errorf("%s was never reached", name)
@@ -146,6 +146,7 @@ func TestInheritCapacity_LeavesSpaceForBatch(t *testing.T) {
 	w.store.Delete(tp, &w.out)
 	p := w.store.Inherit(tp, b.BaseOffset(), known, &w.out)
 	if b.Stamp(p.Log().End(), 0); w.store.AppendCapacity() < int64(len(b)) {
-		t.Errorf("after inheriting %d bytes: got capacity %d, want at least %d", len(known), w.store.AppendCapacity(), len(b))
+		t.Errorf("after inheriting %d bytes: got capacity %d, want at least %d",
+			len(known), w.store.AppendCapacity(), len(b))
 	}
 }

@@ -67,7 +67,7 @@ func (x *IndexInspection) checkEntry(b record.Batch, pos int64) error {
 		return fmt.Errorf("its index has maximum timestamp %d before byte %d, but the segment has %d",
 			e.MaxTimestamp, e.Pos, before)
 	case e.Sum != sum && e.Sum != 0 && sum != 0:
-		x.sum = b.RunningSum(e.Sum) // resynchronize, to find later mismatches too
+		x.sum = b.RunningChecksum(e.Sum) // resynchronize, to find later mismatches too
 		return fmt.Errorf("running checksum differs from the index: an earlier batch is not the one that was written")
 	}
 	return nil

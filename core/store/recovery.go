@@ -239,10 +239,10 @@ func (r *recovery) validateControlFiles(out *event.Buf) {
 		return
 	}
 	if v.slotCorrupt {
-		out.Hit("store/slot-rotten")
+		out.Hit("store/slot-corrupt")
 	}
 	if v.image != nil && r.contents.images[v.copy].isUnmirrored() {
-		out.Hit("store/half-rotten")
+		out.Hit("store/checkpoint-mirror-corrupt")
 	}
 	r.hard.restore(v)
 	r.ckpt.restore(v)

@@ -349,7 +349,9 @@ func (r *recovery) writeInitialFrames(out *event.Buf) {
 	r.step = recoveryFinishing
 	r.waiting++
 	bound := r.hard.durableBound()
-	r.hard.save(func(h *HardState) { h.HasJournal, h.Super.Durable = true, bound }, func(*event.Buf) { r.waiting-- }, out)
+	r.hard.save(func(h *HardState) {
+		h.HasJournal, h.Super.Durable = true, bound
+	}, func(*event.Buf) { r.waiting-- }, out)
 }
 
 // proveRecovered records in the hard state that the recovered frames are durable, before recovery changes any

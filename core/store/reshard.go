@@ -41,11 +41,11 @@ type Reshard struct {
 
 // ReshardConfig configures a Reshard.
 type ReshardConfig struct {
-	Home   Config
-	Shards []Config // by shard index, for the larger of the two counts; supplies the new journal secrets
-	To     int      // target shard count; ignored if an interrupted reshard must be finished
-	Set    event.UUID
-	Place  func(tp event.TP, shards int) int
+	Metadata Config
+	Shards   []Config // by shard index, for the larger of the two counts; supplies the new journal secrets
+	To       int      // target shard count; ignored if an interrupted reshard must be finished
+	Set      event.UUID
+	Place    func(tp event.TP, shards int) int
 }
 
 type reshardStep uint8
@@ -88,7 +88,7 @@ func SetDirectory(set event.UUID, i int) event.UUID {
 
 // NewReshard returns a Reshard that does nothing until Start.
 func NewReshard(cfg ReshardConfig) *Reshard {
-	m := &Reshard{cfg: cfg, metadata: New(cfg.Home)}
+	m := &Reshard{cfg: cfg, metadata: New(cfg.Metadata)}
 	for i, c := range cfg.Shards {
 		c.Machine = event.Machine{Role: event.RoleShard, Index: uint8(i)}
 		m.shards = append(m.shards, New(c))
@@ -244,9 +244,9 @@ func (m *Reshard) begin(out *event.Buf) {
 	case max(m.from, int(hard.ReshardTo), m.cfg.To) > len(m.shards):
 		m.refuse(event.HaltRefused,
 			"the data directory has %d shards, more than the broker prepared for at startup. Nothing in it was changed",
-			max(m.from, int(hard.Moving)))
-	case hard.Moving != 0:
-		out.Hit("store/move-resumed")
+			max(m.from, int(hard.ReshardTo)))
+	case hard.ReshardTo != 0:
+		out.Hit("store/reshard-resumed")
 		m.cfg.To = int(hard.ReshardTo)
 		if m.from == m.cfg.To {
 			m.removeStaged(out)

@@ -32,7 +32,7 @@ func (m *Reshard) readCopy(i int, f event.FileInfo, out *event.Buf) {
 			img, err := decodeImage(s.settings(), data)
 			switch {
 			case reason != "" || err != nil:
-				out.Hit("store/staged-copy-rotten")
+				out.Hit("store/staged-copy-corrupt")
 			case img.directory == SetDirectory(m.set, i):
 				m.images[i] = img
 			}

@@ -135,7 +135,7 @@ func (f *reshardFixture) randomOp(w *world, i int) {
 
 // begin starts a reshard to the given shard count.
 func (f *reshardFixture) begin(to int) (*Reshard, *event.Buf) {
-	cfg := ReshardConfig{Home: f.config(event.MetadataManager), To: to, Place: shardOf}
+	cfg := ReshardConfig{Metadata: f.config(event.MetadataManager), To: to, Place: shardOf}
 	f.lastID++
 	cfg.Set = event.UUID{0xe7, f.lastID}
 	for i := range max(f.shards, to, 4) {
@@ -301,7 +301,7 @@ func TestReshard_OneStagedCopyIsEnough(t *testing.T) {
 		m, out = c.begin(3)
 		c.run(m, out, 1<<20)
 		c.check(3)
-		corrupted += c.disk.probes["store/staged-copy-rotten"]
+		corrupted += c.disk.probes["store/staged-copy-corrupt"]
 	}
 	if corrupted == 0 {
 		t.Error("no corrupt staged image was ever read")

@@ -20,7 +20,7 @@ func (sc *scrubber) scrubPartialBlock(p *Partition, f *segmentFile, out *event.B
 		return sc.state == Ready && !p.deleted && p.log.Generation() == generation && p.active() == f &&
 			f.size == size && f.isFullyWritten()
 	}
-	if sc.cfg.ScrubSparesHeads || !unchanged() || f.readableEnd() == size || int64(len(head)) != size-floorBlock(size) {
+	if !unchanged() || f.readableEnd() == size || int64(len(head)) != size-floorBlock(size) {
 		return
 	}
 	sc.reading = true

@@ -233,7 +233,7 @@ func (pt *patcher) verifySegment(p *Partition, x *patchJob, out *event.Buf) {
 			to = w.offset
 		}
 		if to <= x.damage.From {
-			out.Hit("store/patched-in-vain")
+			out.Hit("store/patch-ineffective")
 			x.impossible = true
 			return
 		}

@@ -89,7 +89,7 @@ func (lw *logWriter) advanceTrims(out *event.Buf) {
 		damaged := len(x.p.damage) > 0
 		lw.applyTrims(x.p, x.seq, out)
 		if damaged && len(x.p.damage) == 0 {
-			out.Hit("store/healed")
+			out.Hit("store/damage-cleared")
 		}
 		lw.segments.enqueue(x.p)
 		lw.reader.rebuildDerived(x.p, out)
@@ -148,7 +148,7 @@ func (lw *logWriter) dropSegments(p *Partition, gone []int64, seq uint64, out *e
 	if len(gone) == 0 {
 		return
 	}
-	out.Hit("store/shed")
+	out.Hit("store/segments-removed")
 	p.tail.dropBelow(p.files[0].base, out)
 	lw.segments.enqueue(p)
 	if !lw.hard.isProven(seq) {

@@ -12,7 +12,7 @@ import (
 // Violation describes a violated invariant. Invariant is its ID. Op is the operation that exposes it, or nil if no
 // single operation does.
 type Violation struct {
-	Invariant string      `json:"law"`
+	Invariant string      `json:"invariant"`
 	Log       string      `json:"log"` // topic, topic id and partition
 	Op        *history.Op `json:"op,omitempty"`
 	Text      string      `json:"text"`
@@ -103,7 +103,9 @@ func newPartition(ops []*history.Op) *partition {
 
 func (l *partition) violated(id string, op *history.Op, format string, args ...any) {
 	if len(l.violations) < maxViolations {
-		l.violations = append(l.violations, Violation{Invariant: id, Log: l.name, Op: op, Text: fmt.Sprintf(format, args...)})
+		l.violations = append(l.violations, Violation{
+			Invariant: id, Log: l.name, Op: op, Text: fmt.Sprintf(format, args...),
+		})
 	}
 }
 

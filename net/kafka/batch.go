@@ -69,7 +69,7 @@ func (c *Codec) validateRecords(b record.Batch) ValidationResult {
 		if rec.OffsetDelta != want {
 			reason := fmt.Sprintf("record %d has offset delta %d: deltas must be consecutive from 0",
 				want, rec.OffsetDelta)
-			return Verdict{Code: event.CodeInvalidRecord, Record: want, Reason: reason}
+			return ValidationResult{Code: event.CodeInvalidRecord, Record: want, Reason: reason}
 		}
 		at := timestampOf(b, rec)
 		latest = max(latest, at)

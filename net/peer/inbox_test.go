@@ -118,7 +118,8 @@ func TestLane(t *testing.T) {
 		seen[lane] = body
 		_, isFetch := body.(*event.ReplicaFetch)
 		if isFetch && (!lane.DetectsFailure() || lane.Timeout() != 2*event.Second) {
-			t.Errorf("%s: got DetectsFailure %v, timeout %s, want true, 2s", lane, lane.DetectsFailure(), lane.Timeout())
+			t.Errorf("%s: got DetectsFailure %v, timeout %s, want true, 2s",
+				lane, lane.DetectsFailure(), lane.Timeout())
 		}
 	}
 	if got := ReplicaLane(3, 7).String(); got != "replica fetches by shard 3 from shard 7" {

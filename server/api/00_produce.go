@@ -86,11 +86,11 @@ func (a *API) validateProduce(c *produceCall, inflated int) {
 	for i := range list {
 		item := &list[i]
 		if marked(again, i) {
-			item.Refused, item.Reason = event.CodeInvalidRequest, "duplicate partition in the request"
+			item.Rejected, item.Reason = event.CodeInvalidRequest, "duplicate partition in the request"
 			continue
 		}
 		if inflated < 0 {
-			item.Refused, item.Reason = event.CodeRequestTimedOut,
+			item.Rejected, item.Reason = event.CodeRequestTimedOut,
 				"the request exceeded its decompression limit; retry this batch"
 			continue
 		}

@@ -42,7 +42,8 @@ func decodeCreatePartitions(_ *API, p *Pending) (event.Body, kmsg.Response) {
 		return nil, createPartitionsResponse(p, nil)
 	}
 	body := &event.CreatePartitions{
-		TimeoutMs: max(req.TimeoutMillis, 0), ValidateOnly: req.ValidateOnly, Topics: make([]event.CreatePartitionsTopic, 0, n),
+		TimeoutMs: max(req.TimeoutMillis, 0), ValidateOnly: req.ValidateOnly,
+		Topics: make([]event.CreatePartitionsTopic, 0, n),
 	}
 	for i := range req.Topics {
 		if p.coreIndex(i) >= 0 {
@@ -77,7 +78,7 @@ func createPartitionsResponse(p *Pending, results []event.CreatePartitionsResult
 	resp := response(p, kmsg.NewPtrCreatePartitionsResponse)
 	resp.Topics = make([]kmsg.CreatePartitionsResponseTopic, len(req.Topics))
 	for i := range req.Topics {
-		result := event.GrowTopicReply{Code: event.CodeInvalidRequest, Reason: "duplicate topic in the request"}
+		result := event.CreatePartitionsResult{Code: event.CodeInvalidRequest, Reason: "duplicate topic in the request"}
 		if index := p.coreIndex(i); index >= 0 {
 			result = results[index]
 		}

@@ -172,7 +172,9 @@ func (d generator) reply(body event.Body) event.Body {
 	case *event.CreatePartitions:
 		r := &event.CreatePartitionsReply{}
 		for i := range b.Topics {
-			r.Topics = append(r.Topics, event.CreatePartitionsResult{Code: d.code(), Reason: d.text(), Name: b.Topics[i].Name})
+			r.Topics = append(r.Topics, event.CreatePartitionsResult{
+				Code: d.code(), Reason: d.text(), Name: b.Topics[i].Name,
+			})
 		}
 		return r
 	case *event.AlterConfigs:

@@ -99,17 +99,6 @@ func TestKeys_AreDescribed(t *testing.T) {
 	}
 }
 
-func TestDistance(t *testing.T) {
-	for _, c := range []struct {
-		a, b string
-		want int
-	}{{"", "", 0}, {"a", "", 1}, {"kitten", "sitting", 3}, {"ab", "ba", 1}, {"abcd", "acbd", 1}, {"same", "same", 0}} {
-		if got := distance(c.a, c.b); got != c.want || distance(c.b, c.a) != c.want {
-			t.Errorf("distance(%q, %q) = %d, want %d", c.a, c.b, got, c.want)
-		}
-	}
-}
-
 // Key.Restart must agree with the read-only flag that DescribeConfigs reports.
 func TestKeys_RestartMatchesReadOnly(t *testing.T) {
 	s, err := metadata.NewSettings(nil, 0)

@@ -54,8 +54,11 @@ func populatedSource() source {
 	tp := event.TP{Partition: 1}
 	n := Snapshot{Turns: 1, Damaged: []shard.DamagedRange{{TP: tp, Damage: store.Damage{Kept: true}}, {TP: tp}, {}}}
 	n.Metadata.Capacity, n.Shard.Records = 1, 7
-	n.Shard.Replication = shard.ReplicationStats{Led: 5, Followed: 4, UnderReplicated: 3, UnderMinISR: 2, Lag: 60, Shrinks: 9, Expansions: 8}
-	n.Shard.ReplicatedBytes, n.Shard.Stopped, n.Shard.Repaired = 80, make([]shard.Diverged, 1), make([]shard.Repaired, 2)
+	n.Shard.Replication = shard.ReplicationStats{
+		Led: 5, Followed: 4, UnderReplicated: 3, UnderMinISR: 2, Lag: 60, Shrinks: 9, Expansions: 8,
+	}
+	n.Shard.ReplicatedBytes, n.Shard.Stopped, n.Shard.Repaired = 80, make([]shard.Diverged, 1),
+		make([]shard.Repaired, 2)
 	n.Shard.Mismatches, n.Shard.UncleanTruncations = make([]shard.Mismatch, 3), make([]shard.Diverged, 4)
 	b.Workers[0].Publish(&n)
 	return source{b, Gauges{DiskKnown: true, DiskFree: 5, DiskSize: 9, Ready: true, Connections: 1, Leaderless: 1}}

@@ -157,7 +157,7 @@ func TestTrace_KeepsTheLastLinesAndNoPayload(t *testing.T) {
 	if len(lines) != traceLines+1 {
 		t.Fatalf("got %d lines, want a header and a full trace", len(lines))
 	}
-	if !strings.Contains(lines[1], "home#1024 ") || !strings.Contains(lines[traceLines], "home#1535 ") {
+	if !strings.Contains(lines[1], "metadata#1024 ") || !strings.Contains(lines[traceLines], "metadata#1535 ") {
 		t.Errorf("trace runs from %q to %q, want operations 1024 to 1535", lines[1], lines[traceLines])
 	}
 	if strings.Contains(text.String(), "secret") || !strings.Contains(lines[1], "bytes=60") {

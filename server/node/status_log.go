@@ -109,7 +109,8 @@ func (c *workerStatus) logNewDamage(server *Server, s *metrics.Snapshot) {
 		if r.FullCopy {
 			copied = "whole partition"
 		}
-		server.logDamage(slog.LevelWarn, "damage found and repaired from another replica: check the disk", &r.DamagedRange,
+		server.logDamage(slog.LevelWarn, "damage found and repaired from another replica: check the disk",
+			&r.DamagedRange,
 			"copied", copied)
 	}
 	c.repaired = len(s.Shard.Repaired)

@@ -116,7 +116,9 @@ func TestConfigChecker_PartitionCounts(t *testing.T) {
 			})
 		}, 5, ""},
 		{func() {
-			s.onReply(event.RequestID{}, grow, &event.CreatePartitionsReply{Topics: make([]event.CreatePartitionsResult, 1)})
+			s.onReply(event.RequestID{}, grow, &event.CreatePartitionsReply{
+				Topics: make([]event.CreatePartitionsResult, 1),
+			})
 		}, 5, "O30"}, // fewer than acknowledged
 		{nil, 7, ""},
 	} {

@@ -45,15 +45,16 @@ func checkHistory(p *fault.Plan, r *world.Result, outcomes partitionOutcomes) vi
 	if len(damaged) > 0 && !hasCheckableData(p, r) {
 		r.Excuse(world.ExcuseAllDamaged)
 	}
-	res := direct.Check(excludeRecreated(r), direct.Options{ReportedLoss: func(id string, partition int32) (int64, bool) {
-		from, _ := r.Damage.DamagedFrom(id, partition)
-		return from, damaged[partitionKey{ids[id], partition}]
-	}, HasRetention: func(id string, _ int32) bool {
-		at := slices.IndexFunc(p.Header.Topics, func(t fault.Topic) bool { return t.Name == ids[id] })
-		return at >= 0 && !p.Header.Topics[at].RetainsAll()
-	}, LeaderChanged: func(id string, partition int32) bool {
-		return outcomes.leaderChanged[partitionKey{ids[id], partition}]
-	}})
+	res := direct.Check(excludeRecreated(r),
+		direct.Options{ReportedLoss: func(id string, partition int32) (int64, bool) {
+			from, _ := r.Damage.DamagedFrom(id, partition)
+			return from, damaged[partitionKey{ids[id], partition}]
+		}, HasRetention: func(id string, _ int32) bool {
+			at := slices.IndexFunc(p.Header.Topics, func(t fault.Topic) bool { return t.Name == ids[id] })
+			return at >= 0 && !p.Header.Topics[at].RetainsAll()
+		}, LeaderChanged: func(id string, partition int32) bool {
+			return outcomes.leaderChanged[partitionKey{ids[id], partition}]
+		}})
 	if len(res.Violations) > 0 {
 		v := res.Violations[0]
 		return violation{v.Invariant, v.String()}

@@ -36,7 +36,7 @@ func TestUncleanElection_FollowerDiscardsCommittedRecords(t *testing.T) {
 		if r.Verdict != world.VerdictOK {
 			t.Fatal(r.Line(), r.Text)
 		}
-		if slices.Contains(r.Probes, "shard/records-given-up") {
+		if slices.Contains(r.Probes, "shard/unclean-truncation") {
 			unclean++
 		}
 	}

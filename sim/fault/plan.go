@@ -154,7 +154,6 @@ type Store struct {
 	IndexInterval int64      `json:"index_interval"`
 	MaxReadBytes  int64      `json:"max_read"`
 	ScrubPeriod   event.Time `json:"scrub_ns,omitempty"`
-	ScrubHeads    bool       `json:"scrub_heads,omitempty"`
 }
 
 // Op is one client operation. It starts once the client is free and Pause has elapsed since its previous one.

@@ -57,7 +57,8 @@ func TestRun_KillsAtFirstBlackBoxFailure(t *testing.T) {
 func TestRun_ReportsBaselineFailures(t *testing.T) {
 	out := runMutant(t, &fakeSim{always: map[uint64]string{4: "O5"}, withMutant: map[uint64]string{4: "O1", 7: "O1"}},
 		100)
-	if len(out.BaselineFailures) != 1 || out.BaselineFailures[0].Header.Seed != 4 || out.BaselineFailures[0].Verdict.Checker != "O5" {
+	if len(out.BaselineFailures) != 1 || out.BaselineFailures[0].Header.Seed != 4 ||
+		out.BaselineFailures[0].Verdict.Checker != "O5" {
 		t.Errorf("got baseline failures %+v, want only seed 4 with O5", out.BaselineFailures)
 	}
 	if out.Killer == nil || out.Killer.Header.Seed != 7 || out.Seeds != 7 {
@@ -71,7 +72,8 @@ func TestRun_StopsAtSeedBudget(t *testing.T) {
 		{withMutant: map[uint64]string{21: "O1"}},
 		{withMutant: map[uint64]string{21: "O1"}, always: map[uint64]string{4: "O5", 20: "O5"}},
 	} {
-		if out := runMutant(t, r, 20); out.Killer != nil || out.Seeds != 20 || len(out.BaselineFailures) != len(r.always) {
+		if out := runMutant(t, r, 20); out.Killer != nil || out.Seeds != 20 ||
+			len(out.BaselineFailures) != len(r.always) {
 			t.Error(&out)
 		}
 	}

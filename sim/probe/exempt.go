@@ -4,16 +4,16 @@ package probe
 var Exempt = map[string]string{
 	"journal/full": "needs control entries alone to fill the reserve while the ring cannot grow and " +
 		"no checkpoint completes; see TestJournal_FullRing",
-	"metalog/snapshot-unfit": "the sender verifies a snapshot's checksums first; FuzzRecords covers invalid snapshots",
-	"metalog/unfit-records": "a response that does not continue the log is stale and is dropped before its " +
-		"records are examined; see TestLog_TakesOnlyWhatContinuesIt",
+	"metalog/snapshot-invalid": "the sender verifies a snapshot's checksums first; FuzzRecords covers invalid snapshots",
+	"metalog/records-invalid": "a response that does not continue the log is stale and is dropped before its " +
+		"records are examined; see TestLog_AppendsOnlyValidContiguousBatches",
 	"shard/replica-stopped": "must never happen: a follower stops only if its leader lacks committed records",
-	"shard/range-unlike":    "must never happen: two replicas differ at committed offsets",
+	"shard/range-mismatch":  "must never happen: two replicas differ at committed offsets",
 	"shard/producers-rebuilding": "needs a follower to become leader and receive a batch before it has rebuilt its " +
 		"producer state after a truncation",
-	"shard/records-given-up": "needs the last in-sync replica to lose its disk while a follower with records is " +
+	"shard/unclean-truncation": "needs the last in-sync replica to lose its disk while a follower with records is " +
 		"down; see TestUncleanElection_FollowerDiscardsCommittedRecords",
 	"store/index-misled": "needs an index entry without a running checksum, which only older builds wrote; " +
-		"see TestIndex_MarksWithoutSumsMayMislead",
-	"store/staged-copy-rotten": "no damage is injected during resharding; see TestMove_OneStagedCopyIsEnough",
+		"see TestIndex_WrongLegacyEntriesFallBackToScan",
+	"store/staged-copy-corrupt": "no damage is injected during resharding; see TestReshard_OneStagedCopyIsEnough",
 }

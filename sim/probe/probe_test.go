@@ -67,7 +67,7 @@ func TestNames_MatchSource(t *testing.T) {
 	golden.File(t, "names.go", b.String())
 	// Resharding forwards the probes of its state machines, and the world those of its nodes. All other calls must
 	// use a literal.
-	if want := []string{"../../core/broker/move.go", "../world/world.go"}; !slices.Equal(dynamic, want) {
+	if want := []string{"../../core/broker/reshard.go", "../world/world.go"}; !slices.Equal(dynamic, want) {
 		t.Errorf("probes without a literal name in %v, want %v", dynamic, want)
 	}
 }

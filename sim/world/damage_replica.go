@@ -121,7 +121,7 @@ func (w *World) staysRepairable(tp event.TP, inSync []event.NodeID, n *node, mor
 // recordCorruption remembers the block that f has just corrupted.
 func (n *node) recordCorruption(f *fault.Fault, at blockRef) {
 	tp, _, _ := n.w.targetPartition(f.On.Topic)
-	n.w.hit("world/replica-decays")
+	n.w.hit("world/replica-corrupted")
 	others := 0
 	for _, o := range n.w.nodes {
 		if o != n && o.hasCorruption(tp) {
@@ -129,10 +129,10 @@ func (n *node) recordCorruption(f *fault.Fault, at blockRef) {
 		}
 	}
 	if others > 0 {
-		n.w.hit("world/two-replicas-decay")
+		n.w.hit("world/two-replicas-corrupted")
 	}
 	if _, inSync, _ := n.w.targetPartition(f.On.Topic); others > 0 && others+1 >= len(inSync) {
-		n.w.hit("world/all-replicas-decay")
+		n.w.hit("world/all-replicas-corrupted")
 	}
 	n.corruptions = append(n.corruptions, corruption{tp, at, n.disk.BlockDigest(at.file, at.off), n.corrupting})
 }

@@ -122,7 +122,7 @@ func (n *node) probeCrash(powerLoss bool) {
 	case n.stopping:
 		w.hit("world/crash-in-stop")
 	case n.reshard != nil:
-		w.hit("world/crash-in-move")
+		w.hit("world/crash-in-reshard")
 	case !n.ready:
 		w.hit("world/crash-in-recovery")
 	}

@@ -154,7 +154,6 @@ func (n *node) config(seed uint64, background bool) broker.Config {
 		s.Writing = min(cmp.Or(k.Writing, k.InFlight), k.InFlight)
 		s.TailBytes, s.SegmentBytes, s.IndexInterval, s.MaxReadBytes = k.TailBytes, k.SegmentBytes, k.IndexInterval,
 			k.MaxReadBytes
-		s.ScrubSparesHeads = !k.ScrubHeads
 		s.Alloc = n.heap.alloc
 		s.DiskReserve = n.w.reserve
 	}

@@ -78,7 +78,7 @@ func (pc *peerConn) tick() {
 	if silent {
 		for _, other := range n.peerConns {
 			if other.to == pc.to && other != pc {
-				n.w.hit("world/peer-forsaken")
+				n.w.hit("world/peer-request-abandoned")
 				other.client.Close(n.now())
 				other.performActions()
 			}

@@ -76,7 +76,7 @@ func (r *Result) Line() string {
 	s := fmt.Sprintf("seed=%d digest=%016x events=%d simulated=%d.%03d verdict=%s", r.Seed, r.Digest, r.Events,
 		r.Simulated/event.Second, r.Simulated%event.Second/event.Millisecond, r.Verdict)
 	if r.Checker != "" {
-		s += " oracle=" + r.Checker
+		s += " checker=" + r.Checker
 	}
 	return s
 }

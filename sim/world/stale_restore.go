@@ -81,7 +81,7 @@ func (n *node) restoreBackup(f *fault.Fault) {
 	}
 	mustReject, mayUse := n.classifyBackup(&p, m)
 	if !mustReject && !mayUse {
-		n.w.hit("world/older-part-that-nobody-can-know")
+		n.w.hit("world/stale-restore-undetectable")
 		return
 	}
 	d := &staleRestore{backup: backup{where: p.where, files: p.files}, mustReject: mustReject, machine: m}
@@ -157,7 +157,7 @@ func (n *node) onRestoreRejected(text string) {
 	n.restore = nil
 	w := n.w
 	w.result.excuse(ExcuseStaleRestore)
-	w.hit("world/older-part-refused")
+	w.hit("world/stale-restore-rejected")
 	if n.storeDigest(d) != d.digest {
 		w.Fail("O27",
 			"the broker refused to start but modified the store, expected it to be untouched; halt reason: "+text)
@@ -173,7 +173,7 @@ func (n *node) onRestoreRejected(text string) {
 func (n *node) checkRestoreAccepted() {
 	if d := n.restore; d != nil {
 		n.restore = nil
-		n.w.hit("world/older-part-used")
+		n.w.hit("world/stale-restore-used")
 		if d.mustReject {
 			n.w.Fail("O28", "the broker started with a stale copy of its "+d.where+
 				" files that lacks data, expected it to refuse to start")

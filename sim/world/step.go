@@ -150,7 +150,7 @@ func (n *node) halt(e *event.Effect) {
 			n.onResharded()
 			return
 		}
-		w.hit("world/move-stopped") // stops immediately; the next boot redoes the unfinished work
+		w.hit("world/reshard-stopped") // stops immediately; the next boot redoes the unfinished work
 		n.restart(disk.Crash{Seed: w.event, InFlight: disk.KeepSome}, n.restartDelay)
 		return
 	}

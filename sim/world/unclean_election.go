@@ -34,7 +34,7 @@ func (w *World) startUncleanElections() bool {
 	if len(elections) == 0 {
 		return false
 	}
-	w.hit("world/records-given-up")
+	w.hit("world/unclean-election")
 	id, h := len(w.clients), w.plan.Header
 	w.addClient(workload.NewElector(id, &h, elections), id)
 	w.tickClient(id)

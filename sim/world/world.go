@@ -86,7 +86,8 @@ func newWorld(plan *fault.Plan, opt Options) *World {
 		plan: plan, hooks: opt.Hooks, faults: fault.NewScheduler(plan.Faults), probesSeen: map[string]bool{},
 		free: map[int][][]byte{},
 		net: netsim.Config{
-			Seed: h.Seed, Delay: netsim.Delay{Min: h.Net.Min, Tail: h.Net.Tail}, Window: h.Net.Buffer, Split: h.Net.Split,
+			Seed: h.Seed, Delay: netsim.Delay{Min: h.Net.Min, Tail: h.Net.Tail}, Window: h.Net.Buffer,
+			Split: h.Net.Split,
 		},
 		ties: fault.NewRand(h.Seed, fault.StreamTieBreak, 0),
 	}

@@ -138,7 +138,7 @@ var (
 // the broker crashed or printed no error.
 func startError(output string) string {
 	m := startErrorPattern.FindStringSubmatch(output)
-	if m == nil || strings.Contains(output, "goroutine ") || strings.Contains(output, "broken law") {
+	if m == nil || strings.Contains(output, "goroutine ") || strings.Contains(output, "invariant violated") {
 		return ""
 	}
 	return numbers.ReplaceAllString(m[1], "n")

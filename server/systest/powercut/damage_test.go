@@ -73,7 +73,7 @@ func (h *harness) startOnDamagedCopy(t *testing.T) (string, error) {
 			continue // another process took the port
 		}
 		_, reason, found := strings.Cut(output, "\nhighwater: ")
-		if !found || strings.Contains(output, "goroutine ") || strings.Contains(output, "broken law") {
+		if !found || strings.Contains(output, "goroutine ") || strings.Contains(output, "invariant violated") {
 			return "", fmt.Errorf("broker crashed or exited without an error message:\n%s", output)
 		}
 		h.trials.refused++

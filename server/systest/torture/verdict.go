@@ -21,8 +21,12 @@ type Verdict struct {
 // because the workload deletes nothing.
 func CheckHistory(ops []*history.Op) *Verdict {
 	all := func(string, int32) bool { return true }
-	direct := check.Check(ops, check.Options{LeaderChanged: all, HasRetention: func(string, int32) bool { return false }})
-	v := &Verdict{Violations: direct.Violations, Windows: model.Check(ops, model.Options{Windows: 4, LeaderChanged: true})}
+	direct := check.Check(ops, check.Options{
+		LeaderChanged: all, HasRetention: func(string, int32) bool { return false },
+	})
+	v := &Verdict{
+		Violations: direct.Violations, Windows: model.Check(ops, model.Options{Windows: 4, LeaderChanged: true}),
+	}
 	v.count(ops)
 	return v
 }

@@ -183,7 +183,8 @@ func printRun(cmd *cobra.Command, out *cli.Output, r *world.Result, wall time.Du
 		report := runReport{
 			Seed: r.Seed, Digest: formatDigest(r), Events: r.Events, Simulated: simulatedSeconds(r),
 			Wall: wall.Seconds(), Acked: r.Acked,
-			Crashes: r.Crashes, Faults: r.Faults, Stale: r.Stale, Label: r.Label, Ended: r.HaltReason, Verdict: r.Verdict,
+			Crashes: r.Crashes, Faults: r.Faults, Stale: r.Stale, Label: r.Label, Ended: r.HaltReason,
+			Verdict: r.Verdict,
 			Checker: r.Checker, Text: r.Text, Event: r.Event, Probes: r.Probes, Costs: costReport(r.Costs),
 			FaultsByKind: r.Injected, Exemptions: r.Excused,
 		}

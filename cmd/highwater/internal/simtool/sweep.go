@@ -72,7 +72,9 @@ func newSimSweep() *cobra.Command {
 			progress := cli.NewProgress(cmd.ErrOrStderr(), to-from+1)
 			stats, err := sweep.Seeds(sweep.Config{
 				From: from, To: to, Jobs: jobs, Profile: profile, Run: check.Sampled,
-				Continue: func() bool { return (budget == 0 || time.Since(began) < budget) && cmd.Context().Err() == nil },
+				Continue: func() bool {
+					return (budget == 0 || time.Since(began) < budget) && cmd.Context().Err() == nil
+				},
 				OnResult: func(p *fault.Plan, r *world.Result) {
 					if digests {
 						cli.Linef(cmd.OutOrStdout(), "seed=%d digest=%016x", r.Seed, r.Digest)
