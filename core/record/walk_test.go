@@ -10,14 +10,14 @@ import (
 	"pgregory.net/rapid"
 )
 
-// plain is one record as a test thinks of it.
+// plain is the test's model of a record.
 type plain struct {
 	timestamp  int64
 	key, value []byte
 	headers    []Header
 }
 
-// plainBatch is what a test builds and expects back.
+// plainBatch is the test's model of a batch.
 type plainBatch []plain
 
 func (p plainBatch) build() (Batch, plainBatch) {
@@ -73,10 +73,10 @@ func TestWalk_ReadsWhatTheBuilderWrote(t *testing.T) {
 		if err != nil || i != len(want) {
 			t.Fatalf("%d of %d records: %v", i, len(want), err)
 		}
-		// Every cut, and every wrong count, is an error.
+		// Any truncation or wrong count is an error.
 		cut := rapid.IntRange(0, len(b.Records())-1).Draw(t, "cut")
 		if Walk(b.Records()[:cut], b.Count(), nil) == nil {
-			t.Fatalf("cut at %d of %d: no error", cut, len(b.Records()))
+			t.Fatalf("truncated to %d of %d bytes: no error", cut, len(b.Records()))
 		}
 		if Walk(b.Records(), b.Count()-1, nil) == nil || Walk(b.Records(), b.Count()+1, nil) == nil {
 			t.Fatal("a wrong count: no error")
@@ -84,12 +84,12 @@ func TestWalk_ReadsWhatTheBuilderWrote(t *testing.T) {
 	})
 }
 
-// raw is a record of the given fields with its length in front.
+// raw returns the given bytes as a length-prefixed record.
 func raw(fields ...byte) []byte {
 	return append(binary.AppendVarint(nil, int64(len(fields))), fields...)
 }
 
-func TestWalk_Refuses(t *testing.T) {
+func TestWalk_RejectsMalformedRecords(t *testing.T) {
 	good := raw(0, 0, 0, 1, 1, 0)
 	if err := Walk(good, 1, nil); err != nil || len(good) != minRecordSize {
 		t.Fatalf("the smallest record, %d bytes: %v", len(good), err)
@@ -101,25 +101,25 @@ func TestWalk_Refuses(t *testing.T) {
 		index  int32
 		reason string
 	}{
-		{"no record", nil, 1, 0, "length is cut off"},
-		{"length cut off", []byte{0x80}, 1, 0, "length is cut off"},
-		{"length overlong", []byte{0x8c, 0x80, 0x80, 0x80, 0x80, 0x00}, 1, 0, "length is longer than a varint can be"},
-		{"length of eleven bytes", bytes.Repeat([]byte{0xff}, 11), 1, 0, "length is longer than a varint can be"},
+		{"no record", nil, 1, 0, "length is truncated"},
+		{"length cut off", []byte{0x80}, 1, 0, "length is truncated"},
+		{"length overlong", []byte{0x8c, 0x80, 0x80, 0x80, 0x80, 0x00}, 1, 0, "length overflows a varint"},
+		{"length of eleven bytes", bytes.Repeat([]byte{0xff}, 11), 1, 0, "length overflows a varint"},
 		{"length negative", []byte{1}, 1, 0, "length runs past the batch"},
 		{"length past the end", good[:6], 1, 0, "length runs past the batch"},
-		{"second record missing", good, 2, 1, "length is cut off"},
+		{"second record missing", good, 2, 1, "length is truncated"},
 		{"one record too many", append(bytes.Clone(good), good...), 1, 1, "bytes follow the last record"},
-		{"empty record", raw(), 1, 0, "attributes is cut off"},
-		{"no timestamp", raw(0), 1, 0, "timestamp delta is cut off"},
-		{"no offset", raw(0, 0), 1, 0, "offset delta is cut off"},
+		{"empty record", raw(), 1, 0, "attributes is truncated"},
+		{"no timestamp", raw(0), 1, 0, "timestamp delta is truncated"},
+		{"no offset", raw(0, 0), 1, 0, "offset delta is truncated"},
 		{"offset of the next", raw(0, 0, 2, 1, 1, 0), 1, 0, "offset delta out of order"},
 		{"same offset twice", append(bytes.Clone(good), good...), 2, 1, "offset delta out of order"},
-		{"no key", raw(0, 0, 0), 1, 0, "key is cut off"},
+		{"no key", raw(0, 0, 0), 1, 0, "key is truncated"},
 		{"key past the record", raw(0, 0, 0, 40, 1, 0), 1, 0, "key runs past the record"},
 		{"key of length -2", raw(0, 0, 0, 3, 1, 0), 1, 0, "key runs past the record"},
-		{"no value", raw(0, 0, 0, 1), 1, 0, "value is cut off"},
+		{"no value", raw(0, 0, 0, 1), 1, 0, "value is truncated"},
 		{"value past the record", raw(0, 0, 0, 1, 40, 0), 1, 0, "value runs past the record"},
-		{"no headers", raw(0, 0, 0, 1, 1), 1, 0, "header count is cut off"},
+		{"no headers", raw(0, 0, 0, 1, 1), 1, 0, "header count is truncated"},
 		{"headers negative", raw(0, 0, 0, 1, 1, 1), 1, 0, "header count runs past the record"},
 		{"a million headers", raw(0, 0, 0, 1, 1, 0x80, 0x89, 0x7a, 0, 0), 1, 0, "header count runs past the record"},
 		{"one header too many", raw(0, 0, 0, 1, 1, 4, 0, 1), 1, 0, "header count runs past the record"},
@@ -139,14 +139,14 @@ func TestWalk_Refuses(t *testing.T) {
 	}
 }
 
-// A padded varint is not what this builder writes, but Kafka's readers take it.
-func TestWalk_TakesPaddedVarints(t *testing.T) {
+// Builder never writes padded varints, but Kafka accepts them.
+func TestWalk_AcceptsPaddedVarints(t *testing.T) {
 	if err := Walk(raw(0, 0x80, 0x00, 0x80, 0x00, 1, 1, 0), 1, nil); err != nil {
 		t.Error(err)
 	}
 }
 
-func TestWalk_EndsWithTheErrorOfTheBody(t *testing.T) {
+func TestWalk_ReturnsCallbackError(t *testing.T) {
 	b := sample()
 	stop := errors.New("stop")
 	n := 0

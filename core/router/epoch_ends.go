@@ -2,27 +2,19 @@ package router
 
 import "github.com/highwater-log/highwater/core/event"
 
-// epochEndsWait is a question for the ends of epochs at its shards, which answer at once.
+// epochEndsWait is an OffsetForLeaderEpoch request waiting for its shards.
 type epochEndsWait struct {
 	gather
 	ends []event.EpochEnd
 }
 
-func newEpochEnds(n int) *event.OffsetForLeaderEpochReply {
-	reply := &event.OffsetForLeaderEpochReply{Partitions: make([]event.EpochEnd, n)}
-	for i := range reply.Partitions {
-		reply.Partitions[i] = event.EpochEnd{Epoch: -1, End: -1}
-	}
-	return reply
-}
-
-// findEpochEnds hands each question to the shard that holds the partition.
-func (f *Router) findEpochEnds(t event.RequestID, req *event.OffsetForLeaderEpoch, out *event.Buf) {
+// findEpochEnds sends each lookup to the shard that hosts the partition.
+func (rt *Router) findEpochEnds(t event.RequestID, req *event.OffsetForLeaderEpoch, out *event.Buf) {
 	out.Touch(len(req.Partitions))
-	reply := newEpochEnds(len(req.Partitions))
-	parts := make([]*event.ShardFindEpochEnds, f.cfg.Shards)
+	reply := event.NewOffsetForLeaderEpochReply(len(req.Partitions), event.CodeNone)
+	parts := make([]*event.ShardFindEpochEnds, rt.cfg.Shards)
 	for i, p := range req.Partitions {
-		at := f.locate(p.Name, event.UUID{}, p.Partition)
+		at := rt.locate(p.Name, event.UUID{}, p.Partition)
 		if at.code != event.CodeNone {
 			reply.Partitions[i].Code = at.code
 			continue
@@ -34,9 +26,9 @@ func (f *Router) findEpochEnds(t event.RequestID, req *event.OffsetForLeaderEpoc
 		m.Index, m.TP, m.Items = append(m.Index, i), append(m.TP, at.tp), append(m.Items, p)
 	}
 	w := &epochEndsWait{gather{requestID: t, reply: reply}, reply.Partitions}
-	ask(f, w, &w.gather, parts, out)
+	scatter(rt, w, &w.gather, parts, out)
 }
 
-func (w *epochEndsWait) onFound(f *Router, _ *event.Event, m *event.ShardFoundEpochEnds, out *event.Buf) {
-	gathered(f, &w.gather, w.ends, m.Index, m.Results, out)
+func (w *epochEndsWait) onFound(rt *Router, _ *event.Event, m *event.ShardFoundEpochEnds, out *event.Buf) {
+	collect(rt, &w.gather, w.ends, m.Index, m.Results, out)
 }

@@ -6,240 +6,243 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/wait"
 )
 
-// Config is what a front is told about its world.
+// Config configures a Router.
 type Config struct {
-	Machine  event.Machine // this front
+	Machine  event.Machine // this router's address
 	Node     event.NodeID
-	Shards   int // machines RoleShard 0 .. Shards-1
+	Shards   int // number of shards in the broker
 	Settings *metadata.Settings
-	// StartWait is how long a request waits for the broker to be ready, and MaxParked how many do.
+	// StartWait is how long a request may wait for the broker to become ready. MaxParked limits the number of
+	// requests that wait for an image.
 	StartWait event.Time
 	MaxParked int
-	// CreateWait is how long a Metadata request waits for the topics that it makes.
+	// CreateWait is how long a Metadata request waits for topic auto-creation.
 	CreateWait event.Time
-	// IDWait is how long a producer waits for its id.
+	// IDWait is how long an InitProducerID request waits for a block of IDs.
 	IDWait event.Time
-	// MaxSessions and MaxSessionPartitions bound the fetch sessions; Dice draw their numbers.
+	// MaxSessions and MaxSessionPartitions limit the fetch session cache. Rand generates session IDs.
 	MaxSessions, MaxSessionPartitions int
 	Rand                              Rand
-	// SessionIdle is how long a session must have been idle to make room for a new one.
+	// SessionIdle is how long a session must be idle before it can be evicted.
 	SessionIdle event.Time
 }
 
-// Front is one front machine.
+// Router is the state machine that handles the client requests of one worker.
 type Router struct {
-	cfg   Config
-	image *metadata.Image // nil until the broker is ready (F-4)
-	early earlyQueue
-	ahead earlyQueue        // requests of clients that know more than the image
-	room  wait.Room[waiter] // requests that are not answered yet
-	ids   producerIDs
-	lones []loneProduce // room for those that come
+	cfg       Config
+	image     *metadata.Image // nil until the broker is ready (F-4)
+	startup   requestQueue
+	ahead     requestQueue           // requests with a newer leader epoch than the image
+	purgatory wait.Purgatory[waiter] // requests in progress
+	ids       producerIDs
+	singles   []singleProduce // unused part of the current slab
 
 	sessions sessions
-	jumps    jumps // kept for a canary only
+	jumps    wallClockJumps // used only by a mutant
 }
 
-// waiter is a parked request of one kind.
+// waiter is a request in the purgatory.
 type waiter interface {
-	// expire ends the wait: the deadline has passed, and the request has left the room.
-	expire(f *Router, out *event.Buf)
-	// cancel drops the request: its connection has gone, and the request has left the room.
-	cancel(f *Router, out *event.Buf)
+	// expire is called after the request is removed because its deadline passed.
+	expire(rt *Router, out *event.Buf)
+	// cancel is called after the request is removed because its connection closed.
+	cancel(rt *Router, out *event.Buf)
 }
 
-// New makes a front. It serves nothing before its first ImageUpdate.
+// New returns a router, which starts serving at its first ImageUpdate.
 func New(cfg Config) *Router {
 	return &Router{cfg: cfg}
 }
 
 // Ready reports whether requests are served.
-func (f *Router) Ready() bool { return f.image != nil }
+func (rt *Router) Ready() bool { return rt.image != nil }
 
 // Step applies one event.
-func (f *Router) Step(ev *event.Event, out *event.Buf) {
+func (rt *Router) Step(ev *event.Event, out *event.Buf) {
 	switch ev.Kind {
 	case event.KindRequest:
-		f.onRequest(ev, out)
+		rt.onRequest(ev, out)
 	case event.KindMessage:
-		f.onMessage(ev, out)
+		rt.onMessage(ev, out)
 	case event.KindConnClosed:
-		f.onConnClosed(ev.RequestID.Conn, out)
+		rt.onConnClosed(ev.RequestID.Conn, out)
 	case event.KindStart, event.KindTick:
 	default:
-		invariant.Violated("F-0: a front was sent an event of kind %d", ev.Kind)
+		invariant.Violated("F-0: router got unexpected event kind %d", ev.Kind)
 	}
-	f.expire(ev.Now+f.jumps.since(ev), out)
+	now := ev.Now
+	if mutant.Enabled(mutant.WaitByWall) {
+		now += rt.jumps.since(ev)
+	}
+	rt.expire(now, out)
 }
 
-// NextDeadline tells when the next Tick is due.
-func (f *Router) NextDeadline() event.Time {
-	return min(f.room.NextDeadline(), f.early.next(), f.ahead.next())
+// NextDeadline returns when the next KindTick is due.
+func (rt *Router) NextDeadline() event.Time {
+	return min(rt.purgatory.NextDeadline(), rt.startup.next(), rt.ahead.next())
 }
 
 // expire ends every wait whose deadline has passed.
-func (f *Router) expire(now event.Time, out *event.Buf) {
-	f.early.expire(now, out)
-	if f.ahead.next() <= now {
-		f.serveCaughtUp(now, out)
+func (rt *Router) expire(now event.Time, out *event.Buf) {
+	rt.startup.expire(now, out)
+	if rt.ahead.next() <= now {
+		rt.serveCaughtUp(now, out)
 	}
-	if f.room.NextDeadline() > now {
+	if rt.purgatory.NextDeadline() > now {
 		return
 	}
-	for _, left := range slices.Clone(f.room.Expire(now)) {
-		left.Payload.expire(f, out)
+	for _, left := range slices.Clone(rt.purgatory.Expire(now)) {
+		left.Payload.expire(rt, out)
 	}
 }
 
-// onRequest dispatches a client's request, or parks it until the broker is ready.
-func (f *Router) onRequest(ev *event.Event, out *event.Buf) {
-	if f.image == nil {
-		f.early.park(f, ev.Now, ev.RequestID, ev.Body, out)
+// onRequest serves a client request, or queues it until the image is recent enough.
+func (rt *Router) onRequest(ev *event.Event, out *event.Buf) {
+	req, ok := ev.Body.(event.Request)
+	if !ok {
+		invariant.Violated("F-0: %T is not a request", ev.Body)
+	}
+	if rt.image == nil {
+		rt.startup.park(rt, ev.Now, ev.RequestID, req, out)
 		return
 	}
-	if len(f.ahead.parked) < f.cfg.MaxParked && f.behind(ev.Body) {
-		f.ahead.parked = append(f.ahead.parked, earlyRequest{ev.RequestID, ev.Body, ev.Now + catchUp})
+	if len(rt.ahead.parked) < rt.cfg.MaxParked && rt.imageIsStale(req) {
+		rt.ahead.parked = append(rt.ahead.parked, queuedRequest{ev.RequestID, req, ev.Now + staleImageWait})
 		return
 	}
-	f.serve(ev.Now, ev.RequestID, ev.Body, out)
+	rt.serve(ev.Now, ev.RequestID, req, out)
 }
 
-func (f *Router) serve(now event.Time, t event.RequestID, body event.Body, out *event.Buf) {
-	switch req := body.(type) {
-	case *event.Produce:
-		f.produce(now, t, req, out)
-	case *event.Fetch:
-		f.fetch(now, t, req, out)
-	case *event.ListOffsets:
-		f.listOffsets(t, req, out)
-	case *event.OffsetForLeaderEpoch:
-		f.findEpochEnds(t, req, out)
-	case *event.Metadata:
-		f.metadata(now, t, req, out)
-	case *event.CreateTopics:
-		f.createTopics(now, t, req, out)
-	case *event.DeleteTopics:
-		f.deleteTopics(now, t, req, out)
-	case *event.CreatePartitions:
-		f.createPartitions(now, t, req, out)
-	case *event.AlterConfigs:
-		f.alterConfigs(now, t, req, out)
-	case *event.DeleteRecords:
-		f.deleteRecords(now, t, req, out)
-	case *event.DescribeTopicPartitions:
-		out.Reply(t, f.describeTopicPartitions(req, out))
-	case *event.DescribeConfigs:
-		out.Reply(t, f.describeConfigs(req))
-	case *event.DescribeCluster:
-		out.Reply(t, f.describeCluster(req))
-	case *event.FindCoordinator:
-		out.Reply(t, findCoordinator(req))
-	case *event.InitProducerID:
-		f.initProducerID(now, t, req, out)
-	case *event.DescribeQuorum, *event.AddVoter, *event.RemoveVoter, *event.UpdateFeatures, *event.UnregisterBroker:
-		f.askCluster(now, t, req, out)
-	case *event.AlterPartitionReassignments:
-		f.reassign(now, t, req, out)
-	case *event.ElectLeaders:
-		f.electLeaders(now, t, req, out)
-	case *event.ListPartitionReassignments:
-		out.Reply(t, f.listReassignments(req))
+// serve dispatches a request along its declared route.
+func (rt *Router) serve(now event.Time, t event.RequestID, req event.Request, out *event.Buf) {
+	switch req.Descriptor().Route {
+	case event.RouteLocal:
+		rt.serveLocal(now, t, req, out)
+	case event.RouteShards:
+		rt.serveFromShards(now, t, req, out)
+	case event.RouteController:
+		rt.sendToController(now, t, req, out)
 	default:
-		invariant.Violated("F-0: no request of type %T is served", body)
+		invariant.Violated("F-0: %T declares no route", req)
 	}
 }
 
-// onMessage takes a message of another machine.
-func (f *Router) onMessage(ev *event.Event, out *event.Buf) {
+func (rt *Router) serveLocal(now event.Time, t event.RequestID, req event.Request, out *event.Buf) {
+	switch req := req.(type) {
+	case *event.Metadata:
+		rt.metadata(now, t, req, out)
+	case *event.DescribeTopicPartitions:
+		out.Reply(t, rt.describeTopicPartitions(req, out))
+	case *event.DescribeConfigs:
+		out.Reply(t, rt.describeConfigs(req))
+	case *event.DescribeCluster:
+		out.Reply(t, rt.describeCluster(req))
+	case *event.ListPartitionReassignments:
+		out.Reply(t, rt.listReassignments(req))
+	case *event.FindCoordinator: // no coordinators are implemented, so none is ever ready
+		rejectNotReady(t, req, out)
+	case *event.InitProducerID:
+		rt.initProducerID(now, t, req, out)
+	default:
+		invariant.Violated("F-0: no local handler for %T", req)
+	}
+}
+
+func (rt *Router) serveFromShards(now event.Time, t event.RequestID, req event.Request, out *event.Buf) {
+	switch req := req.(type) {
+	case *event.Produce:
+		rt.produce(now, t, req, out)
+	case *event.Fetch:
+		rt.fetch(now, t, req, out)
+	case *event.ListOffsets:
+		rt.listOffsets(t, req, out)
+	case *event.OffsetForLeaderEpoch:
+		rt.findEpochEnds(t, req, out)
+	case *event.DeleteRecords:
+		rt.deleteRecords(now, t, req, out)
+	default:
+		invariant.Violated("F-0: no shard handler for %T", req)
+	}
+}
+
+// onMessage handles a message from a shard or the metadata manager.
+func (rt *Router) onMessage(ev *event.Event, out *event.Buf) {
 	switch m := ev.Body.(type) {
 	case *event.ImageUpdate:
-		f.onImage(ev.Now, m.Image.(*metadata.Image), out)
+		rt.onImage(ev.Now, m.Image.(*metadata.Image), out)
 		out.SendMachine(ev.From, event.RequestID{}, &event.ImageAdopted{})
 	case *event.PIDBlock:
-		f.onPIDBlock(m, out)
+		rt.onPIDBlock(m, out)
 	case *event.ShardProduced:
-		answer(f, ev, out, (*produceWait).onProduced, m)
+		deliver(rt, ev, out, (*produceWait).onProduced, m)
 	case *event.ShardListedOffsets:
-		answer(f, ev, out, (*listOffsetsWait).onListed, m)
+		deliver(rt, ev, out, (*listOffsetsWait).onListed, m)
 	case *event.ShardFoundEpochEnds:
-		answer(f, ev, out, (*epochEndsWait).onFound, m)
+		deliver(rt, ev, out, (*epochEndsWait).onFound, m)
 	case *event.ShardDeletedRecords:
-		answer(f, ev, out, (*deleteRecordsWait).onDeleted, m)
+		deliver(rt, ev, out, (*deleteRecordsWait).onDeleted, m)
 	case *event.ShardState:
-		answer(f, ev, out, (*fetchWait).onState, m)
+		deliver(rt, ev, out, (*fetchWait).onState, m)
 	case *event.ShardData:
-		answer(f, ev, out, (*fetchWait).onData, m)
+		deliver(rt, ev, out, (*fetchWait).onData, m)
 	case *event.AutoCreated:
-		answer(f, ev, out, (*metadataWait).onCreated, m)
-	case *event.CreateTopicsReply:
-		answer(f, ev, out, (*createWait).onReply, m)
-	case *event.DeleteTopicsReply:
-		answer(f, ev, out, (*deleteWait).onReply, m)
-	case *event.CreatePartitionsReply:
-		answer(f, ev, out, (*growWait).onReply, m)
-	case *event.AlterConfigsReply:
-		answer(f, ev, out, (*alterWait).onReply, m)
-	case *event.AlterPartitionReassignmentsReply:
-		answer(f, ev, out, (*reassignWait).onReply, m)
-	case *event.ElectLeadersReply:
-		answer(f, ev, out, (*electWait).onReply, m)
-	case *event.Decided:
-		answer(f, ev, out, (*clusterWait).onDecided, m)
-	case *event.DescribeQuorumReply:
-		answer(f, ev, out, (*clusterWait).onQuorum, m)
+		deliver(rt, ev, out, (*metadataWait).onCreated, m)
+	case event.ControllerReply:
+		deliver(rt, ev, out, (*controllerWait).onReply, m)
 	default:
-		invariant.Violated("F-0: a front was sent a message of type %T", ev.Body)
+		invariant.Violated("F-0: router got unexpected message %T", ev.Body)
 	}
 }
 
-// answer hands a message to the waiter of its ticket, if that still waits for such a message.
-func answer[W waiter, M event.Body](f *Router, ev *event.Event, out *event.Buf,
+// deliver passes m to its request's waiter. If the request is gone, it drops m and returns any buffers.
+func deliver[W waiter, M event.Body](rt *Router, ev *event.Event, out *event.Buf,
 	on func(W, *Router, *event.Event, M, *event.Buf), m M) {
-	parked, _ := f.room.Payload(ev.RequestID)
+	parked, _ := rt.purgatory.Payload(ev.RequestID)
 	w, ok := parked.(W)
 	if !ok {
-		out.Hit("front/late-message")
+		out.Hit("router/late-message")
 		if late, isData := ev.Body.(*event.ShardData); isData && len(late.Held) > 0 {
 			out.SendMachine(ev.From, ev.RequestID, &event.ReturnBuffers{Held: late.Held})
 		}
 		return
 	}
-	on(w, f, ev, m, out)
+	on(w, rt, ev, m, out)
 }
 
-// onImage adopts a newer image; the first one makes the broker ready.
-func (f *Router) onImage(now event.Time, im *metadata.Image, out *event.Buf) {
-	if f.image != nil && im.Offset() < f.image.Offset() {
-		invariant.Violated("F-4: image goes back from offset %d to %d", f.image.Offset(), im.Offset())
+// onImage adopts a new image. The first one makes the router ready.
+func (rt *Router) onImage(now event.Time, im *metadata.Image, out *event.Buf) {
+	if rt.image != nil && im.Offset() < rt.image.Offset() {
+		invariant.Violated("F-4: image offset decreased from %d to %d", rt.image.Offset(), im.Offset())
 	}
-	f.image = im
-	f.early.serve(f, now, out)
-	f.serveCaughtUp(now, out)
+	rt.image = im
+	rt.startup.serve(rt, now, out)
+	rt.serveCaughtUp(now, out)
 }
 
-// onConnClosed drops everything that the connection waits for.
-func (f *Router) onConnClosed(c event.ConnID, out *event.Buf) {
-	f.early.drop(c)
-	f.ahead.drop(c)
-	f.sessions.drop(c)
-	for _, left := range slices.Clone(f.room.Drop(c)) {
-		out.Hit("front/cancelled")
-		left.Payload.cancel(f, out)
+// onConnClosed drops the requests and fetch sessions of connection c.
+func (rt *Router) onConnClosed(c event.ConnID, out *event.Buf) {
+	rt.startup.drop(c)
+	rt.ahead.drop(c)
+	rt.sessions.drop(c)
+	for _, left := range slices.Clone(rt.purgatory.Drop(c)) {
+		out.Hit("router/cancelled")
+		left.Payload.cancel(rt, out)
 	}
 }
 
-// finish answers a parked request.
-func (f *Router) finish(t event.RequestID, body event.Body, out *event.Buf) {
-	if _, parked := f.room.Take(t); !parked {
-		invariant.Violated("F-1: request %d of connection %d is answered twice", t.Seq, t.Conn)
+// finish removes a request from the purgatory and sends its response.
+func (rt *Router) finish(t event.RequestID, body event.Body, out *event.Buf) {
+	if _, parked := rt.purgatory.Take(t); !parked {
+		invariant.Violated("F-1: second response to request %d of connection %d", t.Seq, t.Conn)
 	}
 	out.Reply(t, body)
 }
 
-// shard is the machine that holds a partition.
-func (f *Router) shard(i int) event.Machine {
+// shard returns the address of shard i.
+func (rt *Router) shard(i int) event.Machine {
 	return event.Machine{Role: event.RoleShard, Index: uint8(i)}
 }

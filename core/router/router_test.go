@@ -11,16 +11,17 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-// stage is a front between scripted shards and a scripted home. Its topic "a" has 8 partitions, spread over two shards.
-type stage struct {
-	t     *testing.T
-	front *Router
-	im    *metadata.Image
-	now   event.Time
-	out   event.Buf
-	sent  []event.Message // to other machines, not yet looked at
-	reply map[event.RequestID]event.Body
-	seq   uint64
+// fixture runs a router while the test plays the shards and the metadata manager. Topic "a" has 8 partitions, on two
+// shards by default.
+type fixture struct {
+	t      *testing.T
+	router *Router
+	im     *metadata.Image
+	now    event.Time
+	out    event.Buf
+	sent   []event.Message // messages that the test has not consumed yet
+	reply  map[event.RequestID]event.Body
+	seq    uint64
 }
 
 var topicA = event.UUID{0xa}
@@ -58,44 +59,44 @@ func partition(topic event.UUID, p int32, leader event.NodeID) *metadata.Partiti
 		ISR: []event.NodeID{1}, Leader: leader}
 }
 
-func newStage(t *testing.T) *stage {
+func newFixture(t *testing.T) *fixture {
 	t.Helper()
-	return newStageOf(t, 2)
+	return newFixtureWithShards(t, 2)
 }
 
-func newStageOf(t *testing.T, shards int) *stage {
+func newFixtureWithShards(t *testing.T, shards int) *fixture {
 	t.Helper()
 	s, err := metadata.NewSettings([]event.ConfigEntry{{Key: "fetch.max.bytes", Value: "5000"}}, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &stage{
+	return &fixture{
 		t: t, now: event.Second, reply: map[event.RequestID]event.Body{}, im: image(t),
-		front: New(Config{
+		router: New(Config{
 			Machine: event.Router0, Node: 1, Shards: shards, Settings: s, StartWait: 10 * event.Second, MaxParked: 3,
 			CreateWait: event.Second, IDWait: 5 * event.Second,
 		}),
 	}
 }
 
-// ready is a stage whose broker is ready.
-func ready(t *testing.T) *stage {
+// ready returns a fixture that has received its first image.
+func ready(t *testing.T) *fixture {
 	t.Helper()
-	s := newStage(t)
+	s := newFixture(t)
 	s.from(event.MetadataManager, event.RequestID{}, &event.ImageUpdate{Image: s.im})
 	return s
 }
 
-func (s *stage) step(ev event.Event) {
+func (s *fixture) step(ev event.Event) {
 	s.t.Helper()
 	ev.Now = s.now
 	s.out.Reset()
-	s.front.Step(&ev, &s.out)
+	s.router.Step(&ev, &s.out)
 	s.sent = s.out.TakeMessages(0, event.Router0, func(event.Machine) bool { return true }, s.sent)
 	for _, e := range s.out.Effects() {
 		switch {
 		case e.Op == event.OpReply && s.reply[e.RequestID] != nil:
-			s.t.Fatalf("F-1: ticket %v is answered twice", e.RequestID)
+			s.t.Fatalf("F-1: request %v got two responses", e.RequestID)
 		case e.Op == event.OpReply:
 			s.reply[e.RequestID] = e.Body
 		case e.Op == event.OpCloseConn:
@@ -104,25 +105,25 @@ func (s *stage) step(ev event.Event) {
 	}
 }
 
-func (s *stage) from(m event.Machine, t event.RequestID, body event.Body) {
+func (s *fixture) from(m event.Machine, t event.RequestID, body event.Body) {
 	s.t.Helper()
 	s.step(event.Event{Kind: event.KindMessage, From: m, RequestID: t, Body: body})
 	if _, update := body.(*event.ImageUpdate); !update {
 		return
 	}
-	said := len(s.sent) - 1
-	for ; said >= 0; said-- {
-		if _, adopted := s.sent[said].Body.(*event.ImageAdopted); adopted {
+	ack := len(s.sent) - 1
+	for ; ack >= 0; ack-- {
+		if _, adopted := s.sent[ack].Body.(*event.ImageAdopted); adopted {
 			break
 		}
 	}
-	if said < 0 || s.sent[said].To != m {
-		s.t.Fatal("K-3: a front does not say that it has adopted an image")
+	if ack < 0 || s.sent[ack].To != m {
+		s.t.Fatal("K-3: the router did not acknowledge the image")
 	}
-	s.sent = slices.Delete(s.sent, said, said+1)
+	s.sent = slices.Delete(s.sent, ack, ack+1)
 }
 
-func (s *stage) request(body event.Body) event.RequestID {
+func (s *fixture) request(body event.Body) event.RequestID {
 	s.t.Helper()
 	t := event.RequestID{Conn: 3, Seq: s.seq}
 	s.seq++
@@ -130,31 +131,31 @@ func (s *stage) request(body event.Body) event.RequestID {
 	return t
 }
 
-func (s *stage) later(d event.Time) {
+func (s *fixture) advance(d event.Time) {
 	s.t.Helper()
 	s.now += d
 	s.step(event.Event{Kind: event.KindTick})
 }
 
-// take gives the next message that the front sent, which must be of type M.
-func take[M event.Body](s *stage) (M, event.Message) {
+// take returns the router's next message, which must have type M.
+func take[M event.Body](s *fixture) (M, event.Message) {
 	s.t.Helper()
 	if len(s.sent) == 0 {
-		s.t.Fatal("the front said nothing")
+		s.t.Fatal("the router sent no message")
 	}
 	e := s.sent[0]
 	s.sent = s.sent[1:]
 	m, ok := e.Body.(M)
 	if !ok {
-		s.t.Fatalf("the front sent a %T", e.Body)
+		s.t.Fatalf("got a message of unexpected type %T", e.Body)
 	}
 	return m, e
 }
 
-func (s *stage) quiet() {
+func (s *fixture) expectNoMessages() {
 	s.t.Helper()
 	if len(s.sent) > 0 {
-		s.t.Fatalf("the front also sent a %T", s.sent[0].Body)
+		s.t.Fatalf("got an extra message of type %T", s.sent[0].Body)
 	}
 }
 
@@ -162,8 +163,8 @@ func shardOf(p int32) event.Machine {
 	return event.Machine{Role: event.RoleShard, Index: metadata.ShardOf(event.TP{Topic: topicA, Partition: p}, 2)}
 }
 
-// apart gives a partition of "a" on each of the two shards.
-func apart(t *testing.T) (zero, one int32) {
+// partitionPerShard returns one partition of "a" on each of the two shards.
+func partitionPerShard(t *testing.T) (zero, one int32) {
 	t.Helper()
 	zero, one = -1, -1
 	for p := range int32(8) {
@@ -179,16 +180,16 @@ func apart(t *testing.T) (zero, one int32) {
 	return zero, one
 }
 
-func TestProduce_AnswersAreAlignedWhateverTheOrderOfTheShards(t *testing.T) {
+func TestProduce_ResultsAreInRequestOrder(t *testing.T) {
 	s := ready(t)
-	zero, one := apart(t)
+	zero, one := partitionPerShard(t)
 	parts := []event.ProducePartition{
 		{Name: "a", Partition: one, Batch: []byte("1")},
 		{Name: "absent", Batch: []byte("x")},
 		{ID: topicA, Partition: zero, Batch: []byte("0")},
 		{ID: event.UUID{0xff}, Batch: []byte("x")},
 		{Name: "a", Partition: 8, Batch: []byte("x")},
-		{Name: "a", Partition: zero, Refused: event.CodeCorruptMessage, Reason: "rotten"},
+		{Name: "a", Partition: zero, Rejected: event.CodeCorruptMessage, Reason: "corrupt"},
 		{Name: "elsewhere", Batch: []byte("x")},
 	}
 	requestID := s.request(&event.Produce{Acks: -1, TimeoutMs: 30, Partitions: parts})
@@ -202,18 +203,18 @@ func TestProduce_AnswersAreAlignedWhateverTheOrderOfTheShards(t *testing.T) {
 			t.Fatalf("%+v went to %+v", m.Items[0], e.To)
 		}
 	}
-	s.quiet()
-	answer := func(m event.Machine, index int, base int64) {
+	s.expectNoMessages()
+	result := func(m event.Machine, index int, base int64) {
 		s.from(m, requestID, &event.ShardProduced{
 			Items: []event.ShardProduceItem{{Index: index}}, Results: []event.ProducePartitionReply{{BaseOffset: base,
 				LogStart: 5}},
 		})
 	}
-	answer(shardOf(one), 0, 100)
+	result(shardOf(one), 0, 100)
 	if s.reply[requestID] != nil {
-		t.Fatal("answered before the second shard")
+		t.Fatal("got a response before the second shard responded")
 	}
-	answer(shardOf(zero), 2, 200)
+	result(shardOf(zero), 2, 200)
 	reply := s.reply[requestID].(*event.ProduceReply)
 	got := reply.Partitions
 	want := []event.Code{
@@ -226,19 +227,20 @@ func TestProduce_AnswersAreAlignedWhateverTheOrderOfTheShards(t *testing.T) {
 			t.Errorf("partition %d: code %d, want %d", i, p.Code, want[i])
 		}
 		if p.Code != event.CodeNone && (p.BaseOffset != -1 || p.LogAppendTime != -1 || p.LogStart != -1) {
-			t.Errorf("partition %d has an offset beside its error: %+v", i, p)
+			t.Errorf("partition %d has both an error and an offset: %+v", i, p)
 		}
 	}
-	if got[0].BaseOffset != 100 || got[2].BaseOffset != 200 || got[5].Reason != "rotten" {
+	if got[0].BaseOffset != 100 || got[2].BaseOffset != 200 || got[5].Reason != "corrupt" {
 		t.Errorf("%+v", got)
 	}
-	if got[6].Leader != (event.Leader{Node: 2}) || got[1].Leader != nobody() {
+	if got[6].Leader != (event.Leader{Node: 2}) || got[1].Leader != event.UnknownLeader() {
 		t.Errorf("leader hints %+v and %+v", got[6].Leader, got[1].Leader)
 	}
-	if len(reply.Leaders) != 1 || reply.Leaders[0].Node != 2 || reply.Leaders[0].Host != "two" || reply.Leaders[0].Port != 9093 {
-		t.Errorf("the leader is at %+v", reply.Leaders)
+	if len(reply.Leaders) != 1 || reply.Leaders[0].Node != 2 || reply.Leaders[0].Host != "two" ||
+		reply.Leaders[0].Port != 9093 {
+		t.Errorf("got leader endpoints %+v, want broker 2 at two:9093", reply.Leaders)
 	}
-	answer(shardOf(zero), 2, 300) // late: dropped
+	result(shardOf(zero), 2, 300) // late: dropped
 }
 
 func TestProduce_InvalidAcksReachNoShard(t *testing.T) {
@@ -252,13 +254,13 @@ func TestProduce_InvalidAcksReachNoShard(t *testing.T) {
 			}
 		}
 	}
-	s.quiet()
+	s.expectNoMessages()
 }
 
-// fetching is a fetch of partitions zero and one, which lie on different shards.
-func (s *stage) fetching(maxWait, minBytes, maxBytes, partitionMax int32) (event.RequestID, []event.Machine) {
+// startFetch fetches two partitions on different shards.
+func (s *fixture) startFetch(maxWait, minBytes, maxBytes, partitionMax int32) (event.RequestID, []event.Machine) {
 	s.t.Helper()
-	zero, one := apart(s.t)
+	zero, one := partitionPerShard(s.t)
 	requestID := s.request(&event.Fetch{ReplicaID: -1, MaxWaitMs: maxWait, MinBytes: minBytes, MaxBytes: maxBytes,
 		Partitions: []event.FetchPartition{
 			{Name: "a", Partition: one, Offset: 10, CurrentEpoch: -1, MaxBytes: partitionMax},
@@ -267,22 +269,22 @@ func (s *stage) fetching(maxWait, minBytes, maxBytes, partitionMax int32) (event
 	return requestID, []event.Machine{shardOf(one), shardOf(zero)}
 }
 
-func (s *stage) watched(n int) {
+func (s *fixture) watched(n int) {
 	s.t.Helper()
 	for range n {
 		take[*event.ShardWatch](s)
 	}
-	s.quiet()
+	s.expectNoMessages()
 }
 
-func (s *stage) state(m event.Machine, t event.RequestID, index int, code event.Code, bytes int64) {
+func (s *fixture) state(m event.Machine, t event.RequestID, index int, code event.Code, bytes int64) {
 	s.t.Helper()
 	s.from(m, t, &event.ShardState{Items: []event.ShardFetchState{
-		{Index: index, Code: code, Bytes: bytes, HighWatermark: 77, LogStart: 7, Leader: nobody()},
+		{Index: index, Code: code, Bytes: bytes, HighWatermark: 77, LogStart: 7, Leader: event.UnknownLeader()},
 	}})
 }
 
-func (s *stage) data(m event.Machine, t event.RequestID, index int, pieces ...int) {
+func (s *fixture) data(m event.Machine, t event.RequestID, index int, pieces ...int) {
 	s.t.Helper()
 	r := event.FetchPartitionReply{HighWatermark: 88, LastStable: 88, LogStart: 8}
 	for _, n := range pieces {
@@ -293,12 +295,12 @@ func (s *stage) data(m event.Machine, t event.RequestID, index int, pieces ...in
 
 func TestFetch_WaitsForMinBytesOverAllShardsThenReads(t *testing.T) {
 	s := ready(t)
-	requestID, m := s.fetching(500, 100, 1000, 600)
+	requestID, m := s.startFetch(500, 100, 1000, 600)
 	s.watched(2)
 	s.state(m[0], requestID, 0, 0, 40)
 	s.state(m[1], requestID, 1, 0, 0)
 	s.state(m[0], requestID, 0, 0, 99)
-	s.quiet()
+	s.expectNoMessages()
 	s.state(m[1], requestID, 1, 0, 1)
 	for range 2 {
 		r, e := take[*event.ShardRead](s)
@@ -314,37 +316,37 @@ func TestFetch_WaitsForMinBytesOverAllShardsThenReads(t *testing.T) {
 			}
 		}
 	}
-	s.quiet()
-	s.state(m[1], requestID, 1, 0, 50) // late: the reading has begun
+	s.expectNoMessages()
+	s.state(m[1], requestID, 1, 0, 50) // ignored: the reads have started
 	s.data(m[1], requestID, 1, 100)
-	s.later(event.Second) // the wait's end is none of the reading's business
+	s.advance(event.Second) // max_wait does not apply to the reads
 	if s.reply[requestID] != nil {
-		t.Fatal("answered before the second shard")
+		t.Fatal("got a response before the second shard responded")
 	}
 	s.data(m[0], requestID, 0, 500)
 	got := s.reply[requestID].(*event.FetchReply).Partitions
 	if got[0].Bytes() != 500 || got[1].Bytes() != 100 || got[0].HighWatermark != 88 {
 		t.Errorf("%+v", got)
 	}
-	if s.front.NextDeadline() != event.Never {
-		t.Error("a deadline is left")
+	if s.router.NextDeadline() != event.Never {
+		t.Error("a deadline remains after the response")
 	}
 }
 
-func TestFetch_AnswersEmptyWhenTheWaitIsOver(t *testing.T) {
+func TestFetch_ReturnsEmptyAfterMaxWait(t *testing.T) {
 	s := ready(t)
-	requestID, m := s.fetching(500, 1, 1000, 600)
+	requestID, m := s.startFetch(500, 1, 1000, 600)
 	s.watched(2)
 	s.state(m[0], requestID, 0, 0, 0)
 	s.state(m[1], requestID, 1, 0, 0)
-	if s.front.NextDeadline() != s.now+500*event.Millisecond {
-		t.Fatalf("next deadline %d", s.front.NextDeadline())
+	if s.router.NextDeadline() != s.now+500*event.Millisecond {
+		t.Fatalf("next deadline %d", s.router.NextDeadline())
 	}
-	s.later(499 * event.Millisecond)
+	s.advance(499 * event.Millisecond)
 	if s.reply[requestID] != nil {
-		t.Fatal("answered too early")
+		t.Fatal("got a response before max_wait")
 	}
-	s.later(event.Millisecond)
+	s.advance(event.Millisecond)
 	for range 2 {
 		take[*event.ShardUnwatch](s)
 	}
@@ -355,9 +357,9 @@ func TestFetch_AnswersEmptyWhenTheWaitIsOver(t *testing.T) {
 	}
 }
 
-func TestFetch_AnErrorEndsTheWaitAtOnceAndTheOthersStillAnswer(t *testing.T) {
+func TestFetch_ErrorEndsWaitButOthersAreRead(t *testing.T) {
 	s := ready(t)
-	requestID, m := s.fetching(500, 1000, 1000, 600)
+	requestID, m := s.startFetch(500, 1000, 1000, 600)
 	s.watched(2)
 	s.state(m[0], requestID, 0, 0, 40)
 	s.state(m[1], requestID, 1, event.CodeOffsetOutOfRange, 0)
@@ -386,7 +388,7 @@ func TestFetch_AnErrorEndsTheWaitAtOnceAndTheOthersStillAnswer(t *testing.T) {
 
 func TestFetch_AnErrorThatComesWhileItWaitsEndsTheWait(t *testing.T) {
 	s := ready(t)
-	requestID, m := s.fetching(500, 1, 1000, 600)
+	requestID, m := s.startFetch(500, 1, 1000, 600)
 	s.watched(2)
 	s.state(m[0], requestID, 0, 0, 0)
 	s.state(m[1], requestID, 1, 0, 0)
@@ -399,7 +401,7 @@ func TestFetch_AnErrorThatComesWhileItWaitsEndsTheWait(t *testing.T) {
 
 func TestFetch_UnknownPartitionsDoNotDelayTheOthers(t *testing.T) {
 	s := ready(t)
-	zero, _ := apart(t)
+	zero, _ := partitionPerShard(t)
 	requestID := s.request(&event.Fetch{MaxWaitMs: 500, MinBytes: 1, MaxBytes: 1000, Partitions: []event.FetchPartition{
 		{Name: "absent", MaxBytes: 10}, {ID: event.UUID{0xff}, MaxBytes: 10}, {Name: "a", Partition: zero,
 			MaxBytes: 10}, {Name: "elsewhere", MaxBytes: 10},
@@ -418,7 +420,7 @@ func TestFetch_UnknownPartitionsDoNotDelayTheOthers(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	if r := s.request(&event.Fetch{MaxWaitMs: 500, MinBytes: 1}); s.reply[r] == nil {
-		t.Error("a fetch of nothing waits")
+		t.Error("an empty fetch got no immediate response")
 	}
 }
 
@@ -428,7 +430,7 @@ func TestFetch_Budgets(t *testing.T) {
 		max, partitionMax int32
 		there             [2]int64 // what the shards report
 		grants            [2]int64 // -1 for none
-		found             [2][]int // the pieces that they read
+		found             [2][]int // sizes of the slices that they read
 		got               [2]int
 	}{
 		"both fit": {1000, 600, [2]int64{100, 100}, [2]int64{600, 600},
@@ -449,7 +451,7 @@ func TestFetch_Budgets(t *testing.T) {
 			[2]int{300, 0}},
 	} {
 		s := ready(t)
-		requestID, m := s.fetching(0, 1, c.max, c.partitionMax)
+		requestID, m := s.startFetch(0, 1, c.max, c.partitionMax)
 		s.watched(2)
 		s.state(m[0], requestID, 0, 0, c.there[0])
 		s.state(m[1], requestID, 1, 0, c.there[1])
@@ -471,17 +473,17 @@ func TestFetch_Budgets(t *testing.T) {
 		}
 		reply := s.reply[requestID].(*event.FetchReply).Partitions
 		if got := [2]int{reply[0].Bytes(), reply[1].Bytes()}; got != c.got {
-			t.Errorf("%s: answered %v bytes, want %v", name, got, c.got)
+			t.Errorf("%s: got %v bytes, want %v", name, got, c.got)
 		}
 	}
 }
 
 func TestConnClosed_DropsWhatItWaitedFor(t *testing.T) {
 	s := ready(t)
-	fetch, m := s.fetching(500, 1, 1000, 600)
+	fetch, m := s.startFetch(500, 1, 1000, 600)
 	s.watched(2)
 	s.state(m[0], fetch, 0, 0, 0)
-	zero, _ := apart(t)
+	zero, _ := partitionPerShard(t)
 	produce := s.request(&event.Produce{Acks: 1, Partitions: []event.ProducePartition{{Name: "a", Partition: zero}}})
 	take[*event.ShardProduce](s)
 	create := s.request(&event.CreateTopics{TimeoutMs: 100})
@@ -492,34 +494,34 @@ func TestConnClosed_DropsWhatItWaitedFor(t *testing.T) {
 	for range 2 {
 		take[*event.ShardUnwatch](s)
 	}
-	told := map[event.RequestID]event.Machine{}
+	cancelled := map[event.RequestID]event.Machine{}
 	for range 2 {
-		_, e := take[*event.Forget](s)
-		told[e.RequestID] = e.To
+		_, e := take[*event.CancelRequest](s)
+		cancelled[e.RequestID] = e.To
 	}
-	if told[produce] != shardOf(zero) || told[create] != event.MetadataManager || len(told) != 2 {
-		t.Errorf("told to forget: %v", told)
+	if cancelled[produce] != shardOf(zero) || cancelled[create] != event.MetadataManager || len(cancelled) != 2 {
+		t.Errorf("got cancellations %v, want one for the produce and one for the create", cancelled)
 	}
-	s.quiet()
+	s.expectNoMessages()
 	s.state(m[1], fetch, 1, 0, 900)
 	s.from(shardOf(zero), produce, &event.ShardProduced{Items: make([]event.ShardProduceItem, 1),
 		Results: make([]event.ProducePartitionReply, 1)})
 	s.from(event.MetadataManager, create, &event.CreateTopicsReply{})
 	s.from(event.MetadataManager, event.RequestID{Seq: 1 << 63}, &event.PIDBlock{First: 0, Count: 10})
-	s.later(event.Second)
+	s.advance(event.Second)
 	for _, requestID := range []event.RequestID{fetch, produce, create, id} {
 		if s.reply[requestID] != nil {
-			t.Errorf("%v of a closed connection is answered", requestID)
+			t.Errorf("request %v got a response on a closed connection", requestID)
 		}
 	}
-	if s.front.room.Len() != 0 || s.front.NextDeadline() != event.Never {
-		t.Error("something is left of a closed connection")
+	if s.router.purgatory.Len() != 0 || s.router.NextDeadline() != event.Never {
+		t.Error("state remains for a closed connection")
 	}
 }
 
 func TestListOffsets_FansOut(t *testing.T) {
 	s := ready(t)
-	zero, one := apart(t)
+	zero, one := partitionPerShard(t)
 	requestID := s.request(&event.ListOffsets{Partitions: []event.ListOffsetsPartition{
 		{Name: "a", Partition: one, Timestamp: -1}, {Name: "absent"}, {Name: "a", Partition: zero, Timestamp: -2},
 	}})
@@ -540,9 +542,11 @@ func TestListOffsets_FansOut(t *testing.T) {
 
 func TestDeleteRecords_FansOut(t *testing.T) {
 	s := ready(t)
-	zero, one := apart(t)
+	zero, one := partitionPerShard(t)
 	requestID := s.request(&event.DeleteRecords{TimeoutMs: 30, Partitions: []event.DeleteRecordsPartition{
-		{Name: "a", Partition: one, Offset: 4}, {Name: "absent"}, {Name: "a", Partition: zero, Offset: event.HighWatermark},
+		{Name: "a", Partition: one, Offset: 4}, {Name: "absent"}, {
+			Name: "a", Partition: zero, Offset: event.HighWatermark,
+		},
 		{Name: "elsewhere"}, {Name: "__consumer_offsets"}, {Name: "a", Partition: 99},
 	}})
 	for range 2 {
@@ -598,10 +602,10 @@ func TestMetadata_ByNameByIDAndAll(t *testing.T) {
 	if none := ask(&event.Metadata{}); len(none.Topics) != 0 || len(none.Brokers) != 1 {
 		t.Errorf("%+v", none)
 	}
-	s.quiet()
+	s.expectNoMessages()
 }
 
-func TestMetadata_AutoCreateParksUntilHomeAnswersOrTheTimeIsOver(t *testing.T) {
+func TestMetadata_WaitsForAutoCreate(t *testing.T) {
 	s := ready(t)
 	req := &event.Metadata{AllowAutoCreate: true, Topics: []event.MetadataTopic{{Name: "n1"}, {Name: "a"},
 		{Name: "b d"}, {Name: "n2"}, {Name: "n1"}, {ID: event.UUID{0xff}}}}
@@ -613,7 +617,7 @@ func TestMetadata_AutoCreateParksUntilHomeAnswersOrTheTimeIsOver(t *testing.T) {
 	s.im = image(t, "n1")
 	s.from(event.MetadataManager, event.RequestID{}, &event.ImageUpdate{Image: s.im})
 	if s.reply[requestID] != nil {
-		t.Fatal("answered before home")
+		t.Fatal("got a response before auto-creation finished")
 	}
 	s.from(event.MetadataManager, requestID, &event.AutoCreated{Codes: []event.Code{0, event.CodePolicyViolation}})
 	var codes []event.Code
@@ -625,7 +629,7 @@ func TestMetadata_AutoCreateParksUntilHomeAnswersOrTheTimeIsOver(t *testing.T) {
 		t.Errorf("%v, want %v", codes, want)
 	}
 	slow := s.request(&event.Metadata{AllowAutoCreate: true, Topics: []event.MetadataTopic{{Name: "n3"}}})
-	s.later(event.Second)
+	s.advance(event.Second)
 	if r := s.reply[slow].(*event.MetadataReply); r.Topics[0].Code != event.CodeLeaderNotAvailable {
 		t.Errorf("%+v", r.Topics)
 	}
@@ -637,7 +641,7 @@ func TestInitProducerID_GivesEachIDOnce(t *testing.T) {
 	first, second := s.request(&event.InitProducerID{}), s.request(&event.InitProducerID{})
 	third := s.request(&event.InitProducerID{})
 	_, e := take[*event.PIDRequest](s)
-	s.quiet() // one block at a time
+	s.expectNoMessages() // one block at a time
 	s.from(event.MetadataManager, e.RequestID, &event.PIDBlock{First: 1000, Count: 2})
 	id := func(t event.RequestID) int64 { return s.reply[t].(*event.InitProducerIDReply).ProducerID }
 	if id(first) != 1000 || id(second) != 1001 || s.reply[third] != nil {
@@ -656,7 +660,7 @@ func TestInitProducerID_GivesEachIDOnce(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	slow := s.request(&event.InitProducerID{})
-	s.later(5 * event.Second)
+	s.advance(5 * event.Second)
 	if r := s.reply[slow].(*event.InitProducerIDReply); r.Code != event.CodeCoordinatorLoadInProgress {
 		t.Errorf("%+v", r)
 	}
@@ -667,18 +671,18 @@ func TestInitProducerID_GivesEachIDOnce(t *testing.T) {
 	}
 }
 
-func TestAdmin_HomeAnswersOrTheTimeIsOver(t *testing.T) {
+func TestAdmin_RelaysResponseOrTimesOut(t *testing.T) {
 	s := ready(t)
 	create := s.request(&event.CreateTopics{TimeoutMs: 100, Topics: []event.CreateTopic{{Name: "x"}}})
 	take[*event.CreateTopics](s)
 	want := &event.CreateTopicsReply{}
 	s.from(event.MetadataManager, create, want)
 	if s.reply[create] != want {
-		t.Error("home's answer is not the reply")
+		t.Error("the controller's response was not relayed")
 	}
 	remove := s.request(&event.DeleteTopics{TimeoutMs: 100, Topics: []event.MetadataTopic{{Name: "x"}}})
 	create = s.request(&event.CreateTopics{TimeoutMs: 100, Topics: []event.CreateTopic{{Name: "x"}}})
-	s.later(100 * event.Millisecond)
+	s.advance(100 * event.Millisecond)
 	if r := s.reply[remove].(*event.DeleteTopicsReply); len(r.Topics) != 1 ||
 		r.Topics[0].Code != event.CodeRequestTimedOut || r.Topics[0].Name != "x" {
 		t.Errorf("%+v", r)
@@ -698,7 +702,7 @@ func TestDescribeConfigs(t *testing.T) {
 		{Type: event.ResourceBroker, Name: "1", Keys: []string{"num.partitions"}}, {Type: event.ResourceBroker,
 			Name: "2", All: true},
 		{Type: event.ResourceBroker, Name: "", All: true}, {Type: 9, Name: "x", All: true},
-		{Type: event.ResourceBroker, Name: "01", All: true}, // a broker has one name
+		{Type: event.ResourceBroker, Name: "01", All: true}, // only the canonical ID is accepted
 	}})
 	r := s.reply[requestID].(*event.DescribeConfigsReply).Resources
 	codes := []event.Code{0, 0, event.CodeUnknownTopicOrPartition, event.CodeInvalidTopic, 0, event.CodeInvalidRequest,
@@ -736,30 +740,30 @@ func TestDescribeClusterAndFindCoordinator(t *testing.T) {
 }
 
 // F-4.
-func TestEarly_RequestsWaitAreServedInOrderOrTurnedAway(t *testing.T) {
-	s := newStage(t)
+func TestStartup_QueuesOrRejectsRequests(t *testing.T) {
+	s := newFixture(t)
 	a, b := s.request(&event.Metadata{All: true}), s.request(&event.DescribeCluster{})
 	s.step(event.Event{Kind: event.KindRequest, RequestID: event.RequestID{Conn: 4}, Body: &event.Metadata{}})
 	full := s.request(&event.Produce{Partitions: make([]event.ProducePartition, 2)})
 	if r := s.reply[full].(*event.ProduceReply); len(r.Partitions) != 2 ||
 		r.Partitions[1].Code != event.CodeNotLeaderOrFollower || r.Partitions[1].BaseOffset != -1 {
-		t.Errorf("turned away with %+v", r)
+		t.Errorf("full queue: got %+v, want NOT_LEADER_OR_FOLLOWER", r)
 	}
 	s.step(event.Event{Kind: event.KindConnClosed, RequestID: event.RequestID{Conn: 4}})
-	s.later(event.Second)
-	if s.reply[a] != nil || s.reply[b] != nil || s.front.Ready() {
-		t.Fatal("answered before the broker is ready")
+	s.advance(event.Second)
+	if s.reply[a] != nil || s.reply[b] != nil || s.router.Ready() {
+		t.Fatal("got a response before the broker was ready")
 	}
 	s.from(event.MetadataManager, event.RequestID{}, &event.ImageUpdate{Image: s.im})
-	if s.reply[a] == nil || s.reply[b] == nil || !s.front.Ready() || s.front.NextDeadline() != event.Never {
-		t.Fatal("not answered when the broker was ready")
+	if s.reply[a] == nil || s.reply[b] == nil || !s.router.Ready() || s.router.NextDeadline() != event.Never {
+		t.Fatal("queued requests were not served once the broker was ready")
 	}
 	if _, answered := s.reply[event.RequestID{Conn: 4}]; answered {
-		t.Error("a request of a closed connection is answered")
+		t.Error("got a response on a closed connection")
 	}
 }
 
-func TestEarly_EveryKindIsTurnedAwayInTime(t *testing.T) {
+func TestStartup_QueuedRequestsTimeOut(t *testing.T) {
 	for _, body := range []event.Body{
 		&event.Produce{Partitions: make([]event.ProducePartition,
 			1)}, &event.Fetch{Partitions: make([]event.FetchPartition, 1)},
@@ -767,14 +771,16 @@ func TestEarly_EveryKindIsTurnedAwayInTime(t *testing.T) {
 			1)}, &event.FindCoordinator{Keys: []string{"x"}}, &event.InitProducerID{},
 		&event.Metadata{}, &event.CreateTopics{}, &event.DeleteTopics{}, &event.DescribeConfigs{},
 		&event.DescribeCluster{}, &event.DeleteRecords{Partitions: make([]event.DeleteRecordsPartition, 1)},
-		&event.OffsetForLeaderEpoch{Partitions: make([]event.EpochPartition, 1)}, &event.DescribeTopicPartitions{All: true},
+		&event.OffsetForLeaderEpoch{Partitions: make([]event.EpochPartition, 1)}, &event.DescribeTopicPartitions{
+			All: true,
+		},
 	} {
-		s := newStage(t)
+		s := newFixture(t)
 		s.request(body)
-		if s.front.NextDeadline() != s.now+10*event.Second {
-			t.Fatalf("%T: next deadline %d", body, s.front.NextDeadline())
+		if s.router.NextDeadline() != s.now+10*event.Second {
+			t.Fatalf("%T: next deadline %d", body, s.router.NextDeadline())
 		}
-		s.later(10 * event.Second)
+		s.advance(10 * event.Second)
 		effects := s.out.Effects()
 		if len(effects) != 1 || effects[0].Op != event.OpReply && effects[0].Op != event.OpCloseConn {
 			t.Errorf("%T: %+v", body, effects)
@@ -782,22 +788,22 @@ func TestEarly_EveryKindIsTurnedAwayInTime(t *testing.T) {
 	}
 }
 
-func TestFront_BrokenLawsAreNamed(t *testing.T) {
-	for law, do := range map[string]func(*stage){
-		"F-4": func(s *stage) {
+func TestRouter_ViolationsNameTheInvariant(t *testing.T) {
+	for id, do := range map[string]func(*fixture){
+		"F-4": func(s *fixture) {
 			s.from(event.MetadataManager, event.RequestID{}, &event.ImageUpdate{Image: metadata.New(event.UUID{})})
 		},
-		"F-0": func(s *stage) { s.request(&event.ShardState{}) },
-		"F-3": func(s *stage) {
-			_, m := s.fetching(500, 1, 10, 10)
+		"F-0": func(s *fixture) { s.request(&event.ShardState{}) },
+		"F-3": func(s *fixture) {
+			_, m := s.startFetch(500, 1, 10, 10)
 			s.state(m[0], event.RequestID{Conn: 3}, 0, 0, 0)
 			s.data(m[0], event.RequestID{Conn: 3}, 0)
 		},
 	} {
 		func() {
 			defer func() {
-				if v, broken := recover().(invariant.Violation); !broken || !strings.HasPrefix(v.Text, law) {
-					t.Errorf("%s: %v", law, v)
+				if v, broken := recover().(invariant.Violation); !broken || !strings.HasPrefix(v.Text, id) {
+					t.Errorf("%s: %v", id, v)
 				}
 			}()
 			do(ready(t))

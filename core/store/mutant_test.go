@@ -11,30 +11,30 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// quitter turns the end of a test into a panic that the caller takes.
-type quitter struct{ testing.TB }
+// panicTB turns Fatalf into a panic that captureFailure recovers.
+type panicTB struct{ testing.TB }
 
-type quit string
+type fatalPanic string
 
-func (q quitter) Fatalf(format string, args ...any) { panic(quit(fmt.Sprintf(format, args...))) }
-func (q quitter) Helper()                           {}
-func (q quitter) Logf(string, ...any)               {}
+func (q panicTB) Fatalf(format string, args ...any) { panic(fatalPanic(fmt.Sprintf(format, args...))) }
+func (q panicTB) Helper()                           {}
+func (q panicTB) Logf(string, ...any)               {}
 
-// killed runs one seed and reports how it failed.
-func killed(t *testing.T, seed int64) string {
-	return failure(func() { crashOnce(quitter{t}, seed, 8) })
+// seedFailure runs one crash test seed and returns its failure, or "".
+func seedFailure(t *testing.T, seed int64) string {
+	return captureFailure(func() { runCrashSeed(panicTB{t}, seed, 8) })
 }
 
-// failure runs a test and reports how it failed.
-func failure(test func()) (reason string) {
+// captureFailure runs test and returns its failure, or "".
+func captureFailure(test func()) (reason string) {
 	defer func() {
 		switch r := recover().(type) {
 		case nil:
-		case quit:
+		case fatalPanic:
 			reason = string(r)
 		case invariant.Violation:
 			reason = r.Text
-		case runtime.Error: // the bug has led it where nobody else comes to
+		case runtime.Error: // a mutant can reach otherwise impossible states
 			reason = r.Error()
 		default:
 			panic(r)
@@ -50,64 +50,64 @@ func TestMutants_AreFoundByCrashes(t *testing.T) {
 		mutant.AckBeforeFlush, mutant.AckOutOfOrder, mutant.ReuseEarly,
 		mutant.TornTailAccepted, mutant.TornFrameReturns, mutant.CountVolatile,
 		mutant.RewriteUnjournaled, mutant.ReplayTwice, mutant.TrimEarly, mutant.AckBeforeDirect,
-		mutant.DirectRewrites, mutant.IndexOutlivesCut, mutant.IndexOfUnflushed,
-		mutant.OldGeneration, mutant.ImageOfLater,
+		mutant.DirectRewrites, mutant.IndexSurvivesTruncation, mutant.IndexOfUnflushed,
+		mutant.OldGeneration, mutant.CheckpointCapturedLate,
 	} {
 		mutant.Enable(c)
 		seed, reason := int64(0), ""
 		for ; seed < 400 && reason == ""; seed++ {
-			reason = killed(t, seed)
+			reason = seedFailure(t, seed)
 		}
 		if reason == "" {
-			t.Errorf("%v: not found in %d seeds", c, seed)
+			t.Errorf("%v survived %d seeds", c, seed)
 			continue
 		}
 		t.Logf("%v: seed %d: %.200s", c, seed-1, reason)
 	}
 }
 
-// Whoever destroys bytes before the proof is found by the walks that crash at each step of it; by chance, too seldom.
-func TestMutant_CutBeforeProvenIsFoundByWalks(t *testing.T) {
+// Random crashes rarely hit the window before a proof, so this test crashes at every step.
+func TestMutant_CutBeforeProvenIsKilled(t *testing.T) {
 	defer mutant.Enable(mutant.None)
-	mutant.Enable(mutant.CutBeforeProven)
+	mutant.Enable(mutant.TruncateBeforeProven)
 	for _, recovering := range []bool{false, true} {
 		reason := ""
-		for _, behind := range taken() {
+		for _, removal := range removalScenarios() {
 			for steps := 0; steps < 60 && reason == ""; steps++ {
-				reason = failure(func() { crashWhileTaken(quitter{t}, behind, steps, recovering) })
+				reason = captureFailure(func() { crashDuringRemoval(panicTB{t}, removal, steps, recovering) })
 			}
 		}
 		if reason == "" {
-			t.Errorf("recovering %t: not found", recovering)
+			t.Errorf("recovering %t: the mutant survived", recovering)
 		}
 		t.Logf("recovering %t: %.200s", recovering, reason)
 	}
 }
 
-// An index file from before a truncation is found by the walk that replaces the batches it speaks of.
-func TestMutant_IndexOutlivesCutIsFoundByWalks(t *testing.T) {
+// A stale index file is detected once the batches that it covers have been replaced.
+func TestMutant_IndexOutlivesCutIsKilled(t *testing.T) {
 	defer mutant.Enable(mutant.None)
-	mutant.Enable(mutant.IndexOutlivesCut)
+	mutant.Enable(mutant.IndexSurvivesTruncation)
 	for _, power := range []bool{false, true} {
 		reason, steps := "", 0
 		for ; steps < 200 && reason == ""; steps++ {
-			reason = failure(func() { crashWhileReplaced(quitter{t}, steps, power) })
+			reason = captureFailure(func() { crashWhileReplaced(panicTB{t}, steps, power) })
 		}
 		if reason == "" {
-			t.Errorf("power cut %t: not found", power)
+			t.Errorf("power loss %t: the mutant survived", power)
 		}
-		t.Logf("power cut %t, %d steps: %.200s", power, steps-1, reason)
+		t.Logf("power loss %t, %d steps: %.200s", power, steps-1, reason)
 	}
 }
 
 func TestMutant_PatchUnprovenIsFoundByAnotherLog(t *testing.T) {
 	defer mutant.Enable(mutant.None)
 	mutant.Enable(mutant.PatchUnproven)
-	if reason := failure(func() {
-		if err := patchOfAnother(scrubbed(quitter{t}, harms()["zeros"])); err != nil {
-			panic(quit(err.Error()))
+	if reason := captureFailure(func() {
+		if err := patchFromOtherLog(newScrubWorld(panicTB{t}, segmentFaults()["zeros"])); err != nil {
+			panic(fatalPanic(err.Error()))
 		}
 	}); reason == "" {
-		t.Error("not found")
+		t.Error("the mutant survived")
 	}
 }

@@ -15,11 +15,11 @@ import (
 //	v1   key type: 0 group, 1 transaction; error message, throttle time
 //	v2   no change in layout
 //	v3   flexible
-//	v4   several keys at once, answers in a list; the single fields are gone (KIP-699)
+//	v4   several keys at once, results in a list; the single fields are gone (KIP-699)
 //	v5   no change in layout
 //	v6   key type 2, share groups (KIP-932)
 //
-// A key that is there twice has one answer.
+// Duplicate keys get one result.
 func findCoordinator() handler {
 	return handler{
 		key:     kafka.KeyFindCoordinator,
@@ -29,24 +29,25 @@ func findCoordinator() handler {
 	}
 }
 
-// batchedVersion is the first with several keys.
+// batchedVersion is the first version that accepts several keys.
 const batchedVersion = 4
 
 func decodeFindCoordinator(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	req := p.request.(*kmsg.FindCoordinatorRequest)
-	req.CoordinatorKeys = questions(req.CoordinatorKeys, func(a, b *string) int { return strings.Compare(*a, *b) })
+	req.CoordinatorKeys = deduplicate(req.CoordinatorKeys, func(a, b *string) int { return strings.Compare(*a, *b) })
 	body := &event.FindCoordinator{Type: req.CoordinatorType, Keys: coordinatorKeys(req)}
 	if req.CoordinatorType < 0 || req.CoordinatorType > 2 || req.CoordinatorType == 2 && req.Version < 6 {
-		answers := make([]event.CoordinatorReply, len(body.Keys))
+		results := make([]event.CoordinatorReply, len(body.Keys))
 		for i, key := range body.Keys {
-			answers[i] = event.CoordinatorReply{
-				Code: event.CodeInvalidRequest, Reason: "there is no such type of coordinator", Key: key, Node: -1, Port: -1,
+			results[i] = event.CoordinatorReply{
+				Code: event.CodeInvalidRequest, Reason: "unknown coordinator type", Key: key, Node: -1,
+				Port: -1,
 			}
 		}
-		return nil, foundCoordinators(p, answers)
+		return nil, findCoordinatorResponse(p, results)
 	}
 	if len(body.Keys) == 0 {
-		return nil, foundCoordinators(p, nil)
+		return nil, findCoordinatorResponse(p, nil)
 	}
 	return body, nil
 }
@@ -59,23 +60,23 @@ func coordinatorKeys(req *kmsg.FindCoordinatorRequest) []string {
 }
 
 func encodeFindCoordinator(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
-	answers := as[*event.FindCoordinatorReply](p, reply).Coordinators
-	return p.reply(foundCoordinators(p, answers), len(answers))
+	results := as[*event.FindCoordinatorReply](p, reply).Coordinators
+	return p.reply(findCoordinatorResponse(p, results), len(results))
 }
 
-func foundCoordinators(p *Pending, answers []event.CoordinatorReply) kmsg.Response {
+func findCoordinatorResponse(p *Pending, results []event.CoordinatorReply) kmsg.Response {
 	req := p.request.(*kmsg.FindCoordinatorRequest)
-	p.aligned(len(answers), len(coordinatorKeys(req)))
+	p.checkCount(len(results), len(coordinatorKeys(req)))
 	resp := response(p, kmsg.NewPtrFindCoordinatorResponse)
 	if req.Version < batchedVersion {
-		r := &answers[0]
+		r := &results[0]
 		resp.ErrorCode, resp.ErrorMessage = int16(r.Code), text(r.Reason)
 		resp.NodeID, resp.Host, resp.Port = int32(r.Node), r.Host, r.Port
 		return resp
 	}
-	resp.Coordinators = make([]kmsg.FindCoordinatorResponseCoordinator, len(answers))
-	for i := range answers {
-		r, to := &answers[i], kmsg.NewFindCoordinatorResponseCoordinator()
+	resp.Coordinators = make([]kmsg.FindCoordinatorResponseCoordinator, len(results))
+	for i := range results {
+		r, to := &results[i], kmsg.NewFindCoordinatorResponseCoordinator()
 		to.Key, to.ErrorCode, to.ErrorMessage = r.Key, int16(r.Code), text(r.Reason)
 		to.NodeID, to.Host, to.Port = int32(r.Node), r.Host, r.Port
 		resp.Coordinators[i] = to

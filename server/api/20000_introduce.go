@@ -8,14 +8,14 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// Introduce (key 20000), version 0, between brokers: it is ours, and Kafka has none (docs/internals/protocol/brokers.md).
+// Introduce (key 20000), version 0, between brokers; a Highwater extension (docs/internals/protocol/brokers.md).
 //
 //	request  => node directory address cluster
-//	response => node directory address cluster [first]
-//	  first  => node directory address
+//	response => node directory address cluster [voter]
+//	  voter  => node directory address
 //	    node: int32, directory and cluster: uuid, address: compact string
 //
-// Each struct has tagged fields behind it, none so far.
+// Each struct ends with a tagged field section, currently empty.
 func introduce() handler {
 	return handler{
 		key:     kafka.KeyIntroduce,
@@ -25,30 +25,29 @@ func introduce() handler {
 		},
 		encode: func(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
 			r := &introduceResponse{Introduced: *as[*event.Introduced](p, reply)}
-			return p.reply(r, len(r.First))
+			return p.reply(r, len(r.BootstrapVoters))
 		},
+		senders: []sender{{
+			accepts: isType[*event.Introduce],
+			request: func(sent event.Body) kmsg.Request {
+				return &introduceRequest{Introduce: *sent.(*event.Introduce)}
+			},
+			parse: func(_ event.Body, resp kmsg.Response) event.Body { return &resp.(*introduceResponse).Introduced },
+		}},
 	}
 }
 
-func askIntroduce() asking {
-	return asking{
-		key:     kafka.KeyIntroduce,
-		request: func(asked event.Body) kmsg.Request { return &introduceRequest{Introduce: *asked.(*event.Introduce)} },
-		answer:  func(_ event.Body, resp kmsg.Response) event.Body { return &resp.(*introduceResponse).Introduced },
-	}
-}
+// introduceMessage implements the kmsg methods shared by the request and the response.
+type introduceMessage struct{}
 
-// ours is what messages of ours have in common with those of kmsg: one key, one version.
-type ours struct{}
-
-func (ours) Key() int16        { return int16(kafka.KeyIntroduce) }
-func (ours) MaxVersion() int16 { return 0 }
-func (ours) GetVersion() int16 { return 0 }
-func (ours) SetVersion(int16)  {}
-func (ours) IsFlexible() bool  { return true }
+func (introduceMessage) Key() int16        { return int16(kafka.KeyIntroduce) }
+func (introduceMessage) MaxVersion() int16 { return 0 }
+func (introduceMessage) GetVersion() int16 { return 0 }
+func (introduceMessage) SetVersion(int16)  {}
+func (introduceMessage) IsFlexible() bool  { return true }
 
 type introduceRequest struct {
-	ours
+	introduceMessage
 	event.Introduce
 }
 
@@ -74,7 +73,7 @@ func (m *introduceRequest) ReadFrom(p []byte) error {
 }
 
 type introduceResponse struct {
-	ours
+	introduceMessage
 	event.Introduced
 }
 
@@ -86,28 +85,28 @@ func (m *introduceResponse) AppendTo(dst []byte) []byte {
 	w := wire.NewWriter(dst)
 	writeVoter(w, &m.Self)
 	w.UUID(m.Cluster)
-	w.CompactArray(len(m.First))
-	for i := range m.First {
-		writeVoter(w, &m.First[i])
+	w.CompactArray(len(m.BootstrapVoters))
+	for i := range m.BootstrapVoters {
+		writeVoter(w, &m.BootstrapVoters[i])
 		w.Tags()
 	}
 	w.Tags()
 	return w.Bytes()
 }
 
-// leastVoter is the fewest bytes that a voter takes in a list.
-const leastVoter = 4 + 16 + 1 + 1
+// minVoterSize is the minimum encoded size of a voter in a list, in bytes.
+const minVoterSize = 4 + 16 + 1 + 1
 
 // ReadFrom implements kmsg.Response.
 func (m *introduceResponse) ReadFrom(p []byte) error {
 	r := wire.NewReader(p)
 	m.Self = readVoter(r)
 	m.Cluster = r.UUID()
-	if n := r.CompactArray(leastVoter); n > 0 {
-		m.First = make([]event.Voter, n)
+	if n := r.CompactArray(minVoterSize); n > 0 {
+		m.BootstrapVoters = make([]event.Voter, n)
 	}
-	for i := range m.First {
-		m.First[i] = readVoter(r)
+	for i := range m.BootstrapVoters {
+		m.BootstrapVoters[i] = readVoter(r)
 		r.SkipTags()
 	}
 	r.SkipTags()
@@ -121,5 +120,7 @@ func writeVoter(w *wire.Writer, v *event.Voter) {
 }
 
 func readVoter(r *wire.Reader) event.Voter {
-	return event.Voter{VoterID: event.VoterID{Node: event.NodeID(r.Int32()), Directory: r.UUID()}, Address: r.CompactString()}
+	return event.Voter{
+		VoterID: event.VoterID{Node: event.NodeID(r.Int32()), Directory: r.UUID()}, Address: r.CompactString(),
+	}
 }

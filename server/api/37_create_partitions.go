@@ -15,15 +15,20 @@ import (
 //	v0   validate only, explicit assignment of the new partitions
 //	v1   no change in layout
 //	v2   flexible
-//	v3   may answer THROTTLING_QUOTA_EXCEEDED (KIP-599): never does
+//	v3   allows THROTTLING_QUOTA_EXCEEDED (KIP-599), which is never returned
 //
-// A topic that is in the request twice is refused each time: which count was meant cannot be known.
+// Every occurrence of a duplicate topic is rejected, because the request is ambiguous.
 func createPartitions() handler {
 	return handler{
 		key:     kafka.KeyCreatePartitions,
 		request: func() kmsg.Request { return kmsg.NewPtrCreatePartitionsRequest() },
 		decode:  decodeCreatePartitions,
 		encode:  encodeCreatePartitions,
+		senders: []sender{{
+			accepts: isType[*event.CreatePartitions],
+			request: createPartitionsRequest,
+			parse:   parseCreatePartitionsResponse,
+		}},
 	}
 }
 
@@ -32,23 +37,24 @@ func decodeCreatePartitions(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	_, shared := duplicates(len(req.Topics), func(i, j int) int {
 		return strings.Compare(req.Topics[i].Topic, req.Topics[j].Topic)
 	})
-	n := p.placeItems(len(req.Topics), func(i int) bool { return marked(shared, i) })
+	n := p.indexItems(len(req.Topics), func(i int) bool { return marked(shared, i) })
 	if n == 0 {
-		return nil, createdPartitions(p, nil)
+		return nil, createPartitionsResponse(p, nil)
 	}
 	body := &event.CreatePartitions{
-		TimeoutMs: max(req.TimeoutMillis, 0), ValidateOnly: req.ValidateOnly, Topics: make([]event.GrowTopic, 0, n),
+		TimeoutMs: max(req.TimeoutMillis, 0), ValidateOnly: req.ValidateOnly,
+		Topics: make([]event.CreatePartitionsTopic, 0, n),
 	}
 	for i := range req.Topics {
-		if p.place(i) >= 0 {
-			body.Topics = append(body.Topics, growTopic(&req.Topics[i]))
+		if p.coreIndex(i) >= 0 {
+			body.Topics = append(body.Topics, createPartitionsTopic(&req.Topics[i]))
 		}
 	}
 	return body, nil
 }
 
-func growTopic(t *kmsg.CreatePartitionsRequestTopic) event.GrowTopic {
-	to := event.GrowTopic{Name: t.Topic, Count: t.Count}
+func createPartitionsTopic(t *kmsg.CreatePartitionsRequestTopic) event.CreatePartitionsTopic {
+	to := event.CreatePartitionsTopic{Name: t.Topic, Count: t.Count}
 	if t.Assignment == nil {
 		return to
 	}
@@ -63,33 +69,28 @@ func growTopic(t *kmsg.CreatePartitionsRequestTopic) event.GrowTopic {
 }
 
 func encodeCreatePartitions(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
-	return p.reply(createdPartitions(p, as[*event.CreatePartitionsReply](p, reply).Topics), len(p.places))
+	return p.reply(createPartitionsResponse(p, as[*event.CreatePartitionsReply](p, reply).Topics), len(p.coreIndexes))
 }
 
-func createdPartitions(p *Pending, answers []event.GrowTopicReply) kmsg.Response {
+func createPartitionsResponse(p *Pending, results []event.CreatePartitionsResult) kmsg.Response {
 	req := p.request.(*kmsg.CreatePartitionsRequest)
-	p.alignedPlaces(len(answers))
+	p.checkAcceptedCount(len(results))
 	resp := response(p, kmsg.NewPtrCreatePartitionsResponse)
 	resp.Topics = make([]kmsg.CreatePartitionsResponseTopic, len(req.Topics))
 	for i := range req.Topics {
-		answer := event.GrowTopicReply{Code: event.CodeInvalidRequest, Reason: "named more than once"}
-		if place := p.place(i); place >= 0 {
-			answer = answers[place]
+		result := event.CreatePartitionsResult{Code: event.CodeInvalidRequest, Reason: "duplicate topic in the request"}
+		if index := p.coreIndex(i); index >= 0 {
+			result = results[index]
 		}
 		to := kmsg.NewCreatePartitionsResponseTopic()
-		to.Topic, to.ErrorCode, to.ErrorMessage = req.Topics[i].Topic, int16(answer.Code), text(answer.Reason)
+		to.Topic, to.ErrorCode, to.ErrorMessage = req.Topics[i].Topic, int16(result.Code), text(result.Reason)
 		resp.Topics[i] = to
 	}
 	return resp
 }
 
-// askCreatePartitions hands a client's request on.
-func askCreatePartitions() asking {
-	return asking{key: kafka.KeyCreatePartitions, request: createPartitionsRequest, answer: createPartitionsAnswer}
-}
-
-func createPartitionsRequest(asked event.Body) kmsg.Request {
-	b, req := asked.(*event.CreatePartitions), kmsg.NewPtrCreatePartitionsRequest()
+func createPartitionsRequest(sent event.Body) kmsg.Request {
+	b, req := sent.(*event.CreatePartitions), kmsg.NewPtrCreatePartitionsRequest()
 	req.TimeoutMillis, req.ValidateOnly = b.TimeoutMs, b.ValidateOnly
 	for i := range b.Topics {
 		from, t := &b.Topics[i], kmsg.NewCreatePartitionsRequestTopic()
@@ -97,7 +98,7 @@ func createPartitionsRequest(asked event.Body) kmsg.Request {
 		if from.Assignment != nil {
 			t.Assignment = make([]kmsg.CreatePartitionsRequestTopicAssignment, len(from.Assignment))
 			for j, replicas := range from.Assignment {
-				t.Assignment[j].Replicas = numbers(replicas)
+				t.Assignment[j].Replicas = nodes(replicas)
 			}
 		}
 		req.Topics = append(req.Topics, t)
@@ -105,16 +106,20 @@ func createPartitionsRequest(asked event.Body) kmsg.Request {
 	return req
 }
 
-func createPartitionsAnswer(asked event.Body, answer kmsg.Response) event.Body {
-	resp := answer.(*kmsg.CreatePartitionsResponse)
-	named := func(t event.GrowTopic, r kmsg.CreatePartitionsResponseTopic) bool { return t.Name == r.Topic }
-	if !slices.EqualFunc(asked.(*event.CreatePartitions).Topics, resp.Topics, named) {
+func parseCreatePartitionsResponse(sent event.Body, result kmsg.Response) event.Body {
+	resp := result.(*kmsg.CreatePartitionsResponse)
+	named := func(t event.CreatePartitionsTopic, r kmsg.CreatePartitionsResponseTopic) bool {
+		return t.Name == r.Topic
+	}
+	if !slices.EqualFunc(sent.(*event.CreatePartitions).Topics, resp.Topics, named) {
 		return nil
 	}
-	r := &event.CreatePartitionsReply{Topics: make([]event.GrowTopicReply, len(resp.Topics))}
+	r := &event.CreatePartitionsReply{Topics: make([]event.CreatePartitionsResult, len(resp.Topics))}
 	for i := range resp.Topics {
 		from := &resp.Topics[i]
-		r.Topics[i] = event.GrowTopicReply{Code: event.Code(from.ErrorCode), Reason: value(from.ErrorMessage), Name: from.Topic}
+		r.Topics[i] = event.CreatePartitionsResult{
+			Code: event.Code(from.ErrorCode), Reason: value(from.ErrorMessage), Name: from.Topic,
+		}
 	}
 	return r
 }

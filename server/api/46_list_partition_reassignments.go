@@ -7,7 +7,7 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// ListPartitionReassignments (key 46), version 0, flexible (KIP-455). Its answer names only partitions that are on their way.
+// ListPartitionReassignments (key 46), version 0, flexible (KIP-455). The response lists only ongoing reassignments.
 func listPartitionReassignments() handler {
 	return handler{
 		key:     kafka.KeyListReassignments,
@@ -16,7 +16,7 @@ func listPartitionReassignments() handler {
 			req := p.request.(*kmsg.ListPartitionReassignmentsRequest)
 			body := &event.ListPartitionReassignments{All: req.Topics == nil}
 			for i := range req.Topics {
-				body.Partitions = named(body.Partitions, req.Topics[i].Topic, req.Topics[i].Partitions)
+				body.Partitions = appendPartitions(body.Partitions, req.Topics[i].Topic, req.Topics[i].Partitions)
 			}
 			return body, nil
 		},
@@ -25,7 +25,8 @@ func listPartitionReassignments() handler {
 }
 
 func encodeListReassignments(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
-	moving, resp := as[*event.ListPartitionReassignmentsReply](p, reply).Partitions, response(p, kmsg.NewPtrListPartitionReassignmentsResponse)
+	moving, resp := as[*event.ListPartitionReassignmentsReply](p, reply).Partitions,
+		response(p, kmsg.NewPtrListPartitionReassignmentsResponse)
 	for i := range moving {
 		from, n := &moving[i], len(resp.Topics)-1
 		if n < 0 || resp.Topics[n].Topic != from.Name {
@@ -35,8 +36,8 @@ func encodeListReassignments(_ *API, p *Pending, reply event.Body) (bufs [][]byt
 			n++
 		}
 		part := kmsg.NewListPartitionReassignmentsResponseTopicPartition()
-		part.Partition, part.Replicas = from.Partition, numbers(from.Replicas)
-		part.AddingReplicas, part.RemovingReplicas = numbers(from.Adding), numbers(from.Removing)
+		part.Partition, part.Replicas = from.Partition, nodes(from.Replicas)
+		part.AddingReplicas, part.RemovingReplicas = nodes(from.Adding), nodes(from.Removing)
 		resp.Topics[n].Partitions = append(resp.Topics[n].Partitions, part)
 	}
 	return p.reply(resp, len(moving))

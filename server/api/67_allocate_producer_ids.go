@@ -7,24 +7,25 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// AllocateProducerIds (key 67), version 0, between brokers (KIP-730): a PIDRequest that is handed on. The offset of its record is a tagged field
-// of ours.
+// AllocateProducerIds (key 67), version 0, between brokers (KIP-730). It carries a forwarded PIDRequest. A custom
+// tagged field in the response holds the metadata offset of the allocation.
 func allocateProducerIDs() handler {
 	return handler{
 		key:     kafka.KeyAllocateProducerIDs,
 		request: func() kmsg.Request { return kmsg.NewPtrAllocateProducerIDsRequest() },
 		decode:  decodeAllocateProducerIDs,
 		encode:  encodeAllocateProducerIDs,
+		senders: []sender{{
+			accepts: isForward[*event.PIDRequest],
+			request: allocateProducerIDsRequest,
+			parse:   parseAllocateProducerIDsResponse,
+		}},
 	}
 }
 
-func askAllocateProducerIDs() asking {
-	return asking{key: kafka.KeyAllocateProducerIDs, request: allocateProducerIDsRequest, answer: allocateProducerIDsAnswer}
-}
-
-func allocateProducerIDsRequest(asked event.Body) kmsg.Request {
+func allocateProducerIDsRequest(sent event.Body) kmsg.Request {
 	req := kmsg.NewPtrAllocateProducerIDsRequest()
-	req.BrokerID = int32(asked.(*event.Forward).Broker)
+	req.BrokerID = int32(sent.(*event.Forward).Broker)
 	return req
 }
 
@@ -44,8 +45,8 @@ func encodeAllocateProducerIDs(_ *API, p *Pending, reply event.Body) (bufs [][]b
 	return p.reply(resp, 0)
 }
 
-func allocateProducerIDsAnswer(_ event.Body, answer kmsg.Response) event.Body {
-	resp := answer.(*kmsg.AllocateProducerIDsResponse)
+func parseAllocateProducerIDsResponse(_ event.Body, result kmsg.Response) event.Body {
+	resp := result.(*kmsg.AllocateProducerIDsResponse)
 	offset, ok := taggedInt64(&resp.UnknownTags, tagOffset)
 	if !ok {
 		return nil

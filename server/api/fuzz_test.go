@@ -12,38 +12,38 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// One target for each API: a body in any version that is served goes the way that a client's does, and what comes back is
-// read by a client.
+// Each target decodes arbitrary request bodies of one API, in every supported version, and checks that a client can
+// parse the response.
 
-func FuzzProduce(f *testing.F)                 { feed(f, kafka.KeyProduce) }
-func FuzzFetch(f *testing.F)                   { feed(f, kafka.KeyFetch) }
-func FuzzListOffsets(f *testing.F)             { feed(f, kafka.KeyListOffsets) }
-func FuzzMetadata(f *testing.F)                { feed(f, kafka.KeyMetadata) }
-func FuzzFindCoordinator(f *testing.F)         { feed(f, kafka.KeyFindCoordinator) }
-func FuzzAPIVersions(f *testing.F)             { feed(f, kafka.KeyAPIVersions) }
-func FuzzCreateTopics(f *testing.F)            { feed(f, kafka.KeyCreateTopics) }
-func FuzzDeleteTopics(f *testing.F)            { feed(f, kafka.KeyDeleteTopics) }
-func FuzzDeleteRecords(f *testing.F)           { feed(f, kafka.KeyDeleteRecords) }
-func FuzzInitProducerID(f *testing.F)          { feed(f, kafka.KeyInitProducerID) }
-func FuzzOffsetForLeaderEpoch(f *testing.F)    { feed(f, kafka.KeyOffsetForLeaderEpoch) }
-func FuzzDescribeConfigs(f *testing.F)         { feed(f, kafka.KeyDescribeConfigs) }
-func FuzzAlterConfigs(f *testing.F)            { feed(f, kafka.KeyAlterConfigs) }
-func FuzzCreatePartitions(f *testing.F)        { feed(f, kafka.KeyCreatePartitions) }
-func FuzzIncrementalAlterConfigs(f *testing.F) { feed(f, kafka.KeyIncrementalAlterConfigs) }
-func FuzzElectLeaders(f *testing.F)            { feed(f, kafka.KeyElectLeaders) }
-func FuzzAlterReassignments(f *testing.F)      { feed(f, kafka.KeyAlterReassignments) }
-func FuzzListReassignments(f *testing.F)       { feed(f, kafka.KeyListReassignments) }
-func FuzzDescribeCluster(f *testing.F)         { feed(f, kafka.KeyDescribeCluster) }
-func FuzzDescribeQuorum(f *testing.F)          { feed(f, kafka.KeyDescribeQuorum) }
-func FuzzUpdateFeatures(f *testing.F)          { feed(f, kafka.KeyUpdateFeatures) }
-func FuzzDescribeTopicPartitions(f *testing.F) { feed(f, kafka.KeyDescribeTopicPartitions) }
-func FuzzAddRaftVoter(f *testing.F)            { feed(f, kafka.KeyAddRaftVoter) }
+func FuzzProduce(f *testing.F)                 { fuzzAPI(f, kafka.KeyProduce) }
+func FuzzFetch(f *testing.F)                   { fuzzAPI(f, kafka.KeyFetch) }
+func FuzzListOffsets(f *testing.F)             { fuzzAPI(f, kafka.KeyListOffsets) }
+func FuzzMetadata(f *testing.F)                { fuzzAPI(f, kafka.KeyMetadata) }
+func FuzzFindCoordinator(f *testing.F)         { fuzzAPI(f, kafka.KeyFindCoordinator) }
+func FuzzAPIVersions(f *testing.F)             { fuzzAPI(f, kafka.KeyAPIVersions) }
+func FuzzCreateTopics(f *testing.F)            { fuzzAPI(f, kafka.KeyCreateTopics) }
+func FuzzDeleteTopics(f *testing.F)            { fuzzAPI(f, kafka.KeyDeleteTopics) }
+func FuzzDeleteRecords(f *testing.F)           { fuzzAPI(f, kafka.KeyDeleteRecords) }
+func FuzzInitProducerID(f *testing.F)          { fuzzAPI(f, kafka.KeyInitProducerID) }
+func FuzzOffsetForLeaderEpoch(f *testing.F)    { fuzzAPI(f, kafka.KeyOffsetForLeaderEpoch) }
+func FuzzDescribeConfigs(f *testing.F)         { fuzzAPI(f, kafka.KeyDescribeConfigs) }
+func FuzzAlterConfigs(f *testing.F)            { fuzzAPI(f, kafka.KeyAlterConfigs) }
+func FuzzCreatePartitions(f *testing.F)        { fuzzAPI(f, kafka.KeyCreatePartitions) }
+func FuzzIncrementalAlterConfigs(f *testing.F) { fuzzAPI(f, kafka.KeyIncrementalAlterConfigs) }
+func FuzzElectLeaders(f *testing.F)            { fuzzAPI(f, kafka.KeyElectLeaders) }
+func FuzzAlterReassignments(f *testing.F)      { fuzzAPI(f, kafka.KeyAlterReassignments) }
+func FuzzListReassignments(f *testing.F)       { fuzzAPI(f, kafka.KeyListReassignments) }
+func FuzzDescribeCluster(f *testing.F)         { fuzzAPI(f, kafka.KeyDescribeCluster) }
+func FuzzDescribeQuorum(f *testing.F)          { fuzzAPI(f, kafka.KeyDescribeQuorum) }
+func FuzzUpdateFeatures(f *testing.F)          { fuzzAPI(f, kafka.KeyUpdateFeatures) }
+func FuzzDescribeTopicPartitions(f *testing.F) { fuzzAPI(f, kafka.KeyDescribeTopicPartitions) }
+func FuzzAddRaftVoter(f *testing.F)            { fuzzAPI(f, kafka.KeyAddRaftVoter) }
 
-// fuzzCodec keeps bombs small, and with them what decompression may take: net/kafka has a target for each codec.
+// fuzzCodec keeps decompression cheap. net/kafka fuzzes the codecs themselves.
 var fuzzCodec = kafka.Limits{Floor: 1 << 20, Inflated: 4 << 20, Window: 1 << 20}
 
-// feed feeds bodies of one API, in the version that the first byte picks.
-func feed(f *testing.F, key kafka.Key) {
+// fuzzAPI fuzzes one API. The first argument selects the version.
+func fuzzAPI(f *testing.F, key kafka.Key) {
 	row, _ := kafka.Lookup(key)
 	for v := row.Served; v <= row.Max; v++ {
 		f.Add(uint8(v-row.Served), example(key, v).AppendTo(nil))
@@ -51,40 +51,41 @@ func feed(f *testing.F, key kafka.Key) {
 	a := New(Config{Codec: fuzzCodec})
 	memory := fuzz.Memory{}
 	if key == kafka.KeyProduce {
-		memory.Floor = 16 << 20 // of decompression
+		memory.Floor = 16 << 20 // for decompression
 	}
 	f.Fuzz(func(t *testing.T, version uint8, body []byte) {
 		req := kmsg.RequestForKey(int16(key))
 		req.SetVersion(row.Served + int16(version)%(row.Max-row.Served+1))
 		frame := requestOf(req, body)
 		var out Outcome
-		memory.Judge(t, len(frame), func() { out = a.Decode(requestID, frame) })
-		if !one(out) {
+		memory.Check(t, len(frame), func() { out = a.Decode(requestID, frame) })
+		if !validOutcome(out) {
 			t.Fatalf("outcome %+v of %x", out, frame)
 		}
 		if out.Close {
 			return
 		}
 		if err := req.ReadFrom(body); err != nil {
-			t.Fatalf("v%d: %x is served, and kmsg cannot read it: %v", req.GetVersion(), body, err)
+			t.Fatalf("v%d: %x was accepted, but kmsg cannot decode it: %v", req.GetVersion(), body, err)
 		}
 		if again := a.Decode(requestID, requestOf(req, req.AppendTo(nil))); !reflect.DeepEqual(out.Body, again.Body) {
-			t.Fatalf("v%d: %x is %+v, and %+v once it was encoded again", req.GetVersion(), body, out.Body, again.Body)
+			t.Fatalf("v%d: %x decodes to %+v, but to %+v after re-encoding",
+				req.GetVersion(), body, out.Body, again.Body)
 		}
 		reply := out.Response
 		if out.Body != nil {
 			var closing bool
-			if reply, closing = a.Encode(out.Pending, newDice(uint64(len(frame))).answer(out.Body)); closing {
+			if reply, closing = a.Encode(out.Pending, newGenerator(uint64(len(frame))).reply(out.Body)); closing {
 				return
 			}
 		}
-		if len(reply) > 0 { // acks of 0 get none
+		if len(reply) > 0 { // acks=0 has no response
 			clientReads(t, req, bytes.Join(reply, nil))
 		}
 	})
 }
 
-// requestOf is a frame of req's key and version with that body.
+// requestOf returns a frame with req's key and version and the given body.
 func requestOf(req kmsg.Request, body []byte) []byte {
 	frame := binary.BigEndian.AppendUint16(nil, uint16(req.Key()))
 	frame = binary.BigEndian.AppendUint16(frame, uint16(req.GetVersion()))
@@ -96,7 +97,7 @@ func requestOf(req kmsg.Request, body []byte) []byte {
 	return append(frame, body...)
 }
 
-// FuzzFrame feeds whole frames of any key and version: an outcome, and the same again.
+// FuzzFrame checks that any frame yields a valid, deterministic outcome.
 func FuzzFrame(f *testing.F) {
 	f.Add([]byte{})
 	f.Add([]byte{0, 18, 0x7f, 0xff, 1, 2, 3, 4})
@@ -107,11 +108,12 @@ func FuzzFrame(f *testing.F) {
 	f.Fuzz(func(t *testing.T, frame []byte) {
 		first := serve(t, a, bytes.Clone(frame))
 		second := serve(t, New(Config{Codec: fuzzCodec}), bytes.Clone(frame))
-		if !reflect.DeepEqual(first.Body, second.Body) || !reflect.DeepEqual(first.Response, second.Response) || first.Reason != second.Reason {
+		if !reflect.DeepEqual(first.Body, second.Body) || !reflect.DeepEqual(first.Response, second.Response) ||
+			first.Reason != second.Reason {
 			t.Fatalf("%+v, then %+v", first, second)
 		}
 		if len(first.Response) == 1 && int(binary.BigEndian.Uint32(first.Response[0])) != len(first.Response[0])-4 {
-			t.Fatalf("answer %x", first.Response)
+			t.Fatalf("wrong length prefix in response %x", first.Response)
 		}
 	})
 }

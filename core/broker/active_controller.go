@@ -1,0 +1,280 @@
+package broker
+
+import (
+	"slices"
+
+	"github.com/highwater-log/highwater/core/controller"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/record"
+)
+
+// activeController is the state that a broker keeps while it leads the metadata quorum. It decides requests in
+// rounds, one round at a time, and starts a round only when the whole log is committed and applied.
+//
+//	requests --> queue --> round: decided on a draft image --> appended --> committed, applied --> responses
+type activeController struct {
+	controller  *controller.Controller
+	queue       []request
+	round       round
+	epoch       int32           // quorum epoch that this state belongs to; -1 if not the leader
+	sessions    []brokerSession // sorted by node ID
+	nextExpiry  event.Time      // earliest session expiry; 0 before the first check
+	checkVoters bool            // a heartbeat came from a broker whose directory is not a voter
+	previous    event.NodeID    // the previous active controller, if known
+	shutdowns   []event.NodeID  // brokers whose controlled shutdown starts in the next round
+	rebalancer  rebalancer
+}
+
+func (ac *activeController) nextDeadline() event.Time {
+	if ac.nextExpiry == 0 {
+		return event.Never
+	}
+	if ac.round.open {
+		return ac.nextExpiry
+	}
+	return min(ac.nextExpiry, ac.rebalancer.next)
+}
+
+// request is a request queued at the active controller.
+type request struct {
+	from      event.NodeID    // the requesting broker
+	requestID event.RequestID // ID of the inter-broker request, or of the local request
+	origin    event.Machine
+	body      event.Body
+}
+
+// round is a group of decisions that are committed together. At most one round is open, so no decision depends on an
+// earlier round that might fail to commit.
+type round struct {
+	open        bool
+	voterChange bool           // the round consists of a single voter change
+	waiting     []record.Batch // batches not yet appended
+	end         int64          // log end offset after the last appended batch
+	responses   []response
+}
+
+// response is held until its round is committed.
+type response struct {
+	request
+	reply event.ControllerReply
+}
+
+// roundSize limits the requests per round, to keep steps short.
+const roundSize = 64
+
+// runController starts or advances a round if this broker is the active controller. It reports whether it made
+// progress.
+func (mm *metadataManager) runController(out *event.Buf) bool {
+	d := &mm.active
+	epoch, leads := mm.log.Leads()
+	if !leads {
+		epoch = -1
+	}
+	epochChanged := epoch != d.epoch
+	if mutant.Enabled(mutant.StaleController) {
+		epochChanged = false
+		if leads {
+			d.epoch = epoch
+		}
+	}
+	if epochChanged {
+		mm.resetController(epoch, event.CodeRequestTimedOut,
+			"the active controller changed before the request was committed; it may still take effect", out)
+	}
+	if !leads {
+		return false
+	}
+	if d.round.open {
+		return mm.commitRound(out)
+	}
+	if mm.image.Offset()+1 != mm.log.End() || mm.image.Epoch() != epoch {
+		return false
+	}
+	draft, r := mm.image, round{open: true, end: mm.log.End()}
+	stage := func(records []metadata.Record) {
+		draft = controller.Draft(draft, records)
+		r.waiting = append(r.waiting, mm.buildBatches(records)...)
+	}
+	for _, change := range mm.checkSessions(out) {
+		stage(d.controller.Fence(draft, change.node, change.fence))
+	}
+	for _, n := range d.shutdowns {
+		stage(d.controller.BeginControlledShutdown(draft, n))
+	}
+	d.shutdowns = nil
+	if records := mm.rebalanceLeaders(draft, out); len(records) > 0 {
+		stage(records)
+	}
+	if len(r.waiting) == 0 && mm.startVoterChange(out) {
+		return true
+	}
+	n := min(len(d.queue), roundSize)
+	if i := slices.IndexFunc(d.queue[:n], func(q request) bool { return changesVoters(q.body) }); i >= 0 {
+		n = i
+	}
+	for _, q := range d.queue[:n] {
+		records, reply := mm.decideOne(draft, &q, out)
+		stage(records)
+		r.responses = append(r.responses, response{q, reply})
+	}
+	if n == 0 && len(r.waiting) == 0 {
+		return false
+	}
+	if len(r.waiting) == 0 && len(mm.quorum) > 1 {
+		// A deposed leader could reject requests based on a stale image. Committing a no-op proves leadership.
+		out.Hit("broker/refusals-committed")
+		stage([]metadata.Record{&metadata.NoOpRecord{}})
+	}
+	d.queue = slices.Delete(d.queue, 0, n)
+	d.round = r
+	return true
+}
+
+// resetController discards the state of the previous epoch. Requests in the open round fail with code, because their
+// outcome is unknown, unless the round is already committed, as when a leader resigns after removing itself from the
+// voters.
+func (mm *metadataManager) resetController(epoch int32, code event.Code, reason string, out *event.Buf) {
+	d := &mm.active
+	done := d.round.open && len(d.round.waiting) == 0 && mm.log.Committed(d.epoch, d.round.end)
+	for _, a := range d.round.responses {
+		if done {
+			mm.respond(&a, d.round.end-1, out)
+			continue
+		}
+		a.reply.Fail(event.Failure{Code: code, Reason: reason})
+		mm.respond(&a, -1, out)
+	}
+	for _, q := range d.queue {
+		mm.rejectNotController(&q, out)
+	}
+	d.queue, d.round, d.sessions, d.epoch, d.nextExpiry, d.checkVoters = nil, round{}, nil, epoch, 0, false
+	d.shutdowns, d.rebalancer = nil, rebalancer{}
+	if mm.phase == registering && !mm.registration.committed {
+		mm.registration.next = mm.now
+	}
+}
+
+// decideOne decides one request against im. It returns the records to append and the response to send once they are
+// committed.
+func (mm *metadataManager) decideOne(
+	im *metadata.Image, q *request, out *event.Buf,
+) ([]metadata.Record, event.ControllerReply) {
+	c := mm.active.controller
+	if req, ok := q.body.(event.Rejectable); ok && req.Descriptor().NeedsSpace && mm.store.Full() {
+		out.Hit("broker/creation-refused-full")
+		return nil, req.ErrorReply(event.Failure{
+			Code:   event.CodeKafkaStorageError, // retriable (DISK7)
+			Reason: "the file system of the data directory is full; nothing was created",
+		}).(event.ControllerReply)
+	}
+	// These requests need the state of the quorum or of broker sessions. All others depend only on the image.
+	switch req := q.body.(type) {
+	case *event.RegisterBroker:
+		records, reply := c.Register(im, req)
+		switch s := mm.active.session(req.Broker, mm.now); {
+		case reply.Code == event.CodeNone:
+			s.lastSeen, s.contacted, s.gone = mm.now, true, false
+		case reply.Code == event.CodeDuplicateBrokerRegistration && !mm.confirmDuplicate(s, req.Incarnation):
+			reply.Code = event.CodeBrokerIDNotRegistered
+		}
+		return records, reply
+	case *event.AddVoter, *event.RemoveVoter: // applied by startVoterChange
+		return nil, &event.AdminReply{}
+	case *event.DescribeQuorum:
+		return nil, mm.describeQuorum()
+	}
+	records, reply := c.Decide(im, q.from, q.body)
+	if reply == nil {
+		invariant.Violated("K-3: no controller handler for %T", q.body)
+	}
+	return records, reply
+}
+
+// commitRound appends the open round's remaining batches, and sends its responses once the image includes them all.
+func (mm *metadataManager) commitRound(out *event.Buf) bool {
+	r := &mm.active.round
+	for len(r.waiting) > 0 {
+		if !mm.log.Append(r.waiting[0], out) {
+			out.Hit("broker/metadata-no-space")
+			return false
+		}
+		r.waiting, r.end = r.waiting[1:], mm.log.End()
+	}
+	if mm.image.Offset()+1 < r.end {
+		return false
+	}
+	done := *r
+	*r = round{}
+	for i := range done.responses {
+		mm.respond(&done.responses[i], done.end-1, out)
+	}
+	return true
+}
+
+// respond sends the response to a request whose last record is at offset (-1 if none or unknown). A remote broker
+// gets it immediately; a local router gets it once that offset is published.
+func (mm *metadataManager) respond(a *response, offset int64, out *event.Buf) {
+	switch {
+	case a.from == mm.node && a.origin == event.MetadataManager: // this broker's own registration
+		mm.onRegistered(asRegistrationReply(a.reply, offset), out)
+	case a.from == mm.node:
+		mm.held = append(mm.held, heldResponse{
+			localRequest: localRequest{from: a.origin, requestID: a.requestID}, reply: a.reply, offset: offset,
+		})
+	default:
+		if r := asRegistrationReply(a.reply, offset); r != nil {
+			out.Reply(a.requestID, r)
+			return
+		}
+		out.Reply(a.requestID, &event.Forwarded{Offset: offset, Reply: a.reply})
+	}
+}
+
+// asRegistrationReply returns reply with its Offset set if it is a registration response, and nil otherwise.
+func asRegistrationReply(reply event.Body, offset int64) *event.RegisterBrokerReply {
+	r, ok := reply.(*event.RegisterBrokerReply)
+	if ok {
+		r.Offset = offset
+	}
+	return r
+}
+
+// rejectNotController handles a request that was not processed because this broker is not the active controller.
+// Local requests are queued for retry; remote ones get NOT_CONTROLLER.
+func (mm *metadataManager) rejectNotController(q *request, out *event.Buf) {
+	if q.from == mm.node {
+		if q.origin != event.MetadataManager { // registration has its own retry
+			mm.submit(q.origin, q.requestID, q.body.(event.Request))
+		}
+		return
+	}
+	if _, ok := q.body.(*event.RegisterBroker); ok {
+		out.Reply(q.requestID, &event.RegisterBrokerReply{Code: event.CodeNotController, Epoch: -1})
+		return
+	}
+	out.Reply(q.requestID, &event.Forwarded{Code: event.CodeNotController, Offset: -1})
+}
+
+// buildBatches packs records into as few batches as possible. The records of one request always fit in one batch and
+// so commit atomically; only a registration may need more.
+func (mm *metadataManager) buildBatches(records []metadata.Record) []record.Batch {
+	var out []record.Batch
+	w := record.NewBuilder()
+	for _, r := range records {
+		value := metadata.Append(nil, r)
+		if w.Count() > 0 && w.Size()+len(value)+recordOverhead > mm.maxBatch {
+			out = append(out, w.Build())
+		}
+		w.Add(mm.wall, nil, value)
+	}
+	if w.Count() > 0 {
+		out = append(out, w.Build())
+	}
+	return out
+}
+
+// recordOverhead is the maximum encoded size of a record excluding its value, in bytes.
+const recordOverhead = 16

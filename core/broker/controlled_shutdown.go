@@ -1,0 +1,138 @@
+package broker
+
+import (
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/quorum"
+)
+
+// Controlled shutdown: a cluster member keeps serving until its leaderships have moved, so that clients do not have
+// to wait for a dead leader to be detected.
+//
+//	this broker                                active controller
+//	  | --BrokerHeartbeat{WantShutdown}--------> |   elects new leaders, removes the broker from all ISRs
+//	  | <----------------------metadata log----- |
+//	  |   shards and routers apply the change and redirect clients
+//	  | --BrokerHeartbeat{WantShutdown}--------> |   fences the broker
+//	  |   shards stop
+//
+// Without a controller, the broker stops after a timeout, or immediately if a majority of voters is unreachable. When
+// several brokers shut down together, the quorum leader goes last.
+
+// advanceControlledShutdown requests the leadership transfer and stops the shards once it is done or cannot be done
+// (K-9). It reports whether it made progress.
+func (mm *metadataManager) advanceControlledShutdown(out *event.Buf) bool {
+	if late := mm.now >= mm.shutdownDeadline || mm.quorumUnreachable(); late || mm.handoverComplete() {
+		if late {
+			out.Hit("broker/shutdown-unconfirmed")
+		}
+		mm.stopShards(out)
+		return true
+	}
+	if mm.now < mm.heartbeats.next {
+		return false
+	}
+	mm.heartbeats.next = mm.now + mm.times.heartbeat/5
+	_, leads := mm.log.Leads()
+	switch leader := mm.log.Leader().Node; {
+	case leads && !isInactive(mm.image.Broker(mm.node)):
+		mm.active.queueShutdown(mm.node)
+		return true
+	case !leads && leader != event.NoNode:
+		b := mm.newHeartbeat()
+		b.WantShutdown = !isInactive(mm.image.Broker(mm.node)) // announceShutdown sends the second request
+		mm.log.SendRequest(leader, b, out)
+	}
+	return false
+}
+
+// announceShutdown sends a final heartbeat and resigns quorum leadership, so that neither fencing nor the election
+// has to wait for a timeout.
+func (mm *metadataManager) announceShutdown(out *event.Buf) {
+	if len(mm.quorum) <= 1 {
+		return
+	}
+	_, leads := mm.log.Leads()
+	if leader := mm.log.Leader().Node; mm.phase == serving && !leads && leader != event.NoNode {
+		b := mm.newHeartbeat()
+		b.WantShutdown = true
+		mm.log.SendRequest(leader, b, out)
+	}
+	mm.log.Resign(mm.now, out)
+}
+
+// trackReachability updates the list of unreachable peers from the result of a request.
+func (mm *metadataManager) trackReachability(ev *event.Event) {
+	i := slices.Index(mm.unreachable, ev.Peer)
+	switch gone := ev.Body == nil && ev.Status == event.StatusNotFound; {
+	case gone && i < 0:
+		mm.unreachable = append(mm.unreachable, ev.Peer)
+	case ev.Body != nil && i >= 0:
+		mm.unreachable = slices.Delete(mm.unreachable, i, i+1)
+	}
+}
+
+// quorumUnreachable reports whether fewer than a majority of the voters are reachable.
+func (mm *metadataManager) quorumUnreachable() bool {
+	reachable, voters := 0, mm.log.Voters()
+	for _, v := range voters {
+		if !slices.Contains(mm.unreachable, v.Node) {
+			reachable++
+		}
+	}
+	return reachable < quorum.Majority(len(voters))
+}
+
+// isInactive reports whether b is fenced or in controlled shutdown.
+func isInactive(b *metadata.Broker) bool { return b.InControlledShutdown || b.Fenced }
+
+// handoverComplete reports whether all local state machines know the new leaders. The active controller also waits
+// for other brokers' controlled shutdowns.
+func (mm *metadataManager) handoverComplete() bool {
+	p := &mm.publisher
+	if p.stage != published || p.image != mm.image || !isInactive(p.image.Broker(mm.node)) {
+		return false
+	}
+	if _, leads := mm.log.Leads(); !leads {
+		return true
+	}
+	for b := range p.image.Brokers() {
+		if b.Node != mm.node && b.InControlledShutdown && !b.Fenced && !mm.active.session(b.Node, mm.now).gone {
+			return false
+		}
+	}
+	return !mm.active.round.open && len(mm.active.shutdowns) == 0
+}
+
+// nextShutdownDeadline returns when controlled shutdown times out, or Never if it is not in progress.
+func (mm *metadataManager) nextShutdownDeadline() event.Time {
+	if mm.shutdownDeadline == 0 || mm.phase != serving {
+		return event.Never
+	}
+	return mm.shutdownDeadline
+}
+
+// onHeartbeat handles a heartbeat on the controller. WantShutdown from an active broker starts its controlled
+// shutdown; from an inactive one it means that the broker is exiting.
+func (mm *metadataManager) onHeartbeat(from event.ConnID, b *event.BrokerHeartbeat) *event.BrokerHeartbeatReply {
+	known := mm.image.Broker(b.Broker)
+	if _, leads := mm.log.Leads(); !leads || !b.WantShutdown || known == nil || known.Epoch != b.Epoch {
+		return mm.renewSession(from, b)
+	}
+	heartbeat := *b
+	if heartbeat.WantShutdown = isInactive(known); !heartbeat.WantShutdown {
+		mm.active.queueShutdown(b.Broker)
+	}
+	reply := mm.renewSession(from, &heartbeat)
+	reply.ShouldShutdown = isInactive(known)
+	return reply
+}
+
+// queueShutdown schedules broker n's controlled shutdown for the next round.
+func (ac *activeController) queueShutdown(n event.NodeID) {
+	if !slices.Contains(ac.shutdowns, n) {
+		ac.shutdowns = append(ac.shutdowns, n)
+	}
+}

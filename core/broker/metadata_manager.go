@@ -1,0 +1,255 @@
+package broker
+
+import (
+	"github.com/highwater-log/highwater/core/controller"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/lifecycle"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/metalog"
+	"github.com/highwater-log/highwater/core/rand"
+	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/store"
+)
+
+// phase is the metadata manager's stage in startup or shutdown.
+type phase uint8
+
+const (
+	opening            phase = iota // opening the metadata store
+	discovering                     // discovering or bootstrapping the cluster
+	savingIdentity                  // persisting the cluster and node IDs
+	catchingUp                      // catching up on the metadata log while the shards recover
+	savingIncarnations              // persisting the shards' incarnations (K-8)
+	registering                     // registering with the active controller
+	serving                         // serving requests
+	stopping                        // stopping the shards, then the metadata store
+)
+
+// metadataManager is the state machine that owns this broker's replica of the metadata log, its metadata image and
+// its registration. While it leads the quorum it also acts as the active controller.
+type metadataManager struct {
+	node        event.NodeID
+	incarnation event.UUID
+	cluster     event.UUID // the proposed ID until the directory has one
+	quorum      []event.Voter
+	times       quorumTimes
+	rng         *rand.Source
+	settings    *metadata.Settings
+	maxBatch    int // maximum size of a metadata batch in bytes
+	shards      int
+	// snapshotBytes is Config.SnapshotBytes.
+	snapshotBytes int64
+
+	lifecycle *lifecycle.Lifecycle
+	store     *store.Store
+	now       event.Time
+	wall      int64
+
+	phase       phase
+	awaitedSave uint64 // the hard state save that the current phase waits for
+	discovery   discovery
+	log         *metalog.Log
+	requestSeq  uint64 // sequence number of the last request to another broker
+	image       *metadata.Image
+	loader      snapshotLoader
+	snapshot    snapshotWriter
+	moreWork    bool   // work remains; request an immediate tick
+	readOnly    bool   // the metadata log accepts no more appends
+	damaged     bool   // the log had corrupt ranges at the last check
+	repairs     uint64 // number of times that corruption was repaired
+
+	ready            []*event.ShardReady // by shard; nil until recovered
+	stopped          []bool              // by shard
+	registration     registration
+	heartbeats       heartbeatTimer
+	shutdownDeadline event.Time         // end of controlled shutdown; 0 until it starts
+	unreachable      []event.NodeID     // peers found not listening during controlled shutdown
+	pending          []localRequest     // local requests waiting for a controller
+	forwarded        []forwardedRequest // local requests sent to a remote controller
+	active           activeController   // used only while this broker leads the quorum
+	held             []heldResponse     // responses waiting for their records to be published
+	publisher        publisher
+}
+
+func newMetadataManager(cfg *Config, settings *metadata.Settings) *metadataManager {
+	s := cfg.Metadata
+	s.Machine, s.NewDerived = event.MetadataManager, metalog.NewControlState
+	limit := int(maxBatch(&s))
+	return &metadataManager{
+		node: cfg.Node, incarnation: cfg.Incarnation, cluster: cfg.Cluster, quorum: cfg.Quorum,
+		times: cfg.quorumTimes(),
+		rng:   rand.New(cfg.Rand.Uint64()), settings: settings, maxBatch: limit, shards: len(cfg.Shards),
+		snapshotBytes: cfg.SnapshotBytes,
+		lifecycle: lifecycle.New(lifecycle.Identity{
+			Node: cfg.Node, Incarnation: cfg.Incarnation, Endpoints: cfg.Endpoints, Rack: cfg.Rack,
+			Shards: len(cfg.Shards),
+		}),
+		active: activeController{previous: event.NoNode, controller: controller.New(controller.Config{
+			Node: cfg.Node, Settings: settings, Rand: cfg.Rand, MaxBytes: limit - record.HeaderSize,
+			MaxPartitions: cfg.MaxPartitions,
+			MaxTopics:     cfg.MaxTopics, MinISR: cfg.minISR(),
+		})},
+		registration: registration{next: event.Never}, heartbeats: heartbeatTimer{next: event.Never},
+		store:   store.New(s),
+		ready:   make([]*event.ShardReady, len(cfg.Shards)),
+		stopped: make([]bool, len(cfg.Shards)),
+	}
+}
+
+// Step applies one event.
+func (mm *metadataManager) Step(ev *event.Event, out *event.Buf) {
+	mm.now, mm.wall = ev.Now, ev.Wall
+	switch ev.Kind {
+	case event.KindStart:
+		mm.store.Open(ev.Now, out)
+	case event.KindTick:
+		mm.store.OnTick(ev.Now, out)
+	case event.KindIODone:
+		mm.store.OnIO(ev, out)
+	case event.KindStop:
+		mm.beginShutdown(out)
+	case event.KindMessage:
+		mm.onMessage(ev, out)
+	case event.KindRequest:
+		mm.onPeerRequest(ev, out)
+	case event.KindResponse:
+		mm.onPeerResponse(ev, out)
+	case event.KindConnClosed:
+		mm.onConnClosed(ev.RequestID.Conn)
+	default:
+		invariant.Violated("K-4: metadata manager got unexpected event kind %d", ev.Kind)
+	}
+	mm.poll(out)
+	if !ev.More {
+		mm.store.EndTurn(ev.Now, out)
+		mm.poll(out)
+	}
+}
+
+// onMessage handles a message from a local router or shard.
+func (mm *metadataManager) onMessage(ev *event.Event, out *event.Buf) {
+	switch m := ev.Body.(type) {
+	case *event.ShardReady:
+		mm.ready[ev.From.Index] = m
+	case *event.ShardStopped:
+		mm.stopped[ev.From.Index] = true
+	case *event.ShardAssigned, *event.ImageAdopted:
+		mm.publisher.onAck(ev.From)
+	case *event.AlterPartition:
+		if me := mm.image.Broker(mm.node); me != nil {
+			m.Broker, m.Epoch = mm.node, me.Epoch
+		}
+		mm.submit(ev.From, ev.RequestID, m)
+	case *event.CancelRequest:
+		mm.cancelRequest(ev.From, ev.RequestID, out)
+	case *event.ReplicaFetched: // inter-broker connections belong to worker 0
+		out.Reply(ev.RequestID, m)
+	case event.Request:
+		mm.submit(ev.From, ev.RequestID, m)
+	default:
+		invariant.Violated("K-4: metadata manager got unexpected message %T", ev.Body)
+	}
+}
+
+// NextDeadline returns when the next KindTick is due.
+func (mm *metadataManager) NextDeadline() event.Time {
+	if mm.moreWork {
+		return mm.now
+	}
+	next := min(mm.store.NextDeadline(), mm.discovery.nextDeadline())
+	if mm.log == nil || mm.readOnly || mm.store.State() != store.Ready {
+		return next
+	}
+	for i := range mm.pending {
+		j := &mm.pending[i]
+		if next = min(next, j.deadline); j.retryAt > mm.now {
+			next = min(next, j.retryAt)
+		}
+	}
+	for i := range mm.forwarded {
+		next = min(next, mm.forwarded[i].deadline)
+	}
+	return min(next, mm.log.NextDeadline(), mm.registration.next, mm.heartbeats.next, mm.active.nextDeadline(),
+		mm.nextShutdownDeadline())
+}
+
+// poll reacts to the state of the store and the log, then does all work that is ready.
+func (mm *metadataManager) poll(out *event.Buf) {
+	mm.moreWork = false
+	switch mm.store.State() {
+	case store.ReadOnly:
+		mm.runReadOnly(mm.store.Refusal(),
+			"the metadata disk failed; repair it and restart the broker", out)
+		return
+	case store.Refused, store.Failed:
+		mm.halt(mm.store.Refusal().Code, mm.store.Refusal().Text, out)
+		return
+	case store.Stopped:
+		mm.halt(event.HaltClean, "", out)
+		return
+	case store.Stopping: // the store cannot stop until completed reads are collected; discard them
+		for _, done := range mm.store.TakeReads() {
+			done.Drop(out)
+		}
+		return
+	}
+	if mm.log != nil {
+		mm.log.Poll(mm.now, mm.wall, out)
+		if reason := mm.log.Halted(); reason != "" {
+			mm.halt(event.HaltLost, "the local metadata log conflicts with the quorum's: "+reason, out)
+			return
+		}
+		if code, reason := mm.log.Partition().Offline(); code != event.CodeNone && mm.phase < stopping &&
+			!mm.snapshotCanRepair() {
+			mm.failMetadataLog(damagedLog(reason), out)
+			return
+		}
+	}
+	for mm.advance(out) {
+	}
+}
+
+// advance does one unit of work in the current phase and reports whether it should be called again.
+func (mm *metadataManager) advance(out *event.Buf) bool {
+	switch mm.phase {
+	case opening:
+		return mm.store.State() == store.Ready && mm.checkDirectory(out)
+	case discovering:
+		return mm.discoverCluster(out)
+	case savingIdentity:
+		return mm.store.HardSaves() >= mm.awaitedSave && mm.joinQuorum(out)
+	case stopping:
+		mm.stopStore(out)
+		return false
+	}
+	if mm.applyCommitted(out) || mm.runController(out) {
+		return true
+	}
+	mm.maybeSnapshot(out)
+	switch mm.phase {
+	case catchingUp:
+		return mm.caughtUp() && mm.saveIncarnations(out)
+	case savingIncarnations:
+		return mm.store.HardSaves() >= mm.awaitedSave && mm.beginRegistration()
+	case registering:
+		return mm.advanceRegistration(out)
+	}
+	switch {
+	case mm.shutdownDeadline == 0:
+		mm.maybeHeartbeat(out)
+	case mm.phase == serving && mm.advanceControlledShutdown(out):
+		return true
+	}
+	return mm.publish(out) || mm.forwardPending(out)
+}
+
+// halt terminates the broker.
+func (mm *metadataManager) halt(code event.HaltCode, text string, out *event.Buf) {
+	if mm.lifecycle.State() == lifecycle.Stopped {
+		return
+	}
+	mm.phase = stopping
+	mm.lifecycle.Stop(mm.now, text)
+	out.Halt(code, text)
+}

@@ -1,0 +1,78 @@
+package broker
+
+import (
+	"fmt"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/lifecycle"
+)
+
+// registration tracks the attempts to register this incarnation with the active controller.
+type registration struct {
+	next      event.Time // next attempt; Never once registered
+	committed bool
+	upTo      int64 // offset of the registration's last record, if committed
+}
+
+const registrationRetry = 500 * event.Millisecond
+
+func (mm *metadataManager) beginRegistration() bool {
+	mm.lifecycle.TransitionTo(mm.now, lifecycle.Registering)
+	mm.phase = registering
+	mm.registration = registration{next: mm.now}
+	return true
+}
+
+// advanceRegistration sends or retries the registration, and starts serving once all its records are applied. It
+// reports whether it made progress.
+func (mm *metadataManager) advanceRegistration(out *event.Buf) bool {
+	r := &mm.registration
+	if r.committed && mm.image.Offset() >= r.upTo {
+		mm.registration = registration{next: event.Never}
+		mm.phase = serving
+		mm.lifecycle.TransitionTo(mm.now, lifecycle.Running)
+		mm.heartbeats.next = mm.now
+		mm.publishAll(out)
+		return true
+	}
+	if r.committed || mm.now < r.next {
+		return false
+	}
+	r.next = mm.now + registrationRetry
+	q := mm.lifecycle.Registration(mm.cluster, mm.directories())
+	if me := mm.image.Broker(mm.node); me != nil {
+		q.Previous = me.Epoch
+	}
+	_, leads := mm.log.Leads()
+	leader := mm.log.Leader().Node
+	switch {
+	case leads:
+		mm.requestSeq++
+		mm.active.queue = append(mm.active.queue, request{
+			from: mm.node, origin: event.MetadataManager, requestID: event.RequestID{Seq: mm.requestSeq}, body: q,
+		})
+		r.next = event.Never // the local queue is lost only on an epoch change, which reschedules this
+	case leader != event.NoNode:
+		mm.log.SendRequest(leader, q, out)
+	default:
+		return false
+	}
+	return leads
+}
+
+// onRegistered handles a registration response, which may belong to a much earlier attempt.
+func (mm *metadataManager) onRegistered(a *event.RegisterBrokerReply, out *event.Buf) {
+	r := &mm.registration
+	switch {
+	case mm.phase != registering || a.Code == event.CodeNotController:
+	case a.Code == event.CodeBrokerIDNotRegistered: // the ID's previous holder has not timed out yet
+		r.next = mm.now + registrationRetry
+	case a.Code == event.CodeStaleBrokerEpoch: // an earlier incarnation registered late; catch up and retry
+		r.next = mm.now + registrationRetry
+	case a.Code != event.CodeNone:
+		mm.halt(event.HaltRefused, fmt.Sprintf(
+			"the active controller rejected this broker's registration (error %d): %s", a.Code, a.Reason), out)
+	default:
+		r.committed, r.upTo = true, a.Offset
+	}
+}

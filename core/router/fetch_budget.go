@@ -1,0 +1,116 @@
+package router
+
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
+)
+
+// startReads divides the fetch's byte budget in request order and reads from the shards that got a share. The first
+// partition with data returns at least one whole batch (KIP-74).
+func (w *fetchWait) startReads(rt *Router, out *event.Buf) {
+	grants := make([][]event.ShardGrant, rt.cfg.Shards)
+	left, first := w.max, true
+	for i := range w.items {
+		item, r := &w.items[i], &w.reply.Partitions[i]
+		if item.at.code != event.CodeNone {
+			continue
+		}
+		s := &item.state
+		r.Code, r.Leader = s.Code, s.Leader
+		r.HighWatermark, r.LastStable, r.LogStart = s.HighWatermark, s.HighWatermark, s.LogStart
+		r.Diverging, r.DivergingEpoch, r.DivergingEnd = s.Diverging, s.DivergingEpoch, s.DivergingEnd
+		switch r.HasPreferred, r.Preferred = s.HasPreferred, s.Preferred; {
+		case s.HasPreferred:
+			out.Hit("router/preferred-replica")
+		case item.at.follower && w.expired && s.Code == event.CodeNone && item.want.Offset > s.HighWatermark:
+			out.Hit("router/offset-not-available")
+			r.Code = event.CodeOffsetNotAvailable // this follower's high watermark lags
+		}
+		bytes := min(int64(item.want.MaxBytes), left)
+		if s.Code != event.CodeNone || s.Bytes <= 0 || bytes <= 0 && !first {
+			continue
+		}
+		if mutant.Enabled(mutant.BudgetPerShard) {
+			if grants[item.at.shard] == nil {
+				bytes = min(int64(item.want.MaxBytes), w.max)
+			}
+		}
+		if mutant.Enabled(mutant.ReplyByArrival) {
+			w.order = append(w.order, i)
+		}
+		grants[item.at.shard] = append(grants[item.at.shard],
+			event.ShardGrant{Item: item.want, Bytes: bytes, Whole: first})
+		// s.Bytes is a lower bound, so enforceBudget checks the total again after the reads.
+		left -= min(bytes, s.Bytes)
+		first = false
+	}
+	for s, items := range grants {
+		switch {
+		case len(items) > 0:
+			w.shards[s] = readSent
+			w.reading++
+			out.SendMachine(rt.shard(s), w.requestID, &event.ShardRead{Items: items})
+		case w.shards[s] == reported:
+			out.SendMachine(rt.shard(s), w.requestID, &event.ShardUnwatch{})
+		}
+	}
+	if w.reading == 0 {
+		rt.finish(w.requestID, w.buildReply(rt), out)
+		return
+	}
+	rt.purgatory.Take(w.requestID) // reads have no deadline
+	rt.purgatory.Park(w.requestID, event.Never, w)
+}
+
+// onData stores one shard's records and responds after the last shard.
+func (w *fetchWait) onData(rt *Router, ev *event.Event, m *event.ShardData, out *event.Buf) {
+	if len(m.Index) != len(m.Results) {
+		invariant.Violated("F-3: shard response has %d items but %d results", len(m.Index), len(m.Results))
+	}
+	if w.shards[ev.From.Index] != readSent {
+		invariant.Violated("F-3: shard %d returned data that was not requested", ev.From.Index)
+	}
+	w.shards[ev.From.Index] = unwatched
+	w.reply.Held = append(w.reply.Held, m.Held...)
+	for i, at := range m.Index {
+		if mutant.Enabled(mutant.ReplyByArrival) {
+			at, w.order = w.order[0], w.order[1:]
+		}
+		w.reply.Partitions[at] = m.Results[i]
+	}
+	w.reading--
+	if w.reading > 0 {
+		return
+	}
+	w.enforceBudget(out)
+	rt.finish(w.requestID, w.buildReply(rt), out)
+}
+
+// enforceBudget drops records that exceed the response limit, in request order. Shards read in parallel and together
+// may return more than they reported.
+func (w *fetchWait) enforceBudget(out *event.Buf) {
+	if mutant.Enabled(mutant.BudgetPerShard) {
+		return
+	}
+	left, first := w.max, true
+	for i := range w.reply.Partitions {
+		r := &w.reply.Partitions[i]
+		if len(r.Records) == 0 {
+			continue
+		}
+		if first { // within its grant, or a single oversized batch
+			left -= int64(r.Bytes())
+			first = false
+			continue
+		}
+		for n, piece := range r.Records {
+			if int64(len(piece)) > left {
+				out.Hit("router/fetch-cut")
+				r.Records = r.Records[:n]
+				break
+			}
+			left -= int64(len(piece))
+		}
+	}
+}
