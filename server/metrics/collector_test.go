@@ -136,9 +136,9 @@ func TestExposition_Values(t *testing.T) {
 	}
 }
 
-// MT-3: the metrics and their labels match the table in docs/operating/operations.md.
+// MT-3: the metrics and their labels match the table in docs/operating/monitoring.md.
 func TestNames_MatchDocumentation(t *testing.T) {
-	page, err := os.ReadFile("../../docs/operating/operations.md")
+	page, err := os.ReadFile("../../docs/operating/monitoring.md")
 	if err != nil {
 		t.Fatal(err)
 	}

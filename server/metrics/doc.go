@@ -13,7 +13,7 @@
 //
 //	MT-1  Counting a request, network bytes or a flush does not allocate.
 //	MT-2  An event loop never waits for a scrape: if its Worker is being read, it publishes in a later turn.
-//	MT-3  Every metric has a row in docs/operating/operations.md, and every row has a metric.
+//	MT-3  Every metric has a row in docs/operating/monitoring.md, and every row has a metric.
 //
 // No label value is chosen by a client, as a topic name or client ID would be, so clients cannot inflate cardinality.
 //
