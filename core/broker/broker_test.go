@@ -14,34 +14,34 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// world is one broker on one disk, with a clock.
+// world runs one broker with an in-memory disk and a fake clock.
 type world struct {
-	t       *testing.T
-	seed    uint64
-	disk    *memdisk.Disk
-	broker  *Broker
-	now     event.Time
-	out     event.Buf
-	todo    []event.Event // completions that the disk owes
-	replies map[event.RequestID]event.Body
-	seq     uint64
-	halted  *event.Effect
-	conn    event.ConnID  // of the requests to come
-	hold    bool          // the disk does nothing
-	under   []event.Event // messages between cells, in the order in which they were sent
-	order   *rand.Source  // of their delivery
-	slow    bool          // they are not delivered by themselves
-	change  func(*Config)
-	down    bool
-	peers   *cluster          // that it belongs to, nil for none
-	asked   map[uint64]letter // by number of the request: what other brokers ask
+	t            *testing.T
+	seed         uint64
+	disk         *memdisk.Disk
+	broker       *Broker
+	now          event.Time
+	out          event.Buf
+	completions  []event.Event // undelivered disk completions
+	replies      map[event.RequestID]event.Body
+	seq          uint64
+	halted       *event.Effect
+	conn         event.ConnID  // connection for subsequent requests
+	hold         bool          // withhold disk completions
+	messages     []event.Event // undelivered messages between workers, in send order
+	order        *rand.Source  // picks the delivery order
+	manual       bool          // the test delivers the messages itself
+	change       func(*Config)
+	down         bool
+	peers        *cluster          // nil for a standalone broker
+	peerRequests map[uint64]packet // pending inter-broker requests, by sequence number
 }
 
 func newWorld(t *testing.T) *world {
 	return &world{t: t, seed: 1, disk: memdisk.New(), now: event.Second, order: rand.New(1), conn: 7}
 }
 
-// start begins an incarnation and waits until it serves.
+// start (re)starts the broker and waits until it is ready.
 func (w *world) start() {
 	w.t.Helper()
 	w.boot()
@@ -63,51 +63,52 @@ func (w *world) boot() {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	w.broker, w.todo, w.under, w.replies, w.halted = b, nil, nil, map[event.RequestID]event.Body{}, nil
-	w.down, w.asked = false, map[uint64]letter{}
+	w.broker, w.completions, w.messages, w.replies, w.halted = b, nil, nil, map[event.RequestID]event.Body{}, nil
+	w.down, w.peerRequests = false, map[uint64]packet{}
 	w.step(event.Event{Kind: event.KindStart})
 }
 
-// step gives an event to the cell that it is for, or to all.
+// step delivers an event to the workers it concerns.
 func (w *world) step(ev event.Event) {
 	w.t.Helper()
 	n := len(w.broker.Workers())
 	switch ev.Kind {
 	case event.KindStart, event.KindStop, event.KindTick:
 		for i := range n {
-			w.stepCell(i, ev)
+			w.stepWorker(i, ev)
 		}
 	case event.KindIODone:
-		w.stepCell(WorkerOf(ev.IO.Machine()), ev)
+		w.stepWorker(WorkerOf(ev.IO.Machine()), ev)
 	case event.KindMessage:
-		w.stepCell(WorkerOf(ev.To), ev)
+		w.stepWorker(WorkerOf(ev.To), ev)
 	default:
-		w.stepCell(int(ev.RequestID.Conn)%n, ev)
+		w.stepWorker(int(ev.RequestID.Conn)%n, ev)
 	}
-	for !w.slow && len(w.under) > 0 {
+	for !w.manual && len(w.messages) > 0 {
 		w.deliver()
 	}
 }
 
-// deliver carries a message between cells: a drawn one that no older one of its pair of cells precedes.
+// deliver delivers a random message, preserving order within each pair of workers.
 func (w *world) deliver() {
 	w.t.Helper()
-	at := w.order.IntN(len(w.under))
-	for i := range w.under[:at] {
-		if WorkerOf(w.under[i].From) == WorkerOf(w.under[at].From) && WorkerOf(w.under[i].To) == WorkerOf(w.under[at].To) {
+	at := w.order.IntN(len(w.messages))
+	for i := range w.messages[:at] {
+		if WorkerOf(w.messages[i].From) == WorkerOf(w.messages[at].From) &&
+			WorkerOf(w.messages[i].To) == WorkerOf(w.messages[at].To) {
 			at = i
 			break
 		}
 	}
-	ev := w.under[at]
-	w.under = slices.Delete(w.under, at, at+1)
-	w.stepCell(WorkerOf(ev.To), ev)
+	ev := w.messages[at]
+	w.messages = slices.Delete(w.messages, at, at+1)
+	w.stepWorker(WorkerOf(ev.To), ev)
 }
 
-func (w *world) stepCell(worker int, ev event.Event) {
+func (w *world) stepWorker(worker int, ev event.Event) {
 	w.t.Helper()
 	if w.halted != nil {
-		return // a halt of any cell ends the process
+		return // a halt of any worker ends the process
 	}
 	ev.Now, ev.Wall = w.now, int64(w.now/event.Millisecond)
 	w.out.Reset()
@@ -116,21 +117,25 @@ func (w *world) stepCell(worker int, ev event.Event) {
 		switch e.Op {
 		case event.OpSendMachine:
 			if WorkerOf(e.From) != worker || WorkerOf(e.Machine) == worker {
-				w.t.Fatalf("cell %d lets the shell carry a message from %s to %s", worker, e.From, e.Machine)
+				w.t.Fatalf("worker %d emitted a misrouted message from %s to %s", worker, e.From, e.Machine)
 			}
-			w.under = append(w.under, event.Event{
+			w.messages = append(w.messages, event.Event{
 				Kind: event.KindMessage, From: e.From, To: e.Machine, RequestID: e.RequestID, Body: e.Body,
 			})
 		case event.OpSendRequest:
-			w.peers.mail = append(w.peers.mail, letter{from: w.broker.home.node, to: e.Peer, question: true, requestID: e.RequestID, body: e.Body})
+			w.peers.packets = append(w.peers.packets, packet{
+				from: w.broker.manager.node, to: e.Peer, isRequest: true, requestID: e.RequestID, body: e.Body,
+			})
 		case event.OpReply:
-			if l, ok := w.asked[e.RequestID.Seq]; ok {
-				delete(w.asked, e.RequestID.Seq)
-				w.peers.mail = append(w.peers.mail, letter{from: l.to, to: l.from, requestID: l.requestID, body: e.Body})
+			if l, ok := w.peerRequests[e.RequestID.Seq]; ok {
+				delete(w.peerRequests, e.RequestID.Seq)
+				w.peers.packets = append(w.peers.packets, packet{
+					from: l.to, to: l.from, requestID: l.requestID, body: e.Body,
+				})
 				break
 			}
 			if w.replies[e.RequestID] != nil {
-				w.t.Fatalf("ticket %v was answered twice", e.RequestID)
+				w.t.Fatalf("request %v got two responses", e.RequestID)
 			}
 			w.replies[e.RequestID] = e.Body
 		case event.OpHalt:
@@ -139,23 +144,22 @@ func (w *world) stepCell(worker int, ev event.Event) {
 			}
 			w.halted = &event.Effect{Halt: e.Halt, Text: e.Text}
 		case event.OpCloseConn:
-			for seq, l := range w.asked {
+			for seq, l := range w.peerRequests {
 				if peerConn(l.from) == e.RequestID.Conn {
-					delete(w.asked, seq)
-					w.peers.mail = append(w.peers.mail, letter{from: l.to, to: l.from, requestID: l.requestID})
+					delete(w.peerRequests, seq)
+					w.peers.packets = append(w.peers.packets, packet{from: l.to, to: l.from, requestID: l.requestID})
 				}
 			}
 		case event.OpRelease:
 			for i := range e.Memory.Bytes {
-				e.Memory.Bytes[i] = 0xdb // it is somebody else's now
+				e.Memory.Bytes[i] = 0xdb // poison, to expose use after release
 			}
 		default:
-			w.todo = append(w.todo, w.disk.Do(&w.out.Effects()[i]))
+			w.completions = append(w.completions, w.disk.Do(&w.out.Effects()[i]))
 		}
 	}
 }
 
-// nextDeadline is the earliest one of all cells.
 func (w *world) nextDeadline() event.Time {
 	next := event.Never
 	for _, c := range w.broker.Workers() {
@@ -164,7 +168,7 @@ func (w *world) nextDeadline() event.Time {
 	return next
 }
 
-// run lets the disk and the clock go on until done, for at most a minute.
+// run advances the disk and the clock until done returns true, for at most a simulated minute.
 func (w *world) run(done func() bool) {
 	w.t.Helper()
 	if w.peers != nil {
@@ -172,30 +176,30 @@ func (w *world) run(done func() bool) {
 		return
 	}
 	for end := w.now + 60*event.Second; !done(); {
-		if len(w.todo) > 0 && !w.hold {
-			ev := w.todo[0]
-			w.todo = w.todo[1:]
+		if len(w.completions) > 0 && !w.hold {
+			ev := w.completions[0]
+			w.completions = w.completions[1:]
 			w.now += 20 * event.Microsecond
 			w.step(ev)
 			continue
 		}
 		next := w.nextDeadline()
 		if next == event.Never || next > end {
-			w.t.Fatalf("nothing happens any more: %+v", w.broker.Status())
+			w.t.Fatalf("broker made no progress: %+v", w.broker.Status())
 		}
 		w.now = max(next, w.now+1)
 		w.step(event.Event{Kind: event.KindTick})
 	}
 }
 
-// ask sends a request and waits for its reply.
-func ask[R event.Body](w *world, body event.Body) R {
+// call sends a request and waits for its response.
+func call[R event.Body](w *world, body event.Body) R {
 	w.t.Helper()
 	t := w.send(body)
 	w.run(func() bool { return w.replies[t] != nil })
 	r, ok := w.replies[t].(R)
 	if !ok {
-		w.t.Fatalf("%T was answered with %T", body, w.replies[t])
+		w.t.Fatalf("%T: unexpected response type %T", body, w.replies[t])
 	}
 	return r
 }
@@ -210,7 +214,7 @@ func (w *world) send(body event.Body) event.RequestID {
 
 func (w *world) create(name string, partitions int32) *event.CreateTopicsReply {
 	w.t.Helper()
-	return ask[*event.CreateTopicsReply](w, &event.CreateTopics{
+	return call[*event.CreateTopicsReply](w, &event.CreateTopics{
 		TimeoutMs: 1000, Topics: []event.CreateTopic{{Name: name, Partitions: partitions, Replicas: -1}},
 	})
 }
@@ -225,16 +229,16 @@ func batch(values ...string) []byte {
 
 func (w *world) produce(topic string, partition int32, values ...string) event.ProducePartitionReply {
 	w.t.Helper()
-	r := ask[*event.ProduceReply](w, &event.Produce{Acks: -1, TimeoutMs: 1000, Partitions: []event.ProducePartition{
+	r := call[*event.ProduceReply](w, &event.Produce{Acks: -1, TimeoutMs: 1000, Partitions: []event.ProducePartition{
 		{Name: topic, Partition: partition, Batch: batch(values...)},
 	}})
 	return r.Partitions[0]
 }
 
-// fetch gives the values from offset on.
+// fetch returns the record values starting at offset.
 func (w *world) fetch(topic string, partition int32, offset int64) []string {
 	w.t.Helper()
-	r := ask[*event.FetchReply](w, &event.Fetch{ReplicaID: -1, MaxWaitMs: 100, MinBytes: 1, MaxBytes: 1 << 20,
+	r := call[*event.FetchReply](w, &event.Fetch{ReplicaID: -1, MaxWaitMs: 100, MinBytes: 1, MaxBytes: 1 << 20,
 		Partitions: []event.FetchPartition{
 			{
 				Name: topic, Partition: partition, Offset: offset, MaxBytes: 1 << 20,
@@ -271,7 +275,7 @@ func (w *world) stop() {
 	}
 }
 
-// shards makes the broker one of n shards.
+// shards returns a configuration hook that sets n shards.
 func shards(n int) func(*Config) {
 	return func(c *Config) {
 		for i := 1; i < n; i++ {
@@ -325,13 +329,13 @@ func TestBroker_CreateProduceFetchRestartFetch(t *testing.T) {
 	}
 }
 
-// REPL16: nothing is ever appended under a leader epoch that an earlier incarnation held.
+// REPL16: a restarted broker never appends in a leader epoch from before the restart.
 func TestBroker_ARestartRaisesEveryLeaderEpoch(t *testing.T) {
 	w := newWorld(t)
 	w.start()
 	w.create("a", 2)
 	epochs := func() (out []int32) {
-		r := ask[*event.MetadataReply](w, &event.Metadata{All: true})
+		r := call[*event.MetadataReply](w, &event.Metadata{All: true})
 		for _, p := range r.Topics[0].Partitions {
 			out = append(out, p.Leader.Epoch)
 		}
@@ -367,7 +371,7 @@ func TestBroker_AutoCreate(t *testing.T) {
 		for _, n := range names {
 			req.Topics = append(req.Topics, event.MetadataTopic{Name: n})
 		}
-		return ask[*event.MetadataReply](w, req).Topics
+		return call[*event.MetadataReply](w, req).Topics
 	}
 	if r := ask(false, "a"); r[0].Code != event.CodeUnknownTopicOrPartition {
 		t.Errorf("not allowed: %+v", r[0])
@@ -382,35 +386,35 @@ func TestBroker_AutoCreate(t *testing.T) {
 	}
 }
 
-func TestBroker_DeletedTopicsAreGoneAndTheirNamesComeBackUnderANewID(t *testing.T) {
+func TestBroker_RecreatedTopicGetsNewID(t *testing.T) {
 	w := newWorld(t)
 	w.start()
 	id := w.create("a", 1).Topics[0].ID
 	w.produce("a", 0, "old")
 	w.start() // recovery writes the segment
-	if !w.disk.Holds(id) {
-		t.Fatal("the topic has no file yet: this test would prove nothing")
+	if !w.disk.HasTopic(id) {
+		t.Fatal("test setup: the topic has no files on disk")
 	}
-	if r := ask[*event.DeleteTopicsReply](w, &event.DeleteTopics{TimeoutMs: 1000,
+	if r := call[*event.DeleteTopicsReply](w, &event.DeleteTopics{TimeoutMs: 1000,
 		Topics: []event.MetadataTopic{{Name: "a"}}}); r.Topics[0].Code != event.CodeNone {
 		t.Fatalf("delete: %+v", r.Topics[0])
 	}
 	if r := w.produce("a", 0, "x"); r.Code != event.CodeUnknownTopicOrPartition {
-		t.Errorf("produce to what was deleted: %+v", r)
+		t.Errorf("produce to a deleted topic: got %+v, want UNKNOWN_TOPIC_OR_PARTITION", r)
 	}
 	again := w.create("a", 1).Topics[0].ID
 	if again == id {
 		t.Error("the new topic has the old id")
 	}
 	if r := w.produce("a", 0, "new"); r.BaseOffset != 0 {
-		t.Errorf("the new topic begins at %d", r.BaseOffset)
+		t.Errorf("recreated topic: got base offset %d, want 0", r.BaseOffset)
 	}
-	w.run(func() bool { return !w.disk.Holds(id) })
+	w.run(func() bool { return !w.disk.HasTopic(id) })
 	w.start()
 	if got := w.fetch("a", 0, 0); !slices.Equal(got, []string{"new"}) {
 		t.Errorf("after a restart: %v", got)
 	}
-	if r := ask[*event.FetchReply](w, &event.Fetch{MaxBytes: 100,
+	if r := call[*event.FetchReply](w, &event.Fetch{MaxBytes: 100,
 		Partitions: []event.FetchPartition{{ID: id, MaxBytes: 100,
 			CurrentEpoch: -1}}}); r.Partitions[0].Code != event.CodeUnknownTopicID {
 		t.Errorf("fetch by the old id: code %d", r.Partitions[0].Code)
@@ -423,7 +427,7 @@ func TestBroker_ProducerIDsAreNeverGivenTwice(t *testing.T) {
 	for range 3 {
 		w.start()
 		for range 5 {
-			r := ask[*event.InitProducerIDReply](w, &event.InitProducerID{ProducerID: -1, ProducerEpoch: -1})
+			r := call[*event.InitProducerIDReply](w, &event.InitProducerID{ProducerID: -1, ProducerEpoch: -1})
 			if r.Code != event.CodeNone || seen[r.ProducerID] {
 				t.Fatalf("producer id %d, code %d; seen %v", r.ProducerID, r.Code, seen)
 			}
@@ -432,14 +436,14 @@ func TestBroker_ProducerIDsAreNeverGivenTwice(t *testing.T) {
 	}
 }
 
-// A reply is a promise: nothing is answered while the disk has not made it durable (K-3).
-func TestBroker_NothingIsAnsweredWhileTheDiskStands(t *testing.T) {
+// K-3: no request is acknowledged before it is durable.
+func TestBroker_NoAckWhileDiskIsStalled(t *testing.T) {
 	w := newWorld(t)
 	w.start()
 	w.create("a", 1)
-	w.run(func() bool { return len(w.todo) == 0 })
+	w.run(func() bool { return len(w.completions) == 0 })
 	w.hold = true
-	made := w.send(&event.CreateTopics{TimeoutMs: 60_000, Topics: []event.CreateTopic{{Name: "b", Partitions: 1,
+	create := w.send(&event.CreateTopics{TimeoutMs: 60_000, Topics: []event.CreateTopic{{Name: "b", Partitions: 1,
 		Replicas: 1}}})
 	sent := w.send(&event.Produce{Acks: 1, TimeoutMs: 60_000,
 		Partitions: []event.ProducePartition{{Name: "a", Batch: batch("x")}}})
@@ -447,14 +451,14 @@ func TestBroker_NothingIsAnsweredWhileTheDiskStands(t *testing.T) {
 		w.now += event.Millisecond
 		w.step(event.Event{Kind: event.KindTick})
 	}
-	if w.replies[made] != nil || w.replies[sent] != nil {
-		t.Fatal("answered before the disk did anything")
+	if w.replies[create] != nil || w.replies[sent] != nil {
+		t.Fatal("got a response while the disk was stalled")
 	}
-	if r := ask[*event.MetadataReply](w, &event.Metadata{All: true}); len(r.Topics) != 1 {
-		t.Fatal("a topic that is not committed is shown")
+	if r := call[*event.MetadataReply](w, &event.Metadata{All: true}); len(r.Topics) != 1 {
+		t.Fatal("an uncommitted topic is visible")
 	}
 	w.hold = false
-	w.run(func() bool { return w.replies[made] != nil && w.replies[sent] != nil })
+	w.run(func() bool { return w.replies[create] != nil && w.replies[sent] != nil })
 }
 
 func TestBroker_RequestsBeforeReadinessWait(t *testing.T) {
@@ -462,7 +466,7 @@ func TestBroker_RequestsBeforeReadinessWait(t *testing.T) {
 	w.boot()
 	early := w.send(&event.Metadata{All: true})
 	if w.replies[early] != nil {
-		t.Fatal("answered before the broker was ready")
+		t.Fatal("got a response before the broker was ready")
 	}
 	w.run(func() bool { return w.replies[early] != nil })
 	if r := w.replies[early].(*event.MetadataReply); len(r.Brokers) != 1 || r.ClusterID == "" || r.Controller != 1 {
@@ -470,7 +474,7 @@ func TestBroker_RequestsBeforeReadinessWait(t *testing.T) {
 	}
 }
 
-// The shards know what they hold before the first waiting request reaches them.
+// Shards receive their assignments before any request that was queued during startup.
 func TestBroker_AProduceThatWaitedForTheStartSucceeds(t *testing.T) {
 	w := newWorld(t)
 	w.start()
@@ -496,11 +500,11 @@ func TestBroker_RefusesAnotherBrokersDirectory(t *testing.T) {
 		t.Fatalf("%+v", w.halted)
 	}
 	if w.broker.Ready() || w.broker.Status().State != "stopped" || w.nextDeadline() != event.Never {
-		t.Errorf("still there: %+v", w.broker.Status())
+		t.Errorf("got status %+v, want stopped", w.broker.Status())
 	}
 }
 
-// K-6: with another number of shards the partitions would be sought where they are not.
+// K-6: a different shard count would map partitions to the wrong shards.
 func TestBroker_RefusesAnotherNumberOfShards(t *testing.T) {
 	for _, n := range [][2]int{{1, 2}, {2, 1}} {
 		w := newWorld(t)
@@ -528,7 +532,7 @@ func TestBroker_RefusesAnotherNumberOfShards(t *testing.T) {
 	}
 }
 
-// K-6, WAL8: a store that is missing comes back empty under another id; that is a lost disk, not an empty partition.
+// K-6, WAL8: a missing store is recreated with a new ID, which must be detected as data loss.
 func TestBroker_RefusesAMissingStore(t *testing.T) {
 	for _, missing := range []struct {
 		store event.Machine
@@ -559,14 +563,14 @@ func TestBroker_RefusesAMissingStore(t *testing.T) {
 		w.disk = kept
 		w.start()
 		if got := w.fetch("a", 0, 0); !slices.Equal(got, []string{"x"}) {
-			t.Fatalf("with everything back: %v", got)
+			t.Fatalf("after restoring the store: got %v, want [x]", got)
 		}
 	}
 }
 
-// K-7: home as it was before the last start knows neither the epochs of the logs nor the topics that were created since. It is refused
-// each time, though each start could raise the epochs, and with the right home put back everything is there.
-func TestBroker_RefusesAnOlderHome(t *testing.T) {
+// K-7: a stale metadata store lacks recent leader epochs and topics. Every start must fail, without raising the
+// epochs, and restoring the current store must recover all data.
+func TestBroker_RefusesStaleMetadata(t *testing.T) {
 	w := newWorld(t)
 	w.change = shards(2)
 	w.start()
@@ -581,20 +585,21 @@ func TestBroker_RefusesAnOlderHome(t *testing.T) {
 	for i := range 4 {
 		w.boot()
 		w.run(func() bool { return w.halted != nil || w.broker.Ready() })
-		if w.halted == nil || w.halted.Halt != event.HaltRefused || !strings.Contains(w.halted.Text, "home is an older copy") {
-			t.Fatalf("start %d on an older home: %+v", i, w.halted)
+		if w.halted == nil || w.halted.Halt != event.HaltRefused || !strings.Contains(w.halted.Text, "home is stale") {
+			t.Fatalf("start %d with stale metadata: got %+v, want a refusal", i, w.halted)
 		}
 	}
 	w.disk.Swap(event.MetadataManager, right)
 	w.start()
-	if a, b := w.fetch("a", 1, 0), w.fetch("b", 0, 0); !slices.Equal(a, []string{"x"}) || !slices.Equal(b, []string{"y"}) {
-		t.Fatalf("with the right home: %v, %v", a, b)
+	if a, b := w.fetch("a", 1, 0), w.fetch("b", 0, 0); !slices.Equal(a, []string{"x"}) ||
+		!slices.Equal(b, []string{"y"}) {
+		t.Fatalf("with current metadata: got %v, %v; want [x], [y]", a, b)
 	}
 }
 
-// K-8: a shard as it was in an earlier life is told from the shard itself before it is opened, and one whose start has only crashed,
-// wherever that was, is not taken for one.
-func TestBroker_KnowsAnOlderShard(t *testing.T) {
+// K-8: a stale copy of a shard is detected before it is opened, and a crash at any point of startup is not mistaken
+// for one.
+func TestBroker_DetectsStaleShard(t *testing.T) {
 	w := newWorld(t)
 	w.change = shards(2)
 	w.start()
@@ -602,23 +607,23 @@ func TestBroker_KnowsAnOlderShard(t *testing.T) {
 	older := w.disk.Clone()
 	second := event.Machine{Role: event.RoleShard, Index: 1}
 	reason := func() string {
-		home, its := w.hard(), w.hardOf(second)
-		return OlderShard(&home, &its, 1)
+		meta, shardHard := w.hard(), w.hardOf(second)
+		return CheckStaleShard(&meta, &shardHard, 1)
 	}
 	w.boot()
 	w.run(func() bool {
 		if got := reason(); got != "" {
-			t.Fatalf("a crash in a start would look like a copy: %s", got)
+			t.Fatalf("a crash during startup would make the shard look stale: %s", got)
 		}
 		return w.broker.Ready()
 	})
 	w.disk.Swap(second, older)
-	if got := reason(); !strings.Contains(got, "shard-1 is an older copy") {
-		t.Fatalf("of an older shard it says %q", got)
+	if got := reason(); !strings.Contains(got, "shard-1 is stale") {
+		t.Fatalf("got %q, want a stale shard error", got)
 	}
 }
 
-// A log of many topics is replayed in bounded steps, and gives the same image.
+// Replaying a metadata log that takes several steps yields the same image.
 func TestBroker_ReplaysALongMetadataLog(t *testing.T) {
 	w := newWorld(t)
 	w.start()
@@ -627,9 +632,9 @@ func TestBroker_ReplaysALongMetadataLog(t *testing.T) {
 			t.Fatalf("create %d: %+v", i, r.Topics[0])
 		}
 	}
-	before := ask[*event.MetadataReply](w, &event.Metadata{All: true})
+	before := call[*event.MetadataReply](w, &event.Metadata{All: true})
 	w.start()
-	after := ask[*event.MetadataReply](w, &event.Metadata{All: true})
+	after := call[*event.MetadataReply](w, &event.Metadata{All: true})
 	for i := range before.Topics {
 		for p := range before.Topics[i].Partitions {
 			before.Topics[i].Partitions[p].Leader.Epoch++ // the one thing that a restart changes
@@ -640,18 +645,18 @@ func TestBroker_ReplaysALongMetadataLog(t *testing.T) {
 	}
 }
 
-// Home's store is the last to say that it is clean: not before every shard has stopped.
+// The metadata store records a clean shutdown only after every shard has stopped.
 func TestBroker_StopsTheShardsFirst(t *testing.T) {
 	w := newWorld(t)
 	w.start()
 	w.create("a", 1)
 	w.produce("a", 0, "x")
-	w.run(func() bool { return len(w.todo) == 0 })
+	w.run(func() bool { return len(w.completions) == 0 })
 	w.step(event.Event{Kind: event.KindStop})
-	isHome := func(ev event.Event) bool { return ev.IO.Machine() == event.MetadataManager }
-	for i := slices.IndexFunc(w.todo, isHome); i >= 0; i = slices.IndexFunc(w.todo, isHome) {
-		ev := w.todo[i]
-		w.todo = slices.Delete(w.todo, i, i+1)
+	isMetadata := func(ev event.Event) bool { return ev.IO.Machine() == event.MetadataManager }
+	for i := slices.IndexFunc(w.completions, isMetadata); i >= 0; i = slices.IndexFunc(w.completions, isMetadata) {
+		ev := w.completions[i]
+		w.completions = slices.Delete(w.completions, i, i+1)
 		w.step(ev)
 	}
 	if w.halted != nil {
@@ -663,12 +668,12 @@ func TestBroker_StopsTheShardsFirst(t *testing.T) {
 	}
 }
 
-// K-5: what one turn brings is flushed together.
+// K-5: the batches of one turn are flushed together.
 func TestBroker_OneTurnIsOneFlush(t *testing.T) {
 	w := newWorld(t)
 	w.start()
 	w.create("a", 4)
-	w.run(func() bool { return len(w.todo) == 0 })
+	w.run(func() bool { return len(w.completions) == 0 })
 	flushes := 0
 	for i := range 8 {
 		body := &event.Produce{Acks: 1, TimeoutMs: 1000, Partitions: []event.ProducePartition{{Name: "a",
@@ -685,12 +690,12 @@ func TestBroker_OneTurnIsOneFlush(t *testing.T) {
 		}
 	}
 	if flushes != 1 {
-		t.Fatalf("%d flushes for one turn", flushes)
+		t.Fatalf("got %d flushes in one turn, want 1", flushes)
 	}
 	w.run(func() bool { return len(w.replies) >= 8 })
 }
 
-// A stop is clean whenever it comes, also in the middle of a start.
+// Shutdown is clean at any point of startup.
 func TestBroker_StopsCleanlyAtAnyMomentOfItsStart(t *testing.T) {
 	for n := 0; ; n++ {
 		w := newWorld(t)
@@ -699,9 +704,9 @@ func TestBroker_StopsCleanlyAtAnyMomentOfItsStart(t *testing.T) {
 		w.produce("a", 0, "x")
 		w.boot()
 		for range n {
-			if len(w.todo) > 0 {
-				ev := w.todo[0]
-				w.todo = w.todo[1:]
+			if len(w.completions) > 0 {
+				ev := w.completions[0]
+				w.completions = w.completions[1:]
 				w.step(ev)
 			}
 		}
@@ -713,21 +718,21 @@ func TestBroker_StopsCleanlyAtAnyMomentOfItsStart(t *testing.T) {
 		}
 		if served {
 			if n < 5 {
-				t.Fatalf("ready after %d completions: this test proves nothing", n)
+				t.Fatalf("test setup: ready after %d completions, want at least 5", n)
 			}
 			return
 		}
 	}
 }
 
-// Killed between any two completions, it comes back with everything that it acknowledged, and each topic whole.
+// After a crash between any two events, acknowledged data survives and topic creation is atomic.
 func TestBroker_KilledAtAnyMoment(t *testing.T) {
 	for n := 0; n < 1000; n += 3 {
 		w := newWorld(t)
 		w.boot()
 		created, produced := w.killedAfter(n)
 		w.start()
-		topics := ask[*event.MetadataReply](w, &event.Metadata{All: true}).Topics
+		topics := call[*event.MetadataReply](w, &event.Metadata{All: true}).Topics
 		if len(topics) > 1 || created && len(topics) == 0 || len(topics) == 1 && len(topics[0].Partitions) != 5 {
 			t.Fatalf("killed after %d events, created %v: %+v", n, created, topics)
 		}
@@ -741,30 +746,30 @@ func TestBroker_KilledAtAnyMoment(t *testing.T) {
 	t.Fatal("nothing was ever acknowledged")
 }
 
-// killedAfter lets n events happen, while a topic is created and then produced to, and tells what was acknowledged.
+// killedAfter runs n events of a create-then-produce workload and reports what was acknowledged.
 func (w *world) killedAfter(n int) (created, produced bool) {
 	w.t.Helper()
-	var made, sent event.RequestID
+	var create, sent event.RequestID
 	for range n {
 		switch {
-		case w.broker.Ready() && made.Conn == 0:
-			made = w.send(&event.CreateTopics{
+		case w.broker.Ready() && create.Conn == 0:
+			create = w.send(&event.CreateTopics{
 				TimeoutMs: 60_000, Topics: []event.CreateTopic{{Name: "a", Partitions: 5, Replicas: 1}},
 			})
-		case w.replies[made] != nil && sent.Conn == 0:
+		case w.replies[create] != nil && sent.Conn == 0:
 			sent = w.send(&event.Produce{
 				Acks: -1, TimeoutMs: 60_000, Partitions: []event.ProducePartition{{Name: "a", Batch: batch("x")}},
 			})
-		case len(w.todo) > 0:
-			ev := w.todo[0]
-			w.todo = w.todo[1:]
+		case len(w.completions) > 0:
+			ev := w.completions[0]
+			w.completions = w.completions[1:]
 			w.step(ev)
 		default:
 			w.now = max(w.now+1, min(w.nextDeadline(), w.now+event.Second))
 			w.step(event.Event{Kind: event.KindTick})
 		}
 	}
-	return w.replies[made] != nil, w.replies[sent] != nil
+	return w.replies[create] != nil, w.replies[sent] != nil
 }
 
 // The same events give the same effects.
@@ -788,7 +793,7 @@ func TestBroker_IsDeterministic(t *testing.T) {
 	}
 }
 
-func TestNew_RefusesWhatCannotWork(t *testing.T) {
+func TestNew_RejectsInvalidConfig(t *testing.T) {
 	for name, change := range map[string]func(*Config){
 		"negative node":   func(c *Config) { c.Node = -1 },
 		"no listener":     func(c *Config) { c.Endpoints = nil },
@@ -810,8 +815,8 @@ func TestNew_RefusesWhatCannotWork(t *testing.T) {
 	}
 }
 
-// Topics roll where their store was told to, whoever changed that after the draw.
-func TestConfig_TopicsRollWhereTheStoreDoes(t *testing.T) {
+// log.segment.bytes defaults to the store's segment size.
+func TestConfig_SegmentBytesDefaultsToStore(t *testing.T) {
 	cfg := Tiny(rand.New(1))
 	cfg.Shards[0].SegmentBytes = 5000
 	set := func() int64 {
@@ -822,15 +827,14 @@ func TestConfig_TopicsRollWhereTheStoreDoes(t *testing.T) {
 		return s.Limits(nil).SegmentBytes
 	}
 	if got := set(); got != 5000 {
-		t.Errorf("segments of %d bytes, the store was told 5000", got)
+		t.Errorf("got segment size %d, want the store's 5000", got)
 	}
 	cfg.Configs = []event.ConfigEntry{{Key: "log.segment.bytes", Value: "8192"}}
 	if got := set(); got != 8192 {
-		t.Errorf("segments of %d bytes, the operator said 8192", got)
+		t.Errorf("got segment size %d, want the configured 8192", got)
 	}
 }
 
-// Every drawn size must work.
 func TestTiny_IsAlwaysValid(t *testing.T) {
 	for seed := range uint64(500) {
 		cfg := Tiny(rand.New(seed))

@@ -8,7 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// someRecords is one record of each schema, in an order in which they fit.
+// someRecords returns a valid sequence of records that covers every schema.
 func someRecords() []Record {
 	p := partitionOf(topicA, 0)
 	p.Directories, p.ELR = []event.UUID{{3}}, []event.NodeID{}
@@ -17,14 +17,16 @@ func someRecords() []Record {
 		&TopicRecord{Name: "a", ID: topicA}, p, partitionOf(topicA, 1),
 		&ConfigRecord{Type: event.ResourceTopic, Name: "a", Key: "retention.ms", Value: "7"},
 		&ConfigRecord{Type: event.ResourceBroker, Key: "log.retention.ms", Value: "9"},
-		&PartitionChangeRecord{Topic: topicA, Leader: NoLeader, Recovering: RecoveringUnchanged, ISR: []event.NodeID{1}},
+		&PartitionChangeRecord{
+			Topic: topicA, Leader: NoLeader, Recovering: RecoveringUnchanged, ISR: []event.NodeID{1},
+		},
 		&ProducerIDsRecord{Broker: 1, Epoch: 5, Next: 1000},
 		&BrokerRegistrationChangeRecord{Broker: 1, Epoch: 5, Fenced: 1},
 		&RemoveTopicRecord{Topic: topicA}, &UnregisterBrokerRecord{Broker: 1, Epoch: 5},
 	}
 }
 
-// FuzzRecord feeds one record of the metadata log.
+// FuzzRecord fuzzes the record decoder.
 func FuzzRecord(f *testing.F) {
 	for _, r := range someRecords() {
 		f.Add(Append(nil, r))
@@ -34,11 +36,11 @@ func FuzzRecord(f *testing.F) {
 		Encode: func(r Record) []byte { return Append(nil, r) },
 		Same:   func(r, again Record) bool { return fmt.Sprintf("%+v", r) == fmt.Sprintf("%+v", again) },
 	}
-	f.Fuzz(func(t *testing.T, p []byte) { record.Judge(t, p) })
+	f.Fuzz(func(t *testing.T, p []byte) { record.Check(t, p) })
 }
 
-// FuzzLog replays a whole metadata log, each record with its length before it, and asks the image everything that a broker
-// asks: a record fits or is refused, nothing that fits breaks a law, and all of it together makes a snapshot that can be read.
+// FuzzLog replays length-prefixed records and queries the image as a broker would. Accepted records must not violate
+// any invariant, and the final image must survive a snapshot round trip.
 func FuzzLog(f *testing.F) {
 	var whole []byte
 	for _, r := range someRecords() {

@@ -6,14 +6,17 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// Home decides; an answer that comes too late finds nobody, and what the client was told leaves the outcome open.
-func TestAlter_HomeAnswersOrTheOutcomeIsOpen(t *testing.T) {
+// The router relays the controller's response, or times out and drops the late response.
+func TestAlter_RelaysResponseOrTimesOut(t *testing.T) {
 	s := ready(t)
-	grow := s.request(&event.CreatePartitions{TimeoutMs: 100, Topics: []event.GrowTopic{{Name: "a", Count: 9}}})
-	if m, e := take[*event.CreatePartitions](s); m.Topics[0].Count != 9 || e.To != event.MetadataManager || e.RequestID != grow {
+	grow := s.request(&event.CreatePartitions{
+		TimeoutMs: 100, Topics: []event.CreatePartitionsTopic{{Name: "a", Count: 9}},
+	})
+	if m, e := take[*event.CreatePartitions](s); m.Topics[0].Count != 9 || e.To != event.MetadataManager ||
+		e.RequestID != grow {
 		t.Errorf("%+v to %v", m, e.To)
 	}
-	grown := &event.CreatePartitionsReply{Topics: make([]event.GrowTopicReply, 1)}
+	grown := &event.CreatePartitionsReply{Topics: make([]event.CreatePartitionsResult, 1)}
 	s.from(event.MetadataManager, grow, grown)
 	alter := s.request(&event.AlterConfigs{Resources: []event.ConfigAlteration{{Type: event.ResourceTopic, Name: "a"}}})
 	if _, e := take[*event.AlterConfigs](s); e.To != event.MetadataManager || e.RequestID != alter {
@@ -22,20 +25,22 @@ func TestAlter_HomeAnswersOrTheOutcomeIsOpen(t *testing.T) {
 	altered := &event.AlterConfigsReply{Resources: make([]event.ConfigAlterationReply, 1)}
 	s.from(event.MetadataManager, alter, altered)
 	if s.reply[grow] != grown || s.reply[alter] != altered {
-		t.Errorf("answers %+v, %+v", s.reply[grow], s.reply[alter])
+		t.Errorf("got responses %+v, %+v; want the controller's", s.reply[grow], s.reply[alter])
 	}
 
-	grow = s.request(&event.CreatePartitions{TimeoutMs: 100, Topics: []event.GrowTopic{{Name: "a", Count: 9}}})
+	grow = s.request(&event.CreatePartitions{
+		TimeoutMs: 100, Topics: []event.CreatePartitionsTopic{{Name: "a", Count: 9}},
+	})
 	alter = s.request(&event.AlterConfigs{Resources: []event.ConfigAlteration{{Type: event.ResourceTopic, Name: "a"}}})
-	s.later(100 * event.Millisecond)
+	s.advance(100 * event.Millisecond)
 	if r := s.reply[grow].(*event.CreatePartitionsReply).Topics; len(r) != 1 || r[0].Name != "a" ||
 		r[0].Code != event.CodeRequestTimedOut {
 		t.Errorf("%+v", r)
 	}
 	if s.reply[alter] != nil {
-		t.Error("an alteration gives up before a client would")
+		t.Error("AlterConfigs timed out before the default timeout")
 	}
-	s.later(alterTime)
+	s.advance(event.DefaultTimeout)
 	if r := s.reply[alter].(*event.AlterConfigsReply).Resources; len(r) != 1 || r[0].Name != "a" ||
 		r[0].Code != event.CodeRequestTimedOut {
 		t.Errorf("%+v", r)

@@ -8,32 +8,34 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-func TestReassign_HomeAnswersOrTheTimeIsOver(t *testing.T) {
+func TestReassign_RelaysResponseOrTimesOut(t *testing.T) {
 	a := event.PartitionNamed{Name: "a", Partition: 3}
 	for _, c := range []struct {
-		asked, answer event.Body
-		late          string
+		req, reply event.Body
+		late       string
 	}{
 		{
 			&event.AlterPartitionReassignments{TimeoutMs: 100, Partitions: []event.Reassignment{{PartitionNamed: a}}},
-			&event.AlterPartitionReassignmentsReply{}, "&{[{{a 3} 7 It may still be done.}]}",
+			&event.AlterPartitionReassignmentsReply{},
+			"&{[{{a 3} 7 The request timed out but may still take effect.}]}",
 		},
-		{&event.ElectLeaders{TimeoutMs: 100, Partitions: []event.PartitionNamed{a}}, &event.ElectLeadersReply{}, "&{0 [{{a 3} 7 It may still be done.}]}"},
+		{&event.ElectLeaders{TimeoutMs: 100, Partitions: []event.PartitionNamed{a}}, &event.ElectLeadersReply{},
+			"&{0 [{{a 3} 7 The request timed out but may still take effect.}]}"},
 		{&event.ElectLeaders{TimeoutMs: 100, All: true}, &event.ElectLeadersReply{}, "&{7 []}"},
 	} {
 		s := ready(t)
-		in := s.request(c.asked)
-		if len(s.sent) != 1 || s.sent[0].To != event.MetadataManager || s.sent[0].Body != c.asked {
-			t.Fatalf("%T: %+v", c.asked, s.sent)
+		in := s.request(c.req)
+		if len(s.sent) != 1 || s.sent[0].To != event.MetadataManager || s.sent[0].Body != c.req {
+			t.Fatalf("%T: %+v", c.req, s.sent)
 		}
-		s.from(event.MetadataManager, in, c.answer)
-		if s.reply[in] != c.answer {
-			t.Errorf("%T: home's answer is not the reply", c.asked)
+		s.from(event.MetadataManager, in, c.reply)
+		if s.reply[in] != c.reply {
+			t.Errorf("%T: the controller's response was not relayed", c.req)
 		}
-		late := s.request(c.asked)
-		s.later(100 * event.Millisecond)
+		late := s.request(c.req)
+		s.advance(100 * event.Millisecond)
 		if got := fmt.Sprint(s.reply[late]); got != c.late {
-			t.Errorf("%T: %s, want %s", c.asked, got, c.late)
+			t.Errorf("%T: %s, want %s", c.req, got, c.late)
 		}
 	}
 }
@@ -55,7 +57,8 @@ func TestListReassignments(t *testing.T) {
 	for got, want := range map[string]string{
 		list():   "&{[{{a 3} [3 1 2] [3] [2]}]}",
 		list(on): "&{[{{a 3} [3 1 2] [3] [2]}]}",
-		list(event.PartitionNamed{Name: "a", Partition: 2}, event.PartitionNamed{Name: "a", Partition: 99}, event.PartitionNamed{Name: "x"}): "&{[]}",
+		list(event.PartitionNamed{Name: "a", Partition: 2}, event.PartitionNamed{Name: "a", Partition: 99},
+			event.PartitionNamed{Name: "x"}): "&{[]}",
 	} {
 		if got != want {
 			t.Errorf("%s, want %s", got, want)

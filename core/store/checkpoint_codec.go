@@ -7,24 +7,26 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/store/internal/format"
 )
 
-// A checkpoint's payload, little-endian: directory id, generation, Seq; number of partitions and each of them; number of
-// deleted partitions that frame Seq may speak of or whose removal is not done, and each with its cover. A partition is its TP, cover, known high
-// watermark, log (length and bytes, see core/log), derived state (length and bytes), CRC of the partial last block, and
-// its kept damage. Frames below Seq are covered for every partition.
+// image is the content of a checkpoint. It covers all frames below seq. The little-endian encoding is:
+//   - directory ID, generation and seq;
+//   - the live partitions, each with its TP, covered entry count, high watermark, log state (see core/log), derived
+//     state, CRC of the partial last block, and persistent damage;
+//   - the deleted partitions that frame seq may mention or whose files are not yet removed.
 type image struct {
 	directory  event.UUID
 	generation uint64
 	seq        uint64
 	parts      []imagePartition
-	gone       []imageGrave
-	payload    []byte // that it was read from
+	deleted    []imageDeletion
+	payload    []byte // the bytes that the image was decoded from
 }
 
 type imagePartition struct {
 	tp      event.TP
-	count   int32 // entries of frame seq that are covered
+	count   int32 // number of this partition's entries in frame seq that are covered
 	hw      int64
 	log     *log.Log
 	derived []byte
@@ -32,15 +34,15 @@ type imagePartition struct {
 	damage  []Damage
 }
 
-type imageGrave struct {
+type imageDeletion struct {
 	tp    event.TP
 	count int32
-	empty bool // nothing of it is on the disk; only frame seq may still speak of it
+	done  bool // its files are removed, but frame seq may still mention it
 }
 
 const (
-	imagePartitionSize = 60 // at least, in bytes
-	imageGraveSize     = 28
+	imagePartitionSize = 60 // minimum encoded size, in bytes
+	imageDeletionSize  = 28
 	damageSize         = 20
 )
 
@@ -49,58 +51,57 @@ func (m *image) encode() []byte {
 	for i := range m.parts {
 		parts[i] = m.parts[i].appendTo(nil)
 	}
-	return slices.Concat(m.around(parts)...)
+	return slices.Concat(m.encodeWith(parts)...)
 }
 
-// around is the image in pieces, whose partitions are encoded already.
-func (m *image) around(parts [][]byte) [][]byte {
-	head := put64(slices.Clone(m.directory[:]), int64(m.generation), int64(m.seq))
-	head = put32(head, uint32(len(parts)))
-	gone := put32(nil, uint32(len(m.gone)))
-	for _, g := range m.gone {
-		gone = putBool(put32(putTP(gone, g.tp), uint32(g.count)), g.empty)
+// encodeWith returns the encoded image in pieces, given its already encoded partitions.
+func (m *image) encodeWith(parts [][]byte) [][]byte {
+	head := format.AppendInt64(slices.Clone(m.directory[:]), int64(m.generation), int64(m.seq))
+	head = format.AppendUint32(head, uint32(len(parts)))
+	gone := format.AppendUint32(nil, uint32(len(m.deleted)))
+	for _, g := range m.deleted {
+		gone = format.AppendBool(format.AppendUint32(format.AppendTP(gone, g.tp), uint32(g.count)), g.done)
 	}
 	return slices.Concat([][]byte{head}, parts, [][]byte{gone})
 }
 
 func (m *imagePartition) appendTo(p []byte) []byte {
-	p = put32(putTP(p, m.tp), uint32(m.count))
-	p = put64(p, m.hw)
-	p = putBytes(p, m.log.AppendTo(nil))
-	p = putBytes(p, m.derived)
-	p = put32(p, m.headCRC)
-	p = put32(p, uint32(len(m.damage)))
+	p = format.AppendUint32(format.AppendTP(p, m.tp), uint32(m.count))
+	p = format.AppendInt64(p, m.hw)
+	p = format.AppendBytes(p, m.log.AppendTo(nil))
+	p = format.AppendBytes(p, m.derived)
+	p = format.AppendUint32(p, m.headCRC)
+	p = format.AppendUint32(p, uint32(len(m.damage)))
 	for _, d := range m.damage {
-		p = put64(p, d.From, d.To)
-		p = putBytes(p, []byte(d.Reason))
+		p = format.AppendInt64(p, d.From, d.To)
+		p = format.AppendBytes(p, []byte(d.Reason))
 	}
 	return p
 }
 
-// directoryOf is the directory of the image in a payload.
+// directoryOf returns the directory ID of an encoded image.
 func directoryOf(payload []byte) event.UUID {
-	f := fields{p: payload}
-	return f.uuid()
+	f := format.Decoder{Rest: payload}
+	return f.UUID()
 }
 
-// edition tells the images of a directory apart. Two may have one generation: one that a power cut took before anybody was told of it, and the one that ended
-// the recovery, which covers more frames.
-type edition struct{ generation, seq uint64 }
+// imageVersion orders the images of one directory. Two can share a generation: one that a power loss left
+// unpublished, and the one written by the following recovery, which covers more frames.
+type imageVersion struct{ generation, seq uint64 }
 
-// editionOf is that of the image in a payload.
-func editionOf(payload []byte) edition {
-	f := fields{p: payload}
-	f.uuid()
-	return edition{f.uint64(), f.uint64()}
+func imageVersionOf(payload []byte) imageVersion {
+	f := format.Decoder{Rest: payload}
+	f.UUID()
+	return imageVersion{f.Uint64(), f.Uint64()}
 }
 
-func (e edition) newer(than edition) bool {
+func (e imageVersion) isNewer(than imageVersion) bool {
 	return e.generation > than.generation || e.generation == than.generation && e.seq > than.seq
 }
 
-// decodeImage reads an image in its envelope.
+// decodeImage decodes an image from its envelope.
 func decodeImage(settings log.Settings, envelope []byte) (*image, error) {
-	p, err := unwrap(magicCheckpoint, envelope)
+	p, err := format.Unwrap(format.MagicCheckpoint, envelope)
 	if err != nil {
 		return nil, err
 	}
@@ -108,10 +109,10 @@ func decodeImage(settings log.Settings, envelope []byte) (*image, error) {
 }
 
 func decodePayload(settings log.Settings, p []byte) (m *image, err error) {
-	f := fields{p: p}
-	m = &image{directory: f.uuid(), generation: f.uint64(), seq: f.uint64(), payload: p}
-	for n := f.count(imagePartitionSize); n > 0; n-- {
-		part, err := f.imagePartition(settings)
+	f := format.Decoder{Rest: p}
+	m = &image{directory: f.UUID(), generation: f.Uint64(), seq: f.Uint64(), payload: p}
+	for n := f.Count(imagePartitionSize); n > 0; n-- {
+		part, err := decodeImagePartition(&f, settings)
 		if err != nil {
 			return nil, err
 		}
@@ -120,25 +121,25 @@ func decodePayload(settings log.Settings, p []byte) (m *image, err error) {
 		}
 		m.parts = append(m.parts, part)
 	}
-	for n := f.count(imageGraveSize); n > 0; n-- {
-		m.gone = append(m.gone, imageGrave{tp: f.tp(), count: f.int32(), empty: f.bool()})
+	for n := f.Count(imageDeletionSize); n > 0; n-- {
+		m.deleted = append(m.deleted, imageDeletion{tp: f.TP(), count: f.Int32(), done: f.Bool()})
 	}
-	return m, f.err
+	return m, f.Err
 }
 
-func (f *fields) imagePartition(settings log.Settings) (m imagePartition, err error) {
-	m = imagePartition{tp: f.tp(), count: f.int32(), hw: f.int64()}
-	encoded := f.bytes()
-	m.derived, m.headCRC = f.bytes(), f.uint32()
-	for n := f.count(damageSize); n > 0; n-- {
-		m.damage = append(m.damage, Damage{From: f.int64(), To: f.int64(), Reason: string(f.bytes()), Kept: true})
+func decodeImagePartition(f *format.Decoder, settings log.Settings) (m imagePartition, err error) {
+	m = imagePartition{tp: f.TP(), count: f.Int32(), hw: f.Int64()}
+	encoded := f.Bytes()
+	m.derived, m.headCRC = f.Bytes(), f.Uint32()
+	for n := f.Count(damageSize); n > 0; n-- {
+		m.damage = append(m.damage, Damage{From: f.Int64(), To: f.Int64(), Reason: string(f.Bytes()), Kept: true})
 	}
-	if f.err != nil {
-		return m, f.err
+	if f.Err != nil {
+		return m, f.Err
 	}
 	m.log, encoded, err = log.Decode(settings, encoded)
 	if err == nil && len(encoded) > 0 {
-		err = fmt.Errorf("%d bytes behind the log state", len(encoded))
+		err = fmt.Errorf("%d unexpected bytes after the log state", len(encoded))
 	}
 	if err != nil {
 		return m, fmt.Errorf("partition %s-%d: %w", m.tp.Topic, m.tp.Partition, err)
@@ -146,34 +147,34 @@ func (f *fields) imagePartition(settings log.Settings) (m imagePartition, err er
 	return m, nil
 }
 
-// booked is the log of p as the records staged so far will leave it.
-func (p *Partition) booked() *log.Log {
-	start := p.begins()
+// stagedLog returns the log state of p with its pending trims applied.
+func (p *Partition) stagedLog() *log.Log {
+	start := p.stagedStart()
 	if start == p.log.Start() {
 		return p.log
 	}
 	l := p.log.Clone()
 	if start > l.End() {
-		l.Gap(start)
+		l.SkipTo(start)
 		l.Flush(start)
 	}
-	l.Advance(start)
+	l.AdvanceStart(start)
 	return l
 }
 
-// image is p as it is now, in an image that covers the frames below seq.
+// image captures p for a checkpoint that covers the frames below seq.
 func (p *Partition) image(seq uint64) imagePartition {
-	m := imagePartition{tp: p.tp, hw: p.hw, log: p.booked()}
-	if p.cover.Seq == seq {
-		m.count = p.cover.Count
+	m := imagePartition{tp: p.tp, hw: p.hw, log: p.stagedLog()}
+	if p.applied.Seq == seq {
+		m.count = p.applied.Count
 	}
-	if p.derived != nil && !p.short {
+	if p.derived != nil && !p.derivedPartial {
 		m.derived = p.derived.AppendTo(nil)
 	}
 	if f := p.active(); f.size%event.BlockSize != 0 {
 		m.headCRC = record.Checksum(f.bytes(&p.tail, floorBlock(f.size), f.size))
 	}
-	for _, d := range above(p.damage, p.begins()) {
+	for _, d := range damageFrom(p.damage, p.stagedStart()) {
 		if d.Kept {
 			m.damage = append(m.damage, d)
 		}
@@ -181,15 +182,15 @@ func (p *Partition) image(seq uint64) imagePartition {
 	return m
 }
 
-// imageRest is what the next checkpoint's image says of the store as it is now, beside its partitions.
-func (s *Store) imageRest() image {
-	m := image{directory: s.hard.wanted.Directory, generation: s.ckpt.generation + 1, seq: s.ckpt.seq}
-	for _, g := range s.gone {
+// imageHeader returns the next checkpoint's image without its live partitions.
+func (c *checkpointer) imageHeader() image {
+	m := image{directory: c.hard.wanted.Directory, generation: c.generation + 1, seq: c.seq}
+	for _, g := range c.parts.deleted {
 		count := int32(0)
-		if g.cover.Seq == m.seq {
-			count = g.cover.Count
+		if g.applied.Seq == m.seq {
+			count = g.applied.Count
 		}
-		m.gone = append(m.gone, imageGrave{tp: g.p.tp, count: count, empty: g.step == graveEmpty})
+		m.deleted = append(m.deleted, imageDeletion{tp: g.p.tp, count: count, done: g.step == deletionDone})
 	}
 	return m
 }

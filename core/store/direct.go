@@ -5,183 +5,198 @@ import (
 	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/store/internal/format"
 )
 
-// A large batch, or a run of small ones (run.go), goes direct: its whole blocks to its segment, at once and durably, in parallel with a
-// small entry in the journal that has its ends and says where the rest lies. It is written once instead of twice.
+// A direct write avoids writing a large batch, or a run of small ones, twice. Its whole blocks are written durably to
+// the segment, in parallel with a small journal entry that holds a descriptor and the unaligned ends.
 //
-//	Append --+-- copied once, aligned as in the file --> direct write --> extent done ----+
-//	         |      (the same memory is the tail's)                                       +--> the frame counts
-//	         +-- descriptor, ends --> frame, which holds --> written ---------------------+
+//	Append --+-- copy, aligned as in the file --> direct write completes --+
+//	         |   (the tail shares this buffer)                             +--> the frame counts as durable
+//	         +-- descriptor and ends -----------> frame write completes ---+
 //
-// Until a checkpoint covers the entry, its bytes in the segment are as precious as a frame: nobody writes their blocks again, and
-// whoever takes them away (a cut, a removal, another lap of the file) waits until the record of that is proven (proof.go).
-// They count like bytes of the ring: for the next checkpoint, and for Room.
+// Until a checkpoint covers the entry, those blocks are logically part of the journal. They are never rewritten. They
+// are truncated, removed or reused only after the entry that discards them is proven (hardstate_proof.go). They also
+// count toward journal occupancy, for both checkpoints and backpressure.
 
-// direct is the books of a store's direct writes.
-type direct struct {
-	flying  int           // places taken, at most Config.DirectWrites where more than one write is under way
-	under   int64         // bytes of those that are ordered, or wait for that
-	waiting []directWrite // for their turn, so that reads get theirs
-	refers  int64         // bytes that entries refer to which no checkpoint covers
+// directWriter decides which appends bypass the journal, coalesces small batches, and submits the writes.
+type directWriter struct {
+	*env
+	journal  *journal.Journal
+	disk     *diskIO
+	parts    *partitionSet
+	hard     *hardStateWriter
+	writer   *logWriter
+	segments *segmentWriter
+
+	slotsInUse   int           // at most Config.DirectWrites, unless a single write needs more
+	pendingBytes int64         // bytes queued or in flight
+	queue        []directWrite // waiting for a slot; the limit keeps reads from starving
+	referenced   int64         // bytes of direct entries that no checkpoint covers
+	runs         runSet
 }
 
-// directPlace is how many bytes of a write take one of Config.DirectWrites: a large write keeps the disk as busy as several.
-const directPlace = 512 << 10
+// directSlotBytes is the size that counts as one of Config.DirectWrites. A large write loads the disk like several
+// small ones.
+const directSlotBytes = 512 << 10
 
-// directWrite is one of them.
 type directWrite struct {
 	p      *Partition
-	f      *segfile
-	lap    int
-	x      *extent
-	seq    uint64 // the frame that waits for it
+	f      *segmentFile
+	resets int
+	extent *extent
+	seq    uint64 // journal frame that waits for this write
 	data   []byte
 	memory *event.Buffer
 }
 
-// plan says how size bytes of batches from byte pos on, the last of p's active segment, go there directly; not ok: they have to go
-// through the journal. On a full file system that is so where their blocks are not reserved: the frame waits for a direct write, all
-// later ones wait for the frame, and the record of a deletion may be among them.
-func (s *Store) plan(p *Partition, pos, size int64, out *event.Buf) (d descriptor, ok bool) {
+// planWrite plans a direct write of the last size bytes of the active segment, which start at pos. If ok is false,
+// they must go through the journal.
+//
+// On a full file system only preallocated blocks are written directly. A stalled direct write would block its frame
+// and all later ones, including a deletion that could free space.
+func (dw *directWriter) planWrite(p *Partition, pos, size int64, out *event.Buf) (d format.Descriptor, ok bool) {
 	f := p.active()
-	if s.cfg.DirectBytes == 0 || size < int64(s.cfg.DirectBytes) || mutant.Enabled(mutant.VariantInline) {
+	if dw.cfg.DirectBytes == 0 || size < int64(dw.cfg.DirectBytes) {
 		return d, false
 	}
-	if !f.rooted {
-		f.wanted = true
+	if mutant.Enabled(mutant.VariantInline) {
 		return d, false
 	}
-	if f.laps > 0 && (f.busy || f.readers > 0) || !s.proven(f.cutSeq) || f.unresolved || f.suspect || f.staleIndex {
+	if !f.dirSynced {
+		f.wantsDirect = true
 		return d, false
 	}
-	d = descriptor{segment: f.base, pos: pos, length: size}
-	if f.submitted > floorBlock(pos) && !mutant.Enabled(mutant.DirectRewrites) {
-		d.head = ceilBlock(pos) - pos
+	if f.resets > 0 && (f.busy || f.readers > 0) || !dw.hard.isProven(f.guardSeq) || f.unresolved || f.headSuspect ||
+		f.staleIndex {
+		return d, false
 	}
-	if d.to() > f.length && (s.Full() || s.now < f.reserveAt || !s.coversDirect(size)) {
+	d = format.Descriptor{Segment: f.base, Pos: pos, Length: size}
+	if f.submitted > floorBlock(pos) {
+		d.InlineHead = ceilBlock(pos) - pos
+	}
+	if mutant.Enabled(mutant.DirectRewrites) {
+		d.InlineHead = 0
+	}
+	if d.To() > f.length && (dw.disk.isFull() || dw.now < f.preallocateAt || !dw.fitsDiskReserve(size)) {
 		out.Hit("store/direct-unreserved")
 		return d, false
 	}
-	return d, d.to() >= d.from()+event.BlockSize
+	return d, d.To() >= d.From()+event.BlockSize
 }
 
-// coversDirect reports whether half of the reserve has room for a direct write of size bytes and those under way. The other half is
-// write-behind's.
-func (s *Store) coversDirect(size int64) bool {
-	return s.cfg.DiskReserve == 0 || s.direct.under+size <= s.cfg.DiskReserve/2
+// fitsDiskReserve reports whether the pending direct writes plus size bytes fit in half of the disk reserve. The
+// other half is for write-behind.
+func (dw *directWriter) fitsDiskReserve(size int64) bool {
+	return dw.cfg.DiskReserve == 0 || dw.pendingBytes+size <= dw.cfg.DiskReserve/2
 }
 
-// appendDirect is Append for a batch with a plan.
-func (s *Store) appendDirect(p *Partition, batch record.Batch, d *descriptor, out *event.Buf) {
+// appendBatch appends one batch as planned by d.
+func (dw *directWriter) appendBatch(p *Partition, batch record.Batch, d *format.Descriptor, out *event.Buf) {
 	out.Hit("store/direct")
-	room := ceilBlock(d.pos+d.length) - floorBlock(d.pos)
+	capacity := ceilBlock(d.Pos+d.Length) - floorBlock(d.Pos)
 	r := run{
-		memory: s.cfg.Alloc(int(room)), room: room, pos: d.pos, length: d.length, count: 1,
-		base: batch.BaseOffset(), epoch: batch.LeaderEpoch(), sum: batch.Sum(),
+		memory: dw.cfg.Alloc(int(capacity)), capacity: capacity, pos: d.Pos, length: d.Length, count: 1,
+		base: batch.BaseOffset(), epoch: batch.LeaderEpoch(), crc: batch.Checksum(),
 	}
 	stored := r.batches()
 	copy(stored, batch)
-	s.take(p, stored, r.memory)
-	s.unwritten += d.length
-	s.sendDirect(p, &r, d, out)
+	dw.writer.applyAppend(p, stored, r.memory)
+	dw.parts.unwritten += d.Length
+	dw.stageAndWrite(p, &r, d, out)
 	out.Drop(r.memory)
 }
 
-// sendDirect stages the entry of r, the last batches of p, according to the plan d, and orders the write of what is not in it.
-func (s *Store) sendDirect(p *Partition, r *run, d *descriptor, out *event.Buf) {
+// stageAndWrite stages the direct entry for r, the last batches of p, and queues the write planned by d.
+func (dw *directWriter) stageAndWrite(p *Partition, r *run, d *format.Descriptor, out *event.Buf) {
 	f := p.active()
 	low, stored := floorBlock(r.pos), r.batches()
-	if n := d.seamSize(); n > 0 {
+	if n := d.PrefixSize(); n > 0 {
 		out.Hit("store/direct-seam")
-		f.gather(r.memory.Bytes[:n], &p.tail, low)
-		d.seam = record.Checksum(r.memory.Bytes[:n])
+		f.copyBytes(r.memory.Bytes[:n], &p.tail, low)
+		d.PrefixCRC = record.Checksum(r.memory.Bytes[:n])
 	}
-	d.sum = r.sum
-	if d.head > 0 && p.needPrefix {
-		s.stagePrefix(p, r.pos, out)
+	d.CRC = r.crc
+	if d.InlineHead > 0 && p.needPrefix {
+		dw.writer.stagePrefix(p, r.pos, out)
 	}
 	p.needPrefix = false
-	seq, _, _ := s.stage(p, journal.Entry{
-		Kind: journal.EntryDirect, Epoch: r.epoch, Base: r.base, End: p.log.End(), Pos: d.pos,
-	}, s.describe(d, r), stored[:d.head], stored[d.to()-d.pos:])
-	s.journal.Hold(seq)
-	s.depart(p, seq, r.base)
-	s.direct.refers += d.to() - d.from()
+	seq, _, _ := dw.writer.stage(p, journal.Entry{
+		Kind: journal.EntryDirect, Epoch: r.epoch, Base: r.base, End: p.log.End(), Pos: d.Pos,
+	}, dw.encodeDescriptor(d, r), stored[:d.InlineHead], stored[d.To()-d.Pos:])
+	dw.journal.AddDependentWrite(seq)
+	dw.writer.trackInFlight(p, seq, r.base)
+	dw.referenced += d.To() - d.From()
 	r.memory.Retain()
 	w := directWrite{
-		p: p, f: f, lap: f.laps, x: f.claim(d.from(), d.to()), seq: seq, data: r.memory.Bytes[d.from()-low : d.to()-low], memory: r.memory,
+		p: p, f: f, resets: f.resets, extent: f.addExtent(d.From(), d.To()), seq: seq,
+		data: r.memory.Bytes[d.From()-low : d.To()-low], memory: r.memory,
 	}
-	if s.reservesMore(f) {
-		s.enqueue(p)
+	if dw.segments.needsPreallocation(f) {
+		dw.segments.enqueue(p)
 	}
-	s.direct.waiting = append(s.direct.waiting, w)
-	s.direct.under += int64(len(w.data))
-	s.orderDirect(out)
-	if len(s.direct.waiting) > 0 {
+	dw.queue = append(dw.queue, w)
+	dw.pendingBytes += int64(len(w.data))
+	dw.submitQueued(out)
+	if len(dw.queue) > 0 {
 		out.Hit("store/direct-waits")
 	}
 }
 
-// describe is the descriptor d of the batches of r, with their headers, until the next call.
-func (s *Store) describe(d *descriptor, r *run) []byte {
-	p := s.runs.scratch[:0]
-	if cap(p) < descriptorSize+r.count*record.HeaderSize {
-		p = make([]byte, 0, descriptorSize+r.count*record.HeaderSize)
+// encodeDescriptor encodes d with the batch headers of r. The result is valid until the next call.
+func (dw *directWriter) encodeDescriptor(d *format.Descriptor, r *run) []byte {
+	p := dw.runs.scratch[:0]
+	if cap(p) < format.DescriptorSize+r.count*record.HeaderSize {
+		p = make([]byte, 0, format.DescriptorSize+r.count*record.HeaderSize)
 	}
-	d.headers = p[descriptorSize : descriptorSize+r.count*record.HeaderSize]
-	p = d.appendTo(p)
+	d.Headers = p[format.DescriptorSize : format.DescriptorSize+r.count*record.HeaderSize]
+	p = d.AppendTo(p)
 	for rest := record.Batch(r.batches()); len(rest) > 0; rest = rest[rest.Size():] {
 		p = append(p, rest[:record.HeaderSize]...)
 	}
-	s.runs.scratch = p
+	dw.runs.scratch = p
 	return p
 }
 
-// orderDirect orders the writes that wait, as many as find a place.
-func (s *Store) orderDirect(out *event.Buf) {
-	for len(s.direct.waiting) > 0 {
-		w := s.direct.waiting[0]
-		places := (len(w.data) + directPlace - 1) / directPlace
-		if s.direct.flying > 0 && s.direct.flying+places > s.cfg.DirectWrites {
+// submitQueued submits queued writes while slots are free.
+func (dw *directWriter) submitQueued(out *event.Buf) {
+	for len(dw.queue) > 0 {
+		w := dw.queue[0]
+		slots := (len(w.data) + directSlotBytes - 1) / directSlotBytes
+		if dw.slotsInUse > 0 && dw.slotsInUse+slots > dw.cfg.DirectWrites {
 			return
 		}
-		s.direct.waiting[0] = directWrite{}
-		s.direct.waiting = s.direct.waiting[1:]
-		s.direct.flying += places
-		s.write(s.path(w.p, event.FileSegment, w.f.base), w.x.from, w.data, true, func(out *event.Buf) {
-			s.direct.flying -= places
-			s.direct.under -= int64(len(w.data))
-			s.orderDirect(out)
-			s.directDone(&w, out)
+		dw.queue[0] = directWrite{}
+		dw.queue = dw.queue[1:]
+		dw.slotsInUse += slots
+		dw.disk.write(dw.path(w.p, event.FileSegment, w.f.base), w.extent.from, w.data, true, func(out *event.Buf) {
+			dw.slotsInUse -= slots
+			dw.pendingBytes -= int64(len(w.data))
+			dw.submitQueued(out)
+			dw.completeWrite(&w, out)
 		}, out)
 	}
 }
 
-// directDone takes the completion of a direct write. The log may have given the bytes up meanwhile; the file has not lost them yet,
-// because that waits for a proof, which waits for this frame.
-func (s *Store) directDone(w *directWrite, out *event.Buf) {
+// completeWrite handles a finished direct write. The log may have discarded the bytes meanwhile, but the file still
+// exists: removing it needs a proven entry, which in turn needs this write's frame.
+func (dw *directWriter) completeWrite(w *directWrite, out *event.Buf) {
 	f := w.f
-	f.length = max(f.length, w.x.to)
-	w.x.done = true
-	if w.lap == f.laps {
-		s.pass(w.p, f, out)
+	f.length = max(f.length, w.extent.to)
+	w.extent.done = true
+	if w.resets == f.resets {
+		dw.segments.advanceOverExtents(w.p, f, out)
 	}
 	out.Drop(w.memory)
-	s.journal.Unhold(w.seq, s.now, out)
+	dw.journal.CompleteDependentWrite(w.seq, dw.now, out)
 	if w.p.file(f.base) == f {
-		w.p.keepBusy(f) // it may be longer now than a cut has left it
+		w.p.markBusy(f) // the write may have extended the file past a truncation
 	}
-	s.enqueue(w.p)
+	dw.segments.enqueue(w.p)
 }
 
-// pass moves written over what is in the file and counts.
-func (s *Store) pass(p *Partition, f *segfile, out *event.Buf) {
-	before := f.written
-	if p.dead || !f.pass(&p.tail, f.durable) {
-		return
-	}
-	s.unwritten -= f.written - before
-	s.warm(p, out)
-	s.countDone(p, f)
-}
+// referencedBytes returns the size of the direct writes that no checkpoint covers yet.
+func (dw *directWriter) referencedBytes() int64 { return dw.referenced }
+
+// releaseReferenced records that a durable checkpoint covers n bytes of direct writes.
+func (dw *directWriter) releaseReferenced(n int64) { dw.referenced -= n }

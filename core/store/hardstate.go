@@ -4,12 +4,12 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/store/internal/format"
 )
 
-// Two files consist of two slots of one block each: hard state and sidecar. Both slots hold the same; a save writes the
-// one, waits, and writes the other. The first one is the slot that was not believed when the store was opened: a save that a
-// crash has interrupted may have left it torn, and the other is all there is. So there is a whole slot at every instant, and
-// rot in one costs nothing.
+// The hard state and the sidecar each consist of two one-block slots with the same content. A save writes one slot
+// durably, then the other. It starts with the slot that recovery did not use, since that one may be torn and the
+// other may be the only good copy. One slot is therefore intact at all times.
 //
 //	hard-state         | slot 0: envelope, zeros | slot 1: envelope, zeros |
 //	topics/identity    | slot 0: envelope, zeros | slot 1: envelope, zeros |
@@ -18,145 +18,168 @@ const (
 	slotsSize = 2 * slotSize
 )
 
-// voterSize is what a voter takes in a hard state, at least, in bytes.
+// voterSize is the minimum encoded size of a voter, in bytes.
 const voterSize = 24
 
-// encodeHard renders h as the payload of its slot. save orders the slots.
-func encodeHard(h *Hard, save uint64) []byte {
-	p := put64(make([]byte, 0, 512), int64(save))
+// encodeHard encodes the payload of a slot. The slot with the higher save number is the newer one.
+func encodeHard(h *HardState, save uint64) []byte {
+	p := format.AppendInt64(make([]byte, 0, 512), int64(save))
 	p = append(p, h.Directory[:]...)
 	p = append(p, h.Cluster[:]...)
-	p = put32(p, uint32(h.Node))
-	p = put32(p, uint32(h.Term))
-	p = put32(p, uint32(h.Vote))
+	p = format.AppendUint32(p, uint32(h.Node))
+	p = format.AppendUint32(p, uint32(h.Term))
+	p = format.AppendUint32(p, uint32(h.Vote))
 	p = append(p, h.Super.Secret[:]...)
-	p = put64(p, int64(h.Super.Incarnation), int64(h.Super.First), int64(h.Super.Durable), int64(h.Generation))
-	p = putBool(p, h.Ring)
-	p = putBool(p, h.Clean)
-	p = put32(p, uint32(h.Shards))
-	p = put32(append(p, h.Set[:]...), uint32(h.Moving))
-	p = put32(put64(p, h.Super.ChunkSize, h.Super.Chunks), uint32(len(h.Lives)))
-	for _, life := range h.Lives {
-		p = put64(p, int64(life))
+	p = format.AppendInt64(p, int64(h.Super.Incarnation), int64(h.Super.First), int64(h.Super.Durable),
+		int64(h.Generation))
+	p = format.AppendBool(p, h.HasJournal)
+	p = format.AppendBool(p, h.Clean)
+	p = format.AppendUint32(p, uint32(h.Shards))
+	p = format.AppendUint32(append(p, h.Set[:]...), uint32(h.ReshardTo))
+	p = format.AppendUint32(format.AppendInt64(p, h.Super.ChunkSize, h.Super.Chunks), uint32(len(h.ShardIncarnations)))
+	for _, incarnation := range h.ShardIncarnations {
+		p = format.AppendInt64(p, int64(incarnation))
 	}
-	p = putBool(append(p, h.VoteDirectory[:]...), h.Amnesiac)
-	p = put32(p, uint32(len(h.First)))
-	for _, v := range h.First {
-		p = putBytes(append(put32(p, uint32(v.Node)), v.Directory[:]...), []byte(v.Address))
+	p = format.AppendBool(append(p, h.VoteDirectory[:]...), h.LostHardState)
+	p = format.AppendUint32(p, uint32(len(h.BootstrapVoters)))
+	for _, v := range h.BootstrapVoters {
+		p = format.AppendBytes(append(format.AppendUint32(p, uint32(v.Node)), v.Directory[:]...), []byte(v.Address))
 	}
 	return p
 }
 
-// decodeHard reads one slot.
-func decodeHard(slot []byte) (h Hard, save uint64, err error) {
-	p, err := unwrap(magicHard, slot)
+// decodeHard decodes one slot.
+func decodeHard(slot []byte) (h HardState, save uint64, err error) {
+	p, err := format.Unwrap(format.MagicHardState, slot)
 	if err != nil {
 		return h, 0, err
 	}
-	f := fields{p: p}
-	save = f.uint64()
-	h.Directory, h.Cluster = f.uuid(), f.uuid()
-	h.Node, h.Term, h.Vote = event.NodeID(f.int32()), f.int32(), event.NodeID(f.int32())
-	copy(h.Super.Secret[:], f.take(len(h.Super.Secret)))
+	f := format.Decoder{Rest: p}
+	save = f.Uint64()
+	h.Directory, h.Cluster = f.UUID(), f.UUID()
+	h.Node, h.Term, h.Vote = event.NodeID(f.Int32()), f.Int32(), event.NodeID(f.Int32())
+	copy(h.Super.Secret[:], f.Take(len(h.Super.Secret)))
 	h.Super = journal.Superblock{
-		Secret: h.Super.Secret, Incarnation: f.uint64(), First: f.uint64(), Durable: f.uint64(),
+		Secret: h.Super.Secret, Incarnation: f.Uint64(), First: f.Uint64(), Durable: f.Uint64(),
 	}
-	h.Generation = f.uint64()
-	h.Ring, h.Clean = f.bool(), f.bool()
-	if len(f.p) > 0 { // the first directories did not say it
-		h.Shards = f.int32()
+	h.Generation = f.Uint64()
+	h.HasJournal, h.Clean = f.Bool(), f.Bool()
+	if len(f.Rest) > 0 { // older versions end before this or one of the following groups
+		h.Shards = f.Int32()
 	}
-	if len(f.p) > 0 { // nor did the next ones say these
-		h.Set, h.Moving = f.uuid(), f.int32()
+	if len(f.Rest) > 0 {
+		h.Set, h.ReshardTo = f.UUID(), f.Int32()
 	}
-	if len(f.p) > 0 { // nor these
-		h.Super.ChunkSize, h.Super.Chunks = f.int64(), f.int64()
-		for range f.count(8) {
-			h.Lives = append(h.Lives, f.uint64())
+	if len(f.Rest) > 0 {
+		h.Super.ChunkSize, h.Super.Chunks = f.Int64(), f.Int64()
+		for range f.Count(8) {
+			h.ShardIncarnations = append(h.ShardIncarnations, f.Uint64())
 		}
 	}
-	if len(f.p) > 0 { // nor these
-		h.VoteDirectory, h.Amnesiac = f.uuid(), f.bool()
-		for range f.count(voterSize) {
-			h.First = append(h.First, event.Voter{
-				VoterID: event.VoterID{Node: event.NodeID(f.int32()), Directory: f.uuid()}, Address: string(f.bytes()),
+	if len(f.Rest) > 0 {
+		h.VoteDirectory, h.LostHardState = f.UUID(), f.Bool()
+		for range f.Count(voterSize) {
+			h.BootstrapVoters = append(h.BootstrapVoters, event.Voter{
+				VoterID: event.VoterID{Node: event.NodeID(f.Int32()), Directory: f.UUID()}, Address: string(f.Bytes()),
 			})
 		}
 	}
-	return h, save, f.err
+	return h, save, f.Err
 }
 
-// keeper saves the hard state: changes made while a save is under way ride together in the next one.
-type keeper struct {
-	durable Hard   // what the disk is known to hold
-	wanted  Hard   // with every change asked for
-	number  uint64 // of the last save, which orders the slots
-	first   int    // the slot that a save writes first
-	busy    bool
-	stale   bool   // wanted has changed since the last save began
-	asked   uint64 // calls of SaveHard
-	done    uint64 // of these, calls whose change is durable
-	waiting []func(*event.Buf)
+// hardStateWriter saves the hard state and the sidecar. Changes made during a save are batched into the next one.
+type hardStateWriter struct {
+	*env
+	journal *journal.Journal
+	disk    *diskIO
+
+	durable   HardState // last value saved
+	wanted    HardState // includes all requested changes
+	saveSeq   uint64    // number of the last save
+	firstSlot int       // slot that a save writes first
+	busy      bool
+	dirty     bool   // wanted has changed since the last save began
+	requested uint64 // number of SaveHard calls
+	done      uint64 // number of those calls whose change is durable
+	waiting   []func(*event.Buf)
+
+	sidecar sidecarState
+	boundAt event.Time // when to save the durable bound; Never if it is up to date
 }
 
-// Hard is the hard state that is known to be durable.
-func (s *Store) Hard() Hard { return s.hard.durable }
+// Hard returns the last durable hard state.
+func (s *Store) Hard() HardState { return s.hard.durable }
 
-// HardSaves counts the calls of SaveHard whose change is durable, in the order of the calls.
+// HardSaves returns the number of SaveHard calls whose changes are durable. They become durable in call order.
 func (s *Store) HardSaves() uint64 { return s.hard.done }
 
-// SaveHard changes the hard state, and returns the number of the call. The change counts once HardSaves has come to it.
-func (s *Store) SaveHard(change func(*Hard), out *event.Buf) (number uint64) {
-	s.hard.asked++
-	number = s.hard.asked
-	s.saveHard(change, nil, out)
+// SaveHard applies change to the hard state and saves it. The change is durable once HardSaves reaches the returned
+// number.
+func (s *Store) SaveHard(change func(*HardState), out *event.Buf) (number uint64) {
+	s.hard.requested++
+	number = s.hard.requested
+	s.hard.save(change, nil, out)
 	return number
 }
 
-// saveHard changes the hard state and calls then, if any, once the change is durable.
-func (s *Store) saveHard(change func(*Hard), then func(*event.Buf), out *event.Buf) {
-	change(&s.hard.wanted)
-	s.hard.stale = true
+// save applies change and, once it is durable, calls then unless it is nil.
+func (hs *hardStateWriter) save(change func(*HardState), then func(*event.Buf), out *event.Buf) {
+	change(&hs.wanted)
+	hs.dirty = true
 	if then != nil {
-		s.hard.waiting = append(s.hard.waiting, then)
+		hs.waiting = append(hs.waiting, then)
 	}
-	s.writeHard(out)
+	hs.startWrite(out)
 }
 
-func (s *Store) writeHard(out *event.Buf) {
-	k := &s.hard
-	if k.busy || s.state == Failed || s.state == ReadOnly {
+func (hs *hardStateWriter) startWrite(out *event.Buf) {
+	if hs.busy || hs.state == Failed || hs.state == ReadOnly {
 		return
 	}
-	k.busy, k.stale = true, false
-	k.number++
-	k.wanted.Super.Chunks = max(k.wanted.Super.Chunks, s.journal.Chunks())
-	want, asked, waiting := k.wanted, k.asked, k.waiting
-	k.waiting = nil
-	payload := encodeHard(&want, k.number)
-	s.writeSlots(event.File{Kind: event.FileHardState, Store: s.cfg.Machine}, magicHard, k.first, payload, func(out *event.Buf) {
-		k.busy = false
-		k.durable, k.done = want, asked
-		s.journal.Count(want.Super.Chunks)
+	hs.busy, hs.dirty = true, false
+	hs.saveSeq++
+	hs.wanted.Super.Chunks = max(hs.wanted.Super.Chunks, hs.journal.Chunks())
+	want, requested, waiting := hs.wanted, hs.requested, hs.waiting
+	hs.waiting = nil
+	payload := encodeHard(&want, hs.saveSeq)
+	file := hs.dir(event.FileHardState)
+	hs.disk.writeSlots(file, format.MagicHardState, hs.firstSlot, payload, func(out *event.Buf) {
+		hs.busy = false
+		hs.durable, hs.done = want, requested
+		hs.journal.RegisterChunks(want.Super.Chunks)
 		for _, then := range waiting {
 			then(out)
 		}
-		if k.stale {
-			s.writeHard(out)
+		if hs.dirty {
+			hs.startWrite(out)
 		}
 	}, out)
 }
 
 // writeSlots writes payload durably to both slots of file, one after the other.
-func (s *Store) writeSlots(
+func (d *diskIO) writeSlots(
 	file event.File, magic uint32, first int, payload []byte, then func(*event.Buf), out *event.Buf,
 ) {
-	slot := wrap(magic, payload)
+	slot := format.Wrap(magic, payload)
 	if mutant.Enabled(mutant.OneSlot) {
-		s.writePadded(file, 0, slot, true, then, out)
+		d.writePadded(file, 0, slot, true, then, out)
 		return
 	}
-	s.writePadded(file, int64(first)*slotSize, slot, true, func(out *event.Buf) {
-		s.writePadded(file, int64(1-first)*slotSize, slot, true, then, out)
+	d.writePadded(file, int64(first)*slotSize, slot, true, func(out *event.Buf) {
+		d.writePadded(file, int64(1-first)*slotSize, slot, true, then, out)
 	}, out)
+}
+
+// restore adopts the hard state and sidecar that recovery found on disk.
+func (hs *hardStateWriter) restore(v *validation) {
+	hs.durable, hs.wanted, hs.saveSeq = v.hard, v.hard, v.save
+	hs.firstSlot, hs.sidecar = v.hardFirst, v.sidecar
+}
+
+// initialize sets the hard state of a newly formatted store, without saving it.
+func (hs *hardStateWriter) initialize() {
+	hs.wanted = HardState{
+		Directory: hs.cfg.Directory, Node: -1, Vote: -1,
+		Super: journal.Superblock{Secret: hs.cfg.Secret, Incarnation: 1, First: 1, Durable: 1},
+	}
 }

@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Encodings that are known from Kafka's protocol guide, byte by byte.
+// Encodings from Kafka's protocol guide.
 func TestWriter_KnownBytes(t *testing.T) {
 	for _, c := range []struct {
 		name  string
@@ -38,7 +38,7 @@ func TestWriter_KnownBytes(t *testing.T) {
 	}
 }
 
-func TestReader_Refuses(t *testing.T) {
+func TestReader_RejectsMalformedInput(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		read func(*Reader)
@@ -52,8 +52,12 @@ func TestReader_Refuses(t *testing.T) {
 		{"varint of six bytes", func(r *Reader) { r.Uvarint() }, []byte{0xff, 0xff, 0xff, 0xff, 0x8f, 0}, ErrVarint},
 		{"varint beyond 32 bits", func(r *Reader) { r.Uvarint() }, []byte{0xff, 0xff, 0xff, 0xff, 0x1f}, ErrVarint},
 		{"padded varint", func(r *Reader) { r.Varint() }, []byte{0x81, 0}, ErrVarint},
-		{"varlong of eleven bytes", func(r *Reader) { r.Varlong() }, append(bytes.Repeat([]byte{0xff}, 10), 1), ErrVarint},
-		{"varlong beyond 64 bits", func(r *Reader) { r.Varlong() }, append(bytes.Repeat([]byte{0xff}, 9), 2), ErrVarint},
+		{"varlong of eleven bytes", func(r *Reader) {
+			r.Varlong()
+		}, append(bytes.Repeat([]byte{0xff}, 10), 1), ErrVarint},
+		{"varlong beyond 64 bits", func(r *Reader) {
+			r.Varlong()
+		}, append(bytes.Repeat([]byte{0xff}, 9), 2), ErrVarint},
 		{"string past the end", func(r *Reader) { r.CompactString() }, []byte{4, 'a', 'b'}, ErrLength},
 		{"string of 4 GiB", func(r *Reader) { r.CompactString() }, []byte{0xff, 0xff, 0xff, 0xff, 0x0f}, ErrLength},
 		{"null string", func(r *Reader) { r.CompactString() }, []byte{0}, ErrNull},
@@ -62,7 +66,9 @@ func TestReader_Refuses(t *testing.T) {
 		{"tags out of order", func(r *Reader) { r.SkipTags() }, []byte{2, 3, 0, 1, 0}, ErrTags},
 		{"tag twice", func(r *Reader) { r.SkipTags() }, []byte{2, 3, 0, 3, 0}, ErrTags},
 		{"tag past the end", func(r *Reader) { r.SkipTags() }, []byte{1, 3, 9, 0}, ErrLength},
-		{"more tags than bytes", func(r *Reader) { r.SkipTags() }, []byte{0xff, 0xff, 0xff, 0xff, 0x0f, 0, 0}, ErrShort},
+		{"more tags than bytes", func(r *Reader) {
+			r.SkipTags()
+		}, []byte{0xff, 0xff, 0xff, 0xff, 0x0f, 0, 0}, ErrShort},
 		{"inside a tag", func(r *Reader) {
 			for _, f := range r.Tags() {
 				f.Int32()
@@ -90,7 +96,7 @@ func TestReader_FailKeepsTheFirst(t *testing.T) {
 	}
 }
 
-// A body that leaves the loop early leaves the reader behind all tags, each of them still checked.
+// Breaking out of the loop still consumes and validates the remaining tags.
 func TestReader_TagsAreReadToTheEnd(t *testing.T) {
 	in := []byte{2, 1, 1, 42, 4, 2, 8, 8, 99}
 	r := NewReader(in)
@@ -109,11 +115,11 @@ func TestReader_TagsAreReadToTheEnd(t *testing.T) {
 		break
 	}
 	if !errors.Is(bad.Err(), ErrTags) {
-		t.Errorf("tags behind a break: %v", bad.Err())
+		t.Errorf("after break: got %v, want ErrTags", bad.Err())
 	}
 }
 
-// A value is one thing that can be written and read back.
+// value pairs a write with a read that checks it.
 type value struct {
 	write func(*Writer)
 	same  func(*Reader) bool
@@ -139,7 +145,9 @@ func values() *rapid.Generator[value] {
 			{func(w *Writer) { w.Varint(int32(i)) }, func(r *Reader) bool { return r.Varint() == int32(i) }},
 			{func(w *Writer) { w.Varlong(i) }, func(r *Reader) bool { return r.Varlong() == i }},
 			{func(w *Writer) { w.CompactString(s) }, func(r *Reader) bool { return r.CompactString() == s }},
-			{func(w *Writer) { w.CompactBytes([]byte(s)) }, func(r *Reader) bool { return string(r.CompactBytes()) == s }},
+			{func(w *Writer) {
+				w.CompactBytes([]byte(s))
+			}, func(r *Reader) bool { return string(r.CompactBytes()) == s }},
 			{func(w *Writer) { w.Raw([]byte(s)) }, func(r *Reader) bool { return string(r.Raw(len(s))) == s }},
 			{func(w *Writer) { w.CompactNullableString(s, null) }, func(r *Reader) bool {
 				got, isNull := r.CompactNullableString()
@@ -169,7 +177,7 @@ func TestRoundTrip(t *testing.T) {
 		}
 		p, ok := bytes.CutPrefix(w.Bytes(), []byte("dst"))
 		if !ok {
-			t.Fatal("the writer lost what was there")
+			t.Fatal("writer dropped the existing prefix")
 		}
 		r := NewReader(p)
 		for i, v := range vs {
@@ -183,7 +191,7 @@ func TestRoundTrip(t *testing.T) {
 		cut := rapid.IntRange(0, len(p)).Draw(t, "cut")
 		r = NewReader(p[:cut])
 		for _, v := range vs {
-			v.same(r) // it may differ; what counts is that End tells
+			v.same(r) // only the error from End matters
 		}
 		if r.End() == nil && cut < len(p) {
 			t.Fatalf("%d of %d bytes were read without an error", cut, len(p))

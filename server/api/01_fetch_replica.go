@@ -5,27 +5,28 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// Fetch (key 1), version 18, between brokers: of partitions, by who follows them. Who asks for the topic of the metadata log means that log, and
-// nothing else (01_fetch_quorum.go).
+// Fetch (key 1), version 18, between brokers, for partition replication. A fetch of the metadata topic is handled by
+// 01_fetch_quorum.go instead.
 //
 //	v12  epoch of the last record, diverging epoch (KIP-595)
-//	v15  epoch of the follower's registration (KIP-903)
+//	v15  the follower's broker epoch (KIP-903)
 //	v18  the high watermark that the replica knows (KIP-1166)
 //
-// Two shards that share partitions ask and answer thousands of times a second. So net/kafka decodes and encodes that by itself, without a message in
-// between. Which partitions may be answered is told by the session that the two have, and kept by the core.
+// Each pair of shards exchanges thousands of these per second, so they use a dedicated codec in net/kafka instead of
+// kmsg. The core manages the session that determines which partitions a response may include.
 func brokerFetch() handler {
 	h := quorumFetch()
 	h.direct, h.encode = decodeBrokerFetch, encodeBrokerFetch
+	h.senders = append(h.senders, sender{
+		accepts: isType[*event.ReplicaFetch],
+		encode:  replicaFetchRequest,
+		decode:  parseReplicaFetchResponse,
+	})
 	return h
 }
 
-func askReplicaFetch() asking {
-	return asking{key: kafka.KeyFetch, encode: replicaFetchRequest, decode: replicaFetchAnswer}
-}
-
 func decodeBrokerFetch(a *API, t event.RequestID, h kafka.Header, body []byte) Outcome {
-	if kafka.FirstFetched(body) == quorumTopicID() {
+	if kafka.FirstFetchTopic(body) == quorumTopicID() {
 		return a.decodeMessage(t, h, body)
 	}
 	call := new(struct {
@@ -33,7 +34,7 @@ func decodeBrokerFetch(a *API, t event.RequestID, h kafka.Header, body []byte) O
 		asked event.ReplicaFetch
 	})
 	if err := kafka.DecodeReplicaFetch(h, body, &call.asked); err != nil {
-		return refused(h, err)
+		return malformed(h, err)
 	}
 	call.RequestID, call.header, call.replica = t, h, true
 	return Outcome{Body: &call.asked, Pending: &call.Pending}
@@ -43,22 +44,22 @@ func encodeBrokerFetch(a *API, p *Pending, reply event.Body) (bufs [][]byte, clo
 	if !p.replica {
 		return encodeQuorumFetch(a, p, reply)
 	}
-	return kafka.EncodeReplicaFetched(p.header, as[*event.ReplicaFetched](p, reply)), false
+	return kafka.EncodeReplicaFetchResponse(p.header, as[*event.ReplicaFetched](p, reply)), false
 }
 
-func replicaFetchRequest(h kafka.Header, asked event.Body) []byte {
-	return kafka.EncodeReplicaFetch(h, asked.(*event.ReplicaFetch))
+func replicaFetchRequest(h kafka.Header, sent event.Body) []byte {
+	return kafka.EncodeReplicaFetch(h, sent.(*event.ReplicaFetch))
 }
 
-func replicaFetchAnswer(h kafka.Header, body []byte) (event.Body, error) {
-	r, err := kafka.DecodeReplicaFetched(h, body)
+func parseReplicaFetchResponse(h kafka.Header, body []byte) (event.Body, error) {
+	r, err := kafka.DecodeReplicaFetchResponse(h, body)
 	if err != nil {
 		return nil, err
 	}
 	for i := range r.Partitions {
 		for _, records := range r.Partitions[i].Records {
-			if !wholeBatches(records) {
-				return nil, errNoAnswer
+			if !validBatches(records) {
+				return nil, errResponseMismatch
 			}
 		}
 	}

@@ -9,17 +9,25 @@ import (
 
 // UpdateFeatures (key 57), versions 0 to 2, all flexible (KIP-584).
 //
-//	v0   levels of features, each of which may be allowed to go down
-//	v1   three kinds of update, and a trial without a change (KIP-778)
-//	v2   one answer for all: no results of single features
+//	v0   feature levels, each with an allow-downgrade flag
+//	v1   upgrade type; validate only (KIP-778)
+//	v2   top-level error only
 //
-// All updates are made or none; so in the older versions each result says the same.
+// Updates are atomic, so in older versions every feature has the same result.
 func updateFeatures() handler {
 	return handler{
 		key:     kafka.KeyUpdateFeatures,
 		request: func() kmsg.Request { return kmsg.NewPtrUpdateFeaturesRequest() },
 		decode:  decodeUpdateFeatures,
 		encode:  encodeUpdateFeatures,
+		senders: []sender{{
+			accepts: isType[*event.UpdateFeatures],
+			request: updateFeaturesRequest,
+			parse: func(_ event.Body, result kmsg.Response) event.Body {
+				resp := result.(*kmsg.UpdateFeaturesResponse)
+				return &event.AdminReply{Code: event.Code(resp.ErrorCode), Reason: value(resp.ErrorMessage)}
+			},
+		}},
 	}
 }
 
@@ -39,7 +47,7 @@ func decodeUpdateFeatures(_ *API, p *Pending) (event.Body, kmsg.Response) {
 }
 
 func encodeUpdateFeatures(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
-	req, r := p.request.(*kmsg.UpdateFeaturesRequest), as[*event.Decided](p, reply)
+	req, r := p.request.(*kmsg.UpdateFeaturesRequest), as[*event.AdminReply](p, reply)
 	resp := response(p, kmsg.NewPtrUpdateFeaturesResponse)
 	resp.ErrorCode, resp.ErrorMessage = int16(r.Code), text(r.Reason)
 	for _, u := range req.FeatureUpdates {
@@ -53,16 +61,8 @@ func encodeUpdateFeatures(_ *API, p *Pending, reply event.Body) (bufs [][]byte, 
 	return p.reply(resp, len(resp.Results))
 }
 
-// askUpdateFeatures hands a client's request on.
-func askUpdateFeatures() asking {
-	return asking{key: kafka.KeyUpdateFeatures, request: updateFeaturesRequest, answer: func(_ event.Body, answer kmsg.Response) event.Body {
-		resp := answer.(*kmsg.UpdateFeaturesResponse)
-		return &event.Decided{Code: event.Code(resp.ErrorCode), Reason: value(resp.ErrorMessage)}
-	}}
-}
-
-func updateFeaturesRequest(asked event.Body) kmsg.Request {
-	b, req := asked.(*event.UpdateFeatures), kmsg.NewPtrUpdateFeaturesRequest()
+func updateFeaturesRequest(sent event.Body) kmsg.Request {
+	b, req := sent.(*event.UpdateFeatures), kmsg.NewPtrUpdateFeaturesRequest()
 	req.TimeoutMillis, req.ValidateOnly = b.TimeoutMs, b.ValidateOnly
 	for _, u := range b.Updates {
 		to := kmsg.NewUpdateFeaturesRequestFeatureUpdate()

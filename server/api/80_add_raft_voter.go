@@ -7,21 +7,29 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// AddRaftVoter (key 80), versions 0 and 1, both flexible (KIP-853): an observer of the metadata quorum gets a vote.
+// AddRaftVoter (key 80), versions 0 and 1, both flexible (KIP-853): an observer of the metadata quorum becomes a voter.
 //
-//	v1   may be answered before the change is committed; here it never is
+//	v1   allows a response before the commit; this broker always waits
 //
-// Of several listeners the one named CONTROLLER counts, or else the first.
+// The listener named CONTROLLER is used if present, and otherwise the first.
 func addRaftVoter() handler {
 	return handler{
 		key:     kafka.KeyAddRaftVoter,
 		request: func() kmsg.Request { return kmsg.NewPtrAddRaftVoterRequest() },
 		decode:  decodeAddRaftVoter,
 		encode: func(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
-			r, resp := as[*event.Decided](p, reply), response(p, kmsg.NewPtrAddRaftVoterResponse)
+			r, resp := as[*event.AdminReply](p, reply), response(p, kmsg.NewPtrAddRaftVoterResponse)
 			resp.ErrorCode, resp.ErrorMessage = int16(r.Code), text(r.Reason)
 			return p.reply(resp, 0)
 		},
+		senders: []sender{{
+			accepts: isType[*event.AddVoter],
+			request: addRaftVoterRequest,
+			parse: func(_ event.Body, result kmsg.Response) event.Body {
+				resp := result.(*kmsg.AddRaftVoterResponse)
+				return &event.AdminReply{Code: event.Code(resp.ErrorCode), Reason: value(resp.ErrorMessage)}
+			},
+		}},
 	}
 }
 
@@ -37,16 +45,8 @@ func decodeAddRaftVoter(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	return body, nil
 }
 
-// askAddRaftVoter hands a client's request on.
-func askAddRaftVoter() asking {
-	return asking{key: kafka.KeyAddRaftVoter, request: addRaftVoterRequest, answer: func(_ event.Body, answer kmsg.Response) event.Body {
-		resp := answer.(*kmsg.AddRaftVoterResponse)
-		return &event.Decided{Code: event.Code(resp.ErrorCode), Reason: value(resp.ErrorMessage)}
-	}}
-}
-
-func addRaftVoterRequest(asked event.Body) kmsg.Request {
-	b, req := asked.(*event.AddVoter), kmsg.NewPtrAddRaftVoterRequest()
+func addRaftVoterRequest(sent event.Body) kmsg.Request {
+	b, req := sent.(*event.AddVoter), kmsg.NewPtrAddRaftVoterRequest()
 	req.ClusterID, req.TimeoutMillis = text(b.Cluster), b.TimeoutMs
 	req.VoterID, req.VoterDirectoryID = int32(b.Voter.Node), b.Voter.Directory
 	if b.Voter.Address != "" {

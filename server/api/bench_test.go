@@ -12,8 +12,7 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// BenchmarkProduce decodes a request of one batch of about a mebibyte, checksum and records included, and encodes its
-// reply.
+// BenchmarkProduce decodes and validates a request with one 1 MiB batch, and encodes the response.
 func BenchmarkProduce(b *testing.B) {
 	w := record.NewBuilder()
 	for range 1000 {
@@ -33,15 +32,19 @@ func BenchmarkProduce(b *testing.B) {
 	}
 }
 
-// BenchmarkReplicaFetch has a follower ask for partitions of ten topics, and the leader answer that one of them has a batch, and that the high
-// watermark of each tenth one moved: what two shards do many times a second.
+// BenchmarkReplicaFetch measures a replica fetch round trip over ten topics, in which one partition returns a batch
+// and every tenth has a new high watermark.
 func BenchmarkReplicaFetch(b *testing.B) {
 	for _, partitions := range []int{1, 1000} {
 		b.Run(fmt.Sprint(partitions), func(b *testing.B) {
-			fetch, reply := &event.ReplicaFetch{Node: 2, BrokerEpoch: 9, Session: 1}, &event.ReplicaFetched{BrokerEpoch: 8}
+			fetch, reply := &event.ReplicaFetch{Node: 2, BrokerEpoch: 9, Session: 1}, &event.ReplicaFetched{
+				BrokerEpoch: 8,
+			}
 			for i := range partitions {
 				tp := event.TP{Topic: event.UUID{byte(10 * i / partitions)}, Partition: int32(i)}
-				fetch.Partitions = append(fetch.Partitions, event.ReplicaState{TP: tp, Offset: 40, Flushed: 30, HighWatermark: 30})
+				fetch.Partitions = append(fetch.Partitions, event.ReplicaState{
+					TP: tp, Offset: 40, Flushed: 30, HighWatermark: 30,
+				})
 				if i%10 == 0 {
 					reply.Partitions = append(reply.Partitions, event.ReplicaResponse{TP: tp, HighWatermark: 40})
 				}
@@ -50,7 +53,7 @@ func BenchmarkReplicaFetch(b *testing.B) {
 			a := NewForBrokers(Config{})
 			b.ReportAllocs()
 			for b.Loop() {
-				q := Ask(asked, fetch)
+				q := NewPeerRequest(senderID, fetch)
 				out := a.Decode(requestID, q.Frame(correlation)[4:])
 				bufs, _ := a.Encode(out.Pending, reply)
 				if _, err := q.Response(bytes.Join(bufs, nil)[4:]); err != nil {

@@ -10,76 +10,77 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// One target for each API that only brokers are served, and for what they answer: bodies of questions and frames of answers that no broker means.
+// Each target fuzzes the requests and responses of one inter-broker API.
 
-func FuzzQuorumFetch(f *testing.F)         { feedPeer(f, kafka.KeyFetch) }
-func FuzzReplicaFetch(f *testing.F)        { feedWord(f, kafka.KeyFetch, dice.replicaFetch) }
-func FuzzVote(f *testing.F)                { feedPeer(f, kafka.KeyVote) }
-func FuzzBeginQuorumEpoch(f *testing.F)    { feedPeer(f, kafka.KeyBeginQuorumEpoch) }
-func FuzzEndQuorumEpoch(f *testing.F)      { feedPeer(f, kafka.KeyEndQuorumEpoch) }
-func FuzzAlterPartition(f *testing.F)      { feedPeer(f, kafka.KeyAlterPartition) }
-func FuzzEnvelope(f *testing.F)            { feedPeer(f, kafka.KeyEnvelope) }
-func FuzzFetchSnapshot(f *testing.F)       { feedPeer(f, kafka.KeyFetchSnapshot) }
-func FuzzBrokerRegistration(f *testing.F)  { feedPeer(f, kafka.KeyBrokerRegistration) }
-func FuzzBrokerHeartbeat(f *testing.F)     { feedPeer(f, kafka.KeyBrokerHeartbeat) }
-func FuzzAllocateProducerIDs(f *testing.F) { feedPeer(f, kafka.KeyAllocateProducerIDs) }
-func FuzzIntroduce(f *testing.F)           { feedPeer(f, kafka.KeyIntroduce) }
+func FuzzQuorumFetch(f *testing.F)         { fuzzPeerAPI(f, kafka.KeyFetch) }
+func FuzzReplicaFetch(f *testing.F)        { fuzzPeerRequest(f, kafka.KeyFetch, generator.replicaFetch) }
+func FuzzVote(f *testing.F)                { fuzzPeerAPI(f, kafka.KeyVote) }
+func FuzzBeginQuorumEpoch(f *testing.F)    { fuzzPeerAPI(f, kafka.KeyBeginQuorumEpoch) }
+func FuzzEndQuorumEpoch(f *testing.F)      { fuzzPeerAPI(f, kafka.KeyEndQuorumEpoch) }
+func FuzzAlterPartition(f *testing.F)      { fuzzPeerAPI(f, kafka.KeyAlterPartition) }
+func FuzzEnvelope(f *testing.F)            { fuzzPeerAPI(f, kafka.KeyEnvelope) }
+func FuzzFetchSnapshot(f *testing.F)       { fuzzPeerAPI(f, kafka.KeyFetchSnapshot) }
+func FuzzBrokerRegistration(f *testing.F)  { fuzzPeerAPI(f, kafka.KeyBrokerRegistration) }
+func FuzzBrokerHeartbeat(f *testing.F)     { fuzzPeerAPI(f, kafka.KeyBrokerHeartbeat) }
+func FuzzAllocateProducerIDs(f *testing.F) { fuzzPeerAPI(f, kafka.KeyAllocateProducerIDs) }
+func FuzzIntroduce(f *testing.F)           { fuzzPeerAPI(f, kafka.KeyIntroduce) }
 
-// seeds is how many questions and answers of each kind a target begins with.
+// seeds is the number of seed inputs per target.
 const seeds = 8
 
-// feedPeer feeds one API that one kind of question comes to.
-func feedPeer(f *testing.F, key kafka.Key) {
-	feedWord(f, key, func(d dice) event.Body { return d.questionOf(key) })
+// fuzzPeerAPI fuzzes the default request type of an API.
+func fuzzPeerAPI(f *testing.F, key kafka.Key) {
+	fuzzPeerRequest(f, key, func(d generator) event.Body { return d.peerRequest(key) })
 }
 
-// feedWord feeds frames to one API, and answers to the questions that draw gives. The frame's key and version are put right.
-func feedWord(f *testing.F, key kafka.Key, draw func(d dice) event.Body) {
+// fuzzPeerRequest fuzzes request frames, with the key and version fixed, and responses to the requests from draw.
+func fuzzPeerRequest(f *testing.F, key kafka.Key, draw func(d generator) event.Body) {
 	a := NewForBrokers(Config{Codec: fuzzCodec})
 	for seed := range uint64(seeds) {
-		d := newDice(seed)
-		frame := Ask(asked, draw(d)).Frame(correlation)[4:]
+		d := newGenerator(seed)
+		frame := NewPeerRequest(senderID, draw(d)).Frame(correlation)[4:]
 		out := a.Decode(requestID, frame)
-		bufs, _ := a.Encode(out.Pending, d.answerTo(out.Body))
+		bufs, _ := a.Encode(out.Pending, d.peerResponse(out.Body))
 		f.Add(seed, frame, bytes.Join(bufs, nil)[4:])
 	}
 	row, _ := kafka.BrokerAPIs().Lookup(key)
-	f.Fuzz(func(t *testing.T, seed uint64, frame, answer []byte) {
+	f.Fuzz(func(t *testing.T, seed uint64, frame, result []byte) {
 		if len(frame) < 4 {
 			return
 		}
 		copy(frame, []byte{byte(row.Key >> 8), byte(row.Key), byte(row.Max >> 8), byte(row.Max)})
 		var out Outcome
-		fuzz.Memory{}.Judge(t, len(frame), func() { out = a.Decode(requestID, frame) })
-		if !one(out) {
+		fuzz.Memory{}.Check(t, len(frame), func() { out = a.Decode(requestID, frame) })
+		if !validOutcome(out) {
 			t.Fatalf("outcome %+v of %x", out, frame)
 		}
 		if out.Body != nil {
-			again := a.Decode(requestID, Ask(asked, out.Body).Frame(correlation)[4:])
-			if !alike(reflect.ValueOf(again.Body), reflect.ValueOf(out.Body)) {
-				t.Fatalf("%x is %s, and %s once it was asked again", frame, spelled(out.Body), spelled(again.Body))
+			again := a.Decode(requestID, NewPeerRequest(senderID, out.Body).Frame(correlation)[4:])
+			if !equivalent(reflect.ValueOf(again.Body), reflect.ValueOf(out.Body)) {
+				t.Fatalf("%x decodes to %s, but to %s after re-encoding",
+					frame, formatBody(out.Body), formatBody(again.Body))
 			}
 		}
-		feedAnswer(t, Ask(asked, draw(newDice(seed))), answer)
+		checkResponseRoundTrip(t, NewPeerRequest(senderID, draw(newGenerator(seed))), result)
 	})
 }
 
-// feedAnswer has an answer read, and what came of it encoded and read again.
-func feedAnswer(t *testing.T, q *Question, frame []byte) {
+// checkResponseRoundTrip checks that a response that decodes is unchanged by re-encoding.
+func checkResponseRoundTrip(t *testing.T, q *PeerRequest, frame []byte) {
 	t.Helper()
 	a := NewForBrokers(Config{Codec: fuzzCodec})
 	var body event.Body
 	var err error
-	fuzz.Memory{}.Judge(t, len(frame), func() { body, err = q.Response(frame) })
+	fuzz.Memory{}.Check(t, len(frame), func() { body, err = q.Response(frame) })
 	if (body == nil) == (err == nil) {
-		t.Fatalf("%x is %v, and an error: %v", frame, body, err)
+		t.Fatalf("%x: got body %v and error %v, want exactly one", frame, body, err)
 	}
 	if err != nil {
 		return
 	}
 	bufs, _ := a.Encode(a.Decode(requestID, q.Frame(correlation)[4:]).Pending, body)
 	again, err := q.Response(bytes.Join(bufs, nil)[4:])
-	if err != nil || !alike(reflect.ValueOf(again), reflect.ValueOf(body)) {
-		t.Fatalf("%x is %s, and %s once it was encoded again: %v", frame, spelled(body), spelled(again), err)
+	if err != nil || !equivalent(reflect.ValueOf(again), reflect.ValueOf(body)) {
+		t.Fatalf("%x decodes to %s, but to %s after re-encoding: %v", frame, formatBody(body), formatBody(again), err)
 	}
 }

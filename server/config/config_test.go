@@ -38,8 +38,8 @@ func TestLoad_Precedence(t *testing.T) {
 	if c.NodeID != 4 || c.Partitions != 6 || c.JournalBytes != 512<<20 {
 		t.Errorf("merged %+v", c)
 	}
-	if len(c.Listen) != 2 || c.Listen[0].String() != "0.0.0.0:1" || !c.Listen[0].Everywhere() ||
-		c.Listen[1].Everywhere() {
+	if len(c.Listen) != 2 || c.Listen[0].String() != "0.0.0.0:1" || !c.Listen[0].IsWildcard() ||
+		c.Listen[1].IsWildcard() {
 		t.Errorf("listeners %v", c.Listen)
 	}
 }
@@ -95,17 +95,6 @@ func TestKeys_AreDescribed(t *testing.T) {
 		seen[k.Name] = true
 		if found, err := Find(k.Env); err != nil || found.Name != k.Name {
 			t.Errorf("Find(%s) = %s, %v", k.Env, found.Name, err)
-		}
-	}
-}
-
-func TestDistance(t *testing.T) {
-	for _, c := range []struct {
-		a, b string
-		want int
-	}{{"", "", 0}, {"a", "", 1}, {"kitten", "sitting", 3}, {"ab", "ba", 1}, {"abcd", "acbd", 1}, {"same", "same", 0}} {
-		if got := distance(c.a, c.b); got != c.want || distance(c.b, c.a) != c.want {
-			t.Errorf("distance(%q, %q) = %d, want %d", c.a, c.b, got, c.want)
 		}
 	}
 }

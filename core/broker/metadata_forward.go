@@ -1,0 +1,212 @@
+package broker
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/store"
+)
+
+// localRequest is a controller request from a local router or shard.
+type localRequest struct {
+	from      event.Machine
+	requestID event.RequestID
+	body      event.Body
+	retryAt   event.Time // earliest time of the next attempt
+	deadline  event.Time // when the request times out
+}
+
+// forwardedRequest is a local request that was sent to a remote controller.
+type forwardedRequest struct {
+	localRequest
+	seq uint64 // sequence number of the Forward request
+}
+
+// heldResponse is a committed result that is withheld until the metadata up to offset is published locally (K-3).
+type heldResponse struct {
+	localRequest
+	reply  event.Body
+	offset int64
+}
+
+// submit queues a local request for the active controller. A request with a zero timeout is still attempted, although
+// the router responds to it immediately.
+func (mm *metadataManager) submit(from event.Machine, t event.RequestID, req event.Request) {
+	d := req.Descriptor()
+	timeout := min(cmp.Or(d.ControllerTimeout, d.Timeout, event.DefaultTimeout), event.DefaultTimeout)
+	mm.pending = append(mm.pending, localRequest{from: from, requestID: t, body: req, deadline: mm.now + timeout})
+}
+
+// forwardPending passes each pending request that is due to the local or remote active controller, and fails those
+// that have timed out.
+func (mm *metadataManager) forwardPending(out *event.Buf) bool {
+	mm.expireForwarded(out)
+	_, leads := mm.log.Leads()
+	leader := mm.log.Leader().Node
+	n := len(mm.pending)
+	mm.pending = slices.DeleteFunc(mm.pending, func(j localRequest) bool {
+		switch {
+		case mm.now >= j.deadline:
+			mm.failRequest(j, event.CodeRequestTimedOut,
+				"no active controller: a majority of the metadata quorum is unreachable", out)
+		case mm.now < j.retryAt || !leads && leader == event.NoNode:
+			return false
+		case leads:
+			mm.onControllerRequest(request{from: mm.node, origin: j.from, requestID: j.requestID, body: j.body}, out)
+		default:
+			out.Hit("broker/forwarded")
+			mm.forwarded = append(mm.forwarded, forwardedRequest{
+				localRequest: j, seq: mm.log.SendRequest(leader, &event.Forward{Broker: mm.node, Request: j.body}, out),
+			})
+		}
+		return true
+	})
+	return len(mm.pending) < n
+}
+
+// expireForwarded fails forwarded requests that have timed out. A hung controller's connection can stay open
+// indefinitely, and without this an ISR change sent to it would never be retried.
+func (mm *metadataManager) expireForwarded(out *event.Buf) {
+	mm.forwarded = slices.DeleteFunc(mm.forwarded, func(e forwardedRequest) bool {
+		if mm.now < e.deadline {
+			return false
+		}
+		out.Hit("broker/forward-retried")
+		mm.failRequest(e.localRequest, event.CodeRequestTimedOut, reasonNoResponse, out)
+		return true
+	})
+}
+
+// cancelRequest drops a request whose client has disconnected. Retrying it could overwrite a newer change that the
+// client has since made through another connection.
+func (mm *metadataManager) cancelRequest(origin event.Machine, t event.RequestID, out *event.Buf) {
+	matches := func(j *localRequest) bool { return j.from == origin && j.requestID == t }
+	n := len(mm.pending) + len(mm.forwarded) + len(mm.active.queue)
+	mm.pending = slices.DeleteFunc(mm.pending, func(j localRequest) bool { return matches(&j) })
+	mm.forwarded = slices.DeleteFunc(mm.forwarded, func(e forwardedRequest) bool { return matches(&e.localRequest) })
+	mm.active.queue = slices.DeleteFunc(mm.active.queue, func(q request) bool {
+		return q.from == mm.node && q.origin == origin && q.requestID == t
+	})
+	if len(mm.pending)+len(mm.forwarded)+len(mm.active.queue) < n {
+		out.Hit("broker/forward-cancelled")
+	}
+}
+
+const reasonNoResponse = "the active controller did not respond; the request may still take effect"
+
+// failRequest sends an error response for a request whose outcome may be unknown. It decides the request locally only
+// to obtain a response with the right items, and discards the records.
+func (mm *metadataManager) failRequest(j localRequest, code event.Code, reason string, out *event.Buf) {
+	out.Hit("broker/decision-refused")
+	_, reply := mm.decideOne(mm.image, &request{from: mm.node, body: j.body}, out)
+	reply.Fail(event.Failure{Code: code, Reason: reason})
+	out.SendMachine(j.from, j.requestID, reply)
+}
+
+// onPeerRequest handles a request from another broker.
+func (mm *metadataManager) onPeerRequest(ev *event.Event, out *event.Buf) {
+	// A broker that is stopped while its store is opening has no directory ID yet. It must not respond, or the
+	// cluster could be bootstrapped with a voter that can never vote.
+	if _, ok := ev.Body.(*event.Introduce); ok && mm.phase > opening && !mm.store.Hard().Directory.IsZero() {
+		out.Reply(ev.RequestID, mm.introduce())
+		return
+	}
+	if f, ok := ev.Body.(*event.ReplicaFetch); ok && int(f.To) < mm.shards {
+		out.SendMachine(event.Machine{Role: event.RoleShard, Index: f.To}, ev.RequestID, f)
+		return
+	}
+	if mm.log == nil || mm.readOnly || mm.store.State() != store.Ready {
+		out.CloseConn(ev.RequestID.Conn, "this broker is starting, stopping or has a failed disk")
+		return
+	}
+	switch q := ev.Body.(type) {
+	case *event.Packet:
+		p := *q
+		p.RequestID = ev.RequestID
+		mm.log.HandleRequest(mm.now, p, out)
+	case *event.RegisterBroker:
+		mm.onControllerRequest(request{from: q.Broker, requestID: ev.RequestID, body: q}, out)
+	case *event.Forward:
+		mm.onControllerRequest(request{from: q.Broker, requestID: ev.RequestID, body: q.Request}, out)
+	case *event.BrokerHeartbeat:
+		out.Reply(ev.RequestID, mm.onHeartbeat(ev.RequestID.Conn, q))
+	default:
+		invariant.Violated("K-4: unexpected inter-broker request %T", ev.Body)
+	}
+}
+
+// onControllerRequest handles a local or remote request addressed to the active controller.
+func (mm *metadataManager) onControllerRequest(q request, out *event.Buf) {
+	if _, leads := mm.log.Leads(); !leads {
+		mm.rejectNotController(&q, out)
+		return
+	}
+	if _, ok := q.body.(*event.DescribeQuorum); ok { // read-only, so it needs no round
+		mm.respond(&response{q, mm.describeQuorum()}, -1, out)
+		return
+	}
+	mm.enqueueRequest(q, out)
+}
+
+// onPeerResponse handles the response to an inter-broker request. ev.Body is nil if the request failed.
+func (mm *metadataManager) onPeerResponse(ev *event.Event, out *event.Buf) {
+	if mm.shutdownDeadline > 0 {
+		mm.trackReachability(ev)
+	}
+	if _, introduced := ev.Body.(*event.Introduced); (introduced || ev.Body == nil) && mm.onPingResponse(ev, out) {
+		return
+	}
+	if ev.Body == nil {
+		mm.onIntroduced(ev.RequestID.Seq, nil, out)
+	}
+	switch a := ev.Body.(type) {
+	case *event.Introduced:
+		mm.onIntroduced(ev.RequestID.Seq, a, out)
+		return
+	case *event.Packet:
+		if mm.log != nil && !mm.readOnly && mm.store.State() == store.Ready {
+			mm.log.HandleResponse(mm.now, ev.RequestID.Seq, *a, out)
+		}
+		return
+	case *event.RegisterBrokerReply:
+		mm.onRegistered(a, out)
+		return
+	case *event.BrokerHeartbeatReply:
+		return // fencing is learned from the metadata log
+	}
+	i := slices.IndexFunc(mm.forwarded, func(e forwardedRequest) bool { return e.seq == ev.RequestID.Seq })
+	if i < 0 {
+		if ev.Body == nil && mm.log != nil && !mm.readOnly && mm.store.State() == store.Ready {
+			mm.log.RequestFailed(mm.now, ev.RequestID.Seq, ev.Status == event.StatusNotFound, out)
+		}
+		return
+	}
+	e := mm.forwarded[i]
+	mm.forwarded = slices.Delete(mm.forwarded, i, i+1)
+	f, ok := ev.Body.(*event.Forwarded)
+	// Retry only if the controller certainly did not process the request.
+	neverSent := !ok && ev.Status == event.StatusNotFound
+	if mutant.Enabled(mutant.ForwardTwice) {
+		neverSent = !ok
+	}
+	switch {
+	case neverSent || ok && f.Code == event.CodeNotController:
+		e.retryAt = mm.now + mm.times.retry/4
+		mm.pending = append(mm.pending, e.localRequest)
+	case !ok:
+		mm.failRequest(e.localRequest, event.CodeRequestTimedOut, reasonNoResponse, out)
+	default:
+		mm.held = append(mm.held, heldResponse{localRequest: e.localRequest, reply: f.Reply, offset: f.Offset})
+	}
+}
+
+// onConnClosed drops the quorum requests of a closed connection and schedules a liveness check of its broker.
+func (mm *metadataManager) onConnClosed(c event.ConnID) {
+	if mm.log != nil {
+		mm.log.DropConnection(c)
+	}
+	mm.active.onConnClosed(c)
+}

@@ -1,0 +1,135 @@
+package event
+
+// This file defines the requests for partition reassignment and leader election.
+
+// AlterPartitionReassignments starts or cancels reassignments (KIP-455). The response is sent once they have started;
+// ListPartitionReassignments shows their progress.
+type AlterPartitionReassignments struct {
+	TimeoutMs  int32
+	KeepFactor bool // reject changes of the replication factor (KIP-860)
+	Partitions []Reassignment
+}
+
+// Descriptor implements Request.
+func (r *AlterPartitionReassignments) Descriptor() Descriptor {
+	return Descriptor{
+		Route:         RouteController,
+		Timeout:       millis(r.TimeoutMs),
+		TimeoutReason: reasonOutcomeUnknown,
+	}
+}
+
+// ErrorReply implements Rejectable.
+func (r *AlterPartitionReassignments) ErrorReply(f Failure) Body {
+	reply := &AlterPartitionReassignmentsReply{}
+	for _, item := range r.Partitions {
+		reply.Partitions = append(reply.Partitions, PartitionResult{PartitionNamed: item.PartitionNamed})
+	}
+	return failed(reply, f)
+}
+
+// Reassignment is the target replica set of one partition.
+type Reassignment struct {
+	PartitionNamed
+	Cancel   bool     // cancel the ongoing reassignment; Replicas is empty
+	Replicas []NodeID // in order of preference
+}
+
+// PartitionNamed identifies a partition by topic name.
+type PartitionNamed struct {
+	Name      string // topic name
+	Partition int32
+}
+
+// AlterPartitionReassignmentsReply is the response to AlterPartitionReassignments.
+type AlterPartitionReassignmentsReply struct{ Partitions []PartitionResult }
+
+// Fail implements ControllerReply.
+func (r *AlterPartitionReassignmentsReply) Fail(f Failure) {
+	for i := range r.Partitions {
+		r.Partitions[i].Code, r.Partitions[i].Reason = f.Code, f.Reason
+	}
+}
+
+// PartitionResult is the controller's result for one partition.
+type PartitionResult struct {
+	PartitionNamed
+	Code   Code
+	Reason string
+}
+
+// ElectLeaders requests preferred (KIP-183) or unclean (KIP-460) leader elections.
+type ElectLeaders struct {
+	TimeoutMs  int32
+	Unclean    bool
+	Leader     NodeID // the replica to elect in an unclean election; NoNode if unspecified
+	All        bool   // every partition; Partitions is ignored
+	Partitions []PartitionNamed
+}
+
+// Descriptor implements Request.
+func (r *ElectLeaders) Descriptor() Descriptor {
+	return Descriptor{
+		Route:         RouteController,
+		Timeout:       millis(r.TimeoutMs),
+		TimeoutReason: reasonOutcomeUnknown,
+	}
+}
+
+// ErrorReply implements Rejectable.
+func (r *ElectLeaders) ErrorReply(f Failure) Body {
+	reply := &ElectLeadersReply{}
+	for _, item := range r.Partitions {
+		reply.Partitions = append(reply.Partitions, PartitionResult{PartitionNamed: item})
+	}
+	reply.Fail(f)
+	if !r.All {
+		reply.Code = CodeNone // the partitions carry the error
+	}
+	return reply
+}
+
+// ElectLeadersReply is the response to ElectLeaders. For a request with All, it lists only the partitions that needed
+// an election. Code is the top-level error.
+type ElectLeadersReply struct {
+	Code       Code
+	Partitions []PartitionResult
+}
+
+// Fail implements ControllerReply.
+func (r *ElectLeadersReply) Fail(f Failure) {
+	r.Code = f.Code
+	for i := range r.Partitions {
+		r.Partitions[i].Code, r.Partitions[i].Reason = f.Code, f.Reason
+	}
+}
+
+// ListPartitionReassignments requests the ongoing reassignments of the given partitions.
+type ListPartitionReassignments struct {
+	All        bool // every partition; Partitions is ignored
+	Partitions []PartitionNamed
+}
+
+// Descriptor implements Request.
+func (*ListPartitionReassignments) Descriptor() Descriptor {
+	return Descriptor{Route: RouteLocal}
+}
+
+// ListPartitionReassignmentsReply lists the ongoing reassignments in request order, or by topic name for a request
+// with All.
+type ListPartitionReassignmentsReply struct{ Partitions []OngoingReassignment }
+
+// OngoingReassignment is a partition being reassigned. Replicas includes Adding and Removing.
+type OngoingReassignment struct {
+	PartitionNamed
+	Replicas []NodeID
+	Adding   []NodeID
+	Removing []NodeID
+}
+
+func (*AlterPartitionReassignments) body()      {}
+func (*AlterPartitionReassignmentsReply) body() {}
+func (*ElectLeaders) body()                     {}
+func (*ElectLeadersReply) body()                {}
+func (*ListPartitionReassignments) body()       {}
+func (*ListPartitionReassignmentsReply) body()  {}
