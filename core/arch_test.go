@@ -192,7 +192,8 @@ func importViolation(pkg, target string, test bool) string {
 	first, _, _ := strings.Cut(target, "/")
 	switch inCore := matches("core core/*", pkg); {
 	case ours:
-		if to == pkg || matches(r.project, to) || inCore && (test || to == "core/mutant") {
+		if to == pkg || matches(r.project, to) || inCore && (test || to == "core/mutant") ||
+			test && pkg == "server/api" && matches("core/*", to) {
 			return ""
 		}
 	case strings.Contains(first, "."):

@@ -74,7 +74,7 @@ func (mm *metadataManager) expireForwarded(out *event.Buf) {
 		if mm.now < e.deadline {
 			return false
 		}
-		out.Hit("broker/forward-retried")
+		out.Hit("broker/forward-expired")
 		mm.failRequest(e.localRequest, event.CodeRequestTimedOut, reasonNoResponse, out)
 		return true
 	})

@@ -4,7 +4,7 @@ package probe
 var Exempt = map[string]string{
 	"journal/full": "needs control entries alone to fill the reserve while the ring cannot grow and " +
 		"no checkpoint completes; see TestJournal_FullRing",
-	"metalog/snapshot-invalid": "the sender verifies a snapshot's checksums first; FuzzRecords covers invalid snapshots",
+	"metalog/snapshot-invalid": "the sender verifies checksums first; FuzzRecords covers invalid snapshots",
 	"metalog/records-invalid": "a response that does not continue the log is stale and is dropped before its " +
 		"records are examined; see TestLog_AppendsOnlyValidContiguousBatches",
 	"shard/replica-stopped": "must never happen: a follower stops only if its leader lacks committed records",

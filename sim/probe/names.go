@@ -8,7 +8,7 @@ var Names = []string{
 	"broker/creation-refused-full",
 	"broker/decision-refused",
 	"broker/forward-cancelled",
-	"broker/forward-retried",
+	"broker/forward-expired",
 	"broker/forwarded",
 	"broker/image-restored",
 	"broker/introduce-failed",
