@@ -183,11 +183,12 @@ func (a *configChange) apply(op event.ConfigOp) *rejection {
 	default:
 		return reject(event.CodeInvalidRequest, "Unknown operation %d on configuration %s.", op.Op, op.Key)
 	}
-	check := metadata.CheckTopicConfig
+	parse := metadata.ParseTopicConfig
 	if a.kind == event.ResourceBroker {
-		check = metadata.CheckBrokerConfig
+		parse = metadata.ParseBrokerConfig
 	}
-	if code, reason := check(event.ConfigEntry{Key: op.Key, Value: value}, a.settings); code != event.CodeNone {
+	value, code, reason := parse(event.ConfigEntry{Key: op.Key, Value: value}, a.settings)
+	if code != event.CodeNone {
 		return &rejection{code, reason}
 	}
 	if current, found := a.find(op.Key); !found || current != value {

@@ -93,7 +93,8 @@ func TestAlterConfigs_Responses(t *testing.T) {
 		"subtract absent": {topic(event.ConfigOp{Op: 3, Key: "cleanup.policy", Value: "compact"}), 0, "",
 			"cleanup.policy=delete retention.ms=5 segment.bytes=8192"},
 		"subtract all": {topic(event.ConfigOp{Op: 3, Key: "cleanup.policy", Value: "delete"}),
-			event.CodeInvalidConfig, "cleanup.policy= is not supported", ""},
+			0, "", "cleanup.policy= retention.ms=5 segment.bytes=8192"},
+		"canonical value": {topic(set("retention.ms", " +07 ")), 0, "", "retention.ms=7 segment.bytes=8192"},
 		"set static": {broker("1", set("num.partitions", "3")), event.CodeInvalidRequest, "read at start",
 			""},
 		"delete static": {broker("", unset("listeners")), event.CodeInvalidRequest, "read at start", ""},
@@ -248,7 +249,7 @@ func TestAlterConfigs_IsAtomic(t *testing.T) {
 			return
 		}
 		for _, entry := range after {
-			if code, reason := metadata.CheckTopicConfig(entry, settings()); code != event.CodeNone {
+			if _, code, reason := metadata.ParseTopicConfig(entry, settings()); code != event.CodeNone {
 				t.Fatalf("invalid override %v: %s", entry, reason)
 			}
 		}

@@ -113,7 +113,7 @@ func (c *Controller) planTopic(im *metadata.Image, t *event.CreateTopic, budget 
 
 func (c *Controller) checkConfigs(configs []event.ConfigEntry) *rejection {
 	for i, entry := range configs {
-		if code, reason := metadata.CheckTopicConfig(entry, c.cfg.Settings); code != event.CodeNone {
+		if _, code, reason := metadata.ParseTopicConfig(entry, c.cfg.Settings); code != event.CodeNone {
 			return &rejection{code, reason}
 		}
 		for _, before := range configs[:i] {
@@ -134,8 +134,8 @@ func (c *Controller) topicRecords(im *metadata.Image, t *event.CreateTopic, plan
 		return strings.Compare(a.Key, b.Key)
 	})
 	for _, entry := range configs {
-		out = append(out, &metadata.ConfigRecord{Type: event.ResourceTopic, Name: t.Name, Key: entry.Key,
-			Value: entry.Value})
+		value, _, _ := metadata.ParseTopicConfig(entry, c.cfg.Settings) // validated by planTopic
+		out = append(out, &metadata.ConfigRecord{Type: event.ResourceTopic, Name: t.Name, Key: entry.Key, Value: value})
 	}
 	im = Draft(im, out)
 	minISR, topic := im.MinISR(), im.Topic(id)

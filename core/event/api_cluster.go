@@ -33,6 +33,9 @@ type DescribeQuorumReply struct {
 	Observers     []QuorumMember
 }
 
+// CountCodes implements Response.
+func (r *DescribeQuorumReply) CountCodes(c CodeCounter) { c.Count(r.Code) }
+
 // Fail implements ControllerReply.
 func (r *DescribeQuorumReply) Fail(f Failure) {
 	r.Code, r.Reason = f.Code, f.Reason
@@ -128,6 +131,9 @@ type AdminReply struct {
 	Code   Code
 	Reason string
 }
+
+// CountCodes implements Response.
+func (r *AdminReply) CountCodes(c CodeCounter) { c.Count(r.Code) }
 
 // Fail implements ControllerReply.
 func (r *AdminReply) Fail(f Failure) {

@@ -65,6 +65,13 @@ const (
 // AlterConfigsReply is the response to AlterConfigs.
 type AlterConfigsReply struct{ Resources []ConfigAlterationReply }
 
+// CountCodes implements Response.
+func (r *AlterConfigsReply) CountCodes(c CodeCounter) {
+	for i := range r.Resources {
+		c.Count(r.Resources[i].Code)
+	}
+}
+
 // Fail implements ControllerReply.
 func (r *AlterConfigsReply) Fail(f Failure) {
 	for i := range r.Resources {
@@ -133,6 +140,13 @@ type ConfigResource struct {
 
 // DescribeConfigsReply is the response to DescribeConfigs.
 type DescribeConfigsReply struct{ Resources []ConfigResourceReply }
+
+// CountCodes implements Response.
+func (r *DescribeConfigsReply) CountCodes(c CodeCounter) {
+	for i := range r.Resources {
+		c.Count(r.Resources[i].Code)
+	}
+}
 
 // ConfigResourceReply is one resource's values, in key order.
 type ConfigResourceReply struct {

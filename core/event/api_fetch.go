@@ -82,6 +82,14 @@ type FetchReply struct {
 	Leaders []Broker // endpoints for the leader hints in Partitions (KIP-951)
 }
 
+// CountCodes implements Response.
+func (r *FetchReply) CountCodes(c CodeCounter) {
+	c.Count(r.Code)
+	for i := range r.Partitions {
+		c.Count(r.Partitions[i].Code)
+	}
+}
+
 // NewFetchReply returns a response for n partitions, each with code and no offsets.
 func NewFetchReply(n int, code Code) *FetchReply {
 	item := FetchPartitionReply{Code: code, HighWatermark: -1, LastStable: -1, LogStart: -1, Leader: UnknownLeader()}

@@ -35,6 +35,18 @@ type MetadataReply struct {
 	Topics     []MetadataTopicReply
 }
 
+// CountCodes implements Response.
+func (r *MetadataReply) CountCodes(c CodeCounter) { countTopicCodes(r.Topics, c) }
+
+func countTopicCodes(topics []MetadataTopicReply, c CodeCounter) {
+	for i := range topics {
+		c.Count(topics[i].Code)
+		for j := range topics[i].Partitions {
+			c.Count(topics[i].Partitions[j].Code)
+		}
+	}
+}
+
 // Broker is a broker's advertised client endpoint.
 type Broker struct {
 	Node   NodeID
@@ -93,6 +105,9 @@ type DescribeTopicPartitionsReply struct {
 	Next   *TopicCursor
 }
 
+// CountCodes implements Response.
+func (r *DescribeTopicPartitionsReply) CountCodes(c CodeCounter) { countTopicCodes(r.Topics, c) }
+
 // DescribeCluster describes the brokers and the controller.
 type DescribeCluster struct{ IncludeFenced bool }
 
@@ -107,6 +122,9 @@ type DescribeClusterReply struct {
 	Controller NodeID
 	Brokers    []Broker
 }
+
+// CountCodes implements Response. This response has no error codes.
+func (*DescribeClusterReply) CountCodes(CodeCounter) {}
 
 // FindCoordinator looks up the coordinator of each key. Type is 0 for groups, 1 for transactions and 2 for share
 // groups.
@@ -137,6 +155,13 @@ func (r *FindCoordinator) ErrorReply(f Failure) Body {
 
 // FindCoordinatorReply is the response to FindCoordinator.
 type FindCoordinatorReply struct{ Coordinators []CoordinatorReply }
+
+// CountCodes implements Response.
+func (r *FindCoordinatorReply) CountCodes(c CodeCounter) {
+	for i := range r.Coordinators {
+		c.Count(r.Coordinators[i].Code)
+	}
+}
 
 // CoordinatorReply is one coordinator; Node is -1 where there is none.
 type CoordinatorReply struct {

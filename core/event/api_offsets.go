@@ -39,6 +39,13 @@ type ListOffsetsPartition struct {
 // ListOffsetsReply is the response to ListOffsets.
 type ListOffsetsReply struct{ Partitions []ListOffsetsPartitionReply }
 
+// CountCodes implements Response.
+func (r *ListOffsetsReply) CountCodes(c CodeCounter) {
+	for i := range r.Partitions {
+		c.Count(r.Partitions[i].Code)
+	}
+}
+
 // NewListOffsetsReply returns a response for n partitions, each with code and no offsets.
 func NewListOffsetsReply(n int, code Code) *ListOffsetsReply {
 	item := ListOffsetsPartitionReply{Code: code, Offset: -1, Timestamp: -1, Epoch: -1}
@@ -85,6 +92,13 @@ type EpochPartition struct {
 // OffsetForLeaderEpochReply is the response to OffsetForLeaderEpoch.
 type OffsetForLeaderEpochReply struct{ Partitions []EpochEnd }
 
+// CountCodes implements Response.
+func (r *OffsetForLeaderEpochReply) CountCodes(c CodeCounter) {
+	for i := range r.Partitions {
+		c.Count(r.Partitions[i].Code)
+	}
+}
+
 // NewOffsetForLeaderEpochReply returns a response for n partitions, each with code and no offsets.
 func NewOffsetForLeaderEpochReply(n int, code Code) *OffsetForLeaderEpochReply {
 	item := EpochEnd{Code: code, Epoch: -1, End: -1}
@@ -130,6 +144,13 @@ type DeleteRecordsPartition struct {
 
 // DeleteRecordsReply is the response to DeleteRecords.
 type DeleteRecordsReply struct{ Partitions []DeleteRecordsPartitionReply }
+
+// CountCodes implements Response.
+func (r *DeleteRecordsReply) CountCodes(c CodeCounter) {
+	for i := range r.Partitions {
+		c.Count(r.Partitions[i].Code)
+	}
+}
 
 // NewDeleteRecordsReply returns a response for n partitions, each with code and no offsets.
 func NewDeleteRecordsReply(n int, code Code) *DeleteRecordsReply {

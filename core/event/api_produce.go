@@ -44,6 +44,13 @@ type ProduceReply struct {
 	Leaders    []Broker // endpoints for the leader hints in Partitions (KIP-951)
 }
 
+// CountCodes implements Response.
+func (r *ProduceReply) CountCodes(c CodeCounter) {
+	for i := range r.Partitions {
+		c.Count(r.Partitions[i].Code)
+	}
+}
+
 // NewProduceReply returns a response for n partitions, each with code and no offsets.
 func NewProduceReply(n int, code Code) *ProduceReply {
 	item := ProduceResult(code)
@@ -90,6 +97,9 @@ type InitProducerIDReply struct {
 	ProducerID    int64 // -1 on error
 	ProducerEpoch int16 // -1 on error
 }
+
+// CountCodes implements Response.
+func (r *InitProducerIDReply) CountCodes(c CodeCounter) { c.Count(r.Code) }
 
 // NoProducerID returns an error response to InitProducerID.
 func NoProducerID(code Code) *InitProducerIDReply {

@@ -44,6 +44,13 @@ type PartitionNamed struct {
 // AlterPartitionReassignmentsReply is the response to AlterPartitionReassignments.
 type AlterPartitionReassignmentsReply struct{ Partitions []PartitionResult }
 
+// CountCodes implements Response.
+func (r *AlterPartitionReassignmentsReply) CountCodes(c CodeCounter) {
+	for i := range r.Partitions {
+		c.Count(r.Partitions[i].Code)
+	}
+}
+
 // Fail implements ControllerReply.
 func (r *AlterPartitionReassignmentsReply) Fail(f Failure) {
 	for i := range r.Partitions {
@@ -96,6 +103,14 @@ type ElectLeadersReply struct {
 	Partitions []PartitionResult
 }
 
+// CountCodes implements Response.
+func (r *ElectLeadersReply) CountCodes(c CodeCounter) {
+	c.Count(r.Code)
+	for i := range r.Partitions {
+		c.Count(r.Partitions[i].Code)
+	}
+}
+
 // Fail implements ControllerReply.
 func (r *ElectLeadersReply) Fail(f Failure) {
 	r.Code = f.Code
@@ -118,6 +133,9 @@ func (*ListPartitionReassignments) Descriptor() Descriptor {
 // ListPartitionReassignmentsReply lists the ongoing reassignments in request order, or by topic name for a request
 // with All.
 type ListPartitionReassignmentsReply struct{ Partitions []OngoingReassignment }
+
+// CountCodes implements Response. This response has no error codes.
+func (*ListPartitionReassignmentsReply) CountCodes(CodeCounter) {}
 
 // OngoingReassignment is a partition being reassigned. Replicas includes Adding and Removing.
 type OngoingReassignment struct {

@@ -44,6 +44,13 @@ type PartitionAssignment struct {
 // CreateTopicsReply is the response to CreateTopics.
 type CreateTopicsReply struct{ Topics []CreateTopicReply }
 
+// CountCodes implements Response.
+func (r *CreateTopicsReply) CountCodes(c CodeCounter) {
+	for i := range r.Topics {
+		c.Count(r.Topics[i].Code)
+	}
+}
+
 // Fail implements ControllerReply.
 func (r *CreateTopicsReply) Fail(f Failure) {
 	for i := range r.Topics {
@@ -89,6 +96,13 @@ func (r *DeleteTopics) ErrorReply(f Failure) Body {
 
 // DeleteTopicsReply is the response to DeleteTopics.
 type DeleteTopicsReply struct{ Topics []DeleteTopicReply }
+
+// CountCodes implements Response.
+func (r *DeleteTopicsReply) CountCodes(c CodeCounter) {
+	for i := range r.Topics {
+		c.Count(r.Topics[i].Code)
+	}
+}
 
 // Fail implements ControllerReply.
 func (r *DeleteTopicsReply) Fail(f Failure) {
@@ -141,6 +155,13 @@ type CreatePartitionsTopic struct {
 
 // CreatePartitionsReply is the response to CreatePartitions.
 type CreatePartitionsReply struct{ Topics []CreatePartitionsResult }
+
+// CountCodes implements Response.
+func (r *CreatePartitionsReply) CountCodes(c CodeCounter) {
+	for i := range r.Topics {
+		c.Count(r.Topics[i].Code)
+	}
+}
 
 // Fail implements ControllerReply.
 func (r *CreatePartitionsReply) Fail(f Failure) {

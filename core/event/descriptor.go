@@ -10,6 +10,16 @@ type Request interface {
 	Descriptor() Descriptor
 }
 
+// Response is the response to a client's Request.
+type Response interface {
+	Body
+	// CountCodes passes every error code field of the response to c, including those that are CodeNone.
+	CountCodes(c CodeCounter)
+}
+
+// CodeCounter receives the error codes of a Response. Unlike a closure, it can be passed without allocating.
+type CodeCounter interface{ Count(code Code) }
+
 // Descriptor declares how the broker handles a request.
 type Descriptor struct {
 	Route Route

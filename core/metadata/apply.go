@@ -114,8 +114,10 @@ func (e *Edit) setConfig(r *ConfigRecord) error {
 	default:
 		return fmt.Errorf("configuration %q has unsupported resource type %d", r.Key, r.Type)
 	}
+	value := r.Value
 	if d := findConfig(table, r.Key); d != nil && !r.Null {
-		if reason := d.Check(r.Value); reason != "" {
+		var reason string
+		if value, reason = d.Parse(r.Value); reason != "" {
 			return errors.New(reason) // guessing a value, such as a retention time, could delete data
 		}
 	}
@@ -124,7 +126,7 @@ func (e *Edit) setConfig(r *ConfigRecord) error {
 	i, found := slices.BinarySearchFunc(old, r.Key, func(c event.ConfigEntry, k string) int {
 		return strings.Compare(c.Key, k)
 	})
-	entry := event.ConfigEntry{Key: r.Key, Value: r.Value}
+	entry := event.ConfigEntry{Key: r.Key, Value: value}
 	next := slices.Clone(old)
 	switch {
 	case r.Null && found:

@@ -2,10 +2,6 @@ package metadata
 
 import (
 	"fmt"
-	"strconv"
-	"strings"
-
-	"github.com/highwater-log/highwater/core/event"
 )
 
 // ConfigDef defines one configuration: Kafka's name, type, default and rule.
@@ -23,6 +19,7 @@ type ConfigDef struct {
 	// apply (M-3).
 	Rule Rule
 	// Supported, if not nil, lists the valid values that this release implements. Reason explains the restriction.
+	// The values are in canonical form, with list elements sorted.
 	Supported []string
 	Reason    string
 	// Static marks a broker config that can only be set at startup.
@@ -56,93 +53,6 @@ func between(low, high int64) Rule { return Rule{Bounded: true, Min: low, Max: h
 
 // oneOf allows only the given values. For a list, it applies to each element.
 func oneOf(values ...string) Rule { return Rule{OneOf: values} }
-
-// Check returns an error message if value is invalid or unsupported, and "" otherwise.
-func (d *ConfigDef) Check(value string) string {
-	if len(value) > MaxValue {
-		return fmt.Sprintf("Invalid value for configuration %s: it is longer than %d bytes.", d.Name, MaxValue)
-	}
-	if reason := d.checkType(value); reason != "" {
-		return fmt.Sprintf("Invalid value %q for configuration %s: %s.", value, d.Name, reason)
-	}
-	if d.Supported == nil {
-		return ""
-	}
-	for _, ok := range d.Supported {
-		if value == ok {
-			return ""
-		}
-	}
-	return fmt.Sprintf("%s=%s is not supported yet: %s.", d.Name, value, d.Reason)
-}
-
-func (d *ConfigDef) checkType(value string) string {
-	switch d.Type {
-	case event.ConfigTypeBoolean:
-		if value != "true" && value != "false" {
-			return "it must be true or false"
-		}
-	case event.ConfigTypeInt:
-		return d.Rule.checkNumber(value, 32)
-	case event.ConfigTypeLong:
-		return d.Rule.checkNumber(value, 64)
-	case event.ConfigTypeDouble:
-		if !isRatio(value) {
-			return "it must be a decimal number from 0 to 1"
-		}
-	case event.ConfigTypeList:
-		if value == "" {
-			return ""
-		}
-		for part := range strings.SplitSeq(value, ",") {
-			if reason := d.Rule.checkChoice(strings.TrimSpace(part)); reason != "" {
-				return reason
-			}
-		}
-	default:
-		return d.Rule.checkChoice(value)
-	}
-	return ""
-}
-
-func (r Rule) checkNumber(value string, bits int) string {
-	n, err := strconv.ParseInt(value, 10, bits)
-	switch {
-	case err != nil:
-		return fmt.Sprintf("it must be a whole number of %d bits", bits)
-	case r.Bounded && n < r.Min:
-		return fmt.Sprintf("it must be at least %d", r.Min)
-	case r.Bounded && n > r.Max:
-		return fmt.Sprintf("it must be at most %d", r.Max)
-	}
-	return ""
-}
-
-func (r Rule) checkChoice(value string) string {
-	if r.OneOf == nil {
-		return ""
-	}
-	for _, ok := range r.OneOf {
-		if value == ok {
-			return ""
-		}
-	}
-	return "it must be one of " + strings.Join(r.OneOf, ", ")
-}
-
-// isRatio reports whether value is a plain decimal from 0 to 1. It checks the text because the core uses no floats.
-func isRatio(value string) bool {
-	whole, fraction, dotted := strings.Cut(value, ".")
-	if whole != "0" && whole != "1" || dotted && fraction == "" {
-		return false
-	}
-	for i := range len(fraction) {
-		if fraction[i] < '0' || fraction[i] > '9' || whole == "1" && fraction[i] != '0' {
-			return false
-		}
-	}
-	return true
-}
 
 // findConfig returns the definition of name, or nil.
 func findConfig(table []ConfigDef, name string) *ConfigDef {

@@ -6,36 +6,31 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// CheckTopicConfig validates a topic config. It returns event.CodeNone, or event.CodeInvalidConfig and a message.
-func CheckTopicConfig(c event.ConfigEntry, s *Settings) (event.Code, string) {
+// ParseTopicConfig returns the canonical value of a topic config, or event.CodeInvalidConfig and a message.
+func ParseTopicConfig(c event.ConfigEntry, s *Settings) (value string, code event.Code, reason string) {
 	d := findConfig(topicConfigs, c.Key)
 	if d == nil {
-		return event.CodeInvalidConfig, unknownConfigMessage(topicConfigs, "topic", c.Key)
+		return "", event.CodeInvalidConfig, unknownConfigMessage(topicConfigs, "topic", c.Key)
 	}
 	if c.Null {
-		return event.CodeInvalidConfig, fmt.Sprintf("Null value not supported for topic configs: %s", c.Key)
+		return "", event.CodeInvalidConfig, fmt.Sprintf("Null value not supported for topic configs: %s", c.Key)
 	}
-	if reason := d.Check(c.Value); reason != "" {
-		return event.CodeInvalidConfig, reason
+	if value, reason = s.parse(d, c.Value); reason != "" {
+		return "", event.CodeInvalidConfig, reason
 	}
-	if reason := s.checkBatchLimit(c); c.Key == "max.message.bytes" && reason != "" {
-		return event.CodeInvalidConfig, reason
-	}
-	return event.CodeNone, ""
+	return value, event.CodeNone, ""
 }
 
-// CheckBrokerConfig validates a dynamic broker config. As in Kafka, every error is INVALID_REQUEST (KAFKA-13609).
-func CheckBrokerConfig(c event.ConfigEntry, s *Settings) (event.Code, string) {
-	if code, reason := s.CheckDynamic(c.Key); code != event.CodeNone {
-		return code, reason
+// ParseBrokerConfig returns the canonical value of a dynamic broker config. As in Kafka, every error is
+// INVALID_REQUEST (KAFKA-13609).
+func ParseBrokerConfig(c event.ConfigEntry, s *Settings) (value string, code event.Code, reason string) {
+	if code, reason = s.CheckDynamic(c.Key); code != event.CodeNone {
+		return "", code, reason
 	}
-	if reason := findConfig(s.table, c.Key).Check(c.Value); reason != "" {
-		return event.CodeInvalidRequest, reason
+	if value, reason = s.parse(findConfig(s.table, c.Key), c.Value); reason != "" {
+		return "", event.CodeInvalidRequest, reason
 	}
-	if reason := s.checkBatchLimit(c); c.Key == "message.max.bytes" && reason != "" {
-		return event.CodeInvalidRequest, reason
-	}
-	return event.CodeNone, ""
+	return value, event.CodeNone, ""
 }
 
 // CheckDynamic returns an error code and message unless key is a broker config that can be changed at runtime.

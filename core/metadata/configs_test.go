@@ -34,14 +34,14 @@ func TestConfigTables_AreSortedAndTheirDefaultsPass(t *testing.T) {
 			if d.Default == "" && d.Type == event.ConfigTypeString {
 				continue
 			}
-			if reason := d.Check(d.Default); reason != "" {
+			if _, reason := d.Parse(d.Default); reason != "" {
 				t.Errorf("%s: default of %s: %s", name, d.Name, reason)
 			}
 		}
 	}
 }
 
-func TestCheckTopicConfig(t *testing.T) {
+func TestParseTopicConfig(t *testing.T) {
 	s := settings(t)
 	for _, c := range []struct {
 		key, value string
@@ -66,7 +66,7 @@ func TestCheckTopicConfig(t *testing.T) {
 		{"min.cleanable.dirty.ratio", "1", ""},
 		{"min.cleanable.dirty.ratio", "1.0", ""},
 		{"min.cleanable.dirty.ratio", "1.1", "from 0 to 1"},
-		{"min.cleanable.dirty.ratio", "0.", "from 0 to 1"},
+		{"min.cleanable.dirty.ratio", ".", "from 0 to 1"},
 		{"min.cleanable.dirty.ratio", "-0.5", "from 0 to 1"},
 		{"message.timestamp.type", "LogAppendTime", ""},
 		{"message.timestamp.type", "logappendtime", "one of"},
@@ -76,7 +76,7 @@ func TestCheckTopicConfig(t *testing.T) {
 		{"max.mesage.bytes", "1", "did you mean max.message.bytes?"},
 		{"prefix", "x", "Unknown topic config name: prefix"},
 	} {
-		code, reason := CheckTopicConfig(event.ConfigEntry{Key: c.key, Value: c.value}, s)
+		_, code, reason := ParseTopicConfig(event.ConfigEntry{Key: c.key, Value: c.value}, s)
 		if c.want == "" && code != event.CodeNone {
 			t.Errorf("%s=%s was rejected: %s", c.key, c.value, reason)
 		}
@@ -84,7 +84,7 @@ func TestCheckTopicConfig(t *testing.T) {
 			t.Errorf("%s=%s: code %d %q, want %q", c.key, c.value, code, reason, c.want)
 		}
 	}
-	if code, _ := CheckTopicConfig(event.ConfigEntry{Key: "retention.ms", Null: true},
+	if _, code, _ := ParseTopicConfig(event.ConfigEntry{Key: "retention.ms", Null: true},
 		s); code != event.CodeInvalidConfig {
 		t.Error("a null value is accepted")
 	}

@@ -14,8 +14,8 @@ const (
 var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant structs
 	{
 		Name: "cleanup.policy", Type: event.ConfigTypeList, Default: "delete", Broker: "log.cleanup.policy",
-		Rule: oneOf("compact", "delete"), Supported: []string{"delete"}, Reason: "logs are not compacted yet",
-		Doc: "Whether old segments are deleted by retention or compacted by key.",
+		Rule: oneOf("compact", "delete"), Supported: []string{"", "delete"}, Reason: "logs are not compacted yet",
+		Doc: "Whether old segments are deleted by retention or compacted by key; empty for unlimited retention.",
 	},
 	{
 		Name: "compression.gzip.level", Type: event.ConfigTypeInt, Default: "-1", Broker: "compression.gzip.level",
@@ -141,8 +141,7 @@ var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant s
 	},
 	{
 		Name: "retention.bytes", Type: event.ConfigTypeLong, Default: "-1", Broker: "log.retention.bytes",
-		Rule: atLeast(-1),
-		Doc:  "Partition size in bytes above which the oldest segments are deleted; -1 for no limit.",
+		Doc: "Partition size in bytes above which the oldest segments are deleted; negative for no limit.",
 	},
 	{
 		Name: "retention.ms", Type: event.ConfigTypeLong, Default: weekMs, Broker: "log.retention.ms",

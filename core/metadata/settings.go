@@ -46,24 +46,25 @@ func NewSettings(set []event.ConfigEntry, maxBatch int64) (*Settings, error) {
 		if i > 0 && s.set[i-1].Key == c.Key {
 			return nil, fmt.Errorf("configuration %s is given twice", c.Key)
 		}
-		if reason := d.Check(c.Value); reason != "" {
+		value, reason := s.parse(d, c.Value)
+		if reason != "" {
 			return nil, fmt.Errorf("%s", reason)
 		}
-		if reason := s.checkBatchLimit(c); c.Key == "message.max.bytes" && reason != "" {
-			return nil, fmt.Errorf("%s", reason)
-		}
+		s.set[i].Value = value
 	}
 	return s, nil
 }
 
-// checkBatchLimit returns an error message if c's value exceeds the store's batch limit. Explicit values are
-// rejected; only the default is silently capped.
-func (s *Settings) checkBatchLimit(c event.ConfigEntry) string {
-	n, _ := strconv.ParseInt(c.Value, 10, 64) // already validated
-	if s.maxBatch == 0 || n <= s.maxBatch {
-		return ""
+// parse is d.Parse, but also rejects a batch size above the store's limit. Only the default is silently capped.
+func (s *Settings) parse(d *ConfigDef, text string) (value, reason string) {
+	value, reason = d.Parse(text)
+	if reason != "" || s.maxBatch == 0 || d.Name != "max.message.bytes" && d.Name != "message.max.bytes" {
+		return value, reason
 	}
-	return fmt.Sprintf("%s=%d is more than this broker can write at once, %d bytes.", c.Key, n, s.maxBatch)
+	if n, _ := strconv.ParseInt(value, 10, 64); n > s.maxBatch {
+		return "", fmt.Sprintf("%s=%d is more than this broker can write at once, %d bytes.", d.Name, n, s.maxBatch)
+	}
+	return value, ""
 }
 
 // brokerTable returns all broker configs, sorted by name: the static ones and the dynamic topic defaults.

@@ -83,10 +83,10 @@ func TestSettingsAt_Precedence(t *testing.T) {
 }
 
 // Broker-only configs are static, and topic defaults are dynamic.
-func TestCheckBrokerConfig_FollowsTheTables(t *testing.T) {
+func TestParseBrokerConfig_FollowsTheTables(t *testing.T) {
 	s := settings(t)
 	for _, d := range brokerTable() {
-		code, reason := CheckBrokerConfig(event.ConfigEntry{Key: d.Name, Value: d.Default}, s)
+		_, code, reason := ParseBrokerConfig(event.ConfigEntry{Key: d.Name, Value: d.Default}, s)
 		own := slices.ContainsFunc(brokerConfigs, func(b ConfigDef) bool { return b.Name == d.Name })
 		if own != (code == event.CodeInvalidRequest) || own != strings.Contains(reason, "read at start") {
 			t.Errorf("%s: code %d %q", d.Name, code, reason)

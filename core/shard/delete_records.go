@@ -117,7 +117,7 @@ func (s *Shard) resolveTrimOffset(p *partition, offset int64) (int64, event.Code
 		return -1, event.CodeKafkaStorageError
 	case s.store.State() != store.Ready || p.replica.Role() != replica.Leader:
 		return -1, event.CodeNotLeaderOrFollower
-	case !p.replica.Assignment().Limits.Deleted:
+	case p.replica.Assignment().Limits.Compacted && !p.replica.Assignment().Limits.Deleted:
 		return -1, event.CodePolicyViolation
 	}
 	end := min(p.replica.HighWatermark(), p.log.Log().Flushed())

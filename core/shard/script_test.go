@@ -109,6 +109,7 @@ func (r *harness) command(verb string, words []string) {
 	case "limits":
 		r.limits.SegmentBytes, r.limits.RetentionBytes = int64(integer(words[0])), int64(integer(words[1]))
 		r.limits.RetentionMs, r.limits.Deleted = int64(integer(words[2])), len(words) == 3
+		r.limits.Compacted = !r.limits.Deleted
 	case "close":
 		r.close(event.ConnID(integer(words[0])))
 	case "disk":

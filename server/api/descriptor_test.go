@@ -3,6 +3,7 @@ package api
 import (
 	"bytes"
 	"reflect"
+	"slices"
 	"testing"
 
 	"github.com/highwater-log/highwater/core/broker"
@@ -115,8 +116,48 @@ func checkForwarding(t *testing.T, req, reply event.Body) {
 // A real broker serves every request. A missing case in the router or the controller violates F-0 or K-3.
 func TestDescriptors_HaveCoreHandlers(t *testing.T) {
 	eachClientRequest(t, func(t *testing.T, a *API, p *Pending, req event.Request) {
-		checkEncodes(t, a, p, serveOnNewBroker(t, req))
+		reply := serveOnNewBroker(t, req)
+		checkEncodes(t, a, p, reply)
+		checkCountCodes(t, reply)
 	})
+}
+
+// checkCountCodes checks that reply's type reports each of its error code fields, at any depth, exactly once.
+func checkCountCodes(t *testing.T, reply event.Body) {
+	t.Helper()
+	v := reflect.New(reflect.TypeOf(reply).Elem())
+	r, ok := v.Interface().(event.Response)
+	if !ok {
+		t.Fatalf("%T has no CountCodes method", reply)
+	}
+	var got, want codeList
+	want.fill(v.Elem())
+	r.CountCodes(&got)
+	if slices.Sort(got); !slices.Equal(got, want) {
+		t.Errorf("%T.CountCodes: got %d, want %d from %+v", reply, got, want, r)
+	}
+}
+
+type codeList []event.Code
+
+func (l *codeList) Count(code event.Code) { *l = append(*l, code) }
+
+// fill gives every slice in v two elements and every error code a distinct value, which it appends to l.
+func (l *codeList) fill(v reflect.Value) {
+	switch {
+	case !v.CanSet():
+	case v.Type() == reflect.TypeFor[event.Code]():
+		l.Count(event.Code(len(*l) + 1))
+		v.SetInt(int64(len(*l)))
+	case v.Kind() == reflect.Struct:
+		for i := range v.NumField() {
+			l.fill(v.Field(i))
+		}
+	case v.Kind() == reflect.Slice:
+		v.Set(reflect.MakeSlice(v.Type(), 2, 2))
+		l.fill(v.Index(0))
+		l.fill(v.Index(1))
+	}
 }
 
 // serveOnNewBroker sends req to a standalone broker on an empty in-memory disk and returns the response.

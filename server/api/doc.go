@@ -36,13 +36,13 @@
 //  1. net/kafka: add the key, its version row and its request schema. A controller request also needs a response
 //     schema.
 //  2. core/event/api_*.go: define the request and its response. The request's Descriptor method declares its route
-//     and timeout, and ErrorReply its error response. The response to a controller request implements Fail.
+//     and timeout, and ErrorReply its error response. The response implements CountCodes for the error metrics,
+//     and Fail if it comes from the controller.
 //  3. This package: write the handler in NN_name.go and list it in clientHandlers. A controller request also sets
 //     senders, which enables Envelope forwarding on both sides.
 //  4. Implement the request and add one case to its route's dispatcher: Router.serveLocal, Router.serveFromShards
 //     or Controller.Decide. A controller request needs no code in core/router or core/broker.
 //  5. Add a sample request to exampleOf. The tests in descriptor_test.go then fail until steps 1 to 4 are complete.
-//  6. server/metrics: count the error codes of a new response type.
 //
 // Start reading at api.go, 18_api_versions.go and 00_produce.go; for inter-broker APIs, at peer_request.go and
 // 52_vote.go.

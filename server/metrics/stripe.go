@@ -34,23 +34,17 @@ func (s *Stripe) Sent(n int64) { s.sent.Add(uint64(n)) }
 func (s *Stripe) Served(key kafka.Key, took event.Time, reply event.Body) {
 	api := apiIndex(key)
 	s.requests[api].observe(took)
-	switch r := reply.(type) {
-	case *event.ProduceReply:
-		for i := range r.Partitions {
-			s.errors.count(api, r.Partitions[i].Code)
-		}
-	case *event.FetchReply:
-		s.errors.count(api, r.Code)
+	if r, ok := reply.(event.Response); ok {
+		r.CountCodes(&s.errors[api])
+	}
+	if r, ok := reply.(*event.FetchReply); ok {
 		n := 0
 		for i := range r.Partitions {
-			s.errors.count(api, r.Partitions[i].Code)
 			n += r.Partitions[i].Bytes()
 		}
 		if n > 0 {
 			s.fetched.Add(uint64(n))
 		}
-	default:
-		s.errors.countAll(api, reply)
 	}
 }
 

@@ -149,8 +149,6 @@ func TestAlterConfigs_RejectsInvalid(t *testing.T) {
 		{"2000 bytes", 2, target, "cleanup.policy", 0, text(strings.Repeat("x", 2000)), invalidConfig, "longer"},
 		{"null", 2, target, "segment.bytes", 0, nil, invalidRequest, "Null value"},
 		{"append to a number", 2, target, "segment.bytes", 2, text("1"), invalidConfig, "no list"},
-		{"subtract the only element", 2, target, "cleanup.policy", 3, text("delete"), invalidConfig,
-			"not supported yet"},
 		{"unknown operation", 2, target, "segment.bytes", 9, text("1"), invalidRequest, "Unknown operation 9"},
 		{"unknown topic", 2, "unknown", "segment.bytes", 0, text("5000"), unknownTopic, "does not exist"},
 		{"illegal topic", 2, "../..", "segment.bytes", 0, text("5000"), invalidTopic, "illegal"},

@@ -1,0 +1,114 @@
+package metadata
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
+// Parse parses text by the rules of Kafka's ConfigDef.parseType and validates the result. It returns the value in
+// canonical form, or an error message if the value is invalid or unsupported.
+//
+// Images and Settings hold only canonical values: "true" or "false", plain decimal numbers, and lists without spaces
+// or duplicates.
+func (d *ConfigDef) Parse(text string) (value, reason string) {
+	if len(text) > MaxValue {
+		return "", fmt.Sprintf("Invalid value for configuration %s: it is longer than %d bytes.", d.Name, MaxValue)
+	}
+	if value, reason = d.parseType(trim(text)); reason != "" {
+		return "", fmt.Sprintf("Invalid value %q for configuration %s: %s.", text, d.Name, reason)
+	}
+	if !d.supports(value) {
+		return "", fmt.Sprintf("%s=%s is not supported yet: %s.", d.Name, value, d.Reason)
+	}
+	return value, ""
+}
+
+func (d *ConfigDef) supports(value string) bool {
+	if d.Type == event.ConfigTypeList {
+		value = strings.Join(slices.Sorted(strings.SplitSeq(value, ",")), ",")
+	}
+	return d.Supported == nil || slices.Contains(d.Supported, value)
+}
+
+func (d *ConfigDef) parseType(text string) (value, reason string) {
+	switch d.Type {
+	case event.ConfigTypeBoolean:
+		if value = strings.ToLower(text); value != "true" && value != "false" {
+			return "", "it must be true or false"
+		}
+		return value, ""
+	case event.ConfigTypeInt:
+		return d.Rule.parseNumber(text, 32)
+	case event.ConfigTypeLong:
+		return d.Rule.parseNumber(text, 64)
+	case event.ConfigTypeDouble:
+		return parseRatio(text)
+	case event.ConfigTypeList:
+		return d.Rule.parseList(text)
+	}
+	return text, d.Rule.checkChoice(text)
+}
+
+// trim removes surrounding spaces and control characters, like Java's String.trim.
+func trim(text string) string {
+	return strings.TrimFunc(text, func(r rune) bool { return r <= ' ' })
+}
+
+func (r Rule) parseNumber(text string, bits int) (value, reason string) {
+	n, err := strconv.ParseInt(text, 10, bits)
+	switch {
+	case err != nil:
+		return "", fmt.Sprintf("it must be a whole number of %d bits", bits)
+	case r.Bounded && n < r.Min:
+		return "", fmt.Sprintf("it must be at least %d", r.Min)
+	case r.Bounded && n > r.Max:
+		return "", fmt.Sprintf("it must be at most %d", r.Max)
+	}
+	return strconv.FormatInt(n, 10), ""
+}
+
+func (r Rule) parseList(text string) (value, reason string) {
+	if text == "" {
+		return "", ""
+	}
+	var list []string
+	for element := range strings.SplitSeq(text, ",") {
+		if element = trim(element); element == "" {
+			return "", "it must not have empty elements"
+		}
+		if reason := r.checkChoice(element); reason != "" {
+			return "", reason
+		}
+		if !slices.Contains(list, element) {
+			list = append(list, element)
+		}
+	}
+	return strings.Join(list, ","), ""
+}
+
+func (r Rule) checkChoice(value string) string {
+	if r.OneOf == nil || slices.Contains(r.OneOf, value) {
+		return ""
+	}
+	return "it must be one of " + strings.Join(r.OneOf, ", ")
+}
+
+// parseRatio parses a number from 0 to 1 in the syntax of Java's Double.parseDouble. The value is "0.DIGITS" or "1.0".
+func parseRatio(text string) (value, reason string) {
+	if n := len(text) - 1; n > 0 && strings.Contains("dDfF", text[n:]) {
+		text = text[:n]
+	}
+	f, err := strconv.ParseFloat(text, 64)      //pure:ok correctly rounded on every platform, and never used in arithmetic
+	value = strconv.FormatFloat(f, 'f', -1, 64) //pure:ok the shortest decimal form is the same on every platform
+	if value == "0" || value == "-0" || value == "1" {
+		value = strings.TrimPrefix(value, "-") + ".0"
+	}
+	if err != nil || strings.Contains(text, "_") || value != "1.0" && !strings.HasPrefix(value, "0.") {
+		return "", "it must be a decimal number from 0 to 1"
+	}
+	return value, ""
+}
