@@ -10,7 +10,7 @@ FS       ?= ext4 xfs
 KILLS    ?= 50
 
 .DEFAULT_GOAL := help
-.PHONY: help build run test race lint fmt sim mutants determinism powercut damage diskfull failover torture bench fuzz clean
+.PHONY: help build run test nightly race lint fmt sim mutants determinism powercut damage diskfull failover torture bench fuzz clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "  make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -21,8 +21,14 @@ build: ## build a static binary, bin/highwater
 run: build ## run one broker on 127.0.0.1:9092, with data in ./highwater-data
 	$(BIN) serve
 
-test: ## run all tests
-	$(GO) test ./...
+test: ## run all tests except the long ones, and list what was skipped and why
+	$(GO) run gotest.tools/gotestsum@v1.13.0 --format standard-quiet -- ./...
+
+nightly: ## run the long tests: gigabytes of data, larger clusters and long sweeps
+	HIGHWATER_NIGHTLY=1 $(GO) test -count=1 -p 1 -timeout 2h -v -run '^TestNightly_' ./server/...
+	$(MAKE) sim SEEDS=1-20000
+	$(MAKE) sim SEEDS=1-20000 PROFILE=clusters
+	$(MAKE) mutants fuzz
 
 # System tests that only drive a built binary are excluded: the race detector would not see the broker.
 race: ## run concurrent packages with the race detector, and single-threaded ones with expensive invariant checks

@@ -82,7 +82,7 @@ func testReassignCommands(must func(code int, want string, args ...string) strin
 	must(cli.ExitOK, "led by its preferred replica", "cluster", "elect")
 	must(cli.ExitUsage, "neither TOPIC", "cluster", "elect", "moved:x")
 	must(cli.ExitUsage, "explicit topics or partitions", "cluster", "elect", "--unclean-leader", "1")
-	must(cli.ExitError, "has all that is committed", "cluster", "elect", "moved:0", "--unclean-leader", "1")
+	must(cli.ExitError, "has all committed records", "cluster", "elect", "moved:0", "--unclean-leader", "1")
 	if out := must(cli.ExitOK, "moved", "topic", "describe", "moved"); !strings.Contains(out, "[1 2]") ||
 		!strings.Contains(out, "[2 1]") {
 		panic(out)

@@ -25,7 +25,7 @@ func testClusterCommands(t *testing.T, b string) {
 	must(cli.ExitOK, "BROKER", "cluster", "describe")
 	must(cli.ExitOK, "CAUGHT UP", "cluster", "quorum")
 	must(cli.ExitError, "not among the observers", "cluster", "add-voter", "2")
-	must(cli.ExitError, "is up", "cluster", "unregister-broker", "2")
+	must(cli.ExitError, "is still running", "cluster", "unregister-broker", "2")
 	must(cli.ExitUsage, "not a valid node ID", "cluster", "remove-voter", "two")
 	testReassignCommands(must)
 	must(cli.ExitOK, "no longer a voter", "cluster", "remove-voter", "2")

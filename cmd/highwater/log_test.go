@@ -190,9 +190,9 @@ func TestLogVerify_MismatchedStores(t *testing.T) {
 		t.Fatalf("exit %d\n%s", code, stdout)
 	}
 	for _, c := range []struct{ store, want string }{
-		{"shard-0", "shard-0 is an older copy: it ends with its life 2, and home knows of its life 3"},
-		{"home", "home is an older copy: in shard-"},
-		{"", "there is no shard-0, and home has been used with one"},
+		{"shard-0", "shard-0 is stale: found incarnation 2, expected at least 3"},
+		{"home", "home is stale: in shard-"},
+		{"", "directory shard-0 is missing or empty, but home has been used"},
 	} {
 		if c.store != "" {
 			put(older, data, c.store)

@@ -133,10 +133,10 @@ func TestCluster_OperatorsChangeTheVoters(t *testing.T) {
 		event.CodeInconsistentClusterID, "not x")
 	must("duplicate voter", c.admin(other, add), event.CodeDuplicateVoter, "already")
 	must("without a directory", c.admin(other, &event.RemoveVoter{Voter: event.VoterID{Node: id.Node}}),
-		event.CodeVoterNotFound, "no voter")
+		event.CodeVoterNotFound, "is not a voter")
 	must("unknown node", c.admin(other, &event.AddVoter{TimeoutMs: 20_000, Voter: event.Voter{
 		VoterID: event.VoterID{Node: 9, Directory: event.UUID{9}}, Address: "h:9",
-	}}), event.CodeRequestTimedOut, "not fetched")
+	}}), event.CodeRequestTimedOut, "not recently caught up")
 	must("unknown address", c.admin(other, &event.AddVoter{TimeoutMs: 20_000, Voter: event.Voter{
 		VoterID: event.VoterID{Node: 9, Directory: event.UUID{9}},
 	}}), event.CodeInvalidRequest, "specify its address")
@@ -163,7 +163,7 @@ func TestCluster_OperatorsChangeTheVoters(t *testing.T) {
 	must("remove a dead voter", c.admin(other, remove), event.CodeNone, "")
 	// it has sole replicas
 	must("unregistered", c.admin(other, &event.UnregisterBroker{Broker: id.Node}), event.CodeInvalidRequest,
-		"alone has")
+		"only eligible replica")
 	third.boot()
 	c.run(c.ready)
 	c.run(func() bool { return c.admin(other, add).Code == event.CodeNone })
@@ -201,7 +201,7 @@ func TestCluster_UnregisteredBrokerHaltsAndRejoins(t *testing.T) {
 	lost := c.at(1 + lead.broker.manager.node%3)
 	id := lost.broker.manager.node
 	if r := c.admin(lead, &event.UnregisterBroker{Broker: id}); r.Code != event.CodeInvalidRequest ||
-		!strings.Contains(r.Reason, "is up") {
+		!strings.Contains(r.Reason, "is still running") {
 		t.Errorf("unregistering a live broker: got %+v, want INVALID_REQUEST", r)
 	}
 	c.isolated[id] = true

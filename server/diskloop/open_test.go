@@ -36,7 +36,7 @@ func serve(t *testing.T, path, data string, args ...string) string {
 	b.Start(t)
 	roundTrip(t, b.Address)
 	for range 1000 {
-		if _, line, found := bytes.Cut(b.OutputTail(), []byte("durable by ")); found {
+		if _, line, found := bytes.Cut(b.OutputTail(), []byte("disk I/O via ")); found {
 			line, _, whole := bytes.Cut(line, []byte("\n"))
 			if whole {
 				b.Stop(t)

@@ -55,12 +55,12 @@ func TestCreatePartitions_RejectsInvalid(t *testing.T) {
 		{"negative count", []kmsg.CreatePartitionsRequestTopic{partitionsFor(target, -1<<31)}, invalidPartitions,
 			"not be an increase"},
 		{"2^31-1 partitions", []kmsg.CreatePartitionsRequestTopic{partitionsFor(target, 1<<31-1)}, policyViolation,
-			"10000 partitions at most"},
+			"at most 10000 partitions"},
 		{"unknown topic", []kmsg.CreatePartitionsRequestTopic{partitionsFor("unknown", 3)}, unknownTopic,
 			"does not exist"},
 		{"empty topic name", []kmsg.CreatePartitionsRequestTopic{partitionsFor("", 3)}, unknownTopic, "does not exist"},
 		{"twice", []kmsg.CreatePartitionsRequestTopic{partitionsFor(target, 3), partitionsFor(target, 4)},
-			invalidRequest, "more than once"},
+			invalidRequest, "duplicate topic"},
 		{"unknown broker", []kmsg.CreatePartitionsRequestTopic{partitionsFor(target, 2, []int32{77})},
 			invalidAssignment, "not registered"},
 		{"empty assignment", []kmsg.CreatePartitionsRequestTopic{partitionsFor(target, 2, nil)}, invalidAssignment,
@@ -100,7 +100,7 @@ func TestOversizedAdminRequests(t *testing.T) {
 		req.Resources = append(req.Resources, resource)
 	}
 	if code, reason := createPartitions(w, topics...); code != policyViolation ||
-		!strings.Contains(reason, "1000 topics at most") {
+		!strings.Contains(reason, "at most 1000 topics") {
 		t.Errorf("error %d (%q)", code, reason)
 	}
 	results := roundTrip[*kmsg.IncrementalAlterConfigsResponse](w, req).Resources
@@ -148,7 +148,7 @@ func TestAlterConfigs_RejectsInvalid(t *testing.T) {
 		{"above the storage limit", 2, target, "max.message.bytes", 0, text("4000000"), invalidConfig, "write at once"},
 		{"2000 bytes", 2, target, "cleanup.policy", 0, text(strings.Repeat("x", 2000)), invalidConfig, "longer"},
 		{"null", 2, target, "segment.bytes", 0, nil, invalidRequest, "Null value"},
-		{"append to a number", 2, target, "segment.bytes", 2, text("1"), invalidConfig, "no list"},
+		{"append to a number", 2, target, "segment.bytes", 2, text("1"), invalidConfig, "not a list"},
 		{"subtract the only element", 2, target, "cleanup.policy", 3, text("delete"), invalidConfig,
 			"not supported yet"},
 		{"unknown operation", 2, target, "segment.bytes", 9, text("1"), invalidRequest, "Unknown operation 9"},

@@ -54,7 +54,7 @@ func TestMistypedCommands(t *testing.T) {
 		{"node id", "serve --data " + data + " --node-id -1", "out of range"},
 		{"batch limit above the journal frame size",
 			"serve --data " + data + " --config " + properties(t, "message.max.bytes=3137537"),
-			"message.max.bytes: 3137537 bytes are out of range: 1024 to 3137536"},
+			"message.max.bytes: 3137537 bytes is out of range: 1024 to 3137536"},
 		{"bootstrap server", "topic list -b nowhere", "HOST:PORT"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -98,7 +98,7 @@ func TestUnreachableServers(t *testing.T) {
 		wantText string
 	}{
 		{"no listener", process.FreeAddress(t), exitError, "Start one with: highwater serve"},
-		{"silent server", startSilentServer(t), exitTimeout, "no answer within 1s"},
+		{"silent server", startSilentServer(t), exitTimeout, "no response within 1s"},
 		{"HTTP server", startCannedServer(t, "HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n"), exitError, ""},
 		{"server closes the connection", startCannedServer(t, ""), exitError, ""},
 	} {

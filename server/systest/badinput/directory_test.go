@@ -113,17 +113,17 @@ func TestDamagedDirectories(t *testing.T) {
 		wantText []string
 	}{
 		{"metadata store missing", p.killed, func(t *testing.T, d string) { remove(t, d+"/home") },
-			[]string{"there is no home", "Put back the home folder"}},
+			[]string{"directory home is missing or empty", "Restore this broker's home directory"}},
 		{"metadata store missing after a clean stop", p.stopped, func(t *testing.T, d string) { remove(t, d+"/home") },
-			[]string{"there is no home", "Put back the home folder"}},
+			[]string{"directory home is missing or empty", "Restore this broker's home directory"}},
 		{"shard-0 missing", p.killed, func(t *testing.T, d string) { remove(t, d+"/shard-0") },
-			[]string{"there is no shard-0", "Put back the shard-0 folder"}},
+			[]string{"directory shard-0 is missing or empty", "Restore this broker's shard-0 directory"}},
 		{"shard-0 missing after a clean stop", p.stopped, func(t *testing.T, d string) { remove(t, d+"/shard-0") },
-			[]string{"there is no shard-0", "Put back the shard-0 folder"}},
+			[]string{"directory shard-0 is missing or empty", "Restore this broker's shard-0 directory"}},
 		{"shard-0 is empty", p.killed, func(t *testing.T, d string) {
 			remove(t, d+"/shard-0")
 			put(t, d+"/shard-0/journal/x", "")
-		}, []string{"there is no shard-0"}},
+		}, []string{"directory shard-0 is missing or empty"}},
 		{"journal missing", p.killed, func(t *testing.T, d string) { remove(t, d+"/shard-0/journal") },
 			[]string{"its journal is missing", "Mount the volume"}},
 		{"metadata journal missing", p.killed, func(t *testing.T, d string) { remove(t, d+"/home/journal") },
@@ -169,7 +169,7 @@ func TestDamagedDirectories(t *testing.T) {
 		{"shard directory is a file", p.killed, func(t *testing.T, d string) {
 			remove(t, d+"/shard-0")
 			put(t, d+"/shard-0", "x")
-		}, []string{"not a directory", "Put back the folder"}},
+		}, []string{"not a directory", "Restore the directory at that path"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			data := filepath.Join(t.TempDir(), "data")
@@ -209,7 +209,7 @@ func TestDamagedDirectories(t *testing.T) {
 		before := describeTree(t, p.killed)
 		expectStartFailure(t, process.Command(t.Context(), highwater, "serve", "--data", p.killed, "--node-id", "2",
 			"--listen", "127.0.0.1:0"),
-			"it belongs to broker 1, this is broker 2. Start with --node-id 1")
+			"it belongs to broker 1, but this is broker 2. Start with --node-id 1")
 		if after := describeTree(t, p.killed); after != before {
 			t.Errorf("before:\n%s\nafter:\n%s", before, after)
 		}
@@ -243,7 +243,7 @@ func TestMissingShardDirectory(t *testing.T) {
 			before := describeTree(t, half)
 			expectStartFailure(t, process.Command(t.Context(), highwater, "serve", "--data", half, "--listen",
 				"127.0.0.1:0", "--shards", n),
-				"there is no shard-1", "Put back the shard-1 folder")
+				"directory shard-1 is missing or empty", "Restore this broker's shard-1 directory")
 			if after := describeTree(t, half); after != before {
 				t.Errorf("before:\n%s\nafter:\n%s", before, after)
 			}
@@ -254,7 +254,7 @@ func TestMissingShardDirectory(t *testing.T) {
 			half := filepath.Join(t.TempDir(), "half")
 			copyTree(t, data, half)
 			remove(t, filepath.Join(half, lost))
-			expectRejectedUnchanged(t, half, "there is no "+lost, "Put back the "+lost+" folder")
+			expectRejectedUnchanged(t, half, "there is no "+lost, "Restore this broker's "+lost+" directory")
 		})
 	}
 	expectStart(t, data) // detects the shard count
@@ -301,7 +301,7 @@ func TestForeignDirectories(t *testing.T) {
 	t.Run("not empty", func(t *testing.T) {
 		data := t.TempDir()
 		put(t, data+"/thesis.tex", "years of work")
-		expectRejectedUnchanged(t, data, `holds "thesis.tex" and no data of a broker: choose an empty directory`)
+		expectRejectedUnchanged(t, data, `contains "thesis.tex" and no broker data: choose an empty directory`)
 		if _, err := os.Stat(data + "/lock"); err == nil {
 			t.Error("a lock file was created in the rejected directory")
 		}
@@ -344,7 +344,7 @@ func TestUnwritableDirectory(t *testing.T) {
 			cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}
 		}
 		expectStartFailure(t, cmd,
-			"this user may not write there. Give it the directory, or choose another one with --data")
+			"make the directory writable by this user, or choose another one with --data")
 	}
 	if list := describeTree(t, data); strings.Count(list, "\n") != 1 {
 		t.Errorf("files were created: %s", list)

@@ -124,7 +124,7 @@ func TestConnections_Limit(t *testing.T) {
 			}
 			r.checkHealthy(t)
 			if output := string(r.OutputTail()); !strings.Contains(output, key) ||
-				strings.Count(output, "connection refused") > 10 {
+				strings.Count(output, "connection rejected") > 10 {
 				t.Errorf("want a rate-limited log message that names the limit, got %s", output)
 			}
 		})
@@ -243,7 +243,7 @@ func TestSlowReaders_AreDisconnected(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	const message = "it does not take its answers"
+	const message = "the client is not reading responses"
 	for begun := time.Now(); !strings.Contains(string(r.OutputTail()), message); time.Sleep(100 * time.Millisecond) {
 		if time.Since(begun) > 20*timeout {
 			t.Fatal("no slow reader was disconnected")

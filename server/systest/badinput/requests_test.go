@@ -134,7 +134,7 @@ func TestCreateTopics_RejectsInvalid(t *testing.T) {
 		code     int16
 		wantText string
 	}{
-		{"a topic twice", append(one(), one()...), invalidRequest, "more than once"},
+		{"a topic twice", append(one(), one()...), invalidRequest, "duplicate topic"},
 		{"a topic that exists", []kmsg.CreateTopicsRequestTopic{topic(target)}, topicExists, "already exists"},
 		{"the metadata log", []kmsg.CreateTopicsRequestTopic{topic("__cluster_metadata")}, invalidTopic, "own"},
 		{"replication factor 3", with(func(t *kmsg.CreateTopicsRequestTopic) { t.ReplicationFactor = 3 }),

@@ -189,7 +189,8 @@ func (h *repairHarness) corrupt(s *target) {
 func (h *repairHarness) awaitRepairs(targets []target) {
 	h.t.Helper()
 	for _, s := range targets {
-		line := fmt.Sprintf(`damage found, and mended from other brokers" topic=%s topic_id=%x partition=%d `,
+		line := fmt.Sprintf(
+			`damage found and repaired from another replica: check the disk" topic=%s topic_id=%x partition=%d `,
 			s.Topic, s.id, s.partition)
 		if s.copies < members && h.brokers[s.broker].AwaitOutput(timeout, line) == "" {
 			h.t.Fatalf("broker %d did not log %q", s.broker+1, line)

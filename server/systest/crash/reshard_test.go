@@ -25,7 +25,7 @@ func TestKillNine_DuringReshard(t *testing.T) {
 }
 
 // reshardMessage is logged when resharding starts.
-const reshardMessage = "moving partitions to their shards"
+const reshardMessage = "resharding in progress"
 
 func killDuringReshard(t *testing.T, binary, loop string) {
 	b := process.New(t, binary, filepath.Join(t.TempDir(), "data"), "--disk-loop", loop, "--shards", "1")
@@ -61,7 +61,7 @@ func killDuringReshard(t *testing.T, binary, loop string) {
 				b.SendKill()
 				b.EnsureKilled()
 				if r := process.Run(t, time.Minute, binary, "log", "verify", b.Data); r.Code != 0 {
-					if !strings.Contains(r.Stderr, "is being changed from") {
+					if !strings.Contains(r.Stderr, "is being resharded from") {
 						t.Errorf("log verify between two kills: exit code %d\n%s%s", r.Code, r.Stdout, r.Stderr)
 					}
 					interrupted++

@@ -130,7 +130,7 @@ func (x *trial) start(t *testing.T, data string) bool {
 var (
 	startErrorPattern     = regexp.MustCompile(`(?m)^highwater: (.*?)(?:\. .*)?$`)
 	unchangedStorePattern = regexp.MustCompile(`the data in (\S+) cannot be used.* Nothing in it was changed`)
-	damageLogPattern      = regexp.MustCompile(`msg="damage found.* why="?([^"\n]*)`)
+	damageLogPattern      = regexp.MustCompile(`msg="damage found.* reason="?([^"\n]*)`)
 	numbers               = regexp.MustCompile(`[0-9a-f]{8}[0-9a-f-]{8,}|[0-9]+`)
 )
 

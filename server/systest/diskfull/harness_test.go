@@ -94,14 +94,14 @@ func (h *harness) round(t *testing.T, n int) {
 	topic := fmt.Sprintf("filler-%d", n)
 	h.must(t, "write the filler topic", h.writeFillerTopic(ctx, topic))
 	h.must(t, "create the filler file", h.disk.Fill(freeBytes))
-	h.must(t, "fill the disk", h.awaitReadyz(ctx, "the file system of the data directory is full"))
+	h.must(t, "fill the disk", h.awaitReadyz(ctx, "file system is full"))
 	acked := h.ledger.Acked()
 	h.must(t, "read on a full disk", h.read(ctx, topic))
 	if n%3 == 2 {
 		h.broker.Kill(t)
 		h.must(t, "allocate the last free block", h.disk.Exhaust())
 		h.broker.Launch(t)
-		h.must(t, "wait for the disk-full status", h.awaitReadyz(ctx, "the file system of the data directory is full"))
+		h.must(t, "wait for the disk-full status", h.awaitReadyz(ctx, "file system is full"))
 		h.must(t, "remove the filler file", h.disk.Free())
 		h.must(t, "start on a full disk", h.broker.AwaitReady())
 	} else {

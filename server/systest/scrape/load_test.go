@@ -53,8 +53,8 @@ func TestMetrics_MatchClientCounts(t *testing.T) {
 		{"highwater_received_bytes_total", b.written.Load()},
 		{"highwater_sent_bytes_total", b.read.Load()},
 		{"highwater_connections_opened_total", b.connections.Load()},
-		{"highwater_connections_ended_total", b.connections.Load()},
-		{"highwater_connections_refused_total", 0},
+		{"highwater_connections_closed_total", b.connections.Load()},
+		{"highwater_connections_rejected_total", 0},
 	} {
 		if got := int64(after.sum(c.series) - before.sum(c.series)); got != c.want {
 			t.Errorf("%s: got %d, clients counted %d", c.series, got, c.want)
@@ -73,7 +73,7 @@ func TestMetrics_MatchClientCounts(t *testing.T) {
 	}
 	for _, none := range []string{"highwater_requests_in_flight", "highwater_request_memory_bytes",
 		"highwater_connection_memory_bytes",
-		"highwater_partitions_offline", "highwater_read_verification_failures_total", "highwater_produce_held"} {
+		"highwater_partitions_offline", "highwater_read_verification_failures_total", "highwater_produce_waiting"} {
 		if v := after.sum(none); v != 0 {
 			t.Errorf("%s is %g on an idle broker, want 0", none, v)
 		}

@@ -36,11 +36,12 @@ func TestReadyz_FollowsLifecycle(t *testing.T) {
 	r.Launch(t)
 	starting := r.pollReadyz(t, 200)
 	if first := starting[0]; !strings.HasPrefix(first, "503 not ready\n") ||
-		!strings.Contains(first, "broker: it opens") &&
-			!strings.Contains(first, "it recovers") {
+		!strings.Contains(first, "broker: opening") &&
+			!strings.Contains(first, "recovery in progress") {
 		t.Errorf("first /readyz response: got %q, want 503 for startup", first)
 	}
-	if code, text := r.get(t, "/livez?verbose"); code != 200 || !strings.Contains(text, `{"name":"cell-0","ok":true}`) {
+	if code, text := r.get(t, "/livez?verbose"); code != 200 ||
+		!strings.Contains(text, `{"name":"shard-0","ok":true}`) {
 		t.Errorf("/livez: %d %s", code, text)
 	}
 	fill(t, r.Address, 64)
@@ -49,7 +50,7 @@ func TestReadyz_FollowsLifecycle(t *testing.T) {
 	}
 	stopping := r.pollReadyz(t, 0)
 	joined := strings.Join(stopping, ";")
-	if !strings.Contains(joined, "503 not ready\nbroker: it is stopping") {
+	if !strings.Contains(joined, "503 not ready\nbroker: broker is shutting down") {
 		t.Errorf("/readyz during shutdown: got %q, want 503 for shutdown", stopping)
 	}
 	if i := strings.Index(joined, "503"); strings.Contains(joined[max(i, 0):], "200") {

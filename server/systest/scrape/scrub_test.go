@@ -69,7 +69,7 @@ func TestScrub_RepairsMetadataLog(t *testing.T) {
 	if err := log.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if r.AwaitOutput(6*timeout, `msg="damage found in the metadata log, and mended`) == "" {
+	if r.AwaitOutput(6*timeout, `msg="damage found in the metadata log and repaired`) == "" {
 		t.Fatal("repair was not logged")
 	}
 	n := r.scrapeUntil(t, "the damage is counted", func(n samples) bool {
