@@ -37,6 +37,7 @@ var policy = []row{
 	{"core/quorum core/timer", "core/event core/invariant", "", "pure computation on the basic core types"},
 	{"core/log core/journal core/producer core/wait", "core/event core/invariant core/record core/timer", "",
 		"these data structures are independent of each other"},
+	{"core/compact", "core/event core/record core/log core/producer", "", "compaction decisions need no storage"},
 	{"core/store/internal/format", "core/event core/record core/journal", "", "file codecs hold no store state"},
 	{"core/store", "core/event core/invariant core/record core/timer core/log core/journal core/store/*", "",
 		"the store persists logs and the journal, and does not depend on replication"},
@@ -58,7 +59,7 @@ var policy = []row{
 		"the router communicates with shards only by messages"},
 	{"core/shard",
 		"core/event core/invariant core/record core/timer core/log core/store core/replica core/producer core/quorum " +
-			"core/wait", "", "a shard sees metadata only through its assignments"},
+			"core/wait core/compact", "", "a shard sees metadata only through its assignments"},
 	{"core/broker", "core/*", "", "core/broker composes the other core packages"},
 
 	{"docs", "", "", "docs holds only tests that check the pages against the tree"},
@@ -135,6 +136,7 @@ var moreStd = map[string]struct{ packages, reason string }{
 	"core/coretest/fuzz":   {"runtime runtime/metrics", "test helper that measures allocations"},
 	"core/coretest/golden": {"flag os path/filepath testing", "test helper that reads testdata"},
 	"core/record":          {"unsafe", "zero-copy views of batches"},
+	"core/compact":         {"crypto/sha256", "key digests must not collide"},
 	"core/metadata":        {"encoding/base64", "topic IDs are formatted as in Kafka"},
 }
 

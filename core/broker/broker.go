@@ -30,6 +30,7 @@ func New(cfg Config) (*Broker, error) {
 			Node: cfg.Node, Lag: cfg.Lag, Shards: len(cfg.Shards), Store: s, RetentionCheck: retentionCheck(settings),
 			MaxResponseMemory: cfg.MaxResponseBytes / int64(len(cfg.Shards)), CatchUpBytes: cfg.CatchUpBytes,
 			CatchUpRate: cfg.CatchUpRate / int64(len(cfg.Shards)),
+			Cleaner:     cfg.cleanerConfig(settings),
 		})))
 	}
 	b.workers[0].manager = b.manager

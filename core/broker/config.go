@@ -6,12 +6,14 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/highwater-log/highwater/core/compact"
 	"github.com/highwater-log/highwater/core/controller"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/core/router"
+	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/core/store"
 )
 
@@ -58,6 +60,8 @@ type Config struct {
 	MaxSessions, MaxSessionPartitions int
 	// SessionIdle is how long a fetch session must be idle before it can be evicted (KIP-227).
 	SessionIdle event.Time
+	// NewCodec returns a shard's codec for log compaction. If it is nil, logs with compressed batches are not compacted.
+	NewCodec func() compact.Codec
 }
 
 // productionSegment is the size of a segment in bytes: Kafka's default for log.segment.bytes.
@@ -270,6 +274,22 @@ func retentionCheck(s *metadata.Settings) event.Time {
 		return 0
 	}
 	return event.Time(ms) * event.Millisecond
+}
+
+// cleanerConfig returns one shard's share of the log cleaner's limits.
+func (c *Config) cleanerConfig(s *metadata.Settings) shard.CleanerConfig {
+	shards := int64(len(c.Shards))
+	cleaner := shard.CleanerConfig{MapBytes: s.Int64("log.cleaner.dedupe.buffer.size") / shards}
+	if ms := s.Int64("log.cleaner.backoff.ms"); ms < int64(event.Never/event.Millisecond/2) {
+		cleaner.Backoff = event.Time(max(ms, 1)) * event.Millisecond
+	}
+	if rate := s.Int64("log.cleaner.io.max.bytes.per.second"); rate > 0 {
+		cleaner.Rate = max(rate/shards, 1)
+	}
+	if c.NewCodec != nil {
+		cleaner.Codec = c.NewCodec()
+	}
+	return cleaner
 }
 
 func (c *Config) routerConfig(i int, s *metadata.Settings) router.Config {

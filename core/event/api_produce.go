@@ -32,6 +32,8 @@ type ProducePartition struct {
 	// Earliest is the smallest record timestamp in milliseconds, or -1 if there is none. The protocol layer computes
 	// it; the shard checks it against the topic configuration at append time (docs/internals/adr/0012).
 	Earliest int64
+	// NullKey is set if a record has no key, which a compacted topic rejects.
+	NullKey bool
 	// Rejected is set by the protocol layer if the batch is invalid under every topic configuration. The core returns
 	// it without appending.
 	Rejected Code

@@ -43,6 +43,7 @@ type File struct {
 	Topic     UUID
 	Partition int32
 	Base      int64
+	Revision  uint32 // distinguishes the segments that compaction writes at one Base; 0 for the original
 }
 
 // TP returns the partition of a segment, index or partition directory.
@@ -89,9 +90,9 @@ func (f File) Path() string {
 	case FileSidecar:
 		return root + "/topics/identity"
 	case FileSegment:
-		return fmt.Sprintf("%s/topics/%s-%d/%020d.log", root, f.Topic, f.Partition, f.Base)
+		return fmt.Sprintf("%s/topics/%s-%d/%020d%s.log", root, f.Topic, f.Partition, f.Base, f.revisionSuffix())
 	case FileIndex:
-		return fmt.Sprintf("%s/topics/%s-%d/%020d.index", root, f.Topic, f.Partition, f.Base)
+		return fmt.Sprintf("%s/topics/%s-%d/%020d%s.index", root, f.Topic, f.Partition, f.Base, f.revisionSuffix())
 	case DirPartition:
 		return fmt.Sprintf("%s/topics/%s-%d", root, f.Topic, f.Partition)
 	case DirTombstone:
@@ -104,6 +105,13 @@ func (f File) Path() string {
 		return root + "/topics"
 	}
 	return ""
+}
+
+func (f File) revisionSuffix() string {
+	if f.Revision == 0 {
+		return ""
+	}
+	return "-" + strconv.FormatUint(uint64(f.Revision), 10)
 }
 
 // FileInfo is one directory entry. Entries with unrecognized names have Kind FileNone; they are counted but never

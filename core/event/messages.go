@@ -46,6 +46,7 @@ type ShardProduceItem struct {
 	TP       TP
 	Batch    []byte
 	Earliest int64 // see ProducePartition.Earliest
+	NullKey  bool  // see ProducePartition.NullKey
 }
 
 // ShardProduced is the response to ShardProduce, with one result per item.
@@ -222,6 +223,7 @@ type TopicLimits struct {
 	// may be, in milliseconds.
 	TimestampBefore, TimestampAfter int64
 	Compacted                       bool
+	Compaction                      CompactionPolicy
 	// Deleted is set if cleanup.policy includes "delete". A negative retention limit means no limit.
 	Deleted        bool
 	RetentionBytes int64

@@ -73,8 +73,9 @@ type ReplicaResponse struct {
 	DivergingEnd   int64 // end offset of that epoch; the leader's log start offset if it is -1
 	LogStart       int64
 	HighWatermark  int64
-	Producers      []byte   // encoded producer state below LogStart, for a follower that resets its log; or nil
-	Records        [][]byte // whole batches from Offset on, possibly not yet durable on the leader
+	Producers      []byte     // encoded producer state below LogStart, for a follower that resets its log; or nil
+	Records        [][]byte   // whole batches from Offset on, possibly not yet durable on the leader
+	Compaction     Compaction // state of the leader's log; zero unless it is rewritten at Offset
 }
 
 // AlterPartition is a leader's request to the active controller to change ISRs (KIP-497, KIP-903).

@@ -40,6 +40,8 @@ func (k EntryKind) String() string {
 		return "direct"
 	case EntryProducerSnapshot:
 		return "known"
+	case EntryCompaction:
+		return "compaction"
 	}
 	return "kind-" + strconv.Itoa(int(k))
 }
@@ -73,7 +75,7 @@ func decodeEntry(p []byte) (e Entry, ok bool) {
 		CRC:   be.Uint32(p[56:]),
 	}
 	switch {
-	case e.Kind < EntryAppend || e.Kind > EntryProducerSnapshot:
+	case e.Kind < EntryAppend || e.Kind > EntryCompaction:
 		return e, false
 	case e.Kind.HasPayload():
 		return e, e.Len >= 0

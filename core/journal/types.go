@@ -45,6 +45,7 @@ const (
 	// batches [Base, End) of Epoch, written directly to a segment at byte Pos
 	EntryDirect
 	EntryProducerSnapshot // producer state for offsets below Base, which this log does not hold
+	EntryCompaction       // the next batches come from a log that is purged to Base, clean to End, rewritten to Pos
 )
 
 // Entry is one change to one partition, listed in a frame's directory. The meaning of its fields depends on Kind.

@@ -13,23 +13,28 @@ import (
 //	version (1), start, end, generation
 //	epoch count (4), then for each: epoch (4), start
 //	segment count (4), then for each: Base, End, Size, MaxTimestamp, First, Idle, Sum
+//	version 4, used only for compacted logs: the fields of Compaction, then each segment's Revision
 //
 // The flushed end is omitted because a checkpoint covers only durable data. Indexes are rebuilt. Older versions are
 // still readable: version 1 segments end after MaxTimestamp, and version 2 after Idle.
 
 const (
-	codecVersion = 3
+	codecVersion = 4
 	epochSize    = 12
 )
 
 // segmentSize returns the encoded size of one segment in bytes.
-func segmentSize(version byte) int { return [...]int{0, 32, 48, 56}[version] }
+func segmentSize(version byte) int { return [...]int{0, 32, 48, 56, 56}[version] }
 
 var errShort = errors.New("log state: unexpected end of data") //pure:ok sentinel error
 
 // AppendTo appends the encoding of l to dst.
 func (l *Log) AppendTo(dst []byte) []byte {
-	dst = append(dst, codecVersion)
+	version := byte(codecVersion)
+	if l.compaction == (Compaction{}) {
+		version = 3
+	}
+	dst = append(dst, version)
 	dst = appendInts(dst, l.start, l.end, l.generation)
 	dst = binary.LittleEndian.AppendUint32(dst, uint32(len(l.epochs)))
 	for _, e := range l.epochs {
@@ -44,6 +49,9 @@ func (l *Log) AppendTo(dst []byte) []byte {
 			idle = -1
 		}
 		dst = appendInts(dst, s.Base, s.End, s.Size, s.MaxTimestamp, s.First, idle, int64(s.Sum))
+	}
+	if version > 3 {
+		dst = l.appendCompaction(dst)
 	}
 	return dst
 }
@@ -80,6 +88,9 @@ func Decode(settings Settings, p []byte) (l *Log, rest []byte, err error) {
 		}
 		s.Index.From, s.Index.Sum = s.Size, s.Sum
 		l.segments = append(l.segments, s)
+	}
+	if version > 3 {
+		l.decodeCompaction(&d)
 	}
 	if d.err != nil {
 		return nil, nil, d.err

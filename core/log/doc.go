@@ -21,6 +21,7 @@
 //	L-4  The flushed end decreases only by truncation.
 //	L-5  A log is never truncated below its start offset.
 //	L-6  Segments are in offset order. Only the last may be empty, and an empty segment is never rolled.
+//	L-7  Compaction replaces only whole sealed segments, with one that covers the same offsets.
 //
 // Callers validate data from disk before applying it, and Decode returns an error for bad input, so corruption never
 // violates an invariant.

@@ -19,6 +19,7 @@ type Log struct {
 	generation int64
 	segments   []Segment
 	epochs     []EpochEntry
+	compaction Compaction
 }
 
 // New returns an empty log that starts at offset base.
@@ -52,7 +53,7 @@ func (l *Log) Flushed() int64 { return l.flushed }
 // End returns the log end offset, which the next record will get.
 func (l *Log) End() int64 { return l.end }
 
-// Generation returns the number of truncations. Positions obtained in an earlier generation are invalid.
+// Generation returns the number of truncations and replacements. Positions from an earlier generation are invalid.
 func (l *Log) Generation() int64 { return l.generation }
 
 // SetSegments sets the size in bytes and age in milliseconds at which later appends roll a segment.

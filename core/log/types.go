@@ -20,6 +20,8 @@ type Segment struct {
 	Idle   int64
 	idleAt int64
 	Index  Index
+	// Revision is part of the file name. It is 0 unless compaction wrote the segment.
+	Revision uint32
 }
 
 // Settings controls segment rolling and index density.

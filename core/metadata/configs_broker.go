@@ -39,6 +39,18 @@ var brokerConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant 
 		Doc: "The addresses on which the broker listens.",
 	},
 	{
+		Name: "log.cleaner.backoff.ms", Type: event.ConfigTypeLong, Default: "15000", Rule: atLeast(0),
+		Doc: "How long the log cleaner pauses when no log needs compaction, in milliseconds.",
+	},
+	{
+		Name: "log.cleaner.dedupe.buffer.size", Type: event.ConfigTypeLong, Default: "134217728", Rule: atLeast(1),
+		Doc: "Memory for the log cleaner's key maps over all shards, in bytes.",
+	},
+	{
+		Name: "log.cleaner.io.max.bytes.per.second", Type: event.ConfigTypeLong, Default: "0", Rule: atLeast(0),
+		Doc: "Limit on the log cleaner's reads and writes over all shards; 0 means no limit.",
+	},
+	{
 		Name: "log.dirs", Type: event.ConfigTypeString,
 		Doc: "The directory that holds all of the broker's data.",
 	},

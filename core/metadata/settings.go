@@ -210,5 +210,18 @@ func (s *Settings) Limits(set []event.ConfigEntry) event.TopicLimits {
 		SegmentMs:         number("segment.ms"),
 		RetentionBytes:    number("retention.bytes"),
 		RetentionMs:       number("retention.ms"),
+		Compaction: event.CompactionPolicy{
+			MinLagMs: number("min.compaction.lag.ms"), MaxLagMs: number("max.compaction.lag.ms"),
+			DeleteRetentionMs: number("delete.retention.ms"),
+			MinDirtyPermille:  permille(text("min.cleanable.dirty.ratio")),
+		},
 	}
+}
+
+// permille converts a valid ratio to thousandths, rounding down.
+func permille(ratio string) int64 {
+	ratio, _ = parseRatio(ratio)
+	whole, fraction, _ := strings.Cut(ratio, ".")
+	n, _ := strconv.ParseInt(whole+(fraction + "000")[:3], 10, 64)
+	return n
 }

@@ -141,6 +141,11 @@ const (
 	ControllerEpochKept       // a restarted leader gets no new leader epoch
 	ControllerStaleMember     // a replica joins the ISR with a stale broker epoch (KIP-903)
 	ControllerStaleProposal   // an ISR proposal with a stale partition epoch is accepted
+
+	CompactSkipsDirty       // the first dirty segment is not scanned for keys, so values outlive their tombstones
+	CompactDropsLast        // an expired tombstone is removed even if it is the last record
+	CompactRemovesEarly     // replaced segments are removed before a checkpoint lists their replacement
+	CompactMissesTombstones // a follower keeps its log although the leader has removed tombstones that it lacks
 )
 
 // Variants are correct alternative behaviors. A checker that fails under one has a false positive.
@@ -266,6 +271,11 @@ func (c ID) String() string {
 		ControllerEpochKept:       "standing-epoch-kept",
 		ControllerStaleMember:     "standing-old-member",
 		ControllerStaleProposal:   "standing-stale-proposal",
+
+		CompactSkipsDirty:       "compact-skips-dirty",
+		CompactDropsLast:        "compact-drops-last",
+		CompactRemovesEarly:     "compact-removes-early",
+		CompactMissesTombstones: "compact-misses-tombstones",
 
 		VariantInline:          "inline-only",
 		VariantSmallGroups:     "small-groups",

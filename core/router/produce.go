@@ -111,7 +111,9 @@ func (rt *Router) routeBatch(
 		r.Code, r.Leader = at.code, at.leader
 		return item, 0, false
 	}
-	return event.ShardProduceItem{Index: i, TP: at.tp, Batch: p.Batch, Earliest: p.Earliest}, at.shard, true
+	return event.ShardProduceItem{
+		Index: i, TP: at.tp, Batch: p.Batch, Earliest: p.Earliest, NullKey: p.NullKey,
+	}, at.shard, true
 }
 
 func (w *produceWait) onProduced(rt *Router, ev *event.Event, m *event.ShardProduced, out *event.Buf) {

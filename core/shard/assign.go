@@ -79,6 +79,10 @@ func (s *Shard) assignPartition(a *event.Assignment, out *event.Buf) {
 	epoch, oldISR := p.replica.Epoch(), p.replica.Assignment().ISR
 	p.replica.Assign(s.now, *a, s.brokerEpoch)
 	s.countISRChange(p, oldISR)
+	s.cleaner.enabled = s.cleaner.enabled || a.Limits.Compacted
+	if p.replica.Role() == replica.Leader && !s.readOnly {
+		s.store.Rewriter().Inherit(p.log, event.Compaction{}, out) // an unclean election can end a copy midway
+	}
 	if p.replica.Epoch() != epoch || p.replica.Role() != replica.Leader {
 		s.failPending(p, notLeaderReply(p.replica.LeaderHint()), out)
 	}

@@ -11,11 +11,15 @@ import (
 // leader's response. leaderBrokerEpoch identifies the incarnation that responded.
 func (s *Shard) applyFetchResponse(p *partition, leaderBrokerEpoch int64, resp *event.ReplicaResponse, out *event.Buf) {
 	batches := s.parseBatches(resp.Records)
+	shortenFiller(batches, resp.Offset, out)
 	decision := p.replica.OnFetchResponse(s.now, replica.FetchResponse{
 		LeaderBrokerEpoch: leaderBrokerEpoch, ReplicaResponse: *resp,
 	}, batches)
 	switch decision.Action {
 	case replica.Append:
+		if len(batches) > 0 && !s.followCompaction(p, resp, out) {
+			return
+		}
 		s.appendFetched(p, batches, out)
 		p.replica.UpdateHighWatermark(decision.HighWatermark)
 		s.followLogStart(p, resp.LogStart, out)

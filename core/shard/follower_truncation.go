@@ -9,8 +9,9 @@ import (
 // to, where package replica found that the log diverges from the leader's. If no record would remain, it resets the
 // log instead.
 func (s *Shard) truncateFollower(p *partition, to int64, out *event.Buf) {
-	if to <= p.log.Log().Start() {
-		start := max(to, p.log.Log().Start())
+	// Truncating compacted records would not restore those that they displaced.
+	if l := p.log.Log(); to <= l.Start() || to < min(l.Compaction().Rewritten, l.End()) {
+		start := l.Start()
 		s.resetLog(p, start, p.producerSnapshot(start, maxProducerSnapshot), out)
 		return
 	}

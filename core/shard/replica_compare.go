@@ -56,9 +56,9 @@ func (s *Shard) takeRangeChecksums(f *fetcher) (list []event.RangeChecksum) {
 }
 
 // rangeChecksum returns the running checksum of the batches in [from, to), or 0 if it is unknown. It is unknown for a
-// damaged segment, whose recorded checksum covers only the readable part.
+// damaged segment, whose recorded checksum covers only the readable part. Compacted ranges are not comparable.
 func (p *partition) rangeChecksum(from, to int64) uint64 {
-	if damagedAt(p, to-1) {
+	if damagedAt(p, to-1) || from < p.log.Log().Compaction().Rewritten {
 		return 0
 	}
 	return p.log.Log().RangeChecksum(from, to)

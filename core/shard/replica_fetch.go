@@ -112,6 +112,7 @@ func (x *pendingReplicaFetch) onRead(s *Shard, i int, done *store.ReadDone, out 
 	a := &x.reply.Partitions[i]
 	if a.Code = done.Code; done.Code == event.CodeNone {
 		a.Records = done.Batches
+		x.contexts[i].p.describeCompaction(a, s.now)
 	}
 	x.reply.Held = append(x.reply.Held, done.Held...)
 	x.finish(s, out)

@@ -24,6 +24,7 @@ type Config struct {
 	CatchUpBytes, CatchUpRate int64
 	// MaxResponseMemory limits the bytes held by in-flight responses. 0 means unlimited.
 	MaxResponseMemory int64
+	Cleaner           CleanerConfig
 	Store             store.Config // New overrides Store.NewDerived
 }
 
@@ -49,6 +50,7 @@ type Shard struct {
 	trims              map[uint64]*pendingTrim // DeleteRecords requests in progress
 	blockedTrims       []*pendingTrim
 	retention          retention
+	cleaner            *cleaner
 	watches            map[event.RequestID]*watch // lookups only
 	changedWatches     []*watch                   // watches with unreported changes, oldest first
 	reads              map[uint64]readTarget
@@ -82,6 +84,7 @@ type partition struct {
 	commitAcks ackQueue // acks=all results waiting for the high watermark
 	trims      []trimAck
 	watchers   []watcher
+	compactionState
 	followerState
 	bulk      bool               // follower: uses the catch-up fetcher
 	positions []followerPosition // leader: followers waiting for an update
@@ -91,7 +94,7 @@ type partition struct {
 // New returns a shard. It opens its store when it receives a KindStart event.
 func New(cfg Config) *Shard {
 	cfg.Store.NewDerived = newProducers
-	return &Shard{
+	s := &Shard{
 		cfg:            cfg,
 		store:          store.New(cfg.Store),
 		brokerEpoch:    -1,
@@ -103,6 +106,8 @@ func New(cfg Config) *Shard {
 		watches:        map[event.RequestID]*watch{},
 		reads:          map[uint64]readTarget{},
 	}
+	s.cleaner = newCleaner(s)
+	return s
 }
 
 // Step handles one event and appends the resulting effects to out.
@@ -136,6 +141,7 @@ func (s *Shard) Step(ev *event.Event, out *event.Buf) {
 		invariant.Violated("H-2: shard received unexpected event kind %d", ev.Kind)
 	}
 	s.pollStore(out)
+	s.cleaner.step(ev, out)
 	for !ev.More && !s.terminated {
 		s.store.EndTurn(ev.Now, out)
 		if !s.pollStore(out) {
@@ -187,7 +193,7 @@ func (s *Shard) NextDeadline() event.Time {
 		return event.Never
 	}
 	return min(s.store.NextDeadline(), s.deadlines.Next(), s.produces.Next(), s.retentionDeadline(),
-		s.fetcherDeadline(), s.replicaFetchDeadline(), s.isrCheckDeadline())
+		s.fetcherDeadline(), s.replicaFetchDeadline(), s.isrCheckDeadline(), s.cleaner.deadline())
 }
 
 // pollStore acts on the store's progress: it releases acks, delivers completed reads and retries blocked requests. It
@@ -279,6 +285,7 @@ func (s *Shard) stop(out *event.Buf) {
 	for len(s.blockedTrims) > 0 {
 		s.failTrim(s.blockedTrims[0], event.CodeNotLeaderOrFollower, out)
 	}
+	s.cleaner.stop(out)
 	s.store.Stop(s.now, out)
 }
 

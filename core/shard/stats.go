@@ -15,6 +15,7 @@ type Stats struct {
 	Mismatches         []Mismatch // ranges in which a follower differs from this leader
 
 	Store          store.Stats
+	Cleaner        CleanerStats
 	Blocked        int   // produce requests waiting for journal space or a producer state rebuild
 	ResponseMemory int64 // bytes held by in-flight responses
 	// Totals since startup: produce requests that were blocked, and data appended as leader.
@@ -36,6 +37,7 @@ func (s *Shard) Stats() Stats {
 		Repaired:           s.repaired,
 		Mismatches:         s.mismatches,
 		Store:              s.store.Stats(),
+		Cleaner:            s.cleaner.stats,
 		Blocked:            len(s.blocked),
 		ResponseMemory:     s.responseMemory.pinned,
 		TotalBlocked:       s.count.blocked,

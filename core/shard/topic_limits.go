@@ -22,6 +22,8 @@ func (s *Shard) checkTopicLimits(limits *event.TopicLimits, item *event.ShardPro
 	case size > s.store.MaxBatch():
 		return event.CodeRecordListTooLarge, fmt.Sprintf("batch of %d bytes exceeds the journal limit of %d bytes",
 			size, s.store.MaxBatch())
+	case limits.Compacted && item.NullKey:
+		return event.CodeInvalidRecord, "a record has no key, which a topic with cleanup.policy=compact requires"
 	case limits.LogAppendTime || item.Earliest == noTimestamp:
 		return event.CodeNone, ""
 	case limits.TimestampBefore < noBound && item.Earliest < s.wall-limits.TimestampBefore:

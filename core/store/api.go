@@ -92,7 +92,7 @@ type Read struct {
 	To     int64  // return no batch that extends past this offset, usually the high watermark
 	Bytes  int64  // maximum total size
 	Whole  bool   // return the first batch even if it is larger than Bytes
-	Beyond bool   // for replicas: allow reading past damage, and trimmed records that are still on disk
+	Beyond bool   // for replicas: read past damage; include empty batches, and trimmed ones that are still on disk
 	Cookie uint64 // opaque to the store; returned with the result
 }
 

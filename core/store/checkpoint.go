@@ -51,6 +51,7 @@ type checkpointer struct {
 	phase        checkpointPhase
 	nextCopy     int    // file to write next; never the one that recovery relies on
 	generation   uint64 // generation of the last durable checkpoint
+	requested    uint64 // generation that replaced segments wait for (rewrite.go)
 	seq          uint64 // the image covers all frames below seq, and part of frame seq
 	last         uint64 // last frame from which the image includes any entry
 	capture      imageCapture
@@ -75,10 +76,11 @@ func (c *checkpointer) maybeBegin(out *event.Buf) {
 	}
 	used, capacity := c.journal.Occupied()+c.direct.referencedBytes(), c.journal.Capacity()
 	full := used*100 >= capacity*int64(c.cfg.CheckpointAt) || capacity-used <= c.cfg.Reserve+2*int64(c.cfg.MaxFrame)
-	if !full && c.state == Stopping {
+	urgent := c.generation < c.requested && (c.state == Stopping || c.disk.isFull()) // to remove replaced segments
+	if !full && !urgent && c.state == Stopping {
 		return // the final checkpoint will cover everything
 	}
-	old := c.restart || c.now >= c.dirtySince+c.cfg.CheckpointAge
+	old := urgent || c.restart || c.now >= c.dirtySince+c.cfg.CheckpointAge
 	if mutant.Enabled(mutant.VariantCheckpointOften) {
 		old = true
 	}
@@ -263,6 +265,7 @@ func (c *checkpointer) finish(out *event.Buf) {
 		c.finalDone = true
 	default:
 		c.releaseFrames(out)
+		c.releaseReplaced()
 	}
 }
 

@@ -27,6 +27,7 @@
 //	logReader        read*, segment_verify           reads by offset or timestamp, and verifies batches
 //	scrubber         scrub*                          reads everything periodically to find corruption
 //	patcher          segment_repair                  repairs segments from another replica
+//	Rewriter         rewrite                         writes compacted segments and swaps them in
 //	recovery         recovery*                       opens the directory; discarded once the store is Ready
 //	hardStateWriter  hardstate*                      saves the hard state and the sidecar
 //	tailCache        tail_cache                      evicts written batches from memory

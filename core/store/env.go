@@ -13,9 +13,20 @@ type env struct {
 	stopRequested bool
 }
 
-// path returns the name of a file or directory of p.
+// path returns the name of a file or directory of p. A segment or index is the one that the log has at base.
 func (e *env) path(p *Partition, kind event.FileKind, base int64) event.File {
-	return event.File{Kind: kind, Store: e.cfg.Machine, Topic: p.tp.Topic, Partition: p.tp.Partition, Base: base}
+	name := event.File{Kind: kind, Store: e.cfg.Machine, Topic: p.tp.Topic, Partition: p.tp.Partition, Base: base}
+	if f := p.file(base); f != nil && !name.IsDir() {
+		name.Revision = f.revision
+	}
+	return name
+}
+
+// pathOf returns the name of the segment or index file of f, which need not be in the log.
+func (e *env) pathOf(p *Partition, kind event.FileKind, f *segmentFile) event.File {
+	name := e.path(p, kind, f.base)
+	name.Revision = f.revision
+	return name
 }
 
 func (e *env) settings() log.Settings {

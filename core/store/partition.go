@@ -42,6 +42,8 @@ type Partition struct {
 	hasDir      bool // its directory may exist
 	// replayed is the position of the last entry that replay has seen for this partition.
 	replayed journalPosition
+	// replacements counts the segments that compaction has swapped in since startup.
+	replacements int64
 }
 
 // journalPosition identifies a prefix of one partition's journal entries: all those in frames below Seq, and the
@@ -143,6 +145,14 @@ func (p *Partition) file(base int64) *segmentFile {
 	return p.files[i]
 }
 
+// fileNamed returns the file of the segment that a segment or index name belongs to, or nil if it is not in the log.
+func (p *Partition) fileNamed(name event.File) *segmentFile {
+	if f := p.file(name.Base); f != nil && f.revision == name.Revision {
+		return f
+	}
+	return nil
+}
+
 // segment returns the log segment stored in f.
 func (p *Partition) segment(f *segmentFile) *log.Segment {
 	return &p.log.Segments()[p.log.Find(f.base)]
@@ -152,7 +162,7 @@ func (p *Partition) segment(f *segmentFile) *log.Segment {
 func (p *Partition) openSegment(base int64) *segmentFile {
 	f := &segmentFile{base: base}
 	for i, d := range p.obsolete {
-		if d.base == base {
+		if d.base == base && d.revision == 0 {
 			f = d
 			f.reset()
 			p.obsolete = slices.Delete(p.obsolete, i, i+1)

@@ -52,7 +52,7 @@ func (ps *partitionSet) isObsolete(f event.File) bool {
 		return false
 	}
 	p := ps.get(f.TP())
-	return p == nil || p.file(f.Base) == nil || ps.hasPendingDeletion(f.TP())
+	return p == nil || p.fileNamed(f) == nil || ps.hasPendingDeletion(f.TP())
 }
 
 // isSealedSegment is used by the LostAtRoll mutant, which treats sealed segments as obsolete.

@@ -39,7 +39,7 @@ func (lr *logReader) read(r Read, out *event.Buf) (done ReadDone, now bool) {
 	if r.From >= r.To {
 		return ReadDone{Read: r}, true
 	}
-	x := &readOp{request: r}
+	x := &readOp{request: r, version: p.logVersion()}
 	lr.locate(p, r.From, func(base, pos int64, reason string, out *event.Buf) {
 		x.begin(lr, p, base, pos, reason, out)
 	}, out)
@@ -86,6 +86,7 @@ func (s *Store) TakeReads() []ReadDone {
 // readOp is a Read in progress.
 type readOp struct {
 	request  Read
+	version  logVersion
 	result   ReadDone
 	bytes    int64
 	finished bool
@@ -125,6 +126,8 @@ func (x *readOp) visit(b record.Batch, memory *event.Buffer) (more bool) {
 	switch {
 	case b.NextOffset() <= r.From:
 		return true
+	case b.Count() == 0 && !r.Beyond: // some clients cannot read the empty batches that compaction leaves
+		return b.NextOffset() < r.To
 	case b.NextOffset() > r.To || x.remaining(int64(len(b))) == 0:
 		return false
 	}
@@ -170,6 +173,14 @@ func appendContiguous(pieces [][]byte, b record.Batch) [][]byte {
 }
 
 func (x *readOp) finish(s *logReader, p *Partition, reason string, out *event.Buf) {
+	if reason == cursorInvalidated && p.onlyReplacedSince(x.version) {
+		out.Hit("store/read-restarted")
+		x.result.Drop(out)
+		if done, now := s.read(x.request, out); now {
+			s.completed = append(s.completed, done)
+		}
+		return
+	}
 	x.finished = true
 	x.result.Read = x.request
 	switch {

@@ -16,6 +16,7 @@ type timestampLookup struct {
 	reader     *logReader
 	p          *Partition
 	result     ReadDone
+	version    logVersion
 	ts         int64
 	to         int64
 	max        bool
@@ -41,6 +42,7 @@ func (lr *logReader) findTimestamp(tp event.TP, ts, to int64, cookie uint64, out
 		l.finish(event.CodeUnknownTopicOrPartition)
 		return
 	}
+	l.version = p.logVersion()
 	if p.hasUnresolvedTruncation() {
 		l.finish(event.CodeNotLeaderOrFollower)
 		return
@@ -73,7 +75,7 @@ func (l *timestampLookup) searchNext(out *event.Buf) {
 	l.candidates = l.candidates[1:]
 	f := l.p.file(base)
 	if f == nil {
-		l.finish(event.CodeNotLeaderOrFollower)
+		l.interrupt(out)
 		return
 	}
 	g := l.p.segment(f)
@@ -91,7 +93,7 @@ func (l *timestampLookup) searchNext(out *event.Buf) {
 	generation := l.p.log.Generation()
 	l.reader.indexes.require(l.p, f, func(reason string, out *event.Buf) {
 		if l.p.deleted || l.p.log.Generation() != generation {
-			l.finish(event.CodeNotLeaderOrFollower)
+			l.interrupt(out)
 			return
 		}
 		l.searchSegment(f, want, out)
@@ -136,7 +138,7 @@ func (l *timestampLookup) searchFrom(base, pos, want int64, out *event.Buf) {
 	w.done = func(w *cursor, reason string, out *event.Buf) {
 		switch {
 		case reason == cursorInvalidated:
-			l.finish(event.CodeNotLeaderOrFollower)
+			l.interrupt(out)
 		case reason != cursorDone:
 			l.finish(event.CodeKafkaStorageError)
 		case hit && !l.max:
@@ -150,6 +152,15 @@ func (l *timestampLookup) searchFrom(base, pos, want int64, out *event.Buf) {
 		}
 	}
 	w.run(out)
+}
+
+// interrupt ends a lookup whose log has changed, or starts it again if the cause was compaction.
+func (l *timestampLookup) interrupt(out *event.Buf) {
+	if l.p.onlyReplacedSince(l.version) {
+		l.reader.findTimestamp(l.p.tp, l.ts, l.result.To, l.result.Cookie, out)
+		return
+	}
+	l.finish(event.CodeNotLeaderOrFollower)
 }
 
 func (l *timestampLookup) finish(code event.Code) {

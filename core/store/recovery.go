@@ -345,6 +345,7 @@ func (r *recovery) loadImage(m *image) {
 // adoptSegment adds the file state for a segment loaded from a checkpoint.
 func (p *Partition) adoptSegment(g *log.Segment) {
 	f := p.openSegment(g.Base)
+	f.revision = g.Revision
 	f.size, f.durable, f.written, f.submitted, f.target = g.Size, g.Size, g.Size, g.Size, g.Size
 	f.checkpointed, f.indexedBytes = true, g.Size
 }

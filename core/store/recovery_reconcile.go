@@ -128,7 +128,7 @@ func (r *recovery) reconcileDirs(out *event.Buf) {
 // is missing, or shorter than the checkpoint recorded, is marked as damaged.
 func (r *recovery) reconcileFiles(p *Partition, files []event.FileInfo, out *event.Buf) {
 	for _, info := range files {
-		f := p.file(info.File.Base)
+		f := p.fileNamed(info.File)
 		switch {
 		case info.File.Kind == event.FileSegment && f != nil:
 			f.exists, f.dirSynced, f.length = true, true, info.Size // recovery syncs before it writes
@@ -143,7 +143,7 @@ func (r *recovery) reconcileFiles(p *Partition, files []event.FileInfo, out *eve
 			f.indexed = f.canTrustIndex()
 			f.staleIndex = !f.indexed
 		case info.File.Kind == event.FileSegment || info.File.Kind == event.FileIndex:
-			p.markOrphan(info.File.Base)
+			p.markOrphan(info.File.Base, info.File.Revision)
 		}
 	}
 	for i, f := range p.files {
@@ -184,14 +184,14 @@ func (r *recovery) finishInterruptedCheckpoint(out *event.Buf) {
 
 // markOrphan queues the files of a segment that is not in the log for removal. It assumes that an index file exists,
 // so that it is treated as stale if a new segment reuses the name first.
-func (p *Partition) markOrphan(base int64) {
+func (p *Partition) markOrphan(base int64, revision uint32) {
 	for _, d := range p.obsolete {
-		if d.base == base {
+		if d.base == base && d.revision == revision {
 			d.exists, d.indexed = true, true
 			return
 		}
 	}
-	p.obsolete = append(p.obsolete, &segmentFile{base: base, exists: true, indexed: true})
+	p.obsolete = append(p.obsolete, &segmentFile{base: base, revision: revision, exists: true, indexed: true})
 }
 
 // beginRebuild resumes interrupted deletions and loads the partial last blocks of segments.

@@ -64,7 +64,9 @@ func (r *recovery) replayFrame(f *journal.Frame, damage []journal.Damage, out *e
 
 // entryPrecedes reports whether the damaged entry d must be replayed before entry e of the same frame. Order only
 // matters within a partition, where it follows the offsets.
-func entryPrecedes(d, e *journal.Entry) bool { return d.TP == e.TP && d.Base <= e.Base }
+func entryPrecedes(d, e *journal.Entry) bool {
+	return d.TP == e.TP && d.Base <= e.Base && e.Kind != journal.EntryCompaction // its Base can be ahead of the log
+}
 
 // replayEntry applies one entry, unless the checkpoint covers it (WAL9).
 func (r *recovery) replayEntry(seq uint64, e *journal.Entry, payload []byte, out *event.Buf) (reason string) {
@@ -110,6 +112,8 @@ func (r *recovery) replayEntry(seq uint64, e *journal.Entry, payload []byte, out
 		}
 	case journal.EntryProducerSnapshot:
 		p.derivedStale = p.derived != nil && p.derived.Load(payload) != nil
+	case journal.EntryCompaction:
+		p.log.Inherit(event.Compaction{Purged: e.Base, Clean: e.End, Rewritten: e.Pos})
 	case journal.EntryDelete:
 		p.applied = p.replayed
 		r.writer.markDeleted(p, out)

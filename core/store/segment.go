@@ -41,6 +41,10 @@ type segmentFile struct {
 	resets int
 	// preallocateAt is when to try preallocating again after ENOSPC.
 	preallocateAt event.Time
+	// revision is log.Segment.Revision.
+	revision uint32
+	// keepUntil is the checkpoint generation that an obsolete file waits for; 0 for none (rewrite.go).
+	keepUntil uint64
 
 	createSeq    uint64 // frame of the create or roll entry; must be durable before the file is created
 	wantsDirect  bool   // create the file early, for direct writes

@@ -268,7 +268,7 @@ func (sw *segmentWriter) truncateSegment(p *Partition, f *segmentFile, out *even
 
 // removeObsolete removes the index and then the segment file of f, once the entry that dropped it is proven.
 func (sw *segmentWriter) removeObsolete(p *Partition, f *segmentFile, out *event.Buf) {
-	if f.busy || f.savingIndex || f.readers > 0 || !sw.hard.isProven(f.guardSeq) {
+	if f.busy || f.savingIndex || f.readers > 0 || f.keepUntil != 0 || !sw.hard.isProven(f.guardSeq) {
 		return
 	}
 	if !f.exists {
@@ -277,8 +277,8 @@ func (sw *segmentWriter) removeObsolete(p *Partition, f *segmentFile, out *event
 	}
 	f.dirSynced = false
 	end := sw.beginOp(p, f)
-	sw.disk.remove(sw.path(p, event.FileIndex, f.base), func(out *event.Buf) {
-		sw.disk.remove(sw.path(p, event.FileSegment, f.base), func(out *event.Buf) {
+	sw.disk.remove(sw.pathOf(p, event.FileIndex, f), func(out *event.Buf) {
+		sw.disk.remove(sw.pathOf(p, event.FileSegment, f), func(out *event.Buf) {
 			f.exists, f.length = false, 0
 			end(out)
 		}, out)

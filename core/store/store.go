@@ -25,6 +25,7 @@ type Store struct {
 	reader   logReader
 	scrub    scrubber
 	patcher  patcher
+	rewriter Rewriter
 	recovery *recovery // nil before Open and once recovery has ended
 }
 

@@ -37,6 +37,9 @@ func (s *Store) wire() {
 		env: &s.env, disk: &s.disk, parts: &s.parts, writer: &s.writer, segments: &s.segments,
 		reader: &s.reader,
 	}
+	s.rewriter = Rewriter{
+		env: &s.env, disk: &s.disk, direct: &s.direct, writer: &s.writer, segments: &s.segments, ckpt: &s.ckpt,
+	}
 	s.patcher = patcher{
 		env: &s.env, disk: &s.disk, segments: &s.segments, ckpt: &s.ckpt, reader: &s.reader,
 	}

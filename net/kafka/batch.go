@@ -18,6 +18,8 @@ type ValidationResult struct {
 	// Earliest is the smallest record timestamp of a valid batch in milliseconds, or -1 if no record has one. The
 	// caller checks it against any limit.
 	Earliest int64
+	// NullKey is set if a record of a valid batch has no key.
+	NullKey bool
 	// Inflated is the number of bytes decompressed during validation.
 	Inflated int
 }
@@ -61,6 +63,7 @@ func (c *Codec) Validate(data []byte, version int16) ValidationResult {
 func (c *Codec) validateRecords(b record.Batch) ValidationResult {
 	r := c.Records(b)
 	earliest, latest := int64(math.MaxInt64), int64(math.MinInt64)
+	nullKey := false
 	for want := int32(0); ; want++ {
 		rec, ok := r.Next()
 		if !ok {
@@ -71,6 +74,7 @@ func (c *Codec) validateRecords(b record.Batch) ValidationResult {
 				want, rec.OffsetDelta)
 			return ValidationResult{Code: event.CodeInvalidRecord, Record: want, Reason: reason}
 		}
+		nullKey = nullKey || rec.NullKey
 		at := timestampOf(b, rec)
 		latest = max(latest, at)
 		if at != noTimestamp {
@@ -86,7 +90,7 @@ func (c *Codec) validateRecords(b record.Batch) ValidationResult {
 	if earliest == math.MaxInt64 {
 		earliest = noTimestamp
 	}
-	return ValidationResult{Record: -1, Earliest: earliest}
+	return ValidationResult{Record: -1, Earliest: earliest, NullKey: nullKey}
 }
 
 // noTimestamp is the timestamp of a record that has none (Kafka's RecordBatch.NO_TIMESTAMP).

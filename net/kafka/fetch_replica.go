@@ -18,6 +18,7 @@ const (
 	tagFetchPosition = 10_012 // per partition, int64 and int32: the request's fetch offset and last epoch
 	tagProducers     = 10_014 // per partition, optional: producer state below the log start offset
 	tagRanges        = 10_013 // optional, per range: topic, partition, start, end, running checksum
+	tagCompaction    = 10_035 // per partition, optional, three int64: the purged, clean and rewritten offsets
 )
 
 // Standard Kafka tagged fields that followers set.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/record"
 )
 
 // Standard Kafka tagged fields of a partition in a Fetch response.
@@ -25,12 +26,13 @@ const (
 
 // replicaResponseCost is the memory charged per decoded partition in bytes, including its Records slice and allowing
 // for slice growth.
-const replicaResponseCost = 3 * (128 + 24)
+const replicaResponseCost = 3 * (152 + 24)
 
 // Errors for invalid replica fetch responses.
 var (
 	errNoFetchPosition = errors.New("partition does not echo the fetch offset and epoch")
 	errAborted         = errors.New("unexpected aborted transactions in a replica fetch response")
+	errCompaction      = errors.New("compaction offsets are out of range")
 	errNoBrokerEpoch   = errors.New("broker epoch is missing")
 )
 
@@ -93,6 +95,13 @@ func (e *fetchEncoder) replicaResponse(a *event.ReplicaResponse) {
 	if len(a.Producers) > 0 {
 		e.tag(tagProducers, len(a.Producers))
 		e.buf = append(e.buf, a.Producers...)
+		e.buf[tags]++
+	}
+	if c := a.Compaction; c != (event.Compaction{}) {
+		e.tag(tagCompaction, 3*8)
+		e.int64(c.Purged)
+		e.int64(c.Clean)
+		e.int64(c.Rewritten)
 		e.buf[tags]++
 	}
 }
@@ -166,6 +175,11 @@ func (w *scanner) replicaResponse(topic event.UUID) event.ReplicaResponse {
 			a.Offset, a.LastEpoch, hasPosition = r.int64(), r.int32(), true
 		case tagProducers:
 			a.Producers = value
+		case tagCompaction:
+			a.Compaction = event.Compaction{Purged: r.int64(), Clean: r.int64(), Rewritten: r.int64()}
+			if c := a.Compaction; min(c.Purged, c.Clean, c.Rewritten) < 0 || c.Purged > record.MaxOffset {
+				w.fail(errCompaction)
+			}
 		}
 		if r.err != nil {
 			w.fail(r.err)

@@ -97,7 +97,7 @@ func (a *API) validateProduce(c *produceCall, inflated int) {
 		v := a.validateBatch(c.request.Acks, c.header.Version, item.Batch)
 		inflated -= v.Inflated
 		if v.OK() {
-			item.Earliest = v.Earliest
+			item.Earliest, item.NullKey = v.Earliest, v.NullKey
 			continue
 		}
 		item.Rejected, item.Reason = v.Code, v.Reason

@@ -38,6 +38,9 @@ type Config struct {
 	RollMs, RollHours                             int64 // age at which a segment rolls; RollMs takes precedence
 	RetentionCheckMs                              int64
 
+	CleanerBackoffMs, CleanerBufferBytes int64
+	CleanerRate                          int64 // bytes per second; 0 means no limit
+
 	MaxRequestBytes int32
 	MaxConnections  int
 	MaxIdle         time.Duration // idle time after which a connection is closed

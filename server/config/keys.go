@@ -69,6 +69,10 @@ const (
 	RollHours        = "log.roll.hours"
 	RetentionCheck   = "log.retention.check.interval.ms"
 
+	CleanerBackoff = "log.cleaner.backoff.ms"
+	CleanerBuffer  = "log.cleaner.dedupe.buffer.size"
+	CleanerRate    = "log.cleaner.io.max.bytes.per.second"
+
 	Shards   = "num.shards"
 	DiskLoop = "disk.loop"
 )
@@ -166,6 +170,15 @@ func Keys() []Key {
 		{Name: RetentionCheck, Type: "milliseconds", Default: "300000", Kafka: RetentionCheck,
 			Doc: "Milliseconds between checks for segments that exceed their retention limits.",
 			set: func(c *Config, v string) error { return parseInt(&c.RetentionCheckMs, v, 1, math.MaxInt64) }},
+		{Name: CleanerBackoff, Type: "milliseconds", Default: "15000", Kafka: CleanerBackoff,
+			Doc: "Milliseconds that the log cleaner pauses when no log needs compaction.",
+			set: func(c *Config, v string) error { return parseInt(&c.CleanerBackoffMs, v, 0, math.MaxInt64) }},
+		{Name: CleanerBuffer, Type: "int", Default: "134217728", Kafka: CleanerBuffer,
+			Doc: "Bytes of memory for the log cleaner's key maps, divided among the shards. A key takes 56 bytes.",
+			set: func(c *Config, v string) error { return parseInt(&c.CleanerBufferBytes, v, 1<<16, math.MaxInt64) }},
+		{Name: CleanerRate, Type: "int", Default: "0", Kafka: CleanerRate,
+			Doc: "Bytes per second that the log cleaner may read and write, divided among the shards. 0 means no limit.",
+			set: func(c *Config, v string) error { return parseInt(&c.CleanerRate, v, 0, math.MaxInt64) }},
 		{Name: Shards, Type: "int", Default: "0",
 			Doc: "Number of shards. Each has its own thread and journal and owns a subset of the partitions. 0 " +
 				"keeps the data directory's count or, for a new directory, uses one per CPU, up to 16. After a " +

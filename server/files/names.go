@@ -78,13 +78,13 @@ func parseEntry(dir event.File, name string) (event.File, bool) {
 	case event.DirPartition:
 		f.Topic, f.Partition = dir.Topic, dir.Partition
 		if base, ok := strings.CutSuffix(name, ".log"); ok {
-			return parseNumbered(f, event.FileSegment, base)
+			return parseSegment(f, event.FileSegment, base)
 		}
 		base, ok := strings.CutSuffix(name, ".index")
 		if !ok {
 			return f, false
 		}
-		return parseNumbered(f, event.FileIndex, base)
+		return parseSegment(f, event.FileIndex, base)
 	}
 	return f, false
 }
@@ -113,6 +113,19 @@ func parseNumbered(f event.File, kind event.FileKind, digits string) (event.File
 	n, err := strconv.ParseInt(digits, 10, 64)
 	f.Kind, f.Base = kind, n
 	return f, err == nil && n >= 0
+}
+
+// parseSegment parses a base offset, optionally followed by a dash and a revision.
+func parseSegment(f event.File, kind event.FileKind, name string) (event.File, bool) {
+	base, revision, compacted := strings.Cut(name, "-")
+	if compacted {
+		n, err := strconv.ParseUint(revision, 10, 32)
+		if err != nil {
+			return f, false
+		}
+		f.Revision = uint32(n)
+	}
+	return parseNumbered(f, kind, base)
 }
 
 func parseTopicsEntry(f event.File, name string) (event.File, bool) {

@@ -133,6 +133,7 @@ func (w *Worker) collect(to chan<- prometheus.Metric, number int) {
 	gauge(to, tailBytes, s.Shard.Store.Unwritten, worker, "unwritten")
 	gauge(to, tailBytes, s.Shard.Store.Cached, worker, "cached")
 	w.collectScrub(to, s.Shard.Store.Scrub, s.Metadata.Scrub, worker)
+	collectCleaner(to, &s.Shard.Cleaner, worker)
 	collectStore(to, &s.Shard.Store, "shard-"+worker)
 	if s.Metadata != (store.Stats{}) {
 		collectStore(to, &s.Metadata, "home")
@@ -159,6 +160,15 @@ func collectReplicas(to chan<- prometheus.Metric, s *shard.Stats, worker string)
 	counter(to, replicaMismatches, len(s.Mismatches), worker)
 	counter(to, replicatedBytes, s.ReplicatedBytes, worker)
 	counter(to, partitionsRepaired, len(s.Repaired), worker)
+}
+
+func collectCleaner(to chan<- prometheus.Metric, s *shard.CleanerStats, worker string) {
+	counter(to, compactionPasses, s.Passes, worker)
+	counter(to, compactionBytesRead, s.BytesRead, worker)
+	counter(to, compactionBytesWritten, s.BytesWritten, worker)
+	counter(to, compactionRecordsRemoved, s.RecordsRemoved, worker)
+	counter(to, compactionFailures, s.Failures, worker)
+	counter(to, compactionResets, s.Resets, worker)
 }
 
 // collectScrub emits the combined scrub metrics of a worker's shard and metadata store, if any. The age is based on

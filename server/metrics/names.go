@@ -110,6 +110,18 @@ var (
 	scrubFound = metric("scrub_damage_found_total", "Segments scrubbed and found corrupt.", "shard")
 	scrubAge   = metric("scrub_age_seconds",
 		"Seconds since the last full scrub, or since startup. 0 if scrubbing is disabled.", "shard")
+	compactionPasses = metric("compaction_passes_total",
+		"Completed log compaction passes.", "shard")
+	compactionBytesRead = metric("compaction_read_bytes_total",
+		"Bytes read by log compaction.", "shard")
+	compactionBytesWritten = metric("compaction_written_bytes_total",
+		"Bytes written by log compaction.", "shard")
+	compactionRecordsRemoved = metric("compaction_removed_records_total",
+		"Records removed by completed compaction passes.", "shard")
+	compactionFailures = metric("compaction_failures_total",
+		"Compaction passes ended by a full disk or an unusable batch.", "shard")
+	compactionResets = metric("compaction_replica_resets_total",
+		"Follower logs copied again because they had missed expired tombstones.", "shard")
 	diskFailed = metric("disk_failed",
 		"1 if a write or flush failed. The store is read-only until the broker restarts.", "store")
 	diskFull = metric("disk_full",

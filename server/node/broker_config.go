@@ -11,8 +11,10 @@ import (
 	"strings"
 
 	"github.com/highwater-log/highwater/core/broker"
+	"github.com/highwater-log/highwater/core/compact"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/net/kafka"
 	"github.com/highwater-log/highwater/server/config"
 )
 
@@ -52,6 +54,7 @@ func (s *Server) brokerConfig(shards int) (broker.Config, error) {
 	c.SetScrub(event.Time(s.config.ScrubPeriod), s.config.ScrubRate)
 	c.CatchUpRate = s.config.CatchUpRate
 	c.MaxResponseBytes = s.config.ResponseBytes
+	c.NewCodec = func() compact.Codec { return kafka.NewRecompressor() }
 	c.Metadata.Alloc = s.buffers.Alloc
 	for i := range c.Shards {
 		c.Shards[i].Alloc = s.buffers.Alloc
@@ -159,6 +162,12 @@ func coreConfig(c *config.Config, key string) (value string, known bool) {
 		return strconv.FormatInt(c.RollHours, 10), true
 	case config.RetentionCheck:
 		return strconv.FormatInt(c.RetentionCheckMs, 10), true
+	case config.CleanerBackoff:
+		return strconv.FormatInt(c.CleanerBackoffMs, 10), true
+	case config.CleanerBuffer:
+		return strconv.FormatInt(c.CleanerBufferBytes, 10), true
+	case config.CleanerRate:
+		return strconv.FormatInt(c.CleanerRate, 10), true
 	case config.MaxRequest:
 		return strconv.Itoa(int(c.MaxRequestBytes)), true
 	}

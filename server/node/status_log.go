@@ -76,6 +76,7 @@ type workerStatus struct {
 	diskFailed      bool      // the disk failure was logged
 	fullSince       time.Time // zero unless the file system is full
 	metadataRepairs uint64    // metadata log repairs already logged
+	cleanerFailure  string    // the compaction failure logged last
 	repaired        int       // partition repairs already logged
 	namePolls       int       // consecutive polls that saw damage without a topic name
 }
@@ -177,6 +178,10 @@ func (c *workerStatus) logReplicaProblems(server *Server, s *metrics.Snapshot) {
 			"follower", u.Node)
 	}
 	c.mismatches = len(s.Shard.Mismatches)
+	if text := s.Shard.Cleaner.LastFailure; text != c.cleanerFailure {
+		c.cleanerFailure = text
+		server.log.Warn("log compaction failed and will be retried", "reason", text)
+	}
 }
 
 // logThrottling logs when journal back-pressure starts and stops delaying produce requests.

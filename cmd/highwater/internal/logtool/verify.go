@@ -59,7 +59,7 @@ as damage.`,
 				return err
 			}
 			v := verifier{
-				codec: kafka.NewCodec(kafka.Limits{}), report: VerifyReport{Notes: []Finding{}, Findings: []Finding{}},
+				codec: kafka.NewRecompressor().Codec, report: VerifyReport{Notes: []Finding{}, Findings: []Finding{}},
 			}
 			if reason := cmp.Or(found.mismatch, found.checkStaleMetadata()); reason != "" {
 				v.report.Findings = append(v.report.Findings, Finding{File: found.root, Message: reason})
@@ -217,16 +217,16 @@ func (v *verifier) verifyBatch(b record.Batch) error {
 			b.BaseOffset(), b.LeaderEpoch(), v.epoch)
 	}
 	records := v.codec.Records(b)
-	n := int32(0)
+	n, previous := int32(0), int32(-1)
 	for {
 		r, ok := records.Next()
 		if !ok {
 			break
 		}
-		if r.OffsetDelta != n {
+		if r.OffsetDelta <= previous || r.OffsetDelta > b.LastOffsetDelta() { // compaction leaves gaps
 			return fmt.Errorf("offset %d: record %d has offset delta %d", b.BaseOffset(), n, r.OffsetDelta)
 		}
-		n++
+		n, previous = n+1, r.OffsetDelta
 	}
 	if err := records.Err(); err != nil {
 		return fmt.Errorf("offset %d: %w", b.BaseOffset(), err)

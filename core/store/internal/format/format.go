@@ -9,7 +9,8 @@ import "github.com/highwater-log/highwater/core/event"
 //	4   running checksums in checkpoints and indexes
 //	5   mirrored checkpoint files, and bootstrap voters in the hard state
 //	6   journal entries with inherited derived state
-const Version = 6
+//	7   compacted segments
+const Version = 7
 
 // FloorBlock rounds a byte position down to a block boundary.
 func FloorBlock(n int64) int64 { return n &^ (event.BlockSize - 1) }

@@ -1,0 +1,238 @@
+package compact
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/highwater-log/highwater/core/log"
+	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/producer"
+	"github.com/highwater-log/highwater/core/record"
+)
+
+// Codec compresses and decompresses records. Results must depend only on the arguments. Both methods may reuse the
+// memory of dst.
+type Codec interface {
+	// Inflate returns the uncompressed records of b.
+	Inflate(b record.Batch, dst []byte) ([]byte, error)
+	// Deflate compresses records with the given Kafka codec.
+	Deflate(codec int8, records, dst []byte) ([]byte, error)
+}
+
+// KeyBytes is the memory charged for each key in the key map: 25 bytes in a hash table that has just doubled.
+const KeyBytes = 56
+
+// Config configures a Pass.
+type Config struct {
+	Codec    Codec // may be nil if no batch is compressed
+	MapBytes int64 // limit on the key map
+	MaxBatch int64 // size in bytes of the largest batch that a follower can append
+	// Window returns an offset below which the partition needs no batch of a producer. live is false if it has no
+	// state for the producer.
+	Window func(producerID int64) (from int64, live bool)
+}
+
+// digest identifies a key. A collision would delete a record, so the hash is cryptographic.
+type digest [16]byte
+
+func digestOf(key []byte) digest {
+	sum := sha256.Sum256(key)
+	return digest(sum[:])
+}
+
+// Pass is one compaction of a log. The caller passes the batches of [Dirty, End) to Scan, and then all batches from
+// the log start offset to Filter. A Pass is unusable after an error.
+type Pass struct {
+	Range
+	Work    int64 // bytes processed so far, after decompression
+	Removed int64 // records removed so far
+
+	cfg    Config
+	latest map[digest]int64 // highest offset of each key; never iterated
+	// recent holds the base offsets of each producer's last batches in the range, oldest first. It is never iterated.
+	recent         map[int64][producer.Window]int64
+	purged         int64 // offset after the last expired tombstone
+	keptTombstones bool
+	gap            gap
+
+	inflated, kept, deflated []byte // reused between batches
+}
+
+// gap is a run of removed batches that has no filler yet.
+type gap struct {
+	base, next int64
+	epoch      int32
+}
+
+// NewPass returns a pass over r.
+func NewPass(cfg Config, r Range) *Pass {
+	return &Pass{Range: r, cfg: cfg, latest: map[digest]int64{}, recent: map[int64][producer.Window]int64{}}
+}
+
+// Scan adds the keys of the next batch to the key map. If the map is full, it lowers End to the first record that
+// does not fit.
+func (p *Pass) Scan(b record.Batch) error {
+	p.Work += record.HeaderSize
+	if id := b.ProducerID(); id >= 0 {
+		if bases, known := p.recent[id]; known || len(p.recent) < producer.DefaultLimit {
+			bases[copy(bases[:], bases[1:])] = b.BaseOffset()
+			p.recent[id] = bases
+		}
+	}
+	if isExempt(b) {
+		return nil
+	}
+	limit := int(max(p.cfg.MapBytes/KeyBytes, 1))
+	return p.walk(b, func(offset int64, r *record.Record) {
+		if offset < p.Dirty || offset >= p.End || r.Key == nil {
+			return
+		}
+		key := digestOf(r.Key)
+		if len(p.latest) == limit {
+			if _, known := p.latest[key]; !known {
+				p.End = offset
+				return
+			}
+		}
+		p.latest[key] = offset
+	})
+}
+
+// isExempt reports whether the records of b take no part in compaction, because they may be aborted or are markers.
+func isExempt(b record.Batch) bool { return b.Control() || b.Transactional() }
+
+// Filter passes what remains of the next batch to emit, which must copy it. The filler for removed batches is
+// delayed until another batch follows or Flush is called.
+func (p *Pass) Filter(b record.Batch, emit func(record.Batch)) error {
+	p.Work += record.HeaderSize
+	rest, err := p.filterRecords(b)
+	switch {
+	case err != nil:
+		return err
+	case rest != nil:
+	case p.needsHeader(b):
+		rest = b.Emptied()
+	default:
+		if p.gap.epoch != b.LeaderEpoch() || b.NextOffset()-p.gap.base > record.MaxFillerOffsets {
+			p.Flush(emit)
+		}
+		if p.gap == (gap{}) {
+			p.gap = gap{base: b.BaseOffset(), epoch: b.LeaderEpoch()}
+		}
+		p.gap.next = b.NextOffset()
+		return nil
+	}
+	p.Flush(emit)
+	emit(rest)
+	return nil
+}
+
+// Flush emits the delayed filler, if there is one. It must be called at the end of each group of segments.
+func (p *Pass) Flush(emit func(record.Batch)) {
+	if p.gap != (gap{}) {
+		emit(record.Filler(p.gap.base, p.gap.next, p.gap.epoch))
+		p.gap = gap{}
+	}
+}
+
+// needsHeader reports whether producer state may have to be derived from b.
+func (p *Pass) needsHeader(b record.Batch) bool {
+	from, live := p.cfg.Window(b.ProducerID())
+	return live && b.BaseOffset() >= max(from, p.recent[b.ProducerID()][0])
+}
+
+// filterRecords returns a batch with the records of b that remain, or nil if none does.
+func (p *Pass) filterRecords(b record.Batch) (record.Batch, error) {
+	if isExempt(b) || b.BaseOffset() >= p.End {
+		p.Work += int64(len(b))
+		return b, nil
+	}
+	p.kept = p.kept[:0]
+	count, maxTimestamp := int32(0), int64(math.MinInt64)
+	err := p.walk(b, func(offset int64, r *record.Record) {
+		if p.keeps(offset, r) {
+			p.kept = append(p.kept, r.Encoded...)
+			count, maxTimestamp = count+1, max(maxTimestamp, b.BaseTimestamp()+r.TimestampDelta)
+		}
+	})
+	p.Removed += int64(b.Count() - count)
+	switch {
+	case err != nil || count == 0:
+		return nil, err
+	case count == b.Count():
+		return b, nil
+	case b.LogAppendTime():
+		maxTimestamp = b.MaxTimestamp()
+	}
+	if b.Codec() == record.CodecNone {
+		return b.WithRecords(p.kept, count, maxTimestamp), nil
+	}
+	if p.deflated, err = p.cfg.Codec.Deflate(b.Codec(), p.kept, p.deflated); err != nil {
+		return nil, err
+	}
+	if size := int64(record.HeaderSize + len(p.deflated)); size > p.cfg.MaxBatch {
+		return nil, fmt.Errorf("recompression gives %d bytes, more than the limit of %d", size, p.cfg.MaxBatch)
+	}
+	return b.WithRecords(p.deflated, count, maxTimestamp), nil
+}
+
+// keeps reports whether the record at offset remains.
+func (p *Pass) keeps(offset int64, r *record.Record) bool {
+	last := p.End - 1
+	if mutant.Enabled(mutant.CompactDropsLast) {
+		last++
+	}
+	switch {
+	case offset >= last:
+		return true
+	case r.Key == nil: // written before the topic was compacted; Kafka removes these too
+		return false
+	case p.latest[digestOf(r.Key)] > offset:
+		return false
+	case r.Value != nil:
+		return true
+	case offset < p.Purge:
+		p.purged = offset + 1
+		return false
+	}
+	p.keptTombstones = true
+	return true
+}
+
+// walk calls f for each record of b.
+func (p *Pass) walk(b record.Batch, f func(offset int64, r *record.Record)) (err error) {
+	records := b.Records()
+	if b.Codec() != record.CodecNone {
+		if p.cfg.Codec == nil {
+			return errors.New("the batch is compressed, but no codec is configured")
+		}
+		if p.inflated, err = p.cfg.Codec.Inflate(b, p.inflated); err != nil {
+			return err
+		}
+		records = p.inflated
+	}
+	p.Work += int64(len(records))
+	return b.WalkStored(records, func(r *record.Record) error {
+		f(b.BaseOffset()+int64(r.Index), r)
+		return nil
+	})
+}
+
+// State returns the state of a log that was in state c, once the filtered batches below offset end have replaced the
+// originals. wall is the time in milliseconds.
+func (p *Pass) State(c log.Compaction, end, wall int64) log.Compaction {
+	c.Purged, c.Rewritten = max(c.Purged, p.purged), max(c.Rewritten, end)
+	if end < p.End {
+		return c
+	}
+	c.Clean = max(c.Clean, p.End)
+	if p.Purge > 0 {
+		c.Tombstones, c.TombstonesSince = 0, 0
+	}
+	if c.Tombstones == 0 && p.keptTombstones {
+		c.Tombstones, c.TombstonesSince = p.End, wall
+	}
+	return c
+}

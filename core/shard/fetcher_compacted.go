@@ -1,0 +1,67 @@
+package shard
+
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/record"
+)
+
+// compactionState is a partition's volatile state for log compaction.
+type compactionState struct {
+	rollAt  event.Time // earliest time of the next roll for max.compaction.lag.ms
+	purgeAt event.Time // tombstones stay until this time, because a follower is copying the log
+}
+
+// purgeDelay is how long a leader keeps expired tombstones after a follower has fetched from the clean part of its
+// log. Otherwise a copy that takes longer than delete.retention.ms could have to start again forever.
+const purgeDelay = 30 * event.Second
+
+// describeCompaction adds the compaction state of p to a response whose records have just been read.
+func (p *partition) describeCompaction(a *event.ReplicaResponse, now event.Time) {
+	c := p.log.Log().Compaction()
+	if a.Offset < c.Rewritten {
+		a.Compaction = c.Compaction
+	}
+	if a.Offset < c.Clean {
+		p.purgeAt = now + purgeDelay
+	}
+}
+
+// shortenFiller makes the first batch start at offset end, if it is a filler that spans that offset. Replicas compact
+// independently, so a follower's log can end inside a run of batches that the leader has removed.
+func shortenFiller(batches []record.Batch, end int64, out *event.Buf) {
+	if len(batches) == 0 {
+		return
+	}
+	if b := batches[0]; b.IsFiller() && b.BaseOffset() < end && end < b.NextOffset() {
+		out.Hit("shard/filler-shortened")
+		batches[0] = record.Filler(end, b.NextOffset(), b.LeaderEpoch())
+	}
+}
+
+// followCompaction prepares follower p for the records of resp, and reports whether they may be appended. A follower
+// that has missed tombstones discards its log instead. It cannot be in the ISR or ELR, whose members have every
+// committed record.
+func (s *Shard) followCompaction(p *partition, resp *event.ReplicaResponse, out *event.Buf) bool {
+	l := p.log.Log()
+	missed := l.MissesTombstones(resp.Compaction)
+	if mutant.Enabled(mutant.CompactMissesTombstones) {
+		missed = false
+	}
+	switch {
+	case missed:
+		start := max(resp.LogStart, l.Start())
+		if s.resetLog(p, start, p.producerSnapshot(start, maxProducerSnapshot), out) {
+			out.Hit("shard/tombstones-missed")
+			s.cleaner.stats.Resets++
+		}
+		return false
+	case l.Inherited(resp.Compaction) == l.Compaction().Compaction:
+	case s.store.Full() || s.store.AppendCapacity() <= 0:
+		p.retryAt = s.now + fetchBackoff
+		return false
+	default:
+		s.store.Rewriter().Inherit(p.log, resp.Compaction, out)
+	}
+	return true
+}

@@ -1,0 +1,237 @@
+package store
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/journal"
+	"github.com/highwater-log/highwater/core/log"
+	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/record"
+)
+
+// Rewriter replaces sealed segments with a compacted one, one replacement at a time. It never overwrites a file: the
+// new segment has a higher revision in its name.
+//
+//	Begin, Add, Write   the new file is written; it is not part of the log
+//	Commit              the log in memory switches to it
+//	checkpoint          syncs the new file and records the switch
+//	checkpoint          the other checkpoint file records it too; the old files are removed
+//
+// The swap has no journal entry. Recovery uses the files that its checkpoint lists and removes the others, so a crash
+// can undo a compaction but cannot leave half of one.
+type Rewriter struct {
+	*env
+	disk     *diskIO
+	direct   *directWriter
+	writer   *logWriter
+	segments *segmentWriter
+	ckpt     *checkpointer
+
+	job *rewrite // nil if no replacement is in progress
+}
+
+// rewrite is a replacement in progress.
+type rewrite struct {
+	p       *Partition
+	file    *segmentFile // listed in p.obsolete until the commit, so that abandoning it needs no other cleanup
+	log     *log.Log     // has the new segment as its only one
+	pending []byte       // bytes from file.written on
+	noSpace bool
+}
+
+// RewriteStatus is the progress of a replacement.
+type RewriteStatus uint8
+
+// Results of Rewriter.Write and Rewriter.Commit.
+const (
+	RewriteDone    RewriteStatus = iota
+	RewritePending               // call again after the store's next event
+	RewriteNoSpace               // the disk is full; the caller must call Abandon
+)
+
+// keepForever is the value of segmentFile.keepUntil for a file that is being built.
+const keepForever = ^uint64(0)
+
+// Rewriter returns the store's rewriter. Except for Abandon, its methods require a Ready store and a partition that
+// is neither deleted nor damaged.
+func (s *Store) Rewriter() *Rewriter { return &s.rewriter }
+
+// Roll seals the active segment of p, which must not be empty. The caller must have checked AppendCapacity.
+func (rw *Rewriter) Roll(p *Partition, out *event.Buf) { rw.writer.roll(p, out) }
+
+// Inherit records that the next batches of p come from a log in state source; see log.Log.Inherit. The journal entry
+// precedes those batches, and is omitted if nothing changes.
+func (rw *Rewriter) Inherit(p *Partition, source event.Compaction, out *event.Buf) {
+	if p.log.Inherited(source) == p.log.Compaction().Compaction {
+		return
+	}
+	out.Hit("store/compaction-inherited")
+	rw.direct.closeRun(p, out)
+	rw.writer.stage(p, journal.Entry{
+		Kind: journal.EntryCompaction, Base: source.Purged, End: source.Clean, Pos: source.Rewritten,
+	})
+	p.log.Inherit(source)
+}
+
+// Begin starts a new segment for p at offset base.
+func (rw *Rewriter) Begin(p *Partition, base int64) {
+	f := &segmentFile{base: base, revision: 1, keepUntil: keepForever}
+	for _, other := range append([]*segmentFile{p.files[p.log.Find(base)]}, p.obsolete...) {
+		if other.base == base {
+			f.revision = max(f.revision, other.revision+1)
+		}
+	}
+	p.obsolete = append(p.obsolete, f)
+	rw.job = &rewrite{p: p, file: f, log: log.New(rw.settings(), base)}
+}
+
+// Add copies b to the end of the new segment. To bound memory, the caller must alternate it with Write.
+func (rw *Rewriter) Add(b record.Batch) {
+	rw.job.log.Append(b)
+	rw.job.pending = append(rw.job.pending, b...)
+}
+
+// Write writes the added batches once they amount to Config.WriteBehind bytes. On RewriteDone, more may be added.
+func (rw *Rewriter) Write(out *event.Buf) RewriteStatus {
+	n := floorBlock(int64(len(rw.job.pending)))
+	if n < int64(rw.cfg.WriteBehind) {
+		n = 0
+	}
+	return rw.write(n, out)
+}
+
+// write takes the next step towards writing the first n pending bytes.
+func (rw *Rewriter) write(n int64, out *event.Buf) RewriteStatus {
+	x, f := rw.job, rw.job.file
+	name := rw.pathOf(x.p, event.FileSegment, f)
+	switch {
+	case f.busy:
+	case x.noSpace:
+		return RewriteNoSpace
+	case n > 0 && !f.exists:
+		f.exists, x.p.hasDir = true, true
+		out.CreateFile(rw.register("create", nil, 0), name)
+	case n > 0:
+		n = min(n, maxWriteBytes)
+		memory := rw.cfg.Alloc(int(ceilBlock(n)))
+		data := memory.Bytes[:ceilBlock(n)]
+		clear(data[copy(data, x.pending[:n]):])
+		out.WriteFile(rw.register("write", memory, ceilBlock(n)), name, f.written, data, false)
+		x.pending = x.pending[:copy(x.pending, x.pending[n:])]
+		f.written, f.length = f.written+n, f.written+ceilBlock(n)
+	case f.length > f.written:
+		f.length = f.written
+		out.TruncateFile(rw.register("truncate", nil, 0), name, f.length)
+	default:
+		return RewriteDone
+	}
+	return RewritePending
+}
+
+// register begins an operation on the new file. A write has size bytes in memory. Unlike other operations it is not
+// retried on a full disk, where it would compete with appends for the remaining space.
+func (rw *Rewriter) register(what string, memory *event.Buffer, size int64) event.IOID {
+	x := rw.job
+	name, end := rw.pathOf(x.p, event.FileSegment, x.file), rw.segments.beginOp(x.p, x.file)
+	return rw.disk.register(func(ev *event.Event, out *event.Buf) {
+		out.Drop(memory)
+		switch {
+		case ev.Status == event.StatusNoSpace:
+			x.noSpace = true
+			end(out)
+		case ev.Status == event.StatusOK && ev.N < size:
+			rw.disk.owner.fail(fmt.Sprintf("write %s: short write, %d of %d bytes", name.Path(), ev.N, size), out)
+		default:
+			rw.disk.requireSuccess(what, name, nil, end)(ev, out)
+		}
+	})
+}
+
+// Commit finishes the new segment, substitutes it for the sealed segments with the same offsets, and sets the log's
+// compaction state. Reads in flight start again.
+func (rw *Rewriter) Commit(state log.Compaction, out *event.Buf) RewriteStatus {
+	if status := rw.write(int64(len(rw.job.pending)), out); status != RewriteDone {
+		return status
+	}
+	p, f, g := rw.job.p, rw.job.file, *rw.job.log.Active()
+	first, last := p.log.Find(g.Base), p.log.Find(g.End-1)
+	old := slices.Clone(p.files[first : last+1])
+	if slices.ContainsFunc(old, func(f *segmentFile) bool { return f.busy || f.awaited || !f.reachedTarget() }) {
+		return RewritePending
+	}
+	out.Hit("store/segments-replaced")
+	rw.ckpt.captureBeforeChange(p)
+	keepUntil := rw.ckpt.requestBothCopies()
+	if mutant.Enabled(mutant.CompactRemovesEarly) {
+		keepUntil = 0
+	}
+	for _, o := range old {
+		o.keepUntil = keepUntil
+		p.markObsolete(o.base, o.guardSeq)
+	}
+	p.tail.dropBelow(g.End, out)
+	g.Revision = f.revision
+	p.log.Replace(g, state)
+	p.replacements++
+
+	f.size, f.durable, f.submitted, f.target = g.Size, g.Size, g.Size, g.Size
+	f.sealed, f.exact, f.keepUntil = true, true, 0
+	p.obsolete = slices.DeleteFunc(p.obsolete, func(o *segmentFile) bool { return o == f })
+	p.files = slices.Insert(p.files, first, f)
+	p.markBusy(f) // to save its index
+	rw.disk.noteObsoleteFiles()
+	rw.segments.enqueue(p)
+	rw.job = nil
+	return RewriteDone
+}
+
+// Abandon discards the new segment, if there is one.
+func (rw *Rewriter) Abandon() {
+	if x := rw.job; x != nil {
+		x.file.keepUntil = 0
+		rw.segments.enqueue(x.p)
+		rw.job = nil
+	}
+}
+
+// requestBothCopies schedules checkpoints until both checkpoint files reflect the current state, and returns the
+// generation at which they do. Recovery may fall back to the older one.
+func (c *checkpointer) requestBothCopies() (generation uint64) {
+	c.requested = c.generation + 2
+	if c.phase != checkpointIdle {
+		c.requested++
+	}
+	c.markDirty()
+	return c.requested
+}
+
+// releaseReplaced runs after each checkpoint, and allows the removal of replaced files that no checkpoint lists.
+func (c *checkpointer) releaseReplaced() {
+	if c.generation > c.requested {
+		return
+	}
+	if c.generation < c.requested {
+		c.markDirty()
+	}
+	for _, p := range c.parts.live {
+		for _, f := range p.obsolete {
+			if f.keepUntil != 0 && f.keepUntil <= c.generation {
+				f.keepUntil = 0
+				c.segments.enqueue(p)
+			}
+		}
+	}
+}
+
+// logVersion tells a replacement of segments, after which a read can start again, from a truncation.
+type logVersion struct{ generation, replacements int64 }
+
+func (p *Partition) logVersion() logVersion { return logVersion{p.log.Generation(), p.replacements} }
+
+// onlyReplacedSince reports whether segments were replaced since v, and the log was neither truncated nor deleted.
+func (p *Partition) onlyReplacedSince(v logVersion) bool {
+	n := p.replacements - v.replacements
+	return n > 0 && !p.deleted && p.log.Generation()-v.generation == n
+}
