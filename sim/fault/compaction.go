@@ -1,0 +1,63 @@
+package fault
+
+import "slices"
+
+// These names select a profile by seed, like AnySingle and AnyCluster, and make most topics compacted.
+const (
+	Compaction        = "compaction"
+	CompactionCluster = "compaction-clusters" // only the profiles with replicated topics
+)
+
+// Cleaner holds the brokers' log.cleaner configs.
+type Cleaner struct {
+	BackoffMs int64 `json:"backoff_ms"`
+	MapBytes  int64 `json:"map_bytes"`
+	Rate      int64 `json:"rate,omitempty"` // bytes per second
+}
+
+// CompactedTopic holds the configs of a compacted topic. Zero means unset.
+type CompactedTopic struct {
+	Policy            string `json:"policy"`
+	DirtyRatio        string `json:"dirty_ratio"`
+	MinLagMs          int64  `json:"min_lag_ms,omitempty"`
+	MaxLagMs          int64  `json:"max_lag_ms,omitempty"`
+	DeleteRetentionMs int64  `json:"delete_retention_ms,omitempty"`
+}
+
+// IsCompacted reports whether the header has a compacted topic with the given name.
+func (h *Header) IsCompacted(topic string) bool {
+	return slices.ContainsFunc(h.Topics, func(t Topic) bool { return t.Name == topic && t.Compacted != nil })
+}
+
+func drawCompactionProfile(seed uint64, name string) Profile {
+	cluster := name == CompactionCluster
+	p := drawProfile(seed, cluster)
+	for s := NewRand(seed, StreamProfile, 35).Seq(); cluster && !p.Replicated; {
+		p = drawProfile(s.Next(), cluster)
+	}
+	p.Name, p.Compacted = name, true
+	return p
+}
+
+// drawCompaction makes all topics but the third compacted, with limits that give many passes in a short run.
+func drawCompaction(h *Header, s *Seq) {
+	h.Cleaner = &Cleaner{
+		BackoffMs: Pick[int64](s, 5, 20, 50), MapBytes: Pick[int64](s, 1<<10, 4<<10, 1<<20),
+		Rate: Pick[int64](s, 0, 0, 4<<20),
+	}
+	if h.NodeCount() > 1 {
+		h.Cleaner.BackoffMs *= 8 // cluster runs last longer
+	}
+	for i := range h.Topics {
+		t := &h.Topics[i]
+		if i == 2 && !t.ToDelete {
+			continue
+		}
+		t.Partitions = 1
+		t.Compacted = &CompactedTopic{
+			Policy: Pick(s, "compact", "compact,delete"), DirtyRatio: Pick(s, "0", "0.1", "0.5"),
+			MinLagMs: Pick[int64](s, 0, 0, 0, 10), MaxLagMs: Pick[int64](s, 0, 10, 10, 100),
+			DeleteRetentionMs: Pick[int64](s, 1, 1, 50, 1000),
+		}
+	}
+}

@@ -1,0 +1,101 @@
+package workload
+
+import (
+	"bytes"
+	"strconv"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/rand"
+	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/linearizability/history"
+	"github.com/highwater-log/highwater/net/kafka"
+	"github.com/highwater-log/highwater/sim/fault"
+)
+
+// keyOf returns the key of the record that carries v on a compacted topic, and whether it is a tombstone. Most keys
+// are used only for a while, so that a later write does not hide a lost or resurrected value.
+func keyOf(v history.Value) (key []byte, tombstone bool) {
+	draw := rand.Mix2(uint64(v.Client()), v.Number())
+	n := draw % 3
+	if draw>>8%3 > 0 {
+		n = 3 + v.Number()/4 + draw>>16%12
+	}
+	return strconv.AppendUint([]byte("k"), n, 10), draw>>32%3 == 0
+}
+
+// keyedBatch is appendBatch for a compacted topic. A tombstone carries its history value in a header. One batch in
+// four is compressed.
+func keyedBatch(id identity, timestamp int64, values []history.Value, size int) []byte {
+	w := record.NewBuilder()
+	w.ProducerID, w.ProducerEpoch, w.BaseSequence = id.pid, id.epoch, id.sequence
+	for i, v := range values {
+		if key, tombstone := keyOf(v); tombstone {
+			w.Add(timestamp+int64(i), key, nil, record.Header{Key: "v", Value: v.Append(nil, size)})
+		} else {
+			w.Add(timestamp+int64(i), key, v.Append(nil, size))
+		}
+	}
+	b := w.Build()
+	if values[0].Number()%4 > 0 {
+		return b
+	}
+	// Only snappy is cheap enough to set up for every simulated broker.
+	records, err := kafka.NewRecompressor().Deflate(record.CodecSnappy, b.Records(), nil)
+	if err != nil {
+		panic(err)
+	}
+	b[22] |= byte(record.CodecSnappy)
+	return b.WithRecords(records, b.Count(), b.MaxTimestamp())
+}
+
+// KeyedValue returns the history value of a record of a compacted topic, or history.Foreign if no client wrote it.
+func KeyedValue(r *record.Record) history.Value {
+	payload := r.Value
+	for _, value := range r.Headers() {
+		payload = value
+	}
+	v := history.ParseValue(payload)
+	if key, tombstone := keyOf(v); !bytes.Equal(key, r.Key) || tombstone != (r.Value == nil) {
+		return history.Foreign
+	}
+	return v
+}
+
+// parseKeyedBatches is parseBatches for a compacted topic. It also returns the offset to fetch next.
+func parseKeyedBatches(p []byte, from int64) (records []history.Record, next int64) {
+	codec := kafka.NewCodec(kafka.Limits{})
+	for next = from; len(p) > 0; {
+		b, rest, err := record.Parse(p)
+		if err == nil {
+			err = record.Verify(b)
+		}
+		var data []byte
+		if err == nil {
+			data, err = codec.Inflate(b, nil)
+		}
+		if err == nil {
+			err = b.WalkStored(data, func(r *record.Record) error {
+				if offset := b.BaseOffset() + int64(r.Index); offset >= from {
+					records = append(records, history.Record{Offset: offset, Value: KeyedValue(r)})
+				}
+				return nil
+			})
+		}
+		if err != nil {
+			return append(records, history.Record{Offset: next, Value: history.Foreign}), next + 1
+		}
+		p, next = rest, b.NextOffset()
+	}
+	return records, next
+}
+
+// spreadForCompaction lengthens the pauses of a run with compacted topics, so that passes overlap with the clients,
+// and consumers fall behind the cleaner.
+func spreadForCompaction(h *fault.Header, ops []fault.Op) {
+	s := fault.NewRand(h.Seed, fault.StreamKnobs, 36).Seq()
+	for i := range ops {
+		if op := &ops[i]; (op.Do == DoProduce || op.Do == DoFetch) && s.OneIn(6) {
+			op.Pause += event.Time(s.Between(1, 2*int(h.Cleaner.BackoffMs))) * event.Millisecond
+		}
+	}
+}
