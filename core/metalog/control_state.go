@@ -101,5 +101,8 @@ func (m *controlState) Load(p []byte) error {
 	return nil
 }
 
-// Keep resets the state. Control records before the log start offset are available from the snapshot.
-func (m *controlState) Keep(int64) { *m = controlState{} }
+// Keep drops the state from records at or after offset below. A footer is always the last record.
+func (m *controlState) Keep(below int64) {
+	m.truncate(below)
+	m.hasFooter = false
+}

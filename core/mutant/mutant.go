@@ -67,6 +67,8 @@ const (
 
 	// Replication mutants, detected by the "replicas" profile. More are listed below for core/replica.
 	ProducersUncopied       // a follower keeps no producer state
+	SnapshotUntruncated     // a truncation keeps snapshots of producer state from above it
+	SnapshotNotReplayed     // producer state is restored from a snapshot without the later batches
 	AckAtHandover           // pending produces are acknowledged on a leader change
 	TrimUnfollowed          // DeleteRecords is acknowledged before followers have the new log start
 	FollowerUncommitted     // a follower serves consumers records above its high watermark
@@ -208,6 +210,8 @@ func (c ID) String() string {
 		SnapshotSkips:           "snapshot-skips",
 		ServeBehind:             "serve-behind",
 		ProducersUncopied:       "producers-uncopied",
+		SnapshotUntruncated:     "snapshot-untruncated",
+		SnapshotNotReplayed:     "snapshot-not-replayed",
 		AckAtHandover:           "ack-at-handover",
 		TrimUnfollowed:          "trim-unfollowed",
 		FollowerUncommitted:     "follower-uncommitted",

@@ -29,7 +29,7 @@ type Config struct {
 	TailBytes     int64      // size of the cache of batches already written to their segments
 	SegmentBytes  int64      // size at which a segment rolls, unless overridden by Partition.SetSegments
 	IndexInterval int64
-	MaxReadBytes  int64                        // size of one segment read
+	MaxReadBytes  int64                        // size of one segment read; also spaces snapshots of Derived
 	ImageStep     int                          // partitions that a checkpoint captures per tick; 0 for all at once
 	ScrubPeriod   event.Time                   // interval between full scrubs; 0 disables scrubbing
 	ScrubRate     int64                        // maximum scrub read rate, in bytes per second
@@ -38,7 +38,7 @@ type Config struct {
 }
 
 // Derived is state computed from a partition's log, such as the producer table. The store applies every batch to it
-// in log order, saves it in checkpoints, and rebuilds it from the remaining batches after a truncation.
+// in log order, saves it in checkpoints, and rebuilds it from a snapshot and the later batches after a truncation.
 type Derived interface {
 	// Apply updates the state with the next batch of the log.
 	Apply(b record.Batch)
@@ -46,8 +46,8 @@ type Derived interface {
 	AppendTo(dst []byte) []byte
 	// Load replaces the state with an encoding from AppendTo. On error, the store rebuilds the state from the log.
 	Load(p []byte) error
-	// Keep prepares a rebuild from the given log start offset. It discards the effect of batches that extend past the
-	// offset, since they will be applied again. State from earlier batches cannot be rebuilt, and may stay.
+	// Keep discards the effect of batches that extend past the offset, and keeps as much as it can of the earlier
+	// ones. The store relies on the result only for batches that are below the log start offset and in no snapshot.
 	Keep(below int64)
 }
 

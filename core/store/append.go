@@ -116,9 +116,7 @@ func (lw *logWriter) applyAppend(p *Partition, b record.Batch, memory *event.Buf
 	p.tail.push(x)
 	lw.cache.noteAppend(int64(len(b)))
 	f.size += int64(len(b))
-	if p.derived != nil && !p.derivedStale {
-		p.derived.Apply(b)
-	}
+	p.derived.apply(b, p.committedEnd(), lw.cfg.MaxReadBytes)
 }
 
 // roll seals the active segment and starts a new one at the log end. The roll entry is durable before the new file is

@@ -32,13 +32,11 @@ type imageCapture struct {
 type partitionVersion struct {
 	cover                      journalPosition
 	hw, start, end, generation int64
-	stale                      bool
 }
 
 func (p *Partition) version() partitionVersion {
 	return partitionVersion{
 		cover: p.applied, hw: p.hw, start: p.stagedStart(), end: p.log.End(), generation: p.log.Generation(),
-		stale: p.derivedStale,
 	}
 }
 

@@ -168,9 +168,7 @@ func (p *Partition) image(seq uint64) imagePartition {
 	if p.applied.Seq == seq {
 		m.count = p.applied.Count
 	}
-	if p.derived != nil && !p.derivedPartial {
-		m.derived = p.derived.AppendTo(nil)
-	}
+	m.derived = p.derived.capture(p.log.End(), p.committedEnd())
 	if f := p.active(); f.size%event.BlockSize != 0 {
 		m.headCRC = record.Checksum(f.bytes(&p.tail, floorBlock(f.size), f.size))
 	}

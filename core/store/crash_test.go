@@ -29,7 +29,7 @@ func (w *world) randomOp() {
 		if w.large || w.rng.Intn(6) == 0 || w.cfg.DirectBytes > 0 && w.rng.Intn(3) == 0 {
 			size = w.rng.Intn(9000)
 		}
-		if w.store.AppendCapacity() > int64(size+record.HeaderSize) && !p.Rebuilding() {
+		if w.store.AppendCapacity() > int64(size+record.HeaderSize) {
 			w.do(op{kind: "append", tp: tp, batch: w.batch(l, size)})
 		}
 	case k < 74:

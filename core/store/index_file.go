@@ -99,6 +99,10 @@ func (ix *indexer) require(p *Partition, f *segmentFile, then func(reason string
 // load reads the index file of f and passes what it does not cover to handleIncomplete.
 func (ix *indexer) load(p *Partition, f *segmentFile, out *event.Buf) {
 	f.indexing = true
+	if f.hasReusableIndex() {
+		ix.loadReusable(p, f, out)
+		return
+	}
 	if !f.indexed {
 		ix.handleIncomplete(p, f, log.Index{}, out)
 		return

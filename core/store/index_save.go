@@ -21,8 +21,8 @@ import (
 //
 // A partial index stays correct as the segment grows, because it covers only durable bytes, which only a truncation
 // can replace. A truncation removes the index file before the segment is written again. Until a checkpoint makes the
-// removal durable, the truncate entry remains in the journal (WAL5), and a recovery that replays it ignores the
-// segment's index file. It also ignores those of segments that are not in the checkpoint.
+// removal durable, the truncate entry remains in the journal (WAL5), and a recovery that replays it uses only the
+// entries below it (index_reuse.go). Recovery ignores the index files of segments that are not in the checkpoint.
 
 // indexSavesPerSegment sets the growth threshold to an eighth of Config.SegmentBytes. The seven partial saves
 // together write about three times the size of the final index.
@@ -161,8 +161,15 @@ func (ix *indexer) save(p *Partition, f *segmentFile, out *event.Buf) {
 	}, out)
 }
 
-// removeStale removes an index file that a truncation has invalidated.
+// removeStale removes an index file that a truncation has invalidated, after loading its reusable entries.
 func (ix *indexer) removeStale(p *Partition, f *segmentFile, out *event.Buf) {
+	if f.hasReusableIndex() && p.segment(f).Index.From > 0 {
+		if !f.indexing {
+			ix.load(p, f, out)
+		}
+		return
+	}
+	f.reusableBelow = 0
 	end := ix.segments.beginOp(p, f)
 	ix.disk.remove(ix.path(p, event.FileIndex, f.base), func(out *event.Buf) {
 		f.staleIndex = false

@@ -12,26 +12,23 @@ import (
 
 // Partition is the log of one partition in a Store.
 type Partition struct {
-	tp             event.TP
-	log            *log.Log
-	files          []*segmentFile // parallel to log.Segments()
-	obsolete       []*segmentFile // truncated or trimmed away, awaiting removal
-	busy           []*segmentFile // files that are active or may still need I/O
-	tail           tail
-	run            run
-	rate           appendRate
-	cachedEnd      int64 // tail batches below this offset are written and may be evicted
-	derived        Derived
-	derivedStale   bool    // derived must be rebuilt from the log
-	derivedPartial bool    // the last rebuild stopped at damage
-	rebuild        *cursor // rebuild in progress, or nil
-	hw             int64   // the largest known high watermark
-	hwRecorded     int64   // the largest high watermark in the journal or a checkpoint
-	damage         []Damage
-	patch          *patchJob // latest repair attempt, or nil
-	damageChanges  *uint64   // points to partitionSet.damageChanges
-	applied        journalPosition
-	trims          []pendingTrim // staged but not yet applied, lowest first
+	tp            event.TP
+	log           *log.Log
+	files         []*segmentFile // parallel to log.Segments()
+	obsolete      []*segmentFile // truncated or trimmed away, awaiting removal
+	busy          []*segmentFile // files that are active or may still need I/O
+	tail          tail
+	run           run
+	rate          appendRate
+	cachedEnd     int64 // tail batches below this offset are written and may be evicted
+	derived       derivedState
+	hw            int64 // the largest known high watermark
+	hwRecorded    int64 // the largest high watermark in the journal or a checkpoint
+	damage        []Damage
+	patch         *patchJob // latest repair attempt, or nil
+	damageChanges *uint64   // points to partitionSet.damageChanges
+	applied       journalPosition
+	trims         []pendingTrim // staged but not yet applied, lowest first
 	// needPrefix means that the journal may release the bytes of the active segment's partial block, so the next
 	// append must journal them again (WAL4).
 	needPrefix  bool
@@ -77,11 +74,11 @@ func (p *Partition) Log() *log.Log { return p.log }
 // HighWater returns the largest high watermark that was set or recovered (REPL7).
 func (p *Partition) HighWater() int64 { return p.hw }
 
-// Derived returns the partition's derived state, or nil if Config.NewDerived is nil.
-func (p *Partition) Derived() Derived { return p.derived }
+// Derived returns the partition's derived state, or nil if Config.NewDerived is nil. A rebuild replaces it.
+func (p *Partition) Derived() Derived { return p.derived.current }
 
 // Rebuilding reports whether Derived is incomplete because it is being rebuilt, as after a truncation.
-func (p *Partition) Rebuilding() bool { return p.derivedStale }
+func (p *Partition) Rebuilding() bool { return p.derived.stale }
 
 // SetSegments changes the size in bytes and the age in milliseconds at which the partition's segments are rolled.
 func (p *Partition) SetSegments(size, age int64) { p.log.SetSegments(size, age) }
@@ -221,7 +218,8 @@ func (s *Store) Create(tp event.TP, base int64, out *event.Buf) *Partition {
 func (s *Store) Inherit(tp event.TP, base int64, known []byte, out *event.Buf) *Partition {
 	s.journal.KeepTogether(2, len(known))
 	p := s.Create(tp, base, out)
-	if len(known) > 0 && p.derived.Load(known) == nil {
+	if len(known) > 0 && p.derived.current.Load(known) == nil {
+		p.derived.addSnapshot(derivedSnapshot{base, slices.Clone(known)}, base)
 		out.Hit("store/state-inherited")
 		s.writer.stage(p, journal.Entry{Kind: journal.EntryProducerSnapshot, Base: base}, known)
 	}

@@ -18,11 +18,11 @@ type partitionSet struct {
 	damageChanges uint64             // incremented whenever the damage of a partition changes
 }
 
-// blocksCheckpoint reports whether some partition cannot be captured yet: it is rebuilding derived state, resolving a
-// truncation, or waiting for the removal of a deleted partition with the same name.
+// blocksCheckpoint reports whether some partition cannot be captured yet: it is resolving a truncation,
+// or waiting for the removal of a deleted partition with the same name.
 func (ps *partitionSet) blocksCheckpoint() bool {
 	for _, p := range ps.live {
-		if p.derivedStale || p.hasUnresolvedTruncation() || ps.hasPendingDeletion(p.tp) {
+		if p.hasUnresolvedTruncation() || ps.hasPendingDeletion(p.tp) {
 			return true
 		}
 	}
@@ -70,7 +70,7 @@ func (ps *partitionSet) newPartition(tp event.TP, base int64) *Partition {
 	p.log = log.New(ps.settings(), base)
 	p.openSegment(base)
 	if ps.cfg.NewDerived != nil {
-		p.derived = ps.cfg.NewDerived(tp)
+		p.derived.current = ps.cfg.NewDerived(tp)
 	}
 	return p
 }

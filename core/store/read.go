@@ -2,6 +2,7 @@ package store
 
 import (
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
 )
@@ -16,6 +17,7 @@ type logReader struct {
 		enqueue(p *Partition)
 	}
 	indexes interface {
+		readReusable(p *Partition, f *segmentFile, then func(log.Index, *event.Buf), out *event.Buf)
 		require(p *Partition, f *segmentFile, then func(reason string, out *event.Buf), out *event.Buf)
 	}
 

@@ -328,7 +328,7 @@ func (r *recovery) loadImage(m *image) {
 		}
 		f := p.active()
 		f.headCRC, f.hasHeadCRC, f.indexedBytes = x.headCRC, true, 0
-		p.derivedStale = p.derived != nil && p.derived.Load(x.derived) != nil
+		p.derived.restore(x.derived, p.log.End())
 		r.parts.live = append(r.parts.live, p)
 	}
 	for _, x := range m.deleted {

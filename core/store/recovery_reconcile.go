@@ -162,6 +162,9 @@ func (r *recovery) reconcileFiles(p *Partition, files []event.FileInfo, out *eve
 			r.holes = append(r.holes, hole{tp: p.tp, damage: missing})
 			f.head = make([]byte, f.written-floorBlock(f.written))
 		}
+		if !f.staleIndex {
+			f.reusableBelow = 0
+		}
 		p.markBusy(f)
 	}
 }
@@ -275,7 +278,7 @@ func (r *recovery) maybeCheckpoint(out *event.Buf) {
 		}
 	}
 	r.startSegmentScans(out)
-	if r.parts.blocksCheckpoint() || r.state != Opening {
+	if r.parts.blocksCheckpoint() || r.parts.isRebuilding() || r.state != Opening {
 		return
 	}
 	r.step = recoveryCheckpointing

@@ -109,7 +109,7 @@ func (r *recovery) replayEntry(seq uint64, e *journal.Entry, payload []byte, out
 			r.writer.applyRoll(p, seq, out)
 		}
 	case journal.EntryProducerSnapshot:
-		p.derivedStale = p.derived != nil && p.derived.Load(payload) != nil
+		p.derived.load(payload, p.log.End())
 	case journal.EntryDelete:
 		p.applied = p.replayed
 		r.writer.markDeleted(p, out)
@@ -186,7 +186,7 @@ func holdsBatches(kind journal.EntryKind) bool {
 func (r *recovery) replayBatch(p *Partition, b record.Batch) {
 	if mutant.Enabled(mutant.ProducersForgotten) {
 		known := p.derived
-		p.derived = nil
+		p.derived = derivedState{}
 		defer func() { p.derived = known }()
 	}
 	r.writer.applyAppend(p, b, nil)
@@ -199,8 +199,8 @@ func (p *Partition) appendDuplicate(b record.Batch) {
 	p.tail.push(tailBatch{base: b.BaseOffset(), next: b.NextOffset(), file: f, pos: f.size, batch: b})
 	f.size += int64(len(b))
 	p.log.Active().Size += int64(len(b))
-	if p.derived != nil && !p.derivedStale {
-		p.derived.Apply(b)
+	if p.derived.current != nil {
+		p.derived.current.Apply(b)
 	}
 }
 

@@ -37,6 +37,8 @@ type segmentFile struct {
 	guardSeq uint64
 	// direct lists, in order, the direct writes that written has not yet passed.
 	direct []*extent
+	// reusableBelow is the offset below which a stale index file is still correct, or 0 (index_reuse.go).
+	reusableBelow int64
 	// resets counts how often the file was reused from byte 0. It identifies completions from an earlier use.
 	resets int
 	// preallocateAt is when to try preallocating again after ENOSPC.
@@ -98,7 +100,7 @@ func (f *segmentFile) readableEnd() int64 {
 // reset prepares the file for reuse from byte 0. Its content on disk becomes garbage.
 func (f *segmentFile) reset() {
 	f.resets++
-	f.direct = nil
+	f.direct, f.reusableBelow = nil, 0
 	f.size, f.durable, f.written, f.submitted, f.target = 0, 0, 0, 0, 0
 	f.head, f.prefixSeq, f.hasHeadCRC, f.headSuspect = nil, 0, false, false
 	f.invalidateIndex()

@@ -37,7 +37,8 @@ func (s *Store) advanceStop(out *event.Buf) {
 	}
 	if s.state != Stopping || s.ckpt.phase != checkpointIdle || len(s.writer.inFlight) > 0 ||
 		s.writer.lastSeq >= s.journal.Durable() ||
-		s.journal.InFlight() > 0 || len(s.writer.unproven)+len(s.writer.trims) > 0 || s.parts.blocksCheckpoint() {
+		s.journal.InFlight() > 0 || len(s.writer.unproven)+len(s.writer.trims) > 0 || s.parts.blocksCheckpoint() ||
+		s.parts.isRebuilding() {
 		return
 	}
 	for _, g := range s.parts.deleted {

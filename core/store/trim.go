@@ -163,8 +163,8 @@ func (p *Partition) dropDamageBelow(start int64) {
 		p.damage = damageFrom(p.damage, start)
 		p.noteDamageChange()
 	}
-	if len(p.damage) == 0 && p.derivedPartial {
-		p.derivedPartial, p.derivedStale, p.rebuild = false, true, nil
+	if len(p.damage) == 0 && p.derived.partial {
+		p.derived.partial, p.derived.stale = false, true
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 //	to 40    [ 0 .... 40 )[ 40 )                  sealed at 40 and truncated to its exact size
 //
 // The byte position is known immediately if the batch is in memory or has an index entry. Otherwise the truncation is
-// unresolved until the segment has been scanned.
+// unresolved until the segment has been scanned from the nearest index entry.
 
 // unknownSize is the segment size in the journal entry of an unresolved truncation.
 const unknownSize = -1
@@ -89,6 +89,7 @@ func (lw *logWriter) applyTruncate(p *Partition, to, size int64, seq uint64, out
 		_, size = p.log.Locate(to)
 	}
 	cut := p.files[p.log.Find(to)]
+	cut.limitIndexFile(p.segment(cut), to, lw.state == Opening)
 	for _, base := range p.log.Truncate(to, size, p.checksumAt(cut, size)) {
 		f := p.file(base)
 		lw.parts.unwritten -= f.size - f.written
@@ -116,7 +117,7 @@ func (lw *logWriter) applyTruncate(p *Partition, to, size int64, seq uint64, out
 	}
 	lw.parts.unwritten -= unwritten - (f.size - f.written)
 	p.needPrefix = true
-	p.derivedStale, p.rebuild = p.derived != nil, nil
+	p.derived.truncate(to)
 	if to > p.log.End() { // the offset is in a lost range
 		lw.skipToOffset(p, to, seq)
 	}

@@ -115,6 +115,7 @@ var Names = []string{
 	"store/cut-looked-up",
 	"store/damage-cleared",
 	"store/damaged",
+	"store/derived-from-snapshot",
 	"store/derived-rebuilt",
 	"store/direct",
 	"store/direct-damaged",

@@ -8,38 +8,6 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// rebuildDerived rebuilds stale derived state by reading the log from its start. The cursor runs to the current log
-// end, so it also sees batches appended in the meantime.
-func (lr *logReader) rebuildDerived(p *Partition, out *event.Buf) {
-	if !p.derivedStale || p.rebuild != nil || p.hasUnresolvedTruncation() {
-		return
-	}
-	out.Hit("store/derived-rebuilt")
-	start := p.log.Start() // fixed now: following a concurrent trim would skip batches in the middle
-	p.derived.Keep(start)
-	p.derivedPartial = false
-	w := lr.newCursor(p, p.files[0].base, 0)
-	p.rebuild = w
-	w.visit = func(b record.Batch, _, _ int64) bool {
-		if b.NextOffset() > start {
-			p.derived.Apply(b)
-		}
-		return true
-	}
-	w.done = func(w *cursor, reason string, out *event.Buf) {
-		if p.rebuild != w {
-			return // superseded by a later truncation
-		}
-		p.rebuild = nil
-		if reason == cursorInvalidated && !p.deleted {
-			lr.rebuildDerived(p, out)
-			return
-		}
-		p.derivedStale, p.derivedPartial = false, reason != cursorDone // damage takes the partition offline
-	}
-	w.run(out)
-}
-
 // resolveTruncation finds the byte position of a truncation of f that is known only by offset.
 func (lr *logReader) resolveTruncation(p *Partition, f *segmentFile, out *event.Buf) {
 	if f.indexing || f.busy {
@@ -47,15 +15,20 @@ func (lr *logReader) resolveTruncation(p *Partition, f *segmentFile, out *event.
 	}
 	f.indexing = true
 	out.Hit("store/cut-looked-up")
-	r := &truncationResolver{
-		reader: lr, p: p, f: f, generation: p.log.Generation(), scan: log.NewScanner(lr.cfg.IndexInterval), max: -1,
+	g := p.segment(f)
+	r := &truncationResolver{reader: lr, p: p, f: f, generation: p.log.Generation(), to: g.End}
+	switch {
+	case f.hasReusableIndex():
+		lr.indexes.readReusable(p, f, r.scanFrom, out)
+	case g.Index.From == 0:
+		r.scanFrom(entriesBelow(g.Index, r.to, f.written), out)
+	default:
+		r.scanFrom(entriesBelow(g.Index, r.to, min(g.Index.From, f.written)), out)
 	}
-	r.to = p.segment(f).End
-	r.readNext(lr.cfg.MaxReadBytes, out)
 }
 
-// truncationResolver scans a segment from its start to the truncation offset. It cannot use a cursor, which needs the
-// segment size that is being determined.
+// truncationResolver scans a segment from the nearest index entry to the truncation offset. It cannot use a cursor,
+// which needs the segment size that is being determined.
 type truncationResolver struct {
 	reader     *logReader
 	p          *Partition
@@ -64,8 +37,34 @@ type truncationResolver struct {
 	to         int64 // truncation offset
 	pos        int64
 	max        int64 // largest timestamp before pos
+	hint       int64 // offset that an index entry promises at pos; 0 once confirmed
 	tries      int
 	scan       *log.Scanner
+}
+
+// scanFrom starts the scan at the last entry of the index prefix x.
+func (r *truncationResolver) scanFrom(x log.Index, out *event.Buf) {
+	if r.isOutdated() {
+		r.release(out)
+		return
+	}
+	r.hint, r.max, r.tries = 0, -1, 0
+	if n := len(x.Entries); n > 0 && x.Entries[n-1].Sum != 0 {
+		r.hint, r.max = x.Entries[n-1].Offset, x.Entries[n-1].MaxTimestamp
+	} else {
+		x = log.Index{} // cannot resume without a checksum
+	}
+	r.scan, _, r.pos = log.Resume(r.reader.cfg.IndexInterval, r.f.base, x)
+	r.readNext(r.reader.cfg.MaxReadBytes, out)
+}
+
+// release ends the scan, and resumes the reads that asked for the index meanwhile.
+func (r *truncationResolver) release(out *event.Buf) {
+	waiting := r.f.indexWaiters
+	r.f.indexing, r.f.indexWaiters = false, nil
+	for _, then := range waiting {
+		then(cursorInvalidated, out)
+	}
 }
 
 func (r *truncationResolver) readNext(want int64, out *event.Buf) {
@@ -85,7 +84,7 @@ func (r *truncationResolver) readNext(want int64, out *event.Buf) {
 	r.reader.disk.read(file, r.pos, end, func(data []byte, reason string, out *event.Buf) {
 		r.reader.unpin(r.p, r.f)
 		if r.isOutdated() {
-			r.f.indexing = false
+			r.release(out)
 			return
 		}
 		r.consume(append(data[:len(data):len(data)], head...), reason, out)
@@ -117,6 +116,10 @@ func (r *truncationResolver) consume(data []byte, reason string, out *event.Buf)
 			reason = err.Error()
 			break
 		}
+		if r.hint != 0 && b.BaseOffset() != r.hint {
+			break
+		}
+		r.hint = 0
 		if b.NextOffset() > r.to {
 			r.readLastBlock(out)
 			return
@@ -132,6 +135,11 @@ func (r *truncationResolver) consume(data []byte, reason string, out *event.Buf)
 	}
 	if r.tries++; r.tries < maxReadAttempts {
 		r.readNext(r.reader.cfg.MaxReadBytes, out)
+		return
+	}
+	if r.hint != 0 {
+		out.Hit("store/index-misled")
+		r.scanFrom(log.Index{}, out)
 		return
 	}
 	out.Hit("store/read-damaged")
@@ -155,7 +163,7 @@ func (r *truncationResolver) readLastBlock(out *event.Buf) {
 	r.reader.disk.read(file, from, r.pos, func(data []byte, reason string, out *event.Buf) {
 		r.reader.unpin(r.p, r.f)
 		if r.isOutdated() {
-			r.f.indexing = false
+			r.release(out)
 			return
 		}
 		head := make([]byte, r.pos-from)
@@ -172,11 +180,12 @@ func (r *truncationResolver) readLastBlock(out *event.Buf) {
 func (r *truncationResolver) applySize(head []byte, out *event.Buf) {
 	f := r.f
 	was := f.written
-	f.indexing, f.unresolved = false, false
+	f.unresolved, f.reusableBelow = false, 0
 	f.trailingGarbage = r.pos%event.BlockSize != 0
 	f.size, f.durable, f.written, f.target = r.pos, r.pos, r.pos, r.pos
 	f.head, f.headSuspect = head, f.headSuspect && floorBlock(r.pos) == floorBlock(was) && len(head) > 0
 	r.p.log.Resolve(f.base, r.pos, r.max, r.scan.Index)
+	r.release(out)
 	r.reader.segments.enqueue(r.p)
 	r.reader.rebuildDerived(r.p, out)
 }
