@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/router"
 	"github.com/highwater-log/highwater/core/shard"
 )
@@ -29,6 +30,7 @@ func New(cfg Config) (*Broker, error) {
 		b.workers = append(b.workers, newWorker(i, router.New(cfg.routerConfig(i, settings)), shard.New(shard.Config{
 			Node: cfg.Node, Lag: cfg.Lag, Shards: len(cfg.Shards), Store: s, RetentionCheck: retentionCheck(settings),
 			MaxResponseMemory: cfg.MaxResponseBytes / int64(len(cfg.Shards)), CatchUpBytes: cfg.CatchUpBytes,
+			Producers:   producerConfig(settings),
 			CatchUpRate: cfg.CatchUpRate / int64(len(cfg.Shards)),
 		})))
 	}
@@ -81,4 +83,12 @@ func (b *Broker) Status() Status {
 		s.Partitions += int(t.Count())
 	}
 	return s
+}
+
+func producerConfig(s *metadata.Settings) shard.ProducerConfig {
+	return shard.ProducerConfig{
+		Limit:      int(s.Int64("max.producer.ids.per.partition")),
+		Expiration: event.Time(s.Int64("producer.id.expiration.ms")) * event.Millisecond,
+		Check:      event.Time(s.Int64("producer.id.expiration.check.interval.ms")) * event.Millisecond,
+	}
 }

@@ -47,6 +47,10 @@ var brokerConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant 
 		Doc: "How often the broker checks for segments to delete, in milliseconds.",
 	},
 	{
+		Name: "max.producer.ids.per.partition", Type: event.ConfigTypeInt, Default: "250000", Rule: atLeast(1),
+		Doc: "Unexpired producer IDs at which a partition rejects new ones. Use one value on all brokers.",
+	},
+	{
 		Name: "node.id", Type: event.ConfigTypeInt, Default: "1", Rule: atLeast(0),
 		Doc: "The broker's unique ID in the cluster.",
 	},
@@ -59,6 +63,15 @@ var brokerConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant 
 			"controller"),
 		Supported: []string{"broker,controller"}, Reason: "every node is broker and controller",
 		Doc: "The roles of this node.",
+	},
+	{
+		Name: "producer.id.expiration.check.interval.ms", Type: event.ConfigTypeInt, Default: "600000",
+		Rule: atLeast(1),
+		Doc:  "Milliseconds between checks for expired producer IDs.",
+	},
+	{
+		Name: "producer.id.expiration.ms", Type: event.ConfigTypeInt, Default: "86400000", Rule: atLeast(1),
+		Doc: "Milliseconds for which an idle producer is remembered. Keep it above delivery.timeout.ms.",
 	},
 	{
 		Name: "socket.request.max.bytes", Type: event.ConfigTypeInt, Default: "104857600", Rule: atLeast(1),

@@ -67,6 +67,7 @@ const (
 
 	// Replication mutants, detected by the "replicas" profile. More are listed below for core/replica.
 	ProducersUncopied       // a follower keeps no producer state
+	ActiveProducerExpires   // a batch does not reset its producer's idle time
 	SnapshotUntruncated     // a truncation keeps snapshots of producer state from above it
 	SnapshotNotReplayed     // producer state is restored from a snapshot without the later batches
 	AckAtHandover           // pending produces are acknowledged on a leader change
@@ -210,6 +211,7 @@ func (c ID) String() string {
 		SnapshotSkips:           "snapshot-skips",
 		ServeBehind:             "serve-behind",
 		ProducersUncopied:       "producers-uncopied",
+		ActiveProducerExpires:   "active-producer-expires",
 		SnapshotUntruncated:     "snapshot-untruncated",
 		SnapshotNotReplayed:     "snapshot-not-replayed",
 		AckAtHandover:           "ack-at-handover",

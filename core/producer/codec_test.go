@@ -30,7 +30,7 @@ func TestLoad_RejectsMalformedState(t *testing.T) {
 	const first, second = 5, 5 + entrySize + batchSize // where the two producers begin
 	for name, p := range map[string][]byte{
 		"nothing":                   nil,
-		"a newer version":           edit(0, 2),
+		"a newer version":           edit(0, codecVersion+1),
 		"more producers than bytes": edit(1, 255, 255, 255, 255),
 		"one producer more":         edit(1, 3),
 		"one producer fewer":        edit(1, 1),
@@ -100,7 +100,7 @@ func TestEncodeBelow_PlusLogRestoresState(t *testing.T) {
 			t.Fatal(err)
 		}
 		truncated.Keep(start)
-		if p := whole.EncodeBelow(start, 1<<20); p != nil {
+		if p, _ := whole.EncodeBelow(start, 1<<20); p != nil {
 			if err := restored.Load(p); err != nil {
 				t.Fatal(err)
 			}
@@ -121,15 +121,15 @@ func TestEncodeBelow_PrefersRecentProducers(t *testing.T) {
 	for id := range int64(20) {
 		table.Apply(newBatch(id, 0, 0, 1, id))
 	}
-	p := table.EncodeBelow(15, 5+3*(entrySize+batchSize))
+	p, complete := table.EncodeBelow(15, 5+3*(entrySize+batchSize))
 	restored := New(100)
-	if err := restored.Load(p); err != nil || restored.Len() != 3 {
+	if err := restored.Load(p); err != nil || restored.Len() != 3 || complete {
 		t.Fatalf("%d producers in %d bytes, %v", restored.Len(), len(p), err)
 	}
 	if v := restored.Check(newBatch(14, 0, 0, 1, 0)); v.Kind != Duplicate || v.Base != 14 {
 		t.Errorf("most recent producer: got %+v, want a duplicate at 14", v)
 	}
-	if p := table.EncodeBelow(0, 1<<20); p != nil {
+	if p, complete := table.EncodeBelow(0, 1<<20); p != nil || !complete {
 		t.Errorf("snapshot below offset 0: got % x, want nil", p)
 	}
 }
@@ -142,5 +142,15 @@ func TestReset_EmptiesTheTable(t *testing.T) {
 	table.Reset()
 	if table.Len() != 0 || !slices.Equal(table.AppendTo(nil), New(10).AppendTo(nil)) {
 		t.Error("table is not empty after Reset")
+	}
+}
+
+func TestLoad_ReadsVersion1(t *testing.T) {
+	table := New(10)
+	table.Apply(newBatch(7, 1, 3, 2, 40))
+	p := table.AppendTo(nil)
+	old := slices.Concat([]byte{1}, p[1:5+entrySize-timeSize], p[5+entrySize:len(p)-timeSize])
+	if err := table.Load(old); err != nil || !slices.Equal(table.AppendTo(nil), p) {
+		t.Errorf("loaded % x, %v; want % x", table.AppendTo(nil), err, p)
 	}
 }

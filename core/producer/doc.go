@@ -30,6 +30,9 @@
 //	P-3  A table never exceeds its producer limit; the least recently active producer is evicted.
 //	     (by construction)
 //
+// An evicted producer's retry would be appended again, so a leader must reject new producers before its table is
+// full (ADR 0029).
+//
 // The caller must delay the response to a duplicate until the original is committed; Verdict.End is the offset to
 // wait for. Transactions are not tracked, and control batches are ignored.
 //

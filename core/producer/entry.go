@@ -14,13 +14,15 @@ type entry struct {
 	producer int64
 	epoch    int16
 	n        uint8 // batches in the window
-	touched  bool  // wrote since the last Expire
 	// run is the number of contiguous sequence numbers, ending with the latest, that are known to be appended.
 	run        int64
 	window     [Window]batch // oldest first
-	seen       int64         // time of the first Expire after the last batch, in milliseconds
+	idle       int64         // milliseconds since the first Expire after the last batch, or active
 	prev, next int32
 }
+
+// active is the idle time of a producer that has written since the last Expire.
+const active = -1
 
 // batch is one remembered batch.
 type batch struct {
@@ -28,6 +30,7 @@ type batch struct {
 	last  int32 // sequence of its last record: below first where the batch wraps
 	base  int64 // offset of its first record
 	end   int64 // offset after its last record
+	time  int64 // log append time, or -1
 }
 
 // check applies the rules in the package documentation to a known producer.
@@ -45,11 +48,13 @@ func (e *entry) check(b record.Batch) Verdict {
 	}
 	for _, w := range e.window[:e.n] {
 		if w.first == b.BaseSequence() && w.last == b.LastSequence() {
-			return Verdict{Kind: Duplicate, Base: w.base, End: w.end}
+			return Verdict{Kind: Duplicate, Base: w.base, End: w.end, LogAppendTime: w.time}
 		}
 	}
 	if e.appendedBeforeWindow(b) {
-		return Verdict{Kind: Duplicate, Code: event.CodeDuplicateSequence, Base: -1, End: e.window[0].base}
+		return Verdict{
+			Kind: Duplicate, Code: event.CodeDuplicateSequence, Base: -1, End: e.window[0].base, LogAppendTime: -1,
+		}
 	}
 	return reject(event.CodeOutOfOrderSequence)
 }
@@ -75,7 +80,11 @@ func (e *entry) apply(b record.Batch) {
 		copy(e.window[:], e.window[1:e.n])
 		e.n--
 	}
-	e.window[e.n] = batch{first: b.BaseSequence(), last: b.LastSequence(), base: b.BaseOffset(), end: b.NextOffset()}
+	w := batch{first: b.BaseSequence(), last: b.LastSequence(), base: b.BaseOffset(), end: b.NextOffset(), time: -1}
+	if b.LogAppendTime() {
+		w.time = b.MaxTimestamp()
+	}
+	e.window[e.n] = w
 	e.n++
 	// Beyond half of the sequence space older and newer cannot be told apart.
 	e.run = min(e.run+int64(b.LastOffsetDelta())+1, maxRun)

@@ -21,7 +21,7 @@ func FuzzLoad(f *testing.F) {
 		if !ok {
 			return
 		}
-		if again := table.AppendTo(nil); !slices.Equal(again, p) && table.Evicted() == 0 {
+		if again := table.AppendTo(nil); !slices.Equal(again, p) && p[0] == codecVersion && table.TakeEvicted() == 0 {
 			t.Fatalf("% x becomes % x", p, again)
 		}
 		b := newBatch(1, 0, 0, 1, 1<<40)

@@ -1,12 +1,15 @@
 package producer
 
 import (
+	"iter"
+
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// DefaultLimit is the default number of producers per table, which takes about 3 MiB.
-const DefaultLimit = 16384
+// DefaultLimit is the default number of producers per partition. Each takes about 250 bytes.
+const DefaultLimit = 250_000
 
 // none marks the end of the LRU list.
 const none int32 = -1
@@ -20,6 +23,7 @@ type Table struct {
 	// Ends of the LRU list, ordered by last write. The oldest is evicted first (P-3).
 	oldest, newest int32
 	evicted        int64
+	checkedAt      int64 // time of the last Expire, or -1
 }
 
 // New returns an empty table that holds at most limit producers.
@@ -34,6 +38,7 @@ func (t *Table) Reset() {
 	t.index = make(map[int64]int32)
 	t.entries, t.free = nil, nil
 	t.oldest, t.newest = none, none
+	t.checkedAt = -1
 }
 
 // Keep drops the state from batches that end after the given offset. The caller must reapply any of them that
@@ -52,8 +57,40 @@ func (t *Table) Keep(below int64) {
 // Len returns the number of producers.
 func (t *Table) Len() int { return len(t.index) }
 
-// Evicted returns the number of producers evicted since the table was created.
-func (t *Table) Evicted() int64 { return t.evicted }
+// Has reports whether the table has state for a producer ID.
+func (t *Table) Has(id int64) bool {
+	_, known := t.index[id]
+	return known
+}
+
+// TakeEvicted returns the number of producers evicted since the last call.
+func (t *Table) TakeEvicted() int64 {
+	n := t.evicted
+	t.evicted = 0
+	return n
+}
+
+// Batch is a batch in a producer's window. It covers offsets [Base, End).
+type Batch struct {
+	Producer  int64
+	Epoch     int16
+	Sequence  int32 // of its first record
+	Base, End int64
+}
+
+// Batches yields every window in offset order, starting with the least recently active producer.
+func (t *Table) Batches() iter.Seq[Batch] {
+	return func(yield func(Batch) bool) {
+		for i := t.oldest; i != none; i = t.entries[i].next {
+			e := &t.entries[i]
+			for _, w := range e.window[:e.n] {
+				if !yield(Batch{e.producer, e.epoch, w.first, w.base, w.end}) {
+					return
+				}
+			}
+		}
+	}
+}
 
 // Kind is the action to take for a batch.
 type Kind uint8
@@ -73,6 +110,8 @@ type Verdict struct {
 	Code event.Code
 	Base int64
 	End  int64
+	// LogAppendTime is the time that the leader assigned to the original, in Unix milliseconds, or -1.
+	LogAppendTime int64
 }
 
 // Check decides what to do with a client's batch, without changing the table. A batch with no producer ID is always
@@ -101,27 +140,55 @@ func (t *Table) Apply(b record.Batch) {
 	}
 	e := &t.entries[i]
 	e.apply(b)
-	e.touched = true
 	t.link(i)
+	if mutant.Enabled(mutant.ActiveProducerExpires) {
+		if known {
+			return
+		}
+	}
+	e.idle = active
 }
 
 // Expire removes the producers that have been idle for longer than age, and returns how many. now and age are
 // milliseconds on any monotonic clock. Idle time starts at the first Expire after a producer's last batch; record
 // timestamps are ignored because clients control them.
+//
+// Idle time is part of the encoding, so it accumulates across restarts. Time during which no table held the state
+// does not count.
 func (t *Table) Expire(now, age int64) (expired int) {
+	elapsed := int64(0)
+	if t.checkedAt >= 0 {
+		elapsed = now - t.checkedAt
+	}
+	t.checkedAt = now
 	for i := t.oldest; i != none; {
 		e := &t.entries[i]
 		next := e.next
 		switch {
-		case e.touched:
-			e.touched, e.seen = false, now
-		case now-e.seen > age:
+		case e.idle == active:
+			e.idle = 0
+		case e.idle > age-elapsed:
 			t.remove(i)
 			expired++
+		default:
+			e.idle += elapsed
 		}
 		i = next
 	}
+	if len(t.free) > len(t.index) {
+		t.shrink()
+	}
 	return expired
+}
+
+// shrink releases the memory of removed producers.
+func (t *Table) shrink() {
+	old := *t
+	t.Reset()
+	t.checkedAt = old.checkedAt
+	for i := old.oldest; i != none; i = old.entries[i].next {
+		t.link(t.add(old.entries[i]))
+	}
 }
 
 // add stores e, evicting the oldest producer if the table is full. The caller must link it.
@@ -173,6 +240,8 @@ func (t *Table) unlink(i int32) {
 	}
 }
 
-func accept() Verdict { return Verdict{Kind: Append, Base: -1, End: -1} }
+func accept() Verdict { return Verdict{Kind: Append, Base: -1, End: -1, LogAppendTime: -1} }
 
-func reject(code event.Code) Verdict { return Verdict{Kind: Reject, Code: code, Base: -1, End: -1} }
+func reject(code event.Code) Verdict {
+	return Verdict{Kind: Reject, Code: code, Base: -1, End: -1, LogAppendTime: -1}
+}

@@ -24,8 +24,8 @@ func newBatch(id int64, epoch int16, sequence, count int32, base int64) record.B
 const last = 1<<31 - 1 // the last sequence before the wrap
 
 func TestCheck_FollowsTheRules(t *testing.T) {
-	duplicate := func(base, end int64) Verdict { return Verdict{Duplicate, event.CodeNone, base, end} }
-	forgotten := func(end int64) Verdict { return Verdict{Duplicate, event.CodeDuplicateSequence, -1, end} }
+	duplicate := func(base, end int64) Verdict { return Verdict{Duplicate, event.CodeNone, base, end, -1} }
+	forgotten := func(end int64) Verdict { return Verdict{Duplicate, event.CodeDuplicateSequence, -1, end, -1} }
 	// Each case applies consecutive batches of producer 7, epoch 2, from offset 100, then checks one more.
 	type span struct{ sequence, count int32 }
 	window := []span{{40, 10}, {50, 1}, {51, 9}, {60, 5}, {65, 5}, {70, 10}} // the first is out of the window
@@ -127,8 +127,8 @@ func TestTable_EvictsLeastRecentProducer(t *testing.T) {
 	table.Apply(newBatch(2, 0, 0, 1, 1))
 	table.Apply(newBatch(1, 0, 1, 1, 2))
 	table.Apply(newBatch(3, 0, 0, 1, 3)) // evicts producer 2
-	if table.Len() != 2 || table.Evicted() != 1 {
-		t.Errorf("%d producers, %d evicted", table.Len(), table.Evicted())
+	if table.Len() != 2 || table.TakeEvicted() != 1 {
+		t.Errorf("%d producers, %d evicted", table.Len(), table.TakeEvicted())
 	}
 	if table.Check(newBatch(2, 0, 0, 1, 0)).Kind != Append || table.Check(newBatch(1, 0, 1, 1, 0)).Kind != Duplicate {
 		t.Error("evicted the wrong producer")
@@ -159,7 +159,11 @@ func TestExpire(t *testing.T) {
 	}
 	again := New(10)
 	if err := again.Load(table.AppendTo(nil)); err != nil || again.Expire(9999, 50) != 0 || again.Len() != 1 {
-		t.Errorf("Load did not reset the idle time: %v", err)
+		t.Errorf("time before Load counted as idle: %v", err)
+	}
+	if again.Expire(9999+50, 50) != 1 || cap(again.entries) != 0 {
+		t.Errorf("%d producers in %d slots; want the loaded idle time to count, and the memory released",
+			again.Len(), cap(again.entries))
 	}
 	if n := table.Expire(1101, 50); n != 1 || table.Len() != 0 {
 		t.Errorf("expired %d, %d left; want 1, 0", n, table.Len())
@@ -201,7 +205,7 @@ func (n *naive) check(b record.Batch) Verdict {
 	window := run[max(0, len(run)-5):]
 	for _, w := range window {
 		if w.BaseSequence() == b.BaseSequence() && w.LastSequence() == b.LastSequence() {
-			return Verdict{Kind: Duplicate, Base: w.BaseOffset(), End: w.NextOffset()}
+			return Verdict{Kind: Duplicate, Base: w.BaseOffset(), End: w.NextOffset(), LogAppendTime: -1}
 		}
 	}
 	forgotten := map[int32]bool{}
@@ -215,7 +219,7 @@ func (n *naive) check(b record.Batch) Verdict {
 			return reject(event.CodeOutOfOrderSequence)
 		}
 	}
-	return Verdict{Kind: Duplicate, Code: event.CodeDuplicateSequence, Base: -1, End: window[0].BaseOffset()}
+	return Verdict{Duplicate, event.CodeDuplicateSequence, -1, window[0].BaseOffset(), -1}
 }
 
 func TestTable_MatchesModel(t *testing.T) {

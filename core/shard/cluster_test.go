@@ -345,7 +345,7 @@ func (c *cluster) show(topic int) {
 			h.Replica.HighWatermark())
 	}
 	for _, r := range c.nodes {
-		for _, x := range r.s.Stats().Mismatches {
+		for _, x := range r.s.Mismatches() {
 			c.logf(r, "mismatch with node %d in [%d, %d) of topic %d", x.Node, x.From, x.To, topicOf(x.TP))
 		}
 	}

@@ -27,13 +27,14 @@ func (s *Shard) applyFetchResponse(p *partition, leaderBrokerEpoch int64, resp *
 	case replica.Reset:
 		if s.resetLog(p, decision.To, resp.Producers, out) && decision.Reason != "" {
 			out.Hit("shard/unclean-truncation")
-			s.uncleanTruncations = append(s.uncleanTruncations, Diverged{
+			s.uncleanTruncations.add(Diverged{
 				Name: p.name, TP: p.tp, Reason: decision.Reason,
 			})
 		}
 	case replica.Stop:
 		out.Hit("shard/replica-stopped")
-		s.stopped, s.isr.led = append(s.stopped, Diverged{Name: p.name, TP: p.tp, Reason: decision.Reason}), nil
+		s.stopped.add(Diverged{Name: p.name, TP: p.tp, Reason: decision.Reason})
+		s.isr.led = nil
 		s.removeFromFetcher(p)
 	case replica.Drop:
 		log := p.log.Log()
@@ -44,7 +45,8 @@ func (s *Shard) applyFetchResponse(p *partition, leaderBrokerEpoch int64, resp *
 			out.Hit("shard/replica-begins-inside-a-batch")
 			whole := *resp
 			whole.Offset = batches[0].BaseOffset()
-			s.resetLog(p, whole.Offset, p.producerSnapshot(whole.Offset, s.store.InheritCapacity(len(batches[0]))), out)
+			room := int64(s.store.InheritCapacity(len(batches[0])))
+			s.resetLog(p, whole.Offset, s.producerSnapshot(p, whole.Offset, room), out)
 			s.applyFetchResponse(p, leaderBrokerEpoch, &whole, out)
 			return
 		}

@@ -11,7 +11,7 @@ import (
 func (s *Shard) truncateFollower(p *partition, to int64, out *event.Buf) {
 	if to <= p.log.Log().Start() {
 		start := max(to, p.log.Log().Start())
-		s.resetLog(p, start, p.producerSnapshot(start, maxProducerSnapshot), out)
+		s.resetLog(p, start, s.producerSnapshot(p, start, s.store.MaxBatch()), out)
 		return
 	}
 	out.Hit("shard/replica-truncated")
@@ -36,7 +36,8 @@ func (s *Shard) resetLog(p *partition, start int64, snapshot []byte, out *event.
 		p.retryAt = s.now + fetchBackoff
 		return false
 	}
-	if s.store.Full() {
+	if s.store.Full() && len(snapshot) > 0 {
+		s.count.producers.Incomplete++
 		snapshot = nil // the journal reserve is only for entries that free space
 	}
 	out.Hit("shard/replica-reset")

@@ -24,6 +24,7 @@ type harness struct {
 	t                fataler
 	node             event.NodeID
 	cfg              store.Config
+	producers        ProducerConfig
 	s                *Shard
 	disk             *fakeDisk
 	out              event.Buf
@@ -70,7 +71,9 @@ func (r *harness) boot() {
 	r.done, r.sent = nil, nil
 	r.broker++
 	r.epoch++
-	r.s = New(Config{Node: r.node, Lag: 2 * event.Second, Store: r.cfg, RetentionCheck: event.Second})
+	r.s = New(Config{
+		Node: r.node, Lag: 2 * event.Second, Store: r.cfg, RetentionCheck: event.Second, Producers: r.producers,
+	})
 	r.step(event.Event{Kind: event.KindStart})
 	r.drainIO()
 }

@@ -115,7 +115,7 @@ func (s *Shard) resumeProduces(out *event.Buf) bool {
 }
 
 // produceItem validates and appends one batch. It returns false, with no side effects, if the batch must wait for
-// journal space or for producer state to be rebuilt after a truncation.
+// journal space.
 func (s *Shard) produceItem(w *pendingProduce, i int, out *event.Buf) bool {
 	item := &w.response.Items[i]
 	batch := record.Batch(item.Batch)
@@ -125,8 +125,10 @@ func (s *Shard) produceItem(w *pendingProduce, i int, out *event.Buf) bool {
 		return true
 	}
 	if batch.ProducerID() >= 0 && p.log.Rebuilding() {
-		out.Hit("shard/producers-rebuilding")
-		return false
+		out.Hit("shard/producers-rebuilding") // waiting would block the shard's other partitions
+		s.completeProduceItem(w, i, errorReply(event.CodeNotLeaderOrFollower,
+			"the new leader is still restoring its producer state; nothing was appended"), out)
+		return true
 	}
 	v := p.producers().Check(batch)
 	if v.Kind == producer.Duplicate {
@@ -144,6 +146,13 @@ func (s *Shard) produceItem(w *pendingProduce, i int, out *event.Buf) bool {
 	}
 	if v.Kind == producer.Reject {
 		s.completeProduceItem(w, i, errorReply(v.Code, ""), out)
+		return true
+	}
+	if !s.cfg.Producers.admits(p.producers(), batch.ProducerID()) {
+		s.count.producers.Rejected++
+		s.completeProduceItem(w, i, errorReply(event.CodeThrottlingQuotaExceeded, fmt.Sprintf(
+			"the partition has reached max.producer.ids.per.partition (%d): reuse producers, raise the limit or "+
+				"lower producer.id.expiration.ms", s.cfg.Producers.Limit)), out)
 		return true
 	}
 	if s.store.Full() {

@@ -108,7 +108,7 @@ func (s *Shard) applyRepairResponse(p *partition, resp *event.ReplicaResponse, o
 		return
 	}
 	out.Hit("shard/repair-full-copy")
-	s.repaired = append(s.repaired, Repaired{
+	s.repaired.add(Repaired{
 		DamagedRange: DamagedRange{Name: p.name, TP: p.tp, Damage: p.log.Damaged()[0]}, FullCopy: true,
 	})
 	s.resetLog(p, resp.LogStart, resp.Producers, out)
@@ -118,7 +118,7 @@ func (s *Shard) applyRepairResponse(p *partition, resp *event.ReplicaResponse, o
 func (s *Shard) recordPatches() {
 	for _, x := range s.store.TakePatched() {
 		if p := s.partitions[x.TP]; p != nil {
-			s.repaired = append(s.repaired, Repaired{
+			s.repaired.add(Repaired{
 				DamagedRange: DamagedRange{Name: p.name, TP: x.TP, Damage: x.Damage},
 			})
 		}

@@ -23,8 +23,8 @@ type Mismatch struct {
 	From, To int64
 }
 
-// Mismatches returns the mismatches found since startup. The caller must not modify the slice.
-func (s *Shard) Mismatches() []Mismatch { return s.mismatches }
+// Mismatches returns the latest mismatches. The caller must not modify the slice.
+func (s *Shard) Mismatches() []Mismatch { return s.mismatches.Latest }
 
 // maxCompareRanges limits the ranges in one fetch request. The rest wait for the next scrub round.
 const maxCompareRanges = 64
@@ -80,7 +80,7 @@ func (s *Shard) compareRanges(f *session, ranges []event.RangeChecksum, out *eve
 			out.Hit("shard/range-compared")
 		default:
 			out.Hit("shard/range-mismatch")
-			s.mismatches = append(s.mismatches, Mismatch{Name: p.name, TP: p.tp, Node: f.node, From: x.From, To: x.To})
+			s.mismatches.add(Mismatch{Name: p.name, TP: p.tp, Node: f.node, From: x.From, To: x.To})
 		}
 	}
 }

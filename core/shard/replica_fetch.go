@@ -51,6 +51,7 @@ func (s *Shard) serveSession(f *session, out *event.Buf) {
 	}
 	x.reply.BrokerEpoch, x.reply.Partitions = s.brokerEpoch, f.ready
 	left := int64(f.request.MaxBytes)
+	f.readyBytes = 0
 	n := 0
 	for ; n < len(f.updated) && left > 0; n++ {
 		left -= s.servePartition(x, f, f.updated[n], left, out)
@@ -78,7 +79,7 @@ func (s *Shard) servePartition(x *pendingReplicaFetch, f *session, p *partition,
 		HighWatermark: p.replica.HighWatermark(),
 	}
 	if st.Offset < log.Start() && !isPatchRequest(st) {
-		a.Code, a.Producers = event.CodeOffsetOutOfRange, p.producerSnapshot(log.Start(), maxProducerSnapshot)
+		a.Code, a.Producers = event.CodeOffsetOutOfRange, s.producerSnapshot(p, log.Start(), s.store.MaxBatch())
 	}
 	i := len(x.contexts)
 	x.reply.Partitions, x.contexts = append(x.reply.Partitions, a), append(x.contexts, readContext{})

@@ -29,9 +29,10 @@ type session struct {
 	requestID event.RequestID
 	deadline  event.Time
 
-	ready   []event.ReplicaResponse // results to include in the next response
-	updated []*partition            // partitions with an update for the follower, oldest first
-	urgent  bool                    // respond at the end of this turn
+	ready      []event.ReplicaResponse // results to include in the next response
+	readyBytes int                     // producer state in ready
+	updated    []*partition            // partitions with an update for the follower, oldest first
+	urgent     bool                    // respond at the end of this turn
 }
 
 // followerPosition is a follower's reported position in one partition, cached until the leader responds to it.
@@ -127,7 +128,12 @@ func (s *Shard) applyFollowerPosition(f *session, st *event.ReplicaState, out *e
 	if a.Code != event.CodeNone || a.Diverging {
 		p.clearPositions(f)
 		if a.Code == event.CodeOffsetOutOfRange || a.Diverging && p.replica.Assignment().Recovering {
-			a.Producers = p.producerSnapshot(a.LogStart, maxProducerSnapshot)
+			if f.readyBytes < fetchMaxBytes {
+				a.Producers = s.producerSnapshot(p, a.LogStart, s.store.MaxBatch())
+				f.readyBytes += len(a.Producers)
+			} else { // the response is full; the follower asks again
+				a.Code, a.Diverging = event.CodeOffsetNotAvailable, false
+			}
 		}
 		f.queueResult(a.ReplicaResponse)
 		return

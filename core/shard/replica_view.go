@@ -5,6 +5,8 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
+	"github.com/highwater-log/highwater/core/producer"
+	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/store"
 )
@@ -17,14 +19,21 @@ type ReplicaView struct {
 	Log        *log.Log
 	Rebuilding bool           // the log was truncated and its derived state is still being rebuilt
 	Damage     []store.Damage // damaged ranges, lowest offset first
+	part       *store.Partition
 }
+
+// Producers returns the replica's idempotent producer state.
+func (v *ReplicaView) Producers() *producer.Table { return v.part.Derived().(*producer.Table) }
+
+// Buffered returns the batch that contains offset if it is in memory, and nil otherwise.
+func (v *ReplicaView) Buffered(offset int64) record.Batch { return v.part.Buffered(offset) }
 
 // Replicas yields the replicas assigned to the shard, in partition order.
 func (s *Shard) Replicas() iter.Seq[ReplicaView] {
 	return func(yield func(ReplicaView) bool) {
 		for _, sp := range s.store.Partitions() {
 			if p := s.partitions[sp.TP()]; p != nil &&
-				!yield(ReplicaView{p.tp, p.replica, sp.Log(), sp.Rebuilding(), sp.Damaged()}) {
+				!yield(ReplicaView{p.tp, p.replica, sp.Log(), sp.Rebuilding(), sp.Damaged(), sp}) {
 				return
 			}
 		}
@@ -37,5 +46,5 @@ func (s *Shard) Replica(tp event.TP) (ReplicaView, bool) {
 	if p == nil {
 		return ReplicaView{}, false
 	}
-	return ReplicaView{tp, p.replica, p.log.Log(), p.log.Rebuilding(), p.log.Damaged()}, true
+	return ReplicaView{tp, p.replica, p.log.Log(), p.log.Rebuilding(), p.log.Damaged(), p.log}, true
 }

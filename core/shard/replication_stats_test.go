@@ -40,7 +40,7 @@ func TestReplicationStats_TrackISRAndLag(t *testing.T) {
 	expect := func(when string, want ReplicationStats) {
 		t.Helper()
 		r.wait(r.s.cfg.Lag / isrChecksPerLag)
-		if got := r.s.Stats(); got.Replication != want || len(got.Stopped) > 0 {
+		if got := r.s.Stats(); got.Replication != want || got.Stopped.Total > 0 {
 			t.Errorf("%s: %+v", when, got.Replication)
 		}
 	}

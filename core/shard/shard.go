@@ -1,10 +1,12 @@
 package shard
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/producer"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/store"
@@ -18,6 +20,7 @@ type Config struct {
 	Shards int          // number of shards on this broker
 	// RetentionCheck is the interval between retention passes. 0 disables retention.
 	RetentionCheck event.Time
+	Producers      ProducerConfig
 	// Bulk is the size in bytes of a catch-up fetch, and the response size at which a partition moves to the catch-up
 	// fetcher; 0 disables catch-up fetchers. BulkRate limits all catch-up fetchers together, in bytes per second; 0
 	// means unlimited.
@@ -49,6 +52,7 @@ type Shard struct {
 	trims              map[uint64]*pendingTrim // DeleteRecords requests in progress
 	blockedTrims       []*pendingTrim
 	retention          retention
+	expiry             producerExpiry
 	watches            map[event.RequestID]*watch // lookups only
 	changedWatches     []*watch                   // watches with unreported changes, oldest first
 	reads              map[uint64]readTarget
@@ -56,10 +60,10 @@ type Shard struct {
 	singles            []singleProduce // preallocated requests
 	count              counters
 	replication        ReplicationStats
-	stopped            []Diverged // append-only
-	uncleanTruncations []Diverged // append-only
-	repaired           []Repaired // append-only
-	mismatches         []Mismatch // append-only
+	stopped            Recent[Diverged]
+	uncleanTruncations Recent[Diverged]
+	repaired           Recent[Repaired]
+	mismatches         Recent[Mismatch]
 
 	fetchers         []*fetcher // follower side
 	throttledUntil   event.Time // no catch-up fetcher sends before this time
@@ -90,7 +94,8 @@ type partition struct {
 
 // New returns a shard. It opens its store when it receives a KindStart event.
 func New(cfg Config) *Shard {
-	cfg.Store.NewDerived = newProducers
+	cfg.Producers.Limit = cmp.Or(cfg.Producers.Limit, producer.DefaultLimit)
+	cfg.Store.NewDerived = cfg.Producers.newTable
 	return &Shard{
 		cfg:            cfg,
 		store:          store.New(cfg.Store),
@@ -100,6 +105,7 @@ func New(cfg Config) *Shard {
 		trims:          map[uint64]*pendingTrim{},
 		retention:      retention{period: cfg.RetentionCheck},
 		responseMemory: responseMemory{limit: cfg.MaxResponseMemory},
+		expiry:         producerExpiry{cfg: cfg.Producers},
 		watches:        map[event.RequestID]*watch{},
 		reads:          map[uint64]readTarget{},
 	}
@@ -127,6 +133,7 @@ func (s *Shard) Step(ev *event.Event, out *event.Buf) {
 		s.store.OnTick(ev.Now, out)
 		s.expireRequests(out)
 		s.runRetention(out)
+		s.expiry.run(s.now, s.store, &s.count.producers, out)
 		s.shrinkOrExpandISRs(out)
 	case event.KindResponse:
 		s.onFetchResponse(ev, out)
@@ -187,7 +194,7 @@ func (s *Shard) NextDeadline() event.Time {
 		return event.Never
 	}
 	return min(s.store.NextDeadline(), s.deadlines.Next(), s.produces.Next(), s.retentionDeadline(),
-		s.fetcherDeadline(), s.replicaFetchDeadline(), s.isrCheckDeadline())
+		s.fetcherDeadline(), s.replicaFetchDeadline(), s.isrCheckDeadline(), s.expiry.deadline(s.store))
 }
 
 // pollStore acts on the store's progress: it releases acks, delivers completed reads and retries blocked requests. It
@@ -256,6 +263,7 @@ func (s *Shard) onStoreReady(out *event.Buf) {
 		Directory: hard.Directory, Incarnation: hard.Super.Incarnation, Found: found,
 	})
 	s.retention.at = s.now + s.retention.period
+	s.expiry.at = s.now + s.cfg.Producers.Check
 	for _, m := range s.earlyAssignments {
 		s.applyAssignments(m.from, m.message, out)
 	}

@@ -5,17 +5,17 @@ import (
 	"github.com/highwater-log/highwater/core/store"
 )
 
-// Stats is a snapshot of a shard's metrics. Its slices list events since startup, oldest first, and must not be
-// modified.
+// Stats is a snapshot of a shard's metrics.
 type Stats struct {
 	Replication        ReplicationStats
-	Stopped            []Diverged // followers that stopped fetching because committed records diverged
-	UncleanTruncations []Diverged // followers that discarded records after an unclean leader election (REPL8)
-	Repaired           []Repaired // damage repaired from other replicas
-	Mismatches         []Mismatch // ranges in which a follower differs from this leader
+	Stopped            Recent[Diverged] // followers that stopped fetching because committed records diverged
+	UncleanTruncations Recent[Diverged] // followers that discarded records after an unclean leader election (REPL8)
+	Repaired           Recent[Repaired] // damage repaired from other replicas
+	Mismatches         Recent[Mismatch] // ranges in which a follower differs from this leader
 
+	Producers      ProducerStats
 	Store          store.Stats
-	Blocked        int   // produce requests waiting for journal space or a producer state rebuild
+	Blocked        int   // produce requests waiting for journal space
 	ResponseMemory int64 // bytes held by in-flight responses
 	// Totals since startup: produce requests that were blocked, and data appended as leader.
 	TotalBlocked    uint64
@@ -25,7 +25,10 @@ type Stats struct {
 }
 
 // counters holds the running totals for Stats.
-type counters struct{ blocked, batches, records, bytes, copied uint64 }
+type counters struct {
+	blocked, batches, records, bytes, copied uint64
+	producers                                ProducerStats
+}
 
 // Stats returns the current metrics in constant time.
 func (s *Shard) Stats() Stats {
@@ -35,6 +38,7 @@ func (s *Shard) Stats() Stats {
 		UncleanTruncations: s.uncleanTruncations,
 		Repaired:           s.repaired,
 		Mismatches:         s.mismatches,
+		Producers:          s.count.producers,
 		Store:              s.store.Stats(),
 		Blocked:            len(s.blocked),
 		ResponseMemory:     s.responseMemory.pinned,

@@ -25,6 +25,7 @@
 //	indexer          index_*                         loads, rebuilds and saves segment indexes
 //	checkpointer     checkpoint*                     saves the log state and releases journal space
 //	logReader        read*, segment_verify           reads by offset or timestamp, and verifies batches
+//	derivedState     derived                         snapshots derived state and rebuilds it after a truncation
 //	scrubber         scrub*                          reads everything periodically to find corruption
 //	patcher          segment_repair                  repairs segments from another replica
 //	recovery         recovery*                       opens the directory; discarded once the store is Ready

@@ -57,6 +57,8 @@ func (ix *indexer) loadReusable(p *Partition, f *segmentFile, out *event.Buf) {
 
 // entriesBelow returns the entries of x that are below both offset and byte pos.
 func entriesBelow(x log.Index, offset, pos int64) log.Index {
-	n := sort.Search(len(x.Entries), func(i int) bool { return x.Entries[i].Offset >= offset || x.Entries[i].Pos >= pos })
+	n := sort.Search(len(x.Entries), func(i int) bool {
+		return x.Entries[i].Offset >= offset || x.Entries[i].Pos >= pos
+	})
 	return log.Index{Entries: x.Entries[:n:n]}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/log"
+	"github.com/highwater-log/highwater/core/record"
 )
 
 // Partition is the log of one partition in a Store.
@@ -79,6 +80,15 @@ func (p *Partition) Derived() Derived { return p.derived.current }
 
 // Rebuilding reports whether Derived is incomplete because it is being rebuilt, as after a truncation.
 func (p *Partition) Rebuilding() bool { return p.derived.stale }
+
+// Buffered returns the batch that contains offset if it is in memory, as every unflushed batch is, and nil otherwise.
+// It is read-only, and valid until the next call to the store.
+func (p *Partition) Buffered(offset int64) record.Batch {
+	if b := p.tail.containing(offset); b != nil {
+		return b.batch
+	}
+	return nil
+}
 
 // SetSegments changes the size in bytes and the age in milliseconds at which the partition's segments are rolled.
 func (p *Partition) SetSegments(size, age int64) { p.log.SetSegments(size, age) }

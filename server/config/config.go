@@ -36,6 +36,9 @@ type Config struct {
 	RetentionMs, RetentionMinutes, RetentionHours int64
 	RetentionBytes                                int64 // per partition
 	RollMs, RollHours                             int64 // age at which a segment rolls; RollMs takes precedence
+	MaxProducers                                  int64
+	ProducerCheckMs                               int64
+	ProducerExpiryMs                              int64
 	RetentionCheckMs                              int64
 
 	MaxRequestBytes int32

@@ -67,6 +67,9 @@ const (
 	RetentionBytes   = "log.retention.bytes"
 	RollMs           = "log.roll.ms"
 	RollHours        = "log.roll.hours"
+	MaxProducers     = "max.producer.ids.per.partition"
+	ProducerCheck    = "producer.id.expiration.check.interval.ms"
+	ProducerExpiry   = "producer.id.expiration.ms"
 	RetentionCheck   = "log.retention.check.interval.ms"
 
 	Shards   = "num.shards"
@@ -166,6 +169,15 @@ func Keys() []Key {
 		{Name: RetentionCheck, Type: "milliseconds", Default: "300000", Kafka: RetentionCheck,
 			Doc: "Milliseconds between checks for segments that exceed their retention limits.",
 			set: func(c *Config, v string) error { return parseInt(&c.RetentionCheckMs, v, 1, math.MaxInt64) }},
+		{Name: MaxProducers, Type: "int", Default: "250000",
+			Doc: "Unexpired producer IDs at which a partition rejects new ones. Use one value on all brokers.",
+			set: func(c *Config, v string) error { return parseInt(&c.MaxProducers, v, 1, math.MaxInt32) }},
+		{Name: ProducerCheck, Type: "milliseconds", Default: "600000", Kafka: ProducerCheck,
+			Doc: "Milliseconds between checks for expired producer IDs.",
+			set: func(c *Config, v string) error { return parseInt(&c.ProducerCheckMs, v, 1, math.MaxInt32) }},
+		{Name: ProducerExpiry, Type: "milliseconds", Default: "86400000", Kafka: ProducerExpiry,
+			Doc: "Milliseconds for which an idle producer is remembered. Keep it above delivery.timeout.ms.",
+			set: func(c *Config, v string) error { return parseInt(&c.ProducerExpiryMs, v, 1, math.MaxInt32) }},
 		{Name: Shards, Type: "int", Default: "0",
 			Doc: "Number of shards. Each has its own thread and journal and owns a subset of the partitions. 0 " +
 				"keeps the data directory's count or, for a new directory, uses one per CPU, up to 16. After a " +

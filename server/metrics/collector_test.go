@@ -57,9 +57,8 @@ func populatedSource() source {
 	n.Shard.Replication = shard.ReplicationStats{
 		Led: 5, Followed: 4, UnderReplicated: 3, UnderMinISR: 2, Lag: 60, Shrinks: 9, Expansions: 8,
 	}
-	n.Shard.ReplicatedBytes, n.Shard.Stopped, n.Shard.Repaired = 80, make([]shard.Diverged, 1),
-		make([]shard.Repaired, 2)
-	n.Shard.Mismatches, n.Shard.UncleanTruncations = make([]shard.Mismatch, 3), make([]shard.Diverged, 4)
+	n.Shard.ReplicatedBytes, n.Shard.Stopped.Total, n.Shard.Repaired.Total = 80, 1, 2
+	n.Shard.Mismatches.Total, n.Shard.UncleanTruncations.Total = 3, 4
 	b.Workers[0].Publish(&n)
 	return source{b, Gauges{DiskKnown: true, DiskFree: 5, DiskSize: 9, Ready: true, Connections: 1, Leaderless: 1}}
 }

@@ -60,6 +60,16 @@ var (
 		"Bytes of record batches replicated from partition leaders.", "shard")
 
 	produceWaiting   = metric("produce_waiting", "Produce requests currently waiting for journal space.", "shard")
+	producersLargest = metric("partition_producers_max",
+		"Producer IDs in the fullest partition, at the last expiry check.", "shard")
+	producersExpired = metric("producers_expired_total",
+		"Producer IDs forgotten after producer.id.expiration.ms.", "shard")
+	producersEvicted = metric("producers_evicted_total",
+		"Producer IDs evicted by a replica that held twice max.producer.ids.per.partition.", "shard")
+	producersRejected = metric("producer_limit_rejections_total",
+		"Batches of new producers rejected by max.producer.ids.per.partition.", "shard")
+	producersIncomplete = metric("producer_state_incomplete_total",
+		"Log resets for which some producers of deleted batches were omitted.", "shard")
 	produceThrottled = metric("produce_throttled_total",
 		"Produce requests that had to wait for journal space.", "shard")
 

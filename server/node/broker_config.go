@@ -159,6 +159,12 @@ func coreConfig(c *config.Config, key string) (value string, known bool) {
 		return strconv.FormatInt(c.RollHours, 10), true
 	case config.RetentionCheck:
 		return strconv.FormatInt(c.RetentionCheckMs, 10), true
+	case config.MaxProducers:
+		return strconv.FormatInt(c.MaxProducers, 10), true
+	case config.ProducerCheck:
+		return strconv.FormatInt(c.ProducerCheckMs, 10), true
+	case config.ProducerExpiry:
+		return strconv.FormatInt(c.ProducerExpiryMs, 10), true
 	case config.MaxRequest:
 		return strconv.Itoa(int(c.MaxRequestBytes)), true
 	}

@@ -71,13 +71,14 @@ type workerStatus struct {
 	mismatches      int            // replica mismatches already logged
 	throttleCount   uint64         // total throttled requests at the last poll
 	throttledSince  time.Time
-	lastThrottled   time.Time // when throttling was last observed
-	throttleBase    uint64    // total throttled requests when throttling began
-	diskFailed      bool      // the disk failure was logged
-	fullSince       time.Time // zero unless the file system is full
-	metadataRepairs uint64    // metadata log repairs already logged
-	repaired        int       // partition repairs already logged
-	namePolls       int       // consecutive polls that saw damage without a topic name
+	lastThrottled   time.Time           // when throttling was last observed
+	throttleBase    uint64              // total throttled requests when throttling began
+	diskFailed      bool                // the disk failure was logged
+	fullSince       time.Time           // zero unless the file system is full
+	metadataRepairs uint64              // metadata log repairs already logged
+	repaired        int                 // partition repairs already logged
+	producers       shard.ProducerStats // at the last poll
+	namePolls       int                 // consecutive polls that saw damage without a topic name
 }
 
 // damagedRange identifies a range of damaged offsets in a partition.
@@ -92,6 +93,7 @@ func (w *statusLogger) poll(now time.Time) {
 		s := c.Read()
 		w.workers[i].logNewDamage(w.server, &s)
 		w.workers[i].logReplicaProblems(w.server, &s)
+		w.workers[i].logProducerLimits(w.server, &s)
 		w.workers[i].logThrottling(w.server, i, &s, now)
 		w.workers[i].logDiskState(w.server, i, &s, now)
 	}
@@ -104,8 +106,8 @@ func (c *workerStatus) logNewDamage(server *Server, s *metrics.Snapshot) {
 		server.log.Warn("damage found in the metadata log and repaired from in-memory metadata: no data was lost. " +
 			"Check the disk, which returned corrupt data")
 	}
-	for i := range s.Shard.Repaired[c.repaired:] {
-		r, copied := &s.Shard.Repaired[c.repaired+i], "damaged range"
+	for _, r := range s.Shard.Repaired.Since(c.repaired) {
+		copied := "damaged range"
 		if r.FullCopy {
 			copied = "whole partition"
 		}
@@ -113,7 +115,7 @@ func (c *workerStatus) logNewDamage(server *Server, s *metrics.Snapshot) {
 			&r.DamagedRange,
 			"copied", copied)
 	}
-	c.repaired = len(s.Shard.Repaired)
+	c.repaired = s.Shard.Repaired.Total
 	if len(c.logged)+len(s.Damaged) == 0 {
 		return
 	}
@@ -158,25 +160,40 @@ func (s *Server) logDamage(level slog.Level, msg string, w *shard.DamagedRange, 
 
 // logReplicaProblems logs replicas that stopped fetching, discarded committed records, or differ from their leader.
 func (c *workerStatus) logReplicaProblems(server *Server, s *metrics.Snapshot) {
-	for _, r := range s.Shard.Stopped[c.stopped:] {
+	for _, r := range s.Shard.Stopped.Since(c.stopped) {
 		server.log.Error("replica stopped: its committed records diverge from the leader's log. Keep this data "+
 			"directory: it may hold the only copy",
 			"topic", r.Name, "topic_id", r.TP.Topic.String(), "partition", r.TP.Partition, "reason", r.Reason)
 	}
-	c.stopped = len(s.Shard.Stopped)
-	for _, r := range s.Shard.UncleanTruncations[c.truncated:] {
+	c.stopped = s.Shard.Stopped.Total
+	for _, r := range s.Shard.UncleanTruncations.Since(c.truncated) {
 		server.log.Warn(
 			"unclean leader election: this replica discarded committed records and is copying the new leader's log",
 			"topic", r.Name, "topic_id", r.TP.Topic.String(), "partition", r.TP.Partition, "reason", r.Reason)
 	}
-	c.truncated = len(s.Shard.UncleanTruncations)
-	for _, u := range s.Shard.Mismatches[c.mismatches:] {
+	c.truncated = s.Shard.UncleanTruncations.Total
+	for _, u := range s.Shard.Mismatches.Since(c.mismatches) {
 		server.log.Error("replica mismatch: two replicas hold different committed records, and neither is corrupt. "+
 			"Keep both data directories",
 			"topic", u.Name, "topic_id", u.TP.Topic.String(), "partition", u.TP.Partition, "from", u.From, "to", u.To,
 			"follower", u.Node)
 	}
-	c.mismatches = len(s.Shard.Mismatches)
+	c.mismatches = s.Shard.Mismatches.Total
+}
+
+// logProducerLimits logs the effects of the bounds on producer state.
+func (c *workerStatus) logProducerLimits(server *Server, s *metrics.Snapshot) {
+	now := s.Shard.Producers
+	if now.Rejected > c.producers.Rejected {
+		server.log.Warn("new producers rejected: a partition has reached max.producer.ids.per.partition. Reuse "+
+			"producers, raise the limit or lower producer.id.expiration.ms",
+			"batches", now.Rejected-c.producers.Rejected)
+	}
+	if now.Incomplete > c.producers.Incomplete {
+		server.log.Warn("a replica's log was reset without the state of all producers: if it becomes leader, " +
+			"a retry of an already deleted batch may be appended again")
+	}
+	c.producers = now
 }
 
 // logThrottling logs when journal back-pressure starts and stops delaying produce requests.

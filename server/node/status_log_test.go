@@ -84,7 +84,8 @@ func TestStatusLogger_LogsEachChangeOnce(t *testing.T) {
 	if got := poll(early); got != "" {
 		t.Errorf("damage without a topic name logged twice: %s", got)
 	}
-	damaged.Shard.Stopped = []shard.Diverged{{Name: "v", TP: event.TP{Partition: 3}, Reason: "diverged"}}
+	damaged.Shard.Stopped.Total = 1
+	damaged.Shard.Stopped.Latest = []shard.Diverged{{Name: "v", TP: event.TP{Partition: 3}, Reason: "diverged"}}
 	if got := poll(damaged); !strings.Contains(got, "replica stopped") || !strings.Contains(got, "topic=v") ||
 		!strings.Contains(got, "partition=3 reason=diverged") {
 		t.Errorf("stopped replica: got log: %s", got)
@@ -92,7 +93,8 @@ func TestStatusLogger_LogsEachChangeOnce(t *testing.T) {
 	if got := poll(damaged); got != "" {
 		t.Errorf("stopped replica logged twice: %s", got)
 	}
-	damaged.Shard.Mismatches = []shard.Mismatch{{Name: "w", Node: 3, From: 5, To: 9}}
+	damaged.Shard.Mismatches.Total = 1
+	damaged.Shard.Mismatches.Latest = []shard.Mismatch{{Name: "w", Node: 3, From: 5, To: 9}}
 	if got := poll(damaged); !strings.Contains(got, "replica mismatch") || !strings.Contains(got, "topic=w") ||
 		!strings.Contains(got, "from=5 to=9 follower=3") {
 		t.Errorf("replica mismatch: got log: %s", got)

@@ -11,6 +11,7 @@ type Checkers struct {
 	plan        *fault.Plan
 	opt         Options
 	idempotence idempotenceChecker
+	producers   producerStateChecker
 	recovery    recoveryChecker
 	restarts    restartChecker
 	nodes       []nodeCheckers // indexed by node
@@ -52,6 +53,13 @@ func (c *Checkers) Hooks() world.Hooks {
 			report(w, c.quorum.onStopped(w))
 			report(w, c.replicas.convergence.onStopped(w))
 		}
+	}
+	others := h.OnStepped
+	h.OnStepped = func(w *world.World, node int) {
+		if others != nil {
+			others(w, node)
+		}
+		report(w, c.producers.onStepped(w, node))
 	}
 	return h
 }

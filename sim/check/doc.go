@@ -62,6 +62,8 @@
 //	O38        Topic creations and deletions are linearizable across brokers.
 //	O39        A broker never serves from another broker's disk (sim/world).
 //	O40        If all voters are up and connected, the quorum has a leader within 15 seconds (sim/world).
+//	O43        A replica's producer state equals a replay of its log, apart from producers that were idle for
+//	           long enough to expire (producer_state.go).
 //	O2-search  The client history is linearizable: some sequential order of the operations explains it.
 //
 // Checkers never modify the run. They recover copies of disks, so the digest is the same with or without them.

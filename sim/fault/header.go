@@ -71,7 +71,22 @@ func NewHeader(seed uint64, p Profile) Header {
 	if p.Enabled(seed, Boundary) {
 		drawBoundaries(&h, NewRand(seed, StreamBoundary, 0).Seq())
 	}
+	drawProducerExpiry(&h, NewRand(seed, StreamRetention, 1).Seq())
 	return h
+}
+
+// drawProducerExpiry makes producers expire in one run out of eight. An expired producer's batches are accepted in any
+// order, so each producer has one request in flight.
+func drawProducerExpiry(h *Header, s *Seq) {
+	if !s.OneIn(8) {
+		return
+	}
+	h.ProducerExpiryMs = int64(s.LogBetween(100, 1000))
+	for i := range h.Clients {
+		if c := &h.Clients[i]; c.Idempotent {
+			c.InFlight, c.Expires = 1, true
+		}
+	}
 }
 
 // drawShardCounts makes the shard count vary across restarts in one run out of four.

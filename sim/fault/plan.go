@@ -48,6 +48,8 @@ type Header struct {
 	SessionIdle event.Time `json:"session_idle_ns,omitempty"`
 	// BadDisk, if not nil, is a node whose disk may suffer any damage. The cluster must still lose no data.
 	BadDisk *int `json:"bad_disk,omitempty"`
+	// ProducerExpiryMs is producer.id.expiration.ms. Zero keeps the default, which no run reaches.
+	ProducerExpiryMs int64 `json:"producer_expiry_ms,omitempty"`
 	// RetentionCheckMs is log.retention.check.interval.ms. Zero disables retention.
 	RetentionCheckMs int64 `json:"retention_check_ms,omitempty"`
 
@@ -108,6 +110,7 @@ func (t *Topic) RetainsAll() bool { return t.RetentionBytes == 0 && t.RetentionM
 type Client struct {
 	Role       string     `json:"role"` // producer, consumer or admin
 	Idempotent bool       `json:"idempotent,omitempty"`
+	Expires    bool       `json:"expires,omitempty"`   // brokers may forget the producer, so retries are unsafe
 	InFlight   int        `json:"in_flight,omitempty"` // produce requests in flight, at most 5
 	ByID       bool       `json:"by_id,omitempty"`     // use request versions with topic IDs
 	Timeout    event.Time `json:"timeout_ns"`

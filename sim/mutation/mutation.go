@@ -19,6 +19,12 @@ var blackBox = []string{
 	"liveness", "protocol",
 }
 
+// producerStateMutants are also killed by O43. A client sees wrong producer state only if that replica becomes leader
+// before the producer's next five batches, and producers that can expire do not retry.
+var producerStateMutants = []mutant.ID{
+	mutant.ActiveProducerExpires, mutant.SnapshotUntruncated, mutant.SnapshotNotReplayed,
+}
+
 // cannotTrigger reports whether plan p lacks the faults that mutant c needs. Some mutants need disk damage (one
 // default seed in 10), and one needs a missing journal file (one in 130). Skipped seeds could not have killed the
 // mutant, so they do not count against the budget.
@@ -26,6 +32,8 @@ func cannotTrigger(c mutant.ID, p *fault.Plan) bool {
 	switch c {
 	case mutant.DiscardBelowDurable, mutant.CopyIgnored:
 		return p.Header.Label != fault.LabelDetect
+	case mutant.ActiveProducerExpires:
+		return p.Header.ProducerExpiryMs == 0
 	case mutant.ChunkUnregistered:
 		return !slices.ContainsFunc(p.Faults, func(f fault.Fault) bool {
 			return f.Do == fault.DoDeleteFile && f.Where == fault.InJournal && !f.Metadata
@@ -126,7 +134,8 @@ func (o *Outcome) sweep(c *Config, next uint64) (found *fault.Plan, err error) {
 			}
 			switch {
 			case r.Verdict == world.VerdictOK:
-			case o.Mutant.IsVariant() || slices.Contains(blackBox, r.Checker):
+			case o.Mutant.IsVariant() || slices.Contains(blackBox, r.Checker) ||
+				r.Checker == "O43" && slices.Contains(producerStateMutants, o.Mutant):
 				found = r.PlanWithVerdict(p)
 				done.Store(true)
 			case o.Internal == "":

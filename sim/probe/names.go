@@ -82,6 +82,7 @@ var Names = []string{
 	"shard/produce-held",
 	"shard/produce-refused-full",
 	"shard/produce-timed-out",
+	"shard/producer-expired",
 	"shard/producers-rebuilding",
 	"shard/range-compared",
 	"shard/range-mismatch",

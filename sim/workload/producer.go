@@ -289,7 +289,7 @@ func (p *producer) handleNoResponse(c *Client, b *batch) {
 	b.inDoubt = true
 	if !c.spec.Idempotent {
 		p.close(b)
-	} else if b.op.Attempts >= maxAttempts {
+	} else if b.op.Attempts >= maxAttempts || c.spec.Expires {
 		p.abandonID()
 	}
 }
@@ -345,6 +345,8 @@ func (p *producer) retry(c *Client, m Moment, b *batch) {
 	switch {
 	case !c.spec.Idempotent && b.inDoubt:
 		p.close(b)
+	case c.spec.Expires && b.inDoubt:
+		p.abandonID()
 	case b.op.Attempts >= maxAttempts || persistent && b.op.Attempts >= maxAttemptsPersistent:
 		p.failBatch(m, b)
 		if c.spec.Idempotent {

@@ -142,6 +142,11 @@ func (n *node) config(seed uint64, background bool) broker.Config {
 		// never
 		c.Configs = append(c.Configs, event.ConfigEntry{Key: retentionCheckKey, Value: strconv.Itoa(math.MaxInt64)})
 	}
+	if ms := n.w.plan.Header.ProducerExpiryMs; ms > 0 && background {
+		c.Configs = append(c.Configs,
+			event.ConfigEntry{Key: "producer.id.expiration.ms", Value: strconv.FormatInt(ms, 10)},
+			event.ConfigEntry{Key: "producer.id.expiration.check.interval.ms", Value: strconv.FormatInt(ms/2+1, 10)})
+	}
 	c.SessionIdle = cmp.Or(n.w.plan.Header.SessionIdle, c.SessionIdle)
 	c.SetShards(n.shards(), rand.New(rand.Mix2(seed, rand.Label("shards"))))
 	k := n.w.plan.Header.Store

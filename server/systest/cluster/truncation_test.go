@@ -1,0 +1,127 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/server/systest/harness/process"
+)
+
+// A former leader that must drop one batch reads about as much to rejoin a large partition as a small one.
+// HIGHWATER_PARTITION_MIB sets the large size; the test needs twice that on disk.
+func TestNightly_TruncationCostIsIndependentOfLogSize(t *testing.T) {
+	if os.Getenv("HIGHWATER_NIGHTLY") != "1" {
+		t.Skip("set HIGHWATER_NIGHTLY=1")
+	}
+	var read []int64
+	for _, mib := range []int{100, envCount(t, "HIGHWATER_PARTITION_MIB", 10<<10)} {
+		t.Run(fmt.Sprintf("%dMiB", mib), func(t *testing.T) {
+			n := readsToRejoin(t, mib)
+			t.Logf("restarting, truncating and leading again read %.1f MiB", float64(n)/(1<<20))
+			read = append(read, n)
+		})
+	}
+	const slack = 32 << 20
+	if len(read) == 2 && read[1] > read[0]+slack {
+		t.Errorf("read %d bytes for the large partition and %d for the small one", read[1], read[0])
+	}
+}
+
+const truncatedTopic = "truncated"
+
+// readsToRejoin returns the bytes that a broker reads from its start until it has truncated its log and appended an
+// idempotent batch as leader.
+func readsToRejoin(t *testing.T, mib int) int64 {
+	brokers := start(t)
+	first, second, third := brokers[0], brokers[1], brokers[2]
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.Topics = []kmsg.CreateTopicsRequestTopic{{
+		Topic: truncatedTopic, NumPartitions: -1, ReplicationFactor: -1,
+		ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{1, 2}}},
+		Configs: []kmsg.CreateTopicsRequestTopicConfig{{
+			Name: "min.insync.replicas", Value: kmsg.StringPtr("2"),
+		}},
+	}}
+	if resp, err := req.RequestWith(t.Context(), bulkClient(t, third)); err != nil || resp.Topics[0].ErrorCode != 0 {
+		t.Fatalf("create topic: %+v, %v", resp, err)
+	}
+	awaitPreferredLeader(t, third, 1, 2)
+	cl := bulkClient(t, third)
+	for range mib / 4 {
+		produceZeros(t, cl, 8, 512<<10)
+	}
+	produceZeros(t, cl, 1, 100) // so that the next batch has no index entry
+
+	// The second broker stays eligible to lead, because nothing commits below min.insync.replicas.
+	second.Stop(t)
+	dropped := produceZeros(t, bulkClient(t, first, kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.LeaderAck())),
+		1, 100)
+	first.Stop(t)
+	second.Start(t)
+	awaitPreferredLeader(t, third, 2, 1)
+	first.Start(t)
+	awaitPreferredLeader(t, third, 1, 2)
+	if offset := produceZeros(t, bulkClient(t, first), 1, 100); offset != dropped {
+		t.Fatalf("appended at offset %d, so offset %d was not truncated", offset, dropped)
+	}
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", first.PID()))
+	_, field, _ := strings.Cut(string(text), "read_bytes:")
+	var read int64
+	if _, scanErr := fmt.Sscan(field, &read); scanErr != nil || read == 0 {
+		t.Skipf("this system does not count disk reads: %v", err)
+	}
+	return read
+}
+
+func bulkClient(t *testing.T, b *process.Broker, opts ...kgo.Opt) *kgo.Client {
+	t.Helper()
+	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(b.Address), kgo.MetadataMinAge(10*time.Millisecond),
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(0))...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(cl.Close)
+	return cl
+}
+
+// produceZeros writes n records of size bytes, and returns the offset of the first.
+func produceZeros(t *testing.T, cl *kgo.Client, n, size int) int64 {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
+	defer cancel()
+	records, value := make([]*kgo.Record, n), make([]byte, size)
+	for i := range records {
+		records[i] = &kgo.Record{Topic: truncatedTopic, Value: value}
+	}
+	if err := cl.ProduceSync(ctx, records...).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	return records[0].Offset
+}
+
+// awaitPreferredLeader requests preferred elections until b reports the given leader and ISR size.
+func awaitPreferredLeader(t *testing.T, b *process.Broker, leader int32, inSync int) {
+	t.Helper()
+	a := admin(t, b)
+	for begun := time.Now(); ; time.Sleep(100 * time.Millisecond) {
+		list, err := a.ListTopics(t.Context(), truncatedTopic)
+		p := list[truncatedTopic].Partitions[0]
+		if p.Leader == leader && len(p.ISR) == inSync {
+			return
+		}
+		if err == nil {
+			_, err = a.ElectLeaders(t.Context(), kadm.ElectPreferredReplica, kadm.TopicsSet{truncatedTopic: {0: {}}})
+		}
+		if time.Since(begun) > timeout {
+			t.Fatalf("got %+v, %v; want leader %d with %d in sync", p, err, leader, inSync)
+		}
+	}
+}
