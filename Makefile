@@ -28,6 +28,8 @@ nightly: ## run the long tests: gigabytes of data, larger clusters and long swee
 	HIGHWATER_NIGHTLY=1 $(GO) test -count=1 -p 1 -timeout 2h -v -run '^TestNightly_' ./server/...
 	$(MAKE) sim SEEDS=1-20000
 	$(MAKE) sim SEEDS=1-20000 PROFILE=clusters
+	$(MAKE) sim SEEDS=1-5000 PROFILE=compaction
+	$(MAKE) sim SEEDS=1-5000 PROFILE=compaction-clusters
 	$(MAKE) mutants fuzz
 
 # System tests that only drive a built binary are excluded: the race detector would not see the broker.

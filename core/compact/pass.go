@@ -24,6 +24,9 @@ type Codec interface {
 // KeyBytes is the memory charged for each key in the key map: 25 bytes in a hash table that has just doubled.
 const KeyBytes = 56
 
+// maxRecentProducers bounds Pass.recent. Further producers may keep more headers than they need.
+const maxRecentProducers = 16384
+
 // Config configures a Pass.
 type Config struct {
 	Codec    Codec // may be nil if no batch is compressed
@@ -76,7 +79,7 @@ func NewPass(cfg Config, r Range) *Pass {
 func (p *Pass) Scan(b record.Batch) error {
 	p.Work += record.HeaderSize
 	if id := b.ProducerID(); id >= 0 {
-		if bases, known := p.recent[id]; known || len(p.recent) < producer.DefaultLimit {
+		if bases, known := p.recent[id]; known || len(p.recent) < maxRecentProducers {
 			bases[copy(bases[:], bases[1:])] = b.BaseOffset()
 			p.recent[id] = bases
 		}

@@ -14,8 +14,8 @@ const (
 var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant structs
 	{
 		Name: "cleanup.policy", Type: event.ConfigTypeList, Default: "delete", Broker: "log.cleanup.policy",
-		Rule: oneOf("compact", "delete"), Supported: []string{"", "delete"}, Reason: "logs are not compacted yet",
-		Doc: "Whether old segments are deleted by retention or compacted by key; empty for unlimited retention.",
+		Rule: oneOf("compact", "delete"),
+		Doc:  "Whether old segments are deleted by retention or compacted by key; empty for unlimited retention.",
 	},
 	{
 		Name: "compression.gzip.level", Type: event.ConfigTypeInt, Default: "-1", Broker: "compression.gzip.level",

@@ -51,7 +51,7 @@ func (s *Shard) followCompaction(p *partition, resp *event.ReplicaResponse, out 
 	switch {
 	case missed:
 		start := max(resp.LogStart, l.Start())
-		if s.resetLog(p, start, p.producerSnapshot(start, maxProducerSnapshot), out) {
+		if s.resetLog(p, start, s.producerSnapshot(p, start, s.store.MaxBatch()), out) {
 			out.Hit("shard/tombstones-missed")
 			s.cleaner.stats.Resets++
 		}

@@ -12,7 +12,7 @@ func (s *Shard) truncateFollower(p *partition, to int64, out *event.Buf) {
 	// Truncating compacted records would not restore those that they displaced.
 	if l := p.log.Log(); to <= l.Start() || to < min(l.Compaction().Rewritten, l.End()) {
 		start := l.Start()
-		s.resetLog(p, start, p.producerSnapshot(start, maxProducerSnapshot), out)
+		s.resetLog(p, start, s.producerSnapshot(p, start, s.store.MaxBatch()), out)
 		return
 	}
 	out.Hit("shard/replica-truncated")
@@ -37,7 +37,8 @@ func (s *Shard) resetLog(p *partition, start int64, snapshot []byte, out *event.
 		p.retryAt = s.now + fetchBackoff
 		return false
 	}
-	if s.store.Full() {
+	if s.store.Full() && len(snapshot) > 0 {
+		s.count.producers.Incomplete++
 		snapshot = nil // the journal reserve is only for entries that free space
 	}
 	out.Hit("shard/replica-reset")

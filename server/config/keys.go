@@ -67,6 +67,9 @@ const (
 	RetentionBytes   = "log.retention.bytes"
 	RollMs           = "log.roll.ms"
 	RollHours        = "log.roll.hours"
+	MaxProducers     = "max.producer.ids.per.partition"
+	ProducerCheck    = "producer.id.expiration.check.interval.ms"
+	ProducerExpiry   = "producer.id.expiration.ms"
 	RetentionCheck   = "log.retention.check.interval.ms"
 
 	CleanerBackoff = "log.cleaner.backoff.ms"
@@ -170,15 +173,24 @@ func Keys() []Key {
 		{Name: RetentionCheck, Type: "milliseconds", Default: "300000", Kafka: RetentionCheck,
 			Doc: "Milliseconds between checks for segments that exceed their retention limits.",
 			set: func(c *Config, v string) error { return parseInt(&c.RetentionCheckMs, v, 1, math.MaxInt64) }},
+		{Name: MaxProducers, Type: "int", Default: "250000",
+			Doc: "Unexpired producer IDs at which a partition rejects new ones. Use one value on all brokers.",
+			set: func(c *Config, v string) error { return parseInt(&c.MaxProducers, v, 1, math.MaxInt32) }},
+		{Name: ProducerCheck, Type: "milliseconds", Default: "600000", Kafka: ProducerCheck,
+			Doc: "Milliseconds between checks for expired producer IDs.",
+			set: func(c *Config, v string) error { return parseInt(&c.ProducerCheckMs, v, 1, math.MaxInt32) }},
+		{Name: ProducerExpiry, Type: "milliseconds", Default: "86400000", Kafka: ProducerExpiry,
+			Doc: "Milliseconds for which an idle producer is remembered. Keep it above delivery.timeout.ms.",
+			set: func(c *Config, v string) error { return parseInt(&c.ProducerExpiryMs, v, 1, math.MaxInt32) }},
 		{Name: CleanerBackoff, Type: "milliseconds", Default: "15000", Kafka: CleanerBackoff,
 			Doc: "Milliseconds that the log cleaner pauses when no log needs compaction.",
 			set: func(c *Config, v string) error { return parseInt(&c.CleanerBackoffMs, v, 0, math.MaxInt64) }},
-		{Name: CleanerBuffer, Type: "int", Default: "134217728", Kafka: CleanerBuffer,
+		{Name: CleanerBuffer, Type: "bytes", Default: "134217728", Kafka: CleanerBuffer,
 			Doc: "Bytes of memory for the log cleaner's key maps, divided among the shards. A key takes 56 bytes.",
-			set: func(c *Config, v string) error { return parseInt(&c.CleanerBufferBytes, v, 1<<16, math.MaxInt64) }},
-		{Name: CleanerRate, Type: "int", Default: "0", Kafka: CleanerRate,
+			set: func(c *Config, v string) error { return parseBytes(&c.CleanerBufferBytes, v, 1<<16, math.MaxInt64) }},
+		{Name: CleanerRate, Type: "bytes", Default: "0", Kafka: CleanerRate,
 			Doc: "Bytes per second that the log cleaner may read and write, divided among the shards. 0 means no limit.",
-			set: func(c *Config, v string) error { return parseInt(&c.CleanerRate, v, 0, math.MaxInt64) }},
+			set: func(c *Config, v string) error { return parseBytes(&c.CleanerRate, v, 0, math.MaxInt64) }},
 		{Name: Shards, Type: "int", Default: "0",
 			Doc: "Number of shards. Each has its own thread and journal and owns a subset of the partitions. 0 " +
 				"keeps the data directory's count or, for a new directory, uses one per CPU, up to 16. After a " +

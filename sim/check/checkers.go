@@ -11,11 +11,13 @@ type Checkers struct {
 	plan        *fault.Plan
 	opt         Options
 	idempotence idempotenceChecker
+	producers   producerStateChecker
 	recovery    recoveryChecker
 	restarts    restartChecker
 	nodes       []nodeCheckers // indexed by node
 	quorum      quorumChecker
 	replicas    replicaChecker
+	compaction  *compactionChecker
 }
 
 // nodeCheckers check the responses of one node. They are per node because metadata reaches nodes at different times.
@@ -30,7 +32,9 @@ type violation struct{ invariant, text string }
 
 // New returns the checkers for one run of p.
 func New(p *fault.Plan, opt Options) *Checkers {
-	return &Checkers{plan: p, opt: opt, nodes: make([]nodeCheckers, p.Header.NodeCount())}
+	return &Checkers{
+		plan: p, opt: opt, nodes: make([]nodeCheckers, p.Header.NodeCount()), compaction: newCompactionChecker(),
+	}
 }
 
 // Hooks returns the hooks that attach the checkers to a world.
@@ -52,6 +56,21 @@ func (c *Checkers) Hooks() world.Hooks {
 			report(w, c.quorum.onStopped(w))
 			report(w, c.replicas.convergence.onStopped(w))
 		}
+	}
+	others := h.OnStepped
+	h.OnStepped = func(w *world.World, node int) {
+		if others != nil {
+			others(w, node)
+		}
+		report(w, c.producers.onStepped(w, node))
+		report(w, c.compaction.onStepped(w, node))
+	}
+	stopped := h.OnStopped
+	h.OnStopped = func(w *world.World) {
+		if stopped != nil {
+			stopped(w)
+		}
+		report(w, c.compaction.onStopped(w))
 	}
 	return h
 }
@@ -104,6 +123,7 @@ func (c *Checkers) onReply(w *world.World, node int, t event.RequestID, req, rep
 	case *event.Fetch:
 		if resp, ok := reply.(*event.FetchReply); ok {
 			report(w, checkFetchSize(req, resp))
+			report(w, c.compaction.onFetch(w, node, req, resp))
 		}
 	}
 }
@@ -124,12 +144,12 @@ func (c *Checkers) onBoot(w *world.World, node int) {
 func (c *Checkers) onRecovered(*world.World, int) { c.restarts.onRecovered() }
 
 func (c *Checkers) onEnd(w *world.World, r *world.Result) {
-	checked, outcomes, failure := r, partitionOutcomes{leaderChanged: c.replicas.convergence.leaderChanges(c.plan)},
-		violation{}
+	checked, failure := c.compaction.fillGaps(r), violation{}
+	outcomes := partitionOutcomes{leaderChanged: c.replicas.convergence.leaderChanges(c.plan)}
 	healed := len(c.nodes) > 1 && r.HaltReason == ""
 	if healed {
 		outcomes.lost, failure = c.quorum.lostPartitions(w)
-		checked = excludeLost(r, outcomes.lost)
+		checked = excludeLost(checked, outcomes.lost)
 	}
 	if failure == (violation{}) {
 		checked, failure = relaxLeaderAcks(checked, outcomes.leaderChanged)

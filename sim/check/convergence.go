@@ -86,6 +86,7 @@ func (c *convergenceChecker) onStopped(w *world.World) violation {
 	}
 	for _, l := range c.logs {
 		first := l.inSync[0]
+		l.start = max(l.start, w.Rewritten(l.tp)) // O55 and O56 cover the compacted part
 		for _, other := range l.inSync[1:] {
 			if d := diffBatches(batchesAfter(batchesUpTo(disks[first][l.tp], l.end), l.start),
 				batchesAfter(batchesUpTo(disks[other][l.tp], l.end), l.start)); d != "" {

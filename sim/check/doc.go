@@ -62,6 +62,13 @@
 //	O38        Topic creations and deletions are linearizable across brokers.
 //	O39        A broker never serves from another broker's disk (sim/world).
 //	O40        If all voters are up and connected, the quorum has a leader within 15 seconds (sim/world).
+//	O43        A replica's producer state equals a replay of its log, apart from producers that were idle for
+//	           long enough to expire (producer_state.go).
+//	O55        Every replica and fetch response of a compacted partition is a subsequence of what its leaders
+//	           appended. O4, O17 and O22 compare bytes only above the compacted part.
+//	O56        After the final shutdown, every replica of a compacted partition gives each key the same latest
+//	           value as the uncompacted history, and has the last record.
+//	O57        A fetch skips only tombstones and records whose key was written again, and has no empty batch.
 //	O2-search  The client history is linearizable: some sequential order of the operations explains it.
 //
 // Checkers never modify the run. They recover copies of disks, so the digest is the same with or without them.

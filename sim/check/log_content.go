@@ -24,6 +24,7 @@ type logContent struct {
 	name       string
 	code       event.Code // the error that stopped the read, if any
 	start, end int64
+	rewritten  int64 // batches below this offset may be compacted
 	batches    []batchID
 }
 
@@ -63,6 +64,9 @@ func (c *content) read(t *trial) {
 // readLog reads a log from its start offset to its high watermark, or up to the first damage.
 func (t *trial) readLog(topic *event.MetadataTopicReply, partition int32) logContent {
 	l := logContent{tp: event.TP{Topic: topic.ID, Partition: partition}, name: topic.Name, end: -1}
+	if held, ok := t.broker.Replica(l.tp); ok {
+		l.rewritten = held.Log.Compaction().Rewritten
+	}
 	if l.start, l.code = t.listOffset(l.tp, event.TimestampEarliest); l.code != event.CodeNone {
 		return l
 	}
@@ -207,7 +211,8 @@ func diffBounds(lower, got, upper *content) string {
 
 // findGap describes the first offset of l that no batch covers, or returns "".
 func (l *logContent) findGap() string {
-	at := l.start
+	l = l.above(l.rewritten)
+	at := max(l.start, l.rewritten)
 	for i := range l.batches {
 		if base := l.batches[i].base; base > at || base < at && i > 0 {
 			break
@@ -230,7 +235,9 @@ func (l *logContent) diffExtension(old *logContent) string {
 		return fmt.Sprintf("%s: expected offsets [%d, %d) to stay or advance, got [%d, %d)",
 			l.label(), old.start, old.end, l.start, l.end)
 	}
-	kept := old.batches
+	rewritten := max(l.rewritten, old.rewritten)
+	l = l.above(rewritten)
+	kept := old.above(rewritten).batches
 	for len(kept) > 0 && kept[0].next <= l.start {
 		kept = kept[1:]
 	}
@@ -260,6 +267,8 @@ func (l *logContent) diffIntactPrefix(lower, upper *logContent) string {
 			l.label(), l.readableEnd(), min(intact, lower.readableEnd()))
 	}
 	for _, ref := range []*logContent{lower, upper} {
+		rewritten := max(l.rewritten, ref.rewritten)
+		l, ref := l.above(rewritten), ref.above(rewritten)
 		for i := range min(len(l.batches), len(ref.batches)) {
 			if l.batches[i] != ref.batches[i] {
 				return fmt.Sprintf("%s: expected %s, got %s", l.label(), ref.batches[i], l.batches[i])
@@ -267,6 +276,16 @@ func (l *logContent) diffIntactPrefix(lower, upper *logContent) string {
 		}
 	}
 	return ""
+}
+
+// above returns l without the batches below offset. Compacted batches differ between recoveries; O55 to O57 cover
+// them.
+func (l *logContent) above(offset int64) *logContent {
+	rest := *l
+	for len(rest.batches) > 0 && rest.batches[0].next <= offset {
+		rest.batches = rest.batches[1:]
+	}
+	return &rest
 }
 
 // readableEnd returns the offset after the last readable batch.

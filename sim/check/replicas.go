@@ -88,8 +88,9 @@ func (r *replicaChecker) checkNode(w *world.World, node int) violation {
 			continue
 		}
 		if got.replica != prev.replica && got.hw < prev.hw &&
-			(mayBeReassigned(w, held.TP) || w.WasCorrupted(node, held.TP) || w.DamagedAt(node, held.TP)) {
-			*prev = view{process: by, tp: held.TP, epoch: prev.epoch} // re-created after reassignment or damage
+			(mayBeReassigned(w, held.TP) || w.WasCorrupted(node, held.TP) || w.DamagedAt(node, held.TP) ||
+				prev.hw < w.Rewritten(held.TP)) {
+			*prev = view{process: by, tp: held.TP, epoch: prev.epoch} // reassigned, damaged or behind compaction
 		}
 		if w.UncleanElected(held.TP) {
 			prev.hw = got.hw // an unclean election reuses offsets
@@ -157,6 +158,9 @@ func (r *replicaChecker) checkPassedMarks(got *view, held *shard.ReplicaView, fr
 			return d.Kept && d.From < s.End && s.Base < d.To
 		}) {
 			continue // the running checksum omits the damaged range
+		}
+		if s.Base < held.Log.Compaction().Rewritten {
+			continue // replicas compact independently; see O55
 		}
 		marks := s.Index.Entries
 		next := sort.Search(len(marks), func(i int) bool { return marks[i].Offset > from })

@@ -97,7 +97,7 @@ func (l *restartChecker) checkLog(got *logContent, prev *recoveredLog) violation
 		}
 	}
 	for _, b := range got.batches {
-		if b.base < prev.end {
+		if b.base < max(prev.end, got.rewritten) {
 			continue
 		}
 		if at := l.seen[b.fingerprint]; at < prev.bootEvent {

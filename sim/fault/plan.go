@@ -48,8 +48,12 @@ type Header struct {
 	SessionIdle event.Time `json:"session_idle_ns,omitempty"`
 	// BadDisk, if not nil, is a node whose disk may suffer any damage. The cluster must still lose no data.
 	BadDisk *int `json:"bad_disk,omitempty"`
+	// ProducerExpiryMs is producer.id.expiration.ms. Zero keeps the default, which no run reaches.
+	ProducerExpiryMs int64 `json:"producer_expiry_ms,omitempty"`
 	// RetentionCheckMs is log.retention.check.interval.ms. Zero disables retention.
 	RetentionCheckMs int64 `json:"retention_check_ms,omitempty"`
+	// Cleaner configures log compaction. Nil means the defaults.
+	Cleaner *Cleaner `json:"cleaner,omitempty"`
 
 	Nodes  int `json:"nodes,omitempty"`  // brokers, all of them quorum voters; 0 means 1
 	Racks  int `json:"racks,omitempty"`  // racks, assigned round-robin; 0 for none
@@ -96,6 +100,8 @@ type Topic struct {
 	// The replication factor and min.insync.replicas. Zero means 1.
 	Replicas  int16 `json:"replicas,omitempty"`
 	MinInsync int32 `json:"min_insync,omitempty"`
+	// Compacted is nil unless the topic is compacted.
+	Compacted *CompactedTopic `json:"compacted,omitempty"`
 }
 
 // MaxPartitions returns the highest partition count that the topic reaches.
@@ -108,6 +114,7 @@ func (t *Topic) RetainsAll() bool { return t.RetentionBytes == 0 && t.RetentionM
 type Client struct {
 	Role       string     `json:"role"` // producer, consumer or admin
 	Idempotent bool       `json:"idempotent,omitempty"`
+	Expires    bool       `json:"expires,omitempty"`   // brokers may forget the producer, so retries are unsafe
 	InFlight   int        `json:"in_flight,omitempty"` // produce requests in flight, at most 5
 	ByID       bool       `json:"by_id,omitempty"`     // use request versions with topic IDs
 	Timeout    event.Time `json:"timeout_ns"`

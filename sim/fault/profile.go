@@ -10,6 +10,7 @@ type Profile struct {
 	Cluster    bool // several brokers in most runs
 	Replicated bool // with Cluster: topics are replicated
 	BadDisk    bool // with Replicated: all damage hits one disk and no data may be lost
+	Compacted  bool // most topics are compacted
 }
 
 // Chance enables a family with probability Num/Den.
@@ -95,7 +96,7 @@ var profiles = []Profile{
 
 // Profiles returns the valid profile names, the default first.
 func Profiles() []string {
-	names := []string{AnySingle, AnyCluster}
+	names := []string{AnySingle, AnyCluster, Compaction, CompactionCluster}
 	for i := range profiles {
 		names = append(names, profiles[i].Name)
 	}
@@ -106,6 +107,9 @@ func Profiles() []string {
 func ProfileOf(seed uint64, name string) (Profile, bool) {
 	if name == "" || name == AnySingle || name == AnyCluster {
 		return drawProfile(seed, name == AnyCluster), true
+	}
+	if name == Compaction || name == CompactionCluster {
+		return drawCompactionProfile(seed, name), true
 	}
 	for i := range profiles {
 		if profiles[i].Name == name {

@@ -16,7 +16,13 @@ import (
 // shutdown that hangs. O18 is visible in Metadata as a leaderless or permanently under-replicated partition.
 var blackBox = []string{
 	"O1", "O2", "O5", "O9", "O11", "O14", "O15", "O18", "O24", "O25", "O26", "O30", "O31", "O32", "O34", "O38", "halt",
-	"liveness", "protocol",
+	"liveness", "protocol", "O55", "O56", "O57",
+}
+
+// producerStateMutants are also killed by O43. A client sees wrong producer state only if that replica becomes leader
+// before the producer's next five batches, and producers that can expire do not retry.
+var producerStateMutants = []mutant.ID{
+	mutant.ActiveProducerExpires, mutant.SnapshotUntruncated, mutant.SnapshotNotReplayed,
 }
 
 // cannotTrigger reports whether plan p lacks the faults that mutant c needs. Some mutants need disk damage (one
@@ -26,6 +32,8 @@ func cannotTrigger(c mutant.ID, p *fault.Plan) bool {
 	switch c {
 	case mutant.DiscardBelowDurable, mutant.CopyIgnored:
 		return p.Header.Label != fault.LabelDetect
+	case mutant.ActiveProducerExpires:
+		return p.Header.ProducerExpiryMs == 0
 	case mutant.ChunkUnregistered:
 		return !slices.ContainsFunc(p.Faults, func(f fault.Fault) bool {
 			return f.Do == fault.DoDeleteFile && f.Where == fault.InJournal && !f.Metadata
@@ -52,6 +60,10 @@ func profileOf(c mutant.ID) string {
 		return "crash"
 	case mutant.CopyIgnored:
 		return "disk"
+	case mutant.CompactSkipsDirty, mutant.CompactDropsLast, mutant.CompactRemovesEarly:
+		return fault.Compaction
+	case mutant.CompactMissesTombstones:
+		return fault.CompactionCluster
 	case mutant.LostAtRoll:
 		return "full"
 	}
@@ -126,7 +138,8 @@ func (o *Outcome) sweep(c *Config, next uint64) (found *fault.Plan, err error) {
 			}
 			switch {
 			case r.Verdict == world.VerdictOK:
-			case o.Mutant.IsVariant() || slices.Contains(blackBox, r.Checker):
+			case o.Mutant.IsVariant() || slices.Contains(blackBox, r.Checker) ||
+				r.Checker == "O43" && slices.Contains(producerStateMutants, o.Mutant):
 				found = r.PlanWithVerdict(p)
 				done.Store(true)
 			case o.Internal == "":

@@ -148,6 +148,13 @@ func topicConfigs(t *fault.Topic) (list []kmsg.CreateTopicsRequestTopicConfig) {
 	add("retention.bytes", t.RetentionBytes)
 	add("retention.ms", t.RetentionMs)
 	add("min.insync.replicas", int64(t.MinInsync))
+	if c := t.Compacted; c != nil {
+		list = append(list, kmsg.CreateTopicsRequestTopicConfig{Name: "cleanup.policy", Value: &c.Policy},
+			kmsg.CreateTopicsRequestTopicConfig{Name: "min.cleanable.dirty.ratio", Value: &c.DirtyRatio})
+		add("min.compaction.lag.ms", c.MinLagMs)
+		add("max.compaction.lag.ms", c.MaxLagMs)
+		add("delete.retention.ms", c.DeleteRetentionMs)
+	}
 	return list
 }
 

@@ -57,6 +57,9 @@ func Generate(h *fault.Header, size Size) []fault.Op {
 			ops = g.addAdminOps(ops)
 		}
 	}
+	if h.Cleaner != nil {
+		spreadForCompaction(h, ops)
+	}
 	if h.Replicated() {
 		drawReplication(h, ops)
 		ops = addReassignments(h, ops)

@@ -189,6 +189,10 @@ func (p *producer) newBatch(c *Client, m Moment, plan *fault.Op, s partitionRef)
 	}
 	op.PID, op.Epoch, op.Sequence = id.pid, id.epoch, id.sequence
 	b := &batch{op: op, plan: plan, partitionRef: s, number: number, startedAt: m.Now}
+	if c.topics[s.topic].Compacted != nil {
+		b.bytes = keyedBatch(id, c.wallMs+int64(m.Now/event.Millisecond), op.Values, plan.Bytes)
+		return b
+	}
 	b.bytes = appendBatch(nil, id, c.wallMs+int64(m.Now/event.Millisecond), op.Values, plan.Bytes)
 	return b
 }
@@ -289,7 +293,7 @@ func (p *producer) handleNoResponse(c *Client, b *batch) {
 	b.inDoubt = true
 	if !c.spec.Idempotent {
 		p.close(b)
-	} else if b.op.Attempts >= maxAttempts {
+	} else if b.op.Attempts >= maxAttempts || c.spec.Expires {
 		p.abandonID()
 	}
 }
@@ -345,6 +349,8 @@ func (p *producer) retry(c *Client, m Moment, b *batch) {
 	switch {
 	case !c.spec.Idempotent && b.inDoubt:
 		p.close(b)
+	case c.spec.Expires && b.inDoubt:
+		p.abandonID()
 	case b.op.Attempts >= maxAttempts || persistent && b.op.Attempts >= maxAttemptsPersistent:
 		p.failBatch(m, b)
 		if c.spec.Idempotent {

@@ -72,13 +72,13 @@ func (w *World) targetPartition(topic int) (tp event.TP, inSync []event.NodeID, 
 }
 
 // affectedOffsets returns the records that n must fetch again if the block is damaged. For a segment these are the
-// batches near the block. For a journal frame it is the whole log, which is then copied again.
+// batches near the block. For a journal frame or a compacted log it is the whole log, which is copied again.
 func (n *node) affectedOffsets(tp event.TP, at blockRef) offsetRange {
 	held, _ := n.w.Replica(event.NodeID(n.id), tp)
 	if held.Log == nil {
 		return offsetRange{0, math.MaxInt64} // the log end offset is unknown
 	}
-	if at.file.Kind != event.FileSegment {
+	if at.file.Kind != event.FileSegment || held.Replica.Assignment().Limits.Compacted {
 		return offsetRange{0, held.Log.End()}
 	}
 	near := event.BlockSize + n.w.plan.Header.Store.IndexInterval
@@ -171,7 +171,8 @@ func (n *node) unrepairedSegment() string {
 			continue
 		}
 		for _, s := range held.Log.Segments() {
-			if _, bad := n.scanSegment(d.at.file, held.Log.Start()); bad && s.Base == d.at.file.Base {
+			if _, bad := n.scanSegment(d.at.file, held.Log.Start()); bad && s.Base == d.at.file.Base &&
+				s.Revision == d.at.file.Revision {
 				return d.at.file.Path()
 			}
 		}

@@ -31,7 +31,7 @@ func (w *World) checkReply(n *node, t event.RequestID, request, reply event.Body
 			continue
 		}
 		p, a := &req.Partitions[i], &resp.Partitions[i]
-		if a.BaseOffset+int64(record.Batch(p.Batch).Count()) <= a.LogStart {
+		if a.BaseOffset+int64(record.Batch(p.Batch).Count()) <= a.LogStart || w.wasCompacted(n, p, a.BaseOffset) {
 			continue
 		}
 		bytes := p.Batch[stampedBytes:]

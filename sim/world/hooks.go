@@ -23,7 +23,7 @@ type Hooks struct {
 	OnRecovered func(w *World, node int)
 	// OnHealed is called when a cluster's metadata and replicas have converged, just before shutdown.
 	OnHealed func(w *World)
-	// OnStopped is called when all nodes of a cluster have shut down cleanly.
+	// OnStopped is called when all nodes have shut down cleanly.
 	OnStopped func(w *World)
 	// OnEnd is called after the final reads, with the complete history, unless the run has already failed.
 	OnEnd func(w *World, r *Result)

@@ -47,7 +47,7 @@ func (w *World) advancePhase() {
 		}
 	case phaseStop:
 		if w.allNodes(func(n *node) bool { return n.halted == event.HaltClean }) {
-			if w.hooks.OnStopped != nil && len(w.nodes) > 1 {
+			if w.hooks.OnStopped != nil {
 				w.hooks.OnStopped(w)
 			}
 			w.powerCycle()

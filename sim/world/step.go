@@ -38,6 +38,7 @@ func (c *worker) apply(ev *event.Event) bool {
 		}
 	}
 	w.collectProbes()
+	n.noteRewritten()
 	if w.hooks.OnStepped != nil {
 		w.hooks.OnStepped(w, n.id)
 	}

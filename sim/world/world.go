@@ -63,6 +63,8 @@ type World struct {
 	damage         *Damage           // damage to data with no second copy on its disk; nil if none
 	uncleanElected map[event.TP]bool // nil until startUncleanElections has run
 
+	rewritten map[event.TP]int64 // see Rewritten; never iterated
+
 	buf        event.Buf
 	bytes      []byte           // scratch buffer for network reads
 	done       event.Event      // scratch event for disk completions
@@ -97,6 +99,7 @@ func newWorld(plan *fault.Plan, opt Options) *World {
 	w.buf.Probing = opt.Probes
 	w.result = Result{Seed: h.Seed, Label: h.Label, Verdict: VerdictOK}
 	w.deletesData = plan.DeletesData()
+	w.rewritten = map[event.TP]int64{}
 	w.createNodes()
 	ops := make([][]fault.Op, len(h.Clients))
 	for _, op := range plan.Ops {
