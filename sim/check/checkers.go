@@ -144,12 +144,13 @@ func (c *Checkers) onBoot(w *world.World, node int) {
 func (c *Checkers) onRecovered(*world.World, int) { c.restarts.onRecovered() }
 
 func (c *Checkers) onEnd(w *world.World, r *world.Result) {
-	checked, failure := c.compaction.fillGaps(r), violation{}
-	outcomes := partitionOutcomes{leaderChanged: c.replicas.convergence.leaderChanges(c.plan)}
+	c.compaction.fillGaps(r.History)
+	checked, outcomes, failure := r, partitionOutcomes{leaderChanged: c.replicas.convergence.leaderChanges(c.plan)},
+		violation{}
 	healed := len(c.nodes) > 1 && r.HaltReason == ""
 	if healed {
 		outcomes.lost, failure = c.quorum.lostPartitions(w)
-		checked = excludeLost(checked, outcomes.lost)
+		checked = excludeLost(r, outcomes.lost)
 	}
 	if failure == (violation{}) {
 		checked, failure = relaxLeaderAcks(checked, outcomes.leaderChanged)

@@ -258,28 +258,15 @@ func (c *compactionChecker) checkReplica(h *keyedHistory, l *log.Log, data []byt
 	return violation{}
 }
 
-// fillGaps returns r with the records that compaction removed put back into its fetches, so that the history checkers
+// fillGaps puts the records that compaction removed back into the fetches of a history, so that the history checkers
 // apply unchanged. onFetch has checked that they were removable.
-func (c *compactionChecker) fillGaps(r *world.Result) *world.Result {
-	if len(c.partitions) == 0 {
-		return r
-	}
-	filled := *r
-	filled.History = slices.Clone(r.History)
-	for i, op := range r.History {
+func (c *compactionChecker) fillGaps(ops []*history.Op) {
+	for _, op := range ops {
 		h := c.partitions[c.byID[partitionKey{op.TopicID, op.Partition}]]
-		if h == nil || op.Kind != history.Fetch {
-			continue
-		}
-		whole, next := *op, op.Offset
-		whole.Records = nil
-		for _, got := range op.Records {
-			for ; next < got.Offset && h.served[next] != nil; next++ {
-				whole.Records = append(whole.Records, history.Record{Offset: next, Value: h.served[next].value})
+		for i := range op.Records {
+			if r := &op.Records[i]; r.Value == workload.Removed && h != nil && h.served[r.Offset] != nil {
+				r.Value = h.served[r.Offset].value
 			}
-			whole.Records, next = append(whole.Records, got), got.Offset+1
 		}
-		filled.History[i] = &whole
 	}
-	return &filled
 }

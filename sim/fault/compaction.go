@@ -42,7 +42,7 @@ func drawCompactionProfile(seed uint64, name string) Profile {
 // drawCompaction makes all topics but the third compacted, with limits that give many passes in a short run.
 func drawCompaction(h *Header, s *Seq) {
 	h.Cleaner = &Cleaner{
-		BackoffMs: Pick[int64](s, 5, 20, 50), MapBytes: Pick[int64](s, 1<<10, 4<<10, 1<<20),
+		BackoffMs: Pick[int64](s, 10, 20, 50), MapBytes: Pick[int64](s, 1<<10, 4<<10, 1<<20),
 		Rate: Pick[int64](s, 0, 0, 4<<20),
 	}
 	if h.NodeCount() > 1 {

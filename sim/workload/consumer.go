@@ -246,10 +246,10 @@ func (r *consumer) handlePartition(c *Client, m Moment, x fetchPart, part *kmsg.
 	}
 	r.redirected = false
 	if c.topics[x.topic].Compacted != nil {
-		op.Records, *position = parseKeyedBatches(part.RecordBatches, op.Offset)
-		return
+		op.Records = parseKeyedBatches(part.RecordBatches, op.Offset)
+	} else {
+		op.Records = parseBatches(nil, part.RecordBatches, op.Offset)
 	}
-	op.Records = parseBatches(nil, part.RecordBatches, op.Offset)
 	if n := len(op.Records); n > 0 {
 		*position = op.Records[n-1].Offset + 1
 	} else if len(part.RecordBatches) > 0 {

@@ -61,10 +61,18 @@ func KeyedValue(r *record.Record) history.Value {
 	return v
 }
 
-// parseKeyedBatches is parseBatches for a compacted topic. It also returns the offset to fetch next.
-func parseKeyedBatches(p []byte, from int64) (records []history.Record, next int64) {
+// Removed is the value that a fetch records for an offset that the response skipped. No client produces it.
+var Removed = history.NewValue(0, 1<<39)
+
+// parseKeyedBatches is parseBatches for a compacted topic.
+func parseKeyedBatches(p []byte, from int64) (records []history.Record) {
+	skipTo := func(offset int64) {
+		for ; from < offset; from++ {
+			records = append(records, history.Record{Offset: from, Value: Removed})
+		}
+	}
 	codec := kafka.NewCodec(kafka.Limits{})
-	for next = from; len(p) > 0; {
+	for len(p) > 0 {
 		b, rest, err := record.Parse(p)
 		if err == nil {
 			err = record.Verify(b)
@@ -76,17 +84,20 @@ func parseKeyedBatches(p []byte, from int64) (records []history.Record, next int
 		if err == nil {
 			err = b.WalkStored(data, func(r *record.Record) error {
 				if offset := b.BaseOffset() + int64(r.Index); offset >= from {
+					skipTo(offset)
 					records = append(records, history.Record{Offset: offset, Value: KeyedValue(r)})
+					from++
 				}
 				return nil
 			})
 		}
 		if err != nil {
-			return append(records, history.Record{Offset: next, Value: history.Foreign}), next + 1
+			return append(records, history.Record{Offset: from, Value: history.Foreign})
 		}
-		p, next = rest, b.NextOffset()
+		skipTo(b.NextOffset())
+		p = rest
 	}
-	return records, next
+	return records
 }
 
 // spreadForCompaction lengthens the pauses of a run with compacted topics, so that passes overlap with the clients,
