@@ -192,6 +192,7 @@ func (r *derivedRebuild) replay(base, pos int64, reason string, out *event.Buf) 
 		return
 	}
 	c := r.reader.newCursor(r.p, base, pos)
+	c.yields = true // a checkpoint may be waiting for the truncated file
 	c.visit = func(b record.Batch, _, _ int64) bool {
 		if b.NextOffset() > r.from {
 			r.state.Apply(b)

@@ -14,6 +14,7 @@ type logReader struct {
 	disk     *diskIO
 	parts    *partitionSet
 	segments interface {
+		advance(out *event.Buf)
 		enqueue(p *Partition)
 	}
 	indexes interface {

@@ -28,6 +28,7 @@ type cursor struct {
 	singleSegment bool          // stop at the end of the segment
 	diskEnd       int64         // if not 0, bypass the tail and read the file up to here
 	tries         int           // failed attempts of the current read
+	yields        bool          // between reads, start the file operations that wait for readers
 	narrow        bool          // a large read failed, so read from one mark to the next
 	memory        *event.Buffer // backs the batch being visited; nil if garbage collected
 	visit         func(b record.Batch, base, pos int64) (more bool)
@@ -149,6 +150,9 @@ func (c *cursor) read(f *segmentFile, out *event.Buf) {
 	s.disk.readInto(memory.Bytes, file, c.pos, disk, func(data []byte, reason string, out *event.Buf) {
 		defer out.Drop(memory)
 		s.unpin(c.p, f)
+		if c.yields && s.state == Ready {
+			s.segments.advance(out)
+		}
 		if c.p.deleted || c.isOutdated() || c.p.file(f.base) != f {
 			c.done(c, cursorInvalidated, out)
 			return
