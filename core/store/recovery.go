@@ -350,6 +350,6 @@ func (p *Partition) adoptSegment(g *log.Segment) {
 }
 
 // hasDir reports whether the scan found a partition directory or tombstone for tp.
-func (o *recovery) hasDir(kind event.FileKind, tp event.TP) bool {
-	return slices.ContainsFunc(o.dirs, func(f event.FileInfo) bool { return f.File.Kind == kind && f.File.TP() == tp })
+func (r *recovery) hasDir(kind event.FileKind, tp event.TP) bool {
+	return slices.ContainsFunc(r.dirs, func(f event.FileInfo) bool { return f.File.Kind == kind && f.File.TP() == tp })
 }

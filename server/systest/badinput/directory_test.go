@@ -254,7 +254,8 @@ func TestMissingShardDirectory(t *testing.T) {
 			half := filepath.Join(t.TempDir(), "half")
 			copyTree(t, data, half)
 			remove(t, filepath.Join(half, lost))
-			expectRejectedUnchanged(t, half, "there is no "+lost, "Restore this broker's "+lost+" directory")
+			expectRejectedUnchanged(t, half, "directory "+lost+" is missing",
+				"Restore this broker's "+lost+" directory")
 		})
 	}
 	expectStart(t, data) // detects the shard count

@@ -127,7 +127,7 @@ func (b *consumeBench) consume(ctx context.Context) (*load.Report, *load.Verifie
 		return nil, nil, b.explain(err)
 	}
 	opts := &load.ConsumeOptions{Consumers: b.consumers, Verify: b.verify, Repeat: b.from == "memory", Ends: ends}
-	run, err := b.runner.newConsumers(ctx, opts)
+	run, err := b.newConsumers(ctx, opts)
 	if err != nil {
 		return nil, nil, b.explain(err)
 	}

@@ -70,7 +70,7 @@ func (b *e2eBench) run(ctx context.Context) (*load.Report, *load.Verifier, error
 		return nil, nil, err
 	}
 	opts := &load.ConsumeOptions{Consumers: b.consumers, Follow: true, Ends: map[int32]int64{}}
-	readers, err := b.runner.newConsumers(ctx, opts)
+	readers, err := b.newConsumers(ctx, opts)
 	if err != nil {
 		return nil, nil, b.explain(err)
 	}
