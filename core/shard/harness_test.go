@@ -25,6 +25,7 @@ type harness struct {
 	node             event.NodeID
 	cfg              store.Config
 	producers        ProducerConfig
+	cleaner          CleanerConfig
 	s                *Shard
 	disk             *fakeDisk
 	out              event.Buf
@@ -73,6 +74,7 @@ func (r *harness) boot() {
 	r.epoch++
 	r.s = New(Config{
 		Node: r.node, Lag: 2 * event.Second, Store: r.cfg, RetentionCheck: event.Second, Producers: r.producers,
+		Cleaner: r.cleaner,
 	})
 	r.step(event.Event{Kind: event.KindStart})
 	r.drainIO()

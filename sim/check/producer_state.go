@@ -19,8 +19,9 @@ import (
 // A leader epoch and an offset identify a batch. The checker records each batch as its leader appends it, and can
 // then reconstruct any replica's log from that replica's epochs, without reading a disk.
 type producerStateChecker struct {
-	batches map[batchKey]appendedBatch // never iterated
-	logs    map[*log.Log]*observedLog  // never iterated
+	batches   map[batchKey]appendedBatch // never iterated
+	logs      map[*log.Log]*observedLog  // never iterated
+	committed map[event.TP]int64         // highest high watermark of compacted logs; never iterated
 }
 
 type batchKey struct {
@@ -42,6 +43,7 @@ type observedLog struct {
 func (c *producerStateChecker) onStepped(w *world.World, node int) violation {
 	if c.logs == nil {
 		c.batches, c.logs = map[batchKey]appendedBatch{}, map[*log.Log]*observedLog{}
+		c.committed = map[event.TP]int64{}
 	}
 	for held := range w.Replicas(node) {
 		seen := c.logs[held.Log]
@@ -54,7 +56,7 @@ func (c *producerStateChecker) onStepped(w *world.World, node int) violation {
 		}
 		seen.end = held.Log.End()
 		table := held.Producers()
-		if held.Rebuilding || len(held.Damage) > 0 || held.Log.Compaction().Rewritten > held.Log.End() ||
+		if held.Rebuilding || len(held.Damage) > 0 || c.isCopyingCompacted(&held) ||
 			seen.generation == held.Log.Generation() && seen.producers == table.Len() {
 			continue
 		}
@@ -65,6 +67,16 @@ func (c *producerStateChecker) onStepped(w *world.World, node int) violation {
 		}
 	}
 	return violation{}
+}
+
+// isCopyingCompacted reports whether a compacted replica lacks committed batches. These may be the reason that its
+// source removed a producer's earlier ones. Such a replica cannot be elected.
+func (c *producerStateChecker) isCopyingCompacted(held *shard.ReplicaView) bool {
+	if held.Log.Compaction().Rewritten == 0 {
+		return false
+	}
+	c.committed[held.TP] = max(c.committed[held.TP], held.Replica.HighWatermark())
+	return held.Log.End() < c.committed[held.TP]
 }
 
 // expirableBefore returns the time before which a batch must have been appended for its producer to have expired. It
