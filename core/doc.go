@@ -6,6 +6,7 @@
 //	record  quorum  timer         record batches, majority arithmetic, deadlines
 //	log  journal                  per-partition log state, the write-ahead log
 //	producer  wait                idempotent producer state, request purgatory
+//	compact                       log compaction decisions
 //	store                         journal, segments, checkpoints and hard state on disk
 //	replica  raft  metadata       partition replication, the metadata quorum, the metadata image
 //	shard  metalog                the partitions of one worker, the stored metadata log

@@ -102,7 +102,7 @@ func TestCreateTopics_Responses(t *testing.T) {
 		},
 		"unsupported configuration": {
 			event.CreateTopic{Name: "a", Partitions: 1, Replicas: 1,
-				Configs: config("cleanup.policy", "compact")}, event.CodeInvalidConfig, "not supported yet", -1, -1,
+				Configs: config("compression.type", "gzip")}, event.CodeInvalidConfig, "not supported yet", -1, -1,
 		},
 		"configuration twice": {
 			event.CreateTopic{Name: "a", Partitions: 1, Replicas: 1,

@@ -93,8 +93,8 @@ func TestApply_RejectsInvalidRecords(t *testing.T) {
 		"non-numeric retention": &ConfigRecord{
 			Type: event.ResourceTopic, Name: "a", Key: "retention.ms", Value: "7d",
 		},
-		"unsupported compaction": &ConfigRecord{
-			Type: event.ResourceTopic, Name: "a", Key: "cleanup.policy", Value: "compact",
+		"unsupported compression": &ConfigRecord{
+			Type: event.ResourceTopic, Name: "a", Key: "compression.type", Value: "gzip",
 		},
 		"non-numeric default":          &ConfigRecord{Type: event.ResourceBroker, Key: "log.retention.ms", Value: "7d"},
 		"negative feature level":       &FeatureLevelRecord{Name: "f", Level: -1},

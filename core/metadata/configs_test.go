@@ -54,8 +54,8 @@ func TestParseTopicConfig(t *testing.T) {
 		{"segment.bytes", "4294967296", "whole number of 32 bits"},
 		{"segment.bytes", "100", "at least 4096"},
 		{"cleanup.policy", "delete", ""},
-		{"cleanup.policy", "compact", "not supported yet"},
-		{"cleanup.policy", "compact,delete", "not supported yet"},
+		{"cleanup.policy", "compact", ""},
+		{"cleanup.policy", "compact,delete", ""},
 		{"cleanup.policy", "burn", "one of compact, delete"},
 		{"compression.type", "producer", ""},
 		{"compression.type", "zstd", "not supported yet"},
@@ -94,7 +94,7 @@ func TestSettings_RejectInvalidValues(t *testing.T) {
 	for _, c := range []struct{ key, value, want string }{
 		{"num.partitions", "0", "at least 1"},
 		{"num.partition", "1", "did you mean num.partitions?"},
-		{"log.cleanup.policy", "compact", "not supported yet"},
+		{"compression.type", "gzip", "not supported yet"},
 	} {
 		if _, err := NewSettings([]event.ConfigEntry{{Key: c.key, Value: c.value}}, 0); err == nil ||
 			!strings.Contains(err.Error(), c.want) {
@@ -187,4 +187,12 @@ func TestLimits_FollowTopicThenBrokerThenDefault(t *testing.T) {
 	if got := tight.Limits(nil).MaxMessageBytes; got != 5000 {
 		t.Errorf("got MaxMessageBytes %d, want the store's limit 5000", got)
 	}
+}
+
+func TestPermille(t *testing.T) {
+for ratio, want := range map[string]int64{"0": 0, "1": 1000, "0.5": 500, "1e-2": 10, "0.1239": 123} {
+if got := permille(ratio); got != want {
+t.Errorf("permille(%s) = %d, want %d", ratio, got, want)
+}
+}
 }

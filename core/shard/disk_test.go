@@ -12,6 +12,8 @@ import (
 type fakeDisk struct {
 	files  map[event.File][]byte
 	broken bool // fail every write
+
+noSpaceToCompact bool // writes to compacted segments find the disk full
 }
 
 func newFakeDisk() *fakeDisk { return &fakeDisk{files: map[event.File][]byte{}} }
@@ -73,7 +75,9 @@ func (d *fakeDisk) write(e *event.Effect) event.Status {
 		return event.StatusNotFound
 	case d.broken:
 		return event.StatusIOError
-	case e.Offset%event.BlockSize != 0 || e.Length%event.BlockSize != 0:
+	case d.noSpaceToCompact && e.File.Revision > 0:
+return event.StatusNoSpace
+case e.Offset%event.BlockSize != 0 || e.Length%event.BlockSize != 0:
 		panic("write is not aligned: " + e.File.Path())
 	}
 	if end := int(e.Offset + e.Length); len(p) < end {

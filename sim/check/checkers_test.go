@@ -31,7 +31,11 @@ func seedCount(n uint64) uint64 {
 func TestRun_EveryProfilePasses(t *testing.T) {
 	for _, profile := range fault.Profiles() {
 		t.Run(profile, func(t *testing.T) {
-			for seed := range seedCount(10) {
+			seeds := seedCount(10)
+if profile == fault.Compaction || profile == fault.CompactionCluster {
+seeds = min(seeds, 4) // these runs are several times longer
+}
+for seed := range seeds {
 				r := Run(plan(t, seed, profile), world.Options{}, Options{SearchWindows: true, Recovery: true})
 				if r.Verdict != world.VerdictOK || r.Text != "" {
 					t.Errorf("%s: %s", r.Line(), r.Text)

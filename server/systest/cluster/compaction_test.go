@@ -50,8 +50,11 @@ const compactedName = "table"
 func runCompaction(t *testing.T, perCodec, keys, segmentBytes int) {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
-	args := []string{"--set", "log.cleaner.backoff.ms=50", "--set", "auto.leader.rebalance.enable=false"}
-	brokers := process.Cluster(t, binary, process.DataDirs(t, 3), process.Direct, args...)
+	config := filepath.Join(t.TempDir(), "broker.properties")
+if err := os.WriteFile(config, []byte("log.cleaner.backoff.ms=50\n"), 0o600); err != nil {
+t.Fatal(err)
+}
+	brokers := process.Cluster(t, binary, process.DataDirs(t, 3), process.Direct, "--config", config)
 	c := &compactedTopic{t: t, ctx: ctx, want: map[string]int64{}}
 	for _, b := range brokers {
 		c.seeds = append(c.seeds, b.Address)

@@ -1,0 +1,91 @@
+package shard
+
+import (
+	"bytes"
+	"fmt"
+	"math"
+	"strings"
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/record"
+)
+
+// newCompactedCluster returns nodes with the compacted topic 1, led by node 1. Its 40 batches of 1 KB write each of
+// 20 keys twice. The first pass starts within a second.
+func newCompactedCluster(t *testing.T, nodes int, rate int64) *cluster {
+	c := newCluster(t, nodes)
+	for _, r := range c.nodes {
+		r.cleaner = CleanerConfig{Backoff: event.Second, MapBytes: 1 << 20, Rate: rate}
+		r.limits.Compacted, r.limits.Compaction = true, event.CompactionPolicy{DeleteRetentionMs: math.MaxInt64}
+		r.cfg.MaxReadBytes, r.cfg.ScrubPeriod, r.cfg.ScrubRate = 8<<10, event.Second, 1<<30
+		c.boot(r)
+	}
+	c.lead(1, 1)
+	c.run(10 * event.Millisecond)
+	for i := range 40 {
+		w := record.NewBuilder()
+		w.Add(1000, fmt.Append(nil, i%20), make([]byte, 1000))
+		c.node(1).produce(1, uint64(i+1), -1, w.Build(), 1)
+		c.collect(c.node(1))
+		c.run(event.Millisecond)
+	}
+	return c
+}
+
+// segmentFiles returns the contents of all segment files. They alias the disk.
+func (r *harness) segmentFiles() (list [][]byte) {
+	for _, f := range r.disk.list() {
+		if f.Kind == event.FileSegment {
+			list = append(list, r.disk.files[f])
+		}
+	}
+	return list
+}
+
+func TestCleaner_FullDisk(t *testing.T) {
+	c := newCompactedCluster(t, 1, 0)
+	r := c.node(1)
+	r.disk.noSpaceToCompact = true
+	c.run(2 * event.Second)
+	if s := r.s.Stats(); s.Cleaner.Passes != 0 || !strings.Contains(s.Cleaner.LastFailure, "disk is full") ||
+		s.Store.Full || len(r.segmentFiles()) != 1 {
+		t.Fatalf("%d segment files and %+v, want only the original, and a writable store", len(r.segmentFiles()), s)
+	}
+	r.disk.noSpaceToCompact = false
+	c.run(4 * event.Second)
+	if s := r.s.Stats().Cleaner; s.Passes != 1 || s.RecordsRemoved != 20 || len(r.segmentFiles()) != 1 {
+		t.Errorf("with free space: %d segment files and %+v, want 1, and 20 records removed", len(r.segmentFiles()), s)
+	}
+}
+
+func TestCleaner_Throttled(t *testing.T) {
+	const rate, burst = 10_000, 16 << 10
+	c := newCompactedCluster(t, 1, rate)
+	for second := uint64(1); c.node(1).s.Stats().Cleaner.Passes == 0; second++ {
+		c.run(event.Second)
+		if s := c.node(1).s.Stats().Cleaner; s.BytesRead+s.BytesWritten > second*rate+burst || second > 13 {
+			t.Fatalf("after %d seconds at %d bytes per second: %+v", second, rate, s)
+		}
+	}
+}
+
+// A compacted segment is patched if the leader has the same batches, and copied again otherwise.
+func TestCleaner_CorruptionIsRepaired(t *testing.T) {
+	for _, differs := range []bool{false, true} {
+		c := newCompactedCluster(t, 2, 0)
+		c.node(1).disk.noSpaceToCompact = differs
+		c.run(4 * event.Second)
+		r := c.node(2)
+		want := bytes.Clone(r.segmentFiles()[0])
+		r.segmentFiles()[0][500] ^= 1
+		c.run(3 * event.Second)
+		c.topics[0].isr = []event.NodeID{1} // the controller also starts a new epoch when a follower resigns
+		c.lead(1, 1)
+		c.run(8 * event.Second)
+		if s := r.s.Stats(); s.Repaired.Total != 1 || r.probes["shard/repair-full-copy"] != differs ||
+			!bytes.Equal(bytes.Join(r.segmentFiles(), nil), want) {
+			t.Errorf("leader differs: %t: the segment was not restored; repairs: %+v", differs, s.Repaired)
+		}
+	}
+}
