@@ -8,12 +8,13 @@ CUTS     ?= 100
 ROUNDS   ?= 10
 FS       ?= ext4 xfs
 KILLS    ?= 50
+PLANS    ?= sim/regress/testdata/mutants
 
 .DEFAULT_GOAL := help
-.PHONY: help build run test race lint fmt sim mutants determinism powercut damage diskfull failover torture bench fuzz clean
+.PHONY: help build run test race lint fmt sim mutants regress-refresh determinism powercut damage diskfull failover torture bench fuzz clean
 
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "  make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 build: ## build a static binary, bin/highwater
 	CGO_ENABLED=0 $(GO) build -trimpath -o $(BIN) ./cmd/highwater
@@ -42,8 +43,12 @@ sim: build ## run simulations (SEEDS=1-1000; PROFILE=clusters for multiple broke
 
 mutants: ## check that every mutant is killed and every correct variant passes (VARIANTS=500 seeds each)
 	CGO_ENABLED=0 $(GO) build -trimpath -tags mutants -o $(BIN)-mutants ./cmd/highwater
-	$(GO) test -count=1 -tags mutants -run Mutant ./core/... ./sim/regress ./sim/world
-	$(BIN)-mutants sim mutants $(if $(VARIANTS),--variant-seeds $(VARIANTS))
+	$(GO) test -count=1 -tags mutants -run Mutant ./core/... ./sim/world
+	$(BIN)-mutants sim mutants --plans "$(PLANS)" $(if $(VARIANTS),--variant-seeds $(VARIANTS))
+
+regress-refresh: ## rewrite the regression plans that no longer reach their bug or kill their mutant (ONLY=name)
+	$(GO) test -count=1 -timeout 1h -tags mutants -run '/$(ONLY)' ./sim/regress -refresh
+	@git status --short sim/regress/testdata
 
 determinism: build ## check that SEEDS give equal digests under different CPU, GC and race detector settings
 	$(GO) build -race -o $(BIN)-race ./cmd/highwater

@@ -116,6 +116,9 @@ func (s *Shard) applyFollowerPosition(f *session, st *event.ReplicaState, out *e
 		return
 	}
 	if isPatchRequest(st) { // a repair request reports no progress
+		if st.Offset < p.log.Log().Start() {
+			out.Hit("shard/repair-below-log-start")
+		}
 		s.cachePosition(f, p, st)
 		return
 	}

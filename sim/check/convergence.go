@@ -50,6 +50,11 @@ func maxLogStart(w *world.World, tp event.TP, nodes []event.NodeID) (start int64
 		held, _ := w.Replica(n, tp)
 		start = max(start, held.Log.Start())
 	}
+	if _, p := w.Image(0).Partition(tp); p != nil {
+		if leader, ok := w.Replica(p.Leader, tp); ok && leader.Log.Start() < start {
+			w.Hit("check/follower-starts-above-leader")
+		}
+	}
 	return start
 }
 

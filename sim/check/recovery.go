@@ -30,7 +30,11 @@ func (r *recoveryChecker) check(w *world.World, node int) (*content, violation) 
 		disk: clone, config: func(seed uint64) broker.Config { return w.Config(node, seed) },
 		wall: h.WallMs, damage: w.Damage(), seed: rand.Mix3(h.Seed, rand.Label("recovery"), r.boots),
 	}
-	return b.check()
+	c, v := b.check()
+	if b.haltCleared {
+		w.Hit("check/halt-cleared-by-power-loss")
+	}
+	return c, v
 }
 
 // recoveryHarness runs the trial recoveries for one boot.
@@ -41,6 +45,8 @@ type recoveryHarness struct {
 	damage *world.Damage // unrepairable damage that recovery may report
 	seed   uint64
 	trials uint64
+
+	haltCleared bool // a power loss changed the outcome of a recovery that had halted
 }
 
 // newTrial returns a broker on d with its own random IDs. Every trial but the first completes disk operations in
@@ -88,6 +94,7 @@ func (b *recoveryHarness) check() (*content, violation) {
 		c, violated := b.recoverDisk(again.disk)
 		difference := diffContent(first, c)
 		if again.disk == powerLost && first.halted != "" {
+			b.haltCleared = difference != ""
 			difference = "" // nothing was synced before the halt, so its cause may be gone
 		}
 		if f := b.evaluate(again.name, c, violated, difference); f != (violation{}) {

@@ -44,6 +44,8 @@ type Header struct {
 	WallMs       int64    `json:"wall_ms"`            // wall time at the start, in Unix milliseconds
 	Skews        []int64  `json:"skews_ms,omitempty"` // wall clock error by node, in milliseconds
 	VoterChanges bool     `json:"revotes,omitempty"`  // admins remove and add voters; disables disk wipes
+	// Witness is the probe that shows that a regression plan has reached its bug. It does not affect the run.
+	Witness string `json:"witness,omitempty"`
 	// SessionIdle is how long a fetch session must be idle before it can be evicted. Zero means the broker's default.
 	SessionIdle event.Time `json:"session_idle_ns,omitempty"`
 	// BadDisk, if not nil, is a node whose disk may suffer any damage. The cluster must still lose no data.

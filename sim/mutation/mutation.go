@@ -62,6 +62,9 @@ func profileOf(c mutant.ID) string {
 // their whole budget, so it is divided by this factor.
 const clusterCostFactor = 5
 
+// savedVariations is how many variations of a saved plan are tried.
+const savedVariations = 200
+
 // Config configures the test of a mutant.
 type Config struct {
 	From    uint64 // the first seed
@@ -70,6 +73,8 @@ type Config struct {
 	Profile string // "" selects a suitable profile for each mutant
 	Run     sweep.Run
 	Enable  func(mutant.ID)
+	// Saved, if not nil, is a plan that once killed the mutant. It and its variations are tried before any seed.
+	Saved *fault.Plan
 	// Continue, if not nil, is called before each seed. Returning false stops the test.
 	Continue func() bool
 }
@@ -79,6 +84,7 @@ type Outcome struct {
 	Mutant           mutant.ID
 	Killer           *fault.Plan   // includes the verdict; nil if the mutant survived
 	Seeds            int           // seeds run with the mutant, including the one that killed it
+	Variations       int           // variations of the saved plan that were run; the first is the plan itself
 	Internal         string        // first core assertion or white-box checker to fail before the kill
 	BaselineFailures []*fault.Plan // plans that also fail without the mutant
 }
@@ -92,6 +98,9 @@ func Run(bug mutant.ID, c Config) (Outcome, error) {
 			c.Seeds /= clusterCostFactor
 		}
 	}
+	if c.Saved != nil && out.trySaved(&c) {
+		return out, nil
+	}
 	for next := c.From; out.Seeds < c.Seeds; {
 		c.Enable(bug)
 		found, err := out.sweep(&c, next)
@@ -99,15 +108,37 @@ func Run(bug mutant.ID, c Config) (Outcome, error) {
 		if err != nil || found == nil {
 			return out, err
 		}
-		r := c.Run(found)
-		if r.Verdict == world.VerdictOK {
-			out.Killer = found
+		if out.confirm(&c, found) {
 			return out, nil
 		}
-		out.BaselineFailures = append(out.BaselineFailures, r.PlanWithVerdict(found))
 		next = found.Header.Seed + 1
 	}
 	return out, nil
+}
+
+// confirm reruns a failing plan without the mutant, and reports whether the mutant caused the failure.
+func (o *Outcome) confirm(c *Config, p *fault.Plan) bool {
+	if r := c.Run(p); r.Verdict != world.VerdictOK {
+		o.BaselineFailures = append(o.BaselineFailures, r.PlanWithVerdict(p))
+		return false
+	}
+	o.Killer = p
+	return true
+}
+
+// trySaved reports whether the saved plan or one of its variations kills the mutant.
+func (o *Outcome) trySaved(c *Config) bool {
+	for o.Variations < savedVariations && (c.Continue == nil || c.Continue()) {
+		p := c.Saved.Nearby(o.Variations)
+		o.Variations++
+		c.Enable(o.Mutant)
+		r := c.Run(p)
+		c.Enable(mutant.None)
+		if slices.Contains(blackBox, r.Checker) {
+			return o.confirm(c, r.PlanWithVerdict(p))
+		}
+	}
+	return false
 }
 
 // sweep runs seeds starting at next and returns the first plan that kills the mutant, or nil.
@@ -146,9 +177,14 @@ func (o *Outcome) String() string {
 	case o.Mutant.IsVariant():
 		return fmt.Sprintf("%-26s FALSE ALARM from %s seed=%d: %s",
 			o.Mutant, o.Killer.Verdict.Checker, o.Killer.Header.Seed, o.Killer.Verdict.Text)
+	case o.Killer != nil && o.Seeds == 0:
+		return fmt.Sprintf("%-26s killed by %-4s saved plan, runs=%d", o.Mutant, o.Killer.Verdict.Checker, o.Variations)
 	case o.Killer != nil:
 		s = fmt.Sprintf("%-26s killed by %-4s seeds=%d seed=%d",
 			o.Mutant, o.Killer.Verdict.Checker, o.Seeds, o.Killer.Header.Seed)
+	}
+	if o.Variations > 0 {
+		s += " (saved plan is stale: run make regress-refresh)"
 	}
 	if o.Internal != "" {
 		s += " first detected internally by " + o.Internal

@@ -105,3 +105,30 @@ func TestRun_SkipsSeedsWithoutDamage(t *testing.T) {
 		t.Error(&out, err)
 	}
 }
+
+func TestRun_TriesSavedPlanBeforeSeeds(t *testing.T) {
+	saved := &fault.Plan{Header: fault.Header{Seed: 500}}
+	n := 1
+	for saved.Nearby(n).Header.Seed == 500 {
+		n++
+	}
+	type failures = map[uint64]string
+	for _, tc := range []struct {
+		name                        string
+		sim                         fakeSim
+		variations, seeds, baseline int
+	}{
+		{"exact", fakeSim{withMutant: failures{500: "O1", 3: "O1"}}, 1, 0, 0},
+		{"variation", fakeSim{withMutant: failures{saved.Nearby(n).Header.Seed: "O1"}}, n + 1, 0, 0},
+		{"internal failure only", fakeSim{withMutant: failures{500: "J-7", 3: "O1"}}, savedVariations, 3, 0},
+		{"baseline failure", fakeSim{always: failures{500: "O1"}, withMutant: failures{3: "O1"}}, 1, 3, 1},
+	} {
+		c := tc.sim.config(10)
+		c.Saved = saved
+		out, err := Run(mutant.AckBeforeFlush, c)
+		if err != nil || out.Killer == nil || out.Variations != tc.variations || out.Seeds != tc.seeds ||
+			len(out.BaselineFailures) != tc.baseline {
+			t.Errorf("%s: got %+v, %v", tc.name, out, err)
+		}
+	}
+}

@@ -52,7 +52,7 @@ func scanProbes(t *testing.T, dirs ...string) (names, dynamic []string) {
 		}
 	}
 	slices.Sort(names)
-	return slices.Compact(names), dynamic
+	return slices.Compact(names), slices.Compact(dynamic)
 }
 
 func TestNames_MatchSource(t *testing.T) {

@@ -1,9 +1,9 @@
-// Package regress replays minimized plans that once failed, and plans that kill mutants.
+// Package regress replays plans that once failed, and plans that kill mutants.
 //
-//	testdata/bugs/NAME.plan      a fixed bug: every fault must fire and the run must pass
+//	testdata/bugs/NAME.plan      a fixed bug: the run must pass and hit the probe that the header names as its witness
 //	testdata/open/NAME.plan      an open bug: must fail with the recorded checker; move it to bugs once fixed
 //	testdata/mutants/NAME.plan   must kill mutant NAME with the "mutants" build tag, and pass without it
 //
-// A bug plan whose faults no longer fire tests nothing, so it fails as stale. Record it again, or delete it and
-// explain why.
+// Most changes to the broker shift a plan's schedule, so the tests also try variations of it (fault.Plan.Nearby).
+// `make regress-refresh` searches longer and rewrites the plans. See docs/testing/regression-plans.md.
 package regress

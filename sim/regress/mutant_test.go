@@ -3,26 +3,71 @@
 package regress
 
 import (
+	"path/filepath"
+	"runtime"
 	"testing"
 
 	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/sim/check"
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/mutation"
+	"github.com/highwater-log/highwater/sim/shrink"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
-func skipped(dir string) bool { return dir == "mutants" }
+const (
+	refreshSeeds = 4000 // as in `sim mutants`
+	cheapSeeds   = 20   // a mutant that a sweep kills this soon needs no plan
+	shrinkRuns   = 40   // enough to drop most irrelevant faults
+)
 
-// Each mutant that has a plan must fail the checker recorded in that plan.
+// A mutant's plan, or a variation of it, must kill it. With -refresh, a sweep replaces the plans that do not, and
+// adds plans for mutants that take many seeds to kill.
 func TestMutants_AreKilledByTheirPlans(t *testing.T) {
-	defer mutant.Enable(mutant.None)
-	kept := readPlans(t, "mutants")
-	for c := mutant.None + 1; c < mutant.Count; c++ {
-		p := kept[c.String()]
-		if p == nil {
+	plans := readPlans(t, "mutants")
+	for bug := mutant.None + 1; bug < mutant.Count; bug++ {
+		c := mutation.Config{
+			From: 1, Jobs: runtime.GOMAXPROCS(0), Run: check.Sampled, Enable: mutant.Enable, Saved: plans[bug.String()],
+		}
+		if *refresh {
+			c.Seeds = refreshSeeds
+		} else if c.Saved == nil {
 			continue
 		}
-		mutant.Enable(c)
-		if r := run(p); r.Verdict == world.VerdictOK || r.Checker != p.Verdict.Checker {
-			t.Errorf("%s: %s %s, want a violation of %s", c, r.Line(), r.Text, p.Verdict.Checker)
-		}
+		t.Run(bug.String(), func(t *testing.T) {
+			out, err := mutation.Run(bug, c)
+			if len(out.BaselineFailures) > 0 {
+				failWithPlan(t, out.BaselineFailures[0])
+			}
+			if err != nil || out.Killer == nil {
+				t.Fatal(&out, err)
+			}
+			t.Log(&out)
+			if !*refresh || out.Variations <= 1 && out.Seeds <= cheapSeeds {
+				return
+			}
+			p := out.Killer
+			if out.Seeds > 0 {
+				p = shrinkKiller(t, bug, p)
+			}
+			writePlan(t, filepath.Join("testdata", "mutants", bug.String()+".plan"), p)
+		})
 	}
+}
+
+func shrinkKiller(t *testing.T, bug mutant.ID, p *fault.Plan) *fault.Plan {
+	runs := 0
+	mutant.Enable(bug)
+	small, _, err := shrink.Shrink(p, func(q *fault.Plan) fault.Verdict {
+		runs++
+		return *check.Sampled(q).PlanWithVerdict(q).Verdict
+	}, func() bool { return runs < shrinkRuns })
+	mutant.Enable(mutant.None)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r := run(small); r.Verdict != world.VerdictOK {
+		failWithPlan(t, r.PlanWithVerdict(small))
+	}
+	return small
 }

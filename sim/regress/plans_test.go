@@ -1,14 +1,27 @@
 package regress
 
 import (
+	"bytes"
+	"flag"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/sim/check"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/probe"
 	"github.com/highwater-log/highwater/sim/world"
+)
+
+var refresh = flag.Bool("refresh", false, "search longer for witnesses, and rewrite the plans that lost theirs")
+
+// Search limits for one plan, in runs.
+const (
+	testVariations    = 60
+	refreshVariations = 600
 )
 
 // readPlans returns the plans in a testdata directory, by name.
@@ -35,7 +48,7 @@ func readPlans(t *testing.T, dir string) map[string]*fault.Plan {
 }
 
 func run(p *fault.Plan) *world.Result {
-	return check.Run(p, world.Options{}, check.Options{SearchWindows: true, Recovery: true})
+	return check.Run(p, world.Options{Probes: true}, check.Options{SearchWindows: true, Recovery: true})
 }
 
 // Plans of open bugs must keep failing the same checker, so that the list stays accurate.
@@ -48,22 +61,88 @@ func TestPlans_OpenBugsFail(t *testing.T) {
 	}
 }
 
-// Plans of fixed bugs must pass, as must mutant plans when no mutant is enabled.
-func TestPlans_Pass(t *testing.T) {
-	for _, dir := range []string{"bugs", "mutants"} {
-		for name, p := range readPlans(t, dir) {
-			if skipped(dir) {
-				continue
-			}
-			t.Run(dir+"/"+name, func(t *testing.T) {
-				r := run(p)
-				if r.Verdict != world.VerdictOK {
-					t.Fatalf("%s: %s", r.Line(), r.Text)
-				}
-				if dir == "bugs" && len(r.Stale) > 0 {
-					t.Errorf("plan is stale: faults %v no longer fire; record it again or delete it", r.Stale)
-				}
-			})
+func writePlan(t *testing.T, path string, p *fault.Plan) {
+	t.Helper()
+	var b bytes.Buffer
+	if err := fault.Write(&b, p); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(path, b.Bytes(), 0o644); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// failWithPlan fails the test and keeps p, which has a failing verdict, for replay.
+func failWithPlan(t *testing.T, p *fault.Plan) {
+	t.Helper()
+	path := filepath.Join(os.TempDir(), "highwater-"+filepath.Base(t.Name())+".plan")
+	writePlan(t, path, p)
+	t.Fatalf("%s: %s\nto reproduce: highwater sim replay %s", p.Verdict.Checker, p.Verdict.Text, path)
+}
+
+// findWitness returns the number of the first variation of p that hits its witness. Every run must pass.
+func findWitness(t *testing.T, p *fault.Plan, limit int) (n int, ok bool) {
+	t.Helper()
+	for n := range limit {
+		q := p.Nearby(n)
+		r := run(q)
+		if r.Verdict != world.VerdictOK {
+			failWithPlan(t, r.PlanWithVerdict(q))
 		}
+		if slices.Contains(r.Probes, p.Header.Witness) {
+			return n, true
+		}
+	}
+	return 0, false
+}
+
+// The plan of a fixed bug, or a variation of it, must reach the bug's situation and pass.
+func TestPlans_ReachTheirBugs(t *testing.T) {
+	limit, remedy := testVariations, "run make regress-refresh"
+	if *refresh {
+		limit, remedy = refreshVariations, "check that the probe is still reachable, or write a focused test instead"
+	}
+	for name, p := range readPlans(t, "bugs") {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			if !slices.Contains(probe.Names, p.Header.Witness) {
+				t.Fatalf("witness %q is not a probe: name one on the branch that fixed the bug", p.Header.Witness)
+			}
+			n, ok := findWitness(t, p, limit)
+			if !ok {
+				t.Fatalf("none of %d variations hits %s: %s", limit, p.Header.Witness, remedy)
+			}
+			t.Logf("variation %d hits %s", n, p.Header.Witness)
+			if *refresh && n > 0 {
+				q := p.Nearby(n)
+				q.Verdict = p.Verdict // describes the original failure
+				writePlan(t, filepath.Join("testdata", "bugs", name+".plan"), q)
+			}
+		})
+	}
+}
+
+// A probe that an idle broker hits says nothing about a bug.
+func TestPlans_IdleRunsMissTheWitness(t *testing.T) {
+	for name, p := range readPlans(t, "bugs") {
+		r := world.Run(&fault.Plan{Header: p.Header}, world.Options{Probes: true})
+		if slices.Contains(r.Probes, p.Header.Witness) {
+			t.Errorf("%s: %s is hit without any operation or fault; use a more specific probe", name, p.Header.Witness)
+		}
+	}
+}
+
+func TestPlans_PassWithoutTheirMutant(t *testing.T) {
+	plans := readPlans(t, "mutants")
+	for bug := mutant.None + 1; bug < mutant.Count; bug++ {
+		if p := plans[bug.String()]; p != nil {
+			if r := run(p); r.Verdict != world.VerdictOK {
+				t.Errorf("%s: %s: %s", bug, r.Line(), r.Text)
+			}
+		}
+		delete(plans, bug.String())
+	}
+	for name := range plans {
+		t.Errorf("%s.plan is not named after a mutant that the simulator must kill", name)
 	}
 }

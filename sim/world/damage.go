@@ -168,6 +168,9 @@ func (n *node) pickSlot(f *fault.Fault, kind event.FileKind, try uint64) (blockR
 		}
 		if without.LosePower(disk.Crash{}); survives { // the other slot may not be durable yet
 			survives = store.Examine(readControlFiles(without, file.Store)).Refusal == nil
+			if !survives && f.Copies <= 1 {
+				n.w.hit("world/only-durable-slot-spared")
+			}
 		}
 		if f.Copies > 1 || survives {
 			return at, true

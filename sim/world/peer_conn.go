@@ -182,6 +182,9 @@ func (pc *peerConn) onDialDone(l *link) {
 	} else {
 		pc.link = l
 		if pc.client.Connected(); pc.unresponsive() { // the peer became unreachable after accepting
+			if !l.open {
+				pc.n.w.hit("world/peer-gone-during-connect")
+			}
 			pc.scheduleTCPTimeout()
 		}
 	}

@@ -27,8 +27,14 @@ func (w *World) checkConverged() bool {
 	if lag == "" {
 		return true
 	}
+	if w.pausesEnd > w.now+catchUpDeadline {
+		w.hit("world/pause-outlasts-catch-up")
+	}
 	late := w.now > w.quietSince+catchUpDeadline
 	if w.quietSince == 0 || w.now < w.pausesEnd || late && w.totalFlushed() > w.lastFlushed {
+		if late && w.quietSince != 0 && w.now >= w.pausesEnd {
+			w.hit("world/slow-catch-up")
+		}
 		w.quietSince, w.lastFlushed = w.now, w.totalFlushed()
 	} else if late {
 		w.Fail("O18",
@@ -123,6 +129,7 @@ func (w *World) describeDamagedLag(tp event.TP, p *metadata.Partition) string {
 	}
 	leader, _ := w.Replica(p.Leader, tp)
 	if _, code := leader.Replica.LatestOffset(); code != event.CodeNone {
+		w.hit("world/final-read-awaits-damaged-leader")
 		return fmt.Sprintf("has leader %d, which does not know the high watermark yet", p.Leader)
 	}
 	return ""

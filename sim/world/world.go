@@ -284,6 +284,9 @@ func (w *World) collectProbes() {
 	}
 }
 
+// Hit records a probe on behalf of a checker.
+func (w *World) Hit(name string) { w.hit(name) }
+
 // hit records a simulator probe, as event.Buf.Hit does for the core.
 func (w *World) hit(name string) {
 	if w.buf.Probing && !w.probesSeen[name] {

@@ -3,8 +3,11 @@
 package simtool
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"math/rand/v2"
+	"path/filepath"
 	"runtime"
 	"strconv"
 	"strings"
@@ -40,6 +43,7 @@ type mutationRun struct {
 	mutation.Config
 	only     string
 	variants int // seeds per variant
+	plans    string
 	keep     string
 	shrink   bool
 
@@ -75,6 +79,7 @@ for new seeds.`,
 	cmd.Flags().IntVar(&h.variants, "variant-seeds", 500, "number of seeds that each variant must pass")
 	cmd.Flags().StringVar(&from, "from", "1", "first seed, or random")
 	cmd.Flags().StringVar(&h.Profile, "profile", "", "fault profile: "+strings.Join(fault.Profiles(), ", "))
+	cmd.Flags().StringVar(&h.plans, "plans", "", "try the mutant's saved plan in this directory before any seed")
 	cmd.Flags().StringVar(&h.keep, "keep", "", "write the plans that kill mutants to this directory")
 	cmd.Flags().BoolVar(&h.shrink, "shrink", false, "with --keep: shrink the plans first")
 	return cmd
@@ -119,7 +124,15 @@ func (m *mutationRun) runOne(cmd *cobra.Command, bug mutant.ID) error {
 	}
 	m.ran = true
 	cpu := cpuTime()
-	out, err := mutation.Run(bug, m.Config)
+	cfg := m.Config
+	if m.plans != "" {
+		saved, err := readPlan(filepath.Join(m.plans, bug.String()+".plan"))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		cfg.Saved = saved
+	}
+	out, err := mutation.Run(bug, cfg)
 	if err != nil {
 		return cli.Usagef("sim mutants: %w", err)
 	}

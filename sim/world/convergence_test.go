@@ -1,0 +1,125 @@
+package world
+
+import (
+	"bytes"
+	"slices"
+	"testing"
+
+	"github.com/highwater-log/highwater/core/broker"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/sim/fault"
+)
+
+// withoutOps returns a fault-free plan of three brokers and no client operations.
+func withoutOps(t *testing.T) *fault.Plan {
+	for seed := uint64(1); ; seed++ {
+		if p := plan(t, seed, "quorum-calm"); p.Header.NodeCount() == 3 {
+			return &fault.Plan{Header: p.Header}
+		}
+	}
+}
+
+// A round trip may take longer than the interval at which new brokers look for each other.
+func TestRun_BootstrapsOverSlowNetwork(t *testing.T) {
+	p := withoutOps(t)
+	p.Header.PeerNet.Min, p.Header.PeerNet.Tail = 60*event.Millisecond, 0
+	if r := Run(p, Options{}); r.Verdict != VerdictOK {
+		t.Errorf("%s: %s", r.Line(), r.Text)
+	}
+}
+
+func TestHeal_LimitsStartWhenPausesEnd(t *testing.T) {
+	p := plan(t, 1, "calm")
+	w := newWorld(p, Options{})
+	w.nodes[0].boot()
+	w.nodes[0].workers[0].pausedUntil = 2 * settleTime
+	w.enterPhase(phaseHeal)
+	w.heal()
+	w.now = 2*settleTime - 1
+	if w.advancePhase(); w.failed {
+		t.Fatalf("the run failed during the pause: %s", w.result.Text)
+	}
+	w.now += settleTime + 1
+	if w.advancePhase(); !w.failed {
+		t.Error("the limit does not apply after the pause")
+	}
+}
+
+func TestHeal_ExpeditesSlowDiskOperations(t *testing.T) {
+	w := newWorld(plan(t, 1, "calm"), Options{})
+	w.schedule(item{at: 2 * settleTime, kind: dueIO, node: w.nodes[0]})
+	for w.heal(); w.queue.len() > 0; {
+		if x := w.queue.pop(); x.kind == dueIO && x.at > x.node.maxIOLatency() {
+			t.Errorf("an operation completes at %d, want at most %d", x.at, x.node.maxIOLatency())
+		}
+	}
+}
+
+func TestMayLose_CorruptionCountsOnlyAfterWipe(t *testing.T) {
+	w := &World{plan: &fault.Plan{Header: fault.Header{Topics: []fault.Topic{{Name: "a", Replicas: 3, MinInsync: 2}}}}}
+	topic, p := &metadata.Topic{Name: "a"}, &metadata.Partition{Replicas: []event.NodeID{0, 1, 2}}
+	wiped, corrupt := &node{wiped: true}, &node{corruptions: []corruption{{}}}
+	for i, tc := range []struct {
+		nodes []*node
+		want  bool
+	}{{[]*node{wiped, {}, {}}, false}, {[]*node{corrupt, corrupt, {}}, false}, {[]*node{wiped, corrupt, {}}, true}} {
+		if w.nodes = tc.nodes; w.MayLose(topic, p) != tc.want {
+			t.Errorf("case %d: want %v", i, tc.want)
+		}
+	}
+}
+
+// A multi-partition response can acknowledge a batch whose topic was deleted while the response waited.
+func TestIsDurable_AfterTopicDeletion(t *testing.T) {
+	for do, want := range map[string]bool{"delete-topic": true, "produce": false} {
+		w := newWorld(&fault.Plan{Header: fault.Header{Clients: []fault.Client{{Role: fault.Admin}}},
+			Ops: []fault.Op{{Do: do}}}, Options{})
+		block := bytes.Repeat([]byte("an acknowledged batch"), 200)[:event.BlockSize]
+		f := event.File{Kind: event.FileHardState, Store: event.MetadataManager}
+		for i, e := range []event.Effect{
+			{Op: event.OpCreateFile, File: f},
+			{Op: event.OpWriteFile, File: f, Data: block, Length: event.BlockSize, Durable: true},
+			{Op: event.OpRemoveFile, File: f},
+			{Op: event.OpSyncDir, File: f.Dir()},
+		} {
+			e.IO = event.IOID(i + 1)
+			w.Disk(0).Submit(&e)
+			w.Disk(0).Complete(e.IO, &event.Event{})
+		}
+		if got := w.isDurable(w.Disk(0), block[:80]); got != want {
+			t.Errorf("plan with %s: got %v, want %v", do, got, want)
+		}
+	}
+}
+
+// Resharding shuts down the metadata store, which a full disk can prevent.
+func TestHalt_FullDiskDuringReshardRestarts(t *testing.T) {
+	for _, resharding := range []bool{false, true} {
+		w := newWorld(plan(t, 1, "calm"), Options{})
+		n := w.nodes[0]
+		n.boot()
+		if n.noSpace = true; resharding {
+			n.reshard = &broker.Reshard{}
+		}
+		if n.halt(&event.Effect{Op: event.OpHalt, Halt: event.HaltDisk}); w.failed == resharding {
+			t.Errorf("resharding=%v: got failed=%v", resharding, w.failed)
+		}
+	}
+}
+
+// A scrubber that never rests must not use up the events of a phase.
+func TestScrub_LeavesEventBudget(t *testing.T) {
+	p := plan(t, 1, "calm")
+	p.Header.Shards, p.Header.ShardCounts, p.Header.Store.ScrubPeriod = 1, nil, event.Millisecond
+	p.Header.Disk = fault.DiskTime{Read: 10_000, Write: 10_000, Flush: 100_000}
+	p.Ops[len(p.Ops)-1].Pause = 10 * event.Second
+	r := Run(p, Options{Probes: true})
+	if r.Verdict != VerdictOK || !slices.Contains(r.Probes, "store/scrub-ended-a-round") {
+		t.Fatalf("want a passing run that scrubs, got %s %s", r.Line(), r.Text)
+	}
+	p.Header.Store.ScrubPeriod = 0
+	if n := (r.Events - Run(p, Options{}).Events) * uint64(settleTime) / uint64(r.Simulated); n > settleEvents {
+		t.Errorf("scrubbing for a whole phase would take %d events, want at most %d", n, settleEvents)
+	}
+}
