@@ -15,7 +15,7 @@ func TestPropose_UnfitLastMemberOffersLeadership(t *testing.T) {
 			Leader: 1, Replicas: []event.NodeID{1, 2}, ISR: []event.NodeID{1}, ELR: []event.NodeID{2},
 		}, 0)
 		r.unfit = unfit
-		if p, ok := r.Propose(2 * event.Second); ok != unfit || len(p.ISR) > 0 {
+		if p, ok := r.ProposeISRChange(2 * event.Second); ok != unfit || len(p.ISR) > 0 {
 			t.Errorf("unfit=%v: got proposal %+v, %v", unfit, p, ok)
 		}
 	}
