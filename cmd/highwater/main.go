@@ -38,9 +38,11 @@ simulator.`,
 		Example: `  highwater serve                                    one durable node on 127.0.0.1:9092
   echo hello | highwater produce greetings           append a line
   highwater consume greetings                        read the topic up to its end`,
+		Version:       readBuild().String(),
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	}
+	root.SetVersionTemplate("{{.Version}}\n")
 	cli.OnlySubcommands(root)
 	root.SetFlagErrorFunc(cli.FlagError)
 	root.AddCommand(

@@ -89,3 +89,10 @@ func TestVersionAndConfig_PrintJSON(t *testing.T) {
 		t.Errorf("config explain: exit %d, %d keys: %v", code, len(keys), err)
 	}
 }
+
+func TestVersionFlag_MatchesCommand(t *testing.T) {
+	_, want, _ := runCommand("version")
+	if code, got, _ := runCommand("--version"); code != cli.ExitOK || got != want {
+		t.Errorf("exit %d, %q; want %q", code, got, want)
+	}
+}

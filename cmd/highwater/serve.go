@@ -107,6 +107,10 @@ func serve(cmd *cobra.Command, c config.Config) error {
 	tuneGC()
 	log := newLogger(cmd.ErrOrStderr(), &c)
 	slog.SetDefault(log) // for code that is not given a logger
+	if len(c.IgnoredEnv) > 0 {
+		log.Warn("ignoring environment variables that are not settings: see 'highwater config explain'",
+			"names", c.IgnoredEnv)
+	}
 	o, err := startMonitoring(&c, log)
 	if err != nil {
 		return err

@@ -32,8 +32,7 @@ type heldResponse struct {
 	offset int64
 }
 
-// submit queues a local request for the active controller. A request with a zero timeout is still attempted, although
-// the router responds to it immediately.
+// submit queues a local request for the active controller.
 func (mm *metadataManager) submit(from event.Machine, t event.RequestID, req event.Request) {
 	d := req.Descriptor()
 	timeout := min(cmp.Or(d.ControllerTimeout, d.Timeout, event.DefaultTimeout), event.DefaultTimeout)

@@ -37,8 +37,7 @@ func (c *Controller) decideEachPartition(im *metadata.Image, names []event.Parti
 		var changes []metadata.Record
 		t, p, rej := partitionNamed(im, q)
 		if at, _ := slices.BinarySearchFunc(sorted, q, compareNames); at+1 < len(sorted) && sorted[at+1] == q {
-			rej = reject(event.CodeInvalidRequest, "Partition %d of topic %q is named more than once in the request.",
-				q.Partition, q.Name)
+			rej = reject(event.CodeInvalidRequest, "The partition is named more than once in the request.")
 		}
 		if rej == nil {
 			changes, rej = check(i, t, p)
@@ -68,15 +67,16 @@ func partitionResult(q event.PartitionNamed, rej *rejection) event.PartitionResu
 	return d
 }
 
-// partitionNamed looks up a partition by topic name and index.
+// partitionNamed looks up q. Its errors omit the topic name: a request holds a name of up to 32 KiB once, and the
+// response would repeat it for every partition.
 func partitionNamed(im *metadata.Image, q event.PartitionNamed) (*metadata.Topic, *metadata.Partition, *rejection) {
 	t := im.TopicNamed(q.Name)
 	if t == nil {
-		return nil, nil, reject(event.CodeUnknownTopicOrPartition, "Topic %q does not exist.", q.Name)
+		return nil, nil, reject(event.CodeUnknownTopicOrPartition, "The topic does not exist.")
 	}
 	p := t.Partition(q.Partition)
 	if p == nil {
-		return nil, nil, reject(event.CodeUnknownTopicOrPartition, "Topic %q has no partition %d.", q.Name, q.Partition)
+		return nil, nil, reject(event.CodeUnknownTopicOrPartition, "The topic has no partition %d.", q.Partition)
 	}
 	return t, p, nil
 }

@@ -162,7 +162,7 @@ type ShardFoundEpochEnds struct {
 
 // ShardDeleteRecords carries one shard's part of a DeleteRecords request.
 type ShardDeleteRecords struct {
-	Deadline Time // when unfinished items fail with CodeRequestTimedOut
+	Deadline Time // when items that wait for followers fail with CodeRequestTimedOut
 	Index    []int
 	TP       []TP
 	Items    []DeleteRecordsPartition

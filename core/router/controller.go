@@ -11,7 +11,14 @@ type controllerWait struct {
 // sendToController passes req to the metadata manager, which responds once the result is committed and visible
 // throughout this broker (K-3).
 func (rt *Router) sendToController(now event.Time, t event.RequestID, req event.Request, out *event.Buf) {
-	rt.purgatory.Park(t, now+req.Descriptor().Timeout, &controllerWait{requestID: t, req: req.(event.Rejectable)})
+	timeout := req.Descriptor().Timeout
+	if timeout == 0 { // Kafka's controller also drops a request whose deadline has already passed
+		out.Reply(t, req.(event.Rejectable).ErrorReply(event.Failure{
+			Code: event.CodeRequestTimedOut, Reason: "The request's timeout is not positive, so nothing was changed.",
+		}))
+		return
+	}
+	rt.purgatory.Park(t, now+timeout, &controllerWait{requestID: t, req: req.(event.Rejectable)})
 	out.SendMachine(event.MetadataManager, t, req)
 }
 

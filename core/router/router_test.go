@@ -693,6 +693,17 @@ func TestAdmin_RelaysResponseOrTimesOut(t *testing.T) {
 	}
 }
 
+func TestAdmin_ExpiredRequestChangesNothing(t *testing.T) {
+	s := ready(t)
+	for _, timeout := range []int32{0, -1} {
+		id := s.request(&event.DeleteTopics{TimeoutMs: timeout, Topics: []event.MetadataTopic{{Name: "a"}}})
+		s.expectNoMessages()
+		if r := s.reply[id].(*event.DeleteTopicsReply); r.Topics[0].Code != event.CodeRequestTimedOut {
+			t.Errorf("timeout %d: got %+v, want REQUEST_TIMED_OUT", timeout, r)
+		}
+	}
+}
+
 func TestDescribeConfigs(t *testing.T) {
 	s := ready(t)
 	requestID := s.request(&event.DescribeConfigs{Resources: []event.ConfigResource{

@@ -14,8 +14,9 @@ type pendingTrim struct {
 	key       uint64 // key in Shard.deadlines and Shard.trims
 	tps       []event.TP
 	items     []event.DeleteRecordsPartition
-	next      int // first item not yet attempted
-	remaining int // items without a result
+	next      int  // first item not yet attempted
+	remaining int  // items without a result
+	overdue   bool // the request's timeout has passed, and localWriteGrace is running
 	response  event.ShardDeletedRecords
 }
 
@@ -51,7 +52,7 @@ func (s *Shard) onDeleteRecords(ev *event.Event, m *event.ShardDeleteRecords, ou
 // tryTrim processes the items of w in order until the journal is full. It reports whether it reached the end.
 func (s *Shard) tryTrim(w *pendingTrim, out *event.Buf) bool {
 	for ; w.next < len(w.items); w.next++ {
-		if !s.trimItem(w, w.next, out) {
+		if w.response.Results[w.next].Code == codePending && !s.trimItem(w, w.next, out) {
 			return false
 		}
 	}

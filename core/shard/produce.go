@@ -21,6 +21,7 @@ type pendingProduce struct {
 	next      int  // first item not yet attempted
 	remaining int  // items without a result
 	closed    bool // the response was sent, or the client disconnected
+	overdue   bool // the request's timeout has passed, and localWriteGrace is running
 	// response is filled in as items complete. Incomplete items have the code codePending.
 	response event.ShardProduced
 }
@@ -88,7 +89,7 @@ func (s *Shard) onProduce(ev *event.Event, m *event.ShardProduce, out *event.Buf
 // tryProduce processes the items of w in order until one must wait. It reports whether it reached the end.
 func (s *Shard) tryProduce(w *pendingProduce, out *event.Buf) bool {
 	for ; w.next < len(w.response.Items); w.next++ {
-		if !s.produceItem(w, w.next, out) {
+		if w.response.Results[w.next].Code == codePending && !s.produceItem(w, w.next, out) {
 			return false
 		}
 	}
@@ -227,37 +228,6 @@ func (s *Shard) completeProduceItem(w *pendingProduce, i int, r event.ProducePar
 func (s *Shard) closeProduce(w *pendingProduce) {
 	w.closed = true
 	s.produces.Cancel(w.key)
-}
-
-// expireRequests times out overdue DeleteRecords and produce requests. A batch that was appended may still commit
-// later, so the error codes are those that mean an unknown outcome.
-func (s *Shard) expireRequests(out *event.Buf) {
-	for key, due := s.deadlines.Pop(s.now); due; key, due = s.deadlines.Pop(s.now) {
-		out.Hit("shard/trim-timed-out")
-		s.failTrim(s.trims[key], event.CodeRequestTimedOut, out)
-	}
-	for {
-		w, due := s.produces.Pop(s.now)
-		if !due {
-			return
-		}
-		out.Hit("shard/produce-timed-out")
-		s.removeBlockedProduce(w)
-		tried := w.next
-		w.next = len(w.response.Items)
-		for i := range w.response.Items {
-			if w.response.Results[i].Code != codePending {
-				continue
-			}
-			r := errorReply(event.CodeRequestTimedOut, "timed out waiting for flush or replication")
-			if p := s.partitions[w.response.Items[i].TP]; i >= tried {
-				r.Reason = "timed out waiting for journal space; nothing was appended"
-			} else if p != nil && w.acks == -1 && !p.replica.EnoughReplicas() {
-				r = errorReply(event.CodeNotEnoughReplicasAfter, "ISR fell below min.insync.replicas after the append")
-			}
-			s.completeProduceItem(w, i, r, out)
-		}
-	}
 }
 
 // removeBlockedProduce removes w from the blocked requests.

@@ -46,7 +46,8 @@ func (c *Conn) nextChunk(need int) {
 	old := c.cur
 	have := old.pending()
 	size := c.chunkSize(need, len(have))
-	if old.live == 0 && len(old.buf) >= size {
+	// An oversized chunk is not reused, or an idle connection would keep the memory of its largest request.
+	if old.live == 0 && len(old.buf) >= size && len(old.buf) <= max(size, c.limits.Spare) {
 		old.read, old.filled = 0, copy(old.buf, have)
 		return
 	}

@@ -29,8 +29,6 @@ type Conn struct {
 	err error
 	// reading is set between Space and Filled, while the buffer returned by Space must not move.
 	reading bool
-	// trusted is set by the first response, and lifts Limits.FirstFrame.
-	trusted bool
 
 	// window[head:] holds the requests whose responses Output has not returned yet, starting at sequence number base.
 	// next is the next number to assign: next - base == len(window) - head.
@@ -121,8 +119,7 @@ func (c *Conn) scan() {
 	}
 }
 
-// checkLength reports whether a frame of n bytes may be received now, and sets c.err if it is invalid. A later frame
-// that exceeds only Limits.FirstFrame waits for the first response.
+// checkLength reports whether n is a valid frame length, and sets c.err if it is not.
 func (c *Conn) checkLength(n int) bool {
 	switch {
 	case n < minFrame:
@@ -130,15 +127,11 @@ func (c *Conn) checkLength(n int) bool {
 	case n > c.limits.Frame:
 		c.err = fmt.Errorf("request length %d exceeds the limit of %d bytes (socket.request.max.bytes)",
 			n, c.limits.Frame)
-	case !c.trusted && n > c.limits.FirstFrame:
-		if c.complete == 0 && c.next == 0 {
-			c.err = fmt.Errorf(
-				"first request length %d exceeds the limit of %d bytes: check that the client uses the plaintext "+
-					"Kafka protocol",
-				n, c.limits.FirstFrame)
-		}
 	default:
 		return true
+	}
+	if c.complete == 0 && c.next == 0 {
+		c.err = fmt.Errorf("%w: check that the client uses the plaintext Kafka protocol", c.err)
 	}
 	return false
 }
@@ -180,13 +173,7 @@ func (c *Conn) full() bool {
 // WantRead reports whether the caller should read more bytes. False means back-pressure; check again after Next,
 // Respond or Output.
 func (c *Conn) WantRead() bool {
-	return c.err == nil && c.complete == 0 && !c.full() && !c.awaitsFirstResponse()
-}
-
-// awaitsFirstResponse reports whether the next frame is too large to receive before the first response.
-func (c *Conn) awaitsFirstResponse() bool {
-	rest := c.cur.pending()
-	return !c.trusted && len(rest) >= prefix && int(binary.BigEndian.Uint32(rest)) > c.limits.FirstFrame
+	return c.err == nil && c.complete == 0 && !c.full()
 }
 
 // Respond sets the response to request seq and releases the request's frame. bufs is empty if there is no response
@@ -209,12 +196,8 @@ func (c *Conn) Respond(seq uint64, bufs [][]byte, held []*event.Buffer) {
 		c.heldOut += len(b)
 	}
 	c.release(k)
-	if k == c.cur && k.live == 0 && k.read == k.filled && !c.reading {
+	if k == c.cur && k.live == 0 && k.read == k.filled && !c.reading && len(k.buf) <= c.limits.Spare {
 		k.rewind()
-	}
-	if !c.trusted {
-		c.trusted = true
-		c.scan()
 	}
 }
 

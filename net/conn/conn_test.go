@@ -186,9 +186,9 @@ func TestBadLengths(t *testing.T) {
 		{"negative", 0xffffffff, 0, true},
 		{"most negative", 0x80000000, 0, true},
 		{"http", 0x47455420, 0, true},
-		{"first at its cap", 1 << 20, 0, false},
-		{"first above its cap", 1<<20 + 1, 0, true},
-		{"second above the first's cap", 1<<20 + 1, 1, false},
+		{"tls", 0x16030102, 0, true},
+		{"first at the cap", 100 << 20, 0, false},
+		{"first above the cap", 100<<20 + 1, 0, true},
 		{"second above the cap", 100<<20 + 1, 1, true},
 		{"second negative", 0xfffffff0, 1, true},
 	}
@@ -219,25 +219,18 @@ func TestBadLengths(t *testing.T) {
 	}
 }
 
-func TestLargeFrameWaitsForFirstResponse(t *testing.T) {
-	c := New(1, Limits{FirstFrame: 100})
-	large := frame(body(1, 200))
-	if err := c.Feed(append(frame(body(0, 50)), large[:50]...)); err != nil {
+func TestLargeFirstFrameIsServedAndReleased(t *testing.T) {
+	c, large := New(1, Limits{}), body(1, 1_500_000)
+	if err := c.Feed(frame(large)); err != nil {
 		t.Fatal(err)
 	}
-	seq, _, _ := c.Next()
-	if c.WantRead() {
-		t.Fatal("WantRead = true before the first response")
+	seq, got, _ := c.Next()
+	if !bytes.Equal(got, large) {
+		t.Fatalf("got a frame of %d bytes, want the %d sent", len(got), len(large))
 	}
 	c.Respond(seq, nil, nil)
-	if !c.WantRead() {
-		t.Fatal("WantRead = false after the first response")
-	}
-	if err := c.Feed(large[50:]); err != nil {
-		t.Fatal(err)
-	}
-	if _, f, ok := c.Next(); !ok || !bytes.Equal(f, body(1, 200)) {
-		t.Fatal("large frame lost")
+	if c.Space(); len(c.cur.buf) > defaultChunk {
+		t.Errorf("the idle connection holds %d bytes, want at most %d", len(c.cur.buf), defaultChunk)
 	}
 }
 
@@ -271,7 +264,7 @@ func TestLargeResponsesAreAdmittedOneAtATime(t *testing.T) {
 }
 
 func TestMemoryFollowsReceivedBytes(t *testing.T) {
-	c := New(1, Limits{FirstFrame: 100 << 20})
+	c := New(1, Limits{})
 	_ = c.Feed(binary.BigEndian.AppendUint32(nil, 100<<20))
 	part := make([]byte, 1<<20)
 	var before, after runtime.MemStats

@@ -28,8 +28,8 @@
 //	     the connection either wants to read or has a frame for Next. (by construction)
 //
 // A frame's length is validated as soon as its four bytes arrive. A length that is negative, shorter than a request
-// header or above the limit is a fatal error. A lower limit (Limits.FirstFrame) applies until the first response,
-// because other protocols look like huge frames: "GET " is 1195725856.
+// header or above the limit is a fatal error. The default limit also rejects HTTP and TLS clients, whose first
+// bytes look like a huge length: "GET " is 1195725856.
 //
 // The package does not interpret frames, enforce timeouts or close connections.
 //

@@ -2,10 +2,7 @@ package conn
 
 // Limits bounds the resources of one connection. Zero fields use their defaults.
 type Limits struct {
-	// FirstFrame is the largest frame accepted before the first response, in bytes excluding the length prefix. It
-	// must allow for a client that starts with Produce. Default 1 MiB.
-	FirstFrame int
-	// Frame is the largest frame accepted later (Kafka's socket.request.max.bytes). Default 100 MiB.
+	// Frame is the largest frame, in bytes excluding the length prefix (socket.request.max.bytes). Default 100 MiB.
 	Frame int
 	// InFlight is the maximum number of unanswered requests. Default 64.
 	InFlight int
@@ -44,7 +41,6 @@ func (l Limits) withDefaults() Limits {
 			*v = def
 		}
 	}
-	or(&l.FirstFrame, 1<<20)
 	or(&l.Frame, 100<<20)
 	or(&l.InFlight, 64)
 	or(&l.Held, 32<<20)
@@ -56,6 +52,5 @@ func (l Limits) withDefaults() Limits {
 	if l.Memory == nil {
 		l.Memory = heapMemory{}
 	}
-	l.FirstFrame = min(l.FirstFrame, l.Frame)
 	return l
 }

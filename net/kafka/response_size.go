@@ -6,12 +6,24 @@ import "encoding/binary"
 // bytes.
 const minFetchEstimate = 1 << 20
 
-// EstimateResponseSize returns the approximate maximum response size for a request frame, in bytes. For Fetch it is
-// based on max bytes. For other APIs, whose responses carry no records, it is 0.
+// listingEstimate is the estimate for a response that grows with the cluster's metadata instead of with the request.
+// It is about the size of a Metadata response with 100,000 partitions.
+const listingEstimate = 4 << 20
+
+// EstimateResponseSize returns the approximate maximum response size for a request frame, in bytes. It is 0 for APIs
+// whose responses are proportional to their requests.
 func EstimateResponseSize(frame []byte) int {
-	if KeyOf(frame) != KeyFetch {
-		return 0
+	switch KeyOf(frame) {
+	case KeyFetch:
+		return estimateFetch(frame)
+	case KeyMetadata, KeyDescribeConfigs, KeyDescribeTopicPartitions, KeyListReassignments, KeyElectLeaders:
+		return listingEstimate
 	}
+	return 0
+}
+
+// estimateFetch derives the estimate from the request's max bytes.
+func estimateFetch(frame []byte) int {
 	h, body, err := ReadHeader(frame)
 	if err != nil {
 		return 0 // the request will be rejected

@@ -26,7 +26,10 @@ func TestEstimateResponseSize(t *testing.T) {
 			t.Errorf("version %d, truncated request: got %d, want 0", v, got)
 		}
 	}
-	if got := EstimateResponseSize(frame(kmsg.NewPtrMetadataRequest())); got != 0 {
-		t.Errorf("Metadata request: got %d, want 0", got)
+	if got := EstimateResponseSize(frame(kmsg.NewPtrMetadataRequest())); got != listingEstimate {
+		t.Errorf("Metadata request: got %d, want %d", got, listingEstimate)
+	}
+	if got := EstimateResponseSize(frame(kmsg.NewPtrProduceRequest())); got != 0 {
+		t.Errorf("Produce request: got %d, want 0", got)
 	}
 }

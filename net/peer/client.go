@@ -83,6 +83,9 @@ func (c *Client) TakeCompleted() []event.Event {
 // Active reports whether the client is connected or dialing.
 func (c *Client) Active() bool { return c.state != down }
 
+// Served reports whether a valid response has arrived on the current connection.
+func (c *Client) Served() bool { return c.served }
+
 // Reason describes why the last connection or dial failed, for diagnostics.
 func (c *Client) Reason() string { return c.reason }
 

@@ -54,6 +54,8 @@ type Config struct {
 
 	// Set lists the explicitly configured keys, in the order of Keys.
 	Set []string
+	// IgnoredEnv lists the HIGHWATER_ environment variables that resemble no key.
+	IgnoredEnv []string
 }
 
 // IsSet reports whether key was configured explicitly.

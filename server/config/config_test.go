@@ -72,7 +72,8 @@ func TestLoad_ErrorsNameSourceAndRemedy(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			settings, err := ParseProperties("f", c.file)
 			if err == nil {
-				_, err = merge(append(settings, fromEnv(c.env)...))
+				variables, _ := fromEnv(c.env)
+				_, err = merge(append(settings, variables...))
 			}
 			if err == nil {
 				t.Fatal("accepted")

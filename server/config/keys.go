@@ -139,18 +139,18 @@ func Keys() []Key {
 		{Name: RetentionMs, Type: "milliseconds", Default: "604800000", Kafka: RetentionMs,
 			Doc: "Milliseconds to keep a segment after its largest timestamp; -1 means no limit. Topics can " +
 				"override it with retention.ms.",
-			set: func(c *Config, v string) error { return parseInt(&c.RetentionMs, v, -1, math.MaxInt64) }},
+			set: func(c *Config, v string) error { return parseRetention(&c.RetentionMs, v, math.MaxInt64) }},
 		{Name: RetentionMinutes, Type: "minutes", Default: "10080", Kafka: RetentionMinutes,
 			Doc: "Segment retention time in minutes. Used if log.retention.ms is not set.",
-			set: func(c *Config, v string) error { return parseInt(&c.RetentionMinutes, v, -1, math.MaxInt32) }},
+			set: func(c *Config, v string) error { return parseRetention(&c.RetentionMinutes, v, math.MaxInt32) }},
 		{Name: RetentionHours, Type: "hours", Default: "168", Kafka: RetentionHours,
 			Doc: "Segment retention time in hours. Used if neither log.retention.ms nor log.retention.minutes is set.",
-			set: func(c *Config, v string) error { return parseInt(&c.RetentionHours, v, -1, math.MaxInt32) }},
+			set: func(c *Config, v string) error { return parseRetention(&c.RetentionHours, v, math.MaxInt32) }},
 		{Name: RetentionBytes, Type: "bytes", Default: "-1", Kafka: RetentionBytes,
 			Doc: "Partition size in bytes above which the oldest segments are deleted; -1 means no limit. Topics " +
 				"can override it with retention.bytes.",
 			set: func(c *Config, v string) error {
-				if v == "-1" {
+				if parseInt(&c.RetentionBytes, v, math.MinInt64, -1) == nil {
 					c.RetentionBytes = -1
 					return nil
 				}
@@ -274,8 +274,15 @@ func parseInt[T ~int | ~int32 | ~int64](to *T, value string, lo, hi int64) error
 	return nil
 }
 
+// parseRetention parses a retention time. As in Kafka, every negative value means no limit.
+func parseRetention(to *int64, value string, hi int64) error {
+	err := parseInt(to, value, -hi-1, hi)
+	*to = max(*to, -1)
+	return err
+}
+
 func parseBytes[T ~int32 | ~int64](to *T, value string, lo, hi uint64) error {
-	n, err := humanize.ParseBytes(value)
+	n, err := humanize.ParseBytes(strings.TrimPrefix(value, "+"))
 	if err != nil {
 		return fmt.Errorf("%q is not a number of bytes, such as 1048576 or 1MiB", value)
 	}

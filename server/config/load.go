@@ -5,6 +5,8 @@ import (
 	"os"
 	"slices"
 	"strings"
+
+	"github.com/highwater-log/highwater/core/metadata"
 )
 
 const envPrefix = "HIGHWATER_"
@@ -28,8 +30,10 @@ func Load(file string, env []string, flags []Setting) (Config, error) {
 			return Config{}, err
 		}
 	}
-	settings = append(settings, fromEnv(env)...)
-	return merge(append(settings, flags...))
+	variables, ignored := fromEnv(env)
+	c, err := merge(slices.Concat(settings, variables, flags))
+	c.IgnoredEnv = ignored
+	return c, err
 }
 
 func merge(settings []Setting) (Config, error) {
@@ -46,7 +50,7 @@ func merge(settings []Setting) (Config, error) {
 		if at < 0 {
 			return c, unknownKeyError(s.Where, s.Key)
 		}
-		if err := keys[at].set(&c, s.Value); err != nil {
+		if err := keys[at].set(&c, strings.TrimSpace(s.Value)); err != nil {
 			return c, fmt.Errorf("%s: %s: %w", s.Where, keys[at].Name, err)
 		}
 		set[at] = true
@@ -62,16 +66,28 @@ func merge(settings []Setting) (Config, error) {
 	return c, c.checkQuorum()
 }
 
-// fromEnv returns the HIGHWATER_ variables as settings. It keeps the variable names for error messages.
-func fromEnv(env []string) []Setting {
-	var settings []Setting
+// fromEnv returns the HIGHWATER_ variables that name or misspell a key as settings, and the names of the others. Other
+// software shares the prefix: Kubernetes sets HIGHWATER_PORT and more for a Service named highwater.
+func fromEnv(env []string) (settings []Setting, ignored []string) {
+	keys := Keys()
 	for _, pair := range env {
 		name, value, _ := strings.Cut(pair, "=")
-		if strings.HasPrefix(name, envPrefix) {
+		switch {
+		case !strings.HasPrefix(name, envPrefix):
+		case slices.ContainsFunc(keys, func(k Key) bool { return resembles(name, k.Env) }):
 			settings = append(settings, Setting{Key: name, Value: value, Where: name})
+		default:
+			ignored = append(ignored, name)
 		}
 	}
-	return settings
+	return settings, ignored
+}
+
+// resembles reports whether a variable is the known one or a likely misspelling of it. A name such as
+// HIGHWATER_NODE_IP is taken to be an address that a deployment passes to its own scripts.
+func resembles(name, known string) bool {
+	return metadata.EditDistance(name, known) <= 2 &&
+		(!strings.HasSuffix(name, "_IP") || strings.HasSuffix(known, "_IP"))
 }
 
 // Find returns the description of the key called name.

@@ -120,7 +120,7 @@ var (
 
 // Process metrics.
 var (
-	readyNow    = metric("ready", "1 if the broker is serving requests.")
+	readyNow    = metric("ready", "1 if the broker is serving requests and its disk accepts writes, as in /readyz.")
 	loopTurns   = metric("loop_turns_total", "Event-loop iterations.", "shard")
 	loopEvents  = metric("loop_events_total", "Events processed by the event loop.", "shard")
 	bufferBytes = metric("buffer_bytes",

@@ -37,11 +37,16 @@ func (b *budget) acquireMore(own, n int64, timeout time.Duration) bool {
 	defer b.mu.Unlock()
 	full := func() bool { return b.held > own && b.held+n > b.limit }
 	if full() {
-		until := time.Now().Add(timeout)
-		timer := time.AfterFunc(timeout, b.released.Broadcast)
+		expired := false
+		timer := time.AfterFunc(timeout, func() {
+			b.mu.Lock() // otherwise the broadcast could fall between the waiter's check and its Wait
+			defer b.mu.Unlock()
+			expired = true
+			b.released.Broadcast()
+		})
 		defer timer.Stop()
 		for full() {
-			if !time.Now().Before(until) {
+			if expired {
 				return false
 			}
 			b.released.Wait()

@@ -32,3 +32,14 @@ func classifyWriteError(err error) error {
 	}
 	return err
 }
+
+// warnClosed logs a close caused by a limit or an invalid request. The client sees only a reset, so the log is the
+// only place that names the cause.
+func (c *connection) warnClosed(reason metrics.CloseReason, detail string) {
+	switch reason {
+	case metrics.NoRequest, metrics.BadFrame, metrics.BadRequest, metrics.SlowReader, metrics.SlowSender,
+		metrics.RequestMemoryFull:
+		c.server.warnings.warn(reason.String(), "connection closed by the broker",
+			"client", c.socket.RemoteAddr().String(), "reason", detail)
+	}
+}

@@ -37,6 +37,7 @@ type connection struct {
 	reason   string
 
 	writeStart atomic.Int64 // monotonic start time of the current write, or 0
+	writeSize  atomic.Int64 // bytes in the current write, or 0
 
 	wake chan struct{} // wakes the writer; closed when the connection closes
 
@@ -120,6 +121,7 @@ func (c *connection) close(reason metrics.CloseReason, detail string) {
 	c.canRead.Broadcast()
 	c.mu.Unlock()
 	c.server.returnBuffers(memory)
+	c.warnClosed(reason, detail)
 	_ = c.socket.Close() // the socket may already be broken
 	c.server.requestBudget.release(held)
 }

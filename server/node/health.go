@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -70,8 +71,10 @@ func (s *Server) checkDisk() health.Check {
 	return health.Passed("disk")
 }
 
-// isServing reports whether the broker is ready and neither stopping nor halted. Unlike Serving, it ignores the disk.
-func (s *Server) isServing() bool { return s.isReady() && !s.stopping.Load() && !s.state.isHalted() }
+// isServing reports whether every check of Serving passes.
+func (s *Server) isServing() bool {
+	return !slices.ContainsFunc(s.Serving(), func(c health.Check) bool { return !c.OK })
+}
 
 // isReady reports whether every worker has become ready.
 func (s *Server) isReady() bool {

@@ -39,6 +39,11 @@ func TestServing_ReportsReason(t *testing.T) {
 	}{
 		{func() {}, "recovery in progress"},
 		{func() { s.state.markReady() }, ""},
+		{func() {
+			var full metrics.Snapshot
+			full.Shard.Store.Full = true
+			s.counters.Workers[0].Publish(&full)
+		}, "file system is full"},
 		{func() { s.stopping.Store(true) }, "shutting down"},
 		{func() { s.state.haltAll(&Halted{Code: event.HaltDisk, Text: "a write failed"}) }, "the disk failed"},
 	} {

@@ -62,12 +62,12 @@ func (s *Server) admit(socket net.Conn, broker bool) (c *connection, reason metr
 // maxEnvelopeOverhead is the most bytes that an Envelope adds to a forwarded client request.
 const maxEnvelopeOverhead = 64 << 10
 
-// limitsOf returns the limits for c. Even a broker's first request can be a forwarded client request of maximum size.
+// limitsOf returns the limits for c. A broker can forward a client request of maximum size.
 func (s *Server) limitsOf(c *connection) conn.Limits {
 	limits := s.limits
 	if c.broker {
 		limits.Frame += maxEnvelopeOverhead
-		limits.FirstFrame, limits.EstimateResponse = limits.Frame, nil
+		limits.EstimateResponse = nil
 	}
 	return limits
 }

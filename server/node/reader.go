@@ -114,7 +114,8 @@ func (c *connection) nextReadDeadline(now time.Time) (due time.Time, timeoutErr 
 	if c.charged > 0 && partialRequestTimeout < c.server.config.MaxIdle {
 		due, timeoutErr = now.Add(partialRequestTimeout), errPartialRequestTimeout
 	}
-	if !c.firstDeadline.IsZero() && c.firstDeadline.Before(due) {
+	// A large first request on a slow link only has to keep arriving, like any later one.
+	if c.charged == 0 && !c.firstDeadline.IsZero() && c.firstDeadline.Before(due) {
 		due, timeoutErr = c.firstDeadline, errFirstRequestTimeout
 	}
 	return due, timeoutErr

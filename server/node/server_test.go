@@ -266,6 +266,11 @@ func TestServer_ClosesOnMalformedInput(t *testing.T) {
 		}
 		waitClosed(t, c, name)
 	}
+	s.warnings.mu.Lock()
+	if s.warnings.kinds["bad_frame"] == nil || s.warnings.kinds["bad_request"] == nil {
+		t.Errorf("got warnings %v, want one for each reason to close", s.warnings.kinds)
+	}
+	s.warnings.mu.Unlock()
 	// Valid requests are still served.
 	c := dialRaw(t, s)
 	if _, err := c.Write(apiVersions(7)); err != nil {

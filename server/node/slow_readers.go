@@ -1,8 +1,6 @@
 package node
 
 import (
-	"time"
-
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/metrics"
@@ -18,21 +16,21 @@ func (s *Server) closeSlowReaders() {
 	for _, c := range s.counters.Workers {
 		inUse += c.Read().Shard.ResponseMemory
 	}
-	if inUse <= s.config.ResponseBytes/2 {
+	// The shards count only records. Other responses, such as Metadata, can be large too.
+	open, writing := s.clients.all(), int64(0)
+	for _, c := range open {
+		writing += c.writeSize.Load()
+	}
+	if max(inUse, writing) <= s.config.ResponseBytes/2 {
 		return
 	}
 	now, _ := s.clock.read()
-	for _, c := range s.clients.all() {
+	for _, c := range open {
 		since := event.Time(c.writeStart.Load())
 		if since == 0 || now-since < slowReaderTimeout {
 			continue
 		}
 		c.close(metrics.SlowReader,
-			"the client reads responses too slowly and response memory is low ("+config.ResponseBytes+")")
-		s.warnings.warn("stalled",
-			"connection closed: the client is not reading responses and response memory is low ("+config.ResponseBytes+
-				")",
-			"client", c.socket.RemoteAddr().String(), "blocked_for", time.Duration(now-since).Round(time.Second),
-			"bytes", inUse)
+			"the client is not reading responses and response memory is low ("+config.ResponseBytes+")")
 	}
 }

@@ -166,6 +166,8 @@ func (c *connection) send() (int64, error) {
 	now, _ := c.server.clock.read()
 	c.writeStart.Store(int64(now))
 	defer c.writeStart.Store(0)
+	c.writeSize.Store(int64(l.size))
+	defer c.writeSize.Store(0)
 	if len(l.bufs) == 1 {
 		n, err := c.socket.Write(l.bufs[0])
 		c.counters.Sent(int64(n))

@@ -1,7 +1,9 @@
 package peers
 
 import (
+	"errors"
 	"net"
+	"os"
 	"sync"
 	"time"
 
@@ -136,7 +138,7 @@ func (c *connection) poll() (actions peer.Actions, wait time.Duration, closing b
 		c.queue[i] = outgoing{}
 	}
 	c.queue = c.queue[:0]
-	timedOut := c.client.Tick(now) && c.key.lane.DetectsFailure()
+	timedOut := c.client.Tick(now)
 	actions = c.client.TakeActions()
 	if actions.Disconnect {
 		c.closeSocketLocked()
@@ -148,6 +150,10 @@ func (c *connection) poll() (actions peer.Actions, wait time.Duration, closing b
 	closing = c.closing
 	c.unlockAndDeliver()
 	if timedOut {
+		c.peers.logFailure(c.key.peer, c.address, warnTimeout,
+			"no response within "+time.Duration(c.key.lane.Timeout()).String())
+	}
+	if timedOut && c.key.lane.DetectsFailure() {
 		c.peers.resetOtherLanes(c.key)
 	}
 	return actions, wait, closing
@@ -181,7 +187,7 @@ func (c *connection) dial() {
 	socket, err := dialer().DialContext(c.peers.ctx, "tcp", c.address)
 	if err != nil {
 		c.handleError(nil, err)
-		c.peers.logReachability(c.key.peer, c.address, false, err.Error())
+		c.peers.logFailure(c.key.peer, c.address, warnUnreachable, err.Error())
 		return
 	}
 	c.mu.Lock()
@@ -193,7 +199,6 @@ func (c *connection) dial() {
 	c.socket = socket
 	c.client.Connected()
 	c.mu.Unlock()
-	c.peers.logReachability(c.key.peer, c.address, true, "")
 	c.peers.running.Go(func() { c.read(socket) })
 }
 
@@ -212,6 +217,9 @@ func (c *connection) send(p []byte, last bool) {
 	err := socket.SetWriteDeadline(time.Now().Add(timeout))
 	if err == nil {
 		_, err = socket.Write(p)
+	}
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		c.peers.logFailure(c.key.peer, c.address, warnTimeout, err.Error())
 	}
 	if err != nil {
 		c.handleError(socket, err)
@@ -239,6 +247,7 @@ func (c *connection) received(socket net.Conn, n int) (space []byte) {
 		c.mu.Unlock()
 		return nil
 	}
+	wasActive, wasServed := c.client.Active(), c.client.Served()
 	if n > 0 {
 		c.client.Filled(c.peers.config.Now(), n)
 	}
@@ -247,7 +256,14 @@ func (c *connection) received(socket net.Conn, n int) (space []byte) {
 	} else {
 		c.wakeWriter() // run closes the socket
 	}
+	address, reason, served := c.address, c.client.Reason(), c.client.Served()
 	c.unlockAndDeliver()
+	switch {
+	case wasActive && space == nil:
+		c.peers.logFailure(c.key.peer, address, warnInvalid, reason)
+	case served && !wasServed:
+		c.peers.logRecovery(c.key.peer, address)
+	}
 	return space
 }
 

@@ -31,10 +31,10 @@ type Peers struct {
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 
-	mu          sync.Mutex
-	conns       map[connKey]*connection
-	closed      bool
-	unreachable map[event.NodeID]bool // peers last logged as unreachable
+	mu     sync.Mutex
+	conns  map[connKey]*connection
+	closed bool
+	warned map[event.NodeID]string // the last warning about each peer that has not responded since
 }
 
 type connKey struct {
@@ -47,7 +47,7 @@ func New(c Config) *Peers {
 	ctx, cancel := context.WithCancel(context.Background())
 	return &Peers{
 		config: c, ctx: ctx, cancel: cancel, conns: make(map[connKey]*connection),
-		unreachable: make(map[event.NodeID]bool),
+		warned: make(map[event.NodeID]string),
 	}
 }
 
@@ -102,18 +102,32 @@ func (p *Peers) Close() {
 	p.running.Wait()
 }
 
-// logReachability logs when a peer becomes unreachable or reachable again.
-func (p *Peers) logReachability(to event.NodeID, address string, ok bool, reason string) {
+// Warnings about a peer.
+const (
+	warnUnreachable = "broker unreachable: check that it is running and that its address is correct"
+	warnTimeout     = "broker does not respond: check its load, its disk and the network"
+	warnInvalid     = "broker sent an invalid response: check that the address is its inter-broker listener"
+)
+
+// logFailure logs a warning about a peer, unless it repeats the previous one.
+func (p *Peers) logFailure(to event.NodeID, address, warning, reason string) {
 	p.mu.Lock()
-	changed := p.unreachable[to] == ok && !p.closed
-	p.unreachable[to] = !ok
+	changed := p.warned[to] != warning && !p.closed
+	p.warned[to] = warning
 	p.mu.Unlock()
-	switch {
-	case !changed:
-	case ok:
+	if changed {
+		p.config.Log.Warn(warning, "broker", to, "address", address, "reason", reason)
+	}
+}
+
+// logRecovery logs that a peer has responded after a warning. A successful dial is not enough, because the kernel
+// accepts connections for a hung process.
+func (p *Peers) logRecovery(to event.NodeID, address string) {
+	p.mu.Lock()
+	_, warned := p.warned[to]
+	delete(p.warned, to)
+	p.mu.Unlock()
+	if warned {
 		p.config.Log.Info("broker reachable again", "broker", to, "address", address)
-	default:
-		p.config.Log.Warn("broker unreachable: check that it is running and that its address is correct", "broker", to,
-			"address", address, "reason", reason)
 	}
 }

@@ -180,6 +180,7 @@ func TestPeers_LargeRequests(t *testing.T) {
 // 30-second timeout.
 func TestPeers_TimeoutFailsAllLanes(t *testing.T) {
 	p, events := newPeers(t)
+	log := captureLog(p)
 	at := startFakeBroker(t, "127.0.0.1:0").Addr().String()
 	begun := time.Now()
 	sendRequest(p, at, 1, &event.Forward{Request: &event.PIDRequest{}})
@@ -195,6 +196,54 @@ func TestPeers_TimeoutFailsAllLanes(t *testing.T) {
 	sendRequest(p, at, 3, &event.BrokerHeartbeat{})
 	if ev := nextEvent(t, events); ev.Body == nil {
 		t.Fatal("no response after reconnecting")
+	}
+	log.expect(t, warnTimeout)
+	log.expect(t, "reachable again")
+}
+
+func TestPeers_LogsInvalidResponse(t *testing.T) {
+	p, _ := newPeers(t)
+	log := captureLog(p)
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = l.Close() }()
+	sendRequest(p, l.Addr().String(), 1, &event.Forward{Request: &event.PIDRequest{}})
+	socket, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = socket.Close() }()
+	if _, err := io.WriteString(socket, "HTTP/1.1 400 Bad Request\r\n"); err != nil {
+		t.Fatal(err)
+	}
+	log.expect(t, warnInvalid)
+}
+
+// logLines receives the lines of a log.
+type logLines chan []byte
+
+func captureLog(p *Peers) logLines {
+	l := make(logLines, 100)
+	p.config.Log = slog.New(slog.NewTextHandler(l, nil))
+	return l
+}
+
+func (l logLines) Write(p []byte) (int, error) {
+	l <- bytes.Clone(p)
+	return len(p), nil
+}
+
+func (l logLines) expect(t *testing.T, want string) {
+	t.Helper()
+	select {
+	case got := <-l:
+		if !bytes.Contains(got, []byte(want)) {
+			t.Errorf("got log line %q, want %q", got, want)
+		}
+	case <-time.After(20 * time.Second):
+		t.Errorf("%q was not logged", want)
 	}
 }
 

@@ -77,11 +77,14 @@ func isLastDescriptor(file *os.File) bool {
 // shrink truncates file in steps, pausing after each for as long as it took. A crash cannot expose a truncated file
 // under its old name, because file systems persist the unlink first.
 func (l *Loop) shrink(file *os.File) {
-	info, err := file.Stat()
-	if err != nil {
+	var info unix.Stat_t
+	if err := unix.Fstat(int(file.Fd()), &info); err != nil {
 		return // Close frees the blocks
 	}
-	for size := info.Size() - freeStep; size > 0; size -= freeStep {
+	if info.Nlink > 0 {
+		return // a hard link, such as a backup, still needs the contents
+	}
+	for size := info.Size - freeStep; size > 0; size -= freeStep {
 		begun := time.Now()
 		if file.Truncate(size) != nil {
 			return // Close frees the blocks

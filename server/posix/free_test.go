@@ -1,6 +1,7 @@
 package posix
 
 import (
+	"errors"
 	"os"
 	"testing"
 	"time"
@@ -66,5 +67,23 @@ func TestShrink_TruncatesUnusedFile(t *testing.T) {
 	r.loop.shrink(file)
 	if info, err := file.Stat(); err != nil || info.Size() > freeStep {
 		t.Errorf("got %d bytes, %v, want at most freeStep", info.Size(), err)
+	}
+}
+
+func TestShrink_KeepsHardLinkedFile(t *testing.T) {
+	r := newFixture(t)
+	f, _ := r.createLargeFile()
+	file, err := os.OpenFile(r.dir.Path(f), os.O_RDWR, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = file.Close() }()
+	backup := file.Name() + ".backup"
+	if err := errors.Join(os.Link(file.Name(), backup), os.Remove(file.Name())); err != nil {
+		t.Fatal(err)
+	}
+	r.loop.shrink(file)
+	if info, err := os.Stat(backup); err != nil || info.Size() != largeFileSize+4*freeStep {
+		t.Errorf("the backup was truncated: %+v, %v", info, err)
 	}
 }

@@ -26,7 +26,7 @@ type brokerConn struct {
 // maxResponseBytes limits the size of a response.
 const maxResponseBytes = 64 << 20
 
-// dial connects and sends ApiVersions. Many brokers accept large requests only after a connection's first request.
+// dial connects and sends ApiVersions. This checks that the broker responds before the run starts.
 func dial(ctx context.Context, address string, timeout time.Duration) (*brokerConn, error) {
 	d := net.Dialer{Timeout: timeout}
 	c, err := d.DialContext(ctx, "tcp", address)

@@ -48,7 +48,7 @@ func NewKgoConsumers(plan *Plan, opts *ConsumeOptions) (*Run, error) {
 			c.cursors[p] = one
 		}
 		c.left = len(c.cursors)
-		c.cl, err = kgo.NewClient(kgo.SeedBrokers(plan.Seeds...), kgo.ClientID(clientID),
+		c.cl, err = kgo.NewClient(kgo.SeedBrokers(plan.Seeds...), kgo.ClientID(clientID), kgo.Dialer(plan.Dial),
 			kgo.ConsumePartitions(c.offsets()),
 			kgo.FetchMaxWait(500*time.Millisecond))
 		if err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -25,19 +26,27 @@ type Plan struct {
 	Timeout    time.Duration // maximum wait for a response
 	Producers  int           // number of raw connections or kgo clients
 
+	// Dial, if not nil, opens the connections of franz-go clients.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+
 	Leaders map[int32]string // leader address by partition, set by Prepare
+}
+
+// adminClient returns a client whose requests fail once ctx is done.
+func (p *Plan) adminClient(ctx context.Context) (*kgo.Client, error) {
+	return kgo.NewClient(kgo.SeedBrokers(p.Seeds...), kgo.ClientID(clientID), kgo.Dialer(p.Dial), kgo.WithContext(ctx),
+		kgo.RetryTimeout(p.Timeout), kgo.MetadataMinAge(10*time.Millisecond))
 }
 
 // Prepare creates the topic if create is set, and discovers the partition leaders. Call it before creating a Run.
 func (p *Plan) Prepare(ctx context.Context, create bool) error {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(p.Seeds...), kgo.ClientID(clientID), kgo.RetryTimeout(p.Timeout),
-		kgo.DialTimeout(min(p.Timeout, 5*time.Second)), kgo.MetadataMinAge(10*time.Millisecond))
+	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
+	defer cancel()
+	cl, err := p.adminClient(ctx)
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
-	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
-	defer cancel()
 	admin := kadm.NewClient(cl)
 	if create {
 		if err := p.create(ctx, admin); err != nil {
@@ -107,13 +116,13 @@ func (p *Plan) awaitLeaders(ctx context.Context, admin *kadm.Client) error {
 
 // EndOffsets returns the end offset of each partition.
 func (p *Plan) EndOffsets(ctx context.Context) (map[int32]int64, error) {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(p.Seeds...), kgo.ClientID(clientID), kgo.RetryTimeout(p.Timeout))
+	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
+	defer cancel()
+	cl, err := p.adminClient(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer cl.Close()
-	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
-	defer cancel()
 	listed, err := kadm.NewClient(cl).ListEndOffsets(ctx, p.Topic)
 	if err == nil {
 		err = listed.Error()
@@ -128,13 +137,13 @@ func (p *Plan) EndOffsets(ctx context.Context) (map[int32]int64, error) {
 
 // Delete removes the topic.
 func (p *Plan) Delete(ctx context.Context) error {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(p.Seeds...), kgo.ClientID(clientID), kgo.RetryTimeout(p.Timeout))
+	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
+	defer cancel()
+	cl, err := p.adminClient(ctx)
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
-	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
-	defer cancel()
 	resp, err := kadm.NewClient(cl).DeleteTopic(ctx, p.Topic)
 	if err == nil {
 		err = resp.Err

@@ -89,7 +89,6 @@ func TestCreatePartitions_RejectsInvalid(t *testing.T) {
 func TestOversizedAdminRequests(t *testing.T) {
 	r := newHarness(t)
 	w := dial(t, r.Address)
-	roundTrip[*kmsg.MetadataResponse](w, metadataRequest(target)) // the first frame of a connection must be small
 	var topics []kmsg.CreatePartitionsRequestTopic
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Version = 1

@@ -10,7 +10,6 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Kafka error codes used by these tests.
@@ -188,7 +187,6 @@ func TestProduce_RejectsInvalidBatches(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := dial(t, r.Address)
-			roundTrip[*kmsg.MetadataResponse](w, metadataRequest(target)) // lifts the size limit on the first request
 			p := produce(w, target, c.batch)
 			reason := ""
 			if p.ErrorMessage != nil {

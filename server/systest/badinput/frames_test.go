@@ -25,13 +25,13 @@ func TestMalformedFramesCloseConnection(t *testing.T) {
 	r := newHarness(t)
 	for _, c := range []struct {
 		name        string
-		established bool // send a valid request first, which raises the frame size limit
+		established bool // send a valid request first
 		bytes       []byte
 	}{
 		{"length of 2 GiB", false, length(1<<31 - 1)},
 		{"length of 2 GiB later", true, length(1<<31 - 1)},
 		{"one byte more than the limit", true, length(requestMax + 1)},
-		{"a first frame of 2 MiB", false, length(2 << 20)},
+		{"a first frame above the limit", false, length(requestMax + 1)},
 		{"length -1", false, length(-1)},
 		{"the smallest length", true, length(-1 << 31)},
 		{"a frame of 0 bytes", false, framed(nil)},

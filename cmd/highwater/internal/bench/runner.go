@@ -213,12 +213,12 @@ func (r *runner) ping(ctx context.Context) error {
 		return nil
 	}
 	c := cli.Client{Bootstrap: r.bootstrap, Timeout: r.timeout}
-	cl, err := c.Open()
+	seeds, d, err := c.Reach(ctx)
 	if err != nil {
 		return err
 	}
-	defer cl.Close()
-	return c.Ping(ctx, cl)
+	r.plan.Seeds, r.plan.Dial = seeds, d.Dial
+	return nil
 }
 
 // startServer starts a temporary broker unless -b was given.
@@ -275,13 +275,14 @@ func (r *runner) close(err error) error {
 			r.server = nil
 		}
 	}
-	if err == nil && r.keep {
-		if len(r.bootstrap) == 0 {
-			cli.Linef(r.progress, "kept: %s", filepath.Join(r.dir, "data"))
-			return r.limits.close()
-		}
+	switch temporary := len(r.bootstrap) == 0; {
+	case temporary && r.keep && len(r.plan.Seeds) > 0:
+		cli.Linef(r.progress, "kept: %s", filepath.Join(r.dir, "data"))
+		return errors.Join(err, r.stopServer(), r.limits.close())
+	case temporary || len(r.plan.Leaders) == 0:
+	case r.keep:
 		cli.Linef(r.progress, "kept: topic %s", r.topic)
-	} else if len(r.bootstrap) > 0 && len(r.plan.Leaders) > 0 {
+	default:
 		err = errors.Join(err, r.plan.Delete(context.Background()))
 	}
 	err = errors.Join(err, r.stopServer())

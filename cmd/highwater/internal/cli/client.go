@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -30,18 +32,44 @@ func (c *Client) AddClientFlags(cmd *cobra.Command) {
 	cmd.Flags().DurationVar(&c.Timeout, "timeout", 30*time.Second, "how long to wait for a broker's response")
 }
 
-// Open creates a Kafka client, which the caller must close.
-func (c *Client) Open(opts ...kgo.Opt) (*kgo.Client, error) {
+const clientID = "highwater"
+
+// Reach waits up to the timeout for any bootstrap broker to respond. It returns the bootstrap addresses with that
+// broker first, and a Dialer that works until ctx is done.
+func (c *Client) Reach(ctx context.Context) (seeds []string, d *Dialer, err error) {
+	if c.Timeout <= 0 {
+		return nil, nil, Usagef("--timeout must be positive, not %s", c.Timeout)
+	}
+	if len(c.Bootstrap) == 0 {
+		return nil, nil, Usagef("--bootstrap-server needs at least one address")
+	}
 	for _, b := range c.Bootstrap {
 		if _, err := config.ParseAddress(b); err != nil {
-			return nil, Usagef("--bootstrap-server: %w", err)
+			return nil, nil, Usagef("--bootstrap-server: %w", err)
 		}
 	}
+	d = &Dialer{ctx: ctx, timeout: c.Timeout, probes: make(map[string]*probe)}
+	first, err := d.firstResponder(c.Bootstrap)
+	if err != nil {
+		return nil, nil, c.Explain(err)
+	}
+	return slices.Concat(c.Bootstrap[first:], c.Bootstrap[:first]), d, nil
+}
+
+// Open connects to the cluster. The client's requests fail once ctx is done, and the caller must close it.
+func (c *Client) Open(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error) {
+	seeds, d, err := c.Reach(ctx)
+	if err != nil {
+		return nil, err
+	}
 	base := []kgo.Opt{
-		kgo.SeedBrokers(c.Bootstrap...),
-		kgo.ClientID("highwater"),
+		kgo.SeedBrokers(seeds...),
+		kgo.ClientID(clientID),
 		kgo.RetryTimeout(c.Timeout),
-		kgo.DialTimeout(min(c.Timeout, 5*time.Second)),
+		kgo.RetryBackoffFn(func(tries int) time.Duration { return 40 * time.Millisecond << min(tries, 6) }),
+		kgo.Dialer(d.Dial),
+		kgo.WithContext(ctx), // a request's own context does not end the wait for a connection's first response
+		kgo.DisableClientMetrics(),
 	}
 	return kgo.NewClient(append(base, opts...)...)
 }
@@ -53,32 +81,22 @@ func (c *Client) DoAdmin(ctx context.Context, fn func(ctx context.Context, adm *
 
 // Do connects to the cluster, calls fn under the timeout, and passes its error through Explain.
 func (c *Client) Do(ctx context.Context, fn func(ctx context.Context, cl *kgo.Client) error) error {
-	cl, err := c.Open()
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	cl, err := c.Open(ctx)
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
-	defer cancel()
-	if err := c.Ping(ctx, cl); err != nil {
-		return err
-	}
-	return c.Explain(fn(ctx, cl))
+	return c.Explain(contextError(ctx, fn(ctx, cl)))
 }
 
-// Ping checks that a broker responds, so that a wrong address fails at once instead of at the timeout. It uses a
-// goroutine because franz-go ignores the context while waiting for a connection's first response.
-func (c *Client) Ping(ctx context.Context, cl *kgo.Client) error {
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
-	defer cancel()
-	result := make(chan error, 1)
-	go func() { result <- cl.Ping(ctx) }()
-	select {
-	case err := <-result:
-		return c.Explain(err)
-	case <-ctx.Done():
-		return c.Explain(ctx.Err())
+// contextError returns the error of ctx in place of the "client closed" or I/O error that its end caused.
+func contextError(ctx context.Context, err error) error {
+	if _, coded := errors.AsType[*CodedError](err); err == nil || coded || ctx.Err() == nil {
+		return err
 	}
+	return ctx.Err()
 }
 
 // Explain adds a remedy or an exit code to err. It returns nil if err is nil.
@@ -87,7 +105,7 @@ func (c *Client) Explain(err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, kgo.ErrRecordTimeout):
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
 		return WithCode(ExitTimeout, "no response within %s: %w", c.Timeout, err)
 	case errors.Is(err, admin.ErrNoController):
 		return WithCode(ExitFinding, "%w", err)

@@ -75,7 +75,7 @@ func (c *consumer) run(cmd *cobra.Command) (err error) {
 	if !c.follow && c.done() {
 		return nil
 	}
-	cl, err := c.Open(kgo.ConsumePartitions(c.starts()), kgo.KeepControlRecords(),
+	cl, err := c.Open(cmd.Context(), kgo.ConsumePartitions(c.starts()), kgo.KeepControlRecords(),
 		kgo.FetchMaxWait(500*time.Millisecond))
 	if err != nil {
 		return err

@@ -8,6 +8,8 @@ import (
 	"io"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -24,9 +26,10 @@ type producer struct {
 	acks     string
 	codec    string
 
+	fail context.CancelCauseFunc // ends the run; the first cause wins
+
 	mu     sync.Mutex
 	report produceReport
-	failed error // the first failure
 }
 
 // produceReport counts the acknowledged records.
@@ -44,7 +47,7 @@ func NewProduceCommand() *cobra.Command {
 		Short: "Append the lines of standard input to a topic",
 		Long: `Each line becomes one record. With --key-delim, the text before the delimiter is the key, and keys
 map to the same partitions as in Kafka's Java client. The command exits once all records are
-acknowledged, or at the first failure.`,
+acknowledged, or at the first failure. A record that is not acknowledged within --timeout is a failure.`,
 		Example: `  echo hello | highwater produce greetings
   seq 1 100000 | highwater produce numbers -z zstd
   printf 'anna:1\nbert:2\n' | highwater produce scores --key-delim :`,
@@ -68,29 +71,32 @@ func (p *producer) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	cl, err := p.Open(opts...)
+	ctx, fail := context.WithCancelCause(cmd.Context())
+	defer fail(nil)
+	p.fail = fail
+	cl, err := p.Open(ctx, opts...)
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
-	if err := p.Ping(cmd.Context(), cl); err != nil {
-		return err
+	done := make(chan error, 1)
+	go func() { // a read from standard input cannot be canceled
+		done <- errors.Join(p.produceLines(ctx, cl, cmd.InOrStdin()), cl.Flush(ctx))
+	}()
+	select {
+	case err = <-done:
+	case <-ctx.Done():
 	}
-	ctx, cancel := context.WithCancel(cmd.Context())
-	defer cancel()
-	readErr := p.produceLines(ctx, cl, cmd.InOrStdin())
-	flushErr := cl.Flush(cmd.Context())
+	if ctx.Err() != nil {
+		err = p.ExplainTopic(context.Cause(ctx), p.topic)
+	}
 
 	p.mu.Lock()
-	report, failed := p.report, p.failed
+	report := p.report
 	p.mu.Unlock()
-	err = p.Print(cmd.OutOrStdout(), report, func(io.Writer) {
+	return errors.Join(err, p.Print(cmd.OutOrStdout(), report, func(io.Writer) {
 		cli.Linef(cmd.ErrOrStderr(), "%d record(s) acknowledged, %d bytes", report.Acknowledged, report.Bytes)
-	})
-	if failed != nil {
-		failed = p.ExplainTopic(failed, p.topic)
-	}
-	return errors.Join(failed, readErr, flushErr, err)
+	}))
 }
 
 func (p *producer) options() ([]kgo.Opt, error) {
@@ -112,7 +118,6 @@ func (p *producer) options() ([]kgo.Opt, error) {
 		kgo.RequiredAcks(acks),
 		kgo.ProducerBatchCompression(codec),
 		kgo.RecordPartitioner(javaPartitioner()),
-		kgo.RecordDeliveryTimeout(p.Timeout),
 		kgo.MaxBufferedBytes(64 << 20),
 		kgo.AllowAutoTopicCreation(),
 	}
@@ -129,6 +134,7 @@ func javaPartitioner() kgo.Partitioner { return kgo.StickyKeyPartitioner(nil) }
 // produceLines appends every line of in, and stops at the first failure.
 func (p *producer) produceLines(ctx context.Context, cl *kgo.Client, in io.Reader) error {
 	lines := bufio.NewReaderSize(in, 256<<10)
+	var group *lineGroup
 	for number := int64(1); ; number++ {
 		line, err := lines.ReadBytes('\n')
 		if len(line) > 0 {
@@ -136,9 +142,17 @@ func (p *producer) produceLines(ctx context.Context, cl *kgo.Client, in io.Reade
 			if bad != nil {
 				return bad
 			}
-			cl.Produce(ctx, record, func(r *kgo.Record, err error) { p.acked(r, number, err) })
+			if group == nil || time.Since(group.began) > lineGroupSpan {
+				group = p.newLineGroup(number)
+			}
+			unacked := &group.unacked
+			unacked.Add(1)
+			cl.Produce(ctx, record, func(r *kgo.Record, err error) {
+				unacked.Add(-1)
+				p.acked(r, number, err)
+			})
 		}
-		if errors.Is(err, io.EOF) || p.stopped() {
+		if errors.Is(err, io.EOF) || ctx.Err() != nil {
 			return nil
 		}
 		if err != nil {
@@ -163,17 +177,30 @@ func (p *producer) acked(r *kgo.Record, number int64, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if err != nil {
-		if p.failed == nil {
-			p.failed = fmt.Errorf("line %d: %w", number, err)
-		}
+		p.fail(fmt.Errorf("line %d: %w", number, err))
 		return
 	}
 	p.report.Acknowledged++
 	p.report.Bytes += int64(len(r.Key) + len(r.Value))
 }
 
-func (p *producer) stopped() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.failed != nil
+// lineGroup holds the lines read within lineGroupSpan, which share one timer. franz-go's delivery timeout cannot
+// enforce --timeout: it does not apply once an idempotent batch has been sent and its outcome is unknown.
+type lineGroup struct {
+	began   time.Time
+	unacked atomic.Int64
+}
+
+const lineGroupSpan = 50 * time.Millisecond
+
+// newLineGroup starts a group at line first. The run fails unless its lines are acknowledged within the timeout.
+func (p *producer) newLineGroup(first int64) *lineGroup {
+	g := &lineGroup{began: time.Now()}
+	time.AfterFunc(p.Timeout+lineGroupSpan, func() {
+		if g.unacked.Load() > 0 {
+			p.fail(cli.WithCode(cli.ExitTimeout, "no acknowledgement within %s: records from line %d on may or may "+
+				"not be stored\nCheck the partitions with: highwater topic describe %s", p.Timeout, first, p.topic))
+		}
+	})
+	return g
 }

@@ -109,7 +109,7 @@ func (m *mutationRun) runAll(cmd *cobra.Command) error {
 	case m.survived > 0:
 		return cli.WithCode(cli.ExitFinding, "%d mutants survived", m.survived)
 	}
-	return nil
+	return interrupted(cmd)
 }
 
 // runOne tests one mutant or variant, and prints and counts the outcome.
@@ -124,8 +124,8 @@ func (m *mutationRun) runOne(cmd *cobra.Command, bug mutant.ID) error {
 		return cli.Usagef("sim mutants: %w", err)
 	}
 	cli.Linef(cmd.OutOrStdout(), "%s cpu=%.2f", &out, (cpuTime() - cpu).Seconds())
-	if err := cmd.Context().Err(); err != nil {
-		return err // an interrupted run is inconclusive
+	if err := interrupted(cmd); err != nil {
+		return err
 	}
 	for _, p := range out.BaselineFailures {
 		m.baselineFailures++

@@ -50,7 +50,7 @@ fails with the same message. A nondeterministic plan is rejected with exit code 
 			cli.Linef(cmd.OutOrStdout(), "%s: operations %d -> %d, faults %d -> %d in %d runs: %s: %s",
 				to, stats.OpsBefore, stats.OpsAfter,
 				stats.FaultsBefore, stats.FaultsAfter, stats.Runs, small.Verdict.Checker, small.Verdict.Text)
-			return nil
+			return interrupted(cmd)
 		},
 	}
 	cmd.Flags().StringVarP(&to, "to", "o", "", "output file (default: PLAN with the extension .min.plan)")
@@ -117,7 +117,7 @@ The search is exhaustive.`,
 					first.Point, first.Nth, first.Plan.Faults[0].Do,
 					first.Result.Checker, first.Result.Text)
 			}
-			return nil
+			return interrupted(cmd)
 		},
 	}
 	cmd.Flags().Uint64Var(&seed, "seed", 1, "seed for the scenario's delays and IDs")

@@ -2,6 +2,7 @@ package simtool
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"runtime"
@@ -114,6 +115,9 @@ func newSimSweep() *cobra.Command {
 			if stats.Failed > 0 {
 				return cli.WithCode(cli.ExitIncorrect, "%d of %d seeds failed", stats.Failed, stats.Seeds)
 			}
+			if err := interrupted(cmd); err != nil {
+				return err
+			}
 			if noCold && len(report.Cold) > 0 {
 				return cli.WithCode(cli.ExitFinding, "%d of %d probes were not reached",
 					len(report.Cold), len(probe.Names))
@@ -174,6 +178,14 @@ func formatCounts(m map[string]int) string {
 		out = append(out, fmt.Sprintf("%s=%d", name, m[name]))
 	}
 	return strings.Join(out, " ")
+}
+
+// interrupted returns an error if a signal cut the command short, so that a partial run never counts as a pass.
+func interrupted(cmd *cobra.Command) error {
+	if err := context.Cause(cmd.Context()); err != nil {
+		return fmt.Errorf("interrupted, so the result is incomplete: %w", err)
+	}
+	return nil
 }
 
 func profileFlag(profile string) string {

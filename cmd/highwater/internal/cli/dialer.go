@@ -1,0 +1,98 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// probeWait is how long a dial waits for a broker's first response before the client tries another broker.
+const probeWait = 750 * time.Millisecond
+
+// Dialer keeps a client away from hung brokers, which accept connections but never respond. It probes each address
+// once in the background, and dials fail with a retriable error while the probe is overdue. A broker that is only slow
+// becomes usable when it responds. A Dialer is safe for concurrent use.
+type Dialer struct {
+	ctx     context.Context // ends the probes
+	timeout time.Duration
+
+	mu     sync.Mutex
+	probes map[string]*probe // by address
+}
+
+type probe struct {
+	overdue time.Time
+	done    chan struct{}
+	err     error // valid once done is closed
+}
+
+// probe returns the probe of address, starting it if necessary.
+func (d *Dialer) probe(address string) *probe {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	p := d.probes[address]
+	if p == nil {
+		p = &probe{overdue: time.Now().Add(probeWait), done: make(chan struct{})}
+		d.probes[address] = p
+		go func() {
+			defer close(p.done)
+			p.err = d.ping(address)
+		}()
+	}
+	return p
+}
+
+// ping waits up to the timeout for a Metadata response from address.
+func (d *Dialer) ping(address string) error {
+	ctx, cancel := context.WithTimeout(d.ctx, d.timeout)
+	defer cancel()
+	const longest = 15 * time.Minute // the most that franz-go accepts; ctx is the real limit
+	cl, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.ClientID(clientID), kgo.WithContext(ctx),
+		kgo.DisableClientMetrics(), kgo.RequestTimeoutOverhead(longest))
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	return contextError(ctx, cl.Ping(ctx))
+}
+
+// firstResponder probes all addresses at once and returns the index of the first to respond. If none does, it returns
+// the last failure.
+func (d *Dialer) firstResponder(addresses []string) (index int, err error) {
+	finished := make(chan int, len(addresses))
+	for i, address := range addresses {
+		go func() {
+			<-d.probe(address).done
+			finished <- i
+		}()
+	}
+	for range addresses {
+		index = <-finished
+		if err = d.probe(addresses[index]).err; err == nil {
+			break
+		}
+	}
+	return index, err
+}
+
+// Dial connects to a broker. It is suitable for kgo.Dialer.
+func (d *Dialer) Dial(ctx context.Context, network, address string) (net.Conn, error) {
+	p := d.probe(address)
+	select {
+	case <-p.done:
+	case <-time.After(time.Until(p.overdue)):
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	select {
+	case <-p.done:
+		return (&net.Dialer{Timeout: min(d.timeout, 5*time.Second)}).DialContext(ctx, network, address)
+	default:
+		return nil, fmt.Errorf("broker %s does not respond: %w", address, os.ErrDeadlineExceeded)
+	}
+}
