@@ -119,7 +119,7 @@ func TestReassign_Rejects(t *testing.T) {
 		reason string
 	}{
 		"no such topic": {im, []event.Reassignment{other("u", 0)}, false, event.CodeUnknownTopicOrPartition,
-			`"u" does not exist`},
+			"topic does not exist"},
 		"no such partition": {im, []event.Reassignment{other("t", 7)}, false, event.CodeUnknownTopicOrPartition,
 			"no partition 7"},
 		"no replicas": {im, []event.Reassignment{none}, false, event.CodeInvalidReplicaAssignment, "no replicas"},

@@ -1,6 +1,7 @@
 package timer
 
 import (
+	"slices"
 	"sort"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -43,6 +44,7 @@ func (l *Lanes[T]) Set(value T, wait, at event.Time) (key uint64) {
 	}
 	for i := range l.lanes {
 		if l.lanes[i].wait == wait {
+			l.dropCompleted(&l.lanes[i])
 			l.lanes[i].add(at, value)
 			return 0
 		}
@@ -67,6 +69,17 @@ func (l *Lanes[T]) Cancel(key uint64) {
 		delete(l.keyed, key)
 		l.overflow.Cancel(key)
 	}
+}
+
+// dropCompleted removes the completed values of a full lane. Otherwise one request with a long timeout would keep
+// every later request in memory. It leaves the lane at most half full, so the amortized cost is constant.
+func (l *Lanes[T]) dropCompleted(x *lane[T]) {
+	if len(x.list) < cap(x.list) {
+		return
+	}
+	x.list, x.head = slices.Delete(x.list, 0, x.head), 0
+	x.list = slices.DeleteFunc(x.list, func(item laneItem[T]) bool { return !l.Pending(item.value) })
+	x.list = slices.Grow(x.list, len(x.list))
 }
 
 // add inserts value after those with the same or an earlier deadline.

@@ -84,3 +84,13 @@ func BenchmarkLanes(b *testing.B) {
 		l.Next()
 	}
 }
+
+func TestLanes_DropCompletedValuesBehindAPendingOne(t *testing.T) {
+	l := Lanes[int]{Pending: func(v int) bool { return v == 0 }}
+	for v := range 10_000 {
+		l.Set(v, event.Second, event.Second+event.Time(v))
+	}
+	if n := len(l.lanes[0].list); n > 16 || l.Next() != event.Second {
+		t.Errorf("the lane holds %d values with next deadline %d, want few and the first deadline", n, l.Next())
+	}
+}

@@ -2,9 +2,13 @@ package admin
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -15,15 +19,30 @@ func ListTopics(ctx context.Context, cl *kgo.Client) ([]Topic, error) {
 }
 
 // CreateTopic creates a topic. A partition or replica count of -1 selects the broker default. If the broker rejects
-// the request, the error wraps a *kerr.Error.
+// the request, the error wraps a *kerr.Error. A request that times out, as during a controller failover, is retried
+// until ctx is done.
 func CreateTopic(
 	ctx context.Context, cl *kgo.Client, topic string, partitions int32, replicas int16, configs map[string]*string,
 ) (kadm.CreateTopicResponse, error) {
-	resp, err := kadm.NewClient(cl).CreateTopic(ctx, partitions, replicas, configs, topic)
-	if err == nil {
-		err = resp.Err
+	for retried := false; ; retried = true {
+		resp, err := kadm.NewClient(cl).CreateTopic(ctx, partitions, replicas, configs, topic)
+		if err == nil {
+			err = resp.Err
+		}
+		if retried && errors.Is(err, kerr.TopicAlreadyExists) {
+			return resp,
+				fmt.Errorf("topic %q exists, possibly created by an attempt that timed out: check its settings",
+					topic)
+		}
+		if !errors.Is(err, kerr.RequestTimedOut) {
+			return resp, withMessage(err, resp.ErrMessage)
+		}
+		select {
+		case <-ctx.Done():
+			return resp, withMessage(err, resp.ErrMessage)
+		case <-time.After(100 * time.Millisecond):
+		}
 	}
-	return resp, withMessage(err, resp.ErrMessage)
 }
 
 // DeleteTopic deletes a topic and its records. A missing topic yields kerr.UnknownTopicOrPartition.

@@ -50,7 +50,7 @@ func (p *Plan) Prepare(ctx context.Context, create bool) error {
 	admin := kadm.NewClient(cl)
 	if create {
 		if err := p.create(ctx, admin); err != nil {
-			return err
+			return errors.Join(err, ctx.Err())
 		}
 	}
 	return p.awaitLeaders(ctx, admin)
@@ -80,7 +80,7 @@ func (p *Plan) awaitLeaders(ctx context.Context, admin *kadm.Client) error {
 	for {
 		m, err := admin.Metadata(ctx, p.Topic)
 		if err != nil {
-			return err
+			return errors.Join(err, ctx.Err())
 		}
 		brokers := map[int32]string{}
 		for _, b := range m.Brokers {
@@ -128,7 +128,7 @@ func (p *Plan) EndOffsets(ctx context.Context) (map[int32]int64, error) {
 		err = listed.Error()
 	}
 	if err != nil {
-		return nil, fmt.Errorf("list end offsets of topic %s: %w", p.Topic, err)
+		return nil, fmt.Errorf("list end offsets of topic %s: %w", p.Topic, errors.Join(err, ctx.Err()))
 	}
 	ends := map[int32]int64{}
 	listed.Each(func(o kadm.ListedOffset) { ends[o.Partition] = o.Offset })
@@ -149,7 +149,7 @@ func (p *Plan) Delete(ctx context.Context) error {
 		err = resp.Err
 	}
 	if err != nil {
-		return fmt.Errorf("delete topic %s: %w", p.Topic, err)
+		return fmt.Errorf("delete topic %s: %w", p.Topic, errors.Join(err, ctx.Err()))
 	}
 	return nil
 }

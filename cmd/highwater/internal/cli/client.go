@@ -102,13 +102,16 @@ func contextError(ctx context.Context, err error) error {
 // Explain adds a remedy or an exit code to err. It returns nil if err is nil.
 func (c *Client) Explain(err error) error {
 	var dial *net.OpError
+	_, explained := errors.AsType[*CodedError](err)
 	switch {
-	case err == nil:
-		return nil
+	case err == nil, explained:
+		return err
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
 		return WithCode(ExitTimeout, "no response within %s: %w", c.Timeout, err)
 	case errors.Is(err, admin.ErrNoController):
 		return WithCode(ExitFinding, "%w", err)
+	case errors.Is(err, kerr.RequestTimedOut):
+		return WithCode(ExitTimeout, "%w", err)
 	case errors.Is(err, admin.ErrInvalidArgument):
 		return Usagef("%w", err)
 	case errors.As(err, &dial) && dial.Op == "dial":
