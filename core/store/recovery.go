@@ -328,7 +328,7 @@ func (r *recovery) loadImage(m *image) {
 		}
 		f := p.active()
 		f.headCRC, f.hasHeadCRC, f.indexedBytes = x.headCRC, true, 0
-		p.derivedStale = p.derived != nil && p.derived.Load(x.derived) != nil
+		p.derived.restore(x.derived, p.log.End())
 		r.parts.live = append(r.parts.live, p)
 	}
 	for _, x := range m.deleted {
@@ -350,6 +350,6 @@ func (p *Partition) adoptSegment(g *log.Segment) {
 }
 
 // hasDir reports whether the scan found a partition directory or tombstone for tp.
-func (o *recovery) hasDir(kind event.FileKind, tp event.TP) bool {
-	return slices.ContainsFunc(o.dirs, func(f event.FileInfo) bool { return f.File.Kind == kind && f.File.TP() == tp })
+func (r *recovery) hasDir(kind event.FileKind, tp event.TP) bool {
+	return slices.ContainsFunc(r.dirs, func(f event.FileInfo) bool { return f.File.Kind == kind && f.File.TP() == tp })
 }

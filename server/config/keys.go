@@ -67,6 +67,9 @@ const (
 	RetentionBytes   = "log.retention.bytes"
 	RollMs           = "log.roll.ms"
 	RollHours        = "log.roll.hours"
+	MaxProducers     = "max.producer.ids.per.partition"
+	ProducerCheck    = "producer.id.expiration.check.interval.ms"
+	ProducerExpiry   = "producer.id.expiration.ms"
 	RetentionCheck   = "log.retention.check.interval.ms"
 
 	Shards   = "num.shards"
@@ -139,18 +142,18 @@ func Keys() []Key {
 		{Name: RetentionMs, Type: "milliseconds", Default: "604800000", Kafka: RetentionMs,
 			Doc: "Milliseconds to keep a segment after its largest timestamp; -1 means no limit. Topics can " +
 				"override it with retention.ms.",
-			set: func(c *Config, v string) error { return parseInt(&c.RetentionMs, v, -1, math.MaxInt64) }},
+			set: func(c *Config, v string) error { return parseRetention(&c.RetentionMs, v, math.MaxInt64) }},
 		{Name: RetentionMinutes, Type: "minutes", Default: "10080", Kafka: RetentionMinutes,
 			Doc: "Segment retention time in minutes. Used if log.retention.ms is not set.",
-			set: func(c *Config, v string) error { return parseInt(&c.RetentionMinutes, v, -1, math.MaxInt32) }},
+			set: func(c *Config, v string) error { return parseRetention(&c.RetentionMinutes, v, math.MaxInt32) }},
 		{Name: RetentionHours, Type: "hours", Default: "168", Kafka: RetentionHours,
 			Doc: "Segment retention time in hours. Used if neither log.retention.ms nor log.retention.minutes is set.",
-			set: func(c *Config, v string) error { return parseInt(&c.RetentionHours, v, -1, math.MaxInt32) }},
+			set: func(c *Config, v string) error { return parseRetention(&c.RetentionHours, v, math.MaxInt32) }},
 		{Name: RetentionBytes, Type: "bytes", Default: "-1", Kafka: RetentionBytes,
 			Doc: "Partition size in bytes above which the oldest segments are deleted; -1 means no limit. Topics " +
 				"can override it with retention.bytes.",
 			set: func(c *Config, v string) error {
-				if v == "-1" {
+				if parseInt(&c.RetentionBytes, v, math.MinInt64, -1) == nil {
 					c.RetentionBytes = -1
 					return nil
 				}
@@ -166,6 +169,15 @@ func Keys() []Key {
 		{Name: RetentionCheck, Type: "milliseconds", Default: "300000", Kafka: RetentionCheck,
 			Doc: "Milliseconds between checks for segments that exceed their retention limits.",
 			set: func(c *Config, v string) error { return parseInt(&c.RetentionCheckMs, v, 1, math.MaxInt64) }},
+		{Name: MaxProducers, Type: "int", Default: "250000",
+			Doc: "Unexpired producer IDs at which a partition rejects new ones. Use one value on all brokers.",
+			set: func(c *Config, v string) error { return parseInt(&c.MaxProducers, v, 1, math.MaxInt32) }},
+		{Name: ProducerCheck, Type: "milliseconds", Default: "600000", Kafka: ProducerCheck,
+			Doc: "Milliseconds between checks for expired producer IDs.",
+			set: func(c *Config, v string) error { return parseInt(&c.ProducerCheckMs, v, 1, math.MaxInt32) }},
+		{Name: ProducerExpiry, Type: "milliseconds", Default: "86400000", Kafka: ProducerExpiry,
+			Doc: "Milliseconds for which an idle producer is remembered. Keep it above delivery.timeout.ms.",
+			set: func(c *Config, v string) error { return parseInt(&c.ProducerExpiryMs, v, 1, math.MaxInt32) }},
 		{Name: Shards, Type: "int", Default: "0",
 			Doc: "Number of shards. Each has its own thread and journal and owns a subset of the partitions. 0 " +
 				"keeps the data directory's count or, for a new directory, uses one per CPU, up to 16. After a " +
@@ -274,8 +286,15 @@ func parseInt[T ~int | ~int32 | ~int64](to *T, value string, lo, hi int64) error
 	return nil
 }
 
+// parseRetention parses a retention time. As in Kafka, every negative value means no limit.
+func parseRetention(to *int64, value string, hi int64) error {
+	err := parseInt(to, value, -hi-1, hi)
+	*to = max(*to, -1)
+	return err
+}
+
 func parseBytes[T ~int32 | ~int64](to *T, value string, lo, hi uint64) error {
-	n, err := humanize.ParseBytes(value)
+	n, err := humanize.ParseBytes(strings.TrimPrefix(value, "+"))
 	if err != nil {
 		return fmt.Errorf("%q is not a number of bytes, such as 1048576 or 1MiB", value)
 	}
