@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -25,23 +26,31 @@ type Plan struct {
 	Timeout    time.Duration // maximum wait for a response
 	Producers  int           // number of raw connections or kgo clients
 
+	// Dial, if not nil, opens the connections of franz-go clients.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+
 	Leaders map[int32]string // leader address by partition, set by Prepare
+}
+
+// adminClient returns a client whose requests fail once ctx is done.
+func (p *Plan) adminClient(ctx context.Context) (*kgo.Client, error) {
+	return kgo.NewClient(kgo.SeedBrokers(p.Seeds...), kgo.ClientID(clientID), kgo.Dialer(p.Dial), kgo.WithContext(ctx),
+		kgo.RetryTimeout(p.Timeout), kgo.MetadataMinAge(10*time.Millisecond))
 }
 
 // Prepare creates the topic if create is set, and discovers the partition leaders. Call it before creating a Run.
 func (p *Plan) Prepare(ctx context.Context, create bool) error {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(p.Seeds...), kgo.ClientID(clientID), kgo.RetryTimeout(p.Timeout),
-		kgo.DialTimeout(min(p.Timeout, 5*time.Second)), kgo.MetadataMinAge(10*time.Millisecond))
+	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
+	defer cancel()
+	cl, err := p.adminClient(ctx)
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
-	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
-	defer cancel()
 	admin := kadm.NewClient(cl)
 	if create {
 		if err := p.create(ctx, admin); err != nil {
-			return err
+			return errors.Join(err, ctx.Err())
 		}
 	}
 	return p.awaitLeaders(ctx, admin)
@@ -71,7 +80,7 @@ func (p *Plan) awaitLeaders(ctx context.Context, admin *kadm.Client) error {
 	for {
 		m, err := admin.Metadata(ctx, p.Topic)
 		if err != nil {
-			return err
+			return errors.Join(err, ctx.Err())
 		}
 		brokers := map[int32]string{}
 		for _, b := range m.Brokers {
@@ -107,19 +116,19 @@ func (p *Plan) awaitLeaders(ctx context.Context, admin *kadm.Client) error {
 
 // EndOffsets returns the end offset of each partition.
 func (p *Plan) EndOffsets(ctx context.Context) (map[int32]int64, error) {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(p.Seeds...), kgo.ClientID(clientID), kgo.RetryTimeout(p.Timeout))
+	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
+	defer cancel()
+	cl, err := p.adminClient(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer cl.Close()
-	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
-	defer cancel()
 	listed, err := kadm.NewClient(cl).ListEndOffsets(ctx, p.Topic)
 	if err == nil {
 		err = listed.Error()
 	}
 	if err != nil {
-		return nil, fmt.Errorf("list end offsets of topic %s: %w", p.Topic, err)
+		return nil, fmt.Errorf("list end offsets of topic %s: %w", p.Topic, errors.Join(err, ctx.Err()))
 	}
 	ends := map[int32]int64{}
 	listed.Each(func(o kadm.ListedOffset) { ends[o.Partition] = o.Offset })
@@ -128,19 +137,19 @@ func (p *Plan) EndOffsets(ctx context.Context) (map[int32]int64, error) {
 
 // Delete removes the topic.
 func (p *Plan) Delete(ctx context.Context) error {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(p.Seeds...), kgo.ClientID(clientID), kgo.RetryTimeout(p.Timeout))
+	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
+	defer cancel()
+	cl, err := p.adminClient(ctx)
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
-	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
-	defer cancel()
 	resp, err := kadm.NewClient(cl).DeleteTopic(ctx, p.Topic)
 	if err == nil {
 		err = resp.Err
 	}
 	if err != nil {
-		return fmt.Errorf("delete topic %s: %w", p.Topic, err)
+		return fmt.Errorf("delete topic %s: %w", p.Topic, errors.Join(err, ctx.Err()))
 	}
 	return nil
 }

@@ -54,7 +54,7 @@ func runCompaction(t *testing.T, perCodec, keys, segmentBytes int) {
 if err := os.WriteFile(config, []byte("log.cleaner.backoff.ms=50\n"), 0o600); err != nil {
 t.Fatal(err)
 }
-	brokers := process.Cluster(t, binary, process.DataDirs(t, 3), process.Direct, "--config", config)
+	brokers := process.Cluster(t, highwater, process.DataDirs(t, 3), process.Direct, "--config", config)
 	c := &compactedTopic{t: t, ctx: ctx, want: map[string]int64{}}
 	for _, b := range brokers {
 		c.seeds = append(c.seeds, b.Address)
@@ -124,7 +124,7 @@ t.Fatal(err)
 	follower.Stop(t)
 	for _, b := range brokers {
 		b.EnsureKilled()
-		if r := process.Run(t, 5*time.Minute, binary, "log", "verify", b.Data); r.Code != 0 {
+		if r := process.Run(t, 5*time.Minute, highwater, "log", "verify", b.Data); r.Code != 0 {
 			t.Errorf("log verify: %s%s", r.Stdout, r.Stderr)
 		}
 	}
