@@ -51,7 +51,11 @@ var policy = []row{
 	{"core/metalog",
 		"core/event core/invariant core/record core/timer core/log core/rand core/raft core/store core/wire", "",
 		"metalog stores the metadata log without interpreting it"},
-	{"core/controller core/lifecycle core/group core/txn",
+	{"core/coordinator", "core/event core/invariant core/record core/timer core/metadata", "",
+		"the coordinator runtime communicates with its shard only by messages, and does not interpret records"},
+	{"core/group core/txn", "core/event core/invariant core/rand core/wire core/metadata core/coordinator", "",
+		"a coordinator reaches the log only through its runtime"},
+	{"core/controller core/lifecycle",
 		"core/event core/invariant core/record core/timer core/log core/producer core/quorum core/wait core/rand " +
 			"core/wire core/metadata", "", "these packages work on the metadata image; core/broker combines them"},
 	{"core/router", "core/event core/invariant core/timer core/wait core/metadata", "",

@@ -10,6 +10,7 @@
 //	replica  raft  metadata       partition replication, the metadata quorum, the metadata image
 //	shard  metalog                the partitions of one worker, the stored metadata log
 //	controller  lifecycle         cluster decisions, broker registration
+//	coordinator  group            state machines on internal topics, consumer groups
 //	router                        fans client requests out to shards
 //	broker                        composes all of the above
 //

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/group"
 	"github.com/highwater-log/highwater/core/router"
 	"github.com/highwater-log/highwater/core/shard"
 )
@@ -23,6 +24,10 @@ func New(cfg Config) (*Broker, error) {
 	if err != nil {
 		return nil, fmt.Errorf("broker configuration: %w", err)
 	}
+	groups, err := group.NewConfig(settings)
+	if err != nil {
+		return nil, fmt.Errorf("broker configuration: %w", err)
+	}
 	b := &Broker{manager: newMetadataManager(&cfg, settings)}
 	for i, s := range cfg.Shards {
 		s.Machine = event.Machine{Role: event.RoleShard, Index: uint8(i)}
@@ -31,6 +36,7 @@ func New(cfg Config) (*Broker, error) {
 			MaxResponseMemory: cfg.MaxResponseBytes / int64(len(cfg.Shards)), CatchUpBytes: cfg.CatchUpBytes,
 			CatchUpRate: cfg.CatchUpRate / int64(len(cfg.Shards)),
 		})))
+		b.workers[i].groups = cfg.groupRuntime(i, settings, groups)
 	}
 	b.workers[0].manager = b.manager
 	return b, nil

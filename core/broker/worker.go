@@ -1,19 +1,21 @@
 package broker
 
 import (
+	"github.com/highwater-log/highwater/core/coordinator"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/router"
 	"github.com/highwater-log/highwater/core/shard"
 )
 
-// Worker holds the state machines that run on one thread: a router, a shard and, in worker 0, the metadata manager.
-// It delivers messages between them within a step and emits messages to other workers as effects.
+// Worker holds the state machines that run on one thread: a router, a shard, a group coordinator and, in worker 0, the
+// metadata manager. It delivers messages between them within a step and emits messages to other workers as effects.
 type Worker struct {
 	index   int
 	manager *metadataManager // nil except in worker 0
 	router  *router.Router
 	shard   *shard.Shard
+	groups  *coordinator.Runtime
 	local   func(event.Machine) bool
 	queue   []event.Message // undelivered local messages
 	event   event.Event     // scratch event passed to the state machines
@@ -41,6 +43,10 @@ func (w *Worker) routerAddr() event.Machine {
 
 func (w *Worker) shardAddr() event.Machine {
 	return event.Machine{Role: event.RoleShard, Index: uint8(w.index)}
+}
+
+func (w *Worker) groupsAddr() event.Machine {
+	return event.Machine{Role: event.RoleGroups, Index: uint8(w.index)}
 }
 
 // Step applies one event and delivers all local messages that result from it.
@@ -97,6 +103,9 @@ func isPeerRequest(b event.Body) bool {
 func (w *Worker) broadcast(ev *event.Event, out *event.Buf) {
 	w.dispatch(w.routerAddr(), ev, out)
 	w.dispatch(w.shardAddr(), ev, out)
+	if w.groups.NextDeadline() <= ev.Now {
+		w.dispatch(w.groupsAddr(), ev, out)
+	}
 	if w.manager != nil {
 		w.dispatch(event.MetadataManager, ev, out)
 	}
@@ -123,7 +132,12 @@ func (w *Worker) step(m event.Machine, out *event.Buf) {
 		w.stepped[0] = ev.More
 		w.shard.Step(ev, out)
 	case m == w.routerAddr():
+		if update, ok := ev.Body.(*event.ImageUpdate); ok { // the coordinator adopts each image in the same step
+			w.queue = append(w.queue, event.Message{From: m, To: w.groupsAddr(), Body: update})
+		}
 		w.router.Step(ev, out)
+	case m == w.groupsAddr():
+		w.groups.Step(ev, out)
 	default:
 		invariant.Violated("K-5: worker %d has no state machine %s", w.index, m)
 	}
@@ -157,6 +171,11 @@ func (w *Worker) deliver(now event.Time, wall int64, out *event.Buf) {
 // endTurn signals the end of the turn to the shard and the metadata manager if they were stepped in it, so that they
 // submit their group commits (K-5). It reports whether it signalled either.
 func (w *Worker) endTurn(now event.Time, wall int64, out *event.Buf) bool {
+	if w.groups.HasWrites() { // first, so that its batches join the shard's group commit
+		w.event = event.Event{Kind: event.KindTick, To: w.groupsAddr(), Now: now, Wall: wall}
+		w.step(w.groupsAddr(), out)
+		return true
+	}
 	signalled := false
 	for i, m := range [...]event.Machine{w.shardAddr(), event.MetadataManager} {
 		if w.stepped[i] {
@@ -173,7 +192,7 @@ func (w *Worker) NextDeadline() event.Time {
 	if w.halting {
 		return event.Never
 	}
-	next := min(w.router.NextDeadline(), w.shard.NextDeadline())
+	next := min(w.router.NextDeadline(), w.shard.NextDeadline(), w.groups.NextDeadline())
 	if w.manager != nil {
 		next = min(next, w.manager.NextDeadline())
 	}

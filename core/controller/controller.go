@@ -11,6 +11,8 @@ type Rand interface{ Uint64() uint64 }
 
 // Config is the fixed configuration of a Controller.
 type Config struct {
+	// Voters is the number of configured metadata voters, registered or not.
+	Voters   int
 	Node     event.NodeID       // this broker
 	Settings *metadata.Settings // static broker settings
 	Rand     Rand

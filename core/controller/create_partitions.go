@@ -65,6 +65,9 @@ func (c *Controller) addPartitions(
 	}
 	now := topic.Count()
 	switch {
+	case t.Name == metadata.OffsetsTopic:
+		return nil, reject(event.CodeInvalidRequest,
+			"The partition count of %q cannot change: groups would lose their offsets.", t.Name)
 	case t.Count == now:
 		return nil, reject(event.CodeInvalidPartitions, "Topic %q already has %d partition(s).", t.Name, now)
 	case t.Count < now:

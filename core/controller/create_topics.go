@@ -69,7 +69,7 @@ func (c *Controller) AutoCreate(im *metadata.Image, names []string) ([]metadata.
 	req, at := &event.CreateTopics{}, []int(nil)
 	for i, name := range names {
 		if im.TopicNamed(name) == nil {
-			req.Topics = append(req.Topics, event.CreateTopic{Name: name, Partitions: -1, Replicas: -1})
+			req.Topics = append(req.Topics, c.autoCreatedTopic(im, name))
 			at = append(at, i)
 		}
 	}

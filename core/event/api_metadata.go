@@ -139,7 +139,7 @@ func (*FindCoordinator) Descriptor() Descriptor {
 		Route: RouteLocal,
 		NotReady: Failure{
 			Code:   CodeCoordinatorNotAvailable,
-			Reason: "Consumer groups and transactions are not supported yet.",
+			Reason: reasonStarting,
 		},
 	}
 }

@@ -48,6 +48,7 @@ const (
 	RouteLocal      Route = iota + 1 // the router, mostly from its metadata image
 	RouteShards                      // the shards that host the request's partitions
 	RouteController                  // the active controller, on this broker or another
+	RouteGroups                      // the coordinators of the request's groups
 )
 
 // Failure is an error code and a message for the client.

@@ -57,11 +57,12 @@ func (t TP) Compare(u TP) int {
 // Role is the type of a state machine within a broker.
 type Role uint8
 
-// Roles. A broker has one metadata manager, and one request router and one shard per worker.
+// Roles. A broker has one metadata manager, and per worker one request router, one shard and one group coordinator.
 const (
 	RoleMetadata Role = iota
 	RoleRouter
 	RoleShard
+	RoleGroups
 )
 
 // Machine is the address of a state machine within a broker.

@@ -46,6 +46,9 @@ type ShardProduceItem struct {
 	TP       TP
 	Batch    []byte
 	Earliest int64 // see ProducePartition.Earliest
+	// Internal marks a coordinator's batch. It is appended only in LeaderEpoch, and the topic's limits do not apply.
+	Internal    bool
+	LeaderEpoch int32
 }
 
 // ShardProduced is the response to ShardProduce, with one result per item.

@@ -14,6 +14,8 @@ func (r Role) String() string {
 	switch r {
 	case RoleMetadata:
 		return "metadata"
+	case RoleGroups:
+		return "groups"
 	case RoleRouter:
 		return "router"
 	case RoleShard:

@@ -69,7 +69,7 @@ func (s *Settings) parse(d *ConfigDef, text string) (value, reason string) {
 
 // brokerTable returns all broker configs, sorted by name: the static ones and the dynamic topic defaults.
 func brokerTable() []ConfigDef {
-	table := slices.Clone(brokerConfigs)
+	table := slices.Concat(brokerConfigs, CoordinatorConfigs())
 	for i := range table {
 		table[i].Static = true
 	}

@@ -107,6 +107,10 @@ func (rt *Router) routeBatch(
 		return item, 0, false
 	}
 	at := rt.locate(p.Name, p.ID, p.Partition)
+	if at.tp.Topic == rt.offsetsTopic && !rt.offsetsTopic.IsZero() {
+		r.Code, r.Reason = event.CodeInvalidTopic, "only the group coordinator can write to __consumer_offsets"
+		return item, 0, false
+	}
 	if at.code != event.CodeNone {
 		r.Code, r.Leader = at.code, at.leader
 		return item, 0, false

@@ -41,6 +41,8 @@ type Router struct {
 	ids       producerIDs
 	singles   []singleProduce // unused part of the current slab
 
+	offsetsTopic event.UUID // ID of __consumer_offsets; zero until it exists
+
 	sessions sessions
 	jumps    wallClockJumps // used only by a mutant
 }
@@ -124,6 +126,8 @@ func (rt *Router) serve(now event.Time, t event.RequestID, req event.Request, ou
 		rt.serveLocal(now, t, req, out)
 	case event.RouteShards:
 		rt.serveFromShards(now, t, req, out)
+	case event.RouteGroups:
+		rt.sendToGroups(t, req, out)
 	case event.RouteController:
 		rt.sendToController(now, t, req, out)
 	default:
@@ -143,8 +147,8 @@ func (rt *Router) serveLocal(now event.Time, t event.RequestID, req event.Reques
 		out.Reply(t, rt.describeCluster(req))
 	case *event.ListPartitionReassignments:
 		out.Reply(t, rt.listReassignments(req))
-	case *event.FindCoordinator: // no coordinators are implemented, so none is ever ready
-		rejectNotReady(t, req, out)
+	case *event.FindCoordinator:
+		rt.findCoordinator(now, t, req, out)
 	case *event.InitProducerID:
 		rt.initProducerID(now, t, req, out)
 	default:
@@ -190,7 +194,9 @@ func (rt *Router) onMessage(ev *event.Event, out *event.Buf) {
 	case *event.ShardData:
 		deliver(rt, ev, out, (*fetchWait).onData, m)
 	case *event.AutoCreated:
-		deliver(rt, ev, out, (*metadataWait).onCreated, m)
+		deliver(rt, ev, out, autoCreateWaiter.onCreated, m)
+	case *event.CoordinatorResult:
+		deliver(rt, ev, out, (*coordinatorWait).onResult, m)
 	case event.ControllerReply:
 		deliver(rt, ev, out, (*controllerWait).onReply, m)
 	default:
@@ -219,6 +225,9 @@ func (rt *Router) onImage(now event.Time, im *metadata.Image, out *event.Buf) {
 		invariant.Violated("F-4: image offset decreased from %d to %d", rt.image.Offset(), im.Offset())
 	}
 	rt.image = im
+	if t := im.TopicNamed(metadata.OffsetsTopic); t != nil {
+		rt.offsetsTopic = t.ID
+	}
 	rt.startup.serve(rt, now, out)
 	rt.serveCaughtUp(now, out)
 }

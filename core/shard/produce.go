@@ -124,6 +124,10 @@ func (s *Shard) produceItem(w *pendingProduce, i int, out *event.Buf) bool {
 		s.completeProduceItem(w, i, rejection, out)
 		return true
 	}
+	if item.Internal && item.LeaderEpoch != p.replica.Epoch() {
+		s.completeProduceItem(w, i, notLeaderReply(p.replica.LeaderHint()), out)
+		return true
+	}
 	if batch.ProducerID() >= 0 && p.log.Rebuilding() {
 		out.Hit("shard/producers-rebuilding")
 		return false

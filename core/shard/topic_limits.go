@@ -13,6 +13,8 @@ import (
 func (s *Shard) checkTopicLimits(limits *event.TopicLimits, item *event.ShardProduceItem) (event.Code, string) {
 	size := int64(len(item.Batch))
 	switch {
+	case item.Internal && size <= s.store.MaxBatch():
+		return event.CodeNone, ""
 	case size > int64(limits.MaxMessageBytes):
 		return event.CodeMessageTooLarge, fmt.Sprintf("batch of %d bytes exceeds max.message.bytes (%d)",
 			size, limits.MaxMessageBytes)

@@ -9,7 +9,15 @@ const (
 	KeyFetch                   Key = 1
 	KeyListOffsets             Key = 2
 	KeyMetadata                Key = 3
+	KeyOffsetCommit            Key = 8
+	KeyOffsetFetch             Key = 9
 	KeyFindCoordinator         Key = 10
+	KeyJoinGroup               Key = 11
+	KeyHeartbeat               Key = 12
+	KeyLeaveGroup              Key = 13
+	KeySyncGroup               Key = 14
+	KeyDescribeGroups          Key = 15
+	KeyListGroups              Key = 16
 	KeyAPIVersions             Key = 18
 	KeyCreateTopics            Key = 19
 	KeyDeleteTopics            Key = 20
@@ -19,10 +27,12 @@ const (
 	KeyDescribeConfigs         Key = 32
 	KeyAlterConfigs            Key = 33
 	KeyCreatePartitions        Key = 37
+	KeyDeleteGroups            Key = 42
 	KeyElectLeaders            Key = 43
 	KeyIncrementalAlterConfigs Key = 44
 	KeyAlterReassignments      Key = 45 // AlterPartitionReassignments
 	KeyListReassignments       Key = 46 // ListPartitionReassignments
+	KeyOffsetDelete            Key = 47
 	KeyDescribeQuorum          Key = 55
 	KeyUpdateFeatures          Key = 57
 	KeyDescribeCluster         Key = 60
@@ -72,7 +82,15 @@ var apis = [...]API{ //pure:ok constant table; Go has no constant arrays
 	{KeyFetch, "Fetch", 4, 4, 18, 12},
 	{KeyListOffsets, "ListOffsets", 1, 1, 11, 6},
 	{KeyMetadata, "Metadata", 0, 0, 13, 9},
+	{KeyOffsetCommit, "OffsetCommit", 2, 2, 10, 8},
+	{KeyOffsetFetch, "OffsetFetch", 1, 1, 10, 6},
 	{KeyFindCoordinator, "FindCoordinator", 0, 0, 6, 3},
+	{KeyJoinGroup, "JoinGroup", 0, 0, 9, 6},
+	{KeyHeartbeat, "Heartbeat", 0, 0, 4, 4},
+	{KeyLeaveGroup, "LeaveGroup", 0, 0, 5, 4},
+	{KeySyncGroup, "SyncGroup", 0, 0, 5, 4},
+	{KeyDescribeGroups, "DescribeGroups", 0, 0, 6, 5},
+	{KeyListGroups, "ListGroups", 0, 0, 5, 3},
 	{KeyAPIVersions, "ApiVersions", 0, 0, 4, 3},
 	{KeyCreateTopics, "CreateTopics", 2, 2, 7, 5},
 	{KeyDeleteTopics, "DeleteTopics", 1, 1, 6, 4},
@@ -82,10 +100,12 @@ var apis = [...]API{ //pure:ok constant table; Go has no constant arrays
 	{KeyDescribeConfigs, "DescribeConfigs", 1, 1, 4, 4},
 	{KeyAlterConfigs, "AlterConfigs", 0, 0, 2, 2},
 	{KeyCreatePartitions, "CreatePartitions", 0, 0, 3, 2},
+	{KeyDeleteGroups, "DeleteGroups", 0, 0, 3, 2},
 	{KeyElectLeaders, "ElectLeaders", 0, 0, 2, 2},
 	{KeyIncrementalAlterConfigs, "IncrementalAlterConfigs", 0, 0, 1, 1},
 	{KeyAlterReassignments, "AlterPartitionReassignments", 0, 0, 1, 0},
 	{KeyListReassignments, "ListPartitionReassignments", 0, 0, 0, 0},
+	{KeyOffsetDelete, "OffsetDelete", 0, 0, 0, anyVersion},
 	{KeyDescribeQuorum, "DescribeQuorum", 0, 0, 2, 0},
 	{KeyUpdateFeatures, "UpdateFeatures", 0, 0, 2, 0},
 	{KeyDescribeCluster, "DescribeCluster", 0, 0, 2, 0},

@@ -54,7 +54,15 @@ var clientHandlers = handlerTable{
 	fetch(),
 	listOffsets(),
 	metadata(),
+	offsetCommit(),
+	offsetFetch(),
 	findCoordinator(),
+	joinGroup(),
+	heartbeat(),
+	leaveGroup(),
+	syncGroup(),
+	describeGroups(),
+	listGroups(),
 	apiVersions(),
 	createTopics(),
 	deleteTopics(),
@@ -64,10 +72,12 @@ var clientHandlers = handlerTable{
 	describeConfigs(),
 	alterConfigs(),
 	createPartitions(),
+	deleteGroups(),
 	electLeaders(),
 	incrementalAlterConfigs(),
 	alterPartitionReassignments(),
 	listPartitionReassignments(),
+	offsetDelete(),
 	describeQuorum(),
 	updateFeatures(),
 	describeCluster(),
@@ -184,7 +194,6 @@ func (a *API) Decode(t event.RequestID, frame []byte) Outcome {
 	case err != nil:
 		return Outcome{Close: true, Reason: err.Error()}
 	}
-	header.ClientID = nil
 	if h := a.handlers.lookup(header.Key); h.direct != nil {
 		return h.direct(a, t, header, body)
 	}

@@ -19,6 +19,16 @@ func FuzzProduce(f *testing.F)                 { fuzzAPI(f, kafka.KeyProduce) }
 func FuzzFetch(f *testing.F)                   { fuzzAPI(f, kafka.KeyFetch) }
 func FuzzListOffsets(f *testing.F)             { fuzzAPI(f, kafka.KeyListOffsets) }
 func FuzzMetadata(f *testing.F)                { fuzzAPI(f, kafka.KeyMetadata) }
+func FuzzOffsetCommit(f *testing.F)            { fuzzAPI(f, kafka.KeyOffsetCommit) }
+func FuzzOffsetFetch(f *testing.F)             { fuzzAPI(f, kafka.KeyOffsetFetch) }
+func FuzzJoinGroup(f *testing.F)               { fuzzAPI(f, kafka.KeyJoinGroup) }
+func FuzzHeartbeat(f *testing.F)               { fuzzAPI(f, kafka.KeyHeartbeat) }
+func FuzzLeaveGroup(f *testing.F)              { fuzzAPI(f, kafka.KeyLeaveGroup) }
+func FuzzSyncGroup(f *testing.F)               { fuzzAPI(f, kafka.KeySyncGroup) }
+func FuzzDescribeGroups(f *testing.F)          { fuzzAPI(f, kafka.KeyDescribeGroups) }
+func FuzzListGroups(f *testing.F)              { fuzzAPI(f, kafka.KeyListGroups) }
+func FuzzDeleteGroups(f *testing.F)            { fuzzAPI(f, kafka.KeyDeleteGroups) }
+func FuzzOffsetDelete(f *testing.F)            { fuzzAPI(f, kafka.KeyOffsetDelete) }
 func FuzzFindCoordinator(f *testing.F)         { fuzzAPI(f, kafka.KeyFindCoordinator) }
 func FuzzAPIVersions(f *testing.F)             { fuzzAPI(f, kafka.KeyAPIVersions) }
 func FuzzCreateTopics(f *testing.F)            { fuzzAPI(f, kafka.KeyCreateTopics) }

@@ -52,6 +52,9 @@ type Config struct {
 	LoggingLevel  string
 	LoggingFormat string
 
+	// Groups holds the values of the group coordinator's keys.
+	Groups map[string]string
+
 	// Set lists the explicitly configured keys, in the order of Keys.
 	Set []string
 }

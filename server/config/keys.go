@@ -245,6 +245,7 @@ func Keys() []Key {
 			Doc: "Log line format: key=value pairs (text) or one JSON object (json).",
 			set: func(c *Config, v string) error { return parseEnum(&c.LoggingFormat, v, "text", "json") }},
 	}
+	keys = append(keys, groupKeys()...)
 	for i := range keys {
 		keys[i].Env = EnvName(keys[i].Name)
 		keys[i].Restart = !slices.Contains(dynamicKeys, keys[i].Name)

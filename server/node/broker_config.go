@@ -162,7 +162,8 @@ func coreConfig(c *config.Config, key string) (value string, known bool) {
 	case config.MaxRequest:
 		return strconv.Itoa(int(c.MaxRequestBytes)), true
 	}
-	return "", false
+	value, known = c.Groups[key]
+	return value, known
 }
 
 func urls(addresses []config.Address) string {

@@ -187,6 +187,10 @@ func (c *connection) decode(taken []request) (expected int, decodeErr error) {
 			c.counters.ServedImmediately(kafka.KeyOf(r.frame))
 			c.localReplies = append(c.localReplies, reply{seq: r.seq, frameSize: len(r.frame), bufs: out.Response})
 		default:
+			if body, ok := out.Body.(interface{ SetClientHost(ip string) }); ok {
+				ip, _ := event.HostPort(c.socket.RemoteAddr().String())
+				body.SetClientHost(ip)
+			}
 			r.pending, r.since = out.Pending, now
 			taken[expected] = r
 			expected++

@@ -1,0 +1,93 @@
+package coordinator
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/record"
+)
+
+// load creates the State of a partition and starts replaying its log.
+func (r *Runtime) load(tp event.TP, epoch int32) *Partition {
+	p := &Partition{
+		rt: r, id: r.nextID(), tp: tp, epoch: epoch, calls: map[uint64]*Call{}, callbacks: map[uint64]func(){},
+		notLoaded: event.Failure{Code: event.CodeCoordinatorLoadInProgress}, writer: writer{open: record.NewBuilder()},
+	}
+	p.state = r.cfg.NewState(p)
+	r.byID[p.id] = p
+	p.findLogEnd()
+	return p
+}
+
+// findLogEnd requests the latest offset. The shard refuses until the high watermark reaches the start of the leader
+// epoch (KIP-207), and only this Partition appends in that epoch, so the result is the end of the log (CO-2).
+func (p *Partition) findLogEnd() {
+	p.sendToShard(&event.ShardListOffsets{
+		Index: []int{0}, TP: []event.TP{p.tp},
+		Items: []event.ListOffsetsPartition{{CurrentEpoch: p.epoch, Timestamp: event.TimestampLatest}},
+	})
+}
+
+func (p *Partition) onLogEnd(r *event.ListOffsetsPartitionReply) {
+	if r.Code != event.CodeNone {
+		p.retryLater(p.findLogEnd)
+		return
+	}
+	p.loadEnd = r.Offset
+	p.readPage()
+}
+
+// readPage requests the next page, or finishes loading.
+func (p *Partition) readPage() {
+	if p.loadNext >= p.loadEnd {
+		p.notLoaded, p.backoff = event.Failure{}, 0
+		p.state.Loaded()
+		return
+	}
+	item := event.ShardFetchItem{
+		TP: p.tp, CurrentEpoch: p.epoch, LastFetchedEpoch: -1, Offset: p.loadNext, MaxBytes: int32(p.batchTarget()),
+	}
+	p.sendToShard(&event.ShardRead{Items: []event.ShardGrant{{Item: item, Bytes: int64(item.MaxBytes), Whole: true}}})
+}
+
+func (p *Partition) onPage(r *event.FetchPartitionReply) {
+	before := p.loadNext
+	if r.Code == event.CodeOffsetOutOfRange {
+		p.loadNext = max(p.loadNext, r.LogStart)
+	}
+	for _, batches := range r.Records {
+		if err := p.replay(batches); err != nil {
+			p.notLoaded = event.Failure{Code: event.CodeCoordinatorNotAvailable, Reason: fmt.Sprintf(
+				"Cannot load %s-%d at offset %d: %v.", p.rt.cfg.Topic, p.tp.Partition, p.loadNext, err)}
+			return
+		}
+	}
+	if p.loadNext == before {
+		p.retryLater(p.readPage)
+		return
+	}
+	p.Schedule(&p.retry, 0, p.readPage) // a cached log would otherwise be replayed in a single step
+}
+
+var errCompressed = errors.New("the batch is compressed, so no coordinator wrote it")
+
+// replay applies whole batches. Compaction may have removed any of their records, or the batches between them.
+func (p *Partition) replay(batches []byte) error {
+	for len(batches) > 0 {
+		b, rest, err := record.Parse(batches)
+		switch {
+		case err != nil || b.Control() || b.Count() == 0:
+		case b.Codec() != 0:
+			err = errCompressed
+		default:
+			err = record.WalkStored(b, func(r *record.Record) error { return p.state.Replay(r.Key, r.Value) })
+		}
+		if err != nil {
+			return err
+		}
+		p.rt.out.Touch(1)
+		p.loadNext, batches = b.NextOffset(), rest
+	}
+	return nil
+}

@@ -1,0 +1,137 @@
+package coordinator
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/timer"
+)
+
+// Partition is one partition of the internal topic during one leader epoch. It is a State's only access to clocks,
+// metadata, timers, the log and clients.
+type Partition struct {
+	rt    *Runtime
+	id    uint64
+	tp    event.TP
+	epoch int32
+	state State
+
+	calls     map[uint64]*Call // not yet responded to
+	deadlines timer.Heap
+	callbacks map[uint64]func()
+	retry     Timer
+	backoff   event.Time
+
+	notLoaded         event.Failure // the response to calls; zero once loaded
+	loadNext, loadEnd int64
+	writer
+}
+
+// Call is a request in progress.
+type Call struct {
+	Request event.Rejectable
+
+	id        uint64
+	from      event.Machine
+	requestID event.RequestID
+	index     int
+}
+
+// Now returns the monotonic clock.
+func (p *Partition) Now() event.Time { return p.rt.now }
+
+// Wall returns Unix time in milliseconds.
+func (p *Partition) Wall() int64 { return p.rt.wall }
+
+// Image returns the current metadata. It is at least as recent as any image that an earlier leader used.
+func (p *Partition) Image() *metadata.Image { return p.rt.image }
+
+// Reply responds to c once all records written so far are committed, or with an error if that fails (CO-3).
+func (p *Partition) Reply(c *Call, reply event.Body) {
+	switch {
+	case p.committed == p.written:
+		p.ReplyNow(c, reply)
+	case p.failure.Code != event.CodeNone:
+		p.ReplyNow(c, c.Request.ErrorReply(p.failure))
+	default:
+		p.held = append(p.held, heldReply{c, reply, p.written})
+	}
+}
+
+// ReplyNow responds to c without waiting. It is for responses that promise nothing about stored state.
+func (p *Partition) ReplyNow(c *Call, reply event.Body) {
+	if p.calls[c.id] == nil {
+		invariant.Violated("CO-1: second response to %T %s", c.Request, c.requestID)
+	}
+	delete(p.calls, c.id)
+	p.rt.send(c, reply)
+}
+
+// Timer identifies a callback. The zero value is a stopped timer.
+type Timer struct{ id uint64 }
+
+// Schedule calls f after delay, replacing t's previous callback. Even a zero delay defers f to a later step.
+func (p *Partition) Schedule(t *Timer, delay event.Time, f func()) {
+	if t.id == 0 {
+		t.id = p.rt.nextID()
+	}
+	p.callbacks[t.id] = f
+	p.deadlines.Set(t.id, p.rt.now+max(delay, event.Microsecond))
+	p.rt.deadlines.Set(p.id, p.deadlines.Next())
+}
+
+// Scheduled reports whether t has a callback that has not run yet.
+func (p *Partition) Scheduled(t *Timer) bool { return p.callbacks[t.id] != nil }
+
+// Cancel stops t.
+func (p *Partition) Cancel(t *Timer) {
+	if p.deadlines.Cancel(t.id) {
+		delete(p.callbacks, t.id)
+		p.rt.deadlines.Set(p.id, p.deadlines.Next())
+	}
+}
+
+func (p *Partition) fireTimers() {
+	for id, due := p.deadlines.Pop(p.rt.now); due; id, due = p.deadlines.Pop(p.rt.now) {
+		f := p.callbacks[id]
+		delete(p.callbacks, id)
+		f()
+		p.endOperation()
+		p.rt.out.Touch(1)
+	}
+	p.rt.deadlines.Set(p.id, p.deadlines.Next())
+}
+
+// Limits of the exponential backoff after a shard error.
+const (
+	minBackoff = 2 * event.Millisecond
+	maxBackoff = 200 * event.Millisecond
+)
+
+func (p *Partition) retryLater(f func()) {
+	p.backoff = min(max(2*p.backoff, minBackoff), maxBackoff)
+	p.Schedule(&p.retry, p.backoff, f)
+}
+
+// internalRequest marks the sequence number of a request that no client sent.
+const internalRequest = 1 << 63
+
+// sendToShard sends a request. A partition has at most one in flight, so its ID identifies the response.
+func (p *Partition) sendToShard(m event.Body) {
+	shard := event.Machine{Role: event.RoleShard, Index: p.rt.cfg.Shard}
+	p.rt.out.SendMachine(shard, event.RequestID{Seq: internalRequest | p.id}, m)
+}
+
+// unload fails all calls in progress and drops the unsent records.
+func (p *Partition) unload() {
+	for _, id := range slices.Sorted(maps.Keys(p.calls)) {
+		c := p.calls[id]
+		p.ReplyNow(c, c.Request.ErrorReply(event.Failure{Code: event.CodeNotCoordinator}))
+	}
+	p.writer = writer{}
+	p.rt.deadlines.Cancel(p.id)
+	delete(p.rt.byID, p.id)
+}

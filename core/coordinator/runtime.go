@@ -1,0 +1,154 @@
+package coordinator
+
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/timer"
+)
+
+// State is the state machine of one partition.
+type State interface {
+	// Replay applies a record from the log. A nil value is a tombstone. The slices are valid only during the call. An
+	// error makes the partition unavailable.
+	Replay(key, value []byte) error
+	// Loaded is called once, after the last Replay.
+	Loaded()
+	// Handle serves a call. The State responds through its Partition, immediately or later.
+	Handle(c *Call)
+}
+
+// Config configures a Runtime.
+type Config struct {
+	Node         event.NodeID
+	Shard        uint8 // index of this worker's shard
+	Shards       int
+	Topic        string     // name of the internal topic
+	MaxBatch     int        // largest batch that the shard accepts, in bytes
+	WriteTimeout event.Time // how long a batch may take to commit before its responses fail
+	NewState     func(*Partition) State
+}
+
+// Runtime is the state machine that hosts the coordinators of one internal topic on one worker.
+type Runtime struct {
+	cfg        Config
+	image      *metadata.Image
+	partitions []*Partition          // by partition number; nil if not led here
+	byID       map[uint64]*Partition // lookups only
+	lastID     uint64
+	deadlines  timer.Heap   // by Partition.id
+	unflushed  []*Partition // may have a batch to send
+
+	// The current step.
+	now  event.Time
+	wall int64
+	out  *event.Buf
+}
+
+// New returns a runtime, which starts loading partitions at its first ImageUpdate.
+func New(cfg Config) *Runtime { return &Runtime{cfg: cfg, byID: map[uint64]*Partition{}} }
+
+// Step applies a message or a tick. The last event of a turn sends the records written in that turn.
+func (r *Runtime) Step(ev *event.Event, out *event.Buf) {
+	r.now, r.wall, r.out = ev.Now, ev.Wall, out
+	if ev.Kind == event.KindMessage {
+		r.onMessage(ev)
+	} else {
+		for id, due := r.deadlines.Pop(r.now); due; id, due = r.deadlines.Pop(r.now) {
+			r.byID[id].fireTimers()
+		}
+	}
+	if !ev.More {
+		for _, p := range r.unflushed {
+			p.flush()
+		}
+		clear(r.unflushed)
+		r.unflushed = r.unflushed[:0]
+	}
+}
+
+// NextDeadline returns when the next KindTick is due.
+func (r *Runtime) NextDeadline() event.Time { return r.deadlines.Next() }
+
+// HasWrites reports whether records are waiting for the end of the turn.
+func (r *Runtime) HasWrites() bool { return len(r.unflushed) > 0 }
+
+func (r *Runtime) onMessage(ev *event.Event) {
+	p := r.byID[ev.RequestID.Seq&^internalRequest] // for shard responses; nil if unloaded since the request
+	switch m := ev.Body.(type) {
+	case *event.ImageUpdate:
+		r.onImage(m.Image.(*metadata.Image))
+	case *event.CoordinatorCall:
+		r.onCall(m.Partition, &Call{Request: m.Request, from: ev.From, requestID: ev.RequestID, index: m.Index})
+	case *event.ShardListedOffsets:
+		if p != nil {
+			p.onLogEnd(&m.Results[0])
+		}
+	case *event.ShardData:
+		if p != nil {
+			p.onPage(&m.Results[0])
+		}
+		if len(m.Held) > 0 {
+			r.out.SendMachine(ev.From, ev.RequestID, &event.ReturnBuffers{Held: m.Held})
+		}
+	case *event.ShardProduced:
+		if p != nil {
+			p.onProduced(&m.Results[0])
+		}
+	default:
+		invariant.Violated("CO-1: coordinator received unexpected message %T", ev.Body)
+	}
+}
+
+// onImage unloads the partitions whose leader epoch has ended, and starts loading those newly led by this shard.
+func (r *Runtime) onImage(im *metadata.Image) {
+	r.image = im
+	for i, p := range r.partitions {
+		if p == nil {
+			continue
+		}
+		if _, now := im.Partition(p.tp); now == nil || now.Leader != r.cfg.Node || now.LeaderEpoch != p.epoch {
+			p.unload()
+			r.partitions[i] = nil
+		}
+	}
+	t := im.TopicNamed(r.cfg.Topic)
+	if t == nil {
+		return
+	}
+	for len(r.partitions) < int(t.Count()) {
+		r.partitions = append(r.partitions, nil)
+	}
+	for part := range t.Partitions() {
+		tp := event.TP{Topic: t.ID, Partition: part.Number}
+		led := part.Leader == r.cfg.Node && metadata.ShardOf(tp, r.cfg.Shards) == r.cfg.Shard
+		if led && r.partitions[part.Number] == nil {
+			r.partitions[part.Number] = r.load(tp, part.LeaderEpoch)
+		}
+	}
+}
+
+func (r *Runtime) onCall(partition int32, c *Call) {
+	if int(partition) >= len(r.partitions) || r.partitions[partition] == nil {
+		r.send(c, c.Request.ErrorReply(event.Failure{Code: event.CodeNotCoordinator}))
+		return
+	}
+	p := r.partitions[partition]
+	if p.notLoaded.Code != event.CodeNone {
+		r.send(c, c.Request.ErrorReply(p.notLoaded))
+		return
+	}
+	c.id = r.nextID()
+	p.calls[c.id] = c
+	p.state.Handle(c)
+	p.endOperation()
+}
+
+func (r *Runtime) send(c *Call, reply event.Body) {
+	r.out.SendMachine(c.from, c.requestID, &event.CoordinatorResult{Index: c.index, Reply: reply})
+}
+
+func (r *Runtime) nextID() uint64 {
+	r.lastID++
+	return r.lastID
+}

@@ -1,0 +1,76 @@
+package group
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
+func (c *Coordinator) listGroups(req *event.ListGroups) *event.ListGroupsReply {
+	matches := func(filter []string, s string) bool {
+		_, found := slices.BinarySearch(filter, strings.ToLower(s))
+		return found || len(filter) == 0
+	}
+	reply := &event.ListGroupsReply{}
+	for _, id := range slices.Sorted(maps.Keys(c.groups)) {
+		if l := c.groups[id].membership.listing(); matches(req.States, l.State) && matches(req.Types, l.Type) {
+			reply.Groups = append(reply.Groups, l)
+		}
+	}
+	return reply
+}
+
+// findAs returns a group's membership if it has type M, which is called kind in the error message.
+func findAs[M membership](c *Coordinator, id event.GroupID, kind string) (m M, f event.Failure) {
+	g := c.groups[string(id)]
+	if g == nil {
+		return m, failure(event.CodeGroupIDNotFound, "Group %s not found.", id)
+	}
+	m, ok := g.membership.(M)
+	if !ok {
+		return m, failure(event.CodeGroupIDNotFound, "Group %s is not a %s group.", id, kind)
+	}
+	return m, f
+}
+
+func failure(code event.Code, format string, args ...any) event.Failure {
+	return event.Failure{Code: code, Reason: fmt.Sprintf(format, args...)}
+}
+
+func (c *Coordinator) describeGroup(req *event.DescribeGroup) *event.DescribeGroupReply {
+	g, f := findAs[*classicGroup](c, req.GroupID, "classic")
+	if g == nil {
+		return &event.DescribeGroupReply{Failure: f, State: stateDead}
+	}
+	reply := &event.DescribeGroupReply{State: g.state, ProtocolType: g.protocolType}
+	for _, m := range g.members {
+		d := event.ClassicMember{Member: m.Member, Client: m.client}
+		if g.state == stateStable {
+			reply.Protocol, d.Metadata, d.Assignment = g.protocol, m.protocols.metadata(g.protocol), m.assignment
+		}
+		reply.Members = append(reply.Members, d)
+	}
+	return reply
+}
+
+func (c *Coordinator) deleteGroup(req *event.DeleteGroup) event.Code {
+	g := c.groups[string(req.GroupID)]
+	switch {
+	case g == nil:
+		return event.CodeGroupIDNotFound
+	case !g.membership.empty():
+		return event.CodeNonEmptyGroup
+	}
+	g.delete()
+	return event.CodeNone
+}
+
+// delete removes an empty group and its offsets.
+func (g *group) delete() {
+	g.deleteOffsetsIf(func(string, *offset) bool { return true })
+	g.membership.erase()
+	delete(g.groups, g.id)
+}

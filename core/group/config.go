@@ -1,0 +1,42 @@
+package group
+
+import (
+	"fmt"
+	"math"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+)
+
+// Config holds the broker's group settings. metadata.CoordinatorConfigs describes them.
+type Config struct {
+	initialDelay               event.Time
+	minSessionMs, maxSessionMs int32
+	maxClassicSize, maxGroups  int
+	maxMetadata                int
+	retentionMs                int64
+	retentionCheck             event.Time
+}
+
+// NewConfig reads the group settings and checks that they are consistent.
+func NewConfig(s *metadata.Settings) (*Config, error) {
+	for _, pair := range [][2]string{
+		{"group.min.session.timeout.ms", "group.max.session.timeout.ms"},
+	} {
+		if low, high := s.Int32(pair[0]), s.Int32(pair[1]); low > high {
+			return nil, fmt.Errorf("%s (%d) must not exceed %s (%d)", pair[0], low, pair[1], high)
+		}
+	}
+	return &Config{
+		initialDelay:   millis(s.Int32("group.initial.rebalance.delay.ms")),
+		minSessionMs:   s.Int32("group.min.session.timeout.ms"),
+		maxSessionMs:   s.Int32("group.max.session.timeout.ms"),
+		maxClassicSize: int(s.Int32("group.max.size")),
+		maxGroups:      int(s.Int32(metadata.MaxGroupsConfig)),
+		maxMetadata:    min(int(s.Int32("offset.metadata.max.bytes")), math.MaxInt16),
+		retentionMs:    s.Int64("offsets.retention.minutes") * 60_000,
+		retentionCheck: millis(s.Int32("offsets.retention.check.interval.ms")),
+	}, nil
+}
+
+func millis(ms int32) event.Time { return event.Time(ms) * event.Millisecond }

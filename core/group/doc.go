@@ -1,0 +1,20 @@
+// Package group is the group coordinator: membership and committed offsets. A Coordinator is the coordinator.State of
+// one partition of __consumer_offsets, and writes Kafka's record formats (records.go).
+//
+// In a classic group (classic*.go) all members rejoin on every change, and one of them computes the assignment. The
+// group is stored when it becomes Stable or Empty.
+//
+//	Empty --join--> PreparingRebalance --all joined, or timeout--> CompletingRebalance --leader syncs--> Stable
+//	                        ^------------- a member joins, changes, leaves or times out -------------------+
+//
+// A group without members has no timer. One periodic pass per partition deletes expired offsets (expiry.go).
+//
+// Invariants:
+//
+//	G-1  A coordinator receives only the requests that it handles.
+//	G-2  Replaying the log, compacted or not, reproduces every offset, and every group as it was last stored.
+//	G-3  A group with members accepts commits only from a member of the current generation.
+//	G-4  The members of a classic group always have a protocol in common.
+//
+// Start reading at coordinator.go, then offsets.go and classic_join.go.
+package group

@@ -1,0 +1,34 @@
+package config
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/highwater-log/highwater/core/metadata"
+)
+
+// groupKeys returns the keys of the group coordinator, which the core defines and validates.
+func groupKeys() []Key {
+	var keys []Key
+	for _, d := range metadata.CoordinatorConfigs() {
+		k := Key{Name: d.Name, Type: "int", Default: d.Default, Doc: d.Doc}
+		if d.Rule.OneOf != nil {
+			k.Type = strings.Join(d.Rule.OneOf, ", ")
+		}
+		if d.Name != metadata.MaxGroupsConfig {
+			k.Kafka = d.Name
+		}
+		k.set = func(c *Config, v string) error {
+			if reason := d.Check(v); reason != "" {
+				return errors.New(reason)
+			}
+			if c.Groups == nil {
+				c.Groups = map[string]string{}
+			}
+			c.Groups[d.Name] = v
+			return nil
+		}
+		keys = append(keys, k)
+	}
+	return keys
+}
