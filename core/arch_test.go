@@ -32,6 +32,8 @@ var policy = []row{
 	{"core/coretest/fuzz core/coretest/golden", "", "", "generic test helpers have no dependencies"},
 	{"core/coretest/memdisk", "core/event", "", "the test disk needs only events and effects"},
 	{"core/coretest/brokertest", "core/*", "", "a small broker configuration for tests and the simulator"},
+	{"core/coretest/coordinatortest", "core/event core/record core/metadata core/coordinator", "",
+		"the harness replaces the router and the shard"},
 	{"core/record", "core/event core/invariant", "github.com/klauspost/crc32",
 		"the batch format does not depend on logs"},
 	{"core/quorum core/timer", "core/event core/invariant", "", "pure computation on the basic core types"},
@@ -129,7 +131,7 @@ var never = []ban{
 }
 
 // testsOnly lists the packages that any test may import and no other code may.
-const testsOnly = "core/coretest/fuzz core/coretest/golden core/coretest/memdisk"
+const testsOnly = "core/coretest/fuzz core/coretest/golden core/coretest/memdisk core/coretest/coordinatortest"
 
 // pureStd lists the standard library packages that the core may import. They only compute.
 const pureStd = "bytes cmp encoding/binary encoding/hex errors fmt iter maps math math/bits slices sort strconv strings"

@@ -81,7 +81,7 @@ func (p *Partition) replay(batches []byte) error {
 		case b.Codec() != 0:
 			err = errCompressed
 		default:
-			err = record.WalkStored(b, func(r *record.Record) error { return p.state.Replay(r.Key, r.Value) })
+			err = b.WalkStored(b.Records(), func(r *record.Record) error { return p.state.Replay(r.Key, r.Value) })
 		}
 		if err != nil {
 			return err

@@ -51,11 +51,28 @@ func (r *GroupBatch) ErrorReply(f Failure) Body {
 // GroupBatchReply is the response to GroupBatch.
 type GroupBatchReply struct{ Items []Body }
 
+// CountCodes implements Response.
+func (r *GroupBatchReply) CountCodes(c CodeCounter) {
+	for _, item := range r.Items {
+		if item, ok := item.(Response); ok {
+			item.CountCodes(c)
+		}
+	}
+}
+
 // GroupReply is the response to a group request that returns only error codes. If Code is CodeNone, Items has one code
 // for each member or partition of the request.
 type GroupReply struct {
 	Code  Code
 	Items []Code
+}
+
+// CountCodes implements Response.
+func (r *GroupReply) CountCodes(c CodeCounter) {
+	c.Count(r.Code)
+	for _, code := range r.Items {
+		c.Count(code)
+	}
 }
 
 // Member identifies a group member. InstanceID is empty unless the member is static (KIP-345).
@@ -94,6 +111,9 @@ type JoinGroupReply struct {
 	Members                []ClassicMember
 }
 
+// CountCodes implements Response.
+func (r *JoinGroupReply) CountCodes(c CodeCounter) { c.Count(r.Code) }
+
 // ClassicMember describes a member of a classic group.
 type ClassicMember struct {
 	Member
@@ -125,6 +145,9 @@ type SyncGroupReply struct {
 	ProtocolType, Protocol string
 	Assignment             []byte
 }
+
+// CountCodes implements Response.
+func (r *SyncGroupReply) CountCodes(c CodeCounter) { c.Count(r.Code) }
 
 // Heartbeat renews the session of a classic member.
 type Heartbeat struct {
@@ -158,6 +181,9 @@ type DescribeGroupReply struct {
 	Members                       []ClassicMember
 }
 
+// CountCodes implements Response.
+func (r *DescribeGroupReply) CountCodes(c CodeCounter) { c.Count(r.Code) }
+
 // DeleteGroup deletes an empty group and its offsets.
 type DeleteGroup struct{ GroupID }
 
@@ -179,6 +205,9 @@ type ListGroupsReply struct {
 	Code   Code
 	Groups []ListedGroup
 }
+
+// CountCodes implements Response.
+func (r *ListGroupsReply) CountCodes(c CodeCounter) { c.Count(r.Code) }
 
 // ListedGroup is one group of a ListGroupsReply.
 type ListedGroup struct{ ID, ProtocolType, State, Type string }
@@ -234,6 +263,16 @@ func (*OffsetFetch) ErrorReply(f Failure) Body { return &OffsetFetchReply{Code: 
 type OffsetFetchReply struct {
 	Code   Code
 	Topics []TopicOffsets
+}
+
+// CountCodes implements Response.
+func (r *OffsetFetchReply) CountCodes(c CodeCounter) {
+	c.Count(r.Code)
+	for _, t := range r.Topics {
+		for i := range t.Partitions {
+			c.Count(t.Partitions[i].Code)
+		}
+	}
 }
 
 // OffsetDelete deletes the offsets of topics to which the group does not subscribe (KIP-496).

@@ -9,6 +9,9 @@ func (im *Image) Assignment(tp event.TP, s *Settings) (a event.Assignment, ok bo
 		return event.Assignment{}, false
 	}
 	limits := s.Limits(im.Configs(event.ResourceTopic, t.Name))
+	if t.Name == OffsetsTopic { // retention would delete live offsets, so no config can enable it
+		limits.Compacted, limits.Deleted = true, false
+	}
 	if len(p.Adding) > 0 {
 		limits.MinInsyncReplicas = min(limits.MinInsyncReplicas, int32(p.replicationFactor())) // as in MinISR.Of
 	}

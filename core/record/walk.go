@@ -10,12 +10,13 @@ const minRecordSize = 7
 
 // Record is one decoded record. Key and Value alias the batch; nil means null, which differs from empty.
 type Record struct {
-	Index          int32 // index in the batch, equal to the offset delta
+	Index          int32 // offset delta; also the index in the batch, unless that is compacted
 	Attributes     int8  // unused
 	TimestampDelta int64 // milliseconds from the batch's base timestamp
 	Key            []byte
 	Value          []byte
 	HeaderCount    int
+	Encoded        []byte // the whole record, including its length
 	headers        []byte
 }
 
@@ -51,11 +52,16 @@ func (e *MalformedError) Error() string { return fmt.Sprintf("record %d: %s", e.
 // The *Record is reused between calls, but its slices stay valid as long as records does. Allocation does not depend
 // on the input.
 func Walk(records []byte, count int32, f func(*Record) error) error {
-	var rec Record
+	return walk(records, count, count-1, f)
+}
+
+// walk requires increasing offset deltas of at most last.
+func walk(records []byte, count, last int32, f func(*Record) error) error {
+	rec := Record{Index: -1}
 	rest := records
 	for i := range count {
 		var reason string
-		rest, reason = rec.decode(rest, i)
+		rest, reason = rec.decode(rest, int(rec.Index)+1, int(last)-int(count-1-i))
 		if reason != "" {
 			return &MalformedError{Index: i, Reason: reason}
 		}
@@ -72,9 +78,9 @@ func Walk(records []byte, count int32, f func(*Record) error) error {
 	return nil
 }
 
-// decode reads the record with the given index from the front of p. It returns the remaining bytes, or why the record
-// is malformed.
-func (r *Record) decode(p []byte, index int32) (rest []byte, reason string) {
+// decode reads a record with an offset delta from low to high from the front of p. It returns the remaining bytes, or
+// why the record is malformed.
+func (r *Record) decode(p []byte, low, high int) (rest []byte, reason string) {
 	c := cursor{p: p}
 	length := c.varint("length")
 	if c.reason == "" && (length < 0 || length > len(c.p)) {
@@ -86,8 +92,10 @@ func (r *Record) decode(p []byte, index int32) (rest []byte, reason string) {
 	rest = c.p[length:]
 	c.p = c.p[:length:length]
 
-	*r = Record{Index: index, Attributes: c.int8("attributes"), TimestampDelta: c.varlong("timestamp delta")}
-	if delta := c.varint("offset delta"); c.reason == "" && delta != int(index) {
+	*r = Record{Attributes: c.int8("attributes"), TimestampDelta: c.varlong("timestamp delta")}
+	delta := c.varint("offset delta")
+	r.Index, r.Encoded = int32(delta), p[:len(p)-len(rest)]
+	if c.reason == "" && (delta < low || delta > high) {
 		c.fail("offset delta", "out of order")
 	}
 	r.Key = c.nullable("key")

@@ -727,7 +727,9 @@ func TestDescribeClusterAndFindCoordinator(t *testing.T) {
 		live.ClusterID != s.im.ClusterID() || live.Controller != 1 {
 		t.Errorf("%+v, %+v", live, all)
 	}
-	found := s.reply[s.request(&event.FindCoordinator{Keys: []string{"g", "h"}})].(*event.FindCoordinatorReply)
+	id := s.request(&event.FindCoordinator{Keys: []string{"g", "h"}})
+	s.advance(10 * event.Second) // the offsets topic is never created
+	found := s.reply[id].(*event.FindCoordinatorReply)
 	if len(found.Coordinators) != 2 {
 		t.Fatalf("%+v", found)
 	}

@@ -125,6 +125,9 @@ func TestDescriptors_HaveCoreHandlers(t *testing.T) {
 // checkCountCodes checks that reply's type reports each of its error code fields, at any depth, exactly once.
 func checkCountCodes(t *testing.T, reply event.Body) {
 	t.Helper()
+	if batch, ok := reply.(*event.GroupBatchReply); ok {
+		reply = batch.Items[0]
+	}
 	v := reflect.New(reflect.TypeOf(reply).Elem())
 	r, ok := v.Interface().(event.Response)
 	if !ok {

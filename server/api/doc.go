@@ -40,8 +40,8 @@
 //     and Fail if it comes from the controller.
 //  3. This package: write the handler in NN_name.go and list it in clientHandlers. A controller request also sets
 //     senders, which enables Envelope forwarding on both sides.
-//  4. Implement the request and add one case to its route's dispatcher: Router.serveLocal, Router.serveFromShards
-//     or Controller.Decide. A controller request needs no code in core/router or core/broker.
+//  4. Implement the request and add one case to its route's dispatcher: Router.serveLocal, Router.serveFromShards,
+//     Coordinator.Handle or Controller.Decide. The last two need no code in core/router or core/broker.
 //  5. Add a sample request to exampleOf. The tests in descriptor_test.go then fail until steps 1 to 4 are complete.
 //
 // Start reading at api.go, 18_api_versions.go and 00_produce.go; for inter-broker APIs, at peer_request.go and

@@ -238,7 +238,7 @@ func (d generator) reply(body event.Body) event.Body {
 	case *event.UpdateFeatures, *event.UnregisterBroker, *event.AddVoter, *event.RemoveVoter:
 		return &event.AdminReply{Code: d.code(), Reason: d.text()}
 	}
-	return nil
+	return groupReply(body, d.code())
 }
 
 func (d generator) metadata(b *event.Metadata) event.Body {

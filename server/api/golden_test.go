@@ -23,7 +23,7 @@ func TestGoldenFrames(t *testing.T) {
 	for _, row := range kafka.APIs() {
 		var out strings.Builder
 		for _, v := range []int16{row.Served, row.Flexible, row.Max} {
-			if v < row.Served || strings.Contains(out.String(), fmt.Sprintf("=== %s v%d\n", row.Name, v)) {
+			if !row.Serves(v) || strings.Contains(out.String(), fmt.Sprintf("=== %s v%d\n", row.Name, v)) {
 				continue
 			}
 			fmt.Fprintf(&out, "=== %s v%d\n", row.Name, v)
@@ -68,6 +68,9 @@ func dumpExchange(out *strings.Builder, a *API, key kafka.Key, v int16) {
 
 // formatRequest formats body with one item per line, showing batches by size.
 func formatRequest(body event.Body) string {
+	if batch, ok := body.(*event.GroupBatch); ok {
+		return formatRequest(batch.Items[0]) + "\n" + formatRequest(batch.Items[1])
+	}
 	if p, ok := body.(*event.Produce); ok {
 		short := *p
 		short.Partitions = slices.Clone(p.Partitions)
@@ -81,6 +84,9 @@ func formatRequest(body event.Body) string {
 
 // goldenReply returns a fixed response that mixes successes and errors.
 func goldenReply(body event.Body) event.Body {
+	if reply := groupReply(body, event.CodeNone); reply != nil {
+		return reply
+	}
 	id := event.UUID{0xaa, 15: 0xbb}
 	where := []event.Broker{{Node: 2, Host: "two.example", Port: 9092, Rack: "b"}}
 	switch b := body.(type) {

@@ -22,6 +22,9 @@ func TestResponsesRoundTripInEveryVersion(t *testing.T) {
 		if row.Key == kafka.KeyAPIVersions {
 			return // never reaches the core
 		}
+		if isGroupAPI(row.Key) {
+			return // see groups_test.go and the golden frames
+		}
 		rapid.Check(t, func(rt *rapid.T) {
 			req := example(row.Key, v)
 			out := a.Decode(requestID, frameOf(req))

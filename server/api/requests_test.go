@@ -278,7 +278,7 @@ func exampleOf(key kafka.Key) kmsg.Request {
 		req.ClusterID, req.VoterID, req.VoterDirectoryID = text("highwater"), 3, ids[0]
 		return req
 	}
-	return nil
+	return groupExampleOf(key)
 }
 
 // eachVersion runs f for every version of every API that is served.

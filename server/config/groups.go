@@ -19,7 +19,7 @@ func groupKeys() []Key {
 			k.Kafka = d.Name
 		}
 		k.set = func(c *Config, v string) error {
-			if reason := d.Check(v); reason != "" {
+			if _, reason := d.Parse(v); reason != "" {
 				return errors.New(reason)
 			}
 			if c.Groups == nil {

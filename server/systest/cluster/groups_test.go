@@ -1,0 +1,112 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// Two consumers per group share a topic, and keep consuming and committing after their coordinator is killed.
+func TestGroups_SurviveKilledCoordinator(t *testing.T) {
+	t.Parallel()
+	const topic, partitions, perRound = "events", 4, 40
+	file := filepath.Join(t.TempDir(), "server.properties")
+	const properties = "offsets.topic.num.partitions=1\ngroup.initial.rebalance.delay.ms=0\n"
+	if err := os.WriteFile(file, []byte(properties), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	brokers := start(t, "--config", file)
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
+	defer cancel()
+	dial := func(opts ...kgo.Opt) *kgo.Client {
+		cl, err := kgo.NewClient(append(opts, kgo.MetadataMinAge(50*time.Millisecond),
+			kgo.SeedBrokers(brokers[0].Address, brokers[1].Address, brokers[2].Address))...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(cl.Close)
+		return cl
+	}
+	producer := dial(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	adm := kadm.NewClient(producer)
+	if _, err := adm.CreateTopic(ctx, partitions, members, nil, topic); err != nil {
+		t.Fatal(err)
+	}
+	await := func(what string, done func() bool) {
+		t.Helper()
+		for ; !done(); time.Sleep(50 * time.Millisecond) {
+			if ctx.Err() != nil {
+				t.Fatalf("timed out waiting for %s", what)
+			}
+		}
+	}
+	groups := map[string][2]context.Context{"classic": {ctx, ctx}}
+	var owned sync.Map // by group and member: the number of assigned partitions
+	for name, protocols := range groups {
+		for i, protocol := range protocols {
+			n := 0
+			count := func(sign int) func(context.Context, *kgo.Client, map[string][]int32) {
+				return func(_ context.Context, _ *kgo.Client, changed map[string][]int32) {
+					n += sign * len(changed[topic])
+					owned.Store(fmt.Sprint(name, i), n)
+				}
+			}
+			cl := dial(kgo.WithContext(protocol), kgo.ConsumerGroup(name), kgo.ConsumeTopics(topic),
+				kgo.HeartbeatInterval(100*time.Millisecond), kgo.AutoCommitInterval(100*time.Millisecond),
+				kgo.FetchMaxWait(200*time.Millisecond), kgo.OnPartitionsAssigned(count(1)),
+				kgo.OnPartitionsRevoked(count(-1)), kgo.OnPartitionsLost(count(-1)))
+			go func() {
+				for ctx.Err() == nil {
+					cl.PollFetches(ctx)
+				}
+			}()
+			await(name+" to assign partitions", func() bool {
+				got, _ := owned.Load(fmt.Sprint(name, i))
+				return got == partitions/(i+1)
+			})
+		}
+	}
+	for round := range int64(2) {
+		if round > 0 {
+			brokers[adm.FindGroupCoordinators(ctx, "classic")["classic"].NodeID-1].Kill(t)
+		}
+		var records []*kgo.Record
+		for i := range int32(perRound) {
+			records = append(records, &kgo.Record{Topic: topic, Partition: i % partitions})
+		}
+		if err := producer.ProduceSync(ctx, records...).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+		for name := range groups {
+			await(name+" to commit all records", func() bool {
+				offsets, err := adm.FetchOffsets(ctx, name)
+				sum := int64(0)
+				offsets.Each(func(o kadm.OffsetResponse) { sum += o.At })
+				if err == nil && sum < round*perRound {
+					t.Fatalf("%s lost commits: the offsets add up to %d", name, sum)
+				}
+				return sum == (round+1)*perRound
+			})
+		}
+	}
+	const internal = "__consumer_offsets"
+	if list, err := adm.ListTopicsWithInternal(ctx, internal); list[internal].Partitions.NumReplicas() != members {
+		t.Errorf("got %+v, %v; want %d replicas", list, err, members)
+	}
+	err := producer.ProduceSync(ctx, &kgo.Record{Topic: internal, Key: []byte("k")}).FirstErr()
+	if !errors.Is(err, kerr.InvalidTopicException) {
+		t.Errorf("produce to %s: got %v, want INVALID_TOPIC_EXCEPTION", internal, err)
+	}
+	if r, err := adm.UpdatePartitions(ctx, 2, internal); !errors.Is(r.Error(), kerr.InvalidRequest) {
+		t.Errorf("adding a partition to %s: got %v, %v; want INVALID_REQUEST", internal, r, err)
+	}
+}
