@@ -116,8 +116,7 @@ var schemas = [...]schema{ //pure:ok constant table; Go has no constant arrays
 	}},
 	{KeyOffsetFetch, []field{
 		str.until(7),
-		list(160, str, flatList(48, i32)).until(1),
-		list(160, str, flatList(48, i32)).nullable().v(2).until(7),
+		list(160, str, flatList(48, i32)).nullable().until(7),
 		list(176, str, nullStr.v(9), i32.v(9), list(176, str.until(9), uuid.v(10), flatList(48, i32)).nullable()).v(8),
 		i8.v(7),
 	}},

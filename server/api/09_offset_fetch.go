@@ -35,7 +35,8 @@ func offsetFetch() handler {
 func decodeOffsetFetch(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	req := p.request.(*kmsg.OffsetFetchRequest)
 	if req.Version < 8 {
-		body := &event.OffsetFetch{GroupID: event.GroupID(req.Group), MemberEpoch: -1, All: req.Topics == nil}
+		body := &event.OffsetFetch{GroupID: event.GroupID(req.Group), MemberEpoch: -1}
+		body.All = req.Version >= 2 && req.Topics == nil
 		body.Topics = distinctPartitions(len(req.Topics), func(i int) (event.MetadataTopic, []int32) {
 			return event.MetadataTopic{Name: req.Topics[i].Topic}, req.Topics[i].Partitions
 		})
