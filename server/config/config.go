@@ -36,6 +36,9 @@ type Config struct {
 	RetentionMs, RetentionMinutes, RetentionHours int64
 	RetentionBytes                                int64 // per partition
 	RollMs, RollHours                             int64 // age at which a segment rolls; RollMs takes precedence
+	MaxProducers                                  int64
+	ProducerCheckMs                               int64
+	ProducerExpiryMs                              int64
 	RetentionCheckMs                              int64
 
 	MaxRequestBytes int32
@@ -57,6 +60,8 @@ type Config struct {
 
 	// Set lists the explicitly configured keys, in the order of Keys.
 	Set []string
+	// IgnoredEnv lists the HIGHWATER_ environment variables that resemble no key.
+	IgnoredEnv []string
 }
 
 // IsSet reports whether key was configured explicitly.

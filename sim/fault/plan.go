@@ -44,10 +44,14 @@ type Header struct {
 	WallMs       int64    `json:"wall_ms"`            // wall time at the start, in Unix milliseconds
 	Skews        []int64  `json:"skews_ms,omitempty"` // wall clock error by node, in milliseconds
 	VoterChanges bool     `json:"revotes,omitempty"`  // admins remove and add voters; disables disk wipes
+	// Witness is the probe that shows that a regression plan has reached its bug. It does not affect the run.
+	Witness string `json:"witness,omitempty"`
 	// SessionIdle is how long a fetch session must be idle before it can be evicted. Zero means the broker's default.
 	SessionIdle event.Time `json:"session_idle_ns,omitempty"`
 	// BadDisk, if not nil, is a node whose disk may suffer any damage. The cluster must still lose no data.
 	BadDisk *int `json:"bad_disk,omitempty"`
+	// ProducerExpiryMs is producer.id.expiration.ms. Zero keeps the default, which no run reaches.
+	ProducerExpiryMs int64 `json:"producer_expiry_ms,omitempty"`
 	// RetentionCheckMs is log.retention.check.interval.ms. Zero disables retention.
 	RetentionCheckMs int64 `json:"retention_check_ms,omitempty"`
 
@@ -108,6 +112,7 @@ func (t *Topic) RetainsAll() bool { return t.RetentionBytes == 0 && t.RetentionM
 type Client struct {
 	Role       string     `json:"role"` // producer, consumer or admin
 	Idempotent bool       `json:"idempotent,omitempty"`
+	Expires    bool       `json:"expires,omitempty"`   // brokers may forget the producer, so retries are unsafe
 	InFlight   int        `json:"in_flight,omitempty"` // produce requests in flight, at most 5
 	ByID       bool       `json:"by_id,omitempty"`     // use request versions with topic IDs
 	Timeout    event.Time `json:"timeout_ns"`

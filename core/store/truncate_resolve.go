@@ -1,0 +1,201 @@
+package store
+
+import (
+	"errors"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/log"
+	"github.com/highwater-log/highwater/core/record"
+)
+
+// resolveTruncation finds the byte position of a truncation of f that is known only by offset.
+func (lr *logReader) resolveTruncation(p *Partition, f *segmentFile, out *event.Buf) {
+	if f.indexing || f.busy {
+		return
+	}
+	f.indexing = true
+	out.Hit("store/cut-looked-up")
+	g := p.segment(f)
+	r := &truncationResolver{reader: lr, p: p, f: f, generation: p.log.Generation(), to: g.End}
+	switch {
+	case f.hasReusableIndex():
+		lr.indexes.readReusable(p, f, r.scanFrom, out)
+	case g.Index.From == 0:
+		r.scanFrom(entriesBelow(g.Index, r.to, f.written), out)
+	default:
+		r.scanFrom(entriesBelow(g.Index, r.to, min(g.Index.From, f.written)), out)
+	}
+}
+
+// truncationResolver scans a segment from the nearest index entry to the truncation offset. It cannot use a cursor,
+// which needs the segment size that is being determined.
+type truncationResolver struct {
+	reader     *logReader
+	p          *Partition
+	f          *segmentFile
+	generation int64
+	to         int64 // truncation offset
+	pos        int64
+	max        int64 // largest timestamp before pos
+	hint       int64 // offset that an index entry promises at pos; 0 once confirmed
+	tries      int
+	scan       *log.Scanner
+}
+
+// scanFrom starts the scan at the last entry of the index prefix x.
+func (r *truncationResolver) scanFrom(x log.Index, out *event.Buf) {
+	if r.isOutdated() {
+		r.release(out)
+		return
+	}
+	r.hint, r.max, r.tries = 0, -1, 0
+	if n := len(x.Entries); n > 0 && x.Entries[n-1].Sum != 0 {
+		r.hint, r.max = x.Entries[n-1].Offset, x.Entries[n-1].MaxTimestamp
+	} else {
+		x = log.Index{} // cannot resume without a checksum
+	}
+	r.scan, _, r.pos = log.Resume(r.reader.cfg.IndexInterval, r.f.base, x)
+	r.readNext(r.reader.cfg.MaxReadBytes, out)
+}
+
+// release ends the scan, and resumes the reads that asked for the index meanwhile.
+func (r *truncationResolver) release(out *event.Buf) {
+	waiting := r.f.indexWaiters
+	r.f.indexing, r.f.indexWaiters = false, nil
+	for _, then := range waiting {
+		then(cursorInvalidated, out)
+	}
+}
+
+func (r *truncationResolver) readNext(want int64, out *event.Buf) {
+	end := min(r.pos+want, r.f.written)
+	var head []byte
+	if at := floorBlock(r.f.written); len(r.f.head) > 0 && end > at {
+		// Prefer the in-memory copy of the last block: a crash may have torn the one on disk.
+		head = r.f.head[max(r.pos-at, 0) : end-at]
+		end = max(at, r.pos)
+	}
+	if end == r.pos {
+		r.consume(head, "", out)
+		return
+	}
+	r.reader.pin(r.f)
+	file := r.reader.path(r.p, event.FileSegment, r.f.base)
+	r.reader.disk.read(file, r.pos, end, func(data []byte, reason string, out *event.Buf) {
+		r.reader.unpin(r.p, r.f)
+		if r.isOutdated() {
+			r.release(out)
+			return
+		}
+		r.consume(append(data[:len(data):len(data)], head...), reason, out)
+	}, out)
+}
+
+// isOutdated reports whether a later truncation, trim or deletion has made the scan pointless.
+func (r *truncationResolver) isOutdated() bool {
+	return r.p.deleted || r.p.log.Generation() != r.generation || r.p.file(r.f.base) != r.f
+}
+
+func (r *truncationResolver) consume(data []byte, reason string, out *event.Buf) {
+	progress := false
+	for reason == "" {
+		b, rest, err := record.Parse(data)
+		if errors.Is(err, record.ErrShort) &&
+			(progress || len(data) >= record.HeaderSize && r.pos+int64(record.Batch(data).Size()) <= r.f.written) {
+			want := r.reader.cfg.MaxReadBytes
+			if !progress {
+				want = int64(record.Batch(data).Size())
+			}
+			r.readNext(want, out)
+			return
+		}
+		if err == nil {
+			err = record.Verify(b)
+		}
+		if err != nil {
+			reason = err.Error()
+			break
+		}
+		if r.hint != 0 && b.BaseOffset() != r.hint {
+			break
+		}
+		r.hint = 0
+		if b.NextOffset() > r.to {
+			r.readLastBlock(out)
+			return
+		}
+		r.scan.Batch(b, r.pos)
+		r.max = max(r.max, b.MaxTimestamp())
+		r.pos += int64(len(b))
+		data, progress, r.tries = rest, true, 0
+		if b.NextOffset() == r.to {
+			r.readLastBlock(out)
+			return
+		}
+	}
+	if r.tries++; r.tries < maxReadAttempts {
+		r.readNext(r.reader.cfg.MaxReadBytes, out)
+		return
+	}
+	if r.hint != 0 {
+		out.Hit("store/index-misled")
+		r.scanFrom(log.Index{}, out)
+		return
+	}
+	out.Hit("store/read-damaged")
+	r.p.markDamaged(Damage{From: r.p.segment(r.f).Base, To: r.to, Kept: true, Reason: "cannot be truncated: " + reason})
+	r.readLastBlock(out)
+}
+
+// readLastBlock loads the partial block at the truncation point, which becomes the file's head.
+func (r *truncationResolver) readLastBlock(out *event.Buf) {
+	from := floorBlock(r.pos)
+	if from == r.pos {
+		r.applySize(nil, out)
+		return
+	}
+	if int64(len(r.f.head)) >= r.pos-from && from == floorBlock(r.f.written) {
+		r.applySize(r.f.head[:r.pos-from], out)
+		return
+	}
+	r.reader.pin(r.f)
+	file := r.reader.path(r.p, event.FileSegment, r.f.base)
+	r.reader.disk.read(file, from, r.pos, func(data []byte, reason string, out *event.Buf) {
+		r.reader.unpin(r.p, r.f)
+		if r.isOutdated() {
+			r.release(out)
+			return
+		}
+		head := make([]byte, r.pos-from)
+		if copy(head, data) < len(head) {
+			r.p.markDamaged(Damage{
+				From: r.p.segment(r.f).Base, To: r.to, Kept: true, Reason: "cannot be truncated: " + reason,
+			})
+		}
+		r.applySize(head, out)
+	}, out)
+}
+
+// applySize records the exact size of the segment.
+func (r *truncationResolver) applySize(head []byte, out *event.Buf) {
+	f := r.f
+	was := f.written
+	f.unresolved, f.reusableBelow = false, 0
+	f.trailingGarbage = r.pos%event.BlockSize != 0
+	f.size, f.durable, f.written, f.target = r.pos, r.pos, r.pos, r.pos
+	f.head, f.headSuspect = head, f.headSuspect && floorBlock(r.pos) == floorBlock(was) && len(head) > 0
+	r.p.log.Resolve(f.base, r.pos, r.max, r.scan.Index)
+	r.release(out)
+	r.reader.segments.enqueue(r.p)
+	r.reader.rebuildDerived(r.p, out)
+}
+
+// hasUnresolvedTruncation reports whether the byte position of a truncation is still unknown.
+func (p *Partition) hasUnresolvedTruncation() bool {
+	for _, f := range p.busy {
+		if f.unresolved {
+			return true
+		}
+	}
+	return false
+}
