@@ -25,12 +25,21 @@ var producerStateMutants = []mutant.ID{
 	mutant.ActiveProducerExpires, mutant.SnapshotUntruncated, mutant.SnapshotNotReplayed,
 }
 
+// canKill reports whether a failure of the checker counts as a kill of mutant c.
+func canKill(checker string, c mutant.ID) bool {
+	return slices.Contains(blackBox, checker) || checker == "O43" && slices.Contains(producerStateMutants, c)
+}
+
 // cannotTrigger reports whether plan p lacks the faults that mutant c needs. Some mutants need disk damage (one
 // default seed in 10), and one needs a missing journal file (one in 130). Skipped seeds could not have killed the
 // mutant, so they do not count against the budget.
 func cannotTrigger(c mutant.ID, p *fault.Plan) bool {
 	switch c {
-	case mutant.DiscardBelowDurable, mutant.CopyIgnored:
+	case mutant.CopyIgnored:
+		return !slices.ContainsFunc(p.Faults, func(f fault.Fault) bool {
+			return f.Where == fault.InJournal && f.DestroysData()
+		})
+	case mutant.DiscardBelowDurable:
 		return p.Header.Label != fault.LabelDetect
 	case mutant.ActiveProducerExpires:
 		return p.Header.ProducerExpiryMs == 0
@@ -142,7 +151,7 @@ func (o *Outcome) trySaved(c *Config) bool {
 		c.Enable(o.Mutant)
 		r := c.Run(p)
 		c.Enable(mutant.None)
-		if slices.Contains(blackBox, r.Checker) {
+		if canKill(r.Checker, o.Mutant) {
 			return o.confirm(c, r.PlanWithVerdict(p))
 		}
 	}
@@ -165,8 +174,7 @@ func (o *Outcome) sweep(c *Config, next uint64) (found *fault.Plan, err error) {
 			}
 			switch {
 			case r.Verdict == world.VerdictOK:
-			case o.Mutant.IsVariant() || slices.Contains(blackBox, r.Checker) ||
-				r.Checker == "O43" && slices.Contains(producerStateMutants, o.Mutant):
+			case o.Mutant.IsVariant() || canKill(r.Checker, o.Mutant):
 				found = r.PlanWithVerdict(p)
 				done.Store(true)
 			case o.Internal == "":

@@ -2,6 +2,12 @@ package probe
 
 // Exempt maps each probe that a long cluster sweep may miss to the reason.
 var Exempt = map[string]string{
+	"check/halt-cleared-by-power-loss":       "rare; the witness of a plan in sim/regress",
+	"world/final-read-awaits-damaged-leader": "rare; the witness of a plan in sim/regress",
+	"world/only-durable-slot-spared":         "rare; the witness of a plan in sim/regress",
+	"world/pause-outlasts-catch-up":          "rare; the witness of a plan in sim/regress",
+	"world/slow-catch-up":                    "rare; the witness of a plan in sim/regress",
+
 	"journal/full": "needs control entries alone to fill the reserve while the ring cannot grow and " +
 		"no checkpoint completes; see TestJournal_FullRing",
 	"metalog/snapshot-invalid": "the sender verifies checksums first; FuzzRecords covers invalid snapshots",
