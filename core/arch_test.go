@@ -32,6 +32,8 @@ var policy = []row{
 	{"core/coretest/fuzz core/coretest/golden", "", "", "generic test helpers have no dependencies"},
 	{"core/coretest/memdisk", "core/event", "", "the test disk needs only events and effects"},
 	{"core/coretest/brokertest", "core/*", "", "a small broker configuration for tests and the simulator"},
+	{"core/coretest/coordinatortest", "core/event core/record core/metadata core/coordinator", "",
+		"the harness replaces the router and the shard"},
 	{"core/record", "core/event core/invariant", "github.com/klauspost/crc32",
 		"the batch format does not depend on logs"},
 	{"core/quorum core/timer", "core/event core/invariant", "", "pure computation on the basic core types"},
@@ -52,7 +54,11 @@ var policy = []row{
 	{"core/metalog",
 		"core/event core/invariant core/record core/timer core/log core/rand core/raft core/store core/wire", "",
 		"metalog stores the metadata log without interpreting it"},
-	{"core/controller core/lifecycle core/group core/txn",
+	{"core/coordinator", "core/event core/invariant core/record core/timer core/metadata", "",
+		"the coordinator runtime communicates with its shard only by messages, and does not interpret records"},
+	{"core/group core/txn", "core/event core/invariant core/rand core/wire core/metadata core/coordinator", "",
+		"a coordinator reaches the log only through its runtime"},
+	{"core/controller core/lifecycle",
 		"core/event core/invariant core/record core/timer core/log core/producer core/quorum core/wait core/rand " +
 			"core/wire core/metadata", "", "these packages work on the metadata image; core/broker combines them"},
 	{"core/router", "core/event core/invariant core/timer core/wait core/metadata", "",
@@ -126,7 +132,7 @@ var never = []ban{
 }
 
 // testsOnly lists the packages that any test may import and no other code may.
-const testsOnly = "core/coretest/fuzz core/coretest/golden core/coretest/memdisk"
+const testsOnly = "core/coretest/fuzz core/coretest/golden core/coretest/memdisk core/coretest/coordinatortest"
 
 // pureStd lists the standard library packages that the core may import. They only compute.
 const pureStd = "bytes cmp encoding/binary encoding/hex errors fmt iter maps math math/bits slices sort strconv strings"

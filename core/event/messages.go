@@ -46,7 +46,10 @@ type ShardProduceItem struct {
 	TP       TP
 	Batch    []byte
 	Earliest int64 // see ProducePartition.Earliest
-	NullKey  bool  // see ProducePartition.NullKey
+	// Internal marks a coordinator's batch. It is appended only in LeaderEpoch, and the topic's limits do not apply.
+	Internal    bool
+	LeaderEpoch int32
+	NullKey     bool // see ProducePartition.NullKey
 }
 
 // ShardProduced is the response to ShardProduce, with one result per item.
