@@ -54,7 +54,7 @@ var policy = []row{
 	{"core/controller core/lifecycle core/group core/txn",
 		"core/event core/invariant core/record core/timer core/log core/producer core/quorum core/wait core/rand " +
 			"core/wire core/metadata", "", "these packages work on the metadata image; core/broker combines them"},
-	{"core/router", "core/event core/invariant core/timer core/wait core/metadata", "",
+	{"core/router", "core/event core/record core/invariant core/timer core/wait core/metadata", "",
 		"the router communicates with shards only by messages"},
 	{"core/shard",
 		"core/event core/invariant core/record core/timer core/log core/store core/replica core/producer core/quorum " +

@@ -26,10 +26,14 @@ func New(cfg Config) (*Broker, error) {
 	b := &Broker{manager: newMetadataManager(&cfg, settings)}
 	for i, s := range cfg.Shards {
 		s.Machine = event.Machine{Role: event.RoleShard, Index: uint8(i)}
+		var resolve shard.OffsetResolver
+		if cfg.NewOffsetResolver != nil {
+			resolve = cfg.NewOffsetResolver()
+		}
 		b.workers = append(b.workers, newWorker(i, router.New(cfg.routerConfig(i, settings)), shard.New(shard.Config{
 			Node: cfg.Node, Lag: cfg.Lag, Shards: len(cfg.Shards), Store: s, RetentionCheck: retentionCheck(settings),
 			MaxResponseMemory: cfg.MaxResponseBytes / int64(len(cfg.Shards)), CatchUpBytes: cfg.CatchUpBytes,
-			CatchUpRate: cfg.CatchUpRate / int64(len(cfg.Shards)),
+			CatchUpRate: cfg.CatchUpRate / int64(len(cfg.Shards)), ResolveOffset: resolve,
 		})))
 	}
 	b.workers[0].manager = b.manager

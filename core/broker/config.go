@@ -12,6 +12,7 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/core/router"
+	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/core/store"
 )
 
@@ -51,6 +52,8 @@ type Config struct {
 	SnapshotBytes int64
 	// MaxResponseBytes limits the memory held by in-flight client responses over all shards; 0 means no limit.
 	MaxResponseBytes int64
+	// NewOffsetResolver, if not nil, is called once per shard; see shard.Config.ResolveOffset.
+	NewOffsetResolver func() shard.OffsetResolver
 	// MaxPartitions and MaxTopics limit the size of one CreateTopics request.
 	MaxPartitions, MaxTopics int
 	// MaxSessions limits the fetch sessions of the broker; MaxSessionPartitions limits the session partitions of each
@@ -70,6 +73,7 @@ func Production(rng controller.Rand) Config {
 	meta := shard
 	meta.ChunkSize, meta.MaxChunks, meta.Reserve, meta.TailBytes = 4<<20, 8, 2<<20, 4<<20
 	meta.SegmentBytes = 64 << 20
+	meta.IndexBytes = 0 // snapshots keep this log short
 	meta.DirectBytes, meta.DiskReserve = 0, metadataReserve(DiskReserve)
 	c := Config{
 		Rand: rng, Metadata: meta, Shards: []store.Config{shard},
@@ -81,6 +85,9 @@ func Production(rng controller.Rand) Config {
 	c.generateIDs(rng)
 	return c
 }
+
+// IndexCacheBytes is the default size of a shard's cache of segment indexes.
+const IndexCacheBytes = 64 << 20
 
 // DiskReserve is the default number of bytes that a shard sets aside for when the file system fills up. It covers the
 // most that can be in flight to segments: 16 write-behind writes of 1 MiB, and as much again in direct writes.
@@ -95,7 +102,7 @@ func productionShard() store.Config {
 		DiskReserve: DiskReserve, SealAfter: event.Millisecond, DirectBytes: 64 << 10, DirectWrites: 16,
 		WriteBehind: 1 << 20, CheckpointAge: 10 * event.Second, CheckpointAt: 50,
 		TailBytes: 64 << 20, SegmentBytes: productionSegment, IndexInterval: 4096, MaxReadBytes: 1 << 20,
-		ImageStep: 128, Alloc: alloc,
+		IndexBytes: IndexCacheBytes, MaxReads: 32, ImageStep: 128, Alloc: alloc,
 	}
 }
 

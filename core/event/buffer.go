@@ -15,6 +15,7 @@ type Buffer struct {
 	Bytes     []byte  // not zeroed on allocation
 	Owner     Machine // the state machine that maintains the reference count
 	Responses int     // number of in-flight client responses that point into Bytes
+	Cached    int     // number of batches in the owner's tail cache that point into Bytes
 	users     int
 }
 

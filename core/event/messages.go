@@ -58,7 +58,8 @@ type ShardProduced struct {
 // on each change that could complete the fetch, until ShardRead or ShardUnwatch.
 type ShardWatch struct {
 	Items []ShardFetchItem
-	// MinBytes is the total over all items that completes the fetch.
+	// MinBytes is the total over all shards that completes the fetch, or 0 if it does not wait. The shard reads to
+	// remove the Slack of its items while they could decide that.
 	MinBytes int64
 }
 
@@ -83,11 +84,12 @@ type ShardState struct {
 }
 
 // ShardFetchState is the state of one watched partition. Bytes is a lower bound on the bytes readable from the fetch
-// offset, and is positive if any are.
+// offset, and is positive if any are. Bytes+Slack is an upper bound.
 type ShardFetchState struct {
 	Index         int
 	Code          Code
 	Bytes         int64
+	Slack         int64
 	HighWatermark int64
 	LogStart      int64
 	Leader        Leader

@@ -44,7 +44,7 @@ func (g *group) add(e Entry, payload [][]byte) []byte {
 	for _, p := range payload {
 		at += copy(g.buf[at:], p)
 	}
-	stored := g.buf[from:at:at]
+	stored := g.buf[from:at] // the spare capacity lets readers join adjacent payloads
 	g.body = at - g.head
 	e.Len = int32(len(stored))
 	if e.Kind.HasPayload() && e.CRC == 0 {

@@ -62,14 +62,14 @@ func (s *Segment) LastMark(pos int64) int64 {
 }
 
 // Unmarked reports whether byte pos is in the unindexed range just before Index.From, and that range is longer than
-// near bytes.
+// near bytes, or if pos precedes the window that Index.Evict kept.
 func (s *Segment) Unmarked(pos, near int64) bool {
 	from := s.Index.From
 	if pos >= from || from <= near {
 		return false
 	}
 	at, _ := s.NextMark(pos)
-	return at == from && from-s.LastMark(pos) > near
+	return pos < s.Index.window || at == from && from-s.LastMark(pos) > near
 }
 
 // At returns the entry at byte pos, or nil.

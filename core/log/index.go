@@ -1,6 +1,7 @@
 package log
 
 import (
+	"slices"
 	"sort"
 
 	"github.com/highwater-log/highwater/core/record"
@@ -16,11 +17,36 @@ type IndexEntry struct {
 }
 
 // Index is the sparse index of one segment. A lookup returns a position from which to scan forward. Entries below
-// byte From are missing until the index file is loaded or the segment is scanned.
+// byte From may be missing until the index file is loaded or the segment is scanned.
 type Index struct {
 	Entries []IndexEntry
 	From    int64
 	Sum     uint64 // running checksum of the batches below From
+	window  int64  // position of the first entry that Evict kept below From; 0 for none
+}
+
+// Evict drops the entries before the last one at or below byte saved, which becomes From. It keeps a window of up to
+// keep of them, starting at the last one at or below byte pos, and returns the window's length. keep must be 0 unless
+// the index is complete.
+//
+//	before   | | | | | | | | | | | | | | | | |
+//	after            | | | |           | | | |
+//	                 ^ pos             ^ From
+func (x *Index) Evict(saved, pos int64, keep int) (kept int) {
+	floor := func(pos int64) int {
+		return sort.Search(len(x.Entries), func(i int) bool { return x.Entries[i].Pos > pos }) - 1
+	}
+	if n := floor(saved); n >= 0 && x.Entries[n].Pos > x.From {
+		x.From, x.Sum = x.Entries[n].Pos, x.Entries[n].Sum
+	}
+	end := floor(x.From-1) + 1
+	first := min(max(floor(pos), 0), end)
+	kept, x.window = min(keep, end-first), 0
+	if kept > 0 && first > 0 {
+		x.window = x.Entries[first].Pos
+	}
+	x.Entries = slices.Concat(x.Entries[first:first+kept], x.Entries[end:])
+	return kept
 }
 
 // add indexes the batch at pos if it is at least interval bytes after the last entry. before and sum are the largest

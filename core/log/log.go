@@ -145,31 +145,6 @@ func (l *Log) LocateTime(segment int, ts int64) (pos int64) {
 	return l.segments[segment].Index.floorTime(ts)
 }
 
-// BytesBetween returns a lower bound on the size of the batches in [from, to). It is positive if the range overlaps
-// the log.
-func (l *Log) BytesBetween(from, to int64) int64 {
-	from, to = max(from, l.start), min(to, l.end)
-	if from >= to {
-		return 0
-	}
-	n := int64(0)
-	first, last := l.Find(from), l.Find(to)
-	for i := first; i <= last; i++ {
-		s := &l.segments[i]
-		low, high := int64(0), s.Size
-		if i == first && from > s.Base {
-			if low = s.Index.ceiling(from); low < 0 {
-				low = s.Size
-			}
-		}
-		if to < s.End {
-			high = s.Index.floor(to)
-		}
-		n += max(high-low, 0)
-	}
-	return max(n, 1)
-}
-
 // Truncate removes the records and leader epochs at or after offset to, increments the generation, and returns the
 // base offsets of the removed segments.
 //
@@ -243,6 +218,7 @@ func (l *Log) AddIndexPrefix(base int64, x Index) {
 func (s *Segment) merge(x Index) {
 	known := s.Index.Entries
 	x.truncate(s.Index.From, 0)
+	s.Index.window = 0
 	s.Index.Entries = append(x.Entries,
 		known[sort.Search(len(known), func(i int) bool { return known[i].Pos >= s.Index.From }):]...)
 }

@@ -23,6 +23,11 @@ func (l *Log) RetentionStart(r Retention, bound, wall int64) (start int64, more 
 			excess += l.segments[i].Size
 		}
 	}
+	if r.Ms >= 0 {
+		for i := range l.segments {
+			l.segments[i].observe(wall)
+		}
+	}
 	start = l.start
 	for i := range l.segments {
 		g := &l.segments[i]
@@ -37,14 +42,22 @@ func (l *Log) RetentionStart(r Retention, bound, wall int64) (start int64, more 
 	return start, false
 }
 
-// expired reports whether the segment is older than ms. It updates Idle if the timestamps are unusable.
-func (s *Segment) expired(ms, wall int64) bool {
-	since := s.MaxTimestamp
-	if since < 0 || since > wall {
-		if s.idleAt != s.End || s.Idle > wall {
-			s.Idle, s.idleAt = wall, s.End
-		}
-		since = s.Idle
+// hasUsableTimestamp reports whether the segment can age from its largest timestamp.
+func (s *Segment) hasUsableTimestamp(wall int64) bool {
+	return s.MaxTimestamp >= 0 && s.MaxTimestamp <= wall
+}
+
+// observe sets Idle if the segment needs it and has changed since it was last set.
+func (s *Segment) observe(wall int64) {
+	if s.Size > 0 && !s.hasUsableTimestamp(wall) && (s.idleAt != s.End || s.Idle > wall) {
+		s.Idle, s.idleAt = wall, s.End
 	}
-	return wall-since > ms
+}
+
+// expired reports whether the segment, which must have been observed at wall, is older than ms.
+func (s *Segment) expired(ms, wall int64) bool {
+	if s.hasUsableTimestamp(wall) {
+		return wall-s.MaxTimestamp > ms
+	}
+	return wall-s.Idle > ms
 }

@@ -35,6 +35,9 @@ const (
 	TrimEarly              // a new log start offset takes effect before it is durable (WAL8)
 	ReplyByArrival         // a fetch response lists partitions in completion order, not request order
 	BudgetPerShard         // each shard gets the whole byte limit of a fetch
+	BudgetByLowerBound     // a fetch is charged the least that each read may return
+	CacheChargesBatches    // the tail cache counts the bytes of batches, not of their buffers
+	IndexNeverEvicted      // segment indexes stay in memory
 	ImageBeforeShards      // routers get a new metadata image before the shards do
 	AckBeforeDirect        // a frame counts as durable while a dependent write is in flight
 	DirectRewrites         // a direct write overwrites a partial block without journaling it
@@ -181,6 +184,9 @@ func (c ID) String() string {
 		TrimEarly:               "trim-before-durable",
 		ReplyByArrival:          "reply-by-arrival",
 		BudgetPerShard:          "budget-per-shard",
+		BudgetByLowerBound:      "budget-by-lower-bound",
+		CacheChargesBatches:     "cache-charges-batches",
+		IndexNeverEvicted:       "index-never-evicted",
 		ImageBeforeShards:       "image-before-shards",
 		AckBeforeDirect:         "ack-before-direct",
 		DirectRewrites:          "direct-rewrites-block",

@@ -47,6 +47,10 @@ func (rt *Router) fetch(now event.Time, t event.RequestID, req *event.Fetch, out
 		return
 	}
 	out.Touch(len(wanted))
+	repeats := false
+	if req.Session.Step != event.SessionNext { // a session's partitions are distinct
+		wanted, repeats = mergeRepeated(wanted)
+	}
 	w := &fetchWait{
 		requestID: t, session: s, full: req.Session.Step != event.SessionNext, parts: wanted,
 		items:    make([]fetchItem, len(wanted)),
@@ -56,6 +60,9 @@ func (rt *Router) fetch(now event.Time, t event.RequestID, req *event.Fetch, out
 		waitDone: req.MaxWaitMs <= 0 || req.MinBytes <= 0,
 	}
 	w.min, w.expired = min(int64(max(req.MinBytes, 0)), w.max), req.MaxWaitMs <= 0
+	if repeats {
+		w.reply.Named = wanted
+	}
 	parts := make([][]event.ShardFetchItem, rt.cfg.Shards)
 	for i := range wanted {
 		p := &wanted[i]
@@ -71,6 +78,9 @@ func (rt *Router) fetch(now event.Time, t event.RequestID, req *event.Fetch, out
 			Offset: p.Offset, MaxBytes: max(p.MaxBytes, 0), AllowFollower: at.follower, RackReplicas: at.rackReplicas,
 		}
 		parts[at.shard] = append(parts[at.shard], w.items[i].want)
+	}
+	if w.waitDone {
+		w.min = 0
 	}
 	for s, items := range parts {
 		if len(items) > 0 {
@@ -88,6 +98,28 @@ func (rt *Router) fetch(now event.Time, t event.RequestID, req *event.Fetch, out
 		deadline = now + req.Descriptor().Timeout
 	}
 	rt.purgatory.Park(t, deadline, w)
+}
+
+// mergeRepeated returns parts with each partition once, and whether any was repeated. As in Kafka, a partition has the
+// place of its first entry and the values of its last.
+func mergeRepeated(parts []event.FetchPartition) (merged []event.FetchPartition, repeats bool) {
+	if len(parts) < 2 {
+		return parts, false
+	}
+	places := make(map[partKey]int, len(parts))
+	for i := range parts {
+		if _, ok := places[keyOf(&parts[i])]; !ok {
+			places[keyOf(&parts[i])] = len(places)
+		}
+	}
+	if len(places) == len(parts) {
+		return parts, false
+	}
+	merged = make([]event.FetchPartition, len(places))
+	for i := range parts {
+		merged[places[keyOf(&parts[i])]] = parts[i]
+	}
+	return merged, true
 }
 
 // buildReply applies the session's filter to the response and adds the endpoints for leader hints.
@@ -125,13 +157,15 @@ func (w *fetchWait) maybeRead(rt *Router, out *event.Buf) {
 	if w.unreported > 0 {
 		return
 	}
-	available := int64(0)
+	available, left := int64(0), w.max
 	for i := range w.items {
 		if s := &w.items[i].state; s.Code != event.CodeNone || s.Diverging ||
 			s.HasPreferred && !w.items[i].at.follower {
 			w.waitDone = true
 		}
-		available += min(w.items[i].state.Bytes, int64(w.items[i].want.MaxBytes))
+		grant, charge := w.items[i].share(left)
+		available += min(w.items[i].state.Bytes, grant)
+		left -= charge
 	}
 	if w.waitDone || available >= w.min {
 		w.startReads(rt, out)

@@ -4,7 +4,18 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/record"
 )
+
+// share returns how many of the left bytes of a fetch's budget the item may read, and how many it is charged. The
+// charge is an upper bound, so that all reads together stay within the budget.
+func (x *fetchItem) share(left int64) (grant, charge int64) {
+	grant = min(int64(x.want.MaxBytes), left)
+	if mutant.Enabled(mutant.BudgetByLowerBound) {
+		return grant, min(grant, x.state.Bytes)
+	}
+	return grant, min(grant, x.state.Bytes+x.state.Slack)
+}
 
 // startReads divides the fetch's byte budget in request order and reads from the shards that got a share. The first
 // partition with data returns at least one whole batch (KIP-74).
@@ -27,7 +38,7 @@ func (w *fetchWait) startReads(rt *Router, out *event.Buf) {
 			out.Hit("router/offset-not-available")
 			r.Code = event.CodeOffsetNotAvailable // this follower's high watermark lags
 		}
-		bytes := min(int64(item.want.MaxBytes), left)
+		bytes, charge := item.share(left)
 		if s.Code != event.CodeNone || s.Bytes <= 0 || bytes <= 0 && !first {
 			continue
 		}
@@ -41,8 +52,7 @@ func (w *fetchWait) startReads(rt *Router, out *event.Buf) {
 		}
 		grants[item.at.shard] = append(grants[item.at.shard],
 			event.ShardGrant{Item: item.want, Bytes: bytes, Whole: first})
-		// s.Bytes is a lower bound, so enforceBudget checks the total again after the reads.
-		left -= min(bytes, s.Bytes)
+		left -= charge
 		first = false
 	}
 	for s, items := range grants {
@@ -87,8 +97,8 @@ func (w *fetchWait) onData(rt *Router, ev *event.Event, m *event.ShardData, out 
 	rt.finish(w.requestID, w.buildReply(rt), out)
 }
 
-// enforceBudget drops records that exceed the response limit, in request order. Shards read in parallel and together
-// may return more than they reported.
+// enforceBudget drops records that exceed the response limit, in request order. A log may have grown since its
+// shard reported, and the first batch may exceed its grant.
 func (w *fetchWait) enforceBudget(out *event.Buf) {
 	if mutant.Enabled(mutant.BudgetPerShard) {
 		return
@@ -108,9 +118,23 @@ func (w *fetchWait) enforceBudget(out *event.Buf) {
 			if int64(len(piece)) > left {
 				out.Hit("router/fetch-cut")
 				r.Records = r.Records[:n]
+				if piece = wholeBatches(piece[:max(left, 0)]); len(piece) > 0 {
+					r.Records = append(r.Records, piece)
+					left -= int64(len(piece))
+				}
 				break
 			}
 			left -= int64(len(piece))
+		}
+	}
+}
+
+// wholeBatches returns p without a trailing incomplete batch.
+func wholeBatches(p []byte) []byte {
+	for rest := p; ; {
+		var err error
+		if _, rest, err = record.Parse(rest); err != nil {
+			return p[:len(p)-len(rest)]
 		}
 	}
 }

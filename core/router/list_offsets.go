@@ -8,12 +8,21 @@ type listOffsetsWait struct {
 	offsets []event.ListOffsetsPartitionReply
 }
 
-// listOffsets sends each lookup to the shard that hosts the partition.
+// listOffsets sends each lookup to the shard that hosts the partition. As in Kafka, all lookups of a repeated
+// partition fail with INVALID_REQUEST.
 func (rt *Router) listOffsets(t event.RequestID, req *event.ListOffsets, out *event.Buf) {
 	out.Touch(len(req.Partitions))
 	reply := event.NewListOffsetsReply(len(req.Partitions), event.CodeNone)
 	parts := make([]*event.ShardListOffsets, rt.cfg.Shards)
+	counts := map[partKey]int{}
+	for _, p := range req.Partitions {
+		counts[partKey{p.Name, p.ID, p.Partition}]++
+	}
 	for i, p := range req.Partitions {
+		if counts[partKey{p.Name, p.ID, p.Partition}] > 1 {
+			reply.Partitions[i].Code = event.CodeInvalidRequest
+			continue
+		}
 		at := rt.locate(p.Name, p.ID, p.Partition)
 		if req.DebugReplica {
 			at = rt.locateReplica(p.Name, p.ID, p.Partition)

@@ -15,6 +15,24 @@ type pendingLookup struct {
 	remaining int
 	response  event.ShardListedOffsets
 	ofReplica bool
+	held      int64 // bytes of batches in response
+}
+
+// OffsetResolver replaces the batches in r with the record that matches timestamp, as described at
+// event.ListOffsetsPartitionReply. It must be deterministic.
+type OffsetResolver = func(r event.ListOffsetsPartitionReply, timestamp int64) event.ListOffsetsPartitionReply
+
+// limitBatches bounds the batches in the response to the size of one read. Beyond that, the shard finds the record of
+// item i itself, although decompression is better kept off its event loop.
+func (w *pendingLookup) limitBatches(s *Shard, i int, out *event.Buf) {
+	r := &w.response.Results[i]
+	size := int64(len(r.Batch) + len(r.Next))
+	if w.held+size <= s.cfg.Store.MaxReadBytes || s.cfg.ResolveOffset == nil {
+		w.held += size
+		return
+	}
+	out.Hit("shard/offset-resolved")
+	*r = s.cfg.ResolveOffset(*r, w.items[i].Timestamp)
 }
 
 // onListOffsets serves each lookup from the in-memory log state, or by reading the batch that holds the timestamp.
@@ -59,7 +77,9 @@ func lookupSpecialOffset(p *partition, special int64, r *event.ListOffsetsPartit
 	switch special {
 	case event.TimestampEarliest, event.TimestampEarliestLocal:
 		r.Offset = p.log.Log().Start()
-		if epochs := p.log.Log().Epochs(); len(epochs) > 0 {
+		if r.Offset == p.log.Log().End() {
+			r.Epoch = p.replica.Epoch() // the log records an epoch only with its first batch
+		} else if epochs := p.log.Log().Epochs(); len(epochs) > 0 {
 			r.Epoch = epochs[0].Epoch
 		}
 	case event.TimestampLatest:
@@ -111,6 +131,7 @@ func (w *pendingLookup) onRead(s *Shard, i int, done *store.ReadDone, out *event
 			if len(done.Batches) > 1 {
 				r.Next = firstBatch(done.Batches[1:])
 			}
+			w.limitBatches(s, i, out)
 		}
 	}
 	w.finish(s, out)

@@ -51,7 +51,7 @@ type readContext struct {
 	p     *partition
 	log   *store.Partition // replaced if a follower resets its log
 	epoch int32
-	bytes int64 // estimated size of the result
+	bytes int64 // response memory reserved for the result
 }
 
 // onRead ends the request's watch and reads the bytes that the router granted. Each item's upper offset is fixed
@@ -74,7 +74,7 @@ func (s *Shard) beginRead(w *pendingRead, i int, out *event.Buf) {
 	g := &w.grants[i]
 	w.data.Index[i] = g.Item.Index
 	p := s.partitions[g.Item.TP]
-	st := s.fetchState(p, &g.Item)
+	st := s.fetchState(p, &g.Item, nil)
 	w.data.Results[i] = event.FetchPartitionReply{
 		Code: st.Code, HighWatermark: st.HighWatermark, LastStable: st.HighWatermark,
 		LogStart: st.LogStart, Leader: st.Leader, Diverging: st.Diverging, DivergingEpoch: st.DivergingEpoch,
@@ -92,7 +92,7 @@ func (s *Shard) beginRead(w *pendingRead, i int, out *event.Buf) {
 		w.finish(s, out)
 		return
 	}
-	w.contexts[i] = readContext{p: p, log: p.log, epoch: p.replica.Epoch(), bytes: min(bytes, st.Bytes)}
+	w.contexts[i] = readContext{p: p, log: p.log, epoch: p.replica.Epoch(), bytes: min(bytes, st.Bytes+st.Slack)}
 	if p.replica.Role() == replica.Follower {
 		out.Hit("shard/follower-read")
 	}
@@ -116,6 +116,7 @@ func (w *pendingRead) onRead(s *Shard, i int, done *store.ReadDone, out *event.B
 		r.Records = done.Batches
 	}
 	w.data.Held = append(w.data.Held, done.Held...)
+	s.responseMemory.pin(done.Held)
 	s.responseMemory.reserved -= w.contexts[i].bytes
 	w.finish(s, out)
 }
@@ -154,7 +155,6 @@ func (w *pendingRead) finish(s *Shard, out *event.Buf) {
 			}
 		}
 	}
-	s.responseMemory.pin(w.data.Held)
 	out.SendMachine(w.from, w.requestID, &w.data)
 }
 

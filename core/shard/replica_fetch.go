@@ -64,7 +64,7 @@ func (s *Shard) serveSession(f *session, out *event.Buf) {
 // patchBytes limits the records sent in response to a repair request. Damage usually spans only a few blocks.
 const patchBytes = 64 << 10
 
-// servePartition adds p to the response and returns the approximate number of bytes added. The follower's position
+// servePartition adds p to the response and returns how much of left it may have used. The follower's position
 // was validated on arrival and needs no second check: a leader's log only grows, so the follower's log is still a
 // prefix of it.
 func (s *Shard) servePartition(x *pendingReplicaFetch, f *session, p *partition, left int64, out *event.Buf) int64 {
@@ -88,15 +88,22 @@ func (s *Shard) servePartition(x *pendingReplicaFetch, f *session, p *partition,
 	x.contexts[i] = readContext{p: p, epoch: p.replica.Epoch()}
 	x.remaining++
 	cookie := s.nextCookie()
+	bytes := left
 	if isPatchRequest(st) {
-		left = min(left, patchBytes)
+		bytes = min(left, patchBytes)
 	}
 	if mutant.Enabled(mutant.VariantSmallResponses) {
-		left = min(left, 1)
+		bytes = 1
 	}
-	took := min(left, log.BytesBetween(st.Offset, log.End()))
+	lower, upper := log.SizeBounds(p.log.Position(st.Offset), p.log.Position(log.End()))
+	if isPatchRequest(st) {
+		upper = patchBytes // it may read deleted records too
+	}
+	if mutant.Enabled(mutant.BudgetByLowerBound) {
+		upper = lower
+	}
 	done, now := s.store.Read(store.Read{
-		TP: p.tp, From: st.Offset, To: log.End(), Bytes: left, Whole: true, Beyond: true, Cookie: cookie,
+		TP: p.tp, From: st.Offset, To: log.End(), Bytes: bytes, Whole: true, Beyond: true, Cookie: cookie,
 	}, out)
 	if now {
 		x.onRead(s, i, &done, out)
@@ -104,7 +111,7 @@ func (s *Shard) servePartition(x *pendingReplicaFetch, f *session, p *partition,
 		out.Hit("shard/follower-reads-from-disk")
 		s.reads[cookie] = readTarget{x, i}
 	}
-	return took
+	return min(left, upper)
 }
 
 // onRead stores the records read for partition i.

@@ -24,7 +24,9 @@ type Config struct {
 	CatchUpBytes, CatchUpRate int64
 	// MaxResponseMemory limits the bytes held by in-flight responses. 0 means unlimited.
 	MaxResponseMemory int64
-	Store             store.Config // New overrides Store.NewDerived
+	// ResolveOffset bounds the memory of ListOffsets responses. If it is nil, they hold every batch found.
+	ResolveOffset OffsetResolver
+	Store         store.Config // New overrides Store.NewDerived
 }
 
 // Shard is the state machine for one shard of a broker. It is not safe for concurrent use.

@@ -10,22 +10,22 @@ import (
 
 // watch is a consumer fetch that is waiting for its minimum bytes.
 type watch struct {
-	from          event.Machine
-	requestID     event.RequestID
-	min           int64
-	items         []watchItem
-	bytes         int64 // readable bytes over all items
-	reportedBytes int64 // value of bytes at the last report
-	failed        bool  // an item has an unreported error or divergence
-	listed        bool  // listed in Shard.changedWatches
+	from      event.Machine
+	requestID event.RequestID
+	min       int64
+	items     []watchItem
+	measuring bool // a read for an exact position is in flight
+	due       bool // an item has an unreported change of size, error or divergence
+	listed    bool // listed in Shard.changedWatches
 }
 
 // watchItem is the current state of one partition in a watch.
 type watchItem struct {
-	item    event.ShardFetchItem
-	part    *partition // nil if the shard does not hold the partition
-	state   event.ShardFetchState
-	changed bool
+	item     event.ShardFetchItem
+	part     *partition // nil if the shard does not hold the partition
+	state    event.ShardFetchState
+	changed  bool
+	measured measured
 }
 
 // watcher is a partition's reference to item i of a watch.
@@ -42,18 +42,18 @@ func (s *Shard) onWatch(ev *event.Event, m *event.ShardWatch, out *event.Buf) {
 	for i := range m.Items {
 		x := &w.items[i]
 		x.item, x.part, x.changed = m.Items[i], s.partitions[m.Items[i].TP], true
-		x.state = s.fetchState(x.part, &x.item)
-		w.bytes += x.state.Bytes
+		x.state = s.fetchState(x.part, &x.item, nil)
 		if x.part != nil {
 			x.part.watchers = append(x.part.watchers, watcher{w, i})
 		}
 	}
 	s.watches[ev.RequestID] = w
+	w.measure(s, out)
 	s.reportWatch(w, out)
 }
 
-// fetchState returns what a consumer fetch would find in p, which may be nil.
-func (s *Shard) fetchState(p *partition, item *event.ShardFetchItem) event.ShardFetchState {
+// fetchState returns what a consumer fetch would find in p. Both p and known may be nil.
+func (s *Shard) fetchState(p *partition, item *event.ShardFetchItem, known *measured) event.ShardFetchState {
 	st := event.ShardFetchState{
 		Index: item.Index, HighWatermark: -1, LogStart: -1, Leader: unknownLeader(),
 	}
@@ -70,7 +70,7 @@ func (s *Shard) fetchState(p *partition, item *event.ShardFetchItem) event.Shard
 	case st.Code != event.CodeNone:
 		st.Leader = p.replica.LeaderHint()
 	case p.replica.Role() == replica.Follower:
-		s.followerFetchState(p, item, &st)
+		s.followerFetchState(p, item, known, &st)
 		return st
 	case damagedAt(p, item.Offset):
 		st.Code = event.CodeKafkaStorageError
@@ -85,7 +85,7 @@ func (s *Shard) fetchState(p *partition, item *event.ShardFetchItem) event.Shard
 		st.Code = event.CodeOffsetOutOfRange
 	default:
 		if st.Preferred, st.HasPreferred = s.preferredReadReplica(p, item); !st.HasPreferred {
-			st.Bytes = log.BytesBetween(item.Offset, st.HighWatermark)
+			st.Bytes, st.Slack = known.size(p, item.Offset, st.HighWatermark)
 		}
 	}
 	return st
@@ -112,7 +112,7 @@ func checkLeader(p *partition, current int32) event.Code {
 // refreshWatches recomputes the state of every watch on p.
 func (s *Shard) refreshWatches(p *partition) {
 	for _, at := range p.watchers {
-		s.updateWatch(at.w, at.i, s.fetchState(p, &at.w.items[at.i].item))
+		s.updateWatch(at.w, at.i)
 	}
 }
 
@@ -120,19 +120,20 @@ func (s *Shard) refreshWatches(p *partition) {
 func (s *Shard) detachWatches(p *partition) {
 	for _, at := range p.watchers {
 		at.w.items[at.i].part = nil
-		s.updateWatch(at.w, at.i, s.fetchState(nil, &at.w.items[at.i].item))
+		s.updateWatch(at.w, at.i)
 	}
 	p.watchers = nil
 }
 
-// updateWatch sets the state of item i and marks the watch as changed.
-func (s *Shard) updateWatch(w *watch, i int, st event.ShardFetchState) {
+// updateWatch recomputes the state of item i and marks the watch as changed.
+func (s *Shard) updateWatch(w *watch, i int) {
 	x := &w.items[i]
+	st := s.fetchState(x.part, &x.item, &x.measured)
 	if st == x.state {
 		return
 	}
-	w.bytes += st.Bytes - x.state.Bytes
-	w.failed = w.failed || st.Code != event.CodeNone && st.Code != x.state.Code || st.Diverging && !x.state.Diverging
+	w.due = w.due || st.Bytes != x.state.Bytes || st.Slack != x.state.Slack ||
+		st.Code != event.CodeNone && st.Code != x.state.Code || st.Diverging && !x.state.Diverging
 	x.state, x.changed = st, true
 	if !w.listed {
 		w.listed = true
@@ -140,11 +141,13 @@ func (s *Shard) updateWatch(w *watch, i int, st event.ShardFetchState) {
 	}
 }
 
-// reportChangedWatches reports each watch whose change could complete its fetch.
+// reportChangedWatches reports each watch whose change could complete its fetch. That includes any growth:
+// only the router knows the total over all shards, and at max_wait it reads what has been reported.
 func (s *Shard) reportChangedWatches(out *event.Buf) {
 	for _, w := range s.changedWatches {
+		w.measure(s, out)
 		w.listed = false
-		if w.failed || w.bytes > w.reportedBytes && w.bytes >= w.min {
+		if w.due {
 			s.reportWatch(w, out)
 		}
 	}
@@ -161,7 +164,7 @@ func (s *Shard) reportWatch(w *watch, out *event.Buf) {
 			x.changed = false
 		}
 	}
-	w.reportedBytes, w.failed = w.bytes, false
+	w.due = false
 	out.SendMachine(w.from, w.requestID, m)
 }
 

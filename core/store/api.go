@@ -26,7 +26,9 @@ type Config struct {
 	WriteBehind   int        // unwritten bytes per partition that trigger a segment write
 	CheckpointAge event.Time // age of the oldest uncovered entry that triggers a checkpoint
 	CheckpointAt  int        // journal occupancy, in percent, that triggers a checkpoint
-	TailBytes     int64      // size of the cache of batches already written to their segments
+	TailBytes     int64      // memory for batches already written to their segments
+	IndexBytes    int64      // memory for index entries that can be loaded again; 0 for no limit
+	MaxReads      int        // reads of segment and index files in flight; 0 for no limit
 	SegmentBytes  int64      // size at which a segment rolls, unless overridden by Partition.SetSegments
 	IndexInterval int64
 	MaxReadBytes  int64                        // size of one segment read
@@ -103,6 +105,7 @@ type ReadDone struct {
 	// or CodeNotLeaderOrFollower if a truncation interrupted the read and the caller should retry.
 	Code    event.Code
 	Batches [][]byte // whole batches in order, possibly several per slice; read-only, valid until Drop
+	Pos     int64    // byte position of the first batch in its segment
 	// Held lists the buffers that back Batches. The caller owns one reference to each, and releases them with Drop.
 	Held []*event.Buffer
 }

@@ -114,7 +114,7 @@ func (lw *logWriter) applyAppend(p *Partition, b record.Batch, memory *event.Buf
 	}
 	p.log.Append(b)
 	p.tail.push(x)
-	lw.cache.noteAppend(int64(len(b)))
+	lw.cache.noteAppend(int64(len(b)), lw.lastSeq)
 	f.size += int64(len(b))
 	if p.derived != nil && !p.derivedStale {
 		p.derived.Apply(b)

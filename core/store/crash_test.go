@@ -264,7 +264,8 @@ func (w *world) randomizeConfig() {
 	w.cfg.CheckpointAt = 30 + w.rng.Intn(60)
 	w.cfg.SegmentBytes = 12 << 10 << w.rng.Intn(4)
 	w.cfg.MaxReadBytes = 4 << 10 << w.rng.Intn(3)
-	w.cfg.TailBytes = 1 << 10 << w.rng.Intn(5)
+	scale := w.rng.Intn(5)
+	w.cfg.TailBytes, w.cfg.IndexBytes = 1<<10<<(2*scale), 64<<scale
 	w.disk.slow = w.rng.Intn(2) == 0
 	w.large = w.rng.Intn(2) == 0
 }

@@ -45,7 +45,7 @@ func (lw *logWriter) markDeleted(p *Partition, out *event.Buf) {
 	if len(p.damage) > 0 {
 		p.noteDamageChange()
 	}
-	p.tail.truncate(-1, out)
+	p.leaveCaches(out)
 	for _, f := range p.files {
 		lw.parts.unwritten -= f.size - f.written
 	}

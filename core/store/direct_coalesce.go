@@ -108,7 +108,7 @@ func (dw *directWriter) appendToRun(p *Partition, batch record.Batch, out *event
 		dw.openRun(p, batch)
 	}
 	from := r.at(r.pos + r.length)
-	stored := r.memory.Bytes[from : from+int64(len(batch)) : from+int64(len(batch))]
+	stored := r.memory.Bytes[from : from+int64(len(batch))]
 	copy(stored, batch)
 	r.crc = batch.ExtendChecksum(r.crc)
 	r.length += int64(len(batch))

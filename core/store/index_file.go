@@ -3,6 +3,7 @@ package store
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
@@ -16,6 +17,7 @@ type indexer struct {
 	disk     *diskIO
 	parts    *partitionSet
 	hard     *hardStateWriter
+	cache    indexCache
 	segments interface {
 		addInFlight(delta int)
 		beginOp(p *Partition, f *segmentFile) (end func(*event.Buf))
@@ -28,6 +30,8 @@ type indexer struct {
 	reader interface {
 		newCursor(p *Partition, base, pos int64) *cursor
 		noteBadRead()
+		isSaturated() bool
+		awaitSlot(resume func(*event.Buf), out *event.Buf)
 		pin(f *segmentFile)
 		unpin(p *Partition, f *segmentFile)
 	}
@@ -74,7 +78,9 @@ func decodeIndex(file []byte, tp event.TP, g *log.Segment) (x log.Index, size in
 	}
 	x.Sum = sum
 	last := log.IndexEntry{Offset: g.Base, MaxTimestamp: -1}
-	for n := f.Count(indexEntrySize); n > 0; n-- {
+	n := f.Count(indexEntrySize)
+	x.Entries = slices.Grow(x.Entries, n)
+	for ; n > 0; n-- {
 		e := log.IndexEntry{Offset: f.Int64(), Pos: f.Int64(), MaxTimestamp: f.Int64(), Sum: f.Uint64()}
 		if e.Offset <= last.Offset || e.Pos <= last.Pos || e.MaxTimestamp < last.MaxTimestamp || e.Offset >= end ||
 			e.Pos >= size {
@@ -101,6 +107,16 @@ func (ix *indexer) load(p *Partition, f *segmentFile, out *event.Buf) {
 	f.indexing = true
 	if !f.indexed {
 		ix.handleIncomplete(p, f, log.Index{}, out)
+		return
+	}
+	if ix.reader.isSaturated() {
+		ix.reader.awaitSlot(func(out *event.Buf) {
+			if p.deleted || p.file(f.base) != f {
+				ix.finishLoad(p, f, cursorInvalidated, out)
+				return
+			}
+			ix.load(p, f, out)
+		}, out)
 		return
 	}
 	g := p.segment(f)
@@ -210,6 +226,7 @@ func (ix *indexer) markUnverifiable(
 // finishLoad calls the waiters, and saves the index if that is due.
 func (ix *indexer) finishLoad(p *Partition, f *segmentFile, reason string, out *event.Buf) {
 	f.indexing = false
+	ix.cache.admit(p, f)
 	waiting := f.indexWaiters
 	f.indexWaiters = nil
 	for _, then := range waiting {

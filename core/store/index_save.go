@@ -83,6 +83,9 @@ func (ix *indexer) scheduleSave(p *Partition, f *segmentFile) {
 
 // advance saves the index of f if that is due, first loading any part that is not in memory.
 func (ix *indexer) advance(p *Partition, f *segmentFile, out *event.Buf) {
+	if f.sealed && f.unindexed {
+		ix.cache.admit(p, f)
+	}
 	if !f.wantsIndex() || !f.reachedTarget() || f.savingIndex || f.indexing || f.unresolved ||
 		!ix.hard.isProven(f.guardSeq) {
 		return
@@ -149,6 +152,7 @@ func (ix *indexer) save(p *Partition, f *segmentFile, out *event.Buf) {
 		ix.segments.addInFlight(-1)
 		if !f.staleIndex { // unless a truncation has invalidated it meanwhile
 			f.indexed, f.indexedBytes = true, covers
+			ix.cache.admit(p, f)
 		}
 		ix.segments.enqueue(p)
 	}

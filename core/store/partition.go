@@ -181,6 +181,7 @@ func (p *Partition) markObsolete(base int64, seq uint64) {
 	for i, f := range p.files {
 		if f.base == base {
 			f.guardSeq, f.direct = seq, nil
+			f.cachedIndex.unlink()
 			p.files = slices.Delete(p.files, i, i+1)
 			p.busy = slices.DeleteFunc(p.busy, func(b *segmentFile) bool { return b == f })
 			p.obsolete = append(p.obsolete, f)

@@ -1,7 +1,10 @@
 package store
 
 import (
+	"slices"
+
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
 )
@@ -19,9 +22,10 @@ type logReader struct {
 		require(p *Partition, f *segmentFile, then func(reason string, out *event.Buf), out *event.Buf)
 	}
 
-	completed []ReadDone // for the next TakeReads
-	inFlight  int        // reads of segment and index files
-	badReads  uint64     // read attempts that failed or did not verify
+	completed []ReadDone         // for the next TakeReads
+	inFlight  int                // reads of segment and index files
+	queued    []func(*event.Buf) // waiting for one of Config.MaxReads; they have no read buffer yet
+	badReads  uint64             // read attempts that failed or did not verify
 }
 
 // Read reads whole batches as specified by r. If no disk access is needed, it returns the result with now set;
@@ -105,7 +109,12 @@ func (x *readOp) begin(s *logReader, p *Partition, base, pos int64, reason strin
 		w.deletedFrom = x.request.From
 	}
 	w.want = min(max(x.request.Bytes, 0)+s.cfg.IndexInterval+record.HeaderSize, s.cfg.MaxReadBytes)
-	w.visit = func(b record.Batch, _, _ int64) bool { return x.visit(b, w.memory) }
+	w.visit = func(b record.Batch, _, pos int64) bool {
+		if x.bytes == 0 {
+			x.result.Pos = pos
+		}
+		return x.visit(b, w.memory)
+	}
 	w.nextReadSize = func(next int64) int64 {
 		if w.offset < x.request.From {
 			return max(x.request.Bytes, next) // the next batch may have to be skipped, however large
@@ -187,8 +196,62 @@ func (x *readOp) finish(s *logReader, p *Partition, reason string, out *event.Bu
 	default:
 		x.result.Code = event.CodeKafkaStorageError
 	}
+	for i, piece := range x.result.Batches {
+		x.result.Batches[i] = slices.Clip(piece)
+	}
 	if x.async {
+		x.copyIfSparse(s, out)
 		s.completed = append(s.completed, x.result)
+	}
+}
+
+// copyIfSparse moves the result to a buffer of its own if it uses little of those that it holds. Verifying a small
+// batch can take a read of a large neighbor, which a response must not keep alive.
+func (x *readOp) copyIfSparse(s *logReader, out *event.Buf) {
+	held := int64(0)
+	for _, memory := range x.result.Held {
+		held += int64(len(memory.Bytes))
+	}
+	if held <= 3*ceilBlock(x.bytes) {
+		return
+	}
+	out.Hit("store/read-copied")
+	memory := s.cfg.Alloc(int(ceilBlock(x.bytes)))
+	data := memory.Bytes[:0:x.bytes]
+	for _, piece := range x.result.Batches {
+		data = append(data, piece...)
+	}
+	x.result.Drop(out)
+	x.result.Batches, x.result.Held = [][]byte{data}, []*event.Buffer{memory}
+}
+
+// Position bounds the byte position of the batch that contains offset, without I/O. It is exact for batches in memory.
+func (p *Partition) Position(offset int64) log.Position {
+	at := p.log.Position(offset)
+	if at.IsExact() {
+		return at
+	}
+	if b := p.tail.containing(at.Offset); b != nil {
+		at.Min, at.Max = b.pos, b.pos
+	}
+	return at
+}
+
+// isSaturated reports whether a new file read must wait.
+func (lr *logReader) isSaturated() bool { return lr.cfg.MaxReads > 0 && lr.inFlight >= lr.cfg.MaxReads }
+
+// awaitSlot calls resume once a file read may start. An operation that continues from a completed read goes first, so
+// few operations hold a partial result or a newly loaded index at a time.
+func (lr *logReader) awaitSlot(resume func(*event.Buf), out *event.Buf) {
+	out.Hit("store/read-queued")
+	lr.queued = append(lr.queued, resume)
+}
+
+func (lr *logReader) resumeQueued(out *event.Buf) {
+	for len(lr.queued) > 0 && !lr.isSaturated() {
+		resume := lr.queued[0]
+		lr.queued[0], lr.queued = nil, lr.queued[1:]
+		resume(out)
 	}
 }
 

@@ -141,7 +141,14 @@ func (c *cursor) read(f *segmentFile, out *event.Buf) {
 		c.consume(head, f, out)
 		return
 	}
+	if s.isSaturated() {
+		s.awaitSlot(c.run, out)
+		return
+	}
 	out.Hit("store/read-disk")
+	if !c.ignoreMarks {
+		f.cachedIndex.noteRead(c.pos)
+	}
 	s.pin(f)
 	low := floorBlock(c.pos)
 	memory := s.cfg.Alloc(int(max(ceilBlock(disk), disk+int64(len(head))) - low))
@@ -200,7 +207,7 @@ func (c *cursor) consume(data []byte, f *segmentFile, out *event.Buf) {
 			return
 		}
 		c.tries, progress = 0, true
-		data = data[len(b):]
+		b, data = data[:len(b)], data[len(b):] // with spare capacity, for appendContiguous
 		if !c.deliver(b) {
 			c.done(c, cursorDone, out)
 			return

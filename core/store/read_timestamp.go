@@ -1,6 +1,7 @@
 package store
 
 import (
+	"math"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -23,7 +24,6 @@ type timestampLookup struct {
 	best       int64   // largest timestamp found so far, for max
 	found      record.Batch
 	startBatch record.Batch // batch that straddles the log start; its matching record may be deleted
-	usedIndex  bool         // the current search skipped the start of the segment
 }
 
 // FindTimestamp finds the first batch below offset to with a timestamp at or after ts or, for event.TimestampMax, the
@@ -76,26 +76,11 @@ func (l *timestampLookup) searchNext(out *event.Buf) {
 		l.finish(event.CodeNotLeaderOrFollower)
 		return
 	}
-	g := l.p.segment(f)
 	want := l.ts
 	if l.max {
-		if want = g.MaxTimestamp; !l.beatsBest(want, base) {
-			l.searchNext(out)
-			return
-		}
+		want = l.p.segment(f).MaxTimestamp
 	}
-	if g.Index.From <= l.reader.cfg.IndexInterval {
-		l.searchSegment(f, want, out)
-		return
-	}
-	generation := l.p.log.Generation()
-	l.reader.indexes.require(l.p, f, func(reason string, out *event.Buf) {
-		if l.p.deleted || l.p.log.Generation() != generation {
-			l.finish(event.CodeNotLeaderOrFollower)
-			return
-		}
-		l.searchSegment(f, want, out)
-	}, out)
+	l.searchSegment(f, want, math.MaxInt64, out)
 }
 
 // beatsBest reports whether timestamp ts at offset is a better maximum than the best so far. Ties go to the lower
@@ -104,17 +89,51 @@ func (l *timestampLookup) beatsBest(ts, offset int64) bool {
 	return ts > l.best || ts == l.best && l.found != nil && offset <= l.found.BaseOffset()
 }
 
-// searchSegment searches f for timestamp want, starting at the position that its index gives.
-func (l *timestampLookup) searchSegment(f *segmentFile, want int64, out *event.Buf) {
-	pos := l.p.log.LocateTime(l.p.log.Find(f.base), want)
-	l.usedIndex = pos > 0
-	l.searchFrom(f.base, pos, want, out)
+// searchSegment searches f below byte end for timestamp want, loading its index first.
+func (l *timestampLookup) searchSegment(f *segmentFile, want, end int64, out *event.Buf) {
+	if l.max && !l.beatsBest(want, f.base) {
+		l.searchNext(out)
+		return
+	}
+	if l.p.segment(f).Index.From <= l.reader.cfg.IndexInterval {
+		l.scan(f, want, end, out)
+		return
+	}
+	generation := l.p.log.Generation()
+	l.reader.indexes.require(l.p, f, func(reason string, out *event.Buf) {
+		if l.p.deleted || l.p.log.Generation() != generation {
+			l.finish(event.CodeNotLeaderOrFollower)
+			return
+		}
+		l.scan(f, want, end, out)
+	}, out)
 }
 
-func (l *timestampLookup) searchFrom(base, pos, want int64, out *event.Buf) {
+// scanStart returns the position in f from which to scan for timestamp want, and an upper bound on the timestamps of
+// the readable batches before it, or -1 if there are none.
+func (l *timestampLookup) scanStart(f *segmentFile, want int64) (pos, before int64) {
+	log := l.p.log
+	segment := log.Find(f.base)
+	pos = log.LocateTime(segment, want)
+	if i, last := log.Locate(l.to - 1); i == segment {
+		pos = min(pos, last)
+	}
+	if i, first := log.Locate(log.Start()); i == segment && pos <= first {
+		return first, -1
+	}
+	if e := l.p.segment(f).Index.At(pos); e != nil {
+		return pos, e.MaxTimestamp
+	}
+	return pos, -1
+}
+
+// scan reads f from the position that its index gives for want. If a search for the maximum does not find want, it
+// continues with the largest timestamp of the part that it skipped.
+func (l *timestampLookup) scan(f *segmentFile, want, end int64, out *event.Buf) {
 	hit := false
-	w := l.reader.newCursor(l.p, base, pos)
-	w.singleSegment = true
+	pos, before := l.scanStart(f, want)
+	w := l.reader.newCursor(l.p, f.base, pos)
+	w.singleSegment, w.want = true, min(w.want, l.reader.cfg.IndexInterval)
 	w.visit = func(b record.Batch, _, _ int64) bool {
 		if b.NextOffset() > l.to {
 			return false
@@ -128,10 +147,10 @@ func (l *timestampLookup) searchFrom(base, pos, want int64, out *event.Buf) {
 			return true
 		}
 		if ts := b.MaxTimestamp(); l.max && l.beatsBest(ts, b.BaseOffset()) || !l.max && ts >= want {
-			l.best, l.found = ts, slices.Clone(b) // b's buffer may be released before TakeReads
+			l.best, l.found = ts, append(l.found[:0], b...) // b's buffer may be released before TakeReads
 			hit = ts >= want
 		}
-		return !hit
+		return !hit && w.pos < end && b.NextOffset() < l.to
 	}
 	w.done = func(w *cursor, reason string, out *event.Buf) {
 		switch {
@@ -141,10 +160,9 @@ func (l *timestampLookup) searchFrom(base, pos, want int64, out *event.Buf) {
 			l.finish(event.CodeKafkaStorageError)
 		case hit && !l.max:
 			l.finish(event.CodeNone)
-		case !hit && l.max && l.usedIndex:
-			l.usedIndex = false
+		case !hit && l.max && before >= 0:
 			out.Hit("store/timestamp-bound-loose")
-			l.searchFrom(base, 0, want, out)
+			l.searchSegment(f, before, pos, out)
 		default:
 			l.searchNext(out)
 		}

@@ -61,6 +61,7 @@ type segmentFile struct {
 	awaited      bool // the current checkpoint waits for this file
 	indexing     bool // the index is being loaded or rebuilt
 	readers      int  // reads in flight
+	cachedIndex  cachedIndex
 	indexWaiters []func(reason string, out *event.Buf)
 	parked       []*cursor // waiting for the operation in flight
 }

@@ -71,7 +71,7 @@ func (c *cursor) awaitIndex(f *segmentFile, out *event.Buf) bool {
 }
 
 // planRead returns the end of the next read: the first mark that covers the wanted bytes, or the previous mark if
-// that would exceed Config.MaxReadBytes.
+// that would exceed Config.MaxReadBytes or cross evicted index entries.
 func (c *cursor) planRead(f *segmentFile) int64 {
 	limit := c.diskEnd
 	if limit == 0 {
@@ -82,7 +82,8 @@ func (c *cursor) planRead(f *segmentFile) int64 {
 	if !c.ignoreMarks {
 		g := c.p.segment(f)
 		at, sum := g.NextMark(end - 1)
-		if low := g.LastMark(end); at-c.pos > c.reader.cfg.MaxReadBytes && low > c.pos {
+		far := at-c.pos > c.reader.cfg.MaxReadBytes || g.Unmarked(end-1, c.reader.cfg.IndexInterval)
+		if low := g.LastMark(end); far && low > c.pos {
 			at, sum = low, g.ChecksumAt(low)
 		}
 		if sum != 0 {

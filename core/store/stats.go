@@ -7,7 +7,7 @@ type Stats struct {
 	Referenced    int64 // bytes of direct writes that count toward journal occupancy (WAL6)
 	InFlight      int   // journal frames in flight
 	Unwritten     int64 // bytes of batches not yet written to their segments
-	Cached        int64 // bytes of written batches kept in memory for readers
+	Cached        int64 // bytes of memory held by written batches that are kept for readers
 	Partitions    int
 	Full          bool   // see Store.Full
 	ReadOnly      bool   // a write or flush has failed

@@ -151,7 +151,12 @@ func (s *Store) MaxBatch() int64 {
 
 // advance lets each component make progress after an event. The order of the calls determines the order of effects.
 func (s *Store) advance(out *event.Buf) {
-	if s.state == Refused || s.state == Failed || s.state == ReadOnly || s.state == Stopped {
+	if s.state == Refused || s.state == Failed || s.state == Stopped {
+		return
+	}
+	s.reader.resumeQueued(out)
+	defer s.indexes.cache.evict(out)
+	if s.state == ReadOnly {
 		return
 	}
 	if failed, reason := s.journal.Failed(); failed {

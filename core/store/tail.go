@@ -1,6 +1,7 @@
 package store
 
 import (
+	"slices"
 	"sort"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -12,7 +13,8 @@ import (
 // the journal frame or direct write buffer that contains it.
 type tail struct {
 	list []tailBatch
-	head int // list[:head] has been evicted
+	head int        // list[:head] has been evicted
+	link *cacheLink // nil until the cache admits a batch
 }
 
 // tailBatch is a batch that belongs at byte pos of file.
@@ -24,6 +26,7 @@ type tailBatch struct {
 	batch      record.Batch
 	memory     *event.Buffer // backs batch; nil if garbage collected
 	age        int32         // eviction order; see tailCache
+	cached     bool          // charged to the cache
 }
 
 func (b *tailBatch) end() int64 { return b.pos + int64(len(b.batch)) }
@@ -80,20 +83,26 @@ func (t *tail) firstPos(f *segmentFile, size int64) int64 {
 	return 0
 }
 
-// dropBelow releases the batches below offset and returns their total size.
-func (t *tail) dropBelow(offset int64, out *event.Buf) (bytes int64) {
-	for t.head < len(t.list) && t.list[t.head].next <= offset {
-		bytes += int64(len(t.list[t.head].batch))
-		out.Drop(t.list[t.head].memory)
-		t.list[t.head] = tailBatch{}
-		t.head++
+// release drops the reference that b holds, and its charge to the cache.
+func (t *tail) release(b *tailBatch, out *event.Buf) {
+	if b.cached {
+		t.link.cache.charge(b, -1)
 	}
-	if t.head > 64 && t.head > len(t.list)/2 {
-		n := copy(t.list, t.list[t.head:])
-		clear(t.list[n:])
-		t.list, t.head = t.list[:n], 0
+	out.Drop(b.memory)
+	*b = tailBatch{}
+}
+
+// dropBelow releases the batches below offset.
+func (t *tail) dropBelow(offset int64, out *event.Buf) {
+	for ; t.head < len(t.list) && t.list[t.head].next <= offset; t.head++ {
+		t.release(&t.list[t.head], out)
 	}
-	return bytes
+	switch live := t.live(); {
+	case cap(t.list) > 256 && len(live) < cap(t.list)/8: // or each partition would keep its largest list forever
+		t.list, t.head = append([]tailBatch(nil), live...), 0
+	case t.head > 64 && t.head > len(live):
+		t.list, t.head = slices.Delete(t.list, 0, t.head), 0
+	}
 }
 
 // truncate releases the batches that extend past offset.
@@ -101,9 +110,8 @@ func (t *tail) truncate(offset int64, out *event.Buf) {
 	n := len(t.list)
 	for n > t.head && t.list[n-1].next > offset {
 		n--
-		out.Drop(t.list[n].memory)
+		t.release(&t.list[n], out)
 	}
-	clear(t.list[n:])
 	t.list = t.list[:n]
 }
 

@@ -24,7 +24,7 @@ func (s *Store) wire() {
 	}
 	s.indexes = indexer{
 		env: &s.env, disk: &s.disk, parts: &s.parts, hard: &s.hard, segments: &s.segments,
-		ckpt: &s.ckpt, reader: &s.reader,
+		ckpt: &s.ckpt, reader: &s.reader, cache: indexCache{env: &s.env},
 	}
 	s.ckpt = checkpointer{
 		env: &s.env, journal: s.journal, disk: &s.disk, parts: &s.parts, hard: &s.hard,

@@ -117,6 +117,17 @@ func listedPartition(number int32, r event.ListOffsetsPartitionReply) kmsg.ListO
 	return to
 }
 
+// NewOffsetResolver returns a function that makes the result of a lookup by time final and drops its batches. It is
+// for one shard, and not safe for concurrent use.
+func NewOffsetResolver() func(event.ListOffsetsPartitionReply, int64) event.ListOffsetsPartitionReply {
+	a := New(Config{})
+	return func(r event.ListOffsetsPartitionReply, timestamp int64) event.ListOffsetsPartitionReply {
+		r = a.resolveOffset(r, timestamp)
+		r.Batch, r.Next = nil, nil
+		return r
+	}
+}
+
 // resolveOffset searches r.Batch, and also r.Next if the log start offset may have hidden the best match in r.Batch.
 func (a *API) resolveOffset(r event.ListOffsetsPartitionReply, timestamp int64) event.ListOffsetsPartitionReply {
 	first := a.pickRecord(r, timestamp)

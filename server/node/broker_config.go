@@ -13,6 +13,7 @@ import (
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/server/api"
 	"github.com/highwater-log/highwater/server/config"
 )
 
@@ -34,6 +35,7 @@ const defaultReplicas = 3
 // has been resolved.
 func (s *Server) brokerConfig(shards int) (broker.Config, error) {
 	c := broker.Production(entropy{})
+	c.NewOffsetResolver = api.NewOffsetResolver
 	c.Node, c.Rack = event.NodeID(s.config.NodeID), s.config.Rack
 	at, err := s.advertisedAddress()
 	if err != nil {

@@ -20,6 +20,8 @@ func NewHeader(seed uint64, p Profile) Header {
 		h.Store.scaleForShards(workers)
 	}
 	h.Store.DirectBytes, h.Store.DirectWrites = drawDirect(NewRand(seed, StreamKnobs, 1).Seq())
+	reads := NewRand(seed, StreamKnobs, 30).Seq()
+	h.Store.IndexBytes, h.Store.MaxReads = Pick[int64](reads, 1, 256, 1024), Pick(reads, 1, 2, 32)
 	if direct := NewRand(seed, StreamKnobs, 2).Seq(); h.Store.DirectBytes > 0 {
 		h.Store.Writing = direct.Between(1, h.Store.InFlight)
 	}
@@ -154,7 +156,7 @@ func drawStore(s *Seq) Store {
 		WriteBehind:   Pick(s, 4, 8, 16, 64) << 10,
 		CheckpointAge: event.Time(Pick(s, 2, 20, 200, 1000)) * event.Millisecond,
 		CheckpointAt:  Pick(s, 20, 33, 50),
-		TailBytes:     int64(Pick(s, 1, 8, 64)) << 10,
+		TailBytes:     int64(Pick(s, 1, 128, 512)) << 10,
 		SegmentBytes:  int64(Pick(s, 4, 16, 64)) << 10,
 		IndexInterval: int64(Pick(s, 128, 1024, 4096)),
 		MaxReadBytes:  int64(Pick(s, 8, 16, 64)) << 10,

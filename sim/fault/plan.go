@@ -150,6 +150,8 @@ type Store struct {
 	CheckpointAge event.Time `json:"checkpoint_age_ns"`
 	CheckpointAt  int        `json:"checkpoint_percent"`
 	TailBytes     int64      `json:"tail"`
+	IndexBytes    int64      `json:"index_cache,omitempty"`
+	MaxReads      int        `json:"max_reads,omitempty"`
 	SegmentBytes  int64      `json:"segment"`
 	IndexInterval int64      `json:"index_interval"`
 	MaxReadBytes  int64      `json:"max_read"`

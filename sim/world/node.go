@@ -157,6 +157,10 @@ func (n *node) config(seed uint64, background bool) broker.Config {
 		s.Alloc = n.heap.alloc
 		s.DiskReserve = n.w.reserve
 	}
+	for i := range c.Shards {
+		c.Shards[i].IndexBytes, c.Shards[i].MaxReads = k.IndexBytes, k.MaxReads
+	}
+	c.NewOffsetResolver = api.NewOffsetResolver
 	if background {
 		c.SetScrub(k.ScrubPeriod, scrubRate)
 	}
