@@ -74,7 +74,7 @@ func TestRetentionStart(t *testing.T) {
 func TestRetentionStart_UnusableTimestamps(t *testing.T) {
 	r := Retention{Bytes: -1, Ms: 100}
 	for name, ts := range map[string]int64{"ahead": 1 << 60, "none": -1} {
-		l := logWithTimestamps(10, ts, 5_000)
+		l := logWithTimestamps(10, ts, ts, ts)
 		at := func(wall int64) int64 { start, _ := l.RetentionStart(r, l.End(), wall); return start }
 		if got := at(1_000); got != 0 {
 			t.Fatalf("%s: expired on the first check", name)
@@ -86,8 +86,8 @@ func TestRetentionStart_UnusableTimestamps(t *testing.T) {
 		if got := at(1_100); got != 0 {
 			t.Errorf("%s: expired too early", name)
 		}
-		if got := at(1_101); got != 1 {
-			t.Errorf("%s: did not expire after a checkpoint round trip", name)
+		if got := at(1_101); got != 3 {
+			t.Errorf("%s: %d segments expired after a checkpoint round trip, want all 3 together", name, got)
 		}
 		l = logWithTimestamps(10, ts)
 		at(1_000)

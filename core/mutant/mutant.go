@@ -38,6 +38,7 @@ const (
 	BudgetByLowerBound     // a fetch is charged the least that each read may return
 	CacheChargesBatches    // the tail cache counts the bytes of batches, not of their buffers
 	IndexNeverEvicted      // segment indexes stay in memory
+	ReadIgnoresIndex       // a read scans its segment from the start
 	ImageBeforeShards      // routers get a new metadata image before the shards do
 	AckBeforeDirect        // a frame counts as durable while a dependent write is in flight
 	DirectRewrites         // a direct write overwrites a partial block without journaling it
@@ -187,6 +188,7 @@ func (c ID) String() string {
 		BudgetByLowerBound:      "budget-by-lower-bound",
 		CacheChargesBatches:     "cache-charges-batches",
 		IndexNeverEvicted:       "index-never-evicted",
+		ReadIgnoresIndex:        "read-ignores-index",
 		ImageBeforeShards:       "image-before-shards",
 		AckBeforeDirect:         "ack-before-direct",
 		DirectRewrites:          "direct-rewrites-block",

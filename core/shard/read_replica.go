@@ -34,7 +34,9 @@ func (s *Shard) preferredReadReplica(p *partition, item *event.ShardFetchItem) (
 // followerFetchState fills in st for a consumer reading from a follower, which serves only records that are committed
 // and locally durable. If there are none and the follower may be lagging, it redirects to the leader. It also
 // redirects offsets outside its log, because an error would make some clients reset their position.
-func (s *Shard) followerFetchState(p *partition, item *event.ShardFetchItem, known *measured, st *event.ShardFetchState) {
+func (s *Shard) followerFetchState(
+	p *partition, item *event.ShardFetchItem, known *measured, st *event.ShardFetchState,
+) {
 	log := p.log.Log()
 	st.HighWatermark = min(p.replica.HighWatermark(), log.Flushed())
 	if mutant.Enabled(mutant.FollowerUncommitted) {

@@ -39,3 +39,6 @@ func (s *Shard) Replica(tp event.TP) (ReplicaView, bool) {
 	}
 	return ReplicaView{tp, p.replica, p.log.Log(), p.log.Rebuilding(), p.log.Damaged()}, true
 }
+
+// Usage returns the resource usage of the shard's store.
+func (s *Shard) Usage() store.Usage { return s.store.Usage() }

@@ -85,17 +85,17 @@ func (x *cachedIndex) noteRead(pos int64) {
 	}
 }
 
-// isPinned reports whether a read, a save or a repair depends on the entries.
-func (x *cachedIndex) isPinned() bool {
-	f, g := x.f, x.p.segment(x.f)
+// isIndexPinned reports whether a read, a save or a repair depends on the index entries of f.
+func (p *Partition) isIndexPinned(f *segmentFile) bool {
+	g := p.segment(f)
 	return f.readers > 0 || len(f.parked) > 0 || f.indexing || f.savingIndex || f.unresolved || f.wantsIndex() ||
-		slices.ContainsFunc(x.p.damage, func(d Damage) bool { return d.From < g.End && g.Base < d.To })
+		slices.ContainsFunc(p.damage, func(d Damage) bool { return d.From < g.End && g.Base < d.To })
 }
 
 // victim returns the least recently used index that is not pinned, or nil.
 func (l *indexList) victim() *cachedIndex {
 	x := l.oldest
-	for x != nil && x.isPinned() {
+	for x != nil && x.p.isIndexPinned(x.f) {
 		x = x.newer
 	}
 	return x

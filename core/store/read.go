@@ -25,6 +25,7 @@ type logReader struct {
 	completed []ReadDone         // for the next TakeReads
 	inFlight  int                // reads of segment and index files
 	queued    []func(*event.Buf) // waiting for one of Config.MaxReads; they have no read buffer yet
+	maxExcess int64              // see Usage.ReadExcess
 	badReads  uint64             // read attempts that failed or did not verify
 }
 
@@ -104,6 +105,9 @@ func (x *readOp) begin(s *logReader, p *Partition, base, pos int64, reason strin
 		x.finish(s, p, reason, out)
 		return
 	}
+	if mutant.Enabled(mutant.ReadIgnoresIndex) {
+		pos = 0
+	}
 	w := s.newCursor(p, base, pos)
 	if x.request.Beyond {
 		w.deletedFrom = x.request.From
@@ -124,7 +128,12 @@ func (x *readOp) begin(s *logReader, p *Partition, base, pos int64, reason strin
 		}
 		return 0 // a read must extend to the next mark to be verifiable
 	}
-	w.done = func(_ *cursor, reason string, out *event.Buf) { x.finish(s, p, reason, out) }
+	w.done = func(_ *cursor, reason string, out *event.Buf) {
+		if !w.narrow && len(p.damage) == 0 {
+			s.maxExcess = max(s.maxExcess, w.fileBytes-max(x.request.Bytes, x.bytes))
+		}
+		x.finish(s, p, reason, out)
+	}
 	w.run(out)
 }
 

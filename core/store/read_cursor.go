@@ -27,6 +27,7 @@ type cursor struct {
 	want          int64         // size of the next read
 	singleSegment bool          // stop at the end of the segment
 	diskEnd       int64         // if not 0, bypass the tail and read the file up to here
+	fileBytes     int64         // bytes read from files, without retries
 	tries         int           // failed attempts of the current read
 	narrow        bool          // a large read failed, so read from one mark to the next
 	memory        *event.Buffer // backs the batch being visited; nil if garbage collected
@@ -148,6 +149,9 @@ func (c *cursor) read(f *segmentFile, out *event.Buf) {
 	out.Hit("store/read-disk")
 	if !c.ignoreMarks {
 		f.cachedIndex.noteRead(c.pos)
+	}
+	if c.tries == 0 {
+		c.fileBytes += disk - c.pos
 	}
 	s.pin(f)
 	low := floorBlock(c.pos)

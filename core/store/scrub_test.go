@@ -257,7 +257,11 @@ func TestScrub_ConcurrentWithOtherOperations(t *testing.T) {
 
 // The active segment of an idle log is scrubbed on disk even though its batches are cached.
 func TestScrub_ReadsCachedBatchesFromDisk(t *testing.T) {
-	w := newFilledWorld(t, 4, 3000)
+	w := newFilledWorld(t, 0, 0)
+	w.store.cfg.TailBytes = 1 << 20
+	for range 4 {
+		w.appendAndFlush(3000)
+	}
 	w.store.cfg.ScrubPeriod, w.store.cfg.ScrubRate = event.Second, 1<<30
 	w.checkpoint()
 	w.runScrubRound()

@@ -45,6 +45,7 @@ const (
 	MaxIdle     = "connections.max.idle.ms"
 	JournalSize = "journal.bytes"
 	DiskReserve = "log.reserve.bytes"
+	IndexCache  = "log.index.cache.bytes"
 	ScrubPeriod = "log.scrub.period.ms"
 	ScrubRate   = "log.scrub.max.bytes.per.second"
 	CatchUpRate = "follower.replication.throttled.rate"
@@ -180,6 +181,10 @@ func Keys() []Key {
 				"much. When the disk fills up, the reserve is released so that in-flight writes and deletions can " +
 				"complete. Produce requests are rejected until it is restored. 0 disables the reserve.",
 			set: func(c *Config, v string) error { return parseBytes(&c.ReserveBytes, v, 0, 64<<30) }},
+		{Name: IndexCache, Type: "bytes", Default: strconv.Itoa(broker.IndexCacheBytes),
+			Doc: "Memory that each shard uses to cache segment indexes, in bytes. The index of a 1 GiB segment " +
+				"takes up to 8 MiB. An evicted index is read from its file again when needed.",
+			set: func(c *Config, v string) error { return parseBytes(&c.IndexCacheBytes, v, 1<<20, 64<<30) }},
 		{Name: ScrubPeriod, Type: "milliseconds", Default: "604800000",
 			Doc: "Period in which all segments are read once to detect corruption, in milliseconds. 0 disables " +
 				"scrubbing.",

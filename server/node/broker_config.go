@@ -56,7 +56,7 @@ func (s *Server) brokerConfig(shards int) (broker.Config, error) {
 	c.MaxResponseBytes = s.config.ResponseBytes
 	c.Metadata.Alloc = s.buffers.Alloc
 	for i := range c.Shards {
-		c.Shards[i].Alloc = s.buffers.Alloc
+		c.Shards[i].Alloc, c.Shards[i].IndexBytes = s.buffers.Alloc, s.config.IndexCacheBytes
 	}
 	return c, nil
 }

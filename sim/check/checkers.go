@@ -12,6 +12,7 @@ type Checkers struct {
 	opt         Options
 	idempotence idempotenceChecker
 	recovery    recoveryChecker
+	resources   resourceChecker
 	restarts    restartChecker
 	nodes       []nodeCheckers // indexed by node
 	quorum      quorumChecker
@@ -38,6 +39,7 @@ func (c *Checkers) Hooks() world.Hooks {
 	h := world.Hooks{
 		OnEvent: c.onEvent, OnReply: c.onReply, OnBoot: c.onBoot, OnRecovered: c.onRecovered, OnEnd: c.onEnd,
 	}
+	h.OnEffect = func(_ *world.World, node int, e *event.Effect) { c.resources.onEffect(node, e) }
 	if len(c.nodes) > 1 {
 		h.OnStepped = func(w *world.World, node int) { report(w, c.quorum.onStepped(w, node)) }
 		h.OnStopped = func(w *world.World) { report(w, c.quorum.onStopped(w)) }
@@ -59,6 +61,7 @@ func (c *Checkers) Hooks() world.Hooks {
 func (c *Checkers) onEvent(w *world.World, node int, ev *event.Event) {
 	checkers := &c.nodes[node]
 	checkers.timeouts.onEvent(ev)
+	report(w, c.resources.onEvent(w, &c.plan.Header.Store, node, ev))
 	switch ev.Kind {
 	case event.KindRequest:
 		checkers.topics.onRequest(w.Event(), ev.RequestID)

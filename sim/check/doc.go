@@ -10,6 +10,7 @@
 //	OnEvent, OnReply       topics.go        visibility of created topics             O26
 //	OnReply                fetch_size.go    size of fetch responses                  O25
 //	OnEvent, OnReply       timeout.go       how long requests wait                   O34
+//	OnEvent, OnEffect      resources.go     pinned memory and bytes read             O41 O42
 //	OnBoot                 recovery.go      recover(recover(disk)) = recover(disk)   O22
 //	OnEvent, OnRecovered   restart.go       log contents across restarts             O1 O10 O22 O24
 //	OnEnd                  history.go       client history, checked directly         O1 O2 O5 O11 O14 O15 O24
@@ -62,6 +63,10 @@
 //	O38        Topic creations and deletions are linearizable across brokers.
 //	O39        A broker never serves from another broker's disk (sim/world).
 //	O40        If all voters are up and connected, the quorum has a leader within 15 seconds (sim/world).
+//	O41        The buffers that written batches keep alive, and the saved index entries that are not in use, fit
+//	           in their caches.
+//	O42        The shards read no more batches for a fetch than its limit allows. Each read of a segment exceeds
+//	           its own limit by at most a few index intervals and batches.
 //	O2-search  The client history is linearizable: some sequential order of the operations explains it.
 //
 // Checkers never modify the run. They recover copies of disks, so the digest is the same with or without them.

@@ -17,6 +17,7 @@ import (
 var blackBox = []string{
 	"O1", "O2", "O5", "O9", "O11", "O14", "O15", "O18", "O24", "O25", "O26", "O30", "O31", "O32", "O34", "O38", "halt",
 	"liveness", "protocol",
+	"O41", "O42", // visible as the memory and disk reads of the process
 }
 
 // cannotTrigger reports whether plan p lacks the faults that mutant c needs. Some mutants need disk damage (one

@@ -3,6 +3,7 @@ package world
 import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/store"
 )
 
 // heap is the buffer allocator of one process. It poisons and reuses released buffers, so a use after release sends
@@ -81,6 +82,14 @@ func buffersOf(ev *event.Event) []*event.Buffer {
 		return m.Held
 	case *event.ShardData:
 		return m.Held
+	}
+	return nil
+}
+
+// Usage returns the resource usage of each shard of a node, or nil if its broker is not running.
+func (w *World) Usage(node int) []store.Usage {
+	if n := w.nodes[node]; n.up && n.broker != nil && n.reshard == nil {
+		return n.broker.Usage()
 	}
 	return nil
 }

@@ -1,0 +1,111 @@
+package check
+
+import (
+	"fmt"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/world"
+)
+
+// resourceChecker checks the memory that caches keep alive (O41) and the bytes read per operation (O42).
+type resourceChecker struct {
+	events       int
+	largestBatch int64                  // in any produce request so far
+	fetches      map[request]*fetchCost // in progress; never iterated
+}
+
+// fetchCost follows the messages between a fetch's router and the shards of other workers. Those within a worker are
+// not visible.
+type fetchCost struct {
+	limit, read int64
+	reported    map[int]int64 // high watermark by item, as last reported before the reads
+	granted     map[int]int64 // bytes by item
+}
+
+// usageInterval is the number of events between checks of a node's usage, which are slow.
+const usageInterval = 61
+
+func (c *resourceChecker) onEvent(w *world.World, k *fault.Store, node int, ev *event.Event) violation {
+	if c.events++; c.events%usageInterval == 0 {
+		for shard, u := range w.Usage(node) {
+			if v := c.checkUsage(k, u); v != (violation{}) {
+				return violation{v.invariant, fmt.Sprintf("shard %d of node %d: %s", shard, node, v.text)}
+			}
+		}
+	}
+	key := request{node, ev.RequestID}
+	switch m := ev.Body.(type) {
+	case *event.Produce:
+		for i := range m.Partitions {
+			c.largestBatch = max(c.largestBatch, int64(len(m.Partitions[i].Batch)))
+		}
+	case *event.Fetch:
+		if c.fetches == nil {
+			c.fetches = map[request]*fetchCost{}
+		}
+		c.fetches[key] = &fetchCost{
+			limit: int64(max(m.MaxBytes, 0)), reported: map[int]int64{}, granted: map[int]int64{},
+		}
+	case *event.ShardState:
+		if f := c.fetches[key]; f != nil && len(f.granted) == 0 {
+			for i := range m.Items {
+				f.reported[m.Items[i].Index] = m.Items[i].HighWatermark
+			}
+		}
+	case *event.ShardData:
+		if f := c.fetches[key]; f != nil {
+			return f.onData(m)
+		}
+	}
+	return violation{}
+}
+
+func (c *resourceChecker) onEffect(node int, e *event.Effect) {
+	key := request{node, e.RequestID}
+	switch m := e.Body.(type) {
+	case *event.ShardRead:
+		if f := c.fetches[key]; f != nil {
+			for i := range m.Items {
+				f.granted[m.Items[i].Item.Index] = m.Items[i].Bytes
+			}
+		}
+	case *event.FetchReply:
+		delete(c.fetches, key)
+	}
+}
+
+// onData checks that the shards together read no more than the fetch can return. An oversized first batch counts as
+// its grant, and partitions that grew after the budget was divided do not count.
+func (f *fetchCost) onData(m *event.ShardData) violation {
+	for i, item := range m.Index {
+		if r := &m.Results[i]; r.HighWatermark == f.reported[item] {
+			f.read += min(int64(r.Bytes()), f.granted[item])
+		}
+	}
+	if f.read <= f.limit {
+		return violation{}
+	}
+	return violation{"O42", fmt.Sprintf("shards read %d bytes of batches for a fetch, expected at most its limit of %d",
+		f.read, f.limit)}
+}
+
+func (c *resourceChecker) checkUsage(k *fault.Store, u store.Usage) violation {
+	// A read asks for one extra interval and header, and extends to an index entry at both ends. Entries are at most an
+	// interval and a batch apart, or twice that around a restart.
+	excess := k.IndexInterval + record.HeaderSize + 4*(k.IndexInterval+c.largestBatch)
+	switch {
+	case u.TailBytes > k.TailBytes:
+		return violation{"O41", fmt.Sprintf("written batches pin %d bytes of buffers, expected at most %d",
+			u.TailBytes, k.TailBytes)}
+	case k.IndexBytes > 0 && u.IndexBytes > k.IndexBytes:
+		return violation{"O41", fmt.Sprintf("saved index entries take %d bytes, expected at most %d",
+			u.IndexBytes, k.IndexBytes)}
+	case u.ReadExcess > excess:
+		return violation{"O42", fmt.Sprintf("a read exceeded its limit by %d bytes on disk, expected at most %d",
+			u.ReadExcess, excess)}
+	}
+	return violation{}
+}
