@@ -22,7 +22,7 @@
 //	logWriter        append, flush, trim, truncate   stages journal entries and applies them to the log state
 //	directWriter     direct*                         writes large batches straight to their segments
 //	segmentWriter    segment_writer, delete          write-behind; creates, truncates and removes files
-//	indexer          index_*                         loads, rebuilds and saves segment indexes
+//	indexer          index_*                         loads, rebuilds, saves and evicts segment indexes
 //	checkpointer     checkpoint*                     saves the log state and releases journal space
 //	logReader        read*, segment_verify           reads by offset or timestamp, and verifies batches
 //	scrubber         scrub*                          reads everything periodically to find corruption
