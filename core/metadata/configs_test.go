@@ -190,9 +190,9 @@ func TestLimits_FollowTopicThenBrokerThenDefault(t *testing.T) {
 }
 
 func TestPermille(t *testing.T) {
-for ratio, want := range map[string]int64{"0": 0, "1": 1000, "0.5": 500, "1e-2": 10, "0.1239": 123} {
-if got := permille(ratio); got != want {
-t.Errorf("permille(%s) = %d, want %d", ratio, got, want)
-}
-}
+	for ratio, want := range map[string]int64{"0": 0, "1": 1000, "0.5": 500, "1e-2": 10, "0.1239": 123} {
+		if got := permille(ratio); got != want {
+			t.Errorf("permille(%s) = %d, want %d", ratio, got, want)
+		}
+	}
 }

@@ -13,7 +13,7 @@ type fakeDisk struct {
 	files  map[event.File][]byte
 	broken bool // fail every write
 
-noSpaceToCompact bool // writes to compacted segments find the disk full
+	noSpaceToCompact bool // writes to compacted segments find the disk full
 }
 
 func newFakeDisk() *fakeDisk { return &fakeDisk{files: map[event.File][]byte{}} }
@@ -76,8 +76,8 @@ func (d *fakeDisk) write(e *event.Effect) event.Status {
 	case d.broken:
 		return event.StatusIOError
 	case d.noSpaceToCompact && e.File.Revision > 0:
-return event.StatusNoSpace
-case e.Offset%event.BlockSize != 0 || e.Length%event.BlockSize != 0:
+		return event.StatusNoSpace
+	case e.Offset%event.BlockSize != 0 || e.Length%event.BlockSize != 0:
 		panic("write is not aligned: " + e.File.Path())
 	}
 	if end := int(e.Offset + e.Length); len(p) < end {

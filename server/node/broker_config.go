@@ -15,6 +15,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/net/kafka"
+	"github.com/highwater-log/highwater/server/api"
 	"github.com/highwater-log/highwater/server/config"
 )
 
@@ -36,6 +37,7 @@ const defaultReplicas = 3
 // has been resolved.
 func (s *Server) brokerConfig(shards int) (broker.Config, error) {
 	c := broker.Production(entropy{})
+	c.NewOffsetResolver = api.NewOffsetResolver
 	c.Node, c.Rack = event.NodeID(s.config.NodeID), s.config.Rack
 	at, err := s.advertisedAddress()
 	if err != nil {
@@ -57,7 +59,7 @@ func (s *Server) brokerConfig(shards int) (broker.Config, error) {
 	c.NewCodec = func() compact.Codec { return kafka.NewRecompressor() }
 	c.Metadata.Alloc = s.buffers.Alloc
 	for i := range c.Shards {
-		c.Shards[i].Alloc = s.buffers.Alloc
+		c.Shards[i].Alloc, c.Shards[i].IndexBytes = s.buffers.Alloc, s.config.IndexCacheBytes
 	}
 	return c, nil
 }

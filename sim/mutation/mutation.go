@@ -17,6 +17,7 @@ import (
 var blackBox = []string{
 	"O1", "O2", "O5", "O9", "O11", "O14", "O15", "O18", "O24", "O25", "O26", "O30", "O31", "O32", "O34", "O38", "halt",
 	"liveness", "protocol", "O55", "O56", "O57",
+	"O41", "O42", // visible as the memory and disk reads of the process
 }
 
 // producerStateMutants are also killed by O43. A client sees wrong producer state only if that replica becomes leader
