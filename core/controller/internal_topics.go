@@ -18,6 +18,7 @@ func (c *Controller) autoCreatedTopic(im *metadata.Image, name string) event.Cre
 	return event.CreateTopic{
 		Name: name, Partitions: s.Int32("offsets.topic.num.partitions"), Replicas: int16(replicas),
 		Configs: []event.ConfigEntry{
+			{Key: "cleanup.policy", Value: "compact"},
 			{Key: "compression.type", Value: "producer"},
 			{Key: "segment.bytes", Value: s.String("offsets.topic.segment.bytes")},
 		},
