@@ -36,3 +36,13 @@ func TestCompaction_CopyFromSeveralLeaders(t *testing.T) {
 		}
 	}
 }
+
+func TestCompaction_SegmentThatStartsWithFillerRollsByAge(t *testing.T) {
+	l := New(Settings{SegmentBytes: 1 << 20, SegmentMs: 10}, 0)
+	l.Inherit(event.Compaction{Rewritten: 6})
+	l.Append(record.Filler(0, 5, 0))
+	l.Append(record.Control(0, 5, 0, 100, nil))
+	if l.NeedsRoll(1, 110) || !l.NeedsRoll(1, 111) {
+		t.Errorf("the segment ages from %d, want 100", l.Active().First)
+	}
+}

@@ -108,7 +108,7 @@ func (l *Log) Append(b record.Batch) {
 	a := l.Active()
 	a.Index.add(base, a.Size, a.MaxTimestamp, a.Sum, l.settings.IndexInterval)
 	a.Sum = b.RunningChecksum(a.Sum)
-	if a.Size == 0 {
+	if a.Size == 0 || a.First < 0 && a.Base < l.compaction.Rewritten { // a copied filler has no timestamp
 		a.First = maxTimestamp
 	}
 	a.Size += size

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/compact"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
 )
@@ -87,5 +88,16 @@ func TestCleaner_CorruptionIsRepaired(t *testing.T) {
 			!bytes.Equal(bytes.Join(r.segmentFiles(), nil), want) {
 			t.Errorf("leader differs: %t: the segment was not restored; repairs: %+v", differs, s.Repaired)
 		}
+	}
+}
+
+func TestCleaner_SmallKeyMapTakesSeveralPasses(t *testing.T) {
+	c := newCompactedCluster(t, 1, 0)
+	r := c.node(1)
+	r.s.cleaner.cfg.MapBytes = 4 * compact.KeyBytes
+	c.run(event.Second)
+	if s := r.s.Stats().Cleaner; s.Passes != 10 || s.RecordsRemoved != 20 || len(r.segmentFiles()) > 2 {
+		t.Errorf("%d segment files and %+v, want at most 2, and 20 records removed in 10 passes",
+			len(r.segmentFiles()), s)
 	}
 }

@@ -52,6 +52,7 @@ type checkpointer struct {
 	nextCopy     int    // file to write next; never the one that recovery relies on
 	generation   uint64 // generation of the last durable checkpoint
 	requested    uint64 // generation that replaced segments wait for (rewrite.go)
+	expedited    uint64 // checkpoints up to this generation begin without delay
 	seq          uint64 // the image covers all frames below seq, and part of frame seq
 	last         uint64 // last frame from which the image includes any entry
 	capture      imageCapture
@@ -76,7 +77,7 @@ func (c *checkpointer) maybeBegin(out *event.Buf) {
 	}
 	used, capacity := c.journal.Occupied()+c.direct.referencedBytes(), c.journal.Capacity()
 	full := used*100 >= capacity*int64(c.cfg.CheckpointAt) || capacity-used <= c.cfg.Reserve+2*int64(c.cfg.MaxFrame)
-	urgent := c.generation < c.requested && (c.state == Stopping || c.disk.isFull()) // to remove replaced segments
+	urgent := c.generation < c.expedited || c.generation < c.requested && (c.state == Stopping || c.disk.isFull())
 	if !full && !urgent && c.state == Stopping {
 		return // the final checkpoint will cover everything
 	}

@@ -81,6 +81,7 @@ func (rw *Rewriter) Begin(p *Partition, base int64) {
 	for _, other := range append([]*segmentFile{p.files[p.log.Find(base)]}, p.obsolete...) {
 		if other.base == base {
 			f.revision = max(f.revision, other.revision+1)
+			rw.ckpt.expedite(other.keepUntil) // or quick passes would pile up copies of the log
 		}
 	}
 	p.obsolete = append(p.obsolete, f)
@@ -206,6 +207,9 @@ func (c *checkpointer) requestBothCopies() (generation uint64) {
 	c.markDirty()
 	return c.requested
 }
+
+// expedite makes the checkpoints up to generation begin without delay.
+func (c *checkpointer) expedite(generation uint64) { c.expedited = max(c.expedited, generation) }
 
 // releaseReplaced runs after each checkpoint, and allows the removal of replaced files that no checkpoint lists.
 func (c *checkpointer) releaseReplaced() {

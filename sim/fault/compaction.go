@@ -1,7 +1,5 @@
 package fault
 
-import "slices"
-
 // These names select a profile by seed, like AnySingle and AnyCluster, and make most topics compacted.
 const (
 	Compaction        = "compaction"
@@ -22,11 +20,6 @@ type CompactedTopic struct {
 	MinLagMs          int64  `json:"min_lag_ms,omitempty"`
 	MaxLagMs          int64  `json:"max_lag_ms,omitempty"`
 	DeleteRetentionMs int64  `json:"delete_retention_ms,omitempty"`
-}
-
-// IsCompacted reports whether the header has a compacted topic with the given name.
-func (h *Header) IsCompacted(topic string) bool {
-	return slices.ContainsFunc(h.Topics, func(t Topic) bool { return t.Name == topic && t.Compacted != nil })
 }
 
 func drawCompactionProfile(seed uint64, name string) Profile {

@@ -22,4 +22,16 @@ var Exempt = map[string]string{
 	"store/index-misled": "needs an index entry without a running checksum, which only older builds wrote; " +
 		"see TestIndex_WrongLegacyEntriesFallBackToScan",
 	"store/staged-copy-corrupt": "no damage is injected during resharding; see TestReshard_OneStagedCopyIsEnough",
+
+	"shard/compacted":              needsCompaction,
+	"shard/compaction-failed":      needsCompaction,
+	"shard/compaction-interrupted": needsCompaction,
+	"shard/compaction-rolled":      needsCompaction,
+	"shard/filler-shortened":       needsCompaction,
+	"shard/tombstones-missed":      needsCompaction,
+	"store/compaction-inherited":   needsCompaction,
+	"store/read-restarted":         needsCompaction,
+	"store/segments-replaced":      needsCompaction,
 }
+
+const needsCompaction = "needs a compacted topic; the profile compaction-clusters reaches it"
