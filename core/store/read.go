@@ -16,9 +16,11 @@ type logReader struct {
 	disk     *diskIO
 	parts    *partitionSet
 	segments interface {
+		advance(out *event.Buf)
 		enqueue(p *Partition)
 	}
 	indexes interface {
+		readReusable(p *Partition, f *segmentFile, then func(log.Index, *event.Buf), out *event.Buf)
 		require(p *Partition, f *segmentFile, then func(reason string, out *event.Buf), out *event.Buf)
 	}
 

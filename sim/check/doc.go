@@ -67,6 +67,8 @@
 //	           in their caches.
 //	O42        The shards read no more batches for a fetch than its limit allows. Each read of a segment exceeds
 //	           its own limit by at most a few index intervals and batches.
+//	O43        A replica's producer state equals a replay of its log, apart from producers that were idle for
+//	           long enough to expire (producer_state.go).
 //	O2-search  The client history is linearizable: some sequential order of the operations explains it.
 //
 // Checkers never modify the run. They recover copies of disks, so the digest is the same with or without them.
