@@ -46,6 +46,9 @@ type ShardProduceItem struct {
 	TP       TP
 	Batch    []byte
 	Earliest int64 // see ProducePartition.Earliest
+	// Internal marks a coordinator's batch. It is appended only in LeaderEpoch, and the topic's limits do not apply.
+	Internal    bool
+	LeaderEpoch int32
 }
 
 // ShardProduced is the response to ShardProduce, with one result per item.
@@ -164,7 +167,7 @@ type ShardFoundEpochEnds struct {
 
 // ShardDeleteRecords carries one shard's part of a DeleteRecords request.
 type ShardDeleteRecords struct {
-	Deadline Time // when unfinished items fail with CodeRequestTimedOut
+	Deadline Time // when items that wait for followers fail with CodeRequestTimedOut
 	Index    []int
 	TP       []TP
 	Items    []DeleteRecordsPartition

@@ -114,7 +114,8 @@ func (c *connection) nextReadDeadline(now time.Time) (due time.Time, timeoutErr 
 	if c.charged > 0 && partialRequestTimeout < c.server.config.MaxIdle {
 		due, timeoutErr = now.Add(partialRequestTimeout), errPartialRequestTimeout
 	}
-	if !c.firstDeadline.IsZero() && c.firstDeadline.Before(due) {
+	// A large first request on a slow link only has to keep arriving, like any later one.
+	if c.charged == 0 && !c.firstDeadline.IsZero() && c.firstDeadline.Before(due) {
 		due, timeoutErr = c.firstDeadline, errFirstRequestTimeout
 	}
 	return due, timeoutErr
@@ -187,6 +188,10 @@ func (c *connection) decode(taken []request) (expected int, decodeErr error) {
 			c.counters.ServedImmediately(kafka.KeyOf(r.frame))
 			c.localReplies = append(c.localReplies, reply{seq: r.seq, frameSize: len(r.frame), bufs: out.Response})
 		default:
+			if body, ok := out.Body.(interface{ SetClientHost(ip string) }); ok {
+				ip, _ := event.HostPort(c.socket.RemoteAddr().String())
+				body.SetClientHost(ip)
+			}
 			r.pending, r.since = out.Pending, now
 			taken[expected] = r
 			expected++
