@@ -62,7 +62,8 @@ type Config struct {
 	MaxSessions, MaxSessionPartitions int
 	// SessionIdle is how long a fetch session must be idle before it can be evicted (KIP-227).
 	SessionIdle event.Time
-	// NewCodec returns a shard's codec for log compaction. If it is nil, logs with compressed batches are not compacted.
+	// NewCodec returns a shard's codec for log compaction. If it is nil, logs with compressed batches are not
+	// compacted.
 	NewCodec func() compact.Codec
 }
 

@@ -13,7 +13,8 @@ import (
 )
 
 // parse builds batches separated by "|". A lower-case letter is a value with that key, an upper-case letter its
-// tombstone, and "?" a null key. "1" gives the batch a producer and "+" starts a leader epoch. Timestamps equal offsets.
+// tombstone, and "?" a null key. "1" gives the batch a producer and "+" starts a leader epoch. Timestamps equal
+// offsets.
 func parse(text string) (batches []record.Batch) {
 	w := record.NewBuilder()
 	w.LeaderEpoch = 0
@@ -78,7 +79,9 @@ func TestPass(t *testing.T) {
 			Range{Dirty: c.purge, End: end, Purge: c.purge})
 		var got []string
 		emit := func(b record.Batch) { got = append(got, render(t, b)) }
-		for _, step := range []func(record.Batch) error{p.Scan, func(b record.Batch) error { return p.Filter(b, emit) }} {
+		for _, step := range []func(record.Batch) error{p.Scan, func(b record.Batch) error {
+			return p.Filter(b, emit)
+		}} {
 			for _, b := range batches {
 				if err := step(b); err != nil {
 					t.Fatal(err)
@@ -86,7 +89,8 @@ func TestPass(t *testing.T) {
 			}
 		}
 		p.Flush(emit)
-		if state := fmt.Sprint(p.State(log.Compaction{}, end, 77)); strings.Join(got, "|") != c.want || state != c.state {
+		if state := fmt.Sprint(p.State(log.Compaction{}, end, 77)); strings.Join(got, "|") != c.want ||
+			state != c.state {
 			t.Errorf("%s: got %v in state %s, want %s in state %s", name, got, state, c.want, c.state)
 		}
 	}

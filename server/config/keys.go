@@ -190,7 +190,8 @@ func Keys() []Key {
 			Doc: "Bytes of memory for the log cleaner's key maps, divided among the shards. A key takes 56 bytes.",
 			set: func(c *Config, v string) error { return parseBytes(&c.CleanerBufferBytes, v, 1<<16, math.MaxInt64) }},
 		{Name: CleanerRate, Type: "bytes", Default: "0", Kafka: CleanerRate,
-			Doc: "Bytes per second that the log cleaner may read and write, divided among the shards. 0 means no limit.",
+			Doc: "Bytes per second that the log cleaner may read and write, divided among the shards. 0 means " +
+				"no limit.",
 			set: func(c *Config, v string) error { return parseBytes(&c.CleanerRate, v, 0, math.MaxInt64) }},
 		{Name: Shards, Type: "int", Default: "0",
 			Doc: "Number of shards. Each has its own thread and journal and owns a subset of the partitions. 0 " +

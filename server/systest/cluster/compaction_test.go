@@ -51,9 +51,9 @@ func runCompaction(t *testing.T, perCodec, keys, segmentBytes int) {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
 	config := filepath.Join(t.TempDir(), "broker.properties")
-if err := os.WriteFile(config, []byte("log.cleaner.backoff.ms=50\n"), 0o600); err != nil {
-t.Fatal(err)
-}
+	if err := os.WriteFile(config, []byte("log.cleaner.backoff.ms=50\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	brokers := process.Cluster(t, highwater, process.DataDirs(t, 3), process.Direct, "--config", config)
 	c := &compactedTopic{t: t, ctx: ctx, want: map[string]int64{}}
 	for _, b := range brokers {
@@ -85,7 +85,8 @@ t.Fatal(err)
 	noise = hex.AppendEncode(nil, noise)           // compressible, or the client would not use its codec
 	random := rand.New(rand.NewPCG(1, 2))
 	for n, codec := range []kgo.CompressionCodec{
-		kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression(),
+		kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(),
+		kgo.ZstdCompression(),
 	} {
 		c.produce(codec, perCodec, func(int) (int, []byte) { // some keys of each codec are never overwritten
 			return n*keys/10 + random.IntN(keys), append(make([]byte, 100, 1000), noise[random.IntN(1<<20):][:900]...)
