@@ -46,6 +46,22 @@ func TestProducerLimit_RejectsNewProducersUntilOneExpires(t *testing.T) {
 	}
 }
 
+func TestDuplicate_IsDetectedAfterManyOtherProducers(t *testing.T) {
+	r := newHarness(t)
+	r.boot()
+	r.assign(true, 1)
+	for id := range int64(17_001) {
+		r.more = id%100 != 0
+		r.produce(1, 1, -1, batch(1, 10, id, 0), 1)
+		r.drainIO()
+	}
+	r.produceAs(17_001, 0, event.CodeNone, 17_001)
+	r.produceAs(0, 0, event.CodeNone, 0)
+	r.boot()
+	r.assign(true, 1)
+	r.produceAs(0, 0, event.CodeNone, 0)
+}
+
 func TestDuplicate_KeepsLogAppendTime(t *testing.T) {
 	r := newHarness(t)
 	r.limits.LogAppendTime = true

@@ -170,8 +170,7 @@ func (p *Partition) openSegment(base int64) *segmentFile {
 		last := p.files[n-1]
 		last.sealed, last.exact, last.target = true, true, last.size
 	}
-	p.files = append(p.files, f)
-	p.markBusy(f)
+	p.files, p.busy = append(p.files, f), append(p.busy, f) // neither a new nor an obsolete file is in busy
 	p.needPrefix = false
 	return f
 }

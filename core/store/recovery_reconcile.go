@@ -165,8 +165,8 @@ func (r *recovery) reconcileFiles(p *Partition, files []event.FileInfo, out *eve
 		if !f.staleIndex {
 			f.reusableBelow = 0
 		}
-		p.markBusy(f)
 	}
+	p.busy = slices.Clone(p.files)
 }
 
 // finishInterruptedCheckpoint brings the sidecar and hard state up to a checkpoint whose publication a crash
