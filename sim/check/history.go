@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -19,6 +20,10 @@ type partitionKey struct {
 	partition int32
 }
 
+func (k partitionKey) compare(other partitionKey) int {
+	return cmp.Or(cmp.Compare(k.topic, other.topic), cmp.Compare(k.partition, other.partition))
+}
+
 // checkHistory checks what the clients of a finished run observed. r must not contain operations on lost partitions.
 //
 // If the plan's label allows unrepairable damage, data loss is excused only where a fault caused damage and the
@@ -33,7 +38,8 @@ func checkHistory(p *fault.Plan, r *world.Result, outcomes partitionOutcomes) vi
 		}
 	}
 	damaged := reportedDamaged(r)
-	for at := range damaged {
+	// Sorted, because shrinking needs every run of a plan to give the same message.
+	for _, at := range slices.SortedFunc(maps.Keys(damaged), partitionKey.compare) {
 		if _, may := r.Damage.DamagedFrom(names[at.topic], at.partition); !may {
 			return violation{"O1",
 				fmt.Sprintf("%s/%d returned a storage error, expected it to be readable: no fault damaged it",

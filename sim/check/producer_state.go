@@ -7,6 +7,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/producer"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/shard"
@@ -40,6 +41,13 @@ type observedLog struct {
 }
 
 func (c *producerStateChecker) onStepped(w *world.World, node int) violation {
+	// Clients must detect these two mutants (O11), and this checker would end the run before they can.
+	if mutant.Enabled(mutant.DedupWindow) {
+		return violation{}
+	}
+	if mutant.Enabled(mutant.ProducersUncopied) {
+		return violation{}
+	}
 	if c.logs == nil {
 		c.batches, c.logs = map[batchKey]appendedBatch{}, map[*log.Log]*observedLog{}
 	}
