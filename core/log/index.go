@@ -63,6 +63,9 @@ func (x *Index) add(offset, pos, before int64, sum uint64, interval int64) {
 
 // truncate removes the entries at or after pos. sum is the running checksum at pos.
 func (x *Index) truncate(pos int64, sum uint64) {
+	if x.window > 0 {
+		x.Evict(0, 0, 0) // the scan after a truncation takes the entries below From for a prefix
+	}
 	n := sort.Search(len(x.Entries), func(i int) bool { return x.Entries[i].Pos >= pos })
 	x.Entries = x.Entries[:n:n]
 	if x.From > pos {

@@ -34,7 +34,7 @@ func newDamagedLog(t *testing.T) (*harness, *partition) {
 func TestDamagedLog_DoesNotEndAtTheDamage(t *testing.T) {
 	r, p := newDamagedLog(t)
 	for at, want := range map[string]event.Code{"1@0": event.CodeNone, "1@8": event.CodeKafkaStorageError} {
-		if st := r.s.fetchState(p, &parsePositions([]string{at}, nil)[0]); st.Code != want || st.HighWatermark != 12 {
+		if st := r.s.fetchState(p, &parsePositions([]string{at})[0], nil); st.Code != want || st.HighWatermark != 12 {
 			t.Errorf("fetch at %s: got %+v, want code %d and high watermark 12", at, st, want)
 		}
 	}
@@ -48,7 +48,7 @@ func TestDamagedLog_DoesNotRaiseHighWatermark(t *testing.T) {
 	a.ISR = a.Replicas
 	p.replica = replica.New(replica.Config{Self: a.Leader, Lag: event.Second}, p.log.Log(), 4)
 	p.replica.Assign(r.now, a, r.s.brokerEpoch)
-	if st := r.s.fetchState(p, &parsePositions([]string{"1@0"}, nil)[0]); st.HighWatermark != 4 {
+	if st := r.s.fetchState(p, &parsePositions([]string{"1@0"})[0], nil); st.HighWatermark != 4 {
 		t.Errorf("got %+v, want high watermark 4", st)
 	}
 }
