@@ -74,7 +74,7 @@ func newClusterAddVoter() *cobra.Command {
 		Short: "Promote an observer to a voter of the metadata quorum",
 		Long: `The node must be running and caught up with the metadata log. Use this for nodes that were never
 voters or were removed. A voter that lost its data directory regains its vote automatically.`,
-		Example: `  highwater cluster add-voter 4 --address 10.0.0.4:9192`,
+		Example: `  highwater cluster add-voter 4`,
 		Args:    cli.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if m.Node, err = parseNodeID(args[0]); err != nil {
@@ -100,7 +100,7 @@ voters or were removed. A voter that lost its data directory regains its vote au
 	c.AddClientFlags(cmd)
 	addDirectoryFlag(cmd, &m)
 	cmd.Flags().StringVar(&at, "address", "",
-		"`HOST:PORT` of the node's inter-broker listener; required only if it has never been a voter")
+		"`HOST:PORT` of the node's inter-broker listener; used only if it has not registered one")
 	return cmd
 }
 

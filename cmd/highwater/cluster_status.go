@@ -23,11 +23,14 @@ scripts:
 
   no-controller                 a majority of metadata voters is unreachable, so metadata cannot change
   broker-fenced                 a registered broker has not sent a recent heartbeat
+  broker-unreachable            a broker does not respond at its advertised address, or shares it with another
+  partitions-unwritable         a leader rejects writes, for example because its disk is full or has failed
   partitions-offline            partitions have no leader and cannot be read or written
   partitions-under-min-isr      too few replicas are in sync: acks=all is rejected and consumers see no new records
   partitions-recovering         not all replicas have caught up since an unclean leader election
   partitions-under-replicated   partitions have replicas that are out of sync
   voter-lagging                 a voter has not caught up with the metadata log for 5s
+  voter-replaced                a voter has a new data directory and has not regained its vote yet
   quorum-without-spare          one more voter failure would leave the quorum without a majority`,
 		Example: `  highwater cluster status
   highwater cluster status --output json | jq -r '.findings[] | [.id, .count] | @tsv'`,

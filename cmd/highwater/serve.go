@@ -59,7 +59,10 @@ effects to standard error.`,
 		Example: `  highwater serve
   highwater serve --data /var/lib/highwater --listen 0.0.0.0:9092
   highwater serve --config server.properties
-  highwater serve --node-id 1 --quorum 1@10.0.0.1:9093,2@10.0.0.2:9093,3@10.0.0.3:9093   one of three`,
+
+  VOTERS=1@10.0.0.1:9093,2@10.0.0.2:9093,3@10.0.0.3:9093
+  highwater serve --node-id 1 --listen 10.0.0.1:9092 --quorum $VOTERS   # one of three voters
+  highwater serve --node-id 4 --listen 10.0.0.4:9092 --quorum $VOTERS   # an additional broker`,
 		Args: cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error { return s.run(cmd) },
 	}
@@ -71,7 +74,7 @@ effects to standard error.`,
 	cmd.Flags().StringVar(&s.format, "log-format", "", "logging `FORMAT`: text or json (logging.format)")
 	cmd.Flags().StringVar(&s.nodeID, "node-id", "", "this broker's `ID` (node.id)")
 	cmd.Flags().StringVar(&s.quorum, "quorum", "",
-		"metadata voters, including this broker, as `ID@HOST:PORT,...` (controller.quorum.voters)")
+		"metadata voters, as `ID@HOST:PORT,...` (controller.quorum.voters)")
 	cmd.Flags().StringVar(&s.loop, "disk-loop", "", "disk I/O `BACKEND`: auto, io_uring or posix (disk.loop)")
 	cmd.Flags().StringVar(&s.replicationFactor, "replication-factor", "",
 		"default replication `FACTOR` for new topics (default.replication.factor)")

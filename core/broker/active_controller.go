@@ -123,7 +123,7 @@ func (mm *metadataManager) runController(out *event.Buf) bool {
 	if n == 0 && len(r.waiting) == 0 {
 		return false
 	}
-	if len(r.waiting) == 0 && len(mm.quorum) > 1 {
+	if len(r.waiting) == 0 && !mm.standalone() {
 		// A deposed leader could reject requests based on a stale image. Committing a no-op proves leadership.
 		out.Hit("broker/refusals-committed")
 		stage([]metadata.Record{&metadata.NoOpRecord{}})

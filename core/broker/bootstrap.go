@@ -1,11 +1,13 @@
 package broker
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 )
 
 // discovery is the state of a broker with a new directory that is looking for its cluster. A wiped directory also
@@ -21,7 +23,11 @@ import (
 //	  | <--------Introduce-- |                     |
 //	  | -- c, 1, 2, 3 -----> saves the same        |
 //
-// A broker that later returns with a new directory is not among the bootstrap voters and starts as an observer.
+// A broker that later returns with a new directory is not among the bootstrap voters and starts as an observer. So
+// does a broker that is not among its own configured voters; it never bootstraps.
+//
+// A standalone directory that is first started with voters also waits until all the others show a new directory. It
+// then keeps its cluster ID and becomes the only bootstrap voter.
 type discovery struct {
 	next  event.Time // next polling round; 0 if discovery is not running
 	peers []discoveryPeer
@@ -43,32 +49,35 @@ func (d *discovery) nextDeadline() event.Time {
 	return d.next
 }
 
+// newDiscovery returns the state for polling all configured voters except self.
+func newDiscovery(now event.Time, self event.NodeID, quorum []event.Voter) discovery {
+	d := discovery{next: now}
+	for _, v := range quorum {
+		if v.Node != self {
+			d.peers = append(d.peers, discoveryPeer{Voter: v})
+		}
+	}
+	return d
+}
+
 // discoverCluster polls the configured voters until this broker can join or bootstrap a cluster.
 func (mm *metadataManager) discoverCluster(out *event.Buf) bool {
-	self := event.Voter{VoterID: event.VoterID{Node: mm.node, Directory: mm.store.Hard().Directory}}
-	if len(mm.quorum) <= 1 {
+	self := mm.self()
+	if mm.standalone() {
 		mm.discovery.next = 0
 		mm.saveIdentity(mm.cluster, nil, out)
 		return true
 	}
-	if first := mm.bootstrapVoters(self.VoterID); first != nil {
+	if first := mm.bootstrapVoters(self); first != nil {
 		out.Hit("broker/cluster-bootstrapped")
 		mm.discovery = discovery{}
-		mm.saveIdentity(mm.cluster, first, out)
+		mm.saveIdentity(cmp.Or(mm.store.Hard().Cluster, mm.cluster), first, out)
 		return true
 	}
 	if mm.now < mm.discovery.next {
 		return false
 	}
 	mm.discovery.next = mm.now + discoveryInterval
-	for _, v := range mm.quorum {
-		switch {
-		case v.Node == mm.node:
-			self.Address = v.Address
-		case len(mm.discovery.peers) < len(mm.quorum)-1:
-			mm.discovery.peers = append(mm.discovery.peers, discoveryPeer{Voter: v})
-		}
-	}
 	for i := range mm.discovery.peers {
 		if m := &mm.discovery.peers[i]; m.seq == 0 {
 			mm.requestSeq++
@@ -80,23 +89,23 @@ func (mm *metadataManager) discoverCluster(out *event.Buf) bool {
 }
 
 // bootstrapVoters returns the initial voters if this broker should bootstrap the cluster now, and nil otherwise.
-func (mm *metadataManager) bootstrapVoters(self event.VoterID) []event.Voter {
-	if len(mm.discovery.peers) == 0 {
+func (mm *metadataManager) bootstrapVoters(self event.Voter) []event.Voter {
+	if !hasNode(mm.quorum, mm.node) {
 		return nil
 	}
-	var first []event.Voter
-	for _, v := range mm.quorum {
-		if v.Node == mm.node {
-			first = append(first, event.Voter{VoterID: self, Address: v.Address})
-			continue
-		}
-		i := slices.IndexFunc(mm.discovery.peers, func(m discoveryPeer) bool { return m.Node == v.Node })
-		reply := mm.discovery.peers[i].reply
-		if reply == nil || !reply.Cluster.IsZero() || v.Node < mm.node || reply.Self.Node != v.Node ||
-			!sameNodes(reply.BootstrapVoters, mm.quorum) {
+	first := []event.Voter{self}
+	for _, p := range mm.discovery.peers {
+		r := p.reply
+		if r == nil || !r.Cluster.IsZero() || r.Self.Node != p.Node || !sameNodes(r.BootstrapVoters, mm.quorum) {
 			return nil
 		}
-		first = append(first, event.Voter{VoterID: reply.Self.VoterID, Address: v.Address})
+		first = append(first, event.Voter{VoterID: r.Self.VoterID, Address: p.Address})
+	}
+	if !mm.store.Hard().Cluster.IsZero() {
+		return first[:1] // the empty directories must not form a majority without the existing log
+	}
+	if slices.ContainsFunc(first, func(v event.Voter) bool { return v.Node < mm.node }) {
+		return nil
 	}
 	return first
 }
@@ -110,6 +119,16 @@ func (mm *metadataManager) onIntroduced(seq uint64, m *event.Introduced, out *ev
 	mm.discovery.peers[i].seq, mm.discovery.peers[i].reply = 0, m
 	if m == nil || m.Cluster.IsZero() {
 		return
+	}
+	if own := mm.store.Hard().Cluster; !own.IsZero() {
+		mm.discovery = discovery{}
+		mm.halt(event.HaltRefused, fmt.Sprintf("the data directory belongs to a standalone broker, but broker %d is "+
+			"already in cluster %s. To join that cluster, use an empty directory. To grow this one, start the other "+
+			"brokers with empty directories", m.Self.Node, metadata.IDString(m.Cluster)), out)
+		return
+	}
+	if len(m.BootstrapVoters) == 0 {
+		return // the responder is still standalone
 	}
 	out.Hit("broker/cluster-joined")
 	mm.discovery = discovery{}
@@ -131,12 +150,11 @@ func (mm *metadataManager) introduce() *event.Introduced {
 
 // sameNodes reports whether two lists name the same brokers.
 func sameNodes(a, b []event.Voter) bool {
-	in := func(list []event.Voter) func(event.Voter) bool {
-		return func(v event.Voter) bool {
-			return slices.ContainsFunc(list, func(w event.Voter) bool { return w.Node == v.Node })
-		}
-	}
-	return len(a) == len(b) && !slices.ContainsFunc(a, func(v event.Voter) bool { return !in(b)(v) })
+	return len(a) == len(b) && !slices.ContainsFunc(a, func(v event.Voter) bool { return !hasNode(b, v.Node) })
+}
+
+func hasNode(list []event.Voter, n event.NodeID) bool {
+	return slices.ContainsFunc(list, func(v event.Voter) bool { return v.Node == n })
 }
 
 // formatVoters formats voters in the syntax of controller.quorum.voters.

@@ -125,6 +125,7 @@ func (w *world) stepWorker(worker int, ev event.Event) {
 		case event.OpSendRequest:
 			w.peers.packets = append(w.peers.packets, packet{
 				from: w.broker.manager.node, to: e.Peer, isRequest: true, requestID: e.RequestID, body: e.Body,
+				address: e.Text,
 			})
 		case event.OpReply:
 			if l, ok := w.peerRequests[e.RequestID.Seq]; ok {

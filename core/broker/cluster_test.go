@@ -27,6 +27,7 @@ type cluster struct {
 type packet struct {
 	from, to  event.NodeID
 	isRequest bool
+	address   string          // the address that a request was sent to
 	requestID event.RequestID // assigned by the requester
 	body      event.Body      // nil if the request failed
 	status    event.Status    // the kind of failure
@@ -72,7 +73,10 @@ func (c *cluster) at(n event.NodeID) *world { return c.all[n-1] }
 // controller returns the active controller, or nil.
 func (c *cluster) controller() *world {
 	for _, w := range c.all {
-		if h := w.broker.manager; !w.down && h.log != nil {
+		if w.down {
+			continue
+		}
+		if h := w.broker.manager; h.log != nil {
 			if _, leads := h.log.Leads(); leads && h.image.Epoch() == h.log.Leader().Epoch {
 				return w
 			}
@@ -95,8 +99,10 @@ func (c *cluster) run(done func() bool) {
 	for end := c.all[0].now + 60*event.Second; !done(); {
 		if !c.step(end) {
 			for _, w := range c.all {
-				c.t.Logf("broker %d: %+v, leader %+v",
-					w.broker.manager.node, w.broker.Status(), w.broker.manager.log.Leader())
+				if !w.down && w.broker.manager.log != nil {
+					c.t.Logf("broker %d: %+v, leader %+v",
+						w.broker.manager.node, w.broker.Status(), w.broker.manager.log.Leader())
+				}
 			}
 			c.t.Fatal("cluster made no progress")
 		}
@@ -156,7 +162,7 @@ func (c *cluster) deliver(l packet) {
 	if l.to == c.hung {
 		return
 	}
-	if w.down || c.isolated[l.from] || c.isolated[l.to] {
+	if w.down || c.isolated[l.from] || c.isolated[l.to] || l.isRequest && l.address != w.broker.manager.address {
 		if l.isRequest {
 			status := event.StatusNotFound
 			if c.stale[l.to] {

@@ -25,8 +25,8 @@ type Config struct {
 	// Endpoints are the advertised client listeners. Clients are given the first.
 	Endpoints []event.Endpoint
 	Rack      string
-	// Quorum lists the configured metadata voters, including this broker, without directory IDs. With fewer than two,
-	// the broker is standalone. Address is this broker's inter-broker listener.
+	// Quorum lists the configured metadata voters, without directory IDs. It need not include this broker. If it is
+	// empty, the broker is standalone. Otherwise Address is its advertised inter-broker address.
 	Quorum  []event.Voter
 	Address string
 	// Configs is the static broker configuration, with Kafka's key names.
@@ -134,6 +134,15 @@ func (c *Config) SetJournalBytes(n int64) {
 	for i := range c.Shards {
 		c.Shards[i].MaxChunks = int(n / c.Shards[i].ChunkSize)
 	}
+}
+
+// endpoints returns the listeners to register: those for clients, then the one for other brokers.
+func (c *Config) endpoints() []event.Endpoint {
+	if c.Address == "" {
+		return c.Endpoints
+	}
+	host, port := event.HostPort(c.Address)
+	return append(slices.Clone(c.Endpoints), event.Endpoint{Name: event.PeerListener, Host: host, Port: port})
 }
 
 // minISR returns the min.insync.replicas for a new cluster, or 0 if unspecified. After bootstrap the value comes from

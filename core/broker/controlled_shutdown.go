@@ -51,7 +51,7 @@ func (mm *metadataManager) advanceControlledShutdown(out *event.Buf) bool {
 // announceShutdown sends a final heartbeat and resigns quorum leadership, so that neither fencing nor the election
 // has to wait for a timeout.
 func (mm *metadataManager) announceShutdown(out *event.Buf) {
-	if len(mm.quorum) <= 1 {
+	if mm.standalone() {
 		return
 	}
 	_, leads := mm.log.Leads()

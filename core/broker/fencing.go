@@ -35,7 +35,7 @@ type brokerSession struct {
 // maybeHeartbeat sends a heartbeat if one is due. The active controller sends none.
 func (mm *metadataManager) maybeHeartbeat(out *event.Buf) {
 	p := &mm.heartbeats
-	if len(mm.quorum) <= 1 {
+	if mm.standalone() {
 		p.next = event.Never
 		return
 	}
@@ -79,16 +79,16 @@ func (ac *activeController) onConnClosed(c event.ConnID) {
 	}
 }
 
-// maybePing sends a scheduled ping unless one is in flight.
+// maybePing sends a scheduled ping unless one is in flight. A new controller also announces itself to observers.
 func (mm *metadataManager) maybePing(s *brokerSession, out *event.Buf) {
 	if !s.needsPing || s.pingSeq != 0 {
 		return
 	}
-	self := event.Voter{
-		VoterID: event.VoterID{Node: mm.node, Directory: mm.store.Hard().Directory}, Address: mm.log.Address(mm.node),
+	if !s.contacted && !hasNode(mm.log.Voters(), s.node) {
+		mm.log.AnnounceLeader(s.node, out)
 	}
 	s.needsPing, s.pingSentAt = false, mm.now
-	s.pingSeq = mm.log.SendRequest(s.node, &event.Introduce{Self: self, Cluster: mm.cluster}, out)
+	s.pingSeq = mm.log.SendRequest(s.node, &event.Introduce{Self: mm.self(), Cluster: mm.cluster}, out)
 }
 
 // onPingResponse handles the result of a ping and reports whether ev was one. A lost ping is retried, because it may
@@ -146,11 +146,12 @@ type fencingChange struct {
 
 // checkSessions returns the brokers to fence because they are silent or gone, and those to unfence.
 func (mm *metadataManager) checkSessions(out *event.Buf) (changes []fencingChange) {
-	if len(mm.quorum) <= 1 {
+	if mm.standalone() {
 		return nil
 	}
 	d := &mm.active
 	d.nextExpiry = event.Never
+	d.sessions = slices.DeleteFunc(d.sessions, func(s brokerSession) bool { return mm.image.Broker(s.node) == nil })
 	for b := range mm.image.Brokers() {
 		s := d.session(b.Node, mm.now)
 		end := s.lastSeen + mm.times.session

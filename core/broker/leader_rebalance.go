@@ -22,7 +22,7 @@ func (mm *metadataManager) rebalanceLeaders(im *metadata.Image, out *event.Buf) 
 	if mm.now < t.next {
 		return nil
 	}
-	if len(mm.quorum) <= 1 {
+	if mm.standalone() {
 		t.next = event.Never
 		return nil
 	}

@@ -33,6 +33,11 @@ func (mm *metadataManager) applyRead(done *store.ReadDone, out *event.Buf) {
 	}
 	mm.publisher.recordChanges(edit)
 	mm.image = edit.Image()
+	mm.checkRegistered(out)
+}
+
+// checkRegistered halts a serving broker whose registration is no longer in the image.
+func (mm *metadataManager) checkRegistered(out *event.Buf) {
 	switch me := mm.image.Broker(mm.node); {
 	case mm.phase != serving:
 	case me == nil:

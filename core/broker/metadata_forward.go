@@ -32,6 +32,10 @@ type heldResponse struct {
 	offset int64
 }
 
+// maxWaitingRequests limits the controller's queue and the held responses, which do not drain while the metadata disk
+// is full or hangs. Further requests are retried until they time out.
+const maxWaitingRequests = 4096
+
 // submit queues a local request for the active controller. A request with a zero timeout is still attempted, although
 // the router responds to it immediately.
 func (mm *metadataManager) submit(from event.Machine, t event.RequestID, req event.Request) {
@@ -53,6 +57,9 @@ func (mm *metadataManager) forwardPending(out *event.Buf) bool {
 			mm.failRequest(j, event.CodeRequestTimedOut,
 				"no active controller: a majority of the metadata quorum is unreachable", out)
 		case mm.now < j.retryAt || !leads && leader == event.NoNode:
+			return false
+		case leads && len(mm.active.queue) >= maxWaitingRequests,
+			len(mm.held) >= maxWaitingRequests && j.from.Role != event.RoleShard:
 			return false
 		case leads:
 			mm.onControllerRequest(request{from: mm.node, origin: j.from, requestID: j.requestID, body: j.body}, out)
@@ -140,11 +147,12 @@ func (mm *metadataManager) onPeerRequest(ev *event.Event, out *event.Buf) {
 
 // onControllerRequest handles a local or remote request addressed to the active controller.
 func (mm *metadataManager) onControllerRequest(q request, out *event.Buf) {
-	if _, leads := mm.log.Leads(); !leads {
+	if _, leads := mm.log.Leads(); !leads || len(mm.active.queue) >= maxWaitingRequests {
 		mm.rejectNotController(&q, out)
 		return
 	}
-	if _, ok := q.body.(*event.DescribeQuorum); ok { // read-only, so it needs no round
+	// DescribeQuorum needs no round, but waits for a voter change to commit: operators act on the reported voters.
+	if _, ok := q.body.(*event.DescribeQuorum); ok && !mm.active.round.voterChange {
 		mm.respond(&response{q, mm.describeQuorum()}, -1, out)
 		return
 	}

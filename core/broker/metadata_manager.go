@@ -33,6 +33,7 @@ type metadataManager struct {
 	incarnation event.UUID
 	cluster     event.UUID // the proposed ID until the directory has one
 	quorum      []event.Voter
+	address     string // the advertised inter-broker address
 	times       quorumTimes
 	rng         *rand.Source
 	settings    *metadata.Settings
@@ -78,11 +79,11 @@ func newMetadataManager(cfg *Config, settings *metadata.Settings) *metadataManag
 	limit := int(maxBatch(&s))
 	return &metadataManager{
 		node: cfg.Node, incarnation: cfg.Incarnation, cluster: cfg.Cluster, quorum: cfg.Quorum,
-		times: cfg.quorumTimes(),
-		rng:   rand.New(cfg.Rand.Uint64()), settings: settings, maxBatch: limit, shards: len(cfg.Shards),
+		address: cfg.Address, times: cfg.quorumTimes(),
+		rng: rand.New(cfg.Rand.Uint64()), settings: settings, maxBatch: limit, shards: len(cfg.Shards),
 		snapshotBytes: cfg.SnapshotBytes,
 		lifecycle: lifecycle.New(lifecycle.Identity{
-			Node: cfg.Node, Incarnation: cfg.Incarnation, Endpoints: cfg.Endpoints, Rack: cfg.Rack,
+			Node: cfg.Node, Incarnation: cfg.Incarnation, Endpoints: cfg.endpoints(), Rack: cfg.Rack,
 			Shards: len(cfg.Shards),
 		}),
 		active: activeController{previous: event.NoNode, controller: controller.New(controller.Config{
@@ -95,6 +96,15 @@ func newMetadataManager(cfg *Config, settings *metadata.Settings) *metadataManag
 		ready:   make([]*event.ShardReady, len(cfg.Shards)),
 		stopped: make([]bool, len(cfg.Shards)),
 	}
+}
+
+// standalone reports whether the broker runs without an inter-broker listener, so that no other broker can join.
+func (mm *metadataManager) standalone() bool { return len(mm.quorum) == 0 }
+
+// self returns this broker's identity in the quorum. The store must be open.
+func (mm *metadataManager) self() event.Voter {
+	id := event.VoterID{Node: mm.node, Directory: mm.store.Hard().Directory}
+	return event.Voter{VoterID: id, Address: mm.address}
 }
 
 // Step applies one event.

@@ -38,7 +38,14 @@ func (p *publisher) recordChanges(edit *metadata.Edit) {
 	if p.image != nil { // the first publication is a full one anyway
 		p.touched, p.removed = append(p.touched, edit.Touched()...), append(p.removed, edit.Removed()...)
 	}
+	if len(p.touched)+len(p.removed) > maxUnpublishedChanges {
+		p.touched, p.removed, p.all = nil, nil, true
+	}
 }
+
+// maxUnpublishedChanges limits the partition changes that accumulate while a shard does not acknowledge. Beyond it, a
+// full assignment replaces them.
+const maxUnpublishedChanges = 1 << 16
 
 // send sends an update that m must acknowledge.
 func (p *publisher) send(m event.Machine, body event.Body, out *event.Buf) {

@@ -52,7 +52,7 @@ func (mm *metadataManager) runReadOnly(refusal store.Refusal, reason string, out
 // because it has the only copy of its records. A cluster member halts, because it would otherwise direct clients to
 // stale leaders forever.
 func (mm *metadataManager) failMetadataLog(refusal store.Refusal, out *event.Buf) {
-	if len(mm.quorum) > 1 {
+	if !mm.standalone() {
 		out.Hit("broker/metadata-log-failed")
 		mm.halt(refusal.Code, refusal.Text, out)
 		return

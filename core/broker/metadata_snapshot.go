@@ -32,6 +32,7 @@ func (mm *metadataManager) loadSnapshot(out *event.Buf) bool {
 		r.edit.Advance(last, r.id.Epoch)
 		mm.image, mm.publisher.all = r.edit.Image(), true
 		*r = snapshotLoader{}
+		mm.checkRegistered(out)
 		return true
 	case !now:
 		return false

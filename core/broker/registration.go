@@ -5,6 +5,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/lifecycle"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // registration tracks the attempts to register this incarnation with the active controller.
@@ -75,4 +76,15 @@ func (mm *metadataManager) onRegistered(a *event.RegisterBrokerReply, out *event
 	default:
 		r.committed, r.upTo = true, a.Offset
 	}
+}
+
+// registeredAddress returns the inter-broker address that broker n registered, or "".
+func (mm *metadataManager) registeredAddress(n event.NodeID) string {
+	if mutant.Enabled(mutant.VoterAddressesOnly) {
+		return ""
+	}
+	if b := mm.image.Broker(n); b != nil {
+		return b.PeerAddress()
+	}
+	return ""
 }

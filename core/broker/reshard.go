@@ -38,7 +38,7 @@ func NeedsReshard(hard store.HardState, shards int) bool {
 // interrupted reshard is finished with its recorded count instead, so check NeedsReshard again afterwards. It returns
 // an error for a cluster member, which cannot start without its peers.
 func NewReshard(cfg Config, hard store.HardState) (*Reshard, error) {
-	if len(hard.BootstrapVoters) > 1 && hard.ReshardTo == 0 {
+	if len(hard.BootstrapVoters) > 0 && hard.ReshardTo == 0 {
 		return nil,
 			fmt.Errorf("the data directory has %d shards, and a cluster member cannot be resharded: start it with "+
 				"num.shards=%d", hard.Shards, hard.Shards)
@@ -64,6 +64,7 @@ func NewReshard(cfg Config, hard store.HardState) (*Reshard, error) {
 		return m, nil
 	}
 	was := cfg
+	was.Quorum, was.Address = nil, "" // a standalone broker that is about to grow does so afterwards
 	was.Shards = all.Shards[:m.from:m.from]
 	var err error
 	m.old, err = New(was)

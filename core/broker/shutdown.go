@@ -10,7 +10,7 @@ import (
 func (mm *metadataManager) beginShutdown(out *event.Buf) {
 	switch {
 	case mm.phase == stopping:
-	case mm.phase == serving && !mm.readOnly && mm.shutdownDeadline == 0 && len(mm.quorum) > 1:
+	case mm.phase == serving && !mm.readOnly && mm.shutdownDeadline == 0 && !mm.standalone():
 		mm.shutdownDeadline, mm.heartbeats.next = mm.now+mm.times.shutdown, mm.now
 	default:
 		mm.stopShards(out)

@@ -13,17 +13,17 @@ import (
 )
 
 // checkDirectory verifies that the data directory belongs to this broker (DISK12), or starts cluster discovery if it
-// is new.
+// is new or no longer standalone.
 func (mm *metadataManager) checkDirectory(out *event.Buf) bool {
 	hard := mm.store.Hard()
-	if hard.Cluster.IsZero() {
-		mm.phase = discovering
-		mm.discovery = discovery{next: mm.now}
-		return true
-	}
-	if reason := mm.identityMismatch(&hard); reason != "" {
+	formatted := !hard.Cluster.IsZero()
+	if reason := mm.identityMismatch(&hard); formatted && reason != "" {
 		mm.halt(event.HaltRefused, reason, out)
 		return false
+	}
+	if !formatted || len(hard.BootstrapVoters) == 0 && !mm.standalone() {
+		mm.phase, mm.discovery = discovering, newDiscovery(mm.now, mm.node, mm.quorum)
+		return true
 	}
 	mm.phase, mm.awaitedSave = savingIdentity, 0
 	return true
@@ -41,13 +41,12 @@ func (mm *metadataManager) identityMismatch(hard *store.HardState) string {
 			"before the broker starts", hard.Shards, hard.ReshardTo)
 	case n != 0 && n != mm.shards:
 		return shardCountMismatch(n, mm.shards)
-	case len(hard.BootstrapVoters) > 1 && len(mm.quorum) == 0:
+	case len(hard.BootstrapVoters) > 0 && mm.standalone():
 		return fmt.Sprintf("the data directory belongs to a cluster member, but controller.quorum.voters is not "+
-			"set. Set it as before (%s)",
-			formatVoters(hard.BootstrapVoters))
-	case len(hard.BootstrapVoters) <= 1 && len(mm.quorum) > 1:
-		return "the data directory belongs to a standalone broker and cannot join a cluster. Start without " +
-			"controller.quorum.voters, or choose an empty directory"
+			"set. Set it to the current voters (initially %s)", formatVoters(hard.BootstrapVoters))
+	case len(hard.BootstrapVoters) == 0 && !mm.standalone() && !hasNode(mm.quorum, mm.node):
+		return "the data directory belongs to a standalone broker and cannot join another cluster. Choose an empty " +
+			"directory, or list this broker in controller.quorum.voters to grow its own cluster"
 	}
 	return ""
 }
@@ -68,23 +67,16 @@ func (mm *metadataManager) joinQuorum(out *event.Buf) bool {
 	hard := mm.store.Hard()
 	mm.lifecycle.TransitionTo(mm.now, lifecycle.Recovering)
 	mm.cluster = hard.Cluster
-	self := event.VoterID{Node: mm.node, Directory: hard.Directory}
-	first := slices.Clone(hard.BootstrapVoters)
+	self, first := mm.self(), hard.BootstrapVoters
 	if len(first) == 0 {
-		first = []event.Voter{{VoterID: self}}
-	}
-	for i := range first {
-		for _, v := range mm.quorum {
-			if v.Node == first[i].Node {
-				first[i].Address = v.Address // the configured address overrides the stored one
-			}
-		}
+		first = []event.Voter{self}
 	}
 	mm.image = metadata.New(mm.cluster)
 	var err error
 	mm.log, err = metalog.New(mm.now, mm.wall, metalog.Config{
-		TP: metadata.LogTP(), Cluster: mm.cluster, Self: self, BootstrapVoters: first, Rand: mm.rng.Split("raft"),
-		RequestCounter:  &mm.requestSeq,
+		TP: metadata.LogTP(), Cluster: mm.cluster, Self: self.VoterID, BootstrapVoters: first,
+		Configured: append([]event.Voter{self}, mm.quorum...), RegisteredAddress: mm.registeredAddress,
+		Rand: mm.rng.Split("raft"), RequestCounter: &mm.requestSeq,
 		ElectionTimeout: mm.times.election, FetchTimeout: mm.times.fetch, Retry: mm.times.retry,
 		SnapshotPiece: snapshotFetchBytes,
 	}, mm.store, out)

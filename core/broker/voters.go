@@ -92,7 +92,7 @@ func (mm *metadataManager) changeVoters(body event.Body, out *event.Buf) *event.
 			reply.Code, reply.Reason = clusterIDMismatch(cluster, req.Cluster)
 		case v.Address == "":
 			reply.Code, reply.Reason = event.CodeInvalidRequest,
-				fmt.Sprintf("the inter-broker listener of node %d is unknown; specify its address", v.Node)
+				fmt.Sprintf("the inter-broker listener of node %d is unknown; start it or specify its address", v.Node)
 		default:
 			reply.Code, reply.Reason = mm.log.AddVoter(v, out)
 		}
@@ -125,7 +125,10 @@ func nextVoterReplacement(
 			return m.ID, true, true // finish this replacement before starting another
 		}
 		for _, old := range members {
-			if old.IsVoter && old.ID.Node == m.ID.Node && old.LastFetch < max(since, 0) {
+			if !old.IsVoter {
+				break // voters come first
+			}
+			if old.ID.Node == m.ID.Node && old.LastFetch < max(since, 0) {
 				id, due = old.ID, true
 			}
 		}
@@ -149,6 +152,10 @@ func isVoter(l *metalog.Log, b *metadata.Broker) bool {
 func (mm *metadataManager) describeQuorum() *event.DescribeQuorumReply {
 	r := &event.DescribeQuorumReply{Leader: mm.log.Leader(), HighWatermark: mm.log.HighWatermark()}
 	for _, m := range mm.log.Replicas() {
+		b := mm.image.Broker(m.ID.Node)
+		if !m.IsVoter && m.LastFetch < max(mm.now-mm.times.fetch, 0) && (b == nil || !hasDirectory(b, m.ID)) {
+			continue // a replaced directory or an unregistered broker
+		}
 		to := event.QuorumMember{
 			Voter: event.Voter{VoterID: m.ID, Address: mm.log.Address(m.ID.Node)}, End: m.End,
 			LastFetchMs: mm.wallMillis(m.LastFetch), LastCaughtUpMs: mm.wallMillis(m.LastCaughtUp),

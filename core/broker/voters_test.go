@@ -141,7 +141,8 @@ func TestCluster_OperatorsChangeTheVoters(t *testing.T) {
 		VoterID: event.VoterID{Node: 9, Directory: event.UUID{9}},
 	}}), event.CodeInvalidRequest, "specify its address")
 
-	first, second := lead.send(remove), lead.send(&event.RemoveVoter{Voter: c.member(lead, other.broker.manager.node)})
+	removeOther := &event.RemoveVoter{Voter: c.member(lead, other.broker.manager.node)}
+	first, second := lead.send(remove), lead.send(removeOther)
 	c.run(func() bool { return lead.replies[first] != nil && lead.replies[second] != nil })
 	must("one change", *lead.replies[first].(*event.AdminReply), event.CodeNone, "")
 	if len(c.voters(lead)) != 2 {

@@ -10,15 +10,20 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// bootstrapRecords returns the first records of a new metadata log. Recording min.insync.replicas there makes all
-// brokers use the same value.
-func (c *Controller) bootstrapRecords() []metadata.Record {
-	records := []metadata.Record{&metadata.FeatureLevelRecord{
-		Name: metadata.VersionFeature, Level: metadata.MaxVersion,
-	}}
-	if c.cfg.MinISR > 0 {
+// bootstrapRecords returns the records that precede broker n's registration in a new metadata log, or in that of a
+// single broker that n joins. Recording min.insync.replicas there makes all brokers use the same value.
+func (c *Controller) bootstrapRecords(im *metadata.Image, n event.NodeID) (records []metadata.Record) {
+	const key = "min.insync.replicas"
+	if im.FeatureLevel(metadata.VersionFeature) == 0 {
+		records = append(records, &metadata.FeatureLevelRecord{
+			Name: metadata.VersionFeature, Level: metadata.MaxVersion,
+		})
+	}
+	defaults := im.Configs(event.ResourceBroker, "")
+	stored := slices.ContainsFunc(defaults, func(e event.ConfigEntry) bool { return e.Key == key })
+	if c.cfg.MinISR > 0 && !stored && im.Broker(n) == nil && len(slices.Collect(im.Brokers())) <= 1 {
 		records = append(records, &metadata.ConfigRecord{
-			Type: event.ResourceBroker, Key: "min.insync.replicas", Value: strconv.Itoa(c.cfg.MinISR),
+			Type: event.ResourceBroker, Key: key, Value: strconv.Itoa(c.cfg.MinISR),
 		})
 	}
 	return records
@@ -43,10 +48,7 @@ func (c *Controller) Register(
 		return nil, &event.RegisterBrokerReply{Code: event.CodeStaleBrokerEpoch, Epoch: -1, Reason: fmt.Sprintf(
 			"stale registration: broker %d has since registered with epoch %d", r.Broker, old.Epoch)}
 	}
-	var records []metadata.Record
-	if im.FeatureLevel(metadata.VersionFeature) == 0 {
-		records = c.bootstrapRecords()
-	}
+	records := c.bootstrapRecords(im, r.Broker)
 	fresh := old == nil || old.Incarnation != r.Incarnation
 	lostData := fresh && old != nil && !sameDirectory(old, r)
 	if mutant.Enabled(mutant.WipedLeads) {

@@ -8,6 +8,9 @@ const (
 	TimestampEarliestLocal = -4
 	TimestampLatestTiered  = -5
 	TimestampPendingUpload = -6
+	// TimestampWritable is a Highwater extension for DebugReplica requests. It returns no offset, only the error that
+	// any produce request with acks=all would get.
+	TimestampWritable = -10_000
 )
 
 // ListOffsets looks up offsets by timestamp. With DebugReplica it queries the local replica, leader or not, and

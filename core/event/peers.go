@@ -33,8 +33,11 @@ type Introduce struct {
 type Introduced struct {
 	Self            Voter
 	Cluster         UUID    // zero if the responder has not joined a cluster
-	BootstrapVoters []Voter // the cluster's initial voters; without a cluster, the configured ones
+	BootstrapVoters []Voter // the cluster's initial voters (none if standalone), or else the configured ones
 }
+
+// PeerListener is the name of the inter-broker listener, following Kafka's convention.
+const PeerListener = "CONTROLLER"
 
 // Endpoint is an advertised listener of a broker.
 type Endpoint struct {

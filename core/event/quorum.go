@@ -24,6 +24,8 @@ type Packet struct {
 	To        VoterID   // no directory if the sender does not know it
 	RequestID RequestID // assigned to a request by the I/O layer and echoed in the response
 	Message   QuorumMessage
+	// LeaderAddress is the inter-broker address of the leader that a response or BeginQuorumEpoch names, or "".
+	LeaderAddress string
 }
 
 // QuorumMessage is one of the structs below, by value. A response repeats its request's epoch, which on the wire is

@@ -45,6 +45,16 @@ type Broker struct {
 	Directories          []event.UUID
 }
 
+// PeerAddress returns the inter-broker address that b registered, or "" if it has none.
+func (b *Broker) PeerAddress() string {
+	for _, e := range b.Endpoints {
+		if e.Name == event.PeerListener {
+			return event.Address(e.Host, e.Port)
+		}
+	}
+	return ""
+}
+
 // Topic is one topic. Its partitions are numbered from 0 without a gap (M-5).
 type Topic struct {
 	ID         event.UUID

@@ -49,7 +49,7 @@ func writeVoters(dst []byte, e votersRecord) []byte {
 		w.UUID(v.Directory)
 		host, port := event.HostPort(v.Address)
 		w.CompactArray(1)
-		w.CompactString("CONTROLLER")
+		w.CompactString(event.PeerListener)
 		w.CompactString(host)
 		w.Uint16(port)
 		w.Tags()

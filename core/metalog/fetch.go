@@ -27,6 +27,9 @@ type readDone = store.ReadDone
 // fetchBytes limits the record bytes in one response.
 const fetchBytes = 1 << 20
 
+// maxFetchReads limits the responses that wait for a disk read. Followers keep retrying while the disk hangs.
+const maxFetchReads = 1024
+
 // fetchMaxWait is the long-poll timeout. It is shorter than the follower's retry interval.
 func (l *Log) fetchMaxWait() event.Time { return l.cfg.Retry / 2 }
 
@@ -44,6 +47,12 @@ func (l *Log) serveFetch(p event.Packet, m event.QuorumFetchReply, out *event.Bu
 	}
 	l.fetches = slices.Delete(l.fetches, i, i+1)
 	if !valid || l.End() <= m.FetchOffset {
+		out.Reply(p.RequestID, &p)
+		return
+	}
+	if len(l.readers) >= maxFetchReads {
+		m.ErrorCode = event.CodeKafkaStorageError
+		p.Message = m
 		out.Reply(p.RequestID, &p)
 		return
 	}

@@ -15,6 +15,11 @@ type Config struct {
 	Cluster         event.UUID
 	Self            event.VoterID
 	BootstrapVoters []event.Voter // the one with the lowest ID runs for election first
+	// Configured lists the nodes whose addresses are in the local configuration, including this one. They are asked
+	// for the leader even if the local log does not list them as voters.
+	Configured []event.Voter
+	// RegisteredAddress returns the inter-broker address in a node's broker registration, or "".
+	RegisteredAddress func(event.NodeID) string
 	// ElectionTimeout, FetchTimeout and Retry are passed to raft.Config.
 	ElectionTimeout, FetchTimeout, Retry event.Time
 	SnapshotPiece                        int32
@@ -40,6 +45,7 @@ type Log struct {
 	control       controlState
 	resetPending  bool           // the log was reset to a snapshot, and that is not durable yet
 	votersChanged bool           // Raft has not been notified yet
+	votersOffset  int64          // of the voters record last passed to Raft, or -1
 	joining       []event.Voter  // during AddVoter: the new voter and its address
 	replacing     []event.NodeID // during RemoveVoter: the node that will rejoin
 
@@ -57,6 +63,7 @@ type Log struct {
 	read           []readDone     // its uncollected result; at most one
 	leaderHW       int64          // last reported by the leader, or -1
 	leaderHWEpoch  int32
+	hint           leaderHint
 	halted         string // why Raft halted
 }
 
@@ -69,7 +76,7 @@ type pendingSave struct {
 // New opens the log and joins the quorum. s must be open, satisfy StoreReady, and hold only durable data (WAL10). An
 // error means that part of the log is missing.
 func New(now event.Time, wall int64, cfg Config, s *store.Store, out *event.Buf) (*Log, error) {
-	l := &Log{cfg: cfg, store: s, now: now, wall: wall, leaderHW: -1}
+	l := &Log{cfg: cfg, store: s, now: now, wall: wall, leaderHW: -1, votersOffset: -1}
 	if err := l.recoverSnapshots(out); err != nil {
 		return nil, err
 	}
@@ -77,9 +84,15 @@ func New(now event.Time, wall int64, cfg Config, s *store.Store, out *event.Buf)
 	for i, v := range cfg.BootstrapVoters {
 		ids[i] = v.VoterID
 	}
+	var others []event.NodeID
+	for _, v := range cfg.Configured {
+		if v.Node != cfg.Self.Node {
+			others = append(others, v.Node)
+		}
+	}
 	h := s.Hard()
 	l.raft = raft.New(now, raft.Config{
-		Cluster: cfg.Cluster, Self: cfg.Self, Voters: ids, ElectionTimeout: cfg.ElectionTimeout,
+		Cluster: cfg.Cluster, Self: cfg.Self, Voters: ids, Others: others, ElectionTimeout: cfg.ElectionTimeout,
 		FetchTimeout: cfg.FetchTimeout, Retry: cfg.Retry, SnapshotPiece: cfg.SnapshotPiece, Rand: cfg.Rand,
 		BootstrapLeader: !slices.ContainsFunc(ids, func(v event.VoterID) bool { return v.Node < cfg.Self.Node }),
 	}, raft.HardState{
@@ -123,7 +136,7 @@ func (l *Log) HandleRequest(now event.Time, p event.Packet, out *event.Buf) {
 	if f, ok := p.Message.(event.QuorumFetch); ok {
 		l.fetches = append(l.fetches, pendingFetch{packet: p, request: f, deadline: l.now + l.fetchMaxWait()})
 	}
-	l.applyOutputs(l.raft.Receive(l.now, p), out)
+	l.receive(p, out)
 	l.retryParkedFetches(out)
 }
 
@@ -139,7 +152,7 @@ func (l *Log) HandleResponse(now event.Time, number uint64, p event.Packet, out 
 	if m, ok := p.Message.(event.FetchSnapshotReply); ok {
 		l.piece = m
 	}
-	l.applyOutputs(l.raft.Receive(l.now, p), out)
+	l.receive(p, out)
 	l.fetchedRecords, l.piece = nil, event.FetchSnapshotReply{}
 	l.advanceSnapshot(out)
 	l.retryParkedFetches(out)
@@ -160,6 +173,9 @@ func (l *Log) RequestFailed(now event.Time, number uint64, connRefused bool, out
 // DropConnection discards the pending fetches of a closed connection.
 func (l *Log) DropConnection(c event.ConnID) {
 	l.fetches = slices.DeleteFunc(l.fetches, func(f pendingFetch) bool { return f.packet.RequestID.Conn == c })
+	if s := l.cache; s != nil {
+		s.waiting = slices.DeleteFunc(s.waiting, func(p event.Packet) bool { return p.RequestID.Conn == c })
+	}
 }
 
 // Resign gives up leadership, before a clean shutdown or after a disk failure.
@@ -231,21 +247,4 @@ func (l *Log) Replicas() []raft.Replica { return l.raft.Replicas() }
 func (l *Log) Committed(epoch int32, end int64) bool {
 	known, to := l.part.Log().EndOffsetFor(epoch)
 	return known == epoch && to >= end && l.HighWatermark() >= end
-}
-
-// Address returns a voter's inter-broker address, or "" if it is unknown.
-func (l *Log) Address(n event.NodeID) string {
-	for _, v := range slices.Concat(l.cfg.BootstrapVoters, l.Voters()) {
-		if v.Node == n && v.Address != "" {
-			return v.Address
-		}
-	}
-	return ""
-}
-
-// SendRequest sends any request to a voter and returns the request number.
-func (l *Log) SendRequest(to event.NodeID, body event.Body, out *event.Buf) uint64 {
-	*l.cfg.RequestCounter++
-	out.SendRequest(to, l.Address(to), *l.cfg.RequestCounter, body)
-	return *l.cfg.RequestCounter
 }

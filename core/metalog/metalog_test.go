@@ -17,6 +17,7 @@ type member struct {
 	disk           *memdisk.Disk
 	store          *store.Store
 	log            *Log
+	bootstrap      []event.Voter
 	now            event.Time
 	requestCounter uint64
 	requests       []event.Packet // sent by the log
@@ -35,7 +36,7 @@ func packet(from event.NodeID, seq uint64, m event.QuorumMessage) event.Packet {
 }
 
 func newMember(t *testing.T) *member {
-	m := &member{t: t, disk: memdisk.New(), now: event.Second}
+	m := &member{t: t, disk: memdisk.New(), now: event.Second, bootstrap: []event.Voter{voter(1), voter(2), voter(3)}}
 	m.store = store.New(store.Config{
 		Machine: event.MetadataManager, Directory: voter(1).Directory, ChunkSize: 64 << 10, MaxChunks: 4,
 		MaxFrame: 32 << 10, InFlight: 1, Writing: 1,
@@ -56,7 +57,7 @@ func (m *member) openLog() {
 		var err error
 		m.log, err = New(m.now, 0, Config{
 			TP: event.TP{Topic: event.UUID{1}}, Cluster: event.UUID{9}, Self: voter(1).VoterID,
-			BootstrapVoters: []event.Voter{voter(1), voter(2), voter(3)},
+			BootstrapVoters: m.bootstrap, RegisteredAddress: func(event.NodeID) string { return "" },
 			ElectionTimeout: event.Second, FetchTimeout: event.Second, Retry: 200 * event.Millisecond,
 			Rand: rand.New(1), RequestCounter: &m.requestCounter, SnapshotPiece: 1000,
 		}, m.store, out)

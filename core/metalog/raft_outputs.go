@@ -1,6 +1,7 @@
 package metalog
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -38,6 +39,8 @@ func (l *Log) applyOutput(o *raft.Output, out *event.Buf) {
 			hard.Term, hard.Vote, hard.VoteDirectory, hard.LostHardState = h.Epoch, h.Vote.Node, h.Vote.Directory,
 				h.Lost
 		}, out)
+		// The store merges the changes that wait for one write, so a hung disk leaves at most two entries.
+		l.saves = slices.DeleteFunc(l.saves, func(s pendingSave) bool { return s.number == number })
 		l.saves = append(l.saves, pendingSave{number: number, generation: o.Generation})
 	case raft.Send:
 		l.send(o.Packet, out)
@@ -89,28 +92,31 @@ func (l *Log) append(b record.Batch, out *event.Buf) {
 	}
 }
 
-// notifyVoters passes the current voter set to Raft.
+// notifyVoters passes the current voter set to Raft. If Raft has not seen the previous set, as after a restart or a
+// fetch of several records, that one goes first: it determines whether this node's own removal is pending.
 func (l *Log) notifyVoters() []raft.Output {
 	n := len(l.control.sets)
 	if n == 0 {
+		l.votersOffset = -1
 		return l.raft.VotersChanged(l.now, -1, nil)
 	}
-	newest := l.control.sets[n-1]
-	ids := make([]event.VoterID, len(newest.voters))
-	for i, v := range newest.voters {
+	set := l.control.sets[n-1]
+	if n > 1 && l.control.sets[n-2].offset > l.votersOffset {
+		set, l.votersChanged = l.control.sets[n-2], true
+	}
+	ids := make([]event.VoterID, len(set.voters))
+	for i, v := range set.voters {
 		ids[i] = v.VoterID
 	}
-	return l.raft.VotersChanged(l.now, newest.offset, ids)
+	l.votersOffset = set.offset
+	return l.raft.VotersChanged(l.now, set.offset, ids)
 }
 
 // buildVotersRecord returns the record for a new voter set, with the known addresses and the nodes yet to rejoin.
 func (l *Log) buildVotersRecord(ids []event.VoterID) votersRecord {
-	known, next := slices.Concat(l.joining, l.Voters()), votersRecord{voters: make([]event.Voter, len(ids))}
+	next := votersRecord{voters: make([]event.Voter, len(ids))}
 	for i, id := range ids {
-		next.voters[i].VoterID = id
-		if k := slices.IndexFunc(known, func(v event.Voter) bool { return v.VoterID == id }); k >= 0 {
-			next.voters[i].Address = known[k].Address
-		}
+		next.voters[i] = event.Voter{VoterID: id, Address: cmp.Or(addressIn(l.joining, id.Node), l.Address(id.Node))}
 	}
 	for _, n := range slices.Concat(l.RejoiningVoters(), l.replacing) {
 		if !slices.ContainsFunc(ids, func(id event.VoterID) bool { return id.Node == n }) {
@@ -180,6 +186,9 @@ func (l *Log) appendFetched(epoch int32, out *event.Buf) {
 
 // send emits a Raft packet as a request or a response.
 func (l *Log) send(p event.Packet, out *event.Buf) {
+	if leader, ok := namedLeader(&p); ok {
+		p.LeaderAddress = l.Address(leader.Node)
+	}
 	switch m := p.Message.(type) {
 	case event.Vote, event.BeginQuorumEpoch, event.EndQuorumEpoch:
 		l.SendRequest(p.To.Node, &p, out)

@@ -229,6 +229,9 @@ func (l *Log) advanceSnapshot(out *event.Buf) {
 	case log.Start() >= l.latest.id.End:
 		l.base = l.latest.id
 		l.control.trim(l.base.End)
+		if stored, ok := l.part.Derived().(*controlState); ok {
+			stored.trim(l.base.End) // or every checkpoint would list all voter sets in the cluster's history
+		}
 		l.deleteUnusedSnapshots(out)
 	case l.trimming != l.latest.id.End && l.part.Log().Flushed() >= l.latest.id.End && l.store.CanTrim():
 		l.trimming = l.latest.id.End

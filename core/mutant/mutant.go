@@ -59,11 +59,12 @@ const (
 	MirrorUnwritten        // the mirror copy in a checkpoint file is not written
 
 	// Cluster mutants, detected by the "quorum" profile.
-	StaleController // a re-elected controller treats its old, overwritten records as committed
-	ForwardTwice    // a request is forwarded to the controller again after a lost response
-	WipedLeads      // a broker that lost its data directory leads its old partitions
-	SnapshotSkips   // replay after a metadata snapshot skips one record
-	ServeBehind     // a restarted broker serves before it has caught up on metadata
+	StaleController    // a re-elected controller treats its old, overwritten records as committed
+	ForwardTwice       // a request is forwarded to the controller again after a lost response
+	WipedLeads         // a broker that lost its data directory leads its old partitions
+	VoterAddressesOnly // followers cannot reach a partition leader that is not a voter
+	SnapshotSkips      // replay after a metadata snapshot skips one record
+	ServeBehind        // a restarted broker serves before it has caught up on metadata
 
 	// Replication mutants, detected by the "replicas" profile. More are listed below for core/replica.
 	ProducersUncopied       // a follower keeps no producer state
@@ -205,6 +206,7 @@ func (c ID) String() string {
 		StaleController:         "stale-controller",
 		ForwardTwice:            "forward-twice",
 		WipedLeads:              "wiped-leads",
+		VoterAddressesOnly:      "voter-addresses-only",
 		SnapshotSkips:           "snapshot-skips",
 		ServeBehind:             "serve-behind",
 		ProducersUncopied:       "producers-uncopied",

@@ -1,6 +1,8 @@
 package raft
 
 import (
+	"slices"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/mutant"
@@ -95,6 +97,10 @@ func (r *Raft) requestVotes() {
 				PreVote: r.role == Prospective,
 			})
 		}
+	}
+	unknown := func(n event.NodeID) bool { return r.voterByNode(n) == nil }
+	if r.role == Prospective && slices.ContainsFunc(r.cfg.Others, unknown) {
+		r.sendFetch() // all the voters may have been replaced; any response names the leader
 	}
 	r.timers.Set(retryTimer, r.now+r.cfg.Retry)
 }

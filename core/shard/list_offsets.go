@@ -38,6 +38,12 @@ func (s *Shard) beginLookup(w *pendingLookup, i int, out *event.Buf) {
 	p := s.partitions[w.tps[i]]
 	if p == nil {
 		r.Code = codeNotHosted
+	} else if w.ofReplica && w.items[i].Timestamp == event.TimestampWritable {
+		if rejection, ok := s.produceRejection(p, -1); ok {
+			r.Code = rejection.Code
+		} else if s.store.Full() {
+			r.Code = event.CodeKafkaStorageError
+		}
 	} else if w.ofReplica {
 		lookupReplicaOffset(p, w.items[i].Timestamp, r)
 	} else if r.Code = checkLeader(p, w.items[i].CurrentEpoch); r.Code == event.CodeNone {

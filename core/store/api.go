@@ -76,7 +76,7 @@ type HardState struct {
 	// the record of its votes before Term.
 	VoteDirectory   event.UUID
 	LostHardState   bool
-	BootstrapVoters []event.Voter // the cluster's initial voters; empty for a standalone broker; immutable
+	BootstrapVoters []event.Voter // the cluster's initial voters; empty for a standalone broker; set once
 }
 
 // Refusal explains why a data directory cannot be used, and gives the remedy.

@@ -23,6 +23,7 @@ type Cluster struct {
 	UnderReplicated []string  `json:"under_replicated_partitions"`
 	UnderMinISR     []string  `json:"under_min_isr_partitions"` // a subset of UnderReplicated
 	Recovering      []string  `json:"recovering_partitions"`    // after an unclean leader election
+	Unwritable      []string  `json:"unwritable_partitions"`    // each followed by the leader's error
 	Findings        []Finding `json:"findings"`
 }
 
@@ -32,8 +33,9 @@ type Broker struct {
 	Address  string `json:"address"`
 	Rack     string `json:"rack,omitempty"`
 	Fenced   bool   `json:"fenced"`
-	Leads    int    `json:"leads"`    // number of partitions it leads
-	Replicas int    `json:"replicas"` // number of replicas it hosts
+	Leads    int    `json:"leads"`           // number of partitions it leads
+	Replicas int    `json:"replicas"`        // number of replicas it hosts
+	Error    string `json:"error,omitempty"` // why a request to Address failed
 }
 
 // DescribeCluster collects the state of the brokers, partitions and metadata quorum, and runs the health checks. An
@@ -50,7 +52,7 @@ func DescribeCluster(ctx context.Context, cl *kgo.Client) (*Cluster, error) {
 	}
 	c := &Cluster{
 		ID: cluster.ClusterID, Offline: []string{}, UnderReplicated: []string{}, UnderMinISR: []string{},
-		Recovering: []string{}, Findings: []Finding{},
+		Recovering: []string{}, Unwritable: []string{}, Findings: []Finding{},
 	}
 	for _, b := range cluster.Brokers {
 		one := Broker{Node: b.NodeID, Address: net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))), Fenced: b.IsFenced}
@@ -77,6 +79,7 @@ func DescribeCluster(ctx context.Context, cl *kgo.Client) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
+	c.probeBrokers(ctx, cl, topics)
 	c.checkHealth()
 	return c, nil
 }

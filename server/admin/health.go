@@ -2,6 +2,7 @@ package admin
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -17,11 +18,14 @@ type Finding struct {
 const (
 	FindingNoController    = "no-controller"
 	FindingBrokerFenced    = "broker-fenced"
+	FindingUnreachable     = "broker-unreachable"
+	FindingUnwritable      = "partitions-unwritable"
 	FindingOffline         = "partitions-offline"
 	FindingRecovering      = "partitions-recovering"
 	FindingUnderReplicated = "partitions-under-replicated"
 	FindingUnderMinISR     = "partitions-under-min-isr"
 	FindingVoterLagging    = "voter-lagging"
+	FindingVoterReplaced   = "voter-replaced"
 	FindingNoSpareVoter    = "quorum-without-spare"
 )
 
@@ -40,13 +44,24 @@ func (c *Cluster) checkHealth() {
 		add(FindingNoController, 1, "no active controller, so metadata cannot change and brokers cannot join: %s",
 			q.Error)
 	}
-	var fenced []string
+	var fenced, unreachable []string
 	for _, b := range c.Brokers {
-		if b.Fenced {
+		shares := func(o Broker) bool { return o.Node != b.Node && !o.Fenced && o.Address == b.Address }
+		switch {
+		case b.Fenced:
 			fenced = append(fenced, fmt.Sprintf("%d (%s)", b.Node, b.Address))
+		case b.Error != "":
+			unreachable = append(unreachable, fmt.Sprintf("%d at %s (%s)", b.Node, b.Address, b.Error))
+		case slices.ContainsFunc(c.Brokers, shares):
+			unreachable = append(unreachable, fmt.Sprintf("%d at %s (shared with another broker)", b.Node, b.Address))
 		}
 	}
 	add(FindingBrokerFenced, len(fenced), "broker %s is fenced: no recent heartbeat", summarize(fenced))
+	add(FindingUnreachable, len(unreachable),
+		"cannot reach broker %s: check that it is running and that advertised.listeners is correct",
+		summarize(unreachable))
+	add(FindingUnwritable, len(c.Unwritable), "%d of %d partitions have a leader that rejects writes: %s",
+		len(c.Unwritable), c.Partitions, summarize(c.Unwritable))
 	add(FindingOffline, len(c.Offline), "%d of %d partitions have no leader (run 'cluster elect' for details): %s",
 		len(c.Offline), c.Partitions, summarize(c.Offline))
 	add(FindingUnderMinISR, len(c.UnderMinISR),
@@ -60,9 +75,12 @@ func (c *Cluster) checkHealth() {
 	if q.Leader < 0 {
 		return // only the leader tracks the voters' progress
 	}
-	voters, lagging := q.Voters(), []string(nil)
+	voters := q.Voters()
+	var lagging, replaced []string
 	for _, v := range voters {
 		switch {
+		case slices.ContainsFunc(q.Members, func(m QuorumMember) bool { return !m.Voter && m.Node == v.Node }):
+			replaced = append(replaced, fmt.Sprint(v.Node))
 		case v.SinceCaughtUpMs < 0:
 			lagging = append(lagging, fmt.Sprintf("%d since broker %d became leader", v.Node, q.Leader))
 		case v.SinceCaughtUpMs >= maxVoterLagMs:
@@ -70,7 +88,9 @@ func (c *Cluster) checkHealth() {
 		}
 	}
 	add(FindingVoterLagging, len(lagging), "not caught up with the metadata log: voter %s", summarize(lagging))
-	healthy, need := len(voters)-len(lagging), len(voters)/2+1
+	add(FindingVoterReplaced, len(replaced), "voter %s runs with a data directory that has no vote yet",
+		summarize(replaced))
+	healthy, need := len(voters)-len(lagging)-len(replaced), len(voters)/2+1
 	if len(c.Brokers) > 1 && healthy <= need {
 		add(FindingNoSpareVoter, 1,
 			"%d of %d voters are healthy and %d are required: one more failure would block metadata changes",

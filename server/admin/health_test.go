@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 )
@@ -9,7 +10,7 @@ func TestCheckHealth(t *testing.T) {
 	healthy := func() *Cluster {
 		f := &Cluster{Partitions: 6, Quorum: Quorum{Leader: 1}}
 		for n := range int32(3) {
-			f.Brokers = append(f.Brokers, Broker{Node: n + 1})
+			f.Brokers = append(f.Brokers, Broker{Node: n + 1, Address: fmt.Sprint("h:", n)})
 			f.Quorum.Members = append(f.Quorum.Members, QuorumMember{Node: n + 1, Voter: true})
 		}
 		return f
@@ -33,6 +34,10 @@ func TestCheckHealth(t *testing.T) {
 		"voter never caught up": {func(f *Cluster) {
 			f.Quorum.Members[2].SinceCaughtUpMs = -1
 		}, []string{FindingVoterLagging, FindingNoSpareVoter}},
+		"voter with a new disk": {func(f *Cluster) {
+			f.Quorum.Members = append(f.Quorum.Members, QuorumMember{Node: 3, Directory: "new"})
+		}, []string{FindingVoterReplaced, FindingNoSpareVoter}},
+		"shared address": {func(f *Cluster) { f.Brokers[1].Address = "h:0" }, []string{FindingUnreachable}},
 		"majority lost": {func(f *Cluster) {
 			f.Quorum.Leader, f.Quorum.Error = -1, "no leader"
 		}, []string{FindingNoController}},

@@ -130,7 +130,7 @@ func (m *MemberID) resolveDirectory(ctx context.Context, cl *kgo.Client, voter b
 }
 
 // AddVoter promotes a caught-up observer to a voter (KIP-853). listener is its inter-broker address, and may be nil
-// if the node has been a voter before.
+// if the node has registered one.
 func AddVoter(ctx context.Context, cl *kgo.Client, timeout time.Duration, m MemberID, listener *config.Address) error {
 	directory, err := m.resolveDirectory(ctx, cl, false)
 	if err != nil {

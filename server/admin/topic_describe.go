@@ -177,7 +177,7 @@ func (t *Topic) readLogs(ctx context.Context, cl *kgo.Client) {
 // readBrokerLogs returns one broker's log end offsets by partition. It uses Kafka's debugging replica ID, to which
 // followers also respond.
 func (t *Topic) readBrokerLogs(ctx context.Context, cl *kgo.Client, node int32) map[int32]ReplicaLog {
-	const debuggingReplicaID, end = -2, -1
+	const end = -1
 	ctx, cancel := context.WithTimeout(ctx, replicaLogTimeout)
 	defer cancel()
 	req, topic := kmsg.NewPtrListOffsetsRequest(), kmsg.NewListOffsetsRequestTopic()

@@ -40,7 +40,7 @@ func listOffsets() handler {
 // value.
 func sinceVersion(timestamp int64) int16 {
 	switch {
-	case timestamp >= event.TimestampEarliest:
+	case timestamp >= event.TimestampEarliest, timestamp == event.TimestampWritable:
 		return 0
 	case timestamp == event.TimestampMax:
 		return 7

@@ -7,7 +7,8 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// BeginQuorumEpoch (key 53), version 1, between brokers. A custom tagged field carries the leader's directory ID.
+// BeginQuorumEpoch (key 53), version 1, between brokers. Custom tagged fields carry the leader's directory ID and
+// address.
 func beginQuorumEpoch() handler {
 	return handler{
 		key:     kafka.KeyBeginQuorumEpoch,
@@ -33,6 +34,7 @@ func beginQuorumEpochRequest(sent event.Body) kmsg.Request {
 	req.ClusterID, req.VoterID, req.Topics = text(formatClusterID(p.Cluster)), int32(p.To.Node),
 		append(req.Topics, topic)
 	setUUID(&req.UnknownTags, tagDirectory, p.From.Directory)
+	setString(&req.UnknownTags, tagLeaderAddress, p.LeaderAddress)
 	return req
 }
 
@@ -49,7 +51,7 @@ func decodeBeginQuorumEpoch(_ *API, p *Pending) (event.Body, kmsg.Response) {
 		return nil, nil
 	}
 	return &event.Packet{
-		Cluster: cluster, RequestID: p.RequestID,
+		Cluster: cluster, RequestID: p.RequestID, LeaderAddress: taggedString(&req.UnknownTags, tagLeaderAddress),
 		From:    event.VoterID{Node: event.NodeID(part.LeaderID), Directory: directory},
 		To:      event.VoterID{Node: event.NodeID(req.VoterID), Directory: part.VoterDirectoryID},
 		Message: event.BeginQuorumEpoch{LeaderEpoch: part.LeaderEpoch},

@@ -57,7 +57,7 @@ func encodeDescribeQuorum(_ *API, p *Pending, reply event.Body) (bufs [][]byte, 
 			to = append(to, s)
 			if m.Address != "" {
 				n, l := kmsg.NewDescribeQuorumResponseNode(), kmsg.NewDescribeQuorumResponseNodeListener()
-				l.Name = quorumListener
+				l.Name = event.PeerListener
 				l.Host, l.Port = event.HostPort(m.Address)
 				n.NodeID, n.Listeners = int32(m.Node), append(n.Listeners, l)
 				resp.Nodes = append(resp.Nodes, n)

@@ -79,9 +79,7 @@ func encodeBrokerRegistration(_ *API, p *Pending, reply event.Body) (bufs [][]by
 	r, resp := as[*event.RegisterBrokerReply](p, reply), response(p, kmsg.NewPtrBrokerRegistrationResponse)
 	resp.ErrorCode, resp.BrokerEpoch = int16(r.Code), r.Epoch
 	setInt64(&resp.UnknownTags, tagOffset, r.Offset)
-	if r.Reason != "" {
-		resp.UnknownTags.Set(tagReason, []byte(r.Reason))
-	}
+	setString(&resp.UnknownTags, tagReason, r.Reason)
 	return p.reply(resp, 1+len(r.Reason)/replyItem)
 }
 
@@ -92,10 +90,6 @@ func parseBrokerRegistrationResponse(_ event.Body, result kmsg.Response) event.B
 		return nil
 	}
 	r := &event.RegisterBrokerReply{Code: event.Code(resp.ErrorCode), Epoch: resp.BrokerEpoch, Offset: offset}
-	resp.UnknownTags.Each(func(key uint32, value []byte) {
-		if key == tagReason {
-			r.Reason = string(value)
-		}
-	})
+	r.Reason = taggedString(&resp.UnknownTags, tagReason)
 	return r
 }

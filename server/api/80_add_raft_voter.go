@@ -38,7 +38,7 @@ func decodeAddRaftVoter(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	body := &event.AddVoter{Cluster: value(req.ClusterID), TimeoutMs: req.TimeoutMillis}
 	body.Voter.Node, body.Voter.Directory = event.NodeID(req.VoterID), req.VoterDirectoryID
 	for i, l := range req.Listeners {
-		if i == 0 || l.Name == quorumListener {
+		if i == 0 || l.Name == event.PeerListener {
 			body.Voter.Address = event.Address(l.Host, l.Port)
 		}
 	}
@@ -51,7 +51,7 @@ func addRaftVoterRequest(sent event.Body) kmsg.Request {
 	req.VoterID, req.VoterDirectoryID = int32(b.Voter.Node), b.Voter.Directory
 	if b.Voter.Address != "" {
 		l := kmsg.NewAddRaftVoterRequestListener()
-		l.Name = quorumListener
+		l.Name = event.PeerListener
 		l.Host, l.Port = event.HostPort(b.Voter.Address)
 		req.Listeners = append(req.Listeners, l)
 	}

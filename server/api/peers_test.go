@@ -59,7 +59,7 @@ func (d generator) peerRequest(key kafka.Key) event.Body {
 			PreVote: d.IntN(2) == 0,
 		}
 	case kafka.KeyBeginQuorumEpoch:
-		p.Message = event.BeginQuorumEpoch{LeaderEpoch: epoch}
+		p.Message, p.LeaderAddress = event.BeginQuorumEpoch{LeaderEpoch: epoch}, "leader:9093"
 	case kafka.KeyEndQuorumEpoch:
 		p.Message = event.EndQuorumEpoch{LeaderEpoch: epoch, PreferredSuccessors: d.nodes()}
 	case kafka.KeyFetch:
@@ -250,7 +250,7 @@ func (d generator) peerResponse(request event.Body) event.Body {
 		return d.replicaFetched(b)
 	}
 	p := request.(*event.Packet)
-	r := &event.Packet{Cluster: d.id(), From: d.voter(), To: p.From, RequestID: p.RequestID}
+	r := &event.Packet{Cluster: d.id(), From: d.voter(), To: p.From, RequestID: p.RequestID, LeaderAddress: "h:1"}
 	switch m := p.Message.(type) {
 	case event.Vote:
 		r.Message = event.VoteReply{

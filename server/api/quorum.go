@@ -9,9 +9,6 @@ import (
 // quorumTopic is the topic of the metadata log. Quorum messages address its partition 0.
 const quorumTopic = "__cluster_metadata"
 
-// quorumListener is the name of the inter-broker listener, following Kafka's convention.
-const quorumListener = "CONTROLLER"
-
 // quorumTopicID returns Kafka's fixed ID for quorumTopic.
 func quorumTopicID() [16]byte { return [16]byte{15: 1} }
 
@@ -31,13 +28,14 @@ func quorumReply(tags *kmsg.Tags, m event.QuorumMessage) event.Body {
 	if !known || !named {
 		return nil
 	}
-	return &event.Packet{Cluster: cluster, From: sender, Message: m}
+	return &event.Packet{Cluster: cluster, From: sender, Message: m, LeaderAddress: taggedString(tags, tagLeaderAddress)}
 }
 
-// setSenderTags adds the sender and cluster ID to a response.
+// setSenderTags adds the sender, the cluster ID and the leader's address to a response.
 func setSenderTags(tags *kmsg.Tags, result *event.Packet) {
 	setUUID(tags, tagCluster, result.Cluster)
 	setVoter(tags, tagSender, result.From)
+	setString(tags, tagLeaderAddress, result.LeaderAddress)
 }
 
 // asQuorumMessage asserts that the core's response is a Packet with a message of type M.

@@ -21,9 +21,10 @@ const (
 	tagOffset     = 10_006 // int64: offset of the result's last metadata record
 	tagReason     = 10_007 // string: error message
 	// 10_008 to 10_010 belong to replica fetches and are defined in net/kafka.
-	tagUndecided  = 10_011 // empty: the error code means that the request was not processed
-	tagUnclean    = 10_015 // int64: the node to elect in an unclean election
-	tagRecovering = 10_016 // empty, per partition: recovering from an unclean election
+	tagUndecided     = 10_011 // empty: the error code means that the request was not processed
+	tagUnclean       = 10_015 // int64: the node to elect in an unclean election
+	tagRecovering    = 10_016 // empty, per partition: recovering from an unclean election
+	tagLeaderAddress = 10_017 // string: inter-broker address of the quorum leader
 )
 
 // tagged returns the field with the given number if it has exactly n bytes.
@@ -34,6 +35,22 @@ func tagged(tags *kmsg.Tags, number uint32, n int) (field []byte, ok bool) {
 		}
 	})
 	return field, ok
+}
+
+// setString sets a field unless s is empty.
+func setString(tags *kmsg.Tags, number uint32, s string) {
+	if s != "" {
+		tags.Set(number, []byte(s))
+	}
+}
+
+func taggedString(tags *kmsg.Tags, number uint32) (s string) {
+	tags.Each(func(key uint32, value []byte) {
+		if key == number {
+			s = string(value)
+		}
+	})
+	return s
 }
 
 func setUUID(tags *kmsg.Tags, number uint32, id event.UUID) { tags.Set(number, id[:]) }

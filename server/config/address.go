@@ -5,6 +5,8 @@ import (
 	"net"
 	"strconv"
 	"strings"
+
+	"github.com/highwater-log/highwater/core/event"
 )
 
 // Address is a listener address or an advertised address.
@@ -20,6 +22,32 @@ func (a Address) String() string { return net.JoinHostPort(a.Host, strconv.Itoa(
 func (a Address) IsWildcard() bool {
 	ip := net.ParseIP(a.Host)
 	return a.Host == "" || (ip != nil && ip.IsUnspecified())
+}
+
+// isLoopback reports whether a is reachable only from the local host.
+func (a Address) isLoopback() bool { return a.Host == "localhost" || net.ParseIP(a.Host).IsLoopback() }
+
+// parseListeners parses a list of client addresses and at most one CONTROLLER://HOST:PORT.
+func parseListeners(clients *[]Address, peer **Address, value string) error {
+	*clients, *peer = nil, nil
+	if value == "" {
+		return nil
+	}
+	for text := range strings.SplitSeq(value, ",") {
+		text, isPeer := strings.CutPrefix(strings.TrimSpace(text), event.PeerListener+"://")
+		a, err := ParseAddress(text)
+		switch {
+		case err != nil:
+			return err
+		case !isPeer:
+			*clients = append(*clients, a)
+		case *peer != nil:
+			return fmt.Errorf("%s:// is listed twice: a broker has one inter-broker listener", event.PeerListener)
+		default:
+			*peer = &a
+		}
+	}
+	return nil
 }
 
 // ParseAddress parses HOST:PORT or PLAINTEXT://HOST:PORT.

@@ -14,7 +14,9 @@ type Config struct {
 	Listen     []Address
 	Advertised []Address // empty means the listener address
 	Rack       string
-	Quorum     []event.Voter // sorted by ID, including this broker; empty for a standalone broker
+	Quorum     []event.Voter // sorted by ID; empty for a standalone broker
+	// PeerListen and PeerAdvertised are the CONTROLLER:// entries of listeners and advertised.listeners, or nil.
+	PeerListen, PeerAdvertised *Address
 
 	Partitions      int32 // default for new topics
 	Replication     int32 // default for new topics; 0 derives it from the number of voters

@@ -92,11 +92,14 @@ func Keys() []Key {
 			set: func(c *Config, v string) error { return parsePath(&c.DataDir, v) }},
 		{Name: Listeners, Type: "list of [PLAINTEXT://]HOST:PORT", Default: "127.0.0.1:9092", Kafka: Listeners,
 			Doc: "Addresses to listen on for clients. An empty host or 0.0.0.0 binds all interfaces; port 0 picks a " +
-				"free port.",
-			set: func(c *Config, v string) error { return parseAddresses(&c.Listen, v) }},
+				"free port. An entry CONTROLLER://HOST:PORT sets the inter-broker listener. That defaults to this " +
+				"broker's entry in controller.quorum.voters, or else to the first listener's host and the first " +
+				"voter's port.",
+			set: func(c *Config, v string) error { return parseListeners(&c.Listen, &c.PeerListen, v) }},
 		{Name: Advertised, Type: "list of [PLAINTEXT://]HOST:PORT", Default: "", Kafka: Advertised,
-			Doc: "Address advertised to clients. Only the first entry is used. Defaults to the first listener.",
-			set: func(c *Config, v string) error { return parseAddresses(&c.Advertised, v) }},
+			Doc: "Address advertised to clients. Only the first entry is used. Defaults to the first listener. " +
+				"An entry CONTROLLER://HOST:PORT sets the address advertised to other brokers.",
+			set: func(c *Config, v string) error { return parseListeners(&c.Advertised, &c.PeerAdvertised, v) }},
 		{Name: Rack, Type: "string", Default: "", Kafka: Rack,
 			Doc: "The broker's rack or availability zone, if any. Replicas of new partitions are spread across " +
 				"racks, and a consumer with a matching client.rack fetches from the replica in its rack, even if " +
@@ -104,8 +107,8 @@ func Keys() []Key {
 			set: func(c *Config, v string) error { c.Rack = v; return nil }},
 		{Name: Quorum, Type: "list of ID@HOST:PORT", Default: "", Kafka: Quorum,
 			Doc: "Voters of the metadata quorum and their inter-broker addresses. Use the same list on every " +
-				"broker. Each broker listens on its own entry, which serves no clients and is unauthenticated, so " +
-				"keep it on a private network. If empty, the broker runs standalone without this listener.",
+				"broker. A broker that is not listed joins without a vote. The inter-broker listener is " +
+				"unauthenticated, so keep it on a private network. If empty, the broker runs standalone without it.",
 			set: func(c *Config, v string) (err error) { c.Quorum, err = ParseQuorum(v); return err }},
 		{Name: Partitions, Type: "int", Default: "1", Kafka: Partitions,
 			Doc: "Default number of partitions for new topics.",
@@ -320,21 +323,6 @@ func parsePath(to *string, value string) error {
 		return fmt.Errorf("%q must name exactly one directory", value)
 	}
 	*to = value
-	return nil
-}
-
-func parseAddresses(to *[]Address, value string) error {
-	*to = nil
-	if value == "" {
-		return nil
-	}
-	for text := range strings.SplitSeq(value, ",") {
-		a, err := ParseAddress(strings.TrimSpace(text))
-		if err != nil {
-			return err
-		}
-		*to = append(*to, a)
-	}
 	return nil
 }
 

@@ -58,25 +58,43 @@ func parseVoter(text string) (v event.Voter, err error) {
 	return v, nil
 }
 
-// LocalVoter returns this broker's quorum entry, which holds its inter-broker address. ok is false if it has none.
-func (c *Config) LocalVoter() (v event.Voter, ok bool) {
-	i := slices.IndexFunc(c.Quorum, func(v event.Voter) bool { return v.Node == event.NodeID(c.NodeID) })
-	if i < 0 {
-		return event.Voter{}, false
-	}
-	return c.Quorum[i], true
+func voterAddress(v event.Voter) Address {
+	host, port := event.HostPort(v.Address)
+	return Address{Host: host, Port: int32(port)}
 }
 
-// checkQuorum checks that a configured quorum includes this broker.
+// PeerAddresses returns the address that the inter-broker listener binds and the one that other brokers dial. In the
+// latter, a wildcard host stands for the host advertised to clients, and port 0 for the bound port. Quorum must not
+// be empty.
+func (c *Config) PeerAddresses() (listen, advertised Address) {
+	own := slices.IndexFunc(c.Quorum, func(v event.Voter) bool { return v.Node == event.NodeID(c.NodeID) })
+	switch {
+	case c.PeerListen != nil:
+		listen = *c.PeerListen
+	case own >= 0:
+		listen = voterAddress(c.Quorum[own])
+	default:
+		listen = Address{Host: c.Listen[0].Host, Port: voterAddress(c.Quorum[0]).Port}
+	}
+	switch {
+	case c.PeerAdvertised != nil:
+		return listen, *c.PeerAdvertised
+	case own >= 0:
+		return listen, voterAddress(c.Quorum[own])
+	}
+	return listen, listen
+}
+
+// checkQuorum rejects listeners that do not fit the configured quorum.
 func (c *Config) checkQuorum() error {
-	if _, ok := c.LocalVoter(); ok || len(c.Quorum) == 0 {
-		return nil
+	if len(c.Quorum) == 0 && (c.PeerListen != nil || c.PeerAdvertised != nil) {
+		return fmt.Errorf("a %s:// listener is configured, but %s is empty: list the voters, or remove the listener",
+			event.PeerListener, Quorum)
 	}
-	var ids []string
-	for _, v := range c.Quorum {
-		ids = append(ids, strconv.Itoa(int(v.Node)))
+	remote := slices.IndexFunc(c.Quorum, func(v event.Voter) bool { return !voterAddress(v).isLoopback() })
+	if remote >= 0 && !c.IsSet(Listeners) && !c.IsSet(Advertised) {
+		return fmt.Errorf("%s lists %s, but %s defaults to %s, which other hosts cannot reach: set %s (--listen)",
+			Quorum, c.Quorum[remote].Address, Listeners, c.Listen[0], Listeners)
 	}
-	return fmt.Errorf(
-		"%s lists brokers %s, but this is broker %d: set %s to one of them, or add this broker to the list",
-		Quorum, strings.Join(ids, ", "), c.NodeID, NodeID)
+	return nil
 }

@@ -10,7 +10,7 @@ import (
 
 func TestParseQuorum(t *testing.T) {
 	c, err := Load("", nil,
-		[]Setting{{Key: NodeID, Value: "2"}, {Key: Quorum, Value: "3@[::1]:9095, 1@a:9093,2@b:09094"}})
+		[]Setting{{Key: Listeners, Value: ":9092"}, {Key: Quorum, Value: "3@[::1]:9095, 1@a:9093,2@b:09094"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -21,9 +21,6 @@ func TestParseQuorum(t *testing.T) {
 	if !slices.Equal(c.Quorum, want) {
 		t.Errorf("got %+v", c.Quorum)
 	}
-	if own, ok := c.LocalVoter(); !ok || own != want[1] {
-		t.Errorf("got local voter %+v", own)
-	}
 	if alone, err := Load("", nil, nil); err != nil || alone.Quorum != nil {
 		t.Errorf("without a list: %+v, %v", alone.Quorum, err)
 	}
@@ -31,7 +28,7 @@ func TestParseQuorum(t *testing.T) {
 
 func TestParseQuorum_Errors(t *testing.T) {
 	for list, want := range map[string]string{
-		"2@a:1,3@b:1":    "lists brokers 2, 3, but this is broker 1",
+		"2@a:1,3@b:1":    "defaults to 127.0.0.1:9092, which other hosts cannot reach",
 		"1@a:1,1@b:1":    "broker 1 is listed twice",
 		"1@a:1,2@a:1":    "brokers 1 and 2 have the same address a:1",
 		"1@a:0":          `invalid port "0"`,
@@ -47,6 +44,28 @@ func TestParseQuorum_Errors(t *testing.T) {
 		if _, err := Load("", nil, []Setting{{Key: Quorum, Value: list, Where: "--quorum"}}); err == nil ||
 			!strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", list, err, want)
+		}
+	}
+}
+
+func TestPeerAddresses(t *testing.T) {
+	for _, tc := range []struct{ node, listeners, advertised, wantListen, wantAdvertised string }{
+		{"2", ":9092", "", "b:9094", "b:9094"},
+		{"2", ":9092,CONTROLLER://:7", "", ":7", "b:9094"},
+		{"4", "d:9092", "", "d:9093", "d:9093"},
+		{"4", "CONTROLLER://e:7, d:9092", "", "e:7", "e:7"},
+		{"4", ":9092", "d:9092,CONTROLLER://nat:8", ":9093", "nat:8"},
+	} {
+		c, err := Load("", nil, []Setting{
+			{Key: NodeID, Value: tc.node}, {Key: Quorum, Value: "1@a:9093,2@b:9094"},
+			{Key: Listeners, Value: tc.listeners}, {Key: Advertised, Value: tc.advertised},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		listen, advertised := c.PeerAddresses()
+		if listen.String() != tc.wantListen || advertised.String() != tc.wantAdvertised || len(c.Listen) != 1 {
+			t.Errorf("%+v: got %s, advertised as %s, and client listeners %v", tc, listen, advertised, c.Listen)
 		}
 	}
 }

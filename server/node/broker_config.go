@@ -41,8 +41,10 @@ func (s *Server) brokerConfig(shards int) (broker.Config, error) {
 	}
 	c.Endpoints = []event.Endpoint{{Name: "PLAINTEXT", Host: at.Host, Port: uint16(at.Port)}}
 	c.Configs = coreConfigs(&s.config)
-	own, _ := s.config.LocalVoter()
-	c.Quorum, c.Address = s.config.Quorum, own.Address
+	if c.Quorum = s.config.Quorum; len(c.Quorum) > 0 {
+		c.Address = s.advertisedPeerAddress(at.Host)
+		s.log.Info("advertised addresses", "clients", at.String(), "brokers", c.Address)
+	}
 	if len(c.Quorum) >= defaultReplicas {
 		c.Replicas = defaultReplicas
 	}
@@ -106,6 +108,19 @@ func (s *Server) advertisedAddress() (config.Address, error) {
 			"name", at.Host, "error", err)
 	}
 	return at, nil
+}
+
+// advertisedPeerAddress returns the inter-broker address to register, given the host that is advertised to clients.
+func (s *Server) advertisedPeerAddress(clientHost string) string {
+	_, at := s.config.PeerAddresses()
+	if at.IsWildcard() {
+		at.Host = clientHost
+	}
+	if at.Port == 0 {
+		_, port := event.HostPort(s.peerListener.Addr().String())
+		at.Port = int32(port)
+	}
+	return at.String()
 }
 
 // coreConfigs returns the explicitly set configs that the core understands, with Kafka's key names and value formats.

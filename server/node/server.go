@@ -177,10 +177,12 @@ func (s *Server) listen() error {
 		}
 		s.listeners = append(s.listeners, l)
 	}
-	if own, ok := s.config.LocalVoter(); ok {
-		l, err := net.Listen("tcp", own.Address)
+	if len(s.config.Quorum) > 0 {
+		at, _ := s.config.PeerAddresses()
+		l, err := net.Listen("tcp", at.String())
 		if err != nil {
-			return fmt.Errorf("listen on the inter-broker address from %s: %w", config.Quorum, err)
+			return fmt.Errorf("inter-broker listener: %w. To use another address, add %s://HOST:PORT to %s",
+				err, event.PeerListener, config.Listeners)
 		}
 		s.peerListener = l
 	}

@@ -55,4 +55,10 @@ func drawCluster(h *Header, p *Profile, s *Seq) {
 	if !s.OneIn(3) { // inter-broker traffic keeps the smallest journals permanently full
 		h.Store.ChunkSize, h.Store.MaxChunks = 256<<10, 6
 	}
+	switch {
+	case h.Nodes > 3 && s.OneIn(2):
+		h.Voters = 3
+	case !p.BadDisk && s.OneIn(6): // with VoterChanges, the quorum grows from a single voter
+		h.Voters = 1
+	}
 }

@@ -51,7 +51,8 @@ type Header struct {
 	// RetentionCheckMs is log.retention.check.interval.ms. Zero disables retention.
 	RetentionCheckMs int64 `json:"retention_check_ms,omitempty"`
 
-	Nodes  int `json:"nodes,omitempty"`  // brokers, all of them quorum voters; 0 means 1
+	Nodes  int `json:"nodes,omitempty"`  // brokers; 0 means 1
+	Voters int `json:"voters,omitempty"` // how many of them are configured as voters; 0 means all
 	Racks  int `json:"racks,omitempty"`  // racks, assigned round-robin; 0 for none
 	Shards int `json:"shards,omitempty"` // shards (and workers) per broker; 0 means 1
 	// ShardCounts, if set, overrides Shards with a count for each incarnation, repeating cyclically. A broker whose
@@ -62,6 +63,14 @@ type Header struct {
 
 // NodeCount returns the number of brokers.
 func (h *Header) NodeCount() int { return max(1, h.Nodes) }
+
+// VoterCount returns the number of configured voters, which are the brokers with the lowest IDs.
+func (h *Header) VoterCount() int {
+	if h.Voters <= 0 {
+		return h.NodeCount()
+	}
+	return min(h.Voters, h.NodeCount())
+}
 
 // RackOf returns a broker's rack, or "" if there are no racks.
 func (h *Header) RackOf(node int) string {

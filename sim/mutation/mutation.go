@@ -39,6 +39,8 @@ func cannotTrigger(c mutant.ID, p *fault.Plan) bool {
 func profileOf(c mutant.ID) string {
 	between := func(first, last mutant.ID) bool { return c >= first && c <= last }
 	switch {
+	case c == mutant.VoterAddressesOnly:
+		return "replicas"
 	case between(mutant.StaleController, mutant.ServeBehind),
 		between(mutant.RaftVoteEarly, mutant.RaftSnapshotOffByOne):
 		return "quorum"

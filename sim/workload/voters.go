@@ -1,8 +1,6 @@
 package workload
 
 import (
-	"fmt"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -34,9 +32,6 @@ func (a *admin) toggleVoter(c *Client, m Moment, node int32) {
 				add := kmsg.NewPtrAddRaftVoterRequest()
 				add.TimeoutMillis, add.VoterID, add.VoterDirectoryID = int32(c.spec.Timeout/event.Millisecond), node,
 					o.ReplicaDirectoryID
-				add.Listeners = []kmsg.AddRaftVoterRequestListener{{
-					Name: "CONTROLLER", Host: fmt.Sprintf("node-%d", node), Port: 9093,
-				}}
 				a.sendRequest(c, m, add, func(Moment, kmsg.Response) {})
 				return
 			}

@@ -13,11 +13,17 @@ import (
 // wipe gives the node an empty disk, unless the cluster cannot be expected to survive that.
 func (n *node) wipe() {
 	w := n.w
-	lost := 1
+	lost, lostVoters, voters := 0, 0, w.plan.Header.VoterCount()
 	for _, other := range w.nodes {
-		if other.wiped && other != n {
+		if other.wiped || other == n {
 			lost++
+			if other.id < voters {
+				lostVoters++
+			}
 		}
+	}
+	if lostVoters > (voters-1)/2 {
+		return
 	}
 	if lost > (len(w.nodes)-1)/2 || w.plan.Header.VoterChanges { // a minority of nodes may be a majority of voters
 		return

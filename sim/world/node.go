@@ -134,7 +134,7 @@ func (n *node) config(seed uint64, background bool) broker.Config {
 	c.Node, c.Rack = event.NodeID(n.id), n.w.plan.Header.RackOf(n.id)
 	c.Endpoints = []event.Endpoint{{Name: "PLAINTEXT", Host: fmt.Sprintf("node-%d", n.id), Port: 9092}}
 	if n.w.quorum != nil {
-		c.Quorum, c.Address = n.w.quorum, n.w.quorum[n.id].Address
+		c.Quorum, c.Address = n.w.quorum, n.peerAddress()
 	}
 	if ms := n.w.plan.Header.RetentionCheckMs; ms > 0 && background {
 		c.Configs = append(c.Configs, event.ConfigEntry{Key: retentionCheckKey, Value: strconv.FormatInt(ms, 10)})

@@ -24,9 +24,9 @@ func (w *World) createNodes() {
 	if len(w.nodes) == 1 {
 		return
 	}
-	for id := range w.nodes {
+	for id, n := range w.nodes[:h.VoterCount()] {
 		w.quorum = append(w.quorum, event.Voter{
-			VoterID: event.VoterID{Node: event.NodeID(id)}, Address: fmt.Sprintf("node-%d:9093", id),
+			VoterID: event.VoterID{Node: event.NodeID(id)}, Address: n.peerAddress(),
 		})
 	}
 	w.peerNet = w.net
@@ -36,12 +36,21 @@ func (w *World) createNodes() {
 
 // nodeAt returns the node with the given inter-broker address, or nil.
 func (w *World) nodeAt(address string) *node {
-	for id := range w.quorum {
-		if w.quorum[id].Address == address {
-			return w.nodes[id]
+	for _, n := range w.nodes {
+		if n.peerAddress() == address {
+			return n
 		}
 	}
 	return nil
+}
+
+// peerAddress returns the node's inter-broker address. Brokers are configured with only the initial voters'
+// addresses and must learn the others. A node that never votes gets a new address at every start.
+func (n *node) peerAddress() string {
+	if h := &n.w.plan.Header; n.id >= h.VoterCount() && !h.VoterChanges {
+		return fmt.Sprintf("node-%d.%d:9093", n.id, n.incarnation)
+	}
+	return fmt.Sprintf("node-%d:9093", n.id)
 }
 
 // Image returns the metadata image that a node has applied, or nil if it has none.

@@ -1,0 +1,48 @@
+package metalog
+
+import (
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/raft"
+)
+
+// addedAndRemoved returns a member that is not a bootstrap voter and has fetched, in one response, its addition at
+// offset 0 and its removal at offset 1.
+func addedAndRemoved(t *testing.T, highWatermark int64) *member {
+	m := newMember(t)
+	m.bootstrap = []event.Voter{voter(2), voter(3)}
+	m.openLog()
+	m.receiveRequest(packet(2, 0, event.BeginQuorumEpoch{LeaderEpoch: 3}))
+	m.receiveResponse(packet(2, 0, event.QuorumFetchReply{
+		RequestEpoch: 3, LastFetchedEpoch: -1, HighWatermark: highWatermark, Leader: event.Leader{Node: 2, Epoch: 3},
+		Records: [][]byte{
+			votersBatch(0, 3, 0, votersRecord{voters: []event.Voter{voter(1), voter(2), voter(3)}}),
+			votersBatch(1, 3, 0, votersRecord{voters: m.bootstrap}),
+		},
+	}))
+	return m
+}
+
+func TestLog_ElectableUntilRemovalCommits(t *testing.T) {
+	for _, hw := range []int64{1, 2} {
+		m := addedAndRemoved(t, hw)
+		for _, after := range []string{"the fetch", "a restart"} {
+			if role := m.log.raft.Role(); (role == raft.Observer) != (hw == 2) {
+				t.Errorf("high watermark %d, after %s: unexpected role %v", hw, after, role)
+			}
+			m.openLog()
+		}
+	}
+}
+
+func TestLog_SnapshotReleasesOldVoterSets(t *testing.T) {
+	m := addedAndRemoved(t, 2)
+	m.do(func(out *event.Buf) {
+		m.log.BeginSnapshot(event.SnapshotID{End: 2, Epoch: 3}, out)
+		m.log.EndSnapshot(out)
+	})
+	if sets := m.log.part.Derived().(*controlState).sets; len(sets) != 1 {
+		t.Errorf("got %d voter sets, want only the latest", len(sets))
+	}
+}

@@ -1,0 +1,79 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
+// debuggingReplicaID makes ListOffsets query the local replica, whether or not it is the leader.
+const debuggingReplicaID = -2
+
+// probeBrokers asks every unfenced broker, at its advertised address, whether the partitions that it leads accept
+// writes. The metadata shows neither a wrong address nor a full or failed disk.
+func (c *Cluster) probeBrokers(ctx context.Context, cl *kgo.Client, topics []Topic) {
+	ctx, cancel := context.WithTimeout(ctx, replicaLogTimeout)
+	defer cancel()
+	unwritable := make([][]string, len(c.Brokers))
+	var probes sync.WaitGroup
+	for i := range c.Brokers {
+		b := &c.Brokers[i]
+		if b.Fenced {
+			continue
+		}
+		probes.Go(func() {
+			resp, err := probeRequest(b.Node, topics).RequestWith(ctx, cl.Broker(int(b.Node)))
+			if err != nil {
+				b.Error = err.Error()
+				return
+			}
+			unwritable[i] = c.unwritablePartitions(b.Node, resp)
+		})
+	}
+	probes.Wait()
+	c.Unwritable = append(c.Unwritable, slices.Concat(unwritable...)...)
+}
+
+func probeRequest(leader int32, topics []Topic) *kmsg.ListOffsetsRequest {
+	req := kmsg.NewPtrListOffsetsRequest()
+	req.ReplicaID = debuggingReplicaID
+	for _, t := range topics {
+		topic := kmsg.ListOffsetsRequestTopic{Topic: t.Name}
+		for i := range t.Partitions {
+			if p := &t.Partitions[i]; p.Leader == leader {
+				part := kmsg.NewListOffsetsRequestTopicPartition()
+				part.Partition, part.Timestamp = p.Partition, event.TimestampWritable
+				topic.Partitions = append(topic.Partitions, part)
+			}
+		}
+		if len(topic.Partitions) > 0 {
+			req.Topics = append(req.Topics, topic)
+		}
+	}
+	return req
+}
+
+// unwritablePartitions describes the errors in a probe's response that no other finding covers.
+func (c *Cluster) unwritablePartitions(leader int32, resp *kmsg.ListOffsetsResponse) (found []string) {
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			name := fmt.Sprintf("%s-%d", t.Topic, p.Partition)
+			switch code := event.Code(p.ErrorCode); {
+			case code == event.CodeNone:
+			case code == event.CodeUnsupportedVersion: // an older release, during an upgrade
+			case code == event.CodeNotEnoughReplicas && slices.Contains(c.UnderMinISR, name):
+			default:
+				reason := kerr.TypedErrorForCode(p.ErrorCode).Message
+				found = append(found, fmt.Sprintf("%s (%s from broker %d)", name, reason, leader))
+			}
+		}
+	}
+	return found
+}
