@@ -98,7 +98,7 @@ func (r *Raft) requestVotes() {
 			})
 		}
 	}
-	unknown := func(n event.NodeID) bool { return r.voterByNode(n) == nil }
+	unknown := func(n event.NodeID) bool { return n != r.cfg.Self.Node && r.voterByNode(n) == nil }
 	if r.role == Prospective && slices.ContainsFunc(r.cfg.Others, unknown) {
 		r.sendFetch() // all the voters may have been replaced; any response names the leader
 	}
