@@ -42,7 +42,8 @@ func TestLog_SnapshotReleasesOldVoterSets(t *testing.T) {
 		m.log.BeginSnapshot(event.SnapshotID{End: 2, Epoch: 3}, out)
 		m.log.EndSnapshot(out)
 	})
+	m.wait(event.Second)
 	if sets := m.log.part.Derived().(*controlState).sets; len(sets) != 1 {
-		t.Errorf("got %d voter sets, want only the latest", len(sets))
+		t.Errorf("got %d voter sets with snapshot %+v, want only the latest", len(sets), m.log.Base())
 	}
 }
