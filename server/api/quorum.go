@@ -28,7 +28,9 @@ func quorumReply(tags *kmsg.Tags, m event.QuorumMessage) event.Body {
 	if !known || !named {
 		return nil
 	}
-	return &event.Packet{Cluster: cluster, From: sender, Message: m, LeaderAddress: taggedString(tags, tagLeaderAddress)}
+	return &event.Packet{
+		Cluster: cluster, From: sender, Message: m, LeaderAddress: taggedString(tags, tagLeaderAddress),
+	}
 }
 
 // setSenderTags adds the sender, the cluster ID and the leader's address to a response.
