@@ -693,6 +693,17 @@ func TestAdmin_RelaysResponseOrTimesOut(t *testing.T) {
 	}
 }
 
+func TestAdmin_ExpiredRequestChangesNothing(t *testing.T) {
+	s := ready(t)
+	for _, timeout := range []int32{0, -1} {
+		id := s.request(&event.DeleteTopics{TimeoutMs: timeout, Topics: []event.MetadataTopic{{Name: "a"}}})
+		s.expectNoMessages()
+		if r := s.reply[id].(*event.DeleteTopicsReply); r.Topics[0].Code != event.CodeRequestTimedOut {
+			t.Errorf("timeout %d: got %+v, want REQUEST_TIMED_OUT", timeout, r)
+		}
+	}
+}
+
 func TestDescribeConfigs(t *testing.T) {
 	s := ready(t)
 	requestID := s.request(&event.DescribeConfigs{Resources: []event.ConfigResource{
@@ -727,7 +738,9 @@ func TestDescribeClusterAndFindCoordinator(t *testing.T) {
 		live.ClusterID != s.im.ClusterID() || live.Controller != 1 {
 		t.Errorf("%+v, %+v", live, all)
 	}
-	found := s.reply[s.request(&event.FindCoordinator{Keys: []string{"g", "h"}})].(*event.FindCoordinatorReply)
+	id := s.request(&event.FindCoordinator{Keys: []string{"g", "h"}})
+	s.advance(10 * event.Second) // the offsets topic is never created
+	found := s.reply[id].(*event.FindCoordinatorReply)
 	if len(found.Coordinators) != 2 {
 		t.Fatalf("%+v", found)
 	}

@@ -57,8 +57,13 @@ type Config struct {
 	LoggingLevel  string
 	LoggingFormat string
 
+	// Groups holds the values of the group coordinator's keys.
+	Groups map[string]string
+
 	// Set lists the explicitly configured keys, in the order of Keys.
 	Set []string
+	// IgnoredEnv lists the HIGHWATER_ environment variables that resemble no key.
+	IgnoredEnv []string
 }
 
 // IsSet reports whether key was configured explicitly.
