@@ -95,6 +95,7 @@ func (h *harness) round(t *testing.T, n int) {
 	h.must(t, "write the filler topic", h.writeFillerTopic(ctx, topic))
 	h.must(t, "create the filler file", h.disk.Fill(freeBytes))
 	h.must(t, "fill the disk", h.awaitReadyz(ctx, "file system is full"))
+	h.must(t, "wait for cluster status to report it", h.awaitUnwritable(ctx, t))
 	acked := h.ledger.Acked()
 	h.must(t, "read on a full disk", h.read(ctx, topic))
 	if n%3 == 2 {
@@ -153,6 +154,18 @@ func (h *harness) read(ctx context.Context, topic string) error {
 		return fmt.Errorf("no record fetched: %w", fetched.Err())
 	}
 	return nil
+}
+
+// awaitUnwritable waits until "cluster status" reports partitions that reject writes.
+func (h *harness) awaitUnwritable(ctx context.Context, t *testing.T) error {
+	t.Helper()
+	for ; ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
+		r := process.Run(t, timeout, h.binary, "cluster", "status", "-b", h.broker.Address)
+		if r.Code == 10 && strings.Contains(r.Stdout, "KAFKA_STORAGE_ERROR") {
+			return nil
+		}
+	}
+	return ctx.Err()
 }
 
 // awaitReadyz waits until /readyz reports text.
