@@ -27,6 +27,7 @@ type cursor struct {
 	want          int64         // size of the next read
 	singleSegment bool          // stop at the end of the segment
 	diskEnd       int64         // if not 0, bypass the tail and read the file up to here
+	fileBytes     int64         // bytes read from files, without retries
 	tries         int           // failed attempts of the current read
 	yields        bool          // between reads, start the file operations that wait for readers
 	narrow        bool          // a large read failed, so read from one mark to the next
@@ -142,7 +143,17 @@ func (c *cursor) read(f *segmentFile, out *event.Buf) {
 		c.consume(head, f, out)
 		return
 	}
+	if s.isSaturated() {
+		s.awaitSlot(c.run, out)
+		return
+	}
 	out.Hit("store/read-disk")
+	if !c.ignoreMarks {
+		f.cachedIndex.noteRead(c.pos)
+	}
+	if c.tries == 0 {
+		c.fileBytes += disk - c.pos
+	}
 	s.pin(f)
 	low := floorBlock(c.pos)
 	memory := s.cfg.Alloc(int(max(ceilBlock(disk), disk+int64(len(head))) - low))
@@ -204,7 +215,7 @@ func (c *cursor) consume(data []byte, f *segmentFile, out *event.Buf) {
 			return
 		}
 		c.tries, progress = 0, true
-		data = data[len(b):]
+		b, data = data[:len(b)], data[len(b):] // with spare capacity, for appendContiguous
 		if !c.deliver(b) {
 			c.done(c, cursorDone, out)
 			return

@@ -13,6 +13,7 @@ import (
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/server/api"
 	"github.com/highwater-log/highwater/server/config"
 )
 
@@ -34,6 +35,7 @@ const defaultReplicas = 3
 // has been resolved.
 func (s *Server) brokerConfig(shards int) (broker.Config, error) {
 	c := broker.Production(entropy{})
+	c.NewOffsetResolver = api.NewOffsetResolver
 	c.Node, c.Rack = event.NodeID(s.config.NodeID), s.config.Rack
 	at, err := s.advertisedAddress()
 	if err != nil {
@@ -41,8 +43,10 @@ func (s *Server) brokerConfig(shards int) (broker.Config, error) {
 	}
 	c.Endpoints = []event.Endpoint{{Name: "PLAINTEXT", Host: at.Host, Port: uint16(at.Port)}}
 	c.Configs = coreConfigs(&s.config)
-	own, _ := s.config.LocalVoter()
-	c.Quorum, c.Address = s.config.Quorum, own.Address
+	if c.Quorum = s.config.Quorum; len(c.Quorum) > 0 {
+		c.Address = s.advertisedPeerAddress(at.Host)
+		s.log.Info("advertised addresses", "clients", at.String(), "brokers", c.Address)
+	}
 	if len(c.Quorum) >= defaultReplicas {
 		c.Replicas = defaultReplicas
 	}
@@ -54,7 +58,7 @@ func (s *Server) brokerConfig(shards int) (broker.Config, error) {
 	c.MaxResponseBytes = s.config.ResponseBytes
 	c.Metadata.Alloc = s.buffers.Alloc
 	for i := range c.Shards {
-		c.Shards[i].Alloc = s.buffers.Alloc
+		c.Shards[i].Alloc, c.Shards[i].IndexBytes = s.buffers.Alloc, s.config.IndexCacheBytes
 	}
 	return c, nil
 }
@@ -106,6 +110,19 @@ func (s *Server) advertisedAddress() (config.Address, error) {
 			"name", at.Host, "error", err)
 	}
 	return at, nil
+}
+
+// advertisedPeerAddress returns the inter-broker address to register, given the host that is advertised to clients.
+func (s *Server) advertisedPeerAddress(clientHost string) string {
+	_, at := s.config.PeerAddresses()
+	if at.IsWildcard() {
+		at.Host = clientHost
+	}
+	if at.Port == 0 {
+		_, port := event.HostPort(s.peerListener.Addr().String())
+		at.Port = int32(port)
+	}
+	return at.String()
 }
 
 // coreConfigs returns the explicitly set configs that the core understands, with Kafka's key names and value formats.
