@@ -19,8 +19,9 @@ import (
 // still readable: version 1 segments end after MaxTimestamp, and version 2 after Idle.
 
 const (
-	codecVersion = 4
-	epochSize    = 12
+	codecVersion     = 3
+	compactedVersion = 4
+	epochSize        = 12
 )
 
 // segmentSize returns the encoded size of one segment in bytes.
@@ -31,8 +32,8 @@ var errShort = errors.New("log state: unexpected end of data") //pure:ok sentine
 // AppendTo appends the encoding of l to dst.
 func (l *Log) AppendTo(dst []byte) []byte {
 	version := byte(codecVersion)
-	if l.compaction == (Compaction{}) {
-		version = 3
+	if l.compaction != (Compaction{}) {
+		version = compactedVersion
 	}
 	dst = append(dst, version)
 	dst = appendInts(dst, l.start, l.end, l.generation)
@@ -50,7 +51,7 @@ func (l *Log) AppendTo(dst []byte) []byte {
 		}
 		dst = appendInts(dst, s.Base, s.End, s.Size, s.MaxTimestamp, s.First, idle, int64(s.Sum))
 	}
-	if version > 3 {
+	if version == compactedVersion {
 		dst = l.appendCompaction(dst)
 	}
 	return dst
@@ -61,9 +62,9 @@ func (l *Log) AppendTo(dst []byte) []byte {
 func Decode(settings Settings, p []byte) (l *Log, rest []byte, err error) {
 	d := decoder{p: p}
 	version := d.byte()
-	if d.err == nil && (version < 1 || version > codecVersion) {
+	if d.err == nil && (version < 1 || version > compactedVersion) {
 		return nil, nil, fmt.Errorf("log state: unsupported version %d; this build reads up to %d",
-			version, codecVersion)
+			version, compactedVersion)
 	}
 	l = &Log{settings: settings, start: d.int64(), end: d.int64(), generation: d.int64()}
 	l.flushed = l.end
@@ -89,7 +90,7 @@ func Decode(settings Settings, p []byte) (l *Log, rest []byte, err error) {
 		s.Index.From, s.Index.Sum = s.Size, s.Sum
 		l.segments = append(l.segments, s)
 	}
-	if version > 3 {
+	if version == compactedVersion {
 		l.decodeCompaction(&d)
 	}
 	if d.err != nil {

@@ -28,7 +28,7 @@ func drawCompactionProfile(seed uint64, name string) Profile {
 	for s := NewRand(seed, StreamProfile, 35).Seq(); cluster && !p.Replicated; {
 		p = drawProfile(s.Next(), cluster)
 	}
-	p.Name, p.Compacted = name, true
+	p.Name, p.Weight, p.Compacted = name, 0, true
 	return p
 }
 
