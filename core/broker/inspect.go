@@ -5,7 +5,9 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/metalog"
 	"github.com/highwater-log/highwater/core/shard"
+	"github.com/highwater-log/highwater/core/store"
 )
 
 // Image returns the current immutable metadata image, or nil early in startup. Call it on worker 0's thread.
@@ -50,3 +52,10 @@ func (b *Broker) Replica(tp event.TP) (held shard.ReplicaView, ok bool) {
 	}
 	return held, ok
 }
+
+// Shard returns worker i's shard. Call it on that worker's thread, and do not modify the shard.
+func (b *Broker) Shard(i int) *shard.Shard { return b.workers[i].shard }
+
+// Quorum returns the metadata log, which is nil early in startup, and its store. Call it on worker 0's thread, and do
+// not modify them.
+func (b *Broker) Quorum() (*metalog.Log, *store.Store) { return b.manager.log, b.manager.store }

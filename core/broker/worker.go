@@ -127,6 +127,9 @@ func (w *Worker) step(m event.Machine, out *event.Buf) {
 	default:
 		invariant.Violated("K-5: worker %d has no state machine %s", w.index, m)
 	}
+	if out.Observer != nil {
+		out.Observer.Stepped(ev, out.Effects()[from:])
+	}
 	out.Touch(1)
 	w.queue = out.TakeMessages(from, m, w.local, w.queue)
 	effects := out.Effects()[from:]

@@ -93,6 +93,8 @@ type Buf struct {
 	touched int
 	// Probing enables probe recording. Only the simulator sets it.
 	Probing bool
+	// Observer is nil except in the simulator.
+	Observer Observer
 }
 
 // Reset empties b for the next step.

@@ -68,6 +68,9 @@ func (s *Store) Append(p *Partition, batch record.Batch, out *event.Buf) {
 	if p.log.NeedsRoll(int64(len(batch)), batch.MaxTimestamp()) {
 		s.writer.roll(p, out)
 	}
+	if out.Observer != nil {
+		out.Observer.Appending(p.tp, batch)
+	}
 	size := int64(len(batch))
 	if s.direct.shouldCoalesce(p, size) {
 		s.direct.appendToRun(p, batch, out)

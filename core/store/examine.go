@@ -18,3 +18,9 @@ func Examine(f *Files) Examination {
 	v := validateDir(f.decodeContents(s))
 	return Examination{Refusal: v.refusal, Empty: v.needsFormat, Hard: v.hard}
 }
+
+// DecodeHardState decodes the hard state slot at the start of p.
+func DecodeHardState(p []byte) (HardState, error) {
+	h, _, err := decodeHard(p[:min(len(p), slotSize)])
+	return h, err
+}

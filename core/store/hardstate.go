@@ -146,6 +146,9 @@ func (hs *hardStateWriter) startWrite(out *event.Buf) {
 	hs.disk.writeSlots(file, format.MagicHardState, hs.firstSlot, payload, func(out *event.Buf) {
 		hs.busy = false
 		hs.durable, hs.done = want, requested
+		if out.Observer != nil {
+			out.Observer.Saved(hs.cfg.Machine, want)
+		}
 		hs.journal.RegisterChunks(want.Super.Chunks)
 		for _, then := range waiting {
 			then(out)

@@ -28,6 +28,9 @@ type pendingTrim struct {
 // once the trim is durable. A start that would not advance it is ignored. Trimming the whole log rolls the active
 // segment, so that its file can be removed too. The caller must have checked CanTrim.
 func (s *Store) Trim(p *Partition, start int64, out *event.Buf) {
+	if out.Observer != nil {
+		out.Observer.Trimming(p.tp, start)
+	}
 	if start <= p.stagedStart() {
 		return
 	}

@@ -1,6 +1,7 @@
 package world
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -35,10 +36,11 @@ func (w *World) checkReply(n *node, t event.RequestID, request, reply event.Body
 			continue
 		}
 		bytes := p.Batch[stampedBytes:]
-		if !n.badDiskDamaged() && !w.isDurable(n.disk, bytes) {
+		name, tp := n.resolve(p)
+		if !n.badDiskDamaged() && !n.isDurable(tp, a.BaseOffset, bytes) {
 			w.Fail("O9", fmt.Sprintf("request %s: the batch for %s/%d at offset %d was acknowledged before it was "+
 				"durable, so a power loss could lose it",
-				t, p.Name, p.Partition, a.BaseOffset))
+				t, name, p.Partition, a.BaseOffset))
 		}
 		if req.Acks == -1 && w.plan.Header.Replicated() {
 			w.checkDurableCopies(n, t, p, a.BaseOffset)
@@ -58,28 +60,44 @@ func (w *World) checkDurableCopies(n *node, t event.RequestID, p *event.ProduceP
 	}
 	part := topic.Partition(p.Partition)
 	minCopies := min(w.plan.LowestMinInsync(topic.Name), len(part.Replicas))
-	if copies := w.countDurableCopies(n, part, p.Batch[stampedBytes:], minCopies); copies < minCopies {
+	tp := event.TP{Topic: topic.ID, Partition: p.Partition}
+	holds := func(other *node) bool { return other.isDurable(tp, offset, p.Batch[stampedBytes:]) }
+	if copies := w.countDurableCopies(n, part, holds, minCopies); copies < minCopies {
 		w.Fail("O9", fmt.Sprintf("request %s: the batch for %s/%d at offset %d was acknowledged with acks=all while "+
 			"durable on %d replicas, expected at least %d",
 			t, topic.Name, p.Partition, offset, copies, minCopies))
 	}
 }
 
-// isDurable reports whether d durably holds a batch, or may have held it until it was deleted or corrupted.
-func (w *World) isDurable(d *disk.Disk, bytes []byte) bool {
-	return d.HoldsInPieces(bytes, event.FileSegment) || w.deletesData && d.EverHeld(bytes) || w.anyCorruption()
+// resolve returns the topic name and the partition that p refers to. A deleted topic may be named by its ID.
+func (n *node) resolve(p *event.ProducePartition) (string, event.TP) {
+	im := n.broker.Image()
+	if t := cmp.Or(im.Topic(p.ID), im.TopicNamed(p.Name)); t != nil {
+		return t.Name, event.TP{Topic: t.ID, Partition: p.Partition}
+	}
+	return cmp.Or(p.Name, p.ID.String()), event.TP{Topic: p.ID, Partition: p.Partition}
+}
+
+// isDurable reports whether the node durably holds the batch at an offset of tp, or may have held it until it was
+// deleted or a fault corrupted that very range.
+func (n *node) isDurable(tp event.TP, offset int64, bytes []byte) bool {
+	d := n.ownDisk()
+	return d.HoldsInPieces(bytes, event.FileSegment) || n.w.deletesData && d.EverHeld(bytes) ||
+		slices.ContainsFunc(n.corruptions, func(c corruption) bool {
+			return c.tp == tp && c.affected.overlaps(offsetRange{offset, offset + 1})
+		})
 }
 
 // countDurableCopies counts, up to enough, the disks that hold a batch acknowledged by n. Wiped and bad disks count,
 // since they may have held it.
-func (w *World) countDurableCopies(n *node, p *metadata.Partition, bytes []byte, enough int) int {
+func (w *World) countDurableCopies(n *node, p *metadata.Partition, holds func(*node) bool, enough int) int {
 	copies, replicas := 1, slices.Concat(p.ISR, p.Replicas) // ISR first: most likely to have the batch
 	for i, id := range replicas {
 		if copies >= enough {
 			break
 		}
 		if other := w.nodes[id]; other != n && !slices.Contains(replicas[:i], id) &&
-			(other.wiped || other.badDiskDamaged() || w.isDurable(other.ownDisk(), bytes)) {
+			(other.wiped || other.badDiskDamaged() || holds(other)) {
 			copies++
 		}
 	}

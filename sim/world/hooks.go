@@ -1,10 +1,16 @@
 package world
 
-import "github.com/highwater-log/highwater/core/event"
+import (
+	"cmp"
+
+	"github.com/highwater-log/highwater/core/event"
+)
 
 // Hooks let checkers observe a run. Any hook may be nil. Hooks must not modify or retain their arguments, because
 // events, effects and bodies are reused. A hook fails the run by calling World.Fail.
 type Hooks struct {
+	// Observer sees the inside of the step that OnEvent announced last. Resharding is not observed.
+	Observer event.Observer
 	// OnEvent is called before node applies ev.
 	OnEvent func(w *World, node int, ev *event.Event)
 	// OnEffect is called after node emits e and before e is executed.
@@ -27,4 +33,61 @@ type Hooks struct {
 	OnStopped func(w *World)
 	// OnEnd is called after the final reads, with the complete history, unless the run has already failed.
 	OnEnd func(w *World, r *Result)
+}
+
+// Then returns hooks that call those of h and then those of next. If both have an Observer, it panics.
+func (h Hooks) Then(next Hooks) Hooks {
+	if h.Observer != nil && next.Observer != nil {
+		panic("world: a run has at most one Observer")
+	}
+	return Hooks{
+		Observer:    cmp.Or(h.Observer, next.Observer),
+		OnEvent:     chain3(h.OnEvent, next.OnEvent),
+		OnEffect:    chain3(h.OnEffect, next.OnEffect),
+		OnStepped:   chain2(h.OnStepped, next.OnStepped),
+		OnComplete:  chain3(h.OnComplete, next.OnComplete),
+		OnCrash:     chain3(h.OnCrash, next.OnCrash),
+		OnBoot:      chain2(h.OnBoot, next.OnBoot),
+		OnRecovered: chain2(h.OnRecovered, next.OnRecovered),
+		OnHealed:    chain1(h.OnHealed, next.OnHealed),
+		OnStopped:   chain1(h.OnStopped, next.OnStopped),
+		OnEnd:       chain2(h.OnEnd, next.OnEnd),
+		OnReply:     chain5(h.OnReply, next.OnReply),
+	}
+}
+
+func chain1[A any](f, g func(A)) func(A) {
+	if f == nil {
+		return g
+	} else if g == nil {
+		return f
+	}
+	return func(a A) { f(a); g(a) }
+}
+
+func chain2[A, B any](f, g func(A, B)) func(A, B) {
+	if f == nil {
+		return g
+	} else if g == nil {
+		return f
+	}
+	return func(a A, b B) { f(a, b); g(a, b) }
+}
+
+func chain3[A, B, C any](f, g func(A, B, C)) func(A, B, C) {
+	if f == nil {
+		return g
+	} else if g == nil {
+		return f
+	}
+	return func(a A, b B, c C) { f(a, b, c); g(a, b, c) }
+}
+
+func chain5[A, B, C, D, E any](f, g func(A, B, C, D, E)) func(A, B, C, D, E) {
+	if f == nil {
+		return g
+	} else if g == nil {
+		return f
+	}
+	return func(a A, b B, c C, d D, e E) { f(a, b, c, d, e); g(a, b, c, d, e) }
 }

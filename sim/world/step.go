@@ -25,6 +25,9 @@ func (c *worker) apply(ev *event.Event) bool {
 		w.hooks.OnEvent(w, n.id, ev)
 	}
 	w.buf.Reset()
+	if w.buf.Observer = w.hooks.Observer; n.reshard != nil {
+		w.buf.Observer = nil
+	}
 	c.machine.Step(ev, &w.buf)
 	if ev.Kind == event.KindResponse {
 		poisonPool{}.Give(ev.Data)

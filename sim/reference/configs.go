@@ -1,0 +1,117 @@
+package reference
+
+import (
+	"math"
+	"slices"
+	"strconv"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+)
+
+// brokerKeys maps the topic configs that the model knows to their broker-level defaults.
+var brokerKeys = map[string]string{
+	"max.message.bytes":               "message.max.bytes",
+	"message.timestamp.after.max.ms":  "log.message.timestamp.after.max.ms",
+	"message.timestamp.before.max.ms": "log.message.timestamp.before.max.ms",
+	"message.timestamp.type":          "log.message.timestamp.type",
+	"min.insync.replicas":             "min.insync.replicas",
+	"flush.ms":                        "log.flush.interval.ms",
+	"retention.bytes":                 "log.retention.bytes",
+	"retention.ms":                    "log.retention.ms",
+	"segment.bytes":                   "log.segment.bytes",
+	"segment.ms":                      "log.roll.ms",
+}
+
+func override(im *metadata.Image, kind int8, name, key string) (string, bool) {
+	for _, c := range im.Configs(kind, name) {
+		if c.Key == key {
+			return c.Value, true
+		}
+	}
+	return "", false
+}
+
+// brokerConfig returns the dynamic value of a broker config and its source, which is SourceDefault if there is none.
+func brokerConfig(im *metadata.Image, id event.NodeID, key string) (string, int8) {
+	if v, ok := override(im, event.ResourceBroker, strconv.Itoa(int(id)), key); ok {
+		return v, event.SourceBroker
+	}
+	if v, ok := override(im, event.ResourceBroker, "", key); ok {
+		return v, event.SourceAllBrokers
+	}
+	return "", event.SourceDefault
+}
+
+// topicConfig is brokerConfig for a topic config.
+func topicConfig(im *metadata.Image, id event.NodeID, topic, key string) (string, int8) {
+	if v, ok := override(im, event.ResourceTopic, topic, key); ok {
+		return v, event.SourceTopic
+	}
+	return brokerConfig(im, id, brokerKeys[key])
+}
+
+func configNumber(im *metadata.Image, id event.NodeID, topic, key string, otherwise int64) int64 {
+	v, source := topicConfig(im, id, topic, key)
+	if source == event.SourceDefault {
+		return otherwise
+	}
+	n, _ := strconv.ParseInt(v, 10, 64) // the controller validated it
+	return n
+}
+
+// limitsOf returns l with the limits that the dynamic configs and the defaults determine.
+func (m *Model) limitsOf(im *metadata.Image, topic string, p *metadata.Partition, l event.TopicLimits) event.TopicLimits {
+	const week = 7 * 24 * 3_600_000
+	number := func(key string, otherwise int64) int64 { return configNumber(im, m.node.id, topic, key, otherwise) }
+	// The default sizes depend on the store's settings.
+	l.MaxMessageBytes = int32(number("max.message.bytes", int64(l.MaxMessageBytes)))
+	l.SegmentBytes, l.SegmentMs = number("segment.bytes", l.SegmentBytes), number("segment.ms", week)
+	l.RetentionBytes, l.RetentionMs = number("retention.bytes", -1), number("retention.ms", week)
+	l.TimestampBefore = number("message.timestamp.before.max.ms", math.MaxInt64)
+	l.TimestampAfter = number("message.timestamp.after.max.ms", math.MaxInt64)
+	if l.MinInsyncReplicas = int32(number("min.insync.replicas", int64(l.MinInsyncReplicas))); len(p.Adding) > 0 {
+		l.MinInsyncReplicas = min(l.MinInsyncReplicas, int32(len(p.Replicas)-len(p.Adding)))
+	}
+	kind, _ := topicConfig(im, m.node.id, topic, "message.timestamp.type")
+	_, policy := topicConfig(im, m.node.id, topic, "cleanup.policy")
+	l.LogAppendTime, l.Deleted = kind == "LogAppendTime", l.Deleted || policy == event.SourceDefault
+	return l
+}
+
+func (m *Model) checkConfigs(im *metadata.Image, req *event.ConfigResource, got *event.ConfigResourceReply) {
+	want := event.CodeNone
+	switch {
+	case req.Type == event.ResourceTopic && im.TopicNamed(req.Name) == nil:
+		want = missingTopicCode(req.Name)
+	case req.Type == event.ResourceBroker && req.Name != "" && req.Name != strconv.Itoa(int(m.node.id)):
+		want = event.CodeInvalidRequest
+	}
+	if got.Code != want || got.Type != req.Type || got.Name != req.Name {
+		m.failf("O65", "DescribeConfigs of %+v got error %d for %q, expected error %d", *req, got.Code, got.Name, want)
+	}
+	requested := func(key string) bool { return req.All || req.Keys == nil || slices.Contains(req.Keys, key) }
+	for _, set := range im.Configs(req.Type, req.Name) {
+		if want == event.CodeNone && requested(set.Key) &&
+			!slices.ContainsFunc(got.Configs, func(c event.Config) bool { return c.Key == set.Key }) {
+			m.failf("O65", "DescribeConfigs of %+v omits %s", *req, set.Key)
+		}
+	}
+	for i := range got.Configs {
+		c := &got.Configs[i]
+		value, source := brokerConfig(im, m.node.id, c.Key)
+		if req.Type == event.ResourceTopic {
+			value, source = topicConfig(im, m.node.id, req.Name, c.Key)
+		} else if req.Name == "" {
+			value, _ = override(im, event.ResourceBroker, "", c.Key)
+			source = event.SourceAllBrokers
+		}
+		ok := c.Value == value && c.Source == source && len(c.Synonyms) > 0 && c.Synonyms[0].Value == value
+		if source == event.SourceDefault {
+			ok = c.Source >= event.SourceStaticBroker || req.Type == event.ResourceTopic && brokerKeys[c.Key] == ""
+		}
+		if !ok || !requested(c.Key) {
+			m.failf("O65", "DescribeConfigs of %+v got %s=%q from source %d with synonyms %v, expected %q from source %d", *req, c.Key, c.Value, c.Source, c.Synonyms, value, source)
+		}
+	}
+}

@@ -1,0 +1,210 @@
+package reference
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/replica"
+)
+
+// session is the latest fetch session of a connection (KIP-227). Simulated clients send one fetch at a time.
+type session struct {
+	id, epoch int32
+	byID      bool
+	parts     []event.FetchPartition
+	reported  map[target]event.FetchPartitionReply // never iterated
+}
+
+func targetOf(p *event.FetchPartition) target {
+	return target{name: p.Name, id: p.ID, partition: p.Partition}
+}
+
+// partitionsOf returns all partitions that req covers. s may be nil.
+func (s *session) partitionsOf(req *event.Fetch) []event.FetchPartition {
+	parts := slices.Clone(req.Partitions)
+	if s == nil || req.Session.Step != event.SessionNext {
+		return parts
+	}
+	for _, old := range s.parts {
+		changed := slices.ContainsFunc(parts, func(p event.FetchPartition) bool { return targetOf(&p) == targetOf(&old) })
+		if !changed && !slices.ContainsFunc(req.Forgotten, func(f event.FetchForgotten) bool {
+			return f.Name == old.Name && f.ID == old.ID && slices.Contains(f.Partitions, old.Partition)
+		}) {
+			parts = append(parts, old)
+		}
+	}
+	return parts
+}
+
+// advanceSession checks the session fields of a response, and returns the session that it belongs to.
+func (m *Model) advanceSession(q *request, req *event.Fetch, reply *event.FetchReply) *session {
+	s, want := m.node.sessions[q.conn], event.CodeNone
+	switch {
+	case req.Session.Step != event.SessionNext:
+		s = &session{id: reply.Session, byID: req.ByID, reported: map[target]event.FetchPartitionReply{}}
+		m.node.sessions[q.conn] = s
+	case s == nil || s.id != req.Session.ID || reply.Code == event.CodeFetchSessionIDNotFound: // or evicted
+		want = event.CodeFetchSessionIDNotFound
+	case s.epoch != req.Session.Epoch:
+		want = event.CodeInvalidFetchSessionEpoch
+	case s.byID != req.ByID:
+		want = event.CodeFetchSessionTopicID
+	}
+	if reply.Code != want || req.Session.Step == event.SessionNone && reply.Session != 0 {
+		m.failf("O62", "Fetch with session %+v got error %d and session %d, expected error %d", req.Session, reply.Code, reply.Session, want)
+	}
+	if want != event.CodeNone || reply.Code != event.CodeNone {
+		return nil
+	}
+	s.parts = q.parts
+	s.epoch++
+	return s
+}
+
+func (m *Model) checkFetch(q *request, req *event.Fetch, reply *event.FetchReply) {
+	s := m.advanceSession(q, req, reply)
+	if s == nil {
+		return
+	}
+	named := reply.Named
+	if named == nil {
+		named = req.Partitions
+	}
+	f := fetchCheck{q: q, req: req, empty: true}
+	for i := range reply.Partitions {
+		got := &reply.Partitions[i]
+		if !slices.Contains(q.parts, named[i]) {
+			m.failf("O62", "Fetch response covers %+v, expected only %+v", named[i], q.parts)
+		}
+		m.checkHint(targetOf(&named[i]), got.Code, got.Leader, reply.Leaders)
+		m.checkFetched(&f, &named[i], got)
+		s.reported[targetOf(&named[i])] = event.FetchPartitionReply{
+			HighWatermark: got.HighWatermark, LastStable: got.LastStable, LogStart: got.LogStart,
+		}
+	}
+	for i := range q.parts {
+		if p := &q.parts[i]; !slices.Contains(named, *p) { // an omitted partition is unchanged
+			m.checkFetched(&f, p, new(s.reported[targetOf(p)]))
+		}
+	}
+	switch {
+	case f.exceptional || len(q.parts) == 0:
+	case f.empty && f.hadData:
+		m.failf("O62", "Fetch of %+v returned nothing, although committed records were available throughout", q.parts)
+	case !m.timedOut(q, req.MaxWaitMs) && f.available < int64(min(req.MinBytes, req.MaxBytes)):
+		m.failf("O62", "Fetch of %+v returned before max_wait_ms with %d bytes available, expected min_bytes=%d", q.parts, f.available, req.MinBytes)
+	}
+}
+
+// fetchCheck accumulates what is known of one Fetch response.
+type fetchCheck struct {
+	q           *request
+	req         *event.Fetch
+	empty       bool  // no records so far
+	hadData     bool  // some partition had records to return all the time
+	exceptional bool  // an error, redirect or divergence ended the wait, or a partition is not modelled
+	available   int64 // upper bound on the bytes that count toward min_bytes
+}
+
+func (m *Model) checkFetched(f *fetchCheck, p *event.FetchPartition, got *event.FetchPartitionReply) {
+	at, ordinary, h := targetOf(p), false, &m.w.Plan().Header
+	at.anyReplica = f.req.Rack != "" && f.req.Rack == h.RackOf(int(m.node.id))
+	states, ok := m.explain(f.q, at, got.Code, func(r *replicaModel, w window) bool {
+		if got.Code == event.CodeNotLeaderOrFollower && w.interrupted() {
+			return true
+		}
+		if !w.any(func(s *state) bool { return s.explainsFetch(p, got, at.anyReplica) }) {
+			return false
+		}
+		if got.Code != event.CodeNone || got.Diverging {
+			return got.Bytes() == 0
+		}
+		if got.HasPreferred {
+			return got.Bytes() == 0 && (at.anyReplica || f.req.Rack != "" && h.RackOf(int(got.Preferred)) == f.req.Rack &&
+				w.any(func(s *state) bool { return slices.Contains(s.isr, got.Preferred) }))
+		}
+		ordinary = !w.interrupted() && w.first().explainsFetch(p, got, at.anyReplica) && (f.req.Rack == "" || at.anyReplica)
+		f.hadData = f.hadData || p.Offset < visibleEnd(w.first())
+		f.available += w.last().readable(p)
+		return got.LastStable == got.HighWatermark && w.spans(got.HighWatermark, visibleEnd) &&
+			w.spans(got.LogStart, logStart) && holdsBatches(r.committed.below(got.HighWatermark), p, got, f.empty)
+	})
+	if !ok {
+		summary := *got
+		summary.Records = nil
+		m.failf("O62", "Fetch of %+v got %d bytes and %+v, but %s", *p, got.Bytes(), summary, states)
+	}
+	f.empty, f.exceptional = f.empty && got.Bytes() == 0, f.exceptional || !ordinary
+}
+
+// visibleEnd returns the high watermark that consumers see.
+func visibleEnd(s *state) int64 {
+	if s.role == replica.Follower {
+		return min(s.hw, s.flushed)
+	}
+	return s.hw
+}
+
+// readable returns the bytes of p that count toward min_bytes.
+func (s *state) readable(p *event.FetchPartition) int64 {
+	size, _ := s.path.below(visibleEnd(s)).from(p.Offset).measure()
+	return min(size, int64(max(p.MaxBytes, 0)))
+}
+
+// explainsFetch reports whether s yields the error and the divergence in got.
+func (s *state) explainsFetch(p *event.FetchPartition, got *event.FetchPartitionReply, near bool) bool {
+	if near && s.role == replica.Follower && (p.CurrentEpoch < 0 || p.CurrentEpoch == s.epoch) {
+		return got.Code == event.CodeNone && (!got.HasPreferred || got.Preferred == s.leader) ||
+			got.Code == event.CodeOffsetNotAvailable && p.Offset > visibleEnd(s) ||
+			got.Code == event.CodeOffsetOutOfRange && p.Offset < s.start && p.Offset >= got.LogStart // deleted mid-read
+	}
+	if code := s.leaderCode(p.CurrentEpoch); code != event.CodeNone {
+		return got.Code == code
+	}
+	epoch, end := s.epochEnd(p.LastFetchedEpoch)
+	switch {
+	case p.Offset < s.start || p.LastFetchedEpoch > s.epoch:
+	case p.LastFetchedEpoch >= 0 && (epoch < p.LastFetchedEpoch || end < p.Offset):
+		return got.Code == event.CodeNone && got.Diverging && got.DivergingEpoch == epoch && got.DivergingEnd == end
+	case p.Offset <= s.end:
+		return got.Code == event.CodeNone && !got.Diverging ||
+			near && got.Code == event.CodeOffsetNotAvailable && p.Offset > s.hw // routed before it became the leader
+	}
+	return got.Code == event.CodeOffsetOutOfRange
+}
+
+// holdsBatches reports whether got holds the next batches of the log, within the partition's limit. Only the first
+// batch of a response may exceed it (KIP-74).
+func holdsBatches(committed path, p *event.FetchPartition, got *event.FetchPartitionReply, first bool) bool {
+	want, n := committed.from(p.Offset), 0
+	for _, piece := range got.Records {
+		for ; len(piece) > 0; n++ {
+			if n == len(want) || !bytes.HasPrefix(piece, want[n].header) || len(piece) < want[n].header.Size() {
+				return false
+			}
+			piece = piece[want[n].header.Size():]
+		}
+	}
+	return got.Bytes() <= int(max(p.MaxBytes, 0)) || first && n == 1
+}
+
+// checkWakeUp checks that a fetch starts reading in the turn in which its data arrives. With several workers, the
+// news takes an unknown time to reach the router.
+func (m *Model) checkWakeUp(q *request) {
+	req, ok := q.body.(*event.Fetch)
+	if !ok || len(m.node.workers) > 1 || m.now == q.watched || req.MinBytes > 1 || req.Rack != "" {
+		return
+	}
+	for i := range q.parts {
+		p := &q.parts[i]
+		r, _ := m.route(m.routerImage(), targetOf(p))
+		if r == nil || !m.modelled(r.partition) {
+			continue
+		}
+		w := window(r.statesSince(q.clock))
+		if !w.interrupted() && w.any(func(s *state) bool { return s.since < m.now && !s.damaged && s.readable(p) > 0 }) {
+			m.failf("O62", "%s: Fetch from offset %d kept waiting although records were available: %s", r, p.Offset, w.last())
+		}
+	}
+}

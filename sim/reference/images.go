@@ -1,0 +1,188 @@
+package reference
+
+import (
+	"cmp"
+	"fmt"
+	"reflect"
+	"slices"
+	"strconv"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/replica"
+)
+
+func (m *Model) latestImage() *metadata.Image { return m.images[len(m.images)-1] }
+
+// observeImage checks the image that the current node has applied, if it is new.
+func (m *Model) observeImage() {
+	im := m.broker().Image()
+	if im == m.node.image || im == nil || im.Offset() < 0 {
+		return
+	}
+	m.node.image = im
+	at, known := slices.BinarySearchFunc(m.images, im.Offset(), func(o *metadata.Image, offset int64) int {
+		return cmp.Compare(o.Offset(), offset)
+	})
+	if !known {
+		m.images = slices.Insert(m.images, at, im)
+	}
+	switch {
+	case m.w.Damage().MayHalt():
+	case known:
+		if d := diffImages(m.images[at], im); d != "" {
+			m.failf("O67", "metadata at offset %d differs from an earlier copy: %s", im.Offset(), d)
+		}
+	case at > 0 && at == len(m.images)-1:
+		m.checkImageChange(m.images[at-1], im)
+	}
+}
+
+// diffImages describes a difference between two images without using their codec, or returns "".
+func diffImages(a, b *metadata.Image) string {
+	sameConfigs := func(kind int8, name string) bool { return slices.Equal(a.Configs(kind, name), b.Configs(kind, name)) }
+	if a.TopicCount() != b.TopicCount() || a.BrokerCount() != b.BrokerCount() ||
+		a.NextProducerID() != b.NextProducerID() || !sameConfigs(event.ResourceBroker, "") ||
+		a.FeatureLevel(metadata.VersionFeature) != b.FeatureLevel(metadata.VersionFeature) {
+		return "topic count, broker count, next producer ID, default configs or feature level"
+	}
+	for x := range a.Brokers() {
+		if y := b.Broker(x.Node); !reflect.DeepEqual(x, y) || !sameConfigs(event.ResourceBroker, strconv.Itoa(int(x.Node))) {
+			return fmt.Sprintf("broker %+v or its configs, expected %+v", y, x)
+		}
+	}
+	for t := range a.Topics() {
+		o := b.TopicNamed(t.Name)
+		if o == nil || o.ID != t.ID || o.Count() != t.Count() || !sameConfigs(event.ResourceTopic, t.Name) {
+			return "ID, partition count or configs of topic " + t.Name
+		}
+		for p := range t.Partitions() {
+			if q := o.Partition(p.Number); !samePartition(p, q) {
+				return fmt.Sprintf("topic %s has %+v, expected %+v", t.Name, q, p)
+			}
+		}
+	}
+	return ""
+}
+
+func samePartition(p, q *metadata.Partition) bool {
+	return p.Leader == q.Leader && p.LeaderEpoch == q.LeaderEpoch && p.LeaderBrokerEpoch == q.LeaderBrokerEpoch &&
+		p.PartitionEpoch == q.PartitionEpoch && p.Recovering == q.Recovering && slices.Equal(p.Replicas, q.Replicas) &&
+		slices.Equal(p.ISR, q.ISR) && slices.Equal(p.ELR, q.ELR) && slices.Equal(p.LastELR, q.LastELR) &&
+		slices.Equal(p.Adding, q.Adding) && slices.Equal(p.Removing, q.Removing) &&
+		slices.Equal(p.Directories, q.Directories)
+}
+
+func (m *Model) checkImageChange(before, im *metadata.Image) {
+	if im.NextProducerID() < before.NextProducerID() {
+		m.failf("O67", "next producer ID fell from %d to %d", before.NextProducerID(), im.NextProducerID())
+	}
+	for t := range before.Topics() {
+		if im.TopicNamed(t.Name) == nil && len(im.Configs(event.ResourceTopic, t.Name)) > 0 {
+			m.failf("O67", "deleted topic %s still has configs", t.Name)
+		}
+	}
+	for t := range im.Topics() {
+		if !m.creatable[t.Name] && !metadata.InternalTopic(t.Name) {
+			m.failf("O65", "topic %s exists, but no request could create it", t.Name)
+		}
+		minISR := int(configNumber(im, m.node.id, t.Name, "min.insync.replicas", 1))
+		for p := range t.Partitions() {
+			part := m.partition(event.TP{Topic: t.ID, Partition: p.Number}, t.Name)
+			_, old := before.Partition(part.tp)
+			need := min(minISR, len(p.Replicas)-len(p.Adding))
+			rule := brokenRule(im, p, need)
+			if rule == "" && old != nil && !samePartition(old, p) {
+				rule = m.brokenTransition(im, part, old, p, need)
+				for _, id := range old.Replicas {
+					part.replicas[id].removed = part.replicas[id].removed || !slices.Contains(p.Replicas, id)
+				}
+				if m.modelled(part) {
+					m.checkElectable(part, nil)
+				}
+			}
+			if rule != "" {
+				m.failf("O67", "%s at metadata offset %d: %s: it changed from %+v to %+v", part, im.Offset(), rule, old, p)
+			}
+		}
+	}
+}
+
+func isFenced(im *metadata.Image, id event.NodeID) bool {
+	return im.Broker(id) == nil || im.Broker(id).Fenced
+}
+
+func isElectable(p *metadata.Partition, id event.NodeID) bool {
+	return slices.Contains(p.ISR, id) || slices.Contains(p.ELR, id)
+}
+
+// brokenRule names a rule that the state of p violates, or returns "". Simulated clusters are small enough for each
+// controller decision to fit in one batch.
+func brokenRule(im *metadata.Image, p *metadata.Partition, minISR int) string {
+	electable := 0
+	for _, id := range p.Replicas {
+		if !isElectable(p, id) {
+			continue
+		}
+		electable++
+		switch fenced := isFenced(im, id); {
+		case fenced && (id == p.Leader || len(p.ISR) > 1 && slices.Contains(p.ISR, id)):
+			return "a fenced broker leads or stays in the ISR"
+		case !fenced && !im.Broker(id).InControlledShutdown && p.Leader == metadata.NoLeader:
+			return "there is no leader although an ISR or ELR member is active"
+		case id == p.Leader && p.LeaderBrokerEpoch != im.Broker(id).Epoch:
+			return "the leader epoch belongs to an earlier incarnation"
+		}
+	}
+	switch {
+	case electable != len(p.ISR)+len(p.ELR):
+		return "ISR and ELR are not disjoint sets of replicas"
+	case p.Leader != metadata.NoLeader && !slices.Contains(p.ISR, p.Leader):
+		return "the leader is not in the ISR"
+	case len(p.ELR) > 0 && len(p.ISR) >= minISR:
+		return "the ELR is not empty although the ISR can commit"
+	}
+	return ""
+}
+
+// brokenTransition names a rule that the change from old to p violates, or returns "".
+func (m *Model) brokenTransition(im *metadata.Image, part *partition, old, p *metadata.Partition, minISR int) string {
+	switch {
+	case p.PartitionEpoch <= old.PartitionEpoch || p.LeaderEpoch < old.LeaderEpoch:
+		return "an epoch did not advance"
+	case p.LeaderEpoch == old.LeaderEpoch && (p.Leader != old.Leader || len(p.Replicas) < len(old.Replicas)):
+		return "a new leader or a removed replica needs a new leader epoch"
+	case p.PartitionEpoch > old.PartitionEpoch+1 || m.w.UncleanElected(part.tp) || !slices.Equal(p.Replicas, old.Replicas):
+		return ""
+	}
+	for _, id := range p.Replicas {
+		switch was := isElectable(old, id); {
+		case !was && (id == p.Leader || slices.Contains(p.ELR, id)):
+			return "the leader or an ELR member was in neither the ISR nor the ELR"
+		case was && !isElectable(p, id) && len(p.ISR) < minISR && !m.mayHaveLost(id, part.tp) &&
+			(p.LeaderEpoch == old.LeaderEpoch || isFenced(im, id)) && im.Broker(id) != nil && !m.diskFaults:
+			return "a replica with all committed records is missing from the ELR"
+		}
+	}
+	return ""
+}
+
+// checkAssignments checks that a worker's shard has applied the image that its router adopts.
+func (m *Model) checkAssignments(im *metadata.Image) {
+	if im != m.node.image {
+		return // the shard may be further ahead
+	}
+	for _, r := range m.node.workers[m.worker].replicas {
+		s := r.current()
+		if s.role == replica.Offline || s.stopping || r.excluded {
+			continue
+		}
+		_, p := im.Partition(r.tp)
+		if p == nil || !slices.Contains(p.Replicas, m.node.id) || s.leader != p.Leader || s.epoch != p.LeaderEpoch ||
+			s.partitionEpoch != p.PartitionEpoch || !slices.Equal(s.isr, p.ISR) {
+			m.failf("O67", "%s: the shard has %s, but the metadata has %+v", r, s, p)
+		} else if want := m.limitsOf(im, r.name, p, s.limits); want != s.limits {
+			m.failf("O67", "%s: the shard enforces %+v, but the configs give %+v", r, s.limits, want)
+		}
+	}
+}

@@ -1,0 +1,174 @@
+package reference
+
+import (
+	"bytes"
+	"math"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/replica"
+)
+
+// dedupWindow is how many batches per producer a partition remembers with their offsets.
+const dedupWindow = 5
+
+// stampedBytes is the length of the header prefix that a leader may overwrite.
+const stampedBytes = 43
+
+func sequenceAfter(b record.Batch) int32 { return (b.BaseSequence() + b.Count()) & math.MaxInt32 }
+
+// runOf returns a producer's latest batches with one epoch and consecutive sequence numbers, newest first.
+func (p path) runOf(producerID int64) (run []*batch) {
+	for _, b := range slices.Backward(p) {
+		if b.header.ProducerID() != producerID {
+			continue
+		}
+		if n := len(run); n > 0 && (b.header.ProducerEpoch() != run[0].header.ProducerEpoch() ||
+			sequenceAfter(b.header) != run[n-1].header.BaseSequence()) {
+			break
+		}
+		run = append(run, b)
+	}
+	return run
+}
+
+// remembers reports whether a replica's producer state must include b. One that was rebuilt or copied after b was
+// deleted may lack it.
+func (m *Model) remembers(s *state, b *batch) bool {
+	return b.base >= s.start || len(m.nodes) == 1 && !m.diskFaults
+}
+
+// sequenceVerdict applies the idempotence rules to b. It returns the error, or the original of a duplicate, or
+// neither if b is to be appended. certain is false if the leader may have forgotten a batch that this depends on.
+func (m *Model) sequenceVerdict(s *state, b record.Batch) (code event.Code, original *batch, certain bool) {
+	if b.ProducerID() < 0 {
+		return event.CodeNone, nil, true
+	}
+	run := s.path.runOf(b.ProducerID())
+	if len(run) == 0 {
+		return event.CodeNone, nil, true
+	}
+	last, certain := run[0].header, m.remembers(s, run[0])
+	switch {
+	case b.ProducerEpoch() < last.ProducerEpoch():
+		return event.CodeInvalidProducerEpoch, nil, certain
+	case b.ProducerEpoch() > last.ProducerEpoch() && b.BaseSequence() != 0:
+		return event.CodeOutOfOrderSequence, nil, certain
+	case b.ProducerEpoch() > last.ProducerEpoch() || b.BaseSequence() == sequenceAfter(last):
+		return event.CodeNone, nil, certain
+	}
+	older := int32(0) // records from the start of o to the start of the window
+	for i, o := range run {
+		into := (b.BaseSequence() - o.header.BaseSequence()) & math.MaxInt32
+		if i < dedupWindow {
+			if into == 0 && b.Count() == o.header.Count() {
+				return event.CodeNone, o, m.remembers(s, o)
+			}
+		} else if older += o.header.Count(); into <= older-b.Count() {
+			return event.CodeDuplicateSequence, nil, m.remembers(s, o)
+		}
+	}
+	return event.CodeOutOfOrderSequence, nil, certain
+}
+
+// limitCode returns the error for a batch that the topic's limits reject at the given wall time.
+func limitCode(l *event.TopicLimits, size int, timestamps []int64, wall int64) event.Code {
+	switch {
+	case size > int(l.MaxMessageBytes):
+		return event.CodeMessageTooLarge
+	case int64(size) > l.SegmentBytes:
+		return event.CodeRecordListTooLarge
+	case !l.LogAppendTime && slices.ContainsFunc(timestamps, func(t int64) bool {
+		return t != -1 && (wall-t > l.TimestampBefore || t-wall > l.TimestampAfter)
+	}):
+		return event.CodeInvalidTimestamp
+	}
+	return event.CodeNone
+}
+
+// checkAppend checks a batch that a leader is about to append.
+func (m *Model) checkAppend(r *replicaModel, b *batch) {
+	s, h := r.current(), b.header
+	if code := limitCode(&s.limits, h.Size(), b.timestamps, m.wall); code != event.CodeNone {
+		m.failf("O61", "%s: leader appends %d bytes with timestamps %v at time %d, expected error %d under %+v", r, h.Size(), b.timestamps, m.wall, code, s.limits)
+	}
+	if h.LogAppendTime() != s.limits.LogAppendTime || h.LogAppendTime() && h.MaxTimestamp() != m.wall ||
+		h.MaxTimestamp() != slices.Max(b.timestamps) {
+		m.failf("O61", "%s: batch at offset %d has max timestamp %d (LogAppendTime=%t), but its records have %v at time %d under %+v", r, b.base, h.MaxTimestamp(), h.LogAppendTime(), b.timestamps, m.wall, s.limits)
+	}
+	if code, original, certain := m.sequenceVerdict(s, h); certain && (code != event.CodeNone || original != nil) {
+		m.failf("O61", "%s: leader appends sequence %d of producer %d epoch %d, expected error %d (duplicate: %t): %s", r, h.BaseSequence(), h.ProducerID(), h.ProducerEpoch(), code, original != nil, s)
+	}
+}
+
+func (m *Model) checkProduce(q *request, req *event.Produce, reply *event.ProduceReply) {
+	for i := range req.Partitions {
+		p, got := &req.Partitions[i], &reply.Partitions[i]
+		at := target{name: p.Name, id: p.ID, partition: p.Partition}
+		if p.Rejected != event.CodeNone || req.Acks < -1 || req.Acks > 1 {
+			continue // the client knows what it did wrong, and checks the error
+		}
+		m.checkHint(at, got.Code, got.Leader, reply.Leaders)
+		states, ok := m.explain(q, at, got.Code, func(_ *replicaModel, w window) bool {
+			if got.Code == event.CodeNone {
+				return w.spans(got.LogStart, logStart) && isAcknowledged(w, req.Acks, p.Batch, got)
+			}
+			return got.BaseOffset == -1 && w.any(func(s *state) bool { return m.mayReject(q, w, s, p.Batch, got.Code) })
+		})
+		if b := record.Batch(p.Batch); !ok {
+			m.failf("O61", "Produce with acks=%d of %d bytes (producer %d, epoch %d, sequence %d) got %+v, but %s", req.Acks, len(b), b.ProducerID(), b.ProducerEpoch(), b.BaseSequence(), *got, states)
+		}
+	}
+}
+
+// isAcknowledged reports whether a leader had b at the acknowledged offset, as safely as acks requires.
+func isAcknowledged(w window, acks int16, b record.Batch, got *event.ProducePartitionReply) bool {
+	admitted := acks != -1 || w.any(func(s *state) bool { return len(s.isr) >= s.minISR })
+	return admitted && w.any(func(s *state) bool {
+		rest := s.path.from(got.BaseOffset)
+		if s.role != replica.Leader || len(rest) == 0 {
+			return false
+		}
+		stored, appendTime := rest[0], int64(-1)
+		if stored.header.LogAppendTime() {
+			appendTime = stored.header.MaxTimestamp()
+		}
+		return stored.base == got.BaseOffset && bytes.HasPrefix(b[stampedBytes:], stored.header[stampedBytes:]) &&
+			(got.LogAppendTime == appendTime || b.LeaderEpoch() < 0 && got.LogAppendTime == -1) &&
+			(acks == 0 || stored.next <= s.flushed) && (acks != -1 || stored.next <= s.hw)
+	})
+}
+
+// mayReject reports whether state s justifies an error for b.
+func (m *Model) mayReject(q *request, w window, s *state, b record.Batch, code event.Code) bool {
+	req := q.body.(*event.Produce)
+	switch code {
+	case event.CodeNotLeaderOrFollower:
+		return s.role != replica.Leader || s.stopping || s.epoch != w.first().epoch
+	case event.CodeRequestTimedOut:
+		return m.timedOut(q, req.TimeoutMs)
+	case event.CodeNotEnoughReplicas, event.CodeNotEnoughReplicasAfter:
+		return req.Acks == -1 && len(s.isr) < s.minISR
+	case event.CodeMessageTooLarge, event.CodeRecordListTooLarge, event.CodeInvalidTimestamp:
+		timestamps := m.timestampsOf(b)
+		return s.log != nil && (code == event.CodeInvalidTimestamp && m.clockFaults ||
+			code == limitCode(&s.limits, len(b), timestamps, q.wall) ||
+			code == limitCode(&s.limits, len(b), timestamps, m.wall))
+	case event.CodeOutOfOrderSequence, event.CodeInvalidProducerEpoch, event.CodeDuplicateSequence:
+		want, _, certain := m.sequenceVerdict(s, b)
+		return code == want || !certain
+	}
+	return false
+}
+
+func (m *Model) checkProducerID(got *event.InitProducerIDReply) {
+	if got.Code != event.CodeNone || m.w.Damage().MayHalt() {
+		return
+	}
+	if limit := m.latestImage().NextProducerID(); got.ProducerID < 0 || got.ProducerID >= limit ||
+		got.ProducerEpoch != 0 || m.producerIDs[got.ProducerID] {
+		m.failf("O61", "InitProducerId returned %+v, expected epoch 0 and an unused ID below %d", *got, limit)
+	}
+	m.producerIDs[got.ProducerID] = true
+}

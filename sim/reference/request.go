@@ -1,0 +1,220 @@
+package reference
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/replica"
+)
+
+// request is a client request that awaits its response.
+type request struct {
+	body    event.Body
+	conn    event.ConnID
+	clock   uint64
+	arrived event.Time
+	wall    int64
+	image   int                    // index of the router's image on arrival
+	latest  int                    // index of the latest committed image on arrival
+	watched event.Time             // when a fetch reached the shards
+	parts   []event.FetchPartition // of a fetch, including those in its session
+}
+
+func (m *Model) routerStepped(ev *event.Event, effects []event.Effect) {
+	n, w := m.node, &m.node.workers[m.worker]
+	if update, ok := ev.Body.(*event.ImageUpdate); ok {
+		w.images = append(w.images, update.Image.(*metadata.Image))
+		m.checkAssignments(w.images[len(w.images)-1])
+	}
+	if ev.Kind == event.KindRequest {
+		q := &request{
+			body: ev.Body, conn: ev.RequestID.Conn, clock: m.clock, arrived: m.now, wall: m.wall,
+			image: len(w.images) - 1, latest: max(0, len(m.images)-1),
+		}
+		n.requests[ev.RequestID] = q
+		m.noteCreations(ev.Body)
+		if f, ok := ev.Body.(*event.Fetch); ok {
+			q.parts = n.sessions[q.conn].partitionsOf(f)
+		}
+	}
+	for i := range effects {
+		e := &effects[i]
+		q := n.requests[e.RequestID]
+		if q == nil {
+			continue
+		}
+		switch e.Body.(type) {
+		case *event.ShardWatch:
+			q.watched = m.now
+		case *event.ShardRead:
+			m.checkWakeUp(q)
+		case *event.ShardDeleteRecords:
+			m.noteDeletions(q.body.(*event.DeleteRecords))
+		}
+		if e.Op == event.OpReply {
+			delete(n.requests, e.RequestID)
+			m.checkResponse(q, e.Body)
+		}
+	}
+}
+
+func (m *Model) checkResponse(q *request, reply event.Body) {
+	switch req := q.body.(type) {
+	case *event.Produce:
+		m.checkProduce(q, req, reply.(*event.ProduceReply))
+	case *event.InitProducerID:
+		m.checkProducerID(reply.(*event.InitProducerIDReply))
+	case *event.Fetch:
+		m.checkFetch(q, req, reply.(*event.FetchReply))
+	case *event.ListOffsets:
+		m.checkListOffsets(q, req, reply.(*event.ListOffsetsReply))
+	case *event.OffsetForLeaderEpoch:
+		m.checkEpochEnds(q, req, reply.(*event.OffsetForLeaderEpochReply))
+	case *event.DeleteRecords:
+		m.checkDeleteRecords(q, req, reply.(*event.DeleteRecordsReply))
+	default:
+		if m.routerImage() != nil && !m.w.Damage().MayHalt() {
+			m.checkDescription(q.body, reply)
+			m.checkAdmin(q, reply)
+		}
+	}
+}
+
+func (m *Model) routerImage() *metadata.Image {
+	images := m.node.workers[m.worker].images
+	return images[len(images)-1]
+}
+
+// target is a partition as a request names it.
+type target struct {
+	name       string
+	id         event.UUID
+	partition  int32
+	anyReplica bool // a follower may serve the request
+}
+
+func findTopic(im *metadata.Image, name string, id event.UUID) (t *metadata.Topic, ifMissing event.Code) {
+	if id.IsZero() {
+		return im.TopicNamed(name), event.CodeUnknownTopicOrPartition
+	}
+	return im.Topic(id), event.CodeUnknownTopicID
+}
+
+// route returns the local replica that serves at according to im, or the error.
+func (m *Model) route(im *metadata.Image, at target) (*replicaModel, event.Code) {
+	if im == nil {
+		return nil, event.CodeNotLeaderOrFollower
+	}
+	t, code := findTopic(im, at.name, at.id)
+	if t == nil {
+		return nil, code
+	}
+	p := t.Partition(at.partition)
+	if p == nil {
+		return nil, event.CodeUnknownTopicOrPartition
+	}
+	r := &m.partition(event.TP{Topic: t.ID, Partition: p.Number}, t.Name).replicas[m.node.id]
+	switch {
+	case p.Leader == m.node.id:
+		return r, event.CodeNone
+	case at.anyReplica && slices.Contains(p.Replicas, m.node.id):
+		if b := im.Broker(m.node.id); b != nil && !b.Fenced {
+			return r, event.CodeNone
+		}
+		return r, event.CodeNotLeaderOrFollower // a fenced follower may serve or refuse
+	}
+	return nil, event.CodeNotLeaderOrFollower
+}
+
+// window is the successive states of a replica while a request was in progress.
+type window []*state
+
+func (w window) first() *state                { return w[0] }
+func (w window) last() *state                 { return w[len(w)-1] }
+func (w window) any(f func(*state) bool) bool { return slices.ContainsFunc(w, f) }
+
+// spans reports whether a field was at most v in some state and at least v in some state. A step can pass through
+// values that the model does not see.
+func (w window) spans(v int64, field func(*state) int64) bool {
+	return w.any(func(s *state) bool { return s.log != nil && field(s) <= v }) &&
+		w.any(func(s *state) bool { return s.log != nil && field(s) >= v })
+}
+
+func logStart(s *state) int64 { return s.start }
+
+// interrupted reports whether a read may have been invalidated, which asks the client to retry.
+func (w window) interrupted() bool {
+	return w.any(func(s *state) bool {
+		f := w.first()
+		return s.log != f.log || s.epoch != f.epoch || s.start != f.start || s.generation != f.generation ||
+			s.activeBase != f.activeBase && f.start == f.end || s.rebuilding || s.stopping
+	})
+}
+
+// explain reports whether routing, a disk fault or valid accounts for the result of one partition. If not, it also
+// describes the replica's states.
+func (m *Model) explain(
+	q *request, at target, code event.Code, valid func(*replicaModel, window) bool,
+) (states string, ok bool) {
+	var tried *replicaModel
+	var routed event.Code
+	for _, im := range m.node.workers[m.worker].images[q.image:] {
+		var r *replicaModel
+		if r, routed = m.route(im, at); routed == code && code != event.CodeNone || metadata.InternalTopic(at.name) {
+			return "", true
+		}
+		if r == nil || r == tried {
+			continue
+		}
+		tried = r
+		w := window(r.statesSince(q.clock))
+		if !m.modelled(r.partition) || code == event.CodeKafkaStorageError && m.diskFaults ||
+			w.any(func(s *state) bool { return s.damaged }) || valid(r, w) {
+			return "", true
+		}
+	}
+	if tried == nil {
+		return fmt.Sprintf("expected error %d", routed), false
+	}
+	w := window(tried.statesSince(q.clock))
+	return fmt.Sprintf("%s went from %s to %s with epochs %v", tried, w.first(), w.last(), w.last().epochs), false
+}
+
+// leaderCode returns the error for a request that needs the leader of epoch current, or of any epoch if it is -1.
+func (s *state) leaderCode(current int32) event.Code {
+	switch {
+	case s.log != nil && current > s.epoch:
+		return event.CodeUnknownLeaderEpoch
+	case s.role != replica.Leader:
+		return event.CodeNotLeaderOrFollower
+	case current >= 0 && current < s.epoch:
+		return event.CodeFencedLeaderEpoch
+	}
+	return event.CodeNone
+}
+
+// checkHint checks that a leader hint names the leader of its epoch and comes with an endpoint (KIP-951).
+func (m *Model) checkHint(at target, code event.Code, hint event.Leader, endpoints []event.Broker) {
+	if !code.WrongLeader() || hint.Node < 0 || m.w.Damage().MayHalt() {
+		return
+	}
+	listed := slices.ContainsFunc(endpoints, func(b event.Broker) bool { return b.Node == hint.Node })
+	if !listed && m.routerImage().Broker(hint.Node) != nil {
+		m.failf("O65", "leader hint %+v for %+v has no endpoint in %v", hint, at, endpoints)
+	}
+	for _, im := range slices.Backward(m.images) {
+		if t, _ := findTopic(im, at.name, at.id); t != nil {
+			if p := t.Partition(at.partition); p != nil && p.Leader == hint.Node && p.LeaderEpoch == hint.Epoch {
+				return
+			}
+		}
+	}
+	m.failf("O65", "leader hint %+v for %+v matches no committed metadata", hint, at)
+}
+
+// timedOut reports whether q has waited for the given number of milliseconds.
+func (m *Model) timedOut(q *request, ms int32) bool {
+	return m.now-q.arrived >= event.Time(ms)*event.Millisecond
+}

@@ -1,0 +1,95 @@
+package reference
+
+import (
+	"fmt"
+	"reflect"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/store"
+)
+
+// storeWrites tracks the control files of one store in one incarnation.
+type storeWrites struct {
+	slots      map[event.IOID]event.File // slot writes in flight
+	syncFs     event.IOID                // the latest file system sync
+	synced     bool                      // it has completed, and no checkpoint has been published since
+	checkpoint event.File                // written since the last publication; zero if none
+	published  event.File
+	saved      store.HardState
+}
+
+func (m *Model) writesOf(owner event.Machine) *storeWrites {
+	s := m.node.stores[owner]
+	if s == nil {
+		s = &storeWrites{slots: map[event.IOID]event.File{}}
+		m.node.stores[owner] = s
+	}
+	return s
+}
+
+// checkWrites checks each write when it is issued: data is synced before a checkpoint, the checkpoint before the
+// identity file names it, and one slot of a file before the other.
+func (m *Model) checkWrites(ev *event.Event, effects []event.Effect) {
+	if ev.Kind == event.KindIODone {
+		s := m.writesOf(ev.To)
+		delete(s.slots, ev.IO)
+		s.synced = s.synced || ev.IO == s.syncFs && ev.Status == event.StatusOK
+	}
+	for i := range effects {
+		switch e := &effects[i]; {
+		case e.Op == event.OpHalt:
+			m.node.stopped = e.Halt == event.HaltClean
+		case e.Op == event.OpSyncFs:
+			m.writesOf(ev.To).syncFs = e.IO
+		case e.Op != event.OpWriteFile:
+		case e.File.Kind == event.FileCheckpoint:
+			s := m.writesOf(ev.To)
+			if s.checkpoint = e.File; s.published != (event.File{}) && (!s.synced || e.File == s.published) {
+				m.failf("O69", "writes %s, which is the current checkpoint or covers unsynced data", e.File.Path())
+			}
+		case e.File.Kind == event.FileHardState || e.File.Kind == event.FileSidecar:
+			m.checkSlotWrite(m.writesOf(ev.To), e)
+		}
+	}
+}
+
+func (m *Model) checkSlotWrite(s *storeWrites, e *event.Effect) {
+	for _, other := range s.slots {
+		if other == e.File {
+			m.failf("O69", "writes both slots of %s at once, so a crash could tear both", e.File.Path())
+		}
+	}
+	s.slots[e.IO] = e.File
+	if e.File.Kind != event.FileSidecar || s.checkpoint == (event.File{}) {
+		return
+	}
+	d := m.w.Disk(int(m.node.id))
+	if size, _ := d.Size(s.checkpoint); !m.diskFaults && !d.IsDurable(s.checkpoint, 0, size) {
+		m.failf("O69", "publishes %s before it is durable", s.checkpoint.Path())
+	}
+	s.published, s.checkpoint, s.synced = s.checkpoint, event.File{}, false
+}
+
+// Saved implements event.Observer.
+func (m *Model) Saved(owner event.Machine, state any) {
+	s, want := m.writesOf(owner), state.(store.HardState)
+	if old := &s.saved; want.Term < old.Term || want.Generation < old.Generation ||
+		want.Super.Incarnation < old.Super.Incarnation ||
+		want.Term == old.Term && !old.VoteDirectory.IsZero() && want.VoteDirectory != old.VoteDirectory {
+		m.failf("O69", "hard state of %s went back from %+v to %+v", owner, *old, want)
+	}
+	if s.saved = want; m.diskFaults {
+		return
+	}
+	data, exists := m.w.Disk(int(m.node.id)).DurableImage(event.File{Kind: event.FileHardState, Store: owner})
+	if !exists && want.Generation == 0 {
+		return // the store is being formatted
+	}
+	for slot := range 2 {
+		got, err := store.DecodeHardState(data[min(len(data), slot*event.BlockSize):])
+		// Formatting treats nil and empty lists alike.
+		if err != nil || !reflect.DeepEqual(got, want) && fmt.Sprint(got) != fmt.Sprint(want) {
+			m.failf("O69", "hard state slot %d of %s would be recovered as %+v (error: %v), expected %+v", slot, owner, got, err, want)
+		}
+	}
+}
