@@ -2,7 +2,6 @@ package check
 
 import (
 	"math/rand/v2"
-	"strings"
 	"testing"
 
 	"github.com/highwater-log/highwater/linearizability/history"
@@ -109,16 +108,23 @@ func TestCheck(t *testing.T) {
 }
 
 func TestCheck_ReportedLossIsAllowed(t *testing.T) {
-	ops := []*history.Op{produce(0, 0, 1, 1, 2, 0), final(fetch(20, 21, 0, 1, history.NewValue(1, 0))),
-		unknown(produce(1, 0, 1, 3, 0, 0))}
-	lossReported := func(string, int32) (int64, bool) { return 1, true }
-	for _, v := range Check(ops, Options{ReportedLoss: lossReported}).Violations {
-		if strings.HasPrefix(v.Invariant, "O1 ") || v.Invariant == "O24" {
-			t.Errorf("got a violation for a reported loss: %v", v)
-		}
+	ops := []*history.Op{
+		produce(0, 0, 1, 1, 2, 0), produce(0, 1, 1, 3, 4, 1), final(fetch(20, 21, 0, 1, history.NewValue(0, 0))),
 	}
-	if len(Check(ops, Options{}).Violations) == 0 {
-		t.Error("got no violation for an unreported loss")
+	reportedFrom := func(offset int64) Options {
+		return Options{ReportedLoss: func(string, int32) (int64, bool) { return offset, true }}
+	}
+	for _, v := range Check(ops, reportedFrom(1)).Violations {
+		t.Errorf("got a violation for a reported loss: %v", v)
+	}
+	for _, opt := range []Options{{}, reportedFrom(2)} {
+		lost := false
+		for _, v := range Check(ops, opt).Violations {
+			lost = lost || v.Invariant == "O1"
+		}
+		if !lost {
+			t.Error("got no O1 violation for an unreported loss")
+		}
 	}
 }
 

@@ -75,6 +75,7 @@ type resolved struct {
 	values        []history.Value       // the final log
 	ops           []porcupine.Operation // appends by offset, then reads
 	appends       int
+	over          int64 // a time after all operations
 }
 
 type logKey struct {
@@ -126,6 +127,7 @@ func resolve(ops []*history.Op) []*resolved {
 		}
 	}
 	for _, l := range logs {
+		l.over = int64(end) + 2
 		slices.SortStableFunc(l.ops, func(a, b porcupine.Operation) int {
 			return cmp.Or(cmp.Compare(kindOf(a), kindOf(b)),
 				cmp.Compare(a.Output.(output).offset, b.Output.(output).offset))
@@ -223,6 +225,13 @@ func (l *resolved) window(first int, opt Options) Window {
 		return w
 	}
 	w.start = state{tail: l.start}.append(l.values[:w.From-l.start])
+	if w.To <= l.end() { // the final read must find the values in the order of the appends
+		read := w.start.append(l.values[w.From-l.start : w.To-l.start])
+		ops = append(ops, porcupine.Operation{
+			Input: input{}, Output: output{offset: read.tail, chain: read.chain, chained: true},
+			Call: l.over, Return: l.over + 1,
+		})
+	}
 	renumber(ops)
 	w.searched = ops
 	switch porcupine.CheckOperationsTimeout(logModel(w.start), ops, opt.Timeout) {

@@ -2,6 +2,7 @@ package model
 
 import (
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/highwater-log/highwater/linearizability/check"
@@ -142,5 +143,14 @@ func TestCheck_StaleEndAfterLeaderChange(t *testing.T) {
 	ops[1].Offset = 0
 	if w := Check(ops, Options{LeaderChanged: true}); w[0].Verdict != Illegal {
 		t.Errorf("two appends at one offset were not detected: %+v", w)
+	}
+}
+
+func TestCheck_FinalReadMustHoldTheAppendedValues(t *testing.T) {
+	ops := randomHistory(rand.New(rand.NewPCG(1, 2)), 20)
+	acked := ops[slices.IndexFunc(ops, (*history.Op).Acked)]
+	ops[len(ops)-1].Records[acked.Offset].Value = history.NewValue(9, 9)
+	if got := Check(ops, Options{}); len(got) != 1 || got[0].Verdict != Illegal {
+		t.Errorf("got %+v, want one illegal window", got)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/sim/workload"
 )
 
 // configChecker checks the partition counts and configs that one node reports, across restarts (O30, O31, O32). It
@@ -32,6 +33,7 @@ type configChecker struct {
 // partitionBounds is the range of partition counts that may be reported for a topic.
 type partitionBounds struct {
 	lower, upper int32
+	deleted      bool                   // the name may now belong to a smaller topic
 	reported     map[event.ConnID]int32 // in this incarnation
 }
 
@@ -74,13 +76,18 @@ func (s *configChecker) onRequest(t event.RequestID, body event.Body) {
 		s.onProduce(t, req)
 	case *event.CreatePartitions:
 		for _, topic := range req.Topics {
-			c := s.topic(topic.Name)
-			c.upper = max(c.upper, topic.Count)
+			if c := s.topic(topic.Name); !req.ValidateOnly {
+				c.upper = max(c.upper, topic.Count)
+			}
+		}
+	case *event.DeleteTopics:
+		for _, topic := range req.Topics {
+			s.topic(topic.Name).deleted = true
 		}
 	case *event.CreateTopics:
 		for _, topic := range req.Topics {
 			c := s.topic(topic.Name)
-			c.upper = max(c.upper, topic.Partitions)
+			c.upper = max(c.upper, topic.Partitions, int32(len(topic.Assignment)))
 		}
 	case *event.AlterConfigs:
 		s.clock++
@@ -123,7 +130,7 @@ func (s *configChecker) addPending(conn event.ConnID, by *request, req *event.Al
 // onRemoteRequest records the possible effects of a request to another node.
 func (s *configChecker) onRemoteRequest(by request, body event.Body) {
 	switch req := body.(type) {
-	case *event.Metadata, *event.CreatePartitions, *event.CreateTopics:
+	case *event.Metadata, *event.CreatePartitions, *event.CreateTopics, *event.DeleteTopics:
 		s.onRequest(event.RequestID{}, body)
 	case *event.AlterConfigs:
 		s.clock++
@@ -207,6 +214,9 @@ func (s *configChecker) onConfigsAltered(requestedAt uint64, req *event.AlterCon
 		if r.Resources[i].Code == event.CodeRequestTimedOut {
 			continue // it may still take effect
 		}
+		if req.Resources[i].Name == workload.ScratchTopic {
+			continue // only O65 models replacements, lists and validation
+		}
 		for _, op := range req.Resources[i].Ops {
 			cfg := s.setting(req.Resources[i].Type, req.Resources[i].Name, op.Key)
 			done := r.Resources[i].Code == event.CodeNone
@@ -233,7 +243,7 @@ func (s *configChecker) onConfigsAltered(requestedAt uint64, req *event.AlterCon
 func (s *configChecker) checkPartitionCounts(conn event.ConnID, r *event.MetadataReply) violation {
 	for i := range r.Topics {
 		t := &r.Topics[i]
-		if t.Code != event.CodeNone {
+		if t.Code != event.CodeNone || t.Internal {
 			continue
 		}
 		if s.batches.names == nil {
@@ -241,7 +251,7 @@ func (s *configChecker) checkPartitionCounts(conn event.ConnID, r *event.Metadat
 		}
 		s.batches.names[t.ID] = t.Name
 		c, n := s.topic(t.Name), int32(len(t.Partitions))
-		if lower := max(c.lower, c.reported[conn]); n < lower || n > c.upper {
+		if lower := max(c.lower, c.reported[conn]); n < lower && !c.deleted || n > c.upper {
 			return violation{"O30", fmt.Sprintf("Metadata reports topic %s with %d partitions, expected at least %d "+
 				"(already reported or acknowledged) and at most %d (requested)", t.Name, n, lower, c.upper)}
 		}

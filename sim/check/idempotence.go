@@ -6,6 +6,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/sim/workload"
 )
 
 // dedupWindow is how many recent batches per producer a broker must remember, with their offsets. It equals the
@@ -29,7 +30,7 @@ type producerKey struct {
 
 // producerState records what a producer sent to one partition.
 type producerState struct {
-	sequences []int32 // sorted base sequences of all batches received; runs are too short to wrap
+	sequences []int32 // sorted base sequences of all batches received, unwrapped
 	acked     []ackedBatch
 }
 
@@ -40,7 +41,7 @@ type ackedBatch struct {
 }
 
 // producerOf returns the producer and batch of p. ok is false if the batch is not idempotent or the protocol layer
-// rejected it.
+// rejected it, and for the explorer's batches, which break the sequence on purpose (see O61).
 func producerOf(p *event.ProducePartition) (key producerKey, b record.Batch, ok bool) {
 	if p.Rejected != event.CodeNone || len(p.Batch) < record.HeaderSize {
 		return key, nil, false
@@ -50,7 +51,8 @@ func producerOf(p *event.ProducePartition) (key producerKey, b record.Batch, ok 
 	if !p.ID.IsZero() {
 		topic = p.ID.String()
 	}
-	return producerKey{b.ProducerID(), b.ProducerEpoch(), topic, p.Partition}, b, b.ProducerID() >= 0
+	return producerKey{b.ProducerID(), b.ProducerEpoch(), topic, p.Partition}, b,
+		b.ProducerID() >= 0 && b.ProducerID() < workload.ScratchProducerID
 }
 
 // onProduce records the sequence numbers in a request.
@@ -68,8 +70,8 @@ func (w *idempotenceChecker) onProduce(req *event.Produce) {
 			s = &producerState{}
 			w.producers[key] = s
 		}
-		if at, found := slices.BinarySearch(s.sequences, b.BaseSequence()); !found {
-			s.sequences = slices.Insert(s.sequences, at, b.BaseSequence())
+		if at, found := slices.BinarySearch(s.sequences, unwrappedSequence(b)); !found {
+			s.sequences = slices.Insert(s.sequences, at, unwrappedSequence(b))
 		}
 	}
 }
@@ -99,7 +101,7 @@ func (w *idempotenceChecker) onReply(req *event.Produce, resp *event.ProduceRepl
 // check checks the response for one batch. If deleted is set, earlier acknowledgements may belong to a deleted topic
 // of the same name, so the offset may change.
 func (s *producerState) check(b record.Batch, resp *event.ProducePartitionReply, deleted bool) violation {
-	this := ackedBatch{b.BaseSequence(), b.Count(), resp.BaseOffset}
+	this := ackedBatch{unwrappedSequence(b), b.Count(), resp.BaseOffset}
 	switch resp.Code {
 	case event.CodeDuplicateSequence:
 		at, _ := slices.BinarySearch(s.sequences, this.sequence)
@@ -130,3 +132,6 @@ func (s *producerState) check(b record.Batch, resp *event.ProducePartitionReply,
 	}
 	return violation{}
 }
+
+// unwrappedSequence returns the base sequence of b, as a negative number if it is close to wrapping.
+func unwrappedSequence(b record.Batch) int32 { return b.BaseSequence() << 1 >> 1 }

@@ -52,7 +52,7 @@ func isEmptyFetch(req *event.Fetch, reply event.Body) bool {
 		return false
 	}
 	for i := range resp.Partitions {
-		if p := &resp.Partitions[i]; p.Code != event.CodeNone || p.Bytes() > 0 || p.HasPreferred {
+		if p := &resp.Partitions[i]; p.Code != event.CodeNone || p.Bytes() > 0 || p.HasPreferred || p.Diverging {
 			return false
 		}
 	}

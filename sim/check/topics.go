@@ -62,7 +62,7 @@ func (t *topicChecker) onReply(
 	switch resp := reply.(type) {
 	case *event.CreateTopicsReply:
 		for i := range resp.Topics {
-			if r := &resp.Topics[i]; r.Code == event.CodeNone {
+			if r := &resp.Topics[i]; r.Code == event.CodeNone && !r.ID.IsZero() { // not only validated
 				for c := range t.workers {
 					t.recordTopic(h, eventNum, c, r.Name, r.ID, int(r.Partitions))
 				}
@@ -111,7 +111,7 @@ func (t *topicChecker) check(
 		key = topicKey{worker: worker, id: id}
 	}
 	reported := t.known[key]
-	if int(partition) >= len(reported) || arrivedAt <= reported[partition] {
+	if partition < 0 || int(partition) >= len(reported) || arrivedAt <= reported[partition] {
 		return violation{}
 	}
 	return violation{"O26", fmt.Sprintf("request received at event %d found no partition %s%s-%d (error code %d), "+

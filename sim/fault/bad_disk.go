@@ -21,7 +21,7 @@ func (h *Header) HasBadDisk(node int) bool { return h.BadDisk != nil && *h.BadDi
 func (g *generator) confineDamage(node int) {
 	for i := range g.faults {
 		switch f := &g.faults[i]; f.Family {
-		case BitFlip, FatalDamage, Truncation, DirectDamage, LiveDamage:
+		case BitFlip, FatalDamage, Truncation, DirectDamage, LiveDamage, JournalDamage:
 			f.On.Node = node
 		}
 	}

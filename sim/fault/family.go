@@ -33,6 +33,8 @@ const (
 	ReplicaDamage   Family = "decay"     // corruption on several replicas, leaving one intact copy
 	LiveDamage      Family = "creep"     // segment damage while the broker runs
 	Boundary        Family = "boundary"  // extreme sizes in the header and operations; adds no faults
+	Churn           Family = "churn"     // quick leader changes that leave divergent logs
+	JournalDamage   Family = "journal"   // damage to frames that recovery must replay
 )
 
 // familySpec describes how to generate a family.
@@ -73,6 +75,8 @@ var families = []familySpec{
 	{Blackout, StreamBlackout, 2600, (*generator).addBlackouts},
 	{ReplicaDamage, StreamReplicaDamage, 2700, (*generator).addReplicaCorruption},
 	{LiveDamage, StreamLiveDamage, 2800, (*generator).addLiveDamage},
+	{Churn, StreamChurn, 3500, (*generator).addChurn},
+	{JournalDamage, StreamJournalDamage, 3600, (*generator).addJournalDamage},
 }
 
 func specOf(f Family) *familySpec {

@@ -68,6 +68,9 @@ func NewHeader(seed uint64, p Profile) Header {
 	if p.Enabled(seed, ReplicaDamage) && p.Replicated {
 		h.Store.ScrubPeriod = event.Second // only the scrubber finds damage in unread data
 	}
+	if p.Enabled(seed, JournalDamage) {
+		h.Store.keepJournal()
+	}
 	if p.Enabled(seed, Boundary) {
 		drawBoundaries(&h, NewRand(seed, StreamBoundary, 0).Seq())
 	}
@@ -113,6 +116,7 @@ const (
 	Producer = "producer"
 	Consumer = "consumer"
 	Admin    = "admin"
+	Explorer = "explorer"
 )
 
 func drawTimeout(s *Seq) event.Time { return event.Time(s.LogBetween(200, 3000)) * event.Millisecond }

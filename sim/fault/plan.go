@@ -116,6 +116,10 @@ type Client struct {
 	Sessions   bool       `json:"sessions,omitempty"`         // use fetch sessions (KIP-227)
 	Rack       string     `json:"rack,omitempty"`             // client.rack, to fetch from followers (KIP-392)
 	Bootstrap  []int      `json:"known,omitempty"`            // bootstrap brokers; empty means broker 0
+
+	AnyVersion    bool  `json:"any_version,omitempty"`    // vary the versions of requests
+	FirstSequence int32 `json:"first_sequence,omitempty"` // first sequence number of a new producer ID
+	EpochStep     int16 `json:"epoch_step,omitempty"`     // bump the producer epoch by this instead of getting a new ID
 }
 
 // DiskTime holds the minimum latencies of disk operations, in nanoseconds. TailRatio scales the extra latency of
@@ -176,6 +180,8 @@ type Op struct {
 	Percent   int        `json:"percent,omitempty"`   // delete-records: target, in percent of the high watermark
 	Extra     int        `json:"wide,omitempty"`      // produce, fetch: how many following partitions to include
 	MaxBytes  int32      `json:"max_bytes,omitempty"` // fetch: response size limit; 0 means 1 MiB
+	// Variant seeds the remaining details of a produce, fetch or explore operation. Zero gives a plain request.
+	Variant uint32 `json:"variant,omitempty"`
 }
 
 // Fault is a fault that is injected at most once.

@@ -32,7 +32,7 @@ var profiles = []Profile{
 	{Name: "disk", Weight: 4, Families: []Chance{
 		{Crash, 7, 8}, {SlowDisk, 1, 4}, {ReadError, 1, 4}, {WriteError, 1, 4}, {SyncError, 1, 4},
 		{RedundantDamage, 1, 4}, {NoSpace, 1, 6},
-		{StaleRestore, 1, 4}, {FatalDamage, 1, 8}, {Net, 1, 4},
+		{StaleRestore, 1, 4}, {FatalDamage, 1, 8}, {Net, 1, 4}, {JournalDamage, 1, 4},
 	}},
 	{
 		Name: "starts", Weight: 3, Families: []Chance{{BootCrash, 7, 8}, {Stop, 7, 8}, {Crash, 1, 2}, {SyncError, 1, 8},
@@ -44,7 +44,7 @@ var profiles = []Profile{
 	{Name: "boundaries", Weight: 1, Families: []Chance{{Boundary, 1, 1}, {Crash, 7, 8}, {Net, 1, 4}}},
 	{
 		Name: "rot", Weight: 1, Families: []Chance{{Crash, 1, 1}, {BitFlip, 1, 2}, {FatalDamage, 3, 4},
-			{Truncation, 1, 2}, {DirectDamage, 1, 2}},
+			{Truncation, 1, 2}, {DirectDamage, 1, 2}, {JournalDamage, 1, 2}},
 	},
 	{Name: "full", Families: []Chance{{NoSpace, 1, 1}, {Crash, 1, 2}}},
 	{Name: "older", Families: []Chance{{StaleRestore, 1, 1}, {Crash, 1, 2}}},
@@ -73,7 +73,7 @@ var profiles = []Profile{
 	{Name: "replicas", Weight: 10, Cluster: true, Replicated: true, Families: []Chance{
 		{Crash, 3, 4}, {Replica, 3, 4}, {Partition, 1, 2}, {Blackout, 1, 2}, {Wipe, 1, 3}, {PeerNet, 1, 3},
 		{Pause, 1, 4}, {SlowDisk, 1, 4},
-		{Stop, 1, 4}, {Leader, 1, 4}, {Net, 1, 8}, {Clock, 1, 8}, {Swap, 1, 8},
+		{Stop, 1, 4}, {Leader, 1, 4}, {Net, 1, 8}, {Clock, 1, 8}, {Swap, 1, 8}, {Churn, 1, 2},
 	}},
 	{Name: "replicas-all", Weight: 10, Cluster: true, Replicated: true, Families: []Chance{
 		{Crash, 3, 4}, {Replica, 1, 2}, {Partition, 1, 2}, {Blackout, 1, 3}, {Wipe, 1, 3}, {PeerNet, 1, 2},
@@ -81,7 +81,7 @@ var profiles = []Profile{
 		{Stop, 1, 4}, {Leader, 1, 4}, {Net, 1, 4}, {Clock, 1, 4}, {Swap, 1, 8}, {VoteCrash, 1, 4}, {BootCrash, 1, 4},
 		{ReadError, 1, 4},
 		{WriteError, 1, 4}, {SyncError, 1, 4}, {RedundantDamage, 1, 4}, {NoSpace, 1, 6}, {Boundary, 1, 8},
-		{ReplicaDamage, 1, 4},
+		{ReplicaDamage, 1, 4}, {Churn, 1, 6},
 	}},
 	{Name: "replicas-rot", Weight: 1, Cluster: true, Replicated: true, Families: []Chance{
 		{Crash, 3, 4}, {Replica, 1, 4}, {Partition, 1, 4}, {SlowDisk, 1, 4}, {ReplicaDamage, 1, 4}, {BitFlip, 1, 3},
@@ -89,7 +89,7 @@ var profiles = []Profile{
 	}},
 	{Name: "replicas-bad-disk", Weight: 3, Cluster: true, Replicated: true, BadDisk: true, Families: []Chance{
 		{Crash, 1, 2}, {Replica, 1, 2}, {Partition, 1, 4}, {Blackout, 1, 4}, {SlowDisk, 1, 4}, {LiveDamage, 1, 2},
-		{BitFlip, 1, 2}, {FatalDamage, 1, 2}, {Truncation, 1, 2}, {DirectDamage, 1, 4},
+		{BitFlip, 1, 2}, {FatalDamage, 1, 2}, {Truncation, 1, 2}, {DirectDamage, 1, 4}, {JournalDamage, 1, 2},
 	}},
 }
 

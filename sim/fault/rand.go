@@ -58,6 +58,9 @@ const (
 	StreamLiveDamage
 	StreamBadDisk
 	StreamAutoCreate // automatic topic creation
+	StreamVariety    // request versions, batch contents and the explorer
+	StreamChurn
+	StreamJournalDamage
 )
 
 // Rand is a counter-based random source: the n-th number is a hash of seed, stream, entity and n. It is stateless, so

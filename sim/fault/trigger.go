@@ -18,6 +18,7 @@ const (
 	AtEvent       Point = "event"     // an event is about to be applied
 	AtDelivered   Point = "delivered" // an event was applied, but its effects have not been executed
 	AtRequest     Point = "request"   // a request was received but not yet applied
+	AtProduce     Point = "produce"   // the same, for Produce requests only
 	AtReply       Point = "reply"     // a response is about to be sent
 	AtReplied     Point = "replied"   // a response was sent
 	AtBoot        Point = "boot"      // a node is booting

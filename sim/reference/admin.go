@@ -8,13 +8,23 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-// noteCreations records the topics that a request may create.
+// noteCreations records the topics and configs that a request may create.
 func (m *Model) noteCreations(body event.Body) {
 	switch req := body.(type) {
 	case *event.CreateTopics:
 		for i := range req.Topics {
 			name := req.Topics[i].Name
 			m.creatable[name] = m.creatable[name] || !req.ValidateOnly
+			for _, c := range req.Topics[i].Configs {
+				m.settable[[2]string{name, c.Key}] = true
+			}
+		}
+	case *event.AlterConfigs:
+		for _, r := range req.Resources {
+			for _, op := range r.Ops {
+				key := [2]string{r.Name, op.Key}
+				m.settable[key] = m.settable[key] || !req.ValidateOnly
+			}
 		}
 	case *event.Metadata:
 		for _, t := range req.Topics {
@@ -28,7 +38,8 @@ func (m *Model) noteCreations(body event.Body) {
 func (m *Model) checkAdmin(q *request, reply event.Body) {
 	expect := func(item, result any, holds func(*metadata.Image) bool) {
 		if !slices.ContainsFunc(m.images[q.latest:], holds) {
-			m.failf("O65", "%T of %+v got %+v, which matches no metadata from offset %d on", q.body, item, result, m.images[q.latest].Offset())
+			m.failf("O65", "%T of %+v got %+v, which matches no metadata from offset %d on",
+				q.body, item, result, m.images[q.latest].Offset())
 		}
 	}
 	switch req := q.body.(type) {
@@ -48,7 +59,9 @@ func (m *Model) checkAdmin(q *request, reply event.Body) {
 	case *event.CreatePartitions:
 		for i, got := range reply.(*event.CreatePartitionsReply).Topics {
 			if got.Code == event.CodeNone {
-				expect(req.Topics[i], got, func(im *metadata.Image) bool { return req.ValidateOnly || isGrown(im, &req.Topics[i]) })
+				expect(req.Topics[i], got, func(im *metadata.Image) bool {
+					return req.ValidateOnly || isGrown(im, &req.Topics[i])
+				})
 			}
 		}
 	case *event.AlterConfigs:
@@ -59,7 +72,9 @@ func (m *Model) checkAdmin(q *request, reply event.Body) {
 		}
 	case *event.AlterPartitionReassignments:
 		for i, got := range reply.(*event.AlterPartitionReassignmentsReply).Partitions {
-			expect(req.Partitions[i], got, func(im *metadata.Image) bool { return isReassigned(im, &req.Partitions[i], got.Code) })
+			expect(req.Partitions[i], got, func(im *metadata.Image) bool {
+				return isReassigned(im, &req.Partitions[i], got.Code)
+			})
 		}
 	case *event.ElectLeaders:
 		for _, got := range reply.(*event.ElectLeadersReply).Partitions {
@@ -137,7 +152,9 @@ func targetReplicas(im *metadata.Image, at event.PartitionNamed) (*metadata.Part
 		return nil, nil
 	}
 	p := t.Partition(at.Partition)
-	return p, slices.DeleteFunc(slices.Clone(p.Replicas), func(id event.NodeID) bool { return slices.Contains(p.Removing, id) })
+	return p, slices.DeleteFunc(slices.Clone(p.Replicas), func(id event.NodeID) bool {
+		return slices.Contains(p.Removing, id)
+	})
 }
 
 func isReassigned(im *metadata.Image, req *event.Reassignment, code event.Code) bool {
@@ -146,7 +163,8 @@ func isReassigned(im *metadata.Image, req *event.Reassignment, code event.Code) 
 	case event.CodeUnknownTopicOrPartition:
 		return p == nil
 	case event.CodeNone, event.CodeNoReassignmentInProgress:
-		return p != nil && (req.Cancel && !p.IsReassigning() || code == event.CodeNone && slices.Equal(replicas, req.Replicas))
+		return p != nil &&
+			(req.Cancel && !p.IsReassigning() || code == event.CodeNone && slices.Equal(replicas, req.Replicas))
 	}
 	return true
 }

@@ -61,7 +61,9 @@ func configNumber(im *metadata.Image, id event.NodeID, topic, key string, otherw
 }
 
 // limitsOf returns l with the limits that the dynamic configs and the defaults determine.
-func (m *Model) limitsOf(im *metadata.Image, topic string, p *metadata.Partition, l event.TopicLimits) event.TopicLimits {
+func (m *Model) limitsOf(
+	im *metadata.Image, topic string, p *metadata.Partition, l event.TopicLimits,
+) event.TopicLimits {
 	const week = 7 * 24 * 3_600_000
 	number := func(key string, otherwise int64) int64 { return configNumber(im, m.node.id, topic, key, otherwise) }
 	// The default sizes depend on the store's settings.
@@ -111,7 +113,9 @@ func (m *Model) checkConfigs(im *metadata.Image, req *event.ConfigResource, got 
 			ok = c.Source >= event.SourceStaticBroker || req.Type == event.ResourceTopic && brokerKeys[c.Key] == ""
 		}
 		if !ok || !requested(c.Key) {
-			m.failf("O65", "DescribeConfigs of %+v got %s=%q from source %d with synonyms %v, expected %q from source %d", *req, c.Key, c.Value, c.Source, c.Synonyms, value, source)
+			m.failf("O65",
+				"DescribeConfigs of %+v got %s=%q from source %d with synonyms %v, expected %q from source %d",
+				*req, c.Key, c.Value, c.Source, c.Synonyms, value, source)
 		}
 	}
 }

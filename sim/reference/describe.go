@@ -33,7 +33,9 @@ func (m *Model) checkDescription(body, reply event.Body) {
 	}
 }
 
-func (m *Model) checkBrokers(im *metadata.Image, cluster string, controller event.NodeID, got []event.Broker, fenced bool) {
+func (m *Model) checkBrokers(
+	im *metadata.Image, cluster string, controller event.NodeID, got []event.Broker, fenced bool,
+) {
 	var want []event.Broker
 	for b := range im.Brokers() {
 		if fenced || !b.Fenced {
@@ -44,7 +46,8 @@ func (m *Model) checkBrokers(im *metadata.Image, cluster string, controller even
 		}
 	}
 	if !slices.Equal(got, want) || cluster != im.ClusterID() || controller != m.node.id {
-		m.failf("O65", "response has cluster %s, controller %d and brokers %v, expected %s, %d and %v", cluster, controller, got, im.ClusterID(), m.node.id, want)
+		m.failf("O65", "response has cluster %s, controller %d and brokers %v, expected %s, %d and %v",
+			cluster, controller, got, im.ClusterID(), m.node.id, want)
 	}
 }
 
@@ -99,7 +102,8 @@ func (m *Model) checkTopic(im *metadata.Image, t *metadata.Topic, from, to int32
 			code = event.CodeLeaderNotAvailable
 		}
 		offline := slices.DeleteFunc(slices.Clone(p.Replicas), func(id event.NodeID) bool { return !isFenced(im, id) })
-		if g.Code != code || g.Partition != p.Number || g.Leader != (event.Leader{Node: p.Leader, Epoch: p.LeaderEpoch}) ||
+		if g.Code != code || g.Partition != p.Number ||
+			g.Leader != (event.Leader{Node: p.Leader, Epoch: p.LeaderEpoch}) ||
 			!slices.Equal(g.Replicas, p.Replicas) || !slices.Equal(g.ISR, p.ISR) || !slices.Equal(g.ELR, p.ELR) ||
 			!slices.Equal(g.LastELR, p.LastELR) || !slices.Equal(g.Offline, offline) || g.Recovering != p.Recovering {
 			m.failf("O65", "partition of %s is described as %+v, expected %+v with %v offline", t.Name, *g, *p, offline)
@@ -107,7 +111,9 @@ func (m *Model) checkTopic(im *metadata.Image, t *metadata.Topic, from, to int32
 	}
 }
 
-func (m *Model) checkPage(im *metadata.Image, req *event.DescribeTopicPartitions, reply *event.DescribeTopicPartitionsReply) {
+func (m *Model) checkPage(
+	im *metadata.Image, req *event.DescribeTopicPartitions, reply *event.DescribeTopicPartitionsReply,
+) {
 	names, left, rest := slices.Clone(req.Names), max(req.Limit, 1), reply.Topics
 	if req.All {
 		for t := range im.Topics() {
@@ -139,7 +145,8 @@ func (m *Model) checkPage(im *metadata.Image, req *event.DescribeTopicPartitions
 		rest = rest[1:]
 	}
 	if len(rest) > 0 || !reflect.DeepEqual(next, reply.Next) {
-		m.failf("O65", "DescribeTopicPartitions of %+v has %d extra topics and cursor %v, expected cursor %v", *req, len(rest), reply.Next, next)
+		m.failf("O65", "DescribeTopicPartitions of %+v has %d extra topics and cursor %v, expected cursor %v",
+			*req, len(rest), reply.Next, next)
 	}
 }
 

@@ -27,7 +27,9 @@ func (s *session) partitionsOf(req *event.Fetch) []event.FetchPartition {
 		return parts
 	}
 	for _, old := range s.parts {
-		changed := slices.ContainsFunc(parts, func(p event.FetchPartition) bool { return targetOf(&p) == targetOf(&old) })
+		changed := slices.ContainsFunc(parts, func(p event.FetchPartition) bool {
+			return targetOf(&p) == targetOf(&old)
+		})
 		if !changed && !slices.ContainsFunc(req.Forgotten, func(f event.FetchForgotten) bool {
 			return f.Name == old.Name && f.ID == old.ID && slices.Contains(f.Partitions, old.Partition)
 		}) {
@@ -52,7 +54,8 @@ func (m *Model) advanceSession(q *request, req *event.Fetch, reply *event.FetchR
 		want = event.CodeFetchSessionTopicID
 	}
 	if reply.Code != want || req.Session.Step == event.SessionNone && reply.Session != 0 {
-		m.failf("O62", "Fetch with session %+v got error %d and session %d, expected error %d", req.Session, reply.Code, reply.Session, want)
+		m.failf("O62", "Fetch with session %+v got error %d and session %d, expected error %d",
+			req.Session, reply.Code, reply.Session, want)
 	}
 	if want != event.CodeNone || reply.Code != event.CodeNone {
 		return nil
@@ -93,7 +96,8 @@ func (m *Model) checkFetch(q *request, req *event.Fetch, reply *event.FetchReply
 	case f.empty && f.hadData:
 		m.failf("O62", "Fetch of %+v returned nothing, although committed records were available throughout", q.parts)
 	case !m.timedOut(q, req.MaxWaitMs) && f.available < int64(min(req.MinBytes, req.MaxBytes)):
-		m.failf("O62", "Fetch of %+v returned before max_wait_ms with %d bytes available, expected min_bytes=%d", q.parts, f.available, req.MinBytes)
+		m.failf("O62", "Fetch of %+v returned before max_wait_ms with %d bytes available, expected min_bytes=%d",
+			q.parts, f.available, req.MinBytes)
 	}
 }
 
@@ -121,10 +125,12 @@ func (m *Model) checkFetched(f *fetchCheck, p *event.FetchPartition, got *event.
 			return got.Bytes() == 0
 		}
 		if got.HasPreferred {
-			return got.Bytes() == 0 && (at.anyReplica || f.req.Rack != "" && h.RackOf(int(got.Preferred)) == f.req.Rack &&
-				w.any(func(s *state) bool { return slices.Contains(s.isr, got.Preferred) }))
+			return got.Bytes() == 0 &&
+				(at.anyReplica || f.req.Rack != "" && h.RackOf(int(got.Preferred)) == f.req.Rack &&
+					w.any(func(s *state) bool { return slices.Contains(s.isr, got.Preferred) }))
 		}
-		ordinary = !w.interrupted() && w.first().explainsFetch(p, got, at.anyReplica) && (f.req.Rack == "" || at.anyReplica)
+		ordinary = !w.interrupted() && w.first().explainsFetch(p, got, at.anyReplica) &&
+			(f.req.Rack == "" || at.anyReplica)
 		f.hadData = f.hadData || p.Offset < visibleEnd(w.first())
 		f.available += w.last().readable(p)
 		return got.LastStable == got.HighWatermark && w.spans(got.HighWatermark, visibleEnd) &&
@@ -203,8 +209,11 @@ func (m *Model) checkWakeUp(q *request) {
 			continue
 		}
 		w := window(r.statesSince(q.clock))
-		if !w.interrupted() && w.any(func(s *state) bool { return s.since < m.now && !s.damaged && s.readable(p) > 0 }) {
-			m.failf("O62", "%s: Fetch from offset %d kept waiting although records were available: %s", r, p.Offset, w.last())
+		if !w.interrupted() && w.any(func(s *state) bool {
+			return s.since < m.now && !s.damaged && s.readable(p) > 0
+		}) {
+			m.failf("O62", "%s: Fetch from offset %d kept waiting although records were available: %s",
+				r, p.Offset, w.last())
 		}
 	}
 }

@@ -40,14 +40,17 @@ func (m *Model) observeImage() {
 
 // diffImages describes a difference between two images without using their codec, or returns "".
 func diffImages(a, b *metadata.Image) string {
-	sameConfigs := func(kind int8, name string) bool { return slices.Equal(a.Configs(kind, name), b.Configs(kind, name)) }
+	sameConfigs := func(kind int8, name string) bool {
+		return slices.Equal(a.Configs(kind, name), b.Configs(kind, name))
+	}
 	if a.TopicCount() != b.TopicCount() || a.BrokerCount() != b.BrokerCount() ||
 		a.NextProducerID() != b.NextProducerID() || !sameConfigs(event.ResourceBroker, "") ||
 		a.FeatureLevel(metadata.VersionFeature) != b.FeatureLevel(metadata.VersionFeature) {
 		return "topic count, broker count, next producer ID, default configs or feature level"
 	}
 	for x := range a.Brokers() {
-		if y := b.Broker(x.Node); !reflect.DeepEqual(x, y) || !sameConfigs(event.ResourceBroker, strconv.Itoa(int(x.Node))) {
+		if y := b.Broker(x.Node); !reflect.DeepEqual(x, y) ||
+			!sameConfigs(event.ResourceBroker, strconv.Itoa(int(x.Node))) {
 			return fmt.Sprintf("broker %+v or its configs, expected %+v", y, x)
 		}
 	}
@@ -86,6 +89,11 @@ func (m *Model) checkImageChange(before, im *metadata.Image) {
 		if !m.creatable[t.Name] && !metadata.InternalTopic(t.Name) {
 			m.failf("O65", "topic %s exists, but no request could create it", t.Name)
 		}
+		for _, c := range im.Configs(event.ResourceTopic, t.Name) {
+			if !m.settable[[2]string{t.Name, c.Key}] && !metadata.InternalTopic(t.Name) {
+				m.failf("O65", "topic %s has config %s, but no request could set it", t.Name, c.Key)
+			}
+		}
 		minISR := int(configNumber(im, m.node.id, t.Name, "min.insync.replicas", 1))
 		for p := range t.Partitions() {
 			part := m.partition(event.TP{Topic: t.ID, Partition: p.Number}, t.Name)
@@ -102,7 +110,8 @@ func (m *Model) checkImageChange(before, im *metadata.Image) {
 				}
 			}
 			if rule != "" {
-				m.failf("O67", "%s at metadata offset %d: %s: it changed from %+v to %+v", part, im.Offset(), rule, old, p)
+				m.failf("O67", "%s at metadata offset %d: %s: it changed from %+v to %+v",
+					part, im.Offset(), rule, old, p)
 			}
 		}
 	}
@@ -152,7 +161,8 @@ func (m *Model) brokenTransition(im *metadata.Image, part *partition, old, p *me
 		return "an epoch did not advance"
 	case p.LeaderEpoch == old.LeaderEpoch && (p.Leader != old.Leader || len(p.Replicas) < len(old.Replicas)):
 		return "a new leader or a removed replica needs a new leader epoch"
-	case p.PartitionEpoch > old.PartitionEpoch+1 || m.w.UncleanElected(part.tp) || !slices.Equal(p.Replicas, old.Replicas):
+	case p.PartitionEpoch > old.PartitionEpoch+1 || m.w.UncleanElected(part.tp) ||
+		!slices.Equal(p.Replicas, old.Replicas):
 		return ""
 	}
 	for _, id := range p.Replicas {

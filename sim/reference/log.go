@@ -129,12 +129,14 @@ func (m *Model) Appending(tp event.TP, data []byte) {
 	known := r.batches[at]
 	if s.role != replica.Leader {
 		if known == nil || !bytes.HasPrefix(b, known.header) || !known.path.hasPrefix(s.path) {
-			m.failf("O60", "%s: follower appends batch [%d, %d) of epoch %d, which no leader appended to this log: %s", r, b.BaseOffset(), at.next, at.epoch, s)
+			m.failf("O60", "%s: follower appends batch [%d, %d) of epoch %d, which no leader appended to this log: %s",
+				r, b.BaseOffset(), at.next, at.epoch, s)
 		}
 		return
 	}
 	if known != nil || at.epoch != s.epoch || b.BaseOffset() != s.path.end() {
-		m.failf("O60", "%s: leader appends batch [%d, %d) of epoch %d, expected a new batch at its log end: %s", r, b.BaseOffset(), at.next, at.epoch, s)
+		m.failf("O60", "%s: leader appends batch [%d, %d) of epoch %d, expected a new batch at its log end: %s",
+			r, b.BaseOffset(), at.next, at.epoch, s)
 	}
 	added := &batch{
 		header: slices.Clone(b[:record.HeaderSize]), base: b.BaseOffset(), next: at.next, epoch: at.epoch,
@@ -170,7 +172,9 @@ func (m *Model) checkRoll(r *replicaModel, l *log.Log, b record.Batch) {
 	rolled := s.clock == m.clock && len(segments) > 1 && before.log == l && before.activeBase < s.activeBase &&
 		r.trimming < s.end
 	if g := l.Active(); g.Size > 0 && full(g) || g.Size == 0 && rolled && !full(&segments[len(segments)-2]) {
-		m.failf("O60", "%s: batch at offset %d (%d bytes) goes to segment %d (%d bytes), contrary to segment.bytes=%d and segment.ms=%d", r, b.BaseOffset(), len(b), g.Base, g.Size, s.limits.SegmentBytes, s.limits.SegmentMs)
+		m.failf("O60", "%s: batch at offset %d (%d bytes) goes to segment %d (%d bytes), contrary to "+
+			"segment.bytes=%d and segment.ms=%d",
+			r, b.BaseOffset(), len(b), g.Base, g.Size, s.limits.SegmentBytes, s.limits.SegmentMs)
 	}
 }
 
@@ -197,7 +201,8 @@ func (m *Model) checkSegment(r *replicaModel, s *state, g *log.Segment) {
 	_, first := held[:min(1, len(held))].measure()
 	// After a truncation, the largest timestamp is only an upper bound.
 	if g.Size != size || g.First != first || g.MaxTimestamp < newest || len(m.nodes) == 1 && g.MaxTimestamp > newest {
-		m.failf("O60", "%s: segment [%d, %d) has %d bytes, first timestamp %d and largest %d, expected %d, %d and %d", r, g.Base, g.End, g.Size, g.First, g.MaxTimestamp, size, first, newest)
+		m.failf("O60", "%s: segment [%d, %d) has %d bytes, first timestamp %d and largest %d, expected %d, %d and %d",
+			r, g.Base, g.End, g.Size, g.First, g.MaxTimestamp, size, first, newest)
 	}
 	pos := int64(0)
 	for _, e := range g.Index.Entries {
@@ -205,7 +210,8 @@ func (m *Model) checkSegment(r *replicaModel, s *state, g *log.Segment) {
 			pos += int64(held[0].header.Size())
 		}
 		if e.Pos != pos {
-			m.failf("O60", "%s: index puts offset %d at byte %d of segment %d, expected %d", r, e.Offset, e.Pos, g.Base, pos)
+			m.failf("O60", "%s: index puts offset %d at byte %d of segment %d, expected %d",
+				r, e.Offset, e.Pos, g.Base, pos)
 		}
 	}
 }
@@ -227,7 +233,8 @@ func (m *Model) checkProducerState(r *replicaModel, s *state) {
 				want = -1
 			}
 			if v := table.Check(b.header); m.remembers(s, b) && (v.Kind != producer.Duplicate || v.Base != want) {
-				m.failf("O60", "%s: producer state gives %+v for a retry of batch [%d, %d) by producer %d, expected a duplicate of offset %d: %s", r, v, b.base, b.next, id, want, s)
+				m.failf("O60", "%s: producer state gives %+v for a retry of batch [%d, %d) by producer %d, expected "+
+					"a duplicate of offset %d: %s", r, v, b.base, b.next, id, want, s)
 			}
 		}
 	}

@@ -25,6 +25,7 @@ type Model struct {
 	partitions  map[event.TP]*partition // never iterated
 	images      []*metadata.Image       // committed images, by offset
 	creatable   map[string]bool         // topics that a request may have created
+	settable    map[[2]string]bool      // topics and config keys that a request may have set
 	producerIDs map[int64]bool
 	quorum      quorumModel
 	codec       *kafka.Codec
@@ -56,7 +57,7 @@ type worker struct {
 func New(p *fault.Plan) *Model {
 	m := &Model{
 		partitions: map[event.TP]*partition{}, creatable: map[string]bool{}, producerIDs: map[int64]bool{},
-		quorum: newQuorumModel(), codec: kafka.NewCodec(kafka.Limits{}),
+		settable: map[[2]string]bool{}, quorum: newQuorumModel(), codec: kafka.NewCodec(kafka.Limits{}),
 	}
 	for id := range p.Header.NodeCount() {
 		m.nodes = append(m.nodes, &node{id: event.NodeID(id)})

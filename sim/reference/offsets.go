@@ -150,11 +150,15 @@ func (m *Model) checkDeleteRecords(q *request, req *event.DeleteRecords, reply *
 					return s.role != replica.Leader || s.stopping || s.epoch != w.first().epoch
 				case event.CodeRequestTimedOut:
 					return m.timedOut(q, req.TimeoutMs)
+				case event.CodePolicyViolation:
+					return s.log != nil && !s.limits.Deleted
 				case event.CodeOffsetOutOfRange:
 					return s.role == replica.Leader && (want < 0 || want > end)
 				}
 				return got.Code == event.CodeNone && s.role == replica.Leader && want >= 0 && want <= end &&
-					got.LowWatermark >= want && w.any(func(o *state) bool { return m.deletedOnISR(r, o, got.LowWatermark) })
+					got.LowWatermark >= want && w.any(func(o *state) bool {
+					return m.deletedOnISR(r, o, got.LowWatermark)
+				})
 			})
 		}); !ok {
 			m.failf("O63", "DeleteRecords of %+v got %+v, but %s", p, got, states)

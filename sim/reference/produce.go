@@ -91,14 +91,17 @@ func limitCode(l *event.TopicLimits, size int, timestamps []int64, wall int64) e
 func (m *Model) checkAppend(r *replicaModel, b *batch) {
 	s, h := r.current(), b.header
 	if code := limitCode(&s.limits, h.Size(), b.timestamps, m.wall); code != event.CodeNone {
-		m.failf("O61", "%s: leader appends %d bytes with timestamps %v at time %d, expected error %d under %+v", r, h.Size(), b.timestamps, m.wall, code, s.limits)
+		m.failf("O61", "%s: leader appends %d bytes with timestamps %v at time %d, expected error %d under %+v",
+			r, h.Size(), b.timestamps, m.wall, code, s.limits)
 	}
 	if h.LogAppendTime() != s.limits.LogAppendTime || h.LogAppendTime() && h.MaxTimestamp() != m.wall ||
 		h.MaxTimestamp() != slices.Max(b.timestamps) {
-		m.failf("O61", "%s: batch at offset %d has max timestamp %d (LogAppendTime=%t), but its records have %v at time %d under %+v", r, b.base, h.MaxTimestamp(), h.LogAppendTime(), b.timestamps, m.wall, s.limits)
+		m.failf("O61", "%s: batch at offset %d has max timestamp %d (LogAppendTime=%t), but its records have %v at "+
+			"time %d under %+v", r, b.base, h.MaxTimestamp(), h.LogAppendTime(), b.timestamps, m.wall, s.limits)
 	}
 	if code, original, certain := m.sequenceVerdict(s, h); certain && (code != event.CodeNone || original != nil) {
-		m.failf("O61", "%s: leader appends sequence %d of producer %d epoch %d, expected error %d (duplicate: %t): %s", r, h.BaseSequence(), h.ProducerID(), h.ProducerEpoch(), code, original != nil, s)
+		m.failf("O61", "%s: leader appends sequence %d of producer %d epoch %d, expected error %d (duplicate: %t): %s",
+			r, h.BaseSequence(), h.ProducerID(), h.ProducerEpoch(), code, original != nil, s)
 	}
 }
 
@@ -117,7 +120,8 @@ func (m *Model) checkProduce(q *request, req *event.Produce, reply *event.Produc
 			return got.BaseOffset == -1 && w.any(func(s *state) bool { return m.mayReject(q, w, s, p.Batch, got.Code) })
 		})
 		if b := record.Batch(p.Batch); !ok {
-			m.failf("O61", "Produce with acks=%d of %d bytes (producer %d, epoch %d, sequence %d) got %+v, but %s", req.Acks, len(b), b.ProducerID(), b.ProducerEpoch(), b.BaseSequence(), *got, states)
+			m.failf("O61", "Produce with acks=%d of %d bytes (producer %d, epoch %d, sequence %d) got %+v, but %s",
+				req.Acks, len(b), b.ProducerID(), b.ProducerEpoch(), b.BaseSequence(), *got, states)
 		}
 	}
 }

@@ -55,7 +55,8 @@ func (m *Model) checkQuorum(ev *event.Event, effects []event.Effect) {
 	}
 	if p, ok := ev.Body.(*event.Packet); ok {
 		if vote, ok := p.Message.(event.Vote); ok && !vote.PreVote && local.End() > local.Start() {
-			order := cmp.Or(cmp.Compare(vote.LastOffsetEpoch, epochAt(local.Epochs(), local.End()-1)), cmp.Compare(vote.LastOffset, local.End()))
+			order := cmp.Or(cmp.Compare(vote.LastOffsetEpoch, epochAt(local.Epochs(), local.End()-1)),
+				cmp.Compare(vote.LastOffset, local.End()))
 			v.behind[ballot{event.VoterID{Node: p.From.Node}, vote.ReplicaEpoch}] = order < 0
 		}
 	}
@@ -88,7 +89,8 @@ func (m *Model) checkPacket(self event.VoterID, hard *store.HardState, local *lo
 	}
 	m.quorum.epochs[self] = max(m.quorum.epochs[self], epoch)
 	if hard.Term < epoch || hard.Term == epoch && candidate != event.NoNode && hard.Vote != candidate {
-		m.failf("O68", "sends %T%+v, but its durable state is epoch %d and vote %d", p.Message, p.Message, hard.Term, hard.Vote)
+		m.failf("O68", "sends %T%+v, but its durable state is epoch %d and vote %d",
+			p.Message, p.Message, hard.Term, hard.Vote)
 	}
 	if candidate == event.NoNode {
 		return
@@ -127,7 +129,8 @@ func (m *Model) checkMajorities(l *metalog.Log) {
 			!majority(func(id event.VoterID) bool {
 				return q.fetched[ballot{id, last}] >= hw || id.Node == m.node.id && local.Flushed() >= hw
 			}) {
-			m.failf("O68", "commits metadata offset %d of epoch %d in epoch %d, expected that epoch's leader and a majority of %v", hw, last, epoch, l.Voters())
+			m.failf("O68", "commits metadata offset %d of epoch %d in epoch %d, expected that epoch's leader and a "+
+				"majority of %v", hw, last, epoch, l.Voters())
 		}
 		q.committed = hw
 	}
@@ -146,6 +149,7 @@ func (m *Model) checkQuorumDescription(got *event.DescribeQuorumReply) {
 		ok = ok && (v.Node == got.Leader.Node || v.End <= m.quorum.fetched[ballot{v.VoterID, got.Leader.Epoch}])
 	}
 	if !ok || len(got.Voters) == 0 {
-		m.failf("O65", "DescribeQuorum returned %+v, expected leader %d, a high watermark of at most %d and only acknowledged offsets", *got, m.quorum.leaders[got.Leader.Epoch], m.quorum.committed)
+		m.failf("O65", "DescribeQuorum returned %+v, expected leader %d, a high watermark of at most %d and only "+
+			"acknowledged offsets", *got, m.quorum.leaders[got.Leader.Epoch], m.quorum.committed)
 	}
 }

@@ -42,7 +42,8 @@ func (s *state) String() string {
 	if s.log == nil {
 		return "{no replica}"
 	}
-	return fmt.Sprintf("{%s in epoch %d, log [%d, %d), flushed %d, high watermark %d, ISR %v of at least %d}", s.role, s.epoch, s.start, s.end, s.flushed, s.hw, s.isr, s.minISR)
+	return fmt.Sprintf("{%s in epoch %d, log [%d, %d), flushed %d, high watermark %d, ISR %v of at least %d}",
+		s.role, s.epoch, s.start, s.end, s.flushed, s.hw, s.isr, s.minISR)
 }
 
 // replicaModel is the history of a partition on one node.
@@ -81,7 +82,8 @@ func (m *Model) shardStepped(ev *event.Event, effects []event.Effect) {
 	for view := range sh.Replicas() {
 		if n == len(w.replicas) || w.replicas[n].tp != view.TP {
 			r := &m.partition(view.TP, view.Replica.Assignment().Name).replicas[m.node.id]
-			w.replicas = slices.Insert(slices.DeleteFunc(w.replicas, func(o *replicaModel) bool { return o == r }), n, r)
+			w.replicas = slices.Insert(slices.DeleteFunc(w.replicas, func(o *replicaModel) bool { return o == r }), n,
+				r)
 		}
 		m.observe(w.replicas[n], &view, stopping)
 		n++

@@ -16,7 +16,8 @@ func (m *Model) checkHighWatermark(r *replicaModel, prev, s *state) {
 	if !r.committed.hasPrefix(below) {
 		// A leader may commit and hand over in one step.
 		if s.role != replica.Leader && prev.role != replica.Leader || !below.hasPrefix(r.committed) {
-			m.failf("O66", "%s: high watermark covers records outside the committed log, which ends at %d: %s", r, r.committed.end(), s)
+			m.failf("O66", "%s: high watermark covers records outside the committed log, which ends at %d: %s",
+				r, r.committed.end(), s)
 		}
 		r.committed = below
 		m.checkElectable(r.partition, s)
@@ -29,7 +30,8 @@ func (m *Model) checkHighWatermark(r *replicaModel, prev, s *state) {
 	}
 	for _, id := range s.isr {
 		if got := r.replicas[id].reported[s.epoch]; id != m.node.id && got < s.hw {
-			m.failf("O66", "%s: high watermark advanced, but broker %d reported only offset %d in this epoch: %s", r, id, got, s)
+			m.failf("O66", "%s: high watermark advanced, but broker %d reported only offset %d in this epoch: %s",
+				r, id, got, s)
 		}
 	}
 }
@@ -48,7 +50,8 @@ func (m *Model) checkElectable(p *partition, local *state) {
 				s = local
 			}
 			if (s == nil || !s.damaged && !s.path.below(s.flushed).hasPrefix(p.committed)) && !m.mayHaveLost(id, p.tp) {
-				m.failf("O66", "%s: broker %d is in ISR %v or ELR %v without the committed records below %d: %v", p, id, meta.ISR, meta.ELR, p.committed.end(), s)
+				m.failf("O66", "%s: broker %d is in ISR %v or ELR %v without the committed records below %d: %v",
+					p, id, meta.ISR, meta.ELR, p.committed.end(), s)
 			}
 		}
 	}
@@ -107,7 +110,9 @@ func (m *Model) checkDivergence(f *event.ReplicaFetched) {
 		epoch, end := s.epochEnd(got.LastEpoch)
 		if got.Diverging == s.path.hasPrefix(last.path) ||
 			got.Diverging && end > s.start && (got.DivergingEpoch != epoch || got.DivergingEnd != end) {
-			m.failf("O66", "%s: leader answers offset %d of epoch %d with diverging=%t (epoch %d, end %d), but its epochs are %v: %s", r, got.Offset, got.LastEpoch, got.Diverging, got.DivergingEpoch, got.DivergingEnd, s.epochs, s)
+			m.failf("O66", "%s: leader answers offset %d of epoch %d with diverging=%t (epoch %d, end %d), but its "+
+				"epochs are %v: %s", r, got.Offset, got.LastEpoch, got.Diverging, got.DivergingEpoch, got.DivergingEnd,
+				s.epochs, s)
 		}
 	}
 }
@@ -127,13 +132,15 @@ func (m *Model) checkProposals(req *event.AlterPartition) {
 		for _, member := range q.ISR {
 			if got := r.replicas[member.Node].reported[s.epoch]; !slices.Contains(s.isr, member.Node) &&
 				got < max(s.hw, s.epochStart) {
-				m.failf("O66", "%s: leader adds broker %d to the ISR at offset %d, but its epoch starts at %d: %s", r, member.Node, got, s.epochStart, s)
+				m.failf("O66", "%s: leader adds broker %d to the ISR at offset %d, but its epoch starts at %d: %s",
+					r, member.Node, got, s.epochStart, s)
 			}
 		}
 		for _, id := range s.isr {
 			stays := slices.ContainsFunc(q.ISR, func(o event.ISRMember) bool { return o.Node == id })
 			if !stays && id != m.node.id && m.now < s.epochSince+replicaLag {
-				m.failf("O66", "%s: leader removes broker %d from the ISR only %d ms into its epoch", r, id, (m.now-s.epochSince)/event.Millisecond)
+				m.failf("O66", "%s: leader removes broker %d from the ISR only %d ms into its epoch",
+					r, id, (m.now-s.epochSince)/event.Millisecond)
 			}
 		}
 	}

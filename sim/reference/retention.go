@@ -28,7 +28,9 @@ func (m *Model) Trimming(tp event.TP, start int64) {
 	requested := slices.Contains(r.deletions, start) ||
 		start == min(s.hw, s.flushed) && slices.Contains(r.deletions, event.HighWatermark)
 	if !requested && !s.damaged && start > m.retentionStart(s, m.mayBeExpired) {
-		m.failf("O64", "%s: leader deletes below offset %d, but no request asked for that, and retention.bytes=%d and retention.ms=%d allow only %d: %s", r, start, s.limits.RetentionBytes, s.limits.RetentionMs, m.retentionStart(s, m.mayBeExpired), s)
+		m.failf("O64", "%s: leader deletes below offset %d, but no request asked for that, and retention.bytes=%d "+
+			"and retention.ms=%d allow only %d: %s",
+			r, start, s.limits.RetentionBytes, s.limits.RetentionMs, m.retentionStart(s, m.mayBeExpired), s)
 	}
 	r.deletable = max(r.deletable, start)
 }
@@ -46,7 +48,8 @@ func (m *Model) retentionStart(s *state, expired func(*state, *log.Segment) bool
 		g := &segments[i]
 		left -= g.Size
 		surplus := s.limits.RetentionBytes >= 0 && left >= s.limits.RetentionBytes
-		if !s.limits.Deleted || g.Size == 0 || g.End > s.hw || !surplus && (s.limits.RetentionMs < 0 || !expired(s, g)) {
+		if !s.limits.Deleted || g.Size == 0 || g.End > s.hw ||
+			!surplus && (s.limits.RetentionMs < 0 || !expired(s, g)) {
 			break
 		}
 		start = max(start, g.End)
@@ -93,7 +96,9 @@ func (m *Model) checkExpiry(replicas []*replicaModel, st *store.Store) {
 		case r.expired.start <= done || want < r.expired.start:
 			r.expired = expiry{want, m.now}
 		case m.now > r.expired.since+period+expirySlack:
-			m.failf("O64", "%s: records below offset %d have exceeded retention.bytes=%d or retention.ms=%d for %d ms, expected their deletion: %s", r, r.expired.start, s.limits.RetentionBytes, s.limits.RetentionMs, (m.now-r.expired.since)/event.Millisecond, s)
+			m.failf("O64", "%s: records below offset %d have exceeded retention.bytes=%d or retention.ms=%d for %d "+
+				"ms, expected their deletion: %s", r, r.expired.start, s.limits.RetentionBytes, s.limits.RetentionMs,
+				(m.now-r.expired.since)/event.Millisecond, s)
 		}
 	}
 }

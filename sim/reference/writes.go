@@ -89,7 +89,8 @@ func (m *Model) Saved(owner event.Machine, state any) {
 		got, err := store.DecodeHardState(data[min(len(data), slot*event.BlockSize):])
 		// Formatting treats nil and empty lists alike.
 		if err != nil || !reflect.DeepEqual(got, want) && fmt.Sprint(got) != fmt.Sprint(want) {
-			m.failf("O69", "hard state slot %d of %s would be recovered as %+v (error: %v), expected %+v", slot, owner, got, err, want)
+			m.failf("O69", "hard state slot %d of %s would be recovered as %+v (error: %v), expected %+v",
+				slot, owner, got, err, want)
 		}
 	}
 }

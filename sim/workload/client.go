@@ -61,8 +61,9 @@ type topic struct {
 	fault.Topic
 	id      [16]byte
 	known   bool
-	count   int32 // partition count
-	leaders []int // by partition; noLeader if there is none
+	count   int32   // partition count
+	leaders []int   // by partition; noLeader if there is none
+	epochs  []int32 // leader epochs, by partition
 }
 
 // New returns the client configured by h.Clients[id], which runs ops in order.
@@ -74,6 +75,8 @@ func New(id int, h *fault.Header, ops []fault.Op) *Client {
 		c.role = newProducer()
 	case fault.Consumer:
 		c.role = newConsumer(h)
+	case fault.Explorer:
+		c.role = newExplorer(c, h)
 	default:
 		c.role = &admin{}
 	}

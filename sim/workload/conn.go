@@ -161,6 +161,9 @@ func (c *Client) callAt(m Moment, broker int, req kmsg.Request, then func(m Mome
 // send sends req without waiting for a response.
 func (c *Client) send(broker int, req kmsg.Request) {
 	c.correlationID++
+	if c.spec.AnyVersion {
+		c.varyVersion(req)
+	}
 	l := &c.conns[broker]
 	l.actions.Send = appendRequest(l.actions.Send, req, c.correlationID, c.name)
 }

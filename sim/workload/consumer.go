@@ -144,7 +144,11 @@ func (r *consumer) fetch(c *Client, m Moment, plan *fault.Op, maxWait int32) *hi
 		}
 	}
 	r.busy = true
-	c.callAt(m, source, r.buildRequest(c, parts, plan.MaxBytes, maxWait), func(m Moment, response kmsg.Response) {
+	req := r.buildRequest(c, parts, plan.MaxBytes, maxWait)
+	if plan.Variant != 0 {
+		varyFetch(req, plan.Variant)
+	}
+	c.callAt(m, source, req, func(m Moment, response kmsg.Response) {
 		r.busy = false
 		resp, ok := response.(*kmsg.FetchResponse)
 		if !ok {
@@ -159,7 +163,7 @@ func (r *consumer) fetch(c *Client, m Moment, plan *fault.Op, maxWait int32) *hi
 	return parts[0].op
 }
 
-func (r *consumer) buildRequest(c *Client, parts []fetchPart, maxBytes, maxWait int32) kmsg.Request {
+func (r *consumer) buildRequest(c *Client, parts []fetchPart, maxBytes, maxWait int32) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
 	req.Version = 12
 	if c.spec.ByID {

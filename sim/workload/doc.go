@@ -17,6 +17,7 @@
 //	           producer gets a new producer ID.
 //	consumer   Finds its position with ListOffsets, then long-polls.
 //	admin      Creates and deletes topics, and runs the other admin operations.
+//	explorer   Sends every API in every version, with boundary and invalid values.
 //	reader     At the end of the run, reads every partition up to its high watermark and lists its end offset.
 //
 // A record's value repeats its producer and serial number to fill its length, so any wrong byte is detected.

@@ -77,6 +77,7 @@ func (md *metadata) refresh(c *Client, m Moment) {
 					!c.topics[j].recreated(t.TopicID) {
 					c.topics[j].id, c.topics[j].known, c.topics[j].count = t.TopicID, true, int32(len(t.Partitions))
 					c.topics[j].leaders = leadersOf(t.Partitions, len(c.conns))
+					c.topics[j].epochs = epochsOf(t.Partitions)
 				}
 			}
 		}
@@ -102,4 +103,12 @@ func leadersOf(partitions []kmsg.MetadataResponseTopicPartition, brokers int) []
 		}
 	}
 	return led
+}
+
+func epochsOf(partitions []kmsg.MetadataResponseTopicPartition) []int32 {
+	epochs := make([]int32, len(partitions))
+	for i := range partitions {
+		epochs[i] = partitions[i].LeaderEpoch
+	}
+	return epochs
 }

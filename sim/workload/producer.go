@@ -2,11 +2,13 @@ package workload
 
 import (
 	"fmt"
+	"math"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/sim/fault"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // A producer gives up on a batch after maxAttempts sends, or after maxAttemptsPersistent if the error is unlikely to
@@ -24,7 +26,8 @@ const (
 //	                 history
 type producer struct {
 	metadata
-	id        identity // pid is -1 until InitProducerId succeeds; sequence is unused
+	id        identity // pid is -1 until InitProducerId succeeds; sequence is the first on each partition
+	abandoned identity // the previous id, or zero
 	idPending bool
 	idRetryAt event.Time
 	open      []*batch
@@ -114,6 +117,10 @@ func (p *producer) ensureID(c *Client, m Moment) bool {
 	if p.id.pid >= 0 {
 		return true
 	}
+	if old, step := p.abandoned, c.spec.EpochStep; step > 0 && len(p.next) > 0 && old.epoch <= math.MaxInt16-step {
+		p.id, p.next = identity{pid: old.pid, epoch: old.epoch + step}, p.next[:0] // KIP-360
+		return true
+	}
 	if p.idPending || m.Now < p.idRetryAt {
 		return false
 	}
@@ -124,7 +131,7 @@ func (p *producer) ensureID(c *Client, m Moment) bool {
 		p.idPending = false
 		p.idRetryAt = c.retryTime(m)
 		if resp, ok := response.(*kmsg.InitProducerIDResponse); ok && resp.ErrorCode == 0 {
-			p.id = identity{pid: resp.ProducerID, epoch: resp.ProducerEpoch}
+			p.id = identity{pid: resp.ProducerID, epoch: resp.ProducerEpoch, sequence: c.spec.FirstSequence}
 			p.next = p.next[:0]
 		}
 	})
@@ -184,11 +191,15 @@ func (p *producer) newBatch(c *Client, m Moment, plan *fault.Op, s partitionRef)
 		op.Acks = -1
 		q := p.sequence(s)
 		id = identity{pid: p.id.pid, epoch: p.id.epoch, sequence: q.next}
-		q.next, q.batches = q.next+int32(len(op.Values)), q.batches+1
+		q.next, q.batches = (q.next+int32(len(op.Values)))&math.MaxInt32, q.batches+1
 		number = q.batches
 	}
 	op.PID, op.Epoch, op.Sequence = id.pid, id.epoch, id.sequence
 	b := &batch{op: op, plan: plan, partitionRef: s, number: number, startedAt: m.Now}
+	if plan.Variant != 0 {
+		b.bytes = variedBatch(choices(plan.Variant), id, c.wallMs+int64(m.Now/event.Millisecond), op.Values, plan.Bytes)
+		return b
+	}
 	b.bytes = appendBatch(nil, id, c.wallMs+int64(m.Now/event.Millisecond), op.Values, plan.Bytes)
 	return b
 }
@@ -200,7 +211,7 @@ func (p *producer) sequence(at partitionRef) *sequence {
 			return s
 		}
 	}
-	p.next = append(p.next, sequence{partitionRef: at})
+	p.next = append(p.next, sequence{partitionRef: at, next: p.id.sequence})
 	return &p.next[len(p.next)-1]
 }
 
@@ -371,6 +382,9 @@ func (p *producer) hasEarlier(b *batch) bool {
 func (p *producer) abandonID() {
 	for len(p.open) > 0 {
 		p.close(p.open[0])
+	}
+	if p.id.pid >= 0 {
+		p.abandoned = p.id
 	}
 	p.id.pid = -1
 }

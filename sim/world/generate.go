@@ -32,6 +32,10 @@ func Generate(seed uint64, profile string) (*fault.Plan, error) {
 		workload.ApplyBoundaries(&plan.Header, plan.Ops)
 	}
 	plan.Faults = fault.Faults(&plan.Header, p, want)
+	if p.Enabled(seed, fault.Churn) {
+		workload.SpreadProduces(&plan.Header, plan.Ops)
+	}
+	workload.AddVariety(plan)
 	plan.Header.Label = fault.Label(&plan.Header, plan.Faults)
 	return plan, nil
 }

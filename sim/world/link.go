@@ -160,6 +160,10 @@ func (n *node) decodeRequests(l *link) {
 			if n.faultPoint(fault.Occurrence{Point: fault.AtRequest, Client: l.caller.callerID()}) {
 				return
 			}
+			if _, ok := out.Body.(*event.Produce); ok &&
+				n.faultPoint(fault.Occurrence{Point: fault.AtProduce, Client: l.caller.callerID()}) {
+				return
+			}
 			if l.open {
 				n.pushConn(event.Event{Kind: event.KindRequest, RequestID: t, Body: out.Body})
 			}

@@ -35,7 +35,8 @@ func TestCountDurableCopies(t *testing.T) {
 	write(w.nodes[1].disk, false)
 	write(w.nodes[3].disk, true)
 	count := func(enough int, replicas ...event.NodeID) int {
-		return w.countDurableCopies(w.nodes[0], &metadata.Partition{ISR: replicas[:1], Replicas: replicas}, batch,
+		holds := func(n *node) bool { return n.isDurable(event.TP{}, 7, batch) }
+		return w.countDurableCopies(w.nodes[0], &metadata.Partition{ISR: replicas[:1], Replicas: replicas}, holds,
 			enough)
 	}
 	for _, tc := range []struct {
@@ -46,6 +47,22 @@ func TestCountDurableCopies(t *testing.T) {
 		if got := count(tc.enough, tc.replicas...); got != tc.want {
 			t.Errorf("replicas %v: got the wrong count %d with limit %d", tc.replicas, got, tc.enough)
 		}
+	}
+	for _, tc := range []struct {
+		node int
+		corruption
+		want int
+	}{
+		{1, corruption{affected: offsetRange{0, 8}}, 2},
+		{1, corruption{affected: offsetRange{0, 7}}, 1},
+		{1, corruption{tp: event.TP{Partition: 1}, affected: offsetRange{0, 8}}, 1},
+		{3, corruption{affected: offsetRange{0, 8}}, 1},
+	} {
+		w.nodes[tc.node].corruptions = []corruption{tc.corruption}
+		if got := count(2, 0, 1, 2); got != tc.want {
+			t.Errorf("%+v: got %d copies", tc, got)
+		}
+		w.nodes[tc.node].corruptions = nil
 	}
 	if w.nodes[2].wiped = true; count(2, 0, 1, 2) != 2 {
 		t.Error("a wiped disk was not counted as a copy")

@@ -1,0 +1,42 @@
+package fault
+
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/sim/disk"
+)
+
+// addChurn ends several successive leaders of the first partition, each just after it has flushed records that no
+// follower has. Their logs then diverge in different epochs.
+func (g *generator) addChurn() {
+	if g.nodes == 1 {
+		return
+	}
+	after := 0
+	for range g.Between(3, 7) {
+		isolated := g.add(Fault{
+			Do: DoPartition, Isolate: true, For: event.Time(g.Between(10, 60)) * event.Millisecond,
+			On: Trigger{Role: RoleLeader, Point: AtProduce, Nth: g.LogBetween(1, 4), After: after},
+		}).ID
+		crash := g.addCrash(DoKill)
+		crash.InFlight, crash.For = disk.KeepAll, event.Time(g.Between(80, 600))*event.Millisecond
+		crash.On = Trigger{
+			Role: RoleLeader, Point: AtCompleted, Op: DurableWrite, Nth: g.Between(1, 2), After: isolated,
+		}
+		after = crash.ID
+	}
+}
+
+// keepJournal makes checkpoints rare, so that recovery has to replay the frames that addJournalDamage hits.
+func (k *Store) keepJournal() {
+	k.ChunkSize, k.MaxChunks, k.CheckpointAt, k.CheckpointAge = 256<<10, 6, 50, 2*event.Second
+}
+
+// addJournalDamage damages up to three recent journal frames and then crashes the node at once.
+func (g *generator) addJournalDamage() {
+	on := Trigger{Point: AtCompleted, Op: DurableWrite, Nth: g.Between(g.want.Writes/2, g.want.Writes+60)}
+	for range g.drawCount(3) {
+		f := g.add(Fault{Do: Pick(g.Seq, DoBitFlip, DoZero), Where: InJournal, Seed: g.Next(), On: on})
+		on = Trigger{Point: AtEvent, Nth: 1, After: f.ID}
+	}
+	g.addCrash(Pick(g.Seq, DoKill, DoPowerLoss)).On = on
+}
