@@ -28,7 +28,13 @@ func (mm *metadataManager) applyCommitted(out *event.Buf) bool {
 
 func (mm *metadataManager) applyRead(done *store.ReadDone, out *event.Buf) {
 	edit := mm.image.Edit()
-	if !mm.forEachBatch(done, func(b record.Batch) error { return ApplyBatch(edit, b) }, out) {
+	apply := func(b record.Batch) error {
+		if out.Observer != nil {
+			out.Observer.Applying(b)
+		}
+		return ApplyBatch(edit, b)
+	}
+	if !mm.forEachBatch(done, apply, out) {
 		return
 	}
 	mm.publisher.recordChanges(edit)

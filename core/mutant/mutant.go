@@ -56,6 +56,11 @@ const (
 	WaitByWall             // request timeouts use the wall clock, which may jump
 	FilesFirst             // segments are deleted before the new log start offset is durable (WAL8)
 	ChunkUnregistered      // a journal chunk is used before the hard state records it
+	RetentionEarly         // retention.bytes deletes a segment that is needed to keep that many bytes
+	RetentionLate          // retention.ms is ignored
+	TimestampSkipped       // a lookup by time skips a record with exactly that timestamp
+	SequenceUnwrapped      // sequence number 0 does not follow the largest one
+	VoteUnsaved            // the hard state is saved without the directory that was voted for
 	MirrorUnwritten        // the mirror copy in a checkpoint file is not written
 
 	// Cluster mutants, detected by the "quorum" profile.
@@ -202,6 +207,11 @@ func (c ID) String() string {
 		ConfigReset:             "config-reset",
 		CopyIgnored:             "copy-ignored",
 		LostAtRoll:              "lost-at-roll",
+		RetentionEarly:          "retention-early",
+		RetentionLate:           "retention-late",
+		TimestampSkipped:        "timestamp-skipped",
+		SequenceUnwrapped:       "sequence-unwrapped",
+		VoteUnsaved:             "vote-unsaved",
 		WaitByWall:              "wait-by-wall-clock",
 		FilesFirst:              "files-before-record",
 		ChunkUnregistered:       "chunk-uncounted",

@@ -112,7 +112,12 @@ func (w *batch) precedes(b record.Batch) bool {
 const maxRun = 1 << 30
 
 // nextSequence returns the sequence number after s, wrapping to 0.
-func nextSequence(s int32) int32 { return (s + 1) & 0x7fffffff }
+func nextSequence(s int32) int32 {
+	if mutant.Enabled(mutant.SequenceUnwrapped) {
+		return s + 1
+	}
+	return (s + 1) & 0x7fffffff
+}
 
 // distance returns to - from, modulo 2^31.
 func distance(from, to int32) int64 { return int64((to - from) & 0x7fffffff) }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/store"
 )
@@ -71,8 +72,14 @@ func (s *Shard) applyRetention(p *partition, out *event.Buf) (all bool) {
 	if !limits.Deleted || limits.RetentionBytes < 0 && limits.RetentionMs < 0 {
 		return true
 	}
-	start, more := p.log.Log().RetentionStart(log.Retention{Bytes: limits.RetentionBytes, Ms: limits.RetentionMs},
-		p.replica.HighWatermark(), s.wall)
+	policy := log.Retention{Bytes: limits.RetentionBytes, Ms: limits.RetentionMs}
+	if mutant.Enabled(mutant.RetentionEarly) {
+		policy.Bytes -= policy.Bytes / 8
+	}
+	if mutant.Enabled(mutant.RetentionLate) {
+		policy.Ms = -1
+	}
+	start, more := p.log.Log().RetentionStart(policy, p.replica.HighWatermark(), s.wall)
 	if start <= p.log.Log().Start() {
 		return true
 	}

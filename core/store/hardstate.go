@@ -142,6 +142,11 @@ func (hs *hardStateWriter) startWrite(out *event.Buf) {
 	want, requested, waiting := hs.wanted, hs.requested, hs.waiting
 	hs.waiting = nil
 	payload := encodeHard(&want, hs.saveSeq)
+	if mutant.Enabled(mutant.VoteUnsaved) {
+		without := want
+		without.VoteDirectory = event.UUID{}
+		payload = encodeHard(&without, hs.saveSeq)
+	}
 	file := hs.dir(event.FileHardState)
 	hs.disk.writeSlots(file, format.MagicHardState, hs.firstSlot, payload, func(out *event.Buf) {
 		hs.busy = false

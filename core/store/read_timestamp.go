@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
 )
 
@@ -30,6 +31,11 @@ type timestampLookup struct {
 // first with the largest timestamp. The result, which may be empty, is returned by TakeReads. If the batch straddles
 // the log start offset, its matching record may be deleted, so the next match is returned as well.
 func (s *Store) FindTimestamp(tp event.TP, ts, to int64, cookie uint64, out *event.Buf) {
+	if mutant.Enabled(mutant.TimestampSkipped) {
+		if ts >= 0 {
+			ts++
+		}
+	}
 	s.reader.findTimestamp(tp, ts, to, cookie, out)
 }
 

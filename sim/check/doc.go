@@ -68,6 +68,8 @@
 //
 // Checkers never modify the run. They recover copies of disks, so the digest is the same with or without them.
 //
+// Run also attaches package reference, which checks O60 to O69.
+//
 // Package world itself checks liveness, and that acknowledged batches are durable (O9).
 //
 // Start with run.go and checkers.go. The expensive checks are in recovery.go and log_content.go.

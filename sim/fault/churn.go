@@ -33,9 +33,9 @@ func (k *Store) keepJournal() {
 
 // addJournalDamage damages up to three recent journal frames and then crashes the node at once.
 func (g *generator) addJournalDamage() {
-	on := Trigger{Point: AtCompleted, Op: DurableWrite, Nth: g.Between(g.want.Writes/2, g.want.Writes+60)}
+	on := Trigger{Point: AtCompleted, Op: DurableWrite, Nth: g.Between(g.want.Writes, g.want.Writes+100)}
 	for range g.drawCount(3) {
-		f := g.add(Fault{Do: Pick(g.Seq, DoBitFlip, DoZero), Where: InJournal, Seed: g.Next(), On: on})
+		f := g.add(Fault{Do: DoZero, Where: Pick(g.Seq, InPayload, InPayload, InJournal), Seed: g.Next(), On: on})
 		on = Trigger{Point: AtEvent, Nth: 1, After: f.ID}
 	}
 	g.addCrash(Pick(g.Seq, DoKill, DoPowerLoss)).On = on

@@ -257,6 +257,7 @@ const (
 // Fault targets, the values of Fault.Where.
 const (
 	InJournal    = "journal"
+	InPayload    = "payload" // records in a journal frame
 	InSegment    = "segment"
 	InHardState  = "hard-state"
 	InSidecar    = "sidecar"

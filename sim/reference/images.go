@@ -7,17 +7,37 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
 )
 
 func (m *Model) latestImage() *metadata.Image { return m.images[len(m.images)-1] }
 
-// observeImage checks the image that the current node has applied, if it is new.
+// Applying implements event.Observer. The first node to apply a batch extends the model's images.
+func (m *Model) Applying(data []byte) {
+	if len(m.images) == 0 {
+		m.images = append(m.images, m.broker().Image())
+	}
+	before := m.latestImage()
+	if record.Batch(data).BaseOffset() != before.Offset()+1 {
+		return
+	}
+	edit := before.Edit()
+	if broker.ApplyBatch(edit, data) != nil {
+		return // the broker halts
+	}
+	if m.images = append(m.images, edit.Image()); !m.w.Damage().MayHalt() {
+		m.checkImageChange(before, m.latestImage())
+	}
+}
+
+// observeImage compares a new image of the current node, which may come from a snapshot, with the model's.
 func (m *Model) observeImage() {
 	im := m.broker().Image()
-	if im == m.node.image || im == nil || im.Offset() < 0 {
+	if im == m.node.image || im == nil || im.Offset() < 0 || m.w.Damage().MayHalt() {
 		return
 	}
 	m.node.image = im
@@ -25,16 +45,9 @@ func (m *Model) observeImage() {
 		return cmp.Compare(o.Offset(), offset)
 	})
 	if !known {
-		m.images = slices.Insert(m.images, at, im)
-	}
-	switch {
-	case m.w.Damage().MayHalt():
-	case known:
-		if d := diffImages(m.images[at], im); d != "" {
-			m.failf("O67", "metadata at offset %d differs from an earlier copy: %s", im.Offset(), d)
-		}
-	case at > 0 && at == len(m.images)-1:
-		m.checkImageChange(m.images[at-1], im)
+		m.failf("O67", "metadata image ends at offset %d, where no committed batch ends", im.Offset())
+	} else if d := diffImages(m.images[at], im); d != "" {
+		m.failf("O67", "metadata at offset %d differs from a replay of the log: %s", im.Offset(), d)
 	}
 }
 
@@ -179,7 +192,7 @@ func (m *Model) brokenTransition(im *metadata.Image, part *partition, old, p *me
 
 // checkAssignments checks that a worker's shard has applied the image that its router adopts.
 func (m *Model) checkAssignments(im *metadata.Image) {
-	if im != m.node.image {
+	if im != m.broker().Image() {
 		return // the shard may be further ahead
 	}
 	for _, r := range m.node.workers[m.worker].replicas {

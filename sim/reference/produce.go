@@ -34,9 +34,9 @@ func (p path) runOf(producerID int64) (run []*batch) {
 }
 
 // remembers reports whether a replica's producer state must include b. One that was rebuilt or copied after b was
-// deleted may lack it.
+// deleted may lack it. Expiry is left to O43.
 func (m *Model) remembers(s *state, b *batch) bool {
-	return b.base >= s.start || len(m.nodes) == 1 && !m.diskFaults
+	return m.w.Plan().Header.ProducerExpiryMs == 0 && (b.base >= s.start || len(m.nodes) == 1 && !m.diskFaults)
 }
 
 // sequenceVerdict applies the idempotence rules to b. It returns the error, or the original of a duplicate, or
@@ -139,7 +139,7 @@ func isAcknowledged(w window, acks int16, b record.Batch, got *event.ProducePart
 			appendTime = stored.header.MaxTimestamp()
 		}
 		return stored.base == got.BaseOffset && bytes.HasPrefix(b[stampedBytes:], stored.header[stampedBytes:]) &&
-			(got.LogAppendTime == appendTime || b.LeaderEpoch() < 0 && got.LogAppendTime == -1) &&
+			got.LogAppendTime == appendTime &&
 			(acks == 0 || stored.next <= s.flushed) && (acks != -1 || stored.next <= s.hw)
 	})
 }

@@ -72,6 +72,8 @@ func (n *node) pickBlock(f *fault.Fault, try uint64) (blockRef, bool) {
 	switch f.Where {
 	case fault.InJournal:
 		return n.pickJournalBlock(f, try)
+	case fault.InPayload:
+		return n.pickPayloadBlock(f)
 	case fault.InHardState:
 		return n.pickSlot(f, event.FileHardState, try)
 	case fault.InSidecar:
@@ -246,4 +248,17 @@ func (n *node) pickFrameBlock(m event.Machine, seed uint64) (blockRef, bool) {
 		}
 	}
 	return blockRef{file, off}, n.disk.Written(file, off)
+}
+
+// pickPayloadBlock is pickJournalBlock for a block that holds records and no frame header.
+func (n *node) pickPayloadBlock(f *fault.Fault) (blockRef, bool) {
+	for try := range uint64(16) {
+		if at, ok := n.pickJournalBlock(f, try); ok {
+			h := (*Damage)(nil).clone()
+			if n.addBlockDamage(h, at); len(h.logs) > 0 && !h.MayHalt() {
+				return at, true
+			}
+		}
+	}
+	return blockRef{}, false
 }

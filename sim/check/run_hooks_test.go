@@ -1,0 +1,34 @@
+package check
+
+import (
+	"reflect"
+	"testing"
+
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/world"
+)
+
+// Reflection makes the test cover hooks that are added later.
+func TestRun_CallsEveryHookOfTheCaller(t *testing.T) {
+	var hooks world.Hooks
+	calls := map[string]int{}
+	for field, v := range reflect.ValueOf(&hooks).Elem().Fields() {
+		if v.Kind() == reflect.Func {
+			calls[field.Name] = 0
+			v.Set(reflect.MakeFunc(field.Type, func([]reflect.Value) []reflect.Value {
+				calls[field.Name]++
+				return nil
+			}))
+		}
+	}
+	p := fault.Cluster(3)
+	p.AddFaults(fault.Fault{Do: fault.DoKill, On: fault.Trigger{Point: fault.AtEvent, Nth: 5}})
+	if r := Run(p, world.Options{Hooks: hooks}, Options{}); r.Verdict != world.VerdictOK {
+		t.Fatal(r.Text)
+	}
+	for name, n := range calls {
+		if n == 0 {
+			t.Errorf("%s was never called", name)
+		}
+	}
+}
