@@ -44,7 +44,9 @@ func (m *Model) observeImage() {
 	at, known := slices.BinarySearchFunc(m.images, im.Offset(), func(o *metadata.Image, offset int64) int {
 		return cmp.Compare(o.Offset(), offset)
 	})
-	if !known {
+	if !known && len(m.w.Plan().Header.ShardCounts) > 0 {
+		m.images = slices.Insert(m.images, at, im) // a snapshot of what resharding committed unobserved
+	} else if !known {
 		m.failf("O67", "metadata image ends at offset %d, where no committed batch ends", im.Offset())
 	} else if d := diffImages(m.images[at], im); d != "" {
 		m.failf("O67", "metadata at offset %d differs from a replay of the log: %s", im.Offset(), d)

@@ -157,6 +157,9 @@ func (m *Model) checkState(r *replicaModel, prev, s *state) {
 		}
 		return
 	}
+	if h := &m.w.Plan().Header; prev.log == nil && len(h.ShardCounts) > 0 && h.RetentionCheckMs > 0 {
+		r.deletable = max(r.deletable, s.start) // retention also runs during resharding, which is not observed
+	}
 	if s.start > r.deletable {
 		m.failf("O64", "%s: log start offset is %d, but leaders deleted only up to %d", r, s.start, r.deletable)
 	}
