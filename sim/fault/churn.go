@@ -11,11 +11,18 @@ func (g *generator) addChurn() {
 	if g.nodes == 1 {
 		return
 	}
-	after := 0
+	after, all := 0, make([]int, g.nodes)
+	for i := range all {
+		all[i] = i
+	}
 	for range g.Between(3, 7) {
 		isolated := g.add(Fault{
 			Do: DoPartition, Isolate: true, For: event.Time(g.Between(10, 60)) * event.Millisecond,
 			On: Trigger{Role: RoleLeader, Point: AtProduce, Nth: g.LogBetween(1, 4), After: after},
+		}).ID
+		// A partition only delays traffic, so the waiting fetches must end too.
+		isolated = g.add(Fault{
+			Do: DoReset, Side: all, Other: all, On: Trigger{Role: RoleLeader, Point: AtEvent, Nth: 1, After: isolated},
 		}).ID
 		crash := g.addCrash(DoKill)
 		crash.InFlight, crash.For = disk.KeepAll, event.Time(g.Between(80, 600))*event.Millisecond

@@ -198,7 +198,10 @@ func (m *Model) checkDerived(r *replicaModel, s *state) {
 func (m *Model) checkSegment(r *replicaModel, s *state, g *log.Segment) {
 	held := s.path.below(g.End).from(g.Base)
 	size, newest := held.measure()
-	_, first := held[:min(1, len(held))].measure()
+	first := int64(-1)
+	if len(held) > 0 {
+		first = held[0].header.MaxTimestamp()
+	}
 	// After a truncation, the largest timestamp is only an upper bound.
 	if g.Size != size || g.First != first || g.MaxTimestamp < newest || len(m.nodes) == 1 && g.MaxTimestamp > newest {
 		m.failf("O60", "%s: segment [%d, %d) has %d bytes, first timestamp %d and largest %d, expected %d, %d and %d",

@@ -87,7 +87,7 @@ func TestIsDurable_AfterTopicDeletion(t *testing.T) {
 			w.Disk(0).Submit(&e)
 			w.Disk(0).Complete(e.IO, &event.Event{})
 		}
-		if got := w.isDurable(w.Disk(0), block[:80]); got != want {
+		if got := w.nodes[0].isDurable(event.TP{}, 0, block[:80]); got != want {
 			t.Errorf("plan with %s: got %v, want %v", do, got, want)
 		}
 	}
