@@ -19,6 +19,7 @@ var blackBox = []string{
 	"liveness", "protocol",
 	// The reference model is independent of the core's assertions, and stops a run before clients see the effect.
 	"O60", "O61", "O62", "O63", "O64", "O65", "O66", "O67", "O68", "O69",
+	"O41", "O42", // visible as the memory and disk reads of the process
 }
 
 // producerStateMutants are also killed by O43. A client sees wrong producer state only if that replica becomes leader
@@ -58,6 +59,8 @@ func cannotTrigger(c mutant.ID, p *fault.Plan) bool {
 func profileOf(c mutant.ID) string {
 	between := func(first, last mutant.ID) bool { return c >= first && c <= last }
 	switch {
+	case c == mutant.VoterAddressesOnly:
+		return "replicas"
 	case between(mutant.StaleController, mutant.ServeBehind),
 		between(mutant.RaftVoteEarly, mutant.RaftSnapshotOffByOne):
 		return "quorum"
