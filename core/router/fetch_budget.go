@@ -11,9 +11,6 @@ import (
 // charge is an upper bound, so that all reads together stay within the budget.
 func (x *fetchItem) share(left int64) (grant, charge int64) {
 	grant = min(int64(x.want.MaxBytes), left)
-	if mutant.Enabled(mutant.BudgetByLowerBound) {
-		return grant, min(grant, x.state.Bytes)
-	}
 	return grant, min(grant, x.state.Bytes+x.state.Slack)
 }
 

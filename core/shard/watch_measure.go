@@ -3,6 +3,7 @@ package shard
 import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/store"
 )
 
@@ -35,6 +36,9 @@ func (m *measured) size(p *partition, from, to int64) (bytes, slack int64) {
 		return 0, 0
 	}
 	lower, upper := p.log.Log().SizeBounds(m.position(p, from), m.position(p, to))
+	if mutant.Enabled(mutant.BudgetByLowerBound) {
+		upper = lower
+	}
 	return lower, upper - lower
 }
 

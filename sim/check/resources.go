@@ -21,8 +21,8 @@ type resourceChecker struct {
 // not visible.
 type fetchCost struct {
 	limit, read int64
-	reported    map[int]int64 // high watermark by item, as last reported before the reads
-	granted     map[int]int64 // bytes by item
+	reported    map[int]event.ShardFetchState // by item, as last reported before the reads
+	granted     map[int]int64                 // bytes by item
 }
 
 // usageInterval is the number of events between checks of a node's usage, which are slow.
@@ -47,12 +47,12 @@ func (c *resourceChecker) onEvent(w *world.World, k *fault.Store, node int, ev *
 			c.fetches = map[request]*fetchCost{}
 		}
 		c.fetches[key] = &fetchCost{
-			limit: int64(max(m.MaxBytes, 0)), reported: map[int]int64{}, granted: map[int]int64{},
+			limit: int64(max(m.MaxBytes, 0)), reported: map[int]event.ShardFetchState{}, granted: map[int]int64{},
 		}
 	case *event.ShardState:
 		if f := c.fetches[key]; f != nil && len(f.granted) == 0 {
 			for i := range m.Items {
-				f.reported[m.Items[i].Index] = m.Items[i].HighWatermark
+				f.reported[m.Items[i].Index] = m.Items[i]
 			}
 		}
 	case *event.ShardData:
@@ -77,13 +77,19 @@ func (c *resourceChecker) onEffect(node int, e *event.Effect) {
 	}
 }
 
-// onData checks that the shards together read no more than the fetch can return. An oversized first batch counts as
-// its grant, and partitions that grew after the budget was divided do not count.
+// onData checks that each read is within the upper bound that the fetch was charged, and that all together are within
+// its limit. An oversized first batch counts as its grant. Partitions that grew since their report do not count.
 func (f *fetchCost) onData(m *event.ShardData) violation {
 	for i, item := range m.Index {
-		if r := &m.Results[i]; r.HighWatermark == f.reported[item] {
-			f.read += min(int64(r.Bytes()), f.granted[item])
+		r, st := &m.Results[i], f.reported[item]
+		if r.HighWatermark != st.HighWatermark {
+			continue
 		}
+		if int64(r.Bytes()) > st.Bytes+st.Slack {
+			return violation{"O42", fmt.Sprintf("a shard read %d bytes of a partition, expected at most the %d that "+
+				"it reported for the fetch's budget", r.Bytes(), st.Bytes+st.Slack)}
+		}
+		f.read += min(int64(r.Bytes()), f.granted[item])
 	}
 	if f.read <= f.limit {
 		return violation{}
