@@ -95,6 +95,7 @@ type readOp struct {
 	request  Read
 	version  logVersion
 	skipped  int64 // bytes of empty batches
+allEmpty bool // the requested range has only empty batches
 	result   ReadDone
 	bytes    int64
 	finished bool
@@ -149,6 +150,7 @@ func (x *readOp) visit(b record.Batch, memory *event.Buffer) (more bool) {
 		return true
 	case b.Count() == 0 && !r.Beyond: // some clients cannot read the empty batches that compaction leaves
 		x.skipped += int64(len(b))
+x.allEmpty = x.bytes == 0 && b.NextOffset() >= r.To
 		return b.NextOffset() < r.To
 	case b.NextOffset() > r.To || x.remaining(int64(len(b))) == 0:
 		return false
@@ -206,7 +208,11 @@ func (x *readOp) finish(s *logReader, p *Partition, reason string, out *event.Bu
 	x.finished = true
 	x.result.Read = x.request
 	switch {
-	case reason == cursorDone || len(x.result.Batches) > 0 && reason != cursorInvalidated:
+	case x.allEmpty && len(p.damage) > 0: // a consumer cannot cross the gap, so it would never learn of the damage
+x.result.Code = event.CodeKafkaStorageError
+case x.allEmpty: // the next record is committed, but this replica's high watermark has not reached it
+x.result.Code = event.CodeOffsetNotAvailable
+case reason == cursorDone || len(x.result.Batches) > 0 && reason != cursorInvalidated:
 	case reason == cursorInvalidated && p.deleted:
 		x.result.Code = event.CodeUnknownTopicOrPartition
 		x.result.Drop(out)

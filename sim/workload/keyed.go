@@ -39,13 +39,15 @@ func keyedBatch(id identity, timestamp int64, values []history.Value, size int) 
 	if values[0].Number()%4 > 0 {
 		return b
 	}
-	// Only snappy is cheap enough to set up for every simulated broker.
-	records, err := kafka.NewRecompressor().Deflate(record.CodecSnappy, b.Records(), nil)
-	if err != nil {
-		panic(err)
-	}
-	b[22] |= byte(record.CodecSnappy)
-	return b.WithRecords(records, b.Count(), b.MaxTimestamp())
+return compress(b, record.CodecSnappy)
+}
+
+// Recompressor is the brokers' codec for compaction. It compresses as the clients do, independently of the CPU.
+type Recompressor struct{ *kafka.Codec }
+
+// Deflate compresses records with gzip or snappy.
+func (Recompressor) Deflate(codec int8, records, _ []byte) ([]byte, error) {
+return compress(append(make(record.Batch, record.HeaderSize), records...), codec).Records(), nil
 }
 
 // KeyedValue returns the history value of a record of a compacted topic, or history.Foreign if no client wrote it.

@@ -4,6 +4,7 @@ import (
 	"math"
 	"strconv"
 
+	"github.com/highwater-log/highwater/sim/workload"
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/compact"
 	"github.com/highwater-log/highwater/core/event"
@@ -16,7 +17,7 @@ func configureCleaner(c *broker.Config, cleaner *fault.Cleaner, background bool)
 	set := func(key string, value int64) {
 		c.Configs = append(c.Configs, event.ConfigEntry{Key: key, Value: strconv.FormatInt(value, 10)})
 	}
-	c.NewCodec = func() compact.Codec { return kafka.NewRecompressor() }
+	c.NewCodec = func() compact.Codec { return workload.Recompressor{Codec: kafka.NewCodec(kafka.Limits{})} }
 	switch {
 	case !background:
 		set("log.cleaner.backoff.ms", math.MaxInt64)
