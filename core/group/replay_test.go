@@ -129,3 +129,51 @@ func (w *randomWalk) stepClassic(i int, topic string) {
 		w.calls = append(w.calls, c.sync())
 	}
 }
+
+func (w *randomWalk) stepConsumer(i int) {
+	c := w.consumers[i]
+	switch n := w.rng.IntN(20); {
+	case c == nil || n == 0:
+		c = w.consumer(fmt.Sprint("m", w.rng.Uint64()), []string{"", "", "a", "b"}[w.rng.IntN(4)])
+		c.Assignor, c.Rack = []string{"", assignorRange}[w.rng.IntN(2)], "rack"
+	case n < 4:
+		c.Epoch = -1 - int32(w.rng.IntN(2))
+	case n == 4:
+		c.HasRegex, c.Regex = true, []string{"", "u", "."}[w.rng.IntN(3)]
+	case n == 5:
+		new(*c).heartbeat() // the response is lost
+	}
+	w.consumers[i] = c
+	if code := c.heartbeat(); c.Epoch < 0 || code != 0 && code != event.CodeCoordinatorNotAvailable {
+		w.consumers[i] = nil
+	}
+}
+
+// checkOwners checks G-5 from the clients' view: no two current members believe that they own the same partition.
+func (w *randomWalk) checkOwners() {
+	g, _ := findAs[*consumerGroup](w.c, "g", "")
+	var all []event.TP
+	for _, c := range w.consumers {
+		if g != nil && c != nil && g.members[c.MemberID] != nil {
+			all = append(all, c.Owned...)
+		}
+	}
+	w.is("distinct owned partitions", len(newPartitions(all)), len(all))
+}
+
+// checkConverges lets only the KIP-848 clients continue. They must end up with all of "t".
+func (w *randomWalk) checkConverges() {
+	w.Failure = 0
+	clients := slices.DeleteFunc(w.consumers[:], func(c *consumerClient) bool { return c == nil })
+	for range 20 {
+		w.Advance(5 * event.Second)
+		clients = slices.DeleteFunc(clients, func(c *consumerClient) bool { return c.heartbeat() != 0 })
+	}
+	owned, id := 0, w.Image.TopicNamed("t").ID
+	for _, c := range clients {
+		owned += len(partitions(c.Owned).without(func(tp event.TP) bool { return tp.Topic != id }))
+	}
+	if len(clients) > 0 {
+		w.is("final state", fmt.Sprint(w.state(), owned), "Stable6")
+	}
+}

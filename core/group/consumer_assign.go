@@ -1,0 +1,160 @@
+package group
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/rand"
+)
+
+// subscribers returns, for each subscribed topic name, the indexes of its subscribers in members. It also returns the
+// matches of their regular expressions.
+func (g *consumerGroup) subscribers(members []*consumerMember) (byTopic map[string][]int, matches map[string][]string) {
+	byTopic, matches = map[string][]int{}, map[string][]string{}
+	for i, m := range members {
+		if _, done := matches[m.regex]; !done && m.regex != "" {
+			names, cached := g.matches[m.regex]
+			if !cached || g.imageOffset != g.rt.Image().Offset() {
+				names = matchTopics(g.rt.Image(), m.regex)
+			}
+			matches[m.regex] = names
+		}
+		for _, name := range slices.Concat(m.topics, matches[m.regex]) {
+			if list := byTopic[name]; len(list) == 0 || list[len(list)-1] != i {
+				byTopic[name] = append(list, i)
+			}
+		}
+	}
+	return byTopic, matches
+}
+
+func (g *consumerGroup) subscriptions() (topics map[string]bool, known bool) {
+	byTopic, _ := g.subscribers(g.sortedMembers())
+	topics = map[string]bool{}
+	for _, name := range slices.Sorted(maps.Keys(byTopic)) {
+		topics[name] = true
+	}
+	return topics, true
+}
+
+// resolveTopics returns the subscribed topics that exist, and their hash.
+func (g *consumerGroup) resolveTopics(members []*consumerMember) (topics []subscribedTopic, hash int64) {
+	byTopic, matches := g.subscribers(members)
+	g.matches, g.imageOffset = matches, g.rt.Image().Offset()
+	for _, name := range slices.Sorted(maps.Keys(byTopic)) {
+		if t := g.rt.Image().TopicNamed(name); t != nil {
+			topics = append(topics, subscribedTopic{id: t.ID, partitions: t.Count(), subscribers: byTopic[name]})
+			hash = int64(rand.Mix3(uint64(hash), rand.Label(string(t.ID[:])), uint64(t.Count())))
+		}
+	}
+	return topics, hash
+}
+
+func (g *consumerGroup) bumpEpoch() {
+	g.epoch++
+	_, g.topicsHash = g.resolveTopics(g.sortedMembers())
+	g.writeEpoch()
+}
+
+// refreshTopics starts a new epoch if a subscribed topic was created, deleted or extended.
+func (g *consumerGroup) refreshTopics() {
+	if g.imageOffset == g.rt.Image().Offset() {
+		return
+	}
+	if _, hash := g.resolveTopics(g.sortedMembers()); hash != g.topicsHash {
+		g.bumpEpoch()
+	}
+}
+
+// selectAssignor returns the assignor that most members request. Ties go to the first that is configured.
+func (g *consumerGroup) selectAssignor(members []*consumerMember) string {
+	votes := map[string]int{}
+	for _, m := range members {
+		votes[m.assignor]++
+	}
+	return slices.MaxFunc(g.cfg.assignors, func(a, b string) int { return votes[a] - votes[b] })
+}
+
+// assignIfDue computes new targets if they are out of date and at least intervalMs old.
+func (g *consumerGroup) assignIfDue(intervalMs int32) event.Failure {
+	g.refreshTopics()
+	age := g.rt.Wall() - g.assignedAt
+	if g.epoch == g.assignmentEpoch || g.assignedAt != 0 && age >= 0 && age < int64(intervalMs) {
+		return event.Failure{}
+	}
+	members := g.sortedMembers()
+	topics, _ := g.resolveTopics(members)
+	var targets []partitions
+	if g.selectAssignor(members) == assignorRange {
+		targets = assignRange(topics, len(members))
+	} else {
+		for _, m := range members {
+			targets = append(targets, m.target)
+		}
+		targets = assignUniform(topics, targets)
+	}
+	for _, target := range targets {
+		if target.size() > g.rt.MaxRecord()/2 {
+			return failure(event.CodeUnknownServer,
+				"An assignment of %d partitions is too large to store: add members to the group.", len(target))
+		}
+	}
+	for i, m := range members {
+		if !slices.Equal(m.target, targets[i]) {
+			m.target = targets[i]
+			g.writeTarget(m)
+		}
+	}
+	g.assignmentEpoch, g.assignedAt = g.epoch, g.rt.Wall()
+	g.writeAssignmentEpoch() // last, so that a partly written assignment is computed again
+	return event.Failure{}
+}
+
+// reconcile moves m towards its target, given the partitions that it reports to own (nil if unreported). It returns
+// whether the assigned partitions changed.
+func (g *consumerGroup) reconcile(m *consumerMember, owned partitions) bool {
+	mayOwn := func(ps partitions) bool { return len(ps) > 0 && (owned == nil || slices.ContainsFunc(ps, owned.has)) }
+	blocked := m.state == memberUnreleased && m.epoch == g.assignmentEpoch && !slices.ContainsFunc(m.target, g.isFree)
+	if g.reconciled(m) || blocked || mayOwn(m.revoking) {
+		return false
+	}
+	g.release(m, m.revoking)
+	g.rt.Cancel(&m.rebalance)
+	before, lost := m.assigned, m.assigned.without(m.target.has)
+	m.previousEpoch = m.epoch
+	if mayOwn(lost) {
+		m.state, m.assigned, m.revoking = memberRevoking, m.assigned.without(lost.has), lost
+		g.startRebalanceTimer(m)
+	} else {
+		g.release(m, lost)
+		m.state, m.epoch, m.revoking = memberStable, g.assignmentEpoch, nil
+		if m.assigned = g.acquire(m, m.target); len(m.assigned) < len(m.target) {
+			m.state = memberUnreleased
+		}
+	}
+	g.writeAssignment(m)
+	return !slices.Equal(before, m.assigned)
+}
+
+func (g *consumerGroup) isFree(tp event.TP) bool { return g.owners[tp] == nil }
+
+// acquire gives m the free partitions of ps (G-5), and returns the partitions of ps that it then owns.
+func (g *consumerGroup) acquire(m *consumerMember, ps partitions) partitions {
+	if m.since == nil {
+		m.since = map[event.TP]int32{}
+	}
+	for _, tp := range ps {
+		if g.isFree(tp) {
+			g.owners[tp], m.since[tp] = m, m.epoch
+		}
+	}
+	return ps.without(func(tp event.TP) bool { return g.owners[tp] != m })
+}
+
+func (g *consumerGroup) release(m *consumerMember, ps partitions) {
+	for _, tp := range ps {
+		delete(g.owners, tp)
+		delete(m.since, tp)
+	}
+}

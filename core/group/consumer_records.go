@@ -1,0 +1,224 @@
+package group
+
+import (
+	"encoding/binary"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/wire"
+)
+
+// Record types of KIP-848 groups. Kafka's type 16, the topics that match a regular expression, is not written: the
+// coordinator derives them from the metadata image.
+const (
+	keyGroupEpoch      int16 = 3 // ConsumerGroupMetadataKey
+	keyMember          int16 = 5 // ConsumerGroupMemberMetadataKey
+	keyAssignmentEpoch int16 = 6 // ConsumerGroupTargetAssignmentMetadataKey
+	keyTarget          int16 = 7 // ConsumerGroupTargetAssignmentMemberKey
+	keyAssignment      int16 = 8 // ConsumerGroupCurrentMemberAssignmentKey
+)
+
+// newValue starts a value of version 0.
+func newValue() *wire.Writer { return wire.NewWriter(make([]byte, 2, 128)) }
+
+// putTag ends a struct with one tagged field, number 0.
+func putTag(w *wire.Writer, content []byte) {
+	w.Raw([]byte{1, 0})
+	w.Uvarint(uint32(len(content)))
+	w.Raw(content)
+}
+
+// readTag ends a struct, calling f for the tagged field number 0 if it is present.
+func (d decoder) readTag(f func(decoder)) {
+	for tag, field := range d.Tags() {
+		if tag == 0 {
+			f(decoder{field, true})
+		}
+	}
+}
+
+func (g *consumerGroup) writeEpoch() { g.writeEpochRecord(keyGroupEpoch, g.epoch, g.topicsHash) }
+
+func (g *consumerGroup) writeAssignmentEpoch() {
+	g.writeEpochRecord(keyAssignmentEpoch, g.assignmentEpoch, g.assignedAt)
+}
+
+func (g *consumerGroup) writeEpochRecord(kind int16, epoch int32, tagged int64) {
+	w := newValue()
+	w.Int32(epoch)
+	putTag(w, binary.BigEndian.AppendUint64(nil, uint64(tagged)))
+	g.rt.Write(groupKey(kind, g.id), w.Bytes())
+}
+
+func readEpochRecord(d decoder) (epoch int32, tagged int64) {
+	epoch = d.Int32()
+	d.readTag(func(d decoder) { tagged = d.Int64() })
+	return epoch, tagged
+}
+
+func (g *consumerGroup) writeMember(m *consumerMember) {
+	g.writeMetadata(m)
+	g.writeTarget(m)
+	g.writeAssignment(m)
+}
+
+func (g *consumerGroup) writeMemberTombstones(m *consumerMember) {
+	for _, kind := range []int16{keyAssignment, keyTarget, keyMember} {
+		g.rt.Write(groupKey(kind, g.id, m.MemberID), nil)
+	}
+}
+
+func (g *consumerGroup) writeMetadata(m *consumerMember) {
+	g.rt.Write(groupKey(keyMember, g.id, m.MemberID), m.encode())
+}
+
+func (m *memberMetadata) encode() []byte {
+	w := newValue()
+	w.CompactNullableString(m.InstanceID, m.InstanceID == "")
+	w.CompactNullableString(m.rack, m.rack == "")
+	w.CompactString(m.client.ClientID)
+	w.CompactString(m.client.ClientHost)
+	w.CompactArray(len(m.topics))
+	for _, name := range m.topics {
+		w.CompactString(name)
+	}
+	w.CompactString(m.regex)
+	w.Int32(m.rebalanceMs)
+	w.CompactNullableString(m.assignor, m.assignor == "")
+	if !m.classic() {
+		w.Tags()
+		return w.Bytes()
+	}
+	classic := wire.NewWriter([]byte{1}) // the struct is not null
+	classic.Int32(m.sessionMs)
+	classic.CompactArray(len(m.protocols))
+	for _, p := range m.protocols {
+		classic.CompactString(p.Name)
+		classic.CompactBytes(p.Metadata)
+		classic.Tags()
+	}
+	classic.Tags()
+	putTag(w, classic.Bytes())
+	return w.Bytes()
+}
+
+func readMetadata(id string, d decoder) memberMetadata {
+	m := memberMetadata{
+		Member: event.Member{MemberID: id, InstanceID: d.string()}, rack: d.string(),
+		client: event.Client{ClientID: d.string(), ClientHost: d.string()},
+	}
+	for range d.count(1) {
+		m.topics = append(m.topics, d.string())
+	}
+	m.regex, m.rebalanceMs, m.assignor = d.string(), d.Int32(), d.string()
+	d.readTag(func(d decoder) {
+		if d.Int8() <= 0 {
+			return
+		}
+		m.sessionMs = d.Int32()
+		for range d.count(3) {
+			m.protocols = append(m.protocols, event.GroupProtocol{Name: d.string(), Metadata: d.bytes()})
+			d.endStruct()
+		}
+	})
+	return m
+}
+
+func (g *consumerGroup) writeTarget(m *consumerMember) {
+	w := newValue()
+	putPartitions(w, m.target, nil)
+	w.Tags()
+	g.rt.Write(groupKey(keyTarget, g.id, m.MemberID), w.Bytes())
+}
+
+func (g *consumerGroup) writeAssignment(m *consumerMember) {
+	w := newValue()
+	w.Int32(m.epoch)
+	w.Int32(m.previousEpoch)
+	w.Int8(int8(m.state))
+	putPartitions(w, m.assigned, m.since)
+	putPartitions(w, m.revoking, m.since)
+	w.Tags()
+	g.rt.Write(groupKey(keyAssignment, g.id, m.MemberID), w.Bytes())
+}
+
+// putPartitions writes ps, with their epochs unless since is nil.
+func putPartitions(w *wire.Writer, ps partitions, since map[event.TP]int32) {
+	runs := ps.byTopic()
+	w.CompactArray(len(runs))
+	for _, run := range runs {
+		epochs := wire.NewWriter(nil)
+		w.UUID(run[0].Topic)
+		w.CompactArray(len(run))
+		epochs.CompactArray(len(run))
+		for _, tp := range run {
+			w.Int32(tp.Partition)
+			epochs.Int32(since[tp])
+		}
+		if since == nil {
+			w.Tags()
+		} else {
+			putTag(w, epochs.Bytes())
+		}
+	}
+}
+
+// readPartitions reverses putPartitions.
+func readPartitions(d decoder, since map[event.TP]int32) partitions {
+	var tps []event.TP
+	for range d.count(18) {
+		topic, first := d.UUID(), len(tps)
+		for range d.count(4) {
+			tps = append(tps, event.TP{Topic: topic, Partition: d.Int32()})
+		}
+		d.readTag(func(d decoder) {
+			if since != nil && d.count(4) == len(tps)-first {
+				for _, tp := range tps[first:] {
+					since[tp] = d.Int32()
+				}
+			}
+		})
+	}
+	return newPartitions(tps)
+}
+
+// replayConsumer applies a record of a KIP-848 group. After compaction, any of them can be the first of its group or
+// member.
+func (g *group) replayConsumer(kind int16, memberID string, value []byte) error {
+	cg, ok := g.membership.(*consumerGroup)
+	if value == nil { // the other tombstones are always followed by one of these two
+		if ok && kind == keyMember {
+			delete(cg.members, memberID)
+		} else if ok && kind == keyGroupEpoch {
+			g.membership = newClassicGroup(g)
+		}
+		return nil
+	}
+	if !ok {
+		cg = newConsumerGroup(g)
+		g.membership = cg
+	}
+	d := newDecoder(value)
+	d.version(0, 0)
+	switch kind {
+	case keyGroupEpoch:
+		cg.epoch, cg.topicsHash = readEpochRecord(d)
+	case keyAssignmentEpoch:
+		cg.assignmentEpoch, cg.assignedAt = readEpochRecord(d)
+	case keyMember:
+		cg.replayedMember(memberID).memberMetadata = readMetadata(memberID, d)
+	case keyTarget:
+		cg.replayedMember(memberID).target = readPartitions(d, nil)
+	case keyAssignment:
+		m := cg.replayedMember(memberID)
+		m.epoch, m.previousEpoch, m.state, m.since = d.Int32(), d.Int32(), memberState(d.Int8()), map[event.TP]int32{}
+		m.assigned, m.revoking = readPartitions(d, m.since), readPartitions(d, m.since)
+	}
+	return d.Err()
+}
+
+func (g *consumerGroup) replayedMember(id string) *consumerMember {
+	if g.members[id] == nil {
+		g.members[id] = &consumerMember{memberMetadata: memberMetadata{Member: event.Member{MemberID: id}}}
+	}
+	return g.members[id]
+}
