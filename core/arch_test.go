@@ -141,6 +141,7 @@ var moreStd = map[string]struct{ packages, reason string }{
 	"core/coretest/fuzz":   {"runtime runtime/metrics", "test helper that measures allocations"},
 	"core/coretest/golden": {"flag os path/filepath testing", "test helper that reads testdata"},
 	"core/record":          {"unsafe", "zero-copy views of batches"},
+	"core/group":           {"regexp regexp/syntax", "KIP-848 subscriptions are RE2 expressions"},
 	"core/metadata":        {"encoding/base64", "topic IDs are formatted as in Kafka"},
 }
 

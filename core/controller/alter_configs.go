@@ -26,7 +26,7 @@ func (c *Controller) AlterConfigs(im *metadata.Image, req *event.AlterConfigs) (
 			continue
 		}
 		changes, rej := c.alterResource(draft, r, req.Replace)
-		if len(changes) > 0 {
+		if len(changes) > 0 && r.Type != event.ResourceGroup {
 			elrChanges := clearStaleELRs(Draft(draft, changes), r)
 			if mutant.Enabled(mutant.ControllerELRKeptByConfig) {
 				elrChanges = nil
@@ -146,6 +146,10 @@ func checkResource(im *metadata.Image, r *event.ConfigAlteration) *rejection {
 				"No broker %q is registered: use a broker ID, or \"\" for all brokers.",
 				r.Name)
 		}
+	case event.ResourceGroup: // the group need not exist
+		if r.Name == "" {
+			return reject(event.CodeInvalidRequest, "Default group resources are not allowed.")
+		}
 	case event.ResourceBrokerLogger:
 		return reject(event.CodeInvalidRequest,
 			"Changing logger levels (BROKER_LOGGER) is not supported.")
@@ -184,7 +188,10 @@ func (a *configChange) apply(op event.ConfigOp) *rejection {
 		return reject(event.CodeInvalidRequest, "Unknown operation %d on configuration %s.", op.Op, op.Key)
 	}
 	parse := metadata.ParseTopicConfig
-	if a.kind == event.ResourceBroker {
+	switch a.kind {
+	case event.ResourceGroup:
+		parse = metadata.ParseGroupConfig
+	case event.ResourceBroker:
 		parse = metadata.ParseBrokerConfig
 	}
 	value, code, reason := parse(event.ConfigEntry{Key: op.Key, Value: value}, a.settings)
@@ -200,7 +207,10 @@ func (a *configChange) apply(op event.ConfigOp) *rejection {
 // checkKey rejects unknown keys and static broker keys.
 func (a *configChange) checkKey(key string) *rejection {
 	check := metadata.KnownTopicConfig
-	if a.kind == event.ResourceBroker {
+	switch a.kind {
+	case event.ResourceGroup:
+		check = metadata.KnownGroupConfig
+	case event.ResourceBroker:
 		check = a.settings.CheckDynamic
 	}
 	code, reason := check(key)

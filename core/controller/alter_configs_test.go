@@ -119,7 +119,7 @@ func TestAlterConfigs_Responses(t *testing.T) {
 			"illegal", ""},
 		"loggers": {event.ConfigAlteration{Type: event.ResourceBrokerLogger, Name: "1"},
 			event.CodeInvalidRequest, "BROKER_LOGGER", ""},
-		"groups":  {event.ConfigAlteration{Type: 32, Name: "g"}, event.CodeInvalidRequest, "type 32", ""},
+		"groups":  {event.ConfigAlteration{Type: 32}, event.CodeInvalidRequest, "Default group", ""},
 		"no type": {event.ConfigAlteration{Name: "g"}, event.CodeInvalidRequest, "type 0", ""},
 	} {
 		for _, validateOnly := range []bool{false, true} {

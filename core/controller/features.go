@@ -5,8 +5,8 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-// UpdateFeatures finalizes feature levels atomically (KIP-584). The only feature is metadata.version, of which this
-// release supports one level.
+// UpdateFeatures finalizes feature levels atomically (KIP-584). This release supports one level of each feature, and
+// stores only that of metadata.version.
 func (c *Controller) UpdateFeatures(
 	im *metadata.Image, req *event.UpdateFeatures,
 ) ([]metadata.Record, *event.AdminReply) {
@@ -21,7 +21,7 @@ func (c *Controller) UpdateFeatures(
 		if rej != nil {
 			return nil, &event.AdminReply{Code: rej.code, Reason: rej.reason}
 		}
-		if im.FeatureLevel(u.Name) != u.Level {
+		if u.Name == metadata.VersionFeature && im.FeatureLevel(u.Name) != u.Level {
 			records = append(records, &metadata.FeatureLevelRecord{Name: u.Name, Level: u.Level})
 		}
 	}
@@ -35,11 +35,19 @@ func (c *Controller) UpdateFeatures(
 }
 
 func checkFeature(im *metadata.Image, u *event.FeatureUpdate) *rejection {
+	for _, f := range event.FixedFeatures() {
+		if f.Name != u.Name || f.Name == metadata.VersionFeature {
+			continue
+		}
+		if u.Level != f.Max {
+			return reject(event.CodeInvalidUpdateVersion, "Feature %s is fixed at level %d.", f.Name, f.Max)
+		}
+		return nil
+	}
 	current := im.FeatureLevel(u.Name)
 	switch {
 	case u.Name != metadata.VersionFeature:
-		return reject(event.CodeInvalidUpdateVersion, "Feature %q is unknown: only %s is supported.",
-			u.Name, metadata.VersionFeature)
+		return reject(event.CodeInvalidUpdateVersion, "Feature %q is unknown.", u.Name)
 	case u.Mode < event.FeatureUpgrade || u.Mode > event.FeatureUnsafeDowngrade:
 		return reject(event.CodeInvalidRequest, "Upgrade type %d of feature %s is unknown.", u.Mode, u.Name)
 	case u.Level < metadata.MinVersion || u.Level > metadata.MaxVersion:

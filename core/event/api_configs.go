@@ -11,6 +11,7 @@ const (
 	ResourceTopic        int8 = 2
 	ResourceBroker       int8 = 4
 	ResourceBrokerLogger int8 = 8
+	ResourceGroup        int8 = 32
 )
 
 // AlterConfigs changes dynamic configuration, atomically per resource. With Replace, every Op is ConfigSet and keys
@@ -94,6 +95,7 @@ const (
 	SourceAllBrokers    int8 = 3 // DYNAMIC_DEFAULT_BROKER_CONFIG
 	SourceStaticBroker  int8 = 4
 	SourceDefault       int8 = 5
+	SourceGroup         int8 = 8
 	ConfigTypeBoolean   int8 = 1
 	ConfigTypeString    int8 = 2
 	ConfigTypeInt       int8 = 3

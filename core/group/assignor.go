@@ -7,11 +7,8 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// Names of the server-side assignors.
-const (
-	assignorUniform = "uniform"
-	assignorRange   = "range"
-)
+// assignorRange is the name of the range assignor. The only other is "uniform".
+const assignorRange = "range"
 
 // subscribedTopic is an assignor's view of a topic. Members are identified by index.
 type subscribedTopic struct {

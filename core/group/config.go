@@ -1,8 +1,10 @@
 package group
 
 import (
+	"errors"
 	"fmt"
 	"math"
+	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
@@ -16,16 +18,27 @@ type Config struct {
 	maxMetadata                int
 	retentionMs                int64
 	retentionCheck             event.Time
+
+	// KIP-848 groups.
+	consumerSessionMs, consumerHeartbeatMs, assignmentIntervalMs int32
+	maxConsumerSize                                              int
+	assignors                                                    []string
+	upgrade, downgrade                                           bool
 }
 
 // NewConfig reads the group settings and checks that they are consistent.
 func NewConfig(s *metadata.Settings) (*Config, error) {
 	for _, pair := range [][2]string{
 		{"group.min.session.timeout.ms", "group.max.session.timeout.ms"},
+		{"group.consumer.heartbeat.interval.ms", "group.consumer.session.timeout.ms"},
 	} {
 		if low, high := s.Int32(pair[0]), s.Int32(pair[1]); low > high {
 			return nil, fmt.Errorf("%s (%d) must not exceed %s (%d)", pair[0], low, pair[1], high)
 		}
+	}
+	assignors, policy := s.String("group.consumer.assignors"), s.String("group.consumer.migration.policy")
+	if assignors == "" {
+		return nil, errors.New("group.consumer.assignors is empty: list uniform, range or both")
 	}
 	return &Config{
 		initialDelay:   millis(s.Int32("group.initial.rebalance.delay.ms")),
@@ -36,6 +49,14 @@ func NewConfig(s *metadata.Settings) (*Config, error) {
 		maxMetadata:    min(int(s.Int32("offset.metadata.max.bytes")), math.MaxInt16),
 		retentionMs:    s.Int64("offsets.retention.minutes") * 60_000,
 		retentionCheck: millis(s.Int32("offsets.retention.check.interval.ms")),
+
+		consumerSessionMs:    s.Int32("group.consumer.session.timeout.ms"),
+		consumerHeartbeatMs:  s.Int32("group.consumer.heartbeat.interval.ms"),
+		assignmentIntervalMs: s.Int32("group.consumer.assignment.interval.ms"),
+		maxConsumerSize:      int(s.Int32("group.consumer.max.size")),
+		assignors:            strings.Split(assignors, ","),
+		upgrade:              policy == "bidirectional" || policy == "upgrade",
+		downgrade:            policy == "bidirectional" || policy == "downgrade",
 	}, nil
 }
 

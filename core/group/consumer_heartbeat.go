@@ -152,8 +152,8 @@ func (g *consumerGroup) advance(m *consumerMember, req *event.ConsumerHeartbeat)
 	}
 	// A client sends all fields after any error, because it may have missed an assignment.
 	full := req.RebalanceTimeoutMs != -1 && (req.Topics != nil || req.HasRegex) && req.Owned != nil
-	if changed || full || req.Owned != nil && !slices.Equal(req.Owned, m.assigned) {
-		reply.Assignment = m.assigned.named(im)
+	if changed || full {
+		reply.Assignment = m.assigned.byID() // with deleted topics, so that the client acknowledges their revocation
 	}
 	return reply
 }

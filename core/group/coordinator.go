@@ -72,6 +72,9 @@ func (c *Coordinator) Handle(call *coordinator.Call) {
 		return
 	}
 	if f := c.rt.Unwritable(); f.Code != event.CodeNone {
+		if req, ok := call.Request.(*event.ConsumerHeartbeat); ok {
+			c.renewWithoutWriting(req)
+		}
 		c.rt.ReplyNow(call, call.Request.ErrorReply(f))
 		return
 	}
@@ -86,6 +89,10 @@ func (c *Coordinator) Handle(call *coordinator.Call) {
 		c.fail(call, code)
 	case *event.LeaveGroup:
 		c.rt.Reply(call, c.leaveGroup(req))
+	case *event.ConsumerHeartbeat:
+		c.rt.Reply(call, c.consumerHeartbeat(req))
+	case *event.DescribeConsumerGroup:
+		c.rt.Reply(call, c.describeConsumerGroup(req))
 	case *event.OffsetCommit:
 		c.rt.Reply(call, c.commitOffsets(req))
 	case *event.OffsetFetch:

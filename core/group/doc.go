@@ -7,14 +7,21 @@
 //	Empty --join--> PreparingRebalance --all joined, or timeout--> CompletingRebalance --leader syncs--> Stable
 //	                        ^------------- a member joins, changes, leaves or times out -------------------+
 //
+// In a KIP-848 group (consumer*.go) each change increases the group epoch, and the coordinator computes a target for
+// every member (assignor.go). Each member then converges on its own: it releases the partitions that it loses, moves to
+// the new epoch, and gets each new partition once it is free. Every step is stored. A group changes type when the first
+// KIP-848 member joins and when the last one leaves (migration.go).
+//
 // A group without members has no timer. One periodic pass per partition deletes expired offsets (expiry.go).
 //
 // Invariants:
 //
 //	G-1  A coordinator receives only the requests that it handles.
 //	G-2  Replaying the log, compacted or not, reproduces every offset, and every group as it was last stored.
-//	G-3  A group with members accepts commits only from a member of the current generation.
+//	G-3  A group with members accepts commits only from a member of the current generation or epoch, or from one
+//	     that has owned the partitions since the epoch that it names.
 //	G-4  The members of a classic group always have a protocol in common.
+//	G-5  In a KIP-848 group, a member gets a partition only after its last owner released it or was removed.
 //
 // Start reading at coordinator.go, then offsets.go and classic_join.go.
 package group

@@ -51,10 +51,11 @@ func (g *consumerGroup) adoptMembers(old *classicGroup) error {
 	g.assignmentEpoch = g.epoch
 	for _, x := range old.members {
 		sub, err := g.parseSubscription(x.protocols[0].Metadata)
-		m := &consumerMember{epoch: g.epoch, previousEpoch: g.epoch, revoking: sub.owned, memberMetadata: memberMetadata{
-			Member: x.Member, client: x.client, rack: sub.rack, topics: sub.topics, protocols: x.protocols,
-			rebalanceMs: x.rebalanceMs, sessionMs: x.sessionMs,
-		}}
+		m := &consumerMember{epoch: g.epoch, previousEpoch: g.epoch, revoking: sub.owned,
+			memberMetadata: memberMetadata{
+				Member: x.Member, client: x.client, rack: sub.rack, topics: sub.topics, protocols: x.protocols,
+				rebalanceMs: x.rebalanceMs, sessionMs: x.sessionMs,
+			}}
 		d := newDecoder(x.assignment)
 		if d.Len() > 0 {
 			d.Int16() // version

@@ -91,6 +91,11 @@ func (g *group) commit(topic *metadata.Topic, p *event.PartitionOffset, expiresA
 func (c *Coordinator) fetchOffsets(req *event.OffsetFetch) *event.OffsetFetchReply {
 	var table offsetTable
 	if g := c.groups[string(req.GroupID)]; g != nil {
+		if cg, ok := g.membership.(*consumerGroup); ok {
+			if code := cg.checkFetch(req); code != event.CodeNone {
+				return &event.OffsetFetchReply{Code: code}
+			}
+		}
 		table = g.offsets
 	}
 	if req.All {

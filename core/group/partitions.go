@@ -40,15 +40,24 @@ func (ps partitions) byTopic() (runs []partitions) {
 // size returns an upper bound on the bytes of a record value that holds the set.
 func (ps partitions) size() int { return 8*len(ps) + fixedFields*(1+len(ps.byTopic())) }
 
-// named returns the set with topic names, omitting deleted topics. The result is not nil.
-func (ps partitions) named(im *metadata.Image) []event.TopicPartitions {
-	topics := []event.TopicPartitions{}
-	for _, run := range ps.byTopic() {
-		if t := im.Topic(run[0].Topic); t != nil {
-			x := event.TopicPartitions{MetadataTopic: event.MetadataTopic{Name: t.Name, ID: t.ID}}
-			for _, tp := range run {
-				x.Partitions = append(x.Partitions, tp.Partition)
-			}
+// byID returns the set in the form that responses use. The result is not nil.
+func (ps partitions) byID() []event.TopicPartitions {
+	runs := ps.byTopic()
+	topics := make([]event.TopicPartitions, len(runs))
+	for i, run := range runs {
+		topics[i].ID = run[0].Topic
+		for _, tp := range run {
+			topics[i].Partitions = append(topics[i].Partitions, tp.Partition)
+		}
+	}
+	return topics
+}
+
+// named is like byID, but adds the topic names and omits deleted topics.
+func (ps partitions) named(im *metadata.Image) (topics []event.TopicPartitions) {
+	for _, x := range ps.byID() {
+		if t := im.Topic(x.ID); t != nil {
+			x.Name = t.Name
 			topics = append(topics, x)
 		}
 	}

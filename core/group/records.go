@@ -19,7 +19,7 @@ const (
 func (c *Coordinator) Replay(key, value []byte) error {
 	k := newDecoder(key)
 	kind := k.Int16()
-	if kind < keyLegacyOffset || kind > keyClassicGroup {
+	if kind < keyLegacyOffset || kind > keyAssignment {
 		return nil
 	}
 	id := k.stringView()
@@ -33,6 +33,10 @@ func (c *Coordinator) Replay(key, value []byte) error {
 		err = g.replayOffset(k.string(), k.Int32(), value)
 	case keyClassicGroup:
 		err = g.replayClassic(value)
+	case keyGroupEpoch, keyAssignmentEpoch:
+		err = g.replayConsumer(kind, "", value)
+	case keyMember, keyTarget, keyAssignment:
+		err = g.replayConsumer(kind, k.string(), value)
 	}
 	g.dropIfUnused()
 	if err = cmp.Or(k.Err(), err); err != nil {
@@ -76,8 +80,7 @@ func appendOffsetValue(dst []byte, o *offset, attrs *offsetAttrs) []byte {
 	w.Int32(o.leaderEpoch)
 	w.CompactString(attrs.metadata)
 	w.Int64(o.committedAt)
-	w.Raw([]byte{1, 0, 16}) // one tagged field: number 0, of 16 bytes
-	w.UUID(attrs.topicID)
+	putTag(w, attrs.topicID[:])
 	return w.Bytes()
 }
 

@@ -25,6 +25,13 @@ func (h *harness) dump() (string, bool) {
 			}
 		}
 		switch g := h.c.groups[id].membership.(type) {
+		case *consumerGroup:
+			fmt.Fprintln(&b, g.listing(), g.epoch, g.topicsHash, g.assignmentEpoch, g.assignedAt, g.classics, g.support,
+				g.size, len(g.owners), len(g.byInstance))
+			for _, m := range g.sortedMembers() {
+				fmt.Fprintln(&b, m.memberMetadata, m.epoch, m.previousEpoch, m.state, m.target, m.assigned, m.revoking,
+					m.since)
+			}
 		case *classicGroup:
 			if g.state == statePreparing || g.state == stateCompleting {
 				return "", false
@@ -46,14 +53,15 @@ func (h *harness) dump() (string, bool) {
 func TestReplay_ReproducesState(t *testing.T) {
 	for seed := range uint64(100) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			w := &randomWalk{rng: rand.New(seed), harness: newHarness(t,
+			w := &randomWalk{rng: rand.New(seed), consumerShare: seed % 4, harness: newHarness(t,
 				"offsets.retention.minutes", "1", "offsets.retention.check.interval.ms", "7000")}
 			for range 400 {
-				if w.step(); w.rng.Chance(1, 12) {
+				w.step()
+				if w.checkOwners(); w.rng.Chance(1, 12) {
 					w.checkReload()
 				}
 			}
-			w.Failure = 0
+			w.checkConverges()
 			w.Advance(300 * event.Second)
 			w.Compact(false)
 			w.is("records and groups left", []int{len(w.Records()), len(w.c.groups)}, "[0 0]")
@@ -65,9 +73,11 @@ func TestReplay_ReproducesState(t *testing.T) {
 
 type randomWalk struct {
 	*harness
-	rng      *rand.Source
-	classics [3]*classicClient
-	calls    []*result
+	rng           *rand.Source
+	classics      [3]*classicClient
+	consumers     [3]*consumerClient
+	consumerShare uint64 // the square of this, in ninths, is the share of KIP-848 steps
+	calls         []*result
 }
 
 func (w *randomWalk) checkReload() {
@@ -108,6 +118,8 @@ func (w *randomWalk) step() {
 		w.CreateTopic("u", int32(1+w.rng.IntN(4)))
 	case n == 10:
 		w.Failure = []event.Code{event.CodeRequestTimedOut, event.CodeNotEnoughReplicas}[w.rng.IntN(2)]
+	case w.rng.Chance(w.consumerShare*w.consumerShare, 9):
+		w.stepConsumer(w.rng.IntN(len(w.consumers)))
 	default:
 		w.stepClassic(w.rng.IntN(len(w.classics)), topic)
 	}

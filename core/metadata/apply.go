@@ -106,6 +106,7 @@ func (e *Edit) setConfig(r *ConfigRecord) error {
 			return fmt.Errorf("configuration %q refers to unknown topic %q", r.Key, r.Name)
 		}
 		e.touch(t)
+	case event.ResourceGroup: // the valid ranges depend on the controller's settings
 	case event.ResourceBroker: // broker configs are topic defaults
 		table = brokerTable()
 		for t := range e.im.Topics() {

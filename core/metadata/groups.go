@@ -25,7 +25,18 @@ func CoordinatorConfigs() []ConfigDef {
 	number := func(name, value string, least int64, doc string) ConfigDef {
 		return ConfigDef{Name: name, Type: event.ConfigTypeInt, Default: value, Rule: atLeast(least), Doc: doc}
 	}
-	return []ConfigDef{
+	return append(groupDefaults(), []ConfigDef{
+		{
+			Name: "group.consumer.assignors", Type: event.ConfigTypeList, Default: "uniform,range",
+			Rule: oneOf("uniform", "range"),
+			Doc:  "Assignors that KIP-848 members may request. The first is the default.",
+		},
+		number("group.consumer.max.size", "2147483647", 1, "Maximum number of members in a KIP-848 group."),
+		{
+			Name: "group.consumer.migration.policy", Type: event.ConfigTypeString, Default: "bidirectional",
+			Rule: oneOf("bidirectional", "upgrade", "downgrade", "disabled"),
+			Doc:  "Whether a group with members may change from the classic protocol to KIP-848, and back.",
+		},
 		number("group.initial.rebalance.delay.ms", "3000", 0,
 			"Milliseconds that an empty classic group waits for more members before its first rebalance."),
 		number("group.min.session.timeout.ms", "6000", 1,
@@ -51,7 +62,7 @@ func CoordinatorConfigs() []ConfigDef {
 		},
 		number("offsets.topic.segment.bytes", "104857600", event.BlockSize,
 			"Segment size with which __consumer_offsets is created, in bytes. Smaller segments are compacted sooner."),
-	}
+	}...)
 }
 
 // MaxGroupsConfig is the only coordinator config that Kafka does not have.

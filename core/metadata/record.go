@@ -31,7 +31,7 @@ const (
 const (
 	VersionFeature       = "metadata.version"
 	MinVersion     int16 = 21
-	MaxVersion     int16 = 21
+	MaxVersion           = event.MetadataVersion
 )
 
 // NoLeader is the leader of a partition that has none. LeaderUnchanged is the Leader of a PartitionChangeRecord that
@@ -111,7 +111,7 @@ type RemoveTopicRecord struct{ Topic event.UUID }
 
 // ConfigRecord sets one configuration of one resource, or, with Null, removes it.
 type ConfigRecord struct {
-	Type  int8 // event.ResourceTopic or event.ResourceBroker
+	Type  int8 // event.ResourceTopic, event.ResourceBroker or event.ResourceGroup
 	Name  string
 	Key   string
 	Value string

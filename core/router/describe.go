@@ -16,6 +16,13 @@ func (rt *Router) describeCluster(req *event.DescribeCluster) *event.DescribeClu
 	}
 }
 
+func (rt *Router) checkIdentity(req *event.CheckIdentity) *event.AdminReply {
+	if req.ClusterID != rt.image.ClusterID() || req.Node != rt.cfg.Node {
+		return &event.AdminReply{Code: event.CodeRebootstrapRequired}
+	}
+	return &event.AdminReply{}
+}
+
 // describeConfigs lists the configurations of topics and of this broker.
 func (rt *Router) describeConfigs(req *event.DescribeConfigs) *event.DescribeConfigsReply {
 	reply := &event.DescribeConfigsReply{Resources: make([]event.ConfigResourceReply, 0, len(req.Resources))}
@@ -39,6 +46,12 @@ func (rt *Router) describeResource(r event.ConfigResource) event.ConfigResourceR
 			return out
 		}
 		out.Configs = settings.DescribeTopic(rt.image.Configs(event.ResourceTopic, r.Name), r.Keys, all)
+	case event.ResourceGroup:
+		if r.Name == "" {
+			out.Code, out.Reason = event.CodeInvalidRequest, "Group name must not be empty."
+			return out
+		}
+		out.Configs = settings.DescribeGroup(rt.image.Configs(r.Type, r.Name), r.Keys, all)
 	case event.ResourceBroker:
 		switch r.Name {
 		case "": // cluster-wide defaults

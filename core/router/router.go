@@ -143,6 +143,8 @@ func (rt *Router) serveLocal(now event.Time, t event.RequestID, req event.Reques
 		out.Reply(t, rt.describeTopicPartitions(req, out))
 	case *event.DescribeConfigs:
 		out.Reply(t, rt.describeConfigs(req))
+	case *event.CheckIdentity:
+		out.Reply(t, rt.checkIdentity(req))
 	case *event.DescribeCluster:
 		out.Reply(t, rt.describeCluster(req))
 	case *event.ListPartitionReassignments:

@@ -129,7 +129,7 @@ var schemas = [...]schema{ //pure:ok constant table; Go has no constant arrays
 	{KeyListGroups, []field{flatList(32, str).v(4), flatList(32, str).v(5)}},
 	{KeyDeleteGroups, []field{flatList(144, str)}},
 	{KeyOffsetDelete, []field{str, list(96, str, list(16, i32))}},
-	{KeyAPIVersions, []field{str.v(3), str.v(3)}},
+	{KeyAPIVersions, []field{str.v(3), str.v(3), nullStr.v(5), i32.v(5)}},
 	{KeyCreateTopics, []field{
 		list(176, str, i32, i16,
 			list(72, i32, flatList(8, i32)),
@@ -180,6 +180,11 @@ var schemas = [...]schema{ //pure:ok constant table; Go has no constant arrays
 	}},
 	{KeyDescribeCluster, []field{i8, i8.v(1), i8.v(2)}},
 	{KeyUnregisterBroker, []field{i32}},
+	{KeyConsumerGroupHeartbeat, []field{
+		str, str, i32, nullStr, nullStr, i32, flatList(32, str).nullable(), nullStr.v(1), nullStr,
+		list(56, uuid, flatList(48, i32)).nullable(),
+	}},
+	{KeyConsumerGroupDescribe, []field{flatList(144, str), i8}},
 	{KeyDescribeTopicPartitions, []field{list(144, str), i32, nullStructure(str, i32)}},
 	{KeyAddRaftVoter, []field{nullStr, i32, i32, uuid, list(56, str, str, i16), i8.v(1)}},
 	{KeyRemoveRaftVoter, []field{nullStr, i32, uuid}},

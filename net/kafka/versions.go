@@ -37,6 +37,8 @@ const (
 	KeyUpdateFeatures          Key = 57
 	KeyDescribeCluster         Key = 60
 	KeyUnregisterBroker        Key = 64
+	KeyConsumerGroupHeartbeat  Key = 68
+	KeyConsumerGroupDescribe   Key = 69
 	KeyDescribeTopicPartitions Key = 75
 	KeyAddRaftVoter            Key = 80
 	KeyRemoveRaftVoter         Key = 81
@@ -91,7 +93,7 @@ var apis = [...]API{ //pure:ok constant table; Go has no constant arrays
 	{KeySyncGroup, "SyncGroup", 0, 0, 5, 4},
 	{KeyDescribeGroups, "DescribeGroups", 0, 0, 6, 5},
 	{KeyListGroups, "ListGroups", 0, 0, 5, 3},
-	{KeyAPIVersions, "ApiVersions", 0, 0, 4, 3},
+	{KeyAPIVersions, "ApiVersions", 0, 0, 5, 3},
 	{KeyCreateTopics, "CreateTopics", 2, 2, 7, 5},
 	{KeyDeleteTopics, "DeleteTopics", 1, 1, 6, 4},
 	{KeyDeleteRecords, "DeleteRecords", 0, 0, 2, 2},
@@ -110,6 +112,8 @@ var apis = [...]API{ //pure:ok constant table; Go has no constant arrays
 	{KeyUpdateFeatures, "UpdateFeatures", 0, 0, 2, 0},
 	{KeyDescribeCluster, "DescribeCluster", 0, 0, 2, 0},
 	{KeyUnregisterBroker, "UnregisterBroker", 0, 0, 0, 0},
+	{KeyConsumerGroupHeartbeat, "ConsumerGroupHeartbeat", 0, 0, 1, 0},
+	{KeyConsumerGroupDescribe, "ConsumerGroupDescribe", 0, 0, 1, 0},
 	{KeyDescribeTopicPartitions, "DescribeTopicPartitions", 0, 0, 0, 0},
 	{KeyAddRaftVoter, "AddRaftVoter", 0, 0, 1, 0},
 	{KeyRemoveRaftVoter, "RemoveRaftVoter", 0, 0, 0, 0},

@@ -4,46 +4,62 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// ApiVersions (key 18), versions 0 to 4.
+// ApiVersions (key 18), versions 0 to 5.
 //
 //	v0   supported version ranges
 //	v1   throttle time
 //	v2   no change in layout
 //	v3   flexible; name and version of the client's software (KIP-511); features (KIP-584)
 //	v4   features may begin at version 0
+//	v5   the cluster id and node id that the client expects
 //
-// The core is not involved. A newer version gets a version 0 response with UNSUPPORTED_VERSION and the supported range,
-// so that the client can retry (KIP-511). The response header is always version 0. No features are advertised: a client
-// that saw transaction.version would try to use it.
+// The core is involved only to check those IDs. A newer version gets a version 0 response with UNSUPPORTED_VERSION and
+// the supported range, so that the client can retry (KIP-511). The response header is always version 0.
 func apiVersions() handler {
 	return handler{
 		key:     kafka.KeyAPIVersions,
 		request: func() kmsg.Request { return kmsg.NewPtrApiVersionsRequest() },
 		decode:  decodeAPIVersions,
-		encode: func(_ *API, p *Pending, reply event.Body) ([][]byte, bool) {
-			invariant.Violated("A-2: got a %T for ApiVersions, which is never sent to the core", reply)
-			return nil, false
-		},
+		encode:  encodeAPIVersions,
 	}
 }
 
 func decodeAPIVersions(a *API, p *Pending) (event.Body, kmsg.Response) {
-	req := p.request.(*kmsg.ApiVersionsRequest)
+	switch req := p.request.(*kmsg.ApiVersionsRequest); {
+	case req.Version >= 3 &&
+		(!validSoftwareName(req.ClientSoftwareName) || !validSoftwareName(req.ClientSoftwareVersion)),
+		(req.ClusterID != nil) != (req.NodeID != -1):
+		return nil, a.apiVersionsResponse(p, event.CodeInvalidRequest)
+	case req.ClusterID != nil:
+		return &event.CheckIdentity{ClusterID: *req.ClusterID, Node: event.NodeID(req.NodeID)}, nil
+	}
+	return nil, a.apiVersionsResponse(p, event.CodeNone)
+}
+
+func encodeAPIVersions(a *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
+	return p.reply(a.apiVersionsResponse(p, as[*event.AdminReply](p, reply).Code), 8)
+}
+
+func (a *API) apiVersionsResponse(p *Pending, code event.Code) kmsg.Response {
 	resp := response(p, kmsg.NewPtrApiVersionsResponse)
-	if req.Version >= 3 &&
-		(!validSoftwareName(req.ClientSoftwareName) || !validSoftwareName(req.ClientSoftwareVersion)) {
-		resp.ErrorCode = int16(event.CodeInvalidRequest)
-		return nil, resp
+	if resp.ErrorCode = int16(code); code != event.CodeNone {
+		return resp
 	}
 	resp.ApiKeys = make([]kmsg.ApiVersionsResponseApiKey, 0, len(a.table))
 	for _, row := range a.table {
 		resp.ApiKeys = append(resp.ApiKeys, versionRange(row))
 	}
-	return nil, resp
+	resp.FinalizedFeaturesEpoch = 0 // the levels never change
+	for _, f := range event.FixedFeatures() {
+		resp.SupportedFeatures = append(resp.SupportedFeatures,
+			kmsg.ApiVersionsResponseSupportedFeature{Name: f.Name, MinVersion: f.Min, MaxVersion: f.Max})
+		resp.FinalizedFeatures = append(resp.FinalizedFeatures,
+			kmsg.ApiVersionsResponseFinalizedFeature{Name: f.Name, MinVersionLevel: f.Max, MaxVersionLevel: f.Max})
+	}
+	return resp
 }
 
 // downgrade encodes the response to an unsupported ApiVersions version.

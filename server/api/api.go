@@ -82,6 +82,8 @@ var clientHandlers = handlerTable{
 	updateFeatures(),
 	describeCluster(),
 	unregisterBroker(),
+	consumerGroupHeartbeat(),
+	consumerGroupDescribe(),
 	describeTopicPartitions(),
 	addRaftVoter(),
 	removeRaftVoter(),

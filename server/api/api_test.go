@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"fmt"
 	"reflect"
 	"testing"
 
@@ -54,13 +55,17 @@ func ranges(r *kmsg.ApiVersionsResponse) (rows [][3]int16) {
 
 func TestAPIVersions(t *testing.T) {
 	a := New(Config{})
-	for v := int16(0); v <= 4; v++ {
+	for v := int16(0); v <= 5; v++ {
 		r := immediateResponse[*kmsg.ApiVersionsResponse](t, a, example(kafka.KeyAPIVersions, v))
 		if r.ErrorCode != 0 || len(r.ApiKeys) != len(kafka.APIs()) || ranges(r)[0] != [3]int16{0, 0, 13} {
 			t.Errorf("v%d: %+v", v, r)
 		}
-		if len(r.SupportedFeatures)+len(r.FinalizedFeatures) > 0 || r.FinalizedFeaturesEpoch != -1 {
-			t.Errorf("v%d: got %+v, want no features", v, r)
+		got := ""
+		for _, f := range r.FinalizedFeatures {
+			got += fmt.Sprint(f.Name, "=", f.MaxVersionLevel, " ")
+		}
+		if want := since(v, 3, "group.version=1 kraft.version=1 metadata.version=21 ", ""); got != want {
+			t.Errorf("v%d: got features %q, want %q", v, got, want)
 		}
 	}
 }
@@ -86,11 +91,11 @@ func TestAPIVersionsSoftware(t *testing.T) {
 
 func TestUnservedVersions(t *testing.T) {
 	a := New(Config{})
-	for _, v := range []byte{5, 100, 255} {
+	for _, v := range []byte{6, 100, 255} {
 		out := a.Decode(requestID, []byte{0, 18, 0, v, 1, 2, 3, 4, 0xff, 0xff, 0xff})
 		old := kmsg.NewPtrApiVersionsRequest()
 		r := clientReads(t, old, bytes.Join(out.Response, nil)).(*kmsg.ApiVersionsResponse)
-		if r.ErrorCode != 35 || len(r.ApiKeys) != 1 || ranges(r)[0] != [3]int16{18, 0, 4} {
+		if r.ErrorCode != 35 || len(r.ApiKeys) != 1 || ranges(r)[0] != [3]int16{18, 0, 5} {
 			t.Errorf("v%d: %+v", v, r)
 		}
 	}

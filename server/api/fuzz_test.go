@@ -29,6 +29,8 @@ func FuzzDescribeGroups(f *testing.F)          { fuzzAPI(f, kafka.KeyDescribeGro
 func FuzzListGroups(f *testing.F)              { fuzzAPI(f, kafka.KeyListGroups) }
 func FuzzDeleteGroups(f *testing.F)            { fuzzAPI(f, kafka.KeyDeleteGroups) }
 func FuzzOffsetDelete(f *testing.F)            { fuzzAPI(f, kafka.KeyOffsetDelete) }
+func FuzzConsumerGroupHeartbeat(f *testing.F)  { fuzzAPI(f, kafka.KeyConsumerGroupHeartbeat) }
+func FuzzConsumerGroupDescribe(f *testing.F)   { fuzzAPI(f, kafka.KeyConsumerGroupDescribe) }
 func FuzzFindCoordinator(f *testing.F)         { fuzzAPI(f, kafka.KeyFindCoordinator) }
 func FuzzAPIVersions(f *testing.F)             { fuzzAPI(f, kafka.KeyAPIVersions) }
 func FuzzCreateTopics(f *testing.F)            { fuzzAPI(f, kafka.KeyCreateTopics) }

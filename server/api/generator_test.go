@@ -235,7 +235,7 @@ func (d generator) reply(body event.Body) event.Body {
 			}
 		}
 		return r
-	case *event.UpdateFeatures, *event.UnregisterBroker, *event.AddVoter, *event.RemoveVoter:
+	case *event.CheckIdentity, *event.UpdateFeatures, *event.UnregisterBroker, *event.AddVoter, *event.RemoveVoter:
 		return &event.AdminReply{Code: d.code(), Reason: d.text()}
 	}
 	return groupReply(body, d.code())

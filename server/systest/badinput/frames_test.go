@@ -109,7 +109,7 @@ func TestDeclaredLengthIsNotPreallocated(t *testing.T) {
 // supported ones (KIP-511).
 func TestApiVersions_UnsupportedVersion(t *testing.T) {
 	r := newHarness(t)
-	for _, version := range []int16{5, 99, 32767, -1} {
+	for _, version := range []int16{6, 99, 32767, -1} {
 		w := dial(t, r.Address)
 		w.send(framed(header(18, version)))
 		resp := kmsg.NewPtrApiVersionsResponse()

@@ -20,7 +20,8 @@ func TestGroups_SurviveKilledCoordinator(t *testing.T) {
 	t.Parallel()
 	const topic, partitions, perRound = "events", 4, 40
 	file := filepath.Join(t.TempDir(), "server.properties")
-	const properties = "offsets.topic.num.partitions=1\ngroup.initial.rebalance.delay.ms=0\n"
+	const properties = "offsets.topic.num.partitions=1\ngroup.initial.rebalance.delay.ms=0\n" +
+		"group.consumer.heartbeat.interval.ms=100\ngroup.consumer.assignment.interval.ms=0\n"
 	if err := os.WriteFile(file, []byte(properties), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -43,13 +44,17 @@ func TestGroups_SurviveKilledCoordinator(t *testing.T) {
 	}
 	await := func(what string, done func() bool) {
 		t.Helper()
+		defer func(begun time.Time) { t.Logf("waited %s for %s", time.Since(begun), what) }(time.Now())
 		for ; !done(); time.Sleep(50 * time.Millisecond) {
 			if ctx.Err() != nil {
 				t.Fatalf("timed out waiting for %s", what)
 			}
 		}
 	}
-	groups := map[string][2]context.Context{"classic": {ctx, ctx}}
+	classic, kip848 := kgo.Balancers(kgo.CooperativeStickyBalancer()), kgo.ServerSideBalancer()
+	groups := map[string][2]kgo.Opt{
+		"classic": {classic, classic}, "kip848": {kip848, kip848}, "upgraded": {classic, kip848},
+	}
 	var owned sync.Map // by group and member: the number of assigned partitions
 	for name, protocols := range groups {
 		for i, protocol := range protocols {
@@ -60,7 +65,7 @@ func TestGroups_SurviveKilledCoordinator(t *testing.T) {
 					owned.Store(fmt.Sprint(name, i), n)
 				}
 			}
-			cl := dial(kgo.WithContext(protocol), kgo.ConsumerGroup(name), kgo.ConsumeTopics(topic),
+			cl := dial(protocol, kgo.WithContext(ctx), kgo.ConsumerGroup(name), kgo.ConsumeTopics(topic),
 				kgo.HeartbeatInterval(100*time.Millisecond), kgo.AutoCommitInterval(100*time.Millisecond),
 				kgo.FetchMaxWait(200*time.Millisecond), kgo.OnPartitionsAssigned(count(1)),
 				kgo.OnPartitionsRevoked(count(-1)), kgo.OnPartitionsLost(count(-1)))
@@ -97,6 +102,9 @@ func TestGroups_SurviveKilledCoordinator(t *testing.T) {
 				return sum == (round+1)*perRound
 			})
 		}
+	}
+	if d, err := adm.DescribeConsumerGroups(ctx, "upgraded"); len(d["upgraded"].Members) != 2 {
+		t.Errorf("got %+v, %v; want a KIP-848 group with two members", d, err)
 	}
 	const internal = "__consumer_offsets"
 	if list, err := adm.ListTopicsWithInternal(ctx, internal); list[internal].Partitions.NumReplicas() != members {
