@@ -12,6 +12,7 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/core/router"
+	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/core/store"
 )
 
@@ -25,8 +26,8 @@ type Config struct {
 	// Endpoints are the advertised client listeners. Clients are given the first.
 	Endpoints []event.Endpoint
 	Rack      string
-	// Quorum lists the configured metadata voters, including this broker, without directory IDs. With fewer than two,
-	// the broker is standalone. Address is this broker's inter-broker listener.
+	// Quorum lists the configured metadata voters, without directory IDs. It need not include this broker. If it is
+	// empty, the broker is standalone. Otherwise Address is its advertised inter-broker address.
 	Quorum  []event.Voter
 	Address string
 	// Configs is the static broker configuration, with Kafka's key names.
@@ -51,6 +52,8 @@ type Config struct {
 	SnapshotBytes int64
 	// MaxResponseBytes limits the memory held by in-flight client responses over all shards; 0 means no limit.
 	MaxResponseBytes int64
+	// NewOffsetResolver, if not nil, is called once per shard; see shard.Config.ResolveOffset.
+	NewOffsetResolver func() shard.OffsetResolver
 	// MaxPartitions and MaxTopics limit the size of one CreateTopics request.
 	MaxPartitions, MaxTopics int
 	// MaxSessions limits the fetch sessions of the broker; MaxSessionPartitions limits the session partitions of each
@@ -70,6 +73,7 @@ func Production(rng controller.Rand) Config {
 	meta := shard
 	meta.ChunkSize, meta.MaxChunks, meta.Reserve, meta.TailBytes = 4<<20, 8, 2<<20, 4<<20
 	meta.SegmentBytes = 64 << 20
+	meta.IndexBytes = 0 // snapshots keep this log short
 	meta.DirectBytes, meta.DiskReserve = 0, metadataReserve(DiskReserve)
 	c := Config{
 		Rand: rng, Metadata: meta, Shards: []store.Config{shard},
@@ -81,6 +85,9 @@ func Production(rng controller.Rand) Config {
 	c.generateIDs(rng)
 	return c
 }
+
+// IndexCacheBytes is the default size of a shard's cache of segment indexes.
+const IndexCacheBytes = 64 << 20
 
 // DiskReserve is the default number of bytes that a shard sets aside for when the file system fills up. It covers the
 // most that can be in flight to segments: 16 write-behind writes of 1 MiB, and as much again in direct writes.
@@ -95,7 +102,7 @@ func productionShard() store.Config {
 		DiskReserve: DiskReserve, SealAfter: event.Millisecond, DirectBytes: 64 << 10, DirectWrites: 16,
 		WriteBehind: 1 << 20, CheckpointAge: 10 * event.Second, CheckpointAt: 50,
 		TailBytes: 64 << 20, SegmentBytes: productionSegment, IndexInterval: 4096, MaxReadBytes: 1 << 20,
-		ImageStep: 128, Alloc: alloc,
+		IndexBytes: IndexCacheBytes, MaxReads: 32, ImageStep: 128, Alloc: alloc,
 	}
 }
 
@@ -134,6 +141,15 @@ func (c *Config) SetJournalBytes(n int64) {
 	for i := range c.Shards {
 		c.Shards[i].MaxChunks = int(n / c.Shards[i].ChunkSize)
 	}
+}
+
+// endpoints returns the listeners to register: those for clients, then the one for other brokers.
+func (c *Config) endpoints() []event.Endpoint {
+	if c.Address == "" {
+		return c.Endpoints
+	}
+	host, port := event.HostPort(c.Address)
+	return append(slices.Clone(c.Endpoints), event.Endpoint{Name: event.PeerListener, Host: host, Port: port})
 }
 
 // minISR returns the min.insync.replicas for a new cluster, or 0 if unspecified. After bootstrap the value comes from

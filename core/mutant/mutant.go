@@ -35,6 +35,10 @@ const (
 	TrimEarly              // a new log start offset takes effect before it is durable (WAL8)
 	ReplyByArrival         // a fetch response lists partitions in completion order, not request order
 	BudgetPerShard         // each shard gets the whole byte limit of a fetch
+	BudgetByLowerBound     // a fetch is charged the least that each read may return
+	CacheChargesBatches    // the tail cache counts the bytes of batches, not of their buffers
+	IndexNeverEvicted      // segment indexes stay in memory
+	ReadIgnoresIndex       // a read scans its segment from the start
 	ImageBeforeShards      // routers get a new metadata image before the shards do
 	AckBeforeDirect        // a frame counts as durable while a dependent write is in flight
 	DirectRewrites         // a direct write overwrites a partial block without journaling it
@@ -59,11 +63,12 @@ const (
 	MirrorUnwritten        // the mirror copy in a checkpoint file is not written
 
 	// Cluster mutants, detected by the "quorum" profile.
-	StaleController // a re-elected controller treats its old, overwritten records as committed
-	ForwardTwice    // a request is forwarded to the controller again after a lost response
-	WipedLeads      // a broker that lost its data directory leads its old partitions
-	SnapshotSkips   // replay after a metadata snapshot skips one record
-	ServeBehind     // a restarted broker serves before it has caught up on metadata
+	StaleController    // a re-elected controller treats its old, overwritten records as committed
+	ForwardTwice       // a request is forwarded to the controller again after a lost response
+	WipedLeads         // a broker that lost its data directory leads its old partitions
+	VoterAddressesOnly // followers cannot reach a partition leader that is not a voter
+	SnapshotSkips      // replay after a metadata snapshot skips one record
+	ServeBehind        // a restarted broker serves before it has caught up on metadata
 
 	// Replication mutants, detected by the "replicas" profile. More are listed below for core/replica.
 	ProducersUncopied       // a follower keeps no producer state
@@ -184,6 +189,10 @@ func (c ID) String() string {
 		TrimEarly:               "trim-before-durable",
 		ReplyByArrival:          "reply-by-arrival",
 		BudgetPerShard:          "budget-per-shard",
+		BudgetByLowerBound:      "budget-by-lower-bound",
+		CacheChargesBatches:     "cache-charges-batches",
+		IndexNeverEvicted:       "index-never-evicted",
+		ReadIgnoresIndex:        "read-ignores-index",
 		ImageBeforeShards:       "image-before-shards",
 		AckBeforeDirect:         "ack-before-direct",
 		DirectRewrites:          "direct-rewrites-block",
@@ -208,6 +217,7 @@ func (c ID) String() string {
 		StaleController:         "stale-controller",
 		ForwardTwice:            "forward-twice",
 		WipedLeads:              "wiped-leads",
+		VoterAddressesOnly:      "voter-addresses-only",
 		SnapshotSkips:           "snapshot-skips",
 		ServeBehind:             "serve-behind",
 		ProducersUncopied:       "producers-uncopied",

@@ -170,8 +170,7 @@ func (p *Partition) openSegment(base int64) *segmentFile {
 		last := p.files[n-1]
 		last.sealed, last.exact, last.target = true, true, last.size
 	}
-	p.files = append(p.files, f)
-	p.markBusy(f)
+	p.files, p.busy = append(p.files, f), append(p.busy, f) // neither a new nor an obsolete file is in busy
 	p.needPrefix = false
 	return f
 }
@@ -188,6 +187,7 @@ func (p *Partition) markObsolete(base int64, seq uint64) {
 	for i, f := range p.files {
 		if f.base == base {
 			f.guardSeq, f.direct = seq, nil
+			f.cachedIndex.unlink()
 			p.files = slices.Delete(p.files, i, i+1)
 			p.busy = slices.DeleteFunc(p.busy, func(b *segmentFile) bool { return b == f })
 			p.obsolete = append(p.obsolete, f)

@@ -55,7 +55,8 @@ type Header struct {
 	// RetentionCheckMs is log.retention.check.interval.ms. Zero disables retention.
 	RetentionCheckMs int64 `json:"retention_check_ms,omitempty"`
 
-	Nodes  int `json:"nodes,omitempty"`  // brokers, all of them quorum voters; 0 means 1
+	Nodes  int `json:"nodes,omitempty"`  // brokers; 0 means 1
+	Voters int `json:"voters,omitempty"` // how many of them are configured as voters; 0 means all
 	Racks  int `json:"racks,omitempty"`  // racks, assigned round-robin; 0 for none
 	Shards int `json:"shards,omitempty"` // shards (and workers) per broker; 0 means 1
 	// ShardCounts, if set, overrides Shards with a count for each incarnation, repeating cyclically. A broker whose
@@ -66,6 +67,14 @@ type Header struct {
 
 // NodeCount returns the number of brokers.
 func (h *Header) NodeCount() int { return max(1, h.Nodes) }
+
+// VoterCount returns the number of configured voters, which are the brokers with the lowest IDs.
+func (h *Header) VoterCount() int {
+	if h.Voters <= 0 {
+		return h.NodeCount()
+	}
+	return min(h.Voters, h.NodeCount())
+}
 
 // RackOf returns a broker's rack, or "" if there are no racks.
 func (h *Header) RackOf(node int) string {
@@ -155,6 +164,8 @@ type Store struct {
 	CheckpointAge event.Time `json:"checkpoint_age_ns"`
 	CheckpointAt  int        `json:"checkpoint_percent"`
 	TailBytes     int64      `json:"tail"`
+	IndexBytes    int64      `json:"index_cache,omitempty"`
+	MaxReads      int        `json:"max_reads,omitempty"`
 	SegmentBytes  int64      `json:"segment"`
 	IndexInterval int64      `json:"index_interval"`
 	MaxReadBytes  int64      `json:"max_read"`

@@ -17,6 +17,7 @@ import (
 var blackBox = []string{
 	"O1", "O2", "O5", "O9", "O11", "O14", "O15", "O18", "O24", "O25", "O26", "O30", "O31", "O32", "O34", "O38", "halt",
 	"liveness", "protocol",
+	"O41", "O42", // visible as the memory and disk reads of the process
 }
 
 // producerStateMutants are also killed by O43. A client sees wrong producer state only if that replica becomes leader
@@ -56,6 +57,8 @@ func cannotTrigger(c mutant.ID, p *fault.Plan) bool {
 func profileOf(c mutant.ID) string {
 	between := func(first, last mutant.ID) bool { return c >= first && c <= last }
 	switch {
+	case c == mutant.VoterAddressesOnly:
+		return "replicas"
 	case between(mutant.StaleController, mutant.ServeBehind),
 		between(mutant.RaftVoteEarly, mutant.RaftSnapshotOffByOne):
 		return "quorum"
