@@ -45,7 +45,11 @@ func (g *consumerGroup) writeAssignmentEpoch() {
 func (g *consumerGroup) writeEpochRecord(kind int16, epoch int32, tagged int64) {
 	w := newValue()
 	w.Int32(epoch)
-	putTag(w, binary.BigEndian.AppendUint64(nil, uint64(tagged)))
+	if tagged == 0 {
+		w.Tags()
+	} else {
+		putTag(w, binary.BigEndian.AppendUint64(nil, uint64(tagged)))
+	}
 	g.rt.Write(groupKey(kind, g.id), w.Bytes())
 }
 
@@ -85,7 +89,7 @@ func (m *memberMetadata) encode() []byte {
 	w.Int32(m.rebalanceMs)
 	w.CompactNullableString(m.assignor, m.assignor == "")
 	if !m.classic() {
-		w.Tags()
+		putTag(w, []byte{0}) // null; Kafka would read an absent field as a classic member
 		return w.Bytes()
 	}
 	classic := wire.NewWriter([]byte{1}) // the struct is not null

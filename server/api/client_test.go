@@ -58,6 +58,8 @@ func (c *fakeBroker) end() int64 {
 func (c *fakeBroker) handle(body event.Body) event.Body {
 	broker := event.Broker{Node: 1, Host: "tiny", Port: 9092}
 	switch b := body.(type) {
+	case *event.CheckIdentity:
+		return &event.AdminReply{}
 	case *event.Metadata:
 		return &event.MetadataReply{ClusterID: "tiny", Controller: 1, Brokers: []event.Broker{broker},
 			Topics: []event.MetadataTopicReply{{Name: fakeTopic, ID: fakeTopicID,

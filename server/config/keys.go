@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -85,7 +86,11 @@ const (
 )
 
 // Keys returns all configuration keys in documentation order.
-func Keys() []Key {
+func Keys() []Key { return slices.Clone(keyTable()) }
+
+var keyTable = sync.OnceValue(buildKeys)
+
+func buildKeys() []Key {
 	keys := []Key{
 		{Name: NodeID, Type: "int", Default: "1", Kafka: NodeID,
 			Doc: "The broker's unique ID in the cluster. A data directory is permanently bound to one ID.",
