@@ -50,7 +50,7 @@ func TestReadHeaderByHand(t *testing.T) {
 		{"client too long", "0003 0001 0000002a 0005 61", nil, "", false, true},
 		{"tags out of order", "0003 0009 0000002a 0001 61 02 05 00 05 00 01", nil, "", false, true},
 		{"unknown key", "03e7 0001 0000002a ffff", nil, "", true, true},
-		{"version above", "0012 0005 0000002a garbage", nil, "", true, true},
+		{"version above", "0012 0006 0000002a garbage", nil, "", true, true},
 		{"version below", "0000 0002 0000002a ffff", nil, "", true, true},
 		{"negative version", "0012 ffff 0000002a", nil, "", true, true},
 	}
