@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/core/compact"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/store"
 )
 
 // newCompactedCluster returns nodes with the compacted topic 1, led by node 1. Its 40 batches of 1 KB write each of
@@ -105,31 +105,33 @@ func TestCleaner_SmallKeyMapTakesSeveralPasses(t *testing.T) {
 
 // A response without records or an error would make the consumer repeat its fetch forever.
 func TestCleaner_ReadOfRemovedOffsetsFails(t *testing.T) {
-c := newCompactedCluster(t, 1, 0)
-r := c.node(1)
-c.run(4 * event.Second)
-read := func(to int64) (code readCode) {
-cookie := r.s.nextCookie()
-r.s.reads[cookie] = readTarget{receiver: &code}
-var out event.Buf
-if done, now := r.s.store.Read(store.Read{TP: partitionOf(1), To: to, Whole: true, Cookie: cookie}, &out); now {
-return readCode(done.Code)
-}
-done, _ := r.disk.apply(&out.Effects()[0])
-r.step(done)
-r.drainIO()
-return code
-}
-if got := event.Code(read(20)); got != event.CodeOffsetNotAvailable {
-t.Errorf("up to the end of the gap: got code %d, want OFFSET_NOT_AVAILABLE", got)
-}
-r.segmentFiles()[0][500] ^= 1 // in the first record after the gap
-c.run(2 * event.Second)
-if got := event.Code(read(40)); got != event.CodeKafkaStorageError {
-t.Errorf("with damage after the gap: got code %d, want KAFKA_STORAGE_ERROR", got)
-}
+	c := newCompactedCluster(t, 1, 0)
+	r := c.node(1)
+	c.run(4 * event.Second)
+	read := func(to int64) (code readCode) {
+		cookie := r.s.nextCookie()
+		r.s.reads[cookie] = readTarget{receiver: &code}
+		var out event.Buf
+		if done, now := r.s.store.Read(store.Read{TP: partitionOf(1), To: to, Whole: true, Cookie: cookie}, &out); now {
+			return readCode(done.Code)
+		}
+		done, _ := r.disk.apply(&out.Effects()[0])
+		r.step(done)
+		r.drainIO()
+		return code
+	}
+	if got := event.Code(read(20)); got != event.CodeOffsetNotAvailable {
+		t.Errorf("up to the end of the gap: got code %d, want OFFSET_NOT_AVAILABLE", got)
+	}
+	r.segmentFiles()[0][500] ^= 1 // in the first record after the gap
+	c.run(2 * event.Second)
+	if got := event.Code(read(40)); got != event.CodeKafkaStorageError {
+		t.Errorf("with damage after the gap: got code %d, want KAFKA_STORAGE_ERROR", got)
+	}
 }
 
 type readCode event.Code
 
-func (c *readCode) onRead(_ *Shard, _ int, done *store.ReadDone, _ *event.Buf) { *c = readCode(done.Code) }
+func (c *readCode) onRead(_ *Shard, _ int, done *store.ReadDone, _ *event.Buf) {
+	*c = readCode(done.Code)
+}

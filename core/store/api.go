@@ -103,7 +103,7 @@ type ReadDone struct {
 	Read
 	// Code is CodeNone, CodeOffsetOutOfRange, CodeUnknownTopicOrPartition, CodeKafkaStorageError for damaged offsets,
 	// or CodeNotLeaderOrFollower if a truncation interrupted the read and the caller should retry. It is
-// CodeOffsetNotAvailable if compaction has removed every record in the range.
+	// CodeOffsetNotAvailable if compaction has removed every record in the range.
 	Code    event.Code
 	Batches [][]byte // whole batches in order, possibly several per slice; read-only, valid until Drop
 	Pos     int64    // byte position of the first batch in its segment

@@ -153,6 +153,7 @@ func (lw *logWriter) dropSegments(p *Partition, gone []int64, seq uint64, out *e
 	}
 	out.Hit("store/segments-removed")
 	p.tail.dropBelow(p.files[0].base, out)
+	lw.cache.admit(p, out) // written batches may have waited behind unwritten ones that are now gone
 	lw.segments.enqueue(p)
 	if !lw.hard.isProven(seq) {
 		lw.unproven = append(lw.unproven, frameWaiter{seq, p})

@@ -39,7 +39,7 @@ func keyedBatch(id identity, timestamp int64, values []history.Value, size int) 
 	if values[0].Number()%4 > 0 {
 		return b
 	}
-return compress(b, record.CodecSnappy)
+	return compress(b, record.CodecSnappy)
 }
 
 // Recompressor is the brokers' codec for compaction. It compresses as the clients do, independently of the CPU.
@@ -47,7 +47,7 @@ type Recompressor struct{ *kafka.Codec }
 
 // Deflate compresses records with gzip or snappy.
 func (Recompressor) Deflate(codec int8, records, _ []byte) ([]byte, error) {
-return compress(append(make(record.Batch, record.HeaderSize), records...), codec).Records(), nil
+	return compress(append(make(record.Batch, record.HeaderSize), records...), codec).Records(), nil
 }
 
 // KeyedValue returns the history value of a record of a compacted topic, or history.Foreign if no client wrote it.

@@ -4,12 +4,12 @@ import (
 	"math"
 	"strconv"
 
-	"github.com/highwater-log/highwater/sim/workload"
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/compact"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/net/kafka"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/workload"
 )
 
 // configureCleaner applies the plan's cleaner configs, if any. Without background, compaction is off.
