@@ -35,9 +35,9 @@ func newRoot() *cobra.Command {
 		Long: `Highwater is a partitioned, append-only log that speaks the Kafka protocol. It acknowledges records
 only once they are on disk, and its storage and replication code is tested in a deterministic
 simulator.`,
-		Example: `  highwater serve                                    one durable node on 127.0.0.1:9092
-  echo hello | highwater produce greetings           append a line
-  highwater consume greetings                        read the topic up to its end`,
+		Example: `  highwater serve                                    # run one broker on 127.0.0.1:9092
+  echo hello | highwater produce greetings           # append a line
+  highwater consume greetings                        # read the topic up to its end`,
 		Version:       readBuild().String(),
 		SilenceErrors: true,
 		SilenceUsage:  true,

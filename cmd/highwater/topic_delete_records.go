@@ -23,7 +23,7 @@ func newTopicDeleteRecords() *cobra.Command {
 		Use:   "delete-records TOPIC --before OFFSET|end",
 		Short: "Permanently delete a topic's records before an offset",
 		Example: `  highwater topic delete-records orders --before 1200 --partition 0
-  highwater topic delete-records orders --before end      all committed records in every partition`,
+  highwater topic delete-records orders --before end      # all committed records in every partition`,
 		Args: cli.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			offset, err := parseBefore(before)

@@ -367,17 +367,17 @@ func TestBroker_ACreatedTopicCanBeUsedAtOnce(t *testing.T) {
 func TestBroker_AutoCreate(t *testing.T) {
 	w := newWorld(t)
 	w.start()
-	ask := func(allow bool, names ...string) []event.MetadataTopicReply {
+	query := func(allow bool, names ...string) []event.MetadataTopicReply {
 		req := &event.Metadata{AllowAutoCreate: allow}
 		for _, n := range names {
 			req.Topics = append(req.Topics, event.MetadataTopic{Name: n})
 		}
 		return call[*event.MetadataReply](w, req).Topics
 	}
-	if r := ask(false, "a"); r[0].Code != event.CodeUnknownTopicOrPartition {
+	if r := query(false, "a"); r[0].Code != event.CodeUnknownTopicOrPartition {
 		t.Errorf("not allowed: %+v", r[0])
 	}
-	r := ask(true, "a", "b b", "c")
+	r := query(true, "a", "b b", "c")
 	if r[0].Code != event.CodeNone || len(r[0].Partitions) != 1 || r[1].Code != event.CodeInvalidTopic ||
 		r[2].Code != event.CodeNone {
 		t.Errorf("allowed: %+v", r)

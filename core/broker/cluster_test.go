@@ -308,11 +308,11 @@ func TestCluster_AHungControllerIsNotWaitedFor(t *testing.T) {
 	other := c.at(1 + old.broker.manager.node%3)
 	c.hung = old.broker.manager.node
 	end := other.now + event.Second
-	asked := other.send(&event.CreateTopics{
+	sent := other.send(&event.CreateTopics{
 		TimeoutMs: 500, Topics: []event.CreateTopic{{Name: "a", Partitions: 1, Replicas: -1}},
 	})
 	c.run(func() bool { return other.now >= end })
-	if r, ok := other.replies[asked].(*event.CreateTopicsReply); !ok || r.Topics[0].Code != event.CodeRequestTimedOut ||
+	if r, ok := other.replies[sent].(*event.CreateTopicsReply); !ok || r.Topics[0].Code != event.CodeRequestTimedOut ||
 		len(other.broker.manager.forwarded) > 0 {
 		t.Errorf("after 1s: got %+v with %d forwarded requests pending, want a timeout and 0",
 			r, len(other.broker.manager.forwarded))

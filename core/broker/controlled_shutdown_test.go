@@ -22,12 +22,12 @@ func TestControlledShutdown_MovesLeadership(t *testing.T) {
 		n := leaver.broker.manager.node
 		want = append(want, fmt.Sprint(round))
 		c.write("a", want[round])
-		asked := leaver.now
+		stopAt := leaver.now
 		leaver.step(event.Event{Kind: event.KindStop})
 		c.run(func() bool { return leaver.halted != nil })
-		if leaver.halted.Halt != event.HaltClean || leaver.now > asked+event.Second {
+		if leaver.halted.Halt != event.HaltClean || leaver.now > stopAt+event.Second {
 			t.Fatalf("round %d: broker %d stopped after %s with %+v, want a clean halt within 1s",
-				round, n, leaver.now-asked, leaver.halted)
+				round, n, leaver.now-stopAt, leaver.halted)
 		}
 		leaver.down = true
 		if p := c.partition("a"); p.Leader == n || p.Leader == event.NoNode || slices.Contains(p.ISR, n) {
@@ -75,15 +75,15 @@ func TestControlledShutdown_FinishesWithoutPeers(t *testing.T) {
 		for _, w := range c.all[:gone] {
 			c.kill(w, false)
 		}
-		asked := c.all[0].now
+		stopAt := c.all[0].now
 		for _, w := range c.all[gone:] {
 			w.step(event.Event{Kind: event.KindStop})
 		}
 		c.run(func() bool { return !slices.ContainsFunc(c.all[gone:], func(w *world) bool { return w.halted == nil }) })
-		t.Logf("%d of 3 stopped within %s", 3-gone, c.all[0].now-asked)
+		t.Logf("%d of 3 stopped within %s", 3-gone, c.all[0].now-stopAt)
 		for _, w := range c.all[gone:] {
-			if w.halted.Halt != event.HaltClean || w.now > asked+event.Second {
-				t.Errorf("%d brokers down: got %+v after %s, want a clean halt within 1s", gone, w.halted, w.now-asked)
+			if w.halted.Halt != event.HaltClean || w.now > stopAt+event.Second {
+				t.Errorf("%d brokers down: got %+v after %s, want a clean halt within 1s", gone, w.halted, w.now-stopAt)
 			}
 		}
 	}

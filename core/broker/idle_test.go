@@ -12,7 +12,7 @@ import (
 func TestCluster_LateResponseDoesNotMultiplyFetches(t *testing.T) {
 	c := newCluster(t, 3)
 	c.start()
-	begun, asked, late := c.at(1).now, map[[2]uint64]bool{}, []packet(nil)
+	begun, requests, late := c.at(1).now, map[[2]uint64]bool{}, []packet(nil)
 	c.run(func() bool {
 		took := c.at(1).now - begun
 		c.packets = slices.DeleteFunc(c.packets, func(l packet) bool {
@@ -21,7 +21,7 @@ func TestCluster_LateResponseDoesNotMultiplyFetches(t *testing.T) {
 				return false
 			}
 			if _, fetches := p.Message.(event.QuorumFetch); fetches && l.isRequest && took > 2*event.Second {
-				asked[[2]uint64{uint64(l.from), l.requestID.Seq}] = true
+				requests[[2]uint64{uint64(l.from), l.requestID.Seq}] = true
 			}
 			_, isReply := p.Message.(event.QuorumFetchReply)
 			holds := isReply && took < 700*event.Millisecond
@@ -35,7 +35,7 @@ func TestCluster_LateResponseDoesNotMultiplyFetches(t *testing.T) {
 		}
 		return took > 12*event.Second
 	})
-	if n := len(asked); n < 80 || n > 105 {
+	if n := len(requests); n < 80 || n > 105 {
 		t.Errorf("two followers sent %d fetches in 10s, want 80 to 105", n)
 	}
 }

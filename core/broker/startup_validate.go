@@ -29,7 +29,7 @@ func (mm *metadataManager) storeMismatch() string {
 		for i, ready := range mm.ready {
 			if len(ready.Found) > 0 {
 				return fmt.Sprintf("shard-%d holds %d partitions that are not in the metadata: the metadata "+
-					"directory home is missing or belongs to another broker. Restore the home directory of this "+
+					"directory home is missing or belongs to another broker. Restore the home/ subdirectory of this "+
 					"data directory", i, len(ready.Found))
 			}
 		}
@@ -51,8 +51,8 @@ func (mm *metadataManager) storeMismatch() string {
 			continue
 		}
 		if i == 0 {
-			return "the metadata directory home is not the one this broker registered with. Restore the home " +
-				"directory of this data directory"
+			return "the metadata directory home is not the one this broker registered with. Restore the home/ " +
+				"subdirectory of this data directory"
 		}
 		return fmt.Sprintf("shard-%d is missing or belongs to another data directory, so it lacks acknowledged "+
 			"records. Restore the shard-%d directory of this data directory", i-1, i-1)
@@ -105,7 +105,7 @@ func CheckStaleMetadata(im *metadata.Image, i int, found event.FoundLog) string 
 		return ""
 	}
 	return fmt.Sprintf("the metadata directory home is stale: in shard-%d, partition %d of topic %s has leader "+
-		"epoch %d, but the latest in the metadata is %d. Restore the current home directory",
+		"epoch %d, but the latest in the metadata is %d. Restore the current home/ subdirectory",
 		i, found.TP.Partition, t.Name, found.Epoch, p.LeaderEpoch)
 }
 

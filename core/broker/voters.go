@@ -106,8 +106,8 @@ func (mm *metadataManager) changeVoters(body event.Body, out *event.Buf) *event.
 	return reply
 }
 
-func clusterIDMismatch(is, asked string) (event.Code, string) {
-	return event.CodeInconsistentClusterID, fmt.Sprintf("cluster ID mismatch: this is cluster %s, not %s", is, asked)
+func clusterIDMismatch(own, got string) (event.Code, string) {
+	return event.CodeInconsistentClusterID, fmt.Sprintf("cluster ID mismatch: this is cluster %s, not %s", own, got)
 }
 
 // nextVoterReplacement returns the next step in replacing a voter whose broker has a new directory. The broker must

@@ -112,11 +112,11 @@ func TestReassign_Rejects(t *testing.T) {
 	}
 	none := event.Reassignment{PartitionNamed: tZero}
 	for name, c := range map[string]struct {
-		im     *metadata.Image
-		ask    []event.Reassignment
-		keep   bool
-		code   event.Code
-		reason string
+		im      *metadata.Image
+		request []event.Reassignment
+		keep    bool
+		code    event.Code
+		reason  string
 	}{
 		"no such topic": {im, []event.Reassignment{other("u", 0)}, false, event.CodeUnknownTopicOrPartition,
 			"topic does not exist"},
@@ -138,11 +138,11 @@ func TestReassign_Rejects(t *testing.T) {
 			"would lose replicas [4], leaving 1 in sync where 2 are required"},
 	} {
 		records, reply := controller().AlterPartitionReassignments(c.im, &event.AlterPartitionReassignments{
-			Partitions: c.ask, KeepFactor: c.keep,
+			Partitions: c.request, KeepFactor: c.keep,
 		})
 		for i, d := range reply.Partitions {
 			if len(records) > 0 || d.Code != c.code || !strings.Contains(d.Reason, c.reason) ||
-				d.PartitionNamed != c.ask[i].PartitionNamed {
+				d.PartitionNamed != c.request[i].PartitionNamed {
 				t.Errorf("%s: %d records, %+v", name, len(records), d)
 			}
 		}

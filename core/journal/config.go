@@ -35,7 +35,7 @@ func (c *Config) Check() error {
 			"frame in %d chunks of %d bytes",
 			c.Reserve, c.MaxFrame, c.MaxChunks-1, c.ChunkSize)
 	case c.SealAfter <= 0:
-		return fmt.Errorf("journal seal delay %d ns must be positive", c.SealAfter)
+		return fmt.Errorf("journal group commit delay (SealAfter) must be positive, got %d ns", c.SealAfter)
 	}
 	return nil
 }

@@ -24,7 +24,7 @@ func (j *Journal) AddDependentWrite(seq uint64) {
 	j.open.dependents++
 }
 
-// CompleteDependentWrite records that one dependent write of frame seq has completed.
+// CompleteDependentWrite records that one of the segment writes that frame seq waits for has completed.
 func (j *Journal) CompleteDependentWrite(seq uint64, now event.Time, out *event.Buf) {
 	dependents := j.dependentsOf(seq)
 	if dependents == nil || *dependents == 0 {

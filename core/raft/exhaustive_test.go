@@ -306,7 +306,7 @@ func (w *world) runElection(n *node, voters []*node, epoch int32) {
 	n.raft.tallyVotes()
 	w.applyOutputs(n, n.raft.finish(), nil)
 	w.persist(n)
-	asked := w.packets
+	requests := w.packets
 	for _, v := range voters {
 		// a stale vote
 		w.injectMessage(v, n, event.VoteReply{
@@ -316,7 +316,7 @@ func (w *world) runElection(n *node, voters []*node, epoch int32) {
 			v.raft.role == Leader && v.raft.voterByID(n.id) == nil {
 			v.raft.transitionTo(Unattached, event.NoNode) // as if its fetch timer had expired
 		}
-		w.packets = asked
+		w.packets = requests
 		w.deliverOnly(n, v)
 		if len(w.packets) == 0 {
 			w.persist(v)

@@ -398,17 +398,17 @@ func TestKIP853_ReplacedDiskFetchesFromOthers(t *testing.T) {
 	for range 100 {
 		outputs = append(outputs, r.Tick(r.NextDeadline())...)
 	}
-	asked := 0
+	fetches := 0
 	for _, o := range outputs {
 		if o.Kind != Send {
 			continue
 		}
-		if asked++; o.Packet.To.Node == 1 {
+		if fetches++; o.Packet.To.Node == 1 {
 			t.Fatalf("%v", o)
 		}
 	}
-	if asked < 100 {
-		t.Errorf("sent %d fetches, want at least 100", asked)
+	if fetches < 100 {
+		t.Errorf("sent %d fetches, want at least 100", fetches)
 	}
 }
 

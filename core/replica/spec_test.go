@@ -104,9 +104,9 @@ func TestReplica_EpochStartIsKnownBeforeTheFirstAppend(t *testing.T) {
 	if epoch != 4 || start != 3 || !due {
 		t.Fatalf("epoch start (%d, %d) due %v", epoch, start, due)
 	}
-	for asked, want := range map[int32][2]int64{0: {0, 2}, 1: {1, 3}, 3: {1, 3}, 4: {4, 3}} {
-		if e, end := r.EndOffsetFor(asked); int64(e) != want[0] || end != want[1] {
-			t.Errorf("end of epoch %d: (%d, %d), want %v", asked, e, end, want)
+	for requested, want := range map[int32][2]int64{0: {0, 2}, 1: {1, 3}, 3: {1, 3}, 4: {4, 3}} {
+		if e, end := r.EndOffsetFor(requested); int64(e) != want[0] || end != want[1] {
+			t.Errorf("end of epoch %d: (%d, %d), want %v", requested, e, end, want)
 		}
 	}
 	appendAndFlush(r, b, 0, 1)

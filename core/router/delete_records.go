@@ -14,7 +14,7 @@ type deleteRecordsWait struct {
 
 // deleteRecords validates each partition against the image and sends the valid ones to their shards.
 func (rt *Router) deleteRecords(now event.Time, t event.RequestID, req *event.DeleteRecords, out *event.Buf) {
-	reply, asked := event.NewDeleteRecordsReply(len(req.Partitions), event.CodeNone), make([]bool, rt.cfg.Shards)
+	reply, sentTo := event.NewDeleteRecordsReply(len(req.Partitions), event.CodeNone), make([]bool, rt.cfg.Shards)
 	parts := make([]*event.ShardDeleteRecords, rt.cfg.Shards)
 	deadline := now + req.Descriptor().Timeout
 	for i, p := range req.Partitions {
@@ -29,12 +29,12 @@ func (rt *Router) deleteRecords(now event.Time, t event.RequestID, req *event.De
 		}
 		if parts[at.shard] == nil {
 			parts[at.shard] = &event.ShardDeleteRecords{Deadline: deadline}
-			asked[at.shard] = true
+			sentTo[at.shard] = true
 		}
 		m := parts[at.shard]
 		m.Index, m.TP, m.Items = append(m.Index, i), append(m.TP, at.tp), append(m.Items, p)
 	}
-	w := &deleteRecordsWait{gather{requestID: t, reply: reply}, reply.Partitions, asked}
+	w := &deleteRecordsWait{gather{requestID: t, reply: reply}, reply.Partitions, sentTo}
 	scatter(rt, w, &w.gather, parts, out)
 }
 
@@ -44,8 +44,8 @@ func (w *deleteRecordsWait) onDeleted(rt *Router, _ *event.Event, m *event.Shard
 
 // cancel notifies the shards. Deletions already in the journal still take effect.
 func (w *deleteRecordsWait) cancel(rt *Router, out *event.Buf) {
-	for s, asked := range w.sentTo {
-		if asked {
+	for s, sent := range w.sentTo {
+		if sent {
 			out.SendMachine(rt.shard(s), w.requestID, &event.CancelRequest{})
 		}
 	}

@@ -35,18 +35,18 @@ func TestEpochEnds_FanOut(t *testing.T) {
 // A follower serves ListOffsets only to the debugging replica ID.
 func TestListOffsets_OfReplicas(t *testing.T) {
 	s := ready(t)
-	ask := func(ofReplica bool, partition int32) event.RequestID {
+	query := func(ofReplica bool, partition int32) event.RequestID {
 		return s.request(&event.ListOffsets{
 			DebugReplica: ofReplica,
 			Partitions:   []event.ListOffsetsPartition{{Name: "elsewhere", Partition: partition}},
 		})
 	}
-	if got := s.reply[ask(false, 0)].(*event.ListOffsetsReply).Partitions[0]; got.Code !=
+	if got := s.reply[query(false, 0)].(*event.ListOffsetsReply).Partitions[0]; got.Code !=
 		event.CodeNotLeaderOrFollower {
 		t.Errorf("%+v", got)
 	}
 	for partition := range int32(2) { // the second one has no leader
-		requestID := ask(true, partition)
+		requestID := query(true, partition)
 		m, e := take[*event.ShardListOffsets](s)
 		if !m.DebugReplica {
 			t.Fatalf("%+v", m)
@@ -63,7 +63,7 @@ func TestListOffsets_OfReplicas(t *testing.T) {
 // Divergence completes a fetch immediately and is repeated in each incremental response.
 func TestFetch_DivergenceEndsWait(t *testing.T) {
 	s := ready(t)
-	ask := func(session event.FetchSession) *event.FetchReply {
+	query := func(session event.FetchSession) *event.FetchReply {
 		requestID := s.request(&event.Fetch{MaxWaitMs: 500, MinBytes: 1, MaxBytes: 100, Session: session,
 			Partitions: []event.FetchPartition{
 				{Name: "a", Offset: 10, CurrentEpoch: -1, LastFetchedEpoch: 3, MaxBytes: 100},
@@ -82,8 +82,8 @@ func TestFetch_DivergenceEndsWait(t *testing.T) {
 		return s.reply[requestID].(*event.FetchReply)
 	}
 	s.router.cfg.MaxSessions, s.router.cfg.MaxSessionPartitions, s.router.cfg.Rand = 1, 10, new(counter)
-	first := ask(event.FetchSession{Step: event.SessionNew})
-	again := ask(event.FetchSession{Step: event.SessionNext, ID: first.Session, Epoch: 1})
+	first := query(event.FetchSession{Step: event.SessionNew})
+	again := query(event.FetchSession{Step: event.SessionNext, ID: first.Session, Epoch: 1})
 	for _, r := range []*event.FetchReply{first, again} {
 		if len(r.Partitions) != 1 || !r.Partitions[0].Diverging || r.Partitions[0].DivergingEpoch != 2 ||
 			r.Partitions[0].DivergingEnd != 8 ||

@@ -579,8 +579,8 @@ func TestMetadata_ByNameByIDAndAll(t *testing.T) {
 		}
 		return out
 	}
-	ask := func(req *event.Metadata) *event.MetadataReply { return s.reply[s.request(req)].(*event.MetadataReply) }
-	all := ask(&event.Metadata{All: true})
+	get := func(req *event.Metadata) *event.MetadataReply { return s.reply[s.request(req)].(*event.MetadataReply) }
+	all := get(&event.Metadata{All: true})
 	if got, want := names(all.Topics), []string{"a/0/8", "elsewhere/0/2"}; !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}
@@ -593,13 +593,13 @@ func TestMetadata_ByNameByIDAndAll(t *testing.T) {
 		!slices.Equal(p[0].Offline, []event.NodeID{2}) {
 		t.Errorf("%+v", p)
 	}
-	some := ask(&event.Metadata{Topics: []event.MetadataTopic{{ID: topicA}, {Name: "absent"}, {ID: event.UUID{0xff}},
+	some := get(&event.Metadata{Topics: []event.MetadataTopic{{ID: topicA}, {Name: "absent"}, {ID: event.UUID{0xff}},
 		{Name: "b d"}, {Name: "elsewhere"}}})
 	want := []string{"a/0/8", "absent/3/0", "/100/0", "b d/17/0", "elsewhere/0/2"}
 	if got := names(some.Topics); !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}
-	if none := ask(&event.Metadata{}); len(none.Topics) != 0 || len(none.Brokers) != 1 {
+	if none := get(&event.Metadata{}); len(none.Topics) != 0 || len(none.Brokers) != 1 {
 		t.Errorf("%+v", none)
 	}
 	s.expectNoMessages()

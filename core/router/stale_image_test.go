@@ -9,7 +9,7 @@ import (
 
 // A request with a newer leader epoch than the image waits briefly instead of failing.
 func TestStaleImage_WaitsForClientEpoch(t *testing.T) {
-	ask := func(epoch int32) event.Body {
+	newRequest := func(epoch int32) event.Body {
 		return &event.OffsetForLeaderEpoch{Partitions: []event.EpochPartition{{Name: "elsewhere", CurrentEpoch: epoch}}}
 	}
 	elect := func(s *fixture) { // bumps the leader epoch
@@ -24,7 +24,7 @@ func TestStaleImage_WaitsForClientEpoch(t *testing.T) {
 	}
 	t.Run("image catches up", func(t *testing.T) {
 		s := ready(t)
-		s.request(ask(2))
+		s.request(newRequest(2))
 		s.expectNoMessages()
 		elect(s)
 		s.expectNoMessages()
@@ -33,7 +33,7 @@ func TestStaleImage_WaitsForClientEpoch(t *testing.T) {
 	})
 	t.Run("wait expires", func(t *testing.T) {
 		s := ready(t)
-		requestID := s.request(ask(1))
+		requestID := s.request(newRequest(1))
 		s.advance(s.router.NextDeadline() - s.now)
 		if got := s.reply[requestID].(*event.OffsetForLeaderEpochReply).Partitions[0]; got.Code !=
 			event.CodeNotLeaderOrFollower {
@@ -42,7 +42,7 @@ func TestStaleImage_WaitsForClientEpoch(t *testing.T) {
 	})
 	t.Run("client disconnects", func(t *testing.T) {
 		s := ready(t)
-		requestID := s.request(ask(1))
+		requestID := s.request(newRequest(1))
 		s.step(event.Event{Kind: event.KindConnClosed, RequestID: requestID})
 		elect(s)
 		s.expectNoMessages()
@@ -50,7 +50,7 @@ func TestStaleImage_WaitsForClientEpoch(t *testing.T) {
 	t.Run("epoch is not newer", func(t *testing.T) {
 		s := ready(t)
 		for _, epoch := range []int32{-1, 0} {
-			if s.reply[s.request(ask(epoch))] == nil {
+			if s.reply[s.request(newRequest(epoch))] == nil {
 				t.Errorf("epoch %d: got no immediate response", epoch)
 			}
 		}

@@ -45,8 +45,8 @@ func (s *Shard) applyFetchResponse(p *partition, leaderBrokerEpoch int64, resp *
 			out.Hit("shard/replica-begins-inside-a-batch")
 			whole := *resp
 			whole.Offset = batches[0].BaseOffset()
-			room := int64(s.store.InheritCapacity(len(batches[0])))
-			s.resetLog(p, whole.Offset, s.producerSnapshot(p, whole.Offset, room), out)
+			capacity := int64(s.store.InheritCapacity(len(batches[0])))
+			s.resetLog(p, whole.Offset, s.producerSnapshot(p, whole.Offset, capacity), out)
 			s.applyFetchResponse(p, leaderBrokerEpoch, &whole, out)
 			return
 		}

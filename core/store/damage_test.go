@@ -598,7 +598,7 @@ func TestDamage_RemedyForUnreadableJournalEndWorks(t *testing.T) {
 		if !found {
 			continue // the block is known to have held acknowledged data
 		}
-		if wantText := fmt.Sprintf(" bs=%d seek=%d count=1 conv=notrunc. Nothing in it was changed",
+		if wantText := fmt.Sprintf(" bs=%d seek=%d count=1 conv=notrunc. The directory was not modified",
 			event.BlockSize, off/event.BlockSize); command != wantText {
 			t.Fatalf("got %q, want %q", command, wantText)
 		}

@@ -29,7 +29,7 @@ func (r *recovery) validateJournal(rec *journal.Recovery, out *event.Buf) {
 	// generation. Only its frame number reveals it.
 	if m, first := r.validated.image, r.validated.hard.Super.First; m != nil && m.seq < first {
 		r.owner.refuse(event.HaltRefused, fmt.Sprintf("its checkpoint ends before frame %d, but its journal starts "+
-			"at frame %d: the checkpoint is an older copy. Put back the one that belongs to this journal",
+			"at frame %d: the checkpoint is an older copy. Restore the one that belongs to this journal",
 			m.seq, first), out)
 		return
 	}
@@ -40,9 +40,9 @@ func (r *recovery) validateJournal(rec *journal.Recovery, out *event.Buf) {
 	r.readDirectEntries(rec, out)
 }
 
-// isOverwritten reports whether the journal has reused frame seq, which a fallback to the older checkpoint needs. The
-// next frame may still list its entries, but they must not be treated as damage: the segments hold that data, and
-// replay would discard it.
+// isOverwritten reports whether the journal has reused the space of frame seq. If so, recovery cannot fall back to an
+// older checkpoint that replays from seq. The next frame may still list the overwritten entries, but replaying them as
+// damage would discard data that is intact in the segments.
 func isOverwritten(rec *journal.Recovery, seq uint64) bool {
 	switch {
 	case rec.Next <= seq:

@@ -66,7 +66,7 @@ func validateDir(e *dirContents) validation {
 	} else if err != nil {
 		return refuseDir(e, "its hard state is not readable (%v), so the broker's identity and votes are unknown. "+
 			"Restore %s/hard-state from the same point in time, or give the broker an empty directory and a new "+
-			"node id",
+			"node ID",
 			err, e.dir)
 	}
 	side := pickSlot(e.sidecar)
@@ -152,15 +152,15 @@ func validateGenerations(e *dirContents, v validation, side uint64, settled bool
 	case side < h:
 		return refuseDir(e,
 			"its segments have generation %d, but its journal has generation %d: the segments are an older copy. "+
-				"Put back the segments that belong to this journal", side, h)
+				"Restore the segments that belong to this journal", side, h)
 	case side > h+1 || side > h && (settled || have < side):
 		return refuseDir(e,
-			"its segments have generation %d, but its journal has generation %d: the journal is an older copy. Put "+
-				"back the journal that belongs to these segments", side, h)
+			"its segments have generation %d, but its journal has generation %d: the journal is an older copy. "+
+				"Restore the journal that belongs to these segments", side, h)
 	case have > h+1:
 		return refuseDir(e,
 			"its checkpoint has generation %d, but its hard state has generation %d: the hard state is an older "+
-				"copy. Put back the one that belongs to this checkpoint", have, h)
+				"copy. Restore the one that belongs to this checkpoint", have, h)
 	case have == 0 && h > 0 || have+1 < h:
 		return refuseDataLoss(e,
 			"both checkpoint copies are missing or damaged (%v; %v), so the logs cannot be recovered. Restore the "+
@@ -210,6 +210,6 @@ func refuseDataLoss(e *dirContents, format string, args ...any) validation {
 
 func newRefusal(code event.HaltCode, dir, reason string) *Refusal {
 	return &Refusal{
-		Code: code, Text: fmt.Sprintf("the data in %s cannot be used: %s. Nothing in it was changed", dir, reason),
+		Code: code, Text: fmt.Sprintf("the data in %s cannot be used: %s. The directory was not modified", dir, reason),
 	}
 }

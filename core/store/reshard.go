@@ -243,7 +243,8 @@ func (m *Reshard) begin(out *event.Buf) {
 	switch {
 	case max(m.from, int(hard.ReshardTo), m.cfg.To) > len(m.shards):
 		m.refuse(event.HaltRefused,
-			"the data directory has %d shards, more than the broker prepared for at startup. Nothing in it was changed",
+			"the data directory has %d shards, more than the broker prepared for at startup. "+
+				"The directory was not modified",
 			max(m.from, int(hard.ReshardTo)))
 	case hard.ReshardTo != 0:
 		out.Hit("store/reshard-resumed")

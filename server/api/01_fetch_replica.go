@@ -31,13 +31,13 @@ func decodeBrokerFetch(a *API, t event.RequestID, h kafka.Header, body []byte) O
 	}
 	call := new(struct {
 		Pending
-		asked event.ReplicaFetch
+		fetch event.ReplicaFetch
 	})
-	if err := kafka.DecodeReplicaFetch(h, body, &call.asked); err != nil {
+	if err := kafka.DecodeReplicaFetch(h, body, &call.fetch); err != nil {
 		return malformed(h, err)
 	}
 	call.RequestID, call.header, call.replica = t, h, true
-	return Outcome{Body: &call.asked, Pending: &call.Pending}
+	return Outcome{Body: &call.fetch, Pending: &call.Pending}
 }
 
 func encodeBrokerFetch(a *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {

@@ -228,7 +228,7 @@ var errInvalidPeerRequest = errors.New("invalid inter-broker request")
 
 // malformed returns the outcome that closes the connection of an undecodable request.
 func malformed(h kafka.Header, err error) Outcome {
-	return Outcome{Close: true, Reason: fmt.Sprintf("key %d version %d: %v", h.Key, h.Version, err)}
+	return Outcome{Close: true, Reason: fmt.Sprintf("API key %d version %d: %v", h.Key, h.Version, err)}
 }
 
 // Encode returns the response to p as buffers to send in order, or none for acks=0. If closing is true, the caller

@@ -97,7 +97,7 @@ func (s *sender) frame(table kafka.Table, correlation int32, sent event.Body) []
 
 func (s *sender) read(table kafka.Table, frame []byte, sent event.Body) (event.Body, error) {
 	h := s.header(table, 0)
-	fail := func(err error) (event.Body, error) { return nil, fmt.Errorf("key %d: %w", s.key, err) }
+	fail := func(err error) (event.Body, error) { return nil, fmt.Errorf("response for API key %d: %w", s.key, err) }
 	body, err := kafka.ReadResponse(h, frame)
 	if err != nil {
 		return fail(err)

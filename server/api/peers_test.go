@@ -561,7 +561,7 @@ func TestReplicaFetch_ValidatesResponses(t *testing.T) {
 // A response must list exactly the requested partitions, in order.
 func TestAlterPartition_ResponseMustMatchRequest(t *testing.T) {
 	a := NewForBrokers(Config{})
-	ask := func(numbers ...int32) *PeerRequest {
+	build := func(numbers ...int32) *PeerRequest {
 		b := &event.AlterPartition{Broker: 2, Epoch: 5}
 		for _, n := range numbers {
 			b.Partitions = append(b.Partitions, event.ISRProposal{TP: event.TP{Topic: event.UUID{7}, Partition: n}})
@@ -573,17 +573,17 @@ func TestAlterPartition_ResponseMustMatchRequest(t *testing.T) {
 		bufs, _ := a.Encode(out.Pending, &event.Forwarded{Reply: &event.AlterPartitionReply{Codes: codes}})
 		return bytes.Join(bufs, nil)[4:]
 	}
-	frame := result(ask(1, 2), event.CodeNone, event.CodeIneligibleReplica)
-	if _, err := ask(1, 2).Response(frame); err != nil {
+	frame := result(build(1, 2), event.CodeNone, event.CodeIneligibleReplica)
+	if _, err := build(1, 2).Response(frame); err != nil {
 		t.Fatal(err)
 	}
-	for name, other := range map[string]*PeerRequest{"others": ask(1, 3), "less": ask(1), "more": ask(1, 2, 3),
-		"reordered": ask(2, 1)} {
+	for name, other := range map[string]*PeerRequest{"others": build(1, 3), "less": build(1), "more": build(1, 2, 3),
+		"reordered": build(2, 1)} {
 		if body, err := other.Response(frame); err == nil {
 			t.Errorf("%s: got %s, want an error", name, formatBody(body))
 		}
 	}
-	if !violates(func() { result(ask(1, 2), event.CodeNone) }) {
+	if !violates(func() { result(build(1, 2), event.CodeNone) }) {
 		t.Error("one code for two partitions was accepted")
 	}
 }

@@ -130,7 +130,7 @@ func (x *dirState) findMissingStore() (string, error) {
 				return "", err
 			} else if !unused {
 				return fmt.Sprintf("directory %s is missing or empty, but %s has been used. Restore this broker's "+
-					"%s directory, or choose an empty directory with --data",
+					"%s/ subdirectory, or choose an empty directory with --data",
 					storeDir(missing), storeDir(present), storeDir(missing)), nil
 			}
 		}

@@ -39,5 +39,5 @@ func (f *Fault) DestroysData() bool {
 }
 
 // blocksService reports whether f can make the broker unavailable without losing data. A full disk can halt it
-// (docs/using/kafka-compatibility.md), and stale files keep it from starting until the current ones are put back.
+// (docs/using/kafka-compatibility.md), and stale files keep it from starting until the current ones are restored.
 func (f *Fault) blocksService() bool { return f.Do == DoFull || f.Do == DoRestore }

@@ -49,7 +49,7 @@ const (
 	ExcuseHalted       = "halted"        // a broker halted and reported damage
 	ExcuseDiskError    = "disk-error"    // a broker halted after a failed write or sync and was restarted
 	ExcuseFull         = "full"          // a full disk prevented a clean shutdown and the broker was restarted
-	ExcuseStaleRestore = "stale-restore" // a broker rejected stale files and the current ones were put back
+	ExcuseStaleRestore = "stale-restore" // a broker rejected stale files and the current ones were restored
 	ExcuseDamaged      = "damaged"       // a partition was reported as damaged, so it may lack data
 	ExcuseAllDamaged   = "all-damaged"   // all partitions were, so the run checks little
 	ExcuseWiped        = "wiped"         // a partition was lost with the disks of its replicas

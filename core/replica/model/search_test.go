@@ -79,7 +79,7 @@ func (w *world) fingerprint(seed maphash.Seed) uint64 {
 // swapped returns the world with B and C exchanged.
 func (w *world) swapped() world {
 	s := *w
-	who := func(i *uint8) {
+	remap := func(i *uint8) {
 		if *i == 1 || *i == 2 {
 			*i = 3 - *i
 		}
@@ -88,7 +88,7 @@ func (w *world) swapped() world {
 	each := func(of *[replicas]uint8) { of[1], of[2] = of[2], of[1] }
 	for k := range s.n {
 		a := &s.history[k]
-		who(&a.leader)
+		remap(&a.leader)
 		in(&a.isr)
 		in(&a.elr)
 	}
@@ -98,14 +98,14 @@ func (w *world) swapped() world {
 		in(&n.proposed)
 		each(&n.reported)
 		each(&n.incarnations)
-		who(&n.inFlight.to)
+		remap(&n.inFlight.to)
 	}
 	for k := range s.sent {
 		in(&s.sent[k].isr)
 		each(&s.sent[k].incarnations)
 	}
-	who(&s.duplicate.to)
-	who(&s.duplicateTo)
+	remap(&s.duplicate.to)
+	remap(&s.duplicateTo)
 	return s
 }
 

@@ -182,7 +182,7 @@ func (w *world) exchange(s step) error {
 
 // describeStep describes the transition from w to after.
 func (w *world) describeStep(s step, after *world) string {
-	who, now := name(s.a), after.current()
+	actor, now := name(s.a), after.current()
 	n := &after.nodes[min(s.a, replicas-1)]
 	in := fmt.Sprintf("ISR %s", now.isr)
 	if now.elr != 0 {
@@ -194,16 +194,16 @@ func (w *world) describeStep(s step, after *world) string {
 	}
 	switch s.kind {
 	case appends:
-		return fmt.Sprintf("%s appends a record of epoch %d: %s", who, after.view(s.a).epoch, &n.memory)
+		return fmt.Sprintf("%s appends a record of epoch %d: %s", actor, after.view(s.a).epoch, &n.memory)
 	case flushes:
-		return fmt.Sprintf("%s flushes %s", who, &n.memory)
+		return fmt.Sprintf("%s flushes %s", actor, &n.memory)
 	case learns:
 		a := after.view(s.a)
 		return fmt.Sprintf("%s learns that %s leads epoch %d with ISR %s and m=%d",
-			who, name(a.leader), a.epoch, a.isr, a.min)
+			actor, name(a.leader), a.epoch, a.isr, a.min)
 	case fetches:
 		q := fmt.Sprintf("%s fetches from %s with %s, %d flushed",
-			who, name(w.view(s.a).leader), &w.nodes[s.a].memory, w.nodes[s.a].flushed)
+			actor, name(w.view(s.a).leader), &w.nodes[s.a].memory, w.nodes[s.a].flushed)
 		switch {
 		case w.left.late > 0 && s.alternate:
 			return q + "; the previous response is still in flight"
@@ -214,25 +214,25 @@ func (w *world) describeStep(s step, after *world) string {
 		}
 		return fmt.Sprintf("%s, and now has %s", q, &n.memory)
 	case responds:
-		return fmt.Sprintf("%s responds to %s", name(w.nodes[s.a].inFlight.to), who)
+		return fmt.Sprintf("%s responds to %s", name(w.nodes[s.a].inFlight.to), actor)
 	case receives:
-		return fmt.Sprintf("%s receives the response and now has %s", who, &n.memory)
+		return fmt.Sprintf("%s receives the response and now has %s", actor, &n.memory)
 	case receivesDuplicate:
-		return fmt.Sprintf("%s receives the stale response and now has %s", who, &n.memory)
+		return fmt.Sprintf("%s receives the stale response and now has %s", actor, &n.memory)
 	case proposes:
-		return fmt.Sprintf("%s proposes the ISR %s", who, s.isr)
+		return fmt.Sprintf("%s proposes the ISR %s", actor, s.isr)
 	case accepts:
 		return fmt.Sprintf("the controller accepts %s: %s", w.sent[s.a].isr, in)
 	case rejects:
 		return fmt.Sprintf("the controller rejects %s: the joining replica is down", w.sent[s.a].isr)
 	case fences:
-		return fmt.Sprintf("the controller fences %s: %s", who, led)
+		return fmt.Sprintf("the controller fences %s: %s", actor, led)
 	case elects:
-		return fmt.Sprintf("the controller elects %s: %s", who, led)
+		return fmt.Sprintf("the controller elects %s: %s", actor, led)
 	case powerFails:
-		return fmt.Sprintf("%s loses power and restarts with %s: %s", who, &n.memory, led)
+		return fmt.Sprintf("%s loses power and restarts with %s: %s", actor, &n.memory, led)
 	case wipes:
-		return fmt.Sprintf("%s loses its disk and restarts: %s", who, led)
+		return fmt.Sprintf("%s loses its disk and restarts: %s", actor, led)
 	}
 	return fmt.Sprintf("min.insync.replicas becomes %d: %s", now.min, in)
 }

@@ -113,13 +113,13 @@ func TestDamagedDirectories(t *testing.T) {
 		wantText []string
 	}{
 		{"metadata store missing", p.killed, func(t *testing.T, d string) { remove(t, d+"/home") },
-			[]string{"directory home is missing or empty", "Restore this broker's home directory"}},
+			[]string{"directory home is missing or empty", "Restore this broker's home/ subdirectory"}},
 		{"metadata store missing after a clean stop", p.stopped, func(t *testing.T, d string) { remove(t, d+"/home") },
-			[]string{"directory home is missing or empty", "Restore this broker's home directory"}},
+			[]string{"directory home is missing or empty", "Restore this broker's home/ subdirectory"}},
 		{"shard-0 missing", p.killed, func(t *testing.T, d string) { remove(t, d+"/shard-0") },
-			[]string{"directory shard-0 is missing or empty", "Restore this broker's shard-0 directory"}},
+			[]string{"directory shard-0 is missing or empty", "Restore this broker's shard-0/ subdirectory"}},
 		{"shard-0 missing after a clean stop", p.stopped, func(t *testing.T, d string) { remove(t, d+"/shard-0") },
-			[]string{"directory shard-0 is missing or empty", "Restore this broker's shard-0 directory"}},
+			[]string{"directory shard-0 is missing or empty", "Restore this broker's shard-0/ subdirectory"}},
 		{"shard-0 is empty", p.killed, func(t *testing.T, d string) {
 			remove(t, d+"/shard-0")
 			put(t, d+"/shard-0/journal/x", "")
@@ -156,16 +156,16 @@ func TestDamagedDirectories(t *testing.T) {
 			remove(t, d+"/shard-0/journal", d+"/shard-0/hard-state")
 			copyTree(t, p.first+"/shard-0/journal", d+"/shard-0/journal")
 			copyTree(t, p.first+"/shard-0/hard-state", d+"/shard-0/hard-state")
-		}, []string{"the journal is an older copy", "Put back the journal"}},
+		}, []string{"the journal is an older copy", "Restore the journal"}},
 		{"much older journal and hard state", p.stopped, func(t *testing.T, d string) {
 			remove(t, d+"/shard-0/journal", d+"/shard-0/hard-state")
 			copyTree(t, p.first+"/shard-0/journal", d+"/shard-0/journal")
 			copyTree(t, p.first+"/shard-0/hard-state", d+"/shard-0/hard-state")
-		}, []string{"the journal is an older copy", "Put back the journal"}},
+		}, []string{"the journal is an older copy", "Restore the journal"}},
 		{"older segments", p.killed, func(t *testing.T, d string) {
 			remove(t, d+"/shard-0/topics")
 			copyTree(t, p.first+"/shard-0/topics", d+"/shard-0/topics")
-		}, []string{"the segments are an older copy", "Put back the segments"}},
+		}, []string{"the segments are an older copy", "Restore the segments"}},
 		{"shard directory is a file", p.killed, func(t *testing.T, d string) {
 			remove(t, d+"/shard-0")
 			put(t, d+"/shard-0", "x")
@@ -243,7 +243,7 @@ func TestMissingShardDirectory(t *testing.T) {
 			before := describeTree(t, half)
 			expectStartFailure(t, process.Command(t.Context(), highwater, "serve", "--data", half, "--listen",
 				"127.0.0.1:0", "--shards", n),
-				"directory shard-1 is missing or empty", "Restore this broker's shard-1 directory")
+				"directory shard-1 is missing or empty", "Restore this broker's shard-1/ subdirectory")
 			if after := describeTree(t, half); after != before {
 				t.Errorf("before:\n%s\nafter:\n%s", before, after)
 			}

@@ -98,7 +98,7 @@ func (p *fixture) targets(t *testing.T) []target {
 		return &of[len(of)/2]
 	}
 	small, neighbour := frame(store, p.smallTopic, 0, EntryAppend), frame(other, p.smallTopic, 1, EntryAppend)
-	large, home := frame(bulk, p.largeTopic, 0, EntryDirect), frame("home", "", 0, EntryAppend)
+	large, meta := frame(bulk, p.largeTopic, 0, EntryDirect), frame("home", "", 0, EntryAppend)
 	frames, _ := p.frames(t, store)
 	seal, before := frames[len(frames)-1], frames[len(frames)-2]
 	file := func(topic string, partition int, name string) string {
@@ -115,7 +115,7 @@ func (p *fixture) targets(t *testing.T) []target {
 	}
 	newer, older := copies(store)
 	elsewhere, _ := copies(other)
-	homeNewer, _ := copies("home")
+	metaNewer, _ := copies("home")
 	const first, last = "00000000000000000000", "00000000000000000064"
 	metadata := "home/topics/00000000000000000000000000000001-0/" + first + ".log"
 	return []target{
@@ -125,8 +125,8 @@ func (p *fixture) targets(t *testing.T) []target {
 		{"journal, the last frame with a record", "kill", before.Header, small.Header, "", nil},
 		{"journal, the seal after the last record", "kill", seal.Header, small.Header, "", nil},
 		{"journal, a record", "stop", small.Body, neighbour.Body, "", nil},
-		{"journal of the metadata log, the header of a frame", "kill", home.Header, small.Header, "", nil},
-		{"journal of the metadata log, a batch", "kill", home.Body, small.Body, "", nil},
+		{"journal of the metadata log, the header of a frame", "kill", meta.Header, small.Header, "", nil},
+		{"journal of the metadata log, a batch", "kill", meta.Body, small.Body, "", nil},
 		{"segment, sealed", "kill", block(file(p.smallTopic, 0, first+".log"), 5),
 			block(file(p.smallTopic, 2, first+".log"), 5),
 			"bit flip", nil},
@@ -144,7 +144,7 @@ func (p *fixture) targets(t *testing.T) []target {
 		{"checkpoint, the newer copy, its second half", "kill", p.secondHalf(t, newer), elsewhere, unreadable, nil},
 		{"checkpoint, the newer copy", "stop", newer, elsewhere, "", nil},
 		{"checkpoint, the older copy", "kill", older, elsewhere, "", nil},
-		{"checkpoint of the metadata log, the newer copy", "kill", homeNewer, newer, "", nil},
+		{"checkpoint of the metadata log, the newer copy", "kill", metaNewer, newer, "", nil},
 		{"hard state, the first slot", "kill", slot(store, "hard-state", 0), slot(other, "hard-state", 0), "bit flip",
 			nil},
 		{"hard state, the second slot", "kill", slot(store, "hard-state", 1), slot(other, "hard-state", 1), unreadable,

@@ -129,7 +129,7 @@ func (x *trial) start(t *testing.T, data string) bool {
 
 var (
 	startErrorPattern     = regexp.MustCompile(`(?m)^highwater: (.*?)(?:\. .*)?$`)
-	unchangedStorePattern = regexp.MustCompile(`the data in (\S+) cannot be used.* Nothing in it was changed`)
+	unchangedStorePattern = regexp.MustCompile(`the data in (\S+) cannot be used.* The directory was not modified`)
 	damageLogPattern      = regexp.MustCompile(`msg="damage found.* reason="?([^"\n]*)`)
 	numbers               = regexp.MustCompile(`[0-9a-f]{8}[0-9a-f-]{8,}|[0-9]+`)
 )

@@ -32,7 +32,7 @@ Records carry a hash chain. --verify reads them back and compares them with thos
 Lost, duplicated, reordered or altered records are reported with exit code 11.`,
 		Example: `  highwater bench produce
   highwater bench produce --partitions 1000 --batch-size 16KiB --data /var/lib/highwater --output json
-  highwater bench produce --rate 500MB --verify                                          latency at half load
+  highwater bench produce --rate 500MB --verify                                          # latency at half load
   highwater bench produce --connections 1 --in-flight 1 --record-size 1024 --batch-size 1KiB
   highwater bench produce -b 127.0.0.1:9092 --client kgo -z zstd --server-pid $(cat highwater-data/lock)`,
 		Args: cli.ExactArgs(0),

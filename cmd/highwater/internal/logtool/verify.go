@@ -44,10 +44,10 @@ func newLogVerify() *cobra.Command {
 	var out cli.Output
 	cmd := &cobra.Command{
 		Use:   "verify DIR|FILE.log",
-		Short: "Verify a stopped broker's store identities, checkpoints, journals and records",
+		Short: "Verify a stopped broker's directory IDs, checkpoints, journals and records",
 		Long: `Run the broker's startup checks on a data directory, then verify every record and index of every
-segment. A store that is missing, swapped or restored from an older copy also counts as damage. No
-file is modified. The exit code is 10 if damage is found.
+segment. A shard or metadata directory that is missing, swapped or restored from an older copy also
+counts as damage. No file is modified. The exit code is 10 if damage is found.
 
 The argument may also be a partition directory or a single segment file. The journal and checkpoints
 are then unavailable, so a partial batch at the end of the last segment is reported as a note, not

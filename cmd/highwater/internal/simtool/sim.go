@@ -89,7 +89,8 @@ func newSimRun() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "run --seed N",
-		Short: "Run one seed",
+		Short: "Run the simulation generated from one seed",
+		Long:  "Run the simulation generated from one seed.\n\n" + profileHelp,
 		Example: `  highwater sim run --seed 7
   highwater sim run --seed 7 --profile rot --trace - | less
   highwater sim run --seed 7 --history h.ndjson && highwater check h.ndjson`,
@@ -278,3 +279,26 @@ func parseSeedRange(text string) (from, to uint64, err error) {
 	}
 	return from, to, nil
 }
+
+// profileHelp describes the fault profiles in the help of run and sweep.
+const profileHelp = `A seed generates a plan: the client operations and faults of one run. The run's digest is a hash
+that shows whether two runs were identical. --profile selects the topology and the main faults:
+
+  drawn              a single-broker profile chosen by the seed (default)
+  clusters           a cluster profile chosen by the seed
+
+Single broker:
+  calm, all          no faults, or all kinds mixed
+  crash              process kills and power losses
+  starts             shutdowns, and crashes during startup
+  disk, full         I/O errors and slow disks, or a full disk
+  rot, older         corrupt files, or files restored from an older copy
+  network            client connection faults
+  clock, pauses      clock faults, or process pauses
+  boundaries         extreme configuration and request sizes
+
+Cluster (the suffix -calm disables faults; -all adds disk errors):
+  quorum             crashes, network partitions and wiped disks, with unreplicated topics
+  replicas           the same with replicated topics
+  replicas-rot       corruption on any disk
+  replicas-bad-disk  corruption on one disk, which must not lose data`

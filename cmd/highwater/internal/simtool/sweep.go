@@ -60,7 +60,8 @@ func newSimSweep() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "sweep --seeds A-B",
-		Short: "Run many seeds",
+		Short: "Run one simulation for each seed in a range",
+		Long:  "Run one simulation for each seed in a range.\n\n" + profileHelp,
 		Example: `  highwater sim sweep --seeds 1-10000
   highwater sim sweep --seeds 1-1000000 --for 10m --keep failing/`,
 		Args: cli.ExactArgs(0),
@@ -133,7 +134,7 @@ func newSimSweep() *cobra.Command {
 	cmd.Flags().StringVar(&keep, "keep", "", "write the plans of failing seeds to this directory")
 	cmd.Flags().BoolVar(&digests, "digests", false, "print the digest of every seed, to compare two sweeps")
 	cmd.Flags().BoolVar(&probes, "probes", false, "print how many runs reached each probe (a marked rare branch)")
-	cmd.Flags().BoolVar(&noCold, "no-cold", false, "fail if no run reaches a probe, unless sim/probe exempts it")
+	cmd.Flags().BoolVar(&noCold, "no-cold", false, "fail if any probe is never reached, unless sim/probe exempts it")
 	return cmd
 }
 

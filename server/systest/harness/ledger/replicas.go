@@ -58,9 +58,9 @@ func Replicas(ctx context.Context, topic, broker string) ([]kmsg.MetadataRespons
 	defer cl.Close()
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second) // the broker may hang
 	defer cancel()
-	req, asked := kmsg.NewPtrMetadataRequest(), kmsg.NewMetadataRequestTopic()
-	asked.Topic = &topic
-	req.Topics = append(req.Topics, asked)
+	req, reqTopic := kmsg.NewPtrMetadataRequest(), kmsg.NewMetadataRequestTopic()
+	reqTopic.Topic = &topic
+	req.Topics = append(req.Topics, reqTopic)
 	resp, err := cl.SeedBrokers()[0].Request(ctx, req) // cl.Request would pick any broker
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", broker, err)
