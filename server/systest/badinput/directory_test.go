@@ -255,7 +255,7 @@ func TestMissingShardDirectory(t *testing.T) {
 			copyTree(t, data, half)
 			remove(t, filepath.Join(half, lost))
 			expectRejectedUnchanged(t, half, "directory "+lost+" is missing",
-				"Restore this broker's "+lost+" directory")
+				"Restore this broker's "+lost+"/ subdirectory")
 		})
 	}
 	expectStart(t, data) // detects the shard count
