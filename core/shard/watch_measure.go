@@ -13,15 +13,16 @@ import (
 
 // measured holds the positions that a watch has read for one partition. A nil *measured holds none.
 type measured struct {
-	from, to log.Position // of the fetch offset and of a high watermark
-	failed   bool         // a read failed; the bounds stay as they are
+	from, to   log.Position // of the fetch offset and of a high watermark
+	failed     bool         // a read failed; the bounds stay as they are
+	generation int64        // of the log when the positions were read; compaction moves batches
 }
 
 // position returns the tightest known bounds for offset in p.
 func (m *measured) position(p *partition, offset int64) log.Position {
 	at := p.log.Position(offset)
 	switch {
-	case m == nil || at.IsExact():
+	case m == nil || at.IsExact() || m.generation != p.log.Log().Generation():
 	case m.from.Offset == at.Offset:
 		return m.from
 	case m.to.Offset == at.Offset:
@@ -84,6 +85,9 @@ func (w *watch) onRead(s *Shard, i int, done *store.ReadDone, out *event.Buf) {
 
 func (w *watch) applyMeasurement(s *Shard, i int, done *store.ReadDone, out *event.Buf) {
 	x := &w.items[i]
+	if x.part != nil && x.measured.generation != x.part.log.Log().Generation() {
+		x.measured = measured{generation: x.part.log.Log().Generation()}
+	}
 	switch at := (log.Position{Offset: done.From, Min: done.Pos, Max: done.Pos}); {
 	case len(done.Batches) == 0:
 		x.measured.failed = true
