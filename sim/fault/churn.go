@@ -15,9 +15,9 @@ func (g *generator) addChurn() {
 	for i := range all {
 		all[i] = i
 	}
-	for range g.Between(3, 7) {
+	for range g.Between(2, 5) {
 		isolated := g.add(Fault{
-			Do: DoPartition, Isolate: true, For: event.Time(g.Between(10, 60)) * event.Millisecond,
+			Do: DoPartition, Isolate: true, For: event.Time(g.Between(100, 400)) * event.Millisecond,
 			On: Trigger{Role: RoleLeader, Point: AtProduce, Nth: g.LogBetween(1, 4), After: after},
 		}).ID
 		// A partition only delays traffic, so the waiting fetches must end too.
@@ -25,9 +25,9 @@ func (g *generator) addChurn() {
 			Do: DoReset, Side: all, Other: all, On: Trigger{Role: RoleLeader, Point: AtEvent, Nth: 1, After: isolated},
 		}).ID
 		crash := g.addCrash(DoKill)
-		crash.InFlight, crash.For = disk.KeepAll, event.Time(g.Between(80, 600))*event.Millisecond
+		crash.InFlight, crash.For = disk.KeepAll, event.Time(g.Between(1200, 3500))*event.Millisecond
 		crash.On = Trigger{
-			Role: RoleLeader, Point: AtCompleted, Op: DurableWrite, Nth: g.Between(1, 2), After: isolated,
+			Role: RoleLeader, Point: AtEvent, Nth: g.Between(12, 30), After: isolated,
 		}
 		after = crash.ID
 	}
