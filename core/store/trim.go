@@ -153,6 +153,13 @@ func (lw *logWriter) dropSegments(p *Partition, gone []int64, seq uint64, out *e
 	}
 	out.Hit("store/segments-removed")
 	p.tail.dropBelow(p.files[0].base, out)
+	if lw.state != Opening {
+		before := p.cachedEnd
+		lw.cache.admit(p, out) // written batches may have been waiting behind unwritten ones that are now gone
+		if p.cachedEnd > before {
+			out.Hit("store/tail-admitted-after-trim")
+		}
+	}
 	lw.segments.enqueue(p)
 	if !lw.hard.isProven(seq) {
 		lw.unproven = append(lw.unproven, frameWaiter{seq, p})

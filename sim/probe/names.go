@@ -185,6 +185,7 @@ var Names = []string{
 	"store/slot-corrupt",
 	"store/staged-copy-corrupt",
 	"store/state-inherited",
+	"store/tail-admitted-after-trim",
 	"store/tail-evicted",
 	"store/throttled",
 	"store/timestamp-bound-loose",
