@@ -194,6 +194,7 @@ var Names = []string{
 	"store/slot-corrupt",
 	"store/staged-copy-corrupt",
 	"store/state-inherited",
+	"store/tail-admitted-after-trim",
 	"store/tail-evicted",
 	"store/throttled",
 	"store/timestamp-bound-loose",
