@@ -22,8 +22,11 @@ build: ## build a static binary, bin/highwater
 run: build ## run one broker on 127.0.0.1:9092, with data in ./highwater-data
 	$(BIN) serve
 
-test: ## run all tests except the long ones, and list what was skipped and why
-	$(GO) run gotest.tools/gotestsum@v1.13.0 --format standard-quiet -- ./...
+bin/gotestsum:
+	GOBIN=$(CURDIR)/bin $(GO) install gotest.tools/gotestsum@v1.13.0
+
+test: bin/gotestsum ## run all tests except the long ones, and list what was skipped and why
+	bin/gotestsum --format standard-quiet -- ./...
 
 nightly: ## run the long tests: gigabytes of data, larger clusters and long sweeps
 	HIGHWATER_NIGHTLY=1 $(GO) test -count=1 -p 1 -timeout 2h -v -run '^TestNightly_' ./server/...
