@@ -191,7 +191,7 @@ func TestLogVerify_MismatchedStores(t *testing.T) {
 	}
 	for _, c := range []struct{ store, want string }{
 		{"shard-0", "shard-0 is stale: found incarnation 2, expected at least 3"},
-		{"home", "home is stale: in shard-"},
+		{"home", "the metadata directory home is stale: in shard-"},
 		{"", "directory shard-0 is missing or empty, but home has been used"},
 	} {
 		if c.store != "" {

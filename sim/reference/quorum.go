@@ -36,6 +36,7 @@ func newQuorumModel() quorumModel {
 type voterState struct {
 	started bool
 	hw, end int64
+	flushed int64
 	voters  []event.Voter
 	behind  map[ballot]bool // candidates whose log was behind the local one; never iterated
 }
@@ -65,6 +66,7 @@ func (m *Model) checkQuorum(ev *event.Event, effects []event.Effect) {
 			m.checkPacket(self, &hard, local, p)
 		}
 	}
+	v.flushed = local.Flushed()
 	m.checkMajorities(l)
 }
 
@@ -83,7 +85,10 @@ func (m *Model) checkPacket(self event.VoterID, hard *store.HardState, local *lo
 	case event.QuorumFetch:
 		epoch = msg.CurrentLeaderEpoch
 		m.quorum.fetched[ballot{self, epoch}] = max(m.quorum.fetched[ballot{self, epoch}], msg.FetchOffset)
-		if msg.FetchOffset > local.Flushed() {
+		// One response can both name the leader, which triggers a fetch, and then truncate the log. That fetch
+		// reports the flushed end from before the step.
+		beforeTruncation := msg.FetchOffset == m.node.voter.flushed && msg.FetchOffset > local.End()
+		if msg.FetchOffset > local.Flushed() && !beforeTruncation {
 			m.failf("O68", "acknowledges metadata offset %d, but has flushed only %d", msg.FetchOffset, local.Flushed())
 		}
 	}

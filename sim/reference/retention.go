@@ -85,13 +85,14 @@ func (m *Model) checkExpiry(replicas []*replicaModel, st *store.Store) {
 	if period == 0 {
 		return
 	}
+	paused := m.w.Now() <= m.w.PausedUntil(int(m.node.id))+expirySlack // a paused worker cannot run retention
 	for _, r := range replicas {
 		s, want := r.current(), int64(0)
 		if s.role == replica.Leader && !s.stopping && !s.damaged && !s.rebuilding && !r.excluded {
 			want = m.retentionStart(s, m.isExpired)
 		}
 		switch done := max(s.start, r.trimming); {
-		case want <= done || !st.CanTrim():
+		case want <= done || !st.CanTrim() || paused:
 			r.expired = expiry{}
 		case r.expired.start <= done || want < r.expired.start:
 			r.expired = expiry{want, m.now}

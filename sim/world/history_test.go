@@ -5,6 +5,7 @@ import (
 
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/workload"
 )
 
 // position is one offset of one partition.
@@ -23,6 +24,7 @@ func checkHistory(plan *fault.Plan, r *Result) error {
 		deleted[t.Name], replicated[t.Name] = t.ToDelete, t.Replicas > 1
 	}
 	final := map[position]history.Value{}
+	compacted := map[position]bool{}
 	ever := map[position]history.Value{}
 	where := map[history.Value]position{}
 	start := map[position]int64{} // by partition
@@ -37,6 +39,10 @@ func checkHistory(plan *fault.Plan, r *Result) error {
 			at := position{op.Topic, op.Partition, rec.Offset}
 			if rec.Value == history.Foreign {
 				return fmt.Errorf("%v has bytes that no producer wrote", at)
+			}
+			if rec.Value == workload.Removed { // sim/check decides whether compaction could remove it
+				compacted[at] = true
+				continue
 			}
 			if was, ok := ever[at]; ok && was != rec.Value {
 				return fmt.Errorf("%v changed from %s to %s", at, was, rec.Value)
@@ -73,7 +79,8 @@ func checkHistory(plan *fault.Plan, r *Result) error {
 		}
 		for i, v := range op.Values {
 			at := position{op.Topic, op.Partition, op.Offset + int64(i)}
-			if op.Acked() && final[at] != v && at.offset >= start[position{op.Topic, op.Partition, 0}] {
+			if op.Acked() && final[at] != v && !compacted[at] &&
+				at.offset >= start[position{op.Topic, op.Partition, 0}] {
 				return fmt.Errorf("%s was acknowledged at %v (event %d), but the final read got %s",
 					v, at, op.Return, final[at])
 			}

@@ -27,6 +27,14 @@ func (n *node) pause(f *fault.Fault) {
 	n.w.schedule(item{at: until, kind: dueResume, a: uint64(n.incarnation), node: n})
 }
 
+// PausedUntil returns when the latest pause of any of a node's workers ends or ended, or 0 if there was none.
+func (w *World) PausedUntil(node int) (until event.Time) {
+	for _, c := range w.nodes[node].workers {
+		until = max(until, c.pausedUntil)
+	}
+	return until
+}
+
 // postpone reschedules an item for the end of a worker's pause.
 func (w *World) postpone(c *worker, x *item) {
 	y := *x

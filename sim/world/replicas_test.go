@@ -94,7 +94,12 @@ func TestFaults_TargetRoleOrAllNodes(t *testing.T) {
 		var crashed []int
 		r := Run(p, Options{Hooks: Hooks{OnCrash: func(w *World, node int, powerLoss bool) {
 			if crashed = append(crashed, node); !powerLoss {
-				im := w.Image((node + 1) % p.Header.NodeCount())
+				var im *metadata.Image // the newest, since a broker may still be joining
+				for n := range p.Header.NodeCount() {
+					if other := w.Image(n); other != nil && (im == nil || other.Offset() > im.Offset()) {
+						im = other
+					}
+				}
 				if leader := im.TopicNamed("alpha").Partition(0).Leader; int(leader) != node {
 					t.Errorf("seed %d: node %d crashed, want leader %d", seed, node, leader)
 				}

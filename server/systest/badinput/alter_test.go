@@ -158,7 +158,8 @@ func TestAlterConfigs_RejectsInvalid(t *testing.T) {
 		{"above the storage limit, all brokers", 4, "", "message.max.bytes", 0, text("4000000"), invalidRequest,
 			"write at once"},
 		{"loggers", 8, "1", "root", 0, text("TRACE"), invalidRequest, "BROKER_LOGGER"},
-		{"groups", 32, "g", "x", 0, text("1"), invalidRequest, "type 32"},
+		{"groups", 32, "g", "x", 0, text("1"), invalidConfig, "Unknown group config"},
+		{"unknown resource type", 64, "g", "x", 0, text("1"), invalidRequest, "type 64"},
 		{"no type", 0, "g", "x", 0, text("1"), invalidRequest, "type 0"},
 	} {
 		t.Run(c.what, func(t *testing.T) {

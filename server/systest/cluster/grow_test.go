@@ -202,7 +202,8 @@ func TestCluster_StatusReportsWrongAddresses(t *testing.T) {
 	}
 	startAdvertising(first.Address)
 	o.do("topic create single --partitions 2")
-	o.awaitStatus("broker-unreachable 2", "partitions-unwritable 1", "quorum-without-spare 1")
+	// Broker 1 rejects a handshake meant for broker 2 (ApiVersions v5), so the probe never reaches a partition.
+	o.awaitStatus("broker-unreachable 2", "quorum-without-spare 1")
 
 	second.Stop(t)
 	startAdvertising(process.FreeAddress(t))

@@ -208,7 +208,8 @@ func (h *repairHarness) awaitRepairs(targets []target) {
 func (h *repairHarness) checkUnrepairable(s *testTopic) {
 	h.t.Helper()
 	operator{h.t, h.brokers[0]}.awaitStatus(fmt.Sprint("partitions-under-min-isr ", len(s.corruptions)),
-		fmt.Sprint("partitions-under-replicated ", len(s.corruptions)))
+		fmt.Sprint("partitions-under-replicated ", len(s.corruptions)),
+		fmt.Sprint("partitions-unwritable ", len(s.corruptions)))
 	h.must(func(ctx context.Context) error {
 		got, err := s.Scan(ctx, h.brokers[0].Address)
 		for p, g := range got {
