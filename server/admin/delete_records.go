@@ -22,8 +22,7 @@ type DeleteRecordsResult struct {
 func DeleteRecords(
 	ctx context.Context, cl *kgo.Client, topic string, offset int64, partitions []int32,
 ) ([]DeleteRecordsResult, error) {
-	adm := kadm.NewClient(cl)
-	found, err := adm.ListTopics(ctx, topic)
+	found, err := kadm.NewClient(cl).ListTopics(ctx, topic)
 	if err != nil {
 		return nil, err
 	}
@@ -40,7 +39,7 @@ func DeleteRecords(
 		}
 		offsets.Add(kadm.Offset{Topic: topic, Partition: p, At: offset, LeaderEpoch: -1})
 	}
-	responses, err := adm.DeleteRecords(ctx, offsets)
+	responses, err := withDeadline(ctx, cl).DeleteRecords(ctx, offsets)
 	if err != nil {
 		return nil, err
 	}

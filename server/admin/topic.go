@@ -47,7 +47,7 @@ func CreateTopic(
 
 // DeleteTopic deletes a topic and its records. A missing topic yields kerr.UnknownTopicOrPartition.
 func DeleteTopic(ctx context.Context, cl *kgo.Client, topic string) error {
-	resp, err := kadm.NewClient(cl).DeleteTopic(ctx, topic)
+	resp, err := withDeadline(ctx, cl).DeleteTopic(ctx, topic)
 	if err != nil {
 		return err
 	}
@@ -64,13 +64,12 @@ type TopicChange struct {
 // AlterTopic adds partitions to a topic and changes its configuration. The two requests are not atomic, so both are
 // validated before either is applied. If the broker rejects one, the error wraps a *kerr.Error.
 func AlterTopic(ctx context.Context, cl *kgo.Client, topic string, change TopicChange) error {
-	adm := kadm.NewClient(cl)
 	validation := change
 	validation.ValidateOnly = true
-	if err := validation.send(ctx, adm, topic); err != nil || change.ValidateOnly {
+	if err := validation.send(ctx, withDeadline(ctx, cl), topic); err != nil || change.ValidateOnly {
 		return err
 	}
-	return change.send(ctx, adm, topic)
+	return change.send(ctx, withDeadline(ctx, cl), topic)
 }
 
 func (c TopicChange) send(ctx context.Context, adm *kadm.Client, topic string) error {
