@@ -61,6 +61,8 @@ func (s *Shard) beginLookup(w *pendingLookup, i int, out *event.Buf) {
 			r.Code = rejection.Code
 		} else if s.store.Full() {
 			r.Code = event.CodeKafkaStorageError
+		} else if s.store.UnflushedSince() <= s.now-stalledFlush {
+			r.Code = event.CodeRequestTimedOut
 		}
 	} else if w.ofReplica {
 		lookupReplicaOffset(p, w.items[i].Timestamp, r)

@@ -105,7 +105,9 @@ func (lw *logWriter) appendInline(p *Partition, batch record.Batch, out *event.B
 // trackInFlight records that the offsets of p from base to the log end become durable with frame seq.
 func (lw *logWriter) trackInFlight(p *Partition, seq uint64, base int64) {
 	f := p.active()
-	lw.inFlight = append(lw.inFlight, inFlightWrite{seq: seq, p: p, f: f, end: f.size, base: base, next: p.log.End()})
+	lw.inFlight = append(lw.inFlight, inFlightWrite{
+		seq: seq, at: event.Never, p: p, f: f, end: f.size, base: base, next: p.log.End(),
+	})
 }
 
 // applyAppend adds b to the log state, the in-memory tail and the derived state of p.

@@ -5,6 +5,7 @@ import "github.com/highwater-log/highwater/core/event"
 // inFlightWrite is an append entry, of one or more batches, whose journal frame is not durable yet.
 type inFlightWrite struct {
 	seq  uint64
+	at   event.Time // end of the turn that appended it; Never until then
 	p    *Partition // nil if the batches were truncated or the partition deleted
 	f    *segmentFile
 	end  int64 // end position in the segment, in bytes
@@ -63,6 +64,21 @@ func (lw *logWriter) truncateInFlight(p *Partition, to, size int64) {
 			x.p, x.f = nil, nil
 		}
 	}
+}
+
+// stampInFlight sets the time of this turn's appends. During an append, the store's clock is that of an earlier turn.
+func (lw *logWriter) stampInFlight() {
+	for i := len(lw.inFlight) - 1; i >= 0 && lw.inFlight[i].at == event.Never; i-- {
+		lw.inFlight[i].at = lw.now
+	}
+}
+
+// UnflushedSince returns the time of the oldest append that is not durable yet, or event.Never if there is none.
+func (s *Store) UnflushedSince() event.Time {
+	if len(s.writer.inFlight) == 0 {
+		return event.Never
+	}
+	return s.writer.inFlight[0].at
 }
 
 // TakeFlushed returns the partitions whose flushed offset or log start offset has advanced since the last call. The

@@ -88,6 +88,7 @@ func (s *Store) isStartingIncarnation() bool {
 // now or as soon as the limit on frames in flight allows.
 func (s *Store) EndTurn(now event.Time, out *event.Buf) {
 	s.now = now
+	s.writer.stampInFlight()
 	if s.state == Ready || s.state == Stopping {
 		if s.journal.CanSubmit() {
 			s.direct.closeRuns(out)
