@@ -41,7 +41,7 @@ func (h *harness) dump() (string, bool) {
 			}
 			for _, m := range g.members {
 				fmt.Fprintln(&b, m.Member, m.client, m == g.leader, m.sessionMs, m.rebalanceMs, m.protocols,
-					m.assignment)
+					string(m.assignment))
 			}
 		}
 	}

@@ -102,7 +102,7 @@ func parseRatio(text string) (value, reason string) {
 	if n := len(text) - 1; n > 0 && strings.Contains("dDfF", text[n:]) {
 		text = text[:n]
 	}
-	f, err := strconv.ParseFloat(text, 64)      //pure:ok correctly rounded on every platform, and never used in arithmetic
+	f, err := strconv.ParseFloat(text, 64)      //pure:ok correctly rounded everywhere, and never used in arithmetic
 	value = strconv.FormatFloat(f, 'f', -1, 64) //pure:ok the shortest decimal form is the same on every platform
 	if value == "0" || value == "-0" || value == "1" {
 		value = strings.TrimPrefix(value, "-") + ".0"

@@ -148,7 +148,9 @@ func TestLimits_FollowTopicThenBrokerThenDefault(t *testing.T) {
 	got := s.Limits([]event.ConfigEntry{{Key: "max.message.bytes", Value: "77"},
 		{Key: "message.timestamp.type", Value: "LogAppendTime"}})
 	want := event.TopicLimits{
-		Compaction:      event.CompactionPolicy{MaxLagMs: 1<<63 - 1, DeleteRetentionMs: 86400000, MinDirtyPermille: 500},
+		Compaction: event.CompactionPolicy{
+			MaxLagMs: 1<<63 - 1, DeleteRetentionMs: 86400000, MinDirtyPermille: 500,
+		},
 		MaxMessageBytes: 77, SegmentBytes: 1 << 30, MinInsyncReplicas: 2, LogAppendTime: true,
 		TimestampBefore: maxInt64, TimestampAfter: maxInt64,
 		Deleted: true, RetentionBytes: -1, RetentionMs: 604800000, SegmentMs: 604800000,

@@ -92,15 +92,11 @@ func TestFaults_TargetRoleOrAllNodes(t *testing.T) {
 			},
 		}
 		var crashed []int
-		r := Run(p, Options{Hooks: Hooks{OnCrash: func(w *World, node int, powerLoss bool) {
+		images := map[int]*metadata.Image{} // each node's own, since the others may not know the topic yet
+		stepped := func(w *World, node int, _ *event.Effect) { images[node] = w.Image(node) }
+		r := Run(p, Options{Hooks: Hooks{OnEffect: stepped, OnCrash: func(_ *World, node int, powerLoss bool) {
 			if crashed = append(crashed, node); !powerLoss {
-				var im *metadata.Image // the newest, since a broker may still be joining
-				for n := range p.Header.NodeCount() {
-					if other := w.Image(n); other != nil && (im == nil || other.Offset() > im.Offset()) {
-						im = other
-					}
-				}
-				if leader := im.TopicNamed("alpha").Partition(0).Leader; int(leader) != node {
+				if leader := images[node].TopicNamed("alpha").Partition(0).Leader; int(leader) != node {
 					t.Errorf("seed %d: node %d crashed, want leader %d", seed, node, leader)
 				}
 			}

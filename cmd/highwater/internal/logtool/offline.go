@@ -52,14 +52,14 @@ func readOffline(path string) (*offline, error) {
 		return nil, err
 	}
 	found, previous := &offline{}, ""
-for _, e := range entries {
+	for _, e := range entries {
 		if !e.IsDir() && strings.HasSuffix(e.Name(), ".log") { // name order is offset order
-base, _, _ := strings.Cut(strings.TrimSuffix(e.Name(), ".log"), "-")
-if base == previous {
-return nil, fmt.Errorf("%s has several revisions of segment %s, and only the checkpoint shows which "+
-"is current: pass the data directory instead", path, base)
-}
-previous = base
+			base, _, _ := strings.Cut(strings.TrimSuffix(e.Name(), ".log"), "-")
+			if base == previous {
+				return nil, fmt.Errorf("%s has several revisions of segment %s, and only the checkpoint shows which "+
+					"is current: pass the data directory instead", path, base)
+			}
+			previous = base
 			found.segments = append(found.segments, segment{
 				path: filepath.Join(path, e.Name()), dir: path, written: -1,
 			})
