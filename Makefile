@@ -34,6 +34,8 @@ nightly: ## run the long tests: gigabytes of data, larger clusters and long swee
 	$(MAKE) sim SEEDS=1-20000 PROFILE=clusters
 	$(MAKE) sim SEEDS=1-5000 PROFILE=compaction
 	$(MAKE) sim SEEDS=1-5000 PROFILE=compaction-clusters
+	$(MAKE) sim SEEDS=1-5000 PROFILE=groups
+	$(MAKE) sim SEEDS=1-5000 PROFILE=groups-clusters
 	$(GO) test -count=1 -tags mutants ./sim/regress
 	$(MAKE) mutants fuzz PLANS=
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/coordinator"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 func (g *classicGroup) sync(call *coordinator.Call, req *event.SyncGroup) event.Code {
@@ -47,6 +48,9 @@ func (g *classicGroup) assign(assignments []event.MemberAssignment) {
 	for _, a := range assignments {
 		if m := g.byID[a.MemberID]; m != nil {
 			m.assignment = a.Assignment
+			if mutant.Enabled(mutant.GroupSharesAssignment) {
+				m.assignment = assignments[0].Assignment
+			}
 		}
 	}
 	g.setState(stateStable)

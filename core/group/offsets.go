@@ -6,6 +6,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // topic resolves a topic by ID or name. It returns nil if there is none.
@@ -68,6 +69,9 @@ func (c *Coordinator) groupForCommit(req *event.OffsetCommit) (*group, event.Cod
 	if g == nil {
 		return nil, code
 	}
+	if mutant.Enabled(mutant.GroupCommitUnfenced) {
+		return g, event.CodeNone
+	}
 	return g, g.membership.checkCommit(req)
 }
 
@@ -81,6 +85,10 @@ func (g *group) commit(topic *metadata.Topic, p *event.PartitionOffset, expiresA
 	g.buf = appendOffsetValue(key, &o, &attrs)
 	if len(g.buf) > g.rt.MaxRecord() {
 		return event.CodeInvalidCommitOffsetSize
+	}
+	if mutant.Enabled(mutant.GroupCommitUnwritten) {
+		g.offsets.put(topic.Name, o, attrs)
+		return event.CodeNone
 	}
 	g.rt.Write(key, g.buf[len(key):])
 	g.offsets.put(topic.Name, o, attrs)

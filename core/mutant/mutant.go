@@ -159,6 +159,10 @@ const (
 	CompactDropsLast        // an expired tombstone is removed even if it is the last record
 	CompactRemovesEarly     // replaced segments are removed before a checkpoint lists their replacement
 	CompactMissesTombstones // a follower keeps its log although the leader has removed tombstones that it lacks
+
+	GroupSharesAssignment // every classic member receives the first member's assignment
+	GroupCommitUnfenced   // a commit is accepted from any member and generation
+	GroupCommitUnwritten  // a commit changes memory but writes no record
 )
 
 // Variants are correct alternative behaviors. A checker that fails under one has a false positive.
@@ -302,6 +306,10 @@ func (c ID) String() string {
 		CompactDropsLast:        "compact-drops-last",
 		CompactRemovesEarly:     "compact-removes-early",
 		CompactMissesTombstones: "compact-misses-tombstones",
+
+		GroupSharesAssignment: "group-shares-assignment",
+		GroupCommitUnfenced:   "group-commit-unfenced",
+		GroupCommitUnwritten:  "group-commit-unwritten",
 
 		VariantInline:          "inline-only",
 		VariantSmallGroups:     "small-groups",

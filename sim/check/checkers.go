@@ -147,6 +147,7 @@ func (c *Checkers) onBoot(w *world.World, node int) {
 func (c *Checkers) onRecovered(*world.World, int) { c.restarts.onRecovered() }
 
 func (c *Checkers) onEnd(w *world.World, r *world.Result) {
+	report(w, checkGroups(w.GroupHistory()))
 	c.compaction.fillGaps(r.History)
 	checked, outcomes, failure := r, partitionOutcomes{leaderChanged: c.replicas.convergence.leaderChanges(c.plan)},
 		violation{}

@@ -32,7 +32,7 @@ func TestRun_EveryProfilePasses(t *testing.T) {
 	for _, profile := range fault.Profiles() {
 		t.Run(profile, func(t *testing.T) {
 			seeds := seedCount(10)
-			if profile == fault.Compaction || profile == fault.CompactionCluster {
+			if p, _ := fault.ProfileOf(0, profile); p.Compacted || p.Groups {
 				seeds = min(seeds, 4) // these runs are several times longer
 			}
 			for seed := range seeds {

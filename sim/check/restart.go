@@ -52,13 +52,17 @@ func (f *recoveredState) find(tp event.TP) *recoveredLog {
 
 // onProduce records the arrival of a request's batches.
 func (l *restartChecker) onProduce(eventNum uint64, req *event.Produce) {
+	for i := range req.Partitions {
+		l.onBatch(eventNum, req.Partitions[i].Batch)
+	}
+}
+
+func (l *restartChecker) onBatch(eventNum uint64, b []byte) {
 	if l.seen == nil {
 		l.seen = map[fingerprint]uint64{}
 	}
-	for i := range req.Partitions {
-		if b := req.Partitions[i].Batch; len(b) >= record.HeaderSize {
-			l.seen[fingerprintOf(b)] = eventNum
-		}
+	if len(b) >= record.HeaderSize {
+		l.seen[fingerprintOf(b)] = eventNum
 	}
 }
 
@@ -133,4 +137,22 @@ func (l *restartChecker) onRecovered() {
 	if l.current != nil && !l.current.halted {
 		l.last = l.current
 	}
+}
+
+// internalWrites is an Observer that also shows a restartChecker the batches that coordinators send.
+type internalWrites struct {
+	event.Observer
+	restarts *restartChecker
+}
+
+// Stepped implements event.Observer.
+func (o internalWrites) Stepped(ev *event.Event, effects []event.Effect) {
+	if m, ok := ev.Body.(*event.ShardProduce); ok && o.restarts.current != nil {
+		for i := range m.Items {
+			if item := &m.Items[i]; item.Internal {
+				o.restarts.onBatch(o.restarts.current.bootEvent, item.Batch) // only the incarnation matters
+			}
+		}
+	}
+	o.Observer.Stepped(ev, effects)
 }

@@ -77,6 +77,9 @@ func NewHeader(seed uint64, p Profile) Header {
 		drawBoundaries(&h, NewRand(seed, StreamBoundary, 0).Seq())
 	}
 	drawProducerExpiry(&h, NewRand(seed, StreamRetention, 1).Seq())
+	if p.Groups {
+		h.Groups, h.Topics[0].Partitions, h.Topics[0].GrowsTo = true, GroupPartitions, 0
+	}
 	if p.Compacted {
 		drawCompaction(&h, NewRand(seed, StreamKnobs, 35).Seq())
 	}
@@ -137,6 +140,7 @@ const (
 	Consumer = "consumer"
 	Admin    = "admin"
 	Explorer = "explorer"
+	Member   = "member"
 )
 
 func drawTimeout(s *Seq) event.Time { return event.Time(s.LogBetween(200, 3000)) * event.Millisecond }

@@ -54,6 +54,8 @@ type Header struct {
 	ProducerExpiryMs int64 `json:"producer_expiry_ms,omitempty"`
 	// RetentionCheckMs is log.retention.check.interval.ms. Zero disables retention.
 	RetentionCheckMs int64 `json:"retention_check_ms,omitempty"`
+	// Groups is set if the run has consumer groups.
+	Groups bool `json:"groups,omitempty"`
 	// Cleaner configures log compaction. Nil means the defaults.
 	Cleaner *Cleaner `json:"cleaner,omitempty"`
 
@@ -123,6 +125,8 @@ func (t *Topic) RetainsAll() bool { return t.RetentionBytes == 0 && t.RetentionM
 
 // Client configures one simulated client.
 type Client struct {
+	Group string `json:"group,omitempty"` // of a Member
+
 	Role       string     `json:"role"` // producer, consumer or admin
 	Idempotent bool       `json:"idempotent,omitempty"`
 	Expires    bool       `json:"expires,omitempty"`   // brokers may forget the producer, so retries are unsafe

@@ -11,6 +11,7 @@ type Profile struct {
 	Replicated bool // with Cluster: topics are replicated
 	BadDisk    bool // with Replicated: all damage hits one disk and no data may be lost
 	Compacted  bool // most topics are compacted
+	Groups     bool // clients include group members
 }
 
 // Chance enables a family with probability Num/Den.
@@ -91,6 +92,12 @@ var profiles = []Profile{
 	{Name: "replicas-bad-disk", Weight: 3, Cluster: true, Replicated: true, BadDisk: true, Families: []Chance{
 		{Crash, 1, 2}, {Replica, 1, 2}, {Partition, 1, 4}, {Blackout, 1, 4}, {SlowDisk, 1, 4}, {LiveDamage, 1, 2},
 		{BitFlip, 1, 2}, {FatalDamage, 1, 2}, {Truncation, 1, 2}, {DirectDamage, 1, 4}, {JournalDamage, 1, 2},
+	}},
+	{Name: Groups, Groups: true, Families: []Chance{
+		{Crash, 7, 8}, {Net, 1, 2}, {Pause, 1, 4}, {SlowDisk, 1, 4}, {Stop, 1, 4}, {Clock, 1, 4},
+	}},
+	{Name: GroupsCluster, Groups: true, Cluster: true, Replicated: true, Families: []Chance{
+		{Crash, 3, 4}, {Partition, 1, 2}, {PeerNet, 1, 3}, {Net, 1, 4}, {Pause, 1, 4}, {SlowDisk, 1, 4}, {Stop, 1, 4},
 	}},
 }
 

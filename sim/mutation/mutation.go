@@ -19,6 +19,7 @@ var blackBox = []string{
 	"liveness", "protocol", "O55", "O56", "O57",
 	// The reference model is independent of the core's assertions, and stops a run before clients see the effect.
 	"O60", "O61", "O62", "O63", "O64", "O65", "O66", "O67", "O68", "O69",
+	"O50", "O51", "O52",
 	"O41", "O42", // visible as the memory and disk reads of the process
 }
 
@@ -78,6 +79,8 @@ func profileOf(c mutant.ID) string {
 		return fault.Compaction
 	case mutant.CompactMissesTombstones:
 		return fault.CompactionCluster
+	case mutant.GroupSharesAssignment, mutant.GroupCommitUnfenced, mutant.GroupCommitUnwritten:
+		return fault.Groups
 	case mutant.LostAtRoll:
 		return "full"
 	}

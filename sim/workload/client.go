@@ -75,6 +75,8 @@ func New(id int, h *fault.Header, ops []fault.Op) *Client {
 		c.role = newProducer()
 	case fault.Consumer:
 		c.role = newConsumer(h)
+	case fault.Member:
+		c.role = &member{coordinator: noLeader}
 	case fault.Explorer:
 		c.role = newExplorer(c, h)
 	default:

@@ -36,6 +36,9 @@ func Generate(seed uint64, profile string) (*fault.Plan, error) {
 		workload.SpreadProduces(&plan.Header, plan.Ops)
 	}
 	workload.AddVariety(plan)
+	if p.Groups {
+		workload.AddMembers(plan)
+	}
 	plan.Header.Label = fault.Label(&plan.Header, plan.Faults)
 	return plan, nil
 }

@@ -148,6 +148,9 @@ func (n *node) config(seed uint64, background bool) broker.Config {
 			event.ConfigEntry{Key: "producer.id.expiration.check.interval.ms", Value: strconv.FormatInt(ms/2+1, 10)})
 	}
 	configureCleaner(&c, n.w.plan.Header.Cleaner, background)
+	if n.w.plan.Header.Groups {
+		c.Configs = append(c.Configs, groupConfigs()...)
+	}
 	c.SessionIdle = cmp.Or(n.w.plan.Header.SessionIdle, c.SessionIdle)
 	c.SetShards(n.shards(), rand.New(rand.Mix2(seed, rand.Label("shards"))))
 	k := n.w.plan.Header.Store

@@ -145,6 +145,9 @@ func (w *World) startFinalReader() {
 	h := w.plan.Header
 	w.addClient(workload.NewReader(id, &h), id)
 	w.tickClient(id)
+	if h.Groups {
+		w.startFinalMembers()
+	}
 }
 
 // describePending describes what the run is waiting for.

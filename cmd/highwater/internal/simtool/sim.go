@@ -301,4 +301,5 @@ Cluster (the suffix -calm disables faults; -all adds disk errors):
   quorum             crashes, network partitions and wiped disks, with unreplicated topics
   replicas           the same with replicated topics
   replicas-rot       corruption on any disk
-  replicas-bad-disk  corruption on one disk, which must not lose data`
+  replicas-bad-disk  corruption on one disk, which must not lose data
+  groups-clusters    consumer groups (for a single broker, use groups)`

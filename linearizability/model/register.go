@@ -1,0 +1,39 @@
+package model
+
+import (
+	"math"
+
+	"github.com/anishathalye/porcupine"
+)
+
+// RegisterOp is a read or write of a register whose initial value is -1.
+type RegisterOp struct {
+	Write          bool
+	Value          int64
+	Invoke, Return uint64 // Return is 0 for a write with an unknown outcome
+}
+
+// RegisterLinearizable reports whether ops are linearizable.
+func RegisterLinearizable(ops []RegisterOp) bool {
+	read := map[int64]bool{}
+	for _, op := range ops {
+		read[op.Value] = read[op.Value] || !op.Write
+	}
+	var calls []porcupine.Operation
+	for _, op := range ops {
+		if op.Return == 0 {
+			if !read[op.Value] {
+				continue // can be ordered last
+			}
+			op.Return = math.MaxInt64
+		}
+		calls = append(calls, porcupine.Operation{Input: op, Call: int64(op.Invoke), Return: int64(op.Return)})
+	}
+	return porcupine.CheckOperations(porcupine.Model{
+		Init: func() any { return int64(-1) },
+		Step: func(state, input, _ any) (bool, any) {
+			op := input.(RegisterOp)
+			return op.Write || op.Value == state.(int64), op.Value
+		},
+	}, calls)
+}
