@@ -92,10 +92,11 @@ func TestFaults_TargetRoleOrAllNodes(t *testing.T) {
 			},
 		}
 		var crashed []int
-		r := Run(p, Options{Hooks: Hooks{OnCrash: func(w *World, node int, powerLoss bool) {
+		images := map[int]*metadata.Image{} // each node's own, since the others may not know the topic yet
+		stepped := func(w *World, node int, _ *event.Effect) { images[node] = w.Image(node) }
+		r := Run(p, Options{Hooks: Hooks{OnEffect: stepped, OnCrash: func(_ *World, node int, powerLoss bool) {
 			if crashed = append(crashed, node); !powerLoss {
-				im := w.Image((node + 1) % p.Header.NodeCount())
-				if leader := im.TopicNamed("alpha").Partition(0).Leader; int(leader) != node {
+				if leader := images[node].TopicNamed("alpha").Partition(0).Leader; int(leader) != node {
 					t.Errorf("seed %d: node %d crashed, want leader %d", seed, node, leader)
 				}
 			}
