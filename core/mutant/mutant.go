@@ -85,6 +85,16 @@ const (
 	FollowerUncommitted     // a follower serves consumers records above its high watermark
 	EpochsSurviveTruncation // truncation keeps the leader epochs of the removed records
 
+	// The compaction and group profiles detect these.
+	CompactSkipsDirty       // the first dirty segment is not scanned for keys, so values outlive their tombstones
+	CompactDropsLast        // an expired tombstone is removed even if it is the last record
+	CompactRemovesEarly     // replaced segments are removed before a checkpoint lists their replacement
+	CompactMissesTombstones // a follower keeps its log although the leader has removed tombstones that it lacks
+
+	GroupSharesAssignment // every classic member receives the first member's assignment
+	GroupCommitUnfenced   // a commit is accepted from any member and generation
+	GroupCommitUnwritten  // a commit changes memory but writes no record
+
 	Count
 
 	// The store destroys directly written data before a later journal frame records it as durable. This and the next
@@ -154,15 +164,6 @@ const (
 	ControllerEpochKept       // a restarted leader gets no new leader epoch
 	ControllerStaleMember     // a replica joins the ISR with a stale broker epoch (KIP-903)
 	ControllerStaleProposal   // an ISR proposal with a stale partition epoch is accepted
-
-	CompactSkipsDirty       // the first dirty segment is not scanned for keys, so values outlive their tombstones
-	CompactDropsLast        // an expired tombstone is removed even if it is the last record
-	CompactRemovesEarly     // replaced segments are removed before a checkpoint lists their replacement
-	CompactMissesTombstones // a follower keeps its log although the leader has removed tombstones that it lacks
-
-	GroupSharesAssignment // every classic member receives the first member's assignment
-	GroupCommitUnfenced   // a commit is accepted from any member and generation
-	GroupCommitUnwritten  // a commit changes memory but writes no record
 )
 
 // Variants are correct alternative behaviors. A checker that fails under one has a false positive.
