@@ -316,8 +316,8 @@ func (w *walk) check(old *metadata.Image) {
 			for _, n := range except(old.Replicas, p.Replicas) {
 				d.has[n] = -1 // a removed replica deletes its data
 			}
-			if lost := except(slices.Concat(old.ISR, old.ELR), slices.Concat(p.Replicas, []event.NodeID{w.wiped})); len(
-				lost) > 0 && len(p.ISR) < w.im.MinISR().Of(topic, p) {
+			lost := except(slices.Concat(old.ISR, old.ELR), slices.Concat(p.Replicas, []event.NodeID{w.wiped}))
+			if len(lost) > 0 && len(p.ISR) < w.im.MinISR().Of(topic, p) {
 				fail("lost an electable replica while below min ISR")
 			}
 			if len(except(originalReplicas(old), p.Replicas)) > 0 && len(except(p.Replicas, p.ISR)) > 0 {

@@ -147,8 +147,8 @@ func TestLog_RecoveryInstallsStoredSnapshot(t *testing.T) {
 		end := m.log.End()
 		m.do(func(out *event.Buf) {
 			m.log.draft = m.log.newDraft(tc.id, out)
-			for rest := slices.Concat([]byte(snapshotHeader(0, 0, 0)), []byte(snapshotFooter(0, 0, 0))); len(
-				rest) > 0; {
+			rest := slices.Concat([]byte(snapshotHeader(0, 0, 0)), []byte(snapshotFooter(0, 0, 0)))
+			for len(rest) > 0 {
 				var b record.Batch
 				b, rest, _ = record.Parse(rest)
 				m.log.appendToDraft(b, out)

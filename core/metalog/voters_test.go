@@ -47,3 +47,19 @@ func TestLog_SnapshotReleasesOldVoterSets(t *testing.T) {
 		t.Errorf("got %d voter sets with snapshot %+v, want only the latest", len(sets), m.log.Base())
 	}
 }
+
+// If the records that made this node a voter are truncated, Raft must return to the earlier voter set.
+func TestLog_TruncationRevertsVoters(t *testing.T) {
+	m := addedAndRemoved(t, 0)
+	if m.log.raft.Role() == raft.Observer {
+		t.Fatal("the node is an observer before the truncation")
+	}
+	m.receiveRequest(packet(2, 0, event.BeginQuorumEpoch{LeaderEpoch: 4}))
+	m.receiveResponse(packet(2, 0, event.QuorumFetchReply{
+		RequestEpoch: 4, FetchOffset: 2, LastFetchedEpoch: 3, Diverging: true, DivergingEpoch: -1,
+		Leader: event.Leader{Node: 2, Epoch: 4},
+	}))
+	if end, role := m.log.End(), m.log.raft.Role(); end != 0 || role != raft.Observer {
+		t.Errorf("got log end %d and role %v, want an empty log and an observer", end, role)
+	}
+}

@@ -577,8 +577,8 @@ func TestDescribeQuorumUnknownPartitions(t *testing.T) {
 	} {
 		req := example(kafka.KeyDescribeQuorum, 2).(*kmsg.DescribeQuorumRequest)
 		change(req)
-		if r := immediateResponse[*kmsg.DescribeQuorumResponse](t, New(Config{}), req); r.ErrorCode != int16(
-			event.CodeUnknownTopicOrPartition) || value(r.ErrorMessage) == "" {
+		r := immediateResponse[*kmsg.DescribeQuorumResponse](t, New(Config{}), req)
+		if r.ErrorCode != int16(event.CodeUnknownTopicOrPartition) || value(r.ErrorMessage) == "" {
 			t.Errorf("%s: %+v", name, r)
 		}
 	}

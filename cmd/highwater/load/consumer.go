@@ -190,8 +190,8 @@ func (c *consumer) fetch() error {
 	c.bytes.Store(c.total.Bytes)
 	c.records.Store(c.total.Records)
 	if n := len(c.cursors); !c.opts.Follow {
-		if c.cursors = slices.DeleteFunc(c.cursors, func(p *cursor) bool { return p.next >= p.end }); len(
-			c.cursors) < n {
+		c.cursors = slices.DeleteFunc(c.cursors, func(p *cursor) bool { return p.next >= p.end })
+		if len(c.cursors) < n {
 			c.encodeRequest()
 		}
 	}
