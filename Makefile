@@ -11,7 +11,7 @@ KILLS    ?= 50
 PLANS    ?= sim/regress/testdata/mutants
 
 .DEFAULT_GOAL := help
-.PHONY: help build run test nightly race lint fmt sim mutants regress-refresh determinism powercut damage diskfull failover torture bench fuzz clean
+.PHONY: help build run test nightly race lint fmt sim mutants regress-refresh determinism powercut damage diskfull failover torture interop differential compare bench fuzz clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -87,9 +87,7 @@ diskfull: ## repeatedly fill and free the disk of a real broker (ROUNDS=10, FS="
 	grep -E 'per round|^diskfull:' out/diskfull
 
 failover: ## measure downtime after controller kills (KILLS=50) and replica failures (ROUNDS=10 of each kind)
-	@mkdir -p out; $(if $(findstring java,$(CLIENTS)),mvn -q -B -f .ci/kafka/pom.xml dependency:copy-dependencies -DoutputDirectory=$(CURDIR)/out/kafka && )\
-	HIGHWATER_FAILOVER_KILLS=$(KILLS) HIGHWATER_FAILOVER_ROUNDS=$(ROUNDS) HIGHWATER_CLIENTS=$(CLIENTS) \
-	HIGHWATER_KAFKA_JARS=$(CURDIR)/out/kafka \
+	@mkdir -p out; HIGHWATER_FAILOVER_KILLS=$(KILLS) HIGHWATER_FAILOVER_ROUNDS=$(ROUNDS) HIGHWATER_CLIENTS=$(CLIENTS) \
 	$(GO) test -count=1 -timeout 2h -v -run '^TestFailover' ./server/systest/cluster >out/failover \
 		|| { cat out/failover; exit 1; }; \
 	grep '^failover:' out/failover
@@ -105,6 +103,11 @@ damage: ## test every kind of damage to a real broker's files; regenerates docs/
 	@mkdir -p out; $(GO) test -count=1 -timeout 20m -parallel 8 -v -run '^TestTable$$' ./server/systest/damage -update >out/damage \
 		|| { cat out/damage; exit 1; }; \
 	grep ' rows: ' docs/operating/damage.md
+
+compare: ## run the same benchmarks on Apache Kafka and Highwater (ONLY=regexp); needs a JDK and Maven
+	@mkdir -p out; HIGHWATER_COMPARE=1 $(GO) test -count=1 -vet=off -timeout 2h -v -run '$(ONLY)' ./server/systest/compare >out/compare \
+		|| { cat out/compare; exit 1; }; \
+	grep '^compare:' out/compare
 
 bench: build ## run short disk, broker and Go benchmarks
 	$(BIN) bench disk

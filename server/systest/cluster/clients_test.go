@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -16,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/server/systest/harness/device"
+	"github.com/highwater-log/highwater/server/systest/harness/kafka"
 	"github.com/highwater-log/highwater/server/systest/harness/ledger"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
@@ -107,7 +107,7 @@ func startExternalProducer(t *testing.T, c *client, name string, args ...string)
 
 // TestFailover_DefaultClients measures how long clients with default settings go without an acknowledgement when a
 // broker fails. HIGHWATER_CLIENTS selects them: kgo, librdkafka (needs python3 with confluent_kafka) or java (needs
-// Kafka's jars in the directory HIGHWATER_KAFKA_JARS). Each fault is injected HIGHWATER_FAILOVER_ROUNDS times.
+// a JDK and Maven). Each fault is injected HIGHWATER_FAILOVER_ROUNDS times.
 func TestFailover_DefaultClients(t *testing.T) {
 	names := os.Getenv("HIGHWATER_CLIENTS")
 	if names == "" {
@@ -158,8 +158,7 @@ func TestFailover_DefaultClients(t *testing.T) {
 		case "librdkafka":
 			startExternalProducer(t, c, "/usr/bin/python3", "testdata/steady.py", servers, topic)
 		case "java":
-			startExternalProducer(t, c, "java", "-cp", filepath.Join(os.Getenv("HIGHWATER_KAFKA_JARS"), "*"),
-				"testdata/Steady.java", servers, topic)
+			startExternalProducer(t, c, "java", "-cp", kafka.ClassPath(t), "testdata/Steady.java", servers, topic)
 		default:
 			t.Fatalf("unknown client %q", name)
 		}

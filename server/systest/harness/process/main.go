@@ -31,3 +31,12 @@ func Main(m *testing.M, path *string) int {
 	}
 	return m.Run()
 }
+
+// MainIfSet is Main for a package of opt-in tests. It runs nothing unless the environment variable is set.
+func MainIfSet(variable string, m *testing.M, path *string) int {
+	if os.Getenv(variable) == "" {
+		fmt.Printf("skipped: %s is not set; see make help\n", variable)
+		return 0
+	}
+	return Main(m, path)
+}
