@@ -45,10 +45,11 @@ type Route uint8
 
 // Routes.
 const (
-	RouteLocal      Route = iota + 1 // the router, mostly from its metadata image
-	RouteShards                      // the shards that host the request's partitions
-	RouteController                  // the active controller, on this broker or another
-	RouteGroups                      // the coordinators of the request's groups
+	RouteLocal        Route = iota + 1 // the router, mostly from its metadata image
+	RouteShards                        // the shards that host the request's partitions
+	RouteController                    // the active controller, on this broker or another
+	RouteGroups                        // the coordinators of the request's groups
+	RouteTransactions                  // the coordinators of the request's transactional IDs
 )
 
 // Failure is an error code and a message for the client.

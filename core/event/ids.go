@@ -57,12 +57,14 @@ func (t TP) Compare(u TP) int {
 // Role is the type of a state machine within a broker.
 type Role uint8
 
-// Roles. A broker has one metadata manager, and per worker one request router, one shard and one group coordinator.
+// Roles. A broker has one metadata manager, and per worker one state machine of each other role.
 const (
 	RoleMetadata Role = iota
 	RoleRouter
 	RoleShard
 	RoleGroups
+	RoleTransactions
+	RoleRelay // carries messages between transaction coordinators and partition leaders
 )
 
 // Machine is the address of a state machine within a broker.

@@ -50,6 +50,9 @@ type ShardProduceItem struct {
 	Internal    bool
 	LeaderEpoch int32
 	NullKey     bool // see ProducePartition.NullKey
+	// Marker is set if Batch, which is then Internal, is a marker that the shard must check against the producer's
+	// state. Other Internal batches are never checked, even transactional ones: their coordinator has done that.
+	Marker *Marker
 }
 
 // ShardProduced is the response to ShardProduce, with one result per item.

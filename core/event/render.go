@@ -16,6 +16,10 @@ func (r Role) String() string {
 		return "metadata"
 	case RoleGroups:
 		return "groups"
+	case RoleTransactions:
+		return "txns"
+	case RoleRelay:
+		return "relay"
 	case RoleRouter:
 		return "router"
 	case RoleShard:

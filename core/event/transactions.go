@@ -1,0 +1,84 @@
+package event
+
+// This file defines the messages between transaction coordinators and partition leaders. A state machine sends them to
+// its worker's relay, which finds the receiver on this broker or another.
+//
+//	shard or group coordinator             relay              transaction coordinator
+//	  | --VerifyTxn-------------------------> | --CoordinatorCall--> |   before a transaction's first batch
+//	  | <-------------------------TxnResult-- | <-CoordinatorResult- |
+//	  | <----ShardProduce or CoordinatorCall- | <------WriteMarker-- |   after the outcome is committed
+//	  | -ShardProduced or CoordinatorResult-> | --TxnResult--------> |
+
+// Error codes of transactions.
+const (
+	CodeInvalidProducerIDMapping Code = 49
+	CodeConcurrentTransactions   Code = 51
+	CodeTxnCoordinatorFenced     Code = 52
+	CodeOperationNotAttempted    Code = 55
+	CodeUnstableOffsetCommit     Code = 88
+	CodeProducerFenced           Code = 90
+	CodeTransactionAbortable     Code = 120
+)
+
+// TransactionalID names a transactional producer. Requests for its coordinator embed it.
+type TransactionalID string
+
+// CoordinatorKey implements KeyedRequest.
+func (id TransactionalID) CoordinatorKey() string { return string(id) }
+
+// Descriptor implements Request.
+func (TransactionalID) Descriptor() Descriptor {
+	return Descriptor{Route: RouteTransactions, NotReady: Failure{Code: CodeCoordinatorNotAvailable}}
+}
+
+// Producer is a producer ID with an epoch.
+type Producer struct {
+	ID    int64
+	Epoch int16
+}
+
+// VerifyTxn asks whether a partition is part of a producer's ongoing transaction (KIP-890). A successful result is void
+// if a marker of that producer has reached the partition since the question was sent.
+//
+// The result is CodeNone, CodeProducerFenced, CodeInvalidProducerIDMapping, CodeTransactionAbortable (the partition is
+// not in the transaction), or one of the retriable CodeConcurrentTransactions and CodeCoordinatorNotAvailable.
+type VerifyTxn struct {
+	TransactionalID
+	Producer Producer
+	TP       TP
+	Add      bool // add the partition, starting a transaction if needed (transaction version 2)
+}
+
+// ErrorReply implements Rejectable.
+func (*VerifyTxn) ErrorReply(f Failure) Body { return &TxnResult{Code: f.Code} }
+
+// Marker ends a producer's transaction in a partition.
+type Marker struct {
+	Producer         Producer
+	Commit           bool
+	CoordinatorEpoch int32
+	// Bumped is set if the transaction's batches have a lower epoch than the marker (transaction version 2). An open
+	// transaction with the marker's epoch is then a later one, which the marker must not end.
+	Bumped bool
+}
+
+// WriteMarker appends a marker and waits until it is committed. The results CodeInvalidProducerEpoch and
+// CodeTxnCoordinatorFenced mean that the marker is obsolete. All other errors are retriable.
+type WriteMarker struct {
+	Marker
+	TP          TP
+	LeaderEpoch int32 // the marker is appended only in this epoch
+}
+
+// Descriptor implements Request. Markers for __consumer_offsets are requests to its coordinator.
+func (*WriteMarker) Descriptor() Descriptor { return Descriptor{Route: RouteGroups} }
+
+// ErrorReply implements Rejectable.
+func (*WriteMarker) ErrorReply(f Failure) Body { return &TxnResult{Code: f.Code} }
+
+// TxnResult is the response to VerifyTxn and WriteMarker. Each gets exactly one, with its request ID.
+type TxnResult struct{ Code Code }
+
+func (*VerifyTxn) body()   {}
+func (*WriteMarker) body() {}
+func (*TxnResult) body()   {}
