@@ -1,11 +1,15 @@
 package main
 
 import (
+	"fmt"
 	"log/slog"
+	"net/netip"
 	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/certs"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/health"
 	"github.com/highwater-log/highwater/server/http"
@@ -36,6 +40,19 @@ func startMonitoring(c *config.Config, log *slog.Logger) (*monitoring, error) {
 		log.Warn("metrics and health checks are disabled: set "+config.HTTPListener+
 			" or --http to a free address, or to off", "error", err)
 		return o, nil
+	}
+	security := c.SecurityOf(config.HTTPName)
+	if security.Protocol.TLS() {
+		store, err := certs.Open(security, event.NoNode, log.With("listener", config.HTTPName))
+		if err != nil {
+			l.Close()
+			return nil, fmt.Errorf("%s: %w", config.HTTPListener, err)
+		}
+		l.UseTLS(store.ServerConfig())
+	}
+	if at, err := netip.ParseAddrPort(l.Address()); err == nil && !at.Addr().IsLoopback() && !security.Authenticates() {
+		log.Warn("metrics are readable from the network without authentication: see docs/operating/security.md",
+			"address", l.Address())
 	}
 	o.listener = l
 	l.Serve(http.Endpoints{Metrics: metrics.Handler(o.registry), Live: o.live, Ready: o.ready}, log)

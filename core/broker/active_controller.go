@@ -43,6 +43,7 @@ type request struct {
 	from      event.NodeID    // the requesting broker
 	requestID event.RequestID // ID of the inter-broker request, or of the local request
 	origin    event.Machine
+	client    *event.Identity // nil for a broker's own request
 	body      event.Body
 }
 
@@ -247,7 +248,7 @@ func asRegistrationReply(reply event.Body, offset int64) *event.RegisterBrokerRe
 func (mm *metadataManager) rejectNotController(q *request, out *event.Buf) {
 	if q.from == mm.node {
 		if q.origin != event.MetadataManager { // registration has its own retry
-			mm.submit(q.origin, q.requestID, q.body.(event.Request))
+			mm.submit(q.origin, q.requestID, q.client, q.body.(event.Request))
 		}
 		return
 	}

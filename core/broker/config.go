@@ -24,7 +24,7 @@ type Config struct {
 	Cluster event.UUID
 	// Incarnation is a random ID that must be new for each start.
 	Incarnation event.UUID
-	// Endpoints are the advertised client listeners. Clients are given the first.
+	// Endpoints are the advertised client listeners. Clients are given the one that they connected to.
 	Endpoints []event.Endpoint
 	Rack      string
 	// Quorum lists the configured metadata voters, without directory IDs. It need not include this broker. If it is

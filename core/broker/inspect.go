@@ -59,3 +59,6 @@ func (b *Broker) Shard(i int) *shard.Shard { return b.workers[i].shard }
 // Quorum returns the metadata log, which is nil early in startup, and its store. Call it on worker 0's thread, and do
 // not modify them.
 func (b *Broker) Quorum() (*metalog.Log, *store.Store) { return b.manager.log, b.manager.store }
+
+// Image returns the immutable image that the worker serves requests from, or nil if it is not ready.
+func (w *Worker) Image() *metadata.Image { return w.router.Image() }

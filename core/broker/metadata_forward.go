@@ -14,6 +14,7 @@ import (
 type localRequest struct {
 	from      event.Machine
 	requestID event.RequestID
+	client    *event.Identity // nil for the broker's own request
 	body      event.Body
 	retryAt   event.Time // earliest time of the next attempt
 	deadline  event.Time // when the request times out
@@ -37,10 +38,12 @@ type heldResponse struct {
 const maxWaitingRequests = 4096
 
 // submit queues a local request for the active controller.
-func (mm *metadataManager) submit(from event.Machine, t event.RequestID, req event.Request) {
+func (mm *metadataManager) submit(from event.Machine, t event.RequestID, client *event.Identity, req event.Request) {
 	d := req.Descriptor()
 	timeout := min(cmp.Or(d.ControllerTimeout, d.Timeout, event.DefaultTimeout), event.DefaultTimeout)
-	mm.pending = append(mm.pending, localRequest{from: from, requestID: t, body: req, deadline: mm.now + timeout})
+	mm.pending = append(mm.pending, localRequest{
+		from: from, requestID: t, client: client, body: req, deadline: mm.now + timeout,
+	})
 }
 
 // forwardPending passes each pending request that is due to the local or remote active controller, and fails those
@@ -61,11 +64,14 @@ func (mm *metadataManager) forwardPending(out *event.Buf) bool {
 			len(mm.held) >= maxWaitingRequests && j.from.Role != event.RoleShard:
 			return false
 		case leads:
-			mm.onControllerRequest(request{from: mm.node, origin: j.from, requestID: j.requestID, body: j.body}, out)
+			mm.onControllerRequest(request{
+				from: mm.node, origin: j.from, requestID: j.requestID, client: j.client, body: j.body,
+			}, out)
 		default:
 			out.Hit("broker/forwarded")
+			forward := &event.Forward{Broker: mm.node, Client: j.client, Request: j.body}
 			mm.forwarded = append(mm.forwarded, forwardedRequest{
-				localRequest: j, seq: mm.log.SendRequest(leader, &event.Forward{Broker: mm.node, Request: j.body}, out),
+				localRequest: j, seq: mm.log.SendRequest(leader, forward, out),
 			})
 		}
 		return true
@@ -107,7 +113,7 @@ const reasonNoResponse = "the active controller did not respond; the request may
 // to obtain a response with the right items, and discards the records.
 func (mm *metadataManager) failRequest(j localRequest, code event.Code, reason string, out *event.Buf) {
 	out.Hit("broker/decision-refused")
-	_, reply := mm.decideOne(mm.image, &request{from: mm.node, body: j.body}, out)
+	_, reply := mm.decideOne(mm.image, &request{from: mm.node, client: j.client, body: j.body}, out)
 	reply.Fail(event.Failure{Code: code, Reason: reason})
 	out.SendMachine(j.from, j.requestID, reply)
 }
@@ -136,7 +142,7 @@ func (mm *metadataManager) onPeerRequest(ev *event.Event, out *event.Buf) {
 	case *event.RegisterBroker:
 		mm.onControllerRequest(request{from: q.Broker, requestID: ev.RequestID, body: q}, out)
 	case *event.Forward:
-		mm.onControllerRequest(request{from: q.Broker, requestID: ev.RequestID, body: q.Request}, out)
+		mm.onControllerRequest(request{from: q.Broker, requestID: ev.RequestID, client: q.Client, body: q.Request}, out)
 	case *event.BrokerHeartbeat:
 		out.Reply(ev.RequestID, mm.onHeartbeat(ev.RequestID.Conn, q))
 	default:

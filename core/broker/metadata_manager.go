@@ -150,13 +150,15 @@ func (mm *metadataManager) onMessage(ev *event.Event, out *event.Buf) {
 		if me := mm.image.Broker(mm.node); me != nil {
 			m.Broker, m.Epoch = mm.node, me.Epoch
 		}
-		mm.submit(ev.From, ev.RequestID, m)
+		mm.submit(ev.From, ev.RequestID, nil, m)
+	case *event.Forward:
+		mm.submit(ev.From, ev.RequestID, m.Client, m.Request.(event.Request))
 	case *event.CancelRequest:
 		mm.cancelRequest(ev.From, ev.RequestID, out)
 	case *event.ReplicaFetched: // inter-broker connections belong to worker 0
 		out.Reply(ev.RequestID, m)
 	case event.Request:
-		mm.submit(ev.From, ev.RequestID, m)
+		mm.submit(ev.From, ev.RequestID, nil, m)
 	default:
 		invariant.Violated("K-4: metadata manager got unexpected message %T", ev.Body)
 	}

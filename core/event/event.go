@@ -17,7 +17,7 @@ const (
 	KindIODone
 	// KindConnClosed reports that the connection RequestID.Conn has closed. Its waiting requests are dropped.
 	KindConnClosed
-	// KindRequest is a decoded request. It sets RequestID and Body.
+	// KindRequest is a decoded request. It sets RequestID, Body and, on a client connection, Client.
 	KindRequest
 	// KindMessage is a message between state machines of one broker. It sets From, Body and, if it serves a request,
 	// RequestID.
@@ -49,8 +49,9 @@ type Event struct {
 	Data   []byte     // bytes read, within Effect.Data if that was set; immutable, and owned by the receiver
 	Files  []FileInfo // OpListDir: the entries, sorted by name
 
-	Peer NodeID
-	Body Body
+	Peer   NodeID
+	Body   Body
+	Client *Identity
 }
 
 // Body is the payload of a request, response or internal message. It is always a pointer to a struct of this package.

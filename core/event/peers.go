@@ -96,7 +96,8 @@ type BrokerHeartbeatReply struct {
 
 // Forward carries a request with RouteController to the active controller (KIP-590).
 type Forward struct {
-	Broker  NodeID // the forwarding broker
+	Broker  NodeID    // the forwarding broker
+	Client  *Identity // nil for the broker's own requests
 	Request Body
 }
 

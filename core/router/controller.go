@@ -19,7 +19,7 @@ func (rt *Router) sendToController(now event.Time, t event.RequestID, req event.
 		return
 	}
 	rt.purgatory.Park(t, now+timeout, &controllerWait{requestID: t, req: req.(event.Rejectable)})
-	out.SendMachine(event.MetadataManager, t, req)
+	rt.forward(t, req, out)
 }
 
 func (w *controllerWait) onReply(rt *Router, _ *event.Event, m event.ControllerReply, out *event.Buf) {

@@ -20,14 +20,14 @@ func (rt *Router) findCoordinator(now event.Time, t event.RequestID, req *event.
 			Code: event.CodeCoordinatorNotAvailable, Reason: "Transactions and share groups are not supported yet.",
 		}))
 	case rt.image.TopicNamed(metadata.OffsetsTopic) != nil:
-		out.Reply(t, rt.groupCoordinators(req))
+		out.Reply(t, rt.groupCoordinators(t, req))
 	default:
 		rt.purgatory.Park(t, now+rt.cfg.CreateWait, &findCoordinatorWait{t, req})
 		out.SendMachine(event.MetadataManager, t, &event.AutoCreate{Names: []string{metadata.OffsetsTopic}})
 	}
 }
 
-func (rt *Router) groupCoordinators(req *event.FindCoordinator) event.Body {
+func (rt *Router) groupCoordinators(t event.RequestID, req *event.FindCoordinator) event.Body {
 	failure := event.Failure{Code: event.CodeCoordinatorNotAvailable}
 	topic := rt.image.TopicNamed(metadata.OffsetsTopic)
 	if topic == nil {
@@ -38,7 +38,7 @@ func (rt *Router) groupCoordinators(req *event.FindCoordinator) event.Body {
 	failure.Reason = "The group's partition of __consumer_offsets has no leader."
 	reply := req.ErrorReply(failure).(*event.FindCoordinatorReply)
 	for i, key := range req.Keys {
-		if b, ok := clientEndpoint(rt.image.Broker(topic.PartitionFor(key).Leader)); ok {
+		if b, ok := rt.endpoint(t, rt.image.Broker(topic.PartitionFor(key).Leader)); ok {
 			reply.Coordinators[i] = event.CoordinatorReply{Key: key, Node: b.Node, Host: b.Host, Port: b.Port}
 		}
 	}
@@ -52,12 +52,12 @@ type autoCreateWaiter interface {
 }
 
 func (w *findCoordinatorWait) onCreated(rt *Router, _ *event.Event, _ *event.AutoCreated, out *event.Buf) {
-	rt.finish(w.requestID, rt.groupCoordinators(w.req), out)
+	rt.finish(w.requestID, rt.groupCoordinators(w.requestID, w.req), out)
 }
 
 func (w *findCoordinatorWait) expire(rt *Router, out *event.Buf) {
 	w.cancel(rt, out)
-	out.Reply(w.requestID, rt.groupCoordinators(w.req))
+	out.Reply(w.requestID, rt.groupCoordinators(w.requestID, w.req))
 }
 
 // cancel withdraws the creation, so that retries do not accumulate while there is no controller.

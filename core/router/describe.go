@@ -8,11 +8,11 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-func (rt *Router) describeCluster(req *event.DescribeCluster) *event.DescribeClusterReply {
+func (rt *Router) describeCluster(t event.RequestID, req *event.DescribeCluster) *event.DescribeClusterReply {
 	return &event.DescribeClusterReply{
 		ClusterID:  rt.image.ClusterID(),
 		Controller: rt.cfg.Node,
-		Brokers:    rt.brokers(req.IncludeFenced),
+		Brokers:    rt.brokers(t, req.IncludeFenced),
 	}
 }
 

@@ -129,7 +129,7 @@ func (w *fetchWait) buildReply(rt *Router) *event.FetchReply {
 	}
 	for i := range w.reply.Partitions {
 		r := &w.reply.Partitions[i]
-		w.reply.Leaders = rt.addLeaderEndpoint(w.reply.Leaders, r.Code, r.Leader)
+		w.reply.Leaders = rt.addLeaderEndpoint(w.requestID, w.reply.Leaders, r.Code, r.Leader)
 	}
 	return w.reply
 }

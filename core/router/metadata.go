@@ -17,12 +17,12 @@ type metadataWait struct {
 func (rt *Router) metadata(now event.Time, t event.RequestID, req *event.Metadata, out *event.Buf) {
 	creating := rt.topicsToCreate(req)
 	if len(creating) == 0 {
-		out.Reply(t, rt.metadataReply(req, nil, nil))
+		out.Reply(t, rt.metadataReply(t, req, nil, nil))
 		return
 	}
 	w := &metadataWait{requestID: t, req: req, creating: creating}
 	rt.purgatory.Park(t, now+rt.cfg.CreateWait, w)
-	out.SendMachine(event.MetadataManager, t, &event.AutoCreate{Names: creating})
+	rt.forward(t, &event.AutoCreate{Names: creating}, out)
 }
 
 // topicsToCreate returns the distinct unknown topic names that may be auto-created.
@@ -49,7 +49,7 @@ func (w *metadataWait) onCreated(rt *Router, _ *event.Event, m *event.AutoCreate
 	if len(m.Codes) != len(w.creating) {
 		invariant.Violated("F-3: auto-creation of %d topics returned %d codes", len(w.creating), len(m.Codes))
 	}
-	rt.finish(w.requestID, rt.metadataReply(w.req, w.creating, m.Codes), out)
+	rt.finish(w.requestID, rt.metadataReply(w.requestID, w.req, w.creating, m.Codes), out)
 }
 
 // expire responds with LEADER_NOT_AVAILABLE, which clients retry.
@@ -59,7 +59,7 @@ func (w *metadataWait) expire(rt *Router, out *event.Buf) {
 	for i := range codes {
 		codes[i] = event.CodeLeaderNotAvailable
 	}
-	out.Reply(w.requestID, rt.metadataReply(w.req, w.creating, codes))
+	out.Reply(w.requestID, rt.metadataReply(w.requestID, w.req, w.creating, codes))
 }
 
 // cancel does nothing: auto-creation continues without the client.
@@ -67,18 +67,20 @@ func (w *metadataWait) cancel(*Router, *event.Buf) {}
 
 // metadataReply builds the response. tried and codes are the auto-creation attempts and their results, which are
 // reported for topics missing from the image.
-func (rt *Router) metadataReply(req *event.Metadata, tried []string, codes []event.Code) *event.MetadataReply {
+func (rt *Router) metadataReply(
+	t event.RequestID, req *event.Metadata, tried []string, codes []event.Code,
+) *event.MetadataReply {
 	reply := &event.MetadataReply{
 		ClusterID:  rt.image.ClusterID(),
 		Controller: rt.cfg.Node,
-		Brokers:    rt.brokers(false),
+		Brokers:    rt.brokers(t, false),
 	}
 	if req.All {
 		reply.Topics = make([]event.MetadataTopicReply, 0, rt.image.TopicCount())
 		for t := range rt.image.Topics() {
 			reply.Topics = append(reply.Topics, describeTopic(rt.image, t))
 		}
-		return reply
+		return rt.hideUnreachableLeaders(t, reply)
 	}
 	reply.Topics = make([]event.MetadataTopicReply, 0, len(req.Topics))
 	outcome := make(map[string]event.Code, len(tried))
@@ -88,7 +90,7 @@ func (rt *Router) metadataReply(req *event.Metadata, tried []string, codes []eve
 	for _, want := range req.Topics {
 		reply.Topics = append(reply.Topics, rt.metadataTopic(want, outcome))
 	}
-	return reply
+	return rt.hideUnreachableLeaders(t, reply)
 }
 
 // metadataTopic describes one requested topic. tried holds the auto-creation results by name.
@@ -135,10 +137,10 @@ func describePartition(im *metadata.Image, p *metadata.Partition) event.Metadata
 }
 
 // brokers returns the brokers' client endpoints, sorted by ID. Fenced brokers are included only on request.
-func (rt *Router) brokers(fenced bool) []event.Broker {
+func (rt *Router) brokers(t event.RequestID, fenced bool) []event.Broker {
 	out := make([]event.Broker, 0, rt.image.BrokerCount())
 	for b := range rt.image.Brokers() {
-		if one, ok := clientEndpoint(b); ok && (!b.Fenced || fenced) {
+		if one, ok := rt.endpoint(t, b); ok && (!b.Fenced || fenced) {
 			out = append(out, one)
 		}
 	}

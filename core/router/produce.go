@@ -68,7 +68,7 @@ func (rt *Router) produce(now event.Time, t event.RequestID, req *event.Produce,
 		}
 	}
 	if w.pending.empty() {
-		out.Reply(t, rt.withLeaderEndpoints(reply))
+		out.Reply(t, rt.withLeaderEndpoints(t, reply))
 		return
 	}
 	rt.purgatory.Park(t, event.Never, w)
@@ -81,7 +81,7 @@ func (rt *Router) produceOne(t event.RequestID, req *event.Produce, message even
 	l.reply.Partitions = l.result[:]
 	item, shard, ok := rt.routeBatch(req, 0, &l.result[0])
 	if !ok {
-		out.Reply(t, rt.withLeaderEndpoints(&l.reply))
+		out.Reply(t, rt.withLeaderEndpoints(t, &l.reply))
 		return
 	}
 	l.item[0] = item
@@ -129,15 +129,15 @@ func (w *produceWait) onProduced(rt *Router, ev *event.Event, m *event.ShardProd
 	}
 	w.pending.remove(int(ev.From.Index))
 	if w.pending.empty() {
-		rt.finish(w.requestID, rt.withLeaderEndpoints(w.reply), out)
+		rt.finish(w.requestID, rt.withLeaderEndpoints(w.requestID, w.reply), out)
 	}
 }
 
 // withLeaderEndpoints adds the endpoints for reply's leader hints.
-func (rt *Router) withLeaderEndpoints(reply *event.ProduceReply) *event.ProduceReply {
+func (rt *Router) withLeaderEndpoints(t event.RequestID, reply *event.ProduceReply) *event.ProduceReply {
 	for i := range reply.Partitions {
 		r := &reply.Partitions[i]
-		reply.Leaders = rt.addLeaderEndpoint(reply.Leaders, r.Code, r.Leader)
+		reply.Leaders = rt.addLeaderEndpoint(t, reply.Leaders, r.Code, r.Leader)
 	}
 	return reply
 }

@@ -7,22 +7,15 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-// clientEndpoint returns b's advertised endpoint. ok is false if b is nil or has none.
-func clientEndpoint(b *metadata.Broker) (_ event.Broker, ok bool) {
-	if b == nil || len(b.Endpoints) == 0 {
-		return event.Broker{}, false
-	}
-	e := b.Endpoints[0]
-	return event.Broker{Node: b.Node, Host: e.Host, Port: int32(e.Port), Rack: b.Rack, Fenced: b.Fenced}, true
-}
-
 // addLeaderEndpoint adds the hinted leader's endpoint to leaders if code carries a hint, which saves the client a
 // Metadata request (KIP-951).
-func (rt *Router) addLeaderEndpoint(leaders []event.Broker, code event.Code, to event.Leader) []event.Broker {
+func (rt *Router) addLeaderEndpoint(
+	t event.RequestID, leaders []event.Broker, code event.Code, to event.Leader,
+) []event.Broker {
 	if !code.WrongLeader() || slices.ContainsFunc(leaders, func(b event.Broker) bool { return b.Node == to.Node }) {
 		return leaders
 	}
-	if b, ok := clientEndpoint(rt.image.Broker(to.Node)); ok {
+	if b, ok := rt.endpoint(t, rt.image.Broker(to.Node)); ok {
 		leaders = append(leaders, b)
 	}
 	return leaders

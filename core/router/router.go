@@ -43,6 +43,8 @@ type Router struct {
 
 	offsetsTopic event.UUID // ID of __consumer_offsets; zero until it exists
 
+	identities map[event.ConnID]*event.Identity // of the open connections
+
 	sessions sessions
 	jumps    wallClockJumps // used only by a mutant
 }
@@ -57,11 +59,14 @@ type waiter interface {
 
 // New returns a router, which starts serving at its first ImageUpdate.
 func New(cfg Config) *Router {
-	return &Router{cfg: cfg}
+	return &Router{cfg: cfg, identities: make(map[event.ConnID]*event.Identity)}
 }
 
 // Ready reports whether requests are served.
 func (rt *Router) Ready() bool { return rt.image != nil }
+
+// Image returns the image that requests are served from, or nil if the router is not ready.
+func (rt *Router) Image() *metadata.Image { return rt.image }
 
 // Step applies one event.
 func (rt *Router) Step(ev *event.Event, out *event.Buf) {
@@ -108,6 +113,9 @@ func (rt *Router) onRequest(ev *event.Event, out *event.Buf) {
 	if !ok {
 		invariant.Violated("F-0: %T is not a request", ev.Body)
 	}
+	if ev.Client != rt.identity(ev.RequestID) {
+		rt.identities[ev.RequestID.Conn] = ev.Client
+	}
 	if rt.image == nil {
 		rt.startup.park(rt, ev.Now, ev.RequestID, req, out)
 		return
@@ -146,7 +154,7 @@ func (rt *Router) serveLocal(now event.Time, t event.RequestID, req event.Reques
 	case *event.CheckIdentity:
 		out.Reply(t, rt.checkIdentity(req))
 	case *event.DescribeCluster:
-		out.Reply(t, rt.describeCluster(req))
+		out.Reply(t, rt.describeCluster(t, req))
 	case *event.ListPartitionReassignments:
 		out.Reply(t, rt.listReassignments(req))
 	case *event.FindCoordinator:
@@ -239,6 +247,7 @@ func (rt *Router) onConnClosed(c event.ConnID, out *event.Buf) {
 	rt.startup.drop(c)
 	rt.ahead.drop(c)
 	rt.sessions.drop(c)
+	delete(rt.identities, c)
 	for _, left := range slices.Clone(rt.purgatory.Drop(c)) {
 		out.Hit("router/cancelled")
 		left.Payload.cancel(rt, out)

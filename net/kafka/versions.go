@@ -57,6 +57,8 @@ const (
 	KeyAllocateProducerIDs Key = 67
 	// KeyIntroduce is specific to Highwater and far above Kafka's key range (docs/internals/protocol/brokers.md).
 	KeyIntroduce Key = 20_000
+	// KeyDelegate marks a frame that turns a new inter-broker connection into a client connection. It is not an API.
+	KeyDelegate Key = 20_001
 )
 
 // API is one row of the version table.

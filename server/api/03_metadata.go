@@ -78,12 +78,12 @@ func encodeMetadata(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closin
 	items := len(r.Brokers) + len(r.Topics)
 	for i := range r.Topics {
 		items += len(r.Topics[i].Partitions)
-		resp.Topics[i] = describedTopic(&r.Topics[i])
+		resp.Topics[i] = describedTopic(&r.Topics[i], p.Version())
 	}
 	return p.reply(resp, items)
 }
 
-func describedTopic(t *event.MetadataTopicReply) kmsg.MetadataResponseTopic {
+func describedTopic(t *event.MetadataTopicReply, version int16) kmsg.MetadataResponseTopic {
 	to := kmsg.NewMetadataResponseTopic()
 	to.ErrorCode, to.Topic, to.TopicID, to.IsInternal = int16(t.Code), &t.Name, t.ID, t.Internal
 	if t.Name == "" && !t.ID.IsZero() {
@@ -93,6 +93,9 @@ func describedTopic(t *event.MetadataTopicReply) kmsg.MetadataResponseTopic {
 	for i := range t.Partitions {
 		from, p := &t.Partitions[i], kmsg.NewMetadataResponseTopicPartition()
 		p.ErrorCode, p.Partition = int16(from.Code), from.Partition
+		if from.Code == event.CodeListenerNotFound && version < 6 {
+			p.ErrorCode = int16(event.CodeLeaderNotAvailable)
+		}
 		p.Leader, p.LeaderEpoch = int32(from.Leader.Node), from.Leader.Epoch
 		p.Replicas, p.ISR, p.OfflineReplicas = nodes(from.Replicas), nodes(from.ISR), nodes(from.Offline)
 		to.Partitions[i] = p

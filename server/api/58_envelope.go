@@ -11,7 +11,7 @@ import (
 // for the active controller, and the complete response.
 //
 // Custom tagged fields carry the forwarding broker's ID and, in the response, the metadata offset of the result.
-// Auto-creation is sent as CreateTopics with a marker tag. The principal is left empty.
+// Auto-creation is sent as CreateTopics with a marker tag. The principal is null for a broker's own requests.
 func envelope() handler {
 	return handler{
 		key:     kafka.KeyEnvelope,
@@ -49,6 +49,7 @@ func envelopeRequest(sent event.Body) kmsg.Request {
 	inner := clientHandlers.mustSenderFor(body)
 	req.RequestData = inner.frame(kafka.APIs(), 0, body)[4:]
 	setInt64(&req.UnknownTags, tagBroker, int64(f.Broker))
+	setClient(req, f.Client)
 	if auto {
 		req.UnknownTags.Set(tagAutoCreate, nil)
 	}
@@ -59,7 +60,8 @@ func decodeEnvelope(a *API, p *Pending) (event.Body, kmsg.Response) {
 	req := p.request.(*kmsg.EnvelopeRequest)
 	broker, named := taggedInt64(&req.UnknownTags, tagBroker)
 	header, _, err := kafka.ReadHeader(req.RequestData)
-	if err != nil || !named || !forwardable(header.Key) {
+	client, valid := clientOf(req)
+	if err != nil || !valid || !named || !forwardable(header.Key) {
 		return nil, nil
 	}
 	out := a.forwarded.Decode(p.RequestID, req.RequestData)
@@ -70,7 +72,7 @@ func decodeEnvelope(a *API, p *Pending) (event.Body, kmsg.Response) {
 		return nil, envelopeResponse(p, &event.Forwarded{Offset: -1}, out.Response)
 	}
 	p.inner = out.Pending
-	f := &event.Forward{Broker: event.NodeID(broker), Request: out.Body}
+	f := &event.Forward{Broker: event.NodeID(broker), Client: client, Request: out.Body}
 	if topics, ok := out.Body.(*event.CreateTopics); ok && p.isAutoCreate() {
 		f.Request = toAutoCreate(topics)
 	}

@@ -5,8 +5,6 @@ import (
 	"net"
 	"strconv"
 	"strings"
-
-	"github.com/highwater-log/highwater/core/event"
 )
 
 // Address is a listener address or an advertised address.
@@ -26,29 +24,6 @@ func (a Address) IsWildcard() bool {
 
 // isLoopback reports whether a is reachable only from the local host.
 func (a Address) isLoopback() bool { return a.Host == "localhost" || net.ParseIP(a.Host).IsLoopback() }
-
-// parseListeners parses a list of client addresses and at most one CONTROLLER://HOST:PORT.
-func parseListeners(clients *[]Address, peer **Address, value string) error {
-	*clients, *peer = nil, nil
-	if value == "" {
-		return nil
-	}
-	for text := range strings.SplitSeq(value, ",") {
-		text, isPeer := strings.CutPrefix(strings.TrimSpace(text), event.PeerListener+"://")
-		a, err := ParseAddress(text)
-		switch {
-		case err != nil:
-			return err
-		case !isPeer:
-			*clients = append(*clients, a)
-		case *peer != nil:
-			return fmt.Errorf("%s:// is listed twice: a broker has one inter-broker listener", event.PeerListener)
-		default:
-			*peer = &a
-		}
-	}
-	return nil
-}
 
 // ParseAddress parses HOST:PORT or PLAINTEXT://HOST:PORT.
 func ParseAddress(text string) (Address, error) {

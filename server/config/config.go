@@ -11,8 +11,8 @@ import (
 type Config struct {
 	NodeID     int32
 	DataDir    string
-	Listen     []Address
-	Advertised []Address // empty means the listener address
+	Listen     []Listener
+	Advertised []Listener // see AdvertisedFor
 	Rack       string
 	Quorum     []event.Voter // sorted by ID; empty for a standalone broker
 	// PeerListen and PeerAdvertised are the CONTROLLER:// entries of listeners and advertised.listeners, or nil.
@@ -60,6 +60,13 @@ type Config struct {
 	HTTP          *Address // metrics and health listener; nil if disabled
 	LoggingLevel  string
 	LoggingFormat string
+
+	BootstrapUser, BootstrapPasswordFile string
+
+	https      bool
+	protocols  map[string]Protocol // listener.security.protocol.map
+	security   Security            // from the keys without a listener prefix
+	byListener map[string]*Security
 
 	// Groups holds the values of the group coordinator's keys.
 	Groups map[string]string

@@ -103,14 +103,14 @@ func buildKeys() []Key {
 			Doc: "The data directory for journals, segments and metadata. Only one is supported; a dedicated file " +
 				"system is recommended.",
 			set: func(c *Config, v string) error { return parsePath(&c.DataDir, v) }},
-		{Name: Listeners, Type: "list of [PLAINTEXT://]HOST:PORT", Default: "127.0.0.1:9092", Kafka: Listeners,
+		{Name: Listeners, Type: "list of [NAME://]HOST:PORT", Default: "127.0.0.1:9092", Kafka: Listeners,
 			Doc: "Addresses to listen on for clients. An empty host or 0.0.0.0 binds all interfaces; port 0 picks a " +
 				"free port. An entry CONTROLLER://HOST:PORT sets the inter-broker listener. That defaults to this " +
 				"broker's entry in controller.quorum.voters, or else to the first listener's host and the first " +
 				"voter's port.",
 			set: func(c *Config, v string) error { return parseListeners(&c.Listen, &c.PeerListen, v) }},
-		{Name: Advertised, Type: "list of [PLAINTEXT://]HOST:PORT", Default: "", Kafka: Advertised,
-			Doc: "Address advertised to clients. Only the first entry is used. Defaults to the first listener. " +
+		{Name: Advertised, Type: "list of [NAME://]HOST:PORT", Default: "", Kafka: Advertised,
+			Doc: "Address that each listener advertises to its clients, by name. Defaults to the bound address. " +
 				"An entry CONTROLLER://HOST:PORT sets the address advertised to other brokers.",
 			set: func(c *Config, v string) error { return parseListeners(&c.Advertised, &c.PeerAdvertised, v) }},
 		{Name: Rack, Type: "string", Default: "", Kafka: Rack,
@@ -120,8 +120,8 @@ func buildKeys() []Key {
 			set: func(c *Config, v string) error { c.Rack = v; return nil }},
 		{Name: Quorum, Type: "list of ID@HOST:PORT", Default: "", Kafka: Quorum,
 			Doc: "Voters of the metadata quorum and their inter-broker addresses. Use the same list on every " +
-				"broker. A broker that is not listed joins without a vote. The inter-broker listener is " +
-				"unauthenticated, so keep it on a private network. If empty, the broker runs standalone without it.",
+				"broker. A broker that is not listed joins without a vote. If empty, the broker runs standalone, " +
+				"without an inter-broker listener.",
 			set: func(c *Config, v string) (err error) { c.Quorum, err = ParseQuorum(v); return err }},
 		{Name: Partitions, Type: "int", Default: "1", Kafka: Partitions,
 			Doc: "Default number of partitions for new topics.",
@@ -258,7 +258,7 @@ func buildKeys() []Key {
 				"addresses are exempt.",
 			set: func(c *Config, v string) error { return parseInt(&c.MaxConnectionRate, v, 0, 1_000_000) }},
 		{Name: FirstRequest, Type: "milliseconds", Default: "30000",
-			Doc: "Milliseconds that a new connection has to send its first request. After that, " +
+			Doc: "Milliseconds that a new connection has to authenticate or send its first request. After that, " +
 				"connections.max.idle.ms applies.",
 			set: func(c *Config, v string) error { return parseMillis(&c.FirstRequest, v) }},
 		{Name: QueuedBytes, Type: "bytes", Default: "1073741824", Kafka: QueuedBytes,
@@ -270,11 +270,15 @@ func buildKeys() []Key {
 				"batch. Above half the limit, a connection that does not read its response within ten seconds is " +
 				"closed.",
 			set: func(c *Config, v string) error { return parseBytes(&c.ResponseBytes, v, 1<<20, math.MaxInt64) }},
-		{Name: HTTPListener, Type: "HOST:PORT or off", Default: "127.0.0.1:9644",
-			Doc: "Address for /metrics, /livez and /readyz. These are unauthenticated, so use loopback or a private " +
-				"network. If the key is unset and the default port is in use, the broker logs a warning and runs " +
+		{Name: HTTPListener, Type: "[https://]HOST:PORT or off", Default: "127.0.0.1:9644",
+			Doc: "Address for /metrics, /livez and /readyz. They are unauthenticated unless the address starts " +
+				"with https:// and listener.name.http.ssl.client.auth is required. " +
+				"If the key is unset and the default port is in use, the broker logs a warning and runs " +
 				"without them.",
-			set: func(c *Config, v string) error { return parseOptionalAddress(&c.HTTP, v) }},
+			set: func(c *Config, v string) error {
+				v, c.https = strings.CutPrefix(v, "https://")
+				return parseOptionalAddress(&c.HTTP, strings.TrimPrefix(v, "http://"))
+			}},
 		{Name: LoggingLevel, Type: "debug, info, warn or error", Default: "info",
 			Doc: "Minimum severity of messages logged to standard error. debug logs every closed connection.",
 			set: func(c *Config, v string) error {
@@ -284,6 +288,7 @@ func buildKeys() []Key {
 			Doc: "Log line format: key=value pairs (text) or one JSON object (json).",
 			set: func(c *Config, v string) error { return parseEnum(&c.LoggingFormat, v, "text", "json") }},
 	}
+	keys = append(keys, securityKeys()...)
 	keys = append(keys, groupKeys()...)
 	for i := range keys {
 		keys[i].Env = EnvName(keys[i].Name)

@@ -46,6 +46,9 @@ func merge(settings []Setting) (Config, error) {
 	}
 	set := make([]bool, len(keys))
 	for _, s := range settings {
+		if isPerListener(s.Key) {
+			continue
+		}
 		at := slices.IndexFunc(keys, func(k Key) bool { return k.Name == s.Key || k.Env == s.Key })
 		if at < 0 {
 			return c, unknownKeyError(s.Where, s.Key)
@@ -63,6 +66,9 @@ func merge(settings []Setting) (Config, error) {
 	if len(c.Listen) == 0 {
 		return c, fmt.Errorf("%s is empty: set at least one address", Listeners)
 	}
+	if err := c.resolveSecurity(settings); err != nil {
+		return c, err
+	}
 	return c, c.checkQuorum()
 }
 
@@ -74,7 +80,7 @@ func fromEnv(env []string) (settings []Setting, ignored []string) {
 		name, value, _ := strings.Cut(pair, "=")
 		switch {
 		case !strings.HasPrefix(name, envPrefix):
-		case slices.ContainsFunc(keys, func(k Key) bool { return resembles(name, k.Env) }):
+		case isPerListener(name), slices.ContainsFunc(keys, func(k Key) bool { return resembles(name, k.Env) }):
 			settings = append(settings, Setting{Key: name, Value: value, Where: name})
 		default:
 			ignored = append(ignored, name)

@@ -2,6 +2,7 @@ package http
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -43,6 +44,9 @@ func Listen(address string) (*Server, error) {
 	}
 	return &Server{listener: newLimitListener(l, maxConnections), served: make(chan struct{})}, nil
 }
+
+// UseTLS makes the server accept only HTTPS. Call it before Serve.
+func (s *Server) UseTLS(c *tls.Config) { s.listener = tls.NewListener(s.listener, c) }
 
 // Address returns the bound address.
 func (s *Server) Address() string { return s.listener.Addr().String() }

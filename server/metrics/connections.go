@@ -7,16 +7,17 @@ type RejectReason uint8
 
 // Reasons for rejecting a connection.
 const (
-	TooMany      RejectReason = iota // max.connections
-	TooManyPerIP                     // max.connections.per.ip
-	RateLimited                      // max.connection.rate.per.ip
-	Stopping                         // the broker is shutting down
+	TooMany          RejectReason = iota // max.connections
+	TooManyPerIP                         // max.connections.per.ip
+	RateLimited                          // max.connection.rate.per.ip
+	Stopping                             // the broker is shutting down
+	UnidentifiedPeer                     // a handshake on the inter-broker listener failed
 	numRejectReasons
 )
 
 // String returns the label value.
 func (r RejectReason) String() string {
-	return [...]string{"max_connections", "max_connections_per_ip", "rate_per_ip", "stopping"}[r]
+	return [...]string{"max_connections", "max_connections_per_ip", "rate_per_ip", "stopping", "unidentified_peer"}[r]
 }
 
 // CloseReason is the reason why an accepted connection was closed.
@@ -24,18 +25,19 @@ type CloseReason uint8
 
 // Reasons for closing a connection.
 const (
-	ByClient          CloseReason = iota // the client closed it
-	Idle                                 // connections.max.idle.ms
-	NoRequest                            // connections.first.request.ms
-	BadFrame                             // invalid request length
-	BadRequest                           // malformed request
-	SlowReader                           // the client did not read its responses in time
-	NoResponse                           // an acks=0 request failed; closing is the only way to notify the client
-	NetworkError                         // a socket operation failed
-	ByBroker                             // requested by the core
-	BrokerStopped                        // the broker stopped
-	RequestMemoryFull                    // queued.max.request.bytes
-	SlowSender                           // a large request was not completed in time
+	ByClient             CloseReason = iota // the client closed it
+	Idle                                    // connections.max.idle.ms
+	NoRequest                               // connections.first.request.ms
+	BadFrame                                // invalid request length
+	BadRequest                              // malformed request
+	SlowReader                              // the client did not read its responses in time
+	NoResponse                              // an acks=0 request failed; closing is the only way to notify the client
+	NetworkError                            // a socket operation failed
+	ByBroker                                // requested by the core
+	BrokerStopped                           // the broker stopped
+	RequestMemoryFull                       // queued.max.request.bytes
+	SlowSender                              // a large request was not completed in time
+	AuthenticationFailed                    // TLS or SASL failed or timed out, or the session expired
 	numCloseReasons
 )
 
@@ -43,7 +45,7 @@ const (
 func (e CloseReason) String() string {
 	return [...]string{"client", "idle", "no_first_request", "bad_frame", "bad_request", "slow_reader",
 		"failed_without_response",
-		"network_error", "broker", "stopped", "request_memory_full", "slow_sender"}[e]
+		"network_error", "broker", "stopped", "request_memory_full", "slow_sender", "authentication_failed"}[e]
 }
 
 // Connections counts opened, rejected and closed connections. It is safe for concurrent use.

@@ -3,7 +3,6 @@ package node
 import (
 	"crypto/rand"
 	"encoding/binary"
-	"fmt"
 	"net"
 	"os"
 	"runtime"
@@ -39,15 +38,18 @@ func (s *Server) brokerConfig(shards int) (broker.Config, error) {
 	c := broker.Production(entropy{})
 	c.NewOffsetResolver = api.NewOffsetResolver
 	c.Node, c.Rack = event.NodeID(s.config.NodeID), s.config.Rack
-	at, err := s.advertisedAddress()
-	if err != nil {
-		return c, err
+	var advertised []config.Listener
+	for i, l := range s.listeners {
+		at := s.advertisedAddress(s.config.AdvertisedFor(s.config.Listen[i]), l)
+		advertised = append(advertised, config.Listener{Address: at, Name: l.name})
+		c.Endpoints = append(c.Endpoints, event.Endpoint{
+			Name: l.name, Host: at.Host, Port: uint16(at.Port), Security: int16(l.security.Protocol),
+		})
 	}
-	c.Endpoints = []event.Endpoint{{Name: "PLAINTEXT", Host: at.Host, Port: uint16(at.Port)}}
 	c.Configs = coreConfigs(&s.config)
 	if c.Quorum = s.config.Quorum; len(c.Quorum) > 0 {
-		c.Address = s.advertisedPeerAddress(at.Host)
-		s.log.Info("advertised addresses", "clients", at.String(), "brokers", c.Address)
+		c.Address = s.advertisedPeerAddress(advertised[0].Host)
+		s.log.Info("advertised addresses", "clients", urls(advertised), "brokers", c.Address)
 	}
 	if len(c.Quorum) >= defaultReplicas {
 		c.Replicas = defaultReplicas
@@ -85,26 +87,16 @@ func (s *Server) shardCount(hard store.HardState) int {
 	return recordedShards(hard)
 }
 
-// advertisedAddress returns the address that clients receive in Metadata responses.
-func (s *Server) advertisedAddress() (config.Address, error) {
-	host, port, err := net.SplitHostPort(s.listeners[0].Addr().String())
-	if err != nil {
-		return config.Address{}, fmt.Errorf("address of the first listener: %w", err)
-	}
-	bound, err := strconv.ParseUint(port, 10, 16)
-	if err != nil {
-		return config.Address{}, fmt.Errorf("port of the first listener: %w", err)
-	}
-	at := s.config.Listen[0]
-	if len(s.config.Advertised) > 0 {
-		at = s.config.Advertised[0]
-	}
+// advertisedAddress completes the address that the clients of l receive in responses.
+func (s *Server) advertisedAddress(at config.Address, l *listener) config.Address {
+	host, bound := event.HostPort(l.Addr().String())
 	if at.Port == 0 {
 		at.Port = int32(bound)
 	}
 	if !at.IsWildcard() {
-		return at, nil
+		return at
 	}
+	var err error
 	if at.Host, err = os.Hostname(); err != nil {
 		at.Host = host
 	}
@@ -112,7 +104,7 @@ func (s *Server) advertisedAddress() (config.Address, error) {
 		s.log.Warn("advertised host name does not resolve on this machine: set "+config.Advertised,
 			"name", at.Host, "error", err)
 	}
-	return at, nil
+	return at
 }
 
 // advertisedPeerAddress returns the inter-broker address to register, given the host that is advertised to clients.
@@ -198,10 +190,10 @@ func coreConfig(c *config.Config, key string) (value string, known bool) {
 	return value, known
 }
 
-func urls(addresses []config.Address) string {
+func urls(listeners []config.Listener) string {
 	var texts []string
-	for _, a := range addresses {
-		texts = append(texts, "PLAINTEXT://"+a.String())
+	for _, l := range listeners {
+		texts = append(texts, l.URL())
 	}
 	return strings.Join(texts, ",")
 }

@@ -22,9 +22,14 @@ type connection struct {
 	server   *Server
 	worker   *loop
 	source   netip.Addr
-	broker   bool       // accepted on the inter-broker listener
+	broker   bool       // carries inter-broker requests
 	apis     *sync.Pool // of *api.API, for this connection's listener
 	counters *metrics.Stripe
+
+	listener  *listener       // nil unless accepted on a client listener
+	identity  *event.Identity // set before the first request; nil for inter-broker requests
+	certified event.NodeID    // the node in a broker's certificate, or NoNode
+	head      []byte          // bytes that were read before the connection was admitted
 
 	mu       sync.Mutex
 	canRead  sync.Cond // the reader waits here under back-pressure
@@ -72,6 +77,7 @@ func newConnection(socket net.Conn, s *Server, broker bool) *connection {
 	if broker {
 		c.apis = &s.peerAPIs
 	}
+	c.certified = event.NoNode
 	c.canRead.L = &c.mu
 	if s, ok := socket.(syscall.Conn); ok {
 		c.raw, _ = s.SyscallConn() // nil disables inline writes
@@ -92,7 +98,7 @@ func (c *connection) serve() {
 	c.chargeReceiveBudget(0)
 	writer.Wait()
 	c.server.clients.remove(c)
-	if !c.broker {
+	if c.listener != nil {
 		c.server.ipLimits.release(c.source)
 	}
 	c.worker.queue.push(event.Event{Kind: event.KindConnClosed, RequestID: event.RequestID{Conn: c.id}})

@@ -2,18 +2,97 @@ package node
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"time"
 
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/net/conn"
+	"github.com/highwater-log/highwater/server/certs"
+	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/metrics"
 )
 
 // acceptBackoff is the delay after Accept fails, for example when file descriptors run out.
 const acceptBackoff = 50 * time.Millisecond
 
-// accept accepts client or broker connections from l until l is closed.
-func (s *Server) accept(l net.Listener, brokers bool) {
+// listener is a bound address and its security settings.
+type listener struct {
+	net.Listener
+	name     string
+	security *config.Security
+	tls      *certs.Store // nil without TLS
+}
+
+// listen opens all listeners.
+func (s *Server) listen() (err error) {
+	for _, configured := range s.config.Listen {
+		l, err := s.openListener(configured.Name, configured.Address, event.NoNode)
+		if err != nil {
+			return fmt.Errorf("listener %s: %w", configured.Name, err)
+		}
+		s.listeners = append(s.listeners, l)
+	}
+	if len(s.config.Quorum) == 0 {
+		return nil
+	}
+	at, _ := s.config.PeerAddresses()
+	s.peerListener, err = s.openListener(event.PeerListener, at, event.NodeID(s.config.NodeID))
+	if _, bind := errors.AsType[*net.OpError](err); bind {
+		err = fmt.Errorf("%w. To use another address, add %s://HOST:PORT to %s",
+			err, event.PeerListener, config.Listeners)
+	}
+	if err != nil {
+		return fmt.Errorf("inter-broker listener: %w", err)
+	}
+	return nil
+}
+
+// openListener binds an address. node is the ID that the listener's certificate must have, or event.NoNode.
+func (s *Server) openListener(name string, at config.Address, node event.NodeID) (l *listener, err error) {
+	l = &listener{name: name, security: s.config.SecurityOf(name)}
+	log := s.log.With("listener", name)
+	if l.security.Protocol.TLS() {
+		if l.tls, err = certs.Open(l.security, node, log); err != nil {
+			return nil, err
+		}
+	}
+	if l.Listener, err = net.Listen("tcp", at.String()); err != nil {
+		return nil, err
+	}
+	switch {
+	case l.Addr().(*net.TCPAddr).IP.IsLoopback():
+	case !l.security.Authenticates():
+		log.Warn("listener accepts unauthenticated connections from the network: see docs/operating/security.md",
+			"address", l.Addr().String())
+	case l.tls == nil:
+		log.Warn("listener exposes credentials and records to the network: use SASL_SSL", "address", l.Addr().String())
+	}
+	return l, nil
+}
+
+func (s *Server) closeListeners() error {
+	var errs []error
+	for _, l := range s.listeners {
+		errs = append(errs, l.Close())
+	}
+	if s.peerListener != nil {
+		errs = append(errs, s.peerListener.Close())
+	}
+	return errors.Join(errs...)
+}
+
+func (s *Server) acceptAll() {
+	for _, l := range s.listeners {
+		s.accepting.Go(func() { s.accept(l) })
+	}
+	if s.peerListener != nil {
+		s.accepting.Go(func() { s.accept(s.peerListener) })
+	}
+}
+
+// accept accepts connections from l until l is closed.
+func (s *Server) accept(l *listener) {
 	defer s.recoverFatal()
 	for {
 		socket, err := l.Accept()
@@ -25,38 +104,59 @@ func (s *Server) accept(l net.Listener, brokers bool) {
 			time.Sleep(acceptBackoff)
 			continue
 		}
-		if c, reason, ok := s.admit(socket, brokers); ok {
-			s.counters.Connections.Opened()
-			s.served.Go(c.serve)
-		} else {
-			s.reject(socket, reason, brokers)
+		if l.tls != nil {
+			socket = l.tls.Server(socket)
 		}
+		if l == s.peerListener {
+			s.acceptPeer(socket)
+			continue
+		}
+		c := newConnection(socket, s, false)
+		c.listener = l
+		s.start(c)
 	}
 }
 
-// admit registers socket as a connection unless that would exceed a limit. Brokers are exempt from the client limits,
-// so that clients cannot cut a broker off from its cluster.
-func (s *Server) admit(socket net.Conn, broker bool) (c *connection, reason metrics.RejectReason, ok bool) {
-	c = newConnection(socket, s, broker)
-	if !broker {
+// start serves c in the background, or closes its socket and returns false.
+func (s *Server) start(c *connection) bool {
+	if reason, ok := s.admit(c); !ok {
+		s.reject(c.socket, reason, c.broker)
+		return false
+	}
+	s.counters.Connections.Opened()
+	go func() {
+		defer s.served.Done()
+		c.serve()
+	}()
+	return true
+}
+
+// admit registers c unless that would exceed a limit. Brokers are exempt from the client limits, so that clients
+// cannot cut a broker off from its cluster.
+func (s *Server) admit(c *connection) (reason metrics.RejectReason, ok bool) {
+	if c.listener != nil {
 		now, _ := s.clock.read()
-		c.source = sourceOf(socket)
+		c.source = sourceOf(c.socket)
 		if reason, ok := s.ipLimits.admit(c.source, now); !ok {
-			return nil, reason, false
+			return reason, false
 		}
 	}
 	reason, ok = s.clients.add(c, func() {
+		s.served.Add(1) // here, so that it precedes closeAll and the wait that follows
 		c.frames = conn.New(c.id, s.limitsOf(c))
+		if err := c.frames.Feed(c.head); err != nil {
+			c.frameErr = &closeError{metrics.BadFrame, err.Error()}
+		}
 		c.worker = s.loops[s.clients.workerOf(c.id)]
 		c.counters = s.counters.Stripe(c.id)
-		if broker {
+		if c.listener == nil {
 			c.counters = s.counters.PeerStripe()
 		}
 	})
-	if !ok && !broker {
+	if !ok && c.listener != nil {
 		s.ipLimits.release(c.source)
 	}
-	return c, reason, ok
+	return reason, ok
 }
 
 // maxEnvelopeOverhead is the most bytes that an Envelope adds to a forwarded client request.

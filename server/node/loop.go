@@ -3,11 +3,13 @@ package node
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/net/peer"
 )
 
@@ -58,6 +60,8 @@ type loop struct {
 	timer        *time.Timer
 	stats        loopStats
 	writes       writeTracker
+	currentImage func() *metadata.Image         // may be nil
+	image        atomic.Pointer[metadata.Image] // as of the last turn, for other goroutines
 
 	done    []event.Event // disk completions being processed
 	taken   []event.Event // other events being processed
@@ -172,6 +176,7 @@ func (l *loop) turn(events []event.Event) {
 	}
 	l.disk.Flush()
 	l.writes.markStarted(l.clock)
+	l.publishImage()
 	l.flushOutbox()
 	l.flushReplies()
 	if !l.isReady && l.machine.Ready() {
@@ -180,6 +185,14 @@ func (l *loop) turn(events []event.Event) {
 		l.state.markReady()
 	}
 	l.stats.recordTurn(now, len(events))
+}
+
+// publishImage shares the worker's image. It precedes the turn's messages and replies, so that a changed password is
+// in effect on this broker before the change is acknowledged.
+func (l *loop) publishImage() {
+	if l.currentImage != nil && l.currentImage() != l.image.Load() {
+		l.image.Store(l.currentImage())
+	}
 }
 
 // flushOutbox delivers this turn's messages to other workers. Batching costs one lock and at most one wake-up per

@@ -61,12 +61,14 @@ func freeAddress(t *testing.T) string {
 }
 
 // startTestNode starts broker id with its inter-broker listener at address.
-func startTestNode(t *testing.T, id int, address string, step func(ev *event.Event, out *event.Buf)) *testNode {
+func startTestNode(
+	t *testing.T, id int, address string, step func(ev *event.Event, out *event.Buf), settings ...string,
+) *testNode {
 	t.Helper()
-	c, err := config.Load("", nil, []config.Setting{
+	c, err := config.Load("", nil, append([]config.Setting{
 		{Key: config.Listeners, Value: "127.0.0.1:0"}, {Key: config.NodeID, Value: fmt.Sprint(id)},
 		{Key: config.Quorum, Value: fmt.Sprintf("%d@%s", id, address)},
-	})
+	}, parseSettings(settings)...))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -76,6 +78,7 @@ func startTestNode(t *testing.T, id int, address string, step func(ev *event.Eve
 	if err := s.listen(); err != nil {
 		t.Fatal(err)
 	}
+	s.peers = s.newPeers()
 	h := &fakeWorker{toSend: make(chan event.Effect, 100), received: make(chan event.Event, 100), step: step}
 	s.clients, s.state, s.clock, s.counters = newClients(100, 1, s.returnBuffers), newRunState(1), newClock(),
 		metrics.New(1)
@@ -95,6 +98,7 @@ func startTestNode(t *testing.T, id int, address string, step func(ev *event.Eve
 		s.peers.Close()
 		_ = s.closeListeners() // may already be closed
 		s.accepting.Wait()
+		s.handshakes.trim(0)
 		s.clients.closeAll(metrics.BrokerStopped, "test finished")
 		s.served.Wait()
 	})

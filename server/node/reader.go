@@ -30,6 +30,11 @@ const brokerIdleTimeout = 30 * 24 * time.Hour
 
 // readLoop passes requests to the event loop until the connection must close, and returns the reason.
 func (c *connection) readLoop() error {
+	if c.listener != nil {
+		if err := c.authenticate(); err != nil {
+			return err
+		}
+	}
 	for {
 		taken, err := c.nextRequests()
 		if err != nil {
@@ -188,14 +193,18 @@ func (c *connection) decode(taken []request) (expected int, decodeErr error) {
 			c.counters.ServedImmediately(kafka.KeyOf(r.frame))
 			c.localReplies = append(c.localReplies, reply{seq: r.seq, frameSize: len(r.frame), bufs: out.Response})
 		default:
-			if body, ok := out.Body.(interface{ SetClientHost(ip string) }); ok {
-				ip, _ := event.HostPort(c.socket.RemoteAddr().String())
-				body.SetClientHost(ip)
+			if err := c.checkSender(out.Body); err != nil {
+				return expected, err
+			}
+			if body, ok := out.Body.(interface{ SetClientHost(ip string) }); ok && c.identity != nil {
+				body.SetClientHost(c.identity.Host)
 			}
 			r.pending, r.since = out.Pending, now
 			taken[expected] = r
 			expected++
-			c.events = append(c.events, event.Event{Kind: event.KindRequest, RequestID: t, Body: out.Body})
+			c.events = append(c.events, event.Event{
+				Kind: event.KindRequest, RequestID: t, Body: out.Body, Client: c.identity,
+			})
 		}
 	}
 	return expected, nil

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"sync"
 	"sync/atomic"
 
@@ -40,9 +39,10 @@ type Server struct {
 
 	dir           *files.Dir
 	disk          diskloop.Loop
-	listeners     []net.Listener // for clients
-	peerListener  net.Listener   // inter-broker listener; nil for a standalone broker
-	peers         *peers.Peers   // outgoing connections to other brokers
+	listeners     []*listener  // for clients
+	peerListener  *listener    // inter-broker listener; nil for a standalone broker
+	peers         *peers.Peers // outgoing connections to other brokers
+	handshakes    handshakeSet
 	clients       *clients
 	ipLimits      *ipLimiter
 	clock         clock
@@ -98,6 +98,7 @@ func Start(c config.Config, o Options) (*Server, error) {
 		}
 		return nil, errors.Join(err, s.closeListeners(), s.dir.Close())
 	}
+	s.peers = s.newPeers()
 	s.createLoops(b)
 	go s.run()
 	go s.logStatusChanges()
@@ -116,27 +117,25 @@ func newServer(c config.Config, o Options) *Server {
 		kafka.EstimateResponseSize
 	s.apis.New = func() any { return api.New(api.Config{}) }
 	s.peerAPIs.New = func() any { return api.NewForBrokers(api.Config{}) }
-	s.peers = peers.New(peers.Config{
+	return s
+}
+
+func (s *Server) newPeers() *peers.Peers {
+	c := peers.Config{
 		Now:     func() event.Time { now, _ := s.clock.read(); return now },
 		Deliver: s.deliverResponse, Memory: s.limits.Memory,
-		Recover: s.recoverFatal, Log: o.Log,
-	})
-	return s
+		Recover: s.recoverFatal, Log: s.log,
+	}
+	if s.peerListener != nil {
+		c.TLS = s.peerListener.tls
+	}
+	return peers.New(c)
 }
 
 // deliverResponse passes the result of an inter-broker request to the worker that sent it.
 func (s *Server) deliverResponse(ev event.Event) {
 	s.counters.PeerRequestCompleted(ev.Status)
 	s.loops[broker.WorkerOf(ev.RequestID.Sender())].deliver(ev)
-}
-
-func (s *Server) acceptAll() {
-	for _, listener := range s.listeners {
-		s.accepting.Go(func() { s.accept(listener, false) })
-	}
-	if s.peerListener != nil {
-		s.accepting.Go(func() { s.accept(s.peerListener, true) })
-	}
 }
 
 // openBroker validates the data directory, opens the disk loop, reshards if needed and creates the broker.
@@ -169,37 +168,6 @@ func (s *Server) openBroker(stop <-chan struct{}) (*broker.Broker, error) {
 	return broker.New(c)
 }
 
-func (s *Server) listen() error {
-	for _, a := range s.config.Listen {
-		l, err := net.Listen("tcp", a.String())
-		if err != nil {
-			return fmt.Errorf("listen: %w", err)
-		}
-		s.listeners = append(s.listeners, l)
-	}
-	if len(s.config.Quorum) > 0 {
-		at, _ := s.config.PeerAddresses()
-		l, err := net.Listen("tcp", at.String())
-		if err != nil {
-			return fmt.Errorf("inter-broker listener: %w. To use another address, add %s://HOST:PORT to %s",
-				err, event.PeerListener, config.Listeners)
-		}
-		s.peerListener = l
-	}
-	return nil
-}
-
-func (s *Server) closeListeners() error {
-	var errs []error
-	for _, l := range s.listeners {
-		errs = append(errs, l.Close())
-	}
-	if s.peerListener != nil {
-		errs = append(errs, s.peerListener.Close())
-	}
-	return errors.Join(errs...)
-}
-
 // createLoops creates an event loop for each worker of b.
 func (s *Server) createLoops(b *broker.Broker) {
 	workers := b.Workers()
@@ -211,7 +179,7 @@ func (s *Server) createLoops(b *broker.Broker) {
 			worker: i, machine: c, disk: s.disk, buffers: s.buffers, clients: s.clients.groups[i], queue: newQueue(),
 			trace: &trace{}, clock: s.clock, state: s.state,
 			stats: loopStats{worker: c, counters: s.counters.Workers[i]}, brokers: s.peers,
-			responsePool: s.limits.Memory,
+			responsePool: s.limits.Memory, currentImage: c.Image,
 		})
 	}
 	for _, l := range s.loops {
@@ -244,6 +212,7 @@ func (s *Server) run() {
 	s.peers.Close()
 	errs := []error{s.closeListeners()}
 	s.accepting.Wait()
+	s.handshakes.trim(0)
 	s.clients.closeAll(metrics.BrokerStopped, "the broker stopped")
 	s.served.Wait()
 	s.disk.Close()

@@ -37,10 +37,7 @@ func startServerWithLimits(t *testing.T, data string, limits conn.Limits, settin
 	if n := os.Getenv("HIGHWATER_TEST_SHARDS"); n != "" {
 		flags = append(flags, config.Setting{Key: config.Shards, Value: n, Where: "HIGHWATER_TEST_SHARDS"})
 	}
-	for _, s := range settings {
-		key, value, _ := strings.Cut(s, "=")
-		flags = append(flags, config.Setting{Key: key, Value: value, Where: "test"})
-	}
+	flags = append(flags, parseSettings(settings)...)
 	c, err := config.Load("", nil, flags)
 	if err != nil {
 		t.Fatal(err)
@@ -66,6 +63,14 @@ func startServerWithLimits(t *testing.T, data string, limits conn.Limits, settin
 	}
 	t.Cleanup(func() { stopServer(t, s) })
 	return s
+}
+
+func parseSettings(settings []string) (parsed []config.Setting) {
+	for _, s := range settings {
+		key, value, _ := strings.Cut(s, "=")
+		parsed = append(parsed, config.Setting{Key: key, Value: value, Where: "test"})
+	}
+	return parsed
 }
 
 // stopServer stops s cleanly. Stopping twice is harmless.

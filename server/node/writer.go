@@ -7,6 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/server/api"
+	"github.com/highwater-log/highwater/server/certs"
 )
 
 // A write may take writeTimeout plus the time it needs at minReadRate. Slower clients are disconnected to free their
@@ -168,6 +169,13 @@ func (c *connection) send() (int64, error) {
 	defer c.writeStart.Store(0)
 	c.writeSize.Store(int64(l.size))
 	defer c.writeSize.Store(0)
+	if secure, ok := c.socket.(*certs.Conn); ok {
+		if err := secure.WriteBuffers(l.bufs); err != nil {
+			return 0, err
+		}
+		c.counters.Sent(int64(l.size))
+		return int64(l.size), nil
+	}
 	if len(l.bufs) == 1 {
 		n, err := c.socket.Write(l.bufs[0])
 		c.counters.Sent(int64(n))

@@ -184,7 +184,7 @@ func (c *connection) closeSocket() {
 
 // dial connects to the peer and starts the reader.
 func (c *connection) dial() {
-	socket, err := dialer().DialContext(c.peers.ctx, "tcp", c.address)
+	socket, err := c.peers.Dial(c.peers.ctx, c.key.peer, c.address)
 	if err != nil {
 		c.handleError(nil, err)
 		c.peers.logFailure(c.key.peer, c.address, warnUnreachable, err.Error())

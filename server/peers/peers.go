@@ -8,6 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/net/peer"
 	"github.com/highwater-log/highwater/server/api"
+	"github.com/highwater-log/highwater/server/certs"
 )
 
 // Config holds the dependencies of Peers.
@@ -22,6 +23,8 @@ type Config struct {
 	// Recover is deferred by every goroutine to handle panics.
 	Recover func()
 	Log     *slog.Logger
+	// TLS enables mutual TLS if it is not nil.
+	TLS *certs.Store
 }
 
 // Peers holds a broker's outgoing connections to other brokers. It is safe for concurrent use.

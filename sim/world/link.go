@@ -24,15 +24,16 @@ type caller interface {
 
 // link is one connection to a node: the simulated wire, the server's connection state and its pending requests.
 type link struct {
-	id      event.ConnID
-	caller  caller
-	node    *node
-	api     *api.API
-	wire    *netsim.Conn
-	server  *conn.Conn
-	waiting []request // in arrival order
-	open    bool      // the node has not closed its end
-	due     [2]event.Time
+	id       event.ConnID
+	caller   caller
+	node     *node
+	api      *api.API
+	identity *event.Identity // nil between brokers
+	wire     *netsim.Conn
+	server   *conn.Conn
+	waiting  []request // in arrival order
+	open     bool      // the node has not closed its end
+	due      [2]event.Time
 }
 
 // request is a request that awaits its response.
@@ -47,8 +48,9 @@ func (n *node) accept(c caller, number uint64) *link {
 	n.accepted++
 	l := &link{
 		id: event.ConnID(n.accepted), caller: c, node: n, api: n.api, open: true,
-		due:  [2]event.Time{event.Never, event.Never},
-		wire: netsim.NewConn(&n.w.net, number),
+		due:      [2]event.Time{event.Never, event.Never},
+		wire:     netsim.NewConn(&n.w.net, number),
+		identity: &event.Identity{Listener: "PLAINTEXT", Principal: event.Anonymous, Host: "127.0.0.1"},
 	}
 	l.server = conn.New(l.id, conn.Limits{})
 	n.links = append(n.links, l)
@@ -62,6 +64,7 @@ func (n *node) acceptBroker(pc *peerConn) *link {
 		n.accepted++
 	}
 	l := n.accept(pc, 1<<62|uint64(pc.n.id)<<48|uint64(pc.index)<<40|uint64(pc.n.incarnation)<<24|pc.attempt)
+	l.identity = nil
 	l.api, l.wire = n.peerAPI, netsim.NewConn(&n.w.peerNet,
 		1<<62|uint64(pc.n.id)<<48|uint64(pc.index)<<40|uint64(pc.n.incarnation)<<24|pc.attempt)
 	return l
@@ -165,7 +168,7 @@ func (n *node) decodeRequests(l *link) {
 				return
 			}
 			if l.open {
-				n.pushConn(event.Event{Kind: event.KindRequest, RequestID: t, Body: out.Body})
+				n.pushConn(event.Event{Kind: event.KindRequest, RequestID: t, Body: out.Body, Client: l.identity})
 			}
 		}
 	}

@@ -1,0 +1,195 @@
+package certs
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/asn1"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/config"
+)
+
+// reloadInterval is the minimum time between two reads of the files.
+const reloadInterval = 250 * time.Millisecond
+
+// Store holds the certificate and the trusted authorities of one listener. A handshake first checks the files for
+// changes. If they are unusable, as in the middle of a rotation, the previous contents stay in use. Established
+// connections are never affected. A Store is safe for concurrent use.
+type Store struct {
+	settings *config.Security
+	node     event.NodeID
+	log      *slog.Logger
+	current  atomic.Pointer[tls.Config]
+
+	mu      sync.Mutex
+	checked time.Time
+	loaded  [][]byte // file contents behind current
+	failure string   // the last error that was logged
+}
+
+// Open loads a listener's files. Unless node is event.NoNode, the certificate must be that broker's.
+func Open(settings *config.Security, node event.NodeID, log *slog.Logger) (*Store, error) {
+	s := &Store{settings: settings, node: node, log: log}
+	return s, s.load()
+}
+
+func (s *Store) load() error {
+	c := s.settings
+	keyFile := cmp.Or(c.PrivateKey, c.Keystore)
+	files := make([][]byte, 3)
+	for i, path := range []string{c.Keystore, keyFile, c.Truststore} {
+		var err error
+		if files[i], err = os.ReadFile(path); err != nil && path != "" {
+			return err
+		}
+	}
+	if slices.EqualFunc(files, s.loaded, bytes.Equal) && s.loaded != nil {
+		return nil
+	}
+	pair, err := tls.X509KeyPair(files[0], files[1])
+	if err != nil {
+		return fmt.Errorf("certificate %s with key %s: %w. Both must be PEM, and the key unencrypted",
+			c.Keystore, keyFile, err)
+	}
+	trusted := x509.NewCertPool()
+	if c.Truststore != "" && !trusted.AppendCertsFromPEM(files[2]) {
+		return fmt.Errorf("%s (%s) contains no PEM certificate", c.Truststore, config.Truststore)
+	}
+	if err := s.validate(pair.Leaf); err != nil {
+		return fmt.Errorf("%s: %w", c.Keystore, err)
+	}
+	s.loaded = files
+	s.current.Store(&tls.Config{
+		Certificates: []tls.Certificate{pair}, RootCAs: trusted, ClientCAs: trusted, ClientAuth: c.ClientAuth,
+		MinVersion: c.MinTLS, MaxVersion: c.MaxTLS, DynamicRecordSizingDisabled: true,
+		SessionTicketsDisabled: true, // every connection is verified against the current files
+	})
+	s.log.Info("loaded TLS files", "certificate", c.Keystore, "subject", Subject(pair.Leaf),
+		"expires", pair.Leaf.NotAfter)
+	return nil
+}
+
+// validate rejects an own certificate that the other side would reject.
+func (s *Store) validate(leaf *x509.Certificate) error {
+	if now := time.Now(); now.Before(leaf.NotBefore) || now.After(leaf.NotAfter) {
+		return fmt.Errorf("the certificate is valid only from %s to %s: renew it, or correct the clock",
+			leaf.NotBefore.Format(time.RFC3339), leaf.NotAfter.Format(time.RFC3339))
+	}
+	if s.node == event.NoNode {
+		return nil
+	}
+	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
+		if u := leaf.ExtKeyUsage; len(u) > 0 && !slices.Contains(u, usage) && !slices.Contains(u, x509.ExtKeyUsageAny) {
+			return fmt.Errorf("an inter-broker certificate needs the extended key usage %s", usage)
+		}
+	}
+	return requireNode(leaf, s.node)
+}
+
+// config returns the current configuration, which the caller must not modify.
+func (s *Store) config() *tls.Config {
+	if !s.mu.TryLock() { // a slow file system delays only one handshake
+		return s.current.Load()
+	}
+	defer s.mu.Unlock()
+	if time.Since(s.checked) >= reloadInterval {
+		s.checked = time.Now()
+		if err := s.load(); err == nil {
+			s.failure = ""
+		} else if err.Error() != s.failure {
+			s.failure = err.Error()
+			s.log.Warn("cannot reload TLS files; the previous ones stay in use", "error", err)
+		}
+	}
+	return s.current.Load()
+}
+
+// ServerConfig returns a server configuration that follows the files.
+func (s *Store) ServerConfig() *tls.Config {
+	return &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return s.config(), nil }}
+}
+
+// Server wraps an accepted socket. It does no I/O.
+func (s *Store) Server(socket net.Conn) *Conn {
+	t := &transport{Conn: socket}
+	return &Conn{tls.Server(t, s.ServerConfig()), t}
+}
+
+// Client performs the handshake on a socket that was dialed to a broker at address. The broker's certificate must
+// match both the host and the node ID. On error, Client closes the socket.
+func (s *Store) Client(ctx context.Context, socket net.Conn, node event.NodeID, address string) (net.Conn, error) {
+	c := s.config().Clone()
+	c.ServerName, _ = event.HostPort(address)
+	c.VerifyConnection = func(state tls.ConnectionState) error { return requireNode(state.PeerCertificates[0], node) }
+	t := &transport{Conn: socket}
+	conn := &Conn{tls.Client(t, c), t}
+	if err := conn.HandshakeContext(ctx); err != nil {
+		_ = socket.Close() // the handshake's error matters more
+		return nil, fmt.Errorf("TLS handshake: %w", err)
+	}
+	return conn, nil
+}
+
+const nodeURI = "highwater://node/"
+
+// NodeOf returns the node ID in a broker's certificate.
+func NodeOf(cert *x509.Certificate) (event.NodeID, error) {
+	for _, uri := range cert.URIs {
+		text, ok := strings.CutPrefix(uri.String(), nodeURI)
+		if id, err := strconv.ParseUint(text, 10, 31); ok && err == nil {
+			return event.NodeID(id), nil
+		}
+	}
+	return event.NoNode, fmt.Errorf("certificate %q is not a broker's: it lacks the subject alternative name URI:%sID",
+		Subject(cert), nodeURI)
+}
+
+func requireNode(cert *x509.Certificate, want event.NodeID) error {
+	got, err := NodeOf(cert)
+	if err == nil && got != want {
+		return fmt.Errorf("certificate %q belongs to broker %d, not %d", Subject(cert), got, want)
+	}
+	return err
+}
+
+// Subject returns a certificate's distinguished name as Kafka formats it (RFC 2253). Unlike pkix.Name.String, it keeps
+// the order and repetition of attributes, so that different subjects never give the same principal.
+func Subject(cert *x509.Certificate) string {
+	var sequence pkix.RDNSequence
+	if _, err := asn1.Unmarshal(cert.RawSubject, &sequence); err != nil {
+		return ""
+	}
+	var names []string
+	for _, set := range slices.Backward(sequence) {
+		var attributes []string
+		for _, a := range set {
+			attributes = append(attributes, formatAttribute(a))
+		}
+		names = append(names, strings.Join(attributes, "+"))
+	}
+	return strings.Join(names, ",")
+}
+
+// formatAttribute adds the two keywords of RFC 2253 that package pkix lacks.
+func formatAttribute(a pkix.AttributeTypeAndValue) string {
+	keyword := map[string]string{"0.9.2342.19200300.100.1.25": "DC", "0.9.2342.19200300.100.1.1": "UID"}[a.Type.String()]
+	if keyword == "" {
+		return pkix.RDNSequence{{a}}.String()
+	}
+	a.Type = asn1.ObjectIdentifier{2, 5, 4, 3}
+	return keyword + strings.TrimPrefix(pkix.RDNSequence{{a}}.String(), "CN")
+}

@@ -1,0 +1,288 @@
+package config
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
+// Names of the security keys.
+const (
+	ProtocolMap       = "listener.security.protocol.map"
+	Keystore          = "ssl.keystore.location"
+	PrivateKey        = "ssl.key.location"
+	Truststore        = "ssl.truststore.location"
+	ClientAuth        = "ssl.client.auth"
+	Mechanisms        = "sasl.enabled.mechanisms"
+	MaxSASLReceive    = "sasl.server.max.receive.size"
+	JWKSURL           = "sasl.oauthbearer.jwks.endpoint.url"
+	Audience          = "sasl.oauthbearer.expected.audience"
+	BootstrapUser     = "sasl.bootstrap.user"
+	BootstrapPassword = "sasl.bootstrap.password.file"
+)
+
+// SASL mechanisms.
+const (
+	ScramSHA256 = "SCRAM-SHA-256"
+	ScramSHA512 = "SCRAM-SHA-512"
+	Plain       = "PLAIN"
+	OAuthBearer = "OAUTHBEARER"
+)
+
+// HTTPName is the name of the HTTP listener in Config.SecurityOf and in per-listener keys.
+const HTTPName = "HTTP"
+
+// listenerPrefix starts a key that applies to one listener: listener.name.NAME.KEY.
+const listenerPrefix = "listener.name."
+
+// Security holds the TLS and SASL settings of one listener.
+type Security struct {
+	Protocol Protocol
+
+	Keystore, PrivateKey, Truststore string // paths of PEM files
+	ClientAuth                       tls.ClientAuthType
+	MinTLS, MaxTLS                   uint16
+	PrincipalRules                   PrincipalRules
+
+	Mechanisms   []string
+	MaxSession   time.Duration // 0 means no limit
+	FailureDelay time.Duration
+	MaxReceive   int32 // bytes in a request before authentication
+
+	JWKS                 *url.URL
+	JWKSRefresh          time.Duration
+	Audiences            []string
+	Issuer, SubjectClaim string
+	ClockSkew            time.Duration
+}
+
+// Authenticates reports whether every client must prove its identity.
+func (s *Security) Authenticates() bool {
+	return s.Protocol.SASL() || s.Protocol.TLS() && s.ClientAuth == tls.RequireAndVerifyClientCert
+}
+
+// SecurityOf returns the settings of a client listener, event.PeerListener or HTTPName.
+func (c *Config) SecurityOf(listener string) *Security { return c.byListener[baseName(listener)] }
+
+func securityKeys() []Key {
+	return append([]Key{
+		{Name: ProtocolMap, Type: "list of NAME:PROTOCOL", Kafka: ProtocolMap,
+			Doc: "Security protocol of each listener: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL. A listener named " +
+				"after its protocol needs no entry. CONTROLLER:SSL enables mutual TLS between brokers.",
+			set: func(c *Config, v string) (err error) { c.protocols, err = parseProtocolMap(v); return err }},
+		{Name: BootstrapUser, Type: "string", Default: "admin",
+			Doc: "Name of the user that " + BootstrapPassword + " creates.",
+			set: func(c *Config, v string) error { return parseNonEmpty(&c.BootstrapUser, v) }},
+		{Name: BootstrapPassword, Type: "path",
+			Doc: "File with the password of the first user, which is created when a broker starts in a cluster that " +
+				"has no users. The active controller's value applies, so use the same on every voter.",
+			set: func(c *Config, v string) error { c.BootstrapPasswordFile = v; return nil }},
+	}, listenerKeys()...)
+}
+
+// listenerKeys returns the keys that can also be set for a single listener.
+func listenerKeys() []Key {
+	keys := slices.Concat(tlsKeys(), saslKeys())
+	for i := range keys {
+		keys[i].Doc += " The prefix " + listenerPrefix + "NAME. sets it for one listener."
+		if keys[i].Name != PrivateKey {
+			keys[i].Kafka = keys[i].Name
+		}
+	}
+	return keys
+}
+
+func tlsKeys() []Key {
+	onlyPEM := func(_ *Config, v string) error { return parseEnum(new(string), strings.ToUpper(v), "PEM") }
+	return []Key{
+		{Name: Keystore, Type: "path",
+			Doc: "PEM file with the broker's certificate chain and unencrypted private key. Reloaded when it changes.",
+			set: func(c *Config, v string) error { c.security.Keystore, c.security.PrivateKey = v, ""; return nil }},
+		{Name: PrivateKey, Type: "path",
+			Doc: "PEM file with the private key, if that is not in " + Keystore + ". Reloaded when it changes.",
+			set: func(c *Config, v string) error { c.security.PrivateKey = v; return nil }},
+		{Name: Truststore, Type: "path",
+			Doc: "PEM file with the authorities that sign the certificates of clients and other brokers. Reloaded " +
+				"when it changes.",
+			set: func(c *Config, v string) error { c.security.Truststore = v; return nil }},
+		{Name: "ssl.keystore.type", Type: "PEM", Default: "PEM", Doc: "Format of " + Keystore + ".", set: onlyPEM},
+		{Name: "ssl.truststore.type", Type: "PEM", Default: "PEM", Doc: "Format of " + Truststore + ".", set: onlyPEM},
+		{Name: ClientAuth, Type: "none, requested or required", Default: "none",
+			Doc: "Whether clients present a certificate. SASL_SSL and HTTP listeners use only the prefixed key, and " +
+				"the inter-broker listener always requires a certificate.",
+			set: func(c *Config, v string) error {
+				err := parseEnum(&v, strings.ToLower(v), "none", "requested", "required")
+				c.security.ClientAuth = map[string]tls.ClientAuthType{
+					"requested": tls.VerifyClientCertIfGiven, "required": tls.RequireAndVerifyClientCert,
+				}[v]
+				return err
+			}},
+		{Name: "ssl.enabled.protocols", Type: "list", Default: "TLSv1.2,TLSv1.3", Doc: "Accepted TLS versions.",
+			set: func(c *Config, v string) error {
+				names, err := parseEnumList(v, "TLSv1.2", "TLSv1.3")
+				if err == nil {
+					versions := map[string]uint16{"TLSv1.2": tls.VersionTLS12, "TLSv1.3": tls.VersionTLS13}
+					c.security.MinTLS, c.security.MaxTLS = versions[slices.Min(names)], versions[slices.Max(names)]
+				}
+				return err
+			}},
+		{Name: "ssl.principal.mapping.rules", Type: "list of rules", Default: "DEFAULT",
+			Doc: "Rules that derive a user name from a certificate's subject: RULE:PATTERN/REPLACEMENT/[L|U], or " +
+				"DEFAULT for the subject itself. The first match applies.",
+			set: func(c *Config, v string) (err error) {
+				c.security.PrincipalRules, err = parsePrincipalRules(v)
+				return err
+			}},
+	}
+}
+
+func saslKeys() []Key {
+	return []Key{
+		{Name: Mechanisms, Type: "list", Default: ScramSHA256 + "," + ScramSHA512,
+			Doc: "Accepted mechanisms: SCRAM-SHA-256, SCRAM-SHA-512, PLAIN and OAUTHBEARER. PLAIN checks the " +
+				"password against the user's SCRAM credential.",
+			set: func(c *Config, v string) (err error) {
+				c.security.Mechanisms, err = parseEnumList(v, ScramSHA256, ScramSHA512, Plain, OAuthBearer)
+				return err
+			}},
+		{Name: "connections.max.reauth.ms", Type: "milliseconds", Default: "0",
+			Doc: "Milliseconds after which a SASL client must authenticate again; 0 means no limit. A session also " +
+				"ends when its token expires.",
+			set: func(c *Config, v string) error { return parseUnits(&c.security.MaxSession, v, time.Millisecond) }},
+		{Name: "connection.failed.authentication.delay.ms", Type: "milliseconds", Default: "100",
+			Doc: "Milliseconds between a failed SASL request and its response.",
+			set: func(c *Config, v string) error { return parseUnits(&c.security.FailureDelay, v, time.Millisecond) }},
+		{Name: MaxSASLReceive, Type: "bytes", Default: "65536",
+			Doc: "Maximum size of a request before and during SASL authentication, in bytes.",
+			set: func(c *Config, v string) error { return parseBytes(&c.security.MaxReceive, v, 1024, 16<<20) }},
+		{Name: JWKSURL, Type: "URL",
+			Doc: "https, http or file URL of the keys that sign tokens. Required for OAUTHBEARER.",
+			set: func(c *Config, v string) (err error) {
+				if c.security.JWKS = nil; v == "" {
+					return nil
+				}
+				if c.security.JWKS, err = url.Parse(v); err != nil {
+					return errors.New("invalid URL") // it may contain a password
+				}
+				return parseEnum(new(string), c.security.JWKS.Scheme, "https", "http", "file")
+			}},
+		{Name: "sasl.oauthbearer.jwks.endpoint.refresh.ms", Type: "milliseconds", Default: "3600000",
+			Doc: "Milliseconds for which signing keys are cached. An unknown key ID refreshes them sooner.",
+			set: func(c *Config, v string) error { return parseMillis(&c.security.JWKSRefresh, v) }},
+		{Name: Audience, Type: "list",
+			Doc: "Audiences of which a token must have one. If empty, tokens that have an audience are rejected.",
+			set: func(c *Config, v string) error { c.security.Audiences = splitList(v); return nil }},
+		{Name: "sasl.oauthbearer.expected.issuer", Type: "string", Doc: "Issuer that a token must have, if any.",
+			set: func(c *Config, v string) error { c.security.Issuer = v; return nil }},
+		{Name: "sasl.oauthbearer.sub.claim.name", Type: "string", Default: "sub",
+			Doc: "Claim that holds the user name.",
+			set: func(c *Config, v string) error { return parseNonEmpty(&c.security.SubjectClaim, v) }},
+		{Name: "sasl.oauthbearer.clock.skew.seconds", Type: "seconds", Default: "30",
+			Doc: "Seconds by which the clocks of the broker and the token's issuer may differ.",
+			set: func(c *Config, v string) error { return parseUnits(&c.security.ClockSkew, v, time.Second) }},
+	}
+}
+
+func parseNonEmpty(to *string, value string) error {
+	if *to = value; value == "" {
+		return errors.New("must not be empty")
+	}
+	return nil
+}
+
+// parseUnits parses a non-negative number of units. Longer times than a century are reduced, so that sums cannot
+// overflow.
+func parseUnits(to *time.Duration, value string, unit time.Duration) error {
+	const century = 100 * 365 * 24 * time.Hour
+	err := parseInt(to, value, 0, math.MaxInt64)
+	*to = min(*to, century/unit) * unit
+	return err
+}
+
+func parseEnumList(value string, allowed ...string) ([]string, error) {
+	items := splitList(value)
+	for _, item := range items {
+		if err := parseEnum(new(string), item, allowed...); err != nil {
+			return nil, err
+		}
+	}
+	return items, parseNonEmpty(new(string), strings.Join(items, ""))
+}
+
+// isPerListener reports whether name is a key or an environment variable for a single listener.
+func isPerListener(name string) bool {
+	return strings.HasPrefix(name, listenerPrefix) || strings.HasPrefix(name, EnvName(listenerPrefix))
+}
+
+// resolveSecurity computes and checks the settings of every listener.
+func (c *Config) resolveSecurity(settings []Setting) error {
+	protocols, err := c.listenerProtocols()
+	if err != nil {
+		return err
+	}
+	c.byListener = make(map[string]*Security)
+	names, used := slices.Sorted(maps.Keys(protocols)), make(map[string]bool)
+	for _, name := range names {
+		if c.byListener[name], err = c.resolveListener(name, protocols[name], settings, used); err != nil {
+			return err
+		}
+	}
+	for _, s := range settings {
+		if isPerListener(s.Key) && !used[s.Key] {
+			return fmt.Errorf("%s: unknown key %q: %s must be followed by one of %s and a TLS or SASL key",
+				s.Where, s.Key, listenerPrefix, strings.ToLower(strings.Join(names, ", ")))
+		}
+	}
+	for _, name := range names {
+		if err := c.byListener[name].check(); err != nil {
+			return fmt.Errorf("listener %s: %w", name, err)
+		}
+	}
+	return nil
+}
+
+// resolveListener applies the general settings and then the listener's own, and marks their keys as used. It follows
+// the order of listenerKeys, so that a listener with its own keystore does not inherit a private key.
+func (c *Config) resolveListener(name string, p Protocol, settings []Setting, used map[string]bool) (*Security, error) {
+	own, prefix := Config{security: c.security}, listenerPrefix+strings.ToLower(name)+"."
+	for _, prefix := range []string{"", prefix, prefix + "oauthbearer."} {
+		for _, k := range listenerKeys() {
+			for _, s := range settings {
+				if s.Key != prefix+k.Name && s.Key != EnvName(prefix+k.Name) {
+					continue
+				}
+				used[s.Key] = true
+				if err := k.set(&own, strings.TrimSpace(s.Value)); err != nil {
+					return nil, fmt.Errorf("%s: %s: %w", s.Where, prefix+k.Name, err)
+				}
+			}
+		}
+		if prefix == "" && (p.SASL() || name == HTTPName) {
+			own.security.ClientAuth = tls.NoClientCert // KIP-684
+		}
+	}
+	if own.security.Protocol = p; name == event.PeerListener {
+		own.security.ClientAuth = tls.RequireAndVerifyClientCert
+	}
+	return &own.security, nil
+}
+
+func (s *Security) check() error {
+	switch {
+	case s.Protocol.TLS() && s.Keystore == "":
+		return fmt.Errorf("TLS needs a certificate: set %s", Keystore)
+	case s.Protocol.TLS() && s.ClientAuth != tls.NoClientCert && s.Truststore == "":
+		return fmt.Errorf("verifying certificates needs their authority: set %s", Truststore)
+	case s.Protocol.SASL() && slices.Contains(s.Mechanisms, OAuthBearer) && s.JWKS == nil:
+		return fmt.Errorf("%s needs the keys that sign tokens: set %s", OAuthBearer, JWKSURL)
+	}
+	return nil
+}

@@ -1,0 +1,72 @@
+package node
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"time"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/certs"
+	"github.com/highwater-log/highwater/server/metrics"
+)
+
+// authenticate establishes the identity of a connection on a client listener. It runs before the read loop, so an
+// unauthenticated client reaches neither the core nor the shared buffers. All steps share one deadline.
+func (c *connection) authenticate() error {
+	principal, err := c.principal()
+	switch {
+	case errors.Is(err, io.EOF):
+		return errClientClosed
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		return &closeError{metrics.AuthenticationFailed, "authentication timed out (connections.first.request.ms)"}
+	case err != nil:
+		return &closeError{metrics.AuthenticationFailed, err.Error()}
+	}
+	host := c.socket.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap().WithZone("")
+	c.identity = &event.Identity{Listener: c.listener.name, Principal: principal, Host: host.String()}
+	return c.socket.SetDeadline(time.Time{})
+}
+
+func (c *connection) principal() (string, error) {
+	if err := c.socket.SetDeadline(c.firstDeadline); err != nil {
+		return "", err
+	}
+	secure, encrypted := c.socket.(*certs.Conn)
+	if encrypted {
+		if err := secure.Handshake(); err != nil {
+			return "", fmt.Errorf("TLS handshake: %w", err)
+		}
+	}
+	if c.listener.security.Protocol.SASL() {
+		return "", errors.New("SASL is not supported")
+	}
+	if !encrypted || len(secure.ConnectionState().PeerCertificates) == 0 {
+		return event.Anonymous, nil
+	}
+	subject := certs.Subject(secure.ConnectionState().PeerCertificates[0])
+	if name := c.listener.security.PrincipalRules.Apply(subject); name != "" {
+		return event.UserPrefix + name, nil
+	}
+	return "", fmt.Errorf("ssl.principal.mapping.rules gives no name for the certificate subject %q", subject)
+}
+
+// readFrame reads exactly one frame of at most limit bytes. It allocates only as the bytes arrive.
+func readFrame(r io.Reader, limit int32) ([]byte, error) {
+	var size int32
+	if err := binary.Read(r, binary.BigEndian, &size); err != nil {
+		return nil, err
+	}
+	if size < 0 || size > limit {
+		return nil, fmt.Errorf("request length %d exceeds the limit of %d bytes before authentication: check the "+
+			"client's security.protocol", uint32(size), limit)
+	}
+	frame, err := io.ReadAll(io.LimitReader(r, int64(size)))
+	if err == nil && len(frame) < int(size) {
+		err = io.ErrUnexpectedEOF
+	}
+	return frame, err
+}

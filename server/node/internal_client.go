@@ -1,0 +1,71 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/api"
+)
+
+// InternalSeed is the bootstrap address for DialInternal and DialAs. It stands for this broker.
+const InternalSeed = "local.invalid:9092"
+
+// DialInternal connects a Kafka client in this process to a broker of the cluster, with the broker's own identity. It
+// needs no client listener and no credentials: it reaches this broker through memory, and the others through their
+// inter-broker listeners. address is InternalSeed or an address from a response on such a connection.
+func (s *Server) DialInternal(ctx context.Context, network, address string) (net.Conn, error) {
+	return s.DialAs(event.BrokerPrincipal, "127.0.0.1")(ctx, network, address)
+}
+
+// DialAs returns a function like DialInternal for a principal (TYPE:NAME) that the caller has authenticated, at the IP
+// address host. Brokers treat the requests as that client's.
+func (s *Server) DialAs(principal, host string) func(ctx context.Context, network, address string) (net.Conn, error) {
+	client := &event.Identity{Listener: event.PeerListener, Principal: principal, Host: host}
+	return func(ctx context.Context, _, address string) (net.Conn, error) {
+		node := s.brokerAt(address)
+		switch node {
+		case event.NoNode:
+			return nil, &net.OpError{Op: "dial", Err: fmt.Errorf("no broker is registered at %s", address)}
+		case event.NodeID(s.config.NodeID):
+			near, far := net.Pipe()
+			if !s.start(newDelegatedConnection(far, s, client)) {
+				return nil, &net.OpError{Op: "dial", Err: errors.New("the broker is stopping or at max.connections")}
+			}
+			return near, nil
+		}
+		socket, err := s.peers.Dial(ctx, node, address)
+		if err != nil {
+			return nil, err
+		}
+		if _, err := socket.Write(api.EncodeDelegate(client)); err != nil {
+			return nil, errors.Join(err, socket.Close())
+		}
+		return socket, nil
+	}
+}
+
+// brokerAt returns the broker that internal clients know by address, or event.NoNode.
+func (s *Server) brokerAt(address string) event.NodeID {
+	if address == InternalSeed || s.peerListener == nil {
+		return event.NodeID(s.config.NodeID)
+	}
+	node := event.NoNode
+	if image := s.loops[0].image.Load(); image != nil {
+		for b := range image.Brokers() {
+			if b.PeerAddress() == address && (node == event.NoNode || !b.Fenced) {
+				node = b.Node
+			}
+		}
+	}
+	return node
+}
+
+// newDelegatedConnection returns a client connection whose identity a broker has established.
+func newDelegatedConnection(socket net.Conn, s *Server, client *event.Identity) *connection {
+	c := newConnection(socket, s, false)
+	c.identity = client
+	return c
+}

@@ -1,0 +1,117 @@
+package node
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/net/kafka"
+	"github.com/highwater-log/highwater/server/api"
+	"github.com/highwater-log/highwater/server/certs"
+	"github.com/highwater-log/highwater/server/metrics"
+)
+
+const (
+	// maxPeerHandshakes limits the inter-broker connections that have not yet authenticated and begun a request.
+	maxPeerHandshakes = maxBrokerConns
+	maxDelegateBytes  = 64 << 10
+)
+
+// handshakeSet holds those connections. At the limit it closes the oldest, so that stalled connections cannot keep
+// brokers out.
+type handshakeSet struct {
+	mu      sync.Mutex
+	sockets []net.Conn // oldest first
+}
+
+func (h *handshakeSet) add(socket net.Conn) {
+	h.trim(maxPeerHandshakes - 1)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.sockets = append(h.sockets, socket)
+}
+
+func (h *handshakeSet) remove(socket net.Conn) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.sockets = slices.DeleteFunc(h.sockets, func(s net.Conn) bool { return s == socket })
+}
+
+// trim closes all but the newest n sockets.
+func (h *handshakeSet) trim(n int) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for ; len(h.sockets) > n; h.sockets = h.sockets[1:] {
+		_ = h.sockets[0].Close() // its goroutine reports the failure
+	}
+}
+
+// acceptPeer starts serving a socket of the inter-broker listener.
+func (s *Server) acceptPeer(socket net.Conn) {
+	s.handshakes.add(socket)
+	s.served.Go(func() {
+		defer s.recoverFatal()
+		c, err := s.identifyPeer(socket)
+		s.handshakes.remove(socket)
+		if err == nil {
+			s.start(c)
+			return
+		}
+		if !errors.Is(err, io.EOF) && !s.stopping.Load() { // a port probe is not a failure
+			s.counters.Connections.Rejected(metrics.UnidentifiedPeer)
+			s.warnings.warn("peer", "connection rejected on the inter-broker listener",
+				"client", socket.RemoteAddr().String(), "reason", err.Error())
+		}
+		_ = socket.Close() // it may already be closed
+	})
+}
+
+// identifyPeer authenticates a broker, and reads enough to tell whether it connects for itself or for a client.
+func (s *Server) identifyPeer(socket net.Conn) (*connection, error) {
+	if err := socket.SetDeadline(time.Now().Add(s.config.FirstRequest)); err != nil {
+		return nil, err
+	}
+	node := event.NoNode
+	if secure, ok := socket.(*certs.Conn); ok {
+		err := secure.Handshake()
+		if err != nil {
+			return nil, fmt.Errorf("TLS handshake: %w", err)
+		}
+		if node, err = certs.NodeOf(secure.ConnectionState().PeerCertificates[0]); err != nil {
+			return nil, err
+		}
+	}
+	head := make([]byte, 4+2) // length and API key
+	if _, err := io.ReadFull(socket, head); err != nil {
+		return nil, err
+	}
+	if kafka.KeyOf(head[4:]) != kafka.KeyDelegate {
+		c := newConnection(socket, s, true)
+		c.certified, c.head = node, head
+		return c, nil
+	}
+	frame, err := readFrame(io.MultiReader(bytes.NewReader(head), socket), maxDelegateBytes)
+	if err != nil {
+		return nil, err
+	}
+	client, err := api.DecodeDelegate(frame)
+	return newDelegatedConnection(socket, s, client), err
+}
+
+// checkSender rejects a request that claims another node ID than the connection's certificate.
+func (c *connection) checkSender(request event.Body) error {
+	if c.certified == event.NoNode {
+		return nil
+	}
+	if claimed, ok := event.SenderOf(request); ok && claimed != c.certified {
+		return &closeError{metrics.AuthenticationFailed,
+			fmt.Sprintf("request from broker %d with the certificate of broker %d", claimed, c.certified)}
+	}
+	return nil
+}
