@@ -195,7 +195,7 @@ func (r *replicaChecker) checkMark(got *view, at mark, checksum uint64) violatio
 
 // mayBeReassigned reports whether the plan may reassign tp.
 func mayBeReassigned(w *world.World, tp event.TP) bool {
-	return slices.ContainsFunc(w.Plan().Ops, func(op fault.Op) bool {
+	return w.IsExternal() || slices.ContainsFunc(w.Plan().Ops, func(op fault.Op) bool {
 		return op.Do == workload.DoReassign && op.Partition == tp.Partition
 	})
 }

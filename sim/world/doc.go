@@ -42,6 +42,8 @@
 // Every random value is a hash of the plan's seed and the value's purpose. A run does not depend on the real clock,
 // the environment or map order, so a plan always produces the same digest.
 //
+// External runs the same nodes without a plan: its caller supplies the clock, the clients and the faults.
+//
 // Start with world.go, then phase.go, node.go, worker.go and step.go. Cluster support is in quorum.go, replicas.go,
 // bad_disk.go, peer_conn.go and net_partition.go.
 package world

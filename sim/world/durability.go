@@ -37,6 +37,9 @@ func (w *World) checkReply(n *node, t event.RequestID, request, reply event.Body
 		}
 		bytes := p.Batch[stampedBytes:]
 		name, tp := n.resolve(p)
+		if w.IsExternal() && n.hasDeleted(tp, a.BaseOffset) {
+			continue
+		}
 		if !n.badDiskDamaged() && !n.isDurable(tp, a.BaseOffset, bytes) {
 			w.Fail("O9", fmt.Sprintf("request %s: the batch for %s/%d at offset %d was acknowledged before it was "+
 				"durable, so a power loss could lose it",
@@ -61,6 +64,9 @@ func (w *World) checkDurableCopies(n *node, t event.RequestID, p *event.ProduceP
 	part := topic.Partition(p.Partition)
 	minCopies := min(w.plan.LowestMinInsync(topic.Name), len(part.Replicas))
 	tp := event.TP{Topic: topic.ID, Partition: p.Partition}
+	if w.IsExternal() {
+		minCopies = w.external.lowestMinISR(tp, im.MinISR().Of(topic, part))
+	}
 	holds := func(other *node) bool { return other.isDurable(tp, offset, p.Batch[stampedBytes:]) }
 	if copies := w.countDurableCopies(n, part, holds, minCopies); copies < minCopies {
 		w.Fail("O9", fmt.Sprintf("request %s: the batch for %s/%d at offset %d was acknowledged with acks=all while "+

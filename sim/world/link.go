@@ -134,7 +134,7 @@ func (w *World) deliverToNode(l *link) {
 	switch {
 	case !l.open:
 	case fault != nil:
-		w.Fail("protocol", "the broker rejected a network frame that should be valid: "+fault.Error())
+		l.reject("the broker rejected a network frame that should be valid: "+fault.Error())
 	case end != netsim.Open:
 		l.node.closeLink(l)
 	}
@@ -151,7 +151,7 @@ func (n *node) decodeRequests(l *link) {
 		out := l.api.Decode(t, frame)
 		switch {
 		case out.Close:
-			n.w.Fail("protocol", "the broker rejected a request that should be valid: "+out.Reason)
+			l.reject("the broker rejected a request that should be valid: "+out.Reason)
 			return
 		case out.Response != nil:
 			l.server.Respond(seq, out.Response, nil)
@@ -174,6 +174,15 @@ func (n *node) decodeRequests(l *link) {
 	}
 }
 
+// reject handles invalid input. Only external clients may send any.
+func (l *link) reject(reason string) {
+	if _, ok := l.caller.(*Conn); ok {
+		l.node.closeLink(l)
+		return
+	}
+	l.node.w.Fail("protocol", reason)
+}
+
 // reply sends a response. It reports whether the process is still running.
 func (n *node) reply(t event.RequestID, body event.Body) bool {
 	l := n.link(t.Conn)
@@ -191,6 +200,11 @@ func (n *node) reply(t event.RequestID, body event.Body) bool {
 	}
 	if l.api == n.api {
 		n.w.checkReply(n, t, r.body, body)
+	}
+	if c, ok := l.caller.(*Conn); ok && c.x.cfg.DropResponse(n.id, int16(r.pending.Key())) {
+		n.returnBuffers(event.HeldBy(body))
+		n.closeLink(l)
+		return true
 	}
 	bufs, closing := l.api.Encode(r.pending, body)
 	l.server.Respond(t.Seq, bufs, event.HeldBy(body))

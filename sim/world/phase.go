@@ -141,6 +141,9 @@ func (w *World) enterReadPhase() {
 
 // startFinalReader adds the client that reads every log.
 func (w *World) startFinalReader() {
+	if w.IsExternal() {
+		return
+	}
 	id := len(w.clients)
 	h := w.plan.Header
 	w.addClient(workload.NewReader(id, &h), id)

@@ -40,6 +40,8 @@ type World struct {
 	faults *fault.Scheduler
 	ties   fault.Rand
 
+	external *External // nil if the plan supplies the clients and faults
+
 	now    event.Time
 	event  uint64 // latest event number: the logical time of histories and plans
 	queue  queue
@@ -153,18 +155,7 @@ func (w *World) Fail(checker, text string) {
 
 // run executes all phases. A panic, whether a failed assertion or an ordinary bug, becomes a failed verdict.
 func (w *World) run() {
-	defer func() {
-		switch r := recover().(type) {
-		case nil:
-		case invariant.Violation:
-			id, _, _ := strings.Cut(r.Text, ":")
-			w.Fail(id, r.Text)
-		case error:
-			w.Fail("panic", r.Error())
-		default:
-			w.Fail("panic", fmt.Sprint(r))
-		}
-	}()
+	defer func() { w.failOnPanic(recover()) }()
 	for _, n := range w.nodes {
 		n.boot()
 	}
@@ -181,12 +172,29 @@ func (w *World) run() {
 				w.describePending())
 			return
 		}
-		x := w.queue.pop()
-		w.now = max(w.now, x.at)
-		w.event++
-		w.dispatch(&x)
+		w.dispatchNext()
 		w.advancePhase()
 	}
+}
+
+// failOnPanic fails the run if recovered, a result of recover, is not nil.
+func (w *World) failOnPanic(recovered any) {
+	switch r := recovered.(type) {
+	case nil:
+	case invariant.Violation:
+		id, _, _ := strings.Cut(r.Text, ":")
+		w.Fail(id, r.Text)
+	default:
+		w.Fail("panic", fmt.Sprint(r))
+	}
+}
+
+// dispatchNext advances the clock to the earliest scheduled item and handles it.
+func (w *World) dispatchNext() {
+	x := w.queue.pop()
+	w.now = max(w.now, x.at)
+	w.event++
+	w.dispatch(&x)
 }
 
 // schedule adds x to the event queue.

@@ -1,0 +1,184 @@
+package world
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/broker"
+	"github.com/highwater-log/highwater/core/compact"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/rand"
+	"github.com/highwater-log/highwater/net/kafka"
+	"github.com/highwater-log/highwater/server/api"
+	"github.com/highwater-log/highwater/sim/fault"
+)
+
+// ExternalConfig configures an External.
+type ExternalConfig struct {
+	Seed    uint64
+	WallMs  int64               // roughly the time that SetWall will set, in Unix milliseconds
+	Addrs   []string            // advertised HOST:PORT of each node
+	Configs []event.ConfigEntry // static broker configs
+	Hooks   Hooks
+	// DropResponse is called for each response of the core to a client. If it returns true, the node closes the
+	// connection instead.
+	DropResponse func(node int, apiKey int16) bool
+}
+
+// External is a world whose caller supplies the clock, the clients and the faults. Its brokers have production limits
+// and timeouts. It is deterministic given the calls made, and not safe for concurrent use.
+type External struct {
+	*World
+	cfg      ExternalConfig
+	conns    []*Conn
+	dials    uint64
+	cutUntil []event.Time     // by node: traffic with clients is blocked until then
+	minISR   map[event.TP]int // see lowestMinISR; never iterated
+	panicked bool
+}
+
+// externalIndexInterval is the production value of store.Config.IndexInterval.
+const externalIndexInterval = 4096
+
+// NewExternal boots a cluster and runs it until all nodes are ready. Failure reports whether that succeeded.
+func NewExternal(cfg ExternalConfig) *External {
+	const us = event.Microsecond
+	network := fault.NetTime{Min: 100 * us, Tail: 100 * us, Buffer: connBuffer}
+	plan := &fault.Plan{Header: fault.Header{
+		Seed: cfg.Seed, Label: fault.LabelSurvive, Nodes: len(cfg.Addrs), Turn: 64, Net: network, PeerNet: network,
+		WallMs: cfg.WallMs - int64(settleTime/event.Millisecond), // so that SetWall moves the clock forward
+		Disk:   fault.DiskTime{Read: 50 * us, Write: 50 * us, Flush: 300 * us, TailRatio: 50},
+		Store:  fault.Store{IndexInterval: externalIndexInterval},
+		Topics: []fault.Topic{{Replicas: int16(len(cfg.Addrs))}}, // stands for the topics that clients create
+	}}
+	x := &External{
+		World: newWorld(plan, Options{Hooks: cfg.Hooks}), cfg: cfg, cutUntil: make([]event.Time, len(cfg.Addrs)),
+		minISR: map[event.TP]int{},
+	}
+	x.external = x
+	x.uncleanElected = map[event.TP]bool{} // disables startUncleanElections
+	for node := range x.nodes {
+		x.Boot(node)
+	}
+	x.Converge()
+	return x
+}
+
+// IsExternal reports whether w belongs to an External. Its plan then says nothing about topics, requests or faults.
+func (w *World) IsExternal() bool { return w.external != nil }
+
+// brokerConfig returns the production configuration with small journals, which are quick to format and recover.
+func (x *External) brokerConfig(n *node, seed uint64) broker.Config {
+	c := broker.Production(rand.New(seed))
+	host, port := event.HostPort(x.cfg.Addrs[n.id])
+	c.Node, c.Endpoints = event.NodeID(n.id), []event.Endpoint{{Name: "PLAINTEXT", Host: host, Port: port}}
+	if x.quorum != nil {
+		c.Quorum, c.Address = x.quorum, n.peerAddress()
+	}
+	if len(x.nodes) >= 3 {
+		c.Replicas = 3
+	}
+	c.Configs, c.NewOffsetResolver = x.cfg.Configs, api.NewOffsetResolver
+	c.NewCodec = func() compact.Codec { return kafka.NewRecompressor() }
+	c.Metadata.MaxFrame = 256 << 10
+	if !slices.ContainsFunc(c.Configs, func(e event.ConfigEntry) bool { return e.Key == "message.max.bytes" }) {
+		c.Shards[0].MaxFrame = 1408 << 10 // holds a batch of the default maximum size
+	}
+	for _, s := range append(pointersTo(c.Shards), &c.Metadata) {
+		s.ChunkSize, s.MaxChunks, s.Reserve = int64(s.MaxFrame), 4, int64(s.MaxFrame)/2
+		s.DirectBytes, s.WriteBehind, s.TailBytes, s.CheckpointAge = 0, 16<<10, 4<<20, 5*event.Second
+		s.IndexInterval, s.Alloc = externalIndexInterval, n.heap.alloc
+	}
+	c.SetDiskReserve(0)
+	c.SetScrub(5*event.Second, scrubRate)
+	return c
+}
+
+// SetWall sets the wall clocks, in Unix milliseconds.
+func (x *External) SetWall(ms int64) { x.plan.Header.WallMs += ms - x.trueWallMs() }
+
+// Failure returns the first failure, as passed to Fail, or empty strings. Unless it was a panic, the world keeps
+// running, so that clients can finish.
+func (x *External) Failure() (checker, text string) { return x.result.Checker, x.result.Text }
+
+// Next returns the time of the next scheduled event, or event.Never.
+func (x *External) Next() event.Time {
+	if x.panicked || x.queue.len() == 0 {
+		return event.Never
+	}
+	return x.queue.items[0].at
+}
+
+// AdvanceTo runs the world until time t.
+func (x *External) AdvanceTo(t event.Time) {
+	defer x.stopOnPanic()
+	for x.Next() <= t {
+		x.dispatchNext()
+	}
+	x.now = max(x.now, t)
+}
+
+func (x *External) stopOnPanic() {
+	if r := recover(); r != nil {
+		x.failOnPanic(r)
+		x.panicked = true
+		x.closeConns(func(*Conn) bool { return true })
+	}
+}
+
+// RunUntil runs the world until done, which it calls about once per busy millisecond, returns true. It reports whether
+// that happened without a failure. goal describes the condition, for the failure if it takes too long.
+func (x *External) RunUntil(goal string, done func() bool) bool {
+	defer x.stopOnPanic()
+	for limit := x.now + 3*settleTime; !x.failed && !done(); {
+		if x.now >= limit {
+			x.Fail("liveness", fmt.Sprintf("timed out waiting for %s: %s", goal, x.describePending()))
+		}
+		x.AdvanceTo(min(x.Next(), limit) + event.Millisecond)
+	}
+	return !x.failed
+}
+
+// Converge runs the world until all nodes serve and all replicas have caught up.
+func (x *External) Converge() { x.RunUntil("the cluster to converge", x.checkConverged) }
+
+// Settle closes all connections and runs the heal, stop and rejoin phases. Afterwards the nodes serve again.
+func (x *External) Settle() {
+	defer x.stopOnPanic()
+	x.closeConns(func(*Conn) bool { return true })
+	if x.failed {
+		return
+	}
+	x.enterPhase(phaseHeal)
+	x.heal()
+	x.RunUntil("the final restart", func() bool {
+		x.advancePhase()
+		return x.phase == phaseEnd
+	})
+	x.Converge()
+}
+
+// LatestImage returns the newest metadata of any running node, or nil.
+func (x *External) LatestImage() (latest *metadata.Image) {
+	for node := range x.nodes {
+		if im := x.Image(node); im != nil && x.nodes[node].ready && (latest == nil || im.Offset() > latest.Offset()) {
+			latest = im
+		}
+	}
+	return latest
+}
+
+// lowestMinISR returns the lowest min.insync.replicas seen for tp, including current. A client may raise it between
+// the commit of a batch and the response.
+func (x *External) lowestMinISR(tp event.TP, current int) int {
+	x.minISR[tp] = min(current, cmp.Or(x.minISR[tp], current))
+	return x.minISR[tp]
+}
+
+// hasDeleted reports whether the node no longer has to store an offset of tp.
+func (n *node) hasDeleted(tp event.TP, offset int64) bool {
+	held, ok := n.broker.Replica(tp)
+	return !ok || offset < held.Log.Start()
+}

@@ -1,0 +1,134 @@
+package world
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/rand"
+	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/sim/disk"
+	"github.com/highwater-log/highwater/sim/fault"
+)
+
+// Up reports whether a node's process is running. It may be paused or still recovering.
+func (x *External) Up(node int) bool { return !x.panicked && x.nodes[node].listening() }
+
+// Crash kills a running node or cuts its power. It stays down until Boot. seed decides which unflushed writes survive.
+func (x *External) Crash(node int, powerLoss bool, seed uint64) {
+	keep := disk.Keep(seed % 3)
+	x.nodes[node].terminate(disk.Crash{Seed: seed, InFlight: keep, Data: keep, Meta: keep}, powerLoss)
+}
+
+// Boot starts a node that is down. Connections that went silent in a power loss end.
+func (x *External) Boot(node int) {
+	defer x.stopOnPanic()
+	x.closeConns(func(c *Conn) bool { return c.link.node.id == node })
+	x.nodes[node].boot()
+}
+
+// Pause suspends a node for d. Like the two partitions below, it can be extended by another call.
+func (x *External) Pause(node int, d event.Time) { x.nodes[node].pause(&fault.Fault{For: d}) }
+
+// PartitionBrokers blocks traffic between a node and all other nodes for d.
+func (x *External) PartitionBrokers(node int, d event.Time) {
+	x.partitionNetwork(x.nodes[node].resolveSides(&fault.Fault{Isolate: true, For: d}))
+}
+
+// PartitionClients blocks traffic between a node and all clients for d.
+func (x *External) PartitionClients(node int, d event.Time) {
+	x.cutUntil[node] = x.now + d
+	for _, c := range x.conns {
+		c.applyCut()
+	}
+}
+
+// checkRedundant returns an error unless every replica is intact and in sync.
+func (x *External) checkRedundant() error {
+	if !x.allWritable() || !x.metadataConverged() || x.anyCorruption() {
+		return errors.New("the cluster has not recovered from an earlier fault")
+	}
+	for t := range x.Image(0).Topics() {
+		for p := range t.Partitions() {
+			if len(p.ISR) < len(p.Replicas) {
+				return fmt.Errorf("%s/%d is under-replicated", t.Name, p.Number)
+			}
+		}
+	}
+	return nil
+}
+
+// Wipe kills a node and gives it an empty disk. It stays down until Boot. If the cluster could lose data or its
+// quorum, Wipe does nothing and returns the reason.
+func (x *External) Wipe(node int) error {
+	if err := x.checkRedundant(); err != nil {
+		return err
+	}
+	n, im, wiped := x.nodes[node], x.Image(0), 0
+	for _, other := range x.nodes {
+		if other.wiped || other == n {
+			wiped++
+		}
+	}
+	if limit := (len(x.nodes) - 1) / 2; wiped > limit {
+		return fmt.Errorf("at most %d of %d brokers may lose their disks", limit, len(x.nodes))
+	}
+	for t := range im.Topics() {
+		for p := range t.Partitions() {
+			if slices.Contains(p.Replicas, event.NodeID(node)) && im.MinISR().Of(t, p) < 2 {
+				return fmt.Errorf("%s/%d could lose records: it needs min.insync.replicas of 2", t.Name, p.Number)
+			}
+		}
+	}
+	n.terminate(disk.Crash{}, false)
+	n.wipe()
+	return nil
+}
+
+// Corrupt flips a bit in a committed batch on a node's disk, in a partition for which match is true. If no such batch
+// is intact on another replica, it does nothing and returns the reason.
+func (x *External) Corrupt(node int, seed uint64, match func(topic string, partition int32) bool) error {
+	if err := x.checkRedundant(); err != nil {
+		return err
+	}
+	n := x.nodes[node]
+	files := n.disk.Files()
+	for i := range files {
+		f := files[(seed>>1+uint64(i))%uint64(len(files))].File
+		held, ok := n.broker.Replica(f.TP())
+		if !ok || f.Kind != event.FileSegment {
+			continue
+		}
+		a := held.Replica.Assignment()
+		if a.Limits.Compacted || len(a.Replicas) == 1 || !match(a.Name, f.Partition) {
+			continue
+		}
+		positions := n.recordPositions(f, offsetRange{held.Log.Start(), held.Replica.HighWatermark()})
+		if len(positions) == 0 {
+			continue
+		}
+		pos := positions[rand.Mix2(seed, 1)%uint64(len(positions))]
+		at := blockRef{f, pos &^ (event.BlockSize - 1)}
+		if lost := n.affectedOffsets(held.TP, at); x.staysRepairable(held.TP, a.ISR, n, lost) {
+			n.disk.FlipBit(f, pos, uint8(seed))
+			n.corruptions = append(n.corruptions, corruption{held.TP, at, n.disk.BlockDigest(f, at.off), lost})
+			return nil
+		}
+	}
+	return fmt.Errorf("broker %d has not written 4 KiB of replicated, uncompacted records to a segment", node)
+}
+
+// recordPositions returns the position of the first record of each batch of a segment that lies within offsets. It
+// omits a partial last block, which the broker would overwrite from memory.
+func (n *node) recordPositions(f event.File, offsets offsetRange) (positions []int64) {
+	data, _ := n.disk.Image(f)
+	size := int64(0)
+	for b, rest, err := record.Parse(data); err == nil; b, rest, err = record.Parse(rest) {
+		if b.BaseOffset() >= offsets.from && b.NextOffset() <= offsets.to {
+			positions = append(positions, size+record.HeaderSize)
+		}
+		size += int64(len(b))
+	}
+	return slices.DeleteFunc(positions, func(pos int64) bool { return pos >= size&^(event.BlockSize-1) })
+}
