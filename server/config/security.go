@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -89,16 +90,17 @@ func securityKeys() []Key {
 }
 
 // listenerKeys returns the keys that can also be set for a single listener.
-func listenerKeys() []Key {
+var listenerKeys = sync.OnceValue(func() []Key {
 	keys := slices.Concat(tlsKeys(), saslKeys())
 	for i := range keys {
 		keys[i].Doc += " The prefix " + listenerPrefix + "NAME. sets it for one listener."
+		keys[i].Env = EnvName(keys[i].Name)
 		if keys[i].Name != PrivateKey {
 			keys[i].Kafka = keys[i].Name
 		}
 	}
 	return keys
-}
+})
 
 func tlsKeys() []Key {
 	onlyPEM := func(_ *Config, v string) error { return parseEnum(new(string), strings.ToUpper(v), "PEM") }
@@ -254,9 +256,10 @@ func (c *Config) resolveSecurity(settings []Setting) error {
 func (c *Config) resolveListener(name string, p Protocol, settings []Setting, used map[string]bool) (*Security, error) {
 	own, prefix := Config{security: c.security}, listenerPrefix+strings.ToLower(name)+"."
 	for _, prefix := range []string{"", prefix, prefix + "oauthbearer."} {
+		env := EnvName(prefix)
 		for _, k := range listenerKeys() {
 			for _, s := range settings {
-				if s.Key != prefix+k.Name && s.Key != EnvName(prefix+k.Name) {
+				if !isJoined(s.Key, prefix, k.Name) && !isJoined(s.Key, env, k.Env[len(envPrefix):]) {
 					continue
 				}
 				used[s.Key] = true
@@ -273,6 +276,11 @@ func (c *Config) resolveListener(name string, p Protocol, settings []Setting, us
 		own.security.ClientAuth = tls.RequireAndVerifyClientCert
 	}
 	return &own.security, nil
+}
+
+func isJoined(s, prefix, suffix string) bool {
+	rest, ok := strings.CutPrefix(s, prefix)
+	return ok && rest == suffix
 }
 
 func (s *Security) check() error {
