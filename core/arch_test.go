@@ -90,6 +90,8 @@ var policy = []row{
 		"torture tests use the record format and the harness, not broker internals"},
 	{"server/admin", "core/event core/metadata net/kafka server/api server/config", "github.com/twmb/franz-go",
 		"administration is a Kafka client, shared by the command line and other front ends"},
+	{"server/admin/groups", "core/record net/kafka server/admin", "github.com/twmb/franz-go",
+		"group administration is a Kafka client, which reads batches only for their timestamps"},
 	{"server/health", "", "", "health checks are independent of what they report on"},
 	{"server/http", "server/health", "", "the HTTP server is independent of its handlers"},
 	{"server/metrics", "core/event core/store core/shard core/broker net/kafka",

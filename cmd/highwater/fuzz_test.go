@@ -18,7 +18,10 @@ func FuzzArguments(f *testing.F) {
 	}
 	now := time.Unix(1_700_000_000, 0)
 	parsers := map[string]func(text string) (valid bool, err error){
-		"a time":    func(text string) (bool, error) { t, err := cli.ParseTime(text, now); return !t.IsZero(), err },
+		"a time": func(text string) (bool, error) {
+			t, err := cli.ParseTime("from", text, now)
+			return !t.IsZero(), err
+		},
 		"an offset": func(text string) (bool, error) { n, err := parseBefore(text); return n >= -1, err },
 		"a size": func(text string) (bool, error) {
 			n, err := cli.ParseSize("size", text, 1, 1<<30)

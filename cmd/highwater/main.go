@@ -11,6 +11,7 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/bench"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/devcluster"
+	"github.com/highwater-log/highwater/cmd/highwater/internal/grouptool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/logtool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/records"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/simtool"
@@ -47,7 +48,7 @@ simulator.`,
 	root.SetFlagErrorFunc(cli.FlagError)
 	root.AddCommand(
 		newServe(), newCluster(), newTopic(), newConfig(), newVersion(),
-		records.NewProduceCommand(), records.NewConsumeCommand(),
+		records.NewProduceCommand(), records.NewConsumeCommand(), grouptool.NewCommand(),
 		bench.NewCommand(), logtool.NewCommand(), devcluster.NewCommand(),
 		simtool.NewCommand(), simtool.NewCheckCommand(),
 	)

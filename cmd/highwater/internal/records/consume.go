@@ -20,6 +20,7 @@ type consumer struct {
 	cli.Client
 	cli.Output
 	topic      string
+	group      string
 	from       string
 	partitions []int32
 	format     string
@@ -28,6 +29,7 @@ type consumer struct {
 
 	print     printer
 	printed   int64
+	start     map[int32]int64 // log start offsets
 	next, end map[int32]int64 // per partition: next offset to read, and where to stop
 }
 
@@ -40,12 +42,16 @@ func NewConsumeCommand() *cobra.Command {
 		Long: `Read every partition up to its current end and exit. With --follow, keep waiting for new records.
 
 --from sets the starting position: start, end, an OFFSET (relative to the end if negative), a TIME
-(2006-01-02T15:04:05Z or 2006-01-02), or a duration before now, such as 90s or 15m.
+(2006-01-02T15:04:05Z or 2006-01-02), or a duration before now, such as 90s or "3h ago".
+
+With --group, join that consumer group, read the assigned partitions from their committed offsets, and
+commit after printing. --from then applies only to partitions without a committed offset.
 
 --format uses franz-go's record format: %t topic, %p partition, %o offset, %k key, %v value, %d
 timestamp in milliseconds, %h{ %k=%v } headers, %K and %V lengths, and the escapes \n \t \xNN.`,
 		Example: `  highwater consume greetings
   highwater consume greetings --follow
+  highwater consume orders --group billing
   highwater consume orders --from 15m --format '%p %o %k %v\n'
   highwater consume orders --from -10 --output json`,
 		Args: cli.ExactArgs(1),
@@ -58,6 +64,7 @@ timestamp in milliseconds, %h{ %k=%v } headers, %K and %V lengths, and the escap
 	c.AddOutputFlag(cmd)
 	cmd.Flags().StringVar(&c.from, "from", "start",
 		"starting position: start, end, OFFSET, TIME or a duration before now")
+	cmd.Flags().StringVarP(&c.group, "group", "g", "", "consume as a member of this `GROUP`, and commit offsets")
 	cmd.Flags().Int32SliceVarP(&c.partitions, "partition", "p", nil, "partitions to read (default: all)")
 	cmd.Flags().StringVarP(&c.format, "format", "f", `%v\n`, "format string for each record")
 	cmd.Flags().BoolVar(&c.follow, "follow", false, "keep waiting for new records")
@@ -69,20 +76,34 @@ func (c *consumer) run(cmd *cobra.Command) (err error) {
 	if c.print, err = c.printer(); err != nil {
 		return err
 	}
+	if cmd.Flags().Changed("group") {
+		if len(c.partitions) > 0 {
+			return cli.Usagef("--partition cannot be used with --group, because the group assigns the partitions")
+		}
+		if err := cli.CheckGroupName(c.group); err != nil {
+			return err
+		}
+	}
 	if err := c.DoAdmin(cmd.Context(), c.resolveOffsets); err != nil {
 		return err
+	}
+	out := bufio.NewWriterSize(cmd.OutOrStdout(), 64<<10)
+	if c.group != "" {
+		return c.readAsMember(cmd.Context(), out)
 	}
 	if !c.follow && c.done() {
 		return nil
 	}
-	cl, err := c.Open(cmd.Context(), kgo.ConsumePartitions(c.starts()), kgo.KeepControlRecords(),
-		kgo.FetchMaxWait(500*time.Millisecond))
+	cl, err := c.Open(cmd.Context(), append(c.fetchOptions(), kgo.ConsumePartitions(c.starts()))...)
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
-	out := bufio.NewWriterSize(cmd.OutOrStdout(), 64<<10)
-	return errors.Join(c.read(cmd.Context(), cl, out), out.Flush())
+	return c.read(cmd.Context(), cl, out)
+}
+
+func (c *consumer) fetchOptions() []kgo.Opt {
+	return []kgo.Opt{kgo.KeepControlRecords(), kgo.FetchMaxWait(500 * time.Millisecond)}
 }
 
 // printer appends a formatted record to line.
@@ -126,13 +147,13 @@ func (c *consumer) resolveOffsets(ctx context.Context, adm *kadm.Client) error {
 		}
 		wanted[p] = true
 	}
-	c.next, c.end = make(map[int32]int64), make(map[int32]int64)
+	c.start, c.next, c.end = make(map[int32]int64), make(map[int32]int64), make(map[int32]int64)
 	starts.Each(func(start kadm.ListedOffset) {
 		if len(wanted) > 0 && !wanted[start.Partition] {
 			return
 		}
 		end, _ := ends.Lookup(c.topic, start.Partition)
-		c.end[start.Partition] = end.Offset
+		c.start[start.Partition], c.end[start.Partition] = start.Offset, end.Offset
 		c.next[start.Partition] = min(max(from(start.Partition), start.Offset), end.Offset)
 	})
 	return nil
@@ -158,11 +179,11 @@ func (c *consumer) parseFrom(
 		}
 		return func(int32) int64 { return n }, nil
 	}
-	when, err := cli.ParseTime(c.from, time.Now())
+	when, err := cli.ParseTime("from", c.from, time.Now())
 	if err != nil {
 		return nil, err
 	}
-	found, err := adm.ListOffsetsAfterMilli(ctx, when.UnixMilli(), c.topic)
+	found, err := adm.ListOffsetsAfterMilli(ctx, max(when.UnixMilli(), 0), c.topic)
 	if err == nil {
 		err = found.Error()
 	}
@@ -200,7 +221,6 @@ func (c *consumer) poll(ctx context.Context, cl *kgo.Client) kgo.Fetches {
 }
 
 func (c *consumer) read(ctx context.Context, cl *kgo.Client, out *bufio.Writer) error {
-	var line []byte
 	for {
 		fetches := c.poll(ctx, cl)
 		if ctx.Err() != nil {
@@ -213,28 +233,32 @@ func (c *consumer) read(ctx context.Context, cl *kgo.Client, out *bufio.Writer) 
 		for _, failed := range fetches.Errors() {
 			return c.ExplainTopic(fmt.Errorf("partition %d: %w", failed.Partition, failed.Err), c.topic)
 		}
-		for records := fetches.RecordIter(); !records.Done(); {
-			r := records.Next()
-			if !c.follow && r.Offset >= c.end[r.Partition] {
-				continue
-			}
-			c.next[r.Partition] = r.Offset + 1
-			if r.Attrs.IsControl() {
-				continue
-			}
-			line = c.print(line[:0], r)
-			if _, err := out.Write(line); err != nil {
-				return fmt.Errorf("print: %w", err)
-			}
-			if c.printed++; c.printed == c.limit {
-				return nil
-			}
-		}
-		if err := out.Flush(); err != nil {
-			return fmt.Errorf("print: %w", err)
-		}
-		if !c.follow && c.done() {
-			return nil
+		if limited, err := c.write(fetches, out); limited || err != nil || !c.follow && c.done() {
+			return err
 		}
 	}
+}
+
+// write prints and flushes records, advances the positions, and reports whether it reached --number.
+func (c *consumer) write(fetches kgo.Fetches, out *bufio.Writer) (limited bool, err error) {
+	var line []byte
+	for records := fetches.RecordIter(); !records.Done() && !limited; {
+		r := records.Next()
+		if end := c.end[r.Partition]; !c.follow && r.Offset >= end {
+			c.next[r.Partition] = max(c.next[r.Partition], end) // compaction may have removed the records before end
+			continue
+		}
+		c.next[r.Partition] = r.Offset + 1
+		if r.Attrs.IsControl() {
+			continue
+		}
+		line = c.print(line[:0], r)
+		_, _ = out.Write(line) // Flush returns the error
+		c.printed++
+		limited = c.printed == c.limit
+	}
+	if err := out.Flush(); err != nil {
+		return false, fmt.Errorf("print: %w", err)
+	}
+	return limited, nil
 }

@@ -1,0 +1,135 @@
+package grouptool
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/server/admin/groups"
+)
+
+func newList() *cobra.Command {
+	var o options
+	var lag bool
+	cmd := &cobra.Command{
+		Use:   "list",
+		Short: "List consumer groups",
+		Example: `  highwater group list
+  highwater group list --lag --regex 'billing-.*'`,
+		Args: cli.ExactArgs(0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			pattern, err := o.pattern()
+			if err != nil {
+				return err
+			}
+			return o.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
+				list, err := groups.List(ctx, cl, pattern)
+				if !lag {
+					return errors.Join(err, o.Print(cmd.OutOrStdout(), list, func(w io.Writer) { printList(w, list) }))
+				}
+				all := slices.DeleteFunc(groups.Describe(ctx, cl, groups.Names(list)), func(d groups.Description) bool {
+					return errors.Is(d.Err, groups.ErrNotFound) // deleted since it was listed
+				})
+				return failuresOf(all).join(err, o.Print(cmd.OutOrStdout(), all, func(w io.Writer) {
+					printLag(w, all)
+				}))
+			})
+		},
+	}
+	o.addFlags(cmd)
+	cmd.Flags().BoolVar(&lag, "lag", false, "also show each group's members and total lag")
+	return cmd
+}
+
+func printList(w io.Writer, list []groups.Listing) {
+	cli.Table(w, func(row func(...any)) {
+		row("GROUP", "TYPE", "STATE", "COORDINATOR")
+		for _, l := range list {
+			row(text(l.Group), text(l.Type), text(l.State), l.Coordinator)
+		}
+	})
+}
+
+func printLag(w io.Writer, described []groups.Description) {
+	cli.Table(w, func(row func(...any)) {
+		row("GROUP", "TYPE", "STATE", "COORDINATOR", "MEMBERS", "LAG", "TIME-LAG")
+		for _, d := range described {
+			if d.Err == nil {
+				row(text(d.Group), d.Type, d.State, d.Coordinator, len(d.Members), optional(d.Offsets), age(d.Seconds))
+			}
+		}
+	})
+}
+
+func newDescribe() *cobra.Command {
+	var o options
+	cmd := &cobra.Command{
+		Use:   "describe GROUP... | --regex EXPRESSION",
+		Short: "Show the members, offsets and lag of groups",
+		Long: `LAG is the number of offsets that the group has yet to consume and commit. TIME-LAG is the age, by its
+timestamp, of the first such record. Both also work for a group without members.`,
+		Example: `  highwater group describe billing
+  highwater group describe --regex '.*' --output json`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return o.forSelected(cmd, args, func(ctx context.Context, cl *kgo.Client, names []string) error {
+				described := groups.Describe(ctx, cl, names)
+				return failuresOf(described).join(o.Print(cmd.OutOrStdout(), described, func(w io.Writer) {
+					for i := range described {
+						if described[i].Err != nil {
+							continue
+						}
+						if i > 0 {
+							cli.Linef(w, "")
+						}
+						printDescription(w, &described[i])
+					}
+				}))
+			})
+		},
+	}
+	o.addFlags(cmd)
+	return cmd
+}
+
+func printDescription(w io.Writer, d *groups.Description) {
+	printLag(w, []groups.Description{*d})
+	if len(d.Partitions) > 0 {
+		cli.Linef(w, "")
+		cli.Table(w, func(row func(...any)) {
+			row("TOPIC", "PARTITION", "START", "COMMITTED", "END", "LAG", "TIME-LAG", "MEMBER")
+			for _, p := range d.Partitions {
+				row(text(p.Topic), p.Partition, optional(p.Start), optional(p.Committed), optional(p.End),
+					optional(p.Offsets), age(p.Seconds), text(p.Member))
+			}
+		})
+	}
+	if len(d.Members) > 0 {
+		cli.Linef(w, "")
+		cli.Table(w, func(row func(...any)) {
+			row("MEMBER", "INSTANCE", "CLIENT", "HOST", "ASSIGNOR", "PARTITIONS")
+			for _, m := range d.Members {
+				row(text(m.ID), optional(m.InstanceID), text(m.ClientID), text(m.Host), text(d.Assignor),
+					len(m.Assignment))
+			}
+		})
+	}
+}
+
+// failuresOf returns the first error of each group.
+func failuresOf(described []groups.Description) *failures {
+	f := &failures{}
+	for _, d := range described {
+		f.add(d.Group, d.Err)
+		if i := slices.IndexFunc(d.Partitions, func(p groups.Partition) bool { return p.Err != nil }); i >= 0 {
+			p := d.Partitions[i]
+			f.add(d.Group, fmt.Errorf("the lag of %s is unknown: %w", text(p.String()), p.Err))
+		}
+	}
+	return f
+}

@@ -1,0 +1,112 @@
+// Package grouptool implements `highwater group`. The logic is in server/admin/groups.
+package grouptool
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/server/admin/groups"
+)
+
+// NewCommand returns the `group` command.
+func NewCommand() *cobra.Command {
+	return cli.Group("group", "Inspect, reset and delete consumer groups",
+		newList(), newDescribe(), newReset(), newDelete())
+}
+
+// options holds the flags that all subcommands have.
+type options struct {
+	cli.Client
+	cli.Output
+	regex string
+}
+
+func (o *options) addFlags(cmd *cobra.Command) {
+	o.AddClientFlags(cmd)
+	o.AddOutputFlag(cmd)
+	cmd.Flags().StringVar(&o.regex, "regex", "", "select the groups whose whole name matches this `EXPRESSION` (RE2)")
+}
+
+func (o *options) pattern() (p groups.Pattern, err error) {
+	if o.regex != "" {
+		if p, err = groups.ParsePattern(o.regex); err != nil {
+			return p, cli.Usagef("--regex: %w", err)
+		}
+	}
+	return p, nil
+}
+
+// forSelected calls fn with the distinct groups that the arguments or --regex select.
+func (o *options) forSelected(
+	cmd *cobra.Command, args []string, fn func(ctx context.Context, cl *kgo.Client, names []string) error,
+) error {
+	if (len(args) == 0) == (o.regex == "") {
+		return cli.Usagef("group %s: give either group names or --regex", cmd.Name())
+	}
+	for _, name := range args {
+		if err := cli.CheckGroupName(name); err != nil {
+			return err
+		}
+	}
+	pattern, err := o.pattern()
+	if err != nil {
+		return err
+	}
+	return o.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
+		if len(args) > 0 {
+			return fn(ctx, cl, slices.Compact(slices.Sorted(slices.Values(args))))
+		}
+		list, err := groups.List(ctx, cl, pattern)
+		if err != nil {
+			return err
+		}
+		if len(list) == 0 {
+			return fmt.Errorf("no group's whole name matches %q\nList them with: highwater group list", o.regex)
+		}
+		return fn(ctx, cl, groups.Names(list))
+	})
+}
+
+// failures collects the errors of a command that continues after one.
+type failures []error
+
+func (f *failures) add(group string, err error) {
+	if err != nil {
+		*f = append(*f, fmt.Errorf("group %q: %w", group, err))
+	}
+}
+
+func (f *failures) join(errs ...error) error { return errors.Join(append(errs, *f...)...) }
+
+// text formats a string that a client chose. It quotes one that could disturb a table or a terminal.
+func text(s string) string {
+	if s == "" {
+		return "-"
+	}
+	if quoted := strconv.Quote(s); len(quoted) != len(s)+2 {
+		return quoted
+	}
+	return s
+}
+
+func optional[T any](v *T) string {
+	if v == nil {
+		return "-"
+	}
+	return text(fmt.Sprint(*v))
+}
+
+func age(seconds *float64) string {
+	if seconds == nil {
+		return "-"
+	}
+	return (time.Duration(*seconds) * time.Second).String()
+}
