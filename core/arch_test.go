@@ -56,6 +56,8 @@ var policy = []row{
 		"metalog stores the metadata log without interpreting it"},
 	{"core/coordinator", "core/event core/invariant core/record core/timer core/metadata", "",
 		"the coordinator runtime communicates with its shard only by messages, and does not interpret records"},
+	{"core/relay", "core/event core/invariant core/record core/metadata", "",
+		"the relay communicates only by messages"},
 	{"core/group core/txn", "core/event core/invariant core/rand core/wire core/metadata core/coordinator", "",
 		"a coordinator reaches the log only through its runtime"},
 	{"core/controller core/lifecycle",
@@ -144,7 +146,7 @@ var moreStd = map[string]struct{ packages, reason string }{
 	"core/coretest/fuzz":   {"runtime runtime/metrics", "test helper that measures allocations"},
 	"core/coretest/golden": {"flag os path/filepath testing", "test helper that reads testdata"},
 	"core/record":          {"unsafe", "zero-copy views of batches"},
-	"core/group":           {"regexp regexp/syntax", "KIP-848 subscriptions are RE2 expressions"},
+	"core/coordinator":     {"regexp regexp/syntax", "subscriptions and transaction filters are RE2 expressions"},
 	"core/compact":         {"crypto/sha256", "key digests must not collide"},
 	"core/metadata":        {"encoding/base64", "topic IDs are formatted as in Kafka"},
 }

@@ -12,6 +12,7 @@
 //	shard  metalog                the partitions of one worker, the stored metadata log
 //	controller  lifecycle         cluster decisions, broker registration
 //	coordinator  group            state machines on internal topics, consumer groups
+//	txn  relay                    the transaction coordinator and the routing of its messages
 //	router                        fans client requests out to shards
 //	broker                        composes all of the above
 //

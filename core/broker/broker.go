@@ -44,6 +44,7 @@ func New(cfg Config) (*Broker, error) {
 			Cleaner: cfg.cleanerConfig(settings),
 		})))
 		b.workers[i].groups = cfg.groupRuntime(i, settings, groups)
+		b.workers[i].txns, b.workers[i].relay = cfg.txnMachines(i, settings)
 	}
 	b.workers[0].manager = b.manager
 	return b, nil

@@ -4,18 +4,22 @@ import (
 	"github.com/highwater-log/highwater/core/coordinator"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/relay"
 	"github.com/highwater-log/highwater/core/router"
 	"github.com/highwater-log/highwater/core/shard"
 )
 
-// Worker holds the state machines that run on one thread: a router, a shard, a group coordinator and, in worker 0, the
-// metadata manager. It delivers messages between them within a step and emits messages to other workers as effects.
+// Worker holds the state machines that run on one thread: a router, a shard, the coordinators, a relay and, in worker
+// 0, the metadata manager. It delivers messages between them within a step and emits messages to other workers as
+// effects.
 type Worker struct {
 	index   int
 	manager *metadataManager // nil except in worker 0
 	router  *router.Router
 	shard   *shard.Shard
 	groups  *coordinator.Runtime
+	txns    *coordinator.Runtime
+	relay   *relay.Relay
 	local   func(event.Machine) bool
 	queue   []event.Message // undelivered local messages
 	event   event.Event     // scratch event passed to the state machines
@@ -45,8 +49,8 @@ func (w *Worker) shardAddr() event.Machine {
 	return event.Machine{Role: event.RoleShard, Index: uint8(w.index)}
 }
 
-func (w *Worker) groupsAddr() event.Machine {
-	return event.Machine{Role: event.RoleGroups, Index: uint8(w.index)}
+func (w *Worker) addr(role event.Role) event.Machine {
+	return event.Machine{Role: role, Index: uint8(w.index)}
 }
 
 // Step applies one event and delivers all local messages that result from it.
@@ -65,7 +69,9 @@ func (w *Worker) Step(ev *event.Event, out *event.Buf) {
 	case event.KindIODone:
 		w.dispatch(ev.IO.Machine(), ev, out)
 	case event.KindRequest:
-		if isPeerRequest(ev.Body) {
+		if _, ok := ev.Body.(*event.RelayTxn); ok {
+			w.dispatch(w.addr(event.RoleRelay), ev, out)
+		} else if isPeerRequest(ev.Body) {
 			w.dispatch(event.MetadataManager, ev, out)
 		} else {
 			w.dispatch(w.routerAddr(), ev, out)
@@ -104,7 +110,10 @@ func (w *Worker) broadcast(ev *event.Event, out *event.Buf) {
 	w.dispatch(w.routerAddr(), ev, out)
 	w.dispatch(w.shardAddr(), ev, out)
 	if w.groups.NextDeadline() <= ev.Now {
-		w.dispatch(w.groupsAddr(), ev, out)
+		w.dispatch(w.addr(event.RoleGroups), ev, out)
+	}
+	if w.txns.NextDeadline() <= ev.Now {
+		w.dispatch(w.addr(event.RoleTransactions), ev, out)
 	}
 	if w.manager != nil {
 		w.dispatch(event.MetadataManager, ev, out)
@@ -132,12 +141,18 @@ func (w *Worker) step(m event.Machine, out *event.Buf) {
 		w.stepped[0] = ev.More
 		w.shard.Step(ev, out)
 	case m == w.routerAddr():
-		if update, ok := ev.Body.(*event.ImageUpdate); ok { // the coordinator adopts each image in the same step
-			w.queue = append(w.queue, event.Message{From: m, To: w.groupsAddr(), Body: update})
+		if update, ok := ev.Body.(*event.ImageUpdate); ok { // these adopt each image in the same step
+			for _, role := range [...]event.Role{event.RoleRelay, event.RoleGroups, event.RoleTransactions} {
+				w.queue = append(w.queue, event.Message{From: m, To: w.addr(role), Body: update})
+			}
 		}
 		w.router.Step(ev, out)
-	case m == w.groupsAddr():
+	case m == w.addr(event.RoleGroups):
 		w.groups.Step(ev, out)
+	case m == w.addr(event.RoleTransactions):
+		w.txns.Step(ev, out)
+	case m == w.addr(event.RoleRelay):
+		w.relay.Step(ev, out)
 	default:
 		invariant.Violated("K-5: worker %d has no state machine %s", w.index, m)
 	}
@@ -174,9 +189,9 @@ func (w *Worker) deliver(now event.Time, wall int64, out *event.Buf) {
 // endTurn signals the end of the turn to the shard and the metadata manager if they were stepped in it, so that they
 // submit their group commits (K-5). It reports whether it signalled either.
 func (w *Worker) endTurn(now event.Time, wall int64, out *event.Buf) bool {
-	if w.groups.HasWrites() { // first, so that its batches join the shard's group commit
-		w.event = event.Event{Kind: event.KindTick, To: w.groupsAddr(), Now: now, Wall: wall}
-		w.step(w.groupsAddr(), out)
+	if role, ok := w.unflushed(); ok { // first, so that its batches join the shard's group commit
+		w.event = event.Event{Kind: event.KindTick, To: w.addr(role), Now: now, Wall: wall}
+		w.step(w.addr(role), out)
 		return true
 	}
 	signalled := false
@@ -190,12 +205,23 @@ func (w *Worker) endTurn(now event.Time, wall int64, out *event.Buf) bool {
 	return signalled
 }
 
+// unflushed returns a coordinator or relay that has output waiting for the end of the turn.
+func (w *Worker) unflushed() (event.Role, bool) {
+	switch {
+	case w.groups.HasWrites():
+		return event.RoleGroups, true
+	case w.txns.HasWrites():
+		return event.RoleTransactions, true
+	}
+	return event.RoleRelay, w.relay.HasRequests()
+}
+
 // NextDeadline returns when the next KindTick is due.
 func (w *Worker) NextDeadline() event.Time {
 	if w.halting {
 		return event.Never
 	}
-	next := min(w.router.NextDeadline(), w.shard.NextDeadline(), w.groups.NextDeadline())
+	next := min(w.router.NextDeadline(), w.shard.NextDeadline(), w.groups.NextDeadline(), w.txns.NextDeadline())
 	if w.manager != nil {
 		next = min(next, w.manager.NextDeadline())
 	}

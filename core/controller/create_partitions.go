@@ -65,9 +65,9 @@ func (c *Controller) addPartitions(
 	}
 	now := topic.Count()
 	switch {
-	case t.Name == metadata.OffsetsTopic:
+	case metadata.IsCoordinatorTopic(t.Name):
 		return nil, reject(event.CodeInvalidRequest,
-			"The partition count of %q cannot change: groups would lose their offsets.", t.Name)
+			"The partition count of %q cannot change: its coordinators would lose their state.", t.Name)
 	case t.Count == now:
 		return nil, reject(event.CodeInvalidPartitions, "Topic %q already has %d partition(s).", t.Name, now)
 	case t.Count < now:

@@ -9,18 +9,23 @@ import (
 
 // autoCreatedTopic returns the definition with which a topic is created on demand.
 func (c *Controller) autoCreatedTopic(im *metadata.Image, name string) event.CreateTopic {
-	if name != metadata.OffsetsTopic {
+	if !metadata.IsCoordinatorTopic(name) {
 		return event.CreateTopic{Name: name, Partitions: -1, Replicas: -1}
 	}
-	s := c.cfg.Settings
+	s, prefix := c.cfg.Settings, metadata.TopicConfigPrefix(name)
 	// Voters that have not registered yet count, so that a starting cluster does not get too few replicas.
-	replicas := cmp.Or(int(s.Int32("offsets.topic.replication.factor")), min(3, max(im.BrokerCount(), c.cfg.Voters)))
-	return event.CreateTopic{
-		Name: name, Partitions: s.Int32("offsets.topic.num.partitions"), Replicas: int16(replicas),
+	replicas := cmp.Or(int(s.Int32(prefix+"replication.factor")), min(3, max(im.BrokerCount(), c.cfg.Voters)))
+	topic := event.CreateTopic{
+		Name: name, Partitions: s.Int32(prefix + "num.partitions"), Replicas: int16(replicas),
 		Configs: []event.ConfigEntry{
 			{Key: "cleanup.policy", Value: "compact"},
 			{Key: "compression.type", Value: "producer"},
-			{Key: "segment.bytes", Value: s.String("offsets.topic.segment.bytes")},
+			{Key: "segment.bytes", Value: s.String(prefix + "segment.bytes")},
 		},
 	}
+	if name == metadata.TransactionsTopic && s.Int32(prefix+"min.isr") > 0 {
+		minISR := event.ConfigEntry{Key: "min.insync.replicas", Value: s.String(prefix + "min.isr")}
+		topic.Configs = append(topic.Configs, minISR)
+	}
+	return topic
 }

@@ -1,5 +1,5 @@
-// Package coordinator runs state machines whose state is stored as keyed records in an internal topic. It knows nothing
-// of groups: core/group supplies the State for __consumer_offsets.
+// Package coordinator runs state machines whose state is stored as keyed records in an internal topic. core/group
+// supplies the State for __consumer_offsets, and core/txn that for __transaction_state.
 //
 // Each worker has a Runtime, which keeps one State for each partition that the worker's shard leads. It uses the
 // shard's ordinary messages:
@@ -21,7 +21,8 @@
 //	CO-1  Each call gets exactly one result.
 //	CO-2  A State handles calls only after it has replayed every record of earlier leader epochs.
 //	CO-3  A response passed to Reply is sent only after all records written before it are committed.
-//	CO-4  Records are appended in the order written, and only in the leader epoch in which the State was loaded.
+//	CO-4  Each producer's records, and those without a producer, are appended in the order written, and only in
+//	      the leader epoch in which the State was loaded.
 //	CO-5  No record is larger than Partition.MaxRecord.
 //
 // Start reading at runtime.go, then partition.go, load.go and write.go.

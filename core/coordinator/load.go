@@ -74,12 +74,22 @@ var errCompressed = errors.New("the batch is compressed, so no coordinator wrote
 
 // replay applies whole batches. Compaction may have removed any of their records, or the batches between them.
 func (p *Partition) replay(batches []byte) error {
+	txns, _ := p.state.(TxnState)
 	for len(batches) > 0 {
 		b, rest, err := record.Parse(batches)
 		switch {
-		case err != nil || b.Control() || b.Count() == 0:
+		case err != nil || b.Count() == 0:
+		case b.Control():
+			if m, ok := b.Marker(); ok && txns != nil {
+				txns.ReplayMarker(m)
+			}
 		case b.Codec() != 0:
 			err = errCompressed
+		case b.Transactional() && txns != nil:
+			producer := event.Producer{ID: b.ProducerID(), Epoch: b.ProducerEpoch()}
+			err = b.WalkStored(b.Records(), func(r *record.Record) error {
+				return txns.ReplayTxn(producer, r.Key, r.Value)
+			})
 		default:
 			err = b.WalkStored(b.Records(), func(r *record.Record) error { return p.state.Replay(r.Key, r.Value) })
 		}

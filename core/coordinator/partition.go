@@ -40,6 +40,12 @@ type Call struct {
 	index     int
 }
 
+// TP returns the partition's ID.
+func (p *Partition) TP() event.TP { return p.tp }
+
+// Epoch returns the leader epoch, which Kafka calls the coordinator epoch.
+func (p *Partition) Epoch() int32 { return p.epoch }
+
 // Now returns the monotonic clock.
 func (p *Partition) Now() event.Time { return p.rt.now }
 

@@ -18,6 +18,15 @@ type State interface {
 	Handle(c *Call)
 }
 
+// TxnState is a State whose log has transactional records.
+type TxnState interface {
+	State
+	// ReplayTxn is Replay for a record in a producer's transaction.
+	ReplayTxn(producer event.Producer, key, value []byte) error
+	// ReplayMarker ends a producer's transaction.
+	ReplayMarker(m event.Marker)
+}
+
 // Config configures a Runtime.
 type Config struct {
 	Node         event.NodeID
@@ -35,6 +44,7 @@ type Runtime struct {
 	image      *metadata.Image
 	partitions []*Partition          // by partition number; nil if not led here
 	byID       map[uint64]*Partition // lookups only
+	requests   map[uint64]request    // by sequence number
 	lastID     uint64
 	deadlines  timer.Heap   // by Partition.id
 	unflushed  []*Partition // may have a batch to send
@@ -46,7 +56,9 @@ type Runtime struct {
 }
 
 // New returns a runtime, which starts loading partitions at its first ImageUpdate.
-func New(cfg Config) *Runtime { return &Runtime{cfg: cfg, byID: map[uint64]*Partition{}} }
+func New(cfg Config) *Runtime {
+	return &Runtime{cfg: cfg, byID: map[uint64]*Partition{}, requests: map[uint64]request{}}
+}
 
 // Step applies a message or a tick. The last event of a turn sends the records written in that turn.
 func (r *Runtime) Step(ev *event.Event, out *event.Buf) {
@@ -93,8 +105,10 @@ func (r *Runtime) onMessage(ev *event.Event) {
 		}
 	case *event.ShardProduced:
 		if p != nil {
-			p.onProduced(&m.Results[0])
+			p.onProduced(m.Results)
 		}
+	case *event.TxnResult, *event.PIDBlock:
+		r.onResponse(ev)
 	default:
 		invariant.Violated("CO-1: coordinator received unexpected message %T", ev.Body)
 	}

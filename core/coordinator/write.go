@@ -8,13 +8,15 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// writer holds a partition's uncommitted records and the responses that wait for them. Only the first sealed batch is
-// ever in flight, so a failure cannot leave a gap in the log (CO-4).
+// writer holds a partition's uncommitted records and the responses that wait for them. At most one batch per
+// producer, and one without a producer, is in flight, so a failure cannot reorder their records (CO-4).
 type writer struct {
 	open               *record.Builder
 	sealed             []record.Batch
 	written, committed int64 // numbers of records
 	held               []heldReply
+	actions            []heldAction
+	backlog            int           // bytes in sealed, counting at most batchTarget for each batch
 	busy               bool          // listed in Runtime.unflushed, in flight, or waiting to retry
 	failure            event.Failure // why the last attempt failed; zero after a success
 }
@@ -26,10 +28,18 @@ type heldReply struct {
 	records int64
 }
 
+// heldAction is a function that waits until the given number of records is committed.
+type heldAction struct {
+	run     func()
+	records int64
+}
+
 const (
+	// maxInFlight limits the batches of one write.
+	maxInFlight = 64
 	// recordOverhead bounds the bytes that a record needs besides its key and value.
 	recordOverhead = 32
-	// maxSealed and maxHeld are the backlog at which a partition stops being writable.
+	// maxSealed full batches and maxHeld responses are the backlog at which a partition stops being writable.
 	maxSealed = 8
 	maxHeld   = 1 << 16
 )
@@ -43,7 +53,7 @@ func (p *Partition) batchTarget() int { return p.rt.cfg.MaxBatch / 4 }
 // Unwritable returns the error for new requests while writes fail or lag, and otherwise the zero Failure. The State
 // must check it to bound the backlog.
 func (p *Partition) Unwritable() event.Failure {
-	if len(p.sealed) >= maxSealed || len(p.held) >= maxHeld {
+	if p.backlog >= maxSealed*p.batchTarget() || len(p.held) >= maxHeld {
 		return event.Failure{Code: event.CodeCoordinatorNotAvailable, Reason: "Too many writes are in progress."}
 	}
 	return p.failure
@@ -52,14 +62,36 @@ func (p *Partition) Unwritable() event.Failure {
 // Write copies a record into the open batch. A nil value is a tombstone. The records of one call or timer commit
 // atomically, unless they exceed three quarters of Config.MaxBatch; then a prefix may commit alone.
 func (p *Partition) Write(key, value []byte) {
+	p.WriteTxn(event.Producer{ID: -1, Epoch: -1}, key, value)
+}
+
+// WriteTxn is Write for a record in a producer's transaction. The shard does not check the producer.
+func (p *Partition) WriteTxn(producer event.Producer, key, value []byte) {
 	size := len(key) + len(value)
 	if size > p.MaxRecord() {
 		invariant.Violated("CO-5: record of %d bytes exceeds the limit of %d", size, p.MaxRecord())
 	}
-	if p.open.Size()+size+recordOverhead > p.rt.cfg.MaxBatch {
+	if p.open.Size()+size+recordOverhead > p.rt.cfg.MaxBatch ||
+		p.open.ProducerID != producer.ID || p.open.ProducerEpoch != producer.Epoch {
 		p.seal()
 	}
+	p.open.ProducerID, p.open.ProducerEpoch, p.open.Transactional = producer.ID, producer.Epoch, producer.ID >= 0
 	p.open.Add(p.rt.wall, key, value)
+	p.countRecord()
+}
+
+// WriteMarker ends the transaction of the producer's earlier records.
+func (p *Partition) WriteMarker(m event.Marker) {
+	p.seal()
+	p.enqueue(record.NewMarker(m, p.rt.wall))
+	p.countRecord()
+}
+
+// AfterCommit calls f once all records written so far are committed, however many attempts that takes. The caller
+// must have written a record in this step.
+func (p *Partition) AfterCommit(f func()) { p.actions = append(p.actions, heldAction{f, p.written}) }
+
+func (p *Partition) countRecord() {
 	p.written++
 	if !p.busy {
 		p.flushAtEndOfTurn()
@@ -72,35 +104,59 @@ func (p *Partition) endOperation() {
 	}
 }
 
-func (p *Partition) seal() { p.sealed = append(p.sealed, p.open.Build()) }
+func (p *Partition) seal() {
+	if p.open.Count() > 0 {
+		p.enqueue(p.open.Build())
+	}
+}
+
+func (p *Partition) enqueue(b record.Batch) {
+	p.sealed = append(p.sealed, b)
+	p.backlog += min(len(b), p.batchTarget())
+}
 
 func (p *Partition) flushAtEndOfTurn() {
 	p.busy = true
 	p.rt.unflushed = append(p.rt.unflushed, p)
 }
 
-// flush sends the oldest uncommitted batch.
+// flush sends the oldest uncommitted batches.
 func (p *Partition) flush() {
 	if p.committed == p.written {
 		return // unloaded in this turn
 	}
-	if len(p.sealed) == 0 {
-		p.seal()
+	var items []event.ShardProduceItem
+	for i := range maxInFlight {
+		if i == len(p.sealed) && !hasProducer(p.sealed, p.open.ProducerID) {
+			p.seal()
+		}
+		if i == len(p.sealed) || hasProducer(p.sealed[:i], p.sealed[i].ProducerID()) {
+			break
+		}
+		items = append(items, event.ShardProduceItem{
+			TP: p.tp, Batch: p.sealed[i], Internal: true, LeaderEpoch: p.epoch,
+		})
 	}
 	wait := p.rt.cfg.WriteTimeout
-	p.sendToShard(&event.ShardProduce{
-		Acks: -1, Wait: wait, Deadline: p.rt.now + wait,
-		Items: []event.ShardProduceItem{{TP: p.tp, Batch: p.sealed[0], Internal: true, LeaderEpoch: p.epoch}},
-	})
+	p.sendToShard(&event.ShardProduce{Acks: -1, Wait: wait, Deadline: p.rt.now + wait, Items: items})
 }
 
-func (p *Partition) onProduced(r *event.ProducePartitionReply) {
-	if r.Code != event.CodeNone {
-		p.onWriteFailed(r)
-		return
+func hasProducer(batches []record.Batch, id int64) bool {
+	return slices.ContainsFunc(batches, func(b record.Batch) bool { return b.ProducerID() == id })
+}
+
+func (p *Partition) onProduced(results []event.ProducePartitionReply) {
+	for i := range results {
+		if results[i].Code != event.CodeNone {
+			p.onWriteFailed(&results[i])
+			return
+		}
 	}
-	p.committed += int64(p.sealed[0].Count())
-	p.sealed = slices.Delete(p.sealed, 0, 1)
+	for _, b := range p.sealed[:len(results)] {
+		p.committed += int64(b.Count())
+		p.backlog -= min(len(b), p.batchTarget())
+	}
+	p.sealed = slices.Delete(p.sealed, 0, len(results))
 	p.busy, p.failure, p.backoff = false, event.Failure{}, 0
 	n := 0
 	for ; n < len(p.held) && p.held[n].records <= p.committed; n++ {
@@ -110,6 +166,11 @@ func (p *Partition) onProduced(r *event.ProducePartitionReply) {
 	if p.committed < p.written {
 		p.flushAtEndOfTurn()
 	}
+	for n = 0; n < len(p.actions) && p.actions[n].records <= p.committed; n++ {
+		p.actions[n].run()
+		p.endOperation()
+	}
+	p.actions = slices.Delete(p.actions, 0, n)
 }
 
 // onWriteFailed fails the held responses with the codes that Kafka uses, and keeps the batch for another attempt.

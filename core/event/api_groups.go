@@ -33,11 +33,16 @@ func groupDescriptor() Descriptor {
 	return Descriptor{Route: RouteGroups, NotReady: Failure{Code: CodeCoordinatorNotAvailable, Reason: reasonStarting}}
 }
 
-// GroupBatch is a client request about several groups. All items have the same type.
+// GroupBatch is a client request about several groups or transactional IDs. All items have the same type.
 type GroupBatch struct{ Items []KeyedRequest }
 
 // Descriptor implements Request.
-func (*GroupBatch) Descriptor() Descriptor { return groupDescriptor() }
+func (r *GroupBatch) Descriptor() Descriptor {
+	if len(r.Items) > 0 {
+		return r.Items[0].Descriptor()
+	}
+	return groupDescriptor()
+}
 
 // ErrorReply implements Rejectable.
 func (r *GroupBatch) ErrorReply(f Failure) Body {
@@ -60,7 +65,7 @@ func (r *GroupBatchReply) CountCodes(c CodeCounter) {
 	}
 }
 
-// GroupReply is the response to a group request that returns only error codes. If Code is CodeNone, Items has one code
+// GroupReply is the response to a request that returns only error codes. If Code is CodeNone, Items has one code
 // for each member or partition of the request.
 type GroupReply struct {
 	Code  Code
@@ -249,10 +254,11 @@ func (*OffsetCommit) ErrorReply(f Failure) Body { return &GroupReply{Code: f.Cod
 // OffsetFetch reads committed offsets.
 type OffsetFetch struct {
 	GroupID
-	MemberID    string // set only by members of a KIP-848 group
-	MemberEpoch int32  // -1 without MemberID
-	All         bool   // every committed offset; Topics is ignored
-	Topics      []TopicPartitions
+	MemberID      string // set only by members of a KIP-848 group
+	MemberEpoch   int32  // -1 without MemberID
+	All           bool   // every committed offset; Topics is ignored
+	RequireStable bool   // fail for offsets that an open transaction may change
+	Topics        []TopicPartitions
 }
 
 // ErrorReply implements Rejectable.

@@ -84,7 +84,10 @@ type InitProducerID struct {
 }
 
 // Descriptor implements Request.
-func (*InitProducerID) Descriptor() Descriptor {
+func (r *InitProducerID) Descriptor() Descriptor {
+	if r.Transactional {
+		return TransactionalID(r.TransactionalID).Descriptor()
+	}
 	return Descriptor{Route: RouteLocal, NotReady: Failure{Code: CodeCoordinatorLoadInProgress}}
 }
 
@@ -93,7 +96,10 @@ func (*InitProducerID) ErrorReply(f Failure) Body {
 	return NoProducerID(f.Code)
 }
 
-// InitProducerIDReply is the response to InitProducerID.
+// CoordinatorKey implements KeyedRequest.
+func (r *InitProducerID) CoordinatorKey() string { return r.TransactionalID }
+
+// InitProducerIDReply is the response to InitProducerID and EndTxn.
 type InitProducerIDReply struct {
 	Code          Code
 	ProducerID    int64 // -1 on error

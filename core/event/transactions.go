@@ -77,8 +77,32 @@ func (*WriteMarker) Descriptor() Descriptor { return Descriptor{Route: RouteGrou
 func (*WriteMarker) ErrorReply(f Failure) Body { return &TxnResult{Code: f.Code} }
 
 // TxnResult is the response to VerifyTxn and WriteMarker. Each gets exactly one, with its request ID.
-type TxnResult struct{ Code Code }
+type TxnResult struct {
+	Code Code
+	// CoordinatorEpoch accompanies a successful verification. If the producer's last marker has a higher one, the
+	// coordinator was deposed and the verification is void.
+	CoordinatorEpoch int32
+}
 
-func (*VerifyTxn) body()   {}
-func (*WriteMarker) body() {}
-func (*TxnResult) body()   {}
+// RelayTxn carries verifications or markers to another broker.
+type RelayTxn struct {
+	Origin  RelayOrigin
+	Verify  []VerifyTxn
+	Markers []WriteMarker
+}
+
+// RelayOrigin identifies the sender of a RelayTxn. BrokerEpoch and Sequence order the requests of one worker.
+type RelayOrigin struct {
+	Node                  NodeID
+	Worker                uint8
+	BrokerEpoch, Sequence int64
+}
+
+// RelayTxnReply is the response to RelayTxn, with the results of Verify followed by those of Markers.
+type RelayTxnReply struct{ Results []TxnResult }
+
+func (*RelayTxn) body()      {}
+func (*RelayTxnReply) body() {}
+func (*VerifyTxn) body()     {}
+func (*WriteMarker) body()   {}
+func (*TxnResult) body()     {}

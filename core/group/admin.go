@@ -71,6 +71,7 @@ func (c *Coordinator) deleteGroup(req *event.DeleteGroup) event.Code {
 // delete removes an empty group and its offsets.
 func (g *group) delete() {
 	g.deleteOffsetsIf(func(string, *offset) bool { return true })
+	g.deleteStaged()
 	g.membership.erase()
 	delete(g.groups, g.id)
 }

@@ -224,13 +224,16 @@ func (g *classicGroup) leave(members []event.Member) []event.Code {
 	return codes
 }
 
-func (g *classicGroup) checkCommit(req *event.OffsetCommit) event.Code {
+func (g *classicGroup) checkCommit(req *event.OffsetCommit, transactional bool) event.Code {
 	if req.Generation < 0 && g.empty() {
 		return event.CodeNone
 	}
 	m, code := g.currentMember(req.Member, req.Generation)
 	if m == nil {
 		return code
+	}
+	if transactional { // sent by a producer, which neither rejoins nor shows that the consumer is alive
+		return event.CodeNone
 	}
 	if g.state == stateCompleting {
 		return event.CodeRebalanceInProgress

@@ -263,7 +263,7 @@ func (g *consumerGroup) startRebalanceTimer(m *consumerMember) {
 }
 
 // checkCommit also accepts an older epoch, if the member has held each of the partitions since then (KIP-1251).
-func (g *consumerGroup) checkCommit(req *event.OffsetCommit) event.Code {
+func (g *consumerGroup) checkCommit(req *event.OffsetCommit, _ bool) event.Code {
 	if req.Generation < 0 && g.empty() {
 		return event.CodeNone
 	}

@@ -62,7 +62,7 @@ func (c *Coordinator) validateHeartbeat(req *event.ConsumerHeartbeat) event.Fail
 		return failure(event.CodeUnsupportedAssignor, "ServerAssignor %s is not supported. Supported assignors: %s.",
 			req.Assignor, strings.Join(c.cfg.assignors, ", "))
 	case req.Regex != "":
-		if _, err := compileRegex(req.Regex); err != nil {
+		if _, err := coordinator.CompileRegex(req.Regex); err != nil {
 			return failure(event.CodeInvalidRegularExpression, "SubscribedTopicRegex is invalid: %v.", err)
 		}
 	}

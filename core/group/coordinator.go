@@ -12,14 +12,15 @@ import (
 	"github.com/highwater-log/highwater/core/rand"
 )
 
-// Coordinator holds the groups of one partition. It implements coordinator.State.
+// Coordinator holds the groups of one partition. It implements coordinator.TxnState.
 type Coordinator struct {
-	cfg    *Config
-	rt     *coordinator.Partition
-	rand   *rand.Source
-	groups map[string]*group
-	expiry coordinator.Timer
-	buf    []byte // scratch space for one offset record
+	cfg       *Config
+	rt        *coordinator.Partition
+	rand      *rand.Source
+	groups    map[string]*group
+	producers producerTable
+	expiry    coordinator.Timer
+	buf       []byte // scratch space for one offset record
 }
 
 // group is a group ID with its offsets. Its membership can change type while the offsets stay.
@@ -27,6 +28,7 @@ type group struct {
 	*Coordinator
 	id         string
 	offsets    offsetTable
+	staged     stagedOffsets
 	membership membership
 }
 
@@ -37,7 +39,7 @@ type membership interface {
 	sync(call *coordinator.Call, req *event.SyncGroup) event.Code
 	heartbeat(req *event.Heartbeat) event.Code
 	leave(members []event.Member) []event.Code
-	checkCommit(req *event.OffsetCommit) event.Code
+	checkCommit(req *event.OffsetCommit, transactional bool) event.Code
 	// subscriptions returns the topics that members consume. known is false if any topic might be in use.
 	subscriptions() (topics map[string]bool, known bool)
 	listing() event.ListedGroup
@@ -50,7 +52,10 @@ type membership interface {
 
 // New returns an empty coordinator. rng generates member IDs and must differ between incarnations.
 func New(cfg *Config, rt *coordinator.Partition, rng *rand.Source) *Coordinator {
-	return &Coordinator{cfg: cfg, rt: rt, rand: rng, groups: map[string]*group{}}
+	return &Coordinator{
+		cfg: cfg, rt: rt, rand: rng, groups: map[string]*group{},
+		producers: producerTable{byID: map[int64]*txnProducer{}},
+	}
 }
 
 // Loaded implements coordinator.State. Every member gets a full session to find the new coordinator.
@@ -94,9 +99,13 @@ func (c *Coordinator) Handle(call *coordinator.Call) {
 	case *event.DescribeConsumerGroup:
 		c.rt.Reply(call, c.describeConsumerGroup(req))
 	case *event.OffsetCommit:
-		c.rt.Reply(call, c.commitOffsets(req))
+		c.rt.Reply(call, c.commitOffsets(req, nil))
+	case *event.TxnOffsetCommit:
+		c.commitTxnOffsets(call, req)
+	case *event.WriteMarker:
+		c.rt.Reply(call, &event.TxnResult{Code: c.writeMarker(req)})
 	case *event.OffsetFetch:
-		c.rt.Reply(call, c.fetchOffsets(req))
+		c.rt.Reply(call, c.fetchStableOffsets(req))
 	case *event.OffsetDelete:
 		c.rt.Reply(call, c.deleteOffsets(req))
 	case *event.ListGroups:
@@ -151,7 +160,7 @@ func (c *Coordinator) addGroup(id string) *group {
 
 // dropIfUnused forgets a group that has neither records nor members.
 func (g *group) dropIfUnused() {
-	if cg, ok := g.membership.(*classicGroup); ok && cg.unused() && len(g.offsets) == 0 {
+	if cg, ok := g.membership.(*classicGroup); ok && cg.unused() && len(g.offsets) == 0 && len(g.staged) == 0 {
 		delete(g.groups, g.id)
 	}
 }

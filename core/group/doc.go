@@ -22,6 +22,7 @@
 //	     that has owned the partitions since the epoch that it names.
 //	G-4  The members of a classic group always have a protocol in common.
 //	G-5  In a KIP-848 group, a member gets a partition only after its last owner released it or was removed.
+//	G-6  An offset in a transaction is written only if a marker will follow it, and is invisible until that commits.
 //
 // Start reading at coordinator.go, then offsets.go and classic_join.go.
 package group

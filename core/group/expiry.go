@@ -50,6 +50,8 @@ func (g *group) expire() (examined int) {
 	g.deleteOffsetsIf(func(topic string, o *offset) bool {
 		examined++
 		switch {
+		case g.staged.has(topic, o.partition): // a tombstone would delete the staged offset too
+			return false
 		case !o.belongsTo(g.rt.Image().TopicNamed(topic)):
 			return true
 		case !known || subscribed[topic]:
@@ -59,7 +61,7 @@ func (g *group) expire() (examined int) {
 		}
 		return g.rt.Wall()-max(o.committedAt, emptySince) >= g.cfg.retentionMs
 	})
-	if len(g.offsets) == 0 && g.membership.empty() && !joining {
+	if len(g.offsets) == 0 && len(g.staged) == 0 && g.membership.empty() && !joining {
 		g.delete()
 	}
 	return examined

@@ -18,8 +18,9 @@ func (c *Coordinator) topic(t event.MetadataTopic) *metadata.Topic {
 }
 
 // commitOffsets stores the valid offsets of req. As in Kafka, an unknown partition takes precedence over group errors.
-func (c *Coordinator) commitOffsets(req *event.OffsetCommit) *event.GroupReply {
-	g, groupCode := c.groupForCommit(req)
+// If txn is set, the offsets are part of that producer's transaction.
+func (c *Coordinator) commitOffsets(req *event.OffsetCommit, txn *event.Producer) *event.GroupReply {
+	g, groupCode := c.groupForCommit(req, txn != nil)
 	expiresAt := int64(-1)
 	if req.RetentionMs != -1 {
 		expiresAt = c.rt.Wall() + min(max(req.RetentionMs, 0), math.MaxInt64/2)
@@ -35,7 +36,7 @@ func (c *Coordinator) commitOffsets(req *event.OffsetCommit) *event.GroupReply {
 			case topic == nil || p.Partition < 0 || p.Partition >= topic.Count():
 				code = event.CodeUnknownTopicOrPartition
 			case code == event.CodeNone:
-				code = g.commit(topic, p, expiresAt)
+				code = g.commit(topic, p, expiresAt, txn)
 			}
 			reply.Items = append(reply.Items, code)
 		}
@@ -51,7 +52,7 @@ func (c *Coordinator) commitOffsets(req *event.OffsetCommit) *event.GroupReply {
 const maxCommitRecords = 4
 
 // groupForCommit returns the group of req and whether the sender may commit to it (G-3).
-func (c *Coordinator) groupForCommit(req *event.OffsetCommit) (*group, event.Code) {
+func (c *Coordinator) groupForCommit(req *event.OffsetCommit, transactional bool) (*group, event.Code) {
 	if req.Generation >= 0 && c.groups[string(req.GroupID)] == nil {
 		if req.KnowsEpochs {
 			return nil, event.CodeGroupIDNotFound
@@ -72,10 +73,15 @@ func (c *Coordinator) groupForCommit(req *event.OffsetCommit) (*group, event.Cod
 	if mutant.Enabled(mutant.GroupCommitUnfenced) {
 		return g, event.CodeNone
 	}
-	return g, g.membership.checkCommit(req)
+	if transactional && req.Generation < 0 && req.Member == (event.Member{}) { // a producer from before KIP-447
+		return g, event.CodeNone
+	}
+	return g, g.membership.checkCommit(req, transactional)
 }
 
-func (g *group) commit(topic *metadata.Topic, p *event.PartitionOffset, expiresAt int64) event.Code {
+func (g *group) commit(
+	topic *metadata.Topic, p *event.PartitionOffset, expiresAt int64, txn *event.Producer,
+) event.Code {
 	if len(p.Metadata) > g.cfg.maxMetadata {
 		return event.CodeOffsetMetadataTooLarge
 	}
@@ -90,8 +96,12 @@ func (g *group) commit(topic *metadata.Topic, p *event.PartitionOffset, expiresA
 		g.offsets.put(topic.Name, o, attrs)
 		return event.CodeNone
 	}
-	g.rt.Write(key, g.buf[len(key):])
-	g.offsets.put(topic.Name, o, attrs)
+	if txn != nil {
+		g.rt.WriteTxn(*txn, key, g.buf[len(key):])
+	} else {
+		g.rt.Write(key, g.buf[len(key):])
+	}
+	g.putOffset(topic.Name, o, attrs, txn)
 	return event.CodeNone
 }
 
@@ -163,7 +173,7 @@ func (c *Coordinator) deleteOffsets(req *event.OffsetDelete) *event.GroupReply {
 				code = event.CodeUnknownTopicOrPartition
 			case !known || subscribed[topic.Name]:
 				code = event.CodeGroupSubscribedToTopic
-			case g.offsets.remove(topic.Name, p):
+			case g.offsets.remove(topic.Name, p) || g.staged.has(topic.Name, p):
 				g.writeOffsetTombstone(topic.Name, p)
 			}
 			reply.Items = append(reply.Items, code)
@@ -193,4 +203,5 @@ func (g *group) deleteOffsetsIf(match func(topic string, o *offset) bool) {
 func (g *group) writeOffsetTombstone(topic string, partition int32) {
 	g.buf = appendOffsetKey(g.buf[:0], g.id, topic, partition)
 	g.rt.Write(g.buf, nil)
+	g.staged.set(topic, partition, nil)
 }

@@ -16,7 +16,14 @@ const (
 )
 
 // Replay implements coordinator.State. Like Kafka, it skips records of unknown types.
-func (c *Coordinator) Replay(key, value []byte) error {
+func (c *Coordinator) Replay(key, value []byte) error { return c.replay(key, value, nil) }
+
+// ReplayTxn implements coordinator.TxnState.
+func (c *Coordinator) ReplayTxn(p event.Producer, key, value []byte) error {
+	return c.replay(key, value, &p)
+}
+
+func (c *Coordinator) replay(key, value []byte, txn *event.Producer) error {
 	k := newDecoder(key)
 	kind := k.Int16()
 	if kind < keyLegacyOffset || kind > keyAssignment {
@@ -30,7 +37,7 @@ func (c *Coordinator) Replay(key, value []byte) error {
 	var err error
 	switch kind {
 	case keyLegacyOffset, keyOffset:
-		err = g.replayOffset(k.string(), k.Int32(), value)
+		err = g.replayOffset(k.string(), k.Int32(), value, txn)
 	case keyClassicGroup:
 		err = g.replayClassic(value)
 	case keyGroupEpoch, keyAssignmentEpoch:
@@ -84,9 +91,10 @@ func appendOffsetValue(dst []byte, o *offset, attrs *offsetAttrs) []byte {
 	return w.Bytes()
 }
 
-func (g *group) replayOffset(topic string, partition int32, value []byte) error {
+func (g *group) replayOffset(topic string, partition int32, value []byte, txn *event.Producer) error {
 	if value == nil {
 		g.offsets.remove(topic, partition)
+		g.staged.set(topic, partition, nil)
 		return nil
 	}
 	d := newDecoder(value)
@@ -106,7 +114,7 @@ func (g *group) replayOffset(topic string, partition int32, value []byte) error 
 			}
 		}
 	}
-	g.offsets.put(topic, o, attrs)
+	g.putOffset(topic, o, attrs, txn)
 	return d.Err()
 }
 

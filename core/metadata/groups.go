@@ -1,13 +1,22 @@
 package metadata
 
-import "github.com/highwater-log/highwater/core/event"
+import (
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+)
 
 // OffsetsTopic is the internal topic that stores groups and their offsets.
 const OffsetsTopic = "__consumer_offsets"
 
-// PartitionFor returns the partition of an internal topic that stores key. As in Kafka, the hash is Java's
-// String.hashCode, made non-negative by Utils.abs.
+// PartitionFor returns the partition of an internal topic that stores key.
 func (t *Topic) PartitionFor(key string) *Partition {
+	return t.Partition(PartitionOfKey(key, t.Count()))
+}
+
+// PartitionOfKey maps key to one of count partitions. As in Kafka, the hash is Java's
+// String.hashCode, made non-negative by Utils.abs.
+func PartitionOfKey(key string, count int32) int32 {
 	var h int32
 	for _, r := range key {
 		if r > 0xffff { // a UTF-16 surrogate pair
@@ -16,43 +25,40 @@ func (t *Topic) PartitionFor(key string) *Partition {
 		}
 		h = 31*h + r
 	}
-	return t.Partition(max(h, -h, 0) % t.Count())
+	return max(h, -h, 0) % count
 }
 
-// CoordinatorConfigs returns the static broker configs of the group coordinator. Source: Kafka's
+// CoordinatorConfigs returns the static broker configs of the group and transaction coordinators. Source: Kafka's
 // GroupCoordinatorConfig.
 func CoordinatorConfigs() []ConfigDef {
-	number := func(name, value string, least int64, doc string) ConfigDef {
-		return ConfigDef{Name: name, Type: event.ConfigTypeInt, Default: value, Rule: atLeast(least), Doc: doc}
-	}
-	return append(groupDefaults(), []ConfigDef{
+	return slices.Concat(groupDefaults(), []ConfigDef{
 		{
 			Name: "group.consumer.assignors", Type: event.ConfigTypeList, Default: "uniform,range",
 			Rule: oneOf("uniform", "range"),
 			Doc:  "Assignors that KIP-848 members may request. The first is the default.",
 		},
-		number("group.consumer.max.size", "2147483647", 1, "Maximum number of members in a KIP-848 group."),
+		intConfig("group.consumer.max.size", "2147483647", 1, "Maximum number of members in a KIP-848 group."),
 		{
 			Name: "group.consumer.migration.policy", Type: event.ConfigTypeString, Default: "bidirectional",
 			Rule: oneOf("bidirectional", "upgrade", "downgrade", "disabled"),
 			Doc:  "Whether a group with members may change from the classic protocol to KIP-848, and back.",
 		},
-		number("group.initial.rebalance.delay.ms", "3000", 0,
+		intConfig("group.initial.rebalance.delay.ms", "3000", 0,
 			"Milliseconds that an empty classic group waits for more members before its first rebalance."),
-		number("group.min.session.timeout.ms", "6000", 1,
+		intConfig("group.min.session.timeout.ms", "6000", 1,
 			"Shortest session timeout that a classic member may request, in milliseconds."),
-		number("group.max.session.timeout.ms", "1800000", 1,
+		intConfig("group.max.session.timeout.ms", "1800000", 1,
 			"Longest session timeout that a classic member may request, in milliseconds."),
-		number("group.max.size", "2147483647", 1, "Maximum number of members in a classic group."),
-		number(MaxGroupsConfig, "100000", 1, "Maximum number of groups in one partition of __consumer_offsets."),
-		number("offset.metadata.max.bytes", "4096", 0, "Maximum size of a committed offset's metadata, in bytes."),
-		number("offsets.commit.timeout.ms", "5000", 1,
+		intConfig("group.max.size", "2147483647", 1, "Maximum number of members in a classic group."),
+		intConfig(MaxGroupsConfig, "100000", 1, "Maximum number of groups in one partition of __consumer_offsets."),
+		intConfig("offset.metadata.max.bytes", "4096", 0, "Maximum size of a committed offset's metadata, in bytes."),
+		intConfig("offsets.commit.timeout.ms", "5000", 1,
 			"Milliseconds that a write to __consumer_offsets may take before the requests that wait for it fail."),
-		number("offsets.retention.check.interval.ms", "600000", 1,
+		intConfig("offsets.retention.check.interval.ms", "600000", 1,
 			"Milliseconds between checks for expired offsets and groups."),
-		number("offsets.retention.minutes", "10080", 1,
+		intConfig("offsets.retention.minutes", "10080", 1,
 			"Minutes to keep the offsets of an empty group, or of a topic to which the group does not subscribe."),
-		number("offsets.topic.num.partitions", "50", 1,
+		intConfig("offsets.topic.num.partitions", "50", 1,
 			"Number of partitions of __consumer_offsets. It cannot change after the topic is created."),
 		{
 			Name: "offsets.topic.replication.factor", Type: event.ConfigTypeInt, Default: "0",
@@ -60,10 +66,10 @@ func CoordinatorConfigs() []ConfigDef {
 			Doc: "Replication factor with which __consumer_offsets is created. Groups are unavailable until that " +
 				"many brokers have registered. 0 means the size of the cluster, up to 3.",
 		},
-		number("offsets.topic.segment.bytes", "104857600", event.BlockSize,
+		intConfig("offsets.topic.segment.bytes", "104857600", event.BlockSize,
 			"Segment size with which __consumer_offsets is created, in bytes. Smaller segments are compacted sooner."),
-	}...)
+	}, transactionConfigs())
 }
 
-// MaxGroupsConfig is the only coordinator config that Kafka does not have.
+// MaxGroupsConfig is a coordinator config that Kafka does not have.
 const MaxGroupsConfig = "group.max.count.per.partition"

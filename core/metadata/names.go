@@ -47,7 +47,7 @@ func topicByte(c byte) bool {
 
 // InternalTopic reports whether name is one of Kafka's internal topics.
 func InternalTopic(name string) bool {
-	return name == OffsetsTopic || name == "__transaction_state" || name == LogName
+	return IsCoordinatorTopic(name) || name == LogName
 }
 
 // normalizeName replaces '.' with '_', as metric names do.

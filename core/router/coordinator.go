@@ -6,36 +6,44 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-// findCoordinatorWait is a FindCoordinator request waiting for the offsets topic to be created.
+// findCoordinatorWait is a FindCoordinator request waiting for the internal topic to be created.
 type findCoordinatorWait struct {
 	requestID event.RequestID
 	req       *event.FindCoordinator
 }
 
-// findCoordinator responds with the leader of each group's partition, after creating the offsets topic if needed.
+// findCoordinator responds with the leader of each key's partition, after creating the internal topic if needed.
 func (rt *Router) findCoordinator(now event.Time, t event.RequestID, req *event.FindCoordinator, out *event.Buf) {
 	switch {
-	case req.Type != 0:
+	case req.Type > 1:
 		out.Reply(t, req.ErrorReply(event.Failure{
-			Code: event.CodeCoordinatorNotAvailable, Reason: "Transactions and share groups are not supported yet.",
+			Code: event.CodeCoordinatorNotAvailable, Reason: "Share groups are not supported yet.",
 		}))
-	case rt.image.TopicNamed(metadata.OffsetsTopic) != nil:
-		out.Reply(t, rt.groupCoordinators(req))
+	case rt.image.TopicNamed(coordinatorTopic(req)) != nil:
+		out.Reply(t, rt.coordinators(req))
 	default:
 		rt.purgatory.Park(t, now+rt.cfg.CreateWait, &findCoordinatorWait{t, req})
-		out.SendMachine(event.MetadataManager, t, &event.AutoCreate{Names: []string{metadata.OffsetsTopic}})
+		out.SendMachine(event.MetadataManager, t, &event.AutoCreate{Names: []string{coordinatorTopic(req)}})
 	}
 }
 
-func (rt *Router) groupCoordinators(req *event.FindCoordinator) event.Body {
+func coordinatorTopic(req *event.FindCoordinator) string {
+	if req.Type == 1 {
+		return metadata.TransactionsTopic
+	}
+	return metadata.OffsetsTopic
+}
+
+func (rt *Router) coordinators(req *event.FindCoordinator) event.Body {
 	failure := event.Failure{Code: event.CodeCoordinatorNotAvailable}
-	topic := rt.image.TopicNamed(metadata.OffsetsTopic)
+	name := coordinatorTopic(req)
+	topic := rt.image.TopicNamed(name)
 	if topic == nil {
-		failure.Reason = "Topic __consumer_offsets does not exist yet. Creating it needs an active controller and " +
-			"as many registered brokers as offsets.topic.replication.factor."
+		failure.Reason = "Topic " + name + " does not exist yet. Creating it needs an active controller and " +
+			"as many registered brokers as " + metadata.TopicConfigPrefix(name) + "replication.factor."
 		return req.ErrorReply(failure)
 	}
-	failure.Reason = "The group's partition of __consumer_offsets has no leader."
+	failure.Reason = "The key's partition of " + name + " has no leader."
 	reply := req.ErrorReply(failure).(*event.FindCoordinatorReply)
 	for i, key := range req.Keys {
 		if b, ok := clientEndpoint(rt.image.Broker(topic.PartitionFor(key).Leader)); ok {
@@ -52,12 +60,12 @@ type autoCreateWaiter interface {
 }
 
 func (w *findCoordinatorWait) onCreated(rt *Router, _ *event.Event, _ *event.AutoCreated, out *event.Buf) {
-	rt.finish(w.requestID, rt.groupCoordinators(w.req), out)
+	rt.finish(w.requestID, rt.coordinators(w.req), out)
 }
 
 func (w *findCoordinatorWait) expire(rt *Router, out *event.Buf) {
 	w.cancel(rt, out)
-	out.Reply(w.requestID, rt.groupCoordinators(w.req))
+	out.Reply(w.requestID, rt.coordinators(w.req))
 }
 
 // cancel withdraws the creation, so that retries do not accumulate while there is no controller.
@@ -73,9 +81,9 @@ type coordinatorWait struct {
 	merge     func(results []event.Body) event.Body
 }
 
-// sendToGroups passes each part of req to the worker that leads the group's partition.
-func (rt *Router) sendToGroups(t event.RequestID, req event.Request, out *event.Buf) {
-	w, topic := &coordinatorWait{requestID: t}, rt.image.TopicNamed(metadata.OffsetsTopic)
+// sendToCoordinators passes each part of req to the worker that leads its partition of the named topic.
+func (rt *Router) sendToCoordinators(name string, t event.RequestID, req event.Request, out *event.Buf) {
+	w, topic := &coordinatorWait{requestID: t}, rt.image.TopicNamed(name)
 	switch req := req.(type) {
 	case event.KeyedRequest:
 		w.merge = func(results []event.Body) event.Body { return results[0] }
@@ -87,19 +95,31 @@ func (rt *Router) sendToGroups(t event.RequestID, req event.Request, out *event.
 		}
 	case *event.ListGroups:
 		w.merge = mergeGroupLists
-		if topic != nil {
-			for p := range topic.Partitions() {
-				w.call(rt, topic, p, req, out)
-			}
-		}
+		w.callAll(rt, topic, req, out)
+	case *event.ListTransactions:
+		w.merge = mergeTransactionLists
+		w.callAll(rt, topic, req, out)
 	default:
 		invariant.Violated("F-0: no coordinator for %T", req)
 	}
+	w.park(rt, out)
+}
+
+// park waits for the remaining results, if there are any.
+func (w *coordinatorWait) park(rt *Router, out *event.Buf) {
 	if w.remaining == 0 {
-		out.Reply(t, w.merge(w.results))
+		out.Reply(w.requestID, w.merge(w.results))
 		return
 	}
-	rt.purgatory.Park(t, event.Never, w)
+	rt.purgatory.Park(w.requestID, event.Never, w)
+}
+
+func (w *coordinatorWait) callAll(rt *Router, topic *metadata.Topic, req event.Rejectable, out *event.Buf) {
+	if topic != nil {
+		for p := range topic.Partitions() {
+			w.call(rt, topic, p, req, out)
+		}
+	}
 }
 
 func (w *coordinatorWait) callByKey(rt *Router, topic *metadata.Topic, req event.KeyedRequest, out *event.Buf) {
@@ -118,7 +138,11 @@ func (w *coordinatorWait) call(
 		return
 	}
 	shard := metadata.ShardOf(event.TP{Topic: topic.ID, Partition: p.Number}, rt.cfg.Shards)
-	out.SendMachine(event.Machine{Role: event.RoleGroups, Index: shard}, w.requestID,
+	role := event.RoleGroups
+	if topic.Name == metadata.TransactionsTopic {
+		role = event.RoleTransactions
+	}
+	out.SendMachine(event.Machine{Role: role, Index: shard}, w.requestID,
 		&event.CoordinatorCall{Index: len(w.results), Partition: p.Number, Request: req})
 	w.results = append(w.results, nil)
 	w.remaining++

@@ -107,8 +107,8 @@ func (rt *Router) routeBatch(
 		return item, 0, false
 	}
 	at := rt.locate(p.Name, p.ID, p.Partition)
-	if at.tp.Topic == rt.offsetsTopic && !rt.offsetsTopic.IsZero() {
-		r.Code, r.Reason = event.CodeInvalidTopic, "only the group coordinator can write to __consumer_offsets"
+	if id := at.tp.Topic; (id == rt.offsetsTopic || id == rt.txnTopic) && !id.IsZero() {
+		r.Code, r.Reason = event.CodeInvalidTopic, "only a coordinator can write to "+rt.image.Topic(id).Name
 		return item, 0, false
 	}
 	if at.code != event.CodeNone {

@@ -20,13 +20,8 @@ type idWait struct {
 	requestID event.RequestID
 }
 
-// initProducerID assigns an ID to an idempotent producer. Transactions are not supported, so a transactional producer
-// gets a non-retriable error.
-func (rt *Router) initProducerID(now event.Time, t event.RequestID, req *event.InitProducerID, out *event.Buf) {
-	if req.Transactional {
-		out.Reply(t, event.NoProducerID(event.CodeUnsupportedVersion))
-		return
-	}
+// initProducerID assigns an ID to an idempotent producer.
+func (rt *Router) initProducerID(now event.Time, t event.RequestID, out *event.Buf) {
 	if len(rt.ids.waiting) == 0 && rt.ids.left > 0 {
 		out.Reply(t, rt.ids.take())
 		return

@@ -41,7 +41,7 @@ type Router struct {
 	ids       producerIDs
 	singles   []singleProduce // unused part of the current slab
 
-	offsetsTopic event.UUID // ID of __consumer_offsets; zero until it exists
+	offsetsTopic, txnTopic event.UUID // IDs of the coordinators' topics; zero until they exist
 
 	sessions sessions
 	jumps    wallClockJumps // used only by a mutant
@@ -127,7 +127,9 @@ func (rt *Router) serve(now event.Time, t event.RequestID, req event.Request, ou
 	case event.RouteShards:
 		rt.serveFromShards(now, t, req, out)
 	case event.RouteGroups:
-		rt.sendToGroups(t, req, out)
+		rt.sendToCoordinators(metadata.OffsetsTopic, t, req, out)
+	case event.RouteTransactions:
+		rt.sendToCoordinators(metadata.TransactionsTopic, t, req, out)
 	case event.RouteController:
 		rt.sendToController(now, t, req, out)
 	default:
@@ -152,7 +154,7 @@ func (rt *Router) serveLocal(now event.Time, t event.RequestID, req event.Reques
 	case *event.FindCoordinator:
 		rt.findCoordinator(now, t, req, out)
 	case *event.InitProducerID:
-		rt.initProducerID(now, t, req, out)
+		rt.initProducerID(now, t, out)
 	default:
 		invariant.Violated("F-0: no local handler for %T", req)
 	}
@@ -162,6 +164,8 @@ func (rt *Router) serveFromShards(now event.Time, t event.RequestID, req event.R
 	switch req := req.(type) {
 	case *event.Produce:
 		rt.produce(now, t, req, out)
+	case *event.WriteTxnMarkers:
+		rt.writeTxnMarkers(t, req, out)
 	case *event.Fetch:
 		rt.fetch(now, t, req, out)
 	case *event.ListOffsets:
@@ -229,6 +233,9 @@ func (rt *Router) onImage(now event.Time, im *metadata.Image, out *event.Buf) {
 	rt.image = im
 	if t := im.TopicNamed(metadata.OffsetsTopic); t != nil {
 		rt.offsetsTopic = t.ID
+	}
+	if t := im.TopicNamed(metadata.TransactionsTopic); t != nil {
+		rt.txnTopic = t.ID
 	}
 	rt.startup.serve(rt, now, out)
 	rt.serveCaughtUp(now, out)

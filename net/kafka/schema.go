@@ -146,6 +146,19 @@ var schemas = [...]schema{ //pure:ok constant table; Go has no constant arrays
 		i32,
 	}},
 	{KeyInitProducerID, []field{nullStr, i32, i64.v(3), i16.v(3)}},
+	{KeyAddPartitionsToTxn, []field{
+		str.until(3), i64.until(3), i16.until(3), list(208, str, flatList(48, i32)).until(3),
+		list(208, str, i64, i16, i8, list(160, str, flatList(48, i32))).v(4),
+	}},
+	{KeyAddOffsetsToTxn, []field{str, i64, i16, str}},
+	{KeyEndTxn, []field{str, i64, i16, i8}},
+	{KeyWriteTxnMarkers, []field{list(112, i64, i16, i8, list(96, str, flatList(400, i32)), i32, i8.v(2))}},
+	{KeyTxnOffsetCommit, []field{
+		str, str, i64, i16, i32.v(3), str.v(3), nullStr.v(3),
+		list(128, str.until(5), uuid.v(6), list(112, i32, i64, i32.v(2), nullStr)),
+	}},
+	{KeyDescribeTransactions, []field{flatList(144, str)}},
+	{KeyListTransactions, []field{flatList(32, str), flatList(8, i64), i64.v(1), nullStr.v(2)}},
 	{KeyOffsetForLeaderEpoch, []field{
 		i32.v(3),
 		list(56, str, list(88, i32, i32, i32)),
@@ -223,6 +236,9 @@ var schemas = [...]schema{ //pure:ok constant table; Go has no constant arrays
 		tagged(0, kindTaggedStruct, flatList(16, uuid)), tagged(1, kindTaggedStruct, flatList(16, uuid).nullable()),
 	}},
 	{KeyAllocateProducerIDs, []field{i32, i64}},
+	{KeyRelayTxn, []field{
+		i32, i8, i64, i64, list(64, i64, i16, uuid, i32, str, i8), list(64, i64, i16, uuid, i32, i32, i32, i8, i8),
+	}},
 	{KeyIntroduce, []field{i32, uuid, str, uuid}},
 }
 

@@ -50,6 +50,7 @@ var responseSchemas = [...]schema{ //pure:ok constant table; Go has no constant 
 	{KeyBrokerRegistration, []field{i32, i16, i64}},
 	{KeyBrokerHeartbeat, []field{i32, i16, i8, i8, i8}},
 	{KeyAllocateProducerIDs, []field{i32, i16, i64, i32}},
+	{KeyRelayTxn, []field{list(8, i16, i32)}},
 	{KeyIntroduce, []field{i32, uuid, str, uuid, list(40, i32, uuid, str)}},
 }
 

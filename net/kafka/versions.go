@@ -24,6 +24,11 @@ const (
 	KeyDeleteRecords           Key = 21
 	KeyInitProducerID          Key = 22
 	KeyOffsetForLeaderEpoch    Key = 23
+	KeyAddPartitionsToTxn      Key = 24
+	KeyAddOffsetsToTxn         Key = 25
+	KeyEndTxn                  Key = 26
+	KeyWriteTxnMarkers         Key = 27
+	KeyTxnOffsetCommit         Key = 28
 	KeyDescribeConfigs         Key = 32
 	KeyAlterConfigs            Key = 33
 	KeyCreatePartitions        Key = 37
@@ -37,6 +42,8 @@ const (
 	KeyUpdateFeatures          Key = 57
 	KeyDescribeCluster         Key = 60
 	KeyUnregisterBroker        Key = 64
+	KeyDescribeTransactions    Key = 65
+	KeyListTransactions        Key = 66
 	KeyConsumerGroupHeartbeat  Key = 68
 	KeyConsumerGroupDescribe   Key = 69
 	KeyDescribeTopicPartitions Key = 75
@@ -55,8 +62,9 @@ const (
 	KeyBrokerRegistration  Key = 62
 	KeyBrokerHeartbeat     Key = 63
 	KeyAllocateProducerIDs Key = 67
-	// KeyIntroduce is specific to Highwater and far above Kafka's key range (docs/internals/protocol/brokers.md).
+	// These are specific to Highwater and far above Kafka's key range (docs/internals/protocol/brokers.md).
 	KeyIntroduce Key = 20_000
+	KeyRelayTxn  Key = 20_002
 )
 
 // API is one row of the version table.
@@ -99,6 +107,11 @@ var apis = [...]API{ //pure:ok constant table; Go has no constant arrays
 	{KeyDeleteRecords, "DeleteRecords", 0, 0, 2, 2},
 	{KeyInitProducerID, "InitProducerId", 0, 0, 5, 2},
 	{KeyOffsetForLeaderEpoch, "OffsetForLeaderEpoch", 2, 2, 4, 4},
+	{KeyAddPartitionsToTxn, "AddPartitionsToTxn", 0, 0, 5, 3},
+	{KeyAddOffsetsToTxn, "AddOffsetsToTxn", 0, 0, 4, 3},
+	{KeyEndTxn, "EndTxn", 0, 0, 5, 3},
+	{KeyWriteTxnMarkers, "WriteTxnMarkers", 1, 1, 2, 1},
+	{KeyTxnOffsetCommit, "TxnOffsetCommit", 0, 0, 6, 3},
 	{KeyDescribeConfigs, "DescribeConfigs", 1, 1, 4, 4},
 	{KeyAlterConfigs, "AlterConfigs", 0, 0, 2, 2},
 	{KeyCreatePartitions, "CreatePartitions", 0, 0, 3, 2},
@@ -112,6 +125,8 @@ var apis = [...]API{ //pure:ok constant table; Go has no constant arrays
 	{KeyUpdateFeatures, "UpdateFeatures", 0, 0, 2, 0},
 	{KeyDescribeCluster, "DescribeCluster", 0, 0, 2, 0},
 	{KeyUnregisterBroker, "UnregisterBroker", 0, 0, 0, 0},
+	{KeyDescribeTransactions, "DescribeTransactions", 0, 0, 0, 0},
+	{KeyListTransactions, "ListTransactions", 0, 0, 2, 0},
 	{KeyConsumerGroupHeartbeat, "ConsumerGroupHeartbeat", 0, 0, 1, 0},
 	{KeyConsumerGroupDescribe, "ConsumerGroupDescribe", 0, 0, 1, 0},
 	{KeyDescribeTopicPartitions, "DescribeTopicPartitions", 0, 0, 0, 0},
@@ -134,6 +149,7 @@ var brokerAPIs = [...]API{ //pure:ok constant table; Go has no constant arrays
 	{KeyBrokerHeartbeat, "BrokerHeartbeat", 1, 1, 1, 0},
 	{KeyAllocateProducerIDs, "AllocateProducerIds", 0, 0, 0, 0},
 	{KeyIntroduce, "Introduce", 0, 0, 0, 0},
+	{KeyRelayTxn, "RelayTxn", 0, 0, 0, 0},
 }
 
 // APIs returns the table for client listeners. The caller must not modify it.

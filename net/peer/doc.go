@@ -24,7 +24,7 @@
 //	      times its content, or the size of the previous response.
 //	NP-5  A delivered response's bytes are not modified until the driver returns them to Limits.Memory.
 //	      (by construction)
-//	NP-6  When Tick reports a response timeout on any lane but CommitLane, the driver also closes the peer's
+//	NP-6  When Tick reports a response timeout on a lane that DetectsFailure, the driver also closes the peer's
 //	      other clients. TCP cannot detect a hung process, whose kernel still acknowledges data.
 //
 // The driver (server/peers or the simulator) keeps one Client per peer and Lane. After every call it performs

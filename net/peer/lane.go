@@ -20,6 +20,9 @@ const (
 	// CommitLane carries requests that wait for a metadata commit. They must not block the votes that the commit may
 	// need.
 	CommitLane
+	// VerifyLane and MarkerLane carry RelayTxn. A verification may wait for markers, so it must not block them.
+	VerifyLane
+	MarkerLane
 )
 
 // replicaBit marks a replication lane, whose low two bytes are the shard indexes. catchUpBit marks the pair's
@@ -43,6 +46,11 @@ func LaneOf(request event.Body) Lane {
 		return ReplicaLane(b.From, b.To)
 	case *event.Forward, *event.RegisterBroker:
 		return CommitLane
+	case *event.RelayTxn:
+		if len(b.Markers) > 0 {
+			return MarkerLane
+		}
+		return VerifyLane
 	case *event.Packet:
 		switch b.Message.(type) {
 		case event.QuorumFetch, event.FetchSnapshot:
@@ -53,7 +61,7 @@ func LaneOf(request event.Body) Lane {
 }
 
 // DetectsFailure reports whether a response timeout on the lane means that the peer has failed (NP-6).
-func (l Lane) DetectsFailure() bool { return l != CommitLane }
+func (l Lane) DetectsFailure() bool { return l != CommitLane && l != VerifyLane && l != MarkerLane }
 
 // PoolsResponses reports whether the core consumes the lane's responses in a single step, so that their buffers can
 // be reused. This holds for replica fetches, which carry all produced data.
@@ -61,8 +69,11 @@ func (l Lane) PoolsResponses() bool { return l&replicaBit != 0 }
 
 // Timeout returns the lane's response timeout.
 func (l Lane) Timeout() event.Time {
-	if l == CommitLane {
+	switch l {
+	case CommitLane:
 		return 30 * event.Second
+	case VerifyLane, MarkerLane:
+		return 10 * event.Second
 	}
 	return 2 * event.Second
 }
@@ -75,5 +86,5 @@ func (l Lane) String() string {
 	case l >= replicaBit:
 		return fmt.Sprintf("replica fetches by shard %d from shard %d", uint8(l>>8), uint8(l))
 	}
-	return [...]string{"control", "metadata", "commit"}[l]
+	return [...]string{"control", "metadata", "commit", "transaction verification", "transaction markers"}[l]
 }

@@ -17,7 +17,7 @@ import (
 //	v3   throttle time
 //	v5   leader epoch
 //	v6   flexible
-//	v7   require stable offsets (KIP-447); without transactions, all are stable
+//	v7   require stable offsets (KIP-447)
 //	v8   several groups at once (KIP-709)
 //	v9   member id and epoch (KIP-848)
 //	v10  topics by id
@@ -35,7 +35,7 @@ func offsetFetch() handler {
 func decodeOffsetFetch(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	req := p.request.(*kmsg.OffsetFetchRequest)
 	if req.Version < 8 {
-		body := &event.OffsetFetch{GroupID: event.GroupID(req.Group), MemberEpoch: -1}
+		body := &event.OffsetFetch{GroupID: event.GroupID(req.Group), MemberEpoch: -1, RequireStable: req.RequireStable}
 		body.All = req.Version >= 2 && req.Topics == nil
 		body.Topics = distinctPartitions(len(req.Topics), func(i int) (event.MetadataTopic, []int32) {
 			return event.MetadataTopic{Name: req.Topics[i].Topic}, req.Topics[i].Partitions
@@ -49,7 +49,7 @@ func decodeOffsetFetch(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	for i, g := range req.Groups {
 		body.Items[i] = &event.OffsetFetch{
 			GroupID: event.GroupID(g.Group), MemberID: value(g.MemberID), MemberEpoch: g.MemberEpoch,
-			All: g.Topics == nil,
+			All: g.Topics == nil, RequireStable: req.RequireStable,
 			Topics: distinctPartitions(len(g.Topics), func(j int) (event.MetadataTopic, []int32) {
 				return nameOrID(&g.Topics[j].Topic, g.Topics[j].TopicID), g.Topics[j].Partitions
 			}),

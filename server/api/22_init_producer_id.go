@@ -13,7 +13,7 @@ import (
 //	v1   no change in layout
 //	v2   flexible
 //	v3   previous producer id and epoch, to be bumped (KIP-360)
-//	v4   no change in layout
+//	v4   PRODUCER_FENCED (KIP-588)
 //	v5   no change in layout (KIP-890)
 //
 // An empty transactional ID is rejected, as is a producer ID without an epoch or vice versa.
@@ -47,7 +47,7 @@ func encodeInitProducerID(_ *API, p *Pending, reply event.Body) (bufs [][]byte, 
 
 func initProducerIDResponse(p *Pending, r *event.InitProducerIDReply) kmsg.Response {
 	resp := response(p, kmsg.NewPtrInitProducerIDResponse)
-	resp.ErrorCode, resp.ProducerID, resp.ProducerEpoch = int16(r.Code), r.ProducerID, r.ProducerEpoch
+	resp.ErrorCode, resp.ProducerID, resp.ProducerEpoch = p.fencedSince(4, r.Code), r.ProducerID, r.ProducerEpoch
 	if r.Code != event.CodeNone {
 		resp.ProducerID, resp.ProducerEpoch = -1, -1
 	}

@@ -69,6 +69,11 @@ var clientHandlers = handlerTable{
 	deleteRecords(),
 	initProducerID(),
 	offsetForLeaderEpoch(),
+	addPartitionsToTxn(),
+	addOffsetsToTxn(),
+	endTxn(),
+	writeTxnMarkers(),
+	txnOffsetCommit(),
 	describeConfigs(),
 	alterConfigs(),
 	createPartitions(),
@@ -82,6 +87,8 @@ var clientHandlers = handlerTable{
 	updateFeatures(),
 	describeCluster(),
 	unregisterBroker(),
+	describeTransactions(),
+	listTransactions(),
 	consumerGroupHeartbeat(),
 	consumerGroupDescribe(),
 	describeTopicPartitions(),
@@ -103,6 +110,7 @@ var brokerHandlers = handlerTable{
 	brokerHeartbeat(),
 	allocateProducerIDs(),
 	introduce(),
+	relayTxn(),
 }
 
 // New returns an API for a client listener.

@@ -28,6 +28,13 @@ func FuzzSyncGroup(f *testing.F)               { fuzzAPI(f, kafka.KeySyncGroup) 
 func FuzzDescribeGroups(f *testing.F)          { fuzzAPI(f, kafka.KeyDescribeGroups) }
 func FuzzListGroups(f *testing.F)              { fuzzAPI(f, kafka.KeyListGroups) }
 func FuzzDeleteGroups(f *testing.F)            { fuzzAPI(f, kafka.KeyDeleteGroups) }
+func FuzzAddPartitionsToTxn(f *testing.F)      { fuzzAPI(f, kafka.KeyAddPartitionsToTxn) }
+func FuzzAddOffsetsToTxn(f *testing.F)         { fuzzAPI(f, kafka.KeyAddOffsetsToTxn) }
+func FuzzEndTxn(f *testing.F)                  { fuzzAPI(f, kafka.KeyEndTxn) }
+func FuzzWriteTxnMarkers(f *testing.F)         { fuzzAPI(f, kafka.KeyWriteTxnMarkers) }
+func FuzzTxnOffsetCommit(f *testing.F)         { fuzzAPI(f, kafka.KeyTxnOffsetCommit) }
+func FuzzDescribeTransactions(f *testing.F)    { fuzzAPI(f, kafka.KeyDescribeTransactions) }
+func FuzzListTransactions(f *testing.F)        { fuzzAPI(f, kafka.KeyListTransactions) }
 func FuzzOffsetDelete(f *testing.F)            { fuzzAPI(f, kafka.KeyOffsetDelete) }
 func FuzzConsumerGroupHeartbeat(f *testing.F)  { fuzzAPI(f, kafka.KeyConsumerGroupHeartbeat) }
 func FuzzConsumerGroupDescribe(f *testing.F)   { fuzzAPI(f, kafka.KeyConsumerGroupDescribe) }

@@ -7,12 +7,12 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// groupBatch returns a request with one item for each distinct group. It removes duplicates from *ids.
-func groupBatch(ids *[]string, item func(event.GroupID) event.KeyedRequest) *event.GroupBatch {
+// groupBatch returns a request with one item for each distinct ID. It removes duplicates from *ids.
+func groupBatch[ID ~string](ids *[]string, item func(ID) event.KeyedRequest) *event.GroupBatch {
 	*ids = deduplicate(*ids, func(a, b *string) int { return strings.Compare(*a, *b) })
 	body := &event.GroupBatch{Items: make([]event.KeyedRequest, len(*ids))}
 	for i, id := range *ids {
-		body.Items[i] = item(event.GroupID(id))
+		body.Items[i] = item(ID(id))
 	}
 	return body
 }

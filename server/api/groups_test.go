@@ -25,7 +25,7 @@ func groupExampleOf(key kafka.Key) kmsg.Request {
 }
 
 func isGroupAPI(key kafka.Key) bool {
-	return slices.Contains([]kafka.Key{8, 9, 11, 12, 13, 14, 15, 16, 42, 47, 68, 69}, key)
+	return slices.Contains([]kafka.Key{8, 9, 11, 12, 13, 14, 15, 16, 24, 25, 26, 27, 28, 42, 47, 65, 66, 68, 69}, key)
 }
 
 // fillDistinct gives slices two elements, and numbers and names all other fields. It leaves error codes at zero.
@@ -60,7 +60,9 @@ func fillDistinct(v reflect.Value, name string, n *int) {
 // groupReply returns a response to a group request: the given error, or one with every field set.
 func groupReply(body event.Body, code event.Code) event.Body {
 	req, ok := body.(event.Rejectable)
-	if !ok || req.Descriptor().Route != event.RouteGroups {
+	_, markers := body.(*event.WriteTxnMarkers)
+	if !ok ||
+		!markers && req.Descriptor().Route != event.RouteGroups && req.Descriptor().Route != event.RouteTransactions {
 		return nil
 	}
 	reply, items := req.ErrorReply(event.Failure{Code: code}), 0
@@ -69,6 +71,9 @@ func groupReply(body event.Body, code event.Code) event.Body {
 	}
 	switch b := body.(type) {
 	case *event.GroupBatch:
+		if len(b.Items) > 2 {
+			reply = req.ErrorReply(event.Failure{Code: event.CodeNotCoordinator})
+		}
 		for i, item := range b.Items[:min(len(b.Items), 2)] {
 			reply.(*event.GroupBatchReply).Items[i] = groupReply(item, event.Code(i)*event.CodeNotCoordinator)
 		}
@@ -81,6 +86,14 @@ func groupReply(body event.Body, code event.Code) event.Body {
 		for _, t := range b.Topics {
 			items += len(t.Partitions)
 		}
+	case *event.TxnOffsetCommit:
+		return groupReply(&b.OffsetCommit, code)
+	case *event.AddPartitionsToTxn:
+		for _, t := range b.Topics {
+			items += len(t.Partitions)
+		}
+	case *event.WriteTxnMarkers:
+		items = len(b.Markers)
 	case *event.LeaveGroup:
 		items = len(b.Members)
 	default:

@@ -23,6 +23,7 @@ func FuzzFetchSnapshot(f *testing.F)       { fuzzPeerAPI(f, kafka.KeyFetchSnapsh
 func FuzzBrokerRegistration(f *testing.F)  { fuzzPeerAPI(f, kafka.KeyBrokerRegistration) }
 func FuzzBrokerHeartbeat(f *testing.F)     { fuzzPeerAPI(f, kafka.KeyBrokerHeartbeat) }
 func FuzzAllocateProducerIDs(f *testing.F) { fuzzPeerAPI(f, kafka.KeyAllocateProducerIDs) }
+func FuzzRelayTxn(f *testing.F)            { fuzzPeerAPI(f, kafka.KeyRelayTxn) }
 func FuzzIntroduce(f *testing.F)           { fuzzPeerAPI(f, kafka.KeyIntroduce) }
 
 // seeds is the number of seed inputs per target.

@@ -24,6 +24,11 @@ func (d generator) member() event.Voter { return event.Voter{VoterID: d.voter(),
 // peerRequest returns a random request for an inter-broker API.
 func (d generator) peerRequest(key kafka.Key) event.Body {
 	switch key {
+	case kafka.KeyRelayTxn:
+		b := &event.RelayTxn{}
+		fillDistinct(reflect.ValueOf(b).Elem(), "", new(d.IntN(50)))
+		b.Verify[0].Add, b.Markers[0].Commit, b.Markers[1].Bumped = false, false, false
+		return b
 	case kafka.KeyIntroduce:
 		return &event.Introduce{Self: d.member(), Cluster: d.id()}
 	case kafka.KeyBrokerRegistration:
@@ -228,6 +233,12 @@ func (d generator) controllerRequest() event.Body {
 // peerResponse returns a random response to an inter-broker request.
 func (d generator) peerResponse(request event.Body) event.Body {
 	switch b := request.(type) {
+	case *event.RelayTxn:
+		r := &event.RelayTxnReply{}
+		for range len(b.Verify) + len(b.Markers) {
+			r.Results = append(r.Results, event.TxnResult{Code: event.Code(d.IntN(99)), CoordinatorEpoch: 7})
+		}
+		return r
 	case *event.Introduce:
 		r := &event.Introduced{Self: d.member(), Cluster: d.id()}
 		for range d.IntN(4) {

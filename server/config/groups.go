@@ -7,7 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-// groupKeys returns the keys of the group coordinator, which the core defines and validates.
+// groupKeys returns the keys of the coordinators, which the core defines and validates.
 func groupKeys() []Key {
 	var keys []Key
 	for _, d := range metadata.CoordinatorConfigs() {
@@ -15,7 +15,7 @@ func groupKeys() []Key {
 		if d.Rule.OneOf != nil {
 			k.Type = strings.Join(d.Rule.OneOf, ", ")
 		}
-		if d.Name != metadata.MaxGroupsConfig {
+		if d.Name != metadata.MaxGroupsConfig && d.Name != metadata.MaxTransactionalIDsConfig {
 			k.Kafka = d.Name
 		}
 		k.set = func(c *Config, v string) error {

@@ -21,8 +21,9 @@ type Harness struct {
 	Image   *metadata.Image
 	Log     []record.Batch
 	Now     event.Time
-	Paused  bool       // shard requests wait for a later Advance
-	Failure event.Code // the shard's response to every request; a write that times out is still appended
+	Paused  bool           // shard requests wait for a later Advance
+	Failure event.Code     // the shard's response to every request; a write that times out is still appended
+	Sent    []event.Effect // requests to the relay and the metadata manager, until Respond
 
 	results []*Result
 	waiting []event.Effect
@@ -81,6 +82,14 @@ func (h *Harness) Call(req event.Rejectable) *Result {
 	return r
 }
 
+// Respond answers the oldest request in Sent, and returns it.
+func (h *Harness) Respond(reply event.Body) event.Body {
+	e := h.Sent[0]
+	h.Sent = h.Sent[1:]
+	h.step(event.KindMessage, e.RequestID, reply)
+	return e.Body
+}
+
 // Advance moves the clocks forward by d, ticking at each deadline.
 func (h *Harness) Advance(d event.Time) {
 	end := h.Now + d
@@ -96,9 +105,12 @@ func (h *Harness) step(kind event.Kind, id event.RequestID, body event.Body) {
 	wall := int64(1_700_000_000_000) + int64(h.Now/event.Millisecond)
 	h.Runtime.Step(&event.Event{Kind: kind, Now: h.Now, Wall: wall, RequestID: id, Body: body}, &out)
 	for _, e := range out.Effects() {
-		if r, ok := e.Body.(*event.CoordinatorResult); ok {
+		switch r := e.Body.(type) {
+		case *event.CoordinatorResult:
 			h.results[r.Index].Reply = r.Reply
-		} else {
+		case *event.VerifyTxn, *event.WriteMarker, *event.PIDRequest:
+			h.Sent = append(h.Sent, e)
+		default:
 			h.waiting = append(h.waiting, e)
 		}
 	}
@@ -120,11 +132,13 @@ func (h *Harness) serve(req event.Body) event.Body {
 		if _, p := h.Image.Partition(item.TP); item.Internal && p.LeaderEpoch != item.LeaderEpoch {
 			code = event.CodeNotLeaderOrFollower
 		} else if code == event.CodeNone || code == event.CodeRequestTimedOut {
-			b := record.Batch(bytes.Clone(item.Batch))
-			b.Stamp(end, p.LeaderEpoch)
-			h.Log = append(h.Log, b)
+			for _, item := range req.Items {
+				b := record.Batch(bytes.Clone(item.Batch))
+				b.Stamp(end, p.LeaderEpoch)
+				h.Log, end = append(h.Log, b), b.NextOffset()
+			}
 		}
-		return &event.ShardProduced{Results: []event.ProducePartitionReply{{Code: code}}}
+		return &event.ShardProduced{Results: slices.Repeat([]event.ProducePartitionReply{{Code: code}}, len(req.Items))}
 	case *event.ShardRead:
 		var page []byte
 		for _, b := range h.Log {

@@ -1,0 +1,78 @@
+package txn
+
+import (
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
+// Limits of the exponential backoff between attempts to write a marker.
+const (
+	minBackoff = 2 * event.Millisecond
+	maxBackoff = 200 * event.Millisecond
+)
+
+// prepare stores the outcome, and sends the markers once it is committed (TX-2).
+func (t *transaction) prepare(outcome event.TxnState) {
+	if t.state != event.TxnOngoing {
+		t.startedAt = t.rt.Wall()
+	}
+	t.state = outcome
+	t.rt.Cancel(&t.timer)
+	t.store()
+	t.rt.AfterCommit(t.sendMarkers)
+}
+
+func (t *transaction) sendMarkers() {
+	t.unsent, t.backoff = slices.Clone(t.partitions), 0
+	t.sendUnsent()
+}
+
+// sendUnsent sends a marker to each partition of t.unsent. A partition leaves t.partitions once it has its marker.
+func (t *transaction) sendUnsent() {
+	marker := event.Marker{
+		Producer: t.producer, Commit: t.state == event.TxnPrepareCommit, CoordinatorEpoch: t.rt.Epoch(),
+		Bumped: t.bumped,
+	}
+	for _, p := range t.unsent {
+		topic, current := t.lookup(p)
+		if current == nil { // deleted
+			t.partitions.remove(p)
+			continue
+		}
+		t.rt.Relay(&event.WriteMarker{
+			Marker: marker, TP: event.TP{Topic: topic.ID, Partition: p.number}, LeaderEpoch: current.LeaderEpoch,
+		}, func(r *event.TxnResult) { t.onMarkerResult(p, r.Code) })
+	}
+	t.unsent = nil
+	t.completeIfDone()
+}
+
+// onMarkerResult retries after every error but an obsolete producer epoch. A fenced coordinator is unloaded soon.
+func (t *transaction) onMarkerResult(p partition, code event.Code) {
+	if code == event.CodeNone || code == event.CodeInvalidProducerEpoch {
+		t.partitions.remove(p)
+		t.completeIfDone()
+	} else if t.unsent = append(t.unsent, p); len(t.unsent) == 1 {
+		t.backoff = min(max(2*t.backoff, minBackoff), maxBackoff)
+		t.rt.Schedule(&t.timer, t.backoff, t.sendUnsent)
+	}
+}
+
+func (t *transaction) completeIfDone() {
+	if len(t.partitions) > 0 {
+		return
+	}
+	if t.state == event.TxnPrepareCommit {
+		t.state = event.TxnCompleteCommit
+	} else {
+		t.state = event.TxnCompleteAbort
+	}
+	if t.nextID >= 0 {
+		t.producer, t.nextID = event.Producer{ID: t.nextID}, -1
+	}
+	t.partitions = nil
+	t.store()
+	t.scheduleTimeout()
+	t.release(&t.awaitingMarkers, t.Handle)
+}
