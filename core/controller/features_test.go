@@ -36,7 +36,7 @@ func TestUpdateFeatures(t *testing.T) {
 			event.CodeInvalidUpdateVersion, "supports", newest},
 		"disable": {cluster(3), one(name, 0, event.FeatureUnsafeDowngrade), event.CodeInvalidUpdateVersion,
 			"supports", newest},
-		"unknown": {older, one("transaction.version", 2, event.FeatureUpgrade),
+		"unknown": {older, one("unknown.version", 2, event.FeatureUpgrade),
 			event.CodeInvalidUpdateVersion, "unknown", newest - 1},
 		"unknown upgrade type": {older, one(name, newest, 4), event.CodeInvalidRequest, "type 4", newest - 1},
 		"nothing":              {older, nil, event.CodeInvalidRequest, "No feature", newest - 1},

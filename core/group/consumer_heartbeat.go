@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/highwater-log/highwater/core/coordinator"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 )

@@ -665,7 +665,7 @@ func TestInitProducerID_GivesEachIDOnce(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	transactional := s.request(&event.InitProducerID{Transactional: true, TransactionalID: "x"})
-	if r := s.reply[transactional].(*event.InitProducerIDReply); r.Code != event.CodeUnsupportedVersion ||
+	if r := s.reply[transactional].(*event.InitProducerIDReply); r.Code != event.CodeNotCoordinator ||
 		r.ProducerID != -1 {
 		t.Errorf("%+v", r)
 	}

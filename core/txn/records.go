@@ -17,7 +17,8 @@ const (
 	tagPreviousID    = 0
 	tagNextID        = 1
 	tagClientVersion = 2
-	tagPreviousEpoch = 4
+	// Kafka 4.4 does not store the previous epoch, and its readers skip this field.
+	tagPreviousEpoch = 10_000
 )
 
 // maxRecordSize bounds the bytes of the key and the value, in any state.

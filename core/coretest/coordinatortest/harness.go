@@ -20,6 +20,7 @@ type Harness struct {
 	Runtime *coordinator.Runtime
 	Image   *metadata.Image
 	Log     []record.Batch
+	Writes  []int // the number of batches in each write
 	Now     event.Time
 	Paused  bool           // shard requests wait for a later Advance
 	Failure event.Code     // the shard's response to every request; a write that times out is still appended
@@ -129,6 +130,7 @@ func (h *Harness) serve(req event.Body) event.Body {
 	switch req := req.(type) {
 	case *event.ShardProduce:
 		item := req.Items[0]
+		h.Writes = append(h.Writes, len(req.Items))
 		if _, p := h.Image.Partition(item.TP); item.Internal && p.LeaderEpoch != item.LeaderEpoch {
 			code = event.CodeNotLeaderOrFollower
 		} else if code == event.CodeNone || code == event.CodeRequestTimedOut {
