@@ -152,7 +152,7 @@ var schemas = [...]schema{ //pure:ok constant table; Go has no constant arrays
 	}},
 	{KeyAddOffsetsToTxn, []field{str, i64, i16, str}},
 	{KeyEndTxn, []field{str, i64, i16, i8}},
-	{KeyWriteTxnMarkers, []field{list(112, i64, i16, i8, list(96, str, flatList(400, i32)), i32, i8.v(2))}},
+	{KeyWriteTxnMarkers, []field{list(112, i64, i16, i8, list(96, str, flatList(160, i32)), i32, i8.v(2))}},
 	{KeyTxnOffsetCommit, []field{
 		str, str, i64, i16, i32.v(3), str.v(3), nullStr.v(3),
 		list(128, str.until(5), uuid.v(6), list(112, i32, i64, i32.v(2), nullStr)),

@@ -69,7 +69,11 @@ func dumpExchange(out *strings.Builder, a *API, key kafka.Key, v int16) {
 // formatRequest formats body with one item per line, showing batches by size.
 func formatRequest(body event.Body) string {
 	if batch, ok := body.(*event.GroupBatch); ok {
-		return formatRequest(batch.Items[0]) + "\n" + formatRequest(batch.Items[1])
+		var items []string
+for _, item := range batch.Items {
+items = append(items, formatRequest(item))
+}
+return strings.Join(items, "\n")
 	}
 	if p, ok := body.(*event.Produce); ok {
 		short := *p
