@@ -20,7 +20,7 @@ func (rt *Router) findCoordinator(now event.Time, t event.RequestID, req *event.
 			Code: event.CodeCoordinatorNotAvailable, Reason: "Share groups are not supported yet.",
 		}))
 	case rt.image.TopicNamed(coordinatorTopic(req)) != nil:
-		out.Reply(t, rt.coordinators(req))
+		out.Reply(t, rt.coordinators(t, req))
 	default:
 		rt.purgatory.Park(t, now+rt.cfg.CreateWait, &findCoordinatorWait{t, req})
 		out.SendMachine(event.MetadataManager, t, &event.AutoCreate{Names: []string{coordinatorTopic(req)}})
@@ -34,7 +34,7 @@ func coordinatorTopic(req *event.FindCoordinator) string {
 	return metadata.OffsetsTopic
 }
 
-func (rt *Router) coordinators(req *event.FindCoordinator) event.Body {
+func (rt *Router) coordinators(t event.RequestID, req *event.FindCoordinator) event.Body {
 	failure := event.Failure{Code: event.CodeCoordinatorNotAvailable}
 	name := coordinatorTopic(req)
 	topic := rt.image.TopicNamed(name)
@@ -46,7 +46,7 @@ func (rt *Router) coordinators(req *event.FindCoordinator) event.Body {
 	failure.Reason = "The key's partition of " + name + " has no leader."
 	reply := req.ErrorReply(failure).(*event.FindCoordinatorReply)
 	for i, key := range req.Keys {
-		if b, ok := clientEndpoint(rt.image.Broker(topic.PartitionFor(key).Leader)); ok {
+		if b, ok := rt.endpoint(t, rt.image.Broker(topic.PartitionFor(key).Leader)); ok {
 			reply.Coordinators[i] = event.CoordinatorReply{Key: key, Node: b.Node, Host: b.Host, Port: b.Port}
 		}
 	}
@@ -60,12 +60,12 @@ type autoCreateWaiter interface {
 }
 
 func (w *findCoordinatorWait) onCreated(rt *Router, _ *event.Event, _ *event.AutoCreated, out *event.Buf) {
-	rt.finish(w.requestID, rt.coordinators(w.req), out)
+	rt.finish(w.requestID, rt.coordinators(w.requestID, w.req), out)
 }
 
 func (w *findCoordinatorWait) expire(rt *Router, out *event.Buf) {
 	w.cancel(rt, out)
-	out.Reply(w.requestID, rt.coordinators(w.req))
+	out.Reply(w.requestID, rt.coordinators(w.requestID, w.req))
 }
 
 // cancel withdraws the creation, so that retries do not accumulate while there is no controller.

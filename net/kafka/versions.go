@@ -65,6 +65,8 @@ const (
 	// These are specific to Highwater and far above Kafka's key range (docs/internals/protocol/brokers.md).
 	KeyIntroduce Key = 20_000
 	KeyRelayTxn  Key = 20_002
+	// KeyDelegate marks a frame that turns a new inter-broker connection into a client connection. It is not an API.
+	KeyDelegate Key = 20_001
 )
 
 // API is one row of the version table.

@@ -70,10 +70,10 @@ func dumpExchange(out *strings.Builder, a *API, key kafka.Key, v int16) {
 func formatRequest(body event.Body) string {
 	if batch, ok := body.(*event.GroupBatch); ok {
 		var items []string
-for _, item := range batch.Items {
-items = append(items, formatRequest(item))
-}
-return strings.Join(items, "\n")
+		for _, item := range batch.Items {
+			items = append(items, formatRequest(item))
+		}
+		return strings.Join(items, "\n")
 	}
 	if p, ok := body.(*event.Produce); ok {
 		short := *p
