@@ -105,11 +105,13 @@ var policy = []row{
 			"server/diskloop io_uring/* linearizability/* sim/*",
 		"golang.org/x/sys",
 		"the conformance suite is the only user of both real and simulated disks"},
+	{"sim/timeline", "core/* linearizability/* sim/*", "github.com/twmb/franz-go/pkg/kerr",
+		"a timeline observes a run and prints Kafka's error names"},
 	{"sim/*", "core/* net/* server/api linearizability/* sim/*", "github.com/twmb/franz-go/pkg/kmsg pgregory.net/rapid",
 		"the simulator runs the core and the protocol layer, without real files or sockets"},
 	{"cmd/*", "core/* net/* io_uring/* server/* linearizability/* sim/* cmd/*",
 		"github.com/spf13/cobra github.com/spf13/pflag github.com/twmb/franz-go github.com/dustin/go-humanize " +
-			"github.com/klauspost/compress github.com/prometheus golang.org/x/sys",
+			"github.com/klauspost/compress github.com/prometheus golang.org/x/sys github.com/jstemmer/go-junit-report",
 		"the binary combines all layers"},
 }
 

@@ -38,7 +38,7 @@ simulator.`,
 		Example: `  highwater serve                                    # run one broker on 127.0.0.1:9092
   echo hello | highwater produce greetings           # append a line
   highwater consume greetings                        # read the topic up to its end`,
-		Version:       readBuild().String(),
+		Version:       cli.ReadBuild().String(),
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	}

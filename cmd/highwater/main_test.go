@@ -78,7 +78,7 @@ func TestEveryCommandHasHelp(t *testing.T) {
 
 func TestVersionAndConfig_PrintJSON(t *testing.T) {
 	code, stdout, stderr := runCommand("version", "--output", "json")
-	var b buildInfo
+	var b cli.Build
 	if err := json.Unmarshal([]byte(stdout), &b); code != cli.ExitOK || err != nil || b.Go == "" {
 		t.Errorf("version: exit %d, %q, %q: %v", code, stdout, stderr, err)
 	}

@@ -192,7 +192,7 @@ func (s *serveOptions) settings(cmd *cobra.Command) []config.Setting {
 func printBanner(w io.Writer, s *node.Server) {
 	at := s.Addresses()
 	cli.Linef(w, "highwater %s: listening on %s, data in %s, %s, disk I/O via %s",
-		readBuild().Version, strings.Join(at, ","), s.DataDir(), formatShards(s.Shards()), s.DiskLoop())
+		cli.ReadBuild().Version, strings.Join(at, ","), s.DataDir(), formatShards(s.Shards()), s.DiskLoop())
 	cli.PrintQuickStart(w, at[0])
 }
 

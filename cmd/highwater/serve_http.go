@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/health"
 	"github.com/highwater-log/highwater/server/http"
@@ -23,7 +24,7 @@ type monitoring struct {
 // startMonitoring starts the HTTP listener, if enabled. Failure to bind is an error for an explicitly configured
 // address, but only a warning for the default.
 func startMonitoring(c *config.Config, log *slog.Logger) (*monitoring, error) {
-	b := readBuild()
+	b := cli.ReadBuild()
 	o := &monitoring{registry: metrics.NewRegistry(metrics.Build{Version: b.Version, Revision: b.Revision, Go: b.Go})}
 	if c.HTTP == nil {
 		return o, nil

@@ -4,6 +4,7 @@ import (
 	"io"
 	"log/slog"
 
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/server/config"
 )
 
@@ -27,7 +28,7 @@ func newLogger(w io.Writer, c *config.Config) *slog.Logger {
 
 // logStartup logs the build, the broker's identity and the keys that were set explicitly.
 func logStartup(log *slog.Logger, c *config.Config, http string) {
-	b := readBuild()
+	b := cli.ReadBuild()
 	log.Info("starting", "version", b.Version, "revision", b.Revision, "go", b.Go, "platform", b.Platform, "node",
 		c.NodeID,
 		"data", c.DataDir, "http", http, "set", c.Set)

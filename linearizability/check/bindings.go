@@ -29,7 +29,7 @@ func (l *partition) checkBindings() {
 // observe records that op saw v at offset.
 func (l *partition) observe(op *history.Op, offset int64, v history.Value) {
 	if old, ok := l.valueAt[offset]; ok && old != v {
-		l.violated("O5", op, "offset %d has two values: %v and %v", offset, old, v)
+		l.conflict("O5", op, l.firstToSee(offset), "offset %d has two values: %v and %v", offset, old, v)
 	} else if !ok {
 		l.valueAt[offset] = v
 	}
@@ -39,7 +39,7 @@ func (l *partition) observe(op *history.Op, offset int64, v history.Value) {
 	}
 	if old, ok := l.offsetOf[v]; ok && old != offset {
 		if w := l.writer[v]; w == nil || w.PID >= 0 || w.Attempts <= 1 {
-			l.violated("O11", op, "%v is at offsets %d and %d", v, old, offset)
+			l.conflict("O11", op, l.firstToSee(old), "%v is at offsets %d and %d", v, old, offset)
 		}
 	} else if !ok {
 		l.offsetOf[v] = offset
@@ -64,16 +64,34 @@ func (l *partition) checkValues() {
 			continue
 		}
 		if w.Outcome == history.Fail {
-			l.violated("O11", w, "%v was definitively rejected (code %d) but is at offset %d", v, w.Code, offset)
+			l.conflict("O11", w, l.firstToSee(offset), "%v was definitively rejected (code %d) but is at offset %d", v, w.Code, offset)
 		}
 		if w.PID < 0 {
 			continue
 		}
 		p := producer{w.PID, w.Epoch}
 		if prev, ok := last[p]; ok && prev >= v && prev.Client() == v.Client() {
-			l.violated("O11", w, "producer %d epoch %d: %v at offset %d comes after %v",
+			l.conflict("O11", w, l.writer[prev], "producer %d epoch %d: %v at offset %d comes after %v",
 				w.PID, w.Epoch, v, offset, prev)
 		}
 		last[p] = v
 	}
+}
+
+// firstToSee returns the first operation whose response shows that offset exists, or nil. It searches the history, so
+// it returns nil once no more violations are recorded.
+func (l *partition) firstToSee(offset int64) *history.Op {
+	if len(l.violations) == maxViolations {
+		return nil
+	}
+	for _, op := range l.ops {
+		n := len(op.Records)
+		if op.Acked() {
+			n = len(op.Values)
+		}
+		if offset >= op.Offset && offset < op.Offset+int64(n) {
+			return op
+		}
+	}
+	return nil
 }

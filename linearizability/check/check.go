@@ -13,13 +13,25 @@ import (
 // single operation does.
 type Violation struct {
 	Invariant string      `json:"invariant"`
-	Log       string      `json:"log"` // topic, topic id and partition
+	Log       string      `json:"log"` // topic and partition
 	Op        *history.Op `json:"op,omitempty"`
+	Other     *history.Op `json:"other,omitempty"` // the operation that Op contradicts, if any
 	Text      string      `json:"text"`
 }
 
 // String renders v in one line.
-func (v Violation) String() string { return fmt.Sprintf("%s %s: %s", v.Invariant, v.Log, v.Text) }
+func (v Violation) String() string { return v.Invariant + " " + v.Detail() }
+
+// Detail describes v and its operations, without the invariant's ID.
+func (v Violation) Detail() string {
+	switch {
+	case v.Op == nil:
+		return fmt.Sprintf("%s: %s", v.Log, v.Text)
+	case v.Other == nil || v.Other == v.Op:
+		return fmt.Sprintf("%s: %s; in %s", v.Log, v.Text, v.Op)
+	}
+	return fmt.Sprintf("%s: %s; %s conflicts with %s", v.Log, v.Text, v.Op, v.Other)
+}
 
 // Options relaxes the checks for behaviour that is expected in a run.
 type Options struct {
@@ -93,7 +105,7 @@ type partition struct {
 func newPartition(ops []*history.Op) *partition {
 	slices.SortStableFunc(ops, func(a, b *history.Op) int { return cmp.Compare(a.Invoke, b.Invoke) })
 	return &partition{
-		name:     fmt.Sprintf("%s(%.8s)-%d", ops[0].Topic, ops[0].TopicID, ops[0].Partition),
+		name:     fmt.Sprintf("%s-%d", ops[0].Topic, ops[0].Partition),
 		ops:      ops,
 		valueAt:  make(map[int64]history.Value),
 		offsetOf: make(map[history.Value]int64),
@@ -102,9 +114,14 @@ func newPartition(ops []*history.Op) *partition {
 }
 
 func (l *partition) violated(id string, op *history.Op, format string, args ...any) {
+	l.conflict(id, op, nil, format, args...)
+}
+
+// conflict reports that op contradicts other.
+func (l *partition) conflict(id string, op, other *history.Op, format string, args ...any) {
 	if len(l.violations) < maxViolations {
 		l.violations = append(l.violations, Violation{
-			Invariant: id, Log: l.name, Op: op, Text: fmt.Sprintf(format, args...),
+			Invariant: id, Log: l.name, Op: op, Other: other, Text: fmt.Sprintf(format, args...),
 		})
 	}
 }

@@ -33,24 +33,24 @@ func (l *partition) checkReads() {
 func (l *partition) checkFinal(intactEnd int64) {
 	final := make(map[int64]history.Value)
 	var start, end int64
-	seen := false
+	var lastRead *history.Op
 	for _, op := range l.ops {
 		if op.Kind != history.Fetch || !op.Final || op.Outcome != history.OK || op.Code != 0 {
 			continue
 		}
-		seen = true
+		lastRead = op
 		start, end = max(start, op.LogStart), max(end, op.HighWatermark)
 		for _, r := range op.Records {
 			final[r.Offset] = r.Value
 		}
 	}
-	if !seen {
+	if lastRead == nil {
 		return
 	}
 	end = min(end, intactEnd)
 	for offset := start; offset < end; offset++ {
 		if _, ok := final[offset]; !ok {
-			l.violated("O24", nil, "the final log [%d, %d) has no record at %d", start, end, offset)
+			l.violated("O24", lastRead, "the final log [%d, %d) has no record at %d", start, end, offset)
 			break
 		}
 	}
@@ -65,9 +65,9 @@ func (l *partition) checkFinal(intactEnd int64) {
 			}
 			switch got, ok := final[offset]; {
 			case !ok:
-				l.violated("O1", op, "%v was acknowledged at %d and is lost: the final log ends at %d", v, offset, end)
+				l.conflict("O1", op, lastRead, "%v was acknowledged at %d and is lost: the final log ends at %d", v, offset, end)
 			case got != v:
-				l.violated("O1", op, "%v was acknowledged at %d, where the final log holds %v", v, offset, got)
+				l.conflict("O1", op, lastRead, "%v was acknowledged at %d, where the final log holds %v", v, offset, got)
 			}
 		}
 	}

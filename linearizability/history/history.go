@@ -79,7 +79,8 @@ type Op struct {
 	Invoke    uint64  `json:"invoke"`
 	Return    uint64  `json:"return,omitempty"`
 	Outcome   Outcome `json:"outcome"`
-	Code      int16   `json:"code,omitempty"` // Kafka error code of the last response
+	Code      int16   `json:"code,omitempty"`   // Kafka error code of the last response
+	Broker    *int    `json:"broker,omitempty"` // the broker that sent it; nil if unknown
 
 	// For Produce, Offset is the assigned base offset, or -1 unless the outcome is OK and Acks is not 0. For Fetch it
 	// is the requested offset, and for ListOffsets the returned one.
@@ -108,6 +109,20 @@ type Op struct {
 
 // Acked reports whether op is an append that was acknowledged as durable.
 func (op *Op) Acked() bool { return op.Kind == Produce && op.Outcome == OK && op.Acks != 0 }
+
+// ID identifies op within its history: c3#17 is operation 17 of client 3.
+func (op *Op) ID() string { return fmt.Sprintf("c%d#%d", op.Client, op.N) }
+
+// String renders op as in "produce c3#17 (events 120-164, broker 2)".
+func (op *Op) String() string {
+	switch {
+	case op.Return == 0:
+		return fmt.Sprintf("%s %s (event %d, no response)", op.Kind, op.ID(), op.Invoke)
+	case op.Broker == nil:
+		return fmt.Sprintf("%s %s (events %d-%d)", op.Kind, op.ID(), op.Invoke, op.Return)
+	}
+	return fmt.Sprintf("%s %s (events %d-%d, broker %d)", op.Kind, op.ID(), op.Invoke, op.Return, *op.Broker)
+}
 
 // Write writes ops, one per line.
 func Write(w io.Writer, ops []*Op) error {

@@ -68,7 +68,7 @@ func checkHistory(p *fault.Plan, r *world.Result, outcomes partitionOutcomes) vi
 		}})
 	if len(res.Violations) > 0 {
 		v := res.Violations[0]
-		return violation{v.Invariant, v.String()}
+		return violation{v.Invariant, v.Detail()}
 	}
 	if r.HaltReason != "" {
 		return violation{}

@@ -69,6 +69,9 @@ func (p *Plan) readLine(text []byte) error {
 	}
 	switch kind.Line {
 	case "header":
+		if p.Header.Format != 0 {
+			return errors.New("second header line: a file holds one plan")
+		}
 		if err := readStrict(text, &p.Header); err != nil {
 			return err
 		}

@@ -44,6 +44,8 @@ type Header struct {
 	WallMs       int64    `json:"wall_ms"`            // wall time at the start, in Unix milliseconds
 	Skews        []int64  `json:"skews_ms,omitempty"` // wall clock error by node, in milliseconds
 	VoterChanges bool     `json:"revotes,omitempty"`  // admins remove and add voters; disables disk wipes
+	// FaultsUntil is the simulated time until which faults continue even if the clients have finished.
+	FaultsUntil event.Time `json:"faults_until_ns,omitempty"`
 	// Witness is the probe that shows that a regression plan has reached its bug. It does not affect the run.
 	Witness string `json:"witness,omitempty"`
 	// SessionIdle is how long a fetch session must be idle before it can be evicted. Zero means the broker's default.
@@ -195,6 +197,7 @@ type Op struct {
 	Partition int32      `json:"partition,omitempty"` // create-topic, create-partitions: the partition count
 	Replicas  int16      `json:"replicas,omitempty"`  // create-topic: replication factor; 0 means 1
 	Pause     event.Time `json:"pause_ns,omitempty"`
+	NotBefore event.Time `json:"not_before_ns,omitempty"` // earliest start, in simulated time
 	Acks      int16      `json:"acks,omitempty"`
 	Records   int        `json:"records,omitempty"`
 	Bytes     int        `json:"bytes,omitempty"`     // size of each record's value

@@ -22,9 +22,16 @@ type Chance struct {
 
 // These names select a profile by seed. The run is the same as if that profile had been named directly.
 const (
+	Mixed      = "mixed"    // any topology and workload
 	AnySingle  = "drawn"    // a single-broker profile
 	AnyCluster = "clusters" // a cluster profile
 )
+
+// mix lists the profiles that Mixed selects from. A name that is repeated is selected more often.
+var mix = []string{
+	AnySingle, AnySingle, AnySingle, AnyCluster, AnyCluster, AnyCluster, AnyCluster,
+	Compaction, CompactionCluster, Groups, GroupsCluster,
+}
 
 // profiles lists all profiles. Most include crashes, because other faults matter most when volatile state is lost
 // too.
@@ -103,7 +110,7 @@ var profiles = []Profile{
 
 // Profiles returns the valid profile names, the default first.
 func Profiles() []string {
-	names := []string{AnySingle, AnyCluster, Compaction, CompactionCluster}
+	names := []string{Mixed, AnySingle, AnyCluster, Compaction, CompactionCluster}
 	for i := range profiles {
 		names = append(names, profiles[i].Name)
 	}
@@ -112,6 +119,9 @@ func Profiles() []string {
 
 // ProfileOf resolves a profile name for a seed and reports whether the name is valid. "" means AnySingle.
 func ProfileOf(seed uint64, name string) (Profile, bool) {
+	if name == Mixed {
+		name = mix[NewRand(seed, StreamProfile, 26).Below(0, len(mix))]
+	}
 	if name == "" || name == AnySingle || name == AnyCluster {
 		return drawProfile(seed, name == AnyCluster), true
 	}

@@ -44,6 +44,8 @@ type Trigger struct {
 	Nth      int    `json:"nth"`
 	After    int    `json:"after,omitempty"` // ID of another fault; 0 for none
 	Event    uint64 `json:"event,omitempty"` // fallback; 0 for none
+	// NotBefore is the simulated time until which the trigger is inactive.
+	NotBefore event.Time `json:"not_before_ns,omitempty"`
 }
 
 // Occurrence describes a node passing an injection point.
@@ -57,6 +59,7 @@ type Occurrence struct {
 	Control bool // the effect targets the hard state, identity file or a checkpoint
 	Client  int
 	Event   uint64
+	Now     event.Time
 }
 
 // Scheduler evaluates a plan's triggers and decides when each fault fires.
@@ -101,7 +104,7 @@ func (s *Scheduler) Observe(p Occurrence) *Fault {
 	var due *faultState
 	for _, f := range s.armedAt(&p) {
 		overdue := f.overdue(&p)
-		if !f.On.matches(&p) && !overdue || !s.matchesNode(&f.On, &p) {
+		if p.Now < f.On.NotBefore || !f.On.matches(&p) && !overdue || !s.matchesNode(&f.On, &p) {
 			continue
 		}
 		f.count++

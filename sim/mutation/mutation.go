@@ -174,7 +174,7 @@ func (o *Outcome) trySaved(c *Config) bool {
 func (o *Outcome) sweep(c *Config, next uint64) (found *fault.Plan, err error) {
 	var done atomic.Bool
 	_, err = sweep.Seeds(sweep.Config{
-		From: next, To: math.MaxUint64, Jobs: c.Jobs, Profile: c.Profile, Run: c.Run,
+		Seeds: sweep.List{{From: next, To: math.MaxUint64}}, Jobs: c.Jobs, Profile: c.Profile, Run: c.Run,
 		Skip:     func(p *fault.Plan) bool { return cannotTrigger(o.Mutant, p) },
 		Continue: func() bool { return !done.Load() && (c.Continue == nil || c.Continue()) },
 		OnResult: func(p *fault.Plan, r *world.Result) {

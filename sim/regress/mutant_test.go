@@ -58,10 +58,13 @@ func TestMutants_AreKilledByTheirPlans(t *testing.T) {
 func shrinkKiller(t *testing.T, bug mutant.ID, p *fault.Plan) *fault.Plan {
 	runs := 0
 	mutant.Enable(bug)
-	small, _, err := shrink.Shrink(p, func(q *fault.Plan) fault.Verdict {
-		runs++
-		return *check.Sampled(q).PlanWithVerdict(q).Verdict
-	}, func() bool { return runs < shrinkRuns })
+	small, _, err := shrink.Shrink(p, shrink.Config{
+		Run: func(q *fault.Plan) fault.Verdict {
+			runs++
+			return *check.Sampled(q).PlanWithVerdict(q).Verdict
+		},
+		Continue: func() bool { return runs < shrinkRuns },
+	})
 	mutant.Enable(mutant.None)
 	if err != nil {
 		t.Fatal(err)

@@ -1,13 +1,11 @@
-// Package shrink minimizes a failing plan to the fewest operations and faults that reproduce the failure.
+// Package shrink minimizes a failing plan to few operations and faults that reproduce the failure.
 //
-//	failing plan --> run twice --> drop faults --> drop operations --> reduce sizes --> simplify header
-//	                     |              ^                                                     |
-//	           error if they differ     +------------- while the plan gets smaller -----------+
+// A candidate is kept only if its failure has the same signature (fault.Verdict.Signature). Accepting any failure
+// would drift to a different bug.
 //
-// A candidate is kept only if it fails the same checker with the same message, ignoring numbers. Accepting any
-// failure would drift to a different bug. Plan lines use independent random numbers, so deleting one does not change
-// the others. A fault that waits for a deleted fault never fires and is deleted next.
-//
-// Lines are deleted by delta debugging (Zeller and Hildebrandt, 2002): first halves, then smaller ranges, down to
-// single lines. The shrinker never changes the seed or adds lines.
+// A generated fault fires after a number of events, and an operation starts after its predecessor, so deleting one
+// line moves all later ones and usually hides the bug. The shrinker therefore first pins every line to the simulated
+// time at which it happened. It then deletes related lines together, such as all operations of one client, and the
+// rest by delta debugging (Zeller and Hildebrandt, 2002). When no deletion succeeds, it tries them again under
+// slightly different schedules (fault.Plan.Nearby), because a line may matter only for its effect on timing.
 package shrink

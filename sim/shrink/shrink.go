@@ -3,7 +3,7 @@ package shrink
 import (
 	"errors"
 	"slices"
-	"strings"
+	"sync"
 
 	"github.com/highwater-log/highwater/sim/fault"
 )
@@ -11,13 +11,24 @@ import (
 // Run executes a plan and returns its verdict. It must not modify the plan.
 type Run func(*fault.Plan) fault.Verdict
 
+// Config configures Shrink.
+type Config struct {
+	Run  Run
+	Jobs int // concurrent calls of Run; 0 means 1
+	// Pin, if not nil, runs a plan and returns world.Result.Pinned.
+	Pin func(*fault.Plan) *fault.Plan
+	// Continue, if not nil, is called before each candidate. Once it returns false, Shrink returns the smallest plan
+	// so far.
+	Continue func() bool
+}
+
 // Stats reports the number of runs and the size of the plan before and after shrinking.
 type Stats struct {
-	Runs         int
-	OpsBefore    int
-	OpsAfter     int
-	FaultsBefore int
-	FaultsAfter  int
+	Runs         int `json:"runs"`
+	OpsBefore    int `json:"operations_before"`
+	OpsAfter     int `json:"operations_after"`
+	FaultsBefore int `json:"faults_before"`
+	FaultsAfter  int `json:"faults_after"`
 }
 
 // Shrink returns ErrPasses if the plan does not fail, and ErrUnstable if two runs of it differ.
@@ -26,127 +37,135 @@ var (
 	ErrUnstable = errors.New("two runs of the plan gave different results: fix the nondeterminism before shrinking")
 )
 
-// Shrink returns a smaller plan that fails the same way as p, with its verdict. keepGoing, if not nil, is called
-// before each candidate. Once it returns false, Shrink returns the smallest plan so far.
-func Shrink(p *fault.Plan, run Run, keepGoing func() bool) (*fault.Plan, Stats, error) {
-	s := &shrinker{run: run, keepGoing: keepGoing, best: clone(p)}
-	s.stats = Stats{OpsBefore: len(p.Ops), FaultsBefore: len(p.Faults)}
-	first, second := s.runPlan(p), s.runPlan(p)
-	switch {
-	case first.Checker == "":
+// maxIdleRounds is the number of consecutive rounds without a deletion after which a plan counts as minimal.
+const maxIdleRounds = 6
+
+// Shrink returns a smaller plan that fails the same way as p, with its verdict.
+func Shrink(p *fault.Plan, c Config) (*fault.Plan, Stats, error) {
+	s := &shrinker{Config: c, best: clone(p), verdict: c.Run(p)}
+	s.stats = Stats{Runs: 2, OpsBefore: len(p.Ops), FaultsBefore: len(p.Faults)}
+	switch second := c.Run(p); {
+	case s.verdict.Checker == "":
 		return nil, s.stats, ErrPasses
-	case !equal(first, second):
+	case second.Text != s.verdict.Text || second.Event != s.verdict.Event || second.Digest != s.verdict.Digest:
 		return nil, s.stats, ErrUnstable
 	}
-	s.want, s.verdict = signature(first), first
-	for again := true; again && s.more(); {
+	for idle := 0; idle < maxIdleRounds && s.more(); idle++ {
 		before := s.size()
-		s.shrinkFaults()
-		s.shrinkOps()
-		s.shrinkSizes()
-		s.simplifyHeader()
-		again = s.size() < before
+		if idle == 0 && s.Pin != nil {
+			s.try(s.Pin(s.best))
+		}
+		s.vary = idle > 0
+		s.deleteLines()
+		if s.vary = false; s.size() < before {
+			idle = -1
+		}
 	}
+	s.simplify()
 	s.best.Verdict = &s.verdict
 	s.stats.OpsAfter, s.stats.FaultsAfter = len(s.best.Ops), len(s.best.Faults)
 	return s.best, s.stats, nil
 }
 
 type shrinker struct {
-	run       Run
-	keepGoing func() bool
-	best      *fault.Plan
-	want      string
-	verdict   fault.Verdict
-	stats     Stats
+	Config
+	best    *fault.Plan
+	verdict fault.Verdict // of best
+	vary    bool          // run each candidate under a different schedule
+	stats   Stats
 }
 
-func (s *shrinker) more() bool { return s.keepGoing == nil || s.keepGoing() }
+func (s *shrinker) more() bool { return s.Continue == nil || s.Continue() }
 
-func (s *shrinker) runPlan(p *fault.Plan) fault.Verdict {
-	s.stats.Runs++
-	return s.run(p)
-}
+func (s *shrinker) size() int { return len(s.best.Ops) + len(s.best.Faults) }
 
-// tryCandidate runs candidate and makes it the best plan if it fails the same way.
-func (s *shrinker) tryCandidate(candidate *fault.Plan) bool {
+// try runs the candidates concurrently and keeps the first one that fails the same way. It returns its index, or -1.
+func (s *shrinker) try(candidates ...*fault.Plan) int {
 	if !s.more() {
-		return false
+		return -1
 	}
-	v := s.runPlan(candidate)
-	if v.Checker == "" || signature(v) != s.want {
-		return false
+	verdicts := make([]fault.Verdict, len(candidates))
+	var runs sync.WaitGroup
+	for i := range candidates {
+		if s.stats.Runs++; s.vary {
+			candidates[i] = candidates[i].Nearby(s.stats.Runs)
+		}
+		runs.Go(func() { verdicts[i] = s.Run(candidates[i]) })
 	}
-	s.best, s.verdict = candidate, v
-	return true
+	runs.Wait()
+	for i, v := range verdicts {
+		if v.Checker != "" && v.Signature() == s.verdict.Signature() {
+			s.best, s.verdict = candidates[i], v
+			return i
+		}
+	}
+	return -1
 }
 
-// size is the measure being minimized: mainly the number of lines, then the number of records.
-func (s *shrinker) size() int {
-	n := 1000 * (len(s.best.Ops) + len(s.best.Faults))
-	for i := range s.best.Ops {
-		n += s.best.Ops[i].Records
-	}
-	return n
+func ops(p *fault.Plan) *[]fault.Op       { return &p.Ops }
+func faults(p *fault.Plan) *[]fault.Fault { return &p.Faults }
+
+func (s *shrinker) deleteLines() {
+	deleteGroups(s, faults, func(f fault.Fault) fault.Family { return f.Family })
+	deleteGroups(s, ops, func(op fault.Op) string { return op.Do })
+	deleteGroups(s, ops, func(op fault.Op) int { return op.Client })
+	deleteGroups(s, ops, func(op fault.Op) [2]int { return [2]int{op.Topic, int(op.Partition)} })
+	deleteRanges(s, faults)
+	deleteRanges(s, ops)
 }
 
-func (s *shrinker) shrinkFaults() {
-	for _, family := range families(s.best.Faults) {
+// deleteGroups tries to delete all lines of a list that have the same key, for each key.
+func deleteGroups[T any, K comparable](s *shrinker, list func(*fault.Plan) *[]T, key func(T) K) {
+	tried := map[K]bool{}
+	for _, line := range *list(s.best) {
+		k := key(line)
+		if tried[k] {
+			continue
+		}
+		tried[k] = true
 		c := clone(s.best)
-		c.Faults = slices.DeleteFunc(c.Faults, func(f fault.Fault) bool { return f.Family == family })
-		s.tryCandidate(c)
-	}
-	reduce(s, func(p *fault.Plan) *[]fault.Fault { return &p.Faults })
-}
-
-func (s *shrinker) shrinkOps() { reduce(s, func(p *fault.Plan) *[]fault.Op { return &p.Ops }) }
-
-// reduce deletes ranges from one list of the plan: halves, then quarters, down to single lines.
-func reduce[T any](s *shrinker, list func(*fault.Plan) *[]T) {
-	for part := max(1, len(*list(s.best))/2); ; part /= 2 {
-		for at := 0; at < len(*list(s.best)); {
-			c := clone(s.best)
-			l := list(c)
-			*l = slices.Delete(*l, at, min(at+part, len(*l)))
-			if !s.tryCandidate(c) {
-				at += part
-			}
-			if !s.more() {
-				return
-			}
-		}
-		if part <= 1 {
-			return
+		*list(c) = slices.DeleteFunc(*list(c), func(other T) bool { return key(other) == k })
+		if len(*list(s.best))-len(*list(c)) > 1 { // single lines are left to deleteRanges
+			s.try(c)
 		}
 	}
 }
 
-// shrinkSizes tries to reduce operations to one record, one byte and no pause.
-func (s *shrinker) shrinkSizes() {
-	s.edit(func(op *fault.Op) { op.Records, op.Bytes, op.Pause = min(op.Records, 1), min(op.Bytes, 1), 0 }, -1)
+// deleteRanges tries to delete halves of a list, then quarters, down to single lines.
+func deleteRanges[T any](s *shrinker, list func(*fault.Plan) *[]T) {
+	for width := max(1, len(*list(s.best))/2); width > 0; width /= 2 {
+		for at := 0; at < len(*list(s.best)) && s.more(); {
+			var candidates []*fault.Plan
+			for from, n := at, len(*list(s.best)); from < n && len(candidates) < max(1, s.Jobs); from += width {
+				c := clone(s.best)
+				*list(c) = slices.Delete(*list(c), from, min(from+width, n))
+				candidates = append(candidates, c)
+			}
+			if kept := s.try(candidates...); kept >= 0 {
+				at += kept * width
+			} else {
+				at += len(candidates) * width
+			}
+		}
+	}
+}
+
+// simplify tries to reduce each operation to one record of one byte for one partition, and to remove the sources of
+// variation from the header.
+func (s *shrinker) simplify() {
 	for i := range s.best.Ops {
-		s.edit(func(op *fault.Op) { op.Records = min(op.Records, 1) }, i)
-		s.edit(func(op *fault.Op) { op.Bytes = min(op.Bytes, 1) }, i)
-		s.edit(func(op *fault.Op) { op.Pause = 0 }, i)
-	}
-}
-
-// edit applies change to operation i, or to all for -1, and keeps it if the plan still fails the same way.
-func (s *shrinker) edit(change func(*fault.Op), i int) {
-	c := clone(s.best)
-	for j := range c.Ops {
-		if i < 0 || i == j {
-			change(&c.Ops[j])
+		for _, change := range []func(*fault.Op){
+			func(op *fault.Op) { op.Records = min(op.Records, 1) },
+			func(op *fault.Op) { op.Bytes = min(op.Bytes, 1) },
+			func(op *fault.Op) { op.Extra = 0 },
+			func(op *fault.Op) { op.Pause = 0 },
+		} {
+			c := clone(s.best)
+			if change(&c.Ops[i]); c.Ops[i] != s.best.Ops[i] {
+				s.try(c)
+			}
 		}
 	}
-	if !slices.Equal(c.Ops, s.best.Ops) {
-		s.tryCandidate(c)
-	}
-}
-
-// simplifyHeader tries one event per turn, one journal frame in flight, no splitting of network writes, and no tail
-// latency on the network or disk.
-func (s *shrinker) simplifyHeader() {
 	for _, change := range []func(*fault.Header){
 		func(h *fault.Header) { h.Turn = 1 },
 		func(h *fault.Header) { h.Store.InFlight = 1 },
@@ -156,46 +175,10 @@ func (s *shrinker) simplifyHeader() {
 	} {
 		c := clone(s.best)
 		change(&c.Header)
-		s.tryCandidate(c)
+		s.try(c)
 	}
-}
-
-func families(faults []fault.Fault) []fault.Family {
-	var out []fault.Family
-	for i := range faults {
-		if !slices.Contains(out, faults[i].Family) {
-			out = append(out, faults[i].Family)
-		}
-	}
-	return out
 }
 
 func clone(p *fault.Plan) *fault.Plan {
-	c := *p
-	c.Header.Topics, c.Header.Clients = slices.Clone(p.Header.Topics), slices.Clone(p.Header.Clients)
-	c.Ops, c.Faults, c.Verdict = slices.Clone(p.Ops), slices.Clone(p.Faults), nil
-	return &c
-}
-
-func equal(a, b fault.Verdict) bool {
-	return a.Verdict == b.Verdict && a.Checker == b.Checker && a.Text == b.Text && a.Event == b.Event &&
-		a.Digest == b.Digest
-}
-
-// signature returns the checker and message of v, with each number replaced by '#'.
-func signature(v fault.Verdict) string {
-	var b strings.Builder
-	b.WriteString(v.Checker)
-	b.WriteByte(' ')
-	for i := range len(v.Text) {
-		switch c := v.Text[i]; {
-		case c >= '0' && c <= '9':
-			if n := b.Len(); b.String()[n-1] != '#' {
-				b.WriteByte('#')
-			}
-		default:
-			b.WriteByte(c)
-		}
-	}
-	return b.String()
+	return &fault.Plan{Header: p.Header, Ops: slices.Clone(p.Ops), Faults: slices.Clone(p.Faults)}
 }

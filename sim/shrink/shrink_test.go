@@ -11,7 +11,7 @@ import (
 func plan(ops, faults int) *fault.Plan {
 	p := &fault.Plan{Header: fault.Header{Format: fault.Format, Turn: 8, Store: fault.Store{InFlight: 4}}}
 	for i := range ops {
-		p.Ops = append(p.Ops, fault.Op{Client: i, Do: "produce", Records: 9, Bytes: 100, Pause: 5})
+		p.Ops = append(p.Ops, fault.Op{Variant: uint32(i), Do: "produce", Records: 9, Bytes: 100, Pause: 5})
 	}
 	for i := range faults {
 		p.Faults = append(p.Faults, fault.Fault{ID: i, Family: fault.Crash, Do: fault.DoPowerLoss})
@@ -24,7 +24,7 @@ func failsOn(op1, op2, id int) Run {
 	return func(p *fault.Plan) fault.Verdict {
 		have := 0
 		for _, op := range p.Ops {
-			if op.Client == op1 || op.Client == op2 {
+			if int(op.Variant) == op1 || int(op.Variant) == op2 {
 				have++
 			}
 		}
@@ -43,11 +43,11 @@ func failsOn(op1, op2, id int) Run {
 }
 
 func TestShrink_FindsMinimalPlan(t *testing.T) {
-	got, stats, err := Shrink(plan(200, 30), failsOn(17, 133, 21), nil)
+	got, stats, err := Shrink(plan(200, 30), Config{Run: failsOn(17, 133, 21)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(got.Ops) != 2 || got.Ops[0].Client != 17 || got.Ops[1].Client != 133 || len(got.Faults) != 1 ||
+	if len(got.Ops) != 2 || got.Ops[0].Variant != 17 || got.Ops[1].Variant != 133 || len(got.Faults) != 1 ||
 		got.Faults[0].ID != 21 {
 		t.Fatalf("got %d ops %d faults: %+v %+v", len(got.Ops), len(got.Faults), got.Ops, got.Faults)
 	}
@@ -64,9 +64,9 @@ func TestShrink_FindsMinimalPlan(t *testing.T) {
 }
 
 func TestShrink_RejectsPassingOrUnstablePlan(t *testing.T) {
-	if _, _, err := Shrink(plan(3, 1), func(*fault.Plan) fault.Verdict {
+	if _, _, err := Shrink(plan(3, 1), Config{Run: func(*fault.Plan) fault.Verdict {
 		return fault.Verdict{Verdict: "ok"}
-	}, nil); !errors.Is(err, ErrPasses) {
+	}}); !errors.Is(err, ErrPasses) {
 		t.Errorf("got %v, want ErrPasses", err)
 	}
 	n := 0
@@ -74,14 +74,16 @@ func TestShrink_RejectsPassingOrUnstablePlan(t *testing.T) {
 		n++
 		return fault.Verdict{Verdict: "FAIL", Checker: "O1", Digest: fmt.Sprint(n)}
 	}
-	if _, _, err := Shrink(plan(3, 1), unstable, nil); !errors.Is(err, ErrUnstable) {
+	if _, _, err := Shrink(plan(3, 1), Config{Run: unstable}); !errors.Is(err, ErrUnstable) {
 		t.Errorf("got %v, want ErrUnstable", err)
 	}
 }
 
 func TestShrink_StopsEarly(t *testing.T) {
 	left := 20
-	got, _, err := Shrink(plan(500, 5), failsOn(1, 2, 3), func() bool { left--; return left > 0 })
+	got, _, err := Shrink(plan(500, 5), Config{
+		Run: failsOn(1, 2, 3), Continue: func() bool { left--; return left > 0 },
+	})
 	if err != nil || len(got.Ops) >= 500 || len(got.Ops) < 2 {
 		t.Fatalf("got %d ops and error %v, want a partly shrunk plan", len(got.Ops), err)
 	}

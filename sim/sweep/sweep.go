@@ -14,10 +14,11 @@ type Run func(*fault.Plan) *world.Result
 
 // Config configures a sweep.
 type Config struct {
-	From, To uint64 // inclusive range of seeds
-	Jobs     int    // concurrent runs
-	Profile  string
-	Run      Run
+	Seeds   List
+	Shard   Shard // the share of Seeds to run; the zero value means all
+	Jobs    int   // concurrent runs
+	Profile string
+	Run     Run
 	// Skip, if not nil, reports whether to skip a plan.
 	Skip func(*fault.Plan) bool
 	// Continue, if not nil, is called before each seed. Returning false stops the sweep.
@@ -45,9 +46,9 @@ type Stats struct {
 	Excused   map[string]int // tolerated failures, by kind
 }
 
-// Seeds runs the seeds from c.From to c.To. It returns an error if the profile is unknown.
+// Seeds runs the seeds of a shard. If stopped early, it has run a prefix of them. It returns an error if the profile is unknown.
 func Seeds(c Config) (Stats, error) {
-	if _, err := world.Generate(c.From, c.Profile); err != nil {
+	if _, err := world.Generate(1, c.Profile); err != nil {
 		return Stats{}, err
 	}
 	stats := Stats{
@@ -55,7 +56,7 @@ func Seeds(c Config) (Stats, error) {
 	}
 	var (
 		next  atomic.Uint64
-		order = newSequencer(c.From, func(d finishedRun) {
+		order = newSequencer(func(d finishedRun) {
 			if d.result == nil {
 				return // skipped
 			}
@@ -69,8 +70,9 @@ func Seeds(c Config) (Stats, error) {
 	for range max(1, c.Jobs) {
 		workers.Go(func() {
 			for c.Continue == nil || c.Continue() {
-				seed := c.From + next.Add(1) - 1
-				if seed > c.To || seed < c.From {
+				index := next.Add(1) - 1
+				seed, ok := c.Seeds.At(c.Shard, index)
+				if !ok {
 					return
 				}
 				plan, err := world.Generate(seed, c.Profile)
@@ -78,9 +80,9 @@ func Seeds(c Config) (Stats, error) {
 					return // unreachable: the profile was validated above
 				}
 				if c.Skip != nil && c.Skip(plan) {
-					order.put(seed, finishedRun{})
+					order.put(index, finishedRun{})
 				} else {
-					order.put(seed, finishedRun{plan, c.Run(plan)})
+					order.put(index, finishedRun{plan, c.Run(plan)})
 				}
 			}
 		})
@@ -140,14 +142,14 @@ type sequencer struct {
 	deliver func(finishedRun)
 }
 
-func newSequencer(first uint64, deliver func(finishedRun)) *sequencer {
-	return &sequencer{next: first, pending: make(map[uint64]finishedRun), deliver: deliver}
+func newSequencer(deliver func(finishedRun)) *sequencer {
+	return &sequencer{pending: make(map[uint64]finishedRun), deliver: deliver}
 }
 
-func (s *sequencer) put(seed uint64, d finishedRun) {
+func (s *sequencer) put(index uint64, d finishedRun) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.pending[seed] = d
+	s.pending[index] = d
 	for {
 		d, ok := s.pending[s.next]
 		if !ok {

@@ -31,7 +31,8 @@ type Client struct {
 	wallMs int64
 	role   role
 	ops    []fault.Op
-	next   int // index into ops
+	next   int          // index into ops
+	due    []event.Time // see DueTimes
 
 	conns         []conn     // by broker
 	bootstrap     []int      // bootstrap brokers
@@ -70,6 +71,9 @@ type topic struct {
 func New(id int, h *fault.Header, ops []fault.Op) *Client {
 	c := newClient(id, h, h.Clients[id])
 	c.ops = ops
+	if len(ops) > 0 {
+		c.setDue(0)
+	}
 	switch c.spec.Role {
 	case fault.Producer:
 		c.role = newProducer()
@@ -189,6 +193,15 @@ func (c *Client) nextOp(m Moment) *fault.Op {
 func (c *Client) advance(m Moment) {
 	c.next++
 	if c.next < len(c.ops) {
-		c.pauseUntil = m.Now + c.ops[c.next].Pause
+		c.setDue(m.Now + c.ops[c.next].Pause)
 	}
 }
+
+// setDue lets the next operation start at the given time, unless it asks for a later one.
+func (c *Client) setDue(at event.Time) {
+	c.pauseUntil = max(at, c.ops[c.next].NotBefore)
+	c.due = append(c.due, c.pauseUntil)
+}
+
+// DueTimes returns the earliest start time of each planned operation that the client has reached.
+func (c *Client) DueTimes() []event.Time { return c.due }

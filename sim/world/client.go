@@ -16,6 +16,7 @@ type client struct {
 	dials    uint64      // connection attempts so far
 	wakeAt   event.Time  // earliest scheduled wake-up, or event.Never
 	dialRand fault.Rand
+	arrivals []arrival
 }
 
 // clientEnd is a client's end of its connection to one node.
@@ -149,7 +150,9 @@ func (c *client) usesLink(l *link) bool { return c.ends[l.node.id].link == l }
 
 func (c *client) receive(l *link, p []byte, end netsim.End) {
 	if len(p) > 0 {
-		c.Received(c.w.nextMoment(), l.node.id, p)
+		m := c.w.nextMoment()
+		c.arrivals = append(c.arrivals, arrival{m.Event, l.node.id})
+		c.Received(m, l.node.id, p)
 	}
 	if end != netsim.Open {
 		c.ends[l.node.id].link = nil

@@ -38,18 +38,18 @@ func (w *World) checkReply(n *node, t event.RequestID, request, reply event.Body
 		bytes := p.Batch[stampedBytes:]
 		name, tp := n.resolve(p)
 		if !n.badDiskDamaged() && !n.isDurable(tp, a.BaseOffset, bytes) {
-			w.Fail("O9", fmt.Sprintf("request %s: the batch for %s/%d at offset %d was acknowledged before it was "+
+			w.Fail("O9", fmt.Sprintf("broker %d: the batch for %s-%d at offset %d was acknowledged before it was "+
 				"durable, so a power loss could lose it",
-				t, name, p.Partition, a.BaseOffset))
+				n.id, name, p.Partition, a.BaseOffset))
 		}
 		if req.Acks == -1 && w.plan.Header.Replicated() {
-			w.checkDurableCopies(n, t, p, a.BaseOffset)
+			w.checkDurableCopies(n, p, a.BaseOffset)
 		}
 	}
 }
 
 // checkDurableCopies checks that an acks=all batch is durable on min.insync.replicas disks.
-func (w *World) checkDurableCopies(n *node, t event.RequestID, p *event.ProducePartition, offset int64) {
+func (w *World) checkDurableCopies(n *node, p *event.ProducePartition, offset int64) {
 	im := n.broker.Image()
 	topic := im.TopicNamed(p.Name)
 	if !p.ID.IsZero() {
@@ -63,9 +63,9 @@ func (w *World) checkDurableCopies(n *node, t event.RequestID, p *event.ProduceP
 	tp := event.TP{Topic: topic.ID, Partition: p.Partition}
 	holds := func(other *node) bool { return other.isDurable(tp, offset, p.Batch[stampedBytes:]) }
 	if copies := w.countDurableCopies(n, part, holds, minCopies); copies < minCopies {
-		w.Fail("O9", fmt.Sprintf("request %s: the batch for %s/%d at offset %d was acknowledged with acks=all while "+
+		w.Fail("O9", fmt.Sprintf("broker %d: the batch for %s-%d at offset %d was acknowledged with acks=all while "+
 			"durable on %d replicas, expected at least %d",
-			t, topic.Name, p.Partition, offset, copies, minCopies))
+			n.id, topic.Name, p.Partition, offset, copies, minCopies))
 	}
 }
 

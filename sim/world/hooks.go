@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/sim/fault"
 )
 
 // Hooks let checkers observe a run. Any hook may be nil. Hooks must not modify or retain their arguments, because
@@ -21,6 +22,8 @@ type Hooks struct {
 	OnComplete func(w *World, node int, ev *event.Event)
 	// OnReply is called before a response is sent to a client, with the decoded request and response.
 	OnReply func(w *World, node int, t event.RequestID, request, reply event.Body)
+	// OnFault is called before a fault is injected at node.
+	OnFault func(w *World, node int, f *fault.Fault)
 	// OnCrash is called after a kill or power loss, with the disk in its post-crash state.
 	OnCrash func(w *World, node int, powerLoss bool)
 	// OnBoot is called before node starts.
@@ -46,6 +49,7 @@ func (h Hooks) Then(next Hooks) Hooks {
 		OnEffect:    chain3(h.OnEffect, next.OnEffect),
 		OnStepped:   chain2(h.OnStepped, next.OnStepped),
 		OnComplete:  chain3(h.OnComplete, next.OnComplete),
+		OnFault:     chain3(h.OnFault, next.OnFault),
 		OnCrash:     chain3(h.OnCrash, next.OnCrash),
 		OnBoot:      chain2(h.OnBoot, next.OnBoot),
 		OnRecovered: chain2(h.OnRecovered, next.OnRecovered),

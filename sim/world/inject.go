@@ -19,11 +19,14 @@ func (n *node) faultPointIO(p fault.Occurrence, io event.IOID) bool {
 	if n.w.phase != phaseChaos {
 		return false
 	}
-	p.Node, p.Event = n.id, n.w.event
+	p.Node, p.Event, p.Now = n.id, n.w.event, n.w.now
 	if n.w.faults.NeedsLeader {
 		_, p.Leads = n.w.Leads(n.id)
 	}
 	f := n.w.faults.Observe(p)
+	if n.w.pinner != nil {
+		n.w.pinner.Observe(p, f)
+	}
 	return f != nil && n.inject(f, p, io)
 }
 
@@ -31,6 +34,9 @@ func (n *node) faultPointIO(p fault.Occurrence, io event.IOID) bool {
 func (n *node) inject(f *fault.Fault, p fault.Occurrence, io event.IOID) bool {
 	w := n.w
 	w.result.countInjected(f.Do)
+	if w.hooks.OnFault != nil {
+		w.hooks.OnFault(w, n.id, f)
+	}
 	if f.On.Role == fault.RoleLastInSync {
 		w.hit("world/last-in-sync-struck")
 	}

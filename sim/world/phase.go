@@ -26,11 +26,16 @@ func (p phase) String() string {
 	return [...]string{"chaos", "heal", "stop", "read", "end", "rejoin"}[p]
 }
 
+// Phase returns the name of the current phase: chaos, heal, stop, rejoin, read or end.
+func (w *World) Phase() string { return w.phase.String() }
+
 // advancePhase enters the next phase if the current one is complete, and fails the run if it takes too long.
 func (w *World) advancePhase() {
 	switch w.phase {
 	case phaseChaos:
-		if w.clientsDone() || w.event > chaosEvents || w.now > chaosTime {
+		mayEnd := w.now >= w.plan.Header.FaultsUntil || w.queue.len() == 0
+		if mayEnd && w.clientsDone() || w.event > chaosEvents || w.now > chaosTime {
+			w.healedAt = w.now
 			w.enterPhase(phaseHeal)
 			w.heal()
 		}

@@ -89,7 +89,9 @@ func (w *World) Mismatches(node int) []shard.Mismatch {
 type Process struct{ Node, Incarnation int }
 
 // String formats p as in traces: n0.3 is node 0, incarnation 3.
-func (p Process) String() string { return fmt.Sprintf("n%d.%d", p.Node, p.Incarnation) }
+func (p Process) String() string {
+	return fmt.Sprintf("broker %d (incarnation %d)", p.Node, p.Incarnation)
+}
 
 // Process returns a node's current or most recent process.
 func (w *World) Process(node int) Process { return Process{node, w.nodes[node].incarnation} }

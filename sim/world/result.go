@@ -42,6 +42,10 @@ type Result struct {
 
 	Costs  []int    // highest step cost, by event kind; see event.Buf.Cost
 	Probes []string // probes reached, in order of first hit
+
+	// Pinned is the plan with each fault and operation tied to the simulated time at which it happened, and without
+	// those that did not happen. Deleting one of its lines hardly moves the others. It is nil without Options.Pin.
+	Pinned *fault.Plan
 }
 
 // An excuse is a failure that the checkers tolerate because the plan's label or one of its faults explains it.
@@ -76,7 +80,7 @@ func (r *Result) Line() string {
 	s := fmt.Sprintf("seed=%d digest=%016x events=%d simulated=%d.%03d verdict=%s", r.Seed, r.Digest, r.Events,
 		r.Simulated/event.Second, r.Simulated%event.Second/event.Millisecond, r.Verdict)
 	if r.Checker != "" {
-		s += " checker=" + r.Checker
+		s += " checker=" + DescribeChecker(r.Checker).Name
 	}
 	return s
 }

@@ -29,6 +29,7 @@ type Options struct {
 	Hooks  Hooks
 	Trace  io.Writer // receives one line per step; may be nil
 	Probes bool      // collect coverage probes
+	Pin    bool      // compute Result.Pinned
 }
 
 // World is the state of a running simulation.
@@ -38,6 +39,7 @@ type World struct {
 	trace  trace.Trace
 	net    netsim.Config
 	faults *fault.Scheduler
+	pinner *fault.Pinner // nil without Options.Pin
 	ties   fault.Rand
 
 	now    event.Time
@@ -52,6 +54,7 @@ type World struct {
 	phase        phase
 	phaseAt      event.Time
 	phaseEv      uint64
+	healedAt     event.Time // end of the chaos phase; 0 until then
 	healthySince event.Time // when all nodes became healthy in this phase; 0 if not yet
 	leaderSeen   bool       // the quorum has had a leader since then
 	quietSince   event.Time // start of the current catch-up period; 0 if none
@@ -74,9 +77,15 @@ type World struct {
 	probesSeen map[string]bool // never iterated
 }
 
-// Run executes a plan until it completes or fails.
+// Run executes a plan until it completes or fails. A plan that Validate rejects fails with checker InvalidPlan.
 func Run(plan *fault.Plan, opt Options) *Result {
+	if err := Validate(plan); err != nil {
+		return &Result{Seed: plan.Header.Seed, Verdict: VerdictFail, Checker: InvalidPlan, Text: err.Error()}
+	}
 	w := newWorld(plan, opt)
+	if opt.Pin {
+		w.pinner = &fault.Pinner{}
+	}
 	w.run()
 	w.finish()
 	return &w.result
@@ -148,7 +157,7 @@ func (w *World) Fail(checker, text string) {
 		return
 	}
 	w.failed = true
-	w.result.Verdict, w.result.Checker, w.result.Text, w.result.Event = VerdictFail, checker, text, w.event
+	w.result.Verdict, w.result.Checker, w.result.Text, w.result.Event = VerdictFail, checker, w.nameTopics(text), w.event
 }
 
 // run executes all phases. A panic, whether a failed assertion or an ordinary bug, becomes a failed verdict.
@@ -254,6 +263,7 @@ func (w *World) dispatchWorker(x *item) {
 func (w *World) finish() {
 	r := &w.result
 	for _, c := range w.clients {
+		c.attributeResponses()
 		r.History = append(r.History, c.History()...)
 		if err := c.Err(); err != nil {
 			w.Fail("protocol", err.Error())
@@ -267,6 +277,9 @@ func (w *World) finish() {
 	r.Faults, r.Stale, r.Damage = w.faults.Fired(), w.faults.Stale(), w.Damage()
 	if w.hooks.OnEnd != nil && !w.failed {
 		w.hooks.OnEnd(w, r)
+	}
+	if w.pinner != nil {
+		r.Pinned = w.pinnedPlan()
 	}
 	w.trace.Close()
 	r.Digest, r.Points, r.Events, r.Simulated = w.trace.Digest(), w.trace.Checkpoints(), w.event, w.now

@@ -1,29 +1,29 @@
 package simtool
 
 import (
-	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/highwater-log/highwater/core/coretest/fuzz"
+	"github.com/highwater-log/highwater/sim/sweep"
 )
 
 // FuzzSeeds checks that seed ranges round-trip and are never inverted.
 func FuzzSeeds(f *testing.F) {
-	for _, s := range []string{"7", "1-10000", "2-1", "-1", "18446744073709551615"} {
+	for _, s := range []string{"7", "9,3,2-4", "1-10000", "2-1", "-1", "18446744073709551615"} {
 		f.Add([]byte(s))
 	}
-	type seeds struct{ from, to uint64 }
-	ranges := fuzz.Decoder[seeds]{
-		Decode: func(p []byte) (seeds, error) {
-			from, to, err := parseSeedRange(string(p))
-			return seeds{from, to}, err
-		},
-		Encode: func(s seeds) []byte { return fmt.Appendf(nil, "%d-%d", s.from, s.to) },
-		Same:   func(s, again seeds) bool { return s == again },
+	lists := fuzz.Decoder[sweep.List]{
+		Decode: func(p []byte) (sweep.List, error) { return sweep.ParseList(string(p)) },
+		Encode: func(l sweep.List) []byte { return []byte(l.String()) },
+		Same:   slices.Equal[sweep.List],
 	}
 	f.Fuzz(func(t *testing.T, p []byte) {
-		if s, ok := ranges.Check(t, p); ok && s.from > s.to {
-			t.Fatalf("%q parsed as inverted range %+v", p, s)
+		l, _ := lists.Check(t, p)
+		for i, r := range l {
+			if r.From > r.To || i > 0 && r.From <= l[i-1].To {
+				t.Fatalf("%q parsed as %v, which is not ascending", p, l)
+			}
 		}
 	})
 }

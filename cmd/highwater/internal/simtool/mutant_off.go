@@ -9,3 +9,5 @@ func mutantCommands() []*cobra.Command { return nil }
 
 // AddMutantFlag does nothing without the mutants build tag.
 func AddMutantFlag(*cobra.Command) {}
+
+func mutantArgument() string { return "" }

@@ -25,10 +25,10 @@ import (
 // mutantCommands returns the commands that require the mutants build tag.
 func mutantCommands() []*cobra.Command { return []*cobra.Command{newSimMutants()} }
 
-// AddMutantFlag adds --mutant to cmd, so that system tests can enable a mutant in a broker process.
+// AddMutantFlag adds --mutant to cmd, which enables a mutant in a broker process or in simulations.
 func AddMutantFlag(cmd *cobra.Command) {
-	cmd.Flags().Func("mutant", "enable the mutant (deliberate bug) `NAME` in this broker", func(name string) error {
-		for c := mutant.None + 1; c < mutant.Count; c++ {
+	cmd.PersistentFlags().Func("mutant", "enable the mutant (deliberate bug) `NAME`", func(name string) error {
+		for c := mutant.None + 1; c < mutant.VariantInline; c++ {
 			if c.String() == name {
 				mutant.Enable(c)
 				return nil
@@ -36,6 +36,16 @@ func AddMutantFlag(cmd *cobra.Command) {
 		}
 		return fmt.Errorf("unknown mutant; see package core/mutant for the list")
 	})
+}
+
+// mutantArgument returns the flag that a replay command needs to enable the current mutant, if any.
+func mutantArgument() string {
+	for c := mutant.None + 1; c < mutant.VariantInline; c++ {
+		if mutant.Enabled(c) {
+			return " --mutant " + c.String()
+		}
+	}
+	return ""
 }
 
 // mutationRun is one run of `sim mutants`.
@@ -178,7 +188,7 @@ func saveKillingPlan(cmd *cobra.Command, dir string, out *mutation.Outcome, smal
 	if small {
 		mutant.Enable(out.Mutant)
 		defer mutant.Enable(mutant.None)
-		q, stats, err := shrinkPlan(cmd, p, 2*time.Minute)
+		q, stats, err := shrinkPlan(cmd, p, time.Minute)
 		if err != nil {
 			return fmt.Errorf("shrink the plan of %s: %w", out.Mutant, err)
 		}

@@ -1,9 +1,12 @@
 package simtool
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
+	"runtime"
 	"strings"
 	"time"
 
@@ -18,16 +21,17 @@ import (
 
 func newSimShrink() *cobra.Command {
 	var (
+		out    cli.Output
 		to     string
 		budget time.Duration
 	)
 	cmd := &cobra.Command{
-		Use:   "shrink PLAN",
+		Use:   "shrink PLAN|BUNDLE",
 		Short: "Minimize a failing plan",
 		Long: `Remove operations and faults from a failing plan, and reduce sizes, as long as the same checker
 fails with the same message. A nondeterministic plan is rejected with exit code 13.`,
 		Example: `  highwater sim run --seed 7 --plan seed-7.plan; highwater sim shrink seed-7.plan
-  highwater sim replay seed-7.min.plan --trace -`,
+  highwater sim report seed-7.min.plan`,
 		Args: cli.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			p, err := readPlan(args[0])
@@ -35,8 +39,9 @@ fails with the same message. A nondeterministic plan is rejected with exit code 
 				return err
 			}
 			if to == "" {
-				to = strings.TrimSuffix(args[0], ".plan") + ".min.plan"
+				to = strings.TrimSuffix(filepath.Clean(args[0]), ".plan") + ".min.plan"
 			}
+			cli.Linef(cmd.ErrOrStderr(), "shrinking %d lines for up to %s", len(p.Ops)+len(p.Faults), budget)
 			small, stats, err := shrinkPlan(cmd, p, budget)
 			switch {
 			case errors.Is(err, shrink.ErrUnstable):
@@ -47,23 +52,35 @@ fails with the same message. A nondeterministic plan is rejected with exit code 
 			if err := writePlan(to, small); err != nil {
 				return err
 			}
-			cli.Linef(cmd.OutOrStdout(), "%s: operations %d -> %d, faults %d -> %d in %d runs: %s: %s",
-				to, stats.OpsBefore, stats.OpsAfter,
-				stats.FaultsBefore, stats.FaultsAfter, stats.Runs, small.Verdict.Checker, small.Verdict.Text)
-			return interrupted(cmd)
+			err = out.Print(cmd.OutOrStdout(), stats, func(w io.Writer) {
+				cli.Linef(w, "%s: operations %d -> %d, faults %d -> %d in %d runs: %s: %s",
+					to, stats.OpsBefore, stats.OpsAfter,
+					stats.FaultsBefore, stats.FaultsAfter, stats.Runs,
+					world.DescribeChecker(small.Verdict.Checker).Name, small.Verdict.Text)
+			})
+			return errors.Join(err, interrupted(cmd))
 		},
 	}
+	out.AddOutputFlag(cmd)
 	cmd.Flags().StringVarP(&to, "to", "o", "", "output file (default: PLAN with the extension .min.plan)")
-	cmd.Flags().DurationVar(&budget, "for", 2*time.Minute,
+	cmd.Flags().DurationVar(&budget, "for", time.Minute,
 		"time limit, after which the smallest plan so far is written")
 	return cmd
 }
 
 func shrinkPlan(cmd *cobra.Command, p *fault.Plan, budget time.Duration) (*fault.Plan, shrink.Stats, error) {
+	return shrink.Shrink(p, shrinkConfig(cmd.Context(), budget, runtime.GOMAXPROCS(0)))
+}
+
+// shrinkConfig returns a configuration whose time budget starts now.
+func shrinkConfig(ctx context.Context, budget time.Duration, jobs int) shrink.Config {
 	began := time.Now()
-	return shrink.Shrink(p,
-		func(q *fault.Plan) fault.Verdict { return *runChecked(q, world.Options{}).PlanWithVerdict(q).Verdict },
-		func() bool { return time.Since(began) < budget && cmd.Context().Err() == nil })
+	return shrink.Config{
+		Jobs:     jobs,
+		Run:      func(p *fault.Plan) fault.Verdict { return *runChecked(p, world.Options{}).PlanWithVerdict(p).Verdict },
+		Pin:      func(p *fault.Plan) *fault.Plan { return runChecked(p, world.Options{Pin: true}).Pinned },
+		Continue: func() bool { return time.Since(began) < budget && ctx.Err() == nil },
+	}
 }
 
 // enumerateReport is the JSON output of `sim enumerate`.

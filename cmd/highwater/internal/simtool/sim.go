@@ -1,11 +1,11 @@
 package simtool
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"time"
 
@@ -21,14 +21,17 @@ import (
 // NewCommand returns the `sim` command.
 func NewCommand() *cobra.Command {
 	cmd := cli.Group("sim", "Run the broker in the deterministic simulator",
-		newSimRun(), newSimSweep(), newSimReplay(), newSimShrink(), newSimEnumerate())
+		newSimRun(), newSimSweep(), newSimMerge(), newSimReplay(), newSimReport(),
+		newSimShrink(), newSimEnumerate())
 	cmd.AddCommand(mutantCommands()...)
+	AddMutantFlag(cmd)
 	cmd.PersistentPreRun = func(*cobra.Command, []string) { tuneGC() }
 	cmd.Long = `The simulator runs the real broker code on a simulated disk, network and clock, injects faults
 chosen by a seed, and checks what the clients observed. The same seed and build always produce an
 identical run.
 
-Exit codes: 0 passed, 11 invariant violated, 12 liveness failure, 13 two runs of one seed differ.`
+Exit codes: 0 passed, 1 incomplete, 2 invalid arguments, plan or bundle, 11 invariant violated,
+12 liveness failure, 13 two runs of one seed differ.`
 	return cmd
 }
 
@@ -110,7 +113,7 @@ func newSimRun() *cobra.Command {
 	out.AddOutputFlag(cmd)
 	opts.addFlags(cmd)
 	cmd.Flags().Uint64Var(&seed, "seed", 1, "seed that determines the workload and faults")
-	cmd.Flags().StringVar(&profile, "profile", "", "fault profile: "+strings.Join(fault.Profiles(), ", "))
+	cmd.Flags().StringVar(&profile, "profile", fault.Mixed, "fault profile: "+strings.Join(fault.Profiles(), ", "))
 	return cmd
 }
 
@@ -121,7 +124,7 @@ func newSimReplay() *cobra.Command {
 		strict bool
 	)
 	cmd := &cobra.Command{
-		Use:   "replay PLAN",
+		Use:   "replay PLAN|BUNDLE",
 		Short: "Run a plan file",
 		Long: `Run the operations and faults recorded in a plan file. Faults that no longer fire are reported as
 stale, because the plan may then have stopped testing its scenario. With --strict, the run's digest
@@ -167,6 +170,7 @@ type runReport struct {
 	Ended     string   `json:"ended,omitempty"`
 	Verdict   string   `json:"verdict"`
 	Checker   string   `json:"checker,omitempty"`
+	CheckerID string   `json:"checker_id,omitempty"`
 	Text      string   `json:"text,omitempty"`
 	Event     uint64   `json:"event,omitempty"`
 	Probes    []string `json:"probes"`
@@ -179,14 +183,18 @@ type runReport struct {
 
 // printRun prints one run and turns its verdict into an exit code.
 func printRun(cmd *cobra.Command, out *cli.Output, r *world.Result, wall time.Duration) error {
-	w := cmd.OutOrStdout()
+	w, checker := cmd.OutOrStdout(), ""
+	if r.Checker != "" {
+		checker = world.DescribeChecker(r.Checker).Name
+	}
 	if out.JSON() {
 		report := runReport{
 			Seed: r.Seed, Digest: formatDigest(r), Events: r.Events, Simulated: simulatedSeconds(r),
 			Wall: wall.Seconds(), Acked: r.Acked,
 			Crashes: r.Crashes, Faults: r.Faults, Stale: r.Stale, Label: r.Label, Ended: r.HaltReason,
 			Verdict: r.Verdict,
-			Checker: r.Checker, Text: r.Text, Event: r.Event, Probes: r.Probes, Costs: costReport(r.Costs),
+			Checker: checker, CheckerID: r.Checker,
+			Text: r.Text, Event: r.Event, Probes: r.Probes, Costs: costReport(r.Costs),
 			FaultsByKind: r.Injected, Exemptions: r.Excused,
 		}
 		if err := out.Print(w, report, nil); err != nil {
@@ -197,7 +205,7 @@ func printRun(cmd *cobra.Command, out *cli.Output, r *world.Result, wall time.Du
 			cli.Linef(w, "ended: %s", r.HaltReason)
 		}
 		if r.Text != "" {
-			cli.Linef(w, "%s: %s", r.Checker, r.Text)
+			cli.Linef(w, "%s: %s", cmp.Or(checker, "note"), r.Text)
 		}
 		cli.Linef(w, "label=%s acked=%d crashes=%d faults=%d stale=%d probes=%d",
 			r.Label, r.Acked, r.Crashes, r.Faults, len(r.Stale),
@@ -208,7 +216,7 @@ func printRun(cmd *cobra.Command, out *cli.Output, r *world.Result, wall time.Du
 			r.Seed, r.Digest, r.Events,
 			simulatedSeconds(r), wall.Seconds(), r.Verdict)
 		if r.Checker != "" {
-			line += " checker=" + r.Checker
+			line += " checker=" + checker
 		}
 		cli.Linef(w, "%s", line)
 	}
@@ -223,7 +231,7 @@ func resultError(r *world.Result) error {
 	case r.Checker == "liveness":
 		return cli.WithCode(cli.ExitStuck, "seed %d failed the liveness check", r.Seed)
 	}
-	return cli.WithCode(cli.ExitIncorrect, "seed %d violates %s", r.Seed, r.Checker)
+	return cli.WithCode(cli.ExitIncorrect, "seed %d violates %s", r.Seed, world.DescribeChecker(r.Checker).Name)
 }
 
 func simulatedSeconds(r *world.Result) float64 { return float64(r.Simulated) / 1e9 }
@@ -231,17 +239,32 @@ func simulatedSeconds(r *world.Result) float64 { return float64(r.Simulated) / 1
 // formatDigest formats a run's digest as in plan files.
 func formatDigest(r *world.Result) string { return fmt.Sprintf("%016x", r.Digest) }
 
+// readPlan reads and validates a plan file, or the shrunk plan of a bundle. Its errors are usage errors.
 func readPlan(name string) (*fault.Plan, error) {
+	if isDirectory(name) {
+		if err := verifyBundle(name); err != nil {
+			return nil, err
+		}
+		name = filepath.Join(name, shrunkPlan)
+	}
 	f, err := os.Open(name)
 	if err != nil {
-		return nil, err
+		return nil, cli.Usagef("%w", err)
 	}
 	defer func() { _ = f.Close() }() // read-only
 	p, err := fault.Read(f)
+	if err == nil {
+		err = world.Validate(p)
+	}
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
+		return nil, cli.Usagef("%s: %w", name, err)
 	}
 	return p, nil
+}
+
+func isDirectory(name string) bool {
+	info, err := os.Stat(name)
+	return err == nil && info.IsDir()
 }
 
 func writePlan(name string, p *fault.Plan) error {
@@ -264,27 +287,12 @@ func writeFile(name string, write func(*os.File) error) error {
 	return f.Close()
 }
 
-// parseSeedRange parses "7" or "1-10000".
-func parseSeedRange(text string) (from, to uint64, err error) {
-	a, b, both := strings.Cut(text, "-")
-	if !both {
-		b = a
-	}
-	from, err = strconv.ParseUint(a, 10, 64)
-	if err == nil {
-		to, err = strconv.ParseUint(b, 10, 64)
-	}
-	if err != nil || from > to {
-		return 0, 0, cli.Usagef("--seeds must be N or A-B with A <= B, not %q", text)
-	}
-	return from, to, nil
-}
-
 // profileHelp describes the fault profiles in the help of run and sweep.
 const profileHelp = `A seed generates a plan: the client operations and faults of one run. The run's digest is a hash
 that shows whether two runs were identical. --profile selects the topology and the main faults:
 
-  drawn              a single-broker profile chosen by the seed (default)
+  mixed              any topology and workload, chosen by the seed (default)
+  drawn              a single-broker profile chosen by the seed
   clusters           a cluster profile chosen by the seed
 
 Single broker:

@@ -3,10 +3,16 @@ package simtool
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
 	"fmt"
-	"io"
+	"math/rand/v2"
+	"path/filepath"
 	"runtime"
+	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -21,141 +27,188 @@ import (
 	"github.com/highwater-log/highwater/sim/world"
 )
 
-// sweepReport is the JSON output of `sim sweep`.
-type sweepReport struct {
-	Seeds        int            `json:"seeds"`
-	Failed       int            `json:"failed"`
-	Acked        int            `json:"acked"`
-	Crashes      int            `json:"crashes"`
-	Faults       int            `json:"faults"`
-	Stale        int            `json:"stale"`
-	Detect       int            `json:"detect"`
-	Ended        int            `json:"ended"`
-	Events       uint64         `json:"events"`
-	Simulated    float64        `json:"simulated_s"`
-	CPU          float64        `json:"cpu_s"`
-	Wall         float64        `json:"wall_s"`
-	EventsPerSec float64        `json:"events_per_s"`
-	Failures     []string       `json:"failures"`
-	Probes       map[string]int `json:"probes"`
-	Labels       map[string]int `json:"labels"`
-	FaultsByKind map[string]int `json:"faults_by_kind"`
-	Exemptions   map[string]int `json:"exemptions"`
-	Cold         []string       `json:"cold_probes"` // probes that were expected but not reached
-	Costs        map[string]int `json:"step_costs"`  // maximum step cost by event kind
+// sweepRun is one run of `sim sweep`.
+type sweepRun struct {
+	sweep.Config
+	resultFlags
+	seeds                     string
+	budget, shrinkFor         time.Duration
+	maxFailures               int
+	keep                      string
+	failFast, digests, noCold bool
 }
 
-func newSimSweep() *cobra.Command {
-	var (
-		out      cli.Output
-		seeds    string
-		profile  string
-		jobs     int
-		budget   time.Duration
-		keep     string
-		digests  bool
-		probes   bool
-		noCold   bool
-		failures []string
-	)
+func newSimSweep() *cobra.Command { return newSimSweepWith(check.Sampled) }
+
+func newSimSweepWith(run sweep.Run) *cobra.Command {
+	s := sweepRun{Config: sweep.Config{Run: run}}
 	cmd := &cobra.Command{
-		Use:   "sweep --seeds A-B",
-		Short: "Run one simulation for each seed in a range",
-		Long:  "Run one simulation for each seed in a range.\n\n" + profileHelp,
-		Example: `  highwater sim sweep --seeds 1-10000
-  highwater sim sweep --seeds 1-1000000 --for 10m --keep failing/`,
+		Use:   "sweep --seeds LIST",
+		Short: "Run one simulation for each seed",
+		Long: `Run one simulation for each seed. Similar failures are grouped, and each leaves a bundle: a directory
+with the replay command, the original and shrunk plans, the client history and a timeline.
+
+--seeds takes seeds and ranges, such as 3,7,100-200, or random:COUNT for a random range. To give all
+shards the same random range, add a key that they share, such as the CI run's ID: random:COUNT@KEY.
+
+` + profileHelp,
+		Example: `  highwater sim sweep --seeds 1-10000 --fail-fast
+  highwater sim sweep --seeds random:1000000 --for 10m
+  highwater sim sweep --seeds random:20000@$RUN_ID --shard 2/4 --results 2.json --junit 2.xml`,
 		Args: cli.ExactArgs(0),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			from, to, err := parseSeedRange(seeds)
-			if err != nil {
-				return err
-			}
-			began, cpu := time.Now(), cpuTime()
-			progress := cli.NewProgress(cmd.ErrOrStderr(), to-from+1)
-			stats, err := sweep.Seeds(sweep.Config{
-				From: from, To: to, Jobs: jobs, Profile: profile, Run: check.Sampled,
-				Continue: func() bool {
-					return (budget == 0 || time.Since(began) < budget) && cmd.Context().Err() == nil
-				},
-				OnResult: func(p *fault.Plan, r *world.Result) {
-					if digests {
-						cli.Linef(cmd.OutOrStdout(), "seed=%d digest=%016x", r.Seed, r.Digest)
-					}
-					if r.Verdict != world.VerdictOK {
-						failures = append(failures, r.Line()+" "+r.Text)
-						progress.Clear()
-						cli.Linef(cmd.ErrOrStderr(), "%s\n  %s\n  highwater sim run --seed %d%s --trace -",
-							r.Line(), r.Text, r.Seed, profileFlag(profile))
-						saveFailingPlan(cmd.ErrOrStderr(), keep, p, r)
-					}
-					progress.Step()
-				},
-			})
-			if err != nil {
-				return cli.Usagef("sim sweep: %w", err)
-			}
-			progress.Clear()
-			report := sweepReport{
-				Seeds: stats.Seeds, Failed: stats.Failed, Acked: stats.Acked, Crashes: stats.Crashes,
-				Faults: stats.Faults, Stale: stats.Stale,
-				Detect: stats.Detect, Ended: stats.Halted, Events: stats.Events,
-				Simulated: float64(stats.Simulated) / 1e9,
-				CPU:       (cpuTime() - cpu).Seconds(), Wall: time.Since(began).Seconds(), Failures: failures,
-				Probes: stats.Probes,
-				Costs:  costReport(stats.Costs), Labels: stats.Labels, FaultsByKind: stats.Injected,
-				Exemptions: stats.Excused, Cold: probe.Cold(stats.Probes),
-			}
-			report.EventsPerSec = float64(report.Events) / report.Wall
-			err = out.Print(cmd.OutOrStdout(), report, func(w io.Writer) { report.printText(w, &stats, probes) })
-			if err != nil {
-				return err
-			}
-			if noCold && len(report.Cold) > 0 {
-				cli.Linef(cmd.ErrOrStderr(), "cold: %s", strings.Join(report.Cold, " "))
-			}
-			if stats.Failed > 0 {
-				return cli.WithCode(cli.ExitIncorrect, "%d of %d seeds failed", stats.Failed, stats.Seeds)
-			}
-			if err := interrupted(cmd); err != nil {
-				return err
-			}
-			if noCold && len(report.Cold) > 0 {
-				return cli.WithCode(cli.ExitFinding, "%d of %d probes were not reached",
-					len(report.Cold), len(probe.Names))
-			}
-			return nil
-		},
+		RunE: func(cmd *cobra.Command, _ []string) error { return s.run(cmd) },
 	}
-	out.AddOutputFlag(cmd)
-	cmd.Flags().StringVar(&seeds, "seeds", "1-1000", "inclusive range of seeds")
-	cmd.Flags().StringVar(&profile, "profile", "", "fault profile: "+strings.Join(fault.Profiles(), ", "))
-	cmd.Flags().IntVar(&jobs, "jobs", runtime.GOMAXPROCS(0), "number of simulations to run in parallel")
-	cmd.Flags().DurationVar(&budget, "for", 0, "stop starting new seeds after this long")
-	cmd.Flags().StringVar(&keep, "keep", "", "write the plans of failing seeds to this directory")
-	cmd.Flags().BoolVar(&digests, "digests", false, "print the digest of every seed, to compare two sweeps")
-	cmd.Flags().BoolVar(&probes, "probes", false, "print how many runs reached each probe (a marked rare branch)")
-	cmd.Flags().BoolVar(&noCold, "no-cold", false, "fail if any probe is never reached, unless sim/probe exempts it")
+	s.addFlags(cmd)
+	f := cmd.Flags()
+	f.StringVar(&s.seeds, "seeds", "1-1000", "seeds and inclusive ranges, or random[:COUNT][@KEY]")
+	f.TextVar(&s.Shard, "shard", sweep.Shard{Index: 1, Count: 1}, "run share `I/N` of the seeds; I starts at 1")
+	f.StringVar(&s.Profile, "profile", fault.Mixed, "fault profile: "+strings.Join(fault.Profiles(), ", "))
+	f.IntVar(&s.Jobs, "jobs", runtime.GOMAXPROCS(0), "number of simulations to run in parallel")
+	f.DurationVar(&s.budget, "for", 0, "stop starting new seeds after this long")
+	f.BoolVar(&s.failFast, "fail-fast", false, "stop starting new seeds after the first failure")
+	f.IntVar(&s.maxFailures, "max-failures", 25, "stop starting new seeds after this many failures")
+	f.StringVar(&s.keep, "keep", "sim-failures", `directory for the bundles of failing seeds ("" for none)`)
+	f.DurationVar(&s.shrinkFor, "shrink-for", time.Minute,
+		"time limit for shrinking the first failure of a group; the others get a tenth")
+	f.BoolVar(&s.digests, "digests", false, "print the digest of every seed, to compare two sweeps")
+	f.BoolVar(&s.noCold, "no-cold", false, "fail if any probe is never reached, unless sim/probe exempts it")
 	return cmd
 }
 
-func (r *sweepReport) printText(w io.Writer, stats *sweep.Stats, probes bool) {
-	if probes {
-		for _, name := range probe.Names {
-			cli.Linef(w, "probe %-40s %d", name, stats.Probes[name])
-		}
-		cli.Linef(w, "cold probes: %s", cmp.Or(strings.Join(r.Cold, " "), "none"))
+func (s *sweepRun) run(cmd *cobra.Command) (err error) {
+	if s.Seeds, err = parseSeeds(s.seeds, s.Shard); err != nil {
+		return cli.Usagef("--seeds: %w", err)
 	}
-	n := float64(max(1, r.Seeds))
-	cli.Linef(w, "per seed: acked=%.0f crashes=%.1f faults=%.1f stale=%.1f cpu=%.4f; acked per simulated "+
-		"second=%.0f; detect=%d ended=%d probes=%d cold=%d",
-		float64(r.Acked)/n, float64(r.Crashes)/n, float64(r.Faults)/n, float64(r.Stale)/n, r.CPU/n,
-		float64(r.Acked)/max(r.Simulated, 1e-9),
-		r.Detect, r.Ended, len(r.Probes), len(r.Cold))
-	cli.Linef(w, "labels: %s; exemptions: %s", formatCounts(r.Labels), formatCounts(r.Exemptions))
-	cli.Linef(w, "faults by kind: %s", formatCounts(r.FaultsByKind))
-	cli.Linef(w, "max step costs: %s", world.CostText(stats.Costs))
-	cli.Linef(w, "seeds=%d failed=%d acked=%d faults=%d simulated=%.3f cpu=%.3f wall=%.3f events_per_s=%.0f",
-		r.Seeds, r.Failed, r.Acked, r.Faults, r.Simulated, r.CPU, r.Wall, r.EventsPerSec)
+	if s.failFast {
+		s.maxFailures = 1
+	}
+	if s.Jobs < 1 || s.maxFailures < 1 || s.budget < 0 {
+		return cli.Usagef("--jobs, --max-failures and --for must be positive")
+	}
+	if err := s.clearFiles(); err != nil {
+		return err
+	}
+	report, err := s.sweep(cmd)
+	if err != nil {
+		return err
+	}
+	// A bundle that cannot be written must not cost the results.
+	bundleErr := s.writeBundles(cmd, report)
+	if err := errors.Join(s.emit(cmd, report, report), report.verdict(), bundleErr); err != nil {
+		return err
+	}
+	if s.noCold && len(report.Cold) > 0 {
+		return cli.WithCode(cli.ExitFinding, "%d of %d probes were not reached: %s",
+			len(report.Cold), len(probe.Names), strings.Join(report.Cold, " "))
+	}
+	return nil
+}
+
+func (s *sweepRun) sweep(cmd *cobra.Command) (*sweepReport, error) {
+	report := newSweepReport(buildID(), s.Profile, s.Seeds, s.Shard)
+	cli.Linef(cmd.ErrOrStderr(), "sweep: %s", report.describe())
+	began, cpu := time.Now(), cpuTime()
+	progress := cli.NewProgress(cmd.ErrOrStderr(), s.Seeds.Len(s.Shard))
+	var enoughFailures atomic.Bool
+	s.Continue = func() bool {
+		return (s.budget == 0 || time.Since(began) < s.budget) && cmd.Context().Err() == nil && !enoughFailures.Load()
+	}
+	s.OnResult = func(_ *fault.Plan, r *world.Result) {
+		if s.digests && s.JSON() {
+			report.Digests[r.Seed] = formatDigest(r)
+		} else if s.digests {
+			cli.Linef(cmd.OutOrStdout(), "seed=%d digest=%016x", r.Seed, r.Digest)
+		}
+		if r.Verdict != world.VerdictOK {
+			f := newFailure(r, s.Profile)
+			report.addFailure(f)
+			enoughFailures.Store(len(report.Failures) >= s.maxFailures)
+			progress.Clear()
+			cli.Linef(cmd.ErrOrStderr(), "%s\n  %s\n  %s", r.Line(), r.Text, f.Replay)
+		}
+		progress.Step()
+	}
+	stats, err := sweep.Seeds(s.Config)
+	progress.Clear()
+	if err != nil {
+		return nil, cli.Usagef("sim sweep: %w", err)
+	}
+	switch {
+	case uint64(stats.Seeds) == s.Seeds.Len(s.Shard):
+	case cmd.Context().Err() != nil:
+		report.Stopped = stoppedBySignal
+	case enoughFailures.Load():
+		report.Stopped = stoppedByFailures
+	default:
+		report.Stopped = stoppedByTime
+	}
+	report.addTotals(&sweepReport{
+		Seeds: stats.Seeds, Acked: stats.Acked, Crashes: stats.Crashes, Faults: stats.Faults, Stale: stats.Stale,
+		Detect: stats.Detect, Ended: stats.Halted, Events: stats.Events, Simulated: float64(stats.Simulated) / 1e9,
+		CPU: (cpuTime() - cpu).Seconds(), Wall: time.Since(began).Seconds(), Probes: stats.Probes,
+		Costs: costReport(stats.Costs), Labels: stats.Labels, FaultsByKind: stats.Injected, Exemptions: stats.Excused,
+	})
+	return report, nil
+}
+
+func (s *sweepRun) writeBundles(cmd *cobra.Command, report *sweepReport) error {
+	if s.keep == "" {
+		return nil
+	}
+	seen := map[string]bool{}
+	for i := range report.Failures {
+		f, budget := &report.Failures[i], s.shrinkFor
+		if seen[f.Signature] {
+			budget /= 10
+		}
+		seen[f.Signature] = true
+		dir := filepath.Join(s.keep, fmt.Sprintf("%s-%d", s.Profile, f.Seed))
+		cli.Linef(cmd.ErrOrStderr(), "shrinking seed %d for up to %s into %s", f.Seed, budget, dir)
+		p, err := world.Generate(f.Seed, s.Profile)
+		if err != nil {
+			return err
+		}
+		p.Header.Commit = report.Commit
+		if err := writeBundle(dir, f, p, shrinkConfig(cmd.Context(), budget, s.Jobs)); err != nil {
+			return fmt.Errorf("bundle of seed %d: %w", f.Seed, err)
+		}
+		f.Bundle = dir
+	}
+	return nil
+}
+
+// parseSeeds parses the value of --seeds.
+func parseSeeds(text string, shard sweep.Shard) (sweep.List, error) {
+	spec, key, hasKey := strings.Cut(text, "@")
+	word, size, hasSize := strings.Cut(spec, ":")
+	if word != "random" {
+		return sweep.ParseList(text)
+	}
+	if !hasSize {
+		size = "1000"
+	}
+	count, err := strconv.ParseUint(size, 10, 40)
+	if err != nil || count == 0 {
+		return nil, fmt.Errorf("%q is not a number of seeds from 1 to 2^40", size)
+	}
+	first := rand.Uint64()
+	if key != "" {
+		sum := sha256.Sum256([]byte(key))
+		first = binary.BigEndian.Uint64(sum[:])
+	} else if hasKey || shard.Count > 1 {
+		return nil, fmt.Errorf("shards need the same random range: use random:%d@KEY with a key that is not empty", count)
+	}
+	first >>= 16 // JSON readers that use float64 keep 53 bits
+	return sweep.List{{From: first, To: first + count - 1}}, nil
+}
+
+// buildID identifies the code that is being tested: the commit, or the module version after `go install`.
+func buildID() string {
+	b := cli.ReadBuild()
+	if b.Modified {
+		return b.Revision + "+modified"
+	}
+	return cmp.Or(b.Revision, b.Version)
 }
 
 // costReport keys the maximum step costs by event kind name.
@@ -187,25 +240,6 @@ func interrupted(cmd *cobra.Command) error {
 		return fmt.Errorf("interrupted, so the result is incomplete: %w", err)
 	}
 	return nil
-}
-
-func profileFlag(profile string) string {
-	if profile == "" {
-		return ""
-	}
-	return " --profile " + profile
-}
-
-func saveFailingPlan(w io.Writer, dir string, p *fault.Plan, r *world.Result) {
-	if dir == "" {
-		return
-	}
-	name := fmt.Sprintf("%s/seed-%d.plan", dir, r.Seed)
-	if err := writePlan(name, r.PlanWithVerdict(p)); err != nil {
-		cli.Linef(w, "%v", err)
-		return
-	}
-	cli.Linef(w, "  highwater sim shrink %s", name)
 }
 
 // cpuTime returns the user and system CPU time of this process.

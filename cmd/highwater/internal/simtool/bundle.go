@@ -1,0 +1,99 @@
+package simtool
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/linearizability/history"
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/shrink"
+	"github.com/highwater-log/highwater/sim/world"
+)
+
+// The files of a bundle. The history and the timelines are those of the shrunk plan.
+const (
+	manifestFile = "failure.json"
+	replayFile   = "replay.txt"
+	originalPlan = "original.plan"
+	shrunkPlan   = "shrunk.plan"
+	historyFile  = "history.ndjson"
+	timelineText = "timeline.txt"
+	timelinePage = "timeline.html"
+)
+
+var bundleFiles = []string{replayFile, originalPlan, shrunkPlan, historyFile, timelineText, timelinePage}
+
+// manifest describes a bundle. It is written last, so a bundle that has one is complete.
+type manifest struct {
+	failure
+	Commit      string            `json:"commit"`
+	Shrink      shrink.Stats      `json:"shrink"`
+	ShrinkError string            `json:"shrink_error,omitempty"` // if set, the shrunk plan is the original
+	Files       map[string]string `json:"sha256"`
+}
+
+// writeBundle shrinks p, which gave failure f, and writes everything needed to debug it to dir.
+func writeBundle(dir string, f *failure, p *fault.Plan, config shrink.Config) error {
+	in := func(name string) string { return filepath.Join(dir, name) }
+	p.Verdict = &fault.Verdict{
+		Verdict: world.VerdictFail, Checker: f.CheckerID, Text: f.Text, Event: f.Event, Digest: f.Digest,
+	}
+	if err := writePlan(in(originalPlan), p); err != nil {
+		return err
+	}
+	small, stats, err := shrink.Shrink(p, config)
+	m := manifest{failure: *f, Commit: p.Header.Commit, Shrink: stats, Files: map[string]string{}}
+	if err != nil {
+		small, m.ShrinkError = p, err.Error()
+	}
+	r, t, err := explain(small, "")
+	if err != nil {
+		return err
+	}
+	world.SortHistory(r.History)
+	replay := fmt.Sprintf("# The original run, with a build of %s:\n%s\n# The shrunk run:\nhighwater sim replay %s%s\n",
+		m.Commit, f.Replay, shrunkPlan, mutantArgument())
+	err = errors.Join(
+		os.WriteFile(in(replayFile), []byte(replay), 0o644),
+		writePlan(in(shrunkPlan), small),
+		writeFile(in(historyFile), func(f *os.File) error { return history.Write(f, r.History) }),
+		os.WriteFile(in(timelineText), []byte(t.Text(timelineLines)), 0o644),
+		writeFile(in(timelinePage), func(f *os.File) error { return t.WriteHTML(f) }),
+	)
+	if err != nil {
+		return err
+	}
+	for _, name := range bundleFiles {
+		if m.Files[name], err = checksum(in(name)); err != nil {
+			return err
+		}
+	}
+	return writeJSON(in(manifestFile), m)
+}
+
+// verifyBundle returns a usage error if a file of the bundle is missing or has changed.
+func verifyBundle(dir string) error {
+	var m manifest
+	if err := readJSON(filepath.Join(dir, manifestFile), &m); err != nil {
+		return cli.Usagef("%s is not a complete bundle: %w", dir, err)
+	}
+	for _, name := range bundleFiles {
+		sum, err := checksum(filepath.Join(dir, name))
+		if err == nil && sum != m.Files[name] {
+			err = fmt.Errorf("%s has SHA-256 %.12s, but %s lists %.12q", name, sum, manifestFile, m.Files[name])
+		}
+		if err != nil {
+			return cli.Usagef("bundle %s is damaged: %w; download it again, or pass one of its plan files", dir, err)
+		}
+	}
+	return nil
+}
+
+func checksum(name string) (string, error) {
+	data, err := os.ReadFile(name)
+	return fmt.Sprintf("%x", sha256.Sum256(data)), err
+}

@@ -1,0 +1,55 @@
+package simtool
+
+import (
+	"encoding/xml"
+	"fmt"
+	"io"
+	"strings"
+	"unicode"
+
+	"github.com/jstemmer/go-junit-report/v2/junit"
+)
+
+// maxPassingCases limits the passing seeds that a JUnit suite lists one by one. CI systems reject larger files.
+const maxPassingCases = 10_000
+
+// writeJUnit writes one suite per shard, with one case per seed.
+func writeJUnit(w io.Writer, shards []*sweepReport) error {
+	suites := junit.Testsuites{Name: "highwater sim sweep"}
+	for i, r := range shards {
+		class := "highwater.sim." + r.Profile
+		suite := junit.Testsuite{ID: i, Name: class + " shard " + r.Shard.String(), Time: fmt.Sprintf("%.3f", r.Wall)}
+		suite.AddProperty("commit", r.Commit)
+		suite.AddProperty("profile", r.Profile)
+		suite.AddProperty("seeds", r.SeedList.String())
+		for _, f := range r.Failures {
+			// The details are written as CDATA, which cannot hold the control characters of a corrupt record.
+			details := strings.Map(func(c rune) rune {
+				if c != '\n' && !unicode.IsPrint(c) {
+					return '?'
+				}
+				return c
+			}, f.details())
+			suite.AddTestcase(junit.Testcase{
+				Classname: class, Name: fmt.Sprintf("seed %d", f.Seed),
+				Failure: &junit.Result{Type: f.Checker, Message: f.Text, Data: details},
+			})
+		}
+		for index := range uint64(min(r.Seeds, maxPassingCases)) {
+			if seed, _ := r.SeedList.At(r.Shard, index); r.failureOf(seed) == nil {
+				suite.AddTestcase(junit.Testcase{Classname: class, Name: fmt.Sprintf("seed %d", seed)})
+			}
+		}
+		if rest := r.Seeds - suite.Tests; rest > 0 {
+			suite.AddTestcase(junit.Testcase{Classname: class, Name: fmt.Sprintf("%d more seeds", rest)})
+		}
+		if err := r.incomplete(); err != nil {
+			suite.AddTestcase(junit.Testcase{Classname: class, Name: "sweep", Error: &junit.Result{Message: err.Error()}})
+		}
+		suites.AddSuite(suite)
+	}
+	if _, err := io.WriteString(w, xml.Header); err != nil {
+		return err
+	}
+	return suites.WriteXML(w)
+}

@@ -1,0 +1,71 @@
+package simtool
+
+import (
+	"io"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/timeline"
+	"github.com/highwater-log/highwater/sim/world"
+)
+
+// timelineLines is the default length of a text timeline.
+const timelineLines = 50
+
+func newSimReport() *cobra.Command {
+	var (
+		out             cli.Output
+		page, partition string
+		lines           uint16
+	)
+	cmd := &cobra.Command{
+		Use:   "report PLAN|BUNDLE",
+		Short: "Explain a run with a timeline",
+		Long: `Run a plan and print what happened to one partition on each broker: roles, leader epochs, ISR, log end
+and high watermark, with the faults (!) and the operations that the verdict names (>). The exit code
+is 0 if the report was written, whatever the verdict.`,
+		Example: `  highwater sim report sim-failures/mixed-7
+  highwater sim run --seed 7 --plan 7.plan; highwater sim report 7.plan --partition alpha-0 --html 7.html`,
+		Args: cli.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			p, err := readPlan(args[0])
+			if err != nil {
+				return err
+			}
+			r, t, err := explain(p, partition)
+			if err != nil {
+				return cli.Usagef("%s: %w", args[0], err)
+			}
+			if p.Verdict != nil && p.Verdict.Digest != formatDigest(r) {
+				cli.Linef(cmd.ErrOrStderr(), "warning: this run differs from the recorded one (verdict %s): "+
+					"the plan was edited, or this is a different build", p.Verdict.Verdict)
+			}
+			if page != "" {
+				if err := writeFile(page, func(f *os.File) error { return t.WriteHTML(f) }); err != nil {
+					return err
+				}
+			}
+			return out.Print(cmd.OutOrStdout(), t, func(w io.Writer) {
+				cli.Linef(w, "%s", strings.TrimSpace(t.Text(int(lines))))
+			})
+		},
+	}
+	out.AddOutputFlag(cmd)
+	cmd.Flags().StringVar(&page, "html", "", "also write a self-contained page to this `FILE`")
+	cmd.Flags().StringVar(&partition, "partition", "",
+		"partition to show, such as alpha-0 or "+timeline.MetadataLog+" (default: the one in the verdict)")
+	cmd.Flags().Uint16Var(&lines, "lines", timelineLines, "maximum number of entries in the text")
+	return cmd
+}
+
+// explain runs p and returns its result and the timeline of a partition.
+func explain(p *fault.Plan, partition string) (*world.Result, *timeline.Timeline, error) {
+	var recorder timeline.Recorder
+	r := runChecked(p, world.Options{Hooks: recorder.Hooks()})
+	t, err := recorder.Timeline(r, partition)
+	return r, t, err
+}

@@ -1,0 +1,267 @@
+package simtool
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/probe"
+	"github.com/highwater-log/highwater/sim/sweep"
+	"github.com/highwater-log/highwater/sim/world"
+)
+
+// Values of sweepReport.Stopped.
+const (
+	stoppedByTime     = "time-limit"
+	stoppedByFailures = "failure-limit"
+	stoppedBySignal   = "interrupted"
+)
+
+// sweepReport is the JSON output of `sim sweep` and `sim merge`.
+type sweepReport struct {
+	Commit   string            `json:"commit"`
+	Profile  string            `json:"profile"`
+	SeedList sweep.List        `json:"seed_list"` // of all shards together
+	Shard    sweep.Shard       `json:"shard"`
+	Stopped  string            `json:"stopped,omitempty"` // why some seeds of the shard were not run
+	Failures []failure         `json:"failures"`
+	Groups   []failureGroup    `json:"groups"`
+	Digests  map[uint64]string `json:"digests,omitempty"`
+
+	Seeds        int            `json:"seeds"`
+	Failed       int            `json:"failed"`
+	Acked        int            `json:"acked"`
+	Crashes      int            `json:"crashes"`
+	Faults       int            `json:"faults"`
+	Stale        int            `json:"stale"`
+	Detect       int            `json:"detect"`
+	Ended        int            `json:"ended"`
+	Events       uint64         `json:"events"`
+	Simulated    float64        `json:"simulated_s"`
+	CPU          float64        `json:"cpu_s"`
+	Wall         float64        `json:"wall_s"`
+	EventsPerSec float64        `json:"events_per_s"`
+	Probes       map[string]int `json:"probes"`
+	Labels       map[string]int `json:"labels"`
+	FaultsByKind map[string]int `json:"faults_by_kind"`
+	Exemptions   map[string]int `json:"exemptions"`
+	Cold         []string       `json:"cold_probes"` // probes that were expected but not reached
+	Costs        map[string]int `json:"step_costs"`  // maximum step cost by event kind
+}
+
+// failure is one failing seed.
+type failure struct {
+	Seed      uint64 `json:"seed"`
+	Checker   string `json:"checker"`
+	CheckerID string `json:"checker_id"`
+	Text      string `json:"text"`
+	Event     uint64 `json:"event"`
+	Digest    string `json:"digest"`
+	Signature string `json:"signature"`
+	Replay    string `json:"replay"` // a command line
+	Bundle    string `json:"bundle,omitempty"`
+}
+
+// failureGroup lists the seeds whose failures have one signature.
+type failureGroup struct {
+	Checker   string   `json:"checker"`
+	Signature string   `json:"signature"`
+	Seeds     []uint64 `json:"seeds"`
+}
+
+func newFailure(r *world.Result, profile string) failure {
+	return failure{
+		Seed: r.Seed, Checker: world.DescribeChecker(r.Checker).Name, CheckerID: r.Checker, Text: r.Text,
+		Event: r.Event, Digest: formatDigest(r),
+		Signature: (&fault.Verdict{Checker: r.Checker, Text: r.Text}).Signature(),
+		Replay:    fmt.Sprintf("highwater sim run --seed %d --profile %s%s", r.Seed, profile, mutantArgument()),
+	}
+}
+
+func (f *failure) details() string {
+	text := f.Text + "\nreplay: " + f.Replay
+	if f.Bundle != "" {
+		text += "\ntimeline: " + filepath.Join(f.Bundle, timelineText)
+	}
+	return text
+}
+
+func newSweepReport(commit, profile string, seeds sweep.List, shard sweep.Shard) *sweepReport {
+	return &sweepReport{
+		Commit: commit, Profile: profile, SeedList: seeds, Shard: shard, Failures: []failure{}, Groups: []failureGroup{},
+		Digests: map[uint64]string{}, Probes: map[string]int{}, Labels: map[string]int{},
+		FaultsByKind: map[string]int{}, Exemptions: map[string]int{}, Costs: map[string]int{},
+	}
+}
+
+func (r *sweepReport) describe() string {
+	text := fmt.Sprintf("commit=%s profile=%s list=%s shard=%s", r.Commit, r.Profile, r.SeedList, r.Shard)
+	if r.Stopped != "" {
+		text += " stopped=" + r.Stopped
+	}
+	return text
+}
+
+func (r *sweepReport) addFailure(f failure) {
+	r.Failed++
+	r.Failures = append(r.Failures, f)
+	i := slices.IndexFunc(r.Groups, func(g failureGroup) bool { return g.Signature == f.Signature })
+	if i < 0 {
+		i, r.Groups = len(r.Groups), append(r.Groups, failureGroup{Checker: f.Checker, Signature: f.Signature})
+	}
+	r.Groups[i].Seeds = append(r.Groups[i].Seeds, f.Seed)
+}
+
+// failureOf returns the failure of a seed, or nil if it passed.
+func (r *sweepReport) failureOf(seed uint64) *failure {
+	if i := slices.IndexFunc(r.Failures, func(f failure) bool { return f.Seed == seed }); i >= 0 {
+		return &r.Failures[i]
+	}
+	return nil
+}
+
+// addTotals adds the counters of a sweep that ran in parallel with r.
+func (r *sweepReport) addTotals(o *sweepReport) {
+	r.Seeds += o.Seeds
+	r.Acked += o.Acked
+	r.Crashes += o.Crashes
+	r.Faults += o.Faults
+	r.Stale += o.Stale
+	r.Detect += o.Detect
+	r.Ended += o.Ended
+	r.Events += o.Events
+	r.Simulated += o.Simulated
+	r.CPU += o.CPU
+	r.Wall = max(r.Wall, o.Wall)
+	r.EventsPerSec = float64(r.Events) / max(r.Wall, 1e-9)
+	addCounts(r.Probes, o.Probes)
+	addCounts(r.Labels, o.Labels)
+	addCounts(r.FaultsByKind, o.FaultsByKind)
+	addCounts(r.Exemptions, o.Exemptions)
+	for kind, cost := range o.Costs {
+		r.Costs[kind] = max(r.Costs[kind], cost)
+	}
+	maps.Copy(r.Digests, o.Digests)
+	r.Cold = probe.Cold(r.Probes)
+}
+
+func addCounts(sum, more map[string]int) {
+	for name, n := range more {
+		sum[name] += n
+	}
+}
+
+// incomplete returns an error if the sweep must not count as a pass, even without failures.
+func (r *sweepReport) incomplete() error {
+	switch planned := r.SeedList.Len(r.Shard); {
+	case r.Stopped == stoppedBySignal:
+		return fmt.Errorf("shard %s was interrupted after %d of %d seeds, so the result is incomplete",
+			r.Shard, r.Seeds, planned)
+	case r.Seeds == 0 && planned > 0:
+		return fmt.Errorf("shard %s ran none of its %d seeds: raise --for", r.Shard, planned)
+	}
+	return nil
+}
+
+// verdict returns the error that determines the exit code.
+func (r *sweepReport) verdict() error {
+	if r.Failed > 0 {
+		return cli.WithCode(cli.ExitIncorrect, "%d of %d seeds failed", r.Failed, r.Seeds)
+	}
+	return r.incomplete()
+}
+
+func (r *sweepReport) printText(w io.Writer, probes bool) {
+	if probes {
+		for _, name := range probe.Names {
+			cli.Linef(w, "probe %-40s %d", name, r.Probes[name])
+		}
+		cli.Linef(w, "cold probes: %s", cmp.Or(strings.Join(r.Cold, " "), "none"))
+	}
+	n := float64(max(1, r.Seeds))
+	cli.Linef(w, "per seed: acked=%.0f crashes=%.1f faults=%.1f stale=%.1f cpu=%.4f; acked per simulated "+
+		"second=%.0f; detect=%d ended=%d probes=%d cold=%d",
+		float64(r.Acked)/n, float64(r.Crashes)/n, float64(r.Faults)/n, float64(r.Stale)/n, r.CPU/n,
+		float64(r.Acked)/max(r.Simulated, 1e-9),
+		r.Detect, r.Ended, len(r.Probes), len(r.Cold))
+	cli.Linef(w, "labels: %s; exemptions: %s", formatCounts(r.Labels), formatCounts(r.Exemptions))
+	cli.Linef(w, "faults by kind: %s", formatCounts(r.FaultsByKind))
+	cli.Linef(w, "max step costs: %s", formatCounts(r.Costs))
+	for _, g := range r.Groups {
+		f := r.failureOf(g.Seeds[0])
+		cli.Linef(w, "FAIL %s, seeds %v\n  %s", g.Checker, g.Seeds, strings.ReplaceAll(f.details(), "\n", "\n  "))
+	}
+	cli.Linef(w, "%s", r.describe())
+	cli.Linef(w, "seeds=%d failed=%d acked=%d faults=%d simulated=%.3f cpu=%.3f wall=%.3f events_per_s=%.0f",
+		r.Seeds, r.Failed, r.Acked, r.Faults, r.Simulated, r.CPU, r.Wall, r.EventsPerSec)
+}
+
+// resultFlags holds the output flags of `sim sweep` and `sim merge`.
+type resultFlags struct {
+	cli.Output
+	results, junit string
+	probes         bool
+}
+
+func (o *resultFlags) addFlags(cmd *cobra.Command) {
+	o.AddOutputFlag(cmd)
+	cmd.Flags().StringVar(&o.results, "results", "", "also write the JSON output to this `FILE`, for sim merge")
+	cmd.Flags().StringVar(&o.junit, "junit", "", "write a JUnit XML report to this `FILE`")
+	cmd.Flags().BoolVar(&o.probes, "probes", false, "print how many runs reached each probe (a marked rare branch)")
+}
+
+// clearFiles empties the output files, so that a bad path fails at once and a killed sweep leaves no older result.
+func (o *resultFlags) clearFiles() error {
+	for _, name := range []string{o.results, o.junit} {
+		if name == "" {
+			continue
+		}
+		if err := writeFile(name, func(*os.File) error { return nil }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// emit prints total, which is the sum of shards, and writes the requested files.
+func (o *resultFlags) emit(cmd *cobra.Command, total *sweepReport, shards ...*sweepReport) error {
+	err := o.Print(cmd.OutOrStdout(), total, func(w io.Writer) { total.printText(w, o.probes) })
+	if o.results != "" {
+		err = errors.Join(err, writeJSON(o.results, total))
+	}
+	if o.junit != "" {
+		err = errors.Join(err, writeFile(o.junit, func(f *os.File) error { return writeJUnit(f, shards) }))
+	}
+	return err
+}
+
+func writeJSON(name string, v any) error {
+	return writeFile(name, func(f *os.File) error {
+		enc := json.NewEncoder(f)
+		enc.SetIndent("", "  ")
+		return enc.Encode(v)
+	})
+}
+
+// readJSON decodes a file. Its errors are usage errors.
+func readJSON(name string, v any) error {
+	data, err := os.ReadFile(name)
+	if err != nil {
+		return cli.Usagef("%w", err)
+	}
+	if err := json.Unmarshal(data, v); err != nil {
+		return cli.Usagef("%s is damaged or incomplete: %w", name, err)
+	}
+	return nil
+}

@@ -1,0 +1,149 @@
+package fault
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
+// Limits on a plan, far above what is generated. They make a damaged number an error instead of an endless run.
+const (
+	maxNodes      = 32
+	maxShards     = 64
+	maxPartitions = 10_000
+	maxBytes      = 1 << 30
+	maxTime       = 24 * 3600 * event.Second
+)
+
+// The valid values of a fault's names.
+var (
+	actionNames = slices.Sorted(maps.Keys(actions))
+	roles       = []string{"", RoleLeader, RoleFollower, RoleLastInSync}
+	points      = []Point{
+		AtSubmit, AtSubmitted, AtCompleted, AtEvent, AtDelivered, AtRequest, AtProduce, AtReply, AtReplied, AtBoot,
+		AtPeerRequest, AtMessage,
+	}
+	targets = []string{
+		"", InJournal, InPayload, InSegment, InHardState, InSidecar, InCheckpoint, InIndex, InDirect, InRecord,
+		InTopics,
+	}
+	triggerOps = func() []string {
+		names := []string{"", DurableWrite, DirectWrite, ControlWrite}
+		for op := event.OpNone + 1; op <= event.OpSyncFs; op++ {
+			names = append(names, op.String())
+		}
+		return names
+	}()
+)
+
+// Validate returns an error for the first unknown name or out-of-range number in p. operations maps each client role
+// to the operations that it can run.
+func (p *Plan) Validate(operations map[string][]string) error {
+	h := &p.Header
+	if err := h.validate(slices.Sorted(maps.Keys(operations))); err != nil {
+		return fmt.Errorf("header: %w", err)
+	}
+	for i := range p.Ops {
+		if err := p.Ops[i].validate(h, operations); err != nil {
+			return fmt.Errorf("operation %d: %w", i+1, err)
+		}
+	}
+	for i := range p.Faults {
+		if err := p.Faults[i].validate(h); err != nil {
+			return fmt.Errorf("fault %d: %w", p.Faults[i].ID, err)
+		}
+	}
+	return nil
+}
+
+func (h *Header) validate(clientRoles []string) error {
+	err := cmp.Or(
+		oneOf("label", h.Label, []string{LabelSurvive, LabelDetect, LabelUnavailable}),
+		within("nodes", 0, maxNodes, h.Nodes),
+		within("racks", 0, maxNodes, h.Racks),
+		within("shards", 0, maxShards, h.Shards),
+		within("shard_counts", 0, maxShards, h.ShardCounts...),
+		within("turn", 1, 1<<20, h.Turn),
+		within("disk latency", 0, maxTime, h.Disk.Read, h.Disk.Write, h.Disk.Flush),
+		within("network latency", 0, maxTime, h.Net.Min, h.Net.Tail, h.PeerNet.Min, h.PeerNet.Tail, h.MessageDelay),
+		within("net.room", 1, maxBytes, h.Net.Buffer),
+		within("store.in_flight", 1, 1024, h.Store.InFlight),
+		within("store.chunk", event.BlockSize, maxBytes, h.Store.ChunkSize),
+		within("store.chunks", 1, 1024, h.Store.MaxChunks),
+		within("store.frame", event.BlockSize, int(h.Store.ChunkSize), h.Store.MaxFrame),
+	)
+	if err != nil {
+		return err
+	}
+	if h.BadDisk != nil {
+		err = within("bad_disk", 0, h.NodeCount()-1, *h.BadDisk)
+	}
+	for i := range h.Topics {
+		t := &h.Topics[i]
+		err = cmp.Or(err, within("partitions of topic "+t.Name, 1, maxPartitions, t.Partitions, t.MaxPartitions()),
+			within("replicas of topic "+t.Name, 0, h.NodeCount(), int(t.Replicas)))
+	}
+	for i := range h.Clients {
+		c := &h.Clients[i]
+		err = cmp.Or(err, oneOf("client role", c.Role, clientRoles),
+			within("client timeout_ns", 1, maxTime, c.Timeout),
+			within("bootstrap broker", 0, h.NodeCount()-1, c.Bootstrap...))
+	}
+	return err
+}
+
+func (op *Op) validate(h *Header, operations map[string][]string) error {
+	if err := within("client", 0, len(h.Clients)-1, op.Client); err != nil {
+		return err
+	}
+	role, firstTopic := h.Clients[op.Client].Role, 0
+	if strings.HasSuffix(op.Do, "-config") || op.Key != "" {
+		firstTopic = -1
+	}
+	return cmp.Or(
+		oneOf(role+" operation", op.Do, operations[role]),
+		within("topic", firstTopic, len(h.Topics)-1, op.Topic),
+		within("partition", 0, maxPartitions, op.Partition),
+		within("acks", -1, 1, op.Acks),
+		within("records", 0, 1<<20, op.Records),
+		within("bytes", 0, maxBytes/max(1, op.Records), op.Bytes),
+		within("pause_ns", 0, maxTime, op.Pause),
+		within("not_before_ns", 0, maxTime, op.NotBefore),
+	)
+}
+
+func (f *Fault) validate(h *Header) error {
+	return cmp.Or(
+		oneOf("action", f.Do, actionNames),
+		oneOf("target", f.Where, targets),
+		oneOf("trigger point", f.On.Point, points),
+		oneOf("trigger role", f.On.Role, roles),
+		oneOf("trigger op", f.On.Op, triggerOps),
+		within("trigger node", 0, h.NodeCount()-1, f.On.Node),
+		within("trigger topic", 0, max(0, len(h.Topics)-1), f.On.Topic),
+		within("side", 0, h.NodeCount()-1, f.Side...),
+		within("other", 0, h.NodeCount()-1, f.Other...),
+		within("client", 0, max(0, len(h.Clients)-1), f.Client),
+		within("for_ns", 0, maxTime, f.For),
+	)
+}
+
+func oneOf[S ~string](what string, got S, valid []S) error {
+	if slices.Contains(valid, got) {
+		return nil
+	}
+	return fmt.Errorf("unknown %s %q: use one of %q", what, got, valid)
+}
+
+func within[N cmp.Ordered](what string, lo, hi N, values ...N) error {
+	for _, v := range values {
+		if v < lo || v > hi {
+			return fmt.Errorf("%s is %v: it must be from %v to %v", what, v, lo, hi)
+		}
+	}
+	return nil
+}

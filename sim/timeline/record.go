@@ -1,0 +1,278 @@
+package timeline
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/world"
+)
+
+// MetadataLog is the partition name of the metadata log. Its ISR is the voter set.
+const MetadataLog = "__cluster_metadata-0"
+
+// Kind classifies an Entry.
+type Kind string
+
+// Kinds of entries.
+const (
+	KindFault    Kind = "fault"
+	KindDown     Kind = "down"     // a process ended
+	KindCluster  Kind = "cluster"  // a start, a controller election, fencing or a new phase
+	KindChange   Kind = "change"   // a new role, epoch or ISR, a truncation, or damage
+	KindProgress Kind = "progress" // offsets advanced
+	KindClient   Kind = "client"   // a client request or its response
+)
+
+// allBrokers is the Broker of an entry about the whole cluster.
+const allBrokers = -1
+
+// Entry is one thing that happened.
+type Entry struct {
+	Time      event.Time `json:"time_ns"`
+	Event     uint64     `json:"event"`               // as in traces and histories
+	Broker    int        `json:"broker"`              // -1 for the whole cluster
+	Partition string     `json:"partition,omitempty"` // "" if it concerns all partitions
+	Kind      Kind       `json:"kind"`
+	Text      string     `json:"text"`
+	State     *State     `json:"state,omitempty"`    // of the replica afterwards
+	Involved  bool       `json:"involved,omitempty"` // the verdict names this operation
+}
+
+// State is the state of one replica, as its broker sees it.
+type State struct {
+	Role          string         `json:"role"`
+	Leader        event.NodeID   `json:"leader"`
+	Epoch         int32          `json:"leader_epoch"`
+	ISR           []event.NodeID `json:"isr"`
+	ELR           []event.NodeID `json:"elr,omitempty"`
+	Proposed      []event.NodeID `json:"proposed_isr,omitempty"`
+	MinISR        int            `json:"min_isr,omitempty"`
+	Start         int64          `json:"log_start"`
+	End           int64          `json:"log_end"`
+	Flushed       int64          `json:"flushed"`
+	HighWatermark int64          `json:"high_watermark"`
+	Damaged       int            `json:"damaged_ranges,omitempty"`
+}
+
+// Offsets formats the offsets of s.
+func (s *State) Offsets() string {
+	text := fmt.Sprintf("end=%d flushed=%d hw=%d", s.End, s.Flushed, s.HighWatermark)
+	if s.Start > 0 {
+		return fmt.Sprintf("start=%d %s", s.Start, text)
+	}
+	return text
+}
+
+// Recorder collects the entries of one run. The zero value is ready to use.
+type Recorder struct {
+	w       *world.World
+	entries []Entry
+	nodes   map[int]*nodeState
+	phase   string
+	image   *metadata.Image // the newest that any broker has applied
+}
+
+// nodeState is what was last recorded of one process.
+type nodeState struct {
+	replicas map[string]*State
+	active   bool // it leads the metadata quorum
+}
+
+// Hooks returns the hooks that attach r to a run.
+func (r *Recorder) Hooks() world.Hooks {
+	r.nodes, r.phase = map[int]*nodeState{}, "chaos"
+	return world.Hooks{
+		OnBoot:    r.onBoot,
+		OnStepped: func(_ *world.World, node int) { r.sample(node) },
+		OnEvent:   r.onEvent,
+		OnReply:   r.onReply,
+		OnFault:   func(_ *world.World, node int, f *fault.Fault) { r.add(node, "", KindFault, "%s", f.Describe()) },
+		OnCrash:   func(_ *world.World, node int, _ bool) { r.add(node, "", KindDown, "is down") },
+		OnEffect: func(_ *world.World, node int, e *event.Effect) {
+			if e.Op == event.OpHalt {
+				r.add(node, "", KindDown, "exits (%s) %s", e.Halt, e.Text)
+			}
+		},
+	}
+}
+
+func (r *Recorder) add(node int, partition string, kind Kind, format string, args ...any) *Entry {
+	r.entries = append(r.entries, Entry{
+		Time: r.w.Now(), Event: r.w.Event(), Broker: node, Partition: partition, Kind: kind,
+		Text: strings.TrimSpace(fmt.Sprintf(format, args...)),
+	})
+	return &r.entries[len(r.entries)-1]
+}
+
+func (r *Recorder) onBoot(w *world.World, node int) {
+	r.w, r.nodes[node] = w, &nodeState{replicas: map[string]*State{}}
+	if n := w.Process(node).Incarnation; n > 1 {
+		r.add(node, "", KindCluster, "restarts (incarnation %d)", n)
+	}
+}
+
+var phaseTexts = map[string]string{
+	"heal": "all faults end",
+	"stop": "final shutdown and restart of all brokers",
+	"read": "final read of every log",
+}
+
+// sample records what has changed on a node since the last call.
+func (r *Recorder) sample(node int) {
+	if phase := r.w.Phase(); phase != r.phase && phaseTexts[phase] != "" {
+		r.phase = phase
+		r.add(allBrokers, "", KindCluster, "%s", phaseTexts[phase])
+	}
+	if r.w.Broker(node) == nil {
+		return
+	}
+	r.sampleQuorum(node)
+	r.sampleImage(r.w.Image(node))
+	for v := range r.w.Replicas(node) {
+		a := v.Replica.Assignment()
+		if a.Name == "" {
+			continue // recovered, but not yet assigned
+		}
+		s := State{
+			Role: v.Replica.Role().String(), Leader: a.Leader, Epoch: v.Replica.Epoch(), ISR: a.ISR, ELR: a.ELR,
+			MinISR: v.Replica.MinISR(), Start: v.Log.Start(), End: v.Log.End(), Flushed: v.Log.Flushed(),
+			HighWatermark: v.Replica.HighWatermark(), Damaged: len(v.Damage),
+		}
+		if proposal, ok := v.Replica.PendingProposal(); ok {
+			for _, member := range proposal.ISR {
+				s.Proposed = append(s.Proposed, member.Node)
+			}
+		}
+		r.observe(node, partitionName(a.Name, v.TP.Partition), s)
+	}
+}
+
+func (r *Recorder) sampleQuorum(node int) {
+	l, _ := r.w.Broker(node).Quorum()
+	if l == nil {
+		return
+	}
+	local, leader := l.Partition().Log(), l.Leader()
+	s := State{
+		Role: "follower", Leader: leader.Node, Epoch: leader.Epoch, Start: local.Start(), End: local.End(),
+		Flushed: local.Flushed(), HighWatermark: l.HighWatermark(),
+	}
+	for _, v := range l.Voters() {
+		s.ISR = append(s.ISR, v.Node)
+	}
+	_, active := l.Leads()
+	if active {
+		s.Role = "leader"
+		if !r.nodes[node].active && len(r.nodes) > 1 {
+			r.add(node, "", KindCluster, "becomes the active controller")
+		}
+	}
+	r.nodes[node].active = active
+	r.observe(node, MetadataLog, s)
+}
+
+// sampleImage records the controller's decisions when the first broker applies them.
+func (r *Recorder) sampleImage(im *metadata.Image) {
+	old := r.image
+	if im == nil || old != nil && im.Offset() <= old.Offset() {
+		return
+	}
+	if r.image = im; old == nil {
+		return
+	}
+	for b := range im.Brokers() {
+		if was := old.Broker(b.Node); was != nil && b.Fenced && !was.Fenced {
+			r.add(int(b.Node), "", KindCluster, "is fenced by the controller")
+		}
+	}
+	for t := range im.Topics() {
+		if old.Topic(t.ID) == nil {
+			r.add(allBrokers, MetadataLog, KindChange, "controller creates topic %s", t.Name)
+		}
+		for p := range t.Partitions() {
+			_, was := old.Partition(event.TP{Topic: t.ID, Partition: p.Number})
+			if was != nil && was.PartitionEpoch != p.PartitionEpoch {
+				r.add(allBrokers, partitionName(t.Name, p.Number), KindChange,
+					"controller sets leader %d, epoch %d, ISR %v, ELR %v", p.Leader, p.LeaderEpoch, p.ISR, p.ELR)
+			}
+		}
+	}
+	for t := range old.Topics() {
+		if im.Topic(t.ID) == nil {
+			r.add(allBrokers, "", KindCluster, "controller deletes topic %s", t.Name)
+		}
+	}
+}
+
+func partitionName(topic string, partition int32) string {
+	return fmt.Sprintf("%s-%d", topic, partition)
+}
+
+// observe adds an entry if s differs from the replica's previous state.
+func (r *Recorder) observe(node int, partition string, s State) {
+	old := r.nodes[node].replicas[partition]
+	kind, text := KindChange, describeChange(partition, old, &s)
+	if text == "" {
+		if kind, text = KindProgress, describeProgress(old, &s); text == "" {
+			return
+		}
+	}
+	s.ISR, s.ELR = slices.Clone(s.ISR), slices.Clone(s.ELR)
+	r.nodes[node].replicas[partition] = &s
+	r.add(node, partition, kind, "%s", text).State = &s
+}
+
+func describeChange(partition string, old, s *State) string {
+	switch {
+	case old == nil || old.Role != s.Role || old.Epoch != s.Epoch || old.Leader != s.Leader ||
+		!slices.Equal(old.ISR, s.ISR) || old.MinISR != s.MinISR:
+		return describeRole(partition, s)
+	case s.End < old.End:
+		return fmt.Sprintf("truncates from %d to %d", old.End, s.End)
+	case s.HighWatermark < old.HighWatermark:
+		return fmt.Sprintf("lowers the high watermark from %d", old.HighWatermark)
+	case s.Damaged != old.Damaged:
+		return fmt.Sprintf("has %d damaged ranges", s.Damaged)
+	case s.Proposed == nil && old.Proposed != nil:
+		return "drops its ISR proposal"
+	case !slices.Equal(old.Proposed, s.Proposed):
+		return fmt.Sprintf("proposes ISR %v", s.Proposed)
+	}
+	return ""
+}
+
+func describeRole(partition string, s *State) string {
+	members := fmt.Sprintf("ISR %v", s.ISR)
+	if partition == MetadataLog {
+		members = fmt.Sprintf("voters %v", s.ISR)
+	} else if s.Role == "leader" {
+		members += fmt.Sprintf(" (min %d)", s.MinISR)
+	}
+	switch {
+	case s.Role == "leader":
+		return fmt.Sprintf("leads epoch %d, %s", s.Epoch, members)
+	case s.Leader < 0:
+		return fmt.Sprintf("has no leader in epoch %d, %s", s.Epoch, members)
+	case s.Role == "follower":
+		return fmt.Sprintf("follows broker %d in epoch %d, %s", s.Leader, s.Epoch, members)
+	}
+	return fmt.Sprintf("is offline in epoch %d, %s", s.Epoch, members)
+}
+
+func describeProgress(old, s *State) string {
+	var verbs []string
+	note := func(changed bool, verb string) {
+		if changed {
+			verbs = append(verbs, verb)
+		}
+	}
+	note(s.End != old.End, "appends")
+	note(s.Flushed != old.Flushed, "flushes")
+	note(s.HighWatermark != old.HighWatermark, "commits")
+	note(s.Start != old.Start, "deletes old records")
+	return strings.Join(verbs, ", ")
+}

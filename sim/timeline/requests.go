@@ -1,0 +1,120 @@
+package timeline
+
+import (
+	"cmp"
+	"fmt"
+	"reflect"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/linearizability/history"
+	"github.com/highwater-log/highwater/sim/world"
+)
+
+// onEvent records the arrival of Produce requests. Other requests appear with their responses.
+func (r *Recorder) onEvent(_ *world.World, node int, ev *event.Event) {
+	req, ok := ev.Body.(*event.Produce)
+	if !ok || ev.Kind != event.KindRequest {
+		return
+	}
+	for i := range req.Partitions {
+		if p := &req.Partitions[i]; p.Rejected == event.CodeNone {
+			r.add(node, r.partition(p.Name, p.ID, p.Partition), KindClient, "receives %s", describeProduce(req, p))
+		}
+	}
+}
+
+func (r *Recorder) onReply(_ *world.World, node int, _ event.RequestID, request, reply event.Body) {
+	switch resp := reply.(type) {
+	case *event.ProduceReply:
+		if req, ok := request.(*event.Produce); ok {
+			r.onProduceReply(node, req, resp)
+		}
+	case *event.FetchReply:
+		if req, ok := request.(*event.Fetch); ok {
+			r.onFetchReply(node, req, resp)
+		}
+	case *event.MetadataReply: // frequent, and changes nothing
+	case event.Response:
+		var first firstError
+		resp.CountCodes(&first)
+		r.add(node, "", KindClient, "responds to %s: %s", reflect.TypeOf(request).Elem().Name(), codeName(first.code))
+	}
+}
+
+func (r *Recorder) onProduceReply(node int, req *event.Produce, resp *event.ProduceReply) {
+	for i := range min(len(req.Partitions), len(resp.Partitions)) {
+		p, result := &req.Partitions[i], &resp.Partitions[i]
+		name := r.partition(p.Name, p.ID, p.Partition)
+		if result.Code != event.CodeNone {
+			r.add(node, name, KindClient, "responds to Produce: %s", codeName(result.Code))
+		} else if req.Acks != 0 {
+			r.add(node, name, KindClient, "acknowledges offset %d to %s", result.BaseOffset, describeProduce(req, p))
+		}
+	}
+}
+
+func describeProduce(req *event.Produce, p *event.ProducePartition) string {
+	b, acks := record.Batch(p.Batch), fmt.Sprint(req.Acks)
+	if req.Acks == -1 {
+		acks = "all"
+	}
+	text := fmt.Sprintf("Produce acks=%s records=%d", acks, b.Count())
+	if b.ProducerID() >= 0 {
+		text += fmt.Sprintf(" producer=%d/%d seq=%d", b.ProducerID(), b.ProducerEpoch(), b.BaseSequence())
+	}
+	return text
+}
+
+func (r *Recorder) onFetchReply(node int, req *event.Fetch, resp *event.FetchReply) {
+	asked := resp.Named
+	if asked == nil {
+		asked = req.Partitions
+	}
+	for i := range min(len(asked), len(resp.Partitions)) {
+		p, result := &asked[i], &resp.Partitions[i]
+		outcome := fmt.Sprintf("%d bytes, high watermark %d", result.Bytes(), result.HighWatermark)
+		if result.Code != event.CodeNone {
+			outcome = codeName(result.Code)
+		}
+		r.add(node, r.partition(p.Name, p.ID, p.Partition), KindClient, "responds to Fetch at %d: %s", p.Offset, outcome)
+	}
+}
+
+// partition returns the name of a partition that a request identifies by topic name or ID.
+func (r *Recorder) partition(topic string, id event.UUID, partition int32) string {
+	if r.image != nil && r.image.Topic(id) != nil {
+		topic = r.image.Topic(id).Name
+	}
+	return partitionName(cmp.Or(topic, id.String()), partition)
+}
+
+// firstError is an event.CodeCounter that keeps the first error.
+type firstError struct{ code event.Code }
+
+func (f *firstError) Count(code event.Code) { f.code = cmp.Or(f.code, code) }
+
+func codeName(code event.Code) string {
+	if code == event.CodeNone {
+		return "ok"
+	}
+	return kerr.TypedErrorForCode(int16(code)).Message
+}
+
+// describeOp says what the client learned from op.
+func describeOp(op *history.Op) string {
+	text := fmt.Sprintf("%s %s: ", op.Kind, op.ID())
+	switch {
+	case op.Outcome == history.Unknown:
+		return text + "outcome unknown"
+	case op.Outcome == history.Fail:
+		return text + codeName(event.Code(op.Code))
+	case op.Kind == history.Produce && len(op.Values) > 0:
+		return text + fmt.Sprintf("value %v is at offset %d", op.Values[0], op.Offset)
+	case op.Kind == history.Fetch:
+		return text + fmt.Sprintf("%d records from %d, high watermark %d", len(op.Records), op.Offset, op.HighWatermark)
+	}
+	return text + fmt.Sprintf("offset %d", op.Offset)
+}

@@ -1,0 +1,17 @@
+package workload
+
+import "github.com/highwater-log/highwater/sim/fault"
+
+// Operations returns the valid values of fault.Op.Do for each client role.
+func Operations() map[string][]string {
+	return map[string][]string{
+		fault.Producer: {DoProduce},
+		fault.Consumer: {DoFetch, DoListOffsets},
+		fault.Admin: {
+			DoCreateTopic, DoDeleteTopic, DoDeleteRecords, DoCreatePartitions, DoAlterConfig, DoDescribeConfig,
+			DoChangeVoters, DoAutoCreateTopic, DoReassign,
+		},
+		fault.Member:   {DoHeartbeat, DoCommit, DoStaleCommit, DoFetchOffsets, DoLeave, DoVanish},
+		fault.Explorer: {DoExplore},
+	}
+}

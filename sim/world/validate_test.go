@@ -1,0 +1,52 @@
+package world
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/highwater-log/highwater/sim/fault"
+)
+
+func TestValidate_AcceptsGeneratedPlans(t *testing.T) {
+	for _, profile := range fault.Profiles() {
+		for seed := range uint64(100) {
+			p, _ := Generate(seed, profile)
+			if err := Validate(p); err != nil {
+				t.Fatalf("profile %s, seed %d: %v", profile, seed, err)
+			}
+		}
+	}
+}
+
+func TestRun_RejectsMistakes(t *testing.T) {
+	for want, edit := range map[string]func(*fault.Plan){
+		`fault 1: unknown action "crash"`:       func(p *fault.Plan) { p.Faults[0].Do = "crash" },
+		`unknown trigger role "ledaer"`:         func(p *fault.Plan) { p.Faults[0].On.Role = "ledaer" },
+		`unknown trigger point "evnt"`:          func(p *fault.Plan) { p.Faults[0].On.Point = "evnt" },
+		`unknown trigger op "wrte"`:             func(p *fault.Plan) { p.Faults[0].On.Op = "wrte" },
+		`trigger node is 3`:                     func(p *fault.Plan) { p.Faults[0].On.Node = 3 },
+		`unknown producer operation "prodce"`:   func(p *fault.Plan) { p.Ops[0].Do = "prodce" },
+		`unknown consumer operation "produce"`:  func(p *fault.Plan) { p.Ops[0].Client = 1 },
+		`operation 1: client is 9`:              func(p *fault.Plan) { p.Ops[0].Client = 9 },
+		`operation 1: topic is 1`:               func(p *fault.Plan) { p.Ops[0].Topic = 1 },
+		`header: unknown client role "consume"`: func(p *fault.Plan) { p.Header.Clients[1].Role = "consume" },
+	} {
+		p := fault.Cluster(3)
+		p.Ops = []fault.Op{{Do: "produce", Acks: -1, Records: 1}}
+		p.AddFaults(fault.Fault{Do: fault.DoKill, On: fault.Trigger{Point: fault.AtEvent}})
+		edit(p)
+		if r := Run(p, Options{}); r.Checker != InvalidPlan || !strings.Contains(r.Text, want) {
+			t.Errorf("got %s %q, want %s", r.Checker, r.Text, want)
+		}
+	}
+}
+
+func TestPinned_RepeatsTheRun(t *testing.T) {
+	for seed := range uint64(8) {
+		p, _ := Generate(seed, fault.Mixed)
+		first := Run(p, Options{Pin: true})
+		if again := Run(first.Pinned, Options{}); again.Digest != first.Digest || len(again.Stale) > 0 {
+			t.Errorf("the pinned plan gave %s with stale faults %v, want %s", again.Line(), again.Stale, first.Line())
+		}
+	}
+}
