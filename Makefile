@@ -36,7 +36,7 @@ nightly: ## run the long tests: gigabytes of data, larger clusters and long swee
 	$(MAKE) sim SEEDS=1-5000 PROFILE=compaction-clusters
 	$(MAKE) sim SEEDS=1-5000 PROFILE=groups
 	$(MAKE) sim SEEDS=1-5000 PROFILE=groups-clusters
-	$(GO) test -count=1 -tags mutants ./sim/regress
+	HIGHWATER_NIGHTLY=1 $(GO) test -count=1 -timeout 1h -tags mutants ./sim/regress ./cmd/highwater/internal/simtool
 	$(MAKE) mutants fuzz PLANS=
 
 # System tests that only drive a built binary are excluded: the race detector would not see the broker.
@@ -52,12 +52,12 @@ lint: ## check formatting and run golangci-lint (includes go vet)
 fmt: ## format all Go files
 	gofmt -w .
 
-sim: build ## run simulations (SEEDS=1-1000; PROFILE=clusters for multiple brokers)
+sim: build ## run simulations (SEEDS=1-1000; PROFILE=clusters selects one profile)
 	$(BIN) sim sweep --seeds $(SEEDS) $(if $(PROFILE),--profile $(PROFILE))
 
 mutants: ## check that every mutant is killed and every correct variant passes (VARIANTS=500 seeds each)
 	CGO_ENABLED=0 $(GO) build -trimpath -tags mutants -o $(BIN)-mutants ./cmd/highwater
-	$(GO) test -count=1 -tags mutants -run Mutant ./core/... ./sim/world
+	$(GO) test -count=1 -tags mutants -run Mutant ./core/... ./sim/world ./cmd/highwater/internal/simtool
 	$(BIN)-mutants sim mutants --plans "$(PLANS)" $(if $(VARIANTS),--variant-seeds $(VARIANTS))
 
 regress-refresh: ## rewrite the regression plans that no longer reach their bug or kill their mutant (ONLY=name)

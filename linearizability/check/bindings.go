@@ -64,7 +64,8 @@ func (l *partition) checkValues() {
 			continue
 		}
 		if w.Outcome == history.Fail {
-			l.conflict("O11", w, l.firstToSee(offset), "%v was definitively rejected (code %d) but is at offset %d", v, w.Code, offset)
+			l.conflict("O11", w, l.firstToSee(offset), "%v was definitively rejected (code %d) but is at offset %d",
+				v, w.Code, offset)
 		}
 		if w.PID < 0 {
 			continue

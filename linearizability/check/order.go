@@ -65,10 +65,12 @@ func (l *partition) checkOpOrder(op *history.Op, appended, visible int64) {
 	}
 	switch {
 	case op.Acked() && op.Offset < appended:
-		l.conflict("O2", op, l.firstToSee(appended-1), "appended at %d, although everything below %d was acknowledged before it was sent",
+		l.conflict("O2", op, l.firstToSee(appended-1),
+			"appended at %d, although everything below %d was acknowledged before it was sent",
 			op.Offset, appended)
 	case op.Kind == history.Fetch && op.Code == 0 && op.HighWatermark < visible:
-		l.conflict("O14", op, l.firstToSee(visible-1), "got high watermark %d after %d was visible", op.HighWatermark, visible)
+		l.conflict("O14", op, l.firstToSee(visible-1), "got high watermark %d after %d was visible",
+			op.HighWatermark, visible)
 	case op.Kind == history.ListOffsets && op.Timestamp == latest && op.Offset < visible:
 		l.conflict("O2", op, l.firstToSee(visible-1), "got latest offset %d after %d was visible", op.Offset, visible)
 	}

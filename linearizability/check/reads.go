@@ -65,9 +65,11 @@ func (l *partition) checkFinal(intactEnd int64) {
 			}
 			switch got, ok := final[offset]; {
 			case !ok:
-				l.conflict("O1", op, lastRead, "%v was acknowledged at %d and is lost: the final log ends at %d", v, offset, end)
+				l.conflict("O1", op, lastRead, "%v was acknowledged at %d and is lost: the final log ends at %d",
+					v, offset, end)
 			case got != v:
-				l.conflict("O1", op, lastRead, "%v was acknowledged at %d, where the final log holds %v", v, offset, got)
+				l.conflict("O1", op, lastRead, "%v was acknowledged at %d, where the final log holds %v",
+					v, offset, got)
 			}
 		}
 	}

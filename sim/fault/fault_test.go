@@ -118,8 +118,8 @@ func TestProfiles(t *testing.T) {
 		seen[one.Name]++
 		seen[several.Name]++
 	}
-	for _, name := range Profiles()[2:] {
-		if p, _ := ProfileOf(1, name); p.Weight > 0 && seen[name] < 10 {
+	for _, name := range Profiles() {
+		if p, _ := ProfileOf(1, name); p.Name == name && p.Weight > 0 && seen[name] < 10 {
 			t.Errorf("profile %s was picked for %d of 1000 seeds, want at least 10", name, seen[name])
 		}
 	}

@@ -17,7 +17,7 @@ func (p *Pinner) Observe(o Occurrence, fired *Fault) {
 		return
 	}
 	f := *fired
-	f.On = Trigger{Node: o.Node, Point: o.Point, NotBefore: o.Now}
+	f.On = Trigger{Node: o.Node, Topic: f.On.Topic, Point: o.Point, NotBefore: o.Now}
 	if fired.On.matches(&o) { // otherwise it fired at its fallback event
 		f.On.Op, f.On.Client, f.On.ByClient = fired.On.Op, fired.On.Client, fired.On.ByClient
 	}

@@ -139,7 +139,8 @@ func (m *Model) checkFetched(f *fetchCheck, p *event.FetchPartition, got *event.
 	if !ok {
 		summary := *got
 		summary.Records = nil
-		m.failf("O62", "Fetch of %+v got %d bytes and %+v, but %s", *p, got.Bytes(), summary, states)
+		m.failf("O62", "Fetch at offset %d got error %d, %d bytes and high watermark %d, but %s; request %+v, "+
+			"response %+v", p.Offset, got.Code, got.Bytes(), got.HighWatermark, states, *p, summary)
 	}
 	f.empty, f.exceptional = f.empty && got.Bytes() == 0, f.exceptional || !ordinary
 }

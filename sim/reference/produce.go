@@ -120,8 +120,10 @@ func (m *Model) checkProduce(q *request, req *event.Produce, reply *event.Produc
 			return got.BaseOffset == -1 && w.any(func(s *state) bool { return m.mayReject(q, w, s, p.Batch, got.Code) })
 		})
 		if b := record.Batch(p.Batch); !ok {
-			m.failf("O61", "Produce with acks=%d of %d bytes (producer %d, epoch %d, sequence %d) got %+v, but %s",
-				req.Acks, len(b), b.ProducerID(), b.ProducerEpoch(), b.BaseSequence(), *got, states)
+			m.failf("O61", "Produce with acks=%d of %d bytes (producer %d, epoch %d, sequence %d) got error %d, "+
+				"offset %d, log start %d and append time %d, but %s",
+				req.Acks, len(b), b.ProducerID(), b.ProducerEpoch(), b.BaseSequence(),
+				got.Code, got.BaseOffset, got.LogStart, got.LogAppendTime, states)
 		}
 	}
 }

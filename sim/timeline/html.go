@@ -99,8 +99,8 @@ func drawLane(broker int, rows []mark, highest int64) lane {
 			step(&l.End, m.X, m.State.End)
 			step(&l.HighWatermark, m.X, m.State.HighWatermark)
 			l.Final = m.State
-		case m.Kind == KindDown:
-			l.startBand(m.X, "down", "down or recovering")
+		case m.Kind == KindDown, m.Kind == KindUp:
+			l.startBand(m.X, string(m.Kind), m.Text)
 		case m.Kind == KindFault, m.Involved, m.Kind == KindClient && m.Partition != "":
 			l.Marks = append(l.Marks, m)
 		}

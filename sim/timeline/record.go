@@ -20,8 +20,9 @@ type Kind string
 // Kinds of entries.
 const (
 	KindFault    Kind = "fault"
-	KindDown     Kind = "down"     // a process ended
-	KindCluster  Kind = "cluster"  // a start, a controller election, fencing or a new phase
+	KindDown     Kind = "down"     // a process ended or removed its replica
+	KindUp       Kind = "up"       // a process restarted
+	KindCluster  Kind = "cluster"  // a controller election, fencing or a new phase
 	KindChange   Kind = "change"   // a new role, epoch or ISR, a truncation, or damage
 	KindProgress Kind = "progress" // offsets advanced
 	KindClient   Kind = "client"   // a client request or its response
@@ -111,7 +112,7 @@ func (r *Recorder) add(node int, partition string, kind Kind, format string, arg
 func (r *Recorder) onBoot(w *world.World, node int) {
 	r.w, r.nodes[node] = w, &nodeState{replicas: map[string]*State{}}
 	if n := w.Process(node).Incarnation; n > 1 {
-		r.add(node, "", KindCluster, "restarts (incarnation %d)", n)
+		r.add(node, "", KindUp, "restarts (incarnation %d)", n)
 	}
 }
 
@@ -132,6 +133,7 @@ func (r *Recorder) sample(node int) {
 	}
 	r.sampleQuorum(node)
 	r.sampleImage(r.w.Image(node))
+	hosted := map[string]bool{MetadataLog: true}
 	for v := range r.w.Replicas(node) {
 		a := v.Replica.Assignment()
 		if a.Name == "" {
@@ -139,7 +141,7 @@ func (r *Recorder) sample(node int) {
 		}
 		s := State{
 			Role: v.Replica.Role().String(), Leader: a.Leader, Epoch: v.Replica.Epoch(), ISR: a.ISR, ELR: a.ELR,
-			MinISR: v.Replica.MinISR(), Start: v.Log.Start(), End: v.Log.End(), Flushed: v.Log.Flushed(),
+			MinISR: int(a.Limits.MinInsyncReplicas), Start: v.Log.Start(), End: v.Log.End(), Flushed: v.Log.Flushed(),
 			HighWatermark: v.Replica.HighWatermark(), Damaged: len(v.Damage),
 		}
 		if proposal, ok := v.Replica.PendingProposal(); ok {
@@ -147,7 +149,15 @@ func (r *Recorder) sample(node int) {
 				s.Proposed = append(s.Proposed, member.Node)
 			}
 		}
-		r.observe(node, partitionName(a.Name, v.TP.Partition), s)
+		name := partitionName(a.Name, v.TP.Partition)
+		hosted[name] = true
+		r.observe(node, name, s)
+	}
+	for name := range r.nodes[node].replicas { // in any order, since a timeline shows one partition
+		if !hosted[name] {
+			delete(r.nodes[node].replicas, name)
+			r.add(node, name, KindDown, "removes its replica")
+		}
 	}
 }
 

@@ -79,7 +79,8 @@ func (r *Recorder) onFetchReply(node int, req *event.Fetch, resp *event.FetchRep
 		if result.Code != event.CodeNone {
 			outcome = codeName(result.Code)
 		}
-		r.add(node, r.partition(p.Name, p.ID, p.Partition), KindClient, "responds to Fetch at %d: %s", p.Offset, outcome)
+		r.add(node, r.partition(p.Name, p.ID, p.Partition), KindClient, "responds to Fetch at %d: %s",
+			p.Offset, outcome)
 	}
 }
 

@@ -14,7 +14,6 @@ import (
 
 // Timeline is the history of one partition in a finished run.
 type Timeline struct {
-	Seed       uint64         `json:"seed"`
 	Profile    string         `json:"profile"`
 	Brokers    int            `json:"brokers"`
 	Operations int            `json:"operations"`        // in the plan
@@ -37,7 +36,7 @@ func (r *Recorder) Timeline(result *world.Result, partition string) (*Timeline, 
 		r.sample(node) // a failed assertion ends a step before OnStepped
 	}
 	t := &Timeline{
-		Seed: result.Seed, Profile: plan.Header.Profile, Brokers: plan.Header.NodeCount(), Operations: len(plan.Ops),
+		Profile: plan.Header.Profile, Brokers: plan.Header.NodeCount(), Operations: len(plan.Ops),
 		Faults: len(plan.Faults), NotFired: result.Stale, Partition: partition,
 	}
 	if result.Verdict != world.VerdictOK {
@@ -74,13 +73,15 @@ func (r *Recorder) partitions() (names []string) {
 }
 
 var (
-	partitionPattern = regexp.MustCompile(`[\w.-]+[-/]\d+`)
-	quorumPattern    = regexp.MustCompile(`metadata|quorum|vote|controller|Topics`)
+	partitionPattern  = regexp.MustCompile(`[\w.-]+[-/]\d+`)
+	spelledOutPattern = regexp.MustCompile(`partition (\d+) of topic "?([\w.-]+)`)
+	quorumPattern     = regexp.MustCompile(`metadata|quorum|vote|controller|Topics`)
 )
 
 // subject returns the partition that a verdict names. Failing that, it returns the metadata log for a verdict about
 // the quorum, and otherwise the partition that changed last.
 func subject(verdict string, known []string) string {
+	verdict = spelledOutPattern.ReplaceAllString(verdict, "$2-$1")
 	for _, name := range partitionPattern.FindAllString(verdict, -1) {
 		if name = strings.Replace(name, "/", "-", 1); slices.Contains(known, name) {
 			return name
@@ -178,8 +179,8 @@ func (e *Entry) Seconds() string { return fmt.Sprintf("%.4f", float64(e.Time)/1e
 
 // Heading identifies the run and the partition in one line.
 func (t *Timeline) Heading() string {
-	text := fmt.Sprintf("partition %s; seed=%d profile=%s brokers=%d operations=%d faults=%d",
-		t.Partition, t.Seed, t.Profile, t.Brokers, t.Operations, t.Faults)
+	text := fmt.Sprintf("partition %s; profile=%s brokers=%d operations=%d faults=%d",
+		t.Partition, t.Profile, t.Brokers, t.Operations, t.Faults)
 	if len(t.NotFired) > 0 {
 		text += fmt.Sprintf("; faults %v did not fire", t.NotFired)
 	}

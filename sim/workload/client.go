@@ -197,6 +197,12 @@ func (c *Client) advance(m Moment) {
 	}
 }
 
+// repeat undoes advance, so that the previous operation runs again at once.
+func (c *Client) repeat() {
+	c.next--
+	c.pauseUntil, c.due = c.due[c.next], c.due[:c.next+1]
+}
+
 // setDue lets the next operation start at the given time, unless it asks for a later one.
 func (c *Client) setDue(at event.Time) {
 	c.pauseUntil = max(at, c.ops[c.next].NotBefore)

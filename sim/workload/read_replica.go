@@ -37,6 +37,6 @@ func (r *consumer) followRedirect(c *Client, s partitionRef, part *kmsg.FetchRes
 	}
 	if !r.redirected {
 		r.redirected = true
-		c.next--
+		c.repeat()
 	}
 }

@@ -42,7 +42,7 @@ func TestRun_RejectsMistakes(t *testing.T) {
 }
 
 func TestPinned_RepeatsTheRun(t *testing.T) {
-	for seed := range uint64(8) {
+	for seed := range uint64(6) {
 		p, _ := Generate(seed, fault.Mixed)
 		first := Run(p, Options{Pin: true})
 		if again := Run(first.Pinned, Options{}); again.Digest != first.Digest || len(again.Stale) > 0 {

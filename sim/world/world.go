@@ -159,7 +159,8 @@ func (w *World) Fail(checker, text string) {
 		return
 	}
 	w.failed = true
-	w.result.Verdict, w.result.Checker, w.result.Text, w.result.Event = VerdictFail, checker, w.nameTopics(text), w.event
+	w.result.Verdict, w.result.Checker, w.result.Text, w.result.Event = VerdictFail, checker, w.nameTopics(text),
+		w.event
 }
 
 // run executes all phases. A panic, whether a failed assertion or an ordinary bug, becomes a failed verdict.

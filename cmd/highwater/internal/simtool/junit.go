@@ -44,7 +44,9 @@ func writeJUnit(w io.Writer, shards []*sweepReport) error {
 			suite.AddTestcase(junit.Testcase{Classname: class, Name: fmt.Sprintf("%d more seeds", rest)})
 		}
 		if err := r.incomplete(); err != nil {
-			suite.AddTestcase(junit.Testcase{Classname: class, Name: "sweep", Error: &junit.Result{Message: err.Error()}})
+			suite.AddTestcase(junit.Testcase{
+				Classname: class, Name: "sweep", Error: &junit.Result{Message: err.Error()},
+			})
 		}
 		suites.AddSuite(suite)
 	}

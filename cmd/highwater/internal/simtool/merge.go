@@ -82,7 +82,8 @@ func readShards(names []string) ([]*sweepReport, error) {
 		}
 	}
 	if missing != nil {
-		return nil, fmt.Errorf("missing results of shard %s: run each one and pass its file", strings.Join(missing, ", "))
+		return nil, fmt.Errorf("missing results of shard %s: run each one and pass its file",
+			strings.Join(missing, ", "))
 	}
 	return shards, nil
 }

@@ -99,7 +99,8 @@ func (f *failure) details() string {
 
 func newSweepReport(commit, profile string, seeds sweep.List, shard sweep.Shard) *sweepReport {
 	return &sweepReport{
-		Commit: commit, Profile: profile, SeedList: seeds, Shard: shard, Failures: []failure{}, Groups: []failureGroup{},
+		Commit: commit, Profile: profile, SeedList: seeds, Shard: shard, Failures: []failure{},
+		Groups:  []failureGroup{},
 		Digests: map[uint64]string{}, Probes: map[string]int{}, Labels: map[string]int{},
 		FaultsByKind: map[string]int{}, Exemptions: map[string]int{}, Costs: map[string]int{},
 	}

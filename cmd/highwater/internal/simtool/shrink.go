@@ -76,8 +76,10 @@ func shrinkPlan(cmd *cobra.Command, p *fault.Plan, budget time.Duration) (*fault
 func shrinkConfig(ctx context.Context, budget time.Duration, jobs int) shrink.Config {
 	began := time.Now()
 	return shrink.Config{
-		Jobs:     jobs,
-		Run:      func(p *fault.Plan) fault.Verdict { return *runChecked(p, world.Options{}).PlanWithVerdict(p).Verdict },
+		Jobs: jobs,
+		Run: func(p *fault.Plan) fault.Verdict {
+			return *runChecked(p, world.Options{}).PlanWithVerdict(p).Verdict
+		},
 		Pin:      func(p *fault.Plan) *fault.Plan { return runChecked(p, world.Options{Pin: true}).Pinned },
 		Continue: func() bool { return time.Since(began) < budget && ctx.Err() == nil },
 	}

@@ -38,10 +38,8 @@ type sweepRun struct {
 	failFast, digests, noCold bool
 }
 
-func newSimSweep() *cobra.Command { return newSimSweepWith(check.Sampled) }
-
-func newSimSweepWith(run sweep.Run) *cobra.Command {
-	s := sweepRun{Config: sweep.Config{Run: run}}
+func newSimSweep() *cobra.Command {
+	s := sweepRun{Config: sweep.Config{Run: check.Sampled}}
 	cmd := &cobra.Command{
 		Use:   "sweep --seeds LIST",
 		Short: "Run one simulation for each seed",
@@ -196,7 +194,8 @@ func parseSeeds(text string, shard sweep.Shard) (sweep.List, error) {
 		sum := sha256.Sum256([]byte(key))
 		first = binary.BigEndian.Uint64(sum[:])
 	} else if hasKey || shard.Count > 1 {
-		return nil, fmt.Errorf("shards need the same random range: use random:%d@KEY with a key that is not empty", count)
+		return nil, fmt.Errorf("shards need the same random range: use random:%d@KEY with a key that is not empty",
+			count)
 	}
 	first >>= 16 // JSON readers that use float64 keep 53 bits
 	return sweep.List{{From: first, To: first + count - 1}}, nil

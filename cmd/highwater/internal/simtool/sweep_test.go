@@ -1,0 +1,111 @@
+package simtool
+
+import (
+	"bytes"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/sim/sweep"
+)
+
+// runSim runs a `sim` command line, checks its exit code and that its output contains want, and returns the output.
+func runSim(t *testing.T, line string, code int, want string) string {
+	t.Helper()
+	var out bytes.Buffer
+	cmd := NewCommand()
+	cmd.SilenceUsage = true
+	cmd.SetFlagErrorFunc(cli.FlagError)
+	cmd.SetArgs(strings.Fields(line))
+	cmd.SetOut(&out)
+	cmd.SetErr(&out)
+	if got := cli.ReportError(&out, cmd.ExecuteContext(t.Context())); got != code ||
+		!strings.Contains(out.String(), want) {
+		t.Fatalf("sim %s: exit code %d, want %d and %q in:\n%s", line, got, code, want, &out)
+	}
+	return out.String()
+}
+
+func readText(t *testing.T, name string) string {
+	t.Helper()
+	data, err := os.ReadFile(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(data)
+}
+
+// editFile copies a file, replacing the first occurrence of old.
+func editFile(t *testing.T, from, to, old, replacement string) {
+	t.Helper()
+	if err := os.WriteFile(to, []byte(strings.Replace(readText(t, from), old, replacement, 1)), 0o644); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestShards_AreEqualAndCoverTheList(t *testing.T) {
+	list, _ := sweep.ParseList("20-23,3,7,21-24")
+	for count := uint16(1); count < 10; count++ {
+		var all []uint64
+		for index := range count {
+			s := sweep.Shard{Index: index + 1, Count: count}
+			n := list.Len(s)
+			if _, more := list.At(s, n); more || n-7/uint64(count) > 1 {
+				t.Errorf("shard %s has %d seeds (more: %t)", s, n, more)
+			}
+			for i := range n {
+				seed, _ := list.At(s, i)
+				all = append(all, seed)
+			}
+		}
+		if slices.Sort(all); !slices.Equal(all, []uint64{3, 7, 20, 21, 22, 23, 24}) {
+			t.Errorf("%d shards run %v", count, all)
+		}
+	}
+}
+
+func TestMerge_NeedsEveryShardOnce(t *testing.T) {
+	t.Chdir(t.TempDir())
+	runSim(t, "sweep --profile calm --seeds random:3@k --shard 1/2 --results 1", 0, "seeds=2 failed=0")
+	runSim(t, "sweep --profile calm --seeds random:3@k --shard 2/2 --results 2", 0, "seeds=1 failed=0")
+	runSim(t, "merge 2 1 --junit all.xml", 0, "seeds=3 failed=0")
+	if report := readText(t, "all.xml"); strings.Count(report, "<testcase") != 3 {
+		t.Errorf("want three cases:\n%s", report)
+	}
+	runSim(t, "merge 1", cli.ExitError, "missing results of shard 2/2")
+	runSim(t, "merge 1 1", cli.ExitUsage, "repeats shard 1/2")
+	for _, c := range []struct {
+		old, replacement, want string
+		code                   int
+	}{
+		{`"commit": "`, `"commit": "x`, "not from the same sweep", cli.ExitUsage},
+		{`"seeds": 2`, `"seeds": 1`, "counts 1 of 2 seeds", cli.ExitUsage},
+		{`"seeds": 2`, `"seeds": 1, "stopped": "interrupted"`, "interrupted after 1 of 2", cli.ExitError},
+		{`{`, ``, "damaged", cli.ExitUsage},
+	} {
+		editFile(t, "1", "edited", c.old, c.replacement)
+		runSim(t, "merge edited 2", c.code, c.want)
+	}
+}
+
+func TestBadInput_Exits2(t *testing.T) {
+	t.Chdir(t.TempDir())
+	runSim(t, "run --profile calm --plan p", 0, "verdict=ok")
+	runSim(t, "report p --partition alpha-0", 0, "leads epoch")
+	editFile(t, "p", "misspelled", `"produce"`, `"prodce"`)
+	editFile(t, "p", "torn", `"op",`, "\n")
+	for line, want := range map[string]string{
+		"sweep --shard 0/4":                "1 <= I <= N",
+		"sweep --shard 5/4":                "1 <= I <= N",
+		"sweep --seeds 3,,4":               "neither a seed",
+		"sweep --seeds random --shard 1/2": "random:1000@KEY",
+		"replay misspelled":                `operation 1: unknown producer operation "prodce"`,
+		"shrink torn":                      "line 2",
+		"report .":                         "not a complete bundle",
+		"report p --partition alpha-99":    "use one of",
+	} {
+		runSim(t, line, cli.ExitUsage, want)
+	}
+}
