@@ -50,7 +50,7 @@ func (c *Coordinator) validateHeartbeat(req *event.ConsumerHeartbeat) event.Fail
 		return failure(event.CodeInvalidRequest, "GroupId can't be empty.")
 	case req.Epoch < event.EpochStaticLeave:
 		return failure(event.CodeInvalidRequest, "MemberEpoch %d is invalid.", req.Epoch)
-	case req.Epoch == event.EpochStaticLeave && req.InstanceID == "":
+	case req.Epoch == event.EpochStaticLeave && req.InstanceID == "" && !c.fromStaticMember(req):
 		return failure(event.CodeInvalidRequest, "InstanceId can't be null.")
 	case joining && req.RebalanceTimeoutMs == -1:
 		return failure(event.CodeInvalidRequest, "RebalanceTimeoutMs must be provided in first request.")
@@ -68,6 +68,13 @@ func (c *Coordinator) validateHeartbeat(req *event.ConsumerHeartbeat) event.Fail
 		}
 	}
 	return event.Failure{}
+}
+
+// fromStaticMember reports whether req comes from a known static member. franz-go 1.22 omits the instance ID when such
+// a member leaves. Kafka rejects that, and then refuses the member's next process until the session expires.
+func (c *Coordinator) fromStaticMember(req *event.ConsumerHeartbeat) bool {
+	g, _ := findAs[*consumerGroup](c, req.GroupID, "consumer")
+	return g != nil && g.members[req.MemberID] != nil && g.members[req.MemberID].InstanceID != ""
 }
 
 // sender returns the member that req comes from or replaces, or nil for a new member.

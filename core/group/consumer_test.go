@@ -133,6 +133,16 @@ func TestConsumer_StaticMemberKeepsPartitions(t *testing.T) {
 	h.consumer("z", "i").expect("3 [0 1 2] Stable")
 }
 
+// franz-go 1.22.2 sends this request.
+func TestConsumer_StaticLeaveWithoutInstanceID(t *testing.T) {
+	h := newHarness(t)
+	a, b := h.pair("i")
+	a.Epoch, a.InstanceID, b.Epoch = event.EpochStaticLeave, "", event.EpochStaticLeave
+	h.is("dynamic member", b.heartbeat(), event.CodeInvalidRequest)
+	h.is("static member", a.heartbeat(), event.CodeNone)
+	h.consumer("z", "i").expect("3 [0 1 2] Stable")
+}
+
 func TestConsumer_MemberThatNeverRevokesIsRemoved(t *testing.T) {
 	h := newHarness(t)
 	a, b := h.consumer("a", ""), h.consumer("b", "")
