@@ -1,7 +1,6 @@
 package compact
 
 import (
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"math"
@@ -21,9 +20,6 @@ type Codec interface {
 	Deflate(codec int8, records, dst []byte) ([]byte, error)
 }
 
-// KeyBytes is the memory charged for each key in the key map: 25 bytes in a hash table that has just doubled.
-const KeyBytes = 56
-
 // maxRecentProducers bounds Pass.recent. Further producers may keep more headers than they need.
 const maxRecentProducers = 16384
 
@@ -37,14 +33,6 @@ type Config struct {
 	Window func(producerID int64) (from int64, live bool)
 }
 
-// digest identifies a key. A collision would delete a record, so the hash is cryptographic.
-type digest [16]byte
-
-func digestOf(key []byte) digest {
-	sum := sha256.Sum256(key)
-	return digest(sum[:])
-}
-
 // Pass is one compaction of a log. The caller passes the batches of [Dirty, End) to Scan, and then all batches from
 // the log start offset to Filter. A Pass is unusable after an error.
 type Pass struct {
@@ -52,8 +40,8 @@ type Pass struct {
 	Work    int64 // bytes processed so far, after decompression
 	Removed int64 // records removed so far
 
-	cfg    Config
-	latest map[digest]int64 // highest offset of each key; never iterated
+	cfg  Config
+	keys keyMap
 	// recent holds the base offsets of each producer's last batches in the range, oldest first. It is never iterated.
 	recent         map[int64][producer.Window]int64
 	purged         int64 // offset after the last expired tombstone
@@ -71,7 +59,7 @@ type gap struct {
 
 // NewPass returns a pass over r.
 func NewPass(cfg Config, r Range) *Pass {
-	return &Pass{Range: r, cfg: cfg, latest: map[digest]int64{}, recent: map[int64][producer.Window]int64{}}
+	return &Pass{Range: r, cfg: cfg, keys: newKeyMap(r.Dirty, cfg.MapBytes), recent: map[int64][producer.Window]int64{}}
 }
 
 // Scan adds the keys of the next batch to the key map. If the map is full, it lowers End to the first record that
@@ -87,19 +75,13 @@ func (p *Pass) Scan(b record.Batch) error {
 	if isExempt(b) {
 		return nil
 	}
-	limit := int(max(p.cfg.MapBytes/KeyBytes, 1))
 	return p.walk(b, func(offset int64, r *record.Record) {
 		if offset < p.Dirty || offset >= p.End || r.Key == nil {
 			return
 		}
-		key := digestOf(r.Key)
-		if len(p.latest) == limit {
-			if _, known := p.latest[key]; !known {
-				p.End = offset
-				return
-			}
+		if !p.keys.put(r.Key, offset) {
+			p.End = offset
 		}
-		p.latest[key] = offset
 	})
 }
 
@@ -192,7 +174,7 @@ func (p *Pass) keeps(offset int64, r *record.Record) bool {
 		return true
 	case r.Key == nil: // written before the topic was compacted; Kafka removes these too
 		return false
-	case p.latest[digestOf(r.Key)] > offset:
+	case p.keys.hasLater(r.Key, offset):
 		return false
 	case r.Value != nil:
 		return true

@@ -63,6 +63,7 @@ type cleaning struct {
 	next       int64          // next offset to process
 	base, end  int64          // offsets of the segment being written; end is 0 if there is none
 	input      store.ReadDone // batches from next on
+	ahead      *readAhead     // the batches after input; may be nil
 }
 
 func newCleaner(s *Shard) *cleaner {
@@ -191,6 +192,7 @@ func (c *cleaner) fail(reason string, out *event.Buf) {
 func (c *cleaner) endPass(out *event.Buf) {
 	if c.job != nil {
 		c.job.input.Drop(out)
+		c.job.ahead.discard(out)
 		c.store.Rewriter().Abandon()
 		c.job, c.writing = nil, false
 	}
@@ -205,20 +207,27 @@ func (c *cleaner) startRead(out *event.Buf) {
 			return
 		}
 	}
-	c.reading = true
+	ahead := x.ahead
+	c.reading, x.ahead = true, nil
+	if ahead != nil && ahead.from == x.next {
+		ahead.claim(c, out)
+		return
+	}
+	ahead.discard(out)
 	c.read(store.Read{
 		TP: x.p.tp, From: x.next, To: l.Segments()[l.Find(x.next)].End, Bytes: c.readBytes, Whole: true, Beyond: true,
 	}, out)
 }
 
 // onRead implements readReceiver. The store has recorded any damage that the read found.
-func (c *cleaner) onRead(_ *Shard, _ int, done *store.ReadDone, out *event.Buf) {
+func (c *cleaner) onRead(s *Shard, _ int, done *store.ReadDone, out *event.Buf) {
 	c.reading = false
 	if c.job == nil || done.Code != event.CodeNone || len(done.Batches) == 0 {
 		done.Drop(out)
 		c.endPass(out)
 		return
 	}
+	c.job.ahead = startReadAhead(s, done, out)
 	c.job.input = *done
 }
 

@@ -100,7 +100,11 @@ func (rw *Rewriter) Write(out *event.Buf) RewriteStatus {
 	if n < int64(rw.cfg.WriteBehind) {
 		n = 0
 	}
-	return rw.write(n, out)
+	status := rw.write(n, out)
+	if status == RewritePending && len(rw.job.pending) < int(rw.cfg.WriteBehind) {
+		return RewriteDone // the caller can prepare the next write during this one
+	}
+	return status
 }
 
 // write takes the next step towards writing the first n pending bytes.
