@@ -68,6 +68,9 @@ type Config struct {
 	security   Security            // from the keys without a listener prefix
 	byListener map[string]*Security
 
+	GroupLagInterval time.Duration // pause between measurements of consumer group lag
+	GroupLagSeries   int           // limit on pairs of group and topic in the lag metrics; 0 disables them
+
 	// Groups holds the values of the group coordinator's keys.
 	Groups map[string]string
 

@@ -279,6 +279,12 @@ func buildKeys() []Key {
 				v, c.https = strings.CutPrefix(v, "https://")
 				return parseOptionalAddress(&c.HTTP, strings.TrimPrefix(v, "http://"))
 			}},
+		{Name: "group.lag.interval.ms", Type: "int", Default: "30000",
+			Doc: "Milliseconds between measurements of consumer group lag for /metrics.",
+			set: func(c *Config, v string) error { return parseMillis(&c.GroupLagInterval, v) }},
+		{Name: "group.lag.max.series", Type: "int", Default: "1000",
+			Doc: "Maximum number of pairs of group and topic in this broker's lag metrics. 0 disables them.",
+			set: func(c *Config, v string) error { return parseInt(&c.GroupLagSeries, v, 0, 100_000) }},
 		{Name: LoggingLevel, Type: "debug, info, warn or error", Default: "info",
 			Doc: "Minimum severity of messages logged to standard error. debug logs every closed connection.",
 			set: func(c *Config, v string) error {

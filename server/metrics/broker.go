@@ -42,6 +42,8 @@ type Gauges struct {
 	Ready             bool
 	RequestBytesLimit int64
 	Leaderless        int // partitions without a leader; set only on the active controller
+
+	GroupLag *GroupLag // the last measurement; nil if there is none
 }
 
 // Source supplies a broker's metrics at each scrape.

@@ -30,7 +30,9 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	b.collectRequests(to)
 	b.Connections.collect(to)
 	b.peers.collect(to)
-	c.source.Gauges().collect(to)
+	gauges := c.source.Gauges()
+	gauges.collect(to)
+	gauges.GroupLag.collect(to)
 	for i, worker := range b.Workers {
 		worker.collect(to, i)
 	}

@@ -60,7 +60,10 @@ func populatedSource() source {
 	n.Shard.ReplicatedBytes, n.Shard.Stopped.Total, n.Shard.Repaired.Total = 80, 1, 2
 	n.Shard.Mismatches.Total, n.Shard.UncleanTruncations.Total = 3, 4
 	b.Workers[0].Publish(&n)
-	return source{b, Gauges{DiskKnown: true, DiskFree: 5, DiskSize: 9, Ready: true, Connections: 1, Leaderless: 1}}
+	return source{b, Gauges{
+		DiskKnown: true, DiskFree: 5, DiskSize: 9, Ready: true, Connections: 1, Leaderless: 1,
+		GroupLag: &GroupLag{Series: []GroupTopicLag{{"g", "t", new(int64(3)), new(1.5)}}},
+	}}
 }
 
 func registry(s Source) *prometheus.Registry {

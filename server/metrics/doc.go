@@ -15,7 +15,7 @@
 //	MT-2  An event loop never waits for a scrape: if its Worker is being read, it publishes in a later turn.
 //	MT-3  Every metric has a row in docs/operating/monitoring.md, and every row has a metric.
 //
-// No label value is chosen by a client, as a topic name or client ID would be, so clients cannot inflate cardinality.
+// Only the group lag metrics have label values that clients choose, and group.lag.max.series bounds their cardinality.
 //
 // Start reading at broker.go, then stripe.go and worker.go. names.go lists the metrics.
 package metrics

@@ -30,6 +30,16 @@ var (
 	sentBytes     = metric("sent_bytes_total", "Bytes sent to clients.")
 )
 
+// Consumer group metrics.
+var (
+	groupLagOffsets = metric("group_lag_offsets",
+		"Offsets after the committed ones, summed over partitions.", "group", "topic")
+	groupLagSeconds = metric("group_lag_seconds",
+		"Age of the next record to consume, in the partition where it is oldest.", "group", "topic")
+	groupLagIncomplete = metric("group_lag_incomplete_groups", "Groups whose lag is missing due to a limit or error.")
+	groupLagFailed     = metric("group_lag_failed", "1 if the last lag measurement could not list the groups.")
+)
+
 // Connection metrics.
 var (
 	connections         = metric("connections", "Open client connections.")

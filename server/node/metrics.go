@@ -16,6 +16,7 @@ func (s *Server) Gauges() metrics.Gauges {
 		RequestBytes: s.requestBudget.inUse(), RequestBytesLimit: requestBytes, BuffersUsed: pool.Used,
 		BuffersFree: pool.Free,
 		Ready:       s.isServing(),
+		GroupLag:    s.groupLag.Load(),
 	}
 	for _, c := range s.clients.all() {
 		c.mu.Lock()

@@ -47,6 +47,7 @@ type Server struct {
 	ipLimits      *ipLimiter
 	clock         clock
 	counters      *metrics.Broker
+	groupLag      atomic.Pointer[metrics.GroupLag]
 	warnings      *rateLimitedLog
 	stopping      atomic.Bool
 	closing       sync.RWMutex          // keeps diskSpace from racing with dir.Close
@@ -102,6 +103,7 @@ func Start(c config.Config, o Options) (*Server, error) {
 	s.createLoops(b)
 	go s.run()
 	go s.logStatusChanges()
+	go s.monitorGroupLag()
 	s.acceptAll()
 	return s, nil
 }

@@ -24,8 +24,7 @@ const (
 // Monitor measures the lag of the groups that one broker coordinates. It is not safe for concurrent use.
 type Monitor struct {
 	// Address is the address of that broker.
-	Address  string
-	ClientID string
+	Address string
 	// Dial connects to Address, or to an address from a Metadata response.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// MaxSeries limits the pairs of group and topic in a report.
@@ -50,7 +49,7 @@ type Series struct {
 // Measure measures groups in the order of their names, until it reaches a limit. It leaves out names that are unfit
 // for metric labels. It fails only if it cannot list the groups.
 func (m *Monitor) Measure(ctx context.Context) (Report, error) {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(m.Address), kgo.ClientID(m.ClientID), kgo.Dialer(m.Dial),
+	cl, err := kgo.NewClient(kgo.SeedBrokers(m.Address), kgo.ClientID("highwater-lag"), kgo.Dialer(m.Dial),
 		kgo.WithContext(ctx), kgo.RetryTimeout(monitorRetryTimeout), kgo.DisableClientMetrics())
 	if err != nil {
 		return Report{}, err

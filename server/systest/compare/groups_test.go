@@ -139,8 +139,8 @@ func groupWarmUp(c *target.Cluster) time.Duration {
 		return 2 * time.Second
 	}
 	if testing.Short() {
-return 20*time.Second
-}
+		return 20 * time.Second
+	}
 	return time.Duration(20+20*len(c.Nodes)) * time.Second
 }
 
@@ -241,7 +241,7 @@ func TestCoordinatorFailover_Defaults(t *testing.T) { compareFailover(t, "defaul
 func TestCoordinatorFailover_EqualTimeouts(t *testing.T) {
 	compareFailover(t, "equal timeouts", "broker.session.timeout.ms=1500",
 		"broker.heartbeat.interval.ms=500",
-"controller.quorum.fetch.timeout.ms=1000")
+		"controller.quorum.fetch.timeout.ms=1000")
 }
 
 // compareFailover measures the median of three kills. All offsets are in the partition that must be loaded.

@@ -1,0 +1,116 @@
+package scrape
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/server/admin/groups"
+	"github.com/highwater-log/highwater/server/systest/harness/process"
+)
+
+// The coordinator reports the lag of groups without members, also in partitions that other brokers lead.
+func TestGroupLag(t *testing.T) {
+	for _, n := range []int{1, 3} {
+		t.Run(fmt.Sprint(n, " brokers"), func(t *testing.T) {
+			t.Parallel()
+			testGroupLag(t, startLagBrokers(t, n))
+		})
+	}
+}
+
+func startLagBrokers(t *testing.T, n int) (brokers []*harness) {
+	file := filepath.Join(t.TempDir(), "server.properties")
+	const properties = "offsets.topic.num.partitions=1\ngroup.lag.interval.ms=100\ngroup.lag.max.series=2\n"
+	if err := os.WriteFile(file, []byte(properties), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if n == 1 {
+		h := newHarness(t, "--config", file)
+		h.Start(t)
+		return []*harness{h}
+	}
+	http := strings.Replace(process.FreeAddress(t), "127.0.0.1", "127.0.0.{id}", 1)
+	for i, b := range process.Cluster(t, highwater, process.DataDirs(t, n), process.Direct,
+		"--config", file, "--http", http) {
+		brokers = append(brokers, &harness{b, strings.Replace(http, "{id}", fmt.Sprint(i+1), 1)})
+	}
+	return brokers
+}
+
+func testGroupLag(t *testing.T, brokers []*harness) {
+	ctx := t.Context()
+	cl, err := kgo.NewClient(kgo.SeedBrokers(brokers[0].Address), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.MetadataMinAge(50*time.Millisecond))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	adm := kadm.NewClient(cl)
+	if _, err := adm.CreateTopic(ctx, 3, 1, nil, "t"); err != nil {
+		t.Fatal(err)
+	}
+	for i := range int32(6) { // offset 0 is up to 6 hours old, and offset 1 up to 3 hours
+		r := &kgo.Record{Topic: "t", Partition: i % 3, Timestamp: time.Now().Add(time.Duration(i-6) * time.Hour)}
+		if err := cl.ProduceSync(ctx, r).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	reset := func(offset int64, names ...string) {
+		o := groups.ResetOptions{To: groups.Target{Offset: offset}, Topics: kadm.TopicsSet{"t": nil}}
+		for _, r := range groups.Reset(ctx, cl, names, o) {
+			if r.Err != nil {
+				t.Fatal(r.Err)
+			}
+		}
+	}
+	// await waits for the sums over all brokers, with the time lag in whole hours.
+	await := func(want string) {
+		t.Helper()
+		short := strings.NewReplacer(`{group="`, "-", `",topic="t"}`, "", "seconds", "hours", "_groups", "")
+		for begun := time.Now(); ; time.Sleep(50 * time.Millisecond) {
+			got := map[string]int{}
+			for _, h := range brokers {
+				for name, v := range h.scrape(t) {
+					if name, ok := strings.CutPrefix(name, "highwater_group_lag_"); ok {
+						if strings.HasPrefix(name, "seconds") {
+							v /= 3600
+						}
+						got[short.Replace(name)] += int(v)
+					}
+				}
+			}
+			if fmt.Sprint(got) == "map[failed:0 "+want+"]" {
+				return
+			}
+			if time.Since(begun) > time.Minute {
+				t.Fatalf("got %v, want %s", got, want)
+			}
+		}
+	}
+	reset(0, "b", "c", "d", strings.Repeat("a", 256), "a\xff")
+	await("hours-b:6 hours-c:6 incomplete:3 offsets-b:6 offsets-c:6")
+	reset(1, "c")
+	reset(groups.End, "d")
+	groups.Delete(ctx, cl, []string{"b"}, false)
+	await("hours-c:3 hours-d:0 incomplete:2 offsets-c:3 offsets-d:0")
+	if len(brokers) == 1 {
+		return
+	}
+
+	// The sum over the remaining partitions would understate the lag.
+	topics, err := adm.ListTopics(ctx, "t")
+	if err != nil {
+		t.Fatal(err)
+	}
+	leader := topics["t"].Partitions[0].Leader - 1
+	brokers[leader].Kill(t)
+	brokers = append(brokers[:leader], brokers[leader+1:]...)
+	await("incomplete:4")
+}
