@@ -133,16 +133,16 @@ func TestPlan(t *testing.T) {
 		mayPurge                                    bool
 		want                                        Range // zero if no pass is due
 	}{
-		"at the dirty ratio":        {500, 0, never, never, 5, true, Range{2, 4, 0}},
+		"at the dirty ratio":        {500, 0, never, never, 5, true, Range{2, 4, 0, 0}},
 		"below the dirty ratio":     {501, 0, never, never, 5, true, Range{}},
-		"uncommitted (KAFKA-13194)": {0, 0, never, never, 3, true, Range{2, 3, 0}},
+		"uncommitted (KAFKA-13194)": {0, 0, never, never, 3, true, Range{2, 3, 0, 0}},
 		"nothing dirty":             {0, 0, 1, never, 2, true, Range{}},
-		"minimum lag":               {0, 98, never, never, 5, true, Range{2, 3, 0}},
+		"minimum lag":               {0, 98, never, never, 5, true, Range{2, 3, 0, 0}},
 		"at the maximum lag":        {1000, 0, 98, never, 5, true, Range{}},
-		"past the maximum lag":      {1000, 0, 97, never, 5, true, Range{2, 4, 0}},
+		"past the maximum lag":      {1000, 0, 97, never, 5, true, Range{2, 4, 0, 0}},
 		"retained (KAFKA-4529)":     {1000, 0, never, 51, 5, true, Range{}},
-		"expired tombstones":        {1000, 0, never, 50, 2, true, Range{2, 2, 2}},
-		"a follower is copying":     {0, 0, never, 50, 5, false, Range{2, 4, 0}},
+		"expired tombstones":        {1000, 0, never, 50, 2, true, Range{2, 2, 2, 0}},
+		"a follower is copying":     {0, 0, never, 50, 5, false, Range{2, 4, 0, 0}},
 	} {
 		got, due := Plan(testLog(), event.CompactionPolicy{
 			MinDirtyPermille: c.ratio, MinLagMs: c.minLag, MaxLagMs: c.maxLag, DeleteRetentionMs: c.retention,

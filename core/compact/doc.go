@@ -15,7 +15,9 @@
 //   - the last record of the range, because a consumer crosses a gap only when a record follows it;
 //   - the headers of each live producer's last batches, from which a new replica derives producer state;
 //   - a tombstone, until delete.retention.ms after the pass that removed the values it deletes;
-//   - transactional and control batches.
+//   - a marker, while a record of its transaction remains or it is a live producer's last, and then like a tombstone.
+//
+// Records of aborted transactions are removed and displace nothing. A pass ends at or below the last stable offset.
 //
 // Sources: Kafka's LogCleaner; KIP-58 (minimum lag), KIP-354 (maximum lag), KIP-534 (tombstone retention); ADR 0035.
 package compact

@@ -35,6 +35,8 @@ type Config struct {
 	// Window returns an offset below which the partition needs no batch of a producer. live is false if it has no
 	// state for the producer.
 	Window func(producerID int64) (from int64, live bool)
+	// NeedsMarker reports whether the state of a producer depends on its marker at offset.
+	NeedsMarker func(producerID, offset int64) bool
 }
 
 // digest identifies a key. A collision would delete a record, so the hash is cryptographic.
@@ -51,6 +53,8 @@ type Pass struct {
 	Range
 	Work    int64 // bytes processed so far, after decompression
 	Removed int64 // records removed so far
+	// Aborted must include the transaction of the next batch for Scan or Filter, if that was aborted.
+	Aborted producer.Aborted
 
 	cfg    Config
 	latest map[digest]int64 // highest offset of each key; never iterated
@@ -58,7 +62,11 @@ type Pass struct {
 	recent         map[int64][producer.Window]int64
 	purged         int64 // offset after the last expired tombstone
 	keptTombstones bool
+	keptMarkers    bool // a later pass can remove a marker
 	gap            gap
+	// txns holds the producers whose transaction Filter is inside, and whether any of its records remain. It is never
+	// iterated.
+	txns map[int64]bool
 
 	inflated, kept, deflated []byte // reused between batches
 }
@@ -71,20 +79,23 @@ type gap struct {
 
 // NewPass returns a pass over r.
 func NewPass(cfg Config, r Range) *Pass {
-	return &Pass{Range: r, cfg: cfg, latest: map[digest]int64{}, recent: map[int64][producer.Window]int64{}}
+	return &Pass{
+		Range: r, cfg: cfg, latest: map[digest]int64{}, recent: map[int64][producer.Window]int64{},
+		txns: map[int64]bool{},
+	}
 }
 
 // Scan adds the keys of the next batch to the key map. If the map is full, it lowers End to the first record that
 // does not fit.
 func (p *Pass) Scan(b record.Batch) error {
 	p.Work += record.HeaderSize
-	if id := b.ProducerID(); id >= 0 {
+	if id := b.ProducerID(); id >= 0 && b.BaseSequence() >= 0 {
 		if bases, known := p.recent[id]; known || len(p.recent) < maxRecentProducers {
 			bases[copy(bases[:], bases[1:])] = b.BaseOffset()
 			p.recent[id] = bases
 		}
 	}
-	if isExempt(b) {
+	if b.Control() || p.Aborted.Contains(b) {
 		return nil
 	}
 	limit := int(max(p.cfg.MapBytes/KeyBytes, 1))
@@ -103,14 +114,14 @@ func (p *Pass) Scan(b record.Batch) error {
 	})
 }
 
-// isExempt reports whether the records of b take no part in compaction, because they may be aborted or are markers.
-func isExempt(b record.Batch) bool { return b.Control() || b.Transactional() }
-
 // Filter passes what remains of the next batch to emit, which must copy it. The filler for removed batches is
 // delayed until another batch follows or Flush is called.
 func (p *Pass) Filter(b record.Batch, emit func(record.Batch)) error {
 	p.Work += record.HeaderSize
 	rest, err := p.filterRecords(b)
+	if b.Transactional() && !b.Control() && b.BaseOffset() < p.End {
+		p.txns[b.ProducerID()] = p.txns[b.ProducerID()] || rest != nil
+	}
 	switch {
 	case err != nil:
 		return err
@@ -143,19 +154,23 @@ func (p *Pass) Flush(emit func(record.Batch)) {
 // needsHeader reports whether producer state may have to be derived from b.
 func (p *Pass) needsHeader(b record.Batch) bool {
 	from, live := p.cfg.Window(b.ProducerID())
-	return live && b.BaseOffset() >= max(from, p.recent[b.ProducerID()][0])
+	return live && b.BaseSequence() >= 0 && b.BaseOffset() >= max(from, p.recent[b.ProducerID()][0])
 }
 
 // filterRecords returns a batch with the records of b that remain, or nil if none does.
 func (p *Pass) filterRecords(b record.Batch) (record.Batch, error) {
-	if isExempt(b) || b.BaseOffset() >= p.End {
+	if b.BaseOffset() >= p.End {
 		p.Work += int64(len(b))
 		return b, nil
 	}
+	if b.Control() {
+		return p.filterMarker(b), nil
+	}
+	aborted := p.Aborted.Contains(b)
 	p.kept = p.kept[:0]
 	count, maxTimestamp := int32(0), int64(math.MinInt64)
 	err := p.walk(b, func(offset int64, r *record.Record) {
-		if p.keeps(offset, r) {
+		if p.keeps(offset, r, aborted) {
 			p.kept = append(p.kept, r.Encoded...)
 			count, maxTimestamp = count+1, max(maxTimestamp, b.BaseTimestamp()+r.TimestampDelta)
 		}
@@ -182,7 +197,7 @@ func (p *Pass) filterRecords(b record.Batch) (record.Batch, error) {
 }
 
 // keeps reports whether the record at offset remains.
-func (p *Pass) keeps(offset int64, r *record.Record) bool {
+func (p *Pass) keeps(offset int64, r *record.Record, aborted bool) bool {
 	last := p.End - 1
 	if mutant.Enabled(mutant.CompactDropsLast) {
 		last++
@@ -190,6 +205,8 @@ func (p *Pass) keeps(offset int64, r *record.Record) bool {
 	switch {
 	case offset >= last:
 		return true
+	case aborted:
+		return false
 	case r.Key == nil: // written before the topic was compacted; Kafka removes these too
 		return false
 	case p.latest[digestOf(r.Key)] > offset:
@@ -197,7 +214,7 @@ func (p *Pass) keeps(offset int64, r *record.Record) bool {
 	case r.Value != nil:
 		return true
 	case offset < p.Purge:
-		p.purged = offset + 1
+		p.purged = max(p.purged, offset+1)
 		return false
 	}
 	p.keptTombstones = true
@@ -234,7 +251,7 @@ func (p *Pass) State(c log.Compaction, end, wall int64) log.Compaction {
 	if p.Purge > 0 {
 		c.Tombstones, c.TombstonesSince = 0, 0
 	}
-	if c.Tombstones == 0 && p.keptTombstones {
+	if c.Tombstones == 0 && (p.keptTombstones || p.keptMarkers && p.End > c.Purged) {
 		c.Tombstones, c.TombstonesSince = p.End, wall
 	}
 	return c

@@ -9,11 +9,12 @@ import (
 // Range is the work of one pass.
 type Range struct {
 	Dirty, End int64 // the keys of the offsets [Dirty, End) displace earlier records
-	Purge      int64 // tombstones below this offset have expired
+	Purge      int64 // tombstones and markers below this offset have expired
+	Purged     int64 // the purged offset of the log before the pass
 }
 
 // Plan returns the range to compact in l, and whether a pass is due. committed is the end of the records that are
-// both committed and flushed, and wall the time in milliseconds. Tombstones expire only if mayPurge is set.
+// both stable and flushed, and wall the time in milliseconds. Tombstones expire only if mayPurge is set.
 func Plan(l *log.Log, policy event.CompactionPolicy, committed, wall int64, mayPurge bool) (r Range, due bool) {
 	c, segments := l.Compaction(), l.Segments()
 	if c.Rewritten > committed {
@@ -35,7 +36,7 @@ func Plan(l *log.Log, policy event.CompactionPolicy, committed, wall int64, mayP
 		}
 	}
 	if mayPurge && 0 < c.Tombstones && c.Tombstones <= r.End && wall-c.TombstonesSince >= policy.DeleteRetentionMs {
-		r.Purge, due = c.Tombstones, true
+		r.Purge, r.Purged, due = c.Tombstones, c.Purged, true
 	}
 	due = due || dirty > 0 && dirty*1000 >= total*policy.MinDirtyPermille
 	if mutant.Enabled(mutant.CompactSkipsDirty) {

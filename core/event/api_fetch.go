@@ -13,6 +13,8 @@ type Fetch struct {
 	Forgotten []FetchForgotten
 	ByID      bool   // this API version identifies topics by ID
 	Rack      string // the consumer's rack; "" if unspecified
+	// ReadCommitted limits the records to the last stable offset, and asks for their aborted transactions.
+	ReadCommitted bool
 }
 
 // Descriptor implements Request.
@@ -108,11 +110,15 @@ type FetchPartitionReply struct {
 	DivergingEnd   int64 // end offset of that epoch
 	// Records holds whole batches in offset order, in one or more immutable slices.
 	Records [][]byte
+	Aborted []AbortedTxn // for ReadCommitted: the aborted transactions with a batch in Records
 	Leader  Leader
 	// HasPreferred redirects the consumer to Preferred, which is a replica in its rack or the leader (KIP-392).
 	HasPreferred bool
 	Preferred    NodeID
 }
+
+// AbortedTxn tells a consumer to discard a producer's transactional batches from offset First to its next abort marker.
+type AbortedTxn struct{ ProducerID, First int64 }
 
 // Bytes returns the total size of Records.
 func (p *FetchPartitionReply) Bytes() int {

@@ -16,8 +16,9 @@ const (
 // ListOffsets looks up offsets by timestamp. With DebugReplica it queries the local replica, leader or not, and
 // includes uncommitted records; only the earliest and latest offsets are then supported.
 type ListOffsets struct {
-	Partitions   []ListOffsetsPartition
-	DebugReplica bool
+	Partitions    []ListOffsetsPartition
+	DebugReplica  bool
+	ReadCommitted bool // the log ends at the last stable offset
 }
 
 // Descriptor implements Request.

@@ -5,6 +5,14 @@ type Produce struct {
 	Acks       int16 // -1 all, 1 leader, 0 no response
 	TimeoutMs  int32
 	Partitions []ProducePartition
+	Txn        *ProduceTxn // nil if the request has no transactional ID
+}
+
+// ProduceTxn describes the transaction of a Produce request.
+type ProduceTxn struct {
+	ID        TransactionalID
+	Add       bool // partitions join the transaction with their first batch (KIP-890)
+	Abortable bool // the client knows CodeTransactionAbortable
 }
 
 // Descriptor implements Request.

@@ -38,6 +38,7 @@ type ShardProduce struct {
 	Deadline Time // when an acks=all wait ends with CodeRequestTimedOut
 	Wait     Time // the request's timeout, as a duration
 	Items    []ShardProduceItem
+	Txn      *ProduceTxn
 }
 
 // ShardProduceItem is one batch. Index is its position in the client's request.
@@ -78,6 +79,7 @@ type ShardFetchItem struct {
 	LastFetchedEpoch int32
 	Offset           int64
 	MaxBytes         int32
+	ReadCommitted    bool
 	// AllowFollower is set if this broker is a follower in the consumer's rack and may serve it (KIP-392). If this
 	// broker is the leader in another rack, RackReplicas lists the in-sync replicas in the consumer's rack.
 	AllowFollower bool
@@ -98,6 +100,7 @@ type ShardFetchState struct {
 	Bytes         int64
 	Slack         int64
 	HighWatermark int64
+	LastStable    int64
 	LogStart      int64
 	Leader        Leader
 	// Log divergence, as in FetchPartitionReply. It completes the fetch immediately.
@@ -144,10 +147,11 @@ type CancelRequest struct{}
 
 // ShardListOffsets carries one shard's part of a ListOffsets request.
 type ShardListOffsets struct {
-	Index        []int
-	TP           []TP
-	Items        []ListOffsetsPartition
-	DebugReplica bool // see ListOffsets
+	Index         []int
+	TP            []TP
+	Items         []ListOffsetsPartition
+	DebugReplica  bool // see ListOffsets
+	ReadCommitted bool
 }
 
 // ShardListedOffsets is the response to ShardListOffsets, in item order.

@@ -50,6 +50,8 @@ type ReplicaState struct {
 	LogStart      int64
 	Flushed       int64 // end of the durable records; at most Offset
 	HighWatermark int64 // as known to the follower
+	// ProducersCursor, if not 0, asks for a page of the producer state below LogStart instead of records.
+	ProducersCursor int64
 }
 
 // ReplicaFetched is the response to ReplicaFetch. It lists only partitions with updates.
@@ -73,7 +75,7 @@ type ReplicaResponse struct {
 	DivergingEnd   int64 // end offset of that epoch; the leader's log start offset if it is -1
 	LogStart       int64
 	HighWatermark  int64
-	Producers      []byte     // encoded producer state below LogStart, for a follower that resets its log; or nil
+	Producers      []byte     // a page of producer state, for a follower that resets its log; or nil
 	Records        [][]byte   // whole batches from Offset on, possibly not yet durable on the leader
 	Compaction     Compaction // state of the leader's log; zero unless it is rewritten at Offset
 }

@@ -14,6 +14,7 @@ const (
 	CodeInvalidProducerIDMapping Code = 49
 	CodeConcurrentTransactions   Code = 51
 	CodeTxnCoordinatorFenced     Code = 52
+	CodeTxnIDAuthorizationFailed Code = 53
 	CodeOperationNotAttempted    Code = 55
 	CodeUnstableOffsetCommit     Code = 88
 	CodeProducerFenced           Code = 90

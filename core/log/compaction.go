@@ -42,6 +42,12 @@ func (l *Log) MissesTombstones(source event.Compaction) bool {
 	return l.start < l.end && source.Purged > max(l.end, l.compaction.Clean)
 }
 
+// MayMissMarkers reports whether a log in state source may have removed the marker of a transaction that is open in
+// this log. sameSource is set if the last batches came from the same replica in the same leader epoch.
+func (l *Log) MayMissMarkers(source event.Compaction, sameSource bool) bool {
+	return source.Purged > l.end && (!sameSource || source.Purged != l.compaction.Purged)
+}
+
 // Inherited returns the state that the log has if its next batches come from a log in state source. A leader's own
 // appends have the zero source. Only bounds above the log end offset are affected.
 func (l *Log) Inherited(source event.Compaction) event.Compaction {

@@ -85,6 +85,20 @@ const (
 	FollowerUncommitted     // a follower serves consumers records above its high watermark
 	EpochsSurviveTruncation // truncation keeps the leader epochs of the removed records
 
+	// The transaction profiles detect these.
+	TxnUnverified            // a batch opens a transaction without asking the coordinator (KAFKA-14402)
+	TxnVerifiedOnce          // a verification stays valid after a marker has ended its transaction (KIP-890)
+	TxnMarkerUnfenced        // a late marker is appended whatever its epochs (KIP-98)
+	TxnStableBeforeCommit    // the last stable offset passes a transaction whose marker is uncommitted
+	TxnReadsUnstable         // a read_committed read ends at the high watermark (KAFKA-9807)
+	TxnDelayedReadUnfiltered // a read that has to wait lists no aborted transactions (KAFKA-5376)
+	TxnNoLookahead           // a read ignores the aborted transactions that the index omits
+	TxnAbortedUnsaved        // the index of aborted transactions is lost while their data is kept (KAFKA-7866)
+	TxnOpenUnsaved           // a snapshot of producer state omits open transactions (Redpanda 30003)
+	TxnCompactsUnstable      // compaction passes the last stable offset (KAFKA-13194, Redpanda 19931)
+	TxnAbortedDisplaces      // compaction lets an aborted record displace a committed one
+	TxnMarkerCompactedEarly  // compaction removes a marker whose data remains (KAFKA-8351)
+
 	// The compaction and group profiles detect these.
 	CompactSkipsDirty       // the first dirty segment is not scanned for keys, so values outlive their tombstones
 	CompactDropsLast        // an expired tombstone is removed even if it is the last record
@@ -302,6 +316,19 @@ func (c ID) String() string {
 		ControllerEpochKept:       "standing-epoch-kept",
 		ControllerStaleMember:     "standing-old-member",
 		ControllerStaleProposal:   "standing-stale-proposal",
+
+		TxnUnverified:            "txn-unverified",
+		TxnVerifiedOnce:          "txn-verified-once",
+		TxnMarkerUnfenced:        "txn-marker-unfenced",
+		TxnStableBeforeCommit:    "txn-stable-before-commit",
+		TxnReadsUnstable:         "txn-reads-unstable",
+		TxnDelayedReadUnfiltered: "txn-delayed-read-unfiltered",
+		TxnNoLookahead:           "txn-no-lookahead",
+		TxnAbortedUnsaved:        "txn-aborted-unsaved",
+		TxnOpenUnsaved:           "txn-open-unsaved",
+		TxnCompactsUnstable:      "txn-compacts-unstable",
+		TxnAbortedDisplaces:      "txn-aborted-displaces",
+		TxnMarkerCompactedEarly:  "txn-marker-compacted-early",
 
 		CompactSkipsDirty:       "compact-skips-dirty",
 		CompactDropsLast:        "compact-drops-last",

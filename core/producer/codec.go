@@ -5,18 +5,29 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// The encoding of a table, little-endian: version (1 byte), number of producers (4), then each in the order of its last
-// batch, oldest first: producer id (8), epoch (2), run (4), number of batches (1), the first batch's sequence (4), idle
-// time (8), and each batch as base offset (8), end offset (8), number of records (4) and log append time (8). Version 1
-// has neither time.
-
+// docs/internals/formats/checkpoint.md describes the encoding. Version 2 has no extension after each producer and no
+// trailer, and version 1 also has neither idle times nor log append times.
 const (
-	codecVersion = 2
-	timeSize     = 8
-	entrySize    = 8 + 2 + 4 + 1 + 4 + timeSize
-	batchSize    = 8 + 8 + 4 + timeSize
+	codecVersion  = 3
+	headerSize    = 1 + 4
+	timeSize      = 8
+	entrySize     = 8 + 2 + 4 + 1 + 4 + timeSize
+	batchSize     = 8 + 8 + 4 + timeSize
+	extensionSize = timeSize + 1
+	txnStateSize  = 8 + 8 + 4 + 2 + 2
+	trailerSize   = 1 + 4*8 + 2*4 // with empty lists
+	txnSize       = 3 * 8
+)
+
+// Flags of an extension or a trailer.
+const (
+	flagPresent = 1 << iota // the remaining fields follow; otherwise they are all zero
+	flagTxn                 // the producer has an open transaction, or the table is Transactional
 )
 
 // ErrState is wrapped by every error that Load returns.
@@ -24,40 +35,127 @@ var ErrState = errors.New("producer state is malformed")
 
 // AppendTo appends the encoding of the table to dst.
 func (t *Table) AppendTo(dst []byte) []byte {
-	dst = append(dst, codecVersion)
-	dst = binary.LittleEndian.AppendUint32(dst, uint32(len(t.index)))
+	dst = appendHeader(dst, len(t.index))
 	for i := t.oldest; i != none; i = t.entries[i].next {
 		dst = t.entries[i].appendTo(dst)
+	}
+	return t.appendTrailer(dst)
+}
+
+func appendHeader(dst []byte, producers int) []byte {
+	return binary.LittleEndian.AppendUint32(append(dst, codecVersion), uint32(producers))
+}
+
+func appendFlags(dst []byte, txn bool) []byte {
+	if txn {
+		return append(dst, flagPresent|flagTxn)
+	}
+	return append(dst, flagPresent)
+}
+
+func appendInts(dst []byte, values ...int64) []byte {
+	for _, v := range values {
+		dst = binary.LittleEndian.AppendUint64(dst, uint64(v))
 	}
 	return dst
 }
 
-// EncodeBelow encodes the state from batches that end at or before offset, for a replica that will not receive those
-// batches. It includes the most recently active producers that fit in maxBytes, and returns nil if there are none.
-// complete is false if some did not fit.
-func (t *Table) EncodeBelow(offset int64, maxBytes int) (state []byte, complete bool) {
-	var kept []entry
-	size := 5
-	complete = true
-	for i := t.newest; i != none; i = t.entries[i].prev {
-		e := t.entries[i]
-		if e.truncate(offset); e.n == 0 {
-			continue
+// readInts is the inverse of appendInts for values that cannot be negative.
+func readInts(p []byte, values ...*int64) (rest []byte, ok bool) {
+	for _, v := range values {
+		if len(p) < 8 {
+			return nil, false
 		}
-		if size += entrySize + int(e.n)*batchSize; size > maxBytes {
-			complete = false
-			break
+		if *v, p = int64(binary.LittleEndian.Uint64(p)), p[8:]; *v < 0 {
+			return nil, false
 		}
-		kept = append(kept, e)
 	}
-	if len(kept) == 0 {
-		return nil, complete
+	return p, true
+}
+
+func (t *Table) hasTrailer() bool { return t.transactional || t.cursor > 0 || t.missing > 0 }
+
+func (t *Table) appendTrailer(dst []byte) []byte {
+	if !t.hasTrailer() {
+		return append(dst, 0)
 	}
-	dst := binary.LittleEndian.AppendUint32([]byte{codecVersion}, uint32(len(kept)))
-	for _, e := range slices.Backward(kept) {
-		dst = e.appendTo(dst)
+	a := t.aborted
+	if mutant.Enabled(mutant.TxnAbortedUnsaved) {
+		a.list = nil
 	}
-	return dst, complete
+	dst = appendInts(appendFlags(dst, t.transactional), t.cursor, t.missing, a.omittedEnd, a.omittedSpan)
+	for _, list := range [][]Txn{t.unstable, a.list} {
+		dst = binary.LittleEndian.AppendUint32(dst, uint32(len(list)))
+		for _, x := range list {
+			dst = appendInts(dst, x.Producer, x.First, x.Marker)
+		}
+	}
+	return dst
+}
+
+func (t *Table) loadTrailer(p []byte) (rest []byte, ok bool) {
+	if len(p) > 0 && p[0] == 0 {
+		return p[1:], true
+	}
+	if len(p) == 0 || p[0]&^flagTxn != flagPresent {
+		return nil, false
+	}
+	t.transactional = p[0]&flagTxn != 0
+	p, _ = readInts(p[1:], &t.cursor, &t.missing, &t.aborted.omittedEnd, &t.aborted.omittedSpan)
+	for _, list := range []*[]Txn{&t.unstable, &t.aborted.list} {
+		if len(p) < 4 || int64(binary.LittleEndian.Uint32(p))*txnSize > int64(len(p)) {
+			return nil, false
+		}
+		*list, p = make([]Txn, binary.LittleEndian.Uint32(p)), p[4:]
+		last := int64(0)
+		for i := range *list {
+			x := &(*list)[i]
+			if p, ok = readInts(p, &x.Producer, &x.First, &x.Marker); !ok || x.Marker <= max(x.First, last) {
+				return nil, false
+			}
+			last = x.Marker
+		}
+	}
+	return p, t.hasTrailer()
+}
+
+func (e *entry) encodedSize() int {
+	size := entrySize + int(e.n)*batchSize + extensionSize
+	if e.txn != (txnState{}) {
+		size += txnStateSize
+	}
+	return size
+}
+
+func (e *entry) appendExtension(dst []byte) []byte {
+	s := e.txn
+	if mutant.Enabled(mutant.TxnOpenUnsaved) {
+		s.close()
+	}
+	if dst = appendInts(dst, e.timestamp); s == (txnState{}) {
+		return append(dst, 0)
+	}
+	dst = appendInts(appendFlags(dst, s.open), s.first, s.markerEnd)
+	dst = binary.LittleEndian.AppendUint32(dst, uint32(s.coordinator))
+	dst = binary.LittleEndian.AppendUint16(dst, uint16(s.markerEpoch))
+	return binary.LittleEndian.AppendUint16(dst, uint16(s.openEpoch))
+}
+
+func (e *entry) loadExtension(p []byte) (rest []byte, ok bool) {
+	if len(p) < extensionSize {
+		return nil, false
+	}
+	e.timestamp = optionalTime(p)
+	flags, s := p[timeSize], &e.txn
+	if p = p[extensionSize:]; flags == 0 {
+		return p, true
+	}
+	if p, _ = readInts(p, &s.first, &s.markerEnd); len(p) < 8 || flags&^flagTxn != flagPresent {
+		return nil, false
+	}
+	s.open, s.coordinator = flags&flagTxn != 0, int32(binary.LittleEndian.Uint32(p))
+	s.markerEpoch, s.openEpoch = int16(binary.LittleEndian.Uint16(p[4:])), int16(binary.LittleEndian.Uint16(p[6:]))
+	return p[8:], s.open || s.markerEnd > 0
 }
 
 func (e *entry) appendTo(dst []byte) []byte {
@@ -73,10 +171,10 @@ func (e *entry) appendTo(dst []byte) []byte {
 		dst = binary.LittleEndian.AppendUint32(dst, uint32(distance(w.first, w.last)+1))
 		dst = binary.LittleEndian.AppendUint64(dst, uint64(w.time))
 	}
-	return dst
+	return e.appendExtension(dst)
 }
 
-// Load replaces the table with the output of AppendTo or EncodeBelow. On error the table is left empty. It allocates
+// Load replaces the table with the output of AppendTo or Page. On error the table is left empty. It allocates
 // in proportion to len(p).
 func (t *Table) Load(p []byte) error {
 	t.Reset()
@@ -94,7 +192,7 @@ func (t *Table) load(p []byte) error {
 	if p[0] < 1 || p[0] > codecVersion {
 		return fmt.Errorf("%w: unsupported version %d; this build reads up to %d", ErrState, p[0], codecVersion)
 	}
-	absent := 0
+	absent, extended := 0, p[0] >= 3
 	if p[0] == 1 {
 		absent = timeSize
 	}
@@ -104,15 +202,28 @@ func (t *Table) load(p []byte) error {
 		return fmt.Errorf("%w: %d producers do not fit in %d bytes", ErrState, n, len(p))
 	}
 	for range n {
-		var e entry
+		e := entry{timestamp: -1}
 		var ok bool
-		if p, ok = e.load(p, absent); !ok {
+		if p, ok = e.load(p, absent); ok && extended {
+			p, ok = e.loadExtension(p)
+		}
+		if !ok || e.isEmpty() {
 			return fmt.Errorf("%w: invalid entry for producer %d", ErrState, e.producer)
 		}
 		if _, twice := t.index[e.producer]; twice {
 			return fmt.Errorf("%w: duplicate producer %d", ErrState, e.producer)
 		}
 		t.link(t.add(e))
+		if e.txn.open {
+			t.open = append(t.open, openTxn{e.txn.first, event.Never})
+		}
+	}
+	slices.SortFunc(t.open, compareOpen)
+	if extended {
+		var ok bool
+		if p, ok = t.loadTrailer(p); !ok {
+			return fmt.Errorf("%w: invalid list of transactions", ErrState)
+		}
 	}
 	if len(p) > 0 {
 		return fmt.Errorf("%w: %d trailing bytes", ErrState, len(p))
@@ -133,10 +244,11 @@ func (e *entry) load(p []byte, absent int) (rest []byte, ok bool) {
 	first := int32(binary.LittleEndian.Uint32(p[15:]))
 	e.idle = optionalTime(p[entrySize-timeSize : entrySize-absent])
 	p = p[entrySize-absent:]
-	if e.producer < 0 || e.epoch < 0 || first < 0 || e.n == 0 || e.n > Window || e.idle < active ||
+	if e.producer < 0 || e.epoch < 0 || first < 0 || e.n > Window || e.idle < active ||
 		len(p) < int(e.n)*(batchSize-absent) {
 		return nil, false
 	}
+	e.window[0].first = first
 	covered, at := int64(0), int64(0)
 	for i := range e.window[:e.n] {
 		w := &e.window[i]

@@ -27,7 +27,7 @@ func TestLoad_RejectsMalformedState(t *testing.T) {
 		copy(p[at:], v)
 		return p
 	}
-	const first, second = 5, 5 + entrySize + batchSize // where the two producers begin
+	const first, second = 5, 5 + entrySize + batchSize + extensionSize // where the two producers begin
 	for name, p := range map[string][]byte{
 		"nothing":                   nil,
 		"a newer version":           edit(0, codecVersion+1),
@@ -75,7 +75,7 @@ func windows(t *Table) (text string) {
 
 // A snapshot below an offset plus the batches from that offset reproduces the full table. So does truncating the
 // table there and reapplying the batches.
-func TestEncodeBelow_PlusLogRestoresState(t *testing.T) {
+func TestPage_PlusLogRestoresState(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		whole, at := New(100), int64(0)
 		var log []record.Batch
@@ -100,7 +100,7 @@ func TestEncodeBelow_PlusLogRestoresState(t *testing.T) {
 			t.Fatal(err)
 		}
 		truncated.Keep(start)
-		if p, _ := whole.EncodeBelow(start, 1<<20); p != nil {
+		if p := whole.Page(start, 0, 1<<20); p != nil {
 			if err := restored.Load(p); err != nil {
 				t.Fatal(err)
 			}
@@ -116,21 +116,38 @@ func TestEncodeBelow_PlusLogRestoresState(t *testing.T) {
 	})
 }
 
-func TestEncodeBelow_PrefersRecentProducers(t *testing.T) {
-	table := New(100)
-	for id := range int64(20) {
-		table.Apply(newBatch(id, 0, 0, 1, id))
+// Pages transfer every producer, although the receiver restarts and appends between them.
+func TestPage_TransfersEveryProducer(t *testing.T) {
+	leader, follower := New(100), New(100)
+	for i := range int64(20) {
+		leader.Apply(newBatch(i*7%20, 0, 0, 1, i))
 	}
-	p, complete := table.EncodeBelow(15, 5+3*(entrySize+batchSize))
-	restored := New(100)
-	if err := restored.Load(p); err != nil || restored.Len() != 3 || complete {
-		t.Fatalf("%d producers in %d bytes, %v", restored.Len(), len(p), err)
+	if p := leader.Page(0, 0, 1<<20); p != nil {
+		t.Errorf("page below offset 0: got % x, want nil", p)
 	}
-	if v := restored.Check(newBatch(14, 0, 0, 1, 0)); v.Kind != Duplicate || v.Base != 14 {
-		t.Errorf("most recent producer: got %+v, want a duplicate at 14", v)
+	const size = 300
+	follower.ExpectPages()
+	follower.Apply(newBatch(19, 0, 1, 1, 20))
+	pages := 0
+	for ; follower.Missing() > 0; pages++ {
+		p := leader.Page(20, follower.Missing(), size)
+		if _, ok := follower.Merge(p); !ok || len(p) > size || pages > 20 {
+			t.Fatalf("page %d of %d bytes: accepted=%t", pages, len(p), ok)
+		}
+		if _, ok := follower.Merge(p); ok {
+			t.Fatalf("page %d was accepted twice", pages)
+		}
+		if err := follower.Load(follower.AppendTo(nil)); err != nil {
+			t.Fatal(err)
+		}
 	}
-	if p, complete := table.EncodeBelow(0, 1<<20); p != nil || !complete {
-		t.Errorf("snapshot below offset 0: got % x, want nil", p)
+	for i := range int64(20) {
+		if v := follower.Check(newBatch(i*7%20, 0, 0, 1, 0)); v.Kind != Duplicate || v.Base != i {
+			t.Errorf("after %d pages: got %+v, want a duplicate at %d", pages, v, i)
+		}
+	}
+	if v := follower.Check(newBatch(19, 0, 1, 1, 0)); v.Base != 20 {
+		t.Errorf("batch appended during the transfer: got %+v, want a duplicate at 20", v)
 	}
 }
 

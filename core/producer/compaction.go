@@ -7,8 +7,14 @@ func (t *Table) WindowStart(id, committed int64) (offset int64, known bool) {
 	if !known {
 		return 0, false
 	}
-	if e := &t.entries[i]; e.window[e.n-1].end <= committed {
+	if e := &t.entries[i]; e.n > 0 && e.window[e.n-1].end <= committed {
 		return e.window[0].base, true
 	}
 	return 0, true
+}
+
+// NeedsMarker reports whether a producer's epochs may have to be derived from its marker at offset.
+func (t *Table) NeedsMarker(id, offset int64) bool {
+	i, known := t.index[id]
+	return known && t.entries[i].txn.markerEnd == offset+1
 }

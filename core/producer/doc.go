@@ -13,6 +13,7 @@
 //
 //	unknown producer                          append at any sequence (KIP-360)
 //	older epoch                               INVALID_PRODUCER_EPOCH
+//	not transactional, in a transaction       INVALID_TXN_STATE
 //	newer epoch                               append if sequence is 0, else OUT_OF_ORDER_SEQUENCE_NUMBER
 //	the next expected sequence                append (2^31-1 wraps to 0)
 //	exactly one of the last five batches      duplicate, with the original base offset
@@ -27,14 +28,17 @@
 //	P-1  The batches in a window have contiguous sequence numbers and increasing offsets. (by construction)
 //	P-2  The state depends only on the sequence of applied batches, expirations and truncations.
 //	     (by construction)
-//	P-3  A table never exceeds its producer limit; the least recently active producer is evicted.
-//	     (by construction)
+//	P-3  A table at its producer limit evicts the least recently active producer, but never one with an open
+//	     transaction. (by construction)
 //
 // An evicted producer's retry would be appended again, so a leader must reject new producers before its table is
 // full (ADR 0029).
 //
 // The caller must delay the response to a duplicate until the original is committed; Verdict.End is the offset to
-// wait for. Transactions are not tracked, and control batches are ignored.
+// wait for.
 //
-// Sources: Kafka's ProducerStateEntry and ProducerAppendInfo; KIP-98, KIP-360.
+// A producer's first transactional batch opens a transaction, and its next marker ends it. The table derives the last
+// stable offset (transaction.go) and the index of aborted transactions (aborted.go) from these.
+//
+// Sources: Kafka's ProducerStateEntry and ProducerAppendInfo; KIP-98, KIP-360, KIP-890.
 package producer

@@ -9,17 +9,21 @@ import (
 // Window is the number of batches kept per producer. It equals the in-flight limit of an idempotent producer.
 const Window = 5
 
-// entry is the state of one producer. Its window is not empty once a batch has been applied.
+// entry is the state of one producer. Its window is empty if it has only markers or batches without sequences.
 type entry struct {
 	producer int64
-	epoch    int16
+	epoch    int16 // of the window
 	n        uint8 // batches in the window
 	// run is the number of contiguous sequence numbers, ending with the latest, that are known to be appended.
 	run        int64
 	window     [Window]batch // oldest first
 	idle       int64         // milliseconds since the first Expire after the last batch, or active
+	timestamp  int64         // largest timestamp of the last batch, in milliseconds, or -1
+	txn        txnState
 	prev, next int32
 }
+
+func (e *entry) isEmpty() bool { return e.n == 0 && e.txn == txnState{} }
 
 // active is the idle time of a producer that has written since the last Expire.
 const active = -1
@@ -36,8 +40,12 @@ type batch struct {
 // check applies the rules in the package documentation to a known producer.
 func (e *entry) check(b record.Batch) Verdict {
 	switch {
-	case b.ProducerEpoch() < e.epoch:
+	case b.ProducerEpoch() < e.currentEpoch():
 		return reject(event.CodeInvalidProducerEpoch)
+	case e.txn.open && !b.Transactional():
+		return reject(event.CodeInvalidTxnState)
+	case e.n == 0: // the window may have expired before a marker recreated the entry
+		return accept()
 	case b.ProducerEpoch() > e.epoch:
 		if b.BaseSequence() != 0 {
 			return reject(event.CodeOutOfOrderSequence)
@@ -66,12 +74,21 @@ func (e *entry) appendedBeforeWindow(b record.Batch) bool {
 	return back <= e.run && back-int64(b.LastOffsetDelta())-1 >= window
 }
 
-// apply adds a batch. A sequence gap or a different epoch starts a new run (P-1).
+// apply adds a batch to the window.
 func (e *entry) apply(b record.Batch) {
-	if e.n > 0 && (b.ProducerEpoch() != e.epoch || !e.window[e.n-1].precedes(b)) {
+	w := batch{first: b.BaseSequence(), last: b.LastSequence(), base: b.BaseOffset(), end: b.NextOffset(), time: -1}
+	if b.LogAppendTime() {
+		w.time = b.MaxTimestamp()
+	}
+	e.push(b.ProducerEpoch(), w)
+}
+
+// push adds w to the window. A sequence gap or a different epoch starts a new run (P-1).
+func (e *entry) push(epoch int16, w batch) {
+	if e.n > 0 && (epoch != e.epoch || !e.window[e.n-1].precedes(w)) {
 		e.n, e.run = 0, 0
 	}
-	e.epoch = b.ProducerEpoch()
+	e.epoch = epoch
 	size := Window
 	if mutant.Enabled(mutant.DedupWindow) {
 		size--
@@ -80,18 +97,15 @@ func (e *entry) apply(b record.Batch) {
 		copy(e.window[:], e.window[1:e.n])
 		e.n--
 	}
-	w := batch{first: b.BaseSequence(), last: b.LastSequence(), base: b.BaseOffset(), end: b.NextOffset(), time: -1}
-	if b.LogAppendTime() {
-		w.time = b.MaxTimestamp()
-	}
 	e.window[e.n] = w
 	e.n++
 	// Beyond half of the sequence space older and newer cannot be told apart.
-	e.run = min(e.run+int64(b.LastOffsetDelta())+1, maxRun)
+	e.run = min(e.run+w.end-w.base, maxRun)
 }
 
 // truncate drops the batches that end after the given offset.
 func (e *entry) truncate(below int64) {
+	e.txn.truncate(below)
 	kept, all := int64(0), int64(0)
 	n := uint8(0)
 	for _, w := range e.window[:e.n] {
@@ -100,12 +114,14 @@ func (e *entry) truncate(below int64) {
 			n, kept = n+1, all
 		}
 	}
-	e.n, e.run = n, max(e.run-(all-kept), min(kept, maxRun))
+	if e.n, e.run = n, max(e.run-(all-kept), min(kept, maxRun)); n == 0 {
+		e.run = 0
+	}
 }
 
 // precedes reports whether b continues the sequence of w at a later offset.
-func (w *batch) precedes(b record.Batch) bool {
-	return b.BaseSequence() == nextSequence(w.last) && b.BaseOffset() >= w.end
+func (w *batch) precedes(b batch) bool {
+	return b.first == nextSequence(w.last) && b.base >= w.end
 }
 
 // maxRun caps entry.run at half of the sequence space.

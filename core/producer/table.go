@@ -2,13 +2,14 @@ package producer
 
 import (
 	"iter"
+	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// DefaultLimit is the default number of producers per partition. Each takes about 250 bytes.
+// DefaultLimit is the default number of producers per partition. Each takes about 280 bytes.
 const DefaultLimit = 250_000
 
 // none marks the end of the LRU list.
@@ -24,30 +25,45 @@ type Table struct {
 	oldest, newest int32
 	evicted        int64
 	checkedAt      int64 // time of the last Expire, or -1
+
+	open          []openTxn // by first offset
+	unstable      []Txn     // ended transactions whose markers may be uncommitted; both offsets increase
+	aborted       abortedIndex
+	transactional bool // see Transactional
+
+	cursor  int64 // of the page that was loaded
+	missing int64 // see Missing
 }
 
 // New returns an empty table that holds at most limit producers.
 func New(limit int) *Table {
-	t := &Table{limit: max(limit, 1)}
+	t := &Table{limit: max(limit, 1), aborted: abortedIndex{limit: DefaultAbortedLimit}}
 	t.Reset()
 	return t
 }
 
 // Reset empties the table.
 func (t *Table) Reset() {
+	*t = Table{limit: t.limit, evicted: t.evicted, checkedAt: -1, aborted: abortedIndex{limit: t.aborted.limit}}
+	t.resetEntries()
+}
+
+func (t *Table) resetEntries() {
 	t.index = make(map[int64]int32)
 	t.entries, t.free = nil, nil
 	t.oldest, t.newest = none, none
-	t.checkedAt = -1
 }
 
 // Keep drops the state from batches that end after the given offset. The caller must reapply any of them that
 // remain in the log.
 func (t *Table) Keep(below int64) {
+	t.open = slices.DeleteFunc(t.open, func(x openTxn) bool { return x.first >= below })
+	t.unstable = t.unstable[:searchMarker(t.unstable, below)]
+	t.aborted.truncate(below)
 	for i := t.oldest; i != none; {
 		e := &t.entries[i]
 		next := e.next
-		if e.truncate(below); e.n == 0 {
+		if e.truncate(below); e.isEmpty() {
 			t.remove(i)
 		}
 		i = next
@@ -62,6 +78,15 @@ func (t *Table) Has(id int64) bool {
 	_, known := t.index[id]
 	return known
 }
+
+// HasSequence reports whether the table knows a sequence number of a producer ID.
+func (t *Table) HasSequence(id int64) bool {
+	i, known := t.index[id]
+	return known && t.entries[i].n > 0
+}
+
+// Transactional reports whether a transactional batch was ever applied.
+func (t *Table) Transactional() bool { return t.transactional }
 
 // TakeEvicted returns the number of producers evicted since the last call.
 func (t *Table) TakeEvicted() int64 {
@@ -129,17 +154,29 @@ func (t *Table) Check(b record.Batch) Verdict {
 
 // Apply records an appended batch, even one that Check would reject.
 func (t *Table) Apply(b record.Batch) {
-	if b.ProducerID() < 0 || b.Control() || b.BaseSequence() < 0 {
+	if b.ProducerID() < 0 || !b.Transactional() && (b.Control() || b.BaseSequence() < 0) {
 		return
 	}
 	i, known := t.index[b.ProducerID()]
-	if known {
+	switch {
+	case known:
 		t.unlink(i)
-	} else {
-		i = t.add(entry{producer: b.ProducerID(), epoch: -1})
+	case b.Control() && len(t.index) >= t.limit:
+		return // a leader cannot reject a marker, so it must not evict a producer
+	default:
+		i = t.add(entry{producer: b.ProducerID()})
 	}
 	e := &t.entries[i]
-	e.apply(b)
+	if b.Control() {
+		t.applyMarker(e, b)
+	} else if b.BaseSequence() >= 0 {
+		e.apply(b)
+	}
+	if b.Transactional() && !b.Control() {
+		t.transactional = true
+		t.beginTxn(e, b)
+	}
+	e.timestamp = b.MaxTimestamp()
 	t.link(i)
 	if mutant.Enabled(mutant.ActiveProducerExpires) {
 		if known {
@@ -151,7 +188,7 @@ func (t *Table) Apply(b record.Batch) {
 
 // Expire removes the producers that have been idle for longer than age, and returns how many. now and age are
 // milliseconds on any monotonic clock. Idle time starts at the first Expire after a producer's last batch; record
-// timestamps are ignored because clients control them.
+// timestamps are ignored because clients control them. A producer with an open transaction is not idle.
 //
 // Idle time is part of the encoding, so it accumulates across restarts. Time during which no table held the state
 // does not count.
@@ -165,7 +202,7 @@ func (t *Table) Expire(now, age int64) (expired int) {
 		e := &t.entries[i]
 		next := e.next
 		switch {
-		case e.idle == active:
+		case e.idle == active || e.txn.open:
 			e.idle = 0
 		case e.idle > age-elapsed:
 			t.remove(i)
@@ -184,17 +221,21 @@ func (t *Table) Expire(now, age int64) (expired int) {
 // shrink releases the memory of removed producers.
 func (t *Table) shrink() {
 	old := *t
-	t.Reset()
-	t.checkedAt = old.checkedAt
+	t.resetEntries()
 	for i := old.oldest; i != none; i = old.entries[i].next {
 		t.link(t.add(old.entries[i]))
 	}
 }
 
-// add stores e, evicting the oldest producer if the table is full. The caller must link it.
+// add stores e, evicting the oldest producer without an open transaction if the table is full. The caller must link
+// it.
 func (t *Table) add(e entry) int32 {
-	if len(t.index) >= t.limit {
-		t.remove(t.oldest)
+	if len(t.index) >= t.limit && len(t.open) < len(t.index) {
+		victim := t.oldest
+		for t.entries[victim].txn.open {
+			victim = t.entries[victim].next
+		}
+		t.remove(victim)
 		t.evicted++
 	}
 	var i int32

@@ -26,7 +26,7 @@ func (w *fetchWait) startReads(rt *Router, out *event.Buf) {
 		}
 		s := &item.state
 		r.Code, r.Leader = s.Code, s.Leader
-		r.HighWatermark, r.LastStable, r.LogStart = s.HighWatermark, s.HighWatermark, s.LogStart
+		r.HighWatermark, r.LastStable, r.LogStart = s.HighWatermark, s.LastStable, s.LogStart
 		r.Diverging, r.DivergingEpoch, r.DivergingEnd = s.Diverging, s.DivergingEpoch, s.DivergingEnd
 		switch r.HasPreferred, r.Preferred = s.HasPreferred, s.Preferred; {
 		case s.HasPreferred:

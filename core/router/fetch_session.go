@@ -38,6 +38,7 @@ type sessionPart struct {
 	want          event.FetchPartition
 	reported      bool
 	highWatermark int64
+	lastStable    int64
 	logStart      int64
 	gone          bool
 }
@@ -235,9 +236,9 @@ func (s *session) filterReply(parts []event.FetchPartition, all bool, reply *eve
 		}
 		include := all || len(r.Records) > 0 || r.Code != event.CodeNone || r.Diverging || r.HasPreferred ||
 			!p.reported ||
-			r.HighWatermark != p.highWatermark || r.LogStart != p.logStart
+			r.HighWatermark != p.highWatermark || r.LastStable != p.lastStable || r.LogStart != p.logStart
 		p.reported = r.Code == event.CodeNone // the first success after an error must be reported too
-		p.highWatermark, p.logStart = r.HighWatermark, r.LogStart
+		p.highWatermark, p.lastStable, p.logStart = r.HighWatermark, r.LastStable, r.LogStart
 		if len(r.Records) > 0 {
 			served = append(served, p)
 		}

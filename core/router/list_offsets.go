@@ -32,7 +32,7 @@ func (rt *Router) listOffsets(t event.RequestID, req *event.ListOffsets, out *ev
 			continue
 		}
 		if parts[at.shard] == nil {
-			parts[at.shard] = &event.ShardListOffsets{DebugReplica: req.DebugReplica}
+			parts[at.shard] = &event.ShardListOffsets{DebugReplica: req.DebugReplica, ReadCommitted: req.ReadCommitted}
 		}
 		m := parts[at.shard]
 		m.Index, m.TP, m.Items = append(m.Index, i), append(m.TP, at.tp), append(m.Items, p)

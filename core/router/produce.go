@@ -46,7 +46,7 @@ func (rt *Router) newSingle(batch int) *singleProduce {
 func (rt *Router) produce(now event.Time, t event.RequestID, req *event.Produce, out *event.Buf) {
 	out.Touch(len(req.Partitions))
 	wait := req.Descriptor().Timeout
-	message := event.ShardProduce{Acks: req.Acks, Deadline: now + wait, Wait: wait}
+	message := event.ShardProduce{Acks: req.Acks, Deadline: now + wait, Wait: wait, Txn: req.Txn}
 	if len(req.Partitions) == 1 {
 		rt.produceOne(t, req, message, out)
 		return

@@ -166,6 +166,8 @@ func (rt *Router) serveFromShards(now event.Time, t event.RequestID, req event.R
 		rt.fetch(now, t, req, out)
 	case *event.ListOffsets:
 		rt.listOffsets(t, req, out)
+	case *event.DescribeProducers:
+		rt.describeProducers(t, req, out)
 	case *event.OffsetForLeaderEpoch:
 		rt.findEpochEnds(t, req, out)
 	case *event.DeleteRecords:
@@ -187,6 +189,8 @@ func (rt *Router) onMessage(ev *event.Event, out *event.Buf) {
 		deliver(rt, ev, out, (*produceWait).onProduced, m)
 	case *event.ShardListedOffsets:
 		deliver(rt, ev, out, (*listOffsetsWait).onListed, m)
+	case *event.ShardDescribedProducers:
+		deliver(rt, ev, out, (*producersWait).onDescribed, m)
 	case *event.ShardFoundEpochEnds:
 		deliver(rt, ev, out, (*epochEndsWait).onFound, m)
 	case *event.ShardDeletedRecords:

@@ -74,6 +74,10 @@ func (s *Shard) notifyProgress(p *partition, out *event.Buf) {
 	s.releaseFlushed(p, out)
 	s.releaseCommitted(p, out)
 	s.releaseTrims(p, out)
+	if t := p.producers(); t.Transactional() {
+		t.Release(p.log.Log().Start(), min(p.replica.HighWatermark(), p.log.Log().Flushed()))
+		s.txnMonitor.wake(s.now)
+	}
 	if len(p.replica.Assignment().Replicas) > 1 {
 		s.store.HighWater(p.log, p.replica.HighWatermark(), out)
 		s.markUpdated(p)

@@ -78,6 +78,9 @@ func (s *Shard) assignPartition(a *event.Assignment, out *event.Buf) {
 	p.log.SetSegments(a.Limits.SegmentBytes, a.Limits.SegmentMs)
 	epoch, oldISR := p.replica.Epoch(), p.replica.Assignment().ISR
 	p.replica.Assign(s.now, *a, s.brokerEpoch)
+	if p.replica.Role() == replica.Leader && p.replica.Epoch() != epoch && p.producers().Missing() > 0 {
+		s.count.producers.Incomplete++
+	}
 	s.countISRChange(p, oldISR)
 	s.cleaner.enabled = s.cleaner.enabled || a.Limits.Compacted
 	if p.replica.Role() == replica.Leader && !s.readOnly {

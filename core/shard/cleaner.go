@@ -6,6 +6,8 @@ import (
 
 	"github.com/highwater-log/highwater/core/compact"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/producer"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store"
 )
@@ -152,13 +154,18 @@ func (c *cleaner) beginPass(p *partition, now event.Time, wall int64, out *event
 		p.rollAt = now + c.cfg.Backoff
 	}
 	committed := min(p.replica.HighWatermark(), l.Flushed())
-	r, due := compact.Plan(l, policy, committed, wall, now >= p.purgeAt)
+	stable := p.lastStable(committed)
+	if mutant.Enabled(mutant.TxnCompactsUnstable) {
+		stable = committed
+	}
+	r, due := compact.Plan(l, policy, stable, wall, now >= p.purgeAt)
 	if !due {
 		return false
 	}
 	pass := compact.NewPass(compact.Config{
 		Codec: c.cfg.Codec, MapBytes: c.cfg.MapBytes, MaxBatch: c.store.MaxBatch(),
-		Window: func(id int64) (int64, bool) { return p.producers().WindowStart(id, committed) },
+		Window:      func(id int64) (int64, bool) { return p.producers().WindowStart(id, committed) },
+		NeedsMarker: func(id, offset int64) bool { return p.producers().NeedsMarker(id, offset) },
 	}, r)
 	c.job = &cleaning{p: p, log: p.log, generation: l.Generation(), pass: pass, next: r.Dirty}
 	return true
@@ -212,14 +219,23 @@ func (c *cleaner) startRead(out *event.Buf) {
 }
 
 // onRead implements readReceiver. The store has recorded any damage that the read found.
-func (c *cleaner) onRead(_ *Shard, _ int, done *store.ReadDone, out *event.Buf) {
+func (c *cleaner) onRead(s *Shard, _ int, done *store.ReadDone, out *event.Buf) {
 	c.reading = false
 	if c.job == nil || done.Code != event.CodeNone || len(done.Batches) == 0 {
 		done.Drop(out)
 		c.endPass(out)
 		return
 	}
-	c.job.input = *done
+	x := c.job
+	x.input, c.reading = *done, true
+	findAborted(s, x.p, done, func(aborted producer.Aborted, code event.Code, out *event.Buf) {
+		if mutant.Enabled(mutant.TxnAbortedDisplaces) {
+			aborted = nil
+		}
+		if x.pass.Aborted, c.reading = aborted, false; code != event.CodeNone {
+			c.endPass(out)
+		}
+	}, out)
 }
 
 // process scans or filters one step's worth of input.

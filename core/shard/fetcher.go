@@ -217,6 +217,9 @@ func (s *Shard) buildFetchPositions(f *fetcher, out *event.Buf) []event.ReplicaS
 	f.sendChangesAt = event.Never
 	for _, p := range f.changed {
 		next, ok := p.replica.NextFetch()
+		if !s.store.Full() { // a full follower must still learn the log start offset, to free space
+			next.ProducersCursor = p.producers().Missing()
+		}
 		wait := false
 		if len(p.log.Damaged()) > 0 {
 			if ok = ok && s.safeToRepair(p); ok {
@@ -286,6 +289,8 @@ func (s *Shard) onFetchResponse(ev *event.Event, out *event.Buf) {
 		case s.store.State() != store.Ready:
 		case len(p.log.Damaged()) > 0:
 			s.applyRepairResponse(p, a, out)
+		case inheritPage(s.store, p, a, out):
+			out.Hit("shard/producer-page-inherited")
 		default:
 			s.applyFetchResponse(p, m.BrokerEpoch, a, out)
 		}

@@ -65,14 +65,8 @@ func (s *Shard) applyFetchResponse(p *partition, leaderBrokerEpoch int64, resp *
 // until the next call.
 func (s *Shard) parseBatches(pieces [][]byte) []record.Batch {
 	s.parsed = s.parsed[:0]
-	for _, rest := range pieces {
-		for len(rest) > 0 {
-			b, next, err := record.Parse(rest)
-			if err != nil {
-				return s.parsed
-			}
-			s.parsed, rest = append(s.parsed, b), next
-		}
+	for b := range record.Batches(pieces) {
+		s.parsed = append(s.parsed, b)
 	}
 	return s.parsed
 }

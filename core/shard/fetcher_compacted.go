@@ -8,8 +8,9 @@ import (
 
 // compactionState is a partition's volatile state for log compaction.
 type compactionState struct {
-	rollAt  event.Time // earliest time of the next roll for max.compaction.lag.ms
-	purgeAt event.Time // tombstones stay until this time, because a follower is copying the log
+	rollAt      event.Time // earliest time of the next roll for max.compaction.lag.ms
+	purgeAt     event.Time // tombstones stay until this time, because a follower is copying the log
+	sourceEpoch int32      // follower: leader epoch of the last fetched records plus one, or 0
 }
 
 // purgeDelay is how long a leader keeps expired tombstones after a follower has fetched from the clean part of its
@@ -40,13 +41,17 @@ func shortenFiller(batches []record.Batch, end int64, out *event.Buf) {
 }
 
 // followCompaction prepares follower p for the records of resp, and reports whether they may be appended. A follower
-// that has missed tombstones discards its log instead. It cannot be in the ISR or ELR, whose members have every
+// that has missed tombstones or markers discards its log instead. It cannot be in the ISR or ELR, whose members have every
 // committed record.
 func (s *Shard) followCompaction(p *partition, resp *event.ReplicaResponse, out *event.Buf) bool {
 	l := p.log.Log()
 	missed := l.MissesTombstones(resp.Compaction)
 	if mutant.Enabled(mutant.CompactMissesTombstones) {
 		missed = false
+	}
+	mayMissMarkers := l.MayMissMarkers(resp.Compaction, p.sourceEpoch == resp.LeaderEpoch+1)
+	if mayMissMarkers && (p.producers().OpenCount() > 0 || p.log.Rebuilding() && p.producers().Transactional()) {
+		missed = true
 	}
 	switch {
 	case missed:
@@ -63,5 +68,6 @@ func (s *Shard) followCompaction(p *partition, resp *event.ReplicaResponse, out 
 	default:
 		s.store.Rewriter().Inherit(p.log, resp.Compaction, out)
 	}
+	p.sourceEpoch = resp.LeaderEpoch + 1
 	return true
 }

@@ -21,7 +21,7 @@ func (s *Shard) truncateFollower(p *partition, to int64, out *event.Buf) {
 }
 
 // canResetLog reports whether the journal has space for a log reset with the given producer snapshot. If the file
-// system is full, the snapshot is omitted and needs no space.
+// system is full, the snapshot is fetched later.
 func (s *Shard) canResetLog(snapshot []byte) bool {
 	return s.store.CanTrim() && (s.store.Full() || s.store.AppendCapacityAfterReset() >= int64(len(snapshot)))
 }
@@ -38,8 +38,7 @@ func (s *Shard) resetLog(p *partition, start int64, snapshot []byte, out *event.
 		return false
 	}
 	if s.store.Full() && len(snapshot) > 0 {
-		s.count.producers.Incomplete++
-		snapshot = nil // the journal reserve is only for entries that free space
+		snapshot = []byte{} // the journal reserve is only for entries that free space
 	}
 	out.Hit("shard/replica-reset")
 	a := *p.replica.Assignment()

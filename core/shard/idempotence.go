@@ -1,15 +1,36 @@
 package shard
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/producer"
+	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store"
 )
 
 // newTable creates the producer state that the store maintains alongside each log. A leader's unexpired producers are
 // the most recently active ones, and at most Limit, so a follower evicts only producers that have expired there. The
 // headroom keeps that true while a rolling restart changes the limit.
-func (c ProducerConfig) newTable(event.TP) store.Derived { return producer.New(2 * c.Limit) }
+func (c ProducerConfig) newTable(event.TP) store.Derived {
+	t := producer.New(2 * c.Limit)
+	t.SetAbortedLimit(cmp.Or(c.AbortedLimit, producer.DefaultAbortedLimit))
+	return t
+}
+
+// checkProducer applies the producer's rules to a batch or marker. A coordinator fences the batches for its own log.
+func checkProducer(t *producer.Table, item *event.ShardProduceItem) producer.Verdict {
+	if !item.Internal {
+		return t.Check(record.Batch(item.Batch))
+	}
+	if item.Marker != nil {
+		if code := t.CheckMarker(*item.Marker); code != event.CodeNone {
+			return producer.Verdict{Kind: producer.Reject, Code: code}
+		}
+	}
+	return producer.Verdict{Kind: producer.Append}
+}
 
 // admits reports whether t may take a batch from a producer ID. Evicting another producer to make room would let a
 // retry of that producer be appended twice.
@@ -28,12 +49,51 @@ func duplicateReply(p *partition, v producer.Verdict) event.ProducePartitionRepl
 	return r
 }
 
-// producerSnapshot encodes, in at most maxBytes, the producer state for offsets before below. A replica whose log
-// starts there needs it to detect duplicates of deleted batches. It is journaled in one frame, like a batch.
+// producerSnapshot encodes the first page of the producer state for offsets before below. A replica whose log starts
+// there needs it to detect duplicates of deleted batches. Each page is journaled in one frame, like a batch.
 func (s *Shard) producerSnapshot(p *partition, below, maxBytes int64) []byte {
-	state, complete := p.producers().EncodeBelow(below, int(maxBytes))
-	if !complete {
-		s.count.producers.Incomplete++
+	return p.producers().Page(below, 0, s.cfg.Producers.pageBytes(maxBytes))
+}
+
+func (c ProducerConfig) pageBytes(limit int64) int {
+	return int(min(limit, cmp.Or(c.PageBytes, limit)))
+}
+
+// serveProducerPage responds to a follower that asks for a later page. The request reports no progress, so the
+// follower does not join the ISR before it has them all.
+func (f *session) serveProducerPage(p *partition, st *event.ReplicaState, maxBytes int) {
+	a := event.ReplicaResponse{
+		TP: st.TP, Code: event.CodeOffsetNotAvailable, LeaderEpoch: st.LeaderEpoch, Offset: st.Offset,
+		LastEpoch: st.LastEpoch, HighWatermark: -1,
 	}
-	return state
+	if checkLeader(p, st.LeaderEpoch) == event.CodeNone && f.readyBytes < fetchMaxBytes {
+		a.Producers = p.producers().Page(st.LogStart, st.ProducersCursor, maxBytes)
+		f.readyBytes += len(a.Producers)
+	}
+	p.clearPositions(f)
+	f.queueResult(a)
+}
+
+// inheritPage reports whether resp had the next page of producer state for follower p, and there was space for it.
+func inheritPage(s *store.Store, p *partition, resp *event.ReplicaResponse, out *event.Buf) bool {
+	return resp.Code == event.CodeOffsetNotAvailable && len(resp.Producers) > 0 && !p.log.Rebuilding() && !s.Full() &&
+		s.AppendCapacity() >= int64(len(resp.Producers)) && s.InheritPage(p.log, resp.Producers, out)
+}
+
+// maxDescribedProducers is the number of producers after which a shard adds no further partition to a response.
+const maxDescribedProducers = 250_000
+
+// describeProducers serves a shard's part of DescribeProducers. Clients retry the partitions that do not fit.
+func describeProducers(partitions map[event.TP]*partition, m *event.ShardDescribeProducers) event.Body {
+	reply := &event.ShardDescribedProducers{Index: m.Index, Results: make([]event.PartitionProducers, len(m.TP))}
+	total := 0
+	for i, tp := range m.TP {
+		if p, r := partitions[tp], &reply.Results[i]; p == nil || p.log.Rebuilding() || total >= maxDescribedProducers {
+			r.Code = event.CodeNotLeaderOrFollower
+		} else {
+			r.Producers = slices.Collect(p.producers().Describe())
+			total += len(r.Producers)
+		}
+	}
+	return reply
 }

@@ -100,29 +100,36 @@ func TestProduce_IsNotBlockedByARebuild(t *testing.T) {
 	}
 }
 
-// A reset keeps as many producers as fit in a journal frame, across a restart, and counts any omission.
-func TestResetLog_InheritsAFrameOfProducers(t *testing.T) {
-	for producers, incomplete := range map[int64]uint64{500: 0, 2000: 1} {
+// A reset log inherits more producers than fit in a journal frame, with a restart after every page.
+func TestResetLog_InheritsAllProducers(t *testing.T) {
+	const producers = 2000
+	leader := producer.New(producers)
+	for id := range int64(producers) {
+		b := batch(1, 1, id, 0)
+		b.Stamp(id, 0)
+		leader.Apply(b)
+	}
+	for _, firstPage := range []int{0, 40 << 10} {
 		r := newHarness(t)
-		r.boot()
-		r.assign(true, 1)
-		r.drainAndSeal()
-		p := r.s.partitions[partitionOf(1)]
-		for id := range producers {
-			b := batch(1, 1, id, 0)
-			b.Stamp(id, 0)
-			p.producers().Apply(b)
+		restart := func() *partition {
+			r.boot()
+			r.assign(true, 1)
+			r.drainAndSeal()
+			return r.s.partitions[partitionOf(1)]
 		}
-		if !r.s.resetLog(p, producers, r.s.producerSnapshot(p, producers, r.s.store.MaxBatch()), &r.out) {
-			t.Fatal("the snapshot does not fit in an idle journal")
+		p := restart()
+		ok := r.s.resetLog(p, producers, leader.Page(producers, 0, firstPage), &r.out)
+		for ok {
+			r.drainAndSeal()
+			if p = restart(); p.producers().Missing() > 0 && r.s.Stats().Producers.Incomplete != 1 {
+				t.Error("the election of an incomplete replica was not counted")
+			}
+			page := leader.Page(producers, p.producers().Missing(), int(r.s.store.MaxBatch()))
+			resp := event.ReplicaResponse{Code: event.CodeOffsetNotAvailable, Producers: page}
+			ok = inheritPage(r.s.store, p, &resp, &r.out)
 		}
-		r.drainAndSeal()
-		if got := r.s.Stats().Producers.Incomplete; got != incomplete {
-			t.Errorf("%d producers: %d incomplete resets, want %d", producers, got, incomplete)
-		}
-		r.boot()
-		if table := r.s.store.Get(p.tp).Derived().(*producer.Table); !table.Has(producers - 500) {
-			t.Errorf("inherited %d of %d producers, want at least the last 500", table.Len(), producers)
+		if table := p.producers(); table.Len() != producers || table.Missing() != 0 {
+			t.Errorf("inherited %d of %d producers, cursor %d", table.Len(), producers, table.Missing())
 		}
 	}
 }

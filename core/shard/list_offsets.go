@@ -15,6 +15,7 @@ type pendingLookup struct {
 	remaining int
 	response  event.ShardListedOffsets
 	ofReplica bool
+	stable    bool  // the log ends at the last stable offset
 	held      int64 // bytes of batches in response
 }
 
@@ -40,7 +41,7 @@ func (s *Shard) onListOffsets(ev *event.Event, m *event.ShardListOffsets, out *e
 	n := len(m.Items)
 	w := &pendingLookup{
 		from: ev.From, requestID: ev.RequestID, tps: m.TP, items: m.Items, ofReplica: m.DebugReplica,
-		contexts: make([]readContext, n), remaining: n + 1,
+		contexts: make([]readContext, n), remaining: n + 1, stable: m.ReadCommitted,
 		response: event.ShardListedOffsets{Index: m.Index, Results: make([]event.ListOffsetsPartitionReply, n)},
 	}
 	for i := range m.Items {
@@ -66,17 +67,33 @@ func (s *Shard) beginLookup(w *pendingLookup, i int, out *event.Buf) {
 		}
 	} else if w.ofReplica {
 		lookupReplicaOffset(p, w.items[i].Timestamp, r)
-	} else if r.Code = checkLeader(p, w.items[i].CurrentEpoch); r.Code == event.CodeNone {
+	} else if r.Code = w.check(p, i); r.Code == event.CodeNone {
+		end := p.replica.HighWatermark()
+		if w.stable {
+			end = p.lastStable(end)
+		}
 		if ts := w.items[i].Timestamp; ts >= 0 || ts == event.TimestampMax {
 			w.contexts[i] = readContext{p: p, log: p.log, epoch: p.replica.Epoch()}
 			cookie := s.nextCookie()
 			s.reads[cookie] = readTarget{w, i}
-			s.store.FindTimestamp(w.tps[i], ts, p.replica.HighWatermark(), cookie, out)
+			s.store.FindTimestamp(w.tps[i], ts, end, cookie, out)
 			return
 		}
 		lookupSpecialOffset(p, w.items[i].Timestamp, r)
+		if w.stable && w.items[i].Timestamp == event.TimestampLatest {
+			r.Offset = min(r.Offset, end)
+		}
 	}
 	w.finish(s, out)
+}
+
+// check returns CodeNone if p can serve item i to a consumer.
+func (w *pendingLookup) check(p *partition, i int) event.Code {
+	code := checkLeader(p, w.items[i].CurrentEpoch)
+	if code == event.CodeNone && w.stable {
+		return p.checkTxnState()
+	}
+	return code
 }
 
 // lookupSpecialOffset resolves the special timestamps that need no I/O. There is no tiered storage, so the local log

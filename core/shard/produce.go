@@ -17,6 +17,7 @@ type pendingProduce struct {
 	from      event.Machine
 	requestID event.RequestID
 	key       uint64 // key in Shard.produces
+	txn       *event.ProduceTxn
 	acks      int16
 	next      int  // first item not yet attempted
 	remaining int  // items without a result
@@ -63,6 +64,7 @@ func (s *Shard) newProduce(ev *event.Event, m *event.ShardProduce) *pendingProdu
 		w = &pendingProduce{response: event.ShardProduced{Results: make([]event.ProducePartitionReply, n)}}
 	}
 	w.from, w.requestID, w.acks, w.remaining, w.response.Items = ev.From, ev.RequestID, m.Acks, len(m.Items), m.Items
+	w.txn = m.Txn
 	for i := range w.response.Results {
 		w.response.Results[i].Code = codePending
 	}
@@ -135,7 +137,16 @@ func (s *Shard) produceItem(w *pendingProduce, i int, out *event.Buf) bool {
 			"the new leader is still restoring its producer state; nothing was appended"), out)
 		return true
 	}
-	v := p.producers().Check(batch)
+	v := checkProducer(p.producers(), item)
+	if batch.Transactional() && !item.Internal {
+		obsolete := v.Kind == producer.Duplicate || v.Code == event.CodeInvalidProducerEpoch
+		if code, reason := s.verifier.admit(p, queuedBatch{w, i}, obsolete, out); code != event.CodeNone {
+			if code != codePending {
+				s.completeProduceItem(w, i, errorReply(code, reason), out)
+			}
+			return true
+		}
+	}
 	if v.Kind == producer.Duplicate {
 		out.Hit("shard/duplicate")
 		if mutant.Enabled(mutant.DuplicateEarly) {
@@ -153,7 +164,7 @@ func (s *Shard) produceItem(w *pendingProduce, i int, out *event.Buf) bool {
 		s.completeProduceItem(w, i, errorReply(v.Code, ""), out)
 		return true
 	}
-	if !s.cfg.Producers.admits(p.producers(), batch.ProducerID()) {
+	if !item.Internal && !s.cfg.Producers.admits(p.producers(), batch.ProducerID()) {
 		s.count.producers.Rejected++
 		s.completeProduceItem(w, i, errorReply(event.CodeThrottlingQuotaExceeded, fmt.Sprintf(
 			"the partition has reached max.producer.ids.per.partition (%d): reuse producers, raise the limit or "+
@@ -187,6 +198,9 @@ func (s *Shard) produceItem(w *pendingProduce, i int, out *event.Buf) bool {
 		r.LogAppendTime = s.wall
 	}
 	s.store.Append(p.log, batch, out)
+	if item.Marker != nil {
+		s.verifier.onMarker(p.tp, item.Marker)
+	}
 	s.count.batches++
 	s.count.records += uint64(batch.Count())
 	s.count.bytes += uint64(len(batch))

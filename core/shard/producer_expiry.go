@@ -13,6 +13,9 @@ type ProducerConfig struct {
 	Limit      int        // producers at which a leader rejects new ones; 0 means producer.DefaultLimit
 	Expiration event.Time // idle time after which a producer is forgotten
 	Check      event.Time // interval between expiry passes; 0 disables expiry
+	// The simulator lowers these two. 0 means producer.DefaultAbortedLimit, and one journal frame.
+	AbortedLimit int
+	PageBytes    int64
 }
 
 // ProducerStats describes a shard's producer state. All but Largest are totals since startup.
@@ -21,7 +24,7 @@ type ProducerStats struct {
 	Expired    uint64 // producers forgotten because they were idle
 	Evicted    uint64 // producers evicted from a full table, as of the last expiry pass
 	Rejected   uint64 // batches rejected by ProducerConfig.Limit
-	Incomplete uint64 // log resets for which some producers were omitted
+	Incomplete uint64 // elections of a replica that was still inheriting producer state
 }
 
 // producerExpiry is the periodic job that expires idle producers, on leaders and followers alike. A pass is spread

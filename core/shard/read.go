@@ -3,6 +3,8 @@ package shard
 import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/producer"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/store"
@@ -76,7 +78,7 @@ func (s *Shard) beginRead(w *pendingRead, i int, out *event.Buf) {
 	p := s.partitions[g.Item.TP]
 	st := s.fetchState(p, &g.Item, nil)
 	w.data.Results[i] = event.FetchPartitionReply{
-		Code: st.Code, HighWatermark: st.HighWatermark, LastStable: st.HighWatermark,
+		Code: st.Code, HighWatermark: st.HighWatermark, LastStable: st.LastStable,
 		LogStart: st.LogStart, Leader: st.Leader, Diverging: st.Diverging, DivergingEpoch: st.DivergingEpoch,
 		DivergingEnd: st.DivergingEnd, HasPreferred: st.HasPreferred, Preferred: st.Preferred,
 	}
@@ -97,15 +99,22 @@ func (s *Shard) beginRead(w *pendingRead, i int, out *event.Buf) {
 		out.Hit("shard/follower-read")
 	}
 	s.responseMemory.reserved += w.contexts[i].bytes
+	to := readableEnd(&g.Item, &st)
+	if mutant.Enabled(mutant.TxnReadsUnstable) {
+		to = st.HighWatermark
+	}
 	cookie := s.nextCookie()
 	done, now := s.store.Read(store.Read{
-		TP: g.Item.TP, From: g.Item.Offset, To: st.HighWatermark, Bytes: bytes, Whole: g.Whole, Cookie: cookie,
+		TP: g.Item.TP, From: g.Item.Offset, To: to, Bytes: bytes, Whole: g.Whole, Cookie: cookie,
 	}, out)
 	if now {
 		w.onRead(s, i, &done, out)
 		return
 	}
 	out.Hit("shard/read-from-disk")
+	if mutant.Enabled(mutant.TxnDelayedReadUnfiltered) {
+		g.Item.ReadCommitted = false
+	}
 	s.reads[cookie] = readTarget{w, i}
 }
 
@@ -118,7 +127,16 @@ func (w *pendingRead) onRead(s *Shard, i int, done *store.ReadDone, out *event.B
 	w.data.Held = append(w.data.Held, done.Held...)
 	s.responseMemory.pin(done.Held)
 	s.responseMemory.reserved -= w.contexts[i].bytes
-	w.finish(s, out)
+	if !w.grants[i].Item.ReadCommitted || len(r.Records) == 0 {
+		w.finish(s, out)
+		return
+	}
+	findAborted(s, w.contexts[i].p, done, func(aborted producer.Aborted, code event.Code, out *event.Buf) {
+		if r.Aborted, r.Code = aborted.ForFetch(), code; code != event.CodeNone {
+			r.Records = nil
+		}
+		w.finish(s, out)
+	}, out)
 }
 
 // revalidateRead checks that the replica may still serve a read that it started earlier (REPL13). Items that needed

@@ -42,9 +42,11 @@ func (s *Shard) followerFetchState(
 	if mutant.Enabled(mutant.FollowerUncommitted) {
 		st.HighWatermark = log.End()
 	}
-	inRange := log.Start() <= item.Offset && item.Offset <= log.End() && !damagedAt(p, item.Offset)
+	st.LastStable = p.lastStable(st.HighWatermark)
+	inRange := log.Start() <= item.Offset && item.Offset <= log.End() && !damagedAt(p, item.Offset) &&
+		(!item.ReadCommitted || p.checkTxnState() == event.CodeNone)
 	if inRange {
-		st.Bytes, st.Slack = known.size(p, item.Offset, st.HighWatermark)
+		st.Bytes, st.Slack = known.size(p, item.Offset, readableEnd(item, st))
 	}
 	if leader := p.replica.LeaderHint().Node; leader >= 0 && st.Bytes == 0 && (!inRange || !s.isCaughtUp(p)) {
 		st.HasPreferred, st.Preferred = true, leader

@@ -123,6 +123,10 @@ func (s *Shard) applyFollowerPosition(f *session, st *event.ReplicaState, out *e
 		s.cachePosition(f, p, st)
 		return
 	}
+	if st.ProducersCursor > 0 {
+		f.serveProducerPage(p, st, s.cfg.Producers.pageBytes(s.store.MaxBatch()))
+		return
+	}
 	before := p.replica.HighWatermark()
 	a := p.replica.OnFollowerFetch(replica.FetchState{Node: f.node, BrokerEpoch: f.brokerEpoch, ReplicaState: *st})
 	if p.replica.HighWatermark() > before || len(p.trims) > 0 {

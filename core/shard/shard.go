@@ -56,6 +56,8 @@ type Shard struct {
 	blockedTrims       []*pendingTrim
 	retention          retention
 	expiry             producerExpiry
+	verifier           verifier
+	txnMonitor         txnMonitor
 	cleaner            *cleaner
 	watches            map[event.RequestID]*watch // lookups only
 	changedWatches     []*watch                   // watches with unreported changes, oldest first
@@ -111,6 +113,8 @@ func New(cfg Config) *Shard {
 		retention:      retention{period: cfg.RetentionCheck},
 		responseMemory: responseMemory{limit: cfg.MaxResponseMemory},
 		expiry:         producerExpiry{cfg: cfg.Producers},
+		verifier:       newVerifier(cfg.Store.Machine),
+		txnMonitor:     txnMonitor{at: event.Never},
 		watches:        map[event.RequestID]*watch{},
 		reads:          map[uint64]readTarget{},
 	}
@@ -141,6 +145,7 @@ func (s *Shard) Step(ev *event.Event, out *event.Buf) {
 		s.expireRequests(out)
 		s.runRetention(out)
 		s.expiry.run(s.now, s.store, &s.count.producers, out)
+		s.txnMonitor.run(s)
 		s.shrinkOrExpandISRs(out)
 	case event.KindResponse:
 		s.onFetchResponse(ev, out)
@@ -167,6 +172,10 @@ func (s *Shard) onMessage(ev *event.Event, out *event.Buf) {
 	switch m := ev.Body.(type) {
 	case *event.ShardProduce:
 		s.onProduce(ev, m, out)
+	case *event.TxnResult:
+		s.verifier.onResult(ev.RequestID, m)
+	case *event.ShardDescribeProducers:
+		out.SendMachine(ev.From, ev.RequestID, describeProducers(s.partitions, m))
 	case *event.ShardWatch:
 		s.onWatch(ev, m, out)
 	case *event.ShardUnwatch:
@@ -203,7 +212,7 @@ func (s *Shard) NextDeadline() event.Time {
 	}
 	return min(s.store.NextDeadline(), s.deadlines.Next(), s.produces.Next(), s.retentionDeadline(),
 		s.fetcherDeadline(), s.replicaFetchDeadline(), s.isrCheckDeadline(), s.expiry.deadline(s.store),
-		s.cleaner.deadline())
+		s.cleaner.deadline(), s.txnMonitor.at)
 }
 
 // pollStore acts on the store's progress: it releases acks, delivers completed reads and retries blocked requests. It
@@ -228,13 +237,14 @@ func (s *Shard) pollStore(out *event.Buf) bool {
 	for _, done := range s.store.TakeReads() {
 		s.onReadDone(done, out)
 	}
+	verified := s.verifier.resume(s, out)
 	appended := s.resumeProduces(out)
 	trimmed := s.resumeTrims(out)
 	s.recordPatches()
 	s.queueScrubbedRanges()
 	s.refreshDamaged()
 	s.reportChangedWatches(out)
-	return appended || trimmed
+	return verified || appended || trimmed
 }
 
 // handleStoreState reacts to changes in the store's lifecycle state.

@@ -14,6 +14,7 @@ type Stats struct {
 	Mismatches         Recent[Mismatch] // ranges in which a follower differs from this leader
 
 	Producers      ProducerStats
+	Transactions   TransactionStats
 	Store          store.Stats
 	Cleaner        CleanerStats
 	Blocked        int   // produce requests waiting for journal space
@@ -40,6 +41,7 @@ func (s *Shard) Stats() Stats {
 		Repaired:           s.repaired,
 		Mismatches:         s.mismatches,
 		Producers:          s.count.producers,
+		Transactions:       s.txnMonitor.stats,
 		Store:              s.store.Stats(),
 		Cleaner:            s.cleaner.stats,
 		Blocked:            len(s.blocked),

@@ -55,7 +55,7 @@ func (s *Shard) onWatch(ev *event.Event, m *event.ShardWatch, out *event.Buf) {
 // fetchState returns what a consumer fetch would find in p. Both p and known may be nil.
 func (s *Shard) fetchState(p *partition, item *event.ShardFetchItem, known *measured) event.ShardFetchState {
 	st := event.ShardFetchState{
-		Index: item.Index, HighWatermark: -1, LogStart: -1, Leader: unknownLeader(),
+		Index: item.Index, HighWatermark: -1, LastStable: -1, LogStart: -1, Leader: unknownLeader(),
 	}
 	if p == nil {
 		st.Code = codeNotHosted
@@ -66,6 +66,7 @@ func (s *Shard) fetchState(p *partition, item *event.ShardFetchItem, known *meas
 	if mutant.Enabled(mutant.ReadUncommitted) {
 		st.HighWatermark = log.End()
 	}
+	st.LastStable = p.lastStable(st.HighWatermark)
 	switch st.Code = checkReadable(p, item.CurrentEpoch, item.AllowFollower); {
 	case st.Code != event.CodeNone:
 		st.Leader = p.replica.LeaderHint()
@@ -74,6 +75,8 @@ func (s *Shard) fetchState(p *partition, item *event.ShardFetchItem, known *meas
 		return st
 	case damagedAt(p, item.Offset):
 		st.Code = event.CodeKafkaStorageError
+	case item.ReadCommitted && p.checkTxnState() != event.CodeNone:
+		st.Code = p.checkTxnState()
 	case item.Offset < log.Start():
 		st.Code = event.CodeOffsetOutOfRange
 	case item.LastFetchedEpoch >= 0:
@@ -85,7 +88,7 @@ func (s *Shard) fetchState(p *partition, item *event.ShardFetchItem, known *meas
 		st.Code = event.CodeOffsetOutOfRange
 	default:
 		if st.Preferred, st.HasPreferred = s.preferredReadReplica(p, item); !st.HasPreferred {
-			st.Bytes, st.Slack = known.size(p, item.Offset, st.HighWatermark)
+			st.Bytes, st.Slack = known.size(p, item.Offset, readableEnd(item, &st))
 		}
 	}
 	return st

@@ -62,7 +62,7 @@ func (w *watch) measure(s *Shard, out *event.Buf) {
 			TP: x.item.TP, From: x.item.Offset, To: x.part.log.Log().End(), Whole: true, Cookie: s.nextCookie(),
 		}
 		if x.measured.position(x.part, r.From).IsExact() {
-			r.From = x.state.HighWatermark
+			r.From = readableEnd(&x.item, &x.state)
 		}
 		if done, now := s.store.Read(r, out); now {
 			w.applyMeasurement(s, i, &done, out)

@@ -53,6 +53,14 @@ type Derived interface {
 	Keep(below int64)
 }
 
+// PagedDerived is a Derived that a replica can inherit in pages.
+type PagedDerived interface {
+	// ExpectPages marks a new state as incomplete, until Load or Merge completes it.
+	ExpectPages()
+	// Merge adds a page of state from below the log start offset. It changes nothing unless ok is set.
+	Merge(page []byte) (complete, ok bool)
+}
+
 // FormatVersion is the on-disk format version that a store writes. It reads older versions and refuses to open newer
 // ones.
 const FormatVersion = format.Version

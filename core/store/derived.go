@@ -113,6 +113,28 @@ func (d *derivedState) load(state []byte, end int64) {
 	}
 }
 
+func (d *derivedState) expectPages() {
+	if paged, ok := d.current.(PagedDerived); ok {
+		paged.ExpectPages()
+	}
+}
+
+// merge adds a page to the state at the log end offset end. Earlier snapshots lack the page, so they are dropped.
+func (d *derivedState) merge(page []byte, end int64) bool {
+	paged, ok := d.current.(PagedDerived)
+	if !ok {
+		return false
+	}
+	complete, ok := paged.Merge(page)
+	if ok {
+		d.snapshots = nil
+	}
+	if complete && d.isExact() {
+		d.addSnapshot(derivedSnapshot{end, d.current.AppendTo(nil)}, -1)
+	}
+	return ok
+}
+
 // capture encodes the state and its base snapshot for a checkpoint. The encoded state also becomes a snapshot, so a
 // fully committed partition needs no separate base.
 func (d *derivedState) capture(end, committed int64) []byte {
@@ -155,7 +177,7 @@ type derivedRebuild struct {
 }
 
 // rebuildDerived starts a rebuild if the derived state of p is stale. It begins at the newest snapshot, or at the log
-// start offset if that is higher.
+// start offset if that is higher or if compaction may have removed markers that follow the snapshot.
 func (lr *logReader) rebuildDerived(p *Partition, out *event.Buf) {
 	d := &p.derived
 	if !d.stale || d.rebuild != nil || p.hasUnresolvedTruncation() {
@@ -163,7 +185,7 @@ func (lr *logReader) rebuildDerived(p *Partition, out *event.Buf) {
 	}
 	r := &derivedRebuild{reader: lr, p: p, state: lr.cfg.NewDerived(p.tp), from: p.log.Start()}
 	d.rebuild, d.partial, d.appended = r, false, 0
-	if n := len(d.snapshots) - 1; n >= 0 && d.snapshots[n].offset >= r.from &&
+	if n := len(d.snapshots) - 1; n >= 0 && d.snapshots[n].offset >= max(r.from, p.log.Compaction().Purged) &&
 		r.state.Load(d.snapshots[n].state) == nil {
 		out.Hit("store/derived-from-snapshot")
 		r.from = d.snapshots[n].offset

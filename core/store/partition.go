@@ -83,6 +83,11 @@ func (p *Partition) Derived() Derived { return p.derived.current }
 // Rebuilding reports whether Derived is incomplete because it is being rebuilt, as after a truncation.
 func (p *Partition) Rebuilding() bool { return p.derived.stale }
 
+// DerivedHasGaps reports whether damage may have kept batches from Derived.
+func (p *Partition) DerivedHasGaps() bool {
+	return p.derived.partial || slices.ContainsFunc(p.damage, func(d Damage) bool { return d.Kept })
+}
+
 // Buffered returns the batch that contains offset if it is in memory, as every unflushed batch is, and nil otherwise.
 // It is read-only, and valid until the next call to the store.
 func (p *Partition) Buffered(offset int64) record.Batch {
@@ -223,9 +228,16 @@ func (s *Store) Get(tp event.TP) *Partition {
 // Create creates partition tp, starting at offset base, and stages its journal entry. Files are created on the first
 // write.
 func (s *Store) Create(tp event.TP, base int64, out *event.Buf) *Partition {
-	p := s.parts.newPartition(tp, base)
+	return s.create(tp, journal.Entry{Kind: journal.EntryCreate, Base: base}, out)
+}
+
+func (s *Store) create(tp event.TP, e journal.Entry, out *event.Buf) *Partition {
+	p := s.parts.newPartition(tp, e.Base)
+	if e.Pos == inPages {
+		p.derived.expectPages()
+	}
 	s.parts.insert(p)
-	seq, _, _ := s.writer.stage(p, journal.Entry{Kind: journal.EntryCreate, Base: base})
+	seq, _, _ := s.writer.stage(p, e)
 	p.active().createSeq = seq
 	if s.parts.hasPendingDeletion(tp) {
 		s.journal.ForceSubmit(seq, s.now, out)
@@ -234,10 +246,14 @@ func (s *Store) Create(tp event.TP, base int64, out *event.Buf) *Partition {
 }
 
 // Inherit is like Create, for a replica whose leader has deleted the records below base. known is the encoded Derived
-// state of those records, or nil. The caller must have checked that it fits; see InheritCapacity.
+// state of those records or its first page, which may be empty, or nil if there is no state. The caller must have checked that it fits; see InheritCapacity.
 func (s *Store) Inherit(tp event.TP, base int64, known []byte, out *event.Buf) *Partition {
 	s.journal.KeepTogether(2, len(known))
-	p := s.Create(tp, base, out)
+	e := journal.Entry{Kind: journal.EntryCreate, Base: base}
+	if known != nil {
+		e.Pos = inPages
+	}
+	p := s.create(tp, e, out)
 	if len(known) > 0 && p.derived.current.Load(known) == nil {
 		p.derived.addSnapshot(derivedSnapshot{base, slices.Clone(known)}, base)
 		out.Hit("store/state-inherited")
@@ -245,6 +261,21 @@ func (s *Store) Inherit(tp event.TP, base int64, known []byte, out *event.Buf) *
 	}
 	return p
 }
+
+// InheritPage adds a further page to the PagedDerived of p, and reports whether that accepted it. The caller must have
+// checked AppendCapacity, and that p is not Rebuilding.
+func (s *Store) InheritPage(p *Partition, page []byte, out *event.Buf) bool {
+	s.direct.closeRun(p, out)
+	s.ckpt.captureBeforeChange(p)
+	ok := p.derived.merge(page, p.log.End())
+	if ok {
+		s.writer.stage(p, journal.Entry{Kind: journal.EntryProducerSnapshot, Base: p.log.End(), Pos: inPages}, page)
+	}
+	return ok
+}
+
+// inPages is the Pos of an EntryCreate whose derived state follows, and of an EntryProducerSnapshot that adds to the state instead of replacing it.
+const inPages = 1
 
 // IsCreateDurable reports whether the entry that created p, or its active segment, is durable.
 func (s *Store) IsCreateDurable(p *Partition) bool { return p.active().createSeq < s.journal.Durable() }

@@ -111,7 +111,11 @@ func (r *recovery) replayEntry(seq uint64, e *journal.Entry, payload []byte, out
 			r.writer.applyRoll(p, seq, out)
 		}
 	case journal.EntryProducerSnapshot:
-		p.derived.load(payload, p.log.End())
+		if e.Pos == inPages {
+			p.derived.merge(payload, p.log.End())
+		} else {
+			p.derived.load(payload, p.log.End())
+		}
 	case journal.EntryCompaction:
 		p.log.Inherit(event.Compaction{Purged: e.Base, Clean: e.End, Rewritten: e.Pos})
 	case journal.EntryDelete:
@@ -148,6 +152,9 @@ func (r *recovery) replayUnknown(seq uint64, e *journal.Entry) (reason string) {
 			e.Kind, e.TP.Topic, e.TP.Partition)
 	}
 	p := r.parts.newPartition(e.TP, e.Base)
+	if e.Pos == inPages {
+		p.derived.expectPages()
+	}
 	for _, g := range r.parts.deleted {
 		if g.p.tp == e.TP {
 			p.replayed = g.p.replayed

@@ -82,6 +82,7 @@ func newFetchEncoder(
 		size += fetchTopic + len(topics[i].Topic) + fetchPartition*len(topics[i].Partitions)
 	}
 	for i := range reply.Partitions {
+		size += (2*8 + 1) * len(reply.Partitions[i].Aborted)
 		if n := len(reply.Partitions[i].Records); n > 0 {
 			pieces += n + 1
 		}
@@ -123,7 +124,7 @@ func (e *fetchEncoder) partition(number int32, p *event.FetchPartitionReply) {
 	if e.version >= 5 {
 		e.int64(p.LogStart)
 	}
-	e.aborted()
+	e.aborted(p.Aborted)
 	if e.version >= 11 {
 		preferred := event.NodeID(-1) // no preferred read replica (KIP-392)
 		if p.HasPreferred {
@@ -136,12 +137,17 @@ func (e *fetchEncoder) partition(number int32, p *event.FetchPartitionReply) {
 	e.partitionTags(p)
 }
 
-// aborted writes the aborted transactions: an empty list for read_committed, otherwise null.
-func (e *fetchEncoder) aborted() {
-	if e.committed {
-		e.length(0)
-	} else {
+// aborted writes the aborted transactions, which are null unless the fetch is read_committed.
+func (e *fetchEncoder) aborted(list []event.AbortedTxn) {
+	if !e.committed {
 		e.length(-1)
+		return
+	}
+	e.length(len(list))
+	for _, x := range list {
+		e.int64(x.ProducerID)
+		e.int64(x.First)
+		e.tagsEnd()
 	}
 }
 

@@ -19,6 +19,7 @@ const (
 	tagProducers     = 10_014 // per partition, optional: producer state below the log start offset
 	tagRanges        = 10_013 // optional, per range: topic, partition, start, end, running checksum
 	tagCompaction    = 10_035 // per partition, optional, three int64: the purged, clean and rewritten offsets
+	tagProducersPage = 10_040 // per partition, optional, int64: cursor of the requested page of producer state
 )
 
 // Standard Kafka tagged fields that followers set.
@@ -39,7 +40,7 @@ const (
 )
 
 // replicaStateCost is the memory charged per decoded partition in bytes, allowing for slice growth.
-const replicaStateCost = 3 * 64
+const replicaStateCost = 3 * 72
 
 // Errors for invalid replica fetch requests.
 var (
@@ -127,6 +128,10 @@ func appendReplicaState(p []byte, s *event.ReplicaState, maxBytes int32) []byte 
 		p = appendInt64Tag(p, tagFlushed, s.Flushed)
 		p[tags]++
 	}
+	if s.ProducersCursor != 0 {
+		p = appendInt64Tag(p, tagProducersPage, s.ProducersCursor)
+		p[tags]++
+	}
 	return p
 }
 
@@ -191,6 +196,8 @@ func (w *scanner) replicaState(topic event.UUID) event.ReplicaState {
 		switch tag {
 		case tagHighWatermark:
 			s.HighWatermark = r.int64()
+		case tagProducersPage:
+			s.ProducersCursor = r.int64()
 		case tagFlushed:
 			s.Flushed = r.int64()
 		}

@@ -58,7 +58,11 @@ func (r *ProduceRequest) Decode(h Header, body []byte, names *Interner) error {
 // scan reads the body once. It counts all topics and partitions, but stores only those that fit r's capacity.
 func (r *ProduceRequest) scan(h Header, body []byte, names *Interner) (topics, partitions int, err error) {
 	w := newScanner(h, body)
-	w.charge(costPointer + len(w.str(true))) // transactional ID: transactions are not supported
+	id := w.str(true)
+	w.charge(costPointer + len(id))
+	if r.Txn = nil; len(id) > 0 && w.err == nil {
+		r.Txn = &event.ProduceTxn{ID: event.TransactionalID(id), Add: h.Version >= 12, Abortable: h.Version >= 11}
+	}
 	r.Acks = w.int16()
 	r.TimeoutMs = max(w.int32(), 0)
 	topics = w.arrayLen(w.minProduceTopic(), produceTopicCost, false)

@@ -179,6 +179,7 @@ var schemas = [...]schema{ //pure:ok constant table; Go has no constant arrays
 		i8.v(1),
 	}},
 	{KeyDescribeCluster, []field{i8, i8.v(1), i8.v(2)}},
+	{KeyDescribeProducers, []field{list(56, str, flatList(32, i32))}},
 	{KeyUnregisterBroker, []field{i32}},
 	{KeyConsumerGroupHeartbeat, []field{
 		str, str, i32, nullStr, nullStr, i32, flatList(32, str).nullable(), nullStr.v(1), nullStr,

@@ -36,6 +36,7 @@ const (
 	KeyDescribeQuorum          Key = 55
 	KeyUpdateFeatures          Key = 57
 	KeyDescribeCluster         Key = 60
+	KeyDescribeProducers       Key = 61
 	KeyUnregisterBroker        Key = 64
 	KeyConsumerGroupHeartbeat  Key = 68
 	KeyConsumerGroupDescribe   Key = 69
@@ -111,6 +112,7 @@ var apis = [...]API{ //pure:ok constant table; Go has no constant arrays
 	{KeyDescribeQuorum, "DescribeQuorum", 0, 0, 2, 0},
 	{KeyUpdateFeatures, "UpdateFeatures", 0, 0, 2, 0},
 	{KeyDescribeCluster, "DescribeCluster", 0, 0, 2, 0},
+	{KeyDescribeProducers, "DescribeProducers", 0, 0, 0, 0},
 	{KeyUnregisterBroker, "UnregisterBroker", 0, 0, 0, 0},
 	{KeyConsumerGroupHeartbeat, "ConsumerGroupHeartbeat", 0, 0, 1, 0},
 	{KeyConsumerGroupDescribe, "ConsumerGroupDescribe", 0, 0, 1, 0},

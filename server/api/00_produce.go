@@ -19,11 +19,11 @@ import (
 //	v8   record_errors and error_message in the reply (KIP-467)
 //	v9   flexible
 //	v10  leader hint and endpoint in the reply (KIP-951)
-//	v11  no change in layout
+//	v11  TRANSACTION_ABORTABLE (KIP-890)
 //	v12  partitions join transactions implicitly (KIP-890)
 //	v13  topics by id (KIP-516)
 //
-// With acks=0 there is no response, and a failure closes the connection. Transactional batches are rejected.
+// With acks=0 there is no response, and a failure closes the connection.
 //
 // This is a hot path, so it uses a dedicated codec in net/kafka instead of kmsg, and small requests share allocations.
 func produce() handler {
@@ -96,6 +96,9 @@ func (a *API) validateProduce(c *produceCall, inflated int) {
 		}
 		v := a.validateBatch(c.request.Acks, c.header.Version, item.Batch)
 		inflated -= v.Inflated
+		if v.OK() && c.request.Txn == nil && record.Batch(item.Batch).Transactional() {
+			v.Code, v.Reason = event.CodeTxnIDAuthorizationFailed, "a transactional batch needs a transactional ID"
+		}
 		if v.OK() {
 			item.Earliest, item.NullKey = v.Earliest, v.NullKey
 			continue
@@ -117,11 +120,7 @@ func (a *API) validateBatch(acks, version int16, batch []byte) kafka.ValidationR
 			Code: event.CodeInvalidRequiredAcks, Record: -1, Reason: "acks must be -1 (all), 1 (leader) or 0 (none)",
 		}
 	}
-	v := a.codec.Validate(batch, version)
-	if v.OK() && record.Batch(batch).Transactional() {
-		v.Code, v.Reason = event.CodeInvalidTxnState, "transactions are not supported by this broker"
-	}
-	return v
+	return a.codec.Validate(batch, version)
 }
 
 func encodeProduce(a *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {

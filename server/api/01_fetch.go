@@ -25,8 +25,7 @@ import (
 //	v17, v18  fields that only replicas set
 //
 // The core manages fetch sessions. Every client is treated as a consumer regardless of its replica ID, but one that
-// sends a last fetched epoch gets the divergence check. Without transactions, the last stable offset is the high
-// watermark.
+// sends a last fetched epoch gets the divergence check.
 func fetch() handler {
 	return handler{
 		key:     kafka.KeyFetch,
@@ -47,14 +46,15 @@ func decodeFetch(_ *API, p *Pending) (event.Body, kmsg.Response) {
 		return nil, response(p, kmsg.NewPtrFetchResponse) // nothing to wait for
 	}
 	body := &event.Fetch{
-		ReplicaID:  -1,
-		MaxWaitMs:  max(req.MaxWaitMillis, 0),
-		MinBytes:   max(req.MinBytes, 0),
-		MaxBytes:   max(req.MaxBytes, 0),
-		Partitions: make([]event.FetchPartition, 0, n),
-		Session:    session,
-		ByID:       p.Version() >= 13,
-		Rack:       req.Rack,
+		ReplicaID:     -1,
+		MaxWaitMs:     max(req.MaxWaitMillis, 0),
+		MinBytes:      max(req.MinBytes, 0),
+		MaxBytes:      max(req.MaxBytes, 0),
+		Partitions:    make([]event.FetchPartition, 0, n),
+		Session:       session,
+		ByID:          p.Version() >= 13,
+		Rack:          req.Rack,
+		ReadCommitted: req.IsolationLevel == 1,
 	}
 	if n := len(req.ForgottenTopics); n > 0 && session.Step == event.SessionNext {
 		body.Forgotten = make([]event.FetchForgotten, 0, n)

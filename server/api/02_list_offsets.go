@@ -25,8 +25,7 @@ import (
 //	v11  timestamp -6: the earliest record whose upload is pending (KIP-1023)
 //
 // For a lookup by time, the core finds the batch and this package finds the record, because the core does not
-// decompress. If nothing matches, the offset and timestamp are -1 with no error. Without transactions the isolation
-// level has no effect.
+// decompress. If nothing matches, the offset and timestamp are -1 with no error.
 func listOffsets() handler {
 	return handler{
 		key:     kafka.KeyListOffsets,
@@ -78,6 +77,7 @@ func decodeListOffsets(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	}
 	return &event.ListOffsets{
 		Partitions: slices.DeleteFunc(items, unknown), DebugReplica: req.ReplicaID == debuggingReplicaID,
+		ReadCommitted: req.IsolationLevel == 1,
 	}, nil
 }
 

@@ -81,6 +81,7 @@ var clientHandlers = handlerTable{
 	describeQuorum(),
 	updateFeatures(),
 	describeCluster(),
+	describeProducers(),
 	unregisterBroker(),
 	consumerGroupHeartbeat(),
 	consumerGroupDescribe(),

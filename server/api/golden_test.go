@@ -117,6 +117,14 @@ func goldenReply(body event.Body) event.Body {
 			},
 			{Offset: -1, Timestamp: -1, Epoch: -1},
 		}}
+	case *event.DescribeProducers:
+		return &event.DescribeProducersReply{Partitions: []event.PartitionProducers{
+			{Producers: []event.ProducerState{{
+				Producer: event.Producer{ID: 7, Epoch: 2}, LastSequence: 9, CoordinatorEpoch: 3, LastTimestamp: 1000,
+				TxnStart: 40,
+			}}},
+			{Code: event.CodeNotLeaderOrFollower},
+		}}
 	case *event.OffsetForLeaderEpoch:
 		return &event.OffsetForLeaderEpochReply{Partitions: []event.EpochEnd{
 			{Epoch: 5, End: 99}, {Epoch: 4, End: 60}, {Code: event.CodeFencedLeaderEpoch, Epoch: -1, End: -1},

@@ -140,6 +140,10 @@ func exampleOf(key kafka.Key) kmsg.Request {
 		req := kmsg.NewPtrInitProducerIDRequest()
 		req.TransactionTimeoutMillis = 60_000
 		return req
+	case kafka.KeyDescribeProducers:
+		return &kmsg.DescribeProducersRequest{
+			Topics: []kmsg.DescribeProducersRequestTopic{{Topic: topics[0], Partitions: []int32{0, 1}}},
+		}
 	case kafka.KeyOffsetForLeaderEpoch:
 		req := kmsg.NewPtrOffsetForLeaderEpochRequest()
 		for _, name := range topics {

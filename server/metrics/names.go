@@ -69,7 +69,13 @@ var (
 	producersRejected = metric("producer_limit_rejections_total",
 		"Batches of new producers rejected by max.producer.ids.per.partition.", "shard")
 	producersIncomplete = metric("producer_state_incomplete_total",
-		"Log resets for which some producers of deleted batches were omitted.", "shard")
+		"Elections of a replica that was still inheriting the producers of deleted batches.", "shard")
+	txnOpen = metric("partition_open_transactions",
+		"Open transactions, summed over led partitions.", "shard")
+	txnOldest = metric("partition_oldest_transaction_seconds",
+		"Time for which this broker has seen the oldest open transaction of a led partition.", "shard")
+	txnStableLag = metric("last_stable_offset_lag_max",
+		"Largest distance from the last stable offset to the high watermark of a led partition.", "shard")
 	produceThrottled = metric("produce_throttled_total",
 		"Produce requests that had to wait for journal space.", "shard")
 

@@ -195,7 +195,7 @@ func (c *workerStatus) logProducerLimits(server *Server, s *metrics.Snapshot) {
 			"batches", now.Rejected-c.producers.Rejected)
 	}
 	if now.Incomplete > c.producers.Incomplete {
-		server.log.Warn("a replica's log was reset without the state of all producers: if it becomes leader, " +
+		server.log.Warn("a replica became leader while it was still inheriting producer state: " +
 			"a retry of an already deleted batch may be appended again")
 	}
 	c.producers = now

@@ -1,0 +1,43 @@
+package shard
+
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/replica"
+)
+
+// TransactionStats describes the transactions in a shard's led partitions. It is sampled once per second.
+type TransactionStats struct {
+	Open      int        // open transactions, counted once per partition
+	Oldest    event.Time // since this broker first saw the oldest of them
+	StableLag int64      // largest distance from the last stable offset to the high watermark
+}
+
+// txnMonitor samples TransactionStats. It needs no ticks while no transaction is open.
+type txnMonitor struct {
+	at    event.Time // of the next sample, or Never
+	stats TransactionStats
+}
+
+func (m *txnMonitor) wake(now event.Time) { m.at = min(m.at, now+event.Second) }
+
+// run takes a sample, if one is due.
+func (m *txnMonitor) run(s *Shard) {
+	if s.now < m.at {
+		return
+	}
+	*m = txnMonitor{at: event.Never}
+	for _, sp := range s.store.Partitions() {
+		p := s.partitions[sp.TP()]
+		if p == nil || !p.producers().Transactional() {
+			continue
+		}
+		hw, open := p.replica.HighWatermark(), p.producers().OpenCount()
+		age, lag := p.producers().OldestOpenAge(s.now), hw-p.lastStable(hw) // a follower keeps ages for its election
+		if open > 0 || lag > 0 {
+			m.wake(s.now)
+		}
+		if p.replica.Role() == replica.Leader {
+			m.stats = TransactionStats{m.stats.Open + open, max(m.stats.Oldest, age), max(m.stats.StableLag, lag)}
+		}
+	}
+}

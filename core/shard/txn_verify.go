@@ -1,0 +1,170 @@
+package shard
+
+import (
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/record"
+)
+
+// verifier holds the first batch of a transaction in a partition until the coordinator confirms that the partition is
+// in that transaction (KIP-890). Otherwise a late batch would open a transaction that no marker ends. Only the same
+// producer's batches for the partition wait behind it.
+type verifier struct {
+	relay      event.Machine
+	byProducer map[producerKey]*verification // lookups only
+	inFlight   map[uint64]*verification      // by request sequence; lookups only
+	ready      []*verification               // those with a result, oldest first
+	seq        uint64
+	waiting    int // batches in all queues
+}
+
+// maxUnverified bounds verifier.waiting.
+const maxUnverified = 1 << 16
+
+type producerKey struct {
+	tp event.TP
+	id int64
+}
+
+// verification is the queue of one producer and partition.
+type verification struct {
+	key   producerKey
+	queue []queuedBatch
+	scope verifyScope // what the last request asked about; zero once its result is void
+	code  event.Code  // its result, or codePending
+}
+
+// verifyScope is what a result is valid for. A marker that another leader appends would go unnoticed.
+type verifyScope struct {
+	txn         event.ProduceTxn
+	epoch       int16
+	leaderEpoch int32
+}
+
+// queuedBatch is item i of w.
+type queuedBatch struct {
+	w *pendingProduce
+	i int
+}
+
+func newVerifier(shard event.Machine) verifier {
+	return verifier{
+		relay:      event.Machine{Role: event.RoleRelay, Index: shard.Index},
+		byProducer: map[producerKey]*verification{}, inFlight: map[uint64]*verification{},
+	}
+}
+
+// admit decides on a client's transactional batch for leader p. It returns CodeNone if the batch may proceed,
+// codePending if resume will retry it, and otherwise the error for the client. obsolete is set if the batch will not
+// be appended in any case.
+func (vr *verifier) admit(p *partition, x queuedBatch, obsolete bool, out *event.Buf) (event.Code, string) {
+	b := record.Batch(x.w.response.Items[x.i].Batch)
+	key, scope := producerKey{p.tp, b.ProducerID()}, verifyScope{*x.w.txn, b.ProducerEpoch(), p.replica.Epoch()}
+	epoch, open := p.producers().OpenEpoch(key.id)
+	if mutant.Enabled(mutant.TxnUnverified) {
+		obsolete = obsolete || !scope.txn.Add
+	}
+	v := vr.byProducer[key]
+	switch first := v != nil && v.queue[0] == x; {
+	case obsolete, (v == nil || first) && open && epoch == scope.epoch:
+		return event.CodeNone, ""
+	case !first && vr.waiting >= maxUnverified:
+		return event.CodeNotEnoughReplicas, "too many batches are waiting for transaction coordinators"
+	case !first:
+		if v == nil {
+			v = &verification{key: key}
+			vr.byProducer[key] = v
+			vr.send(v, scope, out)
+		}
+		v.queue = append(v.queue, x)
+		vr.waiting++
+		return codePending, ""
+	case v.scope != scope:
+		out.Hit("shard/txn-verified-again")
+		vr.send(v, scope, out)
+		return codePending, ""
+	case v.code != event.CodeNone:
+		return produceError(v.code, scope.txn)
+	case open: // consumers tell transactions apart only by their markers
+		return event.CodeInvalidTxnState, "a transaction of an earlier producer epoch is still open; abort to end it"
+	case scope.txn.Add && b.BaseSequence() != 0 && !p.producers().HasSequence(key.id):
+		return event.CodeOutOfOrderSequence, "the first batch of a producer epoch must have sequence 0"
+	}
+	return event.CodeNone, ""
+}
+
+// produceError converts a failed verification to an error that the client's version of Produce can handle.
+func produceError(code event.Code, txn event.ProduceTxn) (event.Code, string) {
+	switch code {
+	case event.CodeProducerFenced:
+		return event.CodeInvalidProducerEpoch, "the transaction coordinator has another epoch for this producer"
+	case event.CodeInvalidProducerIDMapping:
+		return code, "the producer ID does not belong to the transactional ID"
+	case event.CodeTransactionAbortable, event.CodeInvalidTxnState:
+		if !txn.Abortable {
+			code = event.CodeInvalidTxnState
+		}
+		return code, "the partition is not part of an ongoing transaction"
+	case event.CodeConcurrentTransactions:
+		if txn.Add {
+			return code, "the previous transaction is still ending"
+		}
+	}
+	return event.CodeNotEnoughReplicas, "the transaction coordinator could not verify the batch; nothing was appended"
+}
+
+func (vr *verifier) send(v *verification, scope verifyScope, out *event.Buf) {
+	vr.seq++
+	v.scope, v.code, vr.inFlight[vr.seq] = scope, codePending, v
+	out.SendMachine(vr.relay, event.RequestID{Seq: vr.seq}, &event.VerifyTxn{
+		TransactionalID: scope.txn.ID, Producer: event.Producer{ID: v.key.id, Epoch: scope.epoch}, TP: v.key.tp,
+		Add: scope.txn.Add,
+	})
+}
+
+func (vr *verifier) onResult(id event.RequestID, m *event.TxnResult) {
+	if v := vr.inFlight[id.Seq]; v != nil {
+		delete(vr.inFlight, id.Seq)
+		v.code, vr.ready = m.Code, append(vr.ready, v)
+	}
+}
+
+// onMarker voids the verification of a transaction that the appended marker m may have ended.
+func (vr *verifier) onMarker(tp event.TP, m *event.Marker) {
+	if mutant.Enabled(mutant.TxnVerifiedOnce) {
+		return
+	}
+	v := vr.byProducer[producerKey{tp, m.Producer.ID}]
+	if v != nil && (m.Producer.Epoch > v.scope.epoch || m.Producer.Epoch == v.scope.epoch && !m.Bumped) {
+		v.scope = verifyScope{}
+	}
+}
+
+// resume retries the queues that have a result, until the journal is full. It reports whether any batch left its queue.
+func (vr *verifier) resume(s *Shard, out *event.Buf) bool {
+	before, n := vr.waiting, 0
+	for n < len(vr.ready) && vr.drain(s, vr.ready[n], out) {
+		n++
+	}
+	vr.ready = slices.Delete(vr.ready, 0, n)
+	return vr.waiting < before
+}
+
+// drain returns false if the first batch of v must wait for journal space.
+func (vr *verifier) drain(s *Shard, v *verification, out *event.Buf) bool {
+	for ; len(v.queue) > 0; v.queue = v.queue[1:] {
+		x := v.queue[0]
+		if !x.w.closed && x.w.response.Results[x.i].Code == codePending && !s.produceItem(x.w, x.i, out) {
+			return false
+		}
+		if v.code == codePending {
+			return true // x needs another verification
+		}
+		v.queue[0] = queuedBatch{}
+		vr.waiting--
+	}
+	delete(vr.byProducer, v.key)
+	return true
+}
