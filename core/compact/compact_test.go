@@ -23,7 +23,7 @@ func parse(text string) (batches []record.Batch) {
 		for _, c := range []byte(part) {
 			switch at := w.BaseOffset + int64(w.Count()); {
 			case c == '1':
-				w.ProducerID = 1
+				w.ProducerID, w.BaseSequence = 1, 0
 			case c == '+':
 				w.LeaderEpoch++
 			case c == '?':

@@ -162,12 +162,17 @@ func TestReset_EmptiesTheTable(t *testing.T) {
 	}
 }
 
-func TestLoad_ReadsVersion1(t *testing.T) {
+func TestLoad_ReadsOlderVersions(t *testing.T) {
 	table := New(10)
 	table.Apply(newBatch(7, 1, 3, 2, 40))
+	table.entries[0].timestamp = -1
 	p := table.AppendTo(nil)
-	old := slices.Concat([]byte{1}, p[1:5+entrySize-timeSize], p[5+entrySize:len(p)-timeSize])
-	if err := table.Load(old); err != nil || !slices.Equal(table.AppendTo(nil), p) {
-		t.Errorf("loaded % x, %v; want % x", table.AppendTo(nil), err, p)
+	const window, end = 5 + entrySize, 5 + entrySize + batchSize
+	for _, old := range [][]byte{
+		slices.Concat([]byte{1}, p[1:window-timeSize], p[window:end-timeSize]), slices.Concat([]byte{2}, p[1:end]),
+	} {
+		if err := table.Load(old); err != nil || !slices.Equal(table.AppendTo(nil), p) {
+			t.Errorf("version %d: loaded % x, %v; want % x", old[0], table.AppendTo(nil), err, p)
+		}
 	}
 }

@@ -145,7 +145,7 @@ func TestProduceRejections(t *testing.T) {
 			event.CodeInvalidRecord, 0},
 		{"transactional", func(_ *kmsg.ProduceRequest, p *kmsg.ProduceRequestTopicPartition) {
 			p.Records = sealed(transactional)
-		}, event.CodeInvalidTxnState, 0},
+		}, event.CodeTxnIDAuthorizationFailed, 0},
 		{"bad record", func(_ *kmsg.ProduceRequest, p *kmsg.ProduceRequestTopicPartition) {
 			p.Records = sealed(wrongLast)
 		},
