@@ -69,6 +69,11 @@ var clientHandlers = handlerTable{
 	deleteRecords(),
 	initProducerID(),
 	offsetForLeaderEpoch(),
+	addPartitionsToTxn(),
+	addOffsetsToTxn(),
+	endTxn(),
+	writeTxnMarkers(),
+	txnOffsetCommit(),
 	describeConfigs(),
 	alterConfigs(),
 	createPartitions(),
@@ -83,6 +88,8 @@ var clientHandlers = handlerTable{
 	describeCluster(),
 	describeProducers(),
 	unregisterBroker(),
+	describeTransactions(),
+	listTransactions(),
 	consumerGroupHeartbeat(),
 	consumerGroupDescribe(),
 	describeTopicPartitions(),
@@ -104,6 +111,7 @@ var brokerHandlers = handlerTable{
 	brokerHeartbeat(),
 	allocateProducerIDs(),
 	introduce(),
+	relayTxn(),
 }
 
 // New returns an API for a client listener.
