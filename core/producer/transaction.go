@@ -131,6 +131,14 @@ func (t *Table) OpenEpoch(id int64) (epoch int16, open bool) {
 	return 0, false
 }
 
+// CoordinatorEpoch returns the highest coordinator epoch of a producer's markers, or 0.
+func (t *Table) CoordinatorEpoch(id int64) int32 {
+	if i, known := t.index[id]; known {
+		return t.entries[i].txn.coordinator
+	}
+	return 0
+}
+
 // OldestOpenAge returns the time since this method first saw the oldest open transaction, or 0 if there is none.
 // Record timestamps would not do, because stream processors copy them from their input.
 func (t *Table) OldestOpenAge(now event.Time) event.Time {

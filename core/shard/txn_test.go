@@ -62,7 +62,7 @@ func (r *txnHarness) abort(epoch int16) *txnHarness {
 }
 
 func (r *txnHarness) result(code event.Code) *txnHarness {
-	r.message(r.verify.Conn, r.verify.Seq, &event.TxnResult{Code: code})
+	r.message(r.verify.Conn, r.verify.Seq, &event.TxnResult{Code: code, CoordinatorEpoch: 3})
 	return r
 }
 
@@ -76,6 +76,9 @@ func TestVerify_LateBatchOpensNoTransaction(t *testing.T) {
 		r.assign(true, 1)
 		r.result(event.CodeNone).expect("verify")
 		r.result(event.CodeTransactionAbortable).expect(want)
+		r.write(0, 0).expect("verify")
+		r.message(r.verify.Conn, r.verify.Seq, &event.TxnResult{CoordinatorEpoch: 2})
+		r.expect("error 19")
 	}
 }
 

@@ -30,10 +30,11 @@ type producerKey struct {
 
 // verification is the queue of one producer and partition.
 type verification struct {
-	key   producerKey
-	queue []queuedBatch
-	scope verifyScope // what the last request asked about; zero once its result is void
-	code  event.Code  // its result, or codePending
+	key         producerKey
+	queue       []queuedBatch
+	scope       verifyScope // what the last request asked about; zero once its result is void
+	code        event.Code  // its result, or codePending
+	coordinator int32       // epoch of the coordinator that gave the result
 }
 
 // verifyScope is what a result is valid for. A marker that another leader appends would go unnoticed.
@@ -87,6 +88,8 @@ func (vr *verifier) admit(p *partition, x queuedBatch, obsolete bool, out *event
 		return codePending, ""
 	case v.code != event.CodeNone:
 		return produceError(v.code, scope.txn)
+	case v.coordinator < p.producers().CoordinatorEpoch(key.id): // its successor may have ended the transaction
+		return produceError(event.CodeCoordinatorNotAvailable, scope.txn)
 	case open: // consumers tell transactions apart only by their markers
 		return event.CodeInvalidTxnState, "a transaction of an earlier producer epoch is still open; abort to end it"
 	case scope.txn.Add && b.BaseSequence() != 0 && !p.producers().HasSequence(key.id):
@@ -127,7 +130,7 @@ func (vr *verifier) send(v *verification, scope verifyScope, out *event.Buf) {
 func (vr *verifier) onResult(id event.RequestID, m *event.TxnResult) {
 	if v := vr.inFlight[id.Seq]; v != nil {
 		delete(vr.inFlight, id.Seq)
-		v.code, vr.ready = m.Code, append(vr.ready, v)
+		v.code, v.coordinator, vr.ready = m.Code, m.CoordinatorEpoch, append(vr.ready, v)
 	}
 }
 
