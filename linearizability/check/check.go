@@ -40,7 +40,7 @@ type Options struct {
 type Result struct {
 	Violations []Violation
 	Logs       int // partitions checked
-	Acked      int // acknowledged appends
+	Acked      int // acknowledged appends and commits
 	Read       int // records that reads returned
 }
 
@@ -71,6 +71,7 @@ func Check(ops []*history.Op, opt Options) Result {
 		res.Read += l.read
 		res.Violations = append(res.Violations, l.violations...)
 	}
+	checkTransactions(ops, &res)
 	if len(res.Violations) > maxViolations {
 		res.Violations = res.Violations[:maxViolations]
 	}

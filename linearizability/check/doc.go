@@ -20,9 +20,14 @@
 //	O15  log start          the reported log start offset never decreases or exceeds the high watermark, and no
 //	                        record below it is returned again; only DeleteRecords and retention advance it
 //	O24  reference          the final log matches all acknowledgements and reads, and has no gap
+//	O80  aborted read       read_committed returns no value of an aborted or still open transaction
+//	O81  atomicity          if one effect of a transaction is visible, all are
+//	O82  lost write         a committed value is returned by every read that covers its offset, and by the final one
+//	O83  duplicate          a transaction's value has one offset, and an offset one value
+//	O84  exactly once       committed transactions consume each input offset once, without gaps
 //
-// Partitions are identified by topic ID, so a re-created topic is a different log. Consumer groups and transactions
-// are not checked. Package model cross-checks small windows by search.
+// Partitions are identified by topic ID, so a re-created topic is a different log. O80 to O84 use topic names,
+// and follow the anomalies of Jepsen's Kafka workload. Package model cross-checks small windows by search.
 //
 // Start reading at check.go.
 package check

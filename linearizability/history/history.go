@@ -26,6 +26,10 @@ const (
 	// DeleteRecords advances the log start offset of Topic/Partition to Offset, or to the high watermark if Offset is
 	// -1.
 	DeleteRecords Kind = "delete-records"
+	// Transaction makes Writes and Consumed take effect atomically. OK means committed, and Fail aborted.
+	Transaction Kind = "transaction"
+	// ReadCommitted reads the offsets [Offset, End) of Topic/Partition. Records omits markers and aborted records.
+	ReadCommitted Kind = "read-committed"
 )
 
 // Outcome is the result of an operation, as far as its client knows.
@@ -67,6 +71,24 @@ type Record struct {
 	Value  Value `json:"v"`
 }
 
+// TxnWrite is one record of a transaction.
+type TxnWrite struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Offset    int64  `json:"o"` // -1 if unknown
+	Value     Value  `json:"v"`
+	Key       string `json:"key,omitempty"` // set only if the topic is compacted
+}
+
+// Consumed is the input of a transaction: it moves a group's committed offset of a partition from From to To.
+type Consumed struct {
+	Group     string `json:"group"`
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	From      int64  `json:"from"`
+	To        int64  `json:"to"`
+}
+
 // Op is one client operation. Invoke and Return are logical times. Return is 0 until the client learns the outcome,
 // which may be never.
 type Op struct {
@@ -102,6 +124,11 @@ type Op struct {
 	// The key and new value of an AlterConfig. An empty value deletes the key.
 	Key     string `json:"key,omitempty"`
 	Setting string `json:"value,omitempty"`
+	// The effects of a Transaction, and when its client first asked to commit it, or 0 if that was not recorded.
+	Writes   []TxnWrite `json:"writes,omitempty"`
+	Consumed []Consumed `json:"consumed,omitempty"`
+	Commit   uint64     `json:"commit,omitempty"`
+	End      int64      `json:"end,omitempty"` // the consumer's position after a ReadCommitted
 	// Final marks the reads that scan the whole log at the end of a run, after all faults are cleared.
 	Final bool `json:"final,omitempty"`
 }

@@ -44,7 +44,8 @@ func NewCheckCommand() *cobra.Command {
 		Long: `Read a history (NDJSON with one operation per line, as written by 'sim run --history') and check it
 in two ways: directly, using the offsets that the broker assigned, and with a linearizability search
 over windows of each partition. --html visualizes those windows, failing ones first, with the order
-found or the point where the search got stuck.
+found or the point where the search got stuck. Transactions are checked for aborted reads, partial
+transactions, lost writes, duplicates, and input that was not consumed exactly once.
 
 Use --moved if leadership could change. It allows stale responses from a former leader, except in
 the final reads.
