@@ -135,6 +135,21 @@ func TestGroupErrors_ReachEveryVersion(t *testing.T) {
 			want[14] = event.CodeRebalanceInProgress
 		case row.Key == kafka.KeyDescribeGroups && v < 6:
 			want[69] = event.CodeNone
+		case row.Key == kafka.KeyTxnOffsetCommit:
+			before := func(version int16, old, code event.Code) {
+				if want[code] = code; v < version {
+					want[code] = old
+				}
+			}
+			before(2, 15, 14)
+			before(4, 48, 120)
+			before(6, 22, 69)
+			before(6, 22, 113)
+			want[90] = 47
+		case row.Key >= kafka.KeyAddPartitionsToTxn && row.Key <= kafka.KeyEndTxn:
+			if want[90] = 90; v < 2 {
+				want[90] = 47
+			}
 		}
 		for code := range want {
 			req := example(row.Key, v)
