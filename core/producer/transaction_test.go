@@ -92,7 +92,9 @@ func TestOpenTransaction_IsNeitherEvictedNorExpired(t *testing.T) {
 
 func TestCheckMarker_RejectsLateMarkers(t *testing.T) {
 	marker := func(epoch int16, coordinator int32, bumped bool) event.Marker {
-		return event.Marker{Producer: event.Producer{ID: 1, Epoch: epoch}, CoordinatorEpoch: coordinator, Bumped: bumped}
+		return event.Marker{
+			Producer: event.Producer{ID: 1, Epoch: epoch}, CoordinatorEpoch: coordinator, Bumped: bumped,
+		}
 	}
 	table := New(2)
 	table.Apply(markerAt(marker(3, 7, true), 0))

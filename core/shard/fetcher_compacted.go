@@ -41,8 +41,8 @@ func shortenFiller(batches []record.Batch, end int64, out *event.Buf) {
 }
 
 // followCompaction prepares follower p for the records of resp, and reports whether they may be appended. A follower
-// that has missed tombstones or markers discards its log instead. It cannot be in the ISR or ELR, whose members have every
-// committed record.
+// that has missed tombstones or markers discards its log instead. It cannot be in the ISR or ELR, whose members have
+// every committed record.
 func (s *Shard) followCompaction(p *partition, resp *event.ReplicaResponse, out *event.Buf) bool {
 	l := p.log.Log()
 	missed := l.MissesTombstones(resp.Compaction)

@@ -114,7 +114,8 @@ func TestOpenTransaction_IsReportedAfterARestart(t *testing.T) {
 	r.take()
 	r.message(1, 2, &event.ShardDescribeProducers{Index: []int{0}, TP: []event.TP{partitionOf(1)}})
 	want := []event.ProducerState{{
-		Producer: event.Producer{ID: 7, Epoch: 2}, LastSequence: 1, CoordinatorEpoch: 3, LastTimestamp: 1000, TxnStart: 1,
+		Producer: event.Producer{ID: 7, Epoch: 2}, LastSequence: 1, CoordinatorEpoch: 3, LastTimestamp: 1000,
+		TxnStart: 1,
 	}}
 	if got := r.take()[0].Body.(*event.ShardDescribedProducers).Results[0].Producers; !slices.Equal(got, want) {
 		t.Errorf("producers %+v, want %+v", got, want)

@@ -246,7 +246,8 @@ func (s *Store) create(tp event.TP, e journal.Entry, out *event.Buf) *Partition 
 }
 
 // Inherit is like Create, for a replica whose leader has deleted the records below base. known is the encoded Derived
-// state of those records or its first page, which may be empty, or nil if there is no state. The caller must have checked that it fits; see InheritCapacity.
+// state of those records or its first page, which may be empty, or nil if there is no state. The caller must have
+// checked that it fits; see InheritCapacity.
 func (s *Store) Inherit(tp event.TP, base int64, known []byte, out *event.Buf) *Partition {
 	s.journal.KeepTogether(2, len(known))
 	e := journal.Entry{Kind: journal.EntryCreate, Base: base}
@@ -274,7 +275,8 @@ func (s *Store) InheritPage(p *Partition, page []byte, out *event.Buf) bool {
 	return ok
 }
 
-// inPages is the Pos of an EntryCreate whose derived state follows, and of an EntryProducerSnapshot that adds to the state instead of replacing it.
+// inPages is the Pos of an EntryCreate whose derived state follows, and of an EntryProducerSnapshot that adds to the
+// state instead of replacing it.
 const inPages = 1
 
 // IsCreateDurable reports whether the entry that created p, or its active segment, is durable.

@@ -72,7 +72,9 @@ func (c *txnChecker) log(topic string, partition int32) *txnLog {
 
 func (c *txnChecker) violated(id, log string, op *history.Op, format string, args ...any) {
 	if len(c.res.Violations) < maxViolations {
-		c.res.Violations = append(c.res.Violations, Violation{id, log, op, fmt.Sprintf(format, args...)})
+		c.res.Violations = append(c.res.Violations, Violation{
+			Invariant: id, Log: log, Op: op, Text: fmt.Sprintf(format, args...),
+		})
 	}
 }
 
