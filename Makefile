@@ -104,6 +104,20 @@ damage: ## test every kind of damage to a real broker's files; regenerates docs/
 		|| { cat out/damage; exit 1; }; \
 	grep ' rows: ' docs/operating/damage.md
 
+interop: ## run Kafka clients and tools against real brokers (SHORT=1, ONLY=regexp, BROKERS="1 3", KAFKA=1)
+	@mkdir -p out; HIGHWATER_INTEROP="$(or $(BROKERS),$(if $(SHORT),3,1 3))" HIGHWATER_INTEROP_ONLY='$(value ONLY)' \
+	HIGHWATER_INTEROP_KAFKA=$(KAFKA) \
+	$(GO) test -count=1 -vet=off -timeout 1h -parallel 8 -v $(if $(SHORT),-short) ./server/systest/interop >out/interop \
+		|| { grep -v '^=== ' out/interop; exit 1; }; \
+	grep '^interop:' out/interop
+
+differential: ## send the same requests to Apache Kafka and Highwater and compare the responses (SHORT=1, ONLY=regexp)
+	@mkdir -p out/differential; HIGHWATER_DIFFERENTIAL=1 HIGHWATER_DIFFERENTIAL_ONLY='$(value ONLY)' \
+	HIGHWATER_DIFFERENTIAL_OUT=$(CURDIR)/out/differential \
+	$(GO) test -count=1 -vet=off -timeout 1h -v $(if $(SHORT),-short) ./server/systest/differential >out/differential/log \
+		|| { grep -Ev '^=== |--- PASS' out/differential/log; exit 1; }; \
+	grep '^differential:' out/differential/log
+
 compare: ## run the same benchmarks on Apache Kafka and Highwater (ONLY=regexp); needs a JDK and Maven
 	@mkdir -p out; HIGHWATER_COMPARE=1 $(GO) test -count=1 -vet=off -timeout 2h -v -run '$(ONLY)' ./server/systest/compare >out/compare \
 		|| { cat out/compare; exit 1; }; \

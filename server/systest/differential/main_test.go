@@ -1,0 +1,164 @@
+package differential
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
+)
+
+// highwater is the path of the binary under test.
+var highwater string
+
+func TestMain(m *testing.M) { os.Exit(process.MainIfSet("HIGHWATER_DIFFERENTIAL", m, &highwater)) }
+
+// allVersions is the number of versions of Fetch, which has the most.
+const allVersions = 15
+
+type scenario struct {
+	name   string
+	rounds int // the short form runs the first two and the last
+	run    func(*session)
+}
+
+var scenarios []scenario
+
+func register(s ...scenario) { scenarios = append(scenarios, s...) }
+
+// properties configure both brokers. They remove delays that would make responses depend on timing.
+var properties = []string{
+	"group.initial.rebalance.delay.ms=0",
+	"group.min.session.timeout.ms=100",
+	"group.consumer.assignment.interval.ms=0",
+	"offsets.topic.num.partitions=1",
+	"log.cleaner.backoff.ms=200",
+}
+
+var kafkaProperties = []string{"group.consumer.assignor.offload.enable=false"}
+
+func TestDifferential(t *testing.T) {
+	if _, set := os.LookupEnv("JAVA_TOOL_OPTIONS"); !set { // a short-lived broker starts faster with these
+		t.Setenv("JAVA_TOOL_OPTIONS", "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC")
+	}
+	only, err := regexp.Compile(os.Getenv("HIGHWATER_DIFFERENTIAL_ONLY"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !slices.ContainsFunc(scenarios, func(s scenario) bool { return only.MatchString(s.name) }) {
+		t.Fatalf("no scenario matches %q", only)
+	}
+	known := readKnown(t)
+	ours := target.Highwater(t, highwater, 1, properties...)
+	theirs := target.Kafka(t, 1, slices.Concat(properties, kafkaProperties)...)
+	versions := prepare(t, theirs)
+	prepare(t, ours)
+
+	fmt.Printf("differential: %-28s %9s %7s %11s\n", "", "responses", "known", "unexplained")
+	for _, sc := range scenarios {
+		if !only.MatchString(sc.name) {
+			continue
+		}
+		responses, differences := runRounds(t, sc, versions, theirs, ours)
+		explained := 0
+		for _, d := range slices.Sorted(maps.Keys(differences)) {
+			if known.explains(d) {
+				explained++
+			} else {
+				t.Errorf("%s (versions %v)", d, slices.Compact(slices.Sorted(slices.Values(differences[d]))))
+			}
+		}
+		fmt.Printf("differential: %-28s %9d %7d %11d\n", sc.name, responses, explained, len(differences)-explained)
+	}
+	for pattern, used := range known {
+		if !used && only.String() == "" && !testing.Short() {
+			t.Errorf("no difference matches %q; remove it from testdata/known.txt", pattern)
+		}
+	}
+}
+
+// runRounds returns the number of responses compared, and each difference with the request versions that show it.
+func runRounds(t *testing.T, sc scenario, v versions, theirs, ours *target.Cluster) (int, map[string][]int16) {
+	var wg sync.WaitGroup
+	sessions := make([][2]*session, sc.rounds)
+	for round := range sc.rounds {
+		if testing.Short() && round > 1 && round < sc.rounds-1 {
+			continue
+		}
+		name := strings.ReplaceAll(sc.name, " ", "-") + "-" + strconv.Itoa(round)
+		for i, c := range []*target.Cluster{theirs, ours} {
+			wg.Go(func() {
+				t.Run(name+[]string{"/kafka", "/highwater"}[i], func(t *testing.T) {
+					sessions[round][i] = newSession(t, c, v, name, round)
+					sc.run(sessions[round][i])
+				})
+			})
+		}
+	}
+	wg.Wait()
+	responses, differences := 0, map[string][]int16{}
+	for _, pair := range sessions {
+		if pair[0] == nil || pair[1] == nil {
+			continue
+		}
+		end := step{label: "the end"}
+		want, got := append(pair[0].steps, end), append(pair[1].steps, end)
+		for i := 0; want[i].label != end.label || got[i].label != end.label; i++ {
+			found, diverged := diff(want[i].label, want[i].response, got[i].response), want[i].label != got[i].label
+			if diverged {
+				found = diff("next request", want[i].label, got[i].label)
+			}
+			for _, d := range found {
+				d = sc.name + ": " + d
+				differences[d] = append(differences[d], want[i].version)
+			}
+			if diverged {
+				break
+			}
+			responses++
+		}
+		if dir := os.Getenv("HIGHWATER_DIFFERENTIAL_OUT"); dir != "" {
+			pair[0].save(t, dir, ".kafka")
+			pair[1].save(t, dir, ".highwater")
+		}
+	}
+	return responses, differences
+}
+
+// knownDifferences holds the patterns of testdata/known.txt, and whether each has matched.
+type knownDifferences map[*regexp.Regexp]bool
+
+func readKnown(t *testing.T) knownDifferences {
+	text, err := os.ReadFile("testdata/known.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	known := knownDifferences{}
+	for paragraph := range strings.SplitSeq(strings.TrimSpace(string(text)), "\n\n") {
+		if !strings.HasPrefix(paragraph, "#") {
+			t.Fatalf("testdata/known.txt gives no reason for %s", paragraph)
+		}
+		for line := range strings.SplitSeq(paragraph, "\n") {
+			if !strings.HasPrefix(line, "#") {
+				known[regexp.MustCompile(line)] = false
+			}
+		}
+	}
+	return known
+}
+
+func (k knownDifferences) explains(difference string) (found bool) {
+	for pattern := range k {
+		if pattern.MatchString(difference) {
+			k[pattern], found = true, true
+		}
+	}
+	return found
+}

@@ -1,0 +1,16 @@
+// Package interop runs Kafka clients and tools, at pinned versions, against one and three brokers. Run it with
+// make interop; docs/testing/system-tests.md describes the options.
+//
+// To add a row to the table, call register from an init function.
+//
+// # Drivers
+//
+// Each client has a small program in testdata that keeps the client's defaults, except that a new group starts at the
+// earliest offset. Its arguments are ACTION BOOTSTRAP TOPIC [key=value ...], where the pairs are client properties.
+//
+//   - produce sends each "KEY VALUE" line of stdin.
+//   - consume joins the group named TOPIC and prints "KEY VALUE" lines, with the value null for a tombstone. On SIGTERM
+//     it closes the consumer.
+//   - transact runs a transaction for each "OUTCOME KEY..." line of stdin. OUTCOME is commit or abort, and is also the
+//     value of the records. Transaction n includes offset n of partition 0 for the group TOPIC-input.
+package interop

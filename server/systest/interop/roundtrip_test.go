@@ -1,0 +1,93 @@
+package interop
+
+import (
+	"fmt"
+	"io/fs"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/highwater-log/highwater/server/systest/harness/kafka"
+	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
+)
+
+func init() {
+	register(
+		scenario{name: "kcat codecs, DumpLogSegments", run: roundTrip},
+		scenario{name: "confluent-kafka codecs", run: func(e *env) {
+			e.run(python(e, "testdata/python/roundtrip.py", e.cluster.Bootstrap()))
+		}},
+	)
+}
+
+// roundTrip sends text through kcat with every codec. It then stops a broker and has Kafka parse the segments.
+func roundTrip(shared *env) {
+	e := newEnv(shared.T, target.Highwater(shared, highwater, len(shared.cluster.Nodes)), shared.topic)
+	n := 1_000_000
+	if testing.Short() {
+		n = 50_000
+	}
+	lines := goSourceLines(e, n)
+	input := e.write(lines...)
+	consume := func(topic string, args ...string) string {
+		return e.run(kcat(e, append(args, "-C", "-t", topic, "-p", "0", "-o", "beginning", "-e", "-q")...))
+	}
+	codecs := []string{"none", "gzip", "snappy", "lz4", "zstd"}
+	for _, codec := range codecs {
+		e.run(kcat(e, "-P", "-t", codec, "-p", "0", "-z", codec, "-X", "enable.idempotence=true", "-l", input))
+		if consume(codec) != e.read(input) {
+			e.Errorf("%s: the consumed text differs from the produced text", codec)
+		}
+	}
+	keyed := lines[:n/10]
+	for i, line := range keyed {
+		keyed[i] = fmt.Sprintf("k%d|%s", i, line)
+	}
+	e.run(kcat(e, "-P", "-t", "keyed", "-p", "0", "-K", "|", "-z", "lz4", "-H", "a=b", "-H", "c=d"), keyed...)
+	if consume("keyed", "-f", `%k|%s %h\n`) != strings.Join(keyed, " a=b,c=d\n")+" a=b,c=d\n" {
+		e.Error("the consumed keys, values or headers differ from those produced")
+	}
+
+	broker := e.cluster.Nodes[0].Process.(*process.Broker)
+	broker.Stop(e)
+	e.run(process.Command(e.Context(), highwater, "log", "verify", broker.Data))
+	segments, err := filepath.Glob(filepath.Join(broker.Data, "shard-*", "topics", "*", "*.log"))
+	e.must(err)
+	dump := process.RunCommand(e, 3*timeout, kafka.Java(e, "org.apache.kafka.tools.DumpLogSegments", "--deep-iteration",
+		"--files", strings.Join(segments, ",")))
+	out := dump.Stdout + dump.Stderr
+	if got, want := strings.Count(out, "\n| offset: "), len(codecs)*n+len(keyed); dump.Code != 0 || got != want {
+		e.Errorf("DumpLogSegments exited with %d after %d records, want %d:\n%s", dump.Code, got, want, tail(out))
+	}
+	for _, problem := range []string{"isvalid: false", "invalid bytes", "Found invalid", "Non-consecutive",
+		"Exception"} {
+		if _, after, found := strings.Cut(out, problem); found {
+			e.Errorf("DumpLogSegments: %s%.500s", problem, after)
+		}
+	}
+	for _, codec := range codecs { // librdkafka silently sends plain batches if it doubts the broker's support
+		if !strings.Contains(out, "compresscodec: "+codec) {
+			e.Errorf("no stored batch has the codec %s", codec)
+		}
+	}
+}
+
+// goSourceLines returns n lines of realistic text. None is empty, because kcat does not send those.
+func goSourceLines(e *env, n int) (lines []string) {
+	root := strings.TrimSpace(e.run(exec.Command("go", "env", "GOROOT"))) + "/src/"
+	e.must(filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
+		if len(lines) >= n {
+			return fs.SkipAll
+		}
+		if err == nil && !d.IsDir() && strings.HasSuffix(path, ".go") {
+			lines = append(lines, strings.FieldsFunc(e.read(path), func(r rune) bool { return r == '\n' })...)
+		}
+		return err
+	}))
+	if len(lines) < n {
+		e.Fatalf("%s has %d lines, want %d", root, len(lines), n)
+	}
+	return lines[:n]
+}

@@ -1,0 +1,58 @@
+// Drives the Node.js clients: driver.cjs CLIENT ACTION BOOTSTRAP TOPIC. See ../../doc.go.
+const { once } = require('node:events')
+const { readFileSync } = require('node:fs')
+
+const [client, action, bootstrap, topic] = process.argv.slice(2)
+const brokers = bootstrap.split(',')
+const stopped = once(process, 'SIGTERM')
+const lines = () => readFileSync(0, 'utf8').trim().split('\n').map(line => line.split(' '))
+const show = message => console.log(`${message.key} ${message.value ?? null}`)
+
+async function kafkajs () {
+  const { Kafka } = require('kafkajs')
+  const kafka = new Kafka({ brokers, logCreator: () => entry => console.error(JSON.stringify(entry.log)) })
+  if (action === 'produce') {
+    const producer = kafka.producer()
+    await producer.connect()
+    await producer.send({ topic, messages: lines().map(([key, value]) => ({ key, value })) })
+    await producer.disconnect()
+  } else if (action === 'transact') {
+    const producer = kafka.producer({ transactionalId: topic, maxInFlightRequests: 1, idempotent: true })
+    await producer.connect()
+    for (const [i, [outcome, ...keys]] of lines().entries()) {
+      const transaction = await producer.transaction()
+      await transaction.send({ topic, messages: keys.map(key => ({ key, value: outcome })) })
+      await transaction.sendOffsets({
+        consumerGroupId: `${topic}-input`,
+        topics: [{ topic, partitions: [{ partition: 0, offset: `${i + 1}` }] }]
+      })
+      await transaction[outcome]()
+    }
+    await producer.disconnect()
+  } else {
+    const consumer = kafka.consumer({ groupId: topic })
+    await consumer.connect()
+    await consumer.subscribe({ topic, fromBeginning: true })
+    await consumer.run({ eachMessage: async ({ message }) => show(message) })
+    await stopped
+    await consumer.disconnect()
+  }
+}
+
+async function platformatic () {
+  const { Consumer, Producer, stringDeserializers, stringSerializers } = require('@platformatic/kafka')
+  const options = { clientId: 'interop', bootstrapBrokers: brokers }
+  if (action === 'produce') {
+    const producer = new Producer({ ...options, serializers: stringSerializers })
+    await producer.send({ messages: lines().map(([key, value]) => ({ topic, key, value })) })
+    await producer.close()
+    return
+  }
+  const consumer = new Consumer({ ...options, groupId: topic, deserializers: stringDeserializers })
+  const stream = await consumer.consume({ topics: [topic], mode: 'committed', fallbackMode: 'earliest' })
+  stream.on('data', show)
+  await stopped
+  await consumer.close(true)
+}
+
+({ kafkajs, platformatic })[client]()

@@ -1,0 +1,122 @@
+package interop
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/server/systest/harness/kafka"
+	"github.com/highwater-log/highwater/server/systest/harness/process"
+)
+
+func init() {
+	register(
+		scenario{name: "tool consumer-groups", run: func(e *env) { consumerGroupsTool(e) }},
+		scenario{name: "tool consumer-groups KIP-848", long: true, run: func(e *env) {
+			consumerGroupsTool(e, kgo.ServerSideBalancer())
+		}},
+		scenario{name: "tool EndToEndLatency", run: endToEndLatency},
+		scenario{name: "Connect distributed", run: connect},
+	)
+}
+
+// consumerGroupsTool checks the output of each command, because the tool exits with 0 after most errors.
+func consumerGroupsTool(e *env, opts ...kgo.Opt) {
+	const class = "consumer.group.ConsumerGroupCommand"
+	run := func(args ...string) string { return e.run(tool(e, class, append(args, "--group", e.topic)...)) }
+	e.createTopic()
+	e.produce(records(60, "value"))
+	e.await(func() error { return e.admin.CommitAllOffsets(e.Context(), e.topic, e.endOffsets().Offsets()) })
+	member := e.cluster.Client(e, append(opts, kgo.ConsumerGroup(e.topic), kgo.ConsumeTopics(e.topic))...)
+	e.awaitMembers(1)
+	e.match(run("--describe"), partitions, e.topic+` +\d +\d+ +\d+ +0 +\S+ +/127.0.0.1 +kgo`)
+	if !testing.Short() {
+		e.match(run("--describe", "--members", "--verbose"), 1, e.topic+`:0,1,2,3,4,5.*$`)
+		e.match(run("--describe", "--state"), 1, `(cooperative-sticky|uniform) +Stable +1`)
+		e.match(e.run(tool(e, class, "--list", "--state", "--type")), 1, "^"+e.topic+` +(Classic|Consumer) +Stable`)
+	}
+	member.LeaveGroup()
+	e.awaitMembers(0)
+	run("--reset-offsets", "--to-offset", "2", "--all-topics", "--execute")
+	committed, err := e.admin.FetchOffsets(e.Context(), e.topic)
+	e.must(err)
+	for p := range int32(partitions) {
+		if at := committed[e.topic][p].At; at != 2 {
+			e.Errorf("partition %d is committed at %d after a reset to 2", p, at)
+		}
+	}
+	if !testing.Short() {
+		e.match(run("--delete-offsets", "--topic", e.topic+":0,1"), 2, `\d +Successful`)
+		e.match(run("--delete"), 1, "was successful")
+	}
+}
+
+func endToEndLatency(e *env) {
+	e.createTopic()
+	e.match(e.run(tool(e, "EndToEndLatency", "--topic", e.topic, "--num-records", "100", "--producer-acks", "all",
+		"--record-size", "100")), 1, "^Percentiles: 50th")
+}
+
+// connect copies a file through a topic. In the full form, a new worker then resumes from the stored connector
+// configs, source offsets and group offsets.
+func connect(e *env) {
+	e.createTopic()
+	want, rest := records(100, "first"), "http://"+process.FreeAddress(e)
+	source, sink := e.write(want...), e.write()
+	properties := []string{
+		"bootstrap.servers=" + e.cluster.Bootstrap(), "group.id=" + e.topic, "listeners=" + rest,
+		"key.converter=org.apache.kafka.connect.storage.StringConverter",
+		"value.converter=org.apache.kafka.connect.storage.StringConverter",
+		"plugin.discovery=service_load", "offset.flush.interval.ms=500",
+	}
+	for _, store := range []string{"config", "offset", "status"} {
+		properties = append(properties, store+".storage.topic="+e.topic+"-"+store,
+			store+".storage.replication.factor="+strconv.Itoa(len(e.cluster.Nodes)))
+	}
+	startWorker := func() *child {
+		return e.start(kafka.Java(e, "org.apache.kafka.connect.cli.ConnectDistributed", e.write(properties...)))
+	}
+	worker := startWorker()
+	const config = `{"connector.class": %q, "file": %q, %q: %q}`
+	e.awaitHTTP("PUT", rest+"/connectors/source/config",
+		fmt.Sprintf(config, "FileStreamSource", source, "topic", e.topic), `"source"`)
+	e.awaitHTTP("PUT", rest+"/connectors/sink/config",
+		fmt.Sprintf(config, "FileStreamSink", sink, "topics", e.topic), `"sink"`)
+	e.awaitLines(want, sink)
+	e.awaitHTTP("GET", rest+"/connectors/sink/status", "", "RUNNING")
+	e.awaitHTTP("GET", rest+"/connectors/source/offsets", "", fmt.Sprintf(`"position":%d`, len(e.read(source))))
+	if testing.Short() {
+		return
+	}
+	e.stop(worker)
+	want = append(want, records(100, "second")...)
+	e.must(os.Rename(e.write(want...), source))
+	startWorker()
+	e.awaitLines(want, sink)
+}
+
+// awaitHTTP repeats a JSON request until it succeeds with a body that contains want.
+func (e *env) awaitHTTP(method, url, body, want string) {
+	e.Helper()
+	e.await(func() error {
+		request, err := http.NewRequest(method, url, strings.NewReader(body))
+		e.must(err)
+		request.Header.Set("Content-Type", "application/json")
+		response, err := (&http.Client{Timeout: timeout}).Do(request)
+		if err != nil {
+			return err
+		}
+		defer response.Body.Close()
+		got, err := io.ReadAll(response.Body)
+		if response.StatusCode >= 300 || !strings.Contains(string(got), want) {
+			return fmt.Errorf("%s %s returned %s %s, want %s", method, url, response.Status, got, want)
+		}
+		return err
+	})
+}
