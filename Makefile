@@ -108,7 +108,7 @@ interop: ## run Kafka clients and tools against real brokers (SHORT=1, ONLY=rege
 	@mkdir -p out; HIGHWATER_INTEROP="$(or $(BROKERS),$(if $(SHORT),3,1 3))" HIGHWATER_INTEROP_ONLY='$(value ONLY)' \
 	HIGHWATER_INTEROP_KAFKA=$(KAFKA) \
 	$(GO) test -count=1 -vet=off -timeout 1h -parallel 8 -v $(if $(SHORT),-short) ./server/systest/interop >out/interop \
-		|| { grep -v '^=== ' out/interop; exit 1; }; \
+		|| { grep -Ev '^=== |--- PASS' out/interop; exit 1; }; \
 	grep '^interop:' out/interop
 
 differential: ## send the same requests to Apache Kafka and Highwater and compare the responses (SHORT=1, ONLY=regexp)

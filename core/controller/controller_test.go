@@ -81,7 +81,7 @@ func TestCreateTopics_Responses(t *testing.T) {
 			"illegal", -1, -1},
 		"no name": {event.CreateTopic{Partitions: 1, Replicas: 1}, event.CodeInvalidTopic, "empty", -1, -1},
 		"the metadata log": {event.CreateTopic{Name: "__cluster_metadata", Partitions: 1, Replicas: 1},
-			event.CodeInvalidTopic, "own", -1, -1},
+			event.CodeInvalidRequest, "own", -1, -1},
 		"no partitions": {event.CreateTopic{Name: "a", Partitions: 0, Replicas: 1}, event.CodeInvalidPartitions,
 			"at least 1", -1, -1},
 		"negative partitions": {event.CreateTopic{Name: "a", Partitions: -2, Replicas: 1}, event.CodeInvalidPartitions,

@@ -96,7 +96,7 @@ func (c *Controller) planTopic(im *metadata.Image, t *event.CreateTopic, budget 
 		return nil, reject(event.CodeInvalidTopic, "Topic %q is illegal: %s.", t.Name, reason)
 	}
 	if t.Name == metadata.LogName {
-		return nil, reject(event.CodeInvalidTopic, "Topic %q is reserved for the cluster's own metadata log.", t.Name)
+		return nil, reject(event.CodeInvalidRequest, "Topic %q is reserved for the cluster's own metadata log.", t.Name)
 	}
 	if im.TopicNamed(t.Name) != nil {
 		return nil, reject(event.CodeTopicAlreadyExists, "Topic %q already exists.", t.Name)

@@ -21,15 +21,15 @@ func (c *Controller) placeTopic(im *metadata.Image, t *event.CreateTopic, budget
 	}
 	brokers := activeBrokers(im)
 	switch {
+	case replicas <= 0:
+		return nil, reject(event.CodeInvalidReplicationFactor,
+			"Replication factor must be at least 1, or -1 for the default, not %d.", replicas)
 	case partitions <= 0:
 		return nil, reject(event.CodeInvalidPartitions,
 			"Number of partitions must be at least 1, or -1 for the default, not %d.", partitions)
 	case int64(partitions) > int64(budget):
 		return nil, reject(event.CodePolicyViolation, "A request may create at most %d partitions.",
 			c.cfg.MaxPartitions)
-	case replicas <= 0:
-		return nil, reject(event.CodeInvalidReplicationFactor,
-			"Replication factor must be at least 1, or -1 for the default, not %d.", replicas)
 	case len(brokers) == 0:
 		return nil, reject(event.CodeInvalidReplicationFactor, "All brokers are fenced or shutting down.")
 	case int(replicas) > im.BrokerCount():

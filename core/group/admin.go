@@ -47,9 +47,9 @@ func (c *Coordinator) describeGroup(req *event.DescribeGroup) *event.DescribeGro
 	}
 	reply := &event.DescribeGroupReply{State: g.state, ProtocolType: g.protocolType}
 	for _, m := range g.members {
-		d := event.ClassicMember{Member: m.Member, Client: m.client}
+		d := event.ClassicMember{Member: m.Member, Client: m.client, Assignment: m.assignment}
 		if g.state == stateStable {
-			reply.Protocol, d.Metadata, d.Assignment = g.protocol, m.protocols.metadata(g.protocol), m.assignment
+			reply.Protocol, d.Metadata = g.protocol, m.protocols.metadata(g.protocol)
 		}
 		reply.Members = append(reply.Members, d)
 	}

@@ -61,3 +61,9 @@ func NewConfig(s *metadata.Settings) (*Config, error) {
 }
 
 func millis(ms int32) event.Time { return event.Time(ms) * event.Millisecond }
+
+// allowsMetadata reports whether an offset's metadata is short enough. Despite the name of its config, Kafka counts
+// characters. The bytes must still fit in the strings of old OffsetFetch versions.
+func (c *Config) allowsMetadata(s string) bool {
+	return len(s) <= c.maxMetadata || len(s) <= math.MaxInt16 && len([]rune(s)) <= c.maxMetadata
+}

@@ -92,6 +92,9 @@ func newConsumerGroup(g *group) *consumerGroup {
 // sortedMembers orders by instance ID first, so that a restarted static member keeps its position.
 func (g *consumerGroup) sortedMembers() []*consumerMember {
 	return slices.SortedFunc(maps.Values(g.members), func(a, b *consumerMember) int {
+		if (a.InstanceID == "") != (b.InstanceID == "") {
+			return len(b.InstanceID) - len(a.InstanceID) // static members first, as in Kafka
+		}
 		return cmp.Or(strings.Compare(a.InstanceID, b.InstanceID), strings.Compare(a.MemberID, b.MemberID))
 	})
 }
@@ -324,7 +327,8 @@ func (c *Coordinator) describeConsumerGroup(req *event.DescribeConsumerGroup) *e
 	for _, m := range members {
 		reply.Members = append(reply.Members, event.ConsumerMember{
 			Member: m.Member, Client: m.client, Epoch: m.epoch, Rack: m.rack, Regex: m.regex, Topics: m.topics,
-			Assignment: m.assigned.named(c.rt.Image()), Target: m.target.named(c.rt.Image()), Classic: m.classic(),
+			Assignment: newPartitions(slices.Concat(m.assigned, m.revoking)).named(c.rt.Image()),
+			Target:     m.target.named(c.rt.Image()), Classic: m.classic(),
 		})
 	}
 	return reply

@@ -86,7 +86,7 @@ func (g *consumerGroup) sync(call *coordinator.Call, req *event.SyncGroup) event
 	g.renewSession(m)
 	g.rt.Reply(call, &event.SyncGroupReply{
 		ProtocolType: consumerProtocolType, Protocol: cmp.Or(req.Protocol, m.protocols[0].Name),
-		Assignment: g.encodeClassicAssignment(m.assigned),
+		Assignment: g.encodeClassicAssignment(m),
 	})
 	return event.CodeNone
 }
@@ -168,10 +168,11 @@ func (c *Coordinator) readClassicPartitions(d decoder) partitions {
 	return newPartitions(tps)
 }
 
-// encodeClassicAssignment returns a ConsumerProtocolAssignment in version 0. Later versions have the same layout.
-func (c *Coordinator) encodeClassicAssignment(ps partitions) []byte {
-	w, topics := wire.NewWriter(nil), ps.named(c.rt.Image())
-	w.Int16(0)
+// encodeClassicAssignment returns a classic member's ConsumerProtocolAssignment in the version of its subscription.
+func (c *Coordinator) encodeClassicAssignment(m *consumerMember) []byte {
+	const maxVersion = 3 // all versions have the same layout
+	w, topics := wire.NewWriter(nil), m.assigned.named(c.rt.Image())
+	w.Int16(min(max(newDecoder(m.protocols[0].Metadata).Int16(), 0), maxVersion))
 	w.Int32(int32(len(topics)))
 	for _, t := range topics {
 		putString(w, t.Name)

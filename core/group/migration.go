@@ -91,7 +91,7 @@ func (g *consumerGroup) downgradeIfAllClassic() {
 		newest = max(newest, m.epoch)
 		cg.add(&classicMember{
 			Member: m.Member, client: m.client, sessionMs: m.sessionMs, rebalanceMs: m.rebalanceMs,
-			protocols: m.protocols, assignment: g.encodeClassicAssignment(m.assigned),
+			protocols: m.protocols, assignment: g.encodeClassicAssignment(m),
 		})
 	}
 	cg.protocolType, cg.protocol, cg.leader = consumerProtocolType, cg.selectProtocol(), cg.members[0]

@@ -76,7 +76,7 @@ func (c *Coordinator) groupForCommit(req *event.OffsetCommit) (*group, event.Cod
 }
 
 func (g *group) commit(topic *metadata.Topic, p *event.PartitionOffset, expiresAt int64) event.Code {
-	if len(p.Metadata) > g.cfg.maxMetadata {
+	if !g.cfg.allowsMetadata(p.Metadata) {
 		return event.CodeOffsetMetadataTooLarge
 	}
 	o := offset{partition: p.Partition, leaderEpoch: p.LeaderEpoch, offset: p.Offset, committedAt: g.rt.Wall()}

@@ -45,7 +45,7 @@ func CoordinatorConfigs() []ConfigDef {
 			"Longest session timeout that a classic member may request, in milliseconds."),
 		number("group.max.size", "2147483647", 1, "Maximum number of members in a classic group."),
 		number(MaxGroupsConfig, "100000", 1, "Maximum number of groups in one partition of __consumer_offsets."),
-		number("offset.metadata.max.bytes", "4096", 0, "Maximum size of a committed offset's metadata, in bytes."),
+		number("offset.metadata.max.bytes", "4096", 0, "Maximum length of an offset's metadata, in characters."),
 		number("offsets.commit.timeout.ms", "5000", 1,
 			"Milliseconds that a write to __consumer_offsets may take before the requests that wait for it fail."),
 		number("offsets.retention.check.interval.ms", "600000", 1,

@@ -228,6 +228,13 @@ func (s *Shard) completeProduceItem(w *pendingProduce, i int, r event.ProducePar
 	if w.closed || w.response.Results[i].Code != codePending {
 		return // the client disconnected, or the item timed out
 	}
+	switch r.Code {
+	case event.CodeOutOfOrderSequence, event.CodeInvalidProducerEpoch, event.CodeInvalidRecord,
+		event.CodeInvalidTimestamp:
+		if p := s.partitions[w.response.Items[i].TP]; p != nil {
+			r.LogStart = p.log.Log().Start() // as in Kafka; a producer can tell whether its records were deleted
+		}
+	}
 	w.response.Results[i] = r
 	w.remaining--
 	if w.remaining > 0 {

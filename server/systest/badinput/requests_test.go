@@ -136,7 +136,7 @@ func TestCreateTopics_RejectsInvalid(t *testing.T) {
 	}{
 		{"a topic twice", append(one(), one()...), invalidRequest, "duplicate topic"},
 		{"a topic that exists", []kmsg.CreateTopicsRequestTopic{topic(target)}, topicExists, "already exists"},
-		{"the metadata log", []kmsg.CreateTopicsRequestTopic{topic("__cluster_metadata")}, invalidTopic, "own"},
+		{"the metadata log", []kmsg.CreateTopicsRequestTopic{topic("__cluster_metadata")}, invalidRequest, "own"},
 		{"replication factor 3", with(func(t *kmsg.CreateTopicsRequestTopic) { t.ReplicationFactor = 3 }),
 			invalidReplication, ""},
 		{"replication factor 0", with(func(t *kmsg.CreateTopicsRequestTopic) { t.ReplicationFactor = 0 }),

@@ -102,6 +102,9 @@ func consumerGroups(s *session) {
 	a.at(-1).heartbeat("last")
 	s.inspect("empty")
 	s.do("empty", s.deleteGroup())
+	static := with(s.consumer("a"), func(c *consumer) { c.Group, c.InstanceID = s.name+"-static", new("a") })
+	static.at(0).heartbeat("static join")
+	static.at(0).heartbeat("repeated static join")
 	if s.version(kmsg.ConsumerGroupHeartbeat) == 0 {
 		s.consumer("").heartbeat("generated ID")
 		return
@@ -156,6 +159,9 @@ func randomConsumerGroups(s *session) {
 		c := pick(s, members...)
 		action := pick(s, "heartbeat", "heartbeat", "heartbeat", "keep alive", "lose response", "subscribe", "leave",
 			"rejoin", "commit")
+		if c.InstanceID != nil && (c.MemberEpoch == 0 || action == "rejoin") {
+			c.MemberID = fmt.Sprint("static", i) // a new process; see "repeated static join" in testdata/known.txt
+		}
 		label := fmt.Sprintf("%d.%02d %s at %d: %s", s.round, i, c.MemberID, c.MemberEpoch, action)
 		switch action {
 		case "heartbeat":

@@ -12,10 +12,10 @@ import (
 func init() {
 	register(
 		scenario{name: "franz-go suite: clients", exclusive: true, run: func(e *env) {
-			// Share groups are not implemented, and the other test needs a 5 MB batch
-			// (docs/using/kafka-compatibility.md).
+			// Share groups are not implemented, and BrokerMaxReadBytes needs a 5 MB batch. BrokerTooOld skips itself
+			// if Produce v2 is advertised, as it is by Kafka.
 			out := franzGoSuite(e, "Client|Consume|Issue|Pause|Partition|Ping|Poll|Pooling|Group|848",
-				"ETL|Share|BrokerMaxReadBytes")
+				"ETL|Share|BrokerMaxReadBytes|BrokerTooOld")
 			e.match(out, 2, `^--- PASS: Test(GroupSimple|848RegexBrokerResolves) `)
 		}},
 		scenario{name: "franz-go suite: groups", run: func(e *env) {

@@ -15,7 +15,7 @@ import (
 
 func init() {
 	register(
-		scenario{name: "kcat codecs, DumpLogSegments", run: roundTrip},
+		scenario{name: "kcat codecs and DumpLogSegments", run: roundTrip},
 		scenario{name: "confluent-kafka codecs", run: func(e *env) {
 			e.run(python(e, "testdata/python/roundtrip.py", e.cluster.Bootstrap()))
 		}},

@@ -68,7 +68,7 @@ func endToEndLatency(e *env) {
 func connect(e *env) {
 	e.createTopic()
 	want, rest := records(100, "first"), "http://"+process.FreeAddress(e)
-	source, sink := e.write(want...), e.write()
+	source := e.write(want...)
 	properties := []string{
 		"bootstrap.servers=" + e.cluster.Bootstrap(), "group.id=" + e.topic, "listeners=" + rest,
 		"key.converter=org.apache.kafka.connect.storage.StringConverter",
@@ -80,25 +80,23 @@ func connect(e *env) {
 			store+".storage.replication.factor="+strconv.Itoa(len(e.cluster.Nodes)))
 	}
 	startWorker := func() *child {
-		return e.start(kafka.Java(e, "org.apache.kafka.connect.cli.ConnectDistributed", e.write(properties...)))
+		return e.start(kafka.Source(e, "testdata/connect/Worker.java", e.write(properties...)))
 	}
 	worker := startWorker()
-	const config = `{"connector.class": %q, "file": %q, %q: %q}`
 	e.awaitHTTP("PUT", rest+"/connectors/source/config",
-		fmt.Sprintf(config, "FileStreamSource", source, "topic", e.topic), `"source"`)
+		fmt.Sprintf(`{"connector.class": "FileSource", "file": %q, "topic": %q}`, source, e.topic), `"source"`)
 	e.awaitHTTP("PUT", rest+"/connectors/sink/config",
-		fmt.Sprintf(config, "FileStreamSink", sink, "topics", e.topic), `"sink"`)
-	e.awaitLines(want, sink)
+		fmt.Sprintf(`{"connector.class": "PrintSink", "topics": %q}`, e.topic), `"sink"`)
+	e.awaitLines(want, worker.stdout)
 	e.awaitHTTP("GET", rest+"/connectors/sink/status", "", "RUNNING")
-	e.awaitHTTP("GET", rest+"/connectors/source/offsets", "", fmt.Sprintf(`"position":%d`, len(e.read(source))))
+	e.awaitHTTP("GET", rest+"/connectors/source/offsets", "", `"line":100`)
 	if testing.Short() {
 		return
 	}
 	e.stop(worker)
 	want = append(want, records(100, "second")...)
 	e.must(os.Rename(e.write(want...), source))
-	startWorker()
-	e.awaitLines(want, sink)
+	e.awaitLines(want, worker.stdout, startWorker().stdout)
 }
 
 // awaitHTTP repeats a JSON request until it succeeds with a body that contains want.

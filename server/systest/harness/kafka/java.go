@@ -44,6 +44,7 @@ func Tool(t testing.TB, class string, args ...string) *exec.Cmd {
 }
 
 // Source is Java for a source file whose main class has the file's name and no package. Compiled classes are cached.
+// The file's directory is on the class path, for resources.
 func Source(t testing.TB, file string, args ...string) *exec.Cmd {
 	t.Helper()
 	source, err := os.ReadFile(file)
@@ -54,7 +55,7 @@ func Source(t testing.TB, file string, args ...string) *exec.Cmd {
 	classes := cache.Dir(t, class, append(source, pom...), func(dir string) {
 		cache.Run(t, ".", "javac", "-proc:none", "-cp", jars, "-d", dir, file)
 	})
-	return java(t, jars+":"+classes, append([]string{class}, args...))
+	return java(t, jars+":"+classes+":"+filepath.Dir(file), append([]string{class}, args...))
 }
 
 func java(t testing.TB, classPath string, args []string) *exec.Cmd {
