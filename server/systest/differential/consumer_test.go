@@ -105,6 +105,8 @@ func consumerGroups(s *session) {
 	static := with(s.consumer("a"), func(c *consumer) { c.Group, c.InstanceID = s.name+"-static", new("a") })
 	static.at(0).heartbeat("static join")
 	static.at(0).heartbeat("repeated static join")
+	idle := with(s.consumer("b"), func(c *consumer) { c.Group, c.SubscribedTopicNames = static.Group, []string{} })
+	idle.heartbeat("empty subscription")
 	if s.version(kmsg.ConsumerGroupHeartbeat) == 0 {
 		s.consumer("").heartbeat("generated ID")
 		return
@@ -171,7 +173,7 @@ func randomConsumerGroups(s *session) {
 		case "lose response":
 			c.at(c.MemberEpoch).heartbeat(label)
 		case "subscribe":
-			c.SubscribedTopicNames = pick(s, []string{s.name}, []string{other}, []string{s.name, other}, []string{})
+			c.SubscribedTopicNames = pick(s, []string{s.name}, []string{other}, []string{s.name, other}, []string{"absent"})
 			c.heartbeat(label)
 		case "leave":
 			c.MemberEpoch = pick[int32](s, -1, -2)
