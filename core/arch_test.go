@@ -56,6 +56,8 @@ var policy = []row{
 		"metalog stores the metadata log without interpreting it"},
 	{"core/coordinator", "core/event core/invariant core/record core/timer core/metadata", "",
 		"the coordinator runtime communicates with its shard only by messages, and does not interpret records"},
+	{"core/relay", "core/event core/invariant core/record core/metadata", "",
+		"the relay communicates only by messages"},
 	{"core/group core/txn", "core/event core/invariant core/rand core/wire core/metadata core/coordinator", "",
 		"a coordinator reaches the log only through its runtime"},
 	{"core/controller core/lifecycle",
@@ -107,11 +109,13 @@ var policy = []row{
 			"server/diskloop io_uring/* linearizability/* sim/*",
 		"golang.org/x/sys",
 		"the conformance suite is the only user of both real and simulated disks"},
+	{"sim/timeline", "core/* linearizability/* sim/*", "github.com/twmb/franz-go/pkg/kerr",
+		"a timeline observes a run and prints Kafka's error names"},
 	{"sim/*", "core/* net/* server/api linearizability/* sim/*", "github.com/twmb/franz-go/pkg/kmsg pgregory.net/rapid",
 		"the simulator runs the core and the protocol layer, without real files or sockets"},
 	{"cmd/*", "core/* net/* io_uring/* server/* linearizability/* sim/* cmd/*",
 		"github.com/spf13/cobra github.com/spf13/pflag github.com/twmb/franz-go github.com/dustin/go-humanize " +
-			"github.com/klauspost/compress github.com/prometheus golang.org/x/sys",
+			"github.com/klauspost/compress github.com/prometheus golang.org/x/sys github.com/jstemmer/go-junit-report",
 		"the binary combines all layers"},
 }
 
@@ -146,7 +150,7 @@ var moreStd = map[string]struct{ packages, reason string }{
 	"core/coretest/fuzz":   {"runtime runtime/metrics", "test helper that measures allocations"},
 	"core/coretest/golden": {"flag os path/filepath testing", "test helper that reads testdata"},
 	"core/record":          {"unsafe", "zero-copy views of batches"},
-	"core/group":           {"regexp regexp/syntax", "KIP-848 subscriptions are RE2 expressions"},
+	"core/coordinator":     {"regexp regexp/syntax", "subscriptions and transaction filters are RE2 expressions"},
 	"core/compact":         {"crypto/sha256", "key digests must not collide"},
 	"core/metadata":        {"encoding/base64", "topic IDs are formatted as in Kafka"},
 }

@@ -41,7 +41,9 @@ type Router struct {
 	ids       producerIDs
 	singles   []singleProduce // unused part of the current slab
 
-	offsetsTopic event.UUID // ID of __consumer_offsets; zero until it exists
+	offsetsTopic, txnTopic event.UUID // IDs of the coordinators' topics; zero until they exist
+
+	identities map[event.ConnID]*event.Identity // of the open connections
 
 	sessions sessions
 	jumps    wallClockJumps // used only by a mutant
@@ -57,11 +59,14 @@ type waiter interface {
 
 // New returns a router, which starts serving at its first ImageUpdate.
 func New(cfg Config) *Router {
-	return &Router{cfg: cfg}
+	return &Router{cfg: cfg, identities: make(map[event.ConnID]*event.Identity)}
 }
 
 // Ready reports whether requests are served.
 func (rt *Router) Ready() bool { return rt.image != nil }
+
+// Image returns the image that requests are served from, or nil if the router is not ready.
+func (rt *Router) Image() *metadata.Image { return rt.image }
 
 // Step applies one event.
 func (rt *Router) Step(ev *event.Event, out *event.Buf) {
@@ -108,6 +113,9 @@ func (rt *Router) onRequest(ev *event.Event, out *event.Buf) {
 	if !ok {
 		invariant.Violated("F-0: %T is not a request", ev.Body)
 	}
+	if ev.Client != rt.identity(ev.RequestID) {
+		rt.identities[ev.RequestID.Conn] = ev.Client
+	}
 	if rt.image == nil {
 		rt.startup.park(rt, ev.Now, ev.RequestID, req, out)
 		return
@@ -127,7 +135,9 @@ func (rt *Router) serve(now event.Time, t event.RequestID, req event.Request, ou
 	case event.RouteShards:
 		rt.serveFromShards(now, t, req, out)
 	case event.RouteGroups:
-		rt.sendToGroups(t, req, out)
+		rt.sendToCoordinators(metadata.OffsetsTopic, t, req, out)
+	case event.RouteTransactions:
+		rt.sendToCoordinators(metadata.TransactionsTopic, t, req, out)
 	case event.RouteController:
 		rt.sendToController(now, t, req, out)
 	default:
@@ -146,13 +156,13 @@ func (rt *Router) serveLocal(now event.Time, t event.RequestID, req event.Reques
 	case *event.CheckIdentity:
 		out.Reply(t, rt.checkIdentity(req))
 	case *event.DescribeCluster:
-		out.Reply(t, rt.describeCluster(req))
+		out.Reply(t, rt.describeCluster(t, req))
 	case *event.ListPartitionReassignments:
 		out.Reply(t, rt.listReassignments(req))
 	case *event.FindCoordinator:
 		rt.findCoordinator(now, t, req, out)
 	case *event.InitProducerID:
-		rt.initProducerID(now, t, req, out)
+		rt.initProducerID(now, t, out)
 	default:
 		invariant.Violated("F-0: no local handler for %T", req)
 	}
@@ -162,6 +172,8 @@ func (rt *Router) serveFromShards(now event.Time, t event.RequestID, req event.R
 	switch req := req.(type) {
 	case *event.Produce:
 		rt.produce(now, t, req, out)
+	case *event.WriteTxnMarkers:
+		rt.writeTxnMarkers(t, req, out)
 	case *event.Fetch:
 		rt.fetch(now, t, req, out)
 	case *event.ListOffsets:
@@ -230,6 +242,9 @@ func (rt *Router) onImage(now event.Time, im *metadata.Image, out *event.Buf) {
 	if t := im.TopicNamed(metadata.OffsetsTopic); t != nil {
 		rt.offsetsTopic = t.ID
 	}
+	if t := im.TopicNamed(metadata.TransactionsTopic); t != nil {
+		rt.txnTopic = t.ID
+	}
 	rt.startup.serve(rt, now, out)
 	rt.serveCaughtUp(now, out)
 }
@@ -239,6 +254,7 @@ func (rt *Router) onConnClosed(c event.ConnID, out *event.Buf) {
 	rt.startup.drop(c)
 	rt.ahead.drop(c)
 	rt.sessions.drop(c)
+	delete(rt.identities, c)
 	for _, left := range slices.Clone(rt.purgatory.Drop(c)) {
 		out.Hit("router/cancelled")
 		left.Payload.cancel(rt, out)
