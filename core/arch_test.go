@@ -94,6 +94,7 @@ var policy = []row{
 		"administration is a Kafka client, shared by the command line and other front ends"},
 	{"server/admin/groups", "core/record net/kafka server/admin", "github.com/twmb/franz-go",
 		"group administration is a Kafka client, which reads batches only for their timestamps"},
+	{"server/admin/transactions", "", "github.com/twmb/franz-go", "transaction administration is a Kafka client"},
 	{"server/health", "", "", "health checks are independent of what they report on"},
 	{"server/http", "server/health", "", "the HTTP server is independent of its handlers"},
 	{"server/metrics", "core/event core/store core/shard core/broker net/kafka",

@@ -15,6 +15,7 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/logtool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/records"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/simtool"
+	"github.com/highwater-log/highwater/cmd/highwater/internal/txntool"
 )
 
 func main() { os.Exit(run(os.Args[1:])) }
@@ -48,7 +49,7 @@ simulator.`,
 	root.SetFlagErrorFunc(cli.FlagError)
 	root.AddCommand(
 		newServe(), newCluster(), newTopic(), newConfig(), newVersion(),
-		records.NewProduceCommand(), records.NewConsumeCommand(), grouptool.NewCommand(),
+		records.NewProduceCommand(), records.NewConsumeCommand(), txntool.NewCommand(), grouptool.NewCommand(),
 		bench.NewCommand(), logtool.NewCommand(), devcluster.NewCommand(),
 		simtool.NewCommand(), simtool.NewCheckCommand(),
 	)

@@ -106,13 +106,13 @@ func printChanges(w io.Writer, results []groups.ResetResult) {
 		row("GROUP", "TOPIC", "PARTITION", "FROM", "TO")
 		for _, r := range results {
 			for _, c := range r.Changes {
-				row(text(r.Group), c.Topic, c.Partition, optional(c.From), c.To)
+				row(cli.Text(r.Group), c.Topic, c.Partition, optional(c.From), c.To)
 			}
 		}
 	})
 	for _, r := range results {
 		if len(r.Changes) == 0 {
-			cli.Linef(w, "group %s has no offsets: use --topic to set some", text(r.Group))
+			cli.Linef(w, "group %s has no offsets: use --topic to set some", cli.Text(r.Group))
 		}
 	}
 }
@@ -138,7 +138,7 @@ func newDelete() *cobra.Command {
 				return f.join(o.Print(cmd.OutOrStdout(), results, func(w io.Writer) {
 					for _, r := range results {
 						if r.Err == nil {
-							cli.Linef(w, "%s group %s", verb, text(r.Group))
+							cli.Linef(w, "%s group %s", verb, cli.Text(r.Group))
 						}
 					}
 				}))

@@ -51,7 +51,7 @@ func printList(w io.Writer, list []groups.Listing) {
 	cli.Table(w, func(row func(...any)) {
 		row("GROUP", "TYPE", "STATE", "COORDINATOR")
 		for _, l := range list {
-			row(text(l.Group), text(l.Type), text(l.State), l.Coordinator)
+			row(cli.Text(l.Group), cli.Text(l.Type), cli.Text(l.State), l.Coordinator)
 		}
 	})
 }
@@ -61,7 +61,8 @@ func printLag(w io.Writer, described []groups.Description) {
 		row("GROUP", "TYPE", "STATE", "COORDINATOR", "MEMBERS", "LAG", "TIME-LAG")
 		for _, d := range described {
 			if d.Err == nil {
-				row(text(d.Group), d.Type, d.State, d.Coordinator, len(d.Members), optional(d.Offsets), age(d.Seconds))
+				row(cli.Text(d.Group), d.Type, d.State, d.Coordinator, len(d.Members), optional(d.Offsets),
+					age(d.Seconds))
 			}
 		}
 	})
@@ -104,8 +105,8 @@ func printDescription(w io.Writer, d *groups.Description) {
 		cli.Table(w, func(row func(...any)) {
 			row("TOPIC", "PARTITION", "START", "COMMITTED", "END", "LAG", "TIME-LAG", "MEMBER")
 			for _, p := range d.Partitions {
-				row(text(p.Topic), p.Partition, optional(p.Start), optional(p.Committed), optional(p.End),
-					optional(p.Offsets), age(p.Seconds), text(p.Member))
+				row(cli.Text(p.Topic), p.Partition, optional(p.Start), optional(p.Committed), optional(p.End),
+					optional(p.Offsets), age(p.Seconds), cli.Text(p.Member))
 			}
 		})
 	}
@@ -114,7 +115,8 @@ func printDescription(w io.Writer, d *groups.Description) {
 		cli.Table(w, func(row func(...any)) {
 			row("MEMBER", "INSTANCE", "CLIENT", "HOST", "ASSIGNOR", "PARTITIONS")
 			for _, m := range d.Members {
-				row(text(m.ID), optional(m.InstanceID), text(m.ClientID), text(m.Host), text(d.Assignor),
+				row(cli.Text(m.ID), optional(m.InstanceID), cli.Text(m.ClientID), cli.Text(m.Host),
+					cli.Text(d.Assignor),
 					len(m.Assignment))
 			}
 		})
@@ -128,7 +130,7 @@ func failuresOf(described []groups.Description) *failures {
 		f.add(d.Group, d.Err)
 		if i := slices.IndexFunc(d.Partitions, func(p groups.Partition) bool { return p.Err != nil }); i >= 0 {
 			p := d.Partitions[i]
-			f.add(d.Group, fmt.Errorf("the lag of %s is unknown: %w", text(p.String()), p.Err))
+			f.add(d.Group, fmt.Errorf("the lag of %s is unknown: %w", cli.Text(p.String()), p.Err))
 		}
 	}
 	return f

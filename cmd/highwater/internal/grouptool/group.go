@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -86,22 +85,11 @@ func (f *failures) add(group string, err error) {
 
 func (f *failures) join(errs ...error) error { return errors.Join(append(errs, *f...)...) }
 
-// text formats a string that a client chose. It quotes one that could disturb a table or a terminal.
-func text(s string) string {
-	if s == "" {
-		return "-"
-	}
-	if quoted := strconv.Quote(s); len(quoted) != len(s)+2 {
-		return quoted
-	}
-	return s
-}
-
 func optional[T any](v *T) string {
 	if v == nil {
 		return "-"
 	}
-	return text(fmt.Sprint(*v))
+	return cli.Text(fmt.Sprint(*v))
 }
 
 func age(seconds *float64) string {

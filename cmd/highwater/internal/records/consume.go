@@ -21,6 +21,7 @@ type consumer struct {
 	cli.Output
 	topic      string
 	group      string
+	isolation  string
 	from       string
 	partitions []int32
 	format     string
@@ -47,6 +48,8 @@ func NewConsumeCommand() *cobra.Command {
 With --group, join that consumer group, read the assigned partitions from their committed offsets, and
 commit after printing. --from then applies only to partitions without a committed offset.
 
+With --isolation read_committed, skip aborted records and end before the first open transaction.
+
 --format uses franz-go's record format: %t topic, %p partition, %o offset, %k key, %v value, %d
 timestamp in milliseconds, %h{ %k=%v } headers, %K and %V lengths, and the escapes \n \t \xNN.`,
 		Example: `  highwater consume greetings
@@ -65,6 +68,7 @@ timestamp in milliseconds, %h{ %k=%v } headers, %K and %V lengths, and the escap
 	cmd.Flags().StringVar(&c.from, "from", "start",
 		"starting position: start, end, OFFSET, TIME or a duration before now")
 	cmd.Flags().StringVarP(&c.group, "group", "g", "", "consume as a member of this `GROUP`, and commit offsets")
+	cmd.Flags().StringVar(&c.isolation, "isolation", readUncommitted, "read_uncommitted or read_committed")
 	cmd.Flags().Int32SliceVarP(&c.partitions, "partition", "p", nil, "partitions to read (default: all)")
 	cmd.Flags().StringVarP(&c.format, "format", "f", `%v\n`, "format string for each record")
 	cmd.Flags().BoolVar(&c.follow, "follow", false, "keep waiting for new records")
@@ -75,6 +79,9 @@ timestamp in milliseconds, %h{ %k=%v } headers, %K and %V lengths, and the escap
 func (c *consumer) run(cmd *cobra.Command) (err error) {
 	if c.print, err = c.printer(); err != nil {
 		return err
+	}
+	if c.isolation != readUncommitted && c.isolation != readCommitted {
+		return cli.Usagef("--isolation %q: use read_uncommitted or read_committed", c.isolation)
 	}
 	if cmd.Flags().Changed("group") {
 		if len(c.partitions) > 0 {
@@ -103,7 +110,11 @@ func (c *consumer) run(cmd *cobra.Command) (err error) {
 }
 
 func (c *consumer) fetchOptions() []kgo.Opt {
-	return []kgo.Opt{kgo.KeepControlRecords(), kgo.FetchMaxWait(500 * time.Millisecond)}
+	opts := []kgo.Opt{kgo.KeepControlRecords(), kgo.FetchMaxWait(500 * time.Millisecond)}
+	if c.isolation == readCommitted {
+		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	}
+	return opts
 }
 
 // printer appends a formatted record to line.
@@ -129,7 +140,11 @@ func (c *consumer) resolveOffsets(ctx context.Context, adm *kadm.Client) error {
 	if err != nil {
 		return c.ExplainTopic(err, c.topic)
 	}
-	ends, err := adm.ListEndOffsets(ctx, c.topic)
+	listEnds := adm.ListEndOffsets
+	if c.isolation == readCommitted {
+		listEnds = adm.ListCommittedOffsets
+	}
+	ends, err := listEnds(ctx, c.topic)
 	if err == nil {
 		err = ends.Error()
 	}
@@ -217,7 +232,18 @@ func (c *consumer) poll(ctx context.Context, cl *kgo.Client) kgo.Fetches {
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	return cl.PollFetches(ctx)
+	for !c.done() {
+		idle, stop := context.WithTimeout(ctx, idlePoll)
+		fetches := cl.PollFetches(idle)
+		stop()
+		if ctx.Err() != nil || !errors.Is(fetches.Err0(), context.DeadlineExceeded) {
+			return fetches
+		}
+		for p := range c.next {
+			c.skipAborted(ctx, cl, p)
+		}
+	}
+	return nil
 }
 
 func (c *consumer) read(ctx context.Context, cl *kgo.Client, out *bufio.Writer) error {

@@ -140,6 +140,9 @@ func (m *member) process(ctx context.Context, cl *kgo.Client, fetches kgo.Fetche
 	done := m.joined && !m.follow
 	var last []*kgo.Record
 	for p, committed := range m.committed {
+		if committed != unfetched && fetches.Empty() {
+			m.skipAborted(ctx, cl, p)
+		}
 		done = done && committed != unfetched && m.next[p] >= m.end[p]
 		if committed != unfetched && committed != m.next[p] {
 			last = append(last, &kgo.Record{Topic: m.topic, Partition: p, Offset: m.next[p] - 1, LeaderEpoch: -1})

@@ -1,0 +1,86 @@
+package transactions
+
+import (
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/server/systest/harness/device"
+	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
+)
+
+// highwater is the path of the binary under test.
+var highwater string
+
+func TestMain(m *testing.M) { os.Exit(device.Main(process.Tests{M: m, Path: &highwater})) }
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func createTopic(t *testing.T, c *target.Cluster, name string, partitions int32) {
+	t.Helper()
+	_, err := kadm.NewClient(c.Client(t)).CreateTopic(t.Context(), partitions, int16(len(c.Nodes)), nil, name)
+	must(t, err)
+}
+
+func TestCommands(t *testing.T) {
+	c := target.Highwater(t, highwater, 1, "transaction.state.log.num.partitions=2",
+		"offsets.topic.num.partitions=1", "group.initial.rebalance.delay.ms=0")
+	createTopic(t, c, "t", 1)
+	run := func(command string, code int, want string) {
+		t.Helper()
+		args := append(strings.Fields(command), "--bootstrap-server", c.Bootstrap())
+		r := process.Run(t, time.Minute, highwater, args...)
+		if got := r.Stdout + r.Stderr; r.Code != code || !regexp.MustCompile(want).MatchString(got) {
+			t.Fatalf("%s: got exit code %d and %q, want %d and %q", command, r.Code, got, code, want)
+		}
+	}
+	begin := func(id string) *kgo.Client {
+		cl := c.Client(t, kgo.TransactionalID(id), kgo.TransactionTimeout(10*time.Minute))
+		must(t, cl.BeginTransaction())
+		must(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte(id)}).FirstErr())
+		return cl
+	}
+	run("txn list --output json", 0, `^\[\]`)
+	must(t, begin("committed").EndTransaction(t.Context(), kgo.TryCommit))
+	aborted := begin("aborted")
+	begin("open")
+	run("txn list --state Ongoing --regex c.*|o.*", 0, `^TRANS.*\nopen +Ongoing.*\n$`)
+	run("txn describe open", 0, `t \[0\]`)
+	run("txn describe nothing", 1, "does not exist")
+	run("txn describe --topic nothing", 1, "does not exist")
+	run("txn list --state open", 2, "Ongoing")
+	run("txn abort --topic t", 2, "together")
+	run("consume t --isolation serializable", 2, "read_committed")
+	run("txn abort committed", 1, "no transaction to abort")
+	run("txn abort aborted", 0, "Fenced")
+	if aborted.EndTransaction(t.Context(), kgo.TryCommit) == nil {
+		t.Fatal("the fenced producer committed")
+	}
+
+	// The last stable offset now follows an aborted record whose marker is not readable yet.
+	run("consume t", 0, "^committed\naborted\nopen\n$")
+	run("consume t --isolation read_committed", 0, "^committed\n$")
+	run("consume t --isolation read_committed --group g", 0, "^committed\n$")
+
+	const abortAt = "txn abort --topic t --partition 0 --start-offset "
+	run("txn describe --topic t", 0, `\n0 +3 .* open +false\n$`)
+	run(abortAt+"3", 1, "is not hanging")
+	run(abortAt+"0", 1, "no open transaction")
+	_, err := kadm.NewClient(c.Client(t)).DeleteTopic(t.Context(), "__transaction_state")
+	must(t, err)
+	run("txn describe --topic t", 0, `\n0 +3 .* true\n$`)
+	run(abortAt+"3", 0, "Aborted")
+	run("txn describe --topic t --output json", 0, `^\[\]`)
+	run("consume t --isolation read_committed", 0, "^committed\n$")
+}

@@ -1,0 +1,185 @@
+package transactions
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/server/systest/harness/device"
+	"github.com/highwater-log/highwater/server/systest/harness/kafka"
+	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
+)
+
+// timeout limits each wait for progress.
+const timeout = 4 * time.Minute
+
+func nightly(t *testing.T) {
+	if os.Getenv("HIGHWATER_NIGHTLY") == "" {
+		t.Skip("set HIGHWATER_NIGHTLY=1 to run")
+	}
+}
+
+// wordCount runs the example application on three brokers that share a disk.
+type wordCount struct {
+	*testing.T
+	disk    *device.Disk
+	brokers []*process.Broker
+	cluster target.Cluster
+	app     *exec.Cmd
+	dir     string // the application's state and log
+	reader  *kgo.Client
+	counts  map[string]int
+	fresh   int // updates for lines that were produced after the last fault
+	faulted time.Time
+}
+
+func newWordCount(t *testing.T) *wordCount {
+	w := &wordCount{T: t, disk: device.New(t, "ext4"), dir: t.TempDir(), counts: map[string]int{}}
+	config := filepath.Join(w.dir, "server.properties")
+	must(t, os.WriteFile(config, []byte("journal.bytes=67108864\nlog.segment.bytes=4194304\n"+
+		"offsets.topic.num.partitions=3\ntransaction.state.log.num.partitions=3\n"+
+		"offsets.topic.segment.bytes=16384\ntransaction.state.log.segment.bytes=16384\n"), 0o600))
+	dirs := []string{w.disk.Dir + "/1", w.disk.Dir + "/2", w.disk.Dir + "/3"}
+	w.brokers = process.Cluster(t, highwater, dirs, process.Direct, "--config", config)
+	for _, b := range w.brokers {
+		w.cluster.Nodes = append(w.cluster.Nodes, target.Node{Process: b, Address: b.Address})
+	}
+	createTopic(t, &w.cluster, "lines", 3)
+	createTopic(t, &w.cluster, "counts", 3)
+	w.reader = w.cluster.Client(t, kgo.ConsumeTopics("counts"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	t.Cleanup(func() {
+		w.killApp()
+		if log, _ := os.ReadFile(filepath.Join(w.dir, "log")); t.Failed() {
+			t.Logf("application log:\n%s", log[max(len(log)-20_000, 0):])
+		}
+	})
+	return w
+}
+
+func (w *wordCount) killApp() {
+	if w.app != nil && w.app.Process != nil {
+		w.app.Process.Kill()
+		w.app.Wait()
+	}
+}
+
+// restartApp runs the application without a cache, so that it reports every increment.
+func (w *wordCount) restartApp() {
+	w.killApp()
+	log, err := os.OpenFile(filepath.Join(w.dir, "log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	must(w.T, err)
+	defer log.Close()
+	w.app = kafka.Source(w, "../../../docs/examples/wordcount/WordCount.java",
+		"bootstrap.servers="+w.cluster.Bootstrap(), "state.dir="+w.dir, "statestore.cache.max.bytes=0")
+	w.app.Stderr, w.app.Env = log, append(w.app.Environ(), "ROCKSDB_SHAREDLIB_DIR="+w.dir)
+	must(w.T, w.app.Start())
+}
+
+func (w *wordCount) cutPower() {
+	w.disk.LosePower(device.Loss{})
+	for _, b := range w.brokers {
+		b.SendKill()
+	}
+	w.disk.Release()
+	for _, b := range w.brokers {
+		b.EnsureKilled()
+	}
+	w.disk.PowerOff(w)
+	w.disk.PowerOn(w)
+	for _, b := range w.brokers {
+		b.Launch(w)
+	}
+	for _, b := range w.brokers {
+		must(w.T, b.AwaitReady())
+	}
+}
+
+// readUntil reads the output, in which each word's count must rise in steps of one.
+func (w *wordCount) readUntil(what string, done func() bool) {
+	w.Helper()
+	start := time.Now()
+	for !done() {
+		if time.Since(start) > timeout {
+			w.Fatalf("%s: timed out with counts %v", what, w.counts)
+		}
+		ctx, cancel := context.WithTimeout(w.Context(), time.Second)
+		records := w.reader.PollFetches(ctx).Records()
+		cancel()
+		for _, r := range records {
+			word := string(r.Key)
+			if w.counts[word]++; string(r.Value) != strconv.Itoa(w.counts[word]) {
+				w.Fatalf("%s: got count %s for %q, want %d", what, r.Value, word, w.counts[word])
+			}
+			if r.Timestamp.After(w.faulted) {
+				w.fresh++
+			}
+		}
+	}
+	w.Logf("%s: %s", what, time.Since(start).Round(time.Millisecond))
+}
+
+func (w *wordCount) awaitProgress(after string) {
+	w.Helper()
+	w.faulted, w.fresh = time.Now(), 0
+	w.readUntil("progress after "+after, func() bool { return w.fresh >= 300 })
+}
+
+// drained reports whether the application has committed the end of its input and repartition topics.
+func (w *wordCount) drained() bool {
+	lags, err := kadm.NewClient(w.reader).Lag(w.Context(), "wordcount")
+	return err == nil && lags.Ok() && len(lags["wordcount"].Lag) == 2 && lags["wordcount"].Lag.Total() == 0
+}
+
+func TestNightly_StreamsWordCount(t *testing.T) {
+	nightly(t)
+	w, want, total := newWordCount(t), map[string]int{}, 0
+	producer := w.cluster.Client(t, kgo.UnknownTopicRetries(-1), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+	feeding, stop := context.WithCancel(t.Context())
+	defer stop()
+	var feeder sync.WaitGroup
+	var feedErr error
+	feeder.Go(func() {
+		for ; feeding.Err() == nil && feedErr == nil; time.Sleep(20 * time.Millisecond) {
+			line := &kgo.Record{Topic: "lines"}
+			for range 10 {
+				word := fmt.Sprint("w", rand.IntN(50))
+				line.Value = append(line.Value, word+" "...)
+				want[word]++
+				total++
+			}
+			feedErr = producer.ProduceSync(t.Context(), line).FirstErr()
+		}
+	})
+	w.restartApp()
+	w.awaitProgress("the start")
+	for i, b := range w.brokers {
+		b.Kill(t)
+		w.awaitProgress(fmt.Sprint("killing broker ", i+1))
+		b.Start(t)
+	}
+	w.restartApp()
+	w.awaitProgress("killing the application")
+	w.cutPower()
+	w.awaitProgress("a power cut")
+	w.killApp()
+	w.cutPower()
+	w.restartApp()
+	w.awaitProgress("a power cut that includes the application")
+	stop()
+	feeder.Wait()
+	must(t, feedErr)
+	w.readUntil("exact counts", func() bool { return maps.Equal(w.counts, want) && w.drained() })
+	t.Logf("counted %d words exactly", total)
+}
