@@ -109,7 +109,7 @@ func newDescribe() *cobra.Command {
 		Short: "Show a transaction, or the open transactions of a topic",
 		Long: `Show a transactional ID and the partitions of its transaction. With --topic, show the transactions
 that hold back read_committed consumers of that topic. One that no coordinator knows is hanging.`,
-		Example: "  highwater txn describe billing-1\n  highwater txn describe --topic orders",
+		Example: "  highwater txn describe billing\n  highwater txn describe --topic orders",
 		Args:    cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := checkTarget(cmd, args, topic); err != nil {
@@ -157,7 +157,7 @@ func newAbort() *cobra.Command {
 
 With --topic, --partition and --start-offset, abort a hanging transaction in one partition. The command
 refuses to do that to a transaction that a coordinator still knows.`,
-		Example: "  highwater txn abort billing-1\n  highwater txn abort --topic orders --partition 3 --start-offset 1200",
+		Example: "  highwater txn abort billing\n  highwater txn abort --topic orders --partition 3 --start-offset 12",
 		Args:    cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch err := checkTarget(cmd, args, at.Topic); {
