@@ -11,7 +11,7 @@ import (
 const numStripes = 16
 
 // numAPIs is the number of per-API slots. The last is for unknown API keys.
-const numAPIs = 38
+const numAPIs = 64
 
 // Stripe holds the counters for a subset of connections. Its methods are safe for concurrent use and do not allocate.
 type Stripe struct {
