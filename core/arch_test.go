@@ -87,6 +87,8 @@ var policy = []row{
 		"test clients use the Kafka protocol, not broker internals"},
 	{"server/systest/harness/target", "server/systest/harness/*", "github.com/twmb/franz-go",
 		"tests that also run on Apache Kafka use only the Kafka protocol"},
+	{"server/systest/transactions", "linearizability/history server/systest/harness/*", "github.com/twmb/franz-go",
+		"the tests record a history for the binary's checker"},
 	{"server/systest/torture", "core/record linearizability/* server/systest/damage server/systest/harness/device " +
 		"server/systest/harness/ledger server/systest/harness/process", "github.com/twmb/franz-go",
 		"torture tests use the record format and the harness, not broker internals"},
