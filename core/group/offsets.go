@@ -82,7 +82,7 @@ func (c *Coordinator) groupForCommit(req *event.OffsetCommit, transactional bool
 func (g *group) commit(
 	topic *metadata.Topic, p *event.PartitionOffset, expiresAt int64, txn *event.Producer,
 ) event.Code {
-	if len(p.Metadata) > g.cfg.maxMetadata {
+	if !g.cfg.allowsMetadata(p.Metadata) {
 		return event.CodeOffsetMetadataTooLarge
 	}
 	o := offset{partition: p.Partition, leaderEpoch: p.LeaderEpoch, offset: p.Offset, committedAt: g.rt.Wall()}
