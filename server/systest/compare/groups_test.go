@@ -215,15 +215,14 @@ func storeOffsets(t *testing.T, coordinator target.Node, groups, partitions int)
 }
 
 // checkStoredOffsets checks a sample of the groups that storeOffsets wrote.
-func checkStoredOffsets(t *testing.T, adm *kadm.Client, groups, partitions int) {
+func checkStoredOffsets(t *testing.T, c *target.Cluster, groups, partitions int) {
+	conn, _ := commitAnywhere(t, c, "probe")
 	for i := 0; i < groups; i += groups / 100 {
-		pollUntil(t, func() error {
-			got, err := adm.FetchOffsets(t.Context(), groupName(i))
-			if err == nil && len(got[consumedTopic]) != partitions {
-				t.Fatalf("group %d has %d offsets, want %d", i, len(got[consumedTopic]), partitions)
-			}
-			return err
-		})
+		req := &kmsg.OffsetFetchRequest{Version: 7, Group: groupName(i)}
+		got, err := req.RequestWith(t.Context(), conn)
+		if err != nil || len(got.Topics) != 1 || len(got.Topics[0].Partitions) != partitions {
+			t.Fatalf("group %d: got %+v, %v; want %d offsets", i, got, err, partitions)
+		}
 	}
 }
 
@@ -270,7 +269,7 @@ func compareFailover(t *testing.T, name string, kafka ...string) {
 			coordinator.Kill(t)
 			commitAnywhere(t, c, "probe")
 			seconds = append(seconds, time.Since(begun).Seconds())
-			checkStoredOffsets(t, adm, groups, partitions)
+			checkStoredOffsets(t, c, groups, partitions)
 		}
 		t.Logf("seconds by round: %.2f", seconds)
 		slices.Sort(seconds)
@@ -284,7 +283,8 @@ func TestOffsetMemory(t *testing.T) {
 	const groups, partitions = 20_000, 250
 	t.Setenv("_JAVA_OPTIONS", "-Xmx4G") // overrides the command line
 	both(t, setup{nodes: 1}, func(t *testing.T, c *target.Cluster) []figure {
-		adm, node := prepareGroups(t, c, partitions), c.Nodes[0]
+		prepareGroups(t, c, partitions)
+		node := c.Nodes[0]
 		awaitCoordinators(t, c)
 		memory := func() float64 {
 			bytes, _ := process.Memory(t, node.PID())
@@ -295,14 +295,14 @@ func TestOffsetMemory(t *testing.T) {
 		}
 		before := memory()
 		storeOffsets(t, node, groups, partitions)
-		checkStoredOffsets(t, adm, groups, partitions)
+		checkStoredOffsets(t, c, groups, partitions)
 		grown := memory() - before
 		node.Kill(t)
 		begun := time.Now()
 		node.Start(t)
 		awaitCoordinators(t, c)
 		took := time.Since(begun)
-		checkStoredOffsets(t, adm, groups, partitions)
+		checkStoredOffsets(t, c, groups, partitions)
 		return []figure{
 			{"memory per offset at 5 million (Highwater resident, Kafka live heap), bytes", grown},
 			{"the same after a restart, bytes", memory() - before},
