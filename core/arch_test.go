@@ -88,10 +88,14 @@ var policy = []row{
 	{"server/systest/torture", "core/record linearizability/* server/systest/damage server/systest/harness/device " +
 		"server/systest/harness/ledger server/systest/harness/process", "github.com/twmb/franz-go",
 		"torture tests use the record format and the harness, not broker internals"},
-	{"server/admin", "core/event core/metadata net/kafka server/api server/config", "github.com/twmb/franz-go",
+	{"server/admin", "core/event core/metadata net/kafka server/api server/config server/sasl",
+		"github.com/twmb/franz-go",
 		"administration is a Kafka client, shared by the command line and other front ends"},
 	{"server/admin/groups", "core/record net/kafka server/admin", "github.com/twmb/franz-go",
 		"group administration is a Kafka client, which reads batches only for their timestamps"},
+	{"server/sasl", "core/event core/metadata net/kafka server/config",
+		"github.com/twmb/franz-go/pkg/kmsg github.com/xdg-go/scram github.com/go-jose/go-jose",
+		"authentication needs only the metadata image, and is the only user of the SCRAM and JWT libraries"},
 	{"server/health", "", "", "health checks are independent of what they report on"},
 	{"server/http", "server/health", "", "the HTTP server is independent of its handlers"},
 	{"server/metrics", "core/event core/store core/shard core/broker net/kafka",
@@ -148,7 +152,7 @@ var moreStd = map[string]struct{ packages, reason string }{
 	"core/record":          {"unsafe", "zero-copy views of batches"},
 	"core/group":           {"regexp regexp/syntax", "KIP-848 subscriptions are RE2 expressions"},
 	"core/compact":         {"crypto/sha256", "key digests must not collide"},
-	"core/metadata":        {"encoding/base64", "topic IDs are formatted as in Kafka"},
+	"core/metadata":        {"encoding/base64 hash crypto/hmac crypto/sha256 crypto/sha512", "topic IDs, SCRAM keys"},
 }
 
 // testModules may be imported by every test.

@@ -15,6 +15,7 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/logtool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/records"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/simtool"
+	"github.com/highwater-log/highwater/cmd/highwater/internal/usertool"
 )
 
 func main() { os.Exit(run(os.Args[1:])) }
@@ -50,6 +51,7 @@ simulator.`,
 		newServe(), newCluster(), newTopic(), newConfig(), newVersion(),
 		records.NewProduceCommand(), records.NewConsumeCommand(), grouptool.NewCommand(),
 		bench.NewCommand(), logtool.NewCommand(), devcluster.NewCommand(),
+		usertool.NewCommand(),
 		simtool.NewCommand(), simtool.NewCheckCommand(),
 	)
 	return root

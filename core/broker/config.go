@@ -33,6 +33,8 @@ type Config struct {
 	Address string
 	// Configs is the static broker configuration, with Kafka's key names.
 	Configs []event.ConfigEntry
+	// FirstUser is described in controller.Config.
+	FirstUser []metadata.Record
 	// Replicas is the default replication factor; 0 means 1. A new cluster's min.insync.replicas defaults to a
 	// majority of it.
 	Replicas int

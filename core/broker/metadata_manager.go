@@ -88,8 +88,8 @@ func newMetadataManager(cfg *Config, settings *metadata.Settings) *metadataManag
 		}),
 		active: activeController{previous: event.NoNode, controller: controller.New(controller.Config{
 			Node: cfg.Node, Settings: settings, Rand: cfg.Rand, MaxBytes: limit - record.HeaderSize,
-			MaxPartitions: cfg.MaxPartitions,
-			MaxTopics:     cfg.MaxTopics, MinISR: cfg.minISR(), Voters: len(cfg.Quorum),
+			MaxPartitions: cfg.MaxPartitions, FirstUser: cfg.FirstUser,
+			MaxTopics: cfg.MaxTopics, MinISR: cfg.minISR(), Voters: len(cfg.Quorum),
 		})},
 		registration: registration{next: event.Never}, heartbeats: heartbeatTimer{next: event.Never},
 		store:   store.New(s),

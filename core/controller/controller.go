@@ -24,6 +24,8 @@ type Config struct {
 	MinISR int
 	// MaxTopics limits the topics or config resources in one request.
 	MaxTopics int
+	// FirstUser holds credential records to append if a broker registers while there are no credentials.
+	FirstUser []metadata.Record
 }
 
 // Controller turns requests into metadata records. It has no state besides its configuration.

@@ -19,6 +19,8 @@ func (c *Controller) Decide(
 		return c.CreatePartitions(im, req)
 	case *event.AlterConfigs:
 		return c.AlterConfigs(im, req)
+	case *event.AlterCredentials:
+		return c.AlterCredentials(im, req)
 	case *event.AlterPartition:
 		return c.AlterPartition(im, req)
 	case *event.AlterPartitionReassignments:

@@ -19,6 +19,9 @@ func (c *Controller) bootstrapRecords(im *metadata.Image, n event.NodeID) (recor
 			Name: metadata.VersionFeature, Level: metadata.MaxVersion,
 		})
 	}
+	if im.CredentialCount() == 0 {
+		records = append(records, c.cfg.FirstUser...)
+	}
 	defaults := im.Configs(event.ResourceBroker, "")
 	stored := slices.ContainsFunc(defaults, func(e event.ConfigEntry) bool { return e.Key == key })
 	if c.cfg.MinISR > 0 && !stored && im.Broker(n) == nil && len(slices.Collect(im.Brokers())) <= 1 {

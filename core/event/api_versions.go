@@ -26,3 +26,11 @@ type CheckIdentity struct {
 func (*CheckIdentity) Descriptor() Descriptor { return Descriptor{Route: RouteLocal} }
 
 func (*CheckIdentity) body() {}
+
+// Reply returns the response of the given broker.
+func (r *CheckIdentity) Reply(clusterID string, node NodeID) *AdminReply {
+	if r.ClusterID != clusterID || r.Node != node {
+		return &AdminReply{Code: CodeRebootstrapRequired}
+	}
+	return &AdminReply{}
+}

@@ -90,6 +90,10 @@ func (e *Edit) apply(r Record) error {
 		return e.setFeature(r)
 	case *ProducerIDsRecord:
 		return e.advanceProducerIDs(r)
+	case *CredentialRecord:
+		return e.setCredential(r)
+	case *RemoveCredentialRecord:
+		return e.removeCredential(r)
 	case *NoOpRecord:
 		return nil
 	}

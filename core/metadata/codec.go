@@ -49,6 +49,10 @@ func newRecord(key uint32) (r schema, newest uint32) {
 		return &ProducerIDsRecord{}, 0
 	case keyBrokerRegistrationChange:
 		return &BrokerRegistrationChangeRecord{}, 2
+	case keyCredential:
+		return &CredentialRecord{}, 0
+	case keyRemoveCredential:
+		return &RemoveCredentialRecord{}, 0
 	case keyNoOp:
 		return &NoOpRecord{}, 0
 	}

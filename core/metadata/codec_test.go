@@ -35,6 +35,8 @@ func TestAppend_GoldenVectors(t *testing.T) {
 			"01 04 00 02 04 666f6f 02 61 02 62 00"},
 		"config removed": {&ConfigRecord{Type: 2, Name: "foo", Key: "a", Null: true},
 			"01 04 00 02 04 666f6f 02 61 00 00"},
+		"credential": {&CredentialRecord{"u", 2, "s", "a", "b", 4096}, "01 0b 00 0275 02 0273 0261 0262 00001000 00"},
+		"revocation": {&RemoveCredentialRecord{"u", 2}, "01 16 00 0275 02 00"},
 		"no-op":      {&NoOpRecord{}, "01 14 00 00"},
 		"unregister": {&UnregisterBrokerRecord{Broker: 3, Epoch: 4}, "01 01 00 00000003 0000000000000004 00"},
 		"partition": {

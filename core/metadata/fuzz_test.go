@@ -13,6 +13,7 @@ func someRecords() []Record {
 	p := partitionOf(topicA, 0)
 	p.Directories, p.ELR = []event.UUID{{3}}, []event.NodeID{}
 	return []Record{
+		&CredentialRecord{User: "u", Mechanism: 1}, &RemoveCredentialRecord{"u", 1},
 		&NoOpRecord{}, &FeatureLevelRecord{Name: "metadata.version", Level: 21}, broker1(),
 		&TopicRecord{Name: "a", ID: topicA}, p, partitionOf(topicA, 1),
 		&ConfigRecord{Type: event.ResourceTopic, Name: "a", Key: "retention.ms", Value: "7"},

@@ -20,6 +20,8 @@ type Image struct {
 	configs    sorted[resource, []event.ConfigEntry]
 	features   sorted[string, int16]
 	nextPID    int64
+
+	credentials sorted[credentialKey, *CredentialRecord]
 }
 
 // resource identifies the topic or broker that a config belongs to.
@@ -98,6 +100,8 @@ func New(cluster event.UUID) *Image {
 		normalized: sorted[string, string]{cmp: strings.Compare},
 		configs:    sorted[resource, []event.ConfigEntry]{cmp: compareResources},
 		features:   sorted[string, int16]{cmp: strings.Compare},
+
+		credentials: sorted[credentialKey, *CredentialRecord]{cmp: compareCredentials},
 	}
 }
 

@@ -2,7 +2,7 @@ package metadata
 
 import "github.com/highwater-log/highwater/core/event"
 
-// Record is a metadata log record: a pointer to one of the structs in this file, which use Kafka's fields and API
+// Record is a metadata log record: a pointer to one of the package's structs, which use Kafka's fields and API
 // keys. Sources: Kafka's metadata record schemas; KIP-500, KIP-631, KIP-858, KIP-966.
 type Record interface {
 	// apiKey returns Kafka's ID for the schema.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // SnapshotCursor is a position in the sequence returned by Image.Records. The zero value is the start.
@@ -50,6 +51,7 @@ const (
 	partBrokers
 	partTopics
 	partConfigs
+	partCredentials
 	partPIDs
 )
 
@@ -83,6 +85,13 @@ func (im *Image) recordsAt(at SnapshotCursor) (records []Record, next SnapshotCu
 		}
 		next.partition = more
 		return []Record{im.partitionRecord(t, p)}, next, true
+	case partCredentials:
+		_, c, after, ok := im.credentials.entry(at.item)
+		next.item = after
+		if mutant.Enabled(mutant.CredentialNotInSnapshot) {
+			ok = false
+		}
+		return []Record{c}, next, ok
 	case partConfigs:
 		of, entries, after, ok := im.configs.entry(at.item)
 		next.item = after

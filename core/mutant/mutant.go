@@ -86,6 +86,10 @@ const (
 	EpochsSurviveTruncation // truncation keeps the leader epochs of the removed records
 
 	// The compaction and group profiles detect these.
+	CredentialNotReplaced   // a new password leaves the old credential in place
+	CredentialNotRemoved    // a deleted credential stays in the image
+	CredentialNotInSnapshot // metadata snapshots omit credentials
+
 	CompactSkipsDirty       // the first dirty segment is not scanned for keys, so values outlive their tombstones
 	CompactDropsLast        // an expired tombstone is removed even if it is the last record
 	CompactRemovesEarly     // replaced segments are removed before a checkpoint lists their replacement
@@ -302,6 +306,10 @@ func (c ID) String() string {
 		ControllerEpochKept:       "standing-epoch-kept",
 		ControllerStaleMember:     "standing-old-member",
 		ControllerStaleProposal:   "standing-stale-proposal",
+
+		CredentialNotReplaced:   "credential-not-replaced",
+		CredentialNotRemoved:    "credential-not-removed",
+		CredentialNotInSnapshot: "credential-not-in-snapshot",
 
 		CompactSkipsDirty:       "compact-skips-dirty",
 		CompactDropsLast:        "compact-drops-last",

@@ -16,13 +16,6 @@ func (rt *Router) describeCluster(t event.RequestID, req *event.DescribeCluster)
 	}
 }
 
-func (rt *Router) checkIdentity(req *event.CheckIdentity) *event.AdminReply {
-	if req.ClusterID != rt.image.ClusterID() || req.Node != rt.cfg.Node {
-		return &event.AdminReply{Code: event.CodeRebootstrapRequired}
-	}
-	return &event.AdminReply{}
-}
-
 // describeConfigs lists the configurations of topics and of this broker.
 func (rt *Router) describeConfigs(req *event.DescribeConfigs) *event.DescribeConfigsReply {
 	reply := &event.DescribeConfigsReply{Resources: make([]event.ConfigResourceReply, 0, len(req.Resources))}

@@ -151,8 +151,10 @@ func (rt *Router) serveLocal(now event.Time, t event.RequestID, req event.Reques
 		out.Reply(t, rt.describeTopicPartitions(req, out))
 	case *event.DescribeConfigs:
 		out.Reply(t, rt.describeConfigs(req))
+	case *event.DescribeCredentials:
+		out.Reply(t, rt.describeCredentials(req))
 	case *event.CheckIdentity:
-		out.Reply(t, rt.checkIdentity(req))
+		out.Reply(t, req.Reply(rt.image.ClusterID(), rt.cfg.Node))
 	case *event.DescribeCluster:
 		out.Reply(t, rt.describeCluster(t, req))
 	case *event.ListPartitionReassignments:

@@ -179,6 +179,10 @@ var schemas = [...]schema{ //pure:ok constant table; Go has no constant arrays
 		i8.v(1),
 	}},
 	{KeyDescribeCluster, []field{i8, i8.v(1), i8.v(2)}},
+	{KeySASLHandshake, []field{str}},
+	{KeySASLAuthenticate, []field{rawBytes}},
+	{KeyDescribeCredentials, []field{list(64, str).nullable()}},
+	{KeyAlterCredentials, []field{list(96, str, i8), list(144, str, i8, i32, rawBytes, rawBytes)}},
 	{KeyUnregisterBroker, []field{i32}},
 	{KeyConsumerGroupHeartbeat, []field{
 		str, str, i32, nullStr, nullStr, i32, flatList(32, str).nullable(), nullStr.v(1), nullStr,

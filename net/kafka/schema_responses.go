@@ -29,6 +29,7 @@ var responseSchemas = [...]schema{ //pure:ok constant table; Go has no constant 
 		list(40, i32, list(56, str, str, i16)),
 	}},
 	{KeyUpdateFeatures, []field{i32, i16, nullStr, list(96, str, i16, nullStr).until(1)}},
+	{KeyAlterCredentials, []field{i32, list(96, str, i16, nullStr)}},
 	{KeyUnregisterBroker, []field{i32, i16, nullStr}},
 	{KeyAddRaftVoter, []field{i32, i16, nullStr}},
 	{KeyRemoveRaftVoter, []field{i32, i16, nullStr}},

@@ -18,6 +18,7 @@ const (
 	KeySyncGroup               Key = 14
 	KeyDescribeGroups          Key = 15
 	KeyListGroups              Key = 16
+	KeySASLHandshake           Key = 17
 	KeyAPIVersions             Key = 18
 	KeyCreateTopics            Key = 19
 	KeyDeleteTopics            Key = 20
@@ -26,6 +27,7 @@ const (
 	KeyOffsetForLeaderEpoch    Key = 23
 	KeyDescribeConfigs         Key = 32
 	KeyAlterConfigs            Key = 33
+	KeySASLAuthenticate        Key = 36
 	KeyCreatePartitions        Key = 37
 	KeyDeleteGroups            Key = 42
 	KeyElectLeaders            Key = 43
@@ -33,6 +35,8 @@ const (
 	KeyAlterReassignments      Key = 45 // AlterPartitionReassignments
 	KeyListReassignments       Key = 46 // ListPartitionReassignments
 	KeyOffsetDelete            Key = 47
+	KeyDescribeCredentials     Key = 50 // DescribeUserScramCredentials
+	KeyAlterCredentials        Key = 51 // AlterUserScramCredentials
 	KeyDescribeQuorum          Key = 55
 	KeyUpdateFeatures          Key = 57
 	KeyDescribeCluster         Key = 60
@@ -95,6 +99,7 @@ var apis = [...]API{ //pure:ok constant table; Go has no constant arrays
 	{KeySyncGroup, "SyncGroup", 0, 0, 5, 4},
 	{KeyDescribeGroups, "DescribeGroups", 0, 0, 6, 5},
 	{KeyListGroups, "ListGroups", 0, 0, 5, 3},
+	{KeySASLHandshake, "SaslHandshake", 0, 0, 1, anyVersion},
 	{KeyAPIVersions, "ApiVersions", 0, 0, 5, 3},
 	{KeyCreateTopics, "CreateTopics", 2, 2, 7, 5},
 	{KeyDeleteTopics, "DeleteTopics", 1, 1, 6, 4},
@@ -103,6 +108,7 @@ var apis = [...]API{ //pure:ok constant table; Go has no constant arrays
 	{KeyOffsetForLeaderEpoch, "OffsetForLeaderEpoch", 2, 2, 4, 4},
 	{KeyDescribeConfigs, "DescribeConfigs", 1, 1, 4, 4},
 	{KeyAlterConfigs, "AlterConfigs", 0, 0, 2, 2},
+	{KeySASLAuthenticate, "SaslAuthenticate", 0, 0, 2, 2},
 	{KeyCreatePartitions, "CreatePartitions", 0, 0, 3, 2},
 	{KeyDeleteGroups, "DeleteGroups", 0, 0, 3, 2},
 	{KeyElectLeaders, "ElectLeaders", 0, 0, 2, 2},
@@ -110,6 +116,8 @@ var apis = [...]API{ //pure:ok constant table; Go has no constant arrays
 	{KeyAlterReassignments, "AlterPartitionReassignments", 0, 0, 1, 0},
 	{KeyListReassignments, "ListPartitionReassignments", 0, 0, 0, 0},
 	{KeyOffsetDelete, "OffsetDelete", 0, 0, 0, anyVersion},
+	{KeyDescribeCredentials, "DescribeUserScramCredentials", 0, 0, 0, 0},
+	{KeyAlterCredentials, "AlterUserScramCredentials", 0, 0, 0, 0},
 	{KeyDescribeQuorum, "DescribeQuorum", 0, 0, 2, 0},
 	{KeyUpdateFeatures, "UpdateFeatures", 0, 0, 2, 0},
 	{KeyDescribeCluster, "DescribeCluster", 0, 0, 2, 0},

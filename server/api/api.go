@@ -41,7 +41,8 @@ type handler struct {
 	// decode returns either the core's form of p's request or an immediate response. It returns neither for an
 	// invalid inter-broker request, which closes the connection.
 	decode func(a *API, p *Pending) (event.Body, kmsg.Response)
-	// encode encodes the core's response, or asks for the connection to be closed.
+	// encode encodes the core's response, or asks for the connection to be closed. It is nil if decode never returns
+	// a request.
 	encode func(a *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool)
 	// senders send this API to another broker, one per type of core request. A client API that has a sender is
 	// forwarded to the active controller in an Envelope, and only such APIs are accepted inside one.
@@ -63,6 +64,7 @@ var clientHandlers = handlerTable{
 	syncGroup(),
 	describeGroups(),
 	listGroups(),
+	saslHandshake(),
 	apiVersions(),
 	createTopics(),
 	deleteTopics(),
@@ -71,6 +73,7 @@ var clientHandlers = handlerTable{
 	offsetForLeaderEpoch(),
 	describeConfigs(),
 	alterConfigs(),
+	saslAuthenticate(),
 	createPartitions(),
 	deleteGroups(),
 	electLeaders(),
@@ -78,6 +81,8 @@ var clientHandlers = handlerTable{
 	alterPartitionReassignments(),
 	listPartitionReassignments(),
 	offsetDelete(),
+	describeCredentials(),
+	alterCredentials(),
 	describeQuorum(),
 	updateFeatures(),
 	describeCluster(),

@@ -185,6 +185,8 @@ func (d generator) reply(body event.Body) event.Body {
 			})
 		}
 		return r
+	case *event.DescribeCredentials, *event.AlterCredentials:
+		return credentialsReply(body)
 	case *event.DescribeCluster:
 		return &event.DescribeClusterReply{
 			ClusterID: d.text(), Controller: event.NodeID(d.IntN(4)), Brokers: d.brokers(),

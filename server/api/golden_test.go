@@ -196,6 +196,8 @@ func goldenReply(body event.Body) event.Body {
 		return &event.AlterConfigsReply{Resources: []event.ConfigAlterationReply{
 			{Type: 2, Name: "orders"}, {Code: event.CodeInvalidRequest, Reason: "no such broker", Type: 4, Name: "1"},
 		}}
+	case *event.DescribeCredentials, *event.AlterCredentials:
+		return credentialsReply(body)
 	case *event.DescribeCluster:
 		return &event.DescribeClusterReply{
 			ClusterID: "highwater", Controller: 1,

@@ -4,6 +4,9 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/core/coretest/fuzz"
 	"github.com/highwater-log/highwater/core/event"
 )
 
@@ -17,4 +20,21 @@ func TestEnvelope_CarriesTheClient(t *testing.T) {
 			t.Errorf("client %+v: got %+v", client, out.Body)
 		}
 	}
+}
+
+func FuzzIdentity(f *testing.F) {
+	client, envelope := &event.Identity{Principal: "User:a", Host: "::1"}, &kmsg.EnvelopeRequest{}
+	setClient(envelope, client)
+	f.Add(envelope.RequestPrincipal)
+	f.Add(EncodeDelegate(client)[4:])
+	f.Fuzz(func(t *testing.T, p []byte) {
+		fuzz.Memory{}.Check(t, len(p), func() {
+			clientOf(&kmsg.EnvelopeRequest{RequestPrincipal: p, ClientHostAddress: p})
+			if want, err := DecodeDelegate(p); err == nil {
+				if got, err := DecodeDelegate(EncodeDelegate(want)[4:]); err != nil || *got != *want {
+					t.Errorf("got %+v, error %v; want %+v", got, err, want)
+				}
+			}
+		})
+	})
 }

@@ -35,6 +35,9 @@ func example(key kafka.Key, v int16) kmsg.Request {
 }
 
 func exampleOf(key kafka.Key) kmsg.Request {
+	if isAuthenticationAPI(key) {
+		return authenticationExampleOf(key)
+	}
 	topics := []string{"orders", "users"}
 	ids := [][16]byte{{1, 2, 3}, {4, 5, 6}}
 	switch key {

@@ -46,7 +46,7 @@ func merge(settings []Setting) (Config, error) {
 	}
 	set := make([]bool, len(keys))
 	for _, s := range settings {
-		if isPerListener(s.Key) {
+		if isPerListener(s.Key) && !isJAAS(s.Key) {
 			continue
 		}
 		at := slices.IndexFunc(keys, func(k Key) bool { return k.Name == s.Key || k.Env == s.Key })
@@ -119,5 +119,12 @@ func unknownKeyError(where, name string) error {
 	if where != "" {
 		where += ": "
 	}
+	if isJAAS(name) {
+		return fmt.Errorf("%sunknown key %q: remove it, since %s is enough", where, name, Mechanisms)
+	}
 	return fmt.Errorf("%sunknown key %q%s", where, name, DidYouMean(name, names))
+}
+
+func isJAAS(key string) bool {
+	return strings.HasSuffix(key, "sasl.jaas.config") || strings.HasSuffix(key, "SASL_JAAS_CONFIG")
 }

@@ -1,13 +1,14 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 )
 
 // ParseProperties parses server.properties syntax: one KEY=VALUE or KEY:VALUE per line, comments starting with # or
 // !, and a trailing backslash to continue a line. Duplicate keys and escapes other than a doubled backslash are
-// errors. name is the file name for error messages.
+// errors. name is the file name for error messages, which never quote a value because it may be a password.
 func ParseProperties(name, text string) ([]Setting, error) {
 	var settings []Setting
 	first := make(map[string]int)
@@ -24,7 +25,7 @@ func ParseProperties(name, text string) ([]Setting, error) {
 		where := fmt.Sprintf("%s:%d", name, number)
 		split := strings.IndexAny(line, "=:")
 		if split < 0 {
-			return nil, fmt.Errorf("%s: %q is not KEY=VALUE", where, line)
+			return nil, fmt.Errorf("%s: the line is not KEY=VALUE", where)
 		}
 		key := strings.TrimSpace(line[:split])
 		value, err := unescape(strings.TrimSpace(line[split+1:]))
@@ -64,7 +65,7 @@ func unescape(value string) (string, error) {
 	pieces := strings.Split(value, `\\`)
 	for _, piece := range pieces {
 		if strings.Contains(piece, `\`) {
-			return "", fmt.Errorf(`%q: a backslash must be escaped as \\`, value)
+			return "", errors.New(`a backslash must be escaped as \\`)
 		}
 	}
 	return strings.Join(pieces, `\`), nil

@@ -81,7 +81,7 @@ func securityKeys() []Key {
 			set: func(c *Config, v string) (err error) { c.protocols, err = parseProtocolMap(v); return err }},
 		{Name: BootstrapUser, Type: "string", Default: "admin",
 			Doc: "Name of the user that " + BootstrapPassword + " creates.",
-			set: func(c *Config, v string) error { return parseNonEmpty(&c.BootstrapUser, v) }},
+			set: func(c *Config, v string) error { return parseName(&c.BootstrapUser, v) }},
 		{Name: BootstrapPassword, Type: "path",
 			Doc: "File with the password of the first user, which is created when a broker starts in a cluster that " +
 				"has no users. The active controller's value applies, so use the same on every voter.",
@@ -186,16 +186,16 @@ func saslKeys() []Key {
 			set: func(c *Config, v string) error { c.security.Issuer = v; return nil }},
 		{Name: "sasl.oauthbearer.sub.claim.name", Type: "string", Default: "sub",
 			Doc: "Claim that holds the user name.",
-			set: func(c *Config, v string) error { return parseNonEmpty(&c.security.SubjectClaim, v) }},
+			set: func(c *Config, v string) error { return parseName(&c.security.SubjectClaim, v) }},
 		{Name: "sasl.oauthbearer.clock.skew.seconds", Type: "seconds", Default: "30",
 			Doc: "Seconds by which the clocks of the broker and the token's issuer may differ.",
 			set: func(c *Config, v string) error { return parseUnits(&c.security.ClockSkew, v, time.Second) }},
 	}
 }
 
-func parseNonEmpty(to *string, value string) error {
-	if *to = value; value == "" {
-		return errors.New("must not be empty")
+func parseName(to *string, value string) error {
+	if *to = value; value == "" || len(value) > 1024 {
+		return errors.New("must have 1 to 1024 bytes")
 	}
 	return nil
 }
@@ -216,7 +216,10 @@ func parseEnumList(value string, allowed ...string) ([]string, error) {
 			return nil, err
 		}
 	}
-	return items, parseNonEmpty(new(string), strings.Join(items, ""))
+	if len(items) == 0 {
+		return nil, fmt.Errorf("must list at least one of %s", strings.Join(allowed, ", "))
+	}
+	return items, nil
 }
 
 // isPerListener reports whether name is a key or an environment variable for a single listener.

@@ -41,8 +41,8 @@ func (c *connection) principal() (string, error) {
 			return "", fmt.Errorf("TLS handshake: %w", err)
 		}
 	}
-	if c.listener.security.Protocol.SASL() {
-		return "", errors.New("SASL is not supported")
+	if c.listener.sasl != nil {
+		return c.login()
 	}
 	if !encrypted || len(secure.ConnectionState().PeerCertificates) == 0 {
 		return event.Anonymous, nil

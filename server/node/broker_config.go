@@ -3,6 +3,7 @@ package node
 import (
 	"crypto/rand"
 	"encoding/binary"
+	"fmt"
 	"net"
 	"os"
 	"runtime"
@@ -38,6 +39,10 @@ func (s *Server) brokerConfig(shards int) (broker.Config, error) {
 	c := broker.Production(entropy{})
 	c.NewOffsetResolver = api.NewOffsetResolver
 	c.Node, c.Rack = event.NodeID(s.config.NodeID), s.config.Rack
+	var err error
+	if c.FirstUser, err = bootstrapCredentials(&s.config); err != nil {
+		return c, fmt.Errorf("%s: %w", config.BootstrapPassword, err)
+	}
 	var advertised []config.Listener
 	for i, l := range s.listeners {
 		at := s.advertisedAddress(s.config.AdvertisedFor(s.config.Listen[i]), l)

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"net"
 	"net/netip"
 	"sync"
@@ -11,6 +12,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/net/conn"
 	"github.com/highwater-log/highwater/server/metrics"
+	"github.com/highwater-log/highwater/server/sasl"
 )
 
 // connection is an accepted socket, its framing state and two goroutines. The reader decodes requests and passes them
@@ -47,6 +49,8 @@ type connection struct {
 	wake chan struct{} // wakes the writer; closed when the connection closes
 
 	// Owned by the reader goroutine.
+	session       *sasl.Session // nil without SASL
+	rejection     error         // a failed reauthentication whose response is being sent
 	taken         []request     // scratch
 	events        []event.Event // scratch: requests for the core
 	localReplies  []reply       // scratch: replies from the protocol layer alone
@@ -94,7 +98,8 @@ func (c *connection) serve() {
 		defer c.server.recoverFatal()
 		c.writeLoop()
 	})
-	c.fail(c.readLoop())
+	err := c.readLoop()
+	c.fail(cmp.Or(c.rejection, err))
 	c.chargeReceiveBudget(0)
 	writer.Wait()
 	c.server.clients.remove(c)

@@ -11,6 +11,7 @@ import (
 	"github.com/highwater-log/highwater/server/certs"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/metrics"
+	"github.com/highwater-log/highwater/server/sasl"
 )
 
 // acceptBackoff is the delay after Accept fails, for example when file descriptors run out.
@@ -21,7 +22,8 @@ type listener struct {
 	net.Listener
 	name     string
 	security *config.Security
-	tls      *certs.Store // nil without TLS
+	tls      *certs.Store        // nil without TLS
+	sasl     *sasl.Authenticator // nil without SASL
 }
 
 // listen opens all listeners.
@@ -54,6 +56,11 @@ func (s *Server) openListener(name string, at config.Address, node event.NodeID)
 	log := s.log.With("listener", name)
 	if l.security.Protocol.TLS() {
 		if l.tls, err = certs.Open(l.security, node, log); err != nil {
+			return nil, err
+		}
+	}
+	if l.security.Protocol.SASL() {
+		if l.sasl, err = sasl.New(l.security, log); err != nil {
 			return nil, err
 		}
 	}

@@ -184,6 +184,12 @@ func (c *connection) decode(taken []request) (expected int, decodeErr error) {
 	c.events, c.localReplies = c.events[:0], c.localReplies[:0]
 	now, _ := c.server.clock.read()
 	for _, r := range taken {
+		if c.session != nil && !c.session.Admits(r.frame) {
+			if err := c.reauthenticate(r); err != nil {
+				return expected, err
+			}
+			continue
+		}
 		t := event.RequestID{Conn: c.id, Seq: r.seq}
 		out := a.Decode(t, r.frame)
 		switch {

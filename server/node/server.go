@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -36,6 +37,8 @@ type Server struct {
 	log    *slog.Logger
 	fatal  func(panicked any, dump func(io.Writer))
 	limits conn.Limits
+	ctx    context.Context // done once the event loops have stopped
+	cancel context.CancelFunc
 
 	dir           *files.Dir
 	disk          diskloop.Loop
@@ -115,6 +118,7 @@ func newServer(c config.Config, o Options) *Server {
 	}
 	s.limits.Frame, s.limits.Memory, s.limits.EstimateResponse = int(c.MaxRequestBytes), &chunkPool{},
 		kafka.EstimateResponseSize
+	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.apis.New = func() any { return api.New(api.Config{}) }
 	s.peerAPIs.New = func() any { return api.NewForBrokers(api.Config{}) }
 	return s
@@ -208,6 +212,7 @@ func (s *Server) run() {
 		})
 	}
 	loops.Wait()
+	s.cancel()
 	halted := s.state.reason()
 	s.peers.Close()
 	errs := []error{s.closeListeners()}

@@ -80,6 +80,10 @@ func (m *Model) checkAdmin(q *request, reply event.Body) {
 		for _, got := range reply.(*event.ElectLeadersReply).Partitions {
 			expect(*req, got, func(im *metadata.Image) bool { return isElected(im, req, &got) })
 		}
+	case *event.AlterCredentials:
+		m.checkCredentialChanges(q, req, reply.(*event.AlterCredentialsReply))
+	case *event.DescribeCredentials:
+		m.checkCredentials(req, reply.(*event.DescribeCredentialsReply))
 	case *event.DescribeQuorum:
 		m.checkQuorumDescription(reply.(*event.DescribeQuorumReply))
 	}

@@ -24,6 +24,8 @@
 //	O68  A voter votes once per epoch, durably, for an up-to-date log. Elections and commits need a majority. A
 //	     restart keeps the epoch. (quorum.go)
 //	O69  Control files are written in the stated order, and a saved hard state reads back equal. (writes.go)
+//	O90  An acknowledged credential change is committed, is described correctly, and survives failover, snapshots
+//	     and restarts. (credentials.go)
 //
 // Logs of internal and compacted topics are not modelled. Nor is a log after unrepairable damage or an unclean
 // election; package check covers those.

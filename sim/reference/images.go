@@ -50,6 +50,8 @@ func (m *Model) observeImage() {
 		m.failf("O67", "metadata image ends at offset %d, where no committed batch ends", im.Offset())
 	} else if d := diffImages(m.images[at], im); d != "" {
 		m.failf("O67", "metadata at offset %d differs from a replay of the log: %s", im.Offset(), d)
+	} else {
+		m.checkSameCredentials(im, m.images[at])
 	}
 }
 

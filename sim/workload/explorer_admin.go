@@ -62,7 +62,7 @@ func (e *explorer) ifBrokersUp(want ...event.Code) []event.Code {
 
 // administer returns an admin request. ScratchTopic exists.
 func (e *explorer) administer(c *Client, t *topic) experiment {
-	switch e.Below(14) {
+	switch e.Below(19) {
 	case 0, 1, 2:
 		return e.createTopic()
 	case 3, 4, 5, 6:
@@ -84,6 +84,8 @@ func (e *explorer) administer(c *Client, t *topic) experiment {
 		return experiment{req: kmsg.NewPtrInitProducerIDRequest()}
 	case 12:
 		return e.updateFeatures()
+	case 14, 15, 16, 17, 18:
+		return e.credentials()
 	}
 	return e.removeMissing()
 }

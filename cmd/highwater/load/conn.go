@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl"
 )
 
 const clientID = "highwater-bench"
@@ -27,23 +28,50 @@ type brokerConn struct {
 const maxResponseBytes = 64 << 20
 
 // dial connects and sends ApiVersions. This checks that the broker responds before the run starts.
-func dial(ctx context.Context, address string, timeout time.Duration) (*brokerConn, error) {
-	d := net.Dialer{Timeout: timeout}
-	c, err := d.DialContext(ctx, "tcp", address)
+func (p *Plan) dial(ctx context.Context, address string) (*brokerConn, error) {
+	dial := p.Dial
+	if dial == nil {
+		dial = (&net.Dialer{Timeout: p.Timeout}).DialContext
+	}
+	c, err := dial(ctx, "tcp", address)
 	if err != nil {
 		return nil, err
 	}
-	w := &brokerConn{Conn: c, timeout: timeout}
+	w := &brokerConn{Conn: c, timeout: p.Timeout}
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.Version = 0
 	resp, err := w.roundTrip(req)
 	if err == nil {
 		err = kerr.ErrorForCode(resp.(*kmsg.ApiVersionsResponse).ErrorCode)
 	}
+	if err == nil && len(p.SASL) > 0 {
+		err = w.authenticate(ctx, address, p.SASL[0])
+	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("%s: %w", address, err), c.Close())
 	}
 	return w, nil
+}
+
+func (w *brokerConn) authenticate(ctx context.Context, address string, mechanism sasl.Mechanism) error {
+	resp, err := w.roundTrip(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: mechanism.Name()})
+	if err != nil {
+		return err
+	}
+	if err := kerr.ErrorForCode(resp.(*kmsg.SASLHandshakeResponse).ErrorCode); err != nil {
+		return err
+	}
+	session, message, err := mechanism.Authenticate(ctx, address)
+	for done := false; !done && err == nil; {
+		if resp, err = w.roundTrip(&kmsg.SASLAuthenticateRequest{SASLAuthBytes: message}); err != nil {
+			return err
+		}
+		r := resp.(*kmsg.SASLAuthenticateResponse)
+		if err = kerr.ErrorForCode(r.ErrorCode); err == nil {
+			done, message, err = session.Challenge(r.SASLAuthBytes)
+		}
+	}
+	return err
 }
 
 // roundTrip sends one request and waits for its response.

@@ -91,7 +91,7 @@ func newConsumer(ctx context.Context, plan *Plan, opts *ConsumeOptions, number i
 		c.all = append(c.all, one)
 	}
 	c.beginPass()
-	c.conn, err = dial(ctx, address, plan.Timeout)
+	c.conn, err = plan.dial(ctx, address)
 	return c, err
 }
 

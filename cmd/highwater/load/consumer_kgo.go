@@ -49,6 +49,7 @@ func NewKgoConsumers(plan *Plan, opts *ConsumeOptions) (*Run, error) {
 		}
 		c.left = len(c.cursors)
 		c.cl, err = kgo.NewClient(kgo.SeedBrokers(plan.Seeds...), kgo.ClientID(clientID), kgo.Dialer(plan.Dial),
+			kgo.SASL(plan.SASL...),
 			kgo.ConsumePartitions(c.offsets()),
 			kgo.FetchMaxWait(500*time.Millisecond))
 		if err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl"
 )
 
 // Plan is the configuration shared by all connections of a run.
@@ -26,8 +27,10 @@ type Plan struct {
 	Timeout    time.Duration // maximum wait for a response
 	Producers  int           // number of raw connections or kgo clients
 
-	// Dial, if not nil, opens the connections of franz-go clients.
+	// Dial, if not nil, opens all connections.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// SASL holds the mechanism, if any. Only franz-go clients reauthenticate.
+	SASL []sasl.Mechanism
 
 	Leaders map[int32]string // leader address by partition, set by Prepare
 }
@@ -35,7 +38,7 @@ type Plan struct {
 // adminClient returns a client whose requests fail once ctx is done.
 func (p *Plan) adminClient(ctx context.Context) (*kgo.Client, error) {
 	return kgo.NewClient(kgo.SeedBrokers(p.Seeds...), kgo.ClientID(clientID), kgo.Dialer(p.Dial), kgo.WithContext(ctx),
-		kgo.RetryTimeout(p.Timeout), kgo.MetadataMinAge(10*time.Millisecond))
+		kgo.SASL(p.SASL...), kgo.RetryTimeout(p.Timeout), kgo.MetadataMinAge(10*time.Millisecond))
 }
 
 // Prepare creates the topic if create is set, and discovers the partition leaders. Call it before creating a Run.

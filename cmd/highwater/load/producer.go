@@ -67,7 +67,7 @@ func newProducer(ctx context.Context, plan *Plan, number int, window Window) (_ 
 	if err != nil {
 		return nil, err
 	}
-	if p.conn, err = dial(ctx, address, plan.Timeout); err != nil {
+	if p.conn, err = plan.dial(ctx, address); err != nil {
 		return nil, err
 	}
 	defer func() {

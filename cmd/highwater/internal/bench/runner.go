@@ -28,6 +28,7 @@ import (
 type runner struct {
 	cli.Output
 	bootstrap   []string
+	clientFile  string
 	label       string
 	serverPID   int
 	serverFile  string
@@ -61,6 +62,7 @@ type runner struct {
 
 func (r *runner) addFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
+	cli.AddConfigFlag(cmd, &r.clientFile)
 	f.StringSliceVarP(&r.bootstrap, "bootstrap-server", "b", nil,
 		"`HOST:PORT`,... of a running cluster (default: start a temporary broker)")
 	f.IntVar(&r.serverPID, "server-pid", 0, "with -b: process `ID` of a local broker, to report its resource usage")
@@ -212,12 +214,12 @@ func (r *runner) ping(ctx context.Context) error {
 	if len(r.bootstrap) == 0 {
 		return nil
 	}
-	c := cli.Client{Bootstrap: r.bootstrap, Timeout: r.timeout}
+	c := cli.Client{Bootstrap: r.bootstrap, Timeout: r.timeout, Config: r.clientFile}
 	seeds, d, err := c.Reach(ctx)
 	if err != nil {
 		return err
 	}
-	r.plan.Seeds, r.plan.Dial = seeds, d.Dial
+	r.plan.Seeds, r.plan.Dial, r.plan.SASL = seeds, d.Dial, d.SASL()
 	return nil
 }
 

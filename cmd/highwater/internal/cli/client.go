@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -23,13 +25,15 @@ import (
 type Client struct {
 	Bootstrap []string
 	Timeout   time.Duration
+	Config    string // path of the file with TLS and SASL settings
 }
 
-// AddClientFlags registers --bootstrap-server and --timeout.
+// AddClientFlags registers --bootstrap-server, --timeout and --command-config.
 func (c *Client) AddClientFlags(cmd *cobra.Command) {
 	cmd.Flags().StringSliceVarP(&c.Bootstrap, "bootstrap-server", "b", []string{"127.0.0.1:9092"},
 		"bootstrap brokers, as `HOST:PORT`,...")
 	cmd.Flags().DurationVar(&c.Timeout, "timeout", 30*time.Second, "how long to wait for a broker's response")
+	AddConfigFlag(cmd, &c.Config)
 }
 
 const clientID = "highwater"
@@ -49,7 +53,13 @@ func (c *Client) Reach(ctx context.Context) (seeds []string, d *Dialer, err erro
 		}
 	}
 	d = &Dialer{ctx: ctx, timeout: c.Timeout, probes: make(map[string]*probe)}
+	if d.security, err = loadSecurity(c.Config); err != nil {
+		return nil, nil, Usagef("client configuration: %w", err)
+	}
 	first, err := d.firstResponder(c.Bootstrap)
+	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
+		err = fmt.Errorf("%w\nCheck that security.protocol in --command-config matches the broker's listener", err)
+	}
 	if err != nil {
 		return nil, nil, c.Explain(err)
 	}
@@ -68,6 +78,7 @@ func (c *Client) Open(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error)
 		kgo.RetryTimeout(c.Timeout),
 		kgo.RetryBackoffFn(func(tries int) time.Duration { return 40 * time.Millisecond << min(tries, 6) }),
 		kgo.Dialer(d.Dial),
+		kgo.SASL(d.SASL()...),
 		kgo.WithContext(ctx), // a request's own context does not end the wait for a connection's first response
 		kgo.DisableClientMetrics(),
 	}

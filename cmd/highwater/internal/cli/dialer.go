@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"net"
 	"os"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl"
 )
 
 // probeWait is how long a dial waits for a broker's first response before the client tries another broker.
@@ -18,8 +20,9 @@ const probeWait = 750 * time.Millisecond
 // once in the background, and dials fail with a retriable error while the probe is overdue. A broker that is only slow
 // becomes usable when it responds. A Dialer is safe for concurrent use.
 type Dialer struct {
-	ctx     context.Context // ends the probes
-	timeout time.Duration
+	ctx      context.Context // ends the probes
+	timeout  time.Duration
+	security security
 
 	mu     sync.Mutex
 	probes map[string]*probe // by address
@@ -53,7 +56,7 @@ func (d *Dialer) ping(address string) error {
 	defer cancel()
 	const longest = 15 * time.Minute // the most that franz-go accepts; ctx is the real limit
 	cl, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.ClientID(clientID), kgo.WithContext(ctx),
-		kgo.DisableClientMetrics(), kgo.RequestTimeoutOverhead(longest))
+		kgo.DisableClientMetrics(), kgo.RequestTimeoutOverhead(longest), kgo.Dialer(d.connect), kgo.SASL(d.SASL()...))
 	if err != nil {
 		return err
 	}
@@ -80,7 +83,7 @@ func (d *Dialer) firstResponder(addresses []string) (index int, err error) {
 	return index, err
 }
 
-// Dial connects to a broker. It is suitable for kgo.Dialer.
+// Dial connects to a broker, with TLS if that is configured. It is suitable for kgo.Dialer.
 func (d *Dialer) Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	p := d.probe(address)
 	select {
@@ -91,8 +94,19 @@ func (d *Dialer) Dial(ctx context.Context, network, address string) (net.Conn, e
 	}
 	select {
 	case <-p.done:
-		return (&net.Dialer{Timeout: min(d.timeout, 5*time.Second)}).DialContext(ctx, network, address)
+		return d.connect(ctx, network, address)
 	default:
 		return nil, fmt.Errorf("broker %s does not respond: %w", address, os.ErrDeadlineExceeded)
 	}
+}
+
+// SASL returns the mechanism, if any, with which the caller must authenticate the connections from Dial.
+func (d *Dialer) SASL() []sasl.Mechanism { return d.security.sasl }
+
+func (d *Dialer) connect(ctx context.Context, network, address string) (net.Conn, error) {
+	dialer := &net.Dialer{Timeout: min(d.timeout, 5*time.Second)}
+	if d.security.tls == nil {
+		return dialer.DialContext(ctx, network, address)
+	}
+	return (&tls.Dialer{NetDialer: dialer, Config: d.security.tls}).DialContext(ctx, network, address)
 }

@@ -31,7 +31,9 @@ type cluster struct {
 	data      string
 	port      int
 	restart   bool
-	extraArgs []string // extra flags for every broker
+	secure    bool
+	files     secureDir // set if secure
+	extraArgs []string  // extra flags for every broker
 }
 
 // NewCommand returns the `dev` command.
@@ -49,6 +51,7 @@ and ports for metrics and health checks are 200 higher. All listeners bind to 12
 Ctrl-C shuts all brokers down cleanly; a second Ctrl-C exits immediately. Data is kept for the next
 run. A broker that exits stays down, so that you can observe failover, unless --restart is set.`,
 		Example: `  highwater dev
+  highwater dev --secure
   highwater dev --nodes 5 --data /tmp/five
   highwater dev -- --log-level debug --shards 2`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -63,6 +66,7 @@ run. A broker that exits stays down, so that you can observe failover, unless --
 	cmd.Flags().StringVar(&d.data, "data", "./highwater-dev", "parent directory `DIR` of the brokers' data directories")
 	cmd.Flags().IntVar(&d.port, "port", defaultPort, "client `PORT` of the first broker")
 	cmd.Flags().BoolVar(&d.restart, "restart", false, "restart brokers that exit")
+	cmd.Flags().BoolVar(&d.secure, "secure", false, "create certificates and a user, and require TLS and SASL")
 	return cmd
 }
 
@@ -80,6 +84,11 @@ func (c *cluster) run(cmd *cobra.Command) error {
 	binary, err := os.Executable()
 	if err != nil {
 		return fmt.Errorf("locate the highwater executable: %w", err)
+	}
+	if c.secure {
+		if c.files, err = prepareSecure(c.data, c.nodes); err != nil {
+			return fmt.Errorf("dev --secure: %w", err)
+		}
 	}
 	out := &lineWriter{w: cmd.ErrOrStderr()}
 	nodes := make([]*brokerProcess, c.nodes)
@@ -135,11 +144,15 @@ func (c *cluster) brokerArgs(id int) []string {
 	for other := range c.nodes {
 		quorum = append(quorum, fmt.Sprintf("%d@%s", other+1, c.address(peerPortOffset, other+1)))
 	}
-	return append([]string{
+	args := []string{
 		"serve", "--node-id", strconv.Itoa(id), "--quorum", strings.Join(quorum, ","), "--listen", c.address(0, id),
 		"--http", c.address(httpPortOffset, id),
 		"--data", filepath.Join(c.data, fmt.Sprintf("node-%d", id)), "--shards", "1",
-	}, c.extraArgs...)
+	}
+	if c.secure {
+		args = append(args, "--listen", "SASL_SSL://"+c.address(0, id), "--config", c.files.config(id))
+	}
+	return append(args, c.extraArgs...)
 }
 
 // printBanner prints the cluster's addresses and example commands.
@@ -150,6 +163,9 @@ func (c *cluster) printBanner(w io.Writer, ready int) {
 	}
 	cli.Linef(w, "%d of %d brokers are ready: clients at %s, data in %s",
 		ready, c.nodes, strings.Join(clients, ","), c.data)
+	if c.secure {
+		c.files.printUsage(w)
+	}
 	cli.PrintQuickStart(w, clients[0])
 }
 

@@ -1,0 +1,176 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	kgosasl "github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/oauth"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"github.com/highwater-log/highwater/server/config"
+	"github.com/highwater-log/highwater/server/sasl"
+)
+
+// ConfigEnv is the environment variable that stands in for --command-config.
+const ConfigEnv = "HIGHWATER_CLIENT_CONFIG"
+
+// Client properties, besides those that brokers have too.
+const (
+	keyProtocol  = "security.protocol"
+	keyHostCheck = "ssl.endpoint.identification.algorithm"
+	keyMechanism = "sasl.mechanism"
+	keyUser      = "sasl.username"
+	keyPassword  = "sasl.password"
+	keyJAAS      = "sasl.jaas.config"
+	keyTokenFile = "sasl.oauthbearer.token.file"
+)
+
+var clientKeys = []string{
+	keyProtocol, config.Truststore, config.Keystore, config.PrivateKey, "ssl.truststore.type", "ssl.keystore.type",
+	keyHostCheck, keyMechanism, keyUser, keyPassword, keyJAAS, keyTokenFile,
+}
+
+// librdkafkaKeys maps librdkafka's names to Kafka's.
+var librdkafkaKeys = map[string]string{
+	"ssl.ca.location": config.Truststore, "ssl.certificate.location": config.Keystore, "sasl.mechanisms": keyMechanism,
+}
+
+var (
+	securityKey = regexp.MustCompile(`^(security|ssl|sasl)\.`)
+	jaasOption  = regexp.MustCompile(`\b(username|password)\s*=\s*(?:"((?:\\.|[^"\\])*)"|'([^']*)'|([^\s;]+))`)
+	jaasEscapes = strings.NewReplacer(`\"`, `"`, `\\`, `\`)
+)
+
+// AddConfigFlag registers --command-config.
+func AddConfigFlag(cmd *cobra.Command, file *string) {
+	cmd.Flags().StringVar(file, "command-config", "",
+		"properties `FILE` with TLS and SASL settings (default $"+ConfigEnv+")")
+}
+
+// security is how a client protects and authenticates its connections.
+type security struct {
+	tls  *tls.Config         // nil without TLS
+	sasl []kgosasl.Mechanism // empty without SASL
+}
+
+// properties holds client settings by Kafka's names.
+type properties map[string]string
+
+// loadSecurity reads the file, if any, and then the environment.
+func loadSecurity(file string) (s security, err error) {
+	p := properties{}
+	if file = cmp.Or(file, os.Getenv(ConfigEnv)); file != "" {
+		if err := p.read(file); err != nil {
+			return s, err
+		}
+	}
+	for _, key := range clientKeys {
+		if value, set := os.LookupEnv(config.EnvName("client." + key)); set {
+			p[key] = value
+		}
+	}
+	if len(p) == 0 {
+		return s, nil
+	}
+	protocol, err := config.ParseProtocol(p[keyProtocol]) // required, so that a mistake cannot select plaintext
+	if err != nil {
+		return s, fmt.Errorf("%s: %w", keyProtocol, err)
+	}
+	if protocol.TLS() {
+		if s.tls, err = p.tlsConfig(); err != nil {
+			return s, err
+		}
+	}
+	if protocol.SASL() {
+		s.sasl = make([]kgosasl.Mechanism, 1)
+		s.sasl[0], err = p.mechanism()
+	}
+	return s, err
+}
+
+// read ignores keys that are not about security, so that the file can be shared with other clients.
+func (p properties) read(file string) error {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	settings, err := config.ParseProperties(file, string(text))
+	for _, s := range settings {
+		if key := cmp.Or(librdkafkaKeys[s.Key], s.Key); slices.Contains(clientKeys, key) {
+			p[key] = s.Value
+		} else if key, _, _ = strings.Cut(key, " "); securityKey.MatchString(key) {
+			return fmt.Errorf("%s: unsupported key %q%s", s.Where, key, config.DidYouMean(key, clientKeys))
+		}
+	}
+	return err
+}
+
+func (p properties) tlsConfig() (*tls.Config, error) {
+	c := &tls.Config{}
+	if path := p[config.Truststore]; path != "" {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", config.Truststore, err)
+		}
+		if c.RootCAs = x509.NewCertPool(); !c.RootCAs.AppendCertsFromPEM(text) {
+			return nil, fmt.Errorf("%s: %s contains no PEM certificate", config.Truststore, path)
+		}
+	}
+	if path := p[config.Keystore]; path != "" {
+		pair, err := tls.LoadX509KeyPair(path, cmp.Or(p[config.PrivateKey], path))
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", config.Keystore, err)
+		}
+		c.Certificates = []tls.Certificate{pair}
+	}
+	if check, set := p[keyHostCheck]; set && (check == "" || check == "none") {
+		c.InsecureSkipVerify = true // crypto/tls cannot skip only the host name, so the chain is verified below
+		c.VerifyConnection = func(state tls.ConnectionState) error {
+			options := x509.VerifyOptions{Roots: c.RootCAs, Intermediates: x509.NewCertPool()}
+			for _, cert := range state.PeerCertificates[1:] {
+				options.Intermediates.AddCert(cert)
+			}
+			_, err := state.PeerCertificates[0].Verify(options)
+			return err
+		}
+	}
+	return c, nil
+}
+
+func (p properties) mechanism() (kgosasl.Mechanism, error) {
+	for _, m := range jaasOption.FindAllStringSubmatch(p[keyJAAS], -1) {
+		p["sasl."+m[1]] = cmp.Or(p["sasl."+m[1]], jaasEscapes.Replace(m[2]), m[3], m[4])
+	}
+	user, password := p[keyUser], p[keyPassword]
+	switch name := strings.ToUpper(cmp.Or(p[keyMechanism], config.ScramSHA512)); {
+	case name == config.OAuthBearer:
+		token := func(context.Context) (oauth.Auth, error) { // read each time, because tokens are renewed
+			text, err := sasl.ReadSecretFile(p[keyTokenFile])
+			return oauth.Auth{Token: text}, err
+		}
+		if _, err := token(context.Background()); err != nil {
+			return nil, fmt.Errorf("%s: %w", keyTokenFile, err)
+		}
+		return oauth.Oauth(token), nil
+	case user == "" || password == "":
+		return nil, fmt.Errorf("%s needs %s and %s", name, keyUser, keyPassword)
+	case name == config.Plain:
+		return plain.Auth{User: user, Pass: password}.AsMechanism(), nil
+	case name == config.ScramSHA256:
+		return scram.Auth{User: user, Pass: password}.AsSha256Mechanism(), nil
+	case name == config.ScramSHA512:
+		return scram.Auth{User: user, Pass: password}.AsSha512Mechanism(), nil
+	}
+	return nil, errors.New(keyMechanism + " must be SCRAM-SHA-256, SCRAM-SHA-512, PLAIN or OAUTHBEARER")
+}

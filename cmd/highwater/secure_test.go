@@ -1,0 +1,78 @@
+package main
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/server/certs"
+)
+
+func TestEveryClientCommand_TakesSecuritySettings(t *testing.T) {
+	for todo := []*cobra.Command{newRoot()}; len(todo) > 0; todo = append(todo[1:], todo[0].Commands()...) {
+		if f := todo[0].Flags(); f.Lookup("bootstrap-server") != nil && f.Lookup("command-config") == nil {
+			t.Errorf("%s lacks --command-config", todo[0].CommandPath())
+		}
+	}
+}
+
+func TestDevSecure_ServesOnlyItsUsers(t *testing.T) {
+	port, data := strconv.Itoa(freePorts(t, 1)), t.TempDir()
+	ctx, stop := context.WithCancel(t.Context())
+	out, root := &watchWriter{want: "consume greetings", seen: make(chan struct{})}, newRoot()
+	root.SetArgs([]string{"dev", "--secure", "--nodes", "1", "--data", data, "--port", port})
+	root.SetOut(out)
+	root.SetErr(out)
+	ended := make(chan struct{})
+	go func() { root.ExecuteContext(ctx); close(ended) }()
+	defer func() { stop(); <-ended }()
+	select {
+	case <-out.seen:
+	case <-ended:
+		t.Fatalf("exited early:\n%s", out.text.String())
+	}
+	run := func(wantCode int, want, command string) string {
+		t.Helper()
+		code, stdout, stderr := runCommand(append(strings.Fields(command), "-b", "127.0.0.1:"+port)...)
+		if code != wantCode || !strings.Contains(stdout+stderr, want) {
+			t.Fatalf("%s: exit %d, %s%s\nwant exit %d and %q", command, code, stdout, stderr, wantCode, want)
+		}
+		return strings.TrimSpace(stdout)
+	}
+	run(cli.ExitError, "--command-config", "topic list")
+	run(cli.ExitOK, "admin", "user list --command-config "+filepath.Join(data, "security", "librdkafka.properties"))
+	t.Setenv(cli.ConfigEnv, filepath.Join(data, "security", "client.properties"))
+	run(cli.ExitOK, "", "bench produce --duration 100ms --warmup 0 --partitions 1 --rate 1MB")
+	password := run(cli.ExitOK, "", "user set alice --generate")
+	run(cli.ExitOK, `"name": "alice"`, "user list --output json")
+	login := func(user, password string) {
+		t.Setenv("HIGHWATER_CLIENT_SASL_USERNAME", user)
+		t.Setenv("HIGHWATER_CLIENT_SASL_PASSWORD", password)
+	}
+	login("alice", password)
+	run(cli.ExitOK, "", "topic list")
+	login("", "") // the file's user
+	run(cli.ExitOK, "deleted", "user delete alice")
+	run(cli.ExitError, "does not exist", "user delete alice")
+	login("alice", password)
+	run(cli.ExitError, "invalid credentials", "topic list")
+
+	other, err := certs.NewAuthority(time.Now().Add(time.Hour))
+	if err != nil {
+		t.Fatal(err)
+	}
+	os.WriteFile(filepath.Join(data, "other.pem"), other.PEM(), 0o600)
+	t.Setenv("HIGHWATER_CLIENT_SSL_TRUSTSTORE_LOCATION", filepath.Join(data, "other.pem"))
+	run(cli.ExitError, "unknown authority", "topic list")
+	t.Setenv("HIGHWATER_CLIENT_SSL_ENDPOINT_IDENTIFICATION_ALGORITHM", "")
+	run(cli.ExitError, "unknown authority", "topic list")
+	t.Setenv("HIGHWATER_CLIENT_SECURITY_PROTOCOL", "")
+	run(cli.ExitUsage, "security.protocol", "topic list")
+}

@@ -1,0 +1,146 @@
+package metadata
+
+import (
+	"cmp"
+	"crypto/hmac"
+	"crypto/sha256"
+	"crypto/sha512"
+	"fmt"
+	"hash"
+	"iter"
+	"strings"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/wire"
+)
+
+// API keys of Kafka's UserScramCredentialRecord and RemoveUserScramCredentialRecord.
+const (
+	keyCredential       = 11
+	keyRemoveCredential = 22
+)
+
+// The range of a credential's iterations, as in Kafka.
+const (
+	MinIterations = 4096
+	MaxIterations = 16384
+)
+
+// CredentialRecord sets a user's SCRAM credential. The keys verify a password but do not replace it (RFC 5802).
+type CredentialRecord struct {
+	User                 string
+	Mechanism            event.ScramMechanism
+	Salt                 string
+	StoredKey, ServerKey event.Secret
+	Iterations           int32
+}
+
+// RemoveCredentialRecord deletes a user's SCRAM credential.
+type RemoveCredentialRecord struct {
+	User      string
+	Mechanism event.ScramMechanism
+}
+
+// ScramHash returns the hash function of a mechanism, or nil if the mechanism is unknown.
+func ScramHash(m event.ScramMechanism) func() hash.Hash {
+	switch m {
+	case event.ScramSHA256:
+		return sha256.New
+	case event.ScramSHA512:
+		return sha512.New
+	}
+	return nil
+}
+
+// NewCredential derives the keys from a salted password (RFC 5802, section 3). The mechanism must be known.
+func NewCredential(c *event.CredentialChange) *CredentialRecord {
+	newHash := ScramHash(c.Mechanism)
+	key := func(label string) []byte {
+		mac := hmac.New(newHash, []byte(c.SaltedPassword))
+		mac.Write([]byte(label))
+		return mac.Sum(nil)
+	}
+	stored := newHash()
+	stored.Write(key("Client Key"))
+	return &CredentialRecord{
+		User: c.User, Mechanism: c.Mechanism, Salt: c.Salt, Iterations: c.Iterations,
+		StoredKey: event.Secret(stored.Sum(nil)), ServerKey: event.Secret(key("Server Key")),
+	}
+}
+
+type credentialKey struct {
+	user      string
+	mechanism event.ScramMechanism
+}
+
+func compareCredentials(a, b credentialKey) int {
+	return cmp.Or(strings.Compare(a.user, b.user), cmp.Compare(a.mechanism, b.mechanism))
+}
+
+// Credential returns a user's credential, or nil. The caller must not modify it.
+func (im *Image) Credential(user string, m event.ScramMechanism) *CredentialRecord {
+	c, _ := im.credentials.get(credentialKey{user, m})
+	return c
+}
+
+// Credentials yields all credentials, by user and then by mechanism.
+func (im *Image) Credentials() iter.Seq[*CredentialRecord] { return im.credentials.all() }
+
+// CredentialCount counts the credentials.
+func (im *Image) CredentialCount() int { return im.credentials.count }
+
+func (e *Edit) setCredential(r *CredentialRecord) error {
+	if ScramHash(r.Mechanism) == nil {
+		return fmt.Errorf("credential of user %q has unknown mechanism %d", r.User, r.Mechanism)
+	}
+	if mutant.Enabled(mutant.CredentialNotReplaced) {
+		r = cmp.Or(e.im.Credential(r.User, r.Mechanism), r)
+	}
+	e.im.credentials.put(e.token, credentialKey{r.User, r.Mechanism}, r)
+	return nil
+}
+
+func (e *Edit) removeCredential(r *RemoveCredentialRecord) error {
+	if e.im.Credential(r.User, r.Mechanism) == nil {
+		return fmt.Errorf("user %q has no credential for mechanism %d", r.User, r.Mechanism)
+	}
+	if mutant.Enabled(mutant.CredentialNotRemoved) {
+		return nil
+	}
+	e.im.credentials.remove(e.token, credentialKey{r.User, r.Mechanism})
+	return nil
+}
+
+func (*CredentialRecord) apiKey() int16        { return keyCredential }
+func (*CredentialRecord) version() int16       { return 0 }
+func (*RemoveCredentialRecord) apiKey() int16  { return keyRemoveCredential }
+func (*RemoveCredentialRecord) version() int16 { return 0 }
+
+func (c *CredentialRecord) encode(w *wire.Writer, _ int16) {
+	w.CompactString(c.User)
+	w.Int8(int8(c.Mechanism))
+	w.CompactString(c.Salt)
+	w.CompactString(string(c.StoredKey))
+	w.CompactString(string(c.ServerKey))
+	w.Int32(c.Iterations)
+	w.Tags()
+}
+
+func (c *CredentialRecord) decode(r *wire.Reader, _ int16) {
+	c.User, c.Mechanism, c.Salt = r.CompactString(), event.ScramMechanism(r.Int8()), r.CompactString()
+	c.StoredKey, c.ServerKey = event.Secret(r.CompactString()), event.Secret(r.CompactString())
+	c.Iterations = r.Int32()
+	r.SkipTags()
+}
+
+func (c *RemoveCredentialRecord) encode(w *wire.Writer, _ int16) {
+	w.CompactString(c.User)
+	w.Int8(int8(c.Mechanism))
+	w.Tags()
+}
+
+func (c *RemoveCredentialRecord) decode(r *wire.Reader, _ int16) {
+	c.User, c.Mechanism = r.CompactString(), event.ScramMechanism(r.Int8())
+	r.SkipTags()
+}

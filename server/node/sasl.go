@@ -1,0 +1,96 @@
+package node
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/server/api"
+	"github.com/highwater-log/highwater/server/config"
+	"github.com/highwater-log/highwater/server/metrics"
+	"github.com/highwater-log/highwater/server/sasl"
+)
+
+// rejectionLinger is how long a connection stays open to deliver the response to a failed reauthentication.
+const rejectionLinger = time.Second
+
+// login runs the first SASL exchange, one frame at a time, and returns the principal.
+func (c *connection) login() (string, error) {
+	ctx, cancel := context.WithDeadline(c.server.ctx, c.firstDeadline)
+	defer cancel()
+	for c.session = c.listener.sasl.NewSession(); c.session.User() == ""; {
+		response, err := c.loginStep(ctx)
+		if response != nil {
+			_, writeErr := c.socket.Write(response)
+			err = cmp.Or(err, writeErr)
+		}
+		if err != nil {
+			return "", err
+		}
+	}
+	c.firstDeadline = time.Time{}
+	return event.UserPrefix + c.session.User(), nil
+}
+
+func (c *connection) loginStep(ctx context.Context) (response []byte, err error) {
+	frame, err := readFrame(c.socket, c.listener.security.MaxReceive)
+	if err != nil {
+		return nil, err
+	}
+	select {
+	case <-c.server.Ready(): // earlier, a valid user could be rejected, and clients do not retry that
+	case <-ctx.Done():
+		return nil, errors.New("cannot authenticate clients: the broker is starting or stopping")
+	}
+	image := c.worker.image.Load()
+	if !c.session.Admits(frame) {
+		return c.session.Step(ctx, image, frame)
+	}
+	a := c.apis.Get().(*api.API)
+	defer c.apis.Put(a)
+	out := a.Decode(event.RequestID{Conn: c.id}, frame)
+	if expected, ok := out.Body.(*event.CheckIdentity); ok {
+		out.Response, _ = a.Encode(out.Pending, expected.Reply(image.ClusterID(), event.NodeID(c.server.config.NodeID)))
+	}
+	if out.Response == nil {
+		return nil, fmt.Errorf("request rejected: %s", out.Reason)
+	}
+	return bytes.Join(out.Response, nil), nil
+}
+
+// reauthenticate passes a request that the session does not admit to the session, and queues the response.
+func (c *connection) reauthenticate(r request) error {
+	ctx, cancel := context.WithTimeout(c.server.ctx, c.server.config.FirstRequest)
+	defer cancel()
+	response, err := c.session.Step(ctx, c.worker.image.Load(), r.frame)
+	if err != nil {
+		if err = (&closeError{metrics.AuthenticationFailed, err.Error()}); response == nil {
+			return err
+		}
+		c.rejection = err
+		time.AfterFunc(rejectionLinger, func() { c.fail(err) })
+	}
+	c.localReplies = append(c.localReplies, reply{seq: r.seq, frameSize: len(r.frame), bufs: [][]byte{response}})
+	return nil
+}
+
+// bootstrapCredentials returns the records that create the configured first user, if there is one.
+func bootstrapCredentials(c *config.Config) (records []metadata.Record, err error) {
+	if c.BootstrapPasswordFile == "" {
+		return nil, nil
+	}
+	password, err := sasl.ReadSecretFile(c.BootstrapPasswordFile)
+	if err != nil {
+		return nil, err
+	}
+	changes, err := sasl.SetPassword(c.BootstrapUser, password, sasl.DefaultIterations)
+	for i := range changes {
+		records = append(records, metadata.NewCredential(&changes[i]))
+	}
+	return records, err
+}

@@ -1,0 +1,121 @@
+package sasl
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/go-jose/go-jose/v4"
+
+	"github.com/highwater-log/highwater/server/config"
+)
+
+// Limits on fetching a key set. The interval keeps clients from flooding the identity provider.
+const (
+	maxKeySetBytes = 1 << 20
+	fetchTimeout   = 5 * time.Second
+	fetchInterval  = time.Second
+)
+
+// keyCache caches a JSON Web Key Set (RFC 7517). While the source fails, the last keys stay in use.
+type keyCache struct {
+	settings *config.Security
+	log      *slog.Logger
+	current  atomic.Pointer[keySet]
+
+	mu        sync.Mutex // held while fetching
+	attempted time.Time
+	err       error // of the last attempt
+}
+
+type keySet struct {
+	keys    []jose.JSONWebKey
+	fetched time.Time
+}
+
+// withID returns the keys with an ID, or all keys if id is empty. s may be nil.
+func (s *keySet) withID(id string) []jose.JSONWebKey {
+	switch {
+	case s == nil:
+		return nil
+	case id == "":
+		return s.keys
+	}
+	return (&jose.JSONWebKeySet{Keys: s.keys}).Key(id)
+}
+
+// find returns the candidate keys for a token, after a refresh if they are unknown or stale.
+func (c *keyCache) find(ctx context.Context, id string) ([]jose.JSONWebKey, error) {
+	set := c.current.Load()
+	if keys := set.withID(id); len(keys) == 0 {
+		c.mu.Lock()
+	} else if time.Since(set.fetched) < c.settings.JWKSRefresh || !c.mu.TryLock() {
+		return keys, nil
+	}
+	defer c.mu.Unlock()
+	if time.Since(c.attempted) >= fetchInterval {
+		// A client that is about to time out must not be able to fail the refresh for the others.
+		if c.err = c.load(context.WithoutCancel(ctx)); c.err != nil {
+			c.log.Warn("cannot refresh the keys that sign tokens", "error", c.err)
+		}
+		c.attempted = time.Now()
+	}
+	keys := c.current.Load().withID(id)
+	if len(keys) == 0 && c.err != nil {
+		return nil, fmt.Errorf("%w: %w", errUnavailable, c.err)
+	}
+	return keys, nil
+}
+
+func (c *keyCache) load(ctx context.Context) error {
+	var document struct{ Keys []json.RawMessage }
+	text, err := c.fetch(ctx)
+	if err == nil && (json.Unmarshal(text, &document) != nil || document.Keys == nil) {
+		err = errors.New("the content is not a JSON Web Key Set of at most 1 MiB")
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", config.JWKSURL, err)
+	}
+	set := &keySet{fetched: time.Now()}
+	for _, raw := range document.Keys {
+		var key jose.JSONWebKey
+		if key.UnmarshalJSON(raw) == nil && key.Use != "enc" { // RFC 7517, section 5: ignore unknown key types
+			set.keys = append(set.keys, key.Public())
+		}
+	}
+	c.current.Store(set)
+	return nil
+}
+
+func (c *keyCache) fetch(ctx context.Context) ([]byte, error) {
+	if c.settings.JWKS.Scheme == "file" {
+		return os.ReadFile(c.settings.JWKS.Path)
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.settings.JWKS.String(), nil)
+	if err != nil {
+		return nil, err
+	}
+	client := &http.Client{Timeout: fetchTimeout, CheckRedirect: func(next *http.Request, via []*http.Request) error {
+		if len(via) > 3 || req.URL.Scheme == "https" && next.URL.Scheme != "https" {
+			return http.ErrUseLastResponse
+		}
+		return nil
+	}}
+	resp, err := client.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = resp.Body.Close() }() // only read from
+	if resp.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("HTTP status %s", resp.Status)
+	}
+	return io.ReadAll(io.LimitReader(resp.Body, maxKeySetBytes))
+}
