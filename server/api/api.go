@@ -71,6 +71,11 @@ var clientHandlers = handlerTable{
 	deleteRecords(),
 	initProducerID(),
 	offsetForLeaderEpoch(),
+	addPartitionsToTxn(),
+	addOffsetsToTxn(),
+	endTxn(),
+	writeTxnMarkers(),
+	txnOffsetCommit(),
 	describeConfigs(),
 	alterConfigs(),
 	saslAuthenticate(),
@@ -87,6 +92,8 @@ var clientHandlers = handlerTable{
 	updateFeatures(),
 	describeCluster(),
 	unregisterBroker(),
+	describeTransactions(),
+	listTransactions(),
 	consumerGroupHeartbeat(),
 	consumerGroupDescribe(),
 	describeTopicPartitions(),
@@ -108,6 +115,7 @@ var brokerHandlers = handlerTable{
 	brokerHeartbeat(),
 	allocateProducerIDs(),
 	introduce(),
+	relayTxn(),
 }
 
 // New returns an API for a client listener.

@@ -2,6 +2,7 @@ package api
 
 import (
 	"reflect"
+	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -32,3 +33,8 @@ func credentialsReply(body event.Body) event.Body {
 	fillDistinct(reflect.ValueOf(reply).Elem(), "", new(0))
 	return reply
 }
+
+func FuzzSASLHandshake(f *testing.F)       { fuzzAPI(f, kafka.KeySASLHandshake) }
+func FuzzSASLAuthenticate(f *testing.F)    { fuzzAPI(f, kafka.KeySASLAuthenticate) }
+func FuzzDescribeCredentials(f *testing.F) { fuzzAPI(f, kafka.KeyDescribeCredentials) }
+func FuzzAlterCredentials(f *testing.F)    { fuzzAPI(f, kafka.KeyAlterCredentials) }
