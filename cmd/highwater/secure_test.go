@@ -32,7 +32,7 @@ func TestDevSecure_ServesOnlyItsUsers(t *testing.T) {
 	root.SetErr(out)
 	ended := make(chan struct{})
 	go func() { root.ExecuteContext(ctx); close(ended) }()
-	defer func() { stop(); <-ended }()
+	defer func() { stop(); <-ended; t.Log(out.text.String()) }()
 	select {
 	case <-out.seen:
 	case <-ended:
