@@ -196,6 +196,7 @@ var schemas = [...]schema{ //pure:ok constant table; Go has no constant arrays
 	{KeySASLAuthenticate, []field{rawBytes}},
 	{KeyDescribeCredentials, []field{list(64, str).nullable()}},
 	{KeyAlterCredentials, []field{list(96, str, i8), list(144, str, i8, i32, rawBytes, rawBytes)}},
+	{KeyDescribeProducers, []field{list(56, str, flatList(32, i32))}},
 	{KeyUnregisterBroker, []field{i32}},
 	{KeyConsumerGroupHeartbeat, []field{
 		str, str, i32, nullStr, nullStr, i32, flatList(32, str).nullable(), nullStr.v(1), nullStr,

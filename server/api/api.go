@@ -91,6 +91,7 @@ var clientHandlers = handlerTable{
 	describeQuorum(),
 	updateFeatures(),
 	describeCluster(),
+	describeProducers(),
 	unregisterBroker(),
 	describeTransactions(),
 	listTransactions(),

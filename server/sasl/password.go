@@ -125,6 +125,8 @@ func newScram(m event.ScramMechanism) exchange {
 			return outcome{}, rejectPassword(c)
 		case challenge == scram.ErrOtherError:
 			return outcome{}, errors.New("invalid nonce or proof; librdkafka must be version 2.6.1 or later")
+		case challenge == scram.ErrChannelBindingsDontMatch:
+			return outcome{}, errors.New("the final message does not repeat the GS2 header: omit the authorization ID")
 		case err != nil:
 			return outcome{}, errMalformed
 		case !conversation.Valid():

@@ -27,6 +27,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
+	xdg "github.com/xdg-go/scram"
 
 	"github.com/highwater-log/highwater/core/coretest/fuzz"
 	"github.com/highwater-log/highwater/core/event"
@@ -136,10 +137,18 @@ var metadataFrame = frameOf(&kmsg.MetadataRequest{})
 func TestLogin_AcceptsValidCredentials(t *testing.T) {
 	a := newAuthenticator(t)
 	extended := oauth.Auth{Token: token(signingKey, claims{"sub": "b=o,b"}), Extensions: map[string]string{"k": "v"}}
-	for _, m := range append(withPassword("b=o,b", password, "b=o,b"), extended.AsMechanism()) {
+	for _, m := range append(withPassword("b=o,b", password, ""), extended.AsMechanism()) {
 		s := a.NewSession()
 		if _, err := login(t, s, m); err != nil || s.User() != "b=o,b" || !s.Admits(metadataFrame) {
 			t.Errorf("%s: user %q, error %v", m.Name(), s.User(), err)
+		}
+	}
+	for authzID, want := range map[string]error{"alice": nil, "bob": errAuthzID} { // franz-go misencodes these
+		s, c := a.NewSession(), must(xdg.SHA256.NewClient("alice", password, authzID)).NewConversation()
+		begin(t, s, config.ScramSHA256)
+		challenge := must(send(t, s, users, []byte(must(c.Step(""))))).SASLAuthBytes
+		if _, err := send(t, s, users, []byte(must(c.Step(string(challenge))))); !errors.Is(err, want) {
+			t.Errorf("authorization identity %s: got %v, want %v", authzID, err, want)
 		}
 	}
 	s := a.NewSession()

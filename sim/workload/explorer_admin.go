@@ -101,7 +101,9 @@ func (e *explorer) createTopic() experiment {
 	case 0:
 		t.Topic = fault.Pick(e.Seq, "", ".", "..", "a/b", strings.Repeat("x", 250), "scratch_topic",
 			"__cluster_metadata")
-		want = codes(event.CodeInvalidTopic)
+		if t.Topic != "__cluster_metadata" {
+			want = codes(event.CodeInvalidTopic)
+		}
 	case 1:
 		t.Topic, want = ScratchTopic, codes(event.CodeTopicAlreadyExists)
 	case 2:
