@@ -65,6 +65,7 @@ type cleaning struct {
 	next       int64          // next offset to process
 	base, end  int64          // offsets of the segment being written; end is 0 if there is none
 	input      store.ReadDone // batches from next on
+	ahead      *readAhead     // the batches after input; may be nil
 }
 
 func newCleaner(s *Shard) *cleaner {
@@ -198,6 +199,7 @@ func (c *cleaner) fail(reason string, out *event.Buf) {
 func (c *cleaner) endPass(out *event.Buf) {
 	if c.job != nil {
 		c.job.input.Drop(out)
+		c.job.ahead.discard(out)
 		c.store.Rewriter().Abandon()
 		c.job, c.writing = nil, false
 	}
@@ -212,7 +214,13 @@ func (c *cleaner) startRead(out *event.Buf) {
 			return
 		}
 	}
-	c.reading = true
+	ahead := x.ahead
+	c.reading, x.ahead = true, nil
+	if ahead != nil && ahead.from == x.next {
+		ahead.claim(c, out)
+		return
+	}
+	ahead.discard(out)
 	c.read(store.Read{
 		TP: x.p.tp, From: x.next, To: l.Segments()[l.Find(x.next)].End, Bytes: c.readBytes, Whole: true, Beyond: true,
 	}, out)
@@ -227,7 +235,7 @@ func (c *cleaner) onRead(s *Shard, _ int, done *store.ReadDone, out *event.Buf) 
 		return
 	}
 	x := c.job
-	x.input, c.reading = *done, true
+	x.input, x.ahead, c.reading = *done, startReadAhead(s, done, out), true
 	findAborted(s, x.p, done, func(aborted producer.Aborted, code event.Code, out *event.Buf) {
 		if mutant.Enabled(mutant.TxnAbortedDisplaces) {
 			aborted = nil
