@@ -74,8 +74,9 @@ func TestFetch_DivergenceEndsWait(t *testing.T) {
 		}
 		s.from(e.To, requestID, &event.ShardState{Items: []event.ShardFetchState{
 			{
-				HighWatermark: 77, LastStable: 77, LogStart: 7, Leader: event.UnknownLeader(), Diverging: true, DivergingEpoch: 2,
-				DivergingEnd: 8,
+				HighWatermark: 77, LastStable: 77, LogStart: 7, Leader: event.UnknownLeader(), Diverging: true,
+				DivergingEpoch: 2,
+				DivergingEnd:   8,
 			},
 		}})
 		take[*event.ShardUnwatch](s)

@@ -85,9 +85,11 @@ func TestFetch_RedirectsToPreferredReplica(t *testing.T) {
 		waits  bool
 		code   event.Code
 	}{
-		{"by the leader", 1, event.ShardFetchState{HighWatermark: 77, LastStable: 77, HasPreferred: true, Preferred: 3}, false,
+		{"by the leader", 1, event.ShardFetchState{HighWatermark: 77, LastStable: 77, HasPreferred: true, Preferred: 3},
+			false,
 			event.CodeNone},
-		{"by a follower", 3, event.ShardFetchState{HighWatermark: 77, LastStable: 77, HasPreferred: true, Preferred: 3}, true,
+		{"by a follower", 3, event.ShardFetchState{HighWatermark: 77, LastStable: 77, HasPreferred: true, Preferred: 3},
+			true,
 			event.CodeNone},
 		{"not yet committed at a follower", 3, event.ShardFetchState{HighWatermark: 5}, true,
 			event.CodeOffsetNotAvailable},

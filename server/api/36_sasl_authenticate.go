@@ -14,7 +14,8 @@ func saslAuthenticate() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrSASLAuthenticateRequest() },
 		decode: func(_ *API, p *Pending) (event.Body, kmsg.Response) {
 			resp := response(p, kmsg.NewPtrSASLAuthenticateResponse)
-			resp.ErrorCode, resp.ErrorMessage = int16(event.CodeIllegalSASLState), text("No SASL exchange is in progress.")
+			resp.ErrorCode, resp.ErrorMessage = int16(event.CodeIllegalSASLState),
+				text("No SASL exchange is in progress.")
 			return nil, resp
 		},
 	}

@@ -186,7 +186,8 @@ func Subject(cert *x509.Certificate) string {
 
 // formatAttribute adds the two keywords of RFC 2253 that package pkix lacks.
 func formatAttribute(a pkix.AttributeTypeAndValue) string {
-	keyword := map[string]string{"0.9.2342.19200300.100.1.25": "DC", "0.9.2342.19200300.100.1.1": "UID"}[a.Type.String()]
+	keyword := map[string]string{"0.9.2342.19200300.100.1.25": "DC",
+		"0.9.2342.19200300.100.1.1": "UID"}[a.Type.String()]
 	if keyword == "" {
 		return pkix.RDNSequence{{a}}.String()
 	}

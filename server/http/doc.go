@@ -12,5 +12,5 @@
 //	HT-1  An HTTP client cannot change state or hold significant resources: only GET and HEAD are allowed,
 //	      without a body, and header size, connection count and the duration of each step are limited.
 //
-// There is no authentication, and no pprof or other debugging endpoint.
+// The only authentication is mutual TLS. There is no pprof or other debugging endpoint.
 package http

@@ -49,7 +49,8 @@ func TestSASL_RestartKeepsUsersAndDoesNotRecreateTheFirst(t *testing.T) {
 	stopServer(t, s)
 	s = startServer(t, data, saslSettings(t)...)
 	must(0, dialClient(t, s, asUser("bob", "other")).Ping(ctx))
-	if err := dialClient(t, s, asUser("admin", testPassword)).Ping(ctx); !errors.Is(err, kerr.SaslAuthenticationFailed) {
+	if err := dialClient(t, s, asUser("admin", testPassword)).Ping(ctx); !errors.Is(err,
+		kerr.SaslAuthenticationFailed) {
 		t.Errorf("deleted user: %v", err)
 	}
 }
@@ -146,7 +147,8 @@ func TestTLS_CertificatesRotateUnderLoad(t *testing.T) {
 	defer stop.Store(true)
 	value := bytes.Repeat([]byte("0123456789"), 2000)
 	produce := func(cl *kgo.Client, n *atomic.Int32) {
-		if err := cl.ProduceSync(ctx, &kgo.Record{Topic: "t", Partition: n.Load() % 3, Value: value}).FirstErr(); err != nil {
+		if err := cl.ProduceSync(ctx, &kgo.Record{Topic: "t", Partition: n.Load() % 3, Value: value}).FirstErr(); err !=
+			nil {
 			t.Errorf("write failed: %v", err)
 		}
 		n.Add(1)
@@ -166,7 +168,8 @@ func TestTLS_CertificatesRotateUnderLoad(t *testing.T) {
 
 	// accepts reports whether a broker's certificate is from server, and it accepts a broker's from client.
 	accepts := func(s *Server, server, client testCA) bool {
-		socket, err := tls.Dial("tcp", s.peerListener.Addr().String(), server.client(must(client.Issue("b", 9, tomorrow))))
+		socket, err := tls.Dial("tcp", s.peerListener.Addr().String(),
+			server.client(must(client.Issue("b", 9, tomorrow))))
 		if err != nil {
 			return false
 		}

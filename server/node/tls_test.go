@@ -144,7 +144,9 @@ func TestTLS_IdentifiesClientsAndBrokers(t *testing.T) {
 		keystore, frame []byte
 		want            *event.Identity // nil if the request must be refused
 	}{
-		{"client", client, alice, metadata, &event.Identity{Listener: "SSL", Principal: "User:alice_x", Host: "127.0.0.1"}},
+		{"client", client, alice, metadata, &event.Identity{
+			Listener: "SSL", Principal: "User:alice_x", Host: "127.0.0.1",
+		}},
 		{"client without a certificate", client, nil, metadata, nil},
 		{"expired client", client, expired, metadata, nil},
 		{"foreign client", client, foreign, metadata, nil},

@@ -166,7 +166,8 @@ func TestLogin_RejectsAllFailuresAlike(t *testing.T) {
 		unsigned := base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"none"}`)) + "." +
 			strings.Split(token(signingKey, nil), ".")[1] + "."
 		bad := []client.Mechanism{
-			bearer(unsigned), bearer(password), bearer(token(newKey("first"), nil)), bearer(token(newKey("other"), nil)),
+			bearer(unsigned), bearer(password), bearer(token(newKey("first"), nil)),
+			bearer(token(newKey("other"), nil)),
 			bearer(token(jose.JSONWebKey{Key: public, KeyID: "first", Algorithm: "HS256"}, nil)),
 			oauth.Auth{Zid: "bob", Token: token(signingKey, nil)}.AsMechanism(),
 		}

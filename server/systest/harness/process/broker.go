@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -112,6 +113,9 @@ func (b *Broker) Launch(t testing.TB) {
 	}
 	// later flags win
 	args := append([]string{"serve", "--data", b.Data, "--listen", b.Address, "--http", "off"}, b.args...)
+	for i := range args {
+		args[i] = strings.ReplaceAll(args[i], "{address}", b.Address)
+	}
 	b.cmd = exec.Command(b.binary, args...)
 	b.cmd.Env = []string{"PATH=/usr/bin:/bin"}
 	b.cmd.Stdout, b.cmd.Stderr = b.log, b.log
@@ -151,7 +155,7 @@ func (b *Broker) AwaitReady() error {
 // process; EnsureKilled does.
 func (b *Broker) AwaitReadyOrExit(timeout time.Duration) (up bool, err error) {
 	for begun := time.Now(); time.Since(begun) < timeout; time.Sleep(10 * time.Millisecond) {
-		if ping(b.Address) == nil {
+		if b.ready() {
 			return true, nil
 		}
 		if b.Exited() {
@@ -159,6 +163,15 @@ func (b *Broker) AwaitReadyOrExit(timeout time.Duration) (up bool, err error) {
 		}
 	}
 	return false, fmt.Errorf("broker neither responded nor exited within %s", timeout)
+}
+
+// ready waits for a response. If the arguments place {address} in a listener of their own, which may need credentials,
+// it looks for the banner instead.
+func (b *Broker) ready() bool {
+	if strings.Contains(strings.Join(b.args, " "), "{address}") {
+		return strings.Contains(b.Output(), ": listening on ")
+	}
+	return ping(b.Address) == nil
 }
 
 // Exited reports whether the process has exited, without reaping it.

@@ -4,6 +4,7 @@ package target
 import (
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -48,19 +49,32 @@ func Kafka(t testing.TB, n int, properties ...string) *Cluster {
 }
 
 // Highwater starts a standalone broker if n is 1, and otherwise n voters with one shard each. properties are the
-// key=value lines of their configuration file.
+// key=value lines of their configuration file, in which {id} stands for the node's ID. In listeners, {address} stands
+// for Node.Address.
 func Highwater(t testing.TB, binary string, n int, properties ...string) *Cluster {
 	t.Helper()
-	config := filepath.Join(t.TempDir(), "server.properties")
-	if err := os.WriteFile(config, []byte(strings.Join(properties, "\n")), 0o600); err != nil {
-		t.Fatal(err)
+	config := filepath.Join(t.TempDir(), "server.properties.")
+	var lines, args []string
+	for _, line := range properties {
+		if listeners, ok := strings.CutPrefix(line, "listeners="); ok {
+			args = []string{"--listen", listeners}
+		} else {
+			lines = append(lines, line)
+		}
+	}
+	for i := range n {
+		id := strconv.Itoa(i + 1)
+		text := strings.ReplaceAll(strings.Join(lines, "\n"), "{id}", id)
+		if err := os.WriteFile(config+id, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
 	}
 	var brokers []*process.Broker
 	if data := process.DataDirs(t, n); n == 1 {
-		brokers = append(brokers, process.New(t, binary, data[0], "--config", config, "--node-id", "1"))
+		brokers = append(brokers, process.New(t, binary, data[0], append(args, "--config", config+"1")...))
 		brokers[0].Start(t)
 	} else {
-		brokers = process.Cluster(t, binary, data, process.Direct, "--config", config)
+		brokers = process.Cluster(t, binary, data, process.Direct, append(args, "--config", config+"{id}")...)
 	}
 	c := &Cluster{}
 	for _, b := range brokers {

@@ -2,8 +2,15 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"os"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/oauth"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
 func runFranzGo(ctx context.Context) {
@@ -11,7 +18,7 @@ func runFranzGo(ctx context.Context) {
 	if action == "consume" {
 		opts = append(opts, kgo.ConsumerGroup(topic), kgo.ConsumeTopics(topic))
 	}
-	client, err := kgo.NewClient(opts...)
+	client, err := kgo.NewClient(append(opts, franzGoSecurity()...)...)
 	check(err)
 	defer client.Close()
 	if action == "produce" {
@@ -27,4 +34,21 @@ func runFranzGo(ctx context.Context) {
 		check(fetches.Err())
 		fetches.EachRecord(func(r *kgo.Record) { show(r.Key, r.Value) })
 	}
+}
+
+func franzGoSecurity() []kgo.Opt {
+	user, secret := properties["sasl.username"], properties["sasl.password"]
+	if user == "" {
+		return nil
+	}
+	ca, err := os.ReadFile(properties["ssl.ca.location"])
+	check(err)
+	trusted := x509.NewCertPool()
+	trusted.AppendCertsFromPEM(ca)
+	return []kgo.Opt{kgo.DialTLSConfig(&tls.Config{RootCAs: trusted}), kgo.SASL(map[string]sasl.Mechanism{
+		"SCRAM-SHA-256": scram.Auth{User: user, Pass: secret}.AsSha256Mechanism(),
+		"SCRAM-SHA-512": scram.Auth{User: user, Pass: secret}.AsSha512Mechanism(),
+		"PLAIN":         plain.Auth{User: user, Pass: secret}.AsMechanism(),
+		"OAUTHBEARER":   oauth.Auth{Token: secret}.AsMechanism(),
+	}[properties["sasl.mechanism"]])}
 }

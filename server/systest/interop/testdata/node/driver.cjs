@@ -8,9 +8,22 @@ const stopped = once(process, 'SIGTERM')
 const lines = () => readFileSync(0, 'utf8').trim().split('\n').map(line => line.split(' '))
 const show = message => console.log(`${message.key} ${message.value ?? null}`)
 
+function security () {
+  const p = Object.fromEntries(process.argv.slice(6).map(arg => arg.split('=')))
+  return p['sasl.mechanism'] && {
+    ssl: { ca: readFileSync(p['ssl.ca.location']) },
+    sasl: {
+      mechanism: p['sasl.mechanism'],
+      username: p['sasl.username'],
+      password: p['sasl.password'],
+      oauthBearerProvider: async () => ({ value: p['sasl.password'] })
+    }
+  }
+}
+
 async function kafkajs () {
   const { Kafka } = require('kafkajs')
-  const kafka = new Kafka({ brokers, logCreator: () => entry => console.error(JSON.stringify(entry.log)) })
+  const kafka = new Kafka({ brokers, ...security(), logCreator: () => entry => console.error(JSON.stringify(entry.log)) })
   if (action === 'produce') {
     const producer = kafka.producer()
     await producer.connect()

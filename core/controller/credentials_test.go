@@ -1,0 +1,30 @@
+package controller
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+)
+
+func TestAlterCredentials_IsAtomicPerUserAndFitsOneBatch(t *testing.T) {
+	set := func(user string, m event.ScramMechanism, iterations int32) event.CredentialChange {
+		return event.CredentialChange{User: user, Mechanism: m, Iterations: iterations, Salt: "s", SaltedPassword: "p"}
+	}
+	records, reply := New(Config{MaxBytes: 300}).AlterCredentials(metadata.New(event.UUID{1}), &event.AlterCredentials{
+		Changes: []event.CredentialChange{
+			set("", 1, 4096), set("a", 1, 4096), set("a", 2, 4095), set("b", 1, 16385), set("c", 3, 4096),
+			set("d", 1, 4096), set("d", 1, 4096), {User: "e", Mechanism: 1, Delete: true},
+			set(strings.Repeat("f", 1025), 1, 4096), set("g", 1, 4096), set("g", 2, 16384), set("h", 1, 4096),
+		},
+	})
+	var got []event.Code
+	for _, u := range reply.Users {
+		got = append(got, u.Code)
+	}
+	if want := []event.Code{93, 93, 93, 33, 92, 91, 93, 0, 44}; !slices.Equal(got, want) || len(records) != 2 {
+		t.Errorf("got codes %d and %d records, want %d and 2", got, len(records), want)
+	}
+}

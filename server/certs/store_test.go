@@ -1,0 +1,71 @@
+package certs
+
+import (
+	"bytes"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/asn1"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/config"
+)
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+func TestStore_KeepsItsCertificateWhileTheFilesAreUnusable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir, later := t.TempDir(), time.Now().Add(time.Hour)
+		settings := &config.Security{Keystore: filepath.Join(dir, "cert"), PrivateKey: filepath.Join(dir, "key")}
+		install := func(cert, key []byte) {
+			os.WriteFile(settings.Keystore, cert, 0o600)
+			os.WriteFile(settings.PrivateKey, key, 0o600)
+			time.Sleep(reloadInterval)
+		}
+		ca := must(NewAuthority(later))
+		first, second := must(ca.Issue("first", 1, later)), must(ca.Issue("second", 1, later))
+		expired, other := must(ca.Issue("x", 1, time.Now())), must(ca.Issue("x", 2, later))
+		client := must(ca.Issue("x", event.NoNode, later))
+		var log bytes.Buffer
+		install(first, first)
+		s := must(Open(settings, 1, slog.New(slog.NewTextHandler(&log, nil))))
+		serves := func() string { return s.config().Certificates[0].Leaf.Subject.CommonName }
+		for problem, files := range map[string][2][]byte{
+			"does not match": {second, first}, "any PEM data": {}, "valid only": {expired, expired},
+			"broker 2, not 1": {other, other}, "usage serverAuth": {client, client},
+		} {
+			for range 2 {
+				if install(files[0], files[1]); serves() != "first" || strings.Count(log.String(), problem) != 1 {
+					t.Errorf("%s: serves %s, and logged:\n%s", problem, serves(), &log)
+				}
+			}
+			if _, err := Open(settings, 1, s.log); err == nil {
+				t.Errorf("%s: Open succeeded", problem)
+			}
+		}
+		if install(second, second); serves() != "second" {
+			t.Error("the new certificate was not loaded")
+		}
+	})
+}
+
+func TestSubject_KeepsEveryAttributeInOrder(t *testing.T) {
+	cn, dc := asn1.ObjectIdentifier{2, 5, 4, 3}, asn1.ObjectIdentifier{0, 9, 2342, 19200300, 100, 1, 25}
+	raw := must(asn1.Marshal(pkix.RDNSequence{
+		{{Type: dc, Value: "com"}}, {{Type: cn, Value: "Users"}}, {{Type: cn, Value: "Doe, Jane"}},
+	}))
+	if got, want := Subject(&x509.Certificate{RawSubject: raw}), `CN=Doe\, Jane,CN=Users,DC=com`; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
