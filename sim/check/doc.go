@@ -83,6 +83,8 @@
 //
 // Run also attaches package reference, which checks O60 to O69.
 //
+// External holds the checkers that need no plan, for clients from outside the simulator.
+//
 // Package world itself checks liveness, and that acknowledged batches are durable (O9).
 //
 // Start with run.go and checkers.go. The expensive checks are in recovery.go and log_content.go.

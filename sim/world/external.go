@@ -36,6 +36,7 @@ type External struct {
 	dials    uint64
 	cutUntil []event.Time     // by node: traffic with clients is blocked until then
 	minISR   map[event.TP]int // see lowestMinISR; never iterated
+	keys     map[string]bool  // see KeyUsed; never iterated
 	panicked bool
 }
 
@@ -55,9 +56,10 @@ func NewExternal(cfg ExternalConfig) *External {
 	}}
 	x := &External{
 		World: newWorld(plan, Options{Hooks: cfg.Hooks}), cfg: cfg, cutUntil: make([]event.Time, len(cfg.Addrs)),
-		minISR: map[event.TP]int{},
+		minISR: map[event.TP]int{}, keys: map[string]bool{},
 	}
 	x.external = x
+	x.hooks = x.hooks.Then(Hooks{OnEvent: func(_ *World, _ int, ev *event.Event) { x.noteKeys(ev.Body) }})
 	x.uncleanElected = map[event.TP]bool{} // disables startUncleanElections
 	for node := range x.nodes {
 		x.Boot(node)
@@ -168,6 +170,25 @@ func (x *External) LatestImage() (latest *metadata.Image) {
 		}
 	}
 	return latest
+}
+
+// maxKeys is the number of coordinator keys after which all count as used.
+const maxKeys = 1 << 16
+
+// KeyUsed reports whether a client has sent a request for a group or transactional ID.
+func (x *External) KeyUsed(key string) bool { return x.keys[key] || len(x.keys) >= maxKeys }
+
+func (x *External) noteKeys(body event.Body) {
+	switch req := body.(type) {
+	case *event.GroupBatch:
+		for _, item := range req.Items {
+			x.noteKeys(item)
+		}
+	case event.KeyedRequest:
+		if key := req.CoordinatorKey(); !x.KeyUsed(key) {
+			x.keys[key] = true
+		}
+	}
 }
 
 // lowestMinISR returns the lowest min.insync.replicas seen for tp, including current. A client may raise it between

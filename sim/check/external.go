@@ -1,0 +1,87 @@
+package check
+
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/sim/world"
+)
+
+// External holds the checkers for a world.External. They watch requests and responses at the brokers, and assume
+// nothing about the clients: O1, O3 to O5, O7, O11, O14, O17, O25, O35 to O37 and O52.
+type External struct {
+	quorum   quorumChecker
+	replicas replicaChecker
+	ledger   ledger
+	commits  commitChecker
+	scanned  int64 // metadata offset at the last search for unclean elections
+	unclean  bool  // a client forced an unclean election, which voids the guarantees about logs
+}
+
+// NewExternal returns the checkers for one run. offsetRetention is offsets.retention.minutes.
+func NewExternal(offsetRetention event.Time) *External {
+	return &External{
+		ledger: ledger{batches: map[event.TP]map[int64]seenBatch{}},
+		commits: commitChecker{
+			retention: offsetRetention, groups: map[event.GroupID]*groupCommits{}, arrived: map[request]uint64{},
+		},
+	}
+}
+
+// Groups returns the groups that have committed offsets. The caller should fetch their offsets at the end of the run.
+func (c *External) Groups() []string { return c.commits.names }
+
+// Hooks returns the hooks that attach the checkers to a world.
+func (c *External) Hooks() world.Hooks {
+	return world.Hooks{
+		OnEvent: c.commits.onEvent, OnStepped: c.onStepped, OnReply: c.onReply,
+		OnHealed: c.replicas.convergence.onHealed, OnStopped: c.onStopped,
+	}
+}
+
+func (c *External) onStepped(w *world.World, node int) {
+	if im := w.Image(node); im != nil && im.Offset() > c.scanned {
+		c.scanned, c.unclean = im.Offset(), c.unclean || hasUncleanLeader(im)
+	}
+	report(w, c.quorum.onStepped(w, node))
+	if !c.unclean {
+		report(w, c.replicas.onStepped(w, node))
+	}
+}
+
+func hasUncleanLeader(im *metadata.Image) bool {
+	for t := range im.Topics() {
+		for p := range t.Partitions() {
+			if p.Recovering {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (c *External) onReply(w *world.World, node int, id event.RequestID, req, reply event.Body) {
+	if v := c.commits.onReply(w, request{node, id}, req, reply); !c.unclean {
+		report(w, v)
+		report(w, c.ledger.onReply(w, node, req, reply))
+	}
+}
+
+func (c *External) onStopped(w *world.World) {
+	report(w, c.quorum.onStopped(w))
+	if !c.unclean {
+		report(w, c.ledger.onStopped(w))
+		report(w, c.replicas.convergence.onStopped(w))
+	}
+}
+
+// topicOn returns the topic with the given ID, or else name, in a node's metadata. It returns nil if there is none.
+func topicOn(w *world.World, node int, name string, id event.UUID) *metadata.Topic {
+	im := w.Image(node)
+	switch {
+	case im == nil:
+		return nil
+	case id.IsZero():
+		return im.TopicNamed(name)
+	}
+	return im.Topic(id)
+}

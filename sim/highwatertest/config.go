@@ -1,0 +1,102 @@
+package highwatertest
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+)
+
+// MaxBrokers is the size of the largest cluster.
+const MaxBrokers = 7
+
+// Config describes a cluster. The zero value gives three brokers and no topics.
+type Config struct {
+	// Brokers is the number of brokers, with IDs from 0. Zero means 3. With three or more, topics default to three
+	// replicas and min.insync.replicas=2, and otherwise to one replica.
+	Brokers int
+	// Seed seeds the cluster's random choices; see the package documentation.
+	Seed uint64
+	// Topics maps the topics to create to their partition counts. Clients can create more.
+	Topics map[string]int
+	// BrokerConfigs holds broker configs by their Kafka names. The defaults are those of a real broker, except that
+	// internal topics have three partitions. A topic's max.message.bytes can be raised only if message.max.bytes is set.
+	BrokerConfigs map[string]string
+	// Listeners, if not empty, has a listener for each broker, for clients that cannot use Cluster.Dial. The cluster
+	// closes them, even if it fails to start. They do not work in a synctest bubble.
+	Listeners []net.Listener
+	// OnEvent, if not nil, is called for one event at a time. It must not use the cluster. New logs events by default.
+	OnEvent func(Event)
+}
+
+func (cfg *Config) addrs() (addrs []string, err error) {
+	n := cmp.Or(cfg.Brokers, 3)
+	if n < 1 || n > MaxBrokers {
+		return nil, fmt.Errorf("broker count is %d, must be between 1 and %d", n, MaxBrokers)
+	}
+	if len(cfg.Listeners) != 0 && len(cfg.Listeners) != n {
+		return nil, fmt.Errorf("got %d listeners for %d brokers, expected one for each", len(cfg.Listeners), n)
+	}
+	for _, l := range cfg.Listeners {
+		addrs = append(addrs, l.Addr().String())
+	}
+	for id := len(addrs); id < n; id++ {
+		addrs = append(addrs, fmt.Sprintf("broker-%d.invalid:9092", id))
+	}
+	return addrs, nil
+}
+
+func (cfg *Config) entries() (entries []event.ConfigEntry) {
+	values := map[string]string{}
+	for _, def := range metadata.CoordinatorConfigs() {
+		if strings.HasSuffix(def.Name, ".num.partitions") {
+			values[def.Name] = "3"
+		}
+	}
+	maps.Copy(values, cfg.BrokerConfigs)
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		entries = append(entries, event.ConfigEntry{Key: key, Value: values[key]})
+	}
+	return entries
+}
+
+// EventKind is the kind of an Event.
+type EventKind string
+
+// Kinds of events.
+const (
+	Fired    EventKind = "fired"    // a fault began
+	Ended    EventKind = "ended"    // a fault ended
+	Skipped  EventKind = "skipped"  // a fault will never fire
+	Violated EventKind = "violated" // the brokers violated an invariant
+)
+
+// Event reports what happened to a cluster.
+type Event struct {
+	At      time.Duration // since the cluster became ready
+	Kind    EventKind
+	Fault   Fault  // zero for Violated
+	Brokers []int  // the affected brokers, for Fired and Ended
+	Reason  string // for Skipped and Violated
+}
+
+// String formats e as a log line.
+func (e Event) String() string {
+	s := fmt.Sprintf("%.3fs %s", e.At.Seconds(), e.Kind)
+	if e.Kind != Violated {
+		s += fmt.Sprintf(" %q", e.Fault)
+	}
+	if len(e.Brokers) > 0 {
+		s += fmt.Sprintf(" on brokers %v", e.Brokers)
+	}
+	if e.Reason != "" {
+		s += ": " + e.Reason
+	}
+	return s
+}

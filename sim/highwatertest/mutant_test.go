@@ -1,0 +1,85 @@
+//go:build mutants
+
+package highwatertest_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/core/mutant"
+	ht "github.com/highwater-log/highwater/sim/highwatertest"
+)
+
+// Each scenario uses only franz-go. It must pass without its mutant, and violate the given invariant with it.
+func TestMutants_FailClose(t *testing.T) {
+	send := func(t *testing.T, c *ht.Cluster) { produce(newClient(t, c), 100) }
+	// deposed sends a record to a leader that is being replaced.
+	deposed := func(t *testing.T, c *ht.Cluster) {
+		client := newClient(t, c)
+		produce(client, 1)
+		c.Inject(ht.Partition(leader).For(6 * time.Second))
+		produce(client, 2)
+	}
+	for _, tc := range []struct {
+		bug       mutant.ID
+		invariant string
+		minISR    string
+		brokers   int
+		run       func(*testing.T, *ht.Cluster)
+	}{
+		{mutant.AckBeforeFlush, "O9", "1", 1, send},
+		{mutant.AckAtHandover, "O9", "2", 3, deposed},
+		{mutant.AckAtHandover, "O1", "1", 3, deposed},
+		{mutant.AckAtHandover, "O5", "1", 3, func(t *testing.T, c *ht.Cluster) { deposed(t, c); send(t, c) }},
+		{mutant.ProducersUncopied, "O11", "2", 3, func(t *testing.T, c *ht.Cluster) {
+			c.Inject(ht.DropResponse(kmsg.Produce).For(time.Second), ht.Kill(leader).After(time.Second/2))
+			send(t, c)
+		}},
+		{mutant.ReadUncommitted, "O14", "2", 3, func(t *testing.T, c *ht.Cluster) {
+			client := newClient(t, c, kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.LeaderAck()))
+			produce(client, 1)
+			time.Sleep(time.Second)
+			c.Inject(ht.Partition(leader))
+			produce(client, 2)
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			newClient(t, c, kgo.ConsumeTopics("orders")).PollFetches(ctx)
+		}},
+		{mutant.GroupCommitUnwritten, "O52", "2", 3, func(t *testing.T, c *ht.Cluster) {
+			offsets := kadm.OffsetsList{{Topic: "orders", At: 7}}.Offsets()
+			must(kadm.NewClient(newClient(t, c)).CommitOffsets(t.Context(), "g", offsets))
+		}},
+	} {
+		t.Run(fmt.Sprint(tc.bug, "/", tc.invariant), func(t *testing.T) {
+			run := func(bug mutant.ID) (err error) {
+				defer mutant.Enable(mutant.None)
+				mutant.Enable(bug)
+				synctest.Test(t, func(t *testing.T) {
+					c := must(ht.Start(ht.Config{
+						Brokers: tc.brokers, Topics: orders.Topics,
+						BrokerConfigs: map[string]string{"min.insync.replicas": tc.minISR},
+					}))
+					t.Cleanup(func() { err = c.Close() })
+					tc.run(t, c)
+				})
+				return err
+			}
+			if err := run(mutant.None); err != nil {
+				t.Errorf("without the mutant: %v", err)
+			}
+			err := run(tc.bug)
+			if v, ok := errors.AsType[*ht.Violation](err); !ok || v.Invariant != tc.invariant {
+				t.Errorf("want a violation of %s", tc.invariant)
+			}
+			t.Log(err)
+		})
+	}
+}
