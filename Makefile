@@ -57,8 +57,16 @@ sim: build ## run simulations (SEEDS=1-1000; PROFILE=clusters for multiple broke
 
 mutants: ## check that every mutant is killed and every correct variant passes (VARIANTS=500 seeds each)
 	CGO_ENABLED=0 $(GO) build -trimpath -tags mutants -o $(BIN)-mutants ./cmd/highwater
-	$(GO) test -count=1 -tags mutants -run Mutant ./core/... ./sim/world
+	$(GO) test -count=1 -tags mutants -run Mutant ./core/... ./sim/world ./sim/highwatertest
 	$(BIN)-mutants sim mutants --plans "$(PLANS)" $(if $(VARIANTS),--variant-seeds $(VARIANTS))
+
+.PHONY: examples bench-failover
+examples: ## test franz-go applications in virtual time, including the module docs/examples/failover
+	$(GO) test -count=1 -tags synctests ./sim/highwatertest/...
+	$(GO) test -C docs/examples/failover -count=1 -tags synctests -v .
+
+bench-failover: build ## time one failover test on simulated brokers and on real processes
+	$(GO) test -C docs/examples/failover -tags synctests -run '^TestSpeed$$' -highwater $(CURDIR)/$(BIN)
 
 regress-refresh: ## rewrite the regression plans that no longer reach their bug or kill their mutant (ONLY=name)
 	$(GO) test -count=1 -timeout 1h -tags mutants -run '/$(ONLY)' ./sim/regress -refresh

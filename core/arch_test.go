@@ -69,6 +69,8 @@ var policy = []row{
 	{"core/broker", "core/*", "", "core/broker composes the other core packages"},
 
 	{"docs", "", "", "docs holds only tests that check the pages against the tree"},
+	{"docs/examples/failover", "sim/highwatertest sim/highwatertest/* server/systest/harness/target",
+		"github.com/twmb/franz-go", "an example uses the public packages, and real processes for its benchmark"},
 	{"docs/benchmarks/peers/nats", "cmd/highwater/load", "github.com/nats-io/nats.go",
 		"the NATS benchmark is a separate module that shares only the load generator"},
 

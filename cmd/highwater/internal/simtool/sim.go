@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/cmd/highwater/internal/simserve"
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/sim/check"
 	"github.com/highwater-log/highwater/sim/fault"
@@ -23,6 +24,7 @@ func NewCommand() *cobra.Command {
 	cmd := cli.Group("sim", "Run the broker in the deterministic simulator",
 		newSimRun(), newSimSweep(), newSimReplay(), newSimShrink(), newSimEnumerate())
 	cmd.AddCommand(mutantCommands()...)
+	cmd.AddCommand(simserve.NewCommand())
 	cmd.PersistentPreRun = func(*cobra.Command, []string) { tuneGC() }
 	cmd.Long = `The simulator runs the real broker code on a simulated disk, network and clock, injects faults
 chosen by a seed, and checks what the clients observed. The same seed and build always produce an

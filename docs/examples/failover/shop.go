@@ -1,0 +1,89 @@
+// Package failover is a small franz-go application with two optional bugs, which its tests find. It publishes orders
+// and writes an invoice for each. It knows nothing about the simulator.
+package failover
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// Shop is the application. It promises that each order is published once and invoiced at least once.
+type Shop struct {
+	Connect []kgo.Opt // how to reach the cluster
+
+	NoIdempotence bool // bug: a retry can publish an order twice
+	CommitFirst   bool // bug: an order is skipped if invoicing fails after the commit
+}
+
+// Publish publishes the orders, one per interval.
+func (s Shop) Publish(ctx context.Context, orders []string, interval time.Duration) error {
+	var opts []kgo.Opt
+	if s.NoIdempotence {
+		opts = append(opts, kgo.DisableIdempotentWrite())
+	}
+	client, err := kgo.NewClient(append(opts, s.Connect...)...)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	for _, order := range orders {
+		if err := client.ProduceSync(ctx, &kgo.Record{Topic: "orders", Value: []byte(order)}).FirstErr(); err != nil {
+			return err
+		}
+		time.Sleep(interval)
+	}
+	return nil
+}
+
+// Bill invoices orders until ctx ends. After an error it logs it and starts again from the committed offsets.
+func (s Shop) Bill(ctx context.Context, logf func(string, ...any)) {
+	for err := s.bill(ctx); ctx.Err() == nil; err = s.bill(ctx) {
+		logf("billing restarts: %v", err)
+		time.Sleep(time.Second)
+	}
+}
+
+func (s Shop) bill(ctx context.Context) error {
+	client, err := kgo.NewClient(append([]kgo.Opt{
+		kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit(),
+	}, s.Connect...)...)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	for {
+		fetches := client.PollFetches(ctx)
+		if err := fetches.Err(); err != nil {
+			return err
+		}
+		first := func() error { return invoice(ctx, client, fetches.Records()) }
+		second := func() error { return client.CommitUncommittedOffsets(ctx) }
+		if s.CommitFirst {
+			first, second = second, first
+		}
+		if err := first(); err != nil {
+			return err
+		}
+		if err := second(); err != nil {
+			return err
+		}
+	}
+}
+
+func invoice(ctx context.Context, client *kgo.Client, orders []*kgo.Record) error {
+	var invoices []*kgo.Record
+	for _, order := range orders {
+		invoices = append(invoices, &kgo.Record{Topic: "invoices", Value: order.Value})
+	}
+	done := make(chan error, 1)
+	go func() { done <- client.ProduceSync(ctx, invoices...).FirstErr() }()
+	select {
+	case err := <-done:
+		return err
+	case <-time.After(time.Second):
+		return errors.New("writing invoices timed out")
+	}
+}
