@@ -11,6 +11,7 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/bench"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/devcluster"
+	"github.com/highwater-log/highwater/cmd/highwater/internal/grouptool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/logtool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/records"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/simtool"
@@ -38,7 +39,7 @@ simulator.`,
 		Example: `  highwater serve                                    # run one broker on 127.0.0.1:9092
   echo hello | highwater produce greetings           # append a line
   highwater consume greetings                        # read the topic up to its end`,
-		Version:       readBuild().String(),
+		Version:       cli.ReadBuild().String(),
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	}
@@ -47,7 +48,7 @@ simulator.`,
 	root.SetFlagErrorFunc(cli.FlagError)
 	root.AddCommand(
 		newServe(), newCluster(), newTopic(), newConfig(), newVersion(),
-		records.NewProduceCommand(), records.NewConsumeCommand(),
+		records.NewProduceCommand(), records.NewConsumeCommand(), grouptool.NewCommand(),
 		bench.NewCommand(), logtool.NewCommand(), devcluster.NewCommand(),
 		simtool.NewCommand(), simtool.NewCheckCommand(),
 	)

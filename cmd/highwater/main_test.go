@@ -46,6 +46,17 @@ func TestUsageErrors_Exit2WithHint(t *testing.T) {
 		{"produce t --acks most", "all, 1 or 0"},
 		{"produce t -z brotli", "gzip"},
 		{"consume t -f %", "--format"},
+		{"consume t --group g -p 0", "--partition"},
+		{"consume t --group=", "group name"},
+		{"group list --regex (", "--regex"},
+		{"group describe", "names or --regex"},
+		{"group delete --regex=", "names or --regex"},
+		{"group delete g --regex g", "names or --regex"},
+		{"group reset g", "--to must be"},
+		{"group reset g --to soon", `"soon"`},
+		{"group reset g --to end --topic t:", "partition number"},
+		{"group reset g --to end --topic t:-1", "partition number"},
+		{"group reset g --to end --topic t --topic t:0", "different topic"},
 		{"config explain node.idd", `did you mean "node.id"`},
 		{"bench disk --nope", "unknown flag --nope"},
 	} {
@@ -78,7 +89,7 @@ func TestEveryCommandHasHelp(t *testing.T) {
 
 func TestVersionAndConfig_PrintJSON(t *testing.T) {
 	code, stdout, stderr := runCommand("version", "--output", "json")
-	var b buildInfo
+	var b cli.Build
 	if err := json.Unmarshal([]byte(stdout), &b); code != cli.ExitOK || err != nil || b.Go == "" {
 		t.Errorf("version: exit %d, %q, %q: %v", code, stdout, stderr, err)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/sim/world"
 )
@@ -69,11 +70,15 @@ func (l *ledger) onFetch(w *world.World, node int, req *event.Fetch, resp *event
 				return violation{"O14", fmt.Sprintf("%s/%d: broker %d served a corrupt batch at offset %d",
 					t.Name, p.Partition, node, next)}
 			}
-			if b.NextOffset() > got.HighWatermark ||
-				b.BaseOffset() > max(next, w.Rewritten(event.TP{Topic: t.ID, Partition: p.Partition})) {
+			tp, committed := event.TP{Topic: t.ID, Partition: p.Partition}, got.HighWatermark
+			// A follower may have reset its log since the read.
+			if held, ok := w.Replica(event.NodeID(node), tp); ok && held.Replica.Role() == replica.Leader {
+				committed = min(committed, held.Replica.HighWatermark())
+			}
+			if b.NextOffset() > committed || b.BaseOffset() > max(next, w.Rewritten(tp)) {
 				return violation{"O14", fmt.Sprintf("%s/%d: broker %d served offsets [%d, %d), expected a batch from "+
 					"offset %d and below the high watermark %d",
-					t.Name, p.Partition, node, b.BaseOffset(), b.NextOffset(), next, got.HighWatermark)}
+					t.Name, p.Partition, node, b.BaseOffset(), b.NextOffset(), next, committed)}
 			}
 			seen := seenBatch{record.Checksum(b.Records()), node, "served"}
 			if v := l.add(w, t, p.Partition, b.BaseOffset(), seen); v != (violation{}) {
