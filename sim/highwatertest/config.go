@@ -26,7 +26,8 @@ type Config struct {
 	// Topics maps the topics to create to their partition counts. Clients can create more.
 	Topics map[string]int
 	// BrokerConfigs holds broker configs by their Kafka names. The defaults are those of a real broker, except that
-	// internal topics have three partitions. A topic's max.message.bytes can be raised only if message.max.bytes is set.
+	// internal topics have three partitions. A topic's max.message.bytes can be raised only if message.max.bytes is
+	// set.
 	BrokerConfigs map[string]string
 	// Listeners, if not empty, has a listener for each broker, for clients that cannot use Cluster.Dial. The cluster
 	// closes them, even if it fails to start. They do not work in a synctest bubble.
