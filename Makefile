@@ -57,11 +57,7 @@ sim: build ## run simulations (SEEDS=1-1000; PROFILE=clusters selects one profil
 
 mutants: ## check that every mutant is killed and every correct variant passes (VARIANTS=500 seeds each)
 	CGO_ENABLED=0 $(GO) build -trimpath -tags mutants -o $(BIN)-mutants ./cmd/highwater
-<<<<<<< HEAD
-	$(GO) test -count=1 -tags mutants -run Mutant ./core/... ./sim/world ./sim/highwatertest
-=======
-	$(GO) test -count=1 -tags mutants -run Mutant ./core/... ./sim/world ./cmd/highwater/internal/simtool
->>>>>>> main
+	$(GO) test -count=1 -tags mutants -run Mutant ./core/... ./sim/world ./sim/highwatertest ./cmd/highwater/internal/simtool
 	$(BIN)-mutants sim mutants --plans "$(PLANS)" $(if $(VARIANTS),--variant-seeds $(VARIANTS))
 
 .PHONY: examples bench-failover

@@ -41,6 +41,7 @@ const (
 	KeyDescribeQuorum          Key = 55
 	KeyUpdateFeatures          Key = 57
 	KeyDescribeCluster         Key = 60
+	KeyDescribeProducers       Key = 61
 	KeyUnregisterBroker        Key = 64
 	KeyDescribeTransactions    Key = 65
 	KeyListTransactions        Key = 66
@@ -126,6 +127,7 @@ var apis = [...]API{ //pure:ok constant table; Go has no constant arrays
 	{KeyDescribeQuorum, "DescribeQuorum", 0, 0, 2, 0},
 	{KeyUpdateFeatures, "UpdateFeatures", 0, 0, 2, 0},
 	{KeyDescribeCluster, "DescribeCluster", 0, 0, 2, 0},
+	{KeyDescribeProducers, "DescribeProducers", 0, 0, 0, 0},
 	{KeyUnregisterBroker, "UnregisterBroker", 0, 0, 0, 0},
 	{KeyDescribeTransactions, "DescribeTransactions", 0, 0, 0, 0},
 	{KeyListTransactions, "ListTransactions", 0, 0, 2, 0},

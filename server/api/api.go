@@ -86,6 +86,7 @@ var clientHandlers = handlerTable{
 	describeQuorum(),
 	updateFeatures(),
 	describeCluster(),
+	describeProducers(),
 	unregisterBroker(),
 	describeTransactions(),
 	listTransactions(),

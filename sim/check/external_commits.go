@@ -13,7 +13,7 @@ import (
 const maxCommits = 1024
 
 // commitChecker checks that OffsetFetch never goes back behind an acknowledged OffsetCommit (O52). It accepts offsets
-// that it has not seen, which may have been committed by a transaction.
+// that it does not remember, and those of any transaction.
 type commitChecker struct {
 	retention event.Time
 	groups    map[event.GroupID]*groupCommits // never iterated
@@ -60,6 +60,8 @@ func (c *commitChecker) onRequest(w *world.World, r request, body event.Body) {
 		c.group(req.GroupID).deleted = true
 	case *event.OffsetDelete:
 		c.group(req.GroupID).deleted = true
+	case *event.TxnOffsetCommit: // its outcome stays unknown
+		c.onRequest(w, r, &req.OffsetCommit)
 	case *event.OffsetFetch:
 		c.arrived[r] = w.Event()
 	case *event.OffsetCommit:
@@ -104,7 +106,7 @@ func (c *commitChecker) check(w *world.World, node int, arrived uint64, body, re
 			for _, o := range resolveOffsets(w, node, resp.Topics) {
 				if last, stale := supersededBy(g.partitions[o.tp], o.Offset, arrived); stale &&
 					o.Code == event.CodeNone && w.Now()-last.at < c.retention {
-					return violation{"O52", fmt.Sprintf("%s/%d: broker %d returned offset %d for group %s, expected "+
+					return violation{"O52", fmt.Sprintf("%s-%d: broker %d returned offset %d for group %s, expected "+
 						"the acknowledged commit %d", o.topic, o.Partition, node, o.Offset, req.GroupID, last.offset)}
 				}
 			}

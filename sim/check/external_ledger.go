@@ -67,7 +67,7 @@ func (l *ledger) onFetch(w *world.World, node int, req *event.Fetch, resp *event
 		for data := slices.Concat(got.Records...); t != nil && len(data) > 0; {
 			b, rest, err := record.Parse(data)
 			if err != nil || record.Verify(b) != nil {
-				return violation{"O14", fmt.Sprintf("%s/%d: broker %d served a corrupt batch at offset %d",
+				return violation{"O14", fmt.Sprintf("%s-%d: broker %d served a corrupt batch at offset %d",
 					t.Name, p.Partition, node, next)}
 			}
 			tp, committed := event.TP{Topic: t.ID, Partition: p.Partition}, got.HighWatermark
@@ -76,7 +76,7 @@ func (l *ledger) onFetch(w *world.World, node int, req *event.Fetch, resp *event
 				committed = min(committed, held.Replica.HighWatermark())
 			}
 			if b.NextOffset() > committed || b.BaseOffset() > max(next, w.Rewritten(tp)) {
-				return violation{"O14", fmt.Sprintf("%s/%d: broker %d served offsets [%d, %d), expected a batch from "+
+				return violation{"O14", fmt.Sprintf("%s-%d: broker %d served offsets [%d, %d), expected a batch from "+
 					"offset %d and below the high watermark %d",
 					t.Name, p.Partition, node, b.BaseOffset(), b.NextOffset(), next, committed)}
 			}
@@ -95,7 +95,7 @@ func (l *ledger) add(w *world.World, t *metadata.Topic, partition int32, offset 
 	switch first, known := l.batches[tp][offset]; {
 	case offset < w.Rewritten(tp):
 	case known && first.checksum != b.checksum:
-		return violation{"O5", fmt.Sprintf("%s/%d: broker %d %s a batch at offset %d, but broker %d had %s another",
+		return violation{"O5", fmt.Sprintf("%s-%d: broker %d %s a batch at offset %d, but broker %d had %s another",
 			t.Name, partition, b.node, b.how, offset, first.node, first.how)}
 	case !known && l.size < maxLedger:
 		if l.batches[tp] == nil {
@@ -115,7 +115,7 @@ func (l *ledger) onStopped(w *world.World) violation {
 				continue
 			}
 			if v := l.checkLog(w, node, &held); v != (violation{}) {
-				v.text = fmt.Sprintf("%s/%d: the final log of broker %d %s",
+				v.text = fmt.Sprintf("%s-%d: the final log of broker %d %s",
 					held.Replica.Assignment().Name, held.TP.Partition, node, v.text)
 				return v
 			}

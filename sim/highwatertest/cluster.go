@@ -25,7 +25,8 @@ type Violation struct {
 }
 
 func (v *Violation) Error() string {
-	return fmt.Sprintf("the brokers violated invariant %s, which is a bug in Highwater: %s", v.Invariant, v.Detail)
+	return fmt.Sprintf("the brokers violated %s (%s), which is a bug in Highwater: %s",
+		world.DescribeChecker(v.Invariant).Name, v.Invariant, v.Detail)
 }
 
 // TB is the part of *testing.T, *testing.B and *rapid.T that New uses.
@@ -33,7 +34,7 @@ type TB interface {
 	Helper()
 	Cleanup(func())
 	Logf(format string, args ...any)
-	Errorf(format string, args ...any)
+	Failed() bool
 	Fatalf(format string, args ...any)
 }
 
@@ -69,8 +70,12 @@ func New(t TB, cfg Config) *Cluster {
 	}
 	t.Cleanup(func() {
 		t.Helper()
+		report := t.Fatalf // rapid may miss an Errorf in a cleanup function
+		if t.Failed() {
+			report = t.Logf // keep the first failure as the one that rapid shrinks
+		}
 		if err := c.Close(); err != nil {
-			t.Errorf("highwatertest: seed %d: %v", cfg.Seed, err)
+			report("highwatertest: seed %d: %v", cfg.Seed, err)
 		}
 	})
 	return c

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"pgregory.net/rapid"
 
 	ht "github.com/highwater-log/highwater/sim/highwatertest"
 )
@@ -186,7 +187,17 @@ type recorder struct {
 	errors string
 }
 
-func (r *recorder) Errorf(format string, args ...any) { r.errors += fmt.Sprintf(format, args...) }
+func (r *recorder) Fatalf(format string, args ...any) { r.errors += fmt.Sprintf(format, args...) }
+func (r *recorder) Errorf(format string, args ...any) { r.Fatalf(format, args...) }
+
+func TestNew_FailsRapidCheck(t *testing.T) {
+	t.Chdir(t.TempDir()) // for rapid's failure file
+	r := &recorder{T: t}
+	rapid.Check(r, func(t *rapid.T) { ht.New(t, ht.Config{Brokers: 1}).Inject(ht.Kill(leader)) })
+	if !strings.Contains(r.errors, "failed after 0 tests") || !strings.Contains(r.errors, "never fired") {
+		t.Errorf("rapid reported %q", r.errors)
+	}
+}
 
 func TestNew_ReportsFaultsThatNeverFired(t *testing.T) {
 	reasons := map[ht.Fault]string{

@@ -152,7 +152,7 @@ func (t Target) partition(im *metadata.Image) (*metadata.Partition, error) {
 	case roleGroup:
 		name = metadata.OffsetsTopic
 	case roleTransaction:
-		name = "__transaction_state"
+		name = metadata.TransactionsTopic
 	}
 	switch topic := im.TopicNamed(name); {
 	case topic == nil:
