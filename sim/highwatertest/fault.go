@@ -40,7 +40,8 @@ func PowerLoss(t Target) Fault { return Fault{kind: kindPowerLoss, target: t} }
 // Pause suspends a broker, as SIGSTOP does. Its connections stay open.
 func Pause(t Target) Fault { return Fault{kind: kindPause, target: t} }
 
-// Partition blocks traffic between a broker and all other brokers. Clients still reach it.
+// Partition blocks traffic between a broker and all other brokers. Clients still reach it. A consumer may keep
+// fetching from it, without records or errors, until the consumer refreshes its metadata.
 func Partition(t Target) Fault { return Fault{kind: kindPartition, target: t} }
 
 // PartitionClients blocks traffic between a broker and all clients. The broker keeps its roles. Blocked requests

@@ -20,7 +20,7 @@ func TestTransactions_CopyExactlyOnce(t *testing.T) {
 		ht.Kill(ht.TransactionCoordinator("copier")),
 		ht.Pause(ht.TransactionCoordinator("copier")).For(time.Minute),
 		ht.Kill(ht.GroupCoordinator("copiers")),
-		ht.Partition(ht.Leader("copies", 0)),
+		ht.Partition(ht.Leader("copies", 0)).For(20 * time.Second),
 		ht.PowerLoss(ht.AllBrokers()).For(time.Minute),
 		ht.DropResponse(kmsg.EndTxn),
 	} {
