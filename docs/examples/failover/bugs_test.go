@@ -20,7 +20,7 @@ func TestBugs_AreFoundAndShrunk(t *testing.T) {
 		t.Run(bug, func(t *testing.T) {
 			for seed := 1; seed <= 10; seed++ {
 				out, err := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestShop$", "-"+bug,
-					"-rapid.checks=1000", "-rapid.shrinktime=5s", "-rapid.nofailfile",
+					"-rapid.checks=1000", "-rapid.nofailfile",
 					fmt.Sprint("-rapid.seed=", seed*1000)).CombinedOutput()
 				if err == nil || !strings.Contains(string(out), symptom) {
 					t.Fatalf("want the failure %q, got:\n%s", symptom, out)

@@ -17,6 +17,7 @@
 package faultgen
 
 import (
+	"math/bits"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -29,22 +30,45 @@ import (
 // generators, of which there must be at least one. A schedule shrinks toward fewer faults.
 func Schedule(within time.Duration, faults ...*rapid.Generator[ht.Fault]) *rapid.Generator[[]ht.Fault] {
 	// With finer steps, shrinking would end at a boundary where the failure depends on a race.
-	const steps = 20
-	fault := rapid.OneOf(faults...)
-	return rapid.SliceOfN(rapid.Custom(func(t *rapid.T) ht.Fault {
-		step := (rapid.IntRange(0, steps-1).Draw(t, "step") + steps/2) % steps // shrinks away from client startup
-		return fault.Draw(t, "fault").After(within / steps * time.Duration(step)).Optional()
-	}), 0, 5)
+	const steps = 16
+	return rapid.Custom(func(t *rapid.T) (schedule []ht.Fault) {
+		for range 5 {
+			used := rapid.Bool().Draw(t, "used")
+			step := (index(t, steps) + steps/2) % steps // shrinks away from client startup
+			if f := oneOf(faults).Draw(t, "generator").Draw(t, "fault"); used {
+				schedule = append(schedule, f.After(within/steps*time.Duration(step)).Optional())
+			}
+		}
+		return schedule
+	})
+}
+
+// index draws a number below n, bit by bit. rapid's own integers and slices draw many more bits, and shrinking those
+// would run the same schedule hundreds of times.
+func index(t *rapid.T, n int) (i int) {
+	for range max(1, bits.Len(uint(n-1))) {
+		if i *= 2; rapid.Bool().Draw(t, "bit") {
+			i++
+		}
+	}
+	return i % n
+}
+
+func oneOf[T any](choices []T) *rapid.Generator[T] {
+	if len(choices) == 0 {
+		panic("faultgen: a generator needs at least one fault, target or API")
+	}
+	return rapid.Custom(func(t *rapid.T) T { return choices[index(t, len(choices))] })
 }
 
 // Outage generates a kill, power loss, pause or either partition of one of the targets. It lasts up to a minute.
 func Outage(targets ...ht.Target) *rapid.Generator[ht.Fault] {
-	kind := rapid.SampledFrom([]func(ht.Target) ht.Fault{
+	kind := oneOf([]func(ht.Target) ht.Fault{
 		ht.Kill, ht.PowerLoss, ht.Pause, ht.Partition, ht.PartitionClients,
 	})
-	target := rapid.SampledFrom(targets)
+	target := oneOf(targets)
 	// These outlast a leader election, nothing, a typical request timeout and a typical session timeout.
-	duration := rapid.SampledFrom([]time.Duration{5 * time.Second, time.Second / 5, 15 * time.Second, time.Minute})
+	duration := oneOf([]time.Duration{5 * time.Second, time.Second / 5, 15 * time.Second, time.Minute})
 	return rapid.Custom(func(t *rapid.T) ht.Fault {
 		return kind.Draw(t, "kind")(target.Draw(t, "target")).For(duration.Draw(t, "duration"))
 	})
@@ -57,10 +81,10 @@ func Disk(targets ...ht.Target) *rapid.Generator[ht.Fault] {
 	for _, t := range targets {
 		faults = append(faults, ht.Corrupt(t), ht.Wipe(t).For(5*time.Second))
 	}
-	return rapid.SampledFrom(faults)
+	return oneOf(faults)
 }
 
 // DropResponse generates the loss of one response of one of the APIs.
 func DropResponse(apis ...kmsg.Key) *rapid.Generator[ht.Fault] {
-	return rapid.Map(rapid.SampledFrom(apis), ht.DropResponse)
+	return rapid.Map(oneOf(apis), ht.DropResponse)
 }
