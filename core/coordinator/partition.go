@@ -27,6 +27,7 @@ type Partition struct {
 
 	notLoaded         event.Failure // the response to calls; zero once loaded
 	loadNext, loadEnd int64
+	purged            int64 // tombstones below this offset were removed before the last page was read
 	writer
 }
 

@@ -86,7 +86,7 @@ func (r *Runtime) onMessage(ev *event.Event) {
 		}
 	case *event.ShardData:
 		if p != nil {
-			p.onPage(&m.Results[0])
+			p.onPage(&m.Results[0], m.Purged)
 		}
 		if len(m.Held) > 0 {
 			r.out.SendMachine(ev.From, ev.RequestID, &event.ReturnBuffers{Held: m.Held})

@@ -128,6 +128,7 @@ type ShardData struct {
 	Index   []int
 	Results []FetchPartitionReply
 	Held    []*Buffer
+	Purged  int64 // highest Compaction.Purged among the logs that were read
 }
 
 // ReturnBuffers returns buffers to their owner after the response that used them was sent or discarded. A router or

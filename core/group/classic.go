@@ -27,6 +27,7 @@ type classicGroup struct {
 	protocol       string
 	leader         *classicMember // nil if the leader has left
 	stored         bool           // the log has a record for the group
+	newStaticID    bool           // a static member has a member ID that the record lacks
 
 	members    []*classicMember // in join order
 	byID       map[string]*classicMember
@@ -80,13 +81,16 @@ func (g *classicGroup) store() bool {
 		return false
 	}
 	g.rt.Write(key, value)
-	g.stored = true
+	g.stored, g.newStaticID = true, false
 	return true
 }
 
 func (g *classicGroup) resume() {
 	for _, m := range g.members {
 		g.renewSession(m)
+	}
+	if !g.empty() && g.leader == nil { // stored during a rebalance
+		g.rebalance()
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/coordinator"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // maxPending limits the unused member IDs of a group.
@@ -36,6 +37,7 @@ func (g *classicGroup) join(call *coordinator.Call, req *event.JoinGroup) event.
 	case m == nil:
 		g.removePending(next.MemberID)
 		g.protocolType, g.grew = req.ProtocolType, true
+		g.newStaticID = g.newStaticID || req.InstanceID != ""
 		g.add(next)
 		g.awaitJoin(next, call)
 	case req.MemberID == "":
@@ -107,6 +109,7 @@ func (g *classicGroup) replaceStatic(m, next *classicMember, call *coordinator.C
 	oldID := m.MemberID
 	g.failCalls(m, event.CodeFencedInstanceID)
 	g.update(m, next)
+	g.newStaticID = true
 	if g.state != stateStable || g.selectProtocol() != g.protocol || !g.store() {
 		g.awaitJoin(m, call)
 		return
@@ -193,7 +196,14 @@ func (g *classicGroup) completeJoin() {
 	if g.leader == nil || g.leader.joinCall == nil {
 		g.leader = g.members[slices.IndexFunc(g.members, func(m *classicMember) bool { return m.joinCall != nil })]
 	}
-	g.generation, g.protocol = g.generation+1, g.selectProtocol()
+	g.protocol = g.selectProtocol()
+	if mutant.Enabled(mutant.GroupStaticIDUnwritten) {
+		g.newStaticID = false
+	}
+	if g.stored && g.newStaticID {
+		g.store() // or the next coordinator would fence the new ID, which is fatal to the client (G-6)
+	}
+	g.generation++
 	g.setState(stateCompleting)
 	g.joined, g.unsynced = 0, len(g.members)
 	for _, m := range g.members {

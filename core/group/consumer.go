@@ -34,9 +34,8 @@ type consumerGroup struct {
 	support    protocolSupport              // among those members
 	size       int                          // sum of the members' sizes
 
-	// Derived from the metadata image at imageOffset.
-	imageOffset int64
-	matches     map[string][]string // topic names by regular expression
+	imageOffset int64 // of the metadata image for which topicsHash is current
+	regexes     regexMatcher
 }
 
 // memberState is the progress of a member towards its target. The values are stored.
@@ -130,6 +129,7 @@ func (g *consumerGroup) resume() {
 }
 
 func (g *consumerGroup) erase() {
+	g.rt.Cancel(&g.regexes.timer)
 	for _, m := range g.sortedMembers() {
 		g.rt.Cancel(&m.session)
 		g.rt.Cancel(&m.rebalance)

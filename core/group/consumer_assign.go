@@ -5,64 +5,61 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/rand"
 )
 
-// subscribers returns, for each subscribed topic name, the indexes of its subscribers in members. It also returns the
-// matches of their regular expressions.
-func (g *consumerGroup) subscribers(members []*consumerMember) (byTopic map[string][]int, matches map[string][]string) {
-	byTopic, matches = map[string][]int{}, map[string][]string{}
+// subscribers returns, for each subscribed topic name, the indexes of its subscribers in members. known is false until
+// each of their regular expressions has been matched once.
+func (g *consumerGroup) subscribers(members []*consumerMember) (byTopic map[string][]int, known bool) {
+	if !g.regexes.update(g.rt, members) {
+		return nil, false
+	}
+	byTopic = map[string][]int{}
 	for i, m := range members {
-		if _, done := matches[m.regex]; !done && m.regex != "" {
-			names, cached := g.matches[m.regex]
-			if !cached || g.imageOffset != g.rt.Image().Offset() {
-				names = matchTopics(g.rt.Image(), m.regex)
-			}
-			matches[m.regex] = names
-		}
-		for _, name := range slices.Concat(m.topics, matches[m.regex]) {
+		for _, name := range slices.Concat(m.topics, g.regexes.results[m.regex].topics) {
 			if list := byTopic[name]; len(list) == 0 || list[len(list)-1] != i {
 				byTopic[name] = append(list, i)
 			}
 		}
 	}
-	return byTopic, matches
+	return byTopic, true
 }
 
 func (g *consumerGroup) subscriptions() (topics map[string]bool, known bool) {
-	byTopic, _ := g.subscribers(g.sortedMembers())
+	byTopic, known := g.subscribers(g.sortedMembers())
 	topics = map[string]bool{}
 	for _, name := range slices.Sorted(maps.Keys(byTopic)) {
 		topics[name] = true
 	}
-	return topics, true
+	return topics, known
 }
 
-// resolveTopics returns the subscribed topics that exist, and their hash.
-func (g *consumerGroup) resolveTopics(members []*consumerMember) (topics []subscribedTopic, hash int64) {
-	byTopic, matches := g.subscribers(members)
-	g.matches, g.imageOffset = matches, g.rt.Image().Offset()
+// resolveTopics returns the subscribed topics that exist, and their hash, once they are known.
+func (g *consumerGroup) resolveTopics(members []*consumerMember) (topics []subscribedTopic, hash int64, known bool) {
+	byTopic, known := g.subscribers(members)
+	g.imageOffset, g.regexes.changed = g.rt.Image().Offset(), false
 	for _, name := range slices.Sorted(maps.Keys(byTopic)) {
 		if t := g.rt.Image().TopicNamed(name); t != nil {
 			topics = append(topics, subscribedTopic{id: t.ID, partitions: t.Count(), subscribers: byTopic[name]})
 			hash = int64(rand.Mix3(uint64(hash), rand.Label(string(t.ID[:])), uint64(t.Count())))
 		}
 	}
-	return topics, hash
+	return topics, hash, known
 }
 
+// bumpEpoch marks the targets as out of date. It takes constant time, because all members can expire in one step.
 func (g *consumerGroup) bumpEpoch() {
 	g.epoch++
-	_, g.topicsHash = g.resolveTopics(g.sortedMembers())
 	g.writeEpoch()
 }
 
-// refreshTopics starts a new epoch if a subscribed topic was created, deleted or extended.
+// refreshTopics starts a new epoch if a subscribed topic was created, deleted or extended since the last assignment.
 func (g *consumerGroup) refreshTopics() {
-	if g.imageOffset == g.rt.Image().Offset() {
+	if g.epoch != g.assignmentEpoch || g.imageOffset == g.rt.Image().Offset() && !g.regexes.changed {
 		return
 	}
-	if _, hash := g.resolveTopics(g.sortedMembers()); hash != g.topicsHash {
+	if _, hash, known := g.resolveTopics(g.sortedMembers()); known && hash != g.topicsHash {
 		g.bumpEpoch()
 	}
 }
@@ -84,7 +81,14 @@ func (g *consumerGroup) assignIfDue(intervalMs int32) event.Failure {
 		return event.Failure{}
 	}
 	members := g.sortedMembers()
-	topics, _ := g.resolveTopics(members)
+	topics, hash, known := g.resolveTopics(members)
+	if !known {
+		return event.Failure{}
+	}
+	if hash != g.topicsHash {
+		g.topicsHash = hash
+		g.writeEpoch()
+	}
 	var targets []partitions
 	if g.selectAssignor(members) == assignorRange {
 		targets = assignRange(topics, len(members))
@@ -116,6 +120,9 @@ func (g *consumerGroup) assignIfDue(intervalMs int32) event.Failure {
 func (g *consumerGroup) reconcile(m *consumerMember, owned partitions) bool {
 	mayOwn := func(ps partitions) bool { return len(ps) > 0 && (owned == nil || slices.ContainsFunc(ps, owned.has)) }
 	blocked := m.state == memberUnreleased && m.epoch == g.assignmentEpoch && !slices.ContainsFunc(m.target, g.isFree)
+	if mutant.Enabled(mutant.GroupIgnoresRelease) {
+		blocked = m.state == memberUnreleased && m.epoch == g.assignmentEpoch
+	}
 	if g.reconciled(m) || blocked || mayOwn(m.revoking) {
 		return false
 	}
@@ -145,6 +152,9 @@ func (g *consumerGroup) acquire(m *consumerMember, ps partitions) partitions {
 		m.since = map[event.TP]int32{}
 	}
 	for _, tp := range ps {
+		if mutant.Enabled(mutant.GroupSkipsRevocation) {
+			delete(g.owners, tp)
+		}
 		if g.isFree(tp) {
 			g.owners[tp], m.since[tp] = m, m.epoch
 		}

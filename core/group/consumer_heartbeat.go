@@ -62,7 +62,7 @@ func (c *Coordinator) validateHeartbeat(req *event.ConsumerHeartbeat) event.Fail
 		return failure(event.CodeUnsupportedAssignor, "ServerAssignor %s is not supported. Supported assignors: %s.",
 			req.Assignor, strings.Join(c.cfg.assignors, ", "))
 	case req.Regex != "":
-		if _, err := compileRegex(req.Regex); err != nil {
+		if _, _, err := compileRegex(req.Regex); err != nil {
 			return failure(event.CodeInvalidRegularExpression, "SubscribedTopicRegex is invalid: %v.", err)
 		}
 	}
@@ -86,9 +86,9 @@ func (g *consumerGroup) sender(req *event.ConsumerHeartbeat) (*consumerMember, e
 	if m == nil {
 		return nil, failure(code, "Member %s is not a member of group %s.", req.MemberID, g.id)
 	}
-	// The previous epoch is valid if the member merely missed the last response.
-	if req.Epoch < 0 || req.Epoch == m.epoch || req.Epoch == m.previousEpoch && req.Epoch < m.epoch &&
-		req.Owned != nil && len(partitions(req.Owned).without(m.assigned.has)) == 0 {
+	missedResponse := req.Epoch == m.previousEpoch && req.Epoch < m.epoch &&
+		req.Owned != nil && len(partitions(req.Owned).without(m.assigned.has)) == 0
+	if req.Epoch < 0 || req.Epoch == m.epoch || missedResponse {
 		return m, event.Failure{}
 	}
 	return nil, failure(event.CodeFencedMemberEpoch,

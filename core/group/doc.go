@@ -2,7 +2,7 @@
 // one partition of __consumer_offsets, and writes Kafka's record formats (records.go).
 //
 // In a classic group (classic*.go) all members rejoin on every change, and one of them computes the assignment. The
-// group is stored when it becomes Stable or Empty.
+// group is stored when it becomes Stable or Empty, and when a static member gets a new ID.
 //
 //	Empty --join--> PreparingRebalance --all joined, or timeout--> CompletingRebalance --leader syncs--> Stable
 //	                        ^------------- a member joins, changes, leaves or times out -------------------+
@@ -22,6 +22,7 @@
 //	     that has owned the partitions since the epoch that it names.
 //	G-4  The members of a classic group always have a protocol in common.
 //	G-5  In a KIP-848 group, a member gets a partition only after its last owner released it or was removed.
+//	G-6  A static member receives a new member ID only after the log has ceased to name its old one.
 //
 // Start reading at coordinator.go, then offsets.go and classic_join.go.
 package group

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 const (
@@ -49,6 +50,9 @@ func (g *group) expire() (examined int) {
 	}
 	g.deleteOffsetsIf(func(topic string, o *offset) bool {
 		examined++
+		if mutant.Enabled(mutant.GroupExpiresEarly) {
+			o.committedAt = 0
+		}
 		switch {
 		case !o.belongsTo(g.rt.Image().TopicNamed(topic)):
 			return true

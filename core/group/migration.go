@@ -94,18 +94,13 @@ func (g *consumerGroup) downgradeIfAllClassic() {
 			protocols: m.protocols, assignment: g.encodeClassicAssignment(m.assigned),
 		})
 	}
-	cg.protocolType, cg.protocol, cg.leader = consumerProtocolType, cg.selectProtocol(), cg.members[0]
+	cg.protocolType, cg.protocol, cg.generation = consumerProtocolType, cg.selectProtocol(), newest
 	if len(g.id)+max(cg.size, len(cg.encode()))+fixedFields > g.rt.MaxRecord() {
 		return
 	}
 	g.erase()
 	g.membership = cg
-	cg.setState(stateStable)
-	// A stored group loads as Stable, but this assignment is incomplete. Storing a generation that no member has
-	// makes them rejoin even if the coordinator fails now.
-	cg.generation = newest + 1
+	cg.setState(stateCompleting) // the assignment is incomplete
 	cg.store()
-	cg.generation = newest
 	cg.resume()
-	cg.rebalance()
 }

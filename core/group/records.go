@@ -110,10 +110,11 @@ func (g *group) replayOffset(topic string, partition int32, value []byte) error 
 	return d.Err()
 }
 
-// encode returns the group's GroupMetadataValue, in version 3.
+// encode returns the group's GroupMetadataValue, in version 3. Only a stable group is stored with a leader, so that
+// the next coordinator repeats an unfinished rebalance.
 func (g *classicGroup) encode() []byte {
 	leader := ""
-	if g.leader != nil {
+	if g.state == stateStable {
 		leader = g.leader.MemberID
 	}
 	w := wire.NewWriter(nil)
@@ -165,7 +166,7 @@ func (g *group) replayClassic(value []byte) error {
 		cg.add(m)
 	}
 	if len(cg.members) > 0 {
-		cg.state, cg.leader = stateStable, cmp.Or(cg.byID[leader], cg.members[0])
+		cg.state, cg.leader = stateStable, cg.byID[leader]
 	}
 	return d.Err()
 }

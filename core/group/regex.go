@@ -4,24 +4,48 @@ import (
 	"fmt"
 	"regexp"
 	"regexp/syntax"
+	"strings"
 
-	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/coordinator"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/rand"
 )
 
-// maxRegexSize limits the size of a subscription's expression with its repetitions expanded, because matching time is
-// proportional to it.
-const maxRegexSize = 4096
+const (
+	// maxRegexSize limits the size of an expression with its repetitions expanded.
+	maxRegexSize = 4096
+	// maxRegexUnicode limits the Unicode classes and characters of an expression, because parsing one can take
+	// milliseconds. Topic names are ASCII.
+	maxRegexUnicode = 8
+	// regexStep is the work after which matching pauses for regexPause. Matching a name costs its length times the
+	// size of the expression.
+	regexStep        = 1 << 19
+	regexCompileCost = regexStep / 4
+	regexPause       = 10 * event.Millisecond
+)
 
-// compileRegex compiles a subscription. Like Kafka, it accepts RE2 syntax.
-func compileRegex(expr string) (*regexp.Regexp, error) {
+// compileRegex compiles a subscription and returns its size. Like Kafka, it accepts RE2 syntax.
+func compileRegex(expr string) (re *regexp.Regexp, size int, err error) {
+	n := strings.Count(expr, `\p`) + strings.Count(expr, `\P`) + strings.Count(expr, `\x{`)
+	for _, r := range expr {
+		if r > 0x7f {
+			n++
+		}
+	}
+	if n > maxRegexUnicode {
+		return nil, 0, fmt.Errorf("it has %d Unicode classes and characters, and the limit is %d", n, maxRegexUnicode)
+	}
 	tree, err := syntax.Parse(expr, syntax.Perl)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
-	if size := regexSize(tree); size > maxRegexSize {
-		return nil, fmt.Errorf("it expands to %d elements, and the limit is %d", size, maxRegexSize)
+	if size = regexSize(tree); size > maxRegexSize {
+		return nil, 0, fmt.Errorf("it expands to %d elements, and the limit is %d", size, maxRegexSize)
 	}
-	return regexp.Compile(expr)
+	if re, err = regexp.Compile(expr); err == nil {
+		re.Longest()
+	}
+	return re, size, err
 }
 
 func regexSize(re *syntax.Regexp) int {
@@ -35,17 +59,84 @@ func regexSize(re *syntax.Regexp) int {
 	return n
 }
 
-// matchTopics returns the topics whose whole name matches expr. An invalid expression matches none.
-func matchTopics(im *metadata.Image, expr string) (names []string) {
-	re, err := compileRegex(expr)
-	if err != nil {
-		return nil
-	}
-	re.Longest()
-	for t := range im.Topics() {
-		if re.FindString(t.Name) == t.Name {
-			names = append(names, t.Name)
+// regexMatcher finds the topics that match the expressions of a group's members, in steps of bounded work.
+type regexMatcher struct {
+	results map[string]regexResult // by expression; an entry stays in use until a later scan replaces it
+	changed bool                   // a scan has ended since the group cleared this field
+	timer   coordinator.Timer      // continues the scan in progress
+}
+
+type regexResult struct {
+	topics    []string
+	namesHash uint64 // of all topic names at the time; 0 before the first scan
+}
+
+// regexScan is the progress of matching some expressions against all topic names.
+type regexScan struct {
+	exprs, names []string
+	namesHash    uint64
+
+	// For exprs[0].
+	re         *regexp.Regexp // nil if a stored expression exceeds the limits; it then matches nothing
+	size, next int
+	matched    []string
+}
+
+// update starts a scan if the expressions of members or the topic names have changed, unless one is in progress. It
+// reports whether every expression has a result.
+func (r *regexMatcher) update(rt *coordinator.Partition, members []*consumerMember) bool {
+	var exprs []string
+	used := map[string]regexResult{}
+	for _, m := range members {
+		if _, seen := used[m.regex]; !seen && m.regex != "" {
+			used[m.regex], exprs = r.results[m.regex], append(exprs, m.regex)
 		}
 	}
-	return names
+	r.results = used
+	if len(exprs) > 0 && !rt.Scheduled(&r.timer) {
+		r.continueScan(rt, r.newScan(rt, exprs))
+	}
+	for _, expr := range exprs {
+		if r.results[expr].namesHash == 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// newScan returns a scan of those of exprs whose results are out of date.
+func (r *regexMatcher) newScan(rt *coordinator.Partition, exprs []string) *regexScan {
+	s := &regexScan{}
+	for t := range rt.Image().Topics() { // not empty: it includes __consumer_offsets
+		s.names, s.namesHash = append(s.names, t.Name), rand.Mix2(s.namesHash, rand.Label(t.Name))|1
+	}
+	for _, expr := range exprs {
+		if r.results[expr].namesHash != s.namesHash {
+			s.exprs = append(s.exprs, expr)
+		}
+	}
+	return s
+}
+
+func (r *regexMatcher) continueScan(rt *coordinator.Partition, s *regexScan) {
+	for work := 0; len(s.exprs) > 0; {
+		if work >= regexStep {
+			rt.Schedule(&r.timer, regexPause, func() { r.continueScan(rt, s) })
+			return
+		}
+		if s.next == 0 {
+			s.re, s.size, _ = compileRegex(s.exprs[0])
+			work += regexCompileCost
+		}
+		name := s.names[s.next]
+		if s.re != nil && s.re.FindString(name) == name {
+			s.matched = append(s.matched, name)
+		}
+		work += s.size * len(name)
+		if s.next++; s.next == len(s.names) {
+			r.results[s.exprs[0]] = regexResult{s.matched, s.namesHash}
+			s.exprs, s.next, s.matched = s.exprs[1:], 0, nil
+		}
+	}
+	r.changed = true
 }

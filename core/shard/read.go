@@ -114,6 +114,7 @@ func (w *pendingRead) onRead(s *Shard, i int, done *store.ReadDone, out *event.B
 	r := &w.data.Results[i]
 	if r.Code = done.Code; done.Code == event.CodeNone {
 		r.Records = done.Batches
+		w.data.Purged = max(w.data.Purged, w.contexts[i].log.Log().Compaction().Purged)
 	}
 	w.data.Held = append(w.data.Held, done.Held...)
 	s.responseMemory.pin(done.Held)

@@ -24,6 +24,7 @@ type Harness struct {
 	Paused  bool       // shard requests wait for a later Advance
 	Failure event.Code // the shard's response to every request; a write that times out is still appended
 
+	purged  int64
 	results []*Result
 	waiting []event.Effect
 }
@@ -132,7 +133,9 @@ func (h *Harness) serve(req event.Body) event.Body {
 				page = append(page, b...)
 			}
 		}
-		return &event.ShardData{Results: []event.FetchPartitionReply{{Code: code, Records: [][]byte{page}}}}
+		return &event.ShardData{
+			Results: []event.FetchPartitionReply{{Code: code, Records: [][]byte{page}}}, Purged: h.purged,
+		}
 	}
 	return &event.ShardListedOffsets{Results: []event.ListOffsetsPartitionReply{{Code: code, Offset: end}}}
 }
@@ -155,6 +158,9 @@ func (h *Harness) Compact(keepTombstones bool) {
 	all, latest := h.Records(), map[string]int32{}
 	for _, r := range all {
 		latest[string(r.Key)] = r.Index
+		if r.Value == nil && !keepTombstones {
+			h.purged = int64(r.Index) + 1
+		}
 	}
 	var log []record.Batch
 	for i, b := range h.Log {
