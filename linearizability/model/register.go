@@ -11,6 +11,12 @@ type RegisterOp struct {
 	Write          bool
 	Value          int64
 	Invoke, Return uint64 // Return is 0 for a write with an unknown outcome
+	Expires        uint64 // if not 0, a read that returns later may find the written value replaced by -1
+}
+
+type registerState struct {
+	value   int64
+	expires uint64
 }
 
 // RegisterLinearizable reports whether ops are linearizable.
@@ -22,7 +28,7 @@ func RegisterLinearizable(ops []RegisterOp) bool {
 	var calls []porcupine.Operation
 	for _, op := range ops {
 		if op.Return == 0 {
-			if !read[op.Value] {
+			if !read[op.Value] && op.Expires == 0 {
 				continue // can be ordered last
 			}
 			op.Return = math.MaxInt64
@@ -30,10 +36,16 @@ func RegisterLinearizable(ops []RegisterOp) bool {
 		calls = append(calls, porcupine.Operation{Input: op, Call: int64(op.Invoke), Return: int64(op.Return)})
 	}
 	return porcupine.CheckOperations(porcupine.Model{
-		Init: func() any { return int64(-1) },
+		Init: func() any { return registerState{value: -1} },
 		Step: func(state, input, _ any) (bool, any) {
-			op := input.(RegisterOp)
-			return op.Write || op.Value == state.(int64), op.Value
+			switch s, op := state.(registerState), input.(RegisterOp); {
+			case op.Write:
+				return true, registerState{op.Value, op.Expires}
+			case op.Value == -1 && s.expires != 0 && op.Return >= s.expires:
+				return true, registerState{value: -1}
+			default:
+				return op.Value == s.value, s
+			}
 		},
 	}, calls)
 }

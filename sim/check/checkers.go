@@ -19,6 +19,7 @@ type Checkers struct {
 	quorum      quorumChecker
 	replicas    replicaChecker
 	compaction  *compactionChecker
+	groups      *groupChecker
 }
 
 // nodeCheckers check the responses of one node. They are per node because metadata reaches nodes at different times.
@@ -35,6 +36,7 @@ type violation struct{ invariant, text string }
 func New(p *fault.Plan, opt Options) *Checkers {
 	return &Checkers{
 		plan: p, opt: opt, nodes: make([]nodeCheckers, p.Header.NodeCount()), compaction: newCompactionChecker(),
+		groups: newGroupChecker(),
 	}
 }
 
@@ -80,6 +82,7 @@ func (c *Checkers) Hooks() world.Hooks {
 func (c *Checkers) onEvent(w *world.World, node int, ev *event.Event) {
 	checkers := &c.nodes[node]
 	checkers.timeouts.onEvent(ev)
+	c.groups.onEvent(w, node, ev)
 	report(w, c.resources.onEvent(w, &c.plan.Header.Store, node, ev))
 	switch ev.Kind {
 	case event.KindRequest:
@@ -108,6 +111,7 @@ func (c *Checkers) onEvent(w *world.World, node int, ev *event.Event) {
 func (c *Checkers) onReply(w *world.World, node int, t event.RequestID, req, reply event.Body) {
 	checkers := &c.nodes[node]
 	report(w, checkers.timeouts.onReply(t, req, reply))
+	report(w, c.groups.onReply(w, node, req, reply))
 	report(w, checkers.configs.onReply(t, req, reply))
 	if r, ok := reply.(*event.AlterConfigsReply); ok {
 		for at := range c.nodes {
@@ -147,7 +151,7 @@ func (c *Checkers) onBoot(w *world.World, node int) {
 func (c *Checkers) onRecovered(*world.World, int) { c.restarts.onRecovered() }
 
 func (c *Checkers) onEnd(w *world.World, r *world.Result) {
-	report(w, checkGroups(w.GroupHistory()))
+	report(w, c.groups.onEnd(w))
 	c.compaction.fillGaps(r.History)
 	checked, outcomes, failure := r, partitionOutcomes{leaderChanged: c.replicas.convergence.leaderChanges(c.plan)},
 		violation{}

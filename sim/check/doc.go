@@ -71,12 +71,17 @@
 //	           long enough to expire (producer_state.go).
 //	O50        A partition has one owner per group generation or member epoch.
 //	O51        A commit is rejected once another member owns the partition in a later generation.
-//	O52        The committed offset of each group and partition is a linearizable register.
+//	O52        The committed offset of each group and partition is a linearizable register, which only deletion and
+//	           the end of the retention time reset. A replaced coordinator may return an earlier value.
 //	O55        Every replica and fetch response of a compacted partition is a subsequence of what its leaders
 //	           appended. O4, O17 and O22 compare bytes only above the compacted part.
 //	O56        After the final shutdown, every replica of a compacted partition gives each key the same latest
 //	           value as the uncompacted history, and has the last record.
 //	O57        A fetch skips only tombstones and records whose key was written again, and has no empty batch.
+//	O75        A commit is rejected once the partition has moved to another member. Unlike O50 and O51, this also
+//	           holds if the group is deleted or changes type.
+//	O76        A static member is fenced only after another process has joined with its instance ID.
+//	O77        After faults end, a group's members reach one generation, with one owner for each partition.
 //	O2-search  The client history is linearizable: some sequential order of the operations explains it.
 //
 // Checkers never modify the run. They recover copies of disks, so the digest is the same with or without them.

@@ -2,21 +2,144 @@ package check
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/model"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/workload"
+	"github.com/highwater-log/highwater/sim/world"
 )
 
-// checkGroups checks what the members saw of each group and partition (O50 to O52).
-func checkGroups(all []workload.GroupOp) violation {
-	for _, group := range workload.Groups() {
+// offsetsRetentionMs is the default of offsets.retention.minutes. Only a skewed clock reaches it.
+const offsetsRetentionMs = 7 * 86_400_000
+
+// groupChecker checks consumer groups (O50 to O52, O75 and O76).
+type groupChecker struct {
+	groups map[string]*observedGroup // never iterated
+	walls  []wallReading             // each change of a node's wall clock, if offsets can expire
+	wall   map[int]int64             // last reading, by node; never iterated
+}
+
+type wallReading struct {
+	event uint64
+	node  int
+	ms    int64
+}
+
+// observedGroup is what the brokers' requests and responses reveal about a group.
+type observedGroup struct {
+	epoch   int32            // highest leader epoch of a responding coordinator
+	deposed map[int][]uint64 // event numbers of the responses that a node sent after it was replaced
+	lostAt  uint64           // event number of the first response after an unclean election
+	// latest holds the member ID of each instance, unless a later request may have replaced it.
+	latest map[string]string
+	joins  map[string]event.Body // by instance: the last request that may give it a new member ID
+}
+
+func newGroupChecker() *groupChecker {
+	c := &groupChecker{groups: map[string]*observedGroup{}, wall: map[int]int64{}}
+	for _, id := range workload.Groups() {
+		c.groups[id] = &observedGroup{
+			deposed: map[int][]uint64{}, lostAt: math.MaxUint64, latest: map[string]string{},
+			joins: map[string]event.Body{},
+		}
+	}
+	return c
+}
+
+// groupOf returns the group that req addresses, or nil.
+func (c *groupChecker) groupOf(req event.Body) (id string, g *observedGroup) {
+	if batch, ok := req.(*event.GroupBatch); ok && len(batch.Items) == 1 {
+		req = batch.Items[0]
+	}
+	if keyed, ok := req.(event.KeyedRequest); ok {
+		id = keyed.CoordinatorKey()
+	}
+	return id, c.groups[id]
+}
+
+// senderOf returns the sender of a membership request, and whether it asks for a new membership.
+func senderOf(req event.Body) (m event.Member, isNew bool) {
+	switch req := req.(type) {
+	case *event.JoinGroup:
+		return req.Member, req.MemberID == ""
+	case *event.ConsumerHeartbeat:
+		return req.Member, req.Epoch == event.EpochJoin
+	case *event.SyncGroup:
+		m = req.Member
+	case *event.Heartbeat:
+		m = req.Member
+	}
+	return m, false
+}
+
+// membershipResult returns the error code of a membership response, and its member ID if it has one.
+func membershipResult(reply event.Body) (code event.Code, memberID string) {
+	switch r := reply.(type) {
+	case *event.JoinGroupReply:
+		return r.Code, r.MemberID
+	case *event.ConsumerHeartbeatReply:
+		return r.Code, r.MemberID
+	case *event.SyncGroupReply:
+		code = r.Code
+	case *event.GroupReply:
+		code = r.Code
+	}
+	return code, ""
+}
+
+func (c *groupChecker) onEvent(w *world.World, node int, ev *event.Event) {
+	if w.Plan().Header.GroupExpiry && (ev.Wall != c.wall[node] || ev.Kind == event.KindRequest) {
+		c.wall[node], c.walls = ev.Wall, append(c.walls, wallReading{w.Event(), node, ev.Wall})
+	}
+	if m, isNew := senderOf(ev.Body); isNew {
+		if _, g := c.groupOf(ev.Body); g != nil {
+			g.joins[m.InstanceID] = ev.Body
+			delete(g.latest, m.InstanceID)
+		}
+	}
+}
+
+// onReply notes whether the coordinator is current, and checks that it does not fence a static member's latest
+// process (O76).
+func (c *groupChecker) onReply(w *world.World, node int, req, reply event.Body) violation {
+	id, g := c.groupOf(req)
+	if g == nil {
+		return violation{}
+	}
+	tp, p := world.GroupPartition(w.Image(node), id)
+	if p == nil || int(p.Leader) != node || p.LeaderEpoch < g.epoch {
+		g.deposed[node] = append(g.deposed[node], w.Event())
+		return violation{}
+	}
+	if g.epoch = p.LeaderEpoch; w.UncleanElected(tp) {
+		g.lostAt = min(g.lostAt, w.Event())
+		return violation{}
+	}
+	m, isNew := senderOf(req)
+	switch code, memberID := membershipResult(reply); {
+	case code == event.CodeNone && g.joins[m.InstanceID] == req:
+		g.latest[m.InstanceID] = memberID
+	case code == event.CodeFencedInstanceID && !isNew && g.latest[m.InstanceID] == m.MemberID:
+		return violation{"O76", fmt.Sprintf("group %s fenced %+v, but no other process has joined since", id, m)}
+	}
+	return violation{}
+}
+
+// onEnd checks what the clients saw of each group and partition.
+func (c *groupChecker) onEnd(w *world.World) violation {
+	all := w.GroupHistory()
+	for _, id := range workload.Groups() {
 		for p := range int32(fault.GroupPartitions) {
-			ops := slices.DeleteFunc(slices.Clone(all), func(op workload.GroupOp) bool {
-				return op.Group != group || op.Partition != p || op.Rejected
-			})
-			if v := checkGroupPartition(ops); v != (violation{}) {
+			ops := c.groups[id].selectOps(all, id, p)
+			// Generations start again when a group is deleted or changes type.
+			v := checkOwners(ops, id != workload.MigratingGroup && !w.Plan().Header.GroupExpiry)
+			if v == (violation{}) {
+				v = c.checkOffsets(ops)
+			}
+			if v != (violation{}) {
 				return v
 			}
 		}
@@ -24,28 +147,76 @@ func checkGroups(all []workload.GroupOp) violation {
 	return violation{}
 }
 
-func checkGroupPartition(ops []workload.GroupOp) violation {
-	var register []model.RegisterOp
+// selectOps returns the operations on one partition that may have succeeded. A replaced coordinator may serve an old
+// state, so its reads and assignments count as invoked at the start of the run.
+func (g *observedGroup) selectOps(all []workload.GroupOp, id string, partition int32) (ops []workload.GroupOp) {
+	for _, op := range all {
+		if op.Group != id || op.Partition != partition || op.Rejected || op.Return >= g.lostAt {
+			continue
+		}
+		during := func(at uint64) bool { return op.Invoke <= at && at <= op.Return }
+		isRead := op.Do == workload.DoFetchOffsets || op.Do == workload.DoHeartbeat
+		if isRead && slices.ContainsFunc(g.deposed[op.Node], during) {
+			op.Invoke = 0
+		}
+		ops = append(ops, op)
+	}
+	return ops
+}
+
+func checkOwners(ops []workload.GroupOp, generationsIncrease bool) violation {
 	for _, a := range ops {
 		if a.Do != workload.DoHeartbeat {
-			register = append(register, model.RegisterOp{
-				Write: a.Do == workload.DoCommit, Value: a.Offset, Invoke: a.Invoke, Return: a.Return,
-			})
 			continue
 		}
 		for _, b := range ops {
-			switch {
+			switch laterCommit := b.Do == workload.DoCommit && b.Return != 0 && b.Invoke > a.Return; {
 			case b.Member == a.Member:
-			case b.Do == workload.DoHeartbeat && b.Generation == a.Generation:
+			case generationsIncrease && b.Do == workload.DoHeartbeat && b.Generation == a.Generation:
 				return violation{"O50", fmt.Sprintf("a partition has two owners in one generation: %+v and %+v", a, b)}
-			case b.Do == workload.DoCommit && b.Return != 0 && b.Invoke > a.Return && b.Generation < a.Generation:
+			case generationsIncrease && laterCommit && b.Generation < a.Generation:
 				return violation{"O51", fmt.Sprintf("stale commit %+v was accepted after assignment %+v", b, a)}
+			case laterCommit && b.Assigned < a.Invoke:
+				return violation{"O75", fmt.Sprintf("commit %+v was accepted after the partition moved: %+v", b, a)}
 			}
 		}
+	}
+	return violation{}
+}
+
+func (c *groupChecker) checkOffsets(ops []workload.GroupOp) violation {
+	var register []model.RegisterOp
+	for _, op := range ops {
+		r := model.RegisterOp{
+			Write: op.Do != workload.DoFetchOffsets, Value: op.Offset, Invoke: op.Invoke, Return: op.Return,
+		}
+		switch op.Do {
+		case workload.DoHeartbeat:
+			continue
+		case workload.DoCommit:
+			r.Expires = c.earliestExpiry(&op, offsetsRetentionMs)
+		case workload.DoBriefCommit:
+			r.Expires = c.earliestExpiry(&op, workload.BriefRetentionMs)
+		}
+		register = append(register, r)
 	}
 	if !model.RegisterLinearizable(register) {
 		return violation{"O52", fmt.Sprintf("offsets of group %s, partition %d are not linearizable: %v",
 			ops[0].Group, ops[0].Partition, register)}
 	}
 	return violation{}
+}
+
+// earliestExpiry returns the first event at which some wall clock is retentionMs past a commit, or 0.
+func (c *groupChecker) earliestExpiry(commit *workload.GroupOp, retentionMs int64) uint64 {
+	expiresAt := int64(math.MaxInt64)
+	for _, r := range c.walls {
+		if r.node == commit.Node && r.event >= commit.Invoke && (commit.Return == 0 || r.event <= commit.Return) {
+			expiresAt = min(expiresAt, r.ms+retentionMs)
+		}
+		if r.ms >= expiresAt {
+			return r.event
+		}
+	}
+	return 0
 }

@@ -22,13 +22,13 @@ type CompactedTopic struct {
 	DeleteRetentionMs int64  `json:"delete_retention_ms,omitempty"`
 }
 
-func drawCompactionProfile(seed uint64, name string) Profile {
-	cluster := name == CompactionCluster
+// drawBaseProfile picks the faults of a profile that adds a workload. In a cluster, topics are replicated.
+func drawBaseProfile(seed uint64, name string, cluster bool) Profile {
 	p := drawProfile(seed, cluster)
 	for s := NewRand(seed, StreamProfile, 35).Seq(); cluster && !p.Replicated; {
 		p = drawProfile(s.Next(), cluster)
 	}
-	p.Name, p.Weight, p.Compacted = name, 0, true
+	p.Name, p.Weight = name, 0
 	return p
 }
 

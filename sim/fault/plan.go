@@ -56,6 +56,8 @@ type Header struct {
 	RetentionCheckMs int64 `json:"retention_check_ms,omitempty"`
 	// Groups is set if the run has consumer groups.
 	Groups bool `json:"groups,omitempty"`
+	// GroupExpiry is set if coordinators look for expired offsets and groups during the run.
+	GroupExpiry bool `json:"group_expiry,omitempty"`
 	// Cleaner configures log compaction. Nil means the defaults.
 	Cleaner *Cleaner `json:"cleaner,omitempty"`
 
@@ -125,7 +127,9 @@ func (t *Topic) RetainsAll() bool { return t.RetentionBytes == 0 && t.RetentionM
 
 // Client configures one simulated client.
 type Client struct {
-	Group string `json:"group,omitempty"` // of a Member
+	Group       string `json:"group,omitempty"`       // of a Member
+	Static      bool   `json:"static,omitempty"`      // the member has an instance ID
+	Cooperative bool   `json:"cooperative,omitempty"` // it keeps its partitions during a classic rebalance
 
 	Role       string     `json:"role"` // producer, consumer or admin
 	Idempotent bool       `json:"idempotent,omitempty"`

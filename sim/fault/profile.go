@@ -93,17 +93,11 @@ var profiles = []Profile{
 		{Crash, 1, 2}, {Replica, 1, 2}, {Partition, 1, 4}, {Blackout, 1, 4}, {SlowDisk, 1, 4}, {LiveDamage, 1, 2},
 		{BitFlip, 1, 2}, {FatalDamage, 1, 2}, {Truncation, 1, 2}, {DirectDamage, 1, 4}, {JournalDamage, 1, 2},
 	}},
-	{Name: Groups, Groups: true, Families: []Chance{
-		{Crash, 7, 8}, {Net, 1, 2}, {Pause, 1, 4}, {SlowDisk, 1, 4}, {Stop, 1, 4}, {Clock, 1, 4},
-	}},
-	{Name: GroupsCluster, Groups: true, Cluster: true, Replicated: true, Families: []Chance{
-		{Crash, 3, 4}, {Partition, 1, 2}, {PeerNet, 1, 3}, {Net, 1, 4}, {Pause, 1, 4}, {SlowDisk, 1, 4}, {Stop, 1, 4},
-	}},
 }
 
 // Profiles returns the valid profile names, the default first.
 func Profiles() []string {
-	names := []string{AnySingle, AnyCluster, Compaction, CompactionCluster}
+	names := []string{AnySingle, AnyCluster, Compaction, CompactionCluster, Groups, GroupsCluster}
 	for i := range profiles {
 		names = append(names, profiles[i].Name)
 	}
@@ -116,7 +110,14 @@ func ProfileOf(seed uint64, name string) (Profile, bool) {
 		return drawProfile(seed, name == AnyCluster), true
 	}
 	if name == Compaction || name == CompactionCluster {
-		return drawCompactionProfile(seed, name), true
+		p := drawBaseProfile(seed, name, name == CompactionCluster)
+		p.Compacted = true
+		return p, true
+	}
+	if name == Groups || name == GroupsCluster {
+		p := drawBaseProfile(seed, name, name == GroupsCluster)
+		p.Groups = true
+		return p, true
 	}
 	for i := range profiles {
 		if profiles[i].Name == name {

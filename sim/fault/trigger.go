@@ -32,7 +32,8 @@ type Trigger struct {
 	Node  int  `json:"node"`
 	Leads bool `json:"leads,omitempty"` // match the current quorum leader instead of Node
 	// Role, if set, replaces Node: it matches any node that currently has this role for the given partition. Topic is
-	// an index into Header.Topics.
+	// an index into Header.Topics. Group, if set, selects that group's partition of __consumer_offsets instead.
+	Group     string `json:"group,omitempty"`
 	Role      string `json:"role,omitempty"`
 	Topic     int    `json:"topic,omitempty"`
 	Partition int32  `json:"partition,omitempty"`

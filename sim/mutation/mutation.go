@@ -79,7 +79,9 @@ func profileOf(c mutant.ID) string {
 		return fault.Compaction
 	case mutant.CompactMissesTombstones:
 		return fault.CompactionCluster
-	case mutant.GroupSharesAssignment, mutant.GroupCommitUnfenced, mutant.GroupCommitUnwritten:
+	case mutant.GroupSharesAssignment, mutant.GroupCommitUnfenced, mutant.GroupCommitUnwritten,
+		mutant.GroupSkipsRevocation, mutant.GroupIgnoresRelease, mutant.GroupStaticIDUnwritten,
+		mutant.GroupExpiresEarly:
 		return fault.Groups
 	case mutant.LostAtRoll:
 		return "full"

@@ -76,7 +76,7 @@ func New(id int, h *fault.Header, ops []fault.Op) *Client {
 	case fault.Consumer:
 		c.role = newConsumer(h)
 	case fault.Member:
-		c.role = &member{coordinator: noLeader}
+		c.role = newMember(c)
 	case fault.Explorer:
 		c.role = newExplorer(c, h)
 	default:
@@ -114,8 +114,13 @@ func (c *Client) History() []*history.Op { return c.history }
 // Err returns the first protocol violation that the client saw in a response, or nil.
 func (c *Client) Err() error { return c.err }
 
-// Done reports whether all operations have ended.
-func (c *Client) Done() bool { return c.role.done(c) }
+// Done reports whether all operations have ended. A group member then still heartbeats until StopHeartbeats.
+func (c *Client) Done() bool {
+	if g, ok := c.role.(*member); ok && g.heartbeating {
+		return c.next == len(c.ops)
+	}
+	return c.role.done(c)
+}
 
 // NextDeadline returns when Tick should next be called, or event.Never.
 func (c *Client) NextDeadline() event.Time {

@@ -8,94 +8,43 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Operations of group members.
-const (
-	DoHeartbeat    = "heartbeat" // joins first if necessary
-	DoCommit       = "commit"
-	DoStaleCommit  = "stale-commit" // commits under an earlier membership
-	DoFetchOffsets = "fetch-offsets"
-	DoLeave        = "leave"
-	DoVanish       = "vanish" // forgets the membership without leaving
-)
+// heartbeatInterval is the pause of a member that has no planned operations left.
+const heartbeatInterval = 100 * event.Millisecond
 
-// GroupSessionMs is the session and rebalance timeout of all members.
-const GroupSessionMs = 400
+// maxLookups is the number of FindCoordinator requests after which a member skips an operation. A group whose log was
+// destroyed never has a coordinator again.
+const maxLookups = 6
 
-// Groups returns the IDs of the classic group and the KIP-848 group. Both subscribe to the first topic.
-func Groups() []string { return []string{classicGroup, "consumer"} }
-
-const classicGroup = "classic"
-
-// GroupOp is an assignment (DoHeartbeat), commit (DoCommit) or offset read (DoFetchOffsets) of one partition.
-type GroupOp struct {
-	Do, Group, Member     string
-	Generation, Partition int32
-	Offset                int64  // unique among commits
-	Invoke, Return        uint64 // event numbers; Return is 0 if the outcome is unknown
-	Rejected              bool
-}
-
-// GroupHistory returns the group operations of the client.
-func (c *Client) GroupHistory() []GroupOp {
-	if g, ok := c.role.(*member); ok {
-		return g.history
-	}
-	return nil
-}
-
-// AddMembers adds three members of each group to p.
-func AddMembers(p *fault.Plan) {
-	h := &p.Header
-	h.Cleaner = &fault.Cleaner{BackoffMs: 200, MapBytes: 4 << 10}
-	for i := range 6 {
-		id := len(h.Clients)
-		s := fault.NewRand(h.Seed, fault.StreamWorkload, uint64(id)).Seq()
-		h.Clients = append(h.Clients, memberSpec(h, Groups()[i%2]))
-		for range 50 {
-			do := fault.Pick(s, DoHeartbeat, DoHeartbeat, DoCommit, DoCommit, DoStaleCommit, DoFetchOffsets)
-			if s.OneIn(16) {
-				do = fault.Pick(s, DoLeave, DoLeave, DoVanish)
-			}
-			pause := event.Time(s.LogBetween(1, 60*h.NodeCount())) * event.Millisecond
-			p.Ops = append(p.Ops, fault.Op{Client: id, Do: do, Pause: pause})
-		}
-	}
-}
-
-func memberSpec(h *fault.Header, group string) fault.Client {
-	spec := fault.Client{Role: fault.Member, Group: group, Timeout: event.Second, Backoff: 50 * event.Millisecond}
-	for n := range h.NodeCount() {
-		spec.Bootstrap = append(spec.Bootstrap, n)
-	}
-	return spec
-}
-
-// NewFinalMember returns a client that joins a group, waits until it owns every partition and reads the offsets.
-func NewFinalMember(id int, h *fault.Header, group string) *Client {
-	c := newClient(id, h, memberSpec(h, group))
-	c.role = &member{coordinator: noLeader, final: true}
-	return c
-}
-
-type membership struct {
-	id         string
-	generation int32 // or member epoch; 0 if the member must join
-	owned      []int32
-}
-
-// member is the role of a group member. It has one request in flight.
+// member is the role of a group's client. It has one request in flight.
 type member struct {
-	membership
-	stale                membership
-	coordinator          int
-	topicID              [16]byte
-	busy, final, fetched bool
+	MemberState
+	stale    MemberState // before it last gave up all partitions
+	instance *string     // nil unless the member is static
+	classic  bool        // uses JoinGroup and SyncGroup
+	joined   bool
+	topicID  [16]byte
+
+	coordinator, lookups int
+	busy                 bool
 	retryAt              event.Time
 	history              []GroupOp
+
+	// What to do after the planned operations.
+	heartbeating, mustRead, awaitsExpiry bool
+}
+
+func newMember(c *Client) *member {
+	g := &member{
+		coordinator: noLeader, classic: c.spec.Group != ConsumerGroup, heartbeating: c.spec.Group != StandaloneGroup,
+	}
+	if c.spec.Static {
+		g.instance = &c.name
+	}
+	return g
 }
 
 func (g *member) done(c *Client) bool {
-	return !g.busy && c.next == len(c.ops) && (!g.final || g.fetched)
+	return !g.busy && c.next == len(c.ops) && !g.heartbeating && !g.mustRead
 }
 
 func (g *member) deadline(c *Client) event.Time {
@@ -110,63 +59,81 @@ func (g *member) pump(c *Client, m Moment) {
 	case g.done(c) || m.Now < g.deadline(c):
 	case g.coordinator == noLeader || !c.ensureConnected(g.coordinator):
 		g.findCoordinator(c, m)
-	case !g.final:
+	case c.next < len(c.ops):
 		do := c.ops[c.next].Do
 		c.advance(m)
 		g.perform(c, m, do)
-	case len(g.owned) >= fault.GroupPartitions:
+	case g.mustRead && (len(g.Owned) == fault.GroupPartitions || c.spec.Group == StandaloneGroup):
+		g.retryAt = m.Now + heartbeatInterval
 		g.fetchOffsets(c, m)
 	default:
-		g.retryAt = c.retryTime(m)
+		g.retryAt = m.Now + heartbeatInterval
 		g.perform(c, m, DoHeartbeat)
 	}
 }
 
 func (g *member) perform(c *Client, m Moment, do string) {
-	classic := c.spec.Group == classicGroup
 	switch {
 	case do == DoFetchOffsets:
 		g.fetchOffsets(c, m)
-	case do == DoCommit && len(g.owned) > 0:
-		g.commit(c, m, g.membership)
-	case do == DoStaleCommit && len(g.stale.owned) > 0:
-		g.commit(c, m, g.stale)
+	case do == DoDeleteGroup:
+		g.deleteGroup(c, m)
+	case c.spec.Group == StandaloneGroup:
+		g.commit(c, m, do, MemberState{Generation: -1, Owned: allPartitions()})
+	case do == DoCommit && len(g.Owned) > 0:
+		g.commit(c, m, DoCommit, g.MemberState)
+	case do == DoStaleCommit && len(g.stale.Owned) > 0:
+		g.commit(c, m, DoCommit, g.stale)
 	case do == DoVanish:
 		g.reset("")
-	case do == DoLeave && g.id != "":
-		var req kmsg.Request = &kmsg.LeaveGroupRequest{Version: 2, Group: c.spec.Group, MemberID: g.id}
-		if !classic {
-			req = &kmsg.ConsumerGroupHeartbeatRequest{
-				Version: 1, Group: c.spec.Group, MemberID: g.id, MemberEpoch: -1, RebalanceTimeoutMillis: -1,
-			}
-		}
-		g.reset("")
-		callGroup(g, c, m, req, func(Moment, kmsg.Response) {})
-	case !classic:
+	case do == DoLeave:
+		g.leave(c, m)
+	case do == DoMigrate:
+		g.leave(c, m)
+		g.classic = !g.classic
+	case !g.classic:
 		g.consumerHeartbeat(c, m)
-	case g.generation == 0:
-		g.join(c, m)
+	case g.joined:
+		g.classicHeartbeat(c, m)
 	default:
-		req := &kmsg.HeartbeatRequest{Version: 4, Group: c.spec.Group, MemberID: g.id, Generation: g.generation}
-		callGroup(g, c, m, req, func(_ Moment, r *kmsg.HeartbeatResponse) { g.succeeded(c, r.ErrorCode) })
+		g.join(c, m)
 	}
 }
 
 // reset gives up all partitions. The member joins again with the given ID.
 func (g *member) reset(id string) {
-	if len(g.owned) > 0 {
-		g.stale = g.membership
+	if len(g.Owned) > 0 {
+		g.stale = g.MemberState
 	}
-	g.membership = membership{id: id}
+	g.MemberState, g.joined = MemberState{ID: id}, false
+}
+
+// leave does what a consumer does when it is closed: a static member keeps its place.
+func (g *member) leave(c *Client, m Moment) {
+	id, ignore := g.ID, func(Moment, kmsg.Response) {}
+	g.reset("")
+	switch {
+	case id == "":
+	case !g.classic:
+		req := &kmsg.ConsumerGroupHeartbeatRequest{
+			Version: 1, Group: c.spec.Group, MemberID: id, MemberEpoch: event.EpochLeave, RebalanceTimeoutMillis: -1,
+		}
+		if g.instance != nil {
+			req.InstanceID, req.MemberEpoch = g.instance, event.EpochStaticLeave
+		}
+		callGroup(g, c, m, req, ignore)
+	case g.instance == nil:
+		callGroup(g, c, m, &kmsg.LeaveGroupRequest{Version: 2, Group: c.spec.Group, MemberID: id}, ignore)
+	}
 }
 
 // callGroup sends req to the coordinator. It does not call then if the connection is lost.
 func callGroup[R kmsg.Response](g *member, c *Client, m Moment, req kmsg.Request, then func(Moment, R)) {
-	g.busy = true
-	c.callAt(m, g.coordinator, req, func(m Moment, response kmsg.Response) {
+	g.busy, g.lookups = true, 0
+	c.callAt(m, g.coordinator, req, func(now Moment, response kmsg.Response) {
 		g.busy = false
 		if r, ok := response.(R); ok {
-			then(m, r)
+			then(now, r)
 		}
 	})
 }
@@ -175,23 +142,32 @@ func callGroup[R kmsg.Response](g *member, c *Client, m Moment, req kmsg.Request
 func (g *member) succeeded(c *Client, code int16) bool {
 	switch event.Code(code) {
 	case event.CodeNone:
+		return true
 	case event.CodeNotCoordinator, event.CodeCoordinatorNotAvailable, event.CodeCoordinatorLoadInProgress:
 		g.coordinator = noLeader
-	case event.CodeRebalanceInProgress, event.CodeIllegalGeneration:
-		g.reset(g.id)
-	case event.CodeUnknownMemberID, event.CodeFencedMemberEpoch:
+	case event.CodeRebalanceInProgress:
+		if g.joined = false; !c.spec.Cooperative {
+			g.reset(g.ID)
+		}
+	case event.CodeIllegalGeneration, event.CodeUnreleasedInstanceID, event.CodeFencedMemberEpoch:
+		g.reset(g.ID)
+	case event.CodeUnknownMemberID, event.CodeGroupIDNotFound, event.CodeFencedInstanceID: // see O76
 		g.reset("")
 	default:
 		c.fail(fmt.Sprintf("group %s returned unexpected error %d", c.spec.Group, code))
 	}
-	return code == 0
+	g.Confirmed = 0
+	return false
 }
 
 func (g *member) findCoordinator(c *Client, m Moment) {
+	if g.lookups++; g.lookups%maxLookups == 0 && c.next < len(c.ops) {
+		c.advance(m)
+	}
 	g.busy = true
 	req := &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: c.spec.Group}
 	c.call(m, req, func(m Moment, response kmsg.Response) {
-		g.busy, g.retryAt = false, c.retryTime(m)
+		g.busy, g.retryAt = false, m.Now+event.Time(min(g.lookups, 3))*c.spec.Backoff
 		if r, ok := response.(*kmsg.FindCoordinatorResponse); ok && r.ErrorCode == 0 {
 			g.coordinator = int(r.NodeID)
 			c.ensureConnected(g.coordinator)
@@ -199,118 +175,54 @@ func (g *member) findCoordinator(c *Client, m Moment) {
 	})
 }
 
-func (g *member) join(c *Client, m Moment) {
-	subscription := kmsg.ConsumerMemberMetadata{Topics: []string{c.topics[0].Name}}
-	callGroup(g, c, m, &kmsg.JoinGroupRequest{
-		Version: 7, Group: c.spec.Group, MemberID: g.id, ProtocolType: "consumer",
-		SessionTimeoutMillis: GroupSessionMs, RebalanceTimeoutMillis: GroupSessionMs,
-		Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "roundrobin", Metadata: subscription.AppendTo(nil)}},
-	}, func(m Moment, r *kmsg.JoinGroupResponse) {
-		if event.Code(r.ErrorCode) == event.CodeMemberIDRequired {
-			g.id = r.MemberID
-		} else if g.succeeded(c, r.ErrorCode) {
-			g.sync(c, m, r)
-		}
-	})
-}
-
-func (g *member) sync(c *Client, m Moment, joined *kmsg.JoinGroupResponse) {
-	req := &kmsg.SyncGroupRequest{Version: 4, Group: c.spec.Group, MemberID: g.id, Generation: joined.Generation}
-	for i := range joined.Members {
-		a := kmsg.ConsumerMemberAssignment{Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: c.topics[0].Name}}}
-		for p := i; p < fault.GroupPartitions; p += len(joined.Members) {
-			a.Topics[0].Partitions = append(a.Topics[0].Partitions, int32(p))
-		}
-		req.GroupAssignment = append(req.GroupAssignment, kmsg.SyncGroupRequestGroupAssignment{
-			MemberID: joined.Members[i].MemberID, MemberAssignment: a.AppendTo(nil),
-		})
-	}
-	callGroup(g, c, m, req, func(m Moment, r *kmsg.SyncGroupResponse) {
-		if !g.succeeded(c, r.ErrorCode) {
-			return
-		}
-		var a kmsg.ConsumerMemberAssignment
-		if err := a.ReadFrom(r.MemberAssignment); err != nil || len(a.Topics) != 1 {
-			c.fail(fmt.Sprintf("SyncGroup returned assignment %x, which no leader sent", r.MemberAssignment))
-			return
-		}
-		g.generation, g.owned = req.Generation, a.Topics[0].Partitions
-		g.recordAssignment(c, m)
-	})
-}
-
-func (g *member) consumerHeartbeat(c *Client, m Moment) {
-	if g.generation == 0 {
-		g.id = fmt.Sprintf("%s-%d", c.name, m.Event)
+func (g *member) consumerHeartbeat(c *Client, sent Moment) {
+	if g.ID == "" {
+		g.ID = fmt.Sprintf("%s-%d", c.name, sent.Event)
 	}
 	req := &kmsg.ConsumerGroupHeartbeatRequest{
-		Version: 1, Group: c.spec.Group, MemberID: g.id, MemberEpoch: g.generation,
+		Version: 1, Group: c.spec.Group, MemberID: g.ID, InstanceID: g.instance, MemberEpoch: g.Generation,
 		RebalanceTimeoutMillis: GroupSessionMs, SubscribedTopicNames: []string{c.topics[0].Name},
 		Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
 	}
-	if len(g.owned) > 0 {
-		req.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{{TopicID: g.topicID, Partitions: g.owned}}
+	if c.id%3 == 0 {
+		req.SubscribedTopicNames, req.SubscribedTopicRegex = nil, &c.topics[0].Name
 	}
-	callGroup(g, c, m, req, func(m Moment, r *kmsg.ConsumerGroupHeartbeatResponse) {
+	if c.id%5 == 0 {
+		req.ServerAssignor = new("range")
+	}
+	if len(g.Owned) > 0 {
+		req.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{{TopicID: g.topicID, Partitions: g.Owned}}
+	}
+	callGroup(g, c, sent, req, func(m Moment, r *kmsg.ConsumerGroupHeartbeatResponse) {
 		if !g.succeeded(c, r.ErrorCode) {
 			return
 		}
-		g.generation = r.MemberEpoch
 		if r.Assignment != nil {
-			g.owned = nil
+			g.Owned = nil
 			for _, t := range r.Assignment.Topics {
-				g.topicID, g.owned = t.TopicID, t.Partitions
+				g.topicID, g.Owned = t.TopicID, t.Partitions
 			}
 		}
-		g.recordAssignment(c, m)
+		g.Generation, g.Confirmed, g.joined = r.MemberEpoch, sent.Now, true
+		g.recordAssignment(c, sent, m)
 	})
 }
 
-func (g *member) recordAssignment(c *Client, m Moment) {
-	for _, p := range g.owned {
-		g.history = append(g.history, GroupOp{
-			Do: DoHeartbeat, Group: c.spec.Group, Member: g.id, Generation: g.generation, Partition: p, Return: m.Event,
-		})
+// record adds an operation to the history. The result is valid until the next call.
+func (g *member) record(c *Client, sent Moment, do string, as MemberState, partition int32) *GroupOp {
+	if g.instance != nil {
+		as.ID = *g.instance
 	}
-}
-
-func (g *member) commit(c *Client, m Moment, as membership) {
-	n := len(g.history)
-	p := kmsg.OffsetCommitRequestTopicPartition{Partition: as.owned[c.next%len(as.owned)], Offset: int64(m.Event)}
 	g.history = append(g.history, GroupOp{
-		Do: DoCommit, Group: c.spec.Group, Member: as.id, Generation: as.generation, Partition: p.Partition,
-		Offset: p.Offset, Invoke: m.Event + 1,
+		Do: do, Group: c.spec.Group, Member: as.ID, Node: g.coordinator, Generation: as.Generation,
+		Partition: partition, Offset: -1, Invoke: sent.Event + 1, Assigned: as.assigned,
 	})
-	t := kmsg.OffsetCommitRequestTopic{Topic: c.topics[0].Name, Partitions: []kmsg.OffsetCommitRequestTopicPartition{p}}
-	callGroup(g, c, m, &kmsg.OffsetCommitRequest{
-		Version: 9, Group: c.spec.Group, MemberID: as.id, Generation: as.generation,
-		Topics: []kmsg.OffsetCommitRequestTopic{t},
-	}, func(m Moment, r *kmsg.OffsetCommitResponse) {
-		switch code := r.Topics[0].Partitions[0].ErrorCode; event.Code(code) {
-		case event.CodeNone, event.CodeUnknownMemberID, event.CodeIllegalGeneration, event.CodeStaleMemberEpoch,
-			event.CodeRebalanceInProgress, event.CodeUnknownTopicOrPartition:
-			g.history[n].Return, g.history[n].Rejected = m.Event, code != 0
-		default:
-			g.succeeded(c, code)
-		}
-	})
+	return &g.history[len(g.history)-1]
 }
 
-func (g *member) fetchOffsets(c *Client, sent Moment) {
-	t := kmsg.OffsetFetchRequestTopic{Topic: c.topics[0].Name}
-	for p := range int32(fault.GroupPartitions) {
-		t.Partitions = append(t.Partitions, p)
+func (g *member) recordAssignment(c *Client, sent, m Moment) {
+	g.assigned = m.Event
+	for _, p := range g.Owned {
+		g.record(c, sent, DoHeartbeat, g.MemberState, p).Return = m.Event
 	}
-	req := &kmsg.OffsetFetchRequest{Version: 7, Group: c.spec.Group, Topics: []kmsg.OffsetFetchRequestTopic{t}}
-	callGroup(g, c, sent, req, func(m Moment, r *kmsg.OffsetFetchResponse) {
-		if g.fetched = g.succeeded(c, r.ErrorCode); !g.fetched {
-			return
-		}
-		for _, p := range r.Topics[0].Partitions {
-			g.history = append(g.history, GroupOp{
-				Do: DoFetchOffsets, Group: c.spec.Group, Partition: p.Partition, Offset: p.Offset,
-				Invoke: sent.Event + 1, Return: m.Event,
-			})
-		}
-	})
 }

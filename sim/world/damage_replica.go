@@ -27,7 +27,7 @@ func (o offsetRange) overlaps(p offsetRange) bool { return o.from < p.to && p.fr
 // pickReplicatedBlock picks a block with records of the partition that f targets, such that every record corrupted so
 // far, including these, is intact on another in-sync replica.
 func (n *node) pickReplicatedBlock(f *fault.Fault) (blockRef, bool) {
-	tp, inSync, ok := n.w.targetPartition(f.On.Topic)
+	tp, inSync, ok := n.w.targetPartition(&f.On)
 	for try := range uint64(16) {
 		if !ok {
 			break
@@ -54,21 +54,20 @@ func (n *node) pickReplicatedBlock(f *fault.Fault) (blockRef, bool) {
 	return blockRef{}, false
 }
 
-// targetPartition returns partition 0 of a topic and its ISR. ok is false if the partition has, or is being
+// targetPartition returns the partition that t names and its ISR. ok is false if the partition has, or is being
 // reassigned to, a single replica: the others could be removed before the corruption is detected.
-func (w *World) targetPartition(topic int) (tp event.TP, inSync []event.NodeID, ok bool) {
+func (w *World) targetPartition(t *fault.Trigger) (tp event.TP, inSync []event.NodeID, ok bool) {
 	var im *metadata.Image
 	for _, other := range w.nodes {
 		if known := w.Image(other.id); known != nil && (im == nil || known.Offset() > im.Offset()) {
 			im = known
 		}
 	}
-	t := im.TopicNamed(w.plan.Header.Topics[topic].Name)
-	if t == nil {
+	tp, part := w.triggerPartition(im, t)
+	if part == nil {
 		return tp, nil, false
 	}
-	part := t.Partition(0)
-	return event.TP{Topic: t.ID}, part.ISR, len(part.Replicas)-len(part.Removing) > 1
+	return tp, part.ISR, len(part.Replicas)-len(part.Removing) > 1
 }
 
 // affectedOffsets returns the records that n must fetch again if the block is damaged. For a segment these are the
@@ -120,7 +119,7 @@ func (w *World) staysRepairable(tp event.TP, inSync []event.NodeID, n *node, mor
 
 // recordCorruption remembers the block that f has just corrupted.
 func (n *node) recordCorruption(f *fault.Fault, at blockRef) {
-	tp, _, _ := n.w.targetPartition(f.On.Topic)
+	tp, _, _ := n.w.targetPartition(&f.On)
 	n.w.hit("world/replica-corrupted")
 	others := 0
 	for _, o := range n.w.nodes {
@@ -131,7 +130,7 @@ func (n *node) recordCorruption(f *fault.Fault, at blockRef) {
 	if others > 0 {
 		n.w.hit("world/two-replicas-corrupted")
 	}
-	if _, inSync, _ := n.w.targetPartition(f.On.Topic); others > 0 && others+1 >= len(inSync) {
+	if _, inSync, _ := n.w.targetPartition(&f.On); others > 0 && others+1 >= len(inSync) {
 		n.w.hit("world/all-replicas-corrupted")
 	}
 	n.corruptions = append(n.corruptions, corruption{tp, at, n.disk.BlockDigest(at.file, at.off), n.corrupting})

@@ -27,6 +27,9 @@ func Generate(seed uint64, profile string) (*fault.Plan, error) {
 	if plan.Header.NodeCount() > 1 {
 		size, want = workload.ClusterSize, expectedCluster
 	}
+	if p.Groups {
+		want.Events *= 2
+	}
 	plan.Ops = workload.Generate(&plan.Header, size)
 	if p.Enabled(seed, fault.Boundary) {
 		workload.ApplyBoundaries(&plan.Header, plan.Ops)
@@ -37,7 +40,7 @@ func Generate(seed uint64, profile string) (*fault.Plan, error) {
 	}
 	workload.AddVariety(plan)
 	if p.Groups {
-		workload.AddMembers(plan)
+		plan.AimAtGroups(workload.AddMembers(plan))
 	}
 	plan.Header.Label = fault.Label(&plan.Header, plan.Faults)
 	return plan, nil

@@ -149,7 +149,7 @@ func (n *node) config(seed uint64, background bool) broker.Config {
 	}
 	configureCleaner(&c, n.w.plan.Header.Cleaner, background)
 	if n.w.plan.Header.Groups {
-		c.Configs = append(c.Configs, groupConfigs()...)
+		c.Configs = append(c.Configs, groupConfigs(n.w.plan.Header.GroupExpiry && background)...)
 	}
 	c.SessionIdle = cmp.Or(n.w.plan.Header.SessionIdle, c.SessionIdle)
 	c.SetShards(n.shards(), rand.New(rand.Mix2(seed, rand.Label("shards"))))

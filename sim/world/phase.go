@@ -36,7 +36,7 @@ func (w *World) advancePhase() {
 		}
 	case phaseHeal:
 		w.checkElection()
-		if w.clientsDone() && w.checkConverged() && !w.startUncleanElections() {
+		if w.clientsDone() && w.checkConverged() && !w.startUncleanElections() && w.groupsConverged() {
 			if w.hooks.OnHealed != nil && len(w.nodes) > 1 {
 				w.hooks.OnHealed(w)
 			}

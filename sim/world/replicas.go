@@ -164,15 +164,11 @@ func (w *World) partitionLost(tp event.TP) bool {
 
 // hasRole reports whether a node has the partition role that t requires, according to its own metadata.
 func (w *World) hasRole(node int, t *fault.Trigger) bool {
-	im := w.Image(node)
-	if im == nil || t.Topic >= len(w.plan.Header.Topics) {
+	_, p := w.triggerPartition(w.Image(node), t)
+	if p == nil {
 		return false
 	}
-	topic := im.TopicNamed(w.plan.Header.Topics[t.Topic].Name)
-	if topic == nil || topic.Partition(t.Partition) == nil {
-		return false
-	}
-	p, me := topic.Partition(t.Partition), event.NodeID(node)
+	me := event.NodeID(node)
 	switch t.Role {
 	case fault.RoleLeader:
 		return p.Leader == me
@@ -180,4 +176,17 @@ func (w *World) hasRole(node int, t *fault.Trigger) bool {
 		return p.Leader != me && slices.Contains(p.Replicas, me)
 	}
 	return len(p.Replicas) > 1 && len(p.ISR) == 1 && p.ISR[0] == me
+}
+
+// triggerPartition returns the partition that t names. p is nil if im, which may be nil, does not have it.
+func (w *World) triggerPartition(im *metadata.Image, t *fault.Trigger) (tp event.TP, p *metadata.Partition) {
+	if t.Group != "" {
+		return GroupPartition(im, t.Group)
+	}
+	if im != nil && t.Topic < len(w.plan.Header.Topics) {
+		if topic := im.TopicNamed(w.plan.Header.Topics[t.Topic].Name); topic != nil {
+			return event.TP{Topic: topic.ID, Partition: t.Partition}, topic.Partition(t.Partition)
+		}
+	}
+	return tp, nil
 }

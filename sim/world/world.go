@@ -65,6 +65,9 @@ type World struct {
 
 	rewritten map[event.TP]int64 // see Rewritten; never iterated
 
+	groupPartitions map[string]event.TP // by group ID, for when no node has metadata; never iterated
+	groupsSince     event.Time          // when the run began to wait for the groups to converge
+
 	buf        event.Buf
 	bytes      []byte           // scratch buffer for network reads
 	done       event.Event      // scratch event for disk completions
@@ -100,6 +103,7 @@ func newWorld(plan *fault.Plan, opt Options) *World {
 	w.result = Result{Seed: h.Seed, Label: h.Label, Verdict: VerdictOK}
 	w.deletesData = plan.DeletesData()
 	w.rewritten = map[event.TP]int64{}
+	w.groupPartitions = map[string]event.TP{}
 	w.createNodes()
 	ops := make([][]fault.Op, len(h.Clients))
 	for _, op := range plan.Ops {

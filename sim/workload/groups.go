@@ -1,0 +1,151 @@
+package workload
+
+import (
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/sim/fault"
+)
+
+// Operations of group members.
+const (
+	DoHeartbeat    = "heartbeat" // joins first if necessary
+	DoCommit       = "commit"
+	DoStaleCommit  = "stale-commit" // commits under an earlier membership
+	DoFetchOffsets = "fetch-offsets"
+	DoLeave        = "leave"
+	DoVanish       = "vanish"  // restarts without leaving
+	DoMigrate      = "migrate" // leaves, and changes between the classic protocol and KIP-848
+
+	DoBriefCommit = "brief-commit" // commits with a retention of BriefRetentionMs
+	DoDeleteGroup = "delete-group"
+)
+
+const (
+	// GroupSessionMs is the session and rebalance timeout of all members.
+	GroupSessionMs = 400
+	// BriefRetentionMs is the retention time of a DoBriefCommit.
+	BriefRetentionMs = 100
+)
+
+// Group IDs. All groups use the first topic.
+const (
+	ClassicGroup    = "classic"
+	ConsumerGroup   = "consumer"   // KIP-848
+	MigratingGroup  = "migrating"  // its members change protocols
+	StandaloneGroup = "standalone" // has offsets, but no members
+)
+
+// Groups returns all group IDs.
+func Groups() []string { return []string{ClassicGroup, ConsumerGroup, MigratingGroup, StandaloneGroup} }
+
+// GroupOp is an assignment (DoHeartbeat), commit, deletion or offset read of one partition.
+type GroupOp struct {
+	Do, Group             string
+	Member                string // the instance ID of a static member, and otherwise the member ID
+	Node                  int    // the broker that received the request
+	Generation, Partition int32
+	Offset                int64  // unique among commits; -1 for a deletion
+	Invoke, Return        uint64 // event numbers; Return is 0 if the outcome is unknown
+	Assigned              uint64 // for a member's commit: the Return of the assignment that it relies on
+	Rejected              bool
+}
+
+// GroupHistory returns the group operations of the client.
+func (c *Client) GroupHistory() []GroupOp {
+	if g, ok := c.role.(*member); ok {
+		return g.history
+	}
+	return nil
+}
+
+// MemberState is a member's own view of its membership.
+type MemberState struct {
+	ID         string
+	Generation int32 // or member epoch
+	Owned      []int32
+	Confirmed  event.Time // when the last heartbeat was sent, if it succeeded; otherwise 0
+
+	assigned uint64 // event number of the last assignment
+}
+
+// MemberOf returns the state of the client, if it is trying to be a member of group.
+func (c *Client) MemberOf(group string) (_ MemberState, ok bool) {
+	if g, ok := c.role.(*member); ok && g.heartbeating && c.spec.Group == group {
+		return g.MemberState, true
+	}
+	return MemberState{}, false
+}
+
+// StopHeartbeats ends a group member that has finished its operations. It has no effect on other clients.
+func (c *Client) StopHeartbeats() {
+	if g, ok := c.role.(*member); ok {
+		g.heartbeating = false
+	}
+}
+
+// AddMembers adds the clients of all groups to p, and returns their IDs.
+func AddMembers(p *fault.Plan) (ids []int) {
+	h := &p.Header
+	s := fault.NewRand(h.Seed, fault.StreamWorkload, uint64(len(h.Clients))).Seq()
+	h.Cleaner, h.GroupExpiry = &fault.Cleaner{BackoffMs: 200, MapBytes: 4 << 10}, s.OneIn(3)
+	for _, group := range Groups() {
+		spec, size := memberSpec(h, group), s.Between(2, 3)
+		if group == StandaloneGroup {
+			size = 1
+		}
+		spec.Cooperative = s.OneIn(2)
+		for range size {
+			id := len(h.Clients)
+			spec.Static = group != StandaloneGroup && s.OneIn(2)
+			h.Clients, ids = append(h.Clients, spec), append(ids, id)
+			for range 60 {
+				pause := event.Time(s.LogBetween(1, 60*h.NodeCount())) * event.Millisecond
+				p.Ops = append(p.Ops, fault.Op{Client: id, Do: drawMemberOp(s, group), Pause: pause})
+			}
+		}
+	}
+	return ids
+}
+
+func drawMemberOp(s *fault.Seq, group string) string {
+	switch rare := s.OneIn(12); {
+	case group == StandaloneGroup && rare:
+		return DoDeleteGroup
+	case group == StandaloneGroup:
+		return fault.Pick(s, DoCommit, DoBriefCommit, DoFetchOffsets, DoFetchOffsets)
+	case group == MigratingGroup && rare:
+		return fault.Pick(s, DoMigrate, DoMigrate, DoMigrate, DoLeave, DoVanish)
+	case rare:
+		return fault.Pick(s, DoLeave, DoLeave, DoVanish)
+	}
+	return fault.Pick(s, DoHeartbeat, DoHeartbeat, DoCommit, DoCommit, DoStaleCommit, DoFetchOffsets)
+}
+
+func memberSpec(h *fault.Header, group string) fault.Client {
+	spec := fault.Client{Role: fault.Member, Group: group, Timeout: event.Second, Backoff: 50 * event.Millisecond}
+	for n := range h.NodeCount() {
+		spec.Bootstrap = append(spec.Bootstrap, n)
+	}
+	return spec
+}
+
+// NewFinalMember returns a client that reads the offsets of a group. It first waits until it owns every partition, or
+// in StandaloneGroup until all brief commits have expired. If the group may be damaged, it only tries a few reads.
+func NewFinalMember(id int, p *fault.Plan, group string, damaged bool) *Client {
+	h := &p.Header
+	c := newClient(id, h, memberSpec(h, group))
+	g := newMember(c)
+	g.heartbeating, g.mustRead = false, !damaged
+	g.awaitsExpiry = h.GroupExpiry && wallClocksAgree(p)
+	if c.role = g; damaged {
+		c.ops = slices.Repeat([]fault.Op{{Do: DoFetchOffsets}}, 5)
+	}
+	return c
+}
+
+// wallClocksAgree reports whether all wall clocks stay close enough to the true time for an offset to expire soon.
+func wallClocksAgree(p *fault.Plan) bool {
+	return !slices.ContainsFunc(p.Header.Skews, func(ms int64) bool { return max(ms, -ms) > 1000 }) &&
+		!slices.ContainsFunc(p.Faults, func(f fault.Fault) bool { return f.Family == fault.Clock })
+}

@@ -1,0 +1,92 @@
+package workload
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+func (g *member) classicHeartbeat(c *Client, sent Moment) {
+	callGroup(g, c, sent, &kmsg.HeartbeatRequest{
+		Version: 4, Group: c.spec.Group, MemberID: g.ID, InstanceID: g.instance, Generation: g.Generation,
+	}, func(_ Moment, r *kmsg.HeartbeatResponse) {
+		if g.succeeded(c, r.ErrorCode) {
+			g.Confirmed = sent.Now
+		}
+	})
+}
+
+func (g *member) join(c *Client, m Moment) {
+	topic := c.topics[0].Name
+	subscription := kmsg.ConsumerMemberMetadata{
+		Version: 1, Topics: []string{topic},
+		OwnedPartitions: []kmsg.ConsumerMemberMetadataOwnedPartition{{Topic: topic, Partitions: g.Owned}},
+	}
+	callGroup(g, c, m, &kmsg.JoinGroupRequest{
+		Version: int16(8 + c.id%2), Group: c.spec.Group, MemberID: g.ID, InstanceID: g.instance,
+		ProtocolType: "consumer", SessionTimeoutMillis: GroupSessionMs, RebalanceTimeoutMillis: GroupSessionMs,
+		Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "roundrobin", Metadata: subscription.AppendTo(nil)}},
+	}, func(m Moment, r *kmsg.JoinGroupResponse) {
+		if event.Code(r.ErrorCode) == event.CodeMemberIDRequired {
+			g.ID = r.MemberID
+		} else if g.succeeded(c, r.ErrorCode) {
+			g.ID = r.MemberID
+			g.sync(c, m, r)
+		}
+	})
+}
+
+// assignRoundRobin deals out the partitions. One that another member still owns is left for the next round (KIP-429).
+func assignRoundRobin(c *Client, members []kmsg.JoinGroupResponseMember) (list []kmsg.SyncGroupRequestGroupAssignment) {
+	var owners [fault.GroupPartitions][]int
+	for i, m := range members {
+		var s kmsg.ConsumerMemberMetadata
+		if err := s.ReadFrom(m.ProtocolMetadata); err != nil || len(s.OwnedPartitions) != 1 {
+			c.fail(fmt.Sprintf("JoinGroup returned subscription %x, which no member sent", m.ProtocolMetadata))
+			return nil
+		}
+		for _, p := range s.OwnedPartitions[0].Partitions {
+			owners[p] = append(owners[p], i)
+		}
+	}
+	for i, m := range members {
+		a := kmsg.ConsumerMemberAssignment{Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: c.topics[0].Name}}}
+		for p := i; p < fault.GroupPartitions; p += len(members) {
+			if len(owners[p]) == 0 || slices.Equal(owners[p], []int{i}) {
+				a.Topics[0].Partitions = append(a.Topics[0].Partitions, int32(p))
+			}
+		}
+		list = append(list,
+			kmsg.SyncGroupRequestGroupAssignment{MemberID: m.MemberID, MemberAssignment: a.AppendTo(nil)})
+	}
+	return list
+}
+
+func (g *member) sync(c *Client, sent Moment, joined *kmsg.JoinGroupResponse) {
+	req := &kmsg.SyncGroupRequest{
+		Version: 4, Group: c.spec.Group, MemberID: g.ID, InstanceID: g.instance, Generation: joined.Generation,
+	}
+	if !joined.SkipAssignment {
+		req.GroupAssignment = assignRoundRobin(c, joined.Members)
+	}
+	callGroup(g, c, sent, req, func(m Moment, r *kmsg.SyncGroupResponse) {
+		if !g.succeeded(c, r.ErrorCode) {
+			return
+		}
+		var a kmsg.ConsumerMemberAssignment
+		if err := a.ReadFrom(r.MemberAssignment); err != nil || len(a.Topics) > 1 {
+			c.fail(fmt.Sprintf("SyncGroup returned assignment %x, which no leader sent", r.MemberAssignment))
+			return
+		}
+		var assigned []int32
+		for _, t := range a.Topics {
+			assigned = t.Partitions
+		}
+		revoked := slices.ContainsFunc(g.Owned, func(p int32) bool { return !slices.Contains(assigned, p) })
+		g.Generation, g.Owned, g.joined = req.Generation, assigned, !revoked
+		g.recordAssignment(c, sent, m)
+	})
+}
