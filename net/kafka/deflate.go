@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"github.com/klauspost/compress/gzip"
+	"github.com/klauspost/compress/s2"
 	"github.com/klauspost/compress/snappy/xerial"
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
@@ -32,8 +33,40 @@ func NewRecompressor() *Recompressor {
 	return &Recompressor{Codec: NewCodec(Limits{Floor: Limits{}.withDefaults().Inflated})}
 }
 
-// Deflate compresses records in the framing that Kafka writes for codec. The result reuses dst if it fits.
-func (c *Recompressor) Deflate(codec int8, records, dst []byte) (_ []byte, err error) {
+// largeBatch is the compressed size, in bytes, above which Deflate also tries a longer window.
+const largeBatch = 1 << 20
+
+// Deflate compresses records, normally in the framing that Kafka writes for codec. The result reuses dst if it fits.
+//
+// Kafka's blocks are short. If the producer used longer ones, a batch can grow many times over, until no follower could
+// append it and compaction fails. A large result is therefore compressed again with the longest window.
+func (c *Recompressor) Deflate(codec int8, records, dst []byte) ([]byte, error) {
+	dst, err := c.deflateShortWindow(codec, records, dst)
+	if err != nil || len(dst) <= largeBatch || codec == record.CodecGzip { // gzip has only one window size
+		return dst, err
+	}
+	other, err := c.deflateLongWindow(codec, records)
+	if err != nil || len(other) < len(dst) {
+		return other, err
+	}
+	return dst, nil
+}
+
+func (c *Recompressor) deflateLongWindow(codec int8, records []byte) ([]byte, error) {
+	switch codec {
+	case record.CodecSnappy:
+		return s2.EncodeSnappyBetter(nil, records), nil
+	case record.CodecLZ4:
+		return writeAll(lz4.NewWriter(nil), records, nil) // blocks of 4 MiB
+	}
+	w, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(c.limits.Window))
+	if err != nil {
+		return nil, err
+	}
+	return writeAll(w, records, nil)
+}
+
+func (c *Recompressor) deflateShortWindow(codec int8, records, dst []byte) (_ []byte, err error) {
 	switch {
 	case codec <= record.CodecNone || codec > record.CodecZstd:
 		return nil, fmt.Errorf("unknown compression codec %d", codec)
@@ -44,9 +77,13 @@ func (c *Recompressor) Deflate(codec int8, records, dst []byte) (_ []byte, err e
 			return nil, err
 		}
 	}
-	w, out := c.writers[codec], bytes.NewBuffer(dst[:0])
+	return writeAll(c.writers[codec], records, dst)
+}
+
+func writeAll(w streamWriter, records, dst []byte) ([]byte, error) {
+	out := bytes.NewBuffer(dst[:0])
 	w.Reset(out)
-	_, err = w.Write(records)
+	_, err := w.Write(records)
 	err = errors.Join(err, w.Close())
 	return out.Bytes(), err
 }
