@@ -177,12 +177,10 @@ func TestMigration_UpgradeAndDowngrade(t *testing.T) {
 		h.is("heartbeat", old.heartbeat(), 0)
 		b.Epoch = event.EpochLeave
 		b.expect("-1 [] PreparingRebalance")
-		want := event.CodeRebalanceInProgress
 		if failover {
 			h.Reload()
-			want = event.CodeIllegalGeneration
 		}
-		h.is("heartbeat", old.heartbeat(), want)
+		h.is("heartbeat", old.heartbeat(), event.CodeRebalanceInProgress)
 		old.join()
 		h.is("assignment", h.assigned(old.sync()), "[0 1 2 3 4 5]")
 		h.is("offset", h.offset("t"), 9)

@@ -155,6 +155,7 @@ func (c *Checkers) onEnd(w *world.World, r *world.Result) {
 	c.compaction.fillGaps(r.History)
 	checked, outcomes, failure := r, partitionOutcomes{leaderChanged: c.replicas.convergence.leaderChanges(c.plan)},
 		violation{}
+	outcomes.compacted = c.compaction.byID
 	healed := len(c.nodes) > 1 && r.HaltReason == ""
 	if healed {
 		outcomes.lost, failure = c.quorum.lostPartitions(w)

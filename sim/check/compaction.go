@@ -21,16 +21,17 @@ import (
 // last batch of any replica or response therefore leads to its whole uncompacted history.
 type compactionChecker struct {
 	codec      *kafka.Codec
-	partitions map[event.TP]*keyedHistory // never iterated
-	byID       map[partitionKey]event.TP  // by topic ID in hex; never iterated
-	ends       map[*log.Log]int64         // log end offsets after the last step; never iterated
+	partitions map[event.TP]*keyedHistory     // never iterated
+	byID       map[partitionKey]*keyedHistory // by topic ID in hex; never iterated
+	ends       map[*log.Log]int64             // log end offsets after the last step; never iterated
 }
 
 // keyedHistory is what was appended to one partition. Its maps are never iterated.
 type keyedHistory struct {
-	records map[recordID]*keyedRecord
-	latest  map[string]int64       // highest offset of each key, in any epoch
-	served  map[int64]*keyedRecord // records that a consumer received or skipped, and their predecessors
+	records  map[recordID]*keyedRecord
+	latest   map[string]int64       // highest offset of each key, in any epoch
+	served   map[int64]*keyedRecord // records that a consumer received or skipped, and their predecessors
+	byOffset map[int64][]*keyedRecord
 }
 
 type recordID struct {
@@ -50,7 +51,7 @@ type keyedRecord struct {
 func newCompactionChecker() *compactionChecker {
 	return &compactionChecker{
 		codec: kafka.NewCodec(kafka.Limits{}), partitions: map[event.TP]*keyedHistory{},
-		byID: map[partitionKey]event.TP{}, ends: map[*log.Log]int64{},
+		byID: map[partitionKey]*keyedHistory{}, ends: map[*log.Log]int64{},
 	}
 }
 
@@ -103,15 +104,19 @@ func (c *compactionChecker) onStepped(w *world.World, node int) violation {
 func (c *compactionChecker) record(held *shard.ReplicaView, b record.Batch) error {
 	h := c.partitions[held.TP]
 	if h == nil {
-		h = &keyedHistory{map[recordID]*keyedRecord{}, map[string]int64{}, map[int64]*keyedRecord{}}
+		h = &keyedHistory{
+			records: map[recordID]*keyedRecord{}, latest: map[string]int64{}, served: map[int64]*keyedRecord{},
+			byOffset: map[int64][]*keyedRecord{},
+		}
 		c.partitions[held.TP] = h
-		c.byID[partitionKey{held.TP.Topic.String(), held.TP.Partition}] = held.TP
+		c.byID[partitionKey{held.TP.Topic.String(), held.TP.Partition}] = h
 	}
 	list, err := c.decode(b)
 	for i := range list {
 		r := &list[i]
 		r.previous = h.before(held.Log, r.offset)
 		h.records[recordID{b.LeaderEpoch(), r.offset}] = r
+		h.byOffset[r.offset] = append(h.byOffset[r.offset], r)
 		h.latest[r.key] = max(h.latest[r.key], r.offset)
 	}
 	return err
@@ -125,6 +130,16 @@ func (h *keyedHistory) before(l *log.Log, offset int64) *keyedRecord {
 		}
 	}
 	return nil
+}
+
+// gapBefore returns the start of the run of offsets that ends at offset and that compaction may have removed. A fetch
+// from there skips to offset, and so fails if that is damaged. h is nil for a partition that is not compacted.
+func (h *keyedHistory) gapBefore(offset int64) int64 {
+	removable := func(r *keyedRecord) bool { return r.tombstone || h.latest[r.key] > r.offset }
+	for h != nil && slices.ContainsFunc(h.byOffset[offset-1], removable) {
+		offset--
+	}
+	return offset
 }
 
 // match returns the records of the history that the batches in data hold, by offset, and the last of them. It fails
@@ -262,7 +277,7 @@ func (c *compactionChecker) checkReplica(h *keyedHistory, l *log.Log, data []byt
 // apply unchanged. onFetch has checked that they were removable.
 func (c *compactionChecker) fillGaps(ops []*history.Op) {
 	for _, op := range ops {
-		h := c.partitions[c.byID[partitionKey{op.TopicID, op.Partition}]]
+		h := c.byID[partitionKey{op.TopicID, op.Partition}]
 		for i := range op.Records {
 			if r := &op.Records[i]; r.Value == workload.Removed && h != nil && h.served[r.Offset] != nil {
 				r.Value = h.served[r.Offset].value

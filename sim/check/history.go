@@ -54,11 +54,7 @@ func checkHistory(p *fault.Plan, r *world.Result, outcomes partitionOutcomes) vi
 	res := direct.Check(excludeRecreated(r),
 		direct.Options{ReportedLoss: func(id string, partition int32) (int64, bool) {
 			from, _ := r.Damage.DamagedFrom(id, partition)
-			if slices.ContainsFunc(p.Header.Topics, func(t fault.Topic) bool {
-				return t.Name == ids[id] && t.Compacted != nil
-			}) {
-				from = 0 // the error starts at the removed offsets before the damage; O57 checks what is served
-			}
+			from = outcomes.compacted[partitionKey{id, partition}].gapBefore(from)
 			return from, damaged[partitionKey{ids[id], partition}]
 		}, HasRetention: func(id string, _ int32) bool {
 			at := slices.IndexFunc(p.Header.Topics, func(t fault.Topic) bool { return t.Name == ids[id] })

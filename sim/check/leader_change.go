@@ -9,8 +9,9 @@ import (
 
 // partitionOutcomes records what happened to partitions during a run.
 type partitionOutcomes struct {
-	lost          map[partitionKey]bool // lost with wiped disks
-	leaderChanged map[partitionKey]bool // may have had more than one leader
+	compacted     map[partitionKey]*keyedHistory // by topic ID in hex
+	lost          map[partitionKey]bool          // lost with wiped disks
+	leaderChanged map[partitionKey]bool          // may have had more than one leader
 }
 
 // relaxLeaderAcks returns a result in which acks=1 produces to partitions that changed leader have an unknown

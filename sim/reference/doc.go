@@ -25,6 +25,6 @@
 //	     restart keeps the epoch. (quorum.go)
 //	O69  Control files are written in the stated order, and a saved hard state reads back equal. (writes.go)
 //
-// Logs of internal and compacted topics are not modelled. Nor is a log after unrepairable damage or an unclean
-// election; package check covers those.
+// Logs of internal topics are not modelled. Nor are the contents of compacted batches, or a log after unrepairable
+// damage or an unclean election; package check covers those.
 package reference

@@ -133,8 +133,10 @@ func (m *Model) checkFetched(f *fetchCheck, p *event.FetchPartition, got *event.
 			(f.req.Rack == "" || at.anyReplica)
 		f.hadData = f.hadData || p.Offset < visibleEnd(w.first())
 		f.available += w.last().readable(p)
+		compacted := w.any(func(s *state) bool { return p.Offset < s.rewritten })
 		return got.LastStable == got.HighWatermark && w.spans(got.HighWatermark, visibleEnd) &&
-			w.spans(got.LogStart, logStart) && holdsBatches(r.committed.below(got.HighWatermark), p, got, f.empty)
+			w.spans(got.LogStart, logStart) &&
+			(compacted || holdsBatches(r.committed.below(got.HighWatermark), p, got, f.empty))
 	})
 	if !ok {
 		summary := *got

@@ -128,7 +128,8 @@ func (m *Model) Appending(tp event.TP, data []byte) {
 	m.checkRoll(r, view.Log, b)
 	known := r.batches[at]
 	if s.role != replica.Leader {
-		if known == nil || !bytes.HasPrefix(b, known.header) || !known.path.hasPrefix(s.path) {
+		compacted := b.BaseOffset() < s.rewritten
+		if known == nil || !compacted && !bytes.HasPrefix(b, known.header) || !known.path.hasPrefix(s.path) {
 			m.failf("O60", "%s: follower appends batch [%d, %d) of epoch %d, which no leader appended to this log: %s",
 				r, b.BaseOffset(), at.next, at.epoch, s)
 		}
@@ -151,12 +152,16 @@ func (m *Model) Appending(tp event.TP, data []byte) {
 }
 
 func (m *Model) timestampsOf(b record.Batch) []int64 {
-	if b.LogAppendTime() {
-		return slices.Repeat([]int64{b.MaxTimestamp()}, int(b.Count()))
-	}
 	list, records := make([]int64, 0, b.Count()), m.codec.Records(b)
 	for r, ok := records.Next(); ok; r, ok = records.Next() {
-		list = append(list, b.BaseTimestamp()+r.TimestampDelta)
+		for len(list) < int(r.OffsetDelta) {
+			list = append(list, -1) // removed by compaction
+		}
+		if b.LogAppendTime() {
+			list = append(list, b.MaxTimestamp())
+		} else {
+			list = append(list, b.BaseTimestamp()+r.TimestampDelta)
+		}
 	}
 	return list
 }
@@ -170,7 +175,7 @@ func (m *Model) checkRoll(r *replicaModel, l *log.Log, b record.Batch) {
 	}
 	before := r.states[len(r.states)-2]
 	rolled := s.clock == m.clock && len(segments) > 1 && before.log == l && before.activeBase < s.activeBase &&
-		r.trimming < s.end
+		r.trimming < s.end && !s.limits.Compacted // max.compaction.lag.ms also rolls
 	if g := l.Active(); g.Size > 0 && full(g) || g.Size == 0 && rolled && !full(&segments[len(segments)-2]) {
 		m.failf("O60", "%s: batch at offset %d (%d bytes) goes to segment %d (%d bytes), contrary to "+
 			"segment.bytes=%d and segment.ms=%d",
@@ -190,7 +195,9 @@ func (m *Model) checkDerived(r *replicaModel, s *state) {
 		return // a segment may keep a gap below the log start offset
 	}
 	for i := range s.log.Segments() {
-		m.checkSegment(r, s, &s.log.Segments()[i])
+		if g := &s.log.Segments()[i]; g.Base >= s.rewritten {
+			m.checkSegment(r, s, g)
+		}
 	}
 	m.checkProducerState(r, s)
 }

@@ -123,7 +123,20 @@ func (s *state) explainsLookup(w window, timestamp int64, code event.Code, got l
 	}
 	// The log start offset may advance during the search.
 	return (got != notFound || settled(s)) &&
-		w.any(func(o *state) bool { return got == s.path.below(s.hw).search(o.start, timestamp) })
+		w.any(func(o *state) bool { return s.path.below(s.hw).mayFind(o, timestamp, got) })
+}
+
+// mayFind reports whether a search in a log with the start offset and compacted range of s can give got. Any compacted
+// record may be missing, so got must be real and no worse than the best record that is certainly present.
+func (p path) mayFind(s *state, timestamp int64, got listed) bool {
+	certain := p.search(max(s.start, s.rewritten), timestamp)
+	if got.offset < s.start || got.offset >= s.rewritten {
+		return got == certain
+	}
+	if timestamp == event.TimestampMax {
+		timestamp = certain.timestamp
+	}
+	return got.timestamp >= timestamp && got == p.search(got.offset, got.timestamp)
 }
 
 // noteDeletions records the offsets that leaders may now delete up to.

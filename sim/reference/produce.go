@@ -34,9 +34,10 @@ func (p path) runOf(producerID int64) (run []*batch) {
 }
 
 // remembers reports whether a replica's producer state must include b. One that was rebuilt or copied after b was
-// deleted may lack it. Expiry is left to O43.
+// deleted or compacted may lack it. Expiry is left to O43.
 func (m *Model) remembers(s *state, b *batch) bool {
-	return m.w.Plan().Header.ProducerExpiryMs == 0 && (b.base >= s.start || len(m.nodes) == 1 && !m.diskFaults)
+	return m.w.Plan().Header.ProducerExpiryMs == 0 &&
+		(b.base >= max(s.start, s.rewritten) || len(m.nodes) == 1 && !m.diskFaults)
 }
 
 // sequenceVerdict applies the idempotence rules to b. It returns the error, or the original of a duplicate, or

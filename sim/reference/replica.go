@@ -19,6 +19,7 @@ type snapshot struct {
 	epoch, partitionEpoch   int32
 	start, hw, flushed, end int64
 	generation, activeBase  int64
+	rewritten               int64 // batches below this offset may be compacted
 	limits                  event.TopicLimits
 	damaged, rebuilding     bool
 	stopping                bool // the store accepts no more writes
@@ -126,7 +127,7 @@ func (m *Model) observe(r *replicaModel, view *shard.ReplicaView, stopping bool)
 	now := snapshot{
 		log: l, role: view.Replica.Role(), epoch: a.LeaderEpoch, partitionEpoch: a.PartitionEpoch,
 		start: l.Start(), hw: view.Replica.HighWatermark(), flushed: l.Flushed(), end: l.End(),
-		generation: l.Generation(), activeBase: l.Active().Base, limits: a.Limits,
+		generation: l.Generation(), activeBase: l.Active().Base, limits: a.Limits, rewritten: l.Compaction().Rewritten,
 		damaged: len(view.Damage) > 0, rebuilding: view.Rebuilding, stopping: stopping,
 	}
 	if now == prev.snapshot {
@@ -141,7 +142,7 @@ func (m *Model) observe(r *replicaModel, view *shard.ReplicaView, stopping bool)
 		s.epochStart, s.epochSince = s.end, m.now
 	}
 	r.states = append(r.states, s)
-	if r.excluded = r.excluded || a.Limits.Compacted; m.modelled(r.partition) {
+	if m.modelled(r.partition) {
 		m.checkState(r, prev, s)
 	}
 	if r.last = s; !stopping {

@@ -134,7 +134,7 @@ func (w *World) deliverToNode(l *link) {
 	switch {
 	case !l.open:
 	case fault != nil:
-		l.reject("the broker rejected a network frame that should be valid: "+fault.Error())
+		l.reject("the broker rejected a network frame that should be valid: " + fault.Error())
 	case end != netsim.Open:
 		l.node.closeLink(l)
 	}
@@ -151,7 +151,7 @@ func (n *node) decodeRequests(l *link) {
 		out := l.api.Decode(t, frame)
 		switch {
 		case out.Close:
-			l.reject("the broker rejected a request that should be valid: "+out.Reason)
+			l.reject("the broker rejected a request that should be valid: " + out.Reason)
 			return
 		case out.Response != nil:
 			l.server.Respond(seq, out.Response, nil)
