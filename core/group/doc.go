@@ -22,7 +22,8 @@
 //	     that has owned the partitions since the epoch that it names.
 //	G-4  The members of a classic group always have a protocol in common.
 //	G-5  In a KIP-848 group, a member gets a partition only after its last owner released it or was removed.
-//	G-6  A static member receives a new member ID only after the log has ceased to name its old one.
+//	G-6  An offset in a transaction is written only if a marker will follow it, and is invisible until that commits.
+//	G-7  A static member receives a new member ID only once the stored group no longer has its old one.
 //
 // Start reading at coordinator.go, then offsets.go and classic_join.go.
 package group

@@ -8,7 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-// G-6
+// G-7
 func TestFailover_StaticMemberRestartedDuringRebalance(t *testing.T) {
 	for _, removed := range []bool{false, true} {
 		h := newHarness(t)

@@ -1,63 +1,18 @@
 package group
 
 import (
-	"fmt"
-	"regexp"
-	"regexp/syntax"
-	"strings"
-
 	"github.com/highwater-log/highwater/core/coordinator"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/rand"
 )
 
 const (
-	// maxRegexSize limits the size of an expression with its repetitions expanded.
-	maxRegexSize = 4096
-	// maxRegexUnicode limits the Unicode classes and characters of an expression, because parsing one can take
-	// milliseconds. Topic names are ASCII.
-	maxRegexUnicode = 8
 	// regexStep is the work after which matching pauses for regexPause. Matching a name costs its length times the
 	// size of the expression.
 	regexStep        = 1 << 19
 	regexCompileCost = regexStep / 4
 	regexPause       = 10 * event.Millisecond
 )
-
-// compileRegex compiles a subscription and returns its size. Like Kafka, it accepts RE2 syntax.
-func compileRegex(expr string) (re *regexp.Regexp, size int, err error) {
-	n := strings.Count(expr, `\p`) + strings.Count(expr, `\P`) + strings.Count(expr, `\x{`)
-	for _, r := range expr {
-		if r > 0x7f {
-			n++
-		}
-	}
-	if n > maxRegexUnicode {
-		return nil, 0, fmt.Errorf("it has %d Unicode classes and characters, and the limit is %d", n, maxRegexUnicode)
-	}
-	tree, err := syntax.Parse(expr, syntax.Perl)
-	if err != nil {
-		return nil, 0, err
-	}
-	if size = regexSize(tree); size > maxRegexSize {
-		return nil, 0, fmt.Errorf("it expands to %d elements, and the limit is %d", size, maxRegexSize)
-	}
-	if re, err = regexp.Compile(expr); err == nil {
-		re.Longest()
-	}
-	return re, size, err
-}
-
-func regexSize(re *syntax.Regexp) int {
-	n := 1
-	if re.Op == syntax.OpLiteral {
-		n = len(re.Rune)
-	}
-	for _, sub := range re.Sub {
-		n += regexSize(sub) * max(re.Min, re.Max, 1)
-	}
-	return n
-}
 
 // regexMatcher finds the topics that match the expressions of a group's members, in steps of bounded work.
 type regexMatcher struct {
@@ -77,7 +32,7 @@ type regexScan struct {
 	namesHash    uint64
 
 	// For exprs[0].
-	re         *regexp.Regexp // nil if a stored expression exceeds the limits; it then matches nothing
+	matches    func(string) bool // nil if a stored expression exceeds the limits; it then matches nothing
 	size, next int
 	matched    []string
 }
@@ -125,11 +80,11 @@ func (r *regexMatcher) continueScan(rt *coordinator.Partition, s *regexScan) {
 			return
 		}
 		if s.next == 0 {
-			s.re, s.size, _ = compileRegex(s.exprs[0])
+			s.matches, s.size, _ = coordinator.CompileRegex(s.exprs[0])
 			work += regexCompileCost
 		}
 		name := s.names[s.next]
-		if s.re != nil && s.re.FindString(name) == name {
+		if s.matches != nil && s.matches(name) {
 			s.matched = append(s.matched, name)
 		}
 		work += s.size * len(name)

@@ -34,7 +34,7 @@ func TestRegex_LongScanSpansSteps(t *testing.T) {
 func TestRegex_UnicodeIsLimited(t *testing.T) {
 	a := newHarness(t).consumer("a", "")
 	for _, class := range []string{`\pL`, `\PL`, `[a-\x{100}]`, "[a-é]"} {
-		a.HasRegex, a.Regex = true, strings.Repeat(class, maxRegexUnicode)
+		a.HasRegex, a.Regex = true, strings.Repeat(class, 8)
 		a.h.is(a.Regex, a.heartbeat(), 0)
 		a.Regex += class
 		a.h.is(a.Regex, a.heartbeat(), event.CodeInvalidRegularExpression)

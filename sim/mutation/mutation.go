@@ -19,7 +19,7 @@ var blackBox = []string{
 	"liveness", "protocol", "O55", "O56", "O57",
 	// The reference model is independent of the core's assertions, and stops a run before clients see the effect.
 	"O60", "O61", "O62", "O63", "O64", "O65", "O66", "O67", "O68", "O69",
-	"O50", "O51", "O52",
+	"O50", "O51", "O52", "O75", "O76", "O77",
 	"O41", "O42", // visible as the memory and disk reads of the process
 }
 
@@ -176,7 +176,7 @@ func (o *Outcome) trySaved(c *Config) bool {
 func (o *Outcome) sweep(c *Config, next uint64) (found *fault.Plan, err error) {
 	var done atomic.Bool
 	_, err = sweep.Seeds(sweep.Config{
-		From: next, To: math.MaxUint64, Jobs: c.Jobs, Profile: c.Profile, Run: c.Run,
+		Seeds: sweep.List{{From: next, To: math.MaxUint64}}, Jobs: c.Jobs, Profile: c.Profile, Run: c.Run,
 		Skip:     func(p *fault.Plan) bool { return cannotTrigger(o.Mutant, p) },
 		Continue: func() bool { return !done.Load() && (c.Continue == nil || c.Continue()) },
 		OnResult: func(p *fault.Plan, r *world.Result) {
