@@ -51,8 +51,9 @@ func (p *Partition) readPage() {
 	p.sendToShard(&event.ShardRead{Items: []event.ShardGrant{{Item: item, Bytes: int64(item.MaxBytes), Whole: true}}})
 }
 
-// onPage replays a page. Loading starts again if compaction has meanwhile removed tombstones that were still to be read,
-// because the State may hold the values that they deleted. Nothing is appended during loading, so this terminates.
+// onPage replays a page. Loading starts again if compaction has meanwhile removed tombstones that were still to be
+// read, because the State may hold the values that they deleted. Nothing is appended during loading, so this
+// terminates.
 func (p *Partition) onPage(r *event.FetchPartitionReply, purged int64) {
 	missedTombstones := p.loadNext > 0 && purged > max(p.purged, p.loadNext)
 	p.purged = max(p.purged, purged)
