@@ -99,6 +99,10 @@ const (
 	TxnAbortedDisplaces      // compaction lets an aborted record displace a committed one
 	TxnMarkerCompactedEarly  // compaction removes a marker whose data remains (KAFKA-8351)
 
+	CredentialNotReplaced   // a new password leaves the old credential in place
+	CredentialNotRemoved    // a deleted credential stays in the image
+	CredentialNotInSnapshot // metadata snapshots omit credentials
+
 	// The compaction and group profiles detect these.
 	CompactSkipsDirty       // the first dirty segment is not scanned for keys, so values outlive their tombstones
 	CompactDropsLast        // an expired tombstone is removed even if it is the last record
@@ -320,6 +324,10 @@ func (c ID) String() string {
 		ControllerEpochKept:       "standing-epoch-kept",
 		ControllerStaleMember:     "standing-old-member",
 		ControllerStaleProposal:   "standing-stale-proposal",
+
+		CredentialNotReplaced:   "credential-not-replaced",
+		CredentialNotRemoved:    "credential-not-removed",
+		CredentialNotInSnapshot: "credential-not-in-snapshot",
 
 		TxnUnverified:            "txn-unverified",
 		TxnVerifiedOnce:          "txn-verified-once",

@@ -192,6 +192,10 @@ var schemas = [...]schema{ //pure:ok constant table; Go has no constant arrays
 		i8.v(1),
 	}},
 	{KeyDescribeCluster, []field{i8, i8.v(1), i8.v(2)}},
+	{KeySASLHandshake, []field{str}},
+	{KeySASLAuthenticate, []field{rawBytes}},
+	{KeyDescribeCredentials, []field{list(64, str).nullable()}},
+	{KeyAlterCredentials, []field{list(96, str, i8), list(144, str, i8, i32, rawBytes, rawBytes)}},
 	{KeyDescribeProducers, []field{list(56, str, flatList(32, i32))}},
 	{KeyUnregisterBroker, []field{i32}},
 	{KeyConsumerGroupHeartbeat, []field{
