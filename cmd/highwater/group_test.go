@@ -61,6 +61,7 @@ func (f groupFixture) await(group string, done func(groups.Description) bool) {
 func TestGroupCommands(t *testing.T) {
 	t.Setenv("HIGHWATER_GROUP_INITIAL_REBALANCE_DELAY_MS", "0")
 	t.Setenv("HIGHWATER_OFFSETS_TOPIC_NUM_PARTITIONS", "2")
+	t.Setenv("HIGHWATER_TRANSACTION_STATE_LOG_NUM_PARTITIONS", "1")
 	f := groupFixture{t, startServer(t).Address}
 	f.run(cli.ExitOK, "[]", "group list --lag --output json")
 	f.run(cli.ExitOK, "", "topic create t --partitions 2")
@@ -77,6 +78,7 @@ func TestGroupCommands(t *testing.T) {
 	}
 	for name, test := range map[string]func(groupFixture){
 		"consume": testConsumeGroup, "reset": testGroupReset, "patterns": testGroupPatterns, "active": testActiveGroups,
+		"marker": testLagAtMarker,
 	} {
 		t.Run(name, func(t *testing.T) { test(groupFixture{t, f.address}) })
 	}
@@ -141,6 +143,19 @@ func testGroupPatterns(f groupFixture) {
 	f.run(cli.ExitError, "no group", `group delete --regex p\d`)
 	f.run(cli.ExitOK, "p2x classic Empty", "group list")
 	f.run(cli.ExitError, "deleted group p2x", "group delete p1 p2x")
+}
+
+// A group that has consumed everything but a transaction marker has no time lag.
+func testLagAtMarker(f groupFixture) {
+	f.run(cli.ExitOK, "", "topic create txn --partitions 1")
+	cl := f.client(kgo.TransactionalID("id"))
+	if err := errors.Join(cl.BeginTransaction(), cl.ProduceSync(f.Context(), &kgo.Record{Topic: "txn"}).FirstErr(),
+		cl.EndTransaction(f.Context(), kgo.TryCommit)); err != nil {
+		f.Fatal(err)
+	}
+	f.run(cli.ExitOK, "", "group reset m --topic txn --to 1")
+	f.await("m", func(d groups.Description) bool { return *d.Offsets == 1 })
+	f.run(cli.ExitOK, `"lag": 1, "lag_seconds": 0 }`, "group describe m --output json")
 }
 
 func testActiveGroups(f groupFixture) {

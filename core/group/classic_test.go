@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 )
@@ -147,4 +149,21 @@ func TestClassic_SessionsSurviveFailedWrites(t *testing.T) {
 	h.Failure = 0
 	h.wait(1)
 	h.is("commit", a.commit("t", 2), 0)
+}
+
+func TestClassic_StaticRestartBetweenCooperativeRounds(t *testing.T) {
+	// The leader gives partition 0 of "t" to itself, and that of "u" to no member.
+	for owned, want := range map[string]string{"t": stateStable, "u": statePreparing} {
+		h := newHarness(t)
+		m := h.stable("", "i")
+		m[1].Protocols = protocols{{Name: "range", Metadata: (&kmsg.ConsumerMemberMetadata{
+			Version: 1, Topics: []string{"t", "u"},
+			OwnedPartitions: []kmsg.ConsumerMemberMetadataOwnedPartition{{Topic: owned, Partitions: []int32{0}}},
+		}).AppendTo(nil)}}
+		m[1].join()
+		m[0].join()
+		m[0].sync()
+		h.classic("i").join()
+		h.is("state after a restart of the owner of "+owned, h.state(), want)
+	}
 }

@@ -2,7 +2,7 @@
 // one partition of __consumer_offsets, and writes Kafka's record formats (records.go).
 //
 // In a classic group (classic*.go) all members rejoin on every change, and one of them computes the assignment. The
-// group is stored when it becomes Stable or Empty.
+// group is stored when it becomes Stable or Empty, and when a static member gets a new ID.
 //
 //	Empty --join--> PreparingRebalance --all joined, or timeout--> CompletingRebalance --leader syncs--> Stable
 //	                        ^------------- a member joins, changes, leaves or times out -------------------+
@@ -23,6 +23,7 @@
 //	G-4  The members of a classic group always have a protocol in common.
 //	G-5  In a KIP-848 group, a member gets a partition only after its last owner released it or was removed.
 //	G-6  An offset in a transaction is written only if a marker will follow it, and is invisible until that commits.
+//	G-7  A static member receives a new member ID only once the stored group no longer has its old one.
 //
 // Start reading at coordinator.go, then offsets.go and classic_join.go.
 package group
