@@ -26,7 +26,9 @@ func TestAddresses_FollowTheClientsListener(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	rt, client := New(Config{Node: 1, Shards: 1}), &event.Identity{Listener: "OUT", Principal: event.BrokerPrincipal}
+	settings, _ := metadata.NewSettings(nil, 0)
+	rt := New(Config{Node: 1, Shards: 1, Settings: settings})
+	client := &event.Identity{Listener: "OUT", Principal: event.BrokerPrincipal}
 	rt.Step(&event.Event{Kind: event.KindMessage, Body: &event.ImageUpdate{Image: edit.Image()}}, &event.Buf{})
 	serve := func(req event.Body) event.Body {
 		var out event.Buf

@@ -24,7 +24,7 @@ func (c *Coordinator) describe(req *event.DescribeTransaction) *event.DescribeTr
 }
 
 func (c *Coordinator) list(req *event.ListTransactions) *event.ListTransactionsReply {
-	matches, err := coordinator.CompileRegex(req.Pattern)
+	matches, _, err := coordinator.CompileRegex(req.Pattern)
 	if err != nil {
 		return &event.ListTransactionsReply{Code: event.CodeInvalidRegularExpression}
 	}

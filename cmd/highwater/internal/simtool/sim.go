@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/cmd/highwater/internal/simserve"
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/sim/check"
 	"github.com/highwater-log/highwater/sim/fault"
@@ -24,6 +25,7 @@ func NewCommand() *cobra.Command {
 		newSimRun(), newSimSweep(), newSimMerge(), newSimReplay(), newSimReport(),
 		newSimShrink(), newSimEnumerate())
 	cmd.AddCommand(mutantCommands()...)
+	cmd.AddCommand(simserve.NewCommand())
 	AddMutantFlag(cmd)
 	cmd.PersistentPreRun = func(*cobra.Command, []string) { tuneGC() }
 	cmd.Long = `The simulator runs the real broker code on a simulated disk, network and clock, injects faults
