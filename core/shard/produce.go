@@ -157,11 +157,11 @@ func (s *Shard) produceItem(w *pendingProduce, i int, out *event.Buf) bool {
 		return true
 	}
 	if code, reason := s.checkTopicLimits(&p.replica.Assignment().Limits, item); code != event.CodeNone {
-		s.completeProduceItem(w, i, errorReply(code, reason), out)
+		s.completeProduceItem(w, i, invalidBatchReply(p, code, reason), out)
 		return true
 	}
 	if v.Kind == producer.Reject {
-		s.completeProduceItem(w, i, errorReply(v.Code, ""), out)
+		s.completeProduceItem(w, i, invalidBatchReply(p, v.Code, ""), out)
 		return true
 	}
 	if !item.Internal && !s.cfg.Producers.admits(p.producers(), batch.ProducerID()) {
@@ -242,13 +242,6 @@ func (s *Shard) completeProduceItem(w *pendingProduce, i int, r event.ProducePar
 	if w.closed || w.response.Results[i].Code != codePending {
 		return // the client disconnected, or the item timed out
 	}
-	switch r.Code {
-	case event.CodeOutOfOrderSequence, event.CodeInvalidProducerEpoch, event.CodeInvalidRecord,
-		event.CodeInvalidTimestamp:
-		if p := s.partitions[w.response.Items[i].TP]; p != nil {
-			r.LogStart = p.log.Log().Start() // as in Kafka; a producer can tell whether its records were deleted
-		}
-	}
 	w.response.Results[i] = r
 	w.remaining--
 	if w.remaining > 0 {
@@ -286,6 +279,16 @@ func errorReply(code event.Code, reason string) event.ProducePartitionReply {
 	return event.ProducePartitionReply{
 		Code: code, Reason: reason, BaseOffset: -1, LogAppendTime: -1, LogStart: -1, Leader: unknownLeader(),
 	}
+}
+
+// invalidBatchReply returns the result for a batch that the topic's limits or the producer's state reject. As in Kafka,
+// all but size errors carry the log start offset, which tells a producer whether its earlier records were deleted.
+func invalidBatchReply(p *partition, code event.Code, reason string) event.ProducePartitionReply {
+	r := errorReply(code, reason)
+	if code != event.CodeMessageTooLarge && code != event.CodeRecordListTooLarge {
+		r.LogStart = p.log.Log().Start()
+	}
+	return r
 }
 
 // unknownLeader returns the leader hint used when no leader is known.

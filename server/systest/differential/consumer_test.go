@@ -173,7 +173,8 @@ func randomConsumerGroups(s *session) {
 		case "lose response":
 			c.at(c.MemberEpoch).heartbeat(label)
 		case "subscribe":
-			c.SubscribedTopicNames = pick(s, []string{s.name}, []string{other}, []string{s.name, other}, []string{"absent"})
+			c.SubscribedTopicNames = pick(s, []string{s.name}, []string{other}, []string{s.name, other},
+				[]string{"absent"})
 			c.heartbeat(label)
 		case "leave":
 			c.MemberEpoch = pick[int32](s, -1, -2)

@@ -39,10 +39,14 @@ var properties = []string{
 	"group.min.session.timeout.ms=100",
 	"group.consumer.assignment.interval.ms=0",
 	"offsets.topic.num.partitions=1",
+	"transaction.state.log.num.partitions=1",
 	"log.cleaner.backoff.ms=200",
 }
 
-var kafkaProperties = []string{"group.consumer.assignor.offload.enable=false"}
+var kafkaProperties = []string{
+	"group.consumer.assignor.offload.enable=false",
+	"transaction.abort.timed.out.transaction.cleanup.interval.ms=200",
+}
 
 func TestDifferential(t *testing.T) {
 	if _, set := os.LookupEnv("JAVA_TOOL_OPTIONS"); !set { // a short-lived broker starts faster with these

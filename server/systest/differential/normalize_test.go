@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // tree is a struct, with keys like ".Field", or a list of structs, with keys like "[name]". Its leaves are strings.
@@ -26,6 +28,14 @@ var identifying = []string{
 func (s *session) normalize(field string, value any) any {
 	if text, ok := s.mask(field, value); ok {
 		return text
+	}
+	if p, ok := value.(kmsg.FetchResponseTopicPartition); ok {
+		// Kafka also lists aborted transactions that begin after the last record that a consumer may read.
+		p.AbortedTransactions = slices.DeleteFunc(slices.Clone(p.AbortedTransactions),
+			func(a kmsg.FetchResponseTopicPartitionAbortedTransaction) bool {
+				return a.FirstOffset >= p.LastStableOffset
+			})
+		value = p
 	}
 	switch v := reflect.ValueOf(value); v.Kind() {
 	case reflect.Pointer:
