@@ -7,6 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/coordinator"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // maxPending limits the unused member IDs of a group.
@@ -36,6 +37,7 @@ func (g *classicGroup) join(call *coordinator.Call, req *event.JoinGroup) event.
 	case m == nil:
 		g.removePending(next.MemberID)
 		g.protocolType, g.grew = req.ProtocolType, true
+		g.newStaticID = g.newStaticID || req.InstanceID != ""
 		g.add(next)
 		g.awaitJoin(next, call)
 	case req.MemberID == "":
@@ -102,12 +104,13 @@ func (g *classicGroup) update(m, next *classicMember) {
 }
 
 // replaceStatic gives a restarted static member a new ID and fences the old one. A stable group keeps its assignment
-// unless its protocol would change (KIP-345).
+// unless its protocol would change (KIP-345) or the old process was to start the next rebalance.
 func (g *classicGroup) replaceStatic(m, next *classicMember, call *coordinator.Call, canSkipAssignment bool) {
-	oldID := m.MemberID
+	oldID, settled := m.MemberID, g.state == stateStable && !g.awaitsRevocation(m)
 	g.failCalls(m, event.CodeFencedInstanceID)
 	g.update(m, next)
-	if g.state != stateStable || g.selectProtocol() != g.protocol || !g.store() {
+	g.newStaticID = true
+	if !settled || g.selectProtocol() != g.protocol || !g.store() {
 		g.awaitJoin(m, call)
 		return
 	}
@@ -119,6 +122,29 @@ func (g *classicGroup) replaceStatic(m, next *classicMember, call *coordinator.C
 		reply.Leader, reply.Members = oldID, nil
 	}
 	g.rt.Reply(call, reply)
+}
+
+// awaitsRevocation reports whether m owned a partition that is now assigned to no member. In a cooperative rebalance,
+// it stays so until m has released it and joined again (KIP-429).
+func (g *classicGroup) awaitsRevocation(m *classicMember) bool {
+	sub, err := g.parseSubscription(m.protocols.metadata(g.protocol))
+	if err != nil || g.protocolType != consumerProtocolType {
+		return false
+	}
+	assigned := func(x *classicMember) partitions {
+		d := newDecoder(x.assignment)
+		d.Int16() // version
+		return g.readClassicPartitions(d)
+	}
+	lost := sub.owned.without(assigned(m).has)
+	if len(lost) == 0 {
+		return false
+	}
+	var all []event.TP
+	for _, x := range g.members {
+		all = append(all, assigned(x)...)
+	}
+	return len(lost.without(newPartitions(all).has)) > 0
 }
 
 // awaitJoin holds call until the join phase ends.
@@ -193,7 +219,14 @@ func (g *classicGroup) completeJoin() {
 	if g.leader == nil || g.leader.joinCall == nil {
 		g.leader = g.members[slices.IndexFunc(g.members, func(m *classicMember) bool { return m.joinCall != nil })]
 	}
-	g.generation, g.protocol = g.generation+1, g.selectProtocol()
+	g.protocol = g.selectProtocol()
+	if mutant.Enabled(mutant.GroupStaticIDUnwritten) {
+		g.newStaticID = false
+	}
+	if g.stored && g.newStaticID {
+		g.store() // or the next coordinator would fence the new ID, which is fatal to the client (G-7)
+	}
+	g.generation++
 	g.setState(stateCompleting)
 	g.joined, g.unsynced = 0, len(g.members)
 	for _, m := range g.members {

@@ -27,6 +27,6 @@
 //	O90  An acknowledged credential change is committed, is described correctly, and survives failover, snapshots
 //	     and restarts. (credentials.go)
 //
-// Logs of internal and compacted topics are not modelled. Nor is a log after unrepairable damage or an unclean
-// election; package check covers those.
+// Logs of internal topics are not modelled. Nor are the contents of compacted batches, or a log after unrepairable
+// damage or an unclean election; package check covers those.
 package reference

@@ -11,7 +11,10 @@ func Operations() map[string][]string {
 			DoCreateTopic, DoDeleteTopic, DoDeleteRecords, DoCreatePartitions, DoAlterConfig, DoDescribeConfig,
 			DoChangeVoters, DoAutoCreateTopic, DoReassign,
 		},
-		fault.Member:   {DoHeartbeat, DoCommit, DoStaleCommit, DoFetchOffsets, DoLeave, DoVanish},
+		fault.Member: {
+			DoHeartbeat, DoCommit, DoStaleCommit, DoFetchOffsets, DoLeave, DoVanish, DoMigrate, DoBriefCommit,
+			DoDeleteGroup,
+		},
 		fault.Explorer: {DoExplore},
 	}
 }
