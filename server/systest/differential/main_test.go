@@ -44,6 +44,7 @@ var properties = []string{
 }
 
 var kafkaProperties = []string{
+	"broker.session.timeout.ms=600000", // on a busy machine, the node would fence itself
 	"group.consumer.assignor.offload.enable=false",
 	"transaction.abort.timed.out.transaction.cleanup.interval.ms=200",
 }

@@ -30,11 +30,7 @@ func (s *session) normalize(field string, value any) any {
 		return text
 	}
 	if p, ok := value.(kmsg.FetchResponseTopicPartition); ok {
-		// Kafka also lists aborted transactions that begin after the last record that a consumer may read.
-		p.AbortedTransactions = slices.DeleteFunc(slices.Clone(p.AbortedTransactions),
-			func(a kmsg.FetchResponseTopicPartitionAbortedTransaction) bool {
-				return a.FirstOffset >= p.LastStableOffset
-			})
+		p.AbortedTransactions = s.relevantAborts(p)
 		value = p
 	}
 	switch v := reflect.ValueOf(value); v.Kind() {
@@ -58,6 +54,21 @@ func (s *session) normalize(field string, value any) any {
 		return s.normalizeList(field, v)
 	}
 	return strings.ReplaceAll(fmt.Sprint(value), s.name, "$")
+}
+
+// relevantAborts leaves out aborted transactions without a batch in the response. Only Kafka lists those, and they do
+// not change what a consumer reads.
+func (s *session) relevantAborts(
+	p kmsg.FetchResponseTopicPartition,
+) (relevant []kmsg.FetchResponseTopicPartitionAbortedTransaction) {
+	batches := s.decodeBatches(p.RecordBatches)
+	for _, a := range p.AbortedTransactions {
+		covers := func(b decodedBatch) bool { return b.ProducerID == a.ProducerID && b.FirstOffset >= a.FirstOffset }
+		if slices.ContainsFunc(batches, covers) {
+			relevant = append(relevant, a)
+		}
+	}
+	return relevant
 }
 
 func (s *session) normalizeBytes(field string, b []byte) any {
