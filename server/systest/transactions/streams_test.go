@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -62,7 +63,7 @@ func newWordCount(t *testing.T) *wordCount {
 	t.Cleanup(func() {
 		w.killApp()
 		if log, _ := os.ReadFile(filepath.Join(w.dir, "log")); t.Failed() {
-			t.Logf("application log:\n%s", log[max(len(log)-20_000, 0):])
+			t.Logf("application log:\n%s", log[max(len(log)-5000, 0):])
 		}
 	})
 	return w
@@ -112,6 +113,10 @@ func (w *wordCount) readUntil(what string, done func() bool) {
 	start := time.Now()
 	for !done() {
 		if time.Since(start) > timeout {
+			for _, command := range []string{"cluster status", "topic describe counts", "txn list --output json"} {
+				args := append(strings.Fields(command), "--bootstrap-server", w.cluster.Bootstrap())
+				w.Log(process.Run(w, timeout, highwater, args...))
+			}
 			w.Fatalf("%s: timed out with counts %v", what, w.counts)
 		}
 		ctx, cancel := context.WithTimeout(w.Context(), time.Second)
