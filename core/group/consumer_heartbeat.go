@@ -50,7 +50,7 @@ func (c *Coordinator) validateHeartbeat(req *event.ConsumerHeartbeat) event.Fail
 		return failure(event.CodeInvalidRequest, "GroupId can't be empty.")
 	case req.Epoch < event.EpochStaticLeave:
 		return failure(event.CodeInvalidRequest, "MemberEpoch %d is invalid.", req.Epoch)
-	case req.Epoch == event.EpochStaticLeave && req.InstanceID == "":
+	case req.Epoch == event.EpochStaticLeave && req.InstanceID == "" && !c.fromStaticMember(req):
 		return failure(event.CodeInvalidRequest, "InstanceId can't be null.")
 	case joining && req.RebalanceTimeoutMs == -1:
 		return failure(event.CodeInvalidRequest, "RebalanceTimeoutMs must be provided in first request.")
@@ -63,11 +63,18 @@ func (c *Coordinator) validateHeartbeat(req *event.ConsumerHeartbeat) event.Fail
 		return failure(event.CodeUnsupportedAssignor, "ServerAssignor %s is not supported. Supported assignors: %s.",
 			req.Assignor, strings.Join(c.cfg.assignors, ", "))
 	case req.Regex != "":
-		if _, err := coordinator.CompileRegex(req.Regex); err != nil {
+		if _, _, err := coordinator.CompileRegex(req.Regex); err != nil {
 			return failure(event.CodeInvalidRegularExpression, "SubscribedTopicRegex is invalid: %v.", err)
 		}
 	}
 	return event.Failure{}
+}
+
+// fromStaticMember reports whether req comes from a known static member. franz-go 1.22 omits the instance ID when such
+// a member leaves. Kafka rejects that, and then refuses the member's next process until the session expires.
+func (c *Coordinator) fromStaticMember(req *event.ConsumerHeartbeat) bool {
+	g, _ := findAs[*consumerGroup](c, req.GroupID, "consumer")
+	return g != nil && g.members[req.MemberID] != nil && g.members[req.MemberID].InstanceID != ""
 }
 
 // sender returns the member that req comes from or replaces, or nil for a new member.
@@ -87,9 +94,9 @@ func (g *consumerGroup) sender(req *event.ConsumerHeartbeat) (*consumerMember, e
 	if m == nil {
 		return nil, failure(code, "Member %s is not a member of group %s.", req.MemberID, g.id)
 	}
-	// The previous epoch is valid if the member merely missed the last response.
-	if req.Epoch < 0 || req.Epoch == m.epoch || req.Epoch == m.previousEpoch && req.Epoch < m.epoch &&
-		req.Owned != nil && len(partitions(req.Owned).without(m.assigned.has)) == 0 {
+	missedResponse := req.Epoch == m.previousEpoch && req.Epoch < m.epoch &&
+		req.Owned != nil && len(partitions(req.Owned).without(m.assigned.has)) == 0
+	if req.Epoch < 0 || req.Epoch == m.epoch || missedResponse {
 		return m, event.Failure{}
 	}
 	return nil, failure(event.CodeFencedMemberEpoch,

@@ -133,6 +133,16 @@ func TestConsumer_StaticMemberKeepsPartitions(t *testing.T) {
 	h.consumer("z", "i").expect("3 [0 1 2] Stable")
 }
 
+// franz-go 1.22.2 sends this request.
+func TestConsumer_StaticLeaveWithoutInstanceID(t *testing.T) {
+	h := newHarness(t)
+	a, b := h.pair("i")
+	a.Epoch, a.InstanceID, b.Epoch = event.EpochStaticLeave, "", event.EpochStaticLeave
+	h.is("dynamic member", b.heartbeat(), event.CodeInvalidRequest)
+	h.is("static member", a.heartbeat(), event.CodeNone)
+	h.consumer("z", "i").expect("3 [0 1 2] Stable")
+}
+
 func TestConsumer_MemberThatNeverRevokesIsRemoved(t *testing.T) {
 	h := newHarness(t)
 	a, b := h.consumer("a", ""), h.consumer("b", "")
@@ -177,12 +187,10 @@ func TestMigration_UpgradeAndDowngrade(t *testing.T) {
 		h.is("heartbeat", old.heartbeat(), 0)
 		b.Epoch = event.EpochLeave
 		b.expect("-1 [] PreparingRebalance")
-		want := event.CodeRebalanceInProgress
 		if failover {
 			h.Reload()
-			want = event.CodeIllegalGeneration
 		}
-		h.is("heartbeat", old.heartbeat(), want)
+		h.is("heartbeat", old.heartbeat(), event.CodeRebalanceInProgress)
 		old.join()
 		h.is("assignment", h.assigned(old.sync()), "[0 1 2 3 4 5]")
 		h.is("offset", h.offset("t"), 9)
