@@ -55,7 +55,7 @@ func (r *Replica) ProposeISRChange(now event.Time) (event.ISRProposal, bool) {
 			if inISR {
 				include = now < r.shrinkISRDeadline(p) // otherwise, ISR shrink
 			} else {
-				include = !stepDown && r.canExpandISR(now, p) // ISR expand
+				include = !stepDown && r.canExpandISR(now, p) && r.isNextToJoin(now, p) // ISR expand
 			}
 		}
 		changed = changed || include != inISR
@@ -175,6 +175,13 @@ func (r *Replica) updateAssignment(now event.Time, a event.Assignment) {
 	if r.role != Leader {
 		return
 	}
+	for i := range r.peers {
+		if p := &r.peers[i]; slices.Contains(a.ISR, p.node) {
+			p.notAddedAt = 0
+		} else if r.pendingISR.inFlight && r.pendingISR.has(p.node) {
+			p.notAddedAt, p.silent = a.PartitionEpoch, true
+		}
+	}
 	r.pendingISR.reset()
 	r.reconcilePeers()
 	r.advanceHW()
@@ -224,7 +231,7 @@ func (r *Replica) canExpandISR(now event.Time, p *peer) bool {
 	if !p.matched || p.flushed < minOffset || p.logStart < r.log.Start() {
 		return false // as leader, it could lack committed records or expose deleted ones
 	}
-	if p.rejected && now-p.rejectedAt < r.cfg.Lag {
+	if p.silent || p.rejected && now-p.rejectedAt < r.cfg.Lag {
 		return false
 	}
 	behind := r.lag.behindSince(p.flushed)
@@ -232,6 +239,15 @@ func (r *Replica) canExpandISR(now event.Time, p *peer) bool {
 		return behind == event.Never
 	}
 	return behind == event.Never || now-behind < r.cfg.Lag/2
+}
+
+// isNextToJoin reports whether it is p's turn to be proposed. The controller rejects a whole proposal for one
+// ineligible member and does not name it, so the followers of a failed proposal are retried singly, in rotation.
+func (r *Replica) isNextToJoin(now event.Time, p *peer) bool {
+	return p.notAddedAt == 0 || !slices.ContainsFunc(r.peers, func(q peer) bool {
+		earlier := q.notAddedAt < p.notAddedAt || q.notAddedAt == p.notAddedAt && q.node < p.node
+		return earlier && !slices.Contains(r.assignment.ISR, q.node) && r.canExpandISR(now, &q)
+	})
 }
 
 // sortedReplicas returns the replicas ordered by node ID.

@@ -30,6 +30,10 @@ type peer struct {
 	logStart    int64
 	rejectedAt  event.Time // when the controller last rejected it as an ISR member
 	rejected    bool
+	// notAddedAt is the partition epoch that ended the last failed proposal to add it, or 0. silent is set until it
+	// fetches again after that: a dead follower of an idle partition looks caught up forever.
+	notAddedAt int32
+	silent     bool
 }
 
 // OnFollowerFetch validates a fetch, checks for log divergence and records the follower's progress. If Code is
@@ -95,7 +99,7 @@ func (r *Replica) recordProgress(p *peer, f FetchState) {
 	if mutant.Enabled(mutant.ReplicaUnflushed) {
 		f.Flushed = f.Offset
 	}
-	p.matched = true
+	p.matched, p.silent = true, false
 	p.flushed, p.logStart = max(p.flushed, f.Flushed), max(p.logStart, f.LogStart) // fetches may be reordered
 	r.advanceHW()
 }
