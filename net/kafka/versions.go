@@ -164,6 +164,9 @@ var brokerAPIs = [...]API{ //pure:ok constant table; Go has no constant arrays
 	{KeyRelayTxn, "RelayTxn", 0, 0, 0, 0},
 }
 
+// NumAPIs is the length of APIs().
+const NumAPIs = len(apis)
+
 // APIs returns the table for client listeners. The caller must not modify it.
 func APIs() Table { return apis[:] }
 

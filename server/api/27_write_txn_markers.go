@@ -21,7 +21,7 @@ func writeTxnMarkers() handler {
 
 func decodeWriteTxnMarkers(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	req := p.request.(*kmsg.WriteTxnMarkersRequest)
-	body := &event.WriteTxnMarkers{}
+	body := &event.WriteTxnMarkers{Markers: make([]event.PartitionMarker, 0, countMarkers(req))}
 	for _, m := range req.Markers {
 		marker := event.Marker{
 			Producer: event.Producer{ID: m.ProducerID, Epoch: m.ProducerEpoch}, Commit: m.Committed,
@@ -36,23 +36,30 @@ func decodeWriteTxnMarkers(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	return body, nil
 }
 
+func countMarkers(req *kmsg.WriteTxnMarkersRequest) (n int) {
+	for _, m := range req.Markers {
+		for _, t := range m.Topics {
+			n += len(t.Partitions)
+		}
+	}
+	return n
+}
+
 func encodeWriteTxnMarkers(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
 	req, resp := p.request.(*kmsg.WriteTxnMarkersRequest), response(p, kmsg.NewPtrWriteTxnMarkersResponse)
 	resp.Markers = make([]kmsg.WriteTxnMarkersResponseMarker, len(req.Markers))
-	var codes []*int16
+	codes := itemCodes(p, as[*event.GroupReply](p, reply), countMarkers(req))
 	for i, m := range req.Markers {
 		topics := make([]kmsg.WriteTxnMarkersResponseMarkerTopic, len(m.Topics))
 		for j, t := range m.Topics {
 			results := make([]kmsg.WriteTxnMarkersResponseMarkerTopicPartition, len(t.Partitions))
 			for k := range results {
-				results[k].Partition, codes = t.Partitions[k], append(codes, &results[k].ErrorCode)
+				results[k].Partition, results[k].ErrorCode = t.Partitions[k], int16(codes[k])
 			}
+			codes = codes[len(results):]
 			topics[j].Topic, topics[j].Partitions = t.Topic, results
 		}
 		resp.Markers[i].ProducerID, resp.Markers[i].Topics = m.ProducerID, topics
-	}
-	for i, code := range itemCodes(p, as[*event.GroupReply](p, reply), len(codes)) {
-		*codes[i] = int16(code)
 	}
 	return p.reply(resp, len(req.Markers))
 }

@@ -11,7 +11,7 @@ import (
 const numStripes = 16
 
 // numAPIs is the number of per-API slots. The last is for unknown API keys.
-const numAPIs = 64
+const numAPIs = kafka.NumAPIs + 1
 
 // Stripe holds the counters for a subset of connections. Its methods are safe for concurrent use and do not allocate.
 type Stripe struct {
@@ -62,7 +62,7 @@ func apiIndex(key kafka.Key) int {
 // apiIndexes is the lookup table of apiIndex.
 var apiIndexes = func() (p [kafka.KeyRemoveRaftVoter + 1]uint8) {
 	for i := range p {
-		p[i] = numAPIs - 1
+		p[i] = uint8(numAPIs - 1)
 	}
 	for i, a := range kafka.APIs() {
 		p[a.Key] = uint8(i)
