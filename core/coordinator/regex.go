@@ -4,27 +4,42 @@ import (
 	"fmt"
 	"regexp"
 	"regexp/syntax"
+	"strings"
 )
 
 // maxRegexSize limits the size of a client's expression with its repetitions expanded, because matching time is
 // proportional to it.
 const maxRegexSize = 4096
 
+// maxRegexUnicode limits the Unicode classes and ranges of an expression, because parsing one can take
+// milliseconds.
+const maxRegexUnicode = 8
+
 // CompileRegex returns a function that reports whether a whole name matches expr. Like Kafka, it accepts RE2 syntax.
-func CompileRegex(expr string) (func(name string) bool, error) {
+// A match takes time proportional to size times the length of the name.
+func CompileRegex(expr string) (matches func(name string) bool, size int, err error) {
+	n := strings.Count(expr, `\p`) + strings.Count(expr, `\P`) + strings.Count(expr, `\x{`)
+	for i, r := range expr {
+		if r > 0x7f && i > 0 && expr[i-1] == '-' { // may end a range
+			n++
+		}
+	}
+	if n > maxRegexUnicode {
+		return nil, 0, fmt.Errorf("it has %d Unicode classes and ranges, and the limit is %d", n, maxRegexUnicode)
+	}
 	tree, err := syntax.Parse(expr, syntax.Perl)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
-	if size := regexSize(tree); size > maxRegexSize {
-		return nil, fmt.Errorf("it expands to %d elements, and the limit is %d", size, maxRegexSize)
+	if size = regexSize(tree); size > maxRegexSize {
+		return nil, 0, fmt.Errorf("it expands to %d elements, and the limit is %d", size, maxRegexSize)
 	}
 	re, err := regexp.Compile(expr)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	re.Longest()
-	return func(name string) bool { return re.FindString(name) == name }, nil
+	return func(name string) bool { return re.FindString(name) == name }, size, nil
 }
 
 func regexSize(re *syntax.Regexp) int {

@@ -52,7 +52,7 @@ func (x *External) checkRedundant() error {
 	for t := range x.Image(0).Topics() {
 		for p := range t.Partitions() {
 			if len(p.ISR) < len(p.Replicas) {
-				return fmt.Errorf("%s/%d is under-replicated", t.Name, p.Number)
+				return fmt.Errorf("%s-%d is under-replicated", t.Name, p.Number)
 			}
 		}
 	}
@@ -77,7 +77,7 @@ func (x *External) Wipe(node int) error {
 	for t := range im.Topics() {
 		for p := range t.Partitions() {
 			if slices.Contains(p.Replicas, event.NodeID(node)) && im.MinISR().Of(t, p) < 2 {
-				return fmt.Errorf("%s/%d could lose records: it needs min.insync.replicas of 2", t.Name, p.Number)
+				return fmt.Errorf("%s-%d could lose records: it needs min.insync.replicas of 2", t.Name, p.Number)
 			}
 		}
 	}
