@@ -54,16 +54,18 @@ var policy = []row{
 	{"core/metalog",
 		"core/event core/invariant core/record core/timer core/log core/rand core/raft core/store core/wire", "",
 		"metalog stores the metadata log without interpreting it"},
+	{"core/acl", "core/event core/metadata", "", "authorization depends only on a request and the metadata image"},
 	{"core/coordinator", "core/event core/invariant core/record core/timer core/metadata", "",
 		"the coordinator runtime communicates with its shard only by messages, and does not interpret records"},
 	{"core/relay", "core/event core/invariant core/record core/metadata", "",
 		"the relay communicates only by messages"},
-	{"core/group core/txn", "core/event core/invariant core/rand core/wire core/metadata core/coordinator", "",
+	{"core/group core/txn", "core/event core/invariant core/rand core/wire core/metadata core/coordinator core/acl", "",
 		"a coordinator reaches the log only through its runtime"},
 	{"core/controller core/lifecycle",
 		"core/event core/invariant core/record core/timer core/log core/producer core/quorum core/wait core/rand " +
-			"core/wire core/metadata", "", "these packages work on the metadata image; core/broker combines them"},
-	{"core/router", "core/event core/record core/invariant core/timer core/wait core/metadata", "",
+			"core/wire core/metadata core/acl", "",
+		"these packages work on the metadata image; core/broker combines them"},
+	{"core/router", "core/event core/record core/invariant core/timer core/wait core/metadata core/acl", "",
 		"the router communicates with shards only by messages"},
 	{"core/shard",
 		"core/event core/invariant core/record core/timer core/log core/store core/replica core/producer core/quorum " +
@@ -161,7 +163,9 @@ var moreStd = map[string]struct{ packages, reason string }{
 	"core/record":          {"unsafe", "zero-copy views of batches"},
 	"core/coordinator":     {"regexp regexp/syntax", "subscriptions and transaction filters are RE2 expressions"},
 	"core/compact":         {"crypto/sha256", "key digests must not collide"},
-	"core/metadata":        {"encoding/base64 hash crypto/hmac crypto/sha256 crypto/sha512", "topic IDs, SCRAM keys"},
+	"core/metadata": {"encoding/base64 hash crypto/hmac crypto/sha256 crypto/sha512 net/netip",
+		"topic IDs, SCRAM keys, hosts in ACLs and quotas"},
+	"core/acl": {"net/netip", "ACLs name addresses and ranges"},
 }
 
 // testModules may be imported by every test.

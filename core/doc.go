@@ -9,6 +9,7 @@
 //	compact                       log compaction decisions
 //	store                         journal, segments, checkpoints and hard state on disk
 //	replica  raft  metadata       partition replication, the metadata quorum, the metadata image
+//	acl                           authorization of client requests
 //	shard  metalog                the partitions of one worker, the stored metadata log
 //	controller  lifecycle         cluster decisions, broker registration
 //	coordinator  group            state machines on internal topics, consumer groups

@@ -8,11 +8,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/highwater-log/highwater/cmd/highwater/internal/acltool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/bench"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/devcluster"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/grouptool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/logtool"
+	"github.com/highwater-log/highwater/cmd/highwater/internal/quotatool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/records"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/simtool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/txntool"
@@ -52,7 +54,7 @@ simulator.`,
 		newServe(), newCluster(), newTopic(), newConfig(), newVersion(),
 		records.NewProduceCommand(), records.NewConsumeCommand(), txntool.NewCommand(), grouptool.NewCommand(),
 		bench.NewCommand(), logtool.NewCommand(), devcluster.NewCommand(),
-		usertool.NewCommand(),
+		usertool.NewCommand(), acltool.NewCommand(), quotatool.NewCommand(),
 		simtool.NewCommand(), simtool.NewCheckCommand(),
 	)
 	return root

@@ -3,6 +3,7 @@ package broker
 import (
 	"slices"
 
+	"github.com/highwater-log/highwater/core/acl"
 	"github.com/highwater-log/highwater/core/controller"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
@@ -17,6 +18,7 @@ import (
 //	requests --> queue --> round: decided on a draft image --> appended --> committed, applied --> responses
 type activeController struct {
 	controller  *controller.Controller
+	guard       *acl.Guard // nil if ACLs are not enforced
 	queue       []request
 	round       round
 	epoch       int32           // quorum epoch that this state belongs to; -1 if not the leader
@@ -117,7 +119,7 @@ func (mm *metadataManager) runController(out *event.Buf) bool {
 		n = i
 	}
 	for _, q := range d.queue[:n] {
-		records, reply := mm.decideOne(draft, &q, out)
+		records, reply := mm.decideAuthorized(draft, q, out)
 		stage(records)
 		r.responses = append(r.responses, response{q, reply})
 	}
@@ -156,6 +158,25 @@ func (mm *metadataManager) resetController(epoch int32, code event.Code, reason 
 	if mm.phase == registering && !mm.registration.committed {
 		mm.registration.next = mm.now
 	}
+}
+
+// decideAuthorized is decideOne for the part of a request that im allows. The router has screened the request, but its
+// image may predate a revocation.
+func (mm *metadataManager) decideAuthorized(
+	im *metadata.Image, q request, out *event.Buf,
+) ([]metadata.Record, event.ControllerReply) {
+	if q.client == nil {
+		return mm.decideOne(im, &q, out)
+	}
+	d := mm.active.guard.Screen(im, q.client, q.body.(event.Request), out)
+	if d.Request == nil {
+		return nil, d.Reply.(event.ControllerReply) // a router forwards only requests that have a rule
+	}
+	q.body = d.Request
+	records, reply := mm.decideOne(im, &q, out)
+	d.Finish(reply)
+	mm.active.guard.AuditChange(im, q.client, q.body, records, out)
+	return records, reply
 }
 
 // decideOne decides one request against im. It returns the records to append and the response to send once they are

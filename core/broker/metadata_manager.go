@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"github.com/highwater-log/highwater/core/acl"
 	"github.com/highwater-log/highwater/core/controller"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
@@ -90,7 +91,7 @@ func newMetadataManager(cfg *Config, settings *metadata.Settings) *metadataManag
 			Node: cfg.Node, Settings: settings, Rand: cfg.Rand, MaxBytes: limit - record.HeaderSize,
 			MaxPartitions: cfg.MaxPartitions, FirstUser: cfg.FirstUser,
 			MaxTopics: cfg.MaxTopics, MinISR: cfg.minISR(), Voters: len(cfg.Quorum),
-		})},
+		}), guard: acl.NewGuard(settings)},
 		registration: registration{next: event.Never}, heartbeats: heartbeatTimer{next: event.Never},
 		store:   store.New(s),
 		ready:   make([]*event.ShardReady, len(cfg.Shards)),

@@ -51,7 +51,10 @@ func (mm *metadataManager) startVoterChange(out *event.Buf) bool {
 	if len(d.queue) > 0 && changesVoters(d.queue[0].body) {
 		q := d.queue[0]
 		d.queue = slices.Delete(d.queue, 0, 1)
-		reply := mm.changeVoters(q.body, out)
+		reply, denied := d.guard.Screen(mm.image, q.client, q.body.(event.Request), out).Reply.(event.ControllerReply)
+		if !denied {
+			reply = mm.changeVoters(q.body, out)
+		}
 		d.round = round{open: true, voterChange: true, end: mm.log.End(), responses: []response{{q, reply}}}
 		return true
 	}

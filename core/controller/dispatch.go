@@ -21,6 +21,12 @@ func (c *Controller) Decide(
 		return c.AlterConfigs(im, req)
 	case *event.AlterCredentials:
 		return c.AlterCredentials(im, req)
+	case *event.CreateACLs:
+		return c.CreateACLs(im, req)
+	case *event.DeleteACLs:
+		return c.DeleteACLs(im, req)
+	case *event.AlterQuotas:
+		return c.AlterQuotas(im, req)
 	case *event.AlterPartition:
 		return c.AlterPartition(im, req)
 	case *event.AlterPartitionReassignments:

@@ -28,7 +28,8 @@ type ConsumerHeartbeat struct {
 	Topics             []string // sorted and distinct
 	HasRegex           bool     // Regex is specified, even if empty
 	Regex              string
-	Owned              []TP // sorted and distinct
+	Owned              []TP      // sorted and distinct
+	Identity           *Identity // set by the router if ACLs are enforced
 }
 
 // ErrorReply implements Rejectable.
@@ -59,6 +60,7 @@ type DescribeConsumerGroupReply struct {
 	State, Assignor        string
 	Epoch, AssignmentEpoch int32
 	Members                []ConsumerMember
+	Denied                 ACLOperations // what the client may not do to the group
 }
 
 // CountCodes implements Response.

@@ -15,6 +15,8 @@ type Fetch struct {
 	Rack      string // the consumer's rack; "" if unspecified
 	// ReadCommitted limits the records to the last stable offset, and asks for their aborted transactions.
 	ReadCommitted bool
+	// Throttled is set by the I/O layer if the client is over its quota. The response then has no partitions.
+	Throttled bool
 }
 
 // Descriptor implements Request.

@@ -184,6 +184,7 @@ type DescribeGroupReply struct {
 	Failure
 	State, ProtocolType, Protocol string
 	Members                       []ClassicMember
+	Denied                        ACLOperations // what the client may not do to the group
 }
 
 // CountCodes implements Response.

@@ -33,6 +33,7 @@ type MetadataReply struct {
 	Controller NodeID
 	Brokers    []Broker
 	Topics     []MetadataTopicReply
+	Denied     ACLOperations // what the client may not do to the cluster
 }
 
 // CountCodes implements Response.
@@ -62,6 +63,7 @@ type MetadataTopicReply struct {
 	Name       string
 	ID         UUID
 	Internal   bool
+	Denied     ACLOperations // what the client may not do to the topic
 	Partitions []MetadataPartition
 }
 
@@ -118,6 +120,7 @@ func (*DescribeCluster) Descriptor() Descriptor {
 
 // DescribeClusterReply is the response to DescribeCluster.
 type DescribeClusterReply struct {
+	Denied     ACLOperations // what the client may not do to the cluster
 	ClusterID  string
 	Controller NodeID
 	Brokers    []Broker

@@ -90,7 +90,7 @@ func (r *ElectLeaders) ErrorReply(f Failure) Body {
 		reply.Partitions = append(reply.Partitions, PartitionResult{PartitionNamed: item})
 	}
 	reply.Fail(f)
-	if !r.All {
+	if !r.All && f.Code != CodeClusterAuthorizationFailed {
 		reply.Code = CodeNone // the partitions carry the error
 	}
 	return reply
@@ -130,12 +130,20 @@ func (*ListPartitionReassignments) Descriptor() Descriptor {
 	return Descriptor{Route: RouteLocal}
 }
 
+// ErrorReply implements Rejectable.
+func (*ListPartitionReassignments) ErrorReply(f Failure) Body {
+	return &ListPartitionReassignmentsReply{Code: f.Code}
+}
+
 // ListPartitionReassignmentsReply lists the ongoing reassignments in request order, or by topic name for a request
 // with All.
-type ListPartitionReassignmentsReply struct{ Partitions []OngoingReassignment }
+type ListPartitionReassignmentsReply struct {
+	Code       Code
+	Partitions []OngoingReassignment
+}
 
-// CountCodes implements Response. This response has no error codes.
-func (*ListPartitionReassignmentsReply) CountCodes(CodeCounter) {}
+// CountCodes implements Response.
+func (r *ListPartitionReassignmentsReply) CountCodes(c CodeCounter) { c.Count(r.Code) }
 
 // OngoingReassignment is a partition being reassigned. Replicas includes Adding and Removing.
 type OngoingReassignment struct {

@@ -68,6 +68,7 @@ type CreateTopicReply struct {
 	Partitions int32
 	Replicas   int16
 	Configs    []Config
+	Hidden     bool // the client may not see the three fields above
 }
 
 // DeleteTopics removes topics, by name or id.

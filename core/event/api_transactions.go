@@ -6,6 +6,7 @@ type AddPartitionsToTxn struct {
 	TransactionalID
 	Producer   Producer
 	VerifyOnly bool // report whether each partition is in the transaction, and change nothing
+	ForBrokers bool // the API version is meant for brokers
 	Topics     []TopicPartitions
 }
 

@@ -90,6 +90,7 @@ type Effect struct {
 type Buf struct {
 	effects []Effect
 	probes  []string
+	audits  []Audit
 	touched int
 	// Probing enables probe recording. Only the simulator sets it.
 	Probing bool
@@ -102,6 +103,7 @@ func (b *Buf) Reset() {
 	clear(b.effects)
 	b.effects = b.effects[:0]
 	b.probes = b.probes[:0]
+	b.audits = nil
 	b.touched = 0
 }
 

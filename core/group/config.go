@@ -6,12 +6,15 @@ import (
 	"math"
 	"strings"
 
+	"github.com/highwater-log/highwater/core/acl"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
 // Config holds the broker's group settings. metadata.CoordinatorConfigs describes them.
 type Config struct {
+	policy *acl.Policy // nil if ACLs are not enforced
+
 	initialDelay               event.Time
 	minSessionMs, maxSessionMs int32
 	maxClassicSize, maxGroups  int
@@ -41,6 +44,7 @@ func NewConfig(s *metadata.Settings) (*Config, error) {
 		return nil, errors.New("group.consumer.assignors is empty: list uniform, range or both")
 	}
 	return &Config{
+		policy:         acl.NewPolicy(s),
 		initialDelay:   millis(s.Int32("group.initial.rebalance.delay.ms")),
 		minSessionMs:   s.Int32("group.min.session.timeout.ms"),
 		maxSessionMs:   s.Int32("group.max.session.timeout.ms"),

@@ -54,6 +54,8 @@ type consumerMember struct {
 	target, assigned, revoking partitions
 	since                      map[event.TP]int32 // the epoch at which it got each assigned or revoking partition
 
+	identity *event.Identity // from its last heartbeat to this coordinator, if ACLs are enforced
+
 	session   coordinator.Timer
 	rebalance coordinator.Timer // limits a revocation, or a classic member's join or sync
 }

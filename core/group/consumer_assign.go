@@ -16,14 +16,45 @@ func (g *consumerGroup) subscribers(members []*consumerMember) (byTopic map[stri
 		return nil, false
 	}
 	byTopic = map[string][]int{}
+	visible := map[regexViewer][]string{}
 	for i, m := range members {
-		for _, name := range slices.Concat(m.topics, g.regexes.results[m.regex].topics) {
+		for _, name := range slices.Concat(m.topics, g.visibleMatches(m, visible)) {
 			if list := byTopic[name]; len(list) == 0 || list[len(list)-1] != i {
 				byTopic[name] = append(list, i)
 			}
 		}
 	}
 	return byTopic, true
+}
+
+type regexViewer struct {
+	regex  string
+	client event.Identity
+}
+
+// visibleMatches returns the topics that match m's expression and that m may describe. After a coordinator change, m's
+// principal is unknown until its next heartbeat, and it keeps the topics that it has.
+func (g *consumerGroup) visibleMatches(m *consumerMember, cache map[regexViewer][]string) []string {
+	matches, im := g.regexes.results[m.regex].topics, g.rt.Image()
+	if g.cfg.policy == nil || len(matches) == 0 {
+		return matches
+	}
+	if m.identity == nil {
+		var kept []string
+		for _, tp := range m.target {
+			if t := im.Topic(tp.Topic); t != nil {
+				kept = append(kept, t.Name)
+			}
+		}
+		return kept
+	}
+	key := regexViewer{m.regex, *m.identity}
+	if cache[key] == nil {
+		cache[key] = slices.DeleteFunc(slices.Clone(matches), func(name string) bool {
+			return !g.cfg.policy.Operations(im, m.identity, event.ACLTopic, name).Has(event.ACLDescribe)
+		})
+	}
+	return cache[key]
 }
 
 func (g *consumerGroup) subscriptions() (topics map[string]bool, known bool) {

@@ -145,6 +145,9 @@ func (g *consumerGroup) advance(m *consumerMember, req *event.ConsumerHeartbeat)
 		g.rt.Cancel(&m.rebalance) // it may have been a classic member
 	}
 	g.renewSession(m)
+	if m.identity != req.Identity && m.regex != "" {
+		m.identity, g.regexes.changed = req.Identity, true
+	}
 	im := g.rt.Image()
 	f := g.assignIfDue(im.GroupConfig(g.id, metadata.GroupAssignmentInterval, g.cfg.assignmentIntervalMs))
 	if f.Code != event.CodeNone {

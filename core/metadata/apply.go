@@ -94,6 +94,12 @@ func (e *Edit) apply(r Record) error {
 		return e.setCredential(r)
 	case *RemoveCredentialRecord:
 		return e.removeCredential(r)
+	case *ACLRecord:
+		return e.addACL(r)
+	case *RemoveACLRecord:
+		return e.removeACL(r)
+	case *QuotaRecord:
+		return e.setQuota(r)
 	case *NoOpRecord:
 		return nil
 	}

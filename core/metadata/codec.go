@@ -53,6 +53,12 @@ func newRecord(key uint32) (r schema, newest uint32) {
 		return &CredentialRecord{}, 0
 	case keyRemoveCredential:
 		return &RemoveCredentialRecord{}, 0
+	case keyACL:
+		return &ACLRecord{}, 0
+	case keyRemoveACL:
+		return &RemoveACLRecord{}, 0
+	case keyQuota:
+		return &QuotaRecord{}, 0
 	case keyNoOp:
 		return &NoOpRecord{}, 0
 	}

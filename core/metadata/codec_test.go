@@ -37,6 +37,12 @@ func TestAppend_GoldenVectors(t *testing.T) {
 			"01 04 00 02 04 666f6f 02 61 00 00"},
 		"credential": {&CredentialRecord{"u", 2, "s", "a", "b", 4096}, "01 0b 00 0275 02 0273 0261 0262 00001000 00"},
 		"revocation": {&RemoveCredentialRecord{"u", 2}, "01 16 00 0275 02 00"},
+		"ACL": {&ACLRecord{ACL: event.ACL{
+			Resource: 2, Name: "t", Pattern: 4, Principal: "u", Host: "*", Operation: 5, Permission: 3,
+		}}, "01 12 00 00000000000000000000000000000000 02 0274 04 0275 022a 05 03 00"},
+		"ACL removed": {&RemoveACLRecord{event.UUID{1}}, "01 13 00 01000000000000000000000000000000 00"},
+		"quota": {&QuotaRecord{[]event.QuotaComponent{{Type: "ip", Default: true}}, event.QuotaValue{Key: "k", Bits: 1}},
+			"01 0e 00 02 036970 00 00 026b 0000000000000001 00 00"},
 		"no-op":      {&NoOpRecord{}, "01 14 00 00"},
 		"unregister": {&UnregisterBrokerRecord{Broker: 3, Epoch: 4}, "01 01 00 00000003 0000000000000004 00"},
 		"partition": {

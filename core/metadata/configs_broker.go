@@ -10,6 +10,14 @@ var brokerConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant 
 		Doc: "The addresses advertised to clients.",
 	},
 	{
+		Name: "allow.everyone.if.no.acl.found", Type: event.ConfigTypeBoolean, Default: "false",
+		Doc: "Whether a resource that no ACL covers is open to every principal.",
+	},
+	{
+		Name: "authorizer.class.name", Type: event.ConfigTypeString,
+		Doc: "The authorizer that enforces ACLs; empty for none.",
+	},
+	{
 		Name: "auto.create.topics.enable", Type: event.ConfigTypeBoolean, Default: "true",
 		Doc: "Whether a missing topic is created when a client requests its metadata.",
 	},
@@ -88,5 +96,9 @@ var brokerConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant 
 	{
 		Name: "socket.request.max.bytes", Type: event.ConfigTypeInt, Default: "104857600", Rule: atLeast(1),
 		Doc: "Maximum request size, in bytes.",
+	},
+	{
+		Name: "super.users", Type: event.ConfigTypeString,
+		Doc: "Principals that ACLs do not restrict, separated by semicolons.",
 	},
 }

@@ -14,6 +14,11 @@ func someRecords() []Record {
 	p.Directories, p.ELR = []event.UUID{{3}}, []event.NodeID{}
 	return []Record{
 		&CredentialRecord{User: "u", Mechanism: 1}, &RemoveCredentialRecord{"u", 1},
+		&ACLRecord{topicA, event.ACL{Resource: 2, Name: "t", Pattern: 4, Principal: "u:", Operation: 5, Permission: 3}},
+		&RemoveACLRecord{topicA},
+		&QuotaRecord{
+			[]event.QuotaComponent{{Type: "user", Name: "u"}}, event.QuotaValue{Key: event.QuotaFetch, Bits: 1 << 62},
+		},
 		&NoOpRecord{}, &FeatureLevelRecord{Name: "metadata.version", Level: 21}, broker1(),
 		&TopicRecord{Name: "a", ID: topicA}, p, partitionOf(topicA, 1),
 		&ConfigRecord{Type: event.ResourceTopic, Name: "a", Key: "retention.ms", Value: "7"},

@@ -22,6 +22,9 @@ type Image struct {
 	nextPID    int64
 
 	credentials sorted[credentialKey, *CredentialRecord]
+	acls        sorted[event.ACL, *ACLRecord]
+	aclIDs      sorted[event.UUID, *ACLRecord]
+	quotas      sorted[quotaKey, *QuotaRecord]
 }
 
 // resource identifies the topic or broker that a config belongs to.
@@ -102,6 +105,9 @@ func New(cluster event.UUID) *Image {
 		features:   sorted[string, int16]{cmp: strings.Compare},
 
 		credentials: sorted[credentialKey, *CredentialRecord]{cmp: compareCredentials},
+		acls:        sorted[event.ACL, *ACLRecord]{cmp: compareACLs},
+		aclIDs:      sorted[event.UUID, *ACLRecord]{cmp: event.UUID.Compare},
+		quotas:      sorted[quotaKey, *QuotaRecord]{cmp: compareQuotas},
 	}
 }
 

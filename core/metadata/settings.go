@@ -225,3 +225,9 @@ func permille(ratio string) int64 {
 	n, _ := strconv.ParseInt(whole+(fraction + "000")[:3], 10, 64)
 	return n
 }
+
+// Text returns the value of a broker config of any type.
+func (s *Settings) Text(name string) string {
+	value, _ := s.value(name)
+	return value
+}

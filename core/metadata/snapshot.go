@@ -52,6 +52,8 @@ const (
 	partTopics
 	partConfigs
 	partCredentials
+	partACLs
+	partQuotas
 	partPIDs
 )
 
@@ -92,6 +94,20 @@ func (im *Image) recordsAt(at SnapshotCursor) (records []Record, next SnapshotCu
 			ok = false
 		}
 		return []Record{c}, next, ok
+	case partACLs:
+		_, r, after, ok := im.aclIDs.entry(at.item)
+		next.item = after
+		if mutant.Enabled(mutant.ACLNotInSnapshot) {
+			ok = false
+		}
+		return []Record{r}, next, ok
+	case partQuotas:
+		_, r, after, ok := im.quotas.entry(at.item)
+		next.item = after
+		if mutant.Enabled(mutant.QuotaNotInSnapshot) {
+			ok = false
+		}
+		return []Record{r}, next, ok
 	case partConfigs:
 		of, entries, after, ok := im.configs.entry(at.item)
 		next.item = after

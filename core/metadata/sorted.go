@@ -72,6 +72,18 @@ func (s *sorted[K, V]) seek(k K) entry {
 	return entry{at, i}
 }
 
+// before returns the value of the last key < k.
+func (s *sorted[K, V]) before(k K) (v V, ok bool) {
+	at, i, _ := s.find(k)
+	if i == 0 {
+		if at--; at < 0 {
+			return v, false
+		}
+		i = len(s.spine[at].keys)
+	}
+	return s.spine[at].vals[i-1], true
+}
+
 // mutableLeaf returns leaf at, first copying it and the spine unless edit t already owns them.
 func (s *sorted[K, V]) mutableLeaf(t *token, at int) *leaf[K, V] {
 	if s.owner != t {

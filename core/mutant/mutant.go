@@ -103,6 +103,13 @@ const (
 	CredentialNotRemoved    // a deleted credential stays in the image
 	CredentialNotInSnapshot // metadata snapshots omit credentials
 
+	ACLNotRemoved        // a deleted ACL stays in the image
+	ACLRevivedBySnapshot // metadata snapshots include deleted ACLs
+	ACLNotInSnapshot     // metadata snapshots omit ACLs
+	ACLCacheStale        // cached decisions outlive their image
+	ACLDenyIgnored       // an ACL that allows overrides one that denies
+	QuotaNotInSnapshot   // metadata snapshots omit quotas
+
 	// The compaction and group profiles detect these.
 	CompactSkipsDirty       // the first dirty segment is not scanned for keys, so values outlive their tombstones
 	CompactDropsLast        // an expired tombstone is removed even if it is the last record
@@ -328,6 +335,13 @@ func (c ID) String() string {
 		CredentialNotReplaced:   "credential-not-replaced",
 		CredentialNotRemoved:    "credential-not-removed",
 		CredentialNotInSnapshot: "credential-not-in-snapshot",
+
+		ACLNotRemoved:        "acl-not-removed",
+		ACLRevivedBySnapshot: "acl-revived-by-snapshot",
+		ACLNotInSnapshot:     "acl-not-in-snapshot",
+		ACLCacheStale:        "acl-cache-stale",
+		ACLDenyIgnored:       "acl-deny-ignored",
+		QuotaNotInSnapshot:   "quota-not-in-snapshot",
 
 		TxnUnverified:            "txn-unverified",
 		TxnVerifiedOnce:          "txn-verified-once",

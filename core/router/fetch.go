@@ -2,6 +2,7 @@ package router
 
 import (
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 )
 
 // fetchWait is a fetch in progress. It first watches its partitions, then reads them.
@@ -20,6 +21,8 @@ type fetchWait struct {
 	waitDone   bool         // read as soon as every shard has reported
 	expired    bool         // max_wait has elapsed
 	order      []int        // items with a budget; used only by a mutant
+
+	authorized *metadata.Image // of the last authorization
 }
 
 // watchState is a fetch's progress on one shard.
@@ -42,6 +45,10 @@ type fetchItem struct {
 // fetch starts watching the requested partitions. An error on one partition ends the wait, but the others still
 // return the data they have.
 func (rt *Router) fetch(now event.Time, t event.RequestID, req *event.Fetch, out *event.Buf) {
+	if req.Throttled {
+		rt.throttleFetch(now, t, *req, out)
+		return
+	}
 	s, wanted, ok := rt.openFetch(now, t, req, out)
 	if !ok {
 		return
@@ -63,10 +70,14 @@ func (rt *Router) fetch(now event.Time, t event.RequestID, req *event.Fetch, out
 	if repeats {
 		w.reply.Named = wanted
 	}
+	w.authorize(rt, out)
 	parts := make([][]event.ShardFetchItem, rt.cfg.Shards)
 	for i := range wanted {
 		p := &wanted[i]
 		at := rt.locateForFetch(p, req.Rack)
+		if denied := w.reply.Partitions[i].Code; denied != event.CodeNone {
+			at = location{code: denied, leader: event.UnknownLeader()}
+		}
 		w.items[i].at = at
 		if at.code != event.CodeNone {
 			w.reply.Partitions[i].Code, w.reply.Partitions[i].Leader = at.code, at.leader
@@ -91,7 +102,7 @@ func (rt *Router) fetch(now event.Time, t event.RequestID, req *event.Fetch, out
 		}
 	}
 	if w.unreported == 0 {
-		out.Reply(t, w.buildReply(rt))
+		out.Reply(t, w.buildReply(rt, out))
 		return
 	}
 	deadline := event.Never // without a long poll, wait only for the shards' first reports
@@ -124,7 +135,8 @@ func mergeRepeated(parts []event.FetchPartition) (merged []event.FetchPartition,
 }
 
 // buildReply applies the session's filter to the response and adds the endpoints for leader hints.
-func (w *fetchWait) buildReply(rt *Router) *event.FetchReply {
+func (w *fetchWait) buildReply(rt *Router, out *event.Buf) *event.FetchReply {
+	w.authorize(rt, out)
 	if w.session != nil {
 		w.session.filterReply(w.parts, w.full, w.reply)
 	}

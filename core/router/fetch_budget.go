@@ -63,7 +63,7 @@ func (w *fetchWait) startReads(rt *Router, out *event.Buf) {
 		}
 	}
 	if w.reading == 0 {
-		rt.finish(w.requestID, w.buildReply(rt), out)
+		rt.finish(w.requestID, w.buildReply(rt, out), out)
 		return
 	}
 	rt.purgatory.Take(w.requestID) // reads have no deadline
@@ -91,7 +91,7 @@ func (w *fetchWait) onData(rt *Router, ev *event.Event, m *event.ShardData, out 
 		return
 	}
 	w.enforceBudget(out)
-	rt.finish(w.requestID, w.buildReply(rt), out)
+	rt.finish(w.requestID, w.buildReply(rt, out), out)
 }
 
 // enforceBudget drops records that exceed the response limit, in request order. A log may have grown since its

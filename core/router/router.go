@@ -3,6 +3,7 @@ package router
 import (
 	"slices"
 
+	"github.com/highwater-log/highwater/core/acl"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
@@ -44,6 +45,8 @@ type Router struct {
 	offsetsTopic, txnTopic event.UUID // IDs of the coordinators' topics; zero until they exist
 
 	identities map[event.ConnID]*event.Identity // of the open connections
+	guard      *acl.Guard                       // nil if ACLs are not enforced
+	screened   map[event.RequestID]acl.Decision // of requests in the purgatory
 
 	sessions sessions
 	jumps    wallClockJumps // used only by a mutant
@@ -59,7 +62,10 @@ type waiter interface {
 
 // New returns a router, which starts serving at its first ImageUpdate.
 func New(cfg Config) *Router {
-	return &Router{cfg: cfg, identities: make(map[event.ConnID]*event.Identity)}
+	return &Router{
+		cfg: cfg, identities: make(map[event.ConnID]*event.Identity),
+		guard: acl.NewGuard(cfg.Settings), screened: make(map[event.RequestID]acl.Decision),
+	}
 }
 
 // Ready reports whether requests are served.
@@ -70,6 +76,7 @@ func (rt *Router) Image() *metadata.Image { return rt.image }
 
 // Step applies one event.
 func (rt *Router) Step(ev *event.Event, out *event.Buf) {
+	first := out.Len()
 	switch ev.Kind {
 	case event.KindRequest:
 		rt.onRequest(ev, out)
@@ -86,6 +93,7 @@ func (rt *Router) Step(ev *event.Event, out *event.Buf) {
 		now += rt.jumps.since(ev)
 	}
 	rt.expire(now, out)
+	rt.finishScreened(out.Effects()[first:])
 }
 
 // NextDeadline returns when the next KindTick is due.
@@ -120,15 +128,18 @@ func (rt *Router) onRequest(ev *event.Event, out *event.Buf) {
 		rt.startup.park(rt, ev.Now, ev.RequestID, req, out)
 		return
 	}
-	if len(rt.ahead.parked) < rt.cfg.MaxParked && rt.imageIsStale(req) {
+	if len(rt.ahead.parked) < rt.cfg.MaxParked && rt.imageIsStale(ev.RequestID, req) {
 		rt.ahead.parked = append(rt.ahead.parked, queuedRequest{ev.RequestID, req, ev.Now + staleImageWait})
 		return
 	}
 	rt.serve(ev.Now, ev.RequestID, req, out)
 }
 
-// serve dispatches a request along its declared route.
+// serve authorizes a request and dispatches it along its declared route.
 func (rt *Router) serve(now event.Time, t event.RequestID, req event.Request, out *event.Buf) {
+	if req = rt.authorize(t, req, out); req == nil {
+		return
+	}
 	switch req.Descriptor().Route {
 	case event.RouteLocal:
 		rt.serveLocal(now, t, req, out)
@@ -155,6 +166,10 @@ func (rt *Router) serveLocal(now event.Time, t event.RequestID, req event.Reques
 		out.Reply(t, rt.describeConfigs(req))
 	case *event.DescribeCredentials:
 		out.Reply(t, rt.describeCredentials(req))
+	case *event.DescribeACLs:
+		out.Reply(t, rt.describeACLs(req))
+	case *event.DescribeQuotas:
+		out.Reply(t, rt.describeQuotas(req))
 	case *event.CheckIdentity:
 		out.Reply(t, req.Reply(rt.image.ClusterID(), rt.cfg.Node))
 	case *event.DescribeCluster:
@@ -263,6 +278,7 @@ func (rt *Router) onConnClosed(c event.ConnID, out *event.Buf) {
 	delete(rt.identities, c)
 	for _, left := range slices.Clone(rt.purgatory.Drop(c)) {
 		out.Hit("router/cancelled")
+		delete(rt.screened, left.RequestID)
 		left.Payload.cancel(rt, out)
 	}
 }

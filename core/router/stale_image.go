@@ -12,7 +12,7 @@ const staleImageWait = 200 * event.Millisecond
 // imageIsStale reports whether a request carries a later leader epoch than the image. That happens when a leader hint
 // (KIP-951) reaches the client before the metadata log reaches this broker. Waiting briefly is faster than an error
 // and the client's backoff.
-func (rt *Router) imageIsStale(body event.Body) bool {
+func (rt *Router) imageIsStale(request event.RequestID, body event.Body) bool {
 	later := func(name string, id event.UUID, partition, epoch int32) bool {
 		if epoch < 0 {
 			return false
@@ -22,7 +22,8 @@ func (rt *Router) imageIsStale(body event.Body) bool {
 			return false
 		}
 		p := t.Partition(partition)
-		return p != nil && epoch > p.LeaderEpoch
+		// The delay would reveal that the topic exists.
+		return p != nil && epoch > p.LeaderEpoch && rt.guard.SeesTopic(rt.image, rt.identity(request), t.Name)
 	}
 	switch req := body.(type) {
 	case *event.Fetch:
@@ -46,7 +47,7 @@ func (rt *Router) serveCaughtUp(now event.Time, out *event.Buf) {
 	parked := rt.ahead.parked
 	rt.ahead.parked = nil
 	for _, r := range parked {
-		if r.deadline > now && rt.imageIsStale(r.body) {
+		if r.deadline > now && rt.imageIsStale(r.requestID, r.body) {
 			rt.ahead.parked = append(rt.ahead.parked, r)
 		} else {
 			rt.serve(now, r.requestID, r.body, out)

@@ -30,7 +30,7 @@ func EncodeFetch(h Header, req *kmsg.FetchRequest, reply *event.FetchReply) [][]
 		topics = groupByTopic(reply.Named)
 	}
 	e := newFetchEncoder(h, req, topics, reply)
-	e.top(reply, len(topics))
+	e.top(reply, len(topics), h.ThrottleMs)
 	results := reply.Partitions
 	for i := range topics {
 		topic := &topics[i]
@@ -93,8 +93,8 @@ func newFetchEncoder(
 	return e
 }
 
-func (e *fetchEncoder) top(reply *event.FetchReply, topics int) {
-	e.int32(0) // throttle
+func (e *fetchEncoder) top(reply *event.FetchReply, topics int, throttleMs int32) {
+	e.int32(throttleMs)
 	if e.version >= 7 {
 		e.int16(int16(reply.Code))
 		e.int32(reply.Session)

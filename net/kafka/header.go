@@ -17,6 +17,8 @@ type Header struct {
 	ClientID []byte
 	// Flexible is set if the request uses compact lengths and tagged fields (KIP-482).
 	Flexible bool
+	// ThrottleMs is the throttle time to report in the response (KIP-219). It is not read from the request.
+	ThrottleMs int32
 }
 
 // ErrUnsupported is returned by ReadHeader for an unsupported API key or version. The header's Key, Version and
@@ -78,6 +80,9 @@ func (h Header) appendHeader(dst []byte) []byte {
 // Encode encodes the response to request h, including the length prefix. resp must have its version set, and size is
 // a capacity hint in bytes. Encode returns nil if a string exceeds MaxString.
 func Encode(h Header, resp kmsg.Response, size int) []byte {
+	if r, ok := resp.(kmsg.SetThrottleResponse); ok && h.ThrottleMs > 0 {
+		r.SetThrottle(h.ThrottleMs)
+	}
 	dst := resp.AppendTo(h.appendHeader(make([]byte, 0, responseHeader+size)))
 	if dst == nil {
 		return nil

@@ -68,7 +68,7 @@ func AppendProduceResponse(
 		}
 		e.tagsEnd()
 	}
-	e.int32(0) // throttle
+	e.int32(h.ThrottleMs)
 	if e.version >= hintVersion {
 		e.endpoints(reply.Leaders)
 	} else {

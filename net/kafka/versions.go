@@ -30,6 +30,9 @@ const (
 	KeyEndTxn                  Key = 26
 	KeyWriteTxnMarkers         Key = 27
 	KeyTxnOffsetCommit         Key = 28
+	KeyDescribeACLs            Key = 29
+	KeyCreateACLs              Key = 30
+	KeyDeleteACLs              Key = 31
 	KeyDescribeConfigs         Key = 32
 	KeyAlterConfigs            Key = 33
 	KeySASLAuthenticate        Key = 36
@@ -40,6 +43,8 @@ const (
 	KeyAlterReassignments      Key = 45 // AlterPartitionReassignments
 	KeyListReassignments       Key = 46 // ListPartitionReassignments
 	KeyOffsetDelete            Key = 47
+	KeyDescribeQuotas          Key = 48 // DescribeClientQuotas
+	KeyAlterQuotas             Key = 49 // AlterClientQuotas
 	KeyDescribeCredentials     Key = 50 // DescribeUserScramCredentials
 	KeyAlterCredentials        Key = 51 // AlterUserScramCredentials
 	KeyDescribeQuorum          Key = 55
@@ -120,6 +125,9 @@ var apis = [...]API{ //pure:ok constant table; Go has no constant arrays
 	{KeyEndTxn, "EndTxn", 0, 0, 5, 3},
 	{KeyWriteTxnMarkers, "WriteTxnMarkers", 1, 1, 2, 1},
 	{KeyTxnOffsetCommit, "TxnOffsetCommit", 0, 0, 6, 3},
+	{KeyDescribeACLs, "DescribeAcls", 1, 1, 3, 2},
+	{KeyCreateACLs, "CreateAcls", 1, 1, 3, 2},
+	{KeyDeleteACLs, "DeleteAcls", 1, 1, 3, 2},
 	{KeyDescribeConfigs, "DescribeConfigs", 1, 1, 4, 4},
 	{KeyAlterConfigs, "AlterConfigs", 0, 0, 2, 2},
 	{KeySASLAuthenticate, "SaslAuthenticate", 0, 0, 2, 2},
@@ -130,6 +138,8 @@ var apis = [...]API{ //pure:ok constant table; Go has no constant arrays
 	{KeyAlterReassignments, "AlterPartitionReassignments", 0, 0, 1, 0},
 	{KeyListReassignments, "ListPartitionReassignments", 0, 0, 0, 0},
 	{KeyOffsetDelete, "OffsetDelete", 0, 0, 0, anyVersion},
+	{KeyDescribeQuotas, "DescribeClientQuotas", 0, 0, 1, 1},
+	{KeyAlterQuotas, "AlterClientQuotas", 0, 0, 1, 1},
 	{KeyDescribeCredentials, "DescribeUserScramCredentials", 0, 0, 0, 0},
 	{KeyAlterCredentials, "AlterUserScramCredentials", 0, 0, 0, 0},
 	{KeyDescribeQuorum, "DescribeQuorum", 0, 0, 2, 0},

@@ -27,8 +27,7 @@ import (
 //	v12  topics by id
 //	v13  top-level error (KIP-1102)
 //
-// Authorized operations are always reported as not requested, because there are no ACLs. Fenced brokers are omitted.
-// Duplicate topics are described once, as in Kafka.
+// Fenced brokers are omitted. Duplicate topics are described once, as in Kafka.
 func metadata() handler {
 	return handler{
 		key:     kafka.KeyMetadata,
@@ -65,6 +64,8 @@ func nameOrID(name *string, id event.UUID) event.MetadataTopic {
 func encodeMetadata(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
 	r := as[*event.MetadataReply](p, reply)
 	resp := response(p, kmsg.NewPtrMetadataResponse)
+	req := p.request.(*kmsg.MetadataRequest)
+	resp.AuthorizedOperations = authorizedOperations(req.IncludeClusterAuthorizedOperations, clusterOperations, r.Denied)
 	resp.ClusterID = &r.ClusterID
 	resp.ControllerID = int32(r.Controller)
 	for i := range r.Brokers {
@@ -79,6 +80,7 @@ func encodeMetadata(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closin
 	for i := range r.Topics {
 		items += len(r.Topics[i].Partitions)
 		resp.Topics[i] = describedTopic(&r.Topics[i], p.Version())
+		resp.Topics[i].AuthorizedOperations = authorizedOnTopic(req.IncludeTopicAuthorizedOperations, &r.Topics[i])
 	}
 	return p.reply(resp, items)
 }

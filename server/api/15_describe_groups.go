@@ -11,7 +11,7 @@ import (
 //
 //	v0   an unknown group is Dead, without an error
 //	v1   throttle time
-//	v3   authorized operations, always reported as not requested
+//	v3   authorized operations (KIP-430)
 //	v4   instance ids (KIP-345)
 //	v5   flexible
 //	v6   GROUP_ID_NOT_FOUND and an error message (KIP-1043)
@@ -39,6 +39,8 @@ func encodeDescribeGroups(_ *API, p *Pending, reply event.Body) (bufs [][]byte, 
 		if req.Version >= 6 || r.Code != event.CodeGroupIDNotFound {
 			g.ErrorCode, g.ErrorMessage = int16(r.Code), text(r.Reason)
 		}
+		g.AuthorizedOperations = authorizedOperations(req.IncludeAuthorizedOperations && g.ErrorCode == 0,
+			groupOperations, r.Denied)
 		for _, m := range r.Members {
 			g.Members = append(g.Members, kmsg.DescribeGroupsResponseGroupMember{
 				MemberID: m.MemberID, InstanceID: text(m.InstanceID), ClientID: m.ClientID, ClientHost: m.ClientHost,

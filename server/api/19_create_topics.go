@@ -100,6 +100,9 @@ func createdTopic(r *event.CreateTopicReply) kmsg.CreateTopicsResponseTopic {
 		return to
 	}
 	to.TopicID, to.NumPartitions, to.ReplicationFactor = r.ID, r.Partitions, r.Replicas
+	if r.Hidden {
+		to.ConfigErrorCode = int16(event.CodeTopicAuthorizationFailed)
+	}
 	for i := range r.Configs {
 		from, c := &r.Configs[i], kmsg.NewCreateTopicsResponseTopicConfig()
 		c.Name, c.ReadOnly, c.Source = from.Key, from.ReadOnly, from.Source
@@ -144,6 +147,7 @@ func parseCreateTopicsResponse(sent event.Body, result kmsg.Response) event.Body
 			continue
 		}
 		to.ID, to.Partitions, to.Replicas = from.TopicID, from.NumPartitions, from.ReplicationFactor
+		to.Hidden = from.ConfigErrorCode != 0
 		for j := range from.Configs {
 			c := &from.Configs[j]
 			config := event.Config{Key: c.Name, Value: value(c.Value), Source: c.Source, ReadOnly: c.ReadOnly}

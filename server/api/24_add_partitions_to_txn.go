@@ -38,7 +38,7 @@ func decodeAddPartitionsToTxn(_ *API, p *Pending) (event.Body, kmsg.Response) {
 		item := &event.AddPartitionsToTxn{
 			TransactionalID: event.TransactionalID(txn.TransactionalID), VerifyOnly: txn.VerifyOnly,
 			Producer: event.Producer{ID: txn.ProducerID, Epoch: txn.ProducerEpoch},
-			Topics:   make([]event.TopicPartitions, len(txn.Topics)),
+			Topics:   make([]event.TopicPartitions, len(txn.Topics)), ForBrokers: req.Version >= 4,
 		}
 		for j, t := range txn.Topics {
 			item.Topics[j].Name, item.Topics[j].Partitions = t.Topic, t.Partitions
@@ -52,6 +52,10 @@ func encodeAddPartitionsToTxn(_ *API, p *Pending, reply event.Body) (bufs [][]by
 	req, resp := p.request.(*kmsg.AddPartitionsToTxnRequest), response(p, kmsg.NewPtrAddPartitionsToTxnResponse)
 	resp.Transactions = make([]kmsg.AddPartitionsToTxnResponseTransaction, len(req.Transactions))
 	for i, r := range groupResults[*event.GroupReply](p, reply, len(req.Transactions)) {
+		if r.Code == event.CodeClusterAuthorizationFailed {
+			resp.ErrorCode, resp.Transactions = int16(r.Code), nil
+			break
+		}
 		txn, to, items := &req.Transactions[i], &resp.Transactions[i], 0
 		for _, t := range txn.Topics {
 			items += len(t.Partitions)

@@ -12,7 +12,7 @@ import (
 //	v0   replicas for each partition, or null to cancel
 //	v1   option to forbid replication factor changes (KIP-860)
 //
-// Errors are reported per partition; the top-level error is never set.
+// Errors are reported per partition. A denial also sets the top-level error.
 func alterPartitionReassignments() handler {
 	return handler{
 		key:     kafka.KeyAlterReassignments,
@@ -54,6 +54,9 @@ func encodeReassignments(_ *API, p *Pending, reply event.Body) (bufs [][]byte, c
 		n += len(req.Topics[i].Partitions)
 	}
 	p.checkCount(len(results), n)
+	if n > 0 && results[0].Code == event.CodeClusterAuthorizationFailed {
+		resp.ErrorCode, resp.ErrorMessage = int16(results[0].Code), text(results[0].Reason)
+	}
 	for i := range req.Topics {
 		t := kmsg.NewAlterPartitionAssignmentsResponseTopic()
 		t.Topic = req.Topics[i].Topic

@@ -25,8 +25,9 @@ func listPartitionReassignments() handler {
 }
 
 func encodeListReassignments(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
-	moving, resp := as[*event.ListPartitionReassignmentsReply](p, reply).Partitions,
-		response(p, kmsg.NewPtrListPartitionReassignmentsResponse)
+	r := as[*event.ListPartitionReassignmentsReply](p, reply)
+	moving, resp := r.Partitions, response(p, kmsg.NewPtrListPartitionReassignmentsResponse)
+	resp.ErrorCode = int16(r.Code)
 	for i := range moving {
 		from, n := &moving[i], len(resp.Topics)-1
 		if n < 0 || resp.Topics[n].Topic != from.Name {

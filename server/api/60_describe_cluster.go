@@ -50,6 +50,8 @@ func encodeDescribeCluster(_ *API, p *Pending, reply event.Body) (bufs [][]byte,
 	r := as[*event.DescribeClusterReply](p, reply)
 	resp := response(p, kmsg.NewPtrDescribeClusterResponse)
 	resp.ClusterID, resp.ControllerID, resp.EndpointType = r.ClusterID, int32(r.Controller), endpointBrokers
+	resp.ClusterAuthorizedOperations = authorizedOperations(req.IncludeClusterAuthorizedOperations,
+		clusterOperations, r.Denied)
 	for i := range r.Brokers {
 		b := &r.Brokers[i]
 		if b.Fenced && !req.IncludeFencedBrokers {

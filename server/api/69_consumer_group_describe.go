@@ -9,7 +9,7 @@ import (
 
 // ConsumerGroupDescribe (key 69), versions 0 and 1 (KIP-848).
 //
-//	v0   authorized operations are always reported as not requested
+//	v0   members, their assignments and authorized operations
 //	v1   member type: 0 classic, 1 consumer (KIP-1099)
 func consumerGroupDescribe() handler {
 	return handler{
@@ -34,6 +34,8 @@ func encodeConsumerGroupDescribe(_ *API, p *Pending, reply event.Body) (bufs [][
 		g := kmsg.NewConsumerGroupDescribeResponseGroup()
 		g.ErrorCode, g.ErrorMessage, g.Group, g.State = int16(r.Code), text(r.Reason), req.Groups[i], r.State
 		g.Epoch, g.AssignmentEpoch, g.AssignorName = r.Epoch, r.AssignmentEpoch, r.Assignor
+		g.AuthorizedOperations = authorizedOperations(req.IncludeAuthorizedOperations && g.ErrorCode == 0,
+			groupOperations, r.Denied)
 		for _, m := range r.Members {
 			to := kmsg.ConsumerGroupDescribeResponseGroupMember{
 				MemberID: m.MemberID, InstanceID: text(m.InstanceID), RackID: text(m.Rack), MemberEpoch: m.Epoch,

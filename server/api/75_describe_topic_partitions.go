@@ -64,6 +64,7 @@ func encodeDescribeTopicPartitions(_ *API, p *Pending, reply event.Body) (bufs [
 	for i := range r.Topics {
 		from, t := &r.Topics[i], kmsg.NewDescribeTopicPartitionsResponseTopic()
 		t.ErrorCode, t.Topic, t.TopicID, t.IsInternal = int16(from.Code), &from.Name, from.ID, from.Internal
+		t.AuthorizedOperations = authorizedOnTopic(true, from)
 		t.Partitions = make([]kmsg.DescribeTopicPartitionsResponseTopicPartition, len(from.Partitions))
 		for j := range from.Partitions {
 			t.Partitions[j] = pagedPartition(&from.Partitions[j])

@@ -76,6 +76,9 @@ var clientHandlers = handlerTable{
 	endTxn(),
 	writeTxnMarkers(),
 	txnOffsetCommit(),
+	describeACLs(),
+	createACLs(),
+	deleteACLs(),
 	describeConfigs(),
 	alterConfigs(),
 	saslAuthenticate(),
@@ -86,6 +89,8 @@ var clientHandlers = handlerTable{
 	alterPartitionReassignments(),
 	listPartitionReassignments(),
 	offsetDelete(),
+	describeQuotas(),
+	alterQuotas(),
 	describeCredentials(),
 	alterCredentials(),
 	describeQuorum(),
@@ -200,6 +205,9 @@ func (p *Pending) Key() kafka.Key { return p.header.Key }
 
 // Version returns the request's API version.
 func (p *Pending) Version() int16 { return p.header.Version }
+
+// SetThrottle sets the throttle time of the response, in milliseconds.
+func (p *Pending) SetThrottle(ms int32) { p.header.ThrottleMs = ms }
 
 // Decode decodes a request frame without its length prefix. The frame must not change until the response is encoded.
 func (a *API) Decode(t event.RequestID, frame []byte) Outcome {

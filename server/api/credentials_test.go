@@ -15,21 +15,23 @@ func isSASL(key kafka.Key) bool {
 	return key == kafka.KeySASLHandshake || key == kafka.KeySASLAuthenticate
 }
 
-func isAuthenticationAPI(key kafka.Key) bool {
-	return isSASL(key) || key == kafka.KeyDescribeCredentials || key == kafka.KeyAlterCredentials
+func isSecurityAPI(key kafka.Key) bool {
+	return isSASL(key) || key >= kafka.KeyDescribeACLs && key <= kafka.KeyDeleteACLs ||
+		key >= kafka.KeyDescribeQuotas && key <= kafka.KeyAlterCredentials
 }
 
-func authenticationExampleOf(key kafka.Key) kmsg.Request {
+func securityExampleOf(key kafka.Key) kmsg.Request {
 	req := kmsg.RequestForKey(int16(key))
 	fillDistinct(reflect.ValueOf(req).Elem(), "", new(0))
 	return req
 }
 
-func credentialsReply(body event.Body) event.Body {
-	if req, ok := body.(*event.AlterCredentials); ok {
+func securityReply(body event.Body) event.Body {
+	req := body.(event.Rejectable)
+	if req.Descriptor().Route == event.RouteController {
 		return req.ErrorReply(event.Failure{Code: event.CodeResourceNotFound, Reason: "reason"})
 	}
-	reply := &event.DescribeCredentialsReply{}
+	reply := req.ErrorReply(event.Failure{})
 	fillDistinct(reflect.ValueOf(reply).Elem(), "", new(0))
 	return reply
 }
@@ -38,3 +40,8 @@ func FuzzSASLHandshake(f *testing.F)       { fuzzAPI(f, kafka.KeySASLHandshake) 
 func FuzzSASLAuthenticate(f *testing.F)    { fuzzAPI(f, kafka.KeySASLAuthenticate) }
 func FuzzDescribeCredentials(f *testing.F) { fuzzAPI(f, kafka.KeyDescribeCredentials) }
 func FuzzAlterCredentials(f *testing.F)    { fuzzAPI(f, kafka.KeyAlterCredentials) }
+func FuzzDescribeACLs(f *testing.F)        { fuzzAPI(f, kafka.KeyDescribeACLs) }
+func FuzzCreateACLs(f *testing.F)          { fuzzAPI(f, kafka.KeyCreateACLs) }
+func FuzzDeleteACLs(f *testing.F)          { fuzzAPI(f, kafka.KeyDeleteACLs) }
+func FuzzDescribeQuotas(f *testing.F)      { fuzzAPI(f, kafka.KeyDescribeQuotas) }
+func FuzzAlterQuotas(f *testing.F)         { fuzzAPI(f, kafka.KeyAlterQuotas) }

@@ -42,7 +42,8 @@
 //     senders, which enables Envelope forwarding on both sides.
 //  4. Implement the request and add one case to its route's dispatcher: Router.serveLocal, Router.serveFromShards,
 //     Coordinator.Handle or Controller.Decide. The last two need no code in core/router or core/broker.
-//  5. Add a sample request to exampleOf. The tests in descriptor_test.go then fail until steps 1 to 4 are complete.
+//  5. core/acl/rules.go: add its authorization rule, and a case in server/api/authztest.
+//  6. Add a sample request to exampleOf. The tests in descriptor_test.go then fail until steps 1 to 4 are complete.
 //
 // Start reading at api.go, 18_api_versions.go and 00_produce.go; for inter-broker APIs, at peer_request.go and
 // 52_vote.go.

@@ -187,8 +187,9 @@ func (d generator) reply(body event.Body) event.Body {
 			})
 		}
 		return r
-	case *event.DescribeCredentials, *event.AlterCredentials:
-		return credentialsReply(body)
+	case *event.DescribeCredentials, *event.AlterCredentials,
+		*event.DescribeACLs, *event.CreateACLs, *event.DeleteACLs, *event.DescribeQuotas, *event.AlterQuotas:
+		return securityReply(body)
 	case *event.DescribeCluster:
 		return &event.DescribeClusterReply{
 			ClusterID: d.text(), Controller: event.NodeID(d.IntN(4)), Brokers: d.brokers(),

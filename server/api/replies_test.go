@@ -22,7 +22,7 @@ func TestResponsesRoundTripInEveryVersion(t *testing.T) {
 		if row.Key == kafka.KeyAPIVersions {
 			return // never reaches the core
 		}
-		if isGroupAPI(row.Key) || isAuthenticationAPI(row.Key) {
+		if isGroupAPI(row.Key) || isSecurityAPI(row.Key) {
 			return // see groups_test.go and the golden frames
 		}
 		rapid.Check(t, func(rt *rapid.T) {

@@ -35,8 +35,8 @@ func example(key kafka.Key, v int16) kmsg.Request {
 }
 
 func exampleOf(key kafka.Key) kmsg.Request {
-	if isAuthenticationAPI(key) {
-		return authenticationExampleOf(key)
+	if isSecurityAPI(key) {
+		return securityExampleOf(key)
 	}
 	topics := []string{"orders", "users"}
 	ids := [][16]byte{{1, 2, 3}, {4, 5, 6}}

@@ -63,6 +63,10 @@ type Config struct {
 
 	BootstrapUser, BootstrapPasswordFile string
 
+	Authorizer, SuperUsers           string
+	AllowEveryone                    bool
+	QuotaWindows, QuotaWindowSeconds int
+
 	https      bool
 	protocols  map[string]Protocol // listener.security.protocol.map
 	security   Security            // from the keys without a listener prefix

@@ -295,6 +295,7 @@ func buildKeys() []Key {
 			set: func(c *Config, v string) error { return parseEnum(&c.LoggingFormat, v, "text", "json") }},
 	}
 	keys = append(keys, securityKeys()...)
+	keys = append(keys, authorizationKeys()...)
 	keys = append(keys, groupKeys()...)
 	for i := range keys {
 		keys[i].Env = EnvName(keys[i].Name)

@@ -38,6 +38,7 @@ const (
 	RequestMemoryFull                       // queued.max.request.bytes
 	SlowSender                              // a large request was not completed in time
 	AuthenticationFailed                    // TLS or SASL failed or timed out, or the session expired
+	ConnectionQuota                         // connection_creation_rate
 	numCloseReasons
 )
 
@@ -45,7 +46,8 @@ const (
 func (e CloseReason) String() string {
 	return [...]string{"client", "idle", "no_first_request", "bad_frame", "bad_request", "slow_reader",
 		"failed_without_response",
-		"network_error", "broker", "stopped", "request_memory_full", "slow_sender", "authentication_failed"}[e]
+		"network_error", "broker", "stopped", "request_memory_full", "slow_sender", "authentication_failed",
+		"connection_quota"}[e]
 }
 
 // Connections counts opened, rejected and closed connections. It is safe for concurrent use.

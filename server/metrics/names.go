@@ -164,3 +164,12 @@ var (
 	bufferBytes = metric("buffer_bytes",
 		"Bytes of off-heap buffers for journal frames and reads, in use or pooled.", "state")
 )
+
+// Usage by principal.
+var (
+	userRequests  = metric("user_requests_total", "Requests received.", "principal")
+	userProduced  = metric("user_produced_bytes_total", "Size of Produce requests.", "principal")
+	userFetched   = metric("user_fetched_bytes_total", "Size of the records in Fetch responses.", "principal")
+	userDenials   = metric("user_denied_requests_total", "Requests that ACLs denied in whole or in part.", "principal")
+	userThrottled = metric("user_throttled_seconds_total", "Time that connections waited for a quota.", "principal")
+)

@@ -26,9 +26,13 @@ func (c *connection) authenticate() error {
 	case err != nil:
 		return &closeError{metrics.AuthenticationFailed, err.Error()}
 	}
-	host := c.socket.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap().WithZone("")
-	c.identity = &event.Identity{Listener: c.listener.name, Principal: principal, Host: host.String()}
+	c.identity = &event.Identity{Listener: c.listener.name, Principal: principal, Host: c.host()}
 	return c.socket.SetDeadline(time.Time{})
+}
+
+// host returns the canonical IP address of a connection on a client listener.
+func (c *connection) host() string {
+	return c.socket.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap().WithZone("").String()
 }
 
 func (c *connection) principal() (string, error) {

@@ -188,6 +188,12 @@ func coreConfig(c *config.Config, key string) (value string, known bool) {
 		return strconv.FormatInt(c.CleanerBufferBytes, 10), true
 	case config.CleanerRate:
 		return strconv.FormatInt(c.CleanerRate, 10), true
+	case config.Authorizer:
+		return c.Authorizer, true
+	case config.SuperUsers:
+		return c.SuperUsers, true
+	case config.AllowEveryone:
+		return strconv.FormatBool(c.AllowEveryone), true
 	case config.MaxRequest:
 		return strconv.Itoa(int(c.MaxRequestBytes)), true
 	}

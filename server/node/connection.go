@@ -12,6 +12,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/net/conn"
 	"github.com/highwater-log/highwater/server/metrics"
+	"github.com/highwater-log/highwater/server/quota"
 	"github.com/highwater-log/highwater/server/sasl"
 )
 
@@ -32,6 +33,8 @@ type connection struct {
 	identity  *event.Identity // set before the first request; nil for inter-broker requests
 	certified event.NodeID    // the node in a broker's certificate, or NoNode
 	head      []byte          // bytes that were read before the connection was admitted
+	quota     *quota.Client   // set with usage before the first request; nil for a broker
+	usage     *metrics.Usage
 
 	mu       sync.Mutex
 	canRead  sync.Cond // the reader waits here under back-pressure
@@ -47,6 +50,7 @@ type connection struct {
 	writeSize  atomic.Int64 // bytes in the current write, or 0
 
 	wake chan struct{} // wakes the writer; closed when the connection closes
+	done chan struct{} // closed when the connection closes
 
 	// Owned by the reader goroutine.
 	session       *sasl.Session // nil without SASL
@@ -81,7 +85,7 @@ func newConnection(socket net.Conn, s *Server, broker bool) *connection {
 	if broker {
 		c.apis = &s.peerAPIs
 	}
-	c.certified = event.NoNode
+	c.certified, c.done = event.NoNode, make(chan struct{})
 	c.canRead.L = &c.mu
 	if s, ok := socket.(syscall.Conn); ok {
 		c.raw, _ = s.SyscallConn() // nil disables inline writes
@@ -129,6 +133,7 @@ func (c *connection) close(reason metrics.CloseReason, detail string) {
 	}
 	c.replies = nil
 	close(c.wake)
+	close(c.done)
 	c.canRead.Broadcast()
 	c.mu.Unlock()
 	c.server.returnBuffers(memory)

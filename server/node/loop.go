@@ -60,6 +60,7 @@ type loop struct {
 	timer        *time.Timer
 	stats        loopStats
 	writes       writeTracker
+	audit        auditLog
 	currentImage func() *metadata.Image         // may be nil
 	image        atomic.Pointer[metadata.Image] // as of the last turn, for other goroutines
 
@@ -211,6 +212,9 @@ func (l *loop) step(ev *event.Event) {
 	l.trace.addEvent(ev)
 	l.out.Reset()
 	l.machine.Step(ev, &l.out)
+	for _, entry := range l.out.Audits() {
+		l.audit.write(ev.Now, entry)
+	}
 	effects := l.out.Effects()
 	for i := range effects {
 		l.trace.addEffect(&effects[i])

@@ -6,14 +6,17 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/api"
+	"github.com/highwater-log/highwater/server/quota"
 )
 
 // request is a request that the core is processing.
 type request struct {
 	seq     uint64
 	frame   []byte
-	pending *api.Pending // nil once removed
-	since   event.Time   // when it was fully received
+	pending *api.Pending   // nil once removed
+	since   event.Time     // when it was fully received
+	limited bool           // a quota applies
+	quota   *quota.Request // set once a limited request is charged
 }
 
 // pendingRequests holds one connection's in-flight requests. They are added in sequence order and usually complete in

@@ -31,17 +31,21 @@ const brokerIdleTimeout = 30 * 24 * time.Hour
 // readLoop passes requests to the event loop until the connection must close, and returns the reason.
 func (c *connection) readLoop() error {
 	if c.listener != nil {
+		if err := c.awaitConnectionQuota(); err != nil {
+			return err
+		}
 		if err := c.authenticate(); err != nil {
 			return err
 		}
 	}
+	c.startMetering()
 	for {
 		taken, err := c.nextRequests()
 		if err != nil {
 			return err
 		}
 		if len(taken) > 0 {
-			if err := c.dispatch(taken); err != nil {
+			if err := c.dispatchMetered(taken); err != nil {
 				return err
 			}
 			continue
@@ -89,6 +93,7 @@ func (c *connection) fill() error {
 	if !c.chargeReceiveBudget(pending) {
 		return errReceiveBudget
 	}
+	c.awaitUnmuted()
 	now := time.Now()
 	due, timeoutErr := c.nextReadDeadline(now)
 	n, err := c.receive(space, now, due)
@@ -192,6 +197,9 @@ func (c *connection) decode(taken []request) (expected int, decodeErr error) {
 		}
 		t := event.RequestID{Conn: c.id, Seq: r.seq}
 		out := a.Decode(t, r.frame)
+		if r.limited {
+			c.admit(a, &r, &out, now)
+		}
 		switch {
 		case out.Close:
 			return expected, &closeError{metrics.BadRequest, "request rejected: " + out.Reason}

@@ -20,6 +20,7 @@ import (
 	"github.com/highwater-log/highwater/server/memory"
 	"github.com/highwater-log/highwater/server/metrics"
 	"github.com/highwater-log/highwater/server/peers"
+	"github.com/highwater-log/highwater/server/quota"
 )
 
 // requestBytes limits the total size of in-flight requests across all connections.
@@ -48,6 +49,7 @@ type Server struct {
 	handshakes    handshakeSet
 	clients       *clients
 	ipLimits      *ipLimiter
+	quotas        *quota.Limiter
 	clock         clock
 	counters      *metrics.Broker
 	groupLag      atomic.Pointer[metrics.GroupLag]
@@ -117,6 +119,7 @@ func newServer(c config.Config, o Options) *Server {
 		config: c, log: o.Log, fatal: o.Fatal, limits: o.Limits,
 		requestBudget: newBudget(requestBytes), receiveBudget: newBudget(c.QueuedBytes), done: make(chan struct{}),
 		ipLimits: newIPLimiter(c.MaxConnectionsPerIP, c.MaxConnectionRate), warnings: newRateLimitedLog(o.Log),
+		quotas: quota.NewLimiter(c.QuotaBurst(), c.Partitions),
 	}
 	s.limits.Frame, s.limits.Memory, s.limits.EstimateResponse = int(c.MaxRequestBytes), &chunkPool{},
 		kafka.EstimateResponseSize
@@ -186,6 +189,7 @@ func (s *Server) createLoops(b *broker.Broker) {
 			trace: &trace{}, clock: s.clock, state: s.state,
 			stats: loopStats{worker: c, counters: s.counters.Workers[i]}, brokers: s.peers,
 			responsePool: s.limits.Memory, currentImage: c.Image,
+			audit: auditLog{log: s.log, usage: &s.counters.Principals},
 		})
 	}
 	for _, l := range s.loops {

@@ -62,7 +62,7 @@ func (c *connection) encode() error {
 	for ; n < len(replies) && !closing; n++ {
 		r, req := &replies[n], matched[n]
 		r.frameSize = len(req.frame)
-		r.bufs, closing = a.Encode(req.pending, r.body)
+		r.bufs, closing = c.encodeMetered(a, &req, r.body)
 		c.counters.Served(req.pending.Key(), now-req.since, r.body)
 	}
 	clear(matched)

@@ -60,6 +60,8 @@ type Header struct {
 	Groups bool `json:"groups,omitempty"`
 	// GroupExpiry is set if coordinators look for expired offsets and groups during the run.
 	GroupExpiry bool `json:"group_expiry,omitempty"`
+	// ACLs makes the brokers enforce ACLs.
+	ACLs bool `json:"acls,omitempty"`
 	// Cleaner configures log compaction. Nil means the defaults.
 	Cleaner *Cleaner `json:"cleaner,omitempty"`
 

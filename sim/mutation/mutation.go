@@ -19,7 +19,7 @@ var blackBox = []string{
 	"liveness", "protocol", "O55", "O56", "O57",
 	// The reference model is independent of the core's assertions, and stops a run before clients see the effect.
 	"O50", "O51", "O52", "O75", "O76", "O77",
-	"O60", "O61", "O62", "O63", "O64", "O65", "O66", "O67", "O68", "O69", "O90",
+	"O60", "O61", "O62", "O63", "O64", "O65", "O66", "O67", "O68", "O69", "O90", "O91", "O92",
 	"O41", "O42", // visible as the memory and disk reads of the process
 }
 

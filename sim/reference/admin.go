@@ -80,6 +80,10 @@ func (m *Model) checkAdmin(q *request, reply event.Body) {
 		for _, got := range reply.(*event.ElectLeadersReply).Partitions {
 			expect(*req, got, func(im *metadata.Image) bool { return isElected(im, req, &got) })
 		}
+	case *event.CreateACLs, *event.DeleteACLs, *event.AlterQuotas:
+		if m.w.Plan().Header.ACLs {
+			m.checkAccessChange(q, reply)
+		}
 	case *event.AlterCredentials:
 		m.checkCredentialChanges(q, req, reply.(*event.AlterCredentialsReply))
 	case *event.DescribeCredentials:

@@ -26,6 +26,8 @@
 //	O69  Control files are written in the stated order, and a saved hard state reads back equal. (writes.go)
 //	O90  An acknowledged credential change is committed, is described correctly, and survives failover, snapshots
 //	     and restarts. (credentials.go)
+//	O91  A request is allowed or denied as the committed ACLs say, and a revoked permission stays revoked. (acls.go)
+//	O92  An acknowledged ACL or quota change is committed, and survives failover, snapshots and restarts. (acls.go)
 //
 // Logs of internal topics are not modelled. Nor are the contents of compacted batches, or a log after unrepairable
 // damage or an unclean election; package check covers those.

@@ -52,6 +52,7 @@ func (m *Model) observeImage() {
 		m.failf("O67", "metadata at offset %d differs from a replay of the log: %s", im.Offset(), d)
 	} else {
 		m.checkSameCredentials(im, m.images[at])
+		m.checkSameAccess(im, m.images[at])
 	}
 }
 

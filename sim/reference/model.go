@@ -45,6 +45,7 @@ type node struct {
 	voter    voterState
 	stopped  bool // this incarnation has shut down cleanly
 	wasClean bool // the previous one did
+	aclFloor int  // index of the oldest image that may authorize a new request
 }
 
 // worker is what the model knows of one router and its shard.
@@ -90,6 +91,7 @@ func (m *Model) onBoot(w *world.World, id int) {
 	*n = node{
 		id: n.id, workers: make([]worker, w.Shards(id)), requests: map[event.RequestID]*request{},
 		sessions: map[event.ConnID]*session{}, stores: map[event.Machine]*storeWrites{}, wasClean: n.stopped,
+		aclFloor: max(0, len(m.images)-1),
 	}
 	for i := range n.workers {
 		n.workers[i].images = []*metadata.Image{nil}

@@ -20,6 +20,9 @@ type request struct {
 	latest  int                    // index of the latest committed image on arrival
 	watched event.Time             // when a fetch reached the shards
 	parts   []event.FetchPartition // of a fetch, including those in its session
+
+	restricted string // the principal, if ACLs restrict it
+	aclFloor   int    // of the node, on arrival
 }
 
 func (m *Model) routerStepped(ev *event.Event, effects []event.Effect) {
@@ -32,6 +35,9 @@ func (m *Model) routerStepped(ev *event.Event, effects []event.Effect) {
 		q := &request{
 			body: ev.Body, conn: ev.RequestID.Conn, clock: m.clock, arrived: m.now, wall: m.wall,
 			image: len(w.images) - 1, latest: max(0, len(m.images)-1),
+		}
+		if ev.Client != nil && ev.Client.Principal != event.Anonymous {
+			q.restricted, q.aclFloor = ev.Client.Principal, n.aclFloor
 		}
 		n.requests[ev.RequestID] = q
 		m.noteCreations(ev.Body)
@@ -61,6 +67,10 @@ func (m *Model) routerStepped(ev *event.Event, effects []event.Effect) {
 }
 
 func (m *Model) checkResponse(q *request, reply event.Body) {
+	if q.restricted != "" {
+		m.checkAuthorization(q, reply)
+		return
+	}
 	switch req := q.body.(type) {
 	case *event.Produce:
 		m.checkProduce(q, req, reply.(*event.ProduceReply))

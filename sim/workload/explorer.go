@@ -37,6 +37,7 @@ type explorer struct {
 type experiment struct {
 	req        kmsg.Request
 	minVersion int16
+	clientID   string // if not the usual one
 	// outcome processes the response. If want is set, it must return one of those codes or a transient error.
 	outcome func(kmsg.Response) int16
 	want    []event.Code
@@ -70,7 +71,9 @@ func (e *explorer) pump(c *Client, m Moment) {
 	c.advance(m)
 	e.Seq = choices(op.Variant)
 	e.stale = e.OneIn(10)
-	x, to := e.choose(c, m, op.Topic)
+	x, to := e.choose(c, m, op)
+	defer func(name string) { c.name = name }(c.name)
+	c.name = cmp.Or(x.clientID, c.name)
 	api, _ := kafka.Lookup(kafka.Key(x.req.Key()))
 	newest := int(api.Max)
 	x.req.SetVersion(int16(fault.Pick(e.Seq, newest, e.Between(int(max(api.Served, x.minVersion)), newest))))
@@ -91,7 +94,11 @@ func (e *explorer) pump(c *Client, m Moment) {
 }
 
 // choose returns the next experiment and the broker to send it to.
-func (e *explorer) choose(c *Client, m Moment, index int) (experiment, int) {
+func (e *explorer) choose(c *Client, m Moment, op *fault.Op) (experiment, int) {
+	if op.Do == DoAuthorize {
+		return e.authorize(c)
+	}
+	index := op.Topic
 	scratch, kind, now := len(c.topics)-1, e.Below(20), c.wallMs+int64(m.Now/event.Millisecond)
 	if !c.topics[scratch].known && kind >= 10 {
 		e.stale = true

@@ -15,6 +15,6 @@ func Operations() map[string][]string {
 			DoHeartbeat, DoCommit, DoStaleCommit, DoFetchOffsets, DoLeave, DoVanish, DoMigrate, DoBriefCommit,
 			DoDeleteGroup,
 		},
-		fault.Explorer: {DoExplore},
+		fault.Explorer: {DoExplore, DoAuthorize},
 	}
 }

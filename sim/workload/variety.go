@@ -47,7 +47,12 @@ func AddVariety(p *fault.Plan) {
 			spec.Bootstrap = append(spec.Bootstrap, (first+i)%h.Nodes)
 		}
 	}
+	acls := fault.NewRand(h.Seed, fault.StreamVariety, 1).Seq()
+	h.ACLs = acls.OneIn(3)
 	for range explorerOps {
+		if h.ACLs {
+			p.Ops = append(p.Ops, fault.Op{Client: len(h.Clients), Do: DoAuthorize, Variant: uint32(acls.Next())})
+		}
 		p.Ops = append(p.Ops, fault.Op{
 			Client: len(h.Clients), Do: DoExplore, Topic: s.Below(len(h.Topics)), Variant: uint32(s.Next()),
 			Pause: event.Time(s.LogBetween(100, pause)) * event.Microsecond,

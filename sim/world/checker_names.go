@@ -70,6 +70,8 @@ var checkers = []Checker{
 	{"O68", "quorum-rules", "votes and acknowledgements are durable, and decisions need a majority"},
 	{"O69", "write-order", "control files are written in order and read back unchanged"},
 	{"O90", "credentials", "acknowledged credential changes take effect and survive restarts"},
+	{"O91", "authorization", "requests are allowed as the ACLs say, and a revoked permission stays revoked"},
+	{"O92", "acl-changes", "acknowledged ACL and quota changes take effect and survive restarts"},
 	{"O75", "partition-handover", "a commit is rejected once its partition has moved to another member"},
 	{"O76", "static-fencing", "a static member is fenced only by a later process"},
 	{"O77", "group-convergence", "a group's members divide all partitions among themselves once faults end"},

@@ -168,7 +168,7 @@ func (n *node) decodeRequests(l *link) {
 				return
 			}
 			if l.open {
-				n.pushConn(event.Event{Kind: event.KindRequest, RequestID: t, Body: out.Body, Client: l.identity})
+				n.pushConn(event.Event{Kind: event.KindRequest, RequestID: t, Body: out.Body, Client: l.sender(frame)})
 			}
 		}
 	}

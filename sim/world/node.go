@@ -6,6 +6,7 @@ import (
 	"math"
 	"strconv"
 
+	"github.com/highwater-log/highwater/core/acl"
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/coretest/brokertest"
 	"github.com/highwater-log/highwater/core/event"
@@ -153,6 +154,10 @@ func (n *node) config(seed uint64, background bool) broker.Config {
 	configureCleaner(&c, n.w.plan.Header.Cleaner, background)
 	if n.w.plan.Header.Groups {
 		c.Configs = append(c.Configs, groupConfigs(n.w.plan.Header.GroupExpiry && background)...)
+	}
+	if n.w.plan.Header.ACLs {
+		c.Configs = append(c.Configs, event.ConfigEntry{Key: "authorizer.class.name", Value: acl.StandardAuthorizer},
+			event.ConfigEntry{Key: "super.users", Value: event.Anonymous})
 	}
 	c.SessionIdle = cmp.Or(n.w.plan.Header.SessionIdle, c.SessionIdle)
 	c.SetShards(n.shards(), rand.New(rand.Mix2(seed, rand.Label("shards"))))

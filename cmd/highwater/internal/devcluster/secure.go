@@ -30,6 +30,8 @@ ssl.keystore.location={keystore}
 ssl.truststore.location={ca}
 sasl.enabled.mechanisms=SCRAM-SHA-512,SCRAM-SHA-256,PLAIN
 sasl.bootstrap.password.file={password file}
+authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+super.users=User:admin
 `
 	clientTemplate = `security.protocol=SASL_SSL
 ssl.truststore.type=PEM

@@ -1,0 +1,146 @@
+package quota
+
+import (
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/net/kafka"
+)
+
+// coreTime is charged to each request for its time on the event loops, which process requests in batches and so cannot
+// measure it.
+const coreTime = 10 * time.Microsecond
+
+// Client applies quotas to the requests of one connection. It is safe for concurrent use.
+type Client struct {
+	limiter *Limiter
+
+	mu         sync.Mutex
+	entity     metadata.QuotaEntity // with the client ID of the last request
+	image      *metadata.Image
+	limits     limits // for entity and image
+	mutedUntil event.Time
+	mutedAs    string // the client ID and the limits that caused mutedUntil
+	mutedBy    limits
+}
+
+type limits struct{ produce, fetch, requests, mutations limit }
+
+// NewClient returns the state for a connection of principal.
+func (l *Limiter) NewClient(principal string) *Client {
+	return &Client{limiter: l, entity: metadata.QuotaEntity{User: strings.TrimPrefix(principal, event.UserPrefix)}}
+}
+
+// resolve makes c.limits current.
+func (c *Client) resolve(im *metadata.Image, clientID []byte) {
+	if c.image == im && c.entity.ClientID == string(clientID) {
+		return
+	}
+	c.image, c.entity.ClientID = im, string(clientID)
+	find := func(key string) limit { return c.limiter.resolve(im, key, c.entity) }
+	c.limits = limits{
+		find(event.QuotaProduce), find(event.QuotaFetch), find(event.QuotaRequests), find(event.QuotaMutations),
+	}
+}
+
+// Limited reports whether any quota applies to requests with the given client ID.
+func (c *Client) Limited(im *metadata.Image, clientID []byte) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.resolve(im, clientID)
+	return c.limits != limits{}
+}
+
+// Muted returns how much longer the connection's next request must wait. A change to its quotas ends the wait.
+func (c *Client) Muted(now event.Time, im *metadata.Image) time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.mutedUntil > now {
+		if c.resolve(im, []byte(c.mutedAs)); c.limits != c.mutedBy {
+			c.mutedUntil = now
+		}
+	}
+	return time.Duration(max(0, c.mutedUntil-now))
+}
+
+// Request is the quota state of a request in progress.
+type Request struct {
+	// Rejection, if set, is the response: the request must not be served.
+	Rejection event.Body
+
+	client    *Client
+	clientID  string
+	limits    limits
+	until     event.Time // end of its throttle time
+	emptied   bool       // a fetch that returns nothing
+	mutations []float64  // charged for each topic
+}
+
+// Admit charges a request of the given size in bytes. It restricts body, which may be nil, if it is a Fetch or would
+// auto-create topics.
+func (c *Client) Admit(now event.Time, im *metadata.Image, h kafka.Header, body event.Body, size int) *Request {
+	c.mu.Lock()
+	c.resolve(im, h.ClientID)
+	r := &Request{client: c, clientID: c.entity.ClientID, limits: c.limits}
+	c.mu.Unlock()
+	switch body := body.(type) {
+	case *event.Produce:
+		r.charge(now, r.limits.produce, float64(size), maxThrottle)
+	case *event.Fetch:
+		if q := r.limits.fetch; q.rate > 0 {
+			r.emptied = r.charge(now, q, 0, maxThrottle)
+			body.Throttled, body.MaxBytes = r.emptied, int32(min(float64(body.MaxBytes), q.rate*c.limiter.burst))
+		}
+	default:
+		r.admitMutations(now, im, h.Version, body)
+	}
+	return r
+}
+
+// charge mutes the connection while q's bucket is in debt, and reports whether it is.
+func (r *Request) charge(now event.Time, q limit, tokens float64, longest time.Duration) bool {
+	c := r.client
+	delay := c.limiter.charge(now, q, tokens, longest)
+	if delay == 0 {
+		return false
+	}
+	r.until = max(r.until, now+event.Time(delay))
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if r.until > c.mutedUntil {
+		c.mutedUntil, c.mutedAs, c.mutedBy = r.until, r.clientID, r.limits
+	}
+	return true
+}
+
+// Spent charges the time taken to decode the request or to encode its response.
+func (r *Request) Spent(now event.Time, d time.Duration) {
+	r.charge(now, r.limits.requests, 100*d.Seconds(), maxRequestThrottle)
+}
+
+// Complete charges the response, which may be nil, and returns its throttle time in milliseconds.
+func (r *Request) Complete(now event.Time, reply event.Body) int32 {
+	if n := FetchedBytes(reply); n > 0 {
+		r.charge(now, r.limits.fetch, float64(n), maxThrottle)
+	}
+	r.settleMutations(now, reply)
+	r.Spent(now, coreTime)
+	ms := int32((max(0, r.until-now) + event.Millisecond - 1) / event.Millisecond)
+	if r.emptied { // without a throttle time, clients take an empty response for a protocol error
+		return max(ms, 1)
+	}
+	return ms
+}
+
+// FetchedBytes returns the size of the records in a response.
+func FetchedBytes(reply event.Body) (n int) {
+	if fetched, ok := reply.(*event.FetchReply); ok {
+		for i := range fetched.Partitions {
+			n += fetched.Partitions[i].Bytes()
+		}
+	}
+	return n
+}
