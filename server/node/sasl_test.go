@@ -61,9 +61,10 @@ func TestSASL_RefusesAndLogsWithoutSecrets(t *testing.T) {
 		"listeners=SASL_PLAINTEXT://127.0.0.1:0,BRIEF://127.0.0.1:0,OPEN://:0",
 		"listener.security.protocol.map=BRIEF:SASL_PLAINTEXT,OPEN:PLAINTEXT", "advertised.listeners=OPEN://h:1",
 		"listener.name.brief.connections.max.reauth.ms=1")
-	var log bytes.Buffer
+	log := must(os.Create(writeTemp(t, nil)))
+	defer log.Close()
 	s := must(Start(must(config.Load("", nil, parseSettings(settings))), Options{
-		Log:   slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug})),
+		Log:   slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})),
 		Fatal: func(p any, _ func(io.Writer)) { panic(p) },
 	}))
 	defer stopServer(t, s)
@@ -98,14 +99,15 @@ func TestSASL_RefusesAndLogsWithoutSecrets(t *testing.T) {
 		Version: 1, Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: 4, ResourceName: "1"}},
 	})
 	stopServer(t, s)
-	s.DumpTrace(&log)
+	s.DumpTrace(log)
 	log.Write(configs.AppendTo(nil))
+	output := string(must(os.ReadFile(log.Name())))
 	for text, want := range map[string]int{
 		testPassword: 0, "accepts unauthenticated": 1, "wrong password for user": 2, "expired without": 1,
 		"Metadata request before authentication": 1, "65537 exceeds": 1, "BRIEF://127.0.0.1:0": 1,
 	} {
-		if got := strings.Count(log.String(), text); got < want || want == 0 && got > 0 {
-			t.Errorf("%q appears %d times, want %d, in:\n%s", text, got, want, &log)
+		if got := strings.Count(output, text); got < want || want == 0 && got > 0 {
+			t.Errorf("%q appears %d times, want %d, in:\n%s", text, got, want, output)
 		}
 	}
 }
