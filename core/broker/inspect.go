@@ -59,3 +59,9 @@ func (b *Broker) Shard(i int) *shard.Shard { return b.workers[i].shard }
 // Quorum returns the metadata log, which is nil early in startup, and its store. Call it on worker 0's thread, and do
 // not modify them.
 func (b *Broker) Quorum() (*metalog.Log, *store.Store) { return b.manager.log, b.manager.store }
+
+// ControllerIdle reports whether the controller is running and has no decision waiting to be committed. Call it on
+// worker 0's thread.
+func (b *Broker) ControllerIdle() bool {
+	return b.manager.phase != stopping && !b.manager.active.round.open
+}

@@ -8,6 +8,8 @@ type Examination struct {
 	Empty bool
 	// Hard is the stored hard state. It is zero if the directory is rejected or empty.
 	Hard HardState
+	// ReplayFrom is the first journal frame that recovery needs.
+	ReplayFrom uint64
 }
 
 // Examine validates the control files as Open would. It only counts the journal chunks, so their data may be omitted.
@@ -16,7 +18,11 @@ type Examination struct {
 func Examine(f *Files) Examination {
 	s := newOffline(Config{Machine: f.Machine, SegmentBytes: 1 << 62, IndexInterval: 4096})
 	v := validateDir(f.decodeContents(s))
-	return Examination{Refusal: v.refusal, Empty: v.needsFormat, Hard: v.hard}
+	x := Examination{Refusal: v.refusal, Empty: v.needsFormat, Hard: v.hard}
+	if v.image != nil {
+		x.ReplayFrom = v.image.seq
+	}
+	return x
 }
 
 // DecodeHardState decodes the hard state slot at the start of p.

@@ -177,8 +177,8 @@ func (s *Store) advance(out *event.Buf) {
 		s.writer.advanceFlushed(out)
 		s.writer.advanceTrims(out)
 		s.segments.advanceDeletions(out)
-		s.hard.maybeSaveBound(out)
-		if !s.ckpt.final {
+		if !s.ckpt.final { // the final checkpoint saves both
+			s.hard.maybeSaveBound(out)
 			s.hard.maybeSaveChunkCount(out)
 		}
 		s.disk.maintainReserve(out)

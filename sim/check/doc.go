@@ -69,6 +69,10 @@
 //	           its own limit by at most a few index intervals and batches.
 //	O43        A replica's producer state equals a replay of its log, apart from producers that were idle for
 //	           long enough to expire (producer_state.go).
+//	O70  A copy of a running store recovers the same logs. With one bad block in its journal or direct writes, it
+//	     reports what that block held and loses nothing else (store_trial.go).
+//	O71  A journal chunk is overwritten only when the checkpoint on disk covers all its frames (journal.go).
+//	O72  A tick before a worker's deadline has no effect (sim/world).
 //	O50        A partition has one owner per group generation or member epoch.
 //	O51        A commit is rejected once another member owns the partition in a later generation.
 //	O52        The committed offset of each group and partition is a linearizable register.

@@ -15,7 +15,7 @@ type Options struct {
 // Run is world.Run with the checkers attached. The hooks in opt run after the checkers.
 func Run(p *fault.Plan, opt world.Options, checkOpt Options) *world.Result {
 	c := New(p, checkOpt)
-	opt.Hooks = c.Hooks().Then(reference.New(p).Hooks()).Then(opt.Hooks)
+	opt.Hooks = c.Hooks().Then(newJournalChecker(p).hooks()).Then(reference.New(p).Hooks()).Then(opt.Hooks)
 	opt.Hooks.Observer = internalWrites{opt.Hooks.Observer, &c.restarts}
 	return world.Run(p, opt)
 }

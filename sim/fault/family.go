@@ -35,6 +35,8 @@ const (
 	Boundary        Family = "boundary"  // extreme sizes in the header and operations; adds no faults
 	Churn           Family = "churn"     // quick leader changes that leave divergent logs
 	JournalDamage   Family = "journal"   // damage to frames that recovery must replay
+	RarePath        Family = "rare-path" // faults on a node that has just hit a probe
+	ReplicaCut      Family = "cut-off"   // partitions that separate a replica from its peers
 )
 
 // familySpec describes how to generate a family.
@@ -77,6 +79,8 @@ var families = []familySpec{
 	{LiveDamage, StreamLiveDamage, 2800, (*generator).addLiveDamage},
 	{Churn, StreamChurn, 3500, (*generator).addChurn},
 	{JournalDamage, StreamJournalDamage, 3600, (*generator).addJournalDamage},
+	{RarePath, StreamRarePath, 7000, (*generator).addRarePathFaults},
+	{ReplicaCut, StreamReplicaCut, 7100, (*generator).addReplicaCuts},
 }
 
 func specOf(f Family) *familySpec {

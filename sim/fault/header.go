@@ -56,6 +56,7 @@ func NewHeader(seed uint64, p Profile) Header {
 	if scrub := NewRand(seed, StreamScrub, 0).Seq(); scrub.OneIn(3) {
 		h.Store.ScrubPeriod = event.Time(scrub.LogBetween(5, 1000)) * event.Millisecond
 	}
+	h.EarlyTicks = true
 	h.SessionIdle = 500 * event.Millisecond
 	if p.Cluster {
 		drawCluster(&h, &p, NewRand(seed, StreamQuorum, 0).Seq())

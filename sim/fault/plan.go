@@ -40,10 +40,11 @@ type Header struct {
 	Net          NetTime  `json:"net"`
 	PeerNet      NetTime  `json:"between,omitzero"` // the inter-broker network
 	Store        Store    `json:"store"`
-	Turn         int      `json:"turn"`               // maximum events per event-loop iteration
-	WallMs       int64    `json:"wall_ms"`            // wall time at the start, in Unix milliseconds
-	Skews        []int64  `json:"skews_ms,omitempty"` // wall clock error by node, in milliseconds
-	VoterChanges bool     `json:"revotes,omitempty"`  // admins remove and add voters; disables disk wipes
+	Turn         int      `json:"turn"`                  // maximum events per event-loop iteration
+	WallMs       int64    `json:"wall_ms"`               // wall time at the start, in Unix milliseconds
+	Skews        []int64  `json:"skews_ms,omitempty"`    // wall clock error by node, in milliseconds
+	VoterChanges bool     `json:"revotes,omitempty"`     // admins remove and add voters; disables disk wipes
+	EarlyTicks   bool     `json:"early_ticks,omitempty"` // some timers also fire just before their deadline
 	// Witness is the probe that shows that a regression plan has reached its bug. It does not affect the run.
 	Witness string `json:"witness,omitempty"`
 	// SessionIdle is how long a fetch session must be idle before it can be evicted. Zero means the broker's default.
@@ -236,7 +237,9 @@ type Fault struct {
 	Other     []int      `json:"other,omitempty"`   // same actions: nodes on the other side
 	OneWay    bool       `json:"one_way,omitempty"` // part: Other still reaches Side
 	Isolate   bool       `json:"alone,omitempty"`   // part: separate the triggering node from all others
-	All       bool       `json:"all,omitempty"`     // kill, cut: crash all running nodes at once
+	// KeepController exempts the active controller from Isolate, so that the node is not fenced.
+	KeepController bool `json:"keep_controller,omitempty"`
+	All            bool `json:"all,omitempty"` // kill, cut: crash all running nodes at once
 }
 
 // Between reports whether from is in f.Side and to is in f.Other.

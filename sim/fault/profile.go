@@ -34,7 +34,7 @@ var profiles = []Profile{
 	{Name: "disk", Weight: 4, Families: []Chance{
 		{Crash, 7, 8}, {SlowDisk, 1, 4}, {ReadError, 1, 4}, {WriteError, 1, 4}, {SyncError, 1, 4},
 		{RedundantDamage, 1, 4}, {NoSpace, 1, 6},
-		{StaleRestore, 1, 4}, {FatalDamage, 1, 8}, {Net, 1, 4}, {JournalDamage, 1, 4},
+		{StaleRestore, 1, 4}, {FatalDamage, 1, 8}, {Net, 1, 4}, {JournalDamage, 1, 4}, {RarePath, 1, 2},
 	}},
 	{
 		Name: "starts", Weight: 3, Families: []Chance{{BootCrash, 7, 8}, {Stop, 7, 8}, {Crash, 1, 2}, {SyncError, 1, 8},
@@ -55,27 +55,28 @@ var profiles = []Profile{
 		{Pause, 1, 3},
 		{Boundary, 1, 8}, {BitFlip, 1, 16}, {SyncError, 1, 8}, {BootCrash, 1, 4}, {Stop, 1, 4}, {RedundantDamage, 1, 4},
 		{NoSpace, 1, 8}, {StaleRestore, 1, 8},
-		{FatalDamage, 1, 16}, {Truncation, 1, 16}, {DirectDamage, 1, 16},
+		{FatalDamage, 1, 16}, {Truncation, 1, 16}, {DirectDamage, 1, 16}, {RarePath, 1, 2},
 	}},
 	{Name: "quorum-calm", Weight: 1, Cluster: true},
 	{Name: "quorum", Weight: 6, Cluster: true, Families: []Chance{
 		{Crash, 7, 8}, {Partition, 3, 4}, {PeerNet, 1, 2}, {Net, 1, 8}, {Clock, 1, 4}, {Pause, 1, 4}, {SlowDisk, 1, 4},
 		{Stop, 1, 4},
 		{Wipe, 1, 4}, {Swap, 1, 8},
-		{Leader, 1, 2}, {VoteCrash, 1, 3},
+		{Leader, 1, 2}, {VoteCrash, 1, 3}, {RarePath, 1, 2},
 	}},
 	{Name: "quorum-all", Weight: 8, Cluster: true, Families: []Chance{
 		{Crash, 7, 8}, {Partition, 1, 2}, {PeerNet, 1, 2}, {Net, 1, 4}, {Clock, 1, 4}, {Pause, 1, 4}, {SlowDisk, 1, 4},
 		{Stop, 1, 4},
 		{Wipe, 1, 4}, {Swap, 1, 8}, {Leader, 1, 4}, {VoteCrash, 1, 4}, {BootCrash, 1, 4}, {ReadError, 1, 4},
 		{WriteError, 1, 4}, {SyncError, 1, 4},
-		{RedundantDamage, 1, 4}, {NoSpace, 1, 6}, {Boundary, 1, 8},
+		{RedundantDamage, 1, 4}, {NoSpace, 1, 6}, {Boundary, 1, 8}, {RarePath, 1, 2},
 	}},
 	{Name: "replicas-calm", Weight: 1, Cluster: true, Replicated: true},
 	{Name: "replicas", Weight: 10, Cluster: true, Replicated: true, Families: []Chance{
 		{Crash, 3, 4}, {Replica, 3, 4}, {Partition, 1, 2}, {Blackout, 1, 2}, {Wipe, 1, 3}, {PeerNet, 1, 3},
 		{Pause, 1, 4}, {SlowDisk, 1, 4},
-		{Stop, 1, 4}, {Leader, 1, 4}, {Net, 1, 8}, {Clock, 1, 8}, {Swap, 1, 8}, {Churn, 1, 2},
+		{Stop, 1, 4}, {Leader, 1, 4}, {Net, 1, 8}, {Clock, 1, 8}, {Swap, 1, 8}, {Churn, 1, 2}, {RarePath, 1, 2},
+		{ReplicaCut, 1, 3},
 	}},
 	{Name: "replicas-all", Weight: 10, Cluster: true, Replicated: true, Families: []Chance{
 		{Crash, 3, 4}, {Replica, 1, 2}, {Partition, 1, 2}, {Blackout, 1, 3}, {Wipe, 1, 3}, {PeerNet, 1, 2},
@@ -83,7 +84,7 @@ var profiles = []Profile{
 		{Stop, 1, 4}, {Leader, 1, 4}, {Net, 1, 4}, {Clock, 1, 4}, {Swap, 1, 8}, {VoteCrash, 1, 4}, {BootCrash, 1, 4},
 		{ReadError, 1, 4},
 		{WriteError, 1, 4}, {SyncError, 1, 4}, {RedundantDamage, 1, 4}, {NoSpace, 1, 6}, {Boundary, 1, 8},
-		{ReplicaDamage, 1, 4}, {Churn, 1, 6},
+		{ReplicaDamage, 1, 4}, {Churn, 1, 6}, {RarePath, 1, 2}, {ReplicaCut, 1, 3},
 	}},
 	{Name: "replicas-rot", Weight: 1, Cluster: true, Replicated: true, Families: []Chance{
 		{Crash, 3, 4}, {Replica, 1, 4}, {Partition, 1, 4}, {SlowDisk, 1, 4}, {ReplicaDamage, 1, 4}, {BitFlip, 1, 3},

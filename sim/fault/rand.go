@@ -61,6 +61,8 @@ const (
 	StreamVariety    // request versions, batch contents and the explorer
 	StreamChurn
 	StreamJournalDamage
+	StreamRarePath
+	StreamReplicaCut
 )
 
 // Rand is a counter-based random source: the n-th number is a hash of seed, stream, entity and n. It is stateless, so

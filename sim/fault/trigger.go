@@ -2,6 +2,7 @@ package fault
 
 import (
 	"math"
+	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
 )
@@ -39,6 +40,10 @@ type Trigger struct {
 	Point     Point  `json:"point"`
 	Op        string `json:"op,omitempty"` // effect name, durable-write, direct-write or small-write; "" for any
 	Client    int    `json:"client,omitempty"`
+	// Probe, if set, replaces Node: it matches any node whose step has just hit this probe. Point must be AtDelivered.
+	Probe string `json:"probe,omitempty"`
+	// SameNode replaces Node with the node on which the fault After fired.
+	SameNode bool `json:"same_node,omitempty"`
 	// ByClient restricts the trigger to the requests and responses of Client.
 	ByClient bool   `json:"by_client,omitempty"`
 	Nth      int    `json:"nth"`
@@ -52,6 +57,7 @@ type Occurrence struct {
 	Leads   bool // the node leads the metadata quorum
 	Point   Point
 	Op      event.Op // the effect being executed or completed
+	Probes  []string // hit by the step, at AtDelivered
 	Durable bool
 	Segment bool // the effect targets a segment
 	Control bool // the effect targets the hard state, identity file or a checkpoint
@@ -63,6 +69,8 @@ type Occurrence struct {
 type Scheduler struct {
 	// NeedsLeader is true if some trigger depends on Occurrence.Leads.
 	NeedsLeader bool
+	// NeedsProbes is true if some trigger depends on Occurrence.Probes.
+	NeedsProbes bool
 	// HasRole reports whether a node has t.Role. It must be set if any trigger has a role.
 	HasRole func(node int, t *Trigger) bool
 
@@ -81,8 +89,9 @@ type armed struct {
 
 type faultState struct {
 	*Fault
-	count int
-	done  bool
+	count     int
+	done      bool
+	afterNode int // where the fault On.After fired
 }
 
 // NewScheduler returns a Scheduler for faults. It retains the slice.
@@ -91,6 +100,7 @@ func NewScheduler(faults []Fault) *Scheduler {
 	for i := range faults {
 		w.faults = append(w.faults, faultState{Fault: &faults[i]})
 		w.NeedsLeader = w.NeedsLeader || faults[i].On.Leads
+		w.NeedsProbes = w.NeedsProbes || faults[i].On.Probe != ""
 	}
 	return w
 }
@@ -101,7 +111,7 @@ func (s *Scheduler) Observe(p Occurrence) *Fault {
 	var due *faultState
 	for _, f := range s.armedAt(&p) {
 		overdue := f.overdue(&p)
-		if !f.On.matches(&p) && !overdue || !s.matchesNode(&f.On, &p) {
+		if !f.On.matches(&p) && !overdue || !s.matchesNode(f, &p) {
 			continue
 		}
 		f.count++
@@ -113,6 +123,11 @@ func (s *Scheduler) Observe(p Occurrence) *Fault {
 		return nil
 	}
 	due.done = true
+	for i := range s.faults {
+		if f := &s.faults[i]; f.On.After == due.ID {
+			f.afterNode = p.Node
+		}
+	}
 	s.fired[due.ID], s.armed = true, nil
 	return due.Fault
 }
@@ -160,8 +175,13 @@ func isFallbackPoint(do string, p Point) bool {
 	return p == AtEvent
 }
 
-func (s *Scheduler) matchesNode(t *Trigger, p *Occurrence) bool {
+func (s *Scheduler) matchesNode(f *faultState, p *Occurrence) bool {
+	t := &f.On
 	switch {
+	case t.Probe != "":
+		return slices.Contains(p.Probes, t.Probe)
+	case t.SameNode:
+		return f.afterNode == p.Node
 	case t.Role != "":
 		return s.HasRole(p.Node, t)
 	case t.Leads:

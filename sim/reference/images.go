@@ -95,6 +95,7 @@ func (m *Model) checkImageChange(before, im *metadata.Image) {
 	if im.NextProducerID() < before.NextProducerID() {
 		m.failf("O67", "next producer ID fell from %d to %d", before.NextProducerID(), im.NextProducerID())
 	}
+	m.checkFenced(before, im)
 	for t := range before.Topics() {
 		if im.TopicNamed(t.Name) == nil && len(im.Configs(event.ResourceTopic, t.Name)) > 0 {
 			m.failf("O67", "deleted topic %s still has configs", t.Name)

@@ -69,9 +69,10 @@ type partition struct {
 	excluded  bool
 	batches   map[position]*batch // never iterated
 	committed path
-	deletions []int64        // offsets of DeleteRecords requests
-	deletable int64          // highest log start offset that a leader chose legitimately
-	replicas  []replicaModel // by node
+	newest    map[int64]*batch // by producer, on any path; never iterated
+	deletions []int64          // offsets of DeleteRecords requests
+	deletable int64            // highest log start offset that a leader chose legitimately
+	replicas  []replicaModel   // by node
 }
 
 func (p *partition) String() string { return fmt.Sprintf("%s/%d", p.name, p.tp.Partition) }
@@ -81,10 +82,12 @@ func (m *Model) partition(tp event.TP, name string) *partition {
 	if p == nil {
 		p = &partition{
 			tp: tp, name: name, excluded: metadata.InternalTopic(name), batches: map[position]*batch{},
-			replicas: make([]replicaModel, len(m.nodes)),
+			replicas: make([]replicaModel, len(m.nodes)), newest: map[int64]*batch{},
 		}
 		for i := range p.replicas {
-			p.replicas[i] = replicaModel{partition: p, states: []*state{{}}, reported: map[int32]int64{}}
+			p.replicas[i] = replicaModel{
+				partition: p, states: []*state{{}}, reported: map[int32]int64{}, received: map[int32]int64{},
+			}
 		}
 		m.partitions[tp] = p
 	}
@@ -146,7 +149,7 @@ func (m *Model) Appending(tp event.TP, data []byte) {
 		added.path, s.path[n-1].extended = s.path[n-1].path, true
 	}
 	added.path = append(added.path, added)
-	r.batches[at] = added
+	r.batches[at], r.newest[b.ProducerID()] = added, added
 	m.checkAppend(r, added)
 }
 
@@ -193,6 +196,7 @@ func (m *Model) checkDerived(r *replicaModel, s *state) {
 		m.checkSegment(r, s, &s.log.Segments()[i])
 	}
 	m.checkProducerState(r, s)
+	m.checkDeletedProducers(r, s)
 }
 
 func (m *Model) checkSegment(r *replicaModel, s *state, g *log.Segment) {

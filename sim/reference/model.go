@@ -43,14 +43,18 @@ type node struct {
 	image    *metadata.Image
 	stores   map[event.Machine]*storeWrites // never iterated
 	voter    voterState
+	fencing  fencingState
+	ioFailed bool // a disk operation of this incarnation has failed
 	stopped  bool // this incarnation has shut down cleanly
 	wasClean bool // the previous one did
 }
 
 // worker is what the model knows of one router and its shard.
 type worker struct {
-	images   []*metadata.Image // adopted by the router, starting with nil
-	replicas []*replicaModel   // in the shard's order
+	images       []*metadata.Image // adopted by the router, starting with nil
+	replicas     []*replicaModel   // in the shard's order
+	nextISRCheck event.Time
+	proposing    bool // an AlterPartition request is in flight
 }
 
 // New returns the model for one run of p.
@@ -98,6 +102,9 @@ func (m *Model) onBoot(w *world.World, id int) {
 
 func (m *Model) onEvent(w *world.World, id int, ev *event.Event) {
 	m.w, m.node, m.now, m.wall = w, m.nodes[id], ev.Now, ev.Wall
+	if ev.Kind == event.KindIODone && (ev.Status == event.StatusIOError || ev.Status == event.StatusNoSpace) {
+		m.node.ioFailed = true
+	}
 }
 
 // Stepped implements event.Observer.
@@ -108,10 +115,12 @@ func (m *Model) Stepped(ev *event.Event, effects []event.Effect) {
 		m.routerStepped(ev, effects)
 	case event.RoleShard:
 		m.shardStepped(ev, effects)
+		m.checkISRShrink(ev, effects)
 		m.checkWrites(ev, effects)
 	case event.RoleMetadata:
 		m.observeImage()
 		m.checkQuorum(ev, effects)
+		m.checkFencing(ev, effects)
 		m.checkWrites(ev, effects)
 	}
 	m.clock++
@@ -127,3 +136,6 @@ func (m *Model) failf(invariant, format string, args ...any) {
 func (m *Model) mayHaveLost(id event.NodeID, tp event.TP) bool {
 	return m.w.Wiped(int(id)) || m.w.DiskDamaged(int(id)) || m.w.WasCorrupted(int(id), tp)
 }
+
+// diskFailed reports whether a disk fault has reached the current process, which explains a storage error.
+func (m *Model) diskFailed() bool { return m.node.ioFailed || !m.w.RecordsIntact(int(m.node.id)) }

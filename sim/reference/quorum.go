@@ -23,12 +23,13 @@ type quorumModel struct {
 	epochs    map[event.VoterID]int32 // highest epoch used in a request or a vote
 	leaders   map[int32]event.NodeID
 	committed int64
+	voters    map[position]voterSet // by log end
 }
 
 func newQuorumModel() quorumModel {
 	return quorumModel{
 		votes: map[ballot]event.NodeID{}, fetched: map[ballot]int64{}, epochs: map[event.VoterID]int32{},
-		leaders: map[int32]event.NodeID{},
+		leaders: map[int32]event.NodeID{}, voters: map[position]voterSet{},
 	}
 }
 
@@ -67,6 +68,9 @@ func (m *Model) checkQuorum(ev *event.Event, effects []event.Effect) {
 		}
 	}
 	v.flushed = local.Flushed()
+	if v.end != l.End() {
+		m.checkVoters(l)
+	}
 	m.checkMajorities(l)
 }
 

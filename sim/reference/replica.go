@@ -57,6 +57,7 @@ type replicaModel struct {
 	savedHW  int64           // high watermark when the last shutdown began
 	trimming int64           // highest log start offset requested in this incarnation
 	expired  expiry
+	received map[int32]int64 // the part of reported that reached the leader
 }
 
 func (r *replicaModel) current() *state { return r.states[len(r.states)-1] }

@@ -170,7 +170,7 @@ func (m *Model) explain(
 		}
 		tried = r
 		w := window(r.statesSince(q.clock))
-		if !m.modelled(r.partition) || code == event.CodeKafkaStorageError && m.diskFaults ||
+		if !m.modelled(r.partition) || code == event.CodeKafkaStorageError && m.diskFailed() ||
 			w.any(func(s *state) bool { return s.damaged }) || valid(r, w) {
 			return "", true
 		}

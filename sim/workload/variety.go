@@ -68,6 +68,17 @@ func SpreadProduces(h *fault.Header, ops []fault.Op) {
 	}
 }
 
+// FocusProduces aims half of the batches at the first partition, so that its isolated leader diverges by several
+// segments.
+func FocusProduces(h *fault.Header, ops []fault.Op) {
+	s := fault.NewRand(h.Seed, fault.StreamReplicaCut, 1).Seq()
+	for i := range ops {
+		if op := &ops[i]; op.Do == DoProduce && s.OneIn(2) {
+			op.Topic, op.Partition, op.Acks = 0, 0, 1
+		}
+	}
+}
+
 // choices returns the random choices that a variant stands for.
 func choices(variant uint32) *fault.Seq {
 	return fault.NewRand(uint64(variant), fault.StreamVariety, 1).Seq()

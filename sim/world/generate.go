@@ -35,6 +35,9 @@ func Generate(seed uint64, profile string) (*fault.Plan, error) {
 	if p.Enabled(seed, fault.Churn) {
 		workload.SpreadProduces(&plan.Header, plan.Ops)
 	}
+	if p.Enabled(seed, fault.ReplicaCut) {
+		workload.FocusProduces(&plan.Header, plan.Ops)
+	}
 	workload.AddVariety(plan)
 	if p.Groups {
 		workload.AddMembers(plan)

@@ -19,7 +19,7 @@ func (n *node) resolveSides(f *fault.Fault) *fault.Fault {
 	g := *f
 	g.Side = []int{n.id}
 	for _, other := range n.w.nodes {
-		if other != n {
+		if _, leads := n.w.Leads(other.id); other != n && (!leads || !f.KeepController) {
 			g.Other = append(g.Other, other.id)
 		}
 	}

@@ -28,6 +28,8 @@ func (c *worker) apply(ev *event.Event) bool {
 	if w.buf.Observer = w.hooks.Observer; n.reshard != nil {
 		w.buf.Observer = nil
 	}
+	early := ev.Kind == event.KindTick && !c.midTurn && ev.Now < c.deadline
+	c.midTurn = ev.More
 	c.machine.Step(ev, &w.buf)
 	if ev.Kind == event.KindResponse {
 		poisonPool{}.Give(ev.Data)
@@ -39,6 +41,9 @@ func (c *worker) apply(ev *event.Event) bool {
 		if w.hooks.OnEffect != nil {
 			w.hooks.OnEffect(w, n.id, &effects[i])
 		}
+	}
+	if early && len(effects) > 0 {
+		c.failEarlyTick(ev, &effects[0])
 	}
 	w.collectProbes()
 	n.noteRewritten()
@@ -58,7 +63,7 @@ func (c *worker) apply(ev *event.Event) bool {
 			w.hooks.OnRecovered(w, n.id)
 		}
 	}
-	if n.faultPoint(fault.Occurrence{Point: fault.AtDelivered}) {
+	if n.faultPoint(fault.Occurrence{Point: fault.AtDelivered, Probes: w.buf.Probes()}) {
 		return false
 	}
 	for i := range effects {

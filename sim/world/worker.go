@@ -1,6 +1,7 @@
 package world
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/broker"
@@ -21,6 +22,8 @@ type worker struct {
 	head         int         // index of the next event in inbox
 	event        event.Event // the event being applied
 	turnDue      bool
+	midTurn      bool       // more events of the current turn follow
+	deadline     event.Time // NextDeadline after the last turn
 	tickDueAt    event.Time // event.Never if no tick is scheduled
 	pausedUntil  event.Time
 	turnTime     fault.Rand
@@ -105,16 +108,20 @@ func (c *worker) runTurn() {
 	c.scheduleTick()
 }
 
-// scheduleTick schedules a tick for the state machine's next deadline. Timers fire up to 1 ms late, never early.
+// scheduleTick schedules a tick for the state machine's next deadline. Timers fire up to 1 ms late. An early tick
+// exposes work that is due but missing from the deadline (O72).
 func (c *worker) scheduleTick() {
 	d := c.machine.NextDeadline()
-	if d == event.Never {
+	if c.deadline = d; d == event.Never {
 		return
 	}
 	n := c.n
 	c.turns++
 	late := event.Time(c.turnTime.At(c.turns) % uint64(event.Millisecond))
 	at := max(n.w.now+event.Microsecond, n.clock.worldTime(d)) + late
+	if early := at - late - 2*c.turnDelay; n.w.plan.Header.EarlyTicks && late%16 == 0 && early > n.w.now {
+		at = early
+	}
 	if at < c.tickDueAt {
 		c.tickDueAt = at
 		c.schedule(dueTick, at, uint64(c.index))
@@ -156,4 +163,10 @@ func (n *node) deliverMessage(from, to uint64) {
 		return
 	}
 	n.workers[to].push(ev)
+}
+
+// failEarlyTick reports work that only an unrelated event would have triggered.
+func (c *worker) failEarlyTick(ev *event.Event, e *event.Effect) {
+	c.n.w.Fail("O72", fmt.Sprintf("broker %d, worker %d: a tick %d us before the deadline caused %s (%T, %s), expected "+
+		"no effect", c.n.id, c.index, (c.deadline-ev.Now)/event.Microsecond, e.Op, e.Body, e.File.Path()))
 }

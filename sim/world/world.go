@@ -96,7 +96,7 @@ func newWorld(plan *fault.Plan, opt Options) *World {
 	w.faults.HasRole = w.hasRole
 	w.reserve = diskReserveOf(plan)
 	w.trace.Out = opt.Trace
-	w.buf.Probing = opt.Probes
+	w.buf.Probing = opt.Probes || w.faults.NeedsProbes
 	w.result = Result{Seed: h.Seed, Label: h.Label, Verdict: VerdictOK}
 	w.deletesData = plan.DeletesData()
 	w.rewritten = map[event.TP]int64{}

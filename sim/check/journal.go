@@ -1,0 +1,107 @@
+package check
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/journal"
+	"github.com/highwater-log/highwater/core/rand"
+	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/world"
+)
+
+// journalChecker follows the frames that stores write. It checks the reuse of chunks (O71) and picks the moments for
+// store trials (O70).
+type journalChecker struct {
+	seed   uint64
+	stores []map[event.Machine]*journalWrites // by node; never iterated
+	trials map[journal.EntryKind]int          // by the kind of entry that prompted them; never iterated
+}
+
+// journalWrites is the state of one journal in one process.
+type journalWrites struct {
+	last    map[int64]uint64 // newest frame by chunk; never iterated
+	covered uint64           // a checkpoint is known to cover the frames below
+	trialIn int              // frames until the next trial; 0 for none
+	trialAt event.IOID       // the write after which it runs
+	failed  bool             // an operation has failed, so the disk may not match the store
+}
+
+// trialRates gives, for each kind of entry, how many of them there are per trial, and the limit per run. Rare kinds
+// get more than their share.
+var trialRates = map[journal.EntryKind]struct {
+	every uint64
+	limit int
+}{
+	journal.EntryAppend: {100, 1}, journal.EntryDirect: {30, 1}, journal.EntryLogStart: {15, 1},
+	journal.EntryDelete: {30, 1}, journal.EntryTruncate: {1, 3}, journal.EntryProducerSnapshot: {1, 2},
+}
+
+func newJournalChecker(p *fault.Plan) *journalChecker {
+	return &journalChecker{
+		seed: p.Header.Seed, stores: make([]map[event.Machine]*journalWrites, p.Header.NodeCount()),
+		trials: map[journal.EntryKind]int{},
+	}
+}
+
+func (c *journalChecker) hooks() world.Hooks {
+	return world.Hooks{
+		OnBoot:   func(_ *world.World, node int) { c.stores[node] = map[event.Machine]*journalWrites{} },
+		OnEffect: c.onEffect, OnComplete: c.onComplete,
+	}
+}
+
+// onEffect reads frame headers as docs/internals/formats describes them.
+func (c *journalChecker) onEffect(w *world.World, node int, e *event.Effect) {
+	if e.Op != event.OpWriteFile || e.File.Kind != event.FileChunk || string(e.Data[:4]) != "HWJF" {
+		return
+	}
+	j := c.stores[node][e.File.Store]
+	// A frame without a predecessor starts an incarnation. Resharding starts several in one process.
+	if previousCRC := binary.BigEndian.Uint32(e.Data[52:]); j == nil || previousCRC == 0 {
+		j = &journalWrites{last: map[int64]uint64{}}
+		c.stores[node][e.File.Store] = j
+	}
+	if last, used := j.last[e.File.Base]; used && e.Offset == 0 && last >= j.covered && w.RecordsIntact(node) {
+		x := world.Examine(w.Disk(node), e.File.Store)
+		if j.covered = x.ReplayFrom; last >= j.covered && x.Refusal == nil {
+			w.Fail("O71", fmt.Sprintf("broker %d overwrites %s, which holds frame %d, but recovery needs the frames "+
+				"from %d on", node, e.File.Path(), last, j.covered))
+		}
+	}
+	j.last[e.File.Base] = binary.BigEndian.Uint64(e.Data[24:])
+	if e.File.Store.Role != event.RoleShard {
+		return
+	}
+	for i := range uint64(binary.BigEndian.Uint32(e.Data[12:])) {
+		kind, draw := journal.EntryKind(e.Data[64+64*i]), rand.Mix3(c.seed, w.Event(), i)
+		if rate := trialRates[kind]; j.trialIn == 0 && c.trials[kind] < rate.limit && draw%rate.every == 0 {
+			c.trials[kind]++
+			j.trialIn = 1 + int(draw>>32%3)
+		}
+	}
+	if j.trialIn > 0 {
+		if j.trialIn--; j.trialIn == 0 {
+			j.trialAt = e.IO
+		}
+	}
+}
+
+func (c *journalChecker) onComplete(w *world.World, node int, ev *event.Event) {
+	m := ev.IO.Machine()
+	j := c.stores[node][m]
+	if j == nil {
+		return
+	}
+	j.failed = j.failed || ev.Status == event.StatusIOError
+	if j.trialAt != ev.IO || j.failed || !w.RecordsIntact(node) || w.Broker(node) == nil || !w.Broker(node).Ready() {
+		return
+	}
+	if live := w.Broker(node).Shard(int(m.Index)).Store(); live.State() == store.Ready {
+		if text := newStoreTrial(w, node, m).run(live); text != "" {
+			w.Fail("O70", fmt.Sprintf("broker %d, copy of %s: %s", node, m, text))
+		}
+	}
+}

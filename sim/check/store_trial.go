@@ -1,0 +1,240 @@
+package check
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/journal"
+	"github.com/highwater-log/highwater/core/producer"
+	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/sim/disk"
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/world"
+)
+
+// storeTrial recovers copies of a running shard's store, first intact and then with one bad block each (O70). Damage
+// injected into the run itself must be rare, because it exempts logs from other checkers, and it seldom hits a frame
+// that recovery needs.
+type storeTrial struct {
+	*fault.Seq
+	disk    *disk.Disk // cloned, never modified
+	cfg     store.Config
+	expires bool // producers expire, which is not journaled
+	intact  *store.Store
+	from    uint64 // first frame to replay; the checkpoint may cover part of it
+}
+
+const damagedCopies = 2
+
+func newStoreTrial(w *world.World, node int, m event.Machine) *storeTrial {
+	h := &w.Plan().Header
+	t := &storeTrial{
+		Seq: fault.NewRand(h.Seed, fault.StreamJournalDamage, w.Event()).Seq(), disk: w.Disk(node).Clone(),
+		cfg: w.Config(node, h.Seed).Shards[m.Index], expires: h.ProducerExpiryMs > 0,
+	}
+	t.cfg.Machine, t.cfg.NewDerived = m, func(event.TP) store.Derived { return producer.New(1 << 20) }
+	t.disk.SetCapacity(0)
+	t.disk.ClearReadErrors()
+	return t
+}
+
+// open recovers the store on d. It stops when the store is ready, has refused or has nothing left to wait for.
+func (t *storeTrial) open(d *disk.Disk) *store.Store {
+	s, out, now := store.New(t.cfg), &event.Buf{}, event.Second
+	s.Open(now, out)
+	var ev event.Event
+	for steps := 0; s.State() == store.Opening && steps < maxTrialSteps && now != event.Never; steps++ {
+		s.EndTurn(now, out)
+		for i, effects := 0, out.Effects(); i < len(effects); i++ {
+			if effects[i].Op != event.OpRelease {
+				d.Submit(&effects[i])
+			}
+		}
+		if out.Reset(); d.Pending() > 0 {
+			io, _ := d.PendingIO(t.Below(d.Pending()))
+			d.Complete(io, &ev)
+			ev.Now = now
+			s.OnIO(&ev, out)
+		} else if now = max(now, s.NextDeadline()); now != event.Never {
+			s.OnTick(now, out)
+		}
+	}
+	return s
+}
+
+// run describes the first violation, or returns "".
+func (t *storeTrial) run(live *store.Store) string {
+	d := t.disk.Clone()
+	if t.intact = t.open(d); t.intact.State() != store.Ready {
+		return fmt.Sprintf("recovery ended in state %s: %s", t.intact.State(), t.intact.Refusal().Text)
+	}
+	for _, got := range t.intact.Partitions() {
+		text := t.checkSegments(d, got)
+		if want := live.Get(got.TP()); want != nil && want.Settled() && !want.Rebuilding() && live.IsCreateDurable(want) {
+			text = cmp.Or(text, diffPartitions(got, want, !t.expires))
+		}
+		if text != "" {
+			return fmt.Sprintf("partition %v: %s", got.TP(), text)
+		}
+	}
+	frames, durable := t.neededFrames()
+	for range min(damagedCopies, len(frames)) {
+		d = t.disk.Clone()
+		bad := t.damage(d, frames[t.Below(len(frames)):], durable)
+		if text := t.checkDamaged(d, &bad); text != "" {
+			return fmt.Sprintf("with %s (frames below %d are durable): %s", bad.text, durable, text)
+		}
+	}
+	return ""
+}
+
+// neededFrames returns the consecutive frames that recovery replays, and the bound below which they are known to have
+// been durable. It returns none if a frame is missing because writes completed out of order.
+func (t *storeTrial) neededFrames() (frames []journal.ScannedFrame, durable uint64) {
+	x := world.Examine(t.disk, t.cfg.Machine)
+	var chunks []journal.ChunkImage
+	for n := range x.Hard.Super.Chunks {
+		data, _ := t.disk.Image(event.File{Kind: event.FileChunk, Store: t.cfg.Machine, Base: n})
+		chunks = append(chunks, journal.ChunkImage{Number: n, Data: data})
+	}
+	t.from, durable = max(x.ReplayFrom, x.Hard.Super.First), x.Hard.Super.Durable
+	for _, f := range journal.Scan(x.Hard.Super.Secret, chunks) {
+		if f.Incarnation != x.Hard.Super.Incarnation || f.Seq < t.from {
+			continue
+		}
+		if f.Seq != t.from+uint64(len(frames)) {
+			return nil, 0
+		}
+		frames, durable = append(frames, f), max(durable, f.Durable)
+	}
+	return frames, durable
+}
+
+// badBlock is injected damage and what recovery may make of it.
+type badBlock struct {
+	text    string
+	entries []journal.Entry // whose payload is lost
+	torn    bool            // they may never have been durable, so recovery drops them silently
+	refuse  bool            // the last frame may start in the block, so any log may have lost its end
+}
+
+// damage damages one block of the first of frames, or of one of its direct writes.
+func (t *storeTrial) damage(d *disk.Disk, frames []journal.ScannedFrame, durable uint64) (bad badBlock) {
+	f := &frames[0]
+	file := event.File{Kind: event.FileChunk, Store: t.cfg.Machine, Base: f.Chunk}
+	at, from := f.Offset+int64(t.Below(f.Size()/event.BlockSize))*event.BlockSize, f.Offset+int64(f.HeaderLen)
+	header := at < from
+	bad.refuse = header && len(frames) == 1
+	for _, e := range f.Entries {
+		if segment, pos, ok := t.directBlock(&e); ok && f.Seq > t.from && t.OneIn(2) {
+			file, at, bad = segment, pos, badBlock{entries: []journal.Entry{e}}
+			break
+		}
+		if e.Kind.HasPayload() && (header || from < at+event.BlockSize && at < from+int64(e.Len)) {
+			bad.entries = append(bad.entries, e)
+		}
+		from += int64(e.Len)
+	}
+	switch kind := t.Below(5); {
+	case kind == 0:
+		d.FailReads(file, at, 2)
+		bad = badBlock{text: "two failed reads"}
+	case kind < 3 && (f.Seq < durable && !bad.refuse || file.Kind == event.FileSegment):
+		d.FlipBit(file, at, 0)
+		bad.text, bad.torn = "a flipped bit", f.Seq >= durable
+	default:
+		d.FailReads(file, at, -1)
+		bad.text = "an unreadable block"
+		bad.refuse = bad.refuse || file.Kind == event.FileChunk && at == 0
+	}
+	bad.text += fmt.Sprintf(" at byte %d of %s, in frame %d with %+v", at, file.Path(), f.Seq, f.Entries)
+	return bad
+}
+
+// directBlock returns the first whole block of a direct write that is still in the log.
+func (t *storeTrial) directBlock(e *journal.Entry) (file event.File, at int64, ok bool) {
+	p := t.intact.Get(e.TP)
+	if e.Kind != journal.EntryDirect || p == nil || e.Base < p.Log().Start() || e.End > p.Log().End() || p.Log().Generation() > 0 {
+		return file, 0, false
+	}
+	g := &p.Log().Segments()[p.Log().Find(e.Base)]
+	file, at = t.segmentFile(e.TP, g.Base), (e.Pos+event.BlockSize-1)&^(event.BlockSize-1)
+	return file, at, g.Revision == 0 && t.disk.Written(file, at)
+}
+
+func (t *storeTrial) segmentFile(tp event.TP, base int64) event.File {
+	return event.File{Kind: event.FileSegment, Store: t.cfg.Machine, Topic: tp.Topic, Partition: tp.Partition, Base: base}
+}
+
+// checkDamaged recovers d and compares the result with that of the intact copy.
+func (t *storeTrial) checkDamaged(d *disk.Disk, bad *badBlock) string {
+	s := t.open(d)
+	if refused := s.State() != store.Ready; refused != bad.refuse {
+		return fmt.Sprintf("recovery ended in state %s (%s), expected a refusal: %t", s.State(), s.Refusal().Text, bad.refuse)
+	} else if refused {
+		return ""
+	}
+	for _, want := range t.intact.Partitions() {
+		got, text := s.Get(want.TP()), ""
+		hit := slices.IndexFunc(bad.entries, func(e journal.Entry) bool { return e.TP == want.TP() })
+		switch {
+		case got == nil:
+			text = "it is missing"
+		case hit >= 0 && bad.torn:
+			if text = t.checkSegments(d, got); got.Log().End() != bad.entries[hit].Base {
+				text = fmt.Sprintf("log ends at %d, expected it to end before the torn write", got.Log().End())
+			}
+		case hit >= 0 && len(got.Damaged()) > 0:
+			if got.Log().End() < want.Log().End() || got.Damaged()[0].From < bad.entries[hit].Base {
+				text = fmt.Sprintf("log ends at %d with damage %+v, expected end %d and no damage before the block", got.Log().End(), got.Damaged(), want.Log().End())
+			}
+		default:
+			text = cmp.Or(diffPartitions(got, want, hit < 0), t.checkSegments(d, got))
+		}
+		if text != "" {
+			return fmt.Sprintf("partition %v: %s", want.TP(), text)
+		}
+	}
+	return ""
+}
+
+// checkSegments checks that a recovered partition has no damage, and that its last segments hold valid, consecutive
+// batches.
+func (t *storeTrial) checkSegments(d *disk.Disk, p *store.Partition) string {
+	if len(p.Damaged()) > 0 {
+		return fmt.Sprintf("recovery reports %+v, expected no damage", p.Damaged())
+	}
+	segments := p.Log().Segments()
+	for i := max(0, len(segments)-2); i < len(segments); i++ {
+		g := &segments[i]
+		data, _ := d.Image(t.segmentFile(p.TP(), g.Base))
+		for next := g.Base; next < g.End && g.Revision == 0; {
+			b, rest, err := record.Parse(data)
+			if err != nil || b.BaseOffset() != next || b.ComputeCRC() != b.CRC() {
+				return fmt.Sprintf("segment [%d, %d) has no valid batch at offset %d", g.Base, g.End, next)
+			}
+			next, data = b.NextOffset(), rest
+		}
+	}
+	return ""
+}
+
+// diffPartitions describes how the recovered partition got differs from want, or returns "".
+func diffPartitions(got, want *store.Partition, producers bool) string {
+	a, b := got.Log(), want.Log()
+	if a.Start() != b.Start() || a.End() != b.End() || !slices.Equal(a.Epochs(), b.Epochs()) {
+		return fmt.Sprintf("recovered [%d, %d) with epochs %v, expected [%d, %d) with %v", a.Start(), a.End(), a.Epochs(), b.Start(), b.End(), b.Epochs())
+	}
+	batches := func(p *store.Partition) []producer.Batch {
+		return slices.SortedFunc(p.Derived().(*producer.Table).Batches(), func(x, y producer.Batch) int {
+			return cmp.Compare(x.Base, y.Base)
+		})
+	}
+	if x, y := batches(got), batches(want); producers && !slices.Equal(x, y) {
+		return fmt.Sprintf("recovered producer state %+v, expected %+v", x, y)
+	}
+	return ""
+}

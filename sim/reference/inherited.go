@@ -1,0 +1,59 @@
+package reference
+
+import (
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metalog"
+	"github.com/highwater-log/highwater/core/producer"
+)
+
+// voterSet is the state that a metadata log's voters records imply.
+type voterSet struct {
+	voters    []event.VoterID
+	rejoining []event.NodeID
+}
+
+// checkVoters checks that Raft uses the voters of its log, and that these depend only on the log's last batch, whether
+// the node got there by appending, truncating, restarting or installing a snapshot.
+func (m *Model) checkVoters(l *metalog.Log) {
+	got, local := voterSet{rejoining: slices.Clone(l.RejoiningVoters())}, l.Partition().Log()
+	for _, v := range l.Voters() {
+		got.voters = append(got.voters, v.VoterID)
+	}
+	var used []event.VoterID
+	for _, r := range l.Replicas() {
+		if r.IsVoter {
+			used = append(used, r.ID)
+		}
+	}
+	if !slices.Equal(used, got.voters) {
+		m.failf("O74", "Raft uses voters %v, but the metadata log up to offset %d has %v", used, l.End(), got.voters)
+	}
+	if local.Start() == local.End() || m.w.DiskDamaged(int(m.node.id)) {
+		return
+	}
+	at := position{epochAt(local.Epochs(), l.End()-1), l.End()}
+	if want, known := m.quorum.voters[at]; !known {
+		m.quorum.voters[at] = got
+	} else if !slices.Equal(got.voters, want.voters) || !slices.Equal(got.rejoining, want.rejoining) {
+		m.failf("O74", "metadata log ending at %+v gives %+v, but it gave %+v on its leader", at, got, want)
+	}
+}
+
+// checkDeletedProducers checks that a replica recognizes a retry of each producer's newest batch even if that batch
+// is deleted, and perhaps was never in this log.
+func (m *Model) checkDeletedProducers(r *replicaModel, s *state) {
+	if m.w.Plan().Header.ProducerExpiryMs > 0 || m.diskFaults {
+		return
+	}
+	table := m.storeOf(r.tp).Get(r.tp).Derived().(*producer.Table)
+	for _, b := range s.path.below(s.start) {
+		if id := b.header.ProducerID(); id < 0 || r.newest[id] != b || b.header.Control() {
+			continue
+		}
+		if v := table.Check(b.header); v.Kind != producer.Duplicate || v.Base != b.base {
+			m.failf("O74", "%s: producer state gives %+v for a retry of deleted batch [%d, %d), expected a duplicate: %s", r, v, b.base, b.next, s)
+		}
+	}
+}

@@ -1,0 +1,144 @@
+package reference
+
+import (
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/replica"
+	"github.com/highwater-log/highwater/core/store"
+)
+
+// Timeouts of simulated brokers.
+const (
+	isrCheckInterval   = replicaLag / 16
+	sessionTimeout     = 1500 * event.Millisecond
+	quorumFetchTimeout = event.Second
+)
+
+// checkISRShrink checks that a leader proposes to remove a lagging follower within one check interval.
+func (m *Model) checkISRShrink(ev *event.Event, effects []event.Effect) {
+	w := &m.node.workers[m.worker]
+	switch body := ev.Body.(type) {
+	case *event.AlterPartitionReply:
+		w.proposing = false
+	case *event.ReplicaFetch:
+		m.noteFetch(body)
+	}
+	for i := range effects {
+		if _, ok := effects[i].Body.(*event.AlterPartition); ok {
+			w.proposing = true
+		}
+	}
+	if ev.Kind != event.KindTick || w.proposing || m.now < w.nextISRCheck {
+		return
+	}
+	w.nextISRCheck = m.now + isrCheckInterval
+	for _, r := range w.replicas {
+		if s := r.current(); s.role == replica.Leader && !s.stopping && r.proposed <= s.partitionEpoch && m.modelled(r.partition) {
+			m.checkLag(r, s)
+		}
+	}
+}
+
+func (m *Model) noteFetch(f *event.ReplicaFetch) {
+	for _, got := range f.Partitions {
+		if p := m.partitions[got.TP]; p != nil {
+			r := &p.replicas[f.Node]
+			r.received[got.LeaderEpoch] = max(r.received[got.LeaderEpoch], got.Flushed)
+		}
+	}
+}
+
+// checkLag checks the ISR of a leader that has no proposal pending.
+func (m *Model) checkLag(r *replicaModel, s *state) {
+	for _, old := range slices.Backward(r.states) {
+		if old.role != s.role || old.epoch != s.epoch || old.partitionEpoch != s.partitionEpoch {
+			return
+		}
+		if old.since > m.now-replicaLag-isrCheckInterval {
+			continue
+		}
+		for _, id := range s.isr {
+			flushed, fetched := r.replicas[id].received[s.epoch]
+			if id != m.node.id && (!fetched || flushed < old.end && old.end > s.epochStart) {
+				m.failf("O73", "%s: broker %d (fetched: %t, offset %d) has been behind offset %d for %d ms, expected "+
+					"a proposal to remove it from the ISR: %s", r, id, fetched, flushed, old.end, (m.now-old.since)/event.Millisecond, s)
+			}
+		}
+		return
+	}
+}
+
+// fencingState is what an active controller has observed of the brokers in its epoch.
+type fencingState struct {
+	epoch    int32
+	sessions []sessionModel // by node; nil unless the node leads
+	active   bool           // the controller has had nothing left to commit at some point
+}
+
+// sessionModel bounds the time at which a broker's session was last renewed.
+type sessionModel struct {
+	earliest, latest event.Time
+	mayFence         bool // since the controller was last idle, it had a reason to fence the broker
+	mayBeGone        bool // since the last heartbeat, a connection was refused or the broker announced its shutdown
+}
+
+// checkFencing checks that an idle controller has fenced every broker whose session has expired.
+func (m *Model) checkFencing(ev *event.Event, effects []event.Effect) {
+	f, im := &m.node.fencing, m.broker().Image()
+	epoch, leads := m.broker().Leads()
+	if !leads || im == nil || len(m.nodes) == 1 {
+		f.sessions = nil
+		return
+	}
+	if f.sessions == nil || f.epoch != epoch {
+		*f = fencingState{epoch: epoch, sessions: slices.Repeat([]sessionModel{{earliest: m.now - quorumFetchTimeout}}, len(m.nodes))}
+	}
+	f.observe(ev, effects, im)
+	l, st := m.broker().Quorum()
+	idle := im.Offset()+1 == l.End() && im.Epoch() == epoch && st.State() == store.Ready && m.broker().ControllerIdle()
+	for id := range f.sessions {
+		s, b := &f.sessions[id], im.Broker(event.NodeID(id))
+		s.mayFence = s.mayFence && !idle || s.mayBeGone || m.now >= s.earliest+sessionTimeout
+		if b == nil || b.Fenced || b.Node == m.node.id || !f.active {
+			s.latest = m.now
+		} else if idle && m.now > s.latest+sessionTimeout {
+			m.failf("O73", "controller has had no heartbeat from broker %d for %d ms, expected it to be fenced", id, (m.now-s.latest)/event.Millisecond)
+		}
+	}
+	f.active = f.active || idle
+}
+
+func (f *fencingState) observe(ev *event.Event, effects []event.Effect, im *metadata.Image) {
+	if beat, ok := ev.Body.(*event.BrokerHeartbeat); ok {
+		if b := im.Broker(beat.Broker); b != nil && b.Epoch == beat.Epoch {
+			s := &f.sessions[beat.Broker]
+			s.earliest, s.latest, s.mayBeGone = ev.Now, ev.Now, beat.WantShutdown
+		}
+	}
+	// Neither a registration response nor a failed request names its broker.
+	registered := false
+	for i := range effects {
+		_, ok := effects[i].Body.(*event.RegisterBrokerReply)
+		registered = registered || ok
+	}
+	for i := range f.sessions {
+		s := &f.sessions[i]
+		s.mayBeGone = s.mayBeGone || ev.Kind == event.KindResponse && ev.Status == event.StatusNotFound
+		if registered {
+			s.latest = ev.Now
+		}
+	}
+}
+
+// checkFenced checks that the controller had a reason for each broker that its batch fences.
+func (m *Model) checkFenced(before, im *metadata.Image) {
+	f := &m.node.fencing
+	for id, s := range f.sessions {
+		old, b := before.Broker(event.NodeID(id)), im.Broker(event.NodeID(id))
+		if f.epoch == im.Epoch() && old != nil && b != nil && b.Fenced && !old.Fenced && b.Epoch == old.Epoch && !s.mayFence {
+			m.failf("O73", "controller fences broker %d, whose session was renewed %d ms ago", id, (m.now-s.earliest)/event.Millisecond)
+		}
+	}
+}
