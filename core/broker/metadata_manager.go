@@ -134,6 +134,7 @@ func (mm *metadataManager) Step(ev *event.Event, out *event.Buf) {
 	if !ev.More {
 		mm.store.EndTurn(ev.Now, out)
 		mm.poll(out)
+		mm.store.EndTurn(ev.Now, out) // what poll appended would otherwise wait for an unrelated event
 	}
 }
 

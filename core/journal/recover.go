@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // Recovery read limits. A block is unreadable after readTries failed reads of that block alone.
@@ -132,6 +133,9 @@ func (r *recoveryReader) onRead(ev *event.Event, cfg *Config, out *event.Buf) {
 		image.Data = ev.Data
 	case ev.Status == event.StatusOK || ev.Status == event.StatusShort:
 		copy(image.ensureData(size)[s.from:s.to], ev.Data)
+		if mutant.Enabled(mutant.RereadDiscarded) {
+			clear(image.Data[s.from:s.to])
+		}
 	case ev.Status == event.StatusIOError && s.to-s.from > event.BlockSize:
 		out.Hit("journal/read-halved")
 		mid := s.from + (s.to-s.from)/2&^(event.BlockSize-1)
@@ -146,6 +150,9 @@ func (r *recoveryReader) onRead(ev *event.Event, cfg *Config, out *event.Buf) {
 		out.Hit("journal/unreadable")
 		image.ensureData(size)
 		image.Unreadable = append(image.Unreadable, Span{From: s.from, To: s.to})
+		if mutant.Enabled(mutant.UnreadableAsZeros) {
+			image.Unreadable = nil
+		}
 	}
 	r.tries = 0
 	r.todo = r.todo[:len(r.todo)-1]

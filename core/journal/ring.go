@@ -1,6 +1,9 @@
 package journal
 
-import "github.com/highwater-log/highwater/core/invariant"
+import (
+	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
+)
 
 // ring tracks which chunks are free, which hold needed frames, and where the next frame goes.
 //
@@ -72,6 +75,9 @@ func (r *ring) place(seq uint64, size int64) (number, offset int64, lap, ok bool
 
 // release frees the chunks whose frames are all below the given sequence number.
 func (r *ring) release(below uint64) {
+	if mutant.Enabled(mutant.ReuseNeededFrame) {
+		below++
+	}
 	n := 0
 	for n < len(r.live) && r.live[n].last < below {
 		r.free = append(r.free, freeChunk{number: r.live[n].number, lapped: true})

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/raft"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store"
@@ -58,6 +59,9 @@ func (l *Log) applyOutput(o *raft.Output, out *event.Buf) {
 	case raft.Truncate:
 		out.Hit("metalog/truncated")
 		l.store.Truncate(l.part, o.Offset, o.Epoch, out)
+		if mutant.Enabled(mutant.TruncatedVotersKept) {
+			l.control.truncate(o.Offset)
+		}
 		l.logChanged, l.votersChanged = true, l.control.truncate(o.Offset) || l.votersChanged
 	case raft.HighWatermark:
 		l.store.HighWater(l.part, o.Offset, out)

@@ -91,6 +91,14 @@ const (
 	CompactRemovesEarly     // replaced segments are removed before a checkpoint lists their replacement
 	CompactMissesTombstones // a follower keeps its log although the leader has removed tombstones that it lacks
 
+	RereadDiscarded      // recovery discards the parts of a journal chunk that it reads separately
+	UnreadableAsZeros    // recovery takes an unreadable journal block for zeros
+	ReuseNeededFrame     // a journal chunk that ends with the first needed frame is reused
+	BoundTimerForgotten  // the store's deadline omits the save of the durable bound
+	SilentFollowerStays  // a follower that never fetches from a new leader stays in the ISR
+	TruncatedVotersKept  // Raft keeps a voter set whose record was truncated
+	LastBatchUninherited // a reset follower does not learn of the batch that ends at its log start
+
 	GroupSharesAssignment // every classic member receives the first member's assignment
 	GroupCommitUnfenced   // a commit is accepted from any member and generation
 	GroupCommitUnwritten  // a commit changes memory but writes no record
@@ -307,6 +315,14 @@ func (c ID) String() string {
 		CompactDropsLast:        "compact-drops-last",
 		CompactRemovesEarly:     "compact-removes-early",
 		CompactMissesTombstones: "compact-misses-tombstones",
+
+		RereadDiscarded:      "reread-discarded",
+		UnreadableAsZeros:    "unreadable-as-zeros",
+		ReuseNeededFrame:     "reuse-needed-frame",
+		BoundTimerForgotten:  "bound-timer-forgotten",
+		SilentFollowerStays:  "silent-follower-stays",
+		TruncatedVotersKept:  "truncated-voters-kept",
+		LastBatchUninherited: "last-batch-uninherited",
 
 		GroupSharesAssignment: "group-shares-assignment",
 		GroupCommitUnfenced:   "group-commit-unfenced",

@@ -92,6 +92,9 @@ func (e *entry) apply(b record.Batch) {
 
 // truncate drops the batches that end after the given offset.
 func (e *entry) truncate(below int64) {
+	if mutant.Enabled(mutant.LastBatchUninherited) {
+		below--
+	}
 	kept, all := int64(0), int64(0)
 	n := uint8(0)
 	for _, w := range e.window[:e.n] {

@@ -199,6 +199,9 @@ func (r *Replica) NextDeadline() event.Time {
 // shrinkISRDeadline returns when p falls out of sync unless it makes progress, or Never if it is caught up.
 func (r *Replica) shrinkISRDeadline(p *peer) event.Time {
 	if !p.matched {
+		if mutant.Enabled(mutant.SilentFollowerStays) {
+			return event.Never
+		}
 		return r.since + r.cfg.Lag
 	}
 	return r.lagDeadline(p.flushed)

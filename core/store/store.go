@@ -4,6 +4,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/journal"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // Store manages the data directory of one shard or of the metadata log. It is a single-threaded state machine that
@@ -119,6 +120,9 @@ func (s *Store) nextWriteDeadline() event.Time {
 	}
 	if s.ckpt.isCapturing() {
 		return s.now
+	}
+	if mutant.Enabled(mutant.BoundTimerForgotten) {
+		return min(s.journal.NextDeadline(), s.ckpt.nextDeadline())
 	}
 	return min(s.journal.NextDeadline(), s.hard.boundAt, s.ckpt.nextDeadline())
 }

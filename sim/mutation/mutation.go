@@ -18,7 +18,7 @@ var blackBox = []string{
 	"O1", "O2", "O5", "O9", "O11", "O14", "O15", "O18", "O24", "O25", "O26", "O30", "O31", "O32", "O34", "O38", "halt",
 	"liveness", "protocol", "O55", "O56", "O57",
 	// The reference model is independent of the core's assertions, and stops a run before clients see the effect.
-	"O60", "O61", "O62", "O63", "O64", "O65", "O66", "O67", "O68", "O69",
+	"O60", "O61", "O62", "O63", "O64", "O65", "O66", "O67", "O68", "O69", "O70", "O71", "O72", "O73", "O74",
 	"O50", "O51", "O52",
 	"O41", "O42", // visible as the memory and disk reads of the process
 }
@@ -73,6 +73,8 @@ func profileOf(c mutant.ID) string {
 	switch c {
 	case mutant.DirectRewrites, mutant.DedupWindow:
 		return "crash"
+	case mutant.SilentFollowerStays, mutant.TruncatedVotersKept, mutant.LastBatchUninherited:
+		return fault.AnyCluster
 	case mutant.CopyIgnored:
 		return "disk"
 	case mutant.CompactSkipsDirty, mutant.CompactDropsLast, mutant.CompactRemovesEarly:

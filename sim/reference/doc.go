@@ -24,7 +24,7 @@
 //	O68  A voter votes once per epoch, durably, for an up-to-date log. Elections and commits need a majority. A
 //	     restart keeps the epoch. (quorum.go)
 //	O69  Control files are written in the stated order, and a saved hard state reads back equal. (writes.go)
-//	O73  A lagging follower leaves the ISR on time, and a broker is fenced neither early nor late. (timeouts.go)
+//	O73  ISR shrink and fencing are neither early nor late, and an isolated quorum leader resigns. (timeouts.go)
 //	O74  The voter set and the producers of deleted batches survive truncation, reset and restart. (inherited.go)
 //
 // Logs of internal and compacted topics are not modelled. Nor is a log after unrepairable damage or an unclean

@@ -177,6 +177,11 @@ func (m *Model) brokenTransition(im *metadata.Image, part *partition, old, p *me
 		return "an epoch did not advance"
 	case p.LeaderEpoch == old.LeaderEpoch && (p.Leader != old.Leader || len(p.Replicas) < len(old.Replicas)):
 		return "a new leader or a removed replica needs a new leader epoch"
+	case p.PartitionEpoch == old.PartitionEpoch+1 && !p.IsReassigning() &&
+		slices.ContainsFunc(old.Adding, func(id event.NodeID) bool {
+			return slices.Contains(p.Replicas, id) && !slices.Contains(p.ISR, id)
+		}):
+		return "a reassignment finished before its new replicas were in sync"
 	case p.PartitionEpoch > old.PartitionEpoch+1 || m.w.UncleanElected(part.tp) ||
 		!slices.Equal(p.Replicas, old.Replicas):
 		return ""

@@ -138,6 +138,9 @@ func (m *Model) checkProposals(req *event.AlterPartition) {
 		}
 		for _, id := range s.isr {
 			stays := slices.ContainsFunc(q.ISR, func(o event.ISRMember) bool { return o.Node == id })
+			if !stays && id != m.node.id {
+				m.checkRemoval(r, s, id)
+			}
 			if !stays && id != m.node.id && m.now < s.epochSince+replicaLag {
 				m.failf("O66", "%s: leader removes broker %d from the ISR only %d ms into its epoch",
 					r, id, (m.now-s.epochSince)/event.Millisecond)

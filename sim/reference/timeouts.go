@@ -70,6 +70,33 @@ func (m *Model) checkLag(r *replicaModel, s *state) {
 	}
 }
 
+// checkRemoval checks that a follower leaves the ISR only over records that are old enough. It has all those that the
+// leader committed in its epoch.
+func (m *Model) checkRemoval(r *replicaModel, s *state, id event.NodeID) {
+	lagged := slices.ContainsFunc(r.states, func(old *state) bool {
+		return old.epoch == s.epoch && old.end > s.hw && old.since <= m.now-replicaLag+isrCheckInterval
+	})
+	if !lagged && s.hw > s.epochStart && !m.mayHaveLost(id, r.tp) {
+		m.failf("O73", "%s: leader removes broker %d from the ISR before it has lagged for long enough: %s", r, id, s)
+	}
+}
+
+// checkQuorumContact checks that a quorum leader resigns when no majority of the voters reaches it.
+func (m *Model) checkQuorumContact(ev *event.Event, voters []event.Voter) {
+	sessions, silent := m.node.fencing.sessions, 0
+	if p, ok := ev.Body.(*event.Packet); ok && p.From.Node >= 0 {
+		sessions[p.From.Node].contact = m.now
+	}
+	for _, v := range voters {
+		if v.Node != m.node.id && m.now > sessions[v.Node].contact+3*quorumFetchTimeout {
+			silent++
+		}
+	}
+	if 2*silent >= len(voters) {
+		m.failf("O73", "still leads the quorum although %d of %d voters have been silent for three fetch timeouts", silent, len(voters))
+	}
+}
+
 // fencingState is what an active controller has observed of the brokers in its epoch.
 type fencingState struct {
 	epoch    int32
@@ -79,6 +106,7 @@ type fencingState struct {
 
 // sessionModel bounds the time at which a broker's session was last renewed.
 type sessionModel struct {
+	contact          event.Time // last quorum message
 	earliest, latest event.Time
 	mayFence         bool // since the controller was last idle, it had a reason to fence the broker
 	mayBeGone        bool // since the last heartbeat, a connection was refused or the broker announced its shutdown
@@ -93,10 +121,14 @@ func (m *Model) checkFencing(ev *event.Event, effects []event.Effect) {
 		return
 	}
 	if f.sessions == nil || f.epoch != epoch {
-		*f = fencingState{epoch: epoch, sessions: slices.Repeat([]sessionModel{{earliest: m.now - quorumFetchTimeout}}, len(m.nodes))}
+		initial := sessionModel{contact: m.now, earliest: m.now - quorumFetchTimeout}
+		*f = fencingState{epoch: epoch, sessions: slices.Repeat([]sessionModel{initial}, len(m.nodes))}
 	}
 	f.observe(ev, effects, im)
 	l, st := m.broker().Quorum()
+	if st.State() == store.Ready {
+		m.checkQuorumContact(ev, l.Voters())
+	}
 	idle := im.Offset()+1 == l.End() && im.Epoch() == epoch && st.State() == store.Ready && m.broker().ControllerIdle()
 	for id := range f.sessions {
 		s, b := &f.sessions[id], im.Broker(event.NodeID(id))
