@@ -65,3 +65,6 @@ func (b *Broker) Quorum() (*metalog.Log, *store.Store) { return b.manager.log, b
 func (b *Broker) ControllerIdle() bool {
 	return b.manager.phase != stopping && !b.manager.active.round.open
 }
+
+// Image returns the immutable image that the worker serves requests from, or nil if it is not ready.
+func (w *Worker) Image() *metadata.Image { return w.router.Image() }

@@ -73,7 +73,8 @@ func (t *storeTrial) run(live *store.Store) string {
 	}
 	for _, got := range t.intact.Partitions() {
 		text := t.checkSegments(d, got)
-		if want := live.Get(got.TP()); want != nil && want.Settled() && !want.Rebuilding() && live.IsCreateDurable(want) {
+		if want := live.Get(got.TP()); want != nil && want.Settled() && !want.Rebuilding() &&
+			live.IsCreateDurable(want) {
 			text = cmp.Or(text, diffPartitions(got, want, !t.expires))
 		}
 		if text != "" {
@@ -157,7 +158,8 @@ func (t *storeTrial) damage(d *disk.Disk, frames []journal.ScannedFrame, durable
 // directBlock returns the first whole block of a direct write that is still in the log.
 func (t *storeTrial) directBlock(e *journal.Entry) (file event.File, at int64, ok bool) {
 	p := t.intact.Get(e.TP)
-	if e.Kind != journal.EntryDirect || p == nil || e.Base < p.Log().Start() || e.End > p.Log().End() || p.Log().Generation() > 0 {
+	if e.Kind != journal.EntryDirect || p == nil || e.Base < p.Log().Start() || e.End > p.Log().End() ||
+		p.Log().Generation() > 0 {
 		return file, 0, false
 	}
 	g := &p.Log().Segments()[p.Log().Find(e.Base)]
@@ -166,14 +168,17 @@ func (t *storeTrial) directBlock(e *journal.Entry) (file event.File, at int64, o
 }
 
 func (t *storeTrial) segmentFile(tp event.TP, base int64) event.File {
-	return event.File{Kind: event.FileSegment, Store: t.cfg.Machine, Topic: tp.Topic, Partition: tp.Partition, Base: base}
+	return event.File{
+		Kind: event.FileSegment, Store: t.cfg.Machine, Topic: tp.Topic, Partition: tp.Partition, Base: base,
+	}
 }
 
 // checkDamaged recovers d and compares the result with that of the intact copy.
 func (t *storeTrial) checkDamaged(d *disk.Disk, bad *badBlock) string {
 	s := t.open(d)
 	if refused := s.State() != store.Ready; refused != bad.refuse {
-		return fmt.Sprintf("recovery ended in state %s (%s), expected a refusal: %t", s.State(), s.Refusal().Text, bad.refuse)
+		return fmt.Sprintf("recovery ended in state %s (%s), expected a refusal: %t",
+			s.State(), s.Refusal().Text, bad.refuse)
 	} else if refused {
 		return ""
 	}
@@ -189,7 +194,8 @@ func (t *storeTrial) checkDamaged(d *disk.Disk, bad *badBlock) string {
 			}
 		case hit >= 0 && len(got.Damaged()) > 0:
 			if got.Log().End() < want.Log().End() || got.Damaged()[0].From < bad.entries[hit].Base {
-				text = fmt.Sprintf("log ends at %d with damage %+v, expected end %d and no damage before the block", got.Log().End(), got.Damaged(), want.Log().End())
+				text = fmt.Sprintf("log ends at %d with damage %+v, expected end %d and no damage before the block",
+					got.Log().End(), got.Damaged(), want.Log().End())
 			}
 		default:
 			text = cmp.Or(diffPartitions(got, want, hit < 0), t.checkSegments(d, got))
@@ -226,7 +232,8 @@ func (t *storeTrial) checkSegments(d *disk.Disk, p *store.Partition) string {
 func diffPartitions(got, want *store.Partition, producers bool) string {
 	a, b := got.Log(), want.Log()
 	if a.Start() != b.Start() || a.End() != b.End() || !slices.Equal(a.Epochs(), b.Epochs()) {
-		return fmt.Sprintf("recovered [%d, %d) with epochs %v, expected [%d, %d) with %v", a.Start(), a.End(), a.Epochs(), b.Start(), b.End(), b.Epochs())
+		return fmt.Sprintf("recovered [%d, %d) with epochs %v, expected [%d, %d) with %v",
+			a.Start(), a.End(), a.Epochs(), b.Start(), b.End(), b.Epochs())
 	}
 	batches := func(p *store.Partition) []producer.Batch {
 		return slices.SortedFunc(p.Derived().(*producer.Table).Batches(), func(x, y producer.Batch) int {

@@ -53,7 +53,9 @@ func (m *Model) checkDeletedProducers(r *replicaModel, s *state) {
 			continue
 		}
 		if v := table.Check(b.header); v.Kind != producer.Duplicate || v.Base != b.base {
-			m.failf("O74", "%s: producer state gives %+v for a retry of deleted batch [%d, %d), expected a duplicate: %s", r, v, b.base, b.next, s)
+			m.failf("O74",
+				"%s: producer state gives %+v for a retry of deleted batch [%d, %d), expected a duplicate: %s",
+				r, v, b.base, b.next, s)
 		}
 	}
 }

@@ -35,7 +35,8 @@ func (m *Model) checkISRShrink(ev *event.Event, effects []event.Effect) {
 	}
 	w.nextISRCheck = m.now + isrCheckInterval
 	for _, r := range w.replicas {
-		if s := r.current(); s.role == replica.Leader && !s.stopping && r.proposed <= s.partitionEpoch && m.modelled(r.partition) {
+		if s := r.current(); s.role == replica.Leader && !s.stopping && r.proposed <= s.partitionEpoch &&
+			m.modelled(r.partition) {
 			m.checkLag(r, s)
 		}
 	}
@@ -63,7 +64,8 @@ func (m *Model) checkLag(r *replicaModel, s *state) {
 			flushed, fetched := r.replicas[id].received[s.epoch]
 			if id != m.node.id && (!fetched || flushed < old.end && old.end > s.epochStart) {
 				m.failf("O73", "%s: broker %d (fetched: %t, offset %d) has been behind offset %d for %d ms, expected "+
-					"a proposal to remove it from the ISR: %s", r, id, fetched, flushed, old.end, (m.now-old.since)/event.Millisecond, s)
+					"a proposal to remove it from the ISR: %s",
+					r, id, fetched, flushed, old.end, (m.now-old.since)/event.Millisecond, s)
 			}
 		}
 		return
@@ -93,7 +95,8 @@ func (m *Model) checkQuorumContact(ev *event.Event, voters []event.Voter) {
 		}
 	}
 	if 2*silent >= len(voters) {
-		m.failf("O73", "still leads the quorum although %d of %d voters have been silent for three fetch timeouts", silent, len(voters))
+		m.failf("O73", "still leads the quorum although %d of %d voters have been silent for three fetch timeouts",
+			silent, len(voters))
 	}
 }
 
@@ -136,7 +139,8 @@ func (m *Model) checkFencing(ev *event.Event, effects []event.Effect) {
 		if b == nil || b.Fenced || b.Node == m.node.id || !f.active {
 			s.latest = m.now
 		} else if idle && m.now > s.latest+sessionTimeout {
-			m.failf("O73", "controller has had no heartbeat from broker %d for %d ms, expected it to be fenced", id, (m.now-s.latest)/event.Millisecond)
+			m.failf("O73", "controller has had no heartbeat from broker %d for %d ms, expected it to be fenced",
+				id, (m.now-s.latest)/event.Millisecond)
 		}
 	}
 	f.active = f.active || idle
@@ -169,8 +173,10 @@ func (m *Model) checkFenced(before, im *metadata.Image) {
 	f := &m.node.fencing
 	for id, s := range f.sessions {
 		old, b := before.Broker(event.NodeID(id)), im.Broker(event.NodeID(id))
-		if f.epoch == im.Epoch() && old != nil && b != nil && b.Fenced && !old.Fenced && b.Epoch == old.Epoch && !s.mayFence {
-			m.failf("O73", "controller fences broker %d, whose session was renewed %d ms ago", id, (m.now-s.earliest)/event.Millisecond)
+		if f.epoch == im.Epoch() && old != nil && b != nil && b.Fenced && !old.Fenced && b.Epoch == old.Epoch &&
+			!s.mayFence {
+			m.failf("O73", "controller fences broker %d, whose session was renewed %d ms ago",
+				id, (m.now-s.earliest)/event.Millisecond)
 		}
 	}
 }

@@ -167,6 +167,7 @@ func (n *node) deliverMessage(from, to uint64) {
 
 // failEarlyTick reports work that only an unrelated event would have triggered.
 func (c *worker) failEarlyTick(ev *event.Event, e *event.Effect) {
-	c.n.w.Fail("O72", fmt.Sprintf("broker %d, worker %d: a tick %d us before the deadline caused %s (%T, %s), expected "+
-		"no effect", c.n.id, c.index, (c.deadline-ev.Now)/event.Microsecond, e.Op, e.Body, e.File.Path()))
+	c.n.w.Fail("O72",
+		fmt.Sprintf("broker %d, worker %d: a tick %d us before the deadline caused %s (%T, %s), expected "+
+			"no effect", c.n.id, c.index, (c.deadline-ev.Now)/event.Microsecond, e.Op, e.Body, e.File.Path()))
 }
