@@ -51,6 +51,8 @@ type Config struct {
 	MaxParked                     int
 	// SnapshotBytes is the minimum size of the metadata log at which a snapshot is taken.
 	SnapshotBytes int64
+	// SnapshotPiece is the maximum payload of a FetchSnapshot response in bytes; 0 means 1 MiB.
+	SnapshotPiece int32
 	// MaxResponseBytes limits the memory held by in-flight client responses over all shards; 0 means no limit.
 	MaxResponseBytes int64
 	// NewOffsetResolver, if not nil, is called once per shard; see shard.Config.ResolveOffset.

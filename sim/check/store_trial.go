@@ -23,7 +23,7 @@ type storeTrial struct {
 	disk    *disk.Disk // cloned, never modified
 	cfg     store.Config
 	expires bool // producers expire, which is not journaled
-	intact  *store.Store
+	intact  *trialStore
 	from    uint64 // first frame to replay; the checkpoint may cover part of it
 }
 
@@ -41,28 +41,43 @@ func newStoreTrial(w *world.World, node int, m event.Machine) *storeTrial {
 	return t
 }
 
-// open recovers the store on d. It stops when the store is ready, has refused or has nothing left to wait for.
-func (t *storeTrial) open(d *disk.Disk) *store.Store {
-	s, out, now := store.New(t.cfg), &event.Buf{}, event.Second
-	s.Open(now, out)
+// trialStore drives a store on its own disk. Operations take no time and complete in random order.
+type trialStore struct {
+	*store.Store
+	disk  *disk.Disk
+	order *fault.Seq
+	out   event.Buf
+	now   event.Time
+}
+
+// open recovers the store on d.
+func (t *storeTrial) open(d *disk.Disk) *trialStore {
+	s := &trialStore{Store: store.New(t.cfg), disk: d, order: t.Seq, now: event.Second}
+	s.Open(s.now, &s.out)
+	s.runUntil(func() bool { return s.State() != store.Opening })
+	return s
+}
+
+// runUntil reports whether done became true before the store had nothing left to wait for.
+func (s *trialStore) runUntil(done func() bool) bool {
 	var ev event.Event
-	for steps := 0; s.State() == store.Opening && steps < maxTrialSteps && now != event.Never; steps++ {
-		s.EndTurn(now, out)
-		for i, effects := 0, out.Effects(); i < len(effects); i++ {
+	for steps := 0; !done() && steps < maxTrialSteps && s.now != event.Never; steps++ {
+		s.EndTurn(s.now, &s.out)
+		for i, effects := 0, s.out.Effects(); i < len(effects); i++ {
 			if effects[i].Op != event.OpRelease {
-				d.Submit(&effects[i])
+				s.disk.Submit(&effects[i])
 			}
 		}
-		if out.Reset(); d.Pending() > 0 {
-			io, _ := d.PendingIO(t.Below(d.Pending()))
-			d.Complete(io, &ev)
-			ev.Now = now
-			s.OnIO(&ev, out)
-		} else if now = max(now, s.NextDeadline()); now != event.Never {
-			s.OnTick(now, out)
+		if s.out.Reset(); s.disk.Pending() > 0 {
+			io, _ := s.disk.PendingIO(s.order.Below(s.disk.Pending()))
+			s.disk.Complete(io, &ev)
+			ev.Now = s.now
+			s.OnIO(&ev, &s.out)
+		} else if s.now = max(s.now, s.NextDeadline()); s.now != event.Never {
+			s.OnTick(s.now, &s.out)
 		}
 	}
-	return s
+	return done()
 }
 
 // run describes the first violation, or returns "".
@@ -89,7 +104,7 @@ func (t *storeTrial) run(live *store.Store) string {
 			return fmt.Sprintf("with %s (frames below %d are durable): %s", bad.text, durable, text)
 		}
 	}
-	return ""
+	return t.checkTruncation()
 }
 
 // neededFrames returns the consecutive frames that recovery replays, and the bound below which they are known to have
@@ -193,7 +208,8 @@ func (t *storeTrial) checkDamaged(d *disk.Disk, bad *badBlock) string {
 				text = fmt.Sprintf("log ends at %d, expected it to end before the torn write", got.Log().End())
 			}
 		case hit >= 0 && len(got.Damaged()) > 0:
-			if got.Log().End() < want.Log().End() || got.Damaged()[0].From < bad.entries[hit].Base {
+			from := min(bad.entries[hit].Base, want.Log().End()) // an earlier write may be torn in both copies
+			if got.Log().End() < want.Log().End() || got.Damaged()[0].From < from {
 				text = fmt.Sprintf("log ends at %d with damage %+v, expected end %d and no damage before the block",
 					got.Log().End(), got.Damaged(), want.Log().End())
 			}

@@ -59,6 +59,7 @@ func NewHeader(seed uint64, p Profile) Header {
 	h.EarlyTicks = true
 	h.SessionIdle = 500 * event.Millisecond
 	if p.Cluster {
+		h.SnapshotPiece = Pick[int32](NewRand(seed, StreamKnobs, 36).Seq(), 0, 300, 1000)
 		drawCluster(&h, &p, NewRand(seed, StreamQuorum, 0).Seq())
 	}
 	if p.Replicated {

@@ -45,6 +45,10 @@ type Header struct {
 	Skews        []int64  `json:"skews_ms,omitempty"`    // wall clock error by node, in milliseconds
 	VoterChanges bool     `json:"revotes,omitempty"`     // admins remove and add voters; disables disk wipes
 	EarlyTicks   bool     `json:"early_ticks,omitempty"` // some timers also fire just before their deadline
+	// SnapshotPiece is the size in bytes of the pieces in which metadata snapshots are fetched; 0 for the default.
+	SnapshotPiece int32 `json:"snapshot_piece,omitempty"`
+	// FaultsUntil is the simulated time until which faults continue even if the clients have finished.
+	FaultsUntil event.Time `json:"faults_until_ns,omitempty"`
 	// Witness is the probe that shows that a regression plan has reached its bug. It does not affect the run.
 	Witness string `json:"witness,omitempty"`
 	// SessionIdle is how long a fetch session must be idle before it can be evicted. Zero means the broker's default.
@@ -196,6 +200,7 @@ type Op struct {
 	Partition int32      `json:"partition,omitempty"` // create-topic, create-partitions: the partition count
 	Replicas  int16      `json:"replicas,omitempty"`  // create-topic: replication factor; 0 means 1
 	Pause     event.Time `json:"pause_ns,omitempty"`
+	NotBefore event.Time `json:"not_before_ns,omitempty"` // earliest start, in simulated time
 	Acks      int16      `json:"acks,omitempty"`
 	Records   int        `json:"records,omitempty"`
 	Bytes     int        `json:"bytes,omitempty"`     // size of each record's value

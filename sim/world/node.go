@@ -154,6 +154,7 @@ func (n *node) config(seed uint64, background bool) broker.Config {
 	if n.w.plan.Header.Groups {
 		c.Configs = append(c.Configs, groupConfigs()...)
 	}
+	c.SnapshotPiece = n.w.plan.Header.SnapshotPiece
 	c.SessionIdle = cmp.Or(n.w.plan.Header.SessionIdle, c.SessionIdle)
 	c.SetShards(n.shards(), rand.New(rand.Mix2(seed, rand.Label("shards"))))
 	k := n.w.plan.Header.Store
