@@ -87,6 +87,8 @@ var policy = []row{
 		"test clients use the Kafka protocol, not broker internals"},
 	{"server/systest/harness/target", "server/systest/harness/*", "github.com/twmb/franz-go",
 		"tests that also run on Apache Kafka use only the Kafka protocol"},
+	{"server/systest/transactions", "linearizability/history server/systest/harness/*", "github.com/twmb/franz-go",
+		"the tests record a history for the binary's checker"},
 	{"server/systest/torture", "core/record linearizability/* server/systest/damage server/systest/harness/device " +
 		"server/systest/harness/ledger server/systest/harness/process", "github.com/twmb/franz-go",
 		"torture tests use the record format and the harness, not broker internals"},
@@ -94,6 +96,7 @@ var policy = []row{
 		"administration is a Kafka client, shared by the command line and other front ends"},
 	{"server/admin/groups", "core/record net/kafka server/admin", "github.com/twmb/franz-go",
 		"group administration is a Kafka client, which reads batches only for their timestamps"},
+	{"server/admin/transactions", "", "github.com/twmb/franz-go", "transaction administration is a Kafka client"},
 	{"server/health", "", "", "health checks are independent of what they report on"},
 	{"server/http", "server/health", "", "the HTTP server is independent of its handlers"},
 	{"server/metrics", "core/event core/store core/shard core/broker net/kafka",
