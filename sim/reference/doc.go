@@ -26,6 +26,8 @@
 //	O69  Control files are written in the stated order, and a saved hard state reads back equal. (writes.go)
 //	O73  ISR shrink and fencing are neither early nor late, and an isolated quorum leader resigns. (timeouts.go)
 //	O74  The voter set and the producers of deleted batches survive truncation, reset and restart. (inherited.go)
+//	O90  An acknowledged credential change is committed, is described correctly, and survives failover, snapshots
+//	     and restarts. (credentials.go)
 //
 // Logs of internal and compacted topics are not modelled. Nor is a log after unrepairable damage or an unclean
 // election; package check covers those.
