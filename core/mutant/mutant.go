@@ -117,9 +117,13 @@ const (
 	TruncatedVotersKept  // Raft keeps a voter set whose record was truncated
 	LastBatchUninherited // a reset follower does not learn of the batch that ends at its log start
 
-	GroupSharesAssignment // every classic member receives the first member's assignment
-	GroupCommitUnfenced   // a commit is accepted from any member and generation
-	GroupCommitUnwritten  // a commit changes memory but writes no record
+	GroupSharesAssignment  // every classic member receives the first member's assignment
+	GroupCommitUnfenced    // a commit is accepted from any member and generation
+	GroupCommitUnwritten   // a commit changes memory but writes no record
+	GroupSkipsRevocation   // a KIP-848 member gets partitions that another still owns
+	GroupIgnoresRelease    // a KIP-848 member never gets the partitions that it waits for
+	GroupStaticIDUnwritten // a static member's new ID is stored only when the rebalance ends
+	GroupExpiresEarly      // offsets expire without regard to their commit time
 
 	Count
 
@@ -359,9 +363,13 @@ func (c ID) String() string {
 		TruncatedVotersKept:  "truncated-voters-kept",
 		LastBatchUninherited: "last-batch-uninherited",
 
-		GroupSharesAssignment: "group-shares-assignment",
-		GroupCommitUnfenced:   "group-commit-unfenced",
-		GroupCommitUnwritten:  "group-commit-unwritten",
+		GroupSharesAssignment:  "group-shares-assignment",
+		GroupCommitUnfenced:    "group-commit-unfenced",
+		GroupCommitUnwritten:   "group-commit-unwritten",
+		GroupSkipsRevocation:   "group-skips-revocation",
+		GroupIgnoresRelease:    "group-ignores-release",
+		GroupStaticIDUnwritten: "group-static-id-unwritten",
+		GroupExpiresEarly:      "group-expires-early",
 
 		VariantInline:          "inline-only",
 		VariantSmallGroups:     "small-groups",

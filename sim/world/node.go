@@ -152,7 +152,7 @@ func (n *node) config(seed uint64, background bool) broker.Config {
 	}
 	configureCleaner(&c, n.w.plan.Header.Cleaner, background)
 	if n.w.plan.Header.Groups {
-		c.Configs = append(c.Configs, groupConfigs()...)
+		c.Configs = append(c.Configs, groupConfigs(n.w.plan.Header.GroupExpiry && background)...)
 	}
 	c.SnapshotPiece = n.w.plan.Header.SnapshotPiece
 	c.SessionIdle = cmp.Or(n.w.plan.Header.SessionIdle, c.SessionIdle)
