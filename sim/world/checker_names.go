@@ -74,6 +74,7 @@ var checkers = []Checker{
 	{"O72", "complete-deadline", "a tick before a worker's deadline has no effect"},
 	{"O73", "failure-detection", "ISR shrink, fencing and resignation follow their timeouts"},
 	{"O74", "inherited-state", "voters and the producers of deleted batches survive truncation and reset"},
+	{"O90", "credentials", "acknowledged credential changes take effect and survive restarts"},
 	{"O75", "partition-handover", "a commit is rejected once its partition has moved to another member"},
 	{"O76", "static-fencing", "a static member is fenced only by a later process"},
 	{"O77", "group-convergence", "a group's members divide all partitions among themselves once faults end"},
