@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"cmp"
+
 	"github.com/highwater-log/highwater/core/controller"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
@@ -41,6 +43,7 @@ type metadataManager struct {
 	shards      int
 	// snapshotBytes is Config.SnapshotBytes.
 	snapshotBytes int64
+	snapshotPiece int32
 
 	lifecycle *lifecycle.Lifecycle
 	store     *store.Store
@@ -82,6 +85,7 @@ func newMetadataManager(cfg *Config, settings *metadata.Settings) *metadataManag
 		address: cfg.Address, times: cfg.quorumTimes(),
 		rng: rand.New(cfg.Rand.Uint64()), settings: settings, maxBatch: limit, shards: len(cfg.Shards),
 		snapshotBytes: cfg.SnapshotBytes,
+		snapshotPiece: cmp.Or(cfg.SnapshotPiece, 1<<20),
 		lifecycle: lifecycle.New(lifecycle.Identity{
 			Node: cfg.Node, Incarnation: cfg.Incarnation, Endpoints: cfg.endpoints(), Rack: cfg.Rack,
 			Shards: len(cfg.Shards),
@@ -134,6 +138,7 @@ func (mm *metadataManager) Step(ev *event.Event, out *event.Buf) {
 	if !ev.More {
 		mm.store.EndTurn(ev.Now, out)
 		mm.poll(out)
+		mm.store.EndTurn(ev.Now, out) // what poll appended would otherwise wait for an unrelated event
 	}
 }
 

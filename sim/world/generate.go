@@ -38,6 +38,9 @@ func Generate(seed uint64, profile string) (*fault.Plan, error) {
 	if p.Enabled(seed, fault.Churn) {
 		workload.SpreadProduces(&plan.Header, plan.Ops)
 	}
+	if p.Enabled(seed, fault.ReplicaCut) {
+		workload.FocusProduces(&plan.Header, plan.Ops)
+	}
 	workload.AddVariety(plan)
 	if p.Groups {
 		plan.AimAtGroups(workload.AddMembers(plan))
