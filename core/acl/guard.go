@@ -74,7 +74,8 @@ func (g *Guard) Screen(im *metadata.Image, client *event.Identity, req event.Req
 
 // CheckFetch calls deny with the index and the error of each partition that client may not read.
 func (g *Guard) CheckFetch(
-	im *metadata.Image, client *event.Identity, parts []event.FetchPartition, out *event.Buf, deny func(int, event.Code),
+	im *metadata.Image, client *event.Identity, parts []event.FetchPartition, out *event.Buf,
+	deny func(int, event.Code),
 ) {
 	if g == nil || g.policy.exempt(client) {
 		return

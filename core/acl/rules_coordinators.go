@@ -84,7 +84,8 @@ func (a access) describeConsumerGroup(req *event.DescribeConsumerGroup) Decision
 			return slices.ContainsFunc(m.Assignment, a.hidden) || slices.ContainsFunc(m.Target, a.hidden)
 		}) {
 			*r = event.DescribeConsumerGroupReply{Failure: event.Failure{
-				Code: event.CodeTopicAuthorizationFailed, Reason: "The group has topics that the client may not describe.",
+				Code:   event.CodeTopicAuthorizationFailed,
+				Reason: "The group has topics that the client may not describe.",
 			}}
 		}
 	})

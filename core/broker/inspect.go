@@ -60,5 +60,11 @@ func (b *Broker) Shard(i int) *shard.Shard { return b.workers[i].shard }
 // not modify them.
 func (b *Broker) Quorum() (*metalog.Log, *store.Store) { return b.manager.log, b.manager.store }
 
+// ControllerIdle reports whether the controller is running and has no decision waiting to be committed. Call it on
+// worker 0's thread.
+func (b *Broker) ControllerIdle() bool {
+	return b.manager.phase != stopping && !b.manager.active.round.open
+}
+
 // Image returns the immutable image that the worker serves requests from, or nil if it is not ready.
 func (w *Worker) Image() *metadata.Image { return w.router.Image() }

@@ -58,8 +58,10 @@ func (c *Controller) CreateACLs(im *metadata.Image, req *event.CreateACLs) ([]me
 // DeleteACLs removes the ACLs that match the filters. If that exceeds a limit, it removes none.
 func (c *Controller) DeleteACLs(im *metadata.Image, req *event.DeleteACLs) ([]metadata.Record, *event.DeleteACLsReply) {
 	var records []metadata.Record
-	reply, removed := &event.DeleteACLsReply{Filters: make([]event.MatchedACLs, len(req.Filters))}, map[event.UUID]bool{}
-	limit, matched, work := min(10_000, c.cfg.MaxBytes/encodedSize([]metadata.Record{&metadata.RemoveACLRecord{}})), 0, 0
+	reply, removed := &event.DeleteACLsReply{Filters: make([]event.MatchedACLs, len(req.Filters))},
+		map[event.UUID]bool{}
+	limit, matched, work := min(10_000, c.cfg.MaxBytes/encodedSize([]metadata.Record{&metadata.RemoveACLRecord{}})), 0,
+		0
 	for i, f := range req.Filters {
 		found, examined, failure := acl.Find(im, f)
 		if matched, work = matched+len(found), work+examined; matched > limit || work > maxACLsExamined {

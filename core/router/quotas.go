@@ -7,7 +7,8 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-// throttleFetch responds without partitions. An incremental fetch still updates its session, and a full one starts none.
+// throttleFetch responds without partitions. An incremental fetch still updates its session, and a full one starts
+// none.
 func (rt *Router) throttleFetch(now event.Time, t event.RequestID, req event.Fetch, out *event.Buf) {
 	if req.Session.Step == event.SessionNew {
 		req.Session.Step = event.SessionNone

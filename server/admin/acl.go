@@ -98,7 +98,8 @@ func DeleteACLs(ctx context.Context, cl *kgo.Client, filters ...ACL) ([]ACL, err
 		for _, a := range r.MatchingACLs {
 			err = cmp.Or(err, responseError(a.ErrorCode, a.ErrorMessage))
 			deleted = append(deleted, ACL{
-				a.Principal, a.Host, a.PermissionType, a.Operation, a.ResourceType, a.ResourcePatternType, a.ResourceName,
+				a.Principal, a.Host, a.PermissionType, a.Operation, a.ResourceType, a.ResourcePatternType,
+				a.ResourceName,
 			})
 		}
 	}

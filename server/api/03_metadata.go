@@ -65,7 +65,8 @@ func encodeMetadata(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closin
 	r := as[*event.MetadataReply](p, reply)
 	resp := response(p, kmsg.NewPtrMetadataResponse)
 	req := p.request.(*kmsg.MetadataRequest)
-	resp.AuthorizedOperations = authorizedOperations(req.IncludeClusterAuthorizedOperations, clusterOperations, r.Denied)
+	resp.AuthorizedOperations = authorizedOperations(req.IncludeClusterAuthorizedOperations, clusterOperations,
+		r.Denied)
 	resp.ClusterID = &r.ClusterID
 	resp.ControllerID = int32(r.Controller)
 	for i := range r.Brokers {

@@ -59,5 +59,6 @@ func (u *Usage) collect(to chan<- prometheus.Metric, name string) {
 	counter(to, userProduced, u.ProducedBytes.Load(), name)
 	counter(to, userFetched, u.FetchedBytes.Load(), name)
 	counter(to, userDenials, u.Denials.Load(), name)
-	to <- prometheus.MustNewConstMetric(userThrottled, prometheus.CounterValue, float64(u.ThrottledNanos.Load())/1e9, name)
+	to <- prometheus.MustNewConstMetric(userThrottled, prometheus.CounterValue, float64(u.ThrottledNanos.Load())/1e9,
+		name)
 }

@@ -56,8 +56,10 @@ func NewHeader(seed uint64, p Profile) Header {
 	if scrub := NewRand(seed, StreamScrub, 0).Seq(); scrub.OneIn(3) {
 		h.Store.ScrubPeriod = event.Time(scrub.LogBetween(5, 1000)) * event.Millisecond
 	}
+	h.EarlyTicks = true
 	h.SessionIdle = 500 * event.Millisecond
 	if p.Cluster {
+		h.SnapshotPiece = Pick[int32](NewRand(seed, StreamKnobs, 36).Seq(), 0, 300, 1000)
 		drawCluster(&h, &p, NewRand(seed, StreamQuorum, 0).Seq())
 	}
 	if p.Replicated {

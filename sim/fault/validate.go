@@ -67,6 +67,7 @@ func (h *Header) validate(clientRoles []string) error {
 		within("racks", 0, maxNodes, h.Racks),
 		within("shards", 0, maxShards, h.Shards),
 		within("shard_counts", 0, maxShards, h.ShardCounts...),
+		within("snapshot_piece", 0, maxBytes, h.SnapshotPiece),
 		within("turn", 1, 1<<20, h.Turn),
 		within("disk latency", 0, maxTime, h.Disk.Read, h.Disk.Write, h.Disk.Flush),
 		within("network latency", 0, maxTime, h.Net.Min, h.Net.Tail, h.PeerNet.Min, h.PeerNet.Tail, h.MessageDelay),

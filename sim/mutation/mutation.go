@@ -20,6 +20,7 @@ var blackBox = []string{
 	// The reference model is independent of the core's assertions, and stops a run before clients see the effect.
 	"O50", "O51", "O52", "O75", "O76", "O77",
 	"O60", "O61", "O62", "O63", "O64", "O65", "O66", "O67", "O68", "O69", "O90", "O91", "O92",
+	"O70", "O71", "O72", "O73", "O74",
 	"O41", "O42", // visible as the memory and disk reads of the process
 }
 
@@ -73,6 +74,8 @@ func profileOf(c mutant.ID) string {
 	switch c {
 	case mutant.DirectRewrites, mutant.DedupWindow:
 		return "crash"
+	case mutant.SilentFollowerStays, mutant.TruncatedVotersKept, mutant.LastBatchUninherited:
+		return fault.AnyCluster
 	case mutant.CopyIgnored:
 		return "disk"
 	case mutant.CompactSkipsDirty, mutant.CompactDropsLast, mutant.CompactRemovesEarly:

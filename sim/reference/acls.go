@@ -29,8 +29,9 @@ func permits(im *metadata.Image, principal string, op event.ACLOperation, topic 
 	return allowed
 }
 
-// checkAuthorization checks the response to a restricted principal against the committed ACLs. A broker may lag, but not
-// behind its own start, a revocation that it acknowledged, or an image that it has adopted. The controller may not lag.
+// checkAuthorization checks the response to a restricted principal against the committed ACLs. A broker may lag, but
+// not behind its own start, a revocation that it acknowledged, or an image that it has adopted. The controller may
+// not lag.
 func (m *Model) checkAuthorization(q *request, reply event.Body) {
 	arrival := m.node.workers[m.worker].images[q.image]
 	if m.routerImage() == nil || m.w.Damage().MayHalt() {
@@ -76,7 +77,8 @@ func (m *Model) checkACLChange(q *request, code event.Code, holds func(*metadata
 	}
 	at := slices.IndexFunc(m.images[q.latest:], holds)
 	if at < 0 {
-		m.failf("O92", "%T %+[1]v succeeded, but matches no metadata from offset %d on", q.body, m.images[q.latest].Offset())
+		m.failf("O92", "%T %+[1]v succeeded, but matches no metadata from offset %d on",
+			q.body, m.images[q.latest].Offset())
 	}
 	m.node.aclFloor = max(m.node.aclFloor, q.latest+at)
 }

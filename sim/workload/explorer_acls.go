@@ -75,5 +75,7 @@ func (e *explorer) tenantRequest(t *topic) kmsg.Request {
 			ResponsePartitionLimit: 1, Topics: []kmsg.DescribeTopicPartitionsRequestTopic{{Topic: t.Name}},
 		}
 	}
-	return &kmsg.CreatePartitionsRequest{TimeoutMillis: 500, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: t.Name}}}
+	return &kmsg.CreatePartitionsRequest{
+		TimeoutMillis: 500, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: t.Name}},
+	}
 }

@@ -48,7 +48,9 @@ type options struct {
 	cluster, prefixed, deny                  bool
 }
 
-func newCommand(do func(context.Context, *kgo.Client, ...admin.ACL) ([]admin.ACL, error), cmd *cobra.Command) *cobra.Command {
+func newCommand(
+	do func(context.Context, *kgo.Client, ...admin.ACL) ([]admin.ACL, error), cmd *cobra.Command,
+) *cobra.Command {
 	o, f := &options{}, cmd.Flags()
 	f.StringVar(&o.user, "user", "", "`NAME` of the user, or * for everyone")
 	f.StringVar(&o.principal, "principal", "", "`TYPE:NAME`, instead of --user")
