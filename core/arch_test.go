@@ -105,6 +105,8 @@ var policy = []row{
 		"github.com/twmb/franz-go/pkg/kmsg github.com/xdg-go/scram github.com/go-jose/go-jose",
 		"authentication needs only the metadata image, and is the only user of the SCRAM and JWT libraries"},
 	{"server/admin/transactions", "", "github.com/twmb/franz-go", "transaction administration is a Kafka client"},
+	{"server/api/authztest", "core/event net/kafka server/admin", "github.com/twmb/franz-go",
+		"the authorization trials share no code with the rules"},
 	{"server/health", "", "", "health checks are independent of what they report on"},
 	{"server/http", "server/health", "", "the HTTP server is independent of its handlers"},
 	{"server/metrics", "core/event core/store core/shard core/broker net/kafka",

@@ -61,8 +61,8 @@ func TestDifferential(t *testing.T) {
 		t.Fatalf("no scenario matches %q", only)
 	}
 	known := readKnown(t)
-	ours := target.Highwater(t, highwater, 1, properties...)
-	theirs := target.Kafka(t, 1, slices.Concat(properties, kafkaProperties)...)
+	ours := target.Highwater(t, highwater, 1, slices.Concat(properties, authorizerProperties)...)
+	theirs := target.Kafka(t, 1, slices.Concat(properties, authorizerProperties, kafkaProperties)...)
 	versions := prepare(t, theirs)
 	prepare(t, ours)
 

@@ -1,0 +1,137 @@
+package node
+
+import (
+	"bytes"
+	"io"
+	"log/slog"
+	"net"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/core/acl"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/api/authztest"
+	"github.com/highwater-log/highwater/server/config"
+)
+
+var aclSettings = []string{
+	"num.shards=2", "authorizer.class.name=" + acl.StandardAuthorizer, "super.users=" + event.Anonymous,
+	"offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1",
+	"group.consumer.assignment.interval.ms=0",
+}
+
+const tenantHost = "192.0.2.1"
+
+func dialTenant(t *testing.T, s *Server, host string) net.Conn {
+	socket := must(s.DialAs("User:tenant", host)(t.Context(), "tcp", InternalSeed))
+	t.Cleanup(func() { socket.Close() })
+	return socket
+}
+
+func TestACLs_EveryAPIAllowedAndDenied(t *testing.T) {
+	t.Parallel()
+	s := startServer(t, t.TempDir(), aclSettings...)
+	cl := dialClient(t, s)
+	fixture := authztest.Prepare(t, cl)
+	trials, acls := authztest.Trials(t)
+	must(admin.CreateACLs(t.Context(), cl, acls...))
+	must(kadm.NewClient(cl).DescribeTransactions(t.Context(), authztest.Name)) // starts the coordinator
+	sockets, stranger := map[string]net.Conn{}, dialTenant(t, s, tenantHost)
+	for _, trial := range trials {
+		if sockets[trial.Host] == nil {
+			sockets[trial.Host] = dialTenant(t, s, trial.Host)
+		}
+		req := fixture.Request(trial)
+		trial.Check(t, authztest.OutcomeOf(roundTrip[kmsg.Response](t, sockets[trial.Host], req)))
+		if !trial.Mixed {
+			continue
+		}
+		rename := func(b []byte) []byte { return bytes.ReplaceAll(b, []byte(authztest.Hidden), []byte("absent")) }
+		existing := roundTrip[kmsg.Response](t, stranger, req).AppendTo(nil)
+		must(0, req.ReadFrom(rename(req.AppendTo(nil))))
+		if absent := roundTrip[kmsg.Response](t, stranger, req).AppendTo(nil); !bytes.Equal(rename(existing), absent) {
+			t.Errorf("%s, version %d reveals a topic: %q, but %q if absent",
+				trial.Name, trial.Version, existing, absent)
+		}
+	}
+	t.Log(len(trials), "trials")
+}
+
+func TestACLs_ListsHideNamesAndRevocationEndsAccess(t *testing.T) {
+	t.Parallel()
+	var log bytes.Buffer
+	settings := append([]string{"log.dirs=" + t.TempDir(), "journal.bytes=64MiB", "listeners=127.0.0.1:0"},
+		aclSettings...)
+	s := must(Start(must(config.Load("", nil, parseSettings(settings))), Options{
+		Log: slog.New(slog.NewTextHandler(&log, nil)), Fatal: func(p any, _ func(io.Writer)) { panic(p) },
+	}))
+	defer stopServer(t, s)
+	ctx, cl := t.Context(), dialClient(t, s)
+	fixture, socket := authztest.Prepare(t, cl), dialTenant(t, s, tenantHost)
+	read := authztest.Allow(tenantHost, event.ACLRead, event.ACLTopic, authztest.Name)
+	must(admin.CreateACLs(ctx, cl, read, authztest.Allow(tenantHost, event.ACLRead, event.ACLGroup, authztest.Name),
+		authztest.Allow(tenantHost, event.ACLDescribe, event.ACLTransactionalID, authztest.Name),
+		authztest.Allow(tenantHost, event.ACLWrite, event.ACLTopic, "new")))
+	for _, name := range []string{authztest.Name, authztest.Hidden} {
+		must(0, kadm.NewClient(cl).CommitAllOffsets(ctx, authztest.Name, kadm.Offsets{name: {0: {Topic: name}}}))
+		producer := dialClient(t, s, kgo.TransactionalID(name))
+		must(0, producer.BeginTransaction())
+		produceAll(ctx, t, producer, authztest.Hidden, 0, 1)
+	}
+	for _, req := range []kmsg.Request{
+		&kmsg.MetadataRequest{}, &kmsg.DescribeTopicPartitionsRequest{ResponsePartitionLimit: 1},
+		&kmsg.ListGroupsRequest{}, &kmsg.OffsetFetchRequest{Version: 2, Group: authztest.Name},
+		&kmsg.ListTransactionsRequest{}, &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{authztest.Name}},
+		&kmsg.ConsumerGroupHeartbeatRequest{
+			Version: 1, Group: authztest.Name, MemberID: "m", RebalanceTimeoutMillis: 1000,
+			SubscribedTopicRegex: new(".*"), Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
+		},
+	} {
+		got := roundTrip[kmsg.Response](t, socket, req).AppendTo(nil)
+		shows := func(name string) bool {
+			id := fixture[name]
+			return bytes.Contains(got, []byte(name)) || bytes.Contains(got, id[:])
+		}
+		if !shows(authztest.Name) || shows(authztest.Hidden) {
+			t.Errorf("%T: got %q", req, got)
+		}
+	}
+	create := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new("new")}}}
+	if code := roundTrip[*kmsg.MetadataResponse](t, socket, create).Topics[0].ErrorCode; code != 29 {
+		t.Errorf("auto-creation without CREATE: got code %d", code)
+	}
+	for from, want := range map[net.Conn]int16{socket: 0, dialTenant(t, s, "192.0.2.2"): 31} {
+		if got := roundTrip[*kmsg.InitProducerIDResponse](t, from, &kmsg.InitProducerIDRequest{}); got.ErrorCode !=
+			want {
+			t.Errorf("InitProducerId: got code %d, want %d", got.ErrorCode, want)
+		}
+	}
+
+	// An incremental fetch names no topic, and is already waiting when the permission ends.
+	fetch := fixture.Request(authztest.Trial{Key: kmsg.Fetch, Version: 11}).(*kmsg.FetchRequest)
+	fetch.SessionEpoch, fetch.Topics[0].Partitions[0].FetchOffset = 0, 1
+	fetch.SessionID = roundTrip[*kmsg.FetchResponse](t, socket, fetch).SessionID
+	fetch.SessionEpoch, fetch.Topics, fetch.MinBytes, fetch.MaxWaitMillis = 1, nil, 1, 60_000
+	must(socket.Write(frameOf(fetch)))
+	must(admin.DeleteACLs(ctx, cl, read))
+	produceAll(ctx, t, cl, authztest.Name, 0, 1)
+	fetched := &kmsg.FetchResponse{Version: 11}
+	must(0, fetched.ReadFrom(must(readFrame(socket, 1<<20))[4:]))
+	if p := fetched.Topics[0].Partitions[0]; p.ErrorCode != 29 || len(p.RecordBatches) > 0 {
+		t.Errorf("after the revocation: got %+v", p)
+	}
+	stopServer(t, s)
+	for _, want := range []string{
+		`"audit: denied" principal=User:tenant host=192.0.2.1 request=Fetch detail="READ on TOPIC shared"`,
+		`"audit: change" principal=User:ANONYMOUS host=127.0.0.1 request=DeleteACLs detail="{Resource:TOPIC`,
+	} {
+		if !strings.Contains(log.String(), want) {
+			t.Errorf("the log lacks %s:\n%s", want, &log)
+		}
+	}
+}
