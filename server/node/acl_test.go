@@ -135,3 +135,26 @@ func TestACLs_ListsHideNamesAndRevocationEndsAccess(t *testing.T) {
 		}
 	}
 }
+
+// The router admits all the pipelined requests before the first one commits.
+func TestACLs_ControllerUsesTheLatestACLs(t *testing.T) {
+	t.Parallel()
+	s := startServer(t, t.TempDir(), aclSettings...)
+	alter := authztest.Allow(tenantHost, event.ACLAlter, event.ACLCluster, "")
+	must(admin.CreateACLs(t.Context(), dialClient(t, s), alter))
+	revoke := &kmsg.DeleteACLsRequest{Version: 1, Filters: []kmsg.DeleteACLsRequestFilter{{
+		ResourceType: 1, ResourcePatternType: 1, Operation: 1, PermissionType: 1,
+	}}}
+	socket, later := dialTenant(t, s, tenantHost), []kmsg.Request{
+		&kmsg.UnregisterBrokerRequest{BrokerID: 9}, &kmsg.RemoveRaftVoterRequest{VoterID: 9},
+	}
+	must(socket.Write(bytes.Join([][]byte{frameOf(revoke), frameOf(later[0]), frameOf(later[1])}, nil)))
+	must(readFrame(socket, 1<<20))
+	for _, req := range later {
+		resp := req.ResponseKind()
+		must(0, resp.ReadFrom(must(readFrame(socket, 1<<20))[5:]))
+		if len(authztest.OutcomeOf(resp).Denials) == 0 {
+			t.Errorf("%T was not denied: %+v", req, resp)
+		}
+	}
+}
