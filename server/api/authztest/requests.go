@@ -108,6 +108,8 @@ func (f Fixture) valueOf(field, topic string) any {
 		return f[topic]
 	case "Group", "Groups", "CoordinatorKey", "CoordinatorKeys", "TransactionID", "TransactionalID", "TransactionalIDs":
 		return Name
+	case "MemberID":
+		return "member"
 	case "Principal":
 		return "User:unused"
 	case "ResourceType": // a topic, for both configs and ACLs
@@ -118,7 +120,7 @@ func (f Fixture) valueOf(field, topic string) any {
 		return -1
 	case "BrokerID", "VoterID":
 		return 99
-	case "TimeoutMillis":
+	case "TimeoutMillis", "PartitionMaxBytes":
 		return 10_000
 	case "IncludeAuthorizedOperations", "IncludeTopicAuthorizedOperations", "IncludeClusterAuthorizedOperations":
 		return true
