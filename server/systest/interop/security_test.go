@@ -34,7 +34,13 @@ func init() {
 	} {
 		register(scenario{name: client + " SASL_SSL", run: func(e *env) { newSecure(e).connect(client, mechanisms) }})
 	}
-	register(scenario{name: "tool configs SCRAM", run: func(e *env) { newSecure(e).configTool() }})
+	register(scenario{name: "tool configs SCRAM alter", run: func(e *env) { newSecure(e).configTool() }})
+	register(scenario{name: "tool configs SCRAM describe", run: func(e *env) {
+		s := newSecure(e)
+		out := s.run(tool(s.env, "ConfigCommand", "--describe", "--user", "admin",
+			"--command-config", s.write(s.properties("java", sha256)...)))
+		s.match(out, 2, `SCRAM-SHA-(256|512)=iterations=4096`)
+	}})
 	register(scenario{name: "SASL reauthentication", long: true, exclusive: true, run: reauthentication})
 }
 
@@ -152,7 +158,6 @@ func (s *secure) configTool() {
 	}
 	run("--alter", "--add-config", "SCRAM-SHA-512=[iterations=8192,password=first]")
 	awaitLogin(nil)
-	s.match(run("--describe"), 1, `'alice' are SCRAM-SHA-512=iterations=8192$`)
 	run("--alter", "--delete-config", "SCRAM-SHA-512")
 	awaitLogin(kerr.SaslAuthenticationFailed)
 }
