@@ -8,6 +8,8 @@
 // With garbage-collected buffers, 1 GB/s of appends would create 1 GB/s of garbage for each copy of the data, all in
 // fresh pages. On virtual machines those page faults cost more than the disk writes.
 //
+// Large blocks use transparent huge pages where the kernel allows, which speeds up direct I/O.
+//
 // Invariants:
 //
 //	ME-1  A buffer is released once, and is not accessed until it is allocated again.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"sync"
+	"unsafe"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
@@ -13,6 +14,7 @@ import (
 // Pool allocates and reuses buffers. It is safe for concurrent use.
 type Pool struct {
 	limit int64 // maximum free bytes kept mapped
+	huge  hugeRegion
 
 	mu    sync.Mutex
 	free  [classes][][]byte
@@ -28,7 +30,7 @@ type Stats struct {
 	Used int64 // bytes allocated
 	Free int64 // bytes mapped but not allocated
 	Peak int64 // maximum bytes ever mapped
-	Cold int64 // number of allocations that had to call mmap
+	Cold int64 // number of allocations that found no free block
 }
 
 // New returns a pool that keeps up to limit free bytes for reuse. It prefaults up to warm bytes, in block sizes
@@ -37,7 +39,7 @@ func New(limit, warm int64) *Pool {
 	p := &Pool{limit: limit, wake: make(chan struct{}, 1), done: make(chan struct{})}
 	for left, size := warm, int64(largestWarm); size >= smallestWarm; size /= 2 {
 		for share := left / 2; share >= size; share -= size {
-			p.put(mapBlock(int(size), true))
+			p.put(p.mapBlock(int(size), true))
 			left -= size
 		}
 	}
@@ -111,7 +113,7 @@ func (p *Pool) take(size int) []byte {
 	case p.wake <- struct{}{}:
 	default:
 	}
-	return mapBlock(size, false)
+	return p.mapBlock(size, false)
 }
 
 // put adds a block to its free list. Above the limit it unmaps blocks from the class with the most free bytes, which
@@ -160,7 +162,7 @@ func (p *Pool) pop(class int) (b []byte) {
 }
 
 func unmap(b []byte) {
-	if err := unix.Munmap(b); err != nil {
+	if err := unix.MunmapPtr(unsafe.Pointer(&b[0]), uintptr(len(b))); err != nil {
 		invariant.Violated("ME-1: unmap %d bytes: %v", len(b), err)
 	}
 }
@@ -182,21 +184,32 @@ func (p *Pool) refill() {
 			p.want[c] = 0
 			p.mu.Unlock()
 			for range n {
-				p.put(mapBlock(sizeOf(c), true))
+				p.put(p.mapBlock(sizeOf(c), true))
 			}
 		}
 	}
 }
 
 // mapBlock maps size bytes of anonymous memory, optionally prefaulted.
-func mapBlock(size int, prefault bool) []byte {
-	flags := unix.MAP_ANON | unix.MAP_PRIVATE
-	if prefault {
-		flags |= unix.MAP_POPULATE
+func (p *Pool) mapBlock(size int, prefault bool) []byte {
+	switch {
+	case size >= minHugeBlock && size%os.Getpagesize() == 0:
+		b := p.huge.take(size)
+		for i := 0; prefault && i < size; i += page {
+			b[i] = 0
+		}
+		return b
+	case prefault:
+		return mapPages(size, unix.MAP_POPULATE)
 	}
-	b, err := unix.Mmap(-1, 0, size, unix.PROT_READ|unix.PROT_WRITE, flags)
+	return mapPages(size, 0)
+}
+
+func mapPages(size, flags int) []byte {
+	at, err := unix.MmapPtr(-1, 0, nil, uintptr(size), unix.PROT_READ|unix.PROT_WRITE,
+		unix.MAP_ANON|unix.MAP_PRIVATE|flags)
 	if err != nil {
 		panic(fmt.Errorf("map %d bytes of memory: %w", size, os.NewSyscallError("mmap", err)))
 	}
-	return b
+	return unsafe.Slice((*byte)(at), size)
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/server/files"
+	"github.com/highwater-log/highwater/server/memory"
 )
 
 // diskReport holds the hardware limits against which broker results are compared. JSON keys include the unit.
@@ -183,7 +184,9 @@ func (b *diskBench) measureAtDepth(
 	until := start.Add(b.duration)
 	for i := range depth {
 		group.Go(func() {
-			data := randomBuffer(largeWrite)
+			buffer := diskBuffers().Alloc(largeWrite)
+			defer diskBuffers().Release(buffer)
+			data := fillRandom(buffer.Bytes[:largeWrite])
 			for first := true; ctx.Err() == nil && (first || time.Now().Before(until)); first = false {
 				if failed[i] = do(data, next.Add(1)%b.blocks*largeWrite); failed[i] != nil {
 					return
@@ -215,9 +218,13 @@ func (b *diskBench) measureSmallWrites(ctx context.Context) ([]time.Duration, er
 	return nil, ctx.Err()
 }
 
+// diskBuffers supplies the same kind of memory as a broker uses, because the page size affects the disk's throughput.
+var diskBuffers = sync.OnceValue(func() *memory.Pool { return memory.New(16*largeWrite, 0) })
+
 // randomBuffer returns an aligned, incompressible buffer. Some devices write zeros faster than real data.
-func randomBuffer(size int) []byte {
-	p := files.Alloc(size)
+func randomBuffer(size int) []byte { return fillRandom(files.Alloc(size)) }
+
+func fillRandom(p []byte) []byte {
 	x := uint32(1)
 	for i := range p {
 		x = x*1664525 + 1013904223
