@@ -39,7 +39,7 @@ func New(cfg Config) (*Broker, error) {
 		b.workers = append(b.workers, newWorker(i, router.New(cfg.routerConfig(i, settings)), shard.New(shard.Config{
 			Node: cfg.Node, Lag: cfg.Lag, Shards: len(cfg.Shards), Store: s, RetentionCheck: retentionCheck(settings),
 			MaxResponseMemory: cfg.MaxResponseBytes / int64(len(cfg.Shards)), CatchUpBytes: cfg.CatchUpBytes,
-			Producers:   producerConfig(settings),
+			Producers:   cfg.producerConfig(settings),
 			CatchUpRate: cfg.CatchUpRate / int64(len(cfg.Shards)), ResolveOffset: resolve,
 			Cleaner: cfg.cleanerConfig(settings),
 		})))
@@ -97,8 +97,9 @@ func (b *Broker) Status() Status {
 	return s
 }
 
-func producerConfig(s *metadata.Settings) shard.ProducerConfig {
+func (c *Config) producerConfig(s *metadata.Settings) shard.ProducerConfig {
 	return shard.ProducerConfig{
+		AbortedLimit: c.AbortedIndex, PageBytes: c.ProducerPageBytes,
 		Limit:      int(s.Int64("max.producer.ids.per.partition")),
 		Expiration: event.Time(s.Int64("producer.id.expiration.ms")) * event.Millisecond,
 		Check:      event.Time(s.Int64("producer.id.expiration.check.interval.ms")) * event.Millisecond,

@@ -62,6 +62,11 @@ type Config struct {
 	MaxSessions, MaxSessionPartitions int
 	// SessionIdle is how long a fetch session must be idle before it can be evicted (KIP-227).
 	SessionIdle event.Time
+	// The simulator uses these to reach limits in a short run; zero keeps the defaults. See shard.ProducerConfig and
+	// txn.Config.
+	AbortedIndex       int
+	ProducerPageBytes  int64
+	FirstProducerEpoch int16
 	// NewCodec returns a shard's codec for log compaction. If it is nil, logs with compressed batches are not
 	// compacted.
 	NewCodec func() compact.Codec

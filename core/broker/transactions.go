@@ -15,6 +15,7 @@ const txnWriteTimeout = 5 * event.Second
 // txnMachines returns the runtime for the transaction coordinators of worker i, and the worker's relay.
 func (c *Config) txnMachines(i int, s *metadata.Settings) (*coordinator.Runtime, *relay.Relay) {
 	cfg := txn.NewConfig(s)
+	cfg.FirstEpoch = c.FirstProducerEpoch
 	runtime := coordinator.New(coordinator.Config{
 		Node: c.Node, Shard: uint8(i), Shards: len(c.Shards), Topic: metadata.TransactionsTopic,
 		MaxBatch: int(maxBatch(&c.Shards[i])), WriteTimeout: txnWriteTimeout,

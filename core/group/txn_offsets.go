@@ -6,6 +6,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/coordinator"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // stagedOffsets holds a group's offsets in open transactions, by topic and partition, in log order. No map or slice in
@@ -143,6 +144,9 @@ func (c *Coordinator) verify(call *coordinator.Call, req *event.TxnOffsetCommit,
 // putOffset applies an offset record. If txn is set, the offset waits for that producer's marker.
 func (g *group) putOffset(topic string, o offset, attrs offsetAttrs, txn *event.Producer) {
 	list := g.staged[topic][o.partition]
+	if mutant.Enabled(mutant.TxnOffsetsAppliedEarly) {
+		txn = nil
+	}
 	if txn == nil {
 		supersede(list)
 		g.offsets.put(topic, o, attrs)

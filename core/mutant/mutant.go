@@ -86,18 +86,25 @@ const (
 	EpochsSurviveTruncation // truncation keeps the leader epochs of the removed records
 
 	// The transaction profiles detect these.
-	TxnUnverified            // a batch opens a transaction without asking the coordinator (KAFKA-14402)
-	TxnVerifiedOnce          // a verification stays valid after a marker has ended its transaction (KIP-890)
-	TxnMarkerUnfenced        // a late marker is appended whatever its epochs (KIP-98)
-	TxnStableBeforeCommit    // the last stable offset passes a transaction whose marker is uncommitted
-	TxnReadsUnstable         // a read_committed read ends at the high watermark (KAFKA-9807)
-	TxnDelayedReadUnfiltered // a read that has to wait lists no aborted transactions (KAFKA-5376)
-	TxnNoLookahead           // a read ignores the aborted transactions that the index omits
-	TxnAbortedUnsaved        // the index of aborted transactions is lost while their data is kept (KAFKA-7866)
-	TxnOpenUnsaved           // a snapshot of producer state omits open transactions (Redpanda 30003)
-	TxnCompactsUnstable      // compaction passes the last stable offset (KAFKA-13194, Redpanda 19931)
-	TxnAbortedDisplaces      // compaction lets an aborted record displace a committed one
-	TxnMarkerCompactedEarly  // compaction removes a marker whose data remains (KAFKA-8351)
+	TxnUnverified             // a batch opens a transaction without asking the coordinator (KAFKA-14402)
+	TxnVerifiedOnce           // a verification stays valid after a marker has ended its transaction (KIP-890)
+	TxnMarkerUnfenced         // a late marker is appended whatever its epochs (KIP-98)
+	TxnStableBeforeCommit     // the last stable offset passes a transaction whose marker is uncommitted
+	TxnReadsUnstable          // a read_committed read ends at the high watermark (KAFKA-9807)
+	TxnDelayedReadUnfiltered  // a read that has to wait lists no aborted transactions (KAFKA-5376)
+	TxnNoLookahead            // a read ignores the aborted transactions that the index omits
+	TxnAbortedUnsaved         // the index of aborted transactions is lost while their data is kept (KAFKA-7866)
+	TxnOpenUnsaved            // a snapshot of producer state omits open transactions (Redpanda 30003)
+	TxnCompactsUnstable       // compaction passes the last stable offset (KAFKA-13194, Redpanda 19931)
+	TxnAbortedDisplaces       // compaction lets an aborted record displace a committed one
+	TxnMarkerCompactedEarly   // compaction removes a marker whose data remains (KAFKA-8351)
+	TxnRepeatedMarkerRejected // a resent marker fails because its epoch is not higher (KAFKA-19999)
+	TxnMarkersNotResent       // a loaded transaction stays prepared without pending markers (KAFKA-16352)
+	TxnEndUnfenced            // EndTxn is accepted with another epoch (KAFKA-9600)
+	TxnEpochOverflows         // the last epoch gets no new producer ID (KAFKA-19367)
+	TxnMarkersEarly           // markers are sent before the outcome is committed
+	TxnOffsetsAppliedEarly    // offsets take effect in memory before their transaction (KAFKA-15784)
+	TxnMarkerDropped          // a marker is not retried if its partition has moved (KAFKA-5610)
 
 	// The compaction and group profiles detect these.
 	CompactSkipsDirty       // the first dirty segment is not scanned for keys, so values outlive their tombstones
@@ -321,18 +328,25 @@ func (c ID) String() string {
 		ControllerStaleMember:     "standing-old-member",
 		ControllerStaleProposal:   "standing-stale-proposal",
 
-		TxnUnverified:            "txn-unverified",
-		TxnVerifiedOnce:          "txn-verified-once",
-		TxnMarkerUnfenced:        "txn-marker-unfenced",
-		TxnStableBeforeCommit:    "txn-stable-before-commit",
-		TxnReadsUnstable:         "txn-reads-unstable",
-		TxnDelayedReadUnfiltered: "txn-delayed-read-unfiltered",
-		TxnNoLookahead:           "txn-no-lookahead",
-		TxnAbortedUnsaved:        "txn-aborted-unsaved",
-		TxnOpenUnsaved:           "txn-open-unsaved",
-		TxnCompactsUnstable:      "txn-compacts-unstable",
-		TxnAbortedDisplaces:      "txn-aborted-displaces",
-		TxnMarkerCompactedEarly:  "txn-marker-compacted-early",
+		TxnUnverified:             "txn-unverified",
+		TxnVerifiedOnce:           "txn-verified-once",
+		TxnMarkerUnfenced:         "txn-marker-unfenced",
+		TxnStableBeforeCommit:     "txn-stable-before-commit",
+		TxnReadsUnstable:          "txn-reads-unstable",
+		TxnDelayedReadUnfiltered:  "txn-delayed-read-unfiltered",
+		TxnNoLookahead:            "txn-no-lookahead",
+		TxnAbortedUnsaved:         "txn-aborted-unsaved",
+		TxnOpenUnsaved:            "txn-open-unsaved",
+		TxnCompactsUnstable:       "txn-compacts-unstable",
+		TxnAbortedDisplaces:       "txn-aborted-displaces",
+		TxnMarkerCompactedEarly:   "txn-marker-compacted-early",
+		TxnRepeatedMarkerRejected: "txn-repeated-marker-rejected",
+		TxnMarkersNotResent:       "txn-markers-not-resent",
+		TxnEndUnfenced:            "txn-end-unfenced",
+		TxnEpochOverflows:         "txn-epoch-overflows",
+		TxnMarkersEarly:           "txn-markers-early",
+		TxnOffsetsAppliedEarly:    "txn-offsets-applied-early",
+		TxnMarkerDropped:          "txn-marker-dropped",
 
 		CompactSkipsDirty:       "compact-skips-dirty",
 		CompactDropsLast:        "compact-drops-last",

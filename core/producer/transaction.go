@@ -162,6 +162,11 @@ func (t *Table) CheckMarker(m event.Marker) event.Code {
 	if mutant.Enabled(mutant.TxnMarkerUnfenced) {
 		return event.CodeNone
 	}
+	if mutant.Enabled(mutant.TxnRepeatedMarkerRejected) {
+		if m.Bumped && m.Producer.Epoch == e.currentEpoch() {
+			return event.CodeInvalidTxnState
+		}
+	}
 	switch {
 	case m.Producer.Epoch < e.currentEpoch(), m.Bumped && e.txn.open && e.txn.openEpoch == m.Producer.Epoch:
 		return event.CodeInvalidProducerEpoch

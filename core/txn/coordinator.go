@@ -8,10 +8,13 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // Config holds the broker's transaction settings. metadata.CoordinatorConfigs describes them.
 type Config struct {
+	FirstEpoch int16 // of a new transactional ID; 0 outside the simulator
+
 	maxTimeoutMs, expirationMs int32
 	maxIDs                     int
 	offsetsPartitions          int32
@@ -48,6 +51,9 @@ func New(cfg *Config, rt *coordinator.Partition) *Coordinator {
 func (c *Coordinator) Loaded() {
 	for _, id := range slices.Sorted(maps.Keys(c.txns)) {
 		if t := c.txns[id]; t.prepared() {
+			if mutant.Enabled(mutant.TxnMarkersNotResent) {
+				continue
+			}
 			t.sendMarkers()
 		} else {
 			t.scheduleTimeout()

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // Limits of the exponential backoff between attempts to write a marker.
@@ -20,6 +21,10 @@ func (t *transaction) prepare(outcome event.TxnState) {
 	t.state = outcome
 	t.rt.Cancel(&t.timer)
 	t.store()
+	if mutant.Enabled(mutant.TxnMarkersEarly) {
+		t.sendMarkers()
+		return
+	}
 	t.rt.AfterCommit(t.sendMarkers)
 }
 
@@ -50,6 +55,11 @@ func (t *transaction) sendUnsent() {
 
 // onMarkerResult retries after every error but an obsolete producer epoch. A fenced coordinator is unloaded soon.
 func (t *transaction) onMarkerResult(p partition, code event.Code) {
+	if mutant.Enabled(mutant.TxnMarkerDropped) {
+		if code == event.CodeNotLeaderOrFollower {
+			code = event.CodeNone
+		}
+	}
 	if code == event.CodeNone || code == event.CodeInvalidProducerEpoch {
 		t.partitions.remove(p)
 		t.completeIfDone()

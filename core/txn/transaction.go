@@ -5,6 +5,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/coordinator"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // transaction is a transactional ID with its current or last transaction.
@@ -73,7 +74,7 @@ func (c *Coordinator) initProducer(call *coordinator.Call, t *transaction, req *
 	case t == nil:
 		t = &transaction{Coordinator: c, id: event.TransactionalID(req.TransactionalID), nextID: -1}
 		c.txns[t.id] = t
-		t.grant(call, req, event.Producer{ID: c.takeID()})
+		t.grant(call, req, event.Producer{ID: c.takeID(), Epoch: c.cfg.FirstEpoch})
 	case t.wasProducer(caller) && t.state != event.TxnOngoing:
 		t.grant(call, req, t.producer)
 	case caller != noProducer() && caller != t.producer:
@@ -113,6 +114,11 @@ func (c *Coordinator) endTransaction(call *coordinator.Call, t *transaction, req
 		prepare, complete = event.TxnPrepareCommit, event.TxnCompleteCommit
 	}
 	code := t.check(req.TransactionalID, req.Producer)
+	if mutant.Enabled(mutant.TxnEndUnfenced) {
+		if code == event.CodeProducerFenced {
+			code = event.CodeNone
+		}
+	}
 	retry := t != nil && t.state >= event.TxnCompleteCommit &&
 		(req.Bump && t.wasProducer(req.Producer) || !req.Bump && code == event.CodeNone)
 	switch {
@@ -143,6 +149,9 @@ func (c *Coordinator) endTransaction(call *coordinator.Call, t *transaction, req
 func (t *transaction) bump(previous event.Producer) {
 	if t.producer.Epoch >= lastEpoch {
 		t.nextID = t.takeID()
+	}
+	if mutant.Enabled(mutant.TxnEpochOverflows) {
+		t.nextID = -1
 	}
 	t.producer.Epoch++
 	t.previous, t.bumped = previous, true

@@ -76,6 +76,9 @@ func (c *Checkers) Hooks() world.Hooks {
 		}
 		report(w, c.compaction.onStopped(w))
 	}
+	if c.plan.Header.Transactions != nil {
+		return newTxnChecker().attach(h)
+	}
 	return h
 }
 

@@ -32,6 +32,8 @@ type keyedHistory struct {
 	latest   map[string]int64       // highest offset of each key, in any epoch
 	served   map[int64]*keyedRecord // records that a consumer received or skipped, and their predecessors
 	byOffset map[int64][]*keyedRecord
+	// transactional means that the latest record of a key may be aborted or a marker. O82 then replaces O56 and O57.
+	transactional bool
 }
 
 type recordID struct {
@@ -111,6 +113,7 @@ func (c *compactionChecker) record(held *shard.ReplicaView, b record.Batch) erro
 		c.partitions[held.TP] = h
 		c.byID[partitionKey{held.TP.Topic.String(), held.TP.Partition}] = h
 	}
+	h.transactional = h.transactional || b.Transactional()
 	list, err := c.decode(b)
 	for i := range list {
 		r := &list[i]
@@ -209,7 +212,8 @@ func (c *compactionChecker) checkResponse(h *keyedHistory, data []byte, from int
 	}
 	for r := last; r != nil; r = r.previous {
 		h.served[r.offset] = r
-		if r.offset >= from && present[r.offset] != r && !r.tombstone && h.latest[r.key] == r.offset {
+		if r.offset >= from && present[r.offset] != r && !r.tombstone && h.latest[r.key] == r.offset &&
+			!h.transactional {
 			return violation{"O57", fmt.Sprintf("skips offset %d, the latest value of key %q", r.offset, r.key)}
 		}
 	}
@@ -261,6 +265,7 @@ func (c *compactionChecker) checkReplica(h *keyedHistory, l *log.Log, data []byt
 			return violation{"O55", fmt.Sprintf("has a record of the wrong leader epoch at offset %d", r.offset)}
 		case !has && r.offset == l.End()-1:
 			return violation{"O56", fmt.Sprintf("lacks its last record, %d, so no consumer reaches the end", r.offset)}
+		case h.transactional:
 		case n == nil && !has && !r.tombstone:
 			return violation{"O56", fmt.Sprintf("lacks offset %d, the latest value of key %q", r.offset, r.key)}
 		case n == nil:

@@ -69,6 +69,9 @@
 //	           its own limit by at most a few index intervals and batches.
 //	O43        A replica's producer state equals a replay of its log, apart from producers that were idle for
 //	           long enough to expire (producer_state.go).
+//	O85        After faults end, every transaction ends within its timeout (transactions.go).
+//	O86        A read_committed response passes no transaction with an uncommitted marker, and stops at no other.
+//	O87        The same holds for the last stable offset of every replica, after every step.
 //	O50        A partition has one owner per group generation or member epoch.
 //	O51        A commit is rejected once another member owns the partition in a later generation.
 //	O52        The committed offset of each group and partition is a linearizable register, which only deletion and

@@ -135,7 +135,7 @@ func (c *producerStateChecker) replay(held *shard.ReplicaView) (windows map[int6
 func windowsOf(newestFirst []appendedBatch) map[int64][]appendedBatch {
 	windows := map[int64][]appendedBatch{}
 	for _, b := range slices.Backward(newestFirst) {
-		if b.Producer < 0 {
+		if b.Producer < 0 || b.Sequence < 0 {
 			continue
 		}
 		w := windows[b.Producer]

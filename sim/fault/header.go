@@ -80,6 +80,9 @@ func NewHeader(seed uint64, p Profile) Header {
 	if p.Groups {
 		h.Groups, h.Topics[0].Partitions, h.Topics[0].GrowsTo = true, GroupPartitions, 0
 	}
+	if p.Transactions {
+		drawTransactions(&h, NewRand(seed, StreamKnobs, 40).Seq())
+	}
 	if p.Compacted {
 		drawCompaction(&h, NewRand(seed, StreamKnobs, 35).Seq())
 	}

@@ -60,6 +60,8 @@ type Header struct {
 	Groups bool `json:"groups,omitempty"`
 	// GroupExpiry is set if coordinators look for expired offsets and groups during the run.
 	GroupExpiry bool `json:"group_expiry,omitempty"`
+	// Transactions is set if the clients are transactional.
+	Transactions *TxnLimits `json:"transactions,omitempty"`
 	// Cleaner configures log compaction. Nil means the defaults.
 	Cleaner *Cleaner `json:"cleaner,omitempty"`
 
@@ -144,6 +146,9 @@ type Client struct {
 	Sessions   bool       `json:"sessions,omitempty"`         // use fetch sessions (KIP-227)
 	Rack       string     `json:"rack,omitempty"`             // client.rack, to fetch from followers (KIP-392)
 	Bootstrap  []int      `json:"known,omitempty"`            // bootstrap brokers; empty means broker 0
+
+	// TxnVersion is the protocol of a Transactor: 1 (KIP-98) or 2 (KIP-890). Group is also its transactional ID.
+	TxnVersion int `json:"txn_version,omitempty"`
 
 	AnyVersion    bool  `json:"any_version,omitempty"`    // vary the versions of requests
 	FirstSequence int32 `json:"first_sequence,omitempty"` // first sequence number of a new producer ID

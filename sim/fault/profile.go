@@ -4,14 +4,15 @@ import "slices"
 
 // Profile selects the topology of a run and the probability of each fault family.
 type Profile struct {
-	Name       string
-	Weight     int // relative frequency under AnySingle or AnyCluster; 0 for never
-	Families   []Chance
-	Cluster    bool // several brokers in most runs
-	Replicated bool // with Cluster: topics are replicated
-	BadDisk    bool // with Replicated: all damage hits one disk and no data may be lost
-	Compacted  bool // most topics are compacted
-	Groups     bool // clients include group members
+	Name         string
+	Weight       int // relative frequency under AnySingle or AnyCluster; 0 for never
+	Families     []Chance
+	Cluster      bool // several brokers in most runs
+	Replicated   bool // with Cluster: topics are replicated
+	BadDisk      bool // with Replicated: all damage hits one disk and no data may be lost
+	Compacted    bool // most topics are compacted
+	Groups       bool // clients include group members
+	Transactions bool // the clients are transactional
 }
 
 // Chance enables a family with probability Num/Den.
@@ -30,7 +31,7 @@ const (
 // mix lists the profiles that Mixed selects from. A name that is repeated is selected more often.
 var mix = []string{
 	AnySingle, AnySingle, AnySingle, AnyCluster, AnyCluster, AnyCluster, AnyCluster,
-	Compaction, CompactionCluster, Groups, GroupsCluster,
+	Compaction, CompactionCluster, Groups, GroupsCluster, Transactions, TransactionsCluster,
 }
 
 // profiles lists all profiles. Most include crashes, because other faults matter most when volatile state is lost
@@ -104,7 +105,8 @@ var profiles = []Profile{
 
 // Profiles returns the valid profile names, the default first.
 func Profiles() []string {
-	names := []string{Mixed, AnySingle, AnyCluster, Compaction, CompactionCluster, Groups, GroupsCluster}
+	names := []string{Mixed, AnySingle, AnyCluster, Compaction, CompactionCluster, Groups, GroupsCluster, Transactions,
+		TransactionsCluster}
 	for i := range profiles {
 		names = append(names, profiles[i].Name)
 	}
@@ -122,6 +124,11 @@ func ProfileOf(seed uint64, name string) (Profile, bool) {
 	if name == Compaction || name == CompactionCluster {
 		p := drawBaseProfile(seed, name, name == CompactionCluster)
 		p.Compacted = true
+		return p, true
+	}
+	if name == Transactions || name == TransactionsCluster {
+		p := drawBaseProfile(seed, name, name == TransactionsCluster)
+		p.Transactions = true
 		return p, true
 	}
 	if name == Groups || name == GroupsCluster {

@@ -34,6 +34,7 @@ type Trigger struct {
 	// Role, if set, replaces Node: it matches any node that currently has this role for the given partition. Topic is
 	// an index into Header.Topics. Group, if set, selects that group's partition of __consumer_offsets instead.
 	Group     string `json:"group,omitempty"`
+	Txn       bool   `json:"txn,omitempty"` // Group is a transactional ID, in __transaction_state
 	Role      string `json:"role,omitempty"`
 	Topic     int    `json:"topic,omitempty"`
 	Partition int32  `json:"partition,omitempty"`

@@ -20,6 +20,7 @@ var blackBox = []string{
 	// The reference model is independent of the core's assertions, and stops a run before clients see the effect.
 	"O60", "O61", "O62", "O63", "O64", "O65", "O66", "O67", "O68", "O69",
 	"O50", "O51", "O52", "O75", "O76", "O77",
+	"O80", "O81", "O82", "O83", "O84", "O85", "O86",
 	"O41", "O42", // visible as the memory and disk reads of the process
 }
 
@@ -60,6 +61,10 @@ func cannotTrigger(c mutant.ID, p *fault.Plan) bool {
 func profileOf(c mutant.ID) string {
 	between := func(first, last mutant.ID) bool { return c >= first && c <= last }
 	switch {
+	case c == mutant.TxnMarkerDropped, c == mutant.TxnMarkerUnfenced, c == mutant.TxnVerifiedOnce:
+		return fault.TransactionsCluster
+	case between(mutant.TxnUnverified, mutant.TxnMarkerDropped):
+		return fault.Transactions
 	case c == mutant.VoterAddressesOnly:
 		return "replicas"
 	case between(mutant.StaleController, mutant.ServeBehind),

@@ -23,6 +23,10 @@ var Exempt = map[string]string{
 		"see TestIndex_WrongLegacyEntriesFallBackToScan",
 	"store/staged-copy-corrupt": "no damage is injected during resharding; see TestReshard_OneStagedCopyIsEnough",
 
+	"shard/marker-lookahead":        needsTransactions,
+	"shard/producer-page-inherited": needsTransactions,
+	"shard/txn-verified-again":      needsTransactions,
+
 	"shard/compacted":              needsCompaction,
 	"shard/compaction-failed":      needsCompaction,
 	"shard/compaction-interrupted": needsCompaction,
@@ -33,5 +37,7 @@ var Exempt = map[string]string{
 	"store/read-restarted":         needsCompaction,
 	"store/segments-replaced":      needsCompaction,
 }
+
+const needsTransactions = "needs the clients and limits of the profile transactions-clusters"
 
 const needsCompaction = "needs a compacted topic; the profile compaction-clusters reaches it"

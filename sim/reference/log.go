@@ -124,6 +124,9 @@ func (m *Model) Appending(tp event.TP, data []byte) {
 		return
 	}
 	s, b := r.current(), record.Batch(data)
+	if r.excluded = b.Transactional(); r.excluded {
+		return // O80 to O87 check partitions with transactions
+	}
 	at := position{b.LeaderEpoch(), b.NextOffset()}
 	m.checkRoll(r, view.Log, b)
 	known := r.batches[at]

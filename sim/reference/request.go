@@ -63,9 +63,13 @@ func (m *Model) routerStepped(ev *event.Event, effects []event.Effect) {
 func (m *Model) checkResponse(q *request, reply event.Body) {
 	switch req := q.body.(type) {
 	case *event.Produce:
-		m.checkProduce(q, req, reply.(*event.ProduceReply))
+		if req.Txn == nil {
+			m.checkProduce(q, req, reply.(*event.ProduceReply))
+		}
 	case *event.InitProducerID:
-		m.checkProducerID(reply.(*event.InitProducerIDReply))
+		if !req.Transactional {
+			m.checkProducerID(reply.(*event.InitProducerIDReply))
+		}
 	case *event.Fetch:
 		m.checkFetch(q, req, reply.(*event.FetchReply))
 	case *event.ListOffsets:

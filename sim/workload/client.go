@@ -81,6 +81,8 @@ func New(id int, h *fault.Header, ops []fault.Op) *Client {
 		c.role = newConsumer(h)
 	case fault.Member:
 		c.role = newMember(c)
+	case fault.Transactor:
+		c.role = newTransactor(c, h)
 	case fault.Explorer:
 		c.role = newExplorer(c, h)
 	default:

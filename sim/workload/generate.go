@@ -53,6 +53,8 @@ func Generate(h *fault.Header, size Size) []fault.Op {
 			ops = g.addProduces(ops, size.Produce/producers)
 		case fault.Consumer:
 			ops = g.addFetches(ops, size.Fetch/consumers)
+		case fault.Transactor:
+			ops = g.addTransactions(ops)
 		default:
 			ops = g.addAdminOps(ops)
 		}

@@ -15,6 +15,7 @@ func Operations() map[string][]string {
 			DoHeartbeat, DoCommit, DoStaleCommit, DoFetchOffsets, DoLeave, DoVanish, DoMigrate, DoBriefCommit,
 			DoDeleteGroup,
 		},
-		fault.Explorer: {DoExplore},
+		fault.Transactor: {DoProduce, DoFetch, DoCommitTxn, DoAbortTxn, DoAbandonTxn, DoLateWrite, DoReplay},
+		fault.Explorer:   {DoExplore},
 	}
 }

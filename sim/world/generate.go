@@ -27,18 +27,22 @@ func Generate(seed uint64, profile string) (*fault.Plan, error) {
 	if plan.Header.NodeCount() > 1 {
 		size, want = workload.ClusterSize, expectedCluster
 	}
-	if p.Groups {
+	if p.Groups || p.Transactions {
 		want.Events *= 2
 	}
 	plan.Ops = workload.Generate(&plan.Header, size)
-	if p.Enabled(seed, fault.Boundary) {
+	if p.Enabled(seed, fault.Boundary) && !p.Transactions {
 		workload.ApplyBoundaries(&plan.Header, plan.Ops)
 	}
 	plan.Faults = fault.Faults(&plan.Header, p, want)
 	if p.Enabled(seed, fault.Churn) {
 		workload.SpreadProduces(&plan.Header, plan.Ops)
 	}
-	workload.AddVariety(plan)
+	if p.Transactions {
+		plan.AimAtTransactions()
+	} else {
+		workload.AddVariety(plan)
+	}
 	if p.Groups {
 		plan.AimAtGroups(workload.AddMembers(plan))
 	}

@@ -32,9 +32,13 @@ func groupConfigs(expiry bool) []event.ConfigEntry {
 
 // GroupPartition returns a group's partition of __consumer_offsets. p is nil if im, which may be nil, has none.
 func GroupPartition(im *metadata.Image, group string) (tp event.TP, p *metadata.Partition) {
+	return coordinatorPartition(im, metadata.OffsetsTopic, group)
+}
+
+func coordinatorPartition(im *metadata.Image, topic, key string) (tp event.TP, p *metadata.Partition) {
 	if im != nil {
-		if t := im.TopicNamed(metadata.OffsetsTopic); t != nil {
-			p = t.PartitionFor(group)
+		if t := im.TopicNamed(topic); t != nil {
+			p = t.PartitionFor(key)
 			tp = event.TP{Topic: t.ID, Partition: p.Number}
 		}
 	}

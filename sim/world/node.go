@@ -154,6 +154,9 @@ func (n *node) config(seed uint64, background bool) broker.Config {
 	if n.w.plan.Header.Groups {
 		c.Configs = append(c.Configs, groupConfigs(n.w.plan.Header.GroupExpiry && background)...)
 	}
+	if limits := n.w.plan.Header.Transactions; limits != nil {
+		configureTransactions(&c, limits)
+	}
 	c.SessionIdle = cmp.Or(n.w.plan.Header.SessionIdle, c.SessionIdle)
 	c.SetShards(n.shards(), rand.New(rand.Mix2(seed, rand.Label("shards"))))
 	k := n.w.plan.Header.Store

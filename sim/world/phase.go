@@ -151,7 +151,11 @@ func (w *World) startFinalReader() {
 	}
 	id := len(w.clients)
 	h := w.plan.Header
-	w.addClient(workload.NewReader(id, &h), id)
+	if h.Transactions != nil {
+		w.addClient(workload.NewTxnReader(id, &h, w.MayHaveLostData()), id)
+	} else {
+		w.addClient(workload.NewReader(id, &h), id)
+	}
 	w.tickClient(id)
 	if h.Groups {
 		w.startFinalMembers()

@@ -180,6 +180,9 @@ func (w *World) hasRole(node int, t *fault.Trigger) bool {
 
 // triggerPartition returns the partition that t names. p is nil if im, which may be nil, does not have it.
 func (w *World) triggerPartition(im *metadata.Image, t *fault.Trigger) (tp event.TP, p *metadata.Partition) {
+	if t.Txn {
+		return coordinatorPartition(im, metadata.TransactionsTopic, t.Group)
+	}
 	if t.Group != "" {
 		return GroupPartition(im, t.Group)
 	}

@@ -31,7 +31,7 @@ type Result struct {
 	Event   uint64 // event number of the failure
 
 	History    []*history.Op  // ordered by client, then by operation number
-	Acked      int            // produce operations acknowledged with acks other than 0
+	Acked      int            // produce operations acknowledged with acks other than 0, and commits
 	Crashes    int            // injected kills and power losses
 	Faults     int            // number of faults that fired
 	Stale      []int          // IDs of the faults that never fired

@@ -283,7 +283,7 @@ func (w *World) finish() {
 		}
 	}
 	for _, op := range r.History {
-		if op.Acked() {
+		if op.Acked() || op.Commit != 0 && op.Outcome == history.OK {
 			r.Acked++
 		}
 	}

@@ -1,0 +1,66 @@
+package shard
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/record"
+)
+
+func TestCleaner_RemovesAbortedRecordsAndThenMarkers(t *testing.T) {
+	r := &txnHarness{harness: newHarness(t)}
+	r.cleaner, r.producers.AbortedLimit = CleanerConfig{Backoff: event.Second, MapBytes: 1 << 20}, 1
+	r.limits.Compacted, r.limits.Compaction = true, event.CompactionPolicy{DeleteRetentionMs: 20_000}
+	r.boot()
+	r.assign(true, 1)
+	write := func(key string) {
+		w := record.NewBuilder()
+		w.ProducerID, w.ProducerEpoch, w.Transactional = 7, 0, true
+		w.Add(1000, []byte(key), []byte{})
+		r.send(event.ShardProduceItem{Batch: w.Build(), Internal: true})
+	}
+	for i, commit := range []bool{true, true, false, false, true} {
+		write("aaaab"[i : i+1])
+		m := event.Marker{Producer: event.Producer{ID: 7}, Commit: commit}
+		r.send(event.ShardProduceItem{Batch: record.NewMarker(m, 1000), Internal: true, Marker: &m})
+	}
+	for _, want := range [][]int64{{1, 2, 3, 5, 7, 8, 9}, {2, 3, 8, 9, 10}} {
+		for range 150 {
+			r.wait(100 * event.Millisecond)
+			r.drainIO()
+		}
+		var got []int64
+		for _, file := range r.segmentFiles() {
+			for b := range record.Batches([][]byte{file}) {
+				if b.Count() > 0 {
+					got = append(got, b.BaseOffset())
+				}
+			}
+		}
+		if slices.Sort(got); !slices.Equal(got, want) {
+			t.Errorf("at %d s: offsets %v remain, want %v", r.now/event.Second, got, want)
+		}
+		write("a") // stays open, so it displaces nothing
+	}
+}
+
+// A follower has copied a transaction's first batch from a log that is clean beyond its marker.
+func TestFollowCompaction_RestartsIfTheMarkerMayBeGone(t *testing.T) {
+	for _, next := range []struct {
+		purged int64
+		epoch  int32
+		resets uint64
+	}{{20, 0, 0}, {50, 0, 1}, {20, 1, 1}} {
+		r := newTxnHarness(t, event.ProduceTxn{ID: "a"})
+		p := r.s.partitions[partitionOf(1)]
+		resp := event.ReplicaResponse{Compaction: event.Compaction{Purged: 20, Clean: 100, Rewritten: 100}}
+		r.s.followCompaction(p, &resp, &r.out)
+		r.write(0, 0).expect("verify")
+		r.result(event.CodeNone).expect("0")
+		resp.Compaction.Purged, resp.LeaderEpoch = next.purged, next.epoch
+		if r.s.followCompaction(p, &resp, &r.out); r.s.Stats().Cleaner.Resets != next.resets {
+			t.Errorf("%+v: got %d resets", next, r.s.Stats().Cleaner.Resets)
+		}
+	}
+}

@@ -1,0 +1,251 @@
+package workload
+
+import (
+	"fmt"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/linearizability/history"
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Operations of transactional clients, besides DoProduce (outside a transaction) and DoFetch. A transaction writes
+// Op.Extra+1 batches. With Op.Key it uses that transactional ID once, so that no later marker hides a mistake.
+// Otherwise it may also consume from the first partition.
+const (
+	DoCommitTxn  = "commit-txn"
+	DoAbortTxn   = "abort-txn"
+	DoAbandonTxn = "abandon-txn" // left to its timeout, or to the next InitProducerId
+	DoLateWrite  = "late-write"  // aborted, with a batch that arrives at about that time
+	DoReplay     = "replay"      // delivers an earlier request again, as a delayed network would
+	doFinalTxn   = "final-txn"   // reads the offset of the group Op.Key, and initializes that transactional ID
+)
+
+func (g *generator) addTransactions(ops []fault.Op) []fault.Op {
+	n, pause, id := 20, 20, g.h.Clients[g.client].Group
+	if g.h.NodeCount() > 1 {
+		n, pause = 12, 400
+	}
+	if id == "" {
+		n, pause = 3*n, 2*pause
+	}
+	for i := range n {
+		op := g.drawOp(DoFetch)
+		op.Pause, op.Variant = event.Time(g.LogBetween(1, pause))*event.Millisecond, uint32(g.Next())
+		if id != "" {
+			op.Do = fault.Pick(g.Seq, DoCommitTxn, DoCommitTxn, DoCommitTxn, DoCommitTxn, DoCommitTxn, DoCommitTxn,
+				DoAbortTxn, DoAbortTxn, DoAbortTxn, DoAbandonTxn, DoLateWrite, DoReplay, DoProduce)
+			op.Extra, op.Records, op.Bytes = g.Below(4), g.Between(1, 3), g.LogBetween(16, 1200)
+			if g.OneIn(8) || op.Do == DoLateWrite && !g.OneIn(4) {
+				op.Key = fmt.Sprintf("once-%d-%d", g.client, i)
+			}
+		}
+		ops = append(ops, op)
+	}
+	return ops
+}
+
+// NewTxnReader returns the final reader of a run with transactions. It waits for open transactions to end, but only
+// briefly if damage may prevent that.
+func NewTxnReader(id int, h *fault.Header, damaged bool) *Client {
+	c := newClient(id, h, fault.Client{Timeout: 5 * event.Second, Backoff: 100 * event.Millisecond})
+	x := newTransactor(c, h)
+	if c.role, x.final = x, true; !damaged {
+		x.maxAttempts = 80
+	}
+	for i, t := range h.Topics {
+		for p := range t.Partitions {
+			c.ops = append(c.ops, fault.Op{Do: DoFetch, Topic: i, Partition: p})
+		}
+	}
+	for _, spec := range h.Clients {
+		if spec.Group != "" {
+			c.ops = append(c.ops, fault.Op{Do: doFinalTxn, Key: spec.Group})
+		}
+	}
+	return c
+}
+
+// transactor is the role of a transactional client. An operation is a chain of requests, each started by the result
+// of the one before.
+type transactor struct {
+	metadata
+	c           *Client
+	h           *fault.Header
+	now         Moment
+	final       bool
+	maxAttempts int // per request
+
+	pending      *txnCall
+	busy         bool
+	notBefore    event.Time
+	coordinators map[destination]int   // never iterated
+	positions    map[destination]int64 // of reads; never iterated
+
+	op   *fault.Op
+	rand *fault.Seq // the choices of op
+	txn  *history.Op
+
+	id        string // the transactional ID that producer belongs to; "" if it must be initialized
+	producer  event.Producer
+	sequences map[destination]int32 // never iterated
+	uncertain bool                  // a request of this transaction may still be in flight
+	values    uint64
+	sent      []*txnCall // for DoReplay
+}
+
+// destination is the leader of a partition or, if topic is nil, the coordinator of a key.
+type destination struct {
+	topic     *topic
+	partition int32
+	key       string
+	keyType   int8
+}
+
+// txnCall is a request that is retried until it has a final result or has used its attempts.
+type txnCall struct {
+	to       destination
+	broker   int // overrides to, unless it is noLeader
+	req      kmsg.Request
+	attempts int
+	parse    func(kmsg.Response) int16 // returns the error code
+	then     func(event.Code)
+}
+
+func newTransactor(c *Client, h *fault.Header) *transactor {
+	return &transactor{
+		c: c, h: h, maxAttempts: 10, coordinators: map[destination]int{}, positions: map[destination]int64{},
+	}
+}
+
+// request makes req the next request of x.
+func request[R kmsg.Response](
+	x *transactor, to destination, req kmsg.Request, parse func(R) int16, then func(event.Code),
+) {
+	x.pending = &txnCall{
+		to: to, broker: noLeader, req: req, then: then, parse: func(r kmsg.Response) int16 { return parse(r.(R)) },
+	}
+}
+
+func (x *transactor) done(c *Client) bool { return x.pending == nil && c.next == len(c.ops) }
+
+func (x *transactor) deadline(c *Client) event.Time {
+	switch {
+	case x.busy:
+		return event.Never
+	case x.needsRefresh(c):
+		return max(x.notBefore, x.metadata.deadline())
+	case x.pending == nil:
+		return max(x.notBefore, c.pauseUntil)
+	}
+	return x.notBefore
+}
+
+func (x *transactor) pump(c *Client, m Moment) {
+	if x.now = m; x.done(c) || m.Now < x.deadline(c) || !x.ensureFresh(c, m) {
+		return
+	}
+	if x.pending == nil {
+		x.op, x.rand = &c.ops[c.next], choices(c.ops[c.next].Variant)
+		c.advance(m)
+		x.start()
+	}
+	if x.pending != nil {
+		x.attempt(x.pending)
+	}
+}
+
+func (x *transactor) start() {
+	switch to := (destination{topic: &x.c.topics[x.op.Topic], partition: x.op.Partition}); x.op.Do {
+	case DoFetch:
+		x.poll(to)
+	case DoProduce:
+		x.producePlain(to)
+	case DoReplay:
+		x.replay()
+	case doFinalTxn:
+		x.finalTxn()
+	default:
+		x.beginTxn()
+	}
+}
+
+func (x *transactor) brokerOf(call *txnCall) int {
+	if call.broker != noLeader {
+		return call.broker
+	} else if call.to.topic != nil {
+		return x.c.leader(call.to.topic, call.to.partition)
+	} else if broker, known := x.coordinators[call.to]; known {
+		return broker
+	}
+	return noLeader
+}
+
+func (x *transactor) attempt(call *txnCall) {
+	c, broker := x.c, x.brokerOf(call)
+	switch {
+	case broker == noLeader && call.to.topic == nil:
+		x.busy = true
+		req := &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: call.to.key, CoordinatorType: call.to.keyType}
+		c.call(x.now, req, func(m Moment, response kmsg.Response) {
+			x.now, x.busy = m, false
+			if r, ok := response.(*kmsg.FindCoordinatorResponse); ok && r.ErrorCode == 0 {
+				x.coordinators[call.to] = int(r.NodeID)
+			} else {
+				x.onResult(call, event.CodeCoordinatorNotAvailable)
+			}
+		})
+	case !c.ensureConnected(broker):
+		x.onResult(call, event.CodeLeaderNotAvailable)
+	default:
+		x.busy = true
+		c.callAt(x.now, broker, call.req, func(m Moment, response kmsg.Response) {
+			if x.now, x.busy = m, false; response == nil {
+				x.onResult(call, event.CodeRequestTimedOut)
+			} else {
+				x.onResult(call, event.Code(call.parse(response)))
+			}
+		})
+	}
+}
+
+func (x *transactor) onResult(call *txnCall, code event.Code) {
+	switch code {
+	case event.CodeNone, event.CodeOffsetOutOfRange, event.CodeInvalidTxnState, event.CodeTransactionAbortable,
+		event.CodeProducerFenced, event.CodeInvalidProducerIDMapping:
+	case event.CodeNotCoordinator, event.CodeCoordinatorLoadInProgress, event.CodeConcurrentTransactions,
+		event.CodeUnstableOffsetCommit, event.CodeOffsetNotAvailable:
+		if x.retry(call) {
+			return
+		}
+	default:
+		if class, ok := classifyError(code); !ok {
+			x.c.fail(fmt.Sprintf("%T returned unexpected error %d", call.req, code))
+		} else if class == retriable && x.retry(call) {
+			return
+		}
+	}
+	x.pending = nil
+	call.then(code)
+}
+
+func (x *transactor) retry(call *txnCall) bool {
+	delete(x.coordinators, call.to)
+	x.notBefore, x.stale, x.uncertain = x.c.retryTime(x.now), call.to.topic != nil, true
+	call.broker = noLeader
+	call.attempts++
+	return call.attempts < x.maxAttempts
+}
+
+// sendUnawaited sends a request once, if its broker is connected, and ignores the response.
+func (x *transactor) sendUnawaited(call *txnCall) {
+	if broker := x.brokerOf(call); x.c.ensureConnected(broker) {
+		x.c.callAt(x.now, broker, call.req, func(Moment, kmsg.Response) {})
+	}
+}
+
+func (x *transactor) replay() {
+	if n := len(x.sent); n > 0 {
+		x.sendUnawaited(x.sent[n-x.rand.LogBetween(1, n)])
+	}
+}
