@@ -17,11 +17,13 @@ const (
 // Transactor is the role of a client that runs transactions and reads with read_committed.
 const Transactor = "transactor"
 
-// TxnLimits lowers broker limits that a short run would not reach. Zero keeps a default.
+// TxnLimits provokes what a short run would rarely reach. Zero keeps a default.
 type TxnLimits struct {
 	AbortedIndex int   `json:"aborted_index,omitempty"` // entries per partition
 	PageBytes    int64 `json:"page_bytes,omitempty"`    // of inherited producer state
 	FirstEpoch   int16 `json:"first_epoch,omitempty"`   // of a new transactional ID
+// DelayOneIn is the share of markers and verifications between brokers that the network delays.
+DelayOneIn int `json:"delay_one_in,omitempty"`
 }
 
 // drawTransactions gives h four transactional clients and two readers. Two of the four share a transactional ID, so
@@ -29,7 +31,7 @@ type TxnLimits struct {
 func drawTransactions(h *Header, s *Seq) {
 	h.Transactions = &TxnLimits{
 		AbortedIndex: Pick(s, 0, 1, 2, 4), PageBytes: Pick[int64](s, 0, 256),
-		FirstEpoch: Pick(s, 0, int16(math.MaxInt16-s.Between(1, 12))),
+		FirstEpoch: Pick(s, 0, int16(math.MaxInt16-s.Between(1, 12))), DelayOneIn: Pick(s, 0, 2, 4),
 	}
 	h.Topics = slices.DeleteFunc(h.Topics, func(t Topic) bool { return t.ToDelete })
 	for i := range h.Topics {

@@ -61,7 +61,8 @@ func cannotTrigger(c mutant.ID, p *fault.Plan) bool {
 func profileOf(c mutant.ID) string {
 	between := func(first, last mutant.ID) bool { return c >= first && c <= last }
 	switch {
-	case c == mutant.TxnMarkerDropped, c == mutant.TxnMarkerUnfenced, c == mutant.TxnVerifiedOnce:
+	case c == mutant.TxnMarkerDropped, c == mutant.TxnMarkerUnfenced, c == mutant.TxnVerifiedOnce,
+c == mutant.TxnMarkersEarly:
 		return fault.TransactionsCluster
 	case between(mutant.TxnUnverified, mutant.TxnMarkerDropped):
 		return fault.Transactions

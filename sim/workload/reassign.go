@@ -14,9 +14,7 @@ const DoReassign = "reassign"
 
 // addReassignments adds reassignments to half of all runs. It uses its own random stream.
 //
-// It skips topics that delete records, because a new replica does not know producers whose batches were deleted and
-// would append their retries again. It also skips topics that grow, because CreatePartitions fails during a
-// reassignment.
+// It skips topics that grow, because CreatePartitions fails during a reassignment.
 func addReassignments(h *fault.Header, ops []fault.Op) []fault.Op {
 	s := fault.NewRand(h.Seed, fault.StreamReassign, 1).Seq()
 	admin := slices.IndexFunc(h.Clients, func(c fault.Client) bool { return c.Role == fault.Admin })
@@ -26,8 +24,7 @@ func addReassignments(h *fault.Header, ops []fault.Op) []fault.Op {
 	g := &generator{Seq: s, h: h, client: admin}
 	for range s.Between(1, 12) {
 		op := g.withPause(g.drawOp(DoReassign))
-		if t := &h.Topics[op.Topic]; t.GrowsTo > 0 || t.RetentionBytes > 0 || t.RetentionMs > 0 ||
-			slices.ContainsFunc(ops, func(o fault.Op) bool { return o.Do == DoDeleteRecords && o.Topic == op.Topic }) {
+		if t := &h.Topics[op.Topic]; t.GrowsTo > 0 {
 			continue
 		}
 		op.Percent = s.Below(h.NodeCount())

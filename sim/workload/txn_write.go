@@ -111,11 +111,12 @@ func (x *transactor) write(batches int) {
 	})
 }
 
-// delayPastAbort aborts the transaction, and sends its last batch at the same time or afterwards.
+// delayPastAbort aborts the transaction, and sends its last batch just before or afterwards.
 func (x *transactor) delayPastAbort(late *txnCall) {
 	x.uncertain = true
 	if x.endTxn(false); x.rand.OneIn(2) {
 		x.sendUnawaited(late)
+x.notBefore = x.now.Now + event.Time(x.rand.LogBetween(100, 50_000))*event.Microsecond
 		return
 	}
 	ended := x.pending.then

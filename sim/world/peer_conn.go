@@ -39,6 +39,7 @@ func (n *node) sendRequest(e *event.Effect) {
 	}
 	pc.client.Send(n.now(), e.RequestID, api.NewPeerRequest(e.RequestID, e.Body))
 	pc.tick()
+pc.maybeDelayRelay()
 }
 
 // peerConnTo returns the connection to a broker on a lane, creating it if needed.
