@@ -82,6 +82,16 @@ func TestVerify_LateBatchOpensNoTransaction(t *testing.T) {
 	}
 }
 
+func TestVerify_FailedFirstBatchIsNotOvertaken(t *testing.T) {
+	r := newTxnHarness(t, event.ProduceTxn{ID: "a"})
+	r.write(0, 5).write(0, 6).expect("verify")
+	r.result(event.CodeCoordinatorNotAvailable).expect("error 19, error 19")
+	r.write(0, 6).expect("verify")
+	r.result(event.CodeNone).expect("error 45")
+	r.write(0, 5).write(0, 6).expect("verify")
+	r.result(event.CodeNone).expect("0, 1")
+}
+
 func TestVerify_HoldsOnlyItsProducer(t *testing.T) {
 	r := newTxnHarness(t, event.ProduceTxn{ID: "a", Add: true, Abortable: true})
 	r.write(0, 1).expect("verify")

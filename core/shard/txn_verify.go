@@ -5,6 +5,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/producer"
 	"github.com/highwater-log/highwater/core/record"
 )
 
@@ -18,9 +19,18 @@ type verifier struct {
 	ready      []*verification               // those with a result, oldest first
 	seq        uint64
 	waiting    int // batches in all queues
+	// retrying holds the first batch of producers without sequence state whose verification failed retriably. A later
+	// batch must not overtake its retry (KAFKA-14920). It is for lookups only.
+	retrying map[producerKey]batchID
 }
 
-// maxUnverified bounds verifier.waiting.
+type batchID struct {
+	epoch       int16
+	sequence    int32
+	leaderEpoch int32 // in which it arrived; another leader may have appended it since
+}
+
+// maxUnverified bounds verifier.waiting and verifier.retrying.
 const maxUnverified = 1 << 16
 
 type producerKey struct {
@@ -54,6 +64,7 @@ func newVerifier(shard event.Machine) verifier {
 	return verifier{
 		relay:      event.Machine{Role: event.RoleRelay, Index: shard.Index},
 		byProducer: map[producerKey]*verification{}, inFlight: map[uint64]*verification{},
+		retrying: map[producerKey]batchID{},
 	}
 }
 
@@ -86,15 +97,34 @@ func (vr *verifier) admit(p *partition, x queuedBatch, obsolete bool, out *event
 		out.Hit("shard/txn-verified-again")
 		vr.send(v, scope, out)
 		return codePending, ""
-	case v.code != event.CodeNone:
-		return produceError(v.code, scope.txn)
-	case v.coordinator < p.producers().CoordinatorEpoch(key.id): // its successor may have ended the transaction
-		return produceError(event.CodeCoordinatorNotAvailable, scope.txn)
+	}
+	return vr.applyResult(v, p.producers(), batchID{scope.epoch, b.BaseSequence(), scope.leaderEpoch})
+}
+
+// applyResult decides on the first batch of v, whose result is valid for it.
+func (vr *verifier) applyResult(v *verification, t *producer.Table, b batchID) (event.Code, string) {
+	result, isNew := v.code, !t.HasSequence(v.key.id)
+	if result == event.CodeNone && v.coordinator < t.CoordinatorEpoch(v.key.id) {
+		result = event.CodeCoordinatorNotAvailable // its successor may have ended the transaction
+	}
+	first, overtakes := vr.retrying[v.key]
+	overtakes = overtakes && first.leaderEpoch == b.leaderEpoch && first.epoch == b.epoch && first.sequence < b.sequence
+	switch _, open := t.OpenEpoch(v.key.id); {
+	case result != event.CodeNone:
+		code, reason := produceError(result, v.scope.txn)
+		if code == event.CodeNotEnoughReplicas && isNew && !overtakes {
+			if len(vr.retrying) >= maxUnverified {
+				clear(vr.retrying)
+			}
+			vr.retrying[v.key] = b
+		}
+		return code, reason
 	case open: // consumers tell transactions apart only by their markers
 		return event.CodeInvalidTxnState, "a transaction of an earlier producer epoch is still open; abort to end it"
-	case scope.txn.Add && b.BaseSequence() != 0 && !p.producers().HasSequence(key.id):
-		return event.CodeOutOfOrderSequence, "the first batch of a producer epoch must have sequence 0"
+	case isNew && (overtakes || v.scope.txn.Add && b.sequence != 0):
+		return event.CodeOutOfOrderSequence, "the producer's first batch has not been appended"
 	}
+	delete(vr.retrying, v.key)
 	return event.CodeNone, ""
 }
 

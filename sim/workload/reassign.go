@@ -24,7 +24,7 @@ func addReassignments(h *fault.Header, ops []fault.Op) []fault.Op {
 	g := &generator{Seq: s, h: h, client: admin}
 	for range s.Between(1, 12) {
 		op := g.withPause(g.drawOp(DoReassign))
-		if t := &h.Topics[op.Topic]; t.GrowsTo > 0 {
+		if h.Topics[op.Topic].GrowsTo > 0 {
 			continue
 		}
 		op.Percent = s.Below(h.NodeCount())
