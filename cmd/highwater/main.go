@@ -16,6 +16,7 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/records"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/simtool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/txntool"
+	"github.com/highwater-log/highwater/cmd/highwater/internal/usertool"
 )
 
 func main() { os.Exit(run(os.Args[1:])) }
@@ -51,6 +52,7 @@ simulator.`,
 		newServe(), newCluster(), newTopic(), newConfig(), newVersion(),
 		records.NewProduceCommand(), records.NewConsumeCommand(), txntool.NewCommand(), grouptool.NewCommand(),
 		bench.NewCommand(), logtool.NewCommand(), devcluster.NewCommand(),
+		usertool.NewCommand(),
 		simtool.NewCommand(), simtool.NewCheckCommand(),
 	)
 	return root

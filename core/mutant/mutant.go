@@ -88,7 +88,7 @@ const (
 	// The transaction profiles detect these.
 	TxnUnverified             // a batch opens a transaction without asking the coordinator (KAFKA-14402)
 	TxnVerifiedOnce           // a verification stays valid after a marker has ended its transaction (KIP-890)
-	TxnMarkerUnfenced         // a late marker is appended whatever its epochs (KIP-98)
+	TxnMarkerUnfenced         // neither the relay nor the partition rejects a delayed marker (KIP-98)
 	TxnStableBeforeCommit     // the last stable offset passes a transaction whose marker is uncommitted
 	TxnReadsUnstable          // a read_committed read ends at the high watermark (KAFKA-9807)
 	TxnDelayedReadUnfiltered  // a read that has to wait lists no aborted transactions (KAFKA-5376)
@@ -105,6 +105,10 @@ const (
 	TxnMarkersEarly           // markers are sent before the outcome is committed
 	TxnOffsetsAppliedEarly    // offsets take effect in memory before their transaction (KAFKA-15784)
 	TxnMarkerDropped          // a marker is not retried if its partition has moved (KAFKA-5610)
+
+	CredentialNotReplaced   // a new password leaves the old credential in place
+	CredentialNotRemoved    // a deleted credential stays in the image
+	CredentialNotInSnapshot // metadata snapshots omit credentials
 
 	// The compaction and group profiles detect these.
 	CompactSkipsDirty       // the first dirty segment is not scanned for keys, so values outlive their tombstones
@@ -347,6 +351,10 @@ func (c ID) String() string {
 		TxnMarkersEarly:           "txn-markers-early",
 		TxnOffsetsAppliedEarly:    "txn-offsets-applied-early",
 		TxnMarkerDropped:          "txn-marker-dropped",
+
+		CredentialNotReplaced:   "credential-not-replaced",
+		CredentialNotRemoved:    "credential-not-removed",
+		CredentialNotInSnapshot: "credential-not-in-snapshot",
 
 		CompactSkipsDirty:       "compact-skips-dirty",
 		CompactDropsLast:        "compact-drops-last",

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // request is a VerifyTxn or WriteMarker for another broker.
@@ -153,6 +154,9 @@ func (r *Relay) onRequest(id event.RequestID, m *event.RelayTxn) {
 func (r *Relay) advance(o event.RelayOrigin) bool {
 	if r.image == nil || r.image.Broker(o.Node) == nil {
 		return false
+	}
+	if mutant.Enabled(mutant.TxnMarkerUnfenced) {
+		return true
 	}
 	from := source{o.Node, o.Worker}
 	last := r.latest[from]

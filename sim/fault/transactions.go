@@ -22,8 +22,8 @@ type TxnLimits struct {
 	AbortedIndex int   `json:"aborted_index,omitempty"` // entries per partition
 	PageBytes    int64 `json:"page_bytes,omitempty"`    // of inherited producer state
 	FirstEpoch   int16 `json:"first_epoch,omitempty"`   // of a new transactional ID
-// DelayOneIn is the share of markers and verifications between brokers that the network delays.
-DelayOneIn int `json:"delay_one_in,omitempty"`
+	// DelayOneIn is the share of markers and verifications between brokers that the network delays.
+	DelayOneIn int `json:"delay_one_in,omitempty"`
 }
 
 // drawTransactions gives h four transactional clients and two readers. Two of the four share a transactional ID, so

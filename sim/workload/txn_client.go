@@ -34,8 +34,11 @@ func (g *generator) addTransactions(ops []fault.Op) []fault.Op {
 		op.Pause, op.Variant = event.Time(g.LogBetween(1, pause))*event.Millisecond, uint32(g.Next())
 		if id != "" {
 			op.Do = fault.Pick(g.Seq, DoCommitTxn, DoCommitTxn, DoCommitTxn, DoCommitTxn, DoCommitTxn, DoCommitTxn,
-				DoAbortTxn, DoAbortTxn, DoAbortTxn, DoAbandonTxn, DoLateWrite, DoReplay, DoProduce)
+				DoAbortTxn, DoAbortTxn, DoAbortTxn, DoAbandonTxn, DoLateWrite, DoLateWrite, DoReplay, DoProduce)
 			op.Extra, op.Records, op.Bytes = g.Below(4), g.Between(1, 3), g.LogBetween(16, 1200)
+			if op.Do == DoLateWrite && !g.OneIn(4) {
+				op.Extra = 0 // only a partition's first batch is verified
+			}
 			if g.OneIn(8) || op.Do == DoLateWrite && !g.OneIn(4) {
 				op.Key = fmt.Sprintf("once-%d-%d", g.client, i)
 			}

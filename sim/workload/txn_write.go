@@ -116,7 +116,7 @@ func (x *transactor) delayPastAbort(late *txnCall) {
 	x.uncertain = true
 	if x.endTxn(false); x.rand.OneIn(2) {
 		x.sendUnawaited(late)
-x.notBefore = x.now.Now + event.Time(x.rand.LogBetween(100, 50_000))*event.Microsecond
+		x.notBefore = x.now.Now + event.Time(x.rand.LogBetween(500, 100_000))*event.Microsecond
 		return
 	}
 	ended := x.pending.then

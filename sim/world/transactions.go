@@ -1,11 +1,11 @@
 package world
 
 import (
-	"github.com/highwater-log/highwater/sim/netsim"
-	"github.com/highwater-log/highwater/net/peer"
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/net/peer"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/netsim"
 )
 
 // configureTransactions gives the broker small internal topics, whose markers expire quickly, and the plan's limits.
@@ -30,9 +30,9 @@ func (pc *peerConn) maybeDelayRelay() {
 	switch s := fault.NewRand(h.Seed, fault.StreamDelay, w.event|1<<62).Seq(); {
 	case !s.OneIn(h.Transactions.DelayOneIn):
 	case pc.lane == peer.VerifyLane:
-		pc.link.wire.Clog(netsim.ToClient, w.now+event.Time(s.LogBetween(10, 400))*event.Millisecond)
+		pc.link.wire.Clog(netsim.ToClient, w.now+event.Time(s.Between(10, 400))*event.Millisecond)
 	case pc.lane == peer.MarkerLane:
-		pc.link.wire.Clog(netsim.ToNode, w.now+event.Time(s.LogBetween(200, 10_000))*event.Millisecond)
+		pc.link.wire.Clog(netsim.ToNode, w.now+event.Time(s.LogBetween(100, 6000))*event.Millisecond)
 		pc.client.Close(pc.n.now())
 		pc.tick()
 	}

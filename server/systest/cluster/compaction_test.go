@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/hex"
 	"errors"
-	"fmt"
 	"maps"
 	"math/rand/v2"
 	"os"
@@ -212,11 +211,9 @@ func (c *compactedTopic) readWithKcat(t *testing.T) {
 }
 
 func (c *compactedTopic) checkMemory(b *process.Broker) {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", b.PID()))
-	_, rest, _ := strings.Cut(string(status), "VmHWM:")
-	var kib int
-	if _, scanErr := fmt.Sscan(rest, &kib); err != nil || scanErr != nil || kib > 512<<10 {
-		c.t.Errorf("peak memory is %d KiB, want at most 512 MiB: %v", kib, errors.Join(err, scanErr))
+	_, peak := process.Memory(c.t, b.PID())
+	if peak > 512<<20 {
+		c.t.Errorf("peak memory is %d MiB, want at most 512", peak>>20)
 	}
-	c.t.Logf("peak memory of %s: %d MiB", b.Address, kib>>10)
+	c.t.Logf("peak memory of %s: %d MiB", b.Address, peak>>20)
 }
