@@ -21,7 +21,8 @@ func TestTransactions_ProfilesProcessInput(t *testing.T) {
 		if r.Verdict != world.VerdictOK || !slices.ContainsFunc(r.History, func(op *history.Op) bool {
 			return op.Final && len(op.Consumed) > 0 && op.Consumed[0].From > 0
 		}) {
-			t.Errorf("%s: %s %s after %d commits, want a pass with committed offsets", profile, r.Line(), r.Text, r.Acked)
+			t.Errorf("%s: %s %s after %d commits, want a pass with committed offsets",
+				profile, r.Line(), r.Text, r.Acked)
 		}
 	}
 }
