@@ -91,7 +91,14 @@ func consumerGroups(s *session) {
 	s.consumer("c").at(1).heartbeat("unknown member")
 	b.at(-2).heartbeat("temporary leave of a dynamic member")
 	b.at(-1).heartbeat("leave")
+	a.heartbeat("alone")
+	stays, leaves := s.consumer("a"), s.consumer("b")
+	stays.Group, leaves.Group = s.name+"-other", s.name+"-other"
+	stays.heartbeat("other group")
+	leaves.heartbeat("other group")
+	leaves.at(-1).heartbeat("other group")
 	s.change("grow", createPartitions(s.name, 4))
+	stays.heartbeat("two changes")
 	a.heartbeat("grown")
 	a.ServerAssignor = new("uniform")
 	a.heartbeat("other assignor")
@@ -173,7 +180,8 @@ func randomConsumerGroups(s *session) {
 		case "lose response":
 			c.at(c.MemberEpoch).heartbeat(label)
 		case "subscribe":
-			c.SubscribedTopicNames = pick(s, []string{s.name}, []string{other}, []string{s.name, other}, []string{"absent"})
+			c.SubscribedTopicNames = pick(s, []string{s.name}, []string{other}, []string{s.name, other},
+				[]string{"absent"})
 			c.heartbeat(label)
 		case "leave":
 			c.MemberEpoch = pick[int32](s, -1, -2)

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // tree is a struct, with keys like ".Field", or a list of structs, with keys like "[name]". Its leaves are strings.
@@ -26,6 +28,10 @@ var identifying = []string{
 func (s *session) normalize(field string, value any) any {
 	if text, ok := s.mask(field, value); ok {
 		return text
+	}
+	if p, ok := value.(kmsg.FetchResponseTopicPartition); ok {
+		p.AbortedTransactions = s.relevantAborts(p)
+		value = p
 	}
 	switch v := reflect.ValueOf(value); v.Kind() {
 	case reflect.Pointer:
@@ -48,6 +54,21 @@ func (s *session) normalize(field string, value any) any {
 		return s.normalizeList(field, v)
 	}
 	return strings.ReplaceAll(fmt.Sprint(value), s.name, "$")
+}
+
+// relevantAborts leaves out aborted transactions without a batch in the response. Only Kafka lists those, and they do
+// not change what a consumer reads.
+func (s *session) relevantAborts(
+	p kmsg.FetchResponseTopicPartition,
+) (relevant []kmsg.FetchResponseTopicPartitionAbortedTransaction) {
+	batches := s.decodeBatches(p.RecordBatches)
+	for _, a := range p.AbortedTransactions {
+		covers := func(b decodedBatch) bool { return b.ProducerID == a.ProducerID && b.FirstOffset >= a.FirstOffset }
+		if slices.ContainsFunc(batches, covers) {
+			relevant = append(relevant, a)
+		}
+	}
+	return relevant
 }
 
 func (s *session) normalizeBytes(field string, b []byte) any {
