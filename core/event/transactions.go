@@ -39,7 +39,7 @@ type Producer struct {
 }
 
 // VerifyTxn asks whether a partition is part of a producer's ongoing transaction (KIP-890). A successful result is void
-// if a marker of that producer has reached the partition since the question was sent.
+// if a marker of that producer has reached the partition since the request was sent.
 //
 // The result is CodeNone, CodeProducerFenced, CodeInvalidProducerIDMapping, CodeTransactionAbortable (the partition is
 // not in the transaction), or one of the retriable CodeConcurrentTransactions and CodeCoordinatorNotAvailable.

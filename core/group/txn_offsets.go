@@ -121,10 +121,10 @@ func (c *Coordinator) verify(call *coordinator.Call, req *event.TxnOffsetCommit,
 	markers := p.markers
 	p.verifying++
 	c.producers.verifying++
-	question := &event.VerifyTxn{
+	request := &event.VerifyTxn{
 		TransactionalID: req.TransactionalID, Producer: req.Producer, TP: c.rt.TP(), Add: req.Add,
 	}
-	c.rt.Relay(question, func(r *event.TxnResult) {
+	c.rt.Relay(request, func(r *event.TxnResult) {
 		p.verifying--
 		c.producers.verifying--
 		switch {
