@@ -72,6 +72,10 @@
 //	O85        After faults end, every transaction ends within its timeout (transactions.go).
 //	O86        A read_committed response passes no transaction with an uncommitted marker, and stops at no other.
 //	O87        The same holds for the last stable offset of every replica, after every step.
+//	O70  A copy of a running store recovers the same logs. With one bad block in its journal or direct writes, it
+//	     reports what that block held and loses nothing else (store_trial.go).
+//	O71  A journal chunk is overwritten only when the checkpoint on disk covers all its frames (journal.go).
+//	O72  A tick before a worker's deadline has no effect (sim/world).
 //	O50        A partition has one owner per group generation or member epoch.
 //	O51        A commit is rejected once another member owns the partition in a later generation.
 //	O52        The committed offset of each group and partition is a linearizable register, which only deletion and

@@ -40,10 +40,13 @@ type Header struct {
 	Net          NetTime  `json:"net"`
 	PeerNet      NetTime  `json:"between,omitzero"` // the inter-broker network
 	Store        Store    `json:"store"`
-	Turn         int      `json:"turn"`               // maximum events per event-loop iteration
-	WallMs       int64    `json:"wall_ms"`            // wall time at the start, in Unix milliseconds
-	Skews        []int64  `json:"skews_ms,omitempty"` // wall clock error by node, in milliseconds
-	VoterChanges bool     `json:"revotes,omitempty"`  // admins remove and add voters; disables disk wipes
+	Turn         int      `json:"turn"`                  // maximum events per event-loop iteration
+	WallMs       int64    `json:"wall_ms"`               // wall time at the start, in Unix milliseconds
+	Skews        []int64  `json:"skews_ms,omitempty"`    // wall clock error by node, in milliseconds
+	VoterChanges bool     `json:"revotes,omitempty"`     // admins remove and add voters; disables disk wipes
+	EarlyTicks   bool     `json:"early_ticks,omitempty"` // some timers also fire just before their deadline
+	// SnapshotPiece is the size in bytes of the pieces in which metadata snapshots are fetched; 0 for the default.
+	SnapshotPiece int32 `json:"snapshot_piece,omitempty"`
 	// FaultsUntil is the simulated time until which faults continue even if the clients have finished.
 	FaultsUntil event.Time `json:"faults_until_ns,omitempty"`
 	// Witness is the probe that shows that a regression plan has reached its bug. It does not affect the run.
@@ -248,7 +251,9 @@ type Fault struct {
 	Other     []int      `json:"other,omitempty"`   // same actions: nodes on the other side
 	OneWay    bool       `json:"one_way,omitempty"` // part: Other still reaches Side
 	Isolate   bool       `json:"alone,omitempty"`   // part: separate the triggering node from all others
-	All       bool       `json:"all,omitempty"`     // kill, cut: crash all running nodes at once
+	// KeepController exempts the active controller from Isolate, so that the node is not fenced.
+	KeepController bool `json:"keep_controller,omitempty"`
+	All            bool `json:"all,omitempty"` // kill, cut: crash all running nodes at once
 }
 
 // Between reports whether from is in f.Side and to is in f.Other.
