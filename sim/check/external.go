@@ -7,7 +7,7 @@ import (
 )
 
 // External holds the checkers for a world.External. They watch requests and responses at the brokers, and assume
-// nothing about the clients: O1, O3 to O5, O7, O11, O14, O17, O25, O35 to O37 and O52.
+// nothing about the clients: O1, O3 to O5, O7, O11, O14, O17, O25, O35 to O37, O52 and O80 to O82.
 type External struct {
 	quorum   quorumChecker
 	replicas replicaChecker
@@ -20,7 +20,10 @@ type External struct {
 // NewExternal returns the checkers for one run. offsetRetention is offsets.retention.minutes.
 func NewExternal(offsetRetention event.Time) *External {
 	return &External{
-		ledger: ledger{batches: map[event.TP]map[int64]seenBatch{}},
+		ledger: ledger{
+			batches: map[event.TP]map[int64]seenBatch{},
+			txns:    txnOutcomes{ended: map[event.Producer]bool{}, served: map[servedBatch]bool{}},
+		},
 		commits: commitChecker{
 			retention: offsetRetention, groups: map[event.GroupID]*groupCommits{}, arrived: map[request]uint64{},
 		},

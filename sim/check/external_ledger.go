@@ -21,6 +21,7 @@ const maxLedger = 1 << 20
 type ledger struct {
 	batches map[event.TP]map[int64]seenBatch // by base offset
 	size    int
+	txns    txnOutcomes
 }
 
 type seenBatch struct {
@@ -34,6 +35,10 @@ func (l *ledger) onReply(w *world.World, node int, req, reply event.Body) violat
 	case *event.ProduceReply:
 		if req, ok := req.(*event.Produce); ok && req.Acks == -1 {
 			return l.onProduce(w, node, req, resp)
+		}
+	case *event.InitProducerIDReply:
+		if req, ok := req.(*event.EndTxn); ok {
+			l.txns.onEnd(req, resp)
 		}
 	case *event.FetchReply:
 		return l.onFetch(w, node, req.(*event.Fetch), resp)
@@ -64,6 +69,9 @@ func (l *ledger) onFetch(w *world.World, node int, req *event.Fetch, resp *event
 	for i := range resp.Partitions {
 		p, got := &named[i], &resp.Partitions[i]
 		t, next := topicOn(w, node, p.Name, p.ID), p.Offset
+		if t != nil && req.ReadCommitted {
+			l.txns.onRead(event.TP{Topic: t.ID, Partition: p.Partition}, got)
+		}
 		for data := slices.Concat(got.Records...); t != nil && len(data) > 0; {
 			b, rest, err := record.Parse(data)
 			if err != nil || record.Verify(b) != nil {
@@ -146,5 +154,5 @@ func (l *ledger) checkLog(w *world.World, node int, held *shard.ReplicaView) vio
 			return violation{"O1", fmt.Sprintf("lacks the batch that broker %d %s at offset %d", b.node, b.how, offset)}
 		}
 	}
-	return violation{}
+	return l.txns.checkLog(held.TP, data, from)
 }

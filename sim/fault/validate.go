@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -52,7 +53,12 @@ func (p *Plan) Validate(operations map[string][]string) error {
 			return fmt.Errorf("operation %d: %w", i+1, err)
 		}
 	}
+	ids := map[int]bool{}
 	for i := range p.Faults {
+		if ids[p.Faults[i].ID] {
+			return fmt.Errorf("fault %d: another fault has the same ID", p.Faults[i].ID)
+		}
+		ids[p.Faults[i].ID] = true
 		if err := p.Faults[i].validate(h); err != nil {
 			return fmt.Errorf("fault %d: %w", p.Faults[i].ID, err)
 		}
@@ -63,13 +69,12 @@ func (p *Plan) Validate(operations map[string][]string) error {
 func (h *Header) validate(clientRoles []string) error {
 	err := cmp.Or(
 		oneOf("label", h.Label, []string{LabelSurvive, LabelDetect, LabelUnavailable}),
+		checkNumbers("", reflect.ValueOf(h)),
 		within("nodes", 0, maxNodes, h.Nodes),
 		within("racks", 0, maxNodes, h.Racks),
 		within("shards", 0, maxShards, h.Shards),
 		within("shard_counts", 0, maxShards, h.ShardCounts...),
 		within("turn", 1, 1<<20, h.Turn),
-		within("disk latency", 0, maxTime, h.Disk.Read, h.Disk.Write, h.Disk.Flush),
-		within("network latency", 0, maxTime, h.Net.Min, h.Net.Tail, h.PeerNet.Min, h.PeerNet.Tail, h.MessageDelay),
 		within("net.room", 1, maxBytes, h.Net.Buffer),
 		within("store.in_flight", 1, 1024, h.Store.InFlight),
 		within("store.chunk", event.BlockSize, maxBytes, h.Store.ChunkSize),
@@ -79,8 +84,11 @@ func (h *Header) validate(clientRoles []string) error {
 	if err != nil {
 		return err
 	}
+	if h.NodeCount() > 1 {
+		err = within("between.room", 1, maxBytes, h.PeerNet.Buffer)
+	}
 	if h.BadDisk != nil {
-		err = within("bad_disk", 0, h.NodeCount()-1, *h.BadDisk)
+		err = cmp.Or(err, within("bad_disk", 0, h.NodeCount()-1, *h.BadDisk))
 	}
 	for i := range h.Topics {
 		t := &h.Topics[i]
@@ -108,6 +116,7 @@ func (op *Op) validate(h *Header, operations map[string][]string) error {
 		oneOf(role+" operation", op.Do, operations[role]),
 		within("topic", firstTopic, len(h.Topics)-1, op.Topic),
 		within("partition", 0, maxPartitions, op.Partition),
+		within("wide", 0, maxPartitions, op.Extra),
 		within("acks", -1, 1, op.Acks),
 		within("records", 0, 1<<20, op.Records),
 		within("bytes", 0, maxBytes/max(1, op.Records), op.Bytes),
@@ -128,8 +137,47 @@ func (f *Fault) validate(h *Header) error {
 		within("side", 0, h.NodeCount()-1, f.Side...),
 		within("other", 0, h.NodeCount()-1, f.Other...),
 		within("client", 0, max(0, len(h.Clients)-1), f.Client),
-		within("for_ns", 0, maxTime, f.For),
+		within("copies", 0, 4, f.Copies),
+		checkNumbers("", reflect.ValueOf(f)),
+		f.checkAction(),
 	)
+}
+
+// checkAction returns an error if f lacks something that its action needs.
+func (f *Fault) checkAction() error {
+	for _, point := range []Point{AtBoot, AtSubmit} {
+		if isFallbackPoint(f.Do, point) && f.On.Point != point {
+			return fmt.Errorf("action %q needs the trigger point %q, not %q", f.Do, point, f.On.Point)
+		}
+	}
+	if f.Do == DoPartition && !f.Isolate && (len(f.Side) == 0 || len(f.Other) == 0) {
+		return fmt.Errorf("action %q separates no brokers: set alone, or both side and other", f.Do)
+	}
+	return nil
+}
+
+// signedFields are the numbers of headers and faults that may be negative.
+var signedFields = []string{"wall_ms", "skews_ms", "step_ms", "ppm", "times"}
+
+// checkNumbers rejects negative numbers and excessive durations anywhere in v, whose JSON path is given.
+func checkNumbers(path string, v reflect.Value) (err error) {
+	switch v = reflect.Indirect(v); {
+	case v.Kind() == reflect.Struct:
+		for field, value := range v.Fields() {
+			if name, _, _ := strings.Cut(field.Tag.Get("json"), ","); !slices.Contains(signedFields, name) {
+				err = cmp.Or(err, checkNumbers(strings.TrimPrefix(path+"."+name, "."), value))
+			}
+		}
+	case v.Kind() == reflect.Slice:
+		for i := range v.Len() {
+			err = cmp.Or(err, checkNumbers(path, v.Index(i)))
+		}
+	case v.CanInt() && strings.HasSuffix(path, "_ns"):
+		return within(path, 0, int64(maxTime), v.Int())
+	case v.CanInt() && v.Int() < 0:
+		return fmt.Errorf("%s is %d: it must not be negative", path, v.Int())
+	}
+	return err
 }
 
 func oneOf[S ~string](what string, got S, valid []S) error {

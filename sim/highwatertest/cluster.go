@@ -47,6 +47,7 @@ type Cluster struct {
 	done       chan struct{}
 	goroutines sync.WaitGroup
 	closeOnce  func() error
+	watchdog   watchdog
 
 	mu        sync.Mutex
 	world     *world.External
@@ -90,6 +91,7 @@ func Start(cfg Config) (*Cluster, error) {
 	}
 	c.began, c.origin, c.timer, c.closeOnce = time.Now(), c.world.Now(), time.NewTimer(0), sync.OnceValue(c.close)
 	c.world.SetWall(c.began.UnixMilli())
+	c.watchdog.start()
 	c.goroutines.Go(c.run)
 	for _, l := range cfg.Listeners {
 		c.goroutines.Go(func() { c.serve(l) })
@@ -113,7 +115,7 @@ func (c *Cluster) boot() (err error) {
 		Seed: c.cfg.Seed, WallMs: time.Now().UnixMilli(), Addrs: c.addrs, Configs: configs, Hooks: c.checkers.Hooks(),
 		DropResponse: c.faults.dropResponse,
 	})
-	if checker, text := c.world.Failure(); checker == "configuration" {
+	if checker, text := c.world.Failure(); checker == world.InvalidPlan {
 		return errors.New(text)
 	}
 	c.faults = injector{world: c.world, seed: c.cfg.Seed, emit: c.emit, next: event.Never}
@@ -157,6 +159,8 @@ func (c *Cluster) Inject(faults ...Fault) {
 //     deleted or compacted.
 //   - No batch of an idempotent producer was stored twice.
 //   - Fetches returned intact, committed batches without gaps.
+//   - Fetches with read_committed delivered the batches of committed transactions, and of no others.
+//   - No partition ended a transaction differently than EndTxn acknowledged (only for version 5 and later).
 //   - No acknowledged OffsetCommit was lost.
 //   - Replicas and metadata agreed, each epoch had one leader, and the cluster recovered.
 func (c *Cluster) Close() error { return c.closeOnce() }
@@ -166,6 +170,7 @@ func (c *Cluster) close() error {
 	c.lock()
 	defer c.mu.Unlock()
 	c.closed = true
+	c.watchdog.stop()
 	c.timer.Stop()
 	close(c.done)
 	c.closeListeners()
@@ -183,6 +188,7 @@ func (c *Cluster) run() {
 	for {
 		select {
 		case <-c.timer.C:
+			c.watchdog.advanced.Store(true)
 			c.lock()
 			c.wakeAt = event.Never
 			c.unlock()

@@ -201,14 +201,16 @@ func TestNew_FailsRapidCheck(t *testing.T) {
 
 func TestNew_ReportsFaultsThatNeverFired(t *testing.T) {
 	reasons := map[ht.Fault]string{
-		{}:                                   "the fault is the zero value",
-		ht.Kill(ht.Broker(3)):                "there is no broker 3",
-		ht.Kill(ht.Leader("orders", 1)):      "has no partition 1",
-		ht.Kill(ht.GroupCoordinator("typo")): "no client has used",
-		ht.Kill(leader).After(time.Hour):     "closed before it was due",
-		ht.DropResponse(kmsg.Heartbeat):      "no Heartbeat response",
-		ht.Corrupt(leader):                   "has not written 4 KiB",
-		ht.Wipe(leader):                      "could lose records",
+		{}:                                       "the fault is the zero value",
+		ht.Kill(ht.Broker(3)):                    "there is no broker 3",
+		ht.Kill(ht.Leader("orders", 1)):          "has no partition 1",
+		ht.Kill(ht.Leader("typo", 0)).Optional(): "never existed",
+		ht.Kill(ht.GroupCoordinator("typo")).Optional(): "never existed",
+		ht.Kill(ht.GroupCoordinator("typo")):            "no client has used",
+		ht.Kill(leader).After(time.Hour):                "closed before it was due",
+		ht.DropResponse(kmsg.Heartbeat):                 "no Heartbeat response",
+		ht.Corrupt(leader):                              "has not written 4 KiB",
+		ht.Wipe(leader):                                 "could lose records",
 	}
 	var r recorder
 	synctest.Test(t, func(t *testing.T) {

@@ -16,7 +16,8 @@
 // elections take only CPU time. Create the cluster and its clients in the same bubble.
 //
 // Virtual time stops while a goroutine waits for a sync.Mutex. franz-go holds some across requests, so run tests that
-// use its groups or transactions with "-tags synctests", which makes it use channels instead.
+// use its groups or transactions with "-tags synctests", which makes it use channels instead. If virtual time stays
+// stopped for 15 real seconds, the test binary panics with the stacks of the goroutines that stop it.
 //
 // # What a seed repeats
 //

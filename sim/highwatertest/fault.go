@@ -73,7 +73,8 @@ func (f Fault) After(d time.Duration) Fault { f.delay = d; return f }
 func (f Fault) For(d time.Duration) Fault { f.duration = d; return f }
 
 // Optional returns f as a fault that need not fire, as suits a random schedule. If it has not fired ten seconds after
-// it was due, or by Close, it is reported only as a Skipped event.
+// it was due, or by Close, it is reported only as a Skipped event. It is still an error if the partition, group or
+// transactional ID that it names never existed.
 func (f Fault) Optional() Fault { f.optional = true; return f }
 
 // String formats f as ParseFault reads it.

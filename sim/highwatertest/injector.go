@@ -27,6 +27,7 @@ type injector struct {
 	active  []*injection
 	next    event.Time // when poll must be called
 	errs    []error    // of faults that never fired
+	unknown []Fault    // skipped optional faults whose target did not exist yet
 }
 
 // injection is one use of a Fault.
@@ -175,6 +176,8 @@ func (in *injector) skip(j *injection) {
 	in.emit(Event{Kind: Skipped, Fault: j.Fault, Reason: j.obstacle.Error()})
 	if !j.optional {
 		in.errs = append(in.errs, fmt.Errorf("fault %q %w: %w", j.Fault, ErrNotFired, j.obstacle))
+	} else if !j.target.existed(in.world) {
+		in.unknown = append(in.unknown, j.Fault)
 	}
 }
 
@@ -185,5 +188,11 @@ func (in *injector) stop() error {
 		in.skip(j)
 	}
 	in.pending = nil
+	for _, f := range in.unknown {
+		if !f.target.existed(in.world) {
+			in.errs = append(in.errs, fmt.Errorf("fault %q %w: its target never existed: check the name",
+				f, ErrNotFired))
+		}
+	}
 	return errors.Join(in.errs...)
 }

@@ -53,6 +53,14 @@ func TestMutants_FailClose(t *testing.T) {
 			defer cancel()
 			newClient(t, c, kgo.ConsumeTopics("orders")).PollFetches(ctx)
 		}},
+		{mutant.TxnReadsUnstable, "O80", "2", 3, func(t *testing.T, c *ht.Cluster) {
+			send(t, c)
+			client := newClient(t, c, kgo.TransactionalID("t"))
+			must(0, client.BeginTransaction())
+			produce(client, 1)
+			newClient(t, c, kgo.ConsumeTopics("orders"), kgo.FetchIsolationLevel(kgo.ReadCommitted())).PollFetches(
+				t.Context())
+		}},
 		{mutant.GroupCommitUnwritten, "O52", "2", 3, func(t *testing.T, c *ht.Cluster) {
 			offsets := kadm.OffsetsList{{Topic: "orders", At: 7}}.Offsets()
 			must(kadm.NewClient(newClient(t, c)).CommitOffsets(t.Context(), "g", offsets))

@@ -100,6 +100,14 @@ func (t Target) validate(brokers int) error {
 	return nil
 }
 
+// existed reports whether the partition, group or transactional ID that t names, if any, has ever existed.
+func (t Target) existed(w *world.External) bool {
+	if t.isReplica() {
+		return w.HadPartition(t.name, t.number)
+	}
+	return t.name == "" || w.KeyUsed(t.name)
+}
+
 // resolve returns at least one broker ID, or an error.
 func (t Target) resolve(w *world.External) (ids []int, err error) {
 	brokers := w.Plan().Header.NodeCount()

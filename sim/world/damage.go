@@ -16,7 +16,7 @@ type blockRef struct {
 }
 
 // injectDamage damages one block, or one in each of f.Copies redundant copies.
-func (n *node) injectDamage(f *fault.Fault) {
+func (n *node) injectDamage(f *fault.Fault) (applied bool) {
 	for copy := range max(1, f.Copies) {
 		at, ok := n.pickBlock(f, uint64(copy))
 		if !ok {
@@ -29,8 +29,10 @@ func (n *node) injectDamage(f *fault.Fault) {
 		if n.corruptBlock(f, at) {
 			n.w.damage, n.damaged = damage, n.damaged || f.DestroysData()
 			n.recordRepairable(f, at)
+			applied = true
 		}
 	}
+	return applied
 }
 
 // damageAfter returns a copy of the run's Damage, extended by the effect of f on the given block.

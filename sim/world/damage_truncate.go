@@ -14,7 +14,7 @@ import (
 // are recorded in the checkpoint and the journal.
 
 // truncateFile truncates or deletes a journal chunk or a segment.
-func (n *node) truncateFile(f *fault.Fault) {
+func (n *node) truncateFile(f *fault.Fault) (applied bool) {
 	find, addDamage := n.pickChunkTruncation, n.addTruncationDamage
 	if f.Where == fault.InSegment {
 		find, addDamage = n.pickSegmentTruncation, func(h *Damage, file event.File, size int64) {
@@ -23,7 +23,7 @@ func (n *node) truncateFile(f *fault.Fault) {
 	}
 	file, size, ok := find(f)
 	if !ok {
-		return
+		return false
 	}
 	damage := n.w.damage.clone()
 	addDamage(damage, file, size)
@@ -33,9 +33,10 @@ func (n *node) truncateFile(f *fault.Fault) {
 	case f.Do == fault.DoTruncate && n.disk.Shorten(file, size):
 		n.w.hit("world/file-cut")
 	default:
-		return
+		return false
 	}
 	n.w.damage, n.damaged = damage, true
+	return true
 }
 
 // pickSegmentTruncation picks a segment and its new size. It never removes a direct write that is not yet proven

@@ -108,12 +108,13 @@ func (n *node) restoreCapacity() {
 }
 
 // requestStop begins a clean shutdown.
-func (n *node) requestStop(f *fault.Fault) {
+func (n *node) requestStop(f *fault.Fault) (applied bool) {
 	if n.stopping || n.halted != 0 {
-		return
+		return false
 	}
 	n.stopping, n.restartDelay = true, f.For
 	n.pushAll(event.Event{Kind: event.KindStop})
+	return true
 }
 
 // onStopped schedules the restart after a requested shutdown.

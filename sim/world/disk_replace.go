@@ -11,7 +11,7 @@ import (
 // loses its vote, so only a minority is ever wiped: state lost by a majority is unrecoverable.
 
 // wipe gives the node an empty disk, unless the cluster cannot be expected to survive that.
-func (n *node) wipe() {
+func (n *node) wipe() (applied bool) {
 	w := n.w
 	lost, lostVoters, voters := 0, 0, w.plan.Header.VoterCount()
 	for _, other := range w.nodes {
@@ -23,31 +23,35 @@ func (n *node) wipe() {
 		}
 	}
 	if lostVoters > (voters-1)/2 {
-		return
+		return false
 	}
 	if lost > (len(w.nodes)-1)/2 || w.plan.Header.VoterChanges { // a minority of nodes may be a majority of voters
-		return
+		return false
 	}
 	if w.anyCorruption() { // this disk may have the last intact copy
-		return
+		return false
 	}
 	if n.swapped != nil { // the disk must go back to its owner
-		return
+		return false
 	}
 	w.hit("world/disk-wiped")
 	n.wiped, n.disk = true, disk.New()
 	if w.deletesData {
 		n.disk.KeepHistory()
 	}
+	return true
 }
 
 // swapDisks exchanges the disks of two nodes, as a maintenance mistake would. Both brokers must refuse to start.
-func (n *node) swapDisks(f *fault.Fault) {
+func (n *node) swapDisks(f *fault.Fault) (applied bool) {
 	w := n.w
+	if len(w.nodes) == 1 {
+		return false
+	}
 	other := w.nodes[(n.id+1+int(rand.Mix2(f.Seed, 1)%uint64(len(w.nodes)-1)))%len(w.nodes)]
 	claimed := func(n *node) bool { return n.swapped == nil && !MetadataHardState(n.disk).Cluster.IsZero() }
 	if !claimed(n) || !claimed(other) {
-		return
+		return false
 	}
 	w.hit("world/disks-swapped")
 	if other.up {
@@ -55,6 +59,7 @@ func (n *node) swapDisks(f *fault.Fault) {
 	}
 	n.disk, other.disk = other.disk, n.disk
 	n.swapped, other.swapped = other, n
+	return true
 }
 
 // swapDowntime is how long a node is down while its disk is exchanged.

@@ -9,7 +9,7 @@ import (
 	"github.com/highwater-log/highwater/sim/workload"
 )
 
-// InvalidPlan is the Result.Checker of a plan that was not run because Validate rejects it.
+// InvalidPlan is the Result.Checker of a plan that Validate rejects, or whose settings the broker rejects.
 const InvalidPlan = "invalid-plan"
 
 // Validate returns an error if p has a misspelled name or an out-of-range number.

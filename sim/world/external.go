@@ -37,6 +37,8 @@ type External struct {
 	cutUntil []event.Time     // by node: traffic with clients is blocked until then
 	minISR   map[event.TP]int // see lowestMinISR; never iterated
 	keys     map[string]bool  // see KeyUsed; never iterated
+	topics   map[string]int32 // see HadPartition; never iterated
+	scanned  int64            // metadata offset at the last update of topics
 	panicked bool
 }
 
@@ -56,10 +58,12 @@ func NewExternal(cfg ExternalConfig) *External {
 	}}
 	x := &External{
 		World: newWorld(plan, Options{Hooks: cfg.Hooks}), cfg: cfg, cutUntil: make([]event.Time, len(cfg.Addrs)),
-		minISR: map[event.TP]int{}, keys: map[string]bool{},
+		minISR: map[event.TP]int{}, keys: map[string]bool{}, topics: map[string]int32{},
 	}
 	x.external = x
-	x.hooks = x.hooks.Then(Hooks{OnEvent: func(_ *World, _ int, ev *event.Event) { x.noteKeys(ev.Body) }})
+	x.hooks = x.hooks.Then(Hooks{
+		OnEvent: func(_ *World, _ int, ev *event.Event) { x.noteKeys(ev.Body) }, OnStepped: x.noteTopics,
+	})
 	x.uncleanElected = map[event.TP]bool{} // disables startUncleanElections
 	for node := range x.nodes {
 		x.Boot(node)
@@ -172,7 +176,7 @@ func (x *External) LatestImage() (latest *metadata.Image) {
 	return latest
 }
 
-// maxKeys is the number of coordinator keys after which all count as used.
+// maxKeys is the number of coordinator keys, or of topics, after which all count as used.
 const maxKeys = 1 << 16
 
 // KeyUsed reports whether a client has sent a request for a group or transactional ID.
@@ -187,6 +191,20 @@ func (x *External) noteKeys(body event.Body) {
 	case event.KeyedRequest:
 		if key := req.CoordinatorKey(); !x.KeyUsed(key) {
 			x.keys[key] = true
+		}
+	}
+}
+
+// HadPartition reports whether a partition exists or has existed.
+func (x *External) HadPartition(topic string, partition int) bool {
+	return partition < int(x.topics[topic]) || len(x.topics) >= maxKeys
+}
+
+func (x *External) noteTopics(_ *World, node int) {
+	if im := x.Image(node); im != nil && im.Offset() > x.scanned && len(x.topics) < maxKeys {
+		x.scanned = im.Offset()
+		for t := range im.Topics() {
+			x.topics[t.Name] = max(x.topics[t.Name], t.Count())
 		}
 	}
 }

@@ -13,21 +13,33 @@ import (
 )
 
 // The onceInOrder invariant holds under random faults. docs/testing/properties.md uses this file as a tutorial.
-func TestFailover_KeepsWhatWasAcknowledged(t *testing.T) { rapid.Check(t, failover) }
+func TestFailover_KeepsWhatWasAcknowledged(t *testing.T) {
+	fired, stale := 0, 0
+	rapid.Check(t, func(t *rapid.T) {
+		r := failover(t)
+		fired, stale = fired+r.Faults, stale+len(r.Stale)
+	})
+	t.Logf("%d faults fired, %d never fired", fired, stale)
+}
 
-func failover(t *rapid.T) {
+func failover(t *rapid.T) *world.Result {
 	plan := fault.Cluster(3)
 	plan.Header.Clients[0].Idempotent = rapid.Bool().Draw(t, "idempotent producer")
 	plan.Ops = rapid.SliceOfN(rapid.Custom(aBatch), 10, 50).Draw(t, "operations")
 	plan.AddFaults(rapid.SliceOfN(rapid.Custom(aFault), 1, 5).Draw(t, "faults")...)
 
 	r := world.Run(plan, world.Options{})
+	t.Logf("faults that never fired: %v", r.Stale)
 	if r.Verdict != world.VerdictOK {
 		t.Fatalf("%s: %s\n%s", r.Checker, r.Text, savePlan(t, plan))
 	}
 	if err := onceInOrder(r.History); err != nil {
 		t.Fatalf("%v\n%s", err, savePlan(t, plan))
 	}
+	if r.Faults == 0 {
+		t.Skip("no fault fired") // rapid draws another case, and fails if it must skip most
+	}
+	return r
 }
 
 func aBatch(t *rapid.T) fault.Op {

@@ -22,7 +22,7 @@ type Hooks struct {
 	OnComplete func(w *World, node int, ev *event.Event)
 	// OnReply is called before a response is sent to a client, with the decoded request and response.
 	OnReply func(w *World, node int, t event.RequestID, request, reply event.Body)
-	// OnFault is called before a fault is injected at node.
+	// OnFault is called when a fault takes effect at node. For a crash, it precedes OnCrash.
 	OnFault func(w *World, node int, f *fault.Fault)
 	// OnCrash is called after a kill or power loss, with the disk in its post-crash state.
 	OnCrash func(w *World, node int, powerLoss bool)

@@ -33,41 +33,50 @@ func (n *node) faultPointIO(p fault.Occurrence, io event.IOID) bool {
 // inject applies f. It reports whether the process crashed.
 func (n *node) inject(f *fault.Fault, p fault.Occurrence, io event.IOID) bool {
 	w := n.w
-	w.result.countInjected(f.Do)
-	if w.hooks.OnFault != nil {
-		w.hooks.OnFault(w, n.id, f)
-	}
-	if f.On.Role == fault.RoleLastInSync {
-		w.hit("world/last-in-sync-struck")
+	crashes, remark := f.Do == fault.DoKill || f.Do == fault.DoPowerLoss, ""
+	if crashes || n.applyFault(f, io) {
+		w.result.countInjected(f.Do)
+		if w.hooks.OnFault != nil {
+			w.hooks.OnFault(w, n.id, f)
+		}
+		if f.On.Role == fault.RoleLastInSync {
+			w.hit("world/last-in-sync-struck")
+		}
+	} else {
+		w.result.Stale, remark = append(w.result.Stale, f.ID), ", not applied"
 	}
 	w.trace.Note(w.event, w.now, n.id, n.incarnation, f.Do, uint64(f.ID), 0, func() string {
-		return fmt.Sprintf("(fault %d, at %s %s)", f.ID, p.Point, p.Op)
+		return fmt.Sprintf("(fault %d, at %s %s%s)", f.ID, p.Point, p.Op, remark)
 	})
-	switch f.Do {
-	case fault.DoKill, fault.DoPowerLoss:
+	if crashes {
 		if f.All {
 			n.crashOthers(f)
 		}
 		n.crash(f)
-		return true
+	}
+	return crashes
+}
+
+// applyFault applies a fault other than a crash, unless it has nothing to act on or would exceed the fault model.
+func (n *node) applyFault(f *fault.Fault, io event.IOID) (applied bool) {
+	switch w := n.w; f.Do {
 	case fault.DoWipe:
-		n.wipe()
+		return n.wipe()
 	case fault.DoSwap:
-		n.swapDisks(f)
+		return n.swapDisks(f)
 	case fault.DoPartition:
 		w.partitionNetwork(n.resolveSides(f))
 	case fault.DoReset, fault.DoSilence, fault.DoClog:
 		if f.Side != nil {
-			w.disruptPeers(f)
-		} else {
-			w.disruptClient(f)
+			return w.disruptPeers(f)
 		}
+		return w.disruptClient(f)
 	case fault.DoSlow:
 		n.slowUntil, n.slowBy = w.now+f.For, event.Time(f.Factor)
 	case fault.DoBitFlip, fault.DoZero, fault.DoStale, fault.DoMisdirect, fault.DoReadError:
-		n.applyDamage(n.injectDamage, f)
+		return n.applyDamage(n.injectDamage, f)
 	case fault.DoTruncate, fault.DoDeleteFile:
-		n.applyDamage(n.truncateFile, f)
+		return n.applyDamage(n.truncateFile, f)
 	case fault.DoWriteError:
 		n.failing[io] = ioFailure{seed: f.Seed}
 	case fault.DoSyncError:
@@ -77,11 +86,11 @@ func (n *node) inject(f *fault.Fault, p fault.Occurrence, io event.IOID) bool {
 	case fault.DoFull:
 		n.fillDisk(f)
 	case fault.DoStop:
-		n.requestStop(f)
+		return n.requestStop(f)
 	case fault.DoBackup:
-		n.takeBackup(f)
+		return n.takeBackup(f)
 	case fault.DoRestore:
-		n.restoreBackup(f)
+		return n.restoreBackup(f)
 	case fault.DoClockJump:
 		n.clock.skewMs += f.StepMs
 	case fault.DoClockFreeze:
@@ -91,7 +100,7 @@ func (n *node) inject(f *fault.Fault, p fault.Occurrence, io event.IOID) bool {
 	case fault.DoPause:
 		n.pause(f)
 	}
-	return false
+	return true
 }
 
 // crash terminates the process and schedules its restart.
@@ -148,15 +157,17 @@ func (n *node) probeCrash(powerLoss bool) {
 }
 
 // disruptClient resets, silences or delays all connections of a client.
-func (w *World) disruptClient(f *fault.Fault) {
+func (w *World) disruptClient(f *fault.Fault) (applied bool) {
 	if f.Client >= len(w.clients) {
-		return
+		return false
 	}
 	for _, end := range w.clients[f.Client].ends {
 		if end.link != nil {
 			w.disruptLink(f, end.link)
+			applied = true
 		}
 	}
+	return applied
 }
 
 func (w *World) disruptLink(f *fault.Fault, l *link) {

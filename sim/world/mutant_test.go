@@ -26,7 +26,11 @@ func TestMutants_AreFoundByFailover(t *testing.T) {
 // failoverFailure runs the failover property for one seed and returns its failure, or nil.
 func failoverFailure(seed int) (reason any) {
 	rapid.Custom(func(t *rapid.T) bool {
-		defer func() { reason = recover() }()
+		defer func() {
+			if r := recover(); t.Failed() { // a skipped case also panics
+				reason = r
+			}
+		}()
 		failover(t)
 		return true
 	}).Example(seed)

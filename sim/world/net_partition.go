@@ -48,22 +48,12 @@ func (w *World) partitionNetwork(f *fault.Fault) {
 }
 
 // disruptPeers resets, silences or delays the connections between the two sides of f.
-func (w *World) disruptPeers(f *fault.Fault) {
+func (w *World) disruptPeers(f *fault.Fault) (applied bool) {
 	w.forEachPeerConn(f, func(l *peerConn) {
-		link := l.link
-		switch f.Do {
-		case fault.DoReset:
-			link.wire.Reset(w.now)
-			if link.open {
-				link.node.dropLink(link)
-			}
-		case fault.DoSilence:
-			link.wire.Blackhole(netsim.ToClient)
-		case fault.DoClog:
-			link.wire.Clog(netsim.ToNode, w.now+f.For)
-		}
-		w.scheduleArrivals(link)
+		w.disruptLink(f, l.link)
+		applied = true
 	})
+	return applied
 }
 
 // forEachPeerConn calls do for every connection between the sides of f, whichever side opened it.

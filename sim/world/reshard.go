@@ -37,7 +37,7 @@ func (n *node) createWorkers(hard store.HardState) bool {
 	if broker.NeedsReshard(hard, n.shards()) {
 		m, err := broker.NewReshard(n.config(seed, false), hard)
 		if err != nil {
-			n.w.Fail("configuration", err.Error())
+			n.w.Fail(InvalidPlan, "broker configuration: "+err.Error())
 			return false
 		}
 		n.reshard, n.workers = m, []*worker{newWorker(n, 0, 1, m, randKey)}
@@ -46,7 +46,7 @@ func (n *node) createWorkers(hard store.HardState) bool {
 	n.checkShardIncarnations(&hard)
 	b, err := broker.New(n.config(seed, true))
 	if err != nil {
-		n.w.Fail("configuration", err.Error())
+		n.w.Fail(InvalidPlan, "broker configuration: "+err.Error())
 		return false
 	}
 	n.broker = b

@@ -34,7 +34,7 @@ type Result struct {
 	Acked      int            // produce operations acknowledged with acks other than 0
 	Crashes    int            // injected kills and power losses
 	Faults     int            // number of faults that fired
-	Stale      []int          // IDs of the faults that never fired
+	Stale      []int          // IDs of the faults that never fired: not triggered, or not applicable then
 	Injected   map[string]int // faults that fired, by action
 	Excused    map[string]int // tolerated failures, by Excuse constant
 	Damage     *Damage        // unrepairable damage; nil if none

@@ -44,45 +44,46 @@ func backupFiles(where string, m event.Machine) []event.File {
 	return []event.File{{Kind: event.FileCheckpoint, Store: m}, {Kind: event.FileCheckpoint, Store: m, Base: 1}}
 }
 
-func (n *node) takeBackup(f *fault.Fault) {
+func (n *node) takeBackup(f *fault.Fault) (applied bool) {
 	m := n.targetStore(f)
 	now := store.Examine(readControlFiles(n.disk, m))
 	if n.restore != nil || now.Refusal != nil || now.Empty {
-		return // back up only intact stores
+		return false // back up only intact stores
 	}
 	p := backup{where: f.Where, files: backupFiles(f.Where, m), hard: now.Hard}
 	for _, file := range p.files {
 		c := n.disk.Copy(file)
 		if c == nil {
-			return
+			return false
 		}
 		p.contents = append(p.contents, c)
 	}
 	n.backups[f.ID] = p
+	return true
 }
 
 // restoreBackup restores the backup taken by an earlier fault, provided the broker's correct reaction is known.
-func (n *node) restoreBackup(f *fault.Fault) {
+func (n *node) restoreBackup(f *fault.Fault) (applied bool) {
 	if n.w.plan.Header.Label == fault.LabelDetect {
-		return // the broker might halt later, because of other damage
+		return false // the broker might halt later, because of other damage
 	}
 	p, ok := n.backups[f.On.After]
 	m := n.targetStore(f)
 	if broker.NeedsReshard(MetadataHardState(n.disk), n.shards()) {
-		return // once resharding commits, the replaced stores are never read
+		return false // once resharding commits, the replaced stores are never read
 	}
 	if !ok || n.restore != nil || !slices.Equal(p.files, backupFiles(p.where, m)) {
-		return
+		return false
 	}
 	for _, file := range p.files {
 		if _, ok := n.disk.Size(file); !ok {
-			return
+			return false
 		}
 	}
 	mustReject, mayUse := n.classifyBackup(&p, m)
 	if !mustReject && !mayUse {
 		n.w.hit("world/stale-restore-undetectable")
-		return
+		return false
 	}
 	d := &staleRestore{backup: backup{where: p.where, files: p.files}, mustReject: mustReject, machine: m}
 	for i, file := range p.files {
@@ -90,6 +91,7 @@ func (n *node) restoreBackup(f *fault.Fault) {
 	}
 	d.digest = n.storeDigest(d)
 	n.restore = d
+	return true
 }
 
 // storeDigest returns the digest of the store that has the stale files.
@@ -99,12 +101,13 @@ func (n *node) storeDigest(d *staleRestore) uint64 {
 
 // applyDamage calls inject and updates the digest of any stale restore, so that O27 does not blame the broker for the
 // injected change.
-func (n *node) applyDamage(inject func(*fault.Fault), f *fault.Fault) {
+func (n *node) applyDamage(inject func(*fault.Fault) bool, f *fault.Fault) (applied bool) {
 	d := n.restore
 	unchanged := d != nil && n.storeDigest(d) == d.digest
-	if inject(f); unchanged {
+	if applied = inject(f); unchanged {
 		d.digest = n.storeDigest(d)
 	}
+	return applied
 }
 
 // classifyBackup reports whether the broker must reject p, or may use it because the missing data exists elsewhere.

@@ -24,6 +24,13 @@ func TestRun_RejectsMistakes(t *testing.T) {
 		`unknown trigger role "ledaer"`:         func(p *fault.Plan) { p.Faults[0].On.Role = "ledaer" },
 		`unknown trigger point "evnt"`:          func(p *fault.Plan) { p.Faults[0].On.Point = "evnt" },
 		`unknown trigger op "wrte"`:             func(p *fault.Plan) { p.Faults[0].On.Op = "wrte" },
+		`needs the trigger point "boot"`:        func(p *fault.Plan) { p.Faults[0].Do = fault.DoWipe },
+		`separates no brokers`:                  func(p *fault.Plan) { p.Faults[0].Do = fault.DoPartition },
+		`same ID`:                               func(p *fault.Plan) { p.Faults = append(p.Faults, p.Faults[0]) },
+		`on.partition is -1`:                    func(p *fault.Plan) { p.Faults[0].On.Partition = -1 },
+		`clients.in_flight is -1`:               func(p *fault.Plan) { p.Header.Clients[0].InFlight = -1 },
+		`store.seal_ns is 4611686018427387904`:  func(p *fault.Plan) { p.Header.Store.SealAfter = 1 << 62 },
+		`broker configuration`:                  func(p *fault.Plan) { p.Header.Store.MaxChunks = 1 },
 		`trigger node is 3`:                     func(p *fault.Plan) { p.Faults[0].On.Node = 3 },
 		`unknown producer operation "prodce"`:   func(p *fault.Plan) { p.Ops[0].Do = "prodce" },
 		`unknown consumer operation "produce"`:  func(p *fault.Plan) { p.Ops[0].Client = 1 },
@@ -45,8 +52,23 @@ func TestPinned_RepeatsTheRun(t *testing.T) {
 	for seed := range uint64(6) {
 		p, _ := Generate(seed, fault.Mixed)
 		first := Run(p, Options{Pin: true})
-		if again := Run(first.Pinned, Options{}); again.Digest != first.Digest || len(again.Stale) > 0 {
+		if again := Run(first.Pinned, Options{}); again.Digest != first.Digest ||
+			again.Faults != first.Faults {
 			t.Errorf("the pinned plan gave %s with stale faults %v, want %s", again.Line(), again.Stale, first.Line())
+		}
+	}
+}
+
+func TestRun_ReportsFaultsWithoutEffectAsStale(t *testing.T) {
+	// At the first boot of a single broker, there is nothing to damage and no replica to recover from.
+	for _, do := range []string{
+		fault.DoWipe, fault.DoSwap, fault.DoBitFlip, fault.DoTruncate, fault.DoBackup, fault.DoRestore, fault.DoReset,
+	} {
+		p := fault.Cluster(1)
+		p.AddFaults(fault.Fault{Do: do, On: fault.Trigger{Point: fault.AtBoot}})
+		r := Run(p, Options{Hooks: Hooks{OnFault: func(*World, int, *fault.Fault) { t.Errorf("OnFault for %s", do) }}})
+		if r.Verdict != VerdictOK || r.Faults != 0 || len(r.Injected) != 0 || len(r.Stale) != 1 {
+			t.Errorf("%s: %s %s, injected %v, stale %v", do, r.Line(), r.Text, r.Injected, r.Stale)
 		}
 	}
 }

@@ -287,7 +287,8 @@ func (w *World) finish() {
 			r.Acked++
 		}
 	}
-	r.Faults, r.Stale, r.Damage = w.faults.Fired(), w.faults.Stale(), w.Damage()
+	r.Stale, r.Damage = append(r.Stale, w.faults.Stale()...), w.Damage()
+	r.Faults = len(w.plan.Faults) - len(r.Stale)
 	if w.hooks.OnEnd != nil && !w.failed {
 		w.hooks.OnEnd(w, r)
 	}

@@ -96,6 +96,10 @@ func readShard(name string) (*sweepReport, error) {
 	switch planned := r.SeedList.Len(r.Shard); {
 	case r.Shard.Count == 0 || r.SeedList == nil:
 		return nil, cli.Usagef("%s is not the result of a sweep: it has no shard or seed_list", name)
+	case !slices.Contains([]string{"", stoppedByTime, stoppedByFailures, stoppedBySignal}, r.Stopped),
+		r.Stopped == stoppedByFailures && r.Failed == 0:
+		return nil, cli.Usagef("%s is damaged: a sweep with %d failures cannot have stopped=%q",
+			name, r.Failed, r.Stopped)
 	case r.Failed != len(r.Failures), uint64(r.Seeds) > planned, uint64(r.Seeds) < planned && r.Stopped == "":
 		return nil, cli.Usagef("%s is damaged: it counts %d of %d seeds and %d failures, and lists %d failures",
 			name, r.Seeds, planned, r.Failed, len(r.Failures))

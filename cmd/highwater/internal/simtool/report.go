@@ -40,10 +40,7 @@ is 0 if the report was written, whatever the verdict.`,
 			if err != nil {
 				return cli.Usagef("%s: %w", args[0], err)
 			}
-			if p.Verdict != nil && p.Verdict.Digest != formatDigest(r) {
-				cli.Linef(cmd.ErrOrStderr(), "warning: this run differs from the recorded one (verdict %s): "+
-					"the plan was edited, or this is a different build", p.Verdict.Verdict)
-			}
+			warnIfDifferent(cmd, p, r)
 			if page != "" {
 				if err := writeFile(page, func(f *os.File) error { return t.WriteHTML(f) }); err != nil {
 					return err

@@ -48,6 +48,8 @@ fails with the same message. A nondeterministic plan is rejected with exit code 
 				return cli.WithCode(cli.ExitNondeterminism, "%s: %w", args[0], err)
 			case err != nil:
 				return fmt.Errorf("%s: %w", args[0], err)
+			case small.Verdict.Checker == world.InvalidPlan:
+				return cli.Usagef("%s: %s", args[0], small.Verdict.Text)
 			}
 			if err := writePlan(to, small); err != nil {
 				return err

@@ -71,6 +71,9 @@ func (w *runOptions) run(cmd *cobra.Command, p *fault.Plan) (r *world.Result, wa
 	began := time.Now()
 	r = runChecked(p, opt)
 	wall = time.Since(began)
+	if r.Checker == world.InvalidPlan {
+		return nil, 0, cli.Usagef("invalid plan: %s", r.Text)
+	}
 	if w.history != "" {
 		world.SortHistory(r.History)
 		if err := writeFile(w.history, func(f *os.File) error { return history.Write(f, r.History) }); err != nil {
@@ -148,6 +151,7 @@ must match the plan's.`,
 			if got := formatDigest(r); strict && (p.Verdict == nil || p.Verdict.Digest != got) {
 				return cli.WithCode(cli.ExitNondeterminism, "%s: digest %s does not match the plan", args[0], got)
 			}
+			warnIfDifferent(cmd, p, r)
 			return printRun(cmd, &out, r, wall)
 		},
 	}
@@ -155,6 +159,14 @@ must match the plan's.`,
 	opts.addFlags(cmd)
 	cmd.Flags().BoolVar(&strict, "strict", false, "fail unless the digest matches the one recorded in the plan")
 	return cmd
+}
+
+// warnIfDifferent prints a warning if r is not the run that p has recorded.
+func warnIfDifferent(cmd *cobra.Command, p *fault.Plan, r *world.Result) {
+	if p.Verdict != nil && p.Verdict.Digest != formatDigest(r) {
+		cli.Linef(cmd.ErrOrStderr(), "warning: this run differs from the recorded one (verdict %s): "+
+			"the plan was edited, or this is a different build or mutant", p.Verdict.Verdict)
+	}
 }
 
 // runReport is the JSON output for one run.

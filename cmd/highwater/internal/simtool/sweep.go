@@ -80,8 +80,11 @@ func (s *sweepRun) run(cmd *cobra.Command) (err error) {
 	if s.failFast {
 		s.maxFailures = 1
 	}
-	if s.Jobs < 1 || s.maxFailures < 1 || s.budget < 0 {
-		return cli.Usagef("--jobs, --max-failures and --for must be positive")
+	if s.Jobs < 1 || s.maxFailures < 1 || s.budget < 0 || s.shrinkFor < 0 {
+		return cli.Usagef("--jobs, --max-failures, --for and --shrink-for must be positive")
+	}
+	if _, err := world.Generate(0, s.Profile); err != nil { // a shard without seeds would not notice
+		return cli.Usagef("--profile: %w", err)
 	}
 	if err := s.clearFiles(); err != nil {
 		return err

@@ -83,6 +83,7 @@ func TestMerge_NeedsEveryShardOnce(t *testing.T) {
 		{`"commit": "`, `"commit": "x`, "not from the same sweep", cli.ExitUsage},
 		{`"seeds": 2`, `"seeds": 1`, "counts 1 of 2 seeds", cli.ExitUsage},
 		{`"seeds": 2`, `"seeds": 1, "stopped": "interrupted"`, "interrupted after 1 of 2", cli.ExitError},
+		{`"seeds": 2`, `"seeds": 1, "stopped": "interupted"`, "damaged", cli.ExitUsage},
 		{`{`, ``, "damaged", cli.ExitUsage},
 	} {
 		editFile(t, "1", "edited", c.old, c.replacement)
@@ -97,14 +98,15 @@ func TestBadInput_Exits2(t *testing.T) {
 	editFile(t, "p", "misspelled", `"produce"`, `"prodce"`)
 	editFile(t, "p", "torn", `"op",`, "\n")
 	for line, want := range map[string]string{
-		"sweep --shard 0/4":                "1 <= I <= N",
-		"sweep --shard 5/4":                "1 <= I <= N",
-		"sweep --seeds 3,,4":               "neither a seed",
-		"sweep --seeds random --shard 1/2": "random:1000@KEY",
-		"replay misspelled":                `operation 1: unknown producer operation "prodce"`,
-		"shrink torn":                      "line 2",
-		"report .":                         "not a complete bundle",
-		"report p --partition alpha-99":    "use one of",
+		"sweep --shard 0/4":                          "1 <= I <= N",
+		"sweep --shard 5/4":                          "1 <= I <= N",
+		"sweep --seeds 3,,4":                         "neither a seed",
+		"sweep --seeds random --shard 1/2":           "random:1000@KEY",
+		"replay misspelled":                          `operation 1: unknown producer operation "prodce"`,
+		"shrink torn":                                "line 2",
+		"sweep --seeds 1 --shard 2/2 --profile clam": "clam",
+		"report .":                                   "not a complete bundle",
+		"report p --partition alpha-99":              "use one of",
 	} {
 		runSim(t, line, cli.ExitUsage, want)
 	}
