@@ -78,7 +78,7 @@ func (mm *metadataManager) joinQuorum(out *event.Buf) bool {
 		Configured: append([]event.Voter{self}, mm.quorum...), RegisteredAddress: mm.registeredAddress,
 		Rand: mm.rng.Split("raft"), RequestCounter: &mm.requestSeq,
 		ElectionTimeout: mm.times.election, FetchTimeout: mm.times.fetch, Retry: mm.times.retry,
-		SnapshotPiece: snapshotFetchBytes,
+		SnapshotPiece: mm.snapshotPiece,
 	}, mm.store, out)
 	if err != nil {
 		r := damagedLog(err.Error())
@@ -93,9 +93,6 @@ func (mm *metadataManager) joinQuorum(out *event.Buf) bool {
 	mm.phase = catchingUp
 	return true
 }
-
-// snapshotFetchBytes is the maximum payload of a FetchSnapshot response.
-const snapshotFetchBytes = 1 << 20
 
 // damagedLog returns the halt reason for a metadata log with missing or corrupt data.
 func damagedLog(reason string) store.Refusal {

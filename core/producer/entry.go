@@ -105,6 +105,9 @@ func (e *entry) push(epoch int16, w batch) {
 
 // truncate drops the batches that end after the given offset.
 func (e *entry) truncate(below int64) {
+	if mutant.Enabled(mutant.LastBatchUninherited) {
+		below--
+	}
 	e.txn.truncate(below)
 	kept, all := int64(0), int64(0)
 	n := uint8(0)

@@ -43,6 +43,8 @@ func (f *Fault) Describe() string {
 	switch {
 	case f.All:
 		text += " on all brokers"
+	case f.KeepController:
+		text += ", isolating this broker from all but the controller"
 	case f.Isolate:
 		text += ", isolating this broker"
 	case f.Side != nil:

@@ -1,0 +1,69 @@
+package check
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/sim/disk"
+)
+
+// checkTruncation truncates a log of the intact copy, appends the first removed batch again, loses power and recovers.
+// Followers rarely truncate across segments, or at a batch that is no longer in memory.
+func (t *storeTrial) checkTruncation() string {
+	s := t.intact
+	if len(s.Partitions()) == 0 {
+		return ""
+	}
+	p := s.Partitions()[t.Below(len(s.Partitions()))]
+	b := t.pickBatch(p)
+	if b == nil {
+		return ""
+	}
+	what := fmt.Sprintf("partition %v, truncated from offset %d to %d: ", p.TP(), p.Log().End(), b.BaseOffset())
+	s.Truncate(p, b.BaseOffset(), p.Log().LastEpoch(), &s.out)
+	if !s.runUntil(func() bool { return s.AppendCapacity() >= int64(len(b)) }) {
+		return what + "the store accepts no more appends"
+	}
+	if b.LeaderEpoch() > p.Log().LastEpoch() {
+		s.EpochStart(p, b.LeaderEpoch(), b.BaseOffset(), &s.out)
+	}
+	s.Append(p, b, &s.out)
+	if !s.runUntil(func() bool { return p.Settled() && !p.Rebuilding() }) {
+		return what + "the next append or the rebuild of the producer state does not finish"
+	}
+	steps := t.LogBetween(1, 40)
+	s.runUntil(func() bool { steps--; return steps <= 0 })
+	s.disk.LosePower(disk.Crash{Seed: t.Next(), InFlight: disk.KeepSome, Data: disk.KeepSome, Meta: disk.KeepSome})
+	again := t.open(s.disk)
+	got := again.Get(p.TP())
+	if again.State() != store.Ready || got == nil {
+		return what + "it is not recovered: " + again.Refusal().Text
+	}
+	// Below the high watermark, a truncation may lose the producer state of deleted batches.
+	if text := cmp.Or(diffPartitions(got, p, !t.expires && p.Log().Start() == 0), t.checkSegments(s.disk, got)); text !=
+		"" {
+		return what + text
+	}
+	return ""
+}
+
+// pickBatch returns a batch in the last three segments of p to which a follower could truncate, or nil.
+func (t *storeTrial) pickBatch(p *store.Partition) record.Batch {
+	l := p.Log()
+	g := &l.Segments()[max(0, len(l.Segments())-t.Between(1, 3))]
+	data, _ := t.intact.disk.Image(t.segmentFile(p.TP(), g.Base))
+	var batches []record.Batch
+	for b, rest, err := record.Parse(data[:min(len(data), int(g.Size))]); err ==
+		nil; b, rest, err = record.Parse(rest) {
+		if b.BaseOffset() > max(l.Start(), l.Compaction().Rewritten) {
+			batches = append(batches, b)
+		}
+	}
+	if len(batches) == 0 {
+		return nil
+	}
+	return slices.Clone(batches[t.Below(len(batches))])
+}
