@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/sim/probe"
 )
 
 // Limits on a plan, far above what is generated. They make a damaged number an error instead of an endless run.
@@ -79,6 +81,7 @@ func (h *Header) validate(clientRoles []string) error {
 		within("net.room", 1, maxBytes, h.Net.Buffer),
 		within("store.in_flight", 1, 1024, h.Store.InFlight),
 		within("store.chunk", event.BlockSize, maxBytes, h.Store.ChunkSize),
+		within("store.index_interval", 1, maxBytes, h.Store.IndexInterval),
 		within("store.chunks", 1, 1024, h.Store.MaxChunks),
 		within("store.frame", event.BlockSize, int(h.Store.ChunkSize), h.Store.MaxFrame),
 	)
@@ -93,11 +96,17 @@ func (h *Header) validate(clientRoles []string) error {
 	}
 	for i := range h.Topics {
 		t := &h.Topics[i]
+		if reason := metadata.BadTopicName(t.Name); reason != "" {
+			return fmt.Errorf("topic %q: %s", t.Name, reason)
+		}
 		err = cmp.Or(err, within("partitions of topic "+t.Name, 1, maxPartitions, t.Partitions, t.MaxPartitions()),
 			within("replicas of topic "+t.Name, 0, h.NodeCount(), int(t.Replicas)))
 	}
 	for i := range h.Clients {
 		c := &h.Clients[i]
+		if c.Role == Producer {
+			err = cmp.Or(err, within("producer in_flight", 1, 5, c.InFlight))
+		}
 		err = cmp.Or(err, oneOf("client role", c.Role, clientRoles),
 			within("client timeout_ns", 1, maxTime, c.Timeout),
 			within("bootstrap broker", 0, h.NodeCount()-1, c.Bootstrap...))
@@ -127,6 +136,9 @@ func (op *Op) validate(h *Header, operations map[string][]string) error {
 }
 
 func (f *Fault) validate(h *Header) error {
+	if f.On.Probe != "" && !slices.Contains(probe.Names, f.On.Probe) {
+		return fmt.Errorf("unknown trigger probe %q: sim sweep --probes lists the names", f.On.Probe)
+	}
 	return cmp.Or(
 		oneOf("action", f.Do, actionNames),
 		oneOf("target", f.Where, targets),

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"runtime"
 	"strconv"
@@ -82,9 +83,6 @@ func (s *sweepRun) run(cmd *cobra.Command) (err error) {
 	}
 	if s.Jobs < 1 || s.maxFailures < 1 || s.budget < 0 || s.shrinkFor < 0 {
 		return cli.Usagef("--jobs, --max-failures, --for and --shrink-for must be positive")
-	}
-	if _, err := world.Generate(0, s.Profile); err != nil { // a shard without seeds would not notice
-		return cli.Usagef("--profile: %w", err)
 	}
 	if err := s.clearFiles(); err != nil {
 		return err
@@ -204,13 +202,22 @@ func parseSeeds(text string, shard sweep.Shard) (sweep.List, error) {
 	return sweep.List{{From: first, To: first + count - 1}}, nil
 }
 
-// buildID identifies the code that is being tested: the commit, or the module version after `go install`.
+// buildID identifies the code that is being tested: the commit, or the module version after `go install`. If
+// neither determines the code, a checksum of the executable keeps `sim merge` from combining different builds.
 func buildID() string {
 	b := cli.ReadBuild()
+	id := cmp.Or(b.Revision, b.Version)
 	if b.Modified {
-		return b.Revision + "+modified"
+		id += "+modified"
+	} else if b.Revision != "" || strings.HasPrefix(b.Version, "v") {
+		return id
 	}
-	return cmp.Or(b.Revision, b.Version)
+	if name, err := os.Executable(); err == nil {
+		if sum, err := checksum(name); err == nil {
+			id += "+sha256." + sum[:12]
+		}
+	}
+	return id
 }
 
 // costReport keys the maximum step costs by event kind name.

@@ -71,6 +71,7 @@ func TestMerge_NeedsEveryShardOnce(t *testing.T) {
 	runSim(t, "sweep --profile calm --seeds random:3@k --shard 1/2 --results 1", 0, "seeds=2 failed=0")
 	runSim(t, "sweep --profile calm --seeds random:3@k --shard 2/2 --results 2", 0, "seeds=1 failed=0")
 	runSim(t, "merge 2 1 --junit all.xml", 0, "seeds=3 failed=0")
+	runSim(t, "merge 1 2", 0, "+sha256.") // a test binary has no commit
 	if report := readText(t, "all.xml"); strings.Count(report, "<testcase") != 3 {
 		t.Errorf("want three cases:\n%s", report)
 	}
@@ -96,17 +97,20 @@ func TestBadInput_Exits2(t *testing.T) {
 	runSim(t, "run --profile calm --plan p", 0, "verdict=ok")
 	runSim(t, "report p --partition alpha-0", 0, "leads epoch")
 	editFile(t, "p", "misspelled", `"produce"`, `"prodce"`)
+	editFile(t, "p", "rejected", `"reserve":`, `"reserve":999`)
 	editFile(t, "p", "torn", `"op",`, "\n")
 	for line, want := range map[string]string{
-		"sweep --shard 0/4":                          "1 <= I <= N",
-		"sweep --shard 5/4":                          "1 <= I <= N",
-		"sweep --seeds 3,,4":                         "neither a seed",
-		"sweep --seeds random --shard 1/2":           "random:1000@KEY",
-		"replay misspelled":                          `operation 1: unknown producer operation "prodce"`,
-		"shrink torn":                                "line 2",
-		"sweep --seeds 1 --shard 2/2 --profile clam": "clam",
-		"report .":                                   "not a complete bundle",
-		"report p --partition alpha-99":              "use one of",
+		"sweep --shard 0/4":                "1 <= I <= N",
+		"sweep --shard 5/4":                "1 <= I <= N",
+		"sweep --seeds 3,,4":               "neither a seed",
+		"sweep --seeds random --shard 1/2": "random:1000@KEY",
+		"replay misspelled":                `operation 1: unknown producer operation "prodce"`,
+		"shrink torn":                      "line 2",
+		"replay rejected":                  "broker configuration",
+		"report rejected":                  "broker configuration",
+		"shrink rejected --for 0":          "broker configuration",
+		"report .":                         "not a complete bundle",
+		"report p --partition alpha-99":    "use one of",
 	} {
 		runSim(t, line, cli.ExitUsage, want)
 	}
