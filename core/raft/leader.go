@@ -84,7 +84,9 @@ func (r *Raft) recordContact(v *peer) {
 	v.contacted, v.lastContact = true, r.now
 	counted := 0
 	for i := range r.voters {
-		if r.voters[i].contacted || r.voters[i].id == r.cfg.Self {
+		// After a pause, a request can be handled before the overdue timer. Contacts from before the pause must not
+		// count.
+		if p := &r.voters[i]; p.contacted && r.isRecent(p.lastContact) || p.id == r.cfg.Self {
 			counted++
 		}
 	}
