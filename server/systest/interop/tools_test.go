@@ -28,8 +28,11 @@ func init() {
 
 // consumerGroupsTool checks the output of each command, because the tool exits with 0 after most errors.
 func consumerGroupsTool(e *env, opts ...kgo.Opt) {
-	const class = "consumer.group.ConsumerGroupCommand"
-	run := func(args ...string) string { return e.run(tool(e, class, append(args, "--group", e.topic)...)) }
+	command := func(args ...string) string {
+		args = append(args, "--timeout", fmt.Sprint(timeout.Milliseconds()))
+		return e.run(tool(e, "consumer.group.ConsumerGroupCommand", args...))
+	}
+	run := func(args ...string) string { return command(append(args, "--group", e.topic)...) }
 	e.createTopic()
 	e.produce(records(60, "value"))
 	e.await(func() error { return e.admin.CommitAllOffsets(e.Context(), e.topic, e.endOffsets().Offsets()) })
@@ -39,7 +42,7 @@ func consumerGroupsTool(e *env, opts ...kgo.Opt) {
 	if !testing.Short() {
 		e.match(run("--describe", "--members", "--verbose"), 1, e.topic+`:0,1,2,3,4,5.*$`)
 		e.match(run("--describe", "--state"), 1, `(cooperative-sticky|uniform) +Stable +1`)
-		e.match(e.run(tool(e, class, "--list", "--state", "--type")), 1, "^"+e.topic+` +(Classic|Consumer) +Stable`)
+		e.match(command("--list", "--state", "--type"), 1, "^"+e.topic+` +(Classic|Consumer) +Stable`)
 	}
 	member.LeaveGroup()
 	e.awaitMembers(0)
