@@ -36,6 +36,8 @@ nightly: ## run the long tests: gigabytes of data, larger clusters and long swee
 	$(MAKE) sim SEEDS=1-5000 PROFILE=compaction-clusters
 	$(MAKE) sim SEEDS=1-5000 PROFILE=groups
 	$(MAKE) sim SEEDS=1-5000 PROFILE=groups-clusters
+	$(MAKE) sim SEEDS=1-5000 PROFILE=transactions
+	$(MAKE) sim SEEDS=1-5000 PROFILE=transactions-clusters
 	HIGHWATER_NIGHTLY=1 $(GO) test -count=1 -timeout 1h -tags mutants ./sim/regress ./cmd/highwater/internal/simtool
 	$(MAKE) mutants fuzz PLANS=
 

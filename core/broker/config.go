@@ -53,6 +53,8 @@ type Config struct {
 	MaxParked                     int
 	// SnapshotBytes is the minimum size of the metadata log at which a snapshot is taken.
 	SnapshotBytes int64
+	// SnapshotPiece is the maximum payload of a FetchSnapshot response in bytes; 0 means 1 MiB.
+	SnapshotPiece int32
 	// MaxResponseBytes limits the memory held by in-flight client responses over all shards; 0 means no limit.
 	MaxResponseBytes int64
 	// NewOffsetResolver, if not nil, is called once per shard; see shard.Config.ResolveOffset.
@@ -64,6 +66,11 @@ type Config struct {
 	MaxSessions, MaxSessionPartitions int
 	// SessionIdle is how long a fetch session must be idle before it can be evicted (KIP-227).
 	SessionIdle event.Time
+	// The simulator uses these to reach limits in a short run; zero keeps the defaults. See shard.ProducerConfig and
+	// txn.Config.
+	AbortedIndex       int
+	ProducerPageBytes  int64
+	FirstProducerEpoch int16
 	// NewCodec returns a shard's codec for log compaction. If it is nil, logs with compressed batches are not
 	// compacted.
 	NewCodec func() compact.Codec

@@ -56,8 +56,10 @@ func NewHeader(seed uint64, p Profile) Header {
 	if scrub := NewRand(seed, StreamScrub, 0).Seq(); scrub.OneIn(3) {
 		h.Store.ScrubPeriod = event.Time(scrub.LogBetween(5, 1000)) * event.Millisecond
 	}
+	h.EarlyTicks = true
 	h.SessionIdle = 500 * event.Millisecond
 	if p.Cluster {
+		h.SnapshotPiece = Pick[int32](NewRand(seed, StreamKnobs, 36).Seq(), 0, 300, 1000)
 		drawCluster(&h, &p, NewRand(seed, StreamQuorum, 0).Seq())
 	}
 	if p.Replicated {
@@ -79,6 +81,9 @@ func NewHeader(seed uint64, p Profile) Header {
 	drawProducerExpiry(&h, NewRand(seed, StreamRetention, 1).Seq())
 	if p.Groups {
 		h.Groups, h.Topics[0].Partitions, h.Topics[0].GrowsTo = true, GroupPartitions, 0
+	}
+	if p.Transactions {
+		drawTransactions(&h, NewRand(seed, StreamKnobs, 40).Seq())
 	}
 	if p.Compacted {
 		drawCompaction(&h, NewRand(seed, StreamKnobs, 35).Seq())

@@ -24,6 +24,8 @@
 //	O68  A voter votes once per epoch, durably, for an up-to-date log. Elections and commits need a majority. A
 //	     restart keeps the epoch. (quorum.go)
 //	O69  Control files are written in the stated order, and a saved hard state reads back equal. (writes.go)
+//	O73  ISR shrink and fencing are neither early nor late, and an isolated quorum leader resigns. (timeouts.go)
+//	O74  The voter set and the producers of deleted batches survive truncation, reset and restart. (inherited.go)
 //	O90  An acknowledged credential change is committed, is described correctly, and survives failover, snapshots
 //	     and restarts. (credentials.go)
 //

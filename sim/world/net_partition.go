@@ -19,7 +19,7 @@ func (n *node) resolveSides(f *fault.Fault) *fault.Fault {
 	g := *f
 	g.Side = []int{n.id}
 	for _, other := range n.w.nodes {
-		if other != n {
+		if _, leads := n.w.Leads(other.id); other != n && (!leads || !f.KeepController) {
 			g.Other = append(g.Other, other.id)
 		}
 	}
@@ -48,22 +48,12 @@ func (w *World) partitionNetwork(f *fault.Fault) {
 }
 
 // disruptPeers resets, silences or delays the connections between the two sides of f.
-func (w *World) disruptPeers(f *fault.Fault) {
+func (w *World) disruptPeers(f *fault.Fault) (applied bool) {
 	w.forEachPeerConn(f, func(l *peerConn) {
-		link := l.link
-		switch f.Do {
-		case fault.DoReset:
-			link.wire.Reset(w.now)
-			if link.open {
-				link.node.dropLink(link)
-			}
-		case fault.DoSilence:
-			link.wire.Blackhole(netsim.ToClient)
-		case fault.DoClog:
-			link.wire.Clog(netsim.ToNode, w.now+f.For)
-		}
-		w.scheduleArrivals(link)
+		w.disruptLink(f, l.link)
+		applied = true
 	})
+	return applied
 }
 
 // forEachPeerConn calls do for every connection between the sides of f, whichever side opened it.

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"runtime"
 	"strconv"
@@ -80,8 +81,8 @@ func (s *sweepRun) run(cmd *cobra.Command) (err error) {
 	if s.failFast {
 		s.maxFailures = 1
 	}
-	if s.Jobs < 1 || s.maxFailures < 1 || s.budget < 0 {
-		return cli.Usagef("--jobs, --max-failures and --for must be positive")
+	if s.Jobs < 1 || s.maxFailures < 1 || s.budget < 0 || s.shrinkFor < 0 {
+		return cli.Usagef("--jobs, --max-failures, --for and --shrink-for must be positive")
 	}
 	if err := s.clearFiles(); err != nil {
 		return err
@@ -201,13 +202,22 @@ func parseSeeds(text string, shard sweep.Shard) (sweep.List, error) {
 	return sweep.List{{From: first, To: first + count - 1}}, nil
 }
 
-// buildID identifies the code that is being tested: the commit, or the module version after `go install`.
+// buildID identifies the code that is being tested: the commit, or the module version after `go install`. If
+// neither determines the code, a checksum of the executable keeps `sim merge` from combining different builds.
 func buildID() string {
 	b := cli.ReadBuild()
+	id := cmp.Or(b.Revision, b.Version)
 	if b.Modified {
-		return b.Revision + "+modified"
+		id += "+modified"
+	} else if b.Revision != "" || strings.HasPrefix(b.Version, "v") {
+		return id
 	}
-	return cmp.Or(b.Revision, b.Version)
+	if name, err := os.Executable(); err == nil {
+		if sum, err := checksum(name); err == nil {
+			id += "+sha256." + sum[:12]
+		}
+	}
+	return id
 }
 
 // costReport keys the maximum step costs by event kind name.
