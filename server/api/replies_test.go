@@ -306,7 +306,11 @@ func expected(v int16, request kmsg.Request, reply event.Body) (lines []line) {
 		}
 	case *event.DescribeTopicPartitionsReply:
 		for _, t := range r.Topics {
-			add([]any{t.Name, [16]byte(t.ID)}, int16(t.Code), t.Internal, int32(math.MinInt32))
+			operations := int32(3576) // all that a topic has
+			if t.Code == event.CodeTopicAuthorizationFailed || t.Code == event.CodeUnknownTopicID {
+				operations = math.MinInt32
+			}
+			add([]any{t.Name, [16]byte(t.ID)}, int16(t.Code), t.Internal, operations)
 			for _, p := range t.Partitions {
 				add([]any{t.Name, p.Partition}, int16(p.Code), int32(p.Leader.Node), p.Leader.Epoch, false, false,
 					fmt.Sprint(p.Replicas, p.ISR, p.ELR, p.LastELR, p.Offline, p.Recovering))
