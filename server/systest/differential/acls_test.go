@@ -25,7 +25,7 @@ func init() {
 // therefore passes through authorization.
 var authorizerProperties = []string{
 	"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-	"allow.everyone.if.no.acl.found=true", "transaction.state.log.num.partitions=1",
+	"allow.everyone.if.no.acl.found=true",
 }
 
 // restrict covers every resource with an ACL that admits only 127.0.0.1, and adds more ACLs.
