@@ -5,7 +5,19 @@ import (
 	"regexp"
 	"regexp/syntax"
 	"strings"
+
+	"github.com/highwater-log/highwater/core/event"
 )
+
+// A State pauses for RegexPause after RegexStep units of matching. A name costs its length times the size of the
+// expression.
+const (
+	RegexStep  = 1 << 19
+	RegexPause = 10 * event.Millisecond
+)
+
+// maxRegexBytes limits the text of an expression, which is parsed before its size is known.
+const maxRegexBytes = 1<<15 - 1
 
 // maxRegexSize limits the size of a client's expression with its repetitions expanded, because matching time is
 // proportional to it.
@@ -18,6 +30,9 @@ const maxRegexUnicode = 8
 // CompileRegex returns a function that reports whether a whole name matches expr. Like Kafka, it accepts RE2 syntax.
 // A match takes time proportional to size times the length of the name.
 func CompileRegex(expr string) (matches func(name string) bool, size int, err error) {
+	if len(expr) > maxRegexBytes {
+		return nil, 0, fmt.Errorf("it has %d bytes, and the limit is %d", len(expr), maxRegexBytes)
+	}
 	n := strings.Count(expr, `\p`) + strings.Count(expr, `\P`) + strings.Count(expr, `\x{`)
 	for i, r := range expr {
 		if r > 0x7f && i > 0 && expr[i-1] == '-' { // may end a range

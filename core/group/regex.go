@@ -2,17 +2,10 @@ package group
 
 import (
 	"github.com/highwater-log/highwater/core/coordinator"
-	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/rand"
 )
 
-const (
-	// regexStep is the work after which matching pauses for regexPause. Matching a name costs its length times the
-	// size of the expression.
-	regexStep        = 1 << 19
-	regexCompileCost = regexStep / 4
-	regexPause       = 10 * event.Millisecond
-)
+const regexCompileCost = coordinator.RegexStep / 4
 
 // regexMatcher finds the topics that match the expressions of a group's members, in steps of bounded work.
 type regexMatcher struct {
@@ -75,8 +68,8 @@ func (r *regexMatcher) newScan(rt *coordinator.Partition, exprs []string) *regex
 
 func (r *regexMatcher) continueScan(rt *coordinator.Partition, s *regexScan) {
 	for work := 0; len(s.exprs) > 0; {
-		if work >= regexStep {
-			rt.Schedule(&r.timer, regexPause, func() { r.continueScan(rt, s) })
+		if work >= coordinator.RegexStep {
+			rt.Schedule(&r.timer, coordinator.RegexPause, func() { r.continueScan(rt, s) })
 			return
 		}
 		if s.next == 0 {

@@ -23,22 +23,76 @@ func (c *Coordinator) describe(req *event.DescribeTransaction) *event.DescribeTr
 	}
 }
 
-func (c *Coordinator) list(req *event.ListTransactions) *event.ListTransactionsReply {
-	matches, _, err := coordinator.CompileRegex(req.Pattern)
-	if err != nil {
-		return &event.ListTransactionsReply{Code: event.CodeInvalidRegularExpression}
+// Limits of the listings that have a pattern.
+const (
+	maxPausedListings = 4
+	maxListingTime    = 30 * event.Second
+	maxMatchCost      = 8 * coordinator.RegexStep // of one ID, because a match cannot pause
+)
+
+// listing is a ListTransactions request that matches its pattern in steps of bounded work.
+type listing struct {
+	call               *coordinator.Call
+	matches            func(id string) bool
+	size               int // of the pattern
+	remaining, matched []event.ListedTransaction
+	deadline           event.Time
+	timer              coordinator.Timer
+}
+
+func (c *Coordinator) list(call *coordinator.Call, req *event.ListTransactions) {
+	if req.Pattern == "" {
+		c.rt.Reply(call, &event.ListTransactionsReply{Transactions: c.filter(req)})
+		return
 	}
-	reply := &event.ListTransactionsReply{}
+	if c.pausedListings >= maxPausedListings {
+		c.fail(call, event.CodeCoordinatorLoadInProgress) // clients retry
+		return
+	}
+	matches, size, err := coordinator.CompileRegex(req.Pattern)
+	if err != nil {
+		c.fail(call, event.CodeInvalidRegularExpression)
+		return
+	}
+	c.continueListing(&listing{
+		call: call, matches: matches, size: size, remaining: c.filter(req), deadline: c.rt.Now() + maxListingTime,
+	})
+}
+
+func (c *Coordinator) continueListing(l *listing) {
+	for work := 0; len(l.remaining) > 0; l.remaining = l.remaining[1:] {
+		next := l.remaining[0]
+		cost := l.size * len(next.ID)
+		switch {
+		case cost > maxMatchCost || c.rt.Now() >= l.deadline:
+			c.fail(l.call, event.CodeInvalidRegularExpression)
+			return
+		case work >= coordinator.RegexStep:
+			c.pausedListings++
+			c.rt.Schedule(&l.timer, coordinator.RegexPause, func() {
+				c.pausedListings--
+				c.continueListing(l)
+			})
+			return
+		case l.matches(next.ID):
+			l.matched = append(l.matched, next)
+		}
+		work += cost
+	}
+	c.rt.Reply(l.call, &event.ListTransactionsReply{Transactions: l.matched})
+}
+
+// filter returns the IDs that pass the filters of req other than its pattern.
+func (c *Coordinator) filter(req *event.ListTransactions) (listed []event.ListedTransaction) {
 	for _, id := range slices.Sorted(maps.Keys(c.txns)) {
 		t := c.txns[id]
 		if passes(req.States, t.state.String()) && passes(req.ProducerIDs, t.producer.ID) &&
-			(req.MinDurationMs < 0 || c.rt.Wall()-t.startedAt > req.MinDurationMs) &&
-			(req.Pattern == "" || matches(string(id))) {
-			reply.Transactions = append(reply.Transactions,
+			(req.MinDurationMs < 0 || c.rt.Wall()-t.startedAt > req.MinDurationMs) {
+			listed = append(listed,
 				event.ListedTransaction{ID: string(id), State: t.state.String(), ProducerID: t.producer.ID})
 		}
 	}
-	return reply
+	return listed
 }
 
 // passes reports whether the sorted filter is empty or contains v.

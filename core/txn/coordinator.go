@@ -37,6 +37,8 @@ type Coordinator struct {
 	ids          event.PIDBlock // unused producer IDs
 	idsRequested bool
 	awaitingIDs  waitList
+
+	pausedListings int
 }
 
 // New returns an empty coordinator.
@@ -48,6 +50,7 @@ func New(cfg *Config, rt *coordinator.Partition) *Coordinator {
 func (c *Coordinator) Loaded() {
 	for _, id := range slices.Sorted(maps.Keys(c.txns)) {
 		if t := c.txns[id]; t.prepared() {
+			t.preparedAt = c.rt.Now()
 			t.sendMarkers()
 		} else {
 			t.scheduleTimeout()
@@ -63,7 +66,7 @@ func (c *Coordinator) Handle(call *coordinator.Call) {
 	}
 	switch req := call.Request.(type) {
 	case *event.ListTransactions:
-		c.rt.Reply(call, c.list(req))
+		c.list(call, req)
 	case *event.DescribeTransaction:
 		c.rt.Reply(call, c.describe(req))
 	default:
@@ -75,7 +78,7 @@ func (c *Coordinator) Handle(call *coordinator.Call) {
 func (c *Coordinator) handleProducer(call *coordinator.Call, id event.TransactionalID) {
 	t := c.txns[id]
 	if t != nil && t.prepared() { // TX-3
-		c.hold(&t.awaitingMarkers, call)
+		t.awaitMarkers(call)
 		return
 	}
 	switch req := call.Request.(type) {
@@ -88,7 +91,11 @@ func (c *Coordinator) handleProducer(call *coordinator.Call, id event.Transactio
 	case *event.AddOffsetsToTxn:
 		c.rt.Reply(call, &event.GroupReply{Code: c.addOffsets(t, req)})
 	case *event.VerifyTxn:
-		c.rt.Reply(call, &event.TxnResult{Code: c.verify(t, req), CoordinatorEpoch: c.rt.Epoch()})
+		if t != nil && req.Add && len(t.partitions) >= manyPartitions {
+			t.deferAdd(call)
+		} else {
+			c.verify(t, call)
+		}
 	default:
 		invariant.Violated("TX-1: transaction coordinator received unexpected request %T", req)
 	}

@@ -3,6 +3,7 @@ package txn
 import (
 	"slices"
 
+	"github.com/highwater-log/highwater/core/coordinator"
 	"github.com/highwater-log/highwater/core/event"
 )
 
@@ -17,10 +18,20 @@ func (t *transaction) prepare(outcome event.TxnState) {
 	if t.state != event.TxnOngoing {
 		t.startedAt = t.rt.Wall()
 	}
-	t.state = outcome
+	t.state, t.preparedAt = outcome, t.rt.Now()
 	t.rt.Cancel(&t.timer)
 	t.store()
 	t.rt.AfterCommit(t.sendMarkers)
+}
+
+// awaitMarkers holds a call until the prepared transaction completes. A verification fails at once if the markers are
+// overdue, because holding each retry would delay the verifications of all producers on the same relay connection.
+func (t *transaction) awaitMarkers(call *coordinator.Call) {
+	if _, relayed := call.Request.(*event.VerifyTxn); relayed && t.rt.Now()-t.preparedAt >= maxWait {
+		t.fail(call, event.CodeConcurrentTransactions)
+		return
+	}
+	t.hold(&t.awaitingMarkers, call)
 }
 
 func (t *transaction) sendMarkers() {

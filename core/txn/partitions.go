@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/highwater-log/highwater/core/coordinator"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 )
@@ -114,16 +115,57 @@ func (c *Coordinator) addOffsets(t *transaction, req *event.AddOffsetsToTxn) eve
 	return t.add(partition{metadata.OffsetsTopic, metadata.PartitionOfKey(req.Group, count)})
 }
 
-func (c *Coordinator) verify(t *transaction, req *event.VerifyTxn) event.Code {
+// manyPartitions is the size from which a transaction adds partitions in groups.
+const manyPartitions = 64
+
+// deferAdd serves a VerifyTxn together with the others that arrive before the next tick. Every record lists all
+// partitions, so a record for each added partition would take quadratic space and time. The relays bound the calls.
+func (t *transaction) deferAdd(call *coordinator.Call) {
+	if t.deferredAdds = append(t.deferredAdds, call); len(t.deferredAdds) > 1 {
+		return
+	}
+	t.rt.Schedule(new(coordinator.Timer), 0, func() {
+		calls := t.deferredAdds
+		if t.deferredAdds = nil; t.state == event.TxnOngoing {
+			t.verify(t, calls...)
+			return
+		}
+		for _, call := range calls {
+			t.Handle(call)
+		}
+	})
+}
+
+// verify serves VerifyTxn calls for t, which may be nil, with at most one record.
+func (c *Coordinator) verify(t *transaction, calls ...*coordinator.Call) {
+	var missing []partition
+	for _, call := range calls {
+		req := call.Request.(*event.VerifyTxn)
+		if p, code := c.checkPartition(t, req); code == event.CodeTransactionAbortable && req.Add {
+			missing = append(missing, p)
+		}
+	}
+	if len(missing) > 0 {
+		t.add(missing...) // if they do not fit, they fail the second check
+	}
+	for _, call := range calls {
+		_, code := c.checkPartition(t, call.Request.(*event.VerifyTxn))
+		c.rt.Reply(call, &event.TxnResult{Code: code, CoordinatorEpoch: c.rt.Epoch()})
+	}
+}
+
+// checkPartition returns the partition of req, with CodeTransactionAbortable if it is not in the transaction.
+func (c *Coordinator) checkPartition(t *transaction, req *event.VerifyTxn) (partition, event.Code) {
 	if code := t.check(req.TransactionalID, req.Producer); code != event.CodeNone {
-		return code
+		return partition{}, code
 	}
 	topic, current := c.rt.Image().Partition(req.TP)
 	if current == nil { // this image may be behind, and sendUnsent would take the partition for deleted
-		return event.CodeCoordinatorNotAvailable
+		return partition{}, event.CodeCoordinatorNotAvailable
 	}
-	if p := (partition{topic.Name, current.Number}); t.partitions.contains(p) || req.Add && t.add(p) == event.CodeNone {
-		return event.CodeNone
+	p := partition{topic.Name, current.Number}
+	if !t.partitions.contains(p) {
+		return p, event.CodeTransactionAbortable
 	}
-	return event.CodeTransactionAbortable
+	return p, event.CodeNone
 }

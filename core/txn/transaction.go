@@ -26,7 +26,9 @@ type transaction struct {
 
 	timer           coordinator.Timer // by state: the transaction timeout, the marker retry or the ID's expiry
 	awaitingMarkers waitList
-	unsent          []partition // markers to send again
+	deferredAdds    []*coordinator.Call // see deferAdd
+	preparedAt      event.Time          // or when the prepare record was loaded
+	unsent          []partition         // markers to send again
 	backoff         event.Time
 }
 
