@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -22,6 +23,8 @@ const (
 	concurrentFetches = 4
 	// fetchBytes covers a run of transaction markers. A leader returns the first batch even if it is larger (KIP-74).
 	fetchBytes = 4096
+	// maxSkippedBytes limits the aborted records that one search skips. Further ones count as records to consume.
+	maxSkippedBytes = 256 << 10
 )
 
 var errReadLimit = errors.New("the limit on bytes read for timestamps is reached")
@@ -36,7 +39,8 @@ type position struct {
 // lookup is the search for the first record at or after a position.
 type lookup struct {
 	leader    int32
-	found     bool  // false if only transaction markers follow
+	found     bool  // false if only transaction markers and aborted records follow
+	unstable  bool  // the search has reached the last stable offset, so the record may yet be aborted
 	timestamp int64 // Unix milliseconds; negative if the record has none
 	err       error
 }
@@ -56,7 +60,7 @@ func newTimestamps(previous map[position]*lookup, budget int64) *timestamps {
 
 // add returns a lookup that is complete after the next call of fetch.
 func (t *timestamps) add(at position, leader int32) *lookup {
-	if l := t.previous[at]; l != nil && l.found {
+	if l := t.previous[at]; l != nil && l.found && !l.unstable {
 		t.lookups[at] = l
 	} else if t.lookups[at] == nil {
 		t.lookups[at] = &lookup{leader: leader}
@@ -88,15 +92,23 @@ func (t *timestamps) fetch(ctx context.Context, cl *kgo.Client) {
 }
 
 func (t *timestamps) search(ctx context.Context, leader *kgo.Broker, codec *kafka.Codec, at position, l *lookup) error {
-	for t.budget.Load() > 0 {
-		p, err := fetchAt(ctx, leader, at)
+	for skipped := 0; t.budget.Load() > 0; {
+		p, err := fetchAt(ctx, leader, at, !l.unstable && skipped < maxSkippedBytes)
 		if err != nil {
 			return err
 		}
 		t.budget.Add(-int64(max(len(p.RecordBatches), fetchBytes)))
 		from := at.offset
 		for b, rest, cut := record.Parse(p.RecordBatches); cut == nil; b, rest, cut = record.Parse(rest) {
-			if !b.Control() && b.Count() > 0 {
+			contains := func(a kmsg.FetchResponseTopicPartitionAbortedTransaction) bool {
+				return b.Transactional() && a.ProducerID == b.ProducerID() && a.FirstOffset <= b.BaseOffset()
+			}
+			switch {
+			case b.Control():
+				p.AbortedTransactions = slices.DeleteFunc(p.AbortedTransactions, contains)
+			case slices.ContainsFunc(p.AbortedTransactions, contains):
+				skipped += len(b)
+			case b.Count() > 0:
 				_, l.timestamp, l.found, err = codec.FindTimestamp(b, at.offset, math.MinInt64)
 				if l.found || err != nil {
 					return err
@@ -104,21 +116,28 @@ func (t *timestamps) search(ctx context.Context, leader *kgo.Broker, codec *kafk
 			}
 			at.offset = max(at.offset, b.NextOffset())
 		}
-		if at.offset >= p.HighWatermark {
+		switch {
+		case at.offset >= p.HighWatermark:
 			return nil
-		}
-		if at.offset == from {
+		case at.offset >= p.LastStableOffset && !l.unstable:
+			l.unstable = true
+		case at.offset == from:
 			return errNoResponse
 		}
 	}
 	return errReadLimit
 }
 
-func fetchAt(ctx context.Context, leader *kgo.Broker, at position) (*kmsg.FetchResponseTopicPartition, error) {
+func fetchAt(
+	ctx context.Context, leader *kgo.Broker, at position, committed bool,
+) (*kmsg.FetchResponseTopicPartition, error) {
 	want := kmsg.NewFetchRequestTopicPartition()
 	want.Partition, want.FetchOffset, want.PartitionMaxBytes = at.Partition, at.offset, fetchBytes
 	req := kmsg.NewPtrFetchRequest()
 	req.MaxBytes = fetchBytes
+	if committed {
+		req.IsolationLevel = 1
+	}
 	req.Topics = []kmsg.FetchRequestTopic{
 		{Topic: at.Topic, TopicID: at.topicID, Partitions: []kmsg.FetchRequestTopicPartition{want}},
 	}

@@ -170,11 +170,16 @@ func checkCoordinators(ctx context.Context, cl *kgo.Client) error {
 
 func openProducers(ctx context.Context, cl *kgo.Client, topic string, partitions []int32) ([]Open, error) {
 	adm := kadm.NewClient(cl)
-	if len(partitions) == 0 {
-		m, err := adm.Metadata(ctx, topic)
-		if err = errors.Join(err, m.Topics.Error()); err != nil {
-			return nil, err
+	m, err := adm.Metadata(ctx, topic)
+	if err = errors.Join(err, m.Topics.Error()); err != nil {
+		return nil, err
+	}
+	for _, p := range partitions {
+		if _, exists := m.Topics[topic].Partitions[p]; !exists {
+			return nil, fmt.Errorf("topic %q has no partition %d", topic, p)
 		}
+	}
+	if len(partitions) == 0 {
 		partitions = m.Topics[topic].Partitions.Numbers()
 	}
 	var set kadm.TopicsSet

@@ -72,6 +72,11 @@ func TestCommands(t *testing.T) {
 	run("consume t", 0, "^committed\naborted\nopen\n$")
 	run("consume t --isolation read_committed", 0, "^committed\n$")
 	run("consume t --isolation read_committed --group g", 0, "^committed\n$")
+	run("consume t --isolation read_committed --group late --from 4", 0, "^$")
+	run("group describe late --output json", 0, `"committed": 4,`)
+	run("group reset g --to 1", 0, "")
+	run("group describe g --output json", 0, `"lag_seconds": (0\.|[1-9])`) // of the open transaction
+	run("txn abort --topic t --partition 9 --start-offset 3", 1, "no partition 9")
 
 	const abortAt = "txn abort --topic t --partition 0 --start-offset "
 	run("txn describe --topic t", 0, `\n0 +3 .* open +false\n$`)
@@ -81,6 +86,7 @@ func TestCommands(t *testing.T) {
 	must(t, err)
 	run("txn describe --topic t", 0, `\n0 +3 .* true\n$`)
 	run(abortAt+"3", 0, "Aborted")
+	run("group describe g --output json", 0, `"lag_seconds": 0[^.]`) // only aborted records are left
 	run("txn describe --topic t --output json", 0, `^\[\]`)
 	run("consume t --isolation read_committed", 0, "^committed\n$")
 }

@@ -2,6 +2,7 @@ package records
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -140,14 +141,7 @@ func (c *consumer) resolveOffsets(ctx context.Context, adm *kadm.Client) error {
 	if err != nil {
 		return c.ExplainTopic(err, c.topic)
 	}
-	listEnds := adm.ListEndOffsets
-	if c.isolation == readCommitted {
-		listEnds = adm.ListCommittedOffsets
-	}
-	ends, err := listEnds(ctx, c.topic)
-	if err == nil {
-		err = ends.Error()
-	}
+	ends, highWatermarks, err := c.listEnds(ctx, adm)
 	if err != nil {
 		return c.ExplainTopic(err, c.topic)
 	}
@@ -169,9 +163,19 @@ func (c *consumer) resolveOffsets(ctx context.Context, adm *kadm.Client) error {
 		}
 		end, _ := ends.Lookup(c.topic, start.Partition)
 		c.start[start.Partition], c.end[start.Partition] = start.Offset, end.Offset
-		c.next[start.Partition] = min(max(from(start.Partition), start.Offset), end.Offset)
+		highWatermark, _ := highWatermarks.Lookup(c.topic, start.Partition)
+		c.next[start.Partition] = min(max(from(start.Partition), start.Offset), highWatermark.Offset)
 	})
 	return nil
+}
+
+// listEnds returns where reading ends at the isolation level, and the high watermarks, which limit --from.
+func (c *consumer) listEnds(ctx context.Context, adm *kadm.Client) (ends, limits kadm.ListedOffsets, err error) {
+	limits, err = adm.ListEndOffsets(ctx, c.topic)
+	if ends = limits; err == nil && c.isolation == readCommitted {
+		ends, err = adm.ListCommittedOffsets(ctx, c.topic)
+	}
+	return ends, limits, cmp.Or(err, limits.Error(), ends.Error())
 }
 
 // parseFrom parses --from and returns a function that gives each partition's starting offset.

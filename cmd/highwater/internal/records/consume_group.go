@@ -68,7 +68,8 @@ func (c *consumer) readAsMember(ctx context.Context, out *bufio.Writer) error {
 		if !fetches.Empty() {
 			progress = time.Now()
 		} else if !c.follow && time.Since(progress) > c.Timeout {
-			return cli.WithCode(cli.ExitTimeout, "group %q: no assignment or records within %s: %d record(s) printed",
+			return cli.WithCode(cli.ExitTimeout, "group %q: no assignment or records within %s: %d record(s) printed\n"+
+				"An open transaction may hold the group's offsets: see highwater txn list --state Ongoing",
 				c.group, c.Timeout, c.printed)
 		}
 	}
