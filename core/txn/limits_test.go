@@ -72,7 +72,7 @@ func TestVerify_AddsManyPartitionsInOneRecord(t *testing.T) {
 	late := write(0, n)
 	h.Call(end(1, 0, false))
 	h.Advance(event.Millisecond)
-	h.is("overtaken by the abort (TX-3)", late.Reply, nil)
+	h.is("overtaken by the abort", late.Reply, nil)
 	h.settle()
 	h.is("markers", len(h.markers), n)
 }

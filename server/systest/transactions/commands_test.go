@@ -1,6 +1,7 @@
 package transactions
 
 import (
+	"fmt"
 	"os"
 	"regexp"
 	"strings"
@@ -89,4 +90,24 @@ func TestCommands(t *testing.T) {
 	run("group describe g --output json", 0, `"lag_seconds": 0[^.]`) // only aborted records are left
 	run("txn describe --topic t --output json", 0, `^\[\]`)
 	run("consume t --isolation read_committed", 0, "^committed\n$")
+}
+
+func TestTransactionWithManyPartitions(t *testing.T) {
+	const partitions = 200
+	c := target.Highwater(t, highwater, 1, "transaction.state.log.num.partitions=1")
+	createTopic(t, c, "t", partitions)
+	cl := c.Client(t, kgo.TransactionalID("x"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	for _, commit := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit, kgo.TryAbort} {
+		var records []*kgo.Record
+		for p := range int32(partitions) {
+			records = append(records, &kgo.Record{Topic: "t", Partition: p, Value: fmt.Append(nil, commit)})
+		}
+		must(t, cl.BeginTransaction())
+		must(t, cl.ProduceSync(t.Context(), records...).FirstErr())
+		must(t, cl.EndTransaction(t.Context(), commit))
+	}
+	r := process.Run(t, time.Minute, highwater, "consume", "t", "--isolation", "read_committed", "-b", c.Bootstrap())
+	if r.Stdout != strings.Repeat("true\n", partitions) {
+		t.Fatalf("got %q, want one committed record per partition: %s", r.Stdout, r.Stderr)
+	}
 }

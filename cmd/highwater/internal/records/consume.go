@@ -164,7 +164,7 @@ func (c *consumer) resolveOffsets(ctx context.Context, adm *kadm.Client) error {
 		end, _ := ends.Lookup(c.topic, start.Partition)
 		c.start[start.Partition], c.end[start.Partition] = start.Offset, end.Offset
 		highWatermark, _ := highWatermarks.Lookup(c.topic, start.Partition)
-		c.next[start.Partition] = min(max(from(start.Partition), start.Offset), highWatermark.Offset)
+		c.next[start.Partition] = min(max(from(start.Partition), start.Offset), max(highWatermark.Offset, end.Offset))
 	})
 	return nil
 }
