@@ -5,6 +5,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/coordinator"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // Limits of the exponential backoff between attempts to write a marker.
@@ -21,6 +22,10 @@ func (t *transaction) prepare(outcome event.TxnState) {
 	t.state, t.preparedAt = outcome, t.rt.Now()
 	t.rt.Cancel(&t.timer)
 	t.store()
+	if mutant.Enabled(mutant.TxnMarkersEarly) {
+		t.sendMarkers()
+		return
+	}
 	t.rt.AfterCommit(t.sendMarkers)
 }
 
@@ -61,6 +66,11 @@ func (t *transaction) sendUnsent() {
 
 // onMarkerResult retries after every error but an obsolete producer epoch. A fenced coordinator is unloaded soon.
 func (t *transaction) onMarkerResult(p partition, code event.Code) {
+	if mutant.Enabled(mutant.TxnMarkerDropped) {
+		if code == event.CodeNotLeaderOrFollower {
+			code = event.CodeNone
+		}
+	}
 	if code == event.CodeNone || code == event.CodeInvalidProducerEpoch {
 		t.partitions.remove(p)
 		t.completeIfDone()

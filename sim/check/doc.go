@@ -69,6 +69,9 @@
 //	           its own limit by at most a few index intervals and batches.
 //	O43        A replica's producer state equals a replay of its log, apart from producers that were idle for
 //	           long enough to expire (producer_state.go).
+//	O85        After faults end, every transaction ends within its timeout (transactions.go).
+//	O86        A read_committed response passes no transaction with an uncommitted marker, and stops at no other.
+//	O87        The same holds for the last stable offset of every replica, after every step.
 //	O70  A copy of a running store recovers the same logs. With one bad block in its journal or direct writes, it
 //	     reports what that block held and loses nothing else (store_trial.go).
 //	O71  A journal chunk is overwritten only when the checkpoint on disk covers all its frames (journal.go).

@@ -283,11 +283,12 @@ func (w *World) finish() {
 		}
 	}
 	for _, op := range r.History {
-		if op.Acked() {
+		if op.Acked() || op.Commit != 0 && op.Outcome == history.OK {
 			r.Acked++
 		}
 	}
-	r.Faults, r.Stale, r.Damage = w.faults.Fired(), w.faults.Stale(), w.Damage()
+	r.Stale, r.Damage = append(r.Stale, w.faults.Stale()...), w.Damage()
+	r.Faults = len(w.plan.Faults) - len(r.Stale)
 	if w.hooks.OnEnd != nil && !w.failed {
 		w.hooks.OnEnd(w, r)
 	}
