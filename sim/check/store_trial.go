@@ -89,7 +89,7 @@ func (t *storeTrial) run(live *store.Store) string {
 	for _, got := range t.intact.Partitions() {
 		text := t.checkSegments(d, got)
 		if want := live.Get(got.TP()); want != nil && want.Settled() && !want.Rebuilding() &&
-			live.IsCreateDurable(want) {
+			live.IsDurable(want) {
 			text = cmp.Or(text, diffPartitions(got, want, !t.expires))
 		}
 		if text != "" {
