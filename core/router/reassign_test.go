@@ -55,10 +55,10 @@ func TestListReassignments(t *testing.T) {
 	}
 	on := event.PartitionNamed{Name: "a", Partition: 3}
 	for got, want := range map[string]string{
-		list():   "&{[{{a 3} [3 1 2] [3] [2]}]}",
-		list(on): "&{[{{a 3} [3 1 2] [3] [2]}]}",
+		list():   "&{0 [{{a 3} [3 1 2] [3] [2]}]}",
+		list(on): "&{0 [{{a 3} [3 1 2] [3] [2]}]}",
 		list(event.PartitionNamed{Name: "a", Partition: 2}, event.PartitionNamed{Name: "a", Partition: 99},
-			event.PartitionNamed{Name: "x"}): "&{[]}",
+			event.PartitionNamed{Name: "x"}): "&{0 []}",
 	} {
 		if got != want {
 			t.Errorf("%s, want %s", got, want)

@@ -62,6 +62,8 @@ func fill(t *rapid.T, v reflect.Value) {
 		v.SetBool(rapid.Bool().Draw(t, "bool"))
 	case reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64:
 		v.SetInt(int64(rapid.Int8().Draw(t, "int")))
+	case reflect.Float64:
+		v.SetFloat(rapid.Float64().Draw(t, "float"))
 	case reflect.Uint16:
 		v.SetUint(uint64(rapid.Uint16().Draw(t, "port")))
 	default:
