@@ -108,8 +108,8 @@ func (f Fixture) valueOf(field, topic string) any {
 		return f[topic]
 	case "Group", "Groups", "CoordinatorKey", "CoordinatorKeys", "TransactionID", "TransactionalID", "TransactionalIDs":
 		return Name
-	case "MemberID":
-		return "member"
+	case "MemberID", "ProtocolType", "Protocol":
+		return "any"
 	case "Principal":
 		return "User:unused"
 	case "ResourceType": // a topic, for both configs and ACLs

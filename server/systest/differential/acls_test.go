@@ -49,8 +49,10 @@ func authorization(s *session) {
 	s.restrict(cl, acls)
 	defer kadm.NewClient(cl).DeleteTopics(s.Context(), authztest.Hidden)
 	defer kadm.NewClient(cl).DeleteGroups(s.Context(), authztest.Hidden)
-	_, err = kadm.NewClient(cl).DescribeTransactions(s.Context(), authztest.Name) // starts the coordinator
-	s.must(err)
+	s.await("the transaction coordinator", func() bool {
+		_, err := kadm.NewClient(cl).DescribeTransactions(s.Context(), authztest.Name)
+		return err == nil
+	})
 	sockets := map[string]net.Conn{}
 	for _, trial := range trials {
 		if trial.Version > s.versions[trial.Key.Int16()].MaxVersion {
