@@ -5,7 +5,7 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-// Rand is the random source for topic IDs and replica placement. The server seeds it from the kernel, and the
+// Rand is the random source for topic IDs, keys and replica placement. The server seeds it from the kernel, and the
 // simulator from the run's seed.
 type Rand interface{ Uint64() uint64 }
 

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"encoding/binary"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -18,7 +19,7 @@ func (c *Controller) AlterCredentials(
 	im *metadata.Image, req *event.AlterCredentials,
 ) (records []metadata.Record, reply *event.AlterCredentialsReply) {
 	reply = req.ErrorReply(event.Failure{}).(*event.AlterCredentialsReply)
-	size, count := 0, im.CredentialCount()
+	size, count, key := 0, im.CredentialCount(), c.decoyKey(im)
 	tooLarge := reject(event.CodePolicyViolation, "The request changes too many credentials: split it.")
 	for i, changes := range req.ByUser() {
 		if size > c.cfg.MaxBytes {
@@ -26,6 +27,7 @@ func (c *Controller) AlterCredentials(
 			continue
 		}
 		own, added, rej := alterUser(im, changes)
+		own = withDecoyKey(own, key)
 		if size += encodedSize(own); size > c.cfg.MaxBytes {
 			rej = tooLarge
 		} else if count+added > maxCredentials {
@@ -38,6 +40,27 @@ func (c *Controller) AlterCredentials(
 		records, count = append(records, own...), count+added
 	}
 	return records, reply
+}
+
+// decoyKey returns the cluster's key, or a new one of 128 bits.
+func (c *Controller) decoyKey(im *metadata.Image) event.Secret {
+	key := []byte(im.DecoyKey())
+	for len(key) < 16 {
+		key = binary.BigEndian.AppendUint64(key, c.cfg.Rand.Uint64())
+	}
+	return event.Secret(key)
+}
+
+// withDecoyKey returns a copy of records in which every credential has the key.
+func withDecoyKey(records []metadata.Record, key event.Secret) []metadata.Record {
+	records = slices.Clone(records)
+	for i, r := range records {
+		if credential, ok := r.(*metadata.CredentialRecord); ok {
+			keyed := *credential
+			keyed.DecoyKey, records[i] = key, &keyed
+		}
+	}
+	return records
 }
 
 // alterUser returns the records for one user's changes and the number of credentials that they create.

@@ -19,8 +19,8 @@ func (c *Controller) bootstrapRecords(im *metadata.Image, n event.NodeID) (recor
 			Name: metadata.VersionFeature, Level: metadata.MaxVersion,
 		})
 	}
-	if im.CredentialCount() == 0 {
-		records = append(records, c.cfg.FirstUser...)
+	if im.CredentialCount() == 0 && len(c.cfg.FirstUser) > 0 {
+		records = append(records, withDecoyKey(c.cfg.FirstUser, c.decoyKey(im))...)
 	}
 	defaults := im.Configs(event.ResourceBroker, "")
 	stored := slices.ContainsFunc(defaults, func(e event.ConfigEntry) bool { return e.Key == key })

@@ -34,7 +34,13 @@ type CredentialRecord struct {
 	Salt                 string
 	StoredKey, ServerKey event.Secret
 	Iterations           int32
+	// DecoyKey is random, and the same in all credentials of a cluster. Brokers derive the salts of unknown users from
+	// it, so that a client cannot tell them from real ones.
+	DecoyKey event.Secret
 }
+
+// tagDecoyKey is a Highwater-specific tagged field.
+const tagDecoyKey = 10_000
 
 // RemoveCredentialRecord deletes a user's SCRAM credential.
 type RemoveCredentialRecord struct {
@@ -87,6 +93,14 @@ func (im *Image) Credential(user string, m event.ScramMechanism) *CredentialReco
 // Credentials yields all credentials, by user and then by mechanism.
 func (im *Image) Credentials() iter.Seq[*CredentialRecord] { return im.credentials.all() }
 
+// DecoyKey returns the cluster's CredentialRecord.DecoyKey, or "" if there are no credentials.
+func (im *Image) DecoyKey() event.Secret {
+	for c := range im.Credentials() {
+		return c.DecoyKey
+	}
+	return ""
+}
+
 // CredentialCount counts the credentials.
 func (im *Image) CredentialCount() int { return im.credentials.count }
 
@@ -124,14 +138,24 @@ func (c *CredentialRecord) encode(w *wire.Writer, _ int16) {
 	w.CompactString(string(c.StoredKey))
 	w.CompactString(string(c.ServerKey))
 	w.Int32(c.Iterations)
-	w.Tags()
+	var tags []wire.Tag
+	if c.DecoyKey != "" {
+		field := wire.NewWriter(nil)
+		field.CompactString(string(c.DecoyKey))
+		tags = append(tags, wire.Tag{Number: tagDecoyKey, Data: field.Bytes()})
+	}
+	w.Tags(tags...)
 }
 
 func (c *CredentialRecord) decode(r *wire.Reader, _ int16) {
 	c.User, c.Mechanism, c.Salt = r.CompactString(), event.ScramMechanism(r.Int8()), r.CompactString()
 	c.StoredKey, c.ServerKey = event.Secret(r.CompactString()), event.Secret(r.CompactString())
 	c.Iterations = r.Int32()
-	r.SkipTags()
+	for tag, field := range r.Tags() {
+		if tag == tagDecoyKey {
+			c.DecoyKey = event.Secret(field.CompactString())
+		}
+	}
 }
 
 func (c *RemoveCredentialRecord) encode(w *wire.Writer, _ int16) {

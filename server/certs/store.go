@@ -6,8 +6,6 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/asn1"
 	"fmt"
 	"log/slog"
 	"net"
@@ -164,33 +162,4 @@ func requireNode(cert *x509.Certificate, want event.NodeID) error {
 		return fmt.Errorf("certificate %q belongs to broker %d, not %d", Subject(cert), got, want)
 	}
 	return err
-}
-
-// Subject returns a certificate's distinguished name as Kafka formats it (RFC 2253). Unlike pkix.Name.String, it keeps
-// the order and repetition of attributes, so that different subjects never give the same principal.
-func Subject(cert *x509.Certificate) string {
-	var sequence pkix.RDNSequence
-	if _, err := asn1.Unmarshal(cert.RawSubject, &sequence); err != nil {
-		return ""
-	}
-	var names []string
-	for _, set := range slices.Backward(sequence) {
-		var attributes []string
-		for _, a := range set {
-			attributes = append(attributes, formatAttribute(a))
-		}
-		names = append(names, strings.Join(attributes, "+"))
-	}
-	return strings.Join(names, ",")
-}
-
-// formatAttribute adds the two keywords of RFC 2253 that package pkix lacks.
-func formatAttribute(a pkix.AttributeTypeAndValue) string {
-	keyword := map[string]string{"0.9.2342.19200300.100.1.25": "DC",
-		"0.9.2342.19200300.100.1.1": "UID"}[a.Type.String()]
-	if keyword == "" {
-		return pkix.RDNSequence{{a}}.String()
-	}
-	a.Type = asn1.ObjectIdentifier{2, 5, 4, 3}
-	return keyword + strings.TrimPrefix(pkix.RDNSequence{{a}}.String(), "CN")
 }

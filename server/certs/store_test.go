@@ -69,3 +69,19 @@ func TestSubject_KeepsEveryAttributeInOrder(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
+
+// The expected names are from Java's X500Principal, which Kafka uses.
+func TestSubject_FormatsValuesLikeKafka(t *testing.T) {
+	email := asn1.RawValue{Tag: asn1.TagIA5String, Bytes: []byte("a@b")}
+	for want, a := range map[string]pkix.AttributeTypeAndValue{
+		`OU=CN\=admin`:                     {Type: []int{2, 5, 4, 11}, Value: "CN=admin"},
+		`STREET=a\#b`:                      {Type: []int{2, 5, 4, 9}, Value: "a#b"},
+		`O=\ \ ü\;\"\<\>\+\\ x\ \ `:        {Type: []int{2, 5, 4, 10}, Value: `  ü;"<>+\ x  `},
+		`2.5.4.5=#130131`:                  {Type: []int{2, 5, 4, 5}, Value: "1"},
+		`1.2.840.113549.1.9.1=#1603614062`: {Type: []int{1, 2, 840, 113549, 1, 9, 1}, Value: email},
+	} {
+		if got := Subject(&x509.Certificate{RawSubject: must(asn1.Marshal(pkix.RDNSequence{{a}}))}); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}

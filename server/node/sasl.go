@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"time"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -39,6 +40,9 @@ func (c *connection) login() (string, error) {
 
 func (c *connection) loginStep(ctx context.Context) (response []byte, err error) {
 	frame, err := readFrame(c.socket, c.listener.security.MaxReceive)
+	if errors.Is(err, io.EOF) {
+		err = cmp.Or(c.session.Abandoned(), err)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"runtime"
 	"slices"
 	"time"
@@ -32,6 +33,11 @@ func New(settings *config.Security, log *slog.Logger) (*Authenticator, error) {
 	if slices.Contains(settings.Mechanisms, config.OAuthBearer) {
 		if a.keys = (&keyCache{settings: settings, log: log}); settings.JWKS.Scheme == "file" {
 			return a, a.keys.load(context.Background())
+		}
+		host := settings.JWKS.Hostname()
+		if settings.JWKS.Scheme == "http" && host != "localhost" && !net.ParseIP(host).IsLoopback() {
+			log.Warn("an attacker on the network can replace the keys that sign tokens: use https in "+config.JWKSURL,
+				"host", host)
 		}
 	}
 	return a, nil
@@ -74,6 +80,7 @@ type Session struct {
 	raw       bool     // after SaslHandshake version 0, messages have no request header
 	user      string
 	expires   time.Time // zero for never
+	refused   bool      // a handshake named a mechanism that is not enabled
 	err       error
 }
 
@@ -82,6 +89,18 @@ func (a *Authenticator) NewSession() *Session { return &Session{listener: a} }
 
 // User returns the authenticated user's name, or "" before the first exchange succeeds. It never changes after that.
 func (s *Session) User() string { return s.user }
+
+// Abandoned returns the failure to report if the client disconnects before it has authenticated, or nil if it has not
+// tried to.
+func (s *Session) Abandoned() error {
+	switch {
+	case s.exchange != nil:
+		return fmt.Errorf("the client disconnected during %s authentication", s.mechanism)
+	case s.refused:
+		return fmt.Errorf("the client's SASL mechanism is not in %s", config.Mechanisms)
+	}
+	return nil
+}
 
 // Admits reports whether the caller may serve a request frame. If not, it must pass the frame to Step. Before
 // authentication, only ApiVersions is admitted.
@@ -169,7 +188,7 @@ func (s *Session) handshake(req *kmsg.SASLHandshakeRequest) (kmsg.Response, erro
 		return resp, fmt.Errorf("user %.100q must reauthenticate with %s and SaslHandshake version 1",
 			s.user, s.mechanism)
 	case !slices.Contains(resp.SupportedMechanisms, req.Mechanism):
-		resp.ErrorCode = int16(event.CodeUnsupportedSASLMechanism) // the client may try another
+		resp.ErrorCode, s.refused = int16(event.CodeUnsupportedSASLMechanism), true // the client may try another
 	default:
 		s.mechanism, s.raw, s.exchange = req.Mechanism, req.Version == 0, s.listener.newExchange(req.Mechanism)
 	}

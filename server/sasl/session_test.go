@@ -216,6 +216,40 @@ func TestScram_UnknownUserGetsAPlausibleChallenge(t *testing.T) {
 	}
 }
 
+func TestScram_ClientsCannotComputeTheSaltOfAnUnknownUser(t *testing.T) {
+	saltWith := func(key event.Secret) string {
+		edit, alice := imageWith().Edit(), *users.Credential("alice", event.ScramSHA256)
+		alice.DecoyKey = key
+		edit.ApplySnapshotRecord(&alice)
+		return decoy(edit.Image(), "eve", event.ScramSHA256).Salt
+	}
+	if saltWith("one") == saltWith("another") {
+		t.Error("the salt does not depend on the cluster's secret")
+	}
+}
+
+func TestSession_ReportsAnAbandonedLoginButNotAProbe(t *testing.T) {
+	s := newAuthenticator(t).NewSession()
+	if err := s.Abandoned(); err != nil {
+		t.Error(err)
+	}
+	for _, c := range [][2]string{{"GSSAPI", config.Mechanisms}, {config.Plain, "during PLAIN"}} {
+		if begin(t, s, c[0]); s.Abandoned() == nil || !strings.Contains(s.Abandoned().Error(), c[1]) {
+			t.Errorf("after %s: %v", c[0], s.Abandoned())
+		}
+	}
+}
+
+func TestNew_WarnsAboutKeysFromAnUnverifiedServer(t *testing.T) {
+	for source, want := range map[string]bool{"http://idp": true, "https://idp": false, "http://[::1]:80": false} {
+		var log strings.Builder
+		settings := &config.Security{Mechanisms: mechanisms, JWKS: must(url.Parse(source))}
+		if must(New(settings, slog.New(slog.NewTextHandler(&log, nil)))); (log.Len() > 0) != want {
+			t.Errorf("%s: logged %q", source, &log)
+		}
+	}
+}
+
 func TestScram_RejectsReplayedAndRevokedProofs(t *testing.T) {
 	a := newAuthenticator(t)
 	first, second := a.NewSession(), a.NewSession()

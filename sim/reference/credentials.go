@@ -15,7 +15,12 @@ func (m *Model) checkCredentialChanges(q *request, req *event.AlterCredentials, 
 		holds := func(im *metadata.Image) bool {
 			return !slices.ContainsFunc(changes, func(c event.CredentialChange) bool {
 				stored := im.Credential(c.User, c.Mechanism)
-				return c.Delete != (stored == nil) || stored != nil && *stored != *metadata.NewCredential(&c)
+				if c.Delete || stored == nil {
+					return c.Delete != (stored == nil)
+				}
+				want := metadata.NewCredential(&c)
+				want.DecoyKey = im.DecoyKey()
+				return *stored != *want || stored.DecoyKey == ""
 			})
 		}
 		if (got.Code == event.CodeNone || got.Code == event.CodeResourceNotFound) &&
