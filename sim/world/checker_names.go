@@ -75,6 +75,8 @@ var checkers = []Checker{
 	{"O73", "failure-detection", "ISR shrink, fencing and resignation follow their timeouts"},
 	{"O74", "inherited-state", "voters and the producers of deleted batches survive truncation and reset"},
 	{"O90", "credentials", "acknowledged credential changes take effect and survive restarts"},
+	{"O91", "authorization", "requests are allowed as the ACLs say, and a revoked permission stays revoked"},
+	{"O92", "acl-changes", "acknowledged ACL and quota changes take effect and survive restarts"},
 	{"O75", "partition-handover", "a commit is rejected once its partition has moved to another member"},
 	{"O76", "static-fencing", "a static member is fenced only by a later process"},
 	{"O77", "group-convergence", "a group's members divide all partitions among themselves once faults end"},
