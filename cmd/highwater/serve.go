@@ -134,7 +134,7 @@ func serve(cmd *cobra.Command, c config.Config) error {
 	dumpOnSignal(cmd.ErrOrStderr(), server)
 	select {
 	case <-server.Ready():
-		printBanner(cmd.OutOrStdout(), server)
+		printBanner(cmd.OutOrStdout(), server, c.SecurityOf(c.Listen[0].Name).Protocol)
 	case <-server.Done():
 		return server.Wait()
 	case <-cmd.Context().Done():
@@ -188,11 +188,15 @@ func (s *serveOptions) settings(cmd *cobra.Command) []config.Setting {
 	return settings
 }
 
-// printBanner prints a summary of the broker and example commands.
-func printBanner(w io.Writer, s *node.Server) {
+// printBanner prints a summary of the broker and how to reach its first listener, which has the given protocol.
+func printBanner(w io.Writer, s *node.Server, protocol config.Protocol) {
 	at := s.Addresses()
 	cli.Linef(w, "highwater %s: listening on %s, data in %s, %s, disk I/O via %s",
 		cli.ReadBuild().Version, strings.Join(at, ","), s.DataDir(), formatShards(s.Shards()), s.DiskLoop())
+	if protocol != config.Plaintext {
+		cli.Linef(w, "Clients need security.protocol=%s in --command-config: see docs/operating/security.md", protocol)
+		return
+	}
 	cli.PrintQuickStart(w, at[0])
 }
 

@@ -3,6 +3,7 @@ package broker
 import (
 	"fmt"
 
+	"github.com/highwater-log/highwater/core/acl"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/group"
 	"github.com/highwater-log/highwater/core/metadata"
@@ -12,6 +13,7 @@ import (
 
 // Broker is the set of workers of one broker. They share no mutable state, so each can run on its own thread.
 type Broker struct {
+	policy  *acl.Policy
 	workers []*Worker
 	manager *metadataManager
 }
@@ -29,7 +31,7 @@ func New(cfg Config) (*Broker, error) {
 	if err != nil {
 		return nil, fmt.Errorf("broker configuration: %w", err)
 	}
-	b := &Broker{manager: newMetadataManager(&cfg, settings)}
+	b := &Broker{manager: newMetadataManager(&cfg, settings), policy: acl.NewPolicy(settings)}
 	for i, s := range cfg.Shards {
 		s.Machine = event.Machine{Role: event.RoleShard, Index: uint8(i)}
 		var resolve shard.OffsetResolver
@@ -49,6 +51,9 @@ func New(cfg Config) (*Broker, error) {
 	b.workers[0].manager = b.manager
 	return b, nil
 }
+
+// Policy returns the authorization settings, or nil if ACLs are not enforced.
+func (b *Broker) Policy() *acl.Policy { return b.policy }
 
 // Workers returns the workers by index. The caller sends all events of a connection to the same worker, completions
 // and messages to WorkerOf their state machine, and KindStart and KindStop to every worker. A halt from any worker

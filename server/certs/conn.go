@@ -24,6 +24,9 @@ type Conn struct {
 // framing already detects truncation.
 func (c *Conn) Close() error { return c.transport.Close() }
 
+// Socket returns the underlying connection, which the caller must not read or write.
+func (c *Conn) Socket() net.Conn { return c.transport.Conn }
+
 type writeBuffers struct{ plain, encrypted *bufio.Writer }
 
 var writePool = sync.Pool{New: func() any {

@@ -1,7 +1,9 @@
 package node
 
 import (
+	"context"
 	"log/slog"
+	"time"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/metrics"
@@ -29,7 +31,7 @@ func (l *auditLog) write(now event.Time, a event.Audit) {
 	principal := a.Client.Principal
 	args := []any{"principal", principal, "host", a.Client.Host, "request", a.Request, "detail", a.Detail}
 	if !a.Denied {
-		l.log.Info("audit: change", args...)
+		l.emit(slog.LevelInfo, "audit: change", args)
 		return
 	}
 	l.usage.Of(principal).Denials.Add(1)
@@ -45,5 +47,12 @@ func (l *auditLog) write(now event.Time, a event.Audit) {
 	if l.suppressed > 0 {
 		args, l.suppressed = append(args, "suppressed", l.suppressed), 0
 	}
-	l.log.Warn("audit: denied", args...)
+	l.emit(slog.LevelWarn, "audit: denied", args)
+}
+
+// emit writes an entry whatever logging.level is.
+func (l *auditLog) emit(level slog.Level, message string, args []any) {
+	entry := slog.NewRecord(time.Now(), level, message, 0)
+	entry.Add(args...)
+	_ = l.log.Handler().Handle(context.Background(), entry) // there is no other log to report to
 }

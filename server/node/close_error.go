@@ -38,7 +38,7 @@ func classifyWriteError(err error) error {
 func (c *connection) warnClosed(reason metrics.CloseReason, detail string) {
 	switch reason {
 	case metrics.NoRequest, metrics.BadFrame, metrics.BadRequest, metrics.SlowReader, metrics.SlowSender,
-		metrics.RequestMemoryFull, metrics.AuthenticationFailed:
+		metrics.RequestMemoryFull, metrics.AuthenticationFailed, metrics.ConnectionQuota:
 		c.server.warnings.warn(reason.String(), "connection closed by the broker",
 			"client", c.socket.RemoteAddr().String(), "reason", detail)
 	}

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/highwater-log/highwater/core/acl"
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/net/conn"
@@ -50,6 +51,7 @@ type Server struct {
 	clients       *clients
 	ipLimits      *ipLimiter
 	quotas        *quota.Limiter
+	policy        *acl.Policy // nil if ACLs are not enforced
 	clock         clock
 	counters      *metrics.Broker
 	groupLag      atomic.Pointer[metrics.GroupLag]
@@ -104,7 +106,7 @@ func Start(c config.Config, o Options) (*Server, error) {
 		}
 		return nil, errors.Join(err, s.closeListeners(), s.dir.Close())
 	}
-	s.peers = s.newPeers()
+	s.peers, s.policy = s.newPeers(), b.Policy()
 	s.createLoops(b)
 	go s.run()
 	go s.logStatusChanges()

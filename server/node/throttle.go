@@ -14,6 +14,10 @@ import (
 // quotaRecheck is how soon a muted connection notices that its quotas have changed.
 const quotaRecheck = time.Second
 
+// maxMuteAfterClose is the longest throttle time for which a connection outlives its client. It lets a producer with
+// acks=0 write and close. Beyond it, clients time out and reconnect, and their old connections would accumulate.
+const maxMuteAfterClose = 30 * time.Second
+
 var errConnectionQuota = &closeError{metrics.ConnectionQuota, "the address is over its " + event.QuotaConnections}
 
 // awaitConnectionQuota delays or refuses a new connection, before it costs a handshake.
@@ -36,6 +40,11 @@ func (c *connection) awaitConnectionQuota() error {
 func (c *connection) startMetering() {
 	if c.identity != nil && c.identity.Principal != event.BrokerPrincipal {
 		c.quota = c.server.quotas.NewClient(c.identity.Principal)
+		if policy := c.server.policy; policy != nil {
+			c.quota.SeesTopic = func(im *metadata.Image, name string) bool {
+				return policy.Operations(im, c.identity, event.ACLTopic, name).Has(event.ACLDescribe)
+			}
+		}
 		c.usage = c.server.counters.Principals.Of(c.identity.Principal)
 	}
 }
@@ -52,15 +61,19 @@ func (c *connection) quotaImage() *metadata.Image {
 func (c *connection) dispatchMetered(taken []request) error {
 	c.countRequests(taken)
 	for len(taken) > 0 {
-		c.awaitUnmuted()
 		n := len(taken)
 		if image := c.quotaImage(); image != nil {
 			for i := 0; i < n; i++ {
 				if h, _, _ := kafka.ReadHeader(taken[i].frame); c.quota.Limited(image, h.ClientID) {
 					taken[i].limited, n = true, i+1
+					if h.Key == kafka.KeyProduce {
+						now, _ := c.server.clock.read()
+						c.quota.BeforeProduce(now, image, h.ClientID)
+					}
 				}
 			}
 		}
+		c.awaitUnmuted()
 		if err := c.dispatch(taken[:n]); err != nil {
 			return err
 		}
@@ -88,10 +101,15 @@ func (c *connection) countRequests(taken []request) {
 func (c *connection) awaitUnmuted() {
 	for image := c.quotaImage(); image != nil; image = c.quotaImage() {
 		now, _ := c.server.clock.read()
-		wait := min(c.quota.Muted(now, image), quotaRecheck)
+		wait := c.quota.Muted(now, image)
 		if wait == 0 {
 			return
 		}
+		if wait > maxMuteAfterClose && peerClosed(c.socket) {
+			c.fail(errClientClosed)
+			return
+		}
+		wait = min(wait, quotaRecheck)
 		c.usage.ThrottledNanos.Add(uint64(wait))
 		select {
 		case <-time.After(wait):

@@ -16,6 +16,9 @@ const coreTime = 10 * time.Microsecond
 
 // Client applies quotas to the requests of one connection. It is safe for concurrent use.
 type Client struct {
+	// SeesTopic, if set before the first request, reports whether the client may know that a topic exists.
+	SeesTopic func(im *metadata.Image, name string) bool
+
 	limiter *Limiter
 
 	mu         sync.Mutex
@@ -25,6 +28,7 @@ type Client struct {
 	mutedUntil event.Time
 	mutedAs    string // the client ID and the limits that caused mutedUntil
 	mutedBy    limits
+	produced   bool // BeforeProduce has been called
 }
 
 type limits struct{ produce, fetch, requests, mutations limit }
@@ -52,6 +56,25 @@ func (c *Client) Limited(im *metadata.Image, clientID []byte) bool {
 	defer c.mu.Unlock()
 	c.resolve(im, clientID)
 	return c.limits != limits{}
+}
+
+// maxFirstProduceDelay is well below the clients' request timeouts, so that a new connection always makes progress.
+const maxFirstProduceDelay = 5 * time.Second
+
+// BeforeProduce mutes a connection before its first Produce request if the quota is in debt. Otherwise a client that
+// connects for each request would never wait.
+func (c *Client) BeforeProduce(now event.Time, im *metadata.Image, clientID []byte) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.produced {
+		return
+	}
+	c.produced = true
+	c.resolve(im, clientID)
+	delay := min(c.limiter.charge(now, c.limits.produce, 0, maxThrottle), maxFirstProduceDelay)
+	if until := now + event.Time(delay); until > c.mutedUntil {
+		c.mutedUntil, c.mutedAs, c.mutedBy = until, c.entity.ClientID, c.limits
+	}
 }
 
 // Muted returns how much longer the connection's next request must wait. A change to its quotas ends the wait.

@@ -15,7 +15,7 @@ func (r *Request) admitMutations(now event.Time, im *metadata.Image, version int
 	if q.rate == 0 {
 		return
 	}
-	counts, strictSince := l.countMutations(im, body)
+	counts, strictSince := r.client.countMutations(im, body)
 	if sum(counts) == 0 {
 		return
 	}
@@ -36,9 +36,11 @@ func (r *Request) admitMutations(now event.Time, im *metadata.Image, version int
 }
 
 // countMutations returns the partitions that each topic of a request would gain or lose, and the first API version
-// that can be rejected.
-func (l *Limiter) countMutations(im *metadata.Image, body event.Body) (counts []float64, strictSince int16) {
+// that can be rejected. Clients can observe the charge, so it does not depend on topics that are hidden from them.
+func (c *Client) countMutations(im *metadata.Image, body event.Body) (counts []float64, strictSince int16) {
 	const maxCharge = 10_000 // for one topic
+	defaultPartitions := c.limiter.defaultPartitions
+	sees := func(name string) bool { return c.SeesTopic == nil || c.SeesTopic(im, name) }
 	add := func(partitions int32, effective bool) {
 		if !effective {
 			partitions = 0
@@ -46,7 +48,7 @@ func (l *Limiter) countMutations(im *metadata.Image, body event.Body) (counts []
 		counts = append(counts, float64(min(max(partitions, 0), maxCharge)))
 	}
 	size := func(t *metadata.Topic) int32 {
-		if t == nil {
+		if t == nil || !sees(t.Name) {
 			return 0
 		}
 		return t.Count()
@@ -54,7 +56,7 @@ func (l *Limiter) countMutations(im *metadata.Image, body event.Body) (counts []
 	switch req := body.(type) {
 	case *event.CreateTopics:
 		for _, t := range req.Topics {
-			add(cmp.Or(int32(len(t.Assignment)), max(t.Partitions, 0), l.defaultPartitions), !req.ValidateOnly)
+			add(cmp.Or(int32(len(t.Assignment)), max(t.Partitions, 0), defaultPartitions), !req.ValidateOnly)
 		}
 		return counts, 6
 	case *event.CreatePartitions:
@@ -69,7 +71,7 @@ func (l *Limiter) countMutations(im *metadata.Image, body event.Body) (counts []
 		return counts, 5
 	case *event.Metadata:
 		for _, t := range req.Topics {
-			add(l.defaultPartitions, req.AllowAutoCreate && t.ID.IsZero() && im.TopicNamed(t.Name) == nil)
+			add(defaultPartitions, req.AllowAutoCreate && t.ID.IsZero() && im.TopicNamed(t.Name) == nil && sees(t.Name))
 		}
 	}
 	return counts, 0
