@@ -97,7 +97,7 @@ func (g *Guard) SeesTopic(im *metadata.Image, client *event.Identity, name strin
 	return g == nil || access{g, im, client}.seesTopic(name)
 }
 
-// access answers questions about one client under one image.
+// access evaluates the permissions of one client under one image.
 type access struct {
 	guard  *Guard
 	image  *metadata.Image

@@ -8,10 +8,13 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // Config holds the broker's transaction settings. metadata.CoordinatorConfigs describes them.
 type Config struct {
+	FirstEpoch int16 // of a new transactional ID; 0 outside the simulator
+
 	maxTimeoutMs, expirationMs int32
 	maxIDs                     int
 	offsetsPartitions          int32
@@ -37,6 +40,8 @@ type Coordinator struct {
 	ids          event.PIDBlock // unused producer IDs
 	idsRequested bool
 	awaitingIDs  waitList
+
+	pausedListings int
 }
 
 // New returns an empty coordinator.
@@ -48,6 +53,10 @@ func New(cfg *Config, rt *coordinator.Partition) *Coordinator {
 func (c *Coordinator) Loaded() {
 	for _, id := range slices.Sorted(maps.Keys(c.txns)) {
 		if t := c.txns[id]; t.prepared() {
+			t.preparedAt = c.rt.Now()
+			if mutant.Enabled(mutant.TxnMarkersNotResent) {
+				continue
+			}
 			t.sendMarkers()
 		} else {
 			t.scheduleTimeout()
@@ -63,7 +72,7 @@ func (c *Coordinator) Handle(call *coordinator.Call) {
 	}
 	switch req := call.Request.(type) {
 	case *event.ListTransactions:
-		c.rt.Reply(call, c.list(req))
+		c.list(call, req)
 	case *event.DescribeTransaction:
 		c.rt.Reply(call, c.describe(req))
 	default:
@@ -75,7 +84,7 @@ func (c *Coordinator) Handle(call *coordinator.Call) {
 func (c *Coordinator) handleProducer(call *coordinator.Call, id event.TransactionalID) {
 	t := c.txns[id]
 	if t != nil && t.prepared() { // TX-3
-		c.hold(&t.awaitingMarkers, call)
+		t.awaitMarkers(call)
 		return
 	}
 	switch req := call.Request.(type) {
@@ -88,7 +97,11 @@ func (c *Coordinator) handleProducer(call *coordinator.Call, id event.Transactio
 	case *event.AddOffsetsToTxn:
 		c.rt.Reply(call, &event.GroupReply{Code: c.addOffsets(t, req)})
 	case *event.VerifyTxn:
-		c.rt.Reply(call, &event.TxnResult{Code: c.verify(t, req), CoordinatorEpoch: c.rt.Epoch()})
+		if t != nil && req.Add && len(t.partitions) >= manyPartitions {
+			t.deferAdd(call)
+		} else {
+			c.verify(t, call)
+		}
 	default:
 		invariant.Violated("TX-1: transaction coordinator received unexpected request %T", req)
 	}

@@ -3,7 +3,9 @@ package txn
 import (
 	"slices"
 
+	"github.com/highwater-log/highwater/core/coordinator"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // Limits of the exponential backoff between attempts to write a marker.
@@ -17,10 +19,24 @@ func (t *transaction) prepare(outcome event.TxnState) {
 	if t.state != event.TxnOngoing {
 		t.startedAt = t.rt.Wall()
 	}
-	t.state = outcome
+	t.state, t.preparedAt = outcome, t.rt.Now()
 	t.rt.Cancel(&t.timer)
 	t.store()
+	if mutant.Enabled(mutant.TxnMarkersEarly) {
+		t.sendMarkers()
+		return
+	}
 	t.rt.AfterCommit(t.sendMarkers)
+}
+
+// awaitMarkers holds a call until the prepared transaction completes. A verification fails at once if the markers are
+// overdue, because holding each retry would delay the verifications of all producers on the same relay connection.
+func (t *transaction) awaitMarkers(call *coordinator.Call) {
+	if _, relayed := call.Request.(*event.VerifyTxn); relayed && t.rt.Now()-t.preparedAt >= maxWait {
+		t.fail(call, event.CodeConcurrentTransactions)
+		return
+	}
+	t.hold(&t.awaitingMarkers, call)
 }
 
 func (t *transaction) sendMarkers() {
@@ -50,6 +66,11 @@ func (t *transaction) sendUnsent() {
 
 // onMarkerResult retries after every error but an obsolete producer epoch. A fenced coordinator is unloaded soon.
 func (t *transaction) onMarkerResult(p partition, code event.Code) {
+	if mutant.Enabled(mutant.TxnMarkerDropped) {
+		if code == event.CodeNotLeaderOrFollower {
+			code = event.CodeNone
+		}
+	}
 	if code == event.CodeNone || code == event.CodeInvalidProducerEpoch {
 		t.partitions.remove(p)
 		t.completeIfDone()

@@ -27,11 +27,11 @@ func Generate(seed uint64, profile string) (*fault.Plan, error) {
 	if plan.Header.NodeCount() > 1 {
 		size, want = workload.ClusterSize, expectedCluster
 	}
-	if p.Groups {
+	if p.Groups || p.Transactions {
 		want.Events *= 2
 	}
 	plan.Ops = workload.Generate(&plan.Header, size)
-	if p.Enabled(seed, fault.Boundary) {
+	if p.Enabled(seed, fault.Boundary) && !p.Transactions {
 		workload.ApplyBoundaries(&plan.Header, plan.Ops)
 	}
 	plan.Faults = fault.Faults(&plan.Header, p, want)
@@ -41,7 +41,11 @@ func Generate(seed uint64, profile string) (*fault.Plan, error) {
 	if p.Enabled(seed, fault.ReplicaCut) {
 		workload.FocusProduces(&plan.Header, plan.Ops)
 	}
-	workload.AddVariety(plan)
+	if p.Transactions {
+		plan.AimAtTransactions()
+	} else {
+		workload.AddVariety(plan)
+	}
 	if p.Groups {
 		plan.AimAtGroups(workload.AddMembers(plan))
 	}

@@ -159,6 +159,9 @@ func (n *node) config(seed uint64, background bool) broker.Config {
 		c.Configs = append(c.Configs, event.ConfigEntry{Key: "authorizer.class.name", Value: acl.StandardAuthorizer},
 			event.ConfigEntry{Key: "super.users", Value: event.Anonymous})
 	}
+	if limits := n.w.plan.Header.Transactions; limits != nil {
+		configureTransactions(&c, limits)
+	}
 	c.SnapshotPiece = n.w.plan.Header.SnapshotPiece
 	c.SessionIdle = cmp.Or(n.w.plan.Header.SessionIdle, c.SessionIdle)
 	c.SetShards(n.shards(), rand.New(rand.Mix2(seed, rand.Label("shards"))))

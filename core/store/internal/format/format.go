@@ -10,7 +10,8 @@ import "github.com/highwater-log/highwater/core/event"
 //	5   mirrored checkpoint files, and bootstrap voters in the hard state
 //	6   journal entries with inherited derived state
 //	7   compacted segments
-const Version = 7
+//	8   transactions in producer state, which replicas inherit in pages
+const Version = 8
 
 // FloorBlock rounds a byte position down to a block boundary.
 func FloorBlock(n int64) int64 { return n &^ (event.BlockSize - 1) }
