@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -51,7 +52,8 @@ func DescribeQuorum(ctx context.Context, cl *kgo.Client) (Quorum, error) {
 	switch {
 	case err != nil:
 		return Quorum{}, fmt.Errorf("describe metadata quorum: %w", err)
-	case len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1:
+	case resp.ErrorCode == kerr.ClusterAuthorizationFailed.Code,
+		len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1:
 		return Quorum{}, fmt.Errorf("describe metadata quorum: %w", responseError(resp.ErrorCode, resp.ErrorMessage))
 	}
 	p := &resp.Topics[0].Partitions[0]

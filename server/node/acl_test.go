@@ -101,6 +101,10 @@ func TestACLs_ListsHideNamesAndRevocationEndsAccess(t *testing.T) {
 			t.Errorf("%T: got %q", req, got)
 		}
 	}
+	tenant := dialClient(t, s, kgo.Dialer(s.DialAs("User:tenant", tenantHost)))
+	if q, err := admin.DescribeQuorum(ctx, tenant); err == nil {
+		t.Errorf("a denial is reported as a missing controller: %+v", q)
+	}
 	create := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new("new")}}}
 	if code := roundTrip[*kmsg.MetadataResponse](t, socket, create).Topics[0].ErrorCode; code != 29 {
 		t.Errorf("auto-creation without CREATE: got code %d", code)

@@ -90,7 +90,8 @@ func decoy(image *metadata.Image, user string, m event.ScramMechanism) *metadata
 		like = cmp.Or(image.Credential(first.User, m), first)
 		break
 	}
-	salt := sha3.SumSHAKE256(fmt.Appendf([]byte(image.DecoyKey()), "%s %d %s", image.ClusterID(), m, user), len(like.Salt))
+	salt := sha3.SumSHAKE256(fmt.Appendf([]byte(image.DecoyKey()), "%s %d %s", image.ClusterID(), m, user),
+		len(like.Salt))
 	if strings.Trim(like.Salt, saltAlphabet) == "" {
 		toSalt(salt)
 	}
