@@ -3,10 +3,14 @@ package admin
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
+	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // PlanDrain computes the reassignments that move every replica off node; pass them to Reassign to start them. It
@@ -20,6 +24,9 @@ func PlanDrain(ctx context.Context, cl *kgo.Client, node int32) (moves, current 
 	if !slices.ContainsFunc(c.Brokers, func(b Broker) bool { return b.Node == node }) {
 		return nil, nil, fmt.Errorf("no broker %d is registered\nList brokers with: highwater cluster describe", node)
 	}
+	if err := checkSeesAllTopics(ctx, cl); err != nil {
+		return nil, nil, err
+	}
 	if current, err = listAssignments(ctx, cl); err != nil {
 		return nil, nil, err
 	}
@@ -30,6 +37,18 @@ func PlanDrain(ctx context.Context, cl *kgo.Client, node int32) (moves, current 
 			len(stuck), summarize(stuck))
 	}
 	return moves, current, nil
+}
+
+// checkSeesAllTopics returns an error unless the user may describe a topic of any name. Metadata omits the other
+// topics without an error, so a broker would look empty while it still holds their replicas.
+func checkSeesAllTopics(ctx context.Context, cl *kgo.Client) error {
+	req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(rand.Text())}}}
+	resp, err := req.RequestWith(ctx, cl)
+	if err == nil && len(resp.Topics) == 1 && resp.Topics[0].ErrorCode == kerr.TopicAuthorizationFailed.Code {
+		return errors.New("this user may not describe all topics, so some replicas could be missed\n" +
+			"Run the command as a super user, or allow DESCRIBE on the topic '*'")
+	}
+	return err
 }
 
 // chooseReplacements picks a replacement broker for each replica on node. stuck lists the partitions for which there

@@ -162,3 +162,19 @@ func TestACLs_ControllerUsesTheLatestACLs(t *testing.T) {
 		}
 	}
 }
+
+func TestACLs_DrainNeedsToSeeAllTopics(t *testing.T) {
+	t.Parallel()
+	s := startServer(t, t.TempDir(), aclSettings...)
+	ctx, cl := t.Context(), dialClient(t, s)
+	tenant := dialClient(t, s, kgo.SeedBrokers(InternalSeed), kgo.Dialer(s.DialAs("User:tenant", tenantHost)))
+	node := must(admin.DescribeCluster(ctx, cl)).Brokers[0].Node
+	must(admin.CreateACLs(ctx, cl, authztest.Allow(tenantHost, event.ACLAlter, event.ACLCluster, "kafka-cluster")))
+	if _, _, err := admin.PlanDrain(ctx, tenant, node); err == nil || !strings.Contains(err.Error(), "all topics") {
+		t.Errorf("got %v, want a refusal", err)
+	}
+	must(admin.CreateACLs(ctx, cl, authztest.Allow(tenantHost, event.ACLDescribe, event.ACLTopic, "*")))
+	if _, _, err := admin.PlanDrain(ctx, tenant, node); err != nil {
+		t.Error(err)
+	}
+}
