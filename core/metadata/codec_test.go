@@ -35,7 +35,8 @@ func TestAppend_GoldenVectors(t *testing.T) {
 			"01 04 00 02 04 666f6f 02 61 02 62 00"},
 		"config removed": {&ConfigRecord{Type: 2, Name: "foo", Key: "a", Null: true},
 			"01 04 00 02 04 666f6f 02 61 00 00"},
-		"credential": {&CredentialRecord{"u", 2, "s", "a", "b", 4096}, "01 0b 00 0275 02 0273 0261 0262 00001000 00"},
+		"credential": {&CredentialRecord{"u", 2, "s", "a", "b", 4096, "k"},
+			"01 0b 00 0275 02 0273 0261 0262 00001000 01 904e 02 026b"},
 		"revocation": {&RemoveCredentialRecord{"u", 2}, "01 16 00 0275 02 00"},
 		"ACL": {&ACLRecord{ACL: event.ACL{
 			Resource: 2, Name: "t", Pattern: 4, Principal: "u", Host: "*", Operation: 5, Permission: 3,

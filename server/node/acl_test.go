@@ -101,6 +101,10 @@ func TestACLs_ListsHideNamesAndRevocationEndsAccess(t *testing.T) {
 			t.Errorf("%T: got %q", req, got)
 		}
 	}
+	tenant := dialClient(t, s, kgo.Dialer(s.DialAs("User:tenant", tenantHost)))
+	if q, err := admin.DescribeQuorum(ctx, tenant); err == nil {
+		t.Errorf("a denial is reported as a missing controller: %+v", q)
+	}
 	create := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new("new")}}}
 	if code := roundTrip[*kmsg.MetadataResponse](t, socket, create).Topics[0].ErrorCode; code != 29 {
 		t.Errorf("auto-creation without CREATE: got code %d", code)
@@ -156,5 +160,21 @@ func TestACLs_ControllerUsesTheLatestACLs(t *testing.T) {
 		if len(authztest.OutcomeOf(resp).Denials) == 0 {
 			t.Errorf("%T was not denied: %+v", req, resp)
 		}
+	}
+}
+
+func TestACLs_DrainNeedsToSeeAllTopics(t *testing.T) {
+	t.Parallel()
+	s := startServer(t, t.TempDir(), aclSettings...)
+	ctx, cl := t.Context(), dialClient(t, s)
+	tenant := dialClient(t, s, kgo.SeedBrokers(InternalSeed), kgo.Dialer(s.DialAs("User:tenant", tenantHost)))
+	node := must(admin.DescribeCluster(ctx, cl)).Brokers[0].Node
+	must(admin.CreateACLs(ctx, cl, authztest.Allow(tenantHost, event.ACLAlter, event.ACLCluster, "kafka-cluster")))
+	if _, _, err := admin.PlanDrain(ctx, tenant, node); err == nil || !strings.Contains(err.Error(), "all topics") {
+		t.Errorf("got %v, want a refusal", err)
+	}
+	must(admin.CreateACLs(ctx, cl, authztest.Allow(tenantHost, event.ACLDescribe, event.ACLTopic, "*")))
+	if _, _, err := admin.PlanDrain(ctx, tenant, node); err != nil {
+		t.Error(err)
 	}
 }
