@@ -323,9 +323,9 @@ func (c *checkpointer) isHalfDue() bool {
 	return c.now >= c.dirtySince+c.cfg.CheckpointAge/2 || used*200 >= capacity*int64(c.cfg.CheckpointAt)
 }
 
-// nextDeadline returns when the next checkpoint is due by age.
+// nextDeadline returns when the next checkpoint is due by age. A stopping store takes no such checkpoints.
 func (c *checkpointer) nextDeadline() event.Time {
-	if c.phase != checkpointIdle || c.dirtySince == event.Never {
+	if c.phase != checkpointIdle || c.dirtySince == event.Never || c.state == Stopping {
 		return event.Never
 	}
 	due := c.dirtySince + c.cfg.CheckpointAge
