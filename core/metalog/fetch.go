@@ -93,7 +93,7 @@ func (l *Log) retryParkedFetches(out *event.Buf) {
 		}
 		f.parked = false
 		n := len(l.fetches)
-		l.applyOutputs(l.raft.Receive(l.now, f.packet), out)
+		l.applyOutputs(l.raft.RetryFetch(l.now, f.packet), out)
 		if len(l.fetches) == n {
 			i++
 		}

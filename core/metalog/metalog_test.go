@@ -237,3 +237,18 @@ func TestLog_AppendsOnlyValidContiguousBatches(t *testing.T) {
 		}
 	}
 }
+
+func TestLog_ParkedFetchIsNotNewContact(t *testing.T) {
+	m := newMember(t)
+	m.becomeLeader()
+	m.receiveRequest(packet(2, 0,
+		event.QuorumFetch{CurrentLeaderEpoch: 1, FetchOffset: 1, LastFetchedEpoch: 1, HighWatermark: 1}))
+	if len(m.responses) != 0 {
+		t.Fatal("the fetch was not parked")
+	}
+	m.now += 5 * event.Second // a pause, after which an observer's request precedes the overdue timer
+	m.receiveRequest(packet(4, 0, event.QuorumFetch{CurrentLeaderEpoch: 1, LastFetchedEpoch: -1}))
+	if _, leads := m.log.Leads(); leads {
+		t.Error("still the leader five fetch timeouts after the last message from a voter")
+	}
+}

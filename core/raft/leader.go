@@ -36,7 +36,9 @@ func (r *Raft) handleFetch(p *event.Packet) {
 	}
 	v := r.trackReplica(p.From)
 	v.fetched = true
-	r.recordContact(v)
+	if !r.retrying {
+		r.recordContact(v)
+	}
 	if r.needsSnapshot(f) {
 		a := r.newFetchReply(f)
 		a.Snapshot = r.log.Snapshot()

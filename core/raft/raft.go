@@ -69,6 +69,7 @@ type Raft struct {
 	// Leader state.
 	epochStart int64   // offset of the epoch's first record
 	resigning  bool    // accepts no appends, and resigns once another voter has caught up
+	retrying   bool    // within RetryFetch
 	ends       []int64 // scratch space for advanceHW
 
 	// Follower and observer state.

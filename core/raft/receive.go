@@ -41,6 +41,15 @@ func (r *Raft) Receive(now event.Time, p event.Packet) []Output {
 	return r.finish()
 }
 
+// RetryFetch handles a fetch again whose response the caller has withheld for a long poll. Unlike Receive, it does not
+// count as contact with the sender, which may have failed since.
+func (r *Raft) RetryFetch(now event.Time, p event.Packet) []Output {
+	r.retrying = true
+	outputs := r.Receive(now, p)
+	r.retrying = false
+	return outputs
+}
+
 // validatePacket checks the cluster ID, the recipient and the sender. reason is empty if the packet is acceptable.
 func (r *Raft) validatePacket(p *event.Packet, in Input) (code event.Code, reason string) {
 	switch {
