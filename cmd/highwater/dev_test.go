@@ -3,7 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
-	"net"
+	"net/netip"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -13,19 +13,15 @@ import (
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/devcluster"
+	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
 
 // freePorts returns a base port for which all ports of a dev cluster are free.
 func freePorts(t *testing.T, nodes int) int {
 	t.Helper()
 	for range 100 {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		port := l.Addr().(*net.TCPAddr).Port
-		_ = l.Close()
-		if port < 65000 && devcluster.CheckPorts(port, nodes) == nil {
+		port := int(netip.MustParseAddrPort(process.FreeAddress(t)).Port())
+		if port < 30000 && devcluster.CheckPorts(port, nodes) == nil {
 			return port
 		}
 	}

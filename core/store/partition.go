@@ -280,7 +280,9 @@ func (s *Store) InheritPage(p *Partition, page []byte, out *event.Buf) bool {
 const inPages = 1
 
 // IsDurable reports whether every entry staged for p is durable.
-func (s *Store) IsDurable(p *Partition) bool { return p.applied.Count == 0 || p.applied.Seq < s.journal.Durable() }
+func (s *Store) IsDurable(p *Partition) bool {
+	return p.applied.Count == 0 || p.applied.Seq < s.journal.Durable()
+}
 
 // IsCreateDurable reports whether the entry that created p, or its active segment, is durable.
 func (s *Store) IsCreateDurable(p *Partition) bool { return p.active().createSeq < s.journal.Durable() }

@@ -101,7 +101,7 @@ func (rw *Rewriter) Write(out *event.Buf) RewriteStatus {
 		n = 0
 	}
 	status := rw.write(n, out)
-	if status == RewritePending && len(rw.job.pending) < int(rw.cfg.WriteBehind) {
+	if status == RewritePending && len(rw.job.pending) < rw.cfg.WriteBehind {
 		return RewriteDone // the caller can prepare the next write during this one
 	}
 	return status

@@ -15,6 +15,7 @@ import (
 	"github.com/highwater-log/highwater/server/api"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/metrics"
+	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
 
 // fakeWorker sends the inter-broker requests that the test queues and reports what it receives.
@@ -47,17 +48,6 @@ type testNode struct {
 	*Server
 	*fakeWorker
 	t *testing.T
-}
-
-// freeAddress returns an address with no listener.
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
 }
 
 // startTestNode starts broker id with its inter-broker listener at address.
@@ -134,7 +124,7 @@ func validBatch() []byte {
 // Requests travel over real sockets, a delayed fetch does not block a vote, and response buffers are returned once
 // sent.
 func TestPeers_RequestResponse(t *testing.T) {
-	at := freeAddress(t)
+	at := process.FreeAddress(t)
 	held := event.NewBuffer(validBatch(), event.MetadataManager)
 	var fetch event.Packet // delayed until a vote arrives
 	b := startTestNode(t, 2, at, func(ev *event.Event, out *event.Buf) {
@@ -157,7 +147,7 @@ func TestPeers_RequestResponse(t *testing.T) {
 			})
 		}
 	})
-	a := startTestNode(t, 1, freeAddress(t), nil)
+	a := startTestNode(t, 1, process.FreeAddress(t), nil)
 	packet := func(m event.QuorumMessage) *event.Packet {
 		return &event.Packet{
 			Cluster: event.UUID{1}, From: event.VoterID{Node: 1}, To: event.VoterID{Node: 2}, Message: m,
@@ -190,8 +180,8 @@ func TestPeers_RequestResponse(t *testing.T) {
 
 // A request fails promptly if the peer is not listening or shuts down.
 func TestPeers_UnreachablePeerFailsFast(t *testing.T) {
-	at := freeAddress(t)
-	a := startTestNode(t, 1, freeAddress(t), nil)
+	at := process.FreeAddress(t)
+	a := startTestNode(t, 1, process.FreeAddress(t), nil)
 	for seq := range uint64(5) {
 		a.send(2, at, seq, &event.BrokerHeartbeat{Broker: 1})
 		// the request was never sent
@@ -216,7 +206,7 @@ func TestPeers_UnresponsivePeerTimesOut(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	a := startTestNode(t, 1, freeAddress(t), nil)
+	a := startTestNode(t, 1, process.FreeAddress(t), nil)
 	begun := time.Now()
 	a.send(2, l.Addr().String(), 1, &event.BrokerHeartbeat{Broker: 1})
 	if ev := a.nextEvent(); ev.Body != nil {
@@ -229,7 +219,7 @@ func TestPeers_UnresponsivePeerTimesOut(t *testing.T) {
 
 // Each listener closes the connection, without a response, on a request meant for the other.
 func TestListeners_ServeSeparateAPIs(t *testing.T) {
-	s := startTestNode(t, 1, freeAddress(t), nil)
+	s := startTestNode(t, 1, process.FreeAddress(t), nil)
 	vote := api.NewPeerRequest(event.RequestID{}, &event.Packet{Message: event.Vote{}}).Frame(1)
 	metadata := []byte{0, 0, 0, 14, 0, 3, 0, 1, 0, 0, 0, 1, 0xff, 0xff, 0, 0, 0, 0}
 	for _, c := range []struct {

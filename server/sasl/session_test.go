@@ -300,7 +300,7 @@ func TestSession_ExpiresUnlessTheSameUserReauthenticates(t *testing.T) {
 				got := must(login(t, s, as("alice"))).SessionLifetimeMillis
 				time.Sleep(lifetime - 1)
 				before := s.Admits(metadataFrame)
-				if time.Sleep(1); got != lifetime.Milliseconds() || !before || s.Admits(metadataFrame) {
+				if time.Sleep(time.Nanosecond); got != lifetime.Milliseconds() || !before || s.Admits(metadataFrame) {
 					t.Errorf("a session of %d ms did not end after exactly %s", got, lifetime)
 				}
 			}

@@ -170,7 +170,7 @@ func (c *Cluster) forward(socket net.Conn, addr string) {
 	c.goroutines.Go(func() { _, err := io.Copy(k, socket); ended <- err })
 	c.goroutines.Go(func() { _, err := io.Copy(socket, k); ended <- err })
 	select {
-	case <-ended:
+	case <-ended: //nolint:errcheck // any end of either copy closes the connection
 	case <-c.done:
 	}
 	_ = errors.Join(k.Close(), socket.Close()) // the client sees only that the connection has ended

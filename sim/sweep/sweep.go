@@ -46,7 +46,8 @@ type Stats struct {
 	Excused   map[string]int // tolerated failures, by kind
 }
 
-// Seeds runs the seeds of a shard. If stopped early, it has run a prefix of them. It returns an error if the profile is unknown.
+// Seeds runs the seeds of a shard. If stopped early, it has run a prefix of them. It returns an error
+// if the profile is unknown.
 func Seeds(c Config) (Stats, error) {
 	if _, err := world.Generate(1, c.Profile); err != nil {
 		return Stats{}, err
