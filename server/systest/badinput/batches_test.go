@@ -14,24 +14,24 @@ import (
 
 // Kafka error codes used by these tests.
 const (
-	offsetOutOfRange   = 1
-	corruptMessage     = 2
-	unknownTopic       = 3
-	messageTooLarge    = 10
-	invalidTopic       = 17
-	invalidAcks        = 21
-	invalidTimestamp   = 32
-	topicExists        = 36
-	invalidPartitions  = 37
-	invalidReplication = 38
-	invalidAssignment  = 39
-	invalidConfig      = 40
-	invalidRequest     = 42
-	policyViolation    = 44
-	invalidTxnState    = 48
-	outOfOrderSequence = 45
-	unknownCompression = 76
-	invalidRecord      = 87
+	offsetOutOfRange      = 1
+	corruptMessage        = 2
+	unknownTopic          = 3
+	messageTooLarge       = 10
+	invalidTopic          = 17
+	invalidAcks           = 21
+	invalidTimestamp      = 32
+	topicExists           = 36
+	invalidPartitions     = 37
+	invalidReplication    = 38
+	invalidAssignment     = 39
+	invalidConfig         = 40
+	invalidRequest        = 42
+	policyViolation       = 44
+	transactionalIDDenied = 53
+	outOfOrderSequence    = 45
+	unknownCompression    = 76
+	invalidRecord         = 87
 )
 
 // modifiedBatch applies modify to a valid two-record batch and recomputes its length and checksum.
@@ -164,7 +164,7 @@ func TestProduce_RejectsInvalidBatches(t *testing.T) {
 			put64(atProducer, 7)(b)
 			put16(atProducerEpoch, 0)(b)
 			put32(atSequence, 0)(b)
-		}), invalidTxnState},
+		}), transactionalIDDenied},
 		{"a producer without epoch", modifiedBatch(put64(atProducer, 7)), invalidRecord},
 		{"producer -2", modifiedBatch(put64(atProducer, -2)), invalidRecord},
 		{"magic 0", modifiedBatch(func(b record.Batch) { b[atMagic] = 0 }), invalidRecord},
