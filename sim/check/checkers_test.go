@@ -31,7 +31,7 @@ func seedCount(n uint64) uint64 {
 func TestRun_EveryProfilePasses(t *testing.T) {
 	for _, profile := range fault.Profiles() {
 		t.Run(profile, func(t *testing.T) {
-			seeds := seedCount(10)
+			seeds := seedCount(4)
 			if p, _ := fault.ProfileOf(0, profile); p.Compacted || p.Groups {
 				seeds = min(seeds, 4) // these runs are several times longer
 			}

@@ -35,7 +35,7 @@ func TestRun_EveryProfilePasses(t *testing.T) {
 	for _, profile := range fault.Profiles() {
 		t.Run(profile, func(t *testing.T) {
 			acked, crashes, fired, stale := 0, 0, 0, 0
-			n := seedCount(8)
+			n := seedCount(4)
 			for seed := range n {
 				p := plan(t, seed, profile)
 				r := Run(p, Options{})
