@@ -90,7 +90,7 @@ func (t *storeTrial) run(live *store.Store) string {
 		text := t.checkSegments(d, got)
 		if want := live.Get(got.TP()); want != nil && want.Settled() && !want.Rebuilding() &&
 			live.IsDurable(want) {
-			text = cmp.Or(text, diffPartitions(got, want, !t.expires))
+			text = cmp.Or(text, t.diffLive(got, want))
 		}
 		if text != "" {
 			return fmt.Sprintf("partition %v: %s", got.TP(), text)
@@ -105,6 +105,24 @@ func (t *storeTrial) run(live *store.Store) string {
 		}
 	}
 	return t.checkTruncation()
+}
+
+// diffLive describes how the recovered partition got differs from the running one, or returns "".
+func (t *storeTrial) diffLive(got, live *store.Partition) string {
+	start := live.Log().Start()
+	x, y := producerBatches(got), producerBatches(live)
+	displaced := live.Log().Generation() > 0 && slices.Equal(x, withoutDisplaced(y, x, start))
+	return diffPartitions(got, live, !t.expires && !displaced)
+}
+
+// withoutDisplaced returns want without the batches below the log start that precede their producer's window in got.
+// Truncated batches may have pushed them out of the window, and only a snapshot that checkpoints omit can bring them
+// back (ADR 0029). Their producer has sent a full window since, so it does not retry them.
+func withoutDisplaced(want, got []producer.Batch, start int64) []producer.Batch {
+	return slices.DeleteFunc(slices.Clone(want), func(b producer.Batch) bool {
+		oldest := slices.IndexFunc(got, func(x producer.Batch) bool { return x.Producer == b.Producer })
+		return oldest >= 0 && b.End <= min(start, got[oldest].Base)
+	})
 }
 
 // neededFrames returns the consecutive frames that recovery replays, and the bound below which they are known to have
@@ -170,7 +188,8 @@ func (t *storeTrial) damage(d *disk.Disk, frames []journal.ScannedFrame, durable
 	return bad
 }
 
-// directBlock returns the first whole block of a direct write that is still in the log.
+// directBlock returns the first whole block of a direct write that is still in the log. A write has none if its only
+// block starts with earlier batches: the next block holds its journaled tail and belongs to a later write.
 func (t *storeTrial) directBlock(e *journal.Entry) (file event.File, at int64, ok bool) {
 	p := t.intact.Get(e.TP)
 	if e.Kind != journal.EntryDirect || p == nil || e.Base < p.Log().Start() || e.End > p.Log().End() ||
@@ -179,7 +198,21 @@ func (t *storeTrial) directBlock(e *journal.Entry) (file event.File, at int64, o
 	}
 	g := &p.Log().Segments()[p.Log().Find(e.Base)]
 	file, at = t.segmentFile(e.TP, g.Base), (e.Pos+event.BlockSize-1)&^(event.BlockSize-1)
-	return file, at, g.Revision == 0 && t.disk.Written(file, at)
+	data, _ := t.intact.disk.Image(file)
+	return file, at, g.Revision == 0 && t.disk.Written(file, at) && at+event.BlockSize <= entryEnd(data, e)
+}
+
+// entryEnd returns the position in segment after the batches of the direct entry e.
+func entryEnd(segment []byte, e *journal.Entry) int64 {
+	end := e.Pos
+	for end < int64(len(segment)) {
+		b, _, err := record.Parse(segment[end:])
+		if err != nil || b.BaseOffset() >= e.End {
+			break
+		}
+		end += int64(len(b))
+	}
+	return end
 }
 
 func (t *storeTrial) segmentFile(tp event.TP, base int64) event.File {
@@ -251,13 +284,15 @@ func diffPartitions(got, want *store.Partition, producers bool) string {
 		return fmt.Sprintf("recovered [%d, %d) with epochs %v, expected [%d, %d) with %v",
 			a.Start(), a.End(), a.Epochs(), b.Start(), b.End(), b.Epochs())
 	}
-	batches := func(p *store.Partition) []producer.Batch {
-		return slices.SortedFunc(p.Derived().(*producer.Table).Batches(), func(x, y producer.Batch) int {
-			return cmp.Compare(x.Base, y.Base)
-		})
-	}
-	if x, y := batches(got), batches(want); producers && !slices.Equal(x, y) {
+	if x, y := producerBatches(got), producerBatches(want); producers && !slices.Equal(x, y) {
 		return fmt.Sprintf("recovered producer state %+v, expected %+v", x, y)
 	}
 	return ""
+}
+
+// producerBatches returns the batches in the producer windows of p, by offset.
+func producerBatches(p *store.Partition) []producer.Batch {
+	return slices.SortedFunc(p.Derived().(*producer.Table).Batches(), func(x, y producer.Batch) int {
+		return cmp.Compare(x.Base, y.Base)
+	})
 }
