@@ -3,7 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
-	"net/netip"
+	"math/rand/v2"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -13,15 +13,14 @@ import (
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/devcluster"
-	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
 
 // freePorts returns a base port for which all ports of a dev cluster are free.
 func freePorts(t *testing.T, nodes int) int {
 	t.Helper()
 	for range 100 {
-		port := int(netip.MustParseAddrPort(process.FreeAddress(t)).Port())
-		if port < 30000 && devcluster.CheckPorts(port, nodes) == nil {
+		port := 10_000 + rand.N(19_000) // outgoing connections take ports from 32768 on
+		if devcluster.CheckPorts(port, nodes) == nil {
 			return port
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"os"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -15,7 +17,6 @@ import (
 	"github.com/highwater-log/highwater/server/api"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/metrics"
-	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
 
 // fakeWorker sends the inter-broker requests that the test queues and reports what it receives.
@@ -124,7 +125,7 @@ func validBatch() []byte {
 // Requests travel over real sockets, a delayed fetch does not block a vote, and response buffers are returned once
 // sent.
 func TestPeers_RequestResponse(t *testing.T) {
-	at := process.FreeAddress(t)
+	at := freeAddress(t)
 	held := event.NewBuffer(validBatch(), event.MetadataManager)
 	var fetch event.Packet // delayed until a vote arrives
 	b := startTestNode(t, 2, at, func(ev *event.Event, out *event.Buf) {
@@ -147,7 +148,7 @@ func TestPeers_RequestResponse(t *testing.T) {
 			})
 		}
 	})
-	a := startTestNode(t, 1, process.FreeAddress(t), nil)
+	a := startTestNode(t, 1, freeAddress(t), nil)
 	packet := func(m event.QuorumMessage) *event.Packet {
 		return &event.Packet{
 			Cluster: event.UUID{1}, From: event.VoterID{Node: 1}, To: event.VoterID{Node: 2}, Message: m,
@@ -180,8 +181,8 @@ func TestPeers_RequestResponse(t *testing.T) {
 
 // A request fails promptly if the peer is not listening or shuts down.
 func TestPeers_UnreachablePeerFailsFast(t *testing.T) {
-	at := process.FreeAddress(t)
-	a := startTestNode(t, 1, process.FreeAddress(t), nil)
+	at := freeAddress(t)
+	a := startTestNode(t, 1, freeAddress(t), nil)
 	for seq := range uint64(5) {
 		a.send(2, at, seq, &event.BrokerHeartbeat{Broker: 1})
 		// the request was never sent
@@ -206,7 +207,7 @@ func TestPeers_UnresponsivePeerTimesOut(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	a := startTestNode(t, 1, process.FreeAddress(t), nil)
+	a := startTestNode(t, 1, freeAddress(t), nil)
 	begun := time.Now()
 	a.send(2, l.Addr().String(), 1, &event.BrokerHeartbeat{Broker: 1})
 	if ev := a.nextEvent(); ev.Body != nil {
@@ -219,7 +220,7 @@ func TestPeers_UnresponsivePeerTimesOut(t *testing.T) {
 
 // Each listener closes the connection, without a response, on a request meant for the other.
 func TestListeners_ServeSeparateAPIs(t *testing.T) {
-	s := startTestNode(t, 1, process.FreeAddress(t), nil)
+	s := startTestNode(t, 1, freeAddress(t), nil)
 	vote := api.NewPeerRequest(event.RequestID{}, &event.Packet{Message: event.Vote{}}).Frame(1)
 	metadata := []byte{0, 0, 0, 14, 0, 3, 0, 1, 0, 0, 0, 1, 0xff, 0xff, 0, 0, 0, 0}
 	for _, c := range []struct {
@@ -258,4 +259,21 @@ func TestClients_BrokersUseWorkerZero(t *testing.T) {
 			t.Errorf("client %d: admitted %v, want only the first two admitted", i, ok)
 		}
 	}
+}
+
+var portsTaken atomic.Int32
+
+// freeAddress returns an address that stays free until the caller listens on it. Its port is below those that the
+// kernel assigns and those that the system tests pick.
+func freeAddress(t *testing.T) string {
+	t.Helper()
+	for range 1000 {
+		address := fmt.Sprintf("127.0.0.1:%d", 2000+(100*os.Getpid()+int(portsTaken.Add(1)))%7000)
+		if l, err := net.Listen("tcp", address); err == nil {
+			l.Close()
+			return address
+		}
+	}
+	t.Fatal("no port is free")
+	return ""
 }

@@ -24,7 +24,6 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/config"
-	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
 
 const testPassword = "correct-horse"
@@ -117,7 +116,7 @@ func TestSASL_RefusesAndLogsWithoutSecrets(t *testing.T) {
 // makes new ones for each record. Neither may retry.
 func TestTLS_CertificatesRotateUnderLoad(t *testing.T) {
 	t.Parallel()
-	ctx, old, next, voter := testContext(t), newCA(), newCA(), process.FreeAddress(t)
+	ctx, old, next, voter := testContext(t), newCA(), newCA(), freeAddress(t)
 	var servers []*Server
 	for i, peer := range []string{voter, "127.0.0.1:0", "127.0.0.1:0"} {
 		servers = append(servers, startServer(t, t.TempDir(), saslSettings(t, old.settings(t, event.NodeID(i+1),

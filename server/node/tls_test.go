@@ -21,7 +21,6 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/api"
 	"github.com/highwater-log/highwater/server/certs"
-	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
 
 func must[T any](v T, err error) T {
@@ -134,7 +133,7 @@ func TestListeners_AdvertiseTheirOwnAddresses(t *testing.T) {
 
 func TestTLS_IdentifiesClientsAndBrokers(t *testing.T) {
 	t.Parallel()
-	ca, peer := newCA(), process.FreeAddress(t)
+	ca, peer := newCA(), freeAddress(t)
 	s := startTestNode(t, 1, peer, replyEmpty, ca.settings(t, 1, "listeners=SSL://127.0.0.1:0",
 		"ssl.client.auth=required", "ssl.principal.mapping.rules=RULE:CN=(A.*)/$1_x/L")...)
 	client, metadata := s.Addresses()[0], frameOf(&kmsg.MetadataRequest{})
@@ -192,7 +191,7 @@ func TestTLS_IdentifiesClientsAndBrokers(t *testing.T) {
 
 func TestTLS_StalledHandshakeIsClosed(t *testing.T) {
 	t.Parallel()
-	peer := process.FreeAddress(t)
+	peer := freeAddress(t)
 	s := startTestNode(t, 1, peer, nil, newCA().settings(t, 1, "connections.first.request.ms=50",
 		"listeners=SSL://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0")...)
 	for _, address := range append(s.Addresses(), peer) {
@@ -218,7 +217,7 @@ func TestHandshakeSet_ClosesTheOldest(t *testing.T) {
 func TestDialInternal_ReachesEveryBrokerWithoutCredentials(t *testing.T) {
 	t.Parallel()
 	ctx, ca := testContext(t), newCA()
-	common := []string{"controller.quorum.voters=1@" + process.FreeAddress(t), "ssl.client.auth=required"}
+	common := []string{"controller.quorum.voters=1@" + freeAddress(t), "ssl.client.auth=required"}
 	startServer(t, t.TempDir(), ca.settings(t, 1, append(common, "listeners=SSL://127.0.0.1:0")...)...)
 	s := startServer(t, t.TempDir(),
 		ca.settings(t, 2, append(common, "listeners=SSL://127.0.0.1:0,CONTROLLER://127.0.0.1:0")...)...)
