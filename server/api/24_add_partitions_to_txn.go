@@ -27,9 +27,10 @@ func decodeAddPartitionsToTxn(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	if req.Version < 4 {
 		one := kmsg.AddPartitionsToTxnRequestTransaction{
 			TransactionalID: req.TransactionalID, ProducerID: req.ProducerID, ProducerEpoch: req.ProducerEpoch,
+			Topics: make([]kmsg.AddPartitionsToTxnRequestTransactionTopic, len(req.Topics)),
 		}
-		for _, t := range req.Topics {
-			one.Topics = append(one.Topics, kmsg.AddPartitionsToTxnRequestTransactionTopic(t))
+		for i, t := range req.Topics {
+			one.Topics[i] = kmsg.AddPartitionsToTxnRequestTransactionTopic(t)
 		}
 		req.Transactions = append(req.Transactions, one)
 	}

@@ -21,6 +21,9 @@ var (
 )
 
 func parsePrincipalRules(text string) (rules PrincipalRules, err error) {
+	if text == "DEFAULT" { // the usual value; each match below can allocate 36 KiB
+		return PrincipalRules{{}}, nil
+	}
 	for text != "" || len(rules) == 0 {
 		m := ruleSyntax.FindStringSubmatch(text)
 		if m == nil {
