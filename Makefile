@@ -41,12 +41,13 @@ nightly: ## run the long tests: gigabytes of data, larger clusters and long swee
 	HIGHWATER_NIGHTLY=1 $(GO) test -count=1 -timeout 1h -tags mutants ./sim/regress ./cmd/highwater/internal/simtool
 	ROUNDS=10 .ci/crash
 	$(MAKE) determinism SEEDS=1-200
-	$(MAKE) interop differential
+	$(MAKE) race interop differential
 	$(MAKE) mutants fuzz PLANS=
 
 # System tests that only drive a built binary are excluded: the race detector would not see the broker.
+# SHORT=1 also excludes the command line and the single-threaded codecs, which take minutes.
 race: ## run concurrent packages with the race detector, and single-threaded ones with expensive invariant checks
-	$(GO) test -race -short ./sim/sweep $$($(GO) list ./... | grep -Ev '/(core|sim|linearizability)(/|$$)|/server/systest/(badinput|cluster|crash|damage|diskfull|powercut|torture)$$')
+	$(GO) test -race -short ./sim/sweep $$($(GO) list ./... | grep -Ev '/(core|sim|linearizability)(/|$$)|/server/systest/(badinput|cluster|crash|damage|diskfull|powercut|torture)$$$(if $(SHORT),|/(cmd/highwater|net/kafka|server/api)$$)')
 	$(GO) test -tags invariants -short ./core/... ./sim/...
 
 lint: ## check formatting and run golangci-lint (includes go vet)

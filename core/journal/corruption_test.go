@@ -49,7 +49,7 @@ func expectDamage(before *Recovery, seq uint64, k int, reason string) (frames []
 		kept := Frame{Seq: seq}
 		for i, e := range f.Entries {
 			if (k < 0 && e.Kind.HasPayload()) || k == i {
-				damage = append(damage, Damage{Seq: seq, Entry: e, Reason: reason})
+				damage = append(damage, Damage{Seq: seq, Index: len(kept.Entries), Entry: e, Reason: reason})
 				continue
 			}
 			kept.Entries = append(kept.Entries, e)

@@ -70,6 +70,7 @@ type Frame struct {
 // Damage is an entry whose payload is missing or corrupt although it may have been acknowledged.
 type Damage struct {
 	Seq    uint64
+	Index  int // number of the frame's intact entries that precede it; checkpoints count entries in order
 	Entry  Entry
 	Reason string
 }

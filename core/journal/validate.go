@@ -163,7 +163,7 @@ func (v *validator) verifyPayloads(f *ScannedFrame) (frame Frame, damage []Damag
 			}
 			at += n
 			if reason != "" {
-				damage = append(damage, Damage{Seq: f.Seq, Entry: e, Reason: reason})
+				damage = append(damage, Damage{Seq: f.Seq, Index: len(frame.Entries), Entry: e, Reason: reason})
 				continue
 			}
 		}
@@ -211,7 +211,8 @@ func (v *validator) rebuildFromCopy(f *ScannedFrame) {
 			break
 		}
 		if e.Kind.HasPayload() {
-			v.out.Damage = append(v.out.Damage, Damage{Seq: frame.Seq, Entry: e, Reason: ReasonHeader})
+			v.out.Damage = append(v.out.Damage,
+				Damage{Seq: frame.Seq, Index: len(frame.Entries), Entry: e, Reason: ReasonHeader})
 			continue
 		}
 		frame.Entries = append(frame.Entries, e)
@@ -296,6 +297,8 @@ func (r *Recovery) DiscardTorn(i, k int) {
 			if superseded || x.TP != e.TP || !x.dependsOn(&e) {
 				f.Entries[kept], f.Payload[kept] = f.Entries[k], f.Payload[k]
 				kept++
+			} else {
+				r.shiftDamage(f.Seq, kept)
 			}
 		}
 		f.Entries, f.Payload = f.Entries[:kept], f.Payload[:kept]
@@ -322,15 +325,25 @@ func (e *Entry) supersedes(torn *Entry) bool {
 // MarkDamaged moves entry k of r.Frames[i] to r.Damage, keeping that list in order.
 func (r *Recovery) MarkDamaged(i, k int, reason string) {
 	f := &r.Frames[i]
-	d := Damage{Seq: f.Seq, Entry: f.Entries[k], Reason: reason}
+	d := Damage{Seq: f.Seq, Index: k, Entry: f.Entries[k], Reason: reason}
 	at := slices.IndexFunc(r.Damage, func(o Damage) bool {
-		return o.Seq > d.Seq || o.Seq == d.Seq && o.Entry.TP == d.Entry.TP && o.Entry.Base > d.Entry.Base
+		return o.Seq > d.Seq || o.Seq == d.Seq && o.Index > k
 	})
 	if at < 0 {
 		at = len(r.Damage)
 	}
+	r.shiftDamage(f.Seq, k)
 	r.Damage = slices.Insert(r.Damage, at, d)
 	f.Entries, f.Payload = slices.Delete(f.Entries, k, k+1), slices.Delete(f.Payload, k, k+1)
+}
+
+// shiftDamage keeps Damage.Index valid when entry k of frame seq is removed.
+func (r *Recovery) shiftDamage(seq uint64, k int) {
+	for i := range r.Damage {
+		if d := &r.Damage[i]; d.Seq == seq && d.Index > k {
+			d.Index--
+		}
+	}
 }
 
 // hitProbes records the rare recovery outcomes for simulator coverage.

@@ -797,3 +797,27 @@ func TestDamage_InTruncatedBatchIsIgnored(t *testing.T) {
 	}
 	w.verify()
 }
+
+// The damaged append has the same offset as the entry that creates its partition, and must be replayed after it.
+func TestDamage_IsReplayedInJournalOrder(t *testing.T) {
+	w, tp := newFilledWorld(t, 0, 0), testTP(0)
+	b := w.batch(w.model()[tp], 200)
+	w.do(op{kind: "append", tp: tp, batch: b})
+	w.turn()
+	for range 200 {
+		if w.store.journal.Idle() && w.store.hard.isProven(w.store.Get(tp).applied.Seq) {
+			break
+		}
+		w.step()
+	}
+	w.crash(false)
+	if !w.flip(event.FileChunk, b, 100) {
+		t.Fatal("the batch is not in the journal")
+	}
+	if state := w.reopen(); state != Ready {
+		t.Fatalf("%v: %s", state, w.store.Refusal().Text)
+	}
+	if p := w.store.Get(tp); len(p.Damaged()) != 1 || p.Log().End() != b.NextOffset() {
+		t.Errorf("the log ends at %d with damage %+v, want the batch reported as damaged", p.Log().End(), p.Damaged())
+	}
+}

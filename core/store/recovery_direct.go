@@ -65,7 +65,7 @@ func (r *recovery) isCheckpointed(rec *journal.Recovery, i, k int) bool {
 		}
 	}
 	for x := range rec.Damage {
-		if d := &rec.Damage[x]; d.Seq == f.Seq && entryPrecedes(&d.Entry, e) {
+		if d := &rec.Damage[x]; d.Seq == f.Seq && d.Entry.TP == e.TP && d.Index <= k {
 			n++
 		}
 	}

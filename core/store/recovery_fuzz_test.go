@@ -53,6 +53,7 @@ func replayFrames(p []byte) *journal.Recovery {
 		if p[6]&2 != 0 {
 			rec.Damage = append(rec.Damage, journal.Damage{
 				Seq: uint64(len(rec.Frames)), Entry: e, Reason: journal.ReasonPayload,
+				Index: len(rec.Frames[len(rec.Frames)-1].Entries),
 			})
 			continue
 		}

@@ -41,7 +41,7 @@ func (r *recovery) replayFrame(f *journal.Frame, damage []journal.Damage, out *e
 	out.Touch(len(f.Entries))
 	for i := range f.Entries {
 		e := &f.Entries[i]
-		for len(damage) > 0 && (damage[0].Seq < f.Seq || entryPrecedes(&damage[0].Entry, e)) {
+		for len(damage) > 0 && (damage[0].Seq < f.Seq || damage[0].Index <= i) {
 			if damage[0].Seq == f.Seq {
 				r.replayDamage(damage[0], out)
 			}
@@ -60,12 +60,6 @@ func (r *recovery) replayFrame(f *journal.Frame, damage []journal.Damage, out *e
 		}
 	}
 	return ""
-}
-
-// entryPrecedes reports whether the damaged entry d must be replayed before entry e of the same frame. Order only
-// matters within a partition, where it follows the offsets.
-func entryPrecedes(d, e *journal.Entry) bool {
-	return d.TP == e.TP && d.Base <= e.Base && e.Kind != journal.EntryCompaction // its Base can be ahead of the log
 }
 
 // replayEntry applies one entry, unless the checkpoint covers it (WAL9).
@@ -252,6 +246,11 @@ func (r *recovery) replayGap(p *Partition, base int64, seq uint64, reason string
 func (r *recovery) replayDamage(d journal.Damage, out *event.Buf) {
 	i, found := r.parts.search(d.Entry.TP)
 	if !found {
+		for _, g := range r.parts.deleted {
+			if g.p.tp == d.Entry.TP {
+				g.p.replayed.advance(d.Seq) // as in replayUnknown
+			}
+		}
 		return
 	}
 	p := r.parts.live[i]

@@ -42,7 +42,7 @@ func (c *worker) apply(ev *event.Event) bool {
 			w.hooks.OnEffect(w, n.id, &effects[i])
 		}
 	}
-	if early && len(effects) > 0 {
+	if early && len(effects) > 0 && !rejectsTimestamp(effects[0].Body) {
 		c.failEarlyTick(ev, &effects[0])
 	}
 	w.collectProbes()
