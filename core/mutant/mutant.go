@@ -11,7 +11,7 @@
 package mutant
 
 // ID identifies a mutant or a variant.
-type ID uint8
+type ID uint16
 
 // Mutants. The simulator must detect those before Count; package tests detect the rest. D is the journal's durable
 // bound.
@@ -212,7 +212,7 @@ const (
 
 // Variants are correct alternative behaviors. A checker that fails under one has a false positive.
 const (
-	VariantInline          ID = iota + 200 // no direct writes
+	VariantInline          ID = iota + 300 // no direct writes
 	VariantSmallGroups                     // flush groups hold only a few entries
 	VariantCheckpointOften                 // checkpoint whenever anything has changed
 	VariantSealAtOnce                      // seal journal frames without delay
