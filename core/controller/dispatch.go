@@ -10,6 +10,18 @@ import (
 func (c *Controller) Decide(
 	im *metadata.Image, from event.NodeID, req event.Body,
 ) ([]metadata.Record, event.ControllerReply) {
+	records, reply := c.dispatch(im, from, req)
+	if r, ok := req.(event.Rejectable); ok {
+		if rej := checkRecordLevels(im, records); rej != nil {
+			return nil, r.ErrorReply(event.Failure{Code: rej.code, Reason: rej.reason}).(event.ControllerReply)
+		}
+	}
+	return records, reply
+}
+
+func (c *Controller) dispatch(
+	im *metadata.Image, from event.NodeID, req event.Body,
+) ([]metadata.Record, event.ControllerReply) {
 	switch req := req.(type) {
 	case *event.CreateTopics:
 		return c.CreateTopics(im, req)

@@ -5,8 +5,8 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-// UpdateFeatures finalizes feature levels atomically (KIP-584). This release supports one level of each feature, and
-// stores only that of metadata.version.
+// UpdateFeatures finalizes feature levels atomically (KIP-584). Kafka's features have one level each, and of those
+// only metadata.version is stored.
 func (c *Controller) UpdateFeatures(
 	im *metadata.Image, req *event.UpdateFeatures,
 ) ([]metadata.Record, *event.AdminReply) {
@@ -20,6 +20,9 @@ func (c *Controller) UpdateFeatures(
 		}
 		if rej != nil {
 			return nil, &event.AdminReply{Code: rej.code, Reason: rej.reason}
+		}
+		if u.Name == event.LevelFeature && event.Level(u.Level) > im.Level() {
+			records = append(records, metadata.LevelRecord(event.Level(u.Level)))
 		}
 		if u.Name == metadata.VersionFeature && im.FeatureLevel(u.Name) != u.Level {
 			records = append(records, &metadata.FeatureLevelRecord{Name: u.Name, Level: u.Level})
@@ -35,6 +38,9 @@ func (c *Controller) UpdateFeatures(
 }
 
 func checkFeature(im *metadata.Image, u *event.FeatureUpdate) *rejection {
+	if u.Name == event.LevelFeature {
+		return checkLevelUpdate(im, u)
+	}
 	for _, f := range event.FixedFeatures() {
 		if f.Name != u.Name || f.Name == metadata.VersionFeature {
 			continue

@@ -51,7 +51,16 @@ func (c *Controller) Register(
 		return nil, &event.RegisterBrokerReply{Code: event.CodeStaleBrokerEpoch, Epoch: -1, Reason: fmt.Sprintf(
 			"stale registration: broker %d has since registered with epoch %d", r.Broker, old.Epoch)}
 	}
+	supported := event.SupportedLevel(r.Features)
+	if supported < im.Level() {
+		return nil, &event.RegisterBrokerReply{Code: event.CodeUnsupportedVersion, Epoch: -1, Reason: fmt.Sprintf(
+			"the cluster is finalized at %s %d, but broker %d supports only %d. Start it with the newer release",
+			event.LevelFeature, im.Level(), r.Broker, supported)}
+	}
 	records := c.bootstrapRecords(im, r.Broker)
+	if im.FeatureLevel(metadata.VersionFeature) == 0 && supported > event.Level1 { // a new cluster
+		records = append(records, metadata.LevelRecord(min(supported, event.MaxLevel)))
+	}
 	fresh := old == nil || old.Incarnation != r.Incarnation
 	lostData := fresh && old != nil && !sameDirectory(old, r)
 	if mutant.Enabled(mutant.WipedLeads) {

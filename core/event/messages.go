@@ -223,6 +223,7 @@ type Assignment struct {
 	// shard that hosts the partition there.
 	LeaderAddress string
 	LeaderShard   uint8
+	Level         Level // the finalized feature level
 }
 
 // TopicLimits holds the topic configuration that shards enforce.

@@ -1,6 +1,8 @@
 package lifecycle
 
 import (
+	"cmp"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
@@ -58,8 +60,9 @@ type Identity struct {
 	Node        event.NodeID
 	Incarnation event.UUID // random for each start
 	Endpoints   []event.Endpoint
-	Rack        string // "" for none
-	Shards      int    // shard count, for metadata.ShardOf
+	Rack        string      // "" for none
+	Shards      int         // shard count, for metadata.ShardOf
+	MaxLevel    event.Level // newest supported feature level; 0 for event.MaxLevel
 }
 
 // Lifecycle is the state of this incarnation.
@@ -126,6 +129,7 @@ func (l *Lifecycle) Registration(cluster event.UUID, directories []event.UUID) *
 		Features: []event.Feature{
 			{Name: shardsFeature, Min: 1, Max: int16(l.id.Shards)},
 			{Name: metadata.VersionFeature, Min: metadata.MinVersion, Max: metadata.MaxVersion},
+			{Name: event.LevelFeature, Min: int16(event.Level1), Max: int16(cmp.Or(l.id.MaxLevel, event.MaxLevel))},
 		},
 		Rack:        l.id.Rack,
 		Directories: directories,

@@ -167,6 +167,11 @@ func (e *Edit) setFeature(r *FeatureLevelRecord) error {
 	if r.Level < 0 {
 		return fmt.Errorf("feature %q has negative level %d", r.Name, r.Level)
 	}
+	if r.Name == event.LevelFeature { // assignments carry the level
+		for t := range e.im.Topics() {
+			e.touch(t)
+		}
+	}
 	if r.Level == 0 {
 		e.im.features.remove(e.token, r.Name)
 		return nil

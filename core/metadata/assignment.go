@@ -17,6 +17,7 @@ func (im *Image) Assignment(tp event.TP, s *Settings) (a event.Assignment, ok bo
 	}
 	return event.Assignment{
 		TP:                tp,
+		Level:             im.Level(),
 		Name:              t.Name,
 		Leader:            p.Leader,
 		LeaderEpoch:       p.LeaderEpoch,

@@ -44,7 +44,7 @@ func newRecord(key uint32) (r schema, newest uint32) {
 	case keyRemoveTopic:
 		return &RemoveTopicRecord{}, 0
 	case keyFeatureLevel:
-		return &FeatureLevelRecord{}, 0
+		return &FeatureLevelRecord{}, 1
 	case keyProducerIDs:
 		return &ProducerIDsRecord{}, 0
 	case keyBrokerRegistrationChange:

@@ -160,7 +160,6 @@ func (*UnregisterBrokerRecord) version() int16 { return 0 }
 func (*TopicRecord) version() int16            { return 0 }
 func (*ConfigRecord) version() int16           { return 0 }
 func (*RemoveTopicRecord) version() int16      { return 0 }
-func (*FeatureLevelRecord) version() int16     { return 0 }
 func (*ProducerIDsRecord) version() int16      { return 0 }
 func (*NoOpRecord) version() int16             { return 0 }
 

@@ -19,7 +19,7 @@ func (r *Replica) Assign(now event.Time, a event.Assignment, brokerEpoch int64) 
 		if mutant.Enabled(mutant.StaleLimits) {
 			return false
 		}
-		r.assignment.Limits = a.Limits // configuration changes do not bump any epoch
+		r.assignment.Limits, r.assignment.Level = a.Limits, a.Level // configuration changes do not bump any epoch
 		r.advanceHW()
 		return false
 	}

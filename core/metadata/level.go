@@ -1,0 +1,92 @@
+package metadata
+
+import "github.com/highwater-log/highwater/core/event"
+
+// Level returns the cluster's finalized feature level.
+func (im *Image) Level() event.Level {
+	return max(event.Level1, event.Level(im.FeatureLevel(event.LevelFeature)))
+}
+
+// LevelRecord returns the record that finalizes l.
+func LevelRecord(l event.Level) Record {
+	return &FeatureLevelRecord{Name: event.LevelFeature, Level: int16(l)}
+}
+
+// version 1 has the layout of version 0. Brokers that only support level 1 ignore unknown features but stop at an
+// unknown version, so they never act on metadata of a later level.
+func (r *FeatureLevelRecord) version() int16 {
+	if r.Name == event.LevelFeature {
+		return 1
+	}
+	return 0
+}
+
+// RequiredLevel returns the lowest feature level at which every broker understands r.
+func RequiredLevel(r Record) event.Level {
+	if c, ok := r.(*ConfigRecord); ok && !c.Null && !isLevel1Config(c.Key, c.Value) {
+		return event.Level2
+	}
+	return SchemaLevel(r.apiKey(), r.version())
+}
+
+// SchemaLevel returns the feature level that introduced a version of a record schema.
+func SchemaLevel(key, version int16) event.Level {
+	newest := int16(-1) // at level 1
+	switch key {
+	case keyRegisterBroker:
+		newest = 3
+	case keyPartition, keyPartitionChange, keyBrokerRegistrationChange:
+		newest = 2
+	case keyUnregisterBroker, keyTopic, keyConfig, keyRemoveTopic, keyFeatureLevel, keyProducerIDs, keyNoOp,
+		keyCredential, keyRemoveCredential, keyACL, keyRemoveACL, keyQuota:
+		newest = 0
+	}
+	if version <= newest {
+		return event.Level1
+	}
+	return event.Level2
+}
+
+// isLevel1Config reports whether level 1 implements a dynamic config with the given canonical value. The list
+// describes a past release and must not grow.
+func isLevel1Config(key, value string) bool {
+	switch key {
+	case "follower.replication.throttled.replicas", "leader.replication.throttled.replicas":
+		return value == ""
+	case "remote.log.copy.disable", "remote.log.delete.on.disable", "remote.storage.enable",
+		"unclean.leader.election.enable":
+		return value == "false"
+	case "compression.type":
+		return value == "producer"
+	case "log.retention.hours", "log.retention.minutes", "log.roll.hours": // unit synonyms
+		return true
+	case "cleanup.policy", "compression.gzip.level", "compression.lz4.level", "compression.zstd.level",
+		"consumer.assignment.interval.ms", "consumer.assignor.offload.enable", "consumer.heartbeat.interval.ms",
+		"consumer.session.timeout.ms", "delete.retention.ms", "file.delete.delay.ms", "flush.messages",
+		"flush.ms", "index.interval.bytes", "local.retention.bytes", "local.retention.ms",
+		"log.cleaner.delete.retention.ms", "log.cleaner.max.compaction.lag.ms",
+		"log.cleaner.min.cleanable.ratio", "log.cleaner.min.compaction.lag.ms", "log.cleanup.policy",
+		"log.flush.interval.messages", "log.flush.interval.ms", "log.index.interval.bytes",
+		"log.index.size.max.bytes", "log.local.retention.bytes", "log.local.retention.ms",
+		"log.message.timestamp.after.max.ms", "log.message.timestamp.before.max.ms",
+		"log.message.timestamp.type", "log.preallocate", "log.retention.bytes", "log.retention.ms",
+		"log.roll.jitter.ms", "log.roll.ms", "log.segment.bytes", "log.segment.delete.delay.ms",
+		"max.compaction.lag.ms", "max.message.bytes", "message.max.bytes", "message.timestamp.after.max.ms",
+		"message.timestamp.before.max.ms", "message.timestamp.type", "min.cleanable.dirty.ratio",
+		"min.compaction.lag.ms", "min.insync.replicas", "preallocate", "retention.bytes", "retention.ms",
+		"segment.bytes", "segment.index.bytes", "segment.jitter.ms", "segment.ms":
+		return true
+	}
+	return false
+}
+
+// DynamicConfigs returns the topic, group and broker configs that the metadata log can hold.
+func DynamicConfigs() []ConfigDef {
+	defs := append(groupConfigs(), topicConfigs...)
+	for _, d := range brokerTable() {
+		if !d.Static {
+			defs = append(defs, d)
+		}
+	}
+	return defs
+}
