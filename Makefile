@@ -11,7 +11,7 @@ KILLS    ?= 50
 PLANS    ?= sim/regress/testdata/mutants
 
 .DEFAULT_GOAL := help
-.PHONY: help build run test nightly race lint fmt sim mutants regress-refresh determinism powercut damage diskfull failover torture interop differential compare bench fuzz clean
+.PHONY: help build run test nightly race lint fmt sim mutants regress-refresh determinism powercut damage diskfull failover torture interop differential compare peers bench fuzz clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -136,6 +136,9 @@ compare: ## run the same benchmarks on Apache Kafka and Highwater (ONLY=regexp);
 	@mkdir -p out; HIGHWATER_COMPARE=1 $(GO) test -count=1 -vet=off -timeout 2h -v -run '$(ONLY)' ./server/systest/compare >out/compare \
 		|| { cat out/compare; exit 1; }; \
 	grep '^compare:' out/compare
+
+peers: ## compare throughput and latency with Apache Kafka; writes a table and a chart to out/peers (ARGS=flags)
+	cd server/systest/compare && HIGHWATER_COMPARE=1 $(GO) test -vet=off -timeout 2h -run '^TestPeers$$' -out $(CURDIR)/out/peers $(ARGS)
 
 bench: build ## run short disk, broker and Go benchmarks
 	$(BIN) bench disk

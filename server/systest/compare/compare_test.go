@@ -13,7 +13,12 @@ import (
 // highwater is the path of the binary under test.
 var highwater string
 
-func TestMain(m *testing.M) { os.Exit(process.MainIfSet("HIGHWATER_COMPARE", m, &highwater)) }
+func TestMain(m *testing.M) {
+	if highwater = os.Getenv("HIGHWATER_COMPARE_BINARY"); highwater != "" {
+		os.Exit(m.Run())
+	}
+	os.Exit(process.MainIfSet("HIGHWATER_COMPARE", m, &highwater))
+}
 
 // setup describes the two clusters. Properties are key=value lines.
 type setup struct {
