@@ -96,14 +96,14 @@ func Decode(settings Settings, p []byte) (l *Log, rest []byte, err error) {
 	if d.err != nil {
 		return nil, nil, d.err
 	}
-	if err := l.validate(); err != nil {
+	if err := l.Validate(); err != nil {
 		return nil, nil, err
 	}
 	return l, d.p, nil
 }
 
-// validate checks decoded state against the package's invariants.
-func (l *Log) validate() error {
+// Validate checks l against the package's invariants. State that fails cannot be decoded again.
+func (l *Log) Validate() error {
 	if l.start < 0 || l.start > l.end || l.generation < 0 || len(l.segments) == 0 {
 		return fmt.Errorf("log state: invalid bounds: start %d, end %d, %d segments", l.start, l.end, len(l.segments))
 	}

@@ -101,6 +101,9 @@ func (c *checkpointer) capturePartition(i int) {
 			c.seq, p.tp.Topic, p.tp.Partition, m.versions[i], p.version())
 	}
 	part := p.image(c.seq)
+	if err := part.log.Validate(); err != nil {
+		invariant.Violated("S-20: the checkpoint of %s-%d could not be recovered: %v", p.tp.Topic, p.tp.Partition, err)
+	}
 	m.encoded[i] = part.appendTo(nil)
 	c.scheduleWrites(p)
 }

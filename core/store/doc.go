@@ -94,7 +94,7 @@
 //	S-18  An index file covers only durable bytes.
 //	S-19  While a partition has an open run of coalesced batches, nothing else is staged for it and no
 //	      checkpoint captures it.
-//	S-20  A checkpoint image holds each partition as it was when the checkpoint began (expensive).
+//	S-20  A checkpoint image is valid, and holds each partition as it was when the checkpoint began (expensive).
 //	S-21  Scrubbing only records damage and rewrites a partial last block that differs from memory.
 //	S-22  After any crash, the newest published checkpoint file holds its image twice.
 //	S-23  Damage lies below the log end offset, so losing acknowledged records never shortens a log (expensive).

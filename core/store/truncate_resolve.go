@@ -2,6 +2,7 @@ package store
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
@@ -37,7 +38,8 @@ type truncationResolver struct {
 	to         int64 // truncation offset
 	pos        int64
 	max        int64 // largest timestamp before pos
-	hint       int64 // offset that an index entry promises at pos; 0 once confirmed
+	next       int64 // offset expected at pos
+	hinted     bool  // pos comes from an index entry that no batch has confirmed
 	tries      int
 	scan       *log.Scanner
 }
@@ -48,13 +50,13 @@ func (r *truncationResolver) scanFrom(x log.Index, out *event.Buf) {
 		r.release(out)
 		return
 	}
-	r.hint, r.max, r.tries = 0, -1, 0
+	r.hinted, r.max, r.tries = false, -1, 0
 	if n := len(x.Entries); n > 0 && x.Entries[n-1].Sum != 0 {
-		r.hint, r.max = x.Entries[n-1].Offset, x.Entries[n-1].MaxTimestamp
+		r.hinted, r.max = true, x.Entries[n-1].MaxTimestamp
 	} else {
 		x = log.Index{} // cannot resume without a checksum
 	}
-	r.scan, _, r.pos = log.Resume(r.reader.cfg.IndexInterval, r.f.base, x)
+	r.scan, r.next, r.pos = log.Resume(r.reader.cfg.IndexInterval, r.f.base, x)
 	r.readNext(r.reader.cfg.MaxReadBytes, out)
 }
 
@@ -116,14 +118,20 @@ func (r *truncationResolver) consume(data []byte, reason string, out *event.Buf)
 			reason = err.Error()
 			break
 		}
-		if r.hint != 0 && b.BaseOffset() != r.hint {
+		if b.BaseOffset() != r.next { // the batch's checksum does not cover it
+			reason = fmt.Sprintf("found offset %d, expected %d", b.BaseOffset(), r.next)
 			break
 		}
-		r.hint = 0
-		if b.NextOffset() > r.to {
+		r.hinted = false
+		if r.next == r.to {
 			r.readLastBlock(out)
 			return
 		}
+		if b.NextOffset() > r.to {
+			reason = fmt.Sprintf("offset %d is inside the batch [%d, %d)", r.to, r.next, b.NextOffset())
+			break
+		}
+		r.next = b.NextOffset()
 		r.scan.Batch(b, r.pos)
 		r.max = max(r.max, b.MaxTimestamp())
 		r.pos += int64(len(b))
@@ -137,13 +145,14 @@ func (r *truncationResolver) consume(data []byte, reason string, out *event.Buf)
 		r.readNext(r.reader.cfg.MaxReadBytes, out)
 		return
 	}
-	if r.hint != 0 {
+	if r.hinted {
 		out.Hit("store/index-misled")
 		r.scanFrom(log.Index{}, out)
 		return
 	}
 	out.Hit("store/read-damaged")
 	r.p.markDamaged(Damage{From: r.p.segment(r.f).Base, To: r.to, Kept: true, Reason: "cannot be truncated: " + reason})
+	r.pos = max(r.pos, min(record.HeaderSize, r.f.written)) // a segment that covers offsets is never empty (L-6)
 	r.readLastBlock(out)
 }
 

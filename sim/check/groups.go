@@ -94,9 +94,13 @@ func (c *groupChecker) onEvent(w *world.World, node int, ev *event.Event) {
 	if w.Plan().Header.GroupExpiry && (ev.Wall != c.wall[node] || ev.Kind == event.KindRequest) {
 		c.wall[node], c.walls = ev.Wall, append(c.walls, wallReading{w.Event(), node, ev.Wall})
 	}
-	if m, isNew := senderOf(ev.Body); isNew {
-		if _, g := c.groupOf(ev.Body); g != nil {
-			g.joins[m.InstanceID] = ev.Body
+	req := ev.Body
+	if call, ok := req.(*event.CoordinatorCall); ok {
+		req = call.Request // requests from different workers can reach the coordinator in any order
+	}
+	if m, isNew := senderOf(req); isNew {
+		if _, g := c.groupOf(req); g != nil {
+			g.joins[m.InstanceID] = req
 			delete(g.latest, m.InstanceID)
 		}
 	}
