@@ -109,6 +109,8 @@ var policy = []row{
 		"the authorization trials share no code with the rules"},
 	{"server/health", "", "", "health checks are independent of what they report on"},
 	{"server/http", "server/health", "", "the HTTP server is independent of its handlers"},
+	{"server/http/*", "core/event core/record net/kafka server/admin server/admin/* server/http/*",
+		"github.com/twmb/franz-go", "HTTP routes are Kafka clients with the caller's identity"},
 	{"server/metrics", "core/event core/store core/shard core/broker net/kafka",
 		"github.com/prometheus/client_golang github.com/twmb/franz-go/pkg/kerr",
 		"metrics reads core statistics, and is the only server package that links the metrics library"},

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"log/slog"
+	nethttp "net/http"
 	"net/netip"
 	"sync/atomic"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/health"
 	"github.com/highwater-log/highwater/server/http"
+	"github.com/highwater-log/highwater/server/http/gateway"
 	"github.com/highwater-log/highwater/server/metrics"
 	"github.com/highwater-log/highwater/server/node"
 )
@@ -22,7 +24,9 @@ import (
 type monitoring struct {
 	listener *http.Server // nil if disabled
 	registry *prometheus.Registry
-	broker   atomic.Pointer[node.Server] // nil during startup
+	broker   atomic.Pointer[node.Server]     // nil during startup
+	gateway  atomic.Pointer[gateway.Gateway] // nil during startup, and if disabled
+	config   *config.Config
 }
 
 // startMonitoring starts the HTTP listener, if enabled. Failure to bind is an error for an explicitly configured
@@ -30,7 +34,7 @@ type monitoring struct {
 func startMonitoring(c *config.Config, log *slog.Logger) (*monitoring, error) {
 	b := cli.ReadBuild()
 	o := &monitoring{registry: metrics.NewRegistry(metrics.Build{Version: b.Version, Revision: b.Revision, Go: b.Go})}
-	if c.HTTP == nil {
+	if o.config = c; c.HTTP == nil {
 		return o, nil
 	}
 	l, err := http.Listen(c.HTTP.String())
@@ -56,8 +60,32 @@ func startMonitoring(c *config.Config, log *slog.Logger) (*monitoring, error) {
 			"address", l.Address())
 	}
 	o.listener = l
-	l.Serve(http.Endpoints{Metrics: metrics.Handler(o.registry), Live: o.live, Ready: o.ready}, log)
+	o.warnIfExposed(log)
+	l.Serve(http.Endpoints{Metrics: metrics.Handler(o.registry), Live: o.live, Ready: o.ready, Other: o}, log)
 	return o, nil
+}
+
+func (o *monitoring) warnIfExposed(log *slog.Logger) {
+	switch at, err := netip.ParseAddrPort(o.address()); {
+	case err != nil || at.Addr().IsLoopback() || !o.config.ServesHTTPAPI():
+	case !o.config.AuthenticatesClients() && !o.config.SecurityOf(config.HTTPName).Authenticates():
+		log.Warn("the HTTP API accepts unauthenticated requests from the network: see docs/operating/security.md")
+	case !o.config.SecurityOf(config.HTTPName).Protocol.TLS():
+		log.Warn("the HTTP API exposes credentials and records to the network: use https:// in " + config.HTTPListener)
+	}
+}
+
+// ServeHTTP serves the paths other than metrics and health checks.
+func (o *monitoring) ServeHTTP(w nethttp.ResponseWriter, r *nethttp.Request) {
+	switch g := o.gateway.Load(); {
+	case g != nil:
+		g.ServeHTTP(w, r)
+	case o.config.ServesHTTPAPI():
+		gateway.WriteError(w, gateway.ErrStarting)
+	default:
+		gateway.WriteError(w, gateway.Errorf(nethttp.StatusNotFound, "HTTP_API_DISABLED",
+			"this listener serves only /metrics, /livez and /readyz: set %s=true for more", config.HTTPAPIEnable))
+	}
 }
 
 // address returns the listener's address, or "off".
@@ -68,8 +96,11 @@ func (o *monitoring) address() string {
 	return o.listener.Address()
 }
 
-// attach exposes the metrics and health of s.
+// attach exposes the metrics, health and data of s.
 func (o *monitoring) attach(s *node.Server) error {
+	if o.listener != nil && o.config.ServesHTTPAPI() {
+		o.gateway.Store(newGateway(o.config, s))
+	}
 	o.broker.Store(s)
 	return o.registry.Register(metrics.NewCollector(s))
 }
@@ -77,6 +108,9 @@ func (o *monitoring) attach(s *node.Server) error {
 func (o *monitoring) close() {
 	if o.listener != nil {
 		o.listener.Close()
+	}
+	if g := o.gateway.Load(); g != nil {
+		g.Close()
 	}
 }
 

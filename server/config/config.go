@@ -68,6 +68,8 @@ type Config struct {
 	QuotaWindows, QuotaWindowSeconds int
 
 	https      bool
+	httpAPI    string
+	httpHosts  []string
 	protocols  map[string]Protocol // listener.security.protocol.map
 	security   Security            // from the keys without a listener prefix
 	byListener map[string]*Security

@@ -296,6 +296,7 @@ func buildKeys() []Key {
 	}
 	keys = append(keys, securityKeys()...)
 	keys = append(keys, authorizationKeys()...)
+	keys = append(keys, httpKeys()...)
 	keys = append(keys, groupKeys()...)
 	for i := range keys {
 		keys[i].Env = EnvName(keys[i].Name)

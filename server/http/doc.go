@@ -1,16 +1,17 @@
-// Package http serves metrics and health checks over plain HTTP, separately from the Kafka listeners.
+// Package http runs the HTTP listener, separately from the Kafka listeners.
 //
 //	http.listener --> /metrics   Prometheus metrics (server/metrics)
 //	                  /livez     liveness (server/health)
 //	                  /readyz    readiness (server/health)
+//	                  others     data, if http.api.enable allows it (server/http/gateway)
 //
 // Call Listen and Serve before starting the broker, so that an address in use is reported immediately. Call Close
 // after the broker has stopped, so that probes work throughout shutdown.
 //
 // Invariants:
 //
-//	HT-1  An HTTP client cannot change state or hold significant resources: only GET and HEAD are allowed,
-//	      without a body, and header size, connection count and the duration of each step are limited.
+//	HT-1  Except through the gateway, an HTTP client cannot change state or hold significant resources:
+//	      header size, connection count and the duration of each step are limited.
 //
-// The only authentication is mutual TLS. There is no pprof or other debugging endpoint.
+// The only authentication for metrics is mutual TLS. There is no pprof or other debugging endpoint.
 package http

@@ -15,8 +15,8 @@ import (
 
 // Resource limits for HTTP clients (HT-1).
 const (
-	maxConnections  = 64
-	maxHeaderBytes  = 8 << 10
+	maxConnections  = 512
+	maxHeaderBytes  = 16 << 10
 	headerTimeout   = 5 * time.Second
 	writeTimeout    = 30 * time.Second
 	idleTimeout     = time.Minute
@@ -27,6 +27,8 @@ const (
 type Endpoints struct {
 	Metrics     http.Handler
 	Live, Ready func() []health.Check
+	// Other, if not nil, serves all other paths. It must limit the bodies that it reads.
+	Other http.Handler
 }
 
 // Server is the HTTP server for metrics and health checks.
@@ -57,14 +59,20 @@ func (s *Server) Serve(p Endpoints, log *slog.Logger) {
 	mux.Handle("GET /metrics", p.Metrics)
 	mux.Handle("GET /livez", health.Handler("alive", p.Live))
 	mux.Handle("GET /readyz", health.Handler("ready", p.Ready))
+	if p.Other != nil {
+		mux.Handle("/", p.Other)
+	}
+	ctx, cancel := context.WithCancel(context.Background())
 	s.server = http.Server{
-		Handler: http.MaxBytesHandler(mux, 0), MaxHeaderBytes: maxHeaderBytes, ReadHeaderTimeout: headerTimeout,
+		BaseContext: func(net.Listener) context.Context { return ctx },
+		Handler:     mux, MaxHeaderBytes: maxHeaderBytes, ReadHeaderTimeout: headerTimeout,
 		ReadTimeout:  headerTimeout,
 		WriteTimeout: writeTimeout, IdleTimeout: idleTimeout,
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 	}
 	go func() {
 		defer close(s.served)
+		defer cancel() // ends streams
 		if err := s.server.Serve(s.listener); !errors.Is(err, http.ErrServerClosed) {
 			log.Warn("HTTP server for metrics and health checks failed", "error", err)
 		}

@@ -1,6 +1,7 @@
 package quota
 
 import (
+	"hash/maphash"
 	"strings"
 	"sync"
 	"time"
@@ -166,4 +167,11 @@ func FetchedBytes(reply event.Body) (n int) {
 		}
 	}
 	return n
+}
+
+// Version returns a value that changes with the quotas of a client.
+func (l *Limiter) Version(im *metadata.Image, principal, clientID string) uint64 {
+	c := l.NewClient(principal)
+	c.resolve(im, []byte(clientID))
+	return maphash.Comparable(l.seed, c.limits)
 }

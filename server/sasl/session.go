@@ -24,6 +24,7 @@ type Authenticator struct {
 	settings *config.Security
 	keys     *keyCache     // nil without OAUTHBEARER
 	hashing  chan struct{} // limits the cores that hash PLAIN passwords
+	verified verifiedPasswords
 }
 
 // New returns an Authenticator. It fails if the signing keys are in a file that cannot be loaded; a remote key set is

@@ -1,0 +1,97 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/highwater-log/highwater/server/admin"
+)
+
+// Error is an error response. Schema registry clients understand its JSON form too.
+type Error struct {
+	Status     int           `json:"error_code"`
+	Name       string        `json:"error"` // Kafka's name, if Kafka has one
+	Message    string        `json:"message"`
+	RetryAfter time.Duration `json:"-"`
+}
+
+func (e *Error) Error() string { return e.Message }
+
+// Errors that precede a handler.
+var (
+	ErrUnauthenticated = Errorf(http.StatusUnauthorized, "AUTHENTICATION_FAILED",
+		"missing or invalid credentials: send a user and password (Basic), a token (Bearer) or a client certificate")
+	ErrStarting = Errorf(http.StatusServiceUnavailable, "BROKER_NOT_AVAILABLE", "the broker is starting")
+)
+
+// Errorf returns an *Error.
+func Errorf(status int, name, format string, args ...any) error {
+	return &Error{Status: status, Name: name, Message: fmt.Sprintf(format, args...)}
+}
+
+// Invalidf returns an *Error for malformed input.
+func Invalidf(format string, args ...any) error {
+	return Errorf(http.StatusBadRequest, "INVALID_REQUEST", format, args...)
+}
+
+func busy(what string, limit int) error {
+	return Errorf(http.StatusServiceUnavailable, "SERVER_BUSY",
+		"this broker is at its limit of %d %s: retry, or use another broker", limit, what)
+}
+
+// Classify returns the response for an error. Any error that it does not know is a failure to reach a broker.
+func Classify(err error) *Error {
+	if e, ok := errors.AsType[*Error](err); ok {
+		return e
+	}
+	e := &Error{Status: http.StatusServiceUnavailable, Name: "BROKER_NOT_AVAILABLE", Message: err.Error()}
+	switch code, ok := errors.AsType[*kerr.Error](err); {
+	case ok:
+		e.Status, e.Name = statusOf(code), code.Message
+	case errors.Is(err, admin.ErrInvalidArgument):
+		e.Status, e.Name = http.StatusBadRequest, kerr.InvalidRequest.Message
+	case errors.Is(err, context.DeadlineExceeded):
+		e.Name = kerr.RequestTimedOut.Message
+	}
+	return e
+}
+
+func statusOf(code *kerr.Error) int {
+	switch code {
+	case kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed,
+		kerr.TransactionalIDAuthorizationFailed:
+		return http.StatusForbidden
+	case kerr.UnknownTopicOrPartition, kerr.UnknownTopicID, kerr.GroupIDNotFound, kerr.TransactionalIDNotFound:
+		return http.StatusNotFound
+	case kerr.TopicAlreadyExists, kerr.NonEmptyGroup, kerr.UnknownMemberID, kerr.RebalanceInProgress,
+		kerr.IllegalGeneration, kerr.ProducerFenced, kerr.InvalidProducerEpoch, kerr.InvalidProducerIDMapping,
+		kerr.InvalidTxnState, kerr.OutOfOrderSequenceNumber, kerr.DuplicateSequenceNumber, kerr.UnknownProducerID,
+		kerr.TransactionAbortable:
+		return http.StatusConflict
+	case kerr.OffsetOutOfRange:
+		return http.StatusRequestedRangeNotSatisfiable
+	case kerr.ThrottlingQuotaExceeded:
+		return http.StatusTooManyRequests
+	case kerr.UnknownServerError:
+		return http.StatusInternalServerError
+	}
+	if code.Retriable || code == kerr.ConcurrentTransactions {
+		return http.StatusServiceUnavailable
+	}
+	return http.StatusBadRequest
+}
+
+// WriteError writes the response for err.
+func WriteError(w http.ResponseWriter, err error) {
+	e := Classify(err)
+	if e.Status == http.StatusTooManyRequests || e.Status == http.StatusServiceUnavailable {
+		w.Header().Set("Retry-After", strconv.Itoa(int(e.RetryAfter/time.Second)+1))
+	}
+	_ = WriteJSON(w, e.Status, e) // an Error always encodes
+}

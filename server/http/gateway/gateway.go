@@ -1,0 +1,196 @@
+package gateway
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
+// Limits on requests.
+const (
+	MaxBodyBytes = 8 << 20
+	Timeout      = 30 * time.Second // for reading a body, for a handler and for one write
+
+	maxBufferedBytes = 128 << 20 // of all request bodies
+	maxRequests      = 256       // in progress; below the connection limit, so that health checks still connect
+	maxLongRequests  = 192       // the part of maxRequests that long polls and streams may take
+)
+
+// Caller is an authenticated client.
+type Caller struct {
+	Principal string // TYPE:NAME
+	Host      string // IP address
+}
+
+// Broker is the local broker, as server/node implements it.
+type Broker interface {
+	Ready() <-chan struct{}
+	// AuthenticateHTTP returns the principal of r, and when its credentials expire, or the zero time.
+	AuthenticateHTTP(r *http.Request) (principal string, expires time.Time, err error)
+	DialAs(principal, host string) func(ctx context.Context, network, address string) (net.Conn, error)
+	Operations(principal, host string, kind event.ACLResource, name string) event.ACLOperations
+	// QuotaVersion returns a value that changes with the client's quotas.
+	QuotaVersion(principal, clientID string) uint64
+}
+
+// Handler serves a request. If it returns an error, it must not have written a response; see Classify.
+type Handler func(w http.ResponseWriter, r *Request) error
+
+// Gateway is an http.Handler. It is safe for concurrent use.
+type Gateway struct {
+	broker    Broker
+	hosts     []string
+	mux       http.ServeMux
+	pool      pool
+	throttles throttles
+
+	requests, longRequests, bufferedBytes gauge
+}
+
+// New returns a Gateway without routes. seed is the bootstrap address for Broker.DialAs. hosts are the names that the
+// Host header may have besides localhost and IP addresses; "*" allows all.
+func New(b Broker, seed string, hosts []string) *Gateway {
+	return &Gateway{broker: b, hosts: append([]string{"localhost"}, hosts...), pool: pool{broker: b, seed: seed}}
+}
+
+// Close closes the pooled clients.
+func (g *Gateway) Close() { g.pool.close() }
+
+// Handle adds a route with an http.ServeMux pattern. The request's context ends after Timeout.
+func (g *Gateway) Handle(pattern string, h Handler) { g.handle(pattern, Timeout, h) }
+
+// HandleLong is Handle for long polls and streams, whose context ends after limit.
+func (g *Gateway) HandleLong(pattern string, limit time.Duration, h Handler) {
+	g.handle(pattern, limit, func(w http.ResponseWriter, r *Request) error {
+		if !g.longRequests.acquire(1, maxLongRequests) {
+			return busy("long polls and streams", maxLongRequests)
+		}
+		defer g.longRequests.Add(-1)
+		return h(w, r)
+	})
+}
+
+// HandleStatic adds a route without authentication or the cross-site check, for content that is part of the binary.
+func (g *Gateway) HandleStatic(pattern string, h http.Handler) { g.mux.Handle(pattern, h) }
+
+// ServeHTTP implements http.Handler.
+func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	h := w.Header()
+	h.Set("Cache-Control", "no-store")
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Cross-Origin-Resource-Policy", "same-origin")
+	h.Set("Content-Security-Policy", "default-src 'self'; base-uri 'none'; form-action 'none'; "+
+		"frame-ancestors 'none'; require-trusted-types-for 'script'")
+	if !g.servesHost(r.Host) {
+		WriteError(w, Errorf(http.StatusForbidden, "HOST_NOT_ALLOWED",
+			"this broker does not serve the host %.100q: add the name to http.allowed.hosts", r.Host))
+		return
+	}
+	if _, pattern := g.mux.Handler(r); pattern == "" {
+		w = noRouteWriter{w}
+	}
+	g.mux.ServeHTTP(w, r)
+}
+
+// servesHost prevents DNS rebinding, which needs a name that the attacker controls.
+func (g *Gateway) servesHost(header string) bool {
+	name := strings.TrimSuffix((&url.URL{Host: header}).Hostname(), ".")
+	_, err := netip.ParseAddr(name)
+	return err == nil || slices.ContainsFunc(g.hosts, func(h string) bool {
+		return h == "*" || strings.EqualFold(h, name)
+	})
+}
+
+// crossSite reports whether a browser sent r for a page of another origin. Unlike http.CrossOriginProtection, it
+// covers GET.
+func crossSite(r *http.Request) bool {
+	if site := r.Header.Get("Sec-Fetch-Site"); site != "" {
+		return site != "same-origin" && site != "none"
+	}
+	origin := r.Header.Get("Origin")
+	return origin != "" && origin != "http://"+r.Host && origin != "https://"+r.Host
+}
+
+func (g *Gateway) handle(pattern string, limit time.Duration, h Handler) {
+	g.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
+		if err := g.serve(w, r, limit, h); err != nil {
+			WriteError(w, err)
+		}
+	})
+}
+
+func (g *Gateway) serve(w http.ResponseWriter, r *http.Request, limit time.Duration, h Handler) error {
+	if crossSite(r) {
+		return Errorf(http.StatusForbidden, "CROSS_SITE_REQUEST", "requests from pages of other origins are refused")
+	}
+	caller, expires, err := g.authenticate(w, r)
+	if err != nil {
+		return err
+	}
+	if !g.requests.acquire(1, maxRequests) {
+		return busy("requests", maxRequests)
+	}
+	defer g.requests.Add(-1)
+	if !expires.IsZero() {
+		limit = min(limit, time.Until(expires))
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), limit)
+	defer cancel()
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(limit + Timeout)) // a write reports any failure
+	req := &Request{Request: r.WithContext(ctx), Caller: caller, gateway: g, writer: w}
+	defer req.release()
+	if err := req.CheckQuota(); err != nil {
+		return err
+	}
+	return h(w, req)
+}
+
+func (g *Gateway) authenticate(w http.ResponseWriter, r *http.Request) (c Caller, expires time.Time, err error) {
+	select {
+	case <-g.broker.Ready():
+	default:
+		return c, expires, ErrStarting
+	}
+	from, err := netip.ParseAddrPort(r.RemoteAddr)
+	if err != nil {
+		return c, expires, err
+	}
+	c.Host = from.Addr().Unmap().WithZone("").String()
+	c.Principal, expires, err = g.broker.AuthenticateHTTP(r)
+	if err == ErrUnauthenticated { //nolint:errorlint // never wrapped, so that the response gives no reason
+		if r.Header.Get("X-Requested-With") == "" { // a page has its own login form
+			w.Header().Add("WWW-Authenticate", `Basic realm="highwater", charset="UTF-8"`)
+		}
+		w.Header().Add("WWW-Authenticate", `Bearer realm="highwater"`)
+	}
+	return c, expires, err
+}
+
+// gauge counts the use of a limited resource.
+type gauge struct{ atomic.Int64 }
+
+func (g *gauge) acquire(n, limit int64) bool {
+	if g.Add(n) > limit {
+		g.Add(-n)
+		return false
+	}
+	return true
+}
+
+// noRouteWriter replaces the text of http.ServeMux's errors with JSON.
+type noRouteWriter struct{ http.ResponseWriter }
+
+func (w noRouteWriter) Write(p []byte) (int, error) { return len(p), nil }
+
+func (w noRouteWriter) WriteHeader(status int) {
+	WriteError(w.ResponseWriter, Errorf(status, "NO_SUCH_ROUTE",
+		"no route has this method and path: see /openapi.json, or open /console/"))
+}

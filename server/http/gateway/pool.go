@@ -1,0 +1,99 @@
+package gateway
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// ClientID is the Kafka client ID of all HTTP requests.
+const ClientID = "highwater-http"
+
+const maxIdleClients = 64
+
+// client serves one request at a time, because a broker responds in order and a long poll would delay the others.
+type client struct {
+	*kgo.Client
+	caller         Caller
+	cancel         context.CancelFunc
+	unbind         func() bool
+	throttledUntil atomic.Pointer[time.Time]
+}
+
+// bind stops c when ctx ends, because a request's own context does not end the wait for a connection's first response.
+func (c *client) bind(ctx context.Context) { c.unbind = context.AfterFunc(ctx, c.cancel) }
+
+func (c *client) close() {
+	c.cancel()
+	c.Close()
+}
+
+// OnBrokerThrottle implements kgo.HookBrokerThrottle.
+func (c *client) OnBrokerThrottle(_ kgo.BrokerMetadata, d time.Duration, _ bool) {
+	until := time.Now().Add(d)
+	for {
+		old := c.throttledUntil.Load()
+		if old != nil && old.After(until) || c.throttledUntil.CompareAndSwap(old, &until) {
+			return
+		}
+	}
+}
+
+// pool keeps idle clients. maxRequests bounds those in use.
+type pool struct {
+	broker Broker
+	seed   string
+
+	mu     sync.Mutex
+	idle   []*client // least recently used first
+	closed bool
+}
+
+func (p *pool) take(caller Caller) *client {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for i, c := range slices.Backward(p.idle) {
+		if c.caller == caller {
+			p.idle = slices.Delete(p.idle, i, i+1)
+			return c
+		}
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	c := &client{caller: caller, cancel: cancel}
+	var err error
+	c.Client, err = kgo.NewClient(kgo.SeedBrokers(p.seed), kgo.Dialer(p.broker.DialAs(caller.Principal, caller.Host)),
+		kgo.ClientID(ClientID), kgo.WithContext(ctx), kgo.WithHooks(c), kgo.DisableClientMetrics(),
+		kgo.MetadataMinAge(10*time.Millisecond), kgo.RetryTimeout(Timeout/2),
+		kgo.RetryBackoffFn(func(tries int) time.Duration { return 10 * time.Millisecond << min(tries, 6) }))
+	if err != nil {
+		panic(err) // the options are constant
+	}
+	return c
+}
+
+// put keeps c unless it is stopped, or throttled: it would wait even after the quota is removed.
+func (p *pool) put(c *client) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !c.unbind() || c.throttledUntil.Load() != nil || p.closed {
+		go c.close()
+		return
+	}
+	if p.idle = append(p.idle, c); len(p.idle) > maxIdleClients {
+		go p.idle[0].close()
+		p.idle = slices.Delete(p.idle, 0, 1)
+	}
+}
+
+func (p *pool) close() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, c := range p.idle {
+		c.close()
+	}
+	p.idle, p.closed = nil, true
+}

@@ -1,0 +1,75 @@
+package node
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/certs"
+	"github.com/highwater-log/highwater/server/config"
+	"github.com/highwater-log/highwater/server/http/gateway"
+	"github.com/highwater-log/highwater/server/sasl"
+)
+
+// AuthenticateHTTP implements gateway.Broker. It accepts only the kinds of credential that a client listener accepts,
+// and anonymous callers only if every client listener does.
+func (s *Server) AuthenticateHTTP(r *http.Request) (principal string, expires time.Time, err error) {
+	certified := r.TLS != nil && len(r.TLS.VerifiedChains) > 0
+	takesSASL := func(l *listener) bool { return l.sasl != nil }
+	takesCertificate := func(l *listener) bool {
+		return l.security.Protocol == config.SSL && l.security.ClientAuth != tls.NoClientCert
+	}
+	switch {
+	case r.Header.Get("Authorization") != "" && slices.ContainsFunc(s.listeners, takesSASL):
+		return s.verifyAuthorization(r, certified)
+	case certified && slices.ContainsFunc(s.listeners, takesCertificate):
+		rules := s.config.SecurityOf(config.HTTPName).PrincipalRules
+		if name := rules.Apply(certs.Subject(r.TLS.PeerCertificates[0])); name != "" {
+			return event.UserPrefix + name, expires, nil
+		}
+	case !s.config.AuthenticatesClients():
+		return event.Anonymous, expires, nil
+	}
+	return "", expires, gateway.ErrUnauthenticated
+}
+
+func (s *Server) verifyAuthorization(r *http.Request, certified bool) (string, time.Time, error) {
+	ctx, cancel := context.WithTimeout(r.Context(), s.config.FirstRequest)
+	defer cancel()
+	begun, failure := time.Now(), sasl.ErrScheme
+	for _, l := range s.listeners {
+		if l.sasl == nil || l.security.ClientAuth == tls.RequireAndVerifyClientCert && !certified {
+			continue
+		}
+		user, expires, err := l.sasl.VerifyHTTP(ctx, s.loops[0].image.Load(), r)
+		if err == nil {
+			return event.UserPrefix + user, expires, nil
+		}
+		if !errors.Is(err, sasl.ErrScheme) {
+			failure = err
+		}
+	}
+	s.warnings.warn("http authentication", "HTTP authentication failed", "client", r.RemoteAddr, "reason", failure)
+	if sasl.IsUnavailable(failure) {
+		return "", time.Time{}, errors.New("cannot verify credentials now: retry")
+	}
+	time.Sleep(s.config.SecurityOf(config.HTTPName).FailureDelay - time.Since(begun))
+	return "", time.Time{}, gateway.ErrUnauthenticated
+}
+
+// Operations returns what the ACLs allow a client to do to a resource. The broker must be ready.
+func (s *Server) Operations(principal, host string, kind event.ACLResource, name string) event.ACLOperations {
+	if s.policy == nil {
+		return ^event.ACLOperations(0)
+	}
+	return s.policy.Operations(s.loops[0].image.Load(), &event.Identity{Principal: principal, Host: host}, kind, name)
+}
+
+// QuotaVersion implements gateway.Broker.
+func (s *Server) QuotaVersion(principal, clientID string) uint64 {
+	return s.quotas.Version(s.loops[0].image.Load(), principal, clientID)
+}
