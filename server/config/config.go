@@ -31,6 +31,8 @@ type Config struct {
 	IndexCacheBytes int64 // memory for segment indexes per shard
 	DiskLoop        string
 
+	Memory MemoryBudget
+
 	ScrubPeriod time.Duration // time between full scrubs; 0 disables scrubbing
 	ScrubRate   int64         // maximum scrub bytes per second, per broker
 	CatchUpRate int64         // maximum catch-up replication bytes per second, per broker

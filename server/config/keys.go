@@ -294,6 +294,7 @@ func buildKeys() []Key {
 			Doc: "Log line format: key=value pairs (text) or one JSON object (json).",
 			set: func(c *Config, v string) error { return parseEnum(&c.LoggingFormat, v, "text", "json") }},
 	}
+	keys = append(keys, memoryKey())
 	keys = append(keys, securityKeys()...)
 	keys = append(keys, authorizationKeys()...)
 	keys = append(keys, groupKeys()...)

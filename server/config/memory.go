@@ -1,0 +1,82 @@
+package config
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"strconv"
+	"strings"
+)
+
+// MemoryMax is the key of the memory budget.
+const MemoryMax = "memory.max.bytes"
+
+// MemoryBudget is the limit on the resident memory of a broker, in bytes.
+type MemoryBudget int64
+
+// MemoryShare is the part of the budget that one use may take, in thousandths.
+type MemoryShare int64
+
+// The shares are limits, not reservations: the read cache gets whatever the other uses leave.
+const (
+	MemoryRemoteCache MemoryShare = 60 // data and indexes from tiered storage, and upload buffers
+	MemoryHTTP        MemoryShare = 30 // bodies of HTTP requests and responses
+	MemorySchemas     MemoryShare = 20 // the schema registry
+	MemoryShareGroups MemoryShare = 20 // delivery state of share groups
+	MemoryMirror      MemoryShare = 30 // records being mirrored
+)
+
+// Of returns the bytes that a use may take on the whole broker.
+func (b MemoryBudget) Of(s MemoryShare) int64 { return int64(b) / 1000 * int64(s) }
+
+func memoryKey() Key {
+	return Key{Name: MemoryMax, Type: "bytes or percentage", Default: "60%",
+		Doc: "Limit on the broker's resident memory: caches, buffers, indexes and heap. A percentage refers to the " +
+			"host's memory or the cgroup's limit, whichever is lower. Near the limit the broker evicts cached " +
+			"records, and then slows clients.",
+		set: func(c *Config, v string) error {
+			text, relative := strings.CutSuffix(v, "%")
+			if !relative {
+				return parseBytes(&c.Memory, v, 1, 1<<50)
+			}
+			var percent int64
+			err := parseInt(&percent, text, 1, 100)
+			c.Memory = MemoryBudget(AvailableMemory() / 100 * percent)
+			return err
+		}}
+}
+
+// assumedMemory stands in for the host's memory where /proc is not mounted.
+const assumedMemory = 2 << 30
+
+// AvailableMemory returns the host's memory or the lowest limit of this process's cgroups, in bytes.
+func AvailableMemory() int64 { return availableMemory(os.DirFS("/")) }
+
+func availableMemory(root fs.FS) int64 {
+	read := func(name string) string {
+		text, _ := fs.ReadFile(root, name) // a missing file sets no limit
+		return strings.TrimSpace(string(text))
+	}
+	limit := int64(assumedMemory)
+	var kib int64
+	if _, err := fmt.Sscanf(read("proc/meminfo"), "MemTotal: %d kB", &kib); err == nil {
+		limit = kib << 10
+	}
+	for line := range strings.Lines(read("proc/self/cgroup")) {
+		fields := strings.SplitN(strings.TrimSpace(line), ":", 3) // see cgroups(7)
+		if len(fields) < 3 || fields[1] != "" && fields[1] != "memory" {
+			continue
+		}
+		// Ancestors limit their children, and a container may see its own cgroup at the root.
+		for dir, last := path.Join("/", fields[2]), ""; dir != last; dir, last = path.Dir(dir), dir {
+			for _, name := range []string{"memory.max", "memory.high", "memory.limit_in_bytes"} {
+				n, err := strconv.ParseInt(read(path.Join("sys/fs/cgroup", fields[1], dir, name)), 10, 64)
+				if err == nil {
+					limit = min(limit, n)
+				}
+			}
+		}
+	}
+	return limit
+}
