@@ -43,7 +43,7 @@ func formats() map[string]event.Level {
 			all[fmt.Sprintf("peer/%s/v%d", api.Name, v)] = 0
 		}
 	}
-	for v := 1; v <= store.FormatVersion; v++ {
+	for v := uint32(1); v <= store.FormatVersion; v++ {
 		all[fmt.Sprintf("store/v%d", v)] = 0
 	}
 	return all

@@ -7,12 +7,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/cmd/highwater/internal/featuretool"
+	"github.com/highwater-log/highwater/cmd/highwater/internal/logdirtool"
 	"github.com/highwater-log/highwater/server/admin"
 )
 
 func newCluster() *cobra.Command {
 	return cli.Group("cluster", "Inspect a cluster, change its membership and reassign partitions",
 		newClusterStatus(), newClusterDescribe(), newClusterQuorum(), newClusterAddVoter(), newClusterRemoveVoter(),
+		featuretool.NewDescribeCommand(), featuretool.NewFinalizeCommand(), logdirtool.NewCommand(),
 		newClusterUnregister(), newClusterReassign(), newClusterElect(), newClusterDrain())
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/quotatool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/records"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/simtool"
+	"github.com/highwater-log/highwater/cmd/highwater/internal/storagetool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/txntool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/usertool"
 )
@@ -53,6 +54,7 @@ simulator.`,
 	root.AddCommand(
 		newServe(), newCluster(), newTopic(), newConfig(), newVersion(),
 		records.NewProduceCommand(), records.NewConsumeCommand(), txntool.NewCommand(), grouptool.NewCommand(),
+		storagetool.NewCommand(),
 		bench.NewCommand(), logtool.NewCommand(), devcluster.NewCommand(),
 		usertool.NewCommand(), acltool.NewCommand(), quotatool.NewCommand(),
 		simtool.NewCommand(), simtool.NewCheckCommand(),

@@ -67,7 +67,7 @@ effects to standard error.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return s.run(cmd) },
 	}
 	cmd.Flags().StringVar(&s.file, "config", "", "configuration `FILE` in server.properties format")
-	cmd.Flags().StringVar(&s.data, "data", "", "data directory `DIR` (log.dirs)")
+	cmd.Flags().StringVar(&s.data, "data", "", "data directory `DIR`, or several separated by commas (log.dirs)")
 	cmd.Flags().StringVar(&s.listen, "listen", "", "`HOST:PORT` to listen on (listeners)")
 	cmd.Flags().StringVar(&s.http, "http", "", "`HOST:PORT` for metrics and health checks, or off (http.listener)")
 	cmd.Flags().StringVar(&s.level, "log-level", "", "logging `LEVEL`: debug, info, warn or error (logging.level)")
@@ -91,12 +91,22 @@ func (s *serveOptions) run(cmd *cobra.Command) error {
 		return cli.Usagef("%w", err)
 	}
 	err = serve(cmd, c)
+	for range maxRestarts {
+		if h, ok := errors.AsType[*node.Halted](err); !ok || !h.Restart || cmd.Context().Err() != nil {
+			break
+		}
+		slog.Warn("restarting to fetch the metadata log from the quorum", "error", err)
+		err = serve(cmd, c)
+	}
 	if h, ok := errors.AsType[*node.Halted](err); ok && len(c.Quorum) > 1 &&
 		(h.Code == event.HaltLost || h.Code == event.HaltRefused) {
 		return fmt.Errorf("%w\n%s", err, clusterRecoveryAdvice)
 	}
 	return err
 }
+
+// maxRestarts limits how often one process starts again after its metadata store has failed.
+const maxRestarts = 3
 
 // clusterRecoveryAdvice overrides the store's recovery advice, which assumes a single broker. A restored backup keeps
 // its directory ID, so the cluster would still trust it as a voter and ISR member.

@@ -58,10 +58,12 @@ func (a access) screenCluster(req event.Request) Decision {
 		return serve(req)
 	case *event.DescribeCluster:
 		return then(serve(req), func(r *event.DescribeClusterReply) { r.Denied = a.deniedOnCluster() })
-	case *event.DescribeACLs, *event.DescribeCredentials, *event.DescribeQuorum, *event.ListPartitionReassignments:
+	case *event.DescribeACLs, *event.DescribeCredentials, *event.DescribeQuorum, *event.ListPartitionReassignments,
+		*event.DescribeLogDirs:
 		return whole(req, a.cluster(event.ACLDescribe))
 	case *event.CreateACLs, *event.DeleteACLs, *event.AlterCredentials, *event.AlterPartitionReassignments,
-		*event.ElectLeaders, *event.UpdateFeatures, *event.UnregisterBroker, *event.AddVoter, *event.RemoveVoter:
+		*event.ElectLeaders, *event.UpdateFeatures, *event.UnregisterBroker, *event.AddVoter, *event.RemoveVoter,
+		*event.AlterReplicaLogDirs:
 		return whole(req, a.cluster(event.ACLAlter))
 	case *event.DescribeQuotas:
 		return whole(req, a.cluster(event.ACLDescribeConfigs))

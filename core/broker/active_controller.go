@@ -108,6 +108,16 @@ func (mm *metadataManager) runController(out *event.Buf) bool {
 		stage(d.controller.BeginControlledShutdown(draft, n))
 	}
 	d.shutdowns = nil
+	for _, h := range mm.takeDiskFailures() {
+		if records := d.controller.MarkOffline(draft, h); len(records) > 0 {
+			out.Hit("broker/shard-offline")
+			stage(records)
+		}
+	}
+	if mm.recoveryEpoch != 0 {
+		mm.recoveryEpoch = 0
+		stage(d.controller.SkipProducerIDs(draft))
+	}
 	if records := mm.rebalanceLeaders(draft, out); len(records) > 0 {
 		stage(records)
 	}

@@ -34,6 +34,7 @@ func New(cfg Config) (*Broker, error) {
 	b := &Broker{manager: newMetadataManager(&cfg, settings), policy: acl.NewPolicy(settings)}
 	for i, s := range cfg.Shards {
 		s.Machine = event.Machine{Role: event.RoleShard, Index: uint8(i)}
+		s.Offline = logDirOf(cfg.LogDirs, i).Offline
 		var resolve shard.OffsetResolver
 		if cfg.NewOffsetResolver != nil {
 			resolve = cfg.NewOffsetResolver()
@@ -43,7 +44,7 @@ func New(cfg Config) (*Broker, error) {
 			MaxResponseMemory: cfg.MaxResponseBytes / int64(len(cfg.Shards)), CatchUpBytes: cfg.CatchUpBytes,
 			Producers:   cfg.producerConfig(settings),
 			CatchUpRate: cfg.CatchUpRate / int64(len(cfg.Shards)), ResolveOffset: resolve,
-			Cleaner: cfg.cleanerConfig(settings),
+			Cleaner: cfg.cleanerConfig(settings), FailsAlone: len(cfg.LogDirs) > 1,
 		})))
 		b.workers[i].groups = cfg.groupRuntime(i, settings, groups)
 		b.workers[i].txns, b.workers[i].relay = cfg.txnMachines(i, settings)

@@ -43,6 +43,12 @@ type Config struct {
 	// Metadata and Shards configure the stores, one per shard. New sets their Machine fields.
 	Metadata store.Config
 	Shards   []store.Config
+	// LogDirs places each shard in a data directory. If it is empty, all are in one.
+	LogDirs []event.LogDir
+	// MaxLevel, if not 0, makes the broker act as a release that supports only that feature level.
+	MaxLevel event.Level
+	// RecoveryEpoch is described in metalog.Config.
+	RecoveryEpoch int32
 	// Lag is how long a follower may lag before it leaves the ISR.
 	Lag event.Time
 	// CatchUpBytes is the fetch size for replicas that lag far behind. CatchUpRate limits their total throughput over
@@ -320,7 +326,7 @@ func (c *Config) cleanerConfig(s *metadata.Settings) shard.CleanerConfig {
 func (c *Config) routerConfig(i int, s *metadata.Settings) router.Config {
 	return router.Config{
 		Machine: event.Machine{Role: event.RoleRouter, Index: uint8(i)}, Node: c.Node, Shards: len(c.Shards),
-		Settings:  s,
+		Settings: s, LogDirs: c.logDirs(),
 		StartWait: c.StartWait, MaxParked: c.MaxParked, CreateWait: c.CreateWait, IDWait: c.IDWait,
 		MaxSessions: max(1, c.MaxSessions/len(c.Shards)), MaxSessionPartitions: c.MaxSessionPartitions,
 		SessionIdle: c.SessionIdle,

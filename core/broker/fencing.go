@@ -28,6 +28,8 @@ type brokerSession struct {
 	pingSeq    uint64 // sequence number of the ping in flight; 0 for none
 	pingSentAt event.Time
 
+	diskFailure *event.BrokerHeartbeat // reports offline shards that the next round must record
+
 	duplicate      event.UUID // another incarnation that is trying to register with this ID
 	duplicateSince event.Time // its first attempt
 }
@@ -52,7 +54,9 @@ func (mm *metadataManager) maybeHeartbeat(out *event.Buf) {
 
 // newHeartbeat builds a heartbeat. The broker must be registered.
 func (mm *metadataManager) newHeartbeat() *event.BrokerHeartbeat {
-	return &event.BrokerHeartbeat{Broker: mm.node, Epoch: mm.image.Broker(mm.node).Epoch, Offset: mm.image.Offset()}
+	return &event.BrokerHeartbeat{
+		Broker: mm.node, Epoch: mm.image.Broker(mm.node).Epoch, Offset: mm.image.Offset(), Offline: mm.offlineStores(),
+	}
 }
 
 // renewSession records a broker's heartbeat.
@@ -66,6 +70,9 @@ func (mm *metadataManager) renewSession(from event.ConnID, b *event.BrokerHeartb
 	}
 	s := mm.active.session(b.Broker, mm.now)
 	s.lastSeen, s.contacted, s.gone, s.conn = mm.now, true, b.WantShutdown, from
+	if len(b.Offline) > len(known.Offline) {
+		s.diskFailure = new(*b)
+	}
 	mm.active.checkVoters = mm.active.checkVoters || !isVoter(mm.log, known)
 	return &event.BrokerHeartbeatReply{Fenced: known.Fenced, ShouldShutdown: known.Fenced}
 }

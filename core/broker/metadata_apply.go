@@ -59,6 +59,7 @@ func (mm *metadataManager) checkRegistered(out *event.Buf) {
 func (mm *metadataManager) forEachBatch(done *store.ReadDone, apply func(record.Batch) error, out *event.Buf) bool {
 	defer done.Drop(out)
 	if done.Code != event.CodeNone || len(done.Batches) == 0 {
+		mm.fault = MetadataDamaged
 		mm.halt(event.HaltLost,
 			fmt.Sprintf(
 				"cannot read the metadata log at offset %d (error %d). Restore the data directory from a backup",

@@ -46,6 +46,13 @@ type metadataManager struct {
 	snapshotBytes int64
 	snapshotPiece int32
 
+	logDirs []event.LogDir
+	offline []bool // by shard: its disk is missing or has failed
+	fault   MetadataFault
+	level   levelGate
+	// recoveryEpoch is Config.RecoveryEpoch until the controller has acted on it.
+	recoveryEpoch int32
+
 	lifecycle *lifecycle.Lifecycle
 	store     *store.Store
 	now       event.Time
@@ -87,9 +94,11 @@ func newMetadataManager(cfg *Config, settings *metadata.Settings) *metadataManag
 		rng: rand.New(cfg.Rand.Uint64()), settings: settings, maxBatch: limit, shards: len(cfg.Shards),
 		snapshotBytes: cfg.SnapshotBytes,
 		snapshotPiece: cmp.Or(cfg.SnapshotPiece, 1<<20),
+		logDirs:       cfg.LogDirs, offline: make([]bool, len(cfg.Shards)), recoveryEpoch: cfg.RecoveryEpoch,
+		level: levelGate{supported: cmp.Or(cfg.MaxLevel, event.MaxLevel)},
 		lifecycle: lifecycle.New(lifecycle.Identity{
 			Node: cfg.Node, Incarnation: cfg.Incarnation, Endpoints: cfg.endpoints(), Rack: cfg.Rack,
-			Shards: len(cfg.Shards),
+			Shards: len(cfg.Shards), MaxLevel: cfg.MaxLevel,
 		}),
 		active: activeController{previous: event.NoNode, controller: controller.New(controller.Config{
 			Node: cfg.Node, Settings: settings, Rand: cfg.Rand, MaxBytes: limit - record.HeaderSize,
@@ -148,6 +157,8 @@ func (mm *metadataManager) onMessage(ev *event.Event, out *event.Buf) {
 	switch m := ev.Body.(type) {
 	case *event.ShardReady:
 		mm.ready[ev.From.Index] = m
+	case *event.ShardFailed:
+		mm.onShardFailed(int(ev.From.Index))
 	case *event.ShardStopped:
 		mm.stopped[ev.From.Index] = true
 	case *event.ShardAssigned, *event.ImageAdopted:
@@ -197,11 +208,15 @@ func (mm *metadataManager) poll(out *event.Buf) {
 	mm.moreWork = false
 	switch mm.store.State() {
 	case store.ReadOnly:
+		if len(mm.logDirs) > 1 && !mm.standalone() { // it would be fenced, although other disks work
+			mm.haltOnMetadata(mm.store.Refusal(), out)
+			return
+		}
 		mm.runReadOnly(mm.store.Refusal(),
 			"the metadata disk failed; repair it and restart the broker", out)
 		return
 	case store.Refused, store.Failed:
-		mm.halt(mm.store.Refusal().Code, mm.store.Refusal().Text, out)
+		mm.haltOnMetadata(mm.store.Refusal(), out)
 		return
 	case store.Stopped:
 		mm.halt(event.HaltClean, "", out)
@@ -241,7 +256,7 @@ func (mm *metadataManager) advance(out *event.Buf) bool {
 		mm.stopStore(out)
 		return false
 	}
-	if mm.applyCommitted(out) || mm.runController(out) {
+	if mm.applyCommitted(out) || mm.adoptLevel(out) || mm.runController(out) {
 		return true
 	}
 	mm.maybeSnapshot(out)

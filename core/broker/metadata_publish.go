@@ -70,7 +70,7 @@ func (mm *metadataManager) publish(out *event.Buf) bool {
 		awaitingAcks = false
 	}
 	switch {
-	case p.stage == published && mm.image == p.image:
+	case p.stage == published && (mm.image == p.image || !mm.levelDurable()):
 		return mm.releaseResponses(out)
 	case p.stage == published && p.all:
 		mm.publishAll(out)

@@ -28,7 +28,7 @@ func (mm *metadataManager) beginRegistration() bool {
 // reports whether it made progress.
 func (mm *metadataManager) advanceRegistration(out *event.Buf) bool {
 	r := &mm.registration
-	if r.committed && mm.image.Offset() >= r.upTo {
+	if r.committed && mm.image.Offset() >= r.upTo && mm.levelDurable() {
 		mm.registration = registration{next: event.Never}
 		mm.phase = serving
 		mm.lifecycle.TransitionTo(mm.now, lifecycle.Running)
@@ -41,6 +41,9 @@ func (mm *metadataManager) advanceRegistration(out *event.Buf) bool {
 	}
 	r.next = mm.now + registrationRetry
 	q := mm.lifecycle.Registration(mm.cluster, mm.directories())
+	if mm.image.Level() >= event.Level2 {
+		q.Offline = mm.offlineStores()
+	}
 	if me := mm.image.Broker(mm.node); me != nil {
 		q.Previous = me.Epoch
 	}

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -26,6 +27,11 @@ func (mm *metadataManager) checkDirectory(out *event.Buf) bool {
 		return true
 	}
 	mm.phase, mm.awaitedSave = savingIdentity, 0
+	if hard.Term < mm.recoveryEpoch { // no log entry may have a later epoch than the hard state
+		mm.awaitedSave = mm.store.SaveHard(func(h *store.HardState) {
+			h.Term, h.Vote, h.VoteDirectory, h.LostHardState = mm.recoveryEpoch, 0, event.UUID{}, false
+		}, out)
+	}
 	return true
 }
 
@@ -36,6 +42,8 @@ func (mm *metadataManager) identityMismatch(hard *store.HardState) string {
 		return fmt.Sprintf("the data directory belongs to broker %d, but this is broker %d. Start with node.id=%d, "+
 			"or choose another directory",
 			hard.Node, mm.node, hard.Node)
+	case hard.Level > mm.level.supported:
+		return mm.level.refusal(hard.Level)
 	case hard.ReshardTo != 0:
 		return fmt.Sprintf("the data directory is being resharded from %d to %d shards; resharding must finish "+
 			"before the broker starts", hard.Shards, hard.ReshardTo)
@@ -78,16 +86,14 @@ func (mm *metadataManager) joinQuorum(out *event.Buf) bool {
 		Configured: append([]event.Voter{self}, mm.quorum...), RegisteredAddress: mm.registeredAddress,
 		Rand: mm.rng.Split("raft"), RequestCounter: &mm.requestSeq,
 		ElectionTimeout: mm.times.election, FetchTimeout: mm.times.fetch, Retry: mm.times.retry,
-		SnapshotPiece: mm.snapshotPiece,
+		SnapshotPiece: mm.snapshotPiece, RecoveryEpoch: mm.recoveryEpoch,
 	}, mm.store, out)
 	if err != nil {
-		r := damagedLog(err.Error())
-		mm.halt(r.Code, r.Text, out)
+		mm.haltOnMetadata(damagedLog(err.Error()), out)
 		return false
 	}
 	if code, reason := mm.log.Partition().Offline(); code != event.CodeNone {
-		r := damagedLog(reason)
-		mm.halt(r.Code, r.Text, out)
+		mm.haltOnMetadata(damagedLog(reason), out)
 		return false
 	}
 	mm.phase = catchingUp
@@ -120,8 +126,9 @@ func (mm *metadataManager) saveIncarnations(out *event.Buf) bool {
 		return false
 	}
 	incarnations := make([]uint64, len(mm.ready))
+	copy(incarnations, mm.store.Hard().ShardIncarnations)
 	for i, ready := range mm.ready {
-		incarnations[i] = ready.Incarnation
+		incarnations[i] = cmp.Or(ready.Incarnation, incarnations[i]) // a missing shard has none
 	}
 	mm.awaitedSave = mm.store.SaveHard(func(hard *store.HardState) { hard.ShardIncarnations = incarnations }, out)
 	mm.phase = savingIncarnations

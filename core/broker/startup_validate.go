@@ -14,8 +14,13 @@ import (
 // registration and are checked at the next start.
 func (mm *metadataManager) directories() []event.UUID {
 	ids := []event.UUID{mm.store.Hard().Directory}
-	for _, ready := range mm.ready {
-		ids = append(ids, ready.Directory)
+	me := mm.image.Broker(mm.node)
+	for i, ready := range mm.ready {
+		id := ready.Directory
+		if id.IsZero() && me != nil && len(me.Directories) == 1+mm.shards {
+			id = me.Directories[1+i] // a missing shard may return with its records
+		}
+		ids = append(ids, id)
 	}
 	return ids
 }
@@ -27,6 +32,10 @@ func (mm *metadataManager) storeMismatch() string {
 	me := mm.image.Broker(mm.node)
 	if me == nil {
 		for i, ready := range mm.ready {
+			if ready.Directory.IsZero() {
+				return fmt.Sprintf("shard-%d is missing, and the metadata does not list this broker. Mount all "+
+					"directories of log.dirs", i)
+			}
 			if len(ready.Found) > 0 {
 				return fmt.Sprintf("shard-%d holds %d partitions that are not in the metadata: the metadata "+
 					"directory home is missing or belongs to another broker. Restore the home/ subdirectory of this "+
@@ -42,22 +51,35 @@ func (mm *metadataManager) storeMismatch() string {
 	if n := lifecycle.Shards(me); set.IsZero() && n != mm.shards {
 		return shardCountMismatch(n, mm.shards)
 	}
-	for i, id := range mm.directories() {
-		if i > 0 && !set.IsZero() {
-			if id == store.SetDirectory(set, i-1) {
-				continue
-			}
-		} else if slices.Contains(me.Directories, id) {
-			continue
+	// A cluster member has caught up from the quorum, so any metadata store will do.
+	if mm.standalone() && !slices.Contains(me.Directories, mm.store.Hard().Directory) {
+		return "the metadata directory home is not the one this broker registered with. Restore the home/ " +
+			"subdirectory of this data directory"
+	}
+	for i := range mm.ready {
+		if reason := mm.shardMismatch(me, i); reason != "" {
+			return reason
 		}
-		if i == 0 {
-			return "the metadata directory home is not the one this broker registered with. Restore the home/ " +
-				"subdirectory of this data directory"
-		}
-		return fmt.Sprintf("shard-%d is missing or belongs to another data directory, so it lacks acknowledged "+
-			"records. Restore the shard-%d directory of this data directory", i-1, i-1)
 	}
 	return mm.checkLogEpochs()
+}
+
+// shardMismatch returns why shard i cannot be used by the broker that registered as me, or "".
+func (mm *metadataManager) shardMismatch(me *metadata.Broker, i int) string {
+	ready, set, sameCount := mm.ready[i], mm.store.Hard().Set, len(me.Directories) == 1+mm.shards
+	replaced := logDirOf(mm.logDirs, i).Replacement && len(ready.Found) == 0
+	switch {
+	case sameCount && ready.Directory == me.Directories[1+i],
+		!set.IsZero() && ready.Directory == store.SetDirectory(set, i):
+		return ""
+	case !sameCount || !replaced && !ready.Directory.IsZero():
+		return fmt.Sprintf("shard-%d is missing or belongs to another data directory, so it lacks acknowledged "+
+			"records. Restore the shard-%d directory of this data directory", i, i)
+	case mm.image.Level() < event.Level2: // a level 1 controller would keep the shard's replicas electable
+		return fmt.Sprintf("shard-%d is missing. Restore it, or empty all data directories. %s", i,
+			event.Level2.Required("the remaining shards alone"))
+	}
+	return ""
 }
 
 // isWiped reports whether the metadata store and all shards are new although the broker was registered before. That

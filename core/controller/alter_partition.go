@@ -78,7 +78,7 @@ func validateProposal(im *metadata.Image, req *event.AlterPartition, q *event.IS
 	if stale {
 		return event.CodeInvalidUpdateVersion
 	}
-	return validateISR(im, p, q.ISR)
+	return validateISR(im, q.TP, p, q.ISR)
 }
 
 // isFollowerLeavingISR reports whether n is a follower that proposes the current ISR without itself.
@@ -88,7 +88,7 @@ func isFollowerLeavingISR(p *metadata.Partition, n event.NodeID, q *event.ISRPro
 }
 
 // validateISR checks the proposed members. Each must be active and still have the broker epoch that the leader saw.
-func validateISR(im *metadata.Image, p *metadata.Partition, isr []event.ISRMember) event.Code {
+func validateISR(im *metadata.Image, tp event.TP, p *metadata.Partition, isr []event.ISRMember) event.Code {
 	leads := false
 	for i, m := range isr {
 		duplicate := slices.ContainsFunc(isr[:i], func(o event.ISRMember) bool { return o.Node == m.Node })
@@ -98,7 +98,7 @@ func validateISR(im *metadata.Image, p *metadata.Partition, isr []event.ISRMembe
 		leads = leads || m.Node == p.Leader
 	}
 	if len(isr) == 0 && len(p.ISR) == 1 && len(p.ELR) > 0 { // the last ISR member hands over to the ELR
-		if !slices.ContainsFunc(p.ELR, func(n event.NodeID) bool { return isActive(im.Broker(n)) }) {
+		if !slices.ContainsFunc(p.ELR, func(n event.NodeID) bool { return canHost(im, n, tp) }) {
 			return event.CodeIneligibleReplica
 		}
 		return event.CodeNone
@@ -108,12 +108,12 @@ func validateISR(im *metadata.Image, p *metadata.Partition, isr []event.ISRMembe
 		return event.CodeInvalidRequest // a leader that steps down cannot also add members
 	}
 	for _, m := range isr {
-		b := im.Broker(m.Node)
-		sameIncarnation := isActive(b) && b.Epoch == m.BrokerEpoch
+		b, active := im.Broker(m.Node), canHost(im, m.Node, tp)
+		sameIncarnation := active && b.Epoch == m.BrokerEpoch
 		if mutant.Enabled(mutant.ControllerStaleMember) {
-			sameIncarnation = isActive(b)
+			sameIncarnation = active
 		}
-		stays := isActive(b) && m.BrokerEpoch == -1 && slices.Contains(p.ISR, m.Node)
+		stays := active && m.BrokerEpoch == -1 && slices.Contains(p.ISR, m.Node)
 		if !sameIncarnation && !stays {
 			return event.CodeIneligibleReplica
 		}

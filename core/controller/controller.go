@@ -48,6 +48,13 @@ func (c *Controller) ProducerIDs(im *metadata.Image, node event.NodeID) ([]metad
 	return []metadata.Record{r}, event.PIDBlock{First: first, Count: PIDBlockSize}
 }
 
+// SkipProducerIDs returns the record that follows a quorum recovery. The lost voters may have allocated blocks that
+// the surviving log lacks, and partitions would discard the batches of a second producer with such an ID as duplicates.
+func (c *Controller) SkipProducerIDs(im *metadata.Image) []metadata.Record {
+	next := im.NextProducerID() + 1_000_000*PIDBlockSize
+	return []metadata.Record{&metadata.ProducerIDsRecord{Broker: event.NoNode, Epoch: -1, Next: next}}
+}
+
 // encodedSize returns an upper bound on the bytes that records occupy in a batch.
 func encodedSize(records []metadata.Record) int {
 	const overhead = 16 // per record: lengths, deltas and a null key

@@ -148,7 +148,7 @@ func (c *Controller) topicRecords(im *metadata.Image, t *event.CreateTopic, plan
 func newPartitionRecord(
 	im *metadata.Image, minISR metadata.MinISR, t *metadata.Topic, number int32, replicas []event.NodeID,
 ) *metadata.PartitionRecord {
-	s := initialPartitionState(im, minISR, t, replicas)
+	s := initialPartitionState(im, minISR, t, number, replicas)
 	r := &metadata.PartitionRecord{
 		Partition: number, Topic: t.ID, Replicas: replicas, Leader: s.leader, ISR: s.isr,
 		Directories: make([]event.UUID, len(replicas)),

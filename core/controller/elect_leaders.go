@@ -30,7 +30,7 @@ func (c *Controller) ElectLeaders(
 			if req.Unclean {
 				return electUnclean(im, minISR, t, p, req)
 			}
-			if !canElectPreferred(im, p) {
+			if !canElectPreferred(im, t, p) {
 				return nil, rejectPreferredElection(im, t, p)
 			}
 			return electPreferred(minISR, t, p), nil
@@ -47,9 +47,9 @@ func preferredLeader(p *metadata.Partition) event.NodeID {
 }
 
 // canElectPreferred reports whether the preferred leader is active and in the ISR, but not the current leader.
-func canElectPreferred(im *metadata.Image, p *metadata.Partition) bool {
+func canElectPreferred(im *metadata.Image, t *metadata.Topic, p *metadata.Partition) bool {
 	n := preferredLeader(p)
-	return p.Leader != n && slices.Contains(p.ISR, n) && isActive(im.Broker(n))
+	return p.Leader != n && slices.Contains(p.ISR, n) && canHost(im, n, t.TP(p.Number))
 }
 
 func rejectPreferredElection(im *metadata.Image, t *metadata.Topic, p *metadata.Partition) *rejection {
@@ -94,6 +94,8 @@ func checkUncleanElection(im *metadata.Image, t *metadata.Topic, p *metadata.Par
 			n, p.Replicas)
 	case n != event.NoNode && !isActive(im.Broker(n)):
 		return reject(event.CodeEligibleLeadersNotAvailable, "Broker %d is fenced or shutting down.", n)
+	case n != event.NoNode && !canHost(im, n, t.TP(p.Number)):
+		return reject(event.CodeEligibleLeadersNotAvailable, "The replica on broker %d is on an offline disk.", n)
 	case n != event.NoNode:
 		return nil
 	case len(electable) == 0:
@@ -122,12 +124,12 @@ func (c *Controller) Rebalance(im, before *metadata.Image, limit int) (records [
 			if len(records) == limit {
 				return records
 			}
-			if p.IsReassigning() || !canElectPreferred(im, p) {
+			if p.IsReassigning() || !canElectPreferred(im, t, p) {
 				continue
 			}
 			n := preferredLeader(p)
 			_, old := before.Partition(event.TP{Topic: t.ID, Partition: p.Number})
-			if old != nil && preferredLeader(old) == n && canElectPreferred(before, old) &&
+			if old != nil && preferredLeader(old) == n && canElectPreferred(before, t, old) &&
 				before.Broker(n).Epoch == im.Broker(n).Epoch {
 				records = append(records, electPreferred(minISR, t, p)...)
 			}

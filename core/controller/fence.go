@@ -24,13 +24,13 @@ func (c *Controller) Fence(im *metadata.Image, node event.NodeID, fence bool) []
 }
 
 // deactivateBroker removes n from ISRs and elects new leaders. im must already reflect change, the registration
-// change that makes n inactive, which is included in the result.
-func deactivateBroker(im *metadata.Image, n event.NodeID, change metadata.Record) []metadata.Record {
+// change that makes n inactive or some of its shards offline, which is included in the result.
+func deactivateBroker(im *metadata.Image, n event.NodeID, change ...metadata.Record) []metadata.Record {
 	var withLeader, leaderless []metadata.Record
 	minISR := im.MinISR()
 	for t := range im.Topics() {
 		for p := range t.Partitions() {
-			if p.Leader != n && !slices.Contains(p.ISR, n) {
+			if p.Leader != n && !slices.Contains(p.ISR, n) || canHost(im, n, t.TP(p.Number)) {
 				continue
 			}
 			s := newPartitionChange(minISR, t, p)
@@ -49,5 +49,5 @@ func deactivateBroker(im *metadata.Image, n event.NodeID, change metadata.Record
 			withLeader = s.appendIfChanged(withLeader)
 		}
 	}
-	return slices.Concat(withLeader, []metadata.Record{change}, leaderless)
+	return slices.Concat(withLeader, change, leaderless)
 }

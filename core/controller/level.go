@@ -3,6 +3,7 @@ package controller
 import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // checkLevelUpdate allows a level that every registered broker supports, including those that are down.
@@ -21,6 +22,9 @@ func checkLevelUpdate(im *metadata.Image, u *event.FeatureUpdate) *rejection {
 			u.Name, level, event.MaxLevel)
 	}
 	for b := range im.Brokers() {
+		if mutant.Enabled(mutant.FinalizeIgnoresBrokers) {
+			break
+		}
 		if supported := event.SupportedLevel(b.Features); supported < level {
 			return reject(code, "Broker %d supports %s up to level %d, not %d. Upgrade or unregister it first.",
 				b.Node, u.Name, supported, level)

@@ -40,14 +40,22 @@ func newPartitionChange(minISR metadata.MinISR, t *metadata.Topic, p *metadata.P
 // initialPartitionState returns the state of a new partition. Its log is empty, so all active replicas are in sync,
 // and the first of them leads.
 func initialPartitionState(
-	im *metadata.Image, minISR metadata.MinISR, t *metadata.Topic, replicas []event.NodeID,
+	im *metadata.Image, minISR metadata.MinISR, t *metadata.Topic, number int32, replicas []event.NodeID,
 ) *partitionChange {
 	s := newPartitionChange(minISR, t, &metadata.Partition{
-		Replicas: replicas, ISR: replicas, Leader: metadata.NoLeader,
+		Number: number, Replicas: replicas, ISR: replicas, Leader: metadata.NoLeader,
 	})
-	s.setISR(slices.DeleteFunc(slices.Clone(replicas), func(n event.NodeID) bool { return !isActive(im.Broker(n)) }))
+	isr := slices.DeleteFunc(slices.Clone(replicas), func(n event.NodeID) bool { return !s.canHost(im, n) })
+	if len(isr) == 0 { // the last member stays, as in shrinkISR
+		isr = replicas[:1:1]
+	}
+	s.setISR(isr)
 	s.electLeader(im, replicas)
 	return s
+}
+
+func (s *partitionChange) canHost(im *metadata.Image, n event.NodeID) bool {
+	return canHost(im, n, s.topic.TP(s.old.Number))
 }
 
 // setISR replaces the ISR. If it is below minISR, the other former ISR and ELR members form the new ELR.
@@ -113,7 +121,7 @@ func (s *partitionChange) electLeader(im *metadata.Image, candidates []event.Nod
 			if mutant.Enabled(mutant.ControllerElectsAny) {
 				eligible = true
 			}
-			if eligible && isActive(im.Broker(n)) {
+			if eligible && s.canHost(im, n) {
 				if s.leader = n; !slices.Contains(s.isr, n) {
 					s.setISR([]event.NodeID{n})
 				}

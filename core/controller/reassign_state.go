@@ -59,7 +59,7 @@ func (s *partitionChange) maybeCompleteReassignment(im *metadata.Image) {
 	to, l := s.placement.targetReplicas(), &s.placement
 	missing := func(n event.NodeID) bool { return !slices.Contains(s.isr, n) }
 	if len(l.adding)+len(l.removing) == 0 || slices.ContainsFunc(to, missing) ||
-		!slices.ContainsFunc(to, func(n event.NodeID) bool { return isActive(im.Broker(n)) }) {
+		!slices.ContainsFunc(to, func(n event.NodeID) bool { return s.canHost(im, n) }) {
 		return
 	}
 	l.adding, l.removing = []event.NodeID{}, []event.NodeID{}

@@ -39,7 +39,7 @@ func (c *Controller) Register(
 	im *metadata.Image, r *event.RegisterBroker,
 ) ([]metadata.Record, *event.RegisterBrokerReply) {
 	old := im.Broker(r.Broker)
-	if old != nil && old.Incarnation != r.Incarnation && !old.Fenced && !sameDirectory(old, r) {
+	if old != nil && old.Incarnation != r.Incarnation && !old.Fenced && !sharesStore(old, r) {
 		return nil, &event.RegisterBrokerReply{Code: event.CodeDuplicateBrokerRegistration, Epoch: -1,
 			Reason: fmt.Sprintf(
 				"broker %d is already running with another data directory. Give this broker a unique node.id, or "+
@@ -62,21 +62,25 @@ func (c *Controller) Register(
 		records = append(records, metadata.LevelRecord(min(supported, event.MaxLevel)))
 	}
 	fresh := old == nil || old.Incarnation != r.Incarnation
-	lostData := fresh && old != nil && !sameDirectory(old, r)
+	restarted := fresh && old != nil
 	if mutant.Enabled(mutant.WipedLeads) {
-		lostData = false
+		restarted = false
 	}
-	if lostData {
-		records = append(records, removeFromISRAndELR(im, r.Broker)...) // first, while the old directory is on record
+	if restarted {
+		lost := func(tp event.TP) bool { return lostReplica(old, r, tp) }
+		records = append(records, removeFromISRAndELR(im, r.Broker, lost)...) // while the old stores are on record
 	}
 	epoch := im.Offset() + 1 + int64(len(records))
 	if fresh {
 		records = append(records, &metadata.RegisterBrokerRecord{
 			Broker: r.Broker, Incarnation: r.Incarnation, Epoch: epoch, Endpoints: r.Endpoints, Features: r.Features,
-			Rack: r.Rack, Directories: r.Directories,
+			Rack: r.Rack, Directories: r.Directories, Offline: r.Offline,
 		})
 	} else {
 		epoch = old.Epoch
+	}
+	if len(r.Offline) > 0 {
+		records = append(records, deactivateBroker(Draft(im, records), r.Broker)...)
 	}
 	return append(records, activateBroker(Draft(im, records), r.Broker)...), &event.RegisterBrokerReply{Epoch: epoch}
 }
@@ -88,7 +92,7 @@ func activateBroker(im *metadata.Image, n event.NodeID) (records []metadata.Reco
 	for t := range im.Topics() {
 		for p := range t.Partitions() {
 			switch {
-			case !isActive(im.Broker(p.Leader)): // includes a leader fenced just before a controller failover
+			case !canHost(im, p.Leader, t.TP(p.Number)): // includes a leader fenced just before a controller failover
 				s := newPartitionChange(minISR, t, p)
 				s.electLeader(im, candidates)
 				records = s.appendIfChanged(records)
@@ -107,11 +111,11 @@ func activateBroker(im *metadata.Image, n event.NodeID) (records []metadata.Reco
 
 // removeFromISRAndELR handles the loss of broker n's data. If n was the last electable replica, the partition stays
 // leaderless, so that the loss of acknowledged records is not hidden (WAL8).
-func removeFromISRAndELR(im *metadata.Image, n event.NodeID) (records []metadata.Record) {
+func removeFromISRAndELR(im *metadata.Image, n event.NodeID, lost func(event.TP) bool) (records []metadata.Record) {
 	minISR := im.MinISR()
 	for t := range im.Topics() {
 		for p := range t.Partitions() {
-			if !slices.Contains(p.ISR, n) && !slices.Contains(p.ELR, n) {
+			if !slices.Contains(p.ISR, n) && !slices.Contains(p.ELR, n) || !lost(t.TP(p.Number)) {
 				continue
 			}
 			s := newPartitionChange(minISR, t, p)
@@ -124,8 +128,7 @@ func removeFromISRAndELR(im *metadata.Image, n event.NodeID) (records []metadata
 	return records
 }
 
-// sameDirectory reports whether r comes from b's data directory. If so, b's process has exited, because only one
-// process can use a directory.
+// sameDirectory reports whether r has b's metadata store.
 func sameDirectory(b *metadata.Broker, r *event.RegisterBroker) bool {
 	return len(b.Directories) > 0 && len(r.Directories) > 0 && b.Directories[0] == r.Directories[0]
 }

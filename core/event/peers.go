@@ -62,7 +62,8 @@ type RegisterBroker struct {
 	Features    []Feature
 	Rack        string // "" for none
 	Directories []UUID
-	Previous    int64 // the latest epoch of this broker in its own metadata; 0 for none
+	Offline     []UUID // those of Directories that are missing or have failed
+	Previous    int64  // the latest epoch of this broker in its own metadata; 0 for none
 }
 
 // RegisterBrokerReply is the response to RegisterBroker, sent once the registration is committed.
@@ -83,8 +84,9 @@ func (r *RegisterBrokerReply) Fail(f Failure) {
 type BrokerHeartbeat struct {
 	Broker       NodeID
 	Epoch        int64
-	Offset       int64 // last applied metadata offset
-	WantShutdown bool  // requests controlled shutdown
+	Offset       int64  // last applied metadata offset
+	WantShutdown bool   // requests controlled shutdown
+	Offline      []UUID // as in RegisterBroker
 }
 
 // BrokerHeartbeatReply is the response to BrokerHeartbeat.

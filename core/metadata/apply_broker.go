@@ -23,6 +23,7 @@ func (e *Edit) registerBroker(r *RegisterBrokerRecord) error {
 		Fenced:               r.Fenced,
 		InControlledShutdown: r.InControlledShutdown,
 		Directories:          r.Directories,
+		Offline:              r.Offline,
 	})
 	return nil
 }
@@ -58,6 +59,9 @@ func (e *Edit) changeBroker(r *BrokerRegistrationChangeRecord) error {
 	}
 	if b.InControlledShutdown, err = changeFlag(b.InControlledShutdown, r.InControlledShutdown); err != nil {
 		return err
+	}
+	if r.Offline != nil {
+		b.Offline = r.Offline
 	}
 	if r.Directories != nil {
 		b.Directories = r.Directories

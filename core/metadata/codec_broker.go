@@ -36,6 +36,7 @@ func (b *RegisterBrokerRecord) encode(w *wire.Writer, v int16) {
 	if v >= 3 && len(b.Directories) > 0 {
 		tags.addUUIDs(0, b.Directories)
 	}
+	tags.addUUIDs(tagOffline, b.Offline)
 	w.Tags(tags...)
 }
 
@@ -65,6 +66,8 @@ func (b *RegisterBrokerRecord) decode(r *wire.Reader, v int16) {
 	for tag, field := range r.Tags() {
 		if tag == 0 && v >= 3 {
 			b.Directories = readUUIDs(field)
+		} else if tag == tagOffline {
+			b.Offline = readUUIDs(field)
 		}
 	}
 }
@@ -92,6 +95,7 @@ func (b *BrokerRegistrationChangeRecord) encode(w *wire.Writer, v int16) {
 	if v >= 2 {
 		tags.addUUIDs(2, b.Directories)
 	}
+	tags.addUUIDs(tagOffline, b.Offline)
 	w.Tags(tags...)
 }
 
@@ -104,6 +108,8 @@ func (b *BrokerRegistrationChangeRecord) decode(r *wire.Reader, v int16) {
 			b.Fenced = field.Int8()
 		case tag == 1 && v >= 1:
 			b.InControlledShutdown = field.Int8()
+		case tag == tagOffline:
+			b.Offline = readUUIDs(field)
 		case tag == 2 && v >= 2:
 			b.Directories = readUUIDs(field)
 		}

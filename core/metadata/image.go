@@ -48,6 +48,7 @@ type Broker struct {
 	Fenced               bool
 	InControlledShutdown bool
 	Directories          []event.UUID
+	Offline              []event.UUID // those of Directories that this incarnation cannot write to
 }
 
 // PeerAddress returns the inter-broker address that b registered, or "" if it has none.

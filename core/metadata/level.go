@@ -23,7 +23,16 @@ func (r *FeatureLevelRecord) version() int16 {
 
 // RequiredLevel returns the lowest feature level at which every broker understands r.
 func RequiredLevel(r Record) event.Level {
-	if c, ok := r.(*ConfigRecord); ok && !c.Null && !isLevel1Config(c.Key, c.Value) {
+	extended := false
+	switch r := r.(type) {
+	case *ConfigRecord:
+		extended = !r.Null && !isLevel1Config(r.Key, r.Value)
+	case *RegisterBrokerRecord:
+		extended = r.Offline != nil
+	case *BrokerRegistrationChangeRecord:
+		extended = r.Offline != nil
+	}
+	if extended {
 		return event.Level2
 	}
 	return SchemaLevel(r.apiKey(), r.version())

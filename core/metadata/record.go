@@ -53,6 +53,7 @@ type RegisterBrokerRecord struct {
 	Fenced               bool
 	InControlledShutdown bool
 	Directories          []event.UUID
+	Offline              []event.UUID // see Broker; nil for none
 }
 
 // UnregisterBrokerRecord removes a broker.
@@ -138,6 +139,7 @@ type BrokerRegistrationChangeRecord struct {
 	Fenced               int8
 	InControlledShutdown int8
 	Directories          []event.UUID // nil means unchanged
+	Offline              []event.UUID // nil means unchanged
 }
 
 // NoOpRecord changes nothing but the image's offset.

@@ -26,6 +26,9 @@ type Config struct {
 	Rand                                 *rand.Source
 	// RequestCounter numbers outgoing requests. It is shared with the broker's other senders to keep numbers unique.
 	RequestCounter *uint64
+	// RecoveryEpoch, if not 0, makes this node the only voter unless its log has reached that epoch. It must be far
+	// above any epoch in use, and the hard state must have reached it.
+	RecoveryEpoch int32
 }
 
 // Log is one node's copy of the metadata log.
@@ -80,6 +83,7 @@ func New(now event.Time, wall int64, cfg Config, s *store.Store, out *event.Buf)
 	if err := l.recoverSnapshots(out); err != nil {
 		return nil, err
 	}
+	l.maybeRecoverQuorum(out)
 	ids := make([]event.VoterID, len(cfg.BootstrapVoters))
 	for i, v := range cfg.BootstrapVoters {
 		ids[i] = v.VoterID

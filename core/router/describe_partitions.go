@@ -55,7 +55,7 @@ func (p *page) add(im *metadata.Image, t *metadata.Topic) bool {
 		Partitions: make([]event.MetadataPartition, 0, end-first),
 	}
 	for n := first; n < end; n++ {
-		r.Partitions = append(r.Partitions, describePartition(im, t.Partition(n)))
+		r.Partitions = append(r.Partitions, describePartition(im, t, t.Partition(n)))
 	}
 	p.reply.Topics = append(p.reply.Topics, r)
 	p.remaining -= end - first

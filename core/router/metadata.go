@@ -114,19 +114,19 @@ func describeTopic(im *metadata.Image, t *metadata.Topic) event.MetadataTopicRep
 		Partitions: make([]event.MetadataPartition, 0, t.Count()),
 	}
 	for p := range t.Partitions() {
-		r.Partitions = append(r.Partitions, describePartition(im, p))
+		r.Partitions = append(r.Partitions, describePartition(im, t, p))
 	}
 	return r
 }
 
-func describePartition(im *metadata.Image, p *metadata.Partition) event.MetadataPartition {
+func describePartition(im *metadata.Image, t *metadata.Topic, p *metadata.Partition) event.MetadataPartition {
 	r := event.MetadataPartition{
 		Partition: p.Number, Leader: event.Leader{Node: p.Leader, Epoch: p.LeaderEpoch}, Replicas: p.Replicas,
 		ISR: p.ISR, ELR: p.ELR, LastELR: p.LastELR,
 		Recovering: p.Recovering,
 	}
 	for _, node := range p.Replicas {
-		if b := im.Broker(node); b == nil || b.Fenced {
+		if b := im.Broker(node); b == nil || b.Fenced || b.IsOffline(t.TP(p.Number)) {
 			r.Offline = append(r.Offline, node)
 		}
 	}

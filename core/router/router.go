@@ -17,6 +17,7 @@ type Config struct {
 	Node     event.NodeID
 	Shards   int // number of shards in the broker
 	Settings *metadata.Settings
+	LogDirs  []event.LogDir // each shard is in exactly one
 	// StartWait is how long a request may wait for the broker to become ready. MaxParked limits the number of
 	// requests that wait for an image.
 	StartWait event.Time
@@ -172,6 +173,8 @@ func (rt *Router) serveLocal(now event.Time, t event.RequestID, req event.Reques
 		out.Reply(t, rt.describeQuotas(req))
 	case *event.CheckIdentity:
 		out.Reply(t, req.Reply(rt.image.ClusterID(), rt.cfg.Node))
+	case *event.AlterReplicaLogDirs:
+		out.Reply(t, rt.alterReplicaLogDirs(req))
 	case *event.DescribeCluster:
 		out.Reply(t, rt.describeCluster(t, req))
 	case *event.ListPartitionReassignments:
@@ -195,6 +198,8 @@ func (rt *Router) serveFromShards(now event.Time, t event.RequestID, req event.R
 		rt.fetch(now, t, req, out)
 	case *event.ListOffsets:
 		rt.listOffsets(t, req, out)
+	case *event.DescribeLogDirs:
+		rt.describeLogDirs(t, req, out)
 	case *event.DescribeProducers:
 		rt.describeProducers(t, req, out)
 	case *event.OffsetForLeaderEpoch:
@@ -218,6 +223,8 @@ func (rt *Router) onMessage(ev *event.Event, out *event.Buf) {
 		deliver(rt, ev, out, (*produceWait).onProduced, m)
 	case *event.ShardListedOffsets:
 		deliver(rt, ev, out, (*listOffsetsWait).onListed, m)
+	case *event.ShardDescribedSizes:
+		deliver(rt, ev, out, (*logDirsWait).onDescribed, m)
 	case *event.ShardDescribedProducers:
 		deliver(rt, ev, out, (*producersWait).onDescribed, m)
 	case *event.ShardFoundEpochEnds:

@@ -13,6 +13,9 @@ import "github.com/highwater-log/highwater/core/event"
 func (s *Shard) enterReadOnly(out *event.Buf) {
 	out.Hit("shard/read-only")
 	s.readOnly = true
+	if s.cfg.FailsAlone {
+		out.SendMachine(event.MetadataManager, event.RequestID{}, &event.ShardFailed{})
+	}
 	for _, sp := range s.store.Partitions() {
 		if p := s.partitions[sp.TP()]; p != nil {
 			s.failPending(p, s.storageErrorReply(), out)

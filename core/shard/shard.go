@@ -18,6 +18,8 @@ type Config struct {
 	Node   event.NodeID // this broker
 	Lag    event.Time   // how long a follower may lag before it is removed from the ISR
 	Shards int          // number of shards on this broker
+	// FailsAlone is set if the broker has other data directories, and so outlives a failure of this shard.
+	FailsAlone bool
 	// RetentionCheck is the interval between retention passes. 0 disables retention.
 	RetentionCheck event.Time
 	Producers      ProducerConfig
@@ -176,6 +178,8 @@ func (s *Shard) onMessage(ev *event.Event, out *event.Buf) {
 		s.verifier.onResult(ev.RequestID, m)
 	case *event.ShardDescribeProducers:
 		out.SendMachine(ev.From, ev.RequestID, describeProducers(s.partitions, m))
+	case *event.ShardDescribeSizes:
+		out.SendMachine(ev.From, ev.RequestID, describeSizes(s, m, out))
 	case *event.ShardWatch:
 		s.onWatch(ev, m, out)
 	case *event.ShardUnwatch:
@@ -292,8 +296,11 @@ func (s *Shard) onStoreReady(out *event.Buf) {
 // stop rejects the blocked requests and starts shutting down the store.
 func (s *Shard) stop(out *event.Buf) {
 	if s.store.State() == store.ReadOnly {
-		s.terminated = true
-		out.Halt(event.HaltDisk, s.store.Refusal().Text)
+		if s.terminated = true; s.cfg.FailsAlone {
+			out.SendMachine(event.MetadataManager, event.RequestID{}, &event.ShardStopped{})
+		} else {
+			out.Halt(event.HaltDisk, s.store.Refusal().Text)
+		}
 		return
 	}
 	blocked := s.blocked

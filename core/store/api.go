@@ -10,6 +10,9 @@ import (
 // Config configures a Store. The simulator draws small values; the server uses the defaults. ChunkSize, MaxChunks,
 // MaxFrame, InFlight, Writing, Reserve and SealAfter are passed to journal.Config.
 type Config struct {
+	// Offline, if not empty, is why the directory is unusable. The store then does no I/O, and is ReadOnly and empty.
+	Offline string
+
 	Machine       event.Machine // owner of the files: the metadata manager or a shard
 	Directory     event.UUID    // directory ID, used only when formatting a new store
 	Secret        [16]byte      // journal key, used only when formatting a new store
@@ -61,9 +64,8 @@ type PagedDerived interface {
 	Merge(page []byte) (complete, ok bool)
 }
 
-// FormatVersion is the on-disk format version that a store writes. It reads older versions and refuses to open newer
-// ones.
-const FormatVersion = format.Version
+// FormatVersion is the newest on-disk format version that a store opens.
+const FormatVersion = format.Newest
 
 // HardState is the small record against which recovery validates everything else (WAL7). It is stored in two slots,
 // in separate blocks, which are written one after the other. It therefore survives a torn write or the corruption of
@@ -87,12 +89,16 @@ type HardState struct {
 	VoteDirectory   event.UUID
 	LostHardState   bool
 	BootstrapVoters []event.Voter // the cluster's initial voters; empty for a standalone broker; set once
+	// Level is the finalized feature level if it is above 1, and otherwise 0; metadata store only. It is stored as the
+	// envelope's version, which makes an older release refuse the data directory before it opens any shard.
+	Level event.Level
 }
 
 // Refusal explains why a data directory cannot be used, and gives the remedy.
 type Refusal struct {
-	Code event.HaltCode
-	Text string
+	Code  event.HaltCode
+	Text  string
+	Newer bool // a newer release wrote the files, which are not damaged
 }
 
 // Read is a request to read batches from a partition.

@@ -104,7 +104,7 @@ func TestDecodeMirrored_TornAndLegacyFiles(t *testing.T) {
 		}
 		return withVersion(version, format.Wrap(format.MagicCheckpoint, m.encode()))
 	}
-	envelope := func(generation uint64, parts int) []byte { return build(FormatVersion, generation, parts) }
+	envelope := func(generation uint64, parts int) []byte { return build(format.Version, generation, parts) }
 	padded := func(p []byte) []byte {
 		return append(slices.Clone(p), make([]byte, ceilBlock(int64(len(p)))-int64(len(p)))...)
 	}

@@ -58,7 +58,7 @@ func TestEnvelope_RejectsEveryFlippedByte(t *testing.T) {
 
 // wrapNewerVersion returns an envelope of the next format version.
 func wrapNewerVersion(magic uint32, payload []byte) []byte {
-	return withVersion(FormatVersion+1, format.Wrap(magic, payload))
+	return withVersion(byte(FormatVersion+1), format.Wrap(magic, payload))
 }
 
 // withVersion changes the version of an envelope and fixes its checksum.

@@ -84,6 +84,9 @@ func decodeHard(slot []byte) (h HardState, save uint64, err error) {
 			})
 		}
 	}
+	if level := format.LevelOf(slot); level > event.Level1 {
+		h.Level = level
+	}
 	return h, save, f.Err
 }
 
@@ -148,7 +151,8 @@ func (hs *hardStateWriter) startWrite(out *event.Buf) {
 		payload = encodeHard(&without, hs.saveSeq)
 	}
 	file := hs.dir(event.FileHardState)
-	hs.disk.writeSlots(file, format.MagicHardState, hs.firstSlot, payload, func(out *event.Buf) {
+	slot := format.WrapLevel(format.MagicHardState, max(want.Level, event.Level1), payload)
+	hs.disk.writeSlots(file, hs.firstSlot, slot, func(out *event.Buf) {
 		hs.busy = false
 		hs.durable, hs.done = want, requested
 		if out.Observer != nil {
@@ -164,11 +168,8 @@ func (hs *hardStateWriter) startWrite(out *event.Buf) {
 	}, out)
 }
 
-// writeSlots writes payload durably to both slots of file, one after the other.
-func (d *diskIO) writeSlots(
-	file event.File, magic uint32, first int, payload []byte, then func(*event.Buf), out *event.Buf,
-) {
-	slot := format.Wrap(magic, payload)
+// writeSlots writes an envelope durably to both slots of file, one after the other.
+func (d *diskIO) writeSlots(file event.File, first int, slot []byte, then func(*event.Buf), out *event.Buf) {
 	if mutant.Enabled(mutant.OneSlot) {
 		d.writePadded(file, 0, slot, true, then, out)
 		return

@@ -59,6 +59,10 @@ type recovery struct {
 // Open starts recovery, formatting the directory if it is empty. Recovery has ended when State is no longer Opening.
 func (s *Store) Open(now event.Time, out *event.Buf) {
 	s.now = now
+	if s.cfg.Offline != "" {
+		s.state, s.refusal = ReadOnly, Refusal{Code: event.HaltDisk, Text: s.cfg.Offline}
+		return
+	}
 	s.recovery = s.newRecovery()
 	s.recovery.scanDirectory(out)
 }

@@ -62,7 +62,7 @@ func validateDir(e *dirContents) validation {
 	e.rejectForeignSlots()
 	hard := pickSlot(e.hard)
 	if err := hard.err; errors.Is(err, format.ErrNewerVersion) {
-		return refuseDir(e, "its hard state was %v. Start the newer version", err)
+		return refuseNewer(e, "its hard state", err)
 	} else if err != nil {
 		return refuseDir(e, "its hard state is not readable (%v), so the broker's identity and votes are unknown. "+
 			"Restore %s/hard-state from the same point in time, or give the broker an empty directory and a new "+
@@ -71,7 +71,7 @@ func validateDir(e *dirContents) validation {
 	}
 	side := pickSlot(e.sidecar)
 	if err := side.err; errors.Is(err, format.ErrNewerVersion) {
-		return refuseDir(e, "topics/identity was %v. Start the newer version", err)
+		return refuseNewer(e, "topics/identity", err)
 	} else if err != nil {
 		return refuseDir(e, "its segments cannot be identified (%v): topics/identity is missing or damaged. Mount "+
 			"the volume that belongs at %s/topics", err, e.dir)
@@ -86,7 +86,7 @@ func validateDir(e *dirContents) validation {
 		c := &e.images[i]
 		c.selectDirectory(hard.value.Directory)
 		if errors.Is(c.err, format.ErrNewerVersion) {
-			return refuseDir(e, "a checkpoint was %v. Start the newer version", c.err)
+			return refuseNewer(e, "a checkpoint", c.err)
 		}
 		if c.image == nil || c.image.directory != hard.value.Directory {
 			continue
@@ -202,6 +202,12 @@ func pickSlot[T any](slots [2]slot[T]) slotChoice[T] {
 
 func refuseDir(e *dirContents, format string, args ...any) validation {
 	return validation{refusal: newRefusal(event.HaltRefused, e.dir, fmt.Sprintf(format, args...))}
+}
+
+func refuseNewer(e *dirContents, file string, err error) validation {
+	v := refuseDir(e, "%s was %v. Start the newer version", file, err)
+	v.refusal.Newer = true
+	return v
 }
 
 func refuseDataLoss(e *dirContents, format string, args ...any) validation {

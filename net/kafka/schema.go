@@ -192,6 +192,8 @@ var schemas = [...]schema{ //pure:ok constant table; Go has no constant arrays
 		i8.v(1),
 	}},
 	{KeyDescribeCluster, []field{i8, i8.v(1), i8.v(2)}},
+	{KeyAlterReplicaLogDirs, []field{list(56, str, list(104, str, flatList(64, i32)))}},
+	{KeyDescribeLogDirs, []field{list(56, str, flatList(32, i32)).nullable()}},
 	{KeySASLHandshake, []field{str}},
 	{KeySASLAuthenticate, []field{rawBytes}},
 	{KeyDescribeACLs, []field{i8, nullStr, i8, nullStr, nullStr, i8, i8}},

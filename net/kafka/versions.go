@@ -35,6 +35,8 @@ const (
 	KeyDeleteACLs              Key = 31
 	KeyDescribeConfigs         Key = 32
 	KeyAlterConfigs            Key = 33
+	KeyAlterReplicaLogDirs     Key = 34
+	KeyDescribeLogDirs         Key = 35
 	KeySASLAuthenticate        Key = 36
 	KeyCreatePartitions        Key = 37
 	KeyDeleteGroups            Key = 42
@@ -130,6 +132,8 @@ var apis = [...]API{ //pure:ok constant table; Go has no constant arrays
 	{KeyDeleteACLs, "DeleteAcls", 1, 1, 3, 2},
 	{KeyDescribeConfigs, "DescribeConfigs", 1, 1, 4, 4},
 	{KeyAlterConfigs, "AlterConfigs", 0, 0, 2, 2},
+	{KeyAlterReplicaLogDirs, "AlterReplicaLogDirs", 1, 1, 2, 2},
+	{KeyDescribeLogDirs, "DescribeLogDirs", 1, 1, 5, 2},
 	{KeySASLAuthenticate, "SaslAuthenticate", 0, 0, 2, 2},
 	{KeyCreatePartitions, "CreatePartitions", 0, 0, 3, 2},
 	{KeyDeleteGroups, "DeleteGroups", 0, 0, 3, 2},

@@ -52,7 +52,10 @@ func (a *API) apiVersionsResponse(p *Pending, code event.Code) kmsg.Response {
 	for _, row := range a.table {
 		resp.ApiKeys = append(resp.ApiKeys, versionRange(row))
 	}
-	resp.FinalizedFeaturesEpoch = 0 // the levels never change
+	resp.FinalizedFeaturesEpoch = 0
+	if a.host != nil {
+		addLevelFeature(resp, a.host.Level())
+	}
 	for _, f := range event.FixedFeatures() {
 		resp.SupportedFeatures = append(resp.SupportedFeatures,
 			kmsg.ApiVersionsResponseSupportedFeature{Name: f.Name, MinVersion: f.Min, MaxVersion: f.Max})
@@ -60,6 +63,18 @@ func (a *API) apiVersionsResponse(p *Pending, code event.Code) kmsg.Response {
 			kmsg.ApiVersionsResponseFinalizedFeature{Name: f.Name, MinVersionLevel: f.Max, MaxVersionLevel: f.Max})
 	}
 	return resp
+}
+
+// addLevelFeature adds the only feature that changes. Its level never decreases, so it also serves as the epoch.
+func addLevelFeature(resp *kmsg.ApiVersionsResponse, level event.Level) {
+	resp.SupportedFeatures = append(resp.SupportedFeatures, kmsg.ApiVersionsResponseSupportedFeature{
+		Name: event.LevelFeature, MinVersion: int16(event.Level1), MaxVersion: int16(event.MaxLevel),
+	})
+	if resp.FinalizedFeaturesEpoch = int64(level); level != 0 {
+		resp.FinalizedFeatures = append(resp.FinalizedFeatures, kmsg.ApiVersionsResponseFinalizedFeature{
+			Name: event.LevelFeature, MinVersionLevel: int16(level), MaxVersionLevel: int16(level),
+		})
+	}
 }
 
 // downgrade encodes the response to an unsupported ApiVersions version.

@@ -1,6 +1,8 @@
 package api
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -44,6 +46,11 @@ func brokerRegistrationRequest(sent event.Body) kmsg.Request {
 	for _, id := range b.Directories {
 		req.LogDirs = append(req.LogDirs, id)
 	}
+	var offline []byte
+	for _, id := range b.Offline {
+		offline = append(offline, id[:]...)
+	}
+	setString(&req.UnknownTags, tagOffline, string(offline))
 	return req
 }
 
@@ -71,6 +78,12 @@ func decodeBrokerRegistration(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	}
 	for _, id := range req.LogDirs {
 		b.Directories = append(b.Directories, id)
+	}
+	for id := range slices.Chunk([]byte(taggedString(&req.UnknownTags, tagOffline)), len(event.UUID{})) {
+		if len(id) != len(event.UUID{}) {
+			return nil, nil
+		}
+		b.Offline = append(b.Offline, event.UUID(id))
 	}
 	return b, nil
 }

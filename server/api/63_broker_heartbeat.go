@@ -7,7 +7,7 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// BrokerHeartbeat (key 63), version 1, between brokers (KIP-631). WantFence and OfflineLogDirs are unused. An
+// BrokerHeartbeat (key 63), version 1, between brokers (KIP-631). WantFence is unused. An
 // unfenced broker is reported as caught up.
 func brokerHeartbeat() handler {
 	return handler{
@@ -27,15 +27,22 @@ func brokerHeartbeatRequest(sent event.Body) kmsg.Request {
 	b, req := sent.(*event.BrokerHeartbeat), kmsg.NewPtrBrokerHeartbeatRequest()
 	req.BrokerID, req.BrokerEpoch, req.CurrentMetadataOffset, req.WantShutdown = int32(b.Broker), b.Epoch, b.Offset,
 		b.WantShutdown
+	for _, id := range b.Offline {
+		req.OfflineLogDirs = append(req.OfflineLogDirs, id)
+	}
 	return req
 }
 
 func decodeBrokerHeartbeat(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	req := p.request.(*kmsg.BrokerHeartbeatRequest)
-	return &event.BrokerHeartbeat{
+	b := &event.BrokerHeartbeat{
 		Broker: event.NodeID(req.BrokerID), Epoch: req.BrokerEpoch, Offset: req.CurrentMetadataOffset,
 		WantShutdown: req.WantShutdown,
-	}, nil
+	}
+	for _, id := range req.OfflineLogDirs {
+		b.Offline = append(b.Offline, id)
+	}
+	return b, nil
 }
 
 func encodeBrokerHeartbeat(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {

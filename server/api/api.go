@@ -16,10 +16,21 @@ import (
 type Config struct {
 	// Codec bounds the decompression of batches.
 	Codec kafka.Limits
+	// Host is nil if the API does not belong to a broker process.
+	Host Host
+}
+
+// Host provides the parts of responses that do not pass through the core.
+type Host interface {
+	// Level returns the finalized feature level, or 0 if it is not known yet.
+	Level() event.Level
+	// DirSpace returns the free and total bytes of a data directory's file system, or -1 if they are unknown.
+	DirSpace(path string) (free, size int64)
 }
 
 // API decodes requests and encodes responses for one listener. It is not safe for concurrent use.
 type API struct {
+	host      Host
 	codec     *kafka.Codec
 	limits    kafka.Limits
 	table     kafka.Table
@@ -81,6 +92,8 @@ var clientHandlers = handlerTable{
 	deleteACLs(),
 	describeConfigs(),
 	alterConfigs(),
+	alterReplicaLogDirs(),
+	describeLogDirs(),
 	saslAuthenticate(),
 	createPartitions(),
 	deleteGroups(),
@@ -128,6 +141,7 @@ var brokerHandlers = handlerTable{
 func New(config Config) *API {
 	return &API{
 		codec: kafka.NewCodec(config.Codec), limits: config.Codec, table: kafka.APIs(), handlers: clientHandlers,
+		host: config.Host,
 	}
 }
 

@@ -44,6 +44,8 @@ func FuzzCreateTopics(f *testing.F)            { fuzzAPI(f, kafka.KeyCreateTopic
 func FuzzDeleteTopics(f *testing.F)            { fuzzAPI(f, kafka.KeyDeleteTopics) }
 func FuzzDeleteRecords(f *testing.F)           { fuzzAPI(f, kafka.KeyDeleteRecords) }
 func FuzzInitProducerID(f *testing.F)          { fuzzAPI(f, kafka.KeyInitProducerID) }
+func FuzzDescribeLogDirs(f *testing.F)         { fuzzAPI(f, kafka.KeyDescribeLogDirs) }
+func FuzzAlterReplicaLogDirs(f *testing.F)     { fuzzAPI(f, kafka.KeyAlterReplicaLogDirs) }
 func FuzzDescribeProducers(f *testing.F)       { fuzzAPI(f, kafka.KeyDescribeProducers) }
 func FuzzOffsetForLeaderEpoch(f *testing.F)    { fuzzAPI(f, kafka.KeyOffsetForLeaderEpoch) }
 func FuzzDescribeConfigs(f *testing.F)         { fuzzAPI(f, kafka.KeyDescribeConfigs) }

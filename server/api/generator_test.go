@@ -105,6 +105,8 @@ func (d generator) reply(body event.Body) event.Body {
 			})
 		}
 		return r
+	case *event.DescribeLogDirs, *event.AlterReplicaLogDirs:
+		return b.(event.Rejectable).ErrorReply(event.Failure{Code: d.code()})
 	case *event.DescribeProducers:
 		return b.ErrorReply(event.Failure{Code: d.code()})
 	case *event.OffsetForLeaderEpoch:

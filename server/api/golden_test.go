@@ -121,6 +121,13 @@ func goldenReply(body event.Body) event.Body {
 			},
 			{Offset: -1, Timestamp: -1, Epoch: -1},
 		}}
+	case *event.AlterReplicaLogDirs:
+		return &event.AlterReplicaLogDirsReply{Codes: []event.Code{event.CodeNone, event.CodeReplicaNotAvailable}}
+	case *event.DescribeLogDirs:
+		return &event.DescribeLogDirsReply{Dirs: []event.LogDirDescription{
+			{Path: "/a", Replicas: []event.ReplicaSize{{PartitionNamed: event.PartitionNamed{Name: "t"}, Bytes: 70}}},
+			{Path: "/b", Code: event.CodeKafkaStorageError},
+		}}
 	case *event.DescribeProducers:
 		return &event.DescribeProducersReply{Partitions: []event.PartitionProducers{
 			{Producers: []event.ProducerState{{

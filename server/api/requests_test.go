@@ -143,6 +143,14 @@ func exampleOf(key kafka.Key) kmsg.Request {
 		req := kmsg.NewPtrInitProducerIDRequest()
 		req.TransactionTimeoutMillis = 60_000
 		return req
+	case kafka.KeyAlterReplicaLogDirs:
+		return &kmsg.AlterReplicaLogDirsRequest{Dirs: []kmsg.AlterReplicaLogDirsRequestDir{{
+			Dir: "/a", Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: topics[0], Partitions: []int32{0, 1}}},
+		}}}
+	case kafka.KeyDescribeLogDirs:
+		return &kmsg.DescribeLogDirsRequest{
+			Topics: []kmsg.DescribeLogDirsRequestTopic{{Topic: topics[0], Partitions: []int32{0, 1}}},
+		}
 	case kafka.KeyDescribeProducers:
 		return &kmsg.DescribeProducersRequest{
 			Topics: []kmsg.DescribeProducersRequestTopic{{Topic: topics[0], Partitions: []int32{0, 1}}},

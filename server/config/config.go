@@ -9,8 +9,10 @@ import (
 
 // Config is a broker's static configuration. Keys documents the key for each field.
 type Config struct {
+	MetadataDir string // metadata.log.dir
+
 	NodeID     int32
-	DataDir    string
+	DataDir    string // log.dirs as given; see DataDirs
 	Listen     []Listener
 	Advertised []Listener // see AdvertisedFor
 	Rack       string

@@ -59,7 +59,7 @@ func TestLoad_ErrorsNameSourceAndRemedy(t *testing.T) {
 		{"not a boolean", "auto.create.topics.enable=yes", nil, []string{"neither true nor false"}},
 		{"twice", "node.id=1\nnode.id=2", nil, []string{"f:2", "line 1"}},
 		{"no value", "node.id", nil, []string{"KEY=VALUE"}},
-		{"two directories", "log.dirs=/a,/b", nil, []string{"exactly one directory"}},
+		{"repeated directory", "log.dirs=/a,/b, /a/", nil, []string{"/a is listed twice"}},
 		{"protocol", "listeners=INSIDE://h:1", nil, []string{"PLAINTEXT"}},
 		{"port", "listeners=h:99999", nil, []string{"0 to 65535"}},
 		{"no listener", "listeners=", nil, []string{"listeners is empty"}},

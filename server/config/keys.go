@@ -99,10 +99,11 @@ func buildKeys() []Key {
 		{Name: NodeID, Type: "int", Default: "1", Kafka: NodeID,
 			Doc: "The broker's unique ID in the cluster. A data directory is permanently bound to one ID.",
 			set: func(c *Config, v string) error { return parseInt(&c.NodeID, v, 0, math.MaxInt32) }},
-		{Name: LogDirs, Type: "path", Default: "./highwater-data", Kafka: LogDirs,
-			Doc: "The data directory for journals, segments and metadata. Only one is supported; a dedicated file " +
-				"system is recommended.",
-			set: func(c *Config, v string) error { return parsePath(&c.DataDir, v) }},
+		{Name: LogDirs, Type: "list of paths", Default: "./highwater-data", Kafka: LogDirs,
+			Doc: "The data directories, one per disk. Shards are divided evenly among them at the first start. If one " +
+				"fails, only its replicas go offline.",
+			set: setDataDirs},
+		metadataDirKey(),
 		{Name: Listeners, Type: "list of [NAME://]HOST:PORT", Default: "127.0.0.1:9092", Kafka: Listeners,
 			Doc: "Addresses to listen on for clients. An empty host or 0.0.0.0 binds all interfaces; port 0 picks a " +
 				"free port. An entry CONTROLLER://HOST:PORT sets the inter-broker listener. That defaults to this " +

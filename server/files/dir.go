@@ -84,6 +84,9 @@ func (d *Dir) Close() error {
 	return errors.Join(unix.Close(d.fd), d.lock.Close())
 }
 
+// ShareOpenFiles limits the handle cache to its share among n directories. Call it before the first Acquire.
+func (d *Dir) ShareOpenFiles(n int) { d.cache.limit /= n }
+
 // Root returns the absolute path of the data directory.
 func (d *Dir) Root() string { return d.root }
 

@@ -7,6 +7,13 @@ import (
 	"os"
 )
 
+// Entries that package logdirs keeps beside the stores.
+const (
+	OwnerName       = "owner"          // names the broker, in each of several data directories
+	ReplacementName = "replacement"    // allows lost shards to be created in this directory
+	DiscardedName   = "home.discarded" // the last metadata store that was set aside
+)
+
 // Foreign is the error for a directory that contains unrelated files and no store.
 type Foreign struct {
 	Root string
@@ -52,5 +59,6 @@ func checkNotForeign(root string) error {
 
 // isInitialEntry reports whether name is expected in a data directory that has no store yet.
 func isInitialEntry(name string) bool {
-	return name == lockName || name == probeName || name == "lost+found"
+	return name == lockName || name == probeName || name == "lost+found" || name == OwnerName ||
+		name == ReplacementName || name == DiscardedName
 }

@@ -60,6 +60,10 @@ func (s *Server) brokerConfig(shards int) (broker.Config, error) {
 		c.Replicas = defaultReplicas
 	}
 	c.SetShards(shards, entropy{})
+	c.LogDirs = s.dirs.Dirs()
+	if c.RecoveryEpoch = s.dirs.RecoveryEpoch(); c.RecoveryEpoch != 0 {
+		s.log.Warn("recovering the metadata quorum: this broker becomes the only voter", "epoch", c.RecoveryEpoch)
+	}
 	c.SetJournalBytes(s.config.JournalBytes)
 	c.SetDiskReserve(s.config.ReserveBytes)
 	c.SetScrub(event.Time(s.config.ScrubPeriod), s.config.ScrubRate)
@@ -85,7 +89,7 @@ func (s *Server) shardCount(hard store.HardState) int {
 	case s.config.Shards != 0:
 		return s.config.Shards
 	case hard.Cluster.IsZero():
-		return min(runtime.GOMAXPROCS(0), maxDefaultShards)
+		return s.dirs.ShardCount(min(runtime.GOMAXPROCS(0), maxDefaultShards))
 	case hard.ReshardTo != 0:
 		return int(hard.ReshardTo)
 	}

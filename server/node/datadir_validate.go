@@ -10,11 +10,14 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/server/files"
+	"github.com/highwater-log/highwater/server/logdirs"
 )
 
 // dirState describes the stores of a data directory before any of them is opened.
 type dirState struct {
-	root     string
+	root     func(event.Machine) string // "" for a shard that is not expected to exist
+	shards   int
+	member   bool            // the metadata store may be missing
 	machines []event.Machine // the metadata store, then the shards
 	stores   []store.Examination
 }
@@ -23,11 +26,13 @@ type dirState struct {
 // state, identity and checkpoint files (SH-6). It must run first because the broker opens its stores concurrently and
 // opening modifies them: recovery writes, and a missing store is recreated. A directory rejected here is left
 // unchanged.
-func validateDataDir(root string, node event.NodeID, shards int) error {
-	x, err := readDirState(root, shards)
+func (s *Server) validateDataDir(shards int) error {
+	node := event.NodeID(s.config.NodeID)
+	x, err := readDirState(s.dirs.Root, shards)
 	if err != nil {
 		return err
 	}
+	x.member = s.hasOtherVoters()
 	for _, s := range x.stores {
 		if s.Refusal != nil {
 			return &Halted{Code: s.Refusal.Code, Text: s.Refusal.Text}
@@ -49,11 +54,14 @@ func validateDataDir(root string, node event.NodeID, shards int) error {
 // a store is missing, misplaced or stale. It returns "" if the stores are consistent, or if one is itself invalid,
 // which inspecting that store reports. The directory must not be in use.
 func FindStoreMismatch(root string) (string, error) {
+	if logdirs.IsPartial(root) {
+		return "", nil
+	}
 	hard, err := readMetadataHardState(root)
 	if err != nil {
 		return "", err
 	}
-	x, err := readDirState(root, recordedShards(hard))
+	x, err := readDirState(func(event.Machine) string { return root }, recordedShards(hard))
 	if err != nil {
 		return "", err
 	}
@@ -66,13 +74,15 @@ func FindStoreMismatch(root string) (string, error) {
 }
 
 // readDirState reads the state of the metadata store and of each shard.
-func readDirState(root string, shards int) (*dirState, error) {
-	x := &dirState{root: root, machines: []event.Machine{event.MetadataManager}}
+func readDirState(root func(event.Machine) string, shards int) (*dirState, error) {
+	x := &dirState{root: root, shards: shards, machines: []event.Machine{event.MetadataManager}}
 	for i := range shards {
-		x.machines = append(x.machines, event.Machine{Role: event.RoleShard, Index: uint8(i)})
+		if m := (event.Machine{Role: event.RoleShard, Index: uint8(i)}); root(m) != "" {
+			x.machines = append(x.machines, m)
+		}
 	}
 	for _, m := range x.machines {
-		small, err := files.ReadStoreWithoutJournal(root, m)
+		small, err := files.ReadStoreWithoutJournal(root(m), m)
 		if err != nil {
 			return nil, wrapReadError(err)
 		}
@@ -119,7 +129,7 @@ func dataDirError(format string, args ...any) *Halted {
 // first start, before anything was acknowledged.
 func (x *dirState) findMissingStore() (string, error) {
 	for i, missing := range x.machines {
-		if !x.stores[i].Empty {
+		if !x.stores[i].Empty || i == 0 && x.member {
 			continue
 		}
 		for j, present := range x.machines {
@@ -142,14 +152,13 @@ func (x *dirState) findMissingStore() (string, error) {
 // swapped or come from another broker. If the broker started, it would treat the partition as lost and delete the
 // misplaced copy.
 func (x *dirState) findMisplacedPartition() (string, error) {
-	shards := x.machines[1:]
-	for _, m := range shards {
-		held, err := files.ListPartitions(x.root, m)
+	for _, m := range x.machines[1:] {
+		held, err := files.ListPartitions(x.root(m), m)
 		if err != nil {
 			return "", wrapReadError(err)
 		}
 		for _, tp := range held {
-			if owner := (event.Machine{Role: event.RoleShard, Index: metadata.ShardOf(tp, len(shards))}); owner != m {
+			if owner := (event.Machine{Role: event.RoleShard, Index: metadata.ShardOf(tp, x.shards)}); owner != m {
 				return fmt.Sprintf("%s contains partition %s, which belongs to %s: shard directories were swapped "+
 					"or come from another broker. Restore this broker's %s directory",
 					storeDir(m), tp, storeDir(owner), storeDir(m)), nil
@@ -162,9 +171,9 @@ func (x *dirState) findMisplacedPartition() (string, error) {
 // findStaleShard reports a shard whose incarnation is older than the metadata store recorded (K-8). Such a shard may
 // lack acknowledged records.
 func (x *dirState) findStaleShard() (string, error) {
-	for i := range x.machines[1:] {
+	for i, m := range x.machines[1:] {
 		if shard := &x.stores[1+i]; !shard.Empty {
-			if reason := broker.CheckStaleShard(&x.stores[0].Hard, &shard.Hard, i); reason != "" {
+			if reason := broker.CheckStaleShard(&x.stores[0].Hard, &shard.Hard, int(m.Index)); reason != "" {
 				return reason, nil
 			}
 		}
@@ -178,7 +187,7 @@ func storeDir(m event.Machine) string { return event.File{Kind: event.DirStore, 
 // metadata log has only the record that opens each term. It reads the journal, so it is called only when a store is
 // missing.
 func (x *dirState) isUnused(m event.Machine) (bool, error) {
-	all, err := files.ReadStore(x.root, m)
+	all, err := files.ReadStore(x.root(m), m)
 	if err != nil {
 		return false, wrapReadError(err)
 	}

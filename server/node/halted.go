@@ -6,6 +6,8 @@ import "github.com/highwater-log/highwater/core/event"
 type Halted struct {
 	Code event.HaltCode
 	Text string
+	// Restart means that only the metadata store failed, and that a new Server would fetch it from the quorum.
+	Restart bool
 }
 
 // Error returns a message for the operator.

@@ -59,7 +59,7 @@ func (s *Server) Serving() []health.Check {
 func (s *Server) checkDisk() health.Check {
 	for _, c := range s.counters.Workers {
 		now := c.Read()
-		if now.Shard.Store.ReadOnly || now.Metadata.ReadOnly {
+		if now.Shard.Store.ReadOnly && !s.hasWorkingDir() || now.Metadata.ReadOnly {
 			return health.Failed("disk", "disk write or flush failed: writes are rejected, reads are still served. "+
 				"Repair or replace the disk, then restart the broker")
 		}

@@ -44,17 +44,3 @@ func countLeaderless(im *metadata.Image) (n int) {
 	}
 	return n
 }
-
-// diskSpace returns the free and total bytes of the data directory's file system. ok is false after shutdown or if
-// statfs fails.
-func (s *Server) diskSpace() (free, size int64, ok bool) {
-	s.closing.RLock()
-	defer s.closing.RUnlock()
-	select {
-	case <-s.done:
-		return 0, 0, false
-	default:
-	}
-	free, size, err := s.dir.Space()
-	return free, size, err == nil
-}

@@ -14,15 +14,15 @@ import (
 
 // validateBeforeReshard validates the data directory with its current shard count rather than the target. After an
 // interrupted resharding it can check only the metadata store; resharding validates the rest.
-func (s *Server) validateBeforeReshard(hard store.HardState, node event.NodeID, shards int, needsReshard bool) error {
-	root := s.dir.Root()
+func (s *Server) validateBeforeReshard(hard store.HardState, shards int, needsReshard bool) error {
+	root := s.dirs.Home().Root()
 	switch {
 	case !needsReshard:
-		return validateDataDir(root, node, shards)
+		return s.validateDataDir(shards)
 	case hard.ReshardTo != 0:
-		return validateDataDir(root, node, 0)
+		return s.validateDataDir(0)
 	}
-	if err := validateDataDir(root, node, recordedShards(hard)); err != nil {
+	if err := s.validateDataDir(recordedShards(hard)); err != nil {
 		return err
 	}
 	for i := range recordedShards(hard) {
@@ -40,7 +40,7 @@ func (s *Server) validateBeforeReshard(hard store.HardState, node event.NodeID, 
 // count.
 func (s *Server) reshard(shards int, stop <-chan struct{}) error {
 	for {
-		hard, err := readMetadataHardState(s.dir.Root())
+		hard, err := readMetadataHardState(s.dirs.Home().Root())
 		if err != nil {
 			return err
 		}

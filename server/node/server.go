@@ -18,6 +18,7 @@ import (
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/diskloop"
 	"github.com/highwater-log/highwater/server/files"
+	"github.com/highwater-log/highwater/server/logdirs"
 	"github.com/highwater-log/highwater/server/memory"
 	"github.com/highwater-log/highwater/server/metrics"
 	"github.com/highwater-log/highwater/server/peers"
@@ -42,7 +43,8 @@ type Server struct {
 	ctx    context.Context // done once the event loops have stopped
 	cancel context.CancelFunc
 
-	dir           *files.Dir
+	dirs          *logdirs.Set
+	broker        *broker.Broker // only for use after the loops have stopped
 	disk          diskloop.Loop
 	listeners     []*listener  // for clients
 	peerListener  *listener    // inter-broker listener; nil for a standalone broker
@@ -57,7 +59,7 @@ type Server struct {
 	groupLag      atomic.Pointer[metrics.GroupLag]
 	warnings      *rateLimitedLog
 	stopping      atomic.Bool
-	closing       sync.RWMutex          // keeps diskSpace from racing with dir.Close
+	closing       sync.RWMutex          // keeps DirSpace from racing with dirs.Close
 	loops         []*loop               // indexed by worker
 	reshardQueue  atomic.Pointer[queue] // non-nil only while resharding
 	state         *runState
@@ -92,11 +94,11 @@ type Options struct {
 func Start(c config.Config, o Options) (*Server, error) {
 	s := newServer(c, o)
 	var err error
-	if s.dir, err = files.Open(c.DataDir); err != nil {
+	if s.dirs, err = s.openDirs(); err != nil {
 		return nil, err
 	}
 	if err := s.listen(); err != nil {
-		return nil, errors.Join(err, s.closeListeners(), s.dir.Close())
+		return nil, errors.Join(err, s.closeListeners(), s.dirs.Close())
 	}
 	s.buffers = memory.New(poolFreeBytes, poolWarmBytes)
 	b, err := s.openBroker(o.Stop)
@@ -104,9 +106,10 @@ func Start(c config.Config, o Options) (*Server, error) {
 		if s.disk != nil {
 			s.disk.Close()
 		}
-		return nil, errors.Join(err, s.closeListeners(), s.dir.Close())
+		return nil, errors.Join(err, s.closeListeners(), s.dirs.Close())
 	}
 	s.peers, s.policy = s.newPeers(), b.Policy()
+	s.broker = b
 	s.createLoops(b)
 	go s.run()
 	go s.logStatusChanges()
@@ -126,7 +129,7 @@ func newServer(c config.Config, o Options) *Server {
 	s.limits.Frame, s.limits.Memory, s.limits.EstimateResponse = int(c.MaxRequestBytes), &chunkPool{},
 		kafka.EstimateResponseSize
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	s.apis.New = func() any { return api.New(api.Config{}) }
+	s.apis.New = func() any { return api.New(api.Config{Host: s}) }
 	s.peerAPIs.New = func() any { return api.NewForBrokers(api.Config{}) }
 	return s
 }
@@ -151,24 +154,26 @@ func (s *Server) deliverResponse(ev event.Event) {
 
 // openBroker validates the data directory, opens the disk loop, reshards if needed and creates the broker.
 func (s *Server) openBroker(stop <-chan struct{}) (*broker.Broker, error) {
-	root, node := s.dir.Root(), event.NodeID(s.config.NodeID)
-	hard, err := readMetadataHardState(root)
+	hard, err := readMetadataHardState(s.dirs.Home().Root())
 	if err != nil {
 		return nil, err
 	}
 	shards := s.shardCount(hard)
-	needsReshard := broker.NeedsReshard(hard, shards)
-	if err := s.validateBeforeReshard(hard, node, shards, needsReshard); err != nil {
+	if err := s.dirs.Place(shards); err != nil {
 		return nil, err
 	}
-	if s.disk, err = diskloop.Open(s.config.DiskLoop, s.dir, s.log, s.deliverCompletion); err != nil {
+	needsReshard := broker.NeedsReshard(hard, shards)
+	if err := s.validateBeforeReshard(hard, shards, needsReshard); err != nil {
+		return nil, err
+	}
+	if s.disk, err = s.dirs.OpenLoop(s.openDiskLoop); err != nil {
 		return nil, err
 	}
 	if needsReshard {
 		if err := s.reshard(shards, stop); err != nil {
 			return nil, err
 		}
-		if err := validateDataDir(root, node, shards); err != nil {
+		if err := s.validateDataDir(shards); err != nil {
 			return nil, err
 		}
 	}
@@ -219,6 +224,7 @@ func (s *Server) run() {
 			l.run()
 		})
 	}
+	s.confirmDirs()
 	loops.Wait()
 	s.cancel()
 	halted := s.state.reason()
@@ -232,7 +238,7 @@ func (s *Server) run() {
 	s.buffers.Close()
 	s.closing.Lock()
 	defer s.closing.Unlock()
-	errs = append(errs, s.dir.Close())
+	errs = append(errs, s.prepareRestart(halted), s.dirs.Close())
 	if halted.Code != event.HaltClean {
 		errs = append([]error{halted}, errs...)
 	}
@@ -296,9 +302,6 @@ func (s *Server) Addresses() []string {
 	}
 	return found
 }
-
-// DataDir returns the absolute path of the data directory.
-func (s *Server) DataDir() string { return s.dir.Root() }
 
 // DiskLoop describes the disk loop in use, its write mode, and the reason for any fallback from io_uring.
 func (s *Server) DiskLoop() string { return s.disk.Name() }

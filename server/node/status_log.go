@@ -227,15 +227,19 @@ func (c *workerStatus) logThrottling(server *Server, worker int, s *metrics.Snap
 func (c *workerStatus) logDiskState(server *Server, worker int, s *metrics.Snapshot, now time.Time) {
 	if failed := s.Shard.Store.ReadOnly || s.Metadata.ReadOnly; failed && !c.diskFailed {
 		c.diskFailed = true
-		server.log.Error("disk failed: writes are rejected, reads are still served. Repair or replace the disk, "+
-			"then restart the broker", "shard", worker, "data", server.DataDir())
+		effect := "writes are rejected, reads are still served"
+		if server.dirs.Several() {
+			effect = "the shard's replicas are offline"
+		}
+		server.log.Error("disk failed: "+effect+". Repair or replace the disk, then restart the broker",
+			"shard", worker, "data", server.dirOf(worker).Path)
 	}
 	switch full := s.Shard.Store.Full || s.Metadata.Full; {
 	case full && c.fullSince.IsZero():
 		c.fullSince = now
 		server.log.Error(
 			"file system is full: produce requests are rejected. Free disk space, or delete records or topics", "shard",
-			worker, "data", server.DataDir())
+			worker, "data", server.dirOf(worker).Path)
 	case !full && !c.fullSince.IsZero():
 		server.log.Info("file system has free space again", "shard", worker, "took",
 			now.Sub(c.fullSince).Round(time.Second))

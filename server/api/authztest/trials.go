@@ -71,8 +71,12 @@ func needs(key kmsg.Key, version int16) (all []grant, ok bool) {
 		all = []grant{cluster(event.ACLDescribe)}
 	case kmsg.CreateACLs, kmsg.DeleteACLs, kmsg.AlterUserSCRAMCredentials, kmsg.AlterPartitionAssignments,
 		kmsg.ElectLeaders, kmsg.UpdateFeatures, kmsg.UnregisterBroker, kmsg.AddRaftVoter, kmsg.RemoveRaftVoter,
-		kmsg.WriteTxnMarkers:
+		kmsg.WriteTxnMarkers, kmsg.AlterReplicaLogDirs:
 		all = []grant{cluster(event.ACLAlter)}
+	case kmsg.DescribeLogDirs:
+		if version >= 3 { // earlier versions have no error code, and list nothing instead
+			all = []grant{cluster(event.ACLDescribe)}
+		}
 	case kmsg.DescribeClientQuotas:
 		all = []grant{cluster(event.ACLDescribeConfigs)}
 	case kmsg.AlterClientQuotas:

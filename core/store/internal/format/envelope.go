@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
 )
 
@@ -33,7 +34,15 @@ var (
 )
 
 // Wrap returns a new envelope that holds the concatenation of payload.
-func Wrap(magic uint32, payload ...[]byte) []byte {
+func Wrap(magic uint32, payload ...[]byte) []byte { return WrapLevel(magic, event.Level1, payload...) }
+
+// LevelOf returns the feature level that is needed to read an envelope that Unwrap has accepted.
+func LevelOf(p []byte) event.Level {
+	return event.Level1 + event.Level(max(VersionOf(p), Version)-Version)
+}
+
+// WrapLevel is Wrap for an envelope that releases without the given feature level must refuse.
+func WrapLevel(magic uint32, level event.Level, payload ...[]byte) []byte {
 	le := binary.LittleEndian
 	size := 0
 	for _, piece := range payload {
@@ -41,7 +50,7 @@ func Wrap(magic uint32, payload ...[]byte) []byte {
 	}
 	p := make([]byte, envelopeHeaderSize, EnvelopeSize+size)
 	le.PutUint32(p, magic)
-	le.PutUint32(p[4:], Version)
+	le.PutUint32(p[4:], Version+uint32(level-event.Level1))
 	le.PutUint64(p[8:], uint64(size))
 	for _, piece := range payload {
 		p = append(p, piece...)
@@ -72,8 +81,8 @@ func Unwrap(magic uint32, p []byte) ([]byte, error) {
 	if sum != le.Uint32(p[16:]) || le.Uint32(p[len(p)-4:]) != ^magic {
 		return nil, errors.New("checksum or end marker mismatch")
 	}
-	if v := le.Uint32(p[4:]); v > Version {
-		return nil, fmt.Errorf("%w: format %d, this build knows up to %d", ErrNewerVersion, v, Version)
+	if v := le.Uint32(p[4:]); v > Newest {
+		return nil, fmt.Errorf("%w: format %d, this build knows up to %d", ErrNewerVersion, v, Newest)
 	}
 	return p[envelopeHeaderSize : len(p)-4], nil
 }

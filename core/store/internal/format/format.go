@@ -13,6 +13,9 @@ import "github.com/highwater-log/highwater/core/event"
 //	8   transactions in producer state, which replicas inherit in pages
 const Version = 8
 
+// Newest is the newest version that Unwrap accepts. Each one above Version stands for a feature level above 1.
+const Newest = Version + uint32(event.MaxLevel-event.Level1)
+
 // FloorBlock rounds a byte position down to a block boundary.
 func FloorBlock(n int64) int64 { return n &^ (event.BlockSize - 1) }
 

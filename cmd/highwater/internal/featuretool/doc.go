@@ -1,0 +1,2 @@
+// Package featuretool implements "highwater cluster features" and "highwater cluster finalize".
+package featuretool

@@ -1,0 +1,2 @@
+// Package logdirtool implements "highwater cluster log-dirs".
+package logdirtool

@@ -1,0 +1,69 @@
+package storagetool
+
+import (
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/server/logdirs"
+)
+
+// NewCommand returns the storage command.
+func NewCommand() *cobra.Command {
+	return cli.Group("storage", "Replace a lost disk or recover a lost metadata quorum", newReplace(), newRecover())
+}
+
+func newReplace() *cobra.Command {
+	var out cli.Output
+	cmd := &cobra.Command{
+		Use:   "replace DIR",
+		Short: "Declare that an empty directory replaces a lost one of log.dirs",
+		Long: `At its next start, the broker creates its missing shards in DIR and copies their replicas from other brokers.
+The lost disk cannot be used again after that, so partitions that had no other replica are lost.`,
+		Example: "  highwater storage replace /mnt/nvme2/highwater",
+		Args:    cli.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := logdirs.MarkReplacement(args[0]); err != nil {
+				return err
+			}
+			return out.Print(cmd.OutOrStdout(), map[string]string{"replacement": args[0]}, func(w io.Writer) {
+				cli.Linef(w, "%s is marked as a replacement. Restart the broker to fill it.", args[0])
+			})
+		},
+	}
+	out.AddOutputFlag(cmd)
+	return cmd
+}
+
+func newRecover() *cobra.Command {
+	var out cli.Output
+	var force bool
+	cmd := &cobra.Command{
+		Use:   "recover-quorum DIR",
+		Short: "Make a stopped broker the only voter, after a majority of voters is lost for good",
+		Long: `Prints how far the metadata log in DIR goes. Stop all surviving brokers and run this on each. Then repeat it
+with --force on one broker only: that with the highest epoch and, among those, the highest end offset.
+
+Changes that only the lost voters had are lost. See docs/operating/quorum-recovery.md.`,
+		Example: "  highwater storage recover-quorum /var/lib/highwater",
+		Args:    cli.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			at, err := logdirs.RecoverQuorum(args[0], force)
+			if err != nil {
+				return err
+			}
+			return out.Print(cmd.OutOrStdout(), at, func(w io.Writer) {
+				cli.Linef(w, "broker %d of cluster %s: epoch %d, end offset %d", at.Node, at.Cluster, at.Epoch, at.End)
+				if at.Forced {
+					cli.Linef(w, "It becomes the only voter when it starts. Start it first, then the other brokers.")
+				} else {
+					cli.Linef(w, "Nothing was changed. If no surviving broker is further, repeat with --force.")
+				}
+			})
+		},
+	}
+	cmd.Flags().BoolVar(&force, "force", false, "make this broker the only voter at its next start")
+	out.AddOutputFlag(cmd)
+	return cmd
+}

@@ -1,0 +1,2 @@
+// Package storagetool implements "highwater storage", which prepares local data directories after a loss.
+package storagetool

@@ -1,0 +1,89 @@
+package broker
+
+import (
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/store"
+)
+
+// logDirs returns LogDirs or its default.
+func (c *Config) logDirs() []event.LogDir {
+	if len(c.LogDirs) > 0 {
+		return c.LogDirs
+	}
+	all := event.LogDir{Path: "/data"}
+	for i := range c.Shards {
+		all.Shards = append(all.Shards, i)
+	}
+	return []event.LogDir{all}
+}
+
+// logDirOf returns the directory that holds a shard, or the zero value.
+func logDirOf(dirs []event.LogDir, shard int) event.LogDir {
+	for _, d := range dirs {
+		if slices.Contains(d.Shards, shard) {
+			return d
+		}
+	}
+	return event.LogDir{}
+}
+
+// onShardFailed schedules the heartbeat that reports a shard as offline.
+func (mm *metadataManager) onShardFailed(i int) {
+	if mm.offline[i] = true; mm.ready[i] == nil {
+		mm.ready[i] = &event.ShardReady{}
+	}
+	if mm.phase == serving && !mm.readOnly {
+		mm.heartbeats.next = mm.now
+	}
+}
+
+// offlineStores returns the IDs of the offline shards, or nil.
+func (mm *metadataManager) offlineStores() (ids []event.UUID) {
+	if !slices.Contains(mm.offline, true) {
+		return nil
+	}
+	for i, id := range mm.directories()[1:] {
+		if mm.offline[i] {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// takeDiskFailures returns the heartbeats that report offline shards, including the active controller's own.
+func (mm *metadataManager) takeDiskFailures() (list []*event.BrokerHeartbeat) {
+	if mm.phase == serving && slices.Contains(mm.offline, true) {
+		list = append(list, mm.newHeartbeat())
+	}
+	for i := range mm.active.sessions {
+		if s := &mm.active.sessions[i]; s.diskFailure != nil {
+			list, s.diskFailure = append(list, s.diskFailure), nil
+		}
+	}
+	return list
+}
+
+// MetadataFault is a failure of the metadata store. A cluster member can restart with an empty one and keep its shards.
+type MetadataFault uint8
+
+// Failures of the metadata store.
+const (
+	MetadataDamaged    MetadataFault = iota + 1 // its files are corrupt or incomplete
+	MetadataUnwritable                          // a write or flush failed
+)
+
+// MetadataFault returns the failure that halted the broker, or 0. Call it after the halt.
+func (b *Broker) MetadataFault() MetadataFault { return b.manager.fault }
+
+// haltOnMetadata halts the broker because of its metadata store.
+func (mm *metadataManager) haltOnMetadata(r store.Refusal, out *event.Buf) {
+	switch {
+	case r.Code == event.HaltDisk:
+		mm.fault = MetadataUnwritable
+	case !r.Newer:
+		mm.fault = MetadataDamaged
+	}
+	mm.halt(r.Code, r.Text, out)
+}

@@ -1,0 +1,53 @@
+package controller
+
+import (
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
+)
+
+// canHost reports whether broker n may lead tp or join its ISR.
+func canHost(im *metadata.Image, n event.NodeID, tp event.TP) bool {
+	b := im.Broker(n)
+	if mutant.Enabled(mutant.OfflineShardLeads) {
+		return isActive(b)
+	}
+	return isActive(b) && !b.IsOffline(tp)
+}
+
+// MarkOffline records the failed shards that a heartbeat reports, and treats their replicas like those of a fenced
+// broker. It returns no records if there is nothing new. Only a new registration brings a shard back.
+func (c *Controller) MarkOffline(im *metadata.Image, h *event.BrokerHeartbeat) []metadata.Record {
+	b := im.Broker(h.Broker)
+	allowed := im.Level() >= event.Level2
+	if mutant.Enabled(mutant.OfflineBeforeFinalization) {
+		allowed = true
+	}
+	if !allowed || b == nil || b.Epoch != h.Epoch || len(h.Offline) <= len(b.Offline) { // the set only grows
+		return nil
+	}
+	change := &metadata.BrokerRegistrationChangeRecord{Broker: b.Node, Epoch: b.Epoch, Offline: h.Offline}
+	return deactivateBroker(Draft(im, []metadata.Record{change}), b.Node, change)
+}
+
+// lostReplica reports whether a broker that was registered as old, and now registers with r, has lost its copy of tp.
+// Resharding changes the number and the IDs of the shards, but keeps the metadata store.
+func lostReplica(old *metadata.Broker, r *event.RegisterBroker, tp event.TP) bool {
+	if mutant.Enabled(mutant.ReplacedShardTrusted) {
+		return !sameDirectory(old, r)
+	}
+	if len(old.Directories) != len(r.Directories) || len(r.Directories) < 2 {
+		return !sameDirectory(old, r)
+	}
+	return metadata.StoreOf(old.Directories, tp) != metadata.StoreOf(r.Directories, tp)
+}
+
+// sharesStore reports whether r has any of b's stores. If so, b's process has exited, because only one process can use
+// a directory.
+func sharesStore(b *metadata.Broker, r *event.RegisterBroker) bool {
+	return slices.ContainsFunc(r.Directories, func(id event.UUID) bool {
+		return slices.Contains(b.Directories, id) && !slices.Contains(r.Offline, id)
+	})
+}

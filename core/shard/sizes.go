@@ -1,0 +1,28 @@
+package shard
+
+import "github.com/highwater-log/highwater/core/event"
+
+// describeSizes serves a shard's part of DescribeLogDirs.
+func describeSizes(s *Shard, m *event.ShardDescribeSizes, out *event.Buf) event.Body {
+	if s.readOnly {
+		return &event.ShardDescribedSizes{Failed: true}
+	}
+	reply, wanted := &event.ShardDescribedSizes{}, make(map[event.TP]bool, len(m.TP))
+	for _, tp := range m.TP {
+		wanted[tp] = true
+	}
+	out.Touch(len(s.partitions))
+	for _, sp := range s.store.Partitions() {
+		p := s.partitions[sp.TP()]
+		if p == nil || !m.All && !wanted[p.tp] {
+			continue
+		}
+		size := event.ReplicaSize{PartitionNamed: event.PartitionNamed{Name: p.name, Partition: p.tp.Partition}}
+		segments := sp.Log().Segments()
+		for i := range segments {
+			size.Bytes += segments[i].Size
+		}
+		reply.Replicas = append(reply.Replicas, size)
+	}
+	return reply
+}

@@ -1,0 +1,67 @@
+package api
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/net/kafka"
+)
+
+// DescribeLogDirs (key 35), versions 1 to 5 (KIP-113).
+//
+//	v2   flexible
+//	v3   top-level error (KIP-784)
+//	v4   total and usable bytes (KIP-827)
+//	v5   whether a directory is cordoned, which none is
+func describeLogDirs() handler {
+	return handler{
+		key:     kafka.KeyDescribeLogDirs,
+		request: func() kmsg.Request { return kmsg.NewPtrDescribeLogDirsRequest() },
+		decode:  decodeDescribeLogDirs,
+		encode:  encodeDescribeLogDirs,
+	}
+}
+
+func decodeDescribeLogDirs(_ *API, p *Pending) (event.Body, kmsg.Response) {
+	req := p.request.(*kmsg.DescribeLogDirsRequest)
+	body := &event.DescribeLogDirs{All: req.Topics == nil}
+	for _, topic := range req.Topics {
+		for _, n := range topic.Partitions {
+			body.Partitions = append(body.Partitions, event.PartitionNamed{Name: topic.Topic, Partition: n})
+		}
+	}
+	return body, nil
+}
+
+func encodeDescribeLogDirs(a *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
+	r, resp, items := as[*event.DescribeLogDirsReply](p, reply), response(p, kmsg.NewPtrDescribeLogDirsResponse), 0
+	resp.ErrorCode = int16(r.Code)
+	for _, from := range r.Dirs {
+		to := kmsg.NewDescribeLogDirsResponseDir()
+		to.Dir, to.ErrorCode, to.Topics = from.Path, int16(from.Code), sizesByTopic(from.Replicas)
+		if a.host != nil && from.Code == event.CodeNone {
+			to.UsableBytes, to.TotalBytes = a.host.DirSpace(from.Path)
+		}
+		resp.Dirs, items = append(resp.Dirs, to), items+1+len(from.Replicas)
+	}
+	return p.reply(resp, items)
+}
+
+// sizesByTopic sorts replicas in place and groups them.
+func sizesByTopic(replicas []event.ReplicaSize) (topics []kmsg.DescribeLogDirsResponseDirTopic) {
+	slices.SortFunc(replicas, func(a, b event.ReplicaSize) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Partition, b.Partition))
+	})
+	for i, r := range replicas {
+		if i == 0 || r.Name != replicas[i-1].Name {
+			topics = append(topics, kmsg.DescribeLogDirsResponseDirTopic{Topic: r.Name})
+		}
+		t := &topics[len(topics)-1]
+		t.Partitions = append(t.Partitions,
+			kmsg.DescribeLogDirsResponseDirTopicPartition{Partition: r.Partition, Size: r.Bytes})
+	}
+	return topics
+}

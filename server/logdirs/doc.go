@@ -1,0 +1,13 @@
+// Package logdirs opens a broker's data directories and decides which one holds each store.
+//
+//	/disk1   home  shard-0  shard-2  owner
+//	/disk2         shard-1  shard-3  owner
+//
+// A store is wherever it is found, so the order of the directories and their mount points may change. A shard that is
+// found nowhere is offline until it returns, or until an operator marks an empty directory as its replacement. An empty
+// directory alone is not enough, because the mount point of a missing disk looks the same. A cluster member's metadata
+// store is only a replica, and is created anew if it is missing or damaged.
+//
+// The core compares the IDs of the stores with the broker's registration, so a mistake here cannot make an empty shard
+// pass for a full one.
+package logdirs
