@@ -25,7 +25,8 @@ func (c *Controller) UnregisterBroker(
 	if rej != nil {
 		return nil, &event.AdminReply{Code: rej.code, Reason: rej.reason}
 	}
-	records := removeFromISRAndELR(im, req.Broker, func(event.TP) bool { return true }) // other replicas have all its data
+	// other replicas have all its data
+	records := removeFromISRAndELR(im, req.Broker, func(event.TP) bool { return true })
 	records = append(records, &metadata.UnregisterBrokerRecord{Broker: req.Broker, Epoch: b.Epoch})
 	if encodedSize(records) > c.cfg.MaxBytes {
 		return nil, &event.AdminReply{

@@ -18,6 +18,7 @@ var Names = []string{
 	"broker/metadata-repaired",
 	"broker/old-shards-drained",
 	"broker/refusals-committed",
+	"broker/shard-offline",
 	"broker/shutdown-unconfirmed",
 	"broker/voter-back",
 	"broker/voter-replaced",

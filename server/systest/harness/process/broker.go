@@ -60,6 +60,9 @@ func New(t testing.TB, binary, data string, args ...string) *Broker {
 	return b
 }
 
+// SetBinary replaces the executable for subsequent starts.
+func (b *Broker) SetBinary(path string) { b.binary = path }
+
 // SetArgs replaces the extra arguments for subsequent starts.
 func (b *Broker) SetArgs(args ...string) { b.args = args }
 
