@@ -120,7 +120,9 @@ func serve(cmd *cobra.Command, c config.Config) error {
 	}
 	defer o.close()
 	logStartup(log, &c, o.address())
-	server, err := node.Start(c, node.Options{Log: log, Fatal: fatal, Stop: cmd.Context().Done()})
+	server, err := node.Start(c, node.Options{
+		Log: log, Fatal: fatal, Stop: cmd.Context().Done(), OwnsRuntime: os.Getenv("GOMEMLIMIT") == "",
+	})
 	if halted := (*node.Halted)(nil); errors.As(err, &halted) && halted.Code == event.HaltClean {
 		log.Info("stopped", "reason", halted.Text)
 		return nil

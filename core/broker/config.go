@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -57,6 +58,10 @@ type Config struct {
 	SnapshotPiece int32
 	// MaxResponseBytes limits the memory held by in-flight client responses over all shards; 0 means no limit.
 	MaxResponseBytes int64
+	// GroupBytes and TransactionBytes limit the memory of each worker's coordinators; 0 means no limit.
+	GroupBytes, TransactionBytes int64
+	// CleanerBytes, unless 0, replaces log.cleaner.dedupe.buffer.size.
+	CleanerBytes int64
 	// NewOffsetResolver, if not nil, is called once per shard; see shard.Config.ResolveOffset.
 	NewOffsetResolver func() shard.OffsetResolver
 	// MaxPartitions and MaxTopics limit the size of one CreateTopics request.
@@ -304,7 +309,7 @@ func retentionCheck(s *metadata.Settings) event.Time {
 // cleanerConfig returns one shard's share of the log cleaner's limits.
 func (c *Config) cleanerConfig(s *metadata.Settings) shard.CleanerConfig {
 	shards := int64(len(c.Shards))
-	cleaner := shard.CleanerConfig{MapBytes: s.Int64("log.cleaner.dedupe.buffer.size") / shards}
+	cleaner := shard.CleanerConfig{MapBytes: cmp.Or(c.CleanerBytes, s.Int64("log.cleaner.dedupe.buffer.size")) / shards}
 	if ms := s.Int64("log.cleaner.backoff.ms"); ms < int64(event.Never/event.Millisecond/2) {
 		cleaner.Backoff = event.Time(max(ms, 1)) * event.Millisecond
 	}

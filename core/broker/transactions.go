@@ -18,7 +18,7 @@ func (c *Config) txnMachines(i int, s *metadata.Settings) (*coordinator.Runtime,
 	cfg.FirstEpoch = c.FirstProducerEpoch
 	runtime := coordinator.New(coordinator.Config{
 		Node: c.Node, Shard: uint8(i), Shards: len(c.Shards), Topic: metadata.TransactionsTopic,
-		MaxBatch: int(maxBatch(&c.Shards[i])), WriteTimeout: txnWriteTimeout,
+		MaxBatch: int(maxBatch(&c.Shards[i])), MaxBytes: c.TransactionBytes, WriteTimeout: txnWriteTimeout,
 		NewState: func(p *coordinator.Partition) coordinator.State { return txn.New(cfg, p) },
 	})
 	return runtime, relay.New(relay.Config{

@@ -10,3 +10,6 @@ func (b *Broker) Usage() []store.Usage {
 	}
 	return list
 }
+
+// CacheBytes returns the memory that the read cache of the worker's shard uses.
+func (w *Worker) CacheBytes() int64 { return w.shard.CacheBytes() }

@@ -58,6 +58,7 @@ func (p *Partition) onPage(r *event.FetchPartitionReply, purged int64) {
 	missedTombstones := p.loadNext > 0 && purged > max(p.purged, p.loadNext)
 	p.purged = max(p.purged, purged)
 	if missedTombstones {
+		p.rt.bytes, p.bytes = p.rt.bytes-p.bytes, 0
 		p.state, p.loadNext = p.rt.cfg.NewState(p), 0
 		p.retryLater(p.readPage)
 		return

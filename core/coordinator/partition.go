@@ -18,6 +18,7 @@ type Partition struct {
 	tp    event.TP
 	epoch int32
 	state State
+	bytes int64 // charged by state
 
 	calls     map[uint64]*Call // not yet responded to
 	deadlines timer.Heap
@@ -139,6 +140,7 @@ func (p *Partition) unload() {
 		p.ReplyNow(c, c.Request.ErrorReply(event.Failure{Code: event.CodeNotCoordinator}))
 	}
 	p.writer = writer{}
+	p.rt.bytes -= p.bytes
 	p.rt.deadlines.Cancel(p.id)
 	delete(p.rt.byID, p.id)
 }

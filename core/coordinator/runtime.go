@@ -34,6 +34,7 @@ type Config struct {
 	Shards       int
 	Topic        string     // name of the internal topic
 	MaxBatch     int        // largest batch that the shard accepts, in bytes
+	MaxBytes     int64      // memory for all States; 0 for no limit
 	WriteTimeout event.Time // how long a batch may take to commit before its responses fail
 	NewState     func(*Partition) State
 }
@@ -46,6 +47,7 @@ type Runtime struct {
 	byID       map[uint64]*Partition // lookups only
 	requests   map[uint64]request    // by sequence number
 	lastID     uint64
+	bytes      int64        // charged by all States
 	deadlines  timer.Heap   // by Partition.id
 	unflushed  []*Partition // may have a batch to send
 

@@ -273,6 +273,9 @@ type ImageAdopted struct{}
 // of the file system sync.
 type CheckpointBegun struct{}
 
+// CacheLimit resizes a shard's read cache. The I/O layer sends it as the other uses of memory grow and shrink.
+type CacheLimit struct{ Bytes int64 }
+
 // AutoCreate creates the unknown topics of a Metadata request.
 type AutoCreate struct{ Names []string }
 
@@ -343,4 +346,5 @@ func (*PIDBlock) body()            {}
 func (*CancelRequest) body()       {}
 func (*ShardAssigned) body()       {}
 func (*ImageAdopted) body()        {}
+func (*CacheLimit) body()          {}
 func (*CheckpointBegun) body()     {}

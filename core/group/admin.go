@@ -74,4 +74,5 @@ func (g *group) delete() {
 	g.deleteStaged()
 	g.membership.erase()
 	delete(g.groups, g.id)
+	g.recharge()
 }

@@ -82,6 +82,7 @@ func (g *classicGroup) store() bool {
 	}
 	g.rt.Write(key, value)
 	g.stored, g.newStaticID = true, false
+	g.recharge()
 	return true
 }
 

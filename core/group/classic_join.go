@@ -25,13 +25,15 @@ func (g *classicGroup) join(call *coordinator.Call, req *event.JoinGroup) event.
 	if req.MemberID == "" {
 		next.MemberID = g.newMemberID(cmp.Or(req.InstanceID, req.ClientID))
 	}
-	size := len(g.id) + len(req.ProtocolType) + g.size + next.size()
+	growth := next.size()
 	if m != nil {
-		size -= m.size()
+		growth -= m.size()
 	}
 	switch {
-	case size > g.rt.MaxRecord():
+	case len(g.id)+len(req.ProtocolType)+g.size+growth > g.rt.MaxRecord():
 		return event.CodeUnknownServer // Kafka's code for a group that is too large to store
+	case !g.rt.CanGrow(growth):
+		return event.CodeGroupMaxSizeReached
 	case req.Member == event.Member{} && req.RequireMemberID:
 		return g.issueMemberID(call, next.MemberID, req.SessionTimeoutMs)
 	case m == nil:
@@ -80,6 +82,7 @@ func (g *classicGroup) issueMemberID(call *coordinator.Call, id string, sessionM
 		g.removePending(id)
 		g.completeJoinIfReady()
 		g.dropIfUnused()
+		g.recharge()
 	})
 	g.rt.Reply(call, &event.JoinGroupReply{Code: event.CodeMemberIDRequired, Generation: -1, MemberID: id})
 	return event.CodeNone

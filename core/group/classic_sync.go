@@ -41,7 +41,7 @@ func syncMatches(req *event.SyncGroup, protocolType, protocol string) bool {
 
 // assign stores the leader's assignment and passes it to the waiting members. Omitted members get an empty one.
 func (g *classicGroup) assign(assignments []event.MemberAssignment) {
-	previous := make([][]byte, len(g.members))
+	previous, before := make([][]byte, len(g.members)), g.footprint()
 	for i, m := range g.members {
 		previous[i], m.assignment = m.assignment, nil
 	}
@@ -54,7 +54,7 @@ func (g *classicGroup) assign(assignments []event.MemberAssignment) {
 		}
 	}
 	g.setState(stateStable)
-	if !g.store() {
+	if !g.rt.CanGrow(g.footprint()-before) || !g.store() {
 		for i, m := range g.members {
 			m.assignment = previous[i]
 			g.failCalls(m, event.CodeUnknownServer)

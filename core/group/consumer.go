@@ -198,6 +198,8 @@ func (g *consumerGroup) checkRoom(m *consumerMember, next *memberMetadata) event
 	case m == nil && len(g.members) >= g.cfg.maxConsumerSize || size > maxGroupRecords*g.rt.MaxRecord():
 		return failure(event.CodeGroupMaxSizeReached,
 			"The group is full, with %d members and %d bytes of subscriptions.", len(g.members), g.size)
+	case !g.rt.CanGrow(size - g.size):
+		return failure(event.CodeGroupMaxSizeReached, "The coordinator's share of memory.max.bytes is in use.")
 	}
 	return event.Failure{}
 }
@@ -253,6 +255,7 @@ func (g *consumerGroup) membersRemoved() {
 func (g *consumerGroup) fence(m *consumerMember) {
 	g.remove(m)
 	g.membersRemoved()
+	g.recharge()
 }
 
 func (g *consumerGroup) sessionMs() int32 {

@@ -30,6 +30,7 @@ type group struct {
 	offsets    offsetTable
 	staged     stagedOffsets
 	membership membership
+	charged    int // bytes; see recharge
 }
 
 // membership is the part of a group that depends on its rebalance protocol. The methods that take a call either
@@ -44,6 +45,8 @@ type membership interface {
 	subscriptions() (topics map[string]bool, known bool)
 	listing() event.ListedGroup
 	empty() bool
+	// footprint returns the approximate memory of the members, in bytes.
+	footprint() int
 	// resume starts the timers after loading.
 	resume()
 	// erase stops the timers and writes tombstones for the membership's records.
@@ -62,6 +65,7 @@ func New(cfg *Config, rt *coordinator.Partition, rng *rand.Source) *Coordinator 
 func (c *Coordinator) Loaded() {
 	for _, id := range slices.Sorted(maps.Keys(c.groups)) {
 		c.groups[id].membership.resume()
+		c.groups[id].recharge()
 	}
 	c.scheduleExpiry()
 }
@@ -117,6 +121,9 @@ func (c *Coordinator) Handle(call *coordinator.Call) {
 	default:
 		invariant.Violated("G-1: group coordinator received unexpected request %T", req)
 	}
+	if req, ok := call.Request.(event.KeyedRequest); ok && c.groups[req.CoordinatorKey()] != nil {
+		c.groups[req.CoordinatorKey()].recharge()
+	}
 	c.scheduleExpiry()
 }
 
@@ -145,7 +152,7 @@ func (c *Coordinator) findOrCreate(id event.GroupID) (*group, event.Code) {
 		return g, event.CodeNone
 	case len(id) > min(math.MaxInt16, c.rt.MaxRecord()/2):
 		return nil, event.CodeInvalidGroupID
-	case len(c.groups) >= c.cfg.maxGroups:
+	case len(c.groups) >= c.cfg.maxGroups || !c.rt.CanAddKey():
 		return nil, event.CodePolicyViolation
 	}
 	return c.addGroup(string(id)), event.CodeNone
@@ -162,6 +169,7 @@ func (c *Coordinator) addGroup(id string) *group {
 func (g *group) dropIfUnused() {
 	if cg, ok := g.membership.(*classicGroup); ok && cg.unused() && len(g.offsets) == 0 && len(g.staged) == 0 {
 		delete(g.groups, g.id)
+		g.recharge()
 	}
 }
 

@@ -30,6 +30,7 @@ func (c *Coordinator) expireGroups(ids []string) {
 		}
 		if g := c.groups[ids[0]]; g != nil {
 			work += 1 + g.expire()
+			g.recharge()
 		}
 	}
 	c.scheduleExpiry()

@@ -15,6 +15,7 @@ type offsetTable []topicOffsets
 type topicOffsets struct {
 	name    string
 	offsets []offset // sorted by partition
+	bytes   int      // sum of their footprints
 }
 
 // offset is one committed offset, in 32 bytes.
@@ -70,7 +71,9 @@ func (t *offsetTable) put(topic string, o offset, attrs offsetAttrs) {
 	if o.offsetAttrs == nil {
 		o.offsetAttrs = new(attrs)
 	}
+	x.bytes += attrs.footprint()
 	if ok {
+		x.bytes -= x.offsets[j].footprint()
 		x.offsets[j] = o
 	} else {
 		x.offsets = slices.Insert(x.offsets, j, o)
@@ -88,6 +91,7 @@ func (t *offsetTable) remove(topic string, partition int32) bool {
 	if !ok {
 		return false
 	}
+	x.bytes -= x.offsets[j].footprint()
 	if x.offsets = slices.Delete(x.offsets, j, j+1); len(x.offsets) == 0 {
 		*t = slices.Delete(*t, i, i+1)
 	}

@@ -92,6 +92,9 @@ func (g *group) commit(
 	if len(g.buf) > g.rt.MaxRecord() {
 		return event.CodeInvalidCommitOffsetSize
 	}
+	if !g.reserveOffset(topic.Name, p.Partition, &attrs, txn != nil) {
+		return event.CodePolicyViolation
+	}
 	if mutant.Enabled(mutant.GroupCommitUnwritten) {
 		g.offsets.put(topic.Name, o, attrs)
 		return event.CodeNone
@@ -189,6 +192,7 @@ func (g *group) deleteOffsetsIf(match func(topic string, o *offset) bool) {
 		kept := t.offsets[:0]
 		for j := range t.offsets {
 			if o := &t.offsets[j]; match(t.name, o) {
+				t.bytes -= o.footprint()
 				g.writeOffsetTombstone(t.name, o.partition)
 			} else {
 				kept = append(kept, *o)

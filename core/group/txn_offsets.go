@@ -51,6 +51,7 @@ type txnProducer struct {
 	event.Producer
 	coordinatorEpoch int32       // of the last marker
 	staged           []stagedKey // non-empty while a transaction is open
+	charged          int         // bytes of the staged offsets
 	markers          uint64      // how many have arrived
 	verifying        int         // VerifyTxn requests in progress
 	lastUse          uint64      // value of producerTable.uses
@@ -154,7 +155,9 @@ func (g *group) putOffset(topic string, o offset, attrs offsetAttrs, txn *event.
 	}
 	p := g.producers.use(txn.ID)
 	p.Epoch, o.offsetAttrs = txn.Epoch, new(attrs)
+	g.rt.Charge(&p.charged, p.charged+stagedBytes+attrs.footprint())
 	if i := p.indexIn(list); i >= 0 {
+		g.rt.Charge(&p.charged, p.charged-stagedBytes-list[i].footprint())
 		list = slices.Delete(list, i, i+1)
 	} else {
 		p.staged = append(p.staged, stagedKey{g, topic, o.partition})
@@ -197,6 +200,12 @@ func (c *Coordinator) ReplayMarker(m event.Marker) {
 		g.staged.set(k.topic, k.partition, slices.Delete(list, i, i+1))
 		g.dropIfUnused()
 	}
+	for i, k := range p.staged {
+		if i == 0 || k.group != p.staged[i-1].group {
+			k.group.recharge()
+		}
+	}
+	c.rt.Charge(&p.charged, 0)
 	p.Epoch, p.coordinatorEpoch, p.staged = m.Producer.Epoch, max(p.coordinatorEpoch, m.CoordinatorEpoch), nil
 	p.markers++
 }

@@ -105,7 +105,7 @@ func (s *Shard) beginRead(w *pendingRead, i int, out *event.Buf) {
 	}
 	cookie := s.nextCookie()
 	done, now := s.store.Read(store.Read{
-		TP: g.Item.TP, From: g.Item.Offset, To: to, Bytes: bytes, Whole: g.Whole, Cookie: cookie,
+		TP: g.Item.TP, From: g.Item.Offset, To: to, Bytes: bytes, Whole: g.Whole, Cached: true, Cookie: cookie,
 	}, out)
 	if now {
 		w.onRead(s, i, &done, out)

@@ -105,6 +105,7 @@ func (s *Shard) servePartition(x *pendingReplicaFetch, f *session, p *partition,
 	}
 	done, now := s.store.Read(store.Read{
 		TP: p.tp, From: st.Offset, To: log.End(), Bytes: bytes, Whole: true, Beyond: true, Cookie: cookie,
+		Cached: !isPatchRequest(st),
 	}, out)
 	if now {
 		x.onRead(s, i, &done, out)

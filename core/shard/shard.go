@@ -184,6 +184,8 @@ func (s *Shard) onMessage(ev *event.Event, out *event.Buf) {
 		s.cancelBlocked(ev.RequestID, out)
 	case *event.CheckpointBegun:
 		s.store.JoinCheckpoint(ev.Now, out)
+	case *event.CacheLimit:
+		s.store.SetCacheBytes(m.Bytes, out)
 	case *event.ShardRead:
 		s.onRead(ev, m, out)
 	case *event.ShardListOffsets:

@@ -54,6 +54,9 @@ func (s *Shard) Stats() Stats {
 	}
 }
 
+// CacheBytes returns the memory that the read cache uses.
+func (s *Shard) CacheBytes() int64 { return s.store.CacheStats().Bytes }
+
 // DamagedRange is a lost or corrupt offset range of a partition.
 type DamagedRange struct {
 	Name   string // topic name; empty until the partition is assigned

@@ -27,6 +27,7 @@ type Config struct {
 	CheckpointAge event.Time // age of the oldest uncovered entry that triggers a checkpoint
 	CheckpointAt  int        // journal occupancy, in percent, that triggers a checkpoint
 	TailBytes     int64      // memory for batches already written to their segments
+	CacheBytes    int64      // memory for the read cache; 0 disables it
 	IndexBytes    int64      // memory for index entries that can be loaded again; 0 for no limit
 	MaxReads      int        // reads of segment and index files in flight; 0 for no limit
 	SegmentBytes  int64      // size at which a segment rolls, unless overridden by Partition.SetSegments
@@ -103,6 +104,7 @@ type Read struct {
 	Bytes  int64  // maximum total size
 	Whole  bool   // return the first batch even if it is larger than Bytes
 	Beyond bool   // for replicas: read past damage; include empty batches, and trimmed ones that are still on disk
+	Cached bool   // use and fill the read cache
 	Cookie uint64 // opaque to the store; returned with the result
 }
 

@@ -93,7 +93,7 @@ func (w *world) read(tp event.TP, p *Partition) {
 	w.cookie++
 	span := p.Log().End() - p.Log().Start()
 	r := Read{TP: tp, From: p.Log().Start() + w.rng.Int63n(span+1), To: p.Log().End(), Bytes: int64(w.rng.Intn(12000)),
-		Whole: w.rng.Intn(3) > 0, Cookie: w.cookie}
+		Cached: true, Whole: w.rng.Intn(3) > 0, Cookie: w.cookie}
 	if d, now := w.store.Read(r, &w.out); now {
 		w.checkRead(r, d)
 		return
@@ -266,6 +266,7 @@ func (w *world) randomizeConfig() {
 	w.cfg.MaxReadBytes = 4 << 10 << w.rng.Intn(3)
 	scale := w.rng.Intn(5)
 	w.cfg.TailBytes, w.cfg.IndexBytes = 1<<10<<(2*scale), 64<<scale
+	w.cfg.CacheBytes = []int64{1 << 20, 40 << 10, 1, 0, 1 << 20}[scale]
 	w.disk.slow = w.rng.Intn(2) == 0
 	w.large = w.rng.Intn(2) == 0
 }

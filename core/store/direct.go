@@ -22,12 +22,13 @@ import (
 // directWriter decides which appends bypass the journal, coalesces small batches, and submits the writes.
 type directWriter struct {
 	*env
-	journal  *journal.Journal
-	disk     *diskIO
-	parts    *partitionSet
-	hard     *hardStateWriter
-	writer   *logWriter
-	segments *segmentWriter
+	journal   *journal.Journal
+	disk      *diskIO
+	parts     *partitionSet
+	hard      *hardStateWriter
+	writer    *logWriter
+	segments  *segmentWriter
+	readCache *readCache
 
 	slotsInUse   int           // at most Config.DirectWrites, unless a single write needs more
 	pendingBytes int64         // bytes queued or in flight
@@ -127,6 +128,7 @@ func (dw *directWriter) stageAndWrite(p *Partition, r *run, d *format.Descriptor
 	dw.journal.AddDependentWrite(seq)
 	dw.writer.trackInFlight(p, seq, r.base)
 	dw.referenced += d.To() - d.From()
+	dw.readCache.keepWritten(f, r.pos, stored, r.memory)
 	r.memory.Retain()
 	w := directWrite{
 		p: p, f: f, resets: f.resets, extent: f.addExtent(d.From(), d.To()), seq: seq,

@@ -203,6 +203,7 @@ func (p *Partition) markObsolete(base int64, seq uint64) {
 		if f.base == base {
 			f.guardSeq, f.direct = seq, nil
 			f.cachedIndex.unlink()
+			f.cached.forget()
 			p.files = slices.Delete(p.files, i, i+1)
 			p.busy = slices.DeleteFunc(p.busy, func(b *segmentFile) bool { return b == f })
 			p.obsolete = append(p.obsolete, f)

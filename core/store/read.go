@@ -24,6 +24,7 @@ type logReader struct {
 		require(p *Partition, f *segmentFile, then func(reason string, out *event.Buf), out *event.Buf)
 	}
 
+	cache     readCache
 	completed []ReadDone         // for the next TakeReads
 	inFlight  int                // reads of segment and index files
 	queued    []func(*event.Buf) // waiting for one of Config.MaxReads; they have no read buffer yet
@@ -118,11 +119,19 @@ func (x *readOp) begin(s *logReader, p *Partition, base, pos int64, reason strin
 		w.deletedFrom = x.request.From
 	}
 	w.want = min(max(x.request.Bytes, 0)+s.cfg.IndexInterval+record.HeaderSize, s.cfg.MaxReadBytes)
+	w.cached = x.request.Cached && s.cache.isEnabled() && len(p.damage) == 0
+	sequential := false // the preceding batch is cached too
 	w.visit = func(b record.Batch, _, pos int64) bool {
 		if x.bytes+x.skipped == 0 {
 			x.result.Pos = pos
+			sequential = w.span != nil && w.span.file.at(pos-1) != nil
 		}
-		return x.visit(b, w.memory)
+		before := x.bytes
+		more := x.visit(b, w.memory)
+		if w.span != nil && x.bytes > before {
+			s.cache.noteServed(w.span, x.bytes-before)
+		}
+		return more
 	}
 	w.nextReadSize = func(next int64) int64 {
 		if w.offset < x.request.From {
@@ -136,6 +145,9 @@ func (x *readOp) begin(s *logReader, p *Partition, base, pos int64, reason strin
 	w.done = func(_ *cursor, reason string, out *event.Buf) {
 		if !w.narrow && len(p.damage) == 0 {
 			s.maxExcess = max(s.maxExcess, w.fileBytes-x.skipped-max(x.request.Bytes, x.bytes))
+		}
+		if sequential && w.cached && reason == cursorDone && w.offset < x.request.To {
+			s.readAhead(w, x.bytes, out)
 		}
 		x.finish(s, p, reason, out)
 	}

@@ -32,6 +32,8 @@ type cursor struct {
 	yields        bool          // between reads, start the file operations that wait for readers
 	narrow        bool          // a large read failed, so read from one mark to the next
 	memory        *event.Buffer // backs the batch being visited; nil if garbage collected
+	cached        bool          // use and fill the read cache
+	span          *span         // has the batch being visited, if that is from the read cache
 	visit         func(b record.Batch, base, pos int64) (more bool)
 	verifyState
 	nextReadSize func(next int64) int64 // optional; gets the next batch's minimum size, returns 0 to stop
@@ -81,17 +83,32 @@ func (c *cursor) run(out *event.Buf) {
 			}
 			continue
 		}
-		if b := c.p.tail.at(c.base, c.pos); c.diskEnd == 0 && b != nil && b.file == f && b.pos == c.pos {
-			c.memory = b.memory
-			if !c.deliver(b.batch) {
-				c.done(c, cursorDone, out)
-				return
-			}
+		leavesCache := c.span != nil
+		switch b := c.fromMemory(f); {
+		case b != nil && c.deliver(b):
 			continue
+		case b != nil:
+			c.done(c, cursorDone, out)
+		case leavesCache:
+			c.continueRead(record.HeaderSize, out)
+		case !c.awaitLoad(f, out):
+			c.read(f, out)
 		}
-		c.read(f, out)
 		return
 	}
+}
+
+// fromMemory returns the next batch if the tail or the read cache has it, and otherwise nil.
+func (c *cursor) fromMemory(f *segmentFile) record.Batch {
+	if b := c.p.tail.at(c.base, c.pos); c.diskEnd == 0 && b != nil && b.file == f && b.pos == c.pos {
+		c.memory, c.span = b.memory, nil
+		return b.batch
+	}
+	if c.span = c.cachedSpan(f); c.span == nil {
+		return nil
+	}
+	c.memory = c.span.memory
+	return c.span.batchAt(c.pos)
 }
 
 // nextSegment moves to the next segment and reports whether there is one.

@@ -68,6 +68,7 @@ type segmentFile struct {
 	indexing     bool // the index is being loaded or rebuilt
 	readers      int  // reads in flight
 	cachedIndex  cachedIndex
+	cached       cachedFile
 	indexWaiters []func(reason string, out *event.Buf)
 	parked       []*cursor // waiting for the operation in flight
 }

@@ -33,6 +33,7 @@ type segmentWriter struct {
 	reader interface {
 		resolveTruncation(p *Partition, f *segmentFile, out *event.Buf)
 	}
+	readCache *readCache
 
 	enabled  bool
 	queue    []*Partition // partitions whose files may need work
@@ -209,10 +210,12 @@ func (sw *segmentWriter) preallocate(p *Partition, f *segmentFile, out *event.Bu
 // writeSegment writes the bytes [from, to) of a segment, padded with zeros to whole blocks.
 func (sw *segmentWriter) writeSegment(p *Partition, f *segmentFile, from, to int64, out *event.Buf) {
 	sw.checkRewrite(p, f, out)
-	memory := sw.cfg.Alloc(int(ceilBlock(to) - from))
+	cacheFrom, cacheTo := sw.readCache.batchesOfWrite(p, f, to)
+	memory := sw.cfg.Alloc(int(ceilBlock(max(to, cacheTo)) - from))
 	data := memory.Bytes[:ceilBlock(to)-from]
-	f.copyBytes(data[:to-from], &p.tail, from)
+	f.copyBytes(memory.Bytes[:max(to, cacheTo)-from], &p.tail, from)
 	clear(data[to-from:])
+	sw.readCache.keepWritten(f, cacheFrom, memory.Bytes[cacheFrom-from:cacheTo-from], memory)
 	resets := f.resets
 	f.submitted = max(f.submitted, to)
 	end := sw.beginOp(p, f)

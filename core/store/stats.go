@@ -14,6 +14,7 @@ type Stats struct {
 	BadReads      uint64 // read attempts that failed or did not verify
 	DamageChanges uint64 // see Store.DamageChanges
 	Scrub         ScrubStats
+	ReadCache     CacheStats
 }
 
 // Stats returns the current statistics in constant time.
@@ -31,6 +32,7 @@ func (s *Store) Stats() Stats {
 		ReadOnly:      s.state == ReadOnly,
 		DamageChanges: s.DamageChanges(),
 		Scrub:         s.scrub.stats,
+		ReadCache:     s.CacheStats(),
 	}
 }
 

@@ -162,6 +162,7 @@ func (s *Store) advance(out *event.Buf) {
 	}
 	s.reader.resumeQueued(out)
 	defer s.indexes.cache.evict(out)
+	defer s.reader.cache.evict(out)
 	if s.state == ReadOnly {
 		return
 	}

@@ -150,7 +150,7 @@ func (tc *tailCache) noteAppend(size int64, frame uint64) {
 	}
 }
 
-// leaveCaches releases everything that the tail and index caches hold for a deleted partition.
+// leaveCaches releases everything that the caches hold for a deleted partition.
 func (p *Partition) leaveCaches(out *event.Buf) {
 	p.tail.truncate(-1, out)
 	if p.tail.link != nil {
@@ -158,5 +158,6 @@ func (p *Partition) leaveCaches(out *event.Buf) {
 	}
 	for _, f := range p.files {
 		f.cachedIndex.unlink()
+		f.cached.forget()
 	}
 }

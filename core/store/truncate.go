@@ -102,6 +102,7 @@ func (lw *logWriter) applyTruncate(p *Partition, to, size int64, seq uint64, out
 	f := p.active()
 	unwritten := f.size - f.written
 	p.tail.truncate(to, out)
+	f.cached.forget()
 	p.dropDamageFrom(to)
 	p.cachedEnd = min(p.cachedEnd, to)
 	f.guardSeq = seq

@@ -7,6 +7,7 @@ import "github.com/highwater-log/highwater/core/event"
 type Usage struct {
 	TailBytes  int64 // buffers held for batches that are already written; limited by Config.TailBytes
 	IndexBytes int64 // index entries that are saved and not in use; limited by Config.IndexBytes
+	CacheBytes int64 // buffers held by the read cache; limited by Config.CacheBytes
 	// ReadExcess is the most bytes that one Read has read from segment files beyond its limit, or beyond its result if
 	// that is larger. Reads of damaged partitions, retries and index rebuilds do not count.
 	ReadExcess int64
@@ -27,6 +28,9 @@ func (s *Store) Usage() Usage {
 			}
 		}
 		for i, f := range p.files {
+			for _, x := range f.cached.spans {
+				u.CacheBytes += int64(len(x.memory.Bytes))
+			}
 			if !f.indexed || p.isIndexPinned(f) {
 				continue
 			}

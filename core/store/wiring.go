@@ -16,11 +16,12 @@ func (s *Store) wire() {
 	}
 	s.direct = directWriter{
 		env: &s.env, journal: s.journal, disk: &s.disk, parts: &s.parts, hard: &s.hard,
-		writer: &s.writer, segments: &s.segments,
+		writer: &s.writer, segments: &s.segments, readCache: &s.reader.cache,
 	}
 	s.segments = segmentWriter{
 		env: &s.env, journal: s.journal, disk: &s.disk, parts: &s.parts, hard: &s.hard,
 		cache: &s.cache, writer: &s.writer, indexes: &s.indexes, ckpt: &s.ckpt, reader: &s.reader,
+		readCache: &s.reader.cache,
 	}
 	s.indexes = indexer{
 		env: &s.env, disk: &s.disk, parts: &s.parts, hard: &s.hard, segments: &s.segments,
@@ -32,6 +33,7 @@ func (s *Store) wire() {
 	}
 	s.reader = logReader{
 		env: &s.env, disk: &s.disk, parts: &s.parts, segments: &s.segments, indexes: &s.indexes,
+		cache: readCache{env: &s.env},
 	}
 	s.scrub = scrubber{
 		env: &s.env, disk: &s.disk, parts: &s.parts, writer: &s.writer, segments: &s.segments,

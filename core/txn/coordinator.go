@@ -52,7 +52,9 @@ func New(cfg *Config, rt *coordinator.Partition) *Coordinator {
 // Loaded implements coordinator.State. It finishes the transactions that an earlier leader prepared.
 func (c *Coordinator) Loaded() {
 	for _, id := range slices.Sorted(maps.Keys(c.txns)) {
-		if t := c.txns[id]; t.prepared() {
+		t := c.txns[id]
+		t.recharge()
+		if t.prepared() {
 			t.preparedAt = c.rt.Now()
 			if mutant.Enabled(mutant.TxnMarkersNotResent) {
 				continue

@@ -35,6 +35,15 @@ func (s *partitionSet) remove(p partition) {
 	}
 }
 
+// footprint returns the approximate memory of the set, in bytes.
+func (s partitionSet) footprint() (bytes int) {
+	const partitionBytes = 24
+	for _, p := range s {
+		bytes += partitionBytes + len(p.topic)
+	}
+	return bytes
+}
+
 // union returns a new set.
 func (s partitionSet) union(more []partition) partitionSet {
 	all := slices.Concat(s, more)
@@ -61,10 +70,10 @@ func (c *Coordinator) lookup(p partition) (*metadata.Topic, *metadata.Partition)
 	return nil, nil
 }
 
-// add adds partitions, starting a transaction if none is ongoing. It fails if they would not fit in a record.
+// add adds partitions, starting a transaction if none is ongoing. They must fit in a record and in memory.
 func (t *transaction) add(partitions ...partition) event.Code {
 	all := t.partitions.union(partitions)
-	if maxRecordSize(t.id, all) > t.rt.MaxRecord() {
+	if maxRecordSize(t.id, all) > t.rt.MaxRecord() || !t.rt.CanGrow(all.footprint()-t.partitions.footprint()) {
 		return event.CodePolicyViolation
 	}
 	t.partitions = all

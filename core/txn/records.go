@@ -42,6 +42,7 @@ func appendKey(dst []byte, id event.TransactionalID) []byte {
 
 // store writes t's record.
 func (t *transaction) store() {
+	t.recharge()
 	t.updatedAt = t.rt.Wall()
 	key := appendKey(t.buf[:0], t.id)
 	w := wire.NewWriter(key)

@@ -31,6 +31,15 @@ type transaction struct {
 	preparedAt      event.Time          // or when the prepare record was loaded
 	unsent          []partition         // markers to send again
 	backoff         event.Time
+	charged         int // bytes; see recharge
+}
+
+// transactionBytes is the approximate memory of a transaction with its timer and map entry.
+const transactionBytes = 512
+
+// recharge updates the transaction's charge against the memory limit.
+func (t *transaction) recharge() {
+	t.rt.Charge(&t.charged, transactionBytes+len(t.id)+t.partitions.footprint())
 }
 
 // lastEpoch is the highest epoch that a producer gets (TX-4).
@@ -69,7 +78,7 @@ func (c *Coordinator) initProducer(call *coordinator.Call, t *transaction, req *
 		c.fail(call, event.CodeInvalidRequest)
 	case req.TimeoutMs <= 0 || req.TimeoutMs > c.cfg.maxTimeoutMs:
 		c.fail(call, event.CodeInvalidTransactionTimeout)
-	case t == nil && len(c.txns) >= c.cfg.maxIDs:
+	case t == nil && (len(c.txns) >= c.cfg.maxIDs || !c.rt.CanAddKey()):
 		c.fail(call, event.CodePolicyViolation)
 	case t == nil && !c.reserveID(), t != nil && !t.canBump():
 		c.hold(&c.awaitingIDs, call)
@@ -181,5 +190,6 @@ func (t *transaction) onTimeout() {
 	default:
 		t.rt.Write(appendKey(nil, t.id), nil)
 		delete(t.txns, t.id)
+		t.rt.Charge(&t.charged, 0)
 	}
 }

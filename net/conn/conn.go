@@ -70,12 +70,24 @@ func (c *Conn) ID() event.ConnID { return c.id }
 // Respond and Output may be called in between, so earlier requests can be answered during the read.
 func (c *Conn) Space() []byte {
 	c.reading = true
-	need, free := c.bytesNeeded(), len(c.cur.free())
-	switch fits := need <= len(c.cur.buf)-c.cur.read; {
-	case need == 0 && free < minReadSize, need > 0 && !fits && (free == 0 || c.cur.read > 0):
+	if need := c.bytesNeeded(); c.needsChunk(need) {
 		c.nextChunk(need)
 	}
 	return c.cur.free()
+}
+
+func (c *Conn) needsChunk(need int) bool {
+	free, fits := len(c.cur.free()), need <= len(c.cur.buf)-c.cur.read
+	return need == 0 && free < minReadSize || need > 0 && !fits && (free == 0 || c.cur.read > 0)
+}
+
+// Receiving returns the bytes of memory that the pending frames will have after the next call to Space.
+func (c *Conn) Receiving() int {
+	need, size := c.bytesNeeded(), len(c.cur.buf)
+	if c.needsChunk(need) {
+		size = c.chunkSize(need, c.Pending())
+	}
+	return max(min(need, size), c.Pending())
 }
 
 // bytesNeeded returns the total size of the pending complete frames and the partial frame after them, or 0 if the

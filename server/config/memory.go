@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"io/fs"
+	"math"
 	"os"
 	"path"
 	"strconv"
@@ -20,6 +21,16 @@ type MemoryShare int64
 
 // The shares are limits, not reservations: the read cache gets whatever the other uses leave.
 const (
+	MemoryRequests     MemoryShare = 50  // requests being processed, and as much again for those being received
+	MemoryTail         MemoryShare = 40  // the most recent batches
+	MemoryGroups       MemoryShare = 100 // members and offsets
+	MemoryTransactions MemoryShare = 30  // transactional IDs
+	memoryJournals     MemoryShare = 250 // records that are not in their segments yet
+	memoryResponses    MemoryShare = 100
+	memoryIndexes      MemoryShare = 40
+	memoryCleaner      MemoryShare = 50
+	memoryConnections  MemoryShare = 250
+
 	MemoryRemoteCache MemoryShare = 60 // data and indexes from tiered storage, and upload buffers
 	MemoryHTTP        MemoryShare = 30 // bodies of HTTP requests and responses
 	MemorySchemas     MemoryShare = 20 // the schema registry
@@ -29,6 +40,55 @@ const (
 
 // Of returns the bytes that a use may take on the whole broker.
 func (b MemoryBudget) Of(s MemoryShare) int64 { return int64(b) / 1000 * int64(s) }
+
+// Sizes in bytes.
+const (
+	baseMemory       = 96 << 20 // the program, the metadata log and the runtime
+	shardMemory      = 80 << 20 // a shard with the smallest journal
+	minJournal       = 64 << 20
+	connectionMemory = 128 << 10
+)
+
+// MaxShards returns how many shards fit in the budget.
+func (b MemoryBudget) MaxShards() int { return int(max(b-baseMemory, 0) / shardMemory) }
+
+// FitMemory lowers the limits that were left at their defaults to their shares of the budget. It fails if the budget is
+// too small for the shards, or for the limits that were set.
+func (c *Config) FitMemory(shards int) error {
+	n := int64(shards)
+	needed, causes := baseMemory+n*shardMemory, []string{fmt.Sprintf("%s (%d)", Shards, shards)}
+	for _, limit := range []struct {
+		key          string
+		value        *int64
+		share        MemoryShare
+		count, least int64
+	}{
+		{JournalSize, &c.JournalBytes, memoryJournals, n, minJournal},
+		{IndexCache, &c.IndexCacheBytes, memoryIndexes, n, 1 << 20},
+		{QueuedBytes, &c.QueuedBytes, MemoryRequests, 1, 1 << 20},
+		{ResponseBytes, &c.ResponseBytes, memoryResponses, 1, 1 << 20},
+		{CleanerBuffer, &c.CleanerBufferBytes, memoryCleaner, 1, 1 << 20},
+	} {
+		switch share := max(c.Memory.Of(limit.share)/limit.count, limit.least); {
+		case !c.IsSet(limit.key) || *limit.value == math.MaxInt64:
+			*limit.value = min(*limit.value, share)
+		case *limit.value > share:
+			needed += (min(*limit.value, 1<<50) - limit.least) * limit.count
+			causes = append(causes, fmt.Sprintf("%s (%d)", limit.key, *limit.value))
+		}
+	}
+	if !c.IsSet(MaxConns) {
+		c.MaxConnections = min(c.MaxConnections, int(c.Memory.Of(memoryConnections)/connectionMemory))
+	}
+	if int64(c.Memory) >= needed {
+		return nil
+	}
+	if shards == 1 {
+		causes = causes[1:]
+	}
+	return fmt.Errorf("%s is %d MiB, but the broker needs at least %d MiB: %s", MemoryMax, c.Memory>>20,
+		(needed+1<<20-1)>>20, strings.Join(append([]string{"raise it"}, causes...), ", or lower "))
+}
 
 func memoryKey() Key {
 	return Key{Name: MemoryMax, Type: "bytes or percentage", Default: "60%",

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"strings"
 	"testing"
 	"testing/fstest"
 )
@@ -36,6 +37,29 @@ func TestMemoryBudget_Values(t *testing.T) {
 		c, err := Load("", nil, []Setting{{Key: MemoryMax, Value: value}})
 		if (err != nil) != (want == 0) || err == nil && int64(c.Memory) != want {
 			t.Errorf("%s: got %d, %v, want %d", value, c.Memory, err, want)
+		}
+	}
+}
+
+func TestFitMemory(t *testing.T) {
+	for _, c := range []struct {
+		budget, key, value, refusal string
+		journal                     int64
+	}{
+		{"16GiB", NodeID, "1", "", 256 << 20},
+		{"256MiB", NodeID, "1", "", 64 << 20},
+		{"512MiB", JournalSize, "128MiB", "", 128 << 20},
+		{"255MiB", NodeID, "1", "at least 256 MiB: raise it, or lower num.shards (2)", 0},
+		{"512MiB", JournalSize, "1GiB", "or lower journal.bytes", 0},
+	} {
+		cfg, err := Load("", nil, []Setting{{Key: MemoryMax, Value: c.budget}, {Key: c.key, Value: c.value}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = cfg.FitMemory(2)
+		if err == nil && cfg.JournalBytes != c.journal ||
+			err != nil && (c.refusal == "" || !strings.Contains(err.Error(), c.refusal)) {
+			t.Errorf("%+v: got a journal of %d bytes and error %v", c, cfg.JournalBytes, err)
 		}
 	}
 }

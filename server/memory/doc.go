@@ -1,14 +1,14 @@
 // Package memory is the core's buffer pool. Buffers are mapped outside the Go heap, aligned for direct I/O, and
-// reused after release.
+// reused after release. Its Governor keeps the process within a memory budget.
 //
-//	core --Alloc--> free list of a size class --if empty--> mmap, and refill the list in the background
+//	core --Alloc--> free list of a size class --if empty--> arena, prefaulted in the background
 //	  |                     ^
-//	  +------Release--------+   above the limit: munmap
+//	  +------Release--------+   above the limit: back to the operating system
 //
 // With garbage-collected buffers, 1 GB/s of appends would create 1 GB/s of garbage for each copy of the data, all in
 // fresh pages. On virtual machines those page faults cost more than the disk writes.
 //
-// Large blocks use transparent huge pages where the kernel allows, which speeds up direct I/O.
+// Blocks use transparent huge pages where the kernel allows, which speeds up direct I/O.
 //
 // Invariants:
 //

@@ -1,25 +1,20 @@
 package memory
 
 import (
-	"fmt"
-	"os"
 	"sync"
-	"unsafe"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
-	"golang.org/x/sys/unix"
 )
 
 // Pool allocates and reuses buffers. It is safe for concurrent use.
 type Pool struct {
 	limit int64 // maximum free bytes kept mapped
-	huge  hugeRegion
+	arena arena
 
 	mu    sync.Mutex
 	free  [classes][][]byte
 	stats Stats
-	want  [classes]int // blocks for refill to map, by class
 
 	wake chan struct{}
 	done chan struct{}
@@ -39,11 +34,15 @@ func New(limit, warm int64) *Pool {
 	p := &Pool{limit: limit, wake: make(chan struct{}, 1), done: make(chan struct{})}
 	for left, size := warm, int64(largestWarm); size >= smallestWarm; size /= 2 {
 		for share := left / 2; share >= size; share -= size {
-			p.put(p.mapBlock(int(size), true))
+			b := p.arena.take(int(size))
+			for i := 0; i < len(b); i += page {
+				b[i] = 0
+			}
+			p.put(b)
 			left -= size
 		}
 	}
-	go p.refill()
+	go p.prefault()
 	return p
 }
 
@@ -84,7 +83,7 @@ func (p *Pool) Stats() Stats {
 	return p.stats
 }
 
-// Close stops background refilling. Allocated buffers stay valid, and free ones stay mapped until the process exits.
+// Close stops prefaulting. Allocated buffers stay valid, and free ones stay mapped until the process exits.
 func (p *Pool) Close() { close(p.done) }
 
 // classesSearched is how many size classes an allocation tries, starting with its own. Journal frame sizes vary even
@@ -103,41 +102,49 @@ func (p *Pool) take(size int) []byte {
 			return b
 		}
 	}
-	if c < classes {
-		p.want[c] = min(p.want[c]+1, maxRefill)
-	}
 	p.stats.Cold++
 	p.stats.Peak = max(p.stats.Peak, p.stats.Used+p.stats.Free)
 	p.mu.Unlock()
+	b := p.arena.take(size)
 	select {
 	case p.wake <- struct{}{}:
 	default:
 	}
-	return p.mapBlock(size, false)
+	return b
 }
 
-// put adds a block to its free list. Above the limit it unmaps blocks from the class with the most free bytes, which
-// are probably left over from an earlier burst.
+// put adds a block to its free list.
 func (p *Pool) put(b []byte) {
 	c, size := classOf(len(b))
 	if size != len(b) {
 		invariant.Violated("ME-1: %d bytes is not a block size of this pool", len(b))
 	}
 	if c >= classes {
-		unmap(b)
+		p.arena.release(b)
 		return
 	}
 	p.mu.Lock()
 	p.free[c] = append(p.free[c], b)
 	p.stats.Free += int64(size)
 	p.stats.Peak = max(p.stats.Peak, p.stats.Used+p.stats.Free)
+	over := p.stats.Free > p.limit
+	p.mu.Unlock()
+	if over {
+		p.Trim(p.limit)
+	}
+}
+
+// Trim returns the free memory above limit bytes to the operating system. It starts with the class that has the most,
+// which is probably left over from a burst.
+func (p *Pool) Trim(limit int64) {
+	p.mu.Lock()
 	var evicted [][]byte
-	for p.stats.Free > p.limit {
+	for p.stats.Free > limit {
 		evicted = append(evicted, p.evict())
 	}
 	p.mu.Unlock()
 	for _, b := range evicted {
-		unmap(b)
+		p.arena.release(b)
 	}
 }
 
@@ -161,55 +168,15 @@ func (p *Pool) pop(class int) (b []byte) {
 	return b
 }
 
-func unmap(b []byte) {
-	if err := unix.MunmapPtr(unsafe.Pointer(&b[0]), uintptr(len(b))); err != nil {
-		invariant.Violated("ME-1: unmap %d bytes: %v", len(b), err)
-	}
-}
-
-// maxRefill limits the blocks mapped per class in one refill.
-const maxRefill = 4
-
-// refill maps and prefaults blocks for exhausted classes, keeping the page faults off the event loops.
-func (p *Pool) refill() {
+// prefault keeps the arena's next pages resident, so that the event loops take no page faults.
+func (p *Pool) prefault() {
 	for {
+		for p.arena.prefault() {
+		}
 		select {
 		case <-p.done:
 			return
 		case <-p.wake:
 		}
-		for c := range classes {
-			p.mu.Lock()
-			n := p.want[c]
-			p.want[c] = 0
-			p.mu.Unlock()
-			for range n {
-				p.put(p.mapBlock(sizeOf(c), true))
-			}
-		}
 	}
-}
-
-// mapBlock maps size bytes of anonymous memory, optionally prefaulted.
-func (p *Pool) mapBlock(size int, prefault bool) []byte {
-	switch {
-	case size >= minHugeBlock && size%os.Getpagesize() == 0:
-		b := p.huge.take(size)
-		for i := 0; prefault && i < size; i += page {
-			b[i] = 0
-		}
-		return b
-	case prefault:
-		return mapPages(size, unix.MAP_POPULATE)
-	}
-	return mapPages(size, 0)
-}
-
-func mapPages(size, flags int) []byte {
-	at, err := unix.MmapPtr(-1, 0, nil, uintptr(size), unix.PROT_READ|unix.PROT_WRITE,
-		unix.MAP_ANON|unix.MAP_PRIVATE|flags)
-	if err != nil {
-		panic(fmt.Errorf("map %d bytes of memory: %w", size, os.NewSyscallError("mmap", err)))
-	}
-	return unsafe.Slice((*byte)(at), size)
 }

@@ -37,6 +37,8 @@ type Gauges struct {
 	ConnectionBytes   int64 // buffered requests, including partial ones, and responses
 	BuffersUsed       int64 // bytes of core buffers in use
 	BuffersFree       int64 // bytes of core buffers pooled for reuse
+	MemoryBudget      int64 // bytes
+	MemoryExceeded    bool
 	DiskFree          int64 // bytes available to this user on the data file system
 	DiskSize          int64
 	DiskKnown         bool // DiskFree and DiskSize are valid

@@ -110,6 +110,12 @@ func (f Gauges) collect(to chan<- prometheus.Metric) {
 	gauge(to, connectionBytes, f.ConnectionBytes)
 	gauge(to, bufferBytes, f.BuffersUsed, "used")
 	gauge(to, bufferBytes, f.BuffersFree, "free")
+	gauge(to, memoryBudget, f.MemoryBudget)
+	exceeded := 0
+	if f.MemoryExceeded {
+		exceeded = 1
+	}
+	gauge(to, memoryExceeded, exceeded)
 	if f.DiskKnown {
 		gauge(to, diskFree, f.DiskFree)
 		gauge(to, diskSize, f.DiskSize)
@@ -143,6 +149,9 @@ func (w *Worker) collect(to chan<- prometheus.Metric, number int) {
 	collectReplicas(to, &s.Shard, worker)
 	gauge(to, tailBytes, s.Shard.Store.Unwritten, worker, "unwritten")
 	gauge(to, tailBytes, s.Shard.Store.Cached, worker, "cached")
+	gauge(to, cacheBytes, s.Shard.Store.ReadCache.Bytes, worker)
+	counter(to, cacheServed, s.Shard.Store.ReadCache.Served, worker)
+	counter(to, cacheLoaded, s.Shard.Store.ReadCache.Loaded, worker)
 	w.collectScrub(to, s.Shard.Store.Scrub, s.Metadata.Scrub, worker)
 	collectCleaner(to, &s.Shard.Cleaner, worker)
 	collectStore(to, &s.Shard.Store, "shard-"+worker)

@@ -94,7 +94,12 @@ var (
 		"Partitions that reject appends because of lost or corrupt data, found by recovery or by a read.", "found")
 	partitionsRepaired = metric("partitions_repaired_total",
 		"Repairs of lost or corrupt partition data from other replicas.", "shard")
-	tailBytes = metric("tail_bytes",
+	memoryBudget   = metric("memory_budget_bytes", "The value of memory.max.bytes.")
+	memoryExceeded = metric("memory_budget_exceeded", "1 while clients are slowed for lack of memory, otherwise 0.")
+	cacheBytes     = metric("read_cache_bytes", "Bytes of memory in the read cache.", "shard")
+	cacheServed    = metric("read_cache_served_bytes_total", "Bytes of batches served from the read cache.", "shard")
+	cacheLoaded    = metric("read_cache_loaded_bytes_total", "Bytes read from disk into the read cache.", "shard")
+	tailBytes      = metric("tail_bytes",
 		"Bytes of record batches in memory, either not yet written to segments or cached for reads.", "shard", "state")
 )
 

@@ -60,6 +60,7 @@ func (s *Server) brokerConfig(shards int) (broker.Config, error) {
 		c.Replicas = defaultReplicas
 	}
 	c.SetShards(shards, entropy{})
+	limitMemory(&c, &s.config)
 	c.SetJournalBytes(s.config.JournalBytes)
 	c.SetDiskReserve(s.config.ReserveBytes)
 	c.SetScrub(event.Time(s.config.ScrubPeriod), s.config.ScrubRate)
@@ -85,7 +86,7 @@ func (s *Server) shardCount(hard store.HardState) int {
 	case s.config.Shards != 0:
 		return s.config.Shards
 	case hard.Cluster.IsZero():
-		return min(runtime.GOMAXPROCS(0), maxDefaultShards)
+		return min(runtime.GOMAXPROCS(0), maxDefaultShards, max(s.config.Memory.MaxShards()/2, 1))
 	case hard.ReshardTo != 0:
 		return int(hard.ReshardTo)
 	}

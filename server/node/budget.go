@@ -5,13 +5,14 @@ import (
 	"time"
 )
 
-// budget limits the bytes of request memory across all connections. An unused budget admits a request of any size, so
-// an oversized request cannot block forever.
+// budget limits the bytes of request memory across all connections. A nearly unused budget admits a request of any
+// size, so that long polls cannot block an oversized request forever.
 type budget struct {
 	mu       sync.Mutex
 	released sync.Cond
 	held     int64
 	limit    int64
+	stalled  int64 // the part of held whose holders are in acquireMore
 }
 
 func newBudget(limit int64) *budget {
@@ -24,18 +25,20 @@ func newBudget(limit int64) *budget {
 func (b *budget) acquire(n int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for b.held > 0 && b.held+n > b.limit {
+	for b.held > b.limit/8 && b.held+n > b.limit {
 		b.released.Wait()
 	}
 	b.held += n
 }
 
-// acquireMore reserves n more bytes for a caller that already holds own bytes. It returns false on timeout. A caller
-// that is the only holder never waits.
+// acquireMore reserves n more bytes for a caller that already holds own bytes. It returns false on timeout. If all
+// holders are waiting for more, none would release any, so one of them exceeds the limit.
 func (b *budget) acquireMore(own, n int64, timeout time.Duration) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	full := func() bool { return b.held > own && b.held+n > b.limit }
+	b.stalled += own
+	defer func() { b.stalled -= own }()
+	full := func() bool { return b.held+n > b.limit && (b.held > b.stalled || own == 0 && b.held > 0) }
 	if full() {
 		expired := false
 		timer := time.AfterFunc(timeout, func() {

@@ -2,6 +2,7 @@ package node
 
 import (
 	"slices"
+	"sync/atomic"
 
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
@@ -15,11 +16,12 @@ const (
 	idleTurnInterval = event.Second
 )
 
-// loopStats collects and publishes an event loop's stats. Other goroutines may read only counters.
+// loopStats collects and publishes an event loop's stats. Other goroutines may read only counters and cacheBytes.
 type loopStats struct {
 	worker      *broker.Worker // nil if the loop does not drive a worker
 	counters    *metrics.Worker
-	unmonitored bool // disables idle turns
+	cacheBytes  atomic.Int64 // size of the read cache after the last turn
+	unmonitored bool         // disables idle turns
 	current     metrics.Snapshot
 	stale       bool // the published stats predate the last turn
 	publishedAt event.Time
@@ -32,6 +34,9 @@ func (p *loopStats) recordTurn(at event.Time, events int) {
 	p.current.Events += uint64(events)
 	p.lastTurn, p.stale = at, true
 	p.counters.RecordTurn(at)
+	if p.worker != nil {
+		p.cacheBytes.Store(p.worker.CacheBytes())
+	}
 	if at-p.publishedAt >= publishInterval {
 		p.publish(at)
 	}

@@ -87,12 +87,15 @@ func (c *connection) nextRequests() ([]request, error) {
 // fill reads once from the socket. It releases mu during the read, so that the writer can proceed.
 func (c *connection) fill() error {
 	c.mu.Lock()
-	pending := c.frames.Pending()
+	if size := c.frames.Receiving(); size > unchargedBytes || c.charged > 0 {
+		c.mu.Unlock()
+		if !c.chargeReceiveBudget(size) {
+			return errReceiveBudget
+		}
+		c.mu.Lock()
+	}
 	space := c.frames.Space()
 	c.mu.Unlock()
-	if !c.chargeReceiveBudget(pending) {
-		return errReceiveBudget
-	}
 	c.awaitUnmuted()
 	now := time.Now()
 	due, timeoutErr := c.nextReadDeadline(now)
@@ -234,6 +237,7 @@ func (c *connection) reserveRequestBudget(taken []request) bool {
 	for i := range taken {
 		bytes += int64(len(taken[i].frame))
 	}
+	c.server.pressure.delay(taken)
 	c.server.requestBudget.acquire(bytes)
 	c.mu.Lock()
 	ended := c.closed

@@ -12,8 +12,8 @@ const (
 	partialRequestTimeout = 30 * time.Second
 )
 
-// chargeReceiveBudget sets the connection's share of the receive budget to pending, the bytes received but not yet
-// dispatched. The reader calls it before each read. It returns false if the budget stays exhausted. A complete
+// chargeReceiveBudget sets the connection's share of the receive budget to pending, the memory of the request being
+// received. The reader calls it before each read. It returns false if the budget stays exhausted. A complete
 // request that is waiting for the request budget stays charged until the next call.
 func (c *connection) chargeReceiveBudget(pending int) bool {
 	due := int64(pending)

@@ -27,11 +27,8 @@ import (
 // requestBytes limits the total size of in-flight requests across all connections.
 const requestBytes = 512 << 20
 
-// Sizes for the core's buffer pool, in bytes: the free memory kept for reuse, and the memory prefaulted at startup.
-const (
-	poolFreeBytes = 128 << 20
-	poolWarmBytes = 32 << 20
-)
+// poolWarmBytes is the memory that the core's buffer pool prefaults at startup.
+const poolWarmBytes = 24 << 20
 
 // Server is one broker with its sockets and its data directory.
 type Server struct {
@@ -64,6 +61,7 @@ type Server struct {
 	requestBudget *budget // in-flight requests
 	receiveBudget *budget // partially received large requests
 	buffers       *memory.Pool
+	pressure      memoryPressure
 	apis          sync.Pool     // of *api.API, which caches decompressors and is not goroutine-safe
 	peerAPIs      sync.Pool     // like apis, for the inter-broker listener
 	done          chan struct{} // closed after shutdown, once err is set
@@ -82,6 +80,8 @@ type Options struct {
 	Fatal func(panicked any, dump func(io.Writer))
 	// Stop, when closed, interrupts resharding in Start. It may be nil.
 	Stop <-chan struct{}
+	// OwnsRuntime lets the server set the Go runtime's memory limit, which applies to the whole process.
+	OwnsRuntime bool
 }
 
 // Start locks and validates the data directory, opens the listeners and starts the broker. It returns before recovery
@@ -98,7 +98,7 @@ func Start(c config.Config, o Options) (*Server, error) {
 	if err := s.listen(); err != nil {
 		return nil, errors.Join(err, s.closeListeners(), s.dir.Close())
 	}
-	s.buffers = memory.New(poolFreeBytes, poolWarmBytes)
+	s.buffers = memory.New(memory.FreeLimit(int64(c.Memory)), poolWarmBytes)
 	b, err := s.openBroker(o.Stop)
 	if err != nil {
 		if s.disk != nil {
@@ -109,6 +109,7 @@ func Start(c config.Config, o Options) (*Server, error) {
 	s.peers, s.policy = s.newPeers(), b.Policy()
 	s.createLoops(b)
 	go s.run()
+	go s.governMemory(o.OwnsRuntime)
 	go s.logStatusChanges()
 	go s.monitorGroupLag()
 	s.acceptAll()
@@ -157,6 +158,9 @@ func (s *Server) openBroker(stop <-chan struct{}) (*broker.Broker, error) {
 		return nil, err
 	}
 	shards := s.shardCount(hard)
+	if err := s.fitMemory(shards); err != nil {
+		return nil, err
+	}
 	needsReshard := broker.NeedsReshard(hard, shards)
 	if err := s.validateBeforeReshard(hard, node, shards, needsReshard); err != nil {
 		return nil, err

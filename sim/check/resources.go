@@ -106,6 +106,9 @@ func (c *resourceChecker) checkUsage(k *fault.Store, u store.Usage) violation {
 	case u.TailBytes > k.TailBytes:
 		return violation{"O41", fmt.Sprintf("written batches pin %d bytes of buffers, expected at most %d",
 			u.TailBytes, k.TailBytes)}
+	case u.CacheBytes > k.CacheBytes:
+		return violation{"O41", fmt.Sprintf("the read cache holds %d bytes of buffers, expected at most %d",
+			u.CacheBytes, k.CacheBytes)}
 	case k.IndexBytes > 0 && u.IndexBytes > k.IndexBytes:
 		return violation{"O41", fmt.Sprintf("saved index entries take %d bytes, expected at most %d",
 			u.IndexBytes, k.IndexBytes)}

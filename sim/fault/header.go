@@ -22,6 +22,7 @@ func NewHeader(seed uint64, p Profile) Header {
 	h.Store.DirectBytes, h.Store.DirectWrites = drawDirect(NewRand(seed, StreamKnobs, 1).Seq())
 	reads := NewRand(seed, StreamKnobs, 30).Seq()
 	h.Store.IndexBytes, h.Store.MaxReads = Pick[int64](reads, 1, 256, 1024), Pick(reads, 1, 2, 32)
+	h.Store.CacheBytes = Pick[int64](reads, 0, 0, 1, 32<<10, 256<<10)
 	if direct := NewRand(seed, StreamKnobs, 2).Seq(); h.Store.DirectBytes > 0 {
 		h.Store.Writing = direct.Between(1, h.Store.InFlight)
 	}

@@ -192,6 +192,7 @@ type Store struct {
 	CheckpointAge event.Time `json:"checkpoint_age_ns"`
 	CheckpointAt  int        `json:"checkpoint_percent"`
 	TailBytes     int64      `json:"tail"`
+	CacheBytes    int64      `json:"read_cache,omitempty"`
 	IndexBytes    int64      `json:"index_cache,omitempty"`
 	MaxReads      int        `json:"max_reads,omitempty"`
 	SegmentBytes  int64      `json:"segment"`

@@ -180,6 +180,7 @@ func (n *node) config(seed uint64, background bool) broker.Config {
 	}
 	for i := range c.Shards {
 		c.Shards[i].IndexBytes, c.Shards[i].MaxReads = k.IndexBytes, k.MaxReads
+		c.Shards[i].CacheBytes = k.CacheBytes
 	}
 	c.NewOffsetResolver = api.NewOffsetResolver
 	if background {

@@ -15,6 +15,9 @@ import (
 // MaxBatch is the harness's batch limit in bytes.
 const MaxBatch = 32 << 10
 
+// MaxBytes is the harness's memory limit.
+const MaxBytes = 16 << 20
+
 // Harness plays the router and the shard. Tests may change its exported fields between calls.
 type Harness struct {
 	Runtime *coordinator.Runtime
@@ -37,7 +40,7 @@ type Result struct{ Reply event.Body }
 // New returns a harness whose broker, number 1, has loaded an empty log.
 func New(newState func(*coordinator.Partition) coordinator.State) *Harness {
 	h := &Harness{Image: metadata.New(event.UUID{1}), Runtime: coordinator.New(coordinator.Config{
-		Node: 1, Shards: 1, Topic: metadata.OffsetsTopic, MaxBatch: MaxBatch, NewState: newState,
+		Node: 1, Shards: 1, Topic: metadata.OffsetsTopic, MaxBatch: MaxBatch, MaxBytes: MaxBytes, NewState: newState,
 	})}
 	h.Apply(&metadata.RegisterBrokerRecord{Broker: 1})
 	h.CreateTopic(metadata.OffsetsTopic, 1)

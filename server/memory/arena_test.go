@@ -9,10 +9,10 @@ import (
 	"unsafe"
 )
 
-func TestHugeRegion_BlocksAreIndependent(t *testing.T) {
-	var r hugeRegion
+func TestArena_BlocksAreIndependent(t *testing.T) {
+	var r arena
 	var blocks [][]byte
-	for i, size := range []int{minHugeBlock, 1 << 20, 5 << 20, regionBytes - 1<<20, 1 << 20, 2 * regionBytes} {
+	for i, size := range []int{page, page, 1 << 20, 5 << 20, regionBytes - 1<<20, 1 << 20, 2 * regionBytes} {
 		b := r.take(size)
 		if len(b) != size || cap(b) != size {
 			t.Fatalf("block of %d bytes has length %d and capacity %d", size, len(b), cap(b))
@@ -24,20 +24,20 @@ func TestHugeRegion_BlocksAreIndependent(t *testing.T) {
 		if b[0] != byte(i+1) || b[len(b)-1] != byte(i+1) {
 			t.Errorf("block %d was overwritten", i)
 		}
-		unmap(b)
+		r.release(b)
+	}
+	if len(r.regions) != 1 {
+		t.Errorf("%d regions are mapped without blocks, want only the last", len(r.regions))
 	}
 }
 
-func TestPool_RequestsHugePagesForLargeBlocks(t *testing.T) {
+func TestArena_RequestsHugePages(t *testing.T) {
 	if _, err := os.Stat("/sys/kernel/mm/transparent_hugepage"); err != nil {
 		t.Skip("the kernel has no transparent huge pages")
 	}
-	p := New(0, 0)
-	defer p.Close()
-	for size, want := range map[int]bool{minHugeBlock / 2: false, minHugeBlock: true} {
-		if flags := mappingFlags(t, p.Alloc(size).Bytes); strings.Contains(flags, " hg") != want {
-			t.Errorf("block of %d bytes has %q; want huge pages: %t", size, flags, want)
-		}
+	var a arena
+	if flags := mappingFlags(t, a.take(page)); !strings.Contains(flags, " hg") {
+		t.Errorf("a new block has %q, want huge pages", flags)
 	}
 }
 

@@ -1,0 +1,61 @@
+package group
+
+// Approximate memory of each object in bytes, with its timers and map entries but without its strings.
+const (
+	groupBytes    = 1024
+	memberBytes   = 768
+	pendingBytes  = 512 // with its member ID
+	assignedBytes = 160 // a partition of a KIP-848 group
+	topicBytes    = 96
+	offsetBytes   = 48
+	attrsBytes    = 48
+	stagedBytes   = 256
+)
+
+// recharge updates the group's charge against the memory limit.
+func (g *group) recharge() {
+	bytes := 0
+	if g.groups[g.id] == g {
+		bytes = groupBytes + len(g.id) + g.membership.footprint()
+		for i := range g.offsets {
+			bytes += topicBytes + len(g.offsets[i].name) + g.offsets[i].bytes
+		}
+	}
+	g.rt.Charge(&g.charged, bytes)
+}
+
+func (g *classicGroup) footprint() int {
+	bytes := g.size + len(g.protocolType) + len(g.members)*memberBytes + len(g.pending)*pendingBytes
+	for _, m := range g.members {
+		bytes += len(m.assignment)
+	}
+	return bytes
+}
+
+func (g *consumerGroup) footprint() int {
+	return g.size + len(g.members)*memberBytes + len(g.owners)*assignedBytes
+}
+
+// footprint returns the memory of an offset with these attributes. Only default attributes count as shared.
+func (a *offsetAttrs) footprint() int {
+	if a.metadata == "" && a.expiresAt < 0 {
+		return offsetBytes
+	}
+	return offsetBytes + attrsBytes + len(a.metadata)
+}
+
+// reserveOffset charges for committing an offset, until the next recharge. It returns false if that does not fit.
+func (g *group) reserveOffset(topic string, partition int32, attrs *offsetAttrs, staged bool) bool {
+	growth := attrs.footprint()
+	if staged {
+		return g.rt.CanGrow(stagedBytes + growth) // putOffset charges the producer
+	}
+	if old := g.offsets.get(topic, partition); old != nil {
+		growth -= old.footprint()
+	}
+	if !g.rt.CanGrow(growth) {
+		return false
+	}
+	g.rt.Charge(&g.charged, g.charged+growth)
+	return true
+}

@@ -1,0 +1,49 @@
+package group
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/highwater-log/highwater/core/coretest/coordinatortest"
+	"github.com/highwater-log/highwater/core/event"
+)
+
+func TestMemoryLimit_RefusesGrowthAndRecovers(t *testing.T) {
+	const size = 20_000
+	h, text := newHarness(t, "offset.metadata.max.bytes", "20000"), strings.Repeat("x", size)
+	commitTo := func(group int, partition int32) event.Code {
+		return h.Call(&event.OffsetCommit{
+			GroupID: event.GroupID(strconv.Itoa(group)), Generation: -1, RetentionMs: -1,
+			Topics: []event.TopicOffsets{{
+				MetadataTopic: event.MetadataTopic{Name: "t"},
+				Partitions:    []event.PartitionOffset{{Partition: partition, Metadata: text}},
+			}},
+		}).Reply.(*event.GroupReply).Items[0]
+	}
+	fill := func(partition int32) (n int) {
+		for n < 1000 && commitTo(n, partition) == event.CodeNone {
+			n++
+		}
+		return n
+	}
+	groups := fill(0)
+	grown := fill(1)
+	if total := (groups + grown) * size; grown < groups/4 || total > coordinatortest.MaxBytes ||
+		total < coordinatortest.MaxBytes*9/10 {
+		t.Fatalf("%d groups were created, and %d of them could grow", groups, grown)
+	}
+	for range 2 {
+		h.is("existing offset", commitTo(0, 0), event.CodeNone)
+		h.is("new offset", commitTo(0, 2), event.CodePolicyViolation)
+		m := h.classic("")
+		m.GroupID, m.Protocols[0].Metadata = "0", make([]byte, size+1000)
+		h.is("new member", h.code(&m.JoinGroup), event.CodeGroupMaxSizeReached)
+		h.Reload()
+		h.Advance(event.Second)
+	}
+	for i := range groups {
+		h.Call(&event.DeleteGroup{GroupID: event.GroupID(strconv.Itoa(i))})
+	}
+	h.is("all memory is free", h.c.rt.CanGrow(coordinatortest.MaxBytes), true)
+}

@@ -1,0 +1,247 @@
+package store
+
+import (
+	"slices"
+	"sort"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/record"
+)
+
+// readCache keeps ranges of segments in memory for all readers, up to Config.CacheBytes. It copies nothing: it retains
+// the buffers of segment writes and of verified reads.
+//
+//	written ------------------------------------------> main (LRU)
+//	read from disk --> probation (FIFO) --reread later--^
+//
+// Probation is evicted first while it has more than a quarter of the cache, so a scan displaces no more than that. This
+// is a variant of 2Q (Johnson and Shasha, VLDB 1994).
+type readCache struct {
+	*env
+
+	main, probation spanList
+	unread          int64           // bytes in probation that no reader has used yet
+	dropped         []*event.Buffer // of removed spans, for evict to release
+	stats           CacheStats
+}
+
+// CacheStats describes the read cache.
+type CacheStats struct {
+	Bytes  int64  // memory in use
+	Served uint64 // bytes of batches that readers got from the cache
+	Loaded uint64 // bytes read from disk into the cache
+}
+
+const (
+	probationShare = 4
+	// correlatedPeriod is how long after the first read further ones count as the same scan, as when several
+	// consumers rewind together.
+	correlatedPeriod = event.Second
+	// spanOverhead is the approximate size in bytes of a span and its event.Buffer.
+	spanOverhead = 192
+)
+
+// span is a cached range of a segment. It consists of whole batches that were appended or verified.
+type span struct {
+	file         *cachedFile
+	pos          int64
+	data         []byte
+	memory       *event.Buffer
+	list         *spanList
+	older, newer *span
+	served       int64 // bytes
+	firstRead    event.Time
+}
+
+func (x *span) end() int64  { return x.pos + int64(len(x.data)) }
+func (x *span) cost() int64 { return int64(len(x.memory.Bytes)) + spanOverhead }
+
+// batchAt returns the batch that starts at byte pos of the segment.
+func (x *span) batchAt(pos int64) record.Batch {
+	b := record.Batch(x.data[pos-x.pos:])
+	return b[:b.Size()]
+}
+
+// spanList is a list of spans in order of eviction.
+type spanList struct {
+	oldest, newest *span
+	bytes          int64
+}
+
+func (l *spanList) push(x *span) {
+	x.list, x.older, x.newer = l, l.newest, nil
+	if l.newest == nil {
+		l.oldest = x
+	} else {
+		l.newest.newer = x
+	}
+	l.newest = x
+	l.bytes += x.cost()
+}
+
+func (l *spanList) remove(x *span) {
+	if x.older == nil {
+		l.oldest = x.newer
+	} else {
+		x.older.newer = x.newer
+	}
+	if x.newer == nil {
+		l.newest = x.older
+	} else {
+		x.newer.older = x.older
+	}
+	l.bytes -= x.cost()
+}
+
+// cachedFile is the state of one segment in the readCache.
+type cachedFile struct {
+	cache *readCache
+	spans []*span // sorted and disjoint
+	loads []*load // in progress
+}
+
+// search returns the index of the first span that ends after pos.
+func (cf *cachedFile) search(pos int64) int {
+	return sort.Search(len(cf.spans), func(i int) bool { return cf.spans[i].end() > pos })
+}
+
+// at returns the span that contains byte pos, or nil.
+func (cf *cachedFile) at(pos int64) *span {
+	if i := cf.search(pos); i < len(cf.spans) && cf.spans[i].pos <= pos {
+		return cf.spans[i]
+	}
+	return nil
+}
+
+// gapEnd returns the start of the first span after the uncached byte pos, or limit if that is lower.
+func (cf *cachedFile) gapEnd(pos, limit int64) int64 {
+	if i := cf.search(pos); i < len(cf.spans) {
+		return min(limit, cf.spans[i].pos)
+	}
+	return limit
+}
+
+// forget removes all spans of a segment that is truncated or leaves the log.
+func (cf *cachedFile) forget() {
+	for len(cf.spans) > 0 {
+		cf.cache.remove(cf.spans[0])
+	}
+}
+
+func (rc *readCache) isEnabled() bool { return rc.cfg.CacheBytes > 0 && rc.state == Ready }
+func (rc *readCache) size() int64     { return rc.main.bytes + rc.probation.bytes }
+
+// insert retains the first uncached part of data, which is whole batches at byte pos, and returns its size.
+func (rc *readCache) insert(l *spanList, cf *cachedFile, pos int64, data []byte, memory *event.Buffer) int64 {
+	from, to := pos, pos+int64(len(data))
+	for x := cf.at(from); x != nil && from < to; x = cf.at(from) {
+		from = x.end()
+	}
+	if to = cf.gapEnd(from, to); from >= to {
+		return 0
+	}
+	memory.Retain()
+	if mutant.Enabled(mutant.ReadCacheReleasesEarly) {
+		rc.dropped = append(rc.dropped, memory)
+	}
+	x := &span{file: cf, pos: from, data: data[from-pos : to-pos], memory: memory}
+	cf.cache, cf.spans = rc, slices.Insert(cf.spans, cf.search(from), x)
+	if l.push(x); l == &rc.probation {
+		rc.unread += x.cost()
+	}
+	return to - from
+}
+
+// keepWritten caches the batches of a segment write, unless they use little of its buffer.
+func (rc *readCache) keepWritten(f *segmentFile, pos int64, data []byte, memory *event.Buffer) {
+	if rc.isEnabled() && 3*len(data) >= len(memory.Bytes) {
+		rc.insert(&rc.main, &f.cached, pos, data, memory)
+	}
+}
+
+// batchesOfWrite returns the range of the batches that start in a write-behind write, which ends at byte to. The last
+// one may extend beyond the write. If there are none, both results are to.
+func (rc *readCache) batchesOfWrite(p *Partition, f *segmentFile, to int64) (start, end int64) {
+	first, last := p.tail.at(f.base, f.written), p.tail.at(f.base, to-1)
+	if !rc.isEnabled() || to <= f.written || first == nil || last == nil {
+		return to, to
+	}
+	if start = first.pos; start < f.written {
+		start = first.end()
+	}
+	end = last.end()
+	if direct, ok := f.nextExtent(); ok && end > direct || end > to+maxWriteBytes || end > to && to != ceilBlock(to) {
+		end = last.pos
+	}
+	if start >= end {
+		return to, to
+	}
+	return start, end
+}
+
+// noteServed records that a reader took n bytes of x.
+func (rc *readCache) noteServed(x *span, n int64) {
+	if x.served == 0 && x.list == &rc.probation {
+		x.firstRead = rc.now
+		rc.unread -= x.cost()
+	}
+	x.served += n
+	rc.stats.Served += uint64(n)
+	if x.list == &rc.main || x.served > int64(len(x.data)) && rc.now-x.firstRead >= correlatedPeriod {
+		x.list.remove(x)
+		rc.main.push(x)
+	}
+}
+
+func (rc *readCache) remove(x *span) {
+	if x.served == 0 && x.list == &rc.probation {
+		rc.unread -= x.cost()
+	}
+	x.list.remove(x)
+	switch cf, i := x.file, x.file.search(x.pos); {
+	case len(cf.spans) == 1:
+		cf.spans = nil
+	case i == 0:
+		cf.spans[0], cf.spans = nil, cf.spans[1:]
+	default:
+		cf.spans = slices.Delete(cf.spans, i, i+1)
+	}
+	rc.dropped = append(rc.dropped, x.memory)
+}
+
+// evict enforces the limit. It runs between events, so a span stays cached while the readers that waited for it run.
+func (rc *readCache) evict(out *event.Buf) {
+	limit := rc.cfg.CacheBytes
+	if mutant.Enabled(mutant.ReadCacheUnbounded) {
+		limit = rc.size()
+	}
+	if rc.state == Stopped {
+		limit = 0
+	}
+	for rc.size() > limit {
+		out.Hit("store/cache-evicted")
+		if rc.probation.bytes > limit/probationShare {
+			rc.remove(rc.probation.oldest)
+		} else {
+			rc.remove(rc.main.oldest)
+		}
+	}
+	for _, memory := range rc.dropped {
+		out.Drop(memory)
+	}
+	rc.dropped = nil
+}
+
+// SetCacheBytes changes Config.CacheBytes.
+func (s *Store) SetCacheBytes(n int64, out *event.Buf) {
+	s.cfg.CacheBytes = n
+	s.reader.cache.evict(out)
+}
+
+// CacheStats returns the statistics of the read cache.
+func (s *Store) CacheStats() CacheStats {
+	stats := s.reader.cache.stats
+	stats.Bytes = s.reader.cache.size()
+	return stats
+}

@@ -1,0 +1,107 @@
+package store
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
+// newColdWorld returns a world with n batches on disk, and an empty read cache of the given size.
+func newColdWorld(t *testing.T, n int, cacheBytes int64) *world {
+	w := newIndexedWorld(t, n, 1500)
+	w.stop()
+	w.cfg.CacheBytes, w.cfg.MaxReadBytes, w.cfg.MaxReads = cacheBytes, 16<<10, 8
+	w.reopen()
+	return w
+}
+
+// readCached checks batches [from, to) through the read cache, and returns the bytes read from segment files.
+func (w *world) readCached(from, to int) int64 {
+	w.t.Helper()
+	read, all := w.countReads(), w.model()[testTP(0)].batches
+	for from < to {
+		d := w.readNow(Read{
+			TP: testTP(0), From: all[from].BaseOffset(), To: all[to-1].NextOffset(), Bytes: 8 << 10, Whole: true,
+			Cached: true,
+		})
+		if len(d.Batches) == 0 {
+			w.t.Fatalf("batch %d: got code %d and no data", from, d.Code)
+		}
+		for _, b := range parseBatches(w.t, d.Batches) {
+			if !bytes.Equal(b, all[from]) {
+				w.t.Fatalf("batch %d differs from what was appended", from)
+			}
+			from++
+		}
+		d.Drop(&w.out)
+	}
+	return read[event.FileSegment]
+}
+
+func TestReadCache_KeepsWritesUntilTruncated(t *testing.T) {
+	for _, direct := range []int{0, 8 << 10} {
+		w := newColdWorld(t, 0, 4<<20)
+		w.store.cfg.DirectBytes, w.store.cfg.DirectWrites = direct, 4
+		for range 20 {
+			w.appendAndFlush(14_000)
+		}
+		if n := w.readCached(0, 20); n != 0 {
+			t.Errorf("direct writes from %d bytes: read %d bytes of new batches from disk", direct, n)
+		}
+		w.do(op{kind: "truncate", tp: testTP(0), to: 0})
+		for range 20 {
+			w.appendAndFlush(13_000)
+		}
+		w.readCached(0, 20)
+		if w.store.SetCacheBytes(0, &w.out); w.store.Usage().CacheBytes != 0 {
+			t.Error("a cache of size 0 holds buffers")
+		}
+	}
+}
+
+func TestReadCache_ConcurrentReadersShareOneRead(t *testing.T) {
+	w := newColdWorld(t, 20, 1<<20)
+	read := w.countReads()
+	for range 10 {
+		w.store.Read(Read{TP: testTP(0), To: 1 << 20, Bytes: 8 << 10, Cached: true}, &w.out)
+	}
+	if w.awaitReads(10); read[event.FileSegment] > 16<<10 {
+		t.Errorf("ten readers of the same 8 KiB read %d bytes", read[event.FileSegment])
+	}
+}
+
+func TestReadCache_ReadsAheadOfSequentialReadersOnly(t *testing.T) {
+	w := newColdWorld(t, 100, 1<<20)
+	r := Read{TP: testTP(0), From: w.model()[testTP(0)].batches[10].BaseOffset(), To: 1 << 20, Bytes: 8 << 10}
+	r.Cached = true
+	for i := range 2 {
+		batches := parseBatches(t, w.readNow(r).Batches)
+		r.From = batches[len(batches)-1].NextOffset()
+		if ahead := w.store.reader.inFlight; (ahead > 0) != (i > 0) {
+			t.Errorf("%d reads are in flight after read %d", ahead, i+1)
+		}
+	}
+	w.readCached(0, 100)
+	if loaded, size := w.store.CacheStats().Loaded, w.store.Get(r.TP).active().size; int64(loaded) > size*11/10 {
+		t.Errorf("loaded %d bytes of a segment of %d", loaded, size)
+	}
+}
+
+func TestReadCache_ScanKeepsRereadRange(t *testing.T) {
+	w := newColdWorld(t, 300, 160<<10)
+	w.readCached(0, 20)
+	w.now += correlatedPeriod
+	w.store.OnTick(w.now, &w.out)
+	w.readCached(0, 20)
+	for from := 40; from < 300; from += 10 { // two readers together
+		w.readCached(from, from+10)
+		w.readCached(from, from+10)
+	}
+	if n := w.readCached(0, 5); n != 0 {
+		t.Errorf("read %d bytes of the hot range again after a scan", n)
+	}
+	if w.readCached(50, 60) == 0 {
+		t.Error("the scan fitted in the cache")
+	}
+}

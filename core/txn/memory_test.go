@@ -1,0 +1,30 @@
+package txn
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/highwater-log/highwater/core/coretest/coordinatortest"
+	"github.com/highwater-log/highwater/core/event"
+)
+
+func TestMemoryLimit_RefusesNewIDsUntilOthersExpire(t *testing.T) {
+	const size = 16_000
+	h := newHarness(t)
+	h.c.cfg.maxIDs = 10_000
+	for round := range 2 {
+		for i := range coordinatortest.MaxBytes / size {
+			req := initAs(noProducer())
+			req.TransactionalID = fmt.Sprintf("%d%*d", round, size, i)
+			h.do(req)
+		}
+		if n := len(h.c.txns) * size; n < coordinatortest.MaxBytes/2 || n > coordinatortest.MaxBytes*3/4 {
+			t.Fatalf("the IDs take %d bytes, want nearly three quarters of the limit", n)
+		}
+		h.Reload()
+		h.Advance(event.Second)
+	}
+	h.is("an existing ID", h.do(initAs(noProducer())), "&{0 100 1}")
+	h.Advance(120 * event.Second)
+	h.is("all memory is free", h.c.rt.CanGrow(coordinatortest.MaxBytes), true)
+}

@@ -1,0 +1,127 @@
+package memory
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"sync"
+	"unsafe"
+
+	"github.com/highwater-log/highwater/core/invariant"
+	"golang.org/x/sys/unix"
+)
+
+const (
+	regionBytes = 256 << 20 // address space mapped at a time
+	hugePage    = 2 << 20
+	// aheadBytes is how much of the unused address space is kept resident. On a virtual machine, faulting in a huge
+	// page can take milliseconds.
+	aheadBytes = 8 << 20
+)
+
+// arena cuts blocks from large mappings with transparent huge pages. Direct I/O on a physically contiguous block needs
+// one or two scatter-gather entries instead of one for each page, and virtual disks pay for each entry.
+//
+// Addresses are not reused, and a region is unmapped with its last block. Unmapping single blocks would make a large
+// cache exceed vm.max_map_count. An arena is safe for concurrent use.
+type arena struct {
+	mu      sync.Mutex
+	regions []*region // blocks are cut from the last
+}
+
+type region struct {
+	bytes    []byte
+	used     int // bytes cut from the front
+	resident int // end of the range that prefault has covered
+	users    int // blocks, plus one while it is the last region, plus one during prefault
+}
+
+// take returns size bytes, which must be whole pages.
+func (a *arena) take(size int) []byte {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	r := a.last()
+	if r == nil || len(r.bytes)-r.used < size {
+		if r != nil {
+			advise(r.bytes, unix.MADV_NOHUGEPAGE)
+			advise(r.bytes[r.used:], unix.MADV_DONTNEED)
+			a.drop(r)
+		}
+		r = &region{bytes: mapPages(max(size, regionBytes)), users: 1}
+		advise(r.bytes, unix.MADV_HUGEPAGE)
+		a.regions = append(a.regions, r)
+	}
+	b := r.bytes[r.used:][:size:size]
+	r.used = min(r.used+roundUp(size, os.Getpagesize()), len(r.bytes)) // or release could clear a neighbor
+	r.users++
+	return b
+}
+
+func (a *arena) last() *region {
+	if len(a.regions) == 0 {
+		return nil
+	}
+	return a.regions[len(a.regions)-1]
+}
+
+// prefault makes the next huge page resident. It returns false if enough are.
+func (a *arena) prefault() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	r := a.last()
+	if r == nil {
+		return false
+	}
+	from := max(r.resident, roundUp(r.used, hugePage))
+	to := from + hugePage
+	if to > min(r.used+aheadBytes, len(r.bytes)) {
+		return false
+	}
+	r.resident = to
+	r.users++
+	a.mu.Unlock()
+	advise(r.bytes[from:to], unix.MADV_POPULATE_WRITE)
+	advise(r.bytes[:from], unix.MADV_NOHUGEPAGE) // existing huge pages stay, but khugepaged will not refill holes
+	a.mu.Lock()
+	a.drop(r)
+	return true
+}
+
+// release returns the pages of a block to the operating system.
+func (a *arena) release(b []byte) {
+	advise(b, unix.MADV_COLD) // splits huge pages, of which the kernel otherwise frees parts only under pressure
+	advise(b, unix.MADV_DONTNEED)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	i := slices.IndexFunc(a.regions, func(r *region) bool { return address(b)-address(r.bytes) < uintptr(r.used) })
+	if i < 0 {
+		invariant.Violated("ME-1: a block of %d bytes does not belong to this pool", len(b))
+	}
+	a.drop(a.regions[i])
+}
+
+// drop removes a user of r. The caller holds mu.
+func (a *arena) drop(r *region) {
+	if r.users--; r.users > 0 {
+		return
+	}
+	a.regions = slices.DeleteFunc(a.regions, func(x *region) bool { return x == r })
+	if err := unix.MunmapPtr(unsafe.Pointer(&r.bytes[0]), uintptr(len(r.bytes))); err != nil {
+		invariant.Violated("ME-1: unmap %d bytes: %v", len(r.bytes), err)
+	}
+}
+
+// advise ignores errors: on a kernel without some advice, the blocks still work.
+func advise(b []byte, advice int) { _ = unix.Madvise(b, advice) }
+
+func address(b []byte) uintptr { return uintptr(unsafe.Pointer(&b[0])) }
+func roundUp(n, unit int) int  { return (n + unit - 1) / unit * unit }
+
+func mapPages(size int) []byte {
+	at, err := unix.MmapPtr(-1, 0, nil, uintptr(size), unix.PROT_READ|unix.PROT_WRITE,
+		unix.MAP_ANON|unix.MAP_PRIVATE|unix.MAP_NORESERVE)
+	if err != nil {
+		panic(fmt.Errorf("map %d bytes of memory: %w", size, os.NewSyscallError("mmap", err)))
+	}
+	return unsafe.Slice((*byte)(at), size)
+}
