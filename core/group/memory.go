@@ -7,7 +7,7 @@ const (
 	pendingBytes  = 512 // with its member ID
 	assignedBytes = 160 // a partition of a KIP-848 group
 	topicBytes    = 96
-	offsetBytes   = 48
+	offsetBytes   = 40
 	attrsBytes    = 48
 	stagedBytes   = 256
 )

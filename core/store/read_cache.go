@@ -171,7 +171,7 @@ func (rc *readCache) batchesOfWrite(p *Partition, f *segmentFile, to int64) (sta
 		start = first.end()
 	}
 	end = last.end()
-	if direct, ok := f.nextExtent(); ok && end > direct || end > to+maxWriteBytes || end > to && to != ceilBlock(to) {
+	if f.cached.at(last.pos) != nil || end > to+maxWriteBytes || end > to && to != ceilBlock(to) {
 		end = last.pos
 	}
 	if start >= end {

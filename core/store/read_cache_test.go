@@ -62,6 +62,7 @@ func TestReadCache_KeepsWritesUntilTruncated(t *testing.T) {
 
 func TestReadCache_ConcurrentReadersShareOneRead(t *testing.T) {
 	w := newColdWorld(t, 20, 1<<20)
+	w.consume() // builds the index
 	read := w.countReads()
 	for range 10 {
 		w.store.Read(Read{TP: testTP(0), To: 1 << 20, Bytes: 8 << 10, Cached: true}, &w.out)
