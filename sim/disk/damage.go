@@ -133,8 +133,9 @@ func (d *Disk) Shorten(f event.File, size int64) bool {
 }
 
 // LoseFile durably removes f and reports whether it existed. It does not support files that get renamed.
+// f may also be the directory of a whole store.
 func (d *Disk) LoseFile(f event.File) bool {
-	if ino := d.index[f]; ino == nil || ino.dir {
+	if ino := d.index[f]; ino == nil || ino.dir && f.Kind != event.DirStore {
 		return false
 	}
 	dir, name := d.index[f.Dir()], baseName(f)

@@ -13,6 +13,9 @@ func (g *generator) assignNodes(seed uint64) {
 	at := map[int]int{} // node by fault ID; never iterated
 	for i := range g.faults {
 		f := &g.faults[i]
+		if f.Family == Rolling {
+			continue
+		}
 		node, follows := at[f.On.After]
 		if !follows {
 			node = NewRand(seed, StreamQuorum, uint64(f.ID)).Below(0, g.nodes)

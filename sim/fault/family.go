@@ -37,6 +37,8 @@ const (
 	JournalDamage   Family = "journal"   // damage to frames that recovery must replay
 	RarePath        Family = "rare-path" // faults on a node that has just hit a probe
 	ReplicaCut      Family = "cut-off"   // partitions that separate a replica from its peers
+	DiskLoss        Family = "disk-loss" // one of several disks fails, is missing or is replaced
+	Rolling         Family = "rolling"   // clean restarts of all nodes in turn
 )
 
 // familySpec describes how to generate a family.
@@ -81,6 +83,8 @@ var families = []familySpec{
 	{JournalDamage, StreamJournalDamage, 3600, (*generator).addJournalDamage},
 	{RarePath, StreamRarePath, 7000, (*generator).addRarePathFaults},
 	{ReplicaCut, StreamReplicaCut, 7100, (*generator).addReplicaCuts},
+	{DiskLoss, StreamDiskLoss, 10_500, (*generator).addDiskLosses},
+	{Rolling, StreamRolling, 10_600, (*generator).addRollingRestarts},
 }
 
 func specOf(f Family) *familySpec {

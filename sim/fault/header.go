@@ -67,6 +67,9 @@ func NewHeader(seed uint64, p Profile) Header {
 		drawReplication(&h, NewRand(seed, StreamReplication, 0).Seq())
 		drawRacks(&h, NewRand(seed, StreamRacks, 0).Seq())
 	}
+	if p.LogDirs {
+		drawLogDirs(&h, &p, NewRand(seed, StreamDiskLoss, 1).Seq())
+	}
 	if p.BadDisk {
 		drawBadDisk(&h, NewRand(seed, StreamBadDisk, 0).Seq())
 	}

@@ -53,6 +53,10 @@ type Header struct {
 	Witness string `json:"witness,omitempty"`
 	// SessionIdle is how long a fetch session must be idle before it can be evicted. Zero means the broker's default.
 	SessionIdle event.Time `json:"session_idle_ns,omitempty"`
+	// LogDirs puts each store on a disk of its own.
+	LogDirs bool `json:"log_dirs,omitempty"`
+	// Upgrade makes the brokers start as a release of feature level 1. Each restart may upgrade or roll back.
+	Upgrade bool `json:"upgrade,omitempty"`
 	// BadDisk, if not nil, is a node whose disk may suffer any damage. The cluster must still lose no data.
 	BadDisk *int `json:"bad_disk,omitempty"`
 	// ProducerExpiryMs is producer.id.expiration.ms. Zero keeps the default, which no run reaches.

@@ -9,6 +9,7 @@ type Profile struct {
 	Families     []Chance
 	Cluster      bool // several brokers in most runs
 	Replicated   bool // with Cluster: topics are replicated
+	LogDirs      bool // with Replicated: each store has its own disk
 	BadDisk      bool // with Replicated: all damage hits one disk and no data may be lost
 	Compacted    bool // most topics are compacted
 	Groups       bool // clients include group members
@@ -30,6 +31,7 @@ const (
 
 // mix lists the profiles that Mixed selects from. A name that is repeated is selected more often.
 var mix = []string{
+	Disks, Upgrade,
 	AnySingle, AnySingle, AnySingle, AnyCluster, AnyCluster, AnyCluster, AnyCluster,
 	Compaction, CompactionCluster, Groups, GroupsCluster, Transactions, TransactionsCluster,
 }
@@ -93,6 +95,13 @@ var profiles = []Profile{
 		{ReadError, 1, 4},
 		{WriteError, 1, 4}, {SyncError, 1, 4}, {RedundantDamage, 1, 4}, {NoSpace, 1, 6}, {Boundary, 1, 8},
 		{ReplicaDamage, 1, 4}, {Churn, 1, 6}, {RarePath, 1, 2}, {ReplicaCut, 1, 3},
+	}},
+	{Name: Disks, Cluster: true, Replicated: true, LogDirs: true, Families: []Chance{
+		{DiskLoss, 1, 1}, {Crash, 1, 2}, {Replica, 1, 3}, {Partition, 1, 3}, {Leader, 1, 4}, {Stop, 1, 4},
+		{BootCrash, 1, 4},
+	}},
+	{Name: Upgrade, Cluster: true, Replicated: true, LogDirs: true, Families: []Chance{
+		{Rolling, 1, 1}, {DiskLoss, 1, 2}, {Crash, 1, 2}, {Partition, 1, 4}, {Blackout, 1, 4}, {SlowDisk, 1, 4},
 	}},
 	{Name: "replicas-rot", Weight: 1, Cluster: true, Replicated: true, Families: []Chance{
 		{Crash, 3, 4}, {Replica, 1, 4}, {Partition, 1, 4}, {SlowDisk, 1, 4}, {ReplicaDamage, 1, 4}, {BitFlip, 1, 3},

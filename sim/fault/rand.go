@@ -63,6 +63,8 @@ const (
 	StreamJournalDamage
 	StreamRarePath
 	StreamReplicaCut
+	StreamDiskLoss
+	StreamRolling
 )
 
 // Rand is a counter-based random source: the n-th number is a hash of seed, stream, entity and n. It is stateless, so

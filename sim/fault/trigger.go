@@ -174,7 +174,7 @@ func isFallbackPoint(do string, p Point) bool {
 	switch do {
 	case DoWriteError, DoSyncError:
 		return p == AtSubmit
-	case DoRestore, DoTruncate, DoDeleteFile, DoWipe, DoSwap:
+	case DoRestore, DoTruncate, DoDeleteFile, DoWipe, DoSwap, DoUnmount, DoNewDisk, DoNewMetadata:
 		return p == AtBoot
 	}
 	return p == AtEvent

@@ -20,6 +20,7 @@ var blackBox = []string{
 	// The reference model is independent of the core's assertions, and stops a run before clients see the effect.
 	"O50", "O51", "O52", "O75", "O76", "O77",
 	"O60", "O61", "O62", "O63", "O64", "O65", "O66", "O67", "O68", "O69", "O90", "O91", "O92",
+	"O105", "O106",
 	"O80", "O81", "O82", "O83", "O84", "O85", "O86",
 	"O70", "O71", "O72", "O73", "O74",
 	"O41", "O42", // visible as the memory and disk reads of the process
@@ -78,6 +79,10 @@ func profileOf(c mutant.ID) string {
 		return "replicas"
 	}
 	switch c {
+	case mutant.OfflineShardLeads, mutant.ReplacedShardTrusted:
+		return fault.Disks
+	case mutant.OfflineBeforeFinalization, mutant.FinalizeIgnoresBrokers, mutant.LevelUnsaved:
+		return fault.Upgrade
 	case mutant.DirectRewrites, mutant.DedupWindow:
 		return "crash"
 	case mutant.SilentFollowerStays, mutant.TruncatedVotersKept, mutant.LastBatchUninherited:

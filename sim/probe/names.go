@@ -229,6 +229,7 @@ var Names = []string{
 	"world/final-read-awaits-damaged-leader",
 	"world/full-disk-ends-a-stop",
 	"world/last-in-sync-struck",
+	"world/old-release-refused",
 	"world/only-durable-slot-spared",
 	"world/pause-in-recovery",
 	"world/pause-outlasts-catch-up",

@@ -101,7 +101,9 @@ func (m *Model) checkTopic(im *metadata.Image, t *metadata.Topic, from, to int32
 		if p.Leader == metadata.NoLeader {
 			code = event.CodeLeaderNotAvailable
 		}
-		offline := slices.DeleteFunc(slices.Clone(p.Replicas), func(id event.NodeID) bool { return !isFenced(im, id) })
+		offline := slices.DeleteFunc(slices.Clone(p.Replicas), func(id event.NodeID) bool {
+			return !isDown(im, id, t.TP(p.Number))
+		})
 		if g.Code != code || g.Partition != p.Number ||
 			g.Leader != (event.Leader{Node: p.Leader, Epoch: p.LeaderEpoch}) ||
 			!slices.Equal(g.Replicas, p.Replicas) || !slices.Equal(g.ISR, p.ISR) || !slices.Equal(g.ELR, p.ELR) ||

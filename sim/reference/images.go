@@ -31,6 +31,7 @@ func (m *Model) Applying(data []byte) {
 	}
 	if m.images = append(m.images, edit.Image()); !m.w.Damage().MayHalt() {
 		m.checkImageChange(before, m.latestImage())
+		m.checkLevelChange(before, m.latestImage(), data)
 	}
 }
 
@@ -61,7 +62,7 @@ func diffImages(a, b *metadata.Image) string {
 	sameConfigs := func(kind int8, name string) bool {
 		return slices.Equal(a.Configs(kind, name), b.Configs(kind, name))
 	}
-	if a.TopicCount() != b.TopicCount() || a.BrokerCount() != b.BrokerCount() ||
+	if a.TopicCount() != b.TopicCount() || a.BrokerCount() != b.BrokerCount() || a.Level() != b.Level() ||
 		a.NextProducerID() != b.NextProducerID() || !sameConfigs(event.ResourceBroker, "") ||
 		a.FeatureLevel(metadata.VersionFeature) != b.FeatureLevel(metadata.VersionFeature) {
 		return "topic count, broker count, next producer ID, default configs or feature level"
@@ -118,7 +119,8 @@ func (m *Model) checkImageChange(before, im *metadata.Image) {
 			part := m.partition(event.TP{Topic: t.ID, Partition: p.Number}, t.Name)
 			_, old := before.Partition(part.tp)
 			need := min(minISR, len(p.Replicas)-len(p.Adding))
-			rule := brokenRule(im, p, need)
+			m.checkStoreChanges(before, im, part.tp)
+			rule := brokenRule(im, part.tp, p, need)
 			if rule == "" && old != nil && !samePartition(old, p) {
 				rule = m.brokenTransition(im, part, old, p, need)
 				for _, id := range old.Replicas {
@@ -146,16 +148,16 @@ func isElectable(p *metadata.Partition, id event.NodeID) bool {
 
 // brokenRule names a rule that the state of p violates, or returns "". Simulated clusters are small enough for each
 // controller decision to fit in one batch.
-func brokenRule(im *metadata.Image, p *metadata.Partition, minISR int) string {
+func brokenRule(im *metadata.Image, tp event.TP, p *metadata.Partition, minISR int) string {
 	electable := 0
 	for _, id := range p.Replicas {
 		if !isElectable(p, id) {
 			continue
 		}
 		electable++
-		switch fenced := isFenced(im, id); {
+		switch fenced := isDown(im, id, tp); {
 		case fenced && (id == p.Leader || len(p.ISR) > 1 && slices.Contains(p.ISR, id)):
-			return "a fenced broker leads or stays in the ISR"
+			return "a fenced or offline replica leads or stays in the ISR"
 		case !fenced && !im.Broker(id).InControlledShutdown && p.Leader == metadata.NoLeader:
 			return "there is no leader although an ISR or ELR member is active"
 		case id == p.Leader && p.LeaderBrokerEpoch != im.Broker(id).Epoch:

@@ -71,7 +71,7 @@ func New(p *fault.Plan) *Model {
 		switch f := &p.Faults[i]; f.Do {
 		case fault.DoClockJump, fault.DoClockFreeze:
 			m.clockFaults = true
-		case fault.DoWriteError, fault.DoSyncError, fault.DoDeadDisk, fault.DoFull:
+		case fault.DoWriteError, fault.DoSyncError, fault.DoDeadDisk, fault.DoFull, fault.DoFailDisk:
 			m.diskFaults = true
 		default:
 			m.diskFaults = m.diskFaults || f.Where != ""
@@ -121,6 +121,7 @@ func (m *Model) Stepped(ev *event.Event, effects []event.Effect) {
 		m.checkWrites(ev, effects)
 	case event.RoleMetadata:
 		m.observeImage()
+		m.checkPublishedLevel(effects)
 		m.checkQuorum(ev, effects)
 		m.checkFencing(ev, effects)
 		m.checkWrites(ev, effects)
@@ -140,4 +141,6 @@ func (m *Model) mayHaveLost(id event.NodeID, tp event.TP) bool {
 }
 
 // diskFailed reports whether a disk fault has reached the current process, which explains a storage error.
-func (m *Model) diskFailed() bool { return m.node.ioFailed || !m.w.RecordsIntact(int(m.node.id)) }
+func (m *Model) diskFailed() bool {
+	return m.node.ioFailed || !m.w.RecordsIntact(int(m.node.id)) || m.w.DiskMissing(int(m.node.id))
+}

@@ -82,6 +82,8 @@ func (m *Model) checkResponse(q *request, reply event.Body) {
 		}
 	case *event.Fetch:
 		m.checkFetch(q, req, reply.(*event.FetchReply))
+	case *event.DescribeLogDirs:
+		m.checkLogDirs(q, req, reply.(*event.DescribeLogDirsReply))
 	case *event.ListOffsets:
 		m.checkListOffsets(q, req, reply.(*event.ListOffsetsReply))
 	case *event.OffsetForLeaderEpoch:

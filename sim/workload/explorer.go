@@ -98,6 +98,9 @@ func (e *explorer) choose(c *Client, m Moment, op *fault.Op) (experiment, int) {
 	if op.Do == DoAuthorize {
 		return e.authorize(c)
 	}
+	if op.Do == DoFinalize || op.Do == DoDescribeLogDirs {
+		return e.operate(op, &c.topics[op.Topic]), c.defaultBroker
+	}
 	index := op.Topic
 	scratch, kind, now := len(c.topics)-1, e.Below(20), c.wallMs+int64(m.Now/event.Millisecond)
 	if !c.topics[scratch].known && kind >= 10 {

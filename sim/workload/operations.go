@@ -15,7 +15,7 @@ func Operations() map[string][]string {
 			DoHeartbeat, DoCommit, DoStaleCommit, DoFetchOffsets, DoLeave, DoVanish, DoMigrate, DoBriefCommit,
 			DoDeleteGroup,
 		},
-		fault.Explorer:   {DoExplore, DoAuthorize},
+		fault.Explorer:   {DoExplore, DoAuthorize, DoFinalize, DoDescribeLogDirs},
 		fault.Transactor: {DoProduce, DoFetch, DoCommitTxn, DoAbortTxn, DoAbandonTxn, DoLateWrite, DoReplay},
 	}
 }

@@ -77,6 +77,8 @@ var checkers = []Checker{
 	{"O90", "credentials", "acknowledged credential changes take effect and survive restarts"},
 	{"O91", "authorization", "requests are allowed as the ACLs say, and a revoked permission stays revoked"},
 	{"O92", "acl-changes", "acknowledged ACL and quota changes take effect and survive restarts"},
+	{"O105", "feature-level", "nothing of a feature level is used before all brokers support and have stored it"},
+	{"O106", "disk-isolation", "a lost disk takes its own replicas out of service, and no others"},
 	{"O75", "partition-handover", "a commit is rejected once its partition has moved to another member"},
 	{"O76", "static-fencing", "a static member is fenced only by a later process"},
 	{"O77", "group-convergence", "a group's members divide all partitions among themselves once faults end"},

@@ -78,9 +78,16 @@ func (n *node) restartIfReadOnly(s broker.Stats) {
 	if !s.Shard.Store.ReadOnly && !s.Metadata.ReadOnly {
 		return
 	}
-	n.readOnly = true
 	n.w.hit("world/disk-error-freezes")
+	n.scheduleRestart()
+}
+
+func (n *node) scheduleRestart() {
+	n.readOnly = true
 	after := event.Time(rand.Mix2(n.w.event, uint64(n.incarnation))%500) * event.Millisecond
+	if n.w.plan.Header.LogDirs {
+		after *= 10 // the other disks keep serving
+	}
 	n.w.schedule(item{at: n.w.now + after, kind: dueRestart, a: uint64(n.incarnation), node: n})
 }
 

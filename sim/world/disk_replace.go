@@ -10,12 +10,12 @@ import (
 // This file simulates an operator who installs an empty disk or another node's disk. A voter that loses its disk
 // loses its vote, so only a minority is ever wiped: state lost by a majority is unrecoverable.
 
-// wipe gives the node an empty disk, unless the cluster cannot be expected to survive that.
-func (n *node) wipe() (applied bool) {
+// mayLoseDisk reports whether the cluster can be expected to survive the loss of the node's disk.
+func (n *node) mayLoseDisk() bool {
 	w := n.w
 	lost, lostVoters, voters := 0, 0, w.plan.Header.VoterCount()
 	for _, other := range w.nodes {
-		if other.wiped || other == n {
+		if other.wiped || other.dirs.lostMetadata || other == n {
 			lost++
 			if other.id < voters {
 				lostVoters++
@@ -31,11 +31,17 @@ func (n *node) wipe() (applied bool) {
 	if w.anyCorruption() { // this disk may have the last intact copy
 		return false
 	}
-	if n.swapped != nil { // the disk must go back to its owner
+	return n.swapped == nil // otherwise the disk must go back to its owner
+}
+
+// wipe gives the node an empty disk, if it may lose its disk.
+func (n *node) wipe() (applied bool) {
+	w := n.w
+	if !n.mayLoseDisk() {
 		return false
 	}
 	w.hit("world/disk-wiped")
-	n.wiped, n.disk = true, disk.New()
+	n.wiped, n.disk, n.dirs = true, disk.New(), dirFaults{}
 	if w.deletesData {
 		n.disk.KeepHistory()
 	}

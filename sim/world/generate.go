@@ -46,6 +46,9 @@ func Generate(seed uint64, profile string) (*fault.Plan, error) {
 	} else {
 		workload.AddVariety(plan)
 	}
+	if p.LogDirs {
+		workload.AddOperator(plan)
+	}
 	if p.Groups {
 		plan.AimAtGroups(workload.AddMembers(plan))
 	}

@@ -62,6 +62,8 @@ func (n *node) applyFault(f *fault.Fault, io event.IOID) (applied bool) {
 	switch w := n.w; f.Do {
 	case fault.DoWipe:
 		return n.wipe()
+	case fault.DoFailDisk, fault.DoUnmount, fault.DoNewDisk, fault.DoNewMetadata:
+		return n.applyDirFault(f)
 	case fault.DoSwap:
 		return n.swapDisks(f)
 	case fault.DoPartition:

@@ -24,6 +24,7 @@ type node struct {
 	id    int
 	disk  *disk.Disk
 	clock clock
+	dirs  dirFaults
 
 	incarnation      int // counts boots, starting at 1
 	up               bool
@@ -93,6 +94,7 @@ func (n *node) boot() {
 	n.failing = map[event.IOID]ioFailure{}
 	n.stopping, n.noSpace, n.readOnly, n.syncFsFailed, n.syncFsOps = false, false, false, false, nil
 	n.pausedUntil = 0
+	n.dirs.failed, n.dirs.missing = nil, 0
 	n.heap = &heap{free: w.free}
 	n.api = api.New(api.Config{})
 	if len(w.nodes) > 1 {
@@ -112,7 +114,8 @@ func (n *node) boot() {
 		return
 	}
 	if w.faults.Fired() > fired { // boot faults logically precede startup, so read the hard state again
-		if now := MetadataHardState(n.disk); (now.Shards != hard.Shards || now.ReshardTo != hard.ReshardTo) &&
+		now := MetadataHardState(n.disk)
+		if (now.Shards != hard.Shards || now.ReshardTo != hard.ReshardTo || w.plan.Header.LogDirs) &&
 			!n.createWorkers(now) {
 			return
 		}
@@ -162,6 +165,7 @@ func (n *node) config(seed uint64, background bool) broker.Config {
 	if limits := n.w.plan.Header.Transactions; limits != nil {
 		configureTransactions(&c, limits)
 	}
+	c.LogDirs, c.MaxLevel = n.logDirs(), n.w.Release(n.id)
 	c.SnapshotPiece = n.w.plan.Header.SnapshotPiece
 	c.SessionIdle = cmp.Or(n.w.plan.Header.SessionIdle, c.SessionIdle)
 	c.SetShards(n.shards(), rand.New(rand.Mix2(seed, rand.Label("shards"))))

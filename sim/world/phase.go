@@ -102,6 +102,7 @@ func (w *World) heal() {
 	w.faults.Stop()
 	for _, n := range w.nodes {
 		n.slowUntil, n.deadUntil, n.fullUntil = 0, 0, 0
+		n.dirs.failed = nil
 		n.restoreCapacity()
 		w.pausesEnd = max(w.pausesEnd, n.pausedUntil)
 		for _, c := range n.workers {

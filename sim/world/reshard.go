@@ -58,7 +58,7 @@ func (n *node) createWorkers(hard store.HardState) bool {
 
 // checkShardIncarnations runs the server's startup check for stale shards, which no crash may trigger (O33).
 func (n *node) checkShardIncarnations(hard *store.HardState) {
-	if n.restore != nil || n.badDiskDamaged() || n.w.plan.Header.Label == fault.LabelDetect {
+	if n.restore != nil || n.dirs.replaced != 0 || n.badDiskDamaged() || n.w.plan.Header.Label == fault.LabelDetect {
 		return // a fault may have replaced or destroyed a hard state
 	}
 	for i := range n.shards() {

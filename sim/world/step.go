@@ -55,6 +55,7 @@ func (c *worker) apply(ev *event.Event) bool {
 	}
 	if !n.ready && n.reshard == nil && n.broker.Ready() {
 		n.ready = true
+		n.confirmDirs()
 		n.checkRestoreAccepted()
 		if n.swapped != nil {
 			w.Fail("O39", "the broker became ready on another broker's disk, expected it to refuse to start")
@@ -109,6 +110,7 @@ func (c *worker) execute(e *event.Effect) bool {
 	}
 	n.failIfDiskDead(e)
 	n.trackSyncFs(e)
+	n.failIfStoreFailed(e)
 	n.disk.Submit(e)
 	here.Point = fault.AtSubmitted
 	if n.faultPointIO(here, e.IO) {
@@ -192,6 +194,9 @@ func (n *node) halt(e *event.Effect) {
 			return
 		}
 	case event.HaltRefused, event.HaltLost:
+		if e.Halt == event.HaltRefused && n.restartIfTooOld() {
+			return
+		}
 		if n.swapped != nil {
 			n.undoSwap()
 			return

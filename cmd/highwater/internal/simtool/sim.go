@@ -323,6 +323,8 @@ Cluster (the suffix -calm disables faults; -all adds disk errors):
   quorum             crashes, network partitions and wiped disks, with unreplicated topics
   replicas           the same with replicated topics
   replicas-rot       corruption on any disk
+  disks              several disks per broker, which fail, go missing or are replaced
+  upgrade            the same, with rolling upgrades, rollbacks and finalization
   replicas-bad-disk  corruption on one disk, which must not lose data
   groups-clusters    consumer groups (for a single broker, use groups)
   transactions       exactly-once processing (for a cluster, use transactions-clusters)`

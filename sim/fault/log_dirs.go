@@ -1,0 +1,52 @@
+package fault
+
+import "github.com/highwater-log/highwater/core/event"
+
+// Profiles whose brokers have several disks.
+const (
+	Disks   = "disks"
+	Upgrade = "upgrade" // also mixes feature levels
+)
+
+// Actions on one of a node's disks, which Fault.Seed selects. They need Header.LogDirs.
+const (
+	DoFailDisk    = "fail-disk" // every write to one store fails until the next boot
+	DoUnmount     = "unmount"   // a node boots without one shard, which returns at the next boot
+	DoNewDisk     = "new-disk"  // a node boots with an empty replacement for one shard
+	DoNewMetadata = "refetch"   // a node boots without its metadata store
+)
+
+// drawLogDirs gives each broker several shards, on separate disks.
+func drawLogDirs(h *Header, p *Profile, s *Seq) {
+	h.LogDirs, h.Upgrade, h.Shards, h.VoterChanges = true, p.Name == Upgrade, Pick(s, 2, 2, 3), false
+}
+
+// addDiskLosses makes single disks fail, and has the next boot find one missing or replaced.
+func (g *generator) addDiskLosses() {
+	n := g.Between(2, 5)
+	for i := range n {
+		seed := g.Next()
+		var first *Fault
+		if g.OneIn(2) {
+			first = g.add(Fault{Do: DoFailDisk, Seed: seed})
+		} else {
+			first = g.addCrash(Pick(g.Seq, DoKill, DoPowerLoss))
+		}
+		first.On = Trigger{Point: AtEvent, Nth: 600 + g.within(2*g.want.Events/g.nodes, i, n)}
+		g.add(Fault{
+			Do: Pick(g.Seq, DoUnmount, DoUnmount, DoNewDisk, DoNewMetadata), Seed: seed,
+			On: Trigger{Point: AtBoot, Nth: 1, After: first.ID},
+		})
+	}
+}
+
+// addRollingRestarts stops each node in turn, twice.
+func (g *generator) addRollingRestarts() {
+	after := 0
+	for i := range 2 * g.nodes {
+		after = g.add(Fault{
+			Do: DoStop, For: event.Time(g.LogBetween(1, 100)) * event.Millisecond,
+			On: Trigger{Node: i % g.nodes, Point: AtEvent, Nth: g.Between(100, 600), After: after},
+		}).ID
+	}
+}

@@ -1,0 +1,62 @@
+package reference
+
+import (
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/sim/world"
+)
+
+// isDown reports whether a replica's broker is fenced or its disk is offline.
+func isDown(im *metadata.Image, id event.NodeID, tp event.TP) bool {
+	return isFenced(im, id) || im.Broker(id).IsOffline(tp)
+}
+
+// checkStoreChanges checks that a replica stops being electable when its shard is replaced (O106).
+func (m *Model) checkStoreChanges(before, im *metadata.Image, tp event.TP) {
+	_, old := before.Partition(tp)
+	_, p := im.Partition(tp)
+	if !m.w.Plan().Header.LogDirs || old == nil || m.w.UncleanElected(tp) {
+		return
+	}
+	for _, id := range slices.Concat(p.ISR, p.ELR) {
+		was, is := before.Broker(id), im.Broker(id)
+		if was != nil && is != nil && metadata.StoreOf(was.Directories, tp) != metadata.StoreOf(is.Directories, tp) {
+			m.failf("O106", "broker %d stays electable for %s although its shard is new: %+v", id, tp, p)
+		}
+	}
+}
+
+// checkLogDirs checks a DescribeLogDirs response against the assignments, if they were stable meanwhile (O106).
+func (m *Model) checkLogDirs(q *request, req *event.DescribeLogDirs, reply *event.DescribeLogDirsReply) {
+	im, shards := m.node.workers[m.worker].images[q.image], len(m.node.workers)
+	if !m.w.Plan().Header.LogDirs || im == nil || im != m.broker().Image() {
+		return
+	}
+	if len(reply.Dirs) != shards {
+		m.failf("O106", "describes %d directories, expected %d", len(reply.Dirs), shards)
+		return
+	}
+	want := make([][]event.PartitionNamed, shards)
+	for t := range im.Topics() {
+		for p := range t.Partitions() {
+			name, i := event.PartitionNamed{Name: t.Name, Partition: p.Number}, metadata.ShardOf(t.TP(p.Number), shards)
+			if slices.Contains(p.Replicas, m.node.id) && (req.All || slices.Contains(req.Partitions, name)) {
+				want[i] = append(want[i], name)
+			}
+		}
+	}
+	me := im.Broker(m.node.id)
+	for i, d := range reply.Dirs {
+		if d.Code == event.CodeKafkaStorageError && m.diskFailed() {
+			continue
+		}
+		stray := func(r event.ReplicaSize) bool { return !slices.Contains(want[i], r.PartitionNamed) }
+		offline := slices.Contains(me.Offline, me.Directories[1+i])
+		if d.Code != event.CodeNone || offline || d.Path != world.LogDirPath(i) || len(d.Replicas) != len(want[i]) ||
+			slices.ContainsFunc(d.Replicas, stray) {
+			m.failf("O106", "describes directory %d as %+v, expected offline=%t and %v", i, d, offline, want[i])
+		}
+	}
+}

@@ -1,0 +1,48 @@
+package workload
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/sim/fault"
+)
+
+// Operations of the explorer in runs with several disks.
+const (
+	DoFinalize        = "finalize"
+	DoDescribeLogDirs = "describe-log-dirs"
+)
+
+// AddOperator adds an explorer that keeps describing the data directories and trying to finalize the newest level.
+func AddOperator(p *fault.Plan) {
+	h, s := &p.Header, fault.NewRand(p.Header.Seed, fault.StreamDiskLoss, 2).Seq()
+	for range 40 {
+		op := fault.Op{
+			Client: len(h.Clients), Do: DoDescribeLogDirs, Topic: s.Below(len(h.Topics)), Variant: uint32(s.Next()),
+			Pause: event.Time(s.LogBetween(20, 500)) * event.Millisecond,
+		}
+		if h.Upgrade && s.OneIn(2) {
+			op.Do = DoFinalize
+		}
+		p.Ops = append(p.Ops, op)
+	}
+	explorer := slices.IndexFunc(h.Clients, func(c fault.Client) bool { return c.Role == fault.Explorer })
+	h.Clients = append(h.Clients, h.Clients[explorer])
+}
+
+func (e *explorer) operate(op *fault.Op, t *topic) experiment {
+	if op.Do == DoDescribeLogDirs {
+		one := []kmsg.DescribeLogDirsRequestTopic{{Topic: t.Name, Partitions: e.partitions(t)}}
+		return experiment{req: &kmsg.DescribeLogDirsRequest{Topics: fault.Pick(e.Seq, nil, one)}}
+	}
+	updates := []kmsg.UpdateFeaturesRequestFeatureUpdate{{
+		Feature: event.LevelFeature, MaxVersionLevel: int16(event.MaxLevel), UpgradeType: event.FeatureUpgrade,
+	}}
+	return experiment{
+		req:     &kmsg.UpdateFeaturesRequest{TimeoutMillis: 500, FeatureUpdates: updates},
+		want:    codes(event.CodeNone, event.CodeInvalidUpdateVersion),
+		outcome: func(r kmsg.Response) int16 { return r.(*kmsg.UpdateFeaturesResponse).ErrorCode },
+	}
+}

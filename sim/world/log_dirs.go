@@ -1,0 +1,87 @@
+package world
+
+import (
+	"fmt"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/rand"
+	"github.com/highwater-log/highwater/sim/fault"
+)
+
+// dirFaults is the state of a node's separate disks (fault.Header.LogDirs). Sets of shards are bit masks.
+type dirFaults struct {
+	established  bool           // the node has served from these disks at a level that lets it lose one
+	failed       *event.Machine // the store whose writes fail in this incarnation
+	missing      uint64         // in this incarnation
+	replaced     uint64         // since the node was last ready
+	lostMetadata bool           // at some point, and with it the node's vote
+}
+
+// LogDirPath returns the directory of a shard in a run with fault.Header.LogDirs.
+func LogDirPath(shard int) string { return fmt.Sprintf("/disk-%d", shard) }
+
+// DiskMissing reports whether a node's current incarnation started without one of its shards.
+func (w *World) DiskMissing(node int) bool { return w.nodes[node].dirs.missing != 0 }
+
+// logDirs returns the directories as the server would find them.
+func (n *node) logDirs() (dirs []event.LogDir) {
+	for i := 0; n.w.plan.Header.LogDirs && i < n.shards(); i++ {
+		d := event.LogDir{Path: LogDirPath(i), Shards: []int{i}, Replacement: n.dirs.replaced>>i&1 != 0}
+		if n.dirs.missing>>i&1 != 0 {
+			d.Offline = "the directory is empty"
+		}
+		dirs = append(dirs, d)
+	}
+	return dirs
+}
+
+// applyDirFault fails, removes or replaces one disk. In one case of four, that disk has the metadata store.
+func (n *node) applyDirFault(f *fault.Fault) (applied bool) {
+	shard := event.Machine{Role: event.RoleShard, Index: uint8(f.Seed % uint64(n.shards()))}
+	hasMetadata := rand.Mix2(f.Seed, 0)%4 == 0
+	switch {
+	case !n.w.plan.Header.LogDirs || n.shards() == 1:
+		return false
+	case f.Do == fault.DoFailDisk:
+		if n.dirs.failed = &shard; hasMetadata {
+			n.dirs.failed = new(event.MetadataManager)
+		}
+		return true
+	case f.Do == fault.DoNewMetadata:
+		return n.loseMetadata()
+	case !n.dirs.established || n.dirs.replaced != 0 && f.Do == fault.DoUnmount: // the server refuses the latter
+		return false
+	case f.Do == fault.DoUnmount:
+		n.dirs.missing = 1 << shard.Index
+		n.scheduleRestart()
+	case !n.mayLoseDisk():
+		return false
+	default:
+		n.wiped, n.dirs.replaced = true, n.dirs.replaced|1<<shard.Index
+		n.disk.LoseFile(event.File{Kind: event.DirStore, Store: shard})
+	}
+	if hasMetadata {
+		n.loseMetadata()
+	}
+	return true
+}
+
+// loseMetadata removes the metadata store. That excuses no loss of records.
+func (n *node) loseMetadata() (applied bool) {
+	if !n.mayLoseDisk() {
+		return false
+	}
+	n.dirs.lostMetadata = true
+	return n.disk.LoseFile(event.File{Kind: event.DirStore, Store: event.MetadataManager})
+}
+
+func (n *node) failIfStoreFailed(e *event.Effect) {
+	if m := n.dirs.failed; m != nil && *m == e.IO.Machine() && modifiesDisk(e.Op) {
+		n.failing[e.IO] = ioFailure{seed: uint64(e.IO)}
+	}
+}
+
+// confirmDirs is called when the node becomes ready.
+func (n *node) confirmDirs() {
+	n.dirs.replaced, n.dirs.established = 0, n.broker.Image().Level() >= event.Level2
+}
