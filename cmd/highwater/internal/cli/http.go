@@ -1,0 +1,34 @@
+package cli
+
+import (
+	"net/http"
+	"time"
+)
+
+// HTTPClient returns a client for a broker's HTTP listener, with the TLS settings in a --command-config file.
+// authorize adds the file's credentials to a request, unless that would send a password unencrypted over a network.
+func HTTPClient(file string, timeout time.Duration) (c *http.Client, authorize func(*http.Request) error, err error) {
+	if timeout <= 0 {
+		return nil, nil, Usagef("--timeout must be positive, not %s", timeout)
+	}
+	s, err := loadSecurity(file)
+	if err != nil {
+		return nil, nil, Usagef("client configuration: %w", err)
+	}
+	return &http.Client{Timeout: timeout, Transport: &http.Transport{TLSClientConfig: s.tls}}, s.authorize, nil
+}
+
+func (s security) authorize(r *http.Request) error {
+	switch host := r.URL.Hostname(); {
+	case len(s.sasl) == 0:
+	case s.tls != nil && r.URL.Scheme != "https" && host != "localhost" && !net.ParseIP(host).IsLoopback():
+		return Usagef("%s is SASL_SSL, so credentials are not sent to %s without TLS: use https://", keyProtocol, host)
+	case s.sasl[0].Name() == config.OAuthBearer:
+		token, err := sasl.ReadSecretFile(s.properties[keyTokenFile])
+		r.Header.Set("Authorization", "Bearer "+token)
+		return err
+	default:
+		r.SetBasicAuth(s.properties[keyUser], s.properties[keyPassword])
+	}
+	return nil
+}

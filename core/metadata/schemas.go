@@ -1,0 +1,64 @@
+package metadata
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
+// SchemasTopic stores the schema registry. It is not _schemas, so that an external registry can use the same cluster.
+const SchemasTopic = "__schemas"
+
+// Subject name strategies, as Confluent's serializers name them.
+const (
+	TopicNameStrategy       = "TopicNameStrategy"
+	RecordNameStrategy      = "RecordNameStrategy"
+	TopicRecordNameStrategy = "TopicRecordNameStrategy"
+
+	strategyPackage = "io.confluent.kafka.serializers.subject."
+)
+
+// SchemaValidation is what a topic requires of new records. The zero value requires nothing.
+type SchemaValidation struct {
+	Key, Value string // the subject name strategy, or "" if that part is not validated
+	Payload    bool   // validate the whole payload, and not only the schema ID
+}
+
+// SchemaValidation returns the settings of the named topic.
+func (im *Image) SchemaValidation(topic string) SchemaValidation {
+	set := im.Configs(event.ResourceTopic, topic)
+	strategy := func(enable, name string) string {
+		if on, _ := valueOf(set, enable); on != "true" {
+			return ""
+		}
+		class, _ := valueOf(set, name)
+		return cmp.Or(strings.TrimPrefix(class, strategyPackage), TopicNameStrategy)
+	}
+	v := SchemaValidation{
+		Key:   strategy("confluent.key.schema.validation", "confluent.key.subject.name.strategy"),
+		Value: strategy("confluent.value.schema.validation", "confluent.value.subject.name.strategy"),
+	}
+	if v != (SchemaValidation{}) {
+		mode, _ := valueOf(set, "schema.validation.mode")
+		v.Payload = mode == "payload"
+	}
+	return v
+}
+
+func schemaValidationConfig(part string) ConfigDef {
+	return ConfigDef{
+		Name: "confluent." + part + ".schema.validation", Type: event.ConfigTypeBoolean, Default: "false",
+		Doc: "Whether the " + part + " of a new record must name a schema that is registered for the topic.",
+	}
+}
+
+func subjectStrategyConfig(part string) ConfigDef {
+	return ConfigDef{
+		Name: "confluent." + part + ".subject.name.strategy", Type: event.ConfigTypeString,
+		Default: strategyPackage + TopicNameStrategy,
+		Rule: oneOf(TopicNameStrategy, RecordNameStrategy, TopicRecordNameStrategy, strategyPackage+TopicNameStrategy,
+			strategyPackage+RecordNameStrategy, strategyPackage+TopicRecordNameStrategy),
+		Doc: "How schema validation derives the subject of a record's " + part + ".",
+	}
+}

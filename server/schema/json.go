@@ -1,0 +1,216 @@
+package schema
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"regexp"
+	"regexp/syntax"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dlclark/regexp2"
+	"github.com/santhosh-tekuri/jsonschema/v6"
+)
+
+const (
+	rootURL = "registry://schema/"
+
+	maxSubschemas   = 5000 // compilation takes quadratic time
+	maxPatternBytes = 4096
+	maxPatternSize  = 200_000 // instructions of all patterns of a schema
+)
+
+type jsonSchema struct {
+	document any
+	root     *jsonschema.Schema
+
+	mu    sync.Mutex // held during validation, because the library passes no context to the hooks that count steps
+	steps steps
+}
+
+// jsonDocuments holds referenced documents by URL. It replaces the library's loader, which opens files.
+type jsonDocuments map[string]any
+
+func (d jsonDocuments) Load(url string) (any, error) {
+	if document, ok := d[url]; ok {
+		return document, nil
+	}
+	return nil, errors.New("it is not among the schema's references")
+}
+
+// loadJSON gives each source the URLs that its name has relative to the sources that reference it.
+func loadJSON(sources []source) (jsonDocuments, error) {
+	documents, locations := jsonDocuments{}, map[string][]string{"": {rootURL}}
+	for _, src := range slices.Backward(sources) {
+		document, err := parseSchemaJSON(src.text)
+		if err != nil {
+			return nil, err
+		}
+		object, _ := document.(map[string]any)
+		id, _ := object["$id"].(string)
+		draft4ID, _ := object["id"].(string)
+		for _, at := range locations[src.name] {
+			if documents[at] != nil {
+				continue
+			}
+			if documents[at] = document; len(documents) > 2*MaxReferences {
+				return nil, errTooComplex
+			}
+			for _, r := range src.references {
+				locations[r.Name] = append(locations[r.Name], joinURL(joinURL(at, cmp.Or(id, draft4ID)), r.Name))
+			}
+		}
+	}
+	return documents, nil
+}
+
+// joinURL returns "" for an invalid URL, which the compiler reports if the schema uses it.
+func joinURL(base, reference string) string {
+	u, err := url.Parse(base)
+	if err == nil {
+		u, err = u.Parse(reference)
+	}
+	if err != nil {
+		return ""
+	}
+	u.Fragment = ""
+	return u.String()
+}
+
+// compileJSON adds to size the memory that is not proportional to the text.
+func compileJSON(sources []source, size *int64) (format, error) {
+	documents, err := loadJSON(sources)
+	if err != nil {
+		return nil, err
+	}
+	s := &jsonSchema{document: documents[rootURL], steps: maxPatternSize}
+	var all []*jsonschema.Schema
+	c := jsonschema.NewCompiler()
+	c.DefaultDraft(jsonschema.Draft7)
+	c.UseLoader(documents)
+	c.UseRegexpEngine(s.compilePattern)
+	c.AssertVocabs()
+	c.RegisterVocabulary(&jsonschema.Vocabulary{
+		URL: rootURL + "limits",
+		Compile: func(ctx *jsonschema.CompilerContext, _ map[string]any) (jsonschema.SchemaExt, error) {
+			all = append(all, ctx.Enqueue(nil))
+			return nil, nil
+		},
+	})
+	count := 0
+	for _, document := range documents {
+		count += countSubschemas(document)
+	}
+	if count > maxSubschemas {
+		return nil, fmt.Errorf("more than %d objects and booleans", maxSubschemas)
+	}
+	if s.root, err = c.Compile(rootURL); err != nil {
+		return nil, err
+	}
+	*size += int64(count)<<10 + 32*int64(maxPatternSize-s.steps)
+	// Validation can take exponential time. The format check runs on entry to each subschema, so it counts the steps.
+	counter := &jsonschema.Format{Validate: func(any) error { s.steps.spend(1); return nil }}
+	heights := map[*jsonschema.Schema]int{}
+	for _, sub := range all {
+		if sub.Format = counter; height(sub, heights) > MaxDepth {
+			return nil, fmt.Errorf("%s: references form a cycle, or %w", sub.Location, errTooDeep)
+		}
+	}
+	return s, nil
+}
+
+// countSubschemas returns an upper bound.
+func countSubschemas(v any) (n int) {
+	switch v := v.(type) {
+	case bool:
+		return 1
+	case map[string]any:
+		return 1 + countSubschemas(slices.Collect(maps.Values(v)))
+	case []any:
+		for _, item := range v {
+			n += countSubschemas(item)
+		}
+	}
+	return n
+}
+
+// height returns the longest chain of subschemas that apply to the same value as s. For a cycle it exceeds MaxDepth.
+func height(s *jsonschema.Schema, known map[*jsonschema.Schema]int) int {
+	h, ok := known[s]
+	if ok || s == nil {
+		return h
+	}
+	known[s] = MaxDepth
+	next := slices.Concat(conjuncts(s), s.AnyOf, s.OneOf, []*jsonschema.Schema{s.Not, s.If, s.Then, s.Else})
+	for _, sub := range slices.Concat(next, slices.Concat(slices.Collect(maps.Values(dependencies(s)))...)) {
+		h = max(h, height(sub, known))
+	}
+	known[s] = h + 1
+	return h + 1
+}
+
+// compilePattern prefers RE2, which runs in linear time but has no lookaround or backreferences.
+func (s *jsonSchema) compilePattern(text string) (jsonschema.Regexp, error) {
+	if len(text) > maxPatternBytes {
+		return nil, fmt.Errorf("pattern exceeds %d bytes", maxPatternBytes)
+	}
+	if tree, err := syntax.Parse(text, syntax.Perl); err == nil {
+		program, err := syntax.Compile(tree.Simplify())
+		if err != nil {
+			return nil, err
+		}
+		s.steps.spend(len(program.Inst))
+		return regexp.Compile(text)
+	}
+	re, err := regexp2.Compile(text, regexp2.ECMAScript)
+	if err != nil {
+		return nil, err
+	}
+	re.MatchTimeout = time.Second
+	return &backtrackingPattern{Regexp: re, steps: &s.steps}, nil
+}
+
+type backtrackingPattern struct {
+	*regexp2.Regexp
+	steps *steps
+}
+
+func (p *backtrackingPattern) MatchString(text string) bool {
+	began := time.Now()
+	matched, err := p.Regexp.MatchString(text)
+	if err != nil {
+		panic(errTooComplex)
+	}
+	p.steps.spend(int(time.Since(began) / (20 * time.Microsecond)))
+	return matched
+}
+
+func (s *jsonSchema) canonical() any            { return s.document }
+func (s *jsonSchema) recordName(Payload) string { return s.root.Title }
+
+func (s *jsonSchema) decode(p Payload) ([]byte, error) { return p.Data, nil }
+
+func (s *jsonSchema) validate(p Payload) error {
+	v, err := parseJSON(p.Data)
+	if err != nil {
+		return err
+	}
+	return s.validateValue(s.root, v, new(steps(min(50_000+50*len(p.Data), maxSteps))))
+}
+
+// validateValue returns the first reason why v is not valid for sub, a subschema of s.
+func (s *jsonSchema) validateValue(sub *jsonschema.Schema, v any, work *steps) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.steps = *work
+	err := sub.Validate(v)
+	*work = s.steps
+	for e, ok := errors.AsType[*jsonschema.ValidationError](err); ok && len(e.Causes) > 0; e = e.Causes[0] {
+		err = e.Causes[0]
+	}
+	return err
+}

@@ -1,0 +1,172 @@
+package schema
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"fmt"
+	"strings"
+
+	"github.com/bufbuild/protocompile"
+	"github.com/bufbuild/protocompile/parser"
+	"github.com/bufbuild/protocompile/reporter"
+	"github.com/bufbuild/protocompile/walk"
+	"github.com/jhump/protoreflect/v2/protoprint"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protodesc"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+	"google.golang.org/protobuf/types/descriptorpb"
+)
+
+// rootFile is the file name of the schema being compiled.
+const rootFile = "default"
+
+type protobufSchema struct {
+	file  protoreflect.FileDescriptor
+	files protoregistry.Files // file and its imports
+}
+
+func compileProtobuf(sources []source) (_ format, err error) {
+	s := &protobufSchema{}
+	for _, src := range sources {
+		if s.addBuiltin(src.name, "google/protobuf/") == nil {
+			continue // other built-in files are already linked to this one
+		}
+		if s.file, err = s.add(cmp.Or(src.name, rootFile), src.text); err != nil {
+			return nil, err
+		}
+	}
+	return s, nil
+}
+
+// addBuiltin makes a file available that needs no reference, if its name has the prefix.
+func (s *protobufSchema) addBuiltin(name, prefix string) error {
+	if _, err := s.files.FindFileByPath(name); err == nil {
+		return nil
+	}
+	file, err := protoregistry.GlobalFiles.FindFileByPath(name)
+	if err != nil || !strings.HasPrefix(name, prefix) {
+		return fmt.Errorf("import %q is not among the schema's references", name)
+	}
+	return s.files.RegisterFile(file)
+}
+
+func (s *protobufSchema) addImports(names []string) (err error) {
+	for _, name := range names {
+		if _, missing := s.files.FindFileByPath(name); missing != nil && confluentImports[name] != "" {
+			_, err = s.add(name, confluentImports[name])
+		} else {
+			err = s.addBuiltin(name, "google/")
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *protobufSchema) add(name, text string) (file protoreflect.FileDescriptor, err error) {
+	if serialized, notBase64 := base64.StdEncoding.DecodeString(text); notBase64 == nil {
+		file, err = s.linkDescriptor(name, serialized)
+	} else {
+		file, err = s.linkSource(name, text)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return file, s.files.RegisterFile(file)
+}
+
+func (s *protobufSchema) linkDescriptor(name string, serialized []byte) (protoreflect.FileDescriptor, error) {
+	d := &descriptorpb.FileDescriptorProto{}
+	if err := (proto.UnmarshalOptions{RecursionLimit: MaxDepth}).Unmarshal(serialized, d); err != nil {
+		return nil, fmt.Errorf("neither Protobuf source nor a file descriptor: %w", err)
+	}
+	d.Name, d.SourceCodeInfo = &name, nil
+	if err := cmp.Or(checkProtobufNames(d), s.addImports(d.Dependency)); err != nil {
+		return nil, err
+	}
+	return protodesc.NewFile(d, &s.files)
+}
+
+// checkProtobufNames limits full names, because each declaration holds a copy of its parent's.
+func checkProtobufNames(d *descriptorpb.FileDescriptorProto) error {
+	return walk.DescriptorProtos(d, func(name protoreflect.FullName, _ proto.Message) error {
+		if len(name) > maxName {
+			return fmt.Errorf("name %.40s... exceeds %d bytes", name, maxName)
+		}
+		return nil
+	})
+}
+
+func (s *protobufSchema) linkSource(name, text string) (protoreflect.FileDescriptor, error) {
+	if err := checkNesting([]byte(text)); err != nil {
+		return nil, err
+	}
+	handler := reporter.NewHandler(nil)
+	tree, err := parser.Parse(name, strings.NewReader(text), handler)
+	if err != nil {
+		return nil, err
+	}
+	parsed, err := parser.ResultFromAST(tree, false, handler)
+	if err != nil {
+		return nil, err
+	}
+	d := parsed.FileDescriptorProto()
+	if err := cmp.Or(checkProtobufNames(d), s.addImports(d.Dependency)); err != nil {
+		return nil, err
+	}
+	find := protocompile.ResolverFunc(func(path string) (protocompile.SearchResult, error) {
+		if path == name {
+			return protocompile.SearchResult{AST: tree}, nil
+		}
+		file, err := s.files.FindFileByPath(path)
+		return protocompile.SearchResult{Desc: file}, err
+	})
+	compiler := protocompile.Compiler{Resolver: protocompile.WithStandardImports(find), MaxParallelism: 1}
+	files, err := compiler.Compile(context.Background(), name)
+	if err != nil {
+		return nil, err
+	}
+	// Linking the serialized form drops the syntax tree, and gives both forms of a schema the same descriptor.
+	serialized, err := proto.MarshalOptions{Deterministic: true}.Marshal(protodesc.ToFileDescriptorProto(files[0]))
+	if err != nil {
+		return nil, err
+	}
+	return s.linkDescriptor(name, serialized)
+}
+
+// canonical spells out JSON names, which only some compilers do.
+func (s *protobufSchema) canonical() any {
+	d := protodesc.ToFileDescriptorProto(s.file)
+	_ = walk.DescriptorProtos(d, func(name protoreflect.FullName, m proto.Message) error { // never fails
+		if field, ok := m.(*descriptorpb.FieldDescriptorProto); ok {
+			linked, _ := s.files.FindDescriptorByName(name)
+			field.JsonName = new(linked.(protoreflect.FieldDescriptor).JSONName())
+		}
+		return nil
+	})
+	serialized, err := proto.MarshalOptions{Deterministic: true}.Marshal(d)
+	if err != nil {
+		panic(err)
+	}
+	return serialized
+}
+
+// Serialized reports whether d is a Protobuf file descriptor, rather than source.
+func (d Definition) Serialized() bool {
+	_, err := base64.StdEncoding.DecodeString(d.Text)
+	return d.Type == Protobuf && err == nil
+}
+
+// ProtobufText returns a Protobuf schema as source, or as a file descriptor in base64.
+func (s *Schema) ProtobufText(serialized bool) (_ string, err error) {
+	defer recoverError(&err)
+	file := s.format.(*protobufSchema).file
+	if !serialized {
+		return (&protoprint.Printer{Compact: true}).PrintProtoToString(file)
+	}
+	b, err := proto.Marshal(protodesc.ToFileDescriptorProto(file))
+	return base64.StdEncoding.EncodeToString(b), err
+}

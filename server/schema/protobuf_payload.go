@@ -1,0 +1,180 @@
+package schema
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"unicode/utf8"
+
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/dynamicpb"
+)
+
+var errMessageIndexes = errors.New("the message indexes after the schema ID select no message type")
+
+// message reads the path to p's message type: a count and that many indexes as zigzag varints, or 0 for the first type.
+func (s *protobufSchema) message(p Payload) (m protoreflect.MessageDescriptor, data []byte, err error) {
+	from := &p.Data
+	if p.header != nil {
+		from = &p.header
+	}
+	next := func() int64 {
+		v, n := binary.Varint(*from)
+		if n <= 0 {
+			return -1
+		}
+		*from = (*from)[n:]
+		return v
+	}
+	types, count := s.file.Messages(), next()
+	if count == 0 && types.Len() > 0 {
+		m = types.Get(0)
+	}
+	for range count {
+		i := next()
+		for i >= 0 && i < int64(types.Len()) && types.Get(int(i)).IsMapEntry() {
+			i++ // a serializer that works from source does not count the implicit types of maps
+		}
+		if i < 0 || i >= int64(types.Len()) {
+			return nil, nil, errMessageIndexes
+		}
+		m = types.Get(int(i))
+		types = m.Messages()
+	}
+	if m == nil {
+		return nil, nil, errMessageIndexes
+	}
+	return m, p.Data, nil
+}
+
+func (s *protobufSchema) recordName(p Payload) string {
+	if m, _, err := s.message(p); err == nil {
+		return string(m.FullName())
+	}
+	return ""
+}
+
+func (s *protobufSchema) validate(p Payload) error {
+	m, data, err := s.message(p)
+	if err != nil {
+		return err
+	}
+	return scanMessage(m, data, 0, new(steps(2*len(data))))
+}
+
+func (s *protobufSchema) decode(p Payload) ([]byte, error) {
+	m, data, err := s.message(p)
+	if err != nil {
+		return nil, err
+	}
+	if err := scanMessage(m, data, 0, new(steps(maxDecodedValues))); err != nil {
+		return nil, err
+	}
+	v := dynamicpb.NewMessage(m)
+	if err := proto.Unmarshal(data, v); err != nil {
+		return nil, err
+	}
+	return protojson.MarshalOptions{UseProtoNames: true, Resolver: &anyTypes{dynamicpb.NewTypes(&s.files), MaxDepth}}.
+		Marshal(v)
+}
+
+// anyTypes limits the number of Any values that are expanded, because scanMessage does not see their nesting.
+type anyTypes struct {
+	*dynamicpb.Types
+	steps steps
+}
+
+func (t *anyTypes) FindMessageByURL(url string) (protoreflect.MessageType, error) {
+	t.steps.spend(1)
+	return t.Types.FindMessageByURL(url)
+}
+
+// scanMessage validates without building the message. Unlike proto.Unmarshal, it rejects a known field with the wrong
+// wire type.
+func scanMessage(m protoreflect.MessageDescriptor, data []byte, depth int, work *steps) error {
+	if depth > MaxDepth {
+		panic(errTooDeep)
+	}
+	present := map[protowire.Number]bool{}
+	for len(data) > 0 {
+		work.spend(1)
+		number, wire, n := protowire.ConsumeField(data)
+		if n < 0 || number > protowire.MaxValidNumber {
+			return fmt.Errorf("message %s is truncated or malformed", m.FullName())
+		}
+		if f := m.Fields().ByNumber(number); f != nil {
+			_, _, tag := protowire.ConsumeTag(data)
+			if err := scanField(f, wire, data[tag:n], depth, work); err != nil {
+				return fmt.Errorf("field %s: %w", f.Name(), err)
+			}
+			if f.Cardinality() == protoreflect.Required {
+				present[number] = true
+			}
+		}
+		data = data[n:]
+	}
+	for i := range m.RequiredNumbers().Len() {
+		if number := m.RequiredNumbers().Get(i); !present[number] {
+			return fmt.Errorf("required field %s is missing", m.Fields().ByNumber(number).Name())
+		}
+	}
+	return nil
+}
+
+func scanField(f protoreflect.FieldDescriptor, wire protowire.Type, data []byte, depth int, work *steps) error {
+	switch wire {
+	case protowire.BytesType:
+		data, _ = protowire.ConsumeBytes(data)
+	case protowire.StartGroupType:
+		data, _ = protowire.ConsumeGroup(f.Number(), data)
+	}
+	switch want, _ := encodingOf(f); {
+	case wire == protowire.BytesType && f.IsList() && packable(f):
+		for len(data) > 0 {
+			work.spend(1)
+			n := protowire.ConsumeFieldValue(f.Number(), want, data)
+			if n < 0 {
+				return protowire.ParseError(n)
+			}
+			data = data[n:]
+		}
+	case wire != want:
+		return fmt.Errorf("wire type %d is not valid for %s", wire, f.Kind())
+	case f.Message() != nil:
+		return scanMessage(f.Message(), data, depth+1, work)
+	case f.Kind() == protoreflect.StringKind && f.Syntax() != protoreflect.Proto2 && !utf8.Valid(data):
+		return errors.New("string is not UTF-8")
+	}
+	return nil
+}
+
+// encodingOf returns f's wire type, and one kind that stands for all those interchangeable with f's.
+func encodingOf(f protoreflect.FieldDescriptor) (protowire.Type, protoreflect.Kind) {
+	switch k := f.Kind(); k {
+	case protoreflect.Sint32Kind, protoreflect.Sint64Kind:
+		return protowire.VarintType, protoreflect.Sint64Kind
+	case protoreflect.Fixed32Kind, protoreflect.Sfixed32Kind:
+		return protowire.Fixed32Type, protoreflect.Fixed32Kind
+	case protoreflect.Fixed64Kind, protoreflect.Sfixed64Kind:
+		return protowire.Fixed64Type, protoreflect.Fixed64Kind
+	case protoreflect.FloatKind:
+		return protowire.Fixed32Type, k
+	case protoreflect.DoubleKind:
+		return protowire.Fixed64Type, k
+	case protoreflect.StringKind, protoreflect.BytesKind:
+		return protowire.BytesType, protoreflect.BytesKind
+	case protoreflect.MessageKind:
+		return protowire.BytesType, k
+	case protoreflect.GroupKind:
+		return protowire.StartGroupType, k
+	}
+	return protowire.VarintType, protoreflect.Int64Kind
+}
+
+func packable(f protoreflect.FieldDescriptor) bool {
+	wire, _ := encodingOf(f)
+	return wire != protowire.BytesType && wire != protowire.StartGroupType
+}

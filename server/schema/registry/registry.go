@@ -1,0 +1,113 @@
+// Package registry is a schema registry with Confluent's REST API, and the validation of records against it.
+//
+// Every broker keeps a copy of the internal topic __schemas in memory, and any broker accepts writes. A record names
+// the offset that its writer expected, and readers ignore it at any other offset. So each change takes effect only in
+// the state for which it was decided, and no election is needed (ADR 0057).
+package registry
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/server/schema"
+)
+
+// refreshInterval is how soon validation notices a deletion through another broker.
+const refreshInterval = time.Second
+
+// Config connects a Registry to its broker.
+type Config struct {
+	// Seed and Dial reach the cluster with the broker's own identity.
+	Seed string
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// Image returns the latest metadata. It is nil until the broker is ready.
+	Image func() *metadata.Image
+	// Done is closed when the broker has stopped.
+	Done <-chan struct{}
+	// Voters is the configured size of the metadata quorum.
+	Voters int
+	// MemoryBytes is divided equally between stored and compiled schemas.
+	MemoryBytes int64
+	Log         *slog.Logger
+}
+
+// Registry is safe for concurrent use.
+type Registry struct {
+	config  Config
+	ctx     context.Context
+	store   *store
+	working semaphore // for compilations, comparisons and decoding on behalf of HTTP clients
+	parsing semaphore // for large payloads at publish
+
+	compiled      sync.Map   // *schema.Schema by *storedSchema
+	compiling     sync.Mutex // guards compiledBytes and changes of compiled
+	compiledBytes int64
+}
+
+// New returns a registry that works until c.Done is closed. It opens no connection while its topic does not exist.
+func New(c Config) *Registry {
+	ctx, cancel := context.WithCancel(context.Background())
+	client, err := kgo.NewClient(kgo.SeedBrokers(c.Seed), kgo.Dialer(c.Dial), kgo.ClientID("highwater-registry"),
+		kgo.WithContext(ctx), kgo.DisableClientMetrics(), kgo.ProduceRequestTimeout(attemptTimeout),
+		kgo.RequestTimeoutOverhead(attemptTimeout), kgo.MetadataMaxAge(time.Hour))
+	if err != nil {
+		panic(err) // the options are constant
+	}
+	g := &Registry{
+		config: c, ctx: ctx, store: newStore(c, client), working: make(semaphore, 2), parsing: make(semaphore, 4),
+	}
+	go g.refresh()
+	go func() {
+		<-c.Done
+		cancel()
+		client.Close()
+	}()
+	return g
+}
+
+func (g *Registry) refresh() {
+	for {
+		select {
+		case <-g.ctx.Done():
+			return
+		case <-time.After(refreshInterval):
+		}
+		ctx, cancel := context.WithTimeout(g.ctx, time.Minute)
+		if _, err := g.store.sync(ctx, time.Now()); err != nil && g.ctx.Err() == nil && g.config.Image() != nil {
+			g.config.Log.Warn("cannot read the schema registry", "error", err)
+		}
+		cancel()
+	}
+}
+
+// compile returns a schema of st from the cache, which evicts in no particular order.
+func (g *Registry) compile(st *state, stored *storedSchema) (*schema.Schema, error) {
+	if s, ok := g.compiled.Load(stored); ok {
+		return s.(*schema.Schema), nil
+	}
+	g.compiling.Lock()
+	defer g.compiling.Unlock()
+	if s, ok := g.compiled.Load(stored); ok {
+		return s.(*schema.Schema), nil
+	}
+	s, err := schema.Compile(stored.Definition, st.resolve)
+	if err != nil {
+		return nil, err
+	}
+	g.compiledBytes += s.Size
+	for key, old := range g.compiled.Range {
+		if g.compiledBytes <= g.config.MemoryBytes/2 {
+			break
+		}
+		g.compiled.Delete(key)
+		g.compiledBytes -= old.(*schema.Schema).Size
+	}
+	g.compiled.Store(stored, s)
+	return s, nil
+}

@@ -1,0 +1,269 @@
+package registry
+
+import (
+	"context"
+	cryptorand "crypto/rand"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/record"
+)
+
+const (
+	attemptTimeout = 5 * time.Second
+	// reloadAfter is half of the topic's delete.retention.ms. A reader that pauses for longer could miss a tombstone.
+	reloadAfter = 12 * time.Hour
+)
+
+// semaphore limits concurrency to its capacity.
+type semaphore chan struct{}
+
+func (s semaphore) acquire(ctx context.Context) error {
+	select {
+	case s <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (s semaphore) release() { <-s }
+
+// store keeps a copy of the registry's topic and appends to it. It is safe for concurrent use.
+type store struct {
+	image    func() *metadata.Image
+	client   *kgo.Client
+	voters   int
+	maxBytes int64
+	process  string // prefix of this process's write identifiers
+
+	current  atomic.Pointer[state]
+	ownWrite atomic.Value // string: this process's last successful write; stored before current
+
+	writing  semaphore // guards attempts
+	attempts int
+
+	reading semaphore // guards the rest
+	topic   event.UUID
+	loading *state    // not published until it reaches the log end, because a compacted prefix is inconsistent
+	synced  time.Time // when the last successful read began
+	reached time.Time // when the leader last responded
+}
+
+func newStore(c Config, client *kgo.Client) *store {
+	s := &store{
+		image: c.Image, client: client, voters: c.Voters, maxBytes: c.MemoryBytes / 2, process: cryptorand.Text(),
+		writing: make(semaphore, 1), reading: make(semaphore, 1),
+	}
+	s.current.Store(newState())
+	s.ownWrite.Store("")
+	return s
+}
+
+// backOff waits for a random time that grows with attempt. It returns false if ctx ends first.
+func backOff(ctx context.Context, attempt int) bool {
+	select {
+	case <-time.After(rand.N(8 * time.Millisecond << min(attempt, 6))):
+		return ctx.Err() == nil
+	case <-ctx.Done():
+		return false
+	}
+}
+
+func unavailable(err error) error {
+	return errorf(codeStore, "The registry's topic %s is unavailable: %v. Retry, or see 'highwater cluster status'.",
+		metadata.SchemasTopic, err)
+}
+
+// sync returns a state with the writes that the leader had committed by the given time. Concurrent calls share a read.
+func (s *store) sync(ctx context.Context, since time.Time) (*state, error) {
+	if err := s.reading.acquire(ctx); err != nil {
+		return nil, unavailable(err)
+	}
+	defer s.reading.release()
+	for attempt := 0; s.synced.Before(since); attempt++ {
+		began := time.Now()
+		if err := s.read(ctx); err == nil {
+			s.synced = began
+		} else if !backOff(ctx, attempt) {
+			return nil, unavailable(err)
+		}
+	}
+	return s.current.Load(), nil
+}
+
+func (s *store) read(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+	defer cancel()
+	t := s.image().TopicNamed(metadata.SchemasTopic)
+	if t == nil {
+		s.current.Store(newState())
+		return nil
+	}
+	end, err := s.endOffset(ctx, t)
+	if err != nil {
+		return err
+	}
+	current := s.current.Load()
+	if t.ID != current.topic && (s.loading == nil || s.loading.topic != t.ID) || time.Since(s.reached) > reloadAfter ||
+		end < current.next && s.loading == nil || s.loading != nil && end < s.loading.next {
+		s.loading = newState()
+		s.loading.topic = t.ID
+	}
+	if s.reached = time.Now(); s.loading == nil {
+		if end == current.next {
+			return nil
+		}
+		s.loading = current.clone()
+	}
+	for s.loading.next < end {
+		highWatermark, err := s.fetch(ctx, t)
+		if err != nil {
+			return err
+		}
+		end = max(end, highWatermark)
+	}
+	s.current.Store(s.loading.index())
+	s.loading = nil
+	return nil
+}
+
+// leader returns a handle that sends each request once.
+func (s *store) leader(t *metadata.Topic) *kgo.Broker {
+	return s.client.Broker(int(t.Partition(0).Leader))
+}
+
+func (s *store) endOffset(ctx context.Context, t *metadata.Topic) (int64, error) {
+	if t.Partition(0).Leader == metadata.NoLeader {
+		return 0, kerr.LeaderNotAvailable
+	}
+	req := kmsg.NewPtrListOffsetsRequest()
+	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: t.Name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{
+		{CurrentLeaderEpoch: t.Partition(0).LeaderEpoch, Timestamp: -1},
+	}}}
+	resp, err := req.RequestWith(ctx, s.leader(t))
+	if err != nil {
+		s.client.ForceMetadataRefresh() // the leader may have a new address
+		return 0, err
+	}
+	p := resp.Topics[0].Partitions[0]
+	return p.Offset, kerr.ErrorForCode(p.ErrorCode)
+}
+
+// fetch applies the next records to s.loading.
+func (s *store) fetch(ctx context.Context, t *metadata.Topic) (highWatermark int64, err error) {
+	req, from := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
+	from.CurrentLeaderEpoch, from.FetchOffset, from.PartitionMaxBytes = t.Partition(0).LeaderEpoch, s.loading.next, 1<<20
+	req.MinBytes, req.MaxWaitMillis = 1, 100
+	req.Topics = []kmsg.FetchRequestTopic{
+		{Topic: t.Name, TopicID: t.ID, Partitions: []kmsg.FetchRequestTopicPartition{from}},
+	}
+	resp, err := req.RequestWith(ctx, s.leader(t))
+	if err != nil {
+		return 0, err
+	}
+	if len(resp.Topics) == 0 {
+		return 0, kerr.ErrorForCode(resp.ErrorCode)
+	}
+	p, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: from.FetchOffset},
+		&resp.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
+	for _, r := range p.Records {
+		write, err := s.loading.apply(r.Offset, r.Key, r.Value)
+		if err != nil {
+			return 0, fmt.Errorf("the record at offset %d is not the registry's: %w", r.Offset, err)
+		}
+		if s.loading.next = r.Offset + 1; strings.HasPrefix(write, s.process) {
+			s.loading.ownWrite = write
+		}
+	}
+	s.loading.next = max(s.loading.next, next)
+	return p.HighWatermark, p.Err
+}
+
+// update calls decide with the latest state, and appends its changes. If another write comes first, it starts again.
+func (s *store) update(ctx context.Context, decide func(*state) (result any, _ []change, _ error)) (any, error) {
+	if err := s.writing.acquire(ctx); err != nil {
+		return nil, unavailable(err)
+	}
+	defer s.writing.release()
+	results := map[string]any{} // by write, because an attempt that timed out can still succeed
+	for attempt := 0; ; attempt++ {
+		st, err := s.sync(ctx, time.Now())
+		if err != nil {
+			return nil, err
+		}
+		if result, ok := results[st.ownWrite]; ok {
+			return result, nil
+		}
+		result, changes, err := decide(st)
+		if err != nil || len(changes) == 0 {
+			return result, err
+		}
+		s.attempts++
+		write := fmt.Sprint(s.process, "-", s.attempts)
+		results[write] = result
+		err = s.append(ctx, st, changes, write)
+		if _, final := errors.AsType[*apiError](err); final {
+			return nil, err
+		}
+		if err != nil && !backOff(ctx, attempt) {
+			return nil, unavailable(err)
+		}
+	}
+}
+
+var errConflict = errors.New("other brokers are writing to it")
+
+func (s *store) append(ctx context.Context, st *state, changes []change, write string) error {
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+	defer cancel()
+	t := s.image().Topic(st.topic)
+	if t == nil {
+		return s.create(ctx)
+	}
+	batch, now := record.NewBuilder(), time.Now().UnixMilli()
+	if err := st.encode(changes, write, func(key, value []byte) { batch.Add(now, key, value) }); err != nil {
+		return err
+	}
+	req := kmsg.NewPtrProduceRequest()
+	req.Acks, req.TimeoutMillis = -1, int32(attemptTimeout.Milliseconds())
+	req.Topics = []kmsg.ProduceRequestTopic{
+		{Topic: t.Name, TopicID: t.ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch.Build()}}},
+	}
+	resp, err := req.RequestWith(ctx, s.leader(t)) // never resent: under compaction, a copy would replace the original
+	if err != nil {
+		return err
+	}
+	switch p := resp.Topics[0].Partitions[0]; {
+	case p.ErrorCode == kerr.MessageTooLarge.Code:
+		return errorf(codeTooLarge, "The change exceeds max.message.bytes of %s.", t.Name)
+	case p.ErrorCode == 0 && p.BaseOffset != st.next:
+		return errConflict
+	default:
+		return kerr.ErrorForCode(p.ErrorCode)
+	}
+}
+
+func (s *store) create(ctx context.Context) error {
+	im := s.image()
+	if im.Level() < event.Level2 {
+		return errorf(codeNotPermitted, "%s", event.Level2.Required("the schema registry"))
+	}
+	replicas := min(3, max(im.BrokerCount(), s.voters))
+	_, err := kadm.NewClient(s.client).CreateTopic(ctx, 1, int16(replicas), map[string]*string{
+		"cleanup.policy": new("compact"), "delete.retention.ms": new(fmt.Sprint(2 * reloadAfter.Milliseconds())),
+		"max.message.bytes": new("3000000"), "segment.bytes": new("16777216"),
+	}, metadata.SchemasTopic)
+	return err
+}

@@ -1,0 +1,159 @@
+package registry
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/net/kafka"
+	"github.com/highwater-log/highwater/server/http/gateway"
+	"github.com/highwater-log/highwater/server/schema"
+)
+
+// largePayload is the size in bytes from which only a few payloads are parsed at a time.
+const largePayload = 32 << 10
+
+// Check returns the check for one batch, of a request that had arrived by the given time. Before the check rejects a
+// schema ID, it reads the registry as of that time. It can therefore block for a few seconds.
+func (g *Registry) Check(topic string, v metadata.SchemaValidation, arrived time.Time) kafka.RecordCheck {
+	b := &batchCheck{
+		registry: g, topic: topic, payloads: v.Payload, arrived: arrived,
+		key: partCheck{name: "key", strategy: v.Key}, value: partCheck{name: "value", strategy: v.Value},
+	}
+	return func(r *kafka.Contents) (code event.Code, reason string) {
+		if b.key.strategy != "" && r.Key != nil {
+			if header := r.Header(schema.KeyHeader); !b.key.repeats(r.Key, header) {
+				code, reason = b.check(&b.key, r.Key, header)
+			}
+		}
+		if b.value.strategy != "" && r.Value != nil && code == event.CodeNone {
+			if header := r.Header(schema.ValueHeader); !b.value.repeats(r.Value, header) {
+				code, reason = b.check(&b.value, r.Value, header)
+			}
+		}
+		return code, reason
+	}
+}
+
+type batchCheck struct {
+	registry   *Registry
+	topic      string
+	payloads   bool
+	arrived    time.Time
+	key, value partCheck
+}
+
+// partCheck checks keys or values. It remembers the last schema, because a batch rarely has several.
+type partCheck struct {
+	name, strategy string
+
+	accepted   bool // the following fields are set
+	id         schema.ID
+	recordName string
+	compiled   *schema.Schema // nil if the ID alone decides
+}
+
+// repeats is the fast path.
+func (p *partCheck) repeats(data, header []byte) bool {
+	return p.compiled == nil && header == nil && len(data) >= 5 && data[0] == 0 && p.id.Number != 0 &&
+		int32(binary.BigEndian.Uint32(data[1:])) == p.id.Number
+}
+
+func (b *batchCheck) check(p *partCheck, data, header []byte) (event.Code, string) {
+	err := b.validate(p, data, header)
+	if err == nil {
+		return event.CodeNone, ""
+	}
+	if e, ok := errors.AsType[*apiError](err); ok && e.Code == codeStore {
+		return event.CodeRequestTimedOut, e.Message
+	}
+	return event.CodeInvalidRecord, fmt.Sprintf("invalid %s: %.500v", p.name, err)
+}
+
+func (b *batchCheck) validate(p *partCheck, data, header []byte) error {
+	id, payload, err := schema.Split(data, header)
+	if err != nil {
+		return err
+	}
+	g := b.registry
+	known := p.accepted && id == p.id &&
+		(p.strategy == metadata.TopicNameStrategy || p.compiled.RecordName(payload) == p.recordName)
+	if !known && b.accept(g.store.current.Load(), p, id, payload) != nil {
+		ctx, cancel := context.WithDeadline(g.ctx, b.arrived.Add(attemptTimeout))
+		st, err := g.store.sync(ctx, b.arrived)
+		cancel()
+		if err == nil {
+			err = b.accept(st, p, id, payload)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if !b.payloads {
+		return nil
+	}
+	if len(data) >= largePayload {
+		if err := g.parsing.acquire(g.ctx); err != nil {
+			return unavailable(err)
+		}
+		defer g.parsing.release()
+	}
+	if err := p.compiled.Validate(payload); err != nil {
+		return fmt.Errorf("does not match schema %s: %w", id, err)
+	}
+	return nil
+}
+
+// accept updates p if the schema is a version of the record's subject.
+func (b *batchCheck) accept(st *state, p *partCheck, id schema.ID, payload schema.Payload) (err error) {
+	stored, number := st.find(id)
+	next := partCheck{name: p.name, strategy: p.strategy, accepted: true, id: id}
+	if stored != nil && (b.payloads || p.strategy != metadata.TopicNameStrategy) {
+		if next.compiled, err = b.registry.compile(st, stored); err != nil {
+			return err
+		}
+		next.recordName = next.compiled.RecordName(payload)
+	}
+	subjectFor := func(recordName string) string {
+		switch p.strategy {
+		case metadata.RecordNameStrategy:
+			return recordName
+		case metadata.TopicRecordNameStrategy:
+			return b.topic + "-" + recordName
+		}
+		return b.topic + "-" + p.name
+	}
+	uses, name := st.uses[number], subjectFor(next.recordName)
+	i, _ := slices.BinarySearchFunc(uses, name, func(u use, name string) int { return cmp.Compare(u.subject, name) })
+	for ; i < len(uses) && uses[i].subject == name; i++ {
+		if !uses[i].Deleted {
+			*p = next
+			return nil
+		}
+	}
+	// The producer may not be allowed to see the schema, so the error does not reveal its record name.
+	return fmt.Errorf("schema %s is not registered under subject %s", id, subjectFor("<record name>"))
+}
+
+// Decode returns a key or value as JSON, with the ID of its schema. header is the record's schema.KeyHeader or
+// schema.ValueHeader, or nil. ok is false if the data has no schema that the caller may read, or does not match it.
+func (g *Registry) Decode(r *gateway.Request, data, header []byte) (json []byte, id int32, ok bool) {
+	ref, payload, err := schema.Split(data, header)
+	st := g.store.current.Load()
+	stored, id := st.find(ref)
+	if err != nil || data == nil || !(&call{Request: r, st: st}).seesSchema(id) || g.working.acquire(r.Context()) != nil {
+		return nil, 0, false
+	}
+	defer g.working.release()
+	s, err := g.compile(st, stored)
+	if err == nil {
+		json, err = s.Decode(payload)
+	}
+	return json, id, err == nil
+}

@@ -1,0 +1,231 @@
+// Package schema compiles Avro, Protobuf and JSON schemas, compares them, and validates and decodes their payloads.
+//
+// Schemas and payloads are untrusted: their size, their nesting and the work spent on them are limited. The package
+// opens no files or URLs. References resolve only through the caller's Resolver.
+package schema
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// Schema types, as the REST API names them.
+const (
+	Avro     = "AVRO"
+	Protobuf = "PROTOBUF"
+	JSON     = "JSON"
+)
+
+// Limits.
+const (
+	MaxBytes      = 1 << 20 // of a schema together with everything that it references
+	MaxDepth      = 100     // of brackets in a schema, and of values in a payload
+	MaxReferences = 100     // direct and indirect
+
+	maxName = 1024 // bytes
+	maxSteps         = 1 << 20 // of one comparison or JSON validation
+	maxDecodedValues = 1 << 18 // in a payload that is decoded into memory
+)
+
+// ErrTooLarge reports a schema above MaxBytes.
+var ErrTooLarge = fmt.Errorf("the schema and its references exceed %d bytes", MaxBytes)
+
+var (
+	errTooDeep    = fmt.Errorf("nesting exceeds %d levels", MaxDepth)
+	errTooComplex = errors.New("the work limit is exceeded: simplify the schema or split the record")
+)
+
+// Reference gives the name under which a schema uses a version of another subject.
+type Reference struct {
+	Name    string `json:"name"`
+	Subject string `json:"subject"`
+	Version int    `json:"version"`
+}
+
+// Definition is a schema as the REST API carries it.
+type Definition struct {
+	Type       string      `json:"schemaType,omitempty"` // "" means Avro
+	Text       string      `json:"schema"`               // for Protobuf, source or a FileDescriptorProto in base64
+	References []Reference `json:"references,omitempty"`
+	// Metadata and RuleSet are interpreted only by clients.
+	Metadata map[string]any `json:"metadata,omitempty"`
+	RuleSet  map[string]any `json:"ruleSet,omitempty"`
+}
+
+// Resolver returns the target of a reference.
+type Resolver func(Reference) (Definition, error)
+
+// Schema is a compiled schema. It is safe for concurrent use.
+type Schema struct {
+	Type string
+	// GUID is the same for definitions that differ only in layout.
+	GUID GUID
+	// Size estimates the memory used, in bytes.
+	Size   int64
+	format format
+}
+
+// format is the part of a Schema that depends on its type.
+type format interface {
+	canonical() any
+	reads(writer format) error
+	recordName(Payload) string
+	validate(Payload) error
+	decode(Payload) ([]byte, error)
+}
+
+// source is a schema's text and the name under which it is referenced.
+type source struct {
+	name, text string
+	references []Reference
+}
+
+// Compile compiles d and the schemas that it references.
+func Compile(d Definition, resolve Resolver) (_ *Schema, err error) {
+	defer recoverError(&err)
+	d.Type = cmp.Or(d.Type, Avro)
+	c := collector{kind: d.Type, resolve: resolve, seen: map[string]Reference{}}
+	if err := c.add("", d); err != nil {
+		return nil, err
+	}
+	s := &Schema{Type: d.Type, Size: 4096 + 20*int64(c.bytes)}
+	switch d.Type {
+	case Avro:
+		s.format, err = compileAvro(c.sources)
+	case Protobuf:
+		s.format, err = compileProtobuf(c.sources)
+	case JSON:
+		s.format, err = compileJSON(c.sources, &s.Size)
+	default:
+		err = fmt.Errorf("unknown schema type %.40q: use AVRO, PROTOBUF or JSON", d.Type)
+	}
+	if err != nil {
+		return nil, err
+	}
+	d.Text = ""
+	d.References = slices.SortedFunc(slices.Values(d.References), func(a, b Reference) int {
+		return cmp.Compare(a.Name, b.Name)
+	})
+	identity, err := json.Marshal([]any{d, s.format.canonical()})
+	digest := sha256.Sum256(identity)
+	s.GUID = GUID(digest[:])
+	return s, err
+}
+
+// collector lists a schema's sources, each after those that it references.
+type collector struct {
+	kind    string
+	resolve Resolver
+	seen    map[string]Reference
+	sources []source
+	bytes   int
+}
+
+func (c *collector) add(name string, d Definition) error {
+	if c.bytes += len(d.Text); c.bytes > MaxBytes {
+		return ErrTooLarge
+	}
+	if kind := cmp.Or(d.Type, Avro); kind != c.kind {
+		return fmt.Errorf("reference %q has type %s, not %s", name, kind, c.kind)
+	}
+	// A name has one meaning. Claiming names before descending lets direct references override indirect ones.
+	var claimed []Reference
+	for _, r := range d.References {
+		if _, ok := c.seen[r.Name]; !ok {
+			c.seen[r.Name], claimed = r, append(claimed, r)
+		}
+	}
+	if max(len(c.seen), len(d.References)) > MaxReferences {
+		return fmt.Errorf("more than %d direct and indirect references", MaxReferences)
+	}
+	if name == "" && len(claimed) < len(d.References) {
+		return errors.New("two references have the same name")
+	}
+	for _, r := range d.References {
+		if r.Name == "" {
+			return fmt.Errorf("the reference to subject %q has no name", r.Subject)
+		}
+		if r = c.seen[r.Name]; r.Name == "" {
+			continue
+		}
+		c.seen[r.Name] = Reference{} // added
+		target, err := c.resolve(r)
+		if err != nil {
+			return fmt.Errorf("reference %q: %w", r.Name, err)
+		}
+		if err := c.add(r.Name, target); err != nil {
+			return err
+		}
+	}
+	c.sources = append(c.sources, source{name, d.Text, d.References})
+	return nil
+}
+
+// Incompatibility explains why a reader cannot read a writer's data.
+type Incompatibility struct {
+	Field  string // path from the root
+	Rule   string
+	Detail string
+}
+
+func (e *Incompatibility) Error() string {
+	return fmt.Sprintf("%s at %s: %s", e.Rule, cmp.Or(e.Field, "(root)"), e.Detail)
+}
+
+func incompatible(field, rule, format string, args ...any) error {
+	return &Incompatibility{field, rule, fmt.Sprintf(format, args...)}
+}
+
+// Reads returns nil if s can read all data written with writer. The error is an *Incompatibility, unless the
+// comparison exceeded a limit.
+func (s *Schema) Reads(writer *Schema) (err error) {
+	defer recoverError(&err)
+	if s.Type != writer.Type {
+		return incompatible("", "SCHEMA_TYPE_CHANGED", "the reader is %s and the writer is %s", s.Type, writer.Type)
+	}
+	return s.format.reads(writer.format)
+}
+
+// RecordName returns the full name of p's record or message type, or the title of a JSON schema.
+func (s *Schema) RecordName(p Payload) string { return s.format.recordName(p) }
+
+// Validate returns nil if p is exactly one value of s.
+func (s *Schema) Validate(p Payload) (err error) {
+	defer recoverError(&err)
+	return s.format.validate(p)
+}
+
+// Decode returns p as one line of JSON.
+func (s *Schema) Decode(p Payload) (_ []byte, err error) {
+	defer recoverError(&err)
+	text, err := s.format.decode(p)
+	if err != nil {
+		return nil, err
+	}
+	var line bytes.Buffer
+	err = json.Compact(&line, text)
+	return line.Bytes(), err
+}
+
+// recoverError keeps a library's panic on untrusted input from stopping the broker. It also ends work that has
+// exceeded its limit.
+func recoverError(err *error) {
+	if p := recover(); p != nil {
+		*err = fmt.Errorf("%v", p)
+	}
+}
+
+// steps is a work limit.
+type steps int
+
+// spend panics when the limit is exceeded, because a library's recursion cannot be stopped otherwise.
+func (s *steps) spend(n int) {
+	if *s -= steps(n); *s < 0 {
+		panic(errTooComplex)
+	}
+}
