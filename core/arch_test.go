@@ -107,6 +107,11 @@ var policy = []row{
 	{"server/admin/transactions", "", "github.com/twmb/franz-go", "transaction administration is a Kafka client"},
 	{"server/api/authztest", "core/event net/kafka server/admin", "github.com/twmb/franz-go",
 		"the authorization trials share no code with the rules"},
+	{"server/schema", "", "github.com/twmb/avro github.com/bufbuild/protocompile github.com/jhump/protoreflect " +
+		"google.golang.org/protobuf google.golang.org/genproto github.com/santhosh-tekuri/jsonschema " +
+		"github.com/dlclark/regexp2", "schema formats are independent of the broker, and alone use these libraries"},
+	{"server/schema/registry", "core/event core/metadata core/record net/kafka server/http/gateway server/schema",
+		"github.com/twmb/franz-go", "the schema registry is a Kafka client"},
 	{"server/health", "", "", "health checks are independent of what they report on"},
 	{"server/http", "server/health", "", "the HTTP server is independent of its handlers"},
 	{"server/http/*", "core/event core/record net/kafka server/admin server/admin/* server/http/*",
@@ -147,6 +152,8 @@ var never = []ban{
 	{"core/* net/* cmd/* linearizability/* server/api server/config server/files server/posix server/node",
 		systemTests, "product packages do not depend on the system tests"},
 	{"net/* io_uring/*", "sim/* server/*", "net and io_uring are lower layers than the server and the simulator"},
+	{"sim/* server/api server/node", "server/schema server/schema/*",
+		"users of the simulator do not compile the schema libraries"},
 	{"core/replica", "core/raft", "only core/broker combines them"},
 	{"core/raft", "core/replica", "only core/broker combines them"},
 	{"core/replica/model", "core/replica core/quorum", "the model shares no code with the implementation"},

@@ -16,6 +16,7 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/logtool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/quotatool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/records"
+	"github.com/highwater-log/highwater/cmd/highwater/internal/schematool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/simtool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/txntool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/usertool"
@@ -52,6 +53,7 @@ simulator.`,
 	root.SetFlagErrorFunc(cli.FlagError)
 	root.AddCommand(
 		newServe(), newCluster(), newTopic(), newConfig(), newVersion(),
+		schematool.NewCommand(),
 		records.NewProduceCommand(), records.NewConsumeCommand(), txntool.NewCommand(), grouptool.NewCommand(),
 		bench.NewCommand(), logtool.NewCommand(), devcluster.NewCommand(),
 		usertool.NewCommand(), acltool.NewCommand(), quotatool.NewCommand(),

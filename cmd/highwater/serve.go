@@ -120,7 +120,7 @@ func serve(cmd *cobra.Command, c config.Config) error {
 	}
 	defer o.close()
 	logStartup(log, &c, o.address())
-	server, err := node.Start(c, node.Options{Log: log, Fatal: fatal, Stop: cmd.Context().Done()})
+	server, err := node.Start(c, node.Options{Log: log, Fatal: fatal, Stop: cmd.Context().Done(), Schemas: o.openSchemas})
 	if halted := (*node.Halted)(nil); errors.As(err, &halted) && halted.Code == event.HaltClean {
 		log.Info("stopped", "reason", halted.Text)
 		return nil

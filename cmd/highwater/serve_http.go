@@ -18,6 +18,7 @@ import (
 	"github.com/highwater-log/highwater/server/http/gateway"
 	"github.com/highwater-log/highwater/server/metrics"
 	"github.com/highwater-log/highwater/server/node"
+	"github.com/highwater-log/highwater/server/schema/registry"
 )
 
 // monitoring serves metrics and health checks from before the broker starts until the process exits.
@@ -27,6 +28,7 @@ type monitoring struct {
 	broker   atomic.Pointer[node.Server]     // nil during startup
 	gateway  atomic.Pointer[gateway.Gateway] // nil during startup, and if disabled
 	config   *config.Config
+	schemas  *registry.Registry
 }
 
 // startMonitoring starts the HTTP listener, if enabled. Failure to bind is an error for an explicitly configured
@@ -96,10 +98,19 @@ func (o *monitoring) address() string {
 	return o.listener.Address()
 }
 
+// openSchemas starts the schema registry. A broker without an HTTP listener needs it too, to validate records.
+func (o *monitoring) openSchemas(s *node.Server) node.SchemaValidator {
+	o.schemas = registry.New(registry.Config{
+		Seed: node.InternalSeed, Dial: s.DialInternal, Image: s.Image, Done: s.Done(), Voters: len(o.config.Quorum),
+		MemoryBytes: o.config.Memory.Of(config.MemorySchemas), Log: slog.Default(),
+	})
+	return o.schemas
+}
+
 // attach exposes the metrics, health and data of s.
 func (o *monitoring) attach(s *node.Server) error {
 	if o.listener != nil && o.config.ServesHTTPAPI() {
-		o.gateway.Store(newGateway(o.config, s))
+		o.gateway.Store(newGateway(o.config, s, o.schemas))
 	}
 	o.broker.Store(s)
 	return o.registry.Register(metrics.NewCollector(s))

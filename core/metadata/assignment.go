@@ -9,7 +9,7 @@ func (im *Image) Assignment(tp event.TP, s *Settings) (a event.Assignment, ok bo
 		return event.Assignment{}, false
 	}
 	limits := s.Limits(im.Configs(event.ResourceTopic, t.Name))
-	if IsCoordinatorTopic(t.Name) { // retention would delete live state, so no config can enable it
+	if InternalTopic(t.Name) { // retention would delete live state, so no config can enable it
 		limits.Compacted, limits.Deleted = true, false
 	}
 	if len(p.Adding) > 0 {

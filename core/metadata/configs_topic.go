@@ -35,6 +35,8 @@ var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant s
 		Name: "compression.zstd.level", Type: event.ConfigTypeInt, Default: "3", Broker: "compression.zstd.level",
 		Rule: between(-131072, 22), Doc: "Compression level if compression.type is zstd.",
 	},
+	schemaValidationConfig("key"), subjectStrategyConfig("key"),
+	schemaValidationConfig("value"), subjectStrategyConfig("value"),
 	{
 		Name: "delete.retention.ms", Type: event.ConfigTypeLong, Default: "86400000",
 		Broker: "log.cleaner.delete.retention.ms", Rule: atLeast(0),
@@ -148,6 +150,10 @@ var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant s
 		Rule:         atLeast(-1),
 		UnitSynonyms: []UnitSynonym{{"log.retention.minutes", minuteMs}, {"log.retention.hours", hourMs}},
 		Doc:          "Milliseconds after its largest timestamp at which a segment is deleted; -1 for no limit.",
+	},
+	{
+		Name: "schema.validation.mode", Type: event.ConfigTypeString, Default: "id", Rule: oneOf("id", "payload"),
+		Doc: "Whether schema validation, if enabled, checks only the schema ID or the whole payload.",
 	},
 	{
 		Name: "segment.bytes", Type: event.ConfigTypeInt, Default: "1073741824", Broker: "log.segment.bytes",

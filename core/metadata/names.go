@@ -45,9 +45,9 @@ func topicByte(c byte) bool {
 	return c == '.' || c == '_' || c == '-'
 }
 
-// InternalTopic reports whether name is one of Kafka's internal topics.
+// InternalTopic reports whether name is an internal topic.
 func InternalTopic(name string) bool {
-	return IsCoordinatorTopic(name) || name == LogName
+	return IsCoordinatorTopic(name) || name == LogName || name == SchemasTopic
 }
 
 // normalizeName replaces '.' with '_', as metric names do.

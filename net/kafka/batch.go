@@ -43,6 +43,11 @@ func rejectBatch(code event.Code, reason string) ValidationResult {
 // Validate corrects a valid batch's max timestamp in place, because lookups by time depend on it. It ignores the base
 // offset and leader epoch, which the leader overwrites.
 func (c *Codec) Validate(data []byte, version int16) ValidationResult {
+	return c.ValidateWith(data, version, nil)
+}
+
+// ValidateWith is Validate with an additional check of each record, in the same pass. check may be nil.
+func (c *Codec) ValidateWith(data []byte, version int16, check RecordCheck) ValidationResult {
 	b := record.Batch(data)
 	if len(b) == 0 {
 		return rejectBatch(event.CodeInvalidRecord, "no record batch: exactly one is expected for each partition")
@@ -53,15 +58,16 @@ func (c *Codec) Validate(data []byte, version int16) ValidationResult {
 	if b.Codec() == record.CodecZstd && version < zstdVersion {
 		return rejectBatch(event.CodeUnsupportedCompression, "zstd needs Produce version 7 or later")
 	}
-	v := c.validateRecords(b)
+	v := c.validateRecords(b, check)
 	v.Inflated = c.iter.inflated
 	return v
 }
 
 // validateRecords checks that record lengths are consistent, that offset deltas are 0, 1, 2, ..., and that no bytes
 // follow the last record.
-func (c *Codec) validateRecords(b record.Batch) ValidationResult {
+func (c *Codec) validateRecords(b record.Batch, check RecordCheck) ValidationResult {
 	r := c.Records(b)
+	r.keep = check != nil
 	earliest, latest := int64(math.MaxInt64), int64(math.MinInt64)
 	nullKey := false
 	for want := int32(0); ; want++ {
@@ -73,6 +79,13 @@ func (c *Codec) validateRecords(b record.Batch) ValidationResult {
 			reason := fmt.Sprintf("record %d has offset delta %d: deltas must be consecutive from 0",
 				want, rec.OffsetDelta)
 			return ValidationResult{Code: event.CodeInvalidRecord, Record: want, Reason: reason}
+		}
+		if check != nil {
+			if code, reason := check(&r.contents); code == event.CodeInvalidRecord {
+				return ValidationResult{Code: code, Record: want, Reason: fmt.Sprintf("record %d: %s", want, reason)}
+			} else if code != event.CodeNone {
+				return rejectBatch(code, reason)
+			}
 		}
 		nullKey = nullKey || rec.NullKey
 		at := timestampOf(b, rec)

@@ -32,6 +32,9 @@ type Records struct {
 	count, next int32
 	left        int // unread bytes of the current record
 	err         error
+
+	keep     bool // Next sets contents
+	contents Contents
 }
 
 // recordError describes a malformed record. All other iteration errors come from decompression.
@@ -86,12 +89,17 @@ func (r *Records) Next() (rec Record, ok bool) {
 	if r.err == nil {
 		r.left = int(length)
 	}
+	if r.keep && r.source != nil {
+		r.bufferRecord()
+	}
 	r.skip(1) // attributes, unused
 	rec.TimestampDelta = r.varint()
 	rec.OffsetDelta = r.int32()
+	fields, size := r.data, r.left
 	rec.NullKey = r.skipField()
 	r.skipField() // value
 	headers := r.int32()
+	headersAt := size - r.left
 	if int(headers) < 0 || int(headers) > r.left/2 {
 		r.fail(errRecordHeaders)
 	}
@@ -103,6 +111,11 @@ func (r *Records) Next() (rec Record, ok bool) {
 	}
 	if r.left != 0 {
 		r.fail(errRecordLength)
+	}
+	if r.keep && r.err == nil {
+		r.contents.headers = fields[headersAt:size]
+		r.contents.Key, fields = cutField(fields)
+		r.contents.Value, _ = cutField(fields)
 	}
 	return rec, r.err == nil
 }
@@ -135,6 +148,12 @@ func (r *Records) finish() {
 // because reused and new decompressors return different amounts per read.
 func (r *Records) fill(n int) {
 	if r.source == nil || r.err != nil {
+		return
+	}
+	if r.sourceErr != nil { // nothing more will arrive, so the current record stays in place
+		if len(r.data) < n && !errors.Is(r.sourceErr, io.EOF) {
+			r.fail(r.sourceErr)
+		}
 		return
 	}
 	have := copy(r.window, r.data)

@@ -30,6 +30,12 @@ func produce() handler {
 	return handler{key: kafka.KeyProduce, direct: decodeProduce, encode: encodeProduce}
 }
 
+// BatchScreen adds the rules of a batch's topic to its validation.
+type BatchScreen interface {
+	// Screen returns a check for the batch's records, a failure for the batch, or neither.
+	Screen(*event.ProducePartition) (kafka.RecordCheck, event.Failure)
+}
+
 // produceCall holds a decoded Produce request and the state needed to encode its response.
 type produceCall struct {
 	Pending
@@ -94,10 +100,18 @@ func (a *API) validateProduce(c *produceCall, inflated int) {
 				"the request exceeded its decompression limit; retry this batch"
 			continue
 		}
-		v := a.validateBatch(c.request.Acks, c.header.Version, item.Batch)
+		var check kafka.RecordCheck
+		var failure event.Failure
+		if a.Screen != nil {
+			check, failure = a.Screen.Screen(item)
+		}
+		v := a.validateBatch(c.request.Acks, c.header.Version, item.Batch, check)
 		inflated -= v.Inflated
 		if v.OK() && c.request.Txn == nil && record.Batch(item.Batch).Transactional() {
 			v.Code, v.Reason = event.CodeTxnIDAuthorizationFailed, "a transactional batch needs a transactional ID"
+		}
+		if v.OK() {
+			v.Code, v.Reason = failure.Code, failure.Reason
 		}
 		if v.OK() {
 			item.Earliest, item.NullKey = v.Earliest, v.NullKey
@@ -114,13 +128,13 @@ func comparePartitions(a, b *event.ProducePartition) int {
 	return cmp.Or(cmp.Compare(a.Partition, b.Partition), a.ID.Compare(b.ID), strings.Compare(a.Name, b.Name))
 }
 
-func (a *API) validateBatch(acks, version int16, batch []byte) kafka.ValidationResult {
+func (a *API) validateBatch(acks, version int16, batch []byte, check kafka.RecordCheck) kafka.ValidationResult {
 	if acks < -1 || acks > 1 {
 		return kafka.ValidationResult{
 			Code: event.CodeInvalidRequiredAcks, Record: -1, Reason: "acks must be -1 (all), 1 (leader) or 0 (none)",
 		}
 	}
-	return a.codec.Validate(batch, version)
+	return a.codec.ValidateWith(batch, version, check)
 }
 
 func encodeProduce(a *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {

@@ -20,6 +20,9 @@ type Config struct {
 
 // API decodes requests and encodes responses for one listener. It is not safe for concurrent use.
 type API struct {
+	// Screen may be nil, and may change between calls of Decode.
+	Screen BatchScreen
+
 	codec     *kafka.Codec
 	limits    kafka.Limits
 	table     kafka.Table

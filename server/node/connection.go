@@ -57,10 +57,11 @@ type connection struct {
 	rejection     error         // a failed reauthentication whose response is being sent
 	taken         []request     // scratch
 	events        []event.Event // scratch: requests for the core
-	localReplies  []reply       // scratch: replies from the protocol layer alone
-	readDeadline  time.Time     // currently set on the socket
-	charged       int64         // bytes reserved in the server's receive budget
-	firstDeadline time.Time     // zero once the first request has arrived
+	screen        schemaScreen
+	localReplies  []reply   // scratch: replies from the protocol layer alone
+	readDeadline  time.Time // currently set on the socket
+	charged       int64     // bytes reserved in the server's receive budget
+	firstDeadline time.Time // zero once the first request has arrived
 
 	// Guarded by writeMu.
 	writeMu       sync.Mutex

@@ -186,6 +186,10 @@ func (c *connection) dispatch(taken []request) error {
 func (c *connection) decode(taken []request) (expected int, decodeErr error) {
 	a := c.apis.Get().(*api.API)
 	defer c.apis.Put(a)
+	if c.server.schemas != nil && !c.broker {
+		c.screen.connection, c.screen.arrived, a.Screen = c, time.Time{}, &c.screen
+		defer func() { a.Screen = nil }()
+	}
 	c.events, c.localReplies = c.events[:0], c.localReplies[:0]
 	now, _ := c.server.clock.read()
 	for _, r := range taken {

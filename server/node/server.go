@@ -52,6 +52,7 @@ type Server struct {
 	ipLimits      *ipLimiter
 	quotas        *quota.Limiter
 	policy        *acl.Policy // nil if ACLs are not enforced
+	schemas       SchemaValidator
 	clock         clock
 	counters      *metrics.Broker
 	groupLag      atomic.Pointer[metrics.GroupLag]
@@ -82,6 +83,8 @@ type Options struct {
 	Fatal func(panicked any, dump func(io.Writer))
 	// Stop, when closed, interrupts resharding in Start. It may be nil.
 	Stop <-chan struct{}
+	// Schemas is called once, before connections are accepted. If it is nil, no record is validated against a schema.
+	Schemas func(*Server) SchemaValidator
 }
 
 // Start locks and validates the data directory, opens the listeners and starts the broker. It returns before recovery
@@ -108,6 +111,9 @@ func Start(c config.Config, o Options) (*Server, error) {
 	}
 	s.peers, s.policy = s.newPeers(), b.Policy()
 	s.createLoops(b)
+	if o.Schemas != nil {
+		s.schemas = o.Schemas(s)
+	}
 	go s.run()
 	go s.logStatusChanges()
 	go s.monitorGroupLag()

@@ -17,7 +17,9 @@ const (
 // GUID identifies a schema by its contents. Its text form is that of a UUID.
 type GUID [16]byte
 
-func (g GUID) String() string { return fmt.Sprintf("%x-%x-%x-%x-%x", g[:4], g[4:6], g[6:8], g[8:10], g[10:]) }
+func (g GUID) String() string {
+	return fmt.Sprintf("%x-%x-%x-%x-%x", g[:4], g[4:6], g[6:8], g[8:10], g[10:])
+}
 
 // MarshalText implements encoding.TextMarshaler.
 func (g GUID) MarshalText() ([]byte, error) { return []byte(g.String()), nil }

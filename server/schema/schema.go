@@ -27,7 +27,7 @@ const (
 	MaxDepth      = 100     // of brackets in a schema, and of values in a payload
 	MaxReferences = 100     // direct and indirect
 
-	maxName = 1024 // bytes
+	maxName          = 1024    // bytes
 	maxSteps         = 1 << 20 // of one comparison or JSON validation
 	maxDecodedValues = 1 << 18 // in a payload that is decoded into memory
 )

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/schema"
 )
 
@@ -72,7 +73,9 @@ type location struct {
 
 // state is the result of applying the log below an offset. It is immutable once it has been indexed.
 type state struct {
+	topic    event.UUID
 	next     int64
+	ownWrite string // the last successful write of this process
 	lastID   int32
 	schemas  map[int32]*storedSchema
 	subjects map[string]subject
@@ -93,8 +96,8 @@ func newState() *state {
 
 func (s *state) clone() *state {
 	return &state{
-		next: s.next, lastID: s.lastID, schemas: maps.Clone(s.schemas), subjects: maps.Clone(s.subjects),
-		live: maps.Clone(s.live), garbage: maps.Clone(s.garbage),
+		topic: s.topic, next: s.next, ownWrite: s.ownWrite, lastID: s.lastID, schemas: maps.Clone(s.schemas),
+		subjects: maps.Clone(s.subjects), live: maps.Clone(s.live), garbage: maps.Clone(s.garbage),
 	}
 }
 

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"context"
 	cryptorand "crypto/rand"
 	"errors"
@@ -42,20 +43,17 @@ func (s semaphore) release() { <-s }
 
 // store keeps a copy of the registry's topic and appends to it. It is safe for concurrent use.
 type store struct {
-	image    func() *metadata.Image
-	client   *kgo.Client
-	voters   int
-	maxBytes int64
-	process  string // prefix of this process's write identifiers
+	image   func() *metadata.Image
+	client  *kgo.Client
+	voters  int
+	process string // prefix of this process's write identifiers
 
-	current  atomic.Pointer[state]
-	ownWrite atomic.Value // string: this process's last successful write; stored before current
+	current atomic.Pointer[state]
 
 	writing  semaphore // guards attempts
 	attempts int
 
 	reading semaphore // guards the rest
-	topic   event.UUID
 	loading *state    // not published until it reaches the log end, because a compacted prefix is inconsistent
 	synced  time.Time // when the last successful read began
 	reached time.Time // when the leader last responded
@@ -63,11 +61,10 @@ type store struct {
 
 func newStore(c Config, client *kgo.Client) *store {
 	s := &store{
-		image: c.Image, client: client, voters: c.Voters, maxBytes: c.MemoryBytes / 2, process: cryptorand.Text(),
+		image: c.Image, client: client, voters: c.Voters, process: cryptorand.Text(),
 		writing: make(semaphore, 1), reading: make(semaphore, 1),
 	}
 	s.current.Store(newState())
-	s.ownWrite.Store("")
 	return s
 }
 
@@ -106,7 +103,11 @@ func (s *store) sync(ctx context.Context, since time.Time) (*state, error) {
 func (s *store) read(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
-	t := s.image().TopicNamed(metadata.SchemasTopic)
+	im := s.image()
+	if im == nil {
+		return errors.New("the broker is starting")
+	}
+	t := im.TopicNamed(metadata.SchemasTopic)
 	if t == nil {
 		s.current.Store(newState())
 		return nil
@@ -116,8 +117,7 @@ func (s *store) read(ctx context.Context) error {
 		return err
 	}
 	current := s.current.Load()
-	if t.ID != current.topic && (s.loading == nil || s.loading.topic != t.ID) || time.Since(s.reached) > reloadAfter ||
-		end < current.next && s.loading == nil || s.loading != nil && end < s.loading.next {
+	if at := cmp.Or(s.loading, current); at.topic != t.ID || at.next > end || time.Since(s.reached) > reloadAfter {
 		s.loading = newState()
 		s.loading.topic = t.ID
 	}

@@ -1,12 +1,16 @@
 package cli
 
 import (
+	"net"
 	"net/http"
 	"time"
+
+	"github.com/highwater-log/highwater/server/config"
+	"github.com/highwater-log/highwater/server/sasl"
 )
 
 // HTTPClient returns a client for a broker's HTTP listener, with the TLS settings in a --command-config file.
-// authorize adds the file's credentials to a request, unless that would send a password unencrypted over a network.
+// authorize adds the file's credentials to a request.
 func HTTPClient(file string, timeout time.Duration) (c *http.Client, authorize func(*http.Request) error, err error) {
 	if timeout <= 0 {
 		return nil, nil, Usagef("--timeout must be positive, not %s", timeout)

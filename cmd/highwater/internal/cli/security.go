@@ -62,6 +62,8 @@ func AddConfigFlag(cmd *cobra.Command, file *string) {
 type security struct {
 	tls  *tls.Config         // nil without TLS
 	sasl []kgosasl.Mechanism // empty without SASL
+
+	properties properties
 }
 
 // properties holds client settings by Kafka's names.
@@ -80,7 +82,7 @@ func loadSecurity(file string) (s security, err error) {
 			p[key] = value
 		}
 	}
-	if len(p) == 0 {
+	if s.properties = p; len(p) == 0 {
 		return s, nil
 	}
 	protocol, err := config.ParseProtocol(p[keyProtocol]) // required, so that a mistake cannot select plaintext

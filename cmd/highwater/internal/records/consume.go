@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/cmd/highwater/internal/schematool"
 )
 
 // consumer is one run of `consume`.
@@ -28,7 +29,10 @@ type consumer struct {
 	format     string
 	follow     bool
 	limit      int64
+	decode     bool
+	registry   string
 
+	decoder   func(*kgo.Record) error // nil without --decode
 	print     printer
 	printed   int64
 	start     map[int32]int64 // log start offsets
@@ -50,6 +54,8 @@ With --group, join that consumer group, read the assigned partitions from their 
 commit after printing. --from then applies only to partitions without a committed offset.
 
 With --isolation read_committed, skip aborted records and end before the first open transaction.
+
+With --decode, print keys and values that name a schema in the registry as JSON.
 
 --format uses franz-go's record format: %t topic, %p partition, %o offset, %k key, %v value, %d
 timestamp in milliseconds, %h{ %k=%v } headers, %K and %V lengths, and the escapes \n \t \xNN.`,
@@ -74,6 +80,8 @@ timestamp in milliseconds, %h{ %k=%v } headers, %K and %V lengths, and the escap
 	cmd.Flags().StringVarP(&c.format, "format", "f", `%v\n`, "format string for each record")
 	cmd.Flags().BoolVar(&c.follow, "follow", false, "keep waiting for new records")
 	cmd.Flags().Int64VarP(&c.limit, "number", "n", 0, "maximum number of records to print; 0 means no limit")
+	cmd.Flags().BoolVar(&c.decode, "decode", false, "decode Avro, Protobuf and JSON Schema records")
+	schematool.AddRegistryFlag(cmd, &c.registry)
 	return cmd
 }
 
@@ -91,6 +99,15 @@ func (c *consumer) run(cmd *cobra.Command) (err error) {
 		if err := cli.CheckGroupName(c.group); err != nil {
 			return err
 		}
+	}
+	if c.decode || c.registry != "" {
+		d, err := schematool.NewDecoder(c.registry, &c.Client, func(err error) {
+			cli.Linef(cmd.ErrOrStderr(), "highwater: %v", err)
+		})
+		if err != nil {
+			return err
+		}
+		c.decoder = func(r *kgo.Record) error { return d.Decode(cmd.Context(), r) }
 	}
 	if err := c.DoAdmin(cmd.Context(), c.resolveOffsets); err != nil {
 		return err
@@ -281,6 +298,12 @@ func (c *consumer) write(fetches kgo.Fetches, out *bufio.Writer) (limited bool, 
 		c.next[r.Partition] = r.Offset + 1
 		if r.Attrs.IsControl() {
 			continue
+		}
+		if c.decoder != nil {
+			if err := c.decoder(r); err != nil {
+				c.next[r.Partition] = r.Offset
+				return false, errors.Join(err, out.Flush())
+			}
 		}
 		line = c.print(line[:0], r)
 		_, _ = out.Write(line) // Flush returns the error
