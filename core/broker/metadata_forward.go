@@ -126,10 +126,6 @@ func (mm *metadataManager) onPeerRequest(ev *event.Event, out *event.Buf) {
 		out.Reply(ev.RequestID, mm.introduce())
 		return
 	}
-	if f, ok := ev.Body.(*event.ReplicaFetch); ok && int(f.To) < mm.shards {
-		out.SendMachine(event.Machine{Role: event.RoleShard, Index: f.To}, ev.RequestID, f)
-		return
-	}
 	if mm.log == nil || mm.readOnly || mm.store.State() != store.Ready {
 		out.CloseConn(ev.RequestID.Conn, "this broker is starting, stopping or has a failed disk")
 		return

@@ -161,8 +161,6 @@ func (mm *metadataManager) onMessage(ev *event.Event, out *event.Buf) {
 		mm.submit(ev.From, ev.RequestID, m.Client, m.Request.(event.Request))
 	case *event.CancelRequest:
 		mm.cancelRequest(ev.From, ev.RequestID, out)
-	case *event.ReplicaFetched: // inter-broker connections belong to worker 0
-		out.Reply(ev.RequestID, m)
 	case event.Request:
 		mm.submit(ev.From, ev.RequestID, nil, m)
 	default:

@@ -69,13 +69,7 @@ func (w *Worker) Step(ev *event.Event, out *event.Buf) {
 	case event.KindIODone:
 		w.dispatch(ev.IO.Machine(), ev, out)
 	case event.KindRequest:
-		if _, ok := ev.Body.(*event.RelayTxn); ok {
-			w.dispatch(w.addr(event.RoleRelay), ev, out)
-		} else if isPeerRequest(ev.Body) {
-			w.dispatch(event.MetadataManager, ev, out)
-		} else {
-			w.dispatch(w.routerAddr(), ev, out)
-		}
+		w.onRequest(ev, out)
 	case event.KindConnClosed:
 		w.dispatch(w.routerAddr(), ev, out)
 		if w.manager != nil {
@@ -94,15 +88,29 @@ func (w *Worker) Step(ev *event.Event, out *event.Buf) {
 	}
 }
 
-// isPeerRequest reports whether b is an inter-broker request. The I/O layer accepts these only on the inter-broker
-// listener and delivers them to worker 0.
-func isPeerRequest(b event.Body) bool {
-	switch b.(type) {
-	case *event.Packet, *event.Introduce, *event.RegisterBroker, *event.BrokerHeartbeat, *event.Forward,
-		*event.ReplicaFetch:
-		return true
+// onRequest passes a request to its state machine. The I/O layer accepts inter-broker requests only on their own
+// listener. It gives a connection that starts with a replica fetch to that shard's worker, and any other to worker 0.
+func (w *Worker) onRequest(ev *event.Event, out *event.Buf) {
+	switch b := ev.Body.(type) {
+	case *event.RelayTxn:
+		w.dispatch(w.addr(event.RoleRelay), ev, out)
+	case *event.ReplicaFetch:
+		if int(b.To) != w.index { // the follower's metadata may predate a change of the shard count
+			out.CloseConn(ev.RequestID.Conn, "replica fetch for a shard that this connection does not serve")
+			return
+		}
+		w.queue = append(w.queue, event.Message{
+			From: w.routerAddr(), To: w.shardAddr(), RequestID: ev.RequestID, Body: b,
+		})
+	case *event.Packet, *event.Introduce, *event.RegisterBroker, *event.BrokerHeartbeat, *event.Forward:
+		if w.manager == nil {
+			out.CloseConn(ev.RequestID.Conn, "metadata request on a connection for replica fetches")
+			return
+		}
+		w.dispatch(event.MetadataManager, ev, out)
+	default:
+		w.dispatch(w.routerAddr(), ev, out)
 	}
-	return false
 }
 
 // broadcast passes ev to each of the worker's state machines.
@@ -141,6 +149,10 @@ func (w *Worker) step(m event.Machine, out *event.Buf) {
 		w.stepped[0] = ev.More
 		w.shard.Step(ev, out)
 	case m == w.routerAddr():
+		if reply, ok := ev.Body.(*event.ReplicaFetched); ok {
+			out.Reply(ev.RequestID, reply)
+			break
+		}
 		if update, ok := ev.Body.(*event.ImageUpdate); ok { // these adopt each image in the same step
 			for _, role := range [...]event.Role{event.RoleRelay, event.RoleGroups, event.RoleTransactions} {
 				w.queue = append(w.queue, event.Message{From: m, To: w.addr(role), Body: update})

@@ -10,8 +10,8 @@ package event
 //	  | --Forward{AlterPartition}-----------> |   proposed ISR, sent through the metadata manager
 //	  | <----Forwarded{AlterPartitionReply}-- |   committed or rejected
 //
-// Each pair of shards has one ReplicaFetch in flight, occasionally two. The next fetch acknowledges that the previous
-// response is durable.
+// Each pair of shards has one ReplicaFetch in flight, occasionally two. The flushed offsets in a fetch acknowledge
+// earlier responses.
 //
 // Fetches form an incremental session (KIP-227). A request lists only the partitions whose state changed, and the
 // leader remembers the rest. The leader responds for a partition once, when it has an update, and not again until the

@@ -11,7 +11,8 @@ import (
 )
 
 // fetcher replicates the partitions that this shard follows from one shard of another broker. It sends the next
-// request only once the previous response is durable, so each request is also an acknowledgement.
+// request only once the previous response is durable, so each request is also an acknowledgement. Under heavy load
+// it stays one response ahead of the disk instead (see pipeline).
 //
 //	request: "flushed to 120" --> leader waits for new data --> response: [120, 150)
 //	   ^                                                             |
@@ -24,16 +25,17 @@ type fetcher struct {
 	leader        event.NodeID
 	address       string
 	shard         uint8
-	bulk          bool             // this is a catch-up fetcher
-	size          int              // number of partitions
-	session       int32            // fetch session ID
-	epoch         int32            // session epoch of the next request; 0 starts the session
-	inFlight      []uint64         // requests without a response, oldest first
-	changed       []*partition     // partitions to list in the next request
-	sendChangesAt event.Time       // when to send changes even with a request in flight, or Never
-	notBefore     event.Time       // earliest time of the next request
-	unflushed     int              // number of partitions with writes that are not yet durable
-	lastResponse  event.Time       // time of the last response, or of the fetcher's creation
+	bulk          bool         // this is a catch-up fetcher
+	size          int          // number of partitions
+	session       int32        // fetch session ID
+	epoch         int32        // session epoch of the next request; 0 starts the session
+	inFlight      []uint64     // requests without a response, oldest first
+	changed       []*partition // partitions to list in the next request
+	sendChangesAt event.Time   // when to send changes even with a request in flight, or Never
+	notBefore     event.Time   // earliest time of the next request
+	unflushed     int          // number of partitions with writes that are not yet durable
+	lastResponse  event.Time   // time of the last response, or of the fetcher's creation
+	pipeline      pipeline
 	scrubbed      []store.Scrubbed // intact ranges for the leader to compare
 }
 
@@ -140,7 +142,7 @@ func (s *Shard) trackUnflushed(p *partition) {
 // beginSession starts a new fetch session. It abandons the requests in flight and lists every partition in the next.
 func (s *Shard) beginSession(f *fetcher) {
 	s.lastSessionID = s.lastSessionID%math.MaxInt32 + 1
-	f.session, f.epoch, f.inFlight = s.lastSessionID, 0, nil
+	f.session, f.epoch, f.inFlight, f.pipeline = s.lastSessionID, 0, nil, pipeline{}
 	for _, sp := range s.store.Partitions() {
 		if p := s.partitions[sp.TP()]; p != nil && p.fetcher == f {
 			p.awaitingResponse = false
@@ -152,7 +154,8 @@ func (s *Shard) beginSession(f *fetcher) {
 // nextSendTime returns when the fetcher may send its next request.
 func (f *fetcher) nextSendTime() event.Time {
 	switch {
-	case f.unflushed > 0 || len(f.inFlight) == maxFetchesInFlight:
+	case f.unflushed > 0 && (!f.pipeline.allowed || len(f.inFlight) > 0),
+		f.pipeline.early, len(f.inFlight) == maxFetchesInFlight:
 		return event.Never
 	case len(f.inFlight) > 0 || f.epoch == 0:
 		return max(f.notBefore, f.sendChangesAt)
@@ -197,11 +200,16 @@ func (s *Shard) sendFetch(f *fetcher, out *event.Buf) {
 	if f.bulk {
 		size = s.cfg.CatchUpBytes
 	}
+	wait := fetchMaxWait
+	if f.pipeline.allowed = false; f.unflushed > 0 {
+		out.Hit("shard/fetch-pipelined")
+		f.pipeline.early, wait = true, 0
+	}
 	s.fetchSeq++
 	seq := uint64(event.NewIOID(s.cfg.Store.Machine, s.fetchSeq))
 	out.SendRequest(f.leader, f.address, seq, &event.ReplicaFetch{
 		Node: s.cfg.Node, BrokerEpoch: s.brokerEpoch, From: s.cfg.Store.Machine.Index, To: f.shard, CatchUp: f.bulk,
-		Session: f.session, Epoch: f.epoch, MaxWait: fetchMaxWait, MaxBytes: int32(size), Partitions: positions,
+		Session: f.session, Epoch: f.epoch, MaxWait: wait, MaxBytes: int32(size), Partitions: positions,
 		Ranges: s.takeRangeChecksums(f),
 	})
 	f.inFlight = append(f.inFlight, seq)
@@ -276,6 +284,7 @@ func (s *Shard) onFetchResponse(ev *event.Event, out *event.Buf) {
 		return
 	}
 	f.lastResponse = s.now
+	f.pipeline.onResponse(m, f.unflushed == 0, s.cfg.Store.MaxFrame)
 	s.throttleCatchUp(f, m.Partitions)
 	out.Touch(len(m.Partitions))
 	for i := range m.Partitions {

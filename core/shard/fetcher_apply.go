@@ -15,6 +15,9 @@ func (s *Shard) applyFetchResponse(p *partition, leaderBrokerEpoch int64, resp *
 	decision := p.replica.OnFetchResponse(s.now, replica.FetchResponse{
 		LeaderBrokerEpoch: leaderBrokerEpoch, ReplicaResponse: *resp,
 	}, batches)
+	if decision.Action != replica.Append {
+		p.fetcher.pipeline.stop()
+	}
 	switch decision.Action {
 	case replica.Append:
 		if len(batches) > 0 && !s.followCompaction(p, resp, out) {
@@ -77,6 +80,7 @@ func (s *Shard) appendFetched(p *partition, batches []record.Batch, out *event.B
 	for _, b := range batches {
 		if s.store.Full() || s.store.AppendCapacity() < int64(len(b)) {
 			out.Hit("shard/follower-throttled")
+			p.fetcher.pipeline.stop()
 			if p.fetcher.unflushed == 0 && p.log.Settled() { // otherwise the next fetch already waits for a flush
 				p.retryAt = s.now + fetchBackoff/4
 			}

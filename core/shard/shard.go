@@ -232,6 +232,9 @@ func (s *Shard) pollStore(out *event.Buf) bool {
 			p.replica.OnTrimmed()
 			p.replica.OnFlushed()
 			s.notifyProgress(p, out)
+			if p.unflushed {
+				p.fetcher.pipeline.onFlushed()
+			}
 			s.trackUnflushed(p)
 			s.markPositionChanged(p)
 		}

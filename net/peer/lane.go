@@ -60,6 +60,14 @@ func LaneOf(request event.Body) Lane {
 	return ControlLane
 }
 
+// Worker returns the index of the peer's worker that serves the lane.
+func (l Lane) Worker() int {
+	if l&replicaBit == 0 {
+		return 0
+	}
+	return int(uint8(l))
+}
+
 // DetectsFailure reports whether a response timeout on the lane means that the peer has failed (NP-6).
 func (l Lane) DetectsFailure() bool { return l != CommitLane && l != VerifyLane && l != MarkerLane }
 

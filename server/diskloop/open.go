@@ -26,7 +26,19 @@ type Loop interface {
 // Open starts the loop selected by choice, a value of disk.loop. done receives one IODone event per submitted effect,
 // on any goroutine, with Now and Wall unset. It must not call Close.
 func Open(choice string, dir *files.Dir, log *slog.Logger, done func(event.Event)) (Loop, error) {
-	portable := posix.New(dir, log, done)
+	p := newPacer(done)
+	portable := posix.New(dir, log, p.complete)
+	portable.Pacer = p
+	var err error
+	if p.Loop, err = choose(choice, dir, portable, log, p.complete); err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+func choose(
+	choice string, dir *files.Dir, portable *posix.Loop, log *slog.Logger, done func(event.Event),
+) (Loop, error) {
 	if choice == config.LoopPosix {
 		return portable, nil
 	}

@@ -68,7 +68,7 @@ func (cs *clients) add(c *connection, setup func()) (reason metrics.RejectReason
 	cs.next++
 	if c.broker {
 		cs.brokers++
-		for cs.workerOf(cs.next) != 0 { // worker 0 runs the metadata manager
+		for cs.workerOf(cs.next) != c.shard%len(cs.groups) {
 			cs.next++
 		}
 	} else {

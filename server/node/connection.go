@@ -33,6 +33,7 @@ type connection struct {
 	identity  *event.Identity // set before the first request; nil for inter-broker requests
 	certified event.NodeID    // the node in a broker's certificate, or NoNode
 	head      []byte          // bytes that were read before the connection was admitted
+	shard     int             // the shard that a broker fetches from; 0 for its other connections
 	quota     *quota.Client   // set with usage before the first request; nil for a broker
 	usage     *metrics.Usage
 

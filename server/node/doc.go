@@ -22,9 +22,9 @@
 // If a single event arrives while the loop sleeps, the goroutine that delivers it runs the turn inline and sends the
 // reply, which saves a wake-up (inline_turn.go). The goroutine that holds a loop's ownership lock is the loop owner.
 //
-// Other brokers connect to a separate listener that serves the inter-broker APIs. Their connections all belong to
-// worker 0, which runs the metadata manager, and are exempt from the clients' memory budgets and connection limits.
-// Outgoing requests go through server/peers.
+// Other brokers connect to a separate listener that serves the inter-broker APIs. A connection for replica fetches
+// belongs to its shard's worker, and any other to worker 0, which runs the metadata manager. They are exempt from the
+// clients' memory budgets and connection limits. Outgoing requests go through server/peers.
 //
 // Invariants:
 //

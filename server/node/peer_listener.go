@@ -12,6 +12,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/net/kafka"
+	"github.com/highwater-log/highwater/net/peer"
 	"github.com/highwater-log/highwater/server/api"
 	"github.com/highwater-log/highwater/server/certs"
 	"github.com/highwater-log/highwater/server/metrics"
@@ -94,6 +95,9 @@ func (s *Server) identifyPeer(socket net.Conn) (*connection, error) {
 	if kafka.KeyOf(head[4:]) != kafka.KeyDelegate {
 		c := newConnection(socket, s, true)
 		c.certified, c.head = node, head
+		if kafka.KeyOf(head[4:]) == kafka.KeyFetch {
+			return c, c.readFirstFetch()
+		}
 		return c, nil
 	}
 	frame, err := readFrame(io.MultiReader(bytes.NewReader(head), socket), maxDelegateBytes)
@@ -102,6 +106,19 @@ func (s *Server) identifyPeer(socket net.Conn) (*connection, error) {
 	}
 	client, err := api.DecodeDelegate(frame)
 	return newDelegatedConnection(socket, s, client), err
+}
+
+// readFirstFetch completes c.head and finds the shard that it fetches from, so that replication needs no other worker.
+func (c *connection) readFirstFetch() error {
+	frame, err := readFrame(io.MultiReader(bytes.NewReader(c.head), c.socket), int32(c.server.limitsOf(c).Frame))
+	if err != nil {
+		return err
+	}
+	c.head = append(c.head[:4], frame...)
+	a := c.apis.Get().(*api.API)
+	defer c.apis.Put(a)
+	c.shard = peer.LaneOf(a.Decode(event.RequestID{}, frame).Body).Worker()
+	return nil
 }
 
 // checkSender rejects a request that claims another node ID than the connection's certificate.

@@ -47,7 +47,7 @@ func (l *Loop) read(fd int, e *event.Effect, ev *event.Event) error {
 // allocate zero-fills the file up to size. It first reserves the space without changing the file size, which detects
 // a full disk early and keeps extents contiguous. Only the writes extend the file, so a full-length file is fully
 // written and an interrupted allocation can resume.
-func allocate(fd int, size int64) error {
+func (l *Loop) allocate(fd int, size int64) error {
 	var stat unix.Stat_t
 	if err := unix.Fstat(fd, &stat); err != nil {
 		return fmt.Errorf("allocate: stat: %w", err)
@@ -66,11 +66,14 @@ func allocate(fd int, size int64) error {
 		}
 	}
 	for from < size {
-		n := min(size-from, int64(len(zeros)))
-		if err := files.WriteBlocks(fd, zeros[:n], from, false, files.Mode{}); err != nil {
-			return fmt.Errorf("allocate: write zeros at %d: %w", from, err)
+		at := from
+		err := l.Pacer.Write(min(size-at, int64(len(zeros))), func(n int64) error {
+			from += n
+			return files.WriteBlocks(fd, zeros[:n], at, false, files.Mode{})
+		})
+		if err != nil {
+			return fmt.Errorf("allocate: write zeros at %d: %w", at, err)
 		}
-		from += n
 	}
 	return nil
 }
@@ -93,9 +96,9 @@ func reserve(fd int, size int64) error {
 }
 
 // reserveOrFill reserves size bytes, falling back to zero-filling if fallocate is unsupported.
-func reserveOrFill(fd int, size int64) error {
+func (l *Loop) reserveOrFill(fd int, size int64) error {
 	if err := unix.Fallocate(fd, 0, 0, size); err != nil && cannotReserve(err) {
-		return allocate(fd, size)
+		return l.allocate(fd, size)
 	} else if err != nil {
 		return fmt.Errorf("reserve %d bytes: %w", size, err)
 	}

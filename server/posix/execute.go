@@ -63,9 +63,9 @@ func (l *Loop) doWithHandle(e *event.Effect, ev *event.Event) error {
 		case event.FileSegment:
 			return reserve(h.FD, e.Length)
 		case event.FileReserve:
-			return reserveOrFill(h.FD, e.Length)
+			return l.reserveOrFill(h.FD, e.Length)
 		}
-		return allocate(h.FD, e.Length)
+		return l.allocate(h.FD, e.Length)
 	case event.OpTruncateFile:
 		return truncate(h.FD, e.Length)
 	}

@@ -14,18 +14,21 @@ import (
 // Files larger than largeFileSize are freed in steps of freeStep. With the discard mount option, freeing a GiB at
 // once can stall writes for seconds, long enough to make a leader step down.
 const (
-	largeFileSize = 64 << 20
-	freeStep      = 16 << 20
+	largeFileSize = 4 << 20
+	freeStep      = 4 << 20
 )
 
-// maxPendingFrees limits the removed files waiting to be freed, since each holds a descriptor. Further removals
-// block.
+// maxPendingFrees limits the removed files waiting to be freed, since each holds a descriptor. At the limit they are
+// freed without pauses, because removals block, and write-behind may be waiting for those.
 const maxPendingFrees = 256
 
 // remove unlinks f recursively. The blocks of large files are freed in the background.
 func (l *Loop) remove(f event.File) error {
 	l.dir.Invalidate(func(open event.File) bool { return within(open, f) })
 	root := l.dir.Path(f)
+	if f.Kind == event.FileReserve {
+		return os.RemoveAll(root) // its space is needed now
+	}
 	err := filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || !entry.Type().IsRegular() {
 			return err
@@ -74,7 +77,7 @@ func isLastDescriptor(file *os.File) bool {
 	return err == nil
 }
 
-// shrink truncates file in steps, pausing after each for as long as it took. A crash cannot expose a truncated file
+// shrink truncates file in steps, pausing after each. A crash cannot expose a truncated file
 // under its old name, because file systems persist the unlink first.
 func (l *Loop) shrink(file *os.File) {
 	var info unix.Stat_t
@@ -84,15 +87,18 @@ func (l *Loop) shrink(file *os.File) {
 	if info.Nlink > 0 {
 		return // a hard link, such as a backup, still needs the contents
 	}
-	for size := info.Size - freeStep; size > 0; size -= freeStep {
+	for size := info.Size; size > 0; size -= freeStep {
 		begun := time.Now()
-		if file.Truncate(size) != nil {
+		if file.Truncate(max(size-freeStep, 0)) != nil {
 			return // Close frees the blocks
 		}
 		select {
-		case <-time.After(time.Since(begun)):
 		case <-l.closed:
 			return
+		default:
+		}
+		if len(l.toFree) < maxPendingFrees {
+			l.Pacer.Freed(min(size, freeStep), time.Since(begun))
 		}
 	}
 }

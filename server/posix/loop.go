@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"os"
 	"sync"
+	"time"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/files"
@@ -18,8 +19,24 @@ const (
 	slowWorkers  = 2
 )
 
+// Pacer delays the I/O that the loop issues in several steps.
+type Pacer interface {
+	// Write waits until up to size bytes may be written, and calls write with their number, in whole blocks.
+	Write(size int64, write func(n int64) error) error
+	// Freed pauses after size bytes were freed in the given time.
+	Freed(size int64, took time.Duration)
+}
+
+type unpaced struct{}
+
+func (unpaced) Write(size int64, write func(int64) error) error { return write(size) }
+func (unpaced) Freed(int64, time.Duration)                      {}
+
 // Loop executes disk effects in a data directory.
 type Loop struct {
+	// Pacer may be replaced before the first Submit.
+	Pacer Pacer
+
 	dir  *files.Dir
 	log  *slog.Logger
 	done func(event.Event)
@@ -38,7 +55,7 @@ type Loop struct {
 // done must not call Close.
 func New(dir *files.Dir, log *slog.Logger, done func(event.Event)) *Loop {
 	l := &Loop{dir: dir, log: log, done: done, flush: newEffectQueue(), work: newEffectQueue(), slow: newEffectQueue(),
-		sync:   newEffectQueue(),
+		sync: newEffectQueue(), Pacer: unpaced{},
 		toFree: make(chan *os.File, maxPendingFrees), closed: make(chan struct{})}
 	l.start(l.flush, flushWorkers)
 	l.start(l.work, workWorkers)

@@ -76,6 +76,7 @@ var Names = []string{
 	"shard/damage-kept",
 	"shard/damaged-follower-resigns",
 	"shard/duplicate",
+	"shard/fetch-pipelined",
 	"shard/fetch-refused",
 	"shard/filler-shortened",
 	"shard/follower-read",

@@ -57,10 +57,9 @@ func (n *node) accept(c caller, number uint64) *link {
 	return l
 }
 
-// acceptBroker accepts a connection on the inter-broker listener. These connections all belong to worker 0, which
-// runs the metadata manager.
+// acceptBroker accepts a connection on the inter-broker listener. Its lane determines the worker.
 func (n *node) acceptBroker(pc *peerConn) *link {
-	for int(n.accepted+1)%len(n.workers) != 0 {
+	for int(n.accepted+1)%len(n.workers) != pc.lane.Worker()%len(n.workers) {
 		n.accepted++
 	}
 	l := n.accept(pc, 1<<62|uint64(pc.n.id)<<48|uint64(pc.index)<<40|uint64(pc.n.incarnation)<<24|pc.attempt)

@@ -1,0 +1,37 @@
+package shard
+
+import (
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
+// A follower with a stalled disk fetches one response beyond a large one, none beyond a small one, and acknowledges
+// nothing.
+func TestFetcher_PipelinesOneResponse(t *testing.T) {
+	for _, large := range []bool{false, true} {
+		c := newIdleCluster(t, 1)
+		leader, follower := c.node(1), c.node(2)
+		size, want := 10, int64(1)
+		if large {
+			size, want = follower.s.cfg.Store.MaxFrame/pipelineShare, 2
+		}
+		follower.stalled = true
+		for seq := range uint64(4) {
+			leader.now = c.now
+			leader.produce(1, seq+1, -1, batch(1, size, -1, 0), 1)
+			if c.collect(leader); seq > 0 {
+				c.run(event.Millisecond)
+			}
+		}
+		led := leader.s.partitions[partitionOf(1)].replica
+		if end := follower.s.partitions[partitionOf(1)].log.Log().End(); end != want || led.HighWatermark() != 0 {
+			t.Errorf("%d-byte records: follower at %d, high watermark %d, want %d and 0", size, end,
+				led.HighWatermark(), want)
+		}
+		follower.stalled = false
+		if c.run(event.Millisecond); led.HighWatermark() != 4 {
+			t.Errorf("%d-byte records: high watermark %d after the flush, want 4", size, led.HighWatermark())
+		}
+	}
+}

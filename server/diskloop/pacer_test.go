@@ -1,0 +1,191 @@
+package diskloop
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
+// pacerRig is the loop below a pacer. It completes operations only when the test asks.
+type pacerRig struct {
+	Loop
+	t       *testing.T
+	pacer   *pacer
+	mu      sync.Mutex
+	started []event.Effect
+	done    map[event.IOID]event.Event
+	lastID  event.IOID
+}
+
+func runPacer(t *testing.T, f func(*testing.T, *pacerRig)) {
+	synctest.Test(t, func(t *testing.T) {
+		r := &pacerRig{t: t, done: map[event.IOID]event.Event{}}
+		r.pacer = newPacer(func(ev event.Event) {
+			if _, twice := r.done[ev.IO]; twice {
+				t.Errorf("operation %d completed twice", ev.IO)
+			}
+			r.done[ev.IO] = ev
+		})
+		r.pacer.Loop = r
+		f(t, r)
+	})
+}
+
+func (r *pacerRig) Flush() {}
+func (r *pacerRig) Close() {}
+func (r *pacerRig) Submit(e *event.Effect) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.started = append(r.started, *e)
+}
+
+func (r *pacerRig) submit(op event.Op, size int64, durable bool) event.Effect {
+	r.lastID++
+	e := event.Effect{Op: op, IO: r.lastID, Length: size, Data: make([]byte, size), Durable: durable}
+	e.File.Store.Role = event.RoleShard
+	_, _ = rand.NewChaCha8([32]byte{}).Read(e.Data)
+	r.pacer.Submit(&e)
+	r.pacer.Flush()
+	return e
+}
+
+// flush starts a durable write, which must not wait.
+func (r *pacerRig) flush(size int64) event.Effect {
+	r.t.Helper()
+	r.submit(event.OpWriteFile, size, true)
+	return r.expect(size)[0]
+}
+
+// expect returns the operations started since the last call, and checks their total size.
+func (r *pacerRig) expect(want int64) (started []event.Effect) {
+	r.t.Helper()
+	synctest.Wait()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	started, r.started = r.started, nil
+	got := int64(0)
+	for _, e := range started {
+		got += e.Length
+	}
+	if got != want {
+		r.t.Fatalf("started %d bytes in %d operations, want %d bytes", got, len(started), want)
+	}
+	return started
+}
+
+func (r *pacerRig) complete(effects ...event.Effect) {
+	for _, e := range effects {
+		r.pacer.complete(event.Event{IO: e.IO, Status: event.StatusOK, N: e.Length})
+	}
+}
+
+func TestPacer_IdleDiskIsNotPaced(t *testing.T) {
+	runPacer(t, func(_ *testing.T, r *pacerRig) {
+		for _, op := range []event.Op{event.OpWriteFile, event.OpReadFile, event.OpWriteFile, event.OpReadFile} {
+			r.submit(op, readQuantum, false)
+			r.expect(readQuantum)
+		}
+	})
+}
+
+func TestPacer_OnePiecePerFlush(t *testing.T) {
+	runPacer(t, func(t *testing.T, r *pacerRig) {
+		flush := r.flush(event.BlockSize)
+		write := r.submit(event.OpWriteFile, 3*writeQuantum, false)
+		file := make([]byte, write.Length)
+		for range 3 {
+			time.Sleep(5 * paceInterval)
+			r.expect(0)
+			if _, early := r.done[write.IO]; early {
+				t.Fatal("the write completed before its last piece")
+			}
+			r.complete(flush)
+			piece := r.expect(writeQuantum)[0]
+			copy(file[piece.Offset:], piece.Data)
+			flush = r.flush(event.BlockSize)
+			r.complete(piece)
+		}
+		if n := r.done[write.IO].N; n != write.Length || !bytes.Equal(file, write.Data) {
+			t.Errorf("the pieces (%d bytes) differ from the write (%d bytes)", n, write.Length)
+		}
+	})
+}
+
+func TestPacer_FailedPieceFailsTheWrite(t *testing.T) {
+	runPacer(t, func(t *testing.T, r *pacerRig) {
+		r.complete(r.flush(event.BlockSize))
+		write := r.submit(event.OpWriteFile, 3*writeQuantum, false)
+		r.complete(r.expect(writeQuantum)...)
+		time.Sleep(paceInterval)
+		r.expect(writeQuantum)
+		r.pacer.complete(event.Event{IO: write.IO, Status: event.StatusNoSpace, N: writeQuantum})
+		time.Sleep(maxWait)
+		r.expect(0)
+		if got := r.done[write.IO].Status; got != event.StatusNoSpace {
+			t.Errorf("got status %v, want %v", got, event.StatusNoSpace)
+		}
+	})
+}
+
+func TestPacer_BackgroundKeepsUp(t *testing.T) {
+	runPacer(t, func(_ *testing.T, r *pacerRig) {
+		flush := r.flush(4 * writeQuantum)
+		for range 20 {
+			r.submit(event.OpWriteFile, writeQuantum, false)
+		}
+		r.complete(flush)
+		r.expect(backgroundShare * flush.Length)
+	})
+}
+
+func TestPacer_ReadsTakeTurnsUnlessOneHangs(t *testing.T) {
+	runPacer(t, func(_ *testing.T, r *pacerRig) {
+		r.flush(event.BlockSize)
+		for range 4 {
+			r.submit(event.OpReadFile, readQuantum, false)
+		}
+		r.complete(r.expect(readQuantum)...)
+		r.expect(readQuantum)
+		time.Sleep(maxWait / 2)
+		r.flush(event.BlockSize)
+		time.Sleep(maxWait / 2)
+		r.expect(readQuantum)
+	})
+}
+
+func TestPacer_CloseStartsWhatWaits(t *testing.T) {
+	runPacer(t, func(_ *testing.T, r *pacerRig) {
+		r.flush(event.BlockSize)
+		write := r.submit(event.OpWriteFile, 3*writeQuantum, false)
+		go r.pacer.Close()
+		r.complete(r.expect(write.Length)...)
+	})
+}
+
+func TestPacer_ZeroFillAndFreeing(t *testing.T) {
+	runPacer(t, func(t *testing.T, r *pacerRig) {
+		pause := func(size int64) time.Duration {
+			begun := time.Now()
+			r.pacer.Freed(size, paceInterval)
+			return time.Since(begun) / paceInterval
+		}
+		idle := pause(writeQuantum)
+		flush := r.flush(event.BlockSize)
+		busy := pause(writeQuantum)
+		time.AfterFunc(5*paceInterval/2, func() { r.complete(flush) })
+		if behind := pause(flush.Length); idle != 1 || busy != freeShare-1 || behind != 3 {
+			t.Errorf("pauses when idle, busy and behind: got %d, %d and %d steps", idle, busy, behind)
+		}
+		_ = r.pacer.Write(4*writeQuantum, func(n int64) error {
+			if n != writeQuantum {
+				t.Errorf("zero-filling got %d bytes, want %d", n, writeQuantum)
+			}
+			return nil
+		})
+	})
+}

@@ -1,0 +1,27 @@
+package node
+
+import (
+	"bytes"
+	"net"
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/api"
+)
+
+func TestIdentifyPeer_ReplicaFetchGoesToItsShard(t *testing.T) {
+	s := startTestNode(t, 1, freeAddress(t), nil)
+	cs := newClients(1, 4, nil)
+	for shard, want := range map[uint8]int{0: 0, 1: 1, 3: 3, 6: 2} {
+		frame := api.NewPeerRequest(event.RequestID{}, &event.ReplicaFetch{Node: 2, To: shard, Session: 1}).Frame(1)
+		near, far := net.Pipe()
+		go func() { _, _ = far.Write(frame) }()
+		c, err := s.identifyPeer(near)
+		if err != nil || !bytes.Equal(c.head, frame) {
+			t.Fatalf("shard %d: the first request was not kept: %v", shard, err)
+		}
+		if cs.add(c, func() {}); cs.workerOf(c.id) != want {
+			t.Errorf("shard %d: got worker %d, want %d", shard, cs.workerOf(c.id), want)
+		}
+	}
+}
