@@ -1,0 +1,158 @@
+package logs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/net/kafka"
+)
+
+// Record is a record that is valid only while it is visited.
+type Record struct {
+	*record.Record
+	Offset, Timestamp int64
+}
+
+// Cursor is a position in a partition.
+type Cursor struct {
+	Topic       *Topic
+	Partition   int32
+	Offset      int64 // of the next record
+	Uncommitted bool  // also read open and aborted transactions
+
+	// As of the last Read:
+	HighWatermark int64
+	End           int64 // the offset up to which the cursor could read
+	Fetched       int   // bytes, in total
+}
+
+// Read sends one Fetch, and advances c past each record until visit refuses one. visit must not block.
+func (c *Cursor) Read(
+	ctx context.Context, cl *kgo.Client, maxBytes int32, wait time.Duration, visit func(Record) bool,
+) error {
+	p, err := c.fetch(ctx, cl, maxBytes, wait)
+	if err == nil {
+		c.HighWatermark, c.End, c.Fetched = p.HighWatermark, p.LastStableOffset, c.Fetched+len(p.RecordBatches)
+		if c.Uncommitted {
+			c.End = p.HighWatermark
+		}
+		err = c.walk(p, visit)
+	}
+	if err != nil && !errors.Is(err, errRefused) {
+		return fmt.Errorf("read %s-%d at offset %d: %w", c.Topic.Name, c.Partition, c.Offset, err)
+	}
+	return nil
+}
+
+func (c *Cursor) fetch(
+	ctx context.Context, cl *kgo.Client, maxBytes int32, wait time.Duration,
+) (*kmsg.FetchResponseTopicPartition, error) {
+	at := c.Topic.Partitions[c.Partition]
+	if at.Leader < 0 {
+		return nil, kerr.LeaderNotAvailable
+	}
+	want := kmsg.NewFetchRequestTopicPartition()
+	want.Partition, want.CurrentLeaderEpoch = c.Partition, at.Epoch
+	want.FetchOffset, want.PartitionMaxBytes = c.Offset, maxBytes
+	req := kmsg.NewPtrFetchRequest()
+	req.MinBytes, req.MaxBytes = 1, maxBytes
+	req.MaxWaitMillis = int32(max(0, wait+time.Millisecond-1).Milliseconds())
+	if !c.Uncommitted {
+		req.IsolationLevel = 1
+	}
+	req.Topics = []kmsg.FetchRequestTopic{
+		{Topic: c.Topic.Name, TopicID: c.Topic.ID, Partitions: []kmsg.FetchRequestTopicPartition{want}},
+	}
+	resp, err := req.RequestWith(ctx, cl.Broker(int(at.Leader)))
+	switch {
+	case err != nil:
+		return nil, err
+	case resp.ErrorCode != 0:
+		return nil, kerr.ErrorForCode(resp.ErrorCode)
+	case len(resp.Topics) > 0 && len(resp.Topics[0].Partitions) > 0:
+		p := &resp.Topics[0].Partitions[0]
+		return p, kerr.ErrorForCode(p.ErrorCode)
+	case resp.ThrottleMillis > 0:
+		return nil, kerr.ThrottlingQuotaExceeded
+	}
+	return nil, errOmitted
+}
+
+func (c *Cursor) walk(p *kmsg.FetchResponseTopicPartition, visit func(Record) bool) error {
+	for b := range record.Batches([][]byte{p.RecordBatches}) {
+		contains := func(a kmsg.FetchResponseTopicPartitionAbortedTransaction) bool {
+			return b.Transactional() && a.ProducerID == b.ProducerID() && a.FirstOffset <= b.BaseOffset()
+		}
+		if err := record.Verify(b); err != nil {
+			return err
+		}
+		if b.Control() {
+			p.AbortedTransactions = slices.DeleteFunc(p.AbortedTransactions, contains)
+		} else if b.Count() > 0 && !slices.ContainsFunc(p.AbortedTransactions, contains) {
+			if err := c.walkBatch(b, visit); err != nil {
+				return err
+			}
+		}
+		c.Offset = max(c.Offset, b.NextOffset())
+	}
+	return nil
+}
+
+var (
+	errRefused = errors.New("the visitor refused a record")
+	// inflating limits the decompressed batches in memory, which can be far larger than the fetched bytes.
+	inflating = make(chan struct{}, 2)
+	codecs    = sync.Pool{New: func() any { return kafka.NewRecompressor() }}
+)
+
+func (c *Cursor) walkBatch(b record.Batch, visit func(Record) bool) (err error) {
+	records := b.Records()
+	if b.Codec() != record.CodecNone {
+		inflating <- struct{}{}
+		defer func() { <-inflating }()
+		codec := codecs.Get().(*kafka.Recompressor)
+		defer codecs.Put(codec)
+		if records, err = codec.Inflate(b, nil); err != nil {
+			return err
+		}
+	}
+	return b.WalkStored(records, func(stored *record.Record) error {
+		r := Record{stored, b.BaseOffset() + int64(stored.Index), b.BaseTimestamp() + stored.TimestampDelta}
+		if b.LogAppendTime() {
+			r.Timestamp = b.MaxTimestamp()
+		}
+		if r.Offset < c.Offset {
+			return nil
+		}
+		if c.Offset = r.Offset; !visit(r) {
+			return errRefused
+		}
+		c.Offset++
+		return nil
+	})
+}
+
+// Scan visits the records before the offset end, until visit refuses one or about maxBytes have been fetched.
+func (c *Cursor) Scan(ctx context.Context, cl *kgo.Client, end int64, maxBytes int, visit func(Record) bool) error {
+	const step = 256 << 10
+	for limit, more := c.Fetched+maxBytes, true; more && c.Offset < end && c.Fetched < limit; {
+		from := c.Offset
+		err := c.Read(ctx, cl, int32(min(step, maxBytes)), 0, func(r Record) bool {
+			more = r.Offset < end && visit(r)
+			return more
+		})
+		if err != nil || c.Offset == from {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,183 @@
+package logs
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Special timestamps for Offsets.
+const (
+	Latest   = -1
+	Earliest = -2
+)
+
+// brokerTimeout limits the wait for one broker, so that a hung broker does not hide the others.
+const brokerTimeout = 3 * time.Second
+
+var errOmitted = errors.New("the broker's response omits the partition")
+
+// Topic is the metadata of a topic.
+type Topic struct {
+	Name       string      `json:"topic"`
+	ID         [16]byte    `json:"-"`
+	Internal   bool        `json:"internal"`
+	Partitions []Partition `json:"partitions"` // indexed by partition
+}
+
+// Partition is the metadata of a partition.
+type Partition struct {
+	Partition int32   `json:"partition"`
+	Leader    int32   `json:"leader"` // -1 for none
+	Epoch     int32   `json:"leader_epoch"`
+	Replicas  []int32 `json:"replicas"`
+	ISR       []int32 `json:"isr"`
+}
+
+// Lookup returns the current metadata of a topic, without creating it.
+func Lookup(ctx context.Context, cl *kgo.Client, name string) (*Topic, error) {
+	topics, err := lookup(ctx, cl, []kmsg.MetadataRequestTopic{{Topic: &name}})
+	if len(topics) == 0 {
+		return nil, fmt.Errorf("topic %q: %w", name, cmp.Or(err, errOmitted))
+	}
+	return topics[0], nil
+}
+
+// List returns all topics that the client may describe.
+func List(ctx context.Context, cl *kgo.Client) ([]*Topic, error) { return lookup(ctx, cl, nil) }
+
+func lookup(ctx context.Context, cl *kgo.Client, want []kmsg.MetadataRequestTopic) (topics []*Topic, err error) {
+	resp, err := cl.SeedBrokers()[0].RetriableRequest(ctx, &kmsg.MetadataRequest{Topics: want})
+	if err != nil {
+		return nil, err
+	}
+	for _, from := range resp.(*kmsg.MetadataResponse).Topics {
+		if err := kerr.ErrorForCode(from.ErrorCode); err != nil {
+			return nil, err
+		}
+		t := &Topic{Name: *from.Topic, ID: from.TopicID, Internal: from.IsInternal}
+		for _, p := range from.Partitions {
+			t.Partitions = append(t.Partitions,
+				Partition{p.Partition, p.Leader, p.LeaderEpoch, p.Replicas, append([]int32{}, p.ISR...)})
+		}
+		slices.SortFunc(t.Partitions, func(a, b Partition) int { return cmp.Compare(a.Partition, b.Partition) })
+		topics = append(topics, t)
+	}
+	return topics, nil
+}
+
+// Check fails unless t has the partition.
+func (t *Topic) Check(partition int32) error {
+	if partition < 0 || int(partition) >= len(t.Partitions) {
+		return fmt.Errorf("topic %q has partitions 0 to %d, not %d: %w", t.Name, len(t.Partitions)-1, partition,
+			kerr.UnknownTopicOrPartition)
+	}
+	return nil
+}
+
+// Only returns a copy of t in which the other partitions have no leader, so that Offsets skips them.
+func (t *Topic) Only(partitions ...int32) *Topic {
+	only := *t
+	only.Partitions = slices.Repeat([]Partition{{Leader: -1}}, len(t.Partitions))
+	for _, p := range partitions {
+		only.Partitions[p] = t.Partitions[p]
+	}
+	return &only
+}
+
+// Values holds a number for each partition, by topic name and partition. It is -1 if unknown.
+type Values map[string][]int64
+
+func (v Values) set(topic string, partition int32, value int64) {
+	if partition >= 0 && int(partition) < len(v[topic]) {
+		v[topic][partition] = value
+	}
+}
+
+// askLeaders calls ask concurrently for each leader, with its partitions by topic.
+func askLeaders(
+	ctx context.Context, topics []*Topic, ask func(ctx context.Context, leader int, led map[string][]int32, to Values),
+) Values {
+	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
+	defer cancel()
+	values, byLeader := Values{}, map[int32]map[string][]int32{}
+	for _, t := range topics {
+		values[t.Name] = slices.Repeat([]int64{-1}, len(t.Partitions))
+		for _, p := range t.Partitions {
+			if byLeader[p.Leader] == nil {
+				byLeader[p.Leader] = map[string][]int32{}
+			}
+			byLeader[p.Leader][t.Name] = append(byLeader[p.Leader][t.Name], p.Partition)
+		}
+	}
+	delete(byLeader, -1)
+	var requests sync.WaitGroup
+	for leader, led := range byLeader {
+		requests.Go(func() { ask(ctx, int(leader), led, values) })
+	}
+	requests.Wait()
+	return values
+}
+
+// AfterEnd is the result of Offsets for a timestamp after the last record.
+const AfterEnd = 1<<63 - 1
+
+// Offsets returns the first offsets at or after a timestamp in Unix milliseconds, Earliest or Latest.
+func Offsets(ctx context.Context, cl *kgo.Client, timestamp int64, topics ...*Topic) Values {
+	return askLeaders(ctx, topics, func(ctx context.Context, leader int, led map[string][]int32, to Values) {
+		req := kmsg.NewPtrListOffsetsRequest()
+		for name, partitions := range led {
+			t := kmsg.ListOffsetsRequestTopic{Topic: name}
+			for _, p := range partitions {
+				t.Partitions = append(t.Partitions,
+					kmsg.ListOffsetsRequestTopicPartition{Partition: p, CurrentLeaderEpoch: -1, Timestamp: timestamp})
+			}
+			req.Topics = append(req.Topics, t)
+		}
+		resp, err := req.RequestWith(ctx, cl.Broker(leader))
+		if err != nil {
+			return
+		}
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				if p.Offset < 0 {
+					p.Offset = AfterEnd
+				}
+				if p.ErrorCode == 0 {
+					to.set(t.Topic, p.Partition, p.Offset)
+				}
+			}
+		}
+	})
+}
+
+// Sizes returns the bytes on each leader's disk. They are unknown unless the client may describe the cluster.
+func Sizes(ctx context.Context, cl *kgo.Client, topics ...*Topic) Values {
+	return askLeaders(ctx, topics, func(ctx context.Context, leader int, led map[string][]int32, to Values) {
+		req := kmsg.NewPtrDescribeLogDirsRequest()
+		for name, partitions := range led {
+			req.Topics = append(req.Topics, kmsg.DescribeLogDirsRequestTopic{Topic: name, Partitions: partitions})
+		}
+		resp, err := req.RequestWith(ctx, cl.Broker(leader))
+		if err != nil {
+			return
+		}
+		for _, dir := range resp.Dirs {
+			for _, t := range dir.Topics {
+				for _, p := range t.Partitions {
+					if !p.IsFuture {
+						to.set(t.Topic, p.Partition, p.Size)
+					}
+				}
+			}
+		}
+	})
+}

@@ -1,0 +1,244 @@
+package rest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/server/admin/logs"
+	"github.com/highwater-log/highwater/server/http/gateway"
+)
+
+// publication is a request to publish. Each partition's messages form one batch, which succeeds or fails as a whole.
+type publication struct {
+	Messages messageList `json:"messages"`
+	Acks     string      `json:"acks"`
+	Producer *producer   `json:"producer"`
+
+	topic   *logs.Topic
+	batches map[int32]*batch
+}
+
+type batch struct {
+	messages []int // indexes in the request
+	size     int   // estimated bytes
+	data     record.Batch
+	base     int64
+	err      error
+}
+
+// placement is the result for one message.
+type placement struct {
+	Partition int32  `json:"partition"`
+	Offset    int64  `json:"offset"` // -1 on error
+	Duplicate bool   `json:"duplicate,omitempty"`
+	Error     string `json:"error,omitempty"`
+}
+
+var errUnacknowledged = errors.New("the leader has not acknowledged the batch")
+
+func publish(w http.ResponseWriter, r *gateway.Request) error {
+	p := &publication{Acks: "all", batches: map[int32]*batch{}}
+	if err := p.prepare(r); err != nil {
+		return err
+	}
+	// The brokers acknowledge and throttle even with acks 0, and the connection's next request waits for that. A
+	// caller that may not write gets the broker's error.
+	if p.Acks == "0" && r.Allowed(event.ACLTopic, p.topic.Name, event.ACLWrite) {
+		defer r.Detach()()
+		err := gateway.WriteJSON(w, http.StatusAccepted, map[string]int{"accepted": len(p.Messages)})
+		_ = http.NewResponseController(w).Flush() // the caller may disconnect
+		p.send(r)
+		return err
+	}
+	var ends []int64
+	if p.Producer != nil {
+		written := p.topic.Only(slices.Collect(maps.Keys(p.batches))...)
+		ends = logs.Offsets(r.Context(), r.Kafka(), logs.Latest, written)[p.topic.Name]
+	}
+	p.send(r)
+	return p.respond(w, ends)
+}
+
+func (p *publication) prepare(r *gateway.Request) (err error) {
+	switch err := r.ReadJSON(p); {
+	case err != nil:
+		return err
+	case len(p.Messages) == 0:
+		return gateway.Invalidf("messages must have at least one message")
+	case p.Acks != "0" && p.Acks != "1" && p.Acks != "all":
+		return gateway.Invalidf(`acks must be "0", "1" or "all", not %.20q`, p.Acks)
+	case p.Producer != nil && p.Acks != "all":
+		return gateway.Invalidf(`a request with a producer needs acks "all"`)
+	}
+	if p.topic, err = r.Topic(); err != nil {
+		return err
+	}
+	if err := p.assignPartitions(); err != nil {
+		return err
+	}
+	now := time.Now().UnixMilli()
+	for partition, b := range p.batches {
+		builder := record.NewBuilder()
+		builder.Grow(record.HeaderSize + b.size)
+		if p.Producer != nil {
+			p.Producer.stamp(builder, p.topic.Name, partition, len(b.messages))
+		}
+		for _, i := range b.messages {
+			m := &p.Messages[i]
+			builder.Add(*cmp.Or(m.Timestamp, &now), m.KeyBytes, m.Value.data, m.recordHeaders()...)
+		}
+		b.data = builder.Build()
+	}
+	return nil
+}
+
+func (p *publication) assignPartitions() error {
+	murmur2, keyed, keyless := kgo.StickyKeyPartitioner(nil).ForTopic(""), &kgo.Record{}, p.keylessPartition()
+	for i := range p.Messages {
+		m, partition := &p.Messages[i], keyless
+		if m.Partition != nil {
+			partition = *m.Partition
+		} else if keyed.Key = m.KeyBytes; keyed.Key != nil {
+			partition = int32(murmur2.Partition(keyed, len(p.topic.Partitions)))
+		}
+		if err := p.topic.Check(partition); err != nil {
+			return err
+		}
+		b := p.batches[partition]
+		if b == nil {
+			b = &batch{err: errUnacknowledged}
+			p.batches[partition] = b
+		}
+		b.messages, b.size = append(b.messages, i), b.size+len(m.KeyBytes)+len(m.Value.data)+16
+	}
+	return nil
+}
+
+// keylessPartition chooses one partition for the request. A producer's repeated request must get the same one.
+func (p *publication) keylessPartition() int32 {
+	all := p.topic.Partitions
+	if p.Producer != nil {
+		return p.Producer.choose(p.topic.Name, len(all))
+	}
+	first := rand.IntN(len(all))
+	for i := range all {
+		if candidate := all[(first+i)%len(all)]; candidate.Leader >= 0 {
+			return candidate.Partition
+		}
+	}
+	return int32(first)
+}
+
+// send sets the result of every batch.
+func (p *publication) send(r *gateway.Request) {
+	cl := r.Kafka()
+	_ = retry(r, p.topic, func() error { // the batches hold the errors
+		byLeader := map[int32][]kmsg.ProduceRequestTopicPartition{}
+		for partition, b := range p.batches {
+			if leader := p.topic.Partitions[partition].Leader; transient(b.err) {
+				byLeader[leader] = append(byLeader[leader],
+					kmsg.ProduceRequestTopicPartition{Partition: partition, Records: b.data})
+			}
+		}
+		var requests sync.WaitGroup
+		for leader, partitions := range byLeader {
+			requests.Go(func() {
+				if err := p.sendTo(r.Context(), cl, leader, partitions); err != nil {
+					for _, sent := range partitions {
+						p.batches[sent.Partition].err = err
+					}
+				}
+			})
+		}
+		requests.Wait()
+		for _, b := range p.batches {
+			if transient(b.err) {
+				return b.err
+			}
+		}
+		return nil
+	})
+}
+
+// produceRequest keeps franz-go from replacing Acks with the client's setting.
+type produceRequest struct{ *kmsg.ProduceRequest }
+
+func (p *publication) sendTo(
+	ctx context.Context, cl *kgo.Client, leader int32, partitions []kmsg.ProduceRequestTopicPartition,
+) error {
+	if leader < 0 {
+		return kerr.LeaderNotAvailable
+	}
+	req := &kmsg.ProduceRequest{
+		Acks: 1, TimeoutMillis: int32(retryTimeout.Milliseconds()),
+		Topics: []kmsg.ProduceRequestTopic{{Topic: p.topic.Name, TopicID: p.topic.ID, Partitions: partitions}},
+	}
+	if p.Acks == "all" {
+		req.Acks = -1
+	}
+	if p.Producer != nil {
+		req.TransactionID = p.Producer.TransactionalID
+	}
+	resp, err := cl.Broker(int(leader)).Request(ctx, produceRequest{req})
+	if err != nil {
+		return err
+	}
+	for _, t := range resp.(*kmsg.ProduceResponse).Topics {
+		for _, result := range t.Partitions {
+			b := p.batches[result.Partition]
+			switch b.base, b.err = result.BaseOffset, kerr.ErrorForCode(result.ErrorCode); {
+			case errors.Is(b.err, kerr.MessageTooLarge):
+				b.err = fmt.Errorf("its messages take %d bytes: send fewer, or raise max.message.bytes: %w",
+					len(b.data), b.err)
+			case b.err != nil && result.ErrorMessage != nil:
+				b.err = fmt.Errorf("%s: %w", *result.ErrorMessage, b.err)
+			}
+		}
+	}
+	return nil
+}
+
+// respond reports every message. ends, if not nil, has the high watermarks from before the request.
+func (p *publication) respond(w http.ResponseWriter, ends []int64) error {
+	resp := struct {
+		*gateway.Error
+		Offsets  []placement `json:"offsets"`
+		Producer *producer   `json:"producer,omitempty"`
+	}{Offsets: make([]placement, len(p.Messages))}
+	for _, partition := range slices.Sorted(maps.Keys(p.batches)) {
+		b := p.batches[partition]
+		at := placement{Partition: partition, Offset: b.base, Duplicate: ends != nil && b.base < ends[partition]}
+		if b.err != nil {
+			e := gateway.Classify(fmt.Errorf("partition %s-%d: %w", p.topic.Name, partition, b.err))
+			if resp.Error == nil || e.Status > resp.Status { // 503 prevails, because its outcome is unknown
+				resp.Error = e
+			}
+			at = placement{Partition: partition, Offset: -1, Error: e.Name}
+		}
+		for _, i := range b.messages {
+			if resp.Offsets[i] = at; b.err == nil {
+				at.Offset++
+			}
+		}
+	}
+	if resp.Error != nil {
+		resp.SetRetryAfter(w)
+		return gateway.WriteJSON(w, resp.Status, resp)
+	}
+	resp.Producer = p.Producer
+	return gateway.WriteJSON(w, http.StatusOK, resp)
+}
