@@ -13,6 +13,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/certs"
 	"github.com/highwater-log/highwater/server/config"
+	"github.com/highwater-log/highwater/server/files"
 	"github.com/highwater-log/highwater/server/health"
 	"github.com/highwater-log/highwater/server/http"
 	"github.com/highwater-log/highwater/server/http/gateway"
@@ -37,7 +38,8 @@ func startMonitoring(c *config.Config, log *slog.Logger) (*monitoring, error) {
 	if o.config = c; c.HTTP == nil {
 		return o, nil
 	}
-	l, err := http.Listen(c.HTTP.String())
+	connections, _ := files.HTTPSockets()
+	l, err := http.Listen(c.HTTP.String(), connections)
 	switch {
 	case err != nil && c.IsSet(config.HTTPListener):
 		return nil, err

@@ -2,12 +2,19 @@ package main
 
 import (
 	"github.com/highwater-log/highwater/server/config"
+	"github.com/highwater-log/highwater/server/files"
 	"github.com/highwater-log/highwater/server/http/gateway"
+	"github.com/highwater-log/highwater/server/http/rest"
 	"github.com/highwater-log/highwater/server/node"
 )
 
 // newGateway returns the HTTP routes that read or change data. Their background work ends with s.Done.
 func newGateway(c *config.Config, s *node.Server) *gateway.Gateway {
-	g := gateway.New(s, node.InternalSeed, c.HTTPHosts())
+	accepted, dialed := files.HTTPSockets()
+	g := gateway.New(s, gateway.Options{
+		Seed: node.InternalSeed, Hosts: c.HTTPHosts(), Sockets: int64(dialed), Bytes: c.Memory.Of(config.MemoryHTTP),
+		Requests: int64(accepted / 2), // so that health checks still connect
+	})
+	rest.Mount(g)
 	return g
 }

@@ -9,13 +9,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/cmd/highwater/internal/hottool"
 	"github.com/highwater-log/highwater/server/admin"
 )
 
 func newTopic() *cobra.Command {
 	return cli.Group("topic", "Manage topics and delete old records",
 		newTopicCreate(), newTopicList(), newTopicDescribe(), newTopicAlter(), newTopicDelete(),
-		newTopicDeleteRecords())
+		newTopicDeleteRecords(), hottool.NewCommand())
 }
 
 func newTopicCreate() *cobra.Command {

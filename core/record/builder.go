@@ -3,6 +3,7 @@ package record
 import (
 	"encoding/binary"
 	"math"
+	"slices"
 
 	"github.com/highwater-log/highwater/core/invariant"
 )
@@ -34,6 +35,9 @@ func (w *Builder) Count() int32 { return w.count }
 
 // Size is the size in bytes that the batch would have now.
 func (w *Builder) Size() int { return max(len(w.p), HeaderSize) }
+
+// Grow makes room for n more bytes.
+func (w *Builder) Grow(n int) { w.p = slices.Grow(w.p, n) }
 
 // Add appends one record with its timestamp in milliseconds. Nil key or value is null.
 func (w *Builder) Add(timestamp int64, key, value []byte, headers ...Header) {

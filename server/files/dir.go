@@ -114,8 +114,13 @@ func SyncPath(path string) error {
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
-// reservedDescriptors are set aside for directory operations, listeners and HTTP connections.
-const reservedDescriptors = 128
+// reservedDescriptors are set aside for directory operations and listeners.
+const reservedDescriptors = 64
+
+// HTTPSockets returns how many connections the HTTP listener may accept, and how many it may open to other brokers.
+func HTTPSockets() (accepted, dialed int) {
+	return max(64, maxOpenFiles()/16), maxOpenFiles() / 8
+}
 
 // MaxConnections returns how many connections can be open while leaving enough descriptors for files. A failure to
 // open a file would be treated as a disk failure.
@@ -126,7 +131,8 @@ func MaxConnections() int {
 		return least // maxOpenFiles logs this error
 	}
 	left := min(limit.Cur, 1<<30) // the limit may be RLIM_INFINITY
-	return max(int(left)-maxOpenFiles()-reservedDescriptors, least)
+	accepted, dialed := HTTPSockets()
+	return max(int(left)-maxOpenFiles()-reservedDescriptors-accepted-dialed, least)
 }
 
 // maxOpenFiles returns the size of the handle cache: half the open file limit, leaving the rest for connections.

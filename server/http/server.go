@@ -15,7 +15,6 @@ import (
 
 // Resource limits for HTTP clients (HT-1).
 const (
-	maxConnections  = 512
 	maxHeaderBytes  = 16 << 10
 	headerTimeout   = 5 * time.Second
 	writeTimeout    = 30 * time.Second
@@ -39,7 +38,7 @@ type Server struct {
 }
 
 // Listen binds address. Requests are not handled until Serve is called.
-func Listen(address string) (*Server, error) {
+func Listen(address string, maxConnections int) (*Server, error) {
 	l, err := net.Listen("tcp", address)
 	if err != nil {
 		return nil, fmt.Errorf("listen for metrics and health checks: %w", err)

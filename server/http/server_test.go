@@ -13,9 +13,11 @@ import (
 	"github.com/highwater-log/highwater/server/health"
 )
 
+const maxConnections = 64
+
 func serve(t *testing.T) *Server {
 	t.Helper()
-	s, err := Listen("127.0.0.1:0")
+	s, err := Listen("127.0.0.1:0", maxConnections)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -73,3 +73,16 @@ func (s *Server) Operations(principal, host string, kind event.ACLResource, name
 func (s *Server) QuotaVersion(principal, clientID string) uint64 {
 	return s.quotas.Version(s.loops[0].image.Load(), principal, clientID)
 }
+
+// AdvertisedAddresses returns the client addresses of a registered broker. Internal clients see only its inter-broker
+// address.
+func (s *Server) AdvertisedAddresses(node int32) (addresses []string) {
+	if b := s.loops[0].image.Load().Broker(event.NodeID(node)); b != nil {
+		for _, e := range b.Endpoints {
+			if e.Name != event.PeerListener {
+				addresses = append(addresses, config.Address{Host: e.Host, Port: int32(e.Port)}.String())
+			}
+		}
+	}
+	return addresses
+}

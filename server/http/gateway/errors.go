@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/admin/groups"
 )
 
 // Error is an error response. Schema registry clients understand its JSON form too.
@@ -40,11 +42,6 @@ func Invalidf(format string, args ...any) error {
 	return Errorf(http.StatusBadRequest, "INVALID_REQUEST", format, args...)
 }
 
-func busy(what string, limit int) error {
-	return Errorf(http.StatusServiceUnavailable, "SERVER_BUSY",
-		"this broker is at its limit of %d %s: retry, or use another broker", limit, what)
-}
-
 // Classify returns the response for an error. Any error that it does not know is a failure to reach a broker.
 func Classify(err error) *Error {
 	if e, ok := errors.AsType[*Error](err); ok {
@@ -54,8 +51,15 @@ func Classify(err error) *Error {
 	switch code, ok := errors.AsType[*kerr.Error](err); {
 	case ok:
 		e.Status, e.Name = statusOf(code), code.Message
+		if code == kerr.UnknownTopicOrPartition { // the stock description suggests that another broker has it
+			e.Message = strings.Replace(e.Message, code.Error(), "not found", 1)
+		}
 	case errors.Is(err, admin.ErrInvalidArgument):
 		e.Status, e.Name = http.StatusBadRequest, kerr.InvalidRequest.Message
+	case errors.Is(err, groups.ErrNotFound):
+		e.Status, e.Name = http.StatusNotFound, kerr.GroupIDNotFound.Message
+	case errors.Is(err, groups.ErrActive):
+		e.Status, e.Name = http.StatusConflict, kerr.NonEmptyGroup.Message
 	case errors.Is(err, context.DeadlineExceeded):
 		e.Name = kerr.RequestTimedOut.Message
 	}
@@ -87,11 +91,16 @@ func statusOf(code *kerr.Error) int {
 	return http.StatusBadRequest
 }
 
-// WriteError writes the response for err.
-func WriteError(w http.ResponseWriter, err error) {
-	e := Classify(err)
+// SetRetryAfter sets the header if the request is worth repeating.
+func (e *Error) SetRetryAfter(w http.ResponseWriter) {
 	if e.Status == http.StatusTooManyRequests || e.Status == http.StatusServiceUnavailable {
 		w.Header().Set("Retry-After", strconv.Itoa(int(e.RetryAfter/time.Second)+1))
 	}
+}
+
+// WriteError writes the response for err.
+func WriteError(w http.ResponseWriter, err error) {
+	e := Classify(err)
+	e.SetRetryAfter(w)
 	_ = WriteJSON(w, e.Status, e) // an Error always encodes
 }

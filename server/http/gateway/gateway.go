@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+	"unicode/utf8"
 
 	"github.com/highwater-log/highwater/core/event"
 )
@@ -19,10 +20,18 @@ const (
 	MaxBodyBytes = 8 << 20
 	Timeout      = 30 * time.Second // for reading a body, for a handler and for one write
 
-	maxBufferedBytes = 128 << 20 // of all request bodies
-	maxRequests      = 256       // in progress; below the connection limit, so that health checks still connect
-	maxLongRequests  = 192       // the part of maxRequests that long polls and streams may take
 )
+
+// Options configures a Gateway.
+type Options struct {
+	Seed string // the bootstrap address for Broker.DialAs
+	// Hosts are the names that the Host header may have besides localhost and IP addresses; "*" allows all.
+	Hosts []string
+	// Requests limits the requests in progress. Long polls and streams may take three quarters of it.
+	Requests int64
+	Sockets  int64 // limit on connections to other brokers
+	Bytes    int64 // limit on buffered request bodies and records
+}
 
 // Caller is an authenticated client.
 type Caller struct {
@@ -55,10 +64,15 @@ type Gateway struct {
 	requests, longRequests, bufferedBytes gauge
 }
 
-// New returns a Gateway without routes. seed is the bootstrap address for Broker.DialAs. hosts are the names that the
-// Host header may have besides localhost and IP addresses; "*" allows all.
-func New(b Broker, seed string, hosts []string) *Gateway {
-	return &Gateway{broker: b, hosts: append([]string{"localhost"}, hosts...), pool: pool{broker: b, seed: seed}}
+// New returns a Gateway without routes.
+func New(b Broker, o Options) *Gateway {
+	return &Gateway{
+		broker: b, hosts: append([]string{"localhost"}, o.Hosts...),
+		pool:          pool{broker: b, seed: o.Seed, sockets: gauge{limit: o.Sockets, unit: "connections to other brokers"}},
+		requests:      gauge{limit: o.Requests, unit: "requests"},
+		longRequests:  gauge{limit: o.Requests * 3 / 4, unit: "long polls and streams"},
+		bufferedBytes: gauge{limit: o.Bytes, unit: "buffered bytes"},
+	}
 }
 
 // Close closes the pooled clients.
@@ -67,11 +81,22 @@ func (g *Gateway) Close() { g.pool.close() }
 // Handle adds a route with an http.ServeMux pattern. The request's context ends after Timeout.
 func (g *Gateway) Handle(pattern string, h Handler) { g.handle(pattern, Timeout, h) }
 
+// HandleJSON is Handle for a function whose result is the body of a response with status 200.
+func (g *Gateway) HandleJSON(pattern string, f func(*Request) (any, error)) {
+	g.Handle(pattern, func(w http.ResponseWriter, r *Request) error {
+		result, err := f(r)
+		if err != nil {
+			return err
+		}
+		return WriteJSON(w, http.StatusOK, result)
+	})
+}
+
 // HandleLong is Handle for long polls and streams, whose context ends after limit.
 func (g *Gateway) HandleLong(pattern string, limit time.Duration, h Handler) {
 	g.handle(pattern, limit, func(w http.ResponseWriter, r *Request) error {
-		if !g.longRequests.acquire(1, maxLongRequests) {
-			return busy("long polls and streams", maxLongRequests)
+		if err := g.longRequests.acquire(1); err != nil {
+			return err
 		}
 		defer g.longRequests.Add(-1)
 		return h(w, r)
@@ -131,12 +156,15 @@ func (g *Gateway) serve(w http.ResponseWriter, r *http.Request, limit time.Durat
 	if crossSite(r) {
 		return Errorf(http.StatusForbidden, "CROSS_SITE_REQUEST", "requests from pages of other origins are refused")
 	}
+	if !utf8.ValidString(r.URL.Path) {
+		return Invalidf("the path is not valid UTF-8")
+	}
 	caller, expires, err := g.authenticate(w, r)
 	if err != nil {
 		return err
 	}
-	if !g.requests.acquire(1, maxRequests) {
-		return busy("requests", maxRequests)
+	if err := g.requests.acquire(1); err != nil {
+		return err
 	}
 	defer g.requests.Add(-1)
 	if !expires.IsZero() {
@@ -175,14 +203,20 @@ func (g *Gateway) authenticate(w http.ResponseWriter, r *http.Request) (c Caller
 }
 
 // gauge counts the use of a limited resource.
-type gauge struct{ atomic.Int64 }
+type gauge struct {
+	atomic.Int64
+	limit int64
+	unit  string
+}
 
-func (g *gauge) acquire(n, limit int64) bool {
-	if g.Add(n) > limit {
+// acquire lets a sole user exceed the limit, so that no record is too large to read.
+func (g *gauge) acquire(n int64) error {
+	if used := g.Add(n); n > 0 && used > max(g.limit, n) {
 		g.Add(-n)
-		return false
+		return Errorf(http.StatusServiceUnavailable, "SERVER_BUSY",
+			"the HTTP listener is at its limit of %d %s: retry, or use another broker", g.limit, g.unit)
 	}
-	return true
+	return nil
 }
 
 // noRouteWriter replaces the text of http.ServeMux's errors with JSON.

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"context"
+	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -43,10 +44,11 @@ func (c *client) OnBrokerThrottle(_ kgo.BrokerMetadata, d time.Duration, _ bool)
 	}
 }
 
-// pool keeps idle clients. maxRequests bounds those in use.
+// pool keeps idle clients. Options.Requests bounds those in use.
 type pool struct {
-	broker Broker
-	seed   string
+	broker  Broker
+	seed    string
+	sockets gauge
 
 	mu     sync.Mutex
 	idle   []*client // least recently used first
@@ -65,7 +67,7 @@ func (p *pool) take(caller Caller) *client {
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &client{caller: caller, cancel: cancel}
 	var err error
-	c.Client, err = kgo.NewClient(kgo.SeedBrokers(p.seed), kgo.Dialer(p.broker.DialAs(caller.Principal, caller.Host)),
+	c.Client, err = kgo.NewClient(kgo.SeedBrokers(p.seed), kgo.Dialer(p.dialer(caller)),
 		kgo.ClientID(ClientID), kgo.WithContext(ctx), kgo.WithHooks(c), kgo.DisableClientMetrics(),
 		kgo.MetadataMinAge(10*time.Millisecond), kgo.RetryTimeout(Timeout/2),
 		kgo.RetryBackoffFn(func(tries int) time.Duration { return 10 * time.Millisecond << min(tries, 6) }))
@@ -73,6 +75,33 @@ func (p *pool) take(caller Caller) *client {
 		panic(err) // the options are constant
 	}
 	return c
+}
+
+// dialer limits the sockets, because a broker without free file descriptors treats its disk as failed.
+func (p *pool) dialer(caller Caller) func(context.Context, string, string) (net.Conn, error) {
+	dial := p.broker.DialAs(caller.Principal, caller.Host)
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		if err := p.sockets.acquire(1); err != nil {
+			return nil, err
+		}
+		release := sync.OnceFunc(func() { p.sockets.Add(-1) })
+		conn, err := dial(ctx, network, address)
+		if err != nil || conn.LocalAddr().Network() == "pipe" {
+			release()
+			return conn, err
+		}
+		return &countedConn{conn, release}, nil
+	}
+}
+
+type countedConn struct {
+	net.Conn
+	release func()
+}
+
+func (c *countedConn) Close() error {
+	defer c.release()
+	return c.Conn.Close()
 }
 
 // put keeps c unless it is stopped, or throttled: it would wait even after the quota is removed.

@@ -2,12 +2,17 @@ package gateway
 
 import (
 	"bytes"
+	"cmp"
+	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"net/http"
 	"strconv"
 	"time"
 
+	strictjson "github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -39,11 +44,39 @@ func (r *Request) Allowed(kind event.ACLResource, name string, op event.ACLOpera
 	return r.gateway.broker.Operations(r.Caller.Principal, r.Caller.Host, kind, name).Has(op)
 }
 
+// Reserve charges n bytes to the gateway's memory until release is called or the handler returns.
+func (r *Request) Reserve(n int64) (release func(), err error) {
+	if err := r.gateway.bufferedBytes.acquire(n); err != nil {
+		return func() {}, err
+	}
+	r.buffered += n
+	return func() {
+		r.gateway.bufferedBytes.Add(-n)
+		r.buffered, n = r.buffered-n, 0
+	}, nil
+}
+
+// Detach lets the handler continue for up to Timeout even if the caller disconnects. It must then call done.
+func (r *Request) Detach() (done func()) {
+	r.returnClient()
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), Timeout)
+	r.Request = r.WithContext(ctx)
+	return func() {
+		r.returnClient()
+		cancel()
+	}
+}
+
 func (r *Request) release() {
 	r.gateway.bufferedBytes.Add(-r.buffered)
+	r.returnClient()
+}
+
+func (r *Request) returnClient() {
 	if r.client != nil {
 		r.recordThrottle()
 		r.gateway.pool.put(r.client)
+		r.client = nil
 	}
 }
 
@@ -61,10 +94,9 @@ func (r *Request) ReadBody() ([]byte, error) {
 	case size < 0:
 		size = MaxBodyBytes
 	}
-	if !r.gateway.bufferedBytes.acquire(size, maxBufferedBytes) {
-		return nil, busy("bytes of request bodies", maxBufferedBytes)
+	if _, err := r.Reserve(size); err != nil {
+		return nil, err
 	}
-	r.buffered += size
 	_ = http.NewResponseController(r.writer).SetReadDeadline(time.Now().Add(Timeout)) // the read reports any failure
 	body := bytes.NewBuffer(make([]byte, 0, r.ContentLength+bytes.MinRead))
 	if _, err := body.ReadFrom(io.LimitReader(r.Body, MaxBodyBytes+1)); err != nil {
@@ -76,19 +108,29 @@ func (r *Request) ReadBody() ([]byte, error) {
 	return body.Bytes(), nil
 }
 
-// ReadJSON decodes the body into v, and rejects unknown fields.
+// maxJSONValues bounds the memory for a decoded body, in which a value of two bytes can take fifty.
+const maxJSONValues = 250_000
+
+// ReadJSON decodes the body into v. It rejects unknown and repeated fields, and invalid Unicode.
 func (r *Request) ReadJSON(v any) error {
 	body, err := r.ReadBody()
 	if err != nil {
 		return err
 	}
-	d := json.NewDecoder(bytes.NewReader(body))
-	d.DisallowUnknownFields()
-	if err := d.Decode(v); err != nil {
-		return Invalidf("invalid JSON body: %.300v", err)
+	if bytes.Count(body, []byte{','}) > maxJSONValues { // otherwise there cannot be too many
+		d := jsontext.NewDecoder(bytes.NewBuffer(body))
+		for n := 0; err == nil; n++ {
+			if _, err = d.ReadToken(); n > 2*maxJSONValues {
+				return Invalidf("the body has too many JSON values: send less in each request")
+			}
+		}
 	}
-	if len(bytes.TrimSpace(body[d.InputOffset():])) > 0 {
-		return Invalidf("invalid JSON body: data follows the object")
+	err = strictjson.Unmarshal(body, v, strictjson.RejectUnknownMembers(true))
+	if e, ok := errors.AsType[*strictjson.SemanticError](err); ok {
+		return Invalidf("invalid body at %.200q: %.200v", e.JSONPointer, cmp.Or(e.Err, errors.New("wrong type")))
+	}
+	if err != nil {
+		return Invalidf("the body is not valid JSON: %.300v", err)
 	}
 	return nil
 }

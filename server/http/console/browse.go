@@ -1,0 +1,247 @@
+package console
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/admin/logs"
+	"github.com/highwater-log/highwater/server/http/gateway"
+)
+
+// Limits on one page of the message browser, which its partitions share.
+const (
+	pageMessages   = 100
+	pagePartitions = 50
+	pageScanned    = 50_000 // records, with a filter
+	pageBytes      = 8 << 20
+
+	shownBytes       = 8 << 10 // of a key or value
+	shownHeaders     = 32
+	shownHeaderBytes = 256
+)
+
+// search selects messages. "newest" pages backwards, and "tail" skips what does not fit in a page.
+type search struct {
+	From      string  `json:"from"` // newest, tail, beginning, offset or time
+	At        int64   `json:"at"`   // the offset or the time
+	Partition *int32  `json:"partition"`
+	Filter    string  `json:"filter"`
+	Cursor    []int64 `json:"cursor"` // from the previous page
+}
+
+type page struct {
+	Messages    []message `json:"messages"`
+	Cursor      []int64   `json:"cursor"` // by partition; -1 if not yet known
+	More        bool      `json:"more"`
+	Scanned     int       `json:"scanned"`
+	Skipped     int64     `json:"skipped"`
+	Unavailable int       `json:"unavailable"` // partitions
+}
+
+type message struct {
+	Partition int32        `json:"partition"`
+	Offset    int64        `json:"offset"`
+	Timestamp int64        `json:"timestamp"`
+	Key       field        `json:"key"`
+	Value     field        `json:"value"`
+	Headers   [][2]*string `json:"headers"`
+}
+
+type field struct {
+	Text   *string `json:"text"`
+	Bytes  int     `json:"bytes"`
+	Schema *int32  `json:"schema,omitempty"`
+}
+
+// browser fills one page.
+type browser struct {
+	search  search
+	page    page
+	console *console
+	request *gateway.Request
+	topic   *logs.Topic
+	filter  []byte // in lower case
+	shares  int    // partitions on this page
+}
+
+func (c *console) browse(r *gateway.Request) (_ any, err error) {
+	b := &browser{console: c, request: r, page: page{Messages: []message{}}}
+	if err := r.ReadJSON(&b.search); err != nil {
+		return nil, err
+	}
+	if !slices.Contains([]string{"newest", "tail", "beginning", "offset", "time"}, b.search.From) || b.search.At < 0 {
+		return nil, gateway.Invalidf("from must be newest, tail, beginning, offset or time, and at must be 0 or more")
+	}
+	if b.topic, err = r.Topic(); err != nil {
+		return nil, err
+	}
+	if p := b.search.Partition; p != nil {
+		if err := b.topic.Check(*p); err != nil {
+			return nil, err
+		}
+		b.topic = b.topic.Only(*p)
+	}
+	if _, err := r.Reserve(pageMessages * 2 * shownBytes); err != nil {
+		return nil, err
+	}
+	spans := b.unread()
+	b.filter, b.shares = bytes.ToLower([]byte(b.search.Filter)), min(len(spans), pagePartitions)
+	b.page.More = len(spans) > b.shares
+	ctx, cancel := context.WithTimeout(r.Context(), pageTimeout)
+	defer cancel()
+	for _, s := range spans[:b.shares] {
+		err := b.read(ctx, s)
+		if errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.ThrottlingQuotaExceeded) {
+			return nil, err
+		}
+		if err != nil {
+			b.page.Unavailable++
+			b.page.More = true
+		}
+	}
+	return b.page, nil
+}
+
+// span is the offsets [low, high) of a partition.
+type span struct {
+	partition int32
+	low, high int64
+}
+
+// unread sets the page's cursor, and returns what remains to be read, longest first.
+func (b *browser) unread() (spans []span) {
+	offsets := func(timestamp int64) []int64 {
+		return logs.Offsets(b.request.Context(), b.request.Kafka(), timestamp, b.topic)[b.topic.Name]
+	}
+	starts, ends := offsets(logs.Earliest), offsets(logs.Latest)
+	switch b.search.From {
+	case "newest", "tail":
+		b.page.Cursor = slices.Clone(ends)
+	case "time":
+		b.page.Cursor = offsets(b.search.At)
+	default:
+		b.page.Cursor = slices.Repeat([]int64{b.search.At}, len(ends))
+	}
+	for i := range ends {
+		at, s := &b.page.Cursor[i], span{int32(i), starts[i], ends[i]}
+		if i < len(b.search.Cursor) && b.search.Cursor[i] >= 0 {
+			*at = b.search.Cursor[i]
+		}
+		if min(*at, s.low, s.high) < 0 {
+			if *at == logs.AfterEnd { // too large for JavaScript
+				*at = -1
+			}
+			if only := b.search.Partition; only == nil || *only == s.partition {
+				b.page.Unavailable++
+			}
+			continue
+		}
+		if *at = min(max(*at, s.low), s.high); b.search.From == "newest" {
+			s.high = *at
+		} else {
+			s.low = *at
+		}
+		if s.low < s.high {
+			spans = append(spans, s)
+		}
+	}
+	slices.SortStableFunc(spans, func(a, b span) int { return cmp.Compare(b.high-b.low, a.high-a.low) })
+	return spans
+}
+
+// read adds a partition's share of messages to the page, and moves its cursor.
+func (b *browser) read(ctx context.Context, s span) error {
+	read := b.readFirst
+	if b.search.From == "newest" || b.search.From == "tail" {
+		read = b.readLast
+	}
+	found, covered, err := read(ctx, s, pageMessages/b.shares)
+	if err != nil {
+		return err
+	}
+	b.page.Messages = append(b.page.Messages, found...)
+	switch cursor := &b.page.Cursor[s.partition]; b.search.From {
+	case "newest":
+		*cursor, b.page.More = covered.low, b.page.More || covered.low > s.low
+	case "tail":
+		*cursor, b.page.Skipped = covered.high, b.page.Skipped+covered.low-s.low
+	default: // no progress means an open transaction
+		*cursor, b.page.More = covered.high, b.page.More || s.low < covered.high && covered.high < s.high
+	}
+	return nil
+}
+
+// readFirst returns up to n matches from the start of s, and the part of s that has no others.
+func (b *browser) readFirst(ctx context.Context, s span, n int) (found []message, covered span, err error) {
+	c, limit := logs.Cursor{Topic: b.topic, Partition: s.partition, Offset: s.low}, b.page.Scanned+pageScanned/b.shares
+	err = c.Scan(ctx, b.request.Kafka(), s.high, pageBytes/b.shares, func(r logs.Record) bool {
+		if len(found) == n || b.page.Scanned == limit {
+			return false
+		}
+		found = b.appendMatch(ctx, found, s.partition, r)
+		return true
+	})
+	return found, span{s.partition, s.low, c.Offset}, err
+}
+
+// readLast is readFirst for the end of s.
+func (b *browser) readLast(ctx context.Context, s span, n int) (found []message, covered span, err error) {
+	width := int64(n)
+	if len(b.filter) > 0 {
+		width = pageScanned / int64(b.shares)
+	}
+	for scanned := b.page.Scanned; ; found, b.page.Scanned = nil, scanned {
+		first := max(s.low, s.high-width)
+		c, low := logs.Cursor{Topic: b.topic, Partition: s.partition, Offset: first}, first
+		err = c.Scan(ctx, b.request.Kafka(), s.high, pageBytes/b.shares, func(r logs.Record) bool {
+			if found = b.appendMatch(ctx, found, s.partition, r); len(found) > n {
+				low, found = found[0].Offset+1, found[1:]
+			}
+			return true
+		})
+		switch {
+		case err != nil || c.Offset >= s.high:
+			return found, span{s.partition, low, s.high}, err
+		case c.End < s.high: // an open transaction
+			s.high = max(s.low, c.End)
+		default: // too many bytes
+			width = max(1, (c.Offset-first)/2)
+		}
+	}
+}
+
+func (b *browser) appendMatch(ctx context.Context, found []message, partition int32, r logs.Record) []message {
+	b.page.Scanned++
+	m := message{Partition: partition, Offset: r.Offset, Timestamp: r.Timestamp}
+	key, value := b.decode(ctx, &m.Key, r.Key), b.decode(ctx, &m.Value, r.Value)
+	matches := func(data []byte) bool { return len(b.filter) == 0 || bytes.Contains(bytes.ToLower(data), b.filter) }
+	matched := matches(key) || matches(value)
+	for name, data := range r.Headers() {
+		if matched = matched || matches(name) || matches(data); len(m.Headers) < shownHeaders {
+			m.Headers = append(m.Headers,
+				[2]*string{logs.Printable(name, shownHeaderBytes), logs.Printable(data, shownHeaderBytes)})
+		}
+	}
+	if !matched {
+		return found
+	}
+	m.Key.Text, m.Value.Text = logs.Printable(key, shownBytes), logs.Printable(value, shownBytes)
+	return append(found, m)
+}
+
+// decode describes data in f, and returns the form to search and show.
+func (b *browser) decode(ctx context.Context, f *field, data []byte) []byte {
+	if f.Bytes = len(data); b.console.Decode != nil {
+		caller := &event.Identity{Principal: b.request.Caller.Principal, Host: b.request.Caller.Host}
+		if decoded, id, ok := b.console.Decode(ctx, caller, data); ok {
+			data, f.Schema = decoded, &id
+		}
+	}
+	return data
+}

@@ -1,0 +1,118 @@
+package console
+
+import (
+	"context"
+	"embed"
+	"io/fs"
+	"net"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/http/gateway"
+	"github.com/highwater-log/highwater/server/metrics"
+)
+
+//go:embed static
+var static embed.FS
+
+// Broker is the local broker, as server/node implements it.
+type Broker interface {
+	Done() <-chan struct{}
+	Counts() *metrics.Broker
+	AdvertisedAddresses(node int32) []string
+	DialInternal(ctx context.Context, network, address string) (net.Conn, error)
+}
+
+// Options configures the console.
+type Options struct {
+	Broker      Broker
+	Seed        string // the bootstrap address for Broker.DialInternal
+	Node        int32
+	Version     string
+	LagInterval time.Duration
+	// Decode, if not nil, converts a key or value that has a registered schema to JSON.
+	Decode func(ctx context.Context, client *event.Identity, data []byte) (json []byte, schemaID int32, ok bool)
+}
+
+type console struct {
+	Options
+	traffic trafficHistory
+	lag     lagHistory
+}
+
+// pageTimeout limits operations that would otherwise wait for a failed broker.
+const pageTimeout = 8 * time.Second
+
+// Mount adds the console's routes to g, and records the history for its charts until the broker stops.
+func Mount(g *gateway.Gateway, o Options) {
+	c := &console{Options: o}
+	go c.every(trafficInterval, c.sampleTraffic)
+	go c.every(o.LagInterval, c.sampleLag)
+	files, _ := fs.Sub(static, "static") // the name is valid
+	g.HandleStatic("GET /console/", http.StripPrefix("/console", http.FileServerFS(files)))
+	g.HandleJSON("GET /console/api/session", c.session)
+	g.HandleJSON("GET /console/api/cluster", c.cluster)
+	g.HandleJSON("GET /console/api/traffic", c.traffic.get)
+	g.HandleJSON("GET /console/api/topics", listTopics)
+	g.HandleJSON("POST /console/api/topics", createTopic)
+	g.HandleJSON("GET /console/api/topics/{topic}", describeTopic)
+	g.HandleJSON("DELETE /console/api/topics/{topic}", deleteTopic)
+	g.HandleJSON("GET /console/api/topics/{topic}/configs", describeConfigs)
+	g.HandleJSON("POST /console/api/topics/{topic}/configs", alterConfig)
+	g.HandleJSON("GET /console/api/topics/{topic}/hot", findHot)
+	g.HandleJSON("POST /console/api/topics/{topic}/browse", c.browse)
+	g.HandleJSON("GET /console/api/groups", listGroups)
+	g.HandleJSON("GET /console/api/groups/{group}", c.describeGroup)
+	g.HandleJSON("DELETE /console/api/groups/{group}", deleteGroup)
+}
+
+func (c *console) session(r *gateway.Request) (any, error) {
+	c.lag.keepSampling()
+	return map[string]any{"principal": r.Caller.Principal, "node": c.Node, "version": c.Version}, nil
+}
+
+// remedies has the next step for each kind of finding. Commands are in backquotes.
+var remedies = map[string]string{
+	admin.FindingNoController: "Start a majority of the voters, and check the network between them.",
+	admin.FindingBrokerFenced: "Start the broker, or read its log. If it will not return, move its replicas with " +
+		"`highwater cluster drain NODE`.",
+	admin.FindingUnreachable: "Check the process, and the network between the brokers.",
+	admin.FindingUnwritable:  "Check the leader's `/readyz`. Free space on a full disk, or replace a failed one.",
+	admin.FindingOffline: "Start a broker that was in sync. `highwater cluster elect` explains why no other " +
+		"replica can lead.",
+	admin.FindingRecovering:      "Keep all replicas running until they have caught up.",
+	admin.FindingUnderReplicated: "Start any stopped broker. If all are running, check the followers' disks.",
+	admin.FindingUnderMinISR:     "Start the missing replicas. Writes resume when they have caught up.",
+	admin.FindingVoterLagging:    "Check that the voter is running, and can reach the active controller.",
+	admin.FindingVoterReplaced:   "Let it catch up, and follow its progress with `highwater cluster quorum`.",
+	admin.FindingNoSpareVoter: "Do not restart a voter now. Restore the missing one, or add one with " +
+		"`highwater cluster add-voter NODE`.",
+}
+
+func (c *console) cluster(r *gateway.Request) (any, error) {
+	if err := requireDescribeCluster(r); err != nil {
+		return nil, err
+	}
+	cluster, err := admin.DescribeCluster(r.Context(), r.Kafka())
+	if err != nil {
+		return nil, err
+	}
+	for i, b := range cluster.Brokers {
+		cluster.Brokers[i].Address = strings.Join(c.Broker.AdvertisedAddresses(b.Node), ", ")
+	}
+	return struct {
+		*admin.Cluster
+		Remedies map[string]string `json:"remedies"`
+	}{cluster, remedies}, nil
+}
+
+func requireDescribeCluster(r *gateway.Request) error {
+	if r.Allowed(event.ACLCluster, "kafka-cluster", event.ACLDescribe) {
+		return nil
+	}
+	return gateway.Errorf(http.StatusForbidden, "CLUSTER_AUTHORIZATION_FAILED",
+		"%s needs the DESCRIBE permission on the cluster to see its brokers and health", r.Caller.Principal)
+}

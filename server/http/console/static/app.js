@@ -1,0 +1,105 @@
+// Navigation and sign-in. The module pages/NAME.js serves #/NAME/ARGUMENT/..., and exports title, icon (an SVG path
+// in a 24 by 24 box) and render(view, ...arguments).
+import {api, base64, credentials} from './api.js';
+import {button, dependent, fill, h, input, label, link, notice, select, svg, values} from './ui.js';
+
+const names = ['overview', 'brokers', 'topics', 'groups'];
+
+const pages = new Map(await Promise.all(names.map(async name => [name, await import(`./pages/${name}.js`)])));
+const [main, nav, footer] = ['main', 'nav', 'footer'].map(tag => document.querySelector(tag));
+let session, current;
+
+// View is one visit to a page. Its requests and timers end when the user leaves.
+class View {
+  #abort = new AbortController();
+  #failures = new Map();
+  #alerts = h('.stack', {role: 'alert'});
+  session = session;
+
+  get closed() { return this.#abort.signal.aborted; }
+  close() { this.#abort.abort(); }
+  reload() { navigate(); }
+  api(url, options) { return api(url, {...options, signal: this.#abort.signal}); }
+
+  // show sets the content. parent is a link that precedes the title.
+  show({title, parent, actions}, ...content) {
+    document.title = `${title} · Highwater`;
+    fill(main, h('header.row', h('h1.grow', parent && h('span.muted', parent, ' / '), title), actions),
+      this.#alerts, content);
+  }
+
+  // attempt runs task, and shows its error until it succeeds.
+  async attempt(task) {
+    try {
+      await task();
+      this.#failures.delete(task);
+    } catch (error) {
+      this.#failures.set(task, error.message);
+    }
+    fill(this.#alerts, [...new Set(this.#failures.values())].map(message => notice('bad', message)));
+  }
+
+  // poll repeats task while the tab is visible, and less often if it is slow.
+  async poll(task, interval = 3000) {
+    for (let first = true; !this.closed; first = false) {
+      const began = performance.now();
+      if (first || !document.hidden) await this.attempt(task);
+      const pause = Math.max(interval, Math.min(15000, 3 * (performance.now() - began)));
+      await new Promise(resolve => setTimeout(resolve, pause));
+    }
+  }
+}
+
+function navigate() {
+  if (!session) return;
+  const [first, ...rest] = location.hash.slice(2).split('/'), name = first || names[0];
+  fill(nav, [...pages].map(([id, page]) => h('a', {href: `#/${id}`, 'aria-current': id === name && 'page'},
+    svg('svg', {viewBox: '0 0 24 24', 'aria-hidden': true}, svg('path', {d: page.icon})), page.title)));
+  current?.close();
+  current = new View();
+  current.show({title: 'Page not found'}, link('#/', 'Go to the overview'));
+  current.attempt(() => pages.get(name)?.render(current, ...rest.map(decodeURIComponent)));
+}
+
+function signIn(rejected) {
+  session = null;
+  current?.close();
+  credentials.clear();
+  function onsubmit(event) {
+    event.preventDefault();
+    const {user, password, token} = values(event.target);
+    credentials.set(token ? `Bearer ${encodeURI(token.trim())}` : `Basic ${base64(`${user}:${password}`)}`);
+    start();
+  }
+  const method = select('method', {password: 'User and password', token: 'Access token'});
+  const secret = {type: 'password', required: true};
+  fill(nav);
+  fill(footer);
+  fill(main, h('form.card.stack.login', {onsubmit}, h('h1', 'Sign in'),
+    h('p.muted', 'Use the credentials of a Kafka client. Its ACLs apply here too.'),
+    rejected && notice('bad', 'The credentials are invalid or have expired.'), label('Method', method),
+    dependent(method, {password: input('User', 'user', {required: true, autocomplete: 'username'})}),
+    dependent(method, {
+      password: input('Password', 'password', {...secret, autocomplete: 'current-password'}),
+      token: input('Token', 'token', secret),
+    }),
+    h('button.primary', 'Sign in')));
+}
+
+async function start() {
+  try {
+    session = await api('api/session');
+  } catch (error) {
+    if (error.status === 401) return;
+    fill(main, notice('bad', error.message));
+    setTimeout(start, 2000);
+    return;
+  }
+  fill(footer, h('', session.principal), h('', `Broker ${session.node} · ${session.version}`),
+    credentials.get() && button('Sign out', () => signIn(false)));
+  navigate();
+}
+
+addEventListener('hashchange', navigate);
+addEventListener('unauthenticated', () => signIn(Boolean(credentials.get())));
+start();

@@ -1,0 +1,43 @@
+// Formatters. Each shows an unknown value as a dash.
+
+const known = format => value => value == null || Number.isNaN(value) ? '–' : format(value);
+const short = n => String(Number(n.toPrecision(3)));
+const scaled = (units, zero) => known(n => {
+  const [size, name] = units.findLast(([size]) => n >= size) ?? units[0];
+  return n === 0 ? zero : `${short(n / size)} ${name}`;
+});
+const integer = new Intl.NumberFormat('en', {maximumFractionDigits: 0});
+
+export const count = known(integer.format);
+export const compact = known(new Intl.NumberFormat('en', {notation: 'compact', maximumSignificantDigits: 3}).format);
+export const percent = known(n => `${(100 * n).toFixed(1)}%`);
+export const bytes = scaled(['B', 'kB', 'MB', 'GB', 'TB', 'PB'].map((name, i) => [1000 ** i, name]), '0 B');
+export const byteRate = known(n => `${bytes(n)}/s`);
+export const seconds = scaled([[1e-3, 'ms'], [1, 's'], [60, 'min'], [3600, 'h'], [86400, 'd']], '0 s');
+export const clock = ms => new Date(ms).toTimeString().slice(0, 8);
+
+// time formats Unix milliseconds in the local time zone. A record can have a timestamp that is no date.
+export function time(ms) {
+  const local = new Date(ms - new Date(ms).getTimezoneOffset() * 60000);
+  return ms < 0 || isNaN(local) ? String(ms) : local.toISOString().replace('T', ' ').slice(0, -1);
+}
+
+// indented lays out JSON without changing its tokens: JSON.stringify would round large numbers.
+export function indented(text) {
+  try {
+    JSON.parse(text);
+  } catch {
+    return text;
+  }
+  let depth = 0;
+  const line = () => '\n' + '  '.repeat(Math.min(depth, 20));
+  return text.replace(/"(?:\\.|[^"\\])*"|\{\}|\[\]|[{}[\],:]|\s+/g, token => {
+    switch (token) {
+      case '{': case '[': depth++; return token + line();
+      case '}': case ']': depth--; return line() + token;
+      case ',': return token + line();
+      case ':': return ': ';
+      default: return token.trim();
+    }
+  });
+}

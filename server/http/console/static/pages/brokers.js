@@ -1,0 +1,42 @@
+import {count, seconds} from '../format.js';
+import {badge, bar, code, column, fill, h, notice, numeric, table, tile} from '../ui.js';
+
+export const title = 'Brokers';
+export const icon = 'M3 4h18v6H3zM3 14h18v6H3zM6 7h2M6 17h2';
+
+export function render(view) {
+  let cluster;
+  const tiles = h('.tiles'), failure = h('.stack'), known = n => n < 0 ? null : n;
+  const brokers = table('Brokers', [
+    column('Broker', b => b.node),
+    column('State', b => b.fenced ? 'Fenced' : b.error ? 'Unreachable' : 'Online',
+      state => badge(state, state === 'Online' ? 'good' : 'bad')),
+    column('Address', b => b.address, address => code(address)),
+    column('Rack', b => b.rack ?? '–'),
+    numeric('Replicas', b => b.replicas),
+    numeric('Leaders', b => b.leads),
+    column('Share of leaders', b => b.leads / cluster.partitions, share => bar(share)),
+  ], {sort: 0});
+  const quorum = table('Metadata quorum', [
+    column('Broker', m => m.node),
+    column('Role', m => m.voter ? m.node === cluster.quorum.leader ? 'Leader' : 'Voter' : 'Observer',
+      role => badge(role, role === 'Leader' ? 'info' : '')),
+    column('Directory', m => m.directory, id => code(id)),
+    numeric('Log end', m => known(m.end)),
+    numeric('Lag', m => known(m.lag)),
+    numeric('Since last fetch', m => known(m.since_fetch_ms / 1000), seconds),
+  ], {sort: 0, empty: 'Only an active controller can describe the quorum.'});
+  view.show({title}, failure, tiles, brokers, quorum);
+  view.poll(async () => {
+    cluster = await view.api('api/cluster');
+    const q = cluster.quorum, behind = cluster.under_replicated_partitions.length;
+    const offline = cluster.offline_partitions.length;
+    fill(failure, q.error && notice('bad', 'There is no active controller', q.error));
+    fill(tiles, tile('Active controller', q.leader < 0 ? 'None' : `Broker ${q.leader}`),
+      tile('Quorum epoch', count(known(q.epoch))),
+      tile('Under-replicated partitions', count(behind), behind ? 'warn' : ''),
+      tile('Offline partitions', count(offline), offline ? 'bad' : ''));
+    brokers.show(cluster.brokers);
+    quorum.show(q.members ?? []);
+  });
+}
