@@ -44,7 +44,7 @@ func newServe() *cobra.Command {
 		Use:   "serve",
 		Short: "Run a broker",
 		Long: `By default, run a single durable broker with data in ./highwater-data, clients on 127.0.0.1:9092,
-and /metrics, /livez and /readyz on 127.0.0.1:9644.
+and the HTTP API, /console/, /metrics, /livez and /readyz on 127.0.0.1:9644.
 
 Configuration is read from a Kafka-style properties file (--config), the environment
 (HIGHWATER_NUM_PARTITIONS=6) and flags, in increasing order of precedence. 'highwater config
@@ -69,7 +69,7 @@ effects to standard error.`,
 	cmd.Flags().StringVar(&s.file, "config", "", "configuration `FILE` in server.properties format")
 	cmd.Flags().StringVar(&s.data, "data", "", "data directory `DIR` (log.dirs)")
 	cmd.Flags().StringVar(&s.listen, "listen", "", "`HOST:PORT` to listen on (listeners)")
-	cmd.Flags().StringVar(&s.http, "http", "", "`HOST:PORT` for metrics and health checks, or off (http.listener)")
+	cmd.Flags().StringVar(&s.http, "http", "", "`HOST:PORT` for metrics, console and HTTP API, or off (http.listener)")
 	cmd.Flags().StringVar(&s.level, "log-level", "", "logging `LEVEL`: debug, info, warn or error (logging.level)")
 	cmd.Flags().StringVar(&s.format, "log-format", "", "logging `FORMAT`: text or json (logging.format)")
 	cmd.Flags().StringVar(&s.nodeID, "node-id", "", "this broker's `ID` (node.id)")
@@ -135,6 +135,7 @@ func serve(cmd *cobra.Command, c config.Config) error {
 	select {
 	case <-server.Ready():
 		printBanner(cmd.OutOrStdout(), server, c.SecurityOf(c.Listen[0].Name).Protocol)
+		o.printConsole(cmd.OutOrStdout())
 	case <-server.Done():
 		return server.Wait()
 	case <-cmd.Context().Done():

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"log/slog"
 	nethttp "net/http"
 	"net/netip"
@@ -96,6 +97,22 @@ func (o *monitoring) address() string {
 		return "off"
 	}
 	return o.listener.Address()
+}
+
+// printConsole prints the console's address, if it is served.
+func (o *monitoring) printConsole(w io.Writer) {
+	if o.gateway.Load() == nil {
+		return
+	}
+	scheme := "http"
+	if o.config.SecurityOf(config.HTTPName).Protocol.TLS() {
+		scheme = "https"
+	}
+	at := o.address()
+	if bound, err := netip.ParseAddrPort(at); err == nil && bound.Addr().IsUnspecified() {
+		at = fmt.Sprintf("localhost:%d", bound.Port())
+	}
+	cli.Linef(w, "Console: %s://%s/console/", scheme, at)
 }
 
 // attach exposes the metrics, health and data of s.

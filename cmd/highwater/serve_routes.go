@@ -1,8 +1,10 @@
 package main
 
 import (
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/files"
+	"github.com/highwater-log/highwater/server/http/console"
 	"github.com/highwater-log/highwater/server/http/gateway"
 	"github.com/highwater-log/highwater/server/http/rest"
 	"github.com/highwater-log/highwater/server/node"
@@ -16,5 +18,9 @@ func newGateway(c *config.Config, s *node.Server) *gateway.Gateway {
 		Requests: int64(accepted / 2), // so that health checks still connect
 	})
 	rest.Mount(g)
+	console.Mount(g, console.Options{
+		Broker: s, Seed: node.InternalSeed, Node: c.NodeID, Version: cli.ReadBuild().Version,
+		LagInterval: c.GroupLagInterval,
+	})
 	return g
 }

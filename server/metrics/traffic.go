@@ -16,7 +16,7 @@ func (b *Broker) Traffic() (t Traffic) {
 		t.produce.add(&b.stripes[i].requests[apiIndex(kafka.KeyProduce)])
 	}
 	for _, w := range b.Workers {
-		t.AppendedBytes += uint64(w.Read().Shard.Bytes)
+		t.AppendedBytes += w.Read().Shard.Bytes
 	}
 	return t
 }

@@ -156,7 +156,7 @@ func (s *Server) admit(c *connection) (reason metrics.RejectReason, ok bool) {
 		}
 		c.worker = s.loops[s.clients.workerOf(c.id)]
 		c.counters = s.counters.Stripe(c.id)
-		if c.listener == nil {
+		if c.listener == nil && (c.identity == nil || c.identity.Principal == event.BrokerPrincipal) {
 			c.counters = s.counters.PeerStripe()
 		}
 	})

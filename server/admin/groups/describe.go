@@ -34,9 +34,14 @@ type Member struct {
 
 // Describe returns one description per name, in the same order.
 func Describe(ctx context.Context, cl *kgo.Client, names []string) []Description {
+	return DescribeWithin(ctx, cl, names, unlimited)
+}
+
+// DescribeWithin is Describe with a limit on the bytes of records that it reads. Beyond it, time lag is unknown.
+func DescribeWithin(ctx context.Context, cl *kgo.Client, names []string, maxRead int64) []Description {
 	described := describeMembers(ctx, cl, names)
 	fetchOffsets(ctx, cl, described)
-	measure(ctx, cl, described, newTimestamps(nil, unlimited))
+	measure(ctx, cl, described, newTimestamps(nil, maxRead))
 	return described
 }
 

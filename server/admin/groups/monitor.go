@@ -49,8 +49,7 @@ type Series struct {
 // Measure measures groups in the order of their names, until it reaches a limit. It leaves out names that are unfit
 // for metric labels. It fails only if it cannot list the groups.
 func (m *Monitor) Measure(ctx context.Context) (Report, error) {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(m.Address), kgo.ClientID("highwater-lag"), kgo.Dialer(m.Dial),
-		kgo.WithContext(ctx), kgo.RetryTimeout(monitorRetryTimeout), kgo.DisableClientMetrics())
+	cl, err := m.connect(ctx)
 	if err != nil {
 		return Report{}, err
 	}
@@ -84,6 +83,31 @@ func (m *Monitor) Measure(ctx context.Context) (Report, error) {
 		}
 	}
 	return report, nil
+}
+
+// MeasureCluster is like Measure for the groups of all brokers that respond. It reads no records, so time lag is
+// unknown.
+func (m *Monitor) MeasureCluster(ctx context.Context) (series []Series) {
+	cl, err := m.connect(ctx)
+	if err != nil {
+		return nil
+	}
+	defer cl.Close()
+	list, _ := List(ctx, cl, Pattern{})
+	list = slices.DeleteFunc(list, func(l Listing) bool { return len(l.Group) > maxMonitoredName })
+	described := m.fetchWithinLimits(ctx, cl, Names(list))
+	measure(ctx, cl, described, newTimestamps(nil, 0))
+	for i := range described {
+		for topic, partitions := range byTopic(described[i].Partitions) {
+			series = append(series, Series{described[i].Group, topic, Total(partitions)})
+		}
+	}
+	return series
+}
+
+func (m *Monitor) connect(ctx context.Context) (*kgo.Client, error) {
+	return kgo.NewClient(kgo.SeedBrokers(m.Address), kgo.ClientID("highwater-lag"), kgo.Dialer(m.Dial),
+		kgo.WithContext(ctx), kgo.RetryTimeout(monitorRetryTimeout), kgo.DisableClientMetrics())
 }
 
 // fetchWithinLimits returns the offsets of as many leading groups as fit.

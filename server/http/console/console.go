@@ -110,7 +110,7 @@ func (c *console) cluster(r *gateway.Request) (any, error) {
 }
 
 func requireDescribeCluster(r *gateway.Request) error {
-	if r.Allowed(event.ACLCluster, "kafka-cluster", event.ACLDescribe) {
+	if r.Allowed(event.ACLCluster, event.ACLClusterName, event.ACLDescribe) {
 		return nil
 	}
 	return gateway.Errorf(http.StatusForbidden, "CLUSTER_AUTHORIZATION_FAILED",

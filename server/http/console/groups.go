@@ -29,7 +29,7 @@ func listGroups(r *gateway.Request) (any, error) {
 	list, err := groups.List(ctx, r.Kafka(), groups.Pattern{})
 	filter := strings.ToLower(r.URL.Query().Get("filter"))
 	list = slices.DeleteFunc(list, func(l groups.Listing) bool {
-		return l.Type == "share" || !strings.Contains(strings.ToLower(l.Group), filter)
+		return !strings.Contains(strings.ToLower(l.Group), filter)
 	})
 	described, warnings := measureGroups(r, groups.Names(list[:min(len(list), listedGroups)])...)
 	rows := make([]row, len(described))

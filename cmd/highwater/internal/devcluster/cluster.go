@@ -163,6 +163,7 @@ func (c *cluster) printBanner(w io.Writer, ready int) {
 	}
 	cli.Linef(w, "%d of %d brokers are ready: clients at %s, data in %s",
 		ready, c.nodes, strings.Join(clients, ","), c.data)
+	cli.Linef(w, "Console: http://%s/console/", c.address(httpPortOffset, 1))
 	if c.secure {
 		c.files.printUsage(w)
 	}

@@ -1,0 +1,130 @@
+package web
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/server/systest/harness/cache"
+	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
+)
+
+const schemathesis, playwright = "schemathesis==4.32.5", "playwright-core@1.66.1"
+
+// outputDir returns the directory for screenshots, or skips the test.
+func outputDir(t *testing.T) string {
+	dir := os.Getenv("HIGHWATER_WEB")
+	if dir == "" {
+		t.Skip("needs external tools: run make web")
+	}
+	return dir
+}
+
+func run(t *testing.T, cmd *exec.Cmd) string {
+	t.Helper()
+	r := process.RunCommand(t, 10*time.Minute, cmd)
+	if r.Code != 0 {
+		t.Fatalf("%s: exit code %d\n%s%s", cmd, r.Code, r.Stdout, r.Stderr)
+	}
+	return r.Stdout
+}
+
+func TestReadme_InteroperatesWithKcat(t *testing.T) {
+	outputDir(t)
+	cluster, callers := start(t, 1, "")
+	callers[0].createTopic("orders", 3)
+	addresses := strings.NewReplacer("127.0.0.1:9092", cluster.Bootstrap(), "localhost:9644", callers[0].url)
+	shell := func(line string) string { return run(t, exec.Command("sh", "-c", addresses.Replace(line))) }
+	readme, timestamp := string(must(os.ReadFile("../../../README.md"))), regexp.MustCompile(`\d{13}`)
+	for _, example := range regexp.MustCompile(`(?m)^\$ ((?:curl|kcat) .*)\n(.*\n)`).FindAllStringSubmatch(readme, -1) {
+		if got := shell(example[1]); timestamp.ReplaceAllString(got, "") != timestamp.ReplaceAllString(example[2], "") {
+			t.Errorf("%s printed %q, want %q", example[1], got, example[2])
+		}
+	}
+	shell("echo alice:hi | kcat -b 127.0.0.1:9092 -P -t orders -K: -H a=b -X partitioner=murmur2")
+	callers[0].want(200, `"key":"alice","value":"aGk=","headers":{"a":"b"}`,
+		"GET /topics/orders/messages?partition=0&offset=1")
+}
+
+func TestSchemathesis(t *testing.T) {
+	outputDir(t)
+	dir := cache.Dir(t, "schemathesis", []byte(schemathesis), func(dir string) {
+		cache.Run(t, ".", "python3", "-m", "venv", dir)
+		cache.Run(t, ".", dir+"/bin/pip", "install", "--no-compile", schemathesis)
+	})
+	_, callers := start(t, 1, "")
+	c, examples := callers[0], "100"
+	if testing.Short() {
+		examples = "10"
+	}
+	c.createTopic("orders", 3)
+	c.want(200, "", `POST /topics/orders/messages {"messages":[{"partition":0,"value":""}]}`)
+	config := writeFile(t, "[parameters]\ntopic = \"orders\"\nwait_ms = 1\nduration_ms = 1\n")
+	cmd := exec.Command(dir+"/bin/schemathesis", "--config-file", config, "run", c.url+"/openapi.json",
+		"--max-examples", examples, "--seed", "1", "--phases", "examples,coverage,fuzzing", "--checks",
+		"not_a_server_error,status_code_conformance,content_type_conformance,response_schema_conformance")
+	cmd.Dir = t.TempDir()
+	t.Log(run(t, cmd))
+}
+
+// startTraffic writes to three topics, with one heavy key in orders, and reads two of them in a group.
+func startTraffic(t *testing.T, cluster *target.Cluster) {
+	ctx, producer := t.Context(), cluster.Client(t)
+	write := func(topic, key string, n int) {
+		for range n {
+			producer.Produce(context.Background(), &kgo.Record{
+				Topic: topic, Key: []byte(key), Headers: []kgo.RecordHeader{{Key: "source", Value: []byte("shop")}},
+				Value: fmt.Appendf(nil, `{"id":%d,"customer":%q,"cents":%d}`, rand.Int32(), key, rand.IntN(50_000)),
+			}, nil)
+		}
+	}
+	go func() {
+		for i := 0.0; ctx.Err() == nil; i++ {
+			write("orders", "acme", int(60+25*math.Sin(i/12)))
+			for range 10 {
+				key := fmt.Sprint("customer-", rand.IntN(500))
+				write("orders", key, 4)
+				write("payments", key, 3)
+				write("page-views", key, 12)
+			}
+			time.Sleep(250 * time.Millisecond)
+		}
+	}()
+	for _, consumer := range []*kgo.Client{
+		cluster.Client(t, kgo.ConsumerGroup("fulfilment"), kgo.ConsumeTopics("orders", "payments")),
+	} {
+		go func() {
+			for ctx.Err() == nil {
+				consumer.PollFetches(ctx)
+			}
+		}()
+	}
+}
+
+func TestConsole(t *testing.T) {
+	out := outputDir(t)
+	dir := cache.Dir(t, "playwright", []byte(playwright), func(dir string) {
+		cache.Run(t, dir, "npm", "install", "--prefix", dir, "--ignore-scripts", "--no-audit", playwright)
+	})
+	_, secure := startSecure(t)
+	cluster, callers := start(t, 3, "group.lag.interval.ms=1000\ngroup.initial.rebalance.delay.ms=0")
+	for _, topic := range []string{"orders", "payments", "page-views"} {
+		callers[0].createTopic(topic, 6)
+	}
+	startTraffic(t, cluster)
+	cmd := exec.Command("node", "testdata/console.cjs", must(exec.LookPath("chromium")), out, callers[0].url, secure.url,
+		strconv.Itoa(cluster.Nodes[2].PID()))
+	cmd.Env = append(os.Environ(), "NODE_PATH="+dir+"/node_modules")
+	t.Log(run(t, cmd))
+}
