@@ -41,13 +41,13 @@ nightly: ## run the long tests: gigabytes of data, larger clusters and long swee
 	HIGHWATER_NIGHTLY=1 $(GO) test -count=1 -timeout 1h -tags mutants ./sim/regress ./cmd/highwater/internal/simtool
 	ROUNDS=10 .ci/crash
 	$(MAKE) determinism SEEDS=1-200
-	$(MAKE) race interop differential
+	$(MAKE) race interop differential web
 	$(MAKE) mutants fuzz PLANS=
 
 # System tests that only drive a built binary are excluded: the race detector would not see the broker.
 # SHORT=1 also excludes the command line and the single-threaded codecs, which take minutes.
 race: ## run concurrent packages with the race detector, and single-threaded ones with expensive invariant checks
-	$(GO) test -race -short ./sim/sweep $$($(GO) list ./... | grep -Ev '/(core|sim|linearizability)(/|$$)|/server/systest/(badinput|cluster|crash|damage|diskfull|powercut|torture)$$$(if $(SHORT),|/(cmd/highwater|net/kafka|server/api)$$)')
+	$(GO) test -race -short ./sim/sweep $$($(GO) list ./... | grep -Ev '/(core|sim|linearizability)(/|$$)|/server/systest/(badinput|cluster|crash|damage|diskfull|powercut|torture|web)$$$(if $(SHORT),|/(cmd/highwater|net/kafka|server/api)$$)')
 	$(GO) test -tags invariants -short ./core/... ./sim/...
 
 lint: ## check formatting and run golangci-lint (includes go vet)
@@ -131,6 +131,11 @@ differential: ## send the same requests to Apache Kafka and Highwater and compar
 	$(GO) test -count=1 -vet=off -timeout 1h -v $(if $(SHORT),-short) ./server/systest/differential >out/differential/log \
 		|| { grep -Ev '^=== |--- PASS' out/differential/log; exit 1; }; \
 	grep '^differential:' out/differential/log
+
+.PHONY: web
+web: ## test the HTTP API and the console with kcat, schemathesis and Chromium (SHORT=1); screenshots go to out/web
+	@mkdir -p out/web
+	HIGHWATER_WEB=$(CURDIR)/out/web $(GO) test -count=1 -vet=off -timeout 30m $(if $(SHORT),-short) ./server/systest/web
 
 compare: ## run the same benchmarks on Apache Kafka and Highwater (ONLY=regexp); needs a JDK and Maven
 	@mkdir -p out; HIGHWATER_COMPARE=1 $(GO) test -count=1 -vet=off -timeout 2h -v -run '$(ONLY)' ./server/systest/compare >out/compare \

@@ -68,7 +68,9 @@ type Gateway struct {
 func New(b Broker, o Options) *Gateway {
 	return &Gateway{
 		broker: b, hosts: append([]string{"localhost"}, o.Hosts...),
-		pool:          pool{broker: b, seed: o.Seed, sockets: gauge{limit: o.Sockets, unit: "connections to other brokers"}},
+		pool: pool{
+			broker: b, seed: o.Seed, sockets: gauge{limit: o.Sockets, unit: "connections to other brokers"},
+		},
 		requests:      gauge{limit: o.Requests, unit: "requests"},
 		longRequests:  gauge{limit: o.Requests * 3 / 4, unit: "long polls and streams"},
 		bufferedBytes: gauge{limit: o.Bytes, unit: "buffered bytes"},

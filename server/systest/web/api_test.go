@@ -18,7 +18,7 @@ import (
 
 func TestAPI(t *testing.T) {
 	t.Parallel()
-	cluster, callers := start(t, 1, "")
+	cluster, callers := start(t, 1, "group.initial.rebalance.delay.ms=0")
 	for name, test := range map[string]func(*testing.T, *target.Cluster, caller){
 		"messages": testMessages, "bad input": testBadInput, "offsets": testOffsets, "transactions": testTransactions,
 		"browse": testBrowse, "hot": testHot,
@@ -175,7 +175,8 @@ func testBrowse(t *testing.T, cluster *target.Cluster, c caller) {
 		seen, total := map[position]bool{}, 0
 		for p := (page{More: true}); p.More && total <= want; total += len(p.Messages) {
 			cursor := strings.ReplaceAll(fmt.Sprint(p.Cursor), " ", ",")
-			p = decode[page](c.want(200, "", `POST /console/api/topics/s/browse {"from":`+search+`,"cursor":`+cursor+"}"))
+			p = decode[page](c.want(200, "",
+				`POST /console/api/topics/s/browse {"from":`+search+`,"cursor":`+cursor+"}"))
 			for _, m := range p.Messages {
 				seen[m] = true
 			}

@@ -123,7 +123,8 @@ func TestConsole(t *testing.T) {
 		callers[0].createTopic(topic, 6)
 	}
 	startTraffic(t, cluster)
-	cmd := exec.Command("node", "testdata/console.cjs", must(exec.LookPath("chromium")), out, callers[0].url, secure.url,
+	cmd := exec.Command("node", "testdata/console.cjs", must(exec.LookPath("chromium")), out, callers[0].url,
+		secure.url,
 		strconv.Itoa(cluster.Nodes[2].PID()))
 	cmd.Env = append(os.Environ(), "NODE_PATH="+dir+"/node_modules")
 	t.Log(run(t, cmd))
