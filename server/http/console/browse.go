@@ -9,7 +9,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/admin/logs"
 	"github.com/highwater-log/highwater/server/http/gateway"
 )
@@ -184,7 +183,7 @@ func (b *browser) readFirst(ctx context.Context, s span, n int) (found []message
 		if len(found) == n || b.page.Scanned == limit {
 			return false
 		}
-		found = b.appendMatch(ctx, found, s.partition, r)
+		found = b.appendMatch(found, s.partition, r)
 		return true
 	})
 	return found, span{s.partition, s.low, c.Offset}, err
@@ -200,7 +199,7 @@ func (b *browser) readLast(ctx context.Context, s span, n int) (found []message,
 		first := max(s.low, s.high-width)
 		c, low := logs.Cursor{Topic: b.topic, Partition: s.partition, Offset: first}, first
 		err = c.Scan(ctx, b.request.Kafka(), s.high, pageBytes/b.shares, func(r logs.Record) bool {
-			if found = b.appendMatch(ctx, found, s.partition, r); len(found) > n {
+			if found = b.appendMatch(found, s.partition, r); len(found) > n {
 				low, found = found[0].Offset+1, found[1:]
 			}
 			return true
@@ -216,10 +215,10 @@ func (b *browser) readLast(ctx context.Context, s span, n int) (found []message,
 	}
 }
 
-func (b *browser) appendMatch(ctx context.Context, found []message, partition int32, r logs.Record) []message {
+func (b *browser) appendMatch(found []message, partition int32, r logs.Record) []message {
 	b.page.Scanned++
 	m := message{Partition: partition, Offset: r.Offset, Timestamp: r.Timestamp}
-	key, value := b.decode(ctx, &m.Key, r.Key), b.decode(ctx, &m.Value, r.Value)
+	key, value := b.decode(&m.Key, r, r.Key, "__key_schema_id"), b.decode(&m.Value, r, r.Value, "__value_schema_id")
 	matches := func(data []byte) bool { return len(b.filter) == 0 || bytes.Contains(bytes.ToLower(data), b.filter) }
 	matched := matches(key) || matches(value)
 	for name, data := range r.Headers() {
@@ -236,12 +235,18 @@ func (b *browser) appendMatch(ctx context.Context, found []message, partition in
 }
 
 // decode describes data in f, and returns the form to search and show.
-func (b *browser) decode(ctx context.Context, f *field, data []byte) []byte {
-	if f.Bytes = len(data); b.console.Decode != nil {
-		caller := &event.Identity{Principal: b.request.Caller.Principal, Host: b.request.Caller.Host}
-		if decoded, id, ok := b.console.Decode(ctx, caller, data); ok {
-			data, f.Schema = decoded, &id
+func (b *browser) decode(f *field, r logs.Record, data []byte, schemaHeader string) []byte {
+	if f.Bytes = len(data); b.console.Decode == nil {
+		return data
+	}
+	var header []byte
+	for name, value := range r.Headers() {
+		if string(name) == schemaHeader {
+			header = value
 		}
+	}
+	if decoded, id, ok := b.console.Decode(b.request, data, header); ok {
+		data, f.Schema = decoded, &id
 	}
 	return data
 }

@@ -33,8 +33,9 @@ type Options struct {
 	Node        int32
 	Version     string
 	LagInterval time.Duration
-	// Decode, if not nil, converts a key or value that has a registered schema to JSON.
-	Decode func(ctx context.Context, client *event.Identity, data []byte) (json []byte, schemaID int32, ok bool)
+	// Decode, if not nil, converts a key or value that has a registered schema to JSON. header is the value of the
+	// record header that names the schema, or nil.
+	Decode func(r *gateway.Request, data, header []byte) (json []byte, schemaID int32, ok bool)
 }
 
 type console struct {
@@ -102,6 +103,9 @@ func (c *console) cluster(r *gateway.Request) (any, error) {
 	}
 	for i, b := range cluster.Brokers {
 		cluster.Brokers[i].Address = strings.Join(c.Broker.AdvertisedAddresses(b.Node), ", ")
+		for j, f := range cluster.Findings {
+			cluster.Findings[j].Reason = strings.ReplaceAll(f.Reason, " ("+b.Address+")", "")
+		}
 	}
 	return struct {
 		*admin.Cluster

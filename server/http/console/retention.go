@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -83,8 +82,7 @@ func (l retention) check(p *groups.Partition) (used float64, text string) {
 	}
 	if l.ms > 0 && p.Seconds != nil {
 		used = *p.Seconds * 1000 / l.ms
-		text = fmt.Sprintf("the oldest unread record is %s old, %.0f%% of retention.ms",
-			time.Duration(*p.Seconds)*time.Second, 100*used)
+		text = fmt.Sprintf("the oldest unread record has reached %.0f%% of retention.ms", 100*used)
 	}
 	if int(p.Partition) < len(l.sizes) {
 		unread := float64(l.sizes[p.Partition]) * float64(*p.Offsets) / float64(cmp.Or(*p.End-*p.Start, 1))

@@ -56,6 +56,11 @@ func (r *Request) Reserve(n int64) (release func(), err error) {
 	}, nil
 }
 
+// ReadShare returns how many bytes a long request should fetch at once, so that all of them fit in memory.
+func (r *Request) ReadShare() int {
+	return int(r.gateway.bufferedBytes.limit / 2 / max(1, r.gateway.longRequests.Load()))
+}
+
 // Detach lets the handler continue for up to Timeout even if the caller disconnects. It must then call done.
 func (r *Request) Detach() (done func()) {
 	r.returnClient()

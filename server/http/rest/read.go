@@ -73,12 +73,12 @@ func (rd *reader) offsetAt(timestamp int64) int64 {
 
 // next returns the messages of one Fetch that waits until the given time at most.
 func (rd *reader) next(until time.Time) (messages []outgoing, err error) {
-	r, size := rd.request, 0
+	r, size, limit := rd.request, 0, min(rd.maxBytes, rd.request.ReadShare())
 	rd.release()
 	err = retry(r, rd.Topic, func() error {
 		wait := min(time.Until(until), maxFetchWait)
-		return rd.Read(r.Context(), r.Kafka(), int32(rd.maxBytes), wait, func(record logs.Record) bool {
-			if len(messages) == maxMessages || len(messages) > 0 && size+len(record.Encoded) > rd.maxBytes {
+		return rd.Read(r.Context(), r.Kafka(), int32(limit), wait, func(record logs.Record) bool {
+			if len(messages) == maxMessages || len(messages) > 0 && size+len(record.Encoded) > limit {
 				return false
 			}
 			messages, size = append(messages, newOutgoing(record)), size+len(record.Encoded)

@@ -106,7 +106,7 @@ function patch(old, fresh) {
 }
 
 // dialog opens a form. It closes when submit(values) succeeds, and otherwise shows the error.
-export function dialog(title, content, {action, tone = '', submit} = {}) {
+export function dialog(title, content, {action, dismiss = 'Cancel', tone = '', submit}) {
   const failure = h('.stack', {role: 'alert'}), confirm = action && h(`button.primary.${tone}`, action);
   async function onsubmit(event) {
     event.preventDefault();
@@ -121,7 +121,7 @@ export function dialog(title, content, {action, tone = '', submit} = {}) {
   }
   const box = h('dialog', {'aria-label': title, onclose: () => box.remove()},
     h('form.stack', {onsubmit}, h('h2', title), content, failure,
-      h('.row', h('.grow'), button(action ? 'Cancel' : 'Close', () => box.close()), confirm)));
+      h('.row', h('.grow'), button(dismiss, () => box.close()), confirm)));
   document.querySelector('main').append(box);
   box.showModal();
 }

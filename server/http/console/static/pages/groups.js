@@ -103,12 +103,14 @@ function renderGroup(view, name) {
   view.poll(async () => {
     group = await view.api(url);
     actions[0].hidden = group.type === 'share';
+    const blocked = group.partitions.find(p => p.dead_letters_blocked)?.dead_letters_blocked;
     fill(warnings, group.warnings?.map(text => notice('bad', 'Retention may delete unread records', text,
-      ' Start or add consumers, or raise the topic’s retention.')));
+      ' Start or add consumers, or raise the topic’s retention.')),
+    blocked && notice('bad', 'Dead letters cannot be written', blocked));
     fill(tiles, tile('State', group.state), tile('Type', group.type), tile('Lag', count(group.lag)),
       tile('Time lag', seconds(group.lag_seconds)), tile('Coordinator', `Broker ${group.coordinator}`));
     const largest = Object.entries(group.history).sort(([, a], [, b]) => b.at(-1).lag - a.at(-1).lag).slice(0, 5);
-    lag.show(Object.fromEntries(largest.map(([topic, samples]) => [topic, samples.map(s => [s.time, s.lag])])));
+    lag.show(Object.fromEntries(largest.sort().map(([topic, all]) => [topic, all.map(s => [s.time, s.lag])])));
     partitions.show(group.partitions);
     members.show(group.members);
   });

@@ -25,7 +25,7 @@ function inspect(view, topic, m) {
   dialog(`Partition ${m.partition}, offset ${m.offset}`, [
     h('p.muted', time(m.timestamp)), part('Key', m.key), part('Value', m.value),
     m.headers && [h('b', 'Headers'), h('pre', m.headers.map(([name, value]) => `${name}: ${value}`).join('\n'))],
-  ], {action: m.value.text != null && 'Download value', submit: download});
+  ], {action: m.value.text != null && 'Download value', dismiss: 'Close', submit: download});
 }
 
 export function messages(view, topic) {
