@@ -49,13 +49,10 @@ func transient(err error) bool {
 
 // retry calls try until its result is not transient. Between the calls it refreshes t, unless that is nil.
 func retry(r *gateway.Request, t *logs.Topic, try func() error) error {
+	err := try() // outside the timeout, because detecting a hung leader can take all of it
 	ctx, cancel := context.WithTimeout(r.Context(), retryTimeout)
 	defer cancel()
-	for delay := 10 * time.Millisecond; ; delay = min(2*delay, 250*time.Millisecond) {
-		err := try()
-		if !transient(err) {
-			return err
-		}
+	for delay := 10 * time.Millisecond; transient(err); delay = min(2*delay, 250*time.Millisecond) {
 		select {
 		case <-ctx.Done():
 			return err
@@ -66,7 +63,9 @@ func retry(r *gateway.Request, t *logs.Topic, try func() error) error {
 				return err
 			}
 		}
+		err = try()
 	}
+	return err
 }
 
 func refresh(r *gateway.Request, t *logs.Topic) error {

@@ -3,6 +3,7 @@ package web
 import (
 	"bufio"
 	"fmt"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -244,4 +245,18 @@ func TestStream_ResumesAcrossLeaderKill(t *testing.T) {
 	}
 	others[0].want(200, "", `POST /console/api/topics/t/configs {"name":"min.insync.replicas","value":"3"}`)
 	others[0].await(503, "NOT_ENOUGH_REPLICAS", `POST /topics/t/messages {"messages":[{"value":""}]}`)
+}
+
+func TestNightly_PublishOutlastsHungLeader(t *testing.T) {
+	if os.Getenv("HIGHWATER_NIGHTLY") == "" {
+		t.Skip("waits for a request timeout: set HIGHWATER_NIGHTLY=1")
+	}
+	t.Parallel()
+	cluster, callers := start(t, 3, "")
+	callers[0].createTopic("t", 3)
+	const publish = `POST /topics/t/messages {"messages":[` +
+		`{"partition":0,"value":""},{"partition":1,"value":""},{"partition":2,"value":""}]}`
+	callers[0].want(200, "", publish)
+	cluster.Nodes[2].Process.(*process.Broker).Freeze(t)
+	callers[0].want(200, "", publish)
 }
