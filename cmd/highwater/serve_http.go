@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"log/slog"
 	nethttp "net/http"
 	"net/netip"
@@ -13,6 +14,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/certs"
 	"github.com/highwater-log/highwater/server/config"
+	"github.com/highwater-log/highwater/server/files"
 	"github.com/highwater-log/highwater/server/health"
 	"github.com/highwater-log/highwater/server/http"
 	"github.com/highwater-log/highwater/server/http/gateway"
@@ -37,7 +39,8 @@ func startMonitoring(c *config.Config, log *slog.Logger) (*monitoring, error) {
 	if o.config = c; c.HTTP == nil {
 		return o, nil
 	}
-	l, err := http.Listen(c.HTTP.String())
+	connections, _ := files.HTTPSockets()
+	l, err := http.Listen(c.HTTP.String(), connections)
 	switch {
 	case err != nil && c.IsSet(config.HTTPListener):
 		return nil, err
@@ -94,6 +97,22 @@ func (o *monitoring) address() string {
 		return "off"
 	}
 	return o.listener.Address()
+}
+
+// printConsole prints the console's address, if it is served.
+func (o *monitoring) printConsole(w io.Writer) {
+	if o.gateway.Load() == nil {
+		return
+	}
+	scheme := "http"
+	if o.config.SecurityOf(config.HTTPName).Protocol.TLS() {
+		scheme = "https"
+	}
+	at := o.address()
+	if bound, err := netip.ParseAddrPort(at); err == nil && bound.Addr().IsUnspecified() {
+		at = fmt.Sprintf("localhost:%d", bound.Port())
+	}
+	cli.Linef(w, "Console: %s://%s/console/", scheme, at)
 }
 
 // attach exposes the metrics, health and data of s.

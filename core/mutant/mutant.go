@@ -77,6 +77,12 @@ const (
 	SnapshotSkips      // replay after a metadata snapshot skips one record
 	ServeBehind        // a restarted broker serves before it has caught up on metadata
 
+	OfflineShardLeads         // replicas on an offline disk stay leaders and ISR members
+	ReplacedShardTrusted      // the empty replicas on a replaced disk stay electable
+	OfflineBeforeFinalization // a level 2 record is written at level 1
+	FinalizeIgnoresBrokers    // a level is finalized although a broker lacks it
+	LevelUnsaved              // shards use a level before the data directory records it
+
 	// Replication mutants, detected by the "replicas" profile. More are listed below for core/replica.
 	ProducersUncopied       // a follower keeps no producer state
 	ActiveProducerExpires   // a batch does not reset its producer's idle time
@@ -253,8 +259,6 @@ func (c ID) String() string {
 		BudgetByLowerBound:      "budget-by-lower-bound",
 		CacheChargesBatches:     "cache-charges-batches",
 		IndexNeverEvicted:       "index-never-evicted",
-		ReadCacheUnbounded:      "read-cache-unbounded",
-		ReadCacheReleasesEarly:  "read-cache-frees-early",
 		ReadIgnoresIndex:        "read-ignores-index",
 		ImageBeforeShards:       "image-before-shards",
 		AckBeforeDirect:         "ack-before-direct",
@@ -288,6 +292,8 @@ func (c ID) String() string {
 		VoterAddressesOnly:      "voter-addresses-only",
 		SnapshotSkips:           "snapshot-skips",
 		ServeBehind:             "serve-behind",
+		ReadCacheUnbounded:      "read-cache-unbounded",
+		ReadCacheReleasesEarly:  "read-cache-frees-early",
 		ProducersUncopied:       "producers-uncopied",
 		ActiveProducerExpires:   "active-producer-expires",
 		SnapshotUntruncated:     "snapshot-untruncated",
@@ -411,6 +417,12 @@ func (c ID) String() string {
 		VariantSmallResponses:  "small-answers",
 		VariantJoinsLate:       "joins-late",
 		VariantRestartUnseen:   "restart-unseen",
+
+		OfflineShardLeads:         "offline-shard-leads",
+		ReplacedShardTrusted:      "replaced-shard-trusted",
+		OfflineBeforeFinalization: "offline-before-finalization",
+		FinalizeIgnoresBrokers:    "finalize-ignores-brokers",
+		LevelUnsaved:              "level-unsaved",
 	}
 	if int(c) < len(names) && names[c] != "" {
 		return names[c]
