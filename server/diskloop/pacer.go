@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/posix"
 )
 
 // Pacing limits (ADR 0047).
@@ -100,6 +101,7 @@ func newPacer(done func(event.Event)) *pacer {
 
 // Submit implements Loop. The metadata store is exempt, because elections and heartbeats wait for it.
 func (p *pacer) Submit(e *event.Effect) {
+	posix.Check(e) // here, where the stack shows the caller
 	paced := e.File.Store.Role == event.RoleShard && (e.Op == event.OpWriteFile || e.Op == event.OpReadFile)
 	if !paced || !p.hold(e) {
 		p.Loop.Submit(e)

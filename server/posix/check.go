@@ -5,8 +5,8 @@ import (
 	"github.com/highwater-log/highwater/core/invariant"
 )
 
-// check enforces IO-5. It runs on the submitting goroutine, so that a violation is reported with the event trace.
-func check(e *event.Effect) {
+// Check enforces IO-5. It runs on the submitting goroutine, so that a violation is reported with the event trace.
+func Check(e *event.Effect) {
 	switch e.Op {
 	case event.OpWriteFile, event.OpReadFile:
 		if e.Offset%event.BlockSize != 0 || e.Length%event.BlockSize != 0 || e.Offset < 0 || e.Length < 0 {

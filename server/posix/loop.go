@@ -70,7 +70,7 @@ func (l *Loop) Name() string { return "pwrite, " + l.dir.Mode().String() }
 
 // Submit queues a disk effect without blocking. The effect's Data must not change until it completes.
 func (l *Loop) Submit(e *event.Effect) {
-	check(e)
+	Check(e)
 	l.route(e).push(e)
 }
 
