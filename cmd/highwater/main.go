@@ -18,6 +18,7 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/records"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/schematool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/simtool"
+	"github.com/highwater-log/highwater/cmd/highwater/internal/storagetool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/txntool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/usertool"
 )
@@ -55,6 +56,7 @@ simulator.`,
 		newServe(), newCluster(), newTopic(), newConfig(), newVersion(),
 		schematool.NewCommand(),
 		records.NewProduceCommand(), records.NewConsumeCommand(), txntool.NewCommand(), grouptool.NewCommand(),
+		storagetool.NewCommand(),
 		bench.NewCommand(), logtool.NewCommand(), devcluster.NewCommand(),
 		usertool.NewCommand(), acltool.NewCommand(), quotatool.NewCommand(),
 		simtool.NewCommand(), simtool.NewCheckCommand(),

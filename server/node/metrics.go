@@ -13,7 +13,8 @@ func (s *Server) Counts() *metrics.Broker { return s.counters }
 func (s *Server) Gauges() metrics.Gauges {
 	pool := s.buffers.Stats()
 	f := metrics.Gauges{
-		RequestBytes: s.requestBudget.inUse(), RequestBytesLimit: requestBytes, BuffersUsed: pool.Used,
+		RequestBytes: s.requestBudget.inUse(), RequestBytesLimit: s.requestBudget.limit, BuffersUsed: pool.Used,
+		MemoryBudget: int64(s.config.Memory), MemoryExceeded: s.pressure.exceeded.Load(),
 		BuffersFree: pool.Free,
 		Ready:       s.isServing(),
 		GroupLag:    s.groupLag.Load(),
@@ -43,18 +44,4 @@ func countLeaderless(im *metadata.Image) (n int) {
 		}
 	}
 	return n
-}
-
-// diskSpace returns the free and total bytes of the data directory's file system. ok is false after shutdown or if
-// statfs fails.
-func (s *Server) diskSpace() (free, size int64, ok bool) {
-	s.closing.RLock()
-	defer s.closing.RUnlock()
-	select {
-	case <-s.done:
-		return 0, 0, false
-	default:
-	}
-	free, size, err := s.dir.Space()
-	return free, size, err == nil
 }

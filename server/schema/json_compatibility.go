@@ -140,7 +140,8 @@ func (c *jsonComparison) byReader(g jsonGoal, path string) (err error) {
 }
 
 func narrowed(path, keyword string) error {
-	return incompatible(path, "CONSTRAINT_NARROWED", "the reader's %q may reject values that the writer allows", keyword)
+	return incompatible(path, "CONSTRAINT_NARROWED", "the reader's %q may reject values that the writer allows",
+		keyword)
 }
 
 func (c *jsonComparison) values(g jsonGoal, values []any, path string) error {

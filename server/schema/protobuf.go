@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/base64"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/bufbuild/protocompile"
@@ -163,10 +164,50 @@ func (d Definition) Serialized() bool {
 // ProtobufText returns a Protobuf schema as source, or as a file descriptor in base64.
 func (s *Schema) ProtobufText(serialized bool) (_ string, err error) {
 	defer recoverError(&err)
-	file := s.format.(*protobufSchema).file
-	if !serialized {
-		return (&protoprint.Printer{Compact: true}).PrintProtoToString(file)
+	p := s.format.(*protobufSchema)
+	d := protodesc.ToFileDescriptorProto(p.file)
+	if serialized {
+		b, err := proto.Marshal(d)
+		return base64.StdEncoding.EncodeToString(b), err
 	}
-	b, err := proto.Marshal(protodesc.ToFileDescriptorProto(file))
-	return base64.StdEncoding.EncodeToString(b), err
+	d.SourceCodeInfo = &descriptorpb.SourceCodeInfo{}
+	for i := range p.file.Messages().Len() {
+		layOut(d.SourceCodeInfo, p.file.Messages().Get(i), []int32{fileMessagesTag, int32(i)})
+	}
+	file, err := protodesc.NewFile(d, &p.files)
+	if err != nil {
+		return "", err
+	}
+	return (&protoprint.Printer{Compact: true}).PrintProtoToString(file)
+}
+
+// Field numbers in descriptor.proto.
+const (
+	fileMessagesTag  = 4
+	messageFieldsTag = 2
+	messageNestedTag = 3
+)
+
+// layOut gives the declarations of m line numbers. Otherwise the printer puts all fields first, and the implicit types
+// of maps would change the indexes of nested messages.
+func layOut(info *descriptorpb.SourceCodeInfo, m protoreflect.MessageDescriptor, path []int32) {
+	place := func(suffix ...int32) {
+		info.Location = append(info.Location, &descriptorpb.SourceCodeInfo_Location{
+			Path: slices.Concat(path, suffix), Span: []int32{int32(len(info.Location) + 1), 0, 1},
+		})
+	}
+	next := 0
+	placeNested := func(end int) {
+		for ; next < end; next++ {
+			layOut(info, m.Messages().Get(next), slices.Concat(path, []int32{messageNestedTag, int32(next)}))
+		}
+	}
+	place()
+	for i := range m.Fields().Len() {
+		if f := m.Fields().Get(i); (f.IsMap() || f.Kind() == protoreflect.GroupKind) && f.Message().Parent() == m {
+			placeNested(f.Message().Index())
+		}
+		place(messageFieldsTag, int32(i))
+	}
+	placeNested(m.Messages().Len())
 }

@@ -40,7 +40,9 @@ func expect(t *testing.T, input string, err error, want string) {
 
 func record(fields string) string { return `{"type":"record","name":"R","fields":[` + fields + `]}` }
 func proto3(fields string) string { return `syntax = "proto3"; message M {` + fields + `}` }
-func closed(fields string) string { return `{"additionalProperties":false,"properties":{` + fields + `}}` }
+func closed(fields string) string {
+	return `{"additionalProperties":false,"properties":{` + fields + `}}`
+}
 
 func TestReads(t *testing.T) {
 	const a = `{"name":"a","type":"int"}`
@@ -93,7 +95,8 @@ func TestReads_FollowsReferences(t *testing.T) {
 
 func TestGUID(t *testing.T) {
 	a := mustCompile(t, Avro, `{"type":"record","name":"n.R","fields":[{"name":"a","type":["n.R",{"type":"int"}]}]}`)
-	b := mustCompile(t, Avro, `{"name":"R", "namespace":"n","type":"record","fields":[{"name":"a","type":["R","int"]}]}`)
+	b := mustCompile(t, Avro,
+		`{"name":"R", "namespace":"n","type":"record","fields":[{"name":"a","type":["R","int"]}]}`)
 	if a.GUID != b.GUID {
 		t.Error("layout changes an Avro schema's GUID")
 	}
@@ -108,6 +111,7 @@ func TestGUID(t *testing.T) {
 			message Y {} message B {}
 			optional google.type.DateTime sent_at = 1 [(confluent.field_meta).tags = "PII"];
 			map<string, google.protobuf.Api> m = 2;
+			oneof o { A a = 4; E e = 3; } enum E { X = 0; } message C {} reserved 9;
 		}
 		message A {}`)
 	for _, serialized := range []bool{true, false} {

@@ -191,6 +191,8 @@ func property(d schema.Definition, key string) string {
 func getByMetadata(c *call) (any, error) {
 	keys, values := c.URL.Query()["key"], c.URL.Query()["value"]
 	return c.newest(func(s *storedSchema) bool {
-		return slices.EqualFunc(keys, values, func(key, value string) bool { return property(s.Definition, key) == value })
+		return slices.EqualFunc(keys, values, func(key, value string) bool {
+			return property(s.Definition, key) == value
+		})
 	})
 }

@@ -164,7 +164,8 @@ func (s *store) endOffset(ctx context.Context, t *metadata.Topic) (int64, error)
 // fetch applies the next records to s.loading.
 func (s *store) fetch(ctx context.Context, t *metadata.Topic) (highWatermark int64, err error) {
 	req, from := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-	from.CurrentLeaderEpoch, from.FetchOffset, from.PartitionMaxBytes = t.Partition(0).LeaderEpoch, s.loading.next, 1<<20
+	from.CurrentLeaderEpoch, from.FetchOffset, from.PartitionMaxBytes = t.Partition(0).LeaderEpoch, s.loading.next,
+		1<<20
 	req.MinBytes, req.MaxWaitMillis = 1, 100
 	req.Topics = []kmsg.FetchRequestTopic{
 		{Topic: t.Name, TopicID: t.ID, Partitions: []kmsg.FetchRequestTopicPartition{from}},

@@ -147,7 +147,8 @@ func (g *Registry) Decode(r *gateway.Request, data, header []byte) (json []byte,
 	ref, payload, err := schema.Split(data, header)
 	st := g.store.current.Load()
 	stored, id := st.find(ref)
-	if err != nil || data == nil || !(&call{Request: r, st: st}).seesSchema(id) || g.working.acquire(r.Context()) != nil {
+	if err != nil || data == nil || !(&call{Request: r, st: st}).seesSchema(id) ||
+		g.working.acquire(r.Context()) != nil {
 		return nil, 0, false
 	}
 	defer g.working.release()

@@ -78,12 +78,14 @@ func (c *call) conflict(p *proposal, versions []version) (string, error) {
 		}
 		if direction != "FORWARD" {
 			if err := p.compiled.Reads(old); err != nil {
-				return fmt.Sprintf("%s: the new schema cannot read data of version %d: %.1000v", level, v.Number, err), nil
+				return fmt.Sprintf("%s: the new schema cannot read data of version %d: %.1000v",
+					level, v.Number, err), nil
 			}
 		}
 		if direction != "BACKWARD" {
 			if err := old.Reads(p.compiled); err != nil {
-				return fmt.Sprintf("%s: version %d cannot read data of the new schema: %.1000v", level, v.Number, err), nil
+				return fmt.Sprintf("%s: version %d cannot read data of the new schema: %.1000v",
+					level, v.Number, err), nil
 			}
 		}
 		if !transitive {
@@ -121,7 +123,8 @@ func register(c *call) (any, error) {
 	}
 	live, _ := c.st.versions(c.subject, false)
 	for _, v := range slices.Backward(live) {
-		if p.matches(c.st.schemas[v.ID]) && (p.ID <= 0 || p.ID == v.ID) && (p.Version <= 0 || int(p.Version) == v.Number) {
+		if p.matches(c.st.schemas[v.ID]) && (p.ID <= 0 || p.ID == v.ID) &&
+			(p.Version <= 0 || int(p.Version) == v.Number) {
 			return c.describe(use{c.subject, v})
 		}
 	}

@@ -37,7 +37,9 @@ func TestSchemaValidation(t *testing.T) {
 		}
 		topic, err := kadm.NewClient(clients[0]).CreateTopic(t.Context(), int32(len(clients)), 1, configs, mode)
 		if ids[mode] = topic.ID; err == nil {
-			_, err = registry.CreateSchema(t.Context(), mode+"-value", sr.Schema{Schema: `{"type":"array","items":"string"}`})
+			_, err = registry.CreateSchema(t.Context(), mode+"-value", sr.Schema{
+				Schema: `{"type":"array","items":"string"}`,
+			})
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -58,7 +60,9 @@ func TestSchemaValidation(t *testing.T) {
 				producers.Go(func() {
 					req := kmsg.NewPtrProduceRequest()
 					req.Topics = []kmsg.ProduceRequestTopic{{Topic: mode, TopicID: ids[mode]}}
-					req.Topics[0].Partitions = []kmsg.ProduceRequestTopicPartition{{Partition: int32(p), Records: batch}}
+					req.Topics[0].Partitions = []kmsg.ProduceRequestTopicPartition{{
+						Partition: int32(p), Records: batch,
+					}}
 					for range batches {
 						resp, err := req.RequestWith(t.Context(), client.SeedBrokers()[0])
 						if err != nil || resp.Topics[0].Partitions[0].ErrorCode != 0 {

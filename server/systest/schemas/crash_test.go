@@ -34,12 +34,12 @@ func registerDuringKills(t *testing.T, kills int) {
 	_, port, _ := net.SplitHostPort(process.FreeAddress(t))
 	c := target.Highwater(t, highwater, 3, "http.listener=127.0.0.{id}:"+port, "log.cleaner.backoff.ms=100",
 		"log.roll.ms=200")
-	ctx, stop := context.WithTimeout(t.Context(), 10*time.Minute)
+	ctx, stop := context.WithTimeout(t.Context(), time.Duration(kills)*time.Minute)
 	var (
-		clients      []*sr.Client
-		texts, ids   sync.Map
-		next, acked  atomic.Int64
-		writers sync.WaitGroup
+		clients     []*sr.Client
+		texts, ids  sync.Map
+		next, acked atomic.Int64
+		writers     sync.WaitGroup
 	)
 	defer writers.Wait()
 	defer stop()

@@ -67,7 +67,8 @@ func (b *broker) script(lines string) {
 		b.must(nil, err)
 		body, _ := io.ReadAll(resp.Body)
 		resp.Body.Close()
-		if status, text, _ := strings.Cut(response, " "); resp.Status[:3] != status || !strings.Contains(string(body), text) {
+		if status, text, _ := strings.Cut(response, " "); resp.Status[:3] != status ||
+			!strings.Contains(string(body), text) {
 			b.Errorf("%.200s\n got %s %s\nwant %s", request, resp.Status, body, response)
 		}
 	}
@@ -146,7 +147,8 @@ func TestLevels(t *testing.T) {
 	b.must(b.registry.CreateSchema(ctx, "s", sr.Schema{Schema: `["null","string"]`}))
 	for level, want := range map[sr.CompatibilityLevel]string{
 		sr.CompatBackward: "ttff", sr.CompatBackwardTransitive: "ftff", sr.CompatForward: "tftf",
-		sr.CompatForwardTransitive: "fftf", sr.CompatFull: "tfff", sr.CompatFullTransitive: "ffff", sr.CompatNone: "tttt",
+		sr.CompatForwardTransitive: "fftf", sr.CompatFull: "tfff", sr.CompatFullTransitive: "ffff",
+		sr.CompatNone: "tttt",
 	} {
 		b.must(nil, b.registry.SetCompatibility(ctx, sr.SetCompatibility{Level: level}, "s")[0].Err)
 		for i, text := range []string{`["string","null"]`, `["null","int","string"]`, `"null"`, `"boolean"`} {

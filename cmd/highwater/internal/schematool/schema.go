@@ -49,7 +49,8 @@ func NewCommand() *cobra.Command {
 		"check orders-value order.proto --reference money.proto=money:1", cli.ExactArgs(2), t.check)
 	for _, cmd := range []*cobra.Command{register, check} {
 		cmd.Flags().StringVar(&t.kind, "type", "", "avro, protobuf or json (default: from .avsc, .proto or .json)")
-		cmd.Flags().StringArrayVar(&t.references, "reference", nil, "a schema that FILE uses, as `NAME=SUBJECT:VERSION`")
+		cmd.Flags().StringArrayVar(&t.references, "reference", nil,
+			"a schema that FILE uses, as `NAME=SUBJECT:VERSION`")
 	}
 	list := t.command("list [SUBJECT]", "List the subjects, or the versions of one", "list", cli.MaxArgs(1), t.list)
 	list.Flags().BoolVar(&t.deleted, "deleted", false, "include what is soft-deleted")
