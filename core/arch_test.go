@@ -57,6 +57,8 @@ var policy = []row{
 	{"core/acl", "core/event core/metadata", "", "authorization depends only on a request and the metadata image"},
 	{"core/coordinator", "core/event core/invariant core/record core/timer core/metadata", "",
 		"the coordinator runtime communicates with its shard only by messages, and does not interpret records"},
+	{"core/share", "core/event core/invariant core/record core/timer core/wire core/metadata core/acl", "",
+		"a share manager reaches logs and coordinators only by messages"},
 	{"core/relay", "core/event core/invariant core/record core/metadata", "",
 		"the relay communicates only by messages"},
 	{"core/group core/txn", "core/event core/invariant core/rand core/wire core/metadata core/coordinator core/acl", "",

@@ -47,6 +47,9 @@ func (g *Guard) AuditRequest(client *event.Identity, req event.Body, out *event.
 		detail = fmt.Sprintf("group %.255s: ", r.GroupID) + list(r.Topics, func(t event.TopicPartitions) string {
 			return fmt.Sprint(t.Name, t.Partitions)
 		})
+	case *event.ShareOffsets: // descriptions arrive in a GroupBatch
+		topics := list(r.Topics, func(t event.ShareTopicOffsets) string { return t.Name })
+		detail = fmt.Sprintf("%s in group %.255s: %s", r.Action, r.GroupID, topics)
 	case *event.DeleteRecords:
 		detail = list(r.Partitions, func(p event.DeleteRecordsPartition) string {
 			return fmt.Sprintf("%s-%d before %d", p.Name, p.Partition, p.Offset)

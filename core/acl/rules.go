@@ -12,6 +12,8 @@ func (a access) screen(req event.Request) Decision {
 	switch req := req.(type) {
 	case *event.Fetch: // see Guard.CheckFetch
 		return serve(req)
+	case *event.ShareFetch: // see Guard.CheckShareFetch
+		return whole(req, a.group(event.ACLRead, req.Group))
 	case *event.Produce:
 		return a.produce(req)
 	case *event.ListOffsets:
@@ -95,8 +97,12 @@ func (a access) screenKeyed(req event.KeyedRequest) Decision {
 			r.Denied = ^a.operations(event.ACLGroup, key)
 		})
 	case *event.ConsumerHeartbeat:
-		return a.consumerHeartbeat(req)
-	case *event.DescribeConsumerGroup:
+		return a.heartbeat(req, req.Topics)
+	case *event.ShareHeartbeat:
+		return a.heartbeat(req, req.Topics)
+	case *event.ShareOffsets:
+		return a.shareOffsets(req)
+	case *event.DescribeConsumerGroup, *event.DescribeShareGroup:
 		return a.describeConsumerGroup(req)
 	case *event.OffsetFetch:
 		return a.fetchOffsets(req)

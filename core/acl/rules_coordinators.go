@@ -66,20 +66,21 @@ func (a access) listTransactions(req *event.ListTransactions) Decision {
 	})
 }
 
-// consumerHeartbeat checks the named topics. The coordinator checks those that match a regular expression.
-func (a access) consumerHeartbeat(req *event.ConsumerHeartbeat) Decision {
-	code := a.group(event.ACLRead, string(req.GroupID))
-	for i := 0; code == event.CodeNone && i < len(req.Topics); i++ {
-		code = a.topic(event.ACLDescribe, req.Topics[i])
+// heartbeat checks the named topics. The coordinator checks those that match a regular expression.
+func (a access) heartbeat(req event.KeyedRequest, topics []string) Decision {
+	code := a.group(event.ACLRead, req.CoordinatorKey())
+	for i := 0; code == event.CodeNone && i < len(topics); i++ {
+		code = a.topic(event.ACLDescribe, topics[i])
 	}
 	return whole(req, code)
 }
 
 func (a access) hidden(t event.TopicPartitions) bool { return !a.seesTopic(t.Name) }
 
-func (a access) describeConsumerGroup(req *event.DescribeConsumerGroup) Decision {
-	return then(whole(req, a.group(event.ACLDescribe, string(req.GroupID))), func(r *event.DescribeConsumerGroupReply) {
-		r.Denied = ^a.operations(event.ACLGroup, string(req.GroupID))
+func (a access) describeConsumerGroup(req event.KeyedRequest) Decision {
+	id := req.CoordinatorKey()
+	return then(whole(req, a.group(event.ACLDescribe, id)), func(r *event.DescribeConsumerGroupReply) {
+		r.Denied = ^a.operations(event.ACLGroup, id)
 		if slices.ContainsFunc(r.Members, func(m event.ConsumerMember) bool {
 			return slices.ContainsFunc(m.Assignment, a.hidden) || slices.ContainsFunc(m.Target, a.hidden)
 		}) {

@@ -47,6 +47,7 @@ func New(cfg Config) (*Broker, error) {
 		})))
 		b.workers[i].groups = cfg.groupRuntime(i, settings, groups)
 		b.workers[i].txns, b.workers[i].relay = cfg.txnMachines(i, settings)
+		b.workers[i].shares = cfg.shareManager(i, settings, resolve)
 	}
 	b.workers[0].manager = b.manager
 	return b, nil

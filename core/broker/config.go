@@ -57,6 +57,8 @@ type Config struct {
 	SnapshotPiece int32
 	// MaxResponseBytes limits the memory held by in-flight client responses over all shards; 0 means no limit.
 	MaxResponseBytes int64
+	// ShareBytes limits the state of share groups over all shards; see share.Config.Memory.
+	ShareBytes int64
 	// NewOffsetResolver, if not nil, is called once per shard; see shard.Config.ResolveOffset.
 	NewOffsetResolver func() shard.OffsetResolver
 	// MaxPartitions and MaxTopics limit the size of one CreateTopics request.

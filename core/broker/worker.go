@@ -7,6 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/relay"
 	"github.com/highwater-log/highwater/core/router"
 	"github.com/highwater-log/highwater/core/shard"
+	"github.com/highwater-log/highwater/core/share"
 )
 
 // Worker holds the state machines that run on one thread: a router, a shard, the coordinators, a relay and, in worker
@@ -20,6 +21,7 @@ type Worker struct {
 	groups  *coordinator.Runtime
 	txns    *coordinator.Runtime
 	relay   *relay.Relay
+	shares  *share.Manager
 	local   func(event.Machine) bool
 	queue   []event.Message // undelivered local messages
 	event   event.Event     // scratch event passed to the state machines
@@ -69,7 +71,7 @@ func (w *Worker) Step(ev *event.Event, out *event.Buf) {
 	case event.KindIODone:
 		w.dispatch(ev.IO.Machine(), ev, out)
 	case event.KindRequest:
-		if _, ok := ev.Body.(*event.RelayTxn); ok {
+		if isRelayRequest(ev.Body) {
 			w.dispatch(w.addr(event.RoleRelay), ev, out)
 		} else if isPeerRequest(ev.Body) {
 			w.dispatch(event.MetadataManager, ev, out)
@@ -94,6 +96,14 @@ func (w *Worker) Step(ev *event.Event, out *event.Buf) {
 	}
 }
 
+func isRelayRequest(b event.Body) bool {
+	switch b.(type) {
+	case *event.RelayTxn, *event.RelayShare:
+		return true
+	}
+	return false
+}
+
 // isPeerRequest reports whether b is an inter-broker request. The I/O layer accepts these only on the inter-broker
 // listener and delivers them to worker 0.
 func isPeerRequest(b event.Body) bool {
@@ -111,6 +121,9 @@ func (w *Worker) broadcast(ev *event.Event, out *event.Buf) {
 	w.dispatch(w.shardAddr(), ev, out)
 	if w.groups.NextDeadline() <= ev.Now {
 		w.dispatch(w.addr(event.RoleGroups), ev, out)
+	}
+	if w.shares.NextDeadline() <= ev.Now {
+		w.dispatch(w.addr(event.RoleShare), ev, out)
 	}
 	if w.txns.NextDeadline() <= ev.Now {
 		w.dispatch(w.addr(event.RoleTransactions), ev, out)
@@ -142,7 +155,9 @@ func (w *Worker) step(m event.Machine, out *event.Buf) {
 		w.shard.Step(ev, out)
 	case m == w.routerAddr():
 		if update, ok := ev.Body.(*event.ImageUpdate); ok { // these adopt each image in the same step
-			for _, role := range [...]event.Role{event.RoleRelay, event.RoleGroups, event.RoleTransactions} {
+			for _, role := range [...]event.Role{
+				event.RoleRelay, event.RoleGroups, event.RoleTransactions, event.RoleShare,
+			} {
 				w.queue = append(w.queue, event.Message{From: m, To: w.addr(role), Body: update})
 			}
 		}
@@ -151,6 +166,8 @@ func (w *Worker) step(m event.Machine, out *event.Buf) {
 		w.groups.Step(ev, out)
 	case m == w.addr(event.RoleTransactions):
 		w.txns.Step(ev, out)
+	case m == w.addr(event.RoleShare):
+		w.shares.Step(ev, out)
 	case m == w.addr(event.RoleRelay):
 		w.relay.Step(ev, out)
 	default:
@@ -205,9 +222,11 @@ func (w *Worker) endTurn(now event.Time, wall int64, out *event.Buf) bool {
 	return signalled
 }
 
-// unflushed returns a coordinator or relay that has output waiting for the end of the turn.
+// unflushed returns a state machine that has output waiting for the end of the turn.
 func (w *Worker) unflushed() (event.Role, bool) {
 	switch {
+	case w.shares.HasWork():
+		return event.RoleShare, true
 	case w.groups.HasWrites():
 		return event.RoleGroups, true
 	case w.txns.HasWrites():
@@ -221,7 +240,8 @@ func (w *Worker) NextDeadline() event.Time {
 	if w.halting {
 		return event.Never
 	}
-	next := min(w.router.NextDeadline(), w.shard.NextDeadline(), w.groups.NextDeadline(), w.txns.NextDeadline())
+	next := min(w.router.NextDeadline(), w.shard.NextDeadline(), w.groups.NextDeadline(), w.txns.NextDeadline(),
+		w.shares.NextDeadline())
 	if w.manager != nil {
 		next = min(next, w.manager.NextDeadline())
 	}

@@ -13,6 +13,11 @@ func (p *Partition) Relay(m event.Rejectable, done func(*event.TxnResult)) {
 	sendRequest(p, event.Machine{Role: event.RoleRelay, Index: p.rt.cfg.Shard}, m, done)
 }
 
+// RelayShare is Relay for a share group's message to a partition leader.
+func (p *Partition) RelayShare(op *event.ShareOp, done func(*event.ShareResult)) {
+	sendRequest(p, event.Machine{Role: event.RoleRelay, Index: p.rt.cfg.Shard}, op, done)
+}
+
 // AllocateProducerIDs requests a block from the controller. done is called as by Relay.
 func (p *Partition) AllocateProducerIDs(done func(*event.PIDBlock)) {
 	sendRequest(p, event.MetadataManager, &event.PIDRequest{}, done)

@@ -107,7 +107,7 @@ func (r *Runtime) onMessage(ev *event.Event) {
 		if p != nil {
 			p.onProduced(m.Results)
 		}
-	case *event.TxnResult, *event.PIDBlock:
+	case *event.TxnResult, *event.ShareResult, *event.PIDBlock:
 		r.onResponse(ev)
 	default:
 		invariant.Violated("CO-1: coordinator received unexpected message %T", ev.Body)

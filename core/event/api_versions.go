@@ -13,6 +13,7 @@ func FixedFeatures() []Feature {
 		{Name: "group.version", Min: 1, Max: 1},
 		{Name: "kraft.version", Min: 1, Max: 1},
 		{Name: "metadata.version", Min: MetadataVersion, Max: MetadataVersion},
+		{Name: "share.version", Min: 2, Max: 2},
 		{Name: "transaction.version", Min: 2, Max: 2},
 	}
 }

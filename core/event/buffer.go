@@ -57,6 +57,8 @@ func HeldBy(reply Body) []*Buffer {
 	switch r := reply.(type) {
 	case *FetchReply:
 		return r.Held
+	case *ShareFetchReply:
+		return r.Held
 	case *ReplicaFetched:
 		return r.Held
 	case *Packet:

@@ -42,6 +42,8 @@ func SenderOf(request Body) (node NodeID, ok bool) {
 		return r.Broker, true
 	case *Forward:
 		return r.Broker, true
+	case *RelayShare:
+		return r.From, true
 	case *RelayTxn:
 		return r.Origin.Node, true
 	case *ReplicaFetch:

@@ -64,7 +64,8 @@ const (
 	RoleShard
 	RoleGroups
 	RoleTransactions
-	RoleRelay // carries messages between transaction coordinators and partition leaders
+	RoleRelay // carries messages between coordinators and partition leaders
+	RoleShare // delivers records to share groups
 )
 
 // Machine is the address of a state machine within a broker.

@@ -18,6 +18,8 @@ func (r Role) String() string {
 		return "groups"
 	case RoleTransactions:
 		return "txns"
+	case RoleShare:
+		return "share"
 	case RoleRelay:
 		return "relay"
 	case RoleRouter:

@@ -27,6 +27,9 @@ type Config struct {
 	maxConsumerSize                                              int
 	assignors                                                    []string
 	upgrade, downgrade                                           bool
+
+	shareSessionMs, shareHeartbeatMs int32
+	maxShareSize                     int
 }
 
 // NewConfig reads the group settings and checks that they are consistent.
@@ -61,6 +64,10 @@ func NewConfig(s *metadata.Settings) (*Config, error) {
 		assignors:            strings.Split(assignors, ","),
 		upgrade:              policy == "bidirectional" || policy == "upgrade",
 		downgrade:            policy == "bidirectional" || policy == "downgrade",
+
+		shareSessionMs:   s.Int32("group.share.session.timeout.ms"),
+		shareHeartbeatMs: s.Int32("group.share.heartbeat.interval.ms"),
+		maxShareSize:     int(s.Int32("group.share.max.size")),
 	}, nil
 }
 

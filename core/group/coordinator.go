@@ -77,8 +77,11 @@ func (c *Coordinator) Handle(call *coordinator.Call) {
 		return
 	}
 	if f := c.rt.Unwritable(); f.Code != event.CodeNone {
-		if req, ok := call.Request.(*event.ConsumerHeartbeat); ok {
+		switch req := call.Request.(type) {
+		case *event.ConsumerHeartbeat:
 			c.renewWithoutWriting(req)
+		case *event.ShareHeartbeat:
+			c.renewShareMember(req)
 		}
 		c.rt.ReplyNow(call, call.Request.ErrorReply(f))
 		return
@@ -98,6 +101,14 @@ func (c *Coordinator) Handle(call *coordinator.Call) {
 		c.rt.Reply(call, c.consumerHeartbeat(req))
 	case *event.DescribeConsumerGroup:
 		c.rt.Reply(call, c.describeConsumerGroup(req))
+	case *event.ShareHeartbeat:
+		c.rt.Reply(call, c.shareHeartbeat(req))
+	case *event.DescribeShareGroup:
+		c.rt.Reply(call, c.describeShareGroup(req))
+	case *event.ShareOffsets:
+		c.serveShareOffsets(call, req)
+	case *event.ShareOp:
+		c.rt.Reply(call, c.serveShareOp(req))
 	case *event.OffsetCommit:
 		c.rt.Reply(call, c.commitOffsets(req, nil))
 	case *event.TxnOffsetCommit:

@@ -12,6 +12,8 @@
 // the new epoch, and gets each new partition once it is free. Every step is stored. A group changes type when the first
 // KIP-848 member joins and when the last one leaves (migration.go).
 //
+// A share group (share*.go) stores its members, and the snapshots that core/share saves for each partition.
+//
 // A group without members has no timer. One periodic pass per partition deletes expired offsets (expiry.go).
 //
 // Invariants:
@@ -24,6 +26,7 @@
 //	G-5  In a KIP-848 group, a member gets a partition only after its last owner released it or was removed.
 //	G-6  An offset in a transaction is written only if a marker will follow it, and is invisible until that commits.
 //	G-7  A static member receives a new member ID only once the stored group no longer has its old one.
+//	G-8  A share group's snapshot is replaced only by a later one from the leader that loaded it last.
 //
 // Start reading at coordinator.go, then offsets.go and classic_join.go.
 package group

@@ -38,6 +38,10 @@ func (c *Coordinator) expireGroups(ids []string) {
 // expire deletes expired offsets (KIP-211) and those of deleted topics, and then the group if nothing is left of it. It
 // returns the number of offsets examined.
 func (g *group) expire() (examined int) {
+	if sg, ok := g.membership.(*shareGroup); ok { // as in Kafka, it lasts until it is deleted
+		sg.deleteStatesIf(func(tp event.TP) bool { return g.rt.Image().Topic(tp.Topic) == nil })
+		return len(sg.states)
+	}
 	subscribed, known := g.membership.subscriptions()
 	emptySince, joining := int64(-1), false
 	if cg, ok := g.membership.(*classicGroup); ok {

@@ -14,6 +14,9 @@ func (c *Coordinator) upgrade(req *event.ConsumerHeartbeat) (*consumerGroup, eve
 	if base == nil {
 		return nil, failure(code, "The group ID is too long, or the coordinator has too many groups.")
 	}
+	if _, ok := base.membership.(*shareGroup); ok {
+		return nil, failure(event.CodeGroupIDNotFound, "Group %s is not a consumer group.", base.id)
+	}
 	defer base.dropIfUnused()
 	old, g := base.membership.(*classicGroup), newConsumerGroup(base)
 	if !old.empty() {

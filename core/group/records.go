@@ -26,7 +26,7 @@ func (c *Coordinator) ReplayTxn(p event.Producer, key, value []byte) error {
 func (c *Coordinator) replay(key, value []byte, txn *event.Producer) error {
 	k := newDecoder(key)
 	kind := k.Int16()
-	if kind < keyLegacyOffset || kind > keyAssignment {
+	if kind < keyLegacyOffset || kind > keyAssignment && !isShareRecord(kind) {
 		return nil
 	}
 	id := k.stringView()
@@ -38,6 +38,8 @@ func (c *Coordinator) replay(key, value []byte, txn *event.Producer) error {
 	switch kind {
 	case keyLegacyOffset, keyOffset:
 		err = g.replayOffset(k.string(), k.Int32(), value, txn)
+	case keyShareMember, keyShareGroup, keyShareState:
+		err = g.replayShare(kind, k, value)
 	case keyClassicGroup:
 		err = g.replayClassic(value)
 	case keyGroupEpoch, keyAssignmentEpoch:

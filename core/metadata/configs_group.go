@@ -18,28 +18,30 @@ const (
 
 // groupConfigs returns the group configs in name order, with their default ranges. Source: Kafka's GroupConfig.
 func groupConfigs() []ConfigDef {
-	number := func(name, value string, rule Rule, doc string) ConfigDef {
-		return ConfigDef{
-			Name: name, Broker: "group." + name, Type: event.ConfigTypeInt, Default: value, Rule: rule, Doc: doc,
-		}
-	}
-	return []ConfigDef{
-		number(GroupAssignmentInterval, "1000", between(0, 15_000),
+	return append([]ConfigDef{
+		groupNumber(GroupAssignmentInterval, "1000", between(0, 15_000),
 			"Minimum milliseconds between two assignments of a KIP-848 group."),
 		{
 			Name: "consumer.assignor.offload.enable", Type: event.ConfigTypeBoolean,
 			Doc: "Ignored: assignors run on the coordinator's thread.",
 		},
-		number(GroupHeartbeatInterval, "5000", between(5000, 15_000),
+		groupNumber(GroupHeartbeatInterval, "5000", between(5000, 15_000),
 			"Milliseconds between the heartbeats of a KIP-848 member."),
-		number(GroupSessionTimeout, "45000", between(45_000, 60_000),
+		groupNumber(GroupSessionTimeout, "45000", between(45_000, 60_000),
 			"Milliseconds without a heartbeat after which a KIP-848 member is removed."),
+	}, shareConfigs()...)
+}
+
+// groupNumber defines a group config whose default and range are broker configs.
+func groupNumber(name, value string, rule Rule, doc string) ConfigDef {
+	return ConfigDef{
+		Name: name, Broker: "group." + name, Type: event.ConfigTypeInt, Default: value, Rule: rule, Doc: doc,
 	}
 }
 
 // limitName returns the broker config that holds the "min" or "max" of group config d.
 func (d *ConfigDef) limitName(which string) string {
-	return strings.Replace(d.Broker, "consumer.", "consumer."+which+".", 1)
+	return "group." + strings.Replace(d.Name, ".", "."+which+".", 1)
 }
 
 // groupDefaults returns the broker configs for the defaults and ranges of group configs.
@@ -76,7 +78,10 @@ func ParseGroupConfig(c event.ConfigEntry, s *Settings) (value string, code even
 	if d.Broker != "" {
 		d.Rule = between(s.Int64(d.limitName("min")), s.Int64(d.limitName("max")))
 	}
-	if value, reason = d.Parse(c.Value); reason != "" {
+	if value, reason = d.Parse(c.Value); reason == "" {
+		reason = checkShareConfig(c.Key, value)
+	}
+	if reason != "" {
 		return "", event.CodeInvalidConfig, reason
 	}
 	return value, event.CodeNone, ""
@@ -102,6 +107,8 @@ func (s *Settings) DescribeGroup(set []event.ConfigEntry, keys []string, all boo
 		}
 		if d.Broker != "" {
 			from = append(from, s.synonyms(d.Broker)...)
+		} else if d.Default != "" || d.Type == event.ConfigTypeString {
+			from = append(from, event.ConfigSynonym{Key: d.Name, Value: d.Default, Source: event.SourceDefault})
 		}
 		if len(from) > 0 && (all || slices.Contains(keys, d.Name)) {
 			out = append(out, event.Config{

@@ -41,6 +41,10 @@ var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant s
 		Doc: "How long a compacted topic retains tombstones, in milliseconds.",
 	},
 	{
+		Name: DeadLetterEnable, Type: event.ConfigTypeBoolean, Default: "false",
+		Doc: "Whether share groups may write their dead letters to the topic.",
+	},
+	{
 		Name: "file.delete.delay.ms", Type: event.ConfigTypeLong, Default: "60000",
 		Broker: "log.segment.delete.delay.ms",
 		Rule:   atLeast(0), Doc: "Delay before a deleted segment's files are removed, in milliseconds.",

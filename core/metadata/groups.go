@@ -68,7 +68,7 @@ func CoordinatorConfigs() []ConfigDef {
 		},
 		intConfig("offsets.topic.segment.bytes", "104857600", event.BlockSize,
 			"Segment size with which __consumer_offsets is created, in bytes. Smaller segments are compacted sooner."),
-	}, transactionConfigs())
+	}, shareBrokerConfigs(), transactionConfigs())
 }
 
 // MaxGroupsConfig is a coordinator config that Kafka does not have.

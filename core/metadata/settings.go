@@ -71,7 +71,7 @@ func (s *Settings) parse(d *ConfigDef, text string) (value, reason string) {
 func brokerTable() []ConfigDef {
 	table := slices.Concat(brokerConfigs, CoordinatorConfigs())
 	for i := range table {
-		table[i].Static = true
+		table[i].Static = table[i].Name != DeadLetterAutoCreate && table[i].Name != DeadLetterPrefix
 	}
 	for _, d := range topicConfigs {
 		if d.Broker == "" {

@@ -139,6 +139,14 @@ const (
 	GroupStaticIDUnwritten // a static member's new ID is stored only when the rebalance ends
 	GroupExpiresEarly      // offsets expire without regard to their commit time
 
+	// The share profiles detect these.
+	ShareRespondsEarly  // a response does not wait for its snapshot to commit
+	ShareSaveUnwritten  // the coordinator keeps a snapshot only in memory
+	ShareSpansForgotten // a new leader restores only the start offset
+	ShareLockShort      // locks expire early
+	ShareLimitIgnored   // a record is delivered once more than the limit allows
+	ShareLetterDropped  // a dead letter that cannot be written is discarded
+
 	Count
 
 	// The store destroys directly written data before a later journal frame records it as durable. This and the next
@@ -398,6 +406,13 @@ func (c ID) String() string {
 		GroupIgnoresRelease:    "group-ignores-release",
 		GroupStaticIDUnwritten: "group-static-id-unwritten",
 		GroupExpiresEarly:      "group-expires-early",
+
+		ShareRespondsEarly:  "share-responds-early",
+		ShareSaveUnwritten:  "share-save-unwritten",
+		ShareSpansForgotten: "share-spans-forgotten",
+		ShareLockShort:      "share-lock-short",
+		ShareLimitIgnored:   "share-limit-ignored",
+		ShareLetterDropped:  "share-letter-dropped",
 
 		VariantInline:          "inline-only",
 		VariantSmallGroups:     "small-groups",

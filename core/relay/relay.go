@@ -17,13 +17,13 @@ type Config struct {
 	WriteTimeout event.Time // how long a marker may take to commit
 }
 
-// Relay is the state machine that routes the transaction messages of one worker. It has no timers: the receivers and
+// Relay is the state machine that routes the coordinators' messages of one worker. It has no timers: the receivers and
 // the inter-broker connections enforce the timeouts.
 type Relay struct {
 	cfg    Config
 	image  *metadata.Image // nil until the broker is ready
 	lastID uint64
-	local  map[uint64]callback // requests in progress on this broker
+	local  map[uint64]request // requests in progress on this broker
 
 	links    map[linkKey]*link
 	ready    []*link // have requests to send at the end of the turn
@@ -36,7 +36,8 @@ type Relay struct {
 	out  *event.Buf
 }
 
-type callback func(event.TxnResult)
+// callback receives a *event.TxnResult or, for a ShareOp, a *event.ShareResult.
+type callback func(event.Body)
 
 // maxPending limits the requests in progress on this broker, and those queued for each link.
 const maxPending = 1 << 16
@@ -44,7 +45,7 @@ const maxPending = 1 << 16
 // New returns a relay, which fails all requests until its first ImageUpdate.
 func New(cfg Config) *Relay {
 	return &Relay{
-		cfg: cfg, local: map[uint64]callback{}, links: map[linkKey]*link{}, inFlight: map[uint64]flight{},
+		cfg: cfg, local: map[uint64]request{}, links: map[linkKey]*link{}, inFlight: map[uint64]flight{},
 		latest: map[source]event.RelayOrigin{},
 	}
 }
@@ -56,7 +57,11 @@ func (r *Relay) Step(ev *event.Event, out *event.Buf) {
 	case event.KindMessage:
 		r.onMessage(ev.From, ev.RequestID, ev.Body)
 	case event.KindRequest:
-		r.onRequest(ev.RequestID, ev.Body.(*event.RelayTxn))
+		if m, ok := ev.Body.(*event.RelayShare); ok {
+			r.onShareRequest(ev.RequestID, m)
+		} else {
+			r.onRequest(ev.RequestID, ev.Body.(*event.RelayTxn))
+		}
 	case event.KindResponse:
 		r.onResponse(ev)
 	}
@@ -69,20 +74,23 @@ func (r *Relay) onMessage(from event.Machine, id event.RequestID, body event.Bod
 	switch m := body.(type) {
 	case *event.ImageUpdate:
 		r.image = m.Image.(*metadata.Image)
-	case *event.VerifyTxn, *event.WriteMarker:
-		r.route(m.(event.Rejectable), true, func(res event.TxnResult) { r.out.SendMachine(from, id, &res) })
+	case *event.VerifyTxn, *event.WriteMarker, *event.ShareOp:
+		r.route(m.(event.Rejectable), true, func(res event.Body) { r.out.SendMachine(from, id, res) })
 	case *event.CoordinatorCall: // one marker of an operator's request
-		r.route(m.Request, false, func(res event.TxnResult) {
-			r.out.SendMachine(from, id, &event.CoordinatorResult{Index: m.Index, Reply: &res})
+		r.route(m.Request, false, func(res event.Body) {
+			r.out.SendMachine(from, id, &event.CoordinatorResult{Index: m.Index, Reply: res})
 		})
 	case *event.CoordinatorResult:
-		res := *m.Reply.(*event.TxnResult)
-		if res.Code == event.CodeNotCoordinator || res.Code == event.CodeCoordinatorLoadInProgress {
+		res, ok := m.Reply.(*event.TxnResult)
+		if ok && (res.Code == event.CodeNotCoordinator || res.Code == event.CodeCoordinatorLoadInProgress) {
 			res.Code = event.CodeCoordinatorNotAvailable
 		}
-		r.complete(id, res)
+		r.take(id).done(m.Reply)
 	case *event.ShardProduced:
-		r.complete(id, event.TxnResult{Code: m.Results[0].Code})
+		req := r.take(id)
+		req.done(req.body.ErrorReply(event.Failure{Code: m.Results[0].Code, Reason: m.Results[0].Reason}))
+	case *event.ShardListedOffsets:
+		r.take(id).done(&event.ShareResult{Failure: event.Failure{Code: m.Results[0].Code}, End: m.Results[0].Offset})
 	default:
 		invariant.Violated("RL-1: relay received unexpected message %T", body)
 	}
@@ -91,7 +99,7 @@ func (r *Relay) onMessage(from event.Machine, id event.RequestID, body event.Bod
 // route passes req to the leader of its partition. Unless forward is set, that must be this broker.
 func (r *Relay) route(req event.Rejectable, forward bool, done callback) {
 	if v, ok := req.(*event.VerifyTxn); ok && len(v.TransactionalID) > math.MaxInt16 {
-		done(event.TxnResult{Code: event.CodeInvalidProducerIDMapping}) // too long to exist
+		done(&event.TxnResult{Code: event.CodeInvalidProducerIDMapping}) // too long to exist
 		return
 	}
 	switch t, p := r.destination(req); {
@@ -112,19 +120,26 @@ func (r *Relay) destination(req event.Rejectable) (*metadata.Topic, *metadata.Pa
 	if m, ok := req.(*event.WriteMarker); ok {
 		return r.image.Partition(m.TP)
 	}
-	t := r.image.TopicNamed(metadata.TransactionsTopic)
+	if op, ok := req.(*event.ShareOp); ok {
+		return r.shareDestination(op)
+	}
+	return r.coordinator(metadata.TransactionsTopic, req.(*event.VerifyTxn))
+}
+
+func (r *Relay) coordinator(topic string, req event.KeyedRequest) (*metadata.Topic, *metadata.Partition) {
+	t := r.image.TopicNamed(topic)
 	if t == nil {
 		return nil, nil
 	}
-	return t, t.PartitionFor(req.(*event.VerifyTxn).CoordinatorKey())
+	return t, t.PartitionFor(req.CoordinatorKey())
 }
 
 // unreachable returns the retriable error for req.
-func unreachable(req event.Rejectable) event.TxnResult {
-	if _, ok := req.(*event.WriteMarker); ok {
-		return event.TxnResult{Code: event.CodeNotLeaderOrFollower}
+func unreachable(req event.Rejectable) event.Body {
+	if _, ok := req.(*event.VerifyTxn); ok {
+		return &event.TxnResult{Code: event.CodeCoordinatorNotAvailable}
 	}
-	return event.TxnResult{Code: event.CodeCoordinatorNotAvailable}
+	return req.ErrorReply(event.Failure{Code: event.CodeNotLeaderOrFollower})
 }
 
 // internalRequest marks the sequence number of a request that no client sent.
@@ -134,7 +149,10 @@ const internalRequest = 1 << 63
 func (r *Relay) deliver(req event.Rejectable, t *metadata.Topic, p *metadata.Partition, done callback) {
 	to := event.Machine{Index: metadata.ShardOf(event.TP{Topic: t.ID, Partition: p.Number}, r.cfg.Shards)}
 	var body event.Body
+	op, isShare := req.(*event.ShareOp)
 	switch m, isMarker := req.(*event.WriteMarker); {
+	case isShare:
+		to, body = r.shareMessage(op, p, to.Index)
 	case !isMarker:
 		to.Role, body = event.RoleTransactions, &event.CoordinatorCall{Partition: p.Number, Request: req}
 	case t.Name == metadata.OffsetsTopic:
@@ -149,17 +167,18 @@ func (r *Relay) deliver(req event.Rejectable, t *metadata.Topic, p *metadata.Par
 		}
 	}
 	id := internalRequest | r.nextID()
-	r.local[id] = done
+	r.local[id] = request{req, done}
 	r.out.SendMachine(to, event.RequestID{Seq: id}, body)
 }
 
-func (r *Relay) complete(id event.RequestID, res event.TxnResult) {
-	done := r.local[id.Seq]
-	if done == nil {
+// take ends a request in progress on this broker.
+func (r *Relay) take(id event.RequestID) request {
+	req, ok := r.local[id.Seq]
+	if !ok {
 		invariant.Violated("RL-1: second result for request %s", id)
 	}
 	delete(r.local, id.Seq)
-	done(res)
+	return req
 }
 
 // nextID returns an increasing number that also identifies this relay.

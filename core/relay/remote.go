@@ -8,7 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// request is a VerifyTxn or WriteMarker for another broker.
+// request is a VerifyTxn, WriteMarker or ShareOp in progress.
 type request struct {
 	body event.Rejectable
 	done callback
@@ -16,7 +16,8 @@ type request struct {
 
 type linkKey struct {
 	node    event.NodeID
-	markers bool
+	share   bool
+	appends bool // markers or dead letters
 }
 
 // link is the traffic of one kind to one broker.
@@ -26,7 +27,7 @@ type link struct {
 	inFlight int
 }
 
-// flight is a RelayTxn that awaits its response.
+// flight is a RelayTxn or RelayShare that awaits its response.
 type flight struct {
 	link     *link
 	requests []request
@@ -39,7 +40,7 @@ type source struct {
 }
 
 const (
-	// maxBatch limits the items of one RelayTxn.
+	// maxBatch limits the items of one flight.
 	maxBatch = 512
 	// window is the number of requests that all workers together may have in flight on one connection.
 	window = 32
@@ -50,7 +51,10 @@ func (r *Relay) HasRequests() bool { return len(r.ready) > 0 }
 
 func (r *Relay) enqueue(node event.NodeID, req request) {
 	key := linkKey{node: node}
-	_, key.markers = req.body.(*event.WriteMarker)
+	_, key.appends = req.body.(*event.WriteMarker)
+	if op, ok := req.body.(*event.ShareOp); ok {
+		key.share, key.appends = true, op.Kind == event.ShareAppend
+	}
 	l := r.links[key]
 	if l == nil {
 		l = &link{linkKey: key}
@@ -69,6 +73,9 @@ func (r *Relay) flush() {
 	for _, l := range r.ready {
 		for len(l.queue) > 0 && l.inFlight < max(window/r.cfg.Shards, 1) {
 			n := min(len(l.queue), maxBatch)
+			if l.share && l.appends {
+				n = 1 // each may be as large as a batch can be
+			}
 			r.send(l, l.queue[:n])
 			l.queue = l.queue[n:]
 		}
@@ -83,18 +90,26 @@ func (r *Relay) send(l *link, requests []request) {
 		return
 	}
 	id := r.nextID()
+	l.inFlight++
+	r.inFlight[id] = flight{l, requests}
+	if l.share {
+		m := &event.RelayShare{From: self.Node}
+		for _, req := range requests {
+			m.Ops = append(m.Ops, *req.body.(*event.ShareOp))
+		}
+		r.out.SendRequest(l.node, peer.PeerAddress(), id, m)
+		return
+	}
 	m := &event.RelayTxn{Origin: event.RelayOrigin{
 		Node: self.Node, BrokerEpoch: self.Epoch, Worker: r.cfg.Worker, Sequence: int64(r.lastID),
 	}}
 	for _, req := range requests {
-		if l.markers {
+		if l.appends {
 			m.Markers = append(m.Markers, *req.body.(*event.WriteMarker))
 		} else {
 			m.Verify = append(m.Verify, *req.body.(*event.VerifyTxn))
 		}
 	}
-	l.inFlight++
-	r.inFlight[id] = flight{l, requests}
 	r.out.SendRequest(l.node, peer.PeerAddress(), id, m)
 }
 
@@ -108,14 +123,17 @@ func (r *Relay) onResponse(ev *event.Event) {
 	f := r.inFlight[ev.RequestID.Seq]
 	delete(r.inFlight, ev.RequestID.Seq)
 	f.link.inFlight--
-	reply, ok := ev.Body.(*event.RelayTxnReply)
-	if !ok { // the queued requests may have a new leader by now
+	if ev.Body == nil { // the queued requests may have a new leader by now
 		fail(slices.Concat(f.requests, f.link.queue))
 		f.link.queue = nil
 		return
 	}
 	for i, req := range f.requests {
-		req.done(reply.Results[i])
+		if f.link.share {
+			req.done(&ev.Body.(*event.RelayShareReply).Results[i])
+		} else {
+			req.done(&ev.Body.(*event.RelayTxnReply).Results[i])
+		}
 	}
 	if len(f.link.queue) > 0 {
 		r.ready = append(r.ready, f.link)
@@ -130,8 +148,8 @@ func (r *Relay) onRequest(id event.RequestID, m *event.RelayTxn) {
 		r.out.Reply(id, reply)
 	}
 	result := func(i int) callback {
-		return func(res event.TxnResult) {
-			reply.Results[i] = res
+		return func(res event.Body) {
+			reply.Results[i] = *res.(*event.TxnResult)
 			if remaining--; remaining == 0 {
 				r.out.Reply(id, reply)
 			}

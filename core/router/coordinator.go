@@ -17,7 +17,7 @@ func (rt *Router) findCoordinator(now event.Time, t event.RequestID, req *event.
 	switch {
 	case req.Type > 1:
 		out.Reply(t, req.ErrorReply(event.Failure{
-			Code: event.CodeCoordinatorNotAvailable, Reason: "Share groups are not supported yet.",
+			Code: event.CodeCoordinatorNotAvailable, Reason: "The group coordinator stores share state.",
 		}))
 	case rt.image.TopicNamed(coordinatorTopic(req)) != nil:
 		out.Reply(t, rt.coordinators(t, req))

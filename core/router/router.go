@@ -49,7 +49,8 @@ type Router struct {
 	screened   map[event.RequestID]acl.Decision // of requests in the purgatory
 
 	sessions sessions
-	jumps    wallClockJumps // used only by a mutant
+	sharing  map[event.ConnID]bool // connections that may have share sessions
+	jumps    wallClockJumps        // used only by a mutant
 }
 
 // waiter is a request in the purgatory.
@@ -65,6 +66,7 @@ func New(cfg Config) *Router {
 	return &Router{
 		cfg: cfg, identities: make(map[event.ConnID]*event.Identity),
 		guard: acl.NewGuard(cfg.Settings), screened: make(map[event.RequestID]acl.Decision),
+		sharing: make(map[event.ConnID]bool),
 	}
 }
 
@@ -193,6 +195,8 @@ func (rt *Router) serveFromShards(now event.Time, t event.RequestID, req event.R
 		rt.writeTxnMarkers(t, req, out)
 	case *event.Fetch:
 		rt.fetch(now, t, req, out)
+	case *event.ShareFetch:
+		rt.shareFetch(t, req, out)
 	case *event.ListOffsets:
 		rt.listOffsets(t, req, out)
 	case *event.DescribeProducers:
@@ -249,6 +253,9 @@ func deliver[W waiter, M event.Body](rt *Router, ev *event.Event, out *event.Buf
 		if late, isData := ev.Body.(*event.ShardData); isData && len(late.Held) > 0 {
 			out.SendMachine(ev.From, ev.RequestID, &event.ReturnBuffers{Held: late.Held})
 		}
+		if late, isResult := ev.Body.(*event.CoordinatorResult); isResult {
+			event.Return(event.HeldBy(late.Reply), func(e event.Event) { out.SendMachine(e.To, ev.RequestID, e.Body) })
+		}
 		return
 	}
 	on(w, rt, ev, m, out)
@@ -275,6 +282,7 @@ func (rt *Router) onConnClosed(c event.ConnID, out *event.Buf) {
 	rt.startup.drop(c)
 	rt.ahead.drop(c)
 	rt.sessions.drop(c)
+	rt.closeShareSessions(c, out)
 	delete(rt.identities, c)
 	for _, left := range slices.Clone(rt.purgatory.Drop(c)) {
 		out.Hit("router/cancelled")

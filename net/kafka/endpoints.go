@@ -37,6 +37,10 @@ func (e *encoder) endpoints(brokers []event.Broker) {
 	}
 	e.buf = append(e.buf, 1)
 	e.tag(tagEndpoints, size)
+	e.endpointList(brokers)
+}
+
+func (e *encoder) endpointList(brokers []event.Broker) {
 	e.length(len(brokers))
 	for i := range brokers {
 		b := &brokers[i]

@@ -16,6 +16,8 @@ func EstimateResponseSize(frame []byte) int {
 	switch KeyOf(frame) {
 	case KeyFetch:
 		return estimateFetch(frame)
+	case KeyShareFetch:
+		return estimateShareFetch(frame)
 	case KeyMetadata, KeyDescribeConfigs, KeyDescribeTopicPartitions, KeyListReassignments, KeyElectLeaders:
 		return listingEstimate
 	}

@@ -209,6 +209,16 @@ var schemas = [...]schema{ //pure:ok constant table; Go has no constant arrays
 	}},
 	{KeyConsumerGroupDescribe, []field{flatList(144, str), i8}},
 	{KeyDescribeTopicPartitions, []field{list(144, str), i32, nullStructure(str, i32)}},
+	{KeyShareGroupHeartbeat, []field{str, str, i32, nullStr, flatList(32, str).nullable()}},
+	{KeyShareGroupDescribe, []field{flatList(144, str), i8}},
+	{KeyShareFetch, []field{
+		nullStr, nullStr, i32, i32, i32, i32, i32, i32, i8.v(2), i8.v(2), acknowledgedTopics(),
+		list(56, uuid, flatList(112, i32)),
+	}},
+	{KeyShareAcknowledge, []field{nullStr, nullStr, i32, i8.v(2), acknowledgedTopics()}},
+	{KeyDescribeShareGroupOffsets, []field{list(176, str, list(128, str, flatList(56, i32)).nullable())}},
+	{KeyAlterShareGroupOffsets, []field{str, list(128, str, list(80, i32, i64))}},
+	{KeyDeleteShareGroupOffsets, []field{str, list(96, str)}},
 	{KeyAddRaftVoter, []field{nullStr, i32, i32, uuid, list(56, str, str, i16), i8.v(1)}},
 	{KeyRemoveRaftVoter, []field{nullStr, i32, uuid}},
 	{KeyVote, []field{
@@ -249,8 +259,15 @@ var schemas = [...]schema{ //pure:ok constant table; Go has no constant arrays
 	{KeyRelayTxn, []field{
 		i32, i8, i64, i64, list(64, i64, i16, uuid, i32, str, i8), list(64, i64, i16, uuid, i32, i32, i32, i8, i8),
 	}},
+	{KeyRelayShare, []field{i32, list(160, str, i8, uuid, i32, shareState(), rawBytes)}},
 	{KeyIntroduce, []field{i32, uuid, str, uuid}},
 }
+
+func acknowledgedTopics() field {
+	return list(56, uuid, list(360, i32, list(160, i64, i64, flatList(56, i8))))
+}
+
+func shareState() field { return structure(i32, i64, i64, i64, i64, i64, str, rawBytes) }
 
 // schemaOf returns the request layout for key, or nil.
 func schemaOf(key Key) []field { return findSchema(schemas[:], key) }

@@ -61,6 +61,17 @@ const (
 	KeyRemoveRaftVoter         Key = 81
 )
 
+// Client APIs of share groups.
+const (
+	KeyShareGroupHeartbeat       Key = 76
+	KeyShareGroupDescribe        Key = 77
+	KeyShareFetch                Key = 78
+	KeyShareAcknowledge          Key = 79
+	KeyDescribeShareGroupOffsets Key = 90
+	KeyAlterShareGroupOffsets    Key = 91
+	KeyDeleteShareGroupOffsets   Key = 92
+)
+
 // Inter-broker APIs. Brokers also use Fetch and ApiVersions.
 const (
 	KeyVote                Key = 52
@@ -73,8 +84,9 @@ const (
 	KeyBrokerHeartbeat     Key = 63
 	KeyAllocateProducerIDs Key = 67
 	// These are specific to Highwater and far above Kafka's key range (docs/internals/protocol/brokers.md).
-	KeyIntroduce Key = 20_000
-	KeyRelayTxn  Key = 20_002
+	KeyIntroduce  Key = 20_000
+	KeyRelayTxn   Key = 20_002
+	KeyRelayShare Key = 20_032
 	// KeyDelegate marks a frame that turns a new inter-broker connection into a client connection. It is not an API.
 	KeyDelegate Key = 20_001
 )
@@ -152,8 +164,15 @@ var apis = [...]API{ //pure:ok constant table; Go has no constant arrays
 	{KeyConsumerGroupHeartbeat, "ConsumerGroupHeartbeat", 0, 0, 1, 0},
 	{KeyConsumerGroupDescribe, "ConsumerGroupDescribe", 0, 0, 1, 0},
 	{KeyDescribeTopicPartitions, "DescribeTopicPartitions", 0, 0, 0, 0},
+	{KeyShareGroupHeartbeat, "ShareGroupHeartbeat", 1, 1, 1, 0},
+	{KeyShareGroupDescribe, "ShareGroupDescribe", 1, 1, 1, 0},
+	{KeyShareFetch, "ShareFetch", 1, 1, 2, 0},
+	{KeyShareAcknowledge, "ShareAcknowledge", 1, 1, 2, 0},
 	{KeyAddRaftVoter, "AddRaftVoter", 0, 0, 1, 0},
 	{KeyRemoveRaftVoter, "RemoveRaftVoter", 0, 0, 0, 0},
+	{KeyDescribeShareGroupOffsets, "DescribeShareGroupOffsets", 0, 0, 1, 0},
+	{KeyAlterShareGroupOffsets, "AlterShareGroupOffsets", 0, 0, 0, 0},
+	{KeyDeleteShareGroupOffsets, "DeleteShareGroupOffsets", 0, 0, 0, 0},
 }
 
 // brokerAPIs is the table for the inter-broker listener. It has one version of each API, the latest that Kafka
@@ -172,6 +191,7 @@ var brokerAPIs = [...]API{ //pure:ok constant table; Go has no constant arrays
 	{KeyAllocateProducerIDs, "AllocateProducerIds", 0, 0, 0, 0},
 	{KeyIntroduce, "Introduce", 0, 0, 0, 0},
 	{KeyRelayTxn, "RelayTxn", 0, 0, 0, 0},
+	{KeyRelayShare, "RelayShare", 0, 0, 0, 0},
 }
 
 // NumAPIs is the length of APIs().

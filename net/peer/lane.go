@@ -23,6 +23,9 @@ const (
 	// VerifyLane and MarkerLane carry RelayTxn. A verification may wait for markers, so it must not block them.
 	VerifyLane
 	MarkerLane
+	// ShareLane and DeadLetterLane carry RelayShare. A slow dead-letter topic must not delay acknowledgements.
+	ShareLane
+	DeadLetterLane
 )
 
 // replicaBit marks a replication lane, whose low two bytes are the shard indexes. catchUpBit marks the pair's
@@ -51,6 +54,11 @@ func LaneOf(request event.Body) Lane {
 			return MarkerLane
 		}
 		return VerifyLane
+	case *event.RelayShare:
+		if len(b.Ops) > 0 && b.Ops[0].Kind == event.ShareAppend {
+			return DeadLetterLane
+		}
+		return ShareLane
 	case *event.Packet:
 		switch b.Message.(type) {
 		case event.QuorumFetch, event.FetchSnapshot:
@@ -61,7 +69,7 @@ func LaneOf(request event.Body) Lane {
 }
 
 // DetectsFailure reports whether a response timeout on the lane means that the peer has failed (NP-6).
-func (l Lane) DetectsFailure() bool { return l != CommitLane && l != VerifyLane && l != MarkerLane }
+func (l Lane) DetectsFailure() bool { return l < CommitLane || l > DeadLetterLane }
 
 // PoolsResponses reports whether the core consumes the lane's responses in a single step, so that their buffers can
 // be reused. This holds for replica fetches, which carry all produced data.
@@ -72,7 +80,7 @@ func (l Lane) Timeout() event.Time {
 	switch l {
 	case CommitLane:
 		return 30 * event.Second
-	case VerifyLane, MarkerLane:
+	case VerifyLane, MarkerLane, ShareLane, DeadLetterLane:
 		return 10 * event.Second
 	}
 	return 2 * event.Second
@@ -86,5 +94,8 @@ func (l Lane) String() string {
 	case l >= replicaBit:
 		return fmt.Sprintf("replica fetches by shard %d from shard %d", uint8(l>>8), uint8(l))
 	}
-	return [...]string{"control", "metadata", "commit", "transaction verification", "transaction markers"}[l]
+	return [...]string{
+		"control", "metadata", "commit", "transaction verification", "transaction markers", "share state",
+		"dead letters",
+	}[l]
 }

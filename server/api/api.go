@@ -103,8 +103,15 @@ var clientHandlers = handlerTable{
 	consumerGroupHeartbeat(),
 	consumerGroupDescribe(),
 	describeTopicPartitions(),
+	shareGroupHeartbeat(),
+	shareGroupDescribe(),
+	shareFetch(),
+	shareAcknowledge(),
 	addRaftVoter(),
 	removeRaftVoter(),
+	describeShareGroupOffsets(),
+	alterShareGroupOffsets(),
+	deleteShareGroupOffsets(),
 }
 
 // brokerHandlers lists the APIs of the inter-broker listener, in key order. It is never modified.
@@ -122,6 +129,7 @@ var brokerHandlers = handlerTable{
 	allocateProducerIDs(),
 	introduce(),
 	relayTxn(),
+	relayShare(),
 }
 
 // New returns an API for a client listener.

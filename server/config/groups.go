@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
@@ -12,8 +13,13 @@ func groupKeys() []Key {
 	var keys []Key
 	for _, d := range metadata.CoordinatorConfigs() {
 		k := Key{Name: d.Name, Type: "int", Default: d.Default, Doc: d.Doc}
-		if d.Rule.OneOf != nil {
+		switch {
+		case d.Rule.OneOf != nil:
 			k.Type = strings.Join(d.Rule.OneOf, ", ")
+		case d.Type == event.ConfigTypeBoolean:
+			k.Type = "bool"
+		case d.Type == event.ConfigTypeString:
+			k.Type = "string"
 		}
 		if d.Name != metadata.MaxGroupsConfig && d.Name != metadata.MaxTransactionalIDsConfig {
 			k.Kafka = d.Name

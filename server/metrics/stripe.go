@@ -37,6 +37,9 @@ func (s *Stripe) Served(key kafka.Key, took event.Time, reply event.Body) {
 	if r, ok := reply.(event.Response); ok {
 		r.CountCodes(&s.errors[api])
 	}
+	if r, ok := reply.(*event.ShareFetchReply); ok {
+		s.fetched.Add(uint64(r.Bytes()))
+	}
 	if r, ok := reply.(*event.FetchReply); ok {
 		n := 0
 		for i := range r.Partitions {

@@ -65,6 +65,7 @@ func (s *Server) brokerConfig(shards int) (broker.Config, error) {
 	c.SetScrub(event.Time(s.config.ScrubPeriod), s.config.ScrubRate)
 	c.CatchUpRate = s.config.CatchUpRate
 	c.MaxResponseBytes = s.config.ResponseBytes
+	c.ShareBytes = s.config.Memory.Of(config.MemoryShareGroups)
 	c.NewCodec = func() compact.Codec { return kafka.NewRecompressor() }
 	c.Metadata.Alloc = s.buffers.Alloc
 	for i := range c.Shards {

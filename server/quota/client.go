@@ -118,6 +118,13 @@ func (c *Client) Admit(now event.Time, im *metadata.Image, h kafka.Header, body 
 			r.emptied = r.charge(now, q, 0, maxThrottle)
 			body.Throttled, body.MaxBytes = r.emptied, int32(min(float64(body.MaxBytes), q.rate*c.limiter.burst))
 		}
+	case *event.ShareFetch:
+		if q := r.limits.fetch; q.rate > 0 && body.MaxRecords > 0 {
+			body.MaxBytes = int32(min(float64(body.MaxBytes), q.rate*c.limiter.burst))
+			if r.emptied = r.charge(now, q, 0, maxThrottle); r.emptied {
+				body.MaxRecords = 0
+			}
+		}
 	default:
 		r.admitMutations(now, im, h.Version, body)
 	}
@@ -161,6 +168,9 @@ func (r *Request) Complete(now event.Time, reply event.Body) int32 {
 
 // FetchedBytes returns the size of the records in a response.
 func FetchedBytes(reply event.Body) (n int) {
+	if shared, ok := reply.(*event.ShareFetchReply); ok {
+		return shared.Bytes()
+	}
 	if fetched, ok := reply.(*event.FetchReply); ok {
 		for i := range fetched.Partitions {
 			n += fetched.Partitions[i].Bytes()

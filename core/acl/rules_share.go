@@ -1,0 +1,44 @@
+package acl
+
+import (
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+)
+
+// CheckShareFetch returns an error code unless the sender of req may read the named topic.
+func (g *Guard) CheckShareFetch(im *metadata.Image, req *event.ShareFetch, topic string, out *event.Buf) event.Code {
+	if g == nil || g.policy.exempt(req.Identity) {
+		return event.CodeNone
+	}
+	defer g.auditDenials(req.Identity, req, out)
+	return access{g, im, req.Identity}.topic(event.ACLRead, topic)
+}
+
+func (a access) shareOffsets(req *event.ShareOffsets) Decision {
+	onGroup, onTopic := event.ACLRead, event.ACLRead
+	switch req.Action {
+	case event.DescribeOffsets:
+		onGroup, onTopic = event.ACLDescribe, event.ACLDescribe
+	case event.DeleteOffsets:
+		onGroup = event.ACLDelete
+	}
+	if code := a.group(onGroup, string(req.GroupID)); code != event.CodeNone {
+		return whole(req, code)
+	}
+	allowed, codes := split(req.Topics, func(t *event.ShareTopicOffsets) event.Code { return a.topic(onTopic, t.Name) })
+	part := new(*req)
+	part.Topics = allowed
+	return then(serve(part), func(r *event.ShareOffsetsReply) {
+		if req.Topics == nil {
+			r.Topics = slices.DeleteFunc(r.Topics, func(t event.ShareTopicOffsets) bool { return !a.seesTopic(t.Name) })
+		} else if r.Code == event.CodeNone && codes != nil {
+			r.Topics = merge(r.Topics, codes, func(i int) event.ShareTopicOffsets {
+				t := req.Topics[i]
+				t.Code = codes[i]
+				return t
+			})
+		}
+	})
+}

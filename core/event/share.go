@@ -1,0 +1,64 @@
+package event
+
+// ShareOp is a message between a share group's coordinator and the leaders of its partitions. The relay delivers it,
+// and responds with exactly one ShareResult.
+type ShareOp struct {
+	GroupID
+	Kind  ShareOpKind
+	TP    TP
+	State ShareState
+	Batch []byte
+}
+
+// ShareOpKind is the type of a ShareOp. The values are sent between brokers.
+type ShareOpKind int8
+
+const (
+	// ShareLoad asks the coordinator for the state of TP, with a new token. It sets State.LeaderEpoch.
+	ShareLoad ShareOpKind = iota
+	// ShareSave asks the coordinator to commit State. CodeFencedStateEpoch means that the token is no longer valid.
+	ShareSave
+	// ShareAppend asks the leader of TP to commit Batch, which holds dead letters.
+	ShareAppend
+	// ShareFindEnd asks the leader of TP for its high watermark.
+	ShareFindEnd
+	// ShareResume asks the leader of TP to load the state, because it has unwritten dead letters.
+	ShareResume
+)
+
+// ShareState is the durable progress of a share group in one partition.
+type ShareState struct {
+	LeaderEpoch int32 // of the leader that last loaded the state
+	Token       int64 // identifies that load; 0 if no leader may save
+	Version     int64 // orders the saves with one token
+
+	Start       int64  // all lower offsets are finished; -1 until share.auto.offset.reset has been applied
+	Finished    int64  // number of finished offsets above Start
+	DeadLetters int64  // number of offsets whose dead letters are not committed yet
+	Blocked     string // why those cannot be written, or ""
+	Spans       []byte // the states of the offsets from Start, as encoded by core/share; immutable
+}
+
+// ErrorReply implements Rejectable.
+func (*ShareOp) ErrorReply(f Failure) Body { return &ShareResult{Failure: f} }
+
+// ShareResult is the response to ShareOp.
+type ShareResult struct {
+	Failure
+	State ShareState // for ShareLoad
+	End   int64      // for ShareFindEnd
+}
+
+// RelayShare carries operations to another broker. Either all or none of them are ShareAppend.
+type RelayShare struct {
+	From NodeID
+	Ops  []ShareOp
+}
+
+// RelayShareReply is the response to RelayShare.
+type RelayShareReply struct{ Results []ShareResult }
+
+func (*ShareOp) body()         {}
+func (*ShareResult) body()     {}
+func (*RelayShare) body()      {}
+func (*RelayShareReply) body() {}
