@@ -106,6 +106,8 @@ var policy = []row{
 	{"server/sasl", "core/event core/metadata net/kafka server/config",
 		"github.com/twmb/franz-go/pkg/kmsg github.com/xdg-go/scram github.com/go-jose/go-jose",
 		"authentication needs only the metadata image, and is the only user of the SCRAM and JWT libraries"},
+	{"server/admin/deadletters", "core/event core/metadata server/admin server/admin/*", "github.com/twmb/franz-go",
+		"dead-letter administration is a Kafka client, which shares only names with the core"},
 	{"server/admin/transactions", "", "github.com/twmb/franz-go", "transaction administration is a Kafka client"},
 	{"server/api/authztest", "core/event net/kafka server/admin", "github.com/twmb/franz-go",
 		"the authorization trials share no code with the rules"},

@@ -33,7 +33,13 @@ func (a access) shareOffsets(req *event.ShareOffsets) Decision {
 	return then(serve(part), func(r *event.ShareOffsetsReply) {
 		if req.Topics == nil {
 			r.Topics = slices.DeleteFunc(r.Topics, func(t event.ShareTopicOffsets) bool { return !a.seesTopic(t.Name) })
-		} else if r.Code == event.CodeNone && codes != nil {
+		} else if codes != nil {
+			if r.Code != event.CodeNone { // denials are reported even then
+				r.Topics = slices.Clone(allowed)
+				for i := range r.Topics {
+					r.Topics[i].Code = r.Code
+				}
+			}
 			r.Topics = merge(r.Topics, codes, func(i int) event.ShareTopicOffsets {
 				t := req.Topics[i]
 				t.Code = codes[i]

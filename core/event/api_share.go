@@ -63,7 +63,7 @@ type ShareOffset struct {
 // ErrorReply implements Rejectable.
 func (*ShareOffsets) ErrorReply(f Failure) Body { return &ShareOffsetsReply{Failure: f} }
 
-// ShareOffsetsReply is the response to ShareOffsets. Topics is empty on error.
+// ShareOffsetsReply is the response to ShareOffsets.
 type ShareOffsetsReply struct {
 	Failure
 	Topics []ShareTopicOffsets

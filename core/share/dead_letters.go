@@ -172,10 +172,13 @@ func (b *letterBatch) readRecords() {
 				b.addCopies(batch)
 			}
 		}
-		if b.builder.Count() == 0 {
-			p.endAttempt(0, fmt.Sprintf("offset %d cannot be read for copying (error %d)", grant.Item.Offset, r.Code))
-		} else {
+		switch {
+		case b.builder.Count() > 0:
 			b.send()
+		case r.Code == event.CodeNone:
+			p.endAttempt(0, "")
+		default:
+			p.endAttempt(0, fmt.Sprintf("offset %d cannot be read for copying (error %d)", grant.Item.Offset, r.Code))
 		}
 	})
 }

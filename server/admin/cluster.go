@@ -81,6 +81,7 @@ func DescribeCluster(ctx context.Context, cl *kgo.Client) (*Cluster, error) {
 	}
 	c.probeBrokers(ctx, cl, topics)
 	c.checkHealth()
+	c.checkDeadLetters(ctx, cl)
 	return c, nil
 }
 

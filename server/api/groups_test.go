@@ -21,11 +21,16 @@ func groupExampleOf(key kafka.Key) kmsg.Request {
 	}
 	req := kmsg.RequestForKey(int16(key))
 	fillDistinct(reflect.ValueOf(req).Elem(), "", new(0))
+	if fetch, ok := req.(*kmsg.ShareFetchRequest); ok {
+		fetch.ShareAcquireMode, fetch.IsRenewAck = 1, false
+	}
 	return req
 }
 
 func isGroupAPI(key kafka.Key) bool {
-	return slices.Contains([]kafka.Key{8, 9, 11, 12, 13, 14, 15, 16, 24, 25, 26, 27, 28, 42, 47, 65, 66, 68, 69}, key)
+	return slices.Contains([]kafka.Key{
+		8, 9, 11, 12, 13, 14, 15, 16, 24, 25, 26, 27, 28, 42, 47, 65, 66, 68, 69, 76, 77, 78, 79, 90, 91, 92,
+	}, key)
 }
 
 // fillDistinct gives slices two elements, and numbers and names all other fields. It leaves error codes at zero.
@@ -61,8 +66,9 @@ func fillDistinct(v reflect.Value, name string, n *int) {
 func groupReply(body event.Body, code event.Code) event.Body {
 	req, ok := body.(event.Rejectable)
 	_, markers := body.(*event.WriteTxnMarkers)
-	if !ok ||
-		!markers && req.Descriptor().Route != event.RouteGroups && req.Descriptor().Route != event.RouteTransactions {
+	_, share := body.(*event.ShareFetch)
+	if !ok || !markers && !share &&
+		req.Descriptor().Route != event.RouteGroups && req.Descriptor().Route != event.RouteTransactions {
 		return nil
 	}
 	reply, items := req.ErrorReply(event.Failure{Code: code}), 0

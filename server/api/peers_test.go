@@ -24,6 +24,11 @@ func (d generator) member() event.Voter { return event.Voter{VoterID: d.voter(),
 // peerRequest returns a random request for an inter-broker API.
 func (d generator) peerRequest(key kafka.Key) event.Body {
 	switch key {
+	case kafka.KeyRelayShare:
+		b := &event.RelayShare{}
+		fillDistinct(reflect.ValueOf(b).Elem(), "", new(d.IntN(50)))
+		b.Ops[0].Kind, b.Ops[1].Kind = event.ShareSave, event.ShareResume
+		return b
 	case kafka.KeyRelayTxn:
 		b := &event.RelayTxn{}
 		fillDistinct(reflect.ValueOf(b).Elem(), "", new(d.IntN(50)))
@@ -233,6 +238,13 @@ func (d generator) controllerRequest() event.Body {
 // peerResponse returns a random response to an inter-broker request.
 func (d generator) peerResponse(request event.Body) event.Body {
 	switch b := request.(type) {
+	case *event.RelayShare:
+		r := &event.RelayShareReply{Results: make([]event.ShareResult, len(b.Ops))}
+		for i := range r.Results {
+			fillDistinct(reflect.ValueOf(&r.Results[i]).Elem(), "", new(d.IntN(50)))
+			r.Results[i].Code = event.Code(d.IntN(99))
+		}
+		return r
 	case *event.RelayTxn:
 		r := &event.RelayTxnReply{}
 		for range len(b.Verify) + len(b.Markers) {

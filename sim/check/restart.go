@@ -149,7 +149,7 @@ type internalWrites struct {
 func (o internalWrites) Stepped(ev *event.Event, effects []event.Effect) {
 	if m, ok := ev.Body.(*event.ShardProduce); ok && o.restarts.current != nil {
 		for i := range m.Items {
-			if item := &m.Items[i]; item.Internal {
+			if item := &m.Items[i]; item.Internal || ev.From.Role == event.RoleRelay {
 				o.restarts.onBatch(o.restarts.current.bootEvent, item.Batch) // only the incarnation matters
 			}
 		}

@@ -17,6 +17,9 @@ func Run(p *fault.Plan, opt world.Options, checkOpt Options) *world.Result {
 	c := New(p, checkOpt)
 	opt.Hooks = c.Hooks().Then(newJournalChecker(p).hooks()).Then(reference.New(p).Hooks()).Then(opt.Hooks)
 	opt.Hooks.Observer = internalWrites{opt.Hooks.Observer, &c.restarts}
+	if p.Header.Share != nil {
+		opt.Hooks = attachShareChecker(opt.Hooks)
+	}
 	return world.Run(p, opt)
 }
 

@@ -13,6 +13,7 @@ type Profile struct {
 	Compacted    bool // most topics are compacted
 	Groups       bool // clients include group members
 	Transactions bool // the clients are transactional
+	Share        bool // clients include share consumers
 }
 
 // Chance enables a family with probability Num/Den.
@@ -32,6 +33,7 @@ const (
 var mix = []string{
 	AnySingle, AnySingle, AnySingle, AnyCluster, AnyCluster, AnyCluster, AnyCluster,
 	Compaction, CompactionCluster, Groups, GroupsCluster, Transactions, TransactionsCluster,
+	Share, ShareCluster,
 }
 
 // profiles lists all profiles. Most include crashes, because other faults matter most when volatile state is lost
@@ -108,6 +110,7 @@ var profiles = []Profile{
 func Profiles() []string {
 	names := []string{Mixed, AnySingle, AnyCluster, Compaction, CompactionCluster, Groups, GroupsCluster, Transactions,
 		TransactionsCluster}
+	names = append(names, Share, ShareCluster)
 	for i := range profiles {
 		names = append(names, profiles[i].Name)
 	}
@@ -131,6 +134,9 @@ func ProfileOf(seed uint64, name string) (Profile, bool) {
 		p := drawBaseProfile(seed, name, name == TransactionsCluster)
 		p.Transactions = true
 		return p, true
+	}
+	if name == Share || name == ShareCluster {
+		return drawShareProfile(seed, name), true
 	}
 	if name == Groups || name == GroupsCluster {
 		p := drawBaseProfile(seed, name, name == GroupsCluster)

@@ -21,6 +21,7 @@ var blackBox = []string{
 	"O50", "O51", "O52", "O75", "O76", "O77",
 	"O60", "O61", "O62", "O63", "O64", "O65", "O66", "O67", "O68", "O69", "O90", "O91", "O92",
 	"O80", "O81", "O82", "O83", "O84", "O85", "O86",
+	"O120", "O121", "O122", "O123", "O124",
 	"O70", "O71", "O72", "O73", "O74",
 	"O41", "O42", // visible as the memory and disk reads of the process
 }
@@ -67,6 +68,8 @@ func profileOf(c mutant.ID) string {
 		return fault.TransactionsCluster
 	case between(mutant.TxnUnverified, mutant.TxnMarkerDropped):
 		return fault.Transactions
+	case between(mutant.ShareRespondsEarly, mutant.ShareLetterDropped):
+		return fault.Share
 	case c == mutant.VoterAddressesOnly:
 		return "replicas"
 	case between(mutant.StaleController, mutant.ServeBehind),

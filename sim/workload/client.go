@@ -79,6 +79,8 @@ func New(id int, h *fault.Header, ops []fault.Op) *Client {
 		c.role = newProducer()
 	case fault.Consumer:
 		c.role = newConsumer(h)
+	case fault.ShareConsumer:
+		c.role = newShareConsumer(c, h)
 	case fault.Member:
 		c.role = newMember(c)
 	case fault.Transactor:

@@ -27,7 +27,7 @@ func Generate(seed uint64, profile string) (*fault.Plan, error) {
 	if plan.Header.NodeCount() > 1 {
 		size, want = workload.ClusterSize, expectedCluster
 	}
-	if p.Groups || p.Transactions {
+	if p.Groups || p.Transactions || p.Share {
 		want.Events *= 2
 	}
 	plan.Ops = workload.Generate(&plan.Header, size)
@@ -41,10 +41,13 @@ func Generate(seed uint64, profile string) (*fault.Plan, error) {
 	if p.Enabled(seed, fault.ReplicaCut) {
 		workload.FocusProduces(&plan.Header, plan.Ops)
 	}
-	if p.Transactions {
+	if p.Transactions && !p.Share {
 		plan.AimAtTransactions()
-	} else {
+	} else if !p.Transactions {
 		workload.AddVariety(plan)
+	}
+	if p.Share {
+		plan.AimAtGroups(workload.AddShareConsumers(plan))
 	}
 	if p.Groups {
 		plan.AimAtGroups(workload.AddMembers(plan))

@@ -155,6 +155,9 @@ func (n *node) config(seed uint64, background bool) broker.Config {
 	if n.w.plan.Header.Groups {
 		c.Configs = append(c.Configs, groupConfigs(n.w.plan.Header.GroupExpiry && background)...)
 	}
+	if h := &n.w.plan.Header; h.Share != nil {
+		configureShare(&c, h, n.shards())
+	}
 	if n.w.plan.Header.ACLs {
 		c.Configs = append(c.Configs, event.ConfigEntry{Key: "authorizer.class.name", Value: acl.StandardAuthorizer},
 			event.ConfigEntry{Key: "super.users", Value: event.Anonymous})

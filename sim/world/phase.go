@@ -157,6 +157,7 @@ func (w *World) startFinalReader() {
 		w.addClient(workload.NewReader(id, &h), id)
 	}
 	w.tickClient(id)
+	w.startFinalShareConsumer()
 	if h.Groups {
 		w.startFinalMembers()
 	}

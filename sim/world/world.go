@@ -71,7 +71,8 @@ type World struct {
 	rewritten map[event.TP]int64 // see Rewritten; never iterated
 
 	groupPartitions map[string]event.TP // by group ID, for when no node has metadata; never iterated
-	groupsSince     event.Time          // when the run began to wait for the groups to converge
+	shareExcused    bool
+	groupsSince     event.Time // when the run began to wait for the groups to converge
 
 	buf        event.Buf
 	bytes      []byte           // scratch buffer for network reads

@@ -58,6 +58,7 @@ func describeMembers(ctx context.Context, cl *kgo.Client, names []string) []Desc
 			}
 			described = append(described, d)
 		}
+		describeShareMembers(ctx, cl, described[len(described)-len(names):])
 	}
 	return described
 }
@@ -98,16 +99,20 @@ func (d *Description) requireEmpty() {
 
 // fetchOffsets sets the partitions of the groups that have not failed, with their owners and committed offsets.
 func fetchOffsets(ctx context.Context, cl *kgo.Client, described []Description) {
+	fetchShareOffsets(ctx, cl, described)
 	for described := range slices.Chunk(described, groupsPerRequest) {
 		var names []string
 		for i := range described {
-			if described[i].Err == nil {
+			if described[i].Err == nil && described[i].Type != TypeShare {
 				names = append(names, described[i].Group)
 			}
 		}
 		fetched := kadm.NewClient(cl).FetchManyOffsets(ctx, names...)
 		for i := range described {
 			d := &described[i]
+			if d.Type == TypeShare {
+				continue
+			}
 			r, ok := fetched[d.Group]
 			if !ok {
 				r.Err = errNoResponse

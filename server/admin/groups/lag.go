@@ -23,6 +23,8 @@ type Partition struct {
 	Committed *int64 `json:"committed"`
 	Start     *int64 `json:"start"`
 	End       *int64 `json:"end"` // the high watermark
+	// Blocked is why a share group cannot write its dead letters.
+	Blocked string `json:"dead_letters_blocked,omitempty"`
 	Lag
 	Failure
 }
@@ -82,7 +84,10 @@ func measure(ctx context.Context, cl *kgo.Client, described []Description, times
 			continue
 		}
 		next := min(max(*p.Committed, start), end)
-		if p.Offsets = new(end - next); next == end {
+		if p.Offsets == nil || *p.Offsets > end-next { // a share group reports its own
+			p.Offsets = new(end - next)
+		}
+		if next == end {
 			p.Seconds = new(0.0)
 			continue
 		}

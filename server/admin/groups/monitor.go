@@ -2,6 +2,7 @@ package groups
 
 import (
 	"context"
+	"maps"
 	"net"
 	"slices"
 	"time"
@@ -62,14 +63,13 @@ func (m *Monitor) Measure(ctx context.Context) (Report, error) {
 	if err != nil {
 		return Report{}, err
 	}
-	var names []string
+	types := map[string]string{}
 	for _, g := range listed.Groups {
 		if len(g.Group) <= maxMonitoredName && utf8.ValidString(g.Group) {
-			names = append(names, g.Group)
+			types[g.Group] = g.GroupType
 		}
 	}
-	slices.Sort(names)
-	described, times := m.fetchWithinLimits(ctx, cl, slices.Compact(names)), newTimestamps(m.known, maxMonitorRead)
+	described, times := m.fetchWithinLimits(ctx, cl, types), newTimestamps(m.known, maxMonitorRead)
 	measure(ctx, cl, described, times)
 	m.known = times.lookups
 
@@ -86,13 +86,15 @@ func (m *Monitor) Measure(ctx context.Context) (Report, error) {
 	return report, nil
 }
 
-// fetchWithinLimits returns the offsets of as many leading groups as fit.
-func (m *Monitor) fetchWithinLimits(ctx context.Context, cl *kgo.Client, names []string) (described []Description) {
+// fetchWithinLimits returns the offsets of as many leading groups as fit. types has the type of each group.
+func (m *Monitor) fetchWithinLimits(
+	ctx context.Context, cl *kgo.Client, types map[string]string,
+) (described []Description) {
 	series, offsets := 0, 0
-	for names := range slices.Chunk(names, monitorGroupsAtOnce) {
+	for names := range slices.Chunk(slices.Sorted(maps.Keys(types)), monitorGroupsAtOnce) {
 		next := make([]Description, len(names))
 		for i, name := range names {
-			next[i].Group = name
+			next[i].Group, next[i].Type = name, types[name]
 		}
 		fetchOffsets(ctx, cl, next)
 		for _, d := range next {

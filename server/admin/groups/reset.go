@@ -68,7 +68,11 @@ func Reset(ctx context.Context, cl *kgo.Client, names []string, o ResetOptions) 
 	for i := range described {
 		changes, err := r.plan(&described[i])
 		if err == nil && !o.DryRun && len(changes) > 0 {
-			err = commit(ctx, cl, names[i], changes)
+			apply := commit
+			if described[i].Type == TypeShare {
+				apply = alterShareOffsets
+			}
+			err = apply(ctx, cl, names[i], changes)
 		}
 		results[i] = ResetResult{Group: names[i], Changes: append([]Change{}, changes...)}
 		results[i].fail(err)

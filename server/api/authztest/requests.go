@@ -77,6 +77,7 @@ func (f Fixture) fill(v reflect.Value, field string, topics []string) {
 	value := f.valueOf(field, topics[0])
 	switch {
 	case slices.Contains([]string{"UnknownTags", "ForgottenTopics", "Configs", "ReplicaAssignment"}, field):
+	case field == "AcknowledgementBatches" || field == "ForgottenTopicsData":
 	case field == "Records":
 		v.SetBytes(transactionalBatch())
 	case v.Kind() == reflect.Struct:
@@ -106,7 +107,8 @@ func (f Fixture) valueOf(field, topic string) any {
 		return topic
 	case "TopicID":
 		return f[topic]
-	case "Group", "Groups", "CoordinatorKey", "CoordinatorKeys", "TransactionID", "TransactionalID", "TransactionalIDs":
+	case "Group", "Groups", "GroupID", "GroupIDs",
+		"CoordinatorKey", "CoordinatorKeys", "TransactionID", "TransactionalID", "TransactionalIDs":
 		return Name
 	case "MemberID", "ProtocolType", "Protocol":
 		return "any"

@@ -47,18 +47,20 @@ func needs(key kmsg.Key, version int16) (all []grant, ok bool) {
 		all = []grant{topic(event.ACLAlterConfigs)}
 	case kmsg.JoinGroup, kmsg.SyncGroup, kmsg.Heartbeat, kmsg.LeaveGroup:
 		all = []grant{group(event.ACLRead)}
-	case kmsg.ConsumerGroupHeartbeat:
+	case kmsg.ConsumerGroupHeartbeat, kmsg.ShareGroupHeartbeat:
 		all = []grant{group(event.ACLRead), topic(event.ACLDescribe)}
-	case kmsg.FindCoordinator, kmsg.DescribeGroups, kmsg.ConsumerGroupDescribe:
+	case kmsg.FindCoordinator, kmsg.DescribeGroups, kmsg.ConsumerGroupDescribe, kmsg.ShareGroupDescribe:
 		all = []grant{group(event.ACLDescribe)}
 	case kmsg.DeleteGroups:
 		all = []grant{group(event.ACLDelete)}
-	case kmsg.OffsetCommit:
+	case kmsg.OffsetCommit, kmsg.ShareFetch, kmsg.AlterShareGroupOffsets:
 		all = []grant{group(event.ACLRead), topic(event.ACLRead)}
-	case kmsg.OffsetFetch:
+	case kmsg.OffsetFetch, kmsg.DescribeShareGroupOffsets:
 		all = []grant{group(event.ACLDescribe), topic(event.ACLDescribe)}
-	case kmsg.OffsetDelete:
+	case kmsg.OffsetDelete, kmsg.DeleteShareGroupOffsets:
 		all = []grant{group(event.ACLDelete), topic(event.ACLRead)}
+	case kmsg.ShareAcknowledge: // the topics are checked as for ShareFetch, but only in a session
+		all = []grant{group(event.ACLRead)}
 	case kmsg.InitProducerID, kmsg.EndTxn:
 		all = []grant{txn(event.ACLWrite)}
 	case kmsg.AddOffsetsToTxn:

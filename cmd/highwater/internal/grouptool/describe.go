@@ -110,6 +110,11 @@ func printDescription(w io.Writer, d *groups.Description) {
 			}
 		})
 	}
+	for _, p := range d.Partitions {
+		if p.Blocked != "" {
+			cli.Linef(w, "%s: %s", cli.Text(p.String()), cli.Text(p.Blocked))
+		}
+	}
 	if len(d.Members) > 0 {
 		cli.Linef(w, "")
 		cli.Table(w, func(row func(...any)) {

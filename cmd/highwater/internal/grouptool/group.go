@@ -12,13 +12,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/cmd/highwater/internal/dlqtool"
 	"github.com/highwater-log/highwater/server/admin/groups"
 )
 
 // NewCommand returns the `group` command.
 func NewCommand() *cobra.Command {
-	return cli.Group("group", "Inspect, reset and delete consumer groups",
-		newList(), newDescribe(), newReset(), newDelete())
+	return cli.Group("group", "Inspect and change consumer groups and share groups",
+		newList(), newDescribe(), newReset(), newDelete(), newConfig(), dlqtool.NewSkipCommand())
 }
 
 // options holds the flags that all subcommands have.

@@ -1,0 +1,220 @@
+package share_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
+// Unless a test says otherwise, Kafka 4.4.0 gives the same results. Acquired ranges are written {first last count}.
+
+func TestAcquire_Modes(t *testing.T) {
+	f := newFixture(t)
+	f.produce(10, "v")
+	f.produce(10, "v")
+	a, b := f.join(), f.join()
+	f.want(a.fetch(3), "[{0 9 1}]")
+	b.strict = true
+	f.want(b.fetch(3), "[{10 12 1}]")
+	f.want(a.ack(4, 5, event.AckRelease), 0)
+	f.want(b.fetch(3), "[{4 5 2} {13 13 1}]")
+}
+
+func TestAcquire_LockLimit(t *testing.T) {
+	f := newFixture(t, "share.partition.max.record.locks=100")
+	f.produce(150, "v")
+	f.produce(1, "v")
+	a := f.join()
+	f.want(a.fetch(500), "[{0 149 1}]")
+	f.want(a.ack(1, 149, event.AckAccept), 0)
+	f.want(a.fetch(500), "[]")
+	f.wantProgress(0, 2, "")
+	f.want(a.ack(0, 0, event.AckAccept), 0)
+	f.wantProgress(150, 1, "") // Kafka's start offset trails by one acknowledgement
+	f.want(a.fetch(500), "[{150 150 1}]")
+}
+
+func TestAcquire_SplitsRedeliveries(t *testing.T) {
+	for limit, want := range map[int]string{
+		2:  "0-7:1 0-7:2 end",
+		5:  "0-7:1 0-7:2 0-7:3 0-3:4 0-0:5 1-1:5 2-2:5 3-3:5 4-7:4 4-4:5 5-5:5 6-6:5 7-7:5 end",
+		10: "0-7:1 0-7:2 0-7:3 0-7:4 0-7:5 0-3:6 0-1:7 0-0:8 0-0:9 0-0:10 ",
+	} {
+		f, got := newFixture(t, fmt.Sprint("share.delivery.count.limit=", limit)), ""
+		f.produce(8, "v")
+		a := f.join()
+		for held := a.fetch(500); len(held) > 0; held = a.fetch(500) {
+			got += fmt.Sprintf("%d-%d:%d ", held[0].First, held[0].Last, held[0].Deliveries)
+			a.ack(held[0].First, held[0].Last, event.AckRelease)
+		}
+		if f.wantProgress(8, 0, ""); !strings.HasPrefix(got+"end", want) {
+			t.Errorf("limit %d: got %s, want %s", limit, got, want)
+		}
+	}
+}
+
+func TestAcknowledge_NeedsTheLock(t *testing.T) {
+	f := newFixture(t)
+	f.produce(4, "v")
+	a, b := f.join(), f.join()
+	a.fetch(1)
+	f.want(b.fetch(1), "[]")
+	f.want(b.ack(1, 1, event.AckAccept), 121)
+	f.want(a.ack(1, 4, event.AckAccept), 121)
+	f.want(a.ack(1, 1, event.AckAccept), 0)
+	f.want(a.ack(1, 1, event.AckAccept), 121)
+	f.want(a.ack(0, 0, event.AckAccept), 0)
+	f.want(a.ack(1, 1, event.AckAccept), 0)
+
+	f.sleep(20 * event.Second)
+	f.want(a.ack(3, 3, event.AckRenew), 0)
+	f.sleep(20 * event.Second)
+	f.want(b.fetch(9), "[{2 2 2}]")
+	f.configure(event.ResourceGroup, "g", "share.renew.acknowledge.enable=false")
+	f.want(a.ack(3, 3, event.AckRenew), 121)
+}
+
+func TestSessions(t *testing.T) {
+	f := newFixture(t)
+	f.produce(4, "v")
+	a, b := f.join(), f.join()
+	f.want(a.send(0).Code, 123)
+	a.epoch = 0
+	a.fetch(1)
+	a.epoch = 7
+	f.want(a.send(1).Code, 123)
+	f.queue = append(f.queue, event.Event{Kind: event.KindConnClosed, RequestID: event.RequestID{Conn: a.conn}})
+	f.want(b.fetch(1), "[{0 3 2}]")
+	f.want(a.send(1).Code, 122)
+
+	wide := &event.ShareFetch{Group: "g", Member: "wide", Partitions: make([]event.ShareFetchPartition, 2000)}
+	f.want(f.call(0, wide).(*event.ShareFetchReply).Code, 133) // Kafka has no memory limit
+	for i, code := range []int{0, 0, 133} {
+		f.want((&member{fixture: f, conn: event.ConnID(100 + i)}).send(1).Code, code)
+	}
+}
+
+func TestMembership(t *testing.T) {
+	f := newFixture(t)
+	a := f.join()
+	f.want(a.heartbeat(2).Epoch, 2)
+	f.want(a.heartbeat(3).Code, 110)
+	f.join()
+	f.join()
+	f.restart()
+	f.want(a.heartbeat(2).Assignment[0].Partitions, "[0]")
+	f.want((&member{fixture: f}).heartbeat(0).Code, 81)
+	f.want(f.call(0, &event.DeleteGroup{GroupID: "g"}).(*event.GroupReply).Code, 68)
+	f.sleep(46 * event.Second)
+	f.want(a.heartbeat(4).Code, 25)
+
+	consumer := &event.ConsumerHeartbeat{GroupID: "g", Topics: []string{"t"}, Owned: []event.TP{}}
+	f.want(f.call(0, consumer).(*event.ConsumerHeartbeatReply).Code, 69)
+	f.want(f.call(0, &event.DeleteGroup{GroupID: "g"}).(*event.GroupReply).Code, 0)
+	f.want(f.call(0, consumer).(*event.ConsumerHeartbeatReply).Code, 0)
+	f.restart()
+	f.want(a.heartbeat(0).Code, 69)
+}
+
+func TestOffsetReset(t *testing.T) {
+	for reset, start := range map[string]int{"latest": 2, "by_duration:PT5.5S": 1, "by_duration:PT0S": 2} {
+		f := newFixture(t, "share.auto.offset.reset="+reset)
+		for range 2 {
+			f.produce(1, "v")
+			f.sleep(4 * event.Second)
+		}
+		f.join().fetch(9)
+		f.restart() // Kafka stores the start offset only with the first acknowledgement
+		f.produce(1, "v")
+		f.want(f.join().fetch(9), fmt.Sprintf("[{%d 2 1}]", start))
+	}
+}
+
+func TestConfigs_RejectBadValues(t *testing.T) {
+	f := newFixture(t)
+	for _, config := range []string{
+		"share.auto.offset.reset=none", "share.auto.offset.reset=by_duration:-PT1S", "share.isolation.level=x",
+		"share.auto.offset.reset=by_duration:PT", "share.delivery.count.limit=11", "share.record.lock.duration.ms=1",
+		"errors.deadletterqueue.topic.name=__x",
+	} {
+		f.want(fmt.Sprint(config, f.alter(event.ResourceGroup, "g", config)), config+"40")
+	}
+}
+
+// A leader that still has the old state in memory neither uses nor stores it after an operator's change.
+func TestOffsets_ChangesFenceTheLeader(t *testing.T) {
+	f := newFixture(t)
+	f.produce(4, "v")
+	a := f.join()
+	a.fetch(9)
+	f.want(f.offsets(event.AlterOffsets, 2).Code, 68)
+	a.heartbeat(event.EpochLeave)
+	f.want(f.offsets(event.AlterOffsets, 2).Code, 0)
+	f.want(a.ack(0, 3, event.AckAccept), 6)
+	f.want(a.fetch(9), "[{2 3 1}]")
+	f.want(a.ack(2, 3, event.AckAccept), 0)
+	f.want(f.offsets(event.DeleteOffsets, 0).Topics[0].Code, 0)
+	f.wantProgress(-1, -1, "")
+	b := f.join()
+	f.want(append(b.fetch(9), b.fetch(9)...), "[{0 3 1}]")
+}
+
+const (
+	toDLQ    = "errors.deadletterqueue.topic.name=dlq.t"
+	rejected = " .topic=t .partition=0 .offset=%d .group=g .delivery.count=1 .message=Offset rejected by client."
+)
+
+func TestDeadLetters_Content(t *testing.T) {
+	f := newFixture(t, toDLQ, "share.delivery.count.limit=2")
+	f.configure(event.ResourceBroker, "", "errors.deadletterqueue.auto.create.topics.enable=true",
+		"message.max.bytes=1000")
+	f.produce(3, "v")
+	f.produce(1, strings.Repeat("v", 850))
+	a := f.join()
+	a.fetch(9)
+	a.ack(0, 0, event.AckReject)
+	want := []string{fmt.Sprintf(":"+rejected, 0)}
+	f.want(f.letters(), want)
+
+	f.configure(event.ResourceGroup, "g", "errors.deadletterqueue.copy.record.enable=true")
+	a.ack(2, 3, event.AckReject)
+	a.ack(1, 1, event.AckRelease)
+	a.fetch(9)
+	f.sleep(31 * event.Second)
+	f.want(f.letters(), append(want, fmt.Sprintf("k:v h=1"+rejected, 2), // Kafka omits h
+		fmt.Sprintf(":"+rejected, 3)+" .copy.omitted=the record exceeds the size limit of the dead-letter topic",
+		"k:v h=1 .topic=t .partition=0 .offset=1 .group=g .delivery.count=2 "+
+			".message=Offset delivery count exceeded the threshold."))
+	f.wantProgress(4, 0, "")
+}
+
+// Kafka drops the dead letter in each of these states.
+func TestDeadLetters_WaitForTheirTopic(t *testing.T) {
+	f := newFixture(t, "errors.deadletterqueue.topic.name=other")
+	f.produce(2, "v")
+	a := f.join()
+	a.fetch(9)
+	f.want(a.ack(0, 0, event.AckReject), 0)
+	f.want(a.ack(1, 1, event.AckAccept), 0)
+	blocked := func(reason string) {
+		t.Helper()
+		f.sleep(3 * event.Second)
+		f.wantProgress(0, 1, reason)
+	}
+	blocked(`must start with "dlq."`)
+	f.configure(event.ResourceGroup, "g", toDLQ)
+	blocked("does not exist")
+	f.want(a.fetch(9), "[]")
+	f.restart() // no consumer connects from here on
+	f.createTopic("dlq.t")
+	blocked("does not accept")
+	f.configure(event.ResourceTopic, "dlq.t", "cleanup.policy=compact", "errors.deadletterqueue.group.enable=true")
+	blocked("compaction")
+	f.configure(event.ResourceTopic, "dlq.t", "max.message.bytes=100", "cleanup.policy=delete")
+	blocked("max.message.bytes")
+	f.configure(event.ResourceTopic, "dlq.t", "max.message.bytes=1000")
+	f.want(f.letters(), []string{fmt.Sprintf(":"+rejected, 0)})
+	f.wantProgress(2, 0, "")
+}

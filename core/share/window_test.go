@@ -1,0 +1,58 @@
+package share
+
+import (
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/rand"
+)
+
+// A window behaves like an array of statuses, and a snapshot loses only the locks.
+func TestWindow_MatchesArray(t *testing.T) {
+	all := []status{{}, {state: finished}, {deliveries: 1}, {rejected, 1, nil}, {acquired, 2, &lock{}}}
+	for seed := range uint64(200) {
+		rng, w, model := rand.New(seed), newWindow(0), make([]status, 30)
+		for range 50 {
+			from, next := int64(rng.IntN(24)), all[rng.IntN(len(all))]
+			to := from + int64(rng.IntN(6))
+			for first, s := range w.between(from, to) {
+				for w.set(first, s.end, next); first < s.end; first++ {
+					model[first] = next
+				}
+			}
+			restored, err := restore(new(w.snapshot()))
+			if err != nil || restored.start != w.start || w.spans[0].state == finished {
+				t.Fatalf("seed %d: %+v was restored as %+v, %v", seed, w, restored, err)
+			}
+			for i := range w.spans[1:] {
+				if w.spans[i].status == w.spans[i+1].status {
+					t.Fatalf("seed %d: equal neighbors in %+v", seed, w)
+				}
+			}
+			for i, want := range model {
+				stored := want
+				if want.state == acquired {
+					stored = status{deliveries: 1}
+				}
+				if statusAt(&w, int64(i)) != want || statusAt(&restored, int64(i)) != stored {
+					t.Fatalf("seed %d: offset %d is not %+v in %+v and %+v", seed, i, want, w, restored)
+				}
+			}
+		}
+	}
+}
+
+func statusAt(w *window, offset int64) status {
+	if offset < w.start {
+		return status{state: finished}
+	}
+	return w.spans[w.index(offset)].status
+}
+
+func TestRestore_RejectsMalformedSpans(t *testing.T) {
+	for _, spans := range [][]byte{{2}, {0, 0, 1}, {1, 0, 1}, {2, 4, 1}, {2, 0, 127}, {2, 1, 1}} {
+		if w, err := restore(&event.ShareState{Spans: spans}); err == nil {
+			t.Errorf("%v was restored as %+v", spans, w)
+		}
+	}
+}

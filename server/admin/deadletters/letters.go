@@ -1,0 +1,214 @@
+// Package deadletters lists dead letters, returns them to their topics, and creates them for consumer groups. It is a
+// Kafka client, and also reads the dead letters of Apache Kafka.
+package deadletters
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/admin/logs"
+)
+
+// Client performs the operations. Kafka must have been created with ClientOptions.
+type Client struct {
+	Kafka   *kgo.Client
+	Timeout time.Duration // for each page of a dead-letter topic
+}
+
+// ClientOptions returns the options that writing records needs.
+func ClientOptions() []kgo.Opt {
+	return []kgo.Opt{
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchMaxBytes(64 << 20), kgo.ProducerLinger(0),
+		kgo.MetadataMinAge(100 * time.Millisecond), kgo.UnknownTopicRetries(20),
+	}
+}
+
+// Position is the place of a record.
+type Position struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Offset    int64  `json:"offset"`
+}
+
+func (p Position) String() string { return fmt.Sprintf("%s-%d@%d", p.Topic, p.Partition, p.Offset) }
+
+// Letter is a dead letter.
+type Letter struct {
+	Position
+	Timestamp  int64    `json:"timestamp_ms"`
+	Source     Position `json:"source"`
+	Group      string   `json:"group"`
+	Deliveries int      `json:"delivery_count"` // 0 if unknown
+	Message    string   `json:"message"`
+	Copied     bool     `json:"copied"` // it has the content of the source record
+	Redriven   bool     `json:"redriven"`
+
+	content *kgo.Record
+}
+
+// split copies r without its dead-letter headers, and returns those separately.
+func split(r logs.Record) (*kgo.Record, map[string]string) {
+	content, own := &kgo.Record{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value)}, map[string]string{}
+	for key, value := range r.Headers() {
+		if key := string(key); strings.HasPrefix(key, event.DeadLetterPrefix) {
+			own[key] = string(value)
+		} else {
+			content.Headers = append(content.Headers, kgo.RecordHeader{Key: key, Value: bytes.Clone(value)})
+		}
+	}
+	return content, own
+}
+
+// parse returns the letter in r, or false if r is an ordinary record.
+func parse(at *logs.Cursor, r logs.Record) (Letter, bool) {
+	content, h := split(r)
+	partition, badPartition := strconv.ParseUint(h[event.DeadLetterPartition], 10, 31)
+	offset, badOffset := strconv.ParseUint(h[event.DeadLetterOffset], 10, 62)
+	deliveries, _ := strconv.Atoi(h[event.DeadLetterDeliveries])
+	return Letter{
+		Position: Position{at.Topic.Name, at.Partition, r.Offset}, Timestamp: r.Timestamp,
+		Source: Position{h[event.DeadLetterTopic], int32(partition), int64(offset)}, Group: h[event.DeadLetterGroup],
+		Deliveries: deliveries, Message: h[event.DeadLetterMessage], content: content,
+		Copied: content.Key != nil || content.Value != nil || content.Headers != nil,
+	}, badPartition == nil && badOffset == nil && h[event.DeadLetterTopic] != ""
+}
+
+// Selection chooses letters.
+type Selection struct {
+	Topic string // the dead-letter topic
+	Group string // empty for all
+	All   bool   // include those that were redriven
+	Limit int    // 0 for none
+}
+
+// List returns the selected letters by partition and offset.
+func (c Client) List(ctx context.Context, s Selection) ([]Letter, error) {
+	list := []Letter{}
+	err := c.scan(ctx, s, func(_ context.Context, page []Letter) error {
+		for _, l := range page {
+			l.content = nil
+			list = append(list, l)
+		}
+		return nil
+	})
+	return list, err
+}
+
+// Limits of a page.
+const (
+	pageLetters = 200
+	pageBytes   = 256 << 10
+)
+
+// scan visits the selected letters that exist when it starts. Each page is from one partition.
+func (c Client) scan(ctx context.Context, s Selection, visit func(context.Context, []Letter) error) error {
+	setup, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	topic, err := logs.Lookup(setup, c.Kafka, s.Topic)
+	if err != nil {
+		return err
+	}
+	starts, startErr := kadm.NewClient(c.Kafka).ListStartOffsets(setup, s.Topic)
+	ends, endErr := kadm.NewClient(c.Kafka).ListCommittedOffsets(setup, s.Topic)
+	if err := cmp.Or(startErr, endErr, starts.Error(), ends.Error()); err != nil {
+		return err
+	}
+	remaining := cmp.Or(s.Limit, math.MaxInt)
+	for p := range int32(len(topic.Partitions)) {
+		at := &logs.Cursor{Topic: topic, Partition: p, Offset: starts[s.Topic][p].Offset}
+		for end := ends[s.Topic][p].Offset; at.Offset < end && remaining > 0; {
+			step, cancel := context.WithTimeout(ctx, c.Timeout)
+			page, err := c.readPage(step, at, end, s)
+			if page = page[:min(len(page), remaining)]; len(page) > 0 {
+				err = visit(step, page)
+			}
+			if cancel(); err != nil {
+				return err
+			}
+			remaining -= len(page)
+		}
+	}
+	return nil
+}
+
+// progressGroup returns the consumer group whose offsets record how far a group's letters were redriven.
+func progressGroup(group string) string { return "highwater-redrive." + group }
+
+func (c Client) readPage(ctx context.Context, at *logs.Cursor, end int64, s Selection) (page []Letter, err error) {
+	var read []Letter
+	for from := at.Offset; at.Offset == from && err == nil; {
+		err = at.Read(ctx, c.Kafka, pageBytes, time.Second, func(r logs.Record) bool {
+			if len(read) == pageLetters {
+				return false
+			}
+			if l, ok := parse(at, r); ok && r.Offset < end && (s.Group == "" || l.Group == s.Group) {
+				read = append(read, l)
+			}
+			return true
+		})
+	}
+	if err != nil {
+		return nil, err
+	}
+	progress := map[string]int64{}
+	for _, l := range read {
+		if _, known := progress[l.Group]; !known {
+			offsets, err := kadm.NewClient(c.Kafka).FetchOffsets(ctx, progressGroup(l.Group))
+			if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+				return nil, fmt.Errorf("read the offsets of group %q: %w", progressGroup(l.Group), err)
+			}
+			progress[l.Group] = offsets[l.Topic][l.Partition].At
+		}
+		if l.Redriven = l.Offset < progress[l.Group]; s.All || !l.Redriven {
+			page = append(page, l)
+		}
+	}
+	return page, nil
+}
+
+// readNext returns the first record at or after the cursor, with its offset, or nil if there is none.
+func (c Client) readNext(ctx context.Context, at *logs.Cursor) (next *kgo.Record, err error) {
+	err = at.Topic.Check(at.Partition)
+	for at.End = math.MaxInt64; err == nil && next == nil && at.Offset < at.End; {
+		err = at.Read(ctx, c.Kafka, 16<<10, 100*time.Millisecond, func(r logs.Record) bool {
+			next, _ = split(r)
+			next.Offset = r.Offset
+			return false
+		})
+	}
+	return next, err
+}
+
+// produce writes one record. Unlike ProduceSync, it also returns if ctx ends while a request is in flight.
+func (c Client) produce(ctx context.Context, r *kgo.Record) error {
+	done := make(chan error, 1)
+	c.Kafka.Produce(ctx, r, func(_ *kgo.Record, err error) { done <- err })
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// commitAfter sets a group's offset to the one after at.
+func (c Client) commitAfter(ctx context.Context, group string, at Position) error {
+	var offsets kadm.Offsets
+	offsets.AddOffset(at.Topic, at.Partition, at.Offset+1, -1)
+	if err := kadm.NewClient(c.Kafka).CommitAllOffsets(ctx, group, offsets); err != nil {
+		return fmt.Errorf("commit the offset of group %q: %w", group, err)
+	}
+	return nil
+}

@@ -1,0 +1,144 @@
+package deadletters
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/admin/groups"
+	"github.com/highwater-log/highwater/server/admin/logs"
+)
+
+// SkipOptions selects the record that blocks a consumer group.
+type SkipOptions struct {
+	Group string
+	// Source.Offset is the offset that the record must have, or -1 for any.
+	Source Position
+	// To is the dead-letter topic, which is created if necessary. The default is the group's
+	// errors.deadletterqueue.topic.name, or else "dlq." followed by the source topic.
+	To          string
+	Uncommitted bool // the group also reads open and aborted transactions
+	DryRun      bool
+}
+
+// Skip copies the next record of a group without members to a dead-letter topic, and only then commits the offset
+// after it. In a dry run, the partition and offset of the result are -1.
+func (c Client) Skip(ctx context.Context, o SkipOptions) (*Letter, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	r, err := c.blockingRecord(ctx, &o)
+	if err != nil {
+		return nil, err
+	}
+	if o.Source.Offset = r.Offset; o.To == "" {
+		configs, err := admin.GroupConfigs(ctx, c.Kafka, o.Group, nil)
+		if err != nil {
+			return nil, fmt.Errorf("read the configs of group %q: %w", o.Group, err)
+		}
+		o.To = cmp.Or(configs[metadata.DeadLetterTopicName], "dlq."+o.Source.Topic)
+	}
+	if o.To == o.Source.Topic {
+		return nil, fmt.Errorf("%w: %s cannot be its own dead-letter topic", admin.ErrInvalidArgument, o.To)
+	}
+	l := &Letter{
+		Position: Position{o.To, -1, -1}, Timestamp: time.Now().UnixMilli(), Source: o.Source, Group: o.Group,
+		Message: "Offset skipped by an operator.", Copied: true,
+	}
+	if o.DryRun {
+		return l, nil
+	}
+	if err := c.write(ctx, l, r); err != nil {
+		return nil, fmt.Errorf("the record was not skipped: dead-letter topic %s: %w", o.To, err)
+	}
+	if err := c.commitAfter(ctx, o.Group, o.Source); err != nil {
+		return nil, fmt.Errorf("the record was copied to %s, but may not have been skipped: %w", l.Position, err)
+	}
+	return l, nil
+}
+
+func (c Client) blockingRecord(ctx context.Context, o *SkipOptions) (*kgo.Record, error) {
+	if groups.Describe(ctx, c.Kafka, []string{o.Group})[0].Type == groups.TypeShare {
+		return nil, fmt.Errorf("group %q is a share group: set its %s instead", o.Group, metadata.DeadLetterTopicName)
+	}
+	// These dry runs require an existing, empty group, and find its offset and the log start.
+	plan := groups.Reset(ctx, c.Kafka, []string{o.Group}, groups.ResetOptions{
+		Topics: kadm.TopicsSet{o.Source.Topic: {o.Source.Partition: {}}}, DryRun: true,
+	})[0]
+	if err := cmp.Or(groups.Delete(ctx, c.Kafka, []string{o.Group}, true)[0].Err, plan.Err); err != nil {
+		return nil, fmt.Errorf("group %q: %w", o.Group, err)
+	}
+	topic, err := logs.Lookup(ctx, c.Kafka, o.Source.Topic)
+	if err != nil {
+		return nil, err
+	}
+	at := &logs.Cursor{
+		Topic: topic, Partition: o.Source.Partition, Offset: plan.Changes[0].To, Uncommitted: o.Uncommitted,
+	}
+	if committed := plan.Changes[0].From; committed != nil {
+		at.Offset = max(at.Offset, *committed)
+	}
+	switch r, err := c.readNext(ctx, at); {
+	case err != nil:
+		return nil, err
+	case r == nil:
+		return nil, fmt.Errorf("group %q has no record to skip in %s-%d", o.Group, topic.Name, at.Partition)
+	case o.Source.Offset >= 0 && r.Offset != o.Source.Offset:
+		return nil, fmt.Errorf("the next record of group %q has offset %d, not %d", o.Group, r.Offset, o.Source.Offset)
+	default:
+		return r, nil
+	}
+}
+
+// write appends r as the letter l, and sets the position of l.
+func (c Client) write(ctx context.Context, l *Letter, r *kgo.Record) error {
+	partitions, err := c.ensureTopic(ctx, l.Topic)
+	if err != nil {
+		return err
+	}
+	add := func(key string, value any) {
+		r.Headers = append(r.Headers, kgo.RecordHeader{Key: key, Value: fmt.Append(nil, value)})
+	}
+	add(event.DeadLetterTopic, l.Source.Topic)
+	add(event.DeadLetterPartition, l.Source.Partition)
+	add(event.DeadLetterOffset, l.Source.Offset)
+	add(event.DeadLetterGroup, l.Group)
+	add(event.DeadLetterMessage, l.Message)
+	r.Topic, r.Partition, r.Timestamp = l.Topic, l.Source.Partition%max(partitions, 1), time.UnixMilli(l.Timestamp)
+	if err = c.produce(ctx, r); err == nil {
+		l.Partition, l.Offset = r.Partition, r.Offset
+	}
+	return err
+}
+
+// ensureTopic creates a dead-letter topic, or checks that an existing one keeps every letter.
+func (c Client) ensureTopic(ctx context.Context, name string) (partitions int32, err error) {
+	adm := kadm.NewClient(c.Kafka)
+	topic, err := logs.Lookup(ctx, c.Kafka, name)
+	if errors.Is(err, kerr.UnknownTopicOrPartition) {
+		configs := map[string]*string{"cleanup.policy": new("delete"), metadata.DeadLetterEnable: new("true")}
+		created, err := adm.CreateTopic(ctx, -1, -1, configs, name)
+		return created.NumPartitions, err
+	} else if err != nil {
+		return 0, err
+	}
+	described, err := adm.DescribeTopicConfigs(ctx, name)
+	for _, d := range described {
+		err = cmp.Or(err, d.Err)
+		for _, config := range d.Configs {
+			if config.Key == "cleanup.policy" && strings.Contains(config.MaybeValue(), "compact") {
+				err = errors.New("compaction would delete dead letters: set cleanup.policy=delete on it")
+			}
+		}
+	}
+	return int32(len(topic.Partitions)), err
+}

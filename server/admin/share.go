@@ -1,0 +1,101 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// FindingDeadLettersBlocked is the Finding.ID for share groups that cannot write their dead letters.
+const FindingDeadLettersBlocked = "dead-letters-blocked"
+
+// ShareOffsets returns the start offsets of share groups by name. It omits a group whose coordinator does not respond.
+func ShareOffsets(
+	ctx context.Context, cl *kgo.Client, names []string,
+) map[string]kmsg.DescribeShareGroupOffsetsResponseGroup {
+	found := map[string]kmsg.DescribeShareGroupOffsetsResponseGroup{}
+	for names := range slices.Chunk(names, 100) {
+		req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
+		for _, name := range names {
+			req.Groups = append(req.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: name})
+		}
+		for _, shard := range cl.RequestSharded(ctx, req) {
+			if resp, ok := shard.Resp.(*kmsg.DescribeShareGroupOffsetsResponse); ok && resp != nil {
+				for _, g := range resp.Groups {
+					found[g.GroupID] = g
+				}
+			}
+		}
+	}
+	return found
+}
+
+// checkDeadLetters adds a finding for blocked dead-letter topics. Unavailable coordinators have other findings.
+func (c *Cluster) checkDeadLetters(ctx context.Context, cl *kgo.Client) {
+	ctx, cancel := context.WithTimeout(ctx, 2*replicaLogTimeout)
+	defer cancel()
+	var names, blocked []string
+	for _, b := range c.Brokers {
+		if b.Fenced || b.Error != "" {
+			continue
+		}
+		req := &kmsg.ListGroupsRequest{TypesFilter: []string{"share"}}
+		if resp, err := req.RequestWith(ctx, cl.Broker(int(b.Node))); err == nil {
+			for _, g := range resp.Groups {
+				if strings.EqualFold(g.GroupType, "share") {
+					names = append(names, g.Group)
+				}
+			}
+		}
+	}
+	for name, g := range ShareOffsets(ctx, cl, names) {
+		for _, t := range g.Topics {
+			for _, p := range t.Partitions {
+				if p.ErrorCode == 0 && p.ErrorMessage != nil && *p.ErrorMessage != "" {
+					blocked = append(blocked, fmt.Sprintf("group %q: %q", name, *p.ErrorMessage))
+				}
+			}
+		}
+	}
+	if n := len(blocked); n > 0 {
+		slices.Sort(blocked)
+		c.Findings = append(c.Findings, Finding{FindingDeadLettersBlocked, n, fmt.Sprintf(
+			"share groups cannot finish records in %d partition(s): %s", n, summarize(slices.Compact(blocked)))})
+	}
+}
+
+// GroupConfigs applies changes to a group's configs, if there are any, and returns the values of all its configs.
+func GroupConfigs(
+	ctx context.Context, cl *kgo.Client, group string, changes []kmsg.IncrementalAlterConfigsRequestResourceConfig,
+) (map[string]string, error) {
+	const kind = kmsg.ConfigResourceTypeGroupConfig
+	broker := cl.SeedBrokers()[0] // the broker that makes a change also shows it at once
+	if len(changes) > 0 {
+		resp, err := (&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{
+			{ResourceType: kind, ResourceName: group, Configs: changes},
+		}}).RequestWith(ctx, broker)
+		for i := 0; err == nil && i < len(resp.Resources); i++ {
+			err = responseError(resp.Resources[i].ErrorCode, resp.Resources[i].ErrorMessage)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	resp, err := (&kmsg.DescribeConfigsRequest{
+		Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kind, ResourceName: group}},
+	}).RequestWith(ctx, broker)
+	values := map[string]string{}
+	for i := 0; err == nil && i < len(resp.Resources); i++ {
+		err = responseError(resp.Resources[i].ErrorCode, resp.Resources[i].ErrorMessage)
+		for _, c := range resp.Resources[i].Configs {
+			if c.Value != nil {
+				values[c.Name] = *c.Value
+			}
+		}
+	}
+	return values, err
+}

@@ -1,0 +1,260 @@
+package check
+
+import (
+	"cmp"
+	"fmt"
+	"iter"
+	"maps"
+	"strconv"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/linearizability/history"
+	"github.com/highwater-log/highwater/sim/workload"
+	"github.com/highwater-log/highwater/sim/world"
+)
+
+// shareChecker checks the share group (O120 to O124). It takes requests and responses at the share managers, whose
+// order and clock decide who holds a lock.
+type shareChecker struct {
+	event.Observer
+	w    *world.World
+	node int
+
+	requests map[request]shareRequest // in progress
+	conns    map[shareMember]map[event.ConnID]bool
+	locks    map[shareLockKey]shareLock
+	records  map[shareOffset]*shareRecord
+	// failure is the first violation. It is reported at the end, when it is known whether lost data excuses it.
+	failure violation
+}
+
+type shareOffset struct {
+	partition int32
+	offset    int64
+}
+
+type shareRequest struct {
+	*event.ShareFetch
+	arrived uint64
+}
+
+type shareMember struct {
+	node int
+	id   string
+}
+
+type shareLockKey struct {
+	node int
+	shareOffset
+}
+
+type shareLock struct {
+	member shareMember
+	until  event.Time
+}
+
+type shareRecord struct {
+	delivered, lettered bool
+	accepted, rejected  bool   // a consumer has asked for this
+	settledAt           uint64 // event number of the first confirmation of either
+	copied              *history.Value
+}
+
+// attachShareChecker adds a shareChecker to hooks that have an Observer.
+func attachShareChecker(h world.Hooks) world.Hooks {
+	c := &shareChecker{
+		Observer: h.Observer, requests: map[request]shareRequest{}, conns: map[shareMember]map[event.ConnID]bool{},
+		locks: map[shareLockKey]shareLock{}, records: map[shareOffset]*shareRecord{},
+	}
+	h.Observer = c
+	return h.Then(world.Hooks{
+		OnEvent: func(w *world.World, node int, _ *event.Event) { c.w, c.node = w, node },
+		OnReply: c.onReply, OnEnd: c.onEnd,
+	})
+}
+
+func (c *shareChecker) failf(checker string, at shareOffset, format string, args ...any) {
+	c.failure = cmp.Or(c.failure, violation{checker, fmt.Sprintf("offset %d of partition %d, at event %d: %s",
+		at.offset, at.partition, c.w.Event(), fmt.Sprintf(format, args...))})
+}
+
+func (c *shareChecker) record(at shareOffset) *shareRecord {
+	if c.records[at] == nil {
+		c.records[at] = &shareRecord{}
+	}
+	return c.records[at]
+}
+
+func acknowledged(req *event.ShareFetch) iter.Seq2[shareOffset, event.AckType] {
+	return func(yield func(shareOffset, event.AckType) bool) {
+		for _, p := range req.Partitions {
+			for _, a := range p.Acks {
+				for offset := a.First; offset <= a.Last; offset++ {
+					if !yield(shareOffset{p.TP.Partition, offset}, a.Type) {
+						return
+					}
+				}
+			}
+		}
+	}
+}
+
+func (c *shareChecker) unlock(holder func(shareMember) bool) {
+	maps.DeleteFunc(c.locks, func(k shareLockKey, l shareLock) bool { return k.node == c.node && holder(l.member) })
+}
+
+// Stepped implements event.Observer.
+func (c *shareChecker) Stepped(ev *event.Event, effects []event.Effect) {
+	if c.Observer.Stepped(ev, effects); ev.To.Role != event.RoleShare {
+		return
+	}
+	switch m := ev.Body.(type) {
+	case *event.CoordinatorCall:
+		if req, ok := m.Request.(*event.ShareFetch); ok {
+			c.onRequest(ev.RequestID, req)
+		}
+	case *event.CancelRequest:
+		c.unlock(func(holder shareMember) bool { return c.conns[holder][ev.RequestID.Conn] })
+	case *event.ShareResult:
+		if m.State.Token != 0 { // locks do not survive loading
+			c.unlock(func(shareMember) bool { return true })
+		}
+	}
+	for i := range effects {
+		if result, ok := effects[i].Body.(*event.CoordinatorResult); ok {
+			if reply, ok := result.Reply.(*event.ShareFetchReply); ok {
+				key := request{c.node, effects[i].RequestID}
+				c.onResponse(ev.Now, c.requests[key], reply)
+				delete(c.requests, key)
+			}
+		}
+	}
+}
+
+func (c *shareChecker) onRequest(id event.RequestID, req *event.ShareFetch) {
+	member := shareMember{c.node, req.Member}
+	if c.requests[request{c.node, id}] = (shareRequest{req, c.w.Event()}); c.conns[member] == nil {
+		c.conns[member] = map[event.ConnID]bool{}
+	}
+	if c.conns[member][id.Conn] = true; req.Epoch == event.EpochLeave {
+		c.unlock(func(holder shareMember) bool { return holder == member })
+	}
+	for at, kind := range acknowledged(req) {
+		r := c.record(at)
+		r.accepted, r.rejected = r.accepted || kind == event.AckAccept, r.rejected || kind == event.AckReject
+		if key := (shareLockKey{c.node, at}); kind == event.AckRelease && c.locks[key].member == member {
+			delete(c.locks, key)
+		}
+	}
+}
+
+func (c *shareChecker) onResponse(now event.Time, req shareRequest, reply *event.ShareFetchReply) {
+	acquired := int32(0)
+	for _, p := range reply.Partitions {
+		for at, kind := range acknowledged(req.ShareFetch) {
+			if at.partition == p.TP.Partition && p.Ack.Code == event.CodeNone &&
+				(kind == event.AckAccept || kind == event.AckReject) {
+				c.record(at).settledAt = cmp.Or(c.record(at).settledAt, c.w.Event())
+			}
+		}
+		sent := map[int64]int{}
+		for b := range record.Batches(p.Records) {
+			for offset := b.BaseOffset(); offset < b.NextOffset(); offset++ {
+				sent[offset]++
+			}
+		}
+		for _, a := range p.Acquired {
+			for at := (shareOffset{p.TP.Partition, a.First}); at.offset <= a.Last; at.offset++ {
+				if acquired++; sent[at.offset] != 1 || req.Strict && acquired > req.MaxRecords ||
+					a.Deliveries < 1 || int(a.Deliveries) > c.w.Plan().Header.Share.Deliveries {
+					c.failf("O122", at, "delivery %d is record %d of at most %d, and is in %d batches of the response",
+						a.Deliveries, acquired, req.MaxRecords, sent[at.offset])
+				}
+				c.onDelivery(now, req, at)
+			}
+		}
+	}
+}
+
+func (c *shareChecker) onDelivery(now event.Time, req shareRequest, at shareOffset) {
+	r, key := c.record(at), shareLockKey{c.node, at}
+	if r.delivered = true; r.settledAt != 0 && r.settledAt < req.arrived {
+		c.failf("O120", at, "delivered again, although its acknowledgement was confirmed at event %d", r.settledAt)
+	}
+	if l, locked := c.locks[key]; locked && now < l.until {
+		c.failf("O121", at, "delivered to %s while it is locked for %s", req.Member, l.member.id)
+	}
+	c.locks[key] = shareLock{shareMember{c.node, req.Member}, now + workload.ShareLockMs*event.Millisecond}
+}
+
+// onReply checks the dead letters that the final consumer reads.
+func (c *shareChecker) onReply(w *world.World, _ int, _ event.RequestID, request, reply event.Body) {
+	req, ok := request.(*event.Fetch)
+	if !ok || len(req.Partitions) != 1 || req.Partitions[0].Name != workload.DeadLetterTopic {
+		return
+	}
+	for b := range record.Batches(reply.(*event.FetchReply).Partitions[0].Records) {
+		if err := b.WalkStored(b.Records(), c.onLetter); err != nil {
+			w.Fail("O124", "malformed dead letter: "+err.Error())
+		}
+	}
+}
+
+func (c *shareChecker) onLetter(letter *record.Record) error {
+	h, limits := map[string]string{}, c.w.Plan().Header.Share
+	for key, value := range letter.Headers() {
+		h[string(key)] = string(value)
+	}
+	var at shareOffset
+	_, err := fmt.Sscan(h[event.DeadLetterPartition]+" "+h[event.DeadLetterOffset], &at.partition, &at.offset)
+	r := c.record(at)
+	if r.lettered = true; !r.rejected && h[event.DeadLetterDeliveries] != strconv.Itoa(limits.Deliveries) {
+		c.failf("O124", at, "has the dead letter %v, but was neither rejected nor at the delivery limit", h)
+	}
+	if limits.Copy && h[event.DeadLetterOmitted] == "" {
+		r.copied = new(history.ParseValue(letter.Value))
+	}
+	return err
+}
+
+// onEnd compares the outcomes with the final reads of the topic.
+func (c *shareChecker) onEnd(w *world.World, result *world.Result) {
+	if result.HaltReason != "" || w.ShareExcused() {
+		return
+	}
+	t := &w.Plan().Header.Topics[0]
+	for _, op := range result.History {
+		if !op.Final || op.Topic != t.Name || op.Partition >= t.Partitions || op.Outcome != history.OK {
+			continue
+		}
+		visible := map[int64]bool{}
+		for _, stored := range op.Records {
+			at := shareOffset{op.Partition, stored.Offset}
+			visible[at.offset] = true
+			if r := c.record(at); !r.accepted && !r.lettered && !c.deleted(t.Name, at) {
+				c.failf("O123", at, "was neither accepted nor dead-lettered, but the group reports no lag: %+v", *r)
+			} else if r.copied != nil && *r.copied != stored.Value && t.Compacted == nil {
+				c.failf("O124", at, "has the value %v, but its dead letter has %v", stored.Value, *r.copied)
+			}
+		}
+		for at := (shareOffset{op.Partition, op.Offset}); at.offset < op.End && t.Compacted == nil; at.offset++ {
+			if c.record(at).delivered && !visible[at.offset] {
+				c.failf("O122", at, "was delivered, but a read_committed consumer does not see it")
+			}
+		}
+	}
+	report(w, c.failure)
+}
+
+// deleted reports whether retention or compaction may have removed a record before the group could receive it.
+func (c *shareChecker) deleted(topic string, at shareOffset) bool {
+	t := c.w.Image(0).TopicNamed(topic)
+	tp := event.TP{Topic: t.ID, Partition: at.partition}
+	for _, node := range t.Partition(at.partition).Replicas {
+		if held, ok := c.w.Replica(node, tp); ok && at.offset < held.Log.Start() {
+			return true
+		}
+	}
+	return at.offset < c.w.Rewritten(tp)
+}

@@ -1,0 +1,270 @@
+package workload
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Operations of share consumers, besides DoHeartbeat, DoLeave and DoVanish. DoFetch also acknowledges the records that
+// the consumer holds, and DoCreateTopic creates the dead-letter topic.
+const (
+	DoAcknowledge  = "acknowledge"
+	DoCloseSession = "close-session"
+	doDescribe     = "describe"
+)
+
+// The share group, which consumes the first topic.
+const (
+	ShareGroup      = "share"
+	DeadLetterTopic = "dlq.share"
+	ShareLockMs     = 200
+)
+
+// AddShareConsumers adds the share group to p, and returns the IDs of its clients.
+func AddShareConsumers(p *fault.Plan) (ids []int) {
+	h := &p.Header
+	s := fault.NewRand(h.Seed, fault.StreamWorkload, uint64(len(h.Clients))).Seq()
+	h.Cleaner = cmp.Or(h.Cleaner, &fault.Cleaner{BackoffMs: 200, MapBytes: 4 << 10})
+	h.Share = &fault.ShareLimits{
+		Deliveries: s.Between(2, 5), Locks: fault.Pick(s, 20, 100, 2000), Copy: !s.OneIn(4),
+		Memory: fault.Pick[int64](s, 0, 0, 16<<10),
+	}
+	for range 3 {
+		id, spec := len(h.Clients), memberSpec(h, ShareGroup)
+		spec.Role = fault.ShareConsumer
+		h.Clients, ids = append(h.Clients, spec), append(ids, id)
+		for range 60 {
+			op := fault.Op{
+				Client: id, Do: fault.Pick(s, DoFetch, DoFetch, DoFetch, DoAcknowledge), Variant: uint32(s.Next()),
+				Partition: int32(s.Below(int(h.Topics[0].Partitions))),
+				Pause:     event.Time(s.LogBetween(1, 60*h.NodeCount())) * event.Millisecond,
+			}
+			if s.OneIn(6) {
+				op.Do = fault.Pick(s, DoHeartbeat, DoLeave, DoVanish, DoCloseSession, DoCreateTopic)
+			}
+			p.Ops = append(p.Ops, op)
+		}
+	}
+	return ids
+}
+
+// NewFinalShareConsumer returns a client that accepts records until the group has no lag, and then reads all dead
+// letters.
+func NewFinalShareConsumer(id int, h *fault.Header) *Client {
+	spec := memberSpec(h, ShareGroup)
+	spec.Timeout = 5 * event.Second
+	c := newClient(id, h, spec)
+	s := newShareConsumer(c, h)
+	c.role, s.final = s, true
+	c.ops = []fault.Op{{Do: DoCreateTopic}, {Do: DoHeartbeat}}
+	for i := range 3 * h.Topics[0].Partitions {
+		c.ops = append(c.ops, fault.Op{Do: DoFetch, Partition: i / 3})
+	}
+	c.ops = append(c.ops, fault.Op{Do: doDescribe})
+	return c
+}
+
+// shareConsumer is the role of a share group's client. It has one request in flight and never retries one. It ignores
+// its assignment, so that all members compete for all records.
+type shareConsumer struct {
+	metadata
+	c         *Client
+	h         *fault.Header
+	now       Moment
+	busy      bool
+	notBefore event.Time
+
+	configured  map[int]bool // the brokers that know the group's configs; never iterated
+	created     bool
+	coordinator int
+	member      string
+	epoch       int32
+	sessions    []shareSession // by broker
+
+	// The final consumer repeats its operations until the group has drained.
+	final, drained bool
+	letterBroker   int
+	letterOffset   int64
+}
+
+type shareSession struct {
+	epoch int32
+	held  map[int32][]int64 // offsets by partition; never iterated
+}
+
+func newShareConsumer(c *Client, h *fault.Header) *shareConsumer {
+	return &shareConsumer{
+		c: c, h: h, coordinator: noLeader, member: c.name, sessions: make([]shareSession, len(c.conns)),
+		configured: map[int]bool{},
+	}
+}
+
+func (s *shareConsumer) done(c *Client) bool { return !s.busy && !s.final && c.next == len(c.ops) }
+
+func (s *shareConsumer) deadline(c *Client) event.Time {
+	switch {
+	case s.busy:
+		return event.Never
+	case s.needsRefresh(c):
+		return max(s.notBefore, s.metadata.deadline())
+	}
+	return max(s.notBefore, c.pauseUntil)
+}
+
+func (s *shareConsumer) pump(c *Client, m Moment) {
+	if s.now = m; s.done(c) || m.Now < s.deadline(c) || !s.ensureFresh(c, m) {
+		return
+	}
+	if s.drained {
+		s.readDeadLetters()
+		return
+	}
+	c.next %= len(c.ops)
+	op := &c.ops[c.next]
+	switch c.advance(m); {
+	case op.Do == DoCreateTopic:
+		s.createDeadLetterTopic()
+	case s.coordinator == noLeader:
+		req := &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: ShareGroup}
+		callShare(s, c.defaultBroker, req, func(r *kmsg.FindCoordinatorResponse) bool {
+			s.coordinator = int(r.NodeID)
+			return r.ErrorCode == 0 && c.ensureConnected(s.coordinator)
+		})
+	case s.epoch == 0 || op.Do == DoHeartbeat:
+		s.heartbeat(s.epoch)
+	case op.Do == DoLeave:
+		s.heartbeat(event.EpochLeave)
+	case op.Do == DoVanish:
+		s.member, s.epoch = fmt.Sprintf("%s-%d", c.name, m.Event), 0
+		clear(s.sessions)
+	case op.Do == doDescribe:
+		s.describe()
+	default:
+		s.fetch(op)
+	}
+}
+
+// callShare sends req. Unless a response arrives and then returns true, the consumer refreshes its metadata and pauses.
+func callShare[R kmsg.Response](s *shareConsumer, broker int, req kmsg.Request, then func(R) bool) {
+	finish := func(m Moment, response kmsg.Response) {
+		s.busy = false
+		if r, ok := response.(R); !ok || !then(r) {
+			s.stale, s.notBefore = true, s.c.retryTime(m)
+		}
+	}
+	if s.busy = s.c.ensureConnected(broker); s.busy {
+		s.c.callAt(s.now, broker, req, finish)
+	} else {
+		finish(s.now, nil)
+	}
+}
+
+// expect reports whether code is zero, and fails the run unless it is that or one of the allowed errors.
+func (s *shareConsumer) expect(code int16, allowed ...event.Code) bool {
+	if code != 0 && !slices.Contains(allowed, event.Code(code)) {
+		s.c.fail(fmt.Sprintf("a share group request returned error %d, expected one of %d", code, allowed))
+	}
+	return code == 0
+}
+
+func (s *shareConsumer) configure(broker int) {
+	req := &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: ShareGroup,
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+			{Name: "errors.deadletterqueue.copy.record.enable", Value: new(strconv.FormatBool(s.h.Share != nil && s.h.Share.Copy))},
+			{Name: "errors.deadletterqueue.topic.name", Value: new(DeadLetterTopic)},
+			{Name: "share.auto.offset.reset", Value: new("earliest")},
+			{Name: "share.isolation.level", Value: new("read_committed")},
+		},
+	}}}
+	callShare(s, broker, req, func(r *kmsg.IncrementalAlterConfigsResponse) bool {
+		s.configured[broker] = r.Resources[0].ErrorCode == 0
+		return s.configured[broker]
+	})
+}
+
+func (s *shareConsumer) createDeadLetterTopic() {
+	if s.created {
+		return
+	}
+	like := &s.h.Topics[0]
+	req := &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 10_000, Topics: []kmsg.CreateTopicsRequestTopic{{
+		Topic: DeadLetterTopic, NumPartitions: 1, ReplicationFactor: max(like.Replicas, 1),
+		Configs: append(topicConfigs(&fault.Topic{Segment: 1 << 16, MinInsync: like.MinInsync}),
+			[]kmsg.CreateTopicsRequestTopicConfig{
+				{Name: "errors.deadletterqueue.group.enable", Value: new("true")},
+				{Name: "max.message.bytes", Value: new("4096")},
+				{Name: "retention.bytes", Value: new("-1")}, {Name: "retention.ms", Value: new("-1")},
+			}...),
+	}}}
+	callShare(s, s.c.defaultBroker, req, func(r *kmsg.CreateTopicsResponse) bool {
+		code := event.Code(r.Topics[0].ErrorCode)
+		s.created = code == event.CodeNone || code == event.CodeTopicAlreadyExists
+		return s.created
+	})
+}
+
+func (s *shareConsumer) heartbeat(epoch int32) {
+	req := &kmsg.ShareGroupHeartbeatRequest{
+		Version: 1, GroupID: ShareGroup, MemberID: s.member, MemberEpoch: epoch,
+		SubscribedTopicNames: []string{s.c.topics[0].Name},
+	}
+	broker := s.coordinator
+	s.coordinator = noLeader
+	callShare(s, broker, req, func(r *kmsg.ShareGroupHeartbeatResponse) bool {
+		if s.epoch = max(r.MemberEpoch, 0); r.ErrorCode == 0 {
+			s.coordinator = broker
+		}
+		return s.expect(r.ErrorCode, event.CodeNotCoordinator, event.CodeCoordinatorNotAvailable,
+			event.CodeCoordinatorLoadInProgress, event.CodeUnknownMemberID, event.CodeFencedMemberEpoch,
+			event.CodeGroupIDNotFound)
+	})
+}
+
+func (s *shareConsumer) describe() {
+	t := kmsg.DescribeShareGroupOffsetsRequestGroupTopic{Topic: s.c.topics[0].Name}
+	for p := range s.c.topics[0].Partitions {
+		t.Partitions = append(t.Partitions, p)
+	}
+	req := &kmsg.DescribeShareGroupOffsetsRequest{Version: 1, Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{
+		{GroupID: ShareGroup, Topics: []kmsg.DescribeShareGroupOffsetsRequestGroupTopic{t}},
+	}}
+	callShare(s, s.coordinator, req, func(r *kmsg.DescribeShareGroupOffsetsResponse) bool {
+		s.drained = s.created && r.Groups[0].ErrorCode == 0 && !slices.ContainsFunc(r.Groups[0].Topics[0].Partitions,
+			func(p kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition) bool { return p.Lag != 0 })
+		return s.drained
+	})
+}
+
+// readDeadLetters shows the dead letters to the checker. It tries each broker in turn, and asks for the end offset
+// first because a new leader's high watermark may be too low.
+func (s *shareConsumer) readDeadLetters() {
+	p, fetch := kmsg.NewFetchRequestTopicPartition(), kmsg.NewPtrFetchRequest()
+	p.FetchOffset, p.PartitionMaxBytes, fetch.Version, fetch.SessionEpoch = s.letterOffset, 1<<20, 12, -1
+	fetch.Topics = []kmsg.FetchRequestTopic{{Topic: DeadLetterTopic, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+	list := &kmsg.ListOffsetsRequest{Version: 7, ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{{
+		Topic:      DeadLetterTopic,
+		Partitions: []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: event.TimestampLatest}},
+	}}}
+	callShare(s, s.letterBroker, list, func(r *kmsg.ListOffsetsResponse) bool {
+		end := &r.Topics[0].Partitions[0]
+		if end.ErrorCode != 0 {
+			s.letterBroker = (s.letterBroker + 1) % len(s.sessions)
+		} else if s.final = s.letterOffset < end.Offset; s.final {
+			callShare(s, s.letterBroker, fetch, func(r *kmsg.FetchResponse) bool {
+				for b := range record.Batches([][]byte{r.Topics[0].Partitions[0].RecordBatches}) {
+					s.letterOffset = b.NextOffset()
+				}
+				return true
+			})
+		}
+		return end.ErrorCode == 0
+	})
+}
