@@ -27,6 +27,7 @@
 //	G-6  An offset in a transaction is written only if a marker will follow it, and is invisible until that commits.
 //	G-7  A static member receives a new member ID only once the stored group no longer has its old one.
 //	G-8  A share group's snapshot is replaced only by a later one from the leader that loaded it last.
+//	     (checked in simulation)
 //
 // Start reading at coordinator.go, then offsets.go and classic_join.go.
 package group

@@ -20,6 +20,8 @@ type shareGroup struct {
 	members    map[string]*shareMember
 	states     map[event.TP]event.ShareState
 
+	memberSize, stateSize int // bytes of memory
+
 	assignedFor int64 // offset of the image from which the assignment was computed; 0 if it is out of date
 	reminder    coordinator.Timer
 }
@@ -100,19 +102,20 @@ func (g *shareGroup) update(m *shareMember, req *event.ShareHeartbeat) (*shareMe
 	if !reassign && next.client == m.client && next.rack == m.rack {
 		return m, event.Failure{}
 	}
-	size := next.size() - m.size()
-	for _, other := range g.sortedMembers() {
-		size += other.size()
-	}
+	growth := next.size() - m.size()
 	switch limit := g.rt.MaxRecord(); {
 	case len(g.id)+next.size() > limit:
 		return nil, failure(event.CodeInvalidRequest, "The member's IDs and subscription exceed %d bytes.", limit)
-	case added && len(g.members) >= g.cfg.maxShareSize || size > maxGroupRecords*limit:
+	case added && len(g.members) >= g.cfg.maxShareSize || g.memberSize+growth > maxGroupRecords*limit:
 		return nil, failure(event.CodeGroupMaxSizeReached, "The group is full, with %d members.", len(g.members))
+	case !g.rt.CanGrow(growth):
+		return nil, failure(event.CodeGroupMaxSizeReached, "The coordinator's share of memory.max.bytes is in use.")
 	}
 	m.memberMetadata, g.members[next.MemberID] = next, m
 	if reassign {
 		g.bumpEpoch()
+	} else {
+		g.memberSize += growth
 	}
 	g.writeMember(m)
 	return m, event.Failure{}
@@ -123,6 +126,7 @@ func (g *shareGroup) remove(m *shareMember) {
 	delete(g.members, m.MemberID)
 	g.bumpEpoch()
 	g.rt.Write(groupKey(keyShareMember, g.id, m.MemberID), nil)
+	g.recharge()
 }
 
 func (g *shareGroup) bumpEpoch() {
@@ -140,7 +144,7 @@ func (g *shareGroup) assign() {
 	}
 }
 
-// distribute pairs the partitions of each topic with its subscribers in turn, until both all have a partner. It returns
+// distribute pairs the partitions of each topic with its subscribers in turn, until each has a partner. It returns
 // a hash of the topics.
 func (g *shareGroup) distribute() int64 {
 	members, subscribers := g.sortedMembers(), map[string][]*shareMember{}
@@ -163,8 +167,10 @@ func (g *shareGroup) distribute() int64 {
 			turn++
 		}
 	}
+	g.memberSize = 0
 	for _, m := range members {
 		m.assigned = newPartitions(m.assigned)
+		g.memberSize += memberBytes + m.size() + offsetBytes*len(m.assigned)
 	}
 	return int64(hash)
 }
@@ -218,7 +224,13 @@ func (g *shareGroup) listing() event.ListedGroup {
 
 func (g *shareGroup) empty() bool { return len(g.members) == 0 }
 
+func (g *shareGroup) footprint() int { return g.memberSize + g.stateSize }
+
 func (g *shareGroup) resume() {
+	g.distribute()
+	for _, tp := range g.partitions() {
+		g.stateSize += g.sizeOfState(tp)
+	}
 	for _, m := range g.sortedMembers() {
 		g.renewSession(m)
 	}

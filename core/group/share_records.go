@@ -47,7 +47,9 @@ func (g *shareGroup) stateKey(tp event.TP) []byte {
 }
 
 func (g *shareGroup) putState(tp event.TP, s event.ShareState) {
+	g.stateSize -= g.sizeOfState(tp)
 	g.states[tp] = s
+	g.stateSize += g.sizeOfState(tp)
 	w := newValue()
 	w.Int32(s.LeaderEpoch)
 	for _, n := range []int64{s.Token, s.Version, s.Start, s.Finished, s.DeadLetters} {

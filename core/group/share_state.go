@@ -15,6 +15,8 @@ const (
 	reminderInterval = 2 * event.Second
 	// lagTimeout is how long a description waits for high watermarks before it reports the lag as unknown.
 	lagTimeout = event.Second
+	// shareStateBytes is the memory of a state without its spans.
+	shareStateBytes = 192
 )
 
 // serveShareOp serves a ShareLoad or ShareSave from a partition's leader (G-8).
@@ -26,7 +28,7 @@ func (c *Coordinator) serveShareOp(op *event.ShareOp) event.Body {
 	}
 	s, found := g.states[op.TP]
 	if op.Kind == event.ShareLoad {
-		if !found && !g.assigns(op.TP) || op.State.LeaderEpoch < s.LeaderEpoch {
+		if !found && (!g.assigns(op.TP) || !c.rt.CanGrow(shareStateBytes)) || op.State.LeaderEpoch < s.LeaderEpoch {
 			return fenced
 		}
 		if !found {
@@ -54,6 +56,15 @@ func (c *Coordinator) serveShareOp(op *event.ShareOp) event.Body {
 	return &event.ShareResult{}
 }
 
+// sizeOfState returns the memory of a partition's state. A save is never refused for its growth, because that would
+// stop the progress that shrinks it.
+func (g *shareGroup) sizeOfState(tp event.TP) int {
+	if s, found := g.states[tp]; found {
+		return shareStateBytes + len(s.Spans) + len(s.Blocked)
+	}
+	return 0
+}
+
 func (g *shareGroup) assigns(tp event.TP) bool {
 	g.assign()
 	return slices.ContainsFunc(g.sortedMembers(), func(m *shareMember) bool { return m.assigned.has(tp) })
@@ -63,14 +74,11 @@ func (g *shareGroup) partitions() partitions {
 	return slices.SortedFunc(maps.Keys(g.states), event.TP.Compare)
 }
 
-func (g *shareGroup) relay(kind event.ShareOpKind, tp event.TP, done func(*event.ShareResult)) {
-	g.rt.RelayShare(&event.ShareOp{GroupID: event.GroupID(g.id), Kind: kind, TP: tp}, done)
-}
-
 func (g *shareGroup) remindLeaders() {
 	for _, tp := range g.partitions() {
 		if g.states[tp].DeadLetters > 0 {
-			g.relay(event.ShareResume, tp, func(*event.ShareResult) {})
+			op := &event.ShareOp{GroupID: event.GroupID(g.id), Kind: event.ShareResume, TP: tp}
+			g.rt.RelayShare(op, func(*event.ShareResult) {})
 			g.rt.Schedule(&g.reminder, reminderInterval, g.remindLeaders)
 		}
 	}
@@ -79,6 +87,7 @@ func (g *shareGroup) remindLeaders() {
 func (g *shareGroup) deleteStatesIf(match func(event.TP) bool) {
 	for _, tp := range g.partitions() {
 		if match(tp) {
+			g.stateSize -= g.sizeOfState(tp)
 			delete(g.states, tp)
 			g.rt.Write(g.stateKey(tp), nil)
 		}
@@ -133,8 +142,13 @@ func (g *shareGroup) changeOffsets(req *event.ShareOffsets) event.Body {
 				o.Code = event.CodeUnknownTopicOrPartition
 			case o.Start < -1 || o.Start >= 1<<62:
 				o.Code = event.CodeInvalidRequest
+			case g.rt.Unwritable().Code != event.CodeNone: // bounds the records of one request
+				o.Code = g.rt.Unwritable().Code
+			case !g.rt.CanGrow(shareStateBytes - g.sizeOfState(tp)):
+				o.Code = event.CodePolicyViolation
 			default:
 				g.putState(tp, event.ShareState{LeaderEpoch: g.states[tp].LeaderEpoch, Start: o.Start})
+				g.recharge()
 			}
 		}
 	}
@@ -170,7 +184,7 @@ func (g *shareGroup) describeOffsets(call *coordinator.Call, req *event.ShareOff
 			}
 			o.Start, o.LeaderEpoch, o.Blocked = s.Start, s.LeaderEpoch, s.Blocked
 			waiting++
-			g.relay(event.ShareFindEnd, tp, func(r *event.ShareResult) {
+			g.rt.RelayShare(&event.ShareOp{Kind: event.ShareFindEnd, TP: tp}, func(r *event.ShareResult) {
 				if waiting > 0 && r.Code == event.CodeNone {
 					o.Lag = max(r.End-s.Start-s.Finished, 0)
 				}

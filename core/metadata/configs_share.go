@@ -2,7 +2,6 @@ package metadata
 
 import (
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 
@@ -109,18 +108,31 @@ func ResetTimestamp(value string, now int64) (timestamp int64, ok bool) {
 	case "latest":
 		return event.TimestampLatest, true
 	}
-	const n = `\+?(\d{1,10})`
-	m := regexp.MustCompile(`^by_duration:(?i)\+?P(?:` + n + `D)?(?:T(?:` + n + `H)?(?:` + n + `M)?(?:` + n +
-		`(?:[.,](\d{0,9}))?S)?)?$`).FindStringSubmatch(value)
-	if m == nil || strings.ContainsAny(value[len(value)-1:], "PpTt") {
-		return 0, false
+	text, ok := strings.CutPrefix(value, "by_duration:")
+	ms, valid := parseDuration(strings.ToUpper(text))
+	return max(now-ms, 0), ok && valid
+}
+
+// parseDuration converts PnDTnHnMn.nS, in which each part is optional, to milliseconds.
+func parseDuration(text string) (ms int64, ok bool) {
+	text, ok = strings.CutPrefix(text, "P")
+	days, clock, _ := strings.Cut(text, "T")
+	take := func(from *string, unit string, size int64) {
+		number, rest, found := strings.Cut(*from, unit)
+		if !found {
+			return
+		}
+		whole, fraction, fractional := strings.Cut(strings.Replace(number, ",", ".", 1), ".")
+		n, err := strconv.ParseUint(whole, 10, 32)
+		thousandths, _ := strconv.ParseInt((fraction + "000")[:3], 10, 64)
+		ok = ok && err == nil && strings.Trim(fraction, "0123456789") == "" && (!fractional || unit == "S")
+		ms, *from = ms+int64(n)*size+thousandths, rest
 	}
-	m[5] = (m[5] + "000")[:3]
-	for i, unit := range []int64{24 * hourMs, hourMs, minuteMs, 1000, 1} {
-		count, _ := strconv.ParseInt(m[i+1], 10, 64) // 0 if absent
-		now -= count * unit
-	}
-	return max(now, 0), true
+	take(&days, "D", 24*hourMs)
+	take(&clock, "H", hourMs)
+	take(&clock, "M", minuteMs)
+	take(&clock, "S", 1000)
+	return ms, ok && days+clock == "" && text != "" && !strings.HasSuffix(text, "T")
 }
 
 // Override returns the value that is set for a resource's config, or "".

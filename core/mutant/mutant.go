@@ -146,7 +146,7 @@ const (
 	ShareSaveUnwritten  // the coordinator keeps a snapshot only in memory
 	ShareSpansForgotten // a new leader restores only the start offset
 	ShareLockShort      // locks expire early
-	ShareLimitIgnored   // a record is delivered once more than the limit allows
+	ShareLimitIgnored   // a record is released even at the delivery limit
 	ShareLetterDropped  // a dead letter that cannot be written is discarded
 
 	Count

@@ -29,7 +29,7 @@ func (r *request) satisfied() bool {
 func (p *partition) nextAvailable(from int64) (offset int64, ok bool) {
 	for first, s := range p.between(from, noEnd) {
 		if s.state == available {
-			return first, s.end != noEnd || first == p.start || first-p.start < p.maxLocks && !p.full()
+			return first, s.deliveries > 0 || first == p.start || first-p.start < p.maxLocks && !p.full()
 		}
 	}
 	return noEnd, false
@@ -109,8 +109,8 @@ func (r *request) acquire(x *item, offset int64, data *event.FetchPartitionReply
 	for _, piece := range data.Records {
 		at, run := 0, 0 // piece[run:at] is the last element of x.Records, unless it is empty
 		for b := range record.Batches([][]byte{piece}) {
-			if r.records > 0 && r.satisfied() {
-				break
+			if batches > 0 && (r.satisfied() || p.end() < offset) { // a limit stopped the previous batch
+				return offset
 			}
 			batches, bytes, offsets = batches+1, bytes+int64(len(b)), offsets+b.NextOffset()-b.BaseOffset()
 			p.batchBytes, p.batchOffsets = bytes/batches, offsets/batches

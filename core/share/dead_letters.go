@@ -22,7 +22,7 @@ const (
 	letterBytes = 256 << 10
 )
 
-// deadLetters is a partition's progress in writing dead letters (SH-4).
+// deadLetters is a partition's progress in writing dead letters (SG-4).
 type deadLetters struct {
 	queue   []letter // ascending
 	version int64    // the snapshot that has the states of the queued offsets
@@ -98,10 +98,10 @@ func (p *partition) endAttempt(n int, problem string) {
 	d.busy = false
 	p.writing--
 	p.notify()
-	if mutant.Enabled(mutant.ShareLetterDropped) && problem != "" {
-		n = len(d.queue)
-	}
 	if problem != "" {
+		if mutant.Enabled(mutant.ShareLetterDropped) {
+			n = len(d.queue)
+		}
 		p.out.Hit("share/dead-letters-blocked")
 		problem = fmt.Sprintf("cannot write to dead-letter topic %.255s: %.400s", p.deadLetterTopic, problem)
 	}

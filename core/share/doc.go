@@ -13,11 +13,11 @@
 //
 // Invariants:
 //
-//	SH-1  A Manager receives only the messages that it handles, and each request gets exactly one response.
-//	SH-2  An acknowledgement succeeds only after a snapshot that includes it is committed.
-//	SH-3  Records are delivered only after a snapshot that was taken after their acquisition is committed. A leader
-//	      whose state another has loaded therefore delivers nothing.
-//	SH-4  A rejected or exhausted offset is finished only after its dead letter is committed, if the group has a
+//	SG-1  A Manager receives only the messages that it handles, and each request gets exactly one response.
+//	SG-2  An acknowledgement succeeds only after a snapshot that includes it is committed. (checked in simulation)
+//	SG-3  Records are delivered only after a snapshot that was taken after their acquisition is committed. A leader
+//	      whose state another has loaded therefore delivers nothing. (checked in simulation)
+//	SG-4  A rejected or exhausted offset is finished only after its dead letter is committed, if the group has a
 //	      dead-letter topic. The dead letter is written only after that state is committed.
 //
 // Start reading at window.go, then request.go, acquire.go and partition.go.

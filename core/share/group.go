@@ -83,7 +83,7 @@ func (g *group) lockDuration() event.Time { return event.Time(g.lockMs) * event.
 
 // released returns the status of an acquired offset whose consumer did not process it.
 func (g *group) released(s status) status {
-	if mutant.Enabled(mutant.ShareLimitIgnored) && s.deliveries == g.deliveryLimit {
+	if mutant.Enabled(mutant.ShareLimitIgnored) {
 		return status{deliveries: s.deliveries}
 	}
 	if s.deliveries >= g.deliveryLimit {

@@ -132,7 +132,7 @@ func (m *Manager) onMessage(ev *event.Event) {
 	default:
 		done := m.calls[ev.RequestID.Seq]
 		if done == nil {
-			invariant.Violated("SH-1: share manager received unexpected message %T", body)
+			invariant.Violated("SG-1: share manager received unexpected message %T", body)
 		}
 		delete(m.calls, ev.RequestID.Seq)
 		done(body)

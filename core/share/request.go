@@ -178,7 +178,7 @@ func (r *request) shouldWait() bool {
 	return usable && (r.bytes < int64(r.req.MinBytes) || loading && r.bytes == 0)
 }
 
-// finish responds, without the changes that are not known to be committed (SH-2, SH-3).
+// finish responds, without the changes that are not known to be committed (SG-2, SG-3).
 func (r *request) finish() {
 	reply := &event.ShareFetchReply{LockMs: r.lockMs}
 	r.lock.expires = r.now + r.lockDuration()

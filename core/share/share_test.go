@@ -8,7 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// Unless a test says otherwise, Kafka 4.4.0 gives the same results. Acquired ranges are written {first last count}.
+// The cases follow Kafka 4.4.0, and note where it is known to differ. Acquired ranges are written {first last count}.
 
 func TestAcquire_Modes(t *testing.T) {
 	f := newFixture(t)
@@ -34,6 +34,22 @@ func TestAcquire_LockLimit(t *testing.T) {
 	f.want(a.ack(0, 0, event.AckAccept), 0)
 	f.wantProgress(150, 1, "") // Kafka's start offset trails by one acknowledgement
 	f.want(a.fetch(500), "[{150 150 1}]")
+}
+
+// Markers beyond the lock limit are left for later, or they would enlarge the snapshot without bound.
+func TestAcquire_StopsAtTheLockLimit(t *testing.T) {
+	f := newFixture(t, "share.partition.max.record.locks=100")
+	f.produce(100, "v")
+	f.produce(1, "v")
+	markers := &event.WriteTxnMarkers{Markers: []event.PartitionMarker{{Topic: "t"}}}
+	f.want(f.call(0, markers).(*event.GroupReply).Items, "[0]")
+	a := f.join()
+	f.want(a.fetch(500), "[{0 99 1}]")
+	f.wantProgress(0, 102, "")
+	f.want(a.fetch(500), "[]")
+	a.ack(0, 99, event.AckAccept)
+	f.want(a.fetch(500), "[{100 100 1}]")
+	f.wantProgress(100, 1, "")
 }
 
 func TestAcquire_SplitsRedeliveries(t *testing.T) {
@@ -190,7 +206,7 @@ func TestDeadLetters_Content(t *testing.T) {
 	f.wantProgress(4, 0, "")
 }
 
-// Kafka drops the dead letter in each of these states.
+// Kafka drops the dead letter in each of these states (SG-4).
 func TestDeadLetters_WaitForTheirTopic(t *testing.T) {
 	f := newFixture(t, "errors.deadletterqueue.topic.name=other")
 	f.produce(2, "v")

@@ -64,6 +64,14 @@ type window struct {
 
 func newWindow(start int64) window { return window{start, []span{{end: noEnd}}} }
 
+// end returns the first offset of the last span.
+func (w *window) end() int64 {
+	if n := len(w.spans); n > 1 {
+		return w.spans[n-2].end
+	}
+	return w.start
+}
+
 func (w *window) index(offset int64) int {
 	return sort.Search(len(w.spans), func(i int) bool { return w.spans[i].end > offset })
 }

@@ -63,7 +63,7 @@ func apiIndex(key kafka.Key) int {
 }
 
 // apiIndexes is the lookup table of apiIndex.
-var apiIndexes = func() (p [kafka.KeyRemoveRaftVoter + 1]uint8) {
+var apiIndexes = func() (p [128]uint8) {
 	for i := range p {
 		p[i] = uint8(numAPIs - 1)
 	}

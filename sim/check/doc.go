@@ -72,6 +72,11 @@
 //	O85        After faults end, every transaction ends within its timeout (transactions.go).
 //	O86        A read_committed response passes no transaction with an uncommitted marker, and stops at no other.
 //	O87        The same holds for the last stable offset of every replica, after every step.
+//	O120       A share group does not receive a record after its acceptance or rejection was confirmed.
+//	O121       A leader does not deliver a record that is locked.
+//	O122       Acquired records are in the response, committed, and within the record and delivery limits.
+//	O123       When a share group reports no lag, every record was accepted or has a dead letter.
+//	O124       A dead letter's record was rejected or reached the delivery limit, and a copy has its content.
 //	O70  A copy of a running store recovers the same logs. With one bad block in its journal or direct writes, it
 //	     reports what that block held and loses nothing else (store_trial.go).
 //	O71  A journal chunk is overwritten only when the checkpoint on disk covers all its frames (journal.go).

@@ -43,6 +43,7 @@ func TestNightly_KilledBrokersAndMembers(t *testing.T) {
 	var groups []*group
 	for name := range protocols {
 		g := &group{name: name, consumed: map[position]uint64{}}
+		g.start = g.join
 		for i := range g.stop {
 			g.stop[i] = g.join(t, c)
 		}
@@ -85,7 +86,7 @@ func injectFaults(ctx context.Context, t *testing.T, c *cluster, groups []*group
 		} else {
 			leaves++
 		}
-		g.stop[i] = g.join(t, c)
+		g.stop[i] = g.start(t, c)
 
 		victims := c.brokers
 		switch {
@@ -194,8 +195,9 @@ func verifyCommittedOnce(t *testing.T, adm *kadm.Client, acknowledged []int) {
 
 // group records what the members of one group consumed and committed.
 type group struct {
-	name string
-	stop [groupSize]func(kill bool)
+	name  string
+	start func(*testing.T, *cluster) (stop func(kill bool)) // adds a member
+	stop  [groupSize]func(kill bool)
 
 	mu                sync.Mutex
 	consumed          map[position]uint64

@@ -12,7 +12,7 @@ import (
 func init() {
 	register(
 		scenario{name: "franz-go suite: clients", exclusive: true, run: func(e *env) {
-			// Share groups are not implemented, and BrokerMaxReadBytes needs a 5 MB batch. BrokerTooOld skips itself
+			// BrokerMaxReadBytes needs a 5 MB batch. BrokerTooOld skips itself
 			// if Produce v2 is advertised, as it is by Kafka.
 			out := franzGoSuite(e, "Client|Consume|Issue|Pause|Partition|Ping|Poll|Pooling|Group|848",
 				"ETL|Share|BrokerMaxReadBytes|BrokerTooOld")
