@@ -3,6 +3,7 @@ package relay
 import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/record"
 )
 
 func (r *Relay) shareDestination(op *event.ShareOp) (*metadata.Topic, *metadata.Partition) {
@@ -19,7 +20,9 @@ func (r *Relay) shareMessage(op *event.ShareOp, p *metadata.Partition, shard uin
 	case event.ShareAppend:
 		return to, &event.ShardProduce{
 			Acks: -1, Wait: r.cfg.WriteTimeout, Deadline: r.now + r.cfg.WriteTimeout,
-			Items: []event.ShardProduceItem{{TP: op.TP, Batch: op.Batch, Earliest: -1, NullKey: true}},
+			Items: []event.ShardProduceItem{
+				{TP: op.TP, Batch: op.Batch, Earliest: record.Batch(op.Batch).BaseTimestamp(), NullKey: true},
+			},
 		}
 	case event.ShareFindEnd:
 		return to, &event.ShardListOffsets{

@@ -3,6 +3,7 @@ package workload
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 
@@ -194,13 +195,15 @@ func (s *shareConsumer) createDeadLetterTopic() {
 	if s.created {
 		return
 	}
-	like := &s.h.Topics[0]
+	like, unlimited := &s.h.Topics[0], new(strconv.Itoa(math.MaxInt64))
 	req := &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 10_000, Topics: []kmsg.CreateTopicsRequestTopic{{
 		Topic: DeadLetterTopic, NumPartitions: 1, ReplicationFactor: max(like.Replicas, 1),
 		Configs: append(topicConfigs(&fault.Topic{Segment: 1 << 16, MinInsync: like.MinInsync}),
 			[]kmsg.CreateTopicsRequestTopicConfig{
 				{Name: "errors.deadletterqueue.group.enable", Value: new("true")},
 				{Name: "max.message.bytes", Value: new("4096")},
+				{Name: "message.timestamp.after.max.ms", Value: unlimited}, // the brokers' clocks differ
+				{Name: "message.timestamp.before.max.ms", Value: unlimited},
 				{Name: "retention.bytes", Value: new("-1")}, {Name: "retention.ms", Value: new("-1")},
 			}...),
 	}}}

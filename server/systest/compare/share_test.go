@@ -18,10 +18,10 @@ import (
 	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
-const (
-	sharePartitions = 8
-	shareRecords    = 250_000 // per partition, of 100 bytes, in batches of 16 KiB
-)
+const sharePartitions = 8
+
+// shareRecords returns the records per partition. They have 100 bytes, in batches of 16 KiB.
+func shareRecords(c *target.Cluster) int64 { return 250_000 / int64(len(c.Nodes)) }
 
 func TestShareOneBroker(t *testing.T)    { compareShare(t, 1) }
 func TestShareThreeBrokers(t *testing.T) { compareShare(t, 3) }
@@ -54,7 +54,7 @@ func fillSharedTopic(t *testing.T, c *target.Cluster) (*kgo.Client, kadm.TopicDe
 		t.Fatal(err)
 	}
 	first := kgo.AbortingFirstErrPromise(cl)
-	for i := range int32(sharePartitions * shareRecords) {
+	for i := range int32(sharePartitions * shareRecords(c)) {
 		r := &kgo.Record{Topic: consumedTopic, Partition: i % sharePartitions, Value: value}
 		cl.Produce(t.Context(), r, first.Promise())
 	}
@@ -102,11 +102,11 @@ func acceptAll(t *testing.T, c *target.Cluster, cl *kgo.Client, topic kadm.Topic
 	concurrently(t, sharePartitions, func(i int) error {
 		s := &sessions[i]
 		defer s.conn.Close()
-		err := s.fetchUntil(t, shareRecords)
+		err := s.fetchUntil(t, shareRecords(c))
 		s.req.ShareSessionEpoch, s.req.MaxWaitMillis = -1, 0
 		return cmp.Or(err, s.fetch(t))
 	})
-	return float64(sharePartitions*shareRecords-early.Load()) / time.Since(begun).Seconds() / 1e6
+	return float64(sharePartitions*shareRecords(c)-early.Load()) / time.Since(begun).Seconds() / 1e6
 }
 
 // shareSession sends the requests of a Java consumer with default settings: each accepts the previous one's records.

@@ -21,7 +21,7 @@ func init() {
 		}},
 		scenario{name: "share: tool share-groups", run: shareGroupsTool},
 		scenario{name: "share: franz-go suite", long: true, exclusive: true, run: func(e *env) {
-			e.match(franzGoSuite(e, "^TestShareGroup", "^$"), 3, `^--- PASS: TestShareGroup`)
+			e.match(franzGoSuite(e, "^TestShareGroup", "^$"), 4, `^--- PASS: TestShareGroup`)
 		}},
 	)
 }
