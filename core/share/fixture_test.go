@@ -22,6 +22,7 @@ type fixture struct {
 	now    event.Time
 	seq    uint64
 	tp     event.TP
+	level  event.Level // 0 for the latest
 }
 
 func newFixture(t *testing.T, configs ...string) *fixture {
@@ -39,6 +40,7 @@ func (f *fixture) restart() {
 	cfg := brokertest.Tiny(rand.New(1))
 	cfg.Node, cfg.Endpoints = 1, []event.Endpoint{{Host: "localhost", Port: 9092}}
 	cfg.Incarnation[0], cfg.Rand, cfg.ShareBytes = byte(f.seq), rand.New(f.seq), 1<<20
+	cfg.MaxLevel = f.level
 	cfg.Configs = []event.ConfigEntry{
 		{Key: "offsets.topic.num.partitions", Value: "1"}, {Key: "group.share.max.size", Value: "3"},
 		{Key: "group.share.max.share.sessions", Value: "3"},

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/memdisk"
 	"github.com/highwater-log/highwater/core/event"
 )
 
@@ -132,6 +133,15 @@ func TestMembership(t *testing.T) {
 	f.want(f.call(0, consumer).(*event.ConsumerHeartbeatReply).Code, 0)
 	f.restart()
 	f.want(a.heartbeat(0).Code, 69)
+}
+
+func TestLevel1_HasNoShareGroups(t *testing.T) {
+	f := &fixture{T: t, disk: memdisk.New(), level: event.Level1}
+	f.restart()
+	f.call(0, &event.FindCoordinator{Keys: []string{"g"}})
+	f.sleep(event.Second)
+	m := &member{fixture: f}
+	f.want([]event.Code{m.heartbeat(0).Code, m.send(1).Code, f.offsets(event.AlterOffsets, 0).Code}, "[35 35 35]")
 }
 
 func TestOffsetReset(t *testing.T) {
