@@ -64,7 +64,8 @@ func TestAPIVersions(t *testing.T) {
 		for _, f := range r.FinalizedFeatures {
 			got += fmt.Sprint(f.Name, "=", f.MaxVersionLevel, " ")
 		}
-		if want := since(v, 3, "group.version=1 kraft.version=1 metadata.version=21 share.version=2 transaction.version=2 ", ""); got !=
+		if want := since(v, 3,
+			"group.version=1 kraft.version=1 metadata.version=21 share.version=2 transaction.version=2 ", ""); got !=
 			want {
 			t.Errorf("v%d: got features %q, want %q", v, got, want)
 		}

@@ -179,7 +179,10 @@ func (s *shareConsumer) configure(broker int) {
 	req := &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: ShareGroup,
 		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
-			{Name: "errors.deadletterqueue.copy.record.enable", Value: new(strconv.FormatBool(s.h.Share != nil && s.h.Share.Copy))},
+			{
+				Name:  "errors.deadletterqueue.copy.record.enable",
+				Value: new(strconv.FormatBool(s.h.Share != nil && s.h.Share.Copy)),
+			},
 			{Name: "errors.deadletterqueue.topic.name", Value: new(DeadLetterTopic)},
 			{Name: "share.auto.offset.reset", Value: new("earliest")},
 			{Name: "share.isolation.level", Value: new("read_committed")},
