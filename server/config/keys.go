@@ -307,8 +307,9 @@ func buildKeys() []Key {
 	return keys
 }
 
-// dynamicKeys are the topic defaults, which can change at run time. All other keys are read at startup.
+// dynamicKeys can change at run time. All other keys are read at startup.
 var dynamicKeys = []string{
+	"errors.deadletterqueue.auto.create.topics.enable", "errors.deadletterqueue.topic.name.prefix",
 	MinISR, MaxMessage, Segment, RetentionMs, RetentionMinutes, RetentionHours, RetentionBytes, RollMs, RollHours,
 }
 

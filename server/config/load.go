@@ -38,7 +38,7 @@ func Load(file string, env []string, flags []Setting) (Config, error) {
 
 func merge(settings []Setting) (Config, error) {
 	var c Config
-	keys := Keys()
+	keys := keyTable()
 	for _, k := range keys {
 		if err := k.set(&c, k.Default); err != nil {
 			return c, fmt.Errorf("default of %s: %w", k.Name, err)
@@ -75,7 +75,7 @@ func merge(settings []Setting) (Config, error) {
 // fromEnv returns the HIGHWATER_ variables that name or misspell a key as settings, and the names of the others. Other
 // software shares the prefix: Kubernetes sets HIGHWATER_PORT and more for a Service named highwater.
 func fromEnv(env []string) (settings []Setting, ignored []string) {
-	keys := Keys()
+	keys := keyTable()
 	for _, pair := range env {
 		name, value, _ := strings.Cut(pair, "=")
 		switch {
@@ -98,7 +98,7 @@ func resembles(name, known string) bool {
 
 // Find returns the description of the key called name.
 func Find(name string) (Key, error) {
-	keys := Keys()
+	keys := keyTable()
 	at := slices.IndexFunc(keys, func(k Key) bool { return k.Name == name || k.Env == name })
 	if at < 0 {
 		return Key{}, unknownKeyError("", name)
@@ -109,7 +109,7 @@ func Find(name string) (Key, error) {
 // unknownKeyError returns the error for an unknown key (CF-1). where may be empty.
 func unknownKeyError(where, name string) error {
 	var names []string
-	for _, k := range Keys() {
+	for _, k := range keyTable() {
 		if strings.HasPrefix(name, envPrefix) {
 			names = append(names, k.Env)
 		} else {
