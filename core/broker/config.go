@@ -64,6 +64,8 @@ type Config struct {
 	SnapshotPiece int32
 	// MaxResponseBytes limits the memory held by in-flight client responses over all shards; 0 means no limit.
 	MaxResponseBytes int64
+	// ShareBytes limits the state of share groups over all shards; see share.Config.Memory.
+	ShareBytes int64
 	// GroupBytes and TransactionBytes limit the memory of each worker's coordinators; 0 means no limit.
 	GroupBytes, TransactionBytes int64
 	// CleanerBytes, unless 0, replaces log.cleaner.dedupe.buffer.size.
