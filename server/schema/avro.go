@@ -167,8 +167,30 @@ var avroRules = [][2]string{
 	{"", "TYPE_MISMATCH"},
 }
 
+// avoidImplicitDefaults reorders unions. The library gives a field a default if its union starts with null, but the
+// specification and other implementations do not.
+func avoidImplicitDefaults(n *avro.SchemaNode) {
+	for i := range n.Fields {
+		f := &n.Fields[i]
+		if b := f.Type.Branches; !f.HasDefault && len(b) > 0 && b[0].Type == "null" {
+			if f.Type.Branches = slices.Concat(b[1:], b[:1]); len(b) == 1 {
+				f.Type = b[0]
+			}
+		}
+	}
+	for _, child := range avroChildren(n) {
+		avoidImplicitDefaults(child)
+	}
+}
+
 func (s *avroSchema) reads(writer format) error {
-	err := avro.CheckCompatibility(writer.(*avroSchema).parsed, s.parsed)
+	root := s.parsed.Root()
+	avoidImplicitDefaults(root)
+	reader, err := root.Schema(avro.WithLaxNames(avro.JavaNaming))
+	if err != nil {
+		return err
+	}
+	err = avro.CheckCompatibility(writer.(*avroSchema).parsed, reader)
 	e, ok := errors.AsType[*avro.CompatibilityError](err)
 	if !ok {
 		return err

@@ -48,6 +48,8 @@ func TestReads(t *testing.T) {
 	const a = `{"name":"a","type":"int"}`
 	for _, c := range [][4]string{ // type, writer, reader, error
 		{Avro, record(a), record(`{"name":"a","type":"long"},{"name":"b","type":"int","default":1}`), ""},
+		{Avro, record(""), record(`{"name":"a","type":["null","R"]}`), "READER_FIELD_MISSING_DEFAULT_VALUE at a"},
+		{Avro, record(""), record(`{"name":"a","type":["null"]}`), "READER_FIELD_MISSING_DEFAULT_VALUE at a"},
 		{Avro, record(""), record(a), "READER_FIELD_MISSING_DEFAULT_VALUE at a"},
 		{Avro, record(`{"name":"a","type":"long"}`), record(a), "TYPE_MISMATCH at a"},
 		{Protobuf, proto3("int32 a=1; string b=2;"), proto3("int64 x=1; repeated bytes b=2; M c=3;"), ""},

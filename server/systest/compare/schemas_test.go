@@ -52,9 +52,10 @@ func TestSchemaValidation(t *testing.T) {
 		for builder.Size() < batchBytes {
 			builder.Add(time.Now().UnixMilli(), nil, value)
 		}
-		batch, rates := builder.Build(), map[string][]float64{}
+		batch, rates, cpu := builder.Build(), map[string][]float64{}, map[string]time.Duration{}
 		for i := range rounds * len(modes) {
 			mode, began := modes[(i+i/len(modes))%len(modes)], time.Now()
+			cpu[mode] -= process.CPU(t, c.Nodes[0].PID())
 			var producers sync.WaitGroup
 			for p, client := range clients {
 				producers.Go(func() {
@@ -73,12 +74,14 @@ func TestSchemaValidation(t *testing.T) {
 				})
 			}
 			producers.Wait()
+			cpu[mode] += process.CPU(t, c.Nodes[0].PID())
 			rates[mode] = append(rates[mode], float64(len(clients)*batches*len(batch))/1e6/time.Since(began).Seconds())
 		}
 		rate := func(mode string) float64 { return slices.Sorted(slices.Values(rates[mode]))[rounds/2] }
 		for _, mode := range modes[1:] {
 			fmt.Printf("compare: produce of %d-byte records, median MB/s: %s validation %.0f, none %.0f, ratio %.3g\n",
 				len(value), mode, rate(mode), rate("off"), rate(mode)/rate("off"))
+			fmt.Printf("compare:   broker CPU: %s, none %s\n", cpu[mode], cpu["off"])
 		}
 	}
 }

@@ -29,7 +29,7 @@ func serializers(shared *env) {
 	e.run(python(e, "testdata/python/serializers.py", e.cluster.Bootstrap(), "http://"+address))
 	for _, topic := range topics {
 		e.match(e.run(exec.Command(highwater, "consume", topic, "-b", e.cluster.Bootstrap(), "--registry", address)),
-			4, `^\{"item":\{"sku":"a-1"\}\}$`)
+			4, `^\{"item":\{"sku":"article-1"\}\}$`)
 	}
 }
 

@@ -48,7 +48,7 @@ Order = message_factory.GetMessageClass(proto_file('''name: "shop/order.proto"
 registry().register_schema(
     "shop/item.proto", Schema('syntax = "proto3"; package shop; message Item { string sku = 1; }', "PROTOBUF"))
 
-order = {"item": {"sku": "a-1"}}
+order = {"item": {"sku": "article-1"}}  # the Avro deserializer rejects fewer than 6 bytes, even with a header
 producer = Producer({"bootstrap.servers": bootstrap, "compression.type": "lz4"})
 consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": "g", "enable.auto.commit": False,
                      "fetch.wait.max.ms": 10})
