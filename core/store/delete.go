@@ -59,12 +59,15 @@ func (lw *logWriter) markDeleted(p *Partition, out *event.Buf) {
 // and that does not follow an unfinished deletion of the same name.
 func (sw *segmentWriter) advanceDeletions(out *event.Buf) {
 	for i, g := range sw.parts.deleted {
+		if g.step != deletionStaged {
+			continue
+		}
 		recorded := sw.hard.isProven(g.applied.Seq)
 		open := func(o *pendingDeletion) bool { return o.p.tp == g.p.tp && o.step != deletionDone }
-		if _, recreated := sw.parts.search(g.p.tp); recreated && g.step == deletionStaged {
+		if _, recreated := sw.parts.search(g.p.tp); recreated {
 			sw.hard.proveNow(g.applied.Seq, out) // a recreated partition blocks checkpoints until this is done
 		}
-		if g.step == deletionStaged && recorded && g.p.isIdle() && !slices.ContainsFunc(sw.parts.deleted[:i], open) {
+		if recorded && g.p.isIdle() && !slices.ContainsFunc(sw.parts.deleted[:i], open) {
 			sw.removeDir(g, out)
 		}
 	}

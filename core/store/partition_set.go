@@ -21,12 +21,12 @@ type partitionSet struct {
 // blocksCheckpoint reports whether some partition cannot be captured yet: it is resolving a truncation,
 // or waiting for the removal of a deleted partition with the same name.
 func (ps *partitionSet) blocksCheckpoint() bool {
-	for _, p := range ps.live {
-		if p.hasUnresolvedTruncation() || ps.hasPendingDeletion(p.tp) {
+	for _, g := range ps.deleted {
+		if _, recreated := ps.search(g.p.tp); recreated && g.step != deletionDone {
 			return true
 		}
 	}
-	return false
+	return slices.ContainsFunc(ps.live, (*Partition).hasUnresolvedTruncation)
 }
 
 // hasPendingDeletion reports whether the files of a deleted partition named tp still have to be removed.

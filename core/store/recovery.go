@@ -2,7 +2,6 @@ package store
 
 import (
 	"errors"
-	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/journal"
@@ -45,7 +44,9 @@ type recovery struct {
 	}
 
 	step          recoveryStep
-	waiting       int // operations that the current step waits for
+	waiting       int          // operations that the current step waits for
+	unvisited     []*Partition // see visitPartitions
+	visit         func(*Partition, *event.Buf)
 	contents      dirContents
 	dirs          []event.FileInfo // partition directories and tombstones
 	foreign       bool             // some directory of the store has unrecognized entries
@@ -185,6 +186,7 @@ func firstError(a, b error) error {
 
 // advance starts the next step if the current one is complete.
 func (r *recovery) advance(out *event.Buf) {
+	r.continueVisits(out)
 	if r.state != Opening || r.waiting > 0 {
 		return
 	}
@@ -350,7 +352,17 @@ func (p *Partition) adoptSegment(g *log.Segment) {
 	f.checkpointed, f.indexedBytes = true, g.Size
 }
 
-// hasDir reports whether the scan found a partition directory or tombstone for tp.
-func (r *recovery) hasDir(kind event.FileKind, tp event.TP) bool {
-	return slices.ContainsFunc(r.dirs, func(f event.FileInfo) bool { return f.File.Kind == kind && f.File.TP() == tp })
+// maxRecoveryOps is the number of operations in flight at which visitPartitions pauses.
+const maxRecoveryOps = 128
+
+// visitPartitions calls visit for each partition, as the operations that it starts complete.
+func (r *recovery) visitPartitions(visit func(*Partition, *event.Buf), out *event.Buf) {
+	r.unvisited, r.visit = r.parts.live, visit
+	r.continueVisits(out)
+}
+
+func (r *recovery) continueVisits(out *event.Buf) {
+	for ; len(r.unvisited) > 0 && r.waiting < maxRecoveryOps && r.state == Opening; r.unvisited = r.unvisited[1:] {
+		r.visit(r.unvisited[0], out)
+	}
 }

@@ -107,13 +107,19 @@ func (r *recovery) checkTerm() string {
 
 // reconcileDirs lists each partition directory and compares it with the log state.
 func (r *recovery) reconcileDirs(out *event.Buf) {
-	for _, g := range r.parts.deleted {
-		g.p.hasDir = r.hasDir(event.DirPartition, g.p.tp)
+	hasDir := make(map[event.TP]bool, len(r.dirs))
+	for _, info := range r.dirs {
+		if info.File.Kind == event.DirPartition {
+			hasDir[info.File.TP()] = true
+		}
 	}
-	for _, p := range r.parts.live {
-		if r.parts.hasPendingDeletion(p.tp) || !r.hasDir(event.DirPartition, p.tp) {
+	for _, g := range r.parts.deleted {
+		g.p.hasDir = hasDir[g.p.tp]
+	}
+	r.visitPartitions(func(p *Partition, out *event.Buf) {
+		if r.parts.hasPendingDeletion(p.tp) || !hasDir[p.tp] {
 			r.reconcileFiles(p, nil, out)
-			continue
+			return
 		}
 		p.hasDir = true
 		r.waiting++
@@ -121,7 +127,7 @@ func (r *recovery) reconcileDirs(out *event.Buf) {
 			r.waiting--
 			r.reconcileFiles(p, files, out)
 		}, out)
-	}
+	}, out)
 }
 
 // reconcileFiles compares the files of p with its log state. Unknown segments are queued for removal. A segment that
@@ -212,11 +218,11 @@ func (r *recovery) beginRebuild(out *event.Buf) {
 			r.disk.remove(info.File, func(*event.Buf) { r.waiting-- }, out)
 		}
 	}
-	for _, p := range r.parts.live {
+	r.visitPartitions(func(p *Partition, out *event.Buf) {
 		for _, f := range slices.Clone(p.busy) {
 			r.loadPartialBlock(p, f, out)
 		}
-	}
+	}, out)
 }
 
 // startSegmentScans starts resolving truncations and rebuilding derived state.

@@ -130,3 +130,26 @@ func TestFindTimestamp_MaxBelowLimitReadsLittle(t *testing.T) {
 		t.Errorf("found offset %d by reading %d bytes, want 89 within 4 blocks", d.From, read[event.FileSegment])
 	}
 }
+
+func TestRecovery_BoundsOperationsInFlight(t *testing.T) {
+	w := newIndexedWorld(t, 0, 0)
+	for i := range int32(maxRecoveryOps + 20) {
+		tp := event.TP{Topic: event.UUID{2}, Partition: i}
+		w.do(op{kind: "create", tp: tp})
+		for w.store.AppendCapacity() < event.BlockSize {
+			w.step()
+		}
+		w.do(op{kind: "append", tp: tp, batch: w.batch(w.model()[tp], 40)})
+	}
+	w.stop()
+	most := 0
+	w.disk.watch = func(*event.Effect) { most = max(most, len(w.store.disk.pending)) }
+	if w.reopen(); most != maxRecoveryOps {
+		t.Errorf("%d operations were in flight, want %d", most, maxRecoveryOps)
+	}
+	for _, p := range w.store.Partitions()[1:] {
+		if !p.hasDir || len(p.active().head) == 0 {
+			t.Fatalf("recovery skipped partition %d", p.tp.Partition)
+		}
+	}
+}
