@@ -32,6 +32,7 @@
 //	recovery         recovery*                       opens the directory; discarded once the store is Ready
 //	hardStateWriter  hardstate*                      saves the hard state and the sidecar
 //	tailCache        tail_cache                      evicts written batches from memory
+//	readCache        read_cache*                     shares written and verified ranges, and reads ahead
 //	diskIO           disk*                           emits file operations; retries them on a full disk
 //	partitionSet     partition*                      the partitions that all of the above work on
 //
