@@ -15,6 +15,9 @@ const (
 	writeQuantum = 256 << 10
 	// readQuantum is the least that may be read at a time.
 	readQuantum = 1 << 20
+	// readShare is the reciprocal of the share of time spent reading while the foreground is active. So that lagging
+	// consumers catch up, they may also read that multiple of the foreground's bytes.
+	readShare = 4
 	// backgroundShare raises both limits to a multiple of the foreground's bytes, so that the background keeps up: a
 	// journaled byte is copied to its segment, and may need a byte of new journal.
 	backgroundShare = 2
@@ -42,8 +45,10 @@ type pacer struct {
 	flushing    int64                // their sum
 	flushed     int64                // foreground bytes completed since the start
 	activeUntil time.Time
-	quantum     int64 // the latest write allowance
-	allowance   int64 // its remainder
+	quantum     int64     // the latest write allowance
+	allowance   int64     // its remainder
+	readAt      time.Time // reads pause until this time,
+	readAfter   int64     // or until flushed reaches this
 	renewedAt   time.Time
 	ops         map[event.IOID]*backgroundOp // queued or in flight
 	writes      backgroundQueue
@@ -173,7 +178,8 @@ func (p *pacer) admit() (ops []*backgroundOp) {
 		p.allowance -= op.cost()
 		ops = append(ops, op)
 	}
-	for due(&p.reads, p.reads.inFlight < max(readQuantum, p.quantum)) {
+	rested := !now.Before(p.readAt) || p.flushed >= p.readAfter
+	for due(&p.reads, rested && p.reads.inFlight < max(readQuantum, p.quantum)) {
 		ops = append(ops, p.reads.start(0, now))
 	}
 	if len(p.writes.waiting)+len(p.reads.waiting) > 0 && !p.armed {
@@ -226,6 +232,9 @@ func (p *pacer) account(ev *event.Event) bool {
 		return true
 	}
 	op.queue.inFlight -= op.cost()
+	if op.queue == &p.reads {
+		p.readAt, p.readAfter = now.Add((readShare-1)*now.Sub(p.reads.servedAt)), p.flushed+op.cost()/readShare
+	}
 	whole := ev.Status == event.StatusOK && ev.N == op.piece
 	if ev.N += op.written; whole && ev.N < op.effect.Length {
 		op.written = ev.N

@@ -158,6 +158,25 @@ func TestPacer_ReadsTakeTurnsUnlessOneHangs(t *testing.T) {
 	})
 }
 
+func TestPacer_ReadsPauseButOutrunTheForeground(t *testing.T) {
+	runPacer(t, func(_ *testing.T, r *pacerRig) {
+		flush := r.flush(readQuantum / readShare)
+		for range 3 {
+			r.submit(event.OpReadFile, readQuantum, false)
+		}
+		for _, endPause := range []func(){
+			func() { time.Sleep((readShare - 1) * paceInterval) },
+			func() { r.complete(flush) },
+		} {
+			time.Sleep(paceInterval)
+			r.complete(r.expect(readQuantum)...)
+			r.expect(0)
+			endPause()
+		}
+		r.expect(readQuantum)
+	})
+}
+
 func TestPacer_CloseStartsWhatWaits(t *testing.T) {
 	runPacer(t, func(_ *testing.T, r *pacerRig) {
 		r.flush(event.BlockSize)
