@@ -3,7 +3,10 @@ package node
 import (
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/highwater-log/highwater/net/kafka"
 )
 
 func TestBudget_PartialRequestsDoNotDeadlock(t *testing.T) {
@@ -27,4 +30,21 @@ func TestBudget_LongPollDoesNotBlockOversizedRequest(t *testing.T) {
 	if b.acquire(200); b.inUse() != 201 {
 		t.Errorf("%d bytes are held, want 201", b.inUse())
 	}
+}
+
+func TestMemoryPressure_DelaysOnlyRecords(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var requests []request
+		for _, key := range []byte{byte(kafka.KeyProduce), byte(kafka.KeyFetch), byte(kafka.KeyMetadata)} {
+			requests = append(requests, request{frame: []byte{0, key, 0, 0, 0, 0, 0, 0}})
+		}
+		var p memoryPressure
+		for exceeded, want := range map[bool]time.Duration{false: 0, true: 2 * pressureDelay} {
+			p.exceeded.Store(exceeded)
+			began := time.Now()
+			if p.delay(requests); time.Since(began) != want {
+				t.Errorf("exceeded %t: waited %v, want %v", exceeded, time.Since(began), want)
+			}
+		}
+	})
 }
