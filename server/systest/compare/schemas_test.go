@@ -23,7 +23,8 @@ import (
 func TestSchemaValidation(t *testing.T) {
 	const rounds, batchBytes, batches = 15, 64 << 10, 128
 	address := process.FreeAddress(t)
-	c := target.Highwater(t, highwater, 1, "http.listener="+address)
+	// A small read cache fills early. While it grows, page faults hide the cost of validation.
+	c := target.Highwater(t, highwater, 1, "http.listener="+address, "memory.max.bytes=536870912")
 	registry, _ := sr.NewClient(sr.URLs(address))
 	var clients []*kgo.Client
 	for range 8 {
