@@ -164,7 +164,9 @@ func (rc *readCache) keepWritten(f *segmentFile, pos int64, data []byte, memory 
 // one may extend beyond the write. If there are none, both results are to.
 func (rc *readCache) batchesOfWrite(p *Partition, f *segmentFile, to int64) (start, end int64) {
 	first, last := p.tail.at(f.base, f.written), p.tail.at(f.base, to-1)
-	if !rc.isEnabled() || to <= f.written || first == nil || last == nil {
+	// Growing the cache costs page faults, so small batches are kept only once a reader has fallen behind the tail.
+	wanted := f.wantsDirect || len(f.cached.spans) > 0
+	if !rc.isEnabled() || !wanted || to <= f.written || first == nil || last == nil {
 		return to, to
 	}
 	if start = first.pos; start < f.written {

@@ -46,7 +46,13 @@ func TestReadCache_KeepsWritesUntilTruncated(t *testing.T) {
 		for range 20 {
 			w.appendAndFlush(14_000)
 		}
-		if n := w.readCached(0, 20); n != 0 {
+		if n := w.readCached(0, 20); (n == 0) != (direct > 0) {
+			t.Errorf("direct writes from %d bytes: the first reader read %d bytes from disk", direct, n)
+		}
+		for range 20 {
+			w.appendAndFlush(14_000)
+		}
+		if n := w.readCached(20, 40); n != 0 {
 			t.Errorf("direct writes from %d bytes: read %d bytes of new batches from disk", direct, n)
 		}
 		w.do(op{kind: "truncate", tp: testTP(0), to: 0})
