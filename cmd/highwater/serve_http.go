@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"log/slog"
 	nethttp "net/http"
 	"net/netip"
@@ -13,11 +14,13 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/certs"
 	"github.com/highwater-log/highwater/server/config"
+	"github.com/highwater-log/highwater/server/files"
 	"github.com/highwater-log/highwater/server/health"
 	"github.com/highwater-log/highwater/server/http"
 	"github.com/highwater-log/highwater/server/http/gateway"
 	"github.com/highwater-log/highwater/server/metrics"
 	"github.com/highwater-log/highwater/server/node"
+	"github.com/highwater-log/highwater/server/schema/registry"
 )
 
 // monitoring serves metrics and health checks from before the broker starts until the process exits.
@@ -27,6 +30,7 @@ type monitoring struct {
 	broker   atomic.Pointer[node.Server]     // nil during startup
 	gateway  atomic.Pointer[gateway.Gateway] // nil during startup, and if disabled
 	config   *config.Config
+	schemas  *registry.Registry
 }
 
 // startMonitoring starts the HTTP listener, if enabled. Failure to bind is an error for an explicitly configured
@@ -37,7 +41,8 @@ func startMonitoring(c *config.Config, log *slog.Logger) (*monitoring, error) {
 	if o.config = c; c.HTTP == nil {
 		return o, nil
 	}
-	l, err := http.Listen(c.HTTP.String())
+	connections, _ := files.HTTPSockets()
+	l, err := http.Listen(c.HTTP.String(), connections)
 	switch {
 	case err != nil && c.IsSet(config.HTTPListener):
 		return nil, err
@@ -96,10 +101,35 @@ func (o *monitoring) address() string {
 	return o.listener.Address()
 }
 
+// openSchemas starts the schema registry. A broker without an HTTP listener needs it too, to validate records.
+func (o *monitoring) openSchemas(s *node.Server) node.SchemaValidator {
+	o.schemas = registry.New(registry.Config{
+		Seed: node.InternalSeed, Dial: s.DialInternal, Image: s.Image, Done: s.Done(), Voters: len(o.config.Quorum),
+		MemoryBytes: o.config.Memory.Of(config.MemorySchemas), Log: slog.Default(),
+	})
+	return o.schemas
+}
+
+// printConsole prints the console's address, if it is served.
+func (o *monitoring) printConsole(w io.Writer) {
+	if o.gateway.Load() == nil {
+		return
+	}
+	scheme := "http"
+	if o.config.SecurityOf(config.HTTPName).Protocol.TLS() {
+		scheme = "https"
+	}
+	at := o.address()
+	if bound, err := netip.ParseAddrPort(at); err == nil && bound.Addr().IsUnspecified() {
+		at = fmt.Sprintf("localhost:%d", bound.Port())
+	}
+	cli.Linef(w, "Console: %s://%s/console/", scheme, at)
+}
+
 // attach exposes the metrics, health and data of s.
 func (o *monitoring) attach(s *node.Server) error {
 	if o.listener != nil && o.config.ServesHTTPAPI() {
-		o.gateway.Store(newGateway(o.config, s))
+		o.gateway.Store(newGateway(o.config, s, o.schemas))
 	}
 	o.broker.Store(s)
 	return o.registry.Register(metrics.NewCollector(s))

@@ -30,6 +30,9 @@ type Host interface {
 
 // API decodes requests and encodes responses for one listener. It is not safe for concurrent use.
 type API struct {
+	// Screen may be nil, and may change between calls of Decode.
+	Screen BatchScreen
+
 	host      Host
 	codec     *kafka.Codec
 	limits    kafka.Limits
@@ -116,8 +119,15 @@ var clientHandlers = handlerTable{
 	consumerGroupHeartbeat(),
 	consumerGroupDescribe(),
 	describeTopicPartitions(),
+	shareGroupHeartbeat(),
+	shareGroupDescribe(),
+	shareFetch(),
+	shareAcknowledge(),
 	addRaftVoter(),
 	removeRaftVoter(),
+	describeShareGroupOffsets(),
+	alterShareGroupOffsets(),
+	deleteShareGroupOffsets(),
 }
 
 // brokerHandlers lists the APIs of the inter-broker listener, in key order. It is never modified.
@@ -135,6 +145,7 @@ var brokerHandlers = handlerTable{
 	allocateProducerIDs(),
 	introduce(),
 	relayTxn(),
+	relayShare(),
 }
 
 // New returns an API for a client listener.

@@ -33,6 +33,7 @@ type connection struct {
 	identity  *event.Identity // set before the first request; nil for inter-broker requests
 	certified event.NodeID    // the node in a broker's certificate, or NoNode
 	head      []byte          // bytes that were read before the connection was admitted
+	shard     int             // the shard that a broker fetches from; 0 for its other connections
 	quota     *quota.Client   // set with usage before the first request; nil for a broker
 	usage     *metrics.Usage
 
@@ -57,10 +58,11 @@ type connection struct {
 	rejection     error         // a failed reauthentication whose response is being sent
 	taken         []request     // scratch
 	events        []event.Event // scratch: requests for the core
-	localReplies  []reply       // scratch: replies from the protocol layer alone
-	readDeadline  time.Time     // currently set on the socket
-	charged       int64         // bytes reserved in the server's receive budget
-	firstDeadline time.Time     // zero once the first request has arrived
+	screen        schemaScreen
+	localReplies  []reply   // scratch: replies from the protocol layer alone
+	readDeadline  time.Time // currently set on the socket
+	charged       int64     // bytes reserved in the server's receive budget
+	firstDeadline time.Time // zero once the first request has arrived
 
 	// Guarded by writeMu.
 	writeMu       sync.Mutex

@@ -158,6 +158,7 @@ func (w *World) startFinalReader() {
 		w.addClient(workload.NewReader(id, &h), id)
 	}
 	w.tickClient(id)
+	w.startFinalShareConsumer()
 	if h.Groups {
 		w.startFinalMembers()
 	}

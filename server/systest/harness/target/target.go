@@ -57,7 +57,9 @@ func Highwater(t testing.TB, binary string, n int, properties ...string) *Cluste
 	var lines, args []string
 	for _, line := range properties {
 		if listeners, ok := strings.CutPrefix(line, "listeners="); ok {
-			args = []string{"--listen", listeners}
+			args = append(args, "--listen", listeners)
+		} else if address, ok := strings.CutPrefix(line, "http.listener="); ok {
+			args = append(args, "--http", address)
 		} else {
 			lines = append(lines, line)
 		}
