@@ -106,6 +106,20 @@ failover: ## measure downtime after controller kills (KILLS=50) and replica fail
 		|| { cat out/failover; exit 1; }; \
 	grep '^failover:' out/failover
 
+# The last commit of feature level 1.
+PREVIOUS_COMMIT = 2a368bf9
+PREVIOUS ?= out/highwater-previous
+
+out/highwater-previous:
+	rm -rf out/_previous && mkdir -p out/_previous && git archive $(PREVIOUS_COMMIT) | tar -x -C out/_previous
+	$(GO) build -C out/_previous -buildvcs=false -o $(CURDIR)/$@ ./cmd/highwater
+	rm -rf out/_previous
+
+.PHONY: disks
+disks: $(if $(SHORT),,$(PREVIOUS)) ## test lost disks, a lost quorum and upgrades from PREVIOUS (SHORT=1 omits upgrades)
+	HIGHWATER_DISKS=1 HIGHWATER_PREVIOUS=$(if $(SHORT),,$(abspath $(PREVIOUS))) \
+	$(GO) test -count=1 -parallel 6 ./server/systest/disks
+
 torture: ## inject random faults into 3 real brokers (ROUNDS=10, SEED=); writes out/torture/report.html
 	@mkdir -p out/torture; HIGHWATER_TORTURE_ROUNDS=$(ROUNDS) HIGHWATER_TORTURE_SEED=$(SEED) \
 	HIGHWATER_TORTURE_OUT=$(CURDIR)/out/torture \

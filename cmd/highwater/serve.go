@@ -113,7 +113,8 @@ const maxRestarts = 3
 const clusterRecoveryAdvice = "This broker is part of a cluster: do not restore it from an older copy, which lacks " +
 	"later votes and acknowledged records. If its data cannot be repaired and `highwater cluster status` shows a " +
 	"leader for every partition, move the directory aside and start the broker with the same node ID and an empty " +
-	"directory. It will replicate its data from the other brokers"
+	"directory. It will replicate its data from the other brokers. If it has several data directories, replace " +
+	"only the affected one: see docs/operating/disks.md"
 
 // serve runs a broker until it stops.
 func serve(cmd *cobra.Command, c config.Config) error {

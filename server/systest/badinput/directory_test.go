@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
 
@@ -99,7 +100,7 @@ func corruptSlots(content []byte) {
 func bumpVersion(content []byte) {
 	le := binary.LittleEndian
 	size := 24 + le.Uint64(content[8:])
-	le.PutUint32(content[4:], le.Uint32(content[4:])+1)
+	le.PutUint32(content[4:], store.FormatVersion+1)
 	le.PutUint32(content[16:], 0)
 	le.PutUint32(content[16:], record.Checksum(content[:size]))
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/store"
 )
 
 // row is one test case: damage applied to a copy of a data directory.
@@ -300,7 +301,7 @@ func bumpVersion(name string) func(string) error {
 		}
 		le := binary.LittleEndian
 		size := 24 + le.Uint64(content[8:])
-		le.PutUint32(content[4:], le.Uint32(content[4:])+1)
+		le.PutUint32(content[4:], store.FormatVersion+1)
 		le.PutUint32(content[16:], 0)
 		le.PutUint32(content[16:], record.Checksum(content[:size]))
 		return os.WriteFile(path, content, 0o600)

@@ -1,0 +1,64 @@
+package logdirs
+
+import (
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// place describes where three shards and the metadata go, or returns the error.
+func place(cfg Config) string {
+	s, err := Open(cfg)
+	if err != nil {
+		return err.Error()
+	}
+	defer func() { _ = s.Close() }() // nothing was written
+	if err := s.Place(3); err != nil {
+		return err.Error()
+	}
+	text := "home=" + filepath.Base(s.Home().Root())
+	for _, d := range s.Dirs() {
+		if text += fmt.Sprint(" ", d.Shards); d.Offline != "" {
+			text += "offline"
+		}
+	}
+	return text + "."
+}
+
+func TestPlace(t *testing.T) {
+	for _, c := range []struct {
+		name, files, metadata, want string
+		standalone                  bool
+	}{
+		{name: "new", want: "home=a [0] [1] [2]."},
+		{name: "metadata disk", metadata: "m", want: "home=m [0] [1] [2] []."},
+		{name: "new with a bad disk", files: "b", want: "needs every directory"},
+		{name: "unmounted", files: "b/owner b/shard-2/x c/shard-1/x", want: "home=b [0]offline [2] [1]."},
+		{name: "replaced", files: "a/replacement b/owner b/shard-1/x c/shard-2/x", want: "home=a [0] [1] [2]."},
+		{name: "one of two replaced", files: "a/replacement b/owner b/shard-1/x", want: "may belong to"},
+		{name: "copied shard", files: "a/shard-1/x b/shard-1/x", want: "shard-1 is in both"},
+		{name: "standalone", files: "b/owner b/shard-1/x", standalone: true, want: "no other voter"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Chdir(t.TempDir())
+			for file := range strings.FieldsSeq(c.files) {
+				if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
+					t.Fatal(err)
+				}
+				if err := os.WriteFile(file, fmt.Appendf(nil, ownerFormat, 1, 3), 0o600); err != nil {
+					t.Fatal(err)
+				}
+			}
+			got := place(Config{
+				Paths: []string{"a", "b", "c"}, Metadata: c.metadata, Node: 1, Member: !c.standalone,
+				Log: slog.New(slog.DiscardHandler),
+			})
+			if !strings.Contains(got, c.want) {
+				t.Errorf("got %q, want %q", got, c.want)
+			}
+		})
+	}
+}
