@@ -11,6 +11,7 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/acltool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/bench"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/cmd/highwater/internal/configtool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/devcluster"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/grouptool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/logtool"
@@ -51,7 +52,7 @@ simulator.`,
 	cli.OnlySubcommands(root)
 	root.SetFlagErrorFunc(cli.FlagError)
 	root.AddCommand(
-		newServe(), newCluster(), newTopic(), newConfig(), newVersion(),
+		newServe(), newCluster(), newTopic(), configtool.New(), newVersion(),
 		records.NewProduceCommand(), records.NewConsumeCommand(), txntool.NewCommand(), grouptool.NewCommand(),
 		bench.NewCommand(), logtool.NewCommand(), devcluster.NewCommand(),
 		usertool.NewCommand(), acltool.NewCommand(), quotatool.NewCommand(),

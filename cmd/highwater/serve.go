@@ -27,6 +27,7 @@ type serveOptions struct {
 	file              string
 	data              string
 	listen            string
+	advertise         string
 	http              string
 	level             string
 	format            string
@@ -48,7 +49,7 @@ and /metrics, /livez and /readyz on 127.0.0.1:9644.
 
 Configuration is read from a Kafka-style properties file (--config), the environment
 (HIGHWATER_NUM_PARTITIONS=6) and flags, in increasing order of precedence. 'highwater config
-explain' lists the keys.
+explain' lists the keys, and 'highwater config check' validates a file.
 
 If --shards differs from the data directory's shard count, the broker reshards the directory before
 serving. Resharding is safe to interrupt and resumes at the next start.
@@ -69,6 +70,7 @@ effects to standard error.`,
 	cmd.Flags().StringVar(&s.file, "config", "", "configuration `FILE` in server.properties format")
 	cmd.Flags().StringVar(&s.data, "data", "", "data directory `DIR` (log.dirs)")
 	cmd.Flags().StringVar(&s.listen, "listen", "", "`HOST:PORT` to listen on (listeners)")
+	cmd.Flags().StringVar(&s.advertise, "advertise", "", "`HOST:PORT` that clients are sent to (advertised.listeners)")
 	cmd.Flags().StringVar(&s.http, "http", "", "`HOST:PORT` for metrics and health checks, or off (http.listener)")
 	cmd.Flags().StringVar(&s.level, "log-level", "", "logging `LEVEL`: debug, info, warn or error (logging.level)")
 	cmd.Flags().StringVar(&s.format, "log-format", "", "logging `FORMAT`: text or json (logging.format)")
@@ -108,8 +110,12 @@ const clusterRecoveryAdvice = "This broker is part of a cluster: do not restore 
 // serve runs a broker until it stops.
 func serve(cmd *cobra.Command, c config.Config) error {
 	tuneGC()
-	log := newLogger(cmd.ErrOrStderr(), &c)
+	level := new(slog.LevelVar)
+	log := newLogger(cmd.ErrOrStderr(), &c, level)
 	slog.SetDefault(log) // for code that is not given a logger
+	for _, w := range c.Warnings {
+		log.Warn("configuration: " + w.String())
+	}
 	if len(c.IgnoredEnv) > 0 {
 		log.Warn("ignoring environment variables that are not settings: see 'highwater config explain'",
 			"names", c.IgnoredEnv)
@@ -120,7 +126,7 @@ func serve(cmd *cobra.Command, c config.Config) error {
 	}
 	defer o.close()
 	logStartup(log, &c, o.address())
-	server, err := node.Start(c, node.Options{Log: log, Fatal: fatal, Stop: cmd.Context().Done()})
+	server, err := node.Start(c, node.Options{Log: log, Level: level, Fatal: fatal, Stop: cmd.Context().Done()})
 	if halted := (*node.Halted)(nil); errors.As(err, &halted) && halted.Code == event.HaltClean {
 		log.Info("stopped", "reason", halted.Text)
 		return nil
@@ -134,7 +140,7 @@ func serve(cmd *cobra.Command, c config.Config) error {
 	dumpOnSignal(cmd.ErrOrStderr(), server)
 	select {
 	case <-server.Ready():
-		printBanner(cmd.OutOrStdout(), server, c.SecurityOf(c.Listen[0].Name).Protocol)
+		printBanner(cmd.OutOrStdout(), server, &c)
 	case <-server.Done():
 		return server.Wait()
 	case <-cmd.Context().Done():
@@ -173,7 +179,7 @@ func (s *serveOptions) settings(cmd *cobra.Command) []config.Setting {
 	var settings []config.Setting
 	for _, f := range []struct{ flag, key, value string }{
 		{"data", config.LogDirs, s.data}, {"listen", config.Listeners, s.listen}, {"node-id", config.NodeID, s.nodeID},
-		{"quorum", config.Quorum, s.quorum},
+		{"quorum", config.Quorum, s.quorum}, {"advertise", config.Advertised, s.advertise},
 		{"http", config.HTTPListener, s.http}, {"log-level", config.LoggingLevel, s.level},
 		{"log-format", config.LoggingFormat, s.format},
 		{"disk-loop", config.DiskLoop, s.loop},
@@ -188,12 +194,16 @@ func (s *serveOptions) settings(cmd *cobra.Command) []config.Setting {
 	return settings
 }
 
-// printBanner prints a summary of the broker and how to reach its first listener, which has the given protocol.
-func printBanner(w io.Writer, s *node.Server, protocol config.Protocol) {
+// printBanner prints a summary of the broker and how to reach its first listener.
+func printBanner(w io.Writer, s *node.Server, c *config.Config) {
+	if len(c.Listen) == 0 {
+		cli.Linef(w, "highwater %s: running as a controller, data in %s", cli.ReadBuild().Version, s.DataDir())
+		return
+	}
 	at := s.Addresses()
 	cli.Linef(w, "highwater %s: listening on %s, data in %s, %s, disk I/O via %s",
 		cli.ReadBuild().Version, strings.Join(at, ","), s.DataDir(), formatShards(s.Shards()), s.DiskLoop())
-	if protocol != config.Plaintext {
+	if protocol := c.SecurityOf(c.Listen[0].Name).Protocol; protocol != config.Plaintext {
 		cli.Linef(w, "Clients need security.protocol=%s in --command-config: see docs/operating/security.md", protocol)
 		return
 	}

@@ -9,16 +9,8 @@ import (
 )
 
 // newLogger returns a logger with the configured level and format.
-func newLogger(w io.Writer, c *config.Config) *slog.Logger {
-	var level slog.Level
-	switch c.LoggingLevel { // validated by package config
-	case "debug":
-		level = slog.LevelDebug
-	case "warn":
-		level = slog.LevelWarn
-	case "error":
-		level = slog.LevelError
-	}
+func newLogger(w io.Writer, c *config.Config, level *slog.LevelVar) *slog.Logger {
+	_ = level.UnmarshalText([]byte(c.LoggingLevel)) // validated by package config
 	options := &slog.HandlerOptions{Level: level}
 	if c.LoggingFormat == "json" {
 		return slog.New(slog.NewJSONHandler(w, options))

@@ -63,7 +63,7 @@ func (a access) screenCluster(req event.Request) Decision {
 	case *event.CreateACLs, *event.DeleteACLs, *event.AlterCredentials, *event.AlterPartitionReassignments,
 		*event.ElectLeaders, *event.UpdateFeatures, *event.UnregisterBroker, *event.AddVoter, *event.RemoveVoter:
 		return whole(req, a.cluster(event.ACLAlter))
-	case *event.DescribeQuotas:
+	case *event.DescribeQuotas, *event.ListConfigResources:
 		return whole(req, a.cluster(event.ACLDescribeConfigs))
 	case *event.AlterQuotas:
 		return whole(req, a.cluster(event.ACLAlterConfigs))

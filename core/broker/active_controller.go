@@ -17,17 +17,18 @@ import (
 //
 //	requests --> queue --> round: decided on a draft image --> appended --> committed, applied --> responses
 type activeController struct {
-	controller  *controller.Controller
-	guard       *acl.Guard // nil if ACLs are not enforced
-	queue       []request
-	round       round
-	epoch       int32           // quorum epoch that this state belongs to; -1 if not the leader
-	sessions    []brokerSession // sorted by node ID
-	nextExpiry  event.Time      // earliest session expiry; 0 before the first check
-	checkVoters bool            // a heartbeat came from a broker whose directory is not a voter
-	previous    event.NodeID    // the previous active controller, if known
-	shutdowns   []event.NodeID  // brokers whose controlled shutdown starts in the next round
-	rebalancer  rebalancer
+	controller     *controller.Controller
+	guard          *acl.Guard // nil if ACLs are not enforced
+	queue          []request
+	round          round
+	epoch          int32           // quorum epoch that this state belongs to; -1 if not the leader
+	sessions       []brokerSession // sorted by node ID
+	nextExpiry     event.Time      // earliest session expiry; 0 before the first check
+	checkVoters    bool            // a heartbeat came from a broker whose directory is not a voter
+	previous       event.NodeID    // the previous active controller, if known
+	shutdowns      []event.NodeID  // brokers whose controlled shutdown starts in the next round
+	rebalancer     rebalancer
+	uncleanChecked *metadata.Image // the last image that was searched for unclean elections
 }
 
 func (ac *activeController) nextDeadline() event.Time {
@@ -110,6 +111,17 @@ func (mm *metadataManager) runController(out *event.Buf) bool {
 	d.shutdowns = nil
 	if records := mm.rebalanceLeaders(draft, out); len(records) > 0 {
 		stage(records)
+	}
+	if len(r.waiting) == 0 && d.uncleanChecked != mm.image {
+		d.uncleanChecked = mm.image
+		records, notices := d.controller.ElectUnclean(draft)
+		for _, text := range notices {
+			out.Hit("broker/unclean-election")
+			out.Audit(event.Audit{Request: "unclean leader election: acknowledged records may be lost", Detail: text})
+		}
+		if len(records) > 0 {
+			stage(records)
+		}
 	}
 	if len(r.waiting) == 0 && mm.startVoterChange(out) {
 		return true

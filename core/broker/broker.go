@@ -43,7 +43,8 @@ func New(cfg Config) (*Broker, error) {
 			MaxResponseMemory: cfg.MaxResponseBytes / int64(len(cfg.Shards)), CatchUpBytes: cfg.CatchUpBytes,
 			Producers:   cfg.producerConfig(settings),
 			CatchUpRate: cfg.CatchUpRate / int64(len(cfg.Shards)), ResolveOffset: resolve,
-			Cleaner: cfg.cleanerConfig(settings),
+			NewConverter: cfg.NewConverter,
+			Cleaner:      cfg.cleanerConfig(settings),
 		})))
 		b.workers[i].groups = cfg.groupRuntime(i, settings, groups)
 		b.workers[i].txns, b.workers[i].relay = cfg.txnMachines(i, settings)
@@ -51,6 +52,9 @@ func New(cfg Config) (*Broker, error) {
 	b.workers[0].manager = b.manager
 	return b, nil
 }
+
+// Settings returns the static configuration, which is immutable.
+func (b *Broker) Settings() *metadata.Settings { return b.manager.settings }
 
 // Policy returns the authorization settings, or nil if ACLs are not enforced.
 func (b *Broker) Policy() *acl.Policy { return b.policy }

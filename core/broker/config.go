@@ -24,7 +24,8 @@ type Config struct {
 	Cluster event.UUID
 	// Incarnation is a random ID that must be new for each start.
 	Incarnation event.UUID
-	// Endpoints are the advertised client listeners. Clients are given the one that they connected to.
+	// Endpoints are the advertised client listeners. Clients are given the one that they connected to. A node
+	// without any is a dedicated controller.
 	Endpoints []event.Endpoint
 	Rack      string
 	// Quorum lists the configured metadata voters, without directory IDs. It need not include this broker. If it is
@@ -74,6 +75,8 @@ type Config struct {
 	// NewCodec returns a shard's codec for log compaction. If it is nil, logs with compressed batches are not
 	// compacted.
 	NewCodec func() compact.Codec
+	// NewConverter returns a shard's converter for compression.type. If it is nil, batches keep their codec.
+	NewConverter func() shard.Converter
 }
 
 // productionSegment is the size of a segment in bytes: Kafka's default for log.segment.bytes.
@@ -113,17 +116,15 @@ func productionShard() store.Config {
 	return store.Config{
 		ChunkSize: 16 << 20, MaxChunks: 16, MaxFrame: 4 << 20, InFlight: 4, Writing: 1, Reserve: 8 << 20,
 		DiskReserve: DiskReserve, SealAfter: event.Millisecond, DirectBytes: 64 << 10, DirectWrites: 16,
-		WriteBehind: 1 << 20, CheckpointAge: 10 * event.Second, CheckpointAt: 50,
+		LargestBatch: LargestBatch(),
+		WriteBehind:  1 << 20, CheckpointAge: 10 * event.Second, CheckpointAt: 50,
 		TailBytes: 64 << 20, SegmentBytes: productionSegment, IndexInterval: 4096, MaxReadBytes: 1 << 20,
 		IndexBytes: IndexCacheBytes, MaxReads: 32, ImageStep: 128, Alloc: alloc,
 	}
 }
 
 // LargestBatch returns the size in bytes of the largest record batch that the Production configuration accepts.
-func LargestBatch() int64 {
-	s := productionShard()
-	return maxBatch(&s)
-}
+func LargestBatch() int64 { return 64 << 20 }
 
 // alloc is the default allocator, backed by the Go heap.
 func alloc(size int) *event.Buffer { return event.NewBuffer(make([]byte, size), event.Machine{}) }
@@ -238,7 +239,7 @@ func (c *Config) validate() error {
 	if len(c.Shards) < 1 || len(c.Shards) > MaxShards {
 		return fmt.Errorf("shard count is %d, must be between 1 and %d", len(c.Shards), MaxShards)
 	}
-	if len(c.Endpoints) == 0 {
+	if len(c.endpoints()) == 0 {
 		return fmt.Errorf("no client listener is configured")
 	}
 	if err := checkStore(&c.Metadata); err != nil {
@@ -272,11 +273,14 @@ func maxBatch(s *store.Config) int64 {
 	return int64(j.MaxPayload()) - 2*event.BlockSize
 }
 
+// largestBatch is maxBatch for producers, whose batches can bypass the journal.
+func largestBatch(s *store.Config) int64 { return max(maxBatch(s), s.LargestBatch) }
+
 // settings returns Configs with defaults applied. log.segment.bytes defaults to the store's segment size.
 func (c *Config) settings() (*metadata.Settings, error) {
-	limit, set := maxBatch(&c.Shards[0]), slices.Clone(c.Configs)
+	limit, set := largestBatch(&c.Shards[0]), slices.Clone(c.Configs)
 	for i := range c.Shards {
-		limit = min(limit, maxBatch(&c.Shards[i]))
+		limit = min(limit, largestBatch(&c.Shards[i]))
 	}
 	const key = "log.segment.bytes"
 	given := slices.ContainsFunc(set, func(e event.ConfigEntry) bool { return e.Key == key })

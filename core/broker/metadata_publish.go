@@ -17,12 +17,13 @@ import (
 //
 // At most one image is in flight. Records applied meanwhile are published with the next one.
 type publisher struct {
-	stage   publishStage
-	waiting []event.Machine // recipients that have not acknowledged yet
-	image   *metadata.Image // the image in flight, or the last one published
-	touched []event.TP      // partitions changed since image
-	removed []event.TP
-	all     bool // the next publication must be a full assignment
+	stage    publishStage
+	waiting  []event.Machine // recipients that have not acknowledged yet
+	image    *metadata.Image // the image in flight, or the last one published
+	touched  []event.TP      // partitions changed since image
+	removed  []event.TP
+	throttle event.ThrottleRates // as last sent to the shards
+	all      bool                // the next publication must be a full assignment
 }
 
 type publishStage uint8
@@ -145,6 +146,8 @@ func (mm *metadataManager) sendAssignments(full bool, changed, removed []event.T
 				a.LeaderAddress, a.LeaderShard = mm.log.Address(a.Leader),
 					metadata.ShardOf(tp, lifecycle.Shards(leader))
 			}
+			t, p := mm.image.Partition(tp)
+			a.Throttled = mm.image.Throttled(t, p, mm.node)
 			m := at(tp)
 			m.Assign = append(m.Assign, a)
 		}
@@ -153,13 +156,17 @@ func (mm *metadataManager) sendAssignments(full bool, changed, removed []event.T
 		m := at(tp)
 		m.Removed = append(m.Removed, tp)
 	}
+	throttle := mm.image.ThrottleRates(settings, mm.node, mm.shards)
+	toAll := full || throttle != mm.publisher.throttle
+	mm.publisher.throttle = throttle
 	for s, m := range parts {
-		if m == nil && full {
+		if m == nil && toAll {
 			m = &event.ShardAssign{}
 		}
 		if m == nil {
 			continue
 		}
+		m.Throttle = throttle
 		m.Full, m.BrokerEpoch = full, mm.image.Broker(mm.node).Epoch
 		mm.publisher.send(event.Machine{Role: event.RoleShard, Index: uint8(s)}, m, out)
 	}

@@ -95,6 +95,9 @@ type configChange struct {
 func (c *Controller) alterResource(
 	im *metadata.Image, r *event.ConfigAlteration, replace bool,
 ) ([]metadata.Record, *rejection) {
+	if r.Type == event.ResourceBrokerLogger && !replace {
+		return c.alterLogger(im, r)
+	}
 	if rej := checkResource(im, r); rej != nil {
 		return nil, rej
 	}
@@ -120,6 +123,24 @@ func (c *Controller) alterResource(
 		}
 	}
 	return a.records, nil
+}
+
+// alterLogger changes the root logger of a broker (KIP-412), which is its logging.level.
+func (c *Controller) alterLogger(im *metadata.Image, r *event.ConfigAlteration) ([]metadata.Record, *rejection) {
+	broker := &event.ConfigAlteration{Type: event.ResourceBroker, Name: r.Name}
+	for _, op := range r.Ops {
+		if op.Key != metadata.RootLogger {
+			return nil, reject(event.CodeInvalidConfig, "Logger %s does not exist: the only logger is root.", op.Key)
+		}
+		switch op.Key, op.Value = metadata.LoggingLevel, strings.ToLower(op.Value); op.Value {
+		case "trace":
+			op.Value = "debug"
+		case "fatal":
+			op.Value = "error"
+		}
+		broker.Ops = append(broker.Ops, op)
+	}
+	return c.alterResource(im, broker, false)
 }
 
 // checkResource rejects a resource that does not exist or cannot be configured.
@@ -152,7 +173,7 @@ func checkResource(im *metadata.Image, r *event.ConfigAlteration) *rejection {
 		}
 	case event.ResourceBrokerLogger:
 		return reject(event.CodeInvalidRequest,
-			"Changing logger levels (BROKER_LOGGER) is not supported.")
+			"Changing logger levels (BROKER_LOGGER) needs IncrementalAlterConfigs.")
 	default:
 		return reject(event.CodeInvalidRequest, "Resource type %d does not support configuration.", r.Type)
 	}
@@ -173,9 +194,9 @@ func (a *configChange) apply(op event.ConfigOp) *rejection {
 		if rej := a.checkKey(op.Key); rej != nil {
 			return rej
 		}
-		if len(op.Value) > metadata.MaxValue { // editList is quadratic
+		if limit := metadata.MaxValue(op.Key); len(op.Value) > limit {
 			return reject(event.CodeInvalidConfig, "Invalid value for configuration %s: it is longer than %d bytes.",
-				op.Key, metadata.MaxValue)
+				op.Key, limit)
 		}
 		now, ok := a.settings.List(a.kind, op.Key, a.set)
 		if !ok {
@@ -246,19 +267,18 @@ func (a *configChange) addRecord(key, value string, null bool) {
 
 // editList adds elements to a comma-separated list, skipping duplicates, or removes them.
 func editList(list, elements string, add bool) string {
-	var out []string
-	if list != "" {
-		out = strings.Split(list, ",")
+	skip := map[string]bool{"": true}
+	if add {
+		list += "," + elements
+	} else {
+		for element := range strings.SplitSeq(elements, ",") {
+			skip[strings.TrimSpace(element)] = true
+		}
 	}
-	for element := range strings.SplitSeq(elements, ",") {
-		element = strings.TrimSpace(element)
-		at := slices.Index(out, element)
-		switch {
-		case element == "":
-		case add && at < 0:
-			out = append(out, element)
-		case !add && at >= 0:
-			out = slices.Delete(out, at, at+1)
+	var out []string
+	for element := range strings.SplitSeq(list, ",") {
+		if element = strings.TrimSpace(element); !skip[element] {
+			out, skip[element] = append(out, element), true
 		}
 	}
 	return strings.Join(out, ",")

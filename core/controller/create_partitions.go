@@ -103,10 +103,10 @@ func (c *Controller) placeNewPartitions(
 	more, replicas := int(t.Count-topic.Count()), int(topic.ReplicationFactor())
 	if t.Assignment == nil {
 		brokers := activeBrokers(im)
-		if len(brokers) == 0 || replicas > im.BrokerCount() {
+		if len(brokers) == 0 || replicas > im.DataBrokerCount() {
 			return nil, reject(event.CodeInvalidReplicationFactor,
 				"Topic %q has replication factor %d, but %d broker(s) are registered and %d are active.",
-				t.Name, replicas, im.BrokerCount(), len(brokers))
+				t.Name, replicas, im.DataBrokerCount(), len(brokers))
 		}
 		return c.placeReplicas(im, brokers, more, replicas), nil
 	}

@@ -14,7 +14,8 @@ func (c *Controller) autoCreatedTopic(im *metadata.Image, name string) event.Cre
 	}
 	s, prefix := c.cfg.Settings, metadata.TopicConfigPrefix(name)
 	// Voters that have not registered yet count, so that a starting cluster does not get too few replicas.
-	replicas := cmp.Or(int(s.Int32(prefix+"replication.factor")), min(3, max(im.BrokerCount(), c.cfg.Voters)))
+	voters := c.cfg.Voters - (im.BrokerCount() - im.DataBrokerCount())
+	replicas := cmp.Or(int(s.Int32(prefix+"replication.factor")), min(3, max(im.DataBrokerCount(), voters)))
 	topic := event.CreateTopic{
 		Name: name, Partitions: s.Int32(prefix + "num.partitions"), Replicas: int16(replicas),
 		Configs: []event.ConfigEntry{

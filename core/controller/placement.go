@@ -32,9 +32,9 @@ func (c *Controller) placeTopic(im *metadata.Image, t *event.CreateTopic, budget
 			c.cfg.MaxPartitions)
 	case len(brokers) == 0:
 		return nil, reject(event.CodeInvalidReplicationFactor, "All brokers are fenced or shutting down.")
-	case int(replicas) > im.BrokerCount():
+	case int(replicas) > im.DataBrokerCount():
 		return nil, reject(event.CodeInvalidReplicationFactor,
-			"Replication factor %d is larger than the number of brokers, %d.", replicas, im.BrokerCount())
+			"Replication factor %d is larger than the number of brokers, %d.", replicas, im.DataBrokerCount())
 	}
 	return c.placeReplicas(im, brokers, int(partitions), int(replicas)), nil
 }
@@ -50,7 +50,7 @@ func (c *Controller) placeReplicas(
 	}
 	var inactive []event.NodeID
 	for b := range im.Brokers() {
-		if !isActive(b) {
+		if !isActive(b) && !b.ControllerOnly() {
 			inactive = append(inactive, b.Node)
 		}
 	}
@@ -67,7 +67,7 @@ func isActive(b *metadata.Broker) bool { return b != nil && !b.Fenced && !b.InCo
 
 func activeBrokers(im *metadata.Image) (brokers []*metadata.Broker) {
 	for b := range im.Brokers() {
-		if isActive(b) {
+		if isActive(b) && !b.ControllerOnly() {
 			brokers = append(brokers, b)
 		}
 	}
@@ -110,6 +110,10 @@ func checkReplicas(im *metadata.Image, a event.PartitionAssignment) *rejection {
 		if im.Broker(node) == nil {
 			return reject(event.CodeInvalidReplicaAssignment, "Partition %d names broker %d, which is not registered.",
 				a.Partition, node)
+		}
+		if im.Broker(node).ControllerOnly() {
+			return reject(event.CodeInvalidReplicaAssignment,
+				"Partition %d names node %d, which has process.roles=controller.", a.Partition, node)
 		}
 		if slices.Contains(a.Replicas[:i], node) {
 			return reject(event.CodeInvalidReplicaAssignment, "Partition %d names broker %d twice.", a.Partition, node)

@@ -57,6 +57,9 @@ func (c *Controller) Register(
 			"the cluster is finalized at %s %d, but broker %d supports only %d. Start it with the newer release",
 			event.LevelFeature, im.Level(), r.Broker, supported)}
 	}
+	if reason := checkRoles(im, r); reason != "" {
+		return nil, &event.RegisterBrokerReply{Code: event.CodeInvalidRequest, Epoch: -1, Reason: reason}
+	}
 	records := c.bootstrapRecords(im, r.Broker)
 	if im.FeatureLevel(metadata.VersionFeature) == 0 && supported > event.Level1 { // a new cluster
 		records = append(records, metadata.LevelRecord(min(supported, event.MaxLevel)))

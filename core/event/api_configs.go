@@ -8,10 +8,11 @@ type ConfigEntry struct {
 
 // Kinds of configuration resources (Kafka's ConfigResource.Type).
 const (
-	ResourceTopic        int8 = 2
-	ResourceBroker       int8 = 4
-	ResourceBrokerLogger int8 = 8
-	ResourceGroup        int8 = 32
+	ResourceTopic         int8 = 2
+	ResourceBroker        int8 = 4
+	ResourceBrokerLogger  int8 = 8
+	ResourceClientMetrics int8 = 16
+	ResourceGroup         int8 = 32
 )
 
 // AlterConfigs changes dynamic configuration, atomically per resource. With Replace, every Op is ConfigSet and keys
@@ -95,6 +96,7 @@ const (
 	SourceAllBrokers    int8 = 3 // DYNAMIC_DEFAULT_BROKER_CONFIG
 	SourceStaticBroker  int8 = 4
 	SourceDefault       int8 = 5
+	SourceBrokerLogger  int8 = 6
 	SourceGroup         int8 = 8
 	ConfigTypeBoolean   int8 = 1
 	ConfigTypeString    int8 = 2

@@ -42,6 +42,8 @@ type ProducePartition struct {
 	Earliest int64
 	// NullKey is set if a record has no key, which a compacted topic rejects.
 	NullKey bool
+	// LargestRecord is the size in bytes of the largest record if the producer compressed the batch, and otherwise 0.
+	LargestRecord int32
 	// Rejected is set by the protocol layer if the batch is invalid under every topic configuration. The core returns
 	// it without appending.
 	Rejected Code

@@ -2,7 +2,7 @@ package event
 
 // Audit is an entry for the audit log: a denial, or an administrative change that is about to be made.
 type Audit struct {
-	Client  *Identity
+	Client  *Identity // nil if the controller gives up a guarantee on its own, as the configuration allows
 	Denied  bool
 	Request string // the name of the request's type
 	Detail  string // without secrets

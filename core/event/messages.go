@@ -48,9 +48,10 @@ type ShardProduceItem struct {
 	Batch    []byte
 	Earliest int64 // see ProducePartition.Earliest
 	// Internal marks a coordinator's batch. It is appended only in LeaderEpoch, and the topic's limits do not apply.
-	Internal    bool
-	LeaderEpoch int32
-	NullKey     bool // see ProducePartition.NullKey
+	Internal      bool
+	LeaderEpoch   int32
+	NullKey       bool  // see ProducePartition.NullKey
+	LargestRecord int32 // see ProducePartition.LargestRecord
 	// Marker is set if Batch, which is then Internal, is a marker that the shard must check against the producer's
 	// state. Other Internal batches are never checked, even transactional ones: their coordinator has done that.
 	Marker *Marker
@@ -192,9 +193,10 @@ type ShardDeletedRecords struct {
 // other partition on the shard is a stray; otherwise it is a delta. Removed lists partitions whose deletion is
 // committed.
 type ShardAssign struct {
-	Full    bool
-	Assign  []Assignment
-	Removed []TP
+	Full     bool
+	Assign   []Assignment
+	Removed  []TP
+	Throttle ThrottleRates
 	// BrokerEpoch is the epoch of this broker's registration.
 	BrokerEpoch int64
 }
@@ -223,12 +225,16 @@ type Assignment struct {
 	// shard that hosts the partition there.
 	LeaderAddress string
 	LeaderShard   uint8
-	Level         Level // the finalized feature level
+	// Throttled is set if the topic lists this replica, in its current role, for replication throttling.
+	Throttled bool
+	Level     Level // the finalized feature level
 }
 
 // TopicLimits holds the topic configuration that shards enforce.
 type TopicLimits struct {
 	MaxMessageBytes   int32
+	MaxRecordBytes    int32 // max.decompressed.message.bytes; 0 for no limit
+	Compression       Compression
 	SegmentBytes      int64
 	SegmentMs         int64 // 0 for no limit
 	MinInsyncReplicas int32

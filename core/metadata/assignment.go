@@ -12,6 +12,10 @@ func (im *Image) Assignment(tp event.TP, s *Settings) (a event.Assignment, ok bo
 	if IsCoordinatorTopic(t.Name) { // retention would delete live state, so no config can enable it
 		limits.Compacted, limits.Deleted = true, false
 	}
+	limits.SegmentMs -= s.segmentJitter(im.Configs(event.ResourceTopic, t.Name), tp, limits.SegmentMs)
+	if im.Level() < event.Level2 {
+		limits.MaxMessageBytes = min(limits.MaxMessageBytes, level1MaxBatch)
+	}
 	if len(p.Adding) > 0 {
 		limits.MinInsyncReplicas = min(limits.MinInsyncReplicas, int32(p.replicationFactor())) // as in MinISR.Of
 	}

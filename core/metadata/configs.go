@@ -2,6 +2,8 @@ package metadata
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 )
 
 // ConfigDef defines one configuration: Kafka's name, type, default and rule.
@@ -37,6 +39,7 @@ type Rule struct {
 	Bounded  bool // Min and Max apply, inclusive
 	Min, Max int64
 	OneOf    []string
+	Replicas bool // a list of PARTITION:BROKER, or *
 }
 
 const (
@@ -44,8 +47,31 @@ const (
 	maxInt64 = 1<<63 - 1
 )
 
-// MaxValue is the maximum length of a config value, in bytes.
-const MaxValue = 1024
+// MaxValue returns the maximum length of a config's value, in bytes.
+func MaxValue(key string) int {
+	if key == LeaderThrottledReplicas || key == FollowerThrottledReplicas {
+		return 1<<15 - 1 // as in Kafka
+	}
+	return 1024
+}
+
+// ignored starts the Doc of a config that is accepted for compatibility.
+const ignored = "Ignored: "
+
+// Ignored returns why the config has no effect, or "" if it has one.
+func (d *ConfigDef) Ignored() string {
+	_, reason, _ := strings.Cut(d.Doc, ignored)
+	return strings.TrimSuffix(reason, ".")
+}
+
+// TopicConfigs returns all topic configs, sorted by name.
+func TopicConfigs() []ConfigDef { return slices.Clone(topicConfigs) }
+
+// BrokerConfigs returns the broker configs that the core knows, sorted by name.
+func BrokerConfigs() []ConfigDef { return brokerTable() }
+
+// GroupConfigs returns all group configs, sorted by name.
+func GroupConfigs() []ConfigDef { return groupConfigs() }
 
 func atLeast(low int64) Rule { return Rule{Bounded: true, Min: low, Max: maxInt64} }
 

@@ -35,7 +35,6 @@ var brokerConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant 
 	},
 	{
 		Name: "delete.topic.enable", Type: event.ConfigTypeBoolean, Default: "true",
-		Supported: []string{"true"}, Reason: "deletion of topics is always allowed",
 		Doc: "Whether topics may be deleted.",
 	},
 	{
@@ -81,7 +80,6 @@ var brokerConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant 
 	{
 		Name: "process.roles", Type: event.ConfigTypeList, Default: "broker,controller", Rule: oneOf("broker",
 			"controller"),
-		Supported: []string{"broker,controller"}, Reason: "every node is broker and controller",
 		Doc: "The roles of this node.",
 	},
 	{

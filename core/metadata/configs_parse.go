@@ -15,8 +15,8 @@ import (
 // Images and Settings hold only canonical values: "true" or "false", plain decimal numbers, and lists without spaces
 // or duplicates.
 func (d *ConfigDef) Parse(text string) (value, reason string) {
-	if len(text) > MaxValue {
-		return "", fmt.Sprintf("Invalid value for configuration %s: it is longer than %d bytes.", d.Name, MaxValue)
+	if limit := MaxValue(d.Name); len(text) > limit {
+		return "", fmt.Sprintf("Invalid value for configuration %s: it is longer than %d bytes.", d.Name, limit)
 	}
 	if value, reason = d.parseType(trim(text)); reason != "" {
 		return "", fmt.Sprintf("Invalid value %q for configuration %s: %s.", text, d.Name, reason)
@@ -72,10 +72,11 @@ func (r Rule) parseNumber(text string, bits int) (value, reason string) {
 }
 
 func (r Rule) parseList(text string) (value, reason string) {
-	if text == "" {
-		return "", ""
+	if text == "" || r.Replicas && text == "*" {
+		return text, ""
 	}
 	var list []string
+	seen := map[string]bool{}
 	for element := range strings.SplitSeq(text, ",") {
 		if element = trim(element); element == "" {
 			return "", "it must not have empty elements"
@@ -83,8 +84,13 @@ func (r Rule) parseList(text string) (value, reason string) {
 		if reason := r.checkChoice(element); reason != "" {
 			return "", reason
 		}
-		if !slices.Contains(list, element) {
-			list = append(list, element)
+		if r.Replicas {
+			if element = parseReplica(element); element == "" {
+				return "", "it must be * or a list of PARTITION:BROKER"
+			}
+		}
+		if !seen[element] {
+			list, seen[element] = append(list, element), true
 		}
 	}
 	return strings.Join(list, ","), ""

@@ -27,9 +27,8 @@ var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant s
 	},
 	{
 		Name: "compression.type", Type: event.ConfigTypeString, Default: "producer", Broker: "compression.type",
-		Rule:      oneOf("uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"),
-		Supported: []string{"producer"}, Reason: "batches are stored with the producer's compression",
-		Doc: "Compression codec for the topic; producer keeps the codec that the producer used.",
+		Rule: oneOf("uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"),
+		Doc:  "Compression codec for the topic; producer keeps the codec that the producer used.",
 	},
 	{
 		Name: "compression.zstd.level", Type: event.ConfigTypeInt, Default: "3", Broker: "compression.zstd.level",
@@ -43,34 +42,29 @@ var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant s
 	{
 		Name: "file.delete.delay.ms", Type: event.ConfigTypeLong, Default: "60000",
 		Broker: "log.segment.delete.delay.ms",
-		Rule:   atLeast(0), Doc: "Delay before a deleted segment's files are removed, in milliseconds.",
+		Rule:   atLeast(0), Doc: ignored + "a deleted segment's files are removed as soon as no read uses them.",
 	},
 	{
 		Name: "flush.messages", Type: event.ConfigTypeLong, Default: never, Broker: "log.flush.interval.messages",
 		Rule: atLeast(1),
-		Doc:  "Records between flushes. Regardless of this value, records are flushed before they are acknowledged.",
+		Doc:  ignored + "records are flushed before they are acknowledged.",
 	},
 	{
 		Name: "flush.ms", Type: event.ConfigTypeLong, Default: never, Broker: "log.flush.interval.ms",
 		Rule: atLeast(0),
-		Doc: "Milliseconds between flushes. Regardless of this value, records are flushed before they are " +
-			"acknowledged.",
+		Doc:  ignored + "records are flushed before they are acknowledged.",
 	},
 	{
-		Name: "follower.replication.throttled.replicas", Type: event.ConfigTypeList,
-		Supported: []string{""},
-		Reason:    "all replicas far behind are throttled: see the broker's follower.replication.throttled.rate",
-		Doc:       "Replicas whose replication is throttled on the follower.",
+		Name: FollowerThrottledReplicas, Type: event.ConfigTypeList, Rule: Rule{Replicas: true},
+		Doc: "Replicas to which follower.replication.throttled.rate applies: PARTITION:BROKER,... or *.",
 	},
 	{
 		Name: "index.interval.bytes", Type: event.ConfigTypeInt, Default: "4096", Broker: "log.index.interval.bytes",
-		Rule: atLeast(0), Doc: "Bytes of log data between offset index entries.",
+		Rule: atLeast(0), Doc: ignored + "the index has an entry for every 4 KiB.",
 	},
 	{
-		Name: "leader.replication.throttled.replicas", Type: event.ConfigTypeList,
-		Supported: []string{""},
-		Reason:    "only followers throttle: see the broker setting follower.replication.throttled.rate",
-		Doc:       "Replicas whose replication is throttled on the leader.",
+		Name: LeaderThrottledReplicas, Type: event.ConfigTypeList, Rule: Rule{Replicas: true},
+		Doc: "Replicas to which leader.replication.throttled.rate applies: PARTITION:BROKER,... or *.",
 	},
 	{
 		Name: "local.retention.bytes", Type: event.ConfigTypeLong, Default: "-2", Broker: "log.local.retention.bytes",
@@ -87,8 +81,13 @@ var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant s
 		Doc: "Maximum time that a record remains ineligible for compaction, in milliseconds.",
 	},
 	{
+		Name: "max.decompressed.message.bytes", Type: event.ConfigTypeInt, Default: "2147483639",
+		Broker: "max.decompressed.message.bytes", Rule: between(1, maxInt32-8),
+		Doc: "Maximum size of a record in a batch that the producer compressed, in bytes after decompression.",
+	},
+	{
 		Name: "max.message.bytes", Type: event.ConfigTypeInt, Default: "1048588", Broker: "message.max.bytes",
-		Rule: atLeast(0), Doc: "Maximum record batch size after compression, in bytes.",
+		Rule: atLeast(0), Doc: "Maximum record batch size after compression, in bytes; at most 64 MiB.",
 	},
 	{
 		Name: "message.timestamp.after.max.ms", Type: event.ConfigTypeLong, Default: never,
@@ -122,7 +121,7 @@ var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant s
 	},
 	{
 		Name: "preallocate", Type: event.ConfigTypeBoolean, Default: "false", Broker: "log.preallocate",
-		Doc: "Whether segment files are preallocated. The journal is always preallocated.",
+		Doc: ignored + "files are preallocated when that is faster.",
 	},
 	{
 		Name: "remote.log.copy.disable", Type: event.ConfigTypeBoolean, Default: "false",
@@ -155,11 +154,12 @@ var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant s
 	},
 	{
 		Name: "segment.index.bytes", Type: event.ConfigTypeInt, Default: "10485760", Broker: "log.index.size.max.bytes",
-		Rule: atLeast(4), Doc: "Size of a segment's index, in bytes. Ignored: indexes grow as needed.",
+		Rule: atLeast(4), Doc: ignored + "indexes grow as needed.",
 	},
 	{
 		Name: "segment.jitter.ms", Type: event.ConfigTypeLong, Default: "0", Broker: "log.roll.jitter.ms",
-		Rule: atLeast(0), Doc: "Maximum random jitter subtracted from segment.ms, in milliseconds.",
+		Rule: atLeast(0), UnitSynonyms: []UnitSynonym{{"log.roll.jitter.hours", hourMs}},
+		Doc: "Maximum jitter subtracted from segment.ms, in milliseconds. Each partition has its own fixed jitter.",
 	},
 	{
 		Name: "segment.ms", Type: event.ConfigTypeLong, Default: weekMs, Broker: "log.roll.ms",
@@ -167,9 +167,7 @@ var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant s
 		Doc: "A segment is rolled before its records' timestamps span more than this, in milliseconds.",
 	},
 	{
-		Name: "unclean.leader.election.enable", Type: event.ConfigTypeBoolean, Default: "false",
-		Broker: "unclean.leader.election.enable", Supported: []string{"false"},
-		Reason: "a replica that may lack committed records is never elected automatically",
-		Doc:    "Whether a replica outside the ISR may be elected leader as a last resort.",
+		Name: UncleanElection, Type: event.ConfigTypeBoolean, Default: "false", Broker: UncleanElection,
+		Doc: "Whether an out-of-sync replica becomes leader when no other is available, losing acknowledged records.",
 	},
 }

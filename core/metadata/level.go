@@ -1,6 +1,10 @@
 package metadata
 
-import "github.com/highwater-log/highwater/core/event"
+import (
+	"strconv"
+
+	"github.com/highwater-log/highwater/core/event"
+)
 
 // Level returns the cluster's finalized feature level.
 func (im *Image) Level() event.Level {
@@ -47,6 +51,9 @@ func SchemaLevel(key, version int16) event.Level {
 	return event.Level2
 }
 
+// level1MaxBatch is the size in bytes of the largest batch that a follower at level 1 can append.
+const level1MaxBatch = 3_137_536
+
 // isLevel1Config reports whether level 1 implements a dynamic config with the given canonical value. The list
 // describes a past release and must not grow.
 func isLevel1Config(key, value string) bool {
@@ -56,6 +63,9 @@ func isLevel1Config(key, value string) bool {
 	case "remote.log.copy.disable", "remote.log.delete.on.disable", "remote.storage.enable",
 		"unclean.leader.election.enable":
 		return value == "false"
+	case "max.message.bytes", "message.max.bytes":
+		n, _ := strconv.Atoi(value)
+		return n <= level1MaxBatch
 	case "compression.type":
 		return value == "producer"
 	case "log.retention.hours", "log.retention.minutes", "log.roll.hours": // unit synonyms
@@ -71,7 +81,7 @@ func isLevel1Config(key, value string) bool {
 		"log.message.timestamp.after.max.ms", "log.message.timestamp.before.max.ms",
 		"log.message.timestamp.type", "log.preallocate", "log.retention.bytes", "log.retention.ms",
 		"log.roll.jitter.ms", "log.roll.ms", "log.segment.bytes", "log.segment.delete.delay.ms",
-		"max.compaction.lag.ms", "max.message.bytes", "message.max.bytes", "message.timestamp.after.max.ms",
+		"max.compaction.lag.ms", "message.timestamp.after.max.ms",
 		"message.timestamp.before.max.ms", "message.timestamp.type", "min.cleanable.dirty.ratio",
 		"min.compaction.lag.ms", "min.insync.replicas", "preallocate", "retention.bytes", "retention.ms",
 		"segment.bytes", "segment.index.bytes", "segment.jitter.ms", "segment.ms":

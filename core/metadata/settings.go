@@ -62,7 +62,7 @@ func (s *Settings) parse(d *ConfigDef, text string) (value, reason string) {
 		return value, reason
 	}
 	if n, _ := strconv.ParseInt(value, 10, 64); n > s.maxBatch {
-		return "", fmt.Sprintf("%s=%d is more than this broker can write at once, %d bytes.", d.Name, n, s.maxBatch)
+		return "", fmt.Sprintf("%s=%d exceeds the largest supported batch, %d bytes.", d.Name, n, s.maxBatch)
 	}
 	return value, ""
 }
@@ -73,6 +73,7 @@ func brokerTable() []ConfigDef {
 	for i := range table {
 		table[i].Static = true
 	}
+	table = append(table, dynamicBrokerConfigs()...)
 	for _, d := range topicConfigs {
 		if d.Broker == "" {
 			continue
@@ -200,6 +201,8 @@ func (s *Settings) Limits(set []event.ConfigEntry) event.TopicLimits {
 	}
 	return event.TopicLimits{
 		MaxMessageBytes:   int32(min(limit, maxInt32)),
+		MaxRecordBytes:    int32(number("max.decompressed.message.bytes")),
+		Compression:       s.Compression(set),
 		SegmentBytes:      number("segment.bytes"),
 		MinInsyncReplicas: int32(number("min.insync.replicas")),
 		LogAppendTime:     text("message.timestamp.type") == "LogAppendTime",

@@ -131,6 +131,12 @@ const (
 	TruncatedVotersKept  // Raft keeps a voter set whose record was truncated
 	LastBatchUninherited // a reset follower does not learn of the batch that ends at its log start
 
+	CodecIgnored        // a batch keeps the producer's codec although the topic sets another
+	OversizedUnprepared // a batch larger than a frame is written before its segment's name is durable
+	LeaderUnthrottled   // a leader ignores its replication throttle
+	FollowerUnthrottled // a follower ignores its replication throttle
+	UncleanUnrequested  // the controller elects an out-of-sync replica although the topic forbids it
+
 	GroupSharesAssignment  // every classic member receives the first member's assignment
 	GroupCommitUnfenced    // a commit is accepted from any member and generation
 	GroupCommitUnwritten   // a commit changes memory but writes no record
@@ -390,6 +396,12 @@ func (c ID) String() string {
 		SilentFollowerStays:  "silent-follower-stays",
 		TruncatedVotersKept:  "truncated-voters-kept",
 		LastBatchUninherited: "last-batch-uninherited",
+
+		CodecIgnored:        "codec-ignored",
+		OversizedUnprepared: "oversized-unprepared",
+		LeaderUnthrottled:   "leader-unthrottled",
+		FollowerUnthrottled: "follower-unthrottled",
+		UncleanUnrequested:  "unclean-unrequested",
 
 		GroupSharesAssignment:  "group-shares-assignment",
 		GroupCommitUnfenced:    "group-commit-unfenced",

@@ -89,3 +89,6 @@ func (b Batch) Count() int32 { return int32(binary.BigEndian.Uint32(b[57:])) }
 
 // Records returns the bytes after the header, compressed with Codec. The result aliases b.
 func (b Batch) Records() []byte { return b[HeaderSize:] }
+
+// SetCodec sets the codec in the header. The caller must then call Seal.
+func (b Batch) SetCodec(codec int8) { b[22] = b[22]&^7 | byte(codec) }

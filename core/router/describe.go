@@ -2,7 +2,9 @@ package router
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
@@ -45,6 +47,15 @@ func (rt *Router) describeResource(r event.ConfigResource) event.ConfigResourceR
 			return out
 		}
 		out.Configs = settings.DescribeGroup(rt.image.Configs(r.Type, r.Name), r.Keys, all)
+	case event.ResourceBrokerLogger:
+		if r.Name != strconv.Itoa(int(rt.cfg.Node)) {
+			out.Code, out.Reason = event.CodeInvalidRequest, fmt.Sprintf("This is broker %d, not %q.", rt.cfg.Node, r.Name)
+		} else if all || slices.Contains(r.Keys, metadata.RootLogger) {
+			out.Configs = []event.Config{{
+				Key: metadata.RootLogger, Value: strings.ToUpper(settings.String(metadata.LoggingLevel)),
+				Source: event.SourceBrokerLogger, Type: event.ConfigTypeString,
+			}}
+		}
 	case event.ResourceBroker:
 		switch r.Name {
 		case "": // cluster-wide defaults
@@ -62,6 +73,39 @@ func (rt *Router) describeResource(r event.ConfigResource) event.ConfigResourceR
 				r.Type)
 	}
 	return out
+}
+
+// listConfigResources lists all topics and brokers, and the groups that have overrides.
+func listConfigResources(im *metadata.Image, types []int8) *event.ListConfigResourcesReply {
+	known := []int8{
+		event.ResourceTopic, event.ResourceBroker, event.ResourceBrokerLogger, event.ResourceClientMetrics,
+		event.ResourceGroup,
+	}
+	if slices.ContainsFunc(types, func(kind int8) bool { return !slices.Contains(known, kind) }) {
+		return &event.ListConfigResourcesReply{Code: event.CodeUnsupportedVersion}
+	}
+	if len(types) > 0 {
+		known = slices.DeleteFunc(known, func(kind int8) bool { return !slices.Contains(types, kind) })
+	}
+	reply := &event.ListConfigResourcesReply{}
+	add := func(kind int8, name string) {
+		if slices.Contains(known, kind) {
+			reply.Resources = append(reply.Resources, event.ConfigResource{Type: kind, Name: name})
+		}
+	}
+	for t := range im.Topics() {
+		add(event.ResourceTopic, t.Name)
+	}
+	for b := range im.Brokers() {
+		if !b.ControllerOnly() {
+			add(event.ResourceBroker, strconv.Itoa(int(b.Node)))
+			add(event.ResourceBrokerLogger, strconv.Itoa(int(b.Node)))
+		}
+	}
+	for _, name := range im.Configured(event.ResourceGroup) {
+		add(event.ResourceGroup, name)
+	}
+	return reply
 }
 
 // listReassignments lists ongoing reassignments. Unknown partitions are omitted.

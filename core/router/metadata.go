@@ -140,7 +140,7 @@ func describePartition(im *metadata.Image, p *metadata.Partition) event.Metadata
 func (rt *Router) brokers(t event.RequestID, fenced bool) []event.Broker {
 	out := make([]event.Broker, 0, rt.image.BrokerCount())
 	for b := range rt.image.Brokers() {
-		if one, ok := rt.endpoint(t, b); ok && (!b.Fenced || fenced) {
+		if one, ok := rt.endpoint(t, b); ok && (!b.Fenced || fenced) && !b.ControllerOnly() {
 			out = append(out, one)
 		}
 	}

@@ -116,7 +116,7 @@ func (rt *Router) routeBatch(
 		return item, 0, false
 	}
 	return event.ShardProduceItem{
-		Index: i, TP: at.tp, Batch: p.Batch, Earliest: p.Earliest, NullKey: p.NullKey,
+		Index: i, TP: at.tp, Batch: p.Batch, Earliest: p.Earliest, NullKey: p.NullKey, LargestRecord: p.LargestRecord,
 	}, at.shard, true
 }
 

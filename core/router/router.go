@@ -164,6 +164,8 @@ func (rt *Router) serveLocal(now event.Time, t event.RequestID, req event.Reques
 		out.Reply(t, rt.describeTopicPartitions(req, out))
 	case *event.DescribeConfigs:
 		out.Reply(t, rt.describeConfigs(req))
+	case *event.ListConfigResources:
+		out.Reply(t, listConfigResources(rt.image, req.Types))
 	case *event.DescribeCredentials:
 		out.Reply(t, rt.describeCredentials(req))
 	case *event.DescribeACLs:

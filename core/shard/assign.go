@@ -30,6 +30,8 @@ func (s *Shard) applyAssignments(from event.Machine, m *event.ShardAssign, out *
 	defer out.SendMachine(from, event.RequestID{}, &event.ShardAssigned{})
 	out.Touch(len(m.Assign) + len(m.Removed))
 	s.brokerEpoch = m.BrokerEpoch
+	s.throttles.setRates(s.now, m.Throttle)
+	requeueThrottled(s.followerSessions) // their followers may have joined the ISR
 	for i := range m.Assign {
 		s.assignPartition(&m.Assign[i], out)
 	}
@@ -74,7 +76,7 @@ func (s *Shard) assignPartition(a *event.Assignment, out *event.Buf) {
 		p.replica = replica.New(replica.Config{Self: s.cfg.Node, Lag: s.cfg.Lag}, sp.Log(), sp.HighWater())
 		s.partitions[a.TP] = p
 	}
-	p.name = a.Name
+	p.name, p.throttled = a.Name, a.Throttled
 	p.log.SetSegments(a.Limits.SegmentBytes, a.Limits.SegmentMs)
 	epoch, oldISR := p.replica.Epoch(), p.replica.Assignment().ISR
 	p.replica.Assign(s.now, *a, s.brokerEpoch)

@@ -163,8 +163,12 @@ func (c *cleaner) beginPass(p *partition, now event.Time, wall int64, out *event
 	if !due {
 		return false
 	}
+	largest := c.store.MaxBatch()
+	if p.replica.Assignment().Level >= event.Level2 {
+		largest = c.store.LargestBatch()
+	}
 	pass := compact.NewPass(compact.Config{
-		Codec: c.cfg.Codec, MapBytes: c.cfg.MapBytes, MaxBatch: c.store.MaxBatch(),
+		Codec: c.cfg.Codec, MapBytes: c.cfg.MapBytes, MaxBatch: largest,
 		Window:      func(id int64) (int64, bool) { return p.producers().WindowStart(id, committed) },
 		NeedsMarker: func(id, offset int64) bool { return p.producers().NeedsMarker(id, offset) },
 	}, r)

@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -64,7 +65,7 @@ const (
 func (s *Shard) addToFetcher(p *partition) {
 	a := p.replica.Assignment()
 	follows := p.replica.Role() == replica.Follower && a.Leader >= 0 && a.LeaderAddress != ""
-	p.bulk = p.bulk && !p.replica.InSync()
+	p.bulk = p.bulk && !p.replica.InSync() || s.throttles.limitsFetching(p)
 	matches := func(f *fetcher) bool {
 		return f.leader == a.Leader && f.address == a.LeaderAddress && f.shard == a.LeaderShard && f.bulk == p.bulk
 	}
@@ -81,9 +82,6 @@ func (s *Shard) addToFetcher(p *partition) {
 			s.fetchers = append(s.fetchers, &fetcher{
 				leader: a.Leader, address: a.LeaderAddress, shard: a.LeaderShard, bulk: p.bulk, lastResponse: s.now,
 			})
-			if p.bulk {
-				s.fetchers[i].notBefore = s.throttledUntil
-			}
 			s.beginSession(s.fetchers[i])
 		}
 		p.fetcher = s.fetchers[i]
@@ -166,7 +164,7 @@ func (s *Shard) runFetchers(out *event.Buf) {
 		return
 	}
 	for _, f := range s.fetchers {
-		if s.now >= f.nextSendTime() {
+		if s.now >= max(f.nextSendTime(), s.throttles.fetchAt(f)) {
 			s.sendFetch(f, out)
 		}
 	}
@@ -179,7 +177,7 @@ func (s *Shard) fetcherDeadline() event.Time {
 		return due
 	}
 	for _, f := range s.fetchers {
-		due = min(due, max(f.nextSendTime(), s.now))
+		due = min(due, max(f.nextSendTime(), s.throttles.fetchAt(f), s.now))
 	}
 	return due
 }
@@ -195,7 +193,7 @@ func (s *Shard) sendFetch(f *fetcher, out *event.Buf) {
 	}
 	size := int64(fetchMaxBytes)
 	if f.bulk {
-		size = s.cfg.CatchUpBytes
+		size = s.throttles.follower.portion(cmp.Or(s.cfg.CatchUpBytes, size))
 	}
 	s.fetchSeq++
 	seq := uint64(event.NewIOID(s.cfg.Store.Machine, s.fetchSeq))
@@ -220,7 +218,7 @@ func (s *Shard) buildFetchPositions(f *fetcher, out *event.Buf) []event.ReplicaS
 		if !s.store.Full() { // a full follower must still learn the log start offset, to free space
 			next.ProducersCursor = p.producers().Missing()
 		}
-		wait := false
+		wait := s.held.isFor(p)
 		if len(p.log.Damaged()) > 0 {
 			if ok = ok && s.safeToRepair(p); ok {
 				if next.ReplicaState, wait = s.buildRepairRequest(p, &next.ReplicaState, out); wait {
@@ -276,7 +274,7 @@ func (s *Shard) onFetchResponse(ev *event.Event, out *event.Buf) {
 		return
 	}
 	f.lastResponse = s.now
-	s.throttleCatchUp(f, m.Partitions)
+	s.throttles.onFetched(s.now, f, m.Partitions, s.partitions)
 	out.Touch(len(m.Partitions))
 	for i := range m.Partitions {
 		a := &m.Partitions[i]

@@ -5,6 +5,7 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
+	"github.com/highwater-log/highwater/core/store"
 )
 
 // applyFetchResponse appends to, truncates or resets the log of follower p, as its replica state decides from the
@@ -20,7 +21,9 @@ func (s *Shard) applyFetchResponse(p *partition, leaderBrokerEpoch int64, resp *
 		if len(batches) > 0 && !s.followCompaction(p, resp, out) {
 			return
 		}
-		s.appendFetched(p, batches, out)
+		if next := s.appendFetched(p, batches, out); int64(len(next)) > s.store.MaxBatch() && s.held == nil {
+			s.held = holdBatch(p, leaderBrokerEpoch, resp, next)
+		}
 		p.replica.UpdateHighWatermark(decision.HighWatermark)
 		s.followLogStart(p, resp.LogStart, out)
 		s.notifyProgress(p, out)
@@ -44,12 +47,13 @@ func (s *Shard) applyFetchResponse(p *partition, leaderBrokerEpoch int64, resp *
 		log := p.log.Log()
 		startsInsideBatch := log.Start() == log.End() && len(batches) > 0 &&
 			batches[0].BaseOffset() < log.End() && log.End() < batches[0].NextOffset()
-		if startsInsideBatch && !s.store.Full() && s.store.AppendCapacityAfterReset() >= int64(len(batches[0])) {
+		if startsInsideBatch && !s.store.Full() &&
+			s.store.AppendCapacityAfterReset() >= int64(s.store.JournalBytes(len(batches[0]))) {
 			// The leader's log starts inside this batch. Copy the whole batch, then advance the log start offset.
 			out.Hit("shard/replica-begins-inside-a-batch")
 			whole := *resp
 			whole.Offset = batches[0].BaseOffset()
-			capacity := int64(s.store.InheritCapacity(len(batches[0])))
+			capacity := int64(s.store.InheritCapacity(s.store.JournalBytes(len(batches[0]))))
 			s.resetLog(p, whole.Offset, s.producerSnapshot(p, whole.Offset, capacity), out)
 			s.applyFetchResponse(p, leaderBrokerEpoch, &whole, out)
 			return
@@ -71,16 +75,20 @@ func (s *Shard) parseBatches(pieces [][]byte) []record.Batch {
 	return s.parsed
 }
 
-// appendFetched appends the leader's batches unchanged until the journal is full. The rest are fetched again.
-func (s *Shard) appendFetched(p *partition, batches []record.Batch, out *event.Buf) {
+// appendFetched appends the leader's batches unchanged until the journal is full. The rest are fetched again. It
+// returns the first of those, unless the file system is full.
+func (s *Shard) appendFetched(p *partition, batches []record.Batch, out *event.Buf) record.Batch {
 	log := p.log.Log()
 	for _, b := range batches {
-		if s.store.Full() || s.store.AppendCapacity() < int64(len(b)) {
+		if a := s.store.PrepareAppend(s.now, p.log, len(b), b.MaxTimestamp(), out); a != store.Admitted {
 			out.Hit("shard/follower-throttled")
 			if p.fetcher.unflushed == 0 && p.log.Settled() { // otherwise the next fetch already waits for a flush
 				p.retryAt = s.now + fetchBackoff/4
 			}
-			break
+			if a == store.NoSpace {
+				return nil
+			}
+			return b
 		}
 		if epoch := b.LeaderEpoch(); epoch > log.LastEpoch() {
 			s.store.EpochStart(p.log, epoch, b.BaseOffset(), out)
@@ -91,6 +99,7 @@ func (s *Shard) appendFetched(p *partition, batches []record.Batch, out *event.B
 			p.producers().Reset()
 		}
 	}
+	return nil
 }
 
 // followLogStart advances the log start offset of p towards the leader's, but only over records that are committed

@@ -12,7 +12,7 @@ import (
 //
 // The pauses keep all catch-up fetchers together within Config.BulkRate. A partition outside the ISR moves to the
 // catch-up fetcher when one response carries at least Config.Bulk bytes for it, and moves back when a response
-// carries less than a quarter of that.
+// carries less than a quarter of that. A throttled replica stays on it until it is in sync.
 
 // chooseFetcher moves p between the normal and the catch-up fetcher, based on the size of the batches just fetched.
 func (s *Shard) chooseFetcher(p *partition, batches []record.Batch, out *event.Buf) {
@@ -24,30 +24,12 @@ func (s *Shard) chooseFetcher(p *partition, batches []record.Batch, out *event.B
 	if p.bulk {
 		threshold /= 4
 	}
-	if bulk := n >= threshold && threshold > 0 && !p.replica.InSync(); bulk != p.bulk {
+	bulk := n >= threshold && threshold > 0 && !p.replica.InSync() || s.throttles.limitsFetching(p)
+	if bulk != p.bulk {
 		p.bulk = bulk
 		if bulk {
 			out.Hit("shard/copied-in-bulk")
 		}
 		s.addToFetcher(p)
-	}
-}
-
-// throttleCatchUp pauses every catch-up fetcher for the time that a catch-up response takes at Config.BulkRate.
-func (s *Shard) throttleCatchUp(f *fetcher, partitions []event.ReplicaResponse) {
-	if !f.bulk || s.cfg.CatchUpRate == 0 {
-		return
-	}
-	n := 0
-	for i := range partitions {
-		for _, piece := range partitions[i].Records {
-			n += len(piece)
-		}
-	}
-	s.throttledUntil = max(s.throttledUntil, s.now) + event.Time(n)*event.Second/event.Time(s.cfg.CatchUpRate)
-	for _, other := range s.fetchers {
-		if other.bulk {
-			other.notBefore = max(other.notBefore, s.throttledUntil)
-		}
 	}
 }

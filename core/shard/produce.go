@@ -19,10 +19,12 @@ type pendingProduce struct {
 	key       uint64 // key in Shard.produces
 	txn       *event.ProduceTxn
 	acks      int16
-	next      int  // first item not yet attempted
-	remaining int  // items without a result
-	closed    bool // the response was sent, or the client disconnected
-	overdue   bool // the request's timeout has passed, and localWriteGrace is running
+	next      int         // first item not yet attempted
+	remaining int         // items without a result
+	closed    bool        // the response was sent, or the client disconnected
+	overdue   bool        // the request's timeout has passed, and localWriteGrace is running
+	converted *conversion // of the item that waits for the store
+	preparing bool        // it waits for a segment, not for a busy disk
 	// response is filled in as items complete. Incomplete items have the code codePending.
 	response event.ShardProduced
 }
@@ -80,8 +82,9 @@ func (s *Shard) onProduce(ev *event.Event, m *event.ShardProduce, out *event.Buf
 	w := s.newProduce(ev, m)
 	if len(s.blocked) > 0 || !s.tryProduce(w, out) {
 		out.Hit("shard/produce-held")
-		s.count.blocked++
-		s.blocked = append(s.blocked, w)
+		if s.blocked = append(s.blocked, w); !s.blocked[0].preparing {
+			s.count.blocked++
+		}
 	}
 	if w.remaining > 0 {
 		w.key = s.produces.Set(w, m.Wait, m.Deadline)
@@ -117,8 +120,7 @@ func (s *Shard) resumeProduces(out *event.Buf) bool {
 	return tried
 }
 
-// produceItem validates and appends one batch. It returns false, with no side effects, if the batch must wait for
-// journal space.
+// produceItem validates and appends one batch. It returns false if the batch must wait for the store.
 func (s *Shard) produceItem(w *pendingProduce, i int, out *event.Buf) bool {
 	item := &w.response.Items[i]
 	batch := record.Batch(item.Batch)
@@ -171,18 +173,30 @@ func (s *Shard) produceItem(w *pendingProduce, i int, out *event.Buf) bool {
 				"lower producer.id.expiration.ms", s.cfg.Producers.Limit)), out)
 		return true
 	}
-	if s.store.Full() {
+	limits := &p.replica.Assignment().Limits
+	batch, code, reason := s.converter.convert(w, item, limits, out)
+	if code != event.CodeNone {
+		s.completeProduceItem(w, i, invalidBatchReply(p, code, reason), out)
+		return true
+	}
+	maxTimestamp := batch.MaxTimestamp()
+	if limits.LogAppendTime {
+		maxTimestamp = s.wall
+	}
+	admission := s.store.PrepareAppend(s.now, p.log, len(batch), maxTimestamp, out)
+	if admission == store.NoSpace {
 		out.Hit("shard/produce-refused-full")
 		s.completeProduceItem(w, i, errorReply(event.CodeKafkaStorageError,
 			"the file system of the data directory is full; nothing was appended"), out)
 		return true
 	}
-	if s.store.AppendCapacity() < int64(len(batch)) {
+	if w.preparing = admission == store.AwaitSegment; admission != store.Admitted {
 		if mutant.Enabled(mutant.StateBeforeAppend) {
 			p.producers().Apply(batch)
 		}
 		return false
 	}
+	w.converted = nil
 	base := p.log.Log().End()
 	epoch, start, due := p.replica.EpochStart()
 	if due {
@@ -193,7 +207,7 @@ func (s *Shard) produceItem(w *pendingProduce, i int, out *event.Buf) bool {
 	}
 	batch.Stamp(base, epoch)
 	r := successReply(p, base)
-	if p.replica.Assignment().Limits.LogAppendTime {
+	if limits.LogAppendTime {
 		batch.SetLogAppendTime(s.wall)
 		r.LogAppendTime = s.wall
 	}
@@ -253,7 +267,7 @@ func (s *Shard) completeProduceItem(w *pendingProduce, i int, r event.ProducePar
 
 // closeProduce marks w as done and cancels its timeout.
 func (s *Shard) closeProduce(w *pendingProduce) {
-	w.closed = true
+	w.closed, w.converted = true, nil
 	s.produces.Cancel(w.key)
 }
 

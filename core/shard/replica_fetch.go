@@ -16,6 +16,7 @@ func (s *Shard) serveFollowers(out *event.Buf) {
 	}
 	clear(s.updated)
 	s.updated = s.updated[:0]
+	s.throttles.release(s.now, s.followerSessions)
 	for _, f := range s.followerSessions {
 		if f.request != nil && (f.urgent || s.now >= f.deadline) {
 			s.serveSession(f, out)
@@ -28,7 +29,7 @@ func (s *Shard) replicaFetchDeadline() event.Time {
 	due := event.Never
 	for _, f := range s.followerSessions {
 		if f.request != nil {
-			due = min(due, f.deadline)
+			due = min(due, f.deadline, max(s.throttles.releaseAt(f), s.now))
 		}
 	}
 	return due
@@ -38,6 +39,7 @@ func (s *Shard) replicaFetchDeadline() event.Time {
 type pendingReplicaFetch struct {
 	from      event.Machine // state machine that forwards the response
 	requestID event.RequestID
+	follower  event.NodeID
 	reply     event.ReplicaFetched
 	contexts  []readContext // parallel to reply.Partitions
 	remaining int           // reads in flight, plus one while reads are still being started
@@ -52,9 +54,19 @@ func (s *Shard) serveSession(f *session, out *event.Buf) {
 	x.reply.BrokerEpoch, x.reply.Partitions = s.brokerEpoch, f.ready
 	left := int64(f.request.MaxBytes)
 	f.readyBytes = 0
-	n := 0
+	x.follower = f.node
+	n, allowance := 0, s.throttles.allowance(s.now, left)
 	for ; n < len(f.updated) && left > 0; n++ {
-		left -= s.servePartition(x, f, f.updated[n], left, out)
+		switch p := f.updated[n]; {
+		case !s.throttles.limitsSending(p, f.node):
+			left -= s.servePartition(x, f, p, left, out)
+		case allowance > 0:
+			used := s.servePartition(x, f, p, min(left, allowance), out)
+			left, allowance = left-used, allowance-used
+		default:
+			out.Hit("shard/leader-throttled")
+			f.throttled = append(f.throttled, p)
+		}
 	}
 	rest := copy(f.updated, f.updated[n:])
 	clear(f.updated[rest:])
@@ -139,6 +151,7 @@ func (x *pendingReplicaFetch) finish(s *Shard, out *event.Buf) {
 			a.Code, a.Records = event.CodeNotLeaderOrFollower, nil
 		}
 	}
+	s.throttles.onSent(s.now, x)
 	s.responseMemory.pin(x.reply.Held)
 	out.SendMachine(x.from, x.requestID, &x.reply)
 }

@@ -32,6 +32,7 @@ type session struct {
 	ready      []event.ReplicaResponse // results to include in the next response
 	readyBytes int                     // producer state in ready
 	updated    []*partition            // partitions with an update for the follower, oldest first
+	throttled  []*partition            // like updated, but waiting for the leader throttle
 	urgent     bool                    // respond at the end of this turn
 }
 

@@ -78,7 +78,7 @@ func (c *cluster) command(words []string) {
 		c.corrupt(n[0], n[1], n[2])
 	case "bulk":
 		for _, r := range c.nodes {
-			r.s.cfg.CatchUpBytes, r.s.cfg.CatchUpRate = int64(n[0]), int64(n[1])
+			r.s.cfg.CatchUpBytes, r.s.throttles.catchUp.rate = int64(n[0]), int64(n[1])
 		}
 	case "forge-to":
 		c.forge(event.NodeID(n[0]))

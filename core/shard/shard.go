@@ -28,6 +28,7 @@ type Config struct {
 	// MaxResponseMemory limits the bytes held by in-flight responses. 0 means unlimited.
 	MaxResponseMemory int64
 	Cleaner           CleanerConfig
+	NewConverter      func() Converter // if nil, compression.type has no effect
 	// ResolveOffset bounds the memory of ListOffsets responses. If it is nil, they hold every batch found.
 	ResolveOffset OffsetResolver
 	Store         store.Config // New overrides Store.NewDerived
@@ -57,6 +58,7 @@ type Shard struct {
 	retention          retention
 	expiry             producerExpiry
 	verifier           verifier
+	converter          converter
 	txnMonitor         txnMonitor
 	cleaner            *cleaner
 	watches            map[event.RequestID]*watch // lookups only
@@ -72,8 +74,9 @@ type Shard struct {
 	mismatches         Recent[Mismatch]
 
 	fetchers         []*fetcher // follower side
-	throttledUntil   event.Time // no catch-up fetcher sends before this time
-	fetchSeq         uint64     // fetch requests sent so far
+	throttles        throttles
+	held             *heldBatch
+	fetchSeq         uint64 // fetch requests sent so far
 	parsed           []record.Batch
 	lastSessionID    int32        // last session ID used by a fetcher
 	followerSessions []*session   // leader side
@@ -95,6 +98,7 @@ type partition struct {
 	compactionState
 	followerState
 	bulk      bool               // follower: uses the catch-up fetcher
+	throttled bool               // see event.Assignment.Throttled
 	positions []followerPosition // leader: followers waiting for an update
 	updated   bool               // leader: listed in Shard.updated
 }
@@ -118,6 +122,7 @@ func New(cfg Config) *Shard {
 		watches:        map[event.RequestID]*watch{},
 		reads:          map[uint64]readTarget{},
 	}
+	s.converter.create, s.throttles.catchUp.rate = cfg.NewConverter, cfg.CatchUpRate
 	s.cleaner = newCleaner(s)
 	return s
 }
@@ -239,6 +244,7 @@ func (s *Shard) pollStore(out *event.Buf) bool {
 	}
 	verified := s.verifier.resume(s, out)
 	appended := s.resumeProduces(out)
+	appended = s.held.resume(s, out) || appended
 	trimmed := s.resumeTrims(out)
 	s.recordPatches()
 	s.queueScrubbedRanges()

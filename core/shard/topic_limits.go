@@ -21,9 +21,12 @@ func (s *Shard) checkTopicLimits(limits *event.TopicLimits, item *event.ShardPro
 	case size > limits.SegmentBytes:
 		return event.CodeRecordListTooLarge, fmt.Sprintf("batch of %d bytes exceeds segment.bytes (%d)",
 			size, limits.SegmentBytes)
-	case size > s.store.MaxBatch():
-		return event.CodeRecordListTooLarge, fmt.Sprintf("batch of %d bytes exceeds the journal limit of %d bytes",
-			size, s.store.MaxBatch())
+	case size > s.store.LargestBatch():
+		return event.CodeRecordListTooLarge, fmt.Sprintf("batch of %d bytes exceeds the limit of %d bytes",
+			size, s.store.LargestBatch())
+	case limits.MaxRecordBytes > 0 && item.LargestRecord > limits.MaxRecordBytes:
+		return event.CodeInvalidRecord, fmt.Sprintf("record of %d bytes exceeds max.decompressed.message.bytes (%d)",
+			item.LargestRecord, limits.MaxRecordBytes)
 	case limits.Compacted && item.NullKey:
 		return event.CodeInvalidRecord, "a record has no key, which a topic with cleanup.policy=compact requires"
 	case limits.LogAppendTime || item.Earliest == noTimestamp:

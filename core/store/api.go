@@ -23,6 +23,7 @@ type Config struct {
 	SealAfter     event.Time
 	DirectBytes   int        // minimum size in bytes of a direct write; 0 disables direct writes
 	DirectWrites  int        // maximum direct writes in flight; a write counts once per 512 KiB
+	LargestBatch  int64      // limit in bytes on batches that exceed a frame (oversized.go); 0 allows none
 	WriteBehind   int        // unwritten bytes per partition that trigger a segment write
 	CheckpointAge event.Time // age of the oldest uncovered entry that triggers a checkpoint
 	CheckpointAt  int        // journal occupancy, in percent, that triggers a checkpoint

@@ -55,7 +55,7 @@ func (lw *logWriter) stage(
 }
 
 // Append copies batch to the end of p. The batch is durable once Log().Flushed() has passed it. The caller must have
-// stamped it with the log end offset and leader epoch, and checked AppendCapacity and that p is not offline.
+// stamped it with the log end offset and leader epoch, and checked PrepareAppend and that p is not offline.
 func (s *Store) Append(p *Partition, batch record.Batch, out *event.Buf) {
 	if len(p.damage) > 0 {
 		invariant.Violated("S-8: append to offline partition %s-%d", p.tp.Topic, p.tp.Partition)

@@ -57,13 +57,18 @@ type directWrite struct {
 // and all later ones, including a deletion that could free space.
 func (dw *directWriter) planWrite(p *Partition, pos, size int64, out *event.Buf) (d format.Descriptor, ok bool) {
 	f := p.active()
-	if dw.cfg.DirectBytes == 0 || size < int64(dw.cfg.DirectBytes) {
-		return d, false
-	}
+	worthwhile := dw.cfg.DirectBytes > 0 && size >= int64(dw.cfg.DirectBytes)
 	if mutant.Enabled(mutant.VariantInline) {
+		worthwhile = false
+	}
+	if !worthwhile && size <= dw.writer.maxBatch() {
 		return d, false
 	}
-	if !f.dirSynced {
+	durable := f.dirSynced
+	if mutant.Enabled(mutant.OversizedUnprepared) {
+		durable = durable || f.exists && size > dw.writer.maxBatch()
+	}
+	if !durable {
 		f.wantsDirect = true
 		return d, false
 	}

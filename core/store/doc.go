@@ -20,7 +20,7 @@
 // declares its dependencies as fields; wiring.go connects them.
 //
 //	logWriter        append, flush, trim, truncate   stages journal entries and applies them to the log state
-//	directWriter     direct*                         writes large batches straight to their segments
+//	directWriter     direct*, oversized              writes large batches straight to their segments
 //	segmentWriter    segment_writer, delete          write-behind; creates, truncates and removes files
 //	indexer          index_*                         loads, rebuilds, saves and evicts segment indexes
 //	checkpointer     checkpoint*                     saves the log state and releases journal space

@@ -43,6 +43,8 @@ type segmentFile struct {
 	resets int
 	// preallocateAt is when to try preallocating again after ENOSPC.
 	preallocateAt event.Time
+	// neededLength is the physical size that the next oversized batch needs.
+	neededLength int64
 	// revision is log.Segment.Revision.
 	revision uint32
 	// keepUntil is the checkpoint generation that an obsolete file waits for; 0 for none (rewrite.go).

@@ -182,7 +182,7 @@ func (sw *segmentWriter) preallocationSize(f *segmentFile) int64 {
 // needsPreallocation reports whether direct writes would soon have to extend the file.
 func (sw *segmentWriter) needsPreallocation(f *segmentFile) bool {
 	return f.wantsDirect && f.dirSynced && !f.sealed && !f.exact && sw.now >= f.preallocateAt && sw.state == Ready &&
-		f.length-f.submitted < sw.preallocationSize(f)/2
+		(f.length-f.submitted < sw.preallocationSize(f)/2 || f.length < f.neededLength)
 }
 
 // preallocate extends the file ahead of direct writes. The excess is truncated when the segment is sealed or the
@@ -190,7 +190,8 @@ func (sw *segmentWriter) needsPreallocation(f *segmentFile) bool {
 func (sw *segmentWriter) preallocate(p *Partition, f *segmentFile, out *event.Buf) {
 	out.Hit("store/segment-reserved")
 	end := sw.beginOp(p, f)
-	size := ceilBlock(f.submitted) + sw.preallocationSize(f)
+	size := max(ceilBlock(f.submitted)+sw.preallocationSize(f), f.neededLength)
+	f.neededLength = 0
 	file := sw.path(p, event.FileSegment, f.base)
 	id := sw.disk.register(func(ev *event.Event, out *event.Buf) {
 		if ev.Status == event.StatusNoSpace {

@@ -149,8 +149,8 @@ func (s *Store) AppendCapacityFor(batches int64) int64 {
 	return s.AppendCapacity() - (batches-1)*(appendOverhead+journal.EntryOverhead)
 }
 
-// MaxBatch returns the size in bytes of the largest batch that fits in a journal frame. The caller must reject larger
-// batches rather than wait for capacity.
+// MaxBatch returns the size in bytes of the largest batch that fits in a journal frame. Larger batches need
+// PrepareAppend.
 func (s *Store) MaxBatch() int64 {
 	return s.writer.maxBatch()
 }

@@ -20,6 +20,8 @@ type ValidationResult struct {
 	Earliest int64
 	// NullKey is set if a record of a valid batch has no key.
 	NullKey bool
+	// LargestRecord is the size in bytes of the largest record of a compressed batch, and otherwise 0.
+	LargestRecord int32
 	// Inflated is the number of bytes decompressed during validation.
 	Inflated int
 }
@@ -55,6 +57,9 @@ func (c *Codec) Validate(data []byte, version int16) ValidationResult {
 	}
 	v := c.validateRecords(b)
 	v.Inflated = c.iter.inflated
+	if b.Codec() != record.CodecNone {
+		v.LargestRecord = c.iter.largest
+	}
 	return v
 }
 

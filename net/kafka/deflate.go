@@ -27,10 +27,13 @@ type streamWriter interface {
 	Reset(io.Writer)
 }
 
-// NewRecompressor returns a Recompressor. It limits the decompressed size but not the compression ratio, which
-// recompression can raise.
+// StoredLimits returns the limits for batches from a log. They bound the decompressed size but not the compression
+// ratio, which recompression can raise.
+func StoredLimits() Limits { return Limits{Floor: Limits{}.withDefaults().Inflated} }
+
+// NewRecompressor returns a Recompressor.
 func NewRecompressor() *Recompressor {
-	return &Recompressor{Codec: NewCodec(Limits{Floor: Limits{}.withDefaults().Inflated})}
+	return &Recompressor{Codec: NewCodec(StoredLimits())}
 }
 
 // largeBatch is the compressed size, in bytes, above which Deflate also tries a longer window.

@@ -30,7 +30,8 @@ type Records struct {
 	inflated int
 
 	count, next int32
-	left        int // unread bytes of the current record
+	largest     int32 // bytes in the largest record so far
+	left        int   // unread bytes of the current record
 	err         error
 }
 
@@ -84,7 +85,7 @@ func (r *Records) Next() (rec Record, ok bool) {
 		r.fail(errRecordLength)
 	}
 	if r.err == nil {
-		r.left = int(length)
+		r.left, r.largest = int(length), max(r.largest, length)
 	}
 	r.skip(1) // attributes, unused
 	rec.TimestampDelta = r.varint()

@@ -16,7 +16,8 @@ func EstimateResponseSize(frame []byte) int {
 	switch KeyOf(frame) {
 	case KeyFetch:
 		return estimateFetch(frame)
-	case KeyMetadata, KeyDescribeConfigs, KeyDescribeTopicPartitions, KeyListReassignments, KeyElectLeaders:
+	case KeyListConfigResources,
+		KeyMetadata, KeyDescribeConfigs, KeyDescribeTopicPartitions, KeyListReassignments, KeyElectLeaders:
 		return listingEstimate
 	}
 	return 0

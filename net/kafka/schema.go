@@ -208,6 +208,7 @@ var schemas = [...]schema{ //pure:ok constant table; Go has no constant arrays
 		list(56, uuid, flatList(48, i32)).nullable(),
 	}},
 	{KeyConsumerGroupDescribe, []field{flatList(144, str), i8}},
+	{KeyListConfigResources, []field{flatList(1, i8).v(1)}},
 	{KeyDescribeTopicPartitions, []field{list(144, str), i32, nullStructure(str, i32)}},
 	{KeyAddRaftVoter, []field{nullStr, i32, i32, uuid, list(56, str, str, i16), i8.v(1)}},
 	{KeyRemoveRaftVoter, []field{nullStr, i32, uuid}},

@@ -56,6 +56,7 @@ const (
 	KeyListTransactions        Key = 66
 	KeyConsumerGroupHeartbeat  Key = 68
 	KeyConsumerGroupDescribe   Key = 69
+	KeyListConfigResources     Key = 74
 	KeyDescribeTopicPartitions Key = 75
 	KeyAddRaftVoter            Key = 80
 	KeyRemoveRaftVoter         Key = 81
@@ -151,6 +152,7 @@ var apis = [...]API{ //pure:ok constant table; Go has no constant arrays
 	{KeyListTransactions, "ListTransactions", 0, 0, 2, 0},
 	{KeyConsumerGroupHeartbeat, "ConsumerGroupHeartbeat", 0, 0, 1, 0},
 	{KeyConsumerGroupDescribe, "ConsumerGroupDescribe", 0, 0, 1, 0},
+	{KeyListConfigResources, "ListConfigResources", 0, 0, 1, 0},
 	{KeyDescribeTopicPartitions, "DescribeTopicPartitions", 0, 0, 0, 0},
 	{KeyAddRaftVoter, "AddRaftVoter", 0, 0, 1, 0},
 	{KeyRemoveRaftVoter, "RemoveRaftVoter", 0, 0, 0, 0},

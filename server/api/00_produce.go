@@ -100,7 +100,7 @@ func (a *API) validateProduce(c *produceCall, inflated int) {
 			v.Code, v.Reason = event.CodeTxnIDAuthorizationFailed, "a transactional batch needs a transactional ID"
 		}
 		if v.OK() {
-			item.Earliest, item.NullKey = v.Earliest, v.NullKey
+			item.Earliest, item.NullKey, item.LargestRecord = v.Earliest, v.NullKey, v.LargestRecord
 			continue
 		}
 		item.Rejected, item.Reason = v.Code, v.Reason

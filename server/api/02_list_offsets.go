@@ -120,7 +120,7 @@ func listedPartition(number int32, r event.ListOffsetsPartitionReply) kmsg.ListO
 // NewOffsetResolver returns a function that makes the result of a lookup by time final and drops its batches. It is
 // for one shard, and not safe for concurrent use.
 func NewOffsetResolver() func(event.ListOffsetsPartitionReply, int64) event.ListOffsetsPartitionReply {
-	a := New(Config{})
+	a := New(Config{Codec: kafka.StoredLimits()})
 	return func(r event.ListOffsetsPartitionReply, timestamp int64) event.ListOffsetsPartitionReply {
 		r = a.resolveOffset(r, timestamp)
 		r.Batch, r.Next = nil, nil

@@ -102,6 +102,7 @@ var clientHandlers = handlerTable{
 	listTransactions(),
 	consumerGroupHeartbeat(),
 	consumerGroupDescribe(),
+	listConfigResources(),
 	describeTopicPartitions(),
 	addRaftVoter(),
 	removeRaftVoter(),

@@ -16,7 +16,8 @@ func isSASL(key kafka.Key) bool {
 }
 
 func isSecurityAPI(key kafka.Key) bool {
-	return isSASL(key) || key >= kafka.KeyDescribeACLs && key <= kafka.KeyDeleteACLs ||
+	return isSASL(key) || key == kafka.KeyListConfigResources ||
+		key >= kafka.KeyDescribeACLs && key <= kafka.KeyDeleteACLs ||
 		key >= kafka.KeyDescribeQuotas && key <= kafka.KeyAlterCredentials
 }
 
@@ -36,6 +37,7 @@ func securityReply(body event.Body) event.Body {
 	return reply
 }
 
+func FuzzListConfigResources(f *testing.F) { fuzzAPI(f, kafka.KeyListConfigResources) }
 func FuzzSASLHandshake(f *testing.F)       { fuzzAPI(f, kafka.KeySASLHandshake) }
 func FuzzSASLAuthenticate(f *testing.F)    { fuzzAPI(f, kafka.KeySASLAuthenticate) }
 func FuzzDescribeCredentials(f *testing.F) { fuzzAPI(f, kafka.KeyDescribeCredentials) }

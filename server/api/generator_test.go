@@ -187,7 +187,7 @@ func (d generator) reply(body event.Body) event.Body {
 			})
 		}
 		return r
-	case *event.DescribeCredentials, *event.AlterCredentials,
+	case *event.DescribeCredentials, *event.AlterCredentials, *event.ListConfigResources,
 		*event.DescribeACLs, *event.CreateACLs, *event.DeleteACLs, *event.DescribeQuotas, *event.AlterQuotas:
 		return securityReply(body)
 	case *event.DescribeCluster:

@@ -208,7 +208,7 @@ func goldenReply(body event.Body) event.Body {
 		return &event.AlterConfigsReply{Resources: []event.ConfigAlterationReply{
 			{Type: 2, Name: "orders"}, {Code: event.CodeInvalidRequest, Reason: "no such broker", Type: 4, Name: "1"},
 		}}
-	case *event.DescribeCredentials, *event.AlterCredentials,
+	case *event.DescribeCredentials, *event.AlterCredentials, *event.ListConfigResources,
 		*event.DescribeACLs, *event.CreateACLs, *event.DeleteACLs, *event.DescribeQuotas, *event.AlterQuotas:
 		return securityReply(body)
 	case *event.DescribeCluster:

@@ -17,6 +17,10 @@ type Config struct {
 	Quorum     []event.Voter // sorted by ID; empty for a standalone broker
 	// PeerListen and PeerAdvertised are the CONTROLLER:// entries of listeners and advertised.listeners, or nil.
 	PeerListen, PeerAdvertised *Address
+	// Roles is process.roles, if set. Listen is empty on a node without the broker role.
+	Roles            []string
+	ReplicaLag       time.Duration
+	bootstrapServers []Address
 
 	Partitions      int32 // default for new topics
 	Replication     int32 // default for new topics; 0 derives it from the number of voters
@@ -79,11 +83,13 @@ type Config struct {
 	GroupLagInterval time.Duration // pause between measurements of consumer group lag
 	GroupLagSeries   int           // limit on pairs of group and topic in the lag metrics; 0 disables them
 
-	// Groups holds the values of the group coordinator's keys.
-	Groups map[string]string
+	// Core holds the values of the keys that only the core interprets.
+	Core map[string]string
 
 	// Set lists the explicitly configured keys, in the order of Keys.
 	Set []string
+	// Warnings lists the settings that have no effect or are risky.
+	Warnings []Problem
 	// IgnoredEnv lists the HIGHWATER_ environment variables that resemble no key.
 	IgnoredEnv []string
 }

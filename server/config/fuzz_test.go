@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/highwater-log/highwater/core/coretest/fuzz"
 )
@@ -20,7 +22,7 @@ func FuzzProperties(f *testing.F) {
 		Encode: func(settings []Setting) []byte {
 			var b strings.Builder
 			for _, s := range settings {
-				fmt.Fprintf(&b, "%s=%s\n", s.Key, strings.ReplaceAll(s.Value, `\`, `\\`))
+				fmt.Fprintf(&b, "%s=%s\n", s.Key, escape(s.Value))
 			}
 			return []byte(b.String())
 		},
@@ -32,6 +34,20 @@ func FuzzProperties(f *testing.F) {
 		Memory: fuzz.Memory{PerByte: 256}, // a four-byte line costs a slice entry, a map entry and a location
 	}
 	f.Fuzz(func(t *testing.T, p []byte) { file.Check(t, p) })
+}
+
+func escape(value string) string {
+	var b strings.Builder
+	for value != "" {
+		r, n := utf8.DecodeRuneInString(value)
+		if r == '\\' || unicode.IsSpace(r) {
+			fmt.Fprintf(&b, `\u%04x`, r)
+		} else {
+			b.WriteString(value[:n])
+		}
+		value = value[n:]
+	}
+	return b.String()
 }
 
 // FuzzSetting checks that a value is either applied or rejected with an error that names the key.

@@ -23,7 +23,8 @@ type Key struct {
 	Env     string `json:"env"`
 	Restart bool   `json:"needs_restart"`
 
-	set func(c *Config, value string) error
+	set     func(c *Config, value string) error
+	ignored string // why the key has no effect, if so
 }
 
 // Configuration key names.
@@ -144,7 +145,7 @@ func buildKeys() []Key {
 			set: func(c *Config, v string) error { return parseBool(&c.Rebalance, v) }},
 		{Name: MaxMessage, Type: "bytes", Default: "1048588", Kafka: MaxMessage,
 			Doc: fmt.Sprintf("Maximum size of a record batch after compression, in bytes. Topics can override it "+
-				"with max.message.bytes. At most %d, because a batch is written in one operation.",
+				"with max.message.bytes. At most %d.",
 				broker.LargestBatch()),
 			set: func(c *Config, v string) error {
 				return parseBytes(&c.MaxMessageBytes, v, 1024, uint64(broker.LargestBatch()))
@@ -200,7 +201,13 @@ func buildKeys() []Key {
 		{Name: CleanerRate, Type: "bytes", Default: "0", Kafka: CleanerRate,
 			Doc: "Bytes per second that the log cleaner may read and write, divided among the shards. 0 means " +
 				"no limit.",
-			set: func(c *Config, v string) error { return parseBytes(&c.CleanerRate, v, 0, math.MaxInt64) }},
+			set: func(c *Config, v string) error {
+				if f, err := strconv.ParseFloat(v, 64); err == nil && f >= 0 { // a double in Kafka, up to 1.8e308
+					c.CleanerRate = int64(min(f, 1<<50))
+					return nil
+				}
+				return parseBytes(&c.CleanerRate, v, 0, math.MaxInt64)
+			}},
 		{Name: Shards, Type: "int", Default: "0",
 			Doc: "Number of shards. Each has its own thread and journal and owns a subset of the partitions. 0 " +
 				"keeps the data directory's count or, for a new directory, uses one per CPU, up to 16. After a " +
@@ -233,7 +240,8 @@ func buildKeys() []Key {
 			set: func(c *Config, v string) error { return parseBytes(&c.ScrubRate, v, 64<<10, 1<<40) }},
 		{Name: CatchUpRate, Type: "bytes", Default: "9223372036854775807", Kafka: CatchUpRate,
 			Doc: "Maximum fetch rate per broker for out-of-sync replicas with a large backlog, in bytes per second. " +
-				"Applies to new or wiped brokers and to reassignments. In-sync replicas are not throttled.",
+				"The value in the file applies to all of them. A dynamic value is a further limit, on the replicas " +
+				"that topics list in follower.replication.throttled.replicas. In-sync replicas are not throttled.",
 			set: func(c *Config, v string) error { return parseBytes(&c.CatchUpRate, v, 64<<10, math.MaxInt64) }},
 		{Name: DiskLoop, Type: "auto, io_uring or posix", Default: LoopAuto,
 			Doc: "Disk I/O backend: io_uring, or blocking system calls on threads (posix). auto uses io_uring if it " +
@@ -244,10 +252,15 @@ func buildKeys() []Key {
 			set: func(c *Config, v string) error { return parseBytes(&c.MaxRequestBytes, v, 4096, math.MaxInt32) }},
 		{Name: MaxConns, Type: "int", Default: "10000", Kafka: MaxConns,
 			Doc: "Maximum number of client connections. Further connections are closed immediately.",
-			set: func(c *Config, v string) error { return parseInt(&c.MaxConnections, v, 1, 1_000_000) }},
+			set: func(c *Config, v string) error { return parseInt(&c.MaxConnections, v, 1, math.MaxInt32) }},
 		{Name: MaxIdle, Type: "milliseconds", Default: "600000", Kafka: MaxIdle,
 			Doc: "Milliseconds of inactivity after which a connection is closed.",
-			set: func(c *Config, v string) error { return parseMillis(&c.MaxIdle, v) }},
+			set: func(c *Config, v string) error {
+				if v == "-1" { // no limit in Kafka
+					return parseUnits(&c.MaxIdle, "100", 365*24*time.Hour)
+				}
+				return parseMillis(&c.MaxIdle, v)
+			}},
 		{Name: MaxConnsPerIP, Type: "int", Default: "2147483647", Kafka: MaxConnsPerIP,
 			Doc: "Maximum number of client connections per IP address (per /64 network for IPv6). Further " +
 				"connections are closed immediately.",
@@ -298,17 +311,11 @@ func buildKeys() []Key {
 	keys = append(keys, securityKeys()...)
 	keys = append(keys, authorizationKeys()...)
 	keys = append(keys, httpKeys()...)
-	keys = append(keys, groupKeys()...)
+	keys = withCoreKeys(append(keys, topologyKeyTable()...))
 	for i := range keys {
 		keys[i].Env = EnvName(keys[i].Name)
-		keys[i].Restart = !slices.Contains(dynamicKeys, keys[i].Name)
 	}
 	return keys
-}
-
-// dynamicKeys are the topic defaults, which can change at run time. All other keys are read at startup.
-var dynamicKeys = []string{
-	MinISR, MaxMessage, Segment, RetentionMs, RetentionMinutes, RetentionHours, RetentionBytes, RollMs, RollHours,
 }
 
 // EnvName is the environment variable that sets key: node.id is HIGHWATER_NODE_ID.

@@ -1,7 +1,9 @@
 package config
 
 import (
+	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -17,59 +19,136 @@ type Setting struct {
 	Where      string // source for error messages: "server.properties:12", "HIGHWATER_NODE_ID", "--node-id"
 }
 
+// Problem is an error or a warning about a configuration. It never quotes a value that may be a secret.
+type Problem struct {
+	Where   string `json:"where,omitempty"` // see Setting.Where; empty if several settings are involved
+	Key     string `json:"key,omitempty"`
+	Message string `json:"message"`
+}
+
+// String renders p on one line.
+func (p Problem) String() string {
+	parts := slices.DeleteFunc([]string{p.Where, p.Key, p.Message}, func(s string) bool { return s == "" })
+	return strings.Join(parts, ": ")
+}
+
+// Problems is the error for an invalid configuration.
+type Problems []Problem
+
+// Error lists the problems, one per line.
+func (ps Problems) Error() string {
+	if len(ps) == 1 {
+		return ps[0].String()
+	}
+	lines := []string{fmt.Sprintf("the configuration has %d errors:", len(ps))}
+	for _, p := range ps {
+		lines = append(lines, p.String())
+	}
+	return strings.Join(lines, "\n  ")
+}
+
+// add records err, unless it is nil, as a problem with s.
+func (ps *Problems) add(s Setting, err error) {
+	if list, ok := errors.AsType[Problems](err); ok {
+		*ps = append(*ps, list...)
+	} else if err != nil {
+		*ps = append(*ps, Problem{s.Where, s.Key, err.Error()})
+	}
+}
+
+func (ps Problems) orNil() error {
+	if len(ps) == 0 {
+		return nil
+	}
+	return ps
+}
+
+func (c *Config) warnf(s Setting, format string, args ...any) {
+	c.Warnings = append(c.Warnings, Problem{s.Where, s.Key, fmt.Sprintf(format, args...)})
+}
+
 // Load applies the defaults, file (unless it is ""), env (in os.Environ format) and flags, in increasing order of
-// precedence. An error names the source of the invalid setting.
+// precedence. If the file can be read, an error has type Problems, and Config.Warnings is valid nevertheless.
 func Load(file string, env []string, flags []Setting) (Config, error) {
 	var settings []Setting
+	var problems Problems
 	if file != "" {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			return Config{}, fmt.Errorf("configuration file: %w", err)
 		}
-		if settings, err = ParseProperties(file, string(text)); err != nil {
-			return Config{}, err
-		}
+		settings, err = ParseProperties(file, string(text))
+		problems.add(Setting{}, err)
 	}
+	settings, repeated := lastOfEach(settings)
 	variables, ignored := fromEnv(env)
 	c, err := merge(slices.Concat(settings, variables, flags))
-	c.IgnoredEnv = ignored
-	return c, err
+	problems.add(Setting{}, err)
+	c.IgnoredEnv, c.Warnings = ignored, append(repeated, c.Warnings...)
+	return c, problems.orNil()
+}
+
+// lastOfEach keeps the last setting of each key, as Kafka does, and warns about the others.
+func lastOfEach(settings []Setting) (kept []Setting, warnings []Problem) {
+	last := make(map[string]Setting)
+	for _, s := range settings {
+		last[s.Key] = s
+	}
+	for _, s := range settings {
+		if last[s.Key] == s {
+			kept = append(kept, s)
+		} else {
+			warnings = append(warnings, Problem{s.Where, s.Key, "no effect: it is set again at " + last[s.Key].Where})
+		}
+	}
+	return kept, warnings
 }
 
 func merge(settings []Setting) (Config, error) {
 	var c Config
-	keys := Keys()
+	var problems Problems
+	keys := keyTable()
 	for _, k := range keys {
-		if err := k.set(&c, k.Default); err != nil {
-			return c, fmt.Errorf("default of %s: %w", k.Name, err)
-		}
+		problems.add(Setting{Key: k.Name, Where: "default"}, k.set(&c, k.Default))
 	}
-	set := make([]bool, len(keys))
+	settings = c.normalize(settings)
+	set, topologyValid := make([]bool, len(keys)), true
 	for _, s := range settings {
-		if isPerListener(s.Key) && !isJAAS(s.Key) {
+		at := slices.IndexFunc(keys, func(k Key) bool { return k.Name == s.Key })
+		if at < 0 {
+			problems.add(s, c.checkUndeclared(s))
 			continue
 		}
-		at := slices.IndexFunc(keys, func(k Key) bool { return k.Name == s.Key || k.Env == s.Key })
-		if at < 0 {
-			return c, unknownKeyError(s.Where, s.Key)
+		err := keys[at].set(&c, s.Value)
+		problems.add(s, err)
+		set[at], topologyValid = true, topologyValid && (err == nil || !slices.Contains(topologyKeys, s.Key))
+		if err == nil && keys[at].ignored != "" {
+			c.warnf(s, "no effect: %s", keys[at].ignored)
 		}
-		if err := keys[at].set(&c, strings.TrimSpace(s.Value)); err != nil {
-			return c, fmt.Errorf("%s: %s: %w", s.Where, keys[at].Name, err)
-		}
-		set[at] = true
 	}
 	for i, k := range keys {
 		if set[i] {
 			c.Set = append(c.Set, k.Name)
 		}
 	}
-	if len(c.Listen) == 0 {
-		return c, fmt.Errorf("%s is empty: set at least one address", Listeners)
+	if topologyValid { // otherwise these would only report consequences
+		problems.add(Setting{}, c.resolveTopology(settings))
 	}
-	if err := c.resolveSecurity(settings); err != nil {
-		return c, err
+	if strings.EqualFold(c.Core[metadata.UncleanElection], "true") {
+		c.warnf(lookup(settings, metadata.UncleanElection),
+			"acknowledged records are lost when all in-sync replicas of a partition are down")
 	}
-	return c, c.checkQuorum()
+	return c, problems.orNil()
+}
+
+// lookup returns the setting of key that takes precedence, or the zero Setting.
+func lookup(settings []Setting, key string) Setting {
+	for _, s := range slices.Backward(settings) {
+		if s.Key == key {
+			return s
+		}
+	}
+	return Setting{}
 }
 
 // fromEnv returns the HIGHWATER_ variables that name or misspell a key as settings, and the names of the others. Other
@@ -80,6 +159,8 @@ func fromEnv(env []string) (settings []Setting, ignored []string) {
 		name, value, _ := strings.Cut(pair, "=")
 		switch {
 		case !strings.HasPrefix(name, envPrefix):
+		case kafkaKeyOf(keyOfEnv(name)) != nil, aliases[keyOfEnv(name)] != "":
+			settings = append(settings, Setting{Key: name, Value: value, Where: name})
 		case isPerListener(name), slices.ContainsFunc(keys, func(k Key) bool { return resembles(name, k.Env) }):
 			settings = append(settings, Setting{Key: name, Value: value, Where: name})
 		default:
@@ -101,30 +182,38 @@ func Find(name string) (Key, error) {
 	keys := Keys()
 	at := slices.IndexFunc(keys, func(k Key) bool { return k.Name == name || k.Env == name })
 	if at < 0 {
-		return Key{}, unknownKeyError("", name)
+		if k := kafkaKeyOf(name); k != nil {
+			return Key{}, fmt.Errorf("%s is not implemented: %s", name, k.reason)
+		}
+		return Key{}, fmt.Errorf("unknown key %q%s", name, suggestKey(name))
 	}
 	return keys[at], nil
 }
 
-// unknownKeyError returns the error for an unknown key (CF-1). where may be empty.
-func unknownKeyError(where, name string) error {
-	var names []string
-	for _, k := range Keys() {
-		if strings.HasPrefix(name, envPrefix) {
-			names = append(names, k.Env)
-		} else {
-			names = append(names, k.Name)
+// suggestKey returns DidYouMean for the key or variable that name probably stands for (CF-1).
+func suggestKey(name string) string {
+	for _, d := range metadata.TopicConfigs() {
+		if d.Name == name && d.Broker != "" {
+			return DidYouMean(d.Broker, []string{d.Broker})
 		}
 	}
-	if where != "" {
-		where += ": "
+	var names []string
+	for _, k := range keyTable() {
+		names = append(names, k.Name)
 	}
-	if isJAAS(name) {
-		return fmt.Errorf("%sunknown key %q: remove it, since %s is enough", where, name, Mechanisms)
+	names = append(names, slices.Sorted(maps.Keys(aliases))...)
+	for _, k := range kafkaKeys {
+		names = append(names, k.names...)
 	}
-	return fmt.Errorf("%sunknown key %q%s", where, name, DidYouMean(name, names))
+	if strings.HasPrefix(name, envPrefix) {
+		for i := range names {
+			names[i] = EnvName(names[i])
+		}
+	}
+	return DidYouMean(name, slices.DeleteFunc(names, func(n string) bool { return strings.Contains(n, "*") }))
 }
 
-func isJAAS(key string) bool {
-	return strings.HasSuffix(key, "sasl.jaas.config") || strings.HasSuffix(key, "SASL_JAAS_CONFIG")
+// keyOfEnv is the inverse of EnvName.
+func keyOfEnv(name string) string {
+	return strings.ToLower(strings.ReplaceAll(strings.TrimPrefix(name, envPrefix), "_", "."))
 }

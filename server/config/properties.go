@@ -3,16 +3,18 @@ package config
 import (
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
+	"unicode"
 )
 
-// ParseProperties parses server.properties syntax: one KEY=VALUE or KEY:VALUE per line, comments starting with # or
-// !, and a trailing backslash to continue a line. Duplicate keys and escapes other than a doubled backslash are
-// errors. name is the file name for error messages, which never quote a value because it may be a password.
+// ParseProperties parses the syntax of java.util.Properties: one KEY=VALUE, KEY:VALUE or KEY VALUE per line, comments
+// starting with # or !, escapes in values, and a trailing backslash to continue a line. It returns the valid lines, and
+// Problems for the others. name is the file name for those, which never quote a value because it may be a password.
 func ParseProperties(name, text string) ([]Setting, error) {
 	var settings []Setting
-	first := make(map[string]int)
-	lines := strings.Split(text, "\n")
+	var problems Problems
+	lines := strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n")
 	for at := 0; at < len(lines); at++ {
 		number := at + 1
 		line := strings.TrimSpace(lines[at])
@@ -23,22 +25,27 @@ func ParseProperties(name, text string) ([]Setting, error) {
 			line, at = joinLines(lines, at)
 		}
 		where := fmt.Sprintf("%s:%d", name, number)
-		split := strings.IndexAny(line, "=:")
-		if split < 0 {
-			return nil, fmt.Errorf("%s: the line is not KEY=VALUE", where)
+		key, rest, ok := splitProperty(line)
+		if !ok {
+			problems = append(problems, Problem{Where: where, Message: "the line is not KEY=VALUE"})
+		} else if value, err := unescape(rest); err != nil {
+			problems.add(Setting{Key: key, Where: where}, err)
+		} else {
+			settings = append(settings, Setting{Key: key, Value: value, Where: where})
 		}
-		key := strings.TrimSpace(line[:split])
-		value, err := unescape(strings.TrimSpace(line[split+1:]))
-		if err != nil {
-			return nil, fmt.Errorf("%s: %s: %w", where, key, err)
-		}
-		if first[key] != 0 {
-			return nil, fmt.Errorf("%s: %s is already set on line %d", where, key, first[key])
-		}
-		first[key] = number
-		settings = append(settings, Setting{Key: key, Value: value, Where: where})
 	}
-	return settings, nil
+	return settings, problems.orNil()
+}
+
+func splitProperty(line string) (key, value string, ok bool) {
+	at := strings.IndexAny(line, "=: \t")
+	if at <= 0 || !unicode.IsLetter(rune(line[0])) || line[0] > unicode.MaxASCII {
+		return "", "", false
+	}
+	if value = strings.TrimSpace(line[at:]); value != "" && (value[0] == '=' || value[0] == ':') {
+		value = strings.TrimSpace(value[1:])
+	}
+	return line[:at], value, true
 }
 
 // isContinued reports whether line ends with an unescaped backslash.
@@ -60,13 +67,24 @@ func joinLines(lines []string, at int) (whole string, last int) {
 	}
 }
 
-// unescape replaces doubled backslashes with single ones.
+// unescape resolves escapes. Unlike Java, it does not drop a backslash before an arbitrary letter, as in C:\data.
 func unescape(value string) (string, error) {
-	pieces := strings.Split(value, `\\`)
-	for _, piece := range pieces {
-		if strings.Contains(piece, `\`) {
+	var b strings.Builder
+	for {
+		before, rest, found := strings.Cut(value, `\`)
+		if b.WriteString(before); !found {
+			return b.String(), nil
+		}
+		if rest != "" && strings.Contains(`\:=#!"' ,;/$`, rest[:1]) {
+			b.WriteByte(rest[0])
+			value = rest[1:]
+			continue
+		}
+		r, _, tail, err := strconv.UnquoteChar(value[len(before):], 0)
+		if err != nil || !strings.Contains("tnrfu", rest[:1]) {
 			return "", errors.New(`a backslash must be escaped as \\`)
 		}
+		b.WriteRune(r)
+		value = tail
 	}
-	return strings.Join(pieces, `\`), nil
 }

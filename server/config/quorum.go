@@ -73,6 +73,8 @@ func (c *Config) PeerAddresses() (listen, advertised Address) {
 		listen = *c.PeerListen
 	case own >= 0:
 		listen = voterAddress(c.Quorum[own])
+	case len(c.Roles) == 1 && voterAddress(c.Quorum[0]).isLoopback(): // a controller on this host has the port
+		listen = Address{Host: voterAddress(c.Quorum[0]).Host}
 	default:
 		listen = Address{Host: c.Listen[0].Host, Port: voterAddress(c.Quorum[0]).Port}
 	}
@@ -92,7 +94,7 @@ func (c *Config) checkQuorum() error {
 			event.PeerListener, Quorum)
 	}
 	remote := slices.IndexFunc(c.Quorum, func(v event.Voter) bool { return !voterAddress(v).isLoopback() })
-	if remote >= 0 && !c.IsSet(Listeners) && !c.IsSet(Advertised) {
+	if remote >= 0 && len(c.Listen) > 0 && !c.IsSet(Listeners) && !c.IsSet(Advertised) {
 		return fmt.Errorf("%s lists %s, but %s defaults to %s, which other hosts cannot reach: set %s (--listen)",
 			Quorum, c.Quorum[remote].Address, Listeners, c.Listen[0], Listeners)
 	}

@@ -235,28 +235,30 @@ func (c *Config) resolveSecurity(settings []Setting) error {
 	}
 	c.byListener = make(map[string]*Security)
 	names, used := slices.Sorted(maps.Keys(protocols)), make(map[string]bool)
+	var problems Problems
 	for _, name := range names {
-		if c.byListener[name], err = c.resolveListener(name, protocols[name], settings, used); err != nil {
-			return err
-		}
+		c.byListener[name] = c.resolveListener(name, protocols[name], settings, used, &problems)
 	}
 	for _, s := range settings {
-		if isPerListener(s.Key) && !used[s.Key] {
-			return fmt.Errorf("%s: unknown key %q: %s must be followed by one of %s and a TLS or SASL key",
-				s.Where, s.Key, listenerPrefix, strings.ToLower(strings.Join(names, ", ")))
+		if isPerListener(s.Key) && !used[s.Key] && kafkaKeyOf(s.Key) == nil {
+			problems.add(Setting{Where: s.Where}, fmt.Errorf(
+				"unknown key %q: %s must be followed by one of %s and a TLS or SASL key",
+				s.Key, listenerPrefix, strings.ToLower(strings.Join(names, ", "))))
 		}
 	}
 	for _, name := range names {
 		if err := c.byListener[name].check(); err != nil {
-			return fmt.Errorf("listener %s: %w", name, err)
+			problems.add(Setting{}, fmt.Errorf("listener %s: %w", name, err))
 		}
 	}
-	return nil
+	return problems.orNil()
 }
 
 // resolveListener applies the general settings and then the listener's own, and marks their keys as used. It follows
 // the order of listenerKeys, so that a listener with its own keystore does not inherit a private key.
-func (c *Config) resolveListener(name string, p Protocol, settings []Setting, used map[string]bool) (*Security, error) {
+func (c *Config) resolveListener(
+	name string, p Protocol, settings []Setting, used map[string]bool, problems *Problems,
+) *Security {
 	own, prefix := Config{security: c.security}, listenerPrefix+strings.ToLower(name)+"."
 	for _, prefix := range []string{"", prefix, prefix + "oauthbearer."} {
 		env := EnvName(prefix)
@@ -266,8 +268,8 @@ func (c *Config) resolveListener(name string, p Protocol, settings []Setting, us
 					continue
 				}
 				used[s.Key] = true
-				if err := k.set(&own, strings.TrimSpace(s.Value)); err != nil {
-					return nil, fmt.Errorf("%s: %s: %w", s.Where, prefix+k.Name, err)
+				if err := k.set(&own, s.Value); prefix != "" { // merge reports the others
+					problems.add(Setting{Key: prefix + k.Name, Where: s.Where}, err)
 				}
 			}
 		}
@@ -278,7 +280,7 @@ func (c *Config) resolveListener(name string, p Protocol, settings []Setting, us
 	if own.security.Protocol = p; name == event.PeerListener {
 		own.security.ClientAuth = tls.RequireAndVerifyClientCert
 	}
-	return &own.security, nil
+	return &own.security
 }
 
 func isJoined(s, prefix, suffix string) bool {

@@ -28,6 +28,10 @@ type auditLog struct {
 }
 
 func (l *auditLog) write(now event.Time, a event.Audit) {
+	if a.Client == nil {
+		l.emit(slog.LevelWarn, a.Request, []any{"detail", a.Detail})
+		return
+	}
 	principal := a.Client.Principal
 	args := []any{"principal", principal, "host", a.Client.Host, "request", a.Request, "detail", a.Detail}
 	if !a.Denied {

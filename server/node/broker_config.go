@@ -13,6 +13,7 @@ import (
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/compact"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/net/kafka"
 	"github.com/highwater-log/highwater/server/api"
@@ -53,7 +54,7 @@ func (s *Server) brokerConfig(shards int) (broker.Config, error) {
 	}
 	c.Configs = coreConfigs(&s.config)
 	if c.Quorum = s.config.Quorum; len(c.Quorum) > 0 {
-		c.Address = s.advertisedPeerAddress(advertised[0].Host)
+		c.Address = s.advertisedPeerAddress(advertised)
 		s.log.Info("advertised addresses", "clients", urls(advertised), "brokers", c.Address)
 	}
 	if len(c.Quorum) >= defaultReplicas {
@@ -63,6 +64,7 @@ func (s *Server) brokerConfig(shards int) (broker.Config, error) {
 	c.SetJournalBytes(s.config.JournalBytes)
 	c.SetDiskReserve(s.config.ReserveBytes)
 	c.SetScrub(event.Time(s.config.ScrubPeriod), s.config.ScrubRate)
+	c.Lag, c.NewConverter = event.Time(s.config.ReplicaLag), func() shard.Converter { return kafka.NewConverter() }
 	c.CatchUpRate = s.config.CatchUpRate
 	c.MaxResponseBytes = s.config.ResponseBytes
 	c.NewCodec = func() compact.Codec { return kafka.NewRecompressor() }
@@ -112,17 +114,13 @@ func (s *Server) advertisedAddress(at config.Address, l *listener) config.Addres
 	return at
 }
 
-// advertisedPeerAddress returns the inter-broker address to register, given the host that is advertised to clients.
-func (s *Server) advertisedPeerAddress(clientHost string) string {
+// advertisedPeerAddress returns the inter-broker address to register, given those that are advertised to clients.
+func (s *Server) advertisedPeerAddress(clients []config.Listener) string {
 	_, at := s.config.PeerAddresses()
-	if at.IsWildcard() {
-		at.Host = clientHost
+	if at.IsWildcard() && len(clients) > 0 {
+		at.Host = clients[0].Host
 	}
-	if at.Port == 0 {
-		_, port := event.HostPort(s.peerListener.Addr().String())
-		at.Port = int32(port)
-	}
-	return at.String()
+	return s.advertisedAddress(at, s.peerListener).String()
 }
 
 // coreConfigs returns the explicitly set configs that the core understands, with Kafka's key names and value formats.
@@ -146,6 +144,10 @@ func coreConfig(c *config.Config, key string) (value string, known bool) {
 		return urls(c.Listen), true
 	case config.Advertised:
 		return urls(c.Advertised), true
+	case config.Roles:
+		return strings.Join(c.Roles, ","), len(c.Roles) > 0
+	case config.LoggingLevel:
+		return c.LoggingLevel, true
 	case config.Rack:
 		return c.Rack, c.Rack != ""
 	case config.Partitions:
@@ -197,7 +199,7 @@ func coreConfig(c *config.Config, key string) (value string, known bool) {
 	case config.MaxRequest:
 		return strconv.Itoa(int(c.MaxRequestBytes)), true
 	}
-	value, known = c.Groups[key]
+	value, known = c.Core[key]
 	return value, known
 }
 

@@ -197,6 +197,9 @@ func (c *connection) decode(taken []request) (expected int, decodeErr error) {
 		}
 		t := event.RequestID{Conn: c.id, Seq: r.seq}
 		out := a.Decode(t, r.frame)
+		if req, ok := out.Body.(*event.Produce); ok {
+			c.server.converters.convert(req, c.worker.image.Load())
+		}
 		if r.limited {
 			c.admit(a, &r, &out, now)
 		}

@@ -50,6 +50,7 @@ type Server struct {
 	handshakes    handshakeSet
 	clients       *clients
 	ipLimits      *ipLimiter
+	converters    *converters
 	quotas        *quota.Limiter
 	policy        *acl.Policy // nil if ACLs are not enforced
 	clock         clock
@@ -75,6 +76,8 @@ type Server struct {
 // Options holds the server's dependencies and the settings that are not part of its configuration.
 type Options struct {
 	Log *slog.Logger
+	// Level, if not nil, follows the dynamic logging.level.
+	Level *slog.LevelVar
 	// Limits apply to each connection. Frame comes from the configuration; zero fields use net/conn's defaults.
 	Limits conn.Limits
 	// Fatal is called on an invariant violation or any other panic, and must end the process. dump writes the most
@@ -107,11 +110,14 @@ func Start(c config.Config, o Options) (*Server, error) {
 		return nil, errors.Join(err, s.closeListeners(), s.dir.Close())
 	}
 	s.peers, s.policy = s.newPeers(), b.Policy()
+	s.converters = newConverters(b.Settings(), event.NodeID(c.NodeID))
 	s.createLoops(b)
 	go s.run()
 	go s.logStatusChanges()
 	go s.monitorGroupLag()
 	s.acceptAll()
+	go s.checkAdvertisedAddresses()
+	go s.watchConfigs(b.Settings(), o.Level)
 	return s, nil
 }
 

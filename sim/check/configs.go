@@ -33,6 +33,7 @@ type configChecker struct {
 // partitionBounds is the range of partition counts that may be reported for a topic.
 type partitionBounds struct {
 	lower, upper int32
+	converts     bool                   // it has a compression.type, so a batch may grow; O61 checks by how much
 	deleted      bool                   // the name may now belong to a smaller topic
 	reported     map[event.ConnID]int32 // in this incarnation
 }
@@ -88,6 +89,8 @@ func (s *configChecker) onRequest(t event.RequestID, body event.Body) {
 		for _, topic := range req.Topics {
 			c := s.topic(topic.Name)
 			c.upper = max(c.upper, topic.Partitions, int32(len(topic.Assignment)))
+			c.converts = c.converts ||
+				slices.ContainsFunc(topic.Configs, func(e event.ConfigEntry) bool { return e.Key == "compression.type" })
 		}
 	case *event.AlterConfigs:
 		s.clock++

@@ -59,7 +59,7 @@ func (s *configChecker) checkMessageSize(t event.RequestID, req *event.Produce, 
 			return violation{"O32", fmt.Sprintf(
 				"batch of %d bytes was accepted, expected MESSAGE_TOO_LARGE: topic %s has max.message.bytes=%d",
 				size, name, limit)}
-		case r.Partitions[i].Code == event.CodeMessageTooLarge && size <= limit:
+		case r.Partitions[i].Code == event.CodeMessageTooLarge && size <= limit && !s.topic(name).converts:
 			return violation{"O32", fmt.Sprintf(
 				"batch of %d bytes was rejected as too large, expected it to fit: topic %s has max.message.bytes=%d",
 				size, name, limit)}

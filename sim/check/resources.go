@@ -41,6 +41,9 @@ func (c *resourceChecker) onEvent(w *world.World, k *fault.Store, node int, ev *
 	case *event.Produce:
 		for i := range m.Partitions {
 			c.largestBatch = max(c.largestBatch, int64(len(m.Partitions[i].Batch)))
+			if p := &m.Partitions[i]; p.LargestRecord > 0 { // it may be stored uncompressed
+				c.largestBatch = max(c.largestBatch, int64(p.LargestRecord)*int64(record.Batch(p.Batch).Count()))
+			}
 		}
 	case *event.Fetch:
 		if c.fetches == nil {

@@ -2,10 +2,12 @@ package check
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/workload"
 )
 
 // restartChecker compares what successive incarnations of a node recover. Data that one recovery found must survive
@@ -24,6 +26,9 @@ type fingerprint struct {
 }
 
 func fingerprintOf(b []byte) fingerprint {
+	if len(b) > record.HeaderSize && record.Batch(b).Codec() != record.CodecNone { // the broker may change the codec
+		b = slices.Concat(b[:record.HeaderSize], workload.RecordsOf(b))
+	}
 	return fingerprint{record.Checksum(b[stampedBytes:]), len(b)}
 }
 

@@ -24,7 +24,8 @@ func (t *storeTrial) checkTruncation() string {
 	}
 	what := fmt.Sprintf("partition %v, truncated from offset %d to %d: ", p.TP(), p.Log().End(), b.BaseOffset())
 	s.Truncate(p, b.BaseOffset(), p.Log().LastEpoch(), &s.out)
-	if !s.runUntil(func() bool { return s.AppendCapacity() >= int64(len(b)) }) {
+	admitted := func() bool { return s.PrepareAppend(s.now, p, len(b), b.MaxTimestamp(), &s.out) == store.Admitted }
+	if !s.runUntil(admitted) {
 		return what + "the store accepts no more appends"
 	}
 	if b.LeaderEpoch() > p.Log().LastEpoch() {

@@ -67,6 +67,9 @@ type Header struct {
 	ACLs bool `json:"acls,omitempty"`
 	// Transactions is set if the clients are transactional.
 	Transactions *TxnLimits `json:"transactions,omitempty"`
+	// LeaderRate and FollowerRate are the brokers' replication throttles in bytes per second; 0 for none.
+	LeaderRate   int64 `json:"leader_rate,omitempty"`
+	FollowerRate int64 `json:"follower_rate,omitempty"`
 	// Cleaner configures log compaction. Nil means the defaults.
 	Cleaner *Cleaner `json:"cleaner,omitempty"`
 
@@ -124,6 +127,11 @@ type Topic struct {
 	// The replication factor and min.insync.replicas. Zero means 1.
 	Replicas  int16 `json:"replicas,omitempty"`
 	MinInsync int32 `json:"min_insync,omitempty"`
+	// Codec is compression.type, if set. Unclean is unclean.leader.election.enable. Throttled subjects all replicas to
+	// the brokers' throttles.
+	Codec     string `json:"codec,omitempty"`
+	Unclean   bool   `json:"unclean,omitempty"`
+	Throttled bool   `json:"throttled,omitempty"`
 	// Compacted is nil unless the topic is compacted.
 	Compacted *CompactedTopic `json:"compacted,omitempty"`
 }
@@ -186,6 +194,7 @@ type Store struct {
 	Reserve       int64      `json:"reserve"`
 	SealAfter     event.Time `json:"seal_ns"`
 	DirectBytes   int        `json:"direct,omitempty"`
+	LargestBatch  int64      `json:"largest_batch,omitempty"`
 	DirectWrites  int        `json:"direct_writes,omitempty"`
 	Writing       int        `json:"writing,omitempty"` // 0 means InFlight
 	WriteBehind   int        `json:"write_behind"`

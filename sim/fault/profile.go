@@ -10,6 +10,7 @@ type Profile struct {
 	Cluster      bool // several brokers in most runs
 	Replicated   bool // with Cluster: topics are replicated
 	BadDisk      bool // with Replicated: all damage hits one disk and no data may be lost
+	Policies     bool // topics use codecs, oversized batches, throttles or unclean elections
 	Compacted    bool // most topics are compacted
 	Groups       bool // clients include group members
 	Transactions bool // the clients are transactional
@@ -30,6 +31,7 @@ const (
 
 // mix lists the profiles that Mixed selects from. A name that is repeated is selected more often.
 var mix = []string{
+	Policies, PoliciesCluster,
 	AnySingle, AnySingle, AnySingle, AnyCluster, AnyCluster, AnyCluster, AnyCluster,
 	Compaction, CompactionCluster, Groups, GroupsCluster, Transactions, TransactionsCluster,
 }
@@ -108,6 +110,7 @@ var profiles = []Profile{
 func Profiles() []string {
 	names := []string{Mixed, AnySingle, AnyCluster, Compaction, CompactionCluster, Groups, GroupsCluster, Transactions,
 		TransactionsCluster}
+	names = append(names, Policies, PoliciesCluster)
 	for i := range profiles {
 		names = append(names, profiles[i].Name)
 	}
@@ -121,6 +124,11 @@ func ProfileOf(seed uint64, name string) (Profile, bool) {
 	}
 	if name == "" || name == AnySingle || name == AnyCluster {
 		return drawProfile(seed, name == AnyCluster), true
+	}
+	if name == Policies || name == PoliciesCluster {
+		p := drawBaseProfile(seed, name, name == PoliciesCluster)
+		p.Policies, p.Compacted = true, seed%8 == 0
+		return p, true
 	}
 	if name == Compaction || name == CompactionCluster {
 		p := drawBaseProfile(seed, name, name == CompactionCluster)

@@ -21,6 +21,7 @@ var blackBox = []string{
 	"O50", "O51", "O52", "O75", "O76", "O77",
 	"O60", "O61", "O62", "O63", "O64", "O65", "O66", "O67", "O68", "O69", "O90", "O91", "O92",
 	"O80", "O81", "O82", "O83", "O84", "O85", "O86",
+	"O100", "O101",
 	"O70", "O71", "O72", "O73", "O74",
 	"O41", "O42", // visible as the memory and disk reads of the process
 }
@@ -45,6 +46,10 @@ func cannotTrigger(c mutant.ID, p *fault.Plan) bool {
 		return !slices.ContainsFunc(p.Faults, func(f fault.Fault) bool {
 			return f.Where == fault.InJournal && f.DestroysData()
 		})
+	case mutant.LeaderUnthrottled:
+		return p.Header.LeaderRate == 0
+	case mutant.FollowerUnthrottled:
+		return p.Header.FollowerRate == 0
 	case mutant.DiscardBelowDurable:
 		return p.Header.Label != fault.LabelDetect
 	case mutant.ActiveProducerExpires:
@@ -78,6 +83,10 @@ func profileOf(c mutant.ID) string {
 		return "replicas"
 	}
 	switch c {
+	case mutant.CodecIgnored, mutant.OversizedUnprepared:
+		return fault.Policies
+	case mutant.LeaderUnthrottled, mutant.FollowerUnthrottled, mutant.UncleanUnrequested:
+		return fault.PoliciesCluster
 	case mutant.DirectRewrites, mutant.DedupWindow:
 		return "crash"
 	case mutant.SilentFollowerStays, mutant.TruncatedVotersKept, mutant.LastBatchUninherited:

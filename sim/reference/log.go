@@ -134,6 +134,7 @@ func (m *Model) Appending(tp event.TP, data []byte) {
 	m.checkRoll(r, view.Log, b)
 	known := r.batches[at]
 	if s.role != replica.Leader {
+		m.noteCopied(tp, b)
 		compacted := b.BaseOffset() < s.rewritten
 		if known == nil || !compacted && !bytes.HasPrefix(b, known.header) || !known.path.hasPrefix(s.path) {
 			m.failf("O60", "%s: follower appends batch [%d, %d) of epoch %d, which no leader appended to this log: %s",

@@ -29,6 +29,7 @@ type Model struct {
 	producerIDs map[int64]bool
 	quorum      quorumModel
 	codec       *kafka.Codec
+	converter   *kafka.Converter // created on first use
 
 	diskFaults  bool // the plan makes reads or writes fail, or changes files
 	clockFaults bool
@@ -55,6 +56,7 @@ type worker struct {
 	images       []*metadata.Image // adopted by the router, starting with nil
 	replicas     []*replicaModel   // in the shard's order
 	nextISRCheck event.Time
+	throttles    throttleModel
 	proposing    bool // an AlterPartition request is in flight
 }
 

@@ -91,6 +91,7 @@ func limitCode(l *event.TopicLimits, size int, timestamps []int64, wall int64) e
 // checkAppend checks a batch that a leader is about to append.
 func (m *Model) checkAppend(r *replicaModel, b *batch) {
 	s, h := r.current(), b.header
+	m.checkCodec(r, h)
 	if code := limitCode(&s.limits, h.Size(), b.timestamps, m.wall); code != event.CodeNone {
 		m.failf("O61", "%s: leader appends %d bytes with timestamps %v at time %d, expected error %d under %+v",
 			r, h.Size(), b.timestamps, m.wall, code, s.limits)
@@ -161,7 +162,8 @@ func (m *Model) mayReject(q *request, w window, s *state, b record.Batch, code e
 		timestamps := m.timestampsOf(b)
 		return s.log != nil && (code == event.CodeInvalidTimestamp && m.clockFaults ||
 			code == limitCode(&s.limits, len(b), timestamps, q.wall) ||
-			code == limitCode(&s.limits, len(b), timestamps, m.wall))
+			code == limitCode(&s.limits, len(b), timestamps, m.wall) ||
+			code == limitCode(&s.limits, m.storedSize(&s.limits, b), nil, 0))
 	case event.CodeOutOfOrderSequence, event.CodeInvalidProducerEpoch, event.CodeDuplicateSequence:
 		want, _, certain := m.sequenceVerdict(s, b)
 		return code == want || !certain

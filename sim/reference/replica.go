@@ -97,14 +97,17 @@ func (m *Model) shardStepped(ev *event.Event, effects []event.Effect) {
 	if !ev.More {
 		m.checkExpiry(w.replicas, sh.Store())
 	}
+	m.noteReplicaFetch(ev)
 	for i := range effects {
 		switch body := effects[i].Body.(type) {
 		case *event.ReplicaFetch:
 			m.checkReport(body)
+			m.checkFollowerThrottle(body)
 		case *event.AlterPartition:
 			m.checkProposals(body)
 		case *event.ReplicaFetched:
 			m.checkDivergence(body)
+			m.checkLeaderThrottle(effects[i].RequestID, body)
 		}
 	}
 }

@@ -80,7 +80,7 @@ func parseBatches(dst []history.Record, p []byte, from int64) []history.Record {
 
 // parseRecords appends the records of a batch whose checksum is valid.
 func parseRecords(dst []history.Record, b record.Batch, from int64) []history.Record {
-	r := reader{p: recordsOf(b)}
+	r := reader{p: RecordsOf(b)}
 	for range b.Count() {
 		end := r.varint()
 		end = int64(len(r.p)) - end

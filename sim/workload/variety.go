@@ -180,8 +180,8 @@ func compress(b record.Batch, codec int8) record.Batch {
 
 var codecs = sync.Pool{New: func() any { return kafka.NewCodec(kafka.Limits{}) }}
 
-// recordsOf returns the uncompressed records of b, or nil if they cannot be decompressed.
-func recordsOf(b record.Batch) []byte {
+// RecordsOf returns the uncompressed records of b, or nil if they cannot be decompressed.
+func RecordsOf(b record.Batch) []byte {
 	if b.Codec() == record.CodecNone {
 		return b.Records()
 	}

@@ -74,6 +74,8 @@ var checkers = []Checker{
 	{"O72", "complete-deadline", "a tick before a worker's deadline has no effect"},
 	{"O73", "failure-detection", "ISR shrink, fencing and resignation follow their timeouts"},
 	{"O74", "inherited-state", "voters and the producers of deleted batches survive truncation and reset"},
+	{"O100", "topic-codec", "a leader stores batches with the topic's compression.type"},
+	{"O101", "replication-throttle", "throttled replicas outside the ISR are copied no faster than the rate"},
 	{"O90", "credentials", "acknowledged credential changes take effect and survive restarts"},
 	{"O91", "authorization", "requests are allowed as the ACLs say, and a revoked permission stays revoked"},
 	{"O92", "acl-changes", "acknowledged ACL and quota changes take effect and survive restarts"},

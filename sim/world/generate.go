@@ -34,6 +34,10 @@ func Generate(seed uint64, profile string) (*fault.Plan, error) {
 	if p.Enabled(seed, fault.Boundary) && !p.Transactions {
 		workload.ApplyBoundaries(&plan.Header, plan.Ops)
 	}
+	if p.Policies {
+		fault.DrawPolicies(&plan.Header)
+		workload.AddOversizedBatches(&plan.Header, plan.Ops)
+	}
 	plan.Faults = fault.Faults(&plan.Header, p, want)
 	if p.Enabled(seed, fault.Churn) {
 		workload.SpreadProduces(&plan.Header, plan.Ops)

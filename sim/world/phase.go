@@ -31,6 +31,7 @@ func (w *World) Phase() string { return w.phase.String() }
 
 // advancePhase enters the next phase if the current one is complete, and fails the run if it takes too long.
 func (w *World) advancePhase() {
+	w.noteUncleanElections()
 	switch w.phase {
 	case phaseChaos:
 		mayEnd := w.now >= w.plan.Header.FaultsUntil || w.queue.len() == 0

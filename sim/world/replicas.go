@@ -85,7 +85,7 @@ func (w *World) describeReplicaLag() string {
 
 func (w *World) describePartitionLag(t *metadata.Topic, p *metadata.Partition) string {
 	tp := event.TP{Topic: t.ID, Partition: p.Number}
-	if p.Leader == metadata.NoLeader && w.uncleanElected[tp] {
+	if p.Leader == metadata.NoLeader && w.UncleanElected(tp) {
 		return "has no leader after an unclean election"
 	}
 	if len(p.Replicas) == 1 {

@@ -18,7 +18,9 @@ func configureTransactions(c *broker.Config, limits *fault.TxnLimits) {
 }
 
 // MayHaveLostData reports whether damage or an unclean election excuses the loss of committed records in any partition.
-func (w *World) MayHaveLostData() bool { return w.Damaged() || len(w.uncleanElected) > 0 }
+func (w *World) MayHaveLostData() bool {
+	return w.Damaged() || len(w.uncleanElected)+len(w.autoElected) > 0
+}
 
 // maybeDelayRelay delays the response to the verification that pc has just sent, so that a marker can overtake it. Or
 // it delays a marker and fails its connection, so that it arrives after its retry, during a later transaction.

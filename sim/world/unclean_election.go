@@ -41,8 +41,10 @@ func (w *World) startUncleanElections() bool {
 	return true
 }
 
-// UncleanElected reports whether the operator requested an unclean leader election for tp.
-func (w *World) UncleanElected(tp event.TP) bool { return w.uncleanElected[tp] }
+// UncleanElected reports whether the operator or the topic requested an unclean leader election for tp.
+func (w *World) UncleanElected(tp event.TP) bool {
+	return w.uncleanElected[tp] || slices.Contains(w.autoElected, tp)
+}
 
 // pickUncleanLeader picks, depending on the seed, the replica with the most data (by last epoch, then log end offset)
 // or the one with the least. The latter forces the other replicas to truncate.

@@ -66,6 +66,7 @@ type World struct {
 	pausesEnd      event.Time        // end of the last pause that began in the chaos phase
 	deletesData    bool              // the plan may delete records or topics
 	damage         *Damage           // damage to data with no second copy on its disk; nil if none
+	autoElected    []event.TP        // see noteUncleanElections
 	uncleanElected map[event.TP]bool // nil until startUncleanElections has run
 
 	rewritten map[event.TP]int64 // see Rewritten; never iterated

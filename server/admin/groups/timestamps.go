@@ -73,7 +73,7 @@ func (t *timestamps) fetch(ctx context.Context, cl *kgo.Client) {
 	var workers sync.WaitGroup
 	for range concurrentFetches {
 		workers.Go(func() {
-			codec := kafka.NewCodec(kafka.Limits{})
+			codec := kafka.NewCodec(kafka.StoredLimits())
 			for at := range queue {
 				l := t.lookups[at]
 				if err := t.search(ctx, cl.Broker(int(l.leader)), codec, at, l); err != nil {

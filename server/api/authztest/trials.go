@@ -73,7 +73,7 @@ func needs(key kmsg.Key, version int16) (all []grant, ok bool) {
 		kmsg.ElectLeaders, kmsg.UpdateFeatures, kmsg.UnregisterBroker, kmsg.AddRaftVoter, kmsg.RemoveRaftVoter,
 		kmsg.WriteTxnMarkers:
 		all = []grant{cluster(event.ACLAlter)}
-	case kmsg.DescribeClientQuotas:
+	case kmsg.DescribeClientQuotas, kmsg.ListConfigResources:
 		all = []grant{cluster(event.ACLDescribeConfigs)}
 	case kmsg.AlterClientQuotas:
 		all = []grant{cluster(event.ACLAlterConfigs)}

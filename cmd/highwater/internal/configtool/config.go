@@ -1,4 +1,5 @@
-package main
+// Package configtool implements `highwater config`.
+package configtool
 
 import (
 	"io"
@@ -9,11 +10,26 @@ import (
 	"github.com/highwater-log/highwater/server/config"
 )
 
-func newConfig() *cobra.Command {
-	return cli.Group("config", "Show documentation for broker configuration keys", newConfigExplain())
+// New returns the config command.
+func New() *cobra.Command {
+	return cli.Group("config", "Check a broker configuration, or show the documentation of its keys",
+		newCheck(), newExplain(), newReference())
 }
 
-func newConfigExplain() *cobra.Command {
+func newReference() *cobra.Command {
+	return &cobra.Command{
+		Use:     "reference",
+		Short:   "Print all broker, topic and group keys as Markdown",
+		Example: "  highwater config reference",
+		Args:    cli.ExactArgs(0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			_, err := io.WriteString(cmd.OutOrStdout(), config.Reference())
+			return err
+		},
+	}
+}
+
+func newExplain() *cobra.Command {
 	var out cli.Output
 	cmd := &cobra.Command{
 		Use:   "explain [KEY]",

@@ -1,0 +1,79 @@
+package configtool
+
+import (
+	"errors"
+	"io"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/server/config"
+	"github.com/highwater-log/highwater/server/node"
+)
+
+// report is the result of `config check`.
+type report struct {
+	Errors   []config.Problem `json:"errors"`
+	Warnings []config.Problem `json:"warnings"`
+}
+
+func newCheck() *cobra.Command {
+	var out cli.Output
+	var strict bool
+	cmd := &cobra.Command{
+		Use:   "check FILE",
+		Short: "Report all errors and warnings in a server.properties file",
+		Long: `Read FILE and the HIGHWATER_ environment variables as 'highwater serve' would, and the certificate
+and password files that they name. No port or data directory is opened, so a broker may be running.
+
+The exit code is 0 if the configuration is valid, 10 if it is not, and 2 if FILE cannot be read.`,
+		Example: `  highwater config check server.properties
+  highwater config check server.properties --strict --output json`,
+		Args: cli.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			r, err := check(args[0])
+			if err != nil {
+				return cli.Usagef("%w", err)
+			}
+			if err := out.Print(cmd.OutOrStdout(), r, r.print); err != nil {
+				return err
+			}
+			if len(r.Errors) > 0 || strict && len(r.Warnings) > 0 {
+				return cli.WithCode(cli.ExitFinding, "%s did not pass the check", args[0])
+			}
+			return nil
+		},
+	}
+	cmd.Flags().BoolVar(&strict, "strict", false, "fail on warnings too")
+	out.AddOutputFlag(cmd)
+	return cmd
+}
+
+func check(file string) (*report, error) {
+	c, err := config.Load(file, os.Environ(), nil)
+	problems, invalid := errors.AsType[config.Problems](err)
+	if err != nil && !invalid {
+		return nil, err
+	}
+	r := &report{append([]config.Problem{}, problems...), append([]config.Problem{}, c.Warnings...)}
+	if !invalid {
+		for _, err := range node.CheckConfig(&c) {
+			r.Errors = append(r.Errors, config.Problem{Message: err.Error()})
+		}
+	}
+	for _, name := range c.IgnoredEnv {
+		r.Warnings = append(r.Warnings, config.Problem{Where: name, Message: "no effect: the variable is unknown"})
+	}
+	return r, nil
+}
+
+func (r *report) print(w io.Writer) {
+	for _, p := range r.Warnings {
+		cli.Linef(w, "warning: %s", p)
+	}
+	for _, p := range r.Errors {
+		cli.Linef(w, "error: %s", p)
+	}
+	cli.Linef(w, "errors: %d, warnings: %d", len(r.Errors), len(r.Warnings))
+}

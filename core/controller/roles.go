@@ -1,0 +1,28 @@
+package controller
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+)
+
+// checkRoles returns why a node cannot register without the broker role, or "".
+func checkRoles(im *metadata.Image, r *event.RegisterBroker) string {
+	if b := (metadata.Broker{Endpoints: r.Endpoints}); !b.ControllerOnly() {
+		return ""
+	}
+	if im.BrokerCount() > 0 && im.Level() < event.Level2 {
+		return event.Level2.Required("process.roles=controller")
+	}
+	for t := range im.Topics() {
+		for p := range t.Partitions() {
+			if slices.Contains(p.Replicas, r.Broker) {
+				return fmt.Sprintf("node %d has process.roles=controller, but hosts a replica of %s-%d. Start it with "+
+					"the broker role and run 'highwater cluster drain %[1]d' first", r.Broker, t.Name, p.Number)
+			}
+		}
+	}
+	return ""
+}

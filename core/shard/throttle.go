@@ -1,0 +1,150 @@
+package shard
+
+import (
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
+)
+
+// throttles paces replication to and from replicas outside the ISR (KIP-73). It never delays a commit.
+type throttles struct {
+	leader, follower pacer // for the replicas that their topics list
+	catchUp          pacer // for all catch-up fetchers; see Config.CatchUpRate
+	// releasedAt is the last turn that found the leader throttle open. All sessions may send in that turn, or the first
+	// would starve the others.
+	releasedAt event.Time
+}
+
+// throttleBurst is the unused time that a throttle can save up. Without it, a replica that has caught up would report
+// that only after a pause, when it is behind again.
+const throttleBurst = 100 * event.Millisecond
+
+// maxPause keeps a pacer's arithmetic from overflowing.
+const maxPause = 1 << 60
+
+// pacer spaces transfers so that they average a rate.
+type pacer struct {
+	rate  int64      // bytes per second; 0 for no limit
+	until event.Time // no transfer starts before this
+}
+
+// charge accounts for n bytes, as if their transfer had begun at the given time or after the previous one.
+func (p *pacer) charge(begun event.Time, n int64) {
+	if p.rate > 0 && n > 0 {
+		p.until = min(max(p.until, begun)+event.Time(n)*event.Second/event.Time(p.rate), begun+maxPause)
+	}
+}
+
+// setRate changes the rate, also for the bytes whose pause has not ended.
+func (p *pacer) setRate(now event.Time, rate int64) {
+	if rate != p.rate && p.until > now {
+		owed := int64(p.until-now) * p.rate / int64(event.Second)
+		p.rate, p.until = rate, now
+		p.charge(now, owed)
+	}
+	p.rate = rate
+}
+
+// portion lowers the size of a transfer to one second's worth.
+func (p *pacer) portion(size int64) int64 {
+	if p.rate == 0 {
+		return size
+	}
+	return min(size, p.rate)
+}
+
+func (t *throttles) setRates(now event.Time, rates event.ThrottleRates) {
+	if mutant.Enabled(mutant.LeaderUnthrottled) {
+		rates.Leader = 0
+	}
+	if mutant.Enabled(mutant.FollowerUnthrottled) {
+		rates.Follower = 0
+	}
+	t.leader.setRate(now, rates.Leader)
+	t.follower.setRate(now, rates.Follower)
+}
+
+// limitsFetching reports whether the follower throttle applies to p.
+func (t *throttles) limitsFetching(p *partition) bool {
+	return p.throttled && t.follower.rate > 0 && !p.replica.InSync()
+}
+
+// fetchAt returns the earliest time of the next request of f.
+func (t *throttles) fetchAt(f *fetcher) event.Time {
+	if !f.bulk {
+		return 0
+	}
+	return max(t.catchUp.until, t.follower.until)
+}
+
+// onFetched charges a response that f received.
+func (t *throttles) onFetched(
+	now event.Time, f *fetcher, results []event.ReplicaResponse, partitions map[event.TP]*partition,
+) {
+	if !f.bulk {
+		return
+	}
+	for i := range results {
+		n := recordBytes(&results[i])
+		t.catchUp.charge(now, n)
+		if p := partitions[results[i].TP]; p != nil && t.limitsFetching(p) {
+			t.follower.charge(now-throttleBurst, n)
+		}
+	}
+}
+
+// limitsSending reports whether the leader throttle applies to a follower of p.
+func (t *throttles) limitsSending(p *partition, follower event.NodeID) bool {
+	return p.throttled && t.leader.rate > 0 && !slices.Contains(p.replica.Assignment().ISR, follower)
+}
+
+// allowance returns how many of a response's size bytes may be throttled records.
+func (t *throttles) allowance(now event.Time, size int64) int64 {
+	if now < t.leader.until && now != t.releasedAt {
+		return 0
+	}
+	return t.leader.portion(size)
+}
+
+// onSent charges a response to a follower.
+func (t *throttles) onSent(now event.Time, x *pendingReplicaFetch) {
+	for i, rc := range x.contexts {
+		if rc.p != nil && t.limitsSending(rc.p, x.follower) {
+			t.leader.charge(now-throttleBurst, recordBytes(&x.reply.Partitions[i]))
+		}
+	}
+}
+
+// releaseAt returns when the throttled partitions of f can be served, or Never if it has none.
+func (t *throttles) releaseAt(f *session) event.Time {
+	if len(f.throttled) == 0 {
+		return event.Never
+	}
+	return t.leader.until
+}
+
+// release returns the throttled partitions to their sessions once the pause has ended.
+func (t *throttles) release(now event.Time, sessions []*session) {
+	if now < t.leader.until {
+		return
+	}
+	t.releasedAt = now
+	requeueThrottled(sessions)
+}
+
+// requeueThrottled makes the sessions consider their throttled partitions again, ahead of the others.
+func requeueThrottled(sessions []*session) {
+	for _, f := range sessions {
+		if len(f.throttled) > 0 {
+			f.updated, f.throttled, f.urgent = append(f.throttled, f.updated...), nil, true
+		}
+	}
+}
+
+func recordBytes(r *event.ReplicaResponse) (n int64) {
+	for _, piece := range r.Records {
+		n += int64(len(piece))
+	}
+	return n
+}

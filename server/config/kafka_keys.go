@@ -1,0 +1,164 @@
+package config
+
+import "strings"
+
+// kafkaKey describes keys of Kafka that Highwater does not implement. A declared key takes precedence.
+type kafkaKey struct {
+	names  []string // patterns, in which * matches anything
+	reason string
+	// strict is set if operators rely on the key for safety or security. It is then an error, unless its value is empty
+	// or matches one of the harmless patterns.
+	strict   bool
+	harmless []string
+}
+
+// kafkaKeys covers Kafka 4.4, and keys of earlier releases that remain in many files.
+var kafkaKeys = []kafkaKey{
+	{
+		reason: "Highwater manages its own threads, queues and buffers",
+		names: strings.Fields(`*.purgatory.purge.interval.requests *.load.buffer.size *.append.linger.ms
+			*.cached.buffer.max.bytes group.coordinator.threads group.coordinator.background.threads
+			share.coordinator.threads num.replica.alter.log.dirs.threads queued.max.requests
+			log.cleaner.io.buffer.load.factor log.cleaner.io.buffer.size *.assignor.offload.enable
+			max.incremental.fetch.session.cache.slots max.request.partition.size.limit *.topic.compression.codec
+			remote.log.manager.* remote.log.reader.* remote.log.index.*`),
+	},
+	{
+		reason: "the kernel sizes socket buffers and backlogs",
+		names: strings.Fields(`socket.send.buffer.bytes socket.receive.buffer.bytes
+			replica.socket.receive.buffer.bytes socket.listen.backlog.size`),
+	},
+	{
+		reason: "records are flushed before they are acknowledged",
+		names: strings.Fields(`log.flush.offset.checkpoint.interval.ms log.flush.scheduler.interval.ms
+			log.flush.start.offset.checkpoint.interval.ms replica.high.watermark.checkpoint.interval.ms`),
+	},
+	{
+		reason: "followers fetch batches of any size without tuning",
+		names: strings.Fields(`replica.fetch.backoff.ms replica.fetch.max.bytes replica.fetch.min.bytes
+			replica.fetch.response.max.bytes replica.fetch.wait.max.ms replica.socket.timeout.ms
+			follower.fetch.last.tiered.offset.enable`),
+	},
+	{
+		reason: "Highwater has its own fixed timeouts and intervals",
+		names: strings.Fields(`add.partitions.to.txn.* broker.heartbeat.interval.ms broker.session.timeout.ms
+			controller.quorum.election.* controller.quorum.fetch.* controller.quorum.request.timeout.ms
+			controller.quorum.retry.backoff.ms controller.socket.timeout.ms *.quota.window.num
+			*.quota.window.size.seconds group.consumer.regex.refresh.interval.ms
+			initial.broker.registration.timeout.ms leader.imbalance.check.interval.seconds
+			leader.imbalance.per.broker.percentage log.dir.failure.timeout.ms log.initial.task.delay.ms
+			request.timeout.ms server.max.startup.time.ms socket.connection.setup.*
+			transaction.*.cleanup.interval.ms unclean.leader.election.interval.ms
+			sasl.oauthbearer.jwks.endpoint.retry.* remote.fetch.max.wait.ms remote.list.offsets.request.timeout.ms
+			early.start.listeners`),
+	},
+	{
+		reason: "snapshots keep the metadata log short without tuning",
+		names:  strings.Fields(`metadata.log.max.* metadata.log.segment.* metadata.max.* internal.metadata.*`),
+	},
+	{
+		reason: "metrics are served at /metrics on http.listener",
+		names: strings.Fields(`metric.reporters metrics.* kafka.metrics.* auto.include.jmx.reporter
+			controller.performance.* telemetry.max.bytes`),
+	},
+	{
+		reason: "brokers use the controller listener for all traffic between them, and authenticate with certificates",
+		names: strings.Fields(`inter.broker.listener.name security.inter.broker.protocol
+			control.plane.listener.name sasl.mechanism.controller.protocol sasl.mechanism.inter.broker.protocol
+			sasl.client.* sasl.login.* sasl.oauthbearer.assertion.* sasl.oauthbearer.client.*
+			sasl.oauthbearer.jwt.retriever.class sasl.oauthbearer.scope* sasl.oauthbearer.token.endpoint.url
+			ssl.endpoint.identification.algorithm`),
+	},
+	{
+		reason: "TLS uses unencrypted PEM files and no Java providers",
+		names: strings.Fields(`ssl.key.password ssl.keystore.password ssl.truststore.password
+			ssl.keymanager.algorithm ssl.trustmanager.algorithm ssl.protocol ssl.provider
+			ssl.secure.random.implementation ssl.allow.*`),
+	},
+	{
+		reason: "it is always enabled",
+		names: strings.Fields(`controlled.shutdown.enable transaction.partition.verification.enable
+			group.coordinator.rebalance.protocols`),
+	},
+	{
+		reason: "Kafka 4 no longer has it",
+		names: strings.Fields(`zookeeper.* broker.id.generation.enable reserved.broker.max.id
+			inter.broker.protocol.version log.message.format.version log.message.downconversion.enable
+			offsets.commit.required.acks controlled.shutdown.max.retries controlled.shutdown.retry.backoff.ms
+			password.encoder.*`),
+	},
+	{
+		reason: "Highwater has no equivalent",
+		names: strings.Fields(`group.streams.* group.share.assignors group.share.*.class.name
+			group.share.initialize.retry.interval.ms share.coordinator.* remote.log.metadata.*
+			remote.log.storage.manager.* delegation.token.expiry.* delegation.token.max.lifetime.ms sasl.kerberos.*
+			sasl.oauthbearer.allow.unverified.* unstable.*`),
+	},
+	{
+		reason: "Highwater cannot load Java plug-ins, and behaves like the built-in one",
+		names: strings.Fields(`alter.config.policy.class.name create.topic.policy.class.name
+			client.quota.callback.class principal.builder.class replica.selector.class
+			sasl.server.callback.handler.class sasl.oauthbearer.jwt.validator.class ssl.engine.factory.class
+			security.providers`),
+		strict: true,
+		harmless: strings.Fields(`*.DefaultKafkaPrincipalBuilder *.RackAwareReplicaSelector *.DefaultJwtValidator
+			*.BrokerJwtValidator *.OAuthBearerValidatorCallbackHandler`),
+	},
+	{
+		reason: "values are not substituted; use HIGHWATER_ environment variables",
+		names:  strings.Fields(`config.providers*`),
+		strict: true,
+	},
+	{
+		reason:   "sasl.enabled.mechanisms is enough, and 'highwater user' manages the users",
+		names:    strings.Fields(`sasl.jaas.config`),
+		strict:   true,
+		harmless: strings.Fields(`*.ScramLoginModule* *.OAuthBearerLoginModule*`),
+	},
+	{
+		reason: "keys and certificates come from ssl.keystore.location and ssl.truststore.location",
+		names:  strings.Fields(`ssl.keystore.key ssl.keystore.certificate.chain ssl.truststore.certificates`),
+		strict: true,
+	},
+	{
+		reason: "cipher suites cannot be chosen; ssl.enabled.protocols=TLSv1.3 allows only modern ones",
+		names:  strings.Fields(`ssl.cipher.suites`),
+		strict: true,
+	},
+	{
+		reason:   "use max.connections.per.ip, max.connection.rate.per.ip or an IP quota",
+		names:    strings.Fields(`max.connections.per.ip.overrides max.connection.creation.rate`),
+		strict:   true,
+		harmless: strings.Fields(`2147483647`),
+	},
+	{
+		reason:   "compacted topics are always compacted",
+		names:    strings.Fields(`log.cleaner.enable`),
+		strict:   true,
+		harmless: strings.Fields(`true`),
+	},
+	{
+		reason:   "add voters with 'highwater cluster add-voter'",
+		names:    strings.Fields(`controller.quorum.auto.join.enable`),
+		strict:   true,
+		harmless: strings.Fields(`false`),
+	},
+	{
+		reason: "use listeners and advertised.listeners",
+		names:  strings.Fields(`port host.name advertised.port advertised.host.name`),
+		strict: true,
+	},
+	{
+		reason:   "use log.message.timestamp.before.max.ms and log.message.timestamp.after.max.ms",
+		names:    strings.Fields(`log.message.timestamp.difference.max.ms`),
+		strict:   true,
+		harmless: strings.Fields(`9223372036854775807`),
+	},
+	{
+		reason: "the feature is not implemented",
+		names: strings.Fields(`delegation.token.secret.key delegation.token.master.key
+			transaction.two.phase.commit.enable cordoned.log.dirs`),
+		strict:   true,
+		harmless: strings.Fields(`false`),
+	},
+}

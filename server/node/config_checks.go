@@ -1,0 +1,110 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"time"
+
+	"github.com/highwater-log/highwater/core/broker"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/group"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/server/certs"
+	"github.com/highwater-log/highwater/server/config"
+)
+
+// CheckConfig returns the errors that Start would find in a loaded configuration and in the certificate and password
+// files that it names. It opens no socket and no data directory.
+func CheckConfig(c *config.Config) (errs []error) {
+	settings, err := metadata.NewSettings(coreConfigs(c), broker.LargestBatch())
+	if err == nil {
+		_, err = group.NewConfig(settings)
+	}
+	if err != nil {
+		errs = append(errs, err)
+	}
+	if _, err := bootstrapCredentials(c); err != nil {
+		errs = append(errs, fmt.Errorf("%s: %w", config.BootstrapPassword, err))
+	}
+	check := func(name string, node event.NodeID) {
+		if security := c.SecurityOf(name); security.Protocol.TLS() {
+			if _, err := certs.Open(security, node, slog.New(slog.DiscardHandler)); err != nil {
+				errs = append(errs, fmt.Errorf("listener %s: %w", name, err))
+			}
+		}
+	}
+	for _, l := range c.Listen {
+		check(l.Name, event.NoNode)
+	}
+	check(event.PeerListener, event.NodeID(c.NodeID))
+	check(config.HTTPName, event.NoNode)
+	return errs
+}
+
+// checkAdvertisedAddresses warns about each advertised address at which the broker cannot reach itself. That is not an
+// error, because the address may work only from another network.
+func (s *Server) checkAdvertisedAddresses() {
+	defer s.recoverFatal()
+	check := func(l *listener, listen, advertised config.Address) {
+		if advertised == listen || advertised.IsWildcard() {
+			return
+		}
+		address := s.advertisedAddress(advertised, l).String()
+		socket, err := (&net.Dialer{Timeout: 3 * time.Second}).DialContext(s.ctx, "tcp", address)
+		if err == nil {
+			_ = socket.Close() // nothing was written
+		} else if s.ctx.Err() == nil {
+			s.log.Warn("the advertised address is unreachable from this broker. Unless it works from the network of "+
+				"those that use it, correct "+config.Advertised+" and restart",
+				"listener", l.name, "advertised", address, "bound", l.Addr().String(), "error", errors.Unwrap(err))
+		}
+	}
+	for i, l := range s.listeners {
+		check(l, s.config.Listen[i].Address, s.config.AdvertisedFor(s.config.Listen[i]))
+	}
+	if s.peerListener == nil {
+		return
+	}
+	listen, advertised := s.config.PeerAddresses()
+	check(s.peerListener, listen, advertised)
+	if bound := s.peerListener.Addr().(*net.TCPAddr); bound.IP.IsLoopback() && len(s.config.Quorum) > 1 &&
+		listen.Host != "localhost" && net.ParseIP(listen.Host) == nil {
+		s.log.Warn("the inter-broker host name resolves to loopback, so brokers on other hosts cannot connect: correct "+
+			"/etc/hosts, or add CONTROLLER://0.0.0.0:PORT to "+config.Listeners, "name", listen.Host, "bound", bound.String())
+	}
+}
+
+// watchConfigs applies the dynamic logging.level, and logs each topic for which unclean elections become enabled.
+func (s *Server) watchConfigs(static *metadata.Settings, level *slog.LevelVar) {
+	defer s.recoverFatal()
+	ticker := time.NewTicker(pollInterval)
+	defer ticker.Stop()
+	node, last := event.NodeID(s.config.NodeID), metadata.New(event.UUID{})
+	for {
+		select {
+		case <-s.done:
+			return
+		case <-ticker.C:
+		}
+		im := s.loops[0].image.Load()
+		if im == nil || im == last {
+			continue
+		}
+		before, now := static.At(last, node), static.At(im, node)
+		if level != nil {
+			_ = level.UnmarshalText([]byte(now.String(metadata.LoggingLevel))) // validated when it was set
+		}
+		var topics []string
+		for t := range im.Topics() {
+			if now.AllowsUncleanElection(im, t) && (last.Topic(t.ID) == nil || !before.AllowsUncleanElection(last, t)) {
+				topics = append(topics, t.Name)
+			}
+		}
+		if last = im; len(topics) > 0 {
+			s.log.Warn(metadata.UncleanElection+"=true: acknowledged records are lost when all in-sync replicas of a "+
+				"partition are down", "count", len(topics), "topics", topics[:min(len(topics), 20)])
+		}
+	}
+}

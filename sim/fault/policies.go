@@ -1,0 +1,45 @@
+package fault
+
+// These names select a profile by seed, like AnySingle and AnyCluster, and give topics unusual configs.
+const (
+	Policies        = "policies"
+	PoliciesCluster = "policies-clusters" // only the profiles with replicated topics
+)
+
+// DrawPolicies enables either batches that exceed a journal frame or a replication throttle. It also gives some topics
+// a codec, and unclean elections.
+func DrawPolicies(h *Header) {
+	s := NewRand(h.Seed, StreamKnobs, 100).Seq()
+	switch rate := Pick[int64](s, 40_000, 150_000); {
+	case !h.Replicated() || s.OneIn(2):
+		h.Store.MaxFrame, h.Store.LargestBatch = 32<<10, 128<<10
+	case s.OneIn(2):
+		h.LeaderRate = rate
+	default:
+		h.FollowerRate = rate
+	}
+	unclean := h.Replicated() && h.BadDisk == nil && h.Cleaner == nil && s.OneIn(3)
+	for i := range h.Topics {
+		t := &h.Topics[i]
+		t.Throttled = h.LeaderRate+h.FollowerRate > 0 && !s.OneIn(4)
+		if h.Cleaner == nil {
+			t.Codec = Pick(s, "", "", "uncompressed", "gzip") // the output of other encoders may depend on the CPU
+		}
+		if h.Store.LargestBatch > 0 {
+			t.Segment = max(t.Segment, Pick(s, 48<<10, 256<<10))
+		}
+		if t.Unclean = unclean && i != 1; t.Unclean {
+			t.MinInsync = 1
+		}
+	}
+}
+
+// TopicNamed returns the topic with the given name, or the zero Topic.
+func (h *Header) TopicNamed(name string) Topic {
+	for i := range h.Topics {
+		if h.Topics[i].Name == name {
+			return h.Topics[i]
+		}
+	}
+	return Topic{}
+}

@@ -1,0 +1,118 @@
+package reference
+
+import (
+	"math"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/net/kafka"
+)
+
+// checkCodec checks the codec of a batch that a leader appends.
+func (m *Model) checkCodec(r *replicaModel, header record.Batch) {
+	want, _ := override(m.latestImage(), event.ResourceTopic, r.name, "compression.type")
+	got := [...]string{"uncompressed", "gzip", "snappy", "lz4", "zstd"}[header.Codec()]
+	if want != "" && want == m.w.Plan().Header.TopicNamed(r.name).Codec && got != want &&
+		m.latestImage().Topic(r.tp.Topic) != nil {
+		m.failf("O100", "%s: leader appends a batch with codec %s, expected %s", r, got, want)
+	}
+}
+
+// storedSize returns the size of b in the topic's codec.
+func (m *Model) storedSize(l *event.TopicLimits, b record.Batch) int {
+	if !l.Compression.Converts(b.Codec()) {
+		return len(b)
+	}
+	if m.converter == nil {
+		m.converter = kafka.NewConverter()
+	}
+	stored, _ := m.converter.Convert(b, l.Compression, math.MaxInt32) // an error gives size 0, which explains nothing
+	return len(stored)
+}
+
+// throttleModel follows the throttled copies of one shard. Its maps are never iterated.
+type throttleModel struct {
+	followers map[event.RequestID]event.NodeID // senders of the replica fetches in progress
+	copies    map[copyKey]copyState
+}
+
+// copyKey identifies the copying of a partition to a follower while the ISR stays the same.
+type copyKey struct {
+	tp       event.TP
+	follower event.NodeID
+	epoch    int32 // partition epoch
+}
+
+type copyState struct {
+	offset int64      // of the last transfer
+	until  event.Time // when the transfers so far would end at the configured rate
+}
+
+// throttleSlack is the burst that a throttle allows, and a millisecond for rounding.
+const throttleSlack = 101 * event.Millisecond
+
+func (m *Model) noteReplicaFetch(ev *event.Event) {
+	t := &m.node.workers[m.worker].throttles
+	if h := &m.w.Plan().Header; t.copies == nil && h.LeaderRate+h.FollowerRate > 0 {
+		*t = throttleModel{map[event.RequestID]event.NodeID{}, map[copyKey]copyState{}}
+	}
+	if f, ok := ev.Body.(*event.ReplicaFetch); ok && t.followers != nil {
+		t.followers[ev.RequestID] = f.Node
+	}
+}
+
+// throttledCopy returns the key for copying tp to a follower. ok is false if no throttle applies.
+func (m *Model) throttledCopy(tp event.TP, follower event.NodeID) (key copyKey, ok bool) {
+	r := m.localReplica(tp)
+	if r == nil || slices.Contains(r.current().isr, follower) || m.latestImage().Topic(tp.Topic) == nil {
+		return key, false
+	}
+	list, _ := override(m.latestImage(), event.ResourceTopic, r.name, "leader.replication.throttled.replicas")
+	return copyKey{tp, follower, r.current().partitionEpoch}, list == "*" && m.w.Plan().Header.TopicNamed(r.name).Throttled
+}
+
+func (m *Model) chargeCopy(key copyKey, offset int64, bytes int, rate int64) {
+	copies := m.node.workers[m.worker].throttles.copies
+	copies[key] = copyState{offset, max(copies[key].until, m.now) + event.Time(bytes)*event.Second/event.Time(rate)}
+}
+
+func (m *Model) checkCopy(key copyKey, rate int64) {
+	if early := m.node.workers[m.worker].throttles.copies[key].until - m.now; early > throttleSlack {
+		m.failf("O101", "%s: copying to broker %d continues %d ms earlier than %d bytes per second allow",
+			m.localReplica(key.tp), key.follower, early/event.Millisecond, rate)
+	}
+}
+
+// checkLeaderThrottle checks the records that a leader sends. Repeated offsets do not count, because their reads may
+// have been concurrent.
+func (m *Model) checkLeaderThrottle(id event.RequestID, f *event.ReplicaFetched) {
+	t, rate := &m.node.workers[m.worker].throttles, m.w.Plan().Header.LeaderRate
+	for i := 0; rate > 0 && i < len(f.Partitions); i++ {
+		got := &f.Partitions[i]
+		key, ok := m.throttledCopy(got.TP, t.followers[id])
+		if last, known := t.copies[key]; ok && len(got.Records) > 0 && (!known || got.Offset > last.offset) {
+			m.checkCopy(key, rate)
+			m.chargeCopy(key, got.Offset, len(slices.Concat(got.Records...)), rate)
+		}
+	}
+	delete(t.followers, id)
+}
+
+// noteCopied records a batch that a follower appends.
+func (m *Model) noteCopied(tp event.TP, b record.Batch) {
+	if rate := m.w.Plan().Header.FollowerRate; rate > 0 {
+		if key, ok := m.throttledCopy(tp, m.node.id); ok {
+			m.chargeCopy(key, b.BaseOffset(), len(b), rate)
+		}
+	}
+}
+
+// checkFollowerThrottle checks that a follower does not ask for more records too early.
+func (m *Model) checkFollowerThrottle(f *event.ReplicaFetch) {
+	for i, rate := 0, m.w.Plan().Header.FollowerRate; rate > 0 && i < len(f.Partitions); i++ {
+		if key, ok := m.throttledCopy(f.Partitions[i].TP, m.node.id); ok {
+			m.checkCopy(key, rate)
+		}
+	}
+}

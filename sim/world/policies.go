@@ -1,0 +1,54 @@
+package world
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/highwater-log/highwater/core/broker"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/shard"
+	"github.com/highwater-log/highwater/net/kafka"
+	"github.com/highwater-log/highwater/sim/fault"
+)
+
+func newConverter() shard.Converter { return kafka.NewConverter() }
+
+// configurePolicies applies the choices of fault.DrawPolicies.
+func configurePolicies(c *broker.Config, h *fault.Header) {
+	c.NewConverter = newConverter
+	for i := range c.Shards {
+		c.Shards[i].LargestBatch = h.Store.LargestBatch
+	}
+	throttle := func(key string, rate int64) {
+		if rate > 0 {
+			c.Configs = append(c.Configs, event.ConfigEntry{Key: key, Value: strconv.FormatInt(rate, 10)})
+		}
+	}
+	throttle(metadata.LeaderThrottledRate, h.LeaderRate)
+	throttle(metadata.FollowerThrottledRate, h.FollowerRate)
+}
+
+// noteUncleanElections records the partitions that are due for an automatic unclean election: their topic allows one,
+// and they have an active replica but no leader. Until then, all guarantees apply to them.
+func (w *World) noteUncleanElections() {
+	for i := range w.plan.Header.Topics {
+		topic := &w.plan.Header.Topics[i]
+		for node := 0; topic.Unclean && node < len(w.nodes); node++ {
+			im := w.Image(node)
+			if im == nil || im.TopicNamed(topic.Name) == nil {
+				continue
+			}
+			t, active := im.TopicNamed(topic.Name), func(n event.NodeID) bool {
+				b := im.Broker(n)
+				return b != nil && !b.Fenced && !b.InControlledShutdown
+			}
+			for p := range t.Partitions() {
+				tp := event.TP{Topic: t.ID, Partition: p.Number}
+				if p.Leader == metadata.NoLeader && slices.ContainsFunc(p.Replicas, active) && !w.UncleanElected(tp) {
+					w.autoElected = append(w.autoElected, tp)
+				}
+			}
+		}
+	}
+}
