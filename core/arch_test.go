@@ -44,7 +44,8 @@ var policy = []row{
 	{"core/store", "core/event core/invariant core/record core/timer core/log core/journal core/store/*", "",
 		"the store persists logs and the journal, and does not depend on replication"},
 	{"core/metadata",
-		"core/rand core/event core/invariant core/record core/timer core/log core/producer core/quorum core/wait core/rand " +
+		"core/rand core/event core/invariant core/record core/timer core/log core/producer core/quorum core/wait " +
+			"core/rand " +
 			"core/wire", "",
 		"the metadata image depends only on metadata records"},
 	{"core/replica core/raft",

@@ -62,7 +62,7 @@ func (s *Settings) parse(d *ConfigDef, text string) (value, reason string) {
 		return value, reason
 	}
 	if n, _ := strconv.ParseInt(value, 10, 64); n > s.maxBatch {
-		return "", fmt.Sprintf("%s=%d exceeds the largest supported batch, %d bytes.", d.Name, n, s.maxBatch)
+		return "", fmt.Sprintf("%s=%d is more than this broker can write at once, %d bytes.", d.Name, n, s.maxBatch)
 	}
 	return value, ""
 }

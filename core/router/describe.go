@@ -49,7 +49,8 @@ func (rt *Router) describeResource(r event.ConfigResource) event.ConfigResourceR
 		out.Configs = settings.DescribeGroup(rt.image.Configs(r.Type, r.Name), r.Keys, all)
 	case event.ResourceBrokerLogger:
 		if r.Name != strconv.Itoa(int(rt.cfg.Node)) {
-			out.Code, out.Reason = event.CodeInvalidRequest, fmt.Sprintf("This is broker %d, not %q.", rt.cfg.Node, r.Name)
+			out.Code, out.Reason = event.CodeInvalidRequest,
+				fmt.Sprintf("This is broker %d, not %q.", rt.cfg.Node, r.Name)
 		} else if all || slices.Contains(r.Keys, metadata.RootLogger) {
 			out.Configs = []event.Config{{
 				Key: metadata.RootLogger, Value: strings.ToUpper(settings.String(metadata.LoggingLevel)),

@@ -159,7 +159,7 @@ func fromEnv(env []string) (settings []Setting, ignored []string) {
 		name, value, _ := strings.Cut(pair, "=")
 		switch {
 		case !strings.HasPrefix(name, envPrefix):
-		case kafkaKeyOf(keyOfEnv(name)) != nil, aliases[keyOfEnv(name)] != "":
+		case aliases[keyOfEnv(name)] != "":
 			settings = append(settings, Setting{Key: name, Value: value, Where: name})
 		case isPerListener(name), slices.ContainsFunc(keys, func(k Key) bool { return resembles(name, k.Env) }):
 			settings = append(settings, Setting{Key: name, Value: value, Where: name})

@@ -134,7 +134,8 @@ func (c *Config) isOwnPeerAddress(a Address) bool {
 	}
 	own := c.PeerListen
 	host, _ := os.Hostname() // without one, only the other cases apply
-	return own != nil && own.Port == a.Port && (own.Host == a.Host || own.IsWildcard() && (a.isLoopback() || a.Host == host))
+	return own != nil && own.Port == a.Port &&
+		(own.Host == a.Host || own.IsWildcard() && (a.isLoopback() || a.Host == host))
 }
 
 // resolveRoles checks process.roles against the quorum and the listeners.

@@ -71,8 +71,10 @@ func (s *Server) checkAdvertisedAddresses() {
 	check(s.peerListener, listen, advertised)
 	if bound := s.peerListener.Addr().(*net.TCPAddr); bound.IP.IsLoopback() && len(s.config.Quorum) > 1 &&
 		listen.Host != "localhost" && net.ParseIP(listen.Host) == nil {
-		s.log.Warn("the inter-broker host name resolves to loopback, so brokers on other hosts cannot connect: correct "+
-			"/etc/hosts, or add CONTROLLER://0.0.0.0:PORT to "+config.Listeners, "name", listen.Host, "bound", bound.String())
+		s.log.Warn(
+			"the inter-broker host name resolves to loopback, so brokers on other hosts cannot connect: correct "+
+				"/etc/hosts, or add CONTROLLER://0.0.0.0:PORT to "+config.Listeners, "name", listen.Host, "bound",
+			bound.String())
 	}
 }
 

@@ -90,7 +90,9 @@ func (s *configChecker) onRequest(t event.RequestID, body event.Body) {
 			c := s.topic(topic.Name)
 			c.upper = max(c.upper, topic.Partitions, int32(len(topic.Assignment)))
 			c.converts = c.converts ||
-				slices.ContainsFunc(topic.Configs, func(e event.ConfigEntry) bool { return e.Key == "compression.type" })
+				slices.ContainsFunc(topic.Configs, func(e event.ConfigEntry) bool {
+					return e.Key == "compression.type"
+				})
 		}
 	case *event.AlterConfigs:
 		s.clock++

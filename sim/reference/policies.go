@@ -69,7 +69,8 @@ func (m *Model) throttledCopy(tp event.TP, follower event.NodeID) (key copyKey, 
 		return key, false
 	}
 	list, _ := override(m.latestImage(), event.ResourceTopic, r.name, "leader.replication.throttled.replicas")
-	return copyKey{tp, follower, r.current().partitionEpoch}, list == "*" && m.w.Plan().Header.TopicNamed(r.name).Throttled
+	return copyKey{tp, follower, r.current().partitionEpoch}, list == "*" &&
+		m.w.Plan().Header.TopicNamed(r.name).Throttled
 }
 
 func (m *Model) chargeCopy(key copyKey, offset int64, bytes int, rate int64) {

@@ -35,12 +35,11 @@ func (w *World) checkReply(n *node, t event.RequestID, request, reply event.Body
 		if a.BaseOffset+int64(record.Batch(p.Batch).Count()) <= a.LogStart || w.wasCompacted(n, p, a.BaseOffset) {
 			continue
 		}
-		bytes := p.Batch[stampedBytes:]
 		name, tp := n.resolve(p)
 		if w.IsExternal() && n.hasDeleted(tp, a.BaseOffset) {
 			continue
 		}
-		if !n.badDiskDamaged() && !n.isDurable(tp, a.BaseOffset, bytes) {
+		if !n.badDiskDamaged() && !n.holdsBatch(tp, a.BaseOffset, p.Batch) {
 			w.Fail("O9", fmt.Sprintf("broker %d: the batch for %s-%d at offset %d was acknowledged before it was "+
 				"durable, so a power loss could lose it",
 				n.id, name, p.Partition, a.BaseOffset))
@@ -67,7 +66,7 @@ func (w *World) checkDurableCopies(n *node, p *event.ProducePartition, offset in
 	if w.IsExternal() {
 		minCopies = w.external.lowestMinISR(tp, im.MinISR().Of(topic, part))
 	}
-	holds := func(other *node) bool { return other.isDurable(tp, offset, p.Batch[stampedBytes:]) }
+	holds := func(other *node) bool { return other.holdsBatch(tp, offset, p.Batch) }
 	if copies := w.countDurableCopies(n, part, holds, minCopies); copies < minCopies {
 		w.Fail("O9", fmt.Sprintf("broker %d: the batch for %s-%d at offset %d was acknowledged with acks=all while "+
 			"durable on %d replicas, expected at least %d",

@@ -88,7 +88,7 @@ func (x *External) brokerConfig(n *node, seed uint64) broker.Config {
 	}
 	c.Configs, c.NewOffsetResolver = x.cfg.Configs, api.NewOffsetResolver
 	c.NewCodec = func() compact.Codec { return kafka.NewRecompressor() }
-	c.NewConverter = newConverter
+	c.NewConverter = n.w.newConverter
 	c.Metadata.MaxFrame = 256 << 10
 	if !slices.ContainsFunc(c.Configs, func(e event.ConfigEntry) bool { return e.Key == "message.max.bytes" }) {
 		c.Shards[0].MaxFrame = 1408 << 10 // holds a batch of the default maximum size

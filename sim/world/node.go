@@ -181,6 +181,7 @@ func (n *node) config(seed uint64, background bool) broker.Config {
 	for i := range c.Shards {
 		c.Shards[i].IndexBytes, c.Shards[i].MaxReads = k.IndexBytes, k.MaxReads
 	}
+	c.NewConverter = n.w.newConverter
 	configurePolicies(&c, &n.w.plan.Header)
 	c.NewOffsetResolver = api.NewOffsetResolver
 	if background {

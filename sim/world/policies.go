@@ -1,22 +1,49 @@
 package world
 
 import (
+	"math"
 	"slices"
 	"strconv"
 
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/net/kafka"
 	"github.com/highwater-log/highwater/sim/fault"
 )
 
-func newConverter() shard.Converter { return kafka.NewConverter() }
+// converter is shared by all brokers of a run. It remembers the compressions that they have used.
+type converter struct {
+	codec *kafka.Converter
+	used  []event.Compression
+}
+
+func (w *World) newConverter() shard.Converter { return &w.converter }
+
+// Convert implements shard.Converter.
+func (c *converter) Convert(b record.Batch, to event.Compression, limit int) (record.Batch, error) {
+	if c.codec == nil {
+		c.codec = kafka.NewConverter()
+	}
+	if !slices.Contains(c.used, to) {
+		c.used = append(c.used, to)
+	}
+	return c.codec.Convert(b, to, limit)
+}
+
+// holdsBatch is isDurable for a producer's batch, which may be stored with another codec.
+func (n *node) holdsBatch(tp event.TP, offset int64, b record.Batch) bool {
+	c := &n.w.converter
+	return n.isDurable(tp, offset, b[stampedBytes:]) || slices.ContainsFunc(c.used, func(to event.Compression) bool {
+		stored, err := c.Convert(b, to, math.MaxInt32)
+		return err == nil && n.isDurable(tp, offset, stored[stampedBytes:])
+	})
+}
 
 // configurePolicies applies the choices of fault.DrawPolicies.
 func configurePolicies(c *broker.Config, h *fault.Header) {
-	c.NewConverter = newConverter
 	for i := range c.Shards {
 		c.Shards[i].LargestBatch = h.Store.LargestBatch
 	}

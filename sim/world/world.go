@@ -62,10 +62,11 @@ type World struct {
 	quietSince   event.Time // start of the current catch-up period; 0 if none
 	lastFlushed  int64      // totalFlushed at quietSince
 
-	reserve        int64             // bytes that each store reserves for a full disk
-	pausesEnd      event.Time        // end of the last pause that began in the chaos phase
-	deletesData    bool              // the plan may delete records or topics
-	damage         *Damage           // damage to data with no second copy on its disk; nil if none
+	reserve        int64      // bytes that each store reserves for a full disk
+	pausesEnd      event.Time // end of the last pause that began in the chaos phase
+	deletesData    bool       // the plan may delete records or topics
+	damage         *Damage    // damage to data with no second copy on its disk; nil if none
+	converter      converter
 	autoElected    []event.TP        // see noteUncleanElections
 	uncleanElected map[event.TP]bool // nil until startUncleanElections has run
 

@@ -44,7 +44,7 @@ func TestMistypedCommands(t *testing.T) {
 		{"key in a file", "serve --data " + data + " --config " + properties(t, "node.idd=1"),
 			`unknown key "node.idd": did you mean "node.id"?`},
 		{"unsupported Kafka key", "serve --data " + data + " --config " + properties(t, "zookeeper.connect=x"),
-			`unknown key "zookeeper.connect"`},
+			"does not use ZooKeeper"},
 		{"value in a file", "serve --data " + data + " --config " + properties(t, "\nnum.partitions=many"),
 			`server.properties:2: num.partitions: "many"`},
 		{"no file", "serve --data " + data + " --config /nowhere/at.all", "/nowhere/at.all"},
@@ -52,9 +52,9 @@ func TestMistypedCommands(t *testing.T) {
 		{"address", "serve --data " + data + " --listen nowhere", "not HOST:PORT"},
 		{"port", "serve --data " + data + " --listen :99999", "0 to 65535"},
 		{"node id", "serve --data " + data + " --node-id -1", "out of range"},
-		{"batch limit above the journal frame size",
-			"serve --data " + data + " --config " + properties(t, "message.max.bytes=3137537"),
-			"message.max.bytes: 3137537 bytes is out of range: 1024 to 3137536"},
+		{"batch limit above 64 MiB",
+			"serve --data " + data + " --config " + properties(t, "message.max.bytes=67108865"),
+			"message.max.bytes: 67108865 bytes is out of range: 1024 to 67108864"},
 		{"bootstrap server", "topic list -b nowhere", "HOST:PORT"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -69,7 +69,7 @@ func TestMistypedCommands(t *testing.T) {
 	}
 }
 
-// message.max.bytes can be raised to the largest batch that fits in a journal frame.
+// message.max.bytes is exact for the largest batch that fits in a journal frame.
 func TestMaxMessageBytes_UpperLimit(t *testing.T) {
 	b := process.New(t, highwater, filepath.Join(t.TempDir(), "data"), "--config",
 		properties(t, "message.max.bytes=3137536"))

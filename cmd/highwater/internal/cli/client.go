@@ -26,6 +26,8 @@ type Client struct {
 	Bootstrap []string
 	Timeout   time.Duration
 	Config    string // path of the file with TLS and SASL settings
+
+	dialer *Dialer // from the first successful Reach
 }
 
 // AddClientFlags registers --bootstrap-server, --timeout and --command-config.
@@ -62,6 +64,9 @@ func (c *Client) Reach(ctx context.Context) (seeds []string, d *Dialer, err erro
 	}
 	if err != nil {
 		return nil, nil, c.Explain(err)
+	}
+	if c.dialer == nil {
+		c.dialer = d
 	}
 	return slices.Concat(c.Bootstrap[first:], c.Bootstrap[:first]), d, nil
 }
@@ -112,6 +117,22 @@ func contextError(ctx context.Context, err error) error {
 
 // Explain adds a remedy or an exit code to err. It returns nil if err is nil.
 func (c *Client) Explain(err error) error {
+	err = c.explain(err)
+	coded, _ := errors.AsType[*CodedError](err)
+	_, network := errors.AsType[*net.OpError](err)
+	if c.dialer == nil || errors.Is(err, errAdvertised) || !network && (coded == nil || coded.Code != ExitTimeout) {
+		return err
+	}
+	if silent := c.dialer.unreachable(c.Bootstrap); len(silent) > 0 {
+		return fmt.Errorf("%w\nThe cluster advertises %s, which cannot be reached from here: %w",
+			err, strings.Join(silent, ", "), errAdvertised)
+	}
+	return err
+}
+
+var errAdvertised = errors.New("if that broker is running, correct its advertised.listeners (--advertise)")
+
+func (c *Client) explain(err error) error {
 	var dial *net.OpError
 	_, explained := errors.AsType[*CodedError](err)
 	switch {
@@ -125,7 +146,7 @@ func (c *Client) Explain(err error) error {
 		return WithCode(ExitTimeout, "%w", err)
 	case errors.Is(err, admin.ErrInvalidArgument):
 		return Usagef("%w", err)
-	case errors.As(err, &dial) && dial.Op == "dial":
+	case errors.As(err, &dial) && dial.Op == "dial" && c.dialer == nil:
 		return fmt.Errorf("cannot connect to a broker at %s: %w\nStart one with: highwater serve",
 			strings.Join(c.Bootstrap, ","), err)
 	}

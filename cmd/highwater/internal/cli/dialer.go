@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"slices"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -109,4 +110,23 @@ func (d *Dialer) connect(ctx context.Context, network, address string) (net.Conn
 		return dialer.DialContext(ctx, network, address)
 	}
 	return (&tls.Dialer{NetDialer: dialer, Config: d.security.tls}).DialContext(ctx, network, address)
+}
+
+// unreachable returns the dialed addresses, other than seeds, that have not responded.
+func (d *Dialer) unreachable(seeds []string) (addresses []string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, address := range SortedKeys(d.probes) {
+		p := d.probes[address]
+		failed := time.Now().After(p.overdue)
+		select {
+		case <-p.done:
+			failed = p.err != nil
+		default:
+		}
+		if failed && !slices.Contains(seeds, address) {
+			addresses = append(addresses, address)
+		}
+	}
+	return addresses
 }

@@ -1,0 +1,89 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/highwater-log/highwater/core/coretest/golden"
+	"github.com/highwater-log/highwater/core/event"
+)
+
+// loadLines loads a file whose lines are separated by semicolons in text.
+func loadLines(t *testing.T, text string, env ...string) (Config, error) {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "f")
+	if err := os.WriteFile(file, []byte(strings.ReplaceAll(text, ";", "\r\n")), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return Load(file, env, nil)
+}
+
+func TestReference(t *testing.T) {
+	golden.File(t, "../../docs/operating/configuration-reference.md", Reference())
+}
+
+func TestLoad_KafkaSample(t *testing.T) {
+	c, err := Load("testdata/kafka_sample.properties", nil, nil)
+	if err != nil || len(c.Quorum) != 1 || c.Quorum[0].Address != "localhost:9093" ||
+		!strings.Contains(fmt.Sprint(c.Warnings), ":11: num.io.threads: no effect") {
+		t.Errorf("got quorum %v, warnings %v, error %v", c.Quorum, c.Warnings, err)
+	}
+}
+
+func TestLoad_ReportsAllProblems(t *testing.T) {
+	c, err := loadLines(t, "junk;node.idd=1;num.partitions=x;log.cleaner.enable=false;process.roles=broker;"+
+		"listeners=SSL://:1;listener.name.ssl.ssl.client.auth=x;num.io.threads=1")
+	if problems, _ := errors.AsType[Problems](err); len(problems) != 7 || len(c.Warnings) != 1 {
+		t.Errorf("got %v and warnings %v, want 7 errors and 1 warning", err, c.Warnings)
+	}
+}
+
+func TestLoad_KafkaKeys(t *testing.T) {
+	const voters = ";controller.quorum.voters=1@localhost:9093"
+	for _, c := range []struct{ text, err, warning string }{
+		{text: "log.cleanup.policy=delete;log.message.timestamp.type=LogAppendTime;compression.type=lz4"},
+		{text: "max.connections=2147483647;log.cleaner.io.max.bytes.per.second=1.7976931348623157E308"},
+		{text: "process.roles=controller" + voters},
+		{text: "process.roles=broker;node.id=2" + voters},
+		{text: "process.roles=broker" + voters, err: "add the controller role"},
+		{text: "process.roles=controller;listeners=:1" + voters, err: "serves no clients"},
+		{text: "process.roles=broker,controller;node.id=2" + voters, warning: "add-voter"},
+		{text: "controller.quorum.bootstrap.servers=a:1,b:1", err: "controller.quorum.voters=ID@a:1,ID@b:1"},
+		{text: "security.inter.broker.protocol=SASL_SSL" + voters, err: "would not use SASL_SSL"},
+		{text: "listeners=localhost:1;controller.quorum.voters=1@a:2", warning: "cannot reach"},
+		{text: "num.io.treads=1", err: `did you mean "num.io.threads"`},
+		{text: "socket.sendbuffer.bytes=1", err: `did you mean "socket.send.buffer.bytes"`},
+		{text: "max.message.bytes=1", err: `did you mean "message.max.bytes"`},
+		{text: "sasl.something.new=secret", err: "unknown key"},
+		{text: "create.topic.policy.class.name=a.B", err: "plug-ins"},
+		{text: "listener.name.a.plain.sasl.jaas.config=a.PlainLoginModule user_a=secret", err: "highwater user"},
+		{text: "listener.name.a.scram-sha-256.sasl.jaas.config=a.ScramLoginModule secret", warning: "no effect"},
+		{text: "ssl.keystore.password=secret", warning: "PEM"},
+		{text: "cruise.control.metrics.topic=a", warning: "plug-in"},
+		{text: "log.flush.interval.ms=1", warning: "flushed before"},
+		{text: "node.id=x;node.id=2", warning: "set again"},
+		{text: "unclean.leader.election.enable=True", warning: "records are lost"},
+	} {
+		got, err := loadLines(t, c.text)
+		if (err == nil) != (c.err == "") || !strings.Contains(fmt.Sprint(err), c.err) ||
+			err == nil && (got.Warnings == nil) != (c.warning == "") ||
+			!strings.Contains(fmt.Sprint(got.Warnings), c.warning) ||
+			strings.Contains(fmt.Sprint(err, got.Warnings), "secret") {
+			t.Errorf("%+v: got error %v, warnings %v", c, err, got.Warnings)
+		}
+	}
+}
+
+func TestLoad_AliasesAndSyntax(t *testing.T) {
+	c, err := loadLines(t, "\ufeff"+`log.dir /d\u0061ta;controller.listener.names=raft;listeners=h\:1,RAFT\://h:2;`+
+		"listener.security.protocol.map=RAFT:SSL;listener.name.raft.ssl.keystore.location=k;"+
+		"ssl.truststore.location=t;controller.quorum.bootstrap.servers=h:2", "HIGHWATER_BROKER_ID=7")
+	if err != nil || c.DataDir != "/data" || c.Quorum[0].Node != 7 || len(c.Listen) != 1 ||
+		c.SecurityOf(event.PeerListener).Keystore != "k" {
+		t.Errorf("got %+v, %v", c, err)
+	}
+}
